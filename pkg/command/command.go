@@ -24,6 +24,8 @@ type Cmd struct {
 	Stdin io.Reader
 	Env   []string // added to the process's own environment
 	Dir   string
+	// Stdout, if it is set, takes the output of Run in place of the Result: for output that is too long to keep.
+	Stdout io.Writer
 }
 
 // String is for messages: the program and its arguments.
@@ -43,7 +45,8 @@ type Runner interface {
 // ExitError says that a program ran and failed.
 type ExitError struct {
 	Cmd    string
-	Code   int // -1 when a signal ended it
+	Code   int  // -1 when a signal ended it
+	Killed bool // the signal was SIGKILL, so the failure says nothing about the program's input
 	Stderr string
 }
 
@@ -96,6 +99,9 @@ func run(ctx context.Context, c Cmd, attributes *syscall.SysProcAttr) (Result, e
 	cmd.WaitDelay = 2 * time.Second
 	var stdout, stderr bytes.Buffer
 	cmd.Stdout, cmd.Stderr = &stdout, &stderr
+	if c.Stdout != nil {
+		cmd.Stdout = c.Stdout
+	}
 	start := time.Now()
 	err := cmd.Run()
 	result := Result{Stdout: stdout.Bytes(), Stderr: stderr.Bytes(), Took: time.Since(start)}
@@ -106,7 +112,8 @@ func run(ctx context.Context, c Cmd, attributes *syscall.SysProcAttr) (Result, e
 	case ctx.Err() != nil:
 		return result, fmt.Errorf("%s: %w", c, ctx.Err())
 	case errors.As(err, &exit):
-		return result, &ExitError{Cmd: c.String(), Code: exit.ExitCode(), Stderr: stderr.String()}
+		status, _ := exit.Sys().(syscall.WaitStatus)
+		return result, &ExitError{Cmd: c.String(), Code: exit.ExitCode(), Killed: status.Signal() == syscall.SIGKILL, Stderr: stderr.String()}
 	default:
 		return result, fmt.Errorf("%s: %w", c, err)
 	}
