@@ -20,6 +20,8 @@ import (
 	"github.com/holdfast-storage/holdfast/pkg/daemon"
 	"github.com/holdfast-storage/holdfast/pkg/durable"
 	"github.com/holdfast-storage/holdfast/pkg/fault"
+	"github.com/holdfast-storage/holdfast/pkg/preflight"
+	"github.com/holdfast-storage/holdfast/pkg/storage"
 )
 
 // Store is what a monitor's store has, as it lies on a node without the monitor.
@@ -41,7 +43,11 @@ const (
 	paxosLast   = "last_committed"
 )
 
-// Examine reads a monitor's store from its first key to its last. fault.Busy: the monitor runs.
+// firstMap is a key that a store has until its monitor's first quorum has agreed on a monitor map.
+const firstMap = "mkfs\tmonmap\n"
+
+// Examine reads a monitor's store from its first key to its last. fault.Busy: the monitor runs. fault.Exhausted: the node lacks the space or the
+// memory to read the store, which may be whole.
 func Examine(ctx context.Context, runner command.Runner, p daemon.Paths, r daemon.Ref) (s Store, err error) {
 	data := p.Data(r)
 	s.ID = r.ID
@@ -71,6 +77,9 @@ func Examine(ctx context.Context, runner command.Runner, p daemon.Paths, r daemo
 	listed, err := runner.Run(ctx, command.Cmd{Name: "ceph-kvstore-tool", Args: []string{"rocksdb", db, "list"}})
 	if err == nil && !bytes.Contains(listed.Stdout, []byte(paxosPrefix+"\t"+paxosLast+"\n")) {
 		s.Wrong = "it is damaged: not all of it can be read" // the tool ends at such a place without an error
+		if bytes.Contains(listed.Stdout, []byte(firstMap)) {
+			s.Wrong = "its monitor ended before it had learned anything of the cluster"
+		}
 		return s, nil
 	}
 	for _, cmd := range []command.Cmd{
@@ -82,6 +91,9 @@ func Examine(ctx context.Context, runner command.Runner, p daemon.Paths, r daemo
 		}
 	}
 	if exit := (*command.ExitError)(nil); errors.As(err, &exit) && ctx.Err() == nil {
+		if err := shortage(exit, data, scratch); err != nil {
+			return s, fmt.Errorf("examine the store of %s: %w", r.Name(), err)
+		}
 		s.Wrong = "it is damaged: it cannot be opened"
 		return s, nil
 	}
@@ -95,6 +107,29 @@ func Examine(ctx context.Context, runner command.Runner, p daemon.Paths, r daemo
 	s.Version = binary.LittleEndian.Uint64(number)
 	s.Members, err = members(ctx, runner, monmap)
 	return s, err
+}
+
+// roomToOpen is ample for what RocksDB writes when it opens a store: its log, of some 32 MiB, as a table.
+const roomToOpen = 256 * storage.MiB
+
+// shortage returns fault.Exhausted if a tool may have failed for want of memory or space. Ceph's tools end alike on a full disk and on a damaged store.
+func shortage(exit *command.ExitError, data, scratch string) error {
+	if exit.Killed {
+		return fault.New(fault.Exhausted, "Ceph's tool was killed: see whether the node lacks memory")
+	}
+	for _, room := range []struct {
+		of, dir string
+		need    storage.Bytes
+	}{{"the store", data, roomToOpen}, {"temporary files", scratch, storage.MiB}} {
+		free, err := preflight.FreeSpace(room.dir)
+		if err != nil {
+			return err
+		}
+		if free < room.need {
+			return fault.New(fault.Exhausted, "the file system of %s has less than %s free: free some space on the node, and delete nothing of the store", room.of, room.need)
+		}
+	}
+	return nil
 }
 
 // giveBack makes all files of a store those of the user who has its directory.

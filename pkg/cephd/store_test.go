@@ -29,6 +29,7 @@ func TestAMonitorGoesOnWithoutTheOthers(t *testing.T) {
 	}
 	for _, c := range containers {
 		awaitReady(t, c)
+		awaitFirstMap(t, c)
 	}
 	examine := func(id string) (cephd.Store, error) {
 		c := containers[id]
@@ -55,6 +56,7 @@ func TestAMonitorGoesOnWithoutTheOthers(t *testing.T) {
 	}
 
 	c := containers["c"]
+	t.Run("a whole store is not called damaged on a node that lacks space or memory", func(t *testing.T) { testShortage(t, c) })
 	c.Address = "127.78.23.9"
 	c.Cluster = cephd.Cluster{FSID: cluster.FSID, Formed: true, Monitors: []cephd.Monitor{{ID: "c", Address: c.Address, Restored: "r1"}}}
 	if _, err := c.Prepare(t.Context()); !errors.Is(err, fault.Unavailable) {

@@ -183,7 +183,7 @@ func (r *rescuer) look(ctx context.Context, nodes []string, as *certs.Store) (fo
 			if lateErr != nil {
 				return found, lateErr
 			}
-			if late && !errors.Is(err, fault.Busy) {
+			if late && !errors.Is(err, fault.Busy) && !errors.Is(err, fault.Exhausted) { // otherwise the node may have the newest store
 				found.dark = append(found.dark, node)
 				continue
 			}

@@ -32,6 +32,7 @@ const adopted = "11111111-2222-4333-8444-555555555555"
 // remainsOf is what a node has, as its pod would say.
 type remainsOf struct {
 	report rescue.Report
+	err    error // of the report
 	keys   map[string][]byte
 	osds   []int
 	calls  *[]string // what it was asked to do
@@ -43,7 +44,7 @@ func (r remainsOf) Report(context.Context) (rescue.Report, error) {
 	if r.made != nil {
 		report.Stores = append(slices.Clone(report.Stores), *r.made...)
 	}
-	return report, nil
+	return report, r.err
 }
 
 func (r remainsOf) Collect(_ context.Context, c rescue.Collection) (rescue.Collected, error) {
@@ -400,5 +401,16 @@ func TestMonitorsAreNotRestoredWhileThereIsAQuorum(t *testing.T) {
 	}
 	if _, left := r.cluster.Annotations[v1alpha1.Restore]; left || !slices.Equal(approvedBy(r.cluster.Annotations), []string{"other"}) {
 		t.Errorf("after the restore: %v", r.cluster.Annotations)
+	}
+}
+
+func TestANodeThatCannotReadItsStoreIsWaitedFor(t *testing.T) {
+	for class, says := range map[error]string{fault.Exhausted: "stores on n2: the reason", fault.Unavailable: "your approval"} {
+		older := stores(cephd.Store{ID: "a", Version: 69, Members: []string{"a", "b", "c"}})
+		r := rescueBed(t, map[string]remainsOf{"n1": older, "n2": {err: fault.New(class, "the reason")}})
+		r.adopt(t)
+		if err := r.run(t.Context()); err == nil || !strings.Contains(err.Error(), says) {
+			t.Errorf("a node that says %q: %v, want %q", class, err, says)
+		}
 	}
 }

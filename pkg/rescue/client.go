@@ -2,6 +2,7 @@ package rescue
 
 import (
 	"bytes"
+	"cmp"
 	"context"
 	"encoding/json"
 	"fmt"
@@ -31,7 +32,7 @@ func Dial(address string, as *certs.Store) *Client {
 	return &Client{address: address, http: &http.Client{Transport: &http.Transport{TLSClientConfig: as.Client(Protocol, Role, ""), DisableKeepAlives: true}}}
 }
 
-// Report asks what the node has. fault.Busy: a monitor runs there.
+// Report asks what the node has. fault.Busy: a monitor runs there. fault.Exhausted: the node lacks the space or the memory to look.
 func (c *Client) Report(ctx context.Context) (r Report, err error) {
 	return r, c.get(ctx, pathReport, &r)
 }
@@ -99,9 +100,6 @@ func (c *Client) ask(ctx context.Context, method, path string, what any) (*http.
 	}
 	defer answer.Body.Close()
 	text, _ := io.ReadAll(io.LimitReader(answer.Body, longest))
-	class := fault.Unavailable
-	if answer.StatusCode == http.StatusConflict {
-		class = fault.Busy
-	}
+	class := cmp.Or(passing[answer.StatusCode], fault.Unavailable)
 	return nil, fault.New(class, "%s", strings.TrimSpace(string(text)))
 }

@@ -89,14 +89,19 @@ func with[Q, A any](call func(*http.Request, Q) (A, error)) func(*http.Request) 
 	}
 }
 
+// passing are the classes of errors that a client is to wait out, by their HTTP status.
+var passing = map[int]error{http.StatusConflict: fault.Busy, http.StatusInsufficientStorage: fault.Exhausted}
+
 // answer serves what a call returns as JSON. A call that cannot be served now is to be repeated.
 func answer[T any](call func(*http.Request) (T, error)) http.HandlerFunc {
 	return func(w http.ResponseWriter, r *http.Request) {
 		result, err := call(r)
 		if err != nil {
 			status := http.StatusInternalServerError
-			if errors.Is(err, fault.Busy) {
-				status = http.StatusConflict
+			for code, class := range passing {
+				if errors.Is(err, class) {
+					status = code
+				}
 			}
 			http.Error(w, err.Error(), status)
 			return

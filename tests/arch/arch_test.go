@@ -56,6 +56,7 @@ var neighbours = map[string][]string{
 	"pkg/certs":   {"pkg/coordinator/raftnode", "pkg/metrics", "pkg/rpc/coordinatorapi"},
 
 	"pkg/rpc/coordinatorapi/coordinatorv1": {"pkg/rpc/coordinatorapi"},
+	"pkg/preflight":                        {"pkg/cephd"}, // how much space is free
 	"pkg/rpc/unixhttp":                     {"pkg/metrics", "pkg/rpc/agentapi", "pkg/rpc/localapi", "pkg/rpc/volumeapi"},
 
 	"pkg/rpc/volumeapi": {"pkg/csiclient", "pkg/rpc/agentapi"},
