@@ -2269,6 +2269,10 @@ spec:
     - jsonPath: .status.used
       name: Used
       type: string
+    - jsonPath: .status.garbage
+      name: Garbage
+      priority: 1
+      type: integer
     - jsonPath: .status.conditions[?(@.type=="Ready")].message
       name: Waits for
       type: string
@@ -2961,6 +2965,8 @@ spec:
                 x-kubernetes-list-type: map
               endpoint:
                 type: string
+              garbage:
+                type: integer
               gateways:
                 type: string
               objects:

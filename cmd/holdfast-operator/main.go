@@ -36,7 +36,7 @@ func program() int {
 
 // run has the flags that `holdfastd operator` passes on.
 func run(ctx context.Context) (err error) {
-	var o operator.Config
+	o := operator.Config{Runner: command.System{}}
 	var format, level string
 	flag.StringVar(&o.Namespace, "namespace", "", "namespace of the clusters")
 	flag.StringVar(&o.Pod, "pod", "", "name of the operator's own pod")
@@ -52,7 +52,7 @@ func run(ctx context.Context) (err error) {
 	if o.API, err = ctrl.GetConfig(); err != nil {
 		return fmt.Errorf("find Kubernetes: %w", err)
 	}
-	if o.Ceph, err = daemon.Installed(ctx, command.System{}); err != nil {
+	if o.Ceph, err = daemon.Installed(ctx, o.Runner); err != nil {
 		return err
 	}
 	dialer := native.NewDialer()

@@ -30,6 +30,10 @@ spec:
     - jsonPath: .status.used
       name: Used
       type: string
+    - jsonPath: .status.garbage
+      name: Garbage
+      priority: 1
+      type: integer
     - jsonPath: .status.conditions[?(@.type=="Ready")].message
       name: Waits for
       type: string
@@ -722,6 +726,8 @@ spec:
                 x-kubernetes-list-type: map
               endpoint:
                 type: string
+              garbage:
+                type: integer
               gateways:
                 type: string
               objects:

@@ -20,36 +20,29 @@ type Gateway struct {
 	PlainPort   int    // without TLS; 0: there is none
 }
 
-// zone says which store is meant. Each has a realm, a zone group and a zone of its own, all of one name, so that several stand side by side.
-func zone(store string) []string {
-	return []string{"--rgw-realm", store, "--rgw-zonegroup", store, "--rgw-zone", store}
-}
-
 // MakeStore makes the object store that a gateway serves, and its administrator, and puts the administrator's key where the operator finds it. Somebody has to
 // make the pools first. The key comes last: if it is there, all is.
 func MakeStore(ctx context.Context, runner command.Runner, conf string, gateway daemon.Ref) error {
 	store := gateway.ID
 	as := []string{"--conf", conf, "--name", gateway.Entity()}
-	run := func(name string, input []byte, args ...string) ([]byte, error) {
-		out, err := runner.Run(ctx, command.Cmd{Name: name, Args: append(as[:len(as):len(as)], args...), Stdin: bytes.NewReader(input)})
+	rados := func(input []byte, args ...string) ([]byte, error) {
+		out, err := runner.Run(ctx, command.Cmd{Name: "rados", Args: append(as[:len(as):len(as)], args...), Stdin: bytes.NewReader(input)})
 		return out.Stdout, err
 	}
 	object := []string{"--pool", objectstore.RootPool, "--namespace", objectstore.Namespace}
 	name := objectstore.AdministratorIn(store)
-	if key, err := run("rados", nil, append(object, "get", name, "-")...); err == nil {
+	if key, err := rados(nil, append(object, "get", name, "-")...); err == nil {
 		if _, err := objectstore.ParseKey(key); err == nil {
 			return nil
 		}
 	}
-	admin := func(args ...string) ([]byte, error) {
-		return run("radosgw-admin", nil, append(args, zone(store)...)...)
-	}
+	tool := objectstore.Tool{Runner: runner, Args: append(objectstore.Zone(store), as...)}
 	for _, step := range [][]string{{"realm", "create"}, {"zonegroup", "create", "--master"}, {"zone", "create", "--master"}, {"period", "update", "--commit"}} {
-		if _, err := admin(step...); err != nil && !strings.Contains(err.Error(), "exists") { // it was cut off, or another gateway is at it
+		if _, err := tool.Run(ctx, step...); err != nil && !strings.Contains(err.Error(), "exists") { // it was cut off, or another gateway is at it
 			return fault.New(fault.Unavailable, "make the object store %s: %w", store, err)
 		}
 	}
-	key, err := objectstore.MakeAdministrator(admin)
+	key, err := tool.MakeAdministrator(ctx)
 	if err != nil {
 		return err
 	}
@@ -57,7 +50,7 @@ func MakeStore(ctx context.Context, runner command.Runner, conf string, gateway 
 	if err != nil {
 		return err
 	}
-	if _, err := run("rados", text, append(object, "put", name, "-")...); err != nil {
+	if _, err := rados(text, append(object, "put", name, "-")...); err != nil {
 		return fmt.Errorf("keep the key of the administrator of %s: %w", store, err)
 	}
 	return nil
@@ -80,5 +73,5 @@ func (g Gateway) Arguments(store string) []string {
 	if g.PlainPort != 0 {
 		frontends += fmt.Sprintf(" port=%d", g.PlainPort)
 	}
-	return append(zone(store), "--rgw-frontends", frontends)
+	return append(objectstore.Zone(store), "--rgw-frontends", frontends)
 }

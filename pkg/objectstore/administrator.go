@@ -1,6 +1,7 @@
 package objectstore
 
 import (
+	"context"
 	"encoding/json"
 	"fmt"
 
@@ -15,12 +16,12 @@ const Administrator = "holdfast-admin"
 const administratorCaps = "users=*;buckets=*;metadata=read"
 
 // MakeAdministrator makes the administrator, if there is none, and returns its key. Ceph makes the key itself: a program cannot be told one but by its arguments,
-// which others can read. admin runs radosgw-admin and returns what it prints.
-func MakeAdministrator(admin func(args ...string) ([]byte, error)) (Key, error) {
-	look := func() ([]byte, error) { return admin("user", "info", "--uid", Administrator) }
+// which others can read.
+func (t Tool) MakeAdministrator(ctx context.Context) (Key, error) {
+	look := func() ([]byte, error) { return t.Run(ctx, "user", "info", "--uid", Administrator) }
 	out, err := look()
 	if err != nil {
-		out, err = admin("user", "create", "--uid", Administrator, "--display-name", "Holdfast", "--caps", administratorCaps)
+		out, err = t.Run(ctx, "user", "create", "--uid", Administrator, "--display-name", "Holdfast", "--caps", administratorCaps)
 	}
 	if err != nil { // another gateway of the store may have been faster
 		if made, again := look(); again == nil {
@@ -30,13 +31,11 @@ func MakeAdministrator(admin func(args ...string) ([]byte, error)) (Key, error) 
 	if err != nil {
 		return Key{}, fmt.Errorf("make the gateway's administrator: %w", err)
 	}
-	var user struct {
-		Keys []storedKey `json:"keys"`
+	keys, err := keysIn(out)
+	if err != nil || len(keys) == 0 {
+		return Key{}, fault.New(fault.Unavailable, "the gateway's administrator has no key")
 	}
-	if err := json.Unmarshal(out, &user); err != nil || len(user.Keys) == 0 {
-		return Key{}, fault.New(fault.Unavailable, "the gateway's administrator has no key") // the answer may have some, and is not shown
-	}
-	return user.Keys[0].key(), nil
+	return keys[0].key(), nil
 }
 
 type storedKey struct {

@@ -292,6 +292,9 @@ func (c *clusters) endBucketClaim(ctx context.Context, s *site, claim *claims.Ob
 		return nil
 	}
 	_, api, err := c.storeNamed(ctx, s, claim.Status.ObjectStore)
+	if errors.Is(err, fault.NotFound) {
+		return c.endKeysWithoutGateways(ctx, s, claim.Status.ObjectStore, ownerOf(claim))
+	}
 	if err != nil {
 		return err
 	}

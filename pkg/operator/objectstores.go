@@ -65,6 +65,7 @@ func (c *clusters) makeObjectStore(ctx context.Context, s *site, store *v1alpha1
 		used += b.Bytes
 		store.Status.Objects += b.Objects
 	}
+	store.Status.Garbage = c.garbageOf(ctx, s, store.Name)
 	host, plain := s.objects.GatewayHost(store.Name), store.Spec.Gateway.Plain()
 	store.Status.Used, store.Status.SecureEndpoint = used.String(), api.Endpoint()
 	store.Status.Endpoint = store.Status.SecureEndpoint
@@ -162,7 +163,7 @@ func (c *clusters) startGateways(ctx context.Context, s *site, store *v1alpha1.C
 		return 0, err
 	}
 	r := g.Ref()
-	user, err := admit(ctx, s, daemon.Entity{Name: r.Entity(), Caps: daemon.CapsOf(r)})
+	user, err := admitGateways(ctx, s, store.Name)
 	if err != nil {
 		return 0, err
 	}
@@ -219,19 +220,25 @@ func serverOf(certificate, key []byte) (certs.Server, error) {
 	return certs.ParseServer(slices.Concat(certificate, []byte("\n"), key))
 }
 
-// openStore connects to a store's gateways as their administrator.
-func (c *clusters) openStore(ctx context.Context, s *site, store *v1alpha1.CephObjectStore) (*objectstore.Store, error) {
-	text, err := s.Objects(objectstore.RootPool, objectstore.Namespace).Read(ctx, objectstore.AdministratorIn(store.Name))
+// administratorOf returns the key of a store's administrator; fault.Precondition if the store is not made.
+func administratorOf(ctx context.Context, s *site, store string) (objectstore.Key, error) {
+	text, err := s.Objects(objectstore.RootPool, objectstore.Namespace).Read(ctx, objectstore.AdministratorIn(store))
 	if errors.Is(err, fault.NotFound) {
-		return nil, fault.New(fault.Precondition, "the first gateway of the object store %s has not made it yet", store.Name)
+		return objectstore.Key{}, fault.New(fault.Precondition, "the first gateway of the object store %s has not made it yet", store)
 	}
 	if err != nil {
-		return nil, fmt.Errorf("read the key of the administrator of %s: %w", store.Name, err)
+		return objectstore.Key{}, fmt.Errorf("read the key of the administrator of %s: %w", store, err)
 	}
-	var access objectstore.Access
-	if access.Key, err = objectstore.ParseKey(text); err != nil {
+	return objectstore.ParseKey(text)
+}
+
+// openStore connects to a store's gateways as their administrator.
+func (c *clusters) openStore(ctx context.Context, s *site, store *v1alpha1.CephObjectStore) (*objectstore.Store, error) {
+	key, err := administratorOf(ctx, s, store.Name)
+	if err != nil {
 		return nil, err
 	}
+	access := objectstore.Access{Key: key}
 	name := client.ObjectKey{Namespace: store.Namespace, Name: s.objects.ObjectName(pods.Gateways{Store: store.Name}.Ref())}
 	var secret corev1.Secret
 	if err := c.Get(ctx, name, &secret); err != nil {

@@ -70,6 +70,8 @@ func (b *realBed) testObjectStores(t *testing.T) {
 	}
 	t.Run("users", b.testObjectStoreUsers)
 	t.Run("claims", b.testBucketClaims)
+	t.Run("garbage", func(t *testing.T) { b.testGarbage(t, store) })
+	t.Run("keys end after their store", func(t *testing.T) { b.testKeysEndWithoutGateways(t, store) })
 }
 
 func freePort(t *testing.T) int {

@@ -3,6 +3,7 @@ package operator
 import (
 	"cmp"
 	"context"
+	"errors"
 	"fmt"
 
 	corev1 "k8s.io/api/core/v1"
@@ -122,6 +123,9 @@ func (c *clusters) partOf(ctx context.Context, namespace string, ref corev1.Secr
 // endObjectStoreUser ends the keys of a user that nobody describes any more, and the user itself if it has no buckets.
 func (c *clusters) endObjectStoreUser(ctx context.Context, s *site, user *v1alpha1.CephObjectStoreUser) error {
 	_, api, err := c.storeNamed(ctx, s, user.Spec.Store)
+	if errors.Is(err, fault.NotFound) {
+		return c.endKeysWithoutGateways(ctx, s, user.Spec.Store, user.Name)
+	}
 	if err != nil {
 		return err
 	}

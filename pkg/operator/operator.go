@@ -33,6 +33,7 @@ import (
 	"github.com/holdfast-storage/holdfast/pkg/api/claims"
 	"github.com/holdfast-storage/holdfast/pkg/api/v1alpha1"
 	"github.com/holdfast-storage/holdfast/pkg/ceph"
+	"github.com/holdfast-storage/holdfast/pkg/command"
 	"github.com/holdfast-storage/holdfast/pkg/daemon"
 	"github.com/holdfast-storage/holdfast/pkg/operator/pods"
 )
@@ -49,6 +50,7 @@ type Config struct {
 	Kubelet   string         // the directory of the nodes' kubelets
 	Ceph      daemon.Version // of the image
 	Dialer    ceph.Dialer
+	Runner    command.Runner // runs Ceph's tools
 	Log       *slog.Logger
 	Devices   string // loop devices that count as disks, for tests: "NODE=/dev/loop7,..."
 	Alone     bool   // no other operator runs: do not ask who leads

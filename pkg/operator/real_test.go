@@ -13,6 +13,7 @@ import (
 	"sigs.k8s.io/controller-runtime/pkg/client"
 
 	"github.com/holdfast-storage/holdfast/pkg/api/v1alpha1"
+	"github.com/holdfast-storage/holdfast/pkg/command"
 	"github.com/holdfast-storage/holdfast/pkg/daemon"
 	"github.com/holdfast-storage/holdfast/pkg/fault"
 	"github.com/holdfast-storage/holdfast/pkg/kubejoin"
@@ -25,6 +26,7 @@ import (
 func TestWhatObjectsDescribeIsMadeInRealCeph(t *testing.T) {
 	ceph := realceph.Own(t, realceph.Place(t, "operator"), "--osds", "3", "--osd-size", "6GiB")
 	c := bed(t)
+	c.Runner = command.System{}
 	id, err := identify(t.Context(), c.Client, name, c.Ceph, "")
 	if err != nil {
 		t.Fatal(err)

@@ -2,12 +2,9 @@ package standalone
 
 import (
 	"context"
-	"encoding/json"
-	"fmt"
 	"sync"
 	"time"
 
-	"github.com/holdfast-storage/holdfast/pkg/command"
 	"github.com/holdfast-storage/holdfast/pkg/daemon"
 	"github.com/holdfast-storage/holdfast/pkg/objectstore"
 	"github.com/holdfast-storage/holdfast/pkg/obs"
@@ -22,9 +19,6 @@ type bucketWatch struct {
 	swept   time.Time // when deleted objects were counted whose space is not free yet
 	took    time.Duration
 }
-
-// sweepWithin is how long Ceph's tool may take to list deleted objects.
-const sweepWithin = 30 * time.Second
 
 // run looks until ctx ends.
 func (b *bucketWatch) run(ctx context.Context, s *Supervisor) {
@@ -50,8 +44,9 @@ func (b *bucketWatch) look(ctx context.Context, s *Supervisor) {
 	took := time.Duration(0)
 	if sweep && now.Error == "" { // Ceph's tool takes a second or more for that
 		started := time.Now()
-		n, err := s.garbage(ctx)
+		n, err := s.storeTool().Garbage(ctx)
 		if err != nil {
+			n = -1
 			s.tools.Log.Debug("could not count deleted objects", obs.KeyError, err)
 		}
 		now.Garbage, took = n, time.Since(started)
@@ -95,25 +90,9 @@ func countBuckets(ctx context.Context, dir string, into *localapi.S3) error {
 	return nil
 }
 
-// garbage counts RADOS objects of deleted S3 objects that wait for the gateway to remove them; -1: nobody knows.
-func (s *Supervisor) garbage(ctx context.Context) (int, error) {
-	ctx, cancel := context.WithTimeout(ctx, sweepWithin)
-	defer cancel()
-	out, err := s.tools.Runner.Run(ctx, command.Cmd{Name: "radosgw-admin", Args: []string{"--conf", s.paths.Conf(), "--name", daemon.Admin, "gc", "list", "--include-all"}})
-	if err != nil {
-		return -1, fmt.Errorf("list deleted objects: %w", err)
-	}
-	var list []struct {
-		Objects []json.RawMessage `json:"objs"`
-	}
-	if err := json.Unmarshal(out.Stdout, &list); err != nil {
-		return -1, fmt.Errorf("read the list of deleted objects: %w", err)
-	}
-	n := 0
-	for _, entry := range list {
-		n += len(entry.Objects)
-	}
-	return n, nil
+// storeTool is Ceph's tool for the cluster's object store.
+func (s *Supervisor) storeTool() objectstore.Tool {
+	return objectstore.Tool{Runner: s.tools.Runner, Args: []string{"--conf", s.paths.Conf(), "--name", daemon.Admin}}
 }
 
 // tell returns what is known of the gateway; nil: there is none.

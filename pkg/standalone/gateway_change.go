@@ -12,8 +12,6 @@ import (
 	"time"
 
 	"github.com/holdfast-storage/holdfast/pkg/certs"
-	"github.com/holdfast-storage/holdfast/pkg/command"
-	"github.com/holdfast-storage/holdfast/pkg/daemon"
 	"github.com/holdfast-storage/holdfast/pkg/fault"
 	"github.com/holdfast-storage/holdfast/pkg/objectstore"
 	"github.com/holdfast-storage/holdfast/pkg/preflight"
@@ -197,9 +195,5 @@ func (s *Supervisor) gatewayAdministrator(ctx context.Context) (objectstore.Key,
 	if known, err := objectstore.Load(s.dir); err == nil {
 		return known.Key, nil
 	}
-	admin := func(args ...string) ([]byte, error) {
-		out, err := s.tools.Runner.Run(ctx, command.Cmd{Name: "radosgw-admin", Args: append([]string{"--conf", s.paths.Conf(), "--name", daemon.Admin}, args...)})
-		return out.Stdout, err
-	}
-	return objectstore.MakeAdministrator(admin)
+	return s.storeTool().MakeAdministrator(ctx)
 }

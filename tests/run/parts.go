@@ -84,7 +84,7 @@ func quick() []part {
 var concurrent = []string{
 	"./cmd/...", "./csi/...", "./images/...", "./pkg/agent/...", "./pkg/ceph/...", "./pkg/cephd", "./pkg/certs", "./pkg/command", "./pkg/coordinator", "./pkg/coordinator/raftnode", "./pkg/csiclient", "./pkg/daemon",
 	"./pkg/disk/...", "./pkg/durable", "./pkg/executor/...", "./pkg/filesystem", "./pkg/flight", "./pkg/gpt", "./pkg/headroom", "./pkg/keylock", "./pkg/ledger", "./pkg/lvm", "./pkg/machine", "./pkg/md", "./pkg/metrics",
-	"./pkg/osd", "./pkg/pools", "./pkg/process", "./pkg/rebalance", "./pkg/replaced", "./pkg/rescue", "./pkg/rpc/...", "./pkg/smart", "./pkg/stack/live", "./pkg/standalone",
+	"./pkg/objectstore", "./pkg/osd", "./pkg/pools", "./pkg/process", "./pkg/rebalance", "./pkg/replaced", "./pkg/rescue", "./pkg/rpc/...", "./pkg/smart", "./pkg/stack/live", "./pkg/standalone",
 }
 
 // computing are the others: the detector would make them ten times as slow, and `make test-long PARTS=race` runs them with it.

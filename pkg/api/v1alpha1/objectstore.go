@@ -15,6 +15,7 @@ import (
 // +kubebuilder:printcolumn:name=Endpoint,type=string,JSONPath=`.status.endpoint`
 // +kubebuilder:printcolumn:name=Buckets,type=integer,JSONPath=`.status.buckets`
 // +kubebuilder:printcolumn:name=Used,type=string,JSONPath=`.status.used`
+// +kubebuilder:printcolumn:name=Garbage,type=integer,JSONPath=`.status.garbage`,priority=1
 // +kubebuilder:printcolumn:name=Waits for,type=string,JSONPath=`.status.conditions[?(@.type=="Ready")].message`
 // +kubebuilder:printcolumn:name=Age,type=date,JSONPath=`.metadata.creationTimestamp`
 // +kubebuilder:validation:XValidation:rule="self.metadata.name.size() <= 40",message="metadata.name: at most 40 characters, because the names of the daemons' objects begin with it"
@@ -118,6 +119,10 @@ type CephObjectStoreStatus struct {
 	//
 	// +optional
 	Used string `json:"used,omitempty"`
+	// Garbage is how many RADOS objects of deleted data, of up to 4 MiB each, the gateways have yet to remove. If the count has failed, it is left out.
+	//
+	// +optional
+	Garbage *int `json:"garbage,omitempty"`
 	// +optional
 	Pools []PoolStatus `json:"pools,omitempty"`
 	// +optional

@@ -33,7 +33,7 @@ func operate(ctx context.Context, dir, kubeconfig string) error {
 	defer dialer.Close()
 	return operator.Run(ctx, operator.Config{
 		API: api, Namespace: namespace, Image: deploy.Image, Kubelet: deploy.Kubelet, Ceph: version, Dialer: elsewhere{dialer, to}, Alone: true,
-		Log: slog.New(slog.NewJSONHandler(os.Stderr, nil)),
+		Runner: command.System{}, Log: slog.New(slog.NewJSONHandler(os.Stderr, nil)),
 	})
 }
 

@@ -80,6 +80,16 @@ func testBuckets(t *testing.T, b bed) {
 	must(t, b.ApplyFile(t.Context(), "objectstore.yaml"))
 	b.openShop(t, "default")
 	b.kubectl(t, "delete", "--namespace=default", "pod", "shop")
+	b.awaitGarbage(t, "0")
+}
+
+// awaitGarbage waits until the store's status has this count of RADOS objects that are yet to be removed.
+func (b bed) awaitGarbage(t *testing.T, want string) {
+	t.Helper()
+	eventually(t, "garbage of "+want+" RADOS objects", func() (bool, string) {
+		n := b.kubectl(t, "get", "cephobjectstore", "objects", "--output=jsonpath={.status.garbage}")
+		return n == want, n
+	})
 }
 
 // TestBuckets tells the life of an object store.
@@ -93,6 +103,11 @@ func TestBuckets(t *testing.T) {
 			b.kubectl(t, "create", "namespace", "trade")
 			b.openShop(t, "trade")
 			b.kubectl(t, "wait", "cephobjectstore/objects", "--for=jsonpath={.status.gateways}=2/2", "--timeout=110s")
+		}},
+		{"the status says how much of a deleted object is yet to be removed", func(t *testing.T, b bed) {
+			b.kubectl(t, "exec", "--namespace=trade", "shop", "--", "sh", "-ec", `large=":s3,provider=Ceph,env_auth=true,endpoint='$AWS_ENDPOINT_URL':$BUCKET_NAME/large"
+				head -c 12M /dev/zero > /tmp/large; rclone copyto /tmp/large "$large"; rclone deletefile "$large"`)
+			b.awaitGarbage(t, "2") // the first 4 MiB go at once
 		}},
 		{"gateways are killed under load", func(t *testing.T, b bed) {
 			for n := range 4 {
@@ -124,6 +139,23 @@ func TestBuckets(t *testing.T) {
 				n := b.kubectl(t, "get", "cephobjectstore", "objects", "--output=jsonpath={.status.buckets}")
 				return n == "" || n == "0", n
 			})
+		}},
+		{"a claim that is deleted after its store loses its key", func(t *testing.T, b bed) {
+			key := func() string {
+				return b.kubectl(t, "get", "--namespace=trade", "secret", "shop", "--output=jsonpath={.data.AWS_ACCESS_KEY_ID}")
+			}
+			b.openShop(t, "trade")
+			before := key()
+			b.kubectl(t, "annotate", "cephobjectstore", "objects", "holdfast.io/delete=yes")
+			b.kubectl(t, "delete", "cephobjectstore", "objects", "--timeout=110s")
+			b.kubectl(t, "wait", "pod", "--for=delete", "--selector=holdfast.io/kind=rgw", "--timeout=110s")
+			b.kubectl(t, "delete", "namespace", "trade", "--timeout=110s")
+			must(t, b.ApplyFile(t.Context(), "objectstore.yaml"))
+			b.kubectl(t, "create", "namespace", "trade")
+			b.openShop(t, "trade")
+			if key() == before { // a user that still has a key gets no new one
+				t.Error("the key of the deleted claim works again")
+			}
 		}},
 	})
 }

@@ -1,0 +1,79 @@
+package objectstore
+
+import (
+	"context"
+	"encoding/json"
+	"fmt"
+	"slices"
+	"strings"
+
+	"github.com/holdfast-storage/holdfast/pkg/command"
+	"github.com/holdfast-storage/holdfast/pkg/fault"
+	"github.com/holdfast-storage/holdfast/pkg/storage"
+)
+
+// Tool is Ceph's radosgw-admin for one object store. It works on the store's pools, so it needs no gateway.
+type Tool struct {
+	Runner command.Runner
+	Args   []string       // name the cluster, the Ceph user and the store
+	Key    storage.Secret // the Ceph user's; empty if Args lead to a keyring
+}
+
+// Zone returns the arguments that name a store to Ceph's programs. Each store has a realm, a zone group and a zone of its own name, so that several
+// stores stand side by side.
+func Zone(store string) []string {
+	return []string{"--rgw-realm", store, "--rgw-zonegroup", store, "--rgw-zone", store}
+}
+
+func (t Tool) command(args ...string) command.Cmd {
+	cmd := command.Cmd{Name: "radosgw-admin", Args: slices.Concat(t.Args, args)}
+	if key := t.Key.Reveal(); key != "" {
+		cmd.Args, cmd.Stdin = append(cmd.Args, "--keyfile", "-"), strings.NewReader(key)
+	}
+	return cmd
+}
+
+// Run returns what the tool prints. The output may have keys.
+func (t Tool) Run(ctx context.Context, args ...string) ([]byte, error) {
+	out, err := t.Runner.Run(ctx, t.command(args...))
+	return out.Stdout, err
+}
+
+// EndKeys takes all keys from a user. The user and its buckets stay. If there is no such user, nothing happens.
+func (t Tool) EndKeys(ctx context.Context, user string) error {
+	var users []string // the exit status of `user info` does not tell a missing user from other errors
+	out, err := t.Run(ctx, "user", "list")
+	if err == nil {
+		err = json.Unmarshal(out, &users)
+	}
+	if err != nil {
+		return fmt.Errorf("list the users: %w", err)
+	}
+	if !slices.Contains(users, user) {
+		return nil
+	}
+	if out, err = t.Run(ctx, "user", "info", "--uid", user); err != nil {
+		return fmt.Errorf("look up user %s: %w", user, err)
+	}
+	keys, err := keysIn(out)
+	if err != nil {
+		return fmt.Errorf("look up user %s: %w", user, err)
+	}
+	for _, k := range keys {
+		if _, err := t.Run(ctx, "key", "rm", "--uid", user, "--key-type", "s3", "--access-key="+k.ID); err != nil {
+			return fmt.Errorf("remove a key of user %s: %w", user, err)
+		}
+	}
+	return nil
+}
+
+// keysIn reads the keys of a user that the tool has printed.
+func keysIn(out []byte) ([]storedKey, error) {
+	var user struct {
+		Keys []storedKey `json:"keys"`
+	}
+	if err := json.Unmarshal(out, &user); err != nil {
+		return nil, fault.New(fault.Unavailable, "radosgw-admin gives an answer that is not understood") // the answer may have keys, and is not shown
+	}
+	return user.Keys, nil
+}

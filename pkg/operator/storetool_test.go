@@ -1,0 +1,69 @@
+package operator
+
+import (
+	"errors"
+	"os"
+	"path/filepath"
+	"strings"
+	"testing"
+
+	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
+
+	"github.com/holdfast-storage/holdfast/pkg/api/claims"
+	"github.com/holdfast-storage/holdfast/pkg/api/v1alpha1"
+)
+
+// boundClaim makes a claim with its bucket.
+func (b *realBed) boundClaim(t *testing.T, name string) *claims.ObjectBucketClaim {
+	t.Helper()
+	claim := &claims.ObjectBucketClaim{ObjectMeta: metav1.ObjectMeta{Namespace: "default", Name: name}, Spec: claims.ObjectBucketClaimSpec{StorageClassName: "buckets", BucketName: name}}
+	if err := b.makeBucketClaim(t.Context(), b.site, claim); err != nil {
+		t.Fatal(err)
+	}
+	return claim
+}
+
+func (b *realBed) testGarbage(t *testing.T, store *v1alpha1.CephObjectStore) {
+	counts := func(want int) {
+		t.Helper()
+		waits := b.makeObjectStore(t.Context(), b.site, store) // for the second gateway
+		if got := store.Status.Garbage; got == nil {
+			t.Fatalf("the garbage is not counted; the store waits for: %v", waits)
+		} else if *got != want {
+			t.Errorf("the garbage has %d RADOS objects, want %d", *got, want)
+		}
+	}
+	file := filepath.Join(t.TempDir(), "film")
+	if err := os.WriteFile(file, make([]byte, 12<<20), 0o600); err != nil {
+		t.Fatal(err)
+	}
+	b.boundClaim(t, "films")
+	b.gatewayTool(t, "object", "put", "--bucket", "films", "--object", "film", "--infile", file)
+	b.gatewayTool(t, "object", "rm", "--bucket", "films", "--object", "film")
+	counts(2) // the first 4 MiB go at once
+	b.gatewayTool(t, "gc", "process", "--include-all")
+	counts(0)
+}
+
+func (b *realBed) testKeysEndWithoutGateways(t *testing.T, store *v1alpha1.CephObjectStore) {
+	userOf := func(name, store string) *v1alpha1.CephObjectStoreUser {
+		return &v1alpha1.CephObjectStoreUser{ObjectMeta: metaOf(name), Spec: v1alpha1.CephObjectStoreUserSpec{Store: store}}
+	}
+	user, claim, other := userOf("bob", store.Name), b.boundClaim(t, "letters"), b.boundClaim(t, "bills")
+	if err := errors.Join(b.makeObjectStoreUser(t.Context(), b.site, user), b.Delete(t.Context(), store), b.endBucketClaim(t.Context(), b.site, claim)); err != nil {
+		t.Fatal(err)
+	}
+	for _, u := range []*v1alpha1.CephObjectStoreUser{user, userOf("never-made", store.Name), userOf("bob", "never-made")} {
+		if err := b.endObjectStoreUser(t.Context(), b.site, u); err != nil {
+			t.Errorf("user %s of store %s: %v", u.Name, u.Spec.Store, err)
+		}
+	}
+	for name, want := range map[string]int{user.Name: 0, ownerOf(claim): 0, ownerOf(other): 1} {
+		if n := strings.Count(b.gatewayTool(t, "user", "info", "--uid", name), `"access_key"`); n != want {
+			t.Errorf("%s has %d keys, want %d", name, n, want)
+		}
+	}
+	if list := b.gatewayTool(t, "bucket", "list"); !strings.Contains(list, "letters") {
+		t.Errorf("the claim's bucket is gone: %s", list)
+	}
+}
