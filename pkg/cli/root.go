@@ -82,7 +82,7 @@ func New(streams Streams, version string) *cobra.Command {
 	addGroup(root, groupCluster, preflightCommand(), upCommand(), downCommand(), statusCommand(), explainCommand(), nodesCommand(), poolCommand(), coordinatorCommand())
 	addGroup(root, groupVolumes, volumeCommand(), bucketCommand(), imageCommand())
 	addGroup(root, groupDisks, disksCommand(), osdCommand(), agentCommand())
-	addGroup(root, groupPlans, planCommand(), policyCommand())
+	addGroup(root, groupPlans, alsoOnKubernetes(planCommand()), policyCommand())
 	addGroup(root, groupCalculators, layoutCommand(), placementCommand(), crushCommand())
 	help := manual.HelpCommand("holdfast help volume create")
 	addGroup(root, groupProgram, help)

@@ -6,6 +6,7 @@ package command
 
 import (
 	"bytes"
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
@@ -24,8 +25,8 @@ type Cmd struct {
 	Stdin io.Reader
 	Env   []string // added to the process's own environment
 	Dir   string
-	// Stdout, if it is set, takes the output of Run in place of the Result: for output that is too long to keep.
-	Stdout io.Writer
+	// Stdout and Stderr, if they are set, take the output of Run in place of the Result: for output that is too long to keep, or that a person follows.
+	Stdout, Stderr io.Writer
 }
 
 // String is for messages: the program and its arguments.
@@ -98,10 +99,7 @@ func run(ctx context.Context, c Cmd, attributes *syscall.SysProcAttr) (Result, e
 	cmd.Dir, cmd.Stdin, cmd.SysProcAttr = c.Dir, c.Stdin, attributes
 	cmd.WaitDelay = 2 * time.Second
 	var stdout, stderr bytes.Buffer
-	cmd.Stdout, cmd.Stderr = &stdout, &stderr
-	if c.Stdout != nil {
-		cmd.Stdout = c.Stdout
-	}
+	cmd.Stdout, cmd.Stderr = cmp.Or[io.Writer](c.Stdout, &stdout), cmp.Or[io.Writer](c.Stderr, &stderr)
 	start := time.Now()
 	err := cmd.Run()
 	result := Result{Stdout: stdout.Bytes(), Stderr: stderr.Bytes(), Took: time.Since(start)}

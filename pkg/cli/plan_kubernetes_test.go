@@ -1,0 +1,44 @@
+package cli
+
+import (
+	"fmt"
+	"os"
+	"path/filepath"
+	"strings"
+	"testing"
+)
+
+// TestPlansOnKubernetesAreAskedForInAReadyPod has a kubectl that prints its arguments. tests/kube/operator has the real one.
+func TestPlansOnKubernetesAreAskedForInAReadyPod(t *testing.T) {
+	dir := t.TempDir()
+	const kubectl = `#!/bin/sh
+case "$*" in
+"--namespace=ceph get"*) echo mon-a=False mon-b=True;;
+*" get "*) ;;
+*" watch "*) echo it has failed >&2; exit 3;;
+*) echo "$*";;
+esac
+`
+	if err := os.WriteFile(filepath.Join(dir, "kubectl"), []byte(kubectl), 0o700); err != nil {
+		t.Fatal(err)
+	}
+	t.Setenv("PATH", dir)
+	for _, c := range []struct {
+		line, says string
+		code       int
+	}{
+		{"plan approve 3f9a -n ceph --token A,B -o json", "--namespace=ceph exec mon-b --container=coordinator -- holdfast plan approve --output=json --token=A,B 3f9a\n", 0},
+		{"-n ceph plan list", "-- holdfast plan list\n", 0},
+		{"plan watch 3f9a -n ceph", "it has failed", 3},
+		{"plan list -n empty", "no monitor's pod is ready in the namespace empty", 1},
+		{"plan list -n ceph --data-dir /c", "--namespace and --data-dir name different clusters", 1},
+	} {
+		var out strings.Builder
+		root := New(Streams{Out: &out, Err: &out}, "test")
+		root.SetArgs(strings.Fields(c.line))
+		err := root.ExecuteContext(t.Context())
+		if said := fmt.Sprint(out.String(), err); CodeOf(err) != c.code || !strings.Contains(said, c.says) {
+			t.Errorf("%s: status %d, %q, want %d, %q", c.line, CodeOf(err), said, c.code, c.says)
+		}
+	}
+}
