@@ -82,6 +82,10 @@ func testShortage(t *testing.T, c cephd.Container) {
 	if s, err := cephd.Examine(t.Context(), c.Runner, small, c.Ref); !errors.Is(err, fault.Exhausted) || !strings.Contains(err.Error(), "free some space") {
 		t.Errorf("on a full disk: %+v, %v", s, err)
 	}
+	t.Setenv("TMPDIR", small.Dir)
+	if s, err := cephd.Examine(t.Context(), c.Runner, daemon.Paths{Dir: c.Dir}, c.Ref); !errors.Is(err, fault.Exhausted) {
+		t.Errorf("without space for temporary files: %+v, %v", s, err)
+	}
 	if err := unix.Mount("", small.Dir, "", unix.MS_REMOUNT, "size=512m"); err != nil {
 		t.Fatal(err)
 	}

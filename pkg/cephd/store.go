@@ -68,6 +68,9 @@ func Examine(ctx context.Context, runner command.Runner, p daemon.Paths, r daemo
 		s.Rebuilt = string(rebuilt)
 	}
 	scratch, err := os.MkdirTemp("", "store-")
+	if errors.Is(err, unix.ENOSPC) || errors.Is(err, unix.EDQUOT) {
+		err = fault.New(fault.Exhausted, "%w: free some space on the node", err)
+	}
 	if err != nil {
 		return s, fmt.Errorf("examine the store of %s: %w", r.Name(), err)
 	}

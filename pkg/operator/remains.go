@@ -175,7 +175,7 @@ func (r *rescuer) look(ctx context.Context, nodes []string, as *certs.Store) (fo
 	if err := r.List(ctx, &list, client.InNamespace(r.objects.Namespace), ours); err != nil {
 		return found, fmt.Errorf("find what looks on the nodes: %w", err)
 	}
-	var waits error
+	var waits, short error
 	for _, node := range nodes {
 		at, from, report, err := r.askNode(ctx, node, list.Items, as)
 		if err != nil {
@@ -183,11 +183,15 @@ func (r *rescuer) look(ctx context.Context, nodes []string, as *certs.Store) (fo
 			if lateErr != nil {
 				return found, lateErr
 			}
-			if late && !errors.Is(err, fault.Busy) && !errors.Is(err, fault.Exhausted) { // otherwise the node may have the newest store
-				found.dark = append(found.dark, node)
+			err = fmt.Errorf("look for monitors' stores on %s: %w", node, err)
+			if !late || errors.Is(err, fault.Busy) {
+				waits = errors.Join(waits, err)
 				continue
 			}
-			waits = errors.Join(waits, fmt.Errorf("look for monitors' stores on %s: %w", node, err))
+			found.dark = append(found.dark, node)
+			if errors.Is(err, fault.Exhausted) {
+				short = errors.Join(short, fmt.Errorf("%w. To go on without this node, turn it off", err))
+			}
 			continue
 		}
 		for _, s := range report.Stores {
@@ -205,6 +209,9 @@ func (r *rescuer) look(ctx context.Context, nodes []string, as *certs.Store) (fo
 		}
 	}
 	slices.Sort(found.dark)
+	if !fleet.PlanRescue(found.stores, found.dark).Whole { // a node that lacks space or memory may have the newest store
+		waits = errors.Join(waits, short)
+	}
 	return found, waits
 }
 

@@ -405,12 +405,26 @@ func TestMonitorsAreNotRestoredWhileThereIsAQuorum(t *testing.T) {
 }
 
 func TestANodeThatCannotReadItsStoreIsWaitedFor(t *testing.T) {
-	for class, says := range map[error]string{fault.Exhausted: "stores on n2: the reason", fault.Unavailable: "your approval"} {
-		older := stores(cephd.Store{ID: "a", Version: 69, Members: []string{"a", "b", "c"}})
-		r := rescueBed(t, map[string]remainsOf{"n1": older, "n2": {err: fault.New(class, "the reason")}})
-		r.adopt(t)
-		if err := r.run(t.Context()); err == nil || !strings.Contains(err.Error(), says) {
-			t.Errorf("a node that says %q: %v, want %q", class, err, says)
+	whole := func(id string) remainsOf {
+		return stores(cephd.Store{ID: id, Version: 69, Members: []string{"a", "b", "c"}})
+	}
+	for what, c := range map[string]struct {
+		class error
+		third remainsOf
+		waits bool
+	}{
+		"it may have the newest store": {class: fault.Exhausted, waits: true},
+		"the others have a majority":   {class: fault.Exhausted, third: whole("c")},
+		"it does not answer":           {class: fault.Unavailable},
+	} {
+		r := rescueBed(t, map[string]remainsOf{"n1": whole("a"), "n2": {err: fault.New(c.class, "the reason")}, "n3": c.third})
+		nodes := []string{"n1", "n2", "n3"}
+		as, err := r.send(t.Context(), nodes)
+		if err != nil {
+			t.Fatal(err)
+		}
+		if _, err := r.look(t.Context(), nodes, as); (err != nil) != c.waits || c.waits && !strings.Contains(err.Error(), "on n2: the reason. To go on without this node") {
+			t.Errorf("%s: %v", what, err)
 		}
 	}
 }
