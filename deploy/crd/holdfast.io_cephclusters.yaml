@@ -130,6 +130,15 @@ spec:
                     maximum: 10080
                     minimum: 0
                     type: integer
+                  osdOutAfter:
+                    maxLength: 20
+                    type: string
+                    x-kubernetes-validations:
+                    - message: 'spec.disruptionManagement.osdOutAfter: want at least
+                        1m, such as 30m, because the data of a node that restarts
+                        must not move'
+                      rule: self.matches('^([0-9]+(s|m|h))+$') && duration(self) >=
+                        duration('1m')
                   taintOutOfServiceAfter:
                     maxLength: 20
                     type: string

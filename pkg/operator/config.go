@@ -6,6 +6,8 @@ import (
 	"fmt"
 	"maps"
 	"slices"
+	"strconv"
+	"time"
 
 	"sigs.k8s.io/controller-runtime/pkg/client"
 
@@ -26,12 +28,39 @@ var byField = map[string]string{
 	"osd_crush_initial_weight": "spec.storage: new OSDs get their data by plans",
 }
 
+// optionOutAfter is how many seconds monitors wait until they call an OSD out that is down.
+const optionOutAfter = "mon_osd_down_out_interval"
+
+// optionsOf returns the options of spec.cephConfig, and those that other fields stand for.
+func optionsOf(spec v1alpha1.CephClusterSpec) (options, error) {
+	if spec.DisruptionManagement.OSDOutAfter == "" {
+		return spec.CephConfig, nil
+	}
+	after, err := time.ParseDuration(spec.DisruptionManagement.OSDOutAfter)
+	if err != nil {
+		return nil, fault.New(fault.Invalid, "spec.disruptionManagement.osdOutAfter: %w", err)
+	}
+	wanted := options{}
+	for who, list := range spec.CephConfig {
+		if _, twice := list[optionOutAfter]; twice {
+			return nil, fault.New(fault.Invalid, "spec.cephConfig: %s of %s is set by spec.disruptionManagement.osdOutAfter", optionOutAfter, who)
+		}
+		wanted[who] = maps.Clone(list)
+	}
+	wanted["mon"] = with(wanted["mon"], optionOutAfter, strconv.Itoa(int(after.Seconds())))
+	return wanted, nil
+}
+
 // configure has a cluster's options set, and returns what was wrong with them last.
 func (c *clusters) configure(cluster *v1alpha1.CephCluster, to ceph.Endpoint, as ceph.Credentials, seen sight) error {
 	if seen.Quorum == "" {
 		return nil
 	}
-	name, wanted := client.ObjectKeyFromObject(cluster), options(cluster.Spec.CephConfig)
+	wanted, err := optionsOf(cluster.Spec)
+	if err != nil {
+		return err
+	}
+	name := client.ObjectKeyFromObject(cluster)
 	return c.jobs.do(c.life, "options of "+name.Name, fmt.Sprint(cluster.UID, cluster.Generation), func(ctx context.Context) error {
 		ctx, cancel := context.WithTimeout(ctx, lookLimit)
 		defer cancel()
@@ -59,15 +88,13 @@ func setOptions(ctx context.Context, cluster ceph.Cluster, wanted options) error
 	if maps.EqualFunc(had, wanted, maps.Equal) {
 		return nil
 	}
-	both := options{} // one that is refused must not make those before it last for ever
+	// If an option is refused, the next attempt must know which options may be set, and must not take any value for done.
+	both := options{}
 	for _, from := range []options{had, wanted} {
 		for who, list := range from {
-			all := maps.Clone(both[who])
-			if all == nil {
-				all = map[string]string{}
+			for name := range list {
+				both[who] = with(both[who], name, "(being set)")
 			}
-			maps.Copy(all, list)
-			both[who] = all
 		}
 	}
 	if err := keep(ctx, cluster, configKey, both); err != nil {

@@ -8,6 +8,7 @@ import (
 	"strings"
 	"testing"
 
+	"github.com/holdfast-storage/holdfast/pkg/api/v1alpha1"
 	"github.com/holdfast-storage/holdfast/pkg/ceph"
 	"github.com/holdfast-storage/holdfast/pkg/fault"
 )
@@ -16,8 +17,9 @@ import (
 type central struct {
 	ceph.Cluster
 
-	kept  map[string]string
-	given []string
+	kept    map[string]string
+	given   []string
+	refuses error
 }
 
 func (c *central) Mon(_ context.Context, command map[string]any, _ []byte) ([]byte, error) {
@@ -32,6 +34,7 @@ func (c *central) Mon(_ context.Context, command map[string]any, _ []byte) ([]by
 		c.kept[text("key")] = text("val")
 	default:
 		c.given = append(c.given, strings.TrimSpace(text("prefix")+" "+text("who")+" "+text("name")+" "+text("value")))
+		return nil, c.refuses
 	}
 	return nil, nil
 }
@@ -58,5 +61,27 @@ func TestOptionsThatAreNoLongerWantedGetTheirDefaultsBack(t *testing.T) {
 	}
 	if err := setOptions(t.Context(), c, options{"global": {"ms_client_mode": "crc"}}); !errors.Is(err, fault.Invalid) || !strings.Contains(err.Error(), "encryption") {
 		t.Errorf("an option that has a field: %v", err)
+	}
+}
+
+func TestAnOptionThatWasRefusedIsSetAgain(t *testing.T) {
+	c := &central{kept: map[string]string{}}
+	for attempt, answer := range []error{fault.Unavailable, fault.Invalid, nil} {
+		c.refuses = answer
+		if err := setOptions(t.Context(), c, options{"osd": {"osd_max_backfills": "2"}}); !errors.Is(err, answer) || len(c.given) != attempt+1 {
+			t.Errorf("attempt %d: %v after %q", attempt, err, c.given)
+		}
+	}
+}
+
+func TestAFieldSaysWhenOSDsGoOut(t *testing.T) {
+	spec := v1alpha1.CephClusterSpec{CephConfig: options{"mon": {"mon_data_avail_warn": "10"}}}
+	spec.DisruptionManagement.OSDOutAfter = "1h30m"
+	if got, err := optionsOf(spec); err != nil || got["mon"]["mon_osd_down_out_interval"] != "5400" || len(got["mon"]) != 2 || len(spec.CephConfig["mon"]) != 1 {
+		t.Errorf("%v of %v, %v", got, spec.CephConfig, err)
+	}
+	spec.CephConfig["global"] = map[string]string{"mon_osd_down_out_interval": "60"}
+	if _, err := optionsOf(spec); !errors.Is(err, fault.Invalid) {
+		t.Errorf("the field beside Ceph's option: %v", err)
 	}
 }

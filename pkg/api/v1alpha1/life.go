@@ -30,6 +30,12 @@ type DisruptionManagement struct {
 	// +kubebuilder:validation:Minimum=0
 	// +kubebuilder:validation:Maximum=10080
 	OSDMaintenanceTimeout int `json:"osdMaintenanceTimeout,omitempty"`
+	// OSDOutAfter is how long an OSD may be down until Ceph copies its data elsewhere. Left out: 10 minutes.
+	//
+	// +optional
+	// +kubebuilder:validation:MaxLength=20
+	// +kubebuilder:validation:XValidation:rule="self.matches('^([0-9]+(s|m|h))+$') && duration(self) >= duration('1m')",message="spec.disruptionManagement.osdOutAfter: want at least 1m, such as 30m, because the data of a node that restarts must not move"
+	OSDOutAfter string `json:"osdOutAfter,omitempty"`
 	// TaintOutOfServiceAfter is how long a node must not have been ready until the operator gives it the taint node.kubernetes.io/out-of-service, by which its pods
 	// and volumes move to other nodes. The operator does so only if all volumes there are Holdfast's and can be fenced. Left out: never.
 	//

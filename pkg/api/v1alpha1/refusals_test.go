@@ -148,6 +148,7 @@ var wrong = map[string][][2]string{
 		{"network: {provider: host}, mon: {allowMultiplePerNode: true}", "spec.mon.allowMultiplePerNode: with spec.network.provider host"},
 		{"disruptionManagement: {managePodBudgets: false}", "spec.disruptionManagement.managePodBudgets: drains are always kept"},
 		{"disruptionManagement: {osdMaintenanceTimeout: -1}", "spec.disruptionManagement.osdMaintenanceTimeout"},
+		{"disruptionManagement: {osdOutAfter: 59s}", "spec.disruptionManagement.osdOutAfter: want at least 1m"},
 		{"disruptionManagement: {taintOutOfServiceAfter: 59s}", "spec.disruptionManagement.taintOutOfServiceAfter: want at least 1m"},
 		{"disruptionManagement: {taintOutOfServiceAfter: soon}", "spec.disruptionManagement.taintOutOfServiceAfter: want at least 1m"},
 		{"healthCheck: {daemonHealth: {mon: {timeout: soon}}}", "spec.healthCheck.daemonHealth.mon.timeout"},
@@ -290,7 +291,7 @@ func TestRightManifestsAreTaken(t *testing.T) {
 			"network: {provider: host}, storage: {useAllNodes: true, useAllDevices: true}",
 			"storage: {useAllNodes: false, devices: [{name: /dev/disk/by-id/wwn-0x5000}], nodes: [{name: n1, match: 'size=4TB..'}, {name: n2, useAllDevices: true}, {name: n3, devices: [{name: /dev/disk/by-id/ata-1}]}]}",
 			"dashboard: {enabled: false}, external: {enable: false}, cleanupPolicy: {confirmation: '', sanitizeDisks: {method: quick}}, network: {provider: ''}, storage: {config: {osdsPerDevice: '1', encryptedDevice: 'true'}}",
-			"removeOSDsIfOutAndSafeToRemove: true, disruptionManagement: {taintOutOfServiceAfter: 1h30m, managePodBudgets: true, osdMaintenanceTimeout: 60, pgHealthCheckTimeout: 0}, healthCheck: {daemonHealth: {mon: {timeout: 600s, interval: 45s}, osd: {disabled: false}}, livenessProbe: {mon: {disabled: false}}}",
+			"removeOSDsIfOutAndSafeToRemove: true, disruptionManagement: {osdOutAfter: 30m, taintOutOfServiceAfter: 1h30m, managePodBudgets: true, osdMaintenanceTimeout: 60, pgHealthCheckTimeout: 0}, healthCheck: {daemonHealth: {mon: {timeout: 600s, interval: 45s}, osd: {disabled: false}}, livenessProbe: {mon: {disabled: false}}}",
 		},
 		"CephBlockPool": {
 			"", "failureDomain: host, replicated: {size: 3, requireSafeReplicaSize: true}", "replicated: {size: 1, requireSafeReplicaSize: false}",
