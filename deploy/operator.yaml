@@ -73,8 +73,11 @@ rules:
     resources: [services]
     verbs: [get, list, watch, create, patch, delete] # of monitors that were replaced
   - apiGroups: [""]
-    resources: [configmaps, secrets] # each by its name: it neither lists nor watches them
+    resources: [secrets] # each by its name: it neither lists nor watches them
     verbs: [get, create, patch]
+  - apiGroups: [""]
+    resources: [configmaps] # by these it finds what a deleted cluster has left
+    verbs: [get, list, watch, create, patch]
   - apiGroups: [""]
     resources: [pods] # its own, for the image; those that keep a node from being drained
     verbs: [get, list]
@@ -230,3 +233,38 @@ apiVersion: admissionregistration.k8s.io/v1
 kind: ValidatingAdmissionPolicyBinding
 metadata: {name: holdfast-claims}
 spec: {policyName: holdfast-claims, validationActions: [Deny]}
+---
+# To change an object is not to approve its plans. A new token in the annotation holdfast.io/approve, and the field that approves removals beforehand,
+# need the verb "approve" on the object. Administrators of Kubernetes have every verb; others get it by the Role holdfast-approver.
+apiVersion: admissionregistration.k8s.io/v1
+kind: ValidatingAdmissionPolicy
+metadata: {name: holdfast-approvals}
+spec:
+  failurePolicy: Fail
+  matchConstraints:
+    resourceRules:
+      - {apiGroups: [holdfast.io], apiVersions: ["*"], resources: ["*"], operations: [CREATE, UPDATE]}
+  variables:
+    - {name: had, expression: "oldObject == null ? [] : oldObject.metadata.?annotations[?'holdfast.io/approve'].orValue('').findAll('[^, ]+')"}
+    - {name: approves, expression: "object.metadata.?annotations[?'holdfast.io/approve'].orValue('').findAll('[^, ]+').exists(token, !(token in variables.had))"}
+    - {name: removed, expression: "oldObject != null && oldObject.?spec.?removeOSDsIfOutAndSafeToRemove.orValue(false)"}
+    - {name: removes, expression: "object.?spec.?removeOSDsIfOutAndSafeToRemove.orValue(false) && !variables.removed"}
+  validations:
+    - expression: "!variables.approves && !variables.removes || authorizer.requestResource.check('approve').allowed()"
+      reason: Forbidden
+      messageExpression: >-
+        (variables.approves ? 'the annotation holdfast.io/approve' : 'spec.removeOSDsIfOutAndSafeToRemove') + ' approves plans, and ' +
+        request.userInfo.username + ' lacks the right to that: ask an administrator for the Role holdfast-approver'
+---
+apiVersion: admissionregistration.k8s.io/v1
+kind: ValidatingAdmissionPolicyBinding
+metadata: {name: holdfast-approvals}
+spec: {policyName: holdfast-approvals, validationActions: [Deny]}
+---
+apiVersion: rbac.authorization.k8s.io/v1
+kind: Role
+metadata: {name: holdfast-approver, namespace: holdfast-system}
+rules:
+  - apiGroups: [holdfast.io]
+    resources: [cephclusters, cephblockpools, cephfilesystems, cephobjectstores]
+    verbs: [approve] # beside a right to change the objects, which this Role does not give

@@ -43,11 +43,12 @@ type clusters struct {
 	waiting  proposals
 	applied  applied
 	// admitting: the rights of the CSI users are worked out from all file systems and pools, by one at a time.
-	admitting sync.Mutex
-	mapping   sync.Mutex      // for who changes the cluster map
-	life      context.Context //nolint:containedctx // of the operator, for what goes on between reconciles
-	told      told
-	out       absences
+	admitting  sync.Mutex
+	mapping    sync.Mutex      // for who changes the cluster map
+	endingKeys sync.Mutex      // bounds the memory of Ceph's tool, if many users are deleted at once
+	life       context.Context //nolint:containedctx // of the operator, for what goes on between reconciles
+	told       told
+	out        absences
 }
 
 func (c *clusters) setUp(manager ctrl.Manager) error {
@@ -56,6 +57,7 @@ func (c *clusters) setUp(manager ctrl.Manager) error {
 	}
 	return ctrl.NewControllerManagedBy(manager).For(&v1alpha1.CephCluster{}).
 		Owns(&appsv1.Deployment{}).Watches(&corev1.Service{}, handler.EnqueueRequestsFromMapFunc(ofCluster)).
+		Watches(&corev1.ConfigMap{}, handler.EnqueueRequestsFromMapFunc(ofCluster), builder.WithPredicates(predicate.Funcs{UpdateFunc: deleted})). // they outlive a cluster
 		Watches(&corev1.Node{}, handler.EnqueueRequestsFromMapFunc(c.all), builder.WithPredicates(predicate.Funcs{UpdateFunc: news})).
 		WatchesRawSource(source.Channel(c.observer.changes, &handler.TypedEnqueueRequestForObject[*v1alpha1.CephCluster]{})).
 		WithOptions(controller.Options{MaxConcurrentReconciles: atOnce}).
@@ -88,7 +90,7 @@ func (c *clusters) Reconcile(ctx context.Context, request ctrl.Request) (ctrl.Re
 	}
 	if err != nil || !cluster.DeletionTimestamp.IsZero() {
 		c.observer.forget(request.NamespacedName)
-		return ctrl.Result{}, nil
+		return c.releaseKept(ctx, request.NamespacedName)
 	}
 	status, err := c.advance(ctx, &cluster)
 	failed := err // is tried again, ever more slowly
@@ -204,7 +206,7 @@ func (c *clusters) advance(ctx context.Context, cluster *v1alpha1.CephCluster) (
 		return status, err
 	}
 	status.Plans = c.waiting.of(name)
-	status.Task = together(refused, nodes, cmp.Or(approval, askFor(cluster, status.Plans)), under) // what is to be repaired is said before what changes
+	status.Task = together(refused, nodes, cmp.Or(approval, askFor(cluster, status.Plans)), under, id.ending()) // what is to be repaired is said before what changes
 	return status, cmp.Or(started, wrong, c.upgraded(cluster, to, as, seen), c.join(ctx, cluster, id, where))
 }
 

@@ -1,6 +1,7 @@
 package operator
 
 import (
+	"cmp"
 	"context"
 	"encoding/json"
 	"errors"
@@ -73,7 +74,7 @@ func (c *clusters) grow(ctx context.Context, s *site, id identity, monitors []ce
 		return err
 	}
 	c.waiting.set(types.NamespacedName{Namespace: s.objects.Namespace, Name: s.objects.Name}, waiting)
-	if under, err := placing(list); err != nil || under != "" {
+	if under, err := placing(ctx, api, list); err != nil || under != "" {
 		return errors.Join(err, busy(under))
 	}
 	if len(fresh) == 0 {
@@ -280,7 +281,7 @@ func coordinators(id identity, monitors []cephd.Monitor) (*coordinatorapi.Client
 }
 
 // placing says what a plan for the placement of data is at, "" if none of the list is under way.
-func placing(list []*coordinatorv1.Plan) (string, error) {
+func placing(ctx context.Context, api *coordinatorapi.Client, list []*coordinatorv1.Plan) (string, error) {
 	for _, p := range list {
 		if p.GetSubject() != rebalance.Subject || p.GetEnded() != nil {
 			continue
@@ -290,6 +291,12 @@ func placing(list []*coordinatorv1.Plan) (string, error) {
 			return "", fmt.Errorf("read how far plan %s is: %w", p.GetId(), err)
 		}
 		text := fmt.Sprintf("plan %s is %s: step %d of %d, %s", p.GetId(), p.GetPhase(), min(s.Step+1, s.Steps), s.Steps, strings.TrimSuffix(s.What, "."))
+		body, err := bodyOf(ctx, api, p)
+		if err != nil {
+			return "", err
+		}
+		whole := describe(p, body)
+		text += fmt.Sprintf(" (in all: %s to copy; time: %s; capacity: %s)", whole.Copies, whole.Lasts, cmp.Or(whole.Capacity, "stays"))
 		return text + hint(p), nil
 	}
 	return "", nil

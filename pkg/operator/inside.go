@@ -193,12 +193,7 @@ func (i *inside[T]) finish(ctx context.Context, object T) error {
 		}
 	}
 	i.ending.Delete(object.GetUID())
-	before, _ := object.DeepCopyObject().(client.Object)
-	controllerutil.RemoveFinalizer(object, finalizerEnds)
-	if err := i.Patch(ctx, object, client.MergeFrom(before), fieldOwner); client.IgnoreNotFound(err) != nil {
-		return fmt.Errorf("let %s %s go: %w", i.kind, object.GetName(), err)
-	}
-	return nil
+	return i.letGo(ctx, object, finalizerEnds)
 }
 
 // site connects to the Ceph cluster of a namespace, once pools can be made in it.
@@ -251,7 +246,7 @@ func (c *clusters) site(ctx context.Context, namespace string) (*site, error) {
 		if err != nil {
 			return "", err
 		}
-		return placing(list)
+		return placing(ctx, api, list)
 	}
 	s.Cluster, err = c.Dialer.Dial(ctx, to, as)
 	return s, err

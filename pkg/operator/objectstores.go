@@ -36,6 +36,7 @@ func objectStores(c *clusters) *inside[*v1alpha1.CephObjectStore] {
 
 // makeObjectStore makes an object store's pools and its gateways. The first gateway makes the store in them.
 func (c *clusters) makeObjectStore(ctx context.Context, s *site, store *v1alpha1.CephObjectStore) error {
+	store.Status.Garbage = nil
 	if err := ensureRecords(ctx, s); err != nil {
 		return err
 	}
@@ -65,7 +66,6 @@ func (c *clusters) makeObjectStore(ctx context.Context, s *site, store *v1alpha1
 		used += b.Bytes
 		store.Status.Objects += b.Objects
 	}
-	store.Status.Garbage = c.garbageOf(ctx, s, store.Name)
 	host, plain := s.objects.GatewayHost(store.Name), store.Spec.Gateway.Plain()
 	store.Status.Used, store.Status.SecureEndpoint = used.String(), api.Endpoint()
 	store.Status.Endpoint = store.Status.SecureEndpoint
@@ -75,6 +75,7 @@ func (c *clusters) makeObjectStore(ctx context.Context, s *site, store *v1alpha1
 	if working < store.Spec.Gateway.Instances {
 		return fault.New(fault.Precondition, "%d of %d gateways work", working, store.Spec.Gateway.Instances)
 	}
+	store.Status.Garbage = c.garbageOf(ctx, s, store.Name) // last, because a store that waits is looked at every few seconds
 	return waits
 }
 

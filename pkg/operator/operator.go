@@ -78,7 +78,7 @@ func Run(ctx context.Context, c Config) error {
 			DefaultTransform:  cache.TransformStripManagedFields(),
 			ByObject: map[client.Object]cache.ByObject{
 				&corev1.Service{}: {Label: ours}, &appsv1.Deployment{}: {Label: ours}, &appsv1.DaemonSet{}: {Label: ours}, &corev1.Node{}: {Transform: slim},
-				&corev1.PersistentVolume{}: {Transform: slimVolume}, &claims.ObjectBucketClaim{}: {Namespaces: map[string]cache.Config{cache.AllNamespaces: {}}},
+				&corev1.ConfigMap{}: {Label: ours}, &corev1.PersistentVolume{}: {Transform: slimVolume}, &claims.ObjectBucketClaim{}: {Namespaces: map[string]cache.Config{cache.AllNamespaces: {}}},
 			},
 		},
 		// Secrets are asked for one by one: no list of them is kept in memory.

@@ -77,3 +77,17 @@ func TestTheOperatorTakesOverCSIServicesThatNobodyChanged(t *testing.T) {
 		})
 	}
 }
+
+func TestTheCSIServicesMountKubeletsDirectoryWhereItIs(t *testing.T) {
+	c, node := bed(t), installed(t, "csi/node.yaml", &appsv1.DaemonSet{})
+	c.Kubelet = "/srv/kubelet"
+	if err := c.runCSI(t.Context(), true); err != nil {
+		t.Fatal(err)
+	}
+	if err := c.Get(t.Context(), client.ObjectKeyFromObject(node), node); err != nil {
+		t.Fatal(err)
+	}
+	if pod := node.Spec.Template.Spec.String(); strings.Contains(pod, deploy.Kubelet) || !strings.Contains(pod, "Path:/srv/kubelet") {
+		t.Error(pod)
+	}
+}

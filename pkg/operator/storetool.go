@@ -52,5 +52,7 @@ func (c *clusters) endKeysWithoutGateways(ctx context.Context, s *site, store, u
 	if err != nil {
 		return err
 	}
+	c.endingKeys.Lock()
+	defer c.endingKeys.Unlock()
 	return tool.EndKeys(ctx, user)
 }

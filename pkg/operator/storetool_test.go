@@ -24,9 +24,10 @@ func (b *realBed) boundClaim(t *testing.T, name string) *claims.ObjectBucketClai
 }
 
 func (b *realBed) testGarbage(t *testing.T, store *v1alpha1.CephObjectStore) {
+	store.Spec.Gateway.Instances = 1
 	counts := func(want int) {
 		t.Helper()
-		waits := b.makeObjectStore(t.Context(), b.site, store) // for the second gateway
+		waits := b.makeObjectStore(t.Context(), b.site, store)
 		if got := store.Status.Garbage; got == nil {
 			t.Fatalf("the garbage is not counted; the store waits for: %v", waits)
 		} else if *got != want {
@@ -43,6 +44,10 @@ func (b *realBed) testGarbage(t *testing.T, store *v1alpha1.CephObjectStore) {
 	counts(2) // the first 4 MiB go at once
 	b.gatewayTool(t, "gc", "process", "--include-all")
 	counts(0)
+	t.Setenv("PATH", t.TempDir())
+	if err := b.makeObjectStore(t.Context(), b.site, store); err != nil || store.Status.Garbage != nil {
+		t.Errorf("without Ceph's tool: %v, %v", store.Status.Garbage, err)
+	}
 }
 
 func (b *realBed) testKeysEndWithoutGateways(t *testing.T, store *v1alpha1.CephObjectStore) {

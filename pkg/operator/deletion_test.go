@@ -1,0 +1,74 @@
+package operator
+
+import (
+	"errors"
+	"strings"
+	"testing"
+	"time"
+
+	corev1 "k8s.io/api/core/v1"
+	apierrors "k8s.io/apimachinery/pkg/api/errors"
+	ctrl "sigs.k8s.io/controller-runtime"
+	"sigs.k8s.io/controller-runtime/pkg/client"
+
+	"github.com/holdfast-storage/holdfast/pkg/api/v1alpha1"
+)
+
+func TestTheKeysGoOnlyAfterTheirClusterAndIfAPersonAgrees(t *testing.T) {
+	for what, test := range map[string]struct{ lives, agreed, deleted, goes bool }{
+		"a person deletes all":             {agreed: true, deleted: true, goes: true},
+		"the cluster still needs its keys": {lives: true, agreed: true, deleted: true},
+		"the namespace is deleted":         {deleted: true},
+		"the cluster alone is deleted":     {agreed: true},
+	} {
+		t.Run(what, func(t *testing.T) {
+			c := bed(t)
+			id, err := identify(t.Context(), c.Client, name, c.Ceph, "")
+			if err != nil {
+				t.Fatal(err)
+			}
+			if test.agreed {
+				id.secret.Annotations = map[string]string{annotationDelete: "yes"}
+				err = c.Update(t.Context(), id.secret)
+			}
+			if test.deleted {
+				err = errors.Join(err, c.Delete(t.Context(), id.secret))
+			}
+			if !test.lives {
+				err = errors.Join(err, c.Delete(t.Context(), theCluster(t, c)))
+			}
+			if err != nil {
+				t.Fatal(err)
+			}
+			again, err := c.Reconcile(t.Context(), ctrl.Request{NamespacedName: name})
+			if err != nil || again.IsZero() != test.goes {
+				t.Errorf("looks again: %+v, %v", again, err)
+			}
+			now := identity{secret: &corev1.Secret{}}
+			if err := c.Get(t.Context(), client.ObjectKeyFromObject(id.secret), now.secret); apierrors.IsNotFound(err) != test.goes {
+				t.Errorf("the Secret: %v", err)
+			}
+			if test.lives && !strings.Contains(now.ending(), "stays only as long as this CephCluster") {
+				t.Errorf("what holds the Secret: %q", now.ending())
+			}
+		})
+	}
+}
+
+func TestADeletedObjectSaysWhatHoldsItAndGoesAfterAnHour(t *testing.T) {
+	pool := &v1alpha1.CephBlockPool{ObjectMeta: metaOf("vms")}
+	pool.Finalizers = []string{finalizerEnds}
+	kind := blockPools(bed(t, pool)) // of a cluster that does not answer
+	read := func() error { return kind.Get(t.Context(), client.ObjectKeyFromObject(pool), pool) }
+	if err := errors.Join(kind.Delete(t.Context(), pool), read()); err != nil {
+		t.Fatal(err)
+	}
+	waits := kind.finish(t.Context(), pool)
+	if err := read(); err != nil || waits == nil || len(pool.Status.Conditions) != 1 || !strings.Contains(pool.Status.Conditions[0].Message, "the monitors of CephCluster") {
+		t.Fatalf("%+v, %v, %v", pool.Status, waits, err)
+	}
+	kind.ending.Store(pool.UID, time.Now().Add(-time.Hour))
+	if err := kind.finish(t.Context(), pool); err != nil || !apierrors.IsNotFound(read()) {
+		t.Errorf("after an hour: %v, %v", err, read())
+	}
+}
