@@ -17,6 +17,14 @@ func (c *Cluster) KubectlCommand(arguments ...string) []string {
 	}, arguments...)
 }
 
+// PluginCommand runs a plug-in of kubectl from a directory. kubectl takes no flags before the plug-in's name, so the environment names the cluster.
+func (c *Cluster) PluginCommand(dir string, arguments ...string) command.Cmd {
+	return command.Cmd{
+		Name: "/usr/bin/nsenter", Args: append([]string{"--net=/run/netns/" + control.namespace, "--", "kubectl"}, arguments...),
+		Env: []string{"PATH=" + dir + ":" + c.programDir(), "KUBECONFIG=" + c.pki("admin.kubeconfig")},
+	}
+}
+
 // Kubectl runs kubectl as the cluster's administrator and returns its output.
 func (c *Cluster) Kubectl(ctx context.Context, arguments ...string) ([]byte, error) {
 	return c.KubectlInput(ctx, nil, arguments...)

@@ -1,10 +1,15 @@
 package operator
 
 import (
+	"bytes"
+	"encoding/json"
 	"fmt"
 	"strings"
 	"testing"
+	"time"
 
+	"github.com/holdfast-storage/holdfast/pkg/certs"
+	"github.com/holdfast-storage/holdfast/tests/kube/cluster"
 	"github.com/holdfast-storage/holdfast/tests/long"
 )
 
@@ -33,9 +38,10 @@ spec:
           i=0
           while true; do
             i=$((i + 1))
-            echo order $i | rclone rcat --retries 10 "$bucket/$i"
-            test "$(rclone cat --retries 10 "$bucket/$i")" = "order $i"
-            echo $i
+            echo order $i | rclone rcat --quiet --retries 10 "$bucket/$i"
+            test "$(rclone cat --quiet --retries 10 "$bucket/$i")" = "order $i"
+            echo sold $i
+            sleep 0.3
           done
       envFrom: [{secretRef: {name: shop}}, {configMapRef: {name: shop}}]
       env: [{name: HOME, value: /tmp}]
@@ -62,16 +68,13 @@ func (b bed) shopSells(t *testing.T, namespace string, more int) {
 	t.Helper()
 	first := -1
 	eventually(t, fmt.Sprint(more, " orders more in the bucket"), func() (bool, string) {
-		n := 0
-		out, err := b.Kubectl(t.Context(), "--namespace", namespace, "logs", "shop", "--tail=1")
-		if err == nil {
-			_, _ = fmt.Sscan(string(out), &n)
-		}
-		if first < 0 {
+		out, err := b.Kubectl(t.Context(), "--namespace", namespace, "logs", "shop")
+		n := strings.Count(string(out), "sold ") // the log also has what rclone says
+		if first < 0 && err == nil {
 			first = n
 		}
 		state, _ := b.Kubectl(t.Context(), "--namespace", namespace, "get", "pod/shop", "obc/shop", "--no-headers")
-		return n >= first+more, fmt.Sprint(string(out), string(state), err, b.kubectl(t, "get", "cephobjectstore", "--no-headers"))
+		return err == nil && n >= first+more, fmt.Sprint(string(out[max(0, len(out)-500):]), string(state), err, b.kubectl(t, "get", "cephobjectstore", "--no-headers"))
 	})
 }
 
@@ -157,5 +160,29 @@ func TestBuckets(t *testing.T) {
 				t.Error("the key of the deleted claim works again")
 			}
 		}},
+		{"with a certificate of one's own, clients use TLS and the certificate's name", testOwnCertificate},
 	})
+}
+
+func testOwnCertificate(t *testing.T, b bed) {
+	ca, err := certs.NewCA("11111111-2222-4333-8444-555555555555", time.Now())
+	must(t, err)
+	pair, err := ca.IssueServer([]string{"s3.holdfast.test"}, nil, time.Now())
+	must(t, err)
+	secret, err := json.Marshal(map[string]any{
+		"apiVersion": "v1", "kind": "Secret", "type": "kubernetes.io/tls", "metadata": map[string]string{"name": "own", "namespace": cluster.SystemNamespace},
+		"data": map[string][]byte{"tls.crt": pair.Cert, "tls.key": pair.Key},
+	})
+	must(t, err)
+	_, err = b.KubectlInput(t.Context(), bytes.NewReader(secret), "create", "--filename=-")
+	must(t, err)
+	b.kubectl(t, "delete", "--namespace=trade", "pod", "shop")
+	b.kubectl(t, "patch", "cephobjectstore", "objects", "--type=merge", "--patch", `{"spec": {"gateway": {"sslCertificateRef": "own", "port": null}}}`)
+	eventually(t, "the new address in the claim's ConfigMap", func() (bool, string) { // the operator has spoken to a gateway by that name
+		url := b.kubectl(t, "get", "--namespace=trade", "configmap", "shop", "--ignore-not-found", "--output=jsonpath={.data.AWS_ENDPOINT_URL}")
+		return url == "https://s3.holdfast.test", url + "\n" + b.kubectl(t, "get", "cephobjectstore")
+	})
+	if ports := b.kubectl(t, "get", "service", "ceph-rgw-objects", "--output=jsonpath={.spec.ports[*].port}"); ports != "443" {
+		t.Errorf("the gateways have the ports %s", ports)
+	}
 }

@@ -3,10 +3,11 @@ package operator
 import (
 	"encoding/json"
 	"fmt"
-	"strconv"
+	"regexp"
 	"strings"
 	"testing"
 
+	"github.com/holdfast-storage/holdfast/pkg/api/v1alpha1"
 	"github.com/holdfast-storage/holdfast/tests/kube/cluster"
 	"github.com/holdfast-storage/holdfast/tests/long"
 )
@@ -95,22 +96,26 @@ func testDeadDisk(t *testing.T, b bed) {
 		osds := b.status(t, "osds")
 		return osds == "3/4", osds
 	})
-	monitor := b.monitorOn(t, cluster.NodeB)
-	var tree struct {
-		Nodes []struct {
-			ID   int    `json:"id"`
-			Type string `json:"type"`
-		} `json:"nodes"`
+	b.kubectl(t, "patch", "cephcluster", "ceph", "--type=merge", "--patch", `{"spec": {"disruptionManagement": {"osdOutAfter": "1m"}}}`)
+	var plans []v1alpha1.ProposedPlan
+	eventually(t, "a plan for the OSD that has gone out", func() (bool, string) {
+		return json.Unmarshal([]byte(b.status(t, "plans")), &plans) == nil && len(plans) > 0, b.status(t, "task")
+	})
+	if after := b.ceph(t, b.monitorOn(t, cluster.NodeB), "config", "get", "mon", "mon_osd_down_out_interval"); after != "60" {
+		t.Errorf("OSDs go out after %s seconds", after)
 	}
-	must(t, json.Unmarshal([]byte(b.ceph(t, monitor, "osd", "tree", "down", "--format=json")), &tree))
-	dead := -1
-	for _, n := range tree.Nodes {
-		if n.Type == "osd" {
-			dead = n.ID
-		}
+	p := plans[0]
+	t.Logf("%+v", p)
+	if p.Node != cluster.NodeA || p.Copies == "" || p.Lasts == "" {
+		t.Errorf("the plan lacks its node, bytes or time: %+v", p)
 	}
-	b.ceph(t, monitor, "osd", "out", strconv.Itoa(dead)) // as Ceph does after ten minutes
-	b.approve(t, "your approval of plan ")
+	shown, err := b.plugin(t, "plan", "approve", p.ID)
+	consent := regexp.MustCompile(`--token \S+|--yes`).FindString(fmt.Sprint(shown, err))
+	if consent == "" {
+		t.Fatalf("nothing says how to approve the plan: %s, %v", shown, err)
+	}
+	_, err = b.plugin(t, append([]string{"plan", "approve", p.ID}, strings.Fields(consent)...)...)
+	must(t, err)
 	must(t, b.AwaitOSDs(t.Context(), 3))
 	eventually(t, "the end of the OSD's pod", func() (bool, string) {
 		pods := b.osdStarts(t)

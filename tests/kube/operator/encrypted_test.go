@@ -25,6 +25,7 @@ func TestEncrypted(t *testing.T) {
 	must(t, b.Tutorial(t.Context(), b.NodeNames(), t.Logf))
 	b.push(t, "secret")
 	b.pull(t, "secret")
+	testBuckets(t, b)
 	ceph := []string{"exec", "deployment/ceph-mon-a", "--container=mon", "--", "ceph", "--conf=/ceph/ceph.conf", "--name=mon.", "--keyring=/ceph/keys/mon.a.keyring"}
 	if monitors := b.kubectl(t, append(ceph, "mon", "dump")...); strings.Contains(monitors, "v1:") || !strings.Contains(monitors, "v2:") {
 		t.Errorf("monitors speak the older protocol: %s", monitors)

@@ -88,6 +88,9 @@ func testGrownDisk(t *testing.T, b bed) {
 		})
 	}
 	waiting(2)
+	if capacity := b.status(t, "plans[0].capacity"); !strings.Contains(capacity, ", then 300") {
+		t.Errorf("the plan's capacity is %q", capacity)
+	}
 	for left := 1; left >= 0; left-- {
 		b.approve(t, "your approval of plan ")
 		waiting(left)

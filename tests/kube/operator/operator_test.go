@@ -11,6 +11,7 @@ import (
 
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 
+	"github.com/holdfast-storage/holdfast/pkg/rebalance"
 	"github.com/holdfast-storage/holdfast/pkg/storage"
 	"github.com/holdfast-storage/holdfast/tests/kube/cluster"
 )
@@ -26,6 +27,7 @@ func TestCephOnKubernetes(t *testing.T) {
 		{"a pod writes into a bucket that it claims", testBuckets},
 		{"Prometheus reads coordinators, agents and CSI services", testMetrics},
 		{"what holds data is not deleted", testGuard},
+		{"approvals need a right of their own", testApprovers},
 		{"network policies let Ceph's ports through alone", testNetworkPolicies},
 		{"OSDs go on without operator and agents", testAlone},
 		{"data moves to new disks, and to the disks of a new node", testGrowth},
@@ -114,7 +116,12 @@ func testGrowth(t *testing.T, b bed) {
 	must(t, b.AwaitOSDs(t.Context(), 4))
 	eventually(t, "a plan for the new OSDs", func() (bool, string) {
 		task := b.status(t, "task")
-		return strings.Contains(task, "is running"), task
+		return strings.Contains(task, "is running") && strings.Contains(task, "iB to copy; time: ") && strings.Contains(task, "iB, then "), task
+	})
+	t.Log(b.status(t, "task"))
+	eventually(t, "the plan in the list of `kubectl holdfast`", func() (bool, string) {
+		list, err := b.plugin(t, "plan", "list")
+		return err == nil && strings.Contains(list, rebalance.Subject), fmt.Sprint(list, err)
 	})
 	b.kubectl(t, "delete", "pod", "--selector=holdfast.io/daemon=mon."+b.leader(t), "--grace-period=0", "--force")
 	eventually(t, "the end of all plans, and the space of two disks more", func() (bool, string) {

@@ -90,9 +90,6 @@ func (b bed) forget(t *testing.T) {
 	for _, name := range append([]string{"cephcluster/ceph"}, kept...) {
 		b.kubectl(t, "annotate", "--overwrite", name, "holdfast.io/delete=yes")
 		b.kubectl(t, "delete", name, "--wait=false")
-		if name != "cephcluster/ceph" {
-			b.kubectl(t, "patch", name, "--type=merge", "--patch", `{"metadata": {"finalizers": null}}`)
-		}
 		b.kubectl(t, "wait", name, "--for=delete", "--timeout=60s")
 		if name == "cephcluster/ceph" {
 			b.kubectl(t, "wait", "pod", "--for=delete", "--selector=holdfast.io/cluster=ceph,holdfast.io/kind!=mds", "--timeout=110s")

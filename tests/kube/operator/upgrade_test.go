@@ -23,6 +23,9 @@ func TestUpgrade(t *testing.T) {
 	}
 	b.push(t, "before")
 	b.startWriters(t)
+	must(t, b.ApplyFile(t.Context(), "objectstore.yaml"))
+	b.openShop(t, "default")
+	b.awaitGarbage(t, "0")
 	image, err := b.AddImage(t.Context(), 20)
 	must(t, err)
 	before := b.synced(t)
@@ -42,6 +45,8 @@ func TestUpgrade(t *testing.T) {
 	b.writesGoOn(t, b.NodeNames()...)
 	b.nothingIsLost(t, before)
 	b.pull(t, "before")
+	b.shopSells(t, "default", 5) // it ends at its first error
+	b.awaitGarbage(t, "0")
 	if restarts := b.writerRestarts(t); len(restarts) != len(b.NodeNames()) {
 		t.Errorf("writers: %v", restarts)
 	} else {
