@@ -62,6 +62,8 @@ func TestWhyADaemonMustNotBeginAnewNow(t *testing.T) {
 // TestAnUpgradeGoesThroughAllDaemons changes them as they may be, one at a time, and looks at the order.
 func TestAnUpgradeGoesThroughAllDaemons(t *testing.T) {
 	all, s := well()
+	all = append(all, Daemon{Kind: RGW, Name: "rgw.a", Image: "old", Ready: true}, Daemon{Kind: RGW, Name: "rgw.b", Image: "old", Ready: true})
+	slices.Reverse(all) // a daemon that is allowed too early is taken too early
 	var went []Kind
 	for range len(all) {
 		i := slices.IndexFunc(all, func(d Daemon) bool { return d.Image == "old" && WhyNotRestart(d, "new", all, s) == "" })
@@ -71,8 +73,8 @@ func TestAnUpgradeGoesThroughAllDaemons(t *testing.T) {
 		all[i].Image = "new"
 		went = append(went, all[i].Kind)
 	}
-	if !slices.IsSortedFunc(went, func(a, b Kind) int { return slices.Index(order, a) - slices.Index(order, b) }) {
-		t.Errorf("the order was %v", went)
+	if want := []Kind{"mon", "mon", "mon", "mgr", "mgr", "osd", "osd", "osd", "mds", "mds", "rgw", "rgw"}; !slices.Equal(went, want) {
+		t.Errorf("the order was %v, want %v", went, want)
 	}
 }
 
