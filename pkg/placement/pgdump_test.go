@@ -2,11 +2,16 @@ package placement_test
 
 import (
 	"errors"
+	"fmt"
+	"slices"
+	"strings"
 	"testing"
 
+	"github.com/holdfast-storage/holdfast/pkg/crush"
 	"github.com/holdfast-storage/holdfast/pkg/fault"
 	"github.com/holdfast-storage/holdfast/pkg/placement"
 	"github.com/holdfast-storage/holdfast/pkg/placement/osdmap"
+	"github.com/holdfast-storage/holdfast/pkg/placement/placementtest"
 )
 
 func TestOmapsCountAsData(t *testing.T) {
@@ -22,5 +27,42 @@ func TestOmapsCountAsData(t *testing.T) {
 	}
 	if _, _, err := placement.ParsePGDump([]byte(`{"pg_stats": [{"pgid": "7.0", "stat_sum": {"num_omap_bytes": -1}}]}`)); !errors.Is(err, fault.Invalid) {
 		t.Errorf("less than nothing: %v", err)
+	}
+}
+
+// TestABucketIndexIsBalancedByItsOmaps starts where all OSDs have the same number of PGs, so only the omaps' bytes give a reason to move any.
+func TestABucketIndexIsBalancedByItsOmaps(t *testing.T) {
+	placementtest.NeedTools(t)
+	const osds = 6
+	im := placementtest.Case{
+		Hosts: placementtest.Hosts(1, osds, 1, 1), Pools: []placementtest.Pool{{ID: 1, Type: crush.Replicated, Size: 3, PGs: 32, PGPs: 32}},
+	}.Image(t)
+	im = apply(im, evened(t, read(t, im), placement.BalanceOptions{}).Upmaps)
+	omap := map[osdmap.PG]int64{}
+	var stats []string
+	for pg, m := range placementtest.Mappings(t, im.Write(t)) {
+		omap[pg] = 1 << 30
+		if slices.Contains(m.Up, 0) {
+			omap[pg] = 4 << 30
+		}
+		stats = append(stats, fmt.Sprintf(`{"pgid": "%s", "stat_sum": {"num_bytes": 0, "num_omap_bytes": %d, "num_objects": 11}}`, pg, omap[pg]))
+	}
+	spread := func(im *placementtest.Image) float64 { // by osdmaptool's mappings
+		load := make([]int64, osds)
+		for pg, m := range placementtest.Mappings(t, im.Write(t)) {
+			for _, osd := range m.Up {
+				load[osd] += omap[pg]
+			}
+		}
+		return float64(slices.Max(load)) / float64(slices.Min(load))
+	}
+	c := read(t, im)
+	var err error
+	if c.PGs, _, err = placement.ParsePGDump([]byte(`{"pg_stats": [` + strings.Join(stats, ",") + `]}`)); err != nil {
+		t.Fatal(err)
+	}
+	plan := evened(t, c, placement.BalanceOptions{})
+	if before, after := spread(im), spread(apply(im, plan.Upmaps)); before < 1.5 || after > 1.1 { // one large PG is a tenth of an OSD's share
+		t.Errorf("the fullest OSD has %.2f times the bytes of the emptiest, and %.2f times after %d moves", before, after, plan.Moves)
 	}
 }
