@@ -62,7 +62,7 @@ func longer() []part {
 			run: []command{test("-timeout 1h", "./tests/sanity")},
 		},
 		{
-			name: "s3", shows: "an upload of 1 GiB in parts, and 10,000 names page by page", minutes: 8, cores: 0.5, env: []string{"HOLDFAST_S3_PARTS=64", "HOLDFAST_S3_KEYS=10000"},
+			name: "s3", shows: "an upload of 1 GiB in parts, 10,000 names page by page, and garbage that the gateway collects by itself", minutes: 18, cores: 0.3, env: []string{"HOLDFAST_S3_PARTS=64", "HOLDFAST_S3_KEYS=10000"},
 			run: []command{tool("env GOFLAGS=-buildvcs=false go -C tests/s3 test -v -count=1 -timeout 40m .")},
 		},
 		{

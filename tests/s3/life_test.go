@@ -8,12 +8,14 @@ import (
 	"crypto/tls"
 	"crypto/x509"
 	"encoding/pem"
+	"errors"
 	"fmt"
 	"math/big"
 	"net/http"
 	"os"
 	"os/exec"
 	"path/filepath"
+	"slices"
 	"strings"
 	"testing"
 	"time"
@@ -88,10 +90,10 @@ func testFull(t *testing.T, b *bed) {
 		return strings.Contains(out, "HF-POOL-FULL"), out
 	})
 	once := func(o *s3.Options) { o.RetryMaxAttempts = 1 }
-	if _, err := c.PutObject(t.Context(), &s3.PutObjectInput{Bucket: bucket, Key: aws.String("more"), Body: strings.NewReader(strings.Repeat("x", 5<<20))}, once); err == nil {
-		t.Error("a full pool took an object")
-	} else {
-		t.Logf("a client hears: %v", err)
+	_, err := c.PutObject(t.Context(), &s3.PutObjectInput{Bucket: bucket, Key: aws.String("more"), Body: strings.NewReader(strings.Repeat("x", 5<<20))}, once)
+	var answer interface{ HTTPStatusCode() int }
+	if !errors.As(err, &answer) || answer.HTTPStatusCode() != http.StatusRequestTimeout || code(err) != "RequestTimeout" {
+		t.Errorf("a write to a full pool: %v, want 408 RequestTimeout", err)
 	}
 	if got := get(t, c, bucket, "before", ""); got != "there" {
 		t.Errorf("reading from a full pool: %q", got)
@@ -119,6 +121,35 @@ func testDelete(t *testing.T, b *bed) {
 	eventually(t, "its end", func() (bool, string) {
 		now := b.status(t)
 		return now.Garbage == 0, fmt.Sprintf("%+v", now)
+	})
+}
+
+// testGarbage waits for the gateway's own collector, with the settings that users have. With Ceph's defaults it would wait two hours.
+func testGarbage(t *testing.T, b *bed) {
+	if os.Getenv("HOLDFAST_TEST_LONG") == "" { // tests/long is in another module
+		t.Skip("it takes ten minutes: `make test-long` runs it")
+	}
+	c, bucket := b.user.client(), b.bucket(t, "garbage")
+	stored := func() []string {
+		return strings.Split(b.ceph(t, "rados", "--pool", "default.rgw.buckets.data", "ls"), "\n")
+	}
+	before := stored()
+	left := func() []string {
+		return slices.DeleteFunc(stored(), func(name string) bool { return slices.Contains(before, name) })
+	}
+	put(t, c, bucket, "film", strings.Repeat("x", 12<<20))
+	_, err := c.DeleteObject(t.Context(), &s3.DeleteObjectInput{Bucket: bucket, Key: aws.String("film")})
+	must(t, err)
+	eventually(t, "garbage in the pool and in the status", func() (bool, string) {
+		out, names := b.must(t, "status"), left()
+		return len(names) > 0 && strings.Contains(out, "wait to be removed"), fmt.Sprint(out, names)
+	})
+	within(t, 25*time.Minute, "the end of the garbage", func() (bool, string) {
+		if now := b.status(t); now.Garbage != 0 {
+			return false, fmt.Sprintf("%+v", now)
+		}
+		names := left()
+		return len(names) == 0, fmt.Sprint(names)
 	})
 }
 
@@ -150,6 +181,7 @@ func testTLS(t *testing.T, b *bed) {
 	if _, err := b.user.client().ListBuckets(t.Context(), &s3.ListBucketsInput{}, func(o *s3.Options) { o.RetryMaxAttempts = 1 }); err == nil {
 		t.Error("the gateway also speaks without TLS")
 	}
+	testClientLines(t, b)
 }
 
 // testOwnCertificate gives the gateway a certificate that no CA of this machine has issued.

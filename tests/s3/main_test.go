@@ -144,13 +144,22 @@ func (u user) client() *s3.Client {
 // environment has a program know the user by its variables, and nothing else of this machine.
 func (u user) environment(t *testing.T) []string {
 	t.Helper()
-	return []string{"PATH=" + os.Getenv("PATH"), "HOME=" + t.TempDir(), "LC_ALL=C.UTF-8", "AWS_ACCESS_KEY_ID=" + u.AccessKey, "AWS_SECRET_ACCESS_KEY=" + u.SecretKey}
+	return []string{
+		"PATH=" + os.Getenv("PATH"), "HOME=" + t.TempDir(), "LC_ALL=C.UTF-8", "AWS_ACCESS_KEY_ID=" + u.AccessKey, "AWS_SECRET_ACCESS_KEY=" + u.SecretKey,
+		"AWS_EC2_METADATA_DISABLED=true", // aws would ask a cloud's metadata service for its region
+	}
 }
 
 // eventually waits long, because the machine may be busy.
 func eventually(t *testing.T, what string, done func() (bool, string)) {
 	t.Helper()
-	deadline := time.Now().Add(3 * time.Minute)
+	within(t, 3*time.Minute, what, done)
+}
+
+// within asks up to 600 times before it gives up.
+func within(t *testing.T, patience time.Duration, what string, done func() (bool, string)) {
+	t.Helper()
+	deadline := time.Now().Add(patience)
 	for {
 		ok, last := done()
 		if ok {
@@ -159,7 +168,7 @@ func eventually(t *testing.T, what string, done func() (bool, string)) {
 		if time.Now().After(deadline) {
 			t.Fatalf("%s has not come; last seen: %s", what, last)
 		}
-		time.Sleep(300 * time.Millisecond)
+		time.Sleep(patience / 600)
 	}
 }
 

@@ -37,6 +37,8 @@ func TestS3(t *testing.T) {
 		name string
 		run  func(*testing.T, *bed)
 	}{
+		{"the list tells what each bucket holds", testList},
+		{"a new user gets lines for aws and mc", testClientLines},
 		{"large objects go up in parts", testMultipart},
 		{"earlier versions stay", testVersions},
 		{"locked objects stay", testLocks},
@@ -49,9 +51,11 @@ func TestS3(t *testing.T) {
 		{"no object is lost while gateways are killed", testKills},
 		{"a full pool is told to clients", testFull},
 		{"a bucket with objects is deleted by its token alone", testDelete},
+		{"the status counts buckets, objects and bytes", testCounts},
 		{"other machines speak TLS", testTLS},
 		{"a certificate of a person's own", testOwnCertificate},
 		{"the gateway comes and goes with the cluster", testLife},
+		{"the gateway collects its garbage by itself", testGarbage},
 	} {
 		t.Run(c.name, func(t *testing.T) { c.run(t, b) })
 	}
