@@ -13,6 +13,7 @@ import (
 
 	"github.com/holdfast-storage/holdfast/pkg/obs/alerts"
 	"github.com/holdfast-storage/holdfast/pkg/obs/codes"
+	"github.com/holdfast-storage/holdfast/tests/boards"
 )
 
 // testPrometheus has Prometheus read the cluster by the files of deploy/monitoring.
@@ -45,7 +46,7 @@ func page(t *testing.T, url string) string {
 var threshold = regexp.MustCompile(`(<|>|==) [0-9.]+`)
 
 // testAlertsFind asks the queries of those alerts that are made of figures, without their thresholds. The others look for checks, which are
-// there in trouble alone: testOSDDown has one.
+// there in trouble alone: testOSDDown has one, and TestPrometheusFindsEveryTrouble in pkg/standalone has all.
 func testAlertsFind(t *testing.T, s *prometheus) {
 	figures := 0
 	for _, a := range alerts.All() {
@@ -88,7 +89,8 @@ func testOSDDown(t *testing.T, s *prometheus, c *cluster) {
 	if a := found[0]; len(found) != 1 || a.Labels["severity"] != alerts.Warning || a.Annotations["summary"] != text.Meaning || a.Annotations["runbook_url"] != alerts.Runbook(codes.OSDDown) {
 		t.Errorf("alerts: %+v", found)
 	}
-	for _, query := range boardQueries(t) {
+	for _, q := range boards.Queries(t, monitoring, "10s") {
+		query := q.Expr
 		if list, err := s.query(query); strings.Contains(query, "_check") && (err != nil || len(list) == 0) {
 			t.Errorf("a board does not show the trouble by %s: %v", query, err)
 		}

@@ -1,0 +1,204 @@
+package standalone
+
+import (
+	"encoding/json"
+	"fmt"
+	"os"
+	"os/exec"
+	"path/filepath"
+	"regexp"
+	"slices"
+	"strconv"
+	"strings"
+	"testing"
+	"time"
+
+	"github.com/holdfast-storage/holdfast/pkg/agent"
+	"github.com/holdfast-storage/holdfast/pkg/coordinator/fsm"
+	"github.com/holdfast-storage/holdfast/pkg/executor"
+	"github.com/holdfast-storage/holdfast/pkg/md"
+	"github.com/holdfast-storage/holdfast/pkg/obs/alerts"
+	"github.com/holdfast-storage/holdfast/pkg/obs/codes"
+	"github.com/holdfast-storage/holdfast/pkg/smart"
+	"github.com/holdfast-storage/holdfast/pkg/storage"
+	"github.com/holdfast-storage/holdfast/tests/boards"
+	"github.com/holdfast-storage/holdfast/tests/realceph"
+)
+
+// alertCase is a state of a cluster, and the only alert that it raises; "" for none.
+type alertCase struct {
+	name, alert string
+	code        codes.Code   // "": the alert has no such label
+	stage       func(*scene) // nil: Prometheus gets no page
+}
+
+func alertCases() []alertCase {
+	return []alertCase{
+		{"all is well", "", "", func(*scene) {}},
+		{"objects are only misplaced", "", "", cephSays("OBJECT_MISPLACED")},
+		{"a pool stays at 80 percent", "", "", func(c *scene) { c.fill(80) }},
+		{"a nearly empty pool fills fast", "", "", func(c *scene) { c.later = func() { c.fill(20) } }},
+		{"CSI calls fail and volumes are attached", "", "", func(c *scene) { c.useCSI(); c.later = c.useCSI }},
+		{"PGs are inactive", "HoldfastDataUnavailable", codes.DataUnavailable, cephSays("PG_AVAILABILITY")},
+		{"PGs are damaged", "HoldfastDataDamaged", codes.DataDamaged, cephSays("PG_DAMAGED")},
+		{"a pool is full", "HoldfastFull", codes.PoolFull, cephSays("POOL_FULL")},
+		{"the host is full", "HoldfastFull", codes.HostFull, func(c *scene) { c.seen.hostFree = storage.MiB }},
+		{"a stack does not come up", "HoldfastStorageDown", codes.StackDown, (*scene).breakStack},
+		{"an array does not run", "HoldfastStorageDown", codes.ArrayDown, func(c *scene) { c.sight.Arrays = []agent.ArraySight{{Stack: "media", Name: "a"}} }},
+		{"no metadata server runs", "HoldfastServiceDown", codes.MDSDown, cephSays("MDS_ALL_DOWN")},
+		{"no manager runs", "HoldfastServiceDown", codes.MgrDown, cephSays("MGR_DOWN")},
+		{"a CSI socket is gone", "HoldfastServiceDown", codes.CSIDown, func(c *scene) { c.must(os.Remove(c.s.rbdSocket())) }},
+		{"the monitors are silent for a minute", "HoldfastBlind", codes.MonUnreachable, func(c *scene) { c.age = time.Minute }},
+		{"the monitors are silent for an hour", "HoldfastBlind", codes.MonUnreachable, func(c *scene) { c.age = time.Hour }},
+		{"the agent is silent", "HoldfastBlind", codes.MetricsSilent, func(c *scene) { c.silent = childAgent }},
+		{"the supervisor is silent", "HoldfastBlind", codes.MetricsSilent, nil},
+		{"a disk fails", "HoldfastDiskFailing", codes.DiskFailing, func(c *scene) {
+			c.sight.Health = map[storage.DiskID]smart.Health{"D1": {State: smart.Failing, Temperature: 50, Used: 99, Reallocated: 8, Pending: 2, Uncorrectable: 1}}
+		}},
+		{"a disk is gone", "HoldfastDiskFailing", codes.DiskGone, func(c *scene) { c.sight.Missing = []agent.Missing{{Stack: "media", Disk: "D2"}} }},
+		{"an OSD is down", "HoldfastOSDDown", codes.OSDDown, cephSays("OSD_DOWN")},
+		{"a monitor is down", "HoldfastOSDDown", codes.MonDown, cephSays("MON_DOWN")},
+		{"a daemon ends again and again", "HoldfastOSDDown", codes.DaemonCrashloop, func(c *scene) {
+			c.s.order, c.s.children = []string{"osd.0"}, map[string]*child{"osd.0": {name: "osd.0", crashes: slices.Repeat([]time.Time{time.Now()}, crashLimit)}}
+		}},
+		{"an OSD is nearly full", "HoldfastNearFull", codes.PoolNearFull, cephSays("OSD_NEARFULL")},
+		{"the host is nearly full", "HoldfastNearFull", codes.HostNearFull, func(c *scene) { c.seen.hostFree = storage.GiB }},
+		{"PGs lack copies", "HoldfastRedundancyLow", codes.DataDegraded, cephSays("PG_DEGRADED")},
+		{"an array is rebuilt", "HoldfastRedundancyLow", codes.ArrayDegraded, func(c *scene) {
+			c.sight.Arrays = []agent.ArraySight{{Stack: "media", Name: "a", Runs: true, Array: md.Array{Disks: 3, Degraded: 1, Action: "recover", Done: 1, Total: 4}}}
+		}},
+		{"a plan of the node stops", "HoldfastPlanStuck", codes.PlanStopped, func(c *scene) { c.stackPlan(executor.Stopped) }},
+		{"a plan of the cluster stops", "HoldfastPlanStuck", codes.PlanStopped, (*scene).stopClusterPlan},
+		{"a plan waits", "HoldfastPlanStuck", codes.PlanWaits, func(c *scene) { c.commit(fsm.Coordinator, &fsm.PausePlan{Plan: c.clusterPlan(), Why: "OSD_NEARFULL"}) }},
+		{"no coordinator leads", "HoldfastCoordinators", codes.CoordinatorNoLeader, func(c *scene) { c.member.leader = "" }},
+		{"a coordinator is silent", "HoldfastCoordinators", codes.CoordinatorDown, func(c *scene) { c.silent = "coordinator.c1" }},
+		{"the balancer is on", "HoldfastCoordinators", codes.BalancerOn, func(c *scene) { c.member.balancer = "on" }},
+		{"a certificate ends", "HoldfastCertificateExpires", codes.CertificateExpires, func(c *scene) { c.agent.Expires = time.Now }},
+		{"a pool fills up", "HoldfastFullSoon", "", func(c *scene) { c.fill(75); c.later = func() { c.fill(80) } }},
+	}
+}
+
+func TestEveryCodeOfEveryAlertHasACase(t *testing.T) {
+	for _, a := range alerts.All() {
+		for _, code := range a.Codes {
+			if !slices.ContainsFunc(alertCases(), func(c alertCase) bool { return c.alert == a.Name && (c.code == code || len(a.Codes) == 1) }) {
+				t.Errorf("no case raises %s by %s: add one to alertCases", a.Name, code)
+			}
+		}
+	}
+}
+
+// TestPrometheusFindsEveryTrouble gives promtool the page of each case as an instance, with the rules and boards of deploy/monitoring unchanged.
+func TestPrometheusFindsEveryTrouble(t *testing.T) {
+	if _, err := exec.LookPath("promtool"); err != nil {
+		realceph.Missing(t, "needs promtool: run `make deps`")
+	}
+	monitoring, err := filepath.Abs("../../deploy/monitoring")
+	if err != nil {
+		t.Fatal(err)
+	}
+	var r ruleTest
+	for _, c := range alertCases() {
+		t.Run(c.name, func(t *testing.T) {
+			first, last := "up 0\n", "up 0\n" // Prometheus makes this series itself
+			if c.stage != nil {
+				s := newScene(t)
+				c.stage(s)
+				first, last = s.pages()
+			}
+			r.scrape(c.name, samples(t, first), samples(t, last))
+			query := fmt.Sprintf(`count by (alertname, code, cluster) (ALERTS{alertstate="firing",instance=%q})`, c.name)
+			switch {
+			case c.alert == "":
+				r.expect(query)
+			case c.code == "":
+				r.expect(query, fmt.Sprintf(`{cluster="home",alertname=%q}`, c.alert))
+			default:
+				r.expect(query, fmt.Sprintf(`{cluster="home",alertname=%q,code=%q}`, c.alert, c.code))
+			}
+		})
+	}
+	for _, a := range alerts.All() { // a wrong name on one side of an `or` can hide behind the other side
+		for _, name := range regexp.MustCompile(`holdfast_\w+`).FindAllString(a.Query(), -1) {
+			r.expect("group("+name+")", "{}")
+		}
+	}
+	for _, q := range boards.Queries(t, monitoring, "20m") {
+		if q.Staged() {
+			for _, query := range alternatives(q.Labelled()) {
+				r.expect("group(("+query+") >= 0)", "{}") // a board cannot draw NaN
+			}
+		}
+	}
+	r.run(t, filepath.Join(monitoring, "alerts.yaml"))
+}
+
+// alternatives makes one query for each word of a matcher such as a|b|c.
+func alternatives(query string) (list []string) {
+	words := regexp.MustCompile(`\w+(\|\w+)+`).FindString(query)
+	for word := range strings.SplitSeq(words, "|") {
+		list = append(list, strings.Replace(query, words, word, 1))
+	}
+	return list
+}
+
+// samples returns the values of a page by their series.
+func samples(t *testing.T, page string) map[string]float64 {
+	t.Helper()
+	values := map[string]float64{}
+	for _, m := range regexp.MustCompile(`(?m)^(\w.*) (\S+)$`).FindAllStringSubmatch(page, -1) {
+		value, err := strconv.ParseFloat(m[2], 64)
+		if err != nil {
+			t.Fatal(err)
+		}
+		values[m[1]] = value
+	}
+	return values
+}
+
+// Prometheus watches for longer than any alert waits, in simulated time.
+const (
+	scrapes     = 50
+	scrapeEvery = 4 * time.Minute
+)
+
+// ruleTest is the input of `promtool test rules`.
+type ruleTest struct{ series, queries []map[string]any }
+
+// scrape adds an instance whose values go evenly from first to last.
+func (r *ruleTest) scrape(instance string, first, last map[string]float64) {
+	for series, value := range last {
+		name, labels, _ := strings.Cut(strings.TrimSuffix(series, "}"), "{")
+		r.series = append(r.series, map[string]any{
+			"series": fmt.Sprintf(`%s{job="holdfast",cluster="home",instance=%q,%s}`, name, instance, labels),
+			"values": fmt.Sprintf("%f%+fx%d", first[series], (value-first[series])/scrapes, scrapes),
+		})
+	}
+}
+
+// expect wants exactly these series of a query at the end, each with the value 1.
+func (r *ruleTest) expect(query string, series ...string) {
+	var want []map[string]any
+	for _, labels := range series {
+		want = append(want, map[string]any{"labels": labels, "value": 1})
+	}
+	r.queries = append(r.queries, map[string]any{"expr": query, "eval_time": (scrapes * scrapeEvery).String(), "exp_samples": want})
+}
+
+func (r *ruleTest) run(t *testing.T, rules string) {
+	t.Helper()
+	text, err := json.Marshal(map[string]any{
+		"rule_files": []string{rules}, "evaluation_interval": scrapeEvery.String(),
+		"tests": []map[string]any{{"interval": scrapeEvery.String(), "input_series": r.series, "promql_expr_test": r.queries}},
+	})
+	if err != nil {
+		t.Fatal(err)
+	}
+	file := filepath.Join(t.TempDir(), "test.yaml")
+	if err := os.WriteFile(file, text, 0o600); err != nil {
+		t.Fatal(err)
+	}
+	if out, err := exec.CommandContext(t.Context(), "promtool", "test", "rules", file).CombinedOutput(); err != nil {
+		t.Errorf("promtool: %v\n%s", err, out)
+	}
+}
