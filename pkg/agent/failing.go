@@ -106,6 +106,18 @@ func (p osdDisks) note(list []agentapi.OSD, disks []storage.Disk) (present map[s
 	return present
 }
 
+// recall adds the OSDs that this node's plans have made. A disk can die before the first look at its OSD, and then only the plan knows the disk.
+func (p osdDisks) recall(plans []ledger.Entry) {
+	for _, e := range plans {
+		for uuid, made := range osd.Prepared(e.Plan) {
+			i := slices.IndexFunc(e.Plan.Disks, func(d plan.Disk) bool { return d.ID == plan.DiskID(made.Disk) })
+			if _, known := p[uuid]; !known && i >= 0 && !made.Disk.OfVolume() {
+				p[uuid] = osdDisk{Disk: made.Disk, Size: e.Plan.Disks[i].Size, Encrypt: made.Encrypt}
+			}
+		}
+	}
+}
+
 // troubleOf says what is wrong with an OSD's disk, and how that is known; "" for nothing. why is what the disk itself says against it, "" for nothing. It is pure.
 func troubleOf(s osd.Standing, present bool, why string) (trouble, string) {
 	switch {
@@ -134,7 +146,12 @@ func (a *Agent) proposeRemovals(ctx context.Context) (unplanned []osd.Left, err 
 	if err != nil {
 		return nil, err
 	}
+	plans, err := a.Ledger.List()
+	if err != nil {
+		return nil, err
+	}
 	before := maps.Clone(known)
+	known.recall(plans)
 	disks := a.Inventory().Disks
 	present := known.note(list, disks)
 	standings, err := a.OSDs.Standings(ctx, slices.Sorted(maps.Keys(known)))

@@ -149,6 +149,33 @@ func TestAPersonIsAskedOnceAboutADiskThatFailsAndOnceMoreWhenItIsGone(t *testing
 	want("another node has it")
 }
 
+func TestADiskThatDiesBeforeTheFirstLookIsKnownByItsPlan(t *testing.T) {
+	for id, want := range map[storage.DiskID][]string{
+		"wwn.1":                     {"remove : its disk wwn.1 (4.4 TB) is not in the node any more"},
+		storage.VolumeDisk("vg-lv"): nil, // a stack that is down has lost no disk
+	} {
+		w := newAiling(t)
+		w.list, w.disks, w.standings = nil, nil, []osd.Standing{{ID: 3, UUID: "u3", Here: true}}
+		made, err := plan.Plan{
+			Subject: "osd on a disk", What: "make an OSD", Disks: []plan.Disk{{ID: plan.DiskID(id), Size: 4 * storage.TiB, Use: plan.Take}},
+			Steps: []plan.Step{{Kind: "osd-mkfs", What: "mkfs", Executor: "node", Args: fmt.Appendf(nil, `{"prepare":{"uuid":"u3","disk":%q}}`, id)}},
+		}.Seal(-1)
+		if err != nil {
+			t.Fatal(err)
+		}
+		j, err := journal.Create(w.book.Dir, made)
+		if err != nil {
+			t.Fatal(err)
+		}
+		if err := j.Close(); err != nil {
+			t.Fatal(err)
+		}
+		if got := w.look(t, known()); !slices.Equal(got, want) {
+			t.Errorf("%s: %q, want %q", id, got, want)
+		}
+	}
+}
+
 func TestReadsThatCephRepairsCountAgainstADisk(t *testing.T) {
 	w := newAiling(t)
 	w.standings[0].Repaired = 9

@@ -122,6 +122,18 @@ func Makes(p plan.Plan) bool {
 	return slices.ContainsFunc(p.Steps, func(s plan.Step) bool { return s.Kind == kindMkfs })
 }
 
+// Prepared returns the OSDs that a plan makes, by their UUIDs.
+func Prepared(p plan.Plan) map[string]Request {
+	requests := map[string]Request{}
+	for _, s := range p.Steps {
+		var a Args
+		if json.Unmarshal(s.Args, &a) == nil && a.Prepare != nil {
+			requests[a.Prepare.UUID] = *a.Prepare
+		}
+	}
+	return requests
+}
+
 // Removes returns the OSD that a plan removes, and false if it removes none, or puts another disk in its place.
 func Removes(p plan.Plan) (id int, only bool) {
 	i := slices.IndexFunc(p.Steps, func(s plan.Step) bool { return s.Kind == kindPurge })
