@@ -33,6 +33,9 @@ func alsoOnKubernetes(plans *cobra.Command) *cobra.Command {
 
 // besideCoordinator runs a verb in a pod, and ends with the verb's exit status.
 func besideCoordinator(cmd *cobra.Command, namespace string, args []string) error {
+	if namespace == "" {
+		return fault.New(fault.Invalid, "--namespace is empty: want the namespace of the CephCluster, such as holdfast-system")
+	}
 	for _, local := range []string{"certs", "endpoints", "data-dir", "root"} {
 		if cmd.Flags().Changed(local) {
 			return fault.New(fault.Invalid, "--namespace and --%s name different clusters: leave one of them out", local)
@@ -56,19 +59,22 @@ func besideCoordinator(cmd *cobra.Command, namespace string, args []string) erro
 	return err
 }
 
-// coordinatorPod names a monitor's pod that is ready. Each monitor's pod has a coordinator, and any coordinator finds the leader.
+// coordinatorPod names a monitor's pod: each has a coordinator, and any coordinator finds the leader. A pod that is ready comes first, because a dead node's
+// containers still count as running. While Ceph has no quorum no pod is ready, and the coordinators may work all the same.
 func coordinatorPod(cmd *cobra.Command, namespace string) (string, error) {
 	listed, err := command.System{}.Run(cmd.Context(), command.Cmd{Name: "kubectl", Args: []string{
 		"--namespace=" + namespace, "get", "pods", "--selector=holdfast.io/kind=mon",
-		`--output=jsonpath={range .items[*]}{.metadata.name}={.status.conditions[?(@.type=="Ready")].status} {end}`,
+		`--output=jsonpath={range .items[*]}{.metadata.name}={.status.phase},{.status.conditions[?(@.type=="Ready")].status} {end}`,
 	}})
 	if err != nil {
 		return "", fmt.Errorf("find the coordinators in the namespace %s: %w", namespace, err)
 	}
-	for pod := range strings.FieldsSeq(string(listed.Stdout)) {
-		if name, ready := strings.CutSuffix(pod, "=True"); ready {
-			return name, nil
+	for _, state := range []string{"=Running,True", "=Running,False"} {
+		for pod := range strings.FieldsSeq(string(listed.Stdout)) {
+			if name, found := strings.CutSuffix(pod, state); found {
+				return name, nil
+			}
 		}
 	}
-	return "", fault.New(fault.Unavailable, "no monitor's pod is ready in the namespace %s: `kubectl get cephcluster --all-namespaces` says where the cluster is, and what it waits for", namespace)
+	return "", fault.New(fault.Unavailable, "no monitor's pod runs in the namespace %s: `kubectl get cephcluster --all-namespaces` says where the cluster is, and what it waits for", namespace)
 }

@@ -13,7 +13,8 @@ func TestPlansOnKubernetesAreAskedForInAReadyPod(t *testing.T) {
 	dir := t.TempDir()
 	const kubectl = `#!/bin/sh
 case "$*" in
-"--namespace=ceph get"*) echo mon-a=False mon-b=True;;
+"--namespace=ceph get"*) echo mon-a=Running,False mon-b=Running,True;;
+"--namespace=no-quorum get"*) echo mon-a=Pending,False mon-c=Running,False;;
 *" get "*) ;;
 *" watch "*) echo it has failed >&2; exit 3;;
 *) echo "$*";;
@@ -29,8 +30,10 @@ esac
 	}{
 		{"plan approve 3f9a -n ceph --token A,B -o json", "--namespace=ceph exec mon-b --container=coordinator -- holdfast plan approve --output=json --token=A,B 3f9a\n", 0},
 		{"-n ceph plan list", "-- holdfast plan list\n", 0},
+		{"plan list -n no-quorum", "exec mon-c ", 0},
+		{"plan list --namespace=", "--namespace is empty", 1},
 		{"plan watch 3f9a -n ceph", "it has failed", 3},
-		{"plan list -n empty", "no monitor's pod is ready in the namespace empty", 1},
+		{"plan list -n empty", "no monitor's pod runs in the namespace empty", 1},
 		{"plan list -n ceph --data-dir /c", "--namespace and --data-dir name different clusters", 1},
 	} {
 		var out strings.Builder
