@@ -148,7 +148,7 @@ func (c *scene) pages() (first, last string) {
 
 // page asks again if the machine was so busy that the supervisor may have given up on a child. Its shortest patience is a second.
 func (c *scene) page() string {
-	for {
+	for range 60 {
 		began, answer := time.Now(), httptest.NewRecorder()
 		c.seen.at = began.Add(-c.age)
 		c.s.watch.last, c.s.watch.counted = c.seen, began
@@ -157,6 +157,8 @@ func (c *scene) page() string {
 			return answer.Body.String()
 		}
 	}
+	c.t.Fatal("the page waits for a child every time")
+	return ""
 }
 
 // cephSays raises one of Ceph's health checks.
