@@ -164,7 +164,7 @@ spec:
       - {apiGroups: [objectbucket.io], apiVersions: ["*"], resources: [objectbucketclaims], operations: [DELETE]}
       - {apiGroups: [apiextensions.k8s.io], apiVersions: [v1], resources: [customresourcedefinitions], operations: [DELETE]}
   matchConditions:
-    - {name: holds, expression: "has(oldObject.metadata.annotations) && 'holdfast.io/holds' in oldObject.metadata.annotations && !('holdfast.io/delete' in oldObject.metadata.annotations)"}
+    - {name: holds, expression: "has(oldObject.metadata.annotations) && 'holdfast.io/holds' in oldObject.metadata.annotations && oldObject.metadata.annotations[?'holdfast.io/delete'].orValue('') != 'yes'"}
     # What goes with its namespace, or with its owner, was decided on there.
     - {name: person, expression: "!request.userInfo.username.startsWith('system:serviceaccount:kube-system:')"}
   validations:

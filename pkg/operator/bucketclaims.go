@@ -304,7 +304,7 @@ func (c *clusters) endBucketClaim(ctx context.Context, s *site, claim *claims.Ob
 		return err
 	}
 	if deletes(claim) {
-		agreed := claim.Annotations[annotationDelete] != ""
+		agreed := mayEnd(claim)
 		err := api.DeleteBucket(ctx, claim.Status.BucketName, agreed)
 		if err != nil && !errors.Is(err, fault.NotFound) && (agreed || !errors.Is(err, fault.Precondition)) {
 			return err
@@ -318,6 +318,3 @@ func (c *clusters) endBucketClaim(ctx context.Context, s *site, claim *claims.Ob
 	}
 	return nil
 }
-
-// annotationDelete is by which a person agrees that what an object holds ends with it.
-const annotationDelete = "holdfast.io/delete"

@@ -90,6 +90,9 @@ func (c *clusters) Reconcile(ctx context.Context, request ctrl.Request) (ctrl.Re
 	}
 	if err != nil || !cluster.DeletionTimestamp.IsZero() {
 		c.observer.forget(request.NamespacedName)
+		if err == nil { // its daemons may still run
+			return ctrl.Result{}, nil
+		}
 		return c.releaseKept(ctx, request.NamespacedName)
 	}
 	status, err := c.advance(ctx, &cluster)

@@ -14,6 +14,12 @@ import (
 	"github.com/holdfast-storage/holdfast/pkg/operator/pods"
 )
 
+// annotationDelete is by which a person agrees that what an object holds ends with it.
+const annotationDelete = "holdfast.io/delete"
+
+// mayEnd reports whether a person has agreed. The policy holdfast-holds of deploy/operator.yaml asks for the same word.
+func mayEnd(object client.Object) bool { return object.GetAnnotations()[annotationDelete] == "yes" }
+
 // releaseKept lets go of the Secret and the ConfigMap that outlive a deleted cluster, if a person has deleted them with the annotation that agrees to it.
 // A deleted namespace alone does not end them. The operator may not watch Secrets, so it looks again as long as one of the two objects is there.
 func (c *clusters) releaseKept(ctx context.Context, cluster client.ObjectKey) (again ctrl.Result, err error) {
@@ -26,7 +32,7 @@ func (c *clusters) releaseKept(ctx context.Context, cluster client.ObjectKey) (a
 		case apierrors.IsNotFound(err):
 		case err != nil:
 			return ctrl.Result{}, fmt.Errorf("read %s: %w", kept.name, err)
-		case kept.object.GetDeletionTimestamp().IsZero() || kept.object.GetAnnotations()[annotationDelete] == "":
+		case kept.object.GetDeletionTimestamp().IsZero() || !mayEnd(kept.object):
 			again.RequeueAfter = restWaits
 		default:
 			if err := c.letGo(ctx, kept.object, pods.FinalizerHolds); err != nil {
@@ -50,10 +56,11 @@ func (c *clusters) letGo(ctx context.Context, object client.Object, finalizer st
 // deleted reports whether an object that has changed waits for its end.
 func deleted(change event.UpdateEvent) bool { return !change.ObjectNew.GetDeletionTimestamp().IsZero() }
 
-// ending says what holds the Secret of a living cluster if somebody has deleted the Secret; otherwise "".
+// ending warns if the Secret of a living cluster will go with the cluster; otherwise it returns "".
 func (id identity) ending() string {
-	if id.secret.DeletionTimestamp.IsZero() {
+	if id.secret.DeletionTimestamp.IsZero() || !mayEnd(id.secret) {
 		return ""
 	}
-	return fmt.Sprintf("the Secret %s is deleted, and stays only as long as this CephCluster: save a copy, because nobody reaches the data without its keys", id.secret.Name)
+	return fmt.Sprintf("the Secret %s is deleted, and stays only as long as this CephCluster. Nobody reaches the data without its keys. To keep it: kubectl -n %s annotate secret %[1]s %[3]s-",
+		id.secret.Name, id.secret.Namespace, annotationDelete)
 }

@@ -15,11 +15,16 @@ import (
 )
 
 func TestTheKeysGoOnlyAfterTheirClusterAndIfAPersonAgrees(t *testing.T) {
-	for what, test := range map[string]struct{ lives, agreed, deleted, goes bool }{
-		"a person deletes all":             {agreed: true, deleted: true, goes: true},
-		"the cluster still needs its keys": {lives: true, agreed: true, deleted: true},
-		"the namespace is deleted":         {deleted: true},
-		"the cluster alone is deleted":     {agreed: true},
+	for what, test := range map[string]struct {
+		consent                       string
+		lives, lingers, deleted, goes bool
+	}{
+		"a person deletes all":                {consent: "yes", deleted: true, goes: true},
+		"a person says no":                    {consent: "no", deleted: true},
+		"the cluster still needs its keys":    {lives: true, consent: "yes", deleted: true},
+		"the cluster waits for its pods' end": {lingers: true, consent: "yes", deleted: true},
+		"the namespace is deleted":            {deleted: true},
+		"the cluster alone is deleted":        {consent: "yes"},
 	} {
 		t.Run(what, func(t *testing.T) {
 			c := bed(t)
@@ -27,12 +32,16 @@ func TestTheKeysGoOnlyAfterTheirClusterAndIfAPersonAgrees(t *testing.T) {
 			if err != nil {
 				t.Fatal(err)
 			}
-			if test.agreed {
-				id.secret.Annotations = map[string]string{annotationDelete: "yes"}
+			if test.consent != "" {
+				id.secret.Annotations = map[string]string{annotationDelete: test.consent}
 				err = c.Update(t.Context(), id.secret)
 			}
 			if test.deleted {
 				err = errors.Join(err, c.Delete(t.Context(), id.secret))
+			}
+			if cluster := theCluster(t, c); test.lingers {
+				cluster.Finalizers = []string{"foregroundDeletion"}
+				err = errors.Join(err, c.Update(t.Context(), cluster))
 			}
 			if !test.lives {
 				err = errors.Join(err, c.Delete(t.Context(), theCluster(t, c)))
@@ -41,14 +50,14 @@ func TestTheKeysGoOnlyAfterTheirClusterAndIfAPersonAgrees(t *testing.T) {
 				t.Fatal(err)
 			}
 			again, err := c.Reconcile(t.Context(), ctrl.Request{NamespacedName: name})
-			if err != nil || again.IsZero() != test.goes {
+			if err != nil || again.IsZero() != (test.goes || test.lingers) {
 				t.Errorf("looks again: %+v, %v", again, err)
 			}
 			now := identity{secret: &corev1.Secret{}}
 			if err := c.Get(t.Context(), client.ObjectKeyFromObject(id.secret), now.secret); apierrors.IsNotFound(err) != test.goes {
 				t.Errorf("the Secret: %v", err)
 			}
-			if test.lives && !strings.Contains(now.ending(), "stays only as long as this CephCluster") {
+			if test.lives && !strings.Contains(now.ending(), "To keep it: kubectl -n holdfast-system annotate secret "+id.secret.Name+" holdfast.io/delete-") {
 				t.Errorf("what holds the Secret: %q", now.ending())
 			}
 		})

@@ -119,7 +119,7 @@ type CephObjectStoreStatus struct {
 	//
 	// +optional
 	Used string `json:"used,omitempty"`
-	// Garbage is how many RADOS objects of deleted data, of up to 4 MiB each, the gateways have yet to remove. If the store is not ready, or the count has failed, it is left out.
+	// Garbage is how many RADOS objects of deleted data, of up to 4 MiB each, the gateways have yet to remove. If gateways are missing, or the count has failed, it is left out.
 	//
 	// +optional
 	Garbage *int `json:"garbage,omitempty"`

@@ -106,8 +106,8 @@ func testDeadDisk(t *testing.T, b bed) {
 	}
 	p := plans[0]
 	t.Logf("%+v", p)
-	if p.Node != cluster.NodeA || p.Copies == "" || p.Lasts == "" {
-		t.Errorf("the plan lacks its node, bytes or time: %+v", p)
+	if p.Node != cluster.NodeA || !strings.Contains(p.What, "(107.4 GB) is not in the node any more") || p.Copies != "0 B" {
+		t.Errorf("want the node, the disk, and no data left to move: %+v", p)
 	}
 	shown, err := b.plugin(t, "plan", "approve", p.ID)
 	consent := regexp.MustCompile(`--token \S+|--yes`).FindString(fmt.Sprint(shown, err))

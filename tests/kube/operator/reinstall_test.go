@@ -81,6 +81,14 @@ func TestReinstall(t *testing.T) {
 			b.push(t, "new")
 			b.startWriters(t) // on a new volume
 		}},
+		{"keys that are deleted under their cluster stay, and the status says so", func(t *testing.T, b bed) {
+			b.kubectl(t, "annotate", "secret/ceph-identity", "holdfast.io/delete=yes")
+			b.kubectl(t, "delete", "secret/ceph-identity", "--wait=false")
+			eventually(t, "a warning", func() (bool, string) {
+				task := b.status(t, "task")
+				return strings.Contains(task, "stays only as long as this CephCluster"), task
+			})
+		}},
 	})
 }
 

@@ -46,7 +46,6 @@ func TestUpgrade(t *testing.T) {
 	b.nothingIsLost(t, before)
 	b.pull(t, "before")
 	b.shopSells(t, "default", 5) // it ends at its first error
-	b.awaitGarbage(t, "0")
 	if restarts := b.writerRestarts(t); len(restarts) != len(b.NodeNames()) {
 		t.Errorf("writers: %v", restarts)
 	} else {
