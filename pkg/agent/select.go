@@ -135,11 +135,11 @@ func (a *Agent) takeSelected(ctx context.Context, s *looked) error {
 		}
 	}
 	left = append(left, a.disksUnplanned()...)
-	if a.TellLeft != nil && (s.told == nil || !slices.Equal(s.told, left)) {
+	if a.TellLeft != nil && (now.Sub(s.toldAt) >= tellEvery || !slices.Equal(s.told, left)) {
 		if err := a.TellLeft(ctx, left); err != nil {
 			return errors.Join(append(errs, fmt.Errorf("tell the cluster which disks become no OSDs: %w", err))...)
 		}
-		s.told = left
+		s.told, s.toldAt = left, now
 	}
 	return errors.Join(errs...)
 }
@@ -164,13 +164,17 @@ func (a *Agent) takeOrLeave(ctx context.Context, id storage.DiskID, plans []ledg
 	return nil
 }
 
+// tellEvery is how often the cluster hears of the same disks again: monitors that were made anew have forgotten them.
+const tellEvery = time.Minute
+
 // looked is what is remembered of the disks from one look to the next.
 type looked struct {
-	free  sightings
-	told  []osd.Left
-	tries tries
-	early bool // the disks, or the health of a free one, were not known yet
-	soons int
+	free   sightings
+	told   []osd.Left
+	toldAt time.Time
+	tries  tries
+	early  bool // the disks, or the health of a free one, were not known yet
+	soons  int
 }
 
 // An agent that begins knows its disks and their health within seconds.
