@@ -123,7 +123,7 @@ func longer() []part {
 			run:   []command{test("-timeout 2h -run TestPower$|TestLosses$|TestLostMonitors$|TestLostKubernetes$|TestTakeover$", "./tests/kube/operator")},
 		},
 		{
-			name: "operator", minutes: 52, cores: 1, holds: "kubernetes",
+			name: "operator", minutes: 60, cores: 1, holds: "kubernetes",
 			shows: "Ceph on three nodes of Kubernetes: reinstallation beside an old cluster, files in the wrong order, pods deleted at random, drains, a node that is lost, Ceph 18 and its upgrade to 20, encrypted connections, the network of the nodes",
 			run:   []command{test("-timeout 2h -skip TestCephOnKubernetes$|TestPower$|TestLosses$|TestLostMonitors$|TestLostKubernetes$|TestTakeover$", "./tests/kube/operator")},
 		},
