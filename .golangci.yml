@@ -1,6 +1,6 @@
 version: "2"
 run:
-  timeout: 1h # beside tests it gets what time they leave
+  timeout: 1h # when tests run concurrently, the linter gets only the leftover CPU time
   build-tags: [pacific, ceph_preview]
 linters:
   enable:
@@ -36,12 +36,12 @@ linters:
         - (*github.com/ceph/go-ceph/rbd.Image).Close
     gosec:
       excludes:
-        - G104 # errcheck says it better
-        - G115 # sizes are checked where they come in
-        - G204 # running programs by variable arguments is this program's trade
-        - G301 # directories that everybody may list
+        - G104 # errcheck covers this better
+        - G115 # sizes are validated on input
+        - G204 # running commands with variable arguments is this program's purpose
+        - G301 # world-readable directories
         - G302
-        - G304 # files by variable names, likewise
+        - G304 # so is opening files by variable names
         - G306
         - G703 # paths come from root's own command line
         - G702

@@ -1,19 +1,20 @@
-# `make` lists what there is. Every target installs what it needs.
+# `make` lists the targets. Every target installs its own dependencies.
 SHELL := /bin/bash
 .DEFAULT_GOAL := help
 
-# go-ceph is compiled for the Ceph release of Debian 12 (16.2); what newer clusters add
-# is found out at run time.
+# go-ceph is compiled for the Ceph release of Debian 12 (16.2). Features of newer clusters are detected at run time.
 export GOFLAGS := -tags=pacific,ceph_preview -buildvcs=false
 VERSION ?= $(shell git describe --tags --always --dirty 2>/dev/null || echo dev)
 LDFLAGS := -s -w -X main.version=$(VERSION)
-# A version of a release as it is; between releases, the time of the commit, so that a newer package is an upgrade.
+# A release uses its version unchanged. Other builds use the commit time, so that a newer package is an upgrade.
 DEB_VERSION ?= $(or $(patsubst v%,%,$(filter v0% v1% v2% v3%,$(VERSION))),0~git$(shell TZ=UTC git log -1 --date=format-local:%Y%m%d%H%M%S --format=%cd.%h 2>/dev/null))
 TOOLS   := $(CURDIR)/.work/bin
-# Beside Go's cache, so that a fresh checkout at the same path lints only what has changed. Findings name their files by path: each path has its own.
+# The lint cache is next to Go's cache, so that a fresh checkout at the same path lints only what changed.
+# Cached findings contain file paths, so each checkout path has its own cache.
 LINTED  := $(or $(XDG_CACHE_HOME),$(HOME)/.cache)/holdfast/lint$(subst /,-,$(CURDIR))
 
 GOLANGCI_LINT := github.com/golangci/golangci-lint/v2/cmd/golangci-lint@v2.12.0
+ACTIONLINT    := github.com/rhysd/actionlint/cmd/actionlint@v1.7.12
 GOVULNCHECK   := golang.org/x/vuln/cmd/govulncheck@v1.1.4
 
 .PHONY: help deps build deb generate lint vuln test-unit test test-long test-again bench demo demo-kube image clean
@@ -44,12 +45,13 @@ deb: build ## write a Debian package of both programs here; built on Debian 12, 
 generate: ## make generated files anew (the test run fails on a difference)
 	go generate ./...
 
-image: build ## write the container image of both programs to .work/holdfast-image.tar, with Ceph 20 (CEPH=16, 18 or 20 chooses)
+image: build ## write the container image of the three programs to .work/holdfast-image.tar, with Ceph 20 (CEPH=16, 18 or 20 chooses)
 	@tests/deps.sh test
 	go run ./images/build -max-age 24h $(if $(CEPH),-ceph $(CEPH)) -out .work/holdfast-image.tar
 
 ##@ Check
-lint: $(TOOLS)/golangci-lint ## run golangci-lint and look for known vulnerabilities
+lint: $(TOOLS)/golangci-lint $(TOOLS)/actionlint ## run actionlint and golangci-lint, and look for known vulnerabilities
+	$(TOOLS)/actionlint .github/workflows/*.yaml
 	GOLANGCI_LINT_CACHE=$(LINTED) $(TOOLS)/golangci-lint run ./...
 	@$(MAKE) --no-print-directory vuln
 
@@ -57,10 +59,14 @@ vuln: $(TOOLS)/govulncheck ## look for known vulnerabilities (needs the vulnerab
 	@$(TOOLS)/govulncheck ./... || { code=$$?; [ $$code = 3 ] && exit 3; \
 	  echo "govulncheck: not run to its end (no vulnerability database here?), exit status $$code"; }
 
+# With CI=true, which GitHub sets, a test that needs root or a cluster fails instead of being skipped.
+# The state directory of `make test` is owned by root, so unit tests use their own.
+UNIT_ENV := CI= HOLDFAST_TEST_STATE=/var/tmp/hf-unit-$(shell id -u)
+
 test-unit: ## tests without root and without a cluster, with the race detector
-	@tests/deps.sh test
-	go test -race -timeout 30m $$(go list ./... | grep -v /tests/) ./tests/arch
-	go test -timeout 30m ./pkg/placement
+	@tests/deps.sh unit
+	$(UNIT_ENV) go test -race -timeout 30m $$(go list ./... | grep -v /tests/) ./tests/arch
+	$(UNIT_ENV) go test -timeout 30m ./pkg/placement
 
 test: ## everything once, on real Ceph, User Mode Linux and Kubernetes (as root); PARTS="volumes uml" runs some parts
 	@tests/deps.sh test
@@ -80,6 +86,7 @@ bench: build ## ratios to bare librbd and the manager, of disk images to cp and 
 	go test -run '^$$' -benchtime 1x -timeout 30m -bench Crushtool ./pkg/crush
 	go test -run '^$$' -benchtime 1x -timeout 1h -bench 'Balance|Change' ./pkg/placement
 	@tests/bench.sh
+	@tests/idle.sh
 	go test -run '^$$' -bench Commits -benchtime 1x ./pkg/coordinator/raftnode
 	go test -run '^$$' -bench Memory -benchtime 1x ./pkg/coordinator/fsm
 	go test -run '^$$' -bench 'Recovery|Watchers' -benchtime 1x -timeout 20m ./tests/coordinator
@@ -90,6 +97,9 @@ clean: ## remove what building made
 
 $(TOOLS)/golangci-lint: Makefile
 	GOFLAGS=-buildvcs=false GOBIN=$(TOOLS) CGO_ENABLED=0 go install $(GOLANGCI_LINT)
+
+$(TOOLS)/actionlint: Makefile
+	GOFLAGS=-buildvcs=false GOBIN=$(TOOLS) CGO_ENABLED=0 go install $(ACTIONLINT)
 
 $(TOOLS)/govulncheck: Makefile
 	GOFLAGS=-buildvcs=false GOBIN=$(TOOLS) CGO_ENABLED=0 go install $(GOVULNCHECK)

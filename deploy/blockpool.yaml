@@ -2,4 +2,4 @@
 apiVersion: holdfast.io/v1alpha1
 kind: CephBlockPool
 metadata: {name: rbd, namespace: holdfast-system}
-spec: {} # copies follow the disks and nodes that there are
+spec: {} # the replica count adapts to the available disks and nodes

@@ -1,4 +1,4 @@
-// Package deploy holds the manifests that the operator applies by itself.
+// Package deploy embeds the manifests that the operator applies.
 package deploy
 
 import "embed"
@@ -10,7 +10,7 @@ import "embed"
 //go:embed csi/attach.yaml csi/node.yaml csi/rbd/controller.yaml csi/cephfs/controller.yaml
 var CSI embed.FS
 
-// Names in the manifests that whoever applies them may replace.
+// Names in the manifests that the caller may replace.
 const (
 	Image     = "holdfast:dev"
 	Namespace = "holdfast-system"

@@ -1,6 +1,6 @@
 # Installs Holdfast's CSI services:  kubectl apply -k deploy/
-# Snapshots need deploy/snapshots first, or what the cluster has of that already.
-# The cluster map and the Ceph keys come apart: docs/kubernetes.md.
+# Snapshots require deploy/snapshots first, unless the cluster already has the snapshot CRDs and controller.
+# The cluster map and the Ceph keys are installed separately: see docs/kubernetes.md.
 apiVersion: kustomize.config.k8s.io/v1beta1
 kind: Kustomization
 resources:
@@ -14,13 +14,13 @@ resources:
   - csi/cephfs/controller.yaml
   - csi/cephfs/storageclass.yaml
   - csi/cephfs/snapshotclass.yaml
-# Disks of nodes with the label holdfast.io/disks=true become storage stacks, by plans that somebody approves.
+# Builds storage stacks from the disks of nodes labeled holdfast.io/disks=true, once an administrator approves the plan.
 #  - node/agent.yaml
-# Which blocks of a snapshot to copy, for backup tools; needs a certificate first: docs/kubernetes.md.
+# Changed block tracking for backup tools; requires a certificate first: see docs/kubernetes.md.
 # components: [csi/rbd/snapshot-metadata]
-# Snapshots of several volumes at one moment; needs deploy/group-snapshots first.
+# Point-in-time snapshots of several volumes; requires deploy/group-snapshots first.
 # components: [csi/group-snapshots]
-# Your own build or registry: set newName and newTag.
+# To use your own build or registry, set newName and newTag.
 images:
   - name: holdfast
     newName: holdfast

@@ -1,5 +1,5 @@
-# Who reaches the daemons of a Ceph cluster that the operator made: Ceph's ports, from pods and from private networks, and nothing else. Optional; your
-# network plug-in must enforce NetworkPolicies. Nodes mount volumes themselves: if yours have public addresses, add their network.
+# Optional. Restricts ingress to the daemons of an operator-managed Ceph cluster: only Ceph's ports, from pods and private networks.
+# Your network plugin must enforce NetworkPolicies. Nodes mount volumes directly, so if yours have public addresses, add their network.
 #   kubectl apply -f deploy/network-policies.yaml
 apiVersion: networking.k8s.io/v1
 kind: NetworkPolicy
@@ -18,7 +18,7 @@ spec:
         - {port: 3300} # monitors
         - {port: 6789}
         - {port: 7480} # coordinators
-        - {port: 9285} # their metrics
+        - {port: 9285} # coordinator metrics
 ---
 apiVersion: networking.k8s.io/v1
 kind: NetworkPolicy
@@ -37,7 +37,7 @@ spec:
         - ipBlock: {cidr: fc00::/7}
       ports: [{port: 6800, endPort: 7568}]
 ---
-# Gateways for S3: anybody who reaches the cluster's network, since clients sign what they ask.
+# S3 gateways accept any client that can reach the cluster network, because clients sign their requests.
 apiVersion: networking.k8s.io/v1
 kind: NetworkPolicy
 metadata: {name: holdfast-gateways, namespace: holdfast-system}
@@ -46,7 +46,7 @@ spec:
   policyTypes: [Ingress]
   ingress: [{ports: [{port: 8080}, {port: 8443}]}]
 ---
-# The operator is asked by nobody, and the CSI controllers for their metrics alone.
+# The operator accepts no connections. The CSI controllers accept only metrics scrapes.
 apiVersion: networking.k8s.io/v1
 kind: NetworkPolicy
 metadata: {name: holdfast-others, namespace: holdfast-system}

@@ -1,11 +1,12 @@
-# Buckets for S3 on the Ceph cluster of deploy/cluster.yaml. What it waits for:  kubectl -n holdfast-system get cephobjectstore
+# An S3 object store on the Ceph cluster of deploy/cluster.yaml. To check its progress:  kubectl -n holdfast-system get cephobjectstore
 apiVersion: holdfast.io/v1alpha1
 kind: CephObjectStore
 metadata: {name: objects, namespace: holdfast-system}
 spec:
   gateway: {instances: 2}
 ---
-# For ObjectBucketClaims. When a claim is deleted, its bucket goes, too. If that has objects, Kubernetes refuses until you agree.
+# For ObjectBucketClaims. Deleting a claim also deletes its bucket. If the bucket contains objects, Kubernetes denies the deletion
+# until you confirm it.
 apiVersion: storage.k8s.io/v1
 kind: StorageClass
 metadata: {name: holdfast-bucket}

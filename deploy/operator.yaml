@@ -1,5 +1,5 @@
-# The operator, for Kubernetes 1.30 or newer: it makes Ceph clusters of CephCluster objects. Needs deploy/common.yaml.
-# It runs the CSI services too, and gives its own image to all that it makes.
+# The operator creates Ceph clusters from CephCluster objects. Requires Kubernetes 1.30 or newer, and deploy/common.yaml.
+# It also runs the CSI services. Every workload that it creates uses the operator's own image.
 apiVersion: v1
 kind: ServiceAccount
 metadata: {name: holdfast-operator, namespace: holdfast-system}
@@ -9,32 +9,36 @@ kind: ClusterRole
 metadata: {name: holdfast-operator}
 rules:
   - apiGroups: [""]
-    resources: [nodes, persistentvolumes] # where monitors may run; what would be lost with a cluster
+    resources: [nodes, persistentvolumes] # to place monitors, and to find the volumes that deleting a cluster would destroy
     verbs: [get, list, watch]
   - apiGroups: [""]
-    resources: [nodes] # one taint of dead nodes: the policy holdfast-taints refuses all else
+    resources: [nodes] # to set one taint on dead nodes; the policy holdfast-taints denies other changes
     verbs: [patch]
+  - apiGroups: [""]
+    resources: [pods] # to check that a node has room before it adds resource requests to a running daemon
+    verbs: [list]
   - apiGroups: [storage.k8s.io]
-    resources: [volumeattachments] # which volumes a dead node has
+    resources: [volumeattachments] # to find the volumes attached to a dead node
     verbs: [list]
   - apiGroups: [""]
-    resources: [namespaces] # its own, to note that it holds the cluster's keys
+    resources: [namespaces] # to annotate its own namespace as containing the cluster's keys
     resourceNames: [holdfast-system]
     verbs: [get, patch]
   - apiGroups: [objectbucket.io]
-    resources: [objectbucketclaims] # of buckets, in all namespaces
+    resources: [objectbucketclaims] # in all namespaces
     verbs: [get, list, watch, patch]
   - apiGroups: [objectbucket.io]
     resources: [objectbucketclaims/status]
     verbs: [patch]
   - apiGroups: [objectbucket.io]
-    resources: [objectbucketclaims/finalizers] # to own what is made for them
+    resources: [objectbucketclaims/finalizers] # to set owner references on the objects created for a claim
     verbs: [update]
   - apiGroups: [storage.k8s.io]
-    resources: [storageclasses] # which object store a claim is for
+    resources: [storageclasses] # to find a claim's object store
     verbs: [get]
   - apiGroups: [""]
-    resources: [secrets, configmaps] # how to use a claimed bucket: the policy holdfast-claims refuses all others. It reads none
+    # Connection details of claimed buckets. The policy holdfast-claims denies all others. This rule gives no read access.
+    resources: [secrets, configmaps]
     verbs: [create, delete]
 ---
 apiVersion: rbac.authorization.k8s.io/v1
@@ -51,42 +55,40 @@ rules:
     resources: [cephclusters, cephblockpools, cephfilesystems, cephfilesystemsubvolumegroups, cephclients, cephobjectstores, cephobjectstoreusers]
     verbs: [get, list, watch]
   - apiGroups: [holdfast.io]
-    resources: [cephclusters, cephfilesystems, cephobjectstores, cephobjectstoreusers] # to note what they hold
+    # to record in an annotation which data depends on them
+    resources: [cephclusters, cephfilesystems, cephobjectstores, cephobjectstoreusers]
     verbs: [patch]
   - apiGroups: [holdfast.io]
     resources: [cephclusters/status, cephblockpools/status, cephfilesystems/status, cephfilesystemsubvolumegroups/status, cephclients/status, cephobjectstores/status, cephobjectstoreusers/status]
     verbs: [patch]
   - apiGroups: [holdfast.io]
-    resources: [cephclusters/finalizers, cephfilesystems/finalizers, cephclients/finalizers, cephobjectstores/finalizers, cephobjectstoreusers/finalizers] # to own what is made for them
+    # To set owner references on the objects created for these resources.
+    resources: [cephclusters/finalizers, cephfilesystems/finalizers, cephclients/finalizers, cephobjectstores/finalizers, cephobjectstoreusers/finalizers]
     verbs: [update]
   - apiGroups: [apps]
     resources: [deployments, daemonsets]
     verbs: [get, list, watch, create, patch]
   - apiGroups: [apps]
-    resources: [deployments] # of daemons that are no longer wanted
-    verbs: [delete]
-  - apiGroups: [apps]
-    resources: [daemonsets] # of deploy/node/agent.yaml, in whose place the cluster's agents come
-    resourceNames: [holdfast-agent]
+    resources: [deployments, daemonsets] # to remove daemons that are no longer needed, and the agents of deleted nodes
     verbs: [delete]
   - apiGroups: [""]
     resources: [services]
-    verbs: [get, list, watch, create, patch, delete] # of monitors that were replaced
+    verbs: [get, list, watch, create, patch, delete] # delete: the Services of replaced monitors
   - apiGroups: [""]
-    resources: [secrets] # each by its name: it neither lists nor watches them
+    resources: [secrets] # accessed by name only: no list or watch
     verbs: [get, create, patch]
   - apiGroups: [""]
-    resources: [configmaps] # by these it finds what a deleted cluster has left
+    resources: [configmaps] # to find the leftovers of a deleted cluster
     verbs: [get, list, watch, create, patch]
   - apiGroups: [""]
-    resources: [pods] # its own, for the image; those that keep a node from being drained
+    resources: [pods] # to read its own image, and to find pods that block a node drain
     verbs: [get, list]
   - apiGroups: [policy]
-    resources: [poddisruptionbudgets] # by which nodes are drained one at a time
+    resources: [poddisruptionbudgets] # so that nodes are drained one at a time
     verbs: [list, create, patch, delete]
   - apiGroups: [""]
-    resources: [events]
-    verbs: [create, patch]
+    resources: [events] # list: only Events report why some pods are not created or do not start
+    verbs: [list, create, patch]
   - apiGroups: [events.k8s.io]
     resources: [events]
     verbs: [create, patch]
@@ -100,7 +102,7 @@ metadata: {name: holdfast-operator, namespace: holdfast-system}
 roleRef: {apiGroup: rbac.authorization.k8s.io, kind: Role, name: holdfast-operator}
 subjects: [{kind: ServiceAccount, name: holdfast-operator, namespace: holdfast-system}]
 ---
-# Events on nodes, which have no namespace, are in this one.
+# Nodes have no namespace, so their events go to the default namespace.
 apiVersion: rbac.authorization.k8s.io/v1
 kind: Role
 metadata: {name: holdfast-operator, namespace: default}
@@ -122,7 +124,7 @@ metadata:
   namespace: holdfast-system
   labels: {app.kubernetes.io/name: holdfast-operator, app.kubernetes.io/part-of: holdfast}
 spec:
-  replicas: 2 # one works, one waits to take over
+  replicas: 2 # one leader, one standby
   selector: {matchLabels: {app.kubernetes.io/name: holdfast-operator}}
   template:
     metadata:
@@ -131,7 +133,8 @@ spec:
       serviceAccountName: holdfast-operator
       priorityClassName: system-cluster-critical
       securityContext: {runAsNonRoot: true, runAsUser: 65534, runAsGroup: 65534, seccompProfile: {type: RuntimeDefault}}
-      tolerations: # after a drain both pods may be on one node: if that dies, they begin anew on another one soon, and not after five minutes
+      # After a drain, both pods may be on one node. If that node fails, reschedule them after 20 seconds instead of five minutes.
+      tolerations:
         - {key: node.kubernetes.io/not-ready, operator: Exists, effect: NoExecute, tolerationSeconds: 20}
         - {key: node.kubernetes.io/unreachable, operator: Exists, effect: NoExecute, tolerationSeconds: 20}
       affinity:
@@ -150,8 +153,8 @@ spec:
           securityContext: {allowPrivilegeEscalation: false, readOnlyRootFilesystem: true, capabilities: {drop: [ALL]}}
           resources: {requests: {cpu: 20m, memory: 64Mi}}
 ---
-# What data depends on is not deleted by accident. The annotation holdfast.io/holds says what an object holds, and the operator keeps it up to date.
-# To delete the object all the same:  kubectl annotate KIND NAME holdfast.io/delete=yes
+# Protects objects that data depends on from accidental deletion. The operator maintains the annotation holdfast.io/holds,
+# which describes that data. To delete such an object anyway:  kubectl annotate KIND NAME holdfast.io/delete=yes
 apiVersion: admissionregistration.k8s.io/v1
 kind: ValidatingAdmissionPolicy
 metadata: {name: holdfast-holds}
@@ -165,7 +168,7 @@ spec:
       - {apiGroups: [apiextensions.k8s.io], apiVersions: [v1], resources: [customresourcedefinitions], operations: [DELETE]}
   matchConditions:
     - {name: holds, expression: "has(oldObject.metadata.annotations) && 'holdfast.io/holds' in oldObject.metadata.annotations && oldObject.metadata.annotations[?'holdfast.io/delete'].orValue('') != 'yes'"}
-    # What goes with its namespace, or with its owner, was decided on there.
+    # Exempt cascading deletions: the policy already checked the deletion of the namespace or the owner.
     - {name: person, expression: "!request.userInfo.username.startsWith('system:serviceaccount:kube-system:')"}
   validations:
     - expression: "false"
@@ -178,8 +181,30 @@ kind: ValidatingAdmissionPolicyBinding
 metadata: {name: holdfast-holds}
 spec: {policyName: holdfast-holds, validationActions: [Deny]}
 ---
-# Rights to a node are rights to all of it. The operator uses them for the taint node.kubernetes.io/out-of-service
-# alone, and only if spec.disruptionManagement.taintOutOfServiceAfter of a CephCluster asks for it.
+# Refuses new objects that the operator would ignore or could not run. Existing objects can still be updated and deleted.
+apiVersion: admissionregistration.k8s.io/v1
+kind: ValidatingAdmissionPolicy
+metadata: {name: holdfast-objects}
+spec:
+  failurePolicy: Fail
+  matchConstraints:
+    resourceRules:
+      - {apiGroups: [holdfast.io], apiVersions: ["*"], resources: ["*"], operations: [CREATE]}
+  validations:
+    - expression: "request.namespace == 'holdfast-system'"
+      messageExpression: >-
+        'metadata.namespace: the operator watches only holdfast-system and would ignore a ' + request.kind.kind + ' in ' +
+        request.namespace + ': create it in holdfast-system'
+    - expression: "request.kind.kind != 'CephCluster' || object.metadata.name.matches('^[a-z][^.]*$')"
+      message: "metadata.name: the names of Services start with it, so it must start with a letter and contain no dots"
+---
+apiVersion: admissionregistration.k8s.io/v1
+kind: ValidatingAdmissionPolicyBinding
+metadata: {name: holdfast-objects}
+spec: {policyName: holdfast-objects, validationActions: [Deny]}
+---
+# RBAC cannot limit a patch to one field of a node, so this policy does. The operator changes only the taint
+# node.kubernetes.io/out-of-service, and only if a CephCluster sets spec.disruptionManagement.taintOutOfServiceAfter.
 apiVersion: admissionregistration.k8s.io/v1
 kind: ValidatingAdmissionPolicy
 metadata: {name: holdfast-taints}
@@ -207,8 +232,8 @@ kind: ValidatingAdmissionPolicyBinding
 metadata: {name: holdfast-taints}
 spec: {policyName: holdfast-taints, validationActions: [Deny]}
 ---
-# A claim of a bucket may be in any namespace, and so may the Secret and the ConfigMap that say how to use the bucket. Outside of its own namespace the
-# operator makes and deletes these alone: they have their claim's name, and go with it.
+# An ObjectBucketClaim can be in any namespace, along with the Secret and ConfigMap that contain the bucket's connection details.
+# Outside its own namespace, the operator may create and delete only those two. They have the claim's name and are deleted with it.
 apiVersion: admissionregistration.k8s.io/v1
 kind: ValidatingAdmissionPolicy
 metadata: {name: holdfast-claims}
@@ -234,8 +259,9 @@ kind: ValidatingAdmissionPolicyBinding
 metadata: {name: holdfast-claims}
 spec: {policyName: holdfast-claims, validationActions: [Deny]}
 ---
-# To change an object is not to approve its plans. A new token in the annotation holdfast.io/approve, and the field that approves removals beforehand,
-# need the verb "approve" on the object. Administrators of Kubernetes have every verb; others get it by the Role holdfast-approver.
+# Permission to edit an object does not include approving its plans. Adding a token to the annotation holdfast.io/approve, or enabling
+# spec.removeOSDsIfOutAndSafeToRemove (which approves removals in advance), requires the verb "approve" on the object.
+# Cluster administrators have every verb. Other users need the Role holdfast-approver.
 apiVersion: admissionregistration.k8s.io/v1
 kind: ValidatingAdmissionPolicy
 metadata: {name: holdfast-approvals}
@@ -254,7 +280,7 @@ spec:
       reason: Forbidden
       messageExpression: >-
         (variables.approves ? 'the annotation holdfast.io/approve' : 'spec.removeOSDsIfOutAndSafeToRemove') + ' approves plans, and ' +
-        request.userInfo.username + ' lacks the right to that: ask an administrator for the Role holdfast-approver'
+        request.userInfo.username + ' lacks the permission for it: ask an administrator for the Role holdfast-approver'
 ---
 apiVersion: admissionregistration.k8s.io/v1
 kind: ValidatingAdmissionPolicyBinding
@@ -267,4 +293,4 @@ metadata: {name: holdfast-approver, namespace: holdfast-system}
 rules:
   - apiGroups: [holdfast.io]
     resources: [cephclusters, cephblockpools, cephfilesystems, cephobjectstores]
-    verbs: [approve] # beside a right to change the objects, which this Role does not give
+    verbs: [approve] # the user also needs permission to edit the objects, which this Role does not grant

@@ -1,16 +1,16 @@
-# Looks whether the nodes are fit for a Ceph cluster, by `holdfast preflight` in one pod a node. It changes nothing on them.
-#   kubectl get nodes                                # set completions and parallelism below to their number, and image to your registry's
+# Checks whether the nodes can run a Ceph cluster, by running `holdfast preflight` in one pod per node. It does not modify the nodes.
+#   kubectl get nodes    # below, set completions and parallelism to the node count, and image to the one in your registry
 #   kubectl apply -f deploy/common.yaml -f deploy/preflight.yaml
 #   kubectl -n holdfast-system logs --tail=-1 --selector app.kubernetes.io/name=holdfast-preflight
 #   kubectl delete -f deploy/preflight.yaml
-# The Job fails if a node has a blocker; its pods stay for their logs. To learn whether full packets get from node to node, add
+# If a node has a blocker, the Job fails. Its pods are kept for their logs. To test whether full-size packets pass between nodes, add
 # --peer ADDRESS for each node.
 #
-# What it needs, and why:
-#   privileged          only such containers may open disks, by which blank ones are told from others; it reads them
-#   hostNetwork         the node's interfaces, its ports and who has them
-#   /host, read-only    the node's root, with its /proc, /sys and /dev
-# It has no rights in Kubernetes, and no token.
+# Required privileges and mounts:
+#   privileged          only privileged containers can open disks; the check reads them to find the blank ones
+#   hostNetwork         the node's interfaces and ports, and the processes that use the ports
+#   /host, read-only    the node's root file system, with its /proc, /sys and /dev
+# The Job has no RBAC permissions and no service account token.
 apiVersion: batch/v1
 kind: Job
 metadata:
@@ -21,7 +21,7 @@ spec:
   completions: 3
   parallelism: 3
   completionMode: Indexed
-  backoffLimitPerIndex: 0 # a node with a blocker is not asked again, and does not end the pods of others
+  backoffLimitPerIndex: 0 # a node with a blocker is not retried, and its failure does not stop the other nodes' pods
   template:
     metadata:
       labels: {app.kubernetes.io/name: holdfast-preflight, app.kubernetes.io/part-of: holdfast}
@@ -40,7 +40,7 @@ spec:
         - name: preflight
           image: holdfast:dev
           imagePullPolicy: IfNotPresent
-          # It stays for a moment: a pod that has ended no longer counts for the constraint above, and the next one could get its node.
+          # Sleep before exiting: a finished pod no longer counts for the constraint above, so the next pod could land on the same node.
           command: [sh, -c, 'echo "node $NODE"; holdfast preflight --root /host "$@" 2>&1; code=$?; sleep 10; exit $code', preflight]
           args: []
           env:

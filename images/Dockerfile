@@ -1,8 +1,8 @@
-# The same image for people who have a container engine. The project's own tests make it with
-# `go run ./images/build` (no engine needed), so this file is not exercised by them.
+# Builds the image with a container engine. The project's tests build the same image with
+# `go run ./images/build` (no engine needed), so they do not exercise this file.
 #
 #   docker build -f images/Dockerfile -t holdfast:dev .
-# The Debian with the Ceph that is wanted: bookworm has 16, trixie 18, forky 20.
+# The Debian release selects the Ceph version: bookworm has 16, trixie 18, forky 20.
 ARG DEBIAN=forky
 FROM debian:${DEBIAN} AS base
 COPY images/packages.txt /tmp/packages.txt

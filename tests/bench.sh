@@ -1,5 +1,5 @@
 #!/usr/bin/env bash
-# `make bench`: brings a cluster up, measures, takes it down.
+# `make bench`: starts a cluster, runs the benchmarks, and stops the cluster.
 set -euo pipefail
 cd "$(dirname "$0")/.."
 

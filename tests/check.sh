@@ -1,11 +1,11 @@
 #!/usr/bin/env bash
-# Fails where a file is not formatted, or where `make generate` changes one.
+# Fails if a file is not formatted, or if `make generate` changes a file.
 set -euo pipefail
 cd "$(dirname "$0")/.."
 
 unformatted=$(gofmt -l cmd csi images pkg tests)
 [ -z "$unformatted" ] || { echo "error: run gofmt -w on $unformatted" >&2; exit 1; }
-changes() { { git status --porcelain; git diff; } 2>/dev/null || true; } # none outside of a repository
+changes() { { git status --porcelain; git diff; } 2>/dev/null || true; } # empty outside a git repository
 before=$(changes)
 make --no-print-directory generate
 [ "$(changes)" = "$before" ] || { echo "error: make generate changes files: commit them" >&2; exit 1; }

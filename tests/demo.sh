@@ -1,6 +1,6 @@
 #!/usr/bin/env bash
-# `make demo`: the single-machine cluster, one RBD and one CephFS volume, and what can be
-# done with them. Every command is shown before it runs, so that it can be typed again.
+# `make demo`: demonstrates the single-machine cluster with one RBD and one CephFS volume.
+# Each command is printed before it runs, so that the user can repeat it.
 set -euo pipefail
 cd "$(dirname "$0")/.."
 
@@ -16,7 +16,7 @@ hf() { run holdfast --data-dir "$dir" "$@"; }
 say "A whole Ceph cluster on this machine: monitor, manager, three OSDs, MDS, CSI services"
 hf up
 
-for volume in disk shared; do  # left over from a demo that was cut off
+for volume in disk shared; do  # left over from an interrupted demo
   if holdfast --data-dir "$dir" volume show "$volume" >/dev/null 2>&1; then
     holdfast --data-dir "$dir" volume umount "$volume"
     holdfast --data-dir "$dir" volume delete "$volume" --yes

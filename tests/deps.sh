@@ -1,7 +1,8 @@
 #!/usr/bin/env bash
-# Installs the Debian packages that are missing: `deps.sh build` those that building
-# needs, `deps.sh deb` those of `make deb` too, `deps.sh run` those of a single-machine cluster too, `deps.sh test` all of them.
-# With everything there it does nothing.
+# Installs missing Debian packages. `deps.sh build` installs the build dependencies, `deps.sh deb` also those of `make deb`,
+# `deps.sh run` also those of a single-machine cluster, `deps.sh unit` all of them,
+# and `deps.sh test` also a kernel for the test guests.
+# If everything is installed, it does nothing.
 set -euo pipefail
 
 build=(gcc libc6-dev libcephfs-dev libprotobuf-dev librados-dev librbd-dev make protobuf-compiler)
@@ -15,8 +16,8 @@ case "${1:-test}" in
   build) want=("${build[@]}") ;;
   deb) want=("${build[@]}" dpkg-dev) ;;
   run) want=("${build[@]}" "${run[@]}") ;;
-  test) want=("${build[@]}" "${run[@]}" "${test[@]}" dpkg-dev) ;;
-  *) echo "usage: deps.sh build|deb|run|test" >&2; exit 2 ;;
+  unit | test) want=("${build[@]}" "${run[@]}" "${test[@]}" dpkg-dev) ;;
+  *) echo "usage: deps.sh build|deb|run|unit|test" >&2; exit 2 ;;
 esac
 
 missing=()
@@ -24,7 +25,7 @@ for package in "${want[@]}"; do
   state=$(dpkg-query -W -f='${db:Status-Abbrev}' "$package" 2>/dev/null || true)
   [ "${state:0:2}" = ii ] || missing+=("$package")
 done
-kernel() { [ "${1:-test}" != test ] || "${BASH_SOURCE%/*}/uml/kernel.sh"; } # for the guests of tests
+kernel() { [ "${1:-test}" != test ] || "${BASH_SOURCE%/*}/uml/kernel.sh"; } # for the test guests
 if [ ${#missing[@]} = 0 ]; then kernel "$@"; exit; fi
 
 install=(apt-get --option Acquire::Retries=5 install --yes --quiet --no-install-recommends "${missing[@]}")
@@ -34,7 +35,7 @@ if [ "$(id -u)" != 0 ]; then
 fi
 echo "installing ${missing[*]}"
 export DEBIAN_FRONTEND=noninteractive
-# Services that the packages would start are not wanted: clusters here run by hand.
+# Prevent the packages from starting their services: clusters here are started manually.
 policy=/usr/sbin/policy-rc.d
 if [ ! -e "$policy" ]; then
   printf '#!/bin/sh\nexit 101\n' > "$policy"

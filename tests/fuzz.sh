@@ -1,5 +1,5 @@
 #!/usr/bin/env bash
-# Fuzzes every reader of foreign bytes, one after the other, for FUZZ_TIME each.
+# Fuzzes every parser of untrusted input in turn, for FUZZ_TIME each.
 set -euo pipefail
 cd "$(dirname "$0")/.."
 

@@ -1,7 +1,7 @@
 //go:build cgo && ceph_preview
 
-// Command holdfast-operator is what `holdfastd operator` becomes. It is a program of its own
-// because Kubernetes' libraries would double the memory of every other role.
+// Command holdfast-operator is executed by `holdfastd operator`. It is a separate program because Kubernetes' libraries would double the
+// memory of every other role.
 package main
 
 import (
@@ -34,15 +34,15 @@ func program() int {
 	return 0
 }
 
-// run has the flags that `holdfastd operator` passes on.
+// run parses the flags that `holdfastd operator` passes on, and runs the operator.
 func run(ctx context.Context) (err error) {
 	o := operator.Config{Runner: command.System{}}
 	var format, level string
 	flag.StringVar(&o.Namespace, "namespace", "", "namespace of the clusters")
 	flag.StringVar(&o.Pod, "pod", "", "name of the operator's own pod")
-	flag.StringVar(&o.Image, "image", "", "image of all daemons")
-	flag.StringVar(&o.Kubelet, "kubelet-dir", deploy.Kubelet, "directory of the nodes' kubelets")
-	flag.StringVar(&o.Devices, "devices", "", "loop devices that count as disks of nodes, for tests: NODE=/dev/loop7,...")
+	flag.StringVar(&o.Image, "image", "", "container image for all daemons")
+	flag.StringVar(&o.Kubelet, "kubelet-dir", deploy.Kubelet, "kubelet's root directory on the nodes")
+	flag.StringVar(&o.Devices, "devices", "", "loop devices to treat as node disks, for tests: NODE=/dev/loop7,...")
 	flag.StringVar(&format, "log-format", "text", "log format")
 	flag.StringVar(&level, "log-level", "info", "log level")
 	flag.Parse()

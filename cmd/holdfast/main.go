@@ -6,6 +6,7 @@ import (
 	"fmt"
 	"os"
 	"os/signal"
+	"path/filepath"
 	"syscall"
 
 	"github.com/holdfast-storage/holdfast/pkg/cli"
@@ -17,15 +18,21 @@ import (
 // version is set by the linker.
 var version = "dev"
 
-func main() { os.Exit(run()) }
+func main() {
+	signals := make(chan os.Signal, 2)
+	signal.Notify(signals, os.Interrupt, syscall.SIGTERM)
+	os.Exit(runInterruptible(signals, os.Stderr, run))
+}
 
-func run() int {
-	ctx, stop := signal.NotifyContext(context.Background(), os.Interrupt, syscall.SIGTERM)
-	defer stop()
-	root := cli.New(cli.Streams{In: os.Stdin, Out: os.Stdout, Err: os.Stderr}, manual.Version(version))
+func run(ctx context.Context) int {
+	build := cli.New
+	if filepath.Base(os.Args[0]) == "kubectl-holdfast" {
+		build = cli.NewPlugin
+	}
+	root := build(cli.Streams{In: os.Stdin, Out: os.Stdout, Err: os.Stderr}, manual.Version(version))
 	err := root.ExecuteContext(ctx)
 	if err != nil {
-		fmt.Fprintln(os.Stderr, "error:", cli.WithSudo(err))
+		fmt.Fprintln(os.Stderr, "error:", cli.WithCephHint(cli.WithSudo(err)))
 	}
 	return cli.CodeOf(err)
 }

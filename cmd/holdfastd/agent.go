@@ -8,6 +8,7 @@ import (
 	"log/slog"
 	"os"
 	"path/filepath"
+	"strings"
 	"sync"
 	"time"
 
@@ -35,11 +36,12 @@ import (
 	"github.com/holdfast-storage/holdfast/pkg/plan"
 	"github.com/holdfast-storage/holdfast/pkg/rpc/agentapi"
 	"github.com/holdfast-storage/holdfast/pkg/rpc/coordinatorapi"
+	"github.com/holdfast-storage/holdfast/pkg/rpc/localapi"
 	"github.com/holdfast-storage/holdfast/pkg/smart"
 	"github.com/holdfast-storage/holdfast/pkg/storage"
 )
 
-// What the parts promise each other.
+// Compile-time checks of the interfaces between the parts.
 var (
 	_ agent.Worker = (*machine.Machine)(nil)
 	_ agent.OSDs   = (*machine.OSDs)(nil)
@@ -53,8 +55,8 @@ type agentFlags struct {
 	disks                                               disk.Config
 	certs, join                                         string
 	coordinators                                        []string
-	ceph, wishes                                        string
-	take, takeDisks                                     []string
+	ceph, osdRequestDir                                 string
+	take, takeDisks, takePaths                          []string
 	takeAfter                                           time.Duration
 	encrypt                                             bool
 }
@@ -66,34 +68,52 @@ func agentCommand() *cobra.Command {
 		Short:   "Manage this machine's disks and run its approved plans",
 		Example: "  holdfastd agent --data-dir /var/lib/holdfast",
 
-		Long: "The agent keeps the inventory of the machine's disks up to date. It takes plans over a unix socket in --data-dir, which `holdfast plan` uses, and " +
-			"runs the approved ones one after another. After a restart, it continues the plan that was running.\n\n" +
-			"Without an approved plan, the agent writes to no disk, with these exceptions: it starts the storage stacks and OSDs that were made here, has the disks of a stack say which " +
-			"stack it is, and starts scrubs. With --take, the plans for OSDs of blank disks that match are approved beforehand.",
+		Long: "The agent keeps the inventory of the machine's disks up to date. It takes plans over a unix socket in --data-dir, " +
+			"which `holdfast plan` uses, and runs the approved ones one after another. After a restart, it continues the plan that was " +
+			"running.\n\n" +
+			"Without an approved plan, the agent writes to no disk, with these exceptions: it starts the storage stacks and OSDs that were " +
+			"created on this machine, writes a stack's description to its disks, and starts scrubs. With --take, plans that create OSDs on " +
+			"matching blank disks are approved automatically.",
 		Args: cobra.NoArgs,
 		RunE: func(cmd *cobra.Command, _ []string) error { return f.run(cmd) },
 	}
 	flags := cmd.Flags()
-	flags.StringVar(&f.dataDir, "data-dir", "/var/lib/holdfast", "directory of the plans, their journals and the socket; the same as that of the single-machine cluster, if there is one")
+	flags.StringVar(&f.dataDir, "data-dir", "/var/lib/holdfast",
+		"directory for plans, their journals and the socket; if there is a single-machine cluster, use its data directory")
 	flags.StringVar(&f.node, "node-id", "", "name of the node (default: the host name)")
-	flags.StringVar(&f.limit, "limit", "", "how fast md may copy, such as 20MB/s (default: no limit)")
-	flags.StringVar(&f.hours, "full-speed", "", "hours of the day without --limit, such as 22-6")
-	flags.DurationVar(&f.latency, "latency", 0, "copy more slowly while requests of clients take longer than this, such as 30ms (default: never)")
+	flags.StringVar(&f.limit, "limit", "", "maximum md sync rate, such as 20MB/s (default: no limit)")
+	flags.StringVar(&f.hours, "full-speed", "", "hours of the day during which --limit does not apply, such as 22-6")
+	flags.DurationVar(&f.latency, "latency", 0,
+		"slow down the md sync while client requests take longer than this, such as 30ms (default: never)")
 	flags.DurationVar(&f.rescan, "rescan", 5*time.Minute, "time between full scans of the disks; the agent also follows the kernel's events")
 	flags.StringVar(&f.metricsListen, "metrics-listen", "127.0.0.1:9284", metricsAddress+"; port 0 means any free port")
-	flags.DurationVar(&f.healthEvery, "health-every", time.Hour, "how often smartctl asks the disks for their health; sleeping disks stay asleep (0: never)")
-	flags.DurationVar(&f.scrubEvery, "scrub-every", 30*24*time.Hour, "how often each array of a stack compares its copies or parity (0: never)")
+	flags.DurationVar(&f.healthEvery, "health-every", time.Hour,
+		"how often smartctl checks the health of the disks; disks in standby are not woken (0: never)")
+	flags.DurationVar(&f.scrubEvery, "scrub-every", 30*24*time.Hour,
+		"how often to scrub each array of a stack, which compares its copies or parity (0: never)")
 	flags.StringVar(&f.minSize, "min-size", disk.DefaultMinSize.String(), "treat smaller disks as not free")
-	flags.StringSliceVar(&f.coordinators, "coordinators", nil, "HOST:PORT of the coordinators that give the orders, srv:NAME to take them from the SRV records of NAME, or file:PATH to take them from a file that may change (default: none; orders come over the socket)")
-	flags.StringVar(&f.join, "join", "", "join token of \"holdfast coordinator token create\", or a file with the token; the agent uses it if --certs has no valid certificate, and takes the default of --coordinators from it")
-	flags.StringVar(&f.certs, "certs", "/etc/holdfast/certs", "with --coordinators, and for metrics that other machines read: directory with ca.crt, tls.crt and tls.key of this node; the agent uses new files without a restart")
-	flags.StringVar(&f.ceph, "ceph", "", "directory with cluster.json and keyring of the Ceph cluster that this node's OSDs are of (default: the single-machine cluster in --data-dir, if there is one)")
-	flags.StringVar(&f.wishes, "osd-wishes", "", "each OSD runs in a container of its own: directory in which to tell these containers what is to run")
-	flags.StringArrayVar(&f.take, "take", nil, "make OSDs of the free disks that match, such as size=4TB.. or rotational=false, without asking; a disk that had an OSD is left alone. Give the flag again for other disks")
-	flags.DurationVar(&f.takeAfter, "take-after", agent.Settled, "with --take: how long a disk that comes to the running machine must be free first, because somebody may have attached it for another use")
-	flags.StringArrayVar(&f.takeDisks, "take-disk", nil, "make an OSD of this disk, named by its identity, serial number or a name below /dev/disk/by-id, as soon as it is free; otherwise as --take")
+	flags.StringSliceVar(&f.coordinators, "coordinators", nil,
+		"HOST:PORT of the coordinators that control this agent, srv:NAME to take them from the SRV records of NAME, or file:PATH to take them "+
+			"from a file that may change (default: none; the agent is controlled through its socket)")
+	flags.StringVar(&f.join, "join", "", "join token from \"holdfast coordinator token create\", or a file with the token; "+
+		"the agent uses it if --certs has no valid certificate, and takes the default of --coordinators from it")
+	flags.StringVar(&f.certs, "certs", "/etc/holdfast/certs", "directory with this node's ca.crt, tls.crt and tls.key, "+
+		"needed for --coordinators and for serving metrics to other machines; the agent reloads changed files without a restart")
+	flags.StringVar(&f.ceph, "ceph", "", "directory with cluster.json and keyring of the Ceph cluster that this node's OSDs belong to "+
+		"(default: the single-machine cluster in --data-dir, if there is one)")
+	flags.StringVar(&f.osdRequestDir, "osd-wishes", "",
+		"run each OSD in its own container: directory in which the agent lists the OSDs that these containers should run")
+	flags.StringArrayVar(&f.take, "take", nil, "automatically create OSDs on the free disks that match, such as size=4TB.. "+
+		"or rotational=false; a disk that once had an OSD is skipped. Repeat the flag to select more disks")
+	flags.DurationVar(&f.takeAfter, "take-after", agent.Settled,
+		"with --take: how long a hot-plugged disk must stay free before it is used, in case it was attached for another purpose")
+	flags.StringArrayVar(&f.takeDisks, "take-disk", nil, "create an OSD on this disk, named by its identity, serial number or a name below "+
+		"/dev/disk/by-id or /dev/disk/by-path, as soon as it is free; in other respects the same as --take")
+	flags.StringArrayVar(&f.takePaths, "take-path", nil, "like --take, for the disks with a link in /dev/disk/by-id or /dev/disk/by-path "+
+		"whose full path matches this regular expression")
 	flags.BoolVar(&f.encrypt, "encrypt", false, "with --take and --take-disk: encrypt the disks (LUKS2); the monitors store the keys")
-	flags.StringVar(&f.disks.Root, "root", "/", "root directory of the machine; in a container, the directory where the host's root is mounted")
+	flags.StringVar(&f.disks.Root, "root", "/",
+		"root directory of the machine; in a container, the directory where the host's root is mounted")
 	flags.StringArrayVar(&f.disks.Asked, "device", nil, "a loop or UML device that counts as a disk, for tests")
 	_ = flags.MarkHidden("device")
 	return cmd
@@ -114,25 +134,30 @@ func (f *agentFlags) run(cmd *cobra.Command) error {
 		return err
 	}
 	listener, err := server.ListenUnix(cmd.Context(), agentapi.Socket(f.dataDir))
+	if errors.Is(err, fault.Busy) && localapi.NewClient(f.dataDir).YieldAgent(cmd.Context()) == nil {
+		log.Info("replacing the agent started by `holdfast up` until the cluster is restarted")
+		listener, err = server.ListenUnix(cmd.Context(), agentapi.Socket(f.dataDir))
+	}
 	if err != nil {
 		return err
 	}
-	shown := store // by the metrics
+	shown := store // the certificate for the metrics
 	metrics, err := listenMetrics(cmd.Context(), f.metricsListen, func() (*certs.Store, error) {
 		if shown == nil {
 			shown, err = identify(cmd.Context(), f.certs, "", certs.Identity{Role: certs.Agent, Name: f.node}, log)
 		}
 		return shown, err
 	})
-	if errors.Is(err, unix.EADDRINUSE) { // by the agent of another cluster, say: OSDs and stacks need this one all the same
-		log.Error("no metrics: the address is taken", obs.KeyError, err)
+	// Another cluster's agent may be using the address. OSDs and stacks still need this agent, so it keeps running.
+	if errors.Is(err, unix.EADDRINUSE) {
+		log.Error("metrics are off: the address is in use", obs.KeyError, err)
 		err = nil
 	}
 	if err != nil {
 		return errors.Join(err, listener.Close())
 	}
 	if err := needsCeph(); err != nil {
-		log.Warn("no OSDs, only storage stacks", obs.KeyError, err)
+		log.Warn("OSDs are unavailable; managing only storage stacks", obs.KeyError, err)
 	}
 	dialer := newDialer()
 	defer dialer.Close()
@@ -143,37 +168,46 @@ func (f *agentFlags) run(cmd *cobra.Command) error {
 		}
 	}
 	f.disks.FSID = paths.FSID()
-	osds := &machine.OSDs{Paths: paths, Disks: f.disks, Dial: machine.Administrator(dialer, paths)}
-	if f.wishes != "" {
-		osds.Runs, osds.Host = cephd.Wishes{Dir: f.wishes}, f.node
+	if f.osdRequestDir == "" {
+		f.disks.Asked = append(f.disks.Asked, loopsOfOSDs(f.dataDir)...)
 	}
-	book := f.ledger(cmd.Context(), osds)
-	osds.Volumes = func() ([]string, error) { return machine.VolumesOf(book) }
+	osds := &machine.OSDs{Paths: paths, Disks: f.disks, Dial: machine.Administrator(dialer, paths)}
+	if f.osdRequestDir != "" {
+		osds.Runs, osds.Host = cephd.Wishes{Dir: f.osdRequestDir}, f.node
+	}
+	records := f.ledger(cmd.Context(), osds)
+	osds.Volumes = func() ([]string, error) { return machine.VolumesOf(records) }
 	var expires func() time.Time
 	if store != nil {
 		expires = store.Expires
 	}
 	var a *agent.Agent
 	watcher := disk.NewWatcher(disk.NewScanner(f.disks), disk.WatcherConfig{Every: f.rescan, Changed: func(i disk.Inventory) {
-		log.Info("disks have changed", "inventory", i.String())
+		log.Info("disk inventory changed", "inventory", i.String())
 		a.DisksChanged()
 	}})
-	worker := &machine.Machine{
-		Ledger: book, Devices: machine.NewDisks(f.disks), Limits: limits, More: osds.Registry(),
-		Warn: func(err error) { log.Warn("a disk does not say which stack it is of", obs.KeyError, err) },
+	if f.osdRequestDir == "" {
+		osds.Generation = func() uint64 { return watcher.Inventory().Generation }
 	}
-	monitor := f.monitor(book, watcher, log)
+	worker := &machine.Machine{
+		Ledger: records, Devices: machine.NewDisks(f.disks), Limits: limits, More: osds.Registry(),
+		Warn: func(err error) { log.Warn("cannot write the stack's metadata to a disk", obs.KeyError, err) },
+	}
+	monitor := f.monitor(records, watcher, log)
 	monitor.Remember = worker.Remember
 	a = agent.New(agent.Config{
 		Version: manual.Version(version), Node: f.node, DataDir: f.dataDir, MetricsURL: metricsURL(metrics, f.dataDir),
-		Coordinated: store != nil, Expires: expires, Ledger: book, OSDs: osds, Inventory: watcher.Inventory, Log: log, Problems: func() []agentapi.Check { return monitor.Sight().Checks() },
-		Worker: worker, AllUp: ready(), Encrypt: f.encrypt, Failing: func(id storage.DiskID) string { return monitor.Sight().Against(id) },
+		Coordinated: store != nil, Expires: expires, Ledger: records, OSDs: osds, Inventory: watcher.Inventory, Log: log,
+		Problems: func() []agentapi.Check { return monitor.Sight().Checks() },
+		Worker:   worker, AllUp: readyNotifier(), Encrypt: f.encrypt, Failing: func(id storage.DiskID) string {
+			return monitor.Sight().Against(id)
+		},
 	})
 	monitor.Looked = a.Propose
-	if a.Selected, err = f.selected(monitor); err != nil {
+	if a.Selected, err = f.diskSelection(monitor); err != nil {
 		return err
 	}
-	if f.wishes != "" {
+	if f.osdRequestDir != "" {
 		a.TellLeft, a.FSID = osds.TellLeft, f.disks.FSID
 	}
 	group, ctx := errgroup.WithContext(cmd.Context())
@@ -193,50 +227,68 @@ func (f *agentFlags) run(cmd *cobra.Command) error {
 		client := coordinatorapi.New(store, f.coordinators)
 		defer client.Close()
 		up := uplink.New(uplink.Config{
-			Node: f.node, Client: client, Agent: a, Records: recordsOf(book), Withdraw: func(id plan.ID) error { return journal.Withdraw(book.Dir, id) },
-			State: stateOf(book, osds), Inventory: watcher.Inventory, Log: log,
+			Node: f.node, Client: client, Agent: a, Records: journalReader(records), Withdraw: func(id plan.ID) error {
+				return journal.Withdraw(records.Dir, id)
+			},
+			State: stateReader(records, osds), Inventory: watcher.Inventory, Log: log,
 		})
 		group.Go(func() error { return up.Run(ctx) })
 	}
 	if shown != nil {
 		group.Go(func() error {
-			shown.Follow(ctx, certificateLook, func(err error) { log.Warn("new certificate not taken", obs.KeyError, err) })
+			shown.Follow(ctx, certReloadInterval, func(err error) { log.Warn("cannot load the new certificate", obs.KeyError, err) })
 			return nil
 		})
 	}
 	return group.Wait()
 }
 
-// selected are the disks of --take and --take-disk; nil without any, where nobody is told of the others.
-func (f *agentFlags) selected(monitor *agent.Monitor) (*agent.Selection, error) {
-	if len(f.take)+len(f.takeDisks) == 0 {
+// loopsOfOSDs returns the loop devices that back the OSDs in dir. They count as disks, so that these OSDs start after a reboot.
+func loopsOfOSDs(dir string) (devices []string) {
+	stores, _ := filepath.Glob(filepath.Join(dir, "osd.*", "block")) // fails only for a bad pattern
+	for _, store := range stores {
+		if device, err := filepath.EvalSymlinks(store); err == nil && strings.HasPrefix(device, "/dev/loop") {
+			devices = append(devices, device)
+		}
+	}
+	return devices
+}
+
+// diskSelection returns the disk selection that the --take flags specify. Without these flags it returns nil, and unselected disks are not
+// reported.
+func (f *agentFlags) diskSelection(monitor *agent.Monitor) (*agent.Selection, error) {
+	if len(f.take)+len(f.takeDisks)+len(f.takePaths) == 0 {
 		return nil, nil
 	}
 	wanted, err := disk.ParseWanted(f.take, f.takeDisks)
 	if err != nil {
 		return nil, fmt.Errorf("--take, --take-disk: %w", err)
 	}
+	if wanted, err = wanted.WithPaths(f.takePaths); err != nil {
+		return nil, fmt.Errorf("--take-path: %w", err)
+	}
 	memory := ""
-	if f.wishes != "" { // which a boot empties
-		memory = filepath.Join(f.wishes, "free-disks.json")
+	if f.osdRequestDir != "" { // emptied at boot
+		memory = filepath.Join(f.osdRequestDir, "free-disks.json")
 	}
 	return &agent.Selection{Wanted: wanted, After: f.takeAfter, Memory: memory, Failing: func(id storage.DiskID) (failing, known bool) {
-		health, asked := monitor.Sight().Health[id]
-		return health.Known() == smart.Failing, asked || f.healthEvery == 0
+		health, requested := monitor.Sight().Health[id]
+		return health.Known() == smart.Failing, requested || f.healthEvery == 0
 	}}, nil
 }
 
-// readyWithin is when what waits for the file systems of this machine starts at the latest: a disk may be gone for good.
-const readyWithin = time.Minute
+// readyTimeout is the maximum time that services wait for this machine's file systems. The wait is limited because a disk may be
+// permanently missing.
+const readyTimeout = time.Minute
 
-// ready returns what tells systemd, once, that the agent has done what services wait for. Without systemd nobody listens.
-func ready() func() {
-	tell := sync.OnceFunc(func() { _, _ = systemd.SdNotify(false, systemd.SdNotifyReady) })
-	time.AfterFunc(readyWithin, tell)
-	return tell
+// readyNotifier returns a function that notifies systemd, once, that the agent is ready. It does nothing without systemd.
+func readyNotifier() func() {
+	report := sync.OnceFunc(func() { _, _ = systemd.SdNotify(false, systemd.SdNotifyReady) })
+	time.AfterFunc(readyTimeout, report)
+	return report
 }
 
-// identity opens the certificate by which coordinators know this node; nil without --coordinators and --join.
+// identity opens the certificate that identifies this node to the coordinators. It returns nil without --coordinators and --join.
 func (f *agentFlags) identity(ctx context.Context, log *slog.Logger) (*certs.Store, error) {
 	if len(f.coordinators) == 0 && f.join == "" {
 		return nil, nil
@@ -248,10 +300,10 @@ func (f *agentFlags) identity(ctx context.Context, log *slog.Logger) (*certs.Sto
 	return store, err
 }
 
-// recordsOf reads journals.
-func recordsOf(book ledger.Ledger) func(plan.ID) ([]executor.Record, error) {
+// journalReader returns a function that reads a plan's journal.
+func journalReader(records ledger.Ledger) func(plan.ID) ([]executor.Record, error) {
 	return func(id plan.ID) ([]executor.Record, error) {
-		e, err := journal.Read(book.Dir, id)
+		e, err := journal.Read(records.Dir, id)
 		if errors.Is(err, fault.NotFound) {
 			return nil, nil
 		}
@@ -259,15 +311,15 @@ func recordsOf(book ledger.Ledger) func(plan.ID) ([]executor.Record, error) {
 	}
 }
 
-// stateOf looks at what plans are for.
-func stateOf(book ledger.Ledger, osds *machine.OSDs) func(context.Context, plan.Plan) (json.RawMessage, error) {
+// stateReader returns a function that reads the current state of a plan's subject.
+func stateReader(records ledger.Ledger, osds *machine.OSDs) func(context.Context, plan.Plan) (json.RawMessage, error) {
 	return func(ctx context.Context, p plan.Plan) (json.RawMessage, error) {
 		var now any
 		var err error
 		if kind, _ := ledger.Subject(p); kind == ledger.Stacks {
-			now, err = book.Now(p)
+			now, err = records.Now(p)
 		} else {
-			ctx, cancel := context.WithTimeout(ctx, askWithin)
+			ctx, cancel := context.WithTimeout(ctx, clusterStateTimeout)
 			defer cancel()
 			now, err = osds.Now(ctx, p)
 		}
@@ -278,7 +330,7 @@ func stateOf(book ledger.Ledger, osds *machine.OSDs) func(context.Context, plan.
 	}
 }
 
-// read checks what the flags say.
+// read validates the flags.
 func (f *agentFlags) read() (limits machine.Limits, err error) {
 	if limits.Throttle, err = executor.ParseThrottle(f.limit, f.hours); err != nil {
 		return limits, err
@@ -295,56 +347,57 @@ func (f *agentFlags) read() (limits machine.Limits, err error) {
 	return limits, nil
 }
 
-// askWithin is how long the cluster may take to say what a plan is compared with.
-const askWithin = 30 * time.Second
+// clusterStateTimeout is the timeout for reading the cluster state that a plan is compared with.
+const clusterStateTimeout = 30 * time.Second
 
-// ledger is that of the data directory, with the cluster's word on plans for OSDs.
+// ledger returns the data directory's ledger, which checks OSD plans against the cluster.
 func (f *agentFlags) ledger(ctx context.Context, osds *machine.OSDs) ledger.Ledger {
-	book := ledger.Of(f.dataDir)
-	book.Fresh = func(p plan.Plan) error {
-		ctx, cancel := context.WithTimeout(ctx, askWithin)
+	records := ledger.Of(f.dataDir)
+	records.Fresh = func(p plan.Plan) error {
+		ctx, cancel := context.WithTimeout(ctx, clusterStateTimeout)
 		defer cancel()
 		return osds.Fresh(ctx, p)
 	}
-	return book
+	return records
 }
 
-// healthWithin is how long a disk may take to tell its health.
-const healthWithin = 30 * time.Second
+// diskHealthTimeout is the timeout for reading a disk's health.
+const diskHealthTimeout = 30 * time.Second
 
-// lookEvery is how often arrays are looked at.
-const lookEvery = 5 * time.Second
+// arrayPollInterval is the polling interval for arrays.
+const arrayPollInterval = 5 * time.Second
 
-// monitor looks at the node's disks and arrays with its own tools.
-func (f *agentFlags) monitor(book ledger.Ledger, watcher *disk.Watcher, log *slog.Logger) *agent.Monitor {
+// monitor returns a Monitor for the node's disks and arrays.
+func (f *agentFlags) monitor(records ledger.Ledger, watcher *disk.Watcher, log *slog.Logger) *agent.Monitor {
 	tool := md.Tool{Run: command.System{}, Sys: "/sys"}
 	return &agent.Monitor{
-		Ledger: book, Inventory: watcher.Inventory, Arrays: tool.Arrays, Scrub: tool.Scrub, Every: lookEvery, HealthEvery: f.healthEvery, ScrubEvery: f.scrubEvery, Log: log, Now: time.Now,
+		Ledger: records, Inventory: watcher.Inventory, Arrays: tool.Arrays, Scrub: tool.Scrub, Every: arrayPollInterval,
+		HealthEvery: f.healthEvery, ScrubEvery: f.scrubEvery, Log: log, Now: time.Now,
 		Health: func(ctx context.Context, name string) (smart.Health, error) {
-			ctx, cancel := context.WithTimeout(ctx, healthWithin)
+			ctx, cancel := context.WithTimeout(ctx, diskHealthTimeout)
 			defer cancel()
 			return smart.Read(ctx, command.System{}, filepath.Join(f.disks.Root, "dev", name))
 		},
 	}
 }
 
-// watchDisks keeps the inventory. A kernel that tells no events leaves the full scans.
+// watchDisks keeps the inventory up to date. Without kernel events it relies on the periodic scans.
 func watchDisks(ctx context.Context, watcher *disk.Watcher, log *slog.Logger) error {
 	uevents, err := disk.OpenUevents()
 	if err != nil {
-		log.Warn("no events of the kernel: changes show at the next full scan", obs.KeyError, err)
-		return watcher.Run(ctx, silence{})
+		log.Warn("cannot receive kernel events: disk changes will be detected by the next full scan", obs.KeyError, err)
+		return watcher.Run(ctx, noEvents{})
 	}
 	return errors.Join(watcher.Run(ctx, uevents), uevents.Close())
 }
 
-// silence are the events of a kernel that tells none.
-type silence struct{}
+// noEvents is an event source that never delivers an event.
+type noEvents struct{}
 
-var _ disk.Events = silence{}
+var _ disk.Events = noEvents{}
 
 // Next implements disk.Events.
-func (silence) Next(ctx context.Context) (disk.Event, error) {
+func (noEvents) Next(ctx context.Context) (disk.Event, error) {
 	<-ctx.Done()
 	return disk.Event{}, ctx.Err()
 }

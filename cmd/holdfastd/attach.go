@@ -14,9 +14,9 @@ func attachCommand() *cobra.Command {
 	var cfg keeper.Config
 	cmd := &cobra.Command{
 		Use:   "attach",
-		Short: "Keep volumes attached that are mounted without the kernel's Ceph clients",
-		Long: "This process starts qemu-storage-daemon and ceph-fuse for the node service (`holdfastd csi --attach-socket`). The helpers continue when this process " +
-			"ends, and the next one finds them again, so no mount is lost.",
+		Short: "Keep volumes attached that use userspace Ceph clients instead of the kernel's",
+		Long: "This process starts qemu-storage-daemon and ceph-fuse for the node service (`holdfastd csi --attach-socket`). " +
+			"The helpers continue when this process exits, and the next process takes them over, so no mount is lost.",
 		Args: cobra.NoArgs,
 		RunE: func(cmd *cobra.Command, _ []string) error {
 			format, _ := cmd.Flags().GetString("log-format")
@@ -31,7 +31,9 @@ func attachCommand() *cobra.Command {
 	}
 	flags := cmd.Flags()
 	flags.StringVar(&cfg.Socket, "socket", "/run/holdfast/attach.sock", "unix socket for the node service; only root can open it")
-	flags.StringVar(&cfg.StateDir, "state-dir", "/run/holdfast/attach", "directory of the attachments; its path has at most 80 bytes")
-	flags.DurationVar(&cfg.OpTimeout, "op-timeout", 2*time.Minute, "if a Ceph operation takes longer, it fails with an I/O error and does not hang")
+	flags.StringVar(&cfg.StateDir, "state-dir", "/run/holdfast/attach",
+		"directory for attachment state; its path may be at most 80 bytes long")
+	flags.DurationVar(&cfg.OpTimeout, "op-timeout", 2*time.Minute,
+		"timeout after which a Ceph operation fails with an I/O error instead of hanging")
 	return cmd
 }

@@ -4,7 +4,7 @@ package main
 
 import "github.com/holdfast-storage/holdfast/pkg/ceph/native"
 
-// needsCeph is nil: this program has the libraries that talk to Ceph.
+// needsCeph returns nil, because this build has Ceph's client libraries.
 func needsCeph() error { return nil }
 
 func newDialer() dialer { return native.NewDialer() }

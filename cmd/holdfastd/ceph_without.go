@@ -9,15 +9,16 @@ import (
 	"github.com/holdfast-storage/holdfast/pkg/fault"
 )
 
-// needsCeph is the error of the roles that need Ceph's libraries. `go install` builds this
-// program without them, because it sets no build tags and the headers may be missing.
+// needsCeph returns the error for roles that need Ceph's libraries. `go install` builds this program without them, because it sets no build
+// tags and the headers may be missing.
 func needsCeph() error {
-	return fault.New(fault.Unsupported, "this holdfastd was built without librados and librbd: install Holdfast's Debian package, or librados-dev and librbd-dev and build with -tags pacific,ceph_preview")
+	return fault.New(fault.Unsupported, "this holdfastd was built without librados and librbd: install Holdfast's Debian package, "+
+		"or install librados-dev and librbd-dev and rebuild with -tags pacific,ceph_preview")
 }
 
 func newDialer() dialer { return noCeph{} }
 
-// noCeph connects to no cluster.
+// noCeph is a stub dialer that cannot connect to any cluster.
 type noCeph struct{}
 
 // Dial implements ceph.Dialer.

@@ -32,8 +32,8 @@ import (
 	"github.com/holdfast-storage/holdfast/pkg/storage"
 )
 
-// certificateLook is how often a process looks for new certificates of its own.
-const certificateLook = 10 * time.Second
+// certReloadInterval is how often a process checks for a renewed certificate.
+const certReloadInterval = 10 * time.Second
 
 type coordinatorFlags struct {
 	name, dir, address, listen, certs string
@@ -53,34 +53,42 @@ func coordinatorCommand() *cobra.Command {
 	var f coordinatorFlags
 	cmd := &cobra.Command{
 		Use:     "coordinator",
-		Short:   "Decide on plans, together with the other coordinators",
+		Short:   "Run a coordinator, which manages plans together with the other coordinators",
 		Example: "  holdfastd coordinator --address 10.0.0.1:7480 --members c1=10.0.0.1:7480,c2=10.0.0.2:7480,c3=10.0.0.3:7480",
 
-		Long: "`holdfast coordinator init` makes the certificates. If --dir is empty, --members makes a new set of coordinators. To add a coordinator later, start " +
-			"it without --members and run `holdfast coordinator add`.\n\n" +
-			"If the disk of a coordinator hangs, the process exits with status 3, so that another coordinator can lead. Let systemd or Kubernetes start it again.",
+		Long: "`holdfast coordinator init` creates the certificates. If --dir is empty, --members creates a new set of coordinators. " +
+			"To add a coordinator later, start it without --members and run `holdfast coordinator add`.\n\n" +
+			"If the disk of a coordinator hangs, the process exits with status 3, so that another coordinator can lead. " +
+			"Let systemd or Kubernetes restart it.",
 		Args: cobra.NoArgs,
 		RunE: func(cmd *cobra.Command, _ []string) error { return f.run(cmd) },
 	}
 	flags := cmd.Flags()
 	flags.StringVar(&f.name, "name", "", "name of this coordinator (default: the name in its certificate)")
-	flags.StringVar(&f.dir, "dir", "/var/lib/holdfast/coordinator", "directory of the log and its snapshots")
+	flags.StringVar(&f.dir, "dir", "/var/lib/holdfast/coordinator", "directory for the Raft log and its snapshots")
 	flags.StringVar(&f.address, "address", "", "HOST:PORT at which the other coordinators reach this one")
 	flags.StringVar(&f.listen, "listen", "", "HOST:PORT to listen on (default: --address)")
-	flags.StringVar(&f.certs, "certs", "/etc/holdfast/certs", "directory with ca.crt, tls.crt and tls.key; the coordinator uses new files without a restart")
-	flags.StringVar(&f.ca, "ca", "", "directory of the CA's key, which join tokens need (default: nobody can join through this coordinator)")
-	flags.StringVar(&f.join, "join", "", "join token of \"holdfast coordinator token create\", or a file with the token; the coordinator uses it if --certs has no valid certificate")
+	flags.StringVar(&f.certs, "certs", "/etc/holdfast/certs",
+		"directory with ca.crt, tls.crt and tls.key; the coordinator uses new files without a restart")
+	flags.StringVar(&f.ca, "ca", "",
+		"directory with the CA's key, required for join tokens (default: this coordinator does not accept join tokens)")
+	flags.StringVar(&f.join, "join", "", "join token from \"holdfast coordinator token create\", or a file with the token; "+
+		"the coordinator uses it if --certs has no valid certificate")
 	flags.StringToStringVar(&f.members, "members", nil, "all members of a new set of coordinators, as `NAME=HOST:PORT,...`")
-	flags.StringVar(&f.membersDNS, "members-dns", "", "use the SRV records of this name and not --members; the first label of each target is the name of the member")
-	flags.IntVar(&f.membersCount, "members-count", 3, "with --members-dns: number of members; the coordinator waits until DNS names all of them")
+	flags.StringVar(&f.membersDNS, "members-dns", "",
+		"use the SRV records of this name instead of --members; the first label of each target is the name of the member")
+	flags.IntVar(&f.membersCount, "members-count", 3,
+		"with --members-dns: number of members; the coordinator waits until DNS lists all of them")
 	flags.DurationVar(&f.heartbeat, "heartbeat", raftnode.DefaultHeartbeat, "how long to wait for the leader before an election")
-	flags.DurationVar(&f.stall, "stall", 3*time.Second, "how long a write may take before the disk counts as hung")
-	flags.BoolVar(&f.recover, "recover", false, "use this if most coordinators are lost for good: make this one the only member, with the data that it has, and exit; then start it without this flag")
-	flags.StringVar(&f.restored, "restored", "", "name of a restore: like --recover, once for each name, and the coordinator then goes on")
+	flags.DurationVar(&f.stall, "stall", 3*time.Second, "how long a write may take before the disk is considered hung")
+	flags.BoolVar(&f.recover, "recover", false, "use this if most coordinators are permanently lost: make this one the only member, "+
+		"with its current data, and exit; then start it without this flag")
+	flags.StringVar(&f.restored, "restored", "",
+		"unique name for a restore: recover as with --recover, but only once per name, and keep running instead of exiting")
 	flags.StringVar(&f.metrics, "metrics-listen", "", metricsAddress+", such as 127.0.0.1:9285 (default: none)")
 	flags.StringSliceVar(&f.monitors, "ceph-monitors", nil, "HOST:PORT of the monitors of the Ceph cluster to balance (default: none)")
 	flags.StringVar(&f.cephUser, "ceph-user", "hf-coordinator", "Ceph user, without \"client.\"")
-	flags.StringVar(&f.cephKeyFile, "ceph-key-file", "/etc/holdfast/ceph.key", "file that contains only the key of the Ceph user")
+	flags.StringVar(&f.cephKeyFile, "ceph-key-file", "/etc/holdfast/ceph.key", "file that contains the Ceph user's key and nothing else")
 	_ = cmd.MarkFlagRequired("address")
 	cmd.MarkFlagsMutuallyExclusive("members", "members-dns")
 	return cmd
@@ -104,7 +112,9 @@ func (f *coordinatorFlags) run(cmd *cobra.Command) error {
 	if f.listen == "" {
 		f.listen = f.address
 	}
-	alone, itself := raftnode.Config{Name: f.name, Dir: f.dir, Address: f.address, Certs: store, Log: log}, []raftnode.Member{{Name: f.name, Address: f.address}}
+	alone, itself := raftnode.Config{
+		Name: f.name, Dir: f.dir, Address: f.address, Certs: store, Log: log,
+	}, []raftnode.Member{{Name: f.name, Address: f.address}}
 	if f.recover {
 		return raftnode.Recover(alone, itself)
 	}
@@ -118,7 +128,9 @@ func (f *coordinatorFlags) run(cmd *cobra.Command) error {
 
 func (f *coordinatorFlags) serve(ctx context.Context, store *certs.Store, log *slog.Logger) error {
 	everybody := []certs.Role{certs.Coordinator, certs.Agent, certs.Admin, certs.Operator}
-	port, err := store.Listen(ctx, f.listen, map[certs.Protocol][]certs.Role{certs.GRPC: everybody, certs.Raft: {certs.Coordinator}, certs.Join: nil})
+	port, err := store.Listen(ctx, f.listen, map[certs.Protocol][]certs.Role{
+		certs.GRPC: everybody, certs.Raft: {certs.Coordinator}, certs.Join: nil,
+	})
 	if err != nil {
 		return err
 	}
@@ -132,9 +144,10 @@ func (f *coordinatorFlags) serve(ctx context.Context, store *certs.Store, log *s
 	}
 	work, ctx := errgroup.WithContext(ctx)
 	node, err := raftnode.Start(raftnode.Config{
-		Name: f.name, Dir: f.dir, Address: f.address, Listener: port.For(certs.Raft), Certs: store, Members: f.first(), Discover: f.discover(ctx, log), Vet: f.notElsewhere(ctx, store),
+		Name: f.name, Dir: f.dir, Address: f.address, Listener: port.For(certs.Raft), Certs: store, Members: f.initialMembers(),
+		Discover: f.discover(ctx, log), Vet: f.checkBootstrap(ctx, store),
 		Heartbeat: f.heartbeat, Stall: f.stall, Log: log,
-		Stalled: func(err error) { // nothing that waits for the disk ends, so neither would a proper shutdown
+		Stalled: func(err error) { // a graceful shutdown would also block on the disk
 			log.Error("exit", obs.KeyError, err)
 			os.Exit(3)
 		},
@@ -149,7 +162,12 @@ func (f *coordinatorFlags) serve(ctx context.Context, store *certs.Store, log *s
 		dialer := newDialer()
 		defer dialer.Close()
 		later := &rebalance.Planner{}
-		planner, keeper, watch = later, &pools.Keeper{Connected: later.Cluster}, &survey.Watcher{Connected: later.Cluster}
+		all := &pools.Keeper{Connected: later.Cluster, RaisesPGs: true}
+		planner, keeper, watch = later, all, &survey.Watcher{Connected: later.Cluster}
+		work.Go(func() error {
+			(&coordinator.Adviser{Log: node, Pools: all.Suggest, Balance: later.Suggest, Logger: log}).Run(ctx)
+			return nil
+		})
 		work.Go(func() error { return f.work(ctx, node, dialer, later, log) })
 		work.Go(func() error {
 			later.Guard(ctx, func() bool { _, leads := node.Leads(); return leads })
@@ -170,7 +188,7 @@ func (f *coordinatorFlags) serve(ctx context.Context, store *certs.Store, log *s
 	}
 	api, joining := server.GRPC(), server.Joining()
 	work.Go(func() error {
-		store.Follow(ctx, certificateLook, func(err error) { log.Warn("new certificate not taken", obs.KeyError, err) })
+		store.Follow(ctx, certReloadInterval, func(err error) { log.Warn("cannot load the new certificate", obs.KeyError, err) })
 		return nil
 	})
 	work.Go(func() error { return api.Serve(port.For(certs.GRPC)) })
@@ -181,7 +199,7 @@ func (f *coordinatorFlags) serve(ctx context.Context, store *certs.Store, log *s
 	})
 	work.Go(func() error {
 		if err := joining.Serve(coordinator.Plain(port.For(certs.Join))); !errors.Is(err, http.ErrServerClosed) {
-			return fmt.Errorf("serve those who join: %w", err)
+			return fmt.Errorf("serve join requests: %w", err)
 		}
 		return nil
 	})
@@ -189,29 +207,34 @@ func (f *coordinatorFlags) serve(ctx context.Context, store *certs.Store, log *s
 	return errors.Join(work.Wait(), node.Close())
 }
 
-// cephAgain is the pause before a Ceph cluster that did not answer is asked again.
-const cephAgain = 5 * time.Second
+// cephRetryInterval is the delay between attempts to connect to Ceph.
+const cephRetryInterval = 5 * time.Second
 
-// dnsAgain is the pause before DNS is asked again for the members.
-const dnsAgain = 2 * time.Second
+// dnsRetryInterval is the delay between DNS lookups of the members.
+const dnsRetryInterval = 2 * time.Second
 
-// work does the leader's work on the Ceph cluster, once that answers: after a power cut the coordinators may be first.
-func (f *coordinatorFlags) work(ctx context.Context, node *raftnode.Node, dialer ceph.Dialer, planner *rebalance.Planner, log *slog.Logger) error {
+// work runs the leader's tasks on the Ceph cluster. It first waits for the cluster, which may start later than the coordinators after a
+// power cut.
+func (f *coordinatorFlags) work(
+	ctx context.Context, node *raftnode.Node, dialer ceph.Dialer, planner *rebalance.Planner, log *slog.Logger,
+) error {
 	var cluster ceph.Cluster
-	err := poll.Until(ctx, cephAgain, func() (bool, error) {
+	err := poll.Until(ctx, cephRetryInterval, func() (bool, error) {
 		var err error
 		if cluster, err = f.ceph(ctx, dialer); err != nil && ctx.Err() == nil {
-			log.Warn("the cluster does not answer", obs.KeyError, err)
+			log.Warn("the Ceph cluster is not responding", obs.KeyError, err)
 		}
 		return err == nil, nil
 	})
 	if err != nil {
-		return nil // asked to end
+		return nil // cancelled
 	}
 	planner.Connected(cluster)
 	bounds := func() (t rebalance.Throttle) {
 		node.View(func(s *fsm.State) {
-			t = rebalance.Throttle{Backfills: s.Throttle.Backfills, Bytes: s.Throttle.Bytes, Latency: s.Throttle.Latency, Degraded: s.Limits().Degraded}
+			t = rebalance.Throttle{
+				Backfills: s.Throttle.Backfills, Bytes: s.Throttle.Bytes, Latency: s.Throttle.Latency, Degraded: s.Limits().Degraded,
+			}
 		})
 		return t
 	}
@@ -230,34 +253,37 @@ func (f *coordinatorFlags) ceph(ctx context.Context, dialer ceph.Dialer) (ceph.C
 	if err != nil {
 		return nil, fmt.Errorf("read key of client.%s: %w", f.cephUser, err)
 	}
-	return dialer.Dial(ctx, ceph.Endpoint{ID: "ceph", Monitors: f.monitors}, ceph.Credentials{User: f.cephUser, Key: storage.NewSecret(strings.TrimSpace(string(key)))})
+	return dialer.Dial(ctx, ceph.Endpoint{ID: "ceph", Monitors: f.monitors}, ceph.Credentials{
+		User: f.cephUser, Key: storage.NewSecret(strings.TrimSpace(string(key))),
+	})
 }
 
-// discover waits until DNS names all members of a new cluster; nil without --members-dns.
+// discover returns a function that waits until DNS lists all members of a new cluster. It returns nil if --members-dns is not set.
 func (f *coordinatorFlags) discover(ctx context.Context, log *slog.Logger) func() ([]raftnode.Member, error) {
 	if f.membersDNS == "" {
 		return nil
 	}
 	return func() (list []raftnode.Member, err error) {
-		return list, poll.Until(ctx, dnsAgain, func() (bool, error) {
+		return list, poll.Until(ctx, dnsRetryInterval, func() (bool, error) {
 			found, err := coordinatorapi.Lookup(ctx, net.DefaultResolver, f.membersDNS)
 			if len(found) != f.membersCount {
-				log.Info("wait until DNS names the members", "name", f.membersDNS, "named", len(found), "want", f.membersCount, obs.KeyError, err)
+				log.Info("waiting for DNS to list the members", "name", f.membersDNS, "named", len(found), "want", f.membersCount, obs.KeyError, err)
 				return false, nil
 			}
 			for _, m := range found {
 				list = append(list, raftnode.Member{Name: m.Name, Address: m.Address})
 			}
 			if !slices.ContainsFunc(list, func(m raftnode.Member) bool { return m.Name == f.name }) {
-				return false, fault.New(fault.Invalid, "%s names %v, and this member is %s", f.membersDNS, list, f.name)
+				return false, fault.New(fault.Invalid, "the DNS records of %s list the members %v, but not this coordinator (%s)",
+					f.membersDNS, list, f.name)
 			}
 			return true, nil
 		})
 	}
 }
 
-// first are the members of a new cluster, by name.
-func (f *coordinatorFlags) first() []raftnode.Member {
+// initialMembers returns the initial members of a new cluster, sorted by name.
+func (f *coordinatorFlags) initialMembers() []raftnode.Member {
 	var list []raftnode.Member
 	for name, address := range f.members {
 		list = append(list, raftnode.Member{Name: name, Address: address})

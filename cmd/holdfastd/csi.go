@@ -35,7 +35,7 @@ import (
 	"github.com/holdfast-storage/holdfast/pkg/storage"
 )
 
-// What the parts promise each other.
+// Compile-time checks of the interfaces between the parts.
 var (
 	_ controller.Backend  = (*rbd.Backend)(nil)
 	_ controller.Backend  = (*cephfs.Backend)(nil)
@@ -81,8 +81,8 @@ func csiCommand() *cobra.Command {
 	cmd := &cobra.Command{
 		Use:   "csi",
 		Short: "Serve CSI for RBD and CephFS volumes",
-		Long: "The controller service makes, grows and deletes volumes and snapshots. The node service mounts volumes on its machine. Kubernetes calls both over " +
-			"their sockets, and so does `holdfast volume`.",
+		Long: "The controller service creates, grows and deletes volumes and snapshots. The node service mounts volumes on its machine. " +
+			"Kubernetes calls both over their sockets, and so does `holdfast volume`.",
 
 		Args: cobra.NoArgs,
 		RunE: func(cmd *cobra.Command, _ []string) error { return f.run(cmd) },
@@ -93,25 +93,38 @@ func csiCommand() *cobra.Command {
 	flags.StringVar(&rbdEndpoint, "rbd-endpoint", "unix:///run/holdfast/rbd.sock", "socket of the RBD driver")
 	flags.StringVar(&cephfsEndpoint, "cephfs-endpoint", "unix:///run/holdfast/cephfs.sock", "socket of the CephFS driver")
 	flags.StringVar(&f.nodeID, "node-id", "", "name of the node (default: the host name)")
-	flags.StringVar(&f.config, "config", "/etc/holdfast/config.json", "file with the clusters, in the format of ceph-csi's config.json; changes apply without a restart. kms.json beside it describes where the keys of encrypted volumes are")
-	flags.StringVar(&f.credentialsDir, "credentials-dir", "", "directory with CLUSTER-ID/userID and CLUSTER-ID/userKey, for calls without secrets")
+	flags.StringVar(&f.config, "config", "/etc/holdfast/config.json", "file with the clusters, in the format of ceph-csi's config.json; "+
+		"changes apply without a restart. kms.json in the same directory describes where the keys of encrypted volumes are stored")
+	flags.StringVar(&f.credentialsDir, "credentials-dir", "",
+		"directory with CLUSTER-ID/userID and CLUSTER-ID/userKey, for calls without secrets")
 	flags.StringVar(&f.stateDir, "state-dir", "/var/lib/holdfast/node", "directory for the state of the node service")
-	flags.StringVar(&f.attachSocket, "attach-socket", "/run/holdfast/attach.sock", "socket of \"holdfastd attach\", which keeps volumes attached that the kernel does not mount")
-	flags.StringArrayVar(&f.metricsListen, "metrics-listen", nil, metricsAddress+"; until then it does not listen there; may be given several times (default: none)")
-	flags.StringVar(&f.certs, "certs", "/etc/holdfast/certs", "for metrics that other machines read: directory with ca.crt, tls.crt and tls.key of this process; new files are used without a restart")
-	flags.StringVar(&f.pluginRegistry, "kubelet-plugin-registry", "", "kubelet's directory plugins_registry, in which to register the drivers (default: do not register)")
-	flags.StringVar(&f.kubeletSocketDir, "kubelet-socket-dir", "", "directory of the endpoints as kubelet sees it (default: as this process sees it)")
+	flags.StringVar(&f.attachSocket, "attach-socket", "/run/holdfast/attach.sock",
+		"socket of \"holdfastd attach\", which serves the volumes that do not use the kernel's clients")
+	flags.StringArrayVar(&f.metricsListen, "metrics-listen", nil, metricsAddress+
+		"; the process does not listen on such an address until it has that certificate; may be given several times (default: none)")
+	flags.StringVar(&f.certs, "certs", "/etc/holdfast/certs",
+		"directory with this process's ca.crt, tls.crt and tls.key, needed for serving metrics to other machines; "+
+			"changed files are reloaded without a restart")
+	flags.StringVar(&f.pluginRegistry, "kubelet-plugin-registry", "",
+		"path of kubelet's plugins_registry directory, in which to register the drivers (default: do not register)")
+	flags.StringVar(&f.kubeletSocketDir, "kubelet-socket-dir", "",
+		"path under which kubelet sees the directory of the CSI sockets (default: the same path as in this process)")
 	flags.StringToStringVar(&f.topology, "topology", nil, "topology of the node, as `KEY=VALUE,...`; all nodes must have the same keys")
-	flags.StringSliceVar(&f.topologyLabels, "topology-labels", nil, "labels of the Kubernetes Node to use as topology, such as topology.kubernetes.io/zone")
-	flags.Int64Var(&f.maxVolumes, "max-volumes", 0, "how many volumes of a driver the node can use (0: no limit)")
-	flags.StringVar(&f.adminSocket, "admin-socket", "", "private socket for \"holdfast volume\": orphans, why-pending, rewrap, reclaim (default: none)")
-	flags.DurationVar(&f.trimEvery, "trim-every", 168*time.Hour, "how often the node returns the unused space of its mounted volumes (fstrim); 0: never")
-	flags.DurationVar(&f.sparsifyEvery, "sparsify-every", 0, "how often the controller returns the space of zeros in RBD volumes that no node uses (rbd sparsify); 0: never")
-	flags.BoolVar(&f.alpha, "alpha-capabilities", false, "also announce capabilities that the CSI specification calls alpha (GET_SNAPSHOT); the calls work in any case")
+	flags.StringSliceVar(&f.topologyLabels, "topology-labels", nil,
+		"labels of the Kubernetes Node to use as topology, such as topology.kubernetes.io/zone")
+	flags.Int64Var(&f.maxVolumes, "max-volumes", 0, "maximum number of volumes per driver on the node (0: no limit)")
+	flags.StringVar(&f.adminSocket, "admin-socket", "",
+		"private socket for \"holdfast volume\": orphans, why-pending, rewrap, reclaim (default: none)")
+	flags.DurationVar(&f.trimEvery, "trim-every", 168*time.Hour,
+		"how often the node reclaims the unused space of its mounted volumes (fstrim); 0: never")
+	flags.DurationVar(&f.sparsifyEvery, "sparsify-every", 0,
+		"how often the controller reclaims zero-filled space in RBD volumes that no node uses (rbd sparsify); 0: never")
+	flags.BoolVar(&f.alpha, "alpha-capabilities", false,
+		"also announce capabilities that the CSI specification calls alpha (GET_SNAPSHOT); the calls work even without this flag")
 	return cmd
 }
 
-// driverOf maps the flag's words to drivers.
+// driverOf maps the values of --drivers to drivers.
 var driverOf = map[string]storage.Driver{"rbd": storage.RBD, "cephfs": storage.CephFS}
 
 func (f *csiFlags) check() error {
@@ -156,12 +169,12 @@ func (f *csiFlags) readTopology(ctx context.Context) error {
 	if err != nil {
 		return fmt.Errorf("--topology-labels: %w", err)
 	}
-	maps.Copy(labels, f.topology) // what is given by hand stands
+	maps.Copy(labels, f.topology) // --topology overrides the labels
 	f.topology = labels
 	return nil
 }
 
-// csiParts are what the services of one process share.
+// csiParts holds the objects that the services of one process share.
 type csiParts struct {
 	flags    *csiFlags
 	version  string
@@ -171,7 +184,7 @@ type csiParts struct {
 	kms      kms.Config
 	metrics  *server.Metrics
 	admin    *admin.Server
-	added    chan struct{} // told of each driver whose services admin has
+	added    chan struct{} // receives a value for each driver that has registered with admin
 }
 
 func (f *csiFlags) run(cmd *cobra.Command) error {
@@ -187,7 +200,8 @@ func (f *csiFlags) run(cmd *cobra.Command) error {
 		return err
 	}
 	clusters.Broken = func(err error) {
-		log.Error("the cluster map cannot be read any more: the old one counts until a restart, which would fail; correct the file", obs.KeyError, err)
+		log.Error("cannot read the cluster map file; still using the previous version, but a restart will fail until the file is fixed",
+			obs.KeyError, err)
 	}
 	keys, err := kms.Load(filepath.Join(filepath.Dir(f.config), "kms.json"))
 	if err != nil {
@@ -198,11 +212,16 @@ func (f *csiFlags) run(cmd *cobra.Command) error {
 	}
 	dialer := newDialer()
 	defer dialer.Close()
-	p := &csiParts{flags: f, version: manual.Version(version), log: log, dialer: dialer, clusters: clusters, kms: keys, metrics: server.NewMetrics(manual.Version(version), clusters.Err), admin: admin.New(log), added: make(chan struct{}, len(f.drivers))}
-	if slices.Contains(f.services, "controller") && slices.Contains(f.drivers, "rbd") {
-		p.admin.SetImages(imageio.New(dialer, clusters))
+	p := &csiParts{
+		flags: f, version: manual.Version(version), log: log, dialer: dialer, clusters: clusters, kms: keys,
+		metrics: server.NewMetrics(manual.Version(version), clusters.Err), admin: admin.New(log), added: make(chan struct{}, len(f.drivers)),
 	}
 	group, ctx := errgroup.WithContext(cmd.Context())
+	if slices.Contains(f.services, "controller") && slices.Contains(f.drivers, "rbd") {
+		images := imageio.New(dialer, clusters)
+		p.admin.SetImages(images)
+		group.Go(func() error { images.Run(ctx, log); return nil })
+	}
 	for _, name := range f.drivers {
 		group.Go(func() error { return p.serve(ctx, driverOf[name]) })
 	}
@@ -210,15 +229,15 @@ func (f *csiFlags) run(cmd *cobra.Command) error {
 		group.Go(func() error { return p.serveAdmin(ctx) })
 	}
 	for _, address := range f.metricsListen {
-		if address == "" { // as one says that there are to be none
+		if address == "" { // an empty address disables the metrics
 			continue
 		}
-		group.Go(func() error { return p.tellMetrics(ctx, address, certificateLook) })
+		group.Go(func() error { return p.serveMetrics(ctx, address, certReloadInterval) })
 	}
 	return group.Wait()
 }
 
-// serveAdmin answers the admin API when all drivers' services are there, until ctx ends.
+// serveAdmin waits until all drivers have registered, then serves the admin API until ctx is done.
 func (p *csiParts) serveAdmin(ctx context.Context) error {
 	for range p.flags.drivers {
 		select {
@@ -234,7 +253,7 @@ func (p *csiParts) serveAdmin(ctx context.Context) error {
 	return p.admin.Serve(ctx, listener)
 }
 
-// serve runs one driver's services until ctx ends and their work is done.
+// serve runs one driver's services until ctx is done and their work has finished.
 func (p *csiParts) serve(ctx context.Context, driver storage.Driver) error {
 	endpoint := *p.flags.endpoints[driver]
 	s, err := server.Listen(ctx, endpoint, p.log, p.metrics, string(driver))
@@ -289,7 +308,8 @@ func (p *csiParts) controller(driver storage.Driver) *controller.Server {
 	}
 	return controller.New(controller.Config{
 		Backend: backend, Dialer: p.dialer, Clusters: p.clusters, KMS: p.kms, Now: time.Now,
-		Owner: fmt.Sprintf("controller on %s, pid %d", p.flags.nodeID, os.Getpid()), Log: p.log, Alpha: p.flags.alpha, Fences: p.metrics, Reclaims: p.metrics, OrphanCounts: p.metrics,
+		Owner: fmt.Sprintf("controller on %s, pid %d", p.flags.nodeID, os.Getpid()), Log: p.log, Alpha: p.flags.alpha, Fences: p.metrics,
+		Reclaims: p.metrics, OrphanCounts: p.metrics,
 	})
 }
 
@@ -312,7 +332,7 @@ func (p *csiParts) node(driver storage.Driver) (*node.Server, func(), error) {
 	return n, closeAll, err
 }
 
-// register tells kubelet where the driver listens.
+// register registers the driver's socket with kubelet.
 func (p *csiParts) register(ctx context.Context, driver storage.Driver, endpoint string) error {
 	seen := server.SocketPath(endpoint)
 	if dir := p.flags.kubeletSocketDir; dir != "" {

@@ -13,12 +13,12 @@ import (
 	"github.com/holdfast-storage/holdfast/pkg/rpc/unixhttp"
 )
 
-// tellMetrics answers /metrics and /healthz at an address until ctx ends. Volumes do not need the metrics. So an address that other machines reach
-// ends nothing while it lacks a certificate, or while another program has its port: it is tried again at every look.
-func (p *csiParts) tellMetrics(ctx context.Context, address string, look time.Duration) error {
+// serveMetrics serves /metrics and /healthz until ctx is done. On a non-loopback address, it retries at the given interval if the
+// certificate is missing or the port is busy. These errors are not fatal, because volumes do not depend on the metrics.
+func (p *csiParts) serveMetrics(ctx context.Context, address string, look time.Duration) error {
 	var listener net.Listener
 	var store *certs.Store
-	said := ""
+	output := ""
 	err := poll.Until(ctx, look, func() (done bool, err error) {
 		listener, err = listenMetrics(ctx, address, func() (_ *certs.Store, err error) {
 			store, err = certs.Open(p.flags.certs)
@@ -27,8 +27,8 @@ func (p *csiParts) tellMetrics(ctx context.Context, address string, look time.Du
 		if err == nil || !remote(address) {
 			return true, err
 		}
-		if said != err.Error() {
-			said = err.Error()
+		if output != err.Error() {
+			output = err.Error()
 			p.log.Info("other machines cannot read the metrics yet", obs.KeyError, err)
 		}
 		return false, nil
@@ -43,14 +43,14 @@ func (p *csiParts) tellMetrics(ctx context.Context, address string, look time.Du
 	group.Go(func() error { return unixhttp.Serve(ctx, listener, p.metrics.Handler()) })
 	if store != nil {
 		group.Go(func() error {
-			store.Follow(ctx, look, func(err error) { p.log.Warn("new certificate not taken", obs.KeyError, err) })
+			store.Follow(ctx, look, func(err error) { p.log.Warn("cannot load the new certificate", obs.KeyError, err) })
 			return nil
 		})
 	}
 	return group.Wait()
 }
 
-// remote reports whether HOST:PORT is an address that other machines reach.
+// remote reports whether HOST:PORT is reachable from other machines.
 func remote(address string) bool {
 	_, _, err := net.SplitHostPort(address)
 	return err == nil && !unixhttp.IsLocal(address)

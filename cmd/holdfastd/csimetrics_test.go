@@ -23,14 +23,21 @@ func TestTheCSIServicesTellOtherMachinesOnceThereIsACertificate(t *testing.T) {
 	}
 	local := free.Addr().String()
 	_, port, _ := net.SplitHostPort(local)
-	// Another program has the port at first.
+	// At first, another program is listening on the port.
 	dir, ca := t.TempDir(), certstest.CA(t)
-	p := &csiParts{flags: &csiFlags{certs: dir}, log: slog.New(slog.DiscardHandler), metrics: server.NewMetrics("1", func() error { return nil })}
+	p := &csiParts{
+		flags: &csiFlags{certs: dir}, log: slog.New(slog.DiscardHandler), metrics: server.NewMetrics("1", func() error { return nil }),
+	}
 	ctx, stop := context.WithCancel(t.Context())
-	ended := make(chan error, 1)
-	go func() { ended <- p.tellMetrics(ctx, ":"+port, 10*time.Millisecond) }()
+	done := make(chan error, 1)
+	go func() { done <- p.serveMetrics(ctx, ":"+port, 10*time.Millisecond) }()
 	read := func(who certs.Role) (string, error) {
-		client := &http.Client{Transport: &http.Transport{DisableKeepAlives: true, TLSClientConfig: certstest.Store(t, ca, certs.Identity{Role: who, Name: "a"}).Client(certs.HTTP, certs.CSI, "")}}
+		client := &http.Client{
+			Transport: &http.Transport{
+				DisableKeepAlives: true,
+				TLSClientConfig:   certstest.Store(t, ca, certs.Identity{Role: who, Name: "a"}).Client(certs.HTTP, certs.CSI, ""),
+			},
+		}
 		response, err := client.Get("https://" + local + "/metrics")
 		if err != nil {
 			return "", err
@@ -62,11 +69,11 @@ func TestTheCSIServicesTellOtherMachinesOnceThereIsACertificate(t *testing.T) {
 		}
 	}
 	stop()
-	if err := <-ended; err != nil {
+	if err := <-done; err != nil {
 		t.Error(err)
 	}
-	// What other machines do not reach ends the services at once if it cannot be.
-	if err := p.tellMetrics(t.Context(), "nonsense", time.Hour); err == nil {
+	// Errors are retried only for a remote address. Any other address that is unusable fails at once.
+	if err := p.serveMetrics(t.Context(), "nonsense", time.Hour); err == nil {
 		t.Error("an address without a port is taken")
 	}
 }

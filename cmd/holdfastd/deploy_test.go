@@ -11,7 +11,6 @@ import (
 	"testing"
 
 	"github.com/google/go-cmp/cmp"
-	"github.com/spf13/cobra"
 	"sigs.k8s.io/yaml"
 
 	"github.com/holdfast-storage/holdfast/pkg/daemon"
@@ -49,7 +48,7 @@ func TestTheUnitIsOneThatSystemdTakes(t *testing.T) {
 	if _, err := exec.LookPath("systemd-analyze"); err != nil {
 		t.Skip("needs systemd-analyze: apt-get install systemd")
 	}
-	program, err := os.Executable() // systemd asks that there is a program
+	program, err := os.Executable() // systemd requires the program to exist
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -57,11 +56,15 @@ func TestTheUnitIsOneThatSystemdTakes(t *testing.T) {
 	if err := os.WriteFile(file, []byte(strings.ReplaceAll(unit, "/usr/local/bin/holdfastd", program)), 0o600); err != nil {
 		t.Fatal(err)
 	}
-	if out, err := exec.CommandContext(t.Context(), "systemd-analyze", "verify", "--man=no", file).CombinedOutput(); err != nil || len(out) > 0 {
+	if out, err := exec.CommandContext(t.Context(), "systemd-analyze", "verify", "--man=no", file).CombinedOutput(); err != nil ||
+		len(out) > 0 {
 		t.Errorf("%v: %s", err, out)
 	}
-	// A mount namespace of its own would hide the file systems that it mounts.
-	for _, hides := range []string{"ProtectSystem", "ProtectHome", "PrivateTmp", "PrivateDevices", "ReadOnlyPaths", "InaccessiblePaths", "ProtectKernelTunables", "ProtectControlGroups", "PrivateMounts"} {
+	// A private mount namespace would hide the file systems that the service mounts.
+	for _, hides := range []string{
+		"ProtectSystem", "ProtectHome", "PrivateTmp", "PrivateDevices", "ReadOnlyPaths", "InaccessiblePaths", "ProtectKernelTunables",
+		"ProtectControlGroups", "PrivateMounts",
+	} {
 		if regexp.MustCompile(`(?m)^` + hides + `=`).MatchString(unit) {
 			t.Errorf("%s= gives it mounts of its own", hides)
 		}
@@ -79,14 +82,14 @@ func TestTheAgentTellsSystemdWhatItsUnitWaitsFor(t *testing.T) {
 	}
 	defer socket.Close()
 	t.Setenv("NOTIFY_SOCKET", path)
-	ready()()
+	readyNotifier()()
 	told := make([]byte, 64)
 	if n, _, err := socket.ReadFrom(told); err != nil || string(told[:n]) != "READY=1" {
 		t.Errorf("told %q, %v", told[:n], err)
 	}
 }
 
-// manifest is what is checked of a Kubernetes object; other fields are not looked at.
+// manifest holds the fields of a Kubernetes object that the tests check.
 type manifest struct {
 	Kind     string `json:"kind"`
 	Metadata struct {
@@ -124,7 +127,8 @@ func TestTheManifestSaysWhatTheAgentNeeds(t *testing.T) {
 			continue
 		}
 		pod := m.Spec.Template.Spec
-		if !pod.HostNetwork || !pod.HostPID || pod.AutomountServiceAccountToken == nil || *pod.AutomountServiceAccountToken || len(pod.NodeSelector) == 0 || len(pod.Containers) != 1 {
+		if !pod.HostNetwork || !pod.HostPID || pod.AutomountServiceAccountToken == nil || *pod.AutomountServiceAccountToken ||
+			len(pod.NodeSelector) == 0 || len(pod.Containers) != 1 {
 			t.Errorf("the pod is %+v", pod)
 		}
 		c := pod.Containers[0]
@@ -136,7 +140,7 @@ func TestTheManifestSaysWhatTheAgentNeeds(t *testing.T) {
 			if !slices.ContainsFunc(pod.Volumes, func(v struct{ Name string }) bool { return v.Name == mount.Name }) {
 				t.Errorf("no volume %s", mount.Name)
 			}
-			if mount.MountPath == "/mnt/holdfast" && mount.MountPropagation != "Bidirectional" {
+			if (mount.Name == "mnt" || mount.Name == "stacks") && mount.MountPropagation != "Bidirectional" {
 				t.Error("the node does not see the file systems")
 			}
 		}
@@ -178,13 +182,11 @@ func TestTheManualGivesTheUsersThatUpMakes(t *testing.T) {
 	}
 }
 
-// TestCallsOfTheDaemonInTheManual reads every call of holdfastd in the manual as the program would, and runs none.
+// TestCallsOfTheDaemonInTheManual parses every holdfastd command line in the manual without running it.
 func TestCallsOfTheDaemonInTheManual(t *testing.T) {
 	for _, page := range manual.Pages(t) {
 		for _, args := range manual.Calls(t, page, "holdfastd") {
-			root := &cobra.Command{Use: "holdfastd"}
-			root.AddCommand(csiCommand(), probeCommand(), attachCommand(), standaloneCommand(), agentCommand(), coordinatorCommand(), restartCommand())
-			cmd, rest, err := root.Find(args)
+			cmd, rest, err := newRoot().Find(args)
 			if err == nil {
 				err = cmd.ParseFlags(rest)
 			}

@@ -14,21 +14,21 @@ import (
 	"github.com/holdfast-storage/holdfast/pkg/rpc/coordinatorapi"
 )
 
-// joinWithin is how long the coordinators may be away when somebody joins.
-const joinWithin = time.Minute
+// joinTimeout is how long a join waits for the coordinators.
+const joinTimeout = time.Minute
 
-// identify opens the certificate of this process, which is id. Where there is none yet, or it has expired, it is had for a token, which is given
-// as such or by the name of a file that holds it. One that has expired is used as long as there is no other: the node's own work goes on.
+// identify opens this process's certificate for id. If the certificate is missing or expired, identify requests a new one with the join
+// token, which may be given as a file name. If the request fails, it uses the expired certificate, so that the node's local work continues.
 func identify(ctx context.Context, dir, join string, id certs.Identity, log *slog.Logger) (*certs.Store, error) {
 	store, err := certs.Open(dir)
 	none := errors.Is(err, fault.NotFound)
 	if expired := err == nil && time.Now().After(store.Expires()); join != "" && (none || expired) {
-		joined := joinBy(ctx, dir, join, id)
+		joined := joinWithToken(ctx, dir, join, id)
 		if none && joined != nil {
 			return nil, joined
 		}
 		if joined != nil {
-			log.Error("the certificate has expired, and there is no other", obs.KeyError, joined)
+			log.Error("the certificate has expired and was not renewed", obs.KeyError, joined)
 		}
 		store, err = certs.Open(dir)
 	}
@@ -36,12 +36,14 @@ func identify(ctx context.Context, dir, join string, id certs.Identity, log *slo
 		return nil, err
 	}
 	if store.Identity().Role != id.Role || id.Name != "" && store.Identity() != id {
-		return nil, fault.New(fault.Denied, "the certificate in %s is for %s, and this is %s: --node-id or --name says who this is", dir, store.Identity(), id)
+		return nil, fault.New(fault.Denied, "the certificate in %s is for %s, but this process is %s: check --node-id or --name",
+			dir, store.Identity(), id)
 	}
 	return store, nil
 }
 
-// endpoints are the coordinators' addresses beside the certificate in dir, or those of the token: an earlier version kept none.
+// endpoints returns the coordinator addresses stored next to the certificate in dir. Earlier versions did not store them, so it falls back
+// to the addresses in the join token.
 func endpoints(dir, join string) ([]string, error) {
 	list, missing := coordinatorapi.Endpoints(dir)
 	if !errors.Is(missing, fault.NotFound) {
@@ -54,12 +56,12 @@ func endpoints(dir, join string) ([]string, error) {
 	return token.Addresses, nil
 }
 
-// tokenOf reads --join: a token, or a file with one.
+// tokenOf parses --join: a token, or the name of a file that contains one.
 func tokenOf(join string) (certs.Token, error) {
 	if !certs.IsToken(join) {
 		data, err := os.ReadFile(join)
 		if err != nil {
-			return certs.Token{}, fmt.Errorf("--join: neither a token nor a file with one: %w", err)
+			return certs.Token{}, fmt.Errorf("--join is neither a token nor a file that contains one: %w", err)
 		}
 		join = string(data)
 	}
@@ -70,7 +72,7 @@ func tokenOf(join string) (certs.Token, error) {
 	return token, nil
 }
 
-func joinBy(ctx context.Context, dir, join string, id certs.Identity) error {
+func joinWithToken(ctx context.Context, dir, join string, id certs.Identity) error {
 	token, err := tokenOf(join)
 	if err != nil {
 		return err
@@ -78,7 +80,7 @@ func joinBy(ctx context.Context, dir, join string, id certs.Identity) error {
 	if id.Name == "" {
 		id.Name = token.For.Name
 	}
-	ctx, cancel := context.WithTimeout(ctx, joinWithin)
+	ctx, cancel := context.WithTimeout(ctx, joinTimeout)
 	defer cancel()
 	return coordinatorapi.Join(ctx, token, id, dir)
 }

@@ -43,7 +43,7 @@ func TestWhoHasACertificateNeedsNoToken(t *testing.T) {
 	}
 }
 
-// tokenFor is one for n7, of coordinators that nobody reaches.
+// tokenFor returns a join token for node n7 that names an unreachable coordinator.
 func tokenFor(t *testing.T, role certs.Role) string {
 	t.Helper()
 	ca, err := certs.NewCA("test", time.Now())
@@ -64,14 +64,15 @@ func tokenFor(t *testing.T, role certs.Role) string {
 func TestWhoHasAnothersTokenWritesNothing(t *testing.T) {
 	text, dir := tokenFor(t, certs.Coordinator), t.TempDir()
 	_, err := identify(t.Context(), dir, text, certs.Identity{Role: certs.Agent, Name: "n7"}, slog.New(slog.DiscardHandler))
-	if err == nil || !strings.Contains(err.Error(), "is for coordinator/n7") {
+	if err == nil || !strings.Contains(err.Error(), "was issued for coordinator/n7") {
 		t.Errorf("%v", err)
 	}
 	if files, err := os.ReadDir(dir); err != nil || len(files) != 0 {
 		t.Errorf("%v, %v", files, err)
 	}
 	damaged := text[:len(text)-1] + "!"
-	if _, err := identify(t.Context(), dir, damaged, certs.Identity{Role: certs.Agent, Name: "n7"}, slog.New(slog.DiscardHandler)); err == nil || strings.Contains(err.Error(), damaged[20:40]) {
+	if _, err := identify(t.Context(), dir, damaged, certs.Identity{Role: certs.Agent, Name: "n7"},
+		slog.New(slog.DiscardHandler)); err == nil || strings.Contains(err.Error(), damaged[20:40]) {
 		t.Errorf("a token that is damaged is not refused, or told: %v", err)
 	}
 }
@@ -92,7 +93,8 @@ func TestTheAddressesOfTheTokenAreThoseWhereNoneWereKept(t *testing.T) {
 			t.Errorf("%q was kept: %v, %v", kept, list, err)
 		}
 	}
-	if _, err := endpoints(t.TempDir(), filepath.Join(dir, "gone")); !errors.Is(err, fault.NotFound) || !strings.Contains(err.Error(), "addresses") {
+	if _, err := endpoints(t.TempDir(), filepath.Join(dir, "gone")); !errors.Is(err, fault.NotFound) ||
+		!strings.Contains(err.Error(), "addresses") {
 		t.Errorf("with neither: %v", err)
 	}
 }

@@ -1,4 +1,4 @@
-// Command holdfastd is the daemon: one role a process.
+// Command holdfastd is the daemon. Each process has one role.
 package main
 
 import (
@@ -29,19 +29,20 @@ func run() int {
 	return 0
 }
 
-// newRoot is the tree of commands: each is a role of a process.
+// newRoot returns the command tree, with one command per role.
 func newRoot() *cobra.Command {
 	root := &cobra.Command{
 		Use: "holdfastd", Short: "Holdfast's services, one per process",
-		Long:    "`holdfast up`, systemd or Kubernetes starts these processes. People use `holdfast`.",
+		Long:    "`holdfast up`, systemd or Kubernetes starts these processes. Users run `holdfast`.",
 		Version: manual.Version(version), SilenceUsage: true, SilenceErrors: true,
 	}
 	flags := root.PersistentFlags()
 	flags.String("log-format", "text", "log format: text or json")
 	flags.String("log-level", "info", "log level: debug, info, warn or error")
-	flags.BoolP("help", "h", false, "show what the command does")
+	flags.BoolP("help", "h", false, "show help for the command")
 	root.Flags().BoolP("version", "v", false, "show the version of this program")
-	root.AddCommand(csiCommand(), probeCommand(), attachCommand(), standaloneCommand(), agentCommand(), coordinatorCommand(), cephCommand(), operatorCommand(), restartCommand())
+	root.AddCommand(csiCommand(), probeCommand(), attachCommand(), standaloneCommand(), machineRescueCommand(), agentCommand(),
+		coordinatorCommand(), cephCommand(), operatorCommand(), restartCommand())
 	root.CompletionOptions.DisableDefaultCmd = true
 	manual.Install(root)
 	return root

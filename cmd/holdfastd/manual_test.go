@@ -12,7 +12,8 @@ import (
 
 //go:generate env HOLDFAST_GOLDEN=write go test -count=1 -run TestTheGeneratedPagesOfTheServicesAreUpToDate .
 
-// TestTheGeneratedPagesOfTheServicesAreUpToDate also writes them, with HOLDFAST_GOLDEN=write: nothing can import this package.
+// TestTheGeneratedPagesOfTheServicesAreUpToDate also writes the pages if HOLDFAST_GOLDEN=write is set, because a separate generator could
+// not import this package.
 func TestTheGeneratedPagesOfTheServicesAreUpToDate(t *testing.T) {
 	for name, want := range map[string]string{
 		"../../docs/holdfastd.md":         manual.Markdown(newRoot(), "cmd/holdfastd"),

@@ -11,10 +11,11 @@ import (
 	"github.com/holdfast-storage/holdfast/pkg/rpc/localapi"
 )
 
-// metricsAddress explains the values of --metrics-listen.
-const metricsAddress = "HOST:PORT or unix:///PATH for /metrics and /healthz; if HOST is not a loopback address, clients need a certificate of role viewer, admin, operator or coordinator, and this process needs its own in --certs"
+// metricsAddress is the help text of --metrics-listen.
+const metricsAddress = "HOST:PORT or unix:///PATH for /metrics and /healthz; if HOST is not a loopback address, " +
+	"clients need a certificate of role viewer, admin, operator or coordinator, and this process needs its own in --certs"
 
-// listenMetrics listens at what --metrics-listen says. identity opens the certificate of this process.
+// listenMetrics listens on a --metrics-listen address. The identity function opens this process's certificate.
 func listenMetrics(ctx context.Context, address string, identity func() (*certs.Store, error)) (net.Listener, error) {
 	if path, isUnix := strings.CutPrefix(address, "unix://"); isUnix {
 		return server.ListenUnix(ctx, path)
@@ -22,7 +23,8 @@ func listenMetrics(ctx context.Context, address string, identity func() (*certs.
 	return metrics.Listen(ctx, address, identity)
 }
 
-// metricsURL is where people find the metrics of a process: beside a supervisor, which reads the socket, on its page.
+// metricsURL returns the URL of a process's metrics. If the process listens on a Unix socket, it returns the supervisor's URL, because the
+// supervisor serves those metrics too.
 func metricsURL(listener net.Listener, dataDir string) string {
 	if listener == nil {
 		return ""

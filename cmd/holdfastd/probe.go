@@ -11,19 +11,19 @@ import (
 	"google.golang.org/grpc/credentials/insecure"
 )
 
-// probeLimit is how long a service may take to say that it runs. It is below the timeout of the probes in deploy/csi.
-const probeLimit = 12 * time.Second
+// probeTimeout is how long a service may take to respond to a probe. It is below the timeout of the probes in deploy/csi.
+const probeTimeout = 12 * time.Second
 
 func probeCommand() *cobra.Command {
 	var endpoint string
 	cmd := &cobra.Command{
 		Use:     "probe",
-		Short:   "Check that a CSI service answers, for liveness probes",
+		Short:   "Check that a CSI service responds, for liveness probes",
 		Example: "  holdfastd probe --endpoint unix:///csi/csi.sock",
 
 		Args: cobra.NoArgs,
 		RunE: func(cmd *cobra.Command, _ []string) error {
-			ctx, cancel := context.WithTimeout(cmd.Context(), probeLimit)
+			ctx, cancel := context.WithTimeout(cmd.Context(), probeTimeout)
 			defer cancel()
 			conn, err := grpc.NewClient(endpoint, grpc.WithTransportCredentials(insecure.NewCredentials()))
 			if err != nil {

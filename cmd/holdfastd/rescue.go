@@ -19,9 +19,10 @@ func rescueCommand(o *cephOptions) *cobra.Command {
 	var listen, certificates, fsid string
 	var disks disk.Config
 	cmd := &cobra.Command{
-		Use: "rescue", Short: "Tell the operator what a node has of a cluster without monitors",
-		Long: "The operator runs this on each node while it restores a cluster's monitors. The process tells which monitors' stores are whole and how new they are, and " +
-			"hands over the cluster's keys that the node keeps. If no store is left, the process makes one of what the node's OSDs know. Only a certificate of the same CA is let in.",
+		Use: "rescue", Short: "Report a node's monitor stores and keys to the operator, during a restore of the monitors",
+		Long: "The operator runs this on each node while it restores a cluster's monitors. The process reports which monitor stores are intact " +
+			"and how recent they are, and sends the cluster's keys that are stored on the node. If no store is left, it rebuilds one from the " +
+			"node's OSDs. Clients need a certificate of the same CA.",
 		Example: "  holdfastd ceph rescue --fsid FSID --dir /var/lib/holdfast/FSID --listen 10.244.1.7:7480",
 		Args:    cobra.NoArgs,
 		RunE: func(cmd *cobra.Command, _ []string) error {
@@ -39,7 +40,8 @@ func rescueCommand(o *cephOptions) *cobra.Command {
 				return err
 			}
 			node := &rescue.Node{
-				FSID: fsid, Paths: daemon.Paths{Dir: o.dir}, Runner: command.System{}, Certs: store, Wishes: cephd.Wishes{Dir: o.wishes}, OSDs: rescue.OSDs(disk.NewScanner(disks), fsid),
+				FSID: fsid, Paths: daemon.Paths{Dir: o.dir}, Runner: command.System{}, Certs: store, Wishes: cephd.Wishes{Dir: o.osdRequestDir},
+				OSDs: rescue.OSDs(disk.NewScanner(disks), fsid),
 			}
 			return unixhttp.Serve(cmd.Context(), port.For(rescue.Protocol), node.Handler())
 		},
@@ -47,8 +49,8 @@ func rescueCommand(o *cephOptions) *cobra.Command {
 	cmd.Flags().StringVar(&listen, "listen", "", "HOST:PORT to listen on")
 	cmd.Flags().StringVar(&certificates, "certs", "/etc/holdfast/certs", "directory with ca.crt, tls.crt and tls.key")
 	cmd.Flags().StringVar(&fsid, "fsid", "", "ID of the cluster")
-	cmd.Flags().StringVar(&o.wishes, "osd-wishes", "", "directory in which the node's agent says which OSDs run")
-	cmd.Flags().StringVar(&disks.Root, "root", "/", "where the machine's /sys, /dev and /run are, in a container")
+	cmd.Flags().StringVar(&o.osdRequestDir, "osd-wishes", "", "directory in which the node's agent lists the OSDs to run")
+	cmd.Flags().StringVar(&disks.Root, "root", "/", "in a container, the directory under which the host's /sys, /dev and /run are mounted")
 	cmd.Flags().StringSliceVar(&disks.Asked, "device", nil, "loop devices that count as disks, for tests")
 	_ = cmd.Flags().MarkHidden("device")
 	_ = cmd.MarkFlagRequired("listen")

@@ -18,27 +18,28 @@ import (
 
 func restartCommand() *cobra.Command {
 	return &cobra.Command{
-		Use: "restart", Short: "Restart the services that still run an old program, after an upgrade",
-		Long: "Running processes keep the old program when an upgrade replaces its file. This command restarts the supervisor of `holdfast up` and its services: CSI, coordinators and agent. " +
-			"It restarts neither Ceph's daemons nor the processes that keep volumes attached, so no mount ends. At the end, it lists the processes that still run the old program.",
+		Use: "restart", Short: "Restart services that are still running the old binary after an upgrade",
+		Long: "Running processes keep the old program when an upgrade replaces its file. This command restarts the supervisor of `holdfast up` " +
+			"and its services: CSI, coordinators and agent. It restarts neither Ceph's daemons nor the processes that keep volumes attached, " +
+			"so no mount is lost. At the end, it lists the processes that still run the old program.",
 		Args: cobra.NoArgs,
 		RunE: func(cmd *cobra.Command, _ []string) error {
 			program, err := os.Executable()
 			if err != nil {
-				return fmt.Errorf("find this program: %w", err)
+				return fmt.Errorf("find the path of this executable: %w", err)
 			}
 			return restarter{program, cmd.OutOrStdout()}.run(cmd.Context())
 		},
 	}
 }
 
-// restarter replaces processes by new ones of the same program file.
+// restarter restarts the processes whose executable was replaced.
 type restarter struct {
 	program string
 	out     io.Writer
 }
 
-// services are the roles that can start anew without ending a mount.
+// services are the roles that can restart without interrupting a mount.
 var services = []string{"csi", "coordinator", "agent"}
 
 func (r restarter) run(ctx context.Context) error {
@@ -51,24 +52,24 @@ func (r restarter) run(ctx context.Context) error {
 			continue
 		}
 		if err := r.cluster(ctx, p, old); err != nil {
-			fmt.Fprintf(r.out, "the services in %s: %v\n", p.Flag("--data-dir"), err)
+			fmt.Fprintf(r.out, "cannot restart the services in %s: %v\n", p.Flag("--data-dir"), err)
 		}
 	}
 	left, err := replaced.Find(r.program)
 	for _, p := range left {
 		what := "restart it when you can"
 		if p.Role() == "attach" {
-			what = "it keeps volumes attached, so it was not restarted; it ends with `holdfast down` or a reboot"
+			what = "not restarted, because it keeps volumes attached; `holdfast down` or a reboot stops it"
 		}
-		fmt.Fprintf(r.out, "still runs the old program: holdfastd %s (PID %d): %s\n", p.Role(), p.PID, what)
+		fmt.Fprintf(r.out, "still running the old binary: holdfastd %s (PID %d): %s\n", p.Role(), p.PID, what)
 	}
 	return err
 }
 
-// restartWithin is how long a process may take to end and to come back.
+// restartTimeout is how long a process may take to restart.
 const (
-	restartWithin = time.Minute
-	restartLook   = 200 * time.Millisecond
+	restartTimeout      = time.Minute
+	restartPollInterval = 200 * time.Millisecond
 )
 
 // cluster restarts the services of a supervisor one after another, then the supervisor itself.
@@ -79,14 +80,14 @@ func (r restarter) cluster(ctx context.Context, supervisor replaced.Process, old
 		return err
 	}
 	if status.State == localapi.StateStopping {
-		return nil // its services end anyway
+		return nil // its services are stopping anyway
 	}
 	for _, d := range status.Daemons {
 		i := slices.IndexFunc(old, func(p replaced.Process) bool { return p.PID == d.PID })
 		if i < 0 || !slices.Contains(services, old[i].Role()) {
 			continue
 		}
-		if err := r.signal(ctx, old[i], unix.SIGTERM, func() (bool, error) { return runsAgain(ctx, client, d) }); err != nil {
+		if err := r.signal(ctx, old[i], unix.SIGTERM, func() (bool, error) { return hasRestarted(ctx, client, d) }); err != nil {
 			return err
 		}
 	}
@@ -100,8 +101,8 @@ func (r restarter) cluster(ctx context.Context, supervisor replaced.Process, old
 	})
 }
 
-// runsAgain reports whether the supervisor has started a daemon anew.
-func runsAgain(ctx context.Context, client *localapi.Client, before localapi.Daemon) (bool, error) {
+// hasRestarted reports whether the supervisor has restarted a daemon.
+func hasRestarted(ctx context.Context, client *localapi.Client, before localapi.Daemon) (bool, error) {
 	status, err := client.Status(ctx)
 	if err != nil {
 		return false, err
@@ -111,7 +112,7 @@ func runsAgain(ctx context.Context, client *localapi.Client, before localapi.Dae
 	}), nil
 }
 
-// signal sends a signal to a process and waits until it has had its effect.
+// signal sends a signal to a process and waits until done returns true.
 func (r restarter) signal(ctx context.Context, p replaced.Process, sig os.Signal, done func() (bool, error)) error {
 	process, err := os.FindProcess(p.PID)
 	if err == nil {
@@ -120,10 +121,10 @@ func (r restarter) signal(ctx context.Context, p replaced.Process, sig os.Signal
 	if err != nil {
 		return fmt.Errorf("restart holdfastd %s: %w", p.Role(), err)
 	}
-	ctx, cancel := context.WithTimeout(ctx, restartWithin)
+	ctx, cancel := context.WithTimeout(ctx, restartTimeout)
 	defer cancel()
-	if err := poll.Until(ctx, restartLook, done); err != nil {
-		return fmt.Errorf("holdfastd %s did not come back: %w", p.Role(), err)
+	if err := poll.Until(ctx, restartPollInterval, done); err != nil {
+		return fmt.Errorf("holdfastd %s did not restart: %w", p.Role(), err)
 	}
 	fmt.Fprintf(r.out, "restarted: holdfastd %s\n", p.Role())
 	return nil

@@ -20,7 +20,7 @@ import (
 	"github.com/holdfast-storage/holdfast/pkg/storage"
 )
 
-// standaloneFlags are the options that `holdfast up` passes on, plus how it is called.
+// standaloneFlags are the options that `holdfast up` passes to the supervisor.
 type standaloneFlags struct {
 	options    standalone.Options
 	osdSize    string
@@ -35,8 +35,9 @@ func standaloneCommand() *cobra.Command {
 	cmd := &cobra.Command{
 		Use:   "standalone",
 		Short: "Supervise the cluster of this machine; \"holdfast up\" starts this process",
-		Long: "The supervisor starts the cluster in --data-dir and restarts daemons that end. If the supervisor itself ends, the daemons continue, and the next " +
-			"supervisor takes them over. `holdfast down` stops the daemons. On SIGUSR2, the supervisor starts its program file anew, for example after an upgrade.",
+		Long: "The supervisor starts the cluster in --data-dir and restarts daemons that exit. If the supervisor itself exits, the daemons " +
+			"continue, and the next supervisor takes them over. `holdfast down` stops the daemons. On SIGUSR2, the supervisor re-executes its " +
+			"program file, for example after an upgrade.",
 		Args: cobra.NoArgs,
 		RunE: func(cmd *cobra.Command, _ []string) error { return f.run(cmd) },
 	}
@@ -44,17 +45,20 @@ func standaloneCommand() *cobra.Command {
 	flags.StringVar(&f.options.DataDir, "data-dir", "/var/lib/holdfast", "directory of the cluster")
 	flags.IntVar(&f.options.OSDs, "osds", 0, "number of OSDs of a new cluster")
 	flags.StringVar(&f.osdSize, "osd-size", "", "size of each OSD's file")
-	flags.StringArrayVar(&f.options.Disks, "disk", nil, "blank disk to use and no file: its ID in \"holdfast disks list\", WWN, serial number, or name in /dev/disk/by-id or /dev/disk/by-path; can be repeated")
+	flags.StringArrayVar(&f.options.Disks, "disk", nil, "blank disk to use instead of a file, given by its ID from \"holdfast disks list\", "+
+		"WWN, serial number, or name in /dev/disk/by-id or /dev/disk/by-path; can be repeated")
 	flags.IntVar(&f.options.Mons, "mons", 0, "number of monitors of a new cluster")
 	flags.IntVar(&f.options.Coordinators, "coordinators", 0, "number of coordinators of a new cluster")
-	flags.StringVar(&f.options.Listen, "listen", "", "HOST:PORT for metrics and health checks; if HOST is not a loopback address, clients need a certificate of role viewer, admin, operator or coordinator")
+	flags.StringVar(&f.options.Listen, "listen", "", "HOST:PORT for metrics and health checks; if HOST is not a loopback address, "+
+		"clients need a certificate of role viewer, admin, operator or coordinator")
 	flags.StringVar(&f.options.CephAddr, "ceph-addr", "", "IP address of Ceph's daemons")
 	flags.IntVar(&f.options.PortBase, "port-base", 0, "first port of a new cluster")
 	flags.BoolVar(&f.csi, "csi", true, "run the CSI services")
-	flags.BoolVar(&f.agent, "agent", false, "run the agent, which makes OSDs and storage stacks")
-	flags.BoolVar(&f.s3, "s3", false, "run the gateway for S3")
-	flags.StringVar(&f.options.S3.Listen, "s3-listen", "", "IP:PORT of the gateway for S3")
-	flags.StringVar(&f.options.S3.Certificate, "s3-certificate", "", "PEM file with certificate and key of the gateway for S3")
+	flags.BoolVar(&f.agent, "agent", true,
+		"run the agent, which creates and starts OSDs and storage stacks, unless another agent is already running for the data directory")
+	flags.BoolVar(&f.s3, "s3", false, "run the S3 gateway")
+	flags.StringVar(&f.options.S3.Listen, "s3-listen", "", "IP:PORT of the S3 gateway")
+	flags.StringVar(&f.options.S3.Certificate, "s3-certificate", "", "PEM file with the certificate and key of the S3 gateway")
 	flags.IntVar(&f.progressFD, "progress-fd", 0, "file descriptor for progress reports; logs then go to --data-dir")
 	flags.BoolVar(&f.options.Stop, "stop", false, "stop the daemons of a cluster that has no supervisor, and exit")
 	flags.BoolVar(&f.request.Force, "force", false, "with --stop: stop even while volumes are mounted")
@@ -75,7 +79,7 @@ func (f *standaloneFlags) run(cmd *cobra.Command) error {
 	defer stop()
 	err := f.supervise(again, cmd, report)
 	if err == nil && again.Err() != nil && cmd.Context().Err() == nil {
-		err = startAnew()
+		err = reexec()
 	}
 	if err != nil {
 		_ = report(localapi.Event{State: localapi.EventFail, Text: err.Error()})
@@ -83,15 +87,15 @@ func (f *standaloneFlags) run(cmd *cobra.Command) error {
 	return err
 }
 
-// startAnew replaces this process by a new one of the same program file, which may have been replaced. The process keeps its
-// number and its place below systemd; the daemons go on, and the new supervisor finds them.
-func startAnew() error {
+// reexec re-executes the program file, which may have been replaced. The process keeps its PID and its systemd unit. The daemons keep
+// running, and the new supervisor adopts them.
+func reexec() error {
 	program, err := os.Executable()
 	if err != nil {
-		return fmt.Errorf("find this program: %w", err)
+		return fmt.Errorf("find the path of this executable: %w", err)
 	}
 	args := slices.Clone(os.Args)
-	if i := slices.Index(args, "--progress-fd"); i > 0 { // nobody listens any more, and the log is the standard error already
+	if i := slices.Index(args, "--progress-fd"); i > 0 { // the pipe's reader has exited, and stderr already goes to the log
 		args = slices.Delete(args, i, i+2)
 	}
 	return fmt.Errorf("start %s anew: %w", program, unix.Exec(program, args, os.Environ()))
@@ -141,7 +145,7 @@ func (f *standaloneFlags) tools(cmd *cobra.Command) (standalone.Tools, func(), e
 	}
 	executable, err := os.Executable()
 	if err != nil {
-		return standalone.Tools{}, nil, fmt.Errorf("find this program: %w", err)
+		return standalone.Tools{}, nil, fmt.Errorf("find the path of this executable: %w", err)
 	}
 	format, _ := cmd.Flags().GetString("log-format")
 	level, _ := cmd.Flags().GetString("log-level")
@@ -154,8 +158,7 @@ func (f *standaloneFlags) tools(cmd *cobra.Command) (standalone.Tools, func(), e
 	return tools, dialer.Close, nil
 }
 
-// logTo makes the directory's log the standard output and error of this process, a
-// crash's stack trace included.
+// logTo redirects this process's standard output and error, including crash stack traces, to the log file in dir.
 func logTo(dir string) error {
 	path := filepath.Join(daemon.Paths{Dir: dir}.Log(), "holdfastd.log")
 	log, err := os.OpenFile(path, os.O_CREATE|os.O_APPEND|os.O_WRONLY, 0o640)

@@ -1,7 +1,6 @@
-// Package admin serves package volumeapi for the controllers and nodes of a process: what a
-// person needs beside CSI. It decides nothing itself, and imports no other service. What
-// goes over its socket is worth as much as the credentials of the process, so nobody but its
-// own user can open it.
+// Package admin serves the administrative API (package volumeapi), which adds calls that CSI lacks. It forwards the calls to the process's
+// controller and node services, makes no decisions, and imports no other service. Anyone who can open its socket can act with the process's
+// credentials, so only the process's own user has access.
 package admin
 
 import (
@@ -21,36 +20,36 @@ import (
 	"github.com/holdfast-storage/holdfast/pkg/storage"
 )
 
-// Controller is what a driver's controller service can tell and do.
+// Controller is the administrative interface of a driver's controller service.
 type Controller interface {
 	Inventory(ctx context.Context) (volumeapi.Inventory, error)
 	Adoptable(ctx context.Context) (volumeapi.Adoptables, error)
 	Orphans(ctx context.Context) (volumeapi.Orphans, error)
-	// Summary tells what the last search found.
+	// Summary returns the result of the last search for orphans.
 	Summary() volumeapi.Summary
-	// DeleteOrphans passes over ids that are not of its driver.
+	// DeleteOrphans ignores the IDs of other drivers.
 	DeleteOrphans(ctx context.Context, ids []string) ([]volumeapi.Deletion, error)
 	Pending(ctx context.Context, name string) ([]volumeapi.Pending, error)
 	Rewrap(ctx context.Context, id string, secrets map[string]string) (volumeapi.Rewrapped, error)
 	Sparsify(ctx context.Context, id string) (volumeapi.Reclaimed, error)
-	// Unpublish takes a volume from a node, which is cut off if it still has it.
+	// Unpublish detaches a volume from a node, and fences the node if it still uses the volume.
 	Unpublish(ctx context.Context, id string, node storage.NodeID) error
-	// Allocated returns the name of a volume and what it takes on the cluster, in bytes.
+	// Allocated returns a volume's name and the space that it uses on the cluster.
 	Allocated(ctx context.Context, id string) (name string, bytes storage.Bytes, err error)
 }
 
-// Node is what a driver's node service can do.
+// Node is the administrative interface of a driver's node service.
 type Node interface {
-	// Trim returns what the volume's file system gave back, in bytes.
+	// Trim returns the number of bytes that the volume's file system discarded.
 	Trim(ctx context.Context, volume string) (storage.Bytes, error)
 }
 
-// Server answers the API. Its services are added before it serves.
+// Server serves the API. Add its services before calling Serve.
 type Server struct {
 	mu          sync.Mutex // services are added from several goroutines
 	controllers map[storage.Driver]Controller
 	nodes       map[storage.Driver]Node
-	images      Images // nil: this process transfers none
+	images      Images // nil if this process does not transfer images
 	log         *slog.Logger
 }
 
@@ -73,10 +72,10 @@ func (s *Server) AddNode(driver storage.Driver, n Node) {
 	s.nodes[driver] = n
 }
 
-// bodyLimit is what a request may weigh, in bytes.
+// bodyLimit is the maximum size of a request, in bytes.
 const bodyLimit = 4 << 20
 
-// Serve answers on listener until ctx ends.
+// Serve handles requests on listener until ctx is done.
 func (s *Server) Serve(ctx context.Context, listener net.Listener) error {
 	return unixhttp.Serve(ctx, listener, s.Handler())
 }
@@ -91,6 +90,7 @@ func (s *Server) Handler() http.Handler {
 	mux.HandleFunc("GET "+volumeapi.PathSummary, handle(s, s.summary))
 	mux.HandleFunc("GET "+volumeapi.PathPending, handle(s, s.pending))
 	mux.HandleFunc("POST "+volumeapi.PathRewrap, handle(s, s.rewrap))
+	mux.HandleFunc("POST "+volumeapi.PathCheckKey, handle(s, s.checkKey))
 	mux.HandleFunc("POST "+volumeapi.PathSparsify, handle(s, s.sparsify))
 	mux.HandleFunc("POST "+volumeapi.PathTrim, handle(s, s.trim))
 	mux.HandleFunc("POST "+volumeapi.PathUnpublish, handle(s, s.unpublish))
@@ -100,12 +100,12 @@ func (s *Server) Handler() http.Handler {
 	return mux
 }
 
-// handle answers with what fn returns. Requests are not logged: they carry secrets.
+// handle responds with the result of fn. Requests are not logged, because they contain secrets.
 func handle[A any](s *Server, fn func(*http.Request) (A, error)) http.HandlerFunc {
 	return func(w http.ResponseWriter, r *http.Request) {
 		r.Body = http.MaxBytesReader(w, r.Body, bodyLimit)
-		answer, err := fn(r)
-		var body any = answer
+		response, err := fn(r)
+		var body any = response
 		w.Header().Set("Content-Type", "application/json")
 		if err != nil {
 			s.log.Warn("admin call failed", "method", r.URL.Path, obs.KeyError, err)
@@ -113,7 +113,7 @@ func handle[A any](s *Server, fn func(*http.Request) (A, error)) http.HandlerFun
 			body = volumeapi.FailureOf(err)
 		}
 		if err := json.NewEncoder(w).Encode(body); err != nil {
-			s.log.Debug("admin call was given up", "method", r.URL.Path, obs.KeyError, err)
+			s.log.Debug("admin call was cancelled", "method", r.URL.Path, obs.KeyError, err)
 		}
 	}
 }
@@ -136,53 +136,55 @@ func statusOf(err error) int {
 }
 
 func read[Q any](r *http.Request) (Q, error) {
-	var question Q
-	if err := json.NewDecoder(r.Body).Decode(&question); err != nil {
-		return question, fault.New(fault.Invalid, "the request is no JSON of its kind")
+	var request Q
+	if err := json.NewDecoder(r.Body).Decode(&request); err != nil {
+		return request, fault.New(fault.Invalid, "the request is not valid JSON for this call")
 	}
-	return question, nil
+	return request, nil
 }
 
-// drivers are both, in the order in which they are listed.
+// drivers lists both drivers in the order in which they appear in listings.
 var drivers = []storage.Driver{storage.CephFS, storage.RBD}
 
-// all asks each controller.
-func all(s *Server, ask func(Controller) error) error {
-	asked := false
+// forEachController calls query for each controller.
+func forEachController(s *Server, query func(Controller) error) error {
+	requested := false
 	for _, d := range drivers {
 		if c := s.controllers[d]; c != nil {
-			asked = true
-			if err := ask(c); err != nil {
+			requested = true
+			if err := query(c); err != nil {
 				return err
 			}
 		}
 	}
-	if !asked {
-		return fault.New(fault.Unsupported, "this process serves no controller: ask the one that does")
+	if !requested {
+		return fault.New(fault.Unsupported, "this process does not run the controller service: use the admin socket of a process that does")
 	}
 	return nil
 }
 
-// of returns the service for a volume's id.
-func of[S any](services map[storage.Driver]S, id, what string) (S, error) {
+// serviceFor returns the service that is responsible for a volume ID.
+func serviceFor[S any](services map[storage.Driver]S, id, what string) (S, error) {
 	h, err := volumeid.Parse(id)
 	if err != nil {
 		var none S
 		if _, notForeign := volumeid.ParseForeign(id); notForeign == nil {
-			err = fault.New(fault.Unsupported, "%s was made by ceph-csi, and this is done for Holdfast's own volumes alone; fstrim in its pod, or `rbd sparsify` on its image, does the same", id)
+			err = fault.New(fault.Unsupported, "%s was created by ceph-csi, and this command only supports Holdfast's own volumes: "+
+				"run fstrim in its pod, or `rbd sparsify` on its image", id)
 		}
 		return none, err
 	}
 	service, ok := services[h.Driver]
 	if !ok {
-		return service, fault.New(fault.Unsupported, "this process serves no %s of %s: ask the one that does", what, h.Driver)
+		return service, fault.New(fault.Unsupported, "this process has no %s for %s: use the admin socket of the process that has it",
+			what, h.Driver)
 	}
 	return service, nil
 }
 
 func (s *Server) records(r *http.Request) (volumeapi.Inventory, error) {
 	found := volumeapi.Inventory{Records: []volumeapi.Record{}}
-	err := all(s, func(c Controller) error {
+	err := forEachController(s, func(c Controller) error {
 		more, err := c.Inventory(r.Context())
 		found.Records = append(found.Records, more.Records...)
 		found.Problems = append(found.Problems, more.Problems...)
@@ -193,7 +195,7 @@ func (s *Server) records(r *http.Request) (volumeapi.Inventory, error) {
 
 func (s *Server) adoptable(r *http.Request) (volumeapi.Adoptables, error) {
 	found := volumeapi.Adoptables{Volumes: []volumeapi.Adoptable{}}
-	err := all(s, func(c Controller) error {
+	err := forEachController(s, func(c Controller) error {
 		more, err := c.Adoptable(r.Context())
 		found.Volumes = append(found.Volumes, more.Volumes...)
 		found.Problems = append(found.Problems, more.Problems...)
@@ -204,7 +206,7 @@ func (s *Server) adoptable(r *http.Request) (volumeapi.Adoptables, error) {
 
 func (s *Server) orphans(r *http.Request) (volumeapi.Orphans, error) {
 	found := volumeapi.Orphans{Orphans: []volumeapi.Orphan{}}
-	err := all(s, func(c Controller) error {
+	err := forEachController(s, func(c Controller) error {
 		more, err := c.Orphans(r.Context())
 		found.Orphans = append(found.Orphans, more.Orphans...)
 		found.Problems = append(found.Problems, more.Problems...)
@@ -213,10 +215,10 @@ func (s *Server) orphans(r *http.Request) (volumeapi.Orphans, error) {
 	return found, err
 }
 
-// summary adds the drivers' up; it is as old as the older search.
+// summary adds up the summaries of both drivers. It reports the older of their two orphan search times.
 func (s *Server) summary(*http.Request) (volumeapi.Summary, error) {
 	sum := volumeapi.Summary{Orphans: map[string]int{}}
-	err := all(s, func(c Controller) error {
+	err := forEachController(s, func(c Controller) error {
 		one := c.Summary()
 		for kind, n := range one.Orphans {
 			sum.Orphans[kind] += n
@@ -235,7 +237,7 @@ func (s *Server) deleteOrphans(r *http.Request) ([]volumeapi.Deletion, error) {
 		return nil, err
 	}
 	done := []volumeapi.Deletion{}
-	err = all(s, func(c Controller) error {
+	err = forEachController(s, func(c Controller) error {
 		more, err := c.DeleteOrphans(r.Context(), request.IDs)
 		done = append(done, more...)
 		return err
@@ -249,15 +251,16 @@ func (s *Server) pending(r *http.Request) ([]volumeapi.Pending, error) {
 		return nil, fault.New(fault.Invalid, "name is missing")
 	}
 	found := []volumeapi.Pending{}
-	err := all(s, func(c Controller) error {
+	err := forEachController(s, func(c Controller) error {
 		more, err := c.Pending(r.Context(), name)
 		found = append(found, more...)
 		return err
 	})
 	if err == nil && len(found) == 0 {
 		found = append(found, volumeapi.Pending{Name: name, State: "unknown", Reasons: []volumeapi.Reason{{
-			What: "there is no record of it, and since this process started nobody has asked for it",
-			Next: "see whether the claim names a StorageClass of this driver, and what the provisioner says: kubectl describe pvc; without Kubernetes: `holdfast volume list`",
+			What: "no record exists for this name, and this process has received no request for it since it started",
+			Next: "check that the claim names a StorageClass of this driver, and read the provisioner's events: kubectl describe pvc; " +
+				"without Kubernetes: `holdfast volume list`",
 		}}})
 	}
 	return found, err
@@ -268,7 +271,7 @@ func (s *Server) rewrap(r *http.Request) (volumeapi.Rewrapped, error) {
 	if err != nil {
 		return volumeapi.Rewrapped{}, err
 	}
-	c, err := of(s.controllers, request.ID, "controller")
+	c, err := serviceFor(s.controllers, request.ID, "controller")
 	if err != nil {
 		return volumeapi.Rewrapped{}, err
 	}
@@ -280,7 +283,7 @@ func (s *Server) sparsify(r *http.Request) (volumeapi.Reclaimed, error) {
 	if err != nil {
 		return volumeapi.Reclaimed{}, err
 	}
-	c, err := of(s.controllers, request.ID, "controller")
+	c, err := serviceFor(s.controllers, request.ID, "controller")
 	if err != nil {
 		return volumeapi.Reclaimed{}, err
 	}
@@ -292,9 +295,10 @@ func (s *Server) unpublish(r *http.Request) (struct{}, error) {
 	if err != nil {
 		return struct{}{}, err
 	}
-	c, ok := s.controllers[request.Driver] // told, for ids that ceph-csi made do not say
+	c, ok := s.controllers[request.Driver] // the request names the driver, because ceph-csi's IDs do not
 	if !ok {
-		return struct{}{}, fault.New(fault.Unsupported, "this process serves no controller of %s: ask the one that does", request.Driver)
+		return struct{}{}, fault.New(fault.Unsupported, "this process has no controller for %s: use the admin socket of the process that has it",
+			request.Driver)
 	}
 	return struct{}{}, c.Unpublish(r.Context(), request.ID, request.Node)
 }
@@ -304,12 +308,12 @@ func (s *Server) trim(r *http.Request) (volumeapi.Reclaimed, error) {
 	if err != nil {
 		return volumeapi.Reclaimed{}, err
 	}
-	n, err := of(s.nodes, request.ID, "node")
+	n, err := serviceFor(s.nodes, request.ID, "node")
 	if err != nil {
 		return volumeapi.Reclaimed{}, err
 	}
 	done := volumeapi.Reclaimed{How: "trim"}
-	c, withController := of(s.controllers, request.ID, "controller")
+	c, withController := serviceFor(s.controllers, request.ID, "controller")
 	if withController == nil {
 		if done.Name, done.Before, err = c.Allocated(r.Context(), request.ID); err != nil {
 			return done, err

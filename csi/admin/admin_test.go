@@ -17,7 +17,7 @@ import (
 	"github.com/holdfast-storage/holdfast/pkg/storage"
 )
 
-// driver is a controller and a node that know one volume.
+// driver is a fake controller and node service with a single volume.
 type driver struct{ secrets map[string]string }
 
 const volume = "hf1.r.c1.1.00000000000000000000000000000000.11111111111111111111111111111111"
@@ -62,10 +62,10 @@ func (d *driver) Allocated(context.Context, string) (string, storage.Bytes, erro
 }
 func (d *driver) Trim(context.Context, string) (storage.Bytes, error) { return 3, nil }
 
-// serve returns a client of a server, and what the server logs.
+// serve starts a server and returns a client for it and the server's log.
 func serve(t *testing.T, d *driver) (*volumeapi.Client, *strings.Builder) {
 	t.Helper()
-	dir, err := os.MkdirTemp("", "hf") // short: sockets end at 107 bytes
+	dir, err := os.MkdirTemp("", "hf") // short: a socket path is limited to 107 bytes
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -84,11 +84,11 @@ func serve(t *testing.T, d *driver) (*volumeapi.Client, *strings.Builder) {
 		s.AddNode(storage.RBD, d)
 	}
 	ctx, stop := context.WithCancel(t.Context())
-	ended := make(chan error)
-	go func() { ended <- s.Serve(ctx, listener) }()
+	done := make(chan error)
+	go func() { done <- s.Serve(ctx, listener) }()
 	t.Cleanup(func() {
 		stop()
-		if err := <-ended; err != nil {
+		if err := <-done; err != nil {
 			t.Error(err)
 		}
 		os.RemoveAll(dir)
@@ -125,10 +125,12 @@ func TestAnswersAndClassesOfErrorsComeThrough(t *testing.T) {
 	if done, err := c.Sparsify(ctx, volume); err != nil || done.Before != 2 || done.After != 1 {
 		t.Errorf("sparsify %+v, %v", done, err)
 	}
-	if err := c.Unpublish(ctx, volumeapi.UnpublishRequest{ID: foreign, Driver: storage.RBD, Node: "hf1:a"}); !errors.Is(err, fault.Busy) || err.Error() != foreign+" on hf1:a" {
+	if err := c.Unpublish(ctx, volumeapi.UnpublishRequest{ID: foreign, Driver: storage.RBD, Node: "hf1:a"}); !errors.Is(err, fault.Busy) ||
+		err.Error() != foreign+" on hf1:a" {
 		t.Errorf("unpublish: %v", err)
 	}
-	if err := c.Unpublish(ctx, volumeapi.UnpublishRequest{ID: volume, Driver: storage.CephFS, Node: "hf1:a"}); !errors.Is(err, fault.Unsupported) {
+	if err := c.Unpublish(ctx, volumeapi.UnpublishRequest{ID: volume, Driver: storage.CephFS, Node: "hf1:a"}); !errors.Is(err,
+		fault.Unsupported) {
 		t.Errorf("unpublish of a driver that is not served: %v", err)
 	}
 	if done, err := c.Trim(ctx, volume); err != nil || done.Trimmed != 3 || done.Before != 7 || done.Name != "볼륨" {

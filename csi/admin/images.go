@@ -13,10 +13,10 @@ import (
 	"github.com/holdfast-storage/holdfast/pkg/rpc/volumeapi"
 )
 
-// Images writes disks into RBD images and reads them out.
+// Images imports disks into RBD images and exports them.
 type Images interface {
 	Look(ctx context.Context, name volumeapi.ImageName) (volumeapi.ImageLook, error)
-	// Import and Export begin sessions, which End ends: what is not finished then stays as it is.
+	// Import and Export start a session, and End closes it. End leaves an unfinished transfer in place.
 	Import(ctx context.Context, r volumeapi.ImportRequest) (volumeapi.ImportSession, error)
 	Export(ctx context.Context, r volumeapi.ExportRequest) (volumeapi.ExportSession, error)
 	End(session string) error
@@ -29,104 +29,109 @@ type Images interface {
 	Finish(ctx context.Context, session string) (volumeapi.ImageFinished, error)
 }
 
-// SetImages adds the transfer of disks.
+// SetImages enables imports and exports.
 func (s *Server) SetImages(images Images) { s.images = images }
 
 func (s *Server) routeImages(mux *http.ServeMux) {
-	mux.HandleFunc("POST "+volumeapi.PathImageLook, handle(s, asked(s.images.Look)))
+	mux.HandleFunc("POST "+volumeapi.PathImageLook, handle(s, jsonHandler(s.images.Look)))
 	mux.HandleFunc("POST "+volumeapi.PathImport, s.session(func(ctx context.Context, r *http.Request) (any, string, error) {
-		answer, err := asked(s.images.Import)(r.WithContext(ctx))
-		return answer, answer.Session, err
+		response, err := jsonHandler(s.images.Import)(r.WithContext(ctx))
+		return response, response.Session, err
 	}, func(f *volumeapi.Failure) any { return volumeapi.ImportSession{Failure: f} }))
 	mux.HandleFunc("POST "+volumeapi.PathExport, s.session(func(ctx context.Context, r *http.Request) (any, string, error) {
-		answer, err := asked(s.images.Export)(r.WithContext(ctx))
-		return answer, answer.Session, err
+		response, err := jsonHandler(s.images.Export)(r.WithContext(ctx))
+		return response, response.Session, err
 	}, func(f *volumeapi.Failure) any { return volumeapi.ExportSession{Failure: f} }))
 	mux.HandleFunc("PUT "+volumeapi.PathImageData, handle(s, s.writeImage))
 	mux.HandleFunc("GET "+volumeapi.PathImageData, s.readImage)
 	mux.HandleFunc("GET "+volumeapi.PathExtents, handle(s, s.extents))
-	mux.HandleFunc("POST "+volumeapi.PathImageKeep, handle(s, asked(func(ctx context.Context, r volumeapi.KeepRequest) (struct{}, error) {
-		return struct{}{}, s.images.Keep(ctx, r)
-	})))
-	mux.HandleFunc("POST "+volumeapi.PathCompare, handle(s, asked(func(ctx context.Context, r volumeapi.CompareRequest) (struct{}, error) {
-		return struct{}{}, s.images.Compare(ctx, r)
-	})))
-	mux.HandleFunc("POST "+volumeapi.PathImageFinish, handle(s, asked(func(ctx context.Context, r volumeapi.SessionRequest) (volumeapi.ImageFinished, error) {
-		return s.images.Finish(ctx, r.Session)
-	})))
+	mux.HandleFunc("POST "+volumeapi.PathImageKeep,
+		handle(s, jsonHandler(func(ctx context.Context, r volumeapi.KeepRequest) (struct{}, error) {
+			return struct{}{}, s.images.Keep(ctx, r)
+		})))
+	mux.HandleFunc("POST "+volumeapi.PathCompare,
+		handle(s, jsonHandler(func(ctx context.Context, r volumeapi.CompareRequest) (struct{}, error) {
+			return struct{}{}, s.images.Compare(ctx, r)
+		})))
+	mux.HandleFunc("POST "+volumeapi.PathImageFinish,
+		handle(s, jsonHandler(func(ctx context.Context, r volumeapi.SessionRequest) (volumeapi.ImageFinished, error) {
+			return s.images.Finish(ctx, r.Session)
+		})))
 }
 
-// asked decodes a request's body for fn.
-func asked[Q, A any](fn func(context.Context, Q) (A, error)) func(*http.Request) (A, error) {
+// jsonHandler adapts fn to a handler that decodes the request's body.
+func jsonHandler[Q, A any](fn func(context.Context, Q) (A, error)) func(*http.Request) (A, error) {
 	return func(r *http.Request) (A, error) {
-		question, err := read[Q](r)
+		request, err := read[Q](r)
 		if err != nil {
 			var none A
 			return none, err
 		}
-		return fn(r.Context(), question)
+		return fn(r.Context(), request)
 	}
 }
 
-// session answers with a line, and ends the session when the caller goes.
-func (s *Server) session(begin func(context.Context, *http.Request) (answer any, id string, err error), failed func(*volumeapi.Failure) any) http.HandlerFunc {
+// session responds with one line of JSON, and closes the session when the caller disconnects.
+func (s *Server) session(
+	begin func(context.Context, *http.Request) (response any, id string, err error), failed func(*volumeapi.Failure) any,
+) http.HandlerFunc {
 	return func(w http.ResponseWriter, r *http.Request) {
 		ctx := r.Context()
 		r.Body = http.MaxBytesReader(w, r.Body, bodyLimit)
-		answer, id, err := begin(ctx, r)
-		_, _ = io.Copy(io.Discard, r.Body) // only then the server sees the caller go
+		response, id, err := begin(ctx, r)
+		_, _ = io.Copy(io.Discard, r.Body) // the server notices a disconnect only after the body is read
 		if err != nil {
 			s.log.Warn("admin call failed", "method", r.URL.Path, obs.KeyError, err)
 			failure := volumeapi.FailureOf(err)
-			answer = failed(&failure)
+			response = failed(&failure)
 		} else {
 			defer func() {
 				if err := s.images.End(id); err != nil {
-					s.log.Warn("image was not closed", obs.KeyError, err)
+					s.log.Warn("cannot close the image", obs.KeyError, err)
 				}
 			}()
 		}
 		w.Header().Set("Content-Type", "application/json")
-		if json.NewEncoder(w).Encode(answer) != nil || http.NewResponseController(w).Flush() != nil || err != nil {
+		if json.NewEncoder(w).Encode(response) != nil || http.NewResponseController(w).Flush() != nil || err != nil {
 			return
 		}
 		<-ctx.Done()
 	}
 }
 
-// numbers reads offset and length of a query.
-func numbers(q url.Values) (offset, length int64, err error) {
+// parseRange parses the offset and the length of a query.
+func parseRange(q url.Values) (offset, length int64, err error) {
 	offset, err = strconv.ParseInt(q.Get("offset"), 10, 64)
 	if err == nil && q.Has("length") {
 		length, err = strconv.ParseInt(q.Get("length"), 10, 64)
 	}
 	if err != nil {
-		err = fault.New(fault.Invalid, "offset or length: %w", err)
+		err = fault.New(fault.Invalid, "invalid offset or length: %w", err)
 	}
 	return offset, length, err
 }
 
 func (s *Server) writeImage(r *http.Request) (struct{}, error) {
 	q := r.URL.Query()
-	offset, _, err := numbers(q)
+	offset, _, err := parseRange(q)
 	if err != nil {
 		return struct{}{}, err
 	}
 	if r.ContentLength < 0 || r.ContentLength > volumeapi.ImageChunkLimit {
-		return struct{}{}, fault.New(fault.Invalid, "a chunk has at most %d bytes, and says how many", volumeapi.ImageChunkLimit)
+		return struct{}{}, fault.New(fault.Invalid, "a chunk must have a Content-Length of at most %d bytes", volumeapi.ImageChunkLimit)
 	}
 	data := make([]byte, r.ContentLength)
 	if _, err := io.ReadFull(r.Body, data); err != nil {
-		return struct{}{}, fault.New(fault.Aborted, "the chunk was cut off: %w", err)
+		return struct{}{}, fault.New(fault.Aborted, "the chunk is truncated: %w", err)
 	}
 	return struct{}{}, s.images.Write(r.Context(), q.Get("session"), offset, data, r.Header.Get(volumeapi.HeaderSum))
 }
 
 func (s *Server) readImage(w http.ResponseWriter, r *http.Request) {
 	q := r.URL.Query()
-	offset, length, err := numbers(q)
+	offset, length, err := parseRange(q)
 	if err == nil && length > volumeapi.ImageChunkLimit {
-		err = fault.New(fault.Invalid, "at most %d bytes are read at once", volumeapi.ImageChunkLimit)
+		err = fault.New(fault.Invalid, "a single read is limited to %d bytes", volumeapi.ImageChunkLimit)
 	}
 	var data []byte
 	var sum string
@@ -141,12 +146,12 @@ func (s *Server) readImage(w http.ResponseWriter, r *http.Request) {
 	w.Header().Set("Content-Length", strconv.Itoa(len(data)))
 	w.Header().Set("Content-Type", "application/octet-stream")
 	if _, err := w.Write(data); err != nil { //nolint:gosec // G705: bytes of a disk, for a program on a private socket
-		s.log.Debug("admin call was given up", "method", r.URL.Path, obs.KeyError, err)
+		s.log.Debug("admin call was cancelled", "method", r.URL.Path, obs.KeyError, err)
 	}
 }
 
 func (s *Server) extents(r *http.Request) ([]volumeapi.ImageExtent, error) {
-	offset, length, err := numbers(r.URL.Query())
+	offset, length, err := parseRange(r.URL.Query())
 	if err != nil {
 		return nil, err
 	}

@@ -14,9 +14,9 @@ import (
 	"github.com/holdfast-storage/holdfast/pkg/obs"
 )
 
-// Adopt shows the directory at target if a living ceph-fuse still has it mounted on this
-// node, at target or for pods elsewhere: the record of it, or the mount at target, was
-// lost. False without one. Whether the mount answers is for the caller to find out.
+// Adopt recovers from a lost record or a lost mount at target. It looks for a running ceph-fuse that still has the directory mounted on
+// this node, at target or in a pod's directory, and makes that mount available at target. It returns false if there is no such mount. The
+// caller must check whether the mount responds.
 func (d *Directories) Adopt(ctx context.Context, dir Directory, target string) (Mount, bool, error) {
 	mounter, _, err := d.choose(ctx, dir)
 	if err != nil || mounter != UserFS {
@@ -32,44 +32,43 @@ func (d *Directories) Adopt(ctx context.Context, dir Directory, target string) (
 	if !status.Alive || status.Spec.ReadOnly != dir.ReadOnly {
 		return Mount{}, false, nil
 	}
-	list, err := standing(status)
+	list, err := fuseMounts(status)
 	if err != nil {
 		return Mount{}, false, err
 	}
 	// A subdirectory of the volume (a pod's subPath) is not the volume.
 	_, root := source(dir.Path)
 	list = slices.DeleteFunc(list, func(m *mountinfo.Info) bool { return m.Root != root })
-	found, err := showAgain(status, list, root, target)
+	found, err := rebindMount(status, list, root, target)
 	if err != nil || !found {
 		return Mount{}, false, err
 	}
-	// See mountUser: a crash may have come before this.
+	// Finish handing the mount over to target (see mountUser), in case a crash interrupted that step.
 	if err := unix.Unmount(status.Path, unix.MNT_DETACH|unix.UMOUNT_NOFOLLOW); ignore(ignore(err, unix.EINVAL), unix.ENOENT) != nil {
 		return Mount{}, false, fmt.Errorf("hand over %s: %w", status.Path, err)
 	}
-	d.log.Info("living mount adopted", obs.KeyVolume, dir.Volume, obs.KeyPath, target, "pid", status.PID)
+	d.log.Info("adopted a working mount", obs.KeyVolume, dir.Volume, obs.KeyPath, target, "pid", status.PID)
 	return Mount{Mounter: UserFS, Volume: dir.Volume, Target: target}, true, nil
 }
 
-// standing lists where an attachment's ceph-fuse is mounted, as the mount table says: no
-// file system is touched, so a dead one does not hang it. A device number is given out
-// again, so the source must be the attachment's, too.
-func standing(status keeper.Status) ([]*mountinfo.Info, error) {
+// fuseMounts lists the mounts of an attachment's ceph-fuse. It reads only the mount table, so a dead file system cannot block it. The
+// kernel reuses device numbers, so the mount's source must match too.
+func fuseMounts(status keeper.Status) ([]*mountinfo.Info, error) {
 	if status.Device == "" {
 		return nil, nil
 	}
-	list, err := mountinfo.GetMounts(func(m *mountinfo.Info) (skip, stop bool) { return !is(m, status), false })
+	list, err := mountinfo.GetMounts(func(m *mountinfo.Info) (skip, stop bool) { return !isMountOf(m, status), false })
 	if err != nil {
 		return nil, fmt.Errorf("read mount table: %w", err)
 	}
 	return list, nil
 }
 
-func is(m *mountinfo.Info, status keeper.Status) bool {
+func isMountOf(m *mountinfo.Info, status keeper.Status) bool {
 	return fmt.Sprintf("%d:%d", m.Major, m.Minor) == status.Device && m.Source == keeper.Source(status.Spec.ID)
 }
 
-// topmost returns the mount that one sees at path, nil without one.
+// topmost returns the visible mount at path, or nil if there is none.
 func topmost(path string) (*mountinfo.Info, error) {
 	list, err := mountinfo.GetMounts(mountinfo.SingleEntryFilter(path))
 	if err != nil {
@@ -81,17 +80,18 @@ func topmost(path string) (*mountinfo.Info, error) {
 	return list[len(list)-1], nil
 }
 
-// showAgain makes the topmost mount at target one of list, all of which have that root; false if none stands any more.
-func showAgain(status keeper.Status, list []*mountinfo.Info, root, target string) (bool, error) {
+// rebindMount bind-mounts one of the mounts in list to target. All mounts in list must have the given root. It returns false if none of
+// them is still mounted.
+func rebindMount(status keeper.Status, list []*mountinfo.Info, root, target string) (bool, error) {
 	at, err := topmost(target)
 	if err != nil {
 		return false, err
 	}
-	if at != nil && at.Root == root && is(at, status) {
+	if at != nil && at.Root == root && isMountOf(at, status) {
 		return true, nil
 	}
 	for _, from := range list {
-		if from.Mountpoint == target { // covered by something else
+		if from.Mountpoint == target { // another mount covers it
 			continue
 		}
 		if at != nil {
@@ -100,20 +100,20 @@ func showAgain(status keeper.Status, list []*mountinfo.Info, root, target string
 			}
 		}
 		if err := unix.Mount(from.Mountpoint, target, "", unix.MS_BIND, ""); err != nil {
-			continue // it went away meanwhile
+			continue // it was unmounted meanwhile
 		}
 		if at, err = topmost(target); err != nil {
 			return false, err
 		}
-		if at != nil && at.Root == root && is(at, status) {
-			return true, writable(at, status.Spec.ReadOnly)
+		if at != nil && at.Root == root && isMountOf(at, status) {
+			return true, makeWritable(at, status.Spec.ReadOnly)
 		}
 	}
 	return false, nil
 }
 
-// writable undoes what a bind has from a read-only publication.
-func writable(at *mountinfo.Info, readOnly bool) error {
+// makeWritable clears the read-only flag that a bind mount inherits from a read-only publication.
+func makeWritable(at *mountinfo.Info, readOnly bool) error {
 	flags, _ := MountOptions([]string{at.Options})
 	if readOnly || flags&unix.MS_RDONLY == 0 {
 		return nil
@@ -124,14 +124,14 @@ func writable(at *mountinfo.Info, readOnly bool) error {
 	return nil
 }
 
-// Release ends what stands behind a mount whose target has been unmounted; for the
-// kernel's client that is nothing. fault.Busy while other mounts use it.
+// Release stops the ceph-fuse of a mount whose target is unmounted. The kernel's client needs no release. The error is fault.Busy while
+// other mounts use the process.
 func (d *Directories) Release(ctx context.Context, volume, mounter string) error {
 	if mounter == KernelFS {
 		return nil
 	}
 	if status, err := d.keeper.Describe(ctx, ID(volume)); err == nil && status.Alive {
-		list, err := standing(status)
+		list, err := fuseMounts(status)
 		if err != nil {
 			return err
 		}
@@ -143,14 +143,13 @@ func (d *Directories) Release(ctx context.Context, volume, mounter string) error
 	}
 	err := d.keeper.Stop(ctx, ID(volume))
 	if mounter == "" && (errors.Is(err, fault.Unsupported) || errors.Is(err, fault.Unavailable)) {
-		return nil // how it was mounted is not known and there is no keeper: it was the kernel
+		return nil // unknown mounter and no attach daemon: it was a kernel mount
 	}
 	return err
 }
 
-// Discard ends a ceph-fuse whose mount is known to be dead (its client was cut off from
-// the cluster), whoever still has it mounted.
+// Discard stops a ceph-fuse whose mount is known to be dead because its client was fenced, even if the mount is still in use.
 func (d *Directories) Discard(ctx context.Context, volume string) error {
-	d.log.Warn("living ceph-fuse with a dead mount is ended", obs.KeyVolume, volume)
+	d.log.Warn("stopping a ceph-fuse process whose mount is dead", obs.KeyVolume, volume)
 	return d.keeper.Discard(ctx, ID(volume))
 }

@@ -1,11 +1,8 @@
-// Package attach brings a volume to a node: an RBD image as a block device (by krbd,
-// or by qemu-storage-daemon's FUSE export under a loop device), a CephFS directory as
-// a mount (by the kernel, or by ceph-fuse). Which of them a node can do is found out
-// by looking, see Choose.
+// Package attach makes a volume available on a node: an RBD image as a block device (by krbd, or by a loop device on the FUSE export of
+// qemu-storage-daemon), a CephFS directory as a mount (by the kernel, or by ceph-fuse). It probes which of these the node supports.
 //
-// Invariant: what is attached is found again without this process's memory (in sysfs,
-// in the loop device's own tag, in the keeper's state files), so a restart loses
-// nothing and every call may be repeated. It must not import a CSI service.
+// Invariant: every attachment can be found again without this process's memory, in sysfs, in the loop device's tag or in the attach
+// daemon's state files. A restart therefore loses nothing, and every call may be repeated. The package must not import a CSI service.
 package attach
 
 import (
@@ -23,7 +20,7 @@ import (
 	"github.com/holdfast-storage/holdfast/pkg/storage"
 )
 
-// The ways to attach, as the StorageClass parameter "mounter" names them.
+// The values of the StorageClass parameter "mounter".
 const (
 	Auto      = "auto"
 	Krbd      = "krbd"
@@ -33,24 +30,24 @@ const (
 	tagPrefix = "holdfast:"
 )
 
-// Image says which RBD image is wanted and how.
+// Image specifies an RBD image and how to attach it.
 type Image struct {
-	Volume      string // the volume's handle: the identity of the attachment
-	FSID        string // of the cluster, so that equal names in two clusters differ
+	Volume      string // the volume's handle, which identifies the attachment
+	FSID        string // distinguishes equal names in different clusters
 	Endpoint    ceph.Endpoint
 	Credentials ceph.Credentials
 	Pool        string
 	Namespace   string
 	Name        string
-	Features    []string // as Ceph names them; what the kernel lacks goes to fuse-loop
+	Features    []string // Ceph feature names; if the kernel lacks one, fuse-loop is used
 	ReadOnly    bool
-	Passphrase  storage.Secret // of an encrypted image; empty for others
+	Passphrase  storage.Secret // empty unless the image is encrypted
 	Mounter     string         // Krbd, FuseLoop or Auto ("" is Auto)
 	MapOptions  string         // krbd's, comma separated
 	UnmapOption string
 }
 
-// Device is an attached image. It holds no secrets and is stored in the node's state.
+// Device is an attached image. It contains no secrets, and is stored in the node's state.
 type Device struct {
 	Mounter     string `json:"mounter"`
 	Volume      string `json:"volume"`
@@ -61,13 +58,13 @@ type Device struct {
 	Image       string `json:"image"`
 	ReadOnly    bool   `json:"readOnly,omitempty"`
 	UnmapOption string `json:"unmapOption,omitempty"`
-	// Encrypted: the device shows what is behind the header of the image.
+	// Encrypted is set if the device exposes the decrypted data that follows the image's LUKS header.
 	Encrypted bool `json:"encrypted,omitempty"`
-	// Mapped is the kernel's device of an encrypted image, of which Path shows the content.
+	// Mapped is the krbd device of an encrypted image. Path is the dm-crypt device on top of it.
 	Mapped string `json:"mapped,omitempty"`
 }
 
-// header is what stands before the data in the image.
+// header is the number of bytes that precede the data in the image.
 func (d Device) header() storage.Bytes {
 	if d.Encrypted {
 		return luks.HeaderSize
@@ -75,14 +72,14 @@ func (d Device) header() storage.Bytes {
 	return 0
 }
 
-// Data returns how much of an image of size bytes the device shows.
+// Data returns the size of the device for an image of size bytes.
 func (d Device) Data(size storage.Bytes) storage.Bytes { return size - d.header() }
 
-// ImageSize returns how large the image is under a device of size bytes.
+// ImageSize returns the size of the image for a device of size bytes.
 func (d Device) ImageSize(size storage.Bytes) storage.Bytes { return size + d.header() }
 
-// Beneath returns the device, and the byte in it where the data begins, on which data that was
-// never written reads as zeros: dm-crypt shows noise for it.
+// Beneath returns the path of the underlying device, on which unwritten blocks read as zeros, and the offset at which the volume's data
+// starts. Through dm-crypt, unwritten blocks read as random bytes.
 func (d Device) Beneath() (path string, from int64) {
 	if d.Mapped != "" {
 		return d.Mapped, int64(d.header())
@@ -90,12 +87,11 @@ func (d Device) Beneath() (path string, from int64) {
 	return d.Path, 0
 }
 
-// DiscardFrees reports whether the cluster frees the blocks that are discarded on the device. librbd's own encryption
-// writes encrypted zeros there instead, and so allocates blocks that nobody has written before (librbd:
-// CryptoObjectDispatch::discard). dm-crypt passes discards on to the kernel's rbd.
+// DiscardFrees reports whether the cluster frees the blocks that are discarded on the device. With librbd's encryption a discard writes
+// encrypted zeros, and so allocates unwritten blocks (librbd: CryptoObjectDispatch::discard). dm-crypt passes discards on to krbd.
 func (d Device) DiscardFrees() bool { return !d.Encrypted || d.Mapped != "" }
 
-// mapped returns the device that the kernel's rbd made.
+// mapped returns the underlying krbd device.
 func (d Device) mapped() Device {
 	if d.Mapped != "" {
 		d.Path = d.Mapped
@@ -103,15 +99,15 @@ func (d Device) mapped() Device {
 	return d
 }
 
-// Directory says which directory of which CephFS file system is wanted and how.
+// Directory specifies a directory of a CephFS file system and how to mount it.
 type Directory struct {
-	Cluster       ceph.Cluster // to fence what a dead helper left; may be nil
+	Cluster       ceph.Cluster // used to fence the client of a dead helper; may be nil
 	Volume        string
 	FSID          string
 	Endpoint      ceph.Endpoint
 	Credentials   ceph.Credentials
 	Filesystem    string
-	Path          string // from the root of the file system
+	Path          string // relative to the root of the file system
 	ReadOnly      bool
 	Mounter       string // KernelFS, UserFS or Auto ("" is Auto)
 	KernelOptions string // comma separated
@@ -119,42 +115,41 @@ type Directory struct {
 	Options       []string // mount flags of the volume capability
 }
 
-// Mount is a mounted directory. It holds no secrets and is stored in the node's state.
+// Mount is a mounted directory. It contains no secrets, and is stored in the node's state.
 type Mount struct {
 	Mounter string `json:"mounter"`
 	Volume  string `json:"volume"`
 	Target  string `json:"target"`
 }
 
-// Config wires the attachers.
+// Config holds the dependencies of the attachers.
 type Config struct {
-	Socket string         // of the attach daemon; empty: no user-space attachers
+	Socket string         // the attach daemon's socket; empty disables user-space attachers
 	Runner command.Runner // for modprobe
 	Log    *slog.Logger
 }
 
-// ID names a volume's attachment in the keeper, in state files and in the loop
-// device's tag: 16 hex digits of SHA-256.
+// ID returns the name that identifies a volume's attachment in the attach daemon, in state files and in the loop device's tag. It consists
+// of 16 hex digits of a SHA-256 hash.
 func ID(volume string) string {
 	sum := sha256.Sum256([]byte(volume))
 	return hex.EncodeToString(sum[:8])
 }
 
-// ErrLost marks what Check says of an attachment that is gone for good: it is of no
-// use to anybody and the volume must be staged again. An error without it means that
-// nothing is known, for example because the attach daemon does not answer just now.
+// ErrLost is returned by Check if an attachment is permanently unusable and the volume must be staged again. Any other error means that the
+// state is unknown, for example because the attach daemon is not responding.
 var ErrLost = errors.New("attachment lost")
 
-// lostError is of the classes ErrLost and fault.Unavailable.
+// lostError matches both ErrLost and fault.Unavailable.
 type lostError struct{ text string }
 
 func (e *lostError) Error() string   { return e.text }
 func (e *lostError) Unwrap() []error { return []error{ErrLost, fault.Unavailable} }
 
-// Lost returns an error that says so; the advice to stage again is added.
+// Lost returns an error that matches ErrLost and advises staging the volume again.
 func Lost(format string, args ...any) error {
 	return &lostError{text: fmt.Sprintf(format, args...) + "; the volume must be staged again"}
 }
 
-// pollEvery is how often a condition is looked at that nobody announces.
-const pollEvery = 50 * time.Millisecond
+// pollInterval is the polling interval for conditions that trigger no notification.
+const pollInterval = 50 * time.Millisecond

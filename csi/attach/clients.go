@@ -17,8 +17,8 @@ import (
 	"github.com/holdfast-storage/holdfast/pkg/fault"
 )
 
-// Client returns the address by which the cluster knows the device's client, "" where this machine
-// does not show it: then it is found among the image's watchers.
+// Client returns the address of the device's Ceph client. It returns "" if this machine does not expose the address; the caller then finds
+// it among the image's watchers.
 func (d *Devices) Client(_ context.Context, dev Device) (ceph.ClientAddress, error) {
 	if dev.Mounter != Krbd {
 		return "", nil
@@ -28,22 +28,22 @@ func (d *Devices) Client(_ context.Context, dev Device) (ceph.ClientAddress, err
 		return "", nil
 	}
 	if err != nil {
-		return "", fmt.Errorf("address of the client of %s: %w", dev.Path, err)
+		return "", fmt.Errorf("read the Ceph client address of %s: %w", dev.Path, err)
 	}
 	return ceph.ParseClient(strings.TrimSpace(string(data)))
 }
 
-// Living reports whether a client that this machine had may still write to the volume.
+// Living reports whether a former client of this machine may still write to the volume.
 func (d *Devices) Living(ctx context.Context, volume, mounter string, client ceph.ClientAddress) (bool, error) {
 	if mounter != Krbd {
-		return helperLives(d.keeper.Describe(ctx, ID(volume)))
+		return isHelperAlive(d.keeper.Describe(ctx, ID(volume)))
 	}
 	files, err := filepath.Glob(d.krbd.bus("devices", "*", "client_addr"))
 	if err != nil {
 		return false, err
 	}
 	for _, file := range files {
-		data, _ := os.ReadFile(file) // it may go this moment
+		data, _ := os.ReadFile(file) // the device may be unmapped concurrently
 		if have, err := ceph.ParseClient(strings.TrimSpace(string(data))); err == nil && have == client {
 			return true, nil
 		}
@@ -51,17 +51,16 @@ func (d *Devices) Living(ctx context.Context, volume, mounter string, client cep
 	return false, nil
 }
 
-// helperLives judges by what the keeper answers: an attachment has one helper at a time, and an
-// earlier one is dead before the next begins.
-func helperLives(status keeper.Status, err error) (bool, error) {
+// isHelperAlive reports whether the attach daemon's response shows a running helper. An attachment has only one helper at a time: the
+// previous helper has always exited before the next one starts.
+func isHelperAlive(status keeper.Status, err error) (bool, error) {
 	if errors.Is(err, fault.NotFound) {
 		return false, nil
 	}
 	return err == nil && status.Lives(), err
 }
 
-// Client returns the address by which the cluster knows a mount's client, "" where the kernel
-// does not tell it.
+// Client returns the address of a mount's Ceph client, or "" if the kernel does not expose it.
 func (d *Directories) Client(ctx context.Context, m Mount) (ceph.ClientAddress, error) {
 	if m.Mounter != KernelFS {
 		status, err := d.keeper.Describe(ctx, ID(m.Volume))
@@ -71,7 +70,7 @@ func (d *Directories) Client(ctx context.Context, m Mount) (ceph.ClientAddress, 
 		return ceph.ParseClient(status.Client)
 	}
 	id := make([]byte, 64)
-	n, err := unix.Getxattr(m.Target, "ceph.client_id", id) // "client4242"; Linux 5.11 on
+	n, err := unix.Getxattr(m.Target, "ceph.client_id", id) // "client4242"; since Linux 5.11
 	if err != nil {
 		return "", nil //nolint:nilerr // an older kernel
 	}
@@ -82,14 +81,14 @@ func (d *Directories) Client(ctx context.Context, m Mount) (ceph.ClientAddress, 
 	return list[strings.TrimPrefix(string(id[:n]), "client")], err
 }
 
-// Living reports whether a client that this machine had may still write to the volume.
+// Living reports whether a former client of this machine may still write to the volume.
 func (d *Directories) Living(ctx context.Context, volume, mounter string, client ceph.ClientAddress) (bool, error) {
 	if mounter != KernelFS {
 		status, err := d.keeper.Describe(ctx, ID(volume))
 		if have, bad := ceph.ParseClient(status.Client); bad == nil && have != client {
-			return false, err // a later one
+			return false, err // a newer helper has replaced the client's helper
 		}
-		return helperLives(status, err)
+		return isHelperAlive(status, err)
 	}
 	list, err := kernelClients()
 	if err != nil {
@@ -103,8 +102,8 @@ func (d *Directories) Living(ctx context.Context, volume, mounter string, client
 	return false, nil
 }
 
-// instance is the line of debugfs's ceph/FSID.clientID/status that names the client:
-// "instance: client.4242 (2)10.0.0.1:0/123" (net/ceph/debugfs.c).
+// instance matches the line that names the client in the debugfs file ceph/FSID.clientID/status: "instance: client.4242 (2)10.0.0.1:0/123"
+// (net/ceph/debugfs.c).
 var instance = regexp.MustCompile(`(?m)^instance: client\.(\d+) (?:\(\d+\))?(\S+)$`)
 
 // kernelClients lists the kernel's own CephFS and RBD clients by their number.
@@ -113,14 +112,14 @@ func kernelClients() (map[string]ceph.ClientAddress, error) {
 	if _, err := os.Stat(debug + "/ceph"); err == nil {
 		return readClients(debug + "/ceph")
 	}
-	// Not mounted here (a container): for a moment, elsewhere.
+	// A container has no debugfs, so mount it temporarily.
 	dir, err := os.MkdirTemp("", "debug")
 	if err != nil {
-		return nil, fmt.Errorf("look for clients of the kernel: %w", err)
+		return nil, fmt.Errorf("list the kernel's Ceph clients: %w", err)
 	}
 	defer os.Remove(dir)
 	if err := unix.Mount("none", dir, "debugfs", 0, ""); err != nil {
-		return nil, fault.As(fault.Unsupported, fmt.Errorf("look for clients of the kernel (debugfs): %w", err))
+		return nil, fault.As(fault.Unsupported, fmt.Errorf("list the kernel's Ceph clients (debugfs): %w", err))
 	}
 	defer func() { _ = unix.Unmount(dir, unix.MNT_DETACH) }()
 	return readClients(filepath.Join(dir, "ceph"))
@@ -135,10 +134,10 @@ func readClients(dir string) (map[string]ceph.ClientAddress, error) {
 	for _, file := range files {
 		data, err := os.ReadFile(file)
 		if errors.Is(err, os.ErrNotExist) {
-			continue // it went this moment
+			continue // the client was just removed
 		}
 		if err != nil {
-			return nil, fmt.Errorf("look for clients of the kernel: %w", err)
+			return nil, fmt.Errorf("list the kernel's Ceph clients: %w", err)
 		}
 		id, client, ok := parseInstance(data)
 		if ok {

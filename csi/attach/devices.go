@@ -22,11 +22,11 @@ import (
 
 // Devices attaches RBD images as block devices.
 type Devices struct {
-	krbd   *krbd
-	keeper *keeper.Client
-	runner command.Runner
-	log    *slog.Logger
-	lacks  atomic.Int64 // when modprobe found no rbd, in Unix seconds
+	krbd         *krbd
+	keeper       *keeper.Client
+	runner       command.Runner
+	log          *slog.Logger
+	rbdMissingAt atomic.Int64 // when modprobe last failed to find rbd, in Unix seconds
 }
 
 // NewDevices returns the attacher of block devices.
@@ -34,16 +34,15 @@ func NewDevices(cfg Config) *Devices {
 	return &Devices{krbd: newKrbd(), keeper: keeper.NewClient(cfg.Socket), runner: cfg.Runner, log: cfg.Log}
 }
 
-// Close waits for writes to the kernel that their callers gave up on.
+// Close waits for sysfs writes that are still running after their callers gave up.
 func (d *Devices) Close() { d.krbd.writes.Wait() }
 
-// Find returns the device that the image has on this node already, if any; its path is
-// empty when a crash has left all of it but the device node.
+// Find returns the image's existing device on this node, if any. The path is empty if a crash left the export without a device.
 func (d *Devices) Find(ctx context.Context, img Image) (Device, bool, error) {
 	if m, ok, err := d.krbd.find(img.FSID, img.Pool, img.Namespace, img.Name); ok || err != nil {
 		return device(img, Krbd, filepath.Join(d.krbd.dev, "rbd"+m.id)), ok, err
 	}
-	list, err := tagged(ID(img.Volume))
+	list, err := taggedLoops(ID(img.Volume))
 	if err != nil {
 		return Device{}, false, err
 	}
@@ -52,19 +51,18 @@ func (d *Devices) Find(ctx context.Context, img Image) (Device, bool, error) {
 			return dev, true, nil
 		}
 	}
-	// An export whose device is gone has the image open, too; Attach puts a device on it.
+	// An export without a device also has the image open. Attach adds a device to it.
 	status, err := d.keeper.Describe(ctx, ID(img.Volume))
 	return device(img, FuseLoop, ""), err == nil && status.Alive, nil
 }
 
-// Attach makes the image a block device. Repeated, it returns the same device; what is
-// left of a dead attacher is cleaned up first.
+// Attach maps the image to a block device. A repeated call returns the same device. It first cleans up after a dead attacher.
 func (d *Devices) Attach(ctx context.Context, img Image) (Device, error) {
-	mounter, why, err := d.choose(ctx, img)
+	mounter, reason, err := d.choose(ctx, img)
 	if err != nil {
 		return Device{}, err
 	}
-	d.log.Debug("attacher chosen", obs.KeyVolume, img.Volume, "mounter", mounter, "reason", why)
+	d.log.Debug("attacher chosen", obs.KeyVolume, img.Volume, "mounter", mounter, "reason", reason)
 	var path string
 	switch mounter {
 	case Krbd:
@@ -82,8 +80,8 @@ func (d *Devices) Attach(ctx context.Context, img Image) (Device, error) {
 	return dev, nil
 }
 
-// attachMapped maps the image; dm-crypt over a mapping of the other kind of access would keep
-// that from being replaced.
+// attachMapped maps the image with krbd. An existing mapping with a different access mode must be replaced, so its dm-crypt device is
+// closed first.
 func (d *Devices) attachMapped(ctx context.Context, img Image) (string, error) {
 	m, found, err := d.krbd.find(img.FSID, img.Pool, img.Namespace, img.Name)
 	if err != nil {
@@ -97,11 +95,11 @@ func (d *Devices) attachMapped(ctx context.Context, img Image) (string, error) {
 	return d.krbd.attach(ctx, img)
 }
 
-// unlock opens a mapped encrypted image by dm-crypt.
+// unlock opens a mapped encrypted image with dm-crypt.
 func (d *Devices) unlock(ctx context.Context, img Image, dev Device) (Device, error) {
 	id := ID(dev.Volume)
 	if err := luks.Open(ctx, d.runner, dev.Path, id, img.Passphrase, img.ReadOnly); err != nil {
-		undo, cancel := context.WithTimeout(context.WithoutCancel(ctx), undoLimit)
+		undo, cancel := context.WithTimeout(context.WithoutCancel(ctx), undoTimeout)
 		defer cancel()
 		return Device{}, errors.Join(fmt.Errorf("open %s: %w", dev.Path, err), d.krbd.detach(undo, dev))
 	}
@@ -109,8 +107,8 @@ func (d *Devices) unlock(ctx context.Context, img Image, dev Device) (Device, er
 	return dev, nil
 }
 
-// undoLimit bounds the end of an attachment that did not come about.
-const undoLimit = 20 * time.Second
+// undoTimeout bounds the cleanup after a failed attachment.
+const undoTimeout = 20 * time.Second
 
 func device(img Image, mounter, path string) Device {
 	return Device{
@@ -119,48 +117,49 @@ func device(img Image, mounter, path string) Device {
 	}
 }
 
-// choose picks krbd where the kernel has it and can do the image's features, FUSE and
-// loop otherwise; a mounter that is asked for by name is taken or refused.
-func (d *Devices) choose(ctx context.Context, img Image) (mounter, why string, err error) {
+// choose picks krbd if the kernel provides it and supports the image's features, and fuse-loop otherwise. If a specific mounter was
+// requested, choose returns that mounter or an error, and never falls back to another.
+func (d *Devices) choose(ctx context.Context, img Image) (mounter, reason string, err error) {
 	switch img.Mounter {
 	case FuseLoop:
 		return FuseLoop, "asked for", nil
 	case Krbd:
 		if !d.kernelRBD(ctx) {
-			return "", "", fault.New(fault.Unsupported, "mounter krbd: the kernel of this node has no rbd (modprobe rbd); mounter auto or fuse-loop works without")
+			return "", "", fault.New(fault.Unsupported,
+				"mounter krbd: the kernel of this node has no rbd module (modprobe rbd); mounters auto and fuse-loop do not need it")
 		}
 		return Krbd, "asked for", nil
 	case "", Auto:
 	default:
-		return "", "", fault.New(fault.Invalid, "mounter %q is none of auto, krbd, fuse-loop", img.Mounter)
+		return "", "", fault.New(fault.Invalid, "mounter %q is not one of auto, krbd, fuse-loop", img.Mounter)
 	}
-	if list, _ := tagged(ID(img.Volume)); len(list) > 0 {
-		return FuseLoop, "attached that way already", nil
+	if list, _ := taggedLoops(ID(img.Volume)); len(list) > 0 {
+		return FuseLoop, "already attached with this mounter", nil
 	}
 	if !d.kernelRBD(ctx) {
-		return FuseLoop, "the kernel has no rbd", nil
+		return FuseLoop, "the kernel has no rbd module", nil
 	}
-	if missing := d.krbd.lacks(img.Features); len(missing) > 0 {
-		return FuseLoop, "the kernel's rbd lacks " + strings.Join(missing, ", "), nil
+	if missing := d.krbd.missingFeatures(img.Features); len(missing) > 0 {
+		return FuseLoop, "the kernel's rbd module does not support " + strings.Join(missing, ", "), nil
 	}
 	if img.Passphrase.Reveal() != "" && !d.kernelCrypt(ctx) {
 		return FuseLoop, "the kernel has no dm-crypt", nil
 	}
-	return Krbd, "the kernel has rbd", nil
+	return Krbd, "the kernel supports rbd", nil
 }
 
-// lackFor is how long a kernel without rbd counts as one: somebody may install its modules.
-const lackFor = time.Minute
+// rbdMissingTTL is how long a failed modprobe of rbd is remembered. An administrator may install the module later.
+const rbdMissingTTL = time.Minute
 
 func (d *Devices) kernelRBD(ctx context.Context) bool {
 	if d.krbd.available() {
 		return true
 	}
-	if time.Since(time.Unix(d.lacks.Load(), 0)).Abs() < lackFor {
+	if time.Since(time.Unix(d.rbdMissingAt.Load(), 0)).Abs() < rbdMissingTTL {
 		return false
 	}
 	if _, err := d.runner.Run(ctx, command.Cmd{Name: "modprobe", Args: []string{"rbd", "single_major=Y"}}); err != nil {
-		d.lacks.Store(time.Now().Unix())
+		d.rbdMissingAt.Store(time.Now().Unix())
 		return false
 	}
 	return d.krbd.available()
@@ -175,7 +174,7 @@ func (d *Devices) kernelCrypt(ctx context.Context) bool {
 	return err == nil
 }
 
-// Describe says how this node attaches images, for logs.
+// Describe returns how this node attaches images, for logs.
 func (d *Devices) Describe(ctx context.Context) string {
 	if d.kernelRBD(ctx) {
 		return "krbd"
@@ -183,14 +182,14 @@ func (d *Devices) Describe(ctx context.Context) string {
 	a, err := d.keeper.Ability(ctx)
 	switch {
 	case err != nil:
-		return "none: the kernel has no rbd; " + err.Error()
+		return "none: the kernel has no rbd module; " + err.Error()
 	case !a.RBD:
-		return "none: the kernel has no rbd; " + a.Reason
+		return "none: the kernel has no rbd module; " + a.Reason
 	}
-	return "fuse-loop (the kernel has no rbd)"
+	return "fuse-loop (the kernel has no rbd module)"
 }
 
-// attachLoop has the keeper export the image as a file and puts a loop device on it.
+// attachLoop has the attach daemon export the image as a file, and puts a loop device on that file.
 func (d *Devices) attachLoop(ctx context.Context, img Image) (string, error) {
 	id := ID(img.Volume)
 	tag := tagPrefix + id
@@ -206,7 +205,7 @@ func (d *Devices) attachLoop(ctx context.Context, img Image) (string, error) {
 		spec.Header = int64(luks.HeaderSize)
 	}
 	status, err := d.keeper.Start(ctx, spec)
-	if errors.Is(err, fault.Exists) { // no loop device on it, and another purpose
+	if errors.Is(err, fault.Exists) { // an export with different settings exists, but has no loop device
 		if err = d.keeper.Stop(ctx, id); err == nil {
 			status, err = d.keeper.Start(ctx, spec)
 		}
@@ -221,22 +220,22 @@ func (d *Devices) attachLoop(ctx context.Context, img Image) (string, error) {
 	return path, nil
 }
 
-// reuse returns the healthy loop device of the attachment, if there is one. All others
-// with its tag are dead and are freed, at the latest when their last user goes.
+// reuse returns the attachment's healthy loop device, if there is one. All other devices with the attachment's tag are dead, so reuse frees
+// them. A device that is still open is freed when its last user closes it.
 func (d *Devices) reuse(ctx context.Context, id string, readOnly bool) (string, error) {
 	status, err := d.keeper.Describe(ctx, id)
 	if err != nil && !errors.Is(err, fault.NotFound) {
 		return "", err
 	}
-	list, err := tagged(id)
+	list, err := taggedLoops(id)
 	if err != nil {
 		return "", err
 	}
 	for _, s := range list {
-		alive := status.Alive && s.on(status.Path)
+		alive := status.Alive && s.isBackedBy(status.Path)
 		if alive && status.Spec.ReadOnly == readOnly {
-			err := loopKeep(s.path, s.tag)
-			if errors.Is(err, ErrLost) { // freed this moment
+			err := loopCancelAutoclear(s.path, s.tag)
+			if errors.Is(err, ErrLost) { // the device was just freed
 				continue
 			}
 			return s.path, err
@@ -248,34 +247,34 @@ func (d *Devices) reuse(ctx context.Context, id string, readOnly bool) (string, 
 	return "", nil
 }
 
-// deadLoopPatience is how long the users of a dead loop device are waited for.
-const deadLoopPatience = 2 * time.Second
+// deadLoopTimeout is how long to wait for the users of a dead loop device.
+const deadLoopTimeout = 2 * time.Second
 
-// free frees a loop device. One whose helper is dead can only give errors: if a pod still
-// holds it, the kernel frees it when the pod goes, and nobody has to wait for that.
+// free detaches a loop device. A device whose helper is dead returns only errors. If a pod still has it open, the kernel frees it when the
+// pod exits, and the caller need not wait.
 func (d *Devices) free(ctx context.Context, s loopStatus, alive bool) error {
 	if alive {
 		err := loopDetach(ctx, s.path, s.tag)
 		if err == nil {
 			return nil
 		}
-		keepErr := loopKeep(s.path, s.tag)
-		if errors.Is(keepErr, ErrLost) { // freed at last
+		keepErr := loopCancelAutoclear(s.path, s.tag)
+		if errors.Is(keepErr, ErrLost) { // it was freed after all
 			return nil
 		}
 		return errors.Join(err, keepErr)
 	}
-	short, cancel := context.WithTimeout(ctx, deadLoopPatience)
+	short, cancel := context.WithTimeout(ctx, deadLoopTimeout)
 	defer cancel()
 	err := loopDetach(short, s.path, s.tag)
 	if errors.Is(err, fault.Busy) && ctx.Err() == nil {
-		d.log.Warn("a dead device is still in use and goes with its last user", obs.KeyDevice, s.path)
+		d.log.Warn("a dead device is still in use and will be removed when it is closed", obs.KeyDevice, s.path)
 		return nil
 	}
 	return err
 }
 
-// Detach takes the device away; one that is gone is detached. fault.Busy while it is open.
+// Detach removes the device. A missing device counts as detached. The error is fault.Busy while the device is open.
 func (d *Devices) Detach(ctx context.Context, dev Device) error {
 	id := ID(dev.Volume)
 	if dev.Mounter == Krbd {
@@ -288,12 +287,12 @@ func (d *Devices) Detach(ctx context.Context, dev Device) error {
 	if err != nil && !errors.Is(err, fault.NotFound) {
 		return err
 	}
-	list, err := tagged(id)
+	list, err := taggedLoops(id)
 	if err != nil {
 		return err
 	}
 	for _, s := range list {
-		if err := d.free(ctx, s, status.Alive && s.on(status.Path)); err != nil {
+		if err := d.free(ctx, s, status.Alive && s.isBackedBy(status.Path)); err != nil {
 			return err
 		}
 	}
@@ -303,23 +302,23 @@ func (d *Devices) Detach(ctx context.Context, dev Device) error {
 	return d.keeper.Stop(ctx, id)
 }
 
-// lock ends dm-crypt over an encrypted image, if there is any, when its last user goes.
+// lock closes the dm-crypt device of an encrypted image, if there is one. It waits for the device's last user.
 func (d *Devices) lock(ctx context.Context, id string) error {
 	var last error
-	err := poll.Until(ctx, pollEvery, func() (bool, error) {
+	err := poll.Until(ctx, pollInterval, func() (bool, error) {
 		last = luks.Close(ctx, d.runner, id)
 		if errors.Is(last, fault.Busy) {
 			return false, nil
 		}
 		return last == nil, last
 	})
-	if errors.Is(err, context.DeadlineExceeded) && last != nil { // no %w: this is not the cluster's slowness
+	if errors.Is(err, context.DeadlineExceeded) && last != nil { // no %w: the timeout must not be mistaken for a slow cluster
 		return fault.New(fault.Busy, "close %s: it is still open or mounted (%v)", luks.Path(id), last)
 	}
 	return err
 }
 
-// Forget lets go of a device that is lost: it is freed when its last user goes.
+// Forget abandons a lost device. The kernel frees it when its last user closes it.
 func (d *Devices) Forget(_ context.Context, dev Device) error {
 	if dev.Mounter == Krbd || dev.Path == "" {
 		return nil
@@ -327,18 +326,17 @@ func (d *Devices) Forget(_ context.Context, dev Device) error {
 	return loopForget(dev.Path)
 }
 
-// Keep takes back what a Detach that was given up on, or cut off by a crash, has begun. ErrLost
-// when the device is gone. It must not run beside another call for the volume.
+// Keep cancels a Detach that was abandoned, or interrupted by a crash. It returns ErrLost if the device is gone. It must not run
+// concurrently with another call for the volume.
 func (d *Devices) Keep(_ context.Context, dev Device) error {
 	if dev.Mounter == Krbd {
-		return nil // an unmap is done at once or refused
+		return nil // an unmap either completes at once or is refused
 	}
-	return loopKeep(dev.Path, tagPrefix+ID(dev.Volume))
+	return loopCancelAutoclear(dev.Path, tagPrefix+ID(dev.Volume))
 }
 
-// Grow makes the device show an image of at least want bytes, and returns the device's size, from
-// which the header of an encrypted image is taken off. For fuse-loop want must be the image's true
-// size: QEMU sets the image to it.
+// Grow updates the device's size after the image has grown to at least want bytes. It returns the device's size, excluding the header of an
+// encrypted image. For fuse-loop, want must be the image's exact size, because QEMU resizes the image to that value.
 func (d *Devices) Grow(ctx context.Context, dev Device, want storage.Bytes) (storage.Bytes, error) {
 	if dev.Mounter == Krbd {
 		return d.growMapped(ctx, dev, want)
@@ -354,7 +352,7 @@ func (d *Devices) Grow(ctx context.Context, dev Device, want storage.Bytes) (sto
 	if _, err := d.keeper.Resize(ctx, ID(dev.Volume), int64(want)); err != nil {
 		return 0, err
 	}
-	err = poll.Until(ctx, pollEvery, func() (bool, error) {
+	err = poll.Until(ctx, pollInterval, func() (bool, error) {
 		if err := loopRefresh(dev.Path); err != nil {
 			return false, err
 		}
@@ -367,7 +365,7 @@ func (d *Devices) Grow(ctx context.Context, dev Device, want storage.Bytes) (sto
 	return storage.Bytes(size), nil
 }
 
-// growMapped grows the kernel's device, and dm-crypt over it.
+// growMapped grows the krbd device, and the dm-crypt device on top of it.
 func (d *Devices) growMapped(ctx context.Context, dev Device, want storage.Bytes) (storage.Bytes, error) {
 	size, err := d.krbd.grow(ctx, dev.mapped(), want)
 	if err != nil || !dev.Encrypted {
@@ -379,37 +377,36 @@ func (d *Devices) growMapped(ctx context.Context, dev Device, want storage.Bytes
 	return dev.Data(size), nil
 }
 
-// Check says what is wrong with an attached device, nil if nothing is: a dead attacher,
-// a mapping that is gone.
+// Check returns an error if an attached device does not work, for example because its attacher is dead or its mapping is gone.
 func (d *Devices) Check(ctx context.Context, dev Device) error {
 	if dev.Mounter == Krbd {
 		if dev.Encrypted && !luks.Opened(ID(dev.Volume)) {
-			return Lost("%s is not open any more", dev.Path)
+			return Lost("%s is no longer open", dev.Path)
 		}
 		return d.krbd.check(dev.mapped())
 	}
 	s, err := loopGet(dev.Path)
 	if err != nil || s.tag != tagPrefix+ID(dev.Volume) {
-		return Lost("%s is not the volume's device any more", dev.Path)
+		return Lost("%s is no longer the volume's device", dev.Path)
 	}
 	status, err := d.keeper.Describe(ctx, ID(dev.Volume))
 	switch {
 	case errors.Is(err, fault.NotFound):
-		return Lost("the attach daemon knows nothing of the volume")
+		return Lost("the attach daemon has no record of the volume")
 	case err != nil:
 		return err
 	case !status.Alive:
 		return Lost("%s", status.Message)
-	case !s.on(status.Path):
-		return Lost("%s stands on an export that is gone", dev.Path)
+	case !s.isBackedBy(status.Path):
+		return Lost("the export behind %s no longer exists", dev.Path)
 	}
 	return nil
 }
 
-// Guess finds the device of a volume of which the node's state is lost: by the loop
-// device's tag, by what the keeper has, or by the name of a mapped image.
+// Guess finds a volume's device after the node's state was lost: by the loop device's tag, by the attach daemon's records, or by the name
+// of a mapped image.
 func (d *Devices) Guess(ctx context.Context, volume, image string) (Device, bool, error) {
-	list, err := tagged(ID(volume))
+	list, err := taggedLoops(ID(volume))
 	if err != nil {
 		return Device{}, false, err
 	}
@@ -419,5 +416,5 @@ func (d *Devices) Guess(ctx context.Context, volume, image string) (Device, bool
 	if _, err := d.keeper.Describe(ctx, ID(volume)); err == nil { // an export without a device
 		return Device{Mounter: FuseLoop, Volume: volume, Image: image}, true, nil
 	}
-	return d.krbd.guess(volume, image)
+	return d.krbd.findByName(volume, image)
 }

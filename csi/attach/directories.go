@@ -30,17 +30,16 @@ func NewDirectories(cfg Config) *Directories {
 	return &Directories{keeper: keeper.NewClient(cfg.Socket), runner: cfg.Runner, log: cfg.Log}
 }
 
-// Close waits for mounts that their callers gave up on.
+// Close waits for mount calls that are still running after their callers gave up.
 func (d *Directories) Close() { d.mounts.Wait() }
 
-// Mount mounts the directory on target, an existing directory on which nothing is
-// mounted. It does not find what is mounted already: see Adopt.
+// Mount mounts the directory on target, which must exist and not be a mount point. To find an existing mount, use Adopt.
 func (d *Directories) Mount(ctx context.Context, dir Directory, target string) (Mount, error) {
-	mounter, why, err := d.choose(ctx, dir)
+	mounter, reason, err := d.choose(ctx, dir)
 	if err != nil {
 		return Mount{}, err
 	}
-	d.log.Debug("attacher chosen", obs.KeyVolume, dir.Volume, "mounter", mounter, "reason", why)
+	d.log.Debug("attacher chosen", obs.KeyVolume, dir.Volume, "mounter", mounter, "reason", reason)
 	if mounter == KernelFS {
 		err = d.mountKernel(ctx, dir, target)
 	} else {
@@ -52,24 +51,25 @@ func (d *Directories) Mount(ctx context.Context, dir Directory, target string) (
 	return Mount{Mounter: mounter, Volume: dir.Volume, Target: target}, nil
 }
 
-// choose picks the kernel's client where there is one.
-func (d *Directories) choose(ctx context.Context, dir Directory) (mounter, why string, err error) {
+// choose prefers the kernel's client.
+func (d *Directories) choose(ctx context.Context, dir Directory) (mounter, reason string, err error) {
 	switch dir.Mounter {
 	case UserFS:
 		return UserFS, "asked for", nil
 	case KernelFS:
 		if !d.kernelCeph(ctx) {
-			return "", "", fault.New(fault.Unsupported, "mounter kernel: the kernel of this node has no ceph (modprobe ceph); mounter auto or fuse works without")
+			return "", "", fault.New(fault.Unsupported,
+				"mounter kernel: the kernel of this node has no ceph module (modprobe ceph); mounters auto and fuse do not need it")
 		}
 		return KernelFS, "asked for", nil
 	case "", Auto:
 	default:
-		return "", "", fault.New(fault.Invalid, "mounter %q is none of auto, kernel, fuse", dir.Mounter)
+		return "", "", fault.New(fault.Invalid, "mounter %q is not one of auto, kernel, fuse", dir.Mounter)
 	}
 	if d.kernelCeph(ctx) {
-		return KernelFS, "the kernel has ceph", nil
+		return KernelFS, "the kernel supports CephFS", nil
 	}
-	return UserFS, "the kernel has no ceph", nil
+	return UserFS, "the kernel has no ceph module", nil
 }
 
 func (d *Directories) kernelCeph(ctx context.Context) bool {
@@ -92,7 +92,7 @@ func knowsFilesystem(name string) bool {
 	return false
 }
 
-// Describe says how this node mounts CephFS, for logs.
+// Describe returns how this node mounts CephFS, for logs.
 func (d *Directories) Describe(ctx context.Context) string {
 	if d.kernelCeph(ctx) {
 		return "kernel"
@@ -100,25 +100,27 @@ func (d *Directories) Describe(ctx context.Context) string {
 	a, err := d.keeper.Ability(ctx)
 	switch {
 	case err != nil:
-		return "none: the kernel has no ceph; " + err.Error()
+		return "none: the kernel has no ceph module; " + err.Error()
 	case !a.CephFS:
-		return "none: the kernel has no ceph; " + a.Reason
+		return "none: the kernel has no ceph module; " + a.Reason
 	}
-	return "fuse (the kernel has no ceph)"
+	return "fuse (the kernel has no ceph module)"
 }
 
-// mountKernel mounts by mount(2): the key stands in the call's data, in no argument.
+// mountKernel calls mount(2), so that the key is in the call's data and not in any process's arguments.
 // https://docs.kernel.org/filesystems/ceph.html
 func (d *Directories) mountKernel(ctx context.Context, dir Directory, target string) error {
 	options := splitQuoted(dir.KernelOptions)
 	for _, o := range dir.Options {
 		options = append(options, splitQuoted(o)...)
 	}
-	// A client of its own, which alone can be fenced; one that takes another address by itself
-	// ("recover_session=clean") would come back from that.
-	for _, key := range []string{"name", "secret", "secretfile", "mds_namespace", "fs", "fsid", "mon_addr", "share", "noshare", "recover_session"} {
+	// Each mount needs its own client, so that it can be fenced separately. With "recover_session=clean" a fenced client would reconnect
+	// under a new address.
+	for _, key := range []string{
+		"name", "secret", "secretfile", "mds_namespace", "fs", "fsid", "mon_addr", "share", "noshare", "recover_session",
+	} {
 		if hasOption(options, key) {
-			return fault.New(fault.Invalid, "kernelMountOptions: option %q is set by Holdfast itself", key)
+			return fault.New(fault.Invalid, "kernelMountOptions: option %q is not allowed, because Holdfast sets it", key)
 		}
 	}
 	addrs, options, err := kernelMonitors(dir.Endpoint.Monitors, options)
@@ -134,7 +136,7 @@ func (d *Directories) mountKernel(ctx context.Context, dir Directory, target str
 	}
 	for _, word := range []string{dir.Credentials.User, dir.Credentials.Key.Reveal(), dir.Filesystem} {
 		if strings.ContainsAny(word, ",\n") {
-			return fault.New(fault.Invalid, "the kernel takes no commas in the name of a user or a file system")
+			return fault.New(fault.Invalid, "the kernel does not accept commas in the name of a user or a file system")
 		}
 	}
 	data := "name=" + dir.Credentials.User + ",secret=" + dir.Credentials.Key.Reveal() + ",noshare"
@@ -150,13 +152,13 @@ func (d *Directories) mountKernel(ctx context.Context, dir Directory, target str
 	mounted, inside := source(dir.Path)
 	devices := strings.Join(addrs, ",") + ":" + mounted
 	if inside != "/" {
-		return explainKey(d.kernelInside(ctx, devices, inside, target, flags, data), dir.Credentials)
+		return explainKey(d.mountKernelSubpath(ctx, devices, inside, target, flags, data), dir.Credentials)
 	}
 	return explainKey(d.mount(ctx, devices, target, flags, data), dir.Credentials)
 }
 
-// mount calls mount(2), which blocks while the cluster does not answer. When ctx ends
-// first the call runs out on its own; a mount that comes late is taken off again.
+// mount calls mount(2), which blocks while the cluster does not respond. If ctx is done first, the call continues in the background, and a
+// mount that succeeds late is unmounted again.
 func (d *Directories) mount(ctx context.Context, source, target string, flags uintptr, data string) error {
 	done := make(chan error)
 	d.mounts.Add(1)
@@ -167,7 +169,7 @@ func (d *Directories) mount(ctx context.Context, source, target string, flags ui
 		case done <- err:
 		case <-ctx.Done():
 			if err == nil {
-				_ = unix.Unmount(target, unix.MNT_DETACH) // nobody waits for it any more
+				_ = unix.Unmount(target, unix.MNT_DETACH) // the caller has given up
 			}
 		}
 	}()
@@ -188,15 +190,15 @@ func kernelMountError(err error) error {
 	case unix.ENOENT:
 		return fault.New(fault.NotFound, "no such directory or file system in the cluster: %w", errno)
 	case unix.EPERM, unix.EACCES:
-		return fault.New(fault.Denied, "the cluster refuses the user or its key, or the user may not mount this directory: %w", errno)
+		return fault.New(fault.Denied, "the cluster rejected the user or its key, or the user is not allowed to mount this directory: %w", errno)
 	case unix.EINVAL:
-		return fault.New(fault.Invalid, "the kernel refuses the mount options, see dmesg: %w", errno)
+		return fault.New(fault.Invalid, "the kernel rejected the mount options; see dmesg: %w", errno)
 	}
-	return fault.New(fault.Unavailable, "the cluster does not answer, or has no active MDS: %w", errno)
+	return fault.New(fault.Unavailable, "the cluster does not respond, or has no active MDS: %w", errno)
 }
 
-// mountUser has the keeper run ceph-fuse on a directory of its own and hands that mount over
-// to target, so that the keeper needs to see its own directory alone.
+// mountUser asks the attach daemon to mount the volume with ceph-fuse inside the daemon's own directory, and then moves that mount to
+// target. This way, the daemon needs no access to other directories.
 func (d *Directories) mountUser(ctx context.Context, dir Directory, target string) error {
 	mounted, inside := source(dir.Path)
 	options := append([]string{dir.FuseOptions}, dir.Options...)
@@ -217,19 +219,20 @@ func (d *Directories) mountUser(ctx context.Context, dir Directory, target strin
 	if err != nil {
 		return err
 	}
-	if err := show(status.Path, inside, target); err != nil {
+	if err := bindSubpath(status.Path, inside, target); err != nil {
 		return errors.Join(err, d.keeper.Stop(context.WithoutCancel(ctx), spec.ID))
 	}
-	// target is the one mount from here on: kubelet takes a second one of the same directory for
-	// another user of the volume and never unstages it (its GetDeviceMountRefs).
+	// Leave target as the only mount. kubelet treats a second mount of the same directory as another user of the volume, and then never
+	// unstages the volume (GetDeviceMountRefs).
 	if err := unix.Unmount(status.Path, unix.MNT_DETACH|unix.UMOUNT_NOFOLLOW); err != nil {
-		return errors.Join(fmt.Errorf("hand over %s: %w", status.Path, err), unix.Unmount(target, unix.MNT_DETACH), d.keeper.Stop(context.WithoutCancel(ctx), spec.ID))
+		return errors.Join(fmt.Errorf("hand over %s: %w", status.Path, err), unix.Unmount(target, unix.MNT_DETACH),
+			d.keeper.Stop(context.WithoutCancel(ctx), spec.ID))
 	}
 	return nil
 }
 
-// fence shuts a client out of the cluster whose process died. Without that the MDS keeps
-// what the client held until its session is stale (60 s), in the way of all others.
+// fence blocklists a client whose process died. Otherwise the MDS keeps the client's capabilities until its session is stale (60 s), which
+// blocks other clients.
 func (d *Directories) fence(ctx context.Context, dir Directory, id string) error {
 	status, err := d.keeper.Describe(ctx, id)
 	if errors.Is(err, fault.NotFound) || err == nil && (status.Alive || status.Client == "") || dir.Cluster == nil {
@@ -240,14 +243,15 @@ func (d *Directories) fence(ctx context.Context, dir Directory, id string) error
 	}
 	command := map[string]any{"prefix": "osd blocklist", "blocklistop": "add", "addr": status.Client} // for an hour, Ceph's default
 	if _, err := dir.Cluster.Mon(ctx, command, nil); err != nil {
-		d.log.Warn("a dead client is not fenced and may be in the way for a minute", obs.KeyVolume, dir.Volume, "client", status.Client, obs.KeyError, err)
+		d.log.Warn("a dead client was not fenced and may block others for a minute", obs.KeyVolume, dir.Volume, "client", status.Client,
+			obs.KeyError, err)
 		return nil
 	}
 	d.log.Info("dead client fenced", obs.KeyVolume, dir.Volume, "client", status.Client)
 	return nil
 }
 
-// fuseOptions joins options, without those that are for mount(8) alone.
+// fuseOptions joins options, except those that only mount(8) understands.
 func fuseOptions(options []string) string {
 	var out []string
 	for _, o := range options {
@@ -262,7 +266,7 @@ func fuseOptions(options []string) string {
 	return strings.Join(out, ",")
 }
 
-// Check says what is wrong with the attacher behind a mount, nil if nothing is.
+// Check returns an error if the attacher of a mount does not work.
 func (d *Directories) Check(ctx context.Context, m Mount) error {
 	if m.Mounter == KernelFS {
 		return nil
@@ -270,7 +274,7 @@ func (d *Directories) Check(ctx context.Context, m Mount) error {
 	status, err := d.keeper.Describe(ctx, ID(m.Volume))
 	switch {
 	case errors.Is(err, fault.NotFound):
-		return Lost("the attach daemon knows nothing of the volume")
+		return Lost("the attach daemon has no record of the volume")
 	case err != nil:
 		return err
 	case !status.Alive:

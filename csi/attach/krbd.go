@@ -19,42 +19,41 @@ import (
 	"github.com/holdfast-storage/holdfast/pkg/storage"
 )
 
-// krbd maps images through sysfs:
-// https://docs.kernel.org/admin-guide/abi-testing.html (sysfs-bus-rbd). The key goes
-// through the write alone; the rbd command would take seconds and need a keyring file.
+// krbd maps images by writing to sysfs: https://docs.kernel.org/admin-guide/abi-testing.html (sysfs-bus-rbd). The key is passed only in
+// that write. The rbd command would take seconds and need a keyring file.
 type krbd struct {
-	sys    string                        // "/sys", elsewhere in tests
+	sys    string                        // "/sys", except in tests
 	dev    string                        // "/dev"
-	put    func(path, line string) error // writes a line to a file of sys
+	put    func(path, line string) error // writes a line to a sysfs file
 	writes sync.WaitGroup
 }
 
 func newKrbd() *krbd { return &krbd{sys: "/sys", dev: "/dev", put: writeLine} }
 
-// A map that finds no monitor gives up after this many seconds, not the kernel's 60.
+// krbdMountTimeout is the number of seconds after which a map fails if no monitor responds. The kernel's default is 60.
 const krbdMountTimeout = 30
 
 func (k *krbd) bus(parts ...string) string {
 	return filepath.Join(append([]string{k.sys, "bus/rbd"}, parts...)...)
 }
 
-// addFile is the file that maps; "single major" is what all kernels since 3.14 have.
+// available reports whether the kernel has rbd with the "single major" interface, which exists since Linux 3.14.
 func (k *krbd) available() bool {
 	_, err := os.Stat(k.bus("add_single_major"))
 	return err == nil
 }
 
-// featureBits are the image features by name; include/rbd/features.h of Ceph.
+// featureBits maps image feature names to their bits (Ceph: include/rbd/features.h).
 var featureBits = map[string]uint64{
 	"layering": 1, "striping": 2, "exclusive-lock": 4, "object-map": 8, "fast-diff": 16,
 	"deep-flatten": 32, "journaling": 64, "data-pool": 128, "operations": 256, "migrating": 512, "non-primary": 1024,
 }
 
-// lacks returns the features that this kernel cannot do.
-func (k *krbd) lacks(features []string) []string {
+// missingFeatures returns the features that this kernel does not support.
+func (k *krbd) missingFeatures(features []string) []string {
 	data, err := os.ReadFile(k.bus("supported_features"))
 	if err != nil {
-		return nil // kernels before 4.11: the map itself will tell
+		return nil // kernels before 4.11: the map itself will fail
 	}
 	mask, err := strconv.ParseUint(strings.TrimSpace(string(data)), 0, 64)
 	if err != nil {
@@ -84,8 +83,8 @@ func (k *krbd) find(fsid, pool, namespace, image string) (mapping, bool, error) 
 	return list[0], true, nil
 }
 
-// all lists the mappings of the image's head. There is one at most, except when a map that
-// was given up on came to its end later.
+// all lists the mappings of the image itself, excluding its snapshots. There is at most one mapping, unless an abandoned map call completed
+// later.
 func (k *krbd) all(fsid, pool, namespace, image string) ([]mapping, error) {
 	entries, err := os.ReadDir(k.bus("devices"))
 	if errors.Is(err, os.ErrNotExist) {
@@ -112,9 +111,9 @@ func (k *krbd) all(fsid, pool, namespace, image string) ([]mapping, error) {
 	return list, nil
 }
 
-// one returns the image's mapping. Of several those go that nobody has open, until one is
-// left: an image in two devices is two caches of one file system. fault.Busy: two are in use.
-func (k *krbd) one(ctx context.Context, img Image) (mapping, bool, error) {
+// singleMapping returns the image's mapping. If there are several, it unmaps unused mappings until one is left, because two devices would
+// cache the same file system separately. The error is fault.Busy if two are in use.
+func (k *krbd) singleMapping(ctx context.Context, img Image) (mapping, bool, error) {
 	list, err := k.all(img.FSID, img.Pool, img.Namespace, img.Name)
 	for i := len(list) - 1; i >= 0 && len(list) > 1; i-- {
 		err := k.write(ctx, k.bus("remove_single_major"), list[i].id)
@@ -122,7 +121,7 @@ func (k *krbd) one(ctx context.Context, img Image) (mapping, bool, error) {
 			continue
 		}
 		if ignore(err, unix.ENOENT) != nil {
-			return mapping{}, false, fmt.Errorf("unmap rbd%s, a second mapping: %w", list[i].id, err)
+			return mapping{}, false, fmt.Errorf("unmap the duplicate mapping rbd%s: %w", list[i].id, err)
 		}
 		list = slices.Delete(list, i, i+1)
 	}
@@ -130,14 +129,15 @@ func (k *krbd) one(ctx context.Context, img Image) (mapping, bool, error) {
 	case err != nil || len(list) == 0:
 		return mapping{}, false, err
 	case len(list) > 1:
-		return mapping{}, false, fault.New(fault.Busy, "%s/%s is mapped twice, as rbd%s and rbd%s, and both are in use: unmount one by hand", img.Pool, img.Name, list[0].id, list[1].id)
+		return mapping{}, false, fault.New(fault.Busy, "%s/%s is mapped twice, as rbd%s and rbd%s, and both are in use: unmount one by hand",
+			img.Pool, img.Name, list[0].id, list[1].id)
 	}
 	return list[0], true, nil
 }
 
-// attach maps the image, or returns the mapping that is there.
+// attach maps the image, or returns the existing mapping.
 func (k *krbd) attach(ctx context.Context, img Image) (string, error) {
-	m, found, err := k.one(ctx, img)
+	m, found, err := k.singleMapping(ctx, img)
 	if err != nil {
 		return "", err
 	}
@@ -155,12 +155,12 @@ func (k *krbd) attach(ctx context.Context, img Image) (string, error) {
 		if err := k.write(ctx, k.bus("add_single_major"), line); err != nil {
 			return "", explainKey(krbdError(img, err), img.Credentials)
 		}
-		if m, found, err = k.one(ctx, img); err != nil || !found {
-			return "", errors.Join(fmt.Errorf("map %s/%s: the kernel took it but shows no device", img.Pool, img.Name), err)
+		if m, found, err = k.singleMapping(ctx, img); err != nil || !found {
+			return "", errors.Join(fmt.Errorf("map %s/%s: the kernel accepted the request but shows no device", img.Pool, img.Name), err)
 		}
 	}
 	path := filepath.Join(k.dev, "rbd"+m.id)
-	err = poll.Until(ctx, pollEvery, func() (bool, error) {
+	err = poll.Until(ctx, pollInterval, func() (bool, error) {
 		_, err := os.Stat(path)
 		return err == nil, nil
 	})
@@ -170,8 +170,8 @@ func (k *krbd) attach(ctx context.Context, img Image) (string, error) {
 	return path, nil
 }
 
-// write writes a line to sysfs, which can block for krbdMountTimeout. When ctx ends first it
-// returns; the write runs out on its own (wait waits for it) and what it made is found by the next call.
+// write writes a line to sysfs, which can block for krbdMountTimeout. If ctx is done first, the method returns while the system call
+// continues in the background. Devices.Close waits for that system call, and a retry sees its effect.
 func (k *krbd) write(ctx context.Context, path, line string) error {
 	done := make(chan error, 1)
 	k.writes.Add(1)
@@ -196,9 +196,9 @@ func writeLine(path, line string) error {
 	return errors.Join(err, f.Close())
 }
 
-// detach unmaps the image, as often as it is mapped.
+// detach removes all mappings of the image.
 func (k *krbd) detach(ctx context.Context, d Device) error {
-	return poll.Until(ctx, pollEvery, func() (bool, error) {
+	return poll.Until(ctx, pollInterval, func() (bool, error) {
 		list, err := k.all(d.FSID, d.Pool, d.Namespace, d.Image)
 		for _, m := range list {
 			if err := k.remove(ctx, m.id, d.UnmapOption); err != nil {
@@ -209,7 +209,7 @@ func (k *krbd) detach(ctx context.Context, d Device) error {
 	})
 }
 
-// remove unmaps, again while the device is open, until ctx ends (fault.Busy).
+// remove unmaps a device. It retries while the device is open, and returns fault.Busy when ctx is done.
 func (k *krbd) remove(ctx context.Context, id, options string) error {
 	line := id
 	if hasOption(strings.Split(strings.TrimPrefix(options, "krbd:"), ","), "force") {
@@ -223,7 +223,7 @@ func (k *krbd) remove(ctx context.Context, id, options string) error {
 		err = ignore(err, unix.ENOENT)
 		return err == nil, err
 	})
-	if errors.Is(err, context.DeadlineExceeded) { // no %w: this is not the cluster's slowness
+	if errors.Is(err, context.DeadlineExceeded) { // no %w: the timeout must not be mistaken for a slow cluster
 		return fault.New(fault.Busy, "unmap rbd%s: the device is still open or mounted (%v)", id, err)
 	}
 	if err != nil {
@@ -232,8 +232,7 @@ func (k *krbd) remove(ctx context.Context, id, options string) error {
 	return nil
 }
 
-// grow waits until the kernel has seen the image's new size; it learns of it by the
-// image's watch, and the refresh hurries it.
+// grow waits until the kernel knows the image's new size. The image's watch notifies the kernel, and a refresh speeds that up.
 func (k *krbd) grow(ctx context.Context, d Device, want storage.Bytes) (storage.Bytes, error) {
 	id := strings.TrimPrefix(filepath.Base(d.Path), "rbd")
 	size := int64(0)
@@ -246,7 +245,7 @@ func (k *krbd) grow(ctx context.Context, d Device, want storage.Bytes) (storage.
 		return size >= int64(want), err
 	})
 	if errors.Is(err, context.DeadlineExceeded) {
-		err = fault.New(fault.Precondition, "rbd%s has %d bytes, not the %d that are wanted: is the image expanded?", id, size, want)
+		err = fault.New(fault.Precondition, "rbd%s has %d bytes instead of the requested %d: check that the image was expanded", id, size, want)
 	}
 	return storage.Bytes(size), err
 }
@@ -260,22 +259,22 @@ func (k *krbd) size(id string) (int64, error) {
 	return sectors * 512, err
 }
 
-// check says what is wrong with a mapped device.
+// check returns an error if the device is no longer mapped to its image.
 func (k *krbd) check(d Device) error {
 	list, err := k.all(d.FSID, d.Pool, d.Namespace, d.Image)
 	switch {
 	case err != nil:
 		return err
 	case len(list) == 0:
-		return Lost("%s/%s is not mapped on this node any more", d.Pool, d.Image)
+		return Lost("%s/%s is no longer mapped on this node", d.Pool, d.Image)
 	case !slices.ContainsFunc(list, func(m mapping) bool { return filepath.Join(k.dev, "rbd"+m.id) == d.Path }):
 		return Lost("%s/%s is mapped as rbd%s, not as %s", d.Pool, d.Image, list[0].id, d.Path)
 	}
 	return nil
 }
 
-// guess finds a mapping by the image's name alone, which is unique (it holds a random id).
-func (k *krbd) guess(volume, image string) (Device, bool, error) {
+// findByName finds a mapping by the image's name only. The name is unique, because it contains a random ID.
+func (k *krbd) findByName(volume, image string) (Device, bool, error) {
 	names, err := filepath.Glob(k.bus("devices", "*", "name"))
 	if err != nil {
 		return Device{}, false, err

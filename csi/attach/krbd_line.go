@@ -12,7 +12,7 @@ import (
 	"github.com/holdfast-storage/holdfast/pkg/fault"
 )
 
-// krbdLine is what is written to sysfs: "addrs options pool image snapshot".
+// krbdLine returns the line for sysfs: "addrs options pool image snapshot".
 func krbdLine(ctx context.Context, img Image) (string, error) {
 	options, err := krbdOptions(img.MapOptions)
 	if err != nil {
@@ -27,7 +27,8 @@ func krbdLine(ctx context.Context, img Image) (string, error) {
 	}
 	for _, word := range []string{img.Pool, img.Namespace, img.Name, img.Credentials.User, img.Credentials.Key.Reveal()} {
 		if strings.ContainsAny(word, " \t\n,") {
-			return "", fault.New(fault.Invalid, "map %s/%s: the kernel takes no name of a pool, namespace, image or user with spaces or commas", img.Pool, img.Name)
+			return "", fault.New(fault.Invalid,
+				"map %s/%s: the kernel does not accept spaces or commas in the name of a pool, namespace, image or user", img.Pool, img.Name)
 		}
 	}
 	all := []string{"name=" + img.Credentials.User, "secret=" + img.Credentials.Key.Reveal(), "noshare"}
@@ -44,8 +45,8 @@ func krbdLine(ctx context.Context, img Image) (string, error) {
 	return fmt.Sprintf("%s %s %s %s -", strings.Join(addrs, ","), strings.Join(all, ","), img.Pool, img.Name), nil
 }
 
-// krbdOptions reads mapOptions in ceph-csi's form, "krbd:a,b;nbd:c" or "a,b", and
-// refuses those that would change who maps what.
+// krbdOptions parses mapOptions in ceph-csi's format, "krbd:a,b;nbd:c" or "a,b". It refuses options that would change the user, the client
+// or the image.
 func krbdOptions(s string) ([]string, error) {
 	var out []string
 	for _, section := range strings.Split(s, ";") {
@@ -62,10 +63,10 @@ func krbdOptions(s string) ([]string, error) {
 			case "":
 				continue
 			case "name", "secret", "key", "_pool_ns", "ip", "share", "noshare":
-				return nil, fault.New(fault.Invalid, "mapOptions %q: option %q is set by Holdfast itself", s, key)
+				return nil, fault.New(fault.Invalid, "mapOptions %q: option %q is not allowed, because Holdfast sets it", s, key)
 			}
 			if strings.ContainsAny(o, " \t\n") {
-				return nil, fault.New(fault.Invalid, "mapOptions %q: no spaces within %q", s, o)
+				return nil, fault.New(fault.Invalid, "mapOptions %q: option %q must not contain spaces", s, o)
 			}
 			out = append(out, o)
 		}
@@ -82,21 +83,20 @@ func hasOption(options []string, key string) bool {
 	return false
 }
 
-// krbdError says what an errno of a map means. The line that was written is never part
-// of it: it holds the key.
+// krbdError explains the errno of a map call. It never includes the line that was written, because that contains the key.
 func krbdError(img Image, err error) error {
 	var errno unix.Errno
 	if !errors.As(err, &errno) {
 		return fmt.Errorf("map %s/%s: %w", img.Pool, img.Name, err)
 	}
-	class, advice := fault.Unavailable, "the cluster does not answer; see dmesg"
+	class, advice := fault.Unavailable, "the cluster does not respond; see dmesg"
 	switch errno {
 	case unix.ENOENT:
 		class, advice = fault.NotFound, "no such pool, namespace or image"
 	case unix.EPERM, unix.EACCES:
-		class, advice = fault.Denied, "the cluster refuses user "+img.Credentials.User
+		class, advice = fault.Denied, "the cluster rejected user "+img.Credentials.User
 	case unix.EINVAL:
-		class, advice = fault.Invalid, "the kernel refuses the map options, or the key is no valid one; see dmesg"
+		class, advice = fault.Invalid, "the kernel rejected the map options, or the key is invalid; see dmesg"
 	case unix.ENXIO:
 		class, advice = fault.Unsupported, "the kernel lacks a feature of the image or the cluster; use mounter: fuse-loop"
 	case unix.EBUSY, unix.EEXIST:

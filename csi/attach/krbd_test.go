@@ -79,7 +79,8 @@ func TestAKernelThatMayNotKnowTheKeyIsNamed(t *testing.T) {
 	}
 	img.Credentials.Key = key
 	err = explainKey(refused, img.Credentials)
-	if !errors.Is(err, fault.Precondition) || errors.Is(err, fault.Invalid) || !strings.Contains(err.Error(), "ceph auth rotate --key-type aes client."+img.Credentials.User) {
+	if !errors.Is(err, fault.Precondition) || errors.Is(err, fault.Invalid) ||
+		!strings.Contains(err.Error(), "ceph auth rotate --key-type aes client."+img.Credentials.User) {
 		t.Errorf("a newer key: %v", err)
 	}
 	if err := explainKey(krbdError(img, unix.EPERM), img.Credentials); !errors.Is(err, fault.Denied) {
@@ -87,7 +88,7 @@ func TestAKernelThatMayNotKnowTheKeyIsNamed(t *testing.T) {
 	}
 }
 
-// fakeSys is a tree as /sys/bus/rbd has it, with one mapped image.
+// fakeSys builds a fake /sys/bus/rbd tree with one mapped image.
 func fakeSys(t *testing.T) *krbd {
 	t.Helper()
 	k := &krbd{sys: t.TempDir(), dev: t.TempDir()}
@@ -173,14 +174,15 @@ func TestGrowthThatDoesNotComeIsTold(t *testing.T) {
 
 func TestFeaturesThatTheKernelLacksAreNamed(t *testing.T) {
 	k := fakeSys(t)
-	if got := k.lacks([]string{"layering", "exclusive-lock", "striping", "from-the-future"}); strings.Join(got, " ") != "striping from-the-future" {
+	if got := k.missingFeatures([]string{"layering", "exclusive-lock", "striping", "from-the-future"}); strings.Join(got,
+		" ") != "striping from-the-future" {
 		t.Errorf("got %v", got)
 	}
 }
 
 func TestAMapThatWasGivenUpOnLeavesNoSecondMapping(t *testing.T) {
 	k := fakeSys(t)
-	put, busy := k.put, sync.Map{} // a write that was given up on may still look
+	put, busy := k.put, sync.Map{} // an abandoned write may still read busy
 	again := func(id string) {
 		t.Helper()
 		if err := os.CopyFS(k.bus("devices", id), os.DirFS(k.bus("devices", "3"))); err != nil {

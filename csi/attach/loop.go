@@ -17,9 +17,8 @@ import (
 	"github.com/holdfast-storage/holdfast/pkg/poll"
 )
 
-// Loop devices, by loop(4). Each of ours carries a tag in lo_file_name, so that it is
-// found whatever became of the file under it. Autoclear is off: a loop device lives
-// until it is detached by name.
+// This file manages loop devices; see loop(4). Each device that Holdfast creates has a tag in lo_file_name, so it can be found even if its
+// backing file is gone. Autoclear is off: a loop device exists until it is explicitly detached.
 
 // loopAttach puts a loop device with direct I/O on file and returns its path.
 func loopAttach(ctx context.Context, file, tag string, readOnly bool) (string, error) {
@@ -34,7 +33,7 @@ func loopAttach(ctx context.Context, file, tag string, readOnly bool) (string, e
 	defer backing.Close()
 	control, err := os.OpenFile("/dev/loop-control", os.O_RDWR, 0)
 	if err != nil {
-		return "", fault.As(fault.Unsupported, fmt.Errorf("no loop devices here (modprobe loop): %w", err))
+		return "", fault.As(fault.Unsupported, fmt.Errorf("loop devices are not available (run modprobe loop): %w", err))
 	}
 	defer control.Close()
 	path := ""
@@ -45,7 +44,7 @@ func loopAttach(ctx context.Context, file, tag string, readOnly bool) (string, e
 		}
 		path = fmt.Sprintf("/dev/loop%d", n)
 		err = loopConfigure(path, n, int(backing.Fd()), tag, readOnly)
-		return err == nil, ignore(err, unix.EBUSY) // another process was faster: the next one
+		return err == nil, ignore(err, unix.EBUSY) // another process took the device: try the next one
 	})
 	if err != nil {
 		return "", fmt.Errorf("set up loop device on %s: %w", file, err)
@@ -73,18 +72,18 @@ func loopConfigure(path string, n, backing int, tag string, readOnly bool) error
 	if err := unix.IoctlLoopConfigure(int(device.Fd()), &config); err != nil {
 		return fmt.Errorf("configure %s: %w", path, err)
 	}
-	return SetReadOnly(path, false) // an earlier user's flag, not LO_FLAGS_READ_ONLY
+	return SetReadOnly(path, false) // clear the previous user's flag; LO_FLAGS_READ_ONLY is separate
 }
 
-// loopStatus is what the kernel tells about a loop device in use.
+// loopStatus is the kernel's status of a loop device in use.
 type loopStatus struct {
 	path  string
 	tag   string
-	dev   uint64 // of the file under it
+	dev   uint64 // device number of the backing file
 	inode uint64
 }
 
-// loopGet returns a loop device's state, an error (ENXIO) if it is not in use.
+// loopGet returns a loop device's state, or ENXIO if the device is not in use.
 func loopGet(path string) (loopStatus, error) {
 	device, err := os.Open(path)
 	if err != nil {
@@ -99,10 +98,9 @@ func loopGet(path string) (loopStatus, error) {
 	return loopStatus{path: path, tag: string(name), dev: info.Device, inode: info.Inode}, nil
 }
 
-// tagged lists the loop devices with the tag of an id: one, or more when the helper under
-// an earlier one died while it was mounted. Devices of others are not even opened: to
-// close one may mean to wait for a cluster that is not ours.
-func tagged(id string) ([]loopStatus, error) {
+// taggedLoops lists the loop devices that are tagged with id. There can be several if a helper died while its device was mounted.
+// taggedLoops never opens the devices of other programs, because closing such a device can block while another cluster is unresponsive.
+func taggedLoops(id string) ([]loopStatus, error) {
 	files, err := filepath.Glob("/sys/block/loop*/loop/backing_file")
 	if err != nil {
 		return nil, err
@@ -123,9 +121,8 @@ func tagged(id string) ([]loopStatus, error) {
 	return list, nil
 }
 
-// on reports whether the device stands on this very file: a FUSE mount made anew has
-// another device number.
-func (s loopStatus) on(file string) bool {
+// isBackedBy reports whether the device is backed by exactly this file. A recreated FUSE mount has another device number.
+func (s loopStatus) isBackedBy(file string) bool {
 	var st unix.Stat_t
 	if unix.Stat(file, &st) != nil {
 		return false
@@ -133,11 +130,10 @@ func (s loopStatus) on(file string) bool {
 	return st.Ino == s.inode && st.Dev == s.dev
 }
 
-// loopDetach frees the device if it still carries the tag, and waits until it is free.
-// A device that is mounted or open stays: fault.Busy when ctx ends, and the kernel frees it
-// with its last user then (see loopKeep).
+// loopDetach frees the device if it still has the tag, and waits until it is free. If the device is still mounted or open when ctx is done,
+// the error is fault.Busy, and the kernel frees the device on its last close (see loopCancelAutoclear).
 func loopDetach(ctx context.Context, path, tag string) error {
-	err := poll.Until(ctx, pollEvery, func() (bool, error) {
+	err := poll.Until(ctx, pollInterval, func() (bool, error) {
 		s, err := loopGet(path)
 		if errors.Is(err, unix.ENXIO) || errors.Is(err, os.ErrNotExist) {
 			return true, nil
@@ -146,11 +142,11 @@ func loopDetach(ctx context.Context, path, tag string) error {
 			return false, err
 		}
 		if s.tag != tag {
-			return true, nil // freed and in use for something else
+			return true, nil // freed, and reused by another volume or program
 		}
 		return false, loopClear(path)
 	})
-	if errors.Is(err, context.DeadlineExceeded) { // no %w: this is not the cluster's slowness
+	if errors.Is(err, context.DeadlineExceeded) { // no %w: the timeout must not be mistaken for a slow cluster
 		return fault.New(fault.Busy, "detach %s: it is still mounted or open (%v)", path, err)
 	}
 	if err != nil {
@@ -159,23 +155,22 @@ func loopDetach(ctx context.Context, path, tag string) error {
 	return nil
 }
 
-// loopKeep takes back that a device is to be freed with its last user, which is what
-// LOOP_CLR_FD asks for while it is open: else it would vanish, and its number be given to
-// another volume, under whoever it is shown to next. ErrLost: it is not the volume's any more.
-func loopKeep(path, tag string) error {
-	device, err := os.Open(path) // while this is open, no other user is the last
+// loopCancelAutoclear clears the autoclear flag that LOOP_CLR_FD sets on an open device. Otherwise the device could vanish under its next
+// user, and its number could go to another volume. It returns ErrLost if the device no longer belongs to the volume.
+func loopCancelAutoclear(path, tag string) error {
+	device, err := os.Open(path) // keeping it open prevents another close from freeing the device
 	if err != nil {
 		return Lost("%s: %v", path, err)
 	}
 	defer device.Close()
 	fd := int(device.Fd())
-	for range 2 { // the second time to see what the first has done
+	for range 2 { // the second pass verifies the first
 		info, err := unix.IoctlLoopGetStatus64(fd)
 		if err != nil {
 			return Lost("%s is free: %v", path, err)
 		}
 		if name, _, _ := bytes.Cut(info.File_name[:], []byte{0}); string(name) != tag {
-			return Lost("%s is not the volume's device any more", path)
+			return Lost("%s is no longer the volume's device", path)
 		}
 		if info.Flags&unix.LO_FLAGS_AUTOCLEAR == 0 {
 			return nil
@@ -187,14 +182,13 @@ func loopKeep(path, tag string) error {
 	}
 	info, err := unix.IoctlLoopGetStatus64(fd)
 	if err != nil || info.Flags&unix.LO_FLAGS_AUTOCLEAR != 0 {
-		return fault.New(fault.Aborted, "keep %s: somebody else frees it (%v)", path, err)
+		return fault.New(fault.Aborted, "reuse %s: another process is detaching it (%v)", path, err)
 	}
 	return nil
 }
 
-// loopForget frees a device on an export that died, at the latest with its last user. The
-// kernel asks the export for the status that it is to tell: a dead one has none, and its tag
-// cannot be read any more. A device in any other state is left alone.
+// loopForget frees a loop device whose export has died, and leaves any other device unchanged. If the device is open, it is freed on its
+// last close. The tag cannot be checked, because the kernel would have to query the dead export to return the device's status.
 func loopForget(path string) error {
 	if _, err := loopGet(path); !errors.Is(err, unix.ENOTCONN) && !errors.Is(err, unix.ECONNABORTED) {
 		return nil
@@ -202,10 +196,9 @@ func loopForget(path string) error {
 	return loopClear(path)
 }
 
-// loopClear asks for the device to be freed; while it is open elsewhere the kernel does
-// so on the last close.
+// loopClear requests that the device be freed. If it is open elsewhere, the kernel frees it on the last close.
 func loopClear(path string) error {
-	if err := SetReadOnly(path, false); err != nil { // whoever gets the number next is not to have our flag
+	if err := SetReadOnly(path, false); err != nil { // the next user of this device number must not inherit the flag
 		return err
 	}
 	device, err := os.OpenFile(path, os.O_RDWR, 0)
@@ -217,7 +210,7 @@ func loopClear(path string) error {
 	return ignore(ignore(err, unix.ENXIO), unix.EBUSY)
 }
 
-// loopRefresh makes the device as large as the file under it.
+// loopRefresh sets the device to the size of its backing file.
 func loopRefresh(path string) error {
 	device, err := os.OpenFile(path, os.O_RDWR, 0)
 	if err != nil {
@@ -230,7 +223,7 @@ func loopRefresh(path string) error {
 	return nil
 }
 
-// DeviceSize returns a block device's size in bytes, as sysfs has it (sectors of 512).
+// DeviceSize returns a block device's size in bytes. It reads sysfs, which counts sectors of 512 bytes.
 func DeviceSize(path string) (int64, error) {
 	var st unix.Stat_t
 	if err := unix.Stat(path, &st); err != nil {
@@ -247,7 +240,7 @@ func DeviceSize(path string) (int64, error) {
 	return sectors * 512, nil
 }
 
-// ignore turns one errno into no error.
+// ignore returns nil if err is errno, and err otherwise.
 func ignore(err error, errno unix.Errno) error {
 	if errors.Is(err, errno) {
 		return nil

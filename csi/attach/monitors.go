@@ -9,8 +9,7 @@ import (
 	"github.com/holdfast-storage/holdfast/pkg/fault"
 )
 
-// monitorAddrs are a cluster's monitor addresses by protocol. An address without a
-// protocol and on neither of the well-known ports may be either and stands in both.
+// monitorAddrs are a cluster's monitor addresses by protocol. An address with no protocol and no well-known port is in both lists.
 type monitorAddrs struct {
 	v1, v2 []string // "host:port"
 }
@@ -22,9 +21,9 @@ const (
 	portV2 = "3300"
 )
 
-// parseMonitors reads addresses in the forms that Ceph's "mon host" takes:
-// "host", "host:port", "v2:host:port", "[v2:host:port,v1:host:port]" (nonces, as in
-// "v1:10.0.0.1:6789/0", are dropped), also several in one string separated by commas.
+// parseMonitors parses addresses in the forms that Ceph's "mon host" option accepts: "host", "host:port", "v2:host:port" and
+// "[v2:host:port,v1:host:port]". A string may contain several addresses, separated by commas. Nonces, as in "v1:10.0.0.1:6789/0", are
+// dropped.
 func parseMonitors(list []string) (monitorAddrs, error) {
 	var m monitorAddrs
 	for _, entry := range list {
@@ -35,13 +34,13 @@ func parseMonitors(list []string) (monitorAddrs, error) {
 		}
 	}
 	if len(m.v1)+len(m.v2) == 0 {
-		return monitorAddrs{}, fault.New(fault.Invalid, "the cluster map gives no monitor addresses")
+		return monitorAddrs{}, fault.New(fault.Invalid, "the cluster map contains no monitor addresses")
 	}
 	return m, nil
 }
 
-// splitMonitors cuts at commas and spaces and drops the brackets around a monitor's
-// addresses; brackets around an IPv6 address stay.
+// splitMonitors splits entry at commas and spaces. It drops the brackets around a monitor's address list, but keeps the brackets around an
+// IPv6 address.
 func splitMonitors(entry string) []string {
 	var parts []string
 	for _, part := range strings.FieldsFunc(entry, func(r rune) bool { return r == ',' || r == ' ' || r == ';' }) {
@@ -95,9 +94,8 @@ func orDefault(s, def string) string {
 	return s
 }
 
-// kernelMonitors returns the addresses that the kernel client is to be given for the
-// options that the user wants, and the options with ms_mode completed: without it the
-// kernel speaks the v1 protocol alone ("legacy"), any other mode needs v2 addresses.
+// kernelMonitors returns the monitor addresses that fit the user's options, and the options with ms_mode added if needed. Without ms_mode
+// the kernel speaks only the v1 protocol ("legacy"). Every other mode needs v2 addresses.
 func kernelMonitors(list, options []string) (addrs, completed []string, err error) {
 	m, err := parseMonitors(list)
 	if err != nil {
@@ -118,12 +116,14 @@ func kernelMonitors(list, options []string) (addrs, completed []string, err erro
 		addrs = m.v2
 	}
 	if len(addrs) == 0 {
-		return nil, nil, fault.New(fault.Invalid, "ms_mode=%s needs monitor addresses of the other protocol than %s: correct mapOptions or the cluster map", mode, strings.Join(list, " "))
+		return nil, nil, fault.New(fault.Invalid,
+			"ms_mode=%s does not match the protocol of the monitor addresses %s: correct mapOptions or the cluster map",
+			mode, strings.Join(list, " "))
 	}
 	return addrs, options, nil
 }
 
-// resolve turns host names into addresses: the kernel knows no names.
+// resolve turns host names into IP addresses, because the kernel does not resolve names.
 func resolve(ctx context.Context, addrs []string) ([]string, error) {
 	out := make([]string, 0, len(addrs))
 	for _, addr := range addrs {

@@ -6,12 +6,13 @@ import (
 	"golang.org/x/sys/unix"
 
 	"github.com/holdfast-storage/holdfast/pkg/ceph"
+	"github.com/holdfast-storage/holdfast/pkg/command"
 	"github.com/holdfast-storage/holdfast/pkg/daemon"
 	"github.com/holdfast-storage/holdfast/pkg/fault"
 )
 
-// explainKey says that a kernel knows no keys of the user's type, where that may be why it refused. Whether it does cannot be asked: Linux 7.0 is the
-// first, and distributions have taken it into older ones.
+// explainKey replaces EINVAL with advice if the kernel may not support the user's key type. There is no way to query for that support:
+// Linux 7.0 added it, and distributions have backported it.
 func explainKey(err error, user ceph.Credentials) error {
 	if !errors.Is(err, unix.EINVAL) {
 		return err
@@ -19,6 +20,8 @@ func explainKey(err error, user ceph.Credentials) error {
 	if t, _ := daemon.TypeOfKey(user.Key.Reveal()); t != daemon.AES256K {
 		return err
 	}
-	return fault.New(fault.Precondition, "the key of the Ceph user %[1]s is of the type %[2]s, which kernels before Linux 7.0 do not know: run `ceph auth rotate --key-type %[3]s client.%[1]s`, and put the new key where this node's is kept (in Kubernetes the node-stage Secret): %[4]v", // no %w: its class is another
-		user.User, daemon.AES256K, daemon.AES, err)
+	// no %w: the new error has a different fault class
+	return fault.New(fault.Precondition, "the key of the Ceph user %[1]s has type %[2]s, which kernels before Linux 7.0 do not support: "+
+		"run `ceph auth rotate --key-type %[3]s client.%[1]s`, and replace this node's key (in Kubernetes the node-stage Secret): %[4]v",
+		command.Quote(user.User), daemon.AES256K, daemon.AES, err)
 }

@@ -6,7 +6,7 @@ import (
 	"golang.org/x/sys/unix"
 )
 
-// vfsFlags are the mount options that mount(2) takes as flags, mount(8)'s names.
+// vfsFlags are the mount options that mount(2) takes as flags, keyed by their names in mount(8).
 var vfsFlags = map[string]struct {
 	set, clear uintptr
 }{
@@ -21,12 +21,12 @@ var vfsFlags = map[string]struct {
 	"relatime": {set: unix.MS_RELATIME}, "norelatime": {clear: unix.MS_RELATIME},
 	"strictatime": {set: unix.MS_STRICTATIME}, "lazytime": {set: unix.MS_LAZYTIME}, "nolazytime": {clear: unix.MS_LAZYTIME},
 	"silent": {set: unix.MS_SILENT}, "loud": {clear: unix.MS_SILENT},
-	// For mount(8) and fstab alone:
+	// Only for mount(8) and fstab:
 	"_netdev": {}, "auto": {}, "noauto": {}, "nofail": {}, "user": {}, "nouser": {}, "users": {},
 }
 
-// MountOptions splits options (each may hold several, comma separated) into mount(2)'s
-// flags and its data. A comma within double quotes (SELinux contexts) does not split.
+// MountOptions splits options into the flags and the data of mount(2). Each element may be a comma-separated list. A comma within double
+// quotes, as in an SELinux context, does not separate.
 func MountOptions(options []string) (flags uintptr, data string) {
 	var rest []string
 	for _, o := range options {

@@ -7,7 +7,7 @@ import (
 	"golang.org/x/sys/unix"
 )
 
-// SetReadOnly sets a block device's own flag (BLKROSET). The kernel keeps that of a loop device when it is given to another file.
+// SetReadOnly sets a block device's read-only flag (BLKROSET). A loop device keeps this flag when it is reused for another file.
 func SetReadOnly(device string, readOnly bool) error {
 	f, err := os.Open(device)
 	if err != nil {

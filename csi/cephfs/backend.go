@@ -1,6 +1,5 @@
-// Package cephfs keeps CSI volumes as CephFS subvolumes named "hf-<incarnation>", made
-// by the manager's volumes module. It imports ceph's contract and the records; names
-// and order of work are the controller's.
+// Package cephfs stores CSI volumes as CephFS subvolumes named "hf-<incarnation>", created by the manager's volumes module. It imports
+// package ceph and the records. The controller decides the names and the order of operations.
 package cephfs
 
 import (
@@ -21,20 +20,18 @@ import (
 	"github.com/holdfast-storage/holdfast/pkg/storage"
 )
 
-// granule is what a quota is a multiple of: the 4 MiB that kernel and FUSE clients
-// round it to when df asks (Ceph: doc/cephfs/quota.rst).
+// granule is the unit of quotas. Kernel and FUSE clients round a quota to 4 MiB for df (Ceph: doc/cephfs/quota.rst).
 const granule = 4 * storage.MiB
 
-// rootMode is the mode of a volume's root directory. Pods of any user write to it;
-// Kubernetes narrows it by fsGroup.
+// rootMode is the mode of a volume's root directory. Pods with any user ID must be able to write; Kubernetes restricts it by fsGroup.
 const rootMode = 0o777
 
 // Backend satisfies controller.Backend for CephFS.
 type Backend struct {
 	Log *slog.Logger
 
-	mu  sync.Mutex
-	why string // the manager was last asked for what the cluster map has made without it
+	mu             sync.Mutex
+	fallbackReason string // why the last direct creation fell back to the manager
 }
 
 // Driver names the driver.
@@ -48,10 +45,11 @@ func (b *Backend) Round(size storage.Bytes) storage.Bytes {
 // Check validates the parameters without a cluster.
 func (b *Backend) Check(parameters map[string]string) error {
 	if parameters["encrypted"] == "true" {
-		return parameter.Refuse("encrypted", "true", "false: CephFS clients of this cluster have no fscrypt; use an encrypted RBD volume, or encrypt the OSDs")
+		return parameter.Refuse("encrypted", "true",
+			"false, because this cluster's CephFS clients do not support fscrypt; use an encrypted RBD volume, or encrypt the OSDs")
 	}
 	return parameter.Rules{
-		"clusterID":          parameter.Any("a clusterID of the cluster map"),
+		"clusterID":          parameter.Any("a clusterID from the cluster map"),
 		"fsName":             parameter.Any("the name of a CephFS file system"),
 		"pool":               parameter.Any("the name of a data pool of the file system"),
 		"mounter":            parameter.OneOf("auto", "kernel", "fuse"),
@@ -62,7 +60,7 @@ func (b *Backend) Check(parameters map[string]string) error {
 	}.Check(parameters)
 }
 
-// filesystem finds the file system that the parameters name; with one they need not.
+// filesystem finds the file system that the parameters name. If the cluster has only one, the name is optional.
 func filesystem(ctx context.Context, site clustermap.Site, parameters map[string]string) (ceph.Filesystem, error) {
 	list, err := site.Cluster.Filesystems(ctx)
 	if err != nil {
@@ -75,16 +73,18 @@ func filesystem(ctx context.Context, site clustermap.Site, parameters map[string
 		}
 		names = append(names, f.Name)
 	}
-	return ceph.Filesystem{}, fault.New(fault.Invalid, "parameter \"fsName\": file system %q does not exist; there are: %s", parameters["fsName"], strings.Join(names, ", "))
+	return ceph.Filesystem{}, fault.New(fault.Invalid, "parameter \"fsName\": file system %q does not exist; available file systems: %s",
+		parameters["fsName"], strings.Join(names, ", "))
 }
 
-// dataPool returns the pool that takes a volume's data.
+// dataPool returns the pool for a volume's data.
 func dataPool(ctx context.Context, site clustermap.Site, fs ceph.Filesystem, name string) (ceph.PoolInfo, error) {
 	if name == "" && len(fs.DataPools) > 0 {
 		name = fs.DataPools[0]
 	}
 	if !slices.Contains(fs.DataPools, name) {
-		return ceph.PoolInfo{}, fault.New(fault.Invalid, "parameter \"pool\": %q is no data pool of file system %s, which has %s", name, fs.Name, strings.Join(fs.DataPools, ", "))
+		return ceph.PoolInfo{}, fault.New(fault.Invalid, "parameter \"pool\": %q is not a data pool of file system %s; its data pools are %s",
+			name, fs.Name, strings.Join(fs.DataPools, ", "))
 	}
 	pools, err := site.Cluster.Pools(ctx)
 	if err != nil {
@@ -130,29 +130,31 @@ func (b *Backend) Plan(ctx context.Context, site clustermap.Site, r *record.Reco
 	return nil
 }
 
-// Present lists the subvolumes of each file system and group once. A volume that shows a
-// snapshot has none of its own.
+// Present checks whether the subvolume or snapshot of each record still exists in Ceph. It lists each file system and group once. A
+// snapshot-backed volume has no subvolume.
 func (b *Backend) Present(ctx context.Context, site clustermap.Site, records []*record.Record) []error {
 	places := record.Places[[2]string]{}
-	there := make([]error, len(records))
+	existing := make([]error, len(records))
 	for i, r := range records {
 		if r.ReadOnly {
 			continue
 		}
 		if r.Kind == record.KindSnapshot {
-			there[i] = record.Presence(snapshotPresent(ctx, site, r))
+			existing[i] = record.Presence(snapshotPresent(ctx, site, r))
 			continue
 		}
-		there[i] = places.Presence([2]string{r.Context["fsName"], r.Group}, r.BackendName(), func() ([]string, error) { return listed(ctx, site, r) })
+		existing[i] = places.Presence([2]string{r.Context["fsName"], r.Group}, r.BackendName(), func() ([]string, error) {
+			return listSubvolumes(ctx, site, r)
+		})
 	}
-	return there
+	return existing
 }
 
-// listed returns the names of the subvolumes among which the record's is to be; none if its group or file system is gone.
-func listed(ctx context.Context, site clustermap.Site, r *record.Record) ([]string, error) {
+// listSubvolumes returns the subvolumes of the record's group. The list is empty if the group or the file system is gone.
+func listSubvolumes(ctx context.Context, site clustermap.Site, r *record.Record) ([]string, error) {
 	list, err := subvolumes(site, r).List(ctx)
 	if errors.Is(err, fault.NotFound) {
-		err = notRenamed(ctx, site, r)
+		err = checkNotRenamed(ctx, site, r)
 	}
 	return list, err
 }
@@ -161,7 +163,7 @@ func listed(ctx context.Context, site clustermap.Site, r *record.Record) ([]stri
 func snapshotPresent(ctx context.Context, site clustermap.Site, r *record.Record) (bool, error) {
 	from, name, err := source(ctx, site, r)
 	if err != nil {
-		return false, err // also when the file system is gone: that is for a person to judge
+		return false, err // even if the file system is gone: an administrator must decide
 	}
 	list, err := from.Snapshots(ctx, name)
 	if errors.Is(err, fault.NotFound) {
@@ -170,24 +172,26 @@ func snapshotPresent(ctx context.Context, site clustermap.Site, r *record.Record
 	return slices.Contains(list, r.BackendName()), err
 }
 
-// notRenamed fails if the volume's file system has another name now, under which its subvolumes are.
-func notRenamed(ctx context.Context, site clustermap.Site, r *record.Record) error {
+// checkNotRenamed fails if the volume's file system was renamed. Its subvolumes then still exist, under the new name.
+func checkNotRenamed(ctx context.Context, site clustermap.Site, r *record.Record) error {
 	list, err := site.Cluster.Filesystems(ctx)
 	if err != nil {
 		return err
 	}
 	for _, f := range list {
 		if f.ID == r.PoolID && f.Name != r.Context["fsName"] {
-			return fault.New(fault.Precondition, "file system %s is called %s now: give it its old name back, or its volumes cannot be found", r.Context["fsName"], f.Name)
+			return fault.New(fault.Precondition, "file system %s was renamed to %s: restore the old name, otherwise its volumes cannot be found",
+				r.Context["fsName"], f.Name)
 		}
 	}
 	return nil
 }
 
-// Expand raises the quota; clients see it by themselves.
+// Expand raises the quota. Clients notice that automatically.
 func (b *Backend) Expand(ctx context.Context, site clustermap.Site, r *record.Record, size storage.Bytes) (bool, error) {
 	if r.ReadOnly {
-		return false, fault.New(fault.Precondition, "volume %q shows a snapshot, which never grows; restore it without backingSnapshot", r.Name)
+		return false, fault.New(fault.Precondition,
+			"volume %q is backed by a snapshot and cannot be expanded; restore the snapshot without backingSnapshot", r.Name)
 	}
 	info, err := subvolumes(site, r).Info(ctx, r.BackendName())
 	if err != nil || info.Quota >= size {
@@ -199,15 +203,17 @@ func (b *Backend) Expand(ctx context.Context, site clustermap.Site, r *record.Re
 // Condition reports a subvolume that is missing or not complete.
 func (b *Backend) Condition(ctx context.Context, site clustermap.Site, r *record.Record) (storage.Condition, error) {
 	if r.ReadOnly {
-		return storage.Condition{Message: "the volume shows a snapshot, without a copy"}, nil
+		return storage.Condition{Message: "the volume is backed directly by a snapshot; no data was copied"}, nil
 	}
 	if r.State == record.Creating {
-		return b.copying(ctx, site, r)
+		return b.cloneCondition(ctx, site, r)
 	}
 	info, err := subvolumes(site, r).Info(ctx, r.BackendName())
 	switch {
 	case errors.Is(err, fault.NotFound):
-		return storage.Condition{Abnormal: true, Message: fmt.Sprintf("subvolume %s is missing: it was removed behind Holdfast's back", r.BackendName())}, nil
+		return storage.Condition{
+			Abnormal: true, Message: fmt.Sprintf("subvolume %s is missing: it was removed outside of Holdfast", r.BackendName()),
+		}, nil
 	case err != nil:
 		return storage.Condition{}, err
 	case info.State != "" && info.State != "complete":
@@ -219,7 +225,7 @@ func (b *Backend) Condition(ctx context.Context, site clustermap.Site, r *record
 	}
 }
 
-// Capacity is what Ceph says can still be written to the file system's data pool.
+// Capacity returns Ceph's MAX AVAIL of the file system's data pool.
 func (b *Backend) Capacity(ctx context.Context, site clustermap.Site, parameters map[string]string) (storage.Bytes, error) {
 	fs, err := filesystem(ctx, site, parameters)
 	if err != nil {

@@ -15,12 +15,13 @@ import (
 	"github.com/holdfast-storage/holdfast/pkg/storage"
 )
 
-// copyPause is the pause between two questions how far a copy is.
-const copyPause = 250 * time.Millisecond
+// clonePollInterval is the interval for polling the progress of a clone.
+const clonePollInterval = 250 * time.Millisecond
 
-// Create makes the subvolume and notes its path. Of one that is there Ceph sets quota, mode and owner anew
-// (mgr/volumes: "idempotent creation"). So what an earlier call began is not asked for again: that call may still be
-// on its way to the manager when this one has answered, and the volume is in use.
+// Create creates the subvolume and records its path.
+//
+// If an earlier call has already started the creation, Create does not repeat it. The earlier request could still reach the manager after
+// the volume is in use, and Ceph would then reset the subvolume's quota, mode and owner (mgr/volumes: "idempotent creation").
 func (b *Backend) Create(ctx context.Context, site clustermap.Site, r *record.Record) error {
 	switch {
 	case r.ReadOnly:
@@ -33,12 +34,12 @@ func (b *Backend) Create(ctx context.Context, site clustermap.Site, r *record.Re
 	case r.Resumed:
 		return record.ErrUnsure
 	default:
-		return b.empty(ctx, site, r)
+		return b.createEmpty(ctx, site, r)
 	}
 	return b.locate(ctx, site, r)
 }
 
-// locate notes where the volume's files are.
+// locate records the path of the volume's files.
 func (b *Backend) locate(ctx context.Context, site clustermap.Site, r *record.Record) error {
 	path, err := b.Locate(ctx, site, r)
 	if err != nil {
@@ -48,7 +49,7 @@ func (b *Backend) locate(ctx context.Context, site clustermap.Site, r *record.Re
 	return nil
 }
 
-// Locate asks the manager where the volume's files are. Those of a snapshot stay where they were.
+// Locate queries the manager for the path of the volume's files. The path of a snapshot-backed volume never changes.
 func (b *Backend) Locate(ctx context.Context, site clustermap.Site, r *record.Record) (string, error) {
 	if r.ReadOnly {
 		return r.Context["subvolumePath"], nil
@@ -57,18 +58,18 @@ func (b *Backend) Locate(ctx context.Context, site clustermap.Site, r *record.Re
 	return info.Path, err
 }
 
-// empty makes a subvolume with nothing in it, without the manager where the cluster map says so and it can be done.
-func (b *Backend) empty(ctx context.Context, site clustermap.Site, r *record.Record) error {
+// createEmpty creates an empty subvolume. It bypasses the manager if the cluster map requests that and the cluster allows it.
+func (b *Backend) createEmpty(ctx context.Context, site clustermap.Site, r *record.Record) error {
 	group, spec := subvolumes(site, r), ceph.SubvolumeSpec{Size: r.Size, DataPool: r.Settings()["pool"], Mode: rootMode}
 	if site.Entry.CreateDirectly {
 		path, err := group.CreateDirectly(ctx, r.BackendName(), spec)
-		b.tell(site, err)
+		b.logFallback(site, err)
 		if err == nil {
 			r.Context["subvolumePath"] = path
 			return nil
 		}
-		if !errors.Is(err, fault.Unsupported) { // the manager would go on with what is there in part
-			return fmt.Errorf("%w: subvolume %s: %s", record.ErrUnsure, r.BackendName(), err.Error()) // its class is not ours
+		if !errors.Is(err, fault.Unsupported) { // a fallback to the manager would reuse a partly created subvolume
+			return fmt.Errorf("%w: subvolume %s: %s", record.ErrUnsure, r.BackendName(), err.Error()) // no %w: the cause's class must not leak
 		}
 	}
 	if err := group.Create(ctx, r.BackendName(), spec); err != nil {
@@ -77,24 +78,24 @@ func (b *Backend) empty(ctx context.Context, site clustermap.Site, r *record.Rec
 	return b.locate(ctx, site, r)
 }
 
-// tell logs why the manager makes volumes, when that changes; nil: it does not.
-func (b *Backend) tell(site clustermap.Site, err error) {
-	why := ""
+// logFallback logs why direct creation falls back to the manager, each time the reason changes. A nil err means no fallback.
+func (b *Backend) logFallback(site clustermap.Site, err error) {
+	reason := ""
 	if err != nil {
-		why = err.Error()
+		reason = err.Error()
 	}
 	b.mu.Lock()
 	defer b.mu.Unlock()
-	if why == b.why {
+	if reason == b.fallbackReason {
 		return
 	}
-	b.why = why
-	if why != "" {
-		b.Log.Info("volumes are made by the manager, not directly", "cluster", site.Entry.ID, "why", why)
+	b.fallbackReason = reason
+	if reason != "" {
+		b.Log.Info("creating volumes through the Ceph manager, because direct creation is not possible", "cluster", site.Entry.ID, "why", reason)
 	}
 }
 
-// source returns the subvolumes among which the origin's is, and its name.
+// source returns the group and the name of the origin's subvolume.
 func source(ctx context.Context, site clustermap.Site, r *record.Record) (ceph.Subvolumes, string, error) {
 	h, name, err := r.Origin.Place(storage.CephFS)
 	if err != nil {
@@ -109,28 +110,28 @@ func source(ctx context.Context, site clustermap.Site, r *record.Record) (ceph.S
 			continue
 		}
 		if fs := r.Context["fsName"]; fs != f.Name {
-			return nil, "", fault.New(fault.Invalid, "the source is on file system %s, the volume is to be made on %s: Ceph copies within one only", f.Name, fs)
+			return nil, "", fault.New(fault.Invalid,
+				"the source is on file system %s, but the volume is requested on %s: Ceph only copies within one file system", f.Name, fs)
 		}
 		return site.Cluster.Subvolumes(f.Name, r.Group), name, nil
 	}
-	return nil, "", fault.New(fault.NotFound, "the source's file system (id %d) is gone", h.Pool)
+	return nil, "", fault.New(fault.NotFound, "the source's file system (id %d) no longer exists", h.Pool)
 }
 
-// copy makes the subvolume by a copy of the origin's snapshot, or of one that is taken for it
-// and removed again.
+// copy creates the subvolume as a clone of the origin's snapshot. If the origin is a volume, it uses a temporary snapshot.
 func (b *Backend) copy(ctx context.Context, site clustermap.Site, r *record.Record) error {
 	from, name, err := source(ctx, site, r)
 	if err != nil {
 		return err
 	}
-	begun, err := b.begin(ctx, site, r, from, name)
+	begun, err := b.startClone(ctx, site, r, from, name)
 	if err != nil {
 		return err
 	}
 	if err := b.wait(ctx, site, r, begun); err != nil {
 		return err
 	}
-	if err := letGo(ctx, from, name, r); err != nil {
+	if err := waitSourceReleased(ctx, from, name, r); err != nil {
 		return err
 	}
 	if err := dropOwnSnapshot(ctx, site, r); err != nil {
@@ -140,17 +141,17 @@ func (b *Backend) copy(ctx context.Context, site clustermap.Site, r *record.Reco
 	if err != nil {
 		return err
 	}
-	if info.Quota >= r.Size { // a copy has its source's quota, which may have grown meanwhile
+	if info.Quota >= r.Size { // a clone has its source's quota, which may have grown meanwhile
 		r.Size = info.Quota
 		return nil
 	}
 	return subvolumes(site, r).Resize(ctx, r.BackendName(), r.Size)
 }
 
-// letGo waits until Ceph holds the source for the copy r no more, a moment after it is complete. A volume that is deleted before that leaves its
-// source's snapshot for ever.
-func letGo(ctx context.Context, from ceph.Subvolumes, name string, r *record.Record) error {
-	return poll.Until(ctx, copyPause, func() (bool, error) {
+// waitSourceReleased waits until Ceph no longer lists r as a pending clone of its source. This happens shortly after the clone is complete.
+// If the clone were deleted earlier, the source's snapshot could never be removed.
+func waitSourceReleased(ctx context.Context, from ceph.Subvolumes, name string, r *record.Record) error {
+	return poll.Until(ctx, clonePollInterval, func() (bool, error) {
 		copies, err := from.Copies(ctx, name, r.SourceSnapshot())
 		if errors.Is(err, fault.NotFound) {
 			return true, nil
@@ -159,8 +160,10 @@ func letGo(ctx context.Context, from ceph.Subvolumes, name string, r *record.Rec
 	})
 }
 
-// begin starts the copy unless an earlier call did.
-func (b *Backend) begin(ctx context.Context, site clustermap.Site, r *record.Record, from ceph.Subvolumes, name string) (ceph.CloneStatus, error) {
+// startClone starts the clone, unless an earlier call did.
+func (b *Backend) startClone(
+	ctx context.Context, site clustermap.Site, r *record.Record, from ceph.Subvolumes, name string,
+) (ceph.CloneStatus, error) {
 	status, err := subvolumes(site, r).CloneStatus(ctx, r.BackendName())
 	if !errors.Is(err, fault.NotFound) {
 		return status, err
@@ -178,10 +181,9 @@ func (b *Backend) begin(ctx context.Context, site clustermap.Site, r *record.Rec
 	return ceph.CloneStatus{State: ceph.ClonePending}, nil
 }
 
-// wait returns when the copy is done. One that failed is not begun again under the same
-// name: what it left is removed with the volume.
+// wait returns when the clone is complete. A failed clone is not restarted under the same name; its remains are removed with the volume.
 func (b *Backend) wait(ctx context.Context, site clustermap.Site, r *record.Record, status ceph.CloneStatus) error {
-	err := poll.Until(ctx, copyPause, func() (done bool, err error) {
+	err := poll.Until(ctx, clonePollInterval, func() (done bool, err error) {
 		switch status.State {
 		case ceph.CloneComplete:
 			return true, nil
@@ -192,7 +194,7 @@ func (b *Backend) wait(ctx context.Context, site clustermap.Site, r *record.Reco
 		return status.State == ceph.CloneComplete, err
 	})
 	if errors.Is(err, context.DeadlineExceeded) {
-		return fmt.Errorf("the copy of %s is %s; it goes on, ask again: %w", r.Origin.Handle, progress(status), err)
+		return fmt.Errorf("the copy of %s is %s; copying continues in the background, retry later: %w", r.Origin.Handle, progress(status), err)
 	}
 	return err
 }
@@ -201,7 +203,7 @@ func running(status ceph.CloneStatus) bool {
 	return status.State == ceph.ClonePending || status.State == ceph.CloneInProgress
 }
 
-// progress is how far a copy is, for people.
+// progress describes the state of a clone for messages.
 func progress(status ceph.CloneStatus) string {
 	if status.Percent > 0 {
 		return fmt.Sprintf("%s, %d %% done", status.State, status.Percent)
@@ -209,19 +211,19 @@ func progress(status ceph.CloneStatus) string {
 	return string(status.State)
 }
 
-// copying is the condition of a volume that is being made.
-func (b *Backend) copying(ctx context.Context, site clustermap.Site, r *record.Record) (storage.Condition, error) {
+// cloneCondition returns the condition of a volume that is being created.
+func (b *Backend) cloneCondition(ctx context.Context, site clustermap.Site, r *record.Record) (storage.Condition, error) {
 	if r.Origin == nil {
-		return storage.Condition{Abnormal: true, Message: "the volume is being made"}, nil
+		return storage.Condition{Abnormal: true, Message: "the volume is being created"}, nil
 	}
 	status, err := subvolumes(site, r).CloneStatus(ctx, r.BackendName())
 	if errors.Is(err, fault.NotFound) {
-		return storage.Condition{Abnormal: true, Message: "the volume is being made; its copy has not begun"}, nil
+		return storage.Condition{Abnormal: true, Message: "the volume is being created; the copy has not started"}, nil
 	}
 	return storage.Condition{Abnormal: true, Message: "the volume is being copied: " + progress(status)}, err
 }
 
-// dropOwnSnapshot removes the snapshot that was taken of a volume for the copy r alone.
+// dropOwnSnapshot removes the temporary snapshot that was taken of a volume to clone it to r.
 func dropOwnSnapshot(ctx context.Context, site clustermap.Site, r *record.Record) error {
 	if r.Origin == nil || r.Origin.Kind != record.KindVolume {
 		return nil

@@ -10,8 +10,8 @@ import (
 	"github.com/holdfast-storage/holdfast/pkg/fault"
 )
 
-// Delete removes the subvolume, or all of it but its snapshots. Ceph moves it aside and frees
-// its space in the background; clients that have it mounted do not hinder that.
+// Delete removes the subvolume, but retains its snapshots. Ceph moves it to the trash and frees its space in the background, even while
+// clients have it mounted.
 func (b *Backend) Delete(ctx context.Context, site clustermap.Site, r *record.Record) error {
 	if r.ReadOnly {
 		return nil
@@ -32,7 +32,7 @@ func (b *Backend) Delete(ctx context.Context, site clustermap.Site, r *record.Re
 	return dropOwnSnapshot(ctx, site, r)
 }
 
-// discard is removeOrRetire for what may be a copy under way, of which nothing can be removed.
+// discard cancels a running clone, which Ceph would refuse to remove, and then calls removeOrRetire.
 func (b *Backend) discard(ctx context.Context, list ceph.Subvolumes, name string) error {
 	if status, err := list.CloneStatus(ctx, name); err == nil && running(status) {
 		if err := list.CancelClone(ctx, name); err != nil && !errors.Is(err, fault.NotFound) {
@@ -50,12 +50,12 @@ func removeOrRetire(ctx context.Context, list ceph.Subvolumes, name string) erro
 	return err
 }
 
-// Flatten has nothing to do: a copy shares nothing.
+// Flatten does nothing, because a CephFS clone shares no data with its source.
 func (b *Backend) Flatten(context.Context, clustermap.Site, *record.Record, func(done, total uint64)) error {
 	return nil
 }
 
-// Reap has nothing to do: Ceph itself purges what was removed.
+// Reap does nothing, because Ceph purges removed subvolumes itself.
 func (b *Backend) Reap(context.Context, clustermap.Site, func(context.Context, string) (bool, error)) (bool, error) {
 	return false, nil
 }

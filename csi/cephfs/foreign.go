@@ -16,10 +16,10 @@ import (
 	"github.com/holdfast-storage/holdfast/pkg/storage"
 )
 
-// Volumes that ceph-csi made are subvolumes like Holdfast's own, under a name that its journal has.
+// The volumes of ceph-csi are ordinary subvolumes. Their names are in ceph-csi's journal.
 
-// journalOf opens ceph-csi's journal of a file system, which is in its metadata pool, and returns that
-// pool's id: fault.NotFound when the file system is gone.
+// journalOf opens ceph-csi's journal in a file system's metadata pool, and also returns that pool's ID. The error is fault.NotFound if the
+// file system is gone.
 func journalOf(ctx context.Context, site clustermap.Site, id int64) (*journal.Journal, ceph.Filesystem, int64, error) {
 	list, err := site.Cluster.Filesystems(ctx)
 	if err != nil {
@@ -36,10 +36,10 @@ func journalOf(ctx context.Context, site clustermap.Site, id int64) (*journal.Jo
 			}
 		}
 	}
-	return nil, ceph.Filesystem{}, 0, fault.New(fault.NotFound, "file system %d is gone", id)
+	return nil, ceph.Filesystem{}, 0, fault.New(fault.NotFound, "file system %d no longer exists", id)
 }
 
-// kindOf is what the journal calls a record's kind.
+// kindOf returns the journal's name for a record's kind.
 func kindOf(kind string) journal.Kind {
 	if kind == record.KindSnapshot {
 		return journal.Snapshots
@@ -47,7 +47,7 @@ func kindOf(kind string) journal.Kind {
 	return journal.Volumes
 }
 
-// Adopt reads journal and subvolume.
+// Adopt builds a record from ceph-csi's journal and the subvolume.
 func (b *Backend) Adopt(ctx context.Context, site clustermap.Site, kind string, h volumeid.Handle) (*record.Record, error) {
 	j, fs, pool, err := journalOf(ctx, site, h.Pool)
 	if err != nil {
@@ -60,11 +60,11 @@ func (b *Backend) Adopt(ctx context.Context, site clustermap.Site, kind string, 
 	e.Handle = h.String()
 	switch {
 	case e.KMS != "":
-		return nil, fault.New(fault.Precondition, kind+" %q was encrypted by ceph-csi (fscrypt, KMS %q), which Holdfast does not read: "+
-			"keep ceph-csi for it, or copy its files to a volume of Holdfast's with a pod that mounts both", e.Name, e.KMS)
+		return nil, fault.New(fault.Precondition, kind+" %q was encrypted by ceph-csi (fscrypt, KMS %q), which Holdfast cannot read: "+
+			"keep ceph-csi for it, or copy its files to a Holdfast volume in a pod that mounts both", e.Name, e.KMS)
 	case e.Backing != "":
-		return nil, fault.New(fault.Precondition, "volume %q shows ceph-csi's snapshot %s without a copy, of which ceph-csi alone keeps count: "+
-			"keep ceph-csi for it, or restore the snapshot to a volume of its own", e.Name, e.Backing)
+		return nil, fault.New(fault.Precondition, "volume %q is backed by ceph-csi's snapshot %s, whose references only ceph-csi can track: "+
+			"keep using ceph-csi for this volume, or restore the snapshot to a new volume", e.Name, e.Backing)
 	}
 	if kind == record.KindSnapshot {
 		return adoptSnapshot(ctx, site, fs, h, e)
@@ -72,9 +72,11 @@ func (b *Backend) Adopt(ctx context.Context, site clustermap.Site, kind string, 
 	group := site.Entry.SubvolumeGroup
 	info, err := site.Cluster.Subvolumes(fs.Name, group).Info(ctx, e.Image)
 	if errors.Is(err, fault.NotFound) || err == nil && info.Path == "" {
-		// Whether it is gone or elsewhere cannot be told: then nothing is done about it.
-		return nil, fault.New(fault.Precondition, "subvolume %s of volume %q is not in group %q of file system %s: if ceph-csi's config.json names another subvolumeGroup, ours must too; "+
-			"if it is gone for good, have ceph-csi delete the volume", e.Image, e.Name, group, fs.Name)
+		// The subvolume may be deleted or in another group. There is no way to tell, so change nothing.
+		return nil, fault.New(fault.Precondition,
+			"subvolume %s of volume %q is not in group %q of file system %s: if ceph-csi's config.json sets a different subvolumeGroup, set the "+
+				"same one in Holdfast's config.json; if the subvolume is permanently lost, delete the volume with ceph-csi", e.Image, e.Name,
+			group, fs.Name)
 	}
 	if err != nil {
 		return nil, err
@@ -86,15 +88,18 @@ func (b *Backend) Adopt(ctx context.Context, site clustermap.Site, kind string, 
 	}, nil
 }
 
-// adoptSnapshot describes a snapshot of a subvolume, which may be kept for its snapshots alone.
-func adoptSnapshot(ctx context.Context, site clustermap.Site, fs ceph.Filesystem, h volumeid.Handle, e *journal.Entry) (*record.Record, error) {
+// adoptSnapshot describes a snapshot of a subvolume. The subvolume may be deleted, and retained only for its snapshots.
+func adoptSnapshot(
+	ctx context.Context, site clustermap.Site, fs ceph.Filesystem, h volumeid.Handle, e *journal.Entry,
+) (*record.Record, error) {
 	subvolumes := site.Cluster.Subvolumes(fs.Name, site.Entry.SubvolumeGroup)
 	list, err := subvolumes.Snapshots(ctx, e.Source)
 	if err == nil && !slices.Contains(list, e.Image) {
 		err = fault.New(fault.NotFound, "subvolume %s has no snapshot %s", e.Source, e.Image)
 	}
 	if errors.Is(err, fault.NotFound) {
-		return nil, fault.New(fault.Precondition, "snapshot %q of ceph-csi's is not where its journal says, in group %q: %v", e.Name, site.Entry.SubvolumeGroup, err)
+		return nil, fault.New(fault.Precondition, "ceph-csi's snapshot %q is not in group %q, although ceph-csi's journal lists it there: %v",
+			e.Name, site.Entry.SubvolumeGroup, err)
 	}
 	if err != nil {
 		return nil, err
@@ -102,18 +107,20 @@ func adoptSnapshot(ctx context.Context, site clustermap.Site, fs ceph.Filesystem
 	r := &record.Record{
 		Version: 1, Kind: record.KindSnapshot, Driver: storage.CephFS, Name: e.Name, Incarnation: h.Incarnation,
 		State: record.Ready, PoolID: h.Pool, Foreign: e, Group: site.Entry.SubvolumeGroup,
-		Origin: &record.Origin{Kind: record.KindVolume, Handle: e.SourceHandle(h.Foreign), Volume: e.Handle, Backend: e.Source, Snapshot: e.Image},
+		Origin: &record.Origin{
+			Kind: record.KindVolume, Handle: e.SourceHandle(h.Foreign), Volume: e.Handle, Backend: e.Source, Snapshot: e.Image,
+		},
 	}
 	r.Context = (&volumeid.Context{ClusterID: string(site.Entry.ID), Name: e.Name, Filesystem: fs.Name}).Map()
 	info, err := subvolumes.Info(ctx, e.Source)
-	r.Size = info.Quota // of one that is kept for its snapshots Ceph does not tell
+	r.Size = info.Quota // Ceph reports no quota for a retained subvolume
 	if errors.Is(err, fault.NotFound) {
 		err = nil
 	}
 	return r, err
 }
 
-// Adoptable lists the journals of all file systems.
+// Adoptable lists the volumes in the journals of all file systems.
 func (b *Backend) Adoptable(ctx context.Context, site clustermap.Site) ([]volumeid.Handle, error) {
 	list, err := site.Cluster.Filesystems(ctx)
 	if err != nil {
@@ -137,8 +144,8 @@ func (b *Backend) Adoptable(ctx context.Context, site clustermap.Site) ([]volume
 	return handles, nil
 }
 
-// deleteForeign removes the subvolume, or all of it but its snapshots, then the journal's entry, as ceph-csi
-// does. A subvolume whose entry is gone stays: nobody knows whose it is.
+// deleteForeign removes the subvolume, retaining its snapshots, and then the journal's entry, as ceph-csi does. If the entry is already
+// gone, the subvolume stays, because its owner is unknown.
 func (b *Backend) deleteForeign(ctx context.Context, site clustermap.Site, r *record.Record) error {
 	j, _, pool, err := journalOf(ctx, site, r.PoolID)
 	if errors.Is(err, fault.NotFound) {
@@ -164,14 +171,14 @@ func (b *Backend) deleteForeign(ctx context.Context, site clustermap.Site, r *re
 	return j.Remove(ctx, kindOf(r.Kind), r.Foreign)
 }
 
-// dropForeignSnapshot removes a snapshot, unless volumes that are ceph-csi's show it without a copy: their files are
-// the snapshot's.
+// dropForeignSnapshot removes a snapshot, unless snapshot-backed volumes of ceph-csi use it: they would lose their files.
 func dropForeignSnapshot(ctx context.Context, site clustermap.Site, j *journal.Journal, pool int64, r *record.Record) error {
-	handles := spellings(site.Entry, r.Foreign)
+	handles := candidateHandles(site.Entry, r.Foreign)
 	volumes, err := j.Showing(ctx, pool, handles)
 	if err == nil && len(volumes) > 0 {
-		err = fault.New(fault.Precondition, "snapshot %q is shown without a copy by %s, which ceph-csi made (backingSnapshot): "+
-			"their files would be gone with it; have ceph-csi delete them first", r.Name, strings.Join(volumes, ", "))
+		err = fault.New(fault.Precondition,
+			"snapshot %q is the backingSnapshot of the ceph-csi volumes %s, which would lose their files: delete those volumes with ceph-csi first",
+			r.Name, strings.Join(volumes, ", "))
 	}
 	if err != nil {
 		return fault.As(journal.ErrUntouched, err)
@@ -182,9 +189,9 @@ func dropForeignSnapshot(ctx context.Context, site clustermap.Site, j *journal.J
 	return j.Forget(ctx, pool, handles)
 }
 
-// spellings are the handles that ceph-csi may have given a snapshot: its clusterID is part of them, and by which of the
-// cluster's names it was called then is not known.
-func spellings(entry clustermap.Cluster, e *journal.Entry) []string {
+// candidateHandles returns the handles that ceph-csi may have given a snapshot. A handle contains the clusterID, and it is unknown which of
+// the cluster's aliases ceph-csi used at the time.
+func candidateHandles(entry clustermap.Cluster, e *journal.Entry) []string {
 	list := []string{e.Handle}
 	f, err := volumeid.ParseForeign(e.Handle)
 	if err != nil {

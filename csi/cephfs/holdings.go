@@ -15,14 +15,14 @@ import (
 	"github.com/holdfast-storage/holdfast/pkg/storage"
 )
 
-// askers bounds how much a search asks of the manager at a time: it must not starve callers.
-const askers = 4
+// maxManagerCalls limits the concurrent manager commands during an orphan search, so that the search does not starve CSI calls.
+const maxManagerCalls = 4
 
-// ours are the names of subvolumes and of their snapshots.
-var ours = regexp.MustCompile(`^hf-([0-9a-f]{32})$`)
+// ownNamePattern matches the names of Holdfast's subvolumes and snapshots.
+var ownNamePattern = regexp.MustCompile(`^hf-([0-9a-f]{32})$`)
 
-// Holdings lists the subvolumes and snapshots with names of ours in the group of the cluster map,
-// in every file system.
+// Holdings lists the subvolumes and snapshots whose names follow Holdfast's naming scheme. In every file system, it searches the subvolume
+// group that the cluster map names.
 func (b *Backend) Holdings(ctx context.Context, site clustermap.Site) (record.Holdings, error) {
 	var found record.Holdings
 	filesystems, err := site.Cluster.Filesystems(ctx)
@@ -36,7 +36,7 @@ func (b *Backend) Holdings(ctx context.Context, site clustermap.Site) (record.Ho
 			found.Refused = append(found.Refused, "file system "+fs.Name)
 			continue
 		}
-		if err != nil && !errors.Is(err, fault.NotFound) { // there is no such group (yet)
+		if err != nil && !errors.Is(err, fault.NotFound) { // NotFound: the group does not exist yet
 			return found, err
 		}
 		found.List, found.Locations = append(found.List, list...), append(found.Locations, at)
@@ -52,22 +52,23 @@ func holdingsIn(ctx context.Context, subvolumes ceph.Subvolumes, at record.Locat
 	var mutex sync.Mutex
 	var found []record.Holding
 	group, ctx := errgroup.WithContext(ctx)
-	group.SetLimit(askers)
+	group.SetLimit(maxManagerCalls)
 	for _, name := range names {
-		match := ours.FindStringSubmatch(name)
+		match := ownNamePattern.FindStringSubmatch(name)
 		if match == nil {
 			continue
 		}
 		group.Go(func() error {
 			snapshots, err := subvolumes.Snapshots(ctx, name)
-			if err != nil && !errors.Is(err, fault.NotFound) && !errors.Is(err, fault.Aborted) && !errors.Is(err, fault.Unavailable) && !errors.Is(err, fault.Precondition) {
+			if err != nil && !errors.Is(err, fault.NotFound) && !errors.Is(err, fault.Aborted) && !errors.Is(err, fault.Unavailable) &&
+				!errors.Is(err, fault.Precondition) {
 				return err
 			}
 			mutex.Lock()
 			defer mutex.Unlock()
 			found = append(found, record.Holding{Kind: record.HoldingVolume, Name: name, Incarnation: match[1], Location: at})
 			for _, s := range snapshots {
-				if m := ours.FindStringSubmatch(s); m != nil {
+				if m := ownNamePattern.FindStringSubmatch(s); m != nil {
 					found = append(found, record.Holding{Kind: record.HoldingSnapshot, Name: s, Incarnation: m[1], Of: name, Location: at})
 				}
 			}
@@ -78,8 +79,8 @@ func holdingsIn(ctx context.Context, subvolumes ceph.Subvolumes, at record.Locat
 	return found, err
 }
 
-// Look completes what is known of a holding. Who has a subvolume mounted Ceph does not tell without
-// a right that would allow everything; the nodes' notes do.
+// Look fills in the details of h. It does not find the subvolume's clients, because Ceph lists them only to a user with unrestricted caps.
+// The nodes' notes (see package fence) contain that information.
 func (b *Backend) Look(ctx context.Context, site clustermap.Site, h *record.Holding) error {
 	name := h.Name
 	if h.Kind == record.HoldingSnapshot {
@@ -100,7 +101,7 @@ func (b *Backend) Look(ctx context.Context, site clustermap.Site, h *record.Hold
 	return nil
 }
 
-// Discard removes a holding as a deletion does.
+// Discard removes h in the same way as a normal deletion would.
 func (b *Backend) Discard(ctx context.Context, site clustermap.Site, h record.Holding) error {
 	subvolumes := site.Cluster.Subvolumes(h.Location.Name, h.Location.Inner)
 	var err error
@@ -115,18 +116,19 @@ func (b *Backend) Discard(ctx context.Context, site clustermap.Site, h record.Ho
 	return err
 }
 
-// Rewrap has nothing to wrap.
+// Rewrap always fails, because CephFS volumes are not encrypted.
 func (b *Backend) Rewrap(_ context.Context, _ clustermap.Site, r *record.Record) error {
 	return fault.New(fault.Precondition, "%s %q is not encrypted", r.Kind, r.Name)
 }
 
-// Allocated is what the subvolume's files take, in bytes.
+// Allocated returns the size of the subvolume's files.
 func (b *Backend) Allocated(ctx context.Context, site clustermap.Site, r *record.Record) (storage.Bytes, error) {
 	info, err := subvolumes(site, r).Info(ctx, r.BackendName())
 	return info.Used, err
 }
 
-// Sparsify has nothing to do: space of CephFS is free as soon as files are.
+// Sparsify is not supported: CephFS frees the space of a file when the file is deleted.
 func (b *Backend) Sparsify(_ context.Context, _ clustermap.Site, r *record.Record) error {
-	return fault.New(fault.Unsupported, "volume %q is on CephFS, which frees the space of files as they are deleted: there is nothing to reclaim", r.Name)
+	return fault.New(fault.Unsupported,
+		"volume %q is on CephFS, which frees the space of files as they are deleted: there is nothing to reclaim", r.Name)
 }

@@ -11,8 +11,7 @@ import (
 	"github.com/holdfast-storage/holdfast/pkg/fault"
 )
 
-// Snapshot takes a snapshot of the volume's subvolume, and notes where its files are: of a
-// volume that was deleted since Ceph does not tell.
+// Snapshot takes a snapshot of the volume's subvolume and records its path. Ceph no longer reports the path once the volume is deleted.
 func (b *Backend) Snapshot(ctx context.Context, site clustermap.Site, r *record.Record) (crowded bool, err error) {
 	from, err := locate(ctx, site, r)
 	if err != nil {
@@ -21,37 +20,36 @@ func (b *Backend) Snapshot(ctx context.Context, site clustermap.Site, r *record.
 	return false, from.take(ctx, r)
 }
 
-// located is the subvolume of a volume that a snapshot is taken of.
-type located struct {
-	among ceph.Subvolumes
-	name  string
-	path  string // of the volume's root
+// snapshotSource is the source subvolume of a snapshot.
+type snapshotSource struct {
+	subvolumeGroup ceph.Subvolumes
+	name           string
+	path           string // path of the volume's root
 }
 
-func locate(ctx context.Context, site clustermap.Site, r *record.Record) (located, error) {
+func locate(ctx context.Context, site clustermap.Site, r *record.Record) (snapshotSource, error) {
 	among, name, err := source(ctx, site, r)
 	if err != nil {
-		return located{}, err
+		return snapshotSource{}, err
 	}
 	info, err := among.Info(ctx, name)
 	if err == nil && info.Path == "" {
 		err = fault.New(fault.NotFound, "subvolume %s is %s", name, info.State)
 	}
-	return located{among, name, info.Path}, err
+	return snapshotSource{among, name, info.Path}, err
 }
 
-func (l located) take(ctx context.Context, r *record.Record) error {
-	err := l.among.CreateSnapshot(ctx, l.name, r.BackendName())
+func (l snapshotSource) take(ctx context.Context, r *record.Record) error {
+	err := l.subvolumeGroup.CreateSnapshot(ctx, l.name, r.BackendName())
 	if err != nil && !errors.Is(err, fault.Exists) {
 		return err
 	}
-	// A snapshot covers the directory above the volume's root (Ceph: mgr/volumes, subvolume_v2.py).
+	// A snapshot is taken of the parent directory of the volume's root (Ceph: mgr/volumes, subvolume_v2.py).
 	r.Origin.Path = path.Join(path.Dir(l.path), ".snap", r.BackendName(), path.Base(l.path))
 	return nil
 }
 
-// DeleteSnapshot removes the snapshot, and with the last one of a deleted volume what is
-// left of that.
+// DeleteSnapshot removes the snapshot. If it is the last snapshot of a deleted volume, Ceph also removes the retained subvolume.
 func (b *Backend) DeleteSnapshot(ctx context.Context, site clustermap.Site, r *record.Record) error {
 	if r.Foreign != nil {
 		return b.deleteForeign(ctx, site, r)

@@ -1,7 +1,6 @@
-// Package clustermap reads the map from cluster id to monitors, in the form of
-// ceph-csi's config.json, and follows changes of the file. It also finds the
-// credentials that a service keeps for calls which carry no secrets
-// (DIR/<clusterID>/userID and userKey, the layout of a mounted Kubernetes Secret).
+// Package clustermap reads the map from cluster IDs to monitors, in the format of ceph-csi's config.json, and follows changes of the file.
+// It also reads a service's own credentials, for calls that carry no secrets: DIR/<clusterID>/userID and userKey, the layout of a mounted
+// Kubernetes Secret.
 package clustermap
 
 import (
@@ -27,7 +26,7 @@ import (
 	"github.com/holdfast-storage/holdfast/pkg/storage"
 )
 
-// DefaultSubvolumeGroup is where CephFS volumes live when the map names no group.
+// DefaultSubvolumeGroup is the subvolume group for CephFS volumes if the cluster map does not name one.
 const DefaultSubvolumeGroup = "csi"
 
 // Cluster is one entry of the map.
@@ -36,24 +35,24 @@ type Cluster struct {
 	Monitors       []string
 	RadosNamespace string // for RBD images; empty: the pool's default namespace
 	SubvolumeGroup string // for CephFS subvolumes; never empty
-	CreateDirectly bool   // CephFS subvolumes by writing to the file system, where the user may
+	CreateDirectly bool   // create CephFS subvolumes without the manager, if the user's caps allow it
 	CephCSI        CephCSI
-	WhenNamed      bool // only for parameters that name it
+	WhenNamed      bool // never the default: parameters must name this cluster
 }
 
-// CephCSI says how ceph-csi knows the cluster, for volumes that it made.
+// CephCSI holds ceph-csi's settings for the cluster, which are needed for the volumes that ceph-csi created.
 type CephCSI struct {
-	Aliases   []string // its clusterIDs, where they are not ours
-	Instance  string   // its --instanceid; never empty
-	Namespace string   // of CephFS's journal in the metadata pool; never empty
+	Aliases   []string // ceph-csi's clusterIDs, if they differ from Holdfast's
+	Instance  string   // ceph-csi's --instanceid; never empty
+	Namespace string   // namespace of the CephFS journal in the metadata pool; never empty
 }
 
-// Endpoint returns how the cluster is reached.
+// Endpoint returns the cluster's ID and monitors.
 func (c Cluster) Endpoint() ceph.Endpoint {
 	return ceph.Endpoint{ID: c.ID, Monitors: c.Monitors}
 }
 
-// CephCSIName is what handles of ceph-csi's call the cluster: the first of the names that it is said to have.
+// CephCSIName returns the cluster's name in ceph-csi's handles: its first alias, or else its ID.
 func (c Cluster) CephCSIName() string {
 	if len(c.CephCSI.Aliases) > 0 {
 		return c.CephCSI.Aliases[0]
@@ -61,34 +60,33 @@ func (c Cluster) CephCSIName() string {
 	return string(c.ID)
 }
 
-// Site is a cluster of the map with a connection to it.
+// Site pairs a cluster map entry with a connection to that cluster.
 type Site struct {
 	Cluster ceph.Cluster
 	Entry   Cluster
-	Keys    kms.Keyring // what the call can wrap volumes' keys by
+	Keys    kms.Keyring // the keys with which this call can wrap volume keys
 }
 
 type entry struct {
 	ClusterID string   `json:"clusterID"`
 	Monitors  []string `json:"monitors"`
-	WhenNamed bool     `json:"whenNamed"` // Holdfast's own
+	WhenNamed bool     `json:"whenNamed"` // a Holdfast extension
 	RBD       struct {
 		RadosNamespace string `json:"radosNamespace"`
 	} `json:"rbd"`
 	CephFS struct {
 		SubvolumeGroup string `json:"subvolumeGroup"`
 		RadosNamespace string `json:"radosNamespace"`
-		CreateDirectly bool   `json:"createDirectly"` // Holdfast's own
+		CreateDirectly bool   `json:"createDirectly"` // a Holdfast extension
 	} `json:"cephFS"`
 	CephCSI struct {
 		ClusterIDs []string `json:"clusterIDs"`
 		InstanceID string   `json:"instanceID"`
-	} `json:"cephCSI"` // Holdfast's own
-	RadosNamespace string `json:"radosNamespace"` // where older files have it
+	} `json:"cephCSI"` // a Holdfast extension
+	RadosNamespace string `json:"radosNamespace"` // older files have the field here
 }
 
-// Parse reads a config.json. Fields of ceph-csi that Holdfast has no use for
-// (netNamespaceFilePath, mirror daemons, read affinity) are passed over.
+// Parse reads a config.json. It ignores ceph-csi's fields that Holdfast does not use (netNamespaceFilePath, mirror daemons, read affinity).
 func Parse(data []byte) ([]Cluster, error) {
 	var entries []entry
 	if err := json.Unmarshal(data, &entries); err != nil {
@@ -101,7 +99,7 @@ func Parse(data []byte) ([]Cluster, error) {
 		case !volumeid.ValidCluster(storage.ClusterID(e.ClusterID)):
 			return nil, fault.New(fault.Invalid, "cluster map entry %d: clusterID %q: want 1 to 40 letters, digits, '-' or '_'", i+1, e.ClusterID)
 		case seen[e.ClusterID]:
-			return nil, fault.New(fault.Invalid, "cluster map entry %d: clusterID %q stands there twice", i+1, e.ClusterID)
+			return nil, fault.New(fault.Invalid, "cluster map entry %d: clusterID %q occurs twice", i+1, e.ClusterID)
 		case len(e.Monitors) == 0:
 			return nil, fault.New(fault.Invalid, "cluster map: cluster %q has no monitors", e.ClusterID)
 		}
@@ -127,15 +125,17 @@ func Parse(data []byte) ([]Cluster, error) {
 	return clusters, checkAliases(clusters, seen)
 }
 
-// checkAliases refuses names of ceph-csi's that could mean two clusters.
+// checkAliases returns an error if a ceph-csi alias is invalid or refers to more than one cluster.
 func checkAliases(clusters []Cluster, seen map[string]bool) error {
 	for _, c := range clusters {
 		for _, alias := range c.CephCSI.Aliases {
 			switch {
 			case !volumeid.ValidAlias(alias):
-				return fault.New(fault.Invalid, "cluster map: cluster %q: cephCSI.clusterIDs has %q: want 1 to 64 letters, digits, '.', '-' or '_'", c.ID, alias)
+				return fault.New(fault.Invalid,
+					"cluster map: cluster %q: invalid ID %q in cephCSI.clusterIDs: want 1 to 64 letters, digits, '.', '-' or '_'",
+					c.ID, alias)
 			case seen[alias]:
-				return fault.New(fault.Invalid, "cluster map: cluster %q: cephCSI.clusterIDs has %q, which is in the map already", c.ID, alias)
+				return fault.New(fault.Invalid, "cluster map: cluster %q: cephCSI.clusterIDs has %q, which is already in use in the map", c.ID, alias)
 			}
 			seen[alias] = true
 		}
@@ -143,9 +143,10 @@ func checkAliases(clusters []Cluster, seen map[string]bool) error {
 	return nil
 }
 
-// Map is the cluster map of a file, read again when the file changes.
+// Map is a cluster map that is loaded from a file and reloaded when the file changes.
 type Map struct {
-	// Broken, if set, is told when the file cannot be read any more: the clusters stay as they were, until this process ends.
+	// Broken, if set, is called when the file becomes unreadable. The last good map stays in use until the file is repaired or the process
+	// exits.
 	Broken func(error)
 
 	path           string
@@ -167,8 +168,8 @@ func Open(path, credentialsDir string) (*Map, error) {
 	return m, nil
 }
 
-// current returns the clusters of the file as it is now. A file that became
-// unreadable leaves the last good map in force, so that an edit in progress stops nobody.
+// current returns the clusters that the file currently lists. If the file has become unreadable, it returns the last good map, so that
+// calls do not fail while the file is being edited.
 func (m *Map) current() (map[storage.ClusterID]Cluster, error) {
 	m.mu.Lock()
 	defer m.mu.Unlock()
@@ -211,15 +212,15 @@ func load(path string) (map[storage.ClusterID]Cluster, error) {
 	return clusters, nil
 }
 
-// Err returns why the file could not be read the last time, nil when it could.
+// Err returns the error of the last attempt to read the file, or nil.
 func (m *Map) Err() error {
 	m.mu.Lock()
 	defer m.mu.Unlock()
 	return m.err
 }
 
-// Cluster returns the entry of id, which may be a name that ceph-csi has for it, or fault.Invalid naming
-// the ids that there are.
+// Cluster returns the entry for id, which may be a ceph-csi alias. For an unknown id, it returns a fault.Invalid error that lists the known
+// IDs.
 func (m *Map) Cluster(id storage.ClusterID) (Cluster, error) {
 	clusters, err := m.current()
 	if err != nil {
@@ -233,7 +234,7 @@ func (m *Map) Cluster(id storage.ClusterID) (Cluster, error) {
 			return c, nil
 		}
 	}
-	return Cluster{}, fault.New(fault.Invalid, "clusterID %q is not in the cluster map, which has %s", id, names(clusters))
+	return Cluster{}, fault.New(fault.Invalid, "clusterID %q is not in the cluster map; known clusters: %s", id, names(clusters))
 }
 
 // Clusters returns all entries, sorted by id.
@@ -262,13 +263,13 @@ func names(clusters map[storage.ClusterID]Cluster) string {
 	return strings.Join(ids, ", ")
 }
 
-// Credentials returns the service's own credentials for a cluster, or fault.Denied
-// saying where they are looked for: DIR/<clusterID>/userID and userKey, or
-// DIR/<clusterID>.userID and <clusterID>.userKey, since the keys of one Kubernetes Secret
-// for all clusters cannot hold a slash.
+// Credentials returns the service's own credentials for a cluster. If there are none, it returns a fault.Denied error that names the
+// searched directory. The files are DIR/<clusterID>/userID and userKey, or DIR/<clusterID>.userID and <clusterID>.userKey. The second form
+// allows one Kubernetes Secret for all clusters, because a Secret's keys cannot contain a slash.
 func (m *Map) Credentials(id storage.ClusterID) (ceph.Credentials, error) {
 	if m.credentialsDir == "" {
-		return ceph.Credentials{}, fault.New(fault.Denied, "the call carries no secrets and the service has no --credentials-dir")
+		return ceph.Credentials{}, fault.New(fault.Denied,
+			"the request contains no secrets, and the service was started without --credentials-dir")
 	}
 	prefix := filepath.Join(m.credentialsDir, string(id))
 	separator := "/"
@@ -287,13 +288,15 @@ func (m *Map) Credentials(id storage.ClusterID) (ceph.Credentials, error) {
 		}
 	}
 	if errors.Is(err, fs.ErrNotExist) {
-		return ceph.Credentials{}, fault.New(fault.Denied, "the call carries no secrets and %s holds no userID and userKey for cluster %s", m.credentialsDir, id)
+		return ceph.Credentials{}, fault.New(fault.Denied,
+			"the request contains no secrets, and %s contains no userID and userKey for cluster %s", m.credentialsDir, id)
 	}
 	return ceph.Credentials{}, fmt.Errorf("read credentials of cluster %s: %w", id, err)
 }
 
-// SecretsFor returns what the secrets of a call are for a cluster. `<clusterID>.userKey` takes the place of `userKey`, and so for all others: one Kubernetes
-// Secret, which the volumes of a cluster refer to for good, can get the keys to a second cluster.
+// SecretsFor resolves a call's secrets for one cluster: `<clusterID>.userKey` overrides `userKey`, and likewise for every other key. This
+// allows one Kubernetes Secret to hold the keys of several clusters, which matters because a volume's reference to its Secret cannot be
+// changed.
 func SecretsFor(id storage.ClusterID, secrets map[string]string) map[string]string {
 	own := maps.Clone(secrets)
 	for name, value := range secrets {

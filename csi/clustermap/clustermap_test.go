@@ -29,7 +29,9 @@ func TestMapOfCephCSIIsUnderstood(t *testing.T) {
 	}
 	plain := clustermap.CephCSI{Instance: "default", Namespace: "csi"}
 	want := []clustermap.Cluster{
-		{ID: "prod", Monitors: []string{"192.0.2.1:6789", "[v2:192.0.2.2:3300,v1:192.0.2.2:6789]"}, RadosNamespace: "tenant", SubvolumeGroup: "group", CephCSI: plain},
+		{ID: "prod", Monitors: []string{
+			"192.0.2.1:6789", "[v2:192.0.2.2:3300,v1:192.0.2.2:6789]",
+		}, RadosNamespace: "tenant", SubvolumeGroup: "group", CephCSI: plain},
 		{ID: "plain", Monitors: []string{"192.0.2.3"}, SubvolumeGroup: "csi", CephCSI: plain},
 	}
 	if diff := cmp.Diff(want, got); diff != "" {
@@ -55,7 +57,8 @@ func TestBadMapsAreRefusedWithWords(t *testing.T) {
 
 func TestAClusterIsFoundByTheNamesThatCephCSIHasForIt(t *testing.T) {
 	path := filepath.Join(t.TempDir(), "config.json")
-	text := `[{"clusterID":"a","monitors":["x"],"cephFS":{"radosNamespace":"ns"},"cephCSI":{"clusterIDs":["rook-ceph","x.y"],"instanceID":"two"}}]`
+	text := `[{"clusterID":"a","monitors":["x"],"cephFS":{"radosNamespace":"ns"},"cephCSI":{"clusterIDs":["rook-ceph","x.y"],` +
+		`"instanceID":"two"}}]`
 	if err := os.WriteFile(path, []byte(text), 0o600); err != nil {
 		t.Fatal(err)
 	}
@@ -64,7 +67,8 @@ func TestAClusterIsFoundByTheNamesThatCephCSIHasForIt(t *testing.T) {
 		t.Fatal(err)
 	}
 	c, err := m.Cluster("x.y")
-	if want := (clustermap.CephCSI{Aliases: []string{"rook-ceph", "x.y"}, Instance: "two", Namespace: "ns"}); err != nil || c.ID != "a" || !cmp.Equal(c.CephCSI, want) {
+	if want := (clustermap.CephCSI{Aliases: []string{"rook-ceph", "x.y"}, Instance: "two", Namespace: "ns"}); err != nil || c.ID != "a" ||
+		!cmp.Equal(c.CephCSI, want) {
 		t.Fatalf("got %+v, %v", c, err)
 	}
 }
@@ -89,7 +93,7 @@ func TestMapFollowsItsFileAndSurvivesABadEdit(t *testing.T) {
 	if _, err := m.Cluster("b"); err != nil {
 		t.Fatalf("after an edit: %v", err)
 	}
-	if _, err := m.Cluster("a"); !errors.Is(err, fault.Invalid) || !strings.Contains(err.Error(), "which has b") {
+	if _, err := m.Cluster("a"); !errors.Is(err, fault.Invalid) || !strings.Contains(err.Error(), "known clusters: b") {
 		t.Fatalf("a cluster that is gone: %v", err)
 	}
 	told := 0

@@ -8,7 +8,8 @@ import (
 	"github.com/holdfast-storage/holdfast/csi/journal"
 )
 
-// TestTheMapOfTheReleasedVersionIsRead reads the files that `holdfast up` of the released version wrote for the services. They are never edited.
+// TestTheMapOfTheReleasedVersionIsRead reads the files that the released version's `holdfast up` wrote for the services. Never edit the
+// files.
 func TestTheMapOfTheReleasedVersionIsRead(t *testing.T) {
 	m, err := Open("testdata/released/config.json", "testdata/released/credentials")
 	if err != nil {

@@ -14,23 +14,24 @@ import (
 	"github.com/holdfast-storage/holdfast/pkg/storage"
 )
 
-// foreign parses the id of a volume that ceph-csi made; why is the error for what is none either. An unknown
-// cluster is fault.Invalid, never NotFound: the volume is there, and not known to be gone.
-func (s *Server) foreign(id string, why error) (volumeid.Handle, error) {
+// foreign parses the ID of a volume that ceph-csi created. If the ID is not in ceph-csi's format, it returns the error that the caller
+// passed in. For an unknown cluster it returns fault.Invalid, never NotFound, because the volume may still exist.
+func (s *Server) foreign(id string, cause error) (volumeid.Handle, error) {
 	f, err := volumeid.ParseForeign(id)
 	if err != nil {
-		return volumeid.Handle{}, why
+		return volumeid.Handle{}, cause
 	}
 	entry, err := s.Clusters.Cluster(storage.ClusterID(f.Cluster))
 	if err != nil {
-		return volumeid.Handle{}, fault.New(fault.Invalid, `%v; if one of these is what ceph-csi calls %q, say so in its entry: "cephCSI": {"clusterIDs": [%q]}`, err, f.Cluster, f.Cluster)
+		return volumeid.Handle{}, fault.New(fault.Invalid,
+			`%v; if ceph-csi knows one of these clusters as %q, add this to its entry: "cephCSI": {"clusterIDs": [%q]}`, err, f.Cluster, f.Cluster)
 	}
 	return f.Handle(s.Backend.Driver(), entry.ID), nil
 }
 
-// look reads the record of a volume or snapshot without its lease, or what it would be for one of ceph-csi's
-// that has none.
-func (s *Server) look(ctx context.Context, site clustermap.Site, kind string, h volumeid.Handle) (*record.Record, error) {
+// readRecord reads the record of a volume or snapshot without taking its lease. If ceph-csi created the object and it has no record yet,
+// readRecord builds a record in memory.
+func (s *Server) readRecord(ctx context.Context, site clustermap.Site, kind string, h volumeid.Handle) (*record.Record, error) {
 	r, err := s.storeFor(site, kind).Read(ctx, h.NameHash)
 	if errors.Is(err, fault.NotFound) && !h.Foreign.IsZero() {
 		return s.adopt(ctx, site, kind, h)
@@ -45,10 +46,12 @@ func (s *Server) storeFor(site clustermap.Site, kind string) *record.Store {
 	return s.store(site)
 }
 
-// hold returns a volume's or snapshot's record under its lease. One that ceph-csi made gets one when it is first
-// held: who has it published, and a deletion that was begun, must be kept somewhere, and
-// ceph-csi's journal is not Holdfast's to write. toDelete: also one that ceph-csi has half deleted.
-func (s *Server) hold(ctx context.Context, site clustermap.Site, kind string, h volumeid.Handle, toDelete bool) (context.Context, *record.Held, error) {
+// leaseRecord takes the lease on the record of a volume or snapshot. For an object that ceph-csi created, it creates the record on first
+// use. The record is needed to store publications and the start of a deletion, because Holdfast does not write to ceph-csi's journal. If
+// toDelete is true, leaseRecord also accepts an object that ceph-csi has partly deleted.
+func (s *Server) leaseRecord(
+	ctx context.Context, site clustermap.Site, kind string, h volumeid.Handle, toDelete bool,
+) (context.Context, *record.Held, error) {
 	store := s.storeFor(site, kind)
 	work, held, err := store.Hold(ctx, h.NameHash)
 	if !errors.Is(err, fault.NotFound) || h.Foreign.IsZero() {
@@ -56,16 +59,16 @@ func (s *Server) hold(ctx context.Context, site clustermap.Site, kind string, h 
 	}
 	fresh, err := s.adopt(ctx, site, kind, h)
 	if err == nil && fresh.State != record.Ready && !toDelete {
-		err = fault.New(fault.NotFound, "ceph-csi has half deleted %s %q", kind, fresh.Name)
+		err = fault.New(fault.NotFound, "ceph-csi has partly deleted %s %q", kind, fresh.Name)
 	}
 	if err != nil {
 		return nil, nil, err
 	}
-	work, held, made, err := store.Acquire(ctx, h.NameHash, fresh)
-	if err != nil || !made {
+	work, held, created, err := store.Acquire(ctx, h.NameHash, fresh)
+	if err != nil || !created {
 		return work, held, err
 	}
-	// Another controller may have deleted volume and record since the journal was read.
+	// Another controller may have deleted the volume and its record since the journal was read.
 	if _, err := s.Backend.Adopt(work, site, kind, h); errors.Is(err, fault.NotFound) {
 		defer held.Release(ctx)
 		return nil, nil, errors.Join(err, held.Remove(work))
@@ -82,9 +85,9 @@ func (s *Server) adopt(ctx context.Context, site clustermap.Site, kind string, h
 	return r, err
 }
 
-// known reports whether there is a record of the volume. One of ceph-csi's without a record has never been
-// published, and is not adopted to say so.
-func (s *Server) known(ctx context.Context, h volumeid.Handle, secrets map[string]string) (bool, error) {
+// hasRecord reports whether the volume has a record. A ceph-csi volume without a record was never published by Holdfast, so there is no
+// need to adopt it.
+func (s *Server) hasRecord(ctx context.Context, h volumeid.Handle, secrets map[string]string) (bool, error) {
 	if h.Foreign.IsZero() {
 		return true, nil
 	}
@@ -99,7 +102,7 @@ func (s *Server) known(ctx context.Context, h volumeid.Handle, secrets map[strin
 	return err == nil, err
 }
 
-// Adoptable lists the volumes of which ceph-csi's journal tells, on every cluster of the map.
+// Adoptable lists the volumes in ceph-csi's journals, on every cluster of the map.
 func (s *Server) Adoptable(ctx context.Context) (volumeapi.Adoptables, error) {
 	var found volumeapi.Adoptables
 	problems, err := s.eachSite(ctx, func(site clustermap.Site) error {
@@ -108,7 +111,7 @@ func (s *Server) Adoptable(ctx context.Context) (volumeapi.Adoptables, error) {
 			return err
 		}
 		list := make([]volumeapi.Adoptable, len(handles))
-		var group errgroup.Group // one that cannot be looked at ends no other
+		var group errgroup.Group // without a context: one unreadable volume must not cancel the others
 		group.SetLimit(readers)
 		for i, h := range handles {
 			group.Go(func() error {
@@ -124,11 +127,10 @@ func (s *Server) Adoptable(ctx context.Context) (volumeapi.Adoptables, error) {
 	return found, err
 }
 
-// readers bounds how many volumes of ceph-csi's are looked at at a time: each is an image to be opened, or a
-// question to the manager.
+// readers limits how many ceph-csi volumes are read concurrently. Each read opens an image or sends a manager command.
 const readers = 8
 
-// adoptable describes a volume; what keeps it from being looked at is why it cannot be adopted now.
+// adoptable describes a ceph-csi volume. If the volume cannot be read, the error is reported as the reason why it cannot be adopted now.
 func (s *Server) adoptable(ctx context.Context, site clustermap.Site, h volumeid.Handle) volumeapi.Adoptable {
 	a := volumeapi.Adoptable{Driver: h.Driver, Cluster: site.Entry.ID, ID: h.String()}
 	r, err := s.store(site).Read(ctx, h.NameHash)
@@ -140,7 +142,7 @@ func (s *Server) adoptable(ctx context.Context, site clustermap.Site, h volumeid
 		return a
 	}
 	if r.State == record.Deleting {
-		a.Refused = "it is half deleted: delete it again, here or by ceph-csi"
+		a.Refused = "deletion was started but not finished: delete it again, with Holdfast or ceph-csi"
 	}
 	a.ID, a.Name, a.Bytes, a.Backend, a.Where = r.Handle(site.Entry.ID).String(), r.Name, r.Size, r.BackendName(), r.Context["pool"]
 	if a.Driver == storage.CephFS {

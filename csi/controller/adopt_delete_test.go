@@ -22,7 +22,7 @@ func (b *bench) failing(op string, with error) {
 	})
 }
 
-// used has a node have the volume for a moment: there is a record of it then.
+// used publishes and unpublishes the volume, which creates a record for it.
 func (b *bench) used(t *testing.T, id string) {
 	t.Helper()
 	b.must(t, b.publishTo(t, id, "hf1:n1"))
@@ -79,7 +79,7 @@ func TestAForeignSnapshotWhoseDeletionBeganIsNotRestored(t *testing.T) {
 	wantClass(t, b.create(t, b.copyRequest("r", storage.GiB, id, "")), fault.NotFound)
 	b.must(t, b.dropSnapshot(t, id))
 	b.must(t, b.remove(t, v.id))
-	left := slices.DeleteFunc(b.things(t), func(thing string) bool { return strings.Contains(thing, "csi.snaps.default") })
+	left := slices.DeleteFunc(b.things(t), func(object string) bool { return strings.Contains(object, "csi.snaps.default") })
 	if len(left) != 0 {
 		t.Errorf("left %v", left)
 	}
@@ -101,7 +101,7 @@ func TestASnapshotThatAForeignVolumeShowsIsNotDeleted(t *testing.T) {
 	b := newBench(t, storage.CephFS, cephtest.NewFake())
 	v := b.legacy(t, nil)
 	id := b.legacySnapshot(t, v)
-	// ceph-csi calls the cluster by one name, the VolumeSnapshotContent by another.
+	// ceph-csi and the VolumeSnapshotContent use different names for the cluster.
 	b.edit(t, `[{"clusterID":"`+cluster+`","monitors":["127.0.0.1:1"],"cephCSI":{"clusterIDs":["xx"]}}]`)
 	other := strings.Replace(id, "-"+cluster+"-", "-xx-", 1)
 	maps := b.fake.Connect().Omaps(v.pool, v.namespace)
@@ -117,10 +117,10 @@ func TestASnapshotThatAForeignVolumeShowsIsNotDeleted(t *testing.T) {
 		b.fake.Hook(nil)
 	}
 	b.mustCreate(t, b.copyRequest("r", storage.GiB, id, "")) // it is as usable as before
-	// When the last of the volumes is deleted, the count has the snapshot itself left.
+	// After the last volume is deleted, only the snapshot itself remains in the reference count.
 	b.must(t, maps.RemoveKey(t.Context(), "rt-backingsnapshot-"+id, "csi-vol-showing"))
 	b.must(t, b.dropSnapshot(t, id))
-	if left := b.things(t); slices.ContainsFunc(left, func(thing string) bool { return strings.Contains(thing, "rt-backing") }) {
+	if left := b.things(t); slices.ContainsFunc(left, func(object string) bool { return strings.Contains(object, "rt-backing") }) {
 		t.Errorf("left %v", left)
 	}
 	if list, err := b.fake.Connect().Subvolumes("cephfs", "csi").Snapshots(t.Context(), oldImage); err != nil || len(list) != 0 {
@@ -136,7 +136,7 @@ func TestACountThatCannotBeReadKeepsASnapshot(t *testing.T) {
 	wantClass(t, b.dropSnapshot(t, id), fault.Precondition)
 }
 
-// librbd says of a clone without its parent, too, that it is not found.
+// librbd also reports "not found" for a clone whose parent is missing.
 func TestAForeignImageThatCannotBeOpenedIsNotTakenForGone(t *testing.T) {
 	b := newBench(t, storage.RBD, cephtest.NewFake())
 	v := b.legacy(t, nil)
@@ -166,7 +166,7 @@ func TestAnOrphanSaysWhatFinishingAForeignDeletionDeletes(t *testing.T) {
 		wantClass(t, b.remove(t, v.id), fault.Unavailable)
 		b.fake.Hook(nil)
 		found := b.patient(t).orphans(t)
-		if len(found) != 1 || !strings.Contains(found[0].Effect, "deletes "+oldImage+", which ceph-csi made, and all data in it") {
+		if len(found) != 1 || !strings.Contains(found[0].Effect, "deletes "+oldImage+", which ceph-csi created, and all data in it") {
 			t.Errorf("orphans %+v", found)
 		}
 		b.must(t, b.remove(t, v.id))

@@ -23,12 +23,12 @@ const (
 	oldName  = "pvc-1"
 )
 
-// legacy is a volume as ceph-csi leaves it on the fake. The ids are those of the fake's pool and file system.
+// legacy is a volume on the fake cluster, in the state in which ceph-csi leaves it. The IDs refer to the fake's pool and file system.
 type legacy struct {
 	id, pool, namespace string
 }
 
-// legacy makes a volume of ceph-csi's, with more in its journal.
+// legacy creates a ceph-csi volume and adds the keys in more to its journal entry.
 func (b *bench) legacy(t *testing.T, more map[string]string) legacy {
 	t.Helper()
 	v := legacy{pool: "rbd"}
@@ -40,14 +40,16 @@ func (b *bench) legacy(t *testing.T, more map[string]string) legacy {
 		b.must(t, b.fake.Connect().Images("rbd", "").Create(t.Context(), oldImage, ceph.ImageSpec{Size: storage.GiB}))
 	}
 	v.id = volumeid.Foreign{Cluster: cluster, Location: location, UUID: oldUUID}.String()
-	b.fake.SetOmap(t, v.pool, v.namespace, "csi.volumes.default", map[string]string{"csi.volume." + oldName: oldUUID, "csi.volume.other": "0" + oldUUID[1:]})
+	b.fake.SetOmap(t, v.pool, v.namespace, "csi.volumes.default", map[string]string{
+		"csi.volume." + oldName: oldUUID, "csi.volume.other": "0" + oldUUID[1:],
+	})
 	b.fake.SetOmap(t, v.pool, v.namespace, "csi.volume."+oldUUID, map[string]string{"csi.volname": oldName, "csi.imagename": oldImage})
 	b.fake.SetOmap(t, v.pool, v.namespace, "csi.volume."+oldUUID, more)
 	b.asked.ids[oldName] = v.id
 	return v
 }
 
-// journal is what the fake has of it.
+// journal lists the parts of v's journal entry that exist in the fake.
 func (b *bench) journal(t *testing.T, v legacy) (found []string) {
 	t.Helper()
 	maps := b.fake.Connect().Omaps(v.pool, v.namespace)
@@ -62,9 +64,9 @@ func (b *bench) journal(t *testing.T, v legacy) (found []string) {
 	return found
 }
 
-// things are what is left beside ceph-csi's directory.
+// things lists the leftovers other than ceph-csi's directory object.
 func (b *bench) things(t *testing.T) []string {
-	return slices.DeleteFunc(b.left(t), func(thing string) bool { return strings.Contains(thing, "csi.volumes.default") })
+	return slices.DeleteFunc(b.left(t), func(object string) bool { return strings.Contains(object, "csi.volumes.default") })
 }
 
 func TestAForeignVolumeIsUsedLikeOneOfOurs(t *testing.T) {
@@ -83,7 +85,8 @@ func TestAForeignVolumeIsUsedLikeOneOfOurs(t *testing.T) {
 		}
 		got, err := b.ControllerGetVolume(ctx, &csi.ControllerGetVolumeRequest{VolumeId: v.id})
 		b.must(t, err)
-		if got.GetVolume().GetVolumeId() != v.id || got.GetVolume().GetCapacityBytes() != int64(storage.GiB) || got.GetStatus().GetVolumeCondition().GetAbnormal() {
+		if got.GetVolume().GetVolumeId() != v.id || got.GetVolume().GetCapacityBytes() != int64(storage.GiB) ||
+			got.GetStatus().GetVolumeCondition().GetAbnormal() {
 			t.Fatalf("got %v", got)
 		}
 		if left := b.left(t); slices.ContainsFunc(left, func(s string) bool { return strings.Contains(s, "record") }) {
@@ -91,7 +94,7 @@ func TestAForeignVolumeIsUsedLikeOneOfOurs(t *testing.T) {
 		}
 		b.must(t, b.unpublishFrom(t, v.id, "hf1:n1"))
 		b.must(t, b.publishTo(t, v.id, "hf1:n1"))
-		if b.driver == storage.RBD { // the others are for many nodes
+		if b.driver == storage.RBD { // the CephFS volume may be published to many nodes
 			wantClass(t, b.publishTo(t, v.id, "hf1:n2"), fault.Precondition)
 		}
 		wantClass(t, b.remove(t, v.id), fault.Busy)
@@ -101,7 +104,8 @@ func TestAForeignVolumeIsUsedLikeOneOfOurs(t *testing.T) {
 			t.Fatalf("listed: %v", volumes)
 		}
 		confirmed, err := b.ValidateVolumeCapabilities(ctx, &csi.ValidateVolumeCapabilitiesRequest{
-			VolumeId: v.id, Secrets: secrets, VolumeCapabilities: []*csi.VolumeCapability{mount(writer)}, VolumeContext: map[string]string{"imageFormat": "2"},
+			VolumeId: v.id, Secrets: secrets, VolumeCapabilities: []*csi.VolumeCapability{mount(writer)},
+			VolumeContext: map[string]string{"imageFormat": "2"},
 		})
 		if b.must(t, err); confirmed.GetConfirmed() == nil {
 			t.Errorf("not confirmed: %v", confirmed)
@@ -157,7 +161,7 @@ func TestWhatTheJournalDoesNotSayIsNotDeleted(t *testing.T) {
 			pairs, err := b.fake.Connect().Omaps(v.pool, v.namespace).Pairs(t.Context(), change[0], "")
 			b.must(t, err)
 			b.fake.SetOmap(t, v.pool, v.namespace, change[0], map[string]string{change[1]: "1" + pairs[change[1]][1:]})
-			if err := b.remove(t, v.id); err == nil || !strings.Contains(err.Error(), "says something else") {
+			if err := b.remove(t, v.id); err == nil || !strings.Contains(err.Error(), "mismatch with ceph-csi's journal") {
 				t.Errorf("%s: got %v", name, err)
 			}
 			b.must(t, b.publishTo(t, v.id, "hf1:n1")) // it is as usable as before
@@ -189,7 +193,7 @@ func TestAForeignVolumeThatCannotBeAdoptedSaysWhy(t *testing.T) {
 
 const oldSnapshot = "9957e938-405a-11eb-bfd0-0050563001a1"
 
-// legacySnapshot is a snapshot of v as ceph-csi leaves it: of an image an image of its own.
+// legacySnapshot creates a snapshot of v as ceph-csi does. For RBD, the snapshot is a separate image.
 func (b *bench) legacySnapshot(t *testing.T, v legacy) (id string) {
 	t.Helper()
 	ctx, name := t.Context(), "csi-snap-"+oldSnapshot
@@ -203,7 +207,9 @@ func (b *bench) legacySnapshot(t *testing.T, v legacy) (id string) {
 		b.must(t, images.CreateSnapshot(ctx, name, name))
 	}
 	b.fake.SetOmap(t, v.pool, v.namespace, "csi.snaps.default", map[string]string{"csi.snap.snapshot-1": oldSnapshot})
-	b.fake.SetOmap(t, v.pool, v.namespace, "csi.snap."+oldSnapshot, map[string]string{"csi.snapname": "snapshot-1", "csi.imagename": name, "csi.source": oldImage})
+	b.fake.SetOmap(t, v.pool, v.namespace, "csi.snap."+oldSnapshot, map[string]string{
+		"csi.snapname": "snapshot-1", "csi.imagename": name, "csi.source": oldImage,
+	})
 	return strings.Replace(v.id, oldUUID, oldSnapshot, 1)
 }
 
@@ -214,7 +220,8 @@ func TestASnapshotOfCephCSIIsRestoredAndDeleted(t *testing.T) {
 		id := b.legacySnapshot(t, v)
 		list, err := b.ListSnapshots(ctx, &csi.ListSnapshotsRequest{SnapshotId: id})
 		b.must(t, err)
-		if e := list.GetEntries(); len(e) != 1 || e[0].GetSnapshot().GetSnapshotId() != id || e[0].GetSnapshot().GetSourceVolumeId() != v.id || e[0].GetSnapshot().GetSizeBytes() != int64(storage.GiB) {
+		if e := list.GetEntries(); len(e) != 1 || e[0].GetSnapshot().GetSnapshotId() != id || e[0].GetSnapshot().GetSourceVolumeId() != v.id ||
+			e[0].GetSnapshot().GetSizeBytes() != int64(storage.GiB) {
 			t.Fatalf("listed %v", list)
 		}
 		b.must(t, b.remove(t, v.id)) // it outlives its volume
@@ -226,7 +233,7 @@ func TestASnapshotOfCephCSIIsRestoredAndDeleted(t *testing.T) {
 			t.Errorf("listed %v", list)
 		}
 		b.must(t, b.remove(t, b.id("r")))
-		left := slices.DeleteFunc(b.things(t), func(thing string) bool { return strings.Contains(thing, "csi.snaps.default") })
+		left := slices.DeleteFunc(b.things(t), func(object string) bool { return strings.Contains(object, "csi.snaps.default") })
 		if len(left) != 0 {
 			t.Errorf("left %v", left)
 		}
@@ -280,7 +287,7 @@ func TestAForeignVolumeHasSnapshotsAndClonesLikeOneOfOurs(t *testing.T) {
 func TestASnapshotOfAForeignBlockVolumeIsRestoredAsOne(t *testing.T) {
 	b := newBench(t, storage.RBD, cephtest.NewFake())
 	v := b.legacy(t, nil)
-	s := b.snapshot(t, "s", &csi.Volume{VolumeId: v.id}) // before anybody said how the volume is used
+	s := b.snapshot(t, "s", &csi.Volume{VolumeId: v.id}) // before the volume's access type is known
 	asBlock := func(name, snapshot string) *csi.CreateVolumeRequest {
 		request := b.copyRequest(name, storage.GiB, snapshot, "")
 		request.VolumeCapabilities = []*csi.VolumeCapability{{
@@ -318,7 +325,8 @@ func TestAnImageThatCephCSIWillEncryptIsNotAdopted(t *testing.T) {
 	images := b.fake.Connect().Images("rbd", "")
 	b.must(t, images.SetMetadata(t.Context(), oldImage, map[string]string{".rbd.csi.ceph.com/encrypted": "requiresEncryption"}))
 	err := b.publishTo(t, v.id, "hf1:n1")
-	if wantClass(t, err, fault.Precondition); !strings.Contains(err.Error(), "encrypted by ceph-csi (.rbd.csi.ceph.com/encrypted is requiresEncryption)") {
+	if wantClass(t, err, fault.Precondition); !strings.Contains(err.Error(),
+		"encrypted by ceph-csi (.rbd.csi.ceph.com/encrypted is requiresEncryption)") {
 		t.Errorf("got %v", err)
 	}
 }
@@ -348,7 +356,7 @@ func TestAForeignImageThatClonesNeedStaysUntilTheyAreGone(t *testing.T) {
 	images := b.fake.Connect().Images("rbd", "")
 	temp := oldImage + "-temp" // as ceph-csi leaves it when it clones a volume
 	b.must(t, images.Create(ctx, temp, ceph.ImageSpec{Size: storage.GiB}))
-	// A snapshot of ceph-csi's: an image of its own, cloned from a snapshot that is removed at once.
+	// A ceph-csi snapshot is a separate image, cloned from an RBD snapshot that is removed immediately afterwards.
 	b.must(t, images.CreateSnapshot(ctx, oldImage, "csi-snap-1"))
 	b.must(t, images.Clone(ctx, "csi-snap-1", ceph.ImageSnapshotRef{Pool: "rbd", Image: oldImage, Snapshot: "csi-snap-1"}, ceph.ImageSpec{}))
 	b.must(t, images.RemoveSnapshot(ctx, oldImage, "csi-snap-1"))
@@ -362,7 +370,7 @@ func TestAForeignImageThatClonesNeedStaysUntilTheyAreGone(t *testing.T) {
 		t.Errorf("its parent is %+v", info.Parent)
 	}
 	b.must(t, images.Remove(ctx, "csi-snap-1"))
-	b.must(t, b.remove(t, b.make(t, "v").GetVolumeId())) // which wakes the janitor
+	b.must(t, b.remove(t, b.make(t, "v").GetVolumeId())) // wakes the janitor
 	if left := b.things(t); len(left) != 0 {
 		t.Errorf("left %v", left)
 	}
@@ -385,7 +393,7 @@ func TestANodeThatKeepsAForeignVolumeIsFenced(t *testing.T) {
 	})
 }
 
-// Both drivers' controllers look through the same fences, and a handle of ceph-csi's does not tell whose it is.
+// The controllers of both drivers sweep the same fences, and a ceph-csi handle does not identify its driver.
 func TestTheOtherDriverLeavesTheFenceOfAForeignVolumeAlone(t *testing.T) {
 	both(t, func(t *testing.T, b *bench) {
 		v := b.legacy(t, nil)

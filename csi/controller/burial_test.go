@@ -15,7 +15,7 @@ import (
 	"github.com/holdfast-storage/holdfast/pkg/storage"
 )
 
-// A crash in the middle of the renaming that makes a tombstone leaves the image with both names.
+// A crash during the rename to a tombstone leaves the image with both names.
 func TestADeletionCutOffInMidRenameIsFinished(t *testing.T) {
 	for _, snapshotFirst := range []bool{false, true} {
 		t.Run(fmt.Sprintf("the snapshot goes first %v", snapshotFirst), func(t *testing.T) {
@@ -39,7 +39,7 @@ func TestADeletionCutOffInMidRenameIsFinished(t *testing.T) {
 	}
 }
 
-// Whether the renaming was begun cannot be told: then the trash must not take the image under one of its two names.
+// While it is unknown whether the rename started, the image must not move to the trash under one of its two names.
 func TestADeletionWaitsUntilItCanTellWhetherTheRenamingWasBegun(t *testing.T) {
 	b := newBench(t, storage.RBD, cephtest.NewFake())
 	v := b.make(t, "v")
@@ -60,7 +60,7 @@ func TestADeletionWaitsUntilItCanTellWhetherTheRenamingWasBegun(t *testing.T) {
 	}
 }
 
-// A client that has the tombstone open for a moment, as librbd has a parent, does not keep it for good.
+// A client that opens the tombstone briefly, as librbd opens a parent, does not block its removal permanently.
 func TestATombstoneThatIsOpenIsLookedAtAgain(t *testing.T) {
 	b := newBench(t, storage.RBD, cephtest.NewFake())
 	v := b.make(t, "v")
@@ -78,8 +78,8 @@ func TestATombstoneThatIsOpenIsLookedAtAgain(t *testing.T) {
 	}
 }
 
-// A volume is deleted while it is cloned: the deletion has seen that there is no snapshot when the clone's is taken,
-// and the image goes to the trash with it, unless one of the two waits for the other.
+// A volume is deleted while it is being cloned. The deletion finds no snapshot, and then the clone takes one. Unless one operation waits
+// for the other, the image moves to the trash with that snapshot.
 func TestAVolumeDeletedWhileItIsClonedDoesNotLoseTheClonesSnapshot(t *testing.T) {
 	b := newBench(t, storage.RBD, cephtest.NewFake())
 	source := b.make(t, "v").GetVolumeId()
@@ -122,7 +122,7 @@ func TestAVolumeDeletedWhileItIsClonedDoesNotLoseTheClonesSnapshot(t *testing.T)
 	}
 }
 
-// An image came into the trash with a snapshot: of a controller that may not fence, and was late.
+// An image in the trash has a snapshot, created late by a controller that is not allowed to fence.
 func TestAnImageInTheTrashThatHasASnapshotBecomesATombstone(t *testing.T) {
 	b := newBench(t, storage.RBD, cephtest.NewFake())
 	source := b.make(t, "v").GetVolumeId()
@@ -139,7 +139,8 @@ func TestAnImageInTheTrashThatHasASnapshotBecomesATombstone(t *testing.T) {
 	b.must(t, b.remove(t, source))
 	b.Tidy(t.Context())
 	trash, err := images.Trashed(t.Context())
-	if info, infoErr := images.Info(t.Context(), volumeid.TombstoneName(h.Incarnation)); err != nil || infoErr != nil || len(trash) != 0 || info.Size != luks.HeaderSize {
+	if info, infoErr := images.Info(t.Context(), volumeid.TombstoneName(h.Incarnation)); err != nil || infoErr != nil || len(trash) != 0 ||
+		info.Size != luks.HeaderSize {
 		t.Fatalf("trash %v, %v; tombstone %+v, %v", trash, err, info, infoErr)
 	}
 	b.must(t, images.RemoveSnapshot(t.Context(), volumeid.TombstoneName(h.Incarnation), "hf-00000000000000000000000000000001"))
@@ -149,7 +150,8 @@ func TestAnImageInTheTrashThatHasASnapshotBecomesATombstone(t *testing.T) {
 	}
 }
 
-// The last clone of a removed snapshot went, and what removed it was cut off before it freed the snapshot, too: nobody else comes for it.
+// The last clone of a removed snapshot was deleted, but the deletion was interrupted before it freed the snapshot. No other operation would
+// free it.
 func TestATombstoneIsFreedThoughItsLastCloneLeftASnapshot(t *testing.T) {
 	b := newBench(t, storage.RBD, cephtest.NewFake())
 	source := b.make(t, "v").GetVolumeId()
@@ -164,7 +166,8 @@ func TestATombstoneIsFreedThoughItsLastCloneLeftASnapshot(t *testing.T) {
 	}
 }
 
-// A person has put a deleted volume's image into an RBD group. The others are freed all the same, and this one when it is out of the group.
+// An administrator has added a deleted volume's image to an RBD group. The other images are still freed, and this one is freed once it
+// leaves the group.
 func TestATombstoneInAGroupKeepsNoOther(t *testing.T) {
 	b := newBench(t, storage.RBD, cephtest.NewFake())
 	var tombstones []string

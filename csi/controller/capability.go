@@ -14,8 +14,7 @@ import (
 	"github.com/holdfast-storage/holdfast/pkg/storage"
 )
 
-// checkCapabilities validates all of a request's capabilities and reports whether
-// they ask for raw block access.
+// checkCapabilities validates all of a request's capabilities, and reports whether they request raw block access.
 func checkCapabilities(driver storage.Driver, capabilities []*csi.VolumeCapability) (block bool, err error) {
 	if len(capabilities) == 0 {
 		return false, fault.New(fault.Invalid, "volume capabilities are missing")
@@ -25,15 +24,16 @@ func checkCapabilities(driver storage.Driver, capabilities []*csi.VolumeCapabili
 			return false, err
 		}
 		if (c.GetBlock() != nil) != (capabilities[0].GetBlock() != nil) {
-			return false, fault.New(fault.Invalid, "volume capabilities ask for both block and mount access: a volume has one of them for its life")
+			return false, fault.New(fault.Invalid, "the volume capabilities request both block and mount access: a volume supports only one of them")
 		}
 	}
 	return capabilities[0].GetBlock() != nil, nil
 }
 
-// ValidateVolumeCapabilities confirms the capabilities that the volume supports, or
-// says in the message why not.
-func (s *Server) ValidateVolumeCapabilities(ctx context.Context, request *csi.ValidateVolumeCapabilitiesRequest) (*csi.ValidateVolumeCapabilitiesResponse, error) {
+// ValidateVolumeCapabilities confirms the capabilities that the volume supports, or gives the reason in the response's message.
+func (s *Server) ValidateVolumeCapabilities(
+	ctx context.Context, request *csi.ValidateVolumeCapabilitiesRequest,
+) (*csi.ValidateVolumeCapabilitiesResponse, error) {
 	h, err := s.handle(request.GetVolumeId())
 	if err != nil {
 		return nil, err
@@ -48,32 +48,33 @@ func (s *Server) ValidateVolumeCapabilities(ctx context.Context, request *csi.Va
 	if r.State != record.Ready {
 		return nil, fault.New(fault.NotFound, "volume %s is %s", h, r.State)
 	}
-	if why := s.unfit(r, request); why != "" {
-		return &csi.ValidateVolumeCapabilitiesResponse{Message: why}, nil
+	if reason := s.mismatchReason(r, request); reason != "" {
+		return &csi.ValidateVolumeCapabilitiesResponse{Message: reason}, nil
 	}
 	return &csi.ValidateVolumeCapabilitiesResponse{Confirmed: &csi.ValidateVolumeCapabilitiesResponse_Confirmed{
 		VolumeContext: request.GetVolumeContext(), VolumeCapabilities: request.GetVolumeCapabilities(), Parameters: request.GetParameters(),
 	}}, nil
 }
 
-// unfit says why the volume is not as the request describes it, "" when it is.
-func (s *Server) unfit(r *record.Record, request *csi.ValidateVolumeCapabilitiesRequest) string {
+// mismatchReason returns why the volume does not match the request, or "" if it does.
+func (s *Server) mismatchReason(r *record.Record, request *csi.ValidateVolumeCapabilitiesRequest) string {
 	block, err := checkCapabilities(s.Backend.Driver(), request.GetVolumeCapabilities())
 	if err != nil {
 		return err.Error()
 	}
 	if r.Foreign != nil {
-		return "" // how it was made ceph-csi does not say, and its context is none of ours
+		// ceph-csi does not record how a volume was created, and its volume context has a different format.
+		return ""
 	}
 	if block != r.Block {
-		return fmt.Sprintf("the volume was made with raw block access %v", r.Block)
+		return fmt.Sprintf("the volume was created with raw block access set to %v", r.Block)
 	}
 	if given := request.GetVolumeContext(); len(given) > 0 {
 		asked, err := volumeid.ParseContext(given)
 		if err != nil {
 			return err.Error()
 		}
-		own, err := volumeid.ParseContext(r.Context) // which holds words for people, too
+		own, err := volumeid.ParseContext(r.Context) // the stored context also contains informational keys
 		if err != nil {
 			return err.Error()
 		}
@@ -82,7 +83,7 @@ func (s *Server) unfit(r *record.Record, request *csi.ValidateVolumeCapabilities
 		}
 	}
 	if parameters, _ := splitParameters(request.GetParameters()); len(parameters) > 0 && !maps.Equal(parameters, r.Parameters) {
-		return fmt.Sprintf("the volume was made with the parameters %v", r.Parameters)
+		return fmt.Sprintf("the volume was created with the parameters %v", r.Parameters)
 	}
 	return ""
 }

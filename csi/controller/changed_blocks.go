@@ -14,41 +14,43 @@ import (
 
 // Differ is a Backend whose snapshots can be compared block by block.
 type Differ interface {
-	// Changed calls fn, ascending, for what differs between base (nil: nothing) and target, two
-	// snapshots of one volume, from the offset on. Offsets are those of the volume. An error of
-	// fn ends it.
+	// Changed calls fn, in ascending order from the offset, for each extent that differs between two snapshots of one volume. A nil base is
+	// an empty volume. Offsets are relative to the volume. An error from fn stops the iteration.
 	Changed(ctx context.Context, site clustermap.Site, base, target *record.Record, from uint64, fn func(ceph.Extent) error) error
 }
 
-// ChangedBlocks implements csi.SnapshotMetadataServer: what a backup tool asks which blocks to
-// copy. Tokens and TLS are the affair of Kubernetes' sidecar in front of it.
+// ChangedBlocks implements csi.SnapshotMetadataServer, from which a backup tool learns which blocks to copy. Kubernetes' sidecar in front
+// of it handles tokens and TLS.
 type ChangedBlocks struct {
 	csi.UnimplementedSnapshotMetadataServer
 	server *Server
 	differ Differ
 }
 
-// ChangedBlocks returns the service; false when the backend cannot compare.
+// ChangedBlocks returns the service, and false if the backend cannot compare snapshots.
 func (s *Server) ChangedBlocks() (*ChangedBlocks, bool) {
 	differ, ok := s.Backend.(Differ)
 	return &ChangedBlocks{server: s, differ: differ}, ok
 }
 
-// blocksInMessage is how many blocks one message holds when the caller names no number, and at
-// most: gRPC clients take 4 MiB, a block has up to 24 bytes.
+// blocksInMessage is the default and the maximum number of blocks in one message. gRPC clients accept 4 MiB, and a block takes up to 24
+// bytes.
 const blocksInMessage = 4096
 
 // GetMetadataAllocated streams the blocks of a snapshot that hold data.
-func (c *ChangedBlocks) GetMetadataAllocated(request *csi.GetMetadataAllocatedRequest, stream csi.SnapshotMetadata_GetMetadataAllocatedServer) error {
+func (c *ChangedBlocks) GetMetadataAllocated(
+	request *csi.GetMetadataAllocatedRequest, stream csi.SnapshotMetadata_GetMetadataAllocatedServer,
+) error {
 	site, target, err := c.find(stream.Context(), request.GetSnapshotId(), request.GetSecrets())
 	if err != nil {
 		return err
 	}
-	return c.stream(stream.Context(), site, nil, target, request.GetStartingOffset(), request.GetMaxResults(), func(blocks []*csi.BlockMetadata) error {
-		return stream.Send(&csi.GetMetadataAllocatedResponse{
-			BlockMetadataType: csi.BlockMetadataType_VARIABLE_LENGTH, VolumeCapacityBytes: int64(target.Size), BlockMetadata: blocks,
+	return c.stream(stream.Context(), site, nil, target, request.GetStartingOffset(), request.GetMaxResults(),
+		func(blocks []*csi.BlockMetadata) error {
+			return stream.Send(&csi.GetMetadataAllocatedResponse{
+				BlockMetadataType: csi.BlockMetadataType_VARIABLE_LENGTH, VolumeCapacityBytes: int64(target.Size), BlockMetadata: blocks,
+			})
 		})
-	})
 }
 
 // GetMetadataDelta streams the blocks that differ between two snapshots of a volume.
@@ -62,16 +64,17 @@ func (c *ChangedBlocks) GetMetadataDelta(request *csi.GetMetadataDeltaRequest, s
 		return err
 	}
 	if base.Origin.Volume != target.Origin.Volume {
-		return fault.New(fault.Invalid, "snapshots %q and %q are of different volumes", base.Name, target.Name)
+		return fault.New(fault.Invalid, "snapshots %q and %q belong to different volumes", base.Name, target.Name)
 	}
 	if target.Created.Before(base.Created) {
-		return fault.New(fault.Invalid, "the base snapshot %q is younger than the target %q: exchange them", base.Name, target.Name)
+		return fault.New(fault.Invalid, "the base snapshot %q is newer than the target %q: swap them", base.Name, target.Name)
 	}
-	return c.stream(stream.Context(), site, base, target, request.GetStartingOffset(), request.GetMaxResults(), func(blocks []*csi.BlockMetadata) error {
-		return stream.Send(&csi.GetMetadataDeltaResponse{
-			BlockMetadataType: csi.BlockMetadataType_VARIABLE_LENGTH, VolumeCapacityBytes: int64(target.Size), BlockMetadata: blocks,
+	return c.stream(stream.Context(), site, base, target, request.GetStartingOffset(), request.GetMaxResults(),
+		func(blocks []*csi.BlockMetadata) error {
+			return stream.Send(&csi.GetMetadataDeltaResponse{
+				BlockMetadataType: csi.BlockMetadataType_VARIABLE_LENGTH, VolumeCapacityBytes: int64(target.Size), BlockMetadata: blocks,
+			})
 		})
-	})
 }
 
 func (c *ChangedBlocks) find(ctx context.Context, id string, secrets map[string]string) (clustermap.Site, *record.Record, error) {
@@ -90,8 +93,10 @@ func (c *ChangedBlocks) find(ctx context.Context, id string, secrets map[string]
 	return site, r, err
 }
 
-// stream sends the blocks in messages of at most `most`; at least one message, even if empty.
-func (c *ChangedBlocks) stream(ctx context.Context, site clustermap.Site, base, target *record.Record, from int64, most int32, send func([]*csi.BlockMetadata) error) error {
+// stream sends the blocks in batches of at most the given size. It always sends at least one message, which may be empty.
+func (c *ChangedBlocks) stream(
+	ctx context.Context, site clustermap.Site, base, target *record.Record, from int64, most int32, send func([]*csi.BlockMetadata) error,
+) error {
 	switch {
 	case from < 0 || from > 0 && storage.Bytes(from) >= target.Size:
 		return fault.New(fault.Range, "starting_offset %d is not within the snapshot's %d bytes", from, int64(target.Size))

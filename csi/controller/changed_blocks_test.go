@@ -14,7 +14,7 @@ import (
 	"github.com/holdfast-storage/holdfast/pkg/storage"
 )
 
-// told collects what a stream is sent.
+// told collects the messages sent to a stream.
 type told[R any] struct {
 	grpc.ServerStream
 	ctx      context.Context
@@ -24,7 +24,7 @@ type told[R any] struct {
 func (s *told[R]) Context() context.Context { return s.ctx }
 func (s *told[R]) Send(m R) error           { s.messages = append(s.messages, m); return nil }
 
-// block is offset and length in MiB.
+// block is an offset and a length, both in MiB.
 type block [2]int64
 
 func blocksOf[R interface{ GetBlockMetadata() []*csi.BlockMetadata }](messages []R) (list []block) {
@@ -59,7 +59,8 @@ func TestABackupIsToldWhichBlocksChanged(t *testing.T) {
 				t.Fatal("the backend cannot compare")
 			}
 			all := &told[*csi.GetMetadataAllocatedResponse]{ctx: t.Context()}
-			b.must(t, service.GetMetadataAllocated(&csi.GetMetadataAllocatedRequest{SnapshotId: one.GetSnapshotId(), MaxResults: 2, Secrets: secrets}, all))
+			b.must(t,
+				service.GetMetadataAllocated(&csi.GetMetadataAllocatedRequest{SnapshotId: one.GetSnapshotId(), MaxResults: 2, Secrets: secrets}, all))
 			if diff := cmp.Diff([]block{{1, 1}, {8, 1}, {100 << 10, 1}}, blocksOf(all.messages)); diff != "" || len(all.messages) != 2 {
 				t.Errorf("allocated in %d messages (-want +got): %s", len(all.messages), diff)
 			}

@@ -8,7 +8,7 @@ import (
 	"github.com/holdfast-storage/holdfast/pkg/storage"
 )
 
-// The clone's image is in the trash when the snapshot that it was made from turns out to be in use.
+// The deletion has already moved the clone's image to the trash when it finds that the clone's source snapshot is in use.
 func TestACloneWhoseDeletionBeganIsNotUsedAgain(t *testing.T) {
 	b := newBench(t, storage.RBD, cephtest.NewFake())
 	v := b.make(t, "v")
@@ -24,8 +24,8 @@ func TestACloneWhoseDeletionBeganIsNotUsedAgain(t *testing.T) {
 	}
 }
 
-// Ceph calls a copy complete a moment before it lets go of the snapshot that it was made from. A volume that is deleted then
-// would keep that for ever.
+// Ceph reports a copy as complete shortly before it releases the source snapshot. A volume deleted in that interval would keep the snapshot
+// forever.
 func TestACopyIsReadyWhenItsSourceIsLetGo(t *testing.T) {
 	for _, of := range []string{"snapshot", "volume"} {
 		t.Run(of, func(t *testing.T) {

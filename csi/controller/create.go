@@ -29,10 +29,10 @@ const maxName = 128
 // ownerPrefix marks parameters that external-provisioner adds (--extra-create-metadata).
 const ownerPrefix = "csi.storage.k8s.io/"
 
-// CreateVolume makes a volume, finishes one that was begun, or returns the one there is.
+// CreateVolume creates a volume, completes a partly created one, or returns the existing one.
 func (s *Server) CreateVolume(ctx context.Context, request *csi.CreateVolumeRequest) (*csi.CreateVolumeResponse, error) {
 	response, err := s.createVolume(ctx, request)
-	s.refused.note(record.KindVolume, request.GetName(), request.GetParameters(), err, s.Now())
+	s.refused.recordOutcome(record.KindVolume, request.GetName(), request.GetParameters(), err, s.Now())
 	return response, err
 }
 
@@ -43,7 +43,7 @@ func (s *Server) createVolume(ctx context.Context, request *csi.CreateVolumeRequ
 	}
 	key := volumeid.Hash(fresh.Driver, fresh.Kind, fresh.Name)
 	r, err := flight.Do(ctx, s.flights, key, func(ctx context.Context) (*record.Record, error) {
-		return withNewRights(ctx, s, cluster, request.GetSecrets(), func(site clustermap.Site) (*record.Record, error) {
+		return retryWithNewCaps(ctx, s, cluster, request.GetSecrets(), func(site clustermap.Site) (*record.Record, error) {
 			attempt := *fresh
 			attempt.Incarnation = newIncarnation()
 			return s.create(ctx, site, key, &attempt, request.GetCapacityRange())
@@ -55,7 +55,7 @@ func (s *Server) createVolume(ctx context.Context, request *csi.CreateVolumeRequ
 	return &csi.CreateVolumeResponse{Volume: volumeOf(r, cluster)}, nil
 }
 
-// freshRecord validates the request and returns the record of the volume that it asks for.
+// freshRecord validates the request, and builds a new record for the requested volume.
 func (s *Server) freshRecord(request *csi.CreateVolumeRequest) (*record.Record, storage.ClusterID, error) {
 	if err := checkName(request.GetName()); err != nil {
 		return nil, "", err
@@ -69,7 +69,7 @@ func (s *Server) freshRecord(request *csi.CreateVolumeRequest) (*record.Record, 
 		return nil, "", err
 	}
 	if len(request.GetMutableParameters()) > 0 {
-		return nil, "", fault.New(fault.Invalid, "mutable parameters: this driver does not announce MODIFY_VOLUME")
+		return nil, "", fault.New(fault.Invalid, "mutable parameters are not supported: this driver does not have the MODIFY_VOLUME capability")
 	}
 	parameters, owner := splitParameters(request.GetParameters())
 	places, err := s.placesFor(parameters, request.GetAccessibilityRequirements())
@@ -98,7 +98,7 @@ func (s *Server) freshRecord(request *csi.CreateVolumeRequest) (*record.Record, 
 
 func newIncarnation() string {
 	var id [16]byte
-	_, _ = rand.Read(id[:]) // crypto/rand never fails (it ends the program)
+	_, _ = rand.Read(id[:]) // crypto/rand never returns an error; it exits the program
 	return hex.EncodeToString(id[:])
 }
 
@@ -107,20 +107,19 @@ func checkName(name string) error {
 	case name == "":
 		return fault.New(fault.Invalid, "name is missing")
 	case len(name) > maxName:
-		return fault.New(fault.Invalid, "name has %d bytes, CSI allows %d", len(name), maxName)
+		return fault.New(fault.Invalid, "name is %d bytes long; CSI allows at most %d", len(name), maxName)
 	case !utf8.ValidString(name):
-		return fault.New(fault.Invalid, "name is not UTF-8")
+		return fault.New(fault.Invalid, "name is not valid UTF-8")
 	}
 	for _, r := range name {
 		if r < ' ' || r == 0x7f {
-			return fault.New(fault.Invalid, "name %q has a control character", name)
+			return fault.New(fault.Invalid, "name %q contains a control character", name)
 		}
 	}
 	return nil
 }
 
-// splitParameters parts what the StorageClass says from what the provisioner adds
-// about the claim.
+// splitParameters separates the StorageClass's parameters from the claim's metadata that the provisioner adds.
 func splitParameters(all map[string]string) (parameters, owner map[string]string) {
 	parameters, owner = map[string]string{}, map[string]string{}
 	for key, value := range all {
@@ -133,7 +132,8 @@ func splitParameters(all map[string]string) (parameters, owner map[string]string
 	return parameters, owner
 }
 
-// clusterOf returns the cluster that the parameters name. They need not if the map has one cluster beside those that must be named.
+// clusterOf returns the cluster that the parameters name. The name may be omitted if exactly one cluster in the map does not have WhenNamed
+// set.
 func (s *Server) clusterOf(parameters map[string]string) (storage.ClusterID, error) {
 	if id := parameters["clusterID"]; id != "" {
 		cluster, err := s.Clusters.Cluster(storage.ClusterID(id))
@@ -155,7 +155,7 @@ func (s *Server) sizeFor(r *csi.CapacityRange) (storage.Bytes, error) {
 	required, limit := storage.Bytes(r.GetRequiredBytes()), storage.Bytes(r.GetLimitBytes())
 	switch {
 	case required < 0 || limit < 0:
-		return 0, fault.New(fault.Range, "capacity range %d to %d is negative", required, limit)
+		return 0, fault.New(fault.Range, "capacity range %d to %d must not contain a negative value", required, limit)
 	case limit > 0 && required > limit:
 		return 0, fault.New(fault.Range, "required_bytes %d is above limit_bytes %d", required, limit)
 	case required == 0 && limit > 0 && limit < DefaultSize:
@@ -170,103 +170,106 @@ func (s *Server) sizeFor(r *csi.CapacityRange) (storage.Bytes, error) {
 	return size, nil
 }
 
-// create takes the record and brings the volume to Ready.
-func (s *Server) create(ctx context.Context, site clustermap.Site, key string, fresh *record.Record, asked *csi.CapacityRange) (*record.Record, error) {
-	work, held, existing, err := take(ctx, s.store(site), key, fresh, func() error { return s.plan(ctx, site, fresh, asked) })
+// create leases the record and brings the volume to Ready.
+func (s *Server) create(
+	ctx context.Context, site clustermap.Site, key string, fresh *record.Record, requested *csi.CapacityRange,
+) (*record.Record, error) {
+	work, held, existing, err := createRecord(ctx, s.store(site), key, fresh, func() error { return s.plan(ctx, site, fresh, requested) })
 	if err != nil {
 		return nil, err
 	}
 	if existing != nil {
-		return existing, compatible(existing, fresh, asked)
+		return existing, compatible(existing, fresh, requested)
 	}
 	if held.Record.State == record.Deleting {
-		// A deletion was cut off and nobody asked for it again: finish it, begin anew.
+		// A deletion was interrupted and never retried: finish it, then start over.
 		err := held.Outcome(s.finishDelete(work, site, held))
 		held.Release(ctx)
 		if err != nil {
 			return nil, err
 		}
-		fresh.Incarnation = newIncarnation() // that of the record, if an earlier call of Create was not answered
-		return s.create(ctx, site, key, fresh, asked)
+		// If the response to an earlier Create was lost, the deleted record may have used the current incarnation.
+		fresh.Incarnation = newIncarnation()
+		return s.create(ctx, site, key, fresh, requested)
 	}
 	defer held.Release(ctx)
-	if err := compatible(held.Record, fresh, asked); err != nil {
+	if err := compatible(held.Record, fresh, requested); err != nil {
 		return nil, err
 	}
 	if held.Record.State == record.Ready {
 		return held.Record, nil
 	}
 	if err := held.Outcome(s.finishCreate(work, site, held)); err != nil {
-		s.suspect(ctx, site, key, held)
+		s.recheckCreation(ctx, site, key, held)
 		return nil, err
 	}
 	if held.Record.Flatten {
-		s.flattener.ask(site, key)
+		s.flattener.enqueue(site, key)
 	}
 	s.log(held.Record).Info("volume created")
 	return held.Record, nil
 }
 
-// plan completes the record of a volume that is not there yet.
-func (s *Server) plan(ctx context.Context, site clustermap.Site, fresh *record.Record, asked *csi.CapacityRange) error {
+// plan completes the record of a new volume.
+func (s *Server) plan(ctx context.Context, site clustermap.Site, fresh *record.Record, requested *csi.CapacityRange) error {
 	if fresh.Origin != nil {
-		if err := s.resolve(ctx, site, fresh, asked); err != nil {
+		if err := s.resolve(ctx, site, fresh, requested); err != nil {
 			return err
 		}
 	}
 	if err := s.planPlace(ctx, site, fresh); err != nil {
 		return err
 	}
-	for key, value := range fresh.Owner { // for people, who look at the PersistentVolume
+	for key, value := range fresh.Owner { // informational: it appears in the PersistentVolume
 		fresh.Context[ownerPrefix+key] = value
 	}
 	return nil
 }
 
-// take makes the record under key from fresh, which plan completes, and returns it with its lease. Where there is
-// one already that counts, whatever has become of its pool or source since: one that is Ready is
-// returned as existing, without a lease, any other is held to be finished.
-func take(ctx context.Context, store *record.Store, key string, fresh *record.Record, plan func() error) (work context.Context, held *record.Held, existing *record.Record, err error) {
-	if err = plan(); err == nil { // most names are new: that is tried first
+// createRecord calls plan to complete the new record, stores the record under key, and returns it with its lease. If a record already
+// exists, createRecord uses that record instead, even if its pool or source is gone by now. An existing record that is Ready is returned
+// without a lease. An unfinished record is leased, so that the caller can finish it.
+func createRecord(
+	ctx context.Context, store *record.Store, key string, fresh *record.Record, plan func() error,
+) (work context.Context, held *record.Held, existing *record.Record, err error) {
+	if err = plan(); err == nil { // most names are new, so try that first
 		work, held, err = store.Create(ctx, key, fresh)
 	}
 	if err == nil {
 		return work, held, nil, nil
 	}
-	there, unread := store.Read(ctx, key)
+	current, unread := store.Read(ctx, key)
 	switch {
 	case errors.Is(unread, fault.NotFound) && errors.Is(err, fault.Exists):
-		return nil, nil, nil, takenBack(fresh, unread)
+		return nil, nil, nil, abortIfRolledBack(fresh, unread)
 	case errors.Is(unread, fault.NotFound):
 		return nil, nil, nil, err
-	case unread != nil: // there may be one, so err is not the answer
+	case unread != nil: // a record may exist, so the error from plan could be misleading
 		return nil, nil, nil, unread
-	case there.State == record.Ready:
-		return nil, nil, there, nil
+	case current.State == record.Ready:
+		return nil, nil, current, nil
 	}
 	work, held, err = store.Hold(ctx, key)
 	if err != nil {
-		return nil, nil, nil, takenBack(fresh, err)
+		return nil, nil, nil, abortIfRolledBack(fresh, err)
 	}
 	held.Record.Resumed = true
 	return work, held, nil, nil
 }
 
-// takenBack turns the absence of a record that was there a moment ago into fault.Aborted.
-func takenBack(fresh *record.Record, err error) error {
+// abortIfRolledBack returns fault.Aborted if a record that existed a moment ago is gone.
+func abortIfRolledBack(fresh *record.Record, err error) error {
 	if errors.Is(err, fault.NotFound) {
-		return fault.New(fault.Aborted, "%s %q was taken back by another controller; ask again", fresh.Kind, fresh.Name)
+		return fault.New(fault.Aborted, "the creation of %s %q was rolled back by another controller; retry", fresh.Kind, fresh.Name)
 	}
 	return err
 }
 
-// finishCreate makes what the record describes. After an error that a retry cannot
-// mend it takes back what it made, so that nothing is left of a volume that will
-// never be asked for again.
+// finishCreate creates the record's volume. After a permanent error it removes the partial result, because the caller will not retry.
 func (s *Server) finishCreate(ctx context.Context, site clustermap.Site, held *record.Held) error {
 	var err error
 	if held.Record.ReadOnly {
-		err = s.takeHold(ctx, site, held.Record)
+		err = s.addSnapshotUser(ctx, site, held.Record)
 	}
 	if err == nil {
 		err = s.build(ctx, site, held)
@@ -275,23 +278,23 @@ func (s *Server) finishCreate(ctx context.Context, site clustermap.Site, held *r
 		held.Record.State = record.Ready
 		return held.Finish(ctx)
 	}
-	if passing(err) {
+	if isTransient(err) {
 		return err
 	}
 	if undo := s.finishDelete(ctx, site, held); undo != nil {
-		// Not a final answer: the caller must come back, or what is left stays for ever.
-		return fault.New(fault.Unavailable, "%v; taking back what was made: %v", err, undo)
+		// Return a transient error so that the caller retries. Otherwise the partly created volume would never be removed.
+		return fault.New(fault.Unavailable, "%v; rollback: %v", err, undo)
 	}
 	return err
 }
 
-// build has the backend make the volume, under a new incarnation where a cut off call left
-// something doubtful. The lease is checked with that change, so an overtaken controller
-// comes to no removal.
+// build asks the backend to create the volume. If an interrupted call left the volume in an unknown state, build starts over with a new
+// incarnation. It saves the new incarnation first. That write fails if the lease was lost, so a controller without the lease cannot remove
+// anything.
 func (s *Server) build(ctx context.Context, site clustermap.Site, held *record.Held) error {
 	err := s.discard(ctx, site, held.Record)
 	if err == nil {
-		err = s.begin(ctx, site, held.Record)
+		err = s.callCreate(ctx, site, held.Record)
 	}
 	if !errors.Is(err, record.ErrUnsure) {
 		return err
@@ -303,25 +306,27 @@ func (s *Server) build(ctx context.Context, site clustermap.Site, held *record.H
 	if err := s.discard(ctx, site, held.Record); err != nil {
 		return err
 	}
-	return s.begin(ctx, site, held.Record)
+	return s.callCreate(ctx, site, held.Record)
 }
 
-// begin has the backend make the volume; the clone of an image while nobody deletes that: see holdVolume.
-func (s *Server) begin(ctx context.Context, site clustermap.Site, r *record.Record) error {
+// callCreate calls the backend's Create. To clone an RBD volume, it leases the source so that the source cannot be deleted meanwhile; see
+// withVolumeLease.
+func (s *Server) callCreate(ctx context.Context, site clustermap.Site, r *record.Record) error {
 	work := func(ctx context.Context) error { return s.Backend.Create(ctx, site, r) }
 	if r.Driver != storage.RBD || r.Origin == nil || r.Origin.Kind != record.KindVolume {
 		return work(ctx)
 	}
-	return s.holdVolume(ctx, site, r, work)
+	return s.withVolumeLease(ctx, site, r, work)
 }
 
-// discard removes what is left of the incarnations that were given up.
+// discard removes the remains of abandoned incarnations.
 func (s *Server) discard(ctx context.Context, site clustermap.Site, r *record.Record) error {
 	for _, incarnation := range r.Abandoned {
 		old := *r
 		old.Incarnation = incarnation
 		if err := s.Backend.Delete(ctx, site, &old); err != nil {
-			return fault.New(fault.Unavailable, "remove what an earlier call left (%s); ask again: %v", old.BackendName(), err)
+			return fault.New(fault.Unavailable, "cannot clean up %s, which an earlier call left behind; retry the request: %v",
+				old.BackendName(), err)
 		}
 		s.janitor.wake(site, incarnation)
 	}
@@ -329,9 +334,9 @@ func (s *Server) discard(ctx context.Context, site clustermap.Site, r *record.Re
 	return nil
 }
 
-// passing reports whether a retry of the same call may succeed. The classes are those
-// after which external-provisioner asks again rather than forget the volume.
-func passing(err error) bool {
+// isTransient reports whether a retry of the same call may succeed. After these error classes, external-provisioner retries and does not
+// forget the volume.
+func isTransient(err error) bool {
 	for _, class := range []error{fault.Unavailable, fault.Aborted, context.DeadlineExceeded, context.Canceled} {
 		if errors.Is(err, class) {
 			return true
@@ -340,13 +345,12 @@ func passing(err error) bool {
 	return false
 }
 
-// compatible reports whether the volume there is is the one asked for: fault.Exists
-// naming the difference if not.
-func compatible(have, want *record.Record, asked *csi.CapacityRange) error {
-	differs := func(what string, is, asked any) error {
-		return fault.New(fault.Exists, "volume %q exists with %s %v, asked for was %v", want.Name, what, is, asked)
+// compatible returns a fault.Exists error that names the difference if the existing volume does not match the request.
+func compatible(have, want *record.Record, requested *csi.CapacityRange) error {
+	differs := func(what string, is, request any) error {
+		return fault.New(fault.Exists, "volume %q already exists with %s %v, but the request specifies %v", want.Name, what, is, request)
 	}
-	required, limit := storage.Bytes(asked.GetRequiredBytes()), storage.Bytes(asked.GetLimitBytes())
+	required, limit := storage.Bytes(requested.GetRequiredBytes()), storage.Bytes(requested.GetLimitBytes())
 	switch {
 	case have.Size < required:
 		return differs("size in bytes", int64(have.Size), int64(required))
@@ -366,7 +370,7 @@ func compatible(have, want *record.Record, asked *csi.CapacityRange) error {
 	return nil
 }
 
-// volumeOf is CSI's form of a ready volume.
+// volumeOf converts the record of a ready volume to CSI's type.
 func volumeOf(r *record.Record, cluster storage.ClusterID) *csi.Volume {
 	return &csi.Volume{
 		VolumeId: r.Handle(cluster).String(), CapacityBytes: int64(r.Size), VolumeContext: r.Context,

@@ -14,8 +14,8 @@ import (
 	"github.com/holdfast-storage/holdfast/pkg/storage"
 )
 
-// scenario is a call that is cut off at each of its operations on the cluster. prepare
-// makes what it needs; act is the call.
+// scenario is a call that is interrupted at each of its cluster operations in turn. The prepare function creates the prerequisites, and act
+// makes the call.
 type scenario struct {
 	name    string
 	prepare func(*testing.T, *bench)
@@ -40,7 +40,10 @@ func scenarios() []scenario {
 		{"delete snapshot", snapshot, func(t *testing.T, b *bench) error { return b.dropSnapshot(t, b.snapshotID("s")) }},
 		{"delete a volume that has a snapshot", snapshot, func(t *testing.T, b *bench) error { return b.remove(t, b.id("v")) }},
 		{"snapshots of two volumes", two, group},
-		{"delete the snapshots of two volumes", func(t *testing.T, b *bench) { two(t, b); b.must(t, group(t, b)) }, func(t *testing.T, b *bench) error { return b.dropGroup(t, "g") }},
+		{"delete the snapshots of two volumes", func(t *testing.T, b *bench) {
+			two(t, b)
+			b.must(t, group(t, b))
+		}, func(t *testing.T, b *bench) error { return b.dropGroup(t, "g") }},
 		{"restore", snapshot, func(t *testing.T, b *bench) error {
 			return b.create(t, b.copyRequest("r", 2*storage.GiB, b.snapshotID("s"), ""))
 		}},
@@ -53,7 +56,7 @@ func scenarios() []scenario {
 	}
 }
 
-// operations counts the operations on the cluster of the scenario's call.
+// operations counts the cluster operations that the scenario's call performs.
 func (c scenario) operations(t *testing.T, driver storage.Driver) int {
 	b := newBench(t, driver, cephtest.NewFake())
 	c.prepare(t, b)
@@ -83,7 +86,7 @@ func TestCutOffAnywhereARetryFinishesAndADeleteLeavesNothing(t *testing.T) {
 	}
 }
 
-// cutAt runs the scenario until its call's n-th operation, and returns another controller.
+// cutAt interrupts the scenario's call at its n-th operation, and returns a second controller on the same cluster.
 func (c scenario) cutAt(t *testing.T, driver storage.Driver, n int) *bench {
 	b := newBench(t, driver, cephtest.NewFake())
 	c.prepare(t, b)
@@ -94,8 +97,8 @@ func (c scenario) cutAt(t *testing.T, driver storage.Driver, n int) *bench {
 	return b.another(t)
 }
 
-// clear deletes all that there may be, as a provisioner does: what was asked for and never
-// answered is asked for again first. Nothing may be left of it.
+// clear deletes everything as a provisioner does: it first repeats each request that got no response. It fails the test if anything
+// remains.
 func (b *bench) clear(t *testing.T) {
 	t.Helper()
 	for name := range b.asked.groups {
@@ -104,7 +107,7 @@ func (b *bench) clear(t *testing.T) {
 	for name, request := range b.asked.volumes {
 		response, err := b.CreateVolume(t.Context(), request)
 		if errors.Is(err, fault.NotFound) && request.GetVolumeContentSource() != nil {
-			continue // its source went before
+			continue // its source was already deleted
 		}
 		if err != nil {
 			t.Fatalf("ask for volume %s again: %v", name, err)
@@ -121,7 +124,7 @@ func (b *bench) clear(t *testing.T) {
 	for _, e := range list.GetEntries() {
 		b.must(t, b.dropSnapshot(t, e.GetSnapshot().GetSnapshotId()))
 	}
-	for _, id := range b.asked.snapshots { // those that are half deleted already
+	for _, id := range b.asked.snapshots { // the partly deleted snapshots
 		b.must(t, b.dropSnapshot(t, id))
 	}
 	if left := b.left(t); len(left) != 0 {
@@ -129,16 +132,16 @@ func (b *bench) clear(t *testing.T) {
 	}
 }
 
-// A creation that was cut off while the image was taken back leaves one that opens and is not listed: nothing could be cloned from it.
+// A creation that was interrupted during rollback leaves an image that opens but is not listed. Such an image cannot be cloned.
 func TestAnImageThatIsNotListedIsMadeAnew(t *testing.T) {
 	b := newBench(t, storage.RBD, cephtest.NewFake())
-	var made atomic.Value
+	var created atomic.Value
 	b.fake.Hook(func(op string) error {
-		if made.Load() != nil {
+		if created.Load() != nil {
 			return fault.New(fault.Unavailable, "injected")
 		}
 		if name, ok := strings.CutPrefix(op, "Images.Create "); ok {
-			made.Store(name)
+			created.Store(name)
 		}
 		return nil
 	})
@@ -146,7 +149,7 @@ func TestAnImageThatIsNotListedIsMadeAnew(t *testing.T) {
 		t.Fatal("it was not cut off")
 	}
 	b.fake.Hook(nil)
-	b.fake.Unlist(t, "rbd", made.Load().(string))
+	b.fake.Unlist(t, "rbd", created.Load().(string))
 	b.expireLeases()
 	other := b.another(t)
 	other.snapshot(t, "s", other.make(t, "v"))

@@ -17,8 +17,8 @@ import (
 	"github.com/holdfast-storage/holdfast/pkg/obs"
 )
 
-// DeleteVolume removes a volume. One that is not there (any more), or not in this
-// incarnation, is no error; neither is an id that this driver never gave out.
+// DeleteVolume removes a volume. It succeeds if the volume does not exist, if its name now belongs to a different incarnation, or if this
+// driver never issued the ID.
 func (s *Server) DeleteVolume(ctx context.Context, request *csi.DeleteVolumeRequest) (*csi.DeleteVolumeResponse, error) {
 	h, err := s.handle(request.GetVolumeId())
 	if errors.Is(err, fault.NotFound) {
@@ -28,14 +28,14 @@ func (s *Server) DeleteVolume(ctx context.Context, request *csi.DeleteVolumeRequ
 		return nil, err
 	}
 	return flight.Do(ctx, s.flights, h.NameHash, func(ctx context.Context) (*csi.DeleteVolumeResponse, error) {
-		return withNewRights(ctx, s, h.Cluster, request.GetSecrets(), func(site clustermap.Site) (*csi.DeleteVolumeResponse, error) {
+		return retryWithNewCaps(ctx, s, h.Cluster, request.GetSecrets(), func(site clustermap.Site) (*csi.DeleteVolumeResponse, error) {
 			return &csi.DeleteVolumeResponse{}, s.deleteVolume(ctx, site, h)
 		})
 	})
 }
 
 func (s *Server) deleteVolume(ctx context.Context, site clustermap.Site, h volumeid.Handle) error {
-	work, held, err := s.hold(ctx, site, record.KindVolume, h, true)
+	work, held, err := s.leaseRecord(ctx, site, record.KindVolume, h, true)
 	if errors.Is(err, fault.NotFound) {
 		return nil
 	}
@@ -43,11 +43,12 @@ func (s *Server) deleteVolume(ctx context.Context, site clustermap.Site, h volum
 		return err
 	}
 	defer held.Release(ctx)
-	if isOf(held.Record, h) != nil {
+	if checkHandle(held.Record, h) != nil {
 		return nil
 	}
 	if nodes := slices.Sorted(maps.Keys(held.Record.Published)); len(nodes) > 0 {
-		return fault.New(fault.Busy, "volume %q is published to %v: unpublish it there first%s", held.Record.Name, nodes, whoUnpublishes(held.Record, nodes[0]))
+		return fault.New(fault.Busy, "volume %q is published to %v: unpublish it there first%s",
+			held.Record.Name, nodes, unpublishAdvice(held.Record, nodes[0]))
 	}
 	if err := s.finishDelete(work, site, held); err != nil {
 		return held.Outcome(err)
@@ -56,7 +57,7 @@ func (s *Server) deleteVolume(ctx context.Context, site clustermap.Site, h volum
 	return nil
 }
 
-// finishDelete takes a volume from any state to gone, its record last.
+// finishDelete removes a volume, whatever its state, and then removes its record.
 func (s *Server) finishDelete(ctx context.Context, site clustermap.Site, held *record.Held) error {
 	before := held.Record.State
 	if before != record.Deleting {
@@ -70,17 +71,18 @@ func (s *Server) finishDelete(ctx context.Context, site clustermap.Site, held *r
 	}
 	err := s.Backend.Delete(ctx, site, held.Record)
 	if before == record.Ready && untouched(err) {
-		// The volume is as good as before, and stays usable.
+		// Nothing was removed, so the volume stays usable.
 		held.Record.State = record.Ready
 		return errors.Join(err, held.Save(ctx))
 	}
 	if errors.Is(err, fault.Denied) && held.Record.Unmade {
-		// Where the volume was to be, this user may make nothing. If an earlier call did, the search for orphans finds it.
-		s.log(held.Record).Info("volume that was never made is forgotten", obs.KeyError, err)
+		// This Ceph user may not create anything in the volume's location. If an earlier call did create something, the orphan search finds
+		// it.
+		s.log(held.Record).Info("removed the record of a volume that was never created", obs.KeyError, err)
 		err = nil
 	}
 	if err == nil && held.Record.ReadOnly {
-		err = s.letGo(ctx, site, held.Record)
+		err = s.removeSnapshotUser(ctx, site, held.Record)
 	}
 	if err != nil {
 		return err
@@ -89,7 +91,7 @@ func (s *Server) finishDelete(ctx context.Context, site clustermap.Site, held *r
 	return held.Remove(ctx)
 }
 
-// untouched reports whether a deletion ended before anything was removed.
+// untouched reports whether a deletion failed before it removed anything.
 func untouched(err error) bool {
 	return errors.Is(err, fault.Busy) || errors.Is(err, journal.ErrUntouched)
 }

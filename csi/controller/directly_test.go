@@ -9,15 +9,16 @@ import (
 	"github.com/holdfast-storage/holdfast/pkg/storage"
 )
 
-// The manager makes the first volume. One that could not be made without it gets a new name, because something may be under the old one.
+// The manager creates the first volume. If direct creation fails, the volume gets a new name, because leftovers may exist under the old
+// name.
 func TestVolumesAreMadeDirectlyWhereTheMapSaysSo(t *testing.T) {
 	b := newBench(t, storage.CephFS, cephtest.NewFake())
 	b.edit(t, `[{"clusterID":"`+cluster+`","monitors":["127.0.0.1:1"],"cephFS":{"createDirectly":true}}]`)
-	var asked []string // the manager
+	var requests []string // requests to the manager
 	fails := ""
 	b.fake.Hook(func(op string) error {
 		if rest, ok := strings.CutPrefix(op, "Subvolumes.Create "); ok {
-			asked = append(asked, rest)
+			requests = append(requests, rest)
 		}
 		if rest, ok := strings.CutPrefix(op, "Subvolumes.CreateDirectly "); ok && fails == "next" {
 			fails = rest
@@ -30,8 +31,8 @@ func TestVolumesAreMadeDirectlyWhereTheMapSaysSo(t *testing.T) {
 			t.Errorf("volume %s is at %q", name, path)
 		}
 	}
-	if len(asked) != 1 {
-		t.Errorf("the manager was asked for %v, want the first volume alone", asked)
+	if len(requests) != 1 {
+		t.Errorf("the manager was asked for %v, want the first volume alone", requests)
 	}
 	fails = "next"
 	path := b.make(t, "third").GetVolumeContext()["subvolumePath"]

@@ -16,7 +16,7 @@ import (
 	"github.com/holdfast-storage/holdfast/pkg/storage"
 )
 
-// encrypted makes a request one for an encrypted volume.
+// encrypted changes r to request an encrypted volume.
 func encrypted(r *csi.CreateVolumeRequest) *csi.CreateVolumeRequest {
 	r.Parameters["encrypted"] = "true"
 	r.Secrets = maps.Clone(r.GetSecrets())
@@ -52,7 +52,7 @@ func TestTheHeaderOfAnEncryptedVolumeIsAddedToItsImage(t *testing.T) {
 		}
 	}
 	_, err = b.CreateVolume(t.Context(), b.copyRequest("d", 2*storage.GiB, s.GetSnapshotId(), ""))
-	wantClass(t, err, fault.Invalid) // not encrypted, while its source is
+	wantClass(t, err, fault.Invalid) // the copy is not encrypted, but its source is
 }
 
 func TestACopyThatIsAskedForAgainAfterItsSourceGrewHoldsTheSourceAsItIs(t *testing.T) {
@@ -69,13 +69,13 @@ func TestACopyThatIsAskedForAgainAfterItsSourceGrewHoldsTheSourceAsItIs(t *testi
 	b.fake.Hook(nil)
 	b.grow(t, v.GetVolumeId(), 3*storage.GiB)
 	c := b.mustCreate(t, copied)
-	want := []ceph.Extent{{Offset: uint64(3*storage.GiB + luks.HeaderSize), Length: 4 << 10}} // the fake's least
+	want := []ceph.Extent{{Offset: uint64(3*storage.GiB + luks.HeaderSize), Length: 4 << 10}} // the fake's smallest extent
 	if diff := cmp.Diff(want, b.behindFirstGiB(t, c)); diff != "" {
 		t.Errorf("written behind the first GiB (-want +got): %s", diff)
 	}
 }
 
-// behindFirstGiB is what of a volume's image has been written there.
+// behindFirstGiB returns the written extents of a volume's image beyond the first GiB.
 func (b *bench) behindFirstGiB(t *testing.T, v *csi.Volume) (written []ceph.Extent) {
 	t.Helper()
 	image, images := v.GetVolumeContext()["image"], b.fake.Connect().Images("rbd", "")
@@ -87,7 +87,7 @@ func (b *bench) behindFirstGiB(t *testing.T, v *csi.Volume) (written []ceph.Exte
 	return written
 }
 
-// An object of its own is what librbd needs behind the end of a copy's source: see csi/rbd/encryption.go.
+// librbd requires the copy to have its own RADOS object beyond the end of the source; see csi/rbd/encryption.go.
 func TestAnEncryptedCopyGrowsThoughItIsCutOffAtAnyPoint(t *testing.T) {
 	for _, stop := range []string{"Images.Info", "Images.Grow", "Images.Write"} {
 		b := newBench(t, storage.RBD, cephtest.NewFake())
@@ -107,7 +107,7 @@ func TestAnEncryptedCopyGrowsThoughItIsCutOffAtAnyPoint(t *testing.T) {
 		if most := storage.GiB + luks.HeaderSize + luks.BlockSize; size > most {
 			t.Errorf("cut off at %s the image has %d bytes, and a file system could use more than %d", stop, size, most)
 		}
-		if size > storage.GiB+luks.HeaderSize { // who has the raw device writes to its end
+		if size > storage.GiB+luks.HeaderSize { // a user of the raw device writes to its end
 			b.must(t, images.Write(t.Context(), image, uint64(size-luks.BlockSize), []byte("data")))
 			b.fake.Hook(func(op string) error {
 				if strings.HasPrefix(op, "Images.Write") {

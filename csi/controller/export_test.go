@@ -2,7 +2,7 @@ package controller
 
 import "context"
 
-// Tidy does once, one after the other, what Clean does all the time.
+// Tidy runs Clean's background tasks once, in sequence.
 func (s *Server) Tidy(ctx context.Context) {
 	s.tidy(ctx)
 	s.flattenNext(ctx)

@@ -18,9 +18,9 @@ import (
 	"github.com/holdfast-storage/holdfast/pkg/storage"
 )
 
-// FenceObserver counts. Calls come from many goroutines.
+// FenceObserver counts fences. It is called concurrently.
 type FenceObserver interface {
-	// Fenced: a node was cut off from a volume; with lifted, it is back.
+	// Fenced reports that a node was fenced from a volume, or that the fence was lifted.
 	Fenced(driver storage.Driver, lifted bool)
 }
 
@@ -30,11 +30,12 @@ func (s *Server) countFence(lifted bool) {
 	}
 }
 
-// cutOff returns when nothing that node has can write to the volume any more, now or later. A node
-// that unstaged the volume has left no note, and nothing is done. Clients that its note names are
-// shut out of the cluster, whether or not they watch the image: a machine that was cut off loses
-// its watch after 30 s, and takes it up again when it is back. It runs under the record's lease.
-func (s *Server) cutOff(ctx context.Context, site clustermap.Site, held *record.Held, h volumeid.Handle, node storage.NodeID) error {
+// fenceNode ensures that the node can never write to the volume again. The caller must hold the record's lease.
+//
+// If the node has unstaged the volume, it has no note (see package fence), and there is nothing to do. Otherwise fenceNode blocklists all
+// clients in the note, even if they do not watch the image. A disconnected machine loses its watch after 30 s, but restores it when it
+// reconnects.
+func (s *Server) fenceNode(ctx context.Context, site clustermap.Site, held *record.Held, h volumeid.Handle, node storage.NodeID) error {
 	notes, name := fence.Notes(site.Cluster), fence.Name(node, h.String())
 	for {
 		note, err := notes.Read(ctx, name)
@@ -42,12 +43,14 @@ func (s *Server) cutOff(ctx context.Context, site clustermap.Site, held *record.
 			return err
 		}
 		if mounter := note.Value.Unknown; mounter != "" {
-			s.log(held.Record).Warn("node has the volume by a client that it could not name, and may write until it is switched off", obs.KeyNode, node, "mounter", mounter)
+			s.log(held.Record).
+				Warn("the volume is attached to the node by an unidentified client, which can keep writing until the node is powered off",
+					obs.KeyNode, node, "mounter", mounter)
 		}
-		// What it attaches now it has not come to using, and with the note changed it never will.
+		// The node is still attaching and has not used the attachment yet. Changing the note prevents it from ever doing so.
 		marked, since := note.Value, s.Now().UTC()
 		if len(note.Value.Clients) > 0 {
-			if err := s.journal(ctx, site, held, name, &note.Value); err != nil {
+			if err := s.recordFence(ctx, site, held, name, &note.Value); err != nil {
 				return err
 			}
 			since = held.Record.Fences[node].Since
@@ -55,17 +58,17 @@ func (s *Server) cutOff(ctx context.Context, site clustermap.Site, held *record.
 		marked.Fenced, marked.Attaching = &since, ""
 		_, err = notes.Write(ctx, name, note, marked)
 		if errors.Is(err, fault.Aborted) && ctx.Err() == nil {
-			continue // the node has changed it: look again
+			continue // the node changed the note: read it again
 		}
 		if err != nil || len(note.Value.Clients) == 0 {
 			return err
 		}
-		return s.shutOut(ctx, site, held.Record, node)
+		return s.blocklistClients(ctx, site, held.Record, node)
 	}
 }
 
-// journal writes down what is to be shut out, first where the sweep finds it, then in the record.
-func (s *Server) journal(ctx context.Context, site clustermap.Site, held *record.Held, name string, note *fence.Note) error {
+// recordFence records the clients to be fenced: first in the fence object, which the sweep lists, and then in the volume's record.
+func (s *Server) recordFence(ctx context.Context, site clustermap.Site, held *record.Held, name string, note *fence.Note) error {
 	fences := fence.Fences(site.Cluster)
 	old, err := fences.Read(ctx, name)
 	if err != nil {
@@ -85,9 +88,8 @@ func (s *Server) journal(ctx context.Context, site clustermap.Site, held *record
 	return held.Save(ctx)
 }
 
-// shutOut puts the clients of the record's fence on the blocklist, and returns when nothing of them
-// can arrive any more.
-func (s *Server) shutOut(ctx context.Context, site clustermap.Site, r *record.Record, node storage.NodeID) error {
+// blocklistClients blocklists the clients of the record's fence, and returns once none of their writes can succeed.
+func (s *Server) blocklistClients(ctx context.Context, site clustermap.Site, r *record.Record, node storage.NodeID) error {
 	f := r.Fences[node]
 	for _, client := range f.Clients {
 		if err := site.Cluster.Fence(ctx, client, fence.Lasting); err != nil {
@@ -97,13 +99,13 @@ func (s *Server) shutOut(ctx context.Context, site clustermap.Site, r *record.Re
 	if err := s.barrier(ctx, site, r); err != nil {
 		return err
 	}
-	s.log(r).Warn("node did not let go of the volume and is fenced", obs.KeyNode, node, "clients", f.Clients)
+	s.log(r).Warn("fenced a node that did not release the volume", obs.KeyNode, node, "clients", f.Clients)
 	s.countFence(false)
 	return nil
 }
 
-// barrier waits until the OSDs of an image's pools know of a fence. CephFS needs none: the MDS lets
-// nobody have what a fenced client had before he has the OSD map that fences it.
+// barrier waits until the OSDs of an image's pools know of a fence. CephFS needs no barrier: the MDS passes a fenced client's capabilities
+// only to clients that have the OSD map with the fence.
 func (s *Server) barrier(ctx context.Context, site clustermap.Site, r *record.Record) error {
 	if s.Backend.Driver() != storage.RBD {
 		return nil
@@ -119,7 +121,7 @@ func (s *Server) barrier(ctx context.Context, site clustermap.Site, r *record.Re
 	wanted := []string{names[r.PoolID]}
 	info, err := site.Cluster.Images(wanted[0], r.Context["radosNamespace"]).Info(ctx, r.BackendName())
 	if errors.Is(err, fault.NotFound) || wanted[0] == "" {
-		return nil // removed by hand: there is nothing to write to
+		return nil // removed manually, so nothing can be written
 	}
 	if err != nil {
 		return err
@@ -135,9 +137,10 @@ func (s *Server) barrier(ctx context.Context, site clustermap.Site, r *record.Re
 	return nil
 }
 
-// answered reports whether the node has said that the fenced clients are gone: its note
-// names them no more.
-func answered(ctx context.Context, site clustermap.Site, node storage.NodeID, volume string, clients []ceph.ClientAddress) (bool, error) {
+// nodeConfirmed reports whether the node has confirmed that the fenced clients are gone, by removing them from its note.
+func nodeConfirmed(
+	ctx context.Context, site clustermap.Site, node storage.NodeID, volume string, clients []ceph.ClientAddress,
+) (bool, error) {
 	note, err := fence.Notes(site.Cluster).Read(ctx, fence.Name(node, volume))
 	if err != nil || note == nil {
 		return err == nil, err
@@ -150,7 +153,8 @@ func answered(ctx context.Context, site clustermap.Site, node storage.NodeID, vo
 	return true, nil
 }
 
-// forget removes the note of a node that has let go of a volume whose record is gone: nothing can be staged late any more.
+// forget removes a node's note if the node has released the volume and the volume's record is gone. The note is no longer needed, because a
+// late stage call cannot succeed without the record.
 func (s *Server) forget(ctx context.Context, site clustermap.Site, h volumeid.Handle, node storage.NodeID) error {
 	if _, err := s.store(site).Read(ctx, h.NameHash); !errors.Is(err, fault.NotFound) {
 		return err
@@ -166,8 +170,8 @@ func (s *Server) forget(ctx context.Context, site clustermap.Site, h volumeid.Ha
 	return notes.Remove(ctx, note)
 }
 
-// lift ends a fence whose node has answered; false while it has not. held is nil when the
-// volume is gone.
+// lift removes a fence if the node has confirmed that the fenced clients are gone. It returns false if the node has not confirmed that yet.
+// The record is nil if the volume no longer exists.
 func (s *Server) lift(ctx context.Context, site clustermap.Site, held *record.Held, node storage.NodeID, volume string) (bool, error) {
 	fences := fence.Fences(site.Cluster)
 	stored, err := fences.Read(ctx, fence.Name(node, volume))
@@ -181,7 +185,7 @@ func (s *Server) lift(ctx context.Context, site clustermap.Site, held *record.He
 	if held != nil {
 		clients = append(clients, held.Record.Fences[node].Clients...)
 	}
-	if ok, err := answered(ctx, site, node, volume, clients); err != nil || !ok {
+	if ok, err := nodeConfirmed(ctx, site, node, volume, clients); err != nil || !ok {
 		return false, err
 	}
 	slices.Sort(clients)
@@ -197,27 +201,26 @@ func (s *Server) lift(ctx context.Context, site clustermap.Site, held *record.He
 			return false, err
 		}
 	}
-	if stored != nil { // last, since the sweep finds the fence by it
+	if stored != nil { // remove this object last, because the sweep uses it to find the fence
 		if err := fences.Remove(ctx, stored); err != nil && !errors.Is(err, fault.Aborted) {
 			return false, err
 		}
 	}
-	s.Log.Info("node has let go of the volume and is not fenced any more", obs.KeyNode, node, obs.KeyVolume, volume, "clients", clients)
+	s.Log.Info("unfenced a node that has released the volume", obs.KeyNode, node, obs.KeyVolume, volume, "clients", clients)
 	s.countFence(true)
 	return true, nil
 }
 
-// fencePause is the time between two looks at the fences there are, mostly none: a listing of one
-// small pool.
-const fencePause = 10 * time.Second
+// fenceSweepInterval is the interval between sweeps. A sweep lists one small pool, and usually finds no fence.
+const fenceSweepInterval = 10 * time.Second
 
-// WatchFences ends the fences of nodes that are back, until ctx ends.
+// WatchFences lifts the fences of nodes that have returned, until ctx is done.
 func (s *Server) WatchFences(ctx context.Context) error {
-	ticker := time.NewTicker(fencePause)
+	ticker := time.NewTicker(fenceSweepInterval)
 	defer ticker.Stop()
 	for {
 		if err := s.SweepFences(ctx); err != nil && ctx.Err() == nil {
-			s.Log.Warn("fences could not be looked through; they stay", obs.KeyDriver, s.Backend.Driver(), obs.KeyError, err)
+			s.Log.Warn("cannot check the fences; they stay in place", obs.KeyDriver, s.Backend.Driver(), obs.KeyError, err)
 		}
 		select {
 		case <-ctx.Done():
@@ -227,41 +230,41 @@ func (s *Server) WatchFences(ctx context.Context) error {
 	}
 }
 
-// SweepFences looks once through the fences of all clusters, with the service's own credentials.
+// SweepFences checks the fences of all clusters once, with the service's own credentials.
 func (s *Server) SweepFences(ctx context.Context) error {
 	clusters, err := s.Clusters.Clusters()
 	if err != nil {
 		return err
 	}
-	var trouble []error
+	var problems []error
 	for _, c := range clusters {
 		site, err := s.connect(ctx, c.ID, nil)
 		if err != nil {
-			trouble = append(trouble, err)
+			problems = append(problems, err)
 			continue
 		}
 		list, err := fence.Fences(site.Cluster).List(ctx, "")
-		trouble = append(trouble, err)
+		problems = append(problems, err)
 		for _, f := range list {
 			h, err := s.handle(f.Value.Volume)
 			if err == nil && h.Cluster == c.ID {
-				trouble = append(trouble, s.sweepFence(ctx, site, h, f))
+				problems = append(problems, s.sweepFence(ctx, site, h, f))
 			}
 		}
 	}
-	return errors.Join(trouble...)
+	return errors.Join(problems...)
 }
 
-// sweepFence looks at one fence. That of a volume that is gone lives as long as its node does not
-// answer, and no longer than the blocklist keeps the clients; that of a volume is made to last.
+// sweepFence checks one fence. If the volume exists, it renews the fence until the node confirms that the fenced clients are gone. If the
+// volume was deleted, it removes the fence when the blocklist entries expire.
 func (s *Server) sweepFence(ctx context.Context, site clustermap.Site, h volumeid.Handle, f *fence.Stored[fence.Fence]) error {
 	node := f.Value.Node
 	age := s.Now().Sub(f.Value.Since)
-	// Seldom is there anything to do, so look before the record is locked.
-	if ok, err := answered(ctx, site, node, h.String(), f.Value.Clients); err != nil || !ok && age < fence.Lasting/2 {
+	// There is rarely anything to do, so check before locking the record.
+	if ok, err := nodeConfirmed(ctx, site, node, h.String(), f.Value.Clients); err != nil || !ok && age < fence.Lasting/2 {
 		return err
 	}
-	if other, err := s.ofOther(ctx, site, h); err != nil || other {
+	if other, err := s.isOtherDriver(ctx, site, h); err != nil || other {
 		return err
 	}
 	_, err := edit(ctx, s, h, nil, func(ctx context.Context, site clustermap.Site, held *record.Held) (bool, error) {
@@ -275,7 +278,7 @@ func (s *Server) sweepFence(ctx context.Context, site clustermap.Site, h volumei
 			if _, err := fence.Fences(site.Cluster).Write(ctx, fence.Name(node, h.String()), f, renewed); err != nil {
 				return false, err
 			}
-			return false, s.shutOut(ctx, site, held.Record, node)
+			return false, s.blocklistClients(ctx, site, held.Record, node)
 		}
 		return true, nil
 	})
@@ -292,9 +295,9 @@ func (s *Server) sweepFence(ctx context.Context, site clustermap.Site, h volumei
 	return err
 }
 
-// ofOther reports whether a volume is the other driver's, which looks through the same fences. A handle of ceph-csi's does not
-// tell, but the record does: a volume that is fenced has one for as long as it lives.
-func (s *Server) ofOther(ctx context.Context, site clustermap.Site, h volumeid.Handle) (bool, error) {
+// isOtherDriver reports whether a volume belongs to the other driver, which sweeps the same fences. A ceph-csi handle does not name the
+// driver, so the volume's record decides. A fenced volume always has a record until it is deleted.
+func (s *Server) isOtherDriver(ctx context.Context, site clustermap.Site, h volumeid.Handle) (bool, error) {
 	if h.Foreign.IsZero() {
 		return false, nil
 	}
@@ -310,7 +313,7 @@ func (s *Server) ofOther(ctx context.Context, site clustermap.Site, h volumeid.H
 	return err == nil, err
 }
 
-// withFences adds to a condition which nodes are fenced. The volume is as well as before.
+// withFences adds the fenced nodes to a condition's message. Fences do not make a volume abnormal.
 func withFences(r *record.Record, c *csi.VolumeCondition) *csi.VolumeCondition {
 	if fenced := r.Fenced(); fenced != "" {
 		c.Message += "; " + fenced

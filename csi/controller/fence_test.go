@@ -37,7 +37,7 @@ func (b *bench) unpublishFrom(t *testing.T, id, node string) error {
 	return err
 }
 
-// note writes what a node would; no clients: it is attaching.
+// note writes a node's fence note. A note without clients means that the node is attaching.
 func (b *bench) note(t *testing.T, id, node string, clients ...ceph.ClientAddress) {
 	t.Helper()
 	notes, name := fence.Notes(b.fake.Connect()), fence.Name(storage.NodeID(node), id)
@@ -54,7 +54,7 @@ func (b *bench) note(t *testing.T, id, node string, clients ...ceph.ClientAddres
 	}
 }
 
-// letGo is what a node does from which the volume was taken, and whose clients are gone.
+// letGo acts as a node that has lost the volume and whose clients are gone.
 func (b *bench) letGo(t *testing.T, id, node string) {
 	t.Helper()
 	notes, name := fence.Notes(b.fake.Connect()), fence.Name(storage.NodeID(node), id)
@@ -66,7 +66,7 @@ func (b *bench) letGo(t *testing.T, id, node string) {
 	must(t, err)
 }
 
-// forget is what a node does that has unstaged the volume.
+// forget acts as a node that has unstaged the volume.
 func (b *bench) forget(t *testing.T, id, node string) {
 	t.Helper()
 	notes := fence.Notes(b.fake.Connect())
@@ -101,12 +101,12 @@ func TestANodeThatKeepsAVolumeIsFencedBeforeAnotherGetsIt(t *testing.T) {
 			t.Fatalf("on the blocklist: %v", got)
 		}
 		if c := b.condition(t, id); !strings.Contains(c, "fenced node hf1:a since") || !strings.Contains(c, "10.0.0.1:0/7") {
-			t.Errorf("the condition does not tell: %s", c)
+			t.Errorf("the condition does not report the fence: %s", c)
 		}
 		must(t, b.unpublishFrom(t, id, "hf1:a")) // again
 		must(t, b.publishTo(t, id, "hf1:b"))
 
-		// While the node does not answer, its clients stay out.
+		// While the node does not respond, its clients stay on the blocklist.
 		must(t, b.SweepFences(t.Context()))
 		if len(b.fake.Fenced()) != 2 {
 			t.Fatalf("on the blocklist: %v", b.fake.Fenced())
@@ -124,7 +124,7 @@ func TestANodeThatLetGoIsNotFenced(t *testing.T) {
 		id := b.make(t, "v").GetVolumeId()
 		must(t, b.publishTo(t, id, "hf1:a"))
 		b.note(t, id, "hf1:a", "10.0.0.1:0/7")
-		if b.driver == storage.RBD { // its watch lingers, and a person looks at the image
+		if b.driver == storage.RBD { // its watch lingers, and an administrator inspects the image
 			r := mustList(t, b.fake.Connect().Images("rbd", "").List)
 			b.fake.Watch("rbd", "", r[0], ceph.Watcher{Address: "10.0.0.1:0/7", Client: 1})
 			b.fake.Watch("rbd", "", r[0], ceph.Watcher{Address: "10.0.0.1:0/9", Client: 2})
@@ -183,8 +183,7 @@ func TestANodeThatAttachesMeanwhileIsFencedToo(t *testing.T) {
 	}
 }
 
-// Whatever step of a fence is the last of a controller, the next one finishes it, and in between no
-// other node gets the volume.
+// If a controller dies at any step of fencing, the next controller finishes the job. No other node gets the volume in between.
 func TestAFenceThatWasCutOffIsFinished(t *testing.T) {
 	for at := 1; ; at++ {
 		b := newBench(t, storage.RBD, cephtest.NewFake())
@@ -193,7 +192,8 @@ func TestAFenceThatWasCutOffIsFinished(t *testing.T) {
 		b.note(t, id, "hf1:a", "10.0.0.1:0/7")
 		step, dead := 0, fault.New(fault.Unavailable, "the controller is dead")
 		b.fake.Hook(func(op string) error {
-			if !strings.HasPrefix(op, "Objects.Swap") && !strings.HasPrefix(op, "Objects.WriteLocked") && !strings.HasPrefix(op, "Fence ") && !strings.HasPrefix(op, "Barrier ") {
+			if !strings.HasPrefix(op, "Objects.Swap") && !strings.HasPrefix(op, "Objects.WriteLocked") && !strings.HasPrefix(op, "Fence ") &&
+				!strings.HasPrefix(op, "Barrier ") {
 				return nil
 			}
 			if step++; step >= at {
@@ -253,7 +253,8 @@ func TestOfNodesThatShareAVolumeOneIsFenced(t *testing.T) {
 	list, err := b.ListVolumes(t.Context(), &csi.ListVolumesRequest{})
 	must(t, err)
 	status := list.GetEntries()[0].GetStatus()
-	if !slices.Equal(status.GetPublishedNodeIds(), []string{"hf1:b"}) || !strings.Contains(status.GetVolumeCondition().GetMessage(), "fenced node hf1:a") {
+	if !slices.Equal(status.GetPublishedNodeIds(), []string{"hf1:b"}) ||
+		!strings.Contains(status.GetVolumeCondition().GetMessage(), "fenced node hf1:a") {
 		t.Errorf("listed as %v", status)
 	}
 }
@@ -268,14 +269,14 @@ func TestAFencedNodeGetsTheVolumeAgain(t *testing.T) {
 		if len(b.fake.Fenced()) != 1 {
 			t.Error("let back before it had answered")
 		}
-		b.note(t, id, "hf1:a", "10.0.0.1:0/8") // it attached anew
+		b.note(t, id, "hf1:a", "10.0.0.1:0/8") // it reattached
 		must(t, b.SweepFences(t.Context()))
 		if c := b.condition(t, id); len(b.fake.Fenced()) != 0 || strings.Contains(c, "fenced") {
 			t.Errorf("on the blocklist: %v, condition %s", b.fake.Fenced(), c)
 		}
 		must(t, b.unpublishFrom(t, id, "hf1:a"))
 		b.forget(t, id, "hf1:a")
-		must(t, b.publishTo(t, id, "hf1:a")) // and this lifts it without the sweep
+		must(t, b.publishTo(t, id, "hf1:a")) // publishing lifts the fence without a sweep
 		if len(b.fake.Fenced()) != 0 {
 			t.Errorf("on the blocklist: %v", b.fake.Fenced())
 		}

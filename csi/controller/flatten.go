@@ -11,19 +11,19 @@ import (
 	"github.com/holdfast-storage/holdfast/pkg/storage"
 )
 
-// The flattener gives clones copies of their own, one after the other. It works beside the janitor: a flattening may take an hour,
-// and what was deleted is to be freed meanwhile.
+// flattener flattens clones one at a time. It is separate from the janitor, because flattening may take an hour and must not delay freeing
+// deleted volumes.
 type flattener struct {
 	woken chan struct{}
 
 	mu      sync.Mutex
 	waiting map[clone]clustermap.Site
 
-	key         string // of the volume that is being flattened
-	done, total uint64 // objects of it
+	key         string // key of the volume that is being flattened
+	done, total uint64 // counted in objects
 }
 
-// clone is a volume that is to be flattened.
+// clone is a volume that is waiting to be flattened.
 type clone struct {
 	cluster storage.ClusterID
 	key     string
@@ -33,31 +33,31 @@ func newFlattener() *flattener {
 	return &flattener{woken: make(chan struct{}, 1), waiting: map[clone]clustermap.Site{}}
 }
 
-// ask asks for the volume under key to be made independent.
-func (f *flattener) ask(site clustermap.Site, key string) {
+// enqueue queues the volume with the given key for flattening.
+func (f *flattener) enqueue(site clustermap.Site, key string) {
 	f.mu.Lock()
 	defer f.mu.Unlock()
 	f.waiting[clone{site.Entry.ID, key}] = site
-	rouse(f.woken)
+	wakeWorker(f.woken)
 }
 
-// take returns one of those that wait, and sees to it that the others get their turn.
-func (f *flattener) take() (site clustermap.Site, key string, ok bool) {
+// dequeue removes one clone from the queue, and wakes the flattener again if more are waiting.
+func (f *flattener) dequeue() (site clustermap.Site, key string, ok bool) {
 	f.mu.Lock()
 	defer f.mu.Unlock()
 	for next, site := range f.waiting {
 		delete(f.waiting, next)
 		if len(f.waiting) > 0 {
-			rouse(f.woken)
+			wakeWorker(f.woken)
 		}
 		return site, next.key, true
 	}
 	return clustermap.Site{}, "", false
 }
 
-// note notes how far the flattening of a volume is, progress tells it: 0 of 0 when it is
-// not under way in this process.
-func (f *flattener) note(key string, done, total uint64) {
+// setProgress records how far the flattening of a volume has progressed. The progress method returns these numbers, or 0 of 0 if this
+// process is not flattening that volume.
+func (f *flattener) setProgress(key string, done, total uint64) {
 	f.mu.Lock()
 	defer f.mu.Unlock()
 	f.key, f.done, f.total = key, done, total
@@ -72,7 +72,7 @@ func (f *flattener) progress(key string) (done, total uint64) {
 	return f.done, f.total
 }
 
-// flattenClones flattens those that are asked for until ctx ends.
+// flattenClones flattens queued clones until ctx is done.
 func (s *Server) flattenClones(ctx context.Context) error {
 	for {
 		select {
@@ -84,24 +84,24 @@ func (s *Server) flattenClones(ctx context.Context) error {
 	}
 }
 
-// flattenNext flattens one of the clones that wait for it.
+// flattenNext flattens one queued clone.
 func (s *Server) flattenNext(ctx context.Context) {
-	site, key, ok := s.flattener.take()
+	site, key, ok := s.flattener.dequeue()
 	if !ok {
 		return
 	}
-	site = s.anew(ctx, site)
+	site = s.reconnect(ctx, site)
 	err := s.flattenVolume(ctx, site, key)
-	s.chore(ctx, err, "flatten", key)
+	s.logChoreError(ctx, err, "flatten", key)
 	if err == nil {
-		s.janitor.wake(site) // the parent may have waited for this one
+		s.janitor.wake(site) // a deleted parent may now be removable
 	}
 }
 
-// flattenVolume makes a clone independent and notes it in its record. The lease is held for
-// the note alone: users of the volume need not wait.
+// flattenVolume flattens a clone and updates its record. It holds the lease only for the update, so other calls for the volume need not
+// wait.
 func (s *Server) flattenVolume(ctx context.Context, site clustermap.Site, key string) error {
-	ctx, cancel := context.WithTimeout(ctx, choreLimit)
+	ctx, cancel := context.WithTimeout(ctx, choreTimeout)
 	defer cancel()
 	r, err := s.store(site).Read(ctx, key)
 	if errors.Is(err, fault.NotFound) || err == nil && (r.State != record.Ready || r.Depth == 0) {
@@ -110,13 +110,13 @@ func (s *Server) flattenVolume(ctx context.Context, site clustermap.Site, key st
 	if err != nil {
 		return err
 	}
-	err = s.Backend.Flatten(ctx, site, r, func(done, total uint64) { s.flattener.note(key, done, total) })
-	s.flattener.note("", 0, 0)
+	err = s.Backend.Flatten(ctx, site, r, func(done, total uint64) { s.flattener.setProgress(key, done, total) })
+	s.flattener.setProgress("", 0, 0)
 	if errors.Is(err, fault.NotFound) { // deleted meanwhile
 		return nil
 	}
 	if err != nil {
-		s.retryOnce(site, nil, "flatten "+key, func() { s.flattener.ask(site, key) })
+		s.retryOnce(site, nil, "flatten "+key, func() { s.flattener.enqueue(site, key) })
 		return err
 	}
 	work, held, err := s.store(site).Hold(ctx, key)
@@ -128,6 +128,6 @@ func (s *Server) flattenVolume(ctx context.Context, site clustermap.Site, key st
 		return nil
 	}
 	held.Record.Depth, held.Record.Flatten = 0, false
-	s.log(r).Info("clone flattened: it shares no data any more")
+	s.log(r).Info("clone flattened: it no longer shares data")
 	return held.Outcome(held.Finish(work))
 }

@@ -19,7 +19,7 @@ import (
 	"github.com/holdfast-storage/holdfast/pkg/storage"
 )
 
-// GroupSnapshots implements csi.GroupControllerServer: snapshots of several volumes at one moment.
+// GroupSnapshots implements csi.GroupControllerServer: snapshots of several volumes at one point in time.
 type GroupSnapshots struct {
 	csi.UnimplementedGroupControllerServer
 	server *Server
@@ -30,13 +30,12 @@ var _ csi.GroupControllerServer = (*GroupSnapshots)(nil)
 // GroupSnapshots returns the service.
 func (s *Server) GroupSnapshots() *GroupSnapshots { return &GroupSnapshots{server: s} }
 
-// patience is how long clusters are asked what they can do.
-const patience = 10 * time.Second
+// capabilityTimeout is the timeout for querying the clusters' capabilities.
+const capabilityTimeout = 10 * time.Second
 
-// Possible reports whether a cluster of the map can take snapshots of several volumes at one moment. One that does not
-// answer may be able to.
+// Possible reports whether some cluster of the map supports group snapshots. A cluster that does not respond is assumed to support them.
 func (g *GroupSnapshots) Possible(ctx context.Context) bool {
-	ctx, cancel := context.WithTimeout(ctx, patience)
+	ctx, cancel := context.WithTimeout(ctx, capabilityTimeout)
 	defer cancel()
 	clusters, err := g.server.Clusters.Clusters()
 	if err != nil {
@@ -51,8 +50,10 @@ func (g *GroupSnapshots) Possible(ctx context.Context) bool {
 	})
 }
 
-// GroupControllerGetCapabilities announces what a cluster can do.
-func (g *GroupSnapshots) GroupControllerGetCapabilities(ctx context.Context, _ *csi.GroupControllerGetCapabilitiesRequest) (*csi.GroupControllerGetCapabilitiesResponse, error) {
+// GroupControllerGetCapabilities announces group snapshots if a cluster supports them.
+func (g *GroupSnapshots) GroupControllerGetCapabilities(
+	ctx context.Context, _ *csi.GroupControllerGetCapabilitiesRequest,
+) (*csi.GroupControllerGetCapabilitiesResponse, error) {
 	response := &csi.GroupControllerGetCapabilitiesResponse{}
 	if g.Possible(ctx) {
 		response.Capabilities = []*csi.GroupControllerServiceCapability{{Type: &csi.GroupControllerServiceCapability_Rpc{
@@ -62,24 +63,26 @@ func (g *GroupSnapshots) GroupControllerGetCapabilities(ctx context.Context, _ *
 	return response, nil
 }
 
-// groupTaken is a group's record with those of its members.
-type groupTaken struct {
+// groupRecords holds a group's record and the records of its members.
+type groupRecords struct {
 	group   *record.Record
 	members []*record.Record
 }
 
-// CreateVolumeGroupSnapshot takes snapshots of all volumes at one moment, or returns those that were.
-func (g *GroupSnapshots) CreateVolumeGroupSnapshot(ctx context.Context, request *csi.CreateVolumeGroupSnapshotRequest) (*csi.CreateVolumeGroupSnapshotResponse, error) {
+// CreateVolumeGroupSnapshot takes snapshots of all volumes at one point in time, or returns the existing ones.
+func (g *GroupSnapshots) CreateVolumeGroupSnapshot(
+	ctx context.Context, request *csi.CreateVolumeGroupSnapshotRequest,
+) (*csi.CreateVolumeGroupSnapshotResponse, error) {
 	s := g.server
 	fresh, cluster, err := s.freshGroup(request)
 	if err != nil {
 		return nil, err
 	}
 	key := volumeid.Hash(fresh.Driver, fresh.Kind, fresh.Name)
-	taken, err := flight.Do(ctx, s.flights, key, func(ctx context.Context) (groupTaken, error) {
+	taken, err := flight.Do(ctx, s.flights, key, func(ctx context.Context) (groupRecords, error) {
 		site, err := s.connect(ctx, cluster, request.GetSecrets())
 		if err != nil {
-			return groupTaken{}, err
+			return groupRecords{}, err
 		}
 		return s.takeGroup(ctx, site, key, fresh)
 	})
@@ -89,13 +92,13 @@ func (g *GroupSnapshots) CreateVolumeGroupSnapshot(ctx context.Context, request 
 	return &csi.CreateVolumeGroupSnapshotResponse{GroupSnapshot: groupSnapshotOf(taken, cluster)}, nil
 }
 
-// freshGroup validates the request and returns the record of the group that it asks for, with the cluster of its volumes.
+// freshGroup validates the request. It returns a new record for the requested group, and the cluster that the group's volumes are in.
 func (s *Server) freshGroup(request *csi.CreateVolumeGroupSnapshotRequest) (*record.Record, storage.ClusterID, error) {
 	if err := checkName(request.GetName()); err != nil {
 		return nil, "", err
 	}
 	if len(request.GetSourceVolumeIds()) == 0 {
-		return nil, "", fault.New(fault.Invalid, "source_volume_ids is empty: name the volumes")
+		return nil, "", fault.New(fault.Invalid, "source_volume_ids is empty: specify at least one volume")
 	}
 	volumes, err := s.distinct(request.GetSourceVolumeIds())
 	if err != nil {
@@ -105,7 +108,9 @@ func (s *Server) freshGroup(request *csi.CreateVolumeGroupSnapshotRequest) (*rec
 	var members []record.Member
 	for _, h := range volumes {
 		if h.Cluster != first.Cluster {
-			return nil, "", fault.New(fault.Precondition, "the volumes are of the clusters %s and %s: snapshots are taken together within one", first.Cluster, h.Cluster)
+			return nil, "", fault.New(fault.Precondition,
+				"the volumes are in different clusters, %s and %s: all volumes of a group snapshot must be in the same cluster",
+				first.Cluster, h.Cluster)
 		}
 		members = append(members, record.Member{Volume: h.String()})
 	}
@@ -120,8 +125,8 @@ func (s *Server) freshGroup(request *csi.CreateVolumeGroupSnapshotRequest) (*rec
 	}, first.Cluster, nil
 }
 
-// distinct returns the handles of volumes, each volume once, in the order of the keys of their records. That is the order in which their leases
-// are taken. The ids do not give one: a volume that ceph-csi made has as many as its cluster has names.
+// distinct returns one handle per volume, sorted by record key, which is the order in which leases must be taken. Sorting by ID would not
+// work, because a ceph-csi volume has a different ID for each alias of its cluster.
 func (s *Server) distinct(ids []string) ([]volumeid.Handle, error) {
 	var volumes []volumeid.Handle
 	for _, id := range ids {
@@ -139,19 +144,22 @@ func (s *Server) distinct(ids []string) ([]volumeid.Handle, error) {
 	}), nil
 }
 
-// groupSnapshotOf is CSI's form of a group.
-func groupSnapshotOf(taken groupTaken, cluster storage.ClusterID) *csi.VolumeGroupSnapshot {
-	made := &csi.VolumeGroupSnapshot{
-		GroupSnapshotId: taken.group.Handle(cluster).String(), CreationTime: timestamppb.New(taken.group.Created), ReadyToUse: taken.group.State == record.Ready,
+// groupSnapshotOf converts a group to CSI's type.
+func groupSnapshotOf(taken groupRecords, cluster storage.ClusterID) *csi.VolumeGroupSnapshot {
+	created := &csi.VolumeGroupSnapshot{
+		GroupSnapshotId: taken.group.Handle(cluster).String(), CreationTime: timestamppb.New(taken.group.Created),
+		ReadyToUse: taken.group.State == record.Ready,
 	}
 	for _, r := range taken.members {
-		made.Snapshots = append(made.Snapshots, snapshotOf(r, cluster))
+		created.Snapshots = append(created.Snapshots, snapshotOf(r, cluster))
 	}
-	return made
+	return created
 }
 
 // GetVolumeGroupSnapshot returns one group.
-func (g *GroupSnapshots) GetVolumeGroupSnapshot(ctx context.Context, request *csi.GetVolumeGroupSnapshotRequest) (*csi.GetVolumeGroupSnapshotResponse, error) {
+func (g *GroupSnapshots) GetVolumeGroupSnapshot(
+	ctx context.Context, request *csi.GetVolumeGroupSnapshotRequest,
+) (*csi.GetVolumeGroupSnapshotResponse, error) {
 	s := g.server
 	h, err := s.handle(request.GetGroupSnapshotId())
 	if err != nil {
@@ -165,11 +173,11 @@ func (g *GroupSnapshots) GetVolumeGroupSnapshot(ctx context.Context, request *cs
 	if err != nil {
 		return nil, err
 	}
-	if err := isOf(group, h); err != nil {
+	if err := checkHandle(group, h); err != nil {
 		return nil, err
 	}
 	if group.State == record.Creating {
-		return nil, fault.New(fault.NotFound, "group snapshot %s is not taken yet", h)
+		return nil, fault.New(fault.NotFound, "group snapshot %s has not been taken yet", h)
 	}
 	if err := sameMembers(group, request.GetSnapshotIds()); err != nil {
 		return nil, err
@@ -178,10 +186,10 @@ func (g *GroupSnapshots) GetVolumeGroupSnapshot(ctx context.Context, request *cs
 	if err != nil {
 		return nil, err
 	}
-	return &csi.GetVolumeGroupSnapshotResponse{GroupSnapshot: groupSnapshotOf(groupTaken{group, members}, h.Cluster)}, nil
+	return &csi.GetVolumeGroupSnapshotResponse{GroupSnapshot: groupSnapshotOf(groupRecords{group, members}, h.Cluster)}, nil
 }
 
-// sameMembers refuses ids that are not those of the group's snapshots. No ids are no mistake.
+// sameMembers returns an error if ids differs from the IDs of the group's snapshots. An empty list is accepted.
 func sameMembers(group *record.Record, ids []string) error {
 	var own []string
 	for _, m := range group.Members {
@@ -189,14 +197,16 @@ func sameMembers(group *record.Record, ids []string) error {
 	}
 	given := slices.Compact(slices.Sorted(slices.Values(ids)))
 	if slices.Sort(own); len(given) > 0 && !slices.Equal(own, given) {
-		return fault.New(fault.Invalid, "group snapshot %q has the snapshots %v, given were %v", group.Name, own, given)
+		return fault.New(fault.Invalid, "group snapshot %q consists of the snapshots %v, but the request lists %v", group.Name, own, given)
 	}
 	return nil
 }
 
-// DeleteVolumeGroupSnapshot removes a group with its snapshots. One that is not there (any more) is no error. Volumes made
-// from it live on.
-func (g *GroupSnapshots) DeleteVolumeGroupSnapshot(ctx context.Context, request *csi.DeleteVolumeGroupSnapshotRequest) (*csi.DeleteVolumeGroupSnapshotResponse, error) {
+// DeleteVolumeGroupSnapshot removes a group and its snapshots. It succeeds if the group does not exist. Volumes created from the snapshots
+// survive.
+func (g *GroupSnapshots) DeleteVolumeGroupSnapshot(
+	ctx context.Context, request *csi.DeleteVolumeGroupSnapshotRequest,
+) (*csi.DeleteVolumeGroupSnapshotResponse, error) {
 	s, done := g.server, &csi.DeleteVolumeGroupSnapshotResponse{}
 	h, err := s.handle(request.GetGroupSnapshotId())
 	if errors.Is(err, fault.NotFound) {
@@ -218,7 +228,7 @@ func (g *GroupSnapshots) DeleteVolumeGroupSnapshot(ctx context.Context, request 
 			return nil, err
 		}
 		defer held.Release(ctx)
-		if isOf(held.Record, h) != nil {
+		if checkHandle(held.Record, h) != nil {
 			return done, nil
 		}
 		if err := sameMembers(held.Record, request.GetSnapshotIds()); err != nil {

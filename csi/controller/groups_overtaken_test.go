@@ -11,15 +11,15 @@ import (
 	"github.com/holdfast-storage/holdfast/pkg/storage"
 )
 
-// A controller stands still for longer than its leases, before each of its operations, while another one takes the snapshots and deletes
-// them. What the first one does afterwards keeps nobody from taking snapshots by that name, and nothing of it stays: it takes back what it
-// made, and if it dies, that is found among the orphans.
+// A controller stalls until its leases expire, while another controller takes the snapshots and deletes them. The test repeats this with
+// the stall before each operation in turn. The first controller's later actions must not block new snapshots with that name or leave
+// anything behind: it rolls back its changes, and if it dies, the leftovers are found as orphans.
 func TestAnOvertakenControllerLeavesNothingOfAGroupSnapshot(t *testing.T) {
 	for _, driver := range []storage.Driver{storage.RBD, storage.CephFS} {
 		for _, mayFence := range []bool{true, false} {
 			for _, dies := range []bool{true, false} {
 				if driver == storage.RBD && !mayFence && dies {
-					continue // an RBD group that it makes late has no record, and orphans are not looked for among groups
+					continue // an RBD group created late has no record, and the orphan search does not cover groups
 				}
 				t.Run(fmt.Sprintf("%s, may fence %v, dies then %v", driver, mayFence, dies), func(t *testing.T) {
 					t.Parallel()
@@ -31,7 +31,7 @@ func TestAnOvertakenControllerLeavesNothingOfAGroupSnapshot(t *testing.T) {
 	}
 }
 
-// overtakenGroup is false when the call has fewer operations.
+// overtakenGroup runs the test with a stall before the operation with the given index. It returns false if the call has no such operation.
 func overtakenGroup(t *testing.T, driver storage.Driver, mayFence, dies bool, at int) bool {
 	t.Helper()
 	b := newBench(t, driver, cephtest.NewFake())
@@ -53,7 +53,7 @@ func overtakenGroup(t *testing.T, driver storage.Driver, mayFence, dies bool, at
 		b.must(t, b.another(t).dropGroup(t, "g"))
 		return nil
 	})
-	made, err := b.group(t, "g", b.id("v"), b.id("w"))
+	created, err := b.group(t, "g", b.id("v"), b.id("w"))
 	b.fake.Hook(nil)
 	if stood == "" {
 		return false
@@ -61,7 +61,7 @@ func overtakenGroup(t *testing.T, driver storage.Driver, mayFence, dies bool, at
 	b.expireLeases()
 	next := b.another(t)
 	if err == nil {
-		b.must(t, next.deleteGroup(t, made))
+		b.must(t, next.deleteGroup(t, created))
 	}
 	if dies {
 		next.patient(t).sweep(t)

@@ -21,24 +21,24 @@ func (b *bench) group(t *testing.T, name string, volumes ...string) (*csi.Volume
 	return response.GetGroupSnapshot(), err
 }
 
-// dropGroup deletes what was asked for by that name. Kubernetes does not delete before it has an answer, and asks until it has one.
+// dropGroup deletes the group snapshot requested under name. Like Kubernetes, it first repeats the create request to get a response.
 func (b *bench) dropGroup(t *testing.T, name string) error {
 	t.Helper()
 	request := b.asked.groups[name]
-	made, err := b.group(t, name, request.GetSourceVolumeIds()...)
+	created, err := b.group(t, name, request.GetSourceVolumeIds()...)
 	if errors.Is(err, fault.NotFound) { // the volumes are gone
 		return nil
 	}
 	if err != nil {
 		return err
 	}
-	return b.deleteGroup(t, made)
+	return b.deleteGroup(t, created)
 }
 
-func (b *bench) deleteGroup(t *testing.T, made *csi.VolumeGroupSnapshot) error {
+func (b *bench) deleteGroup(t *testing.T, created *csi.VolumeGroupSnapshot) error {
 	t.Helper()
-	request := &csi.DeleteVolumeGroupSnapshotRequest{GroupSnapshotId: made.GetGroupSnapshotId(), Secrets: secrets}
-	for _, s := range made.GetSnapshots() {
+	request := &csi.DeleteVolumeGroupSnapshotRequest{GroupSnapshotId: created.GetGroupSnapshotId(), Secrets: secrets}
+	for _, s := range created.GetSnapshots() {
 		request.SnapshotIds = append(request.SnapshotIds, s.GetSnapshotId())
 	}
 	_, err := b.GroupSnapshots().DeleteVolumeGroupSnapshot(t.Context(), request)
@@ -48,23 +48,26 @@ func (b *bench) deleteGroup(t *testing.T, made *csi.VolumeGroupSnapshot) error {
 func TestSnapshotsTakenTogetherOutliveTheirVolumesAndGoTogether(t *testing.T) {
 	both(t, func(t *testing.T, b *bench) {
 		one, two := b.make(t, "하나"), b.make(t, "two")
-		made, err := b.group(t, "밤 🌙", two.GetVolumeId(), one.GetVolumeId())
+		created, err := b.group(t, "밤 🌙", two.GetVolumeId(), one.GetVolumeId())
 		b.must(t, err)
-		if !made.GetReadyToUse() || len(made.GetSnapshots()) != 2 {
-			t.Fatalf("group snapshot %v", made)
+		if !created.GetReadyToUse() || len(created.GetSnapshots()) != 2 {
+			t.Fatalf("group snapshot %v", created)
 		}
 		again, err := b.another(t).group(t, "밤 🌙", one.GetVolumeId(), two.GetVolumeId())
 		b.must(t, err)
-		if again.GetGroupSnapshotId() != made.GetGroupSnapshotId() {
+		if again.GetGroupSnapshotId() != created.GetGroupSnapshotId() {
 			t.Error("asked again, another group came")
 		}
-		for i, s := range made.GetSnapshots() {
-			if s.GetGroupSnapshotId() != made.GetGroupSnapshotId() || !s.GetReadyToUse() || again.GetSnapshots()[i].GetSnapshotId() != s.GetSnapshotId() {
+		for i, s := range created.GetSnapshots() {
+			if s.GetGroupSnapshotId() != created.GetGroupSnapshotId() || !s.GetReadyToUse() ||
+				again.GetSnapshots()[i].GetSnapshotId() != s.GetSnapshotId() {
 				t.Errorf("member %v", s)
 			}
 			wantClass(t, b.dropSnapshot(t, s.GetSnapshotId()), fault.Invalid)
 		}
-		found, err := b.GroupSnapshots().GetVolumeGroupSnapshot(t.Context(), &csi.GetVolumeGroupSnapshotRequest{GroupSnapshotId: made.GetGroupSnapshotId(), Secrets: secrets})
+		found, err := b.GroupSnapshots().GetVolumeGroupSnapshot(t.Context(), &csi.GetVolumeGroupSnapshotRequest{
+			GroupSnapshotId: created.GetGroupSnapshotId(), Secrets: secrets,
+		})
 		b.must(t, err)
 		if len(found.GetGroupSnapshot().GetSnapshots()) != 2 {
 			t.Errorf("found %v", found)
@@ -73,10 +76,12 @@ func TestSnapshotsTakenTogetherOutliveTheirVolumesAndGoTogether(t *testing.T) {
 			b.must(t, b.remove(t, v.GetVolumeId()))
 		}
 		b.Tidy(t.Context())
-		restored := b.mustCreate(t, b.copyRequest("r", storage.GiB, made.GetSnapshots()[0].GetSnapshotId(), ""))
-		b.must(t, b.deleteGroup(t, made))
-		b.must(t, b.deleteGroup(t, made))
-		_, err = b.GroupSnapshots().GetVolumeGroupSnapshot(t.Context(), &csi.GetVolumeGroupSnapshotRequest{GroupSnapshotId: made.GetGroupSnapshotId(), Secrets: secrets})
+		restored := b.mustCreate(t, b.copyRequest("r", storage.GiB, created.GetSnapshots()[0].GetSnapshotId(), ""))
+		b.must(t, b.deleteGroup(t, created))
+		b.must(t, b.deleteGroup(t, created))
+		_, err = b.GroupSnapshots().GetVolumeGroupSnapshot(t.Context(), &csi.GetVolumeGroupSnapshotRequest{
+			GroupSnapshotId: created.GetGroupSnapshotId(), Secrets: secrets,
+		})
 		wantClass(t, err, fault.NotFound)
 		b.must(t, b.remove(t, restored.GetVolumeId()))
 		if left := b.left(t); len(left) != 0 {
@@ -95,32 +100,32 @@ func TestGroupSnapshotsThatCannotBeAreRefused(t *testing.T) {
 		wantClass(t, err, fault.Invalid)
 		_, err = b.group(t, "gone", one.GetVolumeId(), gone)
 		wantClass(t, err, fault.NotFound)
-		made, err := b.group(t, "g", one.GetVolumeId(), one.GetVolumeId())
+		created, err := b.group(t, "g", one.GetVolumeId(), one.GetVolumeId())
 		b.must(t, err)
-		if len(made.GetSnapshots()) != 1 {
-			t.Errorf("a volume that was named twice has the snapshots %v", made.GetSnapshots())
+		if len(created.GetSnapshots()) != 1 {
+			t.Errorf("a volume that was named twice has the snapshots %v", created.GetSnapshots())
 		}
 		_, err = b.group(t, "g", one.GetVolumeId(), two.GetVolumeId())
 		wantClass(t, err, fault.Exists)
 		_, err = b.GroupSnapshots().DeleteVolumeGroupSnapshot(t.Context(), &csi.DeleteVolumeGroupSnapshotRequest{
-			GroupSnapshotId: made.GetGroupSnapshotId(), SnapshotIds: []string{"another"}, Secrets: secrets,
+			GroupSnapshotId: created.GetGroupSnapshotId(), SnapshotIds: []string{"another"}, Secrets: secrets,
 		})
 		wantClass(t, err, fault.Invalid)
 	})
 }
 
-// Two groups that name such volumes differently would take their leases in different orders, and wait for each other.
+// If two groups referred to the same volumes by different handles, they would take their leases in different orders and deadlock.
 func TestAVolumeWithTwoHandlesIsOneMemberOfAGroup(t *testing.T) {
 	both(t, func(t *testing.T, b *bench) {
 		b.edit(t, `[{"clusterID":"`+cluster+`","monitors":["127.0.0.1:1"],"cephCSI":{"clusterIDs":["xx"]}}]`)
 		v := b.legacy(t, nil)
 		other := strings.Replace(v.id, "-"+cluster+"-", "-xx-", 1)
-		made, err := b.group(t, "g", v.id, b.make(t, "v").GetVolumeId(), other)
+		created, err := b.group(t, "g", v.id, b.make(t, "v").GetVolumeId(), other)
 		b.must(t, err)
-		if len(made.GetSnapshots()) != 2 {
-			t.Errorf("snapshots %v", made.GetSnapshots())
+		if len(created.GetSnapshots()) != 2 {
+			t.Errorf("snapshots %v", created.GetSnapshots())
 		}
-		b.must(t, b.deleteGroup(t, made))
+		b.must(t, b.deleteGroup(t, created))
 	})
 }
 

@@ -16,24 +16,25 @@ import (
 	"github.com/holdfast-storage/holdfast/pkg/rpc/volumeapi"
 )
 
-// kept is a record as it was read, and where.
-type kept struct {
+// storedRecord is a record and the location from which it was read.
+type storedRecord struct {
 	site   clustermap.Site
 	store  *record.Store
 	key    string
 	record *record.Record
 }
 
-// reading is everything that the records of a cluster say.
-type reading struct {
-	list     []kept
+// recordSet holds all records of a cluster.
+type recordSet struct {
+	list     []storedRecord
 	damaged  []string        // records that cannot be read
-	involved map[string]bool // incarnations that a record names
+	involved map[string]bool // incarnations that some record refers to
 }
 
-// lost reports whether a snapshot belongs to a group that has no record any more. A record that cannot be read may be the group's. Groups are
-// read after snapshots, and a group's record is made before those of its snapshots.
-func (all reading) lost(r *record.Record) bool {
+// lost reports whether a snapshot belongs to a group that has no record. It returns false if any record is unreadable, because that record
+// may be the group's. A group that is being created is never reported: its record is created before its snapshots' records, and is read
+// after them.
+func (all recordSet) lost(r *record.Record) bool {
 	if r.GroupSnapshot == "" || len(all.damaged) > 0 {
 		return false
 	}
@@ -42,15 +43,15 @@ func (all reading) lost(r *record.Record) bool {
 }
 
 // read reads the records of all kinds on a site.
-func (s *Server) read(ctx context.Context, site clustermap.Site) (reading, error) {
-	all := reading{involved: map[string]bool{}}
+func (s *Server) read(ctx context.Context, site clustermap.Site) (recordSet, error) {
+	all := recordSet{involved: map[string]bool{}}
 	for _, store := range []*record.Store{s.store(site), s.snapshots(site), s.groups(site)} {
 		keys, err := store.Keys(ctx)
 		if err != nil {
 			return all, err
 		}
 		records, err := store.ReadAll(ctx, keys, func(key string, err error) {
-			s.damaged(key, err)
+			s.logDamaged(key, err)
 			all.damaged = append(all.damaged, err.Error())
 		})
 		if err != nil {
@@ -58,9 +59,9 @@ func (s *Server) read(ctx context.Context, site clustermap.Site) (reading, error
 		}
 		for i, r := range records {
 			if r != nil {
-				all.list = append(all.list, kept{site, store, keys[i], r})
+				all.list = append(all.list, storedRecord{site, store, keys[i], r})
 				all.involved[r.Incarnation] = true
-				for _, old := range r.Abandoned { // whoever goes on with it removes what is left of them
+				for _, old := range r.Abandoned { // the call that resumes the record removes their remains
 					all.involved[old] = true
 				}
 			}
@@ -69,8 +70,7 @@ func (s *Server) read(ctx context.Context, site clustermap.Site) (reading, error
 	return all, nil
 }
 
-// eachSite runs fn for each cluster of the map, with the service's own credentials, and returns
-// in words what could not be reached.
+// eachSite calls fn for each cluster of the map, with the service's own credentials. It returns a message for each cluster that failed.
 func (s *Server) eachSite(ctx context.Context, fn func(clustermap.Site) error) (problems []string, err error) {
 	clusters, err := s.Clusters.Clusters()
 	if err != nil {
@@ -125,8 +125,8 @@ func (s *Server) Inventory(ctx context.Context) (volumeapi.Inventory, error) {
 	return found, err
 }
 
-// describe is a record in the words of the API. names are those of what there is, by handle.
-func (s *Server) describe(ctx context.Context, k kept, names map[string]string) (volumeapi.Record, error) {
+// describe converts a record to the API's type. The names parameter maps the handles of all records to their names.
+func (s *Server) describe(ctx context.Context, k storedRecord, names map[string]string) (volumeapi.Record, error) {
 	r := k.record
 	d := volumeapi.Record{
 		Kind: r.Kind, Driver: r.Driver, Cluster: k.site.Entry.ID, Name: r.Name, ID: r.Handle(k.site.Entry.ID).String(),
@@ -156,8 +156,8 @@ func (s *Server) describe(ctx context.Context, k kept, names map[string]string) 
 	return d, err
 }
 
-// work says what is under way for a record, nil for nothing.
-func (s *Server) work(ctx context.Context, k kept) (*volumeapi.Work, error) {
+// work returns the operation in progress for a record, or nil.
+func (s *Server) work(ctx context.Context, k storedRecord) (*volumeapi.Work, error) {
 	w := volumeapi.Work{}
 	switch r := k.record; {
 	case r.State == record.Deleting:
@@ -170,24 +170,23 @@ func (s *Server) work(ctx context.Context, k kept) (*volumeapi.Work, error) {
 			}
 		}
 	case r.Flatten:
-		w.What = "waits for a copy of its own (flatten)"
+		w.What = "waiting to be flattened"
 		if done, total := s.flattener.progress(k.key); total > 0 {
-			w.What = fmt.Sprintf("being given a copy of its own: %d %% done", done*100/total)
+			w.What = fmt.Sprintf("being flattened: %d %% done", done*100/total)
 		}
-		return &w, nil // without the lease
+		return &w, nil // flattening holds no lease
 	default:
 		return nil, nil //nolint:nilnil // nothing is under way
 	}
 	lease, err := k.store.Lease(ctx, k.key)
-	if errors.Is(err, fault.NotFound) { // done meanwhile
+	if errors.Is(err, fault.NotFound) { // finished meanwhile
 		return &w, nil
 	}
 	w.Holder, w.Touched = lease.Holder, lease.Changed.UTC()
 	return &w, err
 }
 
-// claimOf reads what the provisioner or the snapshotter added to the request
-// (--extra-create-metadata), nil without it.
+// claimOf returns the metadata that the provisioner or the snapshotter added to the request (--extra-create-metadata), or nil.
 func claimOf(r *record.Record) *volumeapi.Claim {
 	first := func(keys ...string) string {
 		for _, key := range keys {

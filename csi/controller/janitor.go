@@ -16,71 +16,69 @@ import (
 	"github.com/holdfast-storage/holdfast/pkg/storage"
 )
 
-// The janitor does in the background what no caller need wait for: it frees what deleted
-// volumes left, and finds clones for the flattener. All that it knows it can find out again
-// from the cluster, so a crash costs nothing but time. Of two controllers alive at once both may do the same
-// work; each step is one that Ceph lets only one of them do.
+// janitor does the background work that no caller needs to wait for: it frees the space of deleted volumes, and finds clones to flatten. It
+// can recover all its state from the cluster, so a crash costs only time. Two controllers may attempt the same work, because Ceph lets only
+// one of them complete each step.
 type janitor struct {
 	woken chan struct{}
 
 	mu    sync.Mutex
 	sites map[storage.ClusterID]*chores
 
-	strange map[storage.ClusterID]map[string]bool // incarnations seen in the trash that this process did not delete
-	coming  map[string]bool                       // chores that are asked for again after a pause
+	unknownTrash map[storage.ClusterID]map[string]bool // incarnations seen in the trash that this process did not delete
+	scheduled    map[string]bool                       // chores that are scheduled for a retry
 }
 
-// see notes an incarnation in the trash of a cluster; seen returns those noted by now, and forgets them.
-func (j *janitor) see(id storage.ClusterID, incarnation string) {
+// addUnknownTrash records an incarnation that is in a cluster's trash. takeUnknownTrash returns the recorded incarnations and clears them.
+func (j *janitor) addUnknownTrash(id storage.ClusterID, incarnation string) {
 	j.mu.Lock()
 	defer j.mu.Unlock()
-	if j.strange[id] == nil {
-		j.strange[id] = map[string]bool{}
+	if j.unknownTrash[id] == nil {
+		j.unknownTrash[id] = map[string]bool{}
 	}
-	j.strange[id][incarnation] = true
+	j.unknownTrash[id][incarnation] = true
 }
 
-func (j *janitor) seen(id storage.ClusterID) map[string]bool {
+func (j *janitor) takeUnknownTrash(id storage.ClusterID) map[string]bool {
 	j.mu.Lock()
 	defer j.mu.Unlock()
-	known := j.strange[id]
-	delete(j.strange, id)
+	known := j.unknownTrash[id]
+	delete(j.unknownTrash, id)
 	return known
 }
 
-// chores are what is to be done on one cluster.
+// chores are the pending work on one cluster.
 type chores struct {
 	site    clustermap.Site
 	reap    bool
 	deleted map[string]bool // incarnations that this process deleted
-	later   bool            // something is to be looked at again
-	failed  bool            // an earlier turn did, perhaps because its connection was cut off (record.Evict)
-	relieve []string        // handles of volumes that have too many snapshots for their clones
+	recheck bool            // something must be checked again
+	failed  bool            // an earlier run failed, perhaps because its connection was blocklisted (record.Evict)
+	relieve []string        // handles of volumes that have too many snapshots because of their clones
 
-	outlived map[string]creation // by incarnation
+	lateCreates map[string]creation // by incarnation
 }
 
 const (
-	// lookAgain is the pause before the janitor tries again what a client still holds.
-	lookAgain = 30 * time.Second
-	// lookAround is how often the janitor looks for what others left: other controllers, or people
-	// who removed a snapshot by hand.
-	lookAround = 10 * time.Minute
-	// choreLimit bounds one chore; what is cut off goes on at the next turn.
-	choreLimit = time.Hour
+	// choreRetryInterval is the pause before the janitor retries something that a client still uses.
+	choreRetryInterval = 30 * time.Second
+	// choreScanInterval is how often the janitor searches for pending work. Such work is left behind by other controllers, or arises when a
+	// snapshot is removed manually.
+	choreScanInterval = 10 * time.Minute
+	// choreTimeout bounds one chore. An interrupted chore resumes in the next run.
+	choreTimeout = time.Hour
 )
 
 func newJanitor() *janitor {
 	return &janitor{
 		woken: make(chan struct{}, 1), sites: map[storage.ClusterID]*chores{},
-		strange: map[storage.ClusterID]map[string]bool{}, coming: map[string]bool{},
+		unknownTrash: map[storage.ClusterID]map[string]bool{}, scheduled: map[string]bool{},
 	}
 }
 
-// wake asks for what deleted volumes left on the site to be freed, that of incarnations
-// among it.
+// wake schedules freeing the space of deleted volumes on the site. The incarnations parameter lists the volumes that this process deleted.
 func (j *janitor) wake(site clustermap.Site, incarnations ...string) {
-	j.note(site, func(c *chores) {
+	j.updateChores(site, func(c *chores) {
 		c.reap = true
 		for _, i := range incarnations {
 			c.deleted[i] = true
@@ -88,54 +86,56 @@ func (j *janitor) wake(site clustermap.Site, incarnations ...string) {
 	})
 }
 
-// relieve asks for the volumes made from snapshots of the one with this handle to be made
-// independent, so that snapshots that only they need can go.
-func (j *janitor) relieve(site clustermap.Site, handle string) {
-	j.note(site, func(c *chores) { c.relieve = append(c.relieve, handle) })
+// scheduleFlatten schedules flattening the clones of a volume's snapshots. Snapshots that exist only for those clones can then be removed.
+func (j *janitor) scheduleFlatten(site clustermap.Site, handle string) {
+	j.updateChores(site, func(c *chores) { c.relieve = append(c.relieve, handle) })
 }
 
-func (j *janitor) note(site clustermap.Site, change func(*chores)) {
+func (j *janitor) updateChores(site clustermap.Site, change func(*chores)) {
 	j.mu.Lock()
 	defer j.mu.Unlock()
 	c := j.sites[site.Entry.ID]
 	if c == nil {
-		c = &chores{deleted: map[string]bool{}, outlived: map[string]creation{}}
+		c = &chores{deleted: map[string]bool{}, lateCreates: map[string]creation{}}
 		j.sites[site.Entry.ID] = c
 	}
 	c.site = site
 	change(c)
-	rouse(j.woken)
+	wakeWorker(j.woken)
 }
 
-// rouse makes the one that waits for woken look once more, at the latest when it is done with what it is at.
-func rouse(woken chan<- struct{}) {
+// wakeWorker wakes the goroutine that waits on the channel. If the goroutine is busy, it receives the signal after finishing its current
+// work.
+func wakeWorker(woken chan<- struct{}) {
 	select {
 	case woken <- struct{}{}:
 	default:
 	}
 }
 
-// distrust notes that work on a site failed.
-func (j *janitor) distrust(site clustermap.Site) { j.note(site, func(c *chores) { c.failed = true }) }
+// markFailed records that work on a site failed.
+func (j *janitor) markFailed(site clustermap.Site) {
+	j.updateChores(site, func(c *chores) { c.failed = true })
+}
 
-// expect notes that a chore will be asked for again; false: that is noted already. begun ends it.
-func (j *janitor) expect(what string) bool {
+// markScheduled records that a chore is scheduled for a retry, and returns false if it already is. clearScheduled removes the mark.
+func (j *janitor) markScheduled(what string) bool {
 	j.mu.Lock()
 	defer j.mu.Unlock()
-	if j.coming[what] {
+	if j.scheduled[what] {
 		return false
 	}
-	j.coming[what] = true
+	j.scheduled[what] = true
 	return true
 }
 
-func (j *janitor) begun(what string) {
+func (j *janitor) clearScheduled(what string) {
 	j.mu.Lock()
 	defer j.mu.Unlock()
-	delete(j.coming, what)
+	delete(j.scheduled, what)
 }
 
-// take returns all chores and forgets them.
+// take returns all chores and clears them.
 func (j *janitor) take() []*chores {
 	j.mu.Lock()
 	defer j.mu.Unlock()
@@ -147,112 +147,114 @@ func (j *janitor) take() []*chores {
 	return all
 }
 
-// Clean does the background work until ctx ends, beginning with what earlier processes
-// left on the clusters of which the service has credentials of its own.
+// Clean does the background work until ctx is done. It starts with the work that earlier processes left, on the clusters for which the
+// service has its own credentials.
 func (s *Server) Clean(ctx context.Context) error {
 	group, ctx := errgroup.WithContext(ctx)
 	group.Go(func() error { return s.flattenClones(ctx) })
-	group.Go(func() error { return s.keepTidy(ctx) })
+	group.Go(func() error { return s.runJanitor(ctx) })
 	return group.Wait()
 }
 
-func (s *Server) keepTidy(ctx context.Context) error {
-	s.inherited(ctx)
-	ticker := time.NewTicker(lookAround)
+func (s *Server) runJanitor(ctx context.Context) error {
+	s.findLeftoverChores(ctx)
+	ticker := time.NewTicker(choreScanInterval)
 	defer ticker.Stop()
 	for {
 		select {
 		case <-ctx.Done():
 			return nil
 		case <-ticker.C:
-			s.inherited(ctx)
+			s.findLeftoverChores(ctx)
 		case <-s.janitor.woken:
 			s.tidy(ctx)
 		}
 	}
 }
 
-// tidy does the background work that there is now, but for flattenings.
+// tidy does the pending background work, except flattening.
 func (s *Server) tidy(ctx context.Context) {
 	for _, c := range s.janitor.take() {
 		s.clean(ctx, c)
 	}
 }
 
-// inherited finds the chores that earlier processes left.
-func (s *Server) inherited(ctx context.Context) {
+// findLeftoverChores finds the chores that earlier processes left.
+func (s *Server) findLeftoverChores(ctx context.Context) {
 	clusters, err := s.Clusters.Clusters()
 	if err != nil {
-		s.Log.Error("background work cannot begin", obs.KeyError, err)
+		s.Log.Error("background work cannot start", obs.KeyError, err)
 		return
 	}
 	for _, cluster := range clusters {
 		site, err := s.connect(ctx, cluster.ID, nil)
 		if err != nil {
-			s.Log.Warn("what earlier processes left on the cluster waits for the next deletion there", "cluster", cluster.ID, obs.KeyError, err)
+			s.Log.Warn("leftovers of earlier controller processes will be cleaned up at the next deletion in this cluster", "cluster", cluster.ID,
+				obs.KeyError, err)
 			continue
 		}
 		s.janitor.wake(site)
-		keys, err := s.volumesThat(ctx, site, func(r *record.Record) bool { return r.Flatten && r.State == record.Ready })
+		keys, err := s.filterVolumes(ctx, site, func(r *record.Record) bool { return r.Flatten && r.State == record.Ready })
 		if err != nil && ctx.Err() == nil {
-			s.Log.Warn("clones to be flattened cannot be looked for", "cluster", cluster.ID, obs.KeyError, err)
+			s.Log.Warn("cannot list the clones that need flattening", "cluster", cluster.ID, obs.KeyError, err)
 		}
 		for _, key := range keys {
-			s.flattener.ask(site, key)
+			s.flattener.enqueue(site, key)
 		}
 	}
 }
 
-// anew is a site by the service's own credentials, if it has any there: the connection that work was asked for with may have been cut off
-// meanwhile (record.Evict).
-func (s *Server) anew(ctx context.Context, site clustermap.Site) clustermap.Site {
+// reconnect reconnects to a site with the service's own credentials, if it has any. The connection of the original call may have been
+// blocklisted since (record.Evict).
+func (s *Server) reconnect(ctx context.Context, site clustermap.Site) clustermap.Site {
 	if own, err := s.connect(ctx, site.Entry.ID, nil); err == nil {
 		return own
 	}
 	return site
 }
 
-// clean does the chores of one cluster, one after the other: it must not starve callers.
+// clean does the chores of one cluster one at a time, so that it does not starve CSI calls.
 func (s *Server) clean(ctx context.Context, c *chores) {
 	if c.failed {
-		c.site = s.anew(ctx, c.site)
+		c.site = s.reconnect(ctx, c.site)
 	}
-	for _, o := range c.outlived {
-		s.chore(ctx, s.takeBack(ctx, c.site, o), "take back what was made without a lease", o.record.Name)
+	for _, o := range c.lateCreates {
+		s.logChoreError(ctx, s.rollBack(ctx, c.site, o), "roll back a create operation that lost its lease", o.record.Name)
 	}
 	for _, handle := range c.relieve {
-		keys, err := s.madeFrom(ctx, c.site, handle)
-		s.chore(ctx, err, "look for clones", handle)
+		keys, err := s.clonesOf(ctx, c.site, handle)
+		s.logChoreError(ctx, err, "list clones", handle)
 		for _, key := range keys {
-			s.flattener.ask(c.site, key)
+			s.flattener.enqueue(c.site, key)
 		}
 	}
 	if !c.reap {
 		return
 	}
-	bounded, cancel := context.WithTimeout(ctx, choreLimit)
+	bounded, cancel := context.WithTimeout(ctx, choreTimeout)
 	defer cancel()
 	more, err := s.Backend.Reap(bounded, c.site, s.deleted(c))
-	s.chore(ctx, err, "free what was deleted", string(c.site.Entry.ID))
-	if (more || c.later || err != nil) && ctx.Err() == nil {
+	s.logChoreError(ctx, err, "free the space of deleted volumes", string(c.site.Entry.ID))
+	if (more || c.recheck || err != nil) && ctx.Err() == nil {
 		s.retryOnce(c.site, err, "reap", func() { s.janitor.wake(c.site) })
 	}
 }
 
-// deleted returns a function that tells whether the volume of an incarnation was deleted: by
-// this process, or by another, which left no record of it. While there is a record the image may be
-// on its way into the trash this moment, and librbd does not bear that it is removed then; so
-// what is not this process's own is judged by records that are read after it was first seen.
+// deleted returns a function that reports whether the volume with a given incarnation was deleted, by this process or by another.
+//
+// While a record exists, its image may be moving to the trash, and librbd fails if the image is removed during the move. So when the
+// function finds an image that another process deleted, it waits for the next listing of the records. The image counts as deleted only if
+// its record is missing from that listing.
 func (s *Server) deleted(c *chores) func(context.Context, string) (bool, error) {
-	known := s.janitor.seen(c.site.Entry.ID)
+	known := s.janitor.takeUnknownTrash(c.site.Entry.ID)
 	var recorded map[string]bool
 	return func(ctx context.Context, incarnation string) (bool, error) {
 		if c.deleted[incarnation] {
 			return true, nil
 		}
 		if !known[incarnation] {
-			s.janitor.see(c.site.Entry.ID, incarnation)
-			c.later = true
+			s.janitor.addUnknownTrash(c.site.Entry.ID, incarnation)
+			c.recheck = true
 			return false, nil
 		}
 		if recorded == nil {
@@ -265,37 +267,37 @@ func (s *Server) deleted(c *chores) func(context.Context, string) (bool, error) 
 	}
 }
 
-// retry asks for a chore again after the pause; err is what it failed with, if it did.
-func (s *Server) retry(site clustermap.Site, err error, ask func()) {
+// retry schedules a chore again after the pause. err is the chore's error, if it failed.
+func (s *Server) retry(site clustermap.Site, err error, query func()) {
 	time.AfterFunc(s.LookAgain, func() {
 		if err != nil {
-			s.janitor.distrust(site)
+			s.janitor.markFailed(site)
 		}
-		ask()
+		query()
 	})
 }
 
-// retryOnce is retry for what may be asked for by others meanwhile: without it, each time that failed would go on
-// failing beside the others.
-func (s *Server) retryOnce(site clustermap.Site, err error, what string, ask func()) {
+// retryOnce is like retry, but for a chore that other callers may also schedule. It keeps only one retry pending, because every failure
+// would otherwise start its own endless series of retries.
+func (s *Server) retryOnce(site clustermap.Site, err error, what string, query func()) {
 	what = string(site.Entry.ID) + " " + what
-	if !s.janitor.expect(what) {
+	if !s.janitor.markScheduled(what) {
 		return
 	}
 	s.retry(site, err, func() {
-		s.janitor.begun(what)
-		ask()
+		s.janitor.clearScheduled(what)
+		query()
 	})
 }
 
-func (s *Server) chore(ctx context.Context, err error, what, of string) {
+func (s *Server) logChoreError(ctx context.Context, err error, what, of string) {
 	if err != nil && ctx.Err() == nil {
-		s.Log.Warn("background work failed; it is tried again", obs.KeyDriver, s.Backend.Driver(), "work", what, "of", of, obs.KeyError, err)
+		s.Log.Warn("background work failed and will be retried", obs.KeyDriver, s.Backend.Driver(), "work", what, "of", of, obs.KeyError, err)
 	}
 }
 
-// incarnations returns those of all volumes that have a record, whatever entry of the cluster map
-// they belong to. A record that cannot be read is an error: it may be of any of them.
+// incarnations returns the incarnations of all volumes that have a record, under any entry of the cluster map. An unreadable record is an
+// error, because it could belong to any incarnation.
 func (s *Server) incarnations(ctx context.Context, site clustermap.Site) (map[string]bool, error) {
 	store := s.store(site)
 	keys, err := store.Keys(ctx)

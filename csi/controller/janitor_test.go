@@ -6,17 +6,17 @@ import (
 	"sync"
 	"sync/atomic"
 	"testing"
-	"testing/synctest"
 	"time"
 
 	"github.com/holdfast-storage/holdfast/pkg/ceph/cephtest"
 	"github.com/holdfast-storage/holdfast/pkg/fault"
 	"github.com/holdfast-storage/holdfast/pkg/storage"
+	"github.com/holdfast-storage/holdfast/tests/bubble"
 )
 
 // A flattening may take an hour, and there may be many.
 func TestDeletedVolumesAreFreedWhileACloneIsFlattened(t *testing.T) {
-	synctest.Test(t, func(t *testing.T) {
+	bubble.Test(t, func(t *testing.T) {
 		b := newBench(t, storage.RBD, cephtest.NewFake())
 		b.chain(t)
 		id := b.make(t, "deleted").GetVolumeId()
@@ -41,9 +41,9 @@ func TestDeletedVolumesAreFreedWhileACloneIsFlattened(t *testing.T) {
 	})
 }
 
-// Clones that are to be flattened are looked for every ten minutes, and one that fails is tried again after a pause.
+// The janitor searches for clones to flatten every ten minutes, and retries a failed one after a pause.
 func TestAFlatteningThatFailsDoesNotMultiply(t *testing.T) {
-	synctest.Test(t, func(t *testing.T) {
+	bubble.Test(t, func(t *testing.T) {
 		b := newBench(t, storage.RBD, cephtest.NewFake())
 		b.LookAgain = time.Minute
 		b.chain(t)

@@ -14,8 +14,8 @@ import (
 	"github.com/holdfast-storage/holdfast/pkg/storage"
 )
 
-// The manager is asked late, by a controller that stood still while another one finished the volume, expanded it,
-// and had it used: Ceph would set quota, mode and owner anew.
+// A stalled controller sends its request to the manager late, after another controller finished and expanded the volume and a pod used it.
+// Ceph would reset the quota, mode and owner.
 func TestALateCreationChangesNothingOfAVolumeThatAnotherFinished(t *testing.T) {
 	b := newBench(t, storage.CephFS, cephtest.NewFake())
 	request := b.request("v", storage.GiB)
@@ -39,7 +39,7 @@ func TestALateExpansionDoesNotTakeBackALargerOne(t *testing.T) {
 	})
 }
 
-// The volume was there before: whatever its record looks like afterwards, it is nothing that a call left behind.
+// The volume existed before the call, so it is not a leftover of the call, whatever state its record is in.
 func TestAFailedExpansionTakesNoVolumeBack(t *testing.T) {
 	b := newBench(t, storage.CephFS, cephtest.NewFake())
 	id := b.make(t, "v").GetVolumeId()
@@ -52,7 +52,7 @@ func TestAFailedExpansionTakesNoVolumeBack(t *testing.T) {
 	if err := b.expand(t, id, 2*storage.GiB); err == nil {
 		t.Fatal("the expansion worked")
 	}
-	b.Tidy(t.Context()) // a look that fails: the next one goes by the cluster map as it is then
+	b.Tidy(t.Context()) // this check fails; the next one uses the changed cluster map
 	write(t, b.config, `[{"clusterID":"`+cluster+`","monitors":["127.0.0.1:1"],"radosNamespace":"elsewhere"}]`)
 	b.fake.Hook(nil)
 	for range 10 {
@@ -78,9 +78,9 @@ func (b *bench) grow(t *testing.T, id string, to storage.Bytes) {
 	b.must(t, b.expand(t, id, to))
 }
 
-// standStill makes call stand still before the operation for longer than its lease, while another controller does
-// its work on the volume whose id it returns, and a pod changes the mode of its root. What call does then must change
-// neither that nor the quota.
+// standStill runs call, and stalls it before the given operation until its lease expires. During the stall, it runs work on another
+// controller, and changes the mode of the resulting volume's root as a pod might. It then checks that the resumed call changes neither the
+// mode nor the quota.
 func (b *bench) standStill(t *testing.T, before string, work func(*bench) string, call func()) {
 	t.Helper()
 	var id string

@@ -17,12 +17,11 @@ import (
 	"github.com/holdfast-storage/holdfast/pkg/storage"
 )
 
-// tokenPattern is <cluster>/<name hash>: where the next page begins.
+// tokenPattern matches <cluster>/<name hash>, the start of the next page.
 var tokenPattern = regexp.MustCompile(`^([A-Za-z0-9_-]{1,40})/([0-9a-f]{32})$`)
 
-// ListVolumes lists the volumes of all clusters in the map, in the order of cluster
-// and name hash, with the service's own credentials. A volume made or deleted between
-// two pages may or may not be seen; all others are, once.
+// ListVolumes lists the volumes of all clusters in the map, ordered by cluster and name hash, with the service's own credentials. A volume
+// that is created or deleted between two pages may be missed. Every other volume is listed exactly once.
 func (s *Server) ListVolumes(ctx context.Context, request *csi.ListVolumesRequest) (*csi.ListVolumesResponse, error) {
 	entries, next, err := list(ctx, s, request.GetMaxEntries(), request.GetStartingToken(), s.store, s.entries)
 	if err != nil {
@@ -31,8 +30,7 @@ func (s *Server) ListVolumes(ctx context.Context, request *csi.ListVolumesReques
 	return &csi.ListVolumesResponse{Entries: entries, NextToken: next}, nil
 }
 
-// maxPage is how many entries one answer holds at most, whatever is asked for: gRPC
-// clients take 4 MiB, and an entry has up to 2 KiB.
+// maxPage is the maximum number of entries in one response. gRPC clients accept 4 MiB, and an entry takes up to 2 KiB.
 const maxPage = 1000
 
 // batch is how many records are read at a time.
@@ -40,16 +38,16 @@ const batch = 256
 
 // pager collects the entries of one page.
 type pager[E any] struct {
-	server  *Server
-	store   func(clustermap.Site) *record.Store
-	convert func(context.Context, clustermap.Site, []*record.Record) []E // not every record has an entry
-	room    int
-	entries []E
-	next    string
+	server    *Server
+	store     func(clustermap.Site) *record.Store
+	convert   func(context.Context, clustermap.Site, []*record.Record) []E // not every record has an entry
+	remaining int
+	entries   []E
+	next      string
 }
 
-// list returns a page of at most `most` entries (0: as many as there may be) from token on,
-// and the token of the next one.
+// list returns the page that starts at token, and the token of the next page. The page has at most the given number of entries, or maxPage
+// if that number is 0.
 func list[E any](ctx context.Context, s *Server, most int32, token string, store func(clustermap.Site) *record.Store,
 	convert func(context.Context, clustermap.Site, []*record.Record) []E,
 ) ([]E, string, error) {
@@ -60,7 +58,7 @@ func list[E any](ctx context.Context, s *Server, most int32, token string, store
 	if token != "" {
 		parts := tokenPattern.FindStringSubmatch(token)
 		if parts == nil {
-			return nil, "", fault.New(fault.Token, "starting_token %q was not given out by this service", token)
+			return nil, "", fault.New(fault.Token, "starting_token %q was not issued by this service", token)
 		}
 		fromCluster, fromKey = parts[1], parts[2]
 	}
@@ -68,9 +66,9 @@ func list[E any](ctx context.Context, s *Server, most int32, token string, store
 	if err != nil {
 		return nil, "", err
 	}
-	p := pager[E]{server: s, store: store, convert: convert, room: int(most)}
-	if p.room == 0 || p.room > maxPage {
-		p.room = maxPage
+	p := pager[E]{server: s, store: store, convert: convert, remaining: int(most)}
+	if p.remaining == 0 || p.remaining > maxPage {
+		p.remaining = maxPage
 	}
 	for _, c := range clusters {
 		if string(c.ID) < fromCluster || p.next != "" {
@@ -87,7 +85,7 @@ func list[E any](ctx context.Context, s *Server, most int32, token string, store
 	return p.entries, p.next, nil
 }
 
-// add adds a cluster's entries from key `from` on to the page.
+// add appends a cluster's entries to the page, starting at the given key.
 func (p *pager[E]) add(ctx context.Context, id storage.ClusterID, from string) error {
 	site, err := p.server.connect(ctx, id, nil)
 	if err != nil {
@@ -101,12 +99,12 @@ func (p *pager[E]) add(ctx context.Context, id storage.ClusterID, from string) e
 	start, _ := slices.BinarySearch(keys, from)
 	keys = keys[start:]
 	for len(keys) > 0 {
-		if len(p.entries) >= p.room {
+		if len(p.entries) >= p.remaining {
 			p.next = string(id) + "/" + keys[0]
 			return nil
 		}
-		n := min(len(keys), batch, p.room-len(p.entries))
-		records, err := store.ReadAll(ctx, keys[:n], p.server.damaged)
+		n := min(len(keys), batch, p.remaining-len(p.entries))
+		records, err := store.ReadAll(ctx, keys[:n], p.server.logDamaged)
 		if err != nil {
 			return err
 		}
@@ -116,20 +114,19 @@ func (p *pager[E]) add(ctx context.Context, id storage.ClusterID, from string) e
 	return nil
 }
 
-// damaged tells the log of a record that cannot be read, and is passed over.
-func (s *Server) damaged(key string, err error) {
-	s.Log.Error("record passed over", obs.KeyDriver, s.Backend.Driver(), "key", key, obs.KeyError, err)
+// logDamaged logs a record that is skipped because it cannot be read.
+func (s *Server) logDamaged(key string, err error) {
+	s.Log.Error("record skipped", obs.KeyDriver, s.Backend.Driver(), "key", key, obs.KeyError, err)
 }
 
-// entries turns records into entries; those of volumes not yet made, or of another
-// entry of the cluster map, are passed over.
+// entries converts records to list entries. It skips volumes that are being created, or that belong to another entry of the cluster map.
 func (s *Server) entries(ctx context.Context, site clustermap.Site, records []*record.Record) []*csi.ListVolumesResponse_Entry {
-	made := slices.DeleteFunc(slices.Clone(records), func(r *record.Record) bool {
+	created := slices.DeleteFunc(slices.Clone(records), func(r *record.Record) bool {
 		return r == nil || r.State == record.Creating || !ofCluster(r, site.Entry.ID)
 	})
-	conditions := s.present(ctx, site, made)
-	entries := make([]*csi.ListVolumesResponse_Entry, len(made))
-	for i, r := range made {
+	conditions := s.present(ctx, site, created)
+	entries := make([]*csi.ListVolumesResponse_Entry, len(created))
+	for i, r := range created {
 		entries[i] = &csi.ListVolumesResponse_Entry{
 			Volume: volumeOf(r, site.Entry.ID),
 			Status: &csi.ListVolumesResponse_VolumeStatus{PublishedNodeIds: publishedNodes(r), VolumeCondition: withFences(r, conditions[i])},
@@ -138,21 +135,23 @@ func (s *Server) entries(ctx context.Context, site clustermap.Site, records []*r
 	return entries
 }
 
-// present looks whether the volumes are there, a listing for many. What could not be
-// looked at is not called well.
+// present checks whether the volumes exist, using a single listing for many volumes. A volume that could not be checked is reported as
+// abnormal.
 func (s *Server) present(ctx context.Context, site clustermap.Site, records []*record.Record) []*csi.VolumeCondition {
 	conditions := make([]*csi.VolumeCondition, len(records))
-	there := s.Backend.Present(ctx, site, records)
+	existing := s.Backend.Present(ctx, site, records)
 	for i, r := range records {
 		switch {
 		case r.State == record.Deleting:
 			conditions[i] = &csi.VolumeCondition{Abnormal: true, Message: "the volume is being deleted"}
-		case errors.Is(there[i], record.ErrMissing):
-			conditions[i] = &csi.VolumeCondition{Abnormal: true, Message: fmt.Sprintf("%s is missing: it was removed behind Holdfast's back", r.BackendName())}
-		case there[i] != nil:
-			conditions[i] = &csi.VolumeCondition{Abnormal: true, Message: "unknown: " + there[i].Error()}
+		case errors.Is(existing[i], record.ErrMissing):
+			conditions[i] = &csi.VolumeCondition{
+				Abnormal: true, Message: fmt.Sprintf("%s is missing: it was removed outside of Holdfast", r.BackendName()),
+			}
+		case existing[i] != nil:
+			conditions[i] = &csi.VolumeCondition{Abnormal: true, Message: "unknown: " + existing[i].Error()}
 		default:
-			conditions[i] = &csi.VolumeCondition{Message: "the volume is there"}
+			conditions[i] = &csi.VolumeCondition{Message: "the volume exists"}
 		}
 	}
 	return conditions
@@ -166,7 +165,7 @@ func publishedNodes(r *record.Record) []string {
 	return nodes
 }
 
-// condition is a volume's condition by its record and by what the backend sees.
+// condition returns a volume's condition, from its record and from the backend.
 func (s *Server) condition(ctx context.Context, site clustermap.Site, r *record.Record) (*csi.VolumeCondition, error) {
 	if r.State == record.Deleting {
 		return &csi.VolumeCondition{Abnormal: true, Message: "the volume is being deleted"}, nil
@@ -179,7 +178,9 @@ func (s *Server) condition(ctx context.Context, site clustermap.Site, r *record.
 }
 
 // ControllerGetVolume returns one volume with its condition and nodes.
-func (s *Server) ControllerGetVolume(ctx context.Context, request *csi.ControllerGetVolumeRequest) (*csi.ControllerGetVolumeResponse, error) {
+func (s *Server) ControllerGetVolume(
+	ctx context.Context, request *csi.ControllerGetVolumeRequest,
+) (*csi.ControllerGetVolumeResponse, error) {
 	h, err := s.handle(request.GetVolumeId())
 	if err != nil {
 		return nil, err
@@ -198,11 +199,11 @@ func (s *Server) ControllerGetVolume(ctx context.Context, request *csi.Controlle
 	}, nil
 }
 
-// GetCapacity tells what can still be provisioned with the given parameters.
+// GetCapacity returns how much can still be provisioned with the given parameters.
 func (s *Server) GetCapacity(ctx context.Context, request *csi.GetCapacityRequest) (*csi.GetCapacityResponse, error) {
 	if len(request.GetVolumeCapabilities()) > 0 {
 		if _, err := checkCapabilities(s.Backend.Driver(), request.GetVolumeCapabilities()); err != nil {
-			return &csi.GetCapacityResponse{}, nil // none of it can be provisioned
+			return &csi.GetCapacityResponse{}, nil // no capacity for unsupported capabilities
 		}
 	}
 	parameters, _ := splitParameters(request.GetParameters())

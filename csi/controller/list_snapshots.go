@@ -11,8 +11,8 @@ import (
 	"github.com/holdfast-storage/holdfast/pkg/fault"
 )
 
-// ListSnapshots lists the snapshots of all clusters as ListVolumes does volumes, those of
-// one volume, or one by its id. An id that names nothing gives an empty list.
+// ListSnapshots lists the snapshots of all clusters, like ListVolumes. The request can limit the list to one volume's snapshots, or to one
+// snapshot ID. An unknown ID gives an empty list.
 func (s *Server) ListSnapshots(ctx context.Context, request *csi.ListSnapshotsRequest) (*csi.ListSnapshotsResponse, error) {
 	if id := request.GetSnapshotId(); id != "" {
 		return s.listOne(ctx, id, request)
@@ -52,16 +52,16 @@ func (s *Server) listOne(ctx context.Context, id string, request *csi.ListSnapsh
 	return &csi.ListSnapshotsResponse{Entries: []*csi.ListSnapshotsResponse_Entry{{Snapshot: snapshotOf(r, h.Cluster)}}}, nil
 }
 
-// madeFrom returns the keys of the volumes that share data with snapshots of the volume with
+// clonesOf returns the keys of the volumes that share data with snapshots of the volume with
 // this handle.
-func (s *Server) madeFrom(ctx context.Context, site clustermap.Site, volume string) ([]string, error) {
-	return s.volumesThat(ctx, site, func(r *record.Record) bool {
+func (s *Server) clonesOf(ctx context.Context, site clustermap.Site, volume string) ([]string, error) {
+	return s.filterVolumes(ctx, site, func(r *record.Record) bool {
 		return r.State == record.Ready && r.Depth > 0 && r.Encryption == nil && r.Origin != nil && r.Origin.Volume == volume
 	})
 }
 
-// volumesThat returns the keys of the volumes of which want is true.
-func (s *Server) volumesThat(ctx context.Context, site clustermap.Site, want func(*record.Record) bool) ([]string, error) {
+// filterVolumes returns the keys of the volumes for which want returns true.
+func (s *Server) filterVolumes(ctx context.Context, site clustermap.Site, want func(*record.Record) bool) ([]string, error) {
 	store := s.store(site)
 	keys, err := store.Keys(ctx)
 	if err != nil {
@@ -70,7 +70,7 @@ func (s *Server) volumesThat(ctx context.Context, site clustermap.Site, want fun
 	var found []string
 	for len(keys) > 0 {
 		n := min(len(keys), batch)
-		records, err := store.ReadAll(ctx, keys[:n], s.damaged)
+		records, err := store.ReadAll(ctx, keys[:n], s.logDamaged)
 		if err != nil {
 			return nil, err
 		}

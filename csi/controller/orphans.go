@@ -21,32 +21,29 @@ import (
 	"github.com/holdfast-storage/holdfast/pkg/storage"
 )
 
-// An orphan is a thing on the cluster that no record knows, or a record of a thing that is gone or
-// that nobody finishes.
+// An orphan is an image, subvolume or snapshot without a record. A record is an orphan too if its object is gone or its operation was
+// abandoned.
 //
-// Why a create under way is never taken for one: its record is made before anything that it
-// describes and removed after all of it, and the name of what it describes is random and never used
-// again. A search lists the things first and reads the records after that. What was seen then
-// and has no record now had lost it, or never had one, and no create can give it one any more. A
-// deletion does not rely on an earlier search: it lists and reads again, in that order. What a
-// controller makes after it lost its lease, its record gone, is an orphan indeed.
+// A creation in progress is never mistaken for an orphan. A record is created before its objects and removed after them, and object names
+// are random and never reused. A search lists the objects first and reads the records afterwards, so an object that has no record at that
+// point can never get one. A deletion does not rely on an earlier search, but repeats both steps in the same order. If a controller creates
+// an object after losing its lease and its record, that object is a true orphan.
 //
-// A record that cannot be read may be that of anything, so while there is one nothing is deleted but
-// what has a record itself.
+// An unreadable record could belong to any object. While such a record exists, objects without a record are not deleted.
 
-// settled is how long nobody must have worked on a record, or an image must have been in the trash,
-// for it to count: callers come back, and background work takes its time.
-const settled = 10 * time.Minute
+// orphanMinAge is how long a record must be idle, or an image must be in the trash, to count as an orphan. Callers retry, and background
+// work takes time.
+const orphanMinAge = 10 * time.Minute
 
-// orphan is one that was found, with what its deletion needs.
+// orphan describes an orphan that a search found, with the information needed to delete it.
 type orphan struct {
 	volumeapi.Orphan
 	site    clustermap.Site
 	holding *record.Holding
-	kept    *kept
+	kept    *storedRecord
 }
 
-// Orphans looks for orphans on every cluster of the map.
+// Orphans searches every cluster of the map for orphans.
 func (s *Server) Orphans(ctx context.Context) (volumeapi.Orphans, error) {
 	var found volumeapi.Orphans
 	list, problems, err := s.search(ctx)
@@ -60,7 +57,7 @@ func (s *Server) Orphans(ctx context.Context) (volumeapi.Orphans, error) {
 	return found, err
 }
 
-// DeleteOrphans deletes those of ids that are orphans of this driver still.
+// DeleteOrphans deletes each object in ids that is still an orphan of this driver.
 func (s *Server) DeleteOrphans(ctx context.Context, ids []string) ([]volumeapi.Deletion, error) {
 	var done []volumeapi.Deletion
 	mine := slices.DeleteFunc(slices.Clone(ids), func(id string) bool { return !strings.HasPrefix(id, string(s.Backend.Driver())+"/") })
@@ -74,7 +71,7 @@ func (s *Server) DeleteOrphans(ctx context.Context, ids []string) ([]volumeapi.D
 	slices.SortStableFunc(list, func(a, b orphan) int { return order(a) - order(b) })
 	for _, id := range mine {
 		if !slices.ContainsFunc(list, func(o orphan) bool { return o.ID == id }) {
-			done = append(done, volumeapi.Deletion{ID: id, Error: "it is no orphan any more, or gone"})
+			done = append(done, volumeapi.Deletion{ID: id, Error: "it is no longer an orphan, or no longer exists"})
 		}
 	}
 	for _, o := range list {
@@ -93,7 +90,7 @@ func (s *Server) DeleteOrphans(ctx context.Context, ids []string) ([]volumeapi.D
 	return done, nil
 }
 
-// recount takes what was deleted out of the last count.
+// recount removes the deleted orphans from the last count.
 func (s *Server) recount(list []orphan, done []volumeapi.Deletion) {
 	var left []volumeapi.Orphan
 	for _, o := range list {
@@ -104,7 +101,7 @@ func (s *Server) recount(list []orphan, done []volumeapi.Deletion) {
 	s.count(left)
 }
 
-// order puts snapshots before what they are of.
+// order sorts snapshots before their volumes.
 func order(o orphan) int {
 	if o.Kind == volumeapi.OrphanSnapshot {
 		return 0
@@ -112,15 +109,15 @@ func order(o orphan) int {
 	return 1
 }
 
-// survey is what was found on one site.
+// survey is the result of searching one site.
 type survey struct {
 	site     clustermap.Site
 	fsid     string
 	holdings record.Holdings
-	records  reading
+	records  recordSet
 }
 
-// search looks for orphans and says what it could not look at.
+// search finds the orphans. The problems result lists the parts of the clusters that could not be read.
 func (s *Server) search(ctx context.Context) (list []orphan, problems []string, err error) {
 	var surveys []*survey
 	problems, err = s.eachSite(ctx, func(site clustermap.Site) (err error) {
@@ -135,7 +132,7 @@ func (s *Server) search(ctx context.Context) (list []orphan, problems []string, 
 	if err != nil {
 		return nil, nil, err
 	}
-	for _, v := range surveys { // after all holdings: see above
+	for _, v := range surveys { // only after all holdings are listed; see the top of this file
 		if v.records, err = s.read(ctx, v.site); err != nil {
 			return nil, nil, err
 		}
@@ -146,11 +143,11 @@ func (s *Server) search(ctx context.Context) (list []orphan, problems []string, 
 		maps.Copy(v.records.involved, earlier.involved)
 		problems = append(append(problems, v.records.damaged...), earlier.damaged...)
 		for _, what := range v.holdings.Refused {
-			problems = append(problems, fmt.Sprintf("%s: cluster %s: no right to look into %s", s.Backend.Driver(), v.site.Entry.ID, what))
+			problems = append(problems, fmt.Sprintf("%s: cluster %s: no permission to read %s", s.Backend.Driver(), v.site.Entry.ID, what))
 		}
 	}
 	for _, v := range surveys {
-		unknown, err := s.unknown(ctx, v, surveys, problems)
+		unknown, err := s.unrecordedOrphans(ctx, v, surveys, problems)
 		if err != nil {
 			return nil, nil, err
 		}
@@ -161,23 +158,23 @@ func (s *Server) search(ctx context.Context) (list []orphan, problems []string, 
 		list = append(append(list, unknown...), stale...)
 	}
 	slices.SortFunc(list, func(a, b orphan) int { return strings.Compare(a.ID, b.ID) })
-	// Two entries of the cluster map may lead to one cluster.
+	// Two entries of the cluster map may refer to the same cluster.
 	return slices.CompactFunc(list, func(a, b orphan) bool { return a.ID == b.ID }), problems, nil
 }
 
-// readEarlier reads the records of before the site's entry in the cluster map got a RADOS namespace. RBD's images are in that namespace, too;
-// CephFS's subvolumes have stayed where they were, and would all look as if nobody knew them.
-func (s *Server) readEarlier(ctx context.Context, site clustermap.Site) (reading, error) {
+// readEarlier reads the records that were written before the site's cluster map entry was given a RADOS namespace. RBD images moved to that
+// namespace with their records, but CephFS subvolumes did not, and would all look like orphans.
+func (s *Server) readEarlier(ctx context.Context, site clustermap.Site) (recordSet, error) {
 	if s.Backend.Driver() != storage.CephFS || site.Entry.RadosNamespace == "" {
-		return reading{}, nil
+		return recordSet{}, nil
 	}
 	site.Entry.RadosNamespace = ""
 	return s.read(ctx, site)
 }
 
-// unknown are the holdings of one survey that no record of any knows: entries of the cluster map that
-// lead to one cluster may keep their records apart, and subvolumes in one group.
-func (s *Server) unknown(ctx context.Context, v *survey, surveys []*survey, problems []string) ([]orphan, error) {
+// unrecordedOrphans returns the objects in survey v that have no record in any survey. All surveys are checked because two cluster map
+// entries for the same cluster may share a subvolume group but keep separate records.
+func (s *Server) unrecordedOrphans(ctx context.Context, v *survey, surveys []*survey, problems []string) ([]orphan, error) {
 	known := func(incarnation string) bool {
 		return slices.ContainsFunc(surveys, func(o *survey) bool { return o.fsid == v.fsid && o.records.involved[incarnation] })
 	}
@@ -186,9 +183,9 @@ func (s *Server) unknown(ctx context.Context, v *survey, surveys []*survey, prob
 	for i := range v.holdings.List {
 		h := &v.holdings.List[i]
 		if known(h.Incarnation) || h.Kind == record.HoldingVolume && h.Kept {
-			continue // or a tombstone: the janitor frees it with its last snapshot
+			continue // the janitor frees a tombstone together with its last snapshot
 		}
-		if h.Kind == record.HoldingTrash && s.Now().Sub(h.Since) < settled {
+		if h.Kind == record.HoldingTrash && s.Now().Sub(h.Since) < orphanMinAge {
 			continue // it is being freed
 		}
 		if err := s.Backend.Look(ctx, v.site, h); err != nil {
@@ -199,26 +196,26 @@ func (s *Server) unknown(ctx context.Context, v *survey, surveys []*survey, prob
 		}
 		if users == nil {
 			var err error
-			if users, err = noted(ctx, v.site.Cluster); err != nil {
+			if users, err = claimingNodes(ctx, v.site.Cluster); err != nil {
 				return nil, err
 			}
 		}
 		o := s.orphanOf(v, h)
 		switch node := users[h.Incarnation]; {
 		case len(problems) > 0:
-			o.Kept = "not everything could be looked at, and a record of it may be there: " + problems[0]
+			o.Kept = "it may still have a record, because the search was incomplete: " + problems[0]
 		case len(h.Clients) > 0:
 			o.Kept = "clients have it open: " + strings.Join(h.Clients, ", ")
 		case node != "":
-			o.Kept = "node " + node + " says that it has it: unmount it there"
+			o.Kept = "node " + node + " reports it as attached: unmount it there"
 		}
 		list = append(list, o)
 	}
 	return list, nil
 }
 
-// noted are the nodes that say of volumes that they have them, by incarnation.
-func noted(ctx context.Context, cluster ceph.Cluster) (map[string]string, error) {
+// claimingNodes maps each volume's incarnation to a node whose note claims the volume.
+func claimingNodes(ctx context.Context, cluster ceph.Cluster) (map[string]string, error) {
 	list, err := fence.Notes(cluster).List(ctx, "")
 	if err != nil {
 		return nil, err
@@ -235,17 +232,18 @@ func noted(ctx context.Context, cluster ceph.Cluster) (map[string]string, error)
 func (s *Server) orphanOf(v *survey, h *record.Holding) orphan {
 	o := volumeapi.Orphan{
 		Driver: s.Backend.Driver(), Cluster: v.site.Entry.ID, Name: h.Name, Where: h.Location.String(), Bytes: h.Size,
-		Why: "no record knows it", Touched: h.Since,
+		Why: "no record refers to it", Touched: h.Since,
 	}
 	switch h.Kind {
 	case record.HoldingSnapshot:
-		o.Kind, o.Name, o.Effect = volumeapi.OrphanSnapshot, h.Of+"@"+h.Name, "removes the snapshot; volumes made from it live on"
+		o.Kind, o.Name, o.Effect = volumeapi.OrphanSnapshot, h.Of+"@"+h.Name, "removes the snapshot; volumes created from it are not affected"
 	case record.HoldingTrash:
 		o.Kind, o.Why, o.Effect = volumeapi.OrphanTrash, "it is in the trash, and background work has not freed it", "frees its space"
 	default:
 		switch {
 		case h.Broken:
-			o.Kind, o.Why, o.Effect = volumeapi.OrphanName, "it is listed and cannot be opened: its creation or removal was cut off", "clears the name"
+			o.Kind, o.Why, o.Effect = volumeapi.OrphanName, "it is listed but cannot be opened: its creation or removal was interrupted",
+				"removes the stale name"
 		case o.Driver == storage.CephFS:
 			o.Kind, o.Effect = volumeapi.OrphanSubvolume, "deletes the subvolume and all files in it; its snapshots stay"
 		default:
@@ -260,12 +258,12 @@ func (s *Server) orphanOf(v *survey, h *record.Holding) orphan {
 	return orphan{Orphan: o, site: v.site, holding: h}
 }
 
-// stale are the records of what is gone, and those that nobody finishes.
+// stale returns the records whose object is gone or whose operation was abandoned.
 func (s *Server) stale(ctx context.Context, v *survey) ([]orphan, error) {
-	site, there := v.site, map[string]bool{}
+	site, existing := v.site, map[string]bool{}
 	for _, h := range v.holdings.List {
 		if h.Kind != record.HoldingTrash {
-			there[h.Name] = true
+			existing[h.Name] = true
 		}
 	}
 	var list []orphan
@@ -273,11 +271,11 @@ func (s *Server) stale(ctx context.Context, v *survey) ([]orphan, error) {
 		if !ofCluster(k.record, site.Entry.ID) {
 			continue
 		}
-		why, effect, err := s.staleness(ctx, k, there, v.records)
+		reason, effect, err := s.staleness(ctx, k, existing, v.records)
 		if err != nil {
 			return nil, err
 		}
-		if why == "" {
+		if reason == "" {
 			continue
 		}
 		lease, err := k.store.Lease(ctx, k.key)
@@ -289,54 +287,58 @@ func (s *Server) stale(ctx context.Context, v *survey) ([]orphan, error) {
 		}
 		o := volumeapi.Orphan{
 			Kind: volumeapi.OrphanRecord, Driver: k.record.Driver, Cluster: site.Entry.ID, Name: k.record.Name, Where: record.Pool,
-			Why: why, Effect: effect, Claim: claimOf(k.record), Touched: lease.Changed.UTC(), Bytes: k.record.Size,
+			Why: reason, Effect: effect, Claim: claimOf(k.record), Touched: lease.Changed.UTC(), Bytes: k.record.Size,
 		}
 		o.ID = strings.Join([]string{string(o.Driver), o.Kind, string(o.Cluster), k.record.Kind, k.record.Incarnation}, "/")
-		if lease.Held || s.Now().Sub(lease.Changed) < settled {
-			continue // somebody is at it, or may come back
+		if lease.Held || s.Now().Sub(lease.Changed) < orphanMinAge {
+			continue // a controller is working on it, or its caller may retry
 		}
-		o.Kept = occupied(k.record)
+		o.Kept = whyNotDelete(k.record)
 		list = append(list, orphan{Orphan: o, site: site, kept: &k})
 	}
 	return list, nil
 }
 
-// occupied says why a record must stay, "" if it need not.
-func occupied(r *record.Record) string {
+// whyNotDelete returns why a record must not be deleted, or "".
+func whyNotDelete(r *record.Record) string {
 	switch {
 	case len(r.Published) > 0:
 		return "it is published to " + strings.Join(publishedNodes(r), ", ") + ": unpublish it first"
 	case len(r.Users) > 0:
-		return fmt.Sprintf("%d read-only volumes show it: delete them first", len(r.Users))
+		return fmt.Sprintf("it is used by %d read-only volumes: delete them first", len(r.Users))
 	}
 	return ""
 }
 
-// staleness says why a record is one of nothing, "" if it is not. there are the names that were
-// listed before it was read; what is not among them is looked for again. all are the records that it was read with.
-func (s *Server) staleness(ctx context.Context, k kept, there map[string]bool, all reading) (why, effect string, err error) {
+// staleness returns why a record is stale, or "" if it is not. The caller passes the object names that it listed before reading the record,
+// and all records that it read together with this one. If the record's object is not among those names, staleness checks again whether it
+// exists.
+func (s *Server) staleness(
+	ctx context.Context, k storedRecord, existing map[string]bool, all recordSet,
+) (reason, effect string, err error) {
 	switch r := k.record; {
 	case all.lost(r):
-		return "the group snapshot that it belongs to is gone", "removes the snapshot, and the record; volumes made from it live on", nil
+		return "its group snapshot no longer exists", "removes the snapshot and its record; volumes created from it are not affected", nil
 	case r.GroupSnapshot != "" || r.Kind == record.KindGroup && r.State == record.Ready:
-		return "", "", nil // a snapshot of a group goes with the group's record
+		return "", "", nil // a group's snapshot is deleted with the group's record
 	case r.State == record.Creating:
-		return "it was begun, and nobody goes on with it", "removes what was made of it, and the record; who still wants it asks again", nil
+		return "its creation was started and never finished", "removes the incomplete data and the record; a new request creates it again",
+			nil
 	case r.State == record.Deleting:
-		return "its deletion was begun, and nobody goes on with it", "finishes the deletion" + foreignLoss(r), nil
-	case r.ReadOnly || there[r.BackendName()]:
+		return "its deletion was started and never finished", "finishes the deletion" + foreignLoss(r), nil
+	case r.ReadOnly || existing[r.BackendName()]:
 		return "", "", nil
 	}
 	missing, err := s.missing(ctx, k)
 	if err != nil || !missing {
 		return "", "", err
 	}
-	return k.record.BackendName() + " is missing: it was removed behind Holdfast's back, and its data is lost",
-		"removes the record; a PersistentVolume or VolumeSnapshotContent that names it is to be deleted too", nil
+	return k.record.BackendName() + " is missing: it was removed outside of Holdfast, and its data is lost",
+		"removes the record; also delete any PersistentVolume or VolumeSnapshotContent that names it", nil
 }
 
-// foreignLoss says what finishing the deletion of a volume or snapshot of ceph-csi's deletes: it may be whole, and in use
-// by ceph-csi again.
+// foreignLoss describes the data that would be destroyed by finishing the deletion of a ceph-csi volume or snapshot. The object may be
+// intact, and ceph-csi may be using it again.
 func foreignLoss(r *record.Record) string {
 	switch {
 	case r.Foreign == nil:
@@ -344,14 +346,14 @@ func foreignLoss(r *record.Record) string {
 	case r.Kind == record.KindSnapshot:
 		return fmt.Sprintf(": deletes ceph-csi's snapshot %s of %s, if ceph-csi's journal still has it", r.Foreign.Image, r.Foreign.Source)
 	}
-	return fmt.Sprintf(": deletes %s, which ceph-csi made, and all data in it, if ceph-csi's journal still has it; do not, if the volume was moved back to ceph-csi", r.Foreign.Image)
+	return fmt.Sprintf(": deletes %s, which ceph-csi created, and all data in it, if ceph-csi's journal still has it; "+
+		"do not do this if the volume was moved back to ceph-csi", r.Foreign.Image)
 }
 
-// missing looks for what a ready record describes, and reports that it is gone though the record
-// is still there and as it was.
-func (s *Server) missing(ctx context.Context, k kept) (bool, error) {
-	if there := s.Backend.Present(ctx, k.site, []*record.Record{k.record})[0]; !errors.Is(there, record.ErrMissing) {
-		return false, there
+// missing reports whether a ready record has lost its object: the object is gone, but the record is unchanged.
+func (s *Server) missing(ctx context.Context, k storedRecord) (bool, error) {
+	if existing := s.Backend.Present(ctx, k.site, []*record.Record{k.record})[0]; !errors.Is(existing, record.ErrMissing) {
+		return false, existing
 	}
 	now, err := k.store.Read(ctx, k.key)
 	if errors.Is(err, fault.NotFound) {
@@ -360,7 +362,7 @@ func (s *Server) missing(ctx context.Context, k kept) (bool, error) {
 	return err == nil && now.Incarnation == k.record.Incarnation && now.State == record.Ready, err
 }
 
-// deleteOrphan deletes one that was found a moment ago.
+// deleteOrphan deletes an orphan that was just found.
 func (s *Server) deleteOrphan(ctx context.Context, o orphan) error {
 	if o.Kept != "" {
 		return fault.New(fault.Busy, "%s", o.Kept)
@@ -368,8 +370,7 @@ func (s *Server) deleteOrphan(ctx context.Context, o orphan) error {
 	if o.kept != nil {
 		return s.deleteStale(ctx, *o.kept)
 	}
-	// Nobody can make a record for it any more; that no client has it open the backend looks at
-	// once more.
+	// The object can never get a record. The backend checks again that no client has it open.
 	if err := s.Backend.Discard(ctx, o.site, *o.holding); err != nil {
 		return err
 	}
@@ -377,11 +378,11 @@ func (s *Server) deleteOrphan(ctx context.Context, o orphan) error {
 	return nil
 }
 
-// deleteStale takes a record to nothing under its lease, if it is as it was.
-func (s *Server) deleteStale(ctx context.Context, k kept) error {
+// deleteStale deletes a record and its object under the lease, if the record has not changed.
+func (s *Server) deleteStale(ctx context.Context, k storedRecord) error {
 	lease, err := k.store.Lease(ctx, k.key)
 	if err == nil && lease.Held {
-		return fault.New(fault.Busy, "%s works on it", lease.Holder)
+		return fault.New(fault.Busy, "%s is currently working on this record", lease.Holder)
 	}
 	if err == nil {
 		_, err = flight.Do(ctx, s.flights, k.key, func(ctx context.Context) (struct{}, error) { return struct{}{}, s.undoStale(ctx, k) })
@@ -392,7 +393,7 @@ func (s *Server) deleteStale(ctx context.Context, k kept) error {
 	return err
 }
 
-func (s *Server) undoStale(ctx context.Context, k kept) error {
+func (s *Server) undoStale(ctx context.Context, k storedRecord) error {
 	work, held, err := k.store.Hold(ctx, k.key)
 	if err != nil {
 		return err
@@ -400,10 +401,10 @@ func (s *Server) undoStale(ctx context.Context, k kept) error {
 	defer held.Release(ctx)
 	r := held.Record
 	if r.Incarnation != k.record.Incarnation || r.State != k.record.State {
-		return fault.New(fault.Aborted, "somebody has gone on with it: it is %s now", r.State)
+		return fault.New(fault.Aborted, "another request resumed the operation: the record's state is now %s", r.State)
 	}
-	if why := occupied(r); why != "" {
-		return fault.New(fault.Busy, "%s", why)
+	if reason := whyNotDelete(r); reason != "" {
+		return fault.New(fault.Busy, "%s", reason)
 	}
 	if r.State == record.Ready && r.GroupSnapshot == "" {
 		missing, err := s.missing(work, k)
@@ -411,7 +412,7 @@ func (s *Server) undoStale(ctx context.Context, k kept) error {
 			return err
 		}
 		if !missing {
-			return fault.New(fault.Aborted, "%s is there again", r.BackendName())
+			return fault.New(fault.Aborted, "%s exists again", r.BackendName())
 		}
 	}
 	switch {

@@ -18,7 +18,7 @@ import (
 	"github.com/holdfast-storage/holdfast/pkg/storage"
 )
 
-// stray is a name that no record has.
+// stray is a name that does not belong to any record.
 var stray = volumeid.BackendName(strings.Repeat("5", 32))
 
 // drop puts a stray image or subvolume onto the cluster.
@@ -31,7 +31,7 @@ func (b *bench) drop(t *testing.T) {
 	}
 }
 
-// patient returns a controller to which everything is an hour old.
+// patient returns a controller whose clock is an hour ahead.
 func (b *bench) patient(t *testing.T) *bench {
 	other := b.another(t)
 	other.Now = func() time.Time { return time.Now().Add(time.Hour) }
@@ -48,7 +48,7 @@ func (b *bench) orphans(t *testing.T) []volumeapi.Orphan {
 	return found.Orphans
 }
 
-// sweep deletes all orphans and returns what stays, by id.
+// sweep deletes all orphans and returns the errors of the failed deletions, by id.
 func (b *bench) sweep(t *testing.T) map[string]string {
 	t.Helper()
 	var ids []string
@@ -149,7 +149,9 @@ func TestTheRecordOfALostVolumeIsAnOrphanUnlessANodeHasIt(t *testing.T) {
 	b := newBench(t, storage.RBD, cephtest.NewFake())
 	v := b.make(t, "v")
 	b.must(t, b.fake.Connect().Images("rbd", "").Remove(t.Context(), v.GetVolumeContext()["image"]))
-	publish := &csi.ControllerPublishVolumeRequest{VolumeId: v.GetVolumeId(), NodeId: "hf1:n", VolumeCapability: mount(writer), Secrets: secrets}
+	publish := &csi.ControllerPublishVolumeRequest{
+		VolumeId: v.GetVolumeId(), NodeId: "hf1:n", VolumeCapability: mount(writer), Secrets: secrets,
+	}
 	if _, err := b.ControllerPublishVolume(t.Context(), publish); err != nil {
 		t.Fatal(err)
 	}
@@ -160,7 +162,8 @@ func TestTheRecordOfALostVolumeIsAnOrphanUnlessANodeHasIt(t *testing.T) {
 	if stays := later.sweep(t); len(stays) != 1 {
 		t.Fatalf("stays: %v", stays)
 	}
-	if _, err := b.ControllerUnpublishVolume(t.Context(), &csi.ControllerUnpublishVolumeRequest{VolumeId: v.GetVolumeId(), NodeId: "hf1:n", Secrets: secrets}); err != nil {
+	if _, err := b.ControllerUnpublishVolume(t.Context(),
+		&csi.ControllerUnpublishVolumeRequest{VolumeId: v.GetVolumeId(), NodeId: "hf1:n", Secrets: secrets}); err != nil {
 		t.Fatal(err)
 	}
 	if stays := later.sweep(t); len(stays) != 0 || len(b.left(t)) != 0 {
@@ -168,8 +171,8 @@ func TestTheRecordOfALostVolumeIsAnOrphanUnlessANodeHasIt(t *testing.T) {
 	}
 }
 
-// Before each operation of a create a search deletes every orphan that it finds, and before each
-// operation of a search and deletion a whole create runs: the volume is there in the end.
+// The test runs an orphan sweep before each operation of a creation, and a whole creation before each operation of a sweep. The volume must
+// survive in every case.
 func TestNoCreateIsTakenForAnOrphan(t *testing.T) {
 	for _, driver := range []storage.Driver{storage.RBD, storage.CephFS} {
 		for _, within := range []string{"create", "search"} {
@@ -181,7 +184,7 @@ func TestNoCreateIsTakenForAnOrphan(t *testing.T) {
 	}
 }
 
-// raced is false when the outer call has fewer operations than at.
+// raced runs the inner call before the outer call's operation with the given index. It returns false if there is no such operation.
 func raced(t *testing.T, driver storage.Driver, within string, at int) bool {
 	t.Helper()
 	b := newBench(t, driver, cephtest.NewFake())
@@ -224,7 +227,8 @@ func TestWhyPendingSaysWhatStandsInTheWay(t *testing.T) {
 		for _, name := range []string{"pvc-0815", "0815", "data", "shop/data"} {
 			found, err := b.Pending(t.Context(), name)
 			b.must(t, err)
-			if len(found) != 1 || found[0].State != "unknown" || !strings.Contains(found[0].Reasons[0].What, "nope") || found[0].Reasons[0].Next == "" {
+			if len(found) != 1 || found[0].State != "unknown" || !strings.Contains(found[0].Reasons[0].What, "nope") ||
+				found[0].Reasons[0].Next == "" {
 				t.Errorf("%s: %+v", name, found)
 			}
 		}
@@ -243,13 +247,13 @@ func TestWhyPendingSaysWhatStandsInTheWay(t *testing.T) {
 		if len(found) != 1 || found[0].State != "ready" || found[0].Claim.String() != "shop/data" {
 			t.Fatalf("pending %+v", found)
 		}
-		said := ""
+		output := ""
 		for _, r := range found[0].Reasons {
-			said += r.What + "\n"
+			output += r.What + "\n"
 		}
-		for _, want := range []string{"is full", "node hf1:n has it"} {
-			if !strings.Contains(said, want) {
-				t.Errorf("%q is not among:\n%s", want, said)
+		for _, want := range []string{"is full", "published to node hf1:n"} {
+			if !strings.Contains(output, want) {
+				t.Errorf("%q is not among:\n%s", want, output)
 			}
 		}
 	})
@@ -306,7 +310,7 @@ func TestSparsifyLeavesVolumesThatNodesHaveAlone(t *testing.T) {
 	wantClass(t, err, fault.Unsupported)
 }
 
-// Records are kept apart by the entry's RADOS namespace, subvolumes are not.
+// The entry's RADOS namespace separates records, but not subvolumes.
 func TestSubvolumesAreNoOrphansWhenTheirEntryGetsANamespace(t *testing.T) {
 	b := newBench(t, storage.CephFS, cephtest.NewFake())
 	b.make(t, "v")

@@ -12,9 +12,9 @@ import (
 	"github.com/holdfast-storage/holdfast/pkg/storage"
 )
 
-// A creation is cut off somewhere. A controller that repeats it stands still for longer than its
-// lease, before each of its operations, while another one brings the volume to its caller: what the
-// first does afterwards leaves that volume as it is.
+// A creation is interrupted at some step. The controller that retries it stalls until its lease expires, while another controller finishes
+// the volume and returns it. The test repeats this with the stall before each operation in turn. The first controller's later actions must
+// not change that volume.
 func TestAnOvertakenControllerHarmsNoVolumeThatAnotherFinished(t *testing.T) {
 	for _, c := range scenarios() {
 		if c.name != "create" && c.name != "restore" && c.name != "clone" {
@@ -32,7 +32,7 @@ func TestAnOvertakenControllerHarmsNoVolumeThatAnotherFinished(t *testing.T) {
 	}
 }
 
-// overtakenAt is false when the call has fewer operations.
+// overtakenAt runs the scenario with a stall before the operation with the given index. It returns false if the call has no such operation.
 func (c scenario) overtakenAt(t *testing.T, cut, at int, mayFence bool) bool {
 	t.Helper()
 	b := c.cutAt(t, storage.RBD, cut+1)
@@ -73,8 +73,8 @@ func (c scenario) overtakenAt(t *testing.T, cut, at int, mayFence bool) bool {
 	return true
 }
 
-// A controller stands still in the middle of a creation for longer than its lease, while another one finishes
-// the volume and deletes it. What the first one sends then does not arrive.
+// A controller stalls during a creation for longer than its lease, while another controller finishes the volume and deletes it. The first
+// controller's later requests must not reach the cluster.
 func TestAControllerThatLostItsLeaseIsCutOff(t *testing.T) {
 	b := newBench(t, storage.RBD, cephtest.NewFake())
 	request := b.request("v", storage.GiB)
@@ -96,7 +96,7 @@ func TestAControllerThatLostItsLeaseIsCutOff(t *testing.T) {
 	if left := b.left(t); len(left) != 0 {
 		t.Errorf("left: %v", left)
 	}
-	// It comes back as a new client.
+	// The controller reconnects as a new client.
 	b.mustCreate(t, request)
 	b.must(t, b.remove(t, b.id("v")))
 }

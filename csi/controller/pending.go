@@ -17,13 +17,11 @@ import (
 	"github.com/holdfast-storage/holdfast/pkg/storage"
 )
 
-// nearFull is the share of a pool in use, in percent, from which it is worth a word: Ceph's own
-// mon_osd_nearfull_ratio.
+// nearFull is the pool usage, in percent, at which a pool is reported as nearly full. It is Ceph's default mon_osd_nearfull_ratio.
 const nearFull = 85
 
-// Pending says why a volume or snapshot is not there or not to be had, for each that name may mean:
-// a CSI name, an id, NAMESPACE/NAME or NAME of a claim, or a claim's UID. Clusters that cannot be
-// asked answer too.
+// Pending explains why each volume or snapshot that matches name is missing or unusable. The name may be a CSI name, an ID, a claim's
+// NAMESPACE/NAME or NAME, or a claim's UID. A cluster that cannot be queried gets an entry too.
 func (s *Server) Pending(ctx context.Context, name string) ([]volumeapi.Pending, error) {
 	var found []volumeapi.Pending
 	clusters, err := s.Clusters.Clusters()
@@ -33,7 +31,7 @@ func (s *Server) Pending(ctx context.Context, name string) ([]volumeapi.Pending,
 	seen := map[string]bool{}
 	for _, c := range clusters {
 		site, err := s.connect(ctx, c.ID, nil)
-		var all reading
+		var all recordSet
 		if err == nil {
 			all, err = s.read(ctx, site)
 		}
@@ -43,12 +41,12 @@ func (s *Server) Pending(ctx context.Context, name string) ([]volumeapi.Pending,
 		if err != nil {
 			found = append(found, volumeapi.Pending{
 				Name: name, Driver: s.Backend.Driver(), Cluster: c.ID, State: "unknown",
-				Reasons: []volumeapi.Reason{{What: fmt.Sprintf("cluster %s cannot be asked: %v", c.ID, err), Next: unreachable(err)}},
+				Reasons: []volumeapi.Reason{{What: fmt.Sprintf("cluster %s cannot be queried: %v", c.ID, err), Next: unreachableAdvice(err)}},
 			})
 			continue
 		}
 		for _, k := range all.list {
-			if !ofCluster(k.record, c.ID) || !means(name, k.record.Name, k.record.Handle(c.ID).String(), k.record.Owner) {
+			if !ofCluster(k.record, c.ID) || !matchesName(name, k.record.Name, k.record.Handle(c.ID).String(), k.record.Owner) {
 				continue
 			}
 			seen[k.record.Kind+" "+k.record.Name] = true
@@ -60,7 +58,7 @@ func (s *Server) Pending(ctx context.Context, name string) ([]volumeapi.Pending,
 		}
 	}
 	for _, f := range s.refused.all() {
-		if seen[f.kind+" "+f.name] || !means(name, f.name, "", f.owner) {
+		if seen[f.kind+" "+f.name] || !matchesName(name, f.name, "", f.owner) {
 			continue
 		}
 		found = append(found, volumeapi.Pending{
@@ -71,8 +69,8 @@ func (s *Server) Pending(ctx context.Context, name string) ([]volumeapi.Pending,
 	return found, nil
 }
 
-// means reports whether a person who says name may mean what is called csiName.
-func means(name, csiName, id string, owner map[string]string) bool {
+// matchesName reports whether a name that a user gave may refer to the object called csiName.
+func matchesName(name, csiName, id string, owner map[string]string) bool {
 	if name == csiName || name == id || csiName == "pvc-"+name {
 		return name != ""
 	}
@@ -80,40 +78,41 @@ func means(name, csiName, id string, owner map[string]string) bool {
 	return claim.Called(name) || claim != nil && name == claim.Name
 }
 
-func unreachable(err error) string {
+func unreachableAdvice(err error) string {
 	switch {
 	case errors.Is(err, fault.Denied):
-		return "the monitors refuse the controller's user: compare --credentials-dir with `ceph auth ls`"
+		return "the monitors rejected the controller's Ceph user: compare --credentials-dir with `ceph auth ls`"
 	case errors.Is(err, fault.NotFound):
-		return "give the controller credentials of its own for that cluster (--credentials-dir)"
+		return "give the controller its own credentials for that cluster (--credentials-dir)"
 	default:
-		return "see that its monitors run and are reached from here: `holdfast status`, `ceph -s`; what waits goes on by itself then"
+		return "check that the cluster's monitors are running and are reachable from here: `holdfast status`, `ceph -s`; " +
+			"pending requests then continue automatically"
 	}
 }
 
-// refusalReason puts the last failed call into words.
+// refusalReason describes the last failed call.
 func (s *Server) refusalReason(f refusal) volumeapi.Reason {
 	ago := s.Now().Sub(f.at).Round(time.Second)
-	r := volumeapi.Reason{What: fmt.Sprintf("asked for %s ago, it was refused: %v", ago, f.err)}
+	r := volumeapi.Reason{What: fmt.Sprintf("the last request, %s ago, failed: %v", ago, f.err)}
 	switch {
 	case errors.Is(f.err, fault.Invalid):
-		r.Next = "mend the StorageClass (parameters of one that is there cannot be changed: make another) or the claim, and make the claim anew"
+		r.Next = "correct the claim or the StorageClass (its parameters are immutable, so create another), then recreate the claim"
 	case errors.Is(f.err, fault.Exhausted):
-		r.Next = "add OSDs or delete volumes; it is tried again by itself"
+		r.Next = "add OSDs or delete volumes; the request is retried automatically"
 	case errors.Is(f.err, fault.Denied):
-		r.Next = "look at the Secret that the StorageClass names, and at the user's rights (docs/ceph-users.md)"
+		r.Next = "check the Secret that the StorageClass names, and the user's caps (docs/ceph-users.md)"
 	case errors.Is(f.err, fault.NotFound):
-		r.Next = "what it is to be made from is gone: name another source"
+		r.Next = "the source no longer exists: specify another source"
 	case errors.Is(f.err, fault.Exists):
-		r.Next = "delete the volume of that name first, or choose another name"
-	case passing(f.err):
-		r.Next = "it is tried again by itself"
+		r.Next = "delete the existing volume with that name first, or choose another name"
+	case isTransient(f.err):
+		r.Next = "the request is retried automatically"
 	}
 	return r
 }
 
-// explain is what holds up one that has a record.
-func (s *Server) explain(ctx context.Context, k kept) (volumeapi.Pending, error) {
+// explain describes why a volume or snapshot that has a record may be unusable.
+func (s *Server) explain(ctx context.Context, k storedRecord) (volumeapi.Pending, error) {
 	r := k.record
 	p := volumeapi.Pending{
 		Name: r.Name, Driver: r.Driver, Cluster: k.site.Entry.ID, Kind: r.Kind, State: string(r.State), Claim: claimOf(r),
@@ -124,31 +123,32 @@ func (s *Server) explain(ctx context.Context, k kept) (volumeapi.Pending, error)
 	if err != nil && !errors.Is(err, fault.NotFound) {
 		return p, err
 	}
-	full, err := s.space(ctx, k.site, r)
+	full, err := s.explainFullPools(ctx, k.site, r)
 	if err != nil {
 		return p, err
 	}
 	p.Reasons = append(p.Reasons, full...)
 	if r.State != record.Ready {
-		s.unfinished(ctx, k, lease, add)
+		s.explainUnfinished(ctx, k, lease, add)
 		return p, nil
 	}
-	s.usable(ctx, k, add)
+	s.explainReady(ctx, k, add)
 	return p, nil
 }
 
-// unfinished explains one that is being made or deleted.
-func (s *Server) unfinished(ctx context.Context, k kept, lease ceph.LeaseState, add func(what, next string)) {
+// explainUnfinished explains why the creation or deletion of a volume or snapshot has not finished.
+func (s *Server) explainUnfinished(ctx context.Context, k storedRecord, lease ceph.LeaseState, add func(what, next string)) {
 	r := k.record
 	what, _ := s.work(ctx, k)
 	if lease.Held {
-		add(fmt.Sprintf("it is %s, by %s", what.What, lease.Holder), "wait: it goes on by itself, also if that controller dies")
+		add(fmt.Sprintf("it is %s (handled by %s)",
+			what.What, lease.Holder), "wait: the operation will continue automatically, even if that controller fails")
 		return
 	}
-	text := fmt.Sprintf("it is %s, and nobody works on it since %s", what.What, lease.Changed.UTC().Format(time.RFC3339))
-	next := "the provisioner asks again by itself, within minutes"
-	if s.Now().Sub(lease.Changed) >= settled {
-		next = "see that the provisioner runs; if nobody wants it any more: `holdfast volume orphans --delete`"
+	text := fmt.Sprintf("it is %s, and no controller has worked on it since %s", what.What, lease.Changed.UTC().Format(time.RFC3339))
+	next := "the provisioner retries automatically within minutes"
+	if s.Now().Sub(lease.Changed) >= orphanMinAge {
+		next = "check that the provisioner is running; if the volume is no longer needed: `holdfast volume orphans --delete`"
 	}
 	add(text, next)
 	for _, f := range s.refused.all() {
@@ -159,39 +159,41 @@ func (s *Server) unfinished(ctx context.Context, k kept, lease ceph.LeaseState, 
 	}
 }
 
-// usable explains one that is there.
-func (s *Server) usable(ctx context.Context, k kept, add func(what, next string)) {
+// explainReady explains why a volume or snapshot may be unusable although it is ready.
+func (s *Server) explainReady(ctx context.Context, k storedRecord, add func(what, next string)) {
 	r := k.record
 	if r.Kind == record.KindSnapshot {
-		add("the snapshot is there and can be restored", "")
+		add("the snapshot exists and can be restored", "")
 		return
 	}
 	if c, err := s.condition(ctx, k.site, r); err != nil {
-		add("whether it is well is not known: "+err.Error(), unreachable(err))
+		add("its condition is unknown: "+err.Error(), unreachableAdvice(err))
 	} else if c.GetAbnormal() {
-		add(c.GetMessage(), "look at it with `rbd info` or `ceph fs subvolume info`; restore what is lost from a backup")
+		add(c.GetMessage(), "inspect it with `rbd info` or `ceph fs subvolume info`; restore lost data from a backup")
 	}
 	for _, n := range slices.Sorted(maps.Keys(r.Published)) {
 		p := r.Published[n]
 		next := ""
 		if strings.HasPrefix(p.Mode, "SINGLE_NODE") {
-			next = "another node can have it when that one has let go of it: delete the pod there, or, if the node is dead, taint it with node.kubernetes.io/out-of-service"
+			next = "another node can use the volume after that node releases it: delete the pod there, or, if the node is dead, " +
+				"taint it with node.kubernetes.io/out-of-service"
 		}
-		add(fmt.Sprintf("node %s has it, as %s, since %s", n, p.Mode, p.Since.UTC().Format(time.RFC3339)), next)
+		add(fmt.Sprintf("the volume is published to node %s as %s since %s", n, p.Mode, p.Since.UTC().Format(time.RFC3339)), next)
 	}
 	if fenced := r.Fenced(); fenced != "" {
-		add(fenced, "other nodes can have it; the fence ends by itself when the node is back and has let go")
+		add(fenced, "other nodes can use the volume; the fence is lifted automatically when the node is back and has released the volume")
 	}
 	if r.Flatten {
-		add("it is being given a copy of its own in the background; it can be used meanwhile", "")
+		add("the volume is being flattened in the background and can be used meanwhile", "")
 	}
 	if len(r.Published) == 0 {
-		add("it is there, and no node has it", "if a pod waits for it: kubectl describe pod, and the log of the node service where the pod is to run")
+		add("the volume exists and is not published to any node",
+			"if a pod is waiting for the volume, check kubectl describe pod and the log of the node service on the pod's node")
 	}
 }
 
-// space tells of the volume's pools that are full, or nearly.
-func (s *Server) space(ctx context.Context, site clustermap.Site, r *record.Record) ([]volumeapi.Reason, error) {
+// explainFullPools reports the volume's pools that are full or nearly full.
+func (s *Server) explainFullPools(ctx context.Context, site clustermap.Site, r *record.Record) ([]volumeapi.Reason, error) {
 	pools, err := site.Cluster.Pools(ctx)
 	if err != nil {
 		return nil, err
@@ -219,9 +221,14 @@ func (s *Server) space(ctx context.Context, site clustermap.Site, r *record.Reco
 		}
 		switch {
 		case p.Full:
-			reasons = append(reasons, volumeapi.Reason{What: fmt.Sprintf("pool %q is full: nothing can be written", p.Name), Next: "add OSDs, or delete volumes: deleting works in a full pool"})
+			reasons = append(reasons, volumeapi.Reason{
+				What: fmt.Sprintf("pool %q is full: nothing can be written",
+					p.Name), Next: "add OSDs, or delete volumes: deleting works in a full pool",
+			})
 		case used >= nearFull:
-			reasons = append(reasons, volumeapi.Reason{What: fmt.Sprintf("pool %q is nearly full: %d %%", p.Name, used), Next: "add OSDs or delete volumes before it is full"})
+			reasons = append(reasons, volumeapi.Reason{
+				What: fmt.Sprintf("pool %q is nearly full: %d %%", p.Name, used), Next: "add OSDs or delete volumes before it is full",
+			})
 		}
 	}
 	return reasons, nil

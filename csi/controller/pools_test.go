@@ -12,8 +12,8 @@ import (
 	"github.com/holdfast-storage/holdfast/pkg/storage"
 )
 
-// A user for Kubernetes' pool alone sees that there are others for RBD. One turn frees what takes two passes: a
-// tombstone goes to the trash first.
+// A Ceph user that is restricted to Kubernetes' pool can still see other RBD pools. Despite them, a single run must both move a tombstone
+// to the trash and free it.
 func TestAPoolOfOthersKeepsNothingFromBeingFreed(t *testing.T) {
 	fake := cephtest.NewFake()
 	fake.AddPool("vms", "rbd")
@@ -29,7 +29,7 @@ func TestAPoolOfOthersKeepsNothingFromBeingFreed(t *testing.T) {
 	}
 }
 
-// Ceph makes images in a pool of which nobody has said what it is for; so does Holdfast, and frees them there.
+// Ceph creates images in a pool that has no application tag. Holdfast does too, and must also free them there.
 func TestDeletedVolumesAreFreedInAPoolWithoutAnApplication(t *testing.T) {
 	fake := cephtest.NewFake()
 	fake.AddPool("plain")
@@ -44,12 +44,12 @@ func TestDeletedVolumesAreFreedInAPoolWithoutAnApplication(t *testing.T) {
 	if b.must(t, err); len(trash) != 0 {
 		t.Errorf("in the trash: %v", trash)
 	}
-	if made := mustList(t, fake.Connect().Objects("empty", "").List); len(made) != 0 {
-		t.Errorf("written to a pool that never had an image: %v", made)
+	if created := mustList(t, fake.Connect().Objects("empty", "").List); len(created) != 0 {
+		t.Errorf("written to a pool that never had an image: %v", created)
 	}
 }
 
-// A user has the rights that it had when it connected: a refusal may be out of date.
+// A connection keeps the caps that its user had when it connected, so a denial may be out of date.
 func TestARightThatWasJustGivenCounts(t *testing.T) {
 	fake := cephtest.NewFake()
 	fake.AddPool("new", "rbd")
@@ -77,7 +77,7 @@ func TestAVolumeThatAPoolRefusesLeavesNothing(t *testing.T) {
 	}
 }
 
-// What cannot be seen in one pool is known of the others.
+// One inaccessible pool does not affect the status of volumes in other pools.
 func TestAPoolThatRefusesHidesNoOtherVolume(t *testing.T) {
 	fake := cephtest.NewFake()
 	fake.AddPool("lost", "rbd")

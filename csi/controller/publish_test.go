@@ -12,7 +12,7 @@ import (
 	"github.com/holdfast-storage/holdfast/pkg/storage"
 )
 
-// TestANodeIsToldWhereAVolumeWasMoved: what a PersistentVolume says of the place never changes.
+// The location recorded in a PersistentVolume never changes, so the controller must pass the new one to the node.
 func TestANodeIsToldWhereAVolumeWasMoved(t *testing.T) {
 	b := newBench(t, storage.CephFS, cephtest.NewFake())
 	volume := b.make(t, "v")

@@ -15,17 +15,17 @@ import (
 	"github.com/holdfast-storage/holdfast/pkg/storage"
 )
 
-// ReclaimObserver counts what is given back to the cluster.
+// ReclaimObserver counts reclaimed space.
 type ReclaimObserver interface {
-	// Reclaimed: bytes of a volume were given back by trim or sparsify, or not because of err.
+	// Reclaimed reports the bytes that a trim or sparsify freed, or its error.
 	Reclaimed(driver storage.Driver, how string, bytes storage.Bytes, err error)
 }
 
-// sparsifyLimit bounds the work on one image: librbd reads all that is allocated.
-const sparsifyLimit = 6 * time.Hour
+// sparsifyTimeout is the timeout for sparsifying one image. It is long because librbd reads every allocated block.
+const sparsifyTimeout = 6 * time.Hour
 
-// Sparsify gives the zeros of a volume that no node has back to the pool. It does not hold the
-// record's lease meanwhile: a node that wants the volume need not wait, and harms nothing.
+// Sparsify frees the zeroed blocks of an unpublished volume. It does not hold the record's lease, because a node can safely start to use
+// the volume meanwhile.
 func (s *Server) Sparsify(ctx context.Context, id string) (volumeapi.Reclaimed, error) {
 	done := volumeapi.Reclaimed{How: "sparsify"}
 	h, err := s.handle(id)
@@ -37,7 +37,7 @@ func (s *Server) Sparsify(ctx context.Context, id string) (volumeapi.Reclaimed, 
 		return done, err
 	}
 	done.Name = r.Name
-	ctx, cancel := context.WithTimeout(ctx, sparsifyLimit)
+	ctx, cancel := context.WithTimeout(ctx, sparsifyTimeout)
 	defer cancel()
 	done.Before, done.After, err = s.sparsify(ctx, site, r)
 	return done, err
@@ -48,7 +48,8 @@ func (s *Server) sparsify(ctx context.Context, site clustermap.Site, r *record.R
 		return 0, 0, fault.New(fault.Precondition, "volume %q is %s", r.Name, r.State)
 	}
 	if nodes := publishedNodes(r); len(nodes) > 0 {
-		return 0, 0, fault.New(fault.Busy, "volume %q is in use on %s: reclaim its space there, from its file system", r.Name, strings.Join(nodes, ", "))
+		return 0, 0, fault.New(fault.Busy, "volume %q is in use on %s: reclaim its space on that node, by trimming its file system",
+			r.Name, strings.Join(nodes, ", "))
 	}
 	before, err = s.Backend.Allocated(ctx, site, r)
 	if err == nil {
@@ -66,9 +67,8 @@ func (s *Server) sparsify(ctx context.Context, site clustermap.Site, r *record.R
 	return before, after, err
 }
 
-// SparsifyEvery does this for all volumes that no node has, one after the other, every so often
-// until ctx ends. The first round begins at a random moment within the first period, so that
-// controllers do not do it all at once.
+// SparsifyEvery periodically sparsifies all unpublished volumes, one at a time, until ctx is done. The first round starts at a random time
+// within the first period, so that different controllers do not run at the same time.
 func (s *Server) SparsifyEvery(ctx context.Context, every time.Duration) error {
 	if every <= 0 || s.Backend.Driver() != storage.RBD {
 		return nil
@@ -86,17 +86,17 @@ func (s *Server) SparsifyEvery(ctx context.Context, every time.Duration) error {
 	}
 }
 
-// SparsifyAll is one round.
+// SparsifyAll runs one round of SparsifyEvery.
 func (s *Server) SparsifyAll(ctx context.Context) {
 	_, _ = s.eachSite(ctx, func(site clustermap.Site) error {
-		keys, err := s.volumesThat(ctx, site, func(r *record.Record) bool { return idle(r) && ofCluster(r, site.Entry.ID) })
+		keys, err := s.filterVolumes(ctx, site, func(r *record.Record) bool { return idle(r) && ofCluster(r, site.Entry.ID) })
 		if err != nil {
 			return err
 		}
 		for _, key := range keys {
 			r, err := s.store(site).Read(ctx, key) // it may have been published or deleted meanwhile
 			if err == nil && idle(r) {
-				bounded, cancel := context.WithTimeout(ctx, sparsifyLimit)
+				bounded, cancel := context.WithTimeout(ctx, sparsifyTimeout)
 				_, _, err = s.sparsify(bounded, site, r)
 				cancel()
 			}
@@ -111,12 +111,12 @@ func (s *Server) SparsifyAll(ctx context.Context) {
 	})
 }
 
-// idle tells that a volume can be sparsified.
+// idle reports whether a volume can be sparsified.
 func idle(r *record.Record) bool {
 	return r.State == record.Ready && len(r.Published) == 0 && r.Encryption == nil
 }
 
-// Allocated is what a volume takes, in bytes.
+// Allocated returns a volume's name and the bytes that it uses.
 func (s *Server) Allocated(ctx context.Context, id string) (name string, bytes storage.Bytes, err error) {
 	h, err := s.handle(id)
 	if err != nil {

@@ -7,8 +7,8 @@ import (
 	"time"
 )
 
-// refusal is the last answer to a CreateVolume or CreateSnapshot that failed: what is not made has
-// no record, and the person who waits for it looks at a claim that says nothing of Ceph.
+// refusal is the error of the last failed CreateVolume or CreateSnapshot for a name. A refused volume has no record, so this is the only
+// source for `volume why-pending`.
 type refusal struct {
 	kind, name string
 	owner      map[string]string
@@ -16,17 +16,17 @@ type refusal struct {
 	at         time.Time
 }
 
-// refusals are the last ones of this process.
+// refusals are the most recent refusals of this process.
 type refusals struct {
 	mu   sync.Mutex
 	last map[string]refusal // by kind and name
 }
 
-// rememberedRefusals bounds them; the oldest are forgotten.
+// rememberedRefusals is the maximum number of stored refusals. The oldest are dropped.
 const rememberedRefusals = 512
 
-// note keeps the outcome of a call; one that went well forgets what was refused before.
-func (f *refusals) note(kind, name string, parameters map[string]string, err error, now time.Time) {
+// recordOutcome records the outcome of a call. A success clears an earlier refusal.
+func (f *refusals) recordOutcome(kind, name string, parameters map[string]string, err error, now time.Time) {
 	f.mu.Lock()
 	defer f.mu.Unlock()
 	key := kind + " " + name
@@ -45,7 +45,6 @@ func (f *refusals) note(kind, name string, parameters map[string]string, err err
 	}
 }
 
-// all returns them.
 func (f *refusals) all() []refusal {
 	f.mu.Lock()
 	defer f.mu.Unlock()

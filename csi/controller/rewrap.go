@@ -12,9 +12,8 @@ import (
 	"github.com/holdfast-storage/holdfast/pkg/rpc/volumeapi"
 )
 
-// Rewrap wraps the key of an encrypted volume or snapshot anew, by the passphrase that the secrets
-// or the KMS hold now. The image comes before the record: cut off in between, another
-// rewrap with both passphrases finishes it.
+// Rewrap wraps the key of an encrypted volume or snapshot with the current passphrase from the secrets or the KMS. It updates the image
+// first and then the record. If it is interrupted between these steps, call it again with both the old and the new passphrase.
 func (s *Server) Rewrap(ctx context.Context, id string, secrets map[string]string) (volumeapi.Rewrapped, error) {
 	var done volumeapi.Rewrapped
 	h, err := s.handle(id)
@@ -32,7 +31,7 @@ func (s *Server) Rewrap(ctx context.Context, id string, secrets map[string]strin
 		}
 		defer held.Release(ctx)
 		r := held.Record
-		if err := isOf(r, h); err != nil {
+		if err := checkHandle(r, h); err != nil {
 			return done, err
 		}
 		if r.State != record.Ready {
@@ -44,12 +43,12 @@ func (s *Server) Rewrap(ctx context.Context, id string, secrets map[string]strin
 		if err := held.Finish(work); err != nil {
 			return done, held.Outcome(err)
 		}
-		s.log(r).Info("key wrapped anew", "kms", r.Encryption.KMS)
+		s.log(r).Info("key rewrapped", "kms", r.Encryption.KMS)
 		return volumeapi.Rewrapped{Name: r.Name, Kind: r.Kind, KMS: r.Encryption.KMS}, nil
 	})
 }
 
-// storeOf returns the records among which the handle's is.
+// storeOf returns the store that holds the handle's record: either the volume store or the snapshot store.
 func (s *Server) storeOf(ctx context.Context, site clustermap.Site, h volumeid.Handle) *record.Store {
 	if _, err := s.store(site).Read(ctx, h.NameHash); errors.Is(err, fault.NotFound) {
 		return s.snapshots(site)

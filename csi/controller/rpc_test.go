@@ -31,12 +31,20 @@ func TestBadRequestsAreRefusedWithWords(t *testing.T) {
 		words  string
 	}{
 		{"no name", storage.RBD, func(r *csi.CreateVolumeRequest) { r.Name = "" }, fault.Invalid, "name"},
-		{"a name that is too long", storage.RBD, func(r *csi.CreateVolumeRequest) { r.Name = strings.Repeat("가", 50) }, fault.Invalid, "150 bytes"},
+		{"a name that is too long", storage.RBD, func(r *csi.CreateVolumeRequest) {
+			r.Name = strings.Repeat("가", 50)
+		}, fault.Invalid, "150 bytes"},
 		{"a name with a newline", storage.RBD, func(r *csi.CreateVolumeRequest) { r.Name = "a\nb" }, fault.Invalid, "control"},
 		{"no capabilities", storage.RBD, func(r *csi.CreateVolumeRequest) { r.VolumeCapabilities = nil }, fault.Invalid, "capabilities"},
-		{"block and mount", storage.RBD, func(r *csi.CreateVolumeRequest) { r.VolumeCapabilities = append(r.VolumeCapabilities, block) }, fault.Invalid, "both"},
-		{"block on cephfs", storage.CephFS, func(r *csi.CreateVolumeRequest) { r.VolumeCapabilities = []*csi.VolumeCapability{block} }, fault.Invalid, "RBD"},
-		{"a shared file system on rbd", storage.RBD, func(r *csi.CreateVolumeRequest) { r.VolumeCapabilities = []*csi.VolumeCapability{mount(shared)} }, fault.Invalid, "CephFS"},
+		{"block and mount", storage.RBD, func(r *csi.CreateVolumeRequest) {
+			r.VolumeCapabilities = append(r.VolumeCapabilities, block)
+		}, fault.Invalid, "both"},
+		{"block on cephfs", storage.CephFS, func(r *csi.CreateVolumeRequest) {
+			r.VolumeCapabilities = []*csi.VolumeCapability{block}
+		}, fault.Invalid, "RBD"},
+		{"a shared file system on rbd", storage.RBD, func(r *csi.CreateVolumeRequest) {
+			r.VolumeCapabilities = []*csi.VolumeCapability{mount(shared)}
+		}, fault.Invalid, "CephFS"},
 		{"an unknown parameter", storage.RBD, param("stripeunit", "1"), fault.Invalid, `"stripeunit"`},
 		{"a bad feature", storage.RBD, param("imageFeatures", "object-map"), fault.Invalid, "exclusive-lock"},
 		{"a bad mounter", storage.RBD, param("mounter", "rbd-nbd"), fault.Invalid, "fuse-loop"},
@@ -53,8 +61,12 @@ func TestBadRequestsAreRefusedWithWords(t *testing.T) {
 			r.CapacityRange = &csi.CapacityRange{RequiredBytes: 1<<20 + 1, LimitBytes: 1<<20 + 2}
 		}, fault.Range, "round up"},
 		{"a negative size", storage.RBD, func(r *csi.CreateVolumeRequest) { r.CapacityRange.RequiredBytes = -1 }, fault.Range, "negative"},
-		{"a size at the end of 63 bits", storage.RBD, func(r *csi.CreateVolumeRequest) { r.CapacityRange.RequiredBytes = 1<<63 - 1 }, fault.Range, "round up"},
-		{"secrets without a key", storage.RBD, func(r *csi.CreateVolumeRequest) { r.Secrets = map[string]string{"userID": "x"} }, fault.Denied, "userKey"},
+		{"a size at the end of 63 bits", storage.RBD, func(r *csi.CreateVolumeRequest) {
+			r.CapacityRange.RequiredBytes = 1<<63 - 1
+		}, fault.Range, "round up"},
+		{"secrets without a key", storage.RBD, func(r *csi.CreateVolumeRequest) {
+			r.Secrets = map[string]string{"userID": "x"}
+		}, fault.Denied, "userKey"},
 	} {
 		t.Run(c.name, func(t *testing.T) {
 			b := newBench(t, c.driver, cephtest.NewFake())
@@ -74,7 +86,9 @@ func TestBadRequestsAreRefusedWithWords(t *testing.T) {
 
 func TestSizesRoundUp(t *testing.T) {
 	b := newBench(t, storage.RBD, cephtest.NewFake())
-	for required, want := range map[storage.Bytes]storage.Bytes{0: storage.GiB, 1: storage.MiB, storage.MiB: storage.MiB, storage.MiB + 1: 2 * storage.MiB} {
+	for required, want := range map[storage.Bytes]storage.Bytes{
+		0: storage.GiB, 1: storage.MiB, storage.MiB: storage.MiB, storage.MiB + 1: 2 * storage.MiB,
+	} {
 		response, err := b.CreateVolume(t.Context(), b.request(fmt.Sprint(int64(required)), required))
 		if err != nil || response.GetVolume().GetCapacityBytes() != int64(want) {
 			t.Errorf("%d: got %v, %v, want %d", required, response.GetVolume().GetCapacityBytes(), err, want)
@@ -84,9 +98,9 @@ func TestSizesRoundUp(t *testing.T) {
 
 func TestListingPagesOverAllVolumesOnce(t *testing.T) {
 	both(t, func(t *testing.T, b *bench) {
-		var made, seen []string
+		var created, seen []string
 		for i := range 11 {
-			made = append(made, b.make(t, fmt.Sprintf("v%d", i)).GetVolumeId())
+			created = append(created, b.make(t, fmt.Sprintf("v%d", i)).GetVolumeId())
 		}
 		request := &csi.ListVolumesRequest{MaxEntries: 4}
 		for pages := 1; ; pages++ {
@@ -107,10 +121,10 @@ func TestListingPagesOverAllVolumesOnce(t *testing.T) {
 				break
 			}
 		}
-		slices.Sort(made)
+		slices.Sort(created)
 		slices.Sort(seen)
-		if !slices.Equal(made, seen) {
-			t.Errorf("made %v, seen %v", made, seen)
+		if !slices.Equal(created, seen) {
+			t.Errorf("made %v, seen %v", created, seen)
 		}
 		_, err := b.ListVolumes(t.Context(), &csi.ListVolumesRequest{StartingToken: "made up"})
 		wantClass(t, err, fault.Token)
@@ -144,7 +158,8 @@ func TestSingleNodeVolumeGoesToOneNodeAtATime(t *testing.T) {
 			t.Fatalf("get: %v, %v", got, err)
 		}
 		for range 2 {
-			if _, err := b.ControllerUnpublishVolume(t.Context(), &csi.ControllerUnpublishVolumeRequest{VolumeId: v.GetVolumeId(), NodeId: "hf1:a", Secrets: secrets}); err != nil {
+			if _, err := b.ControllerUnpublishVolume(t.Context(),
+				&csi.ControllerUnpublishVolumeRequest{VolumeId: v.GetVolumeId(), NodeId: "hf1:a", Secrets: secrets}); err != nil {
 				t.Fatal(err)
 			}
 		}

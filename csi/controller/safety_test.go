@@ -13,8 +13,7 @@ import (
 	"github.com/holdfast-storage/holdfast/pkg/storage"
 )
 
-// What must never happen: a volume forgotten while its data stays, or one deleted by the
-// handle of another.
+// A volume must never be forgotten while its data remains, or be deleted through another volume's handle.
 
 func TestVolumeOfARenamedPoolIsStillFoundAndDeleted(t *testing.T) {
 	b := newBench(t, storage.RBD, cephtest.NewFake())
@@ -33,7 +32,7 @@ func TestVolumeOfARenamedPoolIsStillFoundAndDeleted(t *testing.T) {
 	}
 }
 
-// A final answer would make the provisioner forget a volume that is there.
+// After a permanent error, the provisioner would stop tracking a volume that exists.
 func TestVolumeThatCannotBeReadIsNotRefusedForItsPool(t *testing.T) {
 	b := newBench(t, storage.RBD, cephtest.NewFake())
 	v := b.make(t, "v")
@@ -75,7 +74,8 @@ func TestMissingRecordPoolIsNoProofThatAVolumeIsGone(t *testing.T) {
 func TestTwoEntriesOfOneClusterDoNotSeeEachOthersVolumes(t *testing.T) {
 	both(t, func(t *testing.T, b *bench) {
 		v := b.make(t, "v")
-		b.edit(t, `[{"clusterID":"`+cluster+`","monitors":["127.0.0.1:1"]},{"clusterID":"c2","monitors":["127.0.0.1:1"],"cephFS":{"subvolumeGroup":"b"}}]`)
+		b.edit(t, `[{"clusterID":"`+cluster+
+			`","monitors":["127.0.0.1:1"]},{"clusterID":"c2","monitors":["127.0.0.1:1"],"cephFS":{"subvolumeGroup":"b"}}]`)
 		list, err := b.ListVolumes(t.Context(), &csi.ListVolumesRequest{})
 		if err != nil || len(list.GetEntries()) != 1 {
 			t.Fatalf("listed %v, %v", list.GetEntries(), err)
@@ -133,7 +133,7 @@ func TestValidationComparesWhatItIsTold(t *testing.T) {
 		wanted := b.request("v", storage.GiB)
 		wanted.Parameters["csi.storage.k8s.io/pvc/name"] = "claim" // external-provisioner's --extra-create-metadata
 		v := b.mustCreate(t, wanted)
-		ask := func(change func(*csi.ValidateVolumeCapabilitiesRequest)) bool {
+		query := func(change func(*csi.ValidateVolumeCapabilitiesRequest)) bool {
 			request := &csi.ValidateVolumeCapabilitiesRequest{
 				VolumeId: v.GetVolumeId(), Secrets: secrets, VolumeContext: v.GetVolumeContext(),
 				Parameters: wanted.GetParameters(), VolumeCapabilities: []*csi.VolumeCapability{mount(writer)},
@@ -148,13 +148,13 @@ func TestValidationComparesWhatItIsTold(t *testing.T) {
 			}
 			return response.GetConfirmed() != nil
 		}
-		if !ask(func(*csi.ValidateVolumeCapabilitiesRequest) {}) {
+		if !query(func(*csi.ValidateVolumeCapabilitiesRequest) {}) {
 			t.Error("the volume's own description was refused")
 		}
-		if ask(func(r *csi.ValidateVolumeCapabilitiesRequest) { r.Parameters = map[string]string{"clusterID": "x"} }) {
+		if query(func(r *csi.ValidateVolumeCapabilitiesRequest) { r.Parameters = map[string]string{"clusterID": "x"} }) {
 			t.Error("other parameters were confirmed")
 		}
-		if ask(func(r *csi.ValidateVolumeCapabilitiesRequest) { r.VolumeContext = map[string]string{"name": "x"} }) {
+		if query(func(r *csi.ValidateVolumeCapabilitiesRequest) { r.VolumeContext = map[string]string{"name": "x"} }) {
 			t.Error("another context was confirmed")
 		}
 	})
@@ -167,7 +167,9 @@ func TestExpandWithoutASizeChangesNothing(t *testing.T) {
 			t.Fatal(err)
 		}
 		id := response.GetVolume().GetVolumeId()
-		_, err = b.ControllerExpandVolume(t.Context(), &csi.ControllerExpandVolumeRequest{VolumeId: id, Secrets: secrets, CapacityRange: &csi.CapacityRange{}})
+		_, err = b.ControllerExpandVolume(t.Context(), &csi.ControllerExpandVolumeRequest{
+			VolumeId: id, Secrets: secrets, CapacityRange: &csi.CapacityRange{},
+		})
 		wantClass(t, err, fault.Invalid)
 		grown, err := b.ControllerExpandVolume(t.Context(), &csi.ControllerExpandVolumeRequest{
 			VolumeId: id, Secrets: secrets, CapacityRange: &csi.CapacityRange{LimitBytes: int64(2 * storage.GiB)},
@@ -227,7 +229,9 @@ func TestOneAnswerHoldsABoundedPage(t *testing.T) {
 	if err != nil || len(second.GetEntries()) != 100 || second.GetNextToken() != "" {
 		t.Fatalf("second page of %d, %v", len(second.GetEntries()), err)
 	}
-	if slices.ContainsFunc(first.GetEntries(), func(e *csi.ListVolumesResponse_Entry) bool { return !e.GetStatus().GetVolumeCondition().GetAbnormal() }) {
+	if slices.ContainsFunc(first.GetEntries(), func(e *csi.ListVolumesResponse_Entry) bool {
+		return !e.GetStatus().GetVolumeCondition().GetAbnormal()
+	}) {
 		t.Error("a volume without a subvolume is called well")
 	}
 }

@@ -1,6 +1,6 @@
-// Package controller is the CSI controller service: a file an RPC family. It keeps
-// the records and the order of things; what a volume is made of is the Backend's.
-// Handlers return errors with a class of package fault, which the gRPC server maps.
+// Package controller is the CSI controller service, with one file for each family of RPCs. It owns the records and the order of operations;
+// the Backend owns the objects in Ceph. Handlers return errors classified by package fault, and the gRPC server maps each class to a status
+// code.
 package controller
 
 import (
@@ -29,19 +29,19 @@ type Clusters interface {
 	Credentials(id storage.ClusterID) (ceph.Credentials, error)
 }
 
-// Config is what a Server is made of.
+// Config holds the dependencies and settings of a Server.
 type Config struct {
 	Backend  Backend
 	Dialer   ceph.Dialer
 	Clusters Clusters
-	KMS      kms.Config // beside kms.Default
+	KMS      kms.Config // in addition to kms.Default
 	Owner    string     // describes this process in leases
 	Log      *slog.Logger
 	Now      func() time.Time
-	// LookAgain is the pause before background work looks again at what it had to leave (0: 30 s).
+	// LookAgain is the pause before background work is retried (0 means 30 s).
 	LookAgain time.Duration
-	// Alpha: announce what the CSI specification calls alpha, too. Callers older than the
-	// capability may refuse a service that announces it (csi-sanity v5.4.0 does).
+	// Alpha makes the service also announce the capabilities that the CSI specification marks as alpha. Older callers, such as csi-sanity
+	// v5.4.0, may reject a service that announces them.
 	Alpha  bool
 	Fences FenceObserver // may be nil
 
@@ -64,23 +64,25 @@ type Server struct {
 
 var _ csi.ControllerServer = (*Server)(nil)
 
-// workLimit bounds the work on one volume after its caller has gone. Deleting a
-// large image without an object map takes longest; it resumes where it was cut.
-const workLimit = 10 * time.Minute
+// workTimeout limits how long work on one volume continues after the caller has given up. The slowest operation is deleting a large image
+// without an object map, and it resumes after an interruption.
+const workTimeout = 10 * time.Minute
 
-// New returns a Server. Close it.
+// New returns a Server. The caller must close it.
 func New(config Config) *Server {
 	if config.LookAgain == 0 {
-		config.LookAgain = lookAgain
+		config.LookAgain = choreRetryInterval
 	}
-	return &Server{Config: config, flights: flight.New(workLimit), janitor: newJanitor(), flattener: newFlattener()}
+	return &Server{Config: config, flights: flight.New(workTimeout), janitor: newJanitor(), flattener: newFlattener()}
 }
 
-// Close waits for the work under way.
+// Close waits for the operations in progress.
 func (s *Server) Close() { s.flights.Wait() }
 
-// ControllerGetCapabilities lists what the other handlers can do.
-func (s *Server) ControllerGetCapabilities(context.Context, *csi.ControllerGetCapabilitiesRequest) (*csi.ControllerGetCapabilitiesResponse, error) {
+// ControllerGetCapabilities lists the supported RPCs.
+func (s *Server) ControllerGetCapabilities(
+	context.Context, *csi.ControllerGetCapabilitiesRequest,
+) (*csi.ControllerGetCapabilitiesResponse, error) {
 	var response csi.ControllerGetCapabilitiesResponse
 	types := []csi.ControllerServiceCapability_RPC_Type{
 		csi.ControllerServiceCapability_RPC_CREATE_DELETE_VOLUME,
@@ -108,8 +110,7 @@ func (s *Server) ControllerGetCapabilities(context.Context, *csi.ControllerGetCa
 	return &response, nil
 }
 
-// connect returns the site of a cluster, with the call's secrets or, without any,
-// with the service's own credentials.
+// connect connects to a cluster and returns its site. It uses the call's secrets, or the service's own credentials if the call has none.
 func (s *Server) connect(ctx context.Context, id storage.ClusterID, secrets map[string]string) (clustermap.Site, error) {
 	entry, err := s.Clusters.Cluster(id)
 	if err != nil {
@@ -130,9 +131,11 @@ func (s *Server) connect(ctx context.Context, id storage.ClusterID, secrets map[
 	return clustermap.Site{Cluster: cluster, Entry: entry, Keys: s.KMS.Keyring(secrets)}, nil
 }
 
-// withNewRights does work on a cluster. If the cluster refuses it, work is done once more on a new connection: the user may
-// have been given the right since the old one was made.
-func withNewRights[A any](ctx context.Context, s *Server, id storage.ClusterID, secrets map[string]string, work func(clustermap.Site) (A, error)) (A, error) {
+// retryWithNewCaps runs work on a cluster. If the cluster denies access, it retries once on a new connection, because the user's caps may
+// have changed since the old one was opened.
+func retryWithNewCaps[A any](
+	ctx context.Context, s *Server, id storage.ClusterID, secrets map[string]string, work func(clustermap.Site) (A, error),
+) (A, error) {
 	for again := false; ; again = true {
 		site, err := s.connect(ctx, id, secrets)
 		if err != nil {
@@ -146,19 +149,18 @@ func withNewRights[A any](ctx context.Context, s *Server, id storage.ClusterID, 
 	}
 }
 
-// credentialsOf reads the names that ceph-csi uses: userID and userKey, for CephFS
-// also adminID and adminKey.
+// credentialsOf reads credentials from the secret keys that ceph-csi uses: userID and userKey, and for CephFS also adminID and adminKey.
 func credentialsOf(secrets map[string]string) (ceph.Credentials, error) {
 	for _, names := range [][2]string{{"userID", "userKey"}, {"adminID", "adminKey"}} {
 		if secrets[names[0]] != "" && secrets[names[1]] != "" {
 			return ceph.Credentials{User: secrets[names[0]], Key: storage.NewSecret(secrets[names[1]])}, nil
 		}
 	}
-	return ceph.Credentials{}, fault.New(fault.Denied, "the secret holds neither userID and userKey nor adminID and adminKey")
+	return ceph.Credentials{}, fault.New(fault.Denied, "the secret contains neither userID and userKey nor adminID and adminKey")
 }
 
-// store returns the records of this driver's volumes on the site, snapshots those of its
-// snapshots, groups those of its groups. Clusters that are shared by RADOS namespace keep a set of records for each.
+// store returns the store for this driver's volume records on the site. The snapshots and groups methods return the stores for the other
+// kinds of record. Each RADOS namespace of a shared cluster has its own set of records.
 func (s *Server) store(site clustermap.Site) *record.Store {
 	return s.evicting(site, record.NewStore(site.Cluster.Objects(record.Pool, s.namespace(site)), s.Owner))
 }
@@ -171,8 +173,8 @@ func (s *Server) groups(site clustermap.Site) *record.Store {
 	return s.evicting(site, record.NewStore(site.Cluster.Objects(record.Pool, s.namespace(site)+":groups"), s.Owner))
 }
 
-// evicting makes an RBD store cut off a controller that lost its lease before the work goes on without it.
-// CephFS's work is the manager's, which asks nobody's blocklist.
+// evicting configures an RBD store to blocklist a controller that lost its lease, before another controller continues the work.
+// Blocklisting would not help for CephFS, because the manager does the work and ignores the blocklist.
 func (s *Server) evicting(site clustermap.Site, store *record.Store) *record.Store {
 	if s.Backend.Driver() != storage.RBD {
 		return store
@@ -181,7 +183,7 @@ func (s *Server) evicting(site clustermap.Site, store *record.Store) *record.Sto
 		return s.evictions.once(string(site.Entry.ID)+" "+string(client), s.Now(), func() error {
 			err := record.Evict(ctx, site.Cluster, client)
 			if err == nil {
-				s.Log.Info("a controller lost its lease and was cut off", obs.KeyDriver, s.Backend.Driver(), "client", client)
+				s.Log.Info("fenced a controller that lost its lease", obs.KeyDriver, s.Backend.Driver(), "client", client)
 			}
 			return err
 		})
@@ -201,8 +203,8 @@ func namespaceOf(driver storage.Driver, site clustermap.Site) string {
 	return namespace
 }
 
-// handle parses the id of a volume or snapshot of this driver: fault.Invalid when it is
-// empty, fault.NotFound when it names nothing of it.
+// handle parses the ID of a volume or snapshot of this driver. The error is fault.Invalid for an empty ID, and fault.NotFound for an ID
+// that this driver did not issue.
 func (s *Server) handle(id string) (volumeid.Handle, error) {
 	if id == "" {
 		return volumeid.Handle{}, fault.New(fault.Invalid, "the id is missing")
@@ -212,30 +214,30 @@ func (s *Server) handle(id string) (volumeid.Handle, error) {
 		return s.foreign(id, err)
 	}
 	if h.Driver != s.Backend.Driver() {
-		return h, fault.New(fault.NotFound, "%s belongs to the driver %s, this is %s", id, h.Driver, s.Backend.Driver())
+		return h, fault.New(fault.NotFound, "%s belongs to driver %s, but this driver is %s", id, h.Driver, s.Backend.Driver())
 	}
 	return h, nil
 }
 
-// find reads a volume's record without its lease: fault.NotFound unless the volume is
-// there in the handle's incarnation.
+// find reads a volume's record without taking its lease. It returns fault.NotFound if the volume does not exist or its incarnation differs
+// from the handle's.
 func (s *Server) find(ctx context.Context, h volumeid.Handle, secrets map[string]string) (clustermap.Site, *record.Record, error) {
 	site, err := s.connect(ctx, h.Cluster, secrets)
 	if err != nil {
 		return clustermap.Site{}, nil, err
 	}
-	r, err := s.look(ctx, site, record.KindVolume, h)
+	r, err := s.readRecord(ctx, site, record.KindVolume, h)
 	if err != nil {
 		return clustermap.Site{}, nil, err
 	}
-	return site, r, isOf(r, h)
+	return site, r, checkHandle(r, h)
 }
 
-// isOf reports whether the record is the handle's: two entries of the cluster map may lead
-// to one Ceph cluster, and a name may have had a volume or snapshot before.
-func isOf(r *record.Record, h volumeid.Handle) error {
+// checkHandle returns fault.NotFound unless the record belongs to the handle. Two entries of the cluster map may refer to one Ceph cluster,
+// and a name may have been reused.
+func checkHandle(r *record.Record, h volumeid.Handle) error {
 	if r.Incarnation != h.Incarnation || !ofCluster(r, h.Cluster) {
-		return fault.New(fault.NotFound, "%s %s is gone; its name %q belongs to another", r.Kind, h, r.Name)
+		return fault.New(fault.NotFound, "%s %s no longer exists; its name %q was reused", r.Kind, h, r.Name)
 	}
 	return nil
 }
@@ -244,21 +246,24 @@ func ofCluster(r *record.Record, id storage.ClusterID) bool {
 	return r.Context["clusterID"] == string(id)
 }
 
-// edit runs fn on a ready volume's record under its lease, one at a time for each
-// name, and on a context that outlives the caller's.
-func edit[T any](ctx context.Context, s *Server, h volumeid.Handle, secrets map[string]string, fn func(context.Context, clustermap.Site, *record.Held) (T, error)) (T, error) {
+// edit runs fn on a ready volume's record while holding its lease. Calls for the same name run one at a time, with a context that outlives
+// the caller's.
+func edit[T any](
+	ctx context.Context, s *Server, h volumeid.Handle, secrets map[string]string,
+	fn func(context.Context, clustermap.Site, *record.Held) (T, error),
+) (T, error) {
 	return flight.Do(ctx, s.flights, h.NameHash, func(ctx context.Context) (T, error) {
 		var zero T
 		site, err := s.connect(ctx, h.Cluster, secrets)
 		if err != nil {
 			return zero, err
 		}
-		work, held, err := s.hold(ctx, site, record.KindVolume, h, false)
+		work, held, err := s.leaseRecord(ctx, site, record.KindVolume, h, false)
 		if err != nil {
 			return zero, err
 		}
 		defer held.Release(ctx)
-		if err := isOf(held.Record, h); err != nil {
+		if err := checkHandle(held.Record, h); err != nil {
 			return zero, err
 		}
 		if held.Record.State != record.Ready {

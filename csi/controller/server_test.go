@@ -42,7 +42,7 @@ type bench struct {
 	asked  *asked
 }
 
-// asked is what a caller of the controller keeps in mind: requests by name, and answers.
+// asked holds the state that a caller of the controller keeps: requests by name, and responses.
 type asked struct {
 	volumes          map[string]*csi.CreateVolumeRequest
 	ids              map[string]string
@@ -54,7 +54,7 @@ type asked struct {
 // edit replaces the cluster map.
 func (b *bench) edit(t *testing.T, text string) {
 	t.Helper()
-	for _, id := range []string{"c2"} { // what an entry that is new needs
+	for _, id := range []string{"c2"} { // credentials for a new entry
 		write(t, filepath.Join(filepath.Dir(b.config), "credentials", id, "userID"), "admin")
 		write(t, filepath.Join(filepath.Dir(b.config), "credentials", id, "userKey"), "key")
 	}
@@ -204,10 +204,12 @@ func (b *bench) remove(t *testing.T, id string) error {
 	return err
 }
 
-// left lists everything that the cluster holds of Holdfast when the background work is done.
+// left lists Holdfast's objects in the cluster after the background work is done.
 func (b *bench) left(t *testing.T) (all []string) {
 	t.Helper()
-	for range 20 { // what others left is looked at twice, and a connection that was cut off is noticed by one that fails
+	// Several rounds are needed: the leftovers of other controllers are checked twice, and a fenced connection is noticed only when a check
+	// fails.
+	for range 20 {
 		b.Tidy(t.Context())
 		if all = b.there(t); len(all) == 0 {
 			return nil
@@ -217,7 +219,7 @@ func (b *bench) left(t *testing.T) (all []string) {
 	return all
 }
 
-// there lists everything that the cluster holds of Holdfast now.
+// there lists Holdfast's current objects in the cluster.
 func (b *bench) there(t *testing.T) []string {
 	t.Helper()
 	c := b.fake.Connect()
@@ -348,7 +350,7 @@ func TestManyCallsOfOneNameMakeOneVolume(t *testing.T) {
 	})
 }
 
-// failAt makes the n-th operation from now on, and all after it, fail as a dead cluster does.
+// failAt simulates a dead cluster: counting from now, the n-th operation and all later ones fail.
 func failAt(fake *cephtest.Fake, n int) {
 	var mu sync.Mutex
 	fake.Hook(func(string) error {

@@ -17,10 +17,10 @@ import (
 	"github.com/holdfast-storage/holdfast/pkg/storage"
 )
 
-// CreateSnapshot takes a snapshot, finishes one that was begun, or returns the one there is.
+// CreateSnapshot takes a snapshot, completes a partly created one, or returns the existing one.
 func (s *Server) CreateSnapshot(ctx context.Context, request *csi.CreateSnapshotRequest) (*csi.CreateSnapshotResponse, error) {
 	response, err := s.createSnapshot(ctx, request)
-	s.refused.note(record.KindSnapshot, request.GetName(), request.GetParameters(), err, s.Now())
+	s.refused.recordOutcome(record.KindSnapshot, request.GetName(), request.GetParameters(), err, s.Now())
 	return response, err
 }
 
@@ -43,8 +43,7 @@ func (s *Server) createSnapshot(ctx context.Context, request *csi.CreateSnapshot
 	return &csi.CreateSnapshotResponse{Snapshot: snapshotOf(r, source.Cluster)}, nil
 }
 
-// freshSnapshot validates the request and returns the record of the snapshot that it asks
-// for, with the handle of its volume.
+// freshSnapshot validates the request. It returns a new record for the requested snapshot, and the handle of the source volume.
 func (s *Server) freshSnapshot(request *csi.CreateSnapshotRequest) (*record.Record, volumeid.Handle, error) {
 	if err := checkName(request.GetName()); err != nil {
 		return nil, volumeid.Handle{}, err
@@ -66,24 +65,28 @@ func (s *Server) freshSnapshot(request *csi.CreateSnapshotRequest) (*record.Reco
 	}, source, nil
 }
 
-// snapshotParameters checks those of a snapshot class, and tells them from what says for whom the snapshot is.
+// snapshotParameters validates a snapshot class's parameters, and separates them from the owner's metadata.
 func snapshotParameters(given map[string]string, cluster storage.ClusterID) (parameters, owner map[string]string, err error) {
 	parameters, owner = splitParameters(given)
 	if id := parameters["clusterID"]; id != "" && storage.ClusterID(id) != cluster {
-		return nil, nil, fault.New(fault.Invalid, "parameter \"clusterID\" is %q, the volume is of cluster %s", id, cluster)
+		return nil, nil, fault.New(fault.Invalid, "parameter \"clusterID\" is %q, but the volume is in cluster %s", id, cluster)
 	}
 	for _, name := range slices.Sorted(maps.Keys(parameters)) {
 		if name != "clusterID" {
-			return nil, nil, fault.New(fault.Invalid, "parameter %q is unknown: a snapshot class takes \"clusterID\"", name)
+			return nil, nil, fault.New(fault.Invalid, "unknown parameter %q: a snapshot class only accepts \"clusterID\"", name)
 		}
 	}
 	return parameters, owner, nil
 }
 
-// takeSnapshot takes the record and brings the snapshot to Ready.
-func (s *Server) takeSnapshot(ctx context.Context, site clustermap.Site, key string, fresh *record.Record, source volumeid.Handle) (*record.Record, error) {
-	// One that was begun is finished, or taken back if its volume is gone.
-	work, held, existing, err := take(ctx, s.snapshots(site), key, fresh, func() error { return s.describeSnapshot(ctx, site, fresh, source) })
+// takeSnapshot leases the record and brings the snapshot to Ready.
+func (s *Server) takeSnapshot(
+	ctx context.Context, site clustermap.Site, key string, fresh *record.Record, source volumeid.Handle,
+) (*record.Record, error) {
+	// A partly created snapshot is completed, or removed if its volume is gone.
+	work, held, existing, err := createRecord(ctx, s.snapshots(site), key, fresh, func() error {
+		return s.describeSnapshot(ctx, site, fresh, source)
+	})
 	if err != nil {
 		return nil, err
 	}
@@ -98,30 +101,31 @@ func (s *Server) takeSnapshot(ctx context.Context, site clustermap.Site, key str
 		if err := s.dropSnapshot(work, site, held); err != nil {
 			return nil, held.Outcome(err)
 		}
-		return nil, fault.New(fault.Aborted, "an older snapshot %q was half deleted; it is gone now, ask again", fresh.Name)
+		return nil, fault.New(fault.Aborted, "an older, partly deleted snapshot named %q had to be removed first; retry the request", fresh.Name)
 	}
 	if held.Record.State == record.Ready {
 		return held.Record, nil
 	}
 	if err := held.Outcome(s.finishSnapshot(work, site, held)); err != nil {
-		s.suspect(ctx, site, key, held)
+		s.recheckCreation(ctx, site, key, held)
 		return nil, err
 	}
 	s.log(held.Record).Info("snapshot taken", "of", fresh.Origin.Handle)
 	return held.Record, nil
 }
 
-// describeSnapshot completes a snapshot's record by its volume's.
+// describeSnapshot completes a snapshot's record from its volume's record.
 func (s *Server) describeSnapshot(ctx context.Context, site clustermap.Site, fresh *record.Record, source volumeid.Handle) error {
-	volume, err := s.look(ctx, site, record.KindVolume, source)
+	volume, err := s.readRecord(ctx, site, record.KindVolume, source)
 	if err != nil {
 		return err
 	}
-	if err := isOf(volume, source); err != nil {
+	if err := checkHandle(volume, source); err != nil {
 		return err
 	}
 	if volume.State != record.Ready || volume.ReadOnly {
-		return fault.New(fault.NotFound, "volume %s has nothing to take a snapshot of: it is %s (read-only %v)", source, volume.State, volume.ReadOnly)
+		return fault.New(fault.NotFound, "cannot take a snapshot of volume %s: its state is %s (read-only: %v)",
+			source, volume.State, volume.ReadOnly)
 	}
 	fresh.Size, fresh.Block, fresh.FsType = volume.Size, volume.Block, volume.FsType
 	fresh.Encryption = volume.Encryption
@@ -132,19 +136,19 @@ func (s *Server) describeSnapshot(ctx context.Context, site clustermap.Site, fre
 	return nil
 }
 
-// sameSnapshot reports whether the snapshot there is is the one asked for.
+// sameSnapshot returns fault.Exists if the existing snapshot and the requested snapshot have different source volumes.
 func sameSnapshot(have, want *record.Record) error {
 	if have.Origin.Handle != want.Origin.Handle {
-		return fault.New(fault.Exists, "snapshot %q exists, of volume %s; asked for was one of %s", want.Name, have.Origin.Handle, want.Origin.Handle)
+		return fault.New(fault.Exists, "snapshot %q already exists for volume %s, but the request is for volume %s",
+			want.Name, have.Origin.Handle, want.Origin.Handle)
 	}
 	return nil
 }
 
-// finishSnapshot takes what the record describes; after an error that a retry cannot mend
-// it takes it back.
+// finishSnapshot takes the record's snapshot. After a permanent error it removes the partial result.
 func (s *Server) finishSnapshot(ctx context.Context, site clustermap.Site, held *record.Held) error {
 	var crowded bool
-	err := s.holdVolume(ctx, site, held.Record, func(ctx context.Context) (err error) {
+	err := s.withVolumeLease(ctx, site, held.Record, func(ctx context.Context) (err error) {
 		crowded, err = s.Backend.Snapshot(ctx, site, held.Record)
 		return err
 	})
@@ -154,29 +158,29 @@ func (s *Server) finishSnapshot(ctx context.Context, site clustermap.Site, held 
 			return err
 		}
 		if crowded {
-			s.janitor.relieve(site, held.Record.Origin.Volume)
+			s.janitor.scheduleFlatten(site, held.Record.Origin.Volume)
 		}
 		return nil
 	}
-	if passing(err) {
+	if isTransient(err) {
 		return err
 	}
 	if undo := s.dropSnapshot(ctx, site, held); undo != nil {
-		return fault.New(fault.Unavailable, "%v; taking back what was made: %v", err, undo)
+		return fault.New(fault.Unavailable, "%v; rollback: %v", err, undo)
 	}
 	return err
 }
 
-// holdVolume runs work while nobody deletes the volume that the snapshot or clone is of: an image that
-// goes into the trash takes a snapshot with it that was taken this moment. The order of leases is
-// snapshot or clone, then its volume; a volume never waits for a snapshot or clone of itself.
-func (s *Server) holdVolume(ctx context.Context, site clustermap.Site, r *record.Record, work func(context.Context) error) error {
+// withVolumeLease runs work while holding the lease on the source volume of a snapshot or clone. Without that lease, a concurrent deletion
+// could move the image to the trash with a snapshot that was just taken. The snapshot's or clone's lease is always taken first. This cannot
+// deadlock, because a volume never waits for its own snapshots or clones.
+func (s *Server) withVolumeLease(ctx context.Context, site clustermap.Site, r *record.Record, work func(context.Context) error) error {
 	h, err := s.handle(r.Origin.Handle)
 	if err != nil {
 		return err
 	}
-	held, volume, err := s.hold(ctx, site, record.KindVolume, h, false)
-	if errors.Is(err, fault.NotFound) { // gone: the backend says so, or finds what was begun
+	held, volume, err := s.leaseRecord(ctx, site, record.KindVolume, h, false)
+	if errors.Is(err, fault.NotFound) { // the backend reports the missing volume, or finds a partial result
 		return work(ctx)
 	}
 	if err != nil {
@@ -185,13 +189,12 @@ func (s *Server) holdVolume(ctx context.Context, site clustermap.Site, r *record
 	defer volume.Release(ctx)
 	err = volume.Outcome(work(held))
 	if errors.Is(err, record.ErrCrowded) {
-		s.janitor.relieve(site, r.Origin.Volume)
+		s.janitor.scheduleFlatten(site, r.Origin.Volume)
 	}
 	return err
 }
 
-// DeleteSnapshot removes a snapshot. One that is not there (any more) is no error. Volumes
-// made from it live on.
+// DeleteSnapshot removes a snapshot, and succeeds if the snapshot does not exist. Volumes created from it survive.
 func (s *Server) DeleteSnapshot(ctx context.Context, request *csi.DeleteSnapshotRequest) (*csi.DeleteSnapshotResponse, error) {
 	h, err := s.handle(request.GetSnapshotId())
 	if errors.Is(err, fault.NotFound) {
@@ -205,7 +208,7 @@ func (s *Server) DeleteSnapshot(ctx context.Context, request *csi.DeleteSnapshot
 		if err != nil {
 			return nil, err
 		}
-		work, held, err := s.hold(ctx, site, record.KindSnapshot, h, true)
+		work, held, err := s.leaseRecord(ctx, site, record.KindSnapshot, h, true)
 		if errors.Is(err, fault.NotFound) {
 			return &csi.DeleteSnapshotResponse{}, nil
 		}
@@ -213,14 +216,15 @@ func (s *Server) DeleteSnapshot(ctx context.Context, request *csi.DeleteSnapshot
 			return nil, err
 		}
 		defer held.Release(ctx)
-		if isOf(held.Record, h) != nil {
+		if checkHandle(held.Record, h) != nil {
 			return &csi.DeleteSnapshotResponse{}, nil
 		}
 		if group := held.Record.GroupSnapshot; group != "" {
-			return nil, fault.New(fault.Invalid, "snapshot %q was taken together with others, and goes with them: delete the group snapshot %s", held.Record.Name, group)
+			return nil, fault.New(fault.Invalid,
+				"snapshot %q is part of a group snapshot and can only be deleted with it: delete the group snapshot %s", held.Record.Name, group)
 		}
 		if n := len(held.Record.Users); n > 0 {
-			return nil, fault.New(fault.Precondition, "snapshot %q is shown by %d read-only volumes without a copy: delete them first", held.Record.Name, n)
+			return nil, fault.New(fault.Precondition, "snapshot %q is used by %d read-only volumes: delete them first", held.Record.Name, n)
 		}
 		if err := s.dropSnapshot(work, site, held); err != nil {
 			return nil, held.Outcome(err)
@@ -230,7 +234,7 @@ func (s *Server) DeleteSnapshot(ctx context.Context, request *csi.DeleteSnapshot
 	})
 }
 
-// dropSnapshot takes a snapshot from any state to gone, its record last.
+// dropSnapshot removes a snapshot, whatever its state, and then removes its record.
 func (s *Server) dropSnapshot(ctx context.Context, site clustermap.Site, held *record.Held) error {
 	before := held.Record.State
 	if before != record.Deleting {
@@ -240,7 +244,7 @@ func (s *Server) dropSnapshot(ctx context.Context, site clustermap.Site, held *r
 		}
 	}
 	err := s.Backend.DeleteSnapshot(ctx, site, held.Record)
-	if before == record.Ready && untouched(err) { // it can still be copied from
+	if before == record.Ready && untouched(err) { // nothing was removed, so it can still be restored
 		held.Record.State = record.Ready
 		return errors.Join(err, held.Save(ctx))
 	}
@@ -264,24 +268,24 @@ func (s *Server) GetSnapshot(ctx context.Context, request *csi.GetSnapshotReques
 	return &csi.GetSnapshotResponse{Snapshot: snapshotOf(r, h.Cluster)}, nil
 }
 
-// findSnapshot reads a snapshot's record: fault.NotFound unless it is there in the handle's
-// incarnation.
+// findSnapshot reads a snapshot's record. It returns fault.NotFound if the snapshot does not exist or its incarnation differs from the
+// handle's.
 func (s *Server) findSnapshot(ctx context.Context, h volumeid.Handle, secrets map[string]string) (*record.Record, error) {
 	site, err := s.connect(ctx, h.Cluster, secrets)
 	if err != nil {
 		return nil, err
 	}
-	r, err := s.look(ctx, site, record.KindSnapshot, h)
+	r, err := s.readRecord(ctx, site, record.KindSnapshot, h)
 	if err != nil {
 		return nil, err
 	}
 	if r.State == record.Creating {
-		return nil, fault.New(fault.NotFound, "snapshot %s is not taken yet", h)
+		return nil, fault.New(fault.NotFound, "snapshot %s has not been taken yet", h)
 	}
-	return r, isOf(r, h)
+	return r, checkHandle(r, h)
 }
 
-// snapshotOf is CSI's form of a snapshot. Ceph's are ready to use at once.
+// snapshotOf converts a snapshot to CSI's type. Ceph's snapshots are ready to use immediately.
 func snapshotOf(r *record.Record, cluster storage.ClusterID) *csi.Snapshot {
 	return &csi.Snapshot{
 		SnapshotId: r.Handle(cluster).String(), SourceVolumeId: r.Origin.Handle, SizeBytes: int64(r.Size),

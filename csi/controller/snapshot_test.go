@@ -97,7 +97,8 @@ func TestSnapshotNamesBelongToOneVolume(t *testing.T) {
 		}
 		_, err := b.CreateSnapshot(t.Context(), b.snapshotRequest("s", two.GetVolumeId()))
 		wantClass(t, err, fault.Exists)
-		_, err = b.CreateSnapshot(t.Context(), b.snapshotRequest("t", strings.Replace(one.GetVolumeId(), one.GetVolumeId()[len(one.GetVolumeId())-4:], "0000", 1)))
+		_, err = b.CreateSnapshot(t.Context(),
+			b.snapshotRequest("t", strings.Replace(one.GetVolumeId(), one.GetVolumeId()[len(one.GetVolumeId())-4:], "0000", 1)))
 		wantClass(t, err, fault.NotFound)
 		b.must(t, b.dropSnapshot(t, s.GetSnapshotId()))
 		b.must(t, b.dropSnapshot(t, s.GetSnapshotId()))
@@ -157,7 +158,7 @@ func TestTrashOfOthersIsLeftAlone(t *testing.T) {
 	names := mustList(t, images.List)
 	b.must(t, images.Create(t.Context(), "somebody's", ceph.ImageSpec{Size: storage.MiB}))
 	b.must(t, images.Trash(t.Context(), "somebody's"))
-	b.must(t, images.Trash(t.Context(), names[0])) // by hand, of a volume that lives
+	b.must(t, images.Trash(t.Context(), names[0])) // trash the image of a volume that still exists
 	other := b.make(t, "other")
 	b.must(t, b.remove(t, other.GetVolumeId()))
 	b.another(t).Tidy(t.Context())
@@ -166,7 +167,7 @@ func TestTrashOfOthersIsLeftAlone(t *testing.T) {
 	}
 }
 
-// chain makes a volume and six clones, each of the one before.
+// chain creates a volume and six clones, each cloned from the previous one.
 func (b *bench) chain(t *testing.T) {
 	t.Helper()
 	source := b.make(t, "0")
@@ -175,7 +176,7 @@ func (b *bench) chain(t *testing.T) {
 	}
 }
 
-// flatten has n clones flattened, one a turn.
+// flatten flattens n clones, one per run of Tidy.
 func (b *bench) flatten(t *testing.T, n int) {
 	t.Helper()
 	for range n {
@@ -187,7 +188,7 @@ func TestDeepChainsOfClonesAreFlattenedInTheBackground(t *testing.T) {
 	b := newBench(t, storage.RBD, cephtest.NewFake())
 	b.chain(t)
 	b.flatten(t, 3)
-	if n := b.standing(t); n != 3 { // the first three; from the fourth on they are flattened
+	if n := b.standing(t); n != 3 { // the first three clones; later clones are flattened
 		t.Fatalf("%d images have a parent, want 3", n)
 	}
 }
@@ -207,7 +208,7 @@ func (b *bench) standing(t *testing.T) int {
 	return n
 }
 
-// Each clone of a volume needs a snapshot of it, and the kernel maps no image with more than 510.
+// Each clone of a volume needs a snapshot of it, and the kernel cannot map an image with more than 510 snapshots.
 func TestClonesThatCrowdTheirSourceAreFlattened(t *testing.T) {
 	b := newBench(t, storage.RBD, cephtest.NewFake())
 	source := b.make(t, "v")
@@ -219,12 +220,13 @@ func TestClonesThatCrowdTheirSourceAreFlattened(t *testing.T) {
 		t.Errorf("%d clones have a parent, want 250", n)
 	}
 	for i := range 200 {
-		b.must(t, b.fake.Connect().Images("rbd", "").CreateSnapshot(t.Context(), source.GetVolumeContext()["image"], fmt.Sprintf("by-hand-%d", i)))
+		b.must(t, b.fake.Connect().Images("rbd", "").CreateSnapshot(t.Context(), source.GetVolumeContext()["image"], fmt.Sprintf("by-hand-%d",
+			i)))
 	}
 	more := b.copyRequest("one-more", storage.GiB, "", source.GetVolumeId())
 	_, err := b.CreateVolume(t.Context(), more)
 	wantClass(t, err, fault.Exhausted)
-	b.flatten(t, 1+250) // the first turn finds them
+	b.flatten(t, 1+250) // the first run only finds the clones
 	b.mustCreate(t, more)
 }
 
@@ -237,7 +239,8 @@ func TestSnapshotShownWithoutACopyIsKeptWhileItIs(t *testing.T) {
 	wantClass(t, err, fault.Invalid) // not read only
 	request.VolumeCapabilities = []*csi.VolumeCapability{mount(csi.VolumeCapability_AccessMode_MULTI_NODE_READER_ONLY)}
 	shown := b.mustCreate(t, request)
-	if path := shown.GetVolumeContext()["subvolumePath"]; !strings.Contains(path, "/.snap/") || shown.GetVolumeContext()["readOnly"] != "true" {
+	if path := shown.GetVolumeContext()["subvolumePath"]; !strings.Contains(path, "/.snap/") ||
+		shown.GetVolumeContext()["readOnly"] != "true" {
 		t.Errorf("context %v", shown.GetVolumeContext())
 	}
 	_, err = b.ControllerPublishVolume(t.Context(), &csi.ControllerPublishVolumeRequest{
@@ -245,7 +248,7 @@ func TestSnapshotShownWithoutACopyIsKeptWhileItIs(t *testing.T) {
 	})
 	wantClass(t, err, fault.Invalid)
 	wantClass(t, b.dropSnapshot(t, s.GetSnapshotId()), fault.Precondition)
-	b.must(t, b.remove(t, b.id("v"))) // the snapshot stays, and what shows it
+	b.must(t, b.remove(t, b.id("v"))) // the snapshot and the volume backed by it remain
 	b.must(t, b.remove(t, shown.GetVolumeId()))
 	b.must(t, b.dropSnapshot(t, s.GetSnapshotId()))
 	if left := b.left(t); len(left) != 0 {

@@ -11,12 +11,13 @@ import (
 	"github.com/holdfast-storage/holdfast/csi/clustermap"
 	"github.com/holdfast-storage/holdfast/csi/record"
 	"github.com/holdfast-storage/holdfast/csi/topology"
+	"github.com/holdfast-storage/holdfast/pkg/ceph"
 	"github.com/holdfast-storage/holdfast/pkg/fault"
 	"github.com/holdfast-storage/holdfast/pkg/storage"
 )
 
-// placesFor returns where a volume may be made, best first, and checks the parameters; nothing when
-// they name no pools by topology: then it can be used everywhere. fault.Exhausted when none fits.
+// placesFor validates the parameters, and returns the places where a volume may be created, best first. It returns no places if the
+// parameters define no topology-constrained pools; the volume is then accessible everywhere. The error is fault.Exhausted if no place fits.
 func (s *Server) placesFor(parameters map[string]string, need *csi.TopologyRequirement) ([]topology.Place, error) {
 	text, constrained := parameters[topology.Parameter]
 	if !constrained {
@@ -26,34 +27,45 @@ func (s *Server) placesFor(parameters map[string]string, need *csi.TopologyRequi
 	if err != nil {
 		return nil, err
 	}
-	for _, place := range topology.Choose(pools, nil) { // whichever it will be
+	for _, place := range topology.Choose(pools, nil) { // validate every place, not only the matching places
 		if err := s.Backend.Check(place.Apply(parameters)); err != nil {
 			return nil, err
 		}
 	}
 	places := topology.Choose(pools, need)
 	if len(places) == 0 {
-		return nil, fault.New(fault.Exhausted, "parameter %q: none of the pools is where the volume is to be used: %s", topology.Parameter, topology.Describe(need))
+		return nil, fault.New(fault.Exhausted, "parameter %q: none of the pools matches the requested topology: %s",
+			topology.Parameter, topology.Describe(need))
 	}
 	return places, nil
 }
 
-// planPlace has the backend plan the volume at the first place that is not full.
+// planPlace asks the backend to plan the volume in the first place whose pool is not full.
 func (s *Server) planPlace(ctx context.Context, site clustermap.Site, fresh *record.Record) error {
 	if len(fresh.Places) == 0 {
-		return s.Backend.Plan(ctx, site, fresh)
+		return s.planAt(ctx, site, fresh)
 	}
 	var err error
 	for i := range fresh.Places {
 		fresh.Place = &fresh.Places[i]
-		if err = s.Backend.Plan(ctx, site, fresh); !errors.Is(err, fault.Exhausted) {
+		if err = s.planAt(ctx, site, fresh); !errors.Is(err, fault.Exhausted) {
 			return err
 		}
 	}
 	return err
 }
 
-// fits reports whether a volume that is there is where it is wanted.
+// planAt asks the backend to plan the volume. If the backend rejects a parameter, planAt queries the monitors and tries again, because the
+// pool or file system may be newer than the cached list.
+func (s *Server) planAt(ctx context.Context, site clustermap.Site, r *record.Record) error {
+	err := s.Backend.Plan(ctx, site, r)
+	if errors.Is(err, fault.Invalid) {
+		return s.Backend.Plan(ceph.Fresh(ctx), site, r)
+	}
+	return err
+}
+
+// fits reports whether an existing volume is in one of the requested places.
 func fits(have, want *record.Record) bool {
 	if have.Place == nil || len(want.Places) == 0 {
 		return have.Place == nil && len(want.Places) == 0
@@ -64,7 +76,7 @@ func fits(have, want *record.Record) bool {
 	})
 }
 
-// accessibleFrom is where a volume can be used; nothing says: everywhere.
+// accessibleFrom returns the topology in which a volume can be used. nil means everywhere.
 func accessibleFrom(r *record.Record) []*csi.Topology {
 	if r.Place == nil || len(r.Place.Segments) == 0 {
 		return nil
@@ -72,8 +84,11 @@ func accessibleFrom(r *record.Record) []*csi.Topology {
 	return []*csi.Topology{{Segments: r.Place.Segments}}
 }
 
-// capacity is how large a volume can be with the parameters, for use in a topology (nil: anywhere).
-func (s *Server) capacity(ctx context.Context, site clustermap.Site, parameters map[string]string, at *csi.Topology) (storage.Bytes, error) {
+// capacity returns the size of the largest volume that can be created with the parameters in the given topology. A nil topology means
+// anywhere.
+func (s *Server) capacity(
+	ctx context.Context, site clustermap.Site, parameters map[string]string, at *csi.Topology,
+) (storage.Bytes, error) {
 	var need *csi.TopologyRequirement
 	if at != nil {
 		need = &csi.TopologyRequirement{Requisite: []*csi.Topology{at}}

@@ -18,13 +18,13 @@ func zone(name string) *csi.Topology {
 	return &csi.Topology{Segments: map[string]string{zoneKey: name, "topology.csi.holdfast.io/network": "default"}}
 }
 
-// zoned asks for a volume of a class with a pool in each of the zones a and b.
+// zoned returns a request for a volume of a class with one pool in each of the zones a and b.
 func (b *bench) zoned(name string, preferred, requisite []*csi.Topology) *csi.CreateVolumeRequest {
 	r := b.request(name, storage.GiB)
 	delete(r.Parameters, "pool")
 	pools := [2]string{"rbd", "cephfs.meta"}
 	if b.driver == storage.CephFS {
-		pools = [2]string{"cephfs.data", "cephfs.data"} // the fake's file system has one
+		pools = [2]string{"cephfs.data", "cephfs.data"} // the fake's file system has only one data pool
 	}
 	r.Parameters[topology.Parameter] = `[{"poolName":"` + pools[0] + `","domainSegments":[{"domainLabel":"zone","value":"a"}]},
 		{"poolName":"` + pools[1] + `","domainSegments":[{"domainLabel":"zone","value":"b"}]}]`
@@ -36,16 +36,16 @@ func TestAVolumeIsMadeWhereItIsUsed(t *testing.T) {
 	both(t, func(t *testing.T, b *bench) {
 		request := b.zoned("v", []*csi.Topology{zone("b"), zone("a")}, []*csi.Topology{zone("a"), zone("b")})
 		for range 2 {
-			made, err := b.CreateVolume(t.Context(), request)
+			created, err := b.CreateVolume(t.Context(), request)
 			must(t, err)
-			v := made.GetVolume()
+			v := created.GetVolume()
 			if list := v.GetAccessibleTopology(); len(list) != 1 || len(list[0].GetSegments()) != 1 || list[0].GetSegments()[zoneKey] != "b" {
 				t.Errorf("accessible from %v", list)
 			}
 			if b.driver == storage.RBD && v.GetVolumeContext()["pool"] != "cephfs.meta" {
 				t.Errorf("made in pool %s", v.GetVolumeContext()["pool"])
 			}
-			request.AccessibilityRequirements.Preferred = []*csi.Topology{zone("a")} // it stays where it is
+			request.AccessibilityRequirements.Preferred = []*csi.Topology{zone("a")} // the volume stays in its original zone
 		}
 		_, err := b.CreateVolume(t.Context(), b.zoned("v", nil, []*csi.Topology{zone("a")}))
 		wantClass(t, err, fault.Exists)
@@ -84,9 +84,9 @@ func TestAVolumeWithoutPlacesIsUsedEverywhere(t *testing.T) {
 	both(t, func(t *testing.T, b *bench) {
 		request := b.request("v", storage.GiB)
 		request.AccessibilityRequirements = &csi.TopologyRequirement{Requisite: []*csi.Topology{zone("a")}}
-		made, err := b.CreateVolume(t.Context(), request)
+		created, err := b.CreateVolume(t.Context(), request)
 		must(t, err)
-		if list := made.GetVolume().GetAccessibleTopology(); len(list) != 0 {
+		if list := created.GetVolume().GetAccessibleTopology(); len(list) != 0 {
 			t.Errorf("accessible from %v", list)
 		}
 	})

@@ -11,34 +11,34 @@ import (
 	"github.com/holdfast-storage/holdfast/pkg/storage"
 )
 
-// OrphanObserver is told how many orphans of each kind there are.
+// OrphanObserver receives the number of orphans of each kind.
 type OrphanObserver interface {
 	Orphans(driver storage.Driver, byKind map[string]int)
 }
 
 const (
-	// orphanRounds is the pause between two searches: each looks at every image once.
-	orphanRounds = 6 * time.Hour
-	// firstOrphans bounds the wait for the first one.
-	firstOrphans = 10 * time.Minute
+	// orphanScanInterval is the interval between searches. Each search lists every image.
+	orphanScanInterval = 6 * time.Hour
+	// firstOrphanScanDelay is the longest wait for the first search.
+	firstOrphanScanDelay = 10 * time.Minute
 )
 
-// census is what the last search found.
+// census is the result of the last search.
 type census struct {
 	mu   sync.Mutex
 	last volumeapi.Summary
 }
 
-// Summary tells what the last search found, without another one.
+// Summary returns the result of the last search, without searching.
 func (s *Server) Summary() volumeapi.Summary {
 	s.census.mu.Lock()
 	defer s.census.mu.Unlock()
 	return s.census.last
 }
 
-// WatchOrphans searches from time to time until ctx ends, and deletes nothing.
+// WatchOrphans searches periodically until ctx is done. It deletes nothing.
 func (s *Server) WatchOrphans(ctx context.Context) error {
-	timer := time.NewTimer(rand.N(firstOrphans)) //nolint:gosec // spreads load, hides nothing
+	timer := time.NewTimer(rand.N(firstOrphanScanDelay)) //nolint:gosec // spreads load, hides nothing
 	defer timer.Stop()
 	for {
 		select {
@@ -47,13 +47,13 @@ func (s *Server) WatchOrphans(ctx context.Context) error {
 		case <-timer.C:
 		}
 		if _, err := s.Orphans(ctx); err != nil && ctx.Err() == nil {
-			s.Log.Warn("orphans cannot be looked for", obs.KeyDriver, s.Backend.Driver(), obs.KeyError, err)
+			s.Log.Warn("cannot search for orphans", obs.KeyDriver, s.Backend.Driver(), obs.KeyError, err)
 		}
-		timer.Reset(orphanRounds)
+		timer.Reset(orphanScanInterval)
 	}
 }
 
-// count keeps what a search found.
+// count stores the result of a search.
 func (s *Server) count(list []volumeapi.Orphan) {
 	byKind := map[string]int{}
 	for _, kind := range volumeapi.OrphanKinds() {

@@ -1,10 +1,9 @@
-// Package fence is what the node service and the controller tell each other about the clients
-// through which a node has a volume: small objects in the pool of the records, in RADOS namespaces
-// of their own, of which a node's Ceph user may write the notes alone.
+// Package fence lets the node service and the controller share which Ceph clients a node uses for a volume. A node lists its clients in a
+// note, and a controller lists the clients that it has blocklisted in a fence. Both are small objects in the records' pool, in separate
+// RADOS namespaces. A node's Ceph user may write only the notes.
 //
-// Invariant: what a note names as clients may write to the volume until the note is gone or names
-// them no more. A node writes its note before anything can be written through a client, and takes
-// a client out only when it is gone from the machine. It must not import a CSI service.
+// Invariant: any client that can write to a volume is listed in a note. A node writes its note before a client can write, and removes a
+// client only after it is gone from the machine. The package must not import a CSI service.
 package fence
 
 import (
@@ -23,48 +22,49 @@ import (
 	"github.com/holdfast-storage/holdfast/pkg/storage"
 )
 
-// Where notes and fences are.
+// The locations of notes and fences.
 const (
-	Pool          = ".holdfast"
-	NotesIn       = "nodes"  // RADOS namespace: written by nodes and controllers
-	FencesIn      = "fences" // by controllers alone
-	granule       = 1024     // as for records: a full pool takes what makes no object longer
+	Pool     = ".holdfast"
+	NotesIn  = "nodes"  // RADOS namespace: written by nodes and controllers
+	FencesIn = "fences" // written only by controllers
+	// Objects are padded to this size, like records, because a full pool accepts only writes that do not grow an object.
+	granule       = 1024
 	formatVersion = 1
 )
 
-// Lasting is how long a client stays on the blocklist that its node never answers for. Until it is
-// over, or the node says that the client is gone, a machine that was cut off cannot come back and write.
+// Lasting is how long a client stays on the blocklist if its node never confirms that the client is gone. During that time, a disconnected
+// machine cannot write even if it reconnects.
 const Lasting = 365 * 24 * time.Hour
 
-// NodePrefix begins the CSI ids of nodes, so that a node of another driver is told apart.
+// NodePrefix is the prefix of every CSI node ID. It distinguishes Holdfast's nodes from the nodes of other drivers.
 const NodePrefix = "hf1:"
 
-// NodeOf returns the CSI id of a node by the name that its node service was given: on Kubernetes, that of the Node object.
+// NodeOf returns the CSI ID of a node from the name that its node service was given. On Kubernetes that is the name of the Node.
 func NodeOf(name string) storage.NodeID {
 	return storage.NodeID(NodePrefix + strings.TrimPrefix(name, NodePrefix))
 }
 
-// Client is one client through which a node has a volume, and no other volume.
+// Client is one Ceph client of a node. Each client serves exactly one volume.
 type Client struct {
 	Address ceph.ClientAddress `json:"address"`
 	Mounter string             `json:"mounter"`
 }
 
-// Note says how a node has a volume. The node writes it; a controller that fences marks it.
+// Note records how a node uses a volume. The node writes it, and a controller marks it when it fences the node.
 type Note struct {
 	Version int            `json:"version"`
 	Node    storage.NodeID `json:"node"`
-	Driver  storage.Driver `json:"driver,omitempty"` // a handle of ceph-csi's does not tell it; "" in notes of earlier versions
+	Driver  storage.Driver `json:"driver,omitempty"` // not part of a ceph-csi handle; "" in notes from earlier versions
 	Volume  string         `json:"volume"`           // handle
-	Boot    string         `json:"boot"`             // of the machine: with another one, all clients are gone
+	Boot    string         `json:"boot"`             // the machine's boot ID; after a reboot, all clients are gone
 	Since   time.Time      `json:"since"`
-	// Publication is that under which the volume is attached. With Fenced it has ended, and the
+	// Publication identifies the publication under which the volume is attached. Once Fenced is set, that publication is revoked, and the
 	// node may not attach the volume under it again.
 	Publication string     `json:"publication,omitempty"`
-	Attaching   string     `json:"attaching,omitempty"` // an attachment is being made; no client of it has written yet
+	Attaching   string     `json:"attaching,omitempty"` // an attachment is in progress; its client has not written yet
 	Clients     []Client   `json:"clients,omitempty"`
-	Unknown     string     `json:"unknown,omitempty"` // mounter of a client whose address its machine does not tell
-	Fenced      *time.Time `json:"fenced,omitempty"`  // when the volume was taken from the node, and its clients shut out
+	Unknown     string     `json:"unknown,omitempty"` // the mounter of a client whose address the machine does not expose
+	Fenced      *time.Time `json:"fenced,omitempty"`  // when the volume was unpublished and the node's clients were blocklisted
 }
 
 // Addresses returns the clients' addresses.
@@ -76,7 +76,7 @@ func (n *Note) Addresses() []ceph.ClientAddress {
 	return list
 }
 
-// Fence is what a controller does, or has done, about a node that did not let go of a volume.
+// Fence records a controller's fencing of a node that did not release a volume.
 type Fence struct {
 	Version int                  `json:"version"`
 	Node    storage.NodeID       `json:"node"`
@@ -86,10 +86,10 @@ type Fence struct {
 	By      string               `json:"by"`
 }
 
-// Name is what the object of a node and a volume is called; all of a node's begin with Prefix.
+// Name returns the name of the object for a node and a volume. All names for the same node start with Prefix(node).
 func Name(node storage.NodeID, volume string) string { return Prefix(node) + short(volume, 16) }
 
-// Prefix begins the names of a node's objects.
+// Prefix returns the name prefix that all of a node's objects share.
 func Prefix(node storage.NodeID) string { return short(string(node), 8) + "." }
 
 func short(text string, size int) string {
@@ -97,14 +97,14 @@ func short(text string, size int) string {
 	return hex.EncodeToString(sum[:size])
 }
 
-// Stored is a note or a fence as it was read, so that it is replaced as that or not at all.
+// Stored is a note or a fence with the bytes that were read, for compare-and-swap.
 type Stored[T any] struct {
 	Value T
 	name  string
 	raw   []byte
 }
 
-// Store keeps notes (T is Note) or fences.
+// Store stores notes or fences.
 type Store[T any] struct{ objects ceph.Notes }
 
 // Notes returns the notes of a cluster.
@@ -113,7 +113,7 @@ func Notes(c ceph.Cluster) Store[Note] { return Store[Note]{c.Notes(Pool, NotesI
 // Fences returns the fences of a cluster.
 func Fences(c ceph.Cluster) Store[Fence] { return Store[Fence]{c.Notes(Pool, FencesIn)} }
 
-// Read returns what is kept under the name, nil without it.
+// Read returns the named value, or nil if there is none.
 func (s Store[T]) Read(ctx context.Context, name string) (*Stored[T], error) {
 	raw, err := s.objects.Read(ctx, name)
 	if errors.Is(err, fault.NotFound) {
@@ -130,12 +130,13 @@ func (s Store[T]) Read(ctx context.Context, name string) (*Stored[T], error) {
 		return nil, fault.New(fault.Precondition, "object %s/%s cannot be read: %w", Pool, name, err)
 	}
 	if head.Version != formatVersion {
-		return nil, fault.New(fault.Precondition, "object %s/%s has version %d, this Holdfast knows version %d", Pool, name, head.Version, formatVersion)
+		return nil, fault.New(fault.Precondition, "object %s/%s has format version %d, but this Holdfast supports version %d",
+			Pool, name, head.Version, formatVersion)
 	}
 	return stored, nil
 }
 
-// Write replaces old, nil for none, by value: fault.Aborted when another was faster.
+// Write replaces old by value; a nil old creates the object. The error is fault.Aborted if the object changed meanwhile.
 func (s Store[T]) Write(ctx context.Context, name string, old *Stored[T], value T) (*Stored[T], error) {
 	raw, err := json.Marshal(value)
 	if err != nil {
@@ -156,23 +157,23 @@ func (s Store[T]) Write(ctx context.Context, name string, old *Stored[T], value 
 	return &Stored[T]{Value: value, name: name, raw: raw}, nil
 }
 
-// Remove takes old away: fault.Aborted when it is something else by now.
+// Remove deletes old. The error is fault.Aborted if the object changed meanwhile.
 func (s Store[T]) Remove(ctx context.Context, old *Stored[T]) error {
 	return s.objects.Swap(ctx, old.name, old.raw, nil)
 }
 
-// OfVolume returns what is kept of one volume, on all nodes.
+// OfVolume returns the values for one volume, from all nodes.
 func (s Store[T]) OfVolume(ctx context.Context, volume string) ([]*Stored[T], error) {
 	end := "." + short(volume, 16)
-	return s.those(ctx, func(name string) bool { return strings.HasSuffix(name, end) })
+	return s.filter(ctx, func(name string) bool { return strings.HasSuffix(name, end) })
 }
 
-// List returns what is kept under names that begin with prefix; what goes meanwhile is left out.
+// List returns the values whose names start with prefix. It omits values that are deleted during the listing.
 func (s Store[T]) List(ctx context.Context, prefix string) ([]*Stored[T], error) {
-	return s.those(ctx, func(name string) bool { return strings.HasPrefix(name, prefix) })
+	return s.filter(ctx, func(name string) bool { return strings.HasPrefix(name, prefix) })
 }
 
-func (s Store[T]) those(ctx context.Context, want func(name string) bool) ([]*Stored[T], error) {
+func (s Store[T]) filter(ctx context.Context, want func(name string) bool) ([]*Stored[T], error) {
 	names, err := s.objects.List(ctx)
 	if err != nil {
 		return nil, err
@@ -185,7 +186,7 @@ func (s Store[T]) those(ctx context.Context, want func(name string) bool) ([]*St
 		}
 		stored, err := s.Read(ctx, name)
 		switch {
-		case errors.Is(err, fault.Precondition): // the others are as good
+		case errors.Is(err, fault.Precondition): // a damaged object does not affect the others
 			damaged = append(damaged, err)
 		case err != nil:
 			return nil, err
@@ -196,9 +197,12 @@ func (s Store[T]) those(ctx context.Context, want func(name string) bool) ([]*St
 	return list, errors.Join(damaged...)
 }
 
-// NewNote returns the note of a node that begins to attach a volume.
+// NewNote returns the note of a node that starts to attach a volume.
 func NewNote(driver storage.Driver, node storage.NodeID, volume, boot, publication, token string, now time.Time) Note {
-	return Note{Version: formatVersion, Node: node, Driver: driver, Volume: volume, Boot: boot, Since: now.UTC(), Publication: publication, Attaching: token}
+	return Note{
+		Version: formatVersion, Node: node, Driver: driver, Volume: volume, Boot: boot, Since: now.UTC(), Publication: publication,
+		Attaching: token,
+	}
 }
 
 // NewFence returns the fence of a note's clients.

@@ -9,7 +9,7 @@ import (
 	"github.com/holdfast-storage/holdfast/tests/kept/fields"
 )
 
-// TestANoteOfTheReleasedVersionIsRead reads a node's note as the released version wrote it. It is never edited.
+// TestANoteOfTheReleasedVersionIsRead reads a node's note as the released version wrote it. Never edit that note.
 func TestANoteOfTheReleasedVersionIsRead(t *testing.T) {
 	const name = "f0606839902d54b5.b7cfc92970c1789fe92773af877995d7"
 	data, err := os.ReadFile("testdata/released/" + name)

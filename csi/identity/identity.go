@@ -16,8 +16,8 @@ type Server struct {
 	Driver     storage.Driver
 	Version    string
 	Controller bool // the controller service is served too
-	Changes    bool // and the service that compares snapshots
-	// Groups reports whether snapshots of several volumes can be taken at one moment; nil: that service is not served.
+	Changes    bool // the snapshot metadata service is served too
+	// Groups reports whether group snapshots are possible. It is nil if the group controller service is not served.
 	Groups func(context.Context) bool
 }
 
@@ -28,11 +28,12 @@ func (s *Server) GetPluginInfo(context.Context, *csi.GetPluginInfoRequest) (*csi
 	return &csi.GetPluginInfoResponse{Name: string(s.Driver), VendorVersion: s.Version}, nil
 }
 
-// GetPluginCapabilities announces the controller service, online expansion, and that nodes
-// have a topology: without one, external-provisioner (v6.3.0: its comparison of the empty
-// topology never matches what the API server returns) makes and removes the objects of
-// capacity tracking for ever.
-func (s *Server) GetPluginCapabilities(ctx context.Context, _ *csi.GetPluginCapabilitiesRequest) (*csi.GetPluginCapabilitiesResponse, error) {
+// GetPluginCapabilities announces the controller service, online expansion, and topology. Topology is needed because of
+// external-provisioner v6.3.0: its empty topology never compares equal to the copy in the API server, so it would create and delete its
+// capacity objects in an endless loop.
+func (s *Server) GetPluginCapabilities(
+	ctx context.Context, _ *csi.GetPluginCapabilitiesRequest,
+) (*csi.GetPluginCapabilitiesResponse, error) {
 	response := &csi.GetPluginCapabilitiesResponse{Capabilities: []*csi.PluginCapability{
 		{Type: &csi.PluginCapability_VolumeExpansion_{VolumeExpansion: &csi.PluginCapability_VolumeExpansion{
 			Type: csi.PluginCapability_VolumeExpansion_ONLINE,
@@ -55,8 +56,8 @@ func service(kind csi.PluginCapability_Service_Type) *csi.PluginCapability {
 	return &csi.PluginCapability{Type: &csi.PluginCapability_Service_{Service: &csi.PluginCapability_Service{Type: kind}}}
 }
 
-// Probe answers that the service runs. Clusters are told apart call by call: one that
-// does not answer makes no other unusable.
+// Probe reports that the service is running. It does not check the clusters, because one cluster that is down must not make the others
+// unusable.
 func (s *Server) Probe(context.Context, *csi.ProbeRequest) (*csi.ProbeResponse, error) {
 	return &csi.ProbeResponse{Ready: wrapperspb.Bool(true)}, nil
 }

@@ -13,39 +13,44 @@ import (
 	"github.com/holdfast-storage/holdfast/pkg/rpc/volumeapi"
 )
 
-// Export begins to read a snapshot of an image, which it takes unless it is there. End it.
-func (s *Server) Export(ctx context.Context, r volumeapi.ExportRequest) (volumeapi.ExportSession, error) {
+// Export starts a session that reads a snapshot of an image, and takes the snapshot if it does not exist. The caller must call End.
+func (s *Server) Export(ctx context.Context, r volumeapi.ExportRequest) (_ volumeapi.ExportSession, err error) {
 	p, err := s.find(ctx, r.Name)
 	if err != nil {
 		return volumeapi.ExportSession{}, err
 	}
-	made := &session{place: p, opened: p.name, snapshot: r.Name.Snapshot}
-	if made.snapshot == "" {
+	created := &session{place: p, opened: p.name, snapshot: r.Name.Snapshot}
+	if created.snapshot == "" {
 		if !strings.HasPrefix(r.Take, volumeapi.SnapshotPrefix) {
-			return volumeapi.ExportSession{}, fault.New(fault.Invalid, "the snapshot %q is none that an export takes", r.Take)
+			return volumeapi.ExportSession{}, fault.New(fault.Invalid, "%q is not a valid name for an export snapshot", r.Take)
 		}
-		made.snapshot, made.taken = r.Take, true
+		created.snapshot, created.taken = r.Take, true
 	}
-	if made.taken && !r.Taken {
+	defer func() {
+		if err != nil && !r.Taken {
+			err = errors.Join(err, s.dropTransient(created))
+		}
+	}()
+	if created.taken && !r.Taken {
 		if err := p.images.CreateSnapshot(ctx, p.name, r.Take); err != nil && !errors.Is(err, fault.Exists) {
 			return volumeapi.ExportSession{}, err
 		}
 	}
-	if made.open, err = p.images.Open(ctx, p.name, made.snapshot); err != nil {
+	if created.open, err = p.images.Open(ctx, p.name, created.snapshot); err != nil {
 		return volumeapi.ExportSession{}, err
 	}
-	of, err := identity(ctx, p, made.snapshot)
+	of, err := identity(ctx, p, created.snapshot)
 	if err != nil {
-		return volumeapi.ExportSession{}, errors.Join(err, made.open.Close())
+		return volumeapi.ExportSession{}, errors.Join(err, created.open.Close())
 	}
-	made.size = int64(made.open.Size())
-	if err := s.begin(ctx, made, ""); err != nil {
-		return volumeapi.ExportSession{}, errors.Join(err, made.open.Close())
+	created.size = int64(created.open.Size())
+	if err := s.registerSession(ctx, created, ""); err != nil {
+		return volumeapi.ExportSession{}, errors.Join(err, created.open.Close())
 	}
-	return volumeapi.ExportSession{Session: made.id, Bytes: made.open.Size(), Of: of}, nil
+	return volumeapi.ExportSession{Session: created.id, Bytes: created.open.Size(), Of: of}, nil
 }
 
-// identity is Ceph's own name of a snapshot: one that was removed and made anew has another.
+// identity returns Ceph's IDs of the image and the snapshot. They change if the snapshot is removed and recreated.
 func identity(ctx context.Context, p place, snapshot string) (string, error) {
 	info, err := p.images.Info(ctx, p.name)
 	if err != nil {
@@ -63,21 +68,17 @@ func identity(ctx context.Context, p place, snapshot string) (string, error) {
 	return "", fault.New(fault.NotFound, "image %s has no snapshot %s", p, snapshot)
 }
 
-func (n *session) finishExport(ctx context.Context) error {
+func (s *Server) finishExport(ctx context.Context, n *session) error {
 	if !n.taken {
 		return nil
 	}
-	err := n.images.RemoveSnapshot(ctx, n.name, n.snapshot)
-	if errors.Is(err, fault.NotFound) {
-		return nil
-	}
-	return err
+	return s.removeSnapshot(ctx, n.images, n.name, n.snapshot)
 }
 
-// Read returns a stretch of a session's image, and its SHA-256 in hex.
+// Read returns a range of a session's image, and its SHA-256 in hex.
 func (s *Server) Read(ctx context.Context, id string, offset int64, length int) (data []byte, sum string, err error) {
 	err = s.with(id, func(n *session) error {
-		if err := n.sized(offset, length); err != nil {
+		if err := n.checkRange(offset, length); err != nil {
 			return err
 		}
 		image, err := n.image()
@@ -94,15 +95,16 @@ func (s *Server) Read(ctx context.Context, id string, offset int64, length int) 
 	return data, sum, err
 }
 
-// extentLimit bounds an answer: what more there is, is told as one extent.
+// extentLimit is the maximum number of extents in a response. Additional extents are merged into the last one.
 const extentLimit = 100_000
 
-// Extents lists what a stretch of a session's image holds, in order, also of an image that is striped.
+// Extents lists the allocated parts of a range of a session's image, in order even if the image is striped.
 func (s *Server) Extents(ctx context.Context, id string, offset, length int64) ([]volumeapi.ImageExtent, error) {
 	list := []volumeapi.ImageExtent{}
 	err := s.with(id, func(n *session) error {
 		if offset < 0 || length <= 0 || length > volumeapi.ImageExtentsLimit || offset > n.size-length {
-			return fault.New(fault.Range, "%d bytes at offset %d are not within the disk's %d, or more than are looked at at once", length, offset, n.size)
+			return fault.New(fault.Range, "a request for %d bytes at offset %d exceeds the disk size (%d bytes) or the maximum request size",
+				length, offset, n.size)
 		}
 		return n.images.Diff(ctx, n.opened, "", n.snapshot, uint64(offset), uint64(offset+length), func(e ceph.Extent) error {
 			if !e.Zero {
@@ -111,11 +113,12 @@ func (s *Server) Extents(ctx context.Context, id string, offset, length int64) (
 			return nil
 		})
 	})
-	return joined(list, extentLimit), err
+	return mergeExtents(list, extentLimit), err
 }
 
-// joined sorts extents, and makes one of neighbours. Those beyond limit are one, with what lies between them.
-func joined(list []volumeapi.ImageExtent, limit int) []volumeapi.ImageExtent {
+// mergeExtents sorts and merges adjacent extents. Extents beyond the limit are merged into a single extent that includes the gaps between
+// them.
+func mergeExtents(list []volumeapi.ImageExtent, limit int) []volumeapi.ImageExtent {
 	slices.SortFunc(list, func(a, b volumeapi.ImageExtent) int { return cmp.Compare(a.Offset, b.Offset) })
 	n := 0
 	for _, e := range list {

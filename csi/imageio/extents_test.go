@@ -16,8 +16,8 @@ import (
 	"github.com/holdfast-storage/holdfast/pkg/storage"
 )
 
-// striped tells as of an image that is striped: librbd goes through such a one object by object, and so jumps to and fro in the disk. Each object holds every
-// second of pieces of 4 KiB.
+// striped reports extents in the order that librbd uses for a striped image. librbd walks such an image object by object, so the offsets
+// are out of order. The objects hold alternating 4 KiB pieces.
 func striped(_, _ uint64, told func(func(ceph.Extent) error) error, fn func(ceph.Extent) error) error {
 	const piece = 4096
 	var objects [2][]ceph.Extent
@@ -42,20 +42,21 @@ func TestTheExtentsOfAStripedImageAreInOrder(t *testing.T) {
 	fake.Write("rbd", "", "i", 0, 12<<10)
 	fake.Write("rbd", "", "i", 8<<20, 8<<10)
 	s := imageio.New(imageiotest.Telling(fake.Dialer(), striped), imageiotest.Clusters{})
-	made, err := s.Export(ctx, volumeapi.ExportRequest{Name: volumeapi.ImageName{Pool: "rbd", Image: "i"}, Take: "holdfast-export-1"})
+	created, err := s.Export(ctx, volumeapi.ExportRequest{Name: volumeapi.ImageName{Pool: "rbd", Image: "i"}, Take: "holdfast-export-1"})
 	if err != nil {
 		t.Fatal(err)
 	}
-	got, err := s.Extents(ctx, made.Session, 0, size)
-	if diff := cmp.Diff([]volumeapi.ImageExtent{{Offset: 0, Length: 12 << 10}, {Offset: 8 << 20, Length: 8 << 10}}, got); err != nil || diff != "" {
+	got, err := s.Extents(ctx, created.Session, 0, size)
+	if diff := cmp.Diff([]volumeapi.ImageExtent{{Offset: 0, Length: 12 << 10}, {Offset: 8 << 20, Length: 8 << 10}}, got); err != nil ||
+		diff != "" {
 		t.Error(err, diff)
 	}
 	for what, stretch := range map[string][2]int64{"behind the end": {size, 1}, "nothing": {0, 0}, "before the disk": {-1, 1}} {
-		if _, err := s.Extents(ctx, made.Session, stretch[0], stretch[1]); !errors.Is(err, fault.Range) {
+		if _, err := s.Extents(ctx, created.Session, stretch[0], stretch[1]); !errors.Is(err, fault.Range) {
 			t.Errorf("%s: %v", what, err)
 		}
 	}
-	if err := s.End(made.Session); err != nil {
+	if err := s.End(created.Session); err != nil {
 		t.Fatal(err)
 	}
 }
@@ -65,7 +66,9 @@ func TestWhatIsAskedOfAnImageAtOnceIsBounded(t *testing.T) {
 	if err := b.images.Create(ctx, "large", ceph.ImageSpec{Size: storage.TiB}); err != nil {
 		t.Fatal(err)
 	}
-	s, _, err := b.client.Export(ctx, volumeapi.ExportRequest{Name: volumeapi.ImageName{Pool: "rbd", Image: "large"}, Take: "holdfast-export-1"})
+	s, _, err := b.client.Export(ctx, volumeapi.ExportRequest{
+		Name: volumeapi.ImageName{Pool: "rbd", Image: "large"}, Take: "holdfast-export-1",
+	})
 	if err != nil {
 		t.Fatal(err)
 	}

@@ -1,6 +1,6 @@
-// Package imageio writes disks into RBD images and reads them out, chunk by chunk, for a person's tools: import and export. A
-// session belongs to a caller that is there; what outlives it is in the image's metadata: how far an import came. An image gets its
-// name when it is whole. It knows no formats, and no volumes but where their image is.
+// Package imageio imports disks into RBD images and exports them, chunk by chunk, for the CLI. A session lasts as long as its caller is
+// connected. An import's progress is stored in the image's metadata, so it outlives the session. An imported image gets its final name when
+// it is complete. The package does not interpret disk formats, and needs nothing from a volume except its image's location.
 package imageio
 
 import (
@@ -19,7 +19,7 @@ import (
 	"github.com/holdfast-storage/holdfast/pkg/storage"
 )
 
-// Clusters is the map of clusters and the own credentials for them.
+// Clusters is the cluster map, with the service's own credentials.
 type Clusters interface {
 	Cluster(id storage.ClusterID) (clustermap.Cluster, error)
 	Clusters() ([]clustermap.Cluster, error)
@@ -30,30 +30,32 @@ type Clusters interface {
 type Server struct {
 	dialer   ceph.Dialer
 	clusters Clusters
+	started  time.Time
+	removing sync.Mutex // held while a snapshot is removed
 
 	mu       sync.Mutex
 	sessions map[string]*session
-	taken    map[string]*session // by the place of the image that is written
+	taken    map[string]*session // writing sessions, keyed by the location of their image
 }
 
 // New returns a Server without sessions.
 func New(dialer ceph.Dialer, clusters Clusters) *Server {
-	return &Server{dialer: dialer, clusters: clusters, sessions: map[string]*session{}, taken: map[string]*session{}}
+	return &Server{dialer: dialer, clusters: clusters, started: time.Now(), sessions: map[string]*session{}, taken: map[string]*session{}}
 }
 
-// place is where an image is.
+// place is the location of an image.
 type place struct {
 	images          ceph.Images
 	pool, namespace string
 	name            string
-	volume          bool // it is a volume's, which has its name from the beginning
+	volume          bool // the image belongs to a volume, and has its final name from the start
 }
 
 func (p place) String() string {
 	return volumeapi.ImageName{Pool: p.pool, Namespace: p.namespace, Image: p.name}.String()
 }
 
-// partial is where an image is filled.
+// partial returns the image's name during an import.
 func (p place) partial() string {
 	if p.volume {
 		return p.name
@@ -70,7 +72,7 @@ func (s *Server) find(ctx context.Context, name volumeapi.ImageName) (place, err
 			return place{}, err
 		}
 		if h.Driver != storage.RBD {
-			return place{}, fault.New(fault.Invalid, "volume %s is a shared file system, and no disk", name.Volume)
+			return place{}, fault.New(fault.Invalid, "volume %s is a shared file system, not a disk", name.Volume)
 		}
 		name.Cluster = h.Cluster
 	}
@@ -78,11 +80,7 @@ func (s *Server) find(ctx context.Context, name volumeapi.ImageName) (place, err
 	if err != nil {
 		return place{}, err
 	}
-	credentials, err := s.clusters.Credentials(entry.ID)
-	if err != nil {
-		return place{}, err
-	}
-	conn, err := s.dialer.Dial(ctx, entry.Endpoint(), credentials)
+	conn, err := s.dial(ctx, entry)
 	if err != nil {
 		return place{}, err
 	}
@@ -98,10 +96,21 @@ func (s *Server) find(ctx context.Context, name volumeapi.ImageName) (place, err
 	}
 	for _, p := range pools {
 		if p.ID == h.Pool {
-			return place{images: conn.Images(p.Name, entry.RadosNamespace), pool: p.Name, namespace: entry.RadosNamespace, name: volumeid.BackendName(h.Incarnation), volume: true}, nil
+			return place{
+				images: conn.Images(p.Name, entry.RadosNamespace), pool: p.Name, namespace: entry.RadosNamespace,
+				name: volumeid.BackendName(h.Incarnation), volume: true,
+			}, nil
 		}
 	}
 	return place{}, fault.New(fault.Precondition, "the pool %d of volume %s does not exist on this cluster", h.Pool, name.Volume)
+}
+
+func (s *Server) dial(ctx context.Context, entry clustermap.Cluster) (ceph.Cluster, error) {
+	credentials, err := s.clusters.Credentials(entry.ID)
+	if err != nil {
+		return nil, err
+	}
+	return s.dialer.Dial(ctx, entry.Endpoint(), credentials)
 }
 
 func (s *Server) cluster(id storage.ClusterID) (clustermap.Cluster, error) {
@@ -110,7 +119,7 @@ func (s *Server) cluster(id storage.ClusterID) (clustermap.Cluster, error) {
 	}
 	list, err := s.clusters.Clusters()
 	if err == nil && len(list) != 1 {
-		err = fault.New(fault.Invalid, "there are %d clusters in the map: name one", len(list))
+		err = fault.New(fault.Invalid, "the cluster map has %d clusters: specify one", len(list))
 	}
 	if err != nil {
 		return clustermap.Cluster{}, err
@@ -125,23 +134,23 @@ type session struct {
 	opened   string           // the image that is open
 	state    volumeapi.Import // of an import
 	request  volumeapi.ImportRequest
-	snapshot string // of an export: what is read
-	taken    bool   // the snapshot is this export's own
+	snapshot string // the snapshot that an export reads
+	taken    bool   // this export created the snapshot
 	size     int64
 
 	mu   sync.Mutex
-	open ceph.OpenImage // nil: not yet, or not any more
+	open ceph.OpenImage // nil before it is opened and after it is closed
 
-	calls sync.WaitGroup // under way; added to under the server's mutex while the session is known
+	calls sync.WaitGroup // calls in progress; incremented under the server's mutex while the session is registered
 	ended chan struct{}
 }
 
-// image is what is open.
+// image returns the open image.
 func (n *session) image() (ceph.OpenImage, error) {
 	n.mu.Lock()
 	defer n.mu.Unlock()
 	if n.open == nil {
-		return nil, fault.New(fault.Precondition, "the session is finished")
+		return nil, fault.New(fault.Precondition, "the session is already closed")
 	}
 	return n.open, nil
 }
@@ -157,17 +166,17 @@ func (n *session) close() error {
 	return closing.Close()
 }
 
-// begin makes a session known. Of two that write one image the second waits for a moment: the caller of the first may have
-// died just now.
-func (s *Server) begin(ctx context.Context, made *session, exclusive string) error {
-	made.id, made.ended = rand.Text(), make(chan struct{})
+// registerSession registers a session. If another session is writing the same image, registerSession waits briefly for it to close, because
+// its caller may have just died.
+func (s *Server) registerSession(ctx context.Context, created *session, exclusive string) error {
+	created.id, created.ended = rand.Text(), make(chan struct{})
 	for {
 		s.mu.Lock()
 		other := s.taken[exclusive]
 		if exclusive == "" || other == nil {
-			s.sessions[made.id] = made
+			s.sessions[created.id] = created
 			if exclusive != "" {
-				s.taken[exclusive] = made
+				s.taken[exclusive] = created
 			}
 			s.mu.Unlock()
 			return nil
@@ -176,14 +185,14 @@ func (s *Server) begin(ctx context.Context, made *session, exclusive string) err
 		select {
 		case <-other.ended:
 		case <-time.After(5 * time.Second):
-			return fault.New(fault.Busy, "another import fills %s at this moment", made.place)
+			return fault.New(fault.Busy, "another import is writing %s", created.place)
 		case <-ctx.Done():
 			return ctx.Err()
 		}
 	}
 }
 
-// End ends a session when its calls have: what was not finished stays as it is.
+// End closes a session after its calls have returned. It leaves an unfinished transfer as it is, but removes a transient snapshot.
 func (s *Server) End(id string) error {
 	s.mu.Lock()
 	ending, ok := s.sessions[id]
@@ -193,7 +202,7 @@ func (s *Server) End(id string) error {
 		return nil
 	}
 	ending.calls.Wait()
-	err := ending.close()
+	err := errors.Join(ending.close(), s.dropTransient(ending))
 	s.mu.Lock()
 	for name, holder := range s.taken {
 		if holder == ending {
@@ -214,14 +223,14 @@ func (s *Server) with(id string, fn func(*session) error) error {
 	}
 	s.mu.Unlock()
 	if !ok {
-		// Unavailable: the caller begins another one, and goes on.
-		return fault.New(fault.Unavailable, "the session is over: begin another")
+		// Unavailable makes the caller start a new session and resume.
+		return fault.New(fault.Unavailable, "the session has expired: start a new one")
 	}
 	defer found.calls.Done()
 	return fn(found)
 }
 
-// Look tells what there is under a name.
+// Look describes the named image, and any unfinished import into it.
 func (s *Server) Look(ctx context.Context, name volumeapi.ImageName) (volumeapi.ImageLook, error) {
 	var look volumeapi.ImageLook
 	p, err := s.find(ctx, name)
@@ -256,19 +265,21 @@ func (s *Server) Look(ctx context.Context, name volumeapi.ImageName) (volumeapi.
 	return look, err
 }
 
-// sized refuses what is not within a session's disk.
-func (n *session) sized(offset int64, length int) error {
+// checkRange refuses a range that is outside the session's disk or larger than a chunk.
+func (n *session) checkRange(offset int64, length int) error {
 	if offset < 0 || length < 0 || length > volumeapi.ImageChunkLimit || offset > n.size-int64(length) {
-		return fault.New(fault.Range, "%d bytes at offset %d are not within the disk's %d, or more than go at once", length, offset, n.size)
+		return fault.New(fault.Range, "a request for %d bytes at offset %d exceeds the disk size (%d bytes) or the maximum request size",
+			length, offset, n.size)
 	}
 	return nil
 }
 
 func mismatch(what string, offset int64) error {
-	return fault.New(fault.Aborted, "what %s at offset %d has another checksum than it should", what, offset)
+	return fault.New(fault.Aborted, "the data that %s at offset %d has the wrong checksum", what, offset)
 }
 
-// errNoImport is of an image that holds something, and no note of an import.
+// errNoImport is the error for an image that has data and no record of an import.
 func errNoImport(p place) error {
-	return fault.New(fault.Exists, "there is an image %s, which no import left: remove it or take another name", fmt.Sprint(place{pool: p.pool, namespace: p.namespace, name: p.partial()}))
+	return fault.New(fault.Exists, "image %s already exists and is not from an interrupted import: remove it or choose another name",
+		fmt.Sprint(place{pool: p.pool, namespace: p.namespace, name: p.partial()}))
 }

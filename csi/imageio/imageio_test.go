@@ -26,7 +26,7 @@ type bed struct {
 func newBed(t *testing.T) bed {
 	t.Helper()
 	fake := cephtest.NewFake()
-	folder, err := os.MkdirTemp("", "hf") // a socket's path is short
+	folder, err := os.MkdirTemp("", "hf") // a socket path must be short
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -90,7 +90,9 @@ func TestAnImageGetsItsNameWhenItIsWhole(t *testing.T) {
 		t.Errorf("it has its name: %v", err)
 	}
 	good := []volumeapi.ImageChunk{{Offset: 4 << 20, Length: 4 << 20, Sum: hexOf(chunk)}}
-	for what, chunks := range map[string][]volumeapi.ImageChunk{"another sum": {{Offset: 4 << 20, Length: 4 << 20, Sum: hexOf(nil)}}, "no zeros": nil} {
+	for what, chunks := range map[string][]volumeapi.ImageChunk{
+		"another sum": {{Offset: 4 << 20, Length: 4 << 20, Sum: hexOf(nil)}}, "no zeros": nil,
+	} {
 		if err := s.Compare(ctx, 0, size, chunks); !errors.Is(err, fault.Aborted) {
 			t.Errorf("%s: %v", what, err)
 		}
@@ -108,7 +110,7 @@ func TestAnImageGetsItsNameWhenItIsWhole(t *testing.T) {
 	if err := s.Close(); err != nil {
 		t.Fatal(err)
 	}
-	again := request() // the answer was lost
+	again := request() // the response was lost
 	again.Finishing, again.Overwrite = true, true
 	if _, _, err := b.client.Import(ctx, again); !errors.Is(err, fault.Exists) {
 		t.Errorf("an image that is finished is filled again: %v", err)
@@ -118,7 +120,10 @@ func TestAnImageGetsItsNameWhenItIsWhole(t *testing.T) {
 		t.Error(names, err)
 	}
 	extents := 0
-	if err := b.images.Diff(ctx, "디스크", "", "", 0, 0, func(e ceph.Extent) error { extents += int(e.Length); return nil }); err != nil || extents != 64<<10 {
+	if err := b.images.Diff(ctx, "디스크", "", "", 0, 0, func(e ceph.Extent) error {
+		extents += int(e.Length)
+		return nil
+	}); err != nil || extents != 64<<10 {
 		t.Errorf("%d bytes are allocated, %v", extents, err)
 	}
 }
@@ -223,7 +228,8 @@ func TestAnImageIsReadAsItWas(t *testing.T) {
 	}
 	extents, err := s.Extents(ctx, 0, size)
 	p := make([]byte, 6)
-	if readErr := s.Read(ctx, p, 5<<20); err != nil || readErr != nil || string(p) != "before" || len(extents) != 1 || extents[0].Offset != 5<<20 {
+	if readErr := s.Read(ctx, p, 5<<20); err != nil || readErr != nil || string(p) != "before" || len(extents) != 1 ||
+		extents[0].Offset != 5<<20 {
 		t.Errorf("%q, %v, %v, %v", p, extents, err, readErr)
 	}
 	if _, err := s.Finish(ctx); err != nil {
@@ -232,15 +238,15 @@ func TestAnImageIsReadAsItWas(t *testing.T) {
 	if _, _, err := b.client.Export(ctx, r); !errors.Is(err, fault.NotFound) {
 		t.Errorf("a snapshot that is gone: %v", err)
 	}
-	r.Taken = false // a snapshot of the same name, made anew
-	anew, other, err := b.client.Export(ctx, r)
+	r.Taken = false // a new snapshot with the same name
+	recreated, other, err := b.client.Export(ctx, r)
 	if err != nil || other.Of == first.Of {
 		t.Fatal(other, err)
 	}
-	if _, err := anew.Finish(ctx); err != nil {
+	if _, err := recreated.Finish(ctx); err != nil {
 		t.Fatal(err)
 	}
-	if err := anew.Close(); err != nil {
+	if err := recreated.Close(); err != nil {
 		t.Fatal(err)
 	}
 	if snapshots, err := b.images.Snapshots(ctx, "i"); err != nil || len(snapshots) > 0 {

@@ -14,10 +14,11 @@ import (
 	"github.com/holdfast-storage/holdfast/pkg/vdisk/content"
 )
 
-// hole is the length of zeros within a chunk that is not written, in bytes: what BlueStore allocates on disks, at most.
+// hole is the minimum number of consecutive zero bytes that are skipped when a chunk is written. It equals BlueStore's largest allocation
+// unit.
 const hole = 64 << 10
 
-// Import begins to fill an image, or goes on with one that is partly filled. End it.
+// Import starts a session that fills an image, or resumes a partly filled one. The caller must call End.
 func (s *Server) Import(ctx context.Context, r volumeapi.ImportRequest) (volumeapi.ImportSession, error) {
 	p, err := s.find(ctx, r.Name)
 	if err != nil {
@@ -26,36 +27,37 @@ func (s *Server) Import(ctx context.Context, r volumeapi.ImportRequest) (volumea
 	if err := checkImport(p, r); err != nil {
 		return volumeapi.ImportSession{}, err
 	}
-	made := &session{place: p, opened: p.partial(), request: r, size: int64(r.Disk)}
-	if err := s.begin(ctx, made, p.String()); err != nil {
+	created := &session{place: p, opened: p.partial(), request: r, size: int64(r.Disk)}
+	if err := s.registerSession(ctx, created, p.String()); err != nil {
 		return volumeapi.ImportSession{}, err
 	}
-	if err := made.prepare(ctx); err != nil {
-		return volumeapi.ImportSession{}, errors.Join(err, s.End(made.id))
+	if err := created.prepare(ctx); err != nil {
+		return volumeapi.ImportSession{}, errors.Join(err, s.End(created.id))
 	}
-	return volumeapi.ImportSession{Session: made.id, Mark: made.state.Mark}, nil
+	return volumeapi.ImportSession{Session: created.id, Mark: created.state.Mark}, nil
 }
 
 func checkImport(p place, r volumeapi.ImportRequest) error {
 	switch {
 	case r.Disk <= 0 || r.Bytes < r.Disk:
-		return fault.New(fault.Invalid, "a disk of %d bytes does not go into an image of %d", r.Disk, r.Bytes)
+		return fault.New(fault.Invalid, "a disk of %d bytes does not fit into an image of %d", r.Disk, r.Bytes)
 	case !p.volume && strings.HasPrefix(p.name, "hf-"):
-		return fault.New(fault.Invalid, "images whose name begins with hf- belong to volumes: use `holdfast volume create --from-image`, or another name")
+		return fault.New(fault.Invalid,
+			"image names that start with hf- are reserved for volumes: use `holdfast volume create --from-image`, or choose another name")
 	case p.volume && (r.Overwrite || r.Restart):
-		return fault.New(fault.Invalid, "a volume is not written over")
+		return fault.New(fault.Invalid, "overwriting a volume is not supported")
 	case strings.HasSuffix(p.name, ".partial"):
-		return fault.New(fault.Invalid, "the name %q is that of an import that is not complete: take another", p.name)
+		return fault.New(fault.Invalid, "the name %q is reserved for incomplete imports: choose another", p.name)
 	}
 	return nil
 }
 
-// prepare finds or makes the image that is filled, and opens it.
+// prepare finds or creates the target image, and opens it.
 func (n *session) prepare(ctx context.Context) error {
-	if err := n.unfinished(ctx); err != nil {
+	if err := n.checkNotFinished(ctx); err != nil {
 		return err
 	}
-	if err := n.free(ctx); err != nil {
+	if err := n.checkNameFree(ctx); err != nil {
 		return err
 	}
 	state, err := readState(ctx, n.images, n.opened)
@@ -75,21 +77,22 @@ func (n *session) prepare(ctx context.Context) error {
 		return err
 	}
 	if n.open, err = n.images.Open(ctx, n.opened, ""); err != nil {
-		n.open = nil // not an interface of nothing
+		n.open = nil // avoid a non-nil interface that holds a nil pointer
 		return err
 	}
 	if n.open.Size() < n.request.Disk {
-		return fault.New(fault.Range, "%s has %s, and the disk %s", n.place, n.open.Size(), n.request.Disk)
+		return fault.New(fault.Range, "%s has size %s, but the disk has size %s", n.place, n.open.Size(), n.request.Disk)
 	}
 	return nil
 }
 
-// unfinished refuses what an earlier session of the caller has finished, so that it is not filled, and put in its own place, again.
-func (n *session) unfinished(ctx context.Context) error {
+// checkNotFinished returns fault.Exists if the caller already completed the import in an earlier session, so that the disk is not imported
+// twice.
+func (n *session) checkNotFinished(ctx context.Context) error {
 	if !n.request.Finishing || n.volume {
 		return nil
 	}
-	if _, err := n.images.Size(ctx, n.opened); !errors.Is(err, fault.NotFound) { // it has not got its name yet
+	if _, err := n.images.Size(ctx, n.opened); !errors.Is(err, fault.NotFound) { // it has not been renamed yet
 		return err
 	}
 	state, err := readState(ctx, n.images, n.name)
@@ -97,13 +100,13 @@ func (n *session) unfinished(ctx context.Context) error {
 		return nil
 	}
 	if err == nil && state.Complete && state.Source == n.request.Source && state.Size == int64(n.request.Disk) {
-		return fault.New(fault.Exists, "image %s holds the disk of %s already", n.place, state.Source)
+		return fault.New(fault.Exists, "image %s already contains the disk from %s", n.place, state.Source)
 	}
 	return err
 }
 
-// free refuses a name that another image has.
-func (n *session) free(ctx context.Context) error {
+// checkNameFree returns an error if another image already uses the name.
+func (n *session) checkNameFree(ctx context.Context) error {
 	if n.volume {
 		return nil
 	}
@@ -114,9 +117,9 @@ func (n *session) free(ctx context.Context) error {
 	case err != nil:
 		return err
 	case !n.request.Overwrite:
-		return fault.New(fault.Exists, "there is an image %s already: take another name, or --overwrite", n.place)
+		return fault.New(fault.Exists, "image %s already exists: choose another name, or use --overwrite", n.place)
 	case len(watchers) > 0:
-		return fault.New(fault.Busy, "image %s is in use by %s: it is not written over", n.place, watchers[0].Address)
+		return fault.New(fault.Busy, "cannot overwrite image %s: it is in use by %s", n.place, watchers[0].Address)
 	}
 	return nil
 }
@@ -130,8 +133,8 @@ func (n *session) create(ctx context.Context) error {
 	return n.images.Create(ctx, n.opened, ceph.ImageSpec{Size: n.request.Bytes, DataPool: n.request.DataPool, Metadata: pairs})
 }
 
-// resume goes on with an image that an import of the same disk left. One that is empty and tells of nothing was cut off
-// between its creation and the note, or is a new volume.
+// resume continues an interrupted import of the same disk. An empty image without an import record is either a new volume, or the result of
+// an import that was interrupted right after creating the image.
 func (n *session) resume(ctx context.Context, state *volumeapi.Import) error {
 	if state == nil {
 		nothing, err := empty(ctx, n.images, n.opened)
@@ -139,28 +142,29 @@ func (n *session) resume(ctx context.Context, state *volumeapi.Import) error {
 			return err
 		}
 		if !nothing && n.volume {
-			return fault.New(fault.Exists, "the volume holds something already, and is not written over: take another name, or delete it")
+			return fault.New(fault.Exists, "the volume already contains data and cannot be overwritten: choose another name, or delete the volume")
 		}
 		if !nothing {
 			return errNoImport(n.place)
 		}
 		n.state = volumeapi.Import{Source: n.request.Source, Size: int64(n.request.Disk)}
-		if err := n.note(ctx); err != nil {
+		if err := n.saveState(ctx); err != nil {
 			return err
 		}
 		return n.resize(ctx)
 	}
 	switch {
 	case state.Complete && n.volume:
-		return fault.New(fault.Exists, "the volume holds the disk of %s already, and is not written over", state.Source)
+		return fault.New(fault.Exists, "the volume already contains the disk from %s and cannot be overwritten", state.Source)
 	case state.Source != n.request.Source || state.Size != int64(n.request.Disk):
-		return fault.New(fault.Precondition, "an import of another disk into %s was cut off (of %s; this is %s): go on with that one, or say --restart to throw away what it left", n.place, state.Source, n.request.Source)
+		return fault.New(fault.Precondition, "an import of another disk into %s was interrupted (its source was %s; this source is %s): "+
+			"resume that import, or use --restart to discard it", n.place, state.Source, n.request.Source)
 	}
 	n.state = *state
 	return n.resize(ctx)
 }
 
-// resize gives an image of one's own the size that is asked for now.
+// resize sets a plain image to the size that is now requested.
 func (n *session) resize(ctx context.Context) error {
 	if n.volume {
 		return nil
@@ -172,7 +176,7 @@ func (n *session) resize(ctx context.Context) error {
 	return err
 }
 
-func (n *session) note(ctx context.Context) error {
+func (n *session) saveState(ctx context.Context) error {
 	pairs, err := encodeState(n.state)
 	if err != nil {
 		return err
@@ -180,14 +184,14 @@ func (n *session) note(ctx context.Context) error {
 	return n.images.SetMetadata(ctx, n.opened, pairs)
 }
 
-// Write puts a chunk into the image of a session: what in it is not zeros. sum is its SHA-256.
+// Write writes the non-zero parts of a chunk to a session's image. sum is the chunk's SHA-256.
 func (s *Server) Write(ctx context.Context, id string, offset int64, data []byte, sum string) error {
 	return s.with(id, func(n *session) error {
-		if err := n.sized(offset, len(data)); err != nil {
+		if err := n.checkRange(offset, len(data)); err != nil {
 			return err
 		}
 		if hexSum(data) != sum {
-			return mismatch("came over the socket", offset)
+			return mismatch("was received over the socket", offset)
 		}
 		image, err := n.image()
 		if err != nil {
@@ -207,7 +211,7 @@ func hexSum(p []byte) string {
 	return hex.EncodeToString(sum[:])
 }
 
-// Keep remembers how far a session is. A write that returned is on the OSDs: librbd caches nothing here.
+// Keep records a session's progress. No flush is needed: librbd's cache is off, so every completed write has already reached the OSDs.
 func (s *Server) Keep(ctx context.Context, r volumeapi.KeepRequest) error {
 	return s.with(r.Session, func(n *session) error {
 		state := n.state
@@ -220,11 +224,11 @@ func (s *Server) Keep(ctx context.Context, r volumeapi.KeepRequest) error {
 	})
 }
 
-// Compare reads a stretch of the image back.
+// Compare reads a range of the image back and verifies its checksums.
 func (s *Server) Compare(ctx context.Context, r volumeapi.CompareRequest) error {
 	return s.with(r.Session, func(n *session) error {
 		if r.From < 0 || r.To > n.size || r.From > r.To {
-			return fault.New(fault.Range, "bytes %d to %d are not within the disk's %d", r.From, r.To, n.size)
+			return fault.New(fault.Range, "byte range %d to %d is outside the disk's %d bytes", r.From, r.To, n.size)
 		}
 		image, err := n.image()
 		if err != nil {
@@ -233,7 +237,7 @@ func (s *Server) Compare(ctx context.Context, r volumeapi.CompareRequest) error 
 		chunks := map[int64]bool{}
 		buffer := make([]byte, volumeapi.ImageChunkLimit)
 		for _, c := range r.Chunks {
-			if err := n.sized(c.Offset, c.Length); err != nil {
+			if err := n.checkRange(c.Offset, c.Length); err != nil {
 				return err
 			}
 			chunks[c.Offset] = true
@@ -242,15 +246,15 @@ func (s *Server) Compare(ctx context.Context, r volumeapi.CompareRequest) error 
 				return err
 			}
 			if hexSum(p) != c.Sum {
-				return mismatch("reads back", c.Offset)
+				return mismatch("was read back", c.Offset)
 			}
 		}
-		return n.zeros(ctx, image, r.From, r.To, chunks, buffer)
+		return n.verifyZeros(ctx, image, r.From, r.To, chunks, buffer)
 	})
 }
 
-// zeros reads what is allocated in a stretch of the image and belongs to no chunk.
-func (n *session) zeros(ctx context.Context, image ceph.OpenImage, from, to int64, chunks map[int64]bool, p []byte) error {
+// verifyZeros verifies that all allocated parts of a range outside the given chunks contain only zeros.
+func (n *session) verifyZeros(ctx context.Context, image ceph.OpenImage, from, to int64, chunks map[int64]bool, p []byte) error {
 	const step = volumeapi.ImageChunkLimit
 	if from == to {
 		return nil
@@ -276,12 +280,12 @@ func (n *session) zeros(ctx context.Context, image ceph.OpenImage, from, to int6
 	})
 }
 
-// Finish gives a whole image its name, or removes the snapshot that an export took.
+// Finish renames a completely imported image, or removes the snapshot that an export took.
 func (s *Server) Finish(ctx context.Context, id string) (volumeapi.ImageFinished, error) {
 	var done volumeapi.ImageFinished
 	err := s.with(id, func(n *session) (err error) {
 		if n.snapshot != "" {
-			return n.finishExport(ctx)
+			return s.finishExport(ctx, n)
 		}
 		done, err = n.finish(ctx)
 		return err
@@ -296,17 +300,17 @@ func (n *session) finish(ctx context.Context) (volumeapi.ImageFinished, error) {
 		return done, err
 	}
 	if state == nil || state.Mark.UpTo != n.size {
-		return done, fault.New(fault.Precondition, "not all of the disk is in %s", n.place)
+		return done, fault.New(fault.Precondition, "the disk was not completely written to %s", n.place)
 	}
 	n.state = *state
 	n.state.Complete = true
-	if err := n.note(ctx); err != nil || n.volume {
+	if err := n.saveState(ctx); err != nil || n.volume {
 		return done, err
 	}
-	if err := n.close(); err != nil { // who has it open holds up a renaming
+	if err := n.close(); err != nil { // an open image delays the rename
 		return done, err
 	}
-	if err := n.free(ctx); err != nil {
+	if err := n.checkNameFree(ctx); err != nil {
 		return done, err
 	}
 	if n.request.Overwrite {
@@ -314,7 +318,7 @@ func (n *session) finish(ctx context.Context) (volumeapi.ImageFinished, error) {
 		case err == nil:
 			done.Trashed = n.name
 		case !errors.Is(err, fault.NotFound):
-			return done, fmt.Errorf("move the image that is there to the trash: %w", err)
+			return done, fmt.Errorf("move the existing image to the trash: %w", err)
 		}
 	}
 	return done, n.images.Rename(ctx, n.opened, n.name)

@@ -7,7 +7,8 @@ import (
 	"github.com/holdfast-storage/holdfast/pkg/rpc/volumeapi"
 )
 
-// TestAnImportThatTheReleasedVersionBeganIsGoneOnWith has the note that the released version left in the metadata of an image that is not whole.
+// TestAnImportThatTheReleasedVersionBeganIsGoneOnWith uses the progress record that the released version left in the metadata of a partly
+// imported image.
 func TestAnImportThatTheReleasedVersionBeganIsGoneOnWith(t *testing.T) {
 	b, r := newBed(t), request()
 	err := b.images.Create(t.Context(), r.Name.Image+".partial", ceph.ImageSpec{Size: size, Metadata: map[string]string{

@@ -10,10 +10,10 @@ import (
 	"github.com/holdfast-storage/holdfast/pkg/rpc/volumeapi"
 )
 
-// stateKey is where an image's metadata tell of the import that fills or filled it.
+// stateKey is the image metadata key under which an import is recorded.
 const stateKey = "holdfast.import"
 
-// readState returns what an image tells of an import: nil if it tells of none. fault.NotFound without the image.
+// readState returns an image's record of an import, or nil if it has none. The error is fault.NotFound if the image is missing.
 func readState(ctx context.Context, images ceph.Images, name string) (*volumeapi.Import, error) {
 	pairs, err := images.Metadata(ctx, name)
 	if err != nil || pairs[stateKey] == "" {
@@ -21,9 +21,16 @@ func readState(ctx context.Context, images ceph.Images, name string) (*volumeapi
 	}
 	var state volumeapi.Import
 	if err := json.Unmarshal([]byte(pairs[stateKey]), &state); err != nil {
-		return nil, fault.New(fault.Precondition, "image %s: its note of an import (%s) cannot be read: remove the image, and import again", name, stateKey)
+		return nil, fault.New(fault.Precondition, "image %s: its import record (%s) cannot be read: remove the image, and import again",
+			name, stateKey)
 	}
 	return &state, nil
+}
+
+// Incomplete reports whether an image's metadata shows an unfinished import.
+func Incomplete(metadata map[string]string) bool {
+	var state volumeapi.Import
+	return json.Unmarshal([]byte(metadata[stateKey]), &state) == nil && !state.Complete
 }
 
 func encodeState(state volumeapi.Import) (map[string]string, error) {
@@ -31,9 +38,9 @@ func encodeState(state volumeapi.Import) (map[string]string, error) {
 	return map[string]string{stateKey: string(text)}, err
 }
 
-// empty reports whether an image holds nothing at all.
+// empty reports whether an image has no data.
 func empty(ctx context.Context, images ceph.Images, name string) (bool, error) {
-	full := errors.New("it holds something")
+	full := errors.New("the image contains data")
 	err := images.Diff(ctx, name, "", "", 0, 0, func(e ceph.Extent) error {
 		if e.Zero {
 			return nil

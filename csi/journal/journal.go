@@ -1,8 +1,8 @@
-// Package journal reads what ceph-csi wrote down of its volumes and snapshots, and takes an entry out
-// when one of them is deleted, with the count of a snapshot's volumes (tracker.go). It writes nothing
-// else. An entry has two parts (ceph-csi: internal/journal/voljournal.go): a key in the directory, an
-// omap with the names that were asked for, and an object of its own with the attributes. ceph-csi makes
-// the object before the key and removes it before the key.
+// Package journal reads ceph-csi's journal of volumes and snapshots. It writes only to remove the entry of a deleted volume or snapshot,
+// and a deleted snapshot's reference count (tracker.go).
+//
+// An entry has two parts (ceph-csi: internal/journal/voljournal.go): a key in the directory, which is an omap of the requested names, and
+// an object with the attributes. ceph-csi creates the object before the key, and also removes it before the key.
 package journal
 
 import (
@@ -20,13 +20,13 @@ import (
 	"github.com/holdfast-storage/holdfast/pkg/fault"
 )
 
-// DefaultInstance is the name of the directory of a ceph-csi that was given no --instanceid.
+// DefaultInstance is the name of the journal directory that ceph-csi uses when it runs without --instanceid.
 const DefaultInstance = "default"
 
 // DefaultNamespace is the RADOS namespace of CephFS's journal in the metadata pool.
 const DefaultNamespace = "csi"
 
-// Kind is what entries are of.
+// Kind distinguishes the entries of volumes from those of snapshots.
 type Kind struct{ directory, object, name, image string }
 
 // Kinds of entries.
@@ -45,24 +45,25 @@ const (
 	keyBacking = "csi.volume.backingsnapshotid"
 )
 
-// Entry is what the journal says of a volume or snapshot.
+// Entry is the journal's entry of a volume or snapshot.
 type Entry struct {
-	Handle  string `json:"handle"` // by which CSI knows it
+	Handle  string `json:"handle"` // its CSI ID
 	UUID    string `json:"uuid"`
-	Name    string `json:"name"`              // that was asked for
-	Image   string `json:"image"`             // the image or subvolume; of a CephFS snapshot, the snapshot
-	ImageID string `json:"imageID,omitempty"` // Ceph's, of an image
-	Source  string `json:"source,omitempty"`  // the image or subvolume that a snapshot is of
-	// Directory is the pool of the key, Objects are the pools in which there may be an object of the entry.
+	Name    string `json:"name"`              // the requested name
+	Image   string `json:"image"`             // the image or subvolume; for a CephFS snapshot, the snapshot
+	ImageID string `json:"imageID,omitempty"` // Ceph's ID of an RBD image
+	Source  string `json:"source,omitempty"`  // the source image or subvolume of a snapshot
+	// Directory is the ID of the pool that holds the entry's directory key. Objects lists the pools that may hold one of the entry's
+	// objects.
 	Directory int64   `json:"directory"`
 	Objects   []int64 `json:"objects"`
 
-	KMS     string `json:"-"` // that keeps the key of an encrypted one
-	Backing string `json:"-"` // UUID of the snapshot that a volume shows without a copy; CephFS
+	KMS     string `json:"-"` // the KMS of an encrypted volume
+	Backing string `json:"-"` // UUID of the snapshot behind a snapshot-backed CephFS volume
 }
 
-// SourceHandle is the handle of the volume that a snapshot with the handle f is of. The name of its image
-// ends with its UUID; of another name nothing is known, and it is f itself.
+// SourceHandle returns the handle of the volume that snapshot f was taken from. It takes the volume's UUID from the end of the source's
+// image name. If the name has a different format, it returns f itself.
 func (e *Entry) SourceHandle(f volumeid.Foreign) string {
 	const length = 36
 	if n := len(e.Source) - length; n >= 0 && volumeid.ValidUUID(e.Source[n:]) {
@@ -71,15 +72,14 @@ func (e *Entry) SourceHandle(f volumeid.Foreign) string {
 	return f.String()
 }
 
-// ErrDiffers is in the chain when the journal says something else than an entry that was read before:
-// what the entry names may be another volume's by now, and is left alone.
-var ErrDiffers = fault.New(fault.Precondition, "ceph-csi's journal says something else")
+// ErrDiffers reports that the journal no longer matches an entry that was read earlier. The entry's image may belong to another volume by
+// now, so it is not touched.
+var ErrDiffers = fault.New(fault.Precondition, "mismatch with ceph-csi's journal")
 
-// ErrUntouched is in the chain of what kept a deletion from beginning: nothing was removed, and what was to be
-// deleted is as good as before.
+// ErrUntouched marks an error that stopped a deletion before it removed anything.
 var ErrUntouched = errors.New("nothing was removed")
 
-// Journal is that of one driver in one cluster.
+// Journal is ceph-csi's journal for one driver in one cluster.
 type Journal struct {
 	cluster   ceph.Cluster
 	pools     map[int64]string
@@ -87,8 +87,8 @@ type Journal struct {
 	instance  string
 }
 
-// Open returns the journal in pools, all that may hold a part of it. One that is not among them counts as deleted,
-// with what was in it.
+// Open returns the journal that is stored in the given pools. The list must include every pool that may contain part of the journal,
+// because any other pool is treated as deleted, along with its content.
 func Open(cluster ceph.Cluster, pools []ceph.PoolInfo, namespace, instance string) *Journal {
 	j := &Journal{cluster: cluster, pools: map[int64]string{}, namespace: namespace, instance: instance}
 	for _, p := range pools {
@@ -100,16 +100,16 @@ func Open(cluster ceph.Cluster, pools []ceph.PoolInfo, namespace, instance strin
 func (j *Journal) pairs(ctx context.Context, pool int64, object, prefix string) (map[string]string, error) {
 	name, ok := j.pools[pool]
 	if !ok {
-		return nil, fault.New(fault.NotFound, "pool %d is gone", pool)
+		return nil, fault.New(fault.NotFound, "pool %d no longer exists", pool)
 	}
 	pairs, err := j.cluster.Omaps(name, j.namespace).Pairs(ctx, object, prefix)
 	if errors.Is(err, fault.Denied) {
-		err = fmt.Errorf("%w: to see what ceph-csi made, the Ceph user needs a right to its journal (docs/ceph-users.md)", err)
+		err = fmt.Errorf("%w: to see ceph-csi's volumes, the Ceph user needs caps for its journal (docs/ceph-users.md)", err)
 	}
 	return pairs, err
 }
 
-// Read returns the entry of a UUID whose image is in a pool: fault.NotFound without one.
+// Read returns the entry of a UUID whose image is in a pool, or fault.NotFound.
 func (j *Journal) Read(ctx context.Context, kind Kind, pool int64, uuid string) (*Entry, error) {
 	object := kind.object + uuid
 	pairs, err := j.pairs(ctx, pool, object, "csi.")
@@ -118,22 +118,22 @@ func (j *Journal) Read(ctx context.Context, kind Kind, pool int64, uuid string) 
 	}
 	e := &Entry{UUID: uuid, Directory: pool, Objects: []int64{pool}}
 	if len(pairs) == 0 {
-		// With a journal pool of its own, ceph-csi reserves the UUID beside the image and writes the
-		// attributes to the journal pool.
+		// With a separate journal pool, ceph-csi reserves the UUID in the image's pool and writes the attributes to the journal pool.
 		for _, other := range slices.Sorted(maps.Keys(j.pools)) {
-			there, err := j.pairs(ctx, other, object, "csi.")
-			if errors.Is(err, fault.NotFound) || errors.Is(err, fault.Denied) || err == nil && there[keyPool] != poolText(other) {
+			existing, err := j.pairs(ctx, other, object, "csi.")
+			if errors.Is(err, fault.NotFound) || errors.Is(err, fault.Denied) || err == nil && existing[keyPool] != poolText(other) {
 				continue
 			}
 			if err != nil {
 				return nil, err
 			}
-			pairs, e.Objects = there, append(e.Objects, other)
+			pairs, e.Objects = existing, append(e.Objects, other)
 		}
 	}
 	e.Name = pairs[kind.name]
 	if e.Name == "" {
-		return nil, fault.New(fault.Precondition, "ceph-csi's entry %s in pool %s has no name: its creation was cut off, or it is in a journal pool that this Ceph user may not read (docs/ceph-users.md)", object, j.pools[pool])
+		return nil, fault.New(fault.Precondition, "ceph-csi's journal entry %s in pool %s has no name: either its creation was interrupted, "+
+			"or the name is stored in a journal pool that this Ceph user is not allowed to read (docs/ceph-users.md)", object, j.pools[pool])
 	}
 	e.Image, e.ImageID, e.Source = pairs[keyImage], pairs[keyImageID], pairs[keySource]
 	if e.Image == "" {
@@ -154,25 +154,25 @@ func parsePool(text string) (int64, error) {
 	data, err := hex.DecodeString(text)
 	id, numberErr := strconv.ParseInt(text, 16, 64)
 	if err != nil || len(data) != 8 || numberErr != nil {
-		return 0, fault.New(fault.Precondition, "ceph-csi's journal names the pool %q, which is no id", text)
+		return 0, fault.New(fault.Precondition, "ceph-csi's journal has the invalid pool id %q", text)
 	}
 	return id, nil
 }
 
-// Place is where an entry is found.
+// Place is the location of an entry.
 type Place struct {
-	Pool int64 // of the image; CephFS: the metadata pool
+	Pool int64 // the image's pool; for CephFS, the metadata pool
 	UUID string
 }
 
-// List returns the places of all entries that directories in the journal's pools have, sorted. Keys of other
-// kinds (ceph-csi's maps of mirrored volumes) are passed over.
+// List returns the locations of all entries in the journal, sorted. It reads the directory in each of the journal's pools, and skips other
+// kinds of keys, such as ceph-csi's mappings of mirrored volumes.
 func (j *Journal) List(ctx context.Context, kind Kind) ([]Place, error) {
 	var places []Place
 	for _, pool := range slices.Sorted(maps.Keys(j.pools)) {
 		keys, err := j.pairs(ctx, pool, kind.directory+j.instance, kind.object)
 		if errors.Is(err, fault.NotFound) || errors.Is(err, fault.Denied) && len(j.pools) > 1 {
-			continue // of many pools some may be none of this user's
+			continue // this user may lack caps for some of the pools
 		}
 		if err != nil {
 			return nil, err
@@ -189,8 +189,7 @@ func (j *Journal) List(ctx context.Context, kind Kind) ([]Place, error) {
 	return slices.Compact(places), nil
 }
 
-// placeOf reads the value of a directory's key: a UUID, after a pool's id and a slash if the image
-// is not in the directory's pool.
+// placeOf parses the value of a directory's key: a UUID, preceded by a pool ID and a slash if the image is in another pool.
 func placeOf(directory int64, value string) (Place, bool) {
 	p := Place{Pool: directory, UUID: value}
 	if pool, uuid, found := strings.Cut(value, "/"); found {
@@ -203,8 +202,8 @@ func placeOf(directory int64, value string) (Place, bool) {
 	return p, volumeid.ValidUUID(p.UUID)
 }
 
-// Confirm reads an entry again: false when its attributes are gone, ErrDiffers when they, or the
-// directory, name something else.
+// Confirm reads an entry again. It returns false if the entry's attributes are gone, and ErrDiffers if the attributes or the directory have
+// changed.
 func (j *Journal) Confirm(ctx context.Context, kind Kind, e *Entry) (bool, error) {
 	now, err := j.Read(ctx, kind, e.Objects[0], e.UUID)
 	if errors.Is(err, fault.NotFound) {
@@ -214,20 +213,24 @@ func (j *Journal) Confirm(ctx context.Context, kind Kind, e *Entry) (bool, error
 		return false, err
 	}
 	if now.Name != e.Name || now.Image != e.Image || now.Source != e.Source || e.ImageID != "" && now.ImageID != e.ImageID {
-		return false, fmt.Errorf("%w: of %s it has %q on %s, and had %q on %s", ErrDiffers, e.Handle, now.Name, now.Image, e.Name, e.Image)
+		return false, fmt.Errorf("%w: the entry for %s now has name %q and image %s, but had name %q and image %s",
+			ErrDiffers, e.Handle, now.Name, now.Image, e.Name, e.Image)
 	}
-	value, err := j.directed(ctx, kind, e)
+	value, err := j.directoryValue(ctx, kind, e)
 	if err != nil {
 		return false, err
 	}
 	if p, ok := placeOf(e.Directory, value); !ok || p.UUID != e.UUID || p.Pool != e.Objects[0] {
-		return false, fmt.Errorf("%w: its directory %s%s has %q for the name %q, not %s (is ceph-csi's --instanceid in the cluster map?)", ErrDiffers, kind.directory, j.instance, value, e.Name, e.UUID)
+		return false,
+			fmt.Errorf(
+				"%w: journal directory %s%s contains %q for the name %q, expected %s (check that the cluster map specifies ceph-csi's --instanceid)",
+				ErrDiffers, kind.directory, j.instance, value, e.Name, e.UUID)
 	}
 	return true, nil
 }
 
-// directed is what the directory has for the entry's name, "" for nothing.
-func (j *Journal) directed(ctx context.Context, kind Kind, e *Entry) (string, error) {
+// directoryValue returns the directory's value for the entry's name, or "".
+func (j *Journal) directoryValue(ctx context.Context, kind Kind, e *Entry) (string, error) {
 	key := kind.object + e.Name
 	keys, err := j.pairs(ctx, e.Directory, kind.directory+j.instance, key)
 	if errors.Is(err, fault.NotFound) {
@@ -236,10 +239,10 @@ func (j *Journal) directed(ctx context.Context, kind Kind, e *Entry) (string, er
 	return keys[key], err
 }
 
-// Remove takes an entry out, in ceph-csi's order; cut off, it is to be called again with the same entry. A name
-// that belongs to another UUID by now stays.
+// Remove deletes an entry in the same order as ceph-csi. After an interruption, call it again with the same entry. If the name now belongs
+// to a different UUID, its directory key is kept.
 func (j *Journal) Remove(ctx context.Context, kind Kind, e *Entry) error {
-	// Without the object beside the image Confirm finds no entry, whatever is left of it.
+	// Confirm stops finding the entry as soon as the object in the image's pool is gone, even if other parts of the entry remain.
 	for _, pool := range e.Objects {
 		name, ok := j.pools[pool]
 		if !ok {
@@ -247,10 +250,10 @@ func (j *Journal) Remove(ctx context.Context, kind Kind, e *Entry) error {
 		}
 		err := j.cluster.Omaps(name, j.namespace).Remove(ctx, kind.object+e.UUID)
 		if err != nil && !errors.Is(err, fault.NotFound) {
-			return fmt.Errorf("remove ceph-csi's entry of %q: %w", e.Name, err)
+			return fmt.Errorf("remove ceph-csi's journal entry for %q: %w", e.Name, err)
 		}
 	}
-	value, err := j.directed(ctx, kind, e)
+	value, err := j.directoryValue(ctx, kind, e)
 	if err != nil {
 		return err
 	}

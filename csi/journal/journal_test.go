@@ -29,8 +29,8 @@ func set(t *testing.T, fake *cephtest.Fake, pool, object string, pairs map[strin
 	fake.SetOmap(t, pool, "", object, pairs)
 }
 
-// apart writes an entry whose directory is in a pool of its own: ceph-csi reserves the UUID beside the image
-// and puts the attributes into the journal's pool.
+// apart writes an entry that uses a separate journal pool. In that case, ceph-csi reserves the UUID in the image's pool and stores the
+// attributes in the journal pool.
 func apart(t *testing.T, fake *cephtest.Fake) {
 	set(t, fake, "cephfs.data", "csi.volumes.default", map[string]string{"csi.volume.pvc-1": "0000000000000004/" + one})
 	set(t, fake, "rbd", "csi.volume."+one, nil)
@@ -42,7 +42,7 @@ func apart(t *testing.T, fake *cephtest.Fake) {
 func TestAnEntryIsReadWhereverCephCSIPutsIt(t *testing.T) {
 	fake := cephtest.NewFake()
 	apart(t, fake)
-	// As old as ceph-csi 1: without the image's name.
+	// An entry from ceph-csi 1, which lacks the image's name.
 	set(t, fake, "rbd", "csi.volumes.default", map[string]string{"csi.volume.pvc-2": two, "csi.volume.0001-0004-ceph-x": "0001-0004-ceph-y"})
 	set(t, fake, "rbd", "csi.volume."+two, map[string]string{"csi.volname": "pvc-2"})
 	j := open(fake)

@@ -8,14 +8,13 @@ import (
 	"github.com/holdfast-storage/holdfast/pkg/fault"
 )
 
-// trackerPrefix and a snapshot's handle name the object in which ceph-csi keeps count of the volumes that show the
-// snapshot without a copy (ceph-csi: internal/cephfs/store/backingsnapshot.go). Its omap has a key for each
-// volume, and one for the snapshot, its handle; that one is still there when the last volume has gone
-// (ceph-csi: internal/util/reftracker/v1).
+// trackerPrefix is the name prefix of the object in which ceph-csi counts the volumes backed by a snapshot. The snapshot's handle follows
+// the prefix (ceph-csi: internal/cephfs/store/backingsnapshot.go). The object's omap has one key per volume and one key for the snapshot
+// itself. The snapshot's key remains after the last volume is gone (ceph-csi: internal/util/reftracker/v1).
 const trackerPrefix = "rt-backingsnapshot-"
 
-// Showing returns the volumes that show a snapshot of CephFS without a copy. handles are all that it may have: of a
-// cluster with several names each is another. fault.Precondition for a count that Holdfast cannot read.
+// Showing returns the volumes that are backed by a CephFS snapshot. The handles parameter lists all of the snapshot's possible handles, one
+// for each alias of the cluster. The error is fault.Precondition if the reference count cannot be interpreted.
 func (j *Journal) Showing(ctx context.Context, pool int64, handles []string) ([]string, error) {
 	var volumes []string
 	for _, handle := range handles {
@@ -27,7 +26,9 @@ func (j *Journal) Showing(ctx context.Context, pool int64, handles []string) ([]
 			return nil, err
 		}
 		if len(keys) == 0 {
-			return nil, fault.New(fault.Precondition, "ceph-csi's object %s%s has no keys: whether volumes show the snapshot without a copy cannot be told", trackerPrefix, handle)
+			return nil, fault.New(fault.Precondition,
+				"ceph-csi's object %s%s has no keys: cannot determine whether any volumes depend on the snapshot",
+				trackerPrefix, handle)
 		}
 		for key := range keys {
 			if !slices.Contains(handles, key) {
@@ -39,7 +40,7 @@ func (j *Journal) Showing(ctx context.Context, pool int64, handles []string) ([]
 	return volumes, nil
 }
 
-// Forget removes the count of a snapshot that is gone, if there is one.
+// Forget removes the reference count of a deleted snapshot, if there is one.
 func (j *Journal) Forget(ctx context.Context, pool int64, handles []string) error {
 	name, ok := j.pools[pool]
 	if !ok {

@@ -13,15 +13,14 @@ import (
 	"github.com/holdfast-storage/holdfast/pkg/fault"
 )
 
-// Config are the KMS there are beside Default, by id.
+// Config maps IDs to the configured key management services (KMS). Default is always available as well.
 type Config map[string]source
 
-// types are the forms of an entry, by its "type".
+// types maps the "type" of an entry to its parser.
 var types = map[string]func(entry []byte) (source, error){"file": parseFile, "vault": parseVault}
 
-// Load reads a config file: {"ID": {"type": "file", "path": "/etc/holdfast/kms/passphrase"}}, or with an entry of
-// type "vault": see there. Where there is no file, there is no KMS but Default. What it returns can be used beside an
-// error: only volumes of a KMS whose entry is wrong suffer from that.
+// Load reads a config file such as {"ID": {"type": "file", "path": "/etc/holdfast/kms/passphrase"}}; see vault for the other type. Without
+// a file, only Default exists. The result is usable even if Load returns an error: an invalid entry affects only the volumes that use it.
 func Load(path string) (Config, error) {
 	data, err := os.ReadFile(path)
 	if errors.Is(err, os.ErrNotExist) {
@@ -33,7 +32,8 @@ func Load(path string) (Config, error) {
 	return Parse(data)
 }
 
-// Parse reads a config: fault.Invalid for what it does not know, beside the entries, of which a wrong one fails when used.
+// Parse parses a config. If some entries are invalid, it returns fault.Invalid but still returns all entries. An invalid entry fails when
+// it is used.
 func Parse(data []byte) (Config, error) {
 	var entries map[string]json.RawMessage
 	if err := json.Unmarshal(data, &entries); err != nil {
@@ -54,7 +54,7 @@ func Parse(data []byte) (Config, error) {
 
 func parseEntry(id string, entry []byte) (source, error) {
 	if id == "" || id == Default {
-		return nil, fault.New(fault.Invalid, "the id is taken: it is the passphrase in the call's secrets")
+		return nil, fault.New(fault.Invalid, "this KMS ID is reserved for the passphrase from the CSI secrets")
 	}
 	var kind struct{ Type string }
 	if err := json.Unmarshal(entry, &kind); err != nil {
@@ -62,7 +62,8 @@ func parseEntry(id string, entry []byte) (source, error) {
 	}
 	parse, ok := types[kind.Type]
 	if !ok {
-		return nil, fault.New(fault.Invalid, "it has type %q; there are: %s", kind.Type, strings.Join(slices.Sorted(maps.Keys(types)), ", "))
+		return nil, fault.New(fault.Invalid, "unknown KMS type %q; supported types: %s",
+			kind.Type, strings.Join(slices.Sorted(maps.Keys(types)), ", "))
 	}
 	return parse(entry)
 }
@@ -73,7 +74,7 @@ type broken struct{ err error }
 func (b broken) backends() ([]Backend, error) { return nil, b.err }
 func (broken) lookFor() string                { return "" }
 
-// decode reads an entry whose fields are those of into alone.
+// decode parses an entry, and refuses unknown fields.
 func decode(entry []byte, into any) error {
 	d := json.NewDecoder(bytes.NewReader(entry))
 	d.DisallowUnknownFields()
@@ -83,14 +84,14 @@ func decode(entry []byte, into any) error {
 	return nil
 }
 
-// Keyring returns the KMS of the config, with the secrets of a call.
+// Keyring combines the configured services with the secrets of one call.
 func (c Config) Keyring(secrets map[string]string) Keyring { return Keyring{c, secrets} }
 
-// Knows reports whether id names a KMS: fault.Invalid with those there are.
+// Knows checks that id names a KMS. If not, it returns a fault.Invalid error that lists the known IDs.
 func (c Config) Knows(id string) error {
 	if _, ok := c[id]; ok || id == Default {
 		return nil
 	}
 	known := append(slices.Sorted(maps.Keys(c)), Default)
-	return fault.New(fault.Invalid, "parameter \"encryptionKMSID\": there is no KMS %q; there are: %s", id, strings.Join(known, ", "))
+	return fault.New(fault.Invalid, "parameter \"encryptionKMSID\": KMS %q does not exist; available: %s", id, strings.Join(known, ", "))
 }

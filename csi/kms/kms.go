@@ -1,7 +1,6 @@
-// Package kms wraps the keys of encrypted volumes. Each volume has a key of its own, made at
-// random; what is kept of it (in the volume's record and in the image's metadata) is only
-// that key wrapped by a key-encryption key, which is in a Secret of the call, in a file or in
-// HashiCorp Vault. It knows nothing of volumes.
+// Package kms wraps the keys of encrypted volumes. Each volume has its own random key, which is stored only in wrapped form, in the
+// volume's record and in the image's metadata. The key-encryption key comes from the CSI call's secrets, from a file or from HashiCorp
+// Vault. The package knows nothing about volumes.
 package kms
 
 import (
@@ -13,40 +12,40 @@ import (
 	"github.com/holdfast-storage/holdfast/pkg/storage"
 )
 
-// Default is the KMS of volumes whose class names none: the passphrase in the call's secrets.
+// Default is the KMS for volumes whose StorageClass does not name one. It uses the passphrase in the call's secrets.
 const Default = "secret"
 
-// ImageMetadata is the key of an image's metadata under which its wrapped key is, in JSON.
+// ImageMetadata is the image metadata key under which the wrapped key is stored, as JSON.
 const ImageMetadata = "holdfast.encryption"
 
-// Wrapped is a volume's key as it may be stored.
+// Wrapped is a volume's key in encrypted form, which is safe to store.
 type Wrapped struct {
 	KMS string `json:"kms"`
 	Key string `json:"key"`
 }
 
-// Backend wraps keys. Its errors carry classes of package fault, and never a key.
+// Backend wraps keys. Its errors are classified by package fault, and never contain a key.
 type Backend interface {
 	Wrap(ctx context.Context, key storage.Secret) (string, error)
-	// Unwrap fails with fault.Denied when the backend's key does not open it, and only then.
+	// Unwrap returns fault.Denied if and only if the backend's key cannot decrypt the wrapped key.
 	Unwrap(ctx context.Context, wrapped string) (storage.Secret, error)
 }
 
-// source is a KMS as it is set up.
+// source is a configured KMS.
 type source interface {
-	// backends returns the ways to use it, that for new keys first.
+	// backends returns the backends to try. The first is used to wrap new keys.
 	backends() ([]Backend, error)
-	// lookFor says what a person can try when none of them opens a volume's key.
+	// lookFor returns advice for the case where no backend can unwrap a volume's key.
 	lookFor() string
 }
 
-// Keyring are the KMS that one call can use.
+// Keyring holds the key management services that one call can use.
 type Keyring struct {
 	config  Config
 	secrets map[string]string
 }
 
-// Wrap wraps a key by the KMS with the id ("" is Default).
+// Wrap wraps a key using the KMS with the given ID. An empty ID means Default.
 func (k Keyring) Wrap(ctx context.Context, id string, key storage.Secret) (Wrapped, error) {
 	if id == "" {
 		id = Default
@@ -57,12 +56,12 @@ func (k Keyring) Wrap(ctx context.Context, id string, key storage.Secret) (Wrapp
 	}
 	text, err := list[0].Wrap(ctx, key)
 	if err != nil {
-		return Wrapped{}, fmt.Errorf("wrap the volume's key by KMS %q: %w", id, err)
+		return Wrapped{}, fmt.Errorf("wrap the volume's key with KMS %q: %w", id, err)
 	}
 	return Wrapped{id, text}, nil
 }
 
-// Unwrap returns the key. fault.Denied says what is lost and what can be tried.
+// Unwrap returns the key. A fault.Denied error explains the consequence and the next step.
 func (k Keyring) Unwrap(ctx context.Context, w Wrapped) (storage.Secret, error) {
 	from, list, err := k.open(w.KMS)
 	if err != nil {
@@ -74,14 +73,14 @@ func (k Keyring) Unwrap(ctx context.Context, w Wrapped) (storage.Secret, error) 
 			return key, nil
 		}
 		if !errors.Is(err, fault.Denied) {
-			return storage.Secret{}, fmt.Errorf("unwrap the volume's key by KMS %q: %w", w.KMS, err)
+			return storage.Secret{}, fmt.Errorf("unwrap the volume's key with KMS %q: %w", w.KMS, err)
 		}
 	}
-	return storage.Secret{}, fault.New(fault.Denied, "KMS %q does not open the volume's key (%v). "+
-		"Without what wrapped it the data is lost: Holdfast keeps no other copy of the key. %s", w.KMS, err, from.lookFor())
+	return storage.Secret{}, fault.New(fault.Denied, "KMS %q cannot unwrap the volume's key (%v). "+
+		"Without the secret that wrapped the key, the data is lost: Holdfast has no other copy of the key. %s", w.KMS, err, from.lookFor())
 }
 
-// open returns the KMS with the id, and the ways to use it.
+// open returns the KMS with the ID, and its backends.
 func (k Keyring) open(id string) (source, []Backend, error) {
 	if err := k.config.Knows(id); err != nil {
 		return nil, nil, err

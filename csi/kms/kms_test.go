@@ -95,7 +95,8 @@ func TestAFileHoldsThePassphraseOfItsKMS(t *testing.T) {
 	if key, err := k.Unwrap(t.Context(), w); err != nil || key.Reveal() != secretKey {
 		t.Errorf("unwrap: %v", err)
 	}
-	if _, err := k.Wrap(t.Context(), "other", storage.NewSecret("k")); !errors.Is(err, fault.Invalid) || !strings.Contains(err.Error(), "vaulted") {
+	if _, err := k.Wrap(t.Context(), "other", storage.NewSecret("k")); !errors.Is(err, fault.Invalid) ||
+		!strings.Contains(err.Error(), "vaulted") {
 		t.Errorf("an unknown KMS: got %v, want invalid and those there are", err)
 	}
 }
@@ -120,7 +121,7 @@ func TestConfigsThatSayNothingClearAreRefused(t *testing.T) {
 func FuzzUnwrap(f *testing.F) {
 	f.Add("AQ==")
 	f.Fuzz(func(t *testing.T, text string) {
-		if len(text) > 40 { // beyond, each try costs a key derivation
+		if len(text) > 40 { // each longer input costs a key derivation
 			t.Skip()
 		}
 		if _, err := (Config{}).Keyring(map[string]string{Passphrase: "p"}).Unwrap(t.Context(), Wrapped{Default, text}); err == nil {

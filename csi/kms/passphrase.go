@@ -14,18 +14,18 @@ import (
 	"github.com/holdfast-storage/holdfast/pkg/storage"
 )
 
-// passphrase wraps keys by AES-256-GCM with a key derived from a passphrase. A wrapped key
-// is base64 of: a byte of version, 16 bytes of salt, 12 of nonce, the ciphertext with its tag.
+// passphrase wraps keys with AES-256-GCM, using a key derived from a passphrase. A wrapped key is the base64 encoding of a version byte, a
+// 16-byte salt, a 12-byte nonce, and the ciphertext with its tag.
 type passphrase struct{ value storage.Secret }
 
 const (
 	wrapVersion = 1
 	saltSize    = 16
-	// iterations of PBKDF2-HMAC-SHA512, as OWASP's Password Storage Cheat Sheet has it (2023).
+	// iterations is the iteration count for PBKDF2-HMAC-SHA512 that OWASP's Password Storage Cheat Sheet recommends (2023).
 	iterations = 210_000
 )
 
-// purpose is bound to each wrapped key, so that it opens as nothing else.
+// purpose is the associated data of each wrapped key, so that a ciphertext cannot be used for anything else.
 var purpose = []byte("holdfast volume key")
 
 func (p passphrase) cipher(salt []byte) (cipher.AEAD, error) {
@@ -43,7 +43,7 @@ func (p passphrase) cipher(salt []byte) (cipher.AEAD, error) {
 // Wrap encrypts the key.
 func (p passphrase) Wrap(_ context.Context, key storage.Secret) (string, error) {
 	salt := make([]byte, saltSize)
-	_, _ = rand.Read(salt) // crypto/rand never fails (it ends the program)
+	_, _ = rand.Read(salt) // crypto/rand never returns an error; it exits the program
 	aead, err := p.cipher(salt)
 	if err != nil {
 		return "", err
@@ -54,14 +54,15 @@ func (p passphrase) Wrap(_ context.Context, key storage.Secret) (string, error) 
 	return base64.StdEncoding.EncodeToString(aead.Seal(out, nonce, []byte(key.Reveal()), purpose)), nil
 }
 
-// Unwrap decrypts it.
+// Unwrap decrypts the key.
 func (p passphrase) Unwrap(_ context.Context, wrapped string) (storage.Secret, error) {
 	data, err := base64.StdEncoding.DecodeString(wrapped)
 	if err != nil || len(data) < 1+saltSize {
 		return storage.Secret{}, fault.New(fault.Precondition, "the wrapped key is damaged")
 	}
 	if data[0] != wrapVersion {
-		return storage.Secret{}, fault.New(fault.Precondition, "the wrapped key has version %d, this Holdfast knows %d", data[0], wrapVersion)
+		return storage.Secret{}, fault.New(fault.Precondition, "the wrapped key has format version %d, but this Holdfast supports version %d",
+			data[0], wrapVersion)
 	}
 	salt, rest := data[1:1+saltSize], data[1+saltSize:]
 	aead, err := p.cipher(salt)
@@ -73,7 +74,7 @@ func (p passphrase) Unwrap(_ context.Context, wrapped string) (storage.Secret, e
 	}
 	key, err := aead.Open(nil, rest[:aead.NonceSize()], rest[aead.NonceSize():], purpose)
 	if err != nil {
-		return storage.Secret{}, fault.New(fault.Denied, "the passphrase does not open it")
+		return storage.Secret{}, fault.New(fault.Denied, "the passphrase does not decrypt the wrapped key")
 	}
 	return storage.NewSecret(string(key)), nil
 }

@@ -9,28 +9,31 @@ import (
 	"github.com/holdfast-storage/holdfast/pkg/storage"
 )
 
-// Names of the secrets that hold passphrases, by ceph-csi's name. Old is tried when a key
-// does not open with the first, so that a passphrase can be changed.
+// These are the keys under which a call's secrets store passphrases. Passphrase is the same key that ceph-csi uses. OldPassphrase is tried
+// second, so that the passphrase can be changed.
 const (
 	Passphrase    = "encryptionPassphrase"
 	OldPassphrase = "encryptionPassphraseOld"
 )
 
-// secrets of a call hold the passphrase, and maybe the one before it.
+// secrets holds a call's secrets, which contain the passphrase and optionally the previous passphrase.
 type secrets map[string]string
 
 func (s secrets) backends() ([]Backend, error) {
 	if s[Passphrase] == "" {
-		return nil, fault.New(fault.Denied, "the secrets of the call hold no %q, which encrypted volumes need (StorageClass: provisioner-secret and node-stage-secret)", Passphrase)
+		return nil, fault.New(fault.Denied,
+			"the request's secrets do not contain %q, which encrypted volumes need (StorageClass: provisioner-secret and node-stage-secret)",
+			Passphrase)
 	}
 	return passphrases(s[Passphrase], s[OldPassphrase]), nil
 }
 
 func (secrets) lookFor() string {
-	return fmt.Sprintf("That was another passphrase than there is now: look for it in backups of the Secret and put it beside the new one, as %q, or give back the old value", OldPassphrase)
+	return fmt.Sprintf("The key was wrapped with a different passphrase: find that passphrase in backups of the Secret and add it as %q, "+
+		"or restore the old value", OldPassphrase)
 }
 
-// file holds the passphrase, and one of its name with oldSuffix maybe the one before it.
+// file is a KMS that reads the passphrase from a file. An optional second file, named with oldSuffix, contains the previous passphrase.
 type file struct{ path string }
 
 const oldSuffix = ".old"
@@ -41,7 +44,7 @@ func parseFile(entry []byte) (source, error) {
 		return nil, err
 	}
 	if e.Path == "" {
-		return nil, fault.New(fault.Invalid, "it names no path")
+		return nil, fault.New(fault.Invalid, "the KMS entry has no path")
 	}
 	return file{e.Path}, nil
 }
@@ -56,10 +59,11 @@ func (f file) backends() ([]Backend, error) {
 }
 
 func (f file) lookFor() string {
-	return fmt.Sprintf("That was another passphrase than there is now: look for it in backups of %s and put it into %s, or give back the old value", f.path, f.path+oldSuffix)
+	return fmt.Sprintf("The key was wrapped with a different passphrase: find that passphrase in backups of %s and put it into %s, "+
+		"or restore the old value", f.path, f.path+oldSuffix)
 }
 
-// readSecret returns what a file holds but for the end of its last line. Nothing is an error.
+// readSecret returns a file's content without trailing line breaks. An empty file is an error.
 func readSecret(path string) (string, error) {
 	data, err := os.ReadFile(path)
 	if err != nil {
@@ -67,12 +71,12 @@ func readSecret(path string) (string, error) {
 	}
 	value := strings.TrimRight(string(data), "\r\n")
 	if value == "" {
-		return "", fault.New(fault.Precondition, "a secret of the KMS is empty: %s", path)
+		return "", fault.New(fault.Precondition, "a KMS secret is empty: %s", path)
 	}
 	return value, nil
 }
 
-// passphrases returns the backends of those that are not empty.
+// passphrases returns a backend for each passphrase that is not empty.
 func passphrases(values ...string) []Backend {
 	var list []Backend
 	for _, value := range values {

@@ -20,34 +20,35 @@ import (
 	"github.com/holdfast-storage/holdfast/pkg/storage"
 )
 
-// vault wraps keys by a key of HashiCorp Vault's transit engine, which never leaves Vault. An entry of the config:
+// vault wraps keys using HashiCorp Vault's transit engine. The transit key never leaves Vault. A config entry looks like this:
 //
 //	{"type": "vault", "address": "https://vault.example.org:8200", "key": "holdfast", "role": "holdfast"}
 //
-// It logs in by the token of its service account, or takes a token from a file that somebody else renews. The policy that it
-// needs is "update" on MOUNT/encrypt/KEY (controllers) and on MOUNT/decrypt/KEY (controllers and nodes).
+// The client logs in with its service account's token, or reads a token from a file that another process renews. It needs the policy
+// "update" on MOUNT/encrypt/KEY (controllers) and on MOUNT/decrypt/KEY (controllers and nodes).
 type vault struct {
 	vaultEntry
 	client  *api.Client
-	loginAt atomic.Int64 // Unix time at which to log in anew
+	loginAt atomic.Int64 // Unix time of the next login
 }
 
 type vaultEntry struct {
 	Type      string `json:"type"`
 	Address   string `json:"address"`
-	CAFile    string `json:"caFile"`    // certificates to trust; "": the system's
+	CAFile    string `json:"caFile"`    // certificates to trust; empty means the system's
 	Namespace string `json:"namespace"` // of Vault Enterprise
-	Mount     string `json:"mount"`     // of the transit engine; "": transit
-	Key       string `json:"key"`       // its name in the engine
-	TokenFile string `json:"tokenFile"` // read for each call; or
-	Role      string `json:"role"`      // to log in as,
-	AuthMount string `json:"authMount"` // at this method, of type kubernetes or jwt; "": kubernetes
-	JWTFile   string `json:"jwtFile"`   // by this token; "": the pod's service account
+	Mount     string `json:"mount"`     // mount path of the transit engine; defaults to "transit"
+	Key       string `json:"key"`       // name of the key in the transit engine
+	TokenFile string `json:"tokenFile"` // token file, read on each call; an alternative to Role
+	Role      string `json:"role"`      // the role to log in as
+	AuthMount string `json:"authMount"` // a kubernetes or jwt auth method; defaults to "kubernetes"
+	JWTFile   string `json:"jwtFile"`   // login token file; defaults to the pod's service account token
 }
 
 const (
 	serviceAccountToken = "/var/run/secrets/kubernetes.io/serviceaccount/token" //nolint:gosec // a path
-	vaultTimeout        = 10 * time.Second                                      // of one request with its repetitions; calls of CSI have 30 s and more
+	// vaultTimeout covers one request, including its retries. CSI calls allow at least 30 s.
+	vaultTimeout = 10 * time.Second
 )
 
 func parseVault(entry []byte) (source, error) {
@@ -59,13 +60,13 @@ func parseVault(entry []byte) (source, error) {
 	address, err := url.Parse(e.Address)
 	switch {
 	case err != nil || address.Host == "":
-		return nil, fault.New(fault.Invalid, "address %q is no URL like https://vault.example.org:8200", e.Address)
+		return nil, fault.New(fault.Invalid, "address %q is not a URL like https://vault.example.org:8200", e.Address)
 	case address.Scheme != "https" && address.Hostname() != "127.0.0.1" && address.Hostname() != "::1":
-		return nil, fault.New(fault.Invalid, "address %q: volumes' keys go to another machine by https alone", e.Address)
+		return nil, fault.New(fault.Invalid, "address %q must use https: volume keys are not sent to another machine unencrypted", e.Address)
 	case e.Key == "":
-		return nil, fault.New(fault.Invalid, "it names no key of the transit engine")
+		return nil, fault.New(fault.Invalid, "the KMS entry does not specify a key of Vault's transit engine")
 	case (e.TokenFile == "") == (e.Role == ""):
-		return nil, fault.New(fault.Invalid, "it needs a tokenFile or a role to log in as, and not both")
+		return nil, fault.New(fault.Invalid, "the KMS entry needs either a tokenFile or a role to log in as, but not both")
 	}
 	client, err := e.connect()
 	if err != nil {
@@ -74,8 +75,7 @@ func parseVault(entry []byte) (source, error) {
 	return &vault{vaultEntry: e, client: client}, nil
 }
 
-// connect returns a client of that address. What VAULT_* variables of the environment say of address and certificates
-// does not count.
+// connect returns a client for the entry's address. It ignores the address and the certificates in VAULT_* environment variables.
 func (e vaultEntry) connect() (*api.Client, error) {
 	transport := http.DefaultTransport.(*http.Transport).Clone() //nolint:forcetypeassert // net/http's own
 	transport.TLSClientConfig = &tls.Config{MinVersion: tls.VersionTLS12}
@@ -86,7 +86,7 @@ func (e vaultEntry) connect() (*api.Client, error) {
 		}
 		transport.TLSClientConfig.RootCAs = x509.NewCertPool()
 		if !transport.TLSClientConfig.RootCAs.AppendCertsFromPEM(data) {
-			return nil, fmt.Errorf("caFile: %s holds no certificate", e.CAFile)
+			return nil, fmt.Errorf("caFile: %s contains no certificate", e.CAFile)
 		}
 	}
 	config := api.DefaultConfig()
@@ -102,15 +102,16 @@ func (e vaultEntry) connect() (*api.Client, error) {
 func (v *vault) backends() ([]Backend, error) { return []Backend{v}, nil }
 
 func (v *vault) lookFor() string {
-	return fmt.Sprintf("Look in Vault whether the versions of %s/keys/%s go back far enough (min_decryption_version), or restore Vault from a backup that has them", v.Mount, v.Key)
+	return fmt.Sprintf("Check that Vault can still decrypt with old versions of %s/keys/%s (min_decryption_version), or restore Vault from "+
+		"a backup that contains those versions", v.Mount, v.Key)
 }
 
-// Wrap has Vault encrypt the key, by the newest version of its own.
+// Wrap has Vault encrypt the key with the newest version of its transit key.
 func (v *vault) Wrap(ctx context.Context, key storage.Secret) (string, error) {
 	return v.transit(ctx, "encrypt", "plaintext", base64.StdEncoding.EncodeToString([]byte(key.Reveal())), "ciphertext")
 }
 
-// Unwrap has Vault decrypt it.
+// Unwrap has Vault decrypt the key.
 func (v *vault) Unwrap(ctx context.Context, wrapped string) (storage.Secret, error) {
 	text, err := v.transit(ctx, "decrypt", "ciphertext", wrapped, "plaintext")
 	if err != nil {
@@ -118,13 +119,13 @@ func (v *vault) Unwrap(ctx context.Context, wrapped string) (storage.Secret, err
 	}
 	key, err := base64.StdEncoding.DecodeString(text)
 	if err != nil {
-		return storage.Secret{}, fault.New(fault.Unavailable, "%s answers with no base64: is it Vault?", v.Address)
+		return storage.Secret{}, fault.New(fault.Unavailable, "the response from %s is not base64: check that this is a Vault server", v.Address)
 	}
 	return storage.NewSecret(string(key)), nil
 }
 
-// transit asks for an operation that turns one text into another.
-func (v *vault) transit(ctx context.Context, operation, field, value, answer string) (string, error) {
+// transit runs one operation of the transit engine, and returns one field of the response.
+func (v *vault) transit(ctx context.Context, operation, field, value, response string) (string, error) {
 	if err := v.authenticate(ctx); err != nil {
 		return "", err
 	}
@@ -141,21 +142,24 @@ func (v *vault) transit(ctx context.Context, operation, field, value, answer str
 	case status(err) == http.StatusBadRequest && operation == "decrypt":
 		return "", fault.As(fault.Denied, err)
 	case status(err) == http.StatusForbidden:
-		return "", fault.As(fault.Precondition, fmt.Errorf("%s is refused by Vault: there is no such key, or the policy lacks \"update\" there, or the token has ended: %w", path, err))
+		return "", fault.As(fault.Precondition,
+			fmt.Errorf("request %s was rejected by Vault: the key does not exist, the policy lacks \"update\" on that path, "+
+				"or the token has expired: %w", path, err))
 	case err != nil:
 		return "", v.explain(err, path)
 	}
 	text, ok := "", false
 	if secret != nil {
-		text, ok = secret.Data[answer].(string)
+		text, ok = secret.Data[response].(string)
 	}
 	if !ok {
-		return "", fault.New(fault.Unavailable, "%s at %s answers without a %s: is it Vault?", path, v.Address, answer)
+		return "", fault.New(fault.Unavailable, "the response to %s at %s has no %s: check that this is a Vault server",
+			path, v.Address, response)
 	}
 	return text, nil
 }
 
-// authenticate gives the client a token that is valid. Two calls that log in at once do no harm.
+// authenticate gives the client a valid token. Concurrent logins are harmless.
 func (v *vault) authenticate(ctx context.Context) error {
 	if v.TokenFile != "" {
 		token, err := readSecret(v.TokenFile)
@@ -175,14 +179,14 @@ func (v *vault) authenticate(ctx context.Context) error {
 		return v.explain(err, path)
 	}
 	if secret == nil || secret.Auth == nil {
-		return fault.New(fault.Unavailable, "%s at %s gives no token: is it Vault?", path, v.Address)
+		return fault.New(fault.Unavailable, "%s at %s returned no token: check that this is a Vault server", path, v.Address)
 	}
 	v.client.SetToken(secret.Auth.ClientToken)
 	v.loginAt.Store(time.Now().Unix() + int64(secret.Auth.LeaseDuration)/2)
 	return nil
 }
 
-// status is that of Vault's answer when err is one, else 0.
+// status returns the HTTP status of an error response from Vault, or 0 for any other error.
 func status(err error) int {
 	var refusal *api.ResponseError
 	if errors.As(err, &refusal) {
@@ -191,13 +195,13 @@ func status(err error) int {
 	return 0
 }
 
-// explain gives an error of Vault's, or of the way there, a class.
+// explain classifies an error from Vault or from the connection to it.
 func (v *vault) explain(err error, path string) error {
 	switch status(err) {
 	case 0:
-		return fault.As(fault.Unavailable, fmt.Errorf("ask Vault at %s: %w", v.Address, err))
+		return fault.As(fault.Unavailable, fmt.Errorf("send a request to Vault at %s: %w", v.Address, err))
 	case http.StatusBadRequest, http.StatusForbidden, http.StatusNotFound, http.StatusMethodNotAllowed:
-		return fault.As(fault.Precondition, fmt.Errorf("%s is refused by Vault: %w", path, err))
+		return fault.As(fault.Precondition, fmt.Errorf("request %s was rejected by Vault: %w", path, err))
 	}
-	return fault.As(fault.Unavailable, fmt.Errorf("%s is not done by Vault now (is it sealed?): %w", path, err))
+	return fault.As(fault.Unavailable, fmt.Errorf("%s is not available in Vault now (is it sealed?): %w", path, err))
 }

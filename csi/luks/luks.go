@@ -1,5 +1,5 @@
-// Package luks makes and opens LUKS2 volumes by cryptsetup(8). A header has a fixed size and
-// layout, so that the kernel's dm-crypt and librbd's own decryption read the same image.
+// Package luks creates and opens LUKS2 volumes with cryptsetup(8). The header has a fixed size and layout, so that dm-crypt and librbd's
+// own decryption can read the same image.
 package luks
 
 import (
@@ -16,21 +16,20 @@ import (
 	"github.com/holdfast-storage/holdfast/pkg/storage"
 )
 
-// HeaderSize is what the header takes at the beginning of an image. The data behind it begins
-// at an object of Ceph's default size.
+// HeaderSize is the size of the header at the start of an image. It aligns the data with Ceph's default object size.
 const HeaderSize = 4 * storage.MiB
 
-// BlockSize is what is encrypted in one piece: dm-crypt takes no device that has not a multiple of it.
+// BlockSize is the unit of encryption. dm-crypt refuses a device whose size is not a multiple of it.
 const BlockSize = 4 * storage.KiB
 
 const (
 	sectorsOfHeader = int64(HeaderSize) / 512
-	written         = 1 << 20 // what of the header holds anything: two copies of the metadata and one key slot
+	usedHeaderBytes = 1 << 20 // the used part of the header: two copies of the metadata and one key slot
 )
 
-// Header returns the beginning of an image that opens with key, which is random and long, so
-// that stretching it would gain nothing. The rest of the HeaderSize bytes is zeros. Each call
-// makes another header: data written under one cannot be read under the next.
+// Header creates a LUKS2 header that key unlocks, and returns its used part. The rest of the HeaderSize bytes is zeros. The key is long and
+// random, so key stretching is kept to a minimum. Each call creates a different header, and data written under one header cannot be read
+// under another.
 func Header(ctx context.Context, run command.Runner, key storage.Secret) ([]byte, error) {
 	dir, err := os.MkdirTemp("", "holdfast-luks")
 	if err != nil {
@@ -45,7 +44,8 @@ func Header(ctx context.Context, run command.Runner, key storage.Secret) ([]byte
 		return nil, fmt.Errorf("make a file: %w", err)
 	}
 	err = cryptsetup(ctx, run, key, "luksFormat", "--type", "luks2", "--batch-mode", "--cipher", "aes-xts-plain64", "--key-size", "512",
-		"--sector-size", strconv.Itoa(int(BlockSize)), "--luks2-metadata-size", "16k", "--luks2-keyslots-size", "512k", "--offset", strconv.FormatInt(sectorsOfHeader, 10),
+		"--sector-size", strconv.Itoa(int(BlockSize)), "--luks2-metadata-size", "16k", "--luks2-keyslots-size", "512k", "--offset",
+		strconv.FormatInt(sectorsOfHeader, 10),
 		"--pbkdf", "pbkdf2", "--pbkdf-force-iterations", "1000", "--key-file", "-", path)
 	if err != nil {
 		return nil, err
@@ -54,13 +54,13 @@ func Header(ctx context.Context, run command.Runner, key storage.Secret) ([]byte
 	if err != nil {
 		return nil, fmt.Errorf("read the header: %w", err)
 	}
-	return data[:written], nil
+	return data[:usedHeaderBytes], nil
 }
 
-// Name is what the opened device of an attachment is called below /dev/mapper.
+// Name returns the name of an attachment's device in /dev/mapper.
 func Name(id string) string { return "holdfast-" + id }
 
-// Path is where the opened device is.
+// Path returns the path of an attachment's opened device.
 func Path(id string) string { return filepath.Join("/dev/mapper", Name(id)) }
 
 // Opened reports whether the device is open.
@@ -69,8 +69,7 @@ func Opened(id string) bool {
 	return err == nil
 }
 
-// Open makes the data of device readable as Path(id). One that is open stays. It needs
-// dm-crypt: fault.Unsupported without.
+// Open exposes the decrypted data of device as Path(id), unless that is already open. The error is fault.Unsupported without dm-crypt.
 func Open(ctx context.Context, run command.Runner, device, id string, key storage.Secret, readOnly bool) error {
 	if Opened(id) {
 		return nil
@@ -82,7 +81,7 @@ func Open(ctx context.Context, run command.Runner, device, id string, key storag
 	return cryptsetup(ctx, run, key, args...)
 }
 
-// Close ends it: fault.Busy while somebody uses it. One that is not open is closed.
+// Close closes the device, if it is open. The error is fault.Busy while it is in use.
 func Close(ctx context.Context, run command.Runner, id string) error {
 	if !Opened(id) {
 		return nil
@@ -90,13 +89,14 @@ func Close(ctx context.Context, run command.Runner, id string) error {
 	return cryptsetup(ctx, run, storage.Secret{}, "close", Name(id))
 }
 
-// Grow makes the opened device as large as what it stands on.
+// Grow extends the opened device to the size of the underlying one.
 func Grow(ctx context.Context, run command.Runner, id string) error {
 	return cryptsetup(ctx, run, storage.Secret{}, "resize", "--batch-mode", "--disable-keyring", Name(id))
 }
 
 // Exit codes of cryptsetup(8), "RETURN CODES".
 const (
+	notLUKS      = 1 // or wrong arguments
 	noPermission = 2 // a wrong passphrase
 	busy         = 5
 )
@@ -110,10 +110,15 @@ func cryptsetup(ctx context.Context, run command.Runner, key storage.Secret, arg
 	case !errors.As(err, &exit):
 		return fault.As(fault.Unsupported, fmt.Errorf("encrypted volumes need cryptsetup (apt-get install cryptsetup-bin): %w", err))
 	case exit.Code == noPermission:
-		return fault.New(fault.Denied, "the image's encryption does not open with the volume's key: its first 4 MiB, which hold the header, are damaged or of another volume; a snapshot may hold them whole")
+		return errDamaged()
 	case exit.Code == busy:
 		return fault.As(fault.Busy, err)
 	default:
 		return fmt.Errorf("encryption: %w", err)
 	}
+}
+
+func errDamaged() error {
+	return fault.New(fault.Denied, "cannot unlock the image with the volume's key: its first 4 MiB, which contain the header, "+
+		"are damaged or belong to another volume; a snapshot may have an intact copy")
 }

@@ -9,8 +9,7 @@ import (
 	"github.com/holdfast-storage/holdfast/pkg/storage"
 )
 
-// volumeKey returns the key of an encrypted volume, unwrapped by the call's secrets or by a
-// KMS of the node's own config.
+// volumeKey returns the key of an encrypted volume. It unwraps the key using the call's secrets or a KMS from the node's own config.
 func (s *Server) volumeKey(ctx context.Context, st *staging) (storage.Secret, error) {
 	meta, err := st.conn.Images(st.context.Pool, st.context.RadosNamespace).Metadata(ctx, st.context.Image)
 	if err != nil {
@@ -18,8 +17,8 @@ func (s *Server) volumeKey(ctx context.Context, st *staging) (storage.Secret, er
 	}
 	var wrapped kms.Wrapped
 	if err := json.Unmarshal([]byte(meta[kms.ImageMetadata]), &wrapped); err != nil {
-		return storage.Secret{}, fault.New(fault.Precondition, "image %s/%s is to be encrypted, but its metadata %q holds no wrapped key: "+
-			"it was removed behind Holdfast's back; the volume's record has it, too", st.context.Pool, st.context.Image, kms.ImageMetadata)
+		return storage.Secret{}, fault.New(fault.Precondition, "image %s/%s should be encrypted, but the wrapped key was removed from its "+
+			"metadata %q outside of Holdfast; the volume's record still has a copy of the key", st.context.Pool, st.context.Image, kms.ImageMetadata)
 	}
 	return s.cfg.KMS.Keyring(st.secrets).Unwrap(ctx, wrapped)
 }

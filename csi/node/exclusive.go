@@ -8,18 +8,17 @@ import (
 	"github.com/holdfast-storage/holdfast/pkg/fault"
 )
 
-// lastWord is how long work whose context has ended may take to say why it did not get done.
-const lastWord = 100 * time.Millisecond
+// errorGracePeriod is how long to wait for the work's own error after its context is done.
+const errorGracePeriod = 100 * time.Millisecond
 
-// exclusive runs work as the only one on the volume. What it calls can hang in the kernel, where
-// nothing interrupts it: umount(2) writes back what is dirty, closing a block device does, too. So
-// work has a goroutine of its own, and the caller is answered when ctx ends. The volume stays locked
-// until work has ended: those who come meanwhile wait, and are answered likewise.
+// exclusive runs work under the volume's lock. The work can hang uninterruptibly in the kernel, because umount(2) and closing a block
+// device write back dirty pages. So it runs in its own goroutine, and exclusive returns when ctx is done. The volume stays locked until the
+// work finishes; later calls wait, and time out in the same way.
 func (s *Server) exclusive(ctx context.Context, volume string, work func() error) error {
 	unlock, err := s.locks.Lock(ctx, volume)
 	if errors.Is(err, context.DeadlineExceeded) {
-		return fault.New(fault.Unavailable, "another call for the volume is still under way on this node: if the cluster does not answer "+
-			"(`ceph status`, network), it goes on by itself when it does; ask again: %v", err)
+		return fault.New(fault.Unavailable, "another call for this volume is still in progress on this node; retry later. "+
+			"If the cluster is not responding (check `ceph status` and the network), that call will resume once the cluster is back: %v", err)
 	}
 	if err != nil {
 		return err
@@ -37,11 +36,12 @@ func (s *Server) exclusive(ctx context.Context, volume string, work func() error
 	select {
 	case err := <-done:
 		return err
-	case <-time.After(lastWord):
-		return fault.New(fault.Unavailable, "it goes on by itself; ask again. Either a large file system is checked or grown (the node service's log says so), or the cluster "+
-			"does not take what is to be written back: look at `ceph status` and the network: %v", ctx.Err())
+	case <-time.After(errorGracePeriod):
+		return fault.New(fault.Unavailable,
+			"the operation is still running in the background; retry later. Either a large file system is being checked or grown (see the node "+
+				"service's log), or the cluster is not accepting pending writes (check `ceph status` and the network): %v", ctx.Err())
 	}
 }
 
-// Wait returns when all work has ended, also what its callers gave up on. No call may come after.
+// Wait returns when all work has finished, including work that its callers abandoned. No call may follow it.
 func (s *Server) Wait() { s.work.Wait() }

@@ -5,15 +5,15 @@ import (
 	"errors"
 	"strings"
 	"testing"
-	"testing/synctest"
 	"time"
 
 	"github.com/holdfast-storage/holdfast/pkg/fault"
 	"github.com/holdfast-storage/holdfast/pkg/keylock"
+	"github.com/holdfast-storage/holdfast/tests/bubble"
 )
 
 func TestACallThatHangsInTheKernelIsAnsweredAndOthersWait(t *testing.T) {
-	synctest.Test(t, func(t *testing.T) {
+	bubble.Test(t, func(t *testing.T) {
 		s := &Server{locks: keylock.New()}
 		kernel := make(chan struct{})
 		call := func(volume string, work func() error) error {
@@ -21,7 +21,7 @@ func TestACallThatHangsInTheKernelIsAnsweredAndOthersWait(t *testing.T) {
 			defer cancel()
 			return s.exclusive(ctx, volume, work)
 		}
-		for _, what := range []string{"ceph status", "another call"} { // the one that hangs, and the next
+		for _, what := range []string{"ceph status", "another call"} { // the call that hangs, then the next call
 			err := call("v", func() error { <-kernel; return nil })
 			if !errors.Is(err, fault.Unavailable) || !strings.Contains(err.Error(), what) {
 				t.Errorf("want Unavailable with %q, got %v", what, err)

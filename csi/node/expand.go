@@ -17,8 +17,8 @@ import (
 	"github.com/holdfast-storage/holdfast/pkg/storage"
 )
 
-// NodeExpandVolume makes device and file system as large as the image, online. For
-// CephFS there is nothing to do: the quota is in force already.
+// NodeExpandVolume grows the device and the file system to the size of the image, online. For CephFS it does nothing, because the new quota
+// already applies.
 func (s *Server) NodeExpandVolume(ctx context.Context, req *csi.NodeExpandVolumeRequest) (*csi.NodeExpandVolumeResponse, error) {
 	if req.GetVolumeId() == "" {
 		return nil, fault.New(fault.Invalid, "volume_id is missing")
@@ -32,7 +32,7 @@ func (s *Server) NodeExpandVolume(ctx context.Context, req *csi.NodeExpandVolume
 	}
 	want := storage.Bytes(req.GetCapacityRange().GetRequiredBytes())
 	if limit := storage.Bytes(req.GetCapacityRange().GetLimitBytes()); want < 0 || limit < 0 || limit > 0 && limit < want {
-		return nil, fault.New(fault.Range, "capacity_range: required_bytes %d and limit_bytes %d do not fit together", want, limit)
+		return nil, fault.New(fault.Range, "capacity_range: required_bytes %d and limit_bytes %d contradict each other", want, limit)
 	}
 	size := want
 	err = s.exclusive(ctx, req.GetVolumeId(), func() error {
@@ -48,18 +48,20 @@ func (s *Server) NodeExpandVolume(ctx context.Context, req *csi.NodeExpandVolume
 	return &csi.NodeExpandVolumeResponse{CapacityBytes: int64(size)}, nil
 }
 
-// expandable returns the volume that is staged or published at path; a raw device wherever the path leads.
-// Kubelet names there the target of the pod that it mapped last, with the host's symbolic links resolved:
-// that pod may be gone, and the path one that is not seen here.
+// expandable returns the volume that is staged or published at path. For a raw block volume it ignores the path: kubelet passes the target
+// of the last pod that it mapped, with the host's symbolic links resolved. That pod may be gone, and the path may not be visible to this
+// process.
 func (s *Server) expandable(volume, path string) (*staged, error) {
 	if v, err := s.current(volume); err != nil || v != nil && v.Block {
 		return v, err
 	}
-	return s.at(volume, path)
+	return s.volumeAt(volume, path)
 }
 
-func (s *Server) expand(ctx context.Context, v *staged, handle volumeid.Handle, want storage.Bytes, secrets map[string]string) (storage.Bytes, error) {
-	if err := s.trouble(ctx, v); err != nil {
+func (s *Server) expand(
+	ctx context.Context, v *staged, handle volumeid.Handle, want storage.Bytes, secrets map[string]string,
+) (storage.Bytes, error) {
+	if err := s.checkStaged(ctx, v); err != nil {
 		return 0, err
 	}
 	if v.ReadOnly {
@@ -80,28 +82,30 @@ func (s *Server) expand(ctx context.Context, v *staged, handle volumeid.Handle, 
 	return size, nil
 }
 
-// growDevice makes the device as large as the image is, which the cluster says; want is the
-// least that the caller expects. QEMU sets the image to the size that it is told, so nobody
-// may change the image between the question and that: both are done under its lease.
-func (s *Server) growDevice(ctx context.Context, v *staged, handle volumeid.Handle, want storage.Bytes, secrets map[string]string) (storage.Bytes, error) {
+// growDevice grows the device to the image's size in the cluster. The caller expects at least want bytes. growDevice holds the image's
+// lease while it reads the size and passes it on, because QEMU resizes the image to whatever size it is given.
+func (s *Server) growDevice(
+	ctx context.Context, v *staged, handle volumeid.Handle, want storage.Bytes, secrets map[string]string,
+) (storage.Bytes, error) {
 	d := v.Device
 	conn, info, err := s.image(ctx, v, handle, secrets)
 	switch {
 	case err != nil && (want == 0 || d.Mounter == attach.FuseLoop):
-		return 0, fmt.Errorf("ask for the image's size (a node-expand secret, or --credentials-dir, is needed): %w", err)
-	case err != nil: // krbd finds out by itself
+		return 0, fmt.Errorf("read the image's size (this needs a node-expand secret or --credentials-dir): %w", err)
+	case err != nil: // krbd learns the size itself
 		return s.cfg.Devices.Grow(ctx, *d, d.ImageSize(want))
 	case d.Mounter != attach.FuseLoop:
-		return s.cfg.Devices.Grow(ctx, *d, max(d.ImageSize(want), info.Size)) // waits for it, and sets nothing
+		return s.cfg.Devices.Grow(ctx, *d, max(d.ImageSize(want), info.Size)) // only waits; it does not resize the image
 	}
 	var size storage.Bytes
 	err = ceph.HoldImage(ctx, conn.Objects(d.Pool, d.Namespace), d.Image, s.cfg.NodeID, func(ctx context.Context) error {
-		info, err := conn.Images(d.Pool, d.Namespace).Info(ctx, d.Image) // again, now that nobody else changes it
+		info, err := conn.Images(d.Pool, d.Namespace).Info(ctx, d.Image) // read again under the lease
 		if err != nil {
 			return err
 		}
 		if want > d.Data(info.Size) {
-			return fault.New(fault.Precondition, "image %s/%s has %d bytes for data, not the %d that are wanted: is it expanded?", d.Pool, d.Image, d.Data(info.Size), want)
+			return fault.New(fault.Precondition, "image %s/%s has %d usable bytes instead of the requested %d: check that the image was expanded",
+				d.Pool, d.Image, d.Data(info.Size), want)
 		}
 		size, err = s.cfg.Devices.Grow(ctx, *d, info.Size)
 		return err
@@ -109,8 +113,10 @@ func (s *Server) growDevice(ctx context.Context, v *staged, handle volumeid.Hand
 	return size, err
 }
 
-// image asks the cluster; it needs credentials, from the call or the service's own.
-func (s *Server) image(ctx context.Context, v *staged, handle volumeid.Handle, secrets map[string]string) (ceph.Cluster, ceph.ImageInfo, error) {
+// image queries the cluster for the image's details, with the call's credentials or the service's own.
+func (s *Server) image(
+	ctx context.Context, v *staged, handle volumeid.Handle, secrets map[string]string,
+) (ceph.Cluster, ceph.ImageInfo, error) {
 	site, err := s.cfg.Clusters.Cluster(handle.Cluster)
 	if err != nil {
 		return nil, ceph.ImageInfo{}, err
@@ -125,7 +131,7 @@ func (s *Server) image(ctx context.Context, v *staged, handle volumeid.Handle, s
 	}
 	info, err := conn.Images(v.Device.Pool, v.Device.Namespace).Info(ctx, v.Device.Image)
 	if errors.Is(err, fault.NotFound) {
-		err = fault.New(fault.NotFound, "image %s/%s is gone", v.Device.Pool, v.Device.Image)
+		err = fault.New(fault.NotFound, "image %s/%s no longer exists", v.Device.Pool, v.Device.Image)
 	}
 	return conn, info, err
 }

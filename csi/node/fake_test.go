@@ -31,7 +31,7 @@ import (
 	"github.com/holdfast-storage/holdfast/pkg/storage"
 )
 
-// fakeMachine is a node without root: devices are files, mounts a table.
+// fakeMachine simulates a node without needing root: devices are files, and mounts are entries in a table.
 type fakeMachine struct {
 	mu       sync.Mutex
 	dir      string
@@ -39,13 +39,13 @@ type fakeMachine struct {
 	attached map[string]attach.Device      // by volume
 	clients  map[string]ceph.ClientAddress // by volume
 	nonce    int
-	trouble  error                    // what Check says
+	trouble  error                    // returned by Check
 	kept     int                      // calls of Keep
-	mounter  string                   // of what is attached; "" krbd
-	grow     func(want storage.Bytes) // sees calls of Grow; may be nil
+	mounter  string                   // mounter of attached devices; "" means krbd
+	grow     func(want storage.Bytes) // observes calls of Grow; may be nil
 	commands []string
 	fail     map[string]error // by program
-	dirty    map[string]bool  // devices whose file system's log is to be written out
+	dirty    map[string]bool  // devices whose file system journal needs replay
 }
 
 var (
@@ -70,8 +70,10 @@ func (m *fakeMachine) Attach(_ context.Context, img attach.Image) (attach.Device
 		return attach.Device{}, err
 	}
 	defer f.Close()
-	d := attach.Device{Mounter: cmp.Or(m.mounter, attach.Krbd), Volume: img.Volume, Path: path, Pool: img.Pool, Image: img.Name, ReadOnly: img.ReadOnly}
-	if _, there := m.attached[img.Volume]; !there {
+	d := attach.Device{
+		Mounter: cmp.Or(m.mounter, attach.Krbd), Volume: img.Volume, Path: path, Pool: img.Pool, Image: img.Name, ReadOnly: img.ReadOnly,
+	}
+	if _, exists := m.attached[img.Volume]; !exists {
 		m.nonce++
 		m.clients[img.Volume] = ceph.ClientAddress(fmt.Sprintf("10.0.0.9:0/%d", m.nonce))
 	}
@@ -175,9 +177,9 @@ func (m *fakeMachine) Drop(target string) error {
 	return nil
 }
 
-// Run plays blkid and mkfs on the file: the first bytes name what the device carries.
+// Run simulates blkid and mkfs on the file, whose first bytes name the device's content.
 func (m *fakeMachine) Run(_ context.Context, c command.Cmd) (command.Result, error) {
-	if len(c.Args) == 0 { // asked for its usage
+	if len(c.Args) == 0 { // without arguments, mkfs prints its usage
 		return command.Result{}, &command.ExitError{Cmd: c.Name, Code: 1}
 	}
 	m.mu.Lock()
@@ -251,7 +253,7 @@ func (m *fakeMachine) count(program string) int {
 	return n
 }
 
-// fakeClusters are a map that has every cluster but one, and ceph-csi's name "old" for the cluster "c".
+// fakeClusters is a cluster map that contains every cluster except one. It defines "old" as a ceph-csi alias of the cluster "c".
 type fakeClusters struct{ lacks storage.ClusterID }
 
 func (f fakeClusters) Cluster(id storage.ClusterID) (clustermap.Cluster, error) {
@@ -292,7 +294,10 @@ func newRig(t *testing.T) *rig {
 	h := volumeid.Handle{Driver: storage.RBD, Cluster: "c", Pool: 4, NameHash: strings.Repeat("a", 32), Incarnation: strings.Repeat("b", 32)}
 	r := &rig{
 		t: t, ceph: fake, images: fake.Connect().Images("rbd", ""), volume: h.String(), image: volumeid.BackendName(h.Incarnation),
-		machine: &fakeMachine{dir: dir, table: map[string]*mountinfo.Info{}, attached: map[string]attach.Device{}, clients: map[string]ceph.ClientAddress{}, fail: map[string]error{}},
+		machine: &fakeMachine{
+			dir: dir, table: map[string]*mountinfo.Info{}, attached: map[string]attach.Device{}, clients: map[string]ceph.ClientAddress{},
+			fail: map[string]error{},
+		},
 		staging: filepath.Join(dir, "스테이징 📦"),
 	}
 	if err := r.images.Create(t.Context(), r.image, ceph.ImageSpec{Size: 64 * storage.MiB}); err != nil {
@@ -302,7 +307,7 @@ func newRig(t *testing.T) *rig {
 	return r
 }
 
-// restart is the node plugin's.
+// restart restarts the node plugin.
 func (r *rig) restart() {
 	r.t.Helper()
 	r.Server = r.server(storage.RBD)
@@ -321,7 +326,7 @@ func (r *rig) server(driver storage.Driver) *Server {
 	return s
 }
 
-// noDirectories is CephFS on a node that has none of it mounted.
+// noDirectories is a Directories for a node that has no CephFS mounts.
 type noDirectories struct{ Directories }
 
 func (noDirectories) Living(context.Context, string, string, ceph.ClientAddress) (bool, error) {

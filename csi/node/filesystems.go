@@ -21,21 +21,21 @@ import (
 // filesystems runs the tools of ext4 and xfs.
 type filesystems struct{ run command.Runner }
 
-// xfsMinimum is the smallest file system that mkfs.xfs makes (xfsprogs 5.19 and later).
+// xfsMinimum is the smallest file system that mkfs.xfs creates (xfsprogs 5.19 and later).
 const xfsMinimum = 300 * storage.MiB
 
-// signature is what a device carries.
+// signature is the content that blkid found on a device.
 type signature struct {
-	fs   string // "ext4", "xfs" or another type of file system; "" if it is none
-	what string // for messages: any signature at all, "" on an empty device
+	fs   string // file system type, such as "ext4" or "xfs"; "" if none
+	what string // any signature found, for messages; "" on an empty device
 }
 
-// blkid's exit codes in low-level probing (blkid(8)): 0 something was found, 2 nothing
-// was (or the device cannot be read), 8 several things that exclude each other.
+// blkid's exit codes in low-level probing (blkid(8)): 0 if it found something, 2 if it found nothing or cannot read the device, 8 if it
+// found conflicting signatures.
 const blkidNothing = 2
 
-// probe looks for any signature: file system, RAID, partition table, encryption.
-// Everything but a certain "nothing" counts as a signature or is an error.
+// probe searches for any signature: file system, RAID, partition table, encryption. A device counts as empty only if blkid definitely found
+// nothing.
 func (f *filesystems) probe(ctx context.Context, device string) (signature, error) {
 	result, err := f.run.Run(ctx, command.Cmd{Name: "blkid", Args: []string{"-p", "-o", "export", device}})
 	switch code := command.ExitCode(err); {
@@ -46,11 +46,11 @@ func (f *filesystems) probe(ctx context.Context, device string) (signature, erro
 		}
 		return signature{}, nil
 	case code == 8:
-		return signature{what: "several signatures that contradict each other"}, nil
+		return signature{what: "several conflicting signatures"}, nil
 	default:
 		return signature{}, fmt.Errorf("probe %s: %w", device, err)
 	}
-	s := signature{what: "data of an unknown kind"}
+	s := signature{what: "data of an unknown type"}
 	values := map[string]string{}
 	for _, line := range strings.Split(string(result.Stdout), "\n") {
 		if key, value, ok := strings.Cut(line, "="); ok {
@@ -68,7 +68,7 @@ func (f *filesystems) probe(ctx context.Context, device string) (signature, erro
 	return s, nil
 }
 
-// readable tells an empty device from one that cannot be read: blkid has one code for both.
+// readable distinguishes an empty device from an unreadable one, for which blkid has the same exit code.
 func readable(device string) error {
 	f, err := os.Open(device)
 	if err != nil {
@@ -81,8 +81,7 @@ func readable(device string) error {
 	return nil
 }
 
-// blank reports whether the first and the last 4 MiB are zero, read from the device
-// itself: what blkid does not know is no reason to overwrite it.
+// blank reports whether the first and the last 4 MiB of a device are zero. Data that blkid does not recognise must not be overwritten.
 func blank(device string, from int64) (bool, error) {
 	f, err := os.Open(device)
 	if err != nil {
@@ -93,7 +92,7 @@ func blank(device string, from int64) (bool, error) {
 	if err != nil {
 		return false, fmt.Errorf("read %s: %w", device, err)
 	}
-	_ = unix.Fadvise(int(f.Fd()), 0, 0, unix.FADV_DONTNEED) // not what a cache remembers
+	_ = unix.Fadvise(int(f.Fd()), 0, 0, unix.FADV_DONTNEED) // bypass the page cache
 	const window = 4 << 20
 	zero := make([]byte, 1<<20)
 	buffer := make([]byte, len(zero))
@@ -111,8 +110,8 @@ func blank(device string, from int64) (bool, error) {
 	return true, nil
 }
 
-// defaultFS: xfs grows online everywhere, ext4 needs CAP_SYS_RESOURCE for that, which
-// containers often lack; below xfs's minimum there is only ext4.
+// defaultFS prefers xfs, which always grows online. ext4 needs CAP_SYS_RESOURCE for that, which containers often lack. Below xfs's minimum
+// size, only ext4 is possible.
 func defaultFS(size storage.Bytes) string {
 	if size >= xfsMinimum {
 		return "xfs"
@@ -120,19 +119,19 @@ func defaultFS(size storage.Bytes) string {
 	return "ext4"
 }
 
-// make makes a file system; force overwrites an earlier attempt.
+// make creates a file system. If force is true, it overwrites an earlier attempt.
 func (f *filesystems) make(ctx context.Context, device, fs, options string, force bool) error {
 	cmd := command.Cmd{Name: "mkfs." + fs}
 	switch fs {
 	case "ext4":
-		// -F: a whole device; no discard, a fresh image holds nothing to give back.
+		// -F accepts a whole device. A new image has nothing to discard.
 		cmd.Args = []string{"-q", "-F", "-m0", "-Enodiscard,lazy_itable_init=1,lazy_journal_init=1"}
 	case "xfs":
 		cmd.Args = []string{"-q", "-K"}
 		if force {
 			cmd.Args = append(cmd.Args, "-f")
 		}
-		cmd.Args = append(cmd.Args, f.without(ctx, kernelVersion(), options)...)
+		cmd.Args = append(cmd.Args, f.compatOptions(ctx, kernelVersion(), options)...)
 	default:
 		return fault.New(fault.Invalid, "file system %q: want ext4 or xfs", fs)
 	}
@@ -143,9 +142,8 @@ func (f *filesystems) make(ctx context.Context, device, fs, options string, forc
 	return nil
 }
 
-// newXFS are the features that newer mkfs.xfs turn on by themselves and older kernels refuse to mount,
-// with the first kernel that knows each. Some distributions brought them to older kernels: those do well
-// without them, too.
+// newXFS lists the features that newer versions of mkfs.xfs enable by default and older kernels refuse to mount. Each entry names the first
+// kernel that supports the feature. Disabling a feature on a kernel with a backport is harmless.
 var newXFS = []struct {
 	option, name string
 	since        [2]int
@@ -157,10 +155,10 @@ var newXFS = []struct {
 	{"-n", "parent", [2]int{6, 10}},
 }
 
-// without returns the options by which mkfs.xfs leaves out what a kernel does not know. Each is named in
-// its usage if it knows it itself, and it takes none twice: what the user's options say stands, and a
-// configuration file of his (-c options=FILE) for all of them.
-func (f *filesystems) without(ctx context.Context, kernel [2]int, options string) []string {
+// compatOptions returns mkfs.xfs options that disable the features that the given kernel lacks. It uses only options that appear in
+// mkfs.xfs's usage text. Because mkfs.xfs rejects duplicate options, it omits any option that the user has set. If the user passes a
+// configuration file (-c options=FILE), it returns no options.
+func (f *filesystems) compatOptions(ctx context.Context, kernel [2]int, options string) []string {
 	if strings.Contains(options, "options=") {
 		return nil
 	}
@@ -171,7 +169,7 @@ func (f *filesystems) without(ctx context.Context, kernel [2]int, options string
 			continue
 		}
 		if usage == "" {
-			result, _ := f.run.Run(ctx, command.Cmd{Name: "mkfs.xfs"}) // which fails for want of a device
+			result, _ := f.run.Run(ctx, command.Cmd{Name: "mkfs.xfs"}) // without a device, it prints its usage
 			usage = string(result.Stderr)
 		}
 		if strings.Contains(usage, feature.name+"=") {
@@ -181,7 +179,7 @@ func (f *filesystems) without(ctx context.Context, kernel [2]int, options string
 	return args
 }
 
-// kernelVersion is that of the running kernel: {5, 14} for 5.14.0-427.el9.
+// kernelVersion returns the running kernel's version: {5, 14} for 5.14.0-427.el9.
 func kernelVersion() (version [2]int) {
 	var name unix.Utsname
 	if unix.Uname(&name) == nil {
@@ -190,58 +188,61 @@ func kernelVersion() (version [2]int) {
 	return version
 }
 
-// finish runs a program that changes a file system to its end, whatever becomes of the caller, who is
-// answered by exclusive. Killed, it would have to begin from zero with the next call, and what resize2fs
-// leaves then is half resized.
-func (f *filesystems) finish(ctx context.Context, name string, args ...string) error {
+// runToCompletion runs a program that changes a file system, and lets it finish even if the caller gives up (see exclusive). A killed
+// program would start over in the next call, and a killed resize2fs leaves the file system half resized.
+func (f *filesystems) runToCompletion(ctx context.Context, name string, args ...string) error {
 	_, err := f.run.Run(context.WithoutCancel(ctx), command.Cmd{Name: name, Args: args})
 	return err
 }
 
-// check repairs what is safe to repair without asking. The exit codes are e2fsck(8)'s:
-// 1 and 2 mean corrected, 4 errors left. xfs checks its log at mount and has nothing to do here.
+// check repairs the errors that are safe to repair without confirmation. The exit codes are e2fsck(8)'s: 1 and 2 mean corrected, 4 means
+// errors remain. xfs replays its log at mount and needs no check.
 func (f *filesystems) check(ctx context.Context, device, fs string) error {
 	if fs != "ext4" {
 		return nil
 	}
-	err := f.finish(ctx, "e2fsck", "-p", device)
+	err := f.runToCompletion(ctx, "e2fsck", "-p", device)
 	switch code := command.ExitCode(err); {
 	case err == nil, code == 1, code == 2, code == 3:
 		return nil
 	case code > 0 && code&4 != 0:
-		return fault.New(fault.Precondition, "the file system on %s has errors that need a decision: "+
+		return fault.New(fault.Precondition, "the file system on %s has errors that cannot be repaired automatically: "+
 			"take a snapshot of the image, then run `e2fsck -f` on it by hand: %w", device, err)
 	}
 	return fmt.Errorf("check %s: %w", device, err)
 }
 
-// mountError adds advice to what mount(2) says.
+// mountError adds advice to an error of mount(2).
 func mountError(fs, device string, err error) error {
 	if errors.Is(err, unix.EUCLEAN) && fs == "xfs" {
-		return fault.As(fault.Precondition, fmt.Errorf("%w: the xfs on %s is damaged: take a snapshot of the image, then run `xfs_repair` on it by hand", err, device))
+		return fault.As(fault.Precondition,
+			fmt.Errorf("%w: the xfs on %s is damaged: take a snapshot of the image, then run `xfs_repair` on it by hand", err, device))
 	}
 	if errors.Is(err, unix.EINVAL) && fs == "xfs" {
-		return fault.As(fault.Precondition, fmt.Errorf("%w: see dmesg on this node: an unknown mount option, or features that its kernel does not know, "+
-			"because a node with a newer one made the xfs on %s: let the pod run on such a node", err, device))
+		return fault.As(fault.Precondition,
+			fmt.Errorf("%w: see dmesg on this node. Either a mount option is unknown, or the xfs file system on %s was created by a newer kernel "+
+				"and uses features that this node does not support; in that case, run the pod on a node with a newer kernel", err, device))
 	}
 	if errors.Is(err, unix.ENODEV) {
-		return fault.As(fault.Unsupported, fmt.Errorf("%w: the kernel of this node does not know %s (modprobe %s)", err, fs, fs))
+		return fault.As(fault.Unsupported, fmt.Errorf("%w: the kernel of this node does not support %s (modprobe %s)", err, fs, fs))
 	}
 	return err
 }
 
-// grow makes a mounted file system as large as its device.
+// grow extends a mounted file system to the size of its device.
 func (f *filesystems) grow(ctx context.Context, device, fs, mountpoint string) error {
 	if fs == "xfs" {
-		if err := f.finish(ctx, "xfs_growfs", "-d", mountpoint); err != nil {
+		if err := f.runToCompletion(ctx, "xfs_growfs", "-d", mountpoint); err != nil {
 			return fmt.Errorf("grow xfs at %s: %w", mountpoint, err)
 		}
 		return nil
 	}
-	err := f.finish(ctx, "resize2fs", device)
+	err := f.runToCompletion(ctx, "resize2fs", device)
 	if err != nil && !mayGrowOnline() {
-		return fault.New(fault.Precondition, "grow ext4 on %s: the kernel refuses online growth because this process lacks CAP_SYS_RESOURCE; "+
-			"the device is grown already, and the file system grows when the volume is staged next: restart the pod (or use xfs): %w", device, err)
+		return fault.New(fault.Precondition,
+			"grow ext4 on %s: online resizing requires CAP_SYS_RESOURCE, which this process lacks (xfs does not require it). "+
+				"The device has already been expanded, and the file system will grow the next time the volume is staged: "+
+				"restart the pod, or unmount and remount the volume: %w", device, err)
 	}
 	if err != nil {
 		return fmt.Errorf("grow ext4 on %s: %w", device, err)
@@ -249,35 +250,33 @@ func (f *filesystems) grow(ctx context.Context, device, fs, mountpoint string) e
 	return nil
 }
 
-// mayGrowOnline reports whether the process has CAP_SYS_RESOURCE, which ext4's resize
-// ioctl wants (fs/ext4/ioctl.c, ext4_resize_begin).
+// mayGrowOnline reports whether the process has CAP_SYS_RESOURCE, which ext4's resize ioctl requires (fs/ext4/ioctl.c, ext4_resize_begin).
 func mayGrowOnline() bool {
 	header := unix.CapUserHeader{Version: unix.LINUX_CAPABILITY_VERSION_3}
 	var data [2]unix.CapUserData
 	if unix.Capget(&header, &data[0]) != nil {
-		return true // not known: let the kernel's own answer stand
+		return true // unknown: keep the kernel's own error
 	}
 	return data[0].Effective&(1<<unix.CAP_SYS_RESOURCE) != 0
 }
 
-// growUnmounted grows an ext4 before it is mounted.
+// growUnmounted grows an ext4 file system before it is mounted.
 func (f *filesystems) growUnmounted(ctx context.Context, device string) error {
-	if err := f.finish(ctx, "e2fsck", "-f", "-p", device); err != nil && command.ExitCode(err) > 3 || command.ExitCode(err) < 0 {
+	if err := f.runToCompletion(ctx, "e2fsck", "-f", "-p", device); err != nil && command.ExitCode(err) > 3 || command.ExitCode(err) < 0 {
 		return fmt.Errorf("check %s before growing: %w", device, err)
 	}
-	if err := f.finish(ctx, "resize2fs", device); err != nil {
+	if err := f.runToCompletion(ctx, "resize2fs", device); err != nil {
 		return fmt.Errorf("grow ext4 on %s: %w", device, err)
 	}
 	return nil
 }
 
-// ext4Size reads the size of the file system from the superblock, which begins at byte
-// 1024: blocks at 0x4 and (high half) 0x150, log2 of the block size less 10 at 0x18.
-// https://docs.kernel.org/filesystems/ext4/super.html
+// ext4Size reads the size of the file system from the superblock, which starts at byte 1024. The block count is at offset 0x4, with its
+// high half at 0x150. Offset 0x18 holds log2(block size) - 10. https://docs.kernel.org/filesystems/ext4/super.html
 //
-// rest is what it may leave unused at the end: mke2fs and resize2fs make no last block group that has
-// not 50 blocks beside its own tables (ext2fs_initialize in e2fsprogs' lib/ext2fs/initialize.c). Those
-// are two bitmaps, the inodes, and in some groups a copy of superblock and group descriptors.
+// The second result is the number of bytes that the file system may leave unused at the end of the device. mke2fs and resize2fs omit the
+// last block group if it would have fewer than 50 blocks in addition to its own tables (ext2fs_initialize in e2fsprogs'
+// lib/ext2fs/initialize.c). The tables are two bitmaps, the inodes, and in some groups a copy of the superblock and the group descriptors.
 func ext4Size(device string) (size, rest storage.Bytes, err error) {
 	f, err := os.Open(device)
 	if err != nil {
@@ -301,7 +300,7 @@ func ext4Size(device string) (size, rest storage.Bytes, err error) {
 	}
 	shift, perGroup := long(0x18)+10, long(0x20)
 	if shift > 16 || blocks > 1<<47 || perGroup == 0 {
-		return 0, 0, fault.New(fault.Precondition, "the superblock of %s makes no sense", device)
+		return 0, 0, fault.New(fault.Precondition, "the superblock of %s is invalid", device)
 	}
 	const descriptor = 64
 	inodes, reserved := long(0x28)*short(0x58), short(0xCE)

@@ -33,7 +33,7 @@ func TestAnXFSIsMadeWithoutWhatTheKernelDoesNotKnow(t *testing.T) {
 		fs := filesystems{run: runner(func(context.Context, command.Cmd) (command.Result, error) {
 			return command.Result{Stderr: []byte(c.usage)}, &command.ExitError{Cmd: "mkfs.xfs", Code: 1}
 		})}
-		if got := strings.Join(fs.without(t.Context(), c.kernel, c.options), " "); got != c.want {
+		if got := strings.Join(fs.compatOptions(t.Context(), c.kernel, c.options), " "); got != c.want {
 			t.Errorf("%s: got %q, want %q", c.name, got, c.want)
 		}
 	}
@@ -55,10 +55,11 @@ func TestMkfsXFSTakesWhatIsLeftOutBesideTheUsersOptions(t *testing.T) {
 	}
 	fs := filesystems{run: command.System{}}
 	for _, options := range []string{"", "-m reflink=0 -i size=1024", "-m bigtime=0"} {
-		args := append(fs.without(t.Context(), [2]int{4, 18}, options), strings.Fields(options)...)
+		args := append(fs.compatOptions(t.Context(), [2]int{4, 18}, options), strings.Fields(options)...)
 		result, err := fs.run.Run(t.Context(), command.Cmd{Name: "mkfs.xfs", Args: append(args, "-N", device)})
-		if said := string(result.Stdout); err != nil || strings.Contains(said, "bigtime=1") || strings.Contains(said, "inobtcount=1") || strings.Contains(said, "nrext64=1") {
-			t.Errorf("%v: %v\n%s", args, err, said)
+		if output := string(result.Stdout); err != nil || strings.Contains(output, "bigtime=1") || strings.Contains(output, "inobtcount=1") ||
+			strings.Contains(output, "nrext64=1") {
+			t.Errorf("%v: %v\n%s", args, err, output)
 		}
 	}
 }

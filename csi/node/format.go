@@ -4,42 +4,42 @@ import (
 	"context"
 	"time"
 
+	"github.com/holdfast-storage/holdfast/csi/imageio"
 	"github.com/holdfast-storage/holdfast/pkg/ceph"
 	"github.com/holdfast-storage/holdfast/pkg/fault"
 	"github.com/holdfast-storage/holdfast/pkg/obs"
 	"github.com/holdfast-storage/holdfast/pkg/storage"
 )
 
-// Keys in an image's metadata. They say how far the making of its file system came;
-// "done" stands there before the first mount.
+// The keys of an image's metadata that record the progress of mkfs. The state is "done" before the first mount.
 const (
 	metaState = "holdfast.mkfs.state"
 	metaFS    = "holdfast.mkfs.fs"
 	metaNode  = "holdfast.mkfs.node"
-	metaImage = "holdfast.mkfs.image" // the image that the others are about: a clone inherits them from its source
+	metaImage = "holdfast.mkfs.image" // the image that the other keys refer to; a clone inherits them from its source
 
 	stateStarted = "started"
 	stateDone    = "done"
-	stateNone    = "none" // the image was given out as a raw device
+	stateNone    = "none" // the image was published as a raw device
 )
 
-// formatting is one image's file system, decided and made under the image's lease.
+// formatting decides whether an image needs a file system and creates it, while holding the image's lease.
 type formatting struct {
-	s        *Server
-	cluster  ceph.Cluster
-	pool     string
-	ns       string
-	image    string
-	device   string
-	beneath  func() (device string, from int64) // where what was never written reads as zeros
-	size     storage.Bytes
-	want     string // file system asked for; "" any
-	options  string
-	readOnly bool
+	s             *Server
+	cluster       ceph.Cluster
+	pool          string
+	ns            string
+	image         string
+	device        string
+	backingDevice func() (device string, from int64) // the device on which unwritten data reads as zeros
+	size          storage.Bytes
+	want          string // the requested file system; "" for any
+	options       string
+	readOnly      bool
 }
 
-// stateOf returns how far the making of the image's own file system came. A clone may be of
-// a snapshot that is older than what its source's metadata says.
+// stateOf returns the progress of mkfs on this image. It ignores inherited metadata, because a clone's snapshot may be older than the
+// source's metadata.
 func stateOf(meta map[string]string, image string) string {
 	if meta[metaImage] != image {
 		return ""
@@ -47,14 +47,17 @@ func stateOf(meta map[string]string, image string) string {
 	return meta[metaState]
 }
 
-// ensure returns the file system that the device carries, made now if the image never
-// had one. The rule (DESIGN.md): never over a signature or over data, except over what
-// an unfinished mkfs of ours left on an image that was never mounted.
+// ensure returns the device's file system type, and creates a file system if the image never had one. It never overwrites a signature or
+// data. The only exception is an unfinished mkfs that Holdfast itself started on an image that was never mounted (see DESIGN.md).
 func (f *formatting) ensure(ctx context.Context) (string, error) {
 	images := f.cluster.Images(f.pool, f.ns)
 	meta, err := images.Metadata(ctx, f.image)
 	if err != nil {
 		return "", err
+	}
+	if imageio.Incomplete(meta) {
+		return "", fault.New(fault.Precondition, "image %s/%s contains only part of a disk: "+
+			"repeat `holdfast volume create --from-image` to finish it", f.pool, f.image)
 	}
 	if stateOf(meta, f.image) == stateDone || f.readOnly {
 		return f.existing(ctx, meta)
@@ -62,7 +65,7 @@ func (f *formatting) ensure(ctx context.Context) (string, error) {
 	objects := f.cluster.Objects(f.pool, f.ns)
 	fs := ""
 	err = ceph.HoldImage(ctx, objects, f.image, f.s.cfg.NodeID, func(ctx context.Context) error {
-		meta, err := images.Metadata(ctx, f.image) // again, now that nobody else changes it
+		meta, err := images.Metadata(ctx, f.image) // read again under the lease
 		if err == nil {
 			fs, err = f.decide(ctx, images, meta)
 		}
@@ -71,7 +74,7 @@ func (f *formatting) ensure(ctx context.Context) (string, error) {
 	return fs, err
 }
 
-// existing: the image has its file system, or is not ours to give one.
+// existing returns the file system of an image that must not be formatted.
 func (f *formatting) existing(ctx context.Context, meta map[string]string) (string, error) {
 	found, err := f.s.fs.probe(ctx, f.device)
 	if err != nil {
@@ -81,28 +84,31 @@ func (f *formatting) existing(ctx context.Context, meta map[string]string) (stri
 	case found.fs != "":
 		return f.fits(found.fs)
 	case found.what != "":
-		return "", fault.New(fault.Precondition, "image %s/%s holds %s, no file system", f.pool, f.image, found.what)
+		return "", fault.New(fault.Precondition, "image %s/%s contains %s, not a file system", f.pool, f.image, found.what)
 	case stateOf(meta, f.image) == stateDone:
-		return "", fault.New(fault.Precondition, "image %s/%s had a file system (%s, made by node %s) and now has none: its data is lost or overwritten; "+
-			"restore it from a snapshot or backup. Holdfast makes no new file system here", f.pool, f.image, meta[metaFS], meta[metaNode])
+		return "", fault.New(fault.Precondition, "image %s/%s had a file system (%s, created by node %s) and now has none: its data is lost or "+
+			"overwritten; restore it from a snapshot or backup. Holdfast does not reformat it", f.pool, f.image, meta[metaFS], meta[metaNode])
 	}
-	return "", fault.New(fault.Precondition, "image %s/%s has no file system yet and is wanted read-only: mount it once for writing first", f.pool, f.image)
+	return "", fault.New(fault.Precondition,
+		"image %s/%s has no file system yet and cannot be mounted read-only: mount it read-write once first",
+		f.pool, f.image)
 }
 
-// fits refuses a file system that was not asked for.
+// fits returns an error if the file system type is unsupported or differs from the requested type.
 func (f *formatting) fits(fs string) (string, error) {
 	if fs != "ext4" && fs != "xfs" {
-		return "", fault.New(fault.Precondition, "image %s/%s holds a file system of type %s; Holdfast mounts ext4 and xfs", f.pool, f.image, fs)
+		return "", fault.New(fault.Precondition, "image %s/%s contains a file system of type %s, but Holdfast only supports ext4 and xfs",
+			f.pool, f.image, fs)
 	}
 	if f.want != "" && f.want != fs {
-		return "", fault.New(fault.Precondition, "image %s/%s holds %s, but fs_type asks for %s", f.pool, f.image, fs, f.want)
+		return "", fault.New(fault.Precondition, "image %s/%s contains %s, but fs_type is %s", f.pool, f.image, fs, f.want)
 	}
 	return fs, nil
 }
 
-// decide makes the file system if that is safe. It runs under the image's lease.
+// decide creates the file system if that is safe. It runs under the image's lease.
 func (f *formatting) decide(ctx context.Context, images ceph.Images, meta map[string]string) (string, error) {
-	if stateOf(meta, f.image) == stateDone { // by whoever held the lease before
+	if stateOf(meta, f.image) == stateDone { // the previous holder of the lease finished mkfs
 		return f.existing(ctx, meta)
 	}
 	found, err := f.s.fs.probe(ctx, f.device)
@@ -112,23 +118,26 @@ func (f *formatting) decide(ctx context.Context, images ceph.Images, meta map[st
 	redo := stateOf(meta, f.image) == stateStarted
 	switch {
 	case redo && (found.what == "" || found.fs == meta[metaFS]):
-		// An mkfs that was begun and never mounted: what is there is what it left.
+		// An mkfs started and the image was never mounted, so the device contains only the leftovers of that mkfs.
 		return f.make(ctx, images, true)
 	case found.fs != "":
 		fs, err := f.fits(found.fs)
 		if err != nil {
 			return "", err
 		}
-		return fs, images.SetMetadata(ctx, f.image, map[string]string{metaState: stateDone, metaFS: fs, metaNode: f.s.cfg.NodeID, metaImage: f.image})
+		return fs, images.SetMetadata(ctx, f.image, map[string]string{
+			metaState: stateDone, metaFS: fs, metaNode: f.s.cfg.NodeID, metaImage: f.image,
+		})
 	case found.what != "":
-		return "", fault.New(fault.Precondition, "image %s/%s holds %s: Holdfast makes no file system over it", f.pool, f.image, found.what)
+		return "", fault.New(fault.Precondition, "image %s/%s contains %s: Holdfast will not format it", f.pool, f.image, found.what)
 	}
-	empty, err := blank(f.beneath())
+	empty, err := blank(f.backingDevice())
 	if err != nil {
 		return "", err
 	}
 	if !empty {
-		return "", fault.New(fault.Precondition, "image %s/%s carries no known signature, but it holds data: Holdfast makes no file system over it", f.pool, f.image)
+		return "", fault.New(fault.Precondition, "image %s/%s has no known signature, but it contains data: Holdfast will not format it",
+			f.pool, f.image)
 	}
 	return f.make(ctx, images, false)
 }
@@ -139,9 +148,10 @@ func (f *formatting) make(ctx context.Context, images ceph.Images, force bool) (
 		fs = defaultFS(f.size)
 	}
 	if fs == "xfs" && f.size < xfsMinimum {
-		return "", fault.New(fault.Invalid, "fs_type xfs needs a volume of %s or more, this one has %s; take ext4", xfsMinimum, f.size)
+		return "", fault.New(fault.Invalid, "fs_type xfs requires a volume of at least %s, but this volume has %s; use ext4", xfsMinimum, f.size)
 	}
-	if err := images.SetMetadata(ctx, f.image, map[string]string{metaState: stateStarted, metaFS: fs, metaNode: f.s.cfg.NodeID, metaImage: f.image}); err != nil {
+	if err := images.SetMetadata(ctx, f.image,
+		map[string]string{metaState: stateStarted, metaFS: fs, metaNode: f.s.cfg.NodeID, metaImage: f.image}); err != nil {
 		return "", err
 	}
 	start := time.Now()
@@ -153,6 +163,6 @@ func (f *formatting) make(ctx context.Context, images ceph.Images, force bool) (
 	if err := images.SetMetadata(ctx, f.image, map[string]string{metaState: stateDone}); err != nil {
 		return "", err
 	}
-	f.s.cfg.Log.Info("file system made", obs.KeyPool, f.pool, "image", f.image, "fs", fs, obs.KeyTook, time.Since(start))
+	f.s.cfg.Log.Info("file system created", obs.KeyPool, f.pool, "image", f.image, "fs", fs, obs.KeyTook, time.Since(start))
 	return fs, nil
 }

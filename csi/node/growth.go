@@ -12,9 +12,8 @@ import (
 	"github.com/holdfast-storage/holdfast/pkg/storage"
 )
 
-// mountGrown mounts an image on its staging path and lets the file system fill it: the image of a
-// restored snapshot or a clone may be larger than the source's file system, and of a volume that
-// was expanded while no node had it. Nobody calls NodeExpandVolume for those.
+// mountGrown mounts an image on its staging path and grows the file system to fill it. The image can be larger than its file system if it
+// is a restored snapshot or a clone, or was expanded while unpublished. NodeExpandVolume is not called in those cases.
 func (s *Server) mountGrown(ctx context.Context, v *staged, flags []string, size storage.Bytes) error {
 	if v.ReadOnly {
 		return s.mountImage(v, flags)
@@ -23,7 +22,7 @@ func (s *Server) mountGrown(ctx context.Context, v *staged, flags []string, size
 	if err := s.fs.check(ctx, device, v.FS); err != nil {
 		return err
 	}
-	small, err := smaller(device, v.FS, size)
+	small, err := canGrow(device, v.FS, size)
 	if err != nil {
 		return err
 	}
@@ -37,25 +36,26 @@ func (s *Server) mountGrown(ctx context.Context, v *staged, flags []string, size
 	if err == nil {
 		return nil
 	}
-	if dropped := s.mounts.Drop(v.Staging); dropped != nil || v.FS == "xfs" { // which grows mounted alone
+	if dropped := s.mounts.Drop(v.Staging); dropped != nil || v.FS == "xfs" { // xfs grows only while mounted
 		return errors.Join(err, dropped)
 	}
-	s.cfg.Log.Warn("ext4 does not grow while it is mounted, as with some of its features; it is grown before", obs.KeyVolume, v.Volume, obs.KeyError, err)
+	s.cfg.Log.Warn("this ext4 file system has features that prevent online resizing; resizing it before mounting", obs.KeyVolume, v.Volume,
+		obs.KeyError, err)
 	return s.growAndMount(ctx, v, flags)
 }
 
-// growAndMount is for an ext4 that cannot grow while it is mounted: all of it is checked first.
+// growAndMount grows an ext4 file system that cannot grow online, and then mounts it. Growing offline requires a full check first.
 func (s *Server) growAndMount(ctx context.Context, v *staged, flags []string) error {
-	s.cfg.Log.Info("ext4 is checked and grown before it is mounted; a large one takes minutes", obs.KeyVolume, v.Volume, obs.KeyDevice, v.Device.Path)
+	s.cfg.Log.Info("checking and resizing ext4 before mounting; a large file system can take minutes", obs.KeyVolume, v.Volume, obs.KeyDevice,
+		v.Device.Path)
 	if err := s.fs.growUnmounted(ctx, v.Device.Path); err != nil {
 		return err
 	}
 	return s.mountImage(v, flags)
 }
 
-// smaller reports whether a file system leaves more of its device unused than a rest that it
-// cannot use.
-func smaller(device, fs string, size storage.Bytes) (bool, error) {
+// canGrow reports whether a file system could grow on its device.
+func canGrow(device, fs string, size storage.Bytes) (bool, error) {
 	read := ext4Size
 	if fs == "xfs" {
 		read = xfsSize
@@ -64,9 +64,9 @@ func smaller(device, fs string, size storage.Bytes) (bool, error) {
 	return err == nil && have+rest <= size, err
 }
 
-// xfsSize reads the size of the file system from its superblock, big endian: the block size at
-// byte 4, the number of blocks at byte 8. Growth that is still in the log alone is missed, which
-// costs a needless xfs_growfs. It cannot use a rest of less than 64 blocks (XFS_MIN_AG_BLOCKS).
+// xfsSize reads the size of the file system from its big-endian superblock, which has the block size at byte 4 and the block count at byte
+// 8. If a recent expansion is recorded only in the log, the size is too small, and xfs_growfs runs once unnecessarily. The second result is
+// the space that xfs may leave unused, because it cannot use a remainder of less than 64 blocks (XFS_MIN_AG_BLOCKS).
 // https://docs.kernel.org/filesystems/xfs/ondisk-structures.html (xfs_dsb)
 func xfsSize(device string) (size, rest storage.Bytes, err error) {
 	f, err := os.Open(device)
@@ -79,11 +79,11 @@ func xfsSize(device string) (size, rest storage.Bytes, err error) {
 		return 0, 0, fmt.Errorf("read superblock of %s: %w", device, err)
 	}
 	if string(super[:4]) != "XFSB" {
-		return 0, 0, fault.New(fault.Precondition, "%s holds no xfs", device)
+		return 0, 0, fault.New(fault.Precondition, "%s does not contain an xfs file system", device)
 	}
 	block, blocks := uint64(binary.BigEndian.Uint32(super[4:])), binary.BigEndian.Uint64(super[8:])
 	if block < 512 || block > 64<<10 || blocks > 1<<47 {
-		return 0, 0, fault.New(fault.Precondition, "the superblock of %s makes no sense", device)
+		return 0, 0, fault.New(fault.Precondition, "the superblock of %s is invalid", device)
 	}
 	return storage.Bytes(blocks * block), storage.MiB, nil
 }

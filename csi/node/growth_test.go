@@ -68,7 +68,7 @@ func TestAllOfAnExt4IsCheckedOnlyWhereItCannotGrowMounted(t *testing.T) {
 	}
 }
 
-// The last block group is left out where it would be too short: those file systems are as large as they can be.
+// mke2fs omits the last block group if it would be too short. Such a file system cannot grow further.
 func TestWhatMke2fsLeavesUnusedIsNoRoomToGrow(t *testing.T) {
 	if _, err := exec.LookPath("mkfs.ext4"); err != nil {
 		if os.Getenv("CI") == "true" {
@@ -78,7 +78,8 @@ func TestWhatMke2fsLeavesUnusedIsNoRoomToGrow(t *testing.T) {
 	}
 	fs := filesystems{run: command.System{}}
 	const group = 128 * storage.MiB
-	for _, size := range []storage.Bytes{64 * storage.MiB, 20e9, 160*group + 2*storage.MiB, 243*group + 6*storage.MiB} { // 243 = 3^5 has a copy of the superblock
+	// block group 243 = 3^5 holds a copy of the superblock
+	for _, size := range []storage.Bytes{64 * storage.MiB, 20e9, 160*group + 2*storage.MiB, 243*group + 6*storage.MiB} {
 		device := filepath.Join(t.TempDir(), "device")
 		if err := os.WriteFile(device, nil, 0o600); err != nil {
 			t.Fatal(err)
@@ -89,10 +90,10 @@ func TestWhatMke2fsLeavesUnusedIsNoRoomToGrow(t *testing.T) {
 		if err := fs.make(t.Context(), device, "ext4", "", false); err != nil {
 			t.Fatal(err)
 		}
-		if small, err := smaller(device, "ext4", size); err != nil || small {
+		if small, err := canGrow(device, "ext4", size); err != nil || small {
 			t.Errorf("%d bytes, just made: smaller than its device: %t, %v", size, small, err)
 		}
-		if small, err := smaller(device, "ext4", size+size/10); err != nil || !small {
+		if small, err := canGrow(device, "ext4", size+size/10); err != nil || !small {
 			t.Errorf("%d bytes, grown by a tenth: smaller than its device: %t, %v", size, small, err)
 		}
 	}

@@ -13,17 +13,16 @@ import (
 	"github.com/holdfast-storage/holdfast/pkg/fault"
 )
 
-// mounts is the mount table and what changes it.
+// mounts reads and changes the mount table.
 type mounts interface {
-	// At returns the topmost mount on path, nil without one. It touches no file
-	// system, so a dead one does not hang it.
+	// At returns the topmost mount on path, or nil. It accesses no file system, so a dead one cannot block it.
 	At(path string) (*mountinfo.Info, error)
 	Mount(device, target, fs string, options []string, readOnly bool) error
-	// Bind shows source at target too.
+	// Bind bind-mounts source to target.
 	Bind(source, target string, readOnly bool) error
-	// Unmount takes the topmost mount away: fault.Busy while it is in use.
+	// Unmount removes the topmost mount. The error is fault.Busy while it is in use.
 	Unmount(target string) error
-	// Drop takes every mount on target away, used or not; for dead ones.
+	// Drop lazily unmounts everything on target, even if it is in use. It is for dead mounts.
 	Drop(target string) error
 }
 
@@ -60,16 +59,18 @@ func (system) Bind(source, target string, readOnly bool) error {
 	if !readOnly {
 		return nil
 	}
-	// A bind takes no other flags at once, and a remount must repeat those that stand
-	// (mount_namespaces(7): locked flags; else it would drop nosuid and the like).
+	// A bind mount ignores other flags, so it needs a remount. The remount must repeat the current flags, or it would drop nosuid and the
+	// like (mount_namespaces(7): locked flags).
 	var st unix.Statfs_t
 	flags := uintptr(unix.MS_BIND | unix.MS_REMOUNT | unix.MS_RDONLY)
 	err := unix.Statfs(target, &st)
 	if err == nil {
-		for _, f := range []uintptr{unix.MS_NOSUID, unix.MS_NODEV, unix.MS_NOEXEC} { // ST_* have the same values
+		for _, f := range []uintptr{unix.MS_NOSUID, unix.MS_NODEV, unix.MS_NOEXEC} { // the ST_* flags have the same values as the MS_* flags
 			flags |= uintptr(st.Flags) & f
 		}
-		for st1, ms := range map[uintptr]uintptr{unix.ST_NOATIME: unix.MS_NOATIME, unix.ST_NODIRATIME: unix.MS_NODIRATIME, unix.ST_RELATIME: unix.MS_RELATIME} {
+		for st1, ms := range map[uintptr]uintptr{
+			unix.ST_NOATIME: unix.MS_NOATIME, unix.ST_NODIRATIME: unix.MS_NODIRATIME, unix.ST_RELATIME: unix.MS_RELATIME,
+		} {
 			if uintptr(st.Flags)&st1 != 0 {
 				flags |= ms
 			}
@@ -85,7 +86,7 @@ func (system) Bind(source, target string, readOnly bool) error {
 func (system) Unmount(target string) error {
 	err := unix.Unmount(target, unix.UMOUNT_NOFOLLOW)
 	if errors.Is(err, unix.EBUSY) {
-		return fault.As(fault.Busy, fmt.Errorf("unmount %s: a process still uses it: %w", target, err))
+		return fault.As(fault.Busy, fmt.Errorf("unmount %s: a process is still using it: %w", target, err))
 	}
 	if err != nil {
 		return fmt.Errorf("unmount %s: %w", target, err)
@@ -103,11 +104,11 @@ func (system) Drop(target string) error {
 			return fmt.Errorf("unmount %s: %w", target, err)
 		}
 	}
-	return fault.New(fault.Busy, "unmount %s: it stays mounted", target)
+	return fault.New(fault.Busy, "unmount %s: the path is still mounted", target)
 }
 
-// resolvePath returns the path as the mount table shows it: the directory above it
-// without symbolic links. The last element is not looked at; it may be a dead mount.
+// resolvePath returns the path as it appears in the mount table, with the symbolic links of its parent directory resolved. It does not
+// access the last element, which may be a dead mount.
 func resolvePath(path string) string {
 	path = filepath.Clean(path)
 	dir, err := filepath.EvalSymlinks(filepath.Dir(path))
@@ -117,7 +118,7 @@ func resolvePath(path string) string {
 	return filepath.Join(dir, filepath.Base(path))
 }
 
-// unmountOne takes the mount on path away if there is one; a dead one is dropped.
+// unmountOne unmounts path if it is mounted. It drops a dead mount.
 func unmountOne(m mounts, path string) error {
 	for range 16 {
 		at, err := m.At(path)
@@ -131,12 +132,11 @@ func unmountOne(m mounts, path string) error {
 			return m.Drop(path)
 		}
 	}
-	return fault.New(fault.Busy, "unmount %s: it stays mounted", path)
+	return fault.New(fault.Busy, "unmount %s: the path is still mounted", path)
 }
 
-// look asks the file system at path for its numbers and for its root, since ceph-fuse answers statfs
-// from memory.
-func look(path string) (st unix.Statfs_t, err error) {
+// statfsAndRoot calls statfs on path and also stats its root, because ceph-fuse serves statfs from memory.
+func statfsAndRoot(path string) (st unix.Statfs_t, err error) {
 	if err = unix.Statfs(path, &st); err == nil {
 		_, err = os.Stat(path)
 	}
@@ -145,21 +145,20 @@ func look(path string) (st unix.Statfs_t, err error) {
 
 // dead reports whether the file system at path is dead.
 func dead(path string) bool {
-	st, err := look(path)
+	st, err := statfsAndRoot(path)
 	return isDead(st, err)
 }
 
-// isDead reports whether the answer of a file system means that its server is gone: a
-// FUSE process that died, a CephFS client that the cluster cut off, a device with errors
-// for which the file system shut itself down.
+// isDead reports whether a file system's response means that it is permanently unusable: its FUSE process died, its CephFS client was
+// blocklisted, or it shut down after device errors.
 func isDead(st unix.Statfs_t, err error) bool {
 	for _, errno := range []unix.Errno{unix.ENOTCONN, unix.ESTALE, unix.ECONNABORTED, unix.ESHUTDOWN, unix.EIO} {
 		if errors.Is(err, errno) {
 			return true
 		}
 	}
-	// What the kernel's CephFS client says for good once the MDS has rejected its session (fs/ceph/mds_client.c,
-	// CEPH_MDS_SESSION_REJECTED). From any other file system it is a matter of rights, which is no reason to end a
-	// ceph-fuse under its pods.
+	// The kernel's CephFS client returns EACCES permanently once the MDS has rejected its session (fs/ceph/mds_client.c,
+	// CEPH_MDS_SESSION_REJECTED). From any other file system it is a permission error, which is no reason to stop a ceph-fuse that pods
+	// use.
 	return st.Type == unix.CEPH_SUPER_MAGIC && errors.Is(err, unix.EACCES)
 }

@@ -1,10 +1,8 @@
-// Package node is the CSI node service: it brings a volume to a staging path, from
-// there to the pods, and back. Attaching is package attach's business, the order of
-// steps, file systems and the rules that keep data safe are this one's.
+// Package node is the CSI node service: it stages volumes, publishes them to pods, and undoes both. Package attach does the attaching. This
+// package owns the order of steps, the file systems, and the rules that keep data safe.
 //
-// Invariant: every RPC may be repeated at any point, also after a crash of this
-// process or of the machine; one volume is worked on by one call at a time (others
-// wait). It must not import another CSI service. Why it is as it is: DESIGN.md.
+// Invariant: every RPC may be repeated at any point, even after a crash of this process or of the machine. Only one call at a time works on
+// a volume; the others wait. The package must not import another CSI service. DESIGN.md has the reasons.
 package node
 
 import (
@@ -31,80 +29,79 @@ import (
 	"github.com/holdfast-storage/holdfast/pkg/storage"
 )
 
-// Devices attaches RBD images; *attach.Devices does. All methods may be repeated.
+// Devices attaches RBD images; *attach.Devices implements it. All methods may be repeated.
 type Devices interface {
-	// Find returns the healthy device that the image has on this node already (what is left of
-	// it: without a path).
+	// Find returns the image's healthy device on this node. The path is empty if only the export is left.
 	Find(ctx context.Context, img attach.Image) (attach.Device, bool, error)
 	Attach(ctx context.Context, img attach.Image) (attach.Device, error)
-	// Detach is done when the device is gone; fault.Busy while it is open.
+	// Detach returns when the device is gone. The error is fault.Busy while it is open.
 	Detach(ctx context.Context, d attach.Device) error
-	// Grow returns the size that the device has in the end, at least want.
+	// Grow returns the device's final size, which is at least want.
 	Grow(ctx context.Context, d attach.Device, want storage.Bytes) (storage.Bytes, error)
-	// Forget lets go of a lost device.
+	// Forget abandons a lost device.
 	Forget(ctx context.Context, d attach.Device) error
-	// Keep takes back a Detach that did not come to its end.
+	// Keep cancels an unfinished Detach.
 	Keep(ctx context.Context, d attach.Device) error
-	// Check says what is wrong with a device.
+	// Check returns an error if a device does not work.
 	Check(ctx context.Context, d attach.Device) error
-	// Guess finds a device without its record.
+	// Guess finds a volume's device after the node's state was lost.
 	Guess(ctx context.Context, volume, image string) (attach.Device, bool, error)
 	clients[attach.Device]
 }
 
-// clients tells the Ceph clients behind what is attached.
+// clients identifies the Ceph clients of attachments.
 type clients[A any] interface {
-	// Client returns the address of an attachment's client, "" where the machine does not show it.
+	// Client returns the address of an attachment's client, or "" if the machine does not expose it.
 	Client(ctx context.Context, of A) (ceph.ClientAddress, error)
-	// Living reports whether a client of the volume may still write, through whatever is left of it.
+	// Living reports whether a client of the volume may still write.
 	Living(ctx context.Context, volume, mounter string, client ceph.ClientAddress) (bool, error)
 }
 
-// Directories mounts CephFS; *attach.Directories does.
+// Directories mounts CephFS; *attach.Directories implements it.
 type Directories interface {
-	// Adopt shows at target what a living attacher still has mounted somewhere; false without one.
+	// Adopt mounts a directory at target if a running attacher still has it mounted elsewhere. It returns false if there is no such mount.
 	Adopt(ctx context.Context, dir attach.Directory, target string) (attach.Mount, bool, error)
 	Mount(ctx context.Context, dir attach.Directory, target string) (attach.Mount, error)
-	// Release ends what stands behind an unmounted mount; mounter "" is not known.
-	// fault.Busy while it is mounted elsewhere.
+	// Release stops the attacher after its directory has been unmounted. An empty mounter means that the mounter is unknown. The error is
+	// fault.Busy while the directory is mounted elsewhere.
 	Release(ctx context.Context, volume, mounter string) error
-	// Discard ends a living attacher whose mount is known to be dead.
+	// Discard stops a running attacher whose mount is known to be dead.
 	Discard(ctx context.Context, volume string) error
 	Check(ctx context.Context, m attach.Mount) error
 	clients[attach.Mount]
 }
 
-// Clusters is the cluster map; *clustermap.Map is one.
+// Clusters is the cluster map; *clustermap.Map implements it.
 type Clusters interface {
 	Cluster(id storage.ClusterID) (clustermap.Cluster, error)
 	Clusters() ([]clustermap.Cluster, error)
 	Credentials(id storage.ClusterID) (ceph.Credentials, error)
 }
 
-// Observer counts and times what is slow. Calls come from many goroutines.
+// Observer counts and times the slow operations. It is called concurrently.
 type Observer interface {
-	// Attached: an image or a directory was attached by mounter ("" when none was found).
+	// Attached reports an attempt to attach an image or a directory. mounter is "" if none was found.
 	Attached(driver storage.Driver, mounter string, took time.Duration, err error)
-	// Formatted: a file system was made.
+	// Formatted reports an attempt to create a file system.
 	Formatted(fs string, took time.Duration, err error)
-	// Trimmed: a file system gave bytes back, or not all because of err.
+	// Trimmed reports the bytes that a trim discarded, and its error.
 	Trimmed(driver storage.Driver, bytes storage.Bytes, err error)
 }
 
-// Config wires a node service.
+// Config holds the dependencies and settings of a node service.
 type Config struct {
 	Driver      storage.Driver
-	NodeID      string // the node's name; NodeGetInfo says "hf1:"+NodeID
+	NodeID      string // the node's name; NodeGetInfo returns "hf1:"+NodeID
 	Dialer      ceph.Dialer
 	Clusters    Clusters
-	KMS         kms.Config  // beside kms.Default
+	KMS         kms.Config  // in addition to kms.Default
 	Devices     Devices     // for storage.RBD
 	Directories Directories // for storage.CephFS
 	Runner      command.Runner
-	StateDir    string            // survives this process; need not survive a reboot
+	StateDir    string            // must outlive this process, but need not survive a reboot
 	MaxVolumes  int64             // 0: no limit
-	Kubelet     bool              // kubelet is the caller, which makes all directories that it names
-	Topology    map[string]string // segments beside the driver's own, "topology.kubernetes.io/zone": "a"
+	Kubelet     bool              // the caller is kubelet, which creates every directory that it names
+	Topology    map[string]string // additional segments, such as "topology.kubernetes.io/zone": "a"
 	Log         *slog.Logger
 	Observer    Observer // may be nil
 }
@@ -119,9 +116,9 @@ type Server struct {
 	locks  *keylock.Locks
 	work   sync.WaitGroup // of exclusive
 	boot   string
-	probes sync.Map // path -> *probe: file systems that are being asked
+	probes sync.Map // path -> *probe: the statfs calls in progress
 
-	users     sync.Map // storage.ClusterID -> ceph.Credentials: whom stagings came as
+	users     sync.Map // storage.ClusterID -> ceph.Credentials of the last stage call
 	unsettled atomic.Bool
 }
 
@@ -147,7 +144,7 @@ func New(cfg Config) (*Server, error) {
 	}
 	dir := filepath.Join(cfg.StateDir, string(cfg.Driver))
 	if err := os.MkdirAll(dir, 0o700); err != nil {
-		return nil, fmt.Errorf("make state directory: %w", err)
+		return nil, fmt.Errorf("create state directory: %w", err)
 	}
 	return &Server{
 		cfg: cfg, fs: &filesystems{run: cfg.Runner}, mounts: system{}, state: &store{dir: dir},
@@ -161,7 +158,7 @@ func (noObserver) Attached(storage.Driver, string, time.Duration, error) {}
 func (noObserver) Formatted(string, time.Duration, error)                {}
 func (noObserver) Trimmed(storage.Driver, storage.Bytes, error)          {}
 
-// NodeGetCapabilities lists what this service does.
+// NodeGetCapabilities lists the supported RPCs.
 func (s *Server) NodeGetCapabilities(context.Context, *csi.NodeGetCapabilitiesRequest) (*csi.NodeGetCapabilitiesResponse, error) {
 	var caps []*csi.NodeServiceCapability
 	for _, t := range []csi.NodeServiceCapability_RPC_Type{

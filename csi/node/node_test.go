@@ -35,7 +35,9 @@ func TestAVolumeIsFormattedOnceWhateverIsRepeated(t *testing.T) {
 		r.must(r.publishAt("a", mounted("", many)))
 		r.restart()
 	}
-	_, err := r.NodeUnpublishVolume(t.Context(), &csi.NodeUnpublishVolumeRequest{VolumeId: r.volume, TargetPath: filepath.Join(r.machine.dir, "a")})
+	_, err := r.NodeUnpublishVolume(t.Context(), &csi.NodeUnpublishVolumeRequest{
+		VolumeId: r.volume, TargetPath: filepath.Join(r.machine.dir, "a"),
+	})
 	r.must(err)
 	r.must(r.unstageIt())
 	r.must(r.unstageIt())
@@ -171,18 +173,18 @@ func TestABrokenAttachmentIsMadeAnewAndAnUnknownOneLeftAlone(t *testing.T) {
 		t.Fatal("a mount that may well work was taken down")
 	}
 	stats := &csi.NodeGetVolumeStatsRequest{VolumeId: r.volume, VolumePath: r.staging}
-	answer, err := r.NodeGetVolumeStats(t.Context(), stats)
+	response, err := r.NodeGetVolumeStats(t.Context(), stats)
 	r.must(err)
-	if !answer.GetVolumeCondition().GetAbnormal() {
+	if !response.GetVolumeCondition().GetAbnormal() {
 		t.Error("the volume's condition is not told")
 	}
 	r.machine.trouble = attach.Lost("the helper died")
 	r.wants(r.publishAt("a", mounted("", many)), fault.Precondition)
 	r.must(r.stageAs(mounted("", many)))
-	answer, err = r.NodeGetVolumeStats(t.Context(), stats)
+	response, err = r.NodeGetVolumeStats(t.Context(), stats)
 	r.must(err)
-	if answer.GetVolumeCondition().GetAbnormal() || len(answer.GetUsage()) != 2 {
-		t.Errorf("after the cure: %v", answer)
+	if response.GetVolumeCondition().GetAbnormal() || len(response.GetUsage()) != 2 {
+		t.Errorf("after the cure: %v", response)
 	}
 }
 
@@ -200,7 +202,9 @@ func TestAfterARebootNothingCountsAsStaged(t *testing.T) {
 }
 
 func TestSecondTargetsFollowTheTableOfTheSpecification(t *testing.T) {
-	for m, class := range map[capability.Mode]error{rwo: fault.Precondition, csi.VolumeCapability_AccessMode_SINGLE_NODE_SINGLE_WRITER: fault.Precondition, many: nil} {
+	for m, class := range map[capability.Mode]error{
+		rwo: fault.Precondition, csi.VolumeCapability_AccessMode_SINGLE_NODE_SINGLE_WRITER: fault.Precondition, many: nil,
+	} {
 		r := newRig(t)
 		r.must(r.stageAs(mounted("", m)))
 		r.must(r.publishAt("a", mounted("", m)))
@@ -225,7 +229,8 @@ func TestRequestsWithoutWhatTheyNeedAreInvalidAndUnknownVolumesNotFound(t *testi
 	}
 	for name, err := range map[string]error{
 		"no volume id": stage("", "/s", c), "no path": stage("x", "", c), "no capability": stage("x", "/s", nil),
-		"a relative path": stage("x", "s", c), "no access type": stage("x", "/s", &csi.VolumeCapability{AccessMode: &csi.VolumeCapability_AccessMode{Mode: rwo}}),
+		"a relative path": stage("x", "s", c),
+		"no access type":  stage("x", "/s", &csi.VolumeCapability{AccessMode: &csi.VolumeCapability_AccessMode{Mode: rwo}}),
 		"many writers of a file system on an image": stage("x", "/s", mounted("", csi.VolumeCapability_AccessMode_MULTI_NODE_MULTI_WRITER)),
 		"an unknown file system":                    stage("x", "/s", mounted("ntfs", rwo)),
 	} {
@@ -241,7 +246,7 @@ func TestRequestsWithoutWhatTheyNeedAreInvalidAndUnknownVolumesNotFound(t *testi
 	r.wants(err, fault.NotFound)
 }
 
-// The name by which ceph-csi called the cluster is taken out of the cluster map while a pod has the volume.
+// ceph-csi's name for the cluster is removed from the cluster map while a pod uses the volume.
 func TestAForeignVolumeCanLeaveWithoutTheClusterMap(t *testing.T) {
 	r := newRig(t)
 	f := volumeid.Foreign{Cluster: "old", Location: 4, UUID: "7957e938-405a-11eb-bfd0-0050563001a1"}
@@ -312,9 +317,9 @@ func TestATargetThatIsNotMountedAnyMoreIsAbnormal(t *testing.T) {
 	r.must(os.MkdirAll(target, 0o750))
 	stats := func() *csi.NodeGetVolumeStatsResponse {
 		t.Helper()
-		answer, err := r.NodeGetVolumeStats(t.Context(), &csi.NodeGetVolumeStatsRequest{VolumeId: r.volume, VolumePath: target})
+		response, err := r.NodeGetVolumeStats(t.Context(), &csi.NodeGetVolumeStatsRequest{VolumeId: r.volume, VolumePath: target})
 		r.must(err)
-		return answer
+		return response
 	}
 	if stats().GetVolumeCondition().GetAbnormal() {
 		t.Errorf("a mounted target: %v", stats())
@@ -378,7 +383,11 @@ func TestQEMUIsNeverToldAnotherSizeThanTheImageHas(t *testing.T) {
 }
 
 func TestARawDeviceIsExpandedWhateverPathKubeletRemembers(t *testing.T) {
-	raw := &csi.VolumeCapability{AccessMode: &csi.VolumeCapability_AccessMode{Mode: rwo}, AccessType: &csi.VolumeCapability_Block{Block: &csi.VolumeCapability_BlockVolume{}}}
+	raw := &csi.VolumeCapability{
+		AccessMode: &csi.VolumeCapability_AccessMode{Mode: rwo}, AccessType: &csi.VolumeCapability_Block{
+			Block: &csi.VolumeCapability_BlockVolume{},
+		},
+	}
 	for _, c := range []struct {
 		name  string
 		as    *csi.VolumeCapability
@@ -387,7 +396,9 @@ func TestARawDeviceIsExpandedWhateverPathKubeletRemembers(t *testing.T) {
 		t.Run(c.name, func(t *testing.T) {
 			r := newRig(t)
 			expand := func() error {
-				_, err := r.NodeExpandVolume(t.Context(), &csi.NodeExpandVolumeRequest{VolumeId: r.volume, VolumePath: "/the/target/of/a/pod/that/is/gone"})
+				_, err := r.NodeExpandVolume(t.Context(), &csi.NodeExpandVolumeRequest{
+					VolumeId: r.volume, VolumePath: "/the/target/of/a/pod/that/is/gone",
+				})
 				return err
 			}
 			r.wants(expand(), fault.NotFound) // not staged
@@ -399,7 +410,7 @@ func TestARawDeviceIsExpandedWhateverPathKubeletRemembers(t *testing.T) {
 	}
 }
 
-// On microk8s and k0s, kubelet's directory is not where most have it.
+// microk8s and k0s use a non-standard kubelet directory.
 func TestDirectoriesThatKubeletMadeElsewhereAreNotMadeAgain(t *testing.T) {
 	r := newRig(t)
 	r.cfg.Kubelet = true

@@ -18,39 +18,41 @@ import (
 )
 
 const (
-	// noteLimit bounds what is done about notes where the cluster is not needed otherwise.
-	noteLimit = 5 * time.Second
-	// clientPatience is how long to wait until it is clear which watcher is this node's.
-	clientPatience = 10 * time.Second
-	sweepPause     = 20 * time.Second
-	// attachLimit is longer than any NodeStageVolume takes.
-	attachLimit = 10 * time.Minute
-	// remembered is for how long a late staging is feared after the volume was taken.
-	remembered = time.Hour
+	// noteTimeout bounds access to notes in calls that otherwise do not need the cluster.
+	noteTimeout = 5 * time.Second
+	// watcherTimeout is how long to wait until this node's watcher can be identified.
+	watcherTimeout = 10 * time.Second
+	sweepInterval  = 20 * time.Second
+	// attachTimeout is longer than any NodeStageVolume takes.
+	attachTimeout = 10 * time.Minute
+	// fencedNoteTTL is how long a note guards against a late stage call after the node was fenced.
+	fencedNoteTTL = time.Hour
 )
 
-// id is what this node is called in notes and towards CSI.
+// id returns this node's ID in notes and in CSI.
 func (s *Server) id() storage.NodeID {
 	return fence.NodeOf(s.cfg.NodeID)
 }
 
 func (s *Server) noteName(volume string) string { return fence.Name(s.id(), volume) }
 
-// announce notes that this node begins to attach the volume. What it attaches may not be written
-// to before claim. It says in st whether an earlier attachment was fenced.
+// announce records in the note that this node is starting to attach the volume. Nothing may be written to the attachment until claim has
+// been called. announce sets st.fenced if an earlier attachment was fenced.
 func (s *Server) announce(ctx context.Context, st *staging) error {
 	s.users.Store(st.handle.Cluster, st.creds)
 	notes := fence.Notes(st.conn)
 	old, err := notes.Read(ctx, s.noteName(st.volume))
 	if errors.Is(err, fault.Denied) {
-		s.cfg.Log.Warn("this node cannot be fenced: give its Ceph user the right to write notes (docs/ceph-users.md)", obs.KeyVolume, st.volume, obs.KeyError, err)
+		s.cfg.Log.Warn("this node cannot be fenced: give its Ceph user the caps to write attachment notes (docs/ceph-users.md)", obs.KeyVolume,
+			st.volume, obs.KeyError, err)
 		return nil
 	}
 	if err != nil {
-		return fmt.Errorf("read the note of what this node has: %w", err)
+		return fmt.Errorf("read this node's attachment record: %w", err)
 	}
 	if old != nil && old.Value.Fenced != nil && old.Value.Publication != "" && old.Value.Publication == st.publication {
-		return fault.New(fault.Precondition, "the volume was taken from this node at %s: it must be published to it again first", old.Value.Fenced.Format(time.RFC3339))
+		return fault.New(fault.Precondition, "the volume was forcibly unpublished from this node at %s: publish it to this node again first",
+			old.Value.Fenced.Format(time.RFC3339))
 	}
 	note := fence.NewNote(s.cfg.Driver, s.id(), st.volume, s.boot, st.publication, rand.Text(), time.Now())
 	if old != nil && old.Value.Boot == s.boot {
@@ -58,14 +60,13 @@ func (s *Server) announce(ctx context.Context, st *staging) error {
 	}
 	st.fenced = note.Fenced != nil && len(note.Clients) > 0
 	if st.note, err = notes.Write(ctx, s.noteName(st.volume), old, note); err != nil {
-		return fmt.Errorf("note that the volume is attached: %w", err)
+		return fmt.Errorf("record that the volume is attached: %w", err)
 	}
 	return nil
 }
 
-// claim notes the client through which the volume is written from now on, "" for none that can
-// write. When a controller has taken the volume away meanwhile it fails, and the caller must
-// take the attachment down.
+// claim records the client that will write to the volume from now on. An empty address means that the client is unknown or cannot write.
+// claim fails if a controller has unpublished the volume meanwhile, and the caller must then detach the volume.
 func (s *Server) claim(ctx context.Context, st *staging, mounter string, client ceph.ClientAddress) error {
 	if st.note == nil {
 		return nil
@@ -82,33 +83,35 @@ func (s *Server) claim(ctx context.Context, st *staging, mounter string, client 
 		if c.Address == client || c.Mounter == mounter && (mounter == attach.FuseLoop || mounter == attach.UserFS) {
 			continue // there is one helper at a time
 		}
-		if lives, err := s.living(ctx, st.volume, c); err != nil || lives {
-			note.Clients = append(note.Clients, c) // an earlier mount that pods still have
+		if lives, err := s.isClientAlive(ctx, st.volume, c); err != nil || lives {
+			note.Clients = append(note.Clients, c) // an earlier mount that pods still use
 		}
 	}
 	var err error
 	if st.note, err = fence.Notes(st.conn).Write(ctx, s.noteName(st.volume), st.note, note); err != nil {
-		return fmt.Errorf("note the client %s (the volume may have been taken from this node meanwhile): %w", client, err)
+		return fmt.Errorf("record the client %s (the volume may have been unpublished from this node in the meantime): %w", client, err)
 	}
 	return nil
 }
 
-func (s *Server) living(ctx context.Context, volume string, c fence.Client) (bool, error) {
+func (s *Server) isClientAlive(ctx context.Context, volume string, c fence.Client) (bool, error) {
 	if s.cfg.Driver == storage.CephFS {
 		return s.cfg.Directories.Living(ctx, volume, c.Mounter, c.Address)
 	}
 	return s.cfg.Devices.Living(ctx, volume, c.Mounter, c.Address)
 }
 
-// imageClient finds the client of a device that was just attached: the machine tells, or it is the
-// one watcher of this machine that was not there before. earlier is whom the last note named.
-func (s *Server) imageClient(ctx context.Context, st *staging, dev attach.Device, found bool, before []ceph.Watcher) (ceph.ClientAddress, error) {
+// imageClient finds the Ceph client of a device that was just attached. If the machine does not expose the client's address, imageClient
+// compares the image's watchers with the list from before the attachment. It picks the only new watcher that has this machine's address.
+func (s *Server) imageClient(
+	ctx context.Context, st *staging, dev attach.Device, found bool, before []ceph.Watcher,
+) (ceph.ClientAddress, error) {
 	client, err := s.cfg.Devices.Client(ctx, dev)
 	if client != "" || err != nil || st.note == nil || st.cap.readOnly() {
-		return client, err // a reader sets no watch, and cannot write
+		return client, err // a read-only client sets no watch, and cannot write
 	}
 	if i := slices.IndexFunc(st.note.Value.Clients, func(c fence.Client) bool { return c.Mounter == dev.Mounter }); found && i >= 0 {
-		return st.note.Value.Clients[i].Address, nil // the helper that is there is the one that was
+		return st.note.Value.Clients[i].Address, nil // the running helper is the one in the note
 	}
 	if found {
 		before = nil
@@ -118,26 +121,28 @@ func (s *Server) imageClient(ctx context.Context, st *staging, dev attach.Device
 		own[self.Host()] = true
 	}
 	var mine []ceph.ClientAddress
-	ctx, cancel := context.WithTimeout(ctx, clientPatience)
+	ctx, cancel := context.WithTimeout(ctx, watcherTimeout)
 	defer cancel()
 	images := st.conn.Images(st.context.Pool, st.context.RadosNamespace)
 	err = poll.Until(ctx, 200*time.Millisecond, func() (bool, error) {
-		_, users, err := usersOf(ctx, images, st.context.Image) // a fence must not cut off a controller on this machine
-		mine = newcomers(before, users, own)
+		_, users, err := usersOf(ctx, images, st.context.Image) // skip controllers: fencing must not blocklist one on this machine
+		mine = newLocalWatchers(before, users, own)
 		return len(mine) == 1, err
 	})
 	switch {
 	case err == nil:
 		return mine[0], nil
 	case len(mine) > 1:
-		return "", fault.New(fault.Precondition, "image %s was opened by several clients of this machine at once, %v, so the node's own cannot be told: end the others", st.context.Image, mine)
+		return "", fault.New(fault.Precondition,
+			"image %s is open in several clients on this machine (%v), so the node service cannot identify its own client: stop the other clients",
+			st.context.Image, mine)
 	default:
 		return "", fmt.Errorf("find this node's client among the watchers of image %s: %w", st.context.Image, err)
 	}
 }
 
-// newcomers are the watchers with an own address that were not there before.
-func newcomers(before, now []ceph.Watcher, own map[string]bool) []ceph.ClientAddress {
+// newLocalWatchers returns the new watchers that have one of this machine's addresses.
+func newLocalWatchers(before, now []ceph.Watcher, own map[string]bool) []ceph.ClientAddress {
 	var list []ceph.ClientAddress
 	for _, w := range now {
 		client, err := ceph.ParseClient(w.Address)
@@ -151,9 +156,10 @@ func newcomers(before, now []ceph.Watcher, own map[string]bool) []ceph.ClientAdd
 	return list
 }
 
-// mine reports whether a note is of this driver's volume. Both drivers' servers look through all notes of the node, and neither
-// sees what the other has attached. Earlier versions noted no driver, but the clients' mounter; without clients there is nothing to lose.
-func (s *Server) mine(n *fence.Note) bool {
+// ownsNote reports whether a note is for a volume of this driver. Both drivers sweep all notes of the node, and neither sees the other's
+// attachments. Notes from earlier versions do not name a driver, so the driver is inferred from the clients' mounter. If such a note has no
+// clients, either driver can safely handle it.
+func (s *Server) ownsNote(n *fence.Note) bool {
 	if n.Driver != "" {
 		return n.Driver == s.cfg.Driver
 	}
@@ -165,7 +171,7 @@ func (s *Server) mine(n *fence.Note) bool {
 	return mounter == "" || image == (s.cfg.Driver == storage.RBD)
 }
 
-// noteOf reads what is noted of a volume, with what is known of its cluster. Nil without a note.
+// noteOf reads this node's note of a volume, or returns nil if there is none.
 func (s *Server) noteOf(ctx context.Context, volume string) (fence.Store[fence.Note], *fence.Stored[fence.Note], error) {
 	handle, err := s.readKnown(volume)
 	if err != nil {
@@ -174,7 +180,7 @@ func (s *Server) noteOf(ctx context.Context, volume string) (fence.Store[fence.N
 	if v, _ := s.current(volume); v != nil && handle.Cluster == "" {
 		handle.Cluster = v.Cluster
 	}
-	conn, err := s.reach(ctx, handle.Cluster)
+	conn, err := s.connectNoSecrets(ctx, handle.Cluster)
 	if err != nil {
 		return fence.Store[fence.Note]{}, nil, err
 	}
@@ -183,9 +189,9 @@ func (s *Server) noteOf(ctx context.Context, volume string) (fence.Store[fence.N
 	return notes, note, err
 }
 
-// reach connects to a cluster without secrets at hand: with the service's own credentials,
-// without them as in the last staging on it.
-func (s *Server) reach(ctx context.Context, id storage.ClusterID) (ceph.Cluster, error) {
+// connectNoSecrets connects to a cluster for a call that carries no secrets. It uses the service's own credentials, or else the credentials
+// from the last stage call.
+func (s *Server) connectNoSecrets(ctx context.Context, id storage.ClusterID) (ceph.Cluster, error) {
 	entry, err := s.cfg.Clusters.Cluster(id)
 	if err != nil {
 		return nil, err
@@ -200,10 +206,10 @@ func (s *Server) reach(ctx context.Context, id storage.ClusterID) (ceph.Cluster,
 	return s.cfg.Dialer.Dial(ctx, entry.Endpoint(), creds)
 }
 
-// fencedSince tells when this node was cut off from a volume, nil if it is not, or if the
-// cluster does not answer at once.
+// fencedSince returns when this node was fenced from a volume. It returns nil if it is not fenced, or if the cluster does not respond in
+// time.
 func (s *Server) fencedSince(ctx context.Context, volume string) *time.Time {
-	ctx, cancel := context.WithTimeout(ctx, noteLimit)
+	ctx, cancel := context.WithTimeout(ctx, noteTimeout)
 	defer cancel()
 	_, note, err := s.noteOf(ctx, volume)
 	if err != nil || note == nil || note.Value.Boot != s.boot || len(note.Value.Clients) == 0 {
@@ -212,59 +218,60 @@ func (s *Server) fencedSince(ctx context.Context, volume string) *time.Time {
 	return note.Value.Fenced
 }
 
-// settle takes out of the note what is gone from this machine, and the note when all of it is. The
-// volume is not used any more, so a cluster that does not answer holds nobody up: sweep comes back.
-// That the volume was taken from this node less than an hour before now is remembered, so that no staging that is
-// late goes on, and a sweep forgets it when the hour is over; with the zero time it is not: the volume was unstaged.
+// settle removes the clients that are gone from the note, and deletes the note once no client is left. The volume is no longer in use, so
+// an unresponsive cluster must not block the caller; Sweep retries later.
+//
+// If the node was fenced within the last hour, the note is kept so that a late stage call fails. A sweep deletes it after that hour. To
+// skip this delay after unstaging the volume, pass the zero time.
 func (s *Server) settle(ctx context.Context, volume string, now time.Time) error {
-	ctx, cancel := context.WithTimeout(context.WithoutCancel(ctx), noteLimit)
+	ctx, cancel := context.WithTimeout(context.WithoutCancel(ctx), noteTimeout)
 	defer cancel()
 	notes, old, err := s.noteOf(ctx, volume)
-	if err != nil || old == nil || !s.mine(&old.Value) {
+	if err != nil || old == nil || !s.ownsNote(&old.Value) {
 		return err
 	}
 	note := old.Value
 	note.Clients, note.Attaching = nil, ""
-	var trouble error
+	var problem error
 	for _, c := range old.Value.Clients {
 		if old.Value.Boot != s.boot {
 			continue
 		}
-		lives, err := s.living(ctx, volume, c)
+		lives, err := s.isClientAlive(ctx, volume, c)
 		if lives || err != nil {
 			note.Clients = append(note.Clients, c)
-			trouble = errors.Join(trouble, err, fault.New(fault.Busy, "client %s lives on", c.Address))
+			problem = errors.Join(problem, err, fault.New(fault.Busy, "client %s is still connected", c.Address))
 		}
 	}
 	if len(note.Clients) > 0 {
 		_, err := notes.Write(ctx, s.noteName(volume), old, note)
-		return errors.Join(trouble, err)
+		return errors.Join(problem, err)
 	}
-	if at := note.Fenced; at != nil && note.Boot == s.boot && !now.IsZero() && at.After(now.Add(-remembered)) {
+	if at := note.Fenced; at != nil && note.Boot == s.boot && !now.IsZero() && at.After(now.Add(-fencedNoteTTL)) {
 		_, err := notes.Write(ctx, s.noteName(volume), old, note)
-		time.AfterFunc(at.Add(remembered).Sub(now), func() { s.unsettled.Store(true) })
+		time.AfterFunc(at.Add(fencedNoteTTL).Sub(now), func() { s.unsettled.Store(true) })
 		return err
 	}
 	return notes.Remove(ctx, old)
 }
 
-// settleLater is settle, and a sweep where that fails.
+// settleLater calls settle, and schedules a sweep if that fails.
 func (s *Server) settleLater(ctx context.Context, volume string, now time.Time) {
 	if err := s.settle(ctx, volume, now); err != nil {
-		s.cfg.Log.Info("what the node had of the volume is noted as gone later", obs.KeyVolume, volume, obs.KeyError, err)
+		s.cfg.Log.Info("cannot record the detachment now; will retry", obs.KeyVolume, volume, obs.KeyError, err)
 		s.unsettled.Store(true)
 	}
 }
 
-// Run keeps the notes in order until ctx ends: those of volumes that this node has no more.
+// Run cleans up the notes of volumes that this node no longer uses, until ctx is done.
 func (s *Server) Run(ctx context.Context) error {
-	ticker := time.NewTicker(sweepPause)
+	ticker := time.NewTicker(sweepInterval)
 	defer ticker.Stop()
-	s.unsettled.Store(true) // an earlier process may have left some
+	s.unsettled.Store(true) // an earlier process may have left unsettled notes
 	for {
 		if s.unsettled.Swap(false) {
 			if err := s.Sweep(ctx); err != nil && ctx.Err() == nil {
-				s.cfg.Log.Debug("notes are looked through again later", obs.KeyError, err)
+				s.cfg.Log.Debug("cannot check the attachment records now; will retry", obs.KeyError, err)
 				s.unsettled.Store(true)
 			}
 		}
@@ -276,28 +283,28 @@ func (s *Server) Run(ctx context.Context) error {
 	}
 }
 
-// Sweep looks once at all notes of this node.
+// Sweep checks all notes of this node once.
 func (s *Server) Sweep(ctx context.Context) error {
 	clusters, err := s.cfg.Clusters.Clusters()
 	if err != nil {
 		return err
 	}
-	var trouble []error
+	var problems []error
 	for _, c := range clusters {
-		conn, err := s.reach(ctx, c.ID)
+		conn, err := s.connectNoSecrets(ctx, c.ID)
 		if err != nil {
-			trouble = append(trouble, err)
+			problems = append(problems, err)
 			continue
 		}
 		list, err := fence.Notes(conn).List(ctx, fence.Prefix(s.id()))
-		trouble = append(trouble, err)
+		problems = append(problems, err)
 		for _, note := range list {
-			if h, err := s.readID(note.Value.Volume); err == nil && h.Cluster == c.ID && s.mine(&note.Value) {
-				trouble = append(trouble, s.sweepNote(ctx, &note.Value))
+			if h, err := s.readID(note.Value.Volume); err == nil && h.Cluster == c.ID && s.ownsNote(&note.Value) {
+				problems = append(problems, s.sweepNote(ctx, &note.Value))
 			}
 		}
 	}
-	return errors.Join(trouble...)
+	return errors.Join(problems...)
 }
 
 func (s *Server) sweepNote(ctx context.Context, note *fence.Note) error {
@@ -310,9 +317,9 @@ func (s *Server) sweepNote(ctx context.Context, note *fence.Note) error {
 	if err != nil || v != nil {
 		return err // it is staged
 	}
-	// While this process takes over from an earlier one, that may be attaching.
-	if note.Attaching != "" && note.Boot == s.boot && time.Since(note.Since) < attachLimit {
-		return fault.New(fault.Busy, "volume %s is being attached, or was until a moment ago", note.Volume)
+	// During a rolling restart, the earlier process may still be attaching.
+	if note.Attaching != "" && note.Boot == s.boot && time.Since(note.Since) < attachTimeout {
+		return fault.New(fault.Busy, "volume %s is being attached, or an attach has only just finished", note.Volume)
 	}
 	return s.settle(ctx, note.Volume, time.Now())
 }

@@ -20,7 +20,7 @@ import (
 	"github.com/holdfast-storage/holdfast/pkg/storage"
 )
 
-// noted returns the node's note, nil without one.
+// noted returns the node's fence note, or nil if there is none.
 func (r *rig) noted() *fence.Note {
 	r.t.Helper()
 	stored, err := fence.Notes(r.ceph.Connect()).Read(r.t.Context(), r.noteName(r.volume))
@@ -31,7 +31,7 @@ func (r *rig) noted() *fence.Note {
 	return &stored.Value
 }
 
-// change is what a controller does to the note; nil takes it away.
+// change edits the note as a controller would. If the callback returns nil, the note is removed.
 func (r *rig) change(to func(*fence.Note) *fence.Note) {
 	r.t.Helper()
 	notes := fence.Notes(r.ceph.Connect())
@@ -108,7 +108,7 @@ func TestAClientThatLivesOnStaysInTheNote(t *testing.T) {
 	r := newRig(t)
 	r.must(r.stageAs(mounted("", rwo)))
 	client := r.machine.clients[r.volume]
-	r.ceph.Hook(func(string) error { // taken down, but its client lives, say in another mount namespace
+	r.ceph.Hook(func(string) error { // unstaged, but its client still exists, e.g. in another mount namespace
 		r.machine.mu.Lock()
 		defer r.machine.mu.Unlock()
 		r.machine.clients[r.volume] = client
@@ -132,10 +132,10 @@ func TestAClientThatLivesOnStaysInTheNote(t *testing.T) {
 func TestThatAVolumeWasTakenIsForgottenInTheEnd(t *testing.T) {
 	r := newRig(t)
 	r.must(r.stageAs(mounted("", rwo)))
-	taken := time.Now().Add(5*time.Second - remembered)
+	taken := time.Now().Add(5*time.Second - fencedNoteTTL)
 	r.change(func(n *fence.Note) *fence.Note { n.Fenced = &taken; return n })
 	client := r.machine.clients[r.volume]
-	r.ceph.Hook(func(string) error { // it cannot be told yet that it is gone
+	r.ceph.Hook(func(string) error { // the client is not yet known to be gone
 		r.machine.mu.Lock()
 		defer r.machine.mu.Unlock()
 		r.machine.clients[r.volume] = client
@@ -190,26 +190,26 @@ func TestARebootEndsWhatANoteNames(t *testing.T) {
 	}
 }
 
-// A handle of ceph-csi's does not tell its driver, and each driver's service looks through all notes of the node.
+// A ceph-csi handle does not identify its driver, and each driver's service sweeps all of the node's notes.
 func TestASweepLeavesWhatTheOtherDriverHas(t *testing.T) {
 	other := map[storage.Driver]storage.Driver{storage.RBD: storage.CephFS, storage.CephFS: storage.RBD}
 	for mounter, driver := range map[string]storage.Driver{
 		attach.Krbd: storage.RBD, attach.FuseLoop: storage.RBD, attach.KernelFS: storage.CephFS, attach.UserFS: storage.CephFS,
 	} {
-		for _, noted := range []storage.Driver{driver, ""} { // without it: by an earlier version
+		for _, recorded := range []storage.Driver{driver, ""} { // an earlier version recorded no driver
 			r := newRig(t)
 			r.volume = volumeid.Foreign{Cluster: "old", Location: 4, UUID: "7957e938-405a-11eb-bfd0-0050563001a1"}.String()
-			note := fence.NewNote(noted, r.id(), r.volume, r.boot, "", "", time.Now())
+			note := fence.NewNote(recorded, r.id(), r.volume, r.boot, "", "", time.Now())
 			note.Clients = []fence.Client{{Address: "10.0.0.9:0/7", Mounter: mounter}}
 			_, err := fence.Notes(r.ceph.Connect()).Write(t.Context(), r.noteName(r.volume), nil, note)
 			r.must(err)
 			r.must(r.server(other[driver]).Sweep(t.Context()))
 			if n := r.noted(); n == nil || len(n.Clients) != 1 {
-				t.Errorf("%s, noted with driver %q: the other driver left %+v", mounter, noted, n)
+				t.Errorf("%s, noted with driver %q: the other driver left %+v", mounter, recorded, n)
 			}
 			r.must(r.server(driver).Sweep(t.Context()))
 			if n := r.noted(); n != nil {
-				t.Errorf("%s, noted with driver %q: it is gone, and the note says %+v", mounter, noted, n)
+				t.Errorf("%s, noted with driver %q: it is gone, and the note says %+v", mounter, recorded, n)
 			}
 		}
 	}
@@ -248,17 +248,19 @@ func TestOwnWatcherIsTheOneThatCameAndIsOfThisMachine(t *testing.T) {
 		{"by IPv6", append(old, ceph.Watcher{Address: "v2:[fd00::1]:0/2", Client: 2}), []ceph.ClientAddress{"[fd00::1]:0/2"}},
 		{"another machine's is not", append(old, ceph.Watcher{Address: "10.0.0.2:0/2", Client: 2}), nil},
 		{"nor what was there", old, nil},
-		{"nor is it chosen of two", append(old, ceph.Watcher{Address: "10.0.0.1:0/2", Client: 2}, ceph.Watcher{Address: "10.0.0.1:0/3", Client: 3}), []ceph.ClientAddress{"10.0.0.1:0/2", "10.0.0.1:0/3"}},
-		{"one client with two watches is one", append(old, ceph.Watcher{Address: "10.0.0.1:0/2", Client: 2}, ceph.Watcher{Address: "10.0.0.1:0/2", Client: 2}), []ceph.ClientAddress{"10.0.0.1:0/2"}},
+		{"nor is it chosen of two", append(old, ceph.Watcher{Address: "10.0.0.1:0/2", Client: 2},
+			ceph.Watcher{Address: "10.0.0.1:0/3", Client: 3}), []ceph.ClientAddress{"10.0.0.1:0/2", "10.0.0.1:0/3"}},
+		{"one client with two watches is one", append(old, ceph.Watcher{Address: "10.0.0.1:0/2", Client: 2},
+			ceph.Watcher{Address: "10.0.0.1:0/2", Client: 2}), []ceph.ClientAddress{"10.0.0.1:0/2"}},
 	} {
-		got := newcomers(old, c.now, own)
+		got := newLocalWatchers(old, c.now, own)
 		if len(got) != len(c.want) || len(got) > 0 && got[0] != c.want[0] {
 			t.Errorf("%s: got %v, want %v", c.name, got, c.want)
 		}
 	}
 }
 
-// A clone is flattened from the moment it is there, for up to an hour, and the controller may be on this machine.
+// Flattening starts as soon as a clone exists and can take an hour. The controller may run on this machine.
 func TestAnImageIsStagedWhileAControllerWorksOnIt(t *testing.T) {
 	backend, site := &rbd.Backend{}, clustermap.Site{}
 	for op, work := range map[string]func(context.Context, *record.Record) error{
@@ -281,7 +283,8 @@ func TestAnImageIsStagedWhileAControllerWorksOnIt(t *testing.T) {
 			r.must(r.stageAs(mounted("", rwo)))
 			staged = true
 
-			// Of the clients of this machine the note names the node's own, also when the controller came after it had looked.
+			// Several clients run on this machine. The note must name the node's own client, even if the controller connected after the
+			// node checked.
 			r.ceph.Watch("rbd", "", r.image, ceph.Watcher{Address: "127.0.0.1:0/77", Client: 77})
 			st := &staging{conn: r.ceph.Connect(), note: &fence.Stored[fence.Note]{}, context: volumeid.Context{Pool: "rbd", Image: r.image}}
 			client, err := r.imageClient(t.Context(), st, attach.Device{Mounter: attach.FuseLoop}, false, nil)
@@ -294,8 +297,9 @@ func TestAnImageIsStagedWhileAControllerWorksOnIt(t *testing.T) {
 		if !staged {
 			t.Errorf("%s: nothing was staged meanwhile", op)
 		}
-		// What it has open later is not for nodes: an import.
-		if _, err := r.AwaitFree(t.Context(), r.images, r.image, 0); !errors.Is(err, fault.Precondition) || !strings.Contains(err.Error(), controller.Address) {
+		// An image that the controller opens later, as for an import, is not available to nodes.
+		if _, err := r.AwaitFree(t.Context(), r.images, r.image, 0); !errors.Is(err, fault.Precondition) ||
+			!strings.Contains(err.Error(), controller.Address) {
 			t.Errorf("%s is over: %v", op, err)
 		}
 	}
@@ -319,7 +323,7 @@ func TestAControllerThatDoesMoreThanItSaysIsAUser(t *testing.T) {
 
 func TestAReadOnlyPublicationIsAttachedSo(t *testing.T) {
 	r := newRig(t)
-	r.must(r.stageAs(mounted("", rwo))) // a file system is made
+	r.must(r.stageAs(mounted("", rwo))) // creates a file system
 	r.must(r.unstageIt())
 	request := r.request(mounted("", rwo))
 	request.PublishContext = map[string]string{"readOnly": "true"}
@@ -331,10 +335,10 @@ func TestAReadOnlyPublicationIsAttachedSo(t *testing.T) {
 	r.wants(r.stageAs(mounted("", rwo)), fault.Exists)
 }
 
-// The device of a reader cannot be written, and the log of a copy's file system may have files that were fsynced.
+// The journal of a copied file system may contain fsynced files, but it cannot be replayed on a read-only device.
 func TestALogIsWrittenOutBeforeAVolumeIsRead(t *testing.T) {
 	r := newRig(t)
-	r.must(r.stageAs(mounted("", rwo))) // a file system is made
+	r.must(r.stageAs(mounted("", rwo))) // creates a file system
 	device := r.machine.attached[r.volume].Path
 	r.must(r.unstageIt())
 	request := r.request(mounted("", rwo))
@@ -347,7 +351,7 @@ func TestALogIsWrittenOutBeforeAVolumeIsRead(t *testing.T) {
 	}
 	r.must(r.unstageIt())
 
-	// Not below another node that reads the volume already, without the log.
+	// The log must not be replayed while another node is already reading the volume without having replayed it.
 	r.machine.dirty = map[string]bool{device: true}
 	other := fence.NewNote(storage.RBD, "hf1:other", r.volume, "boot", "", "", time.Now())
 	_, err = fence.Notes(r.ceph.Connect()).Write(t.Context(), fence.Name("hf1:other", r.volume), nil, other)

@@ -15,8 +15,8 @@ import (
 	"github.com/holdfast-storage/holdfast/tests/realceph"
 )
 
-// nodeUser returns the node's own Ceph user, which has less rights than the provisioner
-// and other ones; none where the cluster was not made by `holdfast up`.
+// nodeUser returns the node's Ceph user, whose caps are narrower than the provisioner's and partly different. It returns empty credentials
+// if `holdfast up` did not create the cluster.
 func nodeUser(t *testing.T, cluster realceph.Cluster) ceph.Credentials {
 	t.Helper()
 	const user = "hf-csi-node"
@@ -31,8 +31,7 @@ func nodeUser(t *testing.T, cluster realceph.Cluster) ceph.Credentials {
 	return ceph.Credentials{User: user, Key: storage.NewSecret(string(key[1]))}
 }
 
-// The suite by user-space attachers alone, which every host with FUSE has. tests/uml
-// runs it through the kernel's clients.
+// This runs the suite with only the user-space attachers, which work on any host with FUSE. tests/uml runs it with the kernel clients.
 func TestNodeSuiteOnThisHost(t *testing.T) {
 	cluster := realceph.Need(t)
 	if os.Geteuid() != 0 {
@@ -43,7 +42,7 @@ func TestNodeSuiteOnThisHost(t *testing.T) {
 	}
 	dialer := native.NewDialer()
 	t.Cleanup(dialer.Close)
-	dir, err := os.MkdirTemp("/var/tmp", "hfn") // short: unix sockets live below it
+	dir, err := os.MkdirTemp("/var/tmp", "hfn") // a short path, because unix sockets are created in it
 	if err != nil {
 		t.Fatal(err)
 	}

@@ -8,8 +8,8 @@ import (
 	"github.com/holdfast-storage/holdfast/tests/kept/fields"
 )
 
-// TestStagedVolumesOfTheReleasedVersionAreFound reads what the released version noted of an encrypted volume, a raw one and one of CephFS. A node
-// service that is upgraded finds them staged. The files are never edited.
+// TestStagedVolumesOfTheReleasedVersionAreFound reads the released version's state files for an encrypted volume, a raw volume and a CephFS
+// volume. An upgraded node service must find them staged. Never edit the files.
 func TestStagedVolumesOfTheReleasedVersionAreFound(t *testing.T) {
 	s := store{dir: "testdata/released"}
 	volumes, err := s.volumes()

@@ -12,36 +12,36 @@ import (
 	"github.com/holdfast-storage/holdfast/pkg/obs"
 )
 
-// A snapshot of a volume in use has the last changes in its file system's log alone, fsynced files among them. Whoever mounts a copy of it read-only
-// cannot bring them to their places, since its device cannot be written, and would read the file system without them. So the first node that is to read
-// such a volume mounts it for writing first, for a moment.
+// In a snapshot of a volume in use, the latest changes, including fsynced files, are only in the file system's journal. A read-only mount
+// of a copy cannot replay the journal, and would miss them. So the first node that stages such a volume briefly mounts it read-write.
 
-// errLog says that a file system cannot be read before its log is written out.
-var errLog = errors.New("the file system's log has to be written out first")
+// errNeedsReplay reports that a file system's journal must be replayed before it can be read.
+var errNeedsReplay = errors.New("the file system's journal must be replayed first")
 
-// replayLease is the lease on an image under which that is done.
+// replayLease is the image lease that is held during a replay.
 const replayLease = "holdfast.replay"
 
 // stageImage attaches an RBD volume and mounts its file system.
 func (s *Server) stageImage(ctx context.Context, st *staging, v *staged) error {
 	err := s.attachImage(ctx, st, v)
-	if !errors.Is(err, errLog) {
+	if !errors.Is(err, errNeedsReplay) {
 		return err
 	}
 	objects := st.conn.Objects(st.context.Pool, st.context.RadosNamespace)
 	return ceph.HoldImageFor(ctx, replayLease, objects, st.context.Image, s.cfg.NodeID, func(ctx context.Context) error {
-		if err := s.attachImage(ctx, st, v); !errors.Is(err, errLog) {
-			return err // another node has done it
+		if err := s.attachImage(ctx, st, v); !errors.Is(err, errNeedsReplay) {
+			return err // another node has replayed the journal
 		}
-		err := s.unread(ctx, st)
+		err := s.checkNoReaders(ctx, st)
 		if err == nil {
 			err = s.replay(ctx, st, *v)
 		}
 		if ctx.Err() != nil {
 			return err
 		}
-		if err != nil { // a full cluster, for one: to read most of it is better than nothing
-			s.cfg.Log.Warn("a volume is read without its file system's log: its last changes are missing", obs.KeyVolume, st.volume, obs.KeyName, st.context.Name, obs.KeyError, err)
+		if err != nil { // e.g. on a full cluster; reading most of the data beats reading none
+			s.cfg.Log.Warn("mounting a volume without replaying its file system's journal: the most recent changes will be missing", obs.KeyVolume,
+				st.volume, obs.KeyName, st.context.Name, obs.KeyError, err)
 			v.withoutLog = true
 		}
 		return s.attachImage(ctx, st, v)
@@ -58,19 +58,20 @@ func (s *Server) replay(ctx context.Context, st *staging, v staged) error {
 	if err != nil {
 		return err
 	}
-	s.cfg.Log.Info("a file system's log was written out before the volume is read", obs.KeyVolume, st.volume, obs.KeyName, st.context.Name)
+	s.cfg.Log.Info("replayed a file system's journal before a read-only mount", obs.KeyVolume, st.volume, obs.KeyName, st.context.Name)
 	return errors.Join(unmountOne(s.mounts, v.Staging), s.cfg.Devices.Detach(ctx, *v.Device))
 }
 
-// unread refuses a volume that another node reads, without its log: the file system must not change below it.
-func (s *Server) unread(ctx context.Context, st *staging) error {
+// checkNoReaders refuses to replay the journal while another node has the volume mounted without replay, because the file system must not
+// change under that node.
+func (s *Server) checkNoReaders(ctx context.Context, st *staging) error {
 	notes, err := fence.Notes(st.conn).OfVolume(ctx, st.volume)
 	if err != nil {
 		return err
 	}
 	for _, n := range notes {
 		if n.Value.Node != s.id() && n.Value.Attaching == "" && n.Value.Fenced == nil {
-			return fmt.Errorf("node %s reads it already", n.Value.Node)
+			return fmt.Errorf("node %s is already reading the volume", n.Value.Node)
 		}
 	}
 	return nil

@@ -12,22 +12,22 @@ import (
 	"github.com/holdfast-storage/holdfast/pkg/storage"
 )
 
-// access is a volume capability, read and checked.
+// access is a parsed and validated volume capability.
 type access struct {
 	mode  capability.Mode
 	block bool
-	fs    string // asked for; may be empty
+	fs    string // the requested file system type; may be empty
 	flags []string
-	ro    bool // volume or publication can only be read, whatever the mode
+	ro    bool // the volume or the publication is read-only, whatever the mode
 }
 
-// oneTarget: a second target path on this node is refused (CSI's second table of
-// NodePublishVolume, for plugins with SINGLE_NODE_MULTI_WRITER).
+// oneTarget reports whether the access mode forbids a second target path on this node. See the second table under NodePublishVolume in the
+// CSI specification, for plugins with SINGLE_NODE_MULTI_WRITER.
 func (a access) oneTarget() bool {
 	return capability.SingleNode(a.mode) && a.mode != csi.VolumeCapability_AccessMode_SINGLE_NODE_MULTI_WRITER
 }
 
-// readOnly: volume, publication or access mode allow no writing.
+// readOnly reports whether the volume, the publication or the access mode forbids writing.
 func (a access) readOnly() bool { return a.ro || capability.ReadOnly(a.mode) }
 
 func readCapability(driver storage.Driver, vc *csi.VolumeCapability) (access, error) {
@@ -40,7 +40,7 @@ func readCapability(driver storage.Driver, vc *csi.VolumeCapability) (access, er
 	}, nil
 }
 
-// readID checks a volume id: missing is fault.Invalid, not ours is fault.NotFound.
+// readID parses a volume ID. It returns fault.Invalid for an empty ID, and fault.NotFound for another driver's ID.
 func (s *Server) readID(id string) (volumeid.Handle, error) {
 	if id == "" {
 		return volumeid.Handle{}, fault.New(fault.Invalid, "volume_id is missing")
@@ -58,13 +58,13 @@ func (s *Server) readID(id string) (volumeid.Handle, error) {
 		return f.Handle(s.cfg.Driver, entry.ID), nil
 	}
 	if h.Driver != s.cfg.Driver {
-		return h, fault.New(fault.NotFound, "volume id %q belongs to driver %s, this is %s", id, h.Driver, s.cfg.Driver)
+		return h, fault.New(fault.NotFound, "volume id %q belongs to driver %s, but this driver is %s", id, h.Driver, s.cfg.Driver)
 	}
 	return h, nil
 }
 
-// readKnown is readID for what ends a volume here or looks at it, which needs no cluster: the name by which ceph-csi
-// called that may have been taken out of the cluster map while pods have the volume. The handle may lack its cluster.
+// readKnown is like readID, but for calls that release or inspect a volume and so need no cluster. A ceph-csi alias may be removed from the
+// cluster map while pods use its volumes. The returned handle may then lack its cluster.
 func (s *Server) readKnown(id string) (volumeid.Handle, error) {
 	h, err := s.readID(id)
 	if err == nil {
@@ -76,7 +76,7 @@ func (s *Server) readKnown(id string) (volumeid.Handle, error) {
 	return h, err
 }
 
-// readContext reads what describes the volume: for one that ceph-csi made, what the controller found of it.
+// readContext parses the volume's context. For a ceph-csi volume, the controller passes it in the publish context.
 func readContext(handle volumeid.Handle, req *csi.NodeStageVolumeRequest) (volumeid.Context, error) {
 	if handle.Foreign.IsZero() {
 		return volumeid.ParseContext(req.GetVolumeContext())
@@ -95,7 +95,7 @@ func readPath(name, path string) (string, error) {
 	return resolvePath(path), nil
 }
 
-// credentials are those of the request's secrets, or the service's own.
+// credentials returns the credentials in the request's secrets, or else the service's own.
 func (s *Server) credentials(secrets map[string]string, cluster storage.ClusterID) (ceph.Credentials, error) {
 	for _, kind := range []string{"user", "admin"} {
 		if secrets[kind+"ID"] != "" && secrets[kind+"Key"] != "" {
@@ -103,7 +103,8 @@ func (s *Server) credentials(secrets map[string]string, cluster storage.ClusterI
 		}
 	}
 	if len(secrets) > 0 {
-		return ceph.Credentials{}, fault.New(fault.Denied, "the secrets hold no userID and userKey (check the StorageClass's node-stage-secret)")
+		return ceph.Credentials{}, fault.New(fault.Denied,
+			"the secrets contain no userID and userKey (check the StorageClass's node-stage-secret)")
 	}
 	return s.cfg.Clusters.Credentials(cluster)
 }

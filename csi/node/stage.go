@@ -19,7 +19,7 @@ import (
 	"github.com/holdfast-storage/holdfast/pkg/storage"
 )
 
-// staging is a NodeStageVolume call, read and checked.
+// staging is a parsed and validated NodeStageVolume call.
 type staging struct {
 	handle  volumeid.Handle
 	volume  string
@@ -27,7 +27,7 @@ type staging struct {
 	cap     access
 	context volumeid.Context
 	secrets map[string]string
-	// publication is the controller's name of what allows this staging; may be empty.
+	// publication is the controller's ID of the publication that allows this call. It may be empty.
 	publication string
 
 	// Filled by connect.
@@ -37,12 +37,11 @@ type staging struct {
 	fsid  string
 
 	// Filled by announce.
-	note   *fence.Stored[fence.Note] // nil when this node may write none
-	fenced bool                      // an earlier attachment of this boot was
+	note   *fence.Stored[fence.Note] // nil if this node lacks the caps to write notes
+	fenced bool                      // an earlier attachment since this boot was fenced
 }
 
-// NodeStageVolume attaches the volume and mounts it on the staging path (for a raw
-// block volume: attaches it alone).
+// NodeStageVolume attaches the volume and mounts it on the staging path. A raw block volume is only attached.
 func (s *Server) NodeStageVolume(ctx context.Context, req *csi.NodeStageVolumeRequest) (*csi.NodeStageVolumeResponse, error) {
 	st, err := s.readStaging(req)
 	if err != nil {
@@ -52,7 +51,7 @@ func (s *Server) NodeStageVolume(ctx context.Context, req *csi.NodeStageVolumeRe
 	var v *staged
 	err = s.exclusive(ctx, st.volume, func() (err error) {
 		v, err = s.stage(ctx, st)
-		if errors.Is(err, fault.Denied) && st.conn != nil && st.conn.Renew() { // the right may have been given since this node connected
+		if errors.Is(err, fault.Denied) && st.conn != nil && st.conn.Renew() { // the caps may have changed since this node connected
 			v, err = s.stage(ctx, st)
 		}
 		return err
@@ -91,21 +90,23 @@ func (s *Server) readStaging(req *csi.NodeStageVolumeRequest) (*staging, error) 
 		vctx.ClusterID = string(handle.Cluster)
 	}
 	if vctx.ClusterID != string(handle.Cluster) {
-		return nil, fault.New(fault.Invalid, "volume_context names cluster %q, the volume id cluster %q", vctx.ClusterID, handle.Cluster)
+		return nil, fault.New(fault.Invalid, "volume_context specifies cluster %q, but the volume id specifies cluster %q",
+			vctx.ClusterID, handle.Cluster)
 	}
 	if moved := req.GetPublishContext()[volumeid.PublishPath]; moved != "" {
 		vctx.SubvolumePath = moved
 	}
 	c.ro = vctx.ReadOnly == "true" || req.GetPublishContext()[volumeid.PublishReadOnly] == "true"
 	return &staging{
-		handle: handle, volume: req.GetVolumeId(), target: target, cap: c, context: vctx, secrets: clustermap.SecretsFor(handle.Cluster, req.GetSecrets()),
+		handle: handle, volume: req.GetVolumeId(), target: target, cap: c, context: vctx,
+		secrets:     clustermap.SecretsFor(handle.Cluster, req.GetSecrets()),
 		publication: req.GetPublishContext()[volumeid.PublishID],
 	}, nil
 }
 
-// stage returns nil, nil when the volume is staged so already.
+// stage stages the volume and returns its new state. It returns nil, nil if the volume is already staged as requested.
 func (s *Server) stage(ctx context.Context, st *staging) (*staged, error) {
-	if err := s.seesKubelet(st.target); err != nil {
+	if err := s.checkKubeletDir(st.target); err != nil {
 		return nil, err
 	}
 	old, err := s.current(st.volume)
@@ -129,10 +130,10 @@ func (s *Server) stage(ctx context.Context, st *staging) (*staged, error) {
 		Mode: st.cap.mode.String(), ReadOnly: st.cap.readOnly(), Published: map[string]published{},
 	}
 	if old != nil {
-		v.Published = old.Published // pods are there whatever became of the staging
+		v.Published = old.Published // the pods' targets outlive a broken staging mount
 	}
 	if err := os.MkdirAll(st.target, 0o750); err != nil && !dead(st.target) {
-		return nil, fmt.Errorf("make staging path: %w", err)
+		return nil, fmt.Errorf("create staging path: %w", err)
 	}
 	if s.cfg.Driver == storage.CephFS {
 		err = s.stageDirectory(ctx, st, v)
@@ -143,7 +144,7 @@ func (s *Server) stage(ctx context.Context, st *staging) (*staged, error) {
 		err = s.state.save(v)
 	}
 	if err != nil {
-		if old == nil { // else pods may have it
+		if old == nil { // if it was staged before, pods may still be using it
 			s.settleLater(ctx, st.volume, time.Now())
 		}
 		return nil, err
@@ -151,8 +152,7 @@ func (s *Server) stage(ctx context.Context, st *staging) (*staged, error) {
 	return v, nil
 }
 
-// current returns the volume's record if it is of this boot; after a reboot nothing of
-// it is attached any more.
+// current returns the volume's state if it is from this boot. After a reboot, nothing is attached.
 func (s *Server) current(volume string) (*staged, error) {
 	v, err := s.state.load(volume)
 	if err != nil || !s.ofThisBoot(v) {
@@ -163,28 +163,31 @@ func (s *Server) current(volume string) (*staged, error) {
 
 func (s *Server) ofThisBoot(v *staged) bool { return v != nil && v.Boot == s.boot }
 
-// restage decides what to do with a volume that is staged: true if it is fine as it
-// is. What is broken is taken down, so that it can be staged anew.
+// restage checks an already staged volume, and returns true if it is fine. It tears down a broken one, so that it can be staged again.
 func (s *Server) restage(ctx context.Context, st *staging, old *staged, fenced *time.Time) (bool, error) {
-	trouble := s.ready(ctx, old)
-	if fenced != nil && (trouble == nil || !errors.Is(trouble, attach.ErrLost)) {
-		trouble = attach.Lost("this node was fenced at %s", fenced.Format(time.RFC3339))
+	problem := s.prepareForUse(ctx, old)
+	if fenced != nil && (problem == nil || !errors.Is(problem, attach.ErrLost)) {
+		problem = attach.Lost("this node was fenced at %s", fenced.Format(time.RFC3339))
 	}
 	switch {
-	case trouble == nil && old.Staging != st.target:
+	case problem == nil && old.Staging != st.target:
 		return false, fault.New(fault.Precondition, "the volume is staged at %s on this node: unstage it there first", old.Staging)
-	case trouble == nil && (old.Block != st.cap.block || old.Mode != st.cap.mode.String()):
-		return false, fault.New(fault.Exists, "the volume is staged with access mode %s (block: %t), not %s (block: %t)", old.Mode, old.Block, st.cap.mode, st.cap.block)
-	case trouble == nil && old.ReadOnly != st.cap.readOnly():
-		return false, fault.New(fault.Exists, "the volume is staged read-only: %t, asked for is %t: unstage it first", old.ReadOnly, st.cap.readOnly())
-	case trouble == nil && st.cap.fs != "" && old.FS != "" && st.cap.fs != old.FS:
-		return false, fault.New(fault.Exists, "the volume is staged with %s, not %s", old.FS, st.cap.fs)
-	case trouble == nil:
+	case problem == nil && (old.Block != st.cap.block || old.Mode != st.cap.mode.String()):
+		return false, fault.New(fault.Exists,
+			"the volume is already staged with access mode %s (block: %t), but the request specifies %s (block: %t)",
+			old.Mode, old.Block, st.cap.mode, st.cap.block)
+	case problem == nil && old.ReadOnly != st.cap.readOnly():
+		return false, fault.New(fault.Exists,
+			"the volume is already staged with read-only=%t, but the request specifies read-only=%t: unstage it first",
+			old.ReadOnly, st.cap.readOnly())
+	case problem == nil && st.cap.fs != "" && old.FS != "" && st.cap.fs != old.FS:
+		return false, fault.New(fault.Exists, "the volume is already staged with file system %s, but the request specifies %s", old.FS, st.cap.fs)
+	case problem == nil:
 		return true, nil
-	case !errors.Is(trouble, attach.ErrLost):
-		return false, trouble // nothing is known; what works must not be taken down
+	case !errors.Is(problem, attach.ErrLost):
+		return false, problem // the state is unknown, and a working mount must not be torn down
 	}
-	s.cfg.Log.Warn("staged volume is broken; staging it anew", obs.KeyVolume, st.volume, obs.KeyError, trouble)
+	s.cfg.Log.Warn("staged volume is broken; staging it again", obs.KeyVolume, st.volume, obs.KeyError, problem)
 	if err := s.mounts.Drop(old.Staging); err != nil {
 		return false, err
 	}
@@ -193,20 +196,20 @@ func (s *Server) restage(ctx context.Context, st *staging, old *staged, fenced *
 			return false, err
 		}
 	}
-	return false, nil // the record stays until the next one: it knows the targets
+	return false, nil // keep the state until it is replaced, because it lists the targets
 }
 
-// ready is trouble for a volume that is to be used from now on: what an unfinished
-// unstaging has begun is taken back. It runs under the volume's lock.
-func (s *Server) ready(ctx context.Context, v *staged) error {
-	if err := s.trouble(ctx, v); err != nil || v.Device == nil {
+// prepareForUse calls checkStaged for a volume that is about to be used, and also cancels an unfinished unstage. The caller must hold the
+// volume's lock.
+func (s *Server) prepareForUse(ctx context.Context, v *staged) error {
+	if err := s.checkStaged(ctx, v); err != nil || v.Device == nil {
 		return err
 	}
 	return s.cfg.Devices.Keep(ctx, *v.Device)
 }
 
-// trouble says what is wrong with a staged volume, nil if nothing is.
-func (s *Server) trouble(ctx context.Context, v *staged) error {
+// checkStaged returns an error if a staged volume does not work.
+func (s *Server) checkStaged(ctx context.Context, v *staged) error {
 	var err error
 	switch {
 	case v.Device != nil:
@@ -222,14 +225,14 @@ func (s *Server) trouble(ctx context.Context, v *staged) error {
 	case err != nil:
 		return err
 	case at == nil:
-		return attach.Lost("nothing is mounted on %s any more", v.Staging)
+		return attach.Lost("nothing is mounted on %s", v.Staging)
 	case v.Device != nil && at.Source != v.Device.Path:
 		return attach.Lost("%s is mounted on %s, not %s", at.Source, v.Staging, v.Device.Path)
 	}
-	return s.answers(ctx, v.Staging)
+	return s.checkResponds(ctx, v.Staging)
 }
 
-// connect reaches the volume's cluster.
+// connect connects to the volume's cluster.
 func (s *Server) connect(ctx context.Context, st *staging) error {
 	var err error
 	if st.site, err = s.cfg.Clusters.Cluster(st.handle.Cluster); err != nil {
@@ -251,7 +254,8 @@ func (s *Server) stageDirectory(ctx context.Context, st *staging, v *staged) err
 		return fault.New(fault.Invalid, "volume_context lacks subvolumePath")
 	}
 	if st.fenced {
-		if err := s.cfg.Directories.Discard(ctx, st.volume); err != nil && !errors.Is(err, fault.Unsupported) && !errors.Is(err, fault.Unavailable) {
+		if err := s.cfg.Directories.Discard(ctx, st.volume); err != nil && !errors.Is(err, fault.Unsupported) &&
+			!errors.Is(err, fault.Unavailable) {
 			return err
 		}
 	}
@@ -264,7 +268,9 @@ func (s *Server) stageDirectory(ctx context.Context, st *staging, v *staged) err
 	s.cfg.Observer.Attached(s.cfg.Driver, m.Mounter, time.Since(start), err)
 	v.Mount = &m
 	if errors.Is(err, fault.NotFound) {
-		return fmt.Errorf("%w; if a newer Ceph has moved the volume, delete its pods on this node: as the volume is attached again, the controller asks where it is", err)
+		return fmt.Errorf(
+			"%w; if a newer Ceph release has moved the volume, delete the pods that use it on this node; the controller looks up the new location "+
+				"at the next attach", err)
 	}
 	if err != nil {
 		return err
@@ -278,7 +284,7 @@ func (s *Server) stageDirectory(ctx context.Context, st *staging, v *staged) err
 func (s *Server) claimDirectory(ctx context.Context, st *staging, m attach.Mount) error {
 	client, err := s.cfg.Directories.Client(ctx, m)
 	if err == nil && client == "" {
-		s.cfg.Log.Warn("the kernel does not tell its client's address: this mount cannot be fenced", obs.KeyVolume, st.volume)
+		s.cfg.Log.Warn("the kernel does not report its client's address: this mount cannot be fenced", obs.KeyVolume, st.volume)
 	}
 	if err != nil {
 		return err
@@ -286,22 +292,22 @@ func (s *Server) claimDirectory(ctx context.Context, st *staging, m attach.Mount
 	return s.claim(ctx, st, m.Mounter, client)
 }
 
-// mountDirectory mounts a directory on target. What a living attacher has mounted for
-// pods is shown there again, so that they and those to come share it; a dead one is ended.
+// mountDirectory mounts a directory on target. If a running attacher still has it mounted for pods, that mount is reused, so that old and
+// new pods share it. An attacher with a dead mount is stopped.
 func (s *Server) mountDirectory(ctx context.Context, dir attach.Directory, target string) (attach.Mount, error) {
 	m, found, err := s.cfg.Directories.Adopt(ctx, dir, target)
 	if err != nil {
 		return m, err
 	}
 	if found {
-		if err := s.answers(ctx, target); !errors.Is(err, attach.ErrLost) {
+		if err := s.checkResponds(ctx, target); !errors.Is(err, attach.ErrLost) {
 			return m, err
 		}
 		if err := s.cfg.Directories.Discard(ctx, dir.Volume); err != nil {
 			return m, err
 		}
 	}
-	// Whatever else is mounted there is of no use: it may be dead.
+	// Any other mount on target is stale, and may be dead.
 	if err := s.mounts.Drop(target); err != nil {
 		return m, err
 	}

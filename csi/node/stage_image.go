@@ -21,15 +21,15 @@ import (
 	"github.com/holdfast-storage/holdfast/pkg/poll"
 )
 
-// How long to wait for other clients of an image to go. A watch of a client that died
-// lasts 30 s (osd_client_watch_timeout): worth waiting for when it was this node's own
-// (it crashed, or its attacher did). A controller that resizes has the image open for a moment.
+// These timeouts limit the wait for other clients to close an image. A dead client's watch lasts 30 s (osd_client_watch_timeout). It is
+// worth waiting that long if the client belonged to this node, as after a crash of the node or its attacher. A shorter wait is enough for a
+// controller, which opens the image only briefly to resize it.
 const (
 	ownWatcherGrace   = 40 * time.Second
 	otherWatcherGrace = 3 * time.Second
 )
 
-// attachImage attaches an RBD volume and mounts its file system: errLog where that has to be done for writing first.
+// attachImage attaches an RBD volume and mounts its file system. It returns errNeedsReplay if the journal must be replayed first.
 func (s *Server) attachImage(ctx context.Context, st *staging, v *staged) error {
 	c := &st.context
 	if c.Pool == "" || c.Image == "" {
@@ -53,9 +53,9 @@ func (s *Server) attachImage(ctx context.Context, st *staging, v *staged) error 
 	if err != nil {
 		return err
 	}
-	if found && st.fenced { // of no use any more
+	if found && st.fenced { // a fenced attachment is useless
 		if err := s.cfg.Devices.Detach(ctx, dev); err != nil {
-			return fmt.Errorf("take down what was fenced: %w", err)
+			return fmt.Errorf("detach the fenced attachment: %w", err)
 		}
 		found = false
 	}
@@ -83,7 +83,8 @@ func (s *Server) attachImage(ctx context.Context, st *staging, v *staged) error 
 	return nil
 }
 
-// watchersBefore are the image's clients before it is attached: no users, once a single node may have it.
+// watchersBefore returns the image's watchers before it is attached. With a single-node access mode, it first waits until the image has no
+// users.
 func (s *Server) watchersBefore(ctx context.Context, st *staging, found bool) ([]ceph.Watcher, error) {
 	images := st.conn.Images(st.context.Pool, st.context.RadosNamespace)
 	if !found && capability.SingleNode(st.cap.mode) {
@@ -92,26 +93,28 @@ func (s *Server) watchersBefore(ctx context.Context, st *staging, found bool) ([
 	return images.Watchers(ctx, st.context.Image)
 }
 
-// undoAttach detaches after a failed staging, also when the caller is gone.
+// undoAttach detaches after a failed stage call, even if the caller has given up.
 func (s *Server) undoAttach(ctx context.Context, dev attach.Device) error {
 	ctx, cancel := context.WithTimeout(context.WithoutCancel(ctx), 20*time.Second)
 	defer cancel()
 	if err := s.cfg.Devices.Detach(ctx, dev); err != nil {
-		s.cfg.Log.Warn("undo of an attachment is left to the next call", obs.KeyVolume, dev.Volume, obs.KeyDevice, dev.Path, obs.KeyError, err)
+		s.cfg.Log.Warn("cannot detach the volume after a failed stage; the next call will retry", obs.KeyVolume, dev.Volume, obs.KeyDevice,
+			dev.Path, obs.KeyError, err)
 	}
 	return nil
 }
 
-// prepareImage brings an attached image to its staging path.
+// prepareImage formats an attached image if needed, and mounts it on its staging path.
 func (s *Server) prepareImage(ctx context.Context, st *staging, v *staged, info ceph.ImageInfo) error {
 	images := st.conn.Images(st.context.Pool, st.context.RadosNamespace)
-	info.Size = v.Device.Data(info.Size) // of what the file system can have
+	info.Size = v.Device.Data(info.Size) // the size that is available to the file system
 	if st.cap.block {
-		return s.disown(ctx, images, st)
+		return s.markRawDevice(ctx, images, st)
 	}
 	f := formatting{
 		s: s, cluster: st.conn, pool: st.context.Pool, ns: st.context.RadosNamespace, image: st.context.Image,
-		device: v.Device.Path, beneath: v.Device.Beneath, size: info.Size, want: cmp.Or(st.cap.fs, st.context.FsType), options: st.context.MkfsOptions, readOnly: st.cap.readOnly(),
+		device: v.Device.Path, backingDevice: v.Device.Beneath, size: info.Size, want: cmp.Or(st.cap.fs, st.context.FsType),
+		options: st.context.MkfsOptions, readOnly: st.cap.readOnly(),
 	}
 	fs, err := f.ensure(ctx)
 	if err != nil {
@@ -122,7 +125,7 @@ func (s *Server) prepareImage(ctx context.Context, st *staging, v *staged, info 
 	if err != nil {
 		return err
 	}
-	if at != nil && at.Source == v.Device.Path { // the record was lost, the mount was not
+	if at != nil && at.Source == v.Device.Path { // the state was lost, but the mount still exists
 		return nil
 	}
 	if err := s.mounts.Drop(st.target); err != nil {
@@ -131,9 +134,8 @@ func (s *Server) prepareImage(ctx context.Context, st *staging, v *staged, info 
 	return s.mountGrown(ctx, v, st.cap.flags, info.Size)
 }
 
-// disown notes that an image is given out raw: what an unfinished mkfs left may be
-// a person's data from now on.
-func (s *Server) disown(ctx context.Context, images ceph.Images, st *staging) error {
+// markRawDevice records that an image is published as a raw device. The remains of an unfinished mkfs may be user data from now on.
+func (s *Server) markRawDevice(ctx context.Context, images ceph.Images, st *staging) error {
 	if st.cap.readOnly() {
 		return nil
 	}
@@ -147,7 +149,7 @@ func (s *Server) disown(ctx context.Context, images ceph.Images, st *staging) er
 // mountImage mounts the device on the staging path.
 func (s *Server) mountImage(v *staged, flags []string) error {
 	options := slices.Clone(flags)
-	if !v.Device.DiscardFrees() { // the StorageClass may ask for discards, and each would allocate space
+	if !v.Device.DiscardFrees() { // the StorageClass may request discards, and each would allocate space
 		options = append(options, "nodiscard")
 	}
 	if v.FS == "xfs" {
@@ -158,7 +160,7 @@ func (s *Server) mountImage(v *staged, flags []string) error {
 	if v.ReadOnly && errors.Is(err, unix.EROFS) {
 		// The log needs replay and the device cannot be written.
 		if !v.withoutLog {
-			return fmt.Errorf("mount %s: %w", v.Device.Path, errLog)
+			return fmt.Errorf("mount %s: %w", v.Device.Path, errNeedsReplay)
 		}
 		skip := map[string]string{"ext4": "noload", "xfs": "norecovery"}[v.FS]
 		err = s.mounts.Mount(v.Device.Path, v.Staging, v.FS, append(options, skip), true)
@@ -166,10 +168,11 @@ func (s *Server) mountImage(v *staged, flags []string) error {
 	return mountError(v.FS, v.Device.Path, err)
 }
 
-// AwaitFree refuses an image that another client uses (fault.Precondition), after
-// a short patience: patience at most, less when a client of another machine has it.
-// It returns the watchers that may stay.
-func (s *Server) AwaitFree(ctx context.Context, images ceph.Images, image string, patience time.Duration) (watchers []ceph.Watcher, err error) {
+// AwaitFree waits until no other client uses an image. If a client still uses it after the timeout, AwaitFree returns fault.Precondition.
+// The wait is shorter if that client is on another machine. On success it returns the remaining watchers, which are harmless.
+func (s *Server) AwaitFree(
+	ctx context.Context, images ceph.Images, image string, timeout time.Duration,
+) (watchers []ceph.Watcher, err error) {
 	own := ownAddresses()
 	start := time.Now()
 	err = poll.Until(ctx, 500*time.Millisecond, func() (bool, error) {
@@ -177,12 +180,12 @@ func (s *Server) AwaitFree(ctx context.Context, images ceph.Images, image string
 		if watchers = all; err != nil || len(users) == 0 {
 			return err == nil, err
 		}
-		grace := patience
+		grace := timeout
 		var addresses []string
 		for _, w := range users {
 			addresses = append(addresses, w.Address)
 			if !own[hostOf(w.Address)] {
-				grace = min(patience, otherWatcherGrace)
+				grace = min(timeout, otherWatcherGrace)
 			}
 		}
 		if deadline, ok := ctx.Deadline(); ok {
@@ -191,14 +194,16 @@ func (s *Server) AwaitFree(ctx context.Context, images ceph.Images, image string
 		if time.Since(start) < grace {
 			return false, nil
 		}
-		return false, fault.New(fault.Precondition, "image %s is in use by %s, and its access mode allows one node: "+
-			"stop the pod there and wait for it to unmount; if that node is surely dead, fence it with `ceph osd blocklist add ADDRESS`", image, strings.Join(addresses, ", "))
+		return false, fault.New(fault.Precondition,
+			"image %s is in use by %s, and its access mode allows only one node: stop the pod there and wait for it to unmount; "+
+				"if that node is definitely down, fence it with `ceph osd blocklist add ADDRESS`", image, strings.Join(addresses, ", "))
 	})
 	return watchers, err
 }
 
-// usersOf lists the watchers of an image, and of them its users: all but a controller that flattens the image or gives its zeros back,
-// which says so before it opens the image. One that has it open twice does more than that: it may be writing an import.
+// usersOf lists an image's watchers, and the subset that counts as users. A controller that flattens or sparsifies the image does not count
+// as a user. It identifies itself in the image's metadata before opening the image. However, if that controller has the image open twice,
+// it counts as a user, because it may also be importing data.
 func usersOf(ctx context.Context, images ceph.Images, image string) (watchers, users []ceph.Watcher, err error) {
 	watchers, err = images.Watchers(ctx, image)
 	if err != nil || len(watchers) == 0 {

@@ -13,11 +13,10 @@ import (
 	"github.com/holdfast-storage/holdfast/pkg/storage"
 )
 
-// staged is what must be known of a staged volume when no secrets and no volume
-// context are at hand. It holds no keys.
+// staged is the state of a staged volume, for the calls that have no secrets and no volume context. It contains no keys.
 type staged struct {
 	Volume    string               `json:"volume"`
-	Boot      string               `json:"boot"` // of the machine; another one means: nothing of this is attached
+	Boot      string               `json:"boot"` // the machine's boot ID; after a reboot, nothing is attached
 	Cluster   storage.ClusterID    `json:"cluster"`
 	Staging   string               `json:"staging"`
 	Block     bool                 `json:"block,omitempty"`
@@ -28,7 +27,7 @@ type staged struct {
 	Mount     *attach.Mount        `json:"mount,omitempty"`  // CephFS
 	Published map[string]published `json:"published,omitempty"`
 
-	withoutLog bool // mount it without the file system's log where that is not written out
+	withoutLog bool // mount without replaying the journal
 }
 
 // published is a target path of a staged volume.
@@ -36,7 +35,7 @@ type published struct {
 	Mode     string `json:"mode"`
 	ReadOnly bool   `json:"readOnly,omitempty"`
 	Block    bool   `json:"block,omitempty"`
-	// Kept: the directory or file was there before the volume, and stays.
+	// Kept is set if the directory or file existed before the volume was published. Unpublishing does not remove such a path.
 	Kept bool `json:"kept,omitempty"`
 }
 
@@ -51,15 +50,15 @@ func (v *staged) mounter() string {
 	return ""
 }
 
-// store keeps one file a staged volume.
+// store keeps one state file for each staged volume.
 type store struct{ dir string }
 
 func (s *store) path(volume string) string {
 	return filepath.Join(s.dir, attach.ID(volume)+".json")
 }
 
-// load returns nil for a volume that is not there. A file that cannot be read as JSON
-// counts as not there: it is what a crash of the machine left, and nothing is attached.
+// load returns nil for a volume that is not staged. A file with invalid JSON counts as missing: only a crash of the machine causes that,
+// and nothing is attached then.
 func (s *store) load(volume string) (*staged, error) {
 	data, err := os.ReadFile(s.path(volume))
 	if errors.Is(err, fs.ErrNotExist) {
@@ -78,7 +77,7 @@ func (s *store) load(volume string) (*staged, error) {
 	return &v, nil
 }
 
-// save replaces the file such that after a power cut it is the old or the new one.
+// save replaces the file atomically, even across a power failure.
 func (s *store) save(v *staged) error {
 	data, err := json.MarshalIndent(v, "", "  ")
 	if err != nil {

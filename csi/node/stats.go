@@ -9,16 +9,18 @@ import (
 
 	"github.com/container-storage-interface/spec/lib/go/csi"
 	"golang.org/x/sys/unix"
+	"google.golang.org/grpc"
+	"google.golang.org/grpc/metadata"
 
 	"github.com/holdfast-storage/holdfast/csi/attach"
 	"github.com/holdfast-storage/holdfast/pkg/fault"
+	"github.com/holdfast-storage/holdfast/pkg/rpc/volumeapi"
 )
 
-// answerTimeout bounds a look at a file system whose server may be dead.
-const answerTimeout = 5 * time.Second
+// statfsTimeout bounds a statfs call on a file system whose server may be dead.
+const statfsTimeout = 5 * time.Second
 
-// NodeGetVolumeStats tells how full the volume is and whether it is well. A volume
-// that does not answer is abnormal, not an error.
+// NodeGetVolumeStats reports the volume's usage and condition. An unresponsive volume is abnormal, not an error.
 func (s *Server) NodeGetVolumeStats(ctx context.Context, req *csi.NodeGetVolumeStatsRequest) (*csi.NodeGetVolumeStatsResponse, error) {
 	if req.GetVolumeId() == "" {
 		return nil, fault.New(fault.Invalid, "volume_id is missing")
@@ -30,19 +32,22 @@ func (s *Server) NodeGetVolumeStats(ctx context.Context, req *csi.NodeGetVolumeS
 		return nil, err
 	}
 	path := resolvePath(req.GetVolumePath())
-	v, err := s.at(req.GetVolumeId(), path)
+	v, err := s.volumeAt(req.GetVolumeId(), path)
 	if err != nil {
 		return nil, err
 	}
 	if since := s.fencedSince(ctx, v.Volume); since != nil {
-		return abnormal(fmt.Errorf("this node was fenced at %s, because the volume was taken from it while it still had it: "+
-			"nothing is written any more; end the pod here", since.Format(time.RFC3339))), nil
+		return abnormal(fmt.Errorf("this node was fenced at %s, because the volume was unpublished while it was still attached: "+
+			"writes are blocked; delete the pod on this node", since.Format(time.RFC3339))), nil
 	}
-	if trouble := s.trouble(ctx, v); trouble != nil {
-		return abnormal(trouble), nil
+	if problem := s.checkStaged(ctx, v); problem != nil {
+		if errors.Is(problem, attach.ErrLost) {
+			_ = grpc.SetTrailer(ctx, metadata.Pairs(volumeapi.TrailerLost, "true")) // fails only outside of a gRPC call
+		}
+		return abnormal(problem), nil
 	}
-	if path != v.Staging && !s.shown(v, path, false) { // else these would be the host's own disk's numbers
-		return abnormal(fmt.Errorf("the volume is not mounted at %s any more: restart the pod", path)), nil
+	if path != v.Staging && !s.isMountedAt(v, path, false) { // otherwise statfs would describe the host's own disk
+		return abnormal(fmt.Errorf("the volume is no longer mounted at %s: restart the pod", path)), nil
 	}
 	if v.Block {
 		size, err := attach.DeviceSize(v.Device.Path)
@@ -53,7 +58,7 @@ func (s *Server) NodeGetVolumeStats(ctx context.Context, req *csi.NodeGetVolumeS
 	}
 	st, err := s.statfs(ctx, path)
 	if err != nil {
-		return abnormal(fmt.Errorf("%s does not answer: %w", path, err)), nil
+		return abnormal(fmt.Errorf("%s does not respond: %w", path, err)), nil
 	}
 	block := st.Frsize
 	usage := []*csi.VolumeUsage{
@@ -65,22 +70,23 @@ func (s *Server) NodeGetVolumeStats(ctx context.Context, req *csi.NodeGetVolumeS
 	}
 	if st.Flags&unix.ST_RDONLY != 0 && !v.ReadOnly && !v.Published[path].ReadOnly {
 		return &csi.NodeGetVolumeStatsResponse{Usage: usage, VolumeCondition: &csi.VolumeCondition{
-			Abnormal: true, Message: "the file system has turned read-only after an error: see dmesg on the node, then restart the pod (it is checked when staged)",
+			Abnormal: true, Message: "the file system became read-only after an error: see dmesg on the node, then restart the pod (the file " +
+				"system is checked when it is staged)",
 		}}, nil
 	}
 	return normal(usage...), nil
 }
 
 func normal(usage ...*csi.VolumeUsage) *csi.NodeGetVolumeStatsResponse {
-	return &csi.NodeGetVolumeStatsResponse{Usage: usage, VolumeCondition: &csi.VolumeCondition{Message: "the volume is well"}}
+	return &csi.NodeGetVolumeStatsResponse{Usage: usage, VolumeCondition: &csi.VolumeCondition{Message: "the volume is healthy"}}
 }
 
 func abnormal(err error) *csi.NodeGetVolumeStatsResponse {
 	return &csi.NodeGetVolumeStatsResponse{VolumeCondition: &csi.VolumeCondition{Abnormal: true, Message: err.Error()}}
 }
 
-// at returns the volume that is staged or published at path: fault.NotFound otherwise.
-func (s *Server) at(volume, path string) (*staged, error) {
+// volumeAt returns the volume that is staged or published at path, or fault.NotFound.
+func (s *Server) volumeAt(volume, path string) (*staged, error) {
 	v, err := s.current(volume)
 	if err != nil {
 		return nil, err
@@ -96,34 +102,33 @@ func (s *Server) at(volume, path string) (*staged, error) {
 	return nil, fault.New(fault.NotFound, "volume %s is neither staged nor published at %s on this node", volume, path)
 }
 
-// answers reports whether the file system that is mounted on path answers. A ceph-fuse
-// that was cut off from the cluster no longer knows its own root.
-func (s *Server) answers(ctx context.Context, path string) error {
+// checkResponds returns an error unless the file system on path responds. A blocklisted ceph-fuse reports that its root does not exist.
+func (s *Server) checkResponds(ctx context.Context, path string) error {
 	_, err := s.statfs(ctx, path)
 	if errors.Is(err, os.ErrNotExist) {
-		return attach.Lost("the file system at %s has lost its root: %v", path, err)
+		return attach.Lost("the root directory of the file system at %s is no longer accessible: %v", path, err)
 	}
 	return err
 }
 
-// probe is a question to a file system, shared by all who ask at the same time.
+// probe is one statfs call, shared by all concurrent callers.
 type probe struct {
-	asked time.Time
-	done  chan struct{} // closed when st and err are there
-	st    unix.Statfs_t
-	err   error
+	startedAt time.Time
+	done      chan struct{} // closed when st and err are set
+	st        unix.Statfs_t
+	err       error
 }
 
-// statfs asks a file system that may never answer. The question then hangs in the
-// kernel; there is one for each path at most, and who comes later is told at once.
+// statfs queries a file system that may never respond, in which case the call hangs in the kernel. There is at most one such call for each
+// path, and later callers share its deadline.
 func (s *Server) statfs(ctx context.Context, path string) (unix.Statfs_t, error) {
-	p := &probe{asked: time.Now(), done: make(chan struct{})}
-	if other, asked := s.probes.LoadOrStore(path, p); asked {
+	p := &probe{startedAt: time.Now(), done: make(chan struct{})}
+	if other, requested := s.probes.LoadOrStore(path, p); requested {
 		p = other.(*probe) //nolint:forcetypeassert // nothing else is stored
 	} else {
-		go p.ask(path, func() { s.probes.Delete(path) })
+		go p.runStatfs(path, func() { s.probes.Delete(path) })
 	}
-	timeout := time.NewTimer(answerTimeout - time.Since(p.asked))
+	timeout := time.NewTimer(statfsTimeout - time.Since(p.startedAt))
 	defer timeout.Stop()
 	select {
 	case <-p.done:
@@ -135,15 +140,16 @@ func (s *Server) statfs(ctx context.Context, path string) (unix.Statfs_t, error)
 		}
 		return p.st, nil
 	case <-timeout.C:
-		return unix.Statfs_t{}, fault.New(fault.Unavailable, "the file system at %s has not answered for %s", path, time.Since(p.asked).Round(time.Second))
+		return unix.Statfs_t{}, fault.New(fault.Unavailable, "the file system at %s has not responded for %s",
+			path, time.Since(p.startedAt).Round(time.Second))
 	case <-ctx.Done():
 		return unix.Statfs_t{}, ctx.Err()
 	}
 }
 
-// ask ends with the kernel's answer, whenever that comes.
-func (p *probe) ask(path string, forget func()) {
-	p.st, p.err = look(path)
+// runStatfs blocks until the kernel returns.
+func (p *probe) runStatfs(path string, forget func()) {
+	p.st, p.err = statfsAndRoot(path)
 	forget()
 	close(p.done)
 }

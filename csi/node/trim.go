@@ -20,14 +20,12 @@ import (
 	"github.com/holdfast-storage/holdfast/pkg/storage"
 )
 
-// trimStride is how much of a file system is trimmed at a time. Between two strides whoever wants to
-// unstage, expand or publish the volume gets his turn.
+// trimStride is how much of a file system is trimmed at a time. Other calls for the volume can run between two strides.
 const trimStride = 16 * storage.GiB
 
-// Trim has the file system of a staged volume give back what it does not use, and returns how much
-// that was, as the kernel reports it: newer kernels report for xfs all that they looked through.
-// fault.NotFound: the volume is not staged here, or is unstaged meanwhile. fault.Unsupported: the volume
-// has no file system of its own, or a trim frees nothing (see attach.Device.DiscardFrees).
+// Trim discards the unused blocks of a staged volume's file system, and returns the amount that the kernel reports. For xfs, newer kernels
+// report the whole range that they scanned. The error is fault.NotFound if the volume is not staged here, or is unstaged meanwhile. It is
+// fault.Unsupported if the volume has no file system of its own, or if a trim would free nothing (see attach.Device.DiscardFrees).
 func (s *Server) Trim(ctx context.Context, volume string) (storage.Bytes, error) {
 	var total storage.Bytes
 	for start := storage.Bytes(0); ; start += trimStride {
@@ -56,41 +54,45 @@ func (s *Server) trimStride(ctx context.Context, volume string, start storage.By
 	case v.Device == nil:
 		return 0, 0, fault.New(fault.Unsupported, "CephFS frees the space of files as they are deleted: there is nothing to trim")
 	case v.Block:
-		return 0, 0, fault.New(fault.Unsupported, "volume %s is a raw block device: who writes to it knows what can be discarded (blkdiscard)", volume)
+		return 0, 0, fault.New(fault.Unsupported,
+			"volume %s is a raw block device: only the application that uses it can tell which blocks are safe to discard (blkdiscard)", volume)
 	case !v.Device.DiscardFrees():
-		return 0, 0, fault.New(fault.Unsupported, "volume %s is encrypted, and librbd encrypts it on this node (mounter %s): librbd writes encrypted zeros where a file system discards "+
-			"blocks, so a trim would allocate the whole volume instead of freeing space. Nothing was changed. "+
-			"Trim the volume on a node whose kernel has rbd and dm-crypt, or copy its files to a new volume", volume, v.Device.Mounter)
+		return 0, 0, fault.New(fault.Unsupported,
+			"volume %s is encrypted by librbd on this node (mounter %s). librbd writes encrypted zeros for discarded blocks, so a trim would "+
+				"allocate the whole volume instead of freeing space. Nothing was changed. Trim the volume on a node whose kernel has rbd and "+
+				"dm-crypt, or copy its files to a new volume", volume, v.Device.Mounter)
 	case v.ReadOnly:
 		return 0, 0, fault.New(fault.Precondition, "volume %s is mounted read-only", volume)
 	}
-	if err := s.trouble(ctx, v); err != nil {
+	if err := s.checkStaged(ctx, v); err != nil {
 		return 0, 0, err
 	}
-	if err := s.room(ctx, v); err != nil {
+	if err := s.checkPoolSpace(ctx, v); err != nil {
 		return 0, 0, err
 	}
 	var st unix.Statfs_t
 	if err := unix.Statfs(v.Staging, &st); err != nil {
-		return 0, 0, fmt.Errorf("look at the file system at %s: %w", v.Staging, err)
+		return 0, 0, fmt.Errorf("check the file system at %s: %w", v.Staging, err)
 	}
 	trimmed, err = fitrim(v.Staging, start, trimStride)
 	return trimmed, storage.Bytes(int64(st.Blocks) * st.Bsize), err
 }
 
-// room is fault.Exhausted for a volume in a full pool: there a trim would wait for room, and everybody else for the trim. If the
-// cluster does not say in time, the trim is tried.
-func (s *Server) room(ctx context.Context, v *staged) error {
-	ctx, cancel := context.WithTimeout(ctx, noteLimit)
+// checkPoolSpace returns fault.Exhausted for a volume in a full pool, where a trim would block and hold the volume's lock. If the cluster
+// does not respond in time, the trim is attempted.
+func (s *Server) checkPoolSpace(ctx context.Context, v *staged) error {
+	ctx, cancel := context.WithTimeout(ctx, noteTimeout)
 	defer cancel()
-	cluster, err := s.reach(ctx, v.Cluster)
+	cluster, err := s.connectNoSecrets(ctx, v.Cluster)
 	if err != nil {
 		return nil
 	}
 	pools, _ := cluster.Pools(ctx)
 	for _, p := range pools {
 		if p.Name == v.Device.Pool && p.Full {
-			return fault.New(fault.Exhausted, "pool %s is full, and a trim must write before it frees space: `holdfast volume reclaim NAME --full` makes room for that", p.Name)
+			return fault.New(fault.Exhausted,
+				"pool %s is full, and a trim has to write data before it can free space: run `holdfast volume reclaim NAME --full` to allow "+
+					"those writes", p.Name)
 		}
 	}
 	return nil
@@ -99,8 +101,7 @@ func (s *Server) room(ctx context.Context, v *staged) error {
 // ioctlFITRIM is FITRIM, _IOWR('X', 121, struct fstrim_range) (linux/fs.h).
 const ioctlFITRIM = 0xc0185879
 
-// fitrim trims a part of the file system mounted at path: the kernel answers in len how much was
-// trimmed.
+// fitrim trims a range of the file system at path. The kernel returns the trimmed amount in the length field.
 func fitrim(path string, start, length storage.Bytes) (storage.Bytes, error) {
 	dir, err := os.Open(path)
 	if err != nil {
@@ -112,29 +113,28 @@ func fitrim(path string, start, length storage.Bytes) (storage.Bytes, error) {
 	switch errno {
 	case 0:
 		return storage.Bytes(part.length), nil
-	case unix.EINVAL: // the stride begins beyond the last block: file systems count less than statfs
+	case unix.EINVAL: // the stride starts beyond the file system's last block
 		return 0, nil
 	case unix.EOPNOTSUPP, unix.ENOTTY:
-		return 0, fault.New(fault.Unsupported, "the device below %s takes no discards", path)
+		return 0, fault.New(fault.Unsupported, "the device mounted at %s does not support discards", path)
 	default:
 		return 0, fmt.Errorf("trim %s: %w", path, errno)
 	}
 }
 
-// trimLook is how often the schedule is looked at; trimRecords is where it is kept.
+// trimCheckInterval is how often the schedule is checked. trimRecords is the file that stores it.
 const (
-	trimLook    = 10 * time.Minute
-	trimRecords = "trimmed.json"
+	trimCheckInterval = 10 * time.Minute
+	trimRecords       = "trimmed.json"
 )
 
-// TrimEvery trims the volumes staged on this node every so often until ctx ends, one after the
-// other. When each was trimmed is kept in the state directory, so that a restart neither forgets
-// nor repeats it. A volume that is new waits for a random part of the period.
+// TrimEvery periodically trims the volumes that are staged on this node, one at a time, until ctx is done. The schedule is stored in the
+// state directory, so that a restart neither skips nor repeats a trim. A new volume is first trimmed at a random time within the period.
 func (s *Server) TrimEvery(ctx context.Context, every time.Duration) error {
 	if every <= 0 || s.cfg.Driver != storage.RBD {
 		return nil
 	}
-	ticker := time.NewTicker(min(trimLook, max(every/10, time.Second)))
+	ticker := time.NewTicker(min(trimCheckInterval, max(every/10, time.Second)))
 	defer ticker.Stop()
 	for {
 		select {
@@ -146,17 +146,17 @@ func (s *Server) TrimEvery(ctx context.Context, every time.Duration) error {
 	}
 }
 
-// TrimDue trims what was last trimmed longer than every before now.
+// TrimDue trims the volumes that have not been trimmed within the given period.
 func (s *Server) TrimDue(ctx context.Context, now time.Time, every time.Duration) {
 	volumes, err := s.state.volumes()
 	if err != nil {
-		s.cfg.Log.Warn("volumes to be trimmed cannot be listed", obs.KeyError, err)
+		s.cfg.Log.Warn("cannot list the volumes to trim", obs.KeyError, err)
 		return
 	}
 	path := filepath.Join(s.cfg.StateDir, trimRecords)
 	last := map[string]time.Time{}
 	if data, err := os.ReadFile(path); err == nil {
-		_ = json.Unmarshal(data, &last) // else all of them are new
+		_ = json.Unmarshal(data, &last) // on an error, all volumes count as new
 	}
 	kept := map[string]time.Time{}
 	for _, volume := range volumes {
@@ -181,15 +181,15 @@ func (s *Server) TrimDue(ctx context.Context, now time.Time, every time.Duration
 		err = durable.WriteFile(path, data, 0o600)
 	}
 	if err != nil {
-		s.cfg.Log.Warn("when volumes were trimmed cannot be kept", obs.KeyError, err)
+		s.cfg.Log.Warn("cannot store the time of the last trim", obs.KeyError, err)
 	}
 }
 
-// volumes lists the ids of what is staged.
+// volumes lists the IDs of the staged volumes.
 func (s *store) volumes() ([]string, error) {
 	entries, err := os.ReadDir(s.dir)
 	if err != nil {
-		return nil, fmt.Errorf("list the state of volumes: %w", err)
+		return nil, fmt.Errorf("list the volume state files: %w", err)
 	}
 	var list []string
 	for _, e := range entries {

@@ -41,7 +41,7 @@ func (s *Server) unstage(ctx context.Context, volume string, handle volumeid.Han
 		return err
 	}
 	if v != nil && v.Staging != target {
-		// Staged elsewhere: this path alone is cleared.
+		// The volume is staged elsewhere, so only this path is unmounted.
 		return unmountOne(s.mounts, target)
 	}
 	if v != nil {
@@ -62,7 +62,7 @@ func (s *Server) unstage(ctx context.Context, volume string, handle volumeid.Han
 	return s.state.remove(volume)
 }
 
-// stillPublished returns a target path that is still mounted, "" without one.
+// stillPublished returns a target path that is still mounted, or "" if there is none.
 func (s *Server) stillPublished(v *staged) string {
 	var paths []string
 	for path := range v.Published {
@@ -77,8 +77,7 @@ func (s *Server) stillPublished(v *staged) string {
 	return ""
 }
 
-// detach ends what stands behind the staging path. Without a record (the state is lost,
-// or the machine was rebooted) it is looked for.
+// detach removes the attachment behind the staging path. If the state was lost or the machine rebooted, it searches for the attachment.
 func (s *Server) detach(ctx context.Context, volume string, handle volumeid.Handle, v *staged) error {
 	if s.cfg.Driver == storage.CephFS {
 		mounter := ""
@@ -86,7 +85,7 @@ func (s *Server) detach(ctx context.Context, volume string, handle volumeid.Hand
 			mounter = v.mounter()
 		}
 		if mounter == attach.UserFS && s.fencedSince(ctx, volume) != nil {
-			return s.cfg.Directories.Discard(ctx, volume) // it can write back nothing, and waits for that
+			return s.cfg.Directories.Discard(ctx, volume) // a fenced ceph-fuse would wait forever to flush
 		}
 		return s.cfg.Directories.Release(ctx, volume, mounter)
 	}
@@ -95,7 +94,7 @@ func (s *Server) detach(ctx context.Context, volume string, handle volumeid.Hand
 	}
 	image := volumeid.BackendName(handle.Incarnation)
 	if uuid := handle.Foreign.UUID; uuid != "" {
-		image = "csi-vol-" + uuid // unless its StorageClass said otherwise, which nobody says here
+		image = "csi-vol-" + uuid // assumes the default prefix, because the StorageClass is unknown
 	}
 	dev, found, err := s.cfg.Devices.Guess(ctx, volume, image)
 	if err != nil || !found {

@@ -1,6 +1,5 @@
-// Package nodelabels reads labels of the Kubernetes Node that a node service runs on: one GET of
-// one object, with the pod's service account. It imports no client library and watches nothing: what a
-// node says of its topology holds for as long as it is registered.
+// Package nodelabels reads the labels of the Kubernetes Node on which a node service runs. It sends a single GET request with the pod's
+// service account. It needs no client library and no watch, because a node's topology is fixed for as long as the plugin is registered.
 package nodelabels
 
 import (
@@ -18,34 +17,36 @@ import (
 	"strings"
 	"time"
 
+	"github.com/holdfast-storage/holdfast/pkg/command"
 	"github.com/holdfast-storage/holdfast/pkg/fault"
 )
 
-// API is how the API server is reached.
+// API is the address and the credentials of the API server.
 type API struct {
 	Host string // host:port
 	Dir  string // holds token and ca.crt
 }
 
-// InCluster is the API server that Kubernetes tells each pod of.
+// InCluster returns the API server from a pod's environment.
 func InCluster() (API, error) {
 	host, port := os.Getenv("KUBERNETES_SERVICE_HOST"), os.Getenv("KUBERNETES_SERVICE_PORT")
 	if host == "" || port == "" {
-		return API{}, fault.New(fault.Precondition, "not in a pod (no KUBERNETES_SERVICE_HOST): give the topology by --topology key=value")
+		return API{}, fault.New(fault.Precondition,
+			"not running in a pod (KUBERNETES_SERVICE_HOST is not set): specify the topology with --topology key=value")
 	}
 	return API{Host: net.JoinHostPort(host, port), Dir: "/var/run/secrets/kubernetes.io/serviceaccount"}, nil
 }
 
-// limit bounds the call, and what is read of its answer.
+// limit bounds the request's time, and readLimit the response's size.
 const (
-	limit     = 10 * time.Second
-	readLimit = 4 << 20
+	requestTimeout = 10 * time.Second
+	readLimit      = 4 << 20
 )
 
-// Read returns the labels named by keys: fault.Precondition when the node lacks one, since all nodes
-// must tell the same keys, and fault.Denied without the right to get nodes.
+// Read returns the node's labels with the given keys. The error is fault.Precondition if a label is missing, because all nodes must report
+// the same keys. It is fault.Denied without permission to get nodes.
 func (a API) Read(ctx context.Context, node string, keys []string) (map[string]string, error) {
-	ctx, cancel := context.WithTimeout(ctx, limit)
+	ctx, cancel := context.WithTimeout(ctx, requestTimeout)
 	defer cancel()
 	token, err := os.ReadFile(filepath.Join(a.Dir, "token"))
 	if err != nil {
@@ -57,7 +58,7 @@ func (a API) Read(ctx context.Context, node string, keys []string) (map[string]s
 	}
 	roots := x509.NewCertPool()
 	if !roots.AppendCertsFromPEM(authority) {
-		return nil, fault.New(fault.Invalid, "%s holds no certificate", filepath.Join(a.Dir, "ca.crt"))
+		return nil, fault.New(fault.Invalid, "%s contains no certificate", filepath.Join(a.Dir, "ca.crt"))
 	}
 	address := url.URL{Scheme: "https", Host: a.Host, Path: "/api/v1/nodes/" + node}
 	request, err := http.NewRequestWithContext(ctx, http.MethodGet, address.String(), nil)
@@ -65,22 +66,25 @@ func (a API) Read(ctx context.Context, node string, keys []string) (map[string]s
 		return nil, fmt.Errorf("read node %s: %w", node, err)
 	}
 	request.Header.Set("Authorization", "Bearer "+strings.TrimSpace(string(token)))
-	client := &http.Client{Transport: &http.Transport{TLSClientConfig: &tls.Config{RootCAs: roots, MinVersion: tls.VersionTLS12}, DisableKeepAlives: true}}
-	answer, err := client.Do(request)
+	client := &http.Client{
+		Transport: &http.Transport{TLSClientConfig: &tls.Config{RootCAs: roots, MinVersion: tls.VersionTLS12}, DisableKeepAlives: true},
+	}
+	response, err := client.Do(request)
 	if err != nil {
 		return nil, fault.As(fault.Unavailable, fmt.Errorf("read node %s: %w", node, err))
 	}
-	defer answer.Body.Close()
-	switch answer.StatusCode {
+	defer response.Body.Close()
+	switch response.StatusCode {
 	case http.StatusOK:
 	case http.StatusUnauthorized, http.StatusForbidden:
-		return nil, fault.New(fault.Denied, "read node %s: the service account may not get nodes (see docs/kubernetes.md, Topology): %s", node, answer.Status)
+		return nil, fault.New(fault.Denied,
+			"read node %s: the service account is not allowed to get nodes (see docs/kubernetes.md, Topology): %s", node, response.Status)
 	case http.StatusNotFound:
-		return nil, fault.New(fault.NotFound, "node %s is not in Kubernetes: --node-id must be its name there", node)
+		return nil, fault.New(fault.NotFound, "node %s does not exist in Kubernetes: --node-id must be the name of the Kubernetes Node", node)
 	default:
-		return nil, fault.New(fault.Unavailable, "read node %s: the API server says %s", node, answer.Status)
+		return nil, fault.New(fault.Unavailable, "read node %s: the API server returned %s", node, response.Status)
 	}
-	return pick(io.LimitReader(answer.Body, readLimit), node, keys)
+	return pick(io.LimitReader(response.Body, readLimit), node, keys)
 }
 
 func pick(body io.Reader, node string, keys []string) (map[string]string, error) {
@@ -96,7 +100,9 @@ func pick(body io.Reader, node string, keys []string) (map[string]string, error)
 	for _, key := range keys {
 		value, ok := object.Metadata.Labels[key]
 		if !ok || value == "" {
-			return nil, fault.New(fault.Precondition, "node %s has no label %q: `kubectl label node %s %s=...`, or leave it out of --topology-labels", node, key, node, key)
+			return nil, fault.New(fault.Precondition,
+				"node %s has no label %q: add it with `kubectl label node %s %s=...`, or remove it from --topology-labels",
+				node, key, command.Quote(node), command.Quote(key))
 		}
 		labels[key] = value
 	}

@@ -38,7 +38,8 @@ func TestLabelsOfTheOwnNodeAreRead(t *testing.T) {
 	if got, err := api.Read(t.Context(), "node-a", zone); err != nil || len(got) != 1 || got[zone[0]] != "a" {
 		t.Errorf("read %v, %v", got, err)
 	}
-	if _, err := api.Read(t.Context(), "node-a", []string{"rack"}); !errors.Is(err, fault.Precondition) || !strings.Contains(err.Error(), "rack") {
+	if _, err := api.Read(t.Context(), "node-a", []string{"rack"}); !errors.Is(err, fault.Precondition) ||
+		!strings.Contains(err.Error(), "rack") {
 		t.Errorf("a label that is not there: %v", err)
 	}
 	if _, err := api.Read(t.Context(), "node-b", zone); !errors.Is(err, fault.NotFound) {

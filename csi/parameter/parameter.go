@@ -1,5 +1,5 @@
-// Package parameter validates StorageClass parameters: what each is called, what its
-// value may be, and a message that names parameter, value and what is allowed. Pure.
+// Package parameter validates the names and values of StorageClass parameters. Its errors name the parameter, its value and the allowed
+// values. It does no I/O.
 package parameter
 
 import (
@@ -10,7 +10,7 @@ import (
 	"github.com/holdfast-storage/holdfast/pkg/fault"
 )
 
-// Rule validates one parameter's value. Want says what is allowed, for people.
+// Rule validates one parameter's value. Want describes the allowed values, for messages.
 type Rule struct {
 	Want string
 	OK   func(value string) bool
@@ -29,13 +29,12 @@ func OneOf(values ...string) Rule {
 	return Rule{Want: "one of " + strings.Join(values, ", "), OK: func(v string) bool { return slices.Contains(values, v) }}
 }
 
-// Check reports the first parameter (in the order of names) that is unknown or has a
-// value that is not allowed, as fault.Invalid.
+// Check returns fault.Invalid for the first parameter, in name order, that is unknown or has an invalid value.
 func (r Rules) Check(parameters map[string]string) error {
 	for _, name := range slices.Sorted(maps.Keys(parameters)) {
 		rule, known := r[name]
 		if !known {
-			return fault.New(fault.Invalid, "parameter %q is not known; known are %s", name, strings.Join(slices.Sorted(maps.Keys(r)), ", "))
+			return fault.New(fault.Invalid, "unknown parameter %q; supported parameters: %s", name, strings.Join(slices.Sorted(maps.Keys(r)), ", "))
 		}
 		if !rule.OK(parameters[name]) {
 			return Refuse(name, parameters[name], rule.Want)
@@ -44,7 +43,7 @@ func (r Rules) Check(parameters map[string]string) error {
 	return nil
 }
 
-// Refuse is the error for a value that is not allowed.
+// Refuse returns the error for a value that is not allowed.
 func Refuse(name, value, want string) error {
 	return fault.New(fault.Invalid, "parameter %q: value %q: want %s", name, value, want)
 }

@@ -1,6 +1,5 @@
-// Package rbd keeps CSI volumes as RBD images named "hf-<incarnation>". It imports
-// ceph's contract and the records; it decides nothing about names or order of work,
-// which are the controller's.
+// Package rbd stores CSI volumes as RBD images named "hf-<incarnation>". It imports package ceph and the records. The controller decides
+// the names and the order of operations.
 package rbd
 
 import (
@@ -19,12 +18,12 @@ import (
 	"github.com/holdfast-storage/holdfast/pkg/storage"
 )
 
-// granule is what an image's size is a multiple of.
+// granule is the unit of image sizes.
 const granule = storage.MiB
 
 // Backend satisfies controller.Backend for RBD. It has no state.
 type Backend struct {
-	Runner command.Runner // for cryptsetup, which makes the headers of encrypted volumes
+	Runner command.Runner // for cryptsetup, which creates the headers of encrypted volumes
 }
 
 // Driver names the driver.
@@ -35,11 +34,10 @@ func (b *Backend) Round(size storage.Bytes) storage.Bytes {
 	return (size + granule - 1) / granule * granule
 }
 
-// errNoPool says that the volume's pool was deleted, and the volume with it.
+// errNoPool reports that the volume's pool was deleted, and the volume with it.
 var errNoPool = fault.New(fault.NotFound, "the volume's pool was deleted")
 
-// poolOf returns the name of the volume's pool, which is found by its id: it may have
-// been renamed.
+// poolOf returns the current name of the volume's pool. It looks the pool up by ID, because the pool may have been renamed.
 func poolOf(ctx context.Context, site clustermap.Site, r *record.Record) (string, error) {
 	pools, err := site.Cluster.Pools(ctx)
 	if err != nil {
@@ -53,7 +51,7 @@ func poolOf(ctx context.Context, site clustermap.Site, r *record.Record) (string
 	return "", errNoPool
 }
 
-// images returns the images among which the record's is.
+// images returns the images of the record's pool and namespace.
 func images(ctx context.Context, site clustermap.Site, r *record.Record) (ceph.Images, error) {
 	pool, err := poolOf(ctx, site, r)
 	if err != nil {
@@ -90,8 +88,8 @@ func (b *Backend) Plan(ctx context.Context, site clustermap.Site, r *record.Reco
 	if err := planEncryption(ctx, site, r); err != nil {
 		return err
 	}
-	// Encrypted clones are not flattened: a node's librbd that has one open would be asked to do it,
-	// and 16.2 mistakes the end of the parent's data.
+	// Encrypted clones are not flattened. The flatten request would be forwarded to librbd on a node that has the image open, and librbd
+	// 16.2 miscalculates where the parent's data ends.
 	r.Flatten = r.Depth >= softDepth && r.Encryption == nil
 	if r.Encryption != nil {
 		described.Encrypted = "true"
@@ -100,7 +98,7 @@ func (b *Backend) Plan(ctx context.Context, site clustermap.Site, r *record.Reco
 	return nil
 }
 
-// pick finds a pool by name; the error names the pools there are.
+// pick finds a pool by name. Its error lists the existing pools.
 func pick(pools []ceph.PoolInfo, parameter, name string) (ceph.PoolInfo, error) {
 	var names []string
 	for _, p := range pools {
@@ -109,10 +107,11 @@ func pick(pools []ceph.PoolInfo, parameter, name string) (ceph.PoolInfo, error) 
 		}
 		names = append(names, p.Name)
 	}
-	return ceph.PoolInfo{}, fault.New(fault.Invalid, "parameter %q: pool %q does not exist; there are %s", parameter, name, strings.Join(names, ", "))
+	return ceph.PoolInfo{}, fault.New(fault.Invalid, "parameter %q: pool %q does not exist; available pools: %s",
+		parameter, name, strings.Join(names, ", "))
 }
 
-// Expand grows the image; the node then grows what is on it.
+// Expand grows the image. The node then grows the file system.
 func (b *Backend) Expand(ctx context.Context, site clustermap.Site, r *record.Record, size storage.Bytes) (bool, error) {
 	pool, err := poolOf(ctx, site, r)
 	if err != nil {
@@ -121,20 +120,20 @@ func (b *Backend) Expand(ctx context.Context, site clustermap.Site, r *record.Re
 	namespace := r.Context["radosNamespace"]
 	images := site.Cluster.Images(pool, namespace)
 	if size > r.Size {
-		if err := roomFor(ctx, site, r); err != nil {
+		if err := checkPoolSpace(ctx, site, r); err != nil {
 			return false, err
 		}
 	}
 	work := func(ctx context.Context) error { return grow(ctx, images, r, imageSize(r, size)) }
-	if len(r.Published) == 0 { // no node has it, nor gets it while its record is held
+	if len(r.Published) == 0 { // no node uses the volume, and none can while its record is leased
 		return true, work(ctx)
 	}
-	// A node whose attacher sets the size does so under the same lease.
+	// A node whose attacher resizes the image takes the same lease.
 	return true, ceph.HoldImage(ctx, site.Cluster.Objects(pool, namespace), r.BackendName(), "controller", work)
 }
 
-// roomFor fails with fault.Exhausted if a pool of the volume is full.
-func roomFor(ctx context.Context, site clustermap.Site, r *record.Record) error {
+// checkPoolSpace fails with fault.Exhausted if a pool of the volume is full.
+func checkPoolSpace(ctx context.Context, site clustermap.Site, r *record.Record) error {
 	pools, err := site.Cluster.Pools(ctx)
 	if err != nil {
 		return err
@@ -147,26 +146,28 @@ func roomFor(ctx context.Context, site clustermap.Site, r *record.Record) error 
 	return nil
 }
 
-// Present lists the images of each pool and namespace once.
+// Present checks whether the records' objects exist. It lists the images of each pool and namespace only once.
 func (b *Backend) Present(ctx context.Context, site clustermap.Site, records []*record.Record) []error {
 	type place struct {
 		pool      int64
 		namespace string
 	}
 	places := record.Places[place]{}
-	there := make([]error, len(records))
+	existing := make([]error, len(records))
 	for i, r := range records {
 		if r.Kind == record.KindSnapshot {
-			there[i] = record.Presence(snapshotPresent(ctx, site, r))
+			existing[i] = record.Presence(snapshotPresent(ctx, site, r))
 			continue
 		}
-		there[i] = places.Presence(place{r.PoolID, r.Context["radosNamespace"]}, r.BackendName(), func() ([]string, error) { return imagesBeside(ctx, site, r) })
+		existing[i] = places.Presence(place{r.PoolID, r.Context["radosNamespace"]}, r.BackendName(), func() ([]string, error) {
+			return imagesInPool(ctx, site, r)
+		})
 	}
-	return there
+	return existing
 }
 
-// imagesBeside returns the names of the images among which the record's is to be; none if its pool is gone.
-func imagesBeside(ctx context.Context, site clustermap.Site, r *record.Record) ([]string, error) {
+// imagesInPool returns the images of the record's pool and namespace. The list is empty if the pool is gone.
+func imagesInPool(ctx context.Context, site clustermap.Site, r *record.Record) ([]string, error) {
 	images, err := images(ctx, site, r)
 	if errors.Is(err, errNoPool) {
 		return nil, nil
@@ -175,16 +176,17 @@ func imagesBeside(ctx context.Context, site clustermap.Site, r *record.Record) (
 		return nil, err
 	}
 	list, err := images.List(ctx)
-	return list, rights(err, r.Context["pool"])
+	return list, explainMissingCaps(err, r.Context["pool"])
 }
 
-// rights adds to a refusal which right is missing, and who gives it.
-func rights(err error, pool string) error {
+// explainMissingCaps extends a permission error with the missing cap and instructions for granting it.
+func explainMissingCaps(err error, pool string) error {
 	if !errors.Is(err, fault.Denied) {
 		return err
 	}
-	return fmt.Errorf("%w; the CSI users lack the right to pool %q: `holdfast up` gives it within seconds to a pool that `holdfast pool create` made; "+
-		"for other pools and clusters add `profile rbd pool=%s` to the OSD capabilities of both CSI users (`ceph auth caps`)", err, pool, pool)
+	return fmt.Errorf("%w; the CSI users have no caps for pool %q. If the pool was created with `holdfast pool create`, `holdfast up` "+
+		"grants the caps within seconds; for other pools and clusters, add `profile rbd pool=%s` to the OSD caps of both CSI users "+
+		"(`ceph auth caps`)", err, pool, pool)
 }
 
 // Condition reports an image that is missing or smaller than the volume.
@@ -196,18 +198,22 @@ func (b *Backend) Condition(ctx context.Context, site clustermap.Site, r *record
 	}
 	switch {
 	case errors.Is(err, fault.NotFound):
-		return storage.Condition{Abnormal: true, Message: fmt.Sprintf("image %s/%s is missing: it was removed behind Holdfast's back", r.Context["pool"], r.BackendName())}, nil
+		return storage.Condition{
+			Abnormal: true, Message: fmt.Sprintf("image %s/%s is missing: it was removed outside of Holdfast", r.Context["pool"], r.BackendName()),
+		}, nil
 	case err != nil:
 		return storage.Condition{}, err
 	case info.Size < imageSize(r, r.Size):
-		return storage.Condition{Abnormal: true, Message: fmt.Sprintf("image has %d bytes, the volume needs %d: it was shrunk behind Holdfast's back", info.Size, imageSize(r, r.Size))}, nil
+		return storage.Condition{
+			Abnormal: true, Message: fmt.Sprintf("image has %d bytes, the volume needs %d: it was shrunk outside of Holdfast",
+				info.Size, imageSize(r, r.Size)),
+		}, nil
 	default:
-		return storage.Condition{Message: "the image is there in full size"}, nil
+		return storage.Condition{Message: "the image exists and has the expected size"}, nil
 	}
 }
 
-// Capacity is what Ceph says can still be written to the pool that takes the data.
-// Without a pool in the parameters it is the roomiest RBD pool's.
+// Capacity returns Ceph's MAX AVAIL for the data pool. If the parameters name no pool, it uses the RBD pool with the most free space.
 func (b *Backend) Capacity(ctx context.Context, site clustermap.Site, parameters map[string]string) (storage.Bytes, error) {
 	pools, err := site.Cluster.Pools(ctx)
 	if err != nil {
@@ -219,7 +225,7 @@ func (b *Backend) Capacity(ctx context.Context, site clustermap.Site, parameters
 	}
 	var most storage.Bytes
 	for _, p := range pools {
-		if p.Name == name || name == "" && forImages(p) {
+		if p.Name == name || name == "" && isRBDPool(p) {
 			most = max(most, p.MaxAvail)
 		}
 	}
@@ -231,5 +237,5 @@ func (b *Backend) Capacity(ctx context.Context, site clustermap.Site, parameters
 	return most, nil
 }
 
-// forImages reports whether a pool is said to be for RBD.
-func forImages(p ceph.PoolInfo) bool { return slices.Contains(p.Applications, "rbd") }
+// isRBDPool reports whether a pool has the application rbd.
+func isRBDPool(p ceph.PoolInfo) bool { return slices.Contains(p.Applications, "rbd") }

@@ -11,13 +11,15 @@ import (
 	"github.com/holdfast-storage/holdfast/pkg/storage"
 )
 
-// window is how much of an image is compared at a time. Within it the extents of an image that
-// is striped come out of order, and are kept to be sorted.
+// window is how much of an image is compared at a time. The extents of a striped image arrive out of order, so each window's extents are
+// buffered and sorted.
 const window = uint64(64 * storage.GiB)
 
-// Changed compares two snapshots by librbd's diff-iterate, which asks the object map where the
-// image has one. The header of an encrypted volume is left out.
-func (b *Backend) Changed(ctx context.Context, site clustermap.Site, base, target *record.Record, from uint64, fn func(ceph.Extent) error) error {
+// Changed compares two snapshots with librbd's diff-iterate, which uses the object map if the image has one. It skips the header of an
+// encrypted volume.
+func (b *Backend) Changed(
+	ctx context.Context, site clustermap.Site, base, target *record.Record, from uint64, fn func(ceph.Extent) error,
+) error {
 	source, err := sourceOf(ctx, site, target)
 	if err != nil {
 		return err
@@ -30,7 +32,7 @@ func (b *Backend) Changed(ctx context.Context, site clustermap.Site, base, targe
 	end := uint64(target.Size) + header
 	for start := from + header; start < end; start += window {
 		var list []ceph.Extent
-		err := source.either(func(image string) error {
+		err := source.withEitherName(func(image string) error {
 			list = nil
 			return source.images.Diff(ctx, image, since, target.SnapshotName(), start, min(start+window, end), func(e ceph.Extent) error {
 				e.Offset -= header

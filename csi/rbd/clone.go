@@ -12,19 +12,18 @@ import (
 	"github.com/holdfast-storage/holdfast/pkg/storage"
 )
 
-// Limits of a chain of clones. A read may have to ask every image of it. From softDepth on a
-// clone is flattened in the background; at hardDepth a new one waits for that.
+// Limits on the depth of a clone chain, because a read may have to visit every image in the chain. At softDepth or deeper, a clone is
+// flattened in the background. At hardDepth, a new clone waits for the flattening.
 const (
 	softDepth = 4
 	hardDepth = 8
 )
 
-// source is the image that a record's data comes from. Its volume may have been deleted and
-// its image be a tombstone, kept for its snapshots.
+// source is the image that a record's data comes from. If its volume was deleted, the image is a tombstone that is kept for its snapshots.
 type source struct {
 	images          ceph.Images
 	pool, namespace string
-	name            string // of the image while its volume lives
+	name            string // the image's name while its volume exists
 	incarnation     string
 }
 
@@ -42,9 +41,8 @@ func sourceOf(ctx context.Context, site clustermap.Site, r *record.Record) (sour
 	return source{site.Cluster.Images(pool, namespace), pool, namespace, name, h.Incarnation}, nil
 }
 
-// either runs fn with the name that the image has while its volume lives and, when there is
-// nothing, with the name that a deletion gave it.
-func (s source) either(fn func(image string) error) error {
+// withEitherName calls fn with the image's normal name and, if that is not found, with its tombstone name.
+func (s source) withEitherName(fn func(image string) error) error {
 	err := fn(s.name)
 	if errors.Is(err, fault.NotFound) {
 		err = fn(volumeid.TombstoneName(s.incarnation))
@@ -52,8 +50,8 @@ func (s source) either(fn func(image string) error) error {
 	return err
 }
 
-// clone makes the image from a snapshot, or from a volume by a snapshot taken for it, which
-// disappears again and is freed with the last image that needs it.
+// clone creates the image from a snapshot. If the source is a volume, clone takes a temporary snapshot, whose space is freed together with
+// the last clone that needs it.
 func (b *Backend) clone(ctx context.Context, site clustermap.Site, images ceph.Images, r *record.Record, spec ceph.ImageSpec) error {
 	from, err := sourceOf(ctx, site, r)
 	if err != nil {
@@ -66,19 +64,19 @@ func (b *Backend) clone(ctx context.Context, site clustermap.Site, images ceph.I
 	}
 	if r.Origin.Kind == record.KindVolume {
 		crowded, err := from.take(ctx, r.BackendName())
-		// A source that was deleted since may still have the snapshot of an earlier call.
+		// A source that has since been deleted may still have the snapshot that an earlier call took.
 		if err != nil && !errors.Is(err, fault.NotFound) {
 			return err
 		}
 		r.Flatten = r.Flatten || crowded && r.Encryption == nil
 	}
-	err = from.either(func(image string) error {
+	err = from.withEitherName(func(image string) error {
 		ref := ceph.ImageSnapshotRef{Pool: from.pool, Namespace: from.namespace, Image: image, Snapshot: r.SourceSnapshot()}
 		return images.Clone(ctx, r.BackendName(), ref, spec)
 	})
 	if errors.Is(err, fault.Exists) {
-		// librbd makes the image before it is a clone: one that was cut off may look whole and
-		// hold zeros, or stand on a snapshot that does not know of it and can go.
+		// librbd creates the image before it links the image to its parent. An interrupted clone may therefore look complete but contain
+		// only zeros. It may also be unknown to its parent snapshot, which could then be deleted.
 		return record.ErrUnsure
 	}
 	if err != nil {
@@ -88,17 +86,16 @@ func (b *Backend) clone(ctx context.Context, site clustermap.Site, images ceph.I
 		return err
 	}
 	if r.Encryption != nil {
-		// The copy may have been begun under a key that was wrapped otherwise.
-		if err := noteKey(ctx, images, r); err != nil {
+		// The source's key may have been rewrapped since the copy started.
+		if err := storeWrappedKey(ctx, images, r); err != nil {
 			return err
 		}
 	}
-	return fit(ctx, images, r)
+	return growClone(ctx, images, r)
 }
 
-// fit makes a new clone as large as the volume is to be. What was cloned may be larger than the
-// source was when its record was read: then the volume is, too.
-func fit(ctx context.Context, images ceph.Images, r *record.Record) error {
+// growClone grows a new clone to the volume's size. If the source grew after its record was read, the volume takes the larger size.
+func growClone(ctx context.Context, images ceph.Images, r *record.Record) error {
 	size, err := images.Size(ctx, r.BackendName())
 	if err != nil {
 		return err
@@ -111,14 +108,14 @@ func fit(ctx context.Context, images ceph.Images, r *record.Record) error {
 	return grow(ctx, images, r, want)
 }
 
-// dropOwnSnapshot removes the snapshot that was taken of a volume for its clone r alone.
+// dropOwnSnapshot removes the temporary snapshot that was taken of a volume to clone it to r.
 func dropOwnSnapshot(ctx context.Context, site clustermap.Site, r *record.Record) error {
 	if r.Origin == nil || r.Origin.Kind != record.KindVolume {
 		return nil
 	}
 	from, err := sourceOf(ctx, site, r)
 	if err == nil {
-		err = from.either(func(image string) error { return from.images.RemoveSnapshot(ctx, image, r.BackendName()) })
+		err = from.withEitherName(func(image string) error { return from.images.RemoveSnapshot(ctx, image, r.BackendName()) })
 	}
 	if errors.Is(err, fault.NotFound) {
 		return nil
@@ -126,17 +123,18 @@ func dropOwnSnapshot(ctx context.Context, site clustermap.Site, r *record.Record
 	return err
 }
 
-// tooDeep counts the parents for true: the record has only a bound.
+// tooDeep returns an error if the new clone would exceed hardDepth. It counts the actual parents, because the record stores only an upper
+// bound.
 func (b *Backend) tooDeep(ctx context.Context, from source, r *record.Record) error {
 	depth := 1
 	var at ceph.ImageInfo
-	err := from.either(func(image string) (err error) {
+	err := from.withEitherName(func(image string) (err error) {
 		at, err = from.images.Info(ctx, image)
 		return err
 	})
 	for ; err == nil && at.Parent.Image != "" && depth <= hardDepth; depth++ {
 		if at.Parent.Pool != from.pool || at.Parent.Namespace != from.namespace {
-			break // a chain across pools is followed no further: the bound will do
+			break // a chain is not followed across pools
 		}
 		at, err = from.images.Info(ctx, at.Parent.Image)
 	}
@@ -144,20 +142,22 @@ func (b *Backend) tooDeep(ctx context.Context, from source, r *record.Record) er
 		return err
 	}
 	if depth > hardDepth && r.Encryption != nil {
-		return fault.New(fault.Exhausted, "the source stands on %d images already, and encrypted ones are not flattened by themselves: unmount it everywhere and run `rbd flatten` on its image, or copy its files to a new volume", depth-1)
+		return fault.New(fault.Exhausted, "the source already has a chain of %d parent images, and encrypted images are not flattened "+
+			"automatically: unmount the source on all nodes and run `rbd flatten` on its image, or copy its files to a new volume", depth-1)
 	}
 	if depth > hardDepth {
-		return fault.New(fault.Unavailable, "the source stands on %d images already; it is being given a copy of its own (if it has the feature deep-flatten), then this goes on", depth-1)
+		return fault.New(fault.Unavailable, "the source already has %d parent images and is being flattened (if it has the deep-flatten "+
+			"feature); this request continues afterwards", depth-1)
 	}
 	r.Depth = depth
 	return nil
 }
 
-// Flatten copies to the image what it shares with its parents.
+// Flatten copies the data that the image shares with its parents.
 func (b *Backend) Flatten(ctx context.Context, site clustermap.Site, r *record.Record, progress func(done, total uint64)) error {
 	images, err := images(ctx, site, r)
 	if err != nil {
 		return err
 	}
-	return beside(ctx, site, images, r.BackendName(), func() error { return images.Flatten(ctx, r.BackendName(), progress) })
+	return withSharedImage(ctx, site, images, r.BackendName(), func() error { return images.Flatten(ctx, r.BackendName(), progress) })
 }

@@ -11,10 +11,9 @@ import (
 	"github.com/holdfast-storage/holdfast/pkg/fault"
 )
 
-// Create makes the image; one that is there already is the record's own (its name is
-// random), made by a call that was cut off.
+// Create creates the image. The name is random, so an existing image with that name must come from an interrupted call for the same record.
 func (b *Backend) Create(ctx context.Context, site clustermap.Site, r *record.Record) error {
-	return rights(b.create(ctx, site, r), r.Context["pool"])
+	return explainMissingCaps(b.create(ctx, site, r), r.Context["pool"])
 }
 
 func (b *Backend) create(ctx context.Context, site clustermap.Site, r *record.Record) error {
@@ -32,18 +31,18 @@ func (b *Backend) create(ctx context.Context, site clustermap.Site, r *record.Re
 	}
 	err = images.Create(ctx, r.BackendName(), spec)
 	if errors.Is(err, fault.Exists) {
-		err = whole(ctx, images, r)
+		err = checkComplete(ctx, images, r)
 	}
 	if err != nil || r.Encryption == nil {
 		return err
 	}
-	return b.seal(ctx, site, images, r)
+	return b.writeLUKSHeader(ctx, site, images, r)
 }
 
-// whole fails with record.ErrUnsure for an image that librbd was cut off in making, or in taking back: there is nothing behind its name, or the
-// pool's list lacks it, and then it opens, but nothing can be cloned from it. So it does for an encrypted one: a header that is
-// written by two controllers could replace one under which there is data.
-func whole(ctx context.Context, images ceph.Images, r *record.Record) error {
+// checkComplete returns record.ErrUnsure if librbd was interrupted while it created or removed the image. Such an image cannot be opened,
+// or it opens but is missing from the pool's list and cannot be cloned. An existing encrypted image always yields ErrUnsure, because a
+// second controller could overwrite a header that already protects data.
+func checkComplete(ctx context.Context, images ceph.Images, r *record.Record) error {
 	_, err := images.Info(ctx, r.BackendName())
 	if errors.Is(err, fault.NotFound) || err == nil && r.Encryption != nil {
 		return record.ErrUnsure

@@ -18,11 +18,11 @@ import (
 	"github.com/holdfast-storage/holdfast/pkg/fault"
 )
 
-// A deleted volume's image goes to the trash, or becomes a tombstone while it has snapshots:
-// both take as long as a rename. Reap frees the trash, frees the data of tombstones, and
-// frees those that nothing needs any more.
+// The image of a deleted volume is moved to the trash. If it still has snapshots, it is renamed instead, and is then called a tombstone.
+// Both operations are fast. Later, Reap empties the trash, frees the tombstones' own data, and removes the tombstones that are no longer
+// needed.
 
-// Delete takes the image out of sight.
+// Delete moves the image to the trash, or makes it a tombstone.
 func (b *Backend) Delete(ctx context.Context, site clustermap.Site, r *record.Record) error {
 	if r.Foreign != nil {
 		return b.deleteForeign(ctx, site, r)
@@ -34,7 +34,7 @@ func (b *Backend) Delete(ctx context.Context, site clustermap.Site, r *record.Re
 	if err != nil {
 		return err
 	}
-	return begun(dropOwnSnapshot(ctx, site, r))
+	return deletionStartedError(dropOwnSnapshot(ctx, site, r))
 }
 
 func (b *Backend) remove(ctx context.Context, site clustermap.Site, r *record.Record) error {
@@ -45,7 +45,7 @@ func (b *Backend) remove(ctx context.Context, site clustermap.Site, r *record.Re
 	images := site.Cluster.Images(pool, r.Context["radosNamespace"])
 	err = removeFrom(ctx, images, r)
 	if !errors.Is(err, fault.Precondition) {
-		return rights(err, pool)
+		return explainMissingCaps(err, pool)
 	}
 	left, leaveErr := leaveLeftover(ctx, site, images, ceph.ImageRef{Pool: pool, Image: r.BackendName()}, r.Context["radosNamespace"])
 	if leaveErr != nil || !left {
@@ -59,17 +59,17 @@ func removeFrom(ctx context.Context, images ceph.Images, r *record.Record) error
 	snapshots, err := images.Snapshots(ctx, name)
 	grave := len(snapshots) > 0
 	if err == nil && !grave {
-		if grave, err = halfBuried(ctx, images, r); err != nil {
+		if grave, err = isRenameInterrupted(ctx, images, r); err != nil {
 			return err
 		}
 	}
 	switch {
-	case errors.Is(err, fault.NotFound): // or only a name, which is cleared
+	case errors.Is(err, fault.NotFound): // Remove clears a leftover name that has no image
 		err = images.Remove(ctx, name)
 	case err != nil:
 		return err
 	case grave:
-		err = bury(ctx, images, r)
+		err = renameToTombstone(ctx, images, r)
 	default:
 		err = images.Trash(ctx, name)
 		if errors.Is(err, fault.Exhausted) { // the trash's list cannot grow in a full pool
@@ -86,9 +86,9 @@ func removeFrom(ctx context.Context, images ceph.Images, r *record.Record) error
 	}
 }
 
-// halfBuried tells that a burial was cut off. The last snapshot may have gone since; the trash would take the image
-// under one of its two names, and nobody would find the other again.
-func halfBuried(ctx context.Context, images ceph.Images, r *record.Record) (bool, error) {
+// isRenameInterrupted reports whether a rename to a tombstone was interrupted, which leaves the image with both names. Such an image must
+// not move to the trash, even if its last snapshot is gone by now. The move would remove only one name, and the other would remain forever.
+func isRenameInterrupted(ctx context.Context, images ceph.Images, r *record.Record) (bool, error) {
 	_, err := images.Info(ctx, volumeid.TombstoneName(r.Incarnation))
 	if errors.Is(err, fault.NotFound) {
 		return false, nil
@@ -96,21 +96,24 @@ func halfBuried(ctx context.Context, images ceph.Images, r *record.Record) (bool
 	return err == nil, err
 }
 
-// bury makes the image a tombstone. Unlike the trash, a rename does not mind watchers. The tombstone's name is made
-// of the incarnation: another image that has it was put there behind Holdfast's back.
-func bury(ctx context.Context, images ceph.Images, r *record.Record) error {
+// renameToTombstone renames the image to a tombstone. Unlike a move to the trash, a rename ignores watchers, so this function checks for
+// them. The tombstone's name contains the incarnation, so any other image with that name was not created by Holdfast.
+func renameToTombstone(ctx context.Context, images ceph.Images, r *record.Record) error {
 	if err := images.Unused(ctx, r.BackendName()); err != nil {
 		return err
 	}
 	tombstone := volumeid.TombstoneName(r.Incarnation)
 	err := images.Rename(ctx, r.BackendName(), tombstone)
 	if errors.Is(err, fault.Exists) {
-		return fault.New(fault.Precondition, "another image has the name %s, which this one is to take: look at both with `rbd info`, and give that one another name: %v", tombstone, err)
+		return fault.New(fault.Precondition,
+			"cannot rename the image to %s for deletion, because another image has that name: inspect both with `rbd info`, "+
+				"and rename the other image: %v",
+			tombstone, err)
 	}
 	return err
 }
 
-// users says what keeps the image, for an error message.
+// users describes the clients that have the image open, for an error message.
 func users(ctx context.Context, images ceph.Images, name string) string {
 	watchers, err := images.Watchers(ctx, name)
 	if err != nil || len(watchers) == 0 {
@@ -123,20 +126,22 @@ func users(ctx context.Context, images ceph.Images, name string) string {
 	return "in use by the client at " + strings.Join(addresses, ", ") + "; unmount the volume there"
 }
 
-// ours are the names of volumes' images, alive or tombstones.
-var ours = regexp.MustCompile(`^hf-(gone-)?([0-9a-f]{32})$`)
+// ownNamePattern matches the names of Holdfast's images and tombstones.
+var ownNamePattern = regexp.MustCompile(`^hf-(gone-)?([0-9a-f]{32})$`)
 
-// removals is how many images are freed at once. One at a time falls behind callers that delete
-// and create side by side; that four slow creations down cannot be seen.
+// removals is how many images are freed concurrently. Freeing one at a time cannot keep up with callers that delete in parallel, and
+// freeing four does not measurably slow down volume creation.
 const removals = 4
 
-// reaping is the lease under which a pool is cleared.
-const reaping = "holdfast.reap"
+// reapLease is the lease that is held while a pool is cleared.
+const reapLease = "holdfast.reap"
 
-// Reap frees what was deleted, in all pools that may have images: a clone in one can be what keeps a
-// tombstone in another. An image that somebody else put into the trash stays there. One controller
-// clears a pool at a time: librbd aborts its process when two remove the same image.
-func (b *Backend) Reap(ctx context.Context, site clustermap.Site, deleted func(context.Context, string) (bool, error)) (more bool, err error) {
+// Reap frees deleted images in all pools that may contain images, because a clone in one pool can depend on a tombstone in another. It
+// ignores the trash entries of other programs. Only one controller clears a pool at a time: librbd aborts the process if two controllers
+// remove the same image.
+func (b *Backend) Reap(
+	ctx context.Context, site clustermap.Site, deleted func(context.Context, string) (bool, error),
+) (more bool, err error) {
 	pools, err := site.Cluster.Pools(ctx)
 	if err != nil {
 		return false, err
@@ -157,39 +162,44 @@ func (b *Backend) Reap(ctx context.Context, site clustermap.Site, deleted func(c
 	return more, nil
 }
 
-// clearPool goes once through what was deleted in a pool. wait: something is in use, or another controller is at it.
-func clearPool(ctx context.Context, site clustermap.Site, pool string, deleted func(context.Context, string) (bool, error)) (some, wait bool, err error) {
+// clearPool makes one pass over a pool's deleted images. It sets wait to true if an image is in use, or if another controller is clearing
+// the pool.
+func clearPool(
+	ctx context.Context, site clustermap.Site, pool string, deleted func(context.Context, string) (bool, error),
+) (some, wait bool, err error) {
 	images := site.Cluster.Images(pool, site.Entry.RadosNamespace)
 	work := record.Work{
-		Objects: site.Cluster.Objects(pool, site.Entry.RadosNamespace), Object: ceph.ImageDirectory, Name: reaping, Owner: "controller",
+		Objects: site.Cluster.Objects(pool, site.Entry.RadosNamespace), Object: ceph.ImageDirectory, Name: reapLease, Owner: "controller",
 	}
 	alone, err := record.Alone(ctx, site.Cluster, work, func(ctx context.Context) error {
 		freed, open, trashErr := emptyTrash(ctx, images, deleted)
-		buried, held, graveErr := clearGraves(ctx, images)
+		buried, held, graveErr := clearTombstones(ctx, images)
 		some, wait = freed || buried, open || held
 		return errors.Join(trashErr, graveErr)
 	})
 	if !alone && (errors.Is(err, fault.NotFound) || errors.Is(err, fault.Denied)) {
-		return false, false, nil // the pool never had an image, or is none of this user's: nor is what is in it
+		return false, false, nil // the pool never had an image, or this user has no access to it
 	}
 	return some, wait || !alone, err
 }
 
-// emptyTrash frees the images of ours in the trash. wait: a client still has one open.
-func emptyTrash(ctx context.Context, images ceph.Images, deleted func(context.Context, string) (bool, error)) (freed, wait bool, err error) {
+// emptyTrash frees Holdfast's images in the trash. It sets wait to true if a client still has one of the images open.
+func emptyTrash(
+	ctx context.Context, images ceph.Images, deleted func(context.Context, string) (bool, error),
+) (freed, wait bool, err error) {
 	list, err := images.Trashed(ctx)
 	if err != nil {
 		return false, false, err
 	}
 	var some, open atomic.Bool
-	var group errgroup.Group // one that fails ends no other: librbd would go on with it all the same
+	var group errgroup.Group // no context: librbd would finish the other removals anyway
 	group.SetLimit(removals)
 	for _, t := range list {
-		name := ours.FindStringSubmatch(t.Name)
+		name := ownNamePattern.FindStringSubmatch(t.Name)
 		if name == nil {
 			continue
 		}
-		gone := name[1] != "" // a tombstone, which nobody else puts there
+		gone := name[1] != "" // a tombstone, which only Holdfast moves to the trash
 		if !gone {
 			if gone, err = deleted(ctx, name[2]); err != nil {
 				return some.Load(), open.Load(), errors.Join(err, group.Wait())
@@ -214,8 +224,8 @@ func emptyTrash(ctx context.Context, images ceph.Images, deleted func(context.Co
 	return some.Load(), open.Load(), err
 }
 
-// free frees an image in the trash. One that has snapshots is given the place that it should have been given: it becomes
-// a tombstone. A snapshot can be taken while the image goes to the trash only by a controller that lost its lease.
+// free removes an image from the trash. An image with snapshots is restored as a tombstone instead. That happens only if a controller that
+// lost its lease took a snapshot while the image moved to the trash.
 func free(ctx context.Context, images ceph.Images, id, incarnation string) error {
 	err := images.RemoveTrashed(ctx, id)
 	if errors.Is(err, fault.Precondition) {
@@ -224,19 +234,19 @@ func free(ctx context.Context, images ceph.Images, id, incarnation string) error
 	return err
 }
 
-// clearGraves shrinks tombstones and puts those that have no snapshots left into the trash. wait: a client has one open. One that
-// fails keeps no other: a person may have put it into an RBD group.
-func clearGraves(ctx context.Context, images ceph.Images) (moved, wait bool, err error) {
+// clearTombstones shrinks tombstones, and moves them to the trash if they have no snapshots. It sets wait to true if a client has a
+// tombstone open. If one tombstone fails, for example because an administrator added it to an RBD group, the others are still processed.
+func clearTombstones(ctx context.Context, images ceph.Images) (moved, wait bool, err error) {
 	names, err := images.List(ctx)
 	if err != nil {
 		return false, false, err
 	}
 	var failed error
 	for _, name := range names {
-		if match := ours.FindStringSubmatch(name); match == nil || match[1] == "" {
+		if match := ownNamePattern.FindStringSubmatch(name); match == nil || match[1] == "" {
 			continue
 		}
-		switch gone, err := clearGrave(ctx, images, name); {
+		switch gone, err := clearTombstone(ctx, images, name); {
 		case ctx.Err() != nil:
 			return moved, wait, ctx.Err()
 		case errors.Is(err, fault.Busy):
@@ -250,7 +260,7 @@ func clearGraves(ctx context.Context, images ceph.Images) (moved, wait bool, err
 	return moved, wait, failed
 }
 
-func clearGrave(ctx context.Context, images ceph.Images, name string) (gone bool, err error) {
+func clearTombstone(ctx context.Context, images ceph.Images, name string) (gone bool, err error) {
 	snapshots, err := images.Snapshots(ctx, name)
 	if err != nil {
 		return false, err
@@ -269,12 +279,13 @@ func clearGrave(ctx context.Context, images ceph.Images, name string) (gone bool
 		err := images.Trash(ctx, name)
 		return err == nil, err
 	}
-	return false, hollow(ctx, images, name)
+	return false, freeTombstoneData(ctx, images, name)
 }
 
-// hollow frees a tombstone's own data. It stays as long as an encryption header: librbd from Ceph 18 on opens no encrypted copy whose source is
-// shorter, although it reads the source's snapshot alone. A tombstone of before may have no length at all.
-func hollow(ctx context.Context, images ceph.Images, name string) error {
+// freeTombstoneData frees a tombstone's own data by shrinking the image to the size of a LUKS header. Since Ceph 18, librbd refuses to open
+// an encrypted clone whose parent is smaller than that, although it reads only the parent's snapshot. Tombstones created by earlier
+// versions of Holdfast may have size 0.
+func freeTombstoneData(ctx context.Context, images ceph.Images, name string) error {
 	info, err := images.Info(ctx, name)
 	if err != nil || info.Size == luks.HeaderSize {
 		return err

@@ -16,11 +16,10 @@ import (
 	"github.com/holdfast-storage/holdfast/pkg/storage"
 )
 
-// An encrypted volume's image begins with a LUKS2 header, which is added to its size. The key
-// is random, one a volume, and known to no one but by what wraps it: see csi/kms. Nodes
-// find it in the image's metadata.
+// The image of an encrypted volume starts with a LUKS2 header, which adds to its size. Each volume has a random key, which is stored only
+// in wrapped form (see csi/kms). Nodes read it from the image's metadata.
 
-// imageSize is the size of the image of a volume of size bytes.
+// imageSize returns the image size needed for a volume of the given size.
 func imageSize(r *record.Record, size storage.Bytes) storage.Bytes {
 	if r.Encryption != nil {
 		return size + luks.HeaderSize
@@ -28,18 +27,19 @@ func imageSize(r *record.Record, size storage.Bytes) storage.Bytes {
 	return size
 }
 
-// planEncryption gives a new volume its key, if it is to have one. A copy has its source's.
+// planEncryption generates the key of a new encrypted volume. A copy has its source's key.
 func planEncryption(ctx context.Context, site clustermap.Site, r *record.Record) error {
 	wanted := r.Parameters["encrypted"] == "true"
 	switch {
 	case r.Origin != nil && wanted != (r.Encryption != nil):
-		return fault.New(fault.Invalid, "parameter \"encrypted\": the source is encrypted: %v, asked for is %v; a copy shares its source's data, so copy it through a pod that mounts both",
+		return fault.New(fault.Invalid, "parameter \"encrypted\" is %v for the source, but %v in the request; "+
+			"a clone shares its source's data, so copy the files through a pod that mounts both volumes",
 			r.Encryption != nil, wanted)
 	case r.Origin != nil || !wanted:
 		return nil
 	}
 	var key [32]byte
-	_, _ = rand.Read(key[:]) // crypto/rand never fails (it ends the program)
+	_, _ = rand.Read(key[:]) // crypto/rand never returns an error; it exits the program
 	wrapped, err := site.Keys.Wrap(ctx, r.Parameters["encryptionKMSID"], storage.NewSecret(hex.EncodeToString(key[:])))
 	if err != nil {
 		return err
@@ -48,13 +48,13 @@ func planEncryption(ctx context.Context, site clustermap.Site, r *record.Record)
 	return nil
 }
 
-// seal writes the header. The volume is not Ready yet: nothing was written under an earlier one.
-func (b *Backend) seal(ctx context.Context, site clustermap.Site, images ceph.Images, r *record.Record) error {
+// writeLUKSHeader writes the header. The volume is not Ready yet, so no data was written under an earlier header.
+func (b *Backend) writeLUKSHeader(ctx context.Context, site clustermap.Site, images ceph.Images, r *record.Record) error {
 	key, err := site.Keys.Unwrap(ctx, *r.Encryption)
 	if err != nil {
 		return err
 	}
-	if err := noteKey(ctx, images, r); err != nil {
+	if err := storeWrappedKey(ctx, images, r); err != nil {
 		return err
 	}
 	header, err := luks.Header(ctx, b.Runner, key)
@@ -64,8 +64,8 @@ func (b *Backend) seal(ctx context.Context, site clustermap.Site, images ceph.Im
 	return images.Write(ctx, r.BackendName(), 0, header)
 }
 
-// noteKey puts the wrapped key where nodes find it.
-func noteKey(ctx context.Context, images ceph.Images, r *record.Record) error {
+// storeWrappedKey stores the wrapped key in the image's metadata, where nodes read it.
+func storeWrappedKey(ctx context.Context, images ceph.Images, r *record.Record) error {
 	data, err := json.Marshal(r.Encryption)
 	if err != nil {
 		return fmt.Errorf("encode the wrapped key: %w", err)
@@ -73,9 +73,8 @@ func noteKey(ctx context.Context, images ceph.Images, r *record.Record) error {
 	return images.SetMetadata(ctx, r.BackendName(), map[string]string{kms.ImageMetadata: string(data)})
 }
 
-// Rewrap wraps the key of a volume or snapshot anew: by the KMS of the StorageClass as it is now. The data
-// stays as it is, under the same key; a key that somebody may have seen is changed only by copying
-// the data to a new volume.
+// Rewrap wraps the key of a volume or snapshot again, with its KMS's current key. The data and its key do not change. To replace a key that
+// may have leaked, copy the data to a new volume.
 func (b *Backend) Rewrap(ctx context.Context, site clustermap.Site, r *record.Record) error {
 	if r.Encryption == nil {
 		return fault.New(fault.Precondition, "%s %q is not encrypted", r.Kind, r.Name)
@@ -90,16 +89,16 @@ func (b *Backend) Rewrap(ctx context.Context, site clustermap.Site, r *record.Re
 	}
 	r.Encryption = &wrapped
 	if r.Kind == record.KindSnapshot {
-		return nil // volumes made from it take the key from its record
+		return nil // volumes restored from a snapshot take the key from its record
 	}
 	images, err := images(ctx, site, r)
 	if err != nil {
 		return err
 	}
-	return noteKey(ctx, images, r)
+	return storeWrappedKey(ctx, images, r)
 }
 
-// grow makes the image of a volume larger, to size bytes, and never smaller.
+// grow extends a volume's image to size bytes. It never shrinks it.
 func grow(ctx context.Context, images ceph.Images, r *record.Record, size storage.Bytes) error {
 	if r.Encryption != nil && r.Origin != nil {
 		if err := growSeam(ctx, images, r.BackendName(), size); err != nil {
@@ -109,13 +108,13 @@ func grow(ctx context.Context, images ceph.Images, r *record.Record, size storag
 	return images.Grow(ctx, r.BackendName(), size)
 }
 
-// growSeam gives an encrypted copy that is to grow to size bytes objects of its own where its source's data ends. librbd
-// (16.2) opens an encrypted image with its header cut off, but still compares offsets with the size of the whole parent:
-// it asks the parent for what lies up to a header's length behind the parent's end, and answers EINVAL. For an object
-// that is there it does not ask.
+// growSeam allocates the objects at the end of the parent's data, before an encrypted clone grows to size bytes. This works around a bug in
+// librbd 16.2, which subtracts the header from an encrypted image's offsets but compares them with the parent's full size. It therefore
+// reads up to one header's length beyond the parent's end, and fails with EINVAL. If the clone has its own object there, librbd does not
+// read the parent.
 //
-// A node may have the volume, or get it when this was cut off. So an object is made by the one block that the image ends
-// with at that moment: no file system grows by so little.
+// A node may be using the volume now, or may start using it after an interruption. So growSeam creates each object by growing the image by
+// one block and writing that block. One block is too small for any file system to grow into.
 func growSeam(ctx context.Context, images ceph.Images, name string, size storage.Bytes) error {
 	info, err := images.Info(ctx, name)
 	if err != nil || info.Parent.Image == "" {
@@ -124,7 +123,7 @@ func growSeam(ctx context.Context, images ceph.Images, name string, size storage
 	end := min(size, info.Overlap+luks.HeaderSize)
 	for at := info.Overlap; at < end; at = (at/info.StripeUnit + 1) * info.StripeUnit {
 		if info.Size > at+luks.BlockSize {
-			continue // made when the image grew before
+			continue // created during an earlier expansion
 		}
 		if err := images.Grow(ctx, name, at+luks.BlockSize); err != nil {
 			return err
@@ -136,14 +135,15 @@ func growSeam(ctx context.Context, images ceph.Images, name string, size storage
 	return nil
 }
 
-// ownObject writes zeros to the block at an offset, unless there is something: who has the raw device may have seen that it grew.
+// ownObject writes zeros to the block at the given offset, so that the clone gets its own object there. It skips a block that already
+// contains data, because the user of a raw device may have noticed the new size and written to it.
 func ownObject(ctx context.Context, images ceph.Images, name string, at storage.Bytes) error {
-	there := false
+	exists := false
 	err := images.Diff(ctx, name, "", "", uint64(at), uint64(at+luks.BlockSize), func(ceph.Extent) error {
-		there = true
+		exists = true
 		return nil
 	})
-	if err != nil || there {
+	if err != nil || exists {
 		return err
 	}
 	return images.Write(ctx, name, uint64(at), make([]byte, luks.BlockSize))

@@ -14,10 +14,10 @@ import (
 	"github.com/holdfast-storage/holdfast/pkg/fault"
 )
 
-// openers bounds how many images a search opens at a time: it must not starve callers.
+// openers limits how many images a search opens concurrently, so that it does not starve CSI calls.
 const openers = 8
 
-// Holdings lists the images, snapshots and trash entries with names of ours in all pools that may have images.
+// Holdings lists the images, snapshots and trash entries whose names follow Holdfast's naming scheme, in all pools that may contain images.
 func (b *Backend) Holdings(ctx context.Context, site clustermap.Site) (record.Holdings, error) {
 	var found record.Holdings
 	pools, err := site.Cluster.Pools(ctx)
@@ -56,7 +56,7 @@ func holdingsIn(ctx context.Context, images ceph.Images, at record.Location) ([]
 	group, ctx := errgroup.WithContext(ctx)
 	group.SetLimit(openers)
 	for _, name := range names {
-		match := ours.FindStringSubmatch(name)
+		match := ownNamePattern.FindStringSubmatch(name)
 		if match == nil {
 			continue
 		}
@@ -75,7 +75,7 @@ func holdingsIn(ctx context.Context, images ceph.Images, at record.Location) ([]
 		return nil, err
 	}
 	for _, t := range trash {
-		if match := ours.FindStringSubmatch(t.Name); match != nil {
+		if match := ownNamePattern.FindStringSubmatch(t.Name); match != nil {
 			found = append(found, record.Holding{
 				Kind: record.HoldingTrash, Name: t.Name, Incarnation: match[2], Location: at, ID: t.ID, Since: t.Since,
 			})
@@ -84,8 +84,8 @@ func holdingsIn(ctx context.Context, images ceph.Images, at record.Location) ([]
 	return found, nil
 }
 
-// snapshotsOf lists an image's snapshots with names of ours. One that is gone, or cannot be
-// opened, shows none.
+// snapshotsOf lists the snapshots of an image that follow Holdfast's naming scheme. The list is empty if the image is missing or cannot be
+// opened.
 func snapshotsOf(ctx context.Context, images ceph.Images, of record.Holding) ([]record.Holding, error) {
 	list, err := images.Snapshots(ctx, of.Name)
 	if errors.Is(err, fault.NotFound) {
@@ -93,7 +93,7 @@ func snapshotsOf(ctx context.Context, images ceph.Images, of record.Holding) ([]
 	}
 	var found []record.Holding
 	for _, s := range list {
-		if match := ours.FindStringSubmatch(s.Name); match != nil && match[1] == "" && !s.Removed {
+		if match := ownNamePattern.FindStringSubmatch(s.Name); match != nil && match[1] == "" && !s.Removed {
 			found = append(found, record.Holding{
 				Kind: record.HoldingSnapshot, Name: s.Name, Incarnation: match[2], Of: of.Name, Location: of.Location, Size: s.Size,
 			})
@@ -102,7 +102,7 @@ func snapshotsOf(ctx context.Context, images ceph.Images, of record.Holding) ([]
 	return found, err
 }
 
-// Look completes what is known of a holding.
+// Look fills in the details of h.
 func (b *Backend) Look(ctx context.Context, site clustermap.Site, h *record.Holding) error {
 	images := site.Cluster.Images(h.Location.Name, h.Location.Inner)
 	h.Looked = true
@@ -146,8 +146,8 @@ func listed(ctx context.Context, images ceph.Images, name string) (bool, error) 
 	return false, err
 }
 
-// Discard takes a holding out of sight as a deletion does: an image with snapshots becomes a
-// tombstone, another goes to the trash, which refuses one that a client has open.
+// Discard removes h in the same way as a normal deletion would. An image with snapshots becomes a tombstone. Any other image moves to the
+// trash, which fails if a client has the image open.
 func (b *Backend) Discard(ctx context.Context, site clustermap.Site, h record.Holding) error {
 	images := site.Cluster.Images(h.Location.Name, h.Location.Inner)
 	var err error

@@ -11,8 +11,7 @@ import (
 	"github.com/holdfast-storage/holdfast/pkg/storage"
 )
 
-// features are the image features that can be asked for, with what each needs
-// (`rbd help create`, librbd's create checks).
+// features maps each supported image feature to the feature that it requires (`rbd help create`, librbd's create checks).
 var features = map[string]string{
 	"layering": "", "exclusive-lock": "", "deep-flatten": "",
 	"object-map": "exclusive-lock", "fast-diff": "object-map",
@@ -25,24 +24,28 @@ const (
 	defaultObject = 4 * storage.MiB
 )
 
-// rules are the StorageClass parameters, by ceph-csi's names where the meaning is the same.
+// rules returns the rules for the StorageClass parameters. A parameter uses ceph-csi's name if it has the same meaning.
 func rules() parameter.Rules {
 	size := parameter.Rule{Want: "a size in bytes, or with a unit such as 4MiB", OK: func(v string) bool {
 		n, err := storage.ParseBytes(v)
 		return err == nil && n > 0
 	}}
 	return parameter.Rules{
-		"clusterID":     parameter.Any("a clusterID of the cluster map"),
-		"pool":          parameter.Any("the name of an RBD pool"),
-		"dataPool":      parameter.Any("the name of a pool for data (it may be erasure coded)"),
-		"imageFeatures": {Want: "a comma separated list of layering, exclusive-lock, object-map, fast-diff, deep-flatten, each with those it needs", OK: validFeatures},
-		"mounter":       parameter.OneOf("auto", "krbd", "fuse-loop"),
-		"mapOptions":    parameter.Any("krbd map options"),
-		"unmapOptions":  parameter.Any("krbd unmap options"),
-		"mkfsOptions":   parameter.Any("arguments for mkfs"),
-		"stripeUnit":    size,
-		"objectSize":    size,
-		"stripeCount": {Want: "a whole number from 1", OK: func(v string) bool {
+		"clusterID": parameter.Any("a clusterID from the cluster map"),
+		"pool":      parameter.Any("the name of an RBD pool"),
+		"dataPool":  parameter.Any("the name of a pool for data (it may be erasure coded)"),
+		"imageFeatures": {
+			Want: "a comma separated list of layering, exclusive-lock, object-map, fast-diff, deep-flatten, including the features that " +
+				"they depend on", OK: validFeatures,
+		},
+		"imageFormat":  parameter.OneOf("2"), // the only format that Ceph still creates; Rook's classes name it
+		"mounter":      parameter.OneOf("auto", "krbd", "fuse-loop"),
+		"mapOptions":   parameter.Any("krbd map options"),
+		"unmapOptions": parameter.Any("krbd unmap options"),
+		"mkfsOptions":  parameter.Any("arguments for mkfs"),
+		"stripeUnit":   size,
+		"objectSize":   size,
+		"stripeCount": {Want: "a positive integer", OK: func(v string) bool {
 			n, err := strconv.ParseUint(v, 10, 32)
 			return err == nil && n > 0
 		}},
@@ -81,27 +84,27 @@ func (b *Backend) Check(parameters map[string]string) error {
 		return err
 	}
 	if parameters["pool"] == "" {
-		return fault.New(fault.Invalid, `parameter "pool" is missing: name the RBD pool that the volumes live in`)
+		return fault.New(fault.Invalid, `parameter "pool" is missing: name the RBD pool for the volumes`)
 	}
 	_, err := specOf(parameters)
 	return err
 }
 
-// refuseJournaling says why the feature cannot be had: librbd 16.2 ends its whole process (a
-// segmentation fault in tp_librbd_journ) when an image with a journal is removed whose creation
-// was cut off. A journal is of use to rbd-mirror alone.
+// refuseJournaling refuses the journaling feature. librbd 16.2 crashes the whole process (a segmentation fault in tp_librbd_journ) when it
+// removes a journaled image whose creation was interrupted. Only rbd-mirror needs a journal.
 func refuseJournaling(parameters map[string]string) error {
 	if slices.Contains(split(parameters["imageFeatures"]), "journaling") {
-		return fault.New(fault.Invalid, `parameter "imageFeatures": journaling is refused: removing an image with a journal whose creation was cut off crashes Ceph's library, `+
-			"and with it the service of all volumes; leave it out (only mirroring needs it, which this driver does not do)")
+		return fault.New(fault.Invalid, `parameter "imageFeatures": journaling is not supported: removing an image with a journal whose `+
+			`creation was interrupted crashes Ceph's library, `+
+			"which interrupts the service for all volumes; remove the feature (only mirroring needs it, which this driver does not support)")
 	}
 	return nil
 }
 
-// specOf returns the image layout that the parameters ask for, its size left out.
+// specOf returns the image layout that the parameters request, without its size.
 func specOf(parameters map[string]string) (ceph.ImageSpec, error) {
 	size := func(name string) storage.Bytes {
-		n, _ := storage.ParseBytes(parameters[name]) // checked by the rules; absent is 0
+		n, _ := storage.ParseBytes(parameters[name]) // already validated by rules; a missing parameter yields 0
 		return n
 	}
 	count, _ := strconv.ParseUint(parameters["stripeCount"], 10, 32)
@@ -117,7 +120,7 @@ func specOf(parameters map[string]string) (ceph.ImageSpec, error) {
 	case object&(object-1) != 0 || object < minObject || object > maxObject:
 		return spec, parameter.Refuse("objectSize", parameters["objectSize"], "a power of two from 4KiB to 32MiB")
 	case (spec.StripeUnit == 0) != (spec.StripeCount == 0):
-		return spec, fault.New(fault.Invalid, `parameters "stripeUnit" and "stripeCount" go together: one of them is missing`)
+		return spec, fault.New(fault.Invalid, `parameters "stripeUnit" and "stripeCount" must be set together`)
 	case spec.StripeUnit > 0 && object%spec.StripeUnit != 0:
 		return spec, parameter.Refuse("stripeUnit", parameters["stripeUnit"], "a size that divides the object size of "+object.String())
 	}

@@ -8,6 +8,15 @@ import (
 	"github.com/holdfast-storage/holdfast/pkg/fault"
 )
 
+func TestTheOnlyImageFormatIsAccepted(t *testing.T) {
+	for format, accepted := range map[string]bool{"2": true, "1": false} {
+		err := (&Backend{}).Check(map[string]string{"pool": "rbd", "imageFormat": format, "imageFeatures": "layering"})
+		if (err == nil) != accepted {
+			t.Errorf("imageFormat %s: %v", format, err)
+		}
+	}
+}
+
 func TestJournalingIsRefusedWithItsReason(t *testing.T) {
 	err := (&Backend{}).Check(map[string]string{"pool": "rbd", "imageFeatures": "layering, exclusive-lock,journaling"})
 	if !errors.Is(err, fault.Invalid) || !strings.Contains(err.Error(), "crashes Ceph's library") {

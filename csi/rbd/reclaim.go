@@ -13,12 +13,12 @@ import (
 	"github.com/holdfast-storage/holdfast/pkg/storage"
 )
 
-// Locate has nothing to say: an image is no directory.
+// Locate returns "", because an image has no directory.
 func (b *Backend) Locate(context.Context, clustermap.Site, *record.Record) (string, error) {
 	return "", nil
 }
 
-// Allocated is what the image holds, in bytes, what it shares with its source included.
+// Allocated returns the image's allocated bytes, including those that it shares with its source.
 func (b *Backend) Allocated(ctx context.Context, site clustermap.Site, r *record.Record) (storage.Bytes, error) {
 	images, err := images(ctx, site, r)
 	if err != nil {
@@ -34,25 +34,26 @@ func (b *Backend) Allocated(ctx context.Context, site clustermap.Site, r *record
 	return total, err
 }
 
-// Sparsify gives zeroed blocks back to the pool. The OSD looks at each and frees it in one
-// operation, so a client that begins to write meanwhile loses nothing.
+// Sparsify frees zeroed blocks. The OSD checks and frees each block in one operation, so a client that starts to write meanwhile loses
+// nothing.
 func (b *Backend) Sparsify(ctx context.Context, site clustermap.Site, r *record.Record) error {
 	if r.Encryption != nil {
-		return fault.New(fault.Unsupported, "volume %q is encrypted: zeros in it are not zeros on the cluster; mount it on a node whose kernel has rbd and dm-crypt, and reclaim there", r.Name)
+		return fault.New(fault.Unsupported, "volume %q is encrypted, so its zeroed blocks cannot be detected in the cluster; "+
+			"mount it on a node whose kernel has rbd and dm-crypt, and reclaim the space there", r.Name)
 	}
 	images, err := images(ctx, site, r)
 	if err != nil {
 		return err
 	}
-	return beside(ctx, site, images, r.BackendName(), func() error { return images.Sparsify(ctx, r.BackendName()) })
+	return withSharedImage(ctx, site, images, r.BackendName(), func() error { return images.Sparsify(ctx, r.BackendName()) })
 }
 
-// besideLimit bounds the end of beside when the caller is gone.
-const besideLimit = 10 * time.Second
+// sharedCleanupTimeout bounds the cleanup in withSharedImage after the caller has given up.
+const sharedCleanupTimeout = 10 * time.Second
 
-// beside runs long work on an image that a node may have meanwhile, and tells nodes whose watch they see. What a controller that died has
-// told is harmless: no other client gets its address.
-func beside(ctx context.Context, site clustermap.Site, images ceph.Images, image string, work func() error) error {
+// withSharedImage runs long work on an image that a node may use meanwhile. It records this controller's client in the image's metadata, so
+// that nodes can ignore that watcher. An entry left by a dead controller is harmless, because no other client gets the same address.
+func withSharedImage(ctx context.Context, site clustermap.Site, images ceph.Images, image string, work func() error) error {
 	self, err := site.Cluster.Self(ctx)
 	if err != nil {
 		return err
@@ -61,8 +62,8 @@ func beside(ctx context.Context, site clustermap.Site, images ceph.Images, image
 		return err
 	}
 	err = work()
-	ending, cancel := context.WithTimeout(context.WithoutCancel(ctx), besideLimit)
+	ending, cancel := context.WithTimeout(context.WithoutCancel(ctx), sharedCleanupTimeout)
 	defer cancel()
-	// This client may have the image open for other work later, which no node may have a part in: an import.
+	// Clear the entry. This client may later open the image for an import, and nodes must then count it as a user.
 	return errors.Join(err, images.SetMetadata(ending, image, map[string]string{volumeid.WorkedOn: ""}))
 }

@@ -12,9 +12,8 @@ import (
 	"github.com/holdfast-storage/holdfast/pkg/fault"
 )
 
-// Limits of the snapshots of an image, those included that only clones need. The kernel
-// client maps none with more than 510 (RBD_MAX_SNAP_COUNT); from manySnapshots on, clones are
-// flattened so that what only they need can go.
+// The limits on an image's snapshots, including deleted snapshots that clones still need. The kernel client cannot map an image with more
+// than 510 (RBD_MAX_SNAP_COUNT). Once an image has manySnapshots, its clones are flattened so that the deleted snapshots can be freed.
 const (
 	maxSnapshots  = 450
 	manySnapshots = 250
@@ -29,9 +28,9 @@ func (b *Backend) Snapshot(ctx context.Context, site clustermap.Site, r *record.
 	return from.take(ctx, r.BackendName())
 }
 
-// take takes a snapshot of the image, unless that was done before. crowded: see room.
+// take takes a snapshot of the image, unless the snapshot exists. Its boolean result has the same meaning as in checkSnapshotLimit.
 func (s source) take(ctx context.Context, snapshot string) (crowded bool, err error) {
-	if crowded, err = room(ctx, s.images, s.name, snapshot); err != nil {
+	if crowded, err = checkSnapshotLimit(ctx, s.images, s.name, snapshot); err != nil {
 		return false, err
 	}
 	err = s.images.CreateSnapshot(ctx, s.name, snapshot)
@@ -41,9 +40,9 @@ func (s source) take(ctx context.Context, snapshot string) (crowded bool, err er
 	return crowded, nil
 }
 
-// room fails with fault.Exhausted where an image can have no further snapshot. crowded: it has many, some of which
-// only clones need.
-func room(ctx context.Context, images ceph.Images, image, snapshot string) (crowded bool, err error) {
+// checkSnapshotLimit returns fault.Exhausted if an image has reached the snapshot limit. It returns true if the image has many snapshots
+// and some of them are kept only for clones.
+func checkSnapshotLimit(ctx context.Context, images ceph.Images, image, snapshot string) (crowded bool, err error) {
 	n, err := images.SnapshotCount(ctx, image)
 	if err != nil || n < manySnapshots {
 		return false, err
@@ -54,12 +53,12 @@ func room(ctx context.Context, images ceph.Images, image, snapshot string) (crow
 	}
 	taken := slices.ContainsFunc(list, func(s ceph.ImageSnapshot) bool { return s.Name == snapshot })
 	if len(list) >= maxSnapshots && !taken {
-		return false, full(list)
+		return false, snapshotLimitError(list)
 	}
-	return removed(list) > 0, nil
+	return countRemoved(list) > 0, nil
 }
 
-func removed(list []ceph.ImageSnapshot) int {
+func countRemoved(list []ceph.ImageSnapshot) int {
 	n := 0
 	for _, s := range list {
 		if s.Removed {
@@ -69,23 +68,26 @@ func removed(list []ceph.ImageSnapshot) int {
 	return n
 }
 
-func full(list []ceph.ImageSnapshot) error {
-	n := removed(list)
-	err := fault.New(fault.Exhausted, "the volume has %d snapshots, and %d deleted ones that volumes made from them need: more than %d are too many for the kernel's client; delete some", len(list)-n, n, maxSnapshots)
+func snapshotLimitError(list []ceph.ImageSnapshot) error {
+	n := countRemoved(list)
+	err := fault.New(fault.Exhausted,
+		"the volume has %d snapshots, plus %d deleted snapshots that its clones still depend on, but the kernel client supports at most %d: "+
+			"delete some snapshots",
+		len(list)-n, n, maxSnapshots)
 	if n > 0 {
 		return fmt.Errorf("%w: %w", err, record.ErrCrowded)
 	}
 	return err
 }
 
-// DeleteSnapshot removes the snapshot. What clones need of it Ceph keeps out of sight.
+// DeleteSnapshot removes the snapshot. While clones need it, Ceph keeps it in the image's trash namespace.
 func (b *Backend) DeleteSnapshot(ctx context.Context, site clustermap.Site, r *record.Record) error {
 	if r.Foreign != nil {
 		return b.deleteForeign(ctx, site, r)
 	}
 	from, err := sourceOf(ctx, site, r)
 	if err == nil {
-		err = from.either(func(image string) error { return from.images.RemoveSnapshot(ctx, image, r.BackendName()) })
+		err = from.withEitherName(func(image string) error { return from.images.RemoveSnapshot(ctx, image, r.BackendName()) })
 	}
 	if errors.Is(err, fault.NotFound) {
 		return nil
@@ -93,8 +95,8 @@ func (b *Backend) DeleteSnapshot(ctx context.Context, site clustermap.Site, r *r
 	return err
 }
 
-// snapshotPresent looks for a snapshot at its image, alive or tombstone.
-func snapshotPresent(ctx context.Context, site clustermap.Site, r *record.Record) (there bool, err error) {
+// snapshotPresent checks for a snapshot on its image or that image's tombstone.
+func snapshotPresent(ctx context.Context, site clustermap.Site, r *record.Record) (exists bool, err error) {
 	wanted := r.SnapshotName()
 	from, err := sourceOf(ctx, site, r)
 	if errors.Is(err, errNoPool) {
@@ -103,13 +105,13 @@ func snapshotPresent(ctx context.Context, site clustermap.Site, r *record.Record
 	if err != nil {
 		return false, err
 	}
-	err = from.either(func(image string) error {
+	err = from.withEitherName(func(image string) error {
 		list, err := from.images.Snapshots(ctx, image)
-		there = slices.ContainsFunc(list, func(s ceph.ImageSnapshot) bool { return s.Name == wanted })
+		exists = slices.ContainsFunc(list, func(s ceph.ImageSnapshot) bool { return s.Name == wanted })
 		return err
 	})
 	if errors.Is(err, fault.NotFound) {
 		return false, nil
 	}
-	return there, err
+	return exists, err
 }

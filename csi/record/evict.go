@@ -10,22 +10,22 @@ import (
 	"github.com/holdfast-storage/holdfast/pkg/fault"
 )
 
-// evicted is how long a controller that lost its lease stays on the blocklist: longer than a process stands
-// still and goes on. A list that grows by one entry with each crash must shrink again.
-const evicted = 24 * time.Hour
+// evictionDuration is how long a controller that lost its lease stays on the blocklist. It must be longer than any stall of a process.
+// Entries must expire eventually, because each crash adds one.
+const evictionDuration = 24 * time.Hour
 
-// Evict sees to it that nothing of a controller whose lease ran out reaches an image any more: neither what
-// it is at nor what it sent. It may be dead; it may also stand still, and go on in the middle of a
-// call of librbd, whose operations are checked against no lease (an object map, for one, is made by whoever
-// writes it first, after the removal of its image, too). It comes back with a new client.
-// A user without the right to fence gets no error: what may be done late is then as harmless as the order of
-// work makes it.
+// Evict blocklists a controller whose lease expired, so that none of its operations can reach an image, even if they were already sent. The
+// controller may not be dead, but only stalled inside a librbd call, and librbd does not check leases. For example, a late first write
+// would create an object map for an image that has been removed. An evicted controller reconnects with a new client.
+//
+// Evict returns no error if the Ceph user lacks the caps to blocklist. In that case, only the order of operations limits the harm that late
+// operations can do.
 func Evict(ctx context.Context, c ceph.Cluster, client ceph.ClientAddress) error {
 	self, err := c.Self(ctx)
-	if err != nil || self == client { // its own lease, which it could not renew in time
+	if err != nil || self == client { // never evict itself, even if it did not renew its lease in time
 		return err
 	}
-	err = c.Fence(ctx, client, evicted)
+	err = c.Fence(ctx, client, evictionDuration)
 	if errors.Is(err, fault.Denied) {
 		return nil
 	}
@@ -47,11 +47,11 @@ func Evict(ctx context.Context, c ceph.Cluster, client ceph.ClientAddress) error
 	return nil
 }
 
-// evictor is what sees to a client whose lease ran out before another takes over.
+// evictor fences a client whose lease expired, before another one takes over.
 type evictor func(context.Context, ceph.ClientAddress) error
 
-// takeOver takes the lease on an object, from a holder whose own ran out only when that one is evicted.
-// fault.Busy while another holds it.
+// takeOver takes the lease on an object. If the last holder's lease expired, it evicts that holder first. The error is fault.Busy while
+// another client holds the lease.
 func takeOver(ctx context.Context, objects ceph.Objects, key string, lease ceph.Lease, evict evictor) error {
 	if evict == nil {
 		return objects.Lock(ctx, key, lease)

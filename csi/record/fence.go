@@ -11,14 +11,14 @@ import (
 	"github.com/holdfast-storage/holdfast/pkg/storage"
 )
 
-// Fence says that a node was cut off from the volume: its clients are on the cluster's blocklist.
+// Fence records that a node was fenced from the volume: its clients are on the cluster's blocklist.
 type Fence struct {
 	Clients []ceph.ClientAddress `json:"clients"`
 	Since   time.Time            `json:"since"`
 	By      string               `json:"by"`
 }
 
-// SetFence notes a fence, or with nil that there is none any more.
+// SetFence records a node's fence. nil removes it.
 func (r *Record) SetFence(node storage.NodeID, f *Fence) {
 	fences := maps.Clone(r.Fences)
 	if fences == nil {
@@ -31,7 +31,7 @@ func (r *Record) SetFence(node storage.NodeID, f *Fence) {
 	r.Fences = fences
 }
 
-// Fenced says in words which nodes are fenced, "" when none is.
+// Fenced describes the fenced nodes, or returns "" if there are none.
 func (r *Record) Fenced() string {
 	var words []string
 	for _, node := range slices.Sorted(maps.Keys(r.Fences)) {
@@ -40,7 +40,8 @@ func (r *Record) Fenced() string {
 		for i, c := range f.Clients {
 			addresses[i] = string(c)
 		}
-		words = append(words, fmt.Sprintf("fenced node %s since %s (client %s)", node, f.Since.UTC().Format(time.RFC3339), strings.Join(addresses, ", ")))
+		words = append(words, fmt.Sprintf("fenced node %s since %s (client %s)",
+			node, f.Since.UTC().Format(time.RFC3339), strings.Join(addresses, ", ")))
 	}
 	return strings.Join(words, "; ")
 }

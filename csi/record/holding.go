@@ -6,40 +6,39 @@ import (
 	"github.com/holdfast-storage/holdfast/pkg/storage"
 )
 
-// Holding is a thing on the cluster that bears one of Holdfast's names, found there and not in
-// the records.
+// Holding is an object in Ceph whose name follows Holdfast's naming scheme. Holdings are found by listing Ceph, not by reading the records.
 type Holding struct {
-	Kind        string    // one of the below
-	Name        string    // that it bears
-	Incarnation string    // in that name: of the volume or snapshot whose record knows of it
-	Of          string    // what the image or subvolume is called that a snapshot is of
-	Location    Location  // where it is
+	Kind        string // one of the kinds below
+	Name        string
+	Incarnation string // of the volume or snapshot; parsed from the object's name
+	Of          string // for a snapshot, the name of its image or subvolume
+	Location    Location
 	ID          string    // in the trash
 	Since       time.Time // when it was moved to the trash
-	// Looked tells that what follows was looked at (Backend.Look).
+	// Looked is set once Backend.Look has filled in the following fields.
 	Looked  bool
-	Gone    bool // it is not there any more
-	Kept    bool // only for its snapshots, of a volume that was deleted
-	Broken  bool // it is listed and cannot be opened
+	Gone    bool // it no longer exists
+	Kept    bool // its volume was deleted, and it remains only for its snapshots
+	Broken  bool // it is listed but cannot be opened
 	Size    storage.Bytes
-	Clients []string // that have it open
+	Clients []string // clients that have it open
 }
 
 // Kinds of holdings.
 const (
 	HoldingVolume   = "volume"   // an image or subvolume
-	HoldingSnapshot = "snapshot" // of one
+	HoldingSnapshot = "snapshot" // a snapshot of one
 	HoldingTrash    = "trash"    // an image in the trash
 )
 
-// Location is where holdings can be: a pool and a RADOS namespace, or a file system and a group.
+// Location is a pool and a RADOS namespace, or a file system and a subvolume group.
 type Location struct {
-	ID    int64 // of the pool or file system, as in handles
+	ID    int64 // ID of the pool or file system, as in handles
 	Name  string
 	Inner string // namespace or group, "" for none
 }
 
-// String is POOL, POOL/NAMESPACE or FILESYSTEM/GROUP.
+// String formats the location as POOL, POOL/NAMESPACE or FILESYSTEM/GROUP.
 func (p Location) String() string {
 	if p.Inner == "" {
 		return p.Name
@@ -47,9 +46,9 @@ func (p Location) String() string {
 	return p.Name + "/" + p.Inner
 }
 
-// Holdings are all that a look at a cluster found.
+// Holdings is the result of listing a cluster.
 type Holdings struct {
 	List      []Holding
-	Locations []Location // that were looked through
-	Refused   []string   // pools and file systems that this user may not look into
+	Locations []Location // that were searched
+	Refused   []string   // pools and file systems that this user may not read
 }

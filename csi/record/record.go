@@ -1,9 +1,9 @@
-// Package record keeps one self-describing RADOS object for each CSI name (volume or
-// snapshot) in the pool ".holdfast". The object is made before
-// anything it describes and removed after all of it, so a crash leaves a record that
-// says what was begun: the same call finishes it, a delete undoes it. Work on a name
-// holds a lease on its record, and every write is checked against that lease by the
-// OSD: of two controllers alive at once, the one that lost the lease cannot write.
+// Package record stores one self-describing RADOS object for each CSI name (volume or snapshot) in the pool ".holdfast". A record is
+// created before the objects that it describes, and removed after them. After a crash, the record therefore shows which operation was in
+// progress. Repeating the call completes that operation, and deleting the volume or snapshot undoes it.
+//
+// A controller holds a lease on a record while it works on that name, and the OSD checks every write against that lease. A controller that
+// lost the lease cannot write, even if it is still running.
 package record
 
 import (
@@ -25,21 +25,21 @@ import (
 // Pool is the pool that holds the records.
 const Pool = ".holdfast"
 
-// State is how far a volume or snapshot has come.
+// State is the lifecycle state of a volume or snapshot.
 type State string
 
-// The states, in the order of a life.
+// The states, in order.
 const (
-	Creating State = "creating" // begun; the backend may have nothing, a part or all of it
+	Creating State = "creating" // the backend's object may be missing, partial or complete
 	Ready    State = "ready"
-	Deleting State = "deleting" // the backend may still have all, a part or nothing of it
+	Deleting State = "deleting" // the backend's object may be intact, partly removed or gone
 )
 
-// Kinds of what a record describes.
+// The kinds of records.
 const (
 	KindVolume   = "volume"
 	KindSnapshot = "snapshot"
-	KindGroup    = "group" // snapshots of several volumes at one moment
+	KindGroup    = "group" // snapshots of several volumes at one point in time
 )
 
 // Record describes a volume, a snapshot or a group of snapshots.
@@ -49,55 +49,53 @@ type Record struct {
 	Driver      storage.Driver `json:"driver"`
 	Name        string         `json:"name"` // the CSI name
 	Incarnation string         `json:"incarnation"`
-	// Abandoned are incarnations that were begun under this record and given up; what is left of
-	// them is to be removed. None of them was ever Ready.
+	// Abandoned are earlier incarnations of this record that never became Ready. Their remains must be removed.
 	Abandoned  []string          `json:"abandoned,omitempty"`
 	State      State             `json:"state"`
-	PoolID     int64             `json:"poolID"` // of the handle: pool (RBD) or file system (CephFS)
+	PoolID     int64             `json:"poolID"` // the handle's pool (RBD) or file system (CephFS) ID
 	Size       storage.Bytes     `json:"size"`
 	Block      bool              `json:"block"`            // raw block, not a file system
-	FsType     string            `json:"fsType,omitempty"` // that was asked for; RBD
-	Group      string            `json:"group,omitempty"`  // the subvolume group; CephFS
+	FsType     string            `json:"fsType,omitempty"` // as requested; RBD
+	Group      string            `json:"group,omitempty"`  // the subvolume group (CephFS only)
 	Parameters map[string]string `json:"parameters"`       // of the StorageClass
-	Context    map[string]string `json:"context"`          // volumeid.Context; what the backend learnt is added when Ready
+	Context    map[string]string `json:"context"`          // a volumeid.Context, which the backend completes before Ready
 	Owner      map[string]string `json:"owner,omitempty"`
 	Created    time.Time         `json:"created"`
-	// Origin is what a volume was made from, nil for an empty one, and what a snapshot was taken of.
+	// Origin is the source of a volume, or nil for an empty one. For a snapshot it is the snapshot's volume.
 	Origin *Origin `json:"origin,omitempty"`
-	// Depth bounds from above how many parents the image has above it: 0 for one of its own, for a
-	// snapshot that of its volume when it was taken. RBD.
+	// Depth is an upper bound on the image's number of parents, or 0 if it is not a clone. A snapshot gets the depth that its volume had
+	// when the snapshot was taken. RBD only.
 	Depth int `json:"depth,omitempty"`
-	// Flatten: the clone is to be made independent of its parent in the background. RBD.
+	// Flatten is set if the clone should be flattened in the background. RBD only.
 	Flatten bool `json:"flatten,omitempty"`
-	// Encryption is the volume's own key, wrapped; nil without encryption. RBD.
+	// Encryption is the volume's wrapped key, or nil if the volume is not encrypted. RBD only.
 	Encryption *kms.Wrapped `json:"encryption,omitempty"`
-	// ReadOnly: the volume shows the snapshot itself, without a copy, and can only be read. CephFS.
+	// ReadOnly marks a snapshot-backed volume, which exposes the snapshot itself without copying it. CephFS only.
 	ReadOnly bool `json:"readOnly,omitempty"`
-	// Users are the incarnations of the read-only volumes that show a snapshot.
+	// Users are the incarnations of the volumes that a snapshot backs.
 	Users []string `json:"users,omitempty"`
-	// Members are the snapshots of a group, in the order of the keys of their volumes' records.
+	// Members are the snapshots of a group, sorted by their volumes' record keys.
 	Members []Member `json:"members,omitempty"`
-	// GroupSnapshot is the handle of the group that a snapshot is a member of. It goes with that group alone.
+	// GroupSnapshot is the handle of the group that a snapshot belongs to. The snapshot is deleted only with that group.
 	GroupSnapshot string `json:"groupSnapshot,omitempty"`
-	// Published are the nodes that ControllerPublishVolume let have the volume.
+	// Published are the nodes to which ControllerPublishVolume granted access.
 	Published map[storage.NodeID]Publication `json:"published,omitempty"`
-	// Fences are the nodes that were cut off because they did not let go of the volume.
+	// Fences are the nodes that were fenced because they did not release the volume.
 	Fences map[storage.NodeID]Fence `json:"fences,omitempty"`
-	// Foreign is what ceph-csi's journal says of a volume or snapshot that it made; nil for
-	// Holdfast's own. Such a record is made when the volume is first used, and tells what
-	// ceph-csi has no place for.
+	// Foreign is the journal entry of a volume or snapshot that ceph-csi created, and nil for Holdfast's own. Such a record is created on
+	// first use, and stores the state that ceph-csi's journal cannot.
 	Foreign *journal.Entry `json:"foreign,omitempty"`
-	// Place is where the volume was put, if the parameters name pools by topology; Places
-	// are those that come into question while it is made.
+	// Place is the volume's pool, if the parameters select pools by topology. Places lists the candidate pools while the volume is being
+	// created.
 	Place  *topology.Place  `json:"place,omitempty"`
 	Places []topology.Place `json:"-"`
-	// Unmade: the volume is being deleted and was never Ready, so that nobody has data in it.
+	// Unmade is set if the volume is being deleted and was never Ready, so it has no user data.
 	Unmade bool `json:"unmade,omitempty"`
-	// Resumed: an earlier call began to make it under this incarnation, and may not have come to its end.
+	// Resumed is set if an earlier call started to create this incarnation, and may still be running.
 	Resumed bool `json:"-"`
 }
 
-// Member is a snapshot of a group, and what it is of. Both are handles.
+// Member holds the handles of one snapshot in a group and of its source volume.
 type Member struct {
 	Volume   string `json:"volume"`
 	Snapshot string `json:"snapshot"`
@@ -105,18 +103,18 @@ type Member struct {
 
 // Origin names the source of a volume or snapshot, which may be gone by now.
 type Origin struct {
-	Kind   string `json:"kind"`           // KindVolume or KindSnapshot
-	Handle string `json:"handle"`         // of the source
-	Volume string `json:"volume"`         // handle of the volume that the data is of: of a snapshot, what it was taken of
-	Path   string `json:"path,omitempty"` // of the snapshot's files, from the file system's root. CephFS
-	// Backend is the image or subvolume that Volume is, where ceph-csi named it, and Snapshot the snapshot of it that the data
-	// comes from, where ceph-csi or an RBD group named it; "" where the handles tell.
+	Kind   string `json:"kind"`   // KindVolume or KindSnapshot
+	Handle string `json:"handle"` // of the source
+	Volume string `json:"volume"` // handle of the volume that the data comes from; for a snapshot, its volume
+	// Path locates the snapshot's files, relative to the file system's root. CephFS only.
+	Path string `json:"path,omitempty"`
+	// Backend is the name of the source volume's image or subvolume, if ceph-csi chose that name. Snapshot is the name of the source
+	// snapshot, if ceph-csi or an RBD group chose that name. Both are empty if the names can be derived from the handles.
 	Backend  string `json:"backend,omitempty"`
 	Snapshot string `json:"snapshot,omitempty"`
 }
 
-// Place returns the handle of the volume that the data is of, and what its image or subvolume is called
-// while it lives.
+// Place returns the handle of the source volume and the name of its image or subvolume. The name is valid until that volume is deleted.
 func (o *Origin) Place(driver storage.Driver) (volumeid.Handle, string, error) {
 	h, err := volumeid.Parse(o.Volume)
 	if err != nil {
@@ -129,7 +127,7 @@ func (o *Origin) Place(driver storage.Driver) (volumeid.Handle, string, error) {
 	return h, cmp.Or(o.Backend, volumeid.BackendName(h.Incarnation)), nil
 }
 
-// Source names kind and handle, for comparison and for people; "nothing" without an origin.
+// Source returns the origin's kind and handle, for comparisons and messages. It returns "nothing" if there is no origin.
 func (o *Origin) Source() string {
 	if o == nil {
 		return "nothing"
@@ -137,17 +135,17 @@ func (o *Origin) Source() string {
 	return o.Kind + " " + o.Handle
 }
 
-// Publication is how one node has the volume.
+// Publication is one node's access to the volume.
 type Publication struct {
 	Mode     string    `json:"mode"` // CSI access mode
 	ReadOnly bool      `json:"readOnly,omitempty"`
 	Since    time.Time `json:"since"`
 }
 
-// Handle returns the handle on cluster.
+// Handle returns the record's CSI handle, with the given cluster ID.
 func (r *Record) Handle(cluster storage.ClusterID) volumeid.Handle {
 	if r.Foreign != nil {
-		f, _ := volumeid.ParseForeign(r.Foreign.Handle) // it was parsed when the record was made
+		f, _ := volumeid.ParseForeign(r.Foreign.Handle) // it was validated when the record was created
 		return f.Handle(r.Driver, cluster)
 	}
 	return volumeid.Handle{
@@ -156,7 +154,7 @@ func (r *Record) Handle(cluster storage.ClusterID) volumeid.Handle {
 	}
 }
 
-// BackendName is what the image, subvolume or snapshot is called.
+// BackendName returns the name of the image, subvolume or snapshot.
 func (r *Record) BackendName() string {
 	if r.Foreign != nil {
 		return r.Foreign.Image
@@ -164,50 +162,50 @@ func (r *Record) BackendName() string {
 	return volumeid.BackendName(r.Incarnation)
 }
 
-// ErrUnsure says of what a cut off call left that it may not be whole. It must not be removed and
-// made again under its name: a controller that stood still between the two, for longer than
-// its lease, would remove what another made there since.
-var ErrUnsure = fault.New(fault.Aborted, "an earlier call was cut off and may have left something that is not whole; ask again")
+// ErrUnsure reports that an interrupted call may have left an incomplete object. The caller must not remove the object and recreate it
+// under the same name. If the caller stalled until its lease expired, it could remove an object that another controller has created in the
+// meantime.
+var ErrUnsure = fault.New(fault.Aborted, "an earlier call was interrupted and may have left incomplete data; retry")
 
-// ErrMissing says that what a record describes is not there.
-var ErrMissing = fault.New(fault.NotFound, "what the record describes is missing")
+// ErrMissing reports that a record's object does not exist in Ceph.
+var ErrMissing = fault.New(fault.NotFound, "the record's image or subvolume is missing")
 
-// Presence is nil for what is there, ErrMissing for what is not, and err where that could not be seen.
-func Presence(there bool, err error) error {
-	if err == nil && !there {
+// Presence returns nil if the object exists, ErrMissing if it does not, and err if that is unknown.
+func Presence(exists bool, err error) error {
+	if err == nil && !exists {
 		return ErrMissing
 	}
 	return err
 }
 
-// Places remembers which names there are at each place, so that many records are looked for by few listings.
+// Places caches the names listed at each location, so that one listing serves many records.
 type Places[K comparable] map[K]names
 
 type names struct {
-	there map[string]bool
-	err   error
+	exists map[string]bool
+	err    error
 }
 
-// Presence is nil for a name that is at the place, else as the function Presence has it. list is called once for each place.
+// Presence checks whether a name exists at a location, and returns the same errors as the function Presence. It calls list only once per
+// location.
 func (p Places[K]) Presence(at K, name string, list func() ([]string, error)) error {
 	known, seen := p[at]
 	if !seen {
 		all, err := list()
 		known = names{make(map[string]bool, len(all)), err}
 		for _, one := range all {
-			known.there[one] = true
+			known.exists[one] = true
 		}
 		p[at] = known
 	}
-	return Presence(known.there[name], known.err)
+	return Presence(known.exists[name], known.err)
 }
 
-// ErrCrowded says that an image has as many snapshots as it can have, some of which nobody but volumes made from
-// them needs.
-var ErrCrowded = fault.New(fault.Exhausted, "some go when those volumes are deleted or have copies of their own")
+// ErrCrowded reports that an image has reached the snapshot limit, and that some of the snapshots exist only for clones.
+var ErrCrowded = fault.New(fault.Exhausted, "some of the snapshots are removed when the volumes cloned from them are deleted or flattened")
 
-// Abandon gives a record that is Creating a new incarnation. Once that is saved nobody can
-// bring the old one to Ready any more, so what is left of it can be removed at any time.
+// Abandon gives a Creating record a new incarnation. Once the record is saved, the old incarnation can never become Ready, so its remains
+// can be removed at any time.
 func (r *Record) Abandon(incarnation string) {
 	r.Abandoned = append(r.Abandoned, r.Incarnation)
 	old := r.BackendName()
@@ -220,11 +218,11 @@ func (r *Record) Abandon(incarnation string) {
 	}
 }
 
-// SnapshotName is what the snapshot that r describes is called on its image or subvolume.
+// SnapshotName returns the name of r's snapshot on its image or subvolume.
 func (r *Record) SnapshotName() string { return cmp.Or(r.Origin.Snapshot, r.BackendName()) }
 
-// SourceSnapshot is the name of the snapshot that a volume with an Origin is copied from: the
-// origin itself, or one that is taken of the origin for this copy alone.
+// SourceSnapshot returns the name of the snapshot from which a volume with an Origin is cloned: the origin itself, or a temporary snapshot
+// of the origin.
 func (r *Record) SourceSnapshot() string {
 	if r.Origin.Kind == KindVolume {
 		return r.BackendName()
@@ -232,16 +230,16 @@ func (r *Record) SourceSnapshot() string {
 	if r.Origin.Snapshot != "" {
 		return r.Origin.Snapshot
 	}
-	h, _ := volumeid.Parse(r.Origin.Handle) // the controller has parsed it
+	h, _ := volumeid.Parse(r.Origin.Handle) // the controller has validated it
 	return volumeid.BackendName(h.Incarnation)
 }
 
-// granule is what a record's length is a multiple of, in bytes. A full pool refuses
-// writes that make an object longer (Ceph: PrimaryLogPG, "full try"); one that only
-// changes the state must pass, so that volumes of a full cluster can be deleted.
+// granule is the multiple, in bytes, to which a record's length is padded. A full pool refuses writes that grow an object (Ceph:
+// PrimaryLogPG, "full try"). The padding lets a record change its state without growing, so that volumes can be deleted from a full
+// cluster.
 const granule = 1024
 
-// encode returns r as JSON, filled up with spaces.
+// encode returns r as JSON, padded with spaces.
 func encode(r *Record) ([]byte, error) {
 	data, err := json.Marshal(r)
 	if err != nil {
@@ -251,17 +249,18 @@ func encode(r *Record) ([]byte, error) {
 	return append(data, bytes.Repeat([]byte(" "), missing)...), nil
 }
 
-// errDamaged is in the chain of what decode refuses.
+// errDamaged marks the errors of decode.
 var errDamaged = errors.New("record cannot be read")
 
-// decode reads a record and refuses what a newer Holdfast wrote.
+// decode parses a record, and refuses one from a newer version of Holdfast.
 func decode(key string, data []byte) (*Record, error) {
 	var r Record
 	if err := json.Unmarshal(data, &r); err != nil {
 		return nil, fault.New(fault.Precondition, "record %s: %w: %w", key, errDamaged, err)
 	}
 	if r.Version != 1 {
-		return nil, fault.New(fault.Precondition, "record %s: %w: it has version %d, this Holdfast knows version 1", key, errDamaged, r.Version)
+		return nil, fault.New(fault.Precondition, "record %s: %w: it has format version %d, but this Holdfast supports version 1",
+			key, errDamaged, r.Version)
 	}
 	return &r, nil
 }

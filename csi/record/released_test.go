@@ -12,7 +12,7 @@ import (
 	"github.com/holdfast-storage/holdfast/tests/kept/fields"
 )
 
-// TestRecordsOfTheReleasedVersionAreRead reads objects as the released version wrote them, each below its own name. They are never edited.
+// TestRecordsOfTheReleasedVersionAreRead reads objects written by the released version, each stored under its own name. Never edit them.
 func TestRecordsOfTheReleasedVersionAreRead(t *testing.T) {
 	files, err := filepath.Glob("testdata/released/*/*")
 	if err != nil || len(files) != 5 {

@@ -17,7 +17,7 @@ const (
 	leaseName = "holdfast"
 	// leaseTTL is how long a name stays locked after its controller died.
 	leaseTTL = 15 * time.Second
-	// contentionPause is the pause between two tries at a lease that somebody else holds.
+	// contentionPause is the pause between attempts to take a lease that another controller holds.
 	contentionPause = 50 * time.Millisecond
 	// readers bounds the parallel reads of a listing.
 	readers = 32
@@ -30,14 +30,14 @@ type Store struct {
 	evict   evictor
 }
 
-// NewStore returns the records in objects. owner describes this process to people
-// who look at a lease ("controller on node-a, pid 12").
+// NewStore returns a Store that keeps its records in objects. The owner string describes this process in its leases, such as "controller on
+// node-a, pid 12".
 func NewStore(objects ceph.Objects, owner string) *Store {
 	return &Store{objects: objects, owner: owner}
 }
 
-// Evicting makes the store call evict before it takes a record over from a controller whose lease ran out
-// (see Evict). An error of it is that of Acquire or Hold.
+// Evicting makes the store call evict before it takes over a record from a controller whose lease expired (see Evict). Acquire and Hold
+// return evict's errors.
 func (s *Store) Evicting(evict func(context.Context, ceph.ClientAddress) error) *Store {
 	s.evict = evict
 	return s
@@ -51,15 +51,15 @@ type Held struct {
 	key    string
 	lease  ceph.Lease
 	keeper *ceph.Keeper
-	gone   bool // the lease, let go of or gone with the object
+	gone   bool // the lease was released, or removed with the object
 }
 
 func (s *Store) newLease() ceph.Lease {
 	return ceph.Lease{Name: leaseName, Cookie: rand.Text(), Description: s.owner, TTL: leaseTTL}
 }
 
-// Create makes the record under key from fresh: fault.Exists if there is one. The work on the
-// record belongs under the context that it returns, which ends when the lease is lost.
+// Create stores fresh under key, or returns fault.Exists. Work on the record must use the returned context, which is cancelled if the lease
+// is lost.
 func (s *Store) Create(ctx context.Context, key string, fresh *Record) (work context.Context, held *Held, err error) {
 	data, err := encode(fresh)
 	if err != nil {
@@ -74,22 +74,22 @@ func (s *Store) Create(ctx context.Context, key string, fresh *Record) (work con
 	return work, &Held{Record: &copied, store: s, key: key, lease: lease, keeper: keeper}, nil
 }
 
-// Acquire is Create, or Hold where there is a record; made says which.
-func (s *Store) Acquire(ctx context.Context, key string, fresh *Record) (work context.Context, held *Held, made bool, err error) {
+// Acquire calls Create, or Hold if the record exists. It also reports whether it created the record.
+func (s *Store) Acquire(ctx context.Context, key string, fresh *Record) (work context.Context, held *Held, created bool, err error) {
 	for {
 		work, held, err := s.Create(ctx, key, fresh)
 		if !errors.Is(err, fault.Exists) {
 			return work, held, err == nil, err
 		}
 		work, held, err = s.Hold(ctx, key)
-		if !errors.Is(err, fault.NotFound) { // gone in between: make it again
+		if !errors.Is(err, fault.NotFound) { // NotFound: removed in between, so create it again
 			return work, held, false, err
 		}
 	}
 }
 
-// Hold returns the record under key with its lease, fault.NotFound if there is none.
-// It waits while somebody else holds the lease, until ctx ends, and returns a context as Create does.
+// Hold takes the lease on the record under key and returns the record, or fault.NotFound. While another controller holds the lease, it
+// waits until ctx is done. Like Create, it returns a context that is cancelled if the lease is lost.
 func (s *Store) Hold(ctx context.Context, key string) (work context.Context, held *Held, err error) {
 	lease := s.newLease()
 	for {
@@ -115,7 +115,7 @@ func (s *Store) Hold(ctx context.Context, key string) (work context.Context, hel
 	return work, &Held{Record: r, store: s, key: key, lease: lease, keeper: keeper}, nil
 }
 
-// Save writes the record: fault.Aborted when the lease was lost.
+// Save writes the record. The error is fault.Aborted if the lease was lost.
 func (h *Held) Save(ctx context.Context) error {
 	data, err := encode(h.Record)
 	if err != nil {
@@ -124,8 +124,7 @@ func (h *Held) Save(ctx context.Context) error {
 	return h.removed(h.store.objects.WriteLocked(ctx, h.key, data, h.lease))
 }
 
-// removed turns the absence of a record that is held into fault.Aborted: another controller
-// had the lease after this one, and removed the record.
+// removed converts the error for a missing record into fault.Aborted: another controller took over the lease and removed the record.
 func (h *Held) removed(err error) error {
 	if errors.Is(err, fault.NotFound) {
 		return fault.New(fault.Aborted, "record %s was removed by another controller: %v", h.key, err)
@@ -133,8 +132,7 @@ func (h *Held) removed(err error) error {
 	return err
 }
 
-// Finish writes the record and ends the lease, in one operation: fault.Aborted when the
-// lease was lost.
+// Finish writes the record and releases the lease in one operation. The error is fault.Aborted if the lease was lost.
 func (h *Held) Finish(ctx context.Context) error {
 	data, err := encode(h.Record)
 	if err != nil {
@@ -145,8 +143,7 @@ func (h *Held) Finish(ctx context.Context) error {
 	return err
 }
 
-// Remove deletes the record: fault.Aborted when the lease was lost. One that is gone
-// already is no error.
+// Remove deletes the record. The error is fault.Aborted if the lease was lost. Remove succeeds if the record is already gone.
 func (h *Held) Remove(ctx context.Context) error {
 	err := h.keeper.Last(func() error {
 		err := h.store.objects.RemoveLocked(ctx, h.key, h.lease)
@@ -159,14 +156,13 @@ func (h *Held) Remove(ctx context.Context) error {
 	return err
 }
 
-// Ended reports whether the lease ended with a write of the record: what was made under it is
-// the record's, or was taken back.
+// Ended reports whether the lease was released by Finish or Remove. All work under it was then either recorded or undone.
 func (h *Held) Ended() bool { return h.gone }
 
-// Release ends the lease. It works on after ctx has ended.
+// Release releases the lease, even if ctx is done.
 func (h *Held) Release(ctx context.Context) { h.keeper.Release(ctx, h.gone) }
 
-// Outcome is err with the reason in front where the lease was lost on the way.
+// Outcome returns err. If err is not nil and the lease was lost, it prepends the reason for the loss.
 func (h *Held) Outcome(err error) error {
 	if lost := h.keeper.Lost(); err != nil && lost != nil {
 		return errors.Join(lost, err)
@@ -174,7 +170,7 @@ func (h *Held) Outcome(err error) error {
 	return err
 }
 
-// Read returns the record under key without a lease.
+// Read returns the record under key without taking its lease.
 func (s *Store) Read(ctx context.Context, key string) (*Record, error) {
 	data, err := s.objects.Read(ctx, key)
 	if err != nil {
@@ -183,7 +179,7 @@ func (s *Store) Read(ctx context.Context, key string) (*Record, error) {
 	return decode(key, data)
 }
 
-// Lease says who works on the record under key, and when it was last worked on.
+// Lease returns the holder of the record's lease, and when the record last changed.
 func (s *Store) Lease(ctx context.Context, key string) (ceph.LeaseState, error) {
 	return s.objects.LeaseOn(ctx, key, leaseName)
 }
@@ -191,8 +187,8 @@ func (s *Store) Lease(ctx context.Context, key string) (ceph.LeaseState, error) 
 // Keys returns the keys of all records, sorted.
 func (s *Store) Keys(ctx context.Context) ([]string, error) { return s.objects.List(ctx) }
 
-// ReadAll reads the records under keys, in parallel. One that is gone is nil; one that
-// cannot be decoded is nil too and told to damaged.
+// ReadAll reads the records under keys in parallel. A missing record is returned as nil. A record that cannot be decoded is also nil, and
+// is reported to the damaged callback.
 func (s *Store) ReadAll(ctx context.Context, keys []string, damaged func(key string, err error)) ([]*Record, error) {
 	records := make([]*Record, len(keys))
 	group, ctx := errgroup.WithContext(ctx)

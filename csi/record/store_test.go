@@ -4,7 +4,6 @@ import (
 	"context"
 	"errors"
 	"testing"
-	"testing/synctest"
 	"time"
 
 	"github.com/google/go-cmp/cmp"
@@ -15,6 +14,7 @@ import (
 	"github.com/holdfast-storage/holdfast/pkg/ceph/cephtest"
 	"github.com/holdfast-storage/holdfast/pkg/fault"
 	"github.com/holdfast-storage/holdfast/pkg/storage"
+	"github.com/holdfast-storage/holdfast/tests/bubble"
 )
 
 func TestMain(m *testing.M) { goleak.VerifyTestMain(m) }
@@ -34,9 +34,9 @@ func stores() (a, b *record.Store) {
 
 func TestRecordComesBackAsItWasSaved(t *testing.T) {
 	a, b := stores()
-	ctx, held, made, err := a.Acquire(t.Context(), "k", fresh())
-	if err != nil || !made {
-		t.Fatal(made, err)
+	ctx, held, created, err := a.Acquire(t.Context(), "k", fresh())
+	if err != nil || !created {
+		t.Fatal(created, err)
 	}
 	held.Record.State = record.Ready
 	if err := held.Save(ctx); err != nil {
@@ -44,9 +44,9 @@ func TestRecordComesBackAsItWasSaved(t *testing.T) {
 	}
 	held.Release(t.Context())
 
-	_, again, made, err := b.Acquire(t.Context(), "k", fresh())
-	if err != nil || made {
-		t.Fatal(made, err)
+	_, again, created, err := b.Acquire(t.Context(), "k", fresh())
+	if err != nil || created {
+		t.Fatal(created, err)
 	}
 	defer again.Release(t.Context())
 	want := fresh()
@@ -98,7 +98,7 @@ func TestRecordOfANewerVersionIsRefused(t *testing.T) {
 	}
 }
 
-// slow answers the writes that end a lease only when renewals have found none.
+// slow delays the response to a lease-releasing write until a renewal has noticed that the lease is gone.
 type slow struct{ ceph.Objects }
 
 func (s slow) WriteUnlock(ctx context.Context, name string, data []byte, lease ceph.Lease) error {
@@ -114,9 +114,11 @@ func (s slow) RemoveLocked(ctx context.Context, name string, lease ceph.Lease) e
 }
 
 func TestARenewalThatMeetsTheEndOfItsLeaseIsNoLoss(t *testing.T) {
-	for name, end := range map[string]func(*record.Held, context.Context) error{"finished": (*record.Held).Finish, "removed": (*record.Held).Remove} {
+	for name, end := range map[string]func(*record.Held, context.Context) error{
+		"finished": (*record.Held).Finish, "removed": (*record.Held).Remove,
+	} {
 		t.Run(name, func(t *testing.T) {
-			synctest.Test(t, func(t *testing.T) {
+			bubble.Test(t, func(t *testing.T) {
 				store := record.NewStore(slow{cephtest.NewFake().Connect().Objects(record.Pool, "rbd")}, "test")
 				work, held, _, err := store.Acquire(t.Context(), "k", fresh())
 				if err != nil {
@@ -131,7 +133,7 @@ func TestARenewalThatMeetsTheEndOfItsLeaseIsNoLoss(t *testing.T) {
 	}
 }
 
-// unheard ends leases, and its answers do not arrive.
+// unheard releases leases, but its responses are lost.
 type unheard struct{ slow }
 
 func (u unheard) WriteUnlock(ctx context.Context, name string, data []byte, lease ceph.Lease) error {
@@ -139,7 +141,7 @@ func (u unheard) WriteUnlock(ctx context.Context, name string, data []byte, leas
 }
 
 func TestALeaseIsLostWhenNobodyKnowsWhetherItsLastWriteArrived(t *testing.T) {
-	synctest.Test(t, func(t *testing.T) {
+	bubble.Test(t, func(t *testing.T) {
 		store := record.NewStore(unheard{slow{cephtest.NewFake().Connect().Objects(record.Pool, "rbd")}}, "test")
 		work, held, _, err := store.Acquire(t.Context(), "k", fresh())
 		if err != nil {

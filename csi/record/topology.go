@@ -1,4 +1,4 @@
 package record
 
-// Settings are the StorageClass's parameters as they are at the volume's place.
+// Settings returns the StorageClass's parameters, with the pools that were chosen for the volume's topology filled in.
 func (r *Record) Settings() map[string]string { return r.Place.Apply(r.Parameters) }

@@ -1,7 +1,5 @@
-// Package registration makes a driver known to the kubelet of its node, as the
-// node-driver-registrar sidecar does: a socket in kubelet's plugins_registry on which
-// kubelet asks for the driver's name and socket
-// (k8s.io/kubelet/pkg/apis/pluginregistration/v1).
+// Package registration registers a driver with its node's kubelet, in place of the node-driver-registrar sidecar. It serves a socket in
+// kubelet's plugins_registry, from which kubelet reads the driver's name and socket (k8s.io/kubelet/pkg/apis/pluginregistration/v1).
 package registration
 
 import (
@@ -18,7 +16,7 @@ import (
 	"github.com/holdfast-storage/holdfast/pkg/storage"
 )
 
-// Config says what is registered where.
+// Config describes a registration.
 type Config struct {
 	Registry string // kubelet's plugins_registry directory
 	Driver   storage.Driver
@@ -31,25 +29,26 @@ type registrar struct {
 	Config
 }
 
-// GetInfo answers kubelet's question.
+// GetInfo returns the driver's name and socket to kubelet.
 func (r *registrar) GetInfo(context.Context, *registerapi.InfoRequest) (*registerapi.PluginInfo, error) {
 	return &registerapi.PluginInfo{
 		Type: registerapi.CSIPlugin, Name: string(r.Driver), Endpoint: r.Endpoint, SupportedVersions: []string{"1.0.0"},
 	}, nil
 }
 
-// NotifyRegistrationStatus hears how it went.
-func (r *registrar) NotifyRegistrationStatus(_ context.Context, status *registerapi.RegistrationStatus) (*registerapi.RegistrationStatusResponse, error) {
+// NotifyRegistrationStatus logs the result of the registration.
+func (r *registrar) NotifyRegistrationStatus(
+	_ context.Context, status *registerapi.RegistrationStatus,
+) (*registerapi.RegistrationStatusResponse, error) {
 	if status.GetPluginRegistered() {
 		r.Log.Info("registered with kubelet", obs.KeyDriver, r.Driver)
 	} else {
-		r.Log.Error("kubelet refused the registration", obs.KeyDriver, r.Driver, obs.KeyError, status.GetError())
+		r.Log.Error("kubelet rejected the registration", obs.KeyDriver, r.Driver, obs.KeyError, status.GetError())
 	}
 	return &registerapi.RegistrationStatusResponse{}, nil
 }
 
-// Serve keeps the registration socket until ctx ends; kubelet drops a driver whose
-// socket is gone.
+// Serve serves the registration socket until ctx is done. kubelet unregisters a driver whose socket is gone.
 func Serve(ctx context.Context, config Config) error {
 	path := filepath.Join(config.Registry, string(config.Driver)+"-reg.sock")
 	listener, err := server.ListenUnix(ctx, path)

@@ -6,7 +6,7 @@ import (
 	"time"
 )
 
-// dialUnix connects to the socket whatever address is asked for, once it is there.
+// dialUnix returns a dialer that ignores the address, waits for the socket and connects to it.
 func dialUnix(socket string) func(context.Context, string, string) (net.Conn, error) {
 	return func(ctx context.Context, _, _ string) (conn net.Conn, err error) {
 		for range 100 {

@@ -15,8 +15,8 @@ import (
 	"github.com/holdfast-storage/holdfast/pkg/obs"
 )
 
-// margin is how long before the caller's deadline the answer is given, on a busy machine, too: a caller
-// learns more from our UNAVAILABLE than from its own DEADLINE_EXCEEDED.
+// margin is how long before the caller's deadline the service sends its response. Responding early lets the caller see UNAVAILABLE with an
+// explanation instead of a bare DEADLINE_EXCEEDED. The margin must be long enough for a busy machine.
 const margin = time.Second
 
 type interceptor struct {
@@ -25,11 +25,13 @@ type interceptor struct {
 	driver  string
 }
 
-// identified is what most requests have: the log names their volume.
+// identified is a request with a volume ID, which the log includes.
 type identified interface{ GetVolumeId() string }
 type named interface{ GetName() string }
 
-func (i *interceptor) intercept(ctx context.Context, request any, info *grpc.UnaryServerInfo, next grpc.UnaryHandler) (answer any, _ error) {
+func (i *interceptor) intercept(
+	ctx context.Context, request any, info *grpc.UnaryServerInfo, next grpc.UnaryHandler,
+) (response any, _ error) {
 	method := path.Base(info.FullMethod)
 	log := i.log.With(obs.KeyMethod, method, obs.KeyRequest, rand.Text()[:8])
 	if r, ok := request.(identified); ok && r.GetVolumeId() != "" {
@@ -39,14 +41,14 @@ func (i *interceptor) intercept(ctx context.Context, request any, info *grpc.Una
 		log = log.With(obs.KeyName, r.GetName())
 	}
 	err := i.watch(log, method, func() (err error) {
-		answer, err = call(ctx, request, next)
+		response, err = call(ctx, request, next)
 		return err
 	})
-	return answer, fault.Status(err)
+	return response, fault.Status(err)
 }
 
-// interceptStream does for a call with a stream of answers what intercept does for others. The
-// caller's deadline is the handler's: what was sent by then is of use.
+// interceptStream is the counterpart of intercept for streaming calls. The handler gets the caller's full deadline, because a partial
+// stream is useful.
 func (i *interceptor) interceptStream(service any, stream grpc.ServerStream, info *grpc.StreamServerInfo, next grpc.StreamHandler) error {
 	method := path.Base(info.FullMethod)
 	log := i.log.With(obs.KeyMethod, method, obs.KeyRequest, rand.Text()[:8])
@@ -73,9 +75,8 @@ func (i *interceptor) watch(log *slog.Logger, method string, handle func() error
 	return err
 }
 
-// call runs the handler with a deadline a little before the caller's own. Work that
-// has not ended by then goes on where the handler detached it; the caller gets
-// UNAVAILABLE and finds the result when it asks again.
+// call runs the handler with a deadline slightly before the caller's. Background work that the handler started continues past that
+// deadline. The caller gets UNAVAILABLE, and finds the result when it retries.
 func call(ctx context.Context, request any, next grpc.UnaryHandler) (any, error) {
 	inner := ctx
 	if deadline, ok := ctx.Deadline(); ok {
@@ -86,7 +87,9 @@ func call(ctx context.Context, request any, next grpc.UnaryHandler) (any, error)
 	}
 	response, err := next(inner, request)
 	if errors.Is(err, context.DeadlineExceeded) && ctx.Err() == nil {
-		err = fault.New(fault.Unavailable, "not finished within the call's deadline: the cluster is slow or does not answer (look at `ceph status` and the network); ask again: %v", err)
+		err = fault.New(fault.Unavailable,
+			"the call did not finish before its deadline: the cluster is slow or not responding (check `ceph status` and the network); retry: %v",
+			err)
 	}
 	return response, err
 }

@@ -1,7 +1,5 @@
-// Package server is the gRPC plumbing that the CSI services share: the socket, a
-// request id and a log line for each call, metrics, deadlines, and the one place
-// where errors become gRPC codes. Requests and responses are never logged whole:
-// they carry secrets.
+// Package server is the gRPC code that the CSI services share: the socket, a request ID and a log line for each call, metrics, deadlines,
+// and the conversion of errors to gRPC codes. Requests and responses are never logged in full, because they contain secrets.
 package server
 
 import (
@@ -42,23 +40,26 @@ func Listen(ctx context.Context, endpoint string, log *slog.Logger, metrics *Met
 		return nil, err
 	}
 	calls := &interceptor{log: log.With(obs.KeyDriver, driver), metrics: metrics, driver: driver}
-	return &Server{grpc: grpc.NewServer(grpc.UnaryInterceptor(calls.intercept), grpc.StreamInterceptor(calls.interceptStream)), listener: listener, log: log}, nil
+	return &Server{
+		grpc: grpc.NewServer(grpc.UnaryInterceptor(calls.intercept), grpc.StreamInterceptor(calls.interceptStream)), listener: listener, log: log,
+	}, nil
 }
 
-// ListenUnix listens on a socket that only this user can open. A socket file that
-// nobody listens on is removed first; one in use is fault.Busy.
+// ListenUnix listens on a socket that only this user can open. It removes a stale socket file first, and returns fault.Busy if the socket
+// is in use.
 func ListenUnix(ctx context.Context, path string) (net.Listener, error) {
 	if !filepath.IsAbs(path) {
 		return nil, fault.New(fault.Invalid, "socket %q: want an absolute path", path)
 	}
 	if len(path) > maxSocketPath {
-		return nil, fault.New(fault.Invalid, "socket %q: the path has %d bytes, a Unix socket takes %d", path, len(path), maxSocketPath)
+		return nil, fault.New(fault.Invalid, "socket %q: the path is %d bytes long, but a Unix socket allows at most %d",
+			path, len(path), maxSocketPath)
 	}
 	if err := removeDeadSocket(ctx, path); err != nil {
 		return nil, err
 	}
 	if err := os.MkdirAll(filepath.Dir(path), 0o755); err != nil {
-		return nil, fmt.Errorf("make the socket's directory: %w", err)
+		return nil, fmt.Errorf("create the socket's directory: %w", err)
 	}
 	listener, err := (&net.ListenConfig{Control: private}).Listen(ctx, "unix", path)
 	if err != nil {
@@ -76,33 +77,33 @@ func removeDeadSocket(ctx context.Context, path string) error {
 		return fmt.Errorf("look at %s: %w", path, err)
 	}
 	if info.Mode()&fs.ModeSocket == 0 {
-		return fault.New(fault.Precondition, "%s is there and is no socket: it is left alone", path)
+		return fault.New(fault.Precondition, "%s exists and is not a socket: refusing to replace it", path)
 	}
 	if conn, err := (&net.Dialer{}).DialContext(ctx, "unix", path); err == nil {
 		_ = conn.Close()
-		return fault.New(fault.Busy, "another process listens on %s", path)
+		return fault.New(fault.Busy, "another process is already listening on %s", path)
 	}
 	return os.Remove(path)
 }
 
-// private sets the socket's mode before it is bound, so that there is no moment when
-// others may connect: bind(2) gives the file the mode of the socket, less the umask.
+// private sets the socket's mode before it is bound, so that other users cannot connect even briefly. bind(2) gives the file the socket's
+// mode, less the umask.
 func private(_, _ string, raw syscall.RawConn) error {
 	var failed error
 	err := raw.Control(func(fd uintptr) { failed = syscall.Fchmod(int(fd), 0o600) })
 	return errors.Join(err, failed)
 }
 
-// Registrar is where the services are registered.
+// Registrar returns the server on which services register.
 func (s *Server) Registrar() grpc.ServiceRegistrar { return s.grpc }
 
-// Serve answers calls until ctx ends, then lets the calls under way finish.
+// Serve handles calls until ctx is done, and then waits for the calls in progress.
 func (s *Server) Serve(ctx context.Context) error {
 	s.log.Info("listening", obs.KeyPath, s.listener.Addr().String())
 	return ServeGRPC(ctx, s.grpc, s.listener)
 }
 
-// ServeGRPC runs a gRPC server until ctx ends, then lets the calls under way finish.
+// ServeGRPC runs a gRPC server until ctx is done, and then waits for the calls in progress.
 func ServeGRPC(ctx context.Context, server *grpc.Server, listener net.Listener) error {
 	stopped := make(chan struct{})
 	stop := context.AfterFunc(ctx, func() {
@@ -112,7 +113,7 @@ func ServeGRPC(ctx context.Context, server *grpc.Server, listener net.Listener) 
 	err := server.Serve(listener)
 	if !stop() {
 		<-stopped
-		return nil // asked to
+		return nil // the stop was requested
 	}
 	return err
 }

@@ -1,5 +1,5 @@
-// Package topology matches where a volume may be used with the pools of a StorageClass: the parameter
-// topologyConstrainedPools, in ceph-csi's form. Pure.
+// Package topology matches a volume's topology requirements with the pools that a StorageClass lists in the parameter
+// topologyConstrainedPools, in ceph-csi's format. It does no I/O.
 package topology
 
 import (
@@ -19,27 +19,27 @@ import (
 // Parameter is the StorageClass parameter that names pools by topology.
 const Parameter = "topologyConstrainedPools"
 
-// Place is a pool that volumes can be made in, and where they can be used then.
+// Place is a pool for new volumes, with the topology from which they are accessible.
 type Place struct {
 	Pool     string            `json:"pool"`
 	DataPool string            `json:"dataPool,omitempty"`
 	Segments map[string]string `json:"segments,omitempty"` // accessible topology; empty: everywhere
 }
 
-// Pool is an entry of the parameter: nodes in all of its domains use it.
+// Pool is one entry of the topologyConstrainedPools parameter. A node can use the pool if the node is in all of the pool's domains.
 type Pool struct {
 	Name     string   `json:"poolName"`
 	DataPool string   `json:"dataPool"`
 	Domains  []Domain `json:"domainSegments"`
 }
 
-// Domain is a topology key, or what stands behind its "/" ("zone"), with a value.
+// Domain is a topology key with a value. The key may be abbreviated to the part after its "/", such as "zone".
 type Domain struct {
 	Label string `json:"domainLabel"`
 	Value string `json:"value"`
 }
 
-// Parse reads the parameter: fault.Invalid saying what is wrong with it.
+// Parse parses the parameter. Its errors are fault.Invalid.
 func Parse(text string) ([]Pool, error) {
 	bad := func(format string, args ...any) ([]Pool, error) {
 		return nil, fault.New(fault.Invalid, "parameter %q: "+format+"; want a list such as "+
@@ -52,10 +52,10 @@ func Parse(text string) ([]Pool, error) {
 		return bad("%v", err)
 	}
 	if _, err := decoder.Token(); !errors.Is(err, io.EOF) {
-		return bad("there is more behind the list")
+		return bad("there is extra data after the list")
 	}
 	if len(pools) == 0 {
-		return bad("no pools are named")
+		return bad("no pools are listed")
 	}
 	for i, p := range pools {
 		if p.Name == "" {
@@ -67,7 +67,7 @@ func Parse(text string) ([]Pool, error) {
 		seen := map[string]bool{}
 		for _, d := range p.Domains {
 			if d.Label == "" || d.Value == "" || seen[d.Label] {
-				return bad("pool %q: each domainLabel stands there once, with a value", p.Name)
+				return bad("pool %q: each domainLabel must occur once and have a value", p.Name)
 			}
 			seen[d.Label] = true
 		}
@@ -75,7 +75,7 @@ func Parse(text string) ([]Pool, error) {
 	return pools, nil
 }
 
-// match returns the segments that put a pool into a topology, false if it is elsewhere.
+// match reports whether the pool matches a topology, and returns the matching segments.
 func (p Pool) match(t *csi.Topology) (map[string]string, bool) {
 	segments := map[string]string{}
 	for _, d := range p.Domains {
@@ -88,7 +88,7 @@ func (p Pool) match(t *csi.Topology) (map[string]string, bool) {
 	return segments, true
 }
 
-// keyOf finds the topology key that a domain means: its own name before one that ends so.
+// keyOf finds the topology key that a domain refers to. An exact match takes precedence over a match of the last part.
 func keyOf(d Domain, segments map[string]string) (string, bool) {
 	for _, key := range slices.Sorted(maps.Keys(segments)) {
 		_, name, _ := strings.Cut(key, "/")
@@ -99,8 +99,8 @@ func keyOf(d Domain, segments map[string]string) (string, bool) {
 	return "", false
 }
 
-// Choose returns the places that fit, best first: those of the preferred topologies in their order,
-// then those of the requisite ones. Without requirements each pool fits, wherever it is used from.
+// Choose returns the matching places, best first: the places for the preferred topologies in order, then the places for the requisite
+// topologies. Without requirements, every pool matches and is accessible everywhere.
 func Choose(pools []Pool, need *csi.TopologyRequirement) []Place {
 	wanted := slices.Concat(need.GetPreferred(), need.GetRequisite())
 	var places []Place
@@ -113,8 +113,10 @@ func Choose(pools []Pool, need *csi.TopologyRequirement) []Place {
 		}
 	}
 	for _, t := range wanted {
-		if len(need.GetRequisite()) > 0 && !slices.ContainsFunc(need.GetRequisite(), func(r *csi.Topology) bool { return maps.Equal(r.GetSegments(), t.GetSegments()) }) {
-			continue // CSI: what is preferred is one of the requisite
+		if len(need.GetRequisite()) > 0 && !slices.ContainsFunc(need.GetRequisite(), func(r *csi.Topology) bool {
+			return maps.Equal(r.GetSegments(), t.GetSegments())
+		}) {
+			continue // CSI requires every preferred topology to also be requisite
 		}
 		for _, p := range pools {
 			if segments, ok := p.match(t); ok {
@@ -130,7 +132,7 @@ func Choose(pools []Pool, need *csi.TopologyRequirement) []Place {
 	return places
 }
 
-// Apply returns a StorageClass's parameters as they are at a place: its pools stand for the list.
+// Apply returns a StorageClass's parameters, with topologyConstrainedPools replaced by the place's pools.
 func (p *Place) Apply(parameters map[string]string) map[string]string {
 	if p == nil {
 		return parameters
@@ -144,7 +146,7 @@ func (p *Place) Apply(parameters map[string]string) map[string]string {
 	return applied
 }
 
-// Describe says where somebody wants to be, for error messages.
+// Describe formats topology requirements for error messages.
 func Describe(need *csi.TopologyRequirement) string {
 	var text bytes.Buffer
 	for _, t := range slices.Concat(need.GetPreferred(), need.GetRequisite()) {

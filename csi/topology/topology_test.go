@@ -34,10 +34,12 @@ func TestPlacesFitTheNeedInItsOrder(t *testing.T) {
 		need *csi.TopologyRequirement
 		want []Place
 	}{
-		{"preferred before requisite", &csi.TopologyRequirement{Requisite: []*csi.Topology{inA, inB}, Preferred: []*csi.Topology{inB, inA}}, []Place{b, a}},
+		{"preferred before requisite", &csi.TopologyRequirement{Requisite: []*csi.Topology{inA, inB}, Preferred: []*csi.Topology{inB, inA}},
+			[]Place{b, a}},
 		{"requisite alone", &csi.TopologyRequirement{Requisite: []*csi.Topology{inC, inA}}, []Place{a}},
 		{"preferred alone", &csi.TopologyRequirement{Preferred: []*csi.Topology{inB}}, []Place{b}},
-		{"what is preferred and not allowed", &csi.TopologyRequirement{Requisite: []*csi.Topology{inA}, Preferred: []*csi.Topology{inB}}, []Place{a}},
+		{"what is preferred and not allowed", &csi.TopologyRequirement{Requisite: []*csi.Topology{inA}, Preferred: []*csi.Topology{inB}},
+			[]Place{a}},
 		{"nothing fits", &csi.TopologyRequirement{Requisite: []*csi.Topology{inC, {}}}, nil},
 		{"half of it is not enough", &csi.TopologyRequirement{Requisite: []*csi.Topology{at("zone", "a")}}, nil},
 		{"no need", nil, []Place{{Pool: "a"}, {Pool: "b", DataPool: "b-ec"}}},
@@ -46,7 +48,8 @@ func TestPlacesFitTheNeedInItsOrder(t *testing.T) {
 			t.Errorf("%s: %s", c.name, diff)
 		}
 	}
-	if diff := cmp.Diff(map[string]string{"pool": "b", "dataPool": "b-ec", "mounter": "krbd"}, b.Apply(map[string]string{"pool": "x", Parameter: zones, "mounter": "krbd"})); diff != "" {
+	if diff := cmp.Diff(map[string]string{"pool": "b", "dataPool": "b-ec", "mounter": "krbd"},
+		b.Apply(map[string]string{"pool": "x", Parameter: zones, "mounter": "krbd"})); diff != "" {
 		t.Error(diff)
 	}
 }
@@ -74,7 +77,7 @@ func FuzzParse(f *testing.F) {
 			}
 			return
 		}
-		for _, p := range pools { // each fits where it says it is
+		for _, p := range pools { // each pool matches its own domains
 			need := &csi.Topology{Segments: map[string]string{}}
 			for _, d := range p.Domains {
 				need.Segments[d.Label] = d.Value

@@ -8,12 +8,11 @@ import (
 	"github.com/holdfast-storage/holdfast/pkg/fault"
 )
 
-// Context is what the controller tells the node about a volume: CSI's volume_context,
-// kept in the PersistentVolume and handed to every node call. It holds no secrets.
-// Values are as the StorageClass gave them; the controller has validated them.
+// Context describes a volume to the node. It is CSI's volume_context, which is stored in the PersistentVolume and passed to node calls. It
+// contains no secrets. The values are the StorageClass's, validated by the controller.
 type Context struct {
 	ClusterID string
-	Name      string // the CSI name, for people
+	Name      string // the CSI name, for messages
 
 	// RBD
 	Pool           string
@@ -22,15 +21,15 @@ type Context struct {
 	MapOptions     string // krbd map options, comma separated
 	UnmapOptions   string
 	MkfsOptions    string
-	Encrypted      string // "true": the image holds a LUKS2 volume, its wrapped key is in the image's metadata
-	FsType         string // the file system to make; empty: the node chooses
+	Encrypted      string // "true" for a LUKS2 image, whose wrapped key is in its metadata
+	FsType         string // the file system to create; empty: the node chooses
 
 	// CephFS
 	Filesystem         string
 	SubvolumePath      string
 	KernelMountOptions string
 	FuseMountOptions   string
-	ReadOnly           string // "true": a snapshot is shown, which nothing can be written to
+	ReadOnly           string // "true": a snapshot-backed volume, which cannot be written
 
 	// Both
 	Mounter string // "", "auto", "krbd", "fuse-loop" (rbd); "", "auto", "kernel", "fuse" (cephfs)
@@ -58,9 +57,8 @@ func (c *Context) Map() map[string]string {
 	return m
 }
 
-// ParseContext reads a volume_context. Keys with a "csi.storage.k8s.io/" or
-// "storage.kubernetes.io/" prefix (Kubernetes adds some) are passed over, any other
-// unknown key is fault.Invalid: it would be an option that is not applied.
+// ParseContext parses a volume_context. It ignores the keys that Kubernetes adds, with the prefix "csi.storage.k8s.io/" or
+// "storage.kubernetes.io/". Any other unknown key is fault.Invalid, because it would be an option that is silently ignored.
 func ParseContext(m map[string]string) (Context, error) {
 	var c Context
 	fields := c.fields()
@@ -74,7 +72,8 @@ func ParseContext(m map[string]string) (Context, error) {
 	}
 	if len(unknown) > 0 {
 		sort.Strings(unknown)
-		return Context{}, fault.New(fault.Invalid, "volume context has unknown keys %s: the volume was made by a newer Holdfast or edited by hand", strings.Join(unknown, ", "))
+		return Context{}, fault.New(fault.Invalid,
+			"volume context has unknown keys %s: the volume was created by a newer Holdfast or edited by hand", strings.Join(unknown, ", "))
 	}
 	return c, nil
 }

@@ -10,14 +10,13 @@ import (
 	"github.com/holdfast-storage/holdfast/pkg/storage"
 )
 
-// Foreign is a handle that ceph-csi gave out, of a volume or a snapshot. It tells neither of the two
-// nor the driver: whoever it is given to knows. Its form (ceph-csi: internal/util/volid.go) is
-// 0001-<length of the cluster id, 4 hex digits>-<cluster id>-<location, 16 hex digits>-<UUID>.
-// The zero value is no such handle.
+// Foreign is a ceph-csi handle of a volume or a snapshot. It encodes neither the kind nor the driver; the receiver of a call knows both.
+// Its format (ceph-csi: internal/util/volid.go) is 0001-<length of the cluster id, 4 hex digits>-<cluster id>-<location, 16 hex
+// digits>-<UUID>. The zero value means no handle.
 type Foreign struct {
-	Cluster  string // ceph-csi's clusterID: an alias in the cluster map, or the same as ours
+	Cluster  string // ceph-csi's clusterID: an ID or an alias in the cluster map
 	Location int64  // RBD: the id of the image's pool. CephFS: the file system's id
-	UUID     string // the journal's name of it
+	UUID     string // identifies the entry in ceph-csi's journal
 }
 
 const (
@@ -32,8 +31,8 @@ var (
 	uuidPattern    = regexp.MustCompile(`^[0-9a-f]{8}-[0-9a-f]{4}-[0-9a-f]{4}-[0-9a-f]{4}-[0-9a-f]{12}$`)
 )
 
-// ValidAlias reports whether id can be the cluster id of a foreign handle: 1 to 64 letters, digits,
-// '.', '-' or '_'. ceph-csi takes other characters, too; nobody is known to use them.
+// ValidAlias reports whether id can be the cluster ID of a foreign handle: 1 to 64 letters, digits, '.', '-' or '_'. ceph-csi accepts other
+// characters too, but no installation is known to use them.
 func ValidAlias(id string) bool { return foreignCluster.MatchString(id) }
 
 // ValidUUID reports whether text is a UUID as the journal writes it, in lower case.
@@ -44,19 +43,18 @@ func (f Foreign) String() string {
 	return fmt.Sprintf("%s%04x-%s-%016x-%s", foreignPrefix, len(f.Cluster), f.Cluster, f.Location, f.UUID)
 }
 
-// IsZero reports whether there is none.
+// IsZero reports whether f is the zero value.
 func (f Foreign) IsZero() bool { return f == Foreign{} }
 
-// key is what the record of it goes by: the cluster id, of which there may be several for one
-// cluster, is not part of it.
+// key returns the key of the handle's record. It omits the cluster ID, because one cluster may have several IDs.
 func (f Foreign) key(driver storage.Driver) string {
 	return Hash(driver, "ceph-csi", fmt.Sprintf("%016x/%s", f.Location, f.UUID))
 }
 
-// ParseForeign decodes a handle of ceph-csi's; anything else is fault.NotFound.
+// ParseForeign decodes a ceph-csi handle. It returns fault.NotFound for any other ID.
 func ParseForeign(id string) (Foreign, error) {
-	bad := func(why string) (Foreign, error) {
-		return Foreign{}, fault.New(fault.NotFound, "volume id %q is not one of ceph-csi's: %s", clip(id), why)
+	bad := func(reason string) (Foreign, error) {
+		return Foreign{}, fault.New(fault.NotFound, "volume id %q is not a ceph-csi volume id: %s", clip(id), reason)
 	}
 	rest, ok := strings.CutPrefix(id, foreignPrefix)
 	if !ok || len(id) > MaxLength || len(id) <= foreignFixed || rest[4] != '-' {
@@ -64,7 +62,7 @@ func ParseForeign(id string) (Foreign, error) {
 	}
 	length, err := strconv.ParseUint(rest[:4], 16, 16)
 	if err != nil || int(length) != len(id)-foreignFixed || rest[:4] != fmt.Sprintf("%04x", length) {
-		return bad("the length of the cluster id is not what it says")
+		return bad("the cluster ID does not match the length field")
 	}
 	cluster, tail := rest[5:5+length], rest[5+length:]
 	if !ValidAlias(cluster) {
@@ -72,17 +70,16 @@ func ParseForeign(id string) (Foreign, error) {
 	}
 	parts := foreignTail.FindStringSubmatch(tail)
 	if parts == nil {
-		return bad("location or UUID are not well formed")
+		return bad("the location or the UUID is malformed")
 	}
 	location, err := strconv.ParseInt(parts[1], 16, 64)
 	if err != nil {
-		return bad("the location is no id")
+		return bad("the location is not a valid hexadecimal id")
 	}
 	return Foreign{Cluster: cluster, Location: location, UUID: parts[2]}, nil
 }
 
-// Handle is the foreign handle as one of ours: with the driver that it was given to, and the id that
-// the cluster map has for its cluster.
+// Handle converts a foreign handle to a Handle, with the driver that received it and the cluster's ID in the cluster map.
 func (f Foreign) Handle(driver storage.Driver, cluster storage.ClusterID) Handle {
 	return Handle{
 		Driver: driver, Cluster: cluster, Pool: f.Location, NameHash: f.key(driver),

@@ -6,30 +6,30 @@ import (
 	"github.com/holdfast-storage/holdfast/pkg/fault"
 )
 
-// Keys of CSI's publish_context, by which the controller tells the node how it has the volume.
+// The keys of CSI's publish_context, which the controller passes to the node.
 const (
-	PublishReadOnly = "readOnly"    // "true": it may read and not write
-	PublishID       = "publication" // names this publication: after the volume was taken from the node, and given to it again, another one
-	// PublishPath is where a CephFS volume's files are now, of one that is no longer at its context's subvolumePath: a
-	// PersistentVolume keeps the context for ever, and releases of Ceph that lay subvolumes out anew may move them.
+	PublishReadOnly = "readOnly"    // "true": the node may not write
+	PublishID       = "publication" // identifies this publication; changes on every new publication
+	// PublishPath is the current path of a CephFS volume that is no longer at the subvolumePath in its volume context. A PersistentVolume's
+	// context never changes, but a Ceph release with a new subvolume layout may move the files.
 	PublishPath = "subvolumePath"
-	// PublishVolume is the volume's context, of a volume that ceph-csi made. Its volume_context is what ceph-csi
-	// wrote, which changed with its versions; what counts is what its journal says.
+	// PublishVolume is the context of a volume that ceph-csi created, built from its journal. The volume_context that ceph-csi wrote
+	// differs between its versions, and is not reliable.
 	PublishVolume = "volume"
 )
 
 // EncodePublished writes a volume's context as the value of PublishVolume.
 func EncodePublished(context map[string]string) string {
-	data, _ := json.Marshal(context) // of texts alone
+	data, _ := json.Marshal(context) // a map of strings always encodes
 	return string(data)
 }
 
-// ParsePublished reads a value of PublishVolume, and from ceph-csi's volume_context what the people who made the
-// volume wanted of a mount.
+// ParsePublished parses a value of PublishVolume, and adds the mkfs and mount options from ceph-csi's volume_context.
 func ParsePublished(value string, old map[string]string) (Context, error) {
 	var fields map[string]string
 	if err := json.Unmarshal([]byte(value), &fields); err != nil {
-		return Context{}, fault.New(fault.Invalid, "publish_context lacks %q, by which the controller describes a volume that ceph-csi made: it must be published first", PublishVolume)
+		return Context{}, fault.New(fault.Invalid,
+			"publish_context lacks %q, which the controller sets for ceph-csi volumes: publish the volume first", PublishVolume)
 	}
 	c, err := ParseContext(fields)
 	if err != nil {

@@ -1,10 +1,9 @@
-// Package volumeid holds the versioned volume handle and the volume context: what
-// identifies a volume and what describes it to a node. Pure; imports fault and storage.
+// Package volumeid defines the versioned volume handle, which identifies a volume, and the volume context, which describes the volume to a
+// node. It does no I/O, and imports only fault and storage.
 //
-// A handle reads hf1.<r|c>.<cluster>.<pool>.<name hash>.<incarnation>, for example
-// hf1.r.prod.12.4f1c...(32 hex).b7a0...(32 hex): at most 128 bytes (CSI's limit).
-// The incarnation is fresh for every volume, so a late delete of an old volume cannot
-// touch a new one of the same name.
+// A handle is hf1.<r|c>.<cluster>.<pool>.<name hash>.<incarnation>, for example hf1.r.prod.12.4f1c...(32 hex).b7a0...(32 hex), and is at
+// most 128 bytes long (CSI's limit). Every volume gets a new incarnation, so a late deletion of an old volume cannot affect a new volume of
+// the same name.
 package volumeid
 
 import (
@@ -29,7 +28,7 @@ type Handle struct {
 	Pool        int64   // RBD: the pool's id. CephFS: the file system's id
 	NameHash    string  // 32 hex digits, see Hash
 	Incarnation string  // 32 hex digits, random
-	Foreign     Foreign // of a volume that ceph-csi made, as which it is written; zero for Holdfast's own
+	Foreign     Foreign // the ceph-csi handle, which String returns; zero for native volumes
 }
 
 var (
@@ -37,20 +36,20 @@ var (
 	clusterPattern = regexp.MustCompile(`^[A-Za-z0-9_-]{1,40}$`)
 )
 
-// ValidCluster reports whether id can stand in a handle.
+// ValidCluster reports whether id can be part of a handle.
 func ValidCluster(id storage.ClusterID) bool { return clusterPattern.MatchString(string(id)) }
 
-// Hash returns the key of a CSI name: 128 bits of SHA-256 over kind and name, in hex.
-// The kind keeps a volume, a snapshot and a group of one name apart, and the drivers too.
+// Hash returns the key of a CSI name: 128 bits of a SHA-256 over driver, kind and name, in hex. Equal names of different kinds or drivers
+// get different keys.
 func Hash(driver storage.Driver, kind, name string) string {
 	sum := sha256.Sum256([]byte(string(driver) + "\x00" + kind + "\x00" + name))
 	return hex.EncodeToString(sum[:16])
 }
 
-// BackendName is what the image or subvolume of an incarnation is called.
+// BackendName returns the name of an incarnation's image or subvolume.
 func BackendName(incarnation string) string { return "hf-" + incarnation }
 
-// TombstoneName is what the image of a deleted volume is called while snapshots of it live.
+// TombstoneName returns the name of a deleted volume's image while it still has snapshots.
 func TombstoneName(incarnation string) string { return "hf-gone-" + incarnation }
 
 // String encodes the handle.
@@ -65,12 +64,11 @@ func (h Handle) String() string {
 	return fmt.Sprintf("hf1.%s.%s.%d.%s.%s", letter, h.Cluster, h.Pool, h.NameHash, h.Incarnation)
 }
 
-// Parse decodes a handle. Anything else is fault.NotFound: a volume id that this
-// driver did not hand out names no volume of it. Of ceph-csi's handles, which do not tell
-// the driver, see ParseForeign.
+// Parse decodes a handle. It returns fault.NotFound for any other string, because an ID that this driver did not issue cannot name one of
+// its volumes. For ceph-csi's handles, see ParseForeign.
 func Parse(id string) (Handle, error) {
-	bad := func(why string) (Handle, error) {
-		return Handle{}, fault.New(fault.NotFound, "volume id %q is not one of Holdfast's: %s", clip(id), why)
+	bad := func(reason string) (Handle, error) {
+		return Handle{}, fault.New(fault.NotFound, "volume id %q is not a Holdfast volume id: %s", clip(id), reason)
 	}
 	if len(id) > MaxLength {
 		return bad("longer than 128 bytes")
@@ -97,7 +95,7 @@ func Parse(id string) (Handle, error) {
 	}
 	h.Pool = pool
 	if !hexPattern.MatchString(h.NameHash) || !hexPattern.MatchString(h.Incarnation) {
-		return bad("name hash and incarnation are 32 hex digits each")
+		return bad("the name hash and the incarnation must be 32 hex digits each")
 	}
 	return h, nil
 }

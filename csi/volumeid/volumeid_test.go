@@ -80,7 +80,7 @@ func foreign() volumeid.Foreign {
 	return volumeid.Foreign{Cluster: "rook-ceph", Location: 22, UUID: "7957e938-405a-11eb-bfd0-0050563001a1"}
 }
 
-// The handle is one that ceph-csi gave out, quoted in an issue of its own.
+// The handle is a real one, quoted in a ceph-csi issue.
 func TestAHandleOfCephCSIIsRead(t *testing.T) {
 	const given = "0001-0004-ceph-0000000000000016-7957e938-405a-11eb-bfd0-0050563001a1"
 	f, err := volumeid.ParseForeign(given)
@@ -102,7 +102,8 @@ func TestAHandleOfCephCSIIsRead(t *testing.T) {
 func TestWhatIsNoHandleOfCephCSIIsNotFound(t *testing.T) {
 	good := foreign().String()
 	for _, text := range []string{
-		"", "0001-", good + "0", good[1:], strings.Replace(good, "0009", "0008", 1), strings.Replace(good, "0001", "0002", 1), strings.ToUpper(good),
+		"", "0001-", good + "0", good[1:], strings.Replace(good, "0009", "0008", 1), strings.Replace(good, "0001", "0002", 1),
+		strings.ToUpper(good),
 		strings.Replace(good, "rook-ceph", "rook/ceph", 1), strings.Replace(good, "0000000000000016", "8000000000000016", 1), handle().String(),
 		strings.Replace(good, "-405a-", "405a--", 1), "0001-0000--0000000000000016-7957e938-405a-11eb-bfd0-0050563001a1",
 		volumeid.Foreign{Cluster: strings.Repeat("c", 65), UUID: foreign().UUID}.String(),
@@ -158,7 +159,9 @@ func TestContextComesBackAndUnknownKeysAreRefused(t *testing.T) {
 
 func TestTheContextOfAForeignVolumeIsTheControllersWithTheOldMountOptions(t *testing.T) {
 	c := volumeid.Context{ClusterID: "c", Name: "pvc-1", Pool: "rbd", Image: "csi-vol-1"}
-	old := map[string]string{"pool": "renamed", "imageFormat": "2", "mkfsOptions": "-m0", "kernelMountOptions": "readdir_max_bytes=1", "fuseMountOptions": "debug"}
+	old := map[string]string{
+		"pool": "renamed", "imageFormat": "2", "mkfsOptions": "-m0", "kernelMountOptions": "readdir_max_bytes=1", "fuseMountOptions": "debug",
+	}
 	got, err := volumeid.ParsePublished(volumeid.EncodePublished(c.Map()), old)
 	want := c
 	want.MkfsOptions, want.KernelMountOptions, want.FuseMountOptions = "-m0", "readdir_max_bytes=1", "debug"

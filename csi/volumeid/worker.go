@@ -1,8 +1,8 @@
 package volumeid
 
-// WorkedOn is a key in the metadata of an image: while a controller flattens the image or gives its zeros back, the client by which it
-// does so, as Worker writes it. A node may have the image meanwhile, and must not take that client for a user of it.
+// WorkedOn is a key in an image's metadata. While a controller flattens or sparsifies the image, the value names that controller's client
+// (see Worker). A node may use the image meanwhile, and must not count that client as a user.
 const WorkedOn = "holdfast.worker"
 
-// Worker is the value of WorkedOn. It names the image, since a clone inherits its source's metadata.
+// Worker returns the value to store under WorkedOn. The value includes the image's name, because a clone inherits its source's metadata.
 func Worker(image, client string) string { return image + " " + client }

@@ -39,21 +39,36 @@ spec:
     name: v1alpha1
     schema:
       openAPIV3Schema:
+        description: CephBlockPool is a pool for RBD volumes in the CephCluster of
+          its namespace. Deleting it does not delete the pool or its data.
         properties:
           apiVersion:
+            description: |-
+              APIVersion defines the versioned schema of this representation of an object.
+              Servers should convert recognized schemas to the latest internal value, and
+              may reject unrecognized values.
+              More info: https://git.k8s.io/community/contributors/devel/sig-architecture/api-conventions.md#resources
             type: string
           kind:
+            description: |-
+              Kind is a string value representing the REST resource this object represents.
+              Servers may infer this from the endpoint the client submits requests to.
+              Cannot be updated.
+              In CamelCase.
+              More info: https://git.k8s.io/community/contributors/devel/sig-architecture/api-conventions.md#types-kinds
             type: string
           metadata:
             type: object
           spec:
             default: {}
+            description: PoolSpec is the desired state of a pool. If it sets no redundancy,
+              the number of copies follows the available disks and hosts.
             properties:
               compressionMode:
                 maxLength: 100
                 type: string
                 x-kubernetes-validations:
-                - message: 'compressionMode: say parameters.compression_mode'
+                - message: 'compressionMode: set parameters.compression_mode'
                   rule: self == ''
               crushRoot:
                 maxLength: 100
@@ -73,15 +88,17 @@ spec:
                 type: boolean
                 x-kubernetes-validations:
                 - message: 'enableCrushUpdates: changes of failureDomain and deviceClass
-                    are always looked at: leave it out'
+                    are always applied: leave it out'
                   rule: '!self'
               enableRBDStats:
                 type: boolean
                 x-kubernetes-validations:
-                - message: 'enableRBDStats: there are no figures for single images:
+                - message: 'enableRBDStats: there are no metrics for single images:
                     leave it out'
                   rule: '!self'
               erasureCoded:
+                description: ErasureCodedSpec configures an erasure code. The data
+                  stays readable as long as any DataChunks chunks are available.
                 properties:
                   algorithm:
                     maxLength: 60
@@ -106,6 +123,9 @@ spec:
                 - dataChunks
                 type: object
               failureDomain:
+                description: |-
+                  FailureDomain keeps copies apart: host (the default), osd, or another bucket type of the CRUSH map. If there are too few buckets of
+                  that type, a new pool waits. If it is omitted, copies are spread as far as the hosts allow.
                 maxLength: 60
                 type: string
                 x-kubernetes-validations:
@@ -113,6 +133,8 @@ spec:
                     the CRUSH map'
                   rule: self.matches('^[A-Za-z0-9_.-]+$')
               mirroring:
+                description: Off is a Rook field for a feature that Holdfast does
+                  not have. It is accepted if it turns the feature off.
                 properties:
                   enabled:
                     type: boolean
@@ -124,8 +146,10 @@ spec:
                   rule: '!has(self.enabled) || !self.enabled'
               parameters:
                 additionalProperties:
+                  description: Parameter is the value of a pool option.
                   maxLength: 30
                   type: string
+                description: Parameters sets Ceph's compression options for the pool.
                 maxProperties: 20
                 type: object
                 x-kubernetes-validations:
@@ -136,9 +160,9 @@ spec:
                     in self) && !(''pg_num_max'' in self) && !(''pg_autoscale_mode''
                     in self) && !(''bulk'' in self) && !(''target_size_ratio'' in
                     self) && !(''target_size_bytes'' in self)'
-                - message: 'parameters.size, min_size: say replicated.size'
+                - message: 'parameters.size, min_size: set replicated.size'
                   rule: '!(''size'' in self) && !(''min_size'' in self)'
-                - message: 'parameters.crush_rule: say failureDomain and deviceClass'
+                - message: 'parameters.crush_rule: set failureDomain and deviceClass'
                   rule: '!(''crush_rule'' in self)'
                 - message: 'parameters: can set compression_mode, compression_algorithm,
                     compression_required_ratio, compression_min_blob_size and compression_max_blob_size,
@@ -164,8 +188,11 @@ spec:
                   rule: '!(''compression_algorithm'' in self) || self[''compression_algorithm'']
                     in [''lz4'', ''snappy'', ''zlib'', ''zstd'']'
               policy:
+                description: PolicySpec is a policy as in `holdfast policy`. It describes
+                  the purpose of a pool, from which the operator derives its settings.
                 properties:
                   bytes:
+                    description: Bytes is the expected amount of data, before replication.
                     maxLength: 30
                     type: string
                     x-kubernetes-validations:
@@ -186,6 +213,8 @@ spec:
                         type of the CRUSH map'
                       rule: self.matches('^[A-Za-z0-9_.-]+$')
                   failures:
+                    description: Failures is the number of simultaneous failures that
+                      the pool must survive.
                     type: integer
                     x-kubernetes-validations:
                     - message: 'policy.failures: a pool can survive 1 to 4 failures'
@@ -203,6 +232,7 @@ spec:
                     - message: 'policy.osd_memory: want a size such as 4GiB'
                       rule: self.matches('^[0-9]+([.][0-9]+)?([kKMGTP]i?)?B?$')
                   pg_bytes:
+                    description: PGBytes is the maximum size of a PG.
                     maxLength: 30
                     type: string
                     x-kubernetes-validations:
@@ -221,12 +251,13 @@ spec:
                       rule: self in ['rbd', 'cephfs', 'search', 'backup']
                 type: object
               quotas:
+                description: QuotaSpec limits the size of a pool.
                 properties:
                   maxBytes:
                     format: int64
                     type: integer
                     x-kubernetes-validations:
-                    - message: 'quotas.maxBytes: say quotas.maxSize'
+                    - message: 'quotas.maxBytes: set quotas.maxSize'
                       rule: self == 0
                   maxObjects:
                     format: int64
@@ -242,8 +273,11 @@ spec:
                       rule: self.matches('^[0-9]+([.][0-9]+)?([kKMGTP]i?)?B?$')
                 type: object
               replicated:
+                description: ReplicatedSpec sets the number of copies.
                 properties:
                   hybridStorage:
+                    description: Refused is a Rook field that is only in the schema
+                      so that the API server can reject it with a reason.
                     type: object
                     x-kubernetes-preserve-unknown-fields: true
                   replicasPerFailureDomain:
@@ -269,26 +303,26 @@ spec:
                   targetSizeRatio:
                     type: number
                     x-kubernetes-validations:
-                    - message: 'replicated.targetSizeRatio: say how much the pool
-                        will hold, by policy.bytes'
+                    - message: 'replicated.targetSizeRatio: give the expected amount
+                        of data in policy.bytes'
                       rule: self == 0.0
                 required:
                 - size
                 type: object
                 x-kubernetes-validations:
-                - message: 'replicated.size: with 1 copy a disk that dies takes data
-                    along: want 2 or more, or say requireSafeReplicaSize: false, too'
+                - message: 'replicated.size: with 1 copy a disk failure loses data:
+                    want 2 or more, or set requireSafeReplicaSize: false, too'
                   rule: self.size != 1 || has(self.requireSafeReplicaSize) && !self.requireSafeReplicaSize
                 - message: 'replicated.hybridStorage: all copies are on disks of one
-                    class: leave it out, and say deviceClass'
+                    class: leave it out, and set deviceClass'
                   rule: '!has(self.hybridStorage)'
             type: object
             x-kubernetes-validations:
             - message: 'spec.erasureCoded: a pool cannot change between copies and
-                an erasure code: make another pool, and move the data'
+                an erasure code: create another pool, and move the data'
               rule: has(self.erasureCoded) == has(oldSelf.erasureCoded)
-            - message: 'spec.erasureCoded: cannot be changed: make another pool, and
-                move the data'
+            - message: 'spec.erasureCoded: cannot be changed: create another pool,
+                and move the data'
               rule: '!has(self.erasureCoded) || !has(oldSelf.erasureCoded) || self.erasureCoded
                 == oldSelf.erasureCoded'
             - message: 'spec.policy.profile: cephfs is for the pools of a CephFilesystem'
@@ -297,41 +331,62 @@ spec:
             - message: 'erasureCoded: a pool has either copies (replicated) or an
                 erasure code'
               rule: '!has(self.replicated) || !has(self.erasureCoded)'
-            - message: 'policy.failures: replicated.size or erasureCoded says already
+            - message: 'policy.failures: replicated.size or erasureCoded already determines
                 what the pool survives'
               rule: '!has(self.policy) || !has(self.policy.failures) || !has(self.replicated)
                 && !has(self.erasureCoded)'
-            - message: 'policy.failure_domain: failureDomain says it already'
+            - message: 'policy.failure_domain: failureDomain already sets it'
               rule: '!has(self.policy) || !has(self.policy.failure_domain) || !has(self.failureDomain)'
-            - message: 'policy.device_class: deviceClass says it already'
+            - message: 'policy.device_class: deviceClass already sets it'
               rule: '!has(self.policy) || !has(self.policy.device_class) || !has(self.deviceClass)'
           status:
+            description: CephBlockPoolStatus is the observed state of a pool.
             properties:
               conditions:
                 items:
+                  description: Condition contains details for one aspect of the current
+                    state of this API Resource.
                   properties:
                     lastTransitionTime:
+                      description: |-
+                        lastTransitionTime is the last time the condition transitioned from one status to another.
+                        This should be when the underlying condition changed.  If that is not known, then using the time when the API field changed is acceptable.
                       format: date-time
                       type: string
                     message:
+                      description: |-
+                        message is a human readable message indicating details about the transition.
+                        This may be an empty string.
                       maxLength: 32768
                       type: string
                     observedGeneration:
+                      description: |-
+                        observedGeneration represents the .metadata.generation that the condition was set based upon.
+                        For instance, if .metadata.generation is currently 12, but the .status.conditions[x].observedGeneration is 9, the condition is out of date
+                        with respect to the current state of the instance.
                       format: int64
                       minimum: 0
                       type: integer
                     reason:
+                      description: |-
+                        reason contains a programmatic identifier indicating the reason for the condition's last transition.
+                        Producers of specific condition types may define expected values and meanings for this field,
+                        and whether the values are considered a guaranteed API.
+                        The value should be a CamelCase string.
+                        This field may not be empty.
                       maxLength: 1024
                       minLength: 1
                       pattern: ^[A-Za-z]([A-Za-z0-9_,:]*[A-Za-z0-9_])?$
                       type: string
                     status:
+                      description: status of the condition, one of True, False, Unknown.
                       enum:
                       - "True"
                       - "False"
                       - Unknown
                       type: string
                     type:
+                      description: type of condition in CamelCase or in foo.example.com/CamelCase.
                       maxLength: 316
                       pattern: ^([a-z0-9]([-a-z0-9]*[a-z0-9])?(\.[a-z0-9]([-a-z0-9]*[a-z0-9])?)*/)?(([A-Za-z0-9][-A-Za-z0-9_.]*)?[A-Za-z0-9])$
                       type: string
@@ -347,6 +402,8 @@ spec:
                 - type
                 x-kubernetes-list-type: map
               pool:
+                description: PoolStatus is the observed state of a pool, and the plan
+                  that would bring it to the desired state.
                 properties:
                   deviceClass:
                     type: string
@@ -357,19 +414,26 @@ spec:
                   name:
                     type: string
                   observedGeneration:
+                    description: ObservedGeneration is the object's generation when
+                      the pool last matched it or a plan was created for it.
                     format: int64
                     type: integer
                   pgs:
                     type: integer
                   plan:
+                    description: PlanStatus is a change that waits for approval.
                     properties:
                       copies:
+                        description: Copies is how much data Ceph must copy to make
+                          the change.
                         type: string
                       reasons:
                         items:
                           type: string
                         type: array
                       token:
+                        description: Token is the value of the annotation holdfast.io/approve
+                          that approves the change.
                         type: string
                       what:
                         type: string
@@ -379,6 +443,7 @@ spec:
                     - what
                     type: object
                   reasons:
+                    description: Reasons explain the pool's settings.
                     items:
                       type: string
                     type: array

@@ -33,18 +33,33 @@ spec:
     name: v1alpha1
     schema:
       openAPIV3Schema:
+        description: CephClient is a Ceph user, whose key is in a Secret.
         properties:
           apiVersion:
+            description: |-
+              APIVersion defines the versioned schema of this representation of an object.
+              Servers should convert recognized schemas to the latest internal value, and
+              may reject unrecognized values.
+              More info: https://git.k8s.io/community/contributors/devel/sig-architecture/api-conventions.md#resources
             type: string
           kind:
+            description: |-
+              Kind is a string value representing the REST resource this object represents.
+              Servers may infer this from the endpoint the client submits requests to.
+              Cannot be updated.
+              In CamelCase.
+              More info: https://git.k8s.io/community/contributors/devel/sig-architecture/api-conventions.md#types-kinds
             type: string
           metadata:
             type: object
           spec:
+            description: CephClientSpec is the desired state of a Ceph user.
             properties:
               caps:
                 additionalProperties:
                   type: string
+                description: 'Caps are the user''s capabilities, by the kind of daemon:
+                  "mon: profile rbd".'
                 maxProperties: 20
                 type: object
                 x-kubernetes-validations:
@@ -56,42 +71,65 @@ spec:
                 - message: 'spec.caps: a capability is empty: leave it out'
                   rule: self.all(k, self[k] != '')
               secretName:
+                description: SecretName is the Secret that receives the key. The default
+                  is ceph-client-NAME.
                 maxLength: 253
                 type: string
                 x-kubernetes-validations:
-                - message: 'spec.secretName: want the name of a Secret: small letters,
-                    digits, ''-'' or ''.'''
+                - message: 'spec.secretName: want the name of a Secret: lowercase
+                    letters, digits, ''-'' or ''.'''
                   rule: self.matches('^[a-z0-9]([a-z0-9.-]*[a-z0-9])?$')
             required:
             - caps
             type: object
           status:
+            description: CephClientStatus is the observed state of a Ceph user.
             properties:
               conditions:
                 items:
+                  description: Condition contains details for one aspect of the current
+                    state of this API Resource.
                   properties:
                     lastTransitionTime:
+                      description: |-
+                        lastTransitionTime is the last time the condition transitioned from one status to another.
+                        This should be when the underlying condition changed.  If that is not known, then using the time when the API field changed is acceptable.
                       format: date-time
                       type: string
                     message:
+                      description: |-
+                        message is a human readable message indicating details about the transition.
+                        This may be an empty string.
                       maxLength: 32768
                       type: string
                     observedGeneration:
+                      description: |-
+                        observedGeneration represents the .metadata.generation that the condition was set based upon.
+                        For instance, if .metadata.generation is currently 12, but the .status.conditions[x].observedGeneration is 9, the condition is out of date
+                        with respect to the current state of the instance.
                       format: int64
                       minimum: 0
                       type: integer
                     reason:
+                      description: |-
+                        reason contains a programmatic identifier indicating the reason for the condition's last transition.
+                        Producers of specific condition types may define expected values and meanings for this field,
+                        and whether the values are considered a guaranteed API.
+                        The value should be a CamelCase string.
+                        This field may not be empty.
                       maxLength: 1024
                       minLength: 1
                       pattern: ^[A-Za-z]([A-Za-z0-9_,:]*[A-Za-z0-9_])?$
                       type: string
                     status:
+                      description: status of the condition, one of True, False, Unknown.
                       enum:
                       - "True"
                       - "False"
                       - Unknown
                       type: string
                     type:
+                      description: type of condition in CamelCase or in foo.example.com/CamelCase.
                       maxLength: 316
                       pattern: ^([a-z0-9]([-a-z0-9]*[a-z0-9])?(\.[a-z0-9]([-a-z0-9]*[a-z0-9])?)*/)?(([A-Za-z0-9][-A-Za-z0-9_.]*)?[A-Za-z0-9])$
                       type: string
@@ -113,8 +151,8 @@ spec:
         - spec
         type: object
         x-kubernetes-validations:
-        - message: 'metadata.name: admin, hf-, bootstrap- and crash are of Ceph''s
-            and Holdfast''s own users: want another name'
+        - message: 'metadata.name: admin, hf-, bootstrap- and crash are reserved for
+            Ceph''s and Holdfast''s own users: want another name'
           rule: self.metadata.name != 'admin' && !self.metadata.name.startsWith('hf-')
             && !self.metadata.name.startsWith('bootstrap-') && !self.metadata.name.startsWith('crash')
     served: true

@@ -41,6 +41,9 @@ spec:
       name: Task
       priority: 1
       type: string
+    - jsonPath: .status.conditions[?(@.type=="Healthy")].message
+      name: Problems
+      type: string
     - jsonPath: .status.conditions[?(@.type=="Ready")].message
       name: Waits for
       type: string
@@ -53,33 +56,98 @@ spec:
     name: v1alpha1
     schema:
       openAPIV3Schema:
+        description: CephCluster is a Ceph cluster whose daemons run in pods.
         properties:
           apiVersion:
+            description: |-
+              APIVersion defines the versioned schema of this representation of an object.
+              Servers should convert recognized schemas to the latest internal value, and
+              may reject unrecognized values.
+              More info: https://git.k8s.io/community/contributors/devel/sig-architecture/api-conventions.md#resources
             type: string
           kind:
+            description: |-
+              Kind is a string value representing the REST resource this object represents.
+              Servers may infer this from the endpoint the client submits requests to.
+              Cannot be updated.
+              In CamelCase.
+              More info: https://git.k8s.io/community/contributors/devel/sig-architecture/api-conventions.md#types-kinds
             type: string
           metadata:
             type: object
           spec:
             default: {}
+            description: CephClusterSpec is the desired state of a cluster.
             properties:
               adopt:
+                description: Adopt is the ID of a Ceph cluster that is still on the
+                  nodes, but that Kubernetes has lost. The operator restores it with
+                  its data.
                 maxLength: 36
                 pattern: ^[0-9a-f]{8}(-[0-9a-f]{4}){3}-[0-9a-f]{12}$
                 type: string
+              annotations:
+                additionalProperties:
+                  additionalProperties:
+                    type: string
+                  description: PodAnnotations are additional annotations of pods.
+                  maxProperties: 100
+                  type: object
+                  x-kubernetes-validations:
+                  - message: 'annotations: the prefix holdfast.io/ is reserved for
+                      the operator: use other keys'
+                    rule: self.all(key, !key.startsWith('holdfast.io/'))
+                description: 'Annotations adds annotations to pods, by kind: all,
+                  mon, mgr, osd, mds, rgw, agent.'
+                maxProperties: 20
+                type: object
+                x-kubernetes-validations:
+                - message: 'spec.annotations: Holdfast runs no other kinds of pods:
+                    want all, mon, mgr, osd, mds, rgw or agent'
+                  rule: self.all(kind, kind in ['all', 'mon', 'mgr', 'osd', 'mds',
+                    'rgw', 'agent'])
               cephConfig:
                 additionalProperties:
                   additionalProperties:
                     type: string
                   type: object
+                description: 'CephConfig sets Ceph options, by section: global, osd,
+                  mds.files-a.'
                 maxProperties: 100
                 type: object
+              cephConfigFromSecret:
+                description: Refused is a Rook field that is only in the schema so
+                  that the API server can reject it with a reason.
+                type: object
+                x-kubernetes-preserve-unknown-fields: true
+                x-kubernetes-validations:
+                - message: 'spec.cephConfigFromSecret: options are not read from Secrets:
+                    use spec.cephConfig'
+                  rule: "false"
               cephVersion:
+                description: CephVersion selects the version of Ceph.
                 properties:
+                  allowUnsupported:
+                    type: boolean
+                    x-kubernetes-validations:
+                    - message: 'spec.cephVersion.allowUnsupported: only the supported
+                        releases of Ceph are started (docs/compatibility.md): leave
+                        it out'
+                      rule: '!self'
                   image:
+                    description: Image is a container image with Ceph and Holdfast.
+                      The default is the operator's own image.
                     type: string
+                  imagePullPolicy:
+                    maxLength: 1000
+                    type: string
+                    x-kubernetes-validations:
+                    - message: 'spec.cephVersion.imagePullPolicy: an image must not
+                        change under its name: use a new tag, and leave it out'
+                      rule: self in ['', 'IfNotPresent']
                 type: object
               cleanupPolicy:
+                description: CleanupPolicy is Rook's field for erasing disks.
                 properties:
                   confirmation:
                     maxLength: 100
@@ -95,9 +163,56 @@ spec:
                 type: boolean
                 x-kubernetes-validations:
                 - message: 'spec.continueUpgradeAfterChecksEvenIfNotHealthy: daemons
-                    are not ended while data depends on them: leave it out'
+                    are not stopped while data depends on them: leave it out'
                   rule: '!self'
+              crashCollector:
+                description: 'CrashCollector is ignored: crashes are in the pods''
+                  logs.'
+                type: object
+                x-kubernetes-preserve-unknown-fields: true
+              csi:
+                description: RookCSI has Rook's unsupported fields of spec.csi.
+                properties:
+                  cephfs:
+                    description: RookCephFS has Rook's unsupported fields of spec.csi.cephfs.
+                    properties:
+                      fuseMountOptions:
+                        maxLength: 1000
+                        type: string
+                        x-kubernetes-validations:
+                        - message: 'spec.csi.cephfs.fuseMountOptions: set the parameter
+                            fuseMountOptions of the StorageClass'
+                          rule: self == ''
+                      kernelMountOptions:
+                        maxLength: 1000
+                        type: string
+                        x-kubernetes-validations:
+                        - message: 'spec.csi.cephfs.kernelMountOptions: set the parameter
+                            kernelMountOptions of the StorageClass'
+                          rule: self == ''
+                    type: object
+                  readAffinity:
+                    description: Off is a Rook field for a feature that Holdfast does
+                      not have. It is accepted if it turns the feature off.
+                    properties:
+                      enabled:
+                        type: boolean
+                    type: object
+                    x-kubernetes-preserve-unknown-fields: true
+                    x-kubernetes-validations:
+                    - message: 'spec.csi.readAffinity.enabled: clients read from the
+                        primary OSD: leave it out'
+                      rule: '!has(self.enabled) || !self.enabled'
+                  skipUserCreation:
+                    type: boolean
+                    x-kubernetes-validations:
+                    - message: 'spec.csi.skipUserCreation: the operator creates the
+                        users of its CSI services: leave it out'
+                      rule: '!self'
+                type: object
               dashboard:
+                description: Off is a Rook field for a feature that Holdfast does
+                  not have. It is accepted if it turns the feature off.
                 properties:
                   enabled:
                     type: boolean
@@ -109,6 +224,9 @@ spec:
                   rule: '!has(self.enabled) || !self.enabled'
               dataDirHostPath:
                 default: /var/lib/holdfast
+                description: DataDirHostPath is the directory on the nodes for the
+                  monitors' stores, which are in a subdirectory with the cluster's
+                  ID.
                 maxLength: 200
                 type: string
                 x-kubernetes-validations:
@@ -118,19 +236,26 @@ spec:
                     stores are there'
                   rule: self == oldSelf
               disruptionManagement:
+                description: DisruptionManagement configures what happens while nodes
+                  are drained or down.
                 properties:
                   managePodBudgets:
                     type: boolean
                     x-kubernetes-validations:
                     - message: 'spec.disruptionManagement.managePodBudgets: drains
-                        are always kept from ending what data depends on: leave it
-                        out'
+                        are always prevented from stopping daemons that data depends
+                        on: leave it out'
                       rule: self
                   osdMaintenanceTimeout:
+                    description: |-
+                      OSDMaintenanceTimeout is how many minutes the OSDs of a drained node stay in. Then Ceph copies their data elsewhere. The default is
+                      30.
                     maximum: 10080
                     minimum: 0
                     type: integer
                   osdOutAfter:
+                    description: OSDOutAfter is how long an OSD may be down before
+                      Ceph copies its data elsewhere. The default is 10 minutes.
                     maxLength: 20
                     type: string
                     x-kubernetes-validations:
@@ -140,6 +265,10 @@ spec:
                       rule: self.matches('^([0-9]+(s|m|h))+$') && duration(self) >=
                         duration('1m')
                   taintOutOfServiceAfter:
+                    description: |-
+                      TaintOutOfServiceAfter is how long a node must be not ready before the operator adds the taint node.kubernetes.io/out-of-service,
+                      which moves its pods and volumes to other nodes. The operator only does so if all volumes on the node are Holdfast's and can be
+                      fenced. The default is never.
                     maxLength: 20
                     type: string
                     x-kubernetes-validations:
@@ -151,22 +280,31 @@ spec:
                 type: object
                 x-kubernetes-preserve-unknown-fields: true
               external:
+                description: External is Rook's field for connecting to an existing
+                  Ceph cluster.
                 properties:
                   enable:
                     type: boolean
                     x-kubernetes-validations:
                     - message: 'spec.external.enable: a Ceph cluster that exists needs
-                        no CephCluster: docs/kubernetes.md says how to join it'
+                        no CephCluster: docs/kubernetes.md explains how to use it'
                       rule: '!self'
                 type: object
                 x-kubernetes-preserve-unknown-fields: true
               healthCheck:
+                description: HealthCheck accepts the same fields as in Rook. Probes
+                  and intervals have no effect.
                 properties:
                   daemonHealth:
+                    description: DaemonHealth configures when failed daemons are replaced.
                     properties:
                       mon:
+                        description: MonHealth configures when failed monitors are
+                          replaced.
                         properties:
                           timeout:
+                            description: Timeout is how long a monitor may be out
+                              of quorum before it is replaced. The default is 10m.
                             maxLength: 20
                             pattern: ^([0-9]+(s|m|h))+$
                             type: string
@@ -176,7 +314,31 @@ spec:
                     x-kubernetes-preserve-unknown-fields: true
                 type: object
                 x-kubernetes-preserve-unknown-fields: true
+              labels:
+                additionalProperties:
+                  additionalProperties:
+                    type: string
+                  description: PodLabels are additional labels of pods.
+                  maxProperties: 100
+                  type: object
+                  x-kubernetes-validations:
+                  - message: 'labels: the operator finds its pods by holdfast.io/*,
+                      app.kubernetes.io/name and app.kubernetes.io/part-of: use other
+                      keys'
+                    rule: self.all(key, !key.startsWith('holdfast.io/') && key !=
+                      'app.kubernetes.io/name' && key != 'app.kubernetes.io/part-of')
+                description: 'Labels adds labels to pods, by kind: all, mon, mgr,
+                  osd, mds, rgw, agent.'
+                maxProperties: 20
+                type: object
+                x-kubernetes-validations:
+                - message: 'spec.labels: Holdfast runs no other kinds of pods: want
+                    all, mon, mgr, osd, mds, rgw or agent'
+                  rule: self.all(kind, kind in ['all', 'mon', 'mgr', 'osd', 'mds',
+                    'rgw', 'agent'])
               logCollector:
+                description: Off is a Rook field for a feature that Holdfast does
+                  not have. It is accepted if it turns the feature off.
                 properties:
                   enabled:
                     type: boolean
@@ -188,7 +350,12 @@ spec:
                   rule: '!has(self.enabled) || !self.enabled'
               mgr:
                 default: {}
+                description: MgrSpec is the desired state of the managers.
                 properties:
+                  allowMultiplePerNode:
+                    description: 'AllowMultiplePerNode is ignored: managers share
+                      a node only if the scheduler finds no other.'
+                    type: boolean
                   count:
                     default: 2
                     type: integer
@@ -196,11 +363,32 @@ spec:
                     - message: 'spec.mgr.count: want 1 or 2: one works, and one waits
                         to take over'
                       rule: self in [1, 2]
+                  hostNetwork:
+                    type: boolean
+                    x-kubernetes-validations:
+                    - message: 'spec.mgr.hostNetwork: managers use the network of
+                        spec.network.provider: leave it out'
+                      rule: "false"
+                  modules:
+                    items:
+                      description: Refused is a Rook field that is only in the schema
+                        so that the API server can reject it with a reason.
+                      type: object
+                      x-kubernetes-preserve-unknown-fields: true
+                    type: array
+                    x-kubernetes-validations:
+                    - message: 'spec.mgr.modules: leave it out, and enable a module
+                        by `kubectl holdfast ceph -- mgr module enable NAME`; rook
+                        and pg_autoscaler are not needed'
+                      rule: self.size() == 0
                 type: object
               mon:
                 default: {}
+                description: MonSpec is the desired state of the monitors.
                 properties:
                   allowMultiplePerNode:
+                    description: 'AllowMultiplePerNode is for tests: if a node fails,
+                      all its monitors fail with it.'
                     type: boolean
                   count:
                     default: 3
@@ -209,14 +397,85 @@ spec:
                     - message: 'spec.mon.count: want 1, 3 or 5, so that a majority
                         can decide'
                       rule: self in [1, 3, 5]
+                  externalMonIDs:
+                    items:
+                      type: string
+                    type: array
+                    x-kubernetes-validations:
+                    - message: 'spec.mon.externalMonIDs: all monitors run in pods:
+                        leave it out'
+                      rule: self.size() == 0
+                  failureDomainLabel:
+                    maxLength: 1000
+                    type: string
+                    x-kubernetes-validations:
+                    - message: 'spec.mon.failureDomainLabel: monitors are spread by
+                        topology.kubernetes.io/zone: leave it out'
+                      rule: self in ['', 'topology.kubernetes.io/zone']
+                  stretchCluster:
+                    description: Refused is a Rook field that is only in the schema
+                      so that the API server can reject it with a reason.
+                    type: object
+                    x-kubernetes-preserve-unknown-fields: true
+                    x-kubernetes-validations:
+                    - message: 'spec.mon.stretchCluster: stretch mode is not supported:
+                        leave it out'
+                      rule: "false"
+                  volumeClaimTemplate:
+                    description: Refused is a Rook field that is only in the schema
+                      so that the API server can reject it with a reason.
+                    type: object
+                    x-kubernetes-preserve-unknown-fields: true
+                    x-kubernetes-validations:
+                    - message: 'spec.mon.volumeClaimTemplate: monitors keep their
+                        stores in spec.dataDirHostPath: leave it out'
+                      rule: "false"
+                  zones:
+                    items:
+                      description: Refused is a Rook field that is only in the schema
+                        so that the API server can reject it with a reason.
+                      type: object
+                      x-kubernetes-preserve-unknown-fields: true
+                    type: array
+                    x-kubernetes-validations:
+                    - message: 'spec.mon.zones: monitors are spread over all zones:
+                        leave it out, and restrict them by spec.placement.mon'
+                      rule: self.size() == 0
                 type: object
+              monitoring:
+                description: Off is a Rook field for a feature that Holdfast does
+                  not have. It is accepted if it turns the feature off.
+                properties:
+                  enabled:
+                    type: boolean
+                type: object
+                x-kubernetes-preserve-unknown-fields: true
+                x-kubernetes-validations:
+                - message: 'spec.monitoring.enabled: the operator creates no ServiceMonitors:
+                    leave it out, and apply deploy/monitoring (docs/monitoring.md)'
+                  rule: '!has(self.enabled) || !self.enabled'
               network:
                 default: {}
+                description: Network configures how daemons and clients reach each
+                  other.
                 properties:
+                  addressRanges:
+                    description: Refused is a Rook field that is only in the schema
+                      so that the API server can reject it with a reason.
+                    type: object
+                    x-kubernetes-preserve-unknown-fields: true
+                    x-kubernetes-validations:
+                    - message: 'spec.network.addressRanges: daemons use the pod''s
+                        or the node''s primary address: leave it out'
+                      rule: "false"
                   connections:
                     default: {}
+                    description: Connections configures how data is sent over the
+                      network.
                     properties:
                       compression:
+                        description: Off is a Rook field for a feature that Holdfast
+                          does not have. It is accepted if it turns the feature off.
                         properties:
                           enabled:
                             type: boolean
@@ -228,18 +487,60 @@ spec:
                           rule: '!has(self.enabled) || !self.enabled'
                       encryption:
                         default: {}
+                        description: Encryption encrypts all connections between daemons
+                          and with clients. It needs Linux 5.11 on the nodes.
                         properties:
                           enabled:
                             default: false
                             type: boolean
                             x-kubernetes-validations:
                             - message: 'spec.network.connections.encryption.enabled:
-                                cannot be changed after the cluster was made'
+                                cannot be changed after the cluster was created'
                               rule: self == oldSelf
                         type: object
+                      requireMsgr2:
+                        type: boolean
+                        x-kubernetes-validations:
+                        - message: 'spec.network.connections.requireMsgr2: port 6789
+                            stays open unless spec.network.connections.encryption
+                            is enabled: leave it out'
+                          rule: '!self'
                     type: object
+                  dualStack:
+                    type: boolean
+                    x-kubernetes-validations:
+                    - message: 'spec.network.dualStack: only IPv4 is supported: leave
+                        it out'
+                      rule: '!self'
+                  hostNetwork:
+                    type: boolean
+                    x-kubernetes-validations:
+                    - message: 'spec.network.hostNetwork: set spec.network.provider
+                        to host'
+                      rule: '!self'
+                  ipFamily:
+                    maxLength: 1000
+                    type: string
+                    x-kubernetes-validations:
+                    - message: 'spec.network.ipFamily: only IPv4 is supported'
+                      rule: self in ['', 'IPv4']
+                  multiClusterService:
+                    description: Off is a Rook field for a feature that Holdfast does
+                      not have. It is accepted if it turns the feature off.
+                    properties:
+                      enabled:
+                        type: boolean
+                    type: object
+                    x-kubernetes-preserve-unknown-fields: true
+                    x-kubernetes-validations:
+                    - message: 'spec.network.multiClusterService.enabled: daemons
+                        are not exported to other Kubernetes clusters: leave it out'
+                      rule: '!has(self.enabled) || !self.enabled'
                   provider:
                     default: ""
+                    description: |-
+                      Provider is empty for the pod network, or host for the nodes' network. The nodes' network is faster, and works when the pod network
+                      does not.
                     maxLength: 100
                     type: string
                     x-kubernetes-validations:
@@ -247,13 +548,1169 @@ spec:
                         for the network of the pods'
                       rule: self in ['', 'host']
                     - message: 'spec.network.provider: cannot be changed after the
-                        cluster was made, because the monitors have their addresses
+                        cluster was created, because the monitors have their addresses
                         there'
                       rule: self == oldSelf
+                  selectors:
+                    description: Refused is a Rook field that is only in the schema
+                      so that the API server can reject it with a reason.
+                    type: object
+                    x-kubernetes-preserve-unknown-fields: true
+                    x-kubernetes-validations:
+                    - message: 'spec.network.selectors: Multus is not supported: leave
+                        it out'
+                      rule: "false"
                 type: object
+              placement:
+                additionalProperties:
+                  description: |-
+                    Placement selects the nodes of one kind of daemon. Monitors and OSDs stay on the node that has their store, so only NodeAffinity and
+                    Tolerations apply to them.
+                  properties:
+                    nodeAffinity:
+                      description: Node affinity is a group of node affinity scheduling
+                        rules.
+                      properties:
+                        preferredDuringSchedulingIgnoredDuringExecution:
+                          description: |-
+                            The scheduler will prefer to schedule pods to nodes that satisfy
+                            the affinity expressions specified by this field, but it may choose
+                            a node that violates one or more of the expressions. The node that is
+                            most preferred is the one with the greatest sum of weights, i.e.
+                            for each node that meets all of the scheduling requirements (resource
+                            request, requiredDuringScheduling affinity expressions, etc.),
+                            compute a sum by iterating through the elements of this field and adding
+                            "weight" to the sum if the node matches the corresponding matchExpressions; the
+                            node(s) with the highest sum are the most preferred.
+                          items:
+                            description: |-
+                              An empty preferred scheduling term matches all objects with implicit weight 0
+                              (i.e. it's a no-op). A null preferred scheduling term matches no objects (i.e. is also a no-op).
+                            properties:
+                              preference:
+                                description: A node selector term, associated with
+                                  the corresponding weight.
+                                properties:
+                                  matchExpressions:
+                                    description: A list of node selector requirements
+                                      by node's labels.
+                                    items:
+                                      description: |-
+                                        A node selector requirement is a selector that contains values, a key, and an operator
+                                        that relates the key and values.
+                                      properties:
+                                        key:
+                                          description: The label key that the selector
+                                            applies to.
+                                          type: string
+                                        operator:
+                                          description: |-
+                                            Represents a key's relationship to a set of values.
+                                            Valid operators are In, NotIn, Exists, DoesNotExist. Gt, and Lt.
+                                          type: string
+                                        values:
+                                          description: |-
+                                            An array of string values. If the operator is In or NotIn,
+                                            the values array must be non-empty. If the operator is Exists or DoesNotExist,
+                                            the values array must be empty. If the operator is Gt or Lt, the values
+                                            array must have a single element, which will be interpreted as an integer.
+                                            This array is replaced during a strategic merge patch.
+                                          items:
+                                            type: string
+                                          type: array
+                                          x-kubernetes-list-type: atomic
+                                      required:
+                                      - key
+                                      - operator
+                                      type: object
+                                    type: array
+                                    x-kubernetes-list-type: atomic
+                                  matchFields:
+                                    description: A list of node selector requirements
+                                      by node's fields.
+                                    items:
+                                      description: |-
+                                        A node selector requirement is a selector that contains values, a key, and an operator
+                                        that relates the key and values.
+                                      properties:
+                                        key:
+                                          description: The label key that the selector
+                                            applies to.
+                                          type: string
+                                        operator:
+                                          description: |-
+                                            Represents a key's relationship to a set of values.
+                                            Valid operators are In, NotIn, Exists, DoesNotExist. Gt, and Lt.
+                                          type: string
+                                        values:
+                                          description: |-
+                                            An array of string values. If the operator is In or NotIn,
+                                            the values array must be non-empty. If the operator is Exists or DoesNotExist,
+                                            the values array must be empty. If the operator is Gt or Lt, the values
+                                            array must have a single element, which will be interpreted as an integer.
+                                            This array is replaced during a strategic merge patch.
+                                          items:
+                                            type: string
+                                          type: array
+                                          x-kubernetes-list-type: atomic
+                                      required:
+                                      - key
+                                      - operator
+                                      type: object
+                                    type: array
+                                    x-kubernetes-list-type: atomic
+                                type: object
+                                x-kubernetes-map-type: atomic
+                              weight:
+                                description: Weight associated with matching the corresponding
+                                  nodeSelectorTerm, in the range 1-100.
+                                format: int32
+                                type: integer
+                            required:
+                            - preference
+                            - weight
+                            type: object
+                          type: array
+                          x-kubernetes-list-type: atomic
+                        requiredDuringSchedulingIgnoredDuringExecution:
+                          description: |-
+                            If the affinity requirements specified by this field are not met at
+                            scheduling time, the pod will not be scheduled onto the node.
+                            If the affinity requirements specified by this field cease to be met
+                            at some point during pod execution (e.g. due to an update), the system
+                            may or may not try to eventually evict the pod from its node.
+                          properties:
+                            nodeSelectorTerms:
+                              description: Required. A list of node selector terms.
+                                The terms are ORed.
+                              items:
+                                description: |-
+                                  A null or empty node selector term matches no objects. The requirements of
+                                  them are ANDed.
+                                  The TopologySelectorTerm type implements a subset of the NodeSelectorTerm.
+                                properties:
+                                  matchExpressions:
+                                    description: A list of node selector requirements
+                                      by node's labels.
+                                    items:
+                                      description: |-
+                                        A node selector requirement is a selector that contains values, a key, and an operator
+                                        that relates the key and values.
+                                      properties:
+                                        key:
+                                          description: The label key that the selector
+                                            applies to.
+                                          type: string
+                                        operator:
+                                          description: |-
+                                            Represents a key's relationship to a set of values.
+                                            Valid operators are In, NotIn, Exists, DoesNotExist. Gt, and Lt.
+                                          type: string
+                                        values:
+                                          description: |-
+                                            An array of string values. If the operator is In or NotIn,
+                                            the values array must be non-empty. If the operator is Exists or DoesNotExist,
+                                            the values array must be empty. If the operator is Gt or Lt, the values
+                                            array must have a single element, which will be interpreted as an integer.
+                                            This array is replaced during a strategic merge patch.
+                                          items:
+                                            type: string
+                                          type: array
+                                          x-kubernetes-list-type: atomic
+                                      required:
+                                      - key
+                                      - operator
+                                      type: object
+                                    type: array
+                                    x-kubernetes-list-type: atomic
+                                  matchFields:
+                                    description: A list of node selector requirements
+                                      by node's fields.
+                                    items:
+                                      description: |-
+                                        A node selector requirement is a selector that contains values, a key, and an operator
+                                        that relates the key and values.
+                                      properties:
+                                        key:
+                                          description: The label key that the selector
+                                            applies to.
+                                          type: string
+                                        operator:
+                                          description: |-
+                                            Represents a key's relationship to a set of values.
+                                            Valid operators are In, NotIn, Exists, DoesNotExist. Gt, and Lt.
+                                          type: string
+                                        values:
+                                          description: |-
+                                            An array of string values. If the operator is In or NotIn,
+                                            the values array must be non-empty. If the operator is Exists or DoesNotExist,
+                                            the values array must be empty. If the operator is Gt or Lt, the values
+                                            array must have a single element, which will be interpreted as an integer.
+                                            This array is replaced during a strategic merge patch.
+                                          items:
+                                            type: string
+                                          type: array
+                                          x-kubernetes-list-type: atomic
+                                      required:
+                                      - key
+                                      - operator
+                                      type: object
+                                    type: array
+                                    x-kubernetes-list-type: atomic
+                                type: object
+                                x-kubernetes-map-type: atomic
+                              type: array
+                              x-kubernetes-list-type: atomic
+                          required:
+                          - nodeSelectorTerms
+                          type: object
+                          x-kubernetes-map-type: atomic
+                      type: object
+                    podAffinity:
+                      description: Pod affinity is a group of inter pod affinity scheduling
+                        rules.
+                      properties:
+                        preferredDuringSchedulingIgnoredDuringExecution:
+                          description: |-
+                            The scheduler will prefer to schedule pods to nodes that satisfy
+                            the affinity expressions specified by this field, but it may choose
+                            a node that violates one or more of the expressions. The node that is
+                            most preferred is the one with the greatest sum of weights, i.e.
+                            for each node that meets all of the scheduling requirements (resource
+                            request, requiredDuringScheduling affinity expressions, etc.),
+                            compute a sum by iterating through the elements of this field and adding
+                            "weight" to the sum if the node has pods which matches the corresponding podAffinityTerm; the
+                            node(s) with the highest sum are the most preferred.
+                          items:
+                            description: The weights of all of the matched WeightedPodAffinityTerm
+                              fields are added per-node to find the most preferred
+                              node(s)
+                            properties:
+                              podAffinityTerm:
+                                description: Required. A pod affinity term, associated
+                                  with the corresponding weight.
+                                properties:
+                                  labelSelector:
+                                    description: |-
+                                      A label query over a set of resources, in this case pods.
+                                      If it's null, this PodAffinityTerm matches with no Pods.
+                                    properties:
+                                      matchExpressions:
+                                        description: matchExpressions is a list of
+                                          label selector requirements. The requirements
+                                          are ANDed.
+                                        items:
+                                          description: |-
+                                            A label selector requirement is a selector that contains values, a key, and an operator that
+                                            relates the key and values.
+                                          properties:
+                                            key:
+                                              description: key is the label key that
+                                                the selector applies to.
+                                              type: string
+                                            operator:
+                                              description: |-
+                                                operator represents a key's relationship to a set of values.
+                                                Valid operators are In, NotIn, Exists and DoesNotExist.
+                                              type: string
+                                            values:
+                                              description: |-
+                                                values is an array of string values. If the operator is In or NotIn,
+                                                the values array must be non-empty. If the operator is Exists or DoesNotExist,
+                                                the values array must be empty. This array is replaced during a strategic
+                                                merge patch.
+                                              items:
+                                                type: string
+                                              type: array
+                                              x-kubernetes-list-type: atomic
+                                          required:
+                                          - key
+                                          - operator
+                                          type: object
+                                        type: array
+                                        x-kubernetes-list-type: atomic
+                                      matchLabels:
+                                        additionalProperties:
+                                          type: string
+                                        description: |-
+                                          matchLabels is a map of {key,value} pairs. A single {key,value} in the matchLabels
+                                          map is equivalent to an element of matchExpressions, whose key field is "key", the
+                                          operator is "In", and the values array contains only "value". The requirements are ANDed.
+                                        type: object
+                                    type: object
+                                    x-kubernetes-map-type: atomic
+                                  matchLabelKeys:
+                                    description: |-
+                                      MatchLabelKeys is a set of pod label keys to select which pods will
+                                      be taken into consideration. The keys are used to lookup values from the
+                                      incoming pod labels, those key-value labels are merged with `labelSelector` as `key in (value)`
+                                      to select the group of existing pods which pods will be taken into consideration
+                                      for the incoming pod's pod (anti) affinity. Keys that don't exist in the incoming
+                                      pod labels will be ignored. The default value is empty.
+                                      The same key is forbidden to exist in both matchLabelKeys and labelSelector.
+                                      Also, matchLabelKeys cannot be set when labelSelector isn't set.
+                                    items:
+                                      type: string
+                                    type: array
+                                    x-kubernetes-list-type: atomic
+                                  mismatchLabelKeys:
+                                    description: |-
+                                      MismatchLabelKeys is a set of pod label keys to select which pods will
+                                      be taken into consideration. The keys are used to lookup values from the
+                                      incoming pod labels, those key-value labels are merged with `labelSelector` as `key notin (value)`
+                                      to select the group of existing pods which pods will be taken into consideration
+                                      for the incoming pod's pod (anti) affinity. Keys that don't exist in the incoming
+                                      pod labels will be ignored. The default value is empty.
+                                      The same key is forbidden to exist in both mismatchLabelKeys and labelSelector.
+                                      Also, mismatchLabelKeys cannot be set when labelSelector isn't set.
+                                    items:
+                                      type: string
+                                    type: array
+                                    x-kubernetes-list-type: atomic
+                                  namespaceSelector:
+                                    description: |-
+                                      A label query over the set of namespaces that the term applies to.
+                                      The term is applied to the union of the namespaces selected by this field
+                                      and the ones listed in the namespaces field.
+                                      null selector and null or empty namespaces list means "this pod's namespace".
+                                      An empty selector ({}) matches all namespaces.
+                                    properties:
+                                      matchExpressions:
+                                        description: matchExpressions is a list of
+                                          label selector requirements. The requirements
+                                          are ANDed.
+                                        items:
+                                          description: |-
+                                            A label selector requirement is a selector that contains values, a key, and an operator that
+                                            relates the key and values.
+                                          properties:
+                                            key:
+                                              description: key is the label key that
+                                                the selector applies to.
+                                              type: string
+                                            operator:
+                                              description: |-
+                                                operator represents a key's relationship to a set of values.
+                                                Valid operators are In, NotIn, Exists and DoesNotExist.
+                                              type: string
+                                            values:
+                                              description: |-
+                                                values is an array of string values. If the operator is In or NotIn,
+                                                the values array must be non-empty. If the operator is Exists or DoesNotExist,
+                                                the values array must be empty. This array is replaced during a strategic
+                                                merge patch.
+                                              items:
+                                                type: string
+                                              type: array
+                                              x-kubernetes-list-type: atomic
+                                          required:
+                                          - key
+                                          - operator
+                                          type: object
+                                        type: array
+                                        x-kubernetes-list-type: atomic
+                                      matchLabels:
+                                        additionalProperties:
+                                          type: string
+                                        description: |-
+                                          matchLabels is a map of {key,value} pairs. A single {key,value} in the matchLabels
+                                          map is equivalent to an element of matchExpressions, whose key field is "key", the
+                                          operator is "In", and the values array contains only "value". The requirements are ANDed.
+                                        type: object
+                                    type: object
+                                    x-kubernetes-map-type: atomic
+                                  namespaces:
+                                    description: |-
+                                      namespaces specifies a static list of namespace names that the term applies to.
+                                      The term is applied to the union of the namespaces listed in this field
+                                      and the ones selected by namespaceSelector.
+                                      null or empty namespaces list and null namespaceSelector means "this pod's namespace".
+                                    items:
+                                      type: string
+                                    type: array
+                                    x-kubernetes-list-type: atomic
+                                  topologyKey:
+                                    description: |-
+                                      This pod should be co-located (affinity) or not co-located (anti-affinity) with the pods matching
+                                      the labelSelector in the specified namespaces, where co-located is defined as running on a node
+                                      whose value of the label with key topologyKey matches that of any node on which any of the
+                                      selected pods is running.
+                                      Empty topologyKey is not allowed.
+                                    type: string
+                                required:
+                                - topologyKey
+                                type: object
+                              weight:
+                                description: |-
+                                  weight associated with matching the corresponding podAffinityTerm,
+                                  in the range 1-100.
+                                format: int32
+                                type: integer
+                            required:
+                            - podAffinityTerm
+                            - weight
+                            type: object
+                          type: array
+                          x-kubernetes-list-type: atomic
+                        requiredDuringSchedulingIgnoredDuringExecution:
+                          description: |-
+                            If the affinity requirements specified by this field are not met at
+                            scheduling time, the pod will not be scheduled onto the node.
+                            If the affinity requirements specified by this field cease to be met
+                            at some point during pod execution (e.g. due to a pod label update), the
+                            system may or may not try to eventually evict the pod from its node.
+                            When there are multiple elements, the lists of nodes corresponding to each
+                            podAffinityTerm are intersected, i.e. all terms must be satisfied.
+                          items:
+                            description: |-
+                              Defines a set of pods (namely those matching the labelSelector
+                              relative to the given namespace(s)) that this pod should be
+                              co-located (affinity) or not co-located (anti-affinity) with,
+                              where co-located is defined as running on a node whose value of
+                              the label with key <topologyKey> matches that of any node on which
+                              a pod of the set of pods is running
+                            properties:
+                              labelSelector:
+                                description: |-
+                                  A label query over a set of resources, in this case pods.
+                                  If it's null, this PodAffinityTerm matches with no Pods.
+                                properties:
+                                  matchExpressions:
+                                    description: matchExpressions is a list of label
+                                      selector requirements. The requirements are
+                                      ANDed.
+                                    items:
+                                      description: |-
+                                        A label selector requirement is a selector that contains values, a key, and an operator that
+                                        relates the key and values.
+                                      properties:
+                                        key:
+                                          description: key is the label key that the
+                                            selector applies to.
+                                          type: string
+                                        operator:
+                                          description: |-
+                                            operator represents a key's relationship to a set of values.
+                                            Valid operators are In, NotIn, Exists and DoesNotExist.
+                                          type: string
+                                        values:
+                                          description: |-
+                                            values is an array of string values. If the operator is In or NotIn,
+                                            the values array must be non-empty. If the operator is Exists or DoesNotExist,
+                                            the values array must be empty. This array is replaced during a strategic
+                                            merge patch.
+                                          items:
+                                            type: string
+                                          type: array
+                                          x-kubernetes-list-type: atomic
+                                      required:
+                                      - key
+                                      - operator
+                                      type: object
+                                    type: array
+                                    x-kubernetes-list-type: atomic
+                                  matchLabels:
+                                    additionalProperties:
+                                      type: string
+                                    description: |-
+                                      matchLabels is a map of {key,value} pairs. A single {key,value} in the matchLabels
+                                      map is equivalent to an element of matchExpressions, whose key field is "key", the
+                                      operator is "In", and the values array contains only "value". The requirements are ANDed.
+                                    type: object
+                                type: object
+                                x-kubernetes-map-type: atomic
+                              matchLabelKeys:
+                                description: |-
+                                  MatchLabelKeys is a set of pod label keys to select which pods will
+                                  be taken into consideration. The keys are used to lookup values from the
+                                  incoming pod labels, those key-value labels are merged with `labelSelector` as `key in (value)`
+                                  to select the group of existing pods which pods will be taken into consideration
+                                  for the incoming pod's pod (anti) affinity. Keys that don't exist in the incoming
+                                  pod labels will be ignored. The default value is empty.
+                                  The same key is forbidden to exist in both matchLabelKeys and labelSelector.
+                                  Also, matchLabelKeys cannot be set when labelSelector isn't set.
+                                items:
+                                  type: string
+                                type: array
+                                x-kubernetes-list-type: atomic
+                              mismatchLabelKeys:
+                                description: |-
+                                  MismatchLabelKeys is a set of pod label keys to select which pods will
+                                  be taken into consideration. The keys are used to lookup values from the
+                                  incoming pod labels, those key-value labels are merged with `labelSelector` as `key notin (value)`
+                                  to select the group of existing pods which pods will be taken into consideration
+                                  for the incoming pod's pod (anti) affinity. Keys that don't exist in the incoming
+                                  pod labels will be ignored. The default value is empty.
+                                  The same key is forbidden to exist in both mismatchLabelKeys and labelSelector.
+                                  Also, mismatchLabelKeys cannot be set when labelSelector isn't set.
+                                items:
+                                  type: string
+                                type: array
+                                x-kubernetes-list-type: atomic
+                              namespaceSelector:
+                                description: |-
+                                  A label query over the set of namespaces that the term applies to.
+                                  The term is applied to the union of the namespaces selected by this field
+                                  and the ones listed in the namespaces field.
+                                  null selector and null or empty namespaces list means "this pod's namespace".
+                                  An empty selector ({}) matches all namespaces.
+                                properties:
+                                  matchExpressions:
+                                    description: matchExpressions is a list of label
+                                      selector requirements. The requirements are
+                                      ANDed.
+                                    items:
+                                      description: |-
+                                        A label selector requirement is a selector that contains values, a key, and an operator that
+                                        relates the key and values.
+                                      properties:
+                                        key:
+                                          description: key is the label key that the
+                                            selector applies to.
+                                          type: string
+                                        operator:
+                                          description: |-
+                                            operator represents a key's relationship to a set of values.
+                                            Valid operators are In, NotIn, Exists and DoesNotExist.
+                                          type: string
+                                        values:
+                                          description: |-
+                                            values is an array of string values. If the operator is In or NotIn,
+                                            the values array must be non-empty. If the operator is Exists or DoesNotExist,
+                                            the values array must be empty. This array is replaced during a strategic
+                                            merge patch.
+                                          items:
+                                            type: string
+                                          type: array
+                                          x-kubernetes-list-type: atomic
+                                      required:
+                                      - key
+                                      - operator
+                                      type: object
+                                    type: array
+                                    x-kubernetes-list-type: atomic
+                                  matchLabels:
+                                    additionalProperties:
+                                      type: string
+                                    description: |-
+                                      matchLabels is a map of {key,value} pairs. A single {key,value} in the matchLabels
+                                      map is equivalent to an element of matchExpressions, whose key field is "key", the
+                                      operator is "In", and the values array contains only "value". The requirements are ANDed.
+                                    type: object
+                                type: object
+                                x-kubernetes-map-type: atomic
+                              namespaces:
+                                description: |-
+                                  namespaces specifies a static list of namespace names that the term applies to.
+                                  The term is applied to the union of the namespaces listed in this field
+                                  and the ones selected by namespaceSelector.
+                                  null or empty namespaces list and null namespaceSelector means "this pod's namespace".
+                                items:
+                                  type: string
+                                type: array
+                                x-kubernetes-list-type: atomic
+                              topologyKey:
+                                description: |-
+                                  This pod should be co-located (affinity) or not co-located (anti-affinity) with the pods matching
+                                  the labelSelector in the specified namespaces, where co-located is defined as running on a node
+                                  whose value of the label with key topologyKey matches that of any node on which any of the
+                                  selected pods is running.
+                                  Empty topologyKey is not allowed.
+                                type: string
+                            required:
+                            - topologyKey
+                            type: object
+                          type: array
+                          x-kubernetes-list-type: atomic
+                      type: object
+                    podAntiAffinity:
+                      description: Pod anti affinity is a group of inter pod anti
+                        affinity scheduling rules.
+                      properties:
+                        preferredDuringSchedulingIgnoredDuringExecution:
+                          description: |-
+                            The scheduler will prefer to schedule pods to nodes that satisfy
+                            the anti-affinity expressions specified by this field, but it may choose
+                            a node that violates one or more of the expressions. The node that is
+                            most preferred is the one with the greatest sum of weights, i.e.
+                            for each node that meets all of the scheduling requirements (resource
+                            request, requiredDuringScheduling anti-affinity expressions, etc.),
+                            compute a sum by iterating through the elements of this field and subtracting
+                            "weight" from the sum if the node has pods which matches the corresponding podAffinityTerm; the
+                            node(s) with the highest sum are the most preferred.
+                          items:
+                            description: The weights of all of the matched WeightedPodAffinityTerm
+                              fields are added per-node to find the most preferred
+                              node(s)
+                            properties:
+                              podAffinityTerm:
+                                description: Required. A pod affinity term, associated
+                                  with the corresponding weight.
+                                properties:
+                                  labelSelector:
+                                    description: |-
+                                      A label query over a set of resources, in this case pods.
+                                      If it's null, this PodAffinityTerm matches with no Pods.
+                                    properties:
+                                      matchExpressions:
+                                        description: matchExpressions is a list of
+                                          label selector requirements. The requirements
+                                          are ANDed.
+                                        items:
+                                          description: |-
+                                            A label selector requirement is a selector that contains values, a key, and an operator that
+                                            relates the key and values.
+                                          properties:
+                                            key:
+                                              description: key is the label key that
+                                                the selector applies to.
+                                              type: string
+                                            operator:
+                                              description: |-
+                                                operator represents a key's relationship to a set of values.
+                                                Valid operators are In, NotIn, Exists and DoesNotExist.
+                                              type: string
+                                            values:
+                                              description: |-
+                                                values is an array of string values. If the operator is In or NotIn,
+                                                the values array must be non-empty. If the operator is Exists or DoesNotExist,
+                                                the values array must be empty. This array is replaced during a strategic
+                                                merge patch.
+                                              items:
+                                                type: string
+                                              type: array
+                                              x-kubernetes-list-type: atomic
+                                          required:
+                                          - key
+                                          - operator
+                                          type: object
+                                        type: array
+                                        x-kubernetes-list-type: atomic
+                                      matchLabels:
+                                        additionalProperties:
+                                          type: string
+                                        description: |-
+                                          matchLabels is a map of {key,value} pairs. A single {key,value} in the matchLabels
+                                          map is equivalent to an element of matchExpressions, whose key field is "key", the
+                                          operator is "In", and the values array contains only "value". The requirements are ANDed.
+                                        type: object
+                                    type: object
+                                    x-kubernetes-map-type: atomic
+                                  matchLabelKeys:
+                                    description: |-
+                                      MatchLabelKeys is a set of pod label keys to select which pods will
+                                      be taken into consideration. The keys are used to lookup values from the
+                                      incoming pod labels, those key-value labels are merged with `labelSelector` as `key in (value)`
+                                      to select the group of existing pods which pods will be taken into consideration
+                                      for the incoming pod's pod (anti) affinity. Keys that don't exist in the incoming
+                                      pod labels will be ignored. The default value is empty.
+                                      The same key is forbidden to exist in both matchLabelKeys and labelSelector.
+                                      Also, matchLabelKeys cannot be set when labelSelector isn't set.
+                                    items:
+                                      type: string
+                                    type: array
+                                    x-kubernetes-list-type: atomic
+                                  mismatchLabelKeys:
+                                    description: |-
+                                      MismatchLabelKeys is a set of pod label keys to select which pods will
+                                      be taken into consideration. The keys are used to lookup values from the
+                                      incoming pod labels, those key-value labels are merged with `labelSelector` as `key notin (value)`
+                                      to select the group of existing pods which pods will be taken into consideration
+                                      for the incoming pod's pod (anti) affinity. Keys that don't exist in the incoming
+                                      pod labels will be ignored. The default value is empty.
+                                      The same key is forbidden to exist in both mismatchLabelKeys and labelSelector.
+                                      Also, mismatchLabelKeys cannot be set when labelSelector isn't set.
+                                    items:
+                                      type: string
+                                    type: array
+                                    x-kubernetes-list-type: atomic
+                                  namespaceSelector:
+                                    description: |-
+                                      A label query over the set of namespaces that the term applies to.
+                                      The term is applied to the union of the namespaces selected by this field
+                                      and the ones listed in the namespaces field.
+                                      null selector and null or empty namespaces list means "this pod's namespace".
+                                      An empty selector ({}) matches all namespaces.
+                                    properties:
+                                      matchExpressions:
+                                        description: matchExpressions is a list of
+                                          label selector requirements. The requirements
+                                          are ANDed.
+                                        items:
+                                          description: |-
+                                            A label selector requirement is a selector that contains values, a key, and an operator that
+                                            relates the key and values.
+                                          properties:
+                                            key:
+                                              description: key is the label key that
+                                                the selector applies to.
+                                              type: string
+                                            operator:
+                                              description: |-
+                                                operator represents a key's relationship to a set of values.
+                                                Valid operators are In, NotIn, Exists and DoesNotExist.
+                                              type: string
+                                            values:
+                                              description: |-
+                                                values is an array of string values. If the operator is In or NotIn,
+                                                the values array must be non-empty. If the operator is Exists or DoesNotExist,
+                                                the values array must be empty. This array is replaced during a strategic
+                                                merge patch.
+                                              items:
+                                                type: string
+                                              type: array
+                                              x-kubernetes-list-type: atomic
+                                          required:
+                                          - key
+                                          - operator
+                                          type: object
+                                        type: array
+                                        x-kubernetes-list-type: atomic
+                                      matchLabels:
+                                        additionalProperties:
+                                          type: string
+                                        description: |-
+                                          matchLabels is a map of {key,value} pairs. A single {key,value} in the matchLabels
+                                          map is equivalent to an element of matchExpressions, whose key field is "key", the
+                                          operator is "In", and the values array contains only "value". The requirements are ANDed.
+                                        type: object
+                                    type: object
+                                    x-kubernetes-map-type: atomic
+                                  namespaces:
+                                    description: |-
+                                      namespaces specifies a static list of namespace names that the term applies to.
+                                      The term is applied to the union of the namespaces listed in this field
+                                      and the ones selected by namespaceSelector.
+                                      null or empty namespaces list and null namespaceSelector means "this pod's namespace".
+                                    items:
+                                      type: string
+                                    type: array
+                                    x-kubernetes-list-type: atomic
+                                  topologyKey:
+                                    description: |-
+                                      This pod should be co-located (affinity) or not co-located (anti-affinity) with the pods matching
+                                      the labelSelector in the specified namespaces, where co-located is defined as running on a node
+                                      whose value of the label with key topologyKey matches that of any node on which any of the
+                                      selected pods is running.
+                                      Empty topologyKey is not allowed.
+                                    type: string
+                                required:
+                                - topologyKey
+                                type: object
+                              weight:
+                                description: |-
+                                  weight associated with matching the corresponding podAffinityTerm,
+                                  in the range 1-100.
+                                format: int32
+                                type: integer
+                            required:
+                            - podAffinityTerm
+                            - weight
+                            type: object
+                          type: array
+                          x-kubernetes-list-type: atomic
+                        requiredDuringSchedulingIgnoredDuringExecution:
+                          description: |-
+                            If the anti-affinity requirements specified by this field are not met at
+                            scheduling time, the pod will not be scheduled onto the node.
+                            If the anti-affinity requirements specified by this field cease to be met
+                            at some point during pod execution (e.g. due to a pod label update), the
+                            system may or may not try to eventually evict the pod from its node.
+                            When there are multiple elements, the lists of nodes corresponding to each
+                            podAffinityTerm are intersected, i.e. all terms must be satisfied.
+                          items:
+                            description: |-
+                              Defines a set of pods (namely those matching the labelSelector
+                              relative to the given namespace(s)) that this pod should be
+                              co-located (affinity) or not co-located (anti-affinity) with,
+                              where co-located is defined as running on a node whose value of
+                              the label with key <topologyKey> matches that of any node on which
+                              a pod of the set of pods is running
+                            properties:
+                              labelSelector:
+                                description: |-
+                                  A label query over a set of resources, in this case pods.
+                                  If it's null, this PodAffinityTerm matches with no Pods.
+                                properties:
+                                  matchExpressions:
+                                    description: matchExpressions is a list of label
+                                      selector requirements. The requirements are
+                                      ANDed.
+                                    items:
+                                      description: |-
+                                        A label selector requirement is a selector that contains values, a key, and an operator that
+                                        relates the key and values.
+                                      properties:
+                                        key:
+                                          description: key is the label key that the
+                                            selector applies to.
+                                          type: string
+                                        operator:
+                                          description: |-
+                                            operator represents a key's relationship to a set of values.
+                                            Valid operators are In, NotIn, Exists and DoesNotExist.
+                                          type: string
+                                        values:
+                                          description: |-
+                                            values is an array of string values. If the operator is In or NotIn,
+                                            the values array must be non-empty. If the operator is Exists or DoesNotExist,
+                                            the values array must be empty. This array is replaced during a strategic
+                                            merge patch.
+                                          items:
+                                            type: string
+                                          type: array
+                                          x-kubernetes-list-type: atomic
+                                      required:
+                                      - key
+                                      - operator
+                                      type: object
+                                    type: array
+                                    x-kubernetes-list-type: atomic
+                                  matchLabels:
+                                    additionalProperties:
+                                      type: string
+                                    description: |-
+                                      matchLabels is a map of {key,value} pairs. A single {key,value} in the matchLabels
+                                      map is equivalent to an element of matchExpressions, whose key field is "key", the
+                                      operator is "In", and the values array contains only "value". The requirements are ANDed.
+                                    type: object
+                                type: object
+                                x-kubernetes-map-type: atomic
+                              matchLabelKeys:
+                                description: |-
+                                  MatchLabelKeys is a set of pod label keys to select which pods will
+                                  be taken into consideration. The keys are used to lookup values from the
+                                  incoming pod labels, those key-value labels are merged with `labelSelector` as `key in (value)`
+                                  to select the group of existing pods which pods will be taken into consideration
+                                  for the incoming pod's pod (anti) affinity. Keys that don't exist in the incoming
+                                  pod labels will be ignored. The default value is empty.
+                                  The same key is forbidden to exist in both matchLabelKeys and labelSelector.
+                                  Also, matchLabelKeys cannot be set when labelSelector isn't set.
+                                items:
+                                  type: string
+                                type: array
+                                x-kubernetes-list-type: atomic
+                              mismatchLabelKeys:
+                                description: |-
+                                  MismatchLabelKeys is a set of pod label keys to select which pods will
+                                  be taken into consideration. The keys are used to lookup values from the
+                                  incoming pod labels, those key-value labels are merged with `labelSelector` as `key notin (value)`
+                                  to select the group of existing pods which pods will be taken into consideration
+                                  for the incoming pod's pod (anti) affinity. Keys that don't exist in the incoming
+                                  pod labels will be ignored. The default value is empty.
+                                  The same key is forbidden to exist in both mismatchLabelKeys and labelSelector.
+                                  Also, mismatchLabelKeys cannot be set when labelSelector isn't set.
+                                items:
+                                  type: string
+                                type: array
+                                x-kubernetes-list-type: atomic
+                              namespaceSelector:
+                                description: |-
+                                  A label query over the set of namespaces that the term applies to.
+                                  The term is applied to the union of the namespaces selected by this field
+                                  and the ones listed in the namespaces field.
+                                  null selector and null or empty namespaces list means "this pod's namespace".
+                                  An empty selector ({}) matches all namespaces.
+                                properties:
+                                  matchExpressions:
+                                    description: matchExpressions is a list of label
+                                      selector requirements. The requirements are
+                                      ANDed.
+                                    items:
+                                      description: |-
+                                        A label selector requirement is a selector that contains values, a key, and an operator that
+                                        relates the key and values.
+                                      properties:
+                                        key:
+                                          description: key is the label key that the
+                                            selector applies to.
+                                          type: string
+                                        operator:
+                                          description: |-
+                                            operator represents a key's relationship to a set of values.
+                                            Valid operators are In, NotIn, Exists and DoesNotExist.
+                                          type: string
+                                        values:
+                                          description: |-
+                                            values is an array of string values. If the operator is In or NotIn,
+                                            the values array must be non-empty. If the operator is Exists or DoesNotExist,
+                                            the values array must be empty. This array is replaced during a strategic
+                                            merge patch.
+                                          items:
+                                            type: string
+                                          type: array
+                                          x-kubernetes-list-type: atomic
+                                      required:
+                                      - key
+                                      - operator
+                                      type: object
+                                    type: array
+                                    x-kubernetes-list-type: atomic
+                                  matchLabels:
+                                    additionalProperties:
+                                      type: string
+                                    description: |-
+                                      matchLabels is a map of {key,value} pairs. A single {key,value} in the matchLabels
+                                      map is equivalent to an element of matchExpressions, whose key field is "key", the
+                                      operator is "In", and the values array contains only "value". The requirements are ANDed.
+                                    type: object
+                                type: object
+                                x-kubernetes-map-type: atomic
+                              namespaces:
+                                description: |-
+                                  namespaces specifies a static list of namespace names that the term applies to.
+                                  The term is applied to the union of the namespaces listed in this field
+                                  and the ones selected by namespaceSelector.
+                                  null or empty namespaces list and null namespaceSelector means "this pod's namespace".
+                                items:
+                                  type: string
+                                type: array
+                                x-kubernetes-list-type: atomic
+                              topologyKey:
+                                description: |-
+                                  This pod should be co-located (affinity) or not co-located (anti-affinity) with the pods matching
+                                  the labelSelector in the specified namespaces, where co-located is defined as running on a node
+                                  whose value of the label with key topologyKey matches that of any node on which any of the
+                                  selected pods is running.
+                                  Empty topologyKey is not allowed.
+                                type: string
+                            required:
+                            - topologyKey
+                            type: object
+                          type: array
+                          x-kubernetes-list-type: atomic
+                      type: object
+                    tolerations:
+                      items:
+                        description: |-
+                          The pod this Toleration is attached to tolerates any taint that matches
+                          the triple <key,value,effect> using the matching operator <operator>.
+                        properties:
+                          effect:
+                            description: |-
+                              Effect indicates the taint effect to match. Empty means match all taint effects.
+                              When specified, allowed values are NoSchedule, PreferNoSchedule and NoExecute.
+                            type: string
+                          key:
+                            description: |-
+                              Key is the taint key that the toleration applies to. Empty means match all taint keys.
+                              If the key is empty, operator must be Exists; this combination means to match all values and all keys.
+                            type: string
+                          operator:
+                            description: |-
+                              Operator represents a key's relationship to the value.
+                              Valid operators are Exists, Equal, Lt, and Gt. Defaults to Equal.
+                              Exists is equivalent to wildcard for value, so that a pod can
+                              tolerate all taints of a particular category.
+                              Lt and Gt perform numeric comparisons (requires feature gate TaintTolerationComparisonOperators).
+                            type: string
+                          tolerationSeconds:
+                            description: |-
+                              TolerationSeconds represents the period of time the toleration (which must be
+                              of effect NoExecute, otherwise this field is ignored) tolerates the taint. By default,
+                              it is not set, which means tolerate the taint forever (do not evict). Zero and
+                              negative values will be treated as 0 (evict immediately) by the system.
+                            format: int64
+                            type: integer
+                          value:
+                            description: |-
+                              Value is the taint value the toleration matches to.
+                              If the operator is Exists, the value should be empty, otherwise just a regular string.
+                            type: string
+                        type: object
+                      type: array
+                      x-kubernetes-list-type: atomic
+                    topologySpreadConstraints:
+                      items:
+                        description: TopologySpreadConstraint specifies how to spread
+                          matching pods among the given topology.
+                        properties:
+                          labelSelector:
+                            description: |-
+                              LabelSelector is used to find matching pods.
+                              Pods that match this label selector are counted to determine the number of pods
+                              in their corresponding topology domain.
+                            properties:
+                              matchExpressions:
+                                description: matchExpressions is a list of label selector
+                                  requirements. The requirements are ANDed.
+                                items:
+                                  description: |-
+                                    A label selector requirement is a selector that contains values, a key, and an operator that
+                                    relates the key and values.
+                                  properties:
+                                    key:
+                                      description: key is the label key that the selector
+                                        applies to.
+                                      type: string
+                                    operator:
+                                      description: |-
+                                        operator represents a key's relationship to a set of values.
+                                        Valid operators are In, NotIn, Exists and DoesNotExist.
+                                      type: string
+                                    values:
+                                      description: |-
+                                        values is an array of string values. If the operator is In or NotIn,
+                                        the values array must be non-empty. If the operator is Exists or DoesNotExist,
+                                        the values array must be empty. This array is replaced during a strategic
+                                        merge patch.
+                                      items:
+                                        type: string
+                                      type: array
+                                      x-kubernetes-list-type: atomic
+                                  required:
+                                  - key
+                                  - operator
+                                  type: object
+                                type: array
+                                x-kubernetes-list-type: atomic
+                              matchLabels:
+                                additionalProperties:
+                                  type: string
+                                description: |-
+                                  matchLabels is a map of {key,value} pairs. A single {key,value} in the matchLabels
+                                  map is equivalent to an element of matchExpressions, whose key field is "key", the
+                                  operator is "In", and the values array contains only "value". The requirements are ANDed.
+                                type: object
+                            type: object
+                            x-kubernetes-map-type: atomic
+                          matchLabelKeys:
+                            description: |-
+                              MatchLabelKeys is a set of pod label keys to select the pods over which
+                              spreading will be calculated. The keys are used to lookup values from the
+                              incoming pod labels, those key-value labels are ANDed with labelSelector
+                              to select the group of existing pods over which spreading will be calculated
+                              for the incoming pod. The same key is forbidden to exist in both MatchLabelKeys and LabelSelector.
+                              MatchLabelKeys cannot be set when LabelSelector isn't set.
+                              Keys that don't exist in the incoming pod labels will
+                              be ignored. A null or empty list means only match against labelSelector.
+
+                              This is a beta field and requires the MatchLabelKeysInPodTopologySpread feature gate to be enabled (enabled by default).
+                            items:
+                              type: string
+                            type: array
+                            x-kubernetes-list-type: atomic
+                          maxSkew:
+                            description: |-
+                              MaxSkew describes the degree to which pods may be unevenly distributed.
+                              When `whenUnsatisfiable=DoNotSchedule`, it is the maximum permitted difference
+                              between the number of matching pods in the target topology and the global minimum.
+                              The global minimum is the minimum number of matching pods in an eligible domain
+                              or zero if the number of eligible domains is less than MinDomains.
+                              For example, in a 3-zone cluster, MaxSkew is set to 1, and pods with the same
+                              labelSelector spread as 2/2/1:
+                              In this case, the global minimum is 1.
+                              | zone1 | zone2 | zone3 |
+                              |  P P  |  P P  |   P   |
+                              - if MaxSkew is 1, incoming pod can only be scheduled to zone3 to become 2/2/2;
+                              scheduling it onto zone1(zone2) would make the ActualSkew(3-1) on zone1(zone2)
+                              violate MaxSkew(1).
+                              - if MaxSkew is 2, incoming pod can be scheduled onto any zone.
+                              When `whenUnsatisfiable=ScheduleAnyway`, it is used to give higher precedence
+                              to topologies that satisfy it.
+                              It's a required field. Default value is 1 and 0 is not allowed.
+                            format: int32
+                            type: integer
+                          minDomains:
+                            description: |-
+                              MinDomains indicates a minimum number of eligible domains.
+                              When the number of eligible domains with matching topology keys is less than minDomains,
+                              Pod Topology Spread treats "global minimum" as 0, and then the calculation of Skew is performed.
+                              And when the number of eligible domains with matching topology keys equals or greater than minDomains,
+                              this value has no effect on scheduling.
+                              As a result, when the number of eligible domains is less than minDomains,
+                              scheduler won't schedule more than maxSkew Pods to those domains.
+                              If value is nil, the constraint behaves as if MinDomains is equal to 1.
+                              Valid values are integers greater than 0.
+                              When value is not nil, WhenUnsatisfiable must be DoNotSchedule.
+
+                              For example, in a 3-zone cluster, MaxSkew is set to 2, MinDomains is set to 5 and pods with the same
+                              labelSelector spread as 2/2/2:
+                              | zone1 | zone2 | zone3 |
+                              |  P P  |  P P  |  P P  |
+                              The number of domains is less than 5(MinDomains), so "global minimum" is treated as 0.
+                              In this situation, new pod with the same labelSelector cannot be scheduled,
+                              because computed skew will be 3(3 - 0) if new Pod is scheduled to any of the three zones,
+                              it will violate MaxSkew.
+                            format: int32
+                            type: integer
+                          nodeAffinityPolicy:
+                            description: |-
+                              NodeAffinityPolicy indicates how we will treat Pod's nodeAffinity/nodeSelector
+                              when calculating pod topology spread skew. Options are:
+                              - Honor: only nodes matching nodeAffinity/nodeSelector are included in the calculations.
+                              - Ignore: nodeAffinity/nodeSelector are ignored. All nodes are included in the calculations.
+
+                              If this value is nil, the behavior is equivalent to the Honor policy.
+                            type: string
+                          nodeTaintsPolicy:
+                            description: |-
+                              NodeTaintsPolicy indicates how we will treat node taints when calculating
+                              pod topology spread skew. Options are:
+                              - Honor: nodes without taints, along with tainted nodes for which the incoming pod
+                              has a toleration, are included.
+                              - Ignore: node taints are ignored. All nodes are included.
+
+                              If this value is nil, the behavior is equivalent to the Ignore policy.
+                            type: string
+                          topologyKey:
+                            description: |-
+                              TopologyKey is the key of node labels. Nodes that have a label with this key
+                              and identical values are considered to be in the same topology.
+                              We consider each <key, value> as a "bucket", and try to put balanced number
+                              of pods into each bucket.
+                              We define a domain as a particular instance of a topology.
+                              Also, we define an eligible domain as a domain whose nodes meet the requirements of
+                              nodeAffinityPolicy and nodeTaintsPolicy.
+                              e.g. If TopologyKey is "kubernetes.io/hostname", each Node is a domain of that topology.
+                              And, if TopologyKey is "topology.kubernetes.io/zone", each zone is a domain of that topology.
+                              It's a required field.
+                            type: string
+                          whenUnsatisfiable:
+                            description: |-
+                              WhenUnsatisfiable indicates how to deal with a pod if it doesn't satisfy
+                              the spread constraint.
+                              - DoNotSchedule (default) tells the scheduler not to schedule it.
+                              - ScheduleAnyway tells the scheduler to schedule the pod in any location,
+                                but giving higher precedence to topologies that would help reduce the
+                                skew.
+                              A constraint is considered "Unsatisfiable" for an incoming pod
+                              if and only if every possible node assignment for that pod would violate
+                              "MaxSkew" on some topology.
+                              For example, in a 3-zone cluster, MaxSkew is set to 1, and pods with the same
+                              labelSelector spread as 3/1/1:
+                              | zone1 | zone2 | zone3 |
+                              | P P P |   P   |   P   |
+                              If WhenUnsatisfiable is set to DoNotSchedule, incoming pod can only be scheduled
+                              to zone2(zone3) to become 3/2/1(3/1/2) as ActualSkew(2-1) on zone2(zone3) satisfies
+                              MaxSkew(1). In other words, the cluster can still be imbalanced, but scheduler
+                              won't make it *more* imbalanced.
+                              It's a required field.
+                            type: string
+                        required:
+                        - maxSkew
+                        - topologyKey
+                        - whenUnsatisfiable
+                        type: object
+                      type: array
+                      x-kubernetes-list-type: atomic
+                  type: object
+                description: |-
+                  Placement selects the nodes of daemons, by kind: all, mon, mgr, osd, mds, rgw. A kind's fields override those of all, and tolerations
+                  add up.
+                maxProperties: 20
+                type: object
+                x-kubernetes-validations:
+                - message: 'spec.placement: Holdfast runs no other kinds of pods:
+                    want all, mon, mgr, osd, mds or rgw'
+                  rule: self.all(kind, kind in ['all', 'mon', 'mgr', 'osd', 'mds',
+                    'rgw'])
               policy:
+                description: Policy is the default for pools that have no policy of
+                  their own.
                 properties:
                   bytes:
+                    description: Bytes is the expected amount of data, before replication.
                     maxLength: 30
                     type: string
                     x-kubernetes-validations:
@@ -274,6 +1731,8 @@ spec:
                         type of the CRUSH map'
                       rule: self.matches('^[A-Za-z0-9_.-]+$')
                   failures:
+                    description: Failures is the number of simultaneous failures that
+                      the pool must survive.
                     type: integer
                     x-kubernetes-validations:
                     - message: 'policy.failures: a pool can survive 1 to 4 failures'
@@ -291,6 +1750,7 @@ spec:
                     - message: 'policy.osd_memory: want a size such as 4GiB'
                       rule: self.matches('^[0-9]+([.][0-9]+)?([kKMGTP]i?)?B?$')
                   pg_bytes:
+                    description: PGBytes is the maximum size of a PG.
                     maxLength: 30
                     type: string
                     x-kubernetes-validations:
@@ -308,17 +1768,52 @@ spec:
                     - message: 'policy.profile: want rbd, cephfs, search or backup'
                       rule: self in ['rbd', 'cephfs', 'search', 'backup']
                 type: object
+              priorityClassNames:
+                additionalProperties:
+                  type: string
+                description: |-
+                  PriorityClassNames sets the priority classes of pods, by kind: all, mon, mgr, osd, mds, rgw, agent. The default is system-node-critical
+                  for monitors, OSDs and agents, and system-cluster-critical for the others.
+                maxProperties: 20
+                type: object
+                x-kubernetes-validations:
+                - message: 'spec.priorityClassNames: Holdfast runs no other kinds
+                    of pods: want all, mon, mgr, osd, mds, rgw or agent'
+                  rule: self.all(kind, kind in ['all', 'mon', 'mgr', 'osd', 'mds',
+                    'rgw', 'agent'])
               removeOSDsIfOutAndSafeToRemove:
+                description: |-
+                  RemoveOSDsIfOutAndSafeToRemove removes the OSD of a failing or missing disk without an approval, once the OSD is out and all its data
+                  has been recovered elsewhere.
                 type: boolean
               resources:
                 additionalProperties:
+                  description: ResourceRequirements describes the compute resource
+                    requirements.
                   properties:
                     claims:
+                      description: |-
+                        Claims lists the names of resources, defined in spec.resourceClaims,
+                        that are used by this container.
+
+                        This field depends on the
+                        DynamicResourceAllocation feature gate.
+
+                        This field is immutable. It can only be set for containers.
                       items:
+                        description: ResourceClaim references one entry in PodSpec.ResourceClaims.
                         properties:
                           name:
+                            description: |-
+                              Name must match the name of one entry in pod.spec.resourceClaims of
+                              the Pod where this field is used. It makes that resource available
+                              inside a container.
                             type: string
                           request:
+                            description: |-
+                              Request is the name chosen for a request in the referenced claim.
+                              If empty, everything from the claim is made available, otherwise
+                              only the result of this request.
                             type: string
                         required:
                         - name
@@ -334,6 +1829,9 @@ spec:
                         - type: string
                         pattern: ^(\+|-)?(([0-9]+(\.[0-9]*)?)|(\.[0-9]+))(([KMGTPE]i)|[numkMGTPE]|([eE](\+|-)?(([0-9]+(\.[0-9]*)?)|(\.[0-9]+))))?$
                         x-kubernetes-int-or-string: true
+                      description: |-
+                        Limits describes the maximum amount of compute resources allowed.
+                        More info: https://kubernetes.io/docs/concepts/configuration/manage-resources-containers/
                       type: object
                     requests:
                       additionalProperties:
@@ -342,22 +1840,60 @@ spec:
                         - type: string
                         pattern: ^(\+|-)?(([0-9]+(\.[0-9]*)?)|(\.[0-9]+))(([KMGTPE]i)|[numkMGTPE]|([eE](\+|-)?(([0-9]+(\.[0-9]*)?)|(\.[0-9]+))))?$
                         x-kubernetes-int-or-string: true
+                      description: |-
+                        Requests describes the minimum amount of compute resources required.
+                        If Requests is omitted for a container, it defaults to Limits if that is explicitly specified,
+                        otherwise to an implementation-defined value. Requests cannot exceed Limits.
+                        More info: https://kubernetes.io/docs/concepts/configuration/manage-resources-containers/
                       type: object
                   type: object
+                description: 'Resources sets the requests and limits of daemons, by
+                  kind: mon, mgr, mds, osd, rgw.'
                 maxProperties: 10
                 type: object
                 x-kubernetes-validations:
                 - message: 'spec.resources: want mon, mgr, mds, osd or rgw'
                   rule: self.all(kind, kind in ['mon', 'mgr', 'mds', 'osd', 'rgw'])
+              security:
+                description: Refused is a Rook field that is only in the schema so
+                  that the API server can reject it with a reason.
+                type: object
+                x-kubernetes-preserve-unknown-fields: true
+                x-kubernetes-validations:
+                - message: 'spec.security: the monitors store the keys of encrypted
+                    OSDs, and keys are not rotated: leave it out'
+                  rule: "false"
               skipUpgradeChecks:
                 type: boolean
                 x-kubernetes-validations:
-                - message: 'spec.skipUpgradeChecks: daemons are not ended while data
-                    depends on them: leave it out'
+                - message: 'spec.skipUpgradeChecks: daemons are not stopped while
+                    data depends on them: leave it out'
                   rule: '!self'
               storage:
+                description: StorageSpec selects the disks that become OSDs.
                 properties:
+                  allowDeviceClassUpdate:
+                    type: boolean
+                    x-kubernetes-validations:
+                    - message: 'spec.storage.allowDeviceClassUpdate: an OSD keeps
+                        its device class: leave it out'
+                      rule: '!self'
+                  allowOsdCrushWeightUpdate:
+                    type: boolean
+                    x-kubernetes-validations:
+                    - message: 'spec.storage.allowOsdCrushWeightUpdate: when a disk
+                        has grown, a plan in status.plans changes the weight: leave
+                        it out'
+                      rule: '!self'
+                  backfillFullRatio:
+                    type: number
+                    x-kubernetes-validations:
+                    - message: 'spec.storage.backfillFullRatio: leave it out, and
+                        run `kubectl holdfast ceph -- osd set-backfillfull-ratio RATIO`'
+                      rule: self == 0.0
                   config:
+                    description: StorageConfig contains Rook's fields for laying out
+                      OSDs.
                     properties:
                       databaseSizeMB:
                         maxLength: 100
@@ -366,6 +1902,8 @@ spec:
                         maxLength: 100
                         type: string
                       encryptedDevice:
+                        description: EncryptedDevice encrypts new OSDs if it is set
+                          to "true".
                         maxLength: 100
                         type: string
                       metadataDevice:
@@ -390,28 +1928,35 @@ spec:
                         OSD has all its data on one disk: leave them out'
                       rule: '!has(self.databaseSizeMB) && !has(self.walSizeMB)'
                     - message: 'spec.storage.config.deviceClass: OSDs get the class
-                        that their disks are of: leave it out'
+                        of their disks: leave it out'
                       rule: '!has(self.deviceClass)'
                     - message: 'spec.storage.config.encryptedDevice: want ''true''
                         or ''false'''
                       rule: '!has(self.encryptedDevice) || self.encryptedDevice in
                         [''true'', ''false'']'
                   deviceFilter:
+                    description: DeviceFilter is a regular expression for the kernel's
+                      names of disks, such as ^sd[b-d]$. These disks wait for an approval.
                     maxLength: 1000
                     type: string
                     x-kubernetes-validations:
-                    - message: 'spec.storage.deviceFilter: names such as sdb change
-                        between boots: select disks by spec.storage.match'
-                      rule: self == ''
+                    - message: 'spec.storage.deviceFilter: want a regular expression'
+                      rule: '''''.matches(self) == ''''.matches(self)'
                   devicePathFilter:
+                    description: |-
+                      DevicePathFilter is a regular expression for the paths of disks. A disk that matches by a link in /dev/disk/by-id or /dev/disk/by-path
+                      becomes an OSD at once. One that matches only as /dev/NAME waits for an approval.
                     maxLength: 1000
                     type: string
                     x-kubernetes-validations:
-                    - message: 'spec.storage.devicePathFilter: paths of devices change
-                        between boots: select disks by spec.storage.match'
-                      rule: self == ''
+                    - message: 'spec.storage.devicePathFilter: want a regular expression'
+                      rule: '''''.matches(self) == ''''.matches(self)'
                   devices:
+                    description: |-
+                      Devices selects disks by their names in /dev/disk/by-id or /dev/disk/by-path. A disk with a kernel name, such as sdb, waits for an
+                      approval.
                     items:
+                      description: StorageDevice selects a disk by its name.
                       properties:
                         config:
                           additionalProperties:
@@ -420,23 +1965,46 @@ spec:
                           type: object
                           x-kubernetes-validations:
                           - message: 'spec.storage devices.config: OSDs are laid out
-                              alike on all disks: say it in spec.storage.config'
+                              alike on all disks: set it in spec.storage.config'
                             rule: self.size() == 0
+                        fullpath:
+                          maxLength: 1000
+                          type: string
+                          x-kubernetes-validations:
+                          - message: 'spec.storage devices.fullpath: put the path
+                              into name'
+                            rule: self == ''
                         name:
                           maxLength: 300
                           type: string
                           x-kubernetes-validations:
-                          - message: 'spec.storage devices: names such as sdb change
-                              between boots: want a name below /dev/disk/by-id, or
-                              select disks by spec.storage.match'
-                            rule: self.startsWith('/dev/disk/by-id/')
+                          - message: 'spec.storage devices: want a whole disk: a name
+                              below /dev/disk/by-id or /dev/disk/by-path, or a kernel
+                              name such as sdb'
+                            rule: self.startsWith('/dev/disk/by-id/') || self.startsWith('/dev/disk/by-path/')
+                              || self.lastIndexOf('/') in [-1, 4]
                       required:
                       - name
                       type: object
                     maxItems: 500
                     type: array
                     x-kubernetes-list-type: atomic
+                  flappingRestartIntervalHours:
+                    type: integer
+                    x-kubernetes-validations:
+                    - message: 'spec.storage.flappingRestartIntervalHours: an OSD
+                        that exits is restarted without this delay: leave it out'
+                      rule: self == 0
+                  fullRatio:
+                    type: number
+                    x-kubernetes-validations:
+                    - message: 'spec.storage.fullRatio: leave it out, and run `kubectl
+                        holdfast ceph -- osd set-full-ratio RATIO`'
+                      rule: self == 0.0
                   match:
+                    description: |-
+                      Match selects disks by their properties: size=100GB.., rotational=false, model=WDC*. Blank disks that match become OSDs at once. A
+                      disk that once had an OSD is skipped.
                     maxLength: 1000
                     type: string
                     x-kubernetes-validations:
@@ -444,11 +2012,30 @@ spec:
                         between boots: want size=, model=, serial=, by-id=, bus= or
                         rotational='
                       rule: '!self.matches(''(^|,) *(name|dev|device|path) *='')'
-                    - message: 'spec.storage.match: count= is for plans: here every
-                        disk that matches is taken'
+                    - message: 'spec.storage.match: count= is only for plans: here
+                        every matching disk is used'
                       rule: '!self.matches(''(^|,) *count *='')'
+                  migration:
+                    description: Refused is a Rook field that is only in the schema
+                      so that the API server can reject it with a reason.
+                    type: object
+                    x-kubernetes-preserve-unknown-fields: true
+                    x-kubernetes-validations:
+                    - message: 'spec.storage.migration: existing OSDs are not rebuilt:
+                        leave it out'
+                      rule: "false"
+                  nearFullRatio:
+                    type: number
+                    x-kubernetes-validations:
+                    - message: 'spec.storage.nearFullRatio: leave it out, and run
+                        `kubectl holdfast ceph -- osd set-nearfull-ratio RATIO`'
+                      rule: self == 0.0
                   nodes:
+                    description: Nodes restricts OSDs to the listed nodes. A node
+                      inherits the settings that it omits.
                     items:
+                      description: StorageNode selects the disks of one node that
+                        become OSDs.
                       properties:
                         config:
                           additionalProperties:
@@ -457,24 +2044,31 @@ spec:
                           type: object
                           x-kubernetes-validations:
                           - message: 'spec.storage.nodes.config: OSDs are laid out
-                              alike on all nodes: say it in spec.storage.config'
+                              alike on all nodes: set it in spec.storage.config'
                             rule: self.size() == 0
                         deviceFilter:
+                          description: DeviceFilter is a regular expression for the
+                            kernel's names of disks, such as ^sd[b-d]$. These disks
+                            wait for an approval.
                           maxLength: 1000
                           type: string
                           x-kubernetes-validations:
-                          - message: 'spec.storage.nodes.deviceFilter: names such
-                              as sdb change between boots: select disks by match'
-                            rule: self == ''
+                          - message: 'spec.storage.nodes.deviceFilter: want a regular
+                              expression'
+                            rule: '''''.matches(self) == ''''.matches(self)'
                         devicePathFilter:
+                          description: |-
+                            DevicePathFilter is a regular expression for the paths of disks. A disk that matches by a link in /dev/disk/by-id or /dev/disk/by-path
+                            becomes an OSD at once. One that matches only as /dev/NAME waits for an approval.
                           maxLength: 1000
                           type: string
                           x-kubernetes-validations:
-                          - message: 'spec.storage.nodes.devicePathFilter: paths of
-                              devices change between boots: select disks by match'
-                            rule: self == ''
+                          - message: 'spec.storage.nodes.devicePathFilter: want a
+                              regular expression'
+                            rule: '''''.matches(self) == ''''.matches(self)'
                         devices:
                           items:
+                            description: StorageDevice selects a disk by its name.
                             properties:
                               config:
                                 additionalProperties:
@@ -483,16 +2077,24 @@ spec:
                                 type: object
                                 x-kubernetes-validations:
                                 - message: 'spec.storage devices.config: OSDs are
-                                    laid out alike on all disks: say it in spec.storage.config'
+                                    laid out alike on all disks: set it in spec.storage.config'
                                   rule: self.size() == 0
+                              fullpath:
+                                maxLength: 1000
+                                type: string
+                                x-kubernetes-validations:
+                                - message: 'spec.storage devices.fullpath: put the
+                                    path into name'
+                                  rule: self == ''
                               name:
                                 maxLength: 300
                                 type: string
                                 x-kubernetes-validations:
-                                - message: 'spec.storage devices: names such as sdb
-                                    change between boots: want a name below /dev/disk/by-id,
-                                    or select disks by spec.storage.match'
-                                  rule: self.startsWith('/dev/disk/by-id/')
+                                - message: 'spec.storage devices: want a whole disk:
+                                    a name below /dev/disk/by-id or /dev/disk/by-path,
+                                    or a kernel name such as sdb'
+                                  rule: self.startsWith('/dev/disk/by-id/') || self.startsWith('/dev/disk/by-path/')
+                                    || self.lastIndexOf('/') in [-1, 4]
                             required:
                             - name
                             type: object
@@ -511,8 +2113,28 @@ spec:
                           maxLength: 253
                           minLength: 1
                           type: string
+                        resources:
+                          description: Refused is a Rook field that is only in the
+                            schema so that the API server can reject it with a reason.
+                          type: object
+                          x-kubernetes-preserve-unknown-fields: true
+                          x-kubernetes-validations:
+                          - message: 'spec.storage.nodes.resources: all OSDs have
+                              the same resources: set spec.resources.osd'
+                            rule: "false"
                         useAllDevices:
                           type: boolean
+                        volumeClaimTemplates:
+                          items:
+                            description: Refused is a Rook field that is only in the
+                              schema so that the API server can reject it with a reason.
+                            type: object
+                            x-kubernetes-preserve-unknown-fields: true
+                          type: array
+                          x-kubernetes-validations:
+                          - message: 'spec.storage.nodes.volumeClaimTemplates: OSDs
+                              use the nodes'' disks, not volumes: leave it out'
+                            rule: self.size() == 0
                       required:
                       - name
                       type: object
@@ -521,8 +2143,29 @@ spec:
                     x-kubernetes-list-map-keys:
                     - name
                     x-kubernetes-list-type: map
+                  onlyApplyOSDPlacement:
+                    type: boolean
+                    x-kubernetes-validations:
+                    - message: 'spec.storage.onlyApplyOSDPlacement: the fields of
+                        spec.placement.osd override those of all anyway: leave it
+                        out'
+                      rule: '!self'
+                  osdMaxUpdatesInParallel:
+                    type: integer
+                    x-kubernetes-validations:
+                    - message: 'spec.storage.osdMaxUpdatesInParallel: the OSDs of
+                        one node restart together, if Ceph allows it: leave it out'
+                      rule: self == 0
+                  scheduleAlways:
+                    type: boolean
+                    x-kubernetes-validations:
+                    - message: 'spec.storage.scheduleAlways: cordoned nodes get no
+                        new OSDs: leave it out'
+                      rule: '!self'
                   storageClassDeviceSets:
                     items:
+                      description: Refused is a Rook field that is only in the schema
+                        so that the API server can reject it with a reason.
                       type: object
                       x-kubernetes-preserve-unknown-fields: true
                     maxItems: 10000
@@ -531,10 +2174,34 @@ spec:
                     - message: 'spec.storage.storageClassDeviceSets: OSDs are made
                         of the nodes'' disks, not of volumes: select disks by spec.storage.match'
                       rule: self.size() == 0
+                  store:
+                    description: Refused is a Rook field that is only in the schema
+                      so that the API server can reject it with a reason.
+                    type: object
+                    x-kubernetes-preserve-unknown-fields: true
+                    x-kubernetes-validations:
+                    - message: 'spec.storage.store: all OSDs use BlueStore: leave
+                        it out'
+                      rule: "false"
                   useAllDevices:
+                    description: UseAllDevices also selects all other blank disks.
+                      They wait for one approval, because they may be volumes of another
+                      storage system.
                     type: boolean
                   useAllNodes:
+                    description: UseAllNodes is the default unless Nodes is set.
                     type: boolean
+                  volumeClaimTemplates:
+                    items:
+                      description: Refused is a Rook field that is only in the schema
+                        so that the API server can reject it with a reason.
+                      type: object
+                      x-kubernetes-preserve-unknown-fields: true
+                    type: array
+                    x-kubernetes-validations:
+                    - message: 'spec.storage.volumeClaimTemplates: OSDs use the nodes''
+                        disks, not volumes: leave it out'
+                      rule: self.size() == 0
                 type: object
                 x-kubernetes-validations:
                 - message: 'spec.storage.useAllNodes: with spec.storage.nodes only
@@ -545,6 +2212,14 @@ spec:
                     nodes in spec.storage.nodes, or leave it out'
                   rule: '!has(self.useAllNodes) || self.useAllNodes || has(self.nodes)
                     && self.nodes.size() > 0'
+              upgradeOSDRequiresHealthyPGs:
+                description: 'UpgradeOSDRequiresHealthyPGs is ignored: OSDs are never
+                  restarted while data is degraded.'
+                type: boolean
+              waitTimeoutForHealthyOSDInMinutes:
+                description: 'WaitTimeoutForHealthyOSDInMinutes is ignored: an upgrade
+                  waits for as long as the data needs it.'
+                type: integer
             type: object
             x-kubernetes-validations:
             - message: 'spec.mon.allowMultiplePerNode: with spec.network.provider
@@ -552,34 +2227,89 @@ spec:
               rule: '!has(self.mon) || !has(self.mon.allowMultiplePerNode) || !self.mon.allowMultiplePerNode
                 || !has(self.network) || self.network.provider != ''host'''
           status:
+            description: CephClusterStatus is the observed state of a cluster.
             properties:
               ceph:
+                description: Ceph is the version that the daemons run. During an upgrade
+                  it lists both versions, with the number of daemons.
                 type: string
+              checks:
+                description: Checks are the health checks that determine Health, the
+                  most severe first.
+                items:
+                  description: StatusCheck is one problem of a cluster, or a fact
+                    that is worth knowing.
+                  properties:
+                    action:
+                      description: Action is the next step.
+                      type: string
+                    ceph:
+                      description: Ceph is the name of the underlying Ceph health
+                        check, if there is one.
+                      type: string
+                    code:
+                      description: Code is a health code such as HF-OSD-DOWN. `holdfast
+                        explain CODE` describes it.
+                      type: string
+                    message:
+                      description: Message describes the problem.
+                      type: string
+                    severity:
+                      description: Severity is HEALTH_WARN, HEALTH_ERR or HEALTH_UNKNOWN,
+                        or info for a check that does not change the health.
+                      type: string
+                  required:
+                  - code
+                  - message
+                  - severity
+                  type: object
+                type: array
+                x-kubernetes-list-type: atomic
               conditions:
                 items:
+                  description: Condition contains details for one aspect of the current
+                    state of this API Resource.
                   properties:
                     lastTransitionTime:
+                      description: |-
+                        lastTransitionTime is the last time the condition transitioned from one status to another.
+                        This should be when the underlying condition changed.  If that is not known, then using the time when the API field changed is acceptable.
                       format: date-time
                       type: string
                     message:
+                      description: |-
+                        message is a human readable message indicating details about the transition.
+                        This may be an empty string.
                       maxLength: 32768
                       type: string
                     observedGeneration:
+                      description: |-
+                        observedGeneration represents the .metadata.generation that the condition was set based upon.
+                        For instance, if .metadata.generation is currently 12, but the .status.conditions[x].observedGeneration is 9, the condition is out of date
+                        with respect to the current state of the instance.
                       format: int64
                       minimum: 0
                       type: integer
                     reason:
+                      description: |-
+                        reason contains a programmatic identifier indicating the reason for the condition's last transition.
+                        Producers of specific condition types may define expected values and meanings for this field,
+                        and whether the values are considered a guaranteed API.
+                        The value should be a CamelCase string.
+                        This field may not be empty.
                       maxLength: 1024
                       minLength: 1
                       pattern: ^[A-Za-z]([A-Za-z0-9_,:]*[A-Za-z0-9_])?$
                       type: string
                     status:
+                      description: status of the condition, one of True, False, Unknown.
                       enum:
                       - "True"
                       - "False"
                       - Unknown
                       type: string
                     type:
+                      description: type of condition in CamelCase or in foo.example.com/CamelCase.
                       maxLength: 316
                       pattern: ^([a-z0-9]([-a-z0-9]*[a-z0-9])?(\.[a-z0-9]([-a-z0-9]*[a-z0-9])?)*/)?(([A-Za-z0-9][-A-Za-z0-9_.]*)?[A-Za-z0-9])$
                       type: string
@@ -595,12 +2325,17 @@ spec:
                 - type
                 x-kubernetes-list-type: map
               disksApproved:
+                description: DisksApproved lists the unselected blank disks that an
+                  administrator has approved, each as NODE/DISK.
                 items:
                   type: string
                 type: array
                 x-kubernetes-list-type: atomic
               disksLeft:
+                description: DisksLeft lists the disks that do not become OSDs, each
+                  with the reason.
                 items:
+                  description: DiskLeft is a disk that does not become an OSD.
                   properties:
                     disk:
                       type: string
@@ -622,17 +2357,29 @@ spec:
               fsid:
                 type: string
               health:
+                description: |-
+                  Health is the severity of the most severe check: HEALTH_OK, HEALTH_WARN or HEALTH_ERR, or HEALTH_UNKNOWN if the monitors do not
+                  respond.
                 type: string
               mons:
+                description: Mons shows the number of monitors in quorum and the total
+                  number. OSDs shows the same for OSDs that are up.
                 type: string
               osds:
                 type: string
               plans:
+                description: Plans lists the plans that wait for approval, for example
+                  to use a grown disk or to replace a failing one.
                 items:
+                  description: ProposedPlan is a plan of the coordinators that waits
+                    for approval.
                   properties:
                     capacity:
+                      description: Capacity is the capacity before and after the plan.
                       type: string
                     copies:
+                      description: Copies is how much data Ceph must copy to make
+                        the change.
                       type: string
                     disks:
                       items:
@@ -641,6 +2388,7 @@ spec:
                     id:
                       type: string
                     lasts:
+                      description: Lasts is the estimated duration.
                       type: string
                     node:
                       type: string
@@ -649,6 +2397,8 @@ spec:
                         type: string
                       type: array
                     token:
+                      description: Token is the value of the annotation holdfast.io/approve
+                        that approves the change.
                       type: string
                     what:
                       type: string
@@ -661,16 +2411,61 @@ spec:
                 type: array
                 x-kubernetes-list-type: atomic
               task:
+                description: Task is the work in progress, such as moving data to
+                  new OSDs.
                 type: string
               usable:
+                description: Usable is the cluster's capacity after replication, and
+                  Used is the part of it that is in use.
                 type: string
               used:
                 type: string
+              verdict:
+                description: Verdict reports whether the data is safe and writes work.
+                properties:
+                  data:
+                    description: Data reports whether the data is safe.
+                    type: string
+                  findings:
+                    description: Findings are the same results with stable keys, for
+                      programs.
+                    items:
+                      description: Finding is one part of the verdict.
+                      properties:
+                        key:
+                          description: Key never changes its meaning, such as data-safe,
+                            data-degraded, writes-work or writes-stalled.
+                          type: string
+                        text:
+                          description: Text may be reworded in later versions.
+                          type: string
+                      required:
+                      - key
+                      - text
+                      type: object
+                    type: array
+                    x-kubernetes-list-type: atomic
+                  next:
+                    description: Next is the next step for the most severe problem.
+                      It is empty if there is nothing to do.
+                    type: string
+                  spare:
+                    description: Spare reports how many more failures the cluster
+                      can survive.
+                    type: string
+                  writes:
+                    description: Writes reports whether writes work.
+                    type: string
+                required:
+                - data
+                - spare
+                - writes
+                type: object
             type: object
         type: object
         x-kubernetes-validations:
         - message: 'metadata.name: at most 40 characters, because the names of the
-            daemons'' objects begin with it'
+            daemons'' objects start with it'
           rule: self.metadata.name.size() <= 40
     served: true
     storage: true

@@ -1,9 +1,8 @@
-# The home of the attachers in user space (qemu-storage-daemon, ceph-fuse), on nodes whose kernel
-# has no rbd or ceph. It is apart from the node plugin so that the plugin can restart, crash and be
-# upgraded without a mount noticing.
+# Runs the user-space attachers (qemu-storage-daemon, ceph-fuse) for nodes whose kernel has no rbd or ceph module.
+# It is separate from the node plugin, so that a restart, crash or upgrade of the plugin does not affect mounts.
 #
-# Ending this pod ends the mounts that it serves. Therefore: OnDelete (drain the node, then delete
-# the pod), no liveness probe, no memory limit, and a priority that nothing evicts.
+# Stopping this pod breaks the mounts that it serves. It therefore uses OnDelete (drain the node, then delete the pod),
+# no liveness probe, no memory limit, and a priority that prevents eviction.
 apiVersion: apps/v1
 kind: DaemonSet
 metadata:
@@ -20,7 +19,7 @@ spec:
       serviceAccountName: holdfast-csi-node
       automountServiceAccountToken: false
       priorityClassName: system-node-critical
-      hostNetwork: true # the pod's own network would end with it; and Ceph sees the node's address
+      hostNetwork: true # a pod network would disappear with the pod; also, Ceph sees the node's address
       dnsPolicy: ClusterFirstWithHostNet
       terminationGracePeriodSeconds: 10
       tolerations: [{operator: Exists}]
@@ -33,12 +32,12 @@ spec:
             - --socket=/run/holdfast/attach.sock
             - --state-dir=/run/holdfast/attach
             - --log-format=json
-          securityContext: {privileged: true} # FUSE mounts, seen by the node
+          securityContext: {privileged: true} # FUSE mounts that are visible on the node
           resources: {requests: {cpu: 50m, memory: 64Mi}}
           volumeMounts:
             - {name: run, mountPath: /run/holdfast, mountPropagation: Bidirectional}
             - {name: dev, mountPath: /dev}
       volumes:
-        # Below /run, so that a reboot clears it with the mounts that it describes.
+        # Under /run, so that a reboot clears this state along with the mounts that it describes.
         - {name: run, hostPath: {path: /run/holdfast, type: DirectoryOrCreate}}
         - {name: dev, hostPath: {path: /dev}}

@@ -1,5 +1,5 @@
-# The node plugin of both drivers. It registers itself with kubelet (no node-driver-registrar). Its
-# restart kills no mount: mounts belong to the node, user-space attachers to holdfast-csi-attach.
+# The node plugin of both drivers. It registers itself with kubelet (no node-driver-registrar). Restarting it does not affect mounts:
+# mounts belong to the node, and user-space attachers run in holdfast-csi-attach.
 apiVersion: apps/v1
 kind: DaemonSet
 metadata:
@@ -16,7 +16,7 @@ spec:
       serviceAccountName: holdfast-csi-node
       automountServiceAccountToken: false
       priorityClassName: system-node-critical
-      hostNetwork: true # a kernel mount keeps the network that it was made in
+      hostNetwork: true # a kernel mount stays bound to the network namespace that it was created in
       dnsPolicy: ClusterFirstWithHostNet
       tolerations: [{operator: Exists}]
       containers:
@@ -51,10 +51,11 @@ spec:
             periodSeconds: 5
             timeoutSeconds: 5
           securityContext: {privileged: true} # mounts, loop devices, kernel modules
-          resources: {requests: {cpu: 20m, memory: 64Mi}} # no limit: it checks file systems, and the check of a large one may take gigabytes
+          # No limit: the plugin checks file systems, and checking a large one can take gigabytes of memory.
+          resources: {requests: {cpu: 20m, memory: 64Mi}}
           volumeMounts:
             - {name: kubelet, mountPath: /var/lib/kubelet, mountPropagation: Bidirectional}
-            # both ways: a mount of the attach service is taken over from there
+            # Bidirectional: the plugin picks up the attach service's mounts here.
             - {name: run, mountPath: /run/holdfast, mountPropagation: Bidirectional}
             - {name: dev, mountPath: /dev}
             - {name: sys, mountPath: /sys}
@@ -69,6 +70,6 @@ spec:
         - {name: sys, hostPath: {path: /sys}}
         - {name: modules, hostPath: {path: /lib/modules}}
         - {name: config, configMap: {name: holdfast-csi-config}}
-        # For what no call with secrets is at hand for: to say that a volume was let go of.
+        # For operations that have no secrets from a CSI call: reporting that a volume was released.
         - {name: credentials, secret: {secretName: holdfast-csi-node-credentials, defaultMode: 0400, optional: true}}
         - {name: certs, secret: {secretName: holdfast-csi-metrics, defaultMode: 0400, optional: true}}

@@ -1,4 +1,4 @@
-# Namespace, accounts and rights of the CSI services.
+# Namespace, service accounts and RBAC rules of the CSI services.
 apiVersion: v1
 kind: Namespace
 metadata:
@@ -7,8 +7,7 @@ metadata:
     # The node services mount volumes for other pods, which needs privileged containers.
     pod-security.kubernetes.io/enforce: privileged
 ---
-# The controllers' sidecars talk to the API server; one account a driver, so that each reads its
-# own Ceph keys alone.
+# The controllers' sidecars use the API server. Each driver has its own service account, so that it can read only its own Ceph keys.
 apiVersion: v1
 kind: ServiceAccount
 metadata: {name: holdfast-csi-rbd, namespace: holdfast-system}
@@ -23,7 +22,7 @@ kind: ServiceAccount
 metadata: {name: holdfast-csi-node, namespace: holdfast-system}
 automountServiceAccountToken: false
 ---
-# What external-provisioner, -attacher, -resizer and -snapshotter need, and no more.
+# The minimum permissions for external-provisioner, -attacher, -resizer and -snapshotter.
 apiVersion: rbac.authorization.k8s.io/v1
 kind: ClusterRole
 metadata: {name: holdfast-csi-controller}
@@ -38,7 +37,7 @@ rules:
     resources: [persistentvolumeclaims/status]
     verbs: [patch]
   - apiGroups: [""]
-    resources: [pods, nodes] # the resizer looks for users of a volume, the provisioner for topology
+    resources: [pods, nodes] # the resizer finds the pods that use a volume; the provisioner reads node topology
     verbs: [get, list, watch]
   - apiGroups: [""]
     resources: [events]
@@ -53,7 +52,7 @@ rules:
     resources: [volumeattachments/status]
     verbs: [patch]
   - apiGroups: [snapshot.storage.k8s.io]
-    resources: [volumesnapshots] # the provisioner keeps a snapshot, by a finalizer, while it restores it
+    resources: [volumesnapshots] # the provisioner protects a snapshot with a finalizer during a restore
     verbs: [get, list, watch, update]
   - apiGroups: [snapshot.storage.k8s.io]
     resources: [volumesnapshotclasses]
@@ -73,7 +72,7 @@ subjects:
   - {kind: ServiceAccount, name: holdfast-csi-rbd, namespace: holdfast-system}
   - {kind: ServiceAccount, name: holdfast-csi-cephfs, namespace: holdfast-system}
 ---
-# Leader election, and the capacity objects with their owner (the Deployment above the pod).
+# Leader election, and CSIStorageCapacity objects with their owner (the pod's Deployment).
 apiVersion: rbac.authorization.k8s.io/v1
 kind: Role
 metadata: {name: holdfast-csi-controller, namespace: holdfast-system}
@@ -99,7 +98,7 @@ subjects:
   - {kind: ServiceAccount, name: holdfast-csi-rbd, namespace: holdfast-system}
   - {kind: ServiceAccount, name: holdfast-csi-cephfs, namespace: holdfast-system}
 ---
-# The Ceph keys of one driver's StorageClasses, by name. Keys kept elsewhere need a Role there.
+# Access by name to the Ceph keys of one driver's StorageClasses. Keys in another namespace need a Role in that namespace.
 apiVersion: rbac.authorization.k8s.io/v1
 kind: Role
 metadata: {name: holdfast-csi-rbd-secrets, namespace: holdfast-system}

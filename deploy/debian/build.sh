@@ -10,14 +10,14 @@ arch=$(dpkg --print-architecture)
 work=$(mktemp -d)
 trap 'rm -rf "$work"' EXIT
 root=$work/root
-put() { install -D -m "$1" "$2" "$root/$3"; } # put MODE FILE PLACE
+put() { install -D -m "$1" "$2" "$root/$3"; } # put MODE FILE DESTINATION
 
 put 755 bin/holdfast usr/bin/holdfast
 put 755 bin/holdfastd usr/bin/holdfastd
 ln -s holdfast "$root/usr/bin/kubectl-holdfast"
 for unit in holdfast holdfast-agent; do
   put 644 "deploy/node/$unit.service" "usr/lib/systemd/system/$unit.service"
-  # The first lines say how to copy the unit by hand, which the package has done.
+  # Drop the header lines about manual installation, which the package makes unnecessary.
   sed -i -e 's|/usr/local/bin/|/usr/bin/|g' -e '/^# .*cp it to/d' -e '/^# (down first/d' "$root/usr/lib/systemd/system/$unit.service"
 done
 for file in deploy/monitoring/alerts.yaml deploy/monitoring/board-*.json; do put 644 "$file" "usr/share/holdfast/monitoring/${file##*/}"; done
@@ -30,8 +30,8 @@ put 644 "$work/completion/holdfast" usr/share/bash-completion/completions/holdfa
 put 644 "$work/completion/_holdfast" usr/share/zsh/vendor-completions/_holdfast
 put 644 "$work/completion/holdfast.fish" usr/share/fish/vendor_completions.d/holdfast.fish
 
-# The libraries come from the program, the other packages from the list of the container image: it names the agent's own
-# tools last but one, which a machine without storage stacks does not need.
+# Library dependencies come from the binary, the others from the container image's package list. That list's next-to-last
+# section contains the agent's tools, which a machine without storage stacks does not need.
 mkdir "$work/debian"
 printf 'Source: holdfast\n\nPackage: holdfast\nArchitecture: any\n' > "$work/debian/control"
 libraries=$(cd "$work" && dpkg-shlibdeps -O "$root/usr/bin/holdfastd" 2> /dev/null | sed -n 's/^shlibs:Depends=//p')

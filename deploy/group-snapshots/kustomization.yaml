@@ -1,9 +1,9 @@
-# Kubernetes' own part of snapshots with that of group snapshots: in place of deploy/snapshots.
+# The snapshot CRDs and controller, with group snapshot support. Use this instead of deploy/snapshots.
 #   kubectl apply -k deploy/group-snapshots
-# The CSI services need their part, too: "components" in deploy/kustomization.yaml.
+# Also enable the matching CSI component: see "components" in deploy/kustomization.yaml.
 apiVersion: kustomize.config.k8s.io/v1beta1
 kind: Kustomization
-resources: # the definitions as published with external-snapshotter v8.6.0
+resources: # the CRDs as published with external-snapshotter v8.6.0
   - ../snapshots
   - crd/groupsnapshot.storage.k8s.io_volumegroupsnapshotclasses.yaml
   - crd/groupsnapshot.storage.k8s.io_volumegroupsnapshotcontents.yaml

@@ -1,4 +1,4 @@
-# What the snapshot controller needs for group snapshots, beside its rights for snapshots.
+# Additional permissions that the snapshot controller needs for group snapshots.
 apiVersion: rbac.authorization.k8s.io/v1
 kind: ClusterRole
 metadata: {name: snapshot-controller-groups}
@@ -18,7 +18,7 @@ rules:
   - apiGroups: [groupsnapshot.storage.k8s.io]
     resources: [volumegroupsnapshots/status]
     verbs: [update, patch]
-  - apiGroups: [snapshot.storage.k8s.io] # it makes one for each volume, and deletes them with the group
+  - apiGroups: [snapshot.storage.k8s.io] # it creates one snapshot per volume, and deletes them with the group
     resources: [volumesnapshots]
     verbs: [create, delete]
 ---

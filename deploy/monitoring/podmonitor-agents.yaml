@@ -1,5 +1,5 @@
-# Has prometheus-operator read the metrics of the agents: disks, and the storage stacks on them. Agents have their node's network.
-# It is for the CephCluster "ceph". For another one, replace the name of the Secrets and the label holdfast.io/cluster.
+# Configures prometheus-operator to scrape the agents' metrics on disks and storage stacks. Agents use the host network.
+# Written for the CephCluster "ceph". For another cluster, change the Secret names and the label holdfast.io/cluster.
 apiVersion: monitoring.coreos.com/v1
 kind: PodMonitor
 metadata: {name: holdfast-agents, namespace: holdfast-system}

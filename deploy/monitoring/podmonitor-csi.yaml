@@ -1,5 +1,5 @@
-# Has prometheus-operator read the metrics of the CSI services: calls, their errors and times.
-# It is for the CephCluster "ceph". For another one, replace the name of the Secrets and the label "cluster".
+# Configures prometheus-operator to scrape the CSI services' metrics: calls, errors and latencies.
+# Written for the CephCluster "ceph". For another cluster, change the Secret names and the label "cluster".
 apiVersion: monitoring.coreos.com/v1
 kind: PodMonitor
 metadata: {name: holdfast-csi, namespace: holdfast-system}
@@ -15,6 +15,6 @@ spec:
         keySecret: {name: ceph-viewer-prometheus, key: tls.key}
         serverName: csi.holdfast
       relabelings:
-        - {sourceLabels: [__meta_kubernetes_pod_container_name], regex: csi, action: keep} # its pod has others
+        - {sourceLabels: [__meta_kubernetes_pod_container_name], regex: csi, action: keep} # skip the pod's other containers
         - {sourceLabels: [__meta_kubernetes_pod_ip], targetLabel: __address__, replacement: '$1:9287'}
         - {targetLabel: cluster, replacement: ceph}

@@ -1,5 +1,5 @@
-# Has prometheus-operator read the metrics of the coordinators, which run in the monitors' pods: docs/monitoring.md.
-# It is for the CephCluster "ceph". For another one, replace the name of the Secrets and the label holdfast.io/cluster.
+# Configures prometheus-operator to scrape the coordinators, which run in the monitor pods. See docs/monitoring.md.
+# Written for the CephCluster "ceph". For another cluster, change the Secret names and the label holdfast.io/cluster.
 apiVersion: monitoring.coreos.com/v1
 kind: PodMonitor
 metadata: {name: holdfast-coordinators, namespace: holdfast-system}
@@ -16,7 +16,7 @@ spec:
         serverName: coordinator.holdfast
       relabelings:
         - {sourceLabels: [__meta_kubernetes_pod_label_holdfast_io_cluster], targetLabel: cluster}
-      # The coordinator that leads tells how the cluster is. Without its own labels a series goes on, and an alert stays, when another one leads.
+      # The leading coordinator reports the cluster's state. Remove its own labels, so that series and alerts survive a leader change.
       metricRelabelings:
         - {sourceLabels: [__name__, cluster], regex: 'holdfast_(?:cluster_(?:info|health|check|observation_age_seconds|bytes)|osd_.*|pool_.*);(.+)', targetLabel: instance}
         - {sourceLabels: [__name__], regex: 'holdfast_(?:cluster_(?:info|health|check|observation_age_seconds|bytes)|osd_.*|pool_.*)', targetLabel: pod, replacement: ''}

@@ -1,4 +1,4 @@
-# `make generate` writes this file from pkg/obs/alerts. docs/monitoring.md says how to use it.
+# `make generate` writes this file from pkg/obs/alerts. docs/monitoring.md explains how to use it.
 apiVersion: monitoring.coreos.com/v1
 kind: PrometheusRule
 metadata:
@@ -10,13 +10,26 @@ spec:
     rules:
     - alert: HoldfastDataUnavailable
       annotations:
-        fix: Bring the missing OSDs back (see HF-OSD-DOWN). Do not mark an OSD as
-          lost while it may still come back.
-        impact: Reads and writes of this data wait. Waiting loses no data.
-        runbook_url: https://github.com/holdfast-storage/holdfast/blob/main/docs/health-codes.md#hf-data-unavailable
-        summary: Some placement groups are not active, because too few of their copies
-          are available.
-      expr: max by (cluster, instance, code) ({__name__=~"holdfast_(cluster|agent|coordinator)_check",code=~"HF-DATA-UNAVAILABLE"})
+        fix: '{{ if eq $labels.code "HF-DATA-UNAVAILABLE" }}Bring the missing OSDs
+          back (see HF-OSD-DOWN). Do not mark an OSD as lost while it may still come
+          back.{{ else if eq $labels.code "HF-WRITES-STALLED" }}Repair the disk or
+          controller that hangs. Resume stopped OSDs with `kill -CONT PID`, or use
+          `kill -9 PID`: killed OSDs are restarted automatically. If the cluster is
+          paused, run `ceph osd unpause`.{{ end }}'
+        impact: '{{ if eq $labels.code "HF-DATA-UNAVAILABLE" }}Reads and writes of
+          this data block until the placement groups are active. Blocking does not
+          lose data.{{ else if eq $labels.code "HF-WRITES-STALLED" }}Programs that
+          use volumes or buckets wait, or get I/O errors.{{ end }}'
+        runbook_url: '{{ if eq $labels.code "HF-DATA-UNAVAILABLE" }}https://github.com/holdfast-storage/holdfast/blob/main/docs/health-codes.md#hf-data-unavailable{{
+          else if eq $labels.code "HF-WRITES-STALLED" }}https://github.com/holdfast-storage/holdfast/blob/main/docs/health-codes.md#hf-writes-stalled{{
+          end }}'
+        summary: '{{ if eq $labels.code "HF-DATA-UNAVAILABLE" }}Some placement groups
+          are not active, because too few of their copies are available.{{ else if
+          eq $labels.code "HF-WRITES-STALLED" }}A small test write has not completed
+          for 15 seconds, although Ceph reports no cause. Ceph cannot notice that
+          all its OSDs hang, because it relies on OSDs to report each other''s failures.{{
+          end }}'
+      expr: max by (cluster, instance, code) ({__name__=~"holdfast_(cluster|agent|coordinator)_check",code=~"HF-DATA-UNAVAILABLE|HF-WRITES-STALLED"})
         > 0
       for: 2m
       labels:
@@ -35,18 +48,18 @@ spec:
         severity: critical
     - alert: HoldfastFull
       annotations:
-        fix: '{{ if eq $labels.code "HF-POOL-FULL" }}1. Delete volumes and snapshots
-          that nobody needs: `holdfast volume delete NAME`. 2. If you need all volumes,
-          delete files on an RBD volume; `rm` waits. 3. In another terminal run `holdfast
+        fix: '{{ if eq $labels.code "HF-POOL-FULL" }}1. Delete unneeded volumes and
+          snapshots: `holdfast volume delete NAME`. 2. If you need all volumes, delete
+          files on an RBD volume; `rm` blocks. 3. In another terminal run `holdfast
           volume reclaim NAME --full`. It lets clients write for a while, so that
-          `rm` ends, returns the space, and sets the full ratio back. 4. If an OSD
-          is too full for that, or nothing can be deleted, add a disk: `holdfast osd
-          prepare DISK --yes`.{{ else if eq $labels.code "HF-HOST-FULL" }}Free some
-          space on this file system now. If daemons have ended, run `holdfast up`
-          afterwards.{{ end }}'
-        impact: '{{ if eq $labels.code "HF-POOL-FULL" }}Writes fail or wait. Reads
-          work, and volumes can be deleted. To delete a file or to trim a file system
-          is a write, so both wait, too.{{ else if eq $labels.code "HF-HOST-FULL"
+          `rm` finishes. It then reclaims the space and restores the full ratio. 4.
+          If an OSD is too full for that, or nothing can be deleted, add a disk: `holdfast
+          osd prepare DISK --yes`.{{ else if eq $labels.code "HF-HOST-FULL" }}Free
+          some space on this file system now. If daemons have exited, run `holdfast
+          up` afterwards.{{ end }}'
+        impact: '{{ if eq $labels.code "HF-POOL-FULL" }}Writes fail or block. Reads
+          work, and volumes can be deleted. Deleting a file and trimming a file system
+          are writes, so they block too.{{ else if eq $labels.code "HF-HOST-FULL"
           }}OSDs and monitors stop before they lose data. Stored data is intact.{{
           end }}'
         runbook_url: https://github.com/holdfast-storage/holdfast/blob/main/docs/runbooks.md#the-cluster-is-full
@@ -63,21 +76,28 @@ spec:
         fix: '{{ if eq $labels.code "HF-STACK-DOWN" }}Put the missing disks back.
           Then run `holdfast plan activate NAME`, or restart the agent.{{ else if
           eq $labels.code "HF-ARRAY-DOWN" }}Put the missing disks back, then run `holdfast
-          plan activate STACK`.{{ end }}'
+          plan activate STACK`.{{ else if eq $labels.code "HF-VOLUME-DOWN" }}Stop
+          the processes that use the mount point: the volume is then reattached automatically.
+          Otherwise run `holdfast volume mount NAME PATH`. If you no longer need the
+          mount, run `holdfast volume umount NAME`.{{ end }}'
         impact: '{{ if eq $labels.code "HF-STACK-DOWN" }}The stack''s volume and file
           system cannot be used. The data is on the disks and stays untouched.{{ else
           if eq $labels.code "HF-ARRAY-DOWN" }}If one array is missing, the stack''s
-          volume cannot be used. The data is on the disks and stays untouched.{{ end
-          }}'
+          volume cannot be used. The data is on the disks and stays untouched.{{ else
+          if eq $labels.code "HF-VOLUME-DOWN" }}Programs get errors at the mount point.
+          The data that the volume had stored is unchanged.{{ end }}'
         runbook_url: '{{ if eq $labels.code "HF-STACK-DOWN" }}https://github.com/holdfast-storage/holdfast/blob/main/docs/health-codes.md#hf-stack-down{{
           else if eq $labels.code "HF-ARRAY-DOWN" }}https://github.com/holdfast-storage/holdfast/blob/main/docs/health-codes.md#hf-array-down{{
+          else if eq $labels.code "HF-VOLUME-DOWN" }}https://github.com/holdfast-storage/holdfast/blob/main/docs/health-codes.md#hf-volume-down{{
           end }}'
         summary: '{{ if eq $labels.code "HF-STACK-DOWN" }}A storage stack of this
           machine did not start. Too many of its disks are missing, or the present
           disks lack the newest data.{{ else if eq $labels.code "HF-ARRAY-DOWN" }}An
-          array of a storage stack does not run, or the agent could not read the state
-          of the arrays.{{ end }}'
-      expr: max by (cluster, instance, code) ({__name__=~"holdfast_(cluster|agent|coordinator)_check",code=~"HF-STACK-DOWN|HF-ARRAY-DOWN"})
+          array of a storage stack is not running, or the agent could not read the
+          state of the arrays.{{ else if eq $labels.code "HF-VOLUME-DOWN" }}A volume
+          that `holdfast volume mount` mounted on this machine is not mounted, or
+          its mount does not work.{{ end }}'
+      expr: max by (cluster, instance, code) ({__name__=~"holdfast_(cluster|agent|coordinator)_check",code=~"HF-STACK-DOWN|HF-ARRAY-DOWN|HF-VOLUME-DOWN"})
         > 0
       for: 2m
       labels:
@@ -88,21 +108,21 @@ spec:
           If the file system is damaged, run `ceph tell mds.a damage ls`, and read
           Ceph''s page on disaster recovery before you repair anything.{{ else if
           eq $labels.code "HF-CSI-DOWN" }}The supervisor restarts the service. If
-          the service keeps ending, the log names the reason.{{ else if eq $labels.code
+          the service keeps exiting, the log names the reason.{{ else if eq $labels.code
           "HF-MGR-DOWN" }}The supervisor restarts the manager within seconds. If the
-          manager keeps ending, its log names the reason.{{ end }}'
+          manager keeps exiting, its log names the reason.{{ end }}'
         impact: '{{ if eq $labels.code "HF-MDS-DOWN" }}CephFS volumes hang until the
           server is active again. RBD volumes work.{{ else if eq $labels.code "HF-CSI-DOWN"
-          }}Volumes cannot be made, mounted or unmounted. Mounted volumes work.{{
+          }}Volumes cannot be created, mounted or unmounted. Mounted volumes work.{{
           else if eq $labels.code "HF-MGR-DOWN" }}Reads and writes work. CephFS volumes
-          cannot be made or deleted, and statistics do not change.{{ end }}'
+          cannot be created or deleted, and statistics do not change.{{ end }}'
         runbook_url: '{{ if eq $labels.code "HF-MDS-DOWN" }}https://github.com/holdfast-storage/holdfast/blob/main/docs/health-codes.md#hf-mds-down{{
           else if eq $labels.code "HF-CSI-DOWN" }}https://github.com/holdfast-storage/holdfast/blob/main/docs/health-codes.md#hf-csi-down{{
           else if eq $labels.code "HF-MGR-DOWN" }}https://github.com/holdfast-storage/holdfast/blob/main/docs/health-codes.md#hf-mgr-down{{
           end }}'
         summary: '{{ if eq $labels.code "HF-MDS-DOWN" }}The metadata server of CephFS
           is not active, or the file system is damaged.{{ else if eq $labels.code
-          "HF-CSI-DOWN" }}A CSI service should run, but its socket does not answer.{{
+          "HF-CSI-DOWN" }}A CSI service should run, but its socket does not respond.{{
           else if eq $labels.code "HF-MGR-DOWN" }}No manager daemon is active.{{ end
           }}'
       expr: max by (cluster, instance, code) ({__name__=~"holdfast_(cluster|agent|coordinator)_check",code=~"HF-MDS-DOWN|HF-CSI-DOWN|HF-MGR-DOWN"})
@@ -112,25 +132,26 @@ spec:
         severity: critical
     - alert: HoldfastBlind
       annotations:
-        fix: '{{ if eq $labels.code "HF-MON-UNREACHABLE" }}If a restart is under way,
-          wait for it. If a monitor keeps ending, its log names the reason, which
+        fix: '{{ if eq $labels.code "HF-MON-UNREACHABLE" }}If a restart is in progress,
+          wait for it. If a monitor keeps exiting, its log names the reason, which
           is often a full disk.{{ else if eq $labels.code "HF-METRICS-SILENT" }}If
           the machine is down, start it. If the cluster is down, run `holdfast up`.
           If both are up, check the address and the certificate in Prometheus'' configuration.{{
           end }}'
         impact: '{{ if eq $labels.code "HF-MON-UNREACHABLE" }}The state of the cluster
           is unknown, and `holdfast status` shows old values. New volumes cannot be
-          made. Mounted volumes may work for a while.{{ else if eq $labels.code "HF-METRICS-SILENT"
-          }}Nobody is told of other trouble there. If the machine or the cluster is
-          down, its volumes cannot be used.{{ end }}'
+          created. Mounted volumes may work for a while.{{ else if eq $labels.code
+          "HF-METRICS-SILENT" }}No other problem on that machine raises an alert.
+          If the machine or the cluster is down, its volumes cannot be used.{{ end
+          }}'
         runbook_url: '{{ if eq $labels.code "HF-MON-UNREACHABLE" }}https://github.com/holdfast-storage/holdfast/blob/main/docs/runbooks.md#the-quorum-is-lost{{
           else if eq $labels.code "HF-METRICS-SILENT" }}https://github.com/holdfast-storage/holdfast/blob/main/docs/health-codes.md#hf-metrics-silent{{
           end }}'
         summary: '{{ if eq $labels.code "HF-MON-UNREACHABLE" }}The monitors do not
-          answer. Either none runs, or too few run for a majority, or the machine
-          is overloaded.{{ else if eq $labels.code "HF-METRICS-SILENT" }}Prometheus
-          gets no metrics from a process of Holdfast. Only Prometheus can notice this,
-          so `holdfast status` never shows this code.{{ end }}'
+          respond. Either none is running, or too few are running for a quorum, or
+          the machine is overloaded.{{ else if eq $labels.code "HF-METRICS-SILENT"
+          }}Prometheus gets no metrics from a process of Holdfast. Only Prometheus
+          can notice this, so `holdfast status` never shows this code.{{ end }}'
       expr: |-
         max by (cluster, instance, code) (
           label_replace(holdfast_cluster_observation_age_seconds > 120 or holdfast_cluster_health{state="HEALTH_UNKNOWN"} == 1, "code", "HF-MON-UNREACHABLE", "", "")
@@ -148,18 +169,26 @@ spec:
           a stack and a free disk is large enough: `holdfast plan list`.{{ else if
           eq $labels.code "HF-DISK-GONE" }}Put the disk back; its arrays then copy
           the missing data to it. If the disk is lost, run `holdfast plan grow STACK
-          --step replace:OLD=NEW`.{{ end }}'
+          --step replace:OLD=NEW`.{{ else if eq $labels.code "HF-OSD-DISK-DEAD" }}If
+          the disk was unplugged, plug it in again. Otherwise put a new disk in, find
+          it with `holdfast disks list`, and run `holdfast osd prepare NEWDISK --yes`.
+          When Ceph has copied the data, run `holdfast osd remove ID --yes` for the
+          dead OSD.{{ end }}'
         impact: '{{ if eq $labels.code "HF-DISK-FAILING" }}The data on this disk is
           in danger. A stack or a cluster with other copies keeps working, but survives
           fewer further failures.{{ else if eq $labels.code "HF-DISK-GONE" }}If the
           disk''s arrays can survive the loss, they keep running with less protection.{{
-          end }}'
+          else if eq $labels.code "HF-OSD-DISK-DEAD" }}The copies on this disk are
+          missing. Ceph can replace them only if the cluster has another OSD for each
+          of them.{{ end }}'
         runbook_url: https://github.com/holdfast-storage/holdfast/blob/main/docs/runbooks.md#a-disk-dies
         summary: '{{ if eq $labels.code "HF-DISK-FAILING" }}A disk reports that it
           is failing (SMART), cannot read some of its data, or was removed from its
           array after errors.{{ else if eq $labels.code "HF-DISK-GONE" }}A disk of
-          a storage stack is no longer in this machine.{{ end }}'
-      expr: max by (cluster, instance, code) ({__name__=~"holdfast_(cluster|agent|coordinator)_check",code=~"HF-DISK-FAILING|HF-DISK-GONE"})
+          a storage stack is no longer in this machine.{{ else if eq $labels.code
+          "HF-OSD-DISK-DEAD" }}The disk of an OSD is missing from this machine, or
+          cannot be read.{{ end }}'
+      expr: max by (cluster, instance, code) ({__name__=~"holdfast_(cluster|agent|coordinator)_check",code=~"HF-DISK-FAILING|HF-DISK-GONE|HF-OSD-DISK-DEAD"})
         > 0
       for: 5m
       labels:
@@ -167,14 +196,14 @@ spec:
     - alert: HoldfastOSDDown
       annotations:
         fix: '{{ if eq $labels.code "HF-OSD-DOWN" }}The supervisor restarts the OSD.
-          If the OSD keeps ending, check the free space on the host''s file system
+          If the OSD keeps exiting, check the free space on the host''s file system
           and the health of the disk. If the disk is dead, run `holdfast disks list`
           and `holdfast osd prepare NEWDISK --yes`. When Ceph has copied the data,
           run `holdfast osd remove ID --yes` for the dead OSD.{{ else if eq $labels.code
           "HF-MON-DOWN" }}The supervisor restarts the monitor. If the monitor keeps
-          ending, its log names the reason.{{ else if eq $labels.code "HF-DAEMON-CRASHLOOP"
-          }}Remove the cause that the log names: no disk space, no memory (`dmesg
-          | grep -i oom`), a port that is in use, or a wrong option.{{ end }}'
+          exiting, its log names the reason.{{ else if eq $labels.code "HF-DAEMON-CRASHLOOP"
+          }}Fix the cause that the log names: no disk space, no memory (`dmesg | grep
+          -i oom`), a port that is in use, or a wrong option.{{ end }}'
         impact: '{{ if eq $labels.code "HF-OSD-DOWN" }}The copies on this OSD are
           missing, so the data has less redundancy. Writes stop for data that has
           fewer copies left than min_size.{{ else if eq $labels.code "HF-MON-DOWN"
@@ -185,11 +214,11 @@ spec:
           else if eq $labels.code "HF-MON-DOWN" }}https://github.com/holdfast-storage/holdfast/blob/main/docs/health-codes.md#hf-mon-down{{
           else if eq $labels.code "HF-DAEMON-CRASHLOOP" }}https://github.com/holdfast-storage/holdfast/blob/main/docs/health-codes.md#hf-daemon-crashloop{{
           end }}'
-        summary: '{{ if eq $labels.code "HF-OSD-DOWN" }}At least one OSD does not
-          run, or does not answer the other OSDs.{{ else if eq $labels.code "HF-MON-DOWN"
+        summary: '{{ if eq $labels.code "HF-OSD-DOWN" }}At least one OSD is not running,
+          or does not respond to the other OSDs.{{ else if eq $labels.code "HF-MON-DOWN"
           }}One monitor is missing. The others still have a majority.{{ else if eq
-          $labels.code "HF-DAEMON-CRASHLOOP" }}A daemon has ended three times or more
-          within ten minutes.{{ end }}'
+          $labels.code "HF-DAEMON-CRASHLOOP" }}A daemon has exited three times or
+          more within ten minutes.{{ end }}'
       expr: max by (cluster, instance, code) ({__name__=~"holdfast_(cluster|agent|coordinator)_check",code=~"HF-OSD-DOWN|HF-MON-DOWN|HF-DAEMON-CRASHLOOP"})
         > 0
       for: 15m
@@ -197,22 +226,22 @@ spec:
         severity: warning
     - alert: HoldfastNearFull
       annotations:
-        fix: '{{ if eq $labels.code "HF-POOL-NEARFULL" }}1. Delete volumes and snapshots
-          that nobody needs: `holdfast volume delete NAME`. 2. Delete files on RBD
-          volumes, and return their space: `holdfast volume reclaim NAME`. 3. If that
-          is not enough, add a disk: `holdfast osd prepare DISK --yes`. Do this before
-          the cluster is full: then even the deletion of a file waits.{{ else if eq
-          $labels.code "HF-HOST-NEARFULL" }}Free some space on this file system. Other
-          data than the cluster''s counts too.{{ end }}'
+        fix: '{{ if eq $labels.code "HF-POOL-NEARFULL" }}1. Delete unneeded volumes
+          and snapshots: `holdfast volume delete NAME`. 2. Delete files on RBD volumes,
+          and return their space: `holdfast volume reclaim NAME`. 3. If that is not
+          enough, add a disk: `holdfast osd prepare DISK --yes`. Do this before the
+          cluster is full: on a full cluster, even deleting a file blocks.{{ else
+          if eq $labels.code "HF-HOST-NEARFULL" }}Free some space on this file system.
+          Files that do not belong to the cluster also use this space.{{ end }}'
         impact: '{{ if eq $labels.code "HF-POOL-NEARFULL" }}Writes still work. At
           95 %, they stop for all pools.{{ else if eq $labels.code "HF-HOST-NEARFULL"
           }}None yet. When no space is left, the OSDs stop.{{ end }}'
         runbook_url: https://github.com/holdfast-storage/holdfast/blob/main/docs/runbooks.md#the-cluster-is-full
         summary: '{{ if eq $labels.code "HF-POOL-NEARFULL" }}An OSD is more than 85
-          % full. This concerns every pool that has data on the OSD.{{ else if eq
-          $labels.code "HF-HOST-NEARFULL" }}The file system that holds the cluster''s
-          directory has little free space. The files of the OSDs and the logs on it
-          still grow.{{ end }}'
+          % full. This affects every pool that has data on the OSD.{{ else if eq $labels.code
+          "HF-HOST-NEARFULL" }}The file system that holds the cluster''s directory
+          has little free space. The files of the OSDs and the logs on it still grow.{{
+          end }}'
       expr: max by (cluster, instance, code) ({__name__=~"holdfast_(cluster|agent|coordinator)_check",code=~"HF-POOL-NEARFULL|HF-HOST-NEARFULL"})
         > 0
       for: 15m
@@ -220,19 +249,19 @@ spec:
         severity: warning
     - alert: HoldfastRedundancyLow
       annotations:
-        fix: '{{ if eq $labels.code "HF-DATA-DEGRADED" }}Ceph copies the data by itself
+        fix: '{{ if eq $labels.code "HF-DATA-DEGRADED" }}Ceph copies the data automatically
           when the OSDs are up and have enough space.{{ else if eq $labels.code "HF-ARRAY-DEGRADED"
           }}If the array is copying data, wait. Otherwise put the disk back or replace
           it: `holdfast plan grow STACK --step replace:OLD=NEW`.{{ end }}'
         impact: '{{ if eq $labels.code "HF-DATA-DEGRADED" }}All data can be read and
           written. If an OSD fails now, fewer copies are left.{{ else if eq $labels.code
-          "HF-ARRAY-DEGRADED" }}All data is available. Fewer further disks may fail;
-          the message says how many.{{ end }}'
+          "HF-ARRAY-DEGRADED" }}All data is available. The array tolerates fewer disk
+          failures; the message shows how many.{{ end }}'
         runbook_url: '{{ if eq $labels.code "HF-DATA-DEGRADED" }}https://github.com/holdfast-storage/holdfast/blob/main/docs/health-codes.md#hf-data-degraded{{
           else if eq $labels.code "HF-ARRAY-DEGRADED" }}https://github.com/holdfast-storage/holdfast/blob/main/docs/runbooks.md#a-disk-dies{{
           end }}'
         summary: '{{ if eq $labels.code "HF-DATA-DEGRADED" }}Some objects have fewer
-          copies than their pool wants, or have copies that still have to move.{{
+          copies than their pool requires, or have copies that still have to move.{{
           else if eq $labels.code "HF-ARRAY-DEGRADED" }}An array lacks a disk, or
           is copying data to a disk that was missing.{{ end }}'
       expr: max by (cluster, instance, code) ({__name__=~"holdfast_(cluster|agent|coordinator)_check",code=~"HF-DATA-DEGRADED|HF-ARRAY-DEGRADED",ceph!="OBJECT_MISPLACED"})
@@ -242,21 +271,21 @@ spec:
         severity: warning
     - alert: HoldfastPlanStuck
       annotations:
-        fix: '{{ if eq $labels.code "HF-PLAN-STOPPED" }}Remove the cause that the
-          message names, then run `holdfast plan resume ID`. If the plan can never
-          finish, for example because the new disk has died, run `holdfast plan abandon
-          ID` and make a new plan.{{ else if eq $labels.code "HF-PLAN-WAITS" }}Remove
-          the reason: start OSDs that are down, or free some space. The cluster''s
-          policy sets how many copies may be missing (max_degraded_percent). If the
-          plan itself gives space to a nearly full cluster, mute the checks, and the
+        fix: '{{ if eq $labels.code "HF-PLAN-STOPPED" }}Fix the cause that the message
+          names, then run `holdfast plan resume ID`. If the plan can never finish,
+          for example because the new disk has died, run `holdfast plan abandon ID`
+          and create a new plan.{{ else if eq $labels.code "HF-PLAN-WAITS" }}Fix the
+          cause: start OSDs that are down, or free some space. The cluster''s policy
+          sets how many copies may be missing (max_degraded_percent). If the plan
+          itself adds capacity to a nearly full cluster, mute the checks, and the
           plan continues: `ceph health mute OSD_NEARFULL 1d --sticky` and `ceph health
           mute POOL_NEARFULL 1d --sticky`.{{ end }}'
         impact: '{{ if eq $labels.code "HF-PLAN-STOPPED" }}The data is as safe as
-          the plan says for this step. The stack or OSD is between its old and its
-          planned state, and you cannot make another plan for it.{{ else if eq $labels.code
-          "HF-PLAN-WAITS" }}No further data moves. The plan continues by itself when
-          the reason is gone.{{ end }}'
-        runbook_url: https://github.com/holdfast-storage/holdfast/blob/main/docs/runbooks.md#a-plan-does-not-go-on
+          the plan states for this step. The stack or OSD is between its old and its
+          planned state, and you cannot create another plan for it.{{ else if eq $labels.code
+          "HF-PLAN-WAITS" }}No further data moves. The plan continues automatically
+          when the cause is resolved.{{ end }}'
+        runbook_url: https://github.com/holdfast-storage/holdfast/blob/main/docs/runbooks.md#a-plan-is-stuck
         summary: '{{ if eq $labels.code "HF-PLAN-STOPPED" }}An approved plan has stopped
           at a step, because a program failed or the disks are not in the state that
           the step needs.{{ else if eq $labels.code "HF-PLAN-WAITS" }}The coordinators
@@ -272,29 +301,29 @@ spec:
       annotations:
         fix: '{{ if eq $labels.code "HF-COORDINATOR-NO-LEADER" }}Start the coordinators
           that are down, and repair the network between them. If most of them are
-          lost for good, follow docs/coordinators.md.{{ else if eq $labels.code "HF-COORDINATOR-DOWN"
-          }}Start the coordinator again. If its machine is lost, run `holdfast coordinator
-          remove NAME --yes` and add another coordinator.{{ else if eq $labels.code
-          "HF-BALANCER-ON" }}Run `ceph balancer off`. If the coordinators'' Ceph user
-          lacks the right to do this, add the capability (docs/coordinators.md).{{
-          end }}'
+          permanently lost, follow docs/coordinators.md.{{ else if eq $labels.code
+          "HF-COORDINATOR-DOWN" }}Start the coordinator again. If its machine is lost,
+          run `holdfast coordinator remove NAME --yes` and add another coordinator.{{
+          else if eq $labels.code "HF-BALANCER-ON" }}Run `ceph balancer off`. If the
+          coordinators'' Ceph user lacks permission to do this, add the capability
+          (docs/coordinators.md).{{ end }}'
         impact: '{{ if eq $labels.code "HF-COORDINATOR-NO-LEADER" }}No plan can be
           approved, and no further step starts. The data stays untouched, and Ceph
           finishes what it has started.{{ else if eq $labels.code "HF-COORDINATOR-DOWN"
           }}None now. If one more coordinator of three fails, or two more of five,
-          nothing can be decided.{{ else if eq $labels.code "HF-BALANCER-ON" }}Both
-          move placement groups and undo each other''s work. Plans stop, because the
-          balancer changes the upmaps that the plans start from.{{ end }}'
+          the coordinators lose their quorum.{{ else if eq $labels.code "HF-BALANCER-ON"
+          }}Both move placement groups and undo each other''s work. Plans stop, because
+          the balancer changes the upmaps that the plans start from.{{ end }}'
         runbook_url: '{{ if eq $labels.code "HF-COORDINATOR-NO-LEADER" }}https://github.com/holdfast-storage/holdfast/blob/main/docs/runbooks.md#the-quorum-is-lost{{
           else if eq $labels.code "HF-COORDINATOR-DOWN" }}https://github.com/holdfast-storage/holdfast/blob/main/docs/health-codes.md#hf-coordinator-down{{
           else if eq $labels.code "HF-BALANCER-ON" }}https://github.com/holdfast-storage/holdfast/blob/main/docs/health-codes.md#hf-balancer-on{{
           end }}'
-        summary: '{{ if eq $labels.code "HF-COORDINATOR-NO-LEADER" }}The coordinator
-          that reports this knows no leader. Most coordinators are down or unreachable,
-          or an election is under way.{{ else if eq $labels.code "HF-COORDINATOR-DOWN"
-          }}One coordinator does not answer. The others still have a majority.{{ else
-          if eq $labels.code "HF-BALANCER-ON" }}The balancer of Ceph''s manager is
-          on, although the coordinators balance the data.{{ end }}'
+        summary: '{{ if eq $labels.code "HF-COORDINATOR-NO-LEADER" }}The reporting
+          coordinator has no known leader. Most coordinators are down or unreachable,
+          or an election is in progress.{{ else if eq $labels.code "HF-COORDINATOR-DOWN"
+          }}One coordinator does not respond. The others still have a majority.{{
+          else if eq $labels.code "HF-BALANCER-ON" }}The balancer of Ceph''s manager
+          is on, although the coordinators balance the data.{{ end }}'
       expr: |-
         max by (cluster, instance, code) ({__name__=~"holdfast_(cluster|agent|coordinator)_check",code=~"HF-COORDINATOR-NO-LEADER|HF-BALANCER-ON"}) > 0
         or label_replace(min by (cluster, instance) (holdfast_scrape_up{role="coordinator"}) == 0, "code", "HF-COORDINATOR-DOWN", "", "")
@@ -307,10 +336,10 @@ spec:
           NAME` with the role coordinator or agent. The running process uses the new
           certificate without a restart. If the certificate has expired, you can also
           start the process with --join and a new token.
-        impact: When a coordinator's certificate has expired, nobody can talk to this
-          coordinator. When an agent's certificate has expired, the agent gets no
-          orders and cannot report.
-        runbook_url: https://github.com/holdfast-storage/holdfast/blob/main/docs/runbooks.md#a-certificate-ends
+        impact: When a coordinator's certificate has expired, no client can connect
+          to that coordinator. When an agent's certificate has expired, the agent
+          cannot receive work or report its state.
+        runbook_url: https://github.com/holdfast-storage/holdfast/blob/main/docs/runbooks.md#a-certificate-expires
         summary: The certificate of a coordinator or of a node's agent expires soon.
       expr: max by (cluster, instance, code) ({__name__=~"holdfast_(cluster|agent|coordinator)_check",code=~"HF-CERTIFICATE-EXPIRES"})
         > 0
@@ -319,15 +348,15 @@ spec:
         severity: warning
     - alert: HoldfastFullSoon
       annotations:
-        fix: '1. Delete volumes and snapshots that nobody needs: `holdfast volume
-          delete NAME`. 2. Delete files on RBD volumes, and return their space: `holdfast
-          volume reclaim NAME`. 3. If that is not enough, add a disk: `holdfast osd
-          prepare DISK --yes`. Do this before the cluster is full: then even the deletion
-          of a file waits.'
+        fix: '1. Delete unneeded volumes and snapshots: `holdfast volume delete NAME`.
+          2. Delete files on RBD volumes, and return their space: `holdfast volume
+          reclaim NAME`. 3. If that is not enough, add a disk: `holdfast osd prepare
+          DISK --yes`. Do this before the cluster is full: on a full cluster, even
+          deleting a file blocks.'
         impact: Writes still work. At 95 %, they stop for all pools.
         runbook_url: https://github.com/holdfast-storage/holdfast/blob/main/docs/runbooks.md#the-cluster-is-full
-        summary: An OSD is more than 85 % full. This concerns every pool that has
-          data on the OSD.
+        summary: An OSD is more than 85 % full. This affects every pool that has data
+          on the OSD.
       expr: |-
         min by (cluster, instance, pool) (holdfast_pool_available_bytes / (holdfast_pool_available_bytes + holdfast_pool_stored_bytes)) < 0.3
         and min by (cluster, instance, pool) (predict_linear(holdfast_pool_available_bytes[3d], 14 * 86400)) < 0

@@ -1,5 +1,5 @@
-# The same as podmonitor.yaml, for a Prometheus that reads ServiceMonitors alone. Apply one of both.
-# It is for the CephCluster "ceph". For another one, replace the name of the Secrets and the label holdfast.io/cluster.
+# Equivalent to podmonitor.yaml, for a Prometheus that reads only ServiceMonitors. Apply only one of the two.
+# Written for the CephCluster "ceph". For another cluster, change the Secret names and the label holdfast.io/cluster.
 apiVersion: monitoring.coreos.com/v1
 kind: ServiceMonitor
 metadata: {name: holdfast-coordinators, namespace: holdfast-system}
@@ -16,8 +16,8 @@ spec:
         serverName: coordinator.holdfast
       relabelings:
         - {sourceLabels: [__meta_kubernetes_service_label_holdfast_io_cluster], targetLabel: cluster}
-        - {targetLabel: job, replacement: holdfast-coordinators} # it would be the name of the monitor's Service
-      # The coordinator that leads tells how the cluster is. Without its own labels a series goes on, and an alert stays, when another one leads.
+        - {targetLabel: job, replacement: holdfast-coordinators} # the default is the name of the monitor's Service
+      # The leading coordinator reports the cluster's state. Remove its own labels, so that series and alerts survive a leader change.
       metricRelabelings:
         - {sourceLabels: [__name__, cluster], regex: 'holdfast_(?:cluster_(?:info|health|check|observation_age_seconds|bytes)|osd_.*|pool_.*);(.+)', targetLabel: instance}
         - {sourceLabels: [__name__], regex: 'holdfast_(?:cluster_(?:info|health|check|observation_age_seconds|bytes)|osd_.*|pool_.*)', targetLabel: pod, replacement: ''}

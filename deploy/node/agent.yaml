@@ -1,20 +1,21 @@
 # The agent as a DaemonSet, for nodes whose disks become storage stacks (md, LVM, a file system):
-#   name it in deploy/kustomization.yaml, which says where the image is; kubectl apply -k deploy/
+#   add this file to deploy/kustomization.yaml, which sets the image; kubectl apply -k deploy/
 #   kubectl label node NODE holdfast.io/disks=true
-# It runs on nodes with that label alone, and does nothing to a disk before somebody approves a plan:
+# The agent runs only on nodes with that label, and does not modify a disk until an administrator approves a plan:
 #   kubectl -n holdfast-system exec POD -- holdfast --data-dir /var/lib/holdfast plan --root /host list
 #
-# What it needs, and why:
-#   privileged          raw disks, md, device-mapper and mounts; there is no smaller right for "all disks, also those that come later"
-#   hostPID             who uses a disk is told by init's mounts and by /proc
-#   hostNetwork         the kernel's events of devices come in the host's network namespace alone; the metrics listen on the node's loopback
+# Required privileges and mounts:
+#   privileged          raw disks, md, device-mapper and mounts; no narrower permission covers all disks, including those added later
+#   hostPID             the agent finds a disk's users from init's mounts and from /proc
+#   hostNetwork         kernel device events arrive only in the host's network namespace; metrics are served on the node's loopback
 #   /dev, /sys          the disks
-#   /host, read-only    the node's root: disks are looked for as the node sees them
-#   /var/lib/holdfast   plans and journals: they outlive the pod, and the node's reboot
-#   /mnt/holdfast       file systems of stacks are mounted below it (--mount /mnt/holdfast/NAME), so that the node and other pods see them
-# It has no rights in Kubernetes, and no token.
-# OSDs are for nodes whose own service runs the agent: here they would end with the pod. It starts none as long as /var/lib/holdfast holds no
-# cluster's configuration; where it does, the OSDs that were made on this node are started in the pod, so do not put one there.
+#   /host, read-only    the node's root file system, to discover disks as the node sees them
+#   /var/lib/holdfast   plans and journals, which must survive pod restarts and node reboots
+#   /mnt                the node and other pods see stacks that are mounted at /mnt/holdfast/NAME or, if the node's root is read-only,
+#                       at /var/lib/holdfast/mounts/NAME
+# The agent has no RBAC permissions and no service account token.
+# Run OSDs only on nodes where the agent is a system service: here they would stop with the pod. Do not put a cluster configuration in
+# /var/lib/holdfast. Without one, the agent starts no OSDs. With one, it starts this node's OSDs inside the pod.
 apiVersion: v1
 kind: ServiceAccount
 metadata: {name: holdfast-agent, namespace: holdfast-system}
@@ -28,7 +29,8 @@ metadata:
   labels: {app.kubernetes.io/name: holdfast-agent, app.kubernetes.io/part-of: holdfast}
 spec:
   selector: {matchLabels: {app.kubernetes.io/name: holdfast-agent}}
-  updateStrategy: {type: RollingUpdate, rollingUpdate: {maxUnavailable: 1}} # md goes on meanwhile, and the next agent with its plan
+  # md keeps running during an update, and the new agent resumes the plan.
+  updateStrategy: {type: RollingUpdate, rollingUpdate: {maxUnavailable: 1}}
   template:
     metadata:
       labels: {app.kubernetes.io/name: holdfast-agent, app.kubernetes.io/part-of: holdfast}
@@ -54,16 +56,18 @@ spec:
             - --log-format=json
           env:
             - {name: NODE, valueFrom: {fieldRef: {fieldPath: spec.nodeName}}}
-            - {name: DM_DISABLE_UDEV, value: "1"} # the node's udevd cannot be waited for from here
+            - {name: DM_DISABLE_UDEV, value: "1"} # the container cannot wait for the node's udevd
           securityContext: {privileged: true, readOnlyRootFilesystem: false}
           resources: {requests: {cpu: 50m, memory: 64Mi}}
           volumeMounts:
             - {name: dev, mountPath: /dev}
             - {name: host, mountPath: /host, readOnly: true, mountPropagation: HostToContainer}
-            - {name: data, mountPath: /var/lib/holdfast}
-            - {name: mounts, mountPath: /mnt/holdfast, mountPropagation: Bidirectional}
+            - {name: data, mountPath: /var/lib/holdfast, mountPropagation: HostToContainer}
+            - {name: stacks, mountPath: /var/lib/holdfast/mounts, mountPropagation: Bidirectional}
+            - {name: mnt, mountPath: /mnt, mountPropagation: Bidirectional}
       volumes:
         - {name: dev, hostPath: {path: /dev}}
         - {name: host, hostPath: {path: /}}
         - {name: data, hostPath: {path: /var/lib/holdfast, type: DirectoryOrCreate}}
-        - {name: mounts, hostPath: {path: /mnt/holdfast, type: DirectoryOrCreate}}
+        - {name: stacks, hostPath: {path: /var/lib/holdfast/mounts, type: DirectoryOrCreate}}
+        - {name: mnt, hostPath: {path: /mnt}}

@@ -1,10 +1,10 @@
 # The snapshot controller: it binds VolumeSnapshots to VolumeSnapshotContents, for all CSI drivers.
-# Making and deleting them is the work of the csi-snapshotter beside each driver.
+# Each driver's csi-snapshotter sidecar creates and deletes the snapshots.
 apiVersion: v1
 kind: ServiceAccount
 metadata: {name: snapshot-controller, namespace: kube-system}
 ---
-# What it needs without group snapshots, and no more.
+# The minimum permissions, without group snapshots.
 apiVersion: rbac.authorization.k8s.io/v1
 kind: ClusterRole
 metadata: {name: snapshot-controller}
@@ -13,7 +13,7 @@ rules:
     resources: [persistentvolumes]
     verbs: [get, list, watch]
   - apiGroups: [""]
-    resources: [persistentvolumeclaims] # a finalizer keeps the source while a snapshot is made of it
+    resources: [persistentvolumeclaims] # a finalizer protects the source claim while a snapshot is taken
     verbs: [get, list, watch, update]
   - apiGroups: [""]
     resources: [events]

@@ -1,5 +1,5 @@
-# Kubernetes' own part of snapshots: the CustomResourceDefinitions and the snapshot controller. One
-# serves all CSI drivers of a cluster; leave this out where there is one already.
+# The Kubernetes snapshot CustomResourceDefinitions and the snapshot controller. One controller serves all CSI drivers
+# in a cluster, so skip this if the cluster already has one.
 #   kubectl apply -k deploy/snapshots
 apiVersion: kustomize.config.k8s.io/v1beta1
 kind: Kustomization

@@ -21,9 +21,9 @@ import (
 	"time"
 )
 
-// Image is what goes into one archive.
+// Image is the content of one archive.
 type Image struct {
-	Name       string // reference with its tag, as manifests name it
+	Name       string // image reference with its tag, as used in manifests
 	Layers     []Layer
 	Entrypoint []string
 	Cmd        []string
@@ -82,7 +82,7 @@ func WriteFile(path string, image Image) (err error) {
 		return fmt.Errorf("write image archive %s: %w", path, err)
 	}
 	if err := os.Rename(out.Name(), path); err != nil {
-		return fmt.Errorf("put image archive in place: %w", err)
+		return fmt.Errorf("move the image archive into place: %w", err)
 	}
 	return nil
 }
@@ -157,7 +157,7 @@ func writeLayer(tw *tar.Writer, name string, layer Layer) error {
 	defer in.Close()
 	info, err := in.Stat()
 	if err != nil {
-		return fmt.Errorf("size of layer: %w", err)
+		return fmt.Errorf("read the size of the layer: %w", err)
 	}
 	header := &tar.Header{Name: name, Mode: 0o644, Size: info.Size(), Typeflag: tar.TypeReg, ModTime: time.Unix(0, 0)}
 	if err := tw.WriteHeader(header); err != nil {

@@ -35,7 +35,8 @@ func TestTheSameFilesGiveTheSameBytes(t *testing.T) {
 }
 
 func TestAnArchiveNamesItsConfigAndLayers(t *testing.T) {
-	layer, err := LayerFromFiles(filepath.Join(t.TempDir(), "layer.tar"), []File{{Target: "/bin/x", Data: []byte("x"), Mode: 0o755}}, []Link{{Target: "/bin/y", To: "x"}})
+	layer, err := LayerFromFiles(filepath.Join(t.TempDir(), "layer.tar"), []File{{Target: "/bin/x", Data: []byte("x"), Mode: 0o755}},
+		[]Link{{Target: "/bin/y", To: "x"}})
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -90,7 +91,9 @@ func TestATreeKeepsLinksAndModesAndLeavesOutWhatIsSkipped(t *testing.T) {
 			t.Errorf("usr/a has mode %o", header.Mode)
 		}
 	}
-	want := map[string]byte{"usr/": tar.TypeDir, "usr/share/": tar.TypeDir, "usr/a": tar.TypeReg, "usr/b": tar.TypeLink, "usr/c": tar.TypeSymlink}
+	want := map[string]byte{
+		"usr/": tar.TypeDir, "usr/share/": tar.TypeDir, "usr/a": tar.TypeReg, "usr/b": tar.TypeLink, "usr/c": tar.TypeSymlink,
+	}
 	if diff := cmp.Diff(want, got); diff != "" {
 		t.Error(diff)
 	}

@@ -18,7 +18,7 @@ import (
 
 // Layer is one uncompressed layer tar on disk.
 type Layer struct {
-	Path      string // of the layer's tar file
+	Path      string // path of the layer's tar file
 	Digest    string // SHA-256 of that file, in hexadecimal
 	CreatedBy string // for `docker history`; free text
 }
@@ -64,9 +64,9 @@ func LayerFromFiles(out string, files []File, links []Link) (Layer, error) {
 	})
 }
 
-// LayerFromDir writes the tree under root as a layer to out. Paths for which skip returns true
-// (relative to root, with slashes) are left out with all below them. Device nodes and sockets
-// are left out: a container gets its own /dev. skip may be nil.
+// LayerFromDir writes the tree under root as a layer to out. It omits each path for which skip returns true, and everything below that
+// path. The paths are relative to root and use slashes; skip may be nil. Device nodes and sockets are omitted too, because a container gets
+// its own /dev.
 func LayerFromDir(out, root string, skip func(string) bool) (Layer, error) {
 	return writeLayerFile(out, func(tw *tar.Writer) error {
 		links := map[inode]string{}
@@ -164,7 +164,7 @@ func copyFrom(w io.Writer, name string) error {
 	return nil
 }
 
-// writeLayerFile runs fill on a tar writer that ends in out, and digests what is written.
+// writeLayerFile runs fill on a tar writer for the file out, and computes the digest.
 func writeLayerFile(out string, fill func(*tar.Writer) error) (Layer, error) {
 	file, err := os.Create(out)
 	if err != nil {

@@ -26,34 +26,34 @@ import (
 	"github.com/holdfast-storage/holdfast/pkg/daemon"
 )
 
-// left and emptied are what the base layer does without: package caches, texts for people, and
-// what a running system fills. Directories in emptied stay, without their contents.
+// omittedPaths and emptiedDirs list the content that the base layer omits: package caches, documentation, and runtime directories. The
+// directories in emptiedDirs are kept, but without their contents.
 var (
-	left = map[string]bool{
+	omittedPaths = map[string]bool{
 		"usr/share/doc": true, "usr/share/man": true, "usr/share/info": true, "usr/share/locale": true,
-		"etc/apt/apt.conf.d/99mmdebstrap": true, // where mmdebstrap keeps the settings of options: whoever has the image could read them
+		"etc/apt/apt.conf.d/99mmdebstrap": true, // holds mmdebstrap's apt options, which image users must not see
 	}
-	emptied = map[string]bool{
+	emptiedDirs = map[string]bool{
 		"proc": true, "sys": true, "dev": true, "run": true, "tmp": true,
 		"var/cache/apt": true, "var/lib/apt/lists": true, "var/log": true,
 	}
 )
 
-// without says whether the base layer leaves out a path.
-func without(name string) bool { return left[name] || emptied[path.Dir(name)] }
+// isOmitted reports whether the base layer omits a path.
+func isOmitted(name string) bool { return omittedPaths[name] || emptiedDirs[path.Dir(name)] }
 
-// baseBuilder makes the Debian layer under the programs.
+// baseBuilder builds the Debian base layer on which the programs are installed.
 type baseBuilder struct {
 	runner   command.Runner
 	log      *slog.Logger
 	cache    string
-	host     string // the Debian of this machine
+	host     string // this machine's Debian release
 	release  int    // of Ceph
-	suite    string // the Debian that has it
+	suite    string // the Debian release that ships that Ceph release
 	packages []string
 }
 
-// createdBy is before the suite what the image's history says of the layer.
+// createdBy is the prefix of the layer's description in the image's history. The Debian suite is appended to it.
 const createdBy = "mmdebstrap "
 
 // base is the layer, and the version of Ceph in it.
@@ -62,7 +62,7 @@ type base struct {
 	ceph daemon.Version
 }
 
-// layer returns the cached layer for the package list, made first where it is missing or older than maxAge (0: of any age).
+// layer returns the cached layer for the package list. It builds the layer if it is missing or older than maxAge (0: no limit).
 func (b baseBuilder) layer(ctx context.Context, maxAge time.Duration) (base, error) {
 	if err := os.MkdirAll(b.cache, 0o755); err != nil {
 		return base{}, fmt.Errorf("create image cache: %w", err)
@@ -74,10 +74,10 @@ func (b baseBuilder) layer(ctx context.Context, maxAge time.Duration) (base, err
 	}
 	defer unlock()
 	digestPath := strings.TrimSuffix(file, ".tar") + ".sha256"
-	if made, err := os.Stat(file); err == nil && (maxAge == 0 || time.Since(made.ModTime()) < maxAge) {
-		noted, err := os.ReadFile(digestPath)
+	if created, err := os.Stat(file); err == nil && (maxAge == 0 || time.Since(created.ModTime()) < maxAge) {
+		recorded, err := os.ReadFile(digestPath)
 		if err == nil {
-			digest, version, _ := strings.Cut(string(noted), "\n")
+			digest, version, _ := strings.Cut(string(recorded), "\n")
 			ceph, err := daemon.ParseVersion(version)
 			return base{archive.Layer{Path: file, Digest: digest, CreatedBy: createdBy + b.suite}, ceph}, err
 		}
@@ -95,31 +95,31 @@ func (b baseBuilder) layer(ctx context.Context, maxAge time.Duration) (base, err
 	}
 	version, err := b.runner.Run(ctx, command.Cmd{Name: "chroot", Args: []string{root, "ceph-mon", "--version"}})
 	if err != nil {
-		return base{}, fmt.Errorf("ask for the version of Ceph in the base system: %w", err)
+		return base{}, fmt.Errorf("read the version of Ceph in the base system: %w", err)
 	}
 	ceph, err := daemon.ParseVersion(string(version.Stdout))
 	if err == nil && ceph.Major != b.release {
-		err = fmt.Errorf("%s has Ceph %s, and Ceph %d is wanted", b.suite, ceph, b.release)
+		err = fmt.Errorf("%s has Ceph %s, but Ceph %d was requested", b.suite, ceph, b.release)
 	}
 	if err != nil {
 		return base{}, err
 	}
-	layer, err := archive.LayerFromDir(file+".new", root, without)
+	layer, err := archive.LayerFromDir(file+".new", root, isOmitted)
 	if err != nil {
 		return base{}, err
 	}
-	// The digest goes first and comes last: its presence says that the layer is whole, and its own.
+	// The digest file is removed first and written last. If it exists, the layer is therefore complete and has that digest.
 	if err := errors.Join(os.RemoveAll(digestPath), os.Rename(layer.Path, file)); err != nil {
-		return base{}, fmt.Errorf("keep base layer: %w", err)
+		return base{}, fmt.Errorf("store base layer: %w", err)
 	}
 	if err := os.WriteFile(digestPath, append([]byte(layer.Digest+"\n"), version.Stdout...), 0o644); err != nil {
-		return base{}, fmt.Errorf("keep digest of base layer: %w", err)
+		return base{}, fmt.Errorf("store digest of base layer: %w", err)
 	}
 	layer.Path, layer.CreatedBy = file, createdBy+b.suite
 	return base{layer, ceph}, nil
 }
 
-// lock keeps others from making the same layer until unlock is called.
+// lock prevents other processes from building the same layer until unlock is called.
 func lock(path string) (unlock func(), err error) {
 	file, err := os.OpenFile(path, os.O_CREATE|os.O_RDWR, 0o644)
 	if err != nil {
@@ -132,10 +132,10 @@ func lock(path string) (unlock func(), err error) {
 	return func() { file.Close() }, nil
 }
 
-// bootstrap installs the packages under root from where this machine's own apt has them: with the security updates, that is.
+// bootstrap installs the packages under root from this machine's apt mirrors, including security updates.
 func (b baseBuilder) bootstrap(ctx context.Context, root string) error {
 	if os.Geteuid() != 0 {
-		return errors.New("the base layer of the image is made by mmdebstrap, which needs root: run as root")
+		return errors.New("the base layer of the image is built by mmdebstrap, which needs root: run as root")
 	}
 	sources, err := b.sources(ctx)
 	if err != nil {
@@ -146,40 +146,40 @@ func (b baseBuilder) bootstrap(ctx context.Context, root string) error {
 		return err
 	}
 	defer os.Remove(options)
-	b.log.Info("making the base layer", "suite", b.suite, "packages", len(b.packages))
+	b.log.Info("building the base layer", "suite", b.suite, "packages", len(b.packages))
 	_, err = b.runner.Run(ctx, command.Cmd{Name: "mmdebstrap", Stdin: strings.NewReader(sources), Args: []string{
 		"--quiet", "--variant=minbase", "--aptopt=" + options, "--include=" + strings.Join(b.packages, ","), b.suite, root, "-",
 	}})
 	if err != nil {
-		return fmt.Errorf("make the base system (apt-get install mmdebstrap, if it is missing): %w", err)
+		return fmt.Errorf("build the base system (apt-get install mmdebstrap, if it is missing): %w", err)
 	}
 	return nil
 }
 
-// fetching are the settings of apt that say how packages are fetched: a proxy, retries, a mirror that lags.
-var fetching = regexp.MustCompile(`(?m)^Acquire::(?:Check-Valid-Until|Check-Date|Retries|https?|ForceIPv[46])\b.*$`)
+// aptAcquirePattern matches apt's download settings: a proxy, retries, and tolerance for an outdated mirror.
+var aptAcquirePattern = regexp.MustCompile(`(?m)^Acquire::(?:Check-Valid-Until|Check-Date|Retries|https?|ForceIPv[46])\b.*$`)
 
-// options writes how this machine's apt fetches packages to a file, for the one in the base system. A proxy's password may be in it.
+// options writes this machine's apt download settings to a file for the base system's apt. The file may contain a proxy's password.
 func (b baseBuilder) options(ctx context.Context) (path string, err error) {
 	result, err := b.runner.Run(ctx, command.Cmd{Name: "apt-config", Args: []string{"dump"}})
 	if err != nil {
-		return "", fmt.Errorf("ask apt for its settings: %w", err)
+		return "", fmt.Errorf("read apt's settings: %w", err)
 	}
 	file, err := os.CreateTemp(b.cache, "apt-")
 	if err != nil {
-		return "", fmt.Errorf("keep apt's settings: %w", err)
+		return "", fmt.Errorf("store apt's settings: %w", err)
 	}
-	_, err = file.Write(append(bytes.Join(fetching.FindAll(result.Stdout, -1), []byte("\n")), '\n'))
+	_, err = file.Write(append(bytes.Join(aptAcquirePattern.FindAll(result.Stdout, -1), []byte("\n")), '\n'))
 	return file.Name(), errors.Join(err, file.Close())
 }
 
-// sources are the lines of a sources.list for the suite, its updates and its security updates, from where this machine's apt has its own.
+// sources returns a sources.list for the suite, its updates and its security updates, with this machine's mirrors.
 func (b baseBuilder) sources(ctx context.Context) (string, error) {
 	result, err := b.runner.Run(ctx, command.Cmd{Name: "apt-get", Args: []string{
 		"indextargets", "--format", "$(RELEASE)|$(COMPONENT)|$(REPO_URI)", "Created-By: Packages", "Origin: Debian",
 	}})
 	if err != nil {
-		return "", fmt.Errorf("ask apt for its mirrors: %w", err)
+		return "", fmt.Errorf("read apt's mirrors: %w", err)
 	}
 	var list strings.Builder
 	suite := false
@@ -198,11 +198,12 @@ func (b baseBuilder) sources(ctx context.Context) (string, error) {
 }
 
 func (b baseBuilder) key() string {
-	sum := sha256.Sum256([]byte(createdBy + runtime.GOARCH + "\n" + b.suite + "\n" + strings.Join(b.packages, "\n") + fmt.Sprint(left, emptied)))
+	sum := sha256.Sum256([]byte(createdBy + runtime.GOARCH + "\n" + b.suite + "\n" + strings.Join(b.packages, "\n") + fmt.Sprint(omittedPaths,
+		emptiedDirs)))
 	return hex.EncodeToString(sum[:8])
 }
 
-// readPackages reads one package a line; "#" begins a comment.
+// readPackages reads one package per line; "#" starts a comment.
 func readPackages(path string) ([]string, error) {
 	data, err := os.ReadFile(path)
 	if err != nil {
@@ -221,17 +222,19 @@ func readPackages(path string) ([]string, error) {
 	return packages, nil
 }
 
-// suites are the Debians by the release of Ceph that they have.
+// suites maps each Ceph release to the Debian release that ships it.
 var suites = map[int]string{16: "bookworm", 18: "trixie", 20: "forky"}
 
-// suiteOf returns the Debian with a release of Ceph. Programs that were built on this machine's Debian run on newer ones too, and on no older one.
+// suiteOf returns the Debian release that ships the given Ceph release. Programs built on this machine run on newer Debian releases, but
+// not on older ones.
 func suiteOf(release int, host string) (string, error) {
 	if suites[release] == "" {
 		return "", fmt.Errorf("there is no image with Ceph %d: want 16, 18 or 20", release)
 	}
 	for at, suite := range suites {
 		if suite == host && release < at {
-			return "", fmt.Errorf("an image with Ceph %d is made on Debian %s or an older one: programs from %s do not run there", release, suites[release], host)
+			return "", fmt.Errorf("an image with Ceph %d must be built on Debian %s or older: binaries built on %s do not run in that image",
+				release, suites[release], host)
 		}
 	}
 	return suites[release], nil
@@ -252,5 +255,5 @@ func hostSuite(path string) (string, error) {
 			return strings.Trim(name, `"`), nil
 		}
 	}
-	return "", fmt.Errorf("%s names no VERSION_CODENAME: the image is made on Debian", path)
+	return "", fmt.Errorf("%s has no VERSION_CODENAME: the image must be built on Debian", path)
 }

@@ -38,7 +38,8 @@ func TestUpdatesComeFromWhereThisMachineHasThem(t *testing.T) {
 	if err != nil {
 		t.Fatal(err)
 	}
-	if want := "deb [signed-by=" + keyring + "] http://one/ forky-security main\ndeb [signed-by=" + keyring + "] http://three/ forky main\n"; got != want {
+	if want := "deb [signed-by=" + keyring + "] http://one/ forky-security main\ndeb [signed-by=" + keyring +
+		"] http://three/ forky main\n"; got != want {
 		t.Errorf("sources are %q, want %q", got, want)
 	}
 	if got, err := (baseBuilder{runner: apt, host: "sid", suite: "forky"}).sources(t.Context()); err == nil {
@@ -51,7 +52,10 @@ func TestProgramsGoToNoOlderDebian(t *testing.T) {
 		release int
 		host    string
 		want    string // empty: refused
-	}{{16, "bookworm", "bookworm"}, {20, "bookworm", "forky"}, {18, "trixie", "trixie"}, {16, "trixie", ""}, {16, "", "bookworm"}, {17, "bookworm", ""}} {
+	}{
+		{16, "bookworm", "bookworm"}, {20, "bookworm", "forky"}, {18, "trixie", "trixie"}, {16, "trixie", ""}, {16, "", "bookworm"},
+		{17, "bookworm", ""},
+	} {
 		if got, err := suiteOf(test.release, test.host); got != test.want || (err == nil) != (test.want != "") {
 			t.Errorf("Ceph %d, programs from %q: %q, %v", test.release, test.host, got, err)
 		}
@@ -69,9 +73,9 @@ func TestAnotherPackageListIsAnotherLayer(t *testing.T) {
 func TestTheLayerKeepsEmptyDirectoriesThatASystemNeeds(t *testing.T) {
 	for name, want := range map[string]bool{
 		"tmp": false, "tmp/x": true, "usr/share/doc": true, "var/lib/apt": false, "var/lib/apt/lists/y": true, "usr/bin/mount": false,
-		"etc/apt/apt.conf.d/99mmdebstrap": true, // a proxy's password may be in it
+		"etc/apt/apt.conf.d/99mmdebstrap": true, // it may contain a proxy's password
 	} {
-		if got := without(name); got != want {
+		if got := isOmitted(name); got != want {
 			t.Errorf("%s is left out: %v", name, got)
 		}
 	}

@@ -1,6 +1,5 @@
-// Command build makes the container image of Holdfast, one image for both programs, without a
-// container engine: a Debian base layer by mmdebstrap, the programs on top, written as a
-// docker-archive tar.
+// Command build builds Holdfast's container image, which contains all programs, without a container engine. It creates a Debian base layer
+// with mmdebstrap, adds the programs on top, and writes a docker-archive tar file.
 //
 //	go run ./images/build --bin bin --out image.tar
 //
@@ -22,7 +21,7 @@ import (
 	"github.com/holdfast-storage/holdfast/pkg/command"
 )
 
-// newest is the release of Ceph that images have unless another is asked for: the newest that the tests pass with.
+// newest is the default Ceph release for images. It is the newest release on which the tests pass.
 const newest = 20
 
 type options struct {
@@ -45,8 +44,8 @@ func program() int {
 	flag.StringVar(&o.cache, "cache", filepath.Join(cacheRoot, "holdfast", "image"), "directory of cached base layers")
 	flag.StringVar(&o.packages, "packages", "images/packages.txt", "list of Debian packages")
 	flag.IntVar(&o.ceph, "ceph", newest, "release of Ceph in the image: 16, 18 or 20")
-	flag.StringVar(&o.unpack, "unpack", "", "make no image: put what would be below the programs into this new directory")
-	flag.DurationVar(&o.maxAge, "max-age", 0, "make a base layer that is older again, with the packages of today (0: take one of any age)")
+	flag.StringVar(&o.unpack, "unpack", "", "unpack the base layer into this new directory instead of building an image")
+	flag.DurationVar(&o.maxAge, "max-age", 0, "rebuild a base layer that is older than this, with current packages (0: reuse one of any age)")
 	flag.Parse()
 	ctx, stop := signal.NotifyContext(context.Background(), os.Interrupt, syscall.SIGTERM)
 	defer stop()
@@ -98,7 +97,8 @@ func run(ctx context.Context, log *slog.Logger, o options) error {
 	image := archive.Image{
 		Name: o.name, Layers: []archive.Layer{base.Layer, programs}, Entrypoint: []string{"/usr/local/bin/holdfastd"},
 		Labels: map[string]string{
-			"org.opencontainers.image.title": "holdfast", "org.opencontainers.image.licenses": "Apache-2.0", "io.holdfast.ceph-version": base.ceph.String(),
+			"org.opencontainers.image.title": "holdfast", "org.opencontainers.image.licenses": "Apache-2.0",
+			"io.holdfast.ceph-version": base.ceph.String(),
 		},
 	}
 	if err := archive.WriteFile(o.out, image); err != nil {
@@ -108,11 +108,13 @@ func run(ctx context.Context, log *slog.Logger, o options) error {
 	return nil
 }
 
-// unpack puts the layer's files into a directory that is not there yet.
+// unpack extracts the layer into a new directory.
 func unpack(ctx context.Context, runner command.Runner, base base, dir string) error {
 	if err := os.Mkdir(dir, 0o755); err != nil {
 		return fmt.Errorf("unpack the base layer: %w", err)
 	}
-	_, err := runner.Run(ctx, command.Cmd{Name: "tar", Args: []string{"--extract", "--preserve-permissions", "--numeric-owner", "--file", base.Path, "--directory", dir}})
+	_, err := runner.Run(ctx, command.Cmd{
+		Name: "tar", Args: []string{"--extract", "--preserve-permissions", "--numeric-owner", "--file", base.Path, "--directory", dir},
+	})
 	return err
 }

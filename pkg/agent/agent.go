@@ -1,10 +1,10 @@
-// Package agent is the process that looks after a node's disks: it keeps their inventory, takes plans, runs those that were
-// approved, one at a time, goes on with what an agent before it had begun, and says what is wrong.
+// Package agent manages a node's disks. It maintains their inventory, accepts plans, runs approved plans one at a time, resumes plans that
+// an earlier agent started, and reports problems.
 //
-// Invariant: what is on a disk changes by a plan alone that somebody approved, whose term is not older than the newest one that
-// this node has seen. Without being asked the agent starts what such plans have made here (stacks, OSDs) and scrubs arrays.
+// Invariant: only an approved plan changes a disk's content. The agent refuses orders from a coordinator term that is older than the newest
+// term it has seen. Without a plan, the agent only starts the stacks and OSDs that earlier plans created, and scrubs arrays.
 //
-// It must not import a kind of step, nor who gives the orders.
+// The package must not import the packages that implement steps or send orders.
 package agent
 
 import (
@@ -27,45 +27,46 @@ import (
 	"github.com/holdfast-storage/holdfast/pkg/storage"
 )
 
-// Worker does what is in plans; machine.Machine is one.
+// Worker executes plans; machine.Machine implements it.
 type Worker interface {
-	// Run runs what is left of an approved plan and returns when it is done, has stopped, or ctx has ended.
+	// Run runs the remaining steps of an approved plan. It returns when the plan is done or has stopped, or ctx is done.
 	Run(ctx context.Context, id plan.ID, watch func(executor.Status)) error
-	// BringUp starts what the last plan of a stack made. It is no error if it runs.
+	// BringUp starts the stack that a plan created. It succeeds if the stack is already running.
 	BringUp(ctx context.Context, last plan.Plan) error
-	// Rejoin takes members back into a stack's arrays that were away for a while, and returns their devices: also those before an error.
+	// Rejoin re-adds temporarily missing members to a stack's arrays. It returns their devices, even if it also returns an error.
 	Rejoin(ctx context.Context, s stack.Stack) ([]string, error)
-	// Sector is the largest logical sector that a disk may have which joins a stack.
+	// Sector returns the largest logical sector size that a new disk of a stack may have.
 	Sector(s stack.Stack) (storage.Bytes, error)
-	// Abandon ends a plan for good and records what it left.
-	Abandon(ctx context.Context, id plan.ID, why string) error
+	// Abandon gives up on a plan permanently, and records the state that the plan left behind.
+	Abandon(ctx context.Context, id plan.ID, reason string) error
 }
 
-// Config is what an agent works with.
+// Config holds the dependencies and settings of an agent.
 type Config struct {
 	Version, Node, DataDir string
 	Ledger                 ledger.Ledger
 	Worker                 Worker
-	OSDs                   OSDs // nil for a node that is to have none
-	// Inventory is the newest one; Generation 0 is none yet.
+	OSDs                   OSDs // nil for a node without OSDs
+	// Inventory returns the latest inventory. Generation 0 means that there is none yet.
 	Inventory func() disk.Inventory
-	// Selected are the disks whose OSDs are approved as soon as the disks are free; nil: none.
+	// Selected are the disks that become OSDs automatically once they are free. nil means none.
 	Selected *Selection
-	// Failing says what a disk tells against itself if it fails; "" if it does not, or has not told yet. nil: no disk is asked.
+	// Failing returns the symptoms of a failing disk, or "" if it is healthy or not yet checked. If it is nil, no disk is checked.
 	Failing func(storage.DiskID) string
-	// Encrypt: the OSDs of selected disks are encrypted.
+	// Encrypt makes the OSDs of selected disks encrypted.
 	Encrypt bool
-	// TellLeft hears, with each change, which disks become no OSDs by themselves; nil for nobody. Those that have an OSD of the cluster FSID are not among them.
+	// TellLeft, if set, is called with the list of disks that do not become OSDs automatically, whenever that list changes. The list
+	// excludes disks that already hold an OSD of this cluster (see the FSID field).
 	TellLeft func(context.Context, []osd.Left) error
 	FSID     string
-	// Problems are what others found wrong; nil for none.
+	// Problems, unless nil, returns the checks of other components.
 	Problems   func() []agentapi.Check
 	MetricsURL string
-	// Coordinated: coordinators give the orders, and nobody at this machine does.
+	// Coordinated is set if orders come only from the coordinators, and not from this machine's users.
 	Coordinated bool
-	// AllUp, unless nil, is called each time that the agent has looked after the stacks and none is down.
+	// AllUp, if set, is called whenever an attempt to start the stacks leaves all of them running.
 	AllUp func()
-	// Expires is when the node's certificate ends; nil without one.
+	// Expires returns when the node's certificate expires. It is nil without a certificate.
 	Expires func() time.Time
 	Log     *slog.Logger
 	Now     func() time.Time
@@ -75,29 +76,29 @@ type Config struct {
 type Agent struct {
 	Config
 
-	mu       sync.Mutex
-	wake     chan struct{} // closed and made anew when anything changes
-	waiting  string        // why nothing runs
-	locked   bool          // this process is the one that runs plans
-	begun    chan struct{} // closed once it has tried to bring all stacks up
-	running  plan.ID
-	stop     context.CancelFunc // of the plan that runs
-	ended    chan struct{}      // closed when it has
-	live     map[plan.ID]executor.Status
-	refused  map[plan.ID]error  // plans that could not even be begun
-	down     map[string]error   // stacks that could not be brought up
-	stuck    string             // why OSDs do not run
-	proposed map[plan.ID]bool   // once by this agent: they do not come again
-	said     map[string]string  // the newest error about each thing
-	growths  map[string]plan.ID // the newest that was offered for each subject
-	outdated []plan.ID          // proposals whose reason is over, or in whose place others have come
-	// unplanned are disks that fail or are gone, and for whose OSDs no plan can be made yet.
+	mu            sync.Mutex
+	wake          chan struct{} // closed and replaced on every change
+	waiting       string        // why no plan can run
+	locked        bool          // this process holds the lock for running plans
+	stacksStarted chan struct{} // closed after the first attempt to start all stacks
+	running       plan.ID
+	stop          context.CancelFunc // cancels the running plan
+	planDone      chan struct{}      // closed when the running plan has returned
+	live          map[plan.ID]executor.Status
+	refused       map[plan.ID]error  // plans that failed to start
+	down          map[string]error   // stacks that failed to start
+	stuck         string             // why OSDs do not run
+	proposed      map[plan.ID]bool   // plans that this agent has proposed, and does not repeat
+	lastErrors    map[string]string  // the last logged error for each topic
+	growths       map[string]plan.ID // the latest growth proposal for each subject
+	outdated      []plan.ID          // proposals that are obsolete or superseded
+	// unplanned are failing or missing disks whose OSDs cannot get a removal plan yet.
 	unplanned []osd.Left
 	orders    sync.Mutex // one order at a time
 	terms     terms
 }
 
-// New makes an agent; Run does its work.
+// New returns an agent. Run starts it.
 func New(cfg Config) *Agent {
 	if cfg.Now == nil {
 		cfg.Now = time.Now
@@ -106,17 +107,18 @@ func New(cfg Config) *Agent {
 		cfg.Failing = func(storage.DiskID) string { return "" }
 	}
 	return &Agent{
-		Config: cfg, wake: make(chan struct{}), begun: make(chan struct{}), waiting: "it is starting", live: map[plan.ID]executor.Status{}, refused: map[plan.ID]error{}, down: map[string]error{}, proposed: map[plan.ID]bool{}, said: map[string]string{},
-		growths: map[string]plan.ID{},
-		terms:   terms{book: cfg.Ledger},
+		Config: cfg, wake: make(chan struct{}), stacksStarted: make(chan struct{}), waiting: "the agent is starting",
+		live: map[plan.ID]executor.Status{}, refused: map[plan.ID]error{}, down: map[string]error{}, proposed: map[plan.ID]bool{},
+		lastErrors: map[string]string{},
+		growths:    map[string]plan.ID{},
+		terms:      terms{book: cfg.Ledger},
 	}
 }
 
-// lockEvery is how often another process is asked whether it still runs plans.
-const lockEvery = time.Second
+// lockRetryInterval is how often the agent retries the lock that another process holds.
+const lockRetryInterval = time.Second
 
-// Run brings up what there is, then runs approved plans until ctx ends. What runs then is left as it is: the next agent
-// goes on with it.
+// Run starts the existing stacks, and then runs approved plans until ctx is done. If that interrupts a plan, the next agent resumes it.
 func (a *Agent) Run(ctx context.Context) error {
 	unlock, err := a.lock(ctx)
 	if err != nil {
@@ -128,9 +130,9 @@ func (a *Agent) Run(ctx context.Context) error {
 	if err := a.bringUp(ctx, false); err != nil {
 		return err
 	}
-	close(a.begun)
+	close(a.stacksStarted)
 	a.rejoin(ctx)
-	retry := time.NewTicker(retryEvery)
+	retry := time.NewTicker(stackRetryInterval)
 	defer retry.Stop()
 	for ctx.Err() == nil {
 		changed := a.Changed()
@@ -156,23 +158,23 @@ func (a *Agent) Run(ctx context.Context) error {
 	return nil
 }
 
-// DisksChanged says that there is a new inventory.
+// DisksChanged notifies the agent of a new inventory.
 func (a *Agent) DisksChanged() { a.set(func() {}) }
 
-// retryEvery is how often it is tried again to bring up stacks that are down and to complete those that lack disks, beside each change of the
-// disks: a person may have put right what was wrong.
-const retryEvery = time.Minute
+// stackRetryInterval is how often the agent retries starting stacks that are down and re-adding their missing disks, because an
+// administrator may have fixed the cause. The agent also retries whenever the disks change.
+const stackRetryInterval = time.Minute
 
 func (a *Agent) retry(ctx context.Context) {
 	if err := a.bringUp(ctx, true); err != nil {
-		a.Log.Error("stacks are not brought up again", obs.KeyError, err)
+		a.Log.Error("cannot restart the stacks", obs.KeyError, err)
 	}
 	a.rejoin(ctx)
 }
 
 // lock waits until no other process runs plans.
 func (a *Agent) lock(ctx context.Context) (func(), error) {
-	ticker := time.NewTicker(lockEvery)
+	ticker := time.NewTicker(lockRetryInterval)
 	defer ticker.Stop()
 	for {
 		unlock, err := journal.Lock(a.Ledger.Dir)
@@ -188,7 +190,7 @@ func (a *Agent) lock(ctx context.Context) (func(), error) {
 	}
 }
 
-// bringUp starts all stacks, or those that were down. One that cannot be does not keep the others from it.
+// bringUp starts all stacks. If again is true, it starts only the stacks that were down. One failure does not stop the others.
 func (a *Agent) bringUp(ctx context.Context, again bool) error {
 	stacks, err := a.Ledger.LastOfAll()
 	if err != nil {
@@ -196,7 +198,7 @@ func (a *Agent) bringUp(ctx context.Context, again bool) error {
 	}
 	down := false
 	for name, last := range stacks {
-		before := a.isDown(name)
+		before := a.startError(name)
 		if again && before == nil {
 			continue
 		}
@@ -204,9 +206,9 @@ func (a *Agent) bringUp(ctx context.Context, again bool) error {
 		down = down || err != nil
 		switch {
 		case err == nil && before != nil:
-			a.Log.Info("stack has come up", obs.KeyName, name)
+			a.Log.Info("stack started", obs.KeyName, name)
 		case err != nil && (before == nil || before.Error() != err.Error()):
-			a.Log.Error("stack does not come up", obs.KeyName, name, obs.KeyError, err)
+			a.Log.Error("stack failed to start", obs.KeyName, name, obs.KeyError, err)
 		default:
 			continue
 		}
@@ -218,45 +220,45 @@ func (a *Agent) bringUp(ctx context.Context, again bool) error {
 	return nil
 }
 
-func (a *Agent) isDown(name string) error {
+func (a *Agent) startError(name string) error {
 	a.mu.Lock()
 	defer a.mu.Unlock()
 	return a.down[name]
 }
 
-// run runs one plan to where it ends or stops.
+// run runs one plan until it finishes or stops.
 func (a *Agent) run(ctx context.Context, p plan.Plan) {
 	ctx, stop := context.WithCancel(ctx)
-	ended := make(chan struct{})
-	a.set(func() { a.running, a.stop, a.ended = p.ID, stop, ended })
+	done := make(chan struct{})
+	a.set(func() { a.running, a.stop, a.planDone = p.ID, stop, done })
 	a.Log.Info("plan runs", obs.KeyPlan, p.ID, obs.KeyName, p.Subject)
-	err := a.Worker.Run(ctx, p.ID, a.saw)
+	err := a.Worker.Run(ctx, p.ID, a.setLiveStatus)
 	interrupted := ctx.Err() != nil
 	stop()
 	a.set(func() {
 		a.running = ""
 		delete(a.live, p.ID)
-		if err != nil && !interrupted && !wished(err) {
+		if err != nil && !interrupted && !isRequestedStop(err) {
 			a.refused[p.ID] = err
 		}
 	})
-	close(ended)
+	close(done)
 	switch {
 	case err == nil:
-		a.Log.Info("plan is done", obs.KeyPlan, p.ID, obs.KeyName, p.Subject)
-	case interrupted || wished(err):
+		a.Log.Info("plan completed", obs.KeyPlan, p.ID, obs.KeyName, p.Subject)
+	case interrupted || isRequestedStop(err):
 		a.Log.Info("plan rests", obs.KeyPlan, p.ID, obs.KeyName, p.Subject)
 	default:
-		a.Log.Error("plan has stopped", obs.KeyPlan, p.ID, obs.KeyName, p.Subject, obs.KeyError, err)
+		a.Log.Error("plan stopped", obs.KeyPlan, p.ID, obs.KeyName, p.Subject, obs.KeyError, err)
 	}
 }
 
-// wished reports whether a run ended because somebody asked for it.
-func wished(err error) bool {
+// isRequestedStop reports whether a run stopped because it was paused or cancelled.
+func isRequestedStop(err error) bool {
 	return errors.Is(err, executor.ErrPaused) || errors.Is(err, executor.ErrCancelled)
 }
 
-func (a *Agent) saw(s executor.Status) { a.set(func() { a.live[s.Plan] = s }) }
+func (a *Agent) setLiveStatus(s executor.Status) { a.set(func() { a.live[s.Plan] = s }) }
 
 func (a *Agent) isRefused(id plan.ID) bool {
 	a.mu.Lock()
@@ -264,7 +266,7 @@ func (a *Agent) isRefused(id plan.ID) bool {
 	return a.refused[id] != nil
 }
 
-// set changes the agent and tells those who wait.
+// set changes the agent's state and wakes all waiters.
 func (a *Agent) set(change func()) {
 	a.mu.Lock()
 	defer a.mu.Unlock()
@@ -273,7 +275,7 @@ func (a *Agent) set(change func()) {
 	a.wake = make(chan struct{})
 }
 
-// Changed is closed at the next change.
+// Changed returns a channel that is closed at the next change.
 func (a *Agent) Changed() <-chan struct{} {
 	a.mu.Lock()
 	defer a.mu.Unlock()

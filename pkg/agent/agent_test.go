@@ -23,16 +23,16 @@ import (
 	"github.com/holdfast-storage/holdfast/pkg/storage"
 )
 
-// worker runs plans whose steps are done as soon as a gate lets them: gate receives for each step.
+// worker runs plans. Each step completes when it receives from gate.
 type worker struct {
 	book ledger.Ledger
 	gate chan error
 
 	mu       sync.Mutex
 	brought  []plan.ID
-	down     error    // why no stack comes up
+	down     error    // the error for bringing up a stack
 	rejoined []string // stacks
-	apart    error    // why no disk comes back
+	apart    error    // the error for re-adding a disk
 }
 
 type step struct{ gate chan error }
@@ -59,7 +59,9 @@ func (w *worker) Run(ctx context.Context, id plan.ID, watch func(executor.Status
 		registry[s.Kind] = func(plan.Step, func(executor.Progress)) (executor.Step, error) { return step{w.gate}, nil }
 	}
 	e := executor.Executor{
-		Registry: registry, Now: time.Now, Watch: watch, Paused: func() bool { return w.book.Paused(id) }, Cancelled: func() bool { return w.book.Cancelled(id) },
+		Registry: registry, Now: time.Now, Watch: watch, Paused: func() bool {
+			return w.book.Paused(id)
+		}, Cancelled: func() bool { return w.book.Cancelled(id) },
 	}
 	return e.Run(ctx, j.Plan(), j)
 }
@@ -82,7 +84,7 @@ func (w *worker) Sector(stack.Stack) (storage.Bytes, error) { return 512, nil }
 
 func (w *worker) Abandon(context.Context, plan.ID, string) error { return errors.New("not here") }
 
-// life is an agent that runs, behind its socket.
+// life is a running agent and a client for its socket.
 type life struct {
 	*agent.Agent
 	worker *worker
@@ -92,9 +94,11 @@ type life struct {
 
 func begin(t *testing.T, dir string) *life {
 	t.Helper()
-	book := ledger.Of(dir)
-	w := &worker{book: book, gate: make(chan error)}
-	a := agent.New(agent.Config{Ledger: book, Worker: w, Inventory: func() disk.Inventory { return disk.Inventory{} }, Log: slog.New(slog.DiscardHandler)})
+	records := ledger.Of(dir)
+	w := &worker{book: records, gate: make(chan error)}
+	a := agent.New(agent.Config{
+		Ledger: records, Worker: w, Inventory: func() disk.Inventory { return disk.Inventory{} }, Log: slog.New(slog.DiscardHandler),
+	})
 	ctx, cancel := context.WithCancel(t.Context())
 	listener, err := server.ListenUnix(ctx, agentapi.Socket(dir))
 	if err != nil {
@@ -117,7 +121,7 @@ func begin(t *testing.T, dir string) *life {
 	return l
 }
 
-// await fails the test if something does not come true at all.
+// await fails the test if the condition never becomes true.
 func await(t *testing.T, what string, is func() bool) {
 	t.Helper()
 	for range 3000 {
@@ -143,7 +147,7 @@ func (l *life) phase(t *testing.T, id plan.ID) executor.Phase {
 	return ""
 }
 
-// work lets all steps of a plan be done.
+// work lets all steps of a plan complete.
 func (l *life) work(t *testing.T, p plan.Plan) {
 	t.Helper()
 	for range p.Steps {
@@ -154,7 +158,8 @@ func (l *life) work(t *testing.T, p plan.Plan) {
 
 func made(t *testing.T, name string) (stack.Stack, plan.Plan) {
 	t.Helper()
-	s, p, err := stack.New(name, "6a5f3c2e-0000-4000-8000-000000000001", disks(1, 2), layout.Policy{Tolerance: 1, Reserve: storage.GiB}, stack.Volume{FileSystem: "ext4", MountPoint: "/mnt/" + name}, storage.MiB)
+	s, p, err := stack.New(name, "6a5f3c2e-0000-4000-8000-000000000001", disks(1, 2), layout.Policy{Tolerance: 1, Reserve: storage.GiB},
+		stack.Volume{FileSystem: "ext4", MountPoint: "/mnt/" + name}, storage.MiB)
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -186,7 +191,8 @@ func TestOnlyWhatWasApprovedIsRun(t *testing.T) {
 		t.Fatal(got, err)
 	}
 	for _, token := range []string{"", "D1", string(p.ID), "yes"} {
-		if _, err := l.client.Do(t.Context(), p.ID, agentapi.Approve, token); !errors.Is(err, fault.Denied) || !strings.Contains(err.Error(), "D1,D2") {
+		if _, err := l.client.Do(t.Context(), p.ID, agentapi.Approve, token); !errors.Is(err, fault.Denied) ||
+			!strings.Contains(err.Error(), "D1,D2") {
 			t.Fatalf("%q: %v", token, err)
 		}
 	}
@@ -204,7 +210,8 @@ func TestOnlyWhatWasApprovedIsRun(t *testing.T) {
 		t.Fatal(err)
 	}
 	l.work(t, one)
-	if _, err := l.client.Do(t.Context(), other.ID, agentapi.Approve, "D4"); !errors.Is(err, fault.Precondition) || !strings.Contains(err.Error(), "disk D3 is part of it") {
+	if _, err := l.client.Do(t.Context(), other.ID, agentapi.Approve, "D4"); !errors.Is(err, fault.Precondition) ||
+		!strings.Contains(err.Error(), "disk D3 is now part of the stack") {
 		t.Fatalf("a stale plan: %v", err)
 	}
 	if _, err := l.client.Propose(t.Context(), p); err != nil {
@@ -285,7 +292,7 @@ func TestOrdersOfAnOlderTermAreRefused(t *testing.T) {
 	_, p := made(t, "media")
 	resume := func(term uint64) error {
 		_, err := l.Take(t.Context(), agent.Order{Term: term, Do: agentapi.Resume, Plan: &p})
-		if errors.Is(err, fault.Precondition) { // it is not approved; the order was heard
+		if errors.Is(err, fault.Precondition) { // the plan is not approved, but the order's term was accepted
 			return nil
 		}
 		return err
@@ -299,10 +306,11 @@ func TestOrdersOfAnOlderTermAreRefused(t *testing.T) {
 				t.Errorf("term %d: %v", term, err)
 			}
 		}
-		if _, err := l.client.Do(t.Context(), p.ID, agentapi.Approve, p.Token()); !errors.Is(err, fault.Aborted) || !strings.Contains(err.Error(), "coordinator") {
+		if _, err := l.client.Do(t.Context(), p.ID, agentapi.Approve, p.Token()); !errors.Is(err, fault.Aborted) ||
+			!strings.Contains(err.Error(), "coordinator") {
 			t.Errorf("a person beside the coordinator: %v", err)
 		}
-		l.end() // the next agent knows it, too
+		l.end() // the term survives a restart
 		l = begin(t, dir)
 	}
 	if err := resume(8); err != nil {

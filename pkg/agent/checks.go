@@ -6,13 +6,14 @@ import (
 
 	"github.com/holdfast-storage/holdfast/pkg/certs"
 	"github.com/holdfast-storage/holdfast/pkg/executor"
+	"github.com/holdfast-storage/holdfast/pkg/internal/shell"
 	"github.com/holdfast-storage/holdfast/pkg/ledger"
 	"github.com/holdfast-storage/holdfast/pkg/obs/codes"
 	"github.com/holdfast-storage/holdfast/pkg/rpc/agentapi"
 	"github.com/holdfast-storage/holdfast/pkg/rpc/localapi"
 )
 
-// checks is all that is wrong on this node.
+// checks returns all problems of this node.
 func (a *Agent) checks(list []ledger.Entry) []agentapi.Check {
 	all := []agentapi.Check{}
 	for _, e := range list {
@@ -22,13 +23,16 @@ func (a *Agent) checks(list []ledger.Entry) []agentapi.Check {
 	for name, err := range a.down {
 		if err != nil {
 			all = append(all, agentapi.Check{
-				Code: string(codes.StackDown), Severity: localapi.HealthErr, Message: fmt.Sprintf("stack %s does not come up: %v", name, err),
-				Action: "holdfast plan activate " + name,
+				Code: string(codes.StackDown), Severity: localapi.HealthErr, Message: fmt.Sprintf("stack %s failed to start: %v", name, err),
+				Action: "holdfast plan activate " + shell.Quote(name),
 			})
 		}
 	}
 	if a.stuck != "" {
-		all = append(all, agentapi.Check{Code: string(codes.OSDDown), Severity: localapi.HealthWarn, Message: a.stuck, Action: "see the OSD's log below the data directory, then holdfast osd activate"})
+		all = append(all, agentapi.Check{
+			Code: string(codes.OSDDown), Severity: localapi.HealthWarn, Message: a.stuck,
+			Action: "check the OSD's log in the data directory, then run holdfast osd activate",
+		})
 	}
 	a.mu.Unlock()
 	if a.Expires != nil {
@@ -40,18 +44,20 @@ func (a *Agent) checks(list []ledger.Entry) []agentapi.Check {
 	return all
 }
 
-// expiryChecks is what is wrong with a certificate that ends then.
+// expiryChecks warns about a certificate that expires soon.
 func expiryChecks(ends, now time.Time) []agentapi.Check {
 	if ends.Sub(now) >= certs.Soon {
 		return nil
 	}
 	return []agentapi.Check{{
-		Code: string(codes.CertificateExpires), Severity: localapi.HealthWarn, Message: "the certificate by which the coordinators know this node ends at " + ends.Local().Format(time.DateTime),
-		Action: "holdfast coordinator certificate DIR --ca ... --role agent, and copy it to the agent's --certs; or start the agent with --join and a new token once it has ended",
+		Code: string(codes.CertificateExpires), Severity: localapi.HealthWarn,
+		Message: "this node's certificate expires at " + ends.Local().Format(time.DateTime),
+		Action: "renew it with holdfast coordinator certificate DIR --ca ... --role agent, and copy the files to the agent's --certs " +
+			"directory; or, once it has expired, start the agent with --join and a new token",
 	}}
 }
 
-// planChecks is what is wrong with one plan.
+// planChecks returns the problems of one plan.
 func planChecks(p agentapi.Plan) []agentapi.Check {
 	check := agentapi.Check{Code: string(codes.PlanStopped), Severity: localapi.HealthWarn}
 	switch {
@@ -59,7 +65,8 @@ func planChecks(p agentapi.Plan) []agentapi.Check {
 		check.Message = fmt.Sprintf("plan %s cannot be read: %s", p.Plan.ID, p.Error)
 	case p.Status.Phase == executor.Failed:
 		check.Message = fmt.Sprintf("plan %s of %s has stopped: %s", p.Plan.ID, p.Plan.Subject, p.Status.Error)
-		check.Action = fmt.Sprintf("put that right, then holdfast plan resume %s; if it can never be: holdfast plan abandon %s", p.Plan.ID, p.Plan.ID)
+		check.Action = fmt.Sprintf("fix the cause, then holdfast plan resume %s; if that is impossible: holdfast plan abandon %s",
+			shell.Quote(string(p.Plan.ID)), shell.Quote(string(p.Plan.ID)))
 	default:
 		return nil
 	}

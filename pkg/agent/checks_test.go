@@ -11,7 +11,9 @@ import (
 
 func TestACertificateThatEndsSoonIsTold(t *testing.T) {
 	now := time.Now()
-	a := New(Config{Ledger: ledger.Of(t.TempDir()), Now: func() time.Time { return now }, Expires: func() time.Time { return now.Add(certs.Life) }})
+	a := New(Config{
+		Ledger: ledger.Of(t.TempDir()), Now: func() time.Time { return now }, Expires: func() time.Time { return now.Add(certs.Life) },
+	})
 	if list := a.checks(nil); len(list) != 0 {
 		t.Errorf("a new one: %v", list)
 	}

@@ -25,34 +25,35 @@ import (
 	"github.com/holdfast-storage/holdfast/pkg/storage"
 )
 
-// failingEvery is how often it is looked for OSDs that are to go, beside each change of the disks.
-const failingEvery = time.Minute
+// failingCheckInterval is how often the agent checks for OSDs to remove. It also checks whenever the disks change.
+const failingCheckInterval = time.Minute
 
-// mostRepaired is how many reads of one OSD Ceph may answer from other copies before the disk counts as failing. Ceph warns at the same number
-// (mon_osd_warn_num_repaired).
-const mostRepaired = 10
+// maxRepairedReads is the number of repaired reads at which an OSD's disk counts as failing. A repaired read is one that Ceph had to
+// restore from another copy. Ceph warns at the same number (mon_osd_warn_num_repaired).
+const maxRepairedReads = 10
 
-// trouble is what is wrong with an OSD's disk.
+// trouble is a kind of problem with an OSD's disk.
 type trouble string
 
-// The troubles, each of which a person is asked about once.
+// The kinds of problems. Each leads to one proposal.
 const (
 	fails trouble = "fails"
 	gone  trouble = "gone"
 )
 
-// osdDisk is an OSD as this node knew it last: the disk may be gone, and then nothing else says which one it was.
+// osdDisk is the last known disk of an OSD. It is stored because a disk cannot be identified after it has disappeared.
 type osdDisk struct {
 	Disk    storage.DiskID `json:"disk"`
 	Serial  string         `json:"serial,omitempty"`
 	Size    storage.Bytes  `json:"size_bytes"`
 	Encrypt bool           `json:"encrypted,omitempty"`
-	// Asked are the plans that were proposed, by what was wrong. A person may have refused them, so they do not come again.
+	// Asked holds the plan that was proposed for each problem. A plan is not proposed again, because the administrator may have declined
+	// it.
 	Asked map[trouble]plan.ID `json:"asked,omitempty"`
 }
 
-// called is what a person knows the disk by.
-func (p osdDisk) called() string {
+// describe describes the disk by its ID, serial number and size.
+func (p osdDisk) describe() string {
 	name := string(p.Disk)
 	if p.Serial != "" && !strings.Contains(name, p.Serial) {
 		name += ", serial number " + p.Serial
@@ -60,7 +61,7 @@ func (p osdDisk) called() string {
 	return fmt.Sprintf("%s (%s)", name, p.Size.Decimal())
 }
 
-// osdDisks are the OSDs that have run here, by their UUIDs.
+// osdDisks maps the UUID of each OSD that has run on this node to its disk.
 type osdDisks map[string]osdDisk
 
 func readOSDDisks(file string) (osdDisks, error) {
@@ -69,7 +70,7 @@ func readOSDDisks(file string) (osdDisks, error) {
 		return osdDisks{}, nil
 	}
 	if err != nil {
-		return nil, fmt.Errorf("read which disks OSDs were on: %w", err)
+		return nil, fmt.Errorf("read the OSD-to-disk mapping: %w", err)
 	}
 	p := osdDisks{}
 	if err := json.Unmarshal(data, &p); err != nil {
@@ -81,19 +82,19 @@ func readOSDDisks(file string) (osdDisks, error) {
 func (p osdDisks) save(file string) error {
 	data, err := json.Marshal(p)
 	if err != nil {
-		return fmt.Errorf("encode which disks OSDs are on: %w", err)
+		return fmt.Errorf("encode the OSD-to-disk mapping: %w", err)
 	}
 	if err := os.MkdirAll(filepath.Dir(file), 0o700); err != nil {
-		return fmt.Errorf("keep which disks OSDs are on: %w", err)
+		return fmt.Errorf("store the OSD-to-disk mapping: %w", err)
 	}
 	return durable.WriteFile(file, append(data, '\n'), 0o600)
 }
 
-// note keeps the OSDs that are on disks now.
-func (p osdDisks) note(list []agentapi.OSD, disks []storage.Disk) (present map[string]bool) {
+// recordCurrent records the disks of the current OSDs.
+func (p osdDisks) recordCurrent(list []agentapi.OSD, disks []storage.Disk) (present map[string]bool) {
 	present = map[string]bool{}
 	for _, o := range list {
-		if o.Keeper == "" || o.UUID == "" || o.Disk.OfVolume() { // foreign, or the stack's
+		if o.Keeper == "" || o.UUID == "" || o.Disk.OfVolume() { // the OSD belongs to another cluster, or is on a stack
 			continue
 		}
 		now := p[o.UUID]
@@ -106,36 +107,37 @@ func (p osdDisks) note(list []agentapi.OSD, disks []storage.Disk) (present map[s
 	return present
 }
 
-// recall adds the OSDs that this node's plans have made. A disk can die before the first look at its OSD, and then only the plan knows the disk.
-func (p osdDisks) recall(plans []ledger.Entry) {
+// addFromPlans adds the OSDs that this node's plans created. If a disk dies before its OSD is first seen, only the plan knows the disk.
+func (p osdDisks) addFromPlans(plans []ledger.Entry) {
 	for _, e := range plans {
-		for uuid, made := range osd.Prepared(e.Plan) {
-			i := slices.IndexFunc(e.Plan.Disks, func(d plan.Disk) bool { return d.ID == plan.DiskID(made.Disk) })
-			if _, known := p[uuid]; !known && i >= 0 && !made.Disk.OfVolume() {
-				p[uuid] = osdDisk{Disk: made.Disk, Size: e.Plan.Disks[i].Size, Encrypt: made.Encrypt}
+		for uuid, created := range osd.Prepared(e.Plan) {
+			i := slices.IndexFunc(e.Plan.Disks, func(d plan.Disk) bool { return d.ID == plan.DiskID(created.Disk) })
+			if _, known := p[uuid]; !known && i >= 0 && !created.Disk.OfVolume() {
+				p[uuid] = osdDisk{Disk: created.Disk, Size: e.Plan.Disks[i].Size, Encrypt: created.Encrypt}
 			}
 		}
 	}
 }
 
-// troubleOf says what is wrong with an OSD's disk, and how that is known; "" for nothing. why is what the disk itself says against it, "" for nothing. It is pure.
-func troubleOf(s osd.Standing, present bool, why string) (trouble, string) {
+// troubleOf returns the problem with an OSD's disk and the evidence for it, or empty strings. The reason parameter holds the symptoms that
+// the disk itself reports, if any. troubleOf is a pure function.
+func troubleOf(s osd.Standing, present bool, reason string) (trouble, string) {
 	switch {
-	case !present && !s.Up && !s.In && s.Here: // Ceph has waited for it, and nobody has asked Ceph to wait longer
+	case !present && !s.Up && !s.In && s.Here: // Ceph has marked it out, so no noout flag is set
 		return gone, "is not in the node any more"
 	case !present:
 		return "", ""
-	case why != "":
-		return fails, "fails (" + why + ")"
-	case s.Repaired >= mostRepaired:
+	case reason != "":
+		return fails, "fails (" + reason + ")"
+	case s.Repaired >= maxRepairedReads:
 		return fails, fmt.Sprintf("fails (%d reads had to be answered from other copies)", s.Repaired)
 	default:
 		return "", ""
 	}
 }
 
-// proposeRemovals keeps a plan for each OSD whose disk fails or is gone. A person approves it, or refuses it once and for all. It returns the disks for which no
-// plan can be made yet, with the reason.
+// proposeRemovals proposes a plan for each OSD whose disk fails or is gone. A declined proposal is not repeated. It returns the disks that
+// cannot get a plan yet, with the reason.
 func (a *Agent) proposeRemovals(ctx context.Context) (unplanned []osd.Left, err error) {
 	list, err := a.OSDs.List(ctx)
 	if err != nil {
@@ -151,14 +153,14 @@ func (a *Agent) proposeRemovals(ctx context.Context) (unplanned []osd.Left, err 
 		return nil, err
 	}
 	before := maps.Clone(known)
-	known.recall(plans)
+	known.addFromPlans(plans)
 	disks := a.Inventory().Disks
-	present := known.note(list, disks)
+	present := known.recordCurrent(list, disks)
 	standings, err := a.OSDs.Standings(ctx, slices.Sorted(maps.Keys(known)))
 	if err != nil {
 		return nil, err
 	}
-	maps.DeleteFunc(known, func(uuid string, _ osdDisk) bool { // the cluster has removed it
+	maps.DeleteFunc(known, func(uuid string, _ osdDisk) bool { // forget OSDs that the cluster has removed
 		return !slices.ContainsFunc(standings, func(s osd.Standing) bool { return s.UUID == uuid })
 	})
 	var errs []error
@@ -169,8 +171,10 @@ func (a *Agent) proposeRemovals(ctx context.Context) (unplanned []osd.Left, err 
 		p.Asked = asked
 		known[s.UUID] = p
 		if err != nil {
-			unplanned = append(unplanned, osd.Left{Disk: nameOf(p.Disk, disks), Size: p.Size.Decimal(), Serial: p.Serial, Why: fmt.Sprintf("the disk of osd.%d %s: %v", s.ID, how, err)})
-			errs = append(errs, fmt.Errorf("plan the end of osd.%d, whose disk %s %s: %w", s.ID, p.called(), how, err))
+			unplanned = append(unplanned, osd.Left{
+				Disk: nameOf(p.Disk, disks), Size: p.Size.Decimal(), Serial: p.Serial, Why: fmt.Sprintf("the disk of osd.%d %s: %v", s.ID, how, err),
+			})
+			errs = append(errs, fmt.Errorf("plan the removal of osd.%d, whose disk %s %s: %w", s.ID, p.describe(), how, err))
 		}
 	}
 	if !maps.EqualFunc(before, known, func(a, b osdDisk) bool {
@@ -181,7 +185,7 @@ func (a *Agent) proposeRemovals(ctx context.Context) (unplanned []osd.Left, err 
 	return unplanned, errors.Join(errs...)
 }
 
-// nameOf is what the kernel calls a disk; its identity if it is gone.
+// nameOf returns a disk's kernel name, or its ID if it is gone.
 func nameOf(id storage.DiskID, disks []storage.Disk) string {
 	if i := slices.IndexFunc(disks, func(d storage.Disk) bool { return d.ID == id }); i >= 0 {
 		return disks[i].Name
@@ -189,15 +193,16 @@ func nameOf(id storage.DiskID, disks []storage.Disk) string {
 	return string(id)
 }
 
-// proposeRemoval proposes the plan for one OSD, unless it was proposed before. It takes back a plan for a disk that was gone and is there again, and a plan for a disk
-// that failed and is gone now: that plan could not be approved. It returns what was asked then.
+// proposeRemoval proposes a plan to remove one OSD, unless that plan was proposed before. It withdraws an earlier proposal if a missing
+// disk has returned. It also does so if a failing disk has disappeared, because the earlier plan can no longer be approved. It returns the
+// new value for the Asked field.
 func (a *Agent) proposeRemoval(ctx context.Context, id int, p osdDisk, what trouble, how string) (asked map[trouble]plan.ID, err error) {
 	asked = maps.Clone(p.Asked)
-	for other, made := range p.Asked {
-		if other == what || other == fails && what == "" { // a disk that has failed once is not trusted because it says nothing now
+	for other, created := range p.Asked {
+		if other == what || other == fails && what == "" { // a disk that failed once stays suspect even without symptoms
 			continue
 		}
-		if err := a.takeBack(made); err != nil {
+		if err := a.withdrawObsolete(created); err != nil {
 			return asked, err
 		}
 		delete(asked, other)
@@ -213,30 +218,31 @@ func (a *Agent) proposeRemoval(ctx context.Context, id int, p osdDisk, what trou
 	if slices.ContainsFunc(plans, func(e ledger.Entry) bool {
 		return e.Plan.Subject == subject && !e.Status.Phase.Final() && e.Status.Phase != executor.Proposed
 	}) {
-		return asked, nil // somebody is at it
+		return asked, nil // an approved plan already handles it
 	}
-	request := agentapi.OSDRequest{Do: "remove", ID: id, Why: "its disk " + p.called() + " " + how}
-	if next := a.successor(p.Size); what == fails && next != "" { // a disk that is gone has no data to move: a new OSD is made first
+	request := agentapi.OSDRequest{Do: "remove", ID: id, Why: "its disk " + p.describe() + " " + how}
+	if next := a.successor(p.Size); what == fails && next != "" { // a missing disk has no data to move
 		request.Do, request.Disk, request.Encrypt = "replace", string(next), p.Encrypt
 	}
-	made, err := a.OSDs.Plan(ctx, request)
+	planned, err := a.OSDs.Plan(ctx, request)
 	if err != nil {
 		return asked, err
 	}
 	a.set(func() {
-		a.outdated = slices.DeleteFunc(a.outdated, func(id plan.ID) bool { return id == made.ID })
+		a.outdated = slices.DeleteFunc(a.outdated, func(id plan.ID) bool { return id == planned.ID })
 	})
-	if err := a.offer(made); err != nil {
+	if err := a.offer(planned); err != nil {
 		return asked, err
 	}
 	if asked == nil {
 		asked = map[trouble]plan.ID{}
 	}
-	asked[what] = made.ID
+	asked[what] = planned.ID
 	return asked, nil
 }
 
-// successor is the smallest free disk that can take the place of one of a size; "" for none. Where blank disks become OSDs by themselves, none has to.
+// successor returns the smallest free disk that can replace a disk of the given size. It returns "" if there is none, or if blank disks
+// become OSDs automatically.
 func (a *Agent) successor(size storage.Bytes) storage.DiskID {
 	if a.Selected != nil {
 		return ""
@@ -250,8 +256,8 @@ func (a *Agent) successor(size storage.Bytes) storage.DiskID {
 	return best.ID
 }
 
-// takeBack withdraws a proposal whose reason is over: here, and by the uplink where the coordinators have it.
-func (a *Agent) takeBack(id plan.ID) error {
+// withdrawObsolete withdraws an obsolete proposal locally, and lists it for the uplink to withdraw from the coordinators.
+func (a *Agent) withdrawObsolete(id plan.ID) error {
 	if err := journal.Withdraw(a.Ledger.Dir, id); err != nil {
 		return err
 	}
@@ -264,25 +270,26 @@ func (a *Agent) takeBack(id plan.ID) error {
 	return nil
 }
 
-// WatchOSDs looks again and again for OSDs whose disks fail or are gone, until ctx ends. It does so beside KeepOSDs, because Ceph's manager may not answer for minutes,
-// after a power cut say, and OSDs must start meanwhile.
+// WatchOSDs periodically checks for OSDs whose disks fail or are gone, until ctx is done. It is separate from KeepOSDs: Ceph's manager may
+// not respond for minutes, for example after a power failure, and OSDs must start meanwhile.
 func (a *Agent) WatchOSDs(ctx context.Context) error {
 	if !a.awaitRun(ctx) {
 		return nil
 	}
-	ticker := time.NewTicker(keepEvery)
+	ticker := time.NewTicker(osdCheckInterval)
 	defer ticker.Stop()
 	var disks uint64
 	var last time.Time
 	for {
-		if inventory, now := a.Inventory(), a.Now(); inventory.Generation > 0 && (inventory.Generation != disks || now.Sub(last) >= failingEvery) {
+		if inventory, now := a.Inventory(), a.Now(); inventory.Generation > 0 &&
+			(inventory.Generation != disks || now.Sub(last) >= failingCheckInterval) {
 			disks, last = inventory.Generation, now
 			err := a.CheckOSDs(ctx)
 			if ctx.Err() != nil || errors.Is(err, agentapi.ErrNoCluster) {
 				err = nil
 			}
-			if a.isNews("osds whose disks fail", err) {
-				a.Log.Warn("osds whose disks fail cannot all be seen to", obs.KeyError, err)
+			if a.isNewError("osds whose disks fail", err) {
+				a.Log.Warn("cannot handle some of the OSDs on failing disks", obs.KeyError, err)
 			}
 		}
 		select {
@@ -293,12 +300,12 @@ func (a *Agent) WatchOSDs(ctx context.Context) error {
 	}
 }
 
-// checkWithin is how long one look may take.
-const checkWithin = time.Minute
+// checkTimeout is the timeout of one check.
+const checkTimeout = time.Minute
 
-// CheckOSDs looks once for OSDs whose disks fail or are gone, and proposes what is to be done about them.
+// CheckOSDs checks once for OSDs whose disks fail or are gone, and proposes plans for them.
 func (a *Agent) CheckOSDs(ctx context.Context) error {
-	ctx, cancel := context.WithTimeout(ctx, checkWithin)
+	ctx, cancel := context.WithTimeout(ctx, checkTimeout)
 	defer cancel()
 	unplanned, err := a.proposeRemovals(ctx)
 	if ctx.Err() == nil {
@@ -309,7 +316,7 @@ func (a *Agent) CheckOSDs(ctx context.Context) error {
 	return err
 }
 
-// disksUnplanned are disks that fail or are gone, and for whose OSDs no plan can be made yet.
+// disksUnplanned returns the failing or missing disks whose OSDs cannot get a removal plan yet.
 func (a *Agent) disksUnplanned() []osd.Left {
 	a.mu.Lock()
 	defer a.mu.Unlock()

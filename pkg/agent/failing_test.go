@@ -20,7 +20,7 @@ import (
 	"github.com/holdfast-storage/holdfast/pkg/storage"
 )
 
-// ailing is a node with OSDs, of which some have disks that fail.
+// ailing is a node with OSDs, some of which have failing disks.
 type ailing struct {
 	agent.OSDs
 
@@ -30,8 +30,8 @@ type ailing struct {
 	standings []osd.Standing
 	disks     []storage.Disk
 	failing   map[storage.DiskID]string
-	refuse    error           // each plan
-	told      chan []osd.Left // the disks that become no OSDs
+	refuse    error           // returned for every plan
+	told      chan []osd.Left // the disks that are not turned into OSDs
 }
 
 func (w *ailing) List(context.Context) ([]agentapi.OSD, error) {
@@ -54,10 +54,13 @@ func (w *ailing) Plan(_ context.Context, r agentapi.OSDRequest) (plan.Plan, erro
 	if w.refuse != nil {
 		return plan.Plan{}, w.refuse
 	}
-	return plan.Plan{Subject: fmt.Sprintf("osd %d", r.ID), What: r.Do + " " + r.Disk + ": " + r.Why, Steps: []plan.Step{{Kind: "osd-out", What: "out", Executor: "node"}}}.Seal(-1)
+	return plan.Plan{
+		Subject: fmt.Sprintf("osd %d", r.ID), What: r.Do + " " + r.Disk + ": " + r.Why,
+		Steps: []plan.Step{{Kind: "osd-out", What: "out", Executor: "node"}},
+	}.Seal(-1)
 }
 
-// look has a new agent look once at the node, and returns what is proposed afterwards.
+// look runs one check of the node with a new agent and returns the resulting proposals.
 func (w *ailing) look(t *testing.T, selected *agent.Selection) []string {
 	t.Helper()
 	if err := w.agent(selected).CheckOSDs(t.Context()); err != nil && w.refuse == nil {
@@ -87,13 +90,15 @@ func newAiling(t *testing.T) *ailing {
 	t.Helper()
 	w := &ailing{book: ledger.Of(t.TempDir()), failing: map[storage.DiskID]string{}, told: make(chan []osd.Left, 10)}
 	w.book.Fresh = func(plan.Plan) error { return nil }
-	w.disks = []storage.Disk{{ID: "wwn.1", Name: "sda", Serial: "WD-1", Size: 4 * storage.TiB, Contents: []storage.Content{{Kind: "bluestore"}}}}
+	w.disks = []storage.Disk{
+		{ID: "wwn.1", Name: "sda", Serial: "WD-1", Size: 4 * storage.TiB, Contents: []storage.Content{{Kind: "bluestore"}}},
+	}
 	w.list = []agentapi.OSD{{ID: 3, UUID: "u3", Disk: "wwn.1", Size: 4 * storage.TiB, Keeper: agentapi.KeeperAgent}}
 	w.standings = []osd.Standing{{ID: 3, UUID: "u3", Up: true, In: true}}
 	return w
 }
 
-// known has no disk selected, and all of them asked for their health.
+// known returns a selection that selects no disks and reports every disk's health as known.
 func known() *agent.Selection {
 	return &agent.Selection{Failing: func(storage.DiskID) (bool, bool) { return false, true }}
 }
@@ -152,18 +157,20 @@ func TestAPersonIsAskedOnceAboutADiskThatFailsAndOnceMoreWhenItIsGone(t *testing
 func TestADiskThatDiesBeforeTheFirstLookIsKnownByItsPlan(t *testing.T) {
 	for id, want := range map[storage.DiskID][]string{
 		"wwn.1":                     {"remove : its disk wwn.1 (4.4 TB) is not in the node any more"},
-		storage.VolumeDisk("vg-lv"): nil, // a stack that is down has lost no disk
+		storage.VolumeDisk("vg-lv"): nil, // a stopped stack does not count as a lost disk
 	} {
 		w := newAiling(t)
 		w.list, w.disks, w.standings = nil, nil, []osd.Standing{{ID: 3, UUID: "u3", Here: true}}
-		made, err := plan.Plan{
+		created, err := plan.Plan{
 			Subject: "osd on a disk", What: "make an OSD", Disks: []plan.Disk{{ID: plan.DiskID(id), Size: 4 * storage.TiB, Use: plan.Take}},
-			Steps: []plan.Step{{Kind: "osd-mkfs", What: "mkfs", Executor: "node", Args: fmt.Appendf(nil, `{"prepare":{"uuid":"u3","disk":%q}}`, id)}},
+			Steps: []plan.Step{
+				{Kind: "osd-mkfs", What: "mkfs", Executor: "node", Args: fmt.Appendf(nil, `{"prepare":{"uuid":"u3","disk":%q}}`, id)},
+			},
 		}.Seal(-1)
 		if err != nil {
 			t.Fatal(err)
 		}
-		j, err := journal.Create(w.book.Dir, made)
+		j, err := journal.Create(w.book.Dir, created)
 		if err != nil {
 			t.Fatal(err)
 		}
@@ -223,7 +230,8 @@ func TestTheClusterHearsWhyAnOSDOnAFailingDiskCannotGoYet(t *testing.T) {
 	cancel()
 	all.Wait()
 	i := slices.IndexFunc(left, func(l osd.Left) bool { return strings.Contains(l.Why, "osd.3") })
-	if i < 0 || left[i].Disk != "sda" || left[i].Serial != "WD-1" || !strings.Contains(left[i].Why, "fails (it is worn): make another one first") {
+	if i < 0 || left[i].Disk != "sda" || left[i].Serial != "WD-1" ||
+		!strings.Contains(left[i].Why, "fails (it is worn): make another one first") {
 		t.Errorf("%+v", left)
 	}
 	w.refuse = nil

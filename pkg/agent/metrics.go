@@ -19,33 +19,41 @@ import (
 
 // The metrics of the agent. States are one-hot.
 var (
-	descInfo       = metrics.Describe("holdfast_agent_info", "The agent that runs.", "node", "version")
-	descGeneration = metrics.Describe("holdfast_disks_generation", "Grows with every change of the node's disks.")
-	descScanned    = metrics.Describe("holdfast_disks_scanned_timestamp_seconds", "When the last full scan of the disks ended.")
+	descInfo       = metrics.Describe("holdfast_agent_info", "The running agent.", "node", "version")
+	descGeneration = metrics.Describe("holdfast_disks_generation", "Increases with every change of the node's disks.")
+	descScanned    = metrics.Describe("holdfast_disks_scanned_timestamp_seconds", "When the last full scan of the disks finished.")
 	descDisks      = metrics.Describe("holdfast_disks", "Disks of the node, by whether they are free.", "state")
-	descHealth     = metrics.Describe("holdfast_disk_health", "1 for the state of health that a disk is in. A disk that sleeps or does not answer has its last state, too.", "disk", "state")
-	descSMART      = metrics.Describe("holdfast_disk_smart", "What a disk tells of itself: celsius, hours, sectors, errors, percent.", "disk", "attribute")
-	descRaw        = metrics.Describe("holdfast_disk_smart_raw", "Raw values of ATA's table.", "disk", "id", "name")
-	descArray      = metrics.Describe("holdfast_array_state", "1 for the state that a stack's array is in: clean, degraded, down.", "stack", "array", "state")
-	descSync       = metrics.Describe("holdfast_array_sync_percent", "How far md is with what it does to an array.", "stack", "array", "action")
-	descMismatch   = metrics.Describe("holdfast_array_mismatch_sectors", "What the last scrub of an array found unequal.", "stack", "array")
-	descPlan       = metrics.Describe("holdfast_plan_state", "1 for the phase that a plan is in, of those that have not come to their end.", "plan", "subject", "state")
-	descProgress   = metrics.Describe("holdfast_plan_step_percent", "How far the step of a plan that runs is.", "plan", "step")
-	descCheck      = metrics.Describe("holdfast_agent_check", "How many things of a code are wrong now.", "code", "severity")
+	descHealth     = metrics.Describe("holdfast_disk_health",
+		"The health state of a disk (1 for the current state). A disk that is in standby or does not respond keeps its last state.",
+		"disk", "state")
+	descSMART = metrics.Describe("holdfast_disk_smart", "SMART values of a disk: celsius, hours, sectors, errors, percent.", "disk",
+		"attribute")
+	descRaw   = metrics.Describe("holdfast_disk_smart_raw", "Raw values of the ATA SMART attribute table.", "disk", "id", "name")
+	descArray = metrics.Describe("holdfast_array_state", "The state of a stack's array (1 for the current state): clean, degraded, down.",
+		"stack",
+		"array", "state")
+	descSync = metrics.Describe("holdfast_array_sync_percent", "The progress of md's resync, reshape or scrub of an array.", "stack",
+		"array", "action")
+	descMismatch = metrics.Describe("holdfast_array_mismatch_sectors", "Mismatched sectors that the last scrub of an array found.",
+		"stack", "array")
+	descPlan = metrics.Describe("holdfast_plan_state", "The phase of each unfinished plan (1 for the current phase).", "plan",
+		"subject", "state")
+	descProgress = metrics.Describe("holdfast_plan_step_percent", "The progress of the current step of a running plan.", "plan", "step")
+	descCheck    = metrics.Describe("holdfast_agent_check", "The number of failing checks, by health code.", "code", "severity")
 )
 
-// tell tells what is known now.
-func (a *Agent) tell(v metrics.Values, s Sight) {
+// collectMetrics reports the current metrics.
+func (a *Agent) collectMetrics(v metrics.Values, s Sight) {
 	v.Set(descInfo, 1, a.Node, a.Version)
-	tellDisks(v, s)
-	tellArrays(v, s)
+	collectDisks(v, s)
+	collectArrays(v, s)
 	list, err := a.Ledger.List()
 	if err != nil {
 		v <- prometheus.NewInvalidMetric(descPlan, err)
 		return
 	}
 	for _, e := range list {
-		tellPlan(v, a.view(e).Status, e.Plan.Subject)
+		collectPlan(v, a.view(e).Status, e.Plan.Subject)
 	}
 	type key struct{ code, severity string }
 	count := map[key]float64{}
@@ -57,9 +65,9 @@ func (a *Agent) tell(v metrics.Values, s Sight) {
 	}
 }
 
-func tellDisks(v metrics.Values, s Sight) {
+func collectDisks(v metrics.Values, s Sight) {
 	if s.Inventory.Generation == 0 {
-		return // nothing is known, which is not the same as none
+		return // unknown is not the same as no disks
 	}
 	v.Set(descGeneration, float64(s.Inventory.Generation))
 	v.Set(descScanned, float64(s.Inventory.Scanned.Unix()))
@@ -77,17 +85,18 @@ func tellDisks(v metrics.Values, s Sight) {
 		v.Set(descDisks, n, state)
 	}
 	for id, h := range s.Health {
-		tellHealth(v, string(id), h)
+		collectHealth(v, string(id), h)
 	}
 }
 
-// health leaves out what the disk does not tell.
-func tellHealth(v metrics.Values, id string, h smart.Health) {
+// collectHealth omits the values that the disk does not report.
+func collectHealth(v metrics.Values, id string, h smart.Health) {
 	for _, s := range []smart.State{smart.Good, smart.Worn, smart.Failing, smart.Asleep, smart.Unknown} {
 		v.Set(descHealth, metrics.Truth(s == h.State || s == h.Last), id, string(s))
 	}
 	for name, value := range map[string]int64{
-		"temperature_celsius": h.Temperature, "power_on_hours": h.PowerOnHours, "reallocated_sectors": h.Reallocated, "pending_sectors": h.Pending,
+		"temperature_celsius": h.Temperature, "power_on_hours": h.PowerOnHours, "reallocated_sectors": h.Reallocated,
+		"pending_sectors":      h.Pending,
 		"uncorrectable_errors": h.Uncorrectable, "used_percent": h.Used, "available_spare_percent": h.Spare,
 	} {
 		if value >= 0 {
@@ -103,7 +112,7 @@ func tellHealth(v metrics.Values, id string, h smart.Health) {
 	}
 }
 
-func tellArrays(v metrics.Values, s Sight) {
+func collectArrays(v metrics.Values, s Sight) {
 	for _, a := range s.Arrays {
 		state := "clean"
 		switch {
@@ -123,7 +132,7 @@ func tellArrays(v metrics.Values, s Sight) {
 	}
 }
 
-func tellPlan(v metrics.Values, s executor.Status, subject string) {
+func collectPlan(v metrics.Values, s executor.Status, subject string) {
 	if s.Phase.Final() {
 		return
 	}
@@ -139,15 +148,15 @@ func tellPlan(v metrics.Values, s executor.Status, subject string) {
 	}
 }
 
-// ServeMetrics answers /metrics and /healthz until ctx ends.
-func (a *Agent) ServeMetrics(ctx context.Context, listener net.Listener, sight func() Sight) error {
-	return unixhttp.Serve(ctx, listener, a.MetricsHandler(sight))
+// ServeMetrics serves /metrics and /healthz until ctx is done.
+func (a *Agent) ServeMetrics(ctx context.Context, listener net.Listener, view func() Sight) error {
+	return unixhttp.Serve(ctx, listener, a.MetricsHandler(view))
 }
 
-// MetricsHandler answers /metrics and /healthz, which says that the process answers.
-func (a *Agent) MetricsHandler(sight func() Sight) http.Handler {
+// MetricsHandler serves /metrics, and /healthz, which shows only that the process responds.
+func (a *Agent) MetricsHandler(view func() Sight) http.Handler {
 	registry := prometheus.NewRegistry()
-	registry.MustRegister(metrics.Collector(func(v metrics.Values) { a.tell(v, sight()) }))
+	registry.MustRegister(metrics.Collector(func(v metrics.Values) { a.collectMetrics(v, view()) }))
 	mux := http.NewServeMux()
 	mux.Handle("GET /metrics", promhttp.HandlerFor(registry, promhttp.HandlerOpts{}))
 	mux.HandleFunc("GET /healthz", func(w http.ResponseWriter, _ *http.Request) { fmt.Fprintln(w, "ok") })

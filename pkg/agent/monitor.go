@@ -24,43 +24,43 @@ import (
 	"github.com/holdfast-storage/holdfast/pkg/storage"
 )
 
-// Monitor looks at what the node's disks and arrays say of themselves. It changes nothing but for scrubs, which compare and repair nothing.
+// Monitor watches the health of the node's disks and arrays. Its only action is to start scrubs, which compare and do not repair.
 type Monitor struct {
 	Ledger    ledger.Ledger
 	Inventory func() disk.Inventory
 	Arrays    func() ([]md.Array, error)
 	Scrub     func(md.Array) error
-	// Remember keeps how far an array has come that runs without members; nil keeps nothing.
+	// Remember records the progress of a degraded array. It may be nil.
 	Remember func(md.Array) error
-	// Health asks a disk by its kernel name.
+	// Health queries a disk by its kernel name.
 	Health func(ctx context.Context, name string) (smart.Health, error)
-	// Looked hears of each look; nil for nobody.
+	// Looked, unless nil, receives each observation.
 	Looked func(Sight)
-	// Every is how often arrays are looked at, HealthEvery how often disks are asked, ScrubEvery how often an array is compared; 0 never asks, or
-	// never compares.
+	// Every is the interval between array checks, HealthEvery between disk health queries, and ScrubEvery between scrubs of an array.
+	// Setting HealthEvery or ScrubEvery to zero disables that task.
 	Every, HealthEvery, ScrubEvery time.Duration
 	Log                            *slog.Logger
 	Now                            func() time.Time
 
-	telling   sync.Mutex // of who hears of looks
-	mu        sync.Mutex
-	seen      Sight
-	asked     time.Time       // by Ask alone
-	looks     smart.Looks     // by Ask alone; nil before they were read
-	complaint string          // by Look alone
-	marks     map[string]mark // by Mark alone
+	publishMu      sync.Mutex // serializes the calls of Looked
+	mu             sync.Mutex
+	observed       Sight
+	queriedAt      time.Time       // only used by Ask
+	looks          smart.Looks     // only used by Ask; nil until read from the file
+	lastScrubError string          // only used by Look
+	marks          map[string]mark // only used by Mark
 }
 
-// Sight is what there was at one look.
+// Sight is one observation of the disks and arrays.
 type Sight struct {
 	Inventory disk.Inventory
 	Health    map[storage.DiskID]smart.Health
 	Arrays    []ArraySight
 	Missing   []Missing
-	Err       string // why the arrays could not be looked at
+	Err       string // why the arrays could not be read
 }
 
-// ArraySight is an array of a stack.
+// ArraySight is the observed state of one array in a stack.
 type ArraySight struct {
 	Stack, Name string
 	Want        stack.Array
@@ -69,33 +69,34 @@ type ArraySight struct {
 	Failed      []storage.DiskID // disks of members that md calls faulty
 }
 
-// Missing is a disk of a stack that is not in the machine.
+// Missing is a disk that belongs to a stack but is absent from the machine.
 type Missing struct {
 	Stack string
 	Disk  storage.DiskID
 }
 
-// Sight returns the newest look.
+// Sight returns the latest observation.
 func (m *Monitor) Sight() Sight {
 	m.mu.Lock()
 	defer m.mu.Unlock()
-	return m.seen
+	return m.observed
 }
 
-// Run looks until ctx ends. Disks are asked and read beside it, since one that hangs does so for minutes, or for good: that is not waited for in the end.
+// Run observes the disks and arrays until ctx is done. It queries and reads disks in separate goroutines, and returns without waiting for
+// them, because a hung disk can block for minutes or forever.
 func (m *Monitor) Run(ctx context.Context) error {
 	if m.HealthEvery > 0 {
-		go m.keep(ctx, m.Ask)
+		go m.runPeriodically(ctx, m.Ask)
 	}
 	if m.Remember != nil {
-		go m.keep(ctx, m.Mark)
+		go m.runPeriodically(ctx, m.Mark)
 	}
-	m.keep(ctx, m.Look)
+	m.runPeriodically(ctx, m.Look)
 	return nil
 }
 
-// keep does something again and again, once there is an inventory.
-func (m *Monitor) keep(ctx context.Context, do func(context.Context)) {
+// runPeriodically calls the given function periodically, once an inventory is available.
+func (m *Monitor) runPeriodically(ctx context.Context, do func(context.Context)) {
 	ticker := time.NewTicker(m.Every)
 	defer ticker.Stop()
 	for {
@@ -110,102 +111,104 @@ func (m *Monitor) keep(ctx context.Context, do func(context.Context)) {
 	}
 }
 
-// Look looks once at what the system knows of disks and arrays, and begins a scrub that is due.
+// Look reads the kernel's state of disks and arrays once, and starts a scrub that is due.
 func (m *Monitor) Look(context.Context) {
 	s := Sight{Inventory: m.Inventory()}
 	if err := m.arrays(&s); err != nil {
 		s.Err = err.Error()
 	}
-	m.complain(m.scrub(s))
+	m.logScrubError(m.scrub(s))
 	m.publish(func(seen *Sight) {
 		s.Health = seen.Health
 		*seen = s
 	})
 }
 
-// complain says why a scrub does not begin, once.
-func (m *Monitor) complain(err error) {
+// logScrubError logs why a scrub did not start, once for each reason.
+func (m *Monitor) logScrubError(err error) {
 	text := ""
 	if err != nil {
 		text = err.Error()
 	}
-	if text != "" && text != m.complaint {
-		m.Log.Warn("scrub does not begin", obs.KeyError, err)
+	if text != "" && text != m.lastScrubError {
+		m.Log.Warn("cannot start a scrub", obs.KeyError, err)
 	}
-	m.complaint = text
+	m.lastScrubError = text
 }
 
-// Ask asks all disks for their health, if it is time to, and those again of which a first look was not enough. One call at a time.
+// Ask queries the health of all disks if a full check is due. Otherwise it queries only the disks whose last result needs confirmation.
+// Calls must not overlap.
 func (m *Monitor) Ask(ctx context.Context) {
 	if m.looks == nil {
-		m.recall()
+		m.loadHealth()
 	}
 	now := m.Now()
-	all := m.asked.IsZero() || now.Sub(m.asked) >= m.HealthEvery
+	all := m.queriedAt.IsZero() || now.Sub(m.queriedAt) >= m.HealthEvery
 	due := func(id storage.DiskID) bool {
-		last, told := m.looks[id]
-		return all || !told || last.Doubtful(now)
+		last, reported := m.looks[id]
+		return all || !reported || last.Doubtful(now)
 	}
 	inventory := m.Inventory()
-	if !slices.ContainsFunc(inventory.Disks, func(d storage.Disk) bool { return mayTell(d) && due(d.ID) }) {
+	if !slices.ContainsFunc(inventory.Disks, func(d storage.Disk) bool { return supportsHealth(d) && due(d.ID) }) {
 		return
 	}
 	if all {
-		m.asked = now
+		m.queriedAt = now
 	}
-	looks := m.ask(ctx, inventory, due)
+	looks := m.queryHealth(ctx, inventory, due)
 	if ctx.Err() != nil {
 		return
 	}
 	m.looks = looks
 	if err := looks.Save(m.Ledger.HealthFile()); err != nil {
-		m.Log.Warn("the last health of disks is not kept", obs.KeyError, err)
+		m.Log.Warn("cannot store the health of the disks", obs.KeyError, err)
 	}
 	health := map[storage.DiskID]smart.Health{}
 	for _, d := range inventory.Disks {
-		if l, told := looks[d.ID]; told {
+		if l, reported := looks[d.ID]; reported {
 			health[d.ID] = l.Health
 		}
 	}
 	m.publish(func(seen *Sight) { seen.Health = health })
 }
 
-// recall reads what disks told an earlier agent. Without it only their past is missing.
-func (m *Monitor) recall() {
+// loadHealth reads the health results that an earlier agent stored. If they cannot be read, only the history is lost.
+func (m *Monitor) loadHealth() {
 	looks, err := smart.ReadLooks(m.Ledger.HealthFile())
 	if err != nil {
-		m.Log.Warn("what disks told before is not known", obs.KeyError, err)
+		m.Log.Warn("cannot read the stored health of the disks", obs.KeyError, err)
 		looks = smart.Looks{}
 	}
 	m.looks = looks
 }
 
-// publish changes what is seen and tells of it, one after the other.
+// publish updates the observation and passes it to the Looked callback, which receives the updates in order.
 func (m *Monitor) publish(change func(*Sight)) {
-	m.telling.Lock()
-	defer m.telling.Unlock()
+	m.publishMu.Lock()
+	defer m.publishMu.Unlock()
 	m.mu.Lock()
-	change(&m.seen)
-	s := m.seen
+	change(&m.observed)
+	s := m.observed
 	m.mu.Unlock()
 	if m.Looked != nil {
 		m.Looked(s)
 	}
 }
 
-// ask asks those disks for their health that are due, one after the other. What others have told stays, also of disks that are not there now.
-func (m *Monitor) ask(ctx context.Context, i disk.Inventory, due func(storage.DiskID) bool) smart.Looks {
+// queryHealth queries the disks that are due, one at a time. It keeps the previous results for all other disks, even disks that are now
+// missing.
+func (m *Monitor) queryHealth(ctx context.Context, i disk.Inventory, due func(storage.DiskID) bool) smart.Looks {
 	all := maps.Clone(m.looks)
 	able := true
 	for _, d := range i.Disks {
-		if !mayTell(d) || !due(d.ID) || ctx.Err() != nil {
+		if !supportsHealth(d) || !due(d.ID) || ctx.Err() != nil {
 			continue
 		}
 		var h smart.Health
 		if able {
 			var err error
 			if h, err = m.Health(ctx, d.Name); errors.Is(err, fault.Unsupported) {
-				m.Log.Warn("disks are not asked for their health", obs.KeyError, err)
+				m.Log.Warn("the health of the disks is not monitored", obs.KeyError, err)
 				able = false
 			}
 		}
@@ -214,8 +217,8 @@ func (m *Monitor) ask(ctx context.Context, i disk.Inventory, due func(storage.Di
 	return all
 }
 
-// mayTell reports whether a device is one that is asked for its health.
-func mayTell(d storage.Disk) bool { return d.ID != "" && !d.Because(storage.ReasonKind) }
+// supportsHealth reports whether the monitor queries the health of this kind of device.
+func supportsHealth(d storage.Disk) bool { return d.ID != "" && !d.Because(storage.ReasonKind) }
 
 // arrays finds the arrays and disks of all stacks.
 func (m *Monitor) arrays(s *Sight) error {
@@ -229,7 +232,7 @@ func (m *Monitor) arrays(s *Sight) error {
 	}
 	for _, one := range stacks {
 		for _, d := range one.Disks {
-			if i := slices.IndexFunc(s.Inventory.Disks, func(x storage.Disk) bool { return named(x, string(d.ID)) }); i < 0 {
+			if i := slices.IndexFunc(s.Inventory.Disks, func(x storage.Disk) bool { return isNameOf(x, string(d.ID)) }); i < 0 {
 				s.Missing = append(s.Missing, Missing{one.Name, storage.DiskID(d.ID)})
 			}
 		}
@@ -237,7 +240,7 @@ func (m *Monitor) arrays(s *Sight) error {
 			a := ArraySight{Stack: one.Name, Name: want.Name, Want: want}
 			if i := slices.IndexFunc(running, func(x md.Array) bool { return x.UUID == want.UUID }); i >= 0 {
 				a.Runs, a.Array = true, running[i]
-				a.Failed = failed(running[i], s.Inventory.Disks)
+				a.Failed = faultyDisks(running[i], s.Inventory.Disks)
 			}
 			s.Arrays = append(s.Arrays, a)
 		}
@@ -245,12 +248,12 @@ func (m *Monitor) arrays(s *Sight) error {
 	return nil
 }
 
-// named reports whether a plan's name for a disk is one of the disk's.
-func named(d storage.Disk, name string) bool {
+// isNameOf reports whether name, as used in a plan, refers to disk d.
+func isNameOf(d storage.Disk, name string) bool {
 	return string(d.ID) == name || d.WWN == name || d.Serial == name
 }
 
-// stacks are all stacks as they are, those in the middle of a plan too.
+// stacks returns all stacks, including those that a plan is changing.
 func (m *Monitor) stacks() ([]stack.Stack, error) {
 	last, err := m.Ledger.LastOfAll()
 	if err != nil {
@@ -258,15 +261,15 @@ func (m *Monitor) stacks() ([]stack.Stack, error) {
 	}
 	var list []stack.Stack
 	for name, p := range last {
-		s, there, err := m.Ledger.Stack(name)
+		s, exists, err := m.Ledger.Stack(name)
 		if errors.Is(err, fault.Busy) {
 			s, err = stack.Parse(p.State)
-			there = true
+			exists = true
 		}
 		if err != nil {
 			return nil, err
 		}
-		if there {
+		if exists {
 			list = append(list, s)
 		}
 	}
@@ -274,8 +277,8 @@ func (m *Monitor) stacks() ([]stack.Stack, error) {
 	return list, nil
 }
 
-// failed are the disks that an array calls faulty, or wants replaced.
-func failed(a md.Array, disks []storage.Disk) []storage.DiskID {
+// faultyDisks returns the disks of an array's faulty members.
+func faultyDisks(a md.Array, disks []storage.Disk) []storage.DiskID {
 	var list []storage.DiskID
 	for _, member := range a.Members {
 		if !member.Faulty {
@@ -290,7 +293,7 @@ func failed(a md.Array, disks []storage.Disk) []storage.DiskID {
 	return list
 }
 
-// scrub begins to compare the array that was not for longest, if one is due and none is at work. One that does not begin does not keep the next from it.
+// scrub starts a scrub of the array that is most overdue, unless an array is busy. If that fails, it tries the next one.
 func (m *Monitor) scrub(s Sight) error {
 	if m.ScrubEvery == 0 {
 		return nil
@@ -301,7 +304,7 @@ func (m *Monitor) scrub(s Sight) error {
 		if a.Runs && a.Array.Busy() {
 			return nil
 		}
-		last, err := m.scrubbed(a.Want.UUID)
+		last, err := m.lastScrub(a.Want.UUID)
 		if err != nil {
 			return err
 		}
@@ -313,9 +316,9 @@ func (m *Monitor) scrub(s Sight) error {
 	var errs []error
 	for _, a := range due {
 		if _, _, err := m.Ledger.Stack(a.Stack); errors.Is(err, fault.Busy) {
-			continue // md refuses many a change to an array that it scrubs, and the plan at work on the stack would stop
+			continue // md refuses many changes during a scrub, which would stop the stack's plan
 		}
-		err := m.begin(a, since[a.Want.UUID])
+		err := m.startScrub(a, since[a.Want.UUID])
 		if err == nil {
 			break
 		}
@@ -324,19 +327,20 @@ func (m *Monitor) scrub(s Sight) error {
 	return errors.Join(errs...)
 }
 
-// begin begins a scrub. Its date is kept before, or a crash would begin it at every boot, and is the old one again if it does not begin.
-func (m *Monitor) begin(a ArraySight, last time.Time) error {
-	if err := m.keepDate(a.Want.UUID, m.Now()); err != nil {
+// startScrub starts a scrub. It stores the date first, so that a crash does not restart the scrub at every boot, and restores the old date
+// on failure.
+func (m *Monitor) startScrub(a ArraySight, last time.Time) error {
+	if err := m.saveScrubTime(a.Want.UUID, m.Now()); err != nil {
 		return err
 	}
 	if err := m.Scrub(a.Array); err != nil {
-		return errors.Join(err, m.keepDate(a.Want.UUID, last))
+		return errors.Join(err, m.saveScrubTime(a.Want.UUID, last))
 	}
 	m.Log.Info("scrub begins", obs.KeyName, a.Name)
 	return nil
 }
 
-func (m *Monitor) keepDate(uuid string, at time.Time) error {
+func (m *Monitor) saveScrubTime(uuid string, at time.Time) error {
 	return journal.Save(m.scrubFile(uuid), at.UTC().Format(time.RFC3339)+"\n")
 }
 
@@ -344,14 +348,14 @@ func (m *Monitor) scrubFile(uuid string) string {
 	return filepath.Join(m.Ledger.Dir, "scrubs", uuid)
 }
 
-// scrubbed is when an array was last compared. Of one that was not the time begins now: a new array was written whole a moment ago.
-func (m *Monitor) scrubbed(uuid string) (time.Time, error) {
+// lastScrub returns when an array was last scrubbed. For a new array the period starts now, because it was just written in full.
+func (m *Monitor) lastScrub(uuid string) (time.Time, error) {
 	data, err := os.ReadFile(m.scrubFile(uuid))
 	if errors.Is(err, os.ErrNotExist) {
-		return m.Now(), m.keepDate(uuid, m.Now())
+		return m.Now(), m.saveScrubTime(uuid, m.Now())
 	}
 	if err != nil {
-		return time.Time{}, fmt.Errorf("read when an array was scrubbed: %w", err)
+		return time.Time{}, fmt.Errorf("read the array's last scrub time: %w", err)
 	}
 	at, err := time.Parse(time.RFC3339, strings.TrimSpace(string(data)))
 	if err != nil {

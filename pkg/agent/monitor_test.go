@@ -35,29 +35,30 @@ func TestADiskThatHangsDoesNotKeepArraysFromBeingLookedAt(t *testing.T) {
 			return smart.Health{}, ctx.Err()
 		},
 	}
-	ended := make(chan struct{})
-	go func() { _ = m.Run(ctx); close(ended) }()
+	done := make(chan struct{})
+	go func() { _ = m.Run(ctx); close(done) }()
 	<-hangs
 	then := looks.Load()
 	await(t, "arrays are looked at", func() bool { return looks.Load() > then+2 })
 	cancel()
-	<-ended
+	<-done
 }
 
 func TestAScrubThatDoesNotBeginStaysDueAndHoldsNoOtherUp(t *testing.T) {
-	book := ledger.Of(t.TempDir())
+	records := ledger.Of(t.TempDir())
 	one, p := made(t, "media")
-	other, q, err := stack.New("music", "6a5f3c2e-0000-4000-8000-000000000002", disks(3, 4), layout.Policy{Tolerance: 1, Reserve: storage.GiB}, stack.Volume{FileSystem: "ext4", MountPoint: "/mnt/music"}, storage.MiB)
+	other, q, err := stack.New("music", "6a5f3c2e-0000-4000-8000-000000000002", disks(3, 4), layout.Policy{Tolerance: 1, Reserve: storage.GiB},
+		stack.Volume{FileSystem: "ext4", MountPoint: "/mnt/music"}, storage.MiB)
 	if err != nil {
 		t.Fatal(err)
 	}
-	record(t, book, p)
-	record(t, book, q)
+	record(t, records, p)
+	record(t, records, q)
 	now := time.Unix(1e9, 0)
 	var tried []string
 	refused := one.Arrays[0].UUID
 	m := &agent.Monitor{
-		Ledger: book, Log: slog.New(slog.DiscardHandler), Now: func() time.Time { return now }, ScrubEvery: 24 * time.Hour,
+		Ledger: records, Log: slog.New(slog.DiscardHandler), Now: func() time.Time { return now }, ScrubEvery: 24 * time.Hour,
 		Inventory: func() disk.Inventory { return disk.Inventory{Generation: 1} },
 		Arrays: func() ([]md.Array, error) {
 			return []md.Array{{UUID: one.Arrays[0].UUID, Action: "idle"}, {UUID: other.Arrays[0].UUID, Action: "idle"}}, nil
@@ -70,7 +71,7 @@ func TestAScrubThatDoesNotBeginStaysDueAndHoldsNoOtherUp(t *testing.T) {
 			return nil
 		},
 	}
-	m.Look(t.Context()) // the time begins
+	m.Look(t.Context()) // starts the scrub interval
 	now = now.Add(25 * time.Hour)
 	m.Look(t.Context())
 	m.Look(t.Context())
@@ -84,9 +85,9 @@ func TestAScrubThatDoesNotBeginStaysDueAndHoldsNoOtherUp(t *testing.T) {
 }
 
 func TestAnArrayIsNotScrubbedWhileAPlanIsAtWorkOnItsStack(t *testing.T) {
-	book := ledger.Of(t.TempDir())
+	records := ledger.Of(t.TempDir())
 	s, p := made(t, "media")
-	j, err := journal.Create(book.Dir, p)
+	j, err := journal.Create(records.Dir, p)
 	if err == nil {
 		err = j.Append(executor.Record{Event: executor.StepBegun})
 	}
@@ -95,12 +96,12 @@ func TestAnArrayIsNotScrubbedWhileAPlanIsAtWorkOnItsStack(t *testing.T) {
 	}
 	now, scrubs := time.Unix(1e9, 0), 0
 	m := &agent.Monitor{
-		Ledger: book, Log: slog.New(slog.DiscardHandler), Now: func() time.Time { return now }, ScrubEvery: 24 * time.Hour,
+		Ledger: records, Log: slog.New(slog.DiscardHandler), Now: func() time.Time { return now }, ScrubEvery: 24 * time.Hour,
 		Inventory: func() disk.Inventory { return disk.Inventory{Generation: 1} },
 		Arrays:    func() ([]md.Array, error) { return []md.Array{{UUID: s.Arrays[0].UUID, Action: "idle"}}, nil },
 		Scrub:     func(md.Array) error { scrubs++; return nil },
 	}
-	m.Look(t.Context()) // the time begins
+	m.Look(t.Context()) // starts the scrub interval
 	now = now.Add(25 * time.Hour)
 	m.Look(t.Context())
 	if scrubs != 0 {
@@ -116,19 +117,19 @@ func TestAnArrayIsNotScrubbedWhileAPlanIsAtWorkOnItsStack(t *testing.T) {
 }
 
 func TestADiskIsJudgedBySeveralLooksAlsoOfEarlierAgents(t *testing.T) {
-	book, now := ledger.Of(t.TempDir()), time.Unix(1e9, 0)
+	records, now := ledger.Of(t.TempDir()), time.Unix(1e9, 0)
 	tells := map[string]smart.Health{"sda": {State: smart.Good, Pending: 3}, "sdb": {State: smart.Failing, Concerns: []string{"it says so"}}}
-	var asked []string
+	var requests []string
 	disks := []storage.Disk{{ID: "D1", Name: "sda"}, {ID: "D2", Name: "sdb"}, {Name: "zram0"}}
 	begin := func() *agent.Monitor {
 		return &agent.Monitor{
-			Ledger: book, Log: slog.New(slog.DiscardHandler), Now: func() time.Time { return now }, HealthEvery: time.Hour,
+			Ledger: records, Log: slog.New(slog.DiscardHandler), Now: func() time.Time { return now }, HealthEvery: time.Hour,
 			Inventory: func() disk.Inventory {
 				return disk.Inventory{Generation: 1, Disks: disks}
 			},
 			Arrays: func() ([]md.Array, error) { return nil, nil },
 			Health: func(_ context.Context, name string) (smart.Health, error) {
-				asked = append(asked, name)
+				requests = append(requests, name)
 				return tells[name], nil
 			},
 		}
@@ -139,24 +140,25 @@ func TestADiskIsJudgedBySeveralLooksAlsoOfEarlierAgents(t *testing.T) {
 		asked  []string
 		alarms int
 	}{
-		{0, []string{"sda", "sdb"}, 1}, {time.Minute, nil, 1}, {smart.Again, []string{"sda"}, 2}, {time.Minute, nil, 2}, {time.Hour, []string{"sda", "sdb"}, 2},
+		{0, []string{"sda", "sdb"}, 1}, {time.Minute, nil, 1}, {smart.Again, []string{"sda"}, 2}, {time.Minute, nil, 2},
+		{time.Hour, []string{"sda", "sdb"}, 2},
 	} {
-		now, asked = now.Add(c.after), nil
+		now, requests = now.Add(c.after), nil
 		m.Ask(t.Context())
 		m.Look(t.Context())
-		if checks := m.Sight().Checks(); !slices.Equal(asked, c.asked) || len(checks) != c.alarms {
-			t.Errorf("after %s more: asked %v, %+v", c.after, asked, checks)
+		if checks := m.Sight().Checks(); !slices.Equal(requests, c.asked) || len(checks) != c.alarms {
+			t.Errorf("after %s more: asked %v, %+v", c.after, requests, checks)
 		}
 	}
-	disks = append(disks, storage.Disk{ID: "D3", Name: "sdc"}) // one that comes is asked at once
+	disks = append(disks, storage.Disk{ID: "D3", Name: "sdc"}) // a new disk is queried at once
 	for _, want := range [][]string{{"sdc"}, nil} {
-		asked = nil
-		if m.Ask(t.Context()); !slices.Equal(asked, want) {
-			t.Errorf("asked %v, want %v", asked, want)
+		requests = nil
+		if m.Ask(t.Context()); !slices.Equal(requests, want) {
+			t.Errorf("asked %v, want %v", requests, want)
 		}
 	}
 	disks = disks[:3]
-	m = begin() // after a boot, with both asleep
+	m = begin() // after a boot, while both disks are asleep
 	for name := range tells {
 		tells[name] = smart.Health{State: smart.Asleep, Concerns: []string{"it sleeps"}}
 	}

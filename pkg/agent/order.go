@@ -16,19 +16,20 @@ import (
 	"github.com/holdfast-storage/holdfast/pkg/rpc/agentapi"
 )
 
-// Order is what somebody who may decide wants done to a plan.
+// Order is an authorised request to act on a plan.
 type Order struct {
-	// Term is that of who decides: 0 for a person at this machine, above it for the leader of the coordinators, whose terms grow.
+	// Term is 0 for an order from a local administrator. For an order from the coordinators' leader it is positive, and increases with each
+	// lease.
 	Term uint64
 	Do   agentapi.Verb
 	ID   plan.ID
-	// Plan is what is proposed; an approval may bring it, too.
+	// Plan is the proposed plan. An approval may include it too.
 	Plan  *plan.Plan
-	Token string // names what is at stake
+	Token string // confirms the affected disks
 }
 
-// Take carries an order out. fault.Aborted for a term that is older than the newest one seen here; else errors as of package
-// ledger.
+// Take executes an order. It returns fault.Aborted if the order's term is older than the newest term that this node has seen. All other
+// errors come from package ledger.
 func (a *Agent) Take(ctx context.Context, o Order) (agentapi.Plan, error) {
 	a.orders.Lock()
 	defer a.orders.Unlock()
@@ -36,12 +37,12 @@ func (a *Agent) Take(ctx context.Context, o Order) (agentapi.Plan, error) {
 		return agentapi.Plan{}, err
 	}
 	if !a.mayRun() {
-		return agentapi.Plan{}, fault.New(fault.Unavailable, "the agent does not run plans yet: %s", a.why())
+		return agentapi.Plan{}, fault.New(fault.Unavailable, "the agent cannot run plans yet: %s", a.waitReason())
 	}
-	if err := a.take(ctx, &o); err != nil {
+	if err := a.executeOrder(ctx, &o); err != nil {
 		return agentapi.Plan{}, err
 	}
-	a.Log.Info("order was taken", "verb", o.Do, obs.KeyPlan, o.ID, "term", o.Term)
+	a.Log.Info("order accepted", "verb", o.Do, obs.KeyPlan, o.ID, "term", o.Term)
 	a.set(func() { delete(a.refused, o.ID) })
 	e, err := a.Ledger.Find(o.ID)
 	if errors.Is(err, fault.NotFound) && o.Do == agentapi.Cancel {
@@ -53,22 +54,23 @@ func (a *Agent) Take(ctx context.Context, o Order) (agentapi.Plan, error) {
 	return a.view(e), nil
 }
 
-// mayOrder refuses who may not give an order. Anybody at this machine may propose: that does nothing.
+// mayOrder refuses an order that lacks authority. Any local user may propose, because a proposal changes nothing.
 func (a *Agent) mayOrder(o Order) error {
 	if o.Term == 0 && o.Do == agentapi.Propose {
 		return nil
 	}
 	if o.Term == 0 && a.Coordinated {
-		return fault.New(fault.Aborted, "this node takes orders of the coordinators: give them there (holdfast plan --certs DIR, with a person's certificate)")
+		return fault.New(fault.Aborted,
+			"this node is controlled by the coordinators: send the command to them (holdfast plan --certs DIR, with an admin certificate)")
 	}
 	return a.terms.accept(o.Term)
 }
 
-// Term is the newest term that this node has seen; 0 if there never was a coordinator.
+// Term returns the newest term that this node has seen, or 0 if it never had a coordinator.
 func (a *Agent) Term() (uint64, error) { return a.terms.newest() }
 
-// take does the verb and leaves the whole id in o.
-func (a *Agent) take(ctx context.Context, o *Order) error {
+// executeOrder executes the verb, and sets o.ID to the plan's full ID.
+func (a *Agent) executeOrder(ctx context.Context, o *Order) error {
 	if o.Plan != nil {
 		o.ID = o.Plan.ID
 		if _, err := a.Ledger.Propose(*o.Plan); err != nil {
@@ -94,11 +96,11 @@ func (a *Agent) take(ctx context.Context, o *Order) error {
 	case agentapi.Abandon:
 		return a.abandon(ctx, e, o.Token)
 	default:
-		return fault.New(fault.Invalid, "nothing is known of %q", o.Do)
+		return fault.New(fault.Invalid, "unknown order %q", o.Do)
 	}
 }
 
-// resume lets a plan go on, also one that has stopped: then it is told to the journal that it is to run again.
+// resume lets a plan continue. If the plan has stopped, resume also records in the journal that it should run again.
 func (a *Agent) resume(e ledger.Entry) error {
 	if err := a.Ledger.Resume(e.Plan.ID); err != nil {
 		return err
@@ -109,31 +111,32 @@ func (a *Agent) resume(e ledger.Entry) error {
 	return a.Ledger.Again(e.Plan.ID, a.Now())
 }
 
-// abandon ends the plan's run, if it runs, and then the plan.
+// abandon stops the plan if it is running, and then abandons it permanently.
 func (a *Agent) abandon(ctx context.Context, e ledger.Entry, token string) error {
 	if !ledger.Approved(e.Plan, token) {
-		return fault.New(fault.Denied, "%q does not name what is at stake: it must be %s", token, e.Plan.Token())
+		return fault.New(fault.Denied, "the token %q does not match the plan: it must be %s", token, e.Plan.Token())
 	}
 	if e.Status.Phase == executor.Proposed {
 		return a.Ledger.Ask(e.Plan.ID, journal.WishCancel)
 	}
 	a.mu.Lock()
-	running, stop, ended := a.running == e.Plan.ID, a.stop, a.ended
+	running, stop, done := a.running == e.Plan.ID, a.stop, a.planDone
 	a.mu.Unlock()
 	if running {
-		// Until the abandoning is through it must not be begun again.
-		a.set(func() { a.refused[e.Plan.ID] = fault.New(fault.Aborted, "it is being abandoned") })
+		// The plan must not restart before it is abandoned.
+		a.set(func() { a.refused[e.Plan.ID] = fault.New(fault.Aborted, "the plan is being abandoned") })
 		stop()
 		select {
-		case <-ended:
-		case <-ctx.Done(): // a disk that hangs must not keep other orders waiting: it goes on, and may be given up again
+		case <-done:
+		// A hung disk must not block other orders. The plan continues, and can be abandoned again.
+		case <-ctx.Done():
 			a.set(func() { delete(a.refused, e.Plan.ID) })
-			return fmt.Errorf("wait for the run of plan %s to end: %w", e.Plan.ID, ctx.Err())
+			return fmt.Errorf("wait for the run of plan %s to stop: %w", e.Plan.ID, ctx.Err())
 		}
 	}
-	err := a.Worker.Abandon(ctx, e.Plan.ID, "abandoned by order")
+	err := a.Worker.Abandon(ctx, e.Plan.ID, "abandoned on request")
 	if err != nil && running {
-		a.set(func() { delete(a.refused, e.Plan.ID) }) // then it goes on
+		a.set(func() { delete(a.refused, e.Plan.ID) }) // the plan continues
 	}
 	return err
 }
@@ -144,13 +147,13 @@ func (a *Agent) mayRun() bool {
 	return a.locked
 }
 
-func (a *Agent) why() string {
+func (a *Agent) waitReason() string {
 	a.mu.Lock()
 	defer a.mu.Unlock()
 	return a.waiting
 }
 
-// terms is the newest term that this node has seen, in a file: a leader that was deposed is refused also by the next agent.
+// terms uses a file to store the newest term that this node has seen, so that the agent still rejects a former leader after a restart.
 type terms struct {
 	book ledger.Ledger
 
@@ -159,14 +162,14 @@ type terms struct {
 	term uint64
 }
 
-// newest is the newest term that was seen; 0 if there never was a coordinator.
+// newest returns the newest term that was seen, or 0 if the node never had a coordinator.
 func (t *terms) newest() (uint64, error) {
 	t.mu.Lock()
 	defer t.mu.Unlock()
 	return t.known()
 }
 
-// known is newest under the lock.
+// known is like newest, but the caller must hold the lock.
 func (t *terms) known() (uint64, error) {
 	if t.read {
 		return t.term, nil
@@ -176,7 +179,7 @@ func (t *terms) known() (uint64, error) {
 	return n, err
 }
 
-// accept refuses a term that is older than the newest one, and remembers a newer one before anything is done by it.
+// accept refuses a term that is older than the newest known term. It stores a newer term before any order from that term is executed.
 func (t *terms) accept(term uint64) error {
 	t.mu.Lock()
 	defer t.mu.Unlock()
@@ -187,7 +190,8 @@ func (t *terms) accept(term uint64) error {
 	case term < newest && term == 0:
 		return t.book.Own()
 	case term < newest:
-		return fault.New(fault.Aborted, "term %d is over, the newest is %d: another leader was elected; if the coordinators were made anew since, remove %s and start the agent again", term, newest, t.book.TermFile())
+		return fault.New(fault.Aborted, "leader term %d is older than the current term %d: another leader was elected; "+
+			"if the coordinators were recreated, remove %s and restart the agent", term, newest, t.book.TermFile())
 	case term == newest:
 		return nil
 	}

@@ -20,40 +20,41 @@ import (
 	"github.com/holdfast-storage/holdfast/pkg/storage"
 )
 
-// OSDs are the node's, where it has a cluster; machine.OSDs is one.
+// OSDs manages the node's OSDs; machine.OSDs implements it.
 type OSDs interface {
 	List(ctx context.Context) ([]agentapi.OSD, error)
-	// Plan calculates, and changes nothing.
+	// Plan computes a plan, and changes nothing.
 	Plan(ctx context.Context, r agentapi.OSDRequest) (plan.Plan, error)
-	// Activate starts what does not run and is to, and returns it. Disks that are busy are left alone: that is asked just before each start, since plans go
-	// on meanwhile. agentapi.ErrNoCluster: there is none.
+	// Activate starts the OSDs that should be running but are not, and returns their IDs. It skips disks that the callback reports as busy.
+	// It calls the callback just before each start, because plans run concurrently. It returns agentapi.ErrNoCluster if the node has no
+	// cluster.
 	Activate(ctx context.Context, busy func(storage.DiskID) bool) ([]int, error)
-	// Standings returns what the cluster has of OSDs, by their UUIDs. An OSD that was removed or destroyed is left out.
+	// Standings returns the state that the cluster reports for the OSDs with the given UUIDs. It omits removed and destroyed OSDs.
 	Standings(ctx context.Context, uuids []string) ([]osd.Standing, error)
 }
 
-// keepEvery is how often it is looked whether the node's OSDs run.
-const keepEvery = 10 * time.Second
+// osdCheckInterval is how often the agent checks that the node's OSDs run.
+const osdCheckInterval = 10 * time.Second
 
-// KeepOSDs starts the node's OSDs after a boot, as soon as plans may be run here, and those that have died, until ctx ends.
+// KeepOSDs waits until this process may run plans, and then starts the node's OSDs. Until ctx is done, it restarts any OSD that dies.
 func (a *Agent) KeepOSDs(ctx context.Context) error {
 	if !a.awaitRun(ctx) {
 		return nil
 	}
-	ticker := time.NewTicker(keepEvery)
+	ticker := time.NewTicker(osdCheckInterval)
 	defer ticker.Stop()
-	var seen looked
-	disks, begun := uint64(0), a.begun // those on stacks wait for that
+	var seen selectionState
+	disks, begun := uint64(0), a.stacksStarted // OSDs on stacks must wait for the stacks to start
 	for {
 		started, err := a.activate(ctx)
 		for _, id := range started {
-			a.Log.Info("osd was started", obs.KeyOSD, id)
+			a.Log.Info("started OSD", obs.KeyOSD, id)
 		}
 		if ctx.Err() != nil || errors.Is(err, agentapi.ErrNoCluster) {
 			err = nil
 		}
-		if a.isNews("start of osds", err) {
-			a.Log.Warn("osds cannot all be started", obs.KeyError, err)
+		if a.isNewError("start of osds", err) {
+			a.Log.Warn("cannot start some of the OSDs", obs.KeyError, err)
 		}
 		a.setStuck(err)
 		if now := a.Inventory().Generation; now != disks {
@@ -64,29 +65,29 @@ func (a *Agent) KeepOSDs(ctx context.Context) error {
 			if ctx.Err() != nil || errors.Is(err, agentapi.ErrNoCluster) {
 				err = nil
 			}
-			if a.isNews("growth of disks of osds", err) {
-				a.Log.Warn("the growth of osds' disks cannot be used", obs.KeyError, err)
+			if a.isNewError("growth of disks of osds", err) {
+				a.Log.Warn("cannot expand OSDs to use the added space on their disks", obs.KeyError, err)
 			}
 		}
 		err = a.takeSelected(ctx, &seen)
 		if ctx.Err() != nil || errors.Is(err, agentapi.ErrNoCluster) {
 			err = nil
 		}
-		if a.isNews("osds of selected disks", err) {
-			a.Log.Warn("selected disks do not all become osds", obs.KeyError, err)
+		if a.isNewError("osds of selected disks", err) {
+			a.Log.Warn("cannot create OSDs on some of the selected disks", obs.KeyError, err)
 		}
 		select {
 		case <-ctx.Done():
 			return nil
 		case <-begun:
 			begun = nil
-		case <-seen.soon():
+		case <-seen.recheckTimer():
 		case <-ticker.C:
 		}
 	}
 }
 
-// setStuck says why OSDs do not run; nil for no reason.
+// setStuck records why OSDs do not run. nil clears it.
 func (a *Agent) setStuck(err error) {
 	text := ""
 	if err != nil {
@@ -100,7 +101,7 @@ func (a *Agent) setStuck(err error) {
 	}
 }
 
-// awaitRun waits until the agent may run plans; false if ctx ends before.
+// awaitRun waits until the agent may run plans. It returns false if ctx is done first.
 func (a *Agent) awaitRun(ctx context.Context) bool {
 	for {
 		changed := a.Changed()
@@ -115,7 +116,7 @@ func (a *Agent) awaitRun(ctx context.Context) bool {
 	}
 }
 
-// activate starts OSDs on disks that no plan is at work on.
+// activate starts the OSDs on disks that no plan is using.
 func (a *Agent) activate(ctx context.Context) ([]int, error) {
 	if !a.mayRun() {
 		return nil, nil
@@ -123,16 +124,16 @@ func (a *Agent) activate(ctx context.Context) ([]int, error) {
 	var unread error
 	started, err := a.OSDs.Activate(ctx, func(id storage.DiskID) bool {
 		busy, err := a.busy(plan.DiskID(id))
-		unsure, down := a.unsure(id)
+		unsure, down := a.isUnstartedVolume(id)
 		unread = errors.Join(unread, err, down)
 		return busy || unsure || err != nil || down != nil
 	})
 	return started, errors.Join(err, unread)
 }
 
-// unsure reports whether a disk is the volume of a stack that has not come up here. udev may have started it with old data, and an OSD would write
-// to that.
-func (a *Agent) unsure(id storage.DiskID) (bool, error) {
+// isUnstartedVolume reports whether a disk is the volume of a stack that the agent has not started. udev may have assembled the volume from
+// outdated members, and an OSD would write to those members.
+func (a *Agent) isUnstartedVolume(id storage.DiskID) (bool, error) {
 	if !id.OfVolume() {
 		return false, nil
 	}
@@ -148,7 +149,7 @@ func (a *Agent) unsure(id storage.DiskID) (bool, error) {
 			return false, err
 		}
 		if storage.VolumeDisk(lvm.Mapped(s.Volume.Group, s.Volume.Name)) == id {
-			return !closed(a.begun) || a.down[name] != nil, nil
+			return !closed(a.stacksStarted) || a.down[name] != nil, nil
 		}
 	}
 	return false, nil
@@ -163,8 +164,8 @@ func closed(c <-chan struct{}) bool {
 	}
 }
 
-// busy reports whether a plan is at work on a disk: one that runs, or that has begun and is not at its end. Until a plan has
-// begun, nothing on its disks is in its hands. One that was to grow an OSD and rests, by an error say, lets that run.
+// busy reports whether a disk is used by the running plan, or by a plan that has started and is not finished. Plans that have not started
+// are ignored. So is a stopped plan for growing an OSD, so that the OSD can still run.
 func (a *Agent) busy(id plan.DiskID) (bool, error) {
 	list, err := a.Ledger.List()
 	if err != nil {
@@ -177,21 +178,23 @@ func (a *Agent) busy(id plan.DiskID) (bool, error) {
 		if e.Plan.ID != running && (!e.Touched || e.Status.Phase.Final() || growsOSD(e) && (!e.Status.Phase.Moves() || a.isRefused(e.Plan.ID))) {
 			continue
 		}
-		if slices.ContainsFunc(e.Plan.Disks, func(d plan.Disk) bool { return d.ID == id }) || slices.Contains(atWork(e), id) {
+		if slices.ContainsFunc(e.Plan.Disks, func(d plan.Disk) bool { return d.ID == id }) || slices.Contains(busyVolumes(e), id) {
 			return true, nil
 		}
 	}
 	return false, nil
 }
 
-// growsOSD reports whether a plan is one to grow an OSD, or of a stack and at the OSD on its volume.
+// growsOSD reports whether a plan grows an OSD. A stack's plan counts only while it is at the step that grows the OSD on the stack's
+// volume.
 func growsOSD(e ledger.Entry) bool {
 	steps := e.Plan.Steps
 	return len(steps) > 0 && steps[0].Kind == "osd-expand" || e.Status.Step < len(steps) && steps[e.Status.Step].Kind == stack.KindGrowOSD
 }
 
-// atWork is the volume of a stack's plan while the plan is at the OSD on it. Through all its other steps, which may take days, the OSD runs.
-func atWork(e ledger.Entry) []plan.DiskID {
+// busyVolumes returns a stack's volume if the plan is currently creating or growing the OSD on that volume. During all other steps, which
+// may take days, the volume is not busy and the OSD keeps running.
+func busyVolumes(e ledger.Entry) []plan.DiskID {
 	if e.Status.Step >= len(e.Plan.Steps) {
 		return nil
 	}
@@ -206,7 +209,7 @@ func atWork(e ledger.Entry) []plan.DiskID {
 	return []plan.DiskID{plan.DiskID(storage.VolumeDisk(lvm.Mapped(a.Volume.Group, a.Volume.Name)))}
 }
 
-// osdRoutes are those of the API for OSDs.
+// osdRoutes adds the API's routes for OSDs.
 func (a *Agent) osdRoutes(mux *http.ServeMux) {
 	mux.HandleFunc("GET "+agentapi.PathOSDs, handle(a, func(r *http.Request) ([]agentapi.OSD, error) { return a.OSDs.List(r.Context()) }))
 	mux.HandleFunc("POST "+agentapi.PathActivate, handle(a, func(r *http.Request) ([]int, error) { return a.activate(r.Context()) }))
@@ -216,7 +219,7 @@ func (a *Agent) osdRoutes(mux *http.ServeMux) {
 func (a *Agent) planOSD(r *http.Request) (agentapi.Plan, error) {
 	var want agentapi.OSDRequest
 	if err := json.NewDecoder(r.Body).Decode(&want); err != nil {
-		return agentapi.Plan{}, fault.New(fault.Invalid, "the request is not about an OSD: %w", err)
+		return agentapi.Plan{}, fault.New(fault.Invalid, "the request body is not a valid OSD request: %w", err)
 	}
 	p, err := a.OSDs.Plan(r.Context(), want)
 	if err != nil {

@@ -22,7 +22,7 @@ import (
 	"github.com/holdfast-storage/holdfast/pkg/storage"
 )
 
-// osds counts how often they are to be started, and says which disks were busy then.
+// osds counts the requests to start the OSDs and records which disks were busy at the time.
 type osds struct {
 	agent.OSDs
 
@@ -37,13 +37,15 @@ func (o *osds) List(context.Context) ([]agentapi.OSD, error) { return o.list, ni
 
 func (o *osds) Standings(context.Context, []string) ([]osd.Standing, error) { return nil, nil }
 
-// Plan plans nothing but the growth of an OSD to the size of its disk.
+// Plan only plans growing an OSD to the size of its disk.
 func (o *osds) Plan(_ context.Context, r agentapi.OSDRequest) (plan.Plan, error) {
 	i := slices.IndexFunc(o.list, func(one agentapi.OSD) bool { return one.ID == r.ID })
 	if o.list[i].Disk == "" {
 		return plan.Plan{}, errors.New("its disk has no name")
 	}
-	return plan.Plan{Subject: fmt.Sprintf("osd %d", r.ID), What: r.Do, After: o.list[i].Size, Steps: []plan.Step{{Kind: "osd-expand", What: "expand"}}}.Seal(-1)
+	return plan.Plan{
+		Subject: fmt.Sprintf("osd %d", r.ID), What: r.Do, After: o.list[i].Size, Steps: []plan.Step{{Kind: "osd-expand", What: "expand"}},
+	}.Seal(-1)
 }
 
 func (o *osds) Activate(_ context.Context, busy func(storage.DiskID) bool) ([]int, error) {
@@ -58,7 +60,7 @@ func (o *osds) Activate(_ context.Context, busy func(storage.DiskID) bool) ([]in
 	return nil, nil
 }
 
-func (o *osds) seen() (asked int, busy []storage.DiskID) {
+func (o *osds) seen() (requests int, busy []storage.DiskID) {
 	o.mu.Lock()
 	defer o.mu.Unlock()
 	return o.asked, o.busy
@@ -69,26 +71,27 @@ func TestOSDsAreStartedOnceTheAgentMayRunAndNotBesideABegunPlan(t *testing.T) {
 		records []executor.Record
 		busy    []storage.DiskID
 	}{
-		"only approved, and paused":  {nil, nil},
-		"cancelled before any step":  {[]executor.Record{{Event: executor.Cancelled}}, nil},
-		"stopped before any step":    {[]executor.Record{{Event: executor.Stopped, Error: "no"}}, nil},
-		"stopped in the first step":  {[]executor.Record{{Event: executor.StepBegun}, {Event: executor.Stopped, Error: "no"}}, []storage.DiskID{"D1", "D2"}},
+		"only approved, and paused": {nil, nil},
+		"cancelled before any step": {[]executor.Record{{Event: executor.Cancelled}}, nil},
+		"stopped before any step":   {[]executor.Record{{Event: executor.Stopped, Error: "no"}}, nil},
+		"stopped in the first step": {[]executor.Record{{Event: executor.StepBegun}, {Event: executor.Stopped, Error: "no"}},
+			[]storage.DiskID{"D1", "D2"}},
 		"abandoned, so it is at end": {[]executor.Record{{Event: executor.StepBegun}, {Event: executor.Abandoned, State: []byte("null")}}, nil},
 	} {
 		t.Run(name, func(t *testing.T) {
-			book := ledger.Of(t.TempDir())
+			store := ledger.Of(t.TempDir())
 			_, p := made(t, "media")
-			j, err := journal.Create(book.Dir, p)
+			j, err := journal.Create(store.Dir, p)
 			if err != nil {
 				t.Fatal(err)
 			}
 			for _, r := range c.records {
 				err = errors.Join(err, j.Append(r))
 			}
-			if err := errors.Join(err, j.Close(), journal.Ask(book.Dir, p.ID, journal.WishPause)); err != nil {
+			if err := errors.Join(err, j.Close(), journal.Ask(store.Dir, p.ID, journal.WishPause)); err != nil {
 				t.Fatal(err)
 			}
-			if busy := keeps(t, book); !slices.Equal(busy, c.busy) {
+			if busy := keeps(t, store); !slices.Equal(busy, c.busy) {
 				t.Errorf("busy %v, want %v", busy, c.busy)
 			}
 		})
@@ -96,7 +99,8 @@ func TestOSDsAreStartedOnceTheAgentMayRunAndNotBesideABegunPlan(t *testing.T) {
 }
 
 func TestAnOSDOnAStackRunsThroughAllStepsButItsOwn(t *testing.T) {
-	s, _, err := stack.New("media", "6a5f3c2e-0000-4000-8000-000000000001", disks(1, 2), layout.Policy{Tolerance: 1, Reserve: storage.GiB}, stack.Volume{OSD: &stack.OSD{}}, storage.MiB)
+	s, _, err := stack.New("media", "6a5f3c2e-0000-4000-8000-000000000001", disks(1, 2), layout.Policy{Tolerance: 1, Reserve: storage.GiB},
+		stack.Volume{OSD: &stack.OSD{}}, storage.MiB)
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -107,8 +111,8 @@ func TestAnOSDOnAStackRunsThroughAllStepsButItsOwn(t *testing.T) {
 	volume := storage.VolumeDisk("hf--media-data")
 	for i, step := range p.Steps {
 		for _, stopped := range []bool{false, true} {
-			book := ledger.Of(t.TempDir())
-			j, err := journal.Create(book.Dir, p)
+			records := ledger.Of(t.TempDir())
+			j, err := journal.Create(records.Dir, p)
 			if err != nil {
 				t.Fatal(err)
 			}
@@ -121,14 +125,14 @@ func TestAnOSDOnAStackRunsThroughAllStepsButItsOwn(t *testing.T) {
 			if err := errors.Join(err, j.Close()); err != nil {
 				t.Fatal(err)
 			}
-			if got, want := slices.Contains(keeps(t, book), volume), step.Kind == stack.KindGrowOSD && !stopped; got != want {
+			if got, want := slices.Contains(keeps(t, records), volume), step.Kind == stack.KindGrowOSD && !stopped; got != want {
 				t.Errorf("at %s, stopped %v: left to the plan is %v", step.Kind, stopped, got)
 			}
 		}
 	}
 }
 
-// unable cannot run a plan, and leaves no record of that.
+// unable fails to run a plan and leaves no record of the failure.
 type unable struct{ *worker }
 
 func (unable) Run(context.Context, plan.ID, func(executor.Status)) error {
@@ -136,12 +140,16 @@ func (unable) Run(context.Context, plan.ID, func(executor.Status)) error {
 }
 
 func TestAnOSDRunsWhoseGrowthCannotGoOn(t *testing.T) {
-	book := ledger.Of(t.TempDir())
-	p, err := plan.Plan{Parent: "0", Subject: "osd 2", What: "grow", State: []byte(`{}`), Disks: []plan.Disk{{ID: "D1"}}, Steps: []plan.Step{{Kind: "osd-expand", What: "grow", Executor: "node", Args: []byte(`{}`)}}}.Seal(1)
+	records := ledger.Of(t.TempDir())
+	p, err := plan.Plan{
+		Parent: "0", Subject: "osd 2", What: "grow", State: []byte(`{}`), Disks: []plan.Disk{{ID: "D1"}}, Steps: []plan.Step{
+			{Kind: "osd-expand", What: "grow", Executor: "node", Args: []byte(`{}`)},
+		},
+	}.Seal(1)
 	if err != nil {
 		t.Fatal(err)
 	}
-	j, err := journal.Create(book.Dir, p)
+	j, err := journal.Create(records.Dir, p)
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -150,7 +158,9 @@ func TestAnOSDRunsWhoseGrowthCannotGoOn(t *testing.T) {
 	}
 	o := &osds{}
 	a := agent.New(agent.Config{
-		Ledger: book, OSDs: o, Worker: unable{&worker{book: book}}, Inventory: func() disk.Inventory { return disk.Inventory{} }, Log: slog.New(slog.DiscardHandler),
+		Ledger: records, OSDs: o, Worker: unable{&worker{book: records}}, Inventory: func() disk.Inventory {
+			return disk.Inventory{}
+		}, Log: slog.New(slog.DiscardHandler),
 	})
 	ctx, cancel := context.WithCancel(t.Context())
 	var all sync.WaitGroup
@@ -169,8 +179,8 @@ func TestAnOSDRunsWhoseGrowthCannotGoOn(t *testing.T) {
 }
 
 func TestForOSDsWhoseDisksHaveGrownAPlanIsProposed(t *testing.T) {
-	book := ledger.Of(t.TempDir())
-	book.Fresh = func(plan.Plan) error { return nil }
+	records := ledger.Of(t.TempDir())
+	records.Fresh = func(plan.Plan) error { return nil }
 	o := &osds{list: []agentapi.OSD{
 		{ID: 0, Keeper: agentapi.KeeperAgent, Used: 4 * storage.GiB, Size: 6 * storage.GiB},
 		{ID: 1, Disk: "D1", Keeper: agentapi.KeeperAgent, Used: 4 * storage.GiB, Size: 4*storage.GiB + 4096},
@@ -180,16 +190,18 @@ func TestForOSDsWhoseDisksHaveGrownAPlanIsProposed(t *testing.T) {
 		{ID: 5, Disk: "D5", Keeper: agentapi.KeeperAgent, Size: 6 * storage.GiB},
 	}}
 	proposals := func() []ledger.Entry {
-		list, err := book.List()
+		list, err := records.List()
 		if err != nil {
 			t.Fatal(err)
 		}
 		return list
 	}
-	for _, size := range []storage.Bytes{6 * storage.GiB, 8 * storage.GiB} { // it grows once more, and the next agent finds that
+	for _, size := range []storage.Bytes{6 * storage.GiB, 8 * storage.GiB} { // the disk grows again, and the next agent notices
 		o.list[2].Size = size
 		a := agent.New(agent.Config{
-			Ledger: book, OSDs: o, Worker: &worker{book: book}, Inventory: func() disk.Inventory { return disk.Inventory{Generation: 1} }, Log: slog.New(slog.DiscardHandler),
+			Ledger: records, OSDs: o, Worker: &worker{book: records}, Inventory: func() disk.Inventory {
+				return disk.Inventory{Generation: 1}
+			}, Log: slog.New(slog.DiscardHandler),
 		})
 		ctx, cancel := context.WithCancel(t.Context())
 		var all sync.WaitGroup
@@ -209,7 +221,7 @@ func TestForOSDsWhoseDisksHaveGrownAPlanIsProposed(t *testing.T) {
 	}
 }
 
-// late is asked to start OSDs while a plan begins.
+// late starts a plan during the request to start the OSDs.
 type late struct {
 	agent.OSDs
 
@@ -230,22 +242,25 @@ func (l *late) Activate(ctx context.Context, busy func(storage.DiskID) bool) ([]
 func (l *late) List(context.Context) ([]agentapi.OSD, error) { return nil, nil }
 
 func TestAnOSDIsNotStartedBesideAPlanThatHasJustBegun(t *testing.T) {
-	book := ledger.Of(t.TempDir())
+	records := ledger.Of(t.TempDir())
 	_, p := made(t, "media")
-	j, err := journal.Create(book.Dir, p)
+	j, err := journal.Create(records.Dir, p)
 	if err == nil {
-		err = journal.Ask(book.Dir, p.ID, journal.WishPause)
+		err = journal.Ask(records.Dir, p.ID, journal.WishPause)
 	}
 	if err != nil {
 		t.Fatal(err)
 	}
 	l := &late{busy: make(chan [2]bool), begin: sync.OnceFunc(func() {
-		if err := errors.Join(j.Append(executor.Record{Event: executor.StepBegun}), j.Append(executor.Record{Event: executor.Stopped, Error: "no"}), j.Close()); err != nil {
+		if err := errors.Join(j.Append(executor.Record{Event: executor.StepBegun}),
+			j.Append(executor.Record{Event: executor.Stopped, Error: "no"}), j.Close()); err != nil {
 			t.Error(err)
 		}
 	})}
 	a := agent.New(agent.Config{
-		Ledger: book, OSDs: l, Worker: &worker{book: book}, Inventory: func() disk.Inventory { return disk.Inventory{} }, Log: slog.New(slog.DiscardHandler),
+		Ledger: records, OSDs: l, Worker: &worker{book: records}, Inventory: func() disk.Inventory {
+			return disk.Inventory{}
+		}, Log: slog.New(slog.DiscardHandler),
 	})
 	ctx, cancel := context.WithCancel(t.Context())
 	var all sync.WaitGroup
@@ -259,34 +274,34 @@ func TestAnOSDIsNotStartedBesideAPlanThatHasJustBegun(t *testing.T) {
 }
 
 func TestAnOSDOnAStackThatDoesNotComeUpIsNotStarted(t *testing.T) {
-	book := ledger.Of(t.TempDir())
+	records := ledger.Of(t.TempDir())
 	_, p := made(t, "media")
-	record(t, book, p)
+	record(t, records, p)
 	volume := storage.VolumeDisk("hf--media-data")
 	for _, down := range []error{nil, errors.New("array hf-media-1 runs with old data")} {
-		if busy := keepsWith(t, &worker{book: book, gate: make(chan error), down: down}); slices.Contains(busy, volume) != (down != nil) {
+		if busy := keepsWith(t, &worker{book: records, gate: make(chan error), down: down}); slices.Contains(busy, volume) != (down != nil) {
 			t.Errorf("the stack is down by %v: left alone are %v", down, busy)
 		}
 	}
 }
 
-func keeps(t *testing.T, book ledger.Ledger) []storage.DiskID {
+func keeps(t *testing.T, records ledger.Ledger) []storage.DiskID {
 	t.Helper()
-	return keepsWith(t, &worker{book: book, gate: make(chan error)})
+	return keepsWith(t, &worker{book: records, gate: make(chan error)})
 }
 
-// keepsWith has an agent, which first waits for another process to let go of the plans, look after OSDs, and returns which disks are busy once it has
-// looked after the stacks.
+// keepsWith runs an agent that manages OSDs and must first wait for another process to unlock the plans. It returns the disks that are busy
+// after the agent has handled the stacks.
 func keepsWith(t *testing.T, w *worker) []storage.DiskID {
 	t.Helper()
-	book := w.book
-	unlock, err := journal.Lock(book.Dir)
+	records := w.book
+	unlock, err := journal.Lock(records.Dir)
 	if err != nil {
 		t.Fatal(err)
 	}
 	o := &osds{}
 	a := agent.New(agent.Config{
-		Ledger: book, OSDs: o, Worker: w, Inventory: func() disk.Inventory { return disk.Inventory{} }, Log: slog.New(slog.DiscardHandler),
+		Ledger: records, OSDs: o, Worker: w, Inventory: func() disk.Inventory { return disk.Inventory{} }, Log: slog.New(slog.DiscardHandler),
 	})
 	ctx, cancel := context.WithCancel(t.Context())
 	var all sync.WaitGroup

@@ -17,10 +17,10 @@ import (
 	"github.com/holdfast-storage/holdfast/pkg/storage"
 )
 
-// copyRate is for the forecast of plans that are proposed, in bytes a second.
+// copyRate is the copy speed, in bytes per second, that is assumed when estimating the duration of a proposal.
 const copyRate = 150 * 1000 * 1000
 
-// failing are the disks that say that they fail, and those that md threw out.
+// failing returns the disks that report a failure or that md has marked faulty.
 func (s Sight) failing() []storage.DiskID {
 	var list []storage.DiskID
 	for _, d := range s.Inventory.Disks {
@@ -35,8 +35,8 @@ func (s Sight) failing() []storage.DiskID {
 	return slices.Compact(list)
 }
 
-// closer reports whether a disk of size a is a better successor of one of size old than one of size b: the smallest that is as large comes first, then the
-// one that lacks least.
+// closer reports whether a is a better size than b for replacing a disk of size old. The smallest size that is large enough is best. If
+// neither is large enough, the larger size wins.
 func closer(a, b, old storage.Bytes) bool {
 	if a >= old && b >= old {
 		return a < b
@@ -44,13 +44,14 @@ func closer(a, b, old storage.Bytes) bool {
 	return a > b
 }
 
-// Replacement plans the replacement of a disk of a stack by the free disk that comes closest to it of those on which its slices fit: the disk is copied while it serves, where a bay is
-// free. False if the disk is not the stack's or no disk is free for it. It is pure.
+// Replacement plans to replace a stack's disk with the free disk that is closest in size and can hold its slices. The old disk stays in
+// service while it is copied. Replacement returns false if the disk does not belong to the stack, or if no free disk fits. It is a pure
+// function.
 func Replacement(s stack.Stack, disk storage.DiskID, disks []storage.Disk) (plan.Plan, bool, error) {
 	var id plan.DiskID
 	var size storage.Bytes
 	for _, d := range s.Disks {
-		if slices.ContainsFunc(disks, func(x storage.Disk) bool { return x.ID == disk && named(x, string(d.ID)) }) {
+		if slices.ContainsFunc(disks, func(x storage.Disk) bool { return x.ID == disk && isNameOf(x, string(d.ID)) }) {
 			id, size = d.ID, d.Size
 		}
 	}
@@ -63,16 +64,18 @@ func Replacement(s stack.Stack, disk storage.DiskID, disks []storage.Disk) (plan
 	if id == "" || best == nil {
 		return plan.Plan{}, false, nil
 	}
-	_, p, err := s.Grow(layout.Change{Connected: true, Replace: []layout.Replacement{{Old: string(id), New: layout.Disk{ID: string(best.ID), Size: best.Size}}}}, copyRate)
+	_, p, err := s.Grow(layout.Change{
+		Connected: true, Replace: []layout.Replacement{{Old: string(id), New: layout.Disk{ID: string(best.ID), Size: best.Size}}},
+	}, copyRate)
 	return p, err == nil, err
 }
 
-// Enlargement plans to use what disks of a stack have grown by, as virtual ones do, to the top of the stack. False if none has, or if nothing is gained
-// before others grow too. It is pure.
+// Enlargement plans to extend all layers of the stack into the new space on disks that have grown, as virtual disks can. It returns false
+// if no disk has grown, or if the stack gains nothing until other disks grow too. It is a pure function.
 func Enlargement(s stack.Stack, disks []storage.Disk) (plan.Plan, bool, error) {
 	var change layout.Change
 	for _, d := range s.Disks {
-		i := slices.IndexFunc(disks, func(x storage.Disk) bool { return named(x, string(d.ID)) && !x.Because(storage.ReasonMultipath) })
+		i := slices.IndexFunc(disks, func(x storage.Disk) bool { return isNameOf(x, string(d.ID)) && !x.Because(storage.ReasonMultipath) })
 		if i >= 0 && disks[i].Size > d.Size {
 			change.Grown = append(change.Grown, layout.Disk{ID: string(d.ID), Size: disks[i].Size})
 		}
@@ -84,8 +87,8 @@ func Enlargement(s stack.Stack, disks []storage.Disk) (plan.Plan, bool, error) {
 	return p, err == nil && p.After > p.Before, err
 }
 
-// Propose keeps a plan for each disk that fails, if there is a free one for it, and for each stack whose disks have grown. Nothing is done before somebody
-// approves it; one that was withdrawn does not come again while this agent lives, unless its disks have changed in between.
+// Propose proposes a replacement for each failing disk, if a free disk fits, and an enlargement for each stack whose disks have grown.
+// Nothing changes before approval. This process does not repeat a withdrawn proposal, unless the disks involved change.
 func (a *Agent) Propose(s Sight) {
 	if !a.mayRun() {
 		return
@@ -93,7 +96,7 @@ func (a *Agent) Propose(s Sight) {
 	for _, name := range s.stackNames() {
 		for _, disk := range s.failing() {
 			err := a.Ledger.OfStack(name, func(now stack.Stack) error {
-				disks, err := a.fitting(now, s.Inventory.Disks)
+				disks, err := a.compatibleDisks(now, s.Inventory.Disks)
 				if err != nil {
 					return err
 				}
@@ -103,8 +106,8 @@ func (a *Agent) Propose(s Sight) {
 				}
 				return a.offer(p)
 			})
-			if a.isNews("replacement of "+string(disk)+" in "+name, err) {
-				a.Log.Warn("no replacement can be proposed", obs.KeyDisk, disk, obs.KeyName, name, obs.KeyError, err)
+			if a.isNewError("replacement of "+string(disk)+" in "+name, err) {
+				a.Log.Warn("cannot propose a replacement", obs.KeyDisk, disk, obs.KeyName, name, obs.KeyError, err)
 			}
 		}
 		err := a.Ledger.OfStack(name, func(now stack.Stack) error {
@@ -112,24 +115,24 @@ func (a *Agent) Propose(s Sight) {
 			if err != nil {
 				return err
 			}
-			if !ok { // nothing is gained any more, or somebody else has used it
+			if !ok { // there is no gain any more, or another plan used the space
 				subject := ledger.Stacks + " " + name
 				if err := a.withdraw(subject, stack.KindDiskGrow, a.offered); err != nil {
 					return err
 				}
-				a.outgrow(subject, "")
+				a.setGrowthProposal(subject, "")
 				return nil
 			}
 			return a.offerGrowth(p)
 		})
-		if a.isNews("growth of disks of "+name, err) {
-			a.Log.Warn("the growth of disks cannot be used", obs.KeyName, name, obs.KeyError, err)
+		if a.isNewError("growth of disks of "+name, err) {
+			a.Log.Warn("cannot expand the stack to use the added space on its disks", obs.KeyName, name, obs.KeyError, err)
 		}
 	}
 }
 
-// fitting leaves out free disks whose sectors are too large for what lies on a stack.
-func (a *Agent) fitting(s stack.Stack, disks []storage.Disk) ([]storage.Disk, error) {
+// compatibleDisks omits the free disks whose sectors are too large for a stack's content.
+func (a *Agent) compatibleDisks(s stack.Stack, disks []storage.Disk) ([]storage.Disk, error) {
 	if !slices.ContainsFunc(disks, func(d storage.Disk) bool { return d.Free() && d.LogicalSector > 512 }) {
 		return disks, nil
 	}
@@ -146,7 +149,7 @@ func (s Sight) stackNames() []string {
 	return slices.Compact(names)
 }
 
-// offer keeps a plan for somebody to approve. One that this agent has offered before is not offered again: somebody has withdrawn it.
+// offer stores a proposal, unless this agent has offered it before. That keeps a withdrawn proposal from coming back.
 func (a *Agent) offer(p plan.Plan) error {
 	if a.offered(p.ID) {
 		return nil
@@ -154,7 +157,7 @@ func (a *Agent) offer(p plan.Plan) error {
 	if _, err := a.Ledger.Propose(p); err != nil {
 		return err
 	}
-	a.Log.Info("plan is proposed", obs.KeyName, p.Subject, obs.KeyPlan, p.ID)
+	a.Log.Info("plan proposed", obs.KeyName, p.Subject, obs.KeyPlan, p.ID)
 	a.set(func() { a.proposed[p.ID] = true })
 	return nil
 }
@@ -165,21 +168,21 @@ func (a *Agent) offered(id plan.ID) bool {
 	return a.proposed[id]
 }
 
-// offerGrowth offers a plan for what disks have grown by, in place of those before: they have grown once more since. What others have proposed for that gives
-// way to a new plan alone.
+// offerGrowth proposes a plan for grown disks, and withdraws the earlier growth proposals that it supersedes. Proposals from a previous
+// agent process are withdrawn only if the plan is new.
 func (a *Agent) offerGrowth(p plan.Plan) error {
 	isNew := !a.offered(p.ID)
 	err := a.withdraw(p.Subject, p.Steps[0].Kind, func(id plan.ID) bool { return id != p.ID && (isNew || a.offered(id)) })
 	if err != nil {
 		return err
 	}
-	a.outgrow(p.Subject, p.ID)
+	a.setGrowthProposal(p.Subject, p.ID)
 	return a.offer(p)
 }
 
-// outgrow notes the growth that is offered for a subject now, "" for none: the one before is outdated, until it is offered once more, as when
-// a disk was away for a while.
-func (a *Agent) outgrow(subject string, now plan.ID) {
+// setGrowthProposal records a subject's current growth proposal, or "" for none, and marks the previous proposal as outdated. An outdated
+// proposal becomes current again if it is offered again, as when a temporarily missing disk returns.
+func (a *Agent) setGrowthProposal(subject string, now plan.ID) {
 	a.mu.Lock()
 	defer a.mu.Unlock()
 	if before := a.growths[subject]; before != "" && before != now {
@@ -190,14 +193,15 @@ func (a *Agent) outgrow(subject string, now plan.ID) {
 	a.growths[subject] = now
 }
 
-// Outdated are proposals of this agent whose reason is over, or in whose place others have come, also those that the coordinators have by now.
+// Outdated returns this agent's obsolete or superseded proposals, including proposals that were passed to the coordinators.
 func (a *Agent) Outdated() []plan.ID {
 	a.mu.Lock()
 	defer a.mu.Unlock()
 	return slices.Clone(a.outdated)
 }
 
-// withdraw forgets proposals for a subject that begin alike.
+// withdraw removes some of a subject's proposals. A proposal is removed if its first step has the given kind and the predicate accepts its
+// ID.
 func (a *Agent) withdraw(subject string, first plan.Kind, is func(plan.ID) bool) error {
 	proposals, err := journal.Proposals(a.Ledger.Dir)
 	if err != nil {
@@ -215,28 +219,28 @@ func (a *Agent) withdraw(subject string, first plan.Kind, is func(plan.ID) bool)
 	return nil
 }
 
-// isNews reports whether an error is to be said: the one before about the same was another one, or none.
-func (a *Agent) isNews(about string, err error) bool {
+// isNewError reports whether an error should be logged because it differs from the last error on the same topic.
+func (a *Agent) isNewError(about string, err error) bool {
 	text := ""
 	if err != nil {
 		text = err.Error()
 	}
 	a.mu.Lock()
 	defer a.mu.Unlock()
-	before := a.said[about]
-	a.said[about] = text
+	before := a.lastErrors[about]
+	a.lastErrors[about] = text
 	return text != "" && text != before
 }
 
-// leftUnused is what an OSD does not use of its disk although that has not grown, in bytes, rounded up: BlueStore counts in blocks.
+// leftUnused is an upper bound on the bytes that an OSD leaves unused on a disk that has not grown. BlueStore uses only whole blocks.
 const leftUnused = storage.MiB
 
-// enlarged reports whether an OSD that the agent looks after lies on a disk that has grown. What lies on a stack's volume grows with the stack.
+// enlarged reports whether one of the agent's OSDs is on a disk that has grown. An OSD on a stack's volume grows with the stack instead.
 func enlarged(o agentapi.OSD) bool {
 	return o.Keeper == agentapi.KeeperAgent && o.Used > 0 && o.Size-o.Used >= leftUnused && !o.Disk.OfVolume()
 }
 
-// proposeOSDs keeps a plan for each OSD whose disk has grown, as virtual ones do. One that cannot be planned does not keep the others from it.
+// proposeOSDs proposes a plan for each OSD whose disk has grown, as virtual disks do. One failure does not stop the others.
 func (a *Agent) proposeOSDs(ctx context.Context) error {
 	list, err := a.OSDs.List(ctx)
 	if err != nil {

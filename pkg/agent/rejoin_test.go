@@ -22,24 +22,29 @@ import (
 )
 
 func TestDisksThatWereAwayComeBackUnlessAPlanIsAtWork(t *testing.T) {
-	book := ledger.Of(t.TempDir())
+	records := ledger.Of(t.TempDir())
 	_, p := made(t, "media")
-	record(t, book, p)
-	_, busy, err := stack.New("music", "6a5f3c2e-0000-4000-8000-000000000002", disks(3, 4), layout.Policy{Tolerance: 1, Reserve: storage.GiB}, stack.Volume{FileSystem: "ext4", MountPoint: "/mnt/music"}, storage.MiB)
+	record(t, records, p)
+	_, busy, err := stack.New("music", "6a5f3c2e-0000-4000-8000-000000000002", disks(3, 4), layout.Policy{Tolerance: 1, Reserve: storage.GiB},
+		stack.Volume{FileSystem: "ext4", MountPoint: "/mnt/music"}, storage.MiB)
 	if err != nil {
 		t.Fatal(err)
 	}
-	j, err := journal.Create(book.Dir, busy)
+	j, err := journal.Create(records.Dir, busy)
 	if err == nil {
 		err = errors.Join(j.Append(executor.Record{Event: executor.StepBegun}), j.Append(executor.Record{Event: executor.Paused}), j.Close())
 	}
 	if err != nil {
 		t.Fatal(err)
 	}
-	w := &worker{book: book, gate: make(chan error), apart: errors.New("disk D2 stays out")}
+	w := &worker{book: records, gate: make(chan error), apart: errors.New("disk D2 stays out")}
 	var generation atomic.Uint64
 	var log bytes.Buffer
-	a := agent.New(agent.Config{Ledger: book, Worker: w, Inventory: func() disk.Inventory { return disk.Inventory{Generation: generation.Load()} }, Log: slog.New(slog.NewTextHandler(&log, nil))})
+	a := agent.New(agent.Config{
+		Ledger: records, Worker: w, Inventory: func() disk.Inventory {
+			return disk.Inventory{Generation: generation.Load()}
+		}, Log: slog.New(slog.NewTextHandler(&log, nil)),
+	})
 	ctx, cancel := context.WithCancel(t.Context())
 	var all sync.WaitGroup
 	all.Go(func() { _ = a.Run(ctx) })

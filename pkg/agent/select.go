@@ -22,17 +22,17 @@ import (
 	"github.com/holdfast-storage/holdfast/pkg/storage"
 )
 
-// Settled is for how long a disk that comes to a running node must be free before it is taken, if nobody says otherwise: somebody who has attached it for
-// another use has begun by then.
+// Settled is how long, by default, a hot-plugged disk must stay free before it becomes an OSD. An administrator who attached the disk for
+// another purpose will have started using it by then.
 const Settled = 5 * time.Minute
 
-// sightings are since when disks are free; nil before the first look.
-type sightings map[storage.DiskID]time.Time
+// freeSinceTimes records the time at which each disk was first seen free. It is nil before the first check.
+type freeSinceTimes map[storage.DiskID]time.Time
 
-// look returns the sightings after one more look. What was free before the agent came is free
-// for long.
-func (s sightings) look(disks []storage.Disk, now time.Time) sightings {
-	next := sightings{}
+// updated returns the times, updated for the current disks. A disk that was free before the agent started is treated as having been free
+// for a long time.
+func (s freeSinceTimes) updated(disks []storage.Disk, now time.Time) freeSinceTimes {
+	next := freeSinceTimes{}
 	for _, d := range disks {
 		if !d.Free() {
 			continue
@@ -46,53 +46,60 @@ func (s sightings) look(disks []storage.Disk, now time.Time) sightings {
 	return next
 }
 
-// remembered are the sightings of an agent that ran before since the node's boot; nil without any.
-func remembered(file string) sightings {
-	var s sightings
+// loadFreeSince returns the times that an earlier agent recorded since the last boot, or nil.
+func loadFreeSince(file string) freeSinceTimes {
+	var s freeSinceTimes
 	if data, err := os.ReadFile(file); err != nil || json.Unmarshal(data, &s) != nil {
 		return nil
 	}
 	return s
 }
 
-func (s sightings) save(file string) error {
+func (s freeSinceTimes) save(file string) error {
 	data, err := json.Marshal(s)
 	if err != nil {
-		return fmt.Errorf("encode since when disks are free: %w", err)
+		return fmt.Errorf("encode the times at which disks became free: %w", err)
 	}
 	return durable.WriteFile(file, data, 0o600)
 }
 
-// Selection is which free disks become OSDs without a question.
+// Selection defines which free disks become OSDs automatically.
 type Selection struct {
 	disk.Wanted
-	// After is for how long a disk that comes to a running node must be free first.
+	// After is how long a hot-plugged disk must stay free first.
 	After time.Duration
-	// Memory is a file that lasts until the next boot: by it, the next agent knows which disks have come to a running node. "": it knows of none.
+	// Memory is the path of a file that lasts until the next boot. It tells a restarted agent which disks were hot-plugged. If Memory is
+	// "", no disk counts as hot-plugged.
 	Memory string
-	// Failing says whether a disk fails; known is false before the disk was asked.
+	// Failing reports whether a disk is failing. Its second result is false if the disk's health has not been queried yet.
 	Failing func(storage.DiskID) (failing, known bool)
 }
 
-// whyNot says why a free disk is not taken; "" if it is. unselected: nothing is wrong with it, but nobody has selected it.
-func (s *Selection) whyNot(d storage.Disk, named bool) (why string, unselected bool) {
+// whyNot returns the reason why a free disk does not become an OSD, or "" if it does. Its second result is true if the disk is healthy and
+// only lacks a selection or an approval.
+func (s *Selection) whyNot(d storage.Disk, named bool) (reason string, unselected bool) {
 	failing, known := s.Failing(d.ID)
 	switch {
 	case !known:
 		return "its health is not known yet", false
 	case failing:
-		return "it is blank, and fails: `holdfast disks list --health` says how", false
+		return "the disk is blank but failing: see `holdfast disks list --health`", false
+	case !named && s.NeedsApproval(d) && disk.IsByPlace(d.ID):
+		return "the disk is blank and matches, but has no WWN or serial number: approve it, select it by its name in /dev/disk/by-path, " +
+			"or give it a serial number in the virtual machine's settings", true
+	case !named && s.NeedsApproval(d):
+		return "the disk is blank and matches, but is on a storage network, where it may be another system's volume: approve it", true
 	case !named && !s.Fits(d):
-		return "it is blank, and nothing selects it", true
+		return "the disk is blank, but no selection matches it", true
 	default:
 		return "", false
 	}
 }
 
-// takeSelected makes OSDs of the free disks that were selected beforehand: whoever selects
-// blank disks by what they are has approved what is done to them. A disk that a plan has had
-// already is left alone: its OSD was removed, or could not be made, and a person knows why.
-func (a *Agent) takeSelected(ctx context.Context, s *looked) error {
+// takeSelected creates OSDs on the selected free disks. No further approval is needed, because selecting a disk counts as approval. A disk
+// that an earlier plan used is skipped: its OSD was either removed or could not be created, so an administrator must decide whether to use
+// it again.
+func (a *Agent) takeSelected(ctx context.Context, s *selectionState) error {
 	inventory, now := a.Inventory(), a.Now()
 	s.early = a.Selected != nil && (inventory.Generation == 0 || slices.ContainsFunc(inventory.Disks, func(d storage.Disk) bool {
 		_, known := a.Selected.Failing(d.ID)
@@ -102,27 +109,27 @@ func (a *Agent) takeSelected(ctx context.Context, s *looked) error {
 		return nil
 	}
 	if s.free == nil {
-		s.free = remembered(a.Selected.Memory)
+		s.free = loadFreeSince(a.Selected.Memory)
 	}
 	before := s.free
-	s.free = s.free.look(inventory.Disks, now)
+	s.free = s.free.updated(inventory.Disks, now)
 	if a.Selected.Memory != "" && !maps.Equal(before, s.free) {
 		if err := s.free.save(a.Selected.Memory); err != nil {
 			return err
 		}
 	}
 	var plans []ledger.Entry
-	read := sync.OnceValue(func() (err error) { // nearly never: all disks that fit have their OSDs
+	read := sync.OnceValue(func() (err error) { // rarely needed: usually all selected disks have OSDs
 		plans, err = a.Ledger.List()
 		return err
 	})
 	left := []osd.Left{}
 	named, err := a.Selected.Named(inventory.Disks)
-	errs := []error{err, a.goOn(&s.tries, inventory, named, now)}
+	errs := []error{err, a.retryFailedPlans(&s.tries, inventory, named, now)}
 	for _, d := range inventory.Disks {
 		one := osd.Left{Disk: d.Name, Size: d.Size.Decimal(), Serial: d.Serial, Mounted: d.Because(storage.ReasonMounted)}
 		if one.Why, one.Unselected = s.whyNot(d, a.Selected, named[d.ID], now); one.Unselected {
-			one.ID = d.ID
+			one.ID, one.NeedsApproval = d.ID, a.Selected.NeedsApproval(d)
 		}
 		if one.Why == "" {
 			if err := read(); err != nil {
@@ -135,78 +142,80 @@ func (a *Agent) takeSelected(ctx context.Context, s *looked) error {
 		}
 	}
 	left = append(left, a.disksUnplanned()...)
-	if a.TellLeft != nil && (now.Sub(s.toldAt) >= tellEvery || !slices.Equal(s.told, left)) {
+	if a.TellLeft != nil && (now.Sub(s.reportedAt) >= reportInterval || !slices.Equal(s.reported, left)) {
 		if err := a.TellLeft(ctx, left); err != nil {
-			return errors.Join(append(errs, fmt.Errorf("tell the cluster which disks become no OSDs: %w", err))...)
+			return errors.Join(append(errs, fmt.Errorf("report the unused disks to the cluster: %w", err))...)
 		}
-		s.told, s.toldAt = left, now
+		s.reported, s.reportedAt = left, now
 	}
 	return errors.Join(errs...)
 }
 
-// takeOrLeave makes an OSD of a disk, or says why not. The disk's last plan decides: the inventory may be older.
+// takeOrLeave creates an OSD on a disk, or records why it does not. The decision is based on the disk's last plan, because the inventory
+// may be outdated.
 func (a *Agent) takeOrLeave(ctx context.Context, id storage.DiskID, plans []ledger.Entry, one *osd.Left) error {
-	const becomes = "it becomes an OSD"
+	const becomes = "an OSD is being created on it"
 	last := lastOf(plans, plan.DiskID(id))
 	switch {
 	case last == nil:
 		if err := a.takeDisk(ctx, id); err != nil {
 			one.Why = err.Error()
-			return fmt.Errorf("make an OSD of the selected disk %s: %w", id, err)
+			return fmt.Errorf("create an OSD on the selected disk %s: %w", id, err)
 		}
 		one.Why, one.Pending = becomes, true
 	case last.Status.Phase.Moves():
 		one.Why, one.Pending = becomes, true
 	case last.Status.Phase == executor.Succeeded && osd.Makes(last.Plan):
 	default:
-		one.Why = "a plan has had it already, so a person decides: `holdfast osd prepare` makes an OSD of it"
+		one.Why = "an earlier plan used this disk, so it is not taken automatically: run `holdfast osd prepare` to create an OSD on it"
 	}
 	return nil
 }
 
-// tellEvery is how often the cluster hears of the same disks again: monitors that were made anew have forgotten them.
-const tellEvery = time.Minute
+// reportInterval is how often an unchanged report is sent again, because monitors lose the report when they are rebuilt.
+const reportInterval = time.Minute
 
-// looked is what is remembered of the disks from one look to the next.
-type looked struct {
-	free   sightings
-	told   []osd.Left
-	toldAt time.Time
-	tries  tries
-	early  bool // the disks, or the health of a free one, were not known yet
-	soons  int
+// selectionState is the state that takeSelected carries from one call to the next.
+type selectionState struct {
+	free       freeSinceTimes
+	reported   []osd.Left
+	reportedAt time.Time
+	tries      retrySchedule
+	early      bool // the inventory, or the health of a free disk, was not known yet
+	rechecks   int
 }
 
-// An agent that begins knows its disks and their health within seconds.
+// A starting agent learns its disks and their health within seconds, so it checks more often at first.
 const (
-	soon      = 500 * time.Millisecond
-	mostSoons = 60
+	recheckDelay = 500 * time.Millisecond
+	maxRechecks  = 60
 )
 
-// soon tells when to look again if the last look was too early; nil: not before long.
-func (s *looked) soon() <-chan time.Time {
-	if !s.early || s.soons == mostSoons {
+// recheckTimer returns a timer for an early recheck if the last check ran before the disks and their health were known. Otherwise it
+// returns nil.
+func (s *selectionState) recheckTimer() <-chan time.Time {
+	if !s.early || s.rechecks == maxRechecks {
 		return nil
 	}
-	s.soons++
-	return time.After(soon)
+	s.rechecks++
+	return time.After(recheckDelay)
 }
 
-// whyNot says why a disk is not taken; "" if it may be.
-func (s *looked) whyNot(d storage.Disk, selected *Selection, named bool, now time.Time) (why string, unselected bool) {
+// whyNot returns why a disk does not become an OSD, or "".
+func (s *selectionState) whyNot(d storage.Disk, selected *Selection, named bool, now time.Time) (reason string, unselected bool) {
 	if !d.Free() {
 		return d.Why(), false
 	}
-	if why, unselected = selected.whyNot(d, named); why != "" {
-		return why, unselected
+	if reason, unselected = selected.whyNot(d, named); reason != "" {
+		return reason, unselected
 	}
 	if since := s.free[d.ID]; now.Sub(since) < selected.After && !named {
-		return "it came a short time ago, and is taken at " + since.Add(selected.After).UTC().Format("15:04 MST"), false
+		return "it was attached recently and will not be used until " + since.Add(selected.After).UTC().Format("15:04 MST"), false
 	}
 	return "", false
 }
 
-// lastOf returns the last plan that was about a disk, whatever became of it; nil for none.
+// lastOf returns the last plan that involved a disk, whatever its outcome, or nil.
 func lastOf(plans []ledger.Entry, id plan.DiskID) *ledger.Entry {
 	for i, e := range slices.Backward(plans) {
 		if slices.ContainsFunc(e.Plan.Disks, func(d plan.Disk) bool { return d.ID == id }) {
@@ -216,8 +225,8 @@ func lastOf(plans []ledger.Entry, id plan.DiskID) *ledger.Entry {
 	return nil
 }
 
-// takeDisk approves the OSD of a disk, also where coordinators give the orders: whoever selected the disk has decided. It is never a proposal, which would be
-// handed over to them.
+// takeDisk approves the plan that creates an OSD on a selected disk, because selecting the disk already counts as approval. It does so even
+// on a coordinated node. It does not propose the plan first, because a proposal would be forwarded to the coordinators.
 func (a *Agent) takeDisk(ctx context.Context, id storage.DiskID) error {
 	p, err := a.OSDs.Plan(ctx, agentapi.OSDRequest{Do: "prepare", Disk: string(id), Encrypt: a.Encrypt})
 	if err != nil {
@@ -229,6 +238,6 @@ func (a *Agent) takeDisk(ctx context.Context, id storage.DiskID) error {
 		return err
 	}
 	a.set(func() {})
-	a.Log.Info("a selected disk becomes an OSD", obs.KeyDisk, id, obs.KeyPlan, p.ID)
+	a.Log.Info("creating an OSD on a selected disk", obs.KeyDisk, id, obs.KeyPlan, p.ID)
 	return nil
 }

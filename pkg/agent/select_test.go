@@ -17,20 +17,20 @@ func TestADiskThatComesToARunningNodeIsNotTakenAtOnce(t *testing.T) {
 		return list
 	}
 	start := time.Date(2026, 1, 1, 0, 0, 0, 0, time.UTC)
-	var seen sightings
+	var seen freeSinceTimes
 	for i, step := range []struct {
 		after time.Duration
 		disks []storage.Disk
-		taken map[storage.DiskID]bool // those that may be
+		taken map[storage.DiskID]bool // whether each disk may be taken
 	}{
 		{0, disks("old"), map[storage.DiskID]bool{"old": true}},
 		{time.Minute, disks("old", "new"), map[storage.DiskID]bool{"old": true, "new": false}},
 		{2 * time.Minute, disks("old"), map[storage.DiskID]bool{"old": true}},
-		{7 * time.Minute, disks("old", "new"), map[storage.DiskID]bool{"old": true, "new": false}}, // it was away
+		{7 * time.Minute, disks("old", "new"), map[storage.DiskID]bool{"old": true, "new": false}}, // it was absent in between
 		{12 * time.Minute, disks("old", "new"), map[storage.DiskID]bool{"old": true, "new": true}},
 	} {
 		now := start.Add(step.after)
-		seen = seen.look(step.disks, now)
+		seen = seen.updated(step.disks, now)
 		for id, want := range step.taken {
 			if got := now.Sub(seen[id]) >= Settled; got != want {
 				t.Errorf("step %d: disk %s may be taken: %v", i, id, got)
@@ -41,12 +41,14 @@ func TestADiskThatComesToARunningNodeIsNotTakenAtOnce(t *testing.T) {
 
 func TestADiskThatIsLeftHasAReason(t *testing.T) {
 	now := time.Date(2026, 1, 1, 0, 0, 0, 0, time.UTC)
-	s := looked{free: sightings{"new": now.Add(-time.Minute), "named": now.Add(-time.Minute), "wwn": now.Add(-time.Minute)}}
+	s := selectionState{free: freeSinceTimes{"new": now.Add(-time.Minute), "named": now.Add(-time.Minute), "wwn": now.Add(-time.Minute)}}
 	wanted, err := disk.ParseWanted([]string{"size=4TB..", "", "model=Fast*"}, []string{"named", "/dev/disk/by-id/wwn-0x1"})
 	if err != nil {
 		t.Fatal(err)
 	}
-	selected := &Selection{Wanted: wanted, After: Settled, Failing: func(id storage.DiskID) (failing, known bool) { return id == "failing", id != "unasked" }}
+	selected := &Selection{
+		Wanted: wanted, After: Settled, Failing: func(id storage.DiskID) (failing, known bool) { return id == "failing", id != "unasked" },
+	}
 	const large = 5e12
 	cases := []struct {
 		disk       storage.Disk
@@ -55,11 +57,11 @@ func TestADiskThatIsLeftHasAReason(t *testing.T) {
 	}{
 		{storage.Disk{ID: "old", Size: large}, "", false},
 		{storage.Disk{ID: "fast", Size: 1, Model: "fast 1"}, "", false},
-		{storage.Disk{ID: "small", Size: 1}, "it is blank, and nothing selects it", true},
-		{storage.Disk{ID: "failing", Size: large}, "it is blank, and fails: `holdfast disks list --health` says how", false},
+		{storage.Disk{ID: "small", Size: 1}, "the disk is blank, but no selection matches it", true},
+		{storage.Disk{ID: "failing", Size: large}, "the disk is blank but failing: see `holdfast disks list --health`", false},
 		{storage.Disk{ID: "unasked", Size: 1}, "its health is not known yet", false},
 		{storage.Disk{ID: "used", Reasons: []storage.Reason{{Code: storage.ReasonContent, Message: "ext4"}}}, "ext4", false},
-		{storage.Disk{ID: "new", Size: large}, "it came a short time ago, and is taken at 00:04 UTC", false},
+		{storage.Disk{ID: "new", Size: large}, "it was attached recently and will not be used until 00:04 UTC", false},
 		{storage.Disk{ID: "named", Size: 1}, "", false},
 		{storage.Disk{ID: "wwn", Size: 1, ByID: []string{"wwn-0x1"}}, "", false},
 	}
@@ -72,8 +74,8 @@ func TestADiskThatIsLeftHasAReason(t *testing.T) {
 		t.Fatal(err)
 	}
 	for _, c := range cases {
-		if why, unselected := s.whyNot(c.disk, selected, named[c.disk.ID], now); why != c.want || unselected != c.unselected {
-			t.Errorf("%s is left because %q (%v), want %q", c.disk.ID, why, unselected, c.want)
+		if reason, unselected := s.whyNot(c.disk, selected, named[c.disk.ID], now); reason != c.want || unselected != c.unselected {
+			t.Errorf("%s is left because %q (%v), want %q", c.disk.ID, reason, unselected, c.want)
 		}
 	}
 }
@@ -82,12 +84,12 @@ func TestTheNextAgentKnowsWhichDisksHaveComeSinceTheBoot(t *testing.T) {
 	file := filepath.Join(t.TempDir(), "free-disks.json")
 	start := time.Date(2026, 1, 1, 0, 0, 0, 0, time.UTC)
 	old, late := storage.Disk{ID: "old"}, storage.Disk{ID: "new"}
-	first := remembered(file).look([]storage.Disk{old}, start)
-	first = first.look([]storage.Disk{old, late}, start.Add(time.Minute))
+	first := loadFreeSince(file).updated([]storage.Disk{old}, start)
+	first = first.updated([]storage.Disk{old, late}, start.Add(time.Minute))
 	if err := first.save(file); err != nil {
 		t.Fatal(err)
 	}
-	next := remembered(file).look([]storage.Disk{old, late, {ID: "newer"}}, start.Add(2*time.Minute))
+	next := loadFreeSince(file).updated([]storage.Disk{old, late, {ID: "newer"}}, start.Add(2*time.Minute))
 	for id, want := range map[storage.DiskID]time.Time{"old": {}, "new": start.Add(time.Minute), "newer": start.Add(2 * time.Minute)} {
 		if !next[id].Equal(want) {
 			t.Errorf("%s is free since %s, want %s", id, next[id], want)

@@ -18,10 +18,10 @@ import (
 	"github.com/holdfast-storage/holdfast/pkg/storage"
 )
 
-// bodyLimit is what a request may weigh, in bytes: a plan of 60 disks has about 2 MB.
+// bodyLimit is the maximum size of a request, in bytes. A plan for 60 disks is about 2 MB.
 const bodyLimit = 16 << 20
 
-// Serve answers on listener until ctx ends.
+// Serve handles requests on listener until ctx is done.
 func (a *Agent) Serve(ctx context.Context, listener net.Listener) error {
 	return unixhttp.Serve(ctx, listener, a.Handler())
 }
@@ -41,39 +41,39 @@ func (a *Agent) Handler() http.Handler {
 	return mux
 }
 
-// handle answers with what fn returns.
+// handle responds with the result of fn.
 func handle[A any](a *Agent, fn func(*http.Request) (A, error)) http.HandlerFunc {
 	return func(w http.ResponseWriter, r *http.Request) {
 		r.Body = http.MaxBytesReader(w, r.Body, bodyLimit)
-		answer, err := fn(r)
+		response, err := fn(r)
 		if err != nil {
 			a.fail(w, r, err)
 			return
 		}
 		w.Header().Set("Content-Type", "application/json")
-		if err := json.NewEncoder(w).Encode(answer); err != nil {
-			a.Log.Debug("call was given up", obs.KeyMethod, r.URL.Path, obs.KeyError, err)
+		if err := json.NewEncoder(w).Encode(response); err != nil {
+			a.Log.Debug("call was cancelled", obs.KeyMethod, r.URL.Path, obs.KeyError, err)
 		}
 	}
 }
 
-// fail sends an error with its class, which is what the client tells them apart by.
+// fail sends an error with its class, by which the client distinguishes errors.
 func (a *Agent) fail(w http.ResponseWriter, r *http.Request, err error) {
 	a.Log.Warn("call failed", obs.KeyMethod, r.URL.Path, obs.KeyError, err)
 	w.Header().Set("Content-Type", "application/json")
 	w.WriteHeader(http.StatusConflict)
-	_ = json.NewEncoder(w).Encode(volumeapi.FailureOf(err)) // its only error: the client went away
+	_ = json.NewEncoder(w).Encode(volumeapi.FailureOf(err)) // fails only if the client disconnected
 }
 
 func (a *Agent) inventory(*http.Request) (agentapi.Inventory, error) {
 	i := a.Inventory()
 	if i.Generation == 0 {
-		return agentapi.Inventory{}, fault.New(fault.Unavailable, "the disks are being looked at for the first time: ask again")
+		return agentapi.Inventory{}, fault.New(fault.Unavailable, "the first disk scan is still running: retry later")
 	}
 	return agentapi.Inventory{Generation: i.Generation, Scanned: i.Scanned, Disks: i.Disks}, nil
 }
 
-// Plans lists all plans: those that were approved, the oldest first, then the proposals.
+// Plans lists all plans: the approved ones, oldest first, and then the proposals.
 func (a *Agent) Plans() ([]agentapi.Plan, error) {
 	list, err := a.Ledger.List()
 	plans := make([]agentapi.Plan, 0, len(list))
@@ -83,7 +83,7 @@ func (a *Agent) Plans() ([]agentapi.Plan, error) {
 	return plans, err
 }
 
-// view is an entry with what the journal does not have yet: progress is journalled now and then.
+// view adds the live status to an entry, because progress is journalled only occasionally.
 func (a *Agent) view(e ledger.Entry) agentapi.Plan {
 	a.mu.Lock()
 	defer a.mu.Unlock()
@@ -95,7 +95,7 @@ func (a *Agent) view(e ledger.Entry) agentapi.Plan {
 		p.Error = e.Err.Error()
 	}
 	if err := a.refused[e.Plan.ID]; err != nil && !p.Status.Phase.Final() && p.Status.Error == "" {
-		p.Status.Phase, p.Status.Error = executor.Failed, err.Error() // it could not even be begun
+		p.Status.Phase, p.Status.Error = executor.Failed, err.Error() // it failed to start
 	}
 	return p
 }
@@ -103,7 +103,7 @@ func (a *Agent) view(e ledger.Entry) agentapi.Plan {
 func (a *Agent) propose(r *http.Request) (agentapi.Plan, error) {
 	var raw json.RawMessage
 	if err := json.NewDecoder(r.Body).Decode(&raw); err != nil {
-		return agentapi.Plan{}, fault.New(fault.Invalid, "the request is no plan: %w", err)
+		return agentapi.Plan{}, fault.New(fault.Invalid, "the request body is not a valid plan: %w", err)
 	}
 	p, err := plan.Parse(raw)
 	if err != nil {
@@ -115,12 +115,12 @@ func (a *Agent) propose(r *http.Request) (agentapi.Plan, error) {
 func (a *Agent) verb(r *http.Request) (agentapi.Plan, error) {
 	var o agentapi.Order
 	if err := json.NewDecoder(r.Body).Decode(&o); err != nil {
-		return agentapi.Plan{}, fault.New(fault.Invalid, "the request is no order: %w", err)
+		return agentapi.Plan{}, fault.New(fault.Invalid, "the request body is not a valid plan command: %w", err)
 	}
 	return a.Take(r.Context(), Order{Do: agentapi.Verb(r.PathValue("verb")), ID: plan.ID(r.PathValue("id")), Token: o.Token})
 }
 
-// watch sends how far a plan is, whenever that has changed, until it goes on no more without somebody's doing.
+// watch streams a plan's status on each change, until the plan is finished or waits for an administrator.
 func (a *Agent) watch(w http.ResponseWriter, r *http.Request) {
 	encoder, control := json.NewEncoder(w), http.NewResponseController(w)
 	for last := ""; ; {
@@ -136,11 +136,11 @@ func (a *Agent) watch(w http.ResponseWriter, r *http.Request) {
 		p := a.view(e)
 		if text := p.Status.String(); text != last {
 			if errors.Join(encoder.Encode(p.Status), control.Flush()) != nil {
-				return // the client went away
+				return // the client disconnected
 			}
 			last = text
 		}
-		if rests(p) {
+		if isDoneOrWaiting(p) {
 			return
 		}
 		select {
@@ -151,12 +151,12 @@ func (a *Agent) watch(w http.ResponseWriter, r *http.Request) {
 	}
 }
 
-// rests reports whether a plan that was approved waits for a person, or has ended.
-func rests(p agentapi.Plan) bool {
+// isDoneOrWaiting reports whether an approved plan is finished or waits for an administrator.
+func isDoneOrWaiting(p agentapi.Plan) bool {
 	return !p.Status.Phase.Moves() && p.Status.Phase != executor.Proposed
 }
 
-// Status is what `holdfast agent status` shows.
+// Status returns the data that `holdfast agent status` shows.
 func (a *Agent) Status() (agentapi.Status, error) {
 	list, err := a.Ledger.List()
 	if err != nil {
@@ -168,7 +168,8 @@ func (a *Agent) Status() (agentapi.Status, error) {
 	}
 	i := a.Inventory()
 	s := agentapi.Status{
-		Version: a.Version, Node: a.Node, DataDir: a.DataDir, Term: term, Coordinated: a.Coordinated, MetricsURL: a.MetricsURL, Generation: i.Generation, Scanned: i.Scanned, Checks: a.checks(list),
+		Version: a.Version, Node: a.Node, DataDir: a.DataDir, Term: term, Coordinated: a.Coordinated, MetricsURL: a.MetricsURL,
+		Generation: i.Generation, Scanned: i.Scanned, Checks: a.checks(list),
 	}
 	for _, e := range list {
 		if e.Err == nil && e.Status.Phase == executor.Proposed {

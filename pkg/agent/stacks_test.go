@@ -17,13 +17,19 @@ import (
 
 func TestAStackThatDidNotComeUpComesUpWithItsDisk(t *testing.T) {
 	dir := t.TempDir()
-	book := ledger.Of(dir)
+	records := ledger.Of(dir)
 	_, p := made(t, "media")
-	record(t, book, p)
-	w := &worker{book: book, gate: make(chan error), down: errors.New("disk D2 is not there")}
+	record(t, records, p)
+	w := &worker{book: records, gate: make(chan error), down: errors.New("disk D2 is not there")}
 	var generation atomic.Uint64
 	var up atomic.Bool
-	a := agent.New(agent.Config{AllUp: func() { up.Store(true) }, Ledger: book, Worker: w, Inventory: func() disk.Inventory { return disk.Inventory{Generation: generation.Load()} }, Log: slog.New(slog.DiscardHandler)})
+	a := agent.New(agent.Config{
+		AllUp: func() {
+			up.Store(true)
+		}, Ledger: records, Worker: w, Inventory: func() disk.Inventory {
+			return disk.Inventory{Generation: generation.Load()}
+		}, Log: slog.New(slog.DiscardHandler),
+	})
 	ctx, cancel := context.WithCancel(t.Context())
 	listener, err := server.ListenUnix(ctx, agentapi.Socket(dir))
 	if err != nil {

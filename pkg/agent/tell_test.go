@@ -19,7 +19,7 @@ func TestTheClusterHearsOfUnchangedDisksOnceAMinute(t *testing.T) {
 		Inventory: func() disk.Inventory { return disk.Inventory{Generation: 1} },
 		TellLeft:  func(context.Context, []osd.Left) error { told = append(told, second); return nil },
 	})
-	var seen looked
+	var seen selectionState
 	for ; second < 150; second += 10 {
 		if err := a.takeSelected(t.Context(), &seen); err != nil {
 			t.Fatal(err)

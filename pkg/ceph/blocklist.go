@@ -11,14 +11,13 @@ import (
 	"github.com/holdfast-storage/holdfast/pkg/fault"
 )
 
-// ClientAddress is one client of a cluster: IP address and nonce, as the blocklist names it,
-// "10.0.0.1:0/123" or "[fd00::1]:0/123". ParseClient makes it, so that equal ones compare equal.
+// ClientAddress identifies a client as the blocklist does, by IP address and nonce: "10.0.0.1:0/123" or "[fd00::1]:0/123". ParseClient
+// normalizes it, so that addresses can be compared with ==.
 type ClientAddress string
 
-// ParseClient reads the forms in which Ceph's programs, the kernel and librbd write a client's
-// address: with or without the messenger's version ("v1:", "v2:", "any:"), with any port (a client
-// listens on none). fault.Invalid for anything else, and for an address without a nonce: that
-// would name every client of a machine.
+// ParseClient parses a client's address as Ceph's programs, the kernel and librbd write it. The messenger version ("v1:", "v2:", "any:") is
+// optional. Any port is accepted, because clients do not listen on a port. ParseClient returns fault.Invalid for other text, and for an
+// address without a nonce, which would match every client of a machine.
 func ParseClient(text string) (ClientAddress, error) {
 	bad := func() (ClientAddress, error) {
 		return "", fault.New(fault.Invalid, "client address %q: want IP:PORT/NONCE", text)
@@ -55,26 +54,28 @@ func (c ClientAddress) Host() string {
 	return address.Addr().String()
 }
 
-// Fencer shuts single clients out of a cluster: from then on no OSD and no MDS takes anything from
-// them, also not what is on its way. https://docs.ceph.com/en/pacific/rados/operations/control/
+// Fencer blocklists single clients. OSDs and MDSs then reject all their requests, including those in flight.
+// https://docs.ceph.com/en/pacific/rados/operations/control/
 type Fencer interface {
-	// Self returns the address of this very connection.
+	// Self returns the address of this connection.
 	Self(ctx context.Context) (ClientAddress, error)
-	// Fence puts a client on the cluster's blocklist for so long, counted from now; again: anew.
-	// When it returns the monitors have decided; an OSD serves the client until it has the newer
-	// map, see Barrier.
+	// Fence blocklists a client for a duration; a repeated call restarts the duration. When Fence returns, the monitors have committed the
+	// change, but an OSD keeps serving the client until it receives the new map; see Barrier.
 	Fence(ctx context.Context, client ClientAddress, lasting time.Duration) error
-	// Barrier returns when every OSD to which clients of the pool write knows all fences until
-	// now, so that nothing of a fenced client arrives any more.
+	// Barrier returns when every OSD of the pool knows all current fences, so that no write of a fenced client can succeed.
 	Barrier(ctx context.Context, pool string) error
-	// Unfence takes a client off the list; one that is not on it is no error.
+	// Unfence removes a client from the blocklist. It is idempotent.
 	Unfence(ctx context.Context, client ClientAddress) error
 }
 
-// BlocklistCommand is the monitor command that adds a client or removes it; lasting counts for adding.
+// BlocklistCommand returns the monitor command that adds a client to the blocklist or removes it. The duration is used only when adding.
 func BlocklistCommand(add bool, client ClientAddress, lasting time.Duration) map[string]any {
 	if add {
-		return map[string]any{"prefix": "osd blocklist", "blocklistop": "add", "addr": string(client), "expire": json.Number(strconv.FormatInt(int64(lasting/time.Second), 10) + ".0")} // a float: Ceph refuses 60
+		// The expiry must be a float: Ceph rejects 60 but accepts 60.0.
+		return map[string]any{
+			"prefix": "osd blocklist", "blocklistop": "add", "addr": string(client),
+			"expire": json.Number(strconv.FormatInt(int64(lasting/time.Second), 10) + ".0"),
+		}
 	}
 	return map[string]any{"prefix": "osd blocklist", "blocklistop": "rm", "addr": string(client)}
 }

@@ -12,7 +12,10 @@ func TestClientAddressesOfAllFormsAreOne(t *testing.T) {
 			t.Errorf("%q: got %q, %v, want %q", text, got, err, want)
 		}
 	}
-	for _, text := range []string{"", "10.0.0.1", "10.0.0.1:0", "10.0.0.1:0/0", "10.0.0.1:0/", "0.0.0.0:0/1", ":/0", "a:0/1", "10.0.0.1:0/4294967296", "[fe80::1%eth0]:0/1", "-", "10.0.0.1:0/+1"} {
+	for _, text := range []string{
+		"", "10.0.0.1", "10.0.0.1:0", "10.0.0.1:0/0", "10.0.0.1:0/", "0.0.0.0:0/1", ":/0", "a:0/1", "10.0.0.1:0/4294967296", "[fe80::1%eth0]:0/1",
+		"-", "10.0.0.1:0/+1",
+	} {
 		if got, err := ParseClient(text); err == nil {
 			t.Errorf("%q: taken as %q", text, got)
 		}

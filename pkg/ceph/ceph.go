@@ -1,14 +1,12 @@
-// Package ceph is the contract between Holdfast and a Ceph cluster: what is asked
-// of it, in which words, and which errors come back. It has no cgo and talks to
-// nobody. Package native implements it on go-ceph (and alone imports it); package
-// cephtest holds a fake and the conformance suite that both pass.
+// Package ceph defines Holdfast's interface to a Ceph cluster: the operations and their errors. It has no cgo and does no I/O. Package
+// native implements it with go-ceph, which no other package imports. Package cephtest provides a fake, and a conformance suite that both
+// implementations pass.
 //
-// A pool that does not exist is fault.Precondition, never NotFound: that nothing is found
-// in it says nothing about what was there.
+// Errors are classified by package fault. A missing pool is reported as fault.Precondition, never as NotFound, because it does not prove
+// that the requested object never existed.
 //
-// Every method takes a context. librados calls cannot be interrupted: when ctx ends
-// first, the method returns ctx.Err() at once and the call runs out on its own,
-// bounded by the cluster's operation timeouts. Errors carry a class of package fault.
+// Every method takes a context, but librados calls cannot be interrupted. If ctx is done first, the method returns ctx.Err() at once. The
+// call then continues in the background until it finishes or Ceph times it out.
 package ceph
 
 import (
@@ -18,7 +16,7 @@ import (
 	"github.com/holdfast-storage/holdfast/pkg/storage"
 )
 
-// Endpoint says how a cluster is reached.
+// Endpoint is the address of a cluster.
 type Endpoint struct {
 	ID       storage.ClusterID
 	Monitors []string // "host:port", "v2:host:port" or "[v2:host:port,v1:host:port]"
@@ -32,23 +30,22 @@ type Credentials struct {
 
 // Dialer connects to clusters.
 type Dialer interface {
-	// Dial returns a connection, shared with other callers of the same endpoint and
-	// credentials. It fails with fault.Unavailable when no monitor answers in time
-	// and with fault.Denied when the monitors refuse the credentials.
+	// Dial returns a connection that is shared with other callers of the same endpoint and credentials. It returns fault.Unavailable if no
+	// monitor responds in time, and fault.Denied if the monitors refuse the credentials.
 	Dial(ctx context.Context, to Endpoint, as Credentials) (Cluster, error)
 }
 
-// Cluster is a connection. It is safe for concurrent use; what it hands out
-// (Objects, Images, Subvolumes, ...) is cheap, needs no closing and lives as long as it.
+// Cluster is a connection. It is safe for concurrent use. The handles that it returns (Objects, Images, Subvolumes, ...) are cheap, need no
+// closing, and are valid as long as the connection.
 type Cluster interface {
 	// FSID returns the cluster's own id.
 	FSID(ctx context.Context) (string, error)
-	// Pools lists the pools with their capacity, sorted by name; Filesystems the CephFS
-	// file systems. The answer may be a second old.
+	// Pools lists the pools with their capacity, sorted by name, and Filesystems lists the CephFS file systems. The result may be up to a
+	// second old, unless the context was created by Fresh.
 	Pools(ctx context.Context) ([]PoolInfo, error)
 	Filesystems(ctx context.Context) ([]Filesystem, error)
-	// Mon sends a monitor command (the JSON object that `ceph` would send, "format":
-	// "json" added) and Mgr one for the manager; they return the output buffer.
+	// Mon sends a command to the monitors, and Mgr sends one to the manager. The command is the JSON object that `ceph` would send;
+	// "format": "json" is added to it. Both return the output buffer.
 	Mon(ctx context.Context, cmd map[string]any, input []byte) ([]byte, error)
 	Mgr(ctx context.Context, cmd map[string]any, input []byte) ([]byte, error)
 
@@ -60,26 +57,26 @@ type Cluster interface {
 	Omaps(pool, namespace string) Omaps
 	Fencer
 
-	// Renew has the next Dial make a new connection, on which a user has the rights that it has been given since: OSDs
-	// go by the rights that a connection began with, for up to an hour. This connection stays usable for what is
-	// under way. It returns false if the next Dial gives no newer connection.
+	// Renew makes the next Dial open a new connection, which gets the user's current caps. This is needed because OSDs keep applying the
+	// old caps to an existing connection for up to an hour. Running calls can still use the old connection. Renew returns false if the next
+	// Dial will not return a newer connection.
 	Renew() bool
 }
 
-// PoolInfo is a pool as `ceph df` and the OSD map know it.
+// PoolInfo describes a pool, from `ceph df` and the OSD map.
 type PoolInfo struct {
 	ID           int64
 	Name         string
 	Stored       storage.Bytes // before replication
-	MaxAvail     storage.Bytes // what can still be written, before replication
+	MaxAvail     storage.Bytes // remaining writable space, before replication
 	Size         int           // replicas (or k+m)
 	MinSize      int
 	PGs          int
-	Full         bool // writes are refused: pool full, or the cluster
+	Full         bool // writes are refused because the pool or the cluster is full
 	Applications []string
 }
 
-// MayHoldImages is false of a pool that is said to be for something else alone. Ceph makes images where nothing is said, too.
+// MayHoldImages reports whether the pool has the application rbd or no application. Ceph allows images in both cases.
 func (p PoolInfo) MayHoldImages() bool {
 	return len(p.Applications) == 0 || slices.Contains(p.Applications, "rbd")
 }

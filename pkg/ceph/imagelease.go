@@ -10,29 +10,28 @@ import (
 	"github.com/holdfast-storage/holdfast/pkg/fault"
 )
 
-// ImageLease is the name of the lease on an image (its ImageObject) under which its file
-// system is made and its size is set.
+// ImageLease is the name of the lease that guards formatting and resizing an image. The lease is taken on the image's ImageObject.
 const ImageLease = "holdfast.mkfs"
 
 const (
 	imageLeaseTTL   = 30 * time.Second
-	imageLeasePause = 500 * time.Millisecond // between two tries at a lease that another has
+	imageLeasePause = 500 * time.Millisecond // between attempts to take a lease that another client holds
 )
 
-// ImageDirectory is the object that a pool and namespace have from their first image on (rbd(8), "rbd_directory").
+// ImageDirectory is the object that lists the images of a pool and namespace. It is created with the first image (rbd(8), "rbd_directory").
 const ImageDirectory = "rbd_directory"
 
-// ImageObject is the object that an image has by its name (rbd(8), "rbd_id").
+// ImageObject returns the name of the object that maps an image's name to its ID (rbd(8), "rbd_id").
 func ImageObject(image string) string { return "rbd_id." + image }
 
-// HoldImage runs work under the lease on an image; objects are those of the image's pool
-// and namespace. It waits for the lease until ctx ends. work's context
-// ends when the lease is lost. holder is for people.
+// HoldImage runs work while holding the lease on an image. It waits for the lease until ctx is done, and cancels work's context if the
+// lease is lost. The Objects handle must be for the image's pool and namespace. The holder is a description of the caller that is shown to
+// users.
 func HoldImage(ctx context.Context, objects Objects, image, holder string, work func(context.Context) error) error {
 	return HoldImageFor(ctx, ImageLease, objects, image, holder, work)
 }
 
-// HoldImageFor is HoldImage under a lease of another name, which keeps out only those who want the same one.
+// HoldImageFor is like HoldImage, but takes the lease with the given name. Callers that use different lease names do not block each other.
 func HoldImageFor(ctx context.Context, name string, objects Objects, image, holder string, work func(context.Context) error) error {
 	object := ImageObject(image)
 	lease := Lease{Name: name, Cookie: rand.Text(), Description: holder, TTL: imageLeaseTTL}
@@ -47,7 +46,7 @@ func HoldImageFor(ctx context.Context, name string, objects Objects, image, hold
 		select {
 		case <-time.After(imageLeasePause):
 		case <-ctx.Done():
-			return fmt.Errorf("lock image %s, which another works on: %w", image, ctx.Err())
+			return fmt.Errorf("lock image %s, which another client has locked: %w", image, ctx.Err())
 		}
 	}
 	kept, keeper := Keep(ctx, objects, object, lease)

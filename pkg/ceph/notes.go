@@ -2,14 +2,13 @@ package ceph
 
 import "context"
 
-// Notes are small objects of one pool and namespace that are replaced whole, and only by somebody
-// who knows what they hold: no lease is needed, and no right to call the OSD's classes.
+// Notes are small objects in one pool and namespace that are updated by compare-and-swap. They need no lease, and no cap to call object
+// classes.
 type Notes interface {
-	// Read returns the whole object, fault.NotFound without one.
+	// Read returns the whole object, or fault.NotFound if it does not exist.
 	Read(ctx context.Context, name string) ([]byte, error)
-	// Swap replaces old by data in one atomic operation. An empty old means that the object is not
-	// there, an empty data that it is removed. fault.Aborted when it holds something else by now,
-	// or is not there.
+	// Swap atomically replaces the object's content with data if it currently equals old. If old is empty, the object must not exist. If
+	// data is empty, the object is removed. Swap returns fault.Aborted if the object does not match old.
 	Swap(ctx context.Context, name string, old, data []byte) error
 	// List returns all names, sorted.
 	List(ctx context.Context) ([]string, error)

@@ -5,47 +5,47 @@ import (
 	"time"
 )
 
-// Lease is a lock with an end, held on an object by the client that knows Cookie.
+// Lease is an expiring lock on an object, held by the client that knows Cookie.
 type Lease struct {
-	Name        string // of the lock; an object can carry several
+	Name        string // name of the lock; an object can have several locks
 	Cookie      string // unique to the holder
-	Description string // for people: who holds it
+	Description string // describes the holder for users
 	TTL         time.Duration
 }
 
-// LeaseState says who works on an object, and when that was last done.
+// LeaseState shows who is working on an object, and when it last changed.
 type LeaseState struct {
 	Held   bool
-	Holder string    // the lease's Description; "" when nobody holds it
-	Until  time.Time // when it runs out unless it is renewed
-	// Changed is when the object was last written, or a lease on it taken, renewed or let go.
+	Holder string    // the lease's Description; empty if it is not held
+	Until  time.Time // when it expires unless it is renewed
+	// Changed is when the object was last written, or a lease on it was taken, renewed or released.
 	Changed time.Time
 }
 
-// Objects are the RADOS objects of one pool and namespace. A small object is read
-// and written whole, and is never empty (fault.Invalid). Every write is made under a lease, which the OSD checks in the
-// same atomic operation: a holder that lost its lease cannot write.
+// Objects are the RADOS objects of one pool and namespace. Objects are small and are read and written whole. Writing an empty object is
+// fault.Invalid. Every write needs a lease, which the OSD checks in the same atomic operation, so a holder that lost its lease cannot
+// write.
 type Objects interface {
-	// CreateLocked makes an object with data, already locked. fault.Exists if it is there.
+	// CreateLocked creates an object with data, already locked. It returns fault.Exists if the object exists.
 	CreateLocked(ctx context.Context, name string, data []byte, lease Lease) error
-	// Lock takes a lease on an existing object: fault.NotFound without the object,
-	// fault.Busy while somebody else holds it. See Keep for its renewal.
+	// Lock takes a lease on an existing object. It returns fault.NotFound if the object does not exist, and fault.Busy while another client
+	// holds the lease. Use Keep to renew the lease.
 	Lock(ctx context.Context, name string, lease Lease) error
-	// LockAfter is Lock for work that the last holder may still be at: where its lease ran out, neither let go
-	// of nor renewed, it takes nothing and returns that client as lapsed, unless it is the one that
-	// the caller names as fenced.
+	// LockAfter is like Lock, but protects work that the previous holder may still be doing. If that holder's lease expired without being
+	// released, LockAfter returns the holder's address instead of taking the lease. The caller must then fence that client, and call
+	// LockAfter again with the address as the last argument.
 	LockAfter(ctx context.Context, name string, lease Lease, fenced ClientAddress) (lapsed ClientAddress, err error)
-	// Renew makes a lease that is still held begin anew: fault.Aborted when it ran out
-	// (even if nobody took it: somebody may have had it in between) or the object is gone.
+	// Renew extends a lease that is still held. It returns fault.Aborted if the object is gone or the lease has expired. That applies even
+	// if the lease is free, because another client may have held it in between.
 	Renew(ctx context.Context, name string, lease Lease) error
-	// Unlock lets go. fault.NotFound when lock or object are gone.
+	// Unlock releases a lease. It returns fault.NotFound if the lock or the object is gone.
 	Unlock(ctx context.Context, name string, lease Lease) error
-	// LeaseOn looks at the lease of that name: fault.NotFound without the object.
+	// LeaseOn returns the state of the named lease, or fault.NotFound if the object does not exist.
 	LeaseOn(ctx context.Context, name, lease string) (LeaseState, error)
 	// Read returns the whole object.
 	Read(ctx context.Context, name string) ([]byte, error)
-	// WriteLocked replaces the object, RemoveLocked deletes it: fault.Aborted when
-	// the lease is no longer held, fault.NotFound when the object is gone.
+	// WriteLocked replaces the object, and RemoveLocked deletes it. Both return fault.Aborted if the lease is no longer held, and
+	// fault.NotFound if the object is gone.
 	WriteLocked(ctx context.Context, name string, data []byte, lease Lease) error
 	// WriteUnlock is WriteLocked and Unlock in one operation.
 	WriteUnlock(ctx context.Context, name string, data []byte, lease Lease) error

@@ -2,15 +2,13 @@ package ceph
 
 import "context"
 
-// Omaps are the sorted maps that objects of one pool and namespace carry, keys and values as
-// text. Holdfast keeps nothing in such maps; ceph-csi does, so there is a way to read them and to
-// take things out of them, and none to put anything in.
+// Omaps gives access to the omaps of the objects in one pool and namespace, with keys and values as text. It can read and remove entries
+// but not add them, because Holdfast only uses it for data that ceph-csi wrote.
 type Omaps interface {
-	// Pairs returns the pairs of an object's map whose keys begin with prefix: fault.NotFound
-	// without the object.
+	// Pairs returns the entries whose keys start with prefix, or fault.NotFound if the object does not exist.
 	Pairs(ctx context.Context, name, prefix string) (map[string]string, error)
-	// RemoveKey removes a key from an object's map. That key or object are not there is no error.
+	// RemoveKey removes an entry. A missing key or object is not an error.
 	RemoveKey(ctx context.Context, name, key string) error
-	// Remove removes an object with its map: fault.NotFound without one.
+	// Remove removes an object with its omap. It returns fault.NotFound if the object does not exist.
 	Remove(ctx context.Context, name string) error
 }

@@ -8,20 +8,21 @@ import (
 	"strings"
 
 	"github.com/holdfast-storage/holdfast/pkg/fault"
+	"github.com/holdfast-storage/holdfast/pkg/internal/pgstate"
 )
 
-// PGs is how the cluster's PGs are.
+// PGs summarizes the state of the cluster's PGs.
 type PGs struct {
-	// Restless are those that move data, are about to, or serve none, by their states ("3 active+remapped+backfill_wait"), "" for none. PGs that
-	// lack copies which Ceph has no place for, or are to be repaired, are at rest.
+	// Restless describes how many PGs are moving data, waiting to move data, or inactive, such as "3 active+remapped+backfill_wait". It is
+	// empty if there are none. It excludes PGs that need a repair, and PGs that lack copies because Ceph has no OSD to put them on.
 	Restless  string
 	Misplaced int64
 	Degraded  int64
-	// Lacking is the part of all copies that are missing.
+	// Lacking is the fraction of all copies that are missing.
 	Lacking float64
 }
 
-// LookAtPGs asks the manager how the PGs are. It hears of a new map a moment late.
+// LookAtPGs queries the manager for the PGs' states. The manager learns of a new map with a short delay.
 func LookAtPGs(ctx context.Context, c Cluster) (PGs, error) {
 	data, err := c.Mgr(ctx, map[string]any{"prefix": "pg stat"}, nil)
 	if err != nil {
@@ -43,7 +44,7 @@ func LookAtPGs(ctx context.Context, c Cluster) (PGs, error) {
 	}
 	var restless []string
 	for _, s := range stat.Summary.ByState {
-		if s.Num > 0 && !rests(s.Name) {
+		if s.Num > 0 && !pgstate.State(s.Name).Settled() {
 			restless = append(restless, fmt.Sprintf("%d %s", s.Num, s.Name))
 		}
 	}
@@ -55,14 +56,3 @@ func LookAtPGs(ctx context.Context, c Cluster) (PGs, error) {
 
 // Settled reports whether nothing moves.
 func (p PGs) Settled() bool { return p.Restless == "" }
-
-// copying reports whether copies of a PG are being made, or wait for their turn or for room.
-func copying(flags []string) bool {
-	return slices.ContainsFunc(flags, func(f string) bool { return strings.HasPrefix(f, "recover") || strings.HasPrefix(f, "backfill") })
-}
-
-// rests reports whether a PG in this state ("active+clean+remapped") stays as it is. One that is remapped is about to move, unless it is clean: then Ceph has found no better place.
-func rests(state string) bool {
-	flags := strings.Split(state, "+")
-	return slices.Contains(flags, "active") && !slices.Contains(flags, "stale") && !copying(flags) && (slices.Contains(flags, "clean") || !slices.Contains(flags, "remapped"))
-}

@@ -1,6 +1,10 @@
 package ceph
 
-import "testing"
+import (
+	"testing"
+
+	"github.com/holdfast-storage/holdfast/pkg/internal/pgstate"
+)
 
 func TestWhichPGsAreAtRest(t *testing.T) {
 	for state, want := range map[string]bool{
@@ -22,7 +26,7 @@ func TestWhichPGsAreAtRest(t *testing.T) {
 		"unknown":                                           false,
 		"active+forced_recovery+recovering+undersized+degraded": false,
 	} {
-		if got := rests(state); got != want {
+		if got := pgstate.State(state).Settled(); got != want {
 			t.Errorf("%s: %v", state, got)
 		}
 	}

@@ -24,7 +24,8 @@ func TestPGsOfEachRelease(t *testing.T) {
 	})
 	answertest.Each(t, "waiting", func(t *testing.T, c answertest.Cluster) {
 		pgs := look(t, c)
-		if !strings.Contains(pgs.Restless, "backfill_wait") || pgs.Misplaced+pgs.Degraded == 0 || (pgs.Lacking > 0) != (pgs.Degraded > 0) || pgs.Lacking > 0.5 {
+		if !strings.Contains(pgs.Restless, "backfill_wait") || pgs.Misplaced+pgs.Degraded == 0 || (pgs.Lacking > 0) != (pgs.Degraded > 0) ||
+			pgs.Lacking > 0.5 {
 			t.Errorf("PGs wait, got %+v", pgs)
 		}
 	})

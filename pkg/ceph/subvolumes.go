@@ -6,15 +6,14 @@ import (
 	"github.com/holdfast-storage/holdfast/pkg/storage"
 )
 
-// SubvolumeSpec describes a CephFS subvolume to be made.
+// SubvolumeSpec describes a new CephFS subvolume.
 type SubvolumeSpec struct {
 	Size     storage.Bytes // the quota
 	DataPool string        // empty: the file system's default
-	Mode     uint32        // of the root directory
+	Mode     uint32        // mode of the root directory
 }
 
-// SubvolumeInfo is a subvolume's state. Of one that cannot be used (yet, or any more) it
-// has State alone.
+// SubvolumeInfo is a subvolume's state. For a subvolume that is not usable, only State is set.
 type SubvolumeInfo struct {
 	Path     string        // from the file system's root
 	Quota    storage.Bytes // 0: none
@@ -23,7 +22,7 @@ type SubvolumeInfo struct {
 	State    string // "complete" when usable; SubvolumeRetained, or another CloneState
 }
 
-// SubvolumeRetained is the state of a subvolume of which only the snapshots are left.
+// SubvolumeRetained is the state of a removed subvolume whose snapshots were kept.
 const SubvolumeRetained = "snapshot-retained"
 
 // SubvolumeSnapshot names a snapshot of a subvolume of the same file system and group.
@@ -31,10 +30,10 @@ type SubvolumeSnapshot struct {
 	Subvolume, Snapshot string
 }
 
-// CloneState is how far the copy of a snapshot into a new subvolume has come.
+// CloneState is the state of the copy of a snapshot into a new subvolume.
 type CloneState string
 
-// The states of a copy. From the last three it does not move on.
+// The states of a copy. The last three are final.
 const (
 	ClonePending    CloneState = "pending"
 	CloneInProgress CloneState = "in-progress"
@@ -43,58 +42,58 @@ const (
 	CloneCanceled   CloneState = "canceled"
 )
 
-// Running tells that the copy is still to be made or under way.
+// Running reports whether the copy is pending or in progress.
 func (s CloneState) Running() bool { return s == ClonePending || s == CloneInProgress }
 
 // CloneStatus is the state of a copy.
 type CloneStatus struct {
 	State   CloneState
-	Percent int    // done; -1 where the cluster does not tell (before Squid)
+	Percent int    // -1 if the cluster does not report progress (before Squid)
 	Reason  string // why it failed
 }
 
 // Subvolumes are the CephFS subvolumes of one file system and group.
 type Subvolumes interface {
-	// Create makes a subvolume, and its group where that is missing. One that is
-	// there already gets the quota and the mode asked for, and no error (Ceph's own behaviour). The name
-	// of a retired one must not be used again: Ceph would put the new one beside the old snapshots.
+	// Create creates a subvolume, and its group if necessary. If the subvolume exists, Ceph applies the requested quota and mode and
+	// returns no error. Do not reuse the name of a retired subvolume: Ceph would put the new one next to the old snapshots.
 	Create(ctx context.Context, name string, spec SubvolumeSpec) error
-	// CreateDirectly makes a subvolume of a new name by writing to the file system, where Create asks the manager, which does one thing at a
-	// time; it returns the subvolume's path. It fails with fault.Unsupported, and has made nothing, while that is not possible: this
-	// process has seen no subvolume yet that the manager made there (the next Create shows it one), the user may not write there, or
-	// Ceph's layout is not known. Any other error may leave a part of it, which Remove takes away.
+	// CreateDirectly creates a subvolume with a new name by writing to the file system, and returns its path. By contrast, Create goes
+	// through the manager, which runs one command at a time.
+	//
+	// CreateDirectly returns fault.Unsupported and creates nothing if the user may not write to the group, or if Ceph's layout is unknown.
+	// It does the same until this process has seen a subvolume that the manager created in the group, which the next Create provides. Any
+	// other error may leave a partial subvolume, which Remove deletes.
 	CreateDirectly(ctx context.Context, name string, spec SubvolumeSpec) (path string, err error)
 	Info(ctx context.Context, name string) (SubvolumeInfo, error)
-	// Resize sets the quota and refuses to go below the old one (fault.Range), that is: below the one that it finds when it
-	// begins. What another sets meanwhile it overwrites.
+	// Resize sets the quota. It first reads the current quota, and returns fault.Range if size is smaller. It overwrites a concurrent
+	// change.
 	Resize(ctx context.Context, name string, size storage.Bytes) error
-	// Remove deletes a subvolume: fault.Busy while it has snapshots or is copied into.
-	// Clients that have it mounted do not hinder it.
+	// Remove deletes a subvolume, even if clients have it mounted. It returns fault.Busy while the subvolume has snapshots or is the target
+	// of a copy.
 	Remove(ctx context.Context, name string) error
 	List(ctx context.Context) ([]string, error)
 
-	// Retire removes a subvolume but for its snapshots, with the last of which the rest
-	// goes; without any it is removed at once.
+	// Retire removes a subvolume but retains its snapshots. The remains of the subvolume are removed with its last snapshot, or at once if
+	// it has no snapshots.
 	Retire(ctx context.Context, name string) error
 	// CreateSnapshot fails with fault.Exists if there is a snapshot of that name.
 	CreateSnapshot(ctx context.Context, name, snapshot string) error
-	// RemoveSnapshot fails with fault.Busy while the snapshot is copied into clones. With the last
-	// snapshot of a retired subvolume the subvolume goes, at once or when what it held is purged; if
-	// that was cut off, another call (or Remove) finishes it, whatever the snapshot it names.
+	// RemoveSnapshot removes a snapshot, or returns fault.Busy while the snapshot is being copied into clones. Removing the last snapshot
+	// of a retired subvolume also removes the subvolume, either at once or after its data has been purged. If that step was interrupted,
+	// call Remove to finish it, or call RemoveSnapshot with any snapshot name.
 	RemoveSnapshot(ctx context.Context, name, snapshot string) error
 	Snapshots(ctx context.Context, name string) ([]string, error)
-	// Copies lists the clones that a snapshot is copied into. Ceph calls one complete a moment before it leaves this list; one that is removed in
-	// between stays on it for ever, and the snapshot cannot be removed any more.
+	// Copies lists the clones that a snapshot is being copied into. Ceph reports a clone as complete shortly before it leaves this list. A
+	// clone that is removed in between stays listed forever, and the snapshot can no longer be removed.
 	Copies(ctx context.Context, name, snapshot string) ([]string, error)
-	// Clone begins to copy a snapshot, which may be of a retired subvolume, into a new one with the
-	// quota that the snapshot had; of spec only DataPool counts. It returns before the copy is done: see
-	// CloneStatus. fault.Exists if the name is taken, also by what is left of another copy.
+	// Clone starts to copy a snapshot into a new subvolume with the snapshot's quota. The source may be retired. Only spec.DataPool is
+	// used. Clone returns before the copy is done: see CloneStatus. It returns fault.Exists if the name is taken, even by the leftovers of
+	// another copy.
 	Clone(ctx context.Context, name string, from SubvolumeSnapshot, spec SubvolumeSpec) error
-	// CloneStatus tells how far it is; a subvolume that is no clone is CloneComplete, a clone
-	// that was retired fault.NotFound.
+	// CloneStatus returns the progress of a copy. It reports CloneComplete for a subvolume that is not a clone, and returns fault.NotFound
+	// for a retired clone.
 	CloneStatus(ctx context.Context, name string) (CloneStatus, error)
-	// CancelClone ends a copy under way (else fault.Precondition); what was copied is left
-	// to Remove.
+	// CancelClone stops a running copy, or returns fault.Precondition if there is none. Remove deletes the partial copy.
 	CancelClone(ctx context.Context, name string) error
 	Quiescer
 }

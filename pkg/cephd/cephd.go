@@ -1,6 +1,5 @@
-// Package cephd runs a single Ceph daemon: it makes the store that the daemon starts from,
-// and, in a container of its own, the configuration that it finds the others by. The process
-// then becomes the daemon, so nothing stands between a container and what it is for.
+// Package cephd runs a single Ceph daemon. It creates the daemon's store and, in a container, its configuration. The process then executes
+// the daemon, so no wrapper remains in the container.
 package cephd
 
 import (
@@ -18,41 +17,44 @@ import (
 	"github.com/holdfast-storage/holdfast/pkg/fault"
 )
 
-// Cluster is what every daemon's container is told of its cluster, as a file.
+// Cluster is the description of the cluster that every daemon's container gets as a file.
 type Cluster struct {
 	FSID     string    `json:"fsid"`
 	Monitors []Monitor `json:"monitors"`
-	HostDir  string    `json:"host_dir,omitempty"` // where nodes have the monitors' stores
-	// Formed: there has been a quorum. From then on a monitor whose store is missing is not made anew, because enough new ones would be an empty
-	// cluster of the same name. Those in Blank may be: the others have a quorum without them.
+	HostDir  string    `json:"host_dir,omitempty"` // the directory on the nodes that holds the monitors' stores
+	// Formed is true once the monitors have had a quorum. From then on, a missing monitor store is not recreated, because a majority of new
+	// stores would form an empty cluster with the same FSID. The stores of the monitors listed in Blank may still be recreated, because the
+	// other monitors have a quorum without them.
 	Formed bool     `json:"formed,omitempty"`
 	Blank  []string `json:"blank,omitempty"`
-	// Last is the newest name that a monitor has had: names do not come again.
+	// Last is the most recently assigned monitor ID. IDs are never reused.
 	Last string `json:"last_monitor,omitempty"`
-	// Avoid is the node where a new monitor has not come up last.
+	// Avoid is the node on which a new monitor last failed to start.
 	Avoid string `json:"avoid_node,omitempty"`
-	// Rebuilt names the last time that the monitors were made anew of what OSDs know; "" for never. Who has outlived that is a stranger to them.
+	// Rebuilt identifies the last rebuild of the monitors from the OSDs, or is "" if there was none. The rebuilt monitors do not know about
+	// daemons that were started before the rebuild.
 	Rebuilt string `json:"rebuilt,omitempty"`
-	// Encrypted: all connections are.
+	// Encrypted is true if all connections are encrypted.
 	Encrypted bool `json:"encrypted,omitempty"`
-	// HostNetwork: daemons have the addresses of their nodes.
-	HostNetwork bool `json:"host_network,omitempty"`
+	// HostNetwork is true if daemons use the addresses of their nodes.
+	HostNetwork bool   `json:"host_network,omitempty"`
+	Images      Images `json:"images,omitzero"`
 }
 
-// Monitor is a monitor with the address that others reach it by.
+// Monitor is a monitor with its public address.
 type Monitor struct {
 	ID      string `json:"id"`
 	Address string `json:"address"`
-	Node    string `json:"node,omitempty"` // has its store
-	// Later: it came to a cluster that was there.
+	Node    string `json:"node,omitempty"` // the node that has its store
+	// Later is true if the monitor was added to an existing cluster.
 	Later bool `json:"later,omitempty"`
-	// Joins: it has not been in the quorum yet.
+	// Joins is true if the monitor has not been in the quorum yet.
 	Joins bool `json:"joins,omitempty"`
-	// Restored names the restore in which this monitor was the one that went on without all others; "" for none.
+	// Restored is the ID of the restore operation that made this monitor the only one. It is "" if there was no such restore.
 	Restored string `json:"restored,omitempty"`
 }
 
-// Endpoints are the monitors' addresses, as clients take them.
+// Endpoints returns the monitors' addresses in the form that clients use.
 func (c Cluster) Endpoints() (list []string) {
 	for _, m := range c.Monitors {
 		if m.Joins {
@@ -71,38 +73,34 @@ func (m Monitor) daemon() daemon.Monitor {
 func ParseCluster(data []byte) (Cluster, error) {
 	var c Cluster
 	if err := json.Unmarshal(data, &c); err != nil {
-		return c, fault.New(fault.Invalid, "the cluster's file: %w", err)
+		return c, fault.New(fault.Invalid, "cluster file: %w", err)
 	}
 	if c.FSID == "" || len(c.Monitors) == 0 {
-		return c, fault.New(fault.Invalid, "the cluster's file names no fsid or no monitors")
+		return c, fault.New(fault.Invalid, "the cluster file has no fsid or no monitors")
 	}
 	for _, m := range c.Monitors {
 		if m.ID == "" || net.ParseIP(m.Address) == nil {
-			return c, fault.New(fault.Invalid, "the cluster's file: monitor %q has the address %q, which is no IP address", m.ID, m.Address)
+			return c, fault.New(fault.Invalid, "cluster file: monitor %q has the address %q, which is not an IP address", m.ID, m.Address)
 		}
 	}
 	return c, nil
 }
-
-// randomNonce is in the environment of daemons in containers: process IDs repeat there, and with them what tells a daemon from the one before it.
-const randomNonce = "CEPH_USE_RANDOM_NONCE=1"
 
 // Container is a daemon in a container of its own.
 type Container struct {
 	Ref     daemon.Ref
 	Address string // the container's IP address
 	Node    string // the host in CRUSH
-	Dir     string // is written to; a monitor's store in it must outlive the container
-	Keyring string // the daemon's keyring; a monitor's holds all entities of a new cluster
+	Dir     string // the writable directory; a monitor's store in it must outlive the container
+	Keyring string // the daemon's keyring; for a monitor, all entities of a new cluster
 	Cluster Cluster
-	// Restored is the monitor's restore as its pod names it. The cluster's file may be older than the pod.
+	// Restored is the monitor's restore ID from its pod, which may be newer than the cluster's file.
 	Restored string
-	Gateway  Gateway // if the daemon is one
+	Gateway  Gateway // only for a gateway
 	Runner   command.Runner
 }
 
-// Prepare makes what the daemon starts from, and returns how it is started. It may be
-// repeated, and cut off at any point.
+// Prepare creates the daemon's store and configuration, and returns its command. It is idempotent, and may be interrupted at any point.
 func (c Container) Prepare(ctx context.Context) (command.Cmd, error) {
 	config, err := c.config(ctx)
 	if err != nil {
@@ -110,7 +108,7 @@ func (c Container) Prepare(ctx context.Context) (command.Cmd, error) {
 	}
 	for _, dir := range []string{config.Paths.Keys(), config.Paths.Run(), config.Paths.Crash(), config.Paths.Data(c.Ref)} {
 		if err := os.MkdirAll(dir, 0o750); err != nil {
-			return command.Cmd{}, fmt.Errorf("make a directory of %s: %w", c.Ref.Name(), err)
+			return command.Cmd{}, fmt.Errorf("create a directory of %s: %w", c.Ref.Name(), err)
 		}
 	}
 	if err := durable.WriteFile(config.Paths.Conf(), []byte(config.PodConf()), 0o644); err != nil {
@@ -126,28 +124,37 @@ func (c Container) Prepare(ctx context.Context) (command.Cmd, error) {
 			return cmd, fmt.Errorf("write the first monitor map: %w", err)
 		}
 		if c.Cluster.Formed && !slices.Contains(c.Cluster.Blank, c.Ref.ID) && !Made(config.Paths, c.Ref) {
-			return cmd, fault.New(fault.Precondition, "the store of %s is not in its directory on node %s, and the cluster's data depends on its monitors' stores: bring the directory back. "+
-				"If it is lost, bring the other monitors back: as soon as they have a quorum, this one is made anew. If most are lost, `kubectl get cephcluster` says what to do", c.Ref.Name(), c.Node)
+			return cmd, fault.New(fault.Precondition,
+				"the store of %s is not in its directory on node %s, and the cluster's data depends on its monitors' stores: restore the directory. "+
+					"If the directory is lost, start the other monitors: as soon as they have a quorum, this monitor is recreated. "+
+					"If most monitors are lost, `kubectl get cephclusters.holdfast.io` shows the next step", c.Ref.Name(), c.Node)
 		}
 		if err := MakeMon(ctx, c.Runner, config, c.Ref); err != nil {
 			return cmd, err
 		}
-		if err := c.goOnAlone(ctx, config); err != nil {
+		if err := os.Chmod(config.Paths.Data(c.Ref), 0o700); err != nil {
+			return cmd, fmt.Errorf("restrict access to the store of %s, which contains all keys: %w", c.Ref.Name(), err)
+		}
+		if err := admitRelease(config.Ceph, config.Paths, c.Ref); err != nil {
 			return cmd, err
 		}
-		// Behind a Service the monitor's address is not one that it can listen on.
+		if err := c.removeOtherMonitors(ctx, config); err != nil {
+			return cmd, err
+		}
+		// Behind a Service, the monitor cannot bind to its public address.
 		cmd.Args = append(cmd.Args, "--public-addr", c.own().Address, "--public-bind-addr", c.Address)
 	case daemon.Mgr:
-		cmd.Env, err = config.Paths.ManagerEnvironment("/")
+		var python []string
+		python, err = config.Paths.ManagerEnvironment("/")
+		cmd.Env = append(cmd.Env, python...)
 	case daemon.RGW:
 		err = MakeStore(ctx, c.Runner, config.Paths.Conf(), c.Ref)
 		cmd.Args = append(cmd.Args, c.Gateway.Arguments(c.Ref.ID)...)
 	}
-	cmd.Env = append(cmd.Env, randomNonce)
 	return cmd, err
 }
 
-// own is this monitor, with the address that others reach it by.
+// own returns this monitor's entry in the cluster's file.
 func (c Container) own() Monitor {
 	i := slices.IndexFunc(c.Cluster.Monitors, func(m Monitor) bool { return m.ID == c.Ref.ID })
 	return c.Cluster.Monitors[i]
@@ -174,12 +181,12 @@ func (c Container) config(ctx context.Context) (daemon.Config, error) {
 		return config, fault.New(fault.Invalid, "%s is not one of the cluster's monitors", c.Ref.Name())
 	}
 	if c.Ref.Kind == daemon.Mon && c.own().Restored != c.Restored {
-		return config, fault.New(fault.Unavailable, "the cluster's file does not know of the restore %s yet", c.Restored)
+		return config, fault.New(fault.Unavailable, "the cluster file does not list the restore %s yet", c.Restored)
 	}
 	return config, nil
 }
 
-// config is what all daemons of the cluster have in common.
+// config returns the configuration that all daemons share.
 func (c Cluster) config(ctx context.Context, runner command.Runner) (daemon.Config, error) {
 	version, err := daemon.Installed(ctx, runner)
 	config := daemon.Config{Ceph: version, FSID: c.FSID, Encrypted: c.Encrypted}
@@ -189,8 +196,8 @@ func (c Cluster) config(ctx context.Context, runner command.Runner) (daemon.Conf
 	return config, err
 }
 
-// writeKeys puts the keyring where the configuration names it. A monitor also gets the key
-// that all monitors share, and what a new cluster's first monitors know all entities from.
+// writeKeys writes the keyring to the path in the configuration. A monitor also gets the monitors' shared key, and the boot keyring with
+// all entities of a new cluster.
 func (c Container) writeKeys(p daemon.Paths) error {
 	data, err := os.ReadFile(c.Keyring)
 	if err != nil {

@@ -21,11 +21,11 @@ import (
 	"github.com/holdfast-storage/holdfast/pkg/fault"
 )
 
-// patience is far longer than monitors need for a quorum on a busy machine.
+// patience is the timeout for the monitors to form a quorum. It is generous even for a busy machine.
 const patience = 2 * time.Minute
 
-// TestMonitorsInContainersOfTheirOwnFormAQuorum gives each monitor an address that it does not listen on, as a Service has: one that is
-// translated in a container's network, and here one of the loopback's that the monitor has beside its own.
+// TestMonitorsInContainersOfTheirOwnFormAQuorum gives each monitor an advertised address that differs from the one it listens on, as a
+// Service does. In a container network that address is translated; here it is an additional loopback address.
 func TestMonitorsInContainersOfTheirOwnFormAQuorum(t *testing.T) {
 	dir := t.TempDir()
 	cluster := newCluster("127.78.21.")
@@ -33,22 +33,26 @@ func TestMonitorsInContainersOfTheirOwnFormAQuorum(t *testing.T) {
 	containers, stops := map[string]cephd.Container{}, map[string]func(){}
 	for _, m := range cluster.Monitors {
 		c := cephd.Container{
-			Ref: daemon.Ref{Kind: daemon.Mon, ID: m.ID}, Address: m.Address, Dir: filepath.Join(dir, m.ID), Keyring: keyring, Cluster: cluster, Runner: command.System{},
+			Ref: daemon.Ref{Kind: daemon.Mon, ID: m.ID}, Address: m.Address, Dir: filepath.Join(dir, m.ID), Keyring: keyring, Cluster: cluster,
+			Runner: command.System{},
 		}
 		containers[m.ID] = c
-		if err := os.MkdirAll(store(c), 0o750); err != nil { // a mount, in a pod
+		if err := os.MkdirAll(store(c), 0o755); err != nil { // as kubelet creates it
 			t.Fatal(err)
 		}
-		if err := os.WriteFile(filepath.Join(store(c), "half"), nil, 0o600); err != nil { // of a mkfs that was cut off
+		if err := os.WriteFile(filepath.Join(store(c), "half"), nil, 0o600); err != nil { // left by an interrupted mkfs
 			t.Fatal(err)
 		}
 		stops[m.ID] = start(t, c)
 	}
 	for _, c := range containers {
 		awaitReady(t, c)
+		if info, err := os.Stat(store(c)); err != nil || info.Mode().Perm() != 0o700 {
+			t.Errorf("other users can read the store: %v, %v", info, err)
+		}
 	}
 	joinLater(t, containers["a"], "127.78.21.4")
-	// Another pod has the store and nothing else.
+	// A replacement pod has only the store.
 	c := containers["b"]
 	stops["b"]()
 	entries, err := os.ReadDir(c.Dir)
@@ -75,7 +79,7 @@ func TestMonitorsInContainersOfTheirOwnFormAQuorum(t *testing.T) {
 	}
 }
 
-// newCluster has three monitors, at addresses that begin so.
+// newCluster returns a cluster of three monitors whose addresses start with network.
 func newCluster(network string) cephd.Cluster {
 	cluster := cephd.Cluster{FSID: uuid.NewString()}
 	for i, id := range []string{"a", "b", "c"} {
@@ -104,23 +108,26 @@ func newKeyring(t *testing.T, dir string) string {
 	return keyring
 }
 
-// joinLater starts a fourth monitor, which nobody tells the others of.
+// joinLater starts a fourth monitor without announcing it to the others.
 func joinLater(t *testing.T, first cephd.Container, address string) {
 	t.Helper()
 	c := first
 	c.Ref.ID, c.Address, c.Restored, c.Dir = "d", address, "", filepath.Join(filepath.Dir(first.Dir), "d")
-	c.Cluster.Monitors = append(slices.Clone(first.Cluster.Monitors), cephd.Monitor{ID: c.Ref.ID, Address: c.Address, Later: true, Joins: true})
+	c.Cluster.Monitors = append(slices.Clone(first.Cluster.Monitors), cephd.Monitor{
+		ID: c.Ref.ID, Address: c.Address, Later: true, Joins: true,
+	})
 	c.Cluster.Formed, c.Cluster.Blank = true, []string{c.Ref.ID}
 	if err := os.MkdirAll(store(c), 0o750); err != nil {
 		t.Fatal(err)
 	}
 	start(t, c)
 	awaitReady(t, c)
-	answer, err := cephd.Ask(t.Context(), daemon.Paths{Dir: first.Dir}.AdminSocket(first.Ref), "mon_status")
-	if err != nil || !strings.Contains(string(answer), c.Address+":3300") || !strings.Contains(string(answer), c.Address+":6789") {
-		t.Errorf("the monitor map lacks an address of the new monitor: %s, %v", answer, err)
+	response, err := cephd.Ask(t.Context(), daemon.Paths{Dir: first.Dir}.AdminSocket(first.Ref), "mon_status")
+	if err != nil || !strings.Contains(string(response), c.Address+":3300") || !strings.Contains(string(response), c.Address+":6789") {
+		t.Errorf("the monitor map lacks an address of the new monitor: %s, %v", response, err)
 	}
-	if err := cephd.Refresh(daemon.Paths{Dir: first.Dir}, cephd.Cluster{FSID: first.Cluster.FSID, Monitors: []cephd.Monitor{{ID: "d", Address: c.Address}}}); err != nil {
+	if err := cephd.Refresh(daemon.Paths{Dir: first.Dir},
+		cephd.Cluster{FSID: first.Cluster.FSID, Monitors: []cephd.Monitor{{ID: "d", Address: c.Address}}}); err != nil {
 		t.Fatal(err)
 	}
 	if hosts, err := (daemon.Paths{Dir: first.Dir}).MonHost(); err != nil || hosts != "[v2:"+address+":3300,v1:"+address+":6789]" {
@@ -134,7 +141,7 @@ func store(c cephd.Container) string { return daemon.Paths{Dir: c.Dir}.Data(c.Re
 func start(t *testing.T, c cephd.Container) (stop func()) {
 	t.Helper()
 	var cmd command.Cmd
-	for range 2 { // the container began again
+	for range 2 { // as after a container restart
 		var err error
 		if cmd, err = c.Prepare(t.Context()); err != nil {
 			t.Fatal(err)
@@ -151,8 +158,8 @@ func start(t *testing.T, c cephd.Container) (stop func()) {
 	stop = sync.OnceFunc(func() {
 		_ = process.Kill()
 		_, _ = process.Wait()
-		if said, _ := os.ReadFile(log.Name()); t.Failed() {
-			t.Logf("%s:\n%s", c.Ref.Name(), said[max(0, len(said)-4000):])
+		if output, _ := os.ReadFile(log.Name()); t.Failed() {
+			t.Logf("%s:\n%s", c.Ref.Name(), output[max(0, len(output)-4000):])
 		}
 		log.Close()
 	})
@@ -181,14 +188,14 @@ func awaitReady(t *testing.T, c cephd.Container) {
 }
 
 func TestAClustersFileIsChecked(t *testing.T) {
-	for text, says := range map[string]string{
+	for text, message := range map[string]string{
 		`{"fsid":"f","monitors":[{"id":"a","address":"10.0.0.1"}]}`: "",
-		`{"fsid":"f","monitors":[{"id":"a","address":"mon-a"}]}`:    `"mon-a", which is no IP address`,
+		`{"fsid":"f","monitors":[{"id":"a","address":"mon-a"}]}`:    `"mon-a", which is not an IP address`,
 		`{"fsid":"f"}`: "no monitors",
 		`fsid`:         "invalid character",
 	} {
 		_, err := cephd.ParseCluster([]byte(text))
-		if says == "" && err != nil || says != "" && (!errors.Is(err, fault.Invalid) || !strings.Contains(err.Error(), says)) {
+		if message == "" && err != nil || message != "" && (!errors.Is(err, fault.Invalid) || !strings.Contains(err.Error(), message)) {
 			t.Errorf("%s: %v", text, err)
 		}
 	}

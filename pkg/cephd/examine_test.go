@@ -30,9 +30,9 @@ func awaitFirstMap(t *testing.T, c cephd.Container) {
 				Epoch int `json:"epoch"`
 			} `json:"monmap"`
 		}
-		answer, err := cephd.Ask(ctx, daemon.Paths{Dir: c.Dir}.AdminSocket(c.Ref), "mon_status")
+		response, err := cephd.Ask(ctx, daemon.Paths{Dir: c.Dir}.AdminSocket(c.Ref), "mon_status")
 		if err == nil {
-			err = json.Unmarshal(answer, &status)
+			err = json.Unmarshal(response, &status)
 		}
 		return status.Map.Epoch > 0, err
 	})
@@ -43,23 +43,27 @@ func awaitFirstMap(t *testing.T, c cephd.Container) {
 
 func TestAStoreWithoutAChangeIsNotCalledDamaged(t *testing.T) {
 	dir, cluster := t.TempDir(), newCluster("127.78.26.")
-	c := cephd.Container{Ref: daemon.Ref{Kind: daemon.Mon, ID: "a"}, Address: cluster.Monitors[0].Address, Dir: filepath.Join(dir, "a"), Keyring: newKeyring(t, dir), Cluster: cluster, Runner: command.System{}}
+	c := cephd.Container{
+		Ref: daemon.Ref{Kind: daemon.Mon, ID: "a"}, Address: cluster.Monitors[0].Address, Dir: filepath.Join(dir, "a"),
+		Keyring: newKeyring(t, dir), Cluster: cluster, Runner: command.System{},
+	}
 	if _, err := c.Prepare(t.Context()); err != nil {
 		t.Fatal(err)
 	}
-	if s, err := cephd.Examine(t.Context(), c.Runner, daemon.Paths{Dir: c.Dir}, c.Ref); err != nil || !strings.Contains(s.Wrong, "before it had learned anything") {
+	if s, err := cephd.Examine(t.Context(), c.Runner, daemon.Paths{Dir: c.Dir}, c.Ref); err != nil ||
+		!strings.Contains(s.Wrong, "before it received any cluster data") {
 		t.Errorf("%+v, %v", s, err)
 	}
 }
 
-// outOfMemory ends every program as the kernel does when memory runs out.
+// outOfMemory fails every program as the kernel's OOM killer does.
 type outOfMemory struct{}
 
 func (outOfMemory) Run(ctx context.Context, _ command.Cmd) (command.Result, error) {
 	return command.System{}.Run(ctx, command.Cmd{Name: "sh", Args: []string{"-c", "kill -KILL $$"}})
 }
 
-// testShortage examines the whole store of a monitor that has ended.
+// testShortage examines the intact store of a stopped monitor while memory or disk space is short.
 func testShortage(t *testing.T, c cephd.Container) {
 	if s, err := cephd.Examine(t.Context(), outOfMemory{}, daemon.Paths{Dir: c.Dir}, c.Ref); !errors.Is(err, fault.Exhausted) {
 		t.Errorf("without memory: %+v, %v", s, err)
@@ -79,7 +83,8 @@ func testShortage(t *testing.T, c cephd.Container) {
 	if err := os.WriteFile(filler, make([]byte, 16<<20), 0o600); !errors.Is(err, unix.ENOSPC) {
 		t.Fatalf("the file system is not full: %v", err)
 	}
-	if s, err := cephd.Examine(t.Context(), c.Runner, small, c.Ref); !errors.Is(err, fault.Exhausted) || !strings.Contains(err.Error(), "free some space") {
+	if s, err := cephd.Examine(t.Context(), c.Runner, small, c.Ref); !errors.Is(err, fault.Exhausted) ||
+		!strings.Contains(err.Error(), "free some space") {
 		t.Errorf("on a full disk: %+v, %v", s, err)
 	}
 	t.Setenv("TMPDIR", small.Dir)

@@ -17,29 +17,30 @@ import (
 	"github.com/holdfast-storage/holdfast/pkg/poll"
 )
 
-// followEvery is how often the cluster's file is looked at. Kubelet takes up to two minutes to renew it.
-const followEvery = 10 * time.Second
+// followInterval is the polling interval for the cluster's file. Kubelet takes up to two minutes to update it.
+const followInterval = 10 * time.Second
 
-// Follow keeps what Join has written up to date until ctx ends: monitors come and go. Daemons that run hear of that from the monitors.
+// Follow keeps the files that Join wrote up to date as monitors change, until ctx is done. Running daemons learn of changes from the
+// monitors.
 func Follow(ctx context.Context, runner command.Runner, p daemon.Paths, dir, node string, log *slog.Logger) error {
 	file := filepath.Join(dir, ClusterFile)
 	var known []byte
-	_ = poll.Until(ctx, followEvery, func() (bool, error) {
+	_ = poll.Until(ctx, followInterval, func() (bool, error) {
 		now, err := os.ReadFile(file)
 		if err == nil && !bytes.Equal(now, known) {
 			err = Join(ctx, runner, p, dir, node)
 		}
 		if err != nil {
-			log.Warn("where the cluster is cannot be followed", obs.KeyError, err)
+			log.Warn("cannot apply changes to the monitor addresses", obs.KeyError, err)
 			return false, nil
 		}
 		known = now
 		return false, nil
-	}) // it ends with ctx
+	}) // returns only when ctx is done
 	return nil
 }
 
-// Refresh gives the configuration of a daemon that runs the addresses of today's monitors, for the commands that people run beside it.
+// Refresh writes the current monitor addresses to a running daemon's configuration, for commands that users run in its container.
 func Refresh(p daemon.Paths, c Cluster) error {
 	data, err := os.ReadFile(p.Conf())
 	if err != nil {
@@ -58,5 +59,5 @@ func Refresh(p daemon.Paths, c Cluster) error {
 	return durable.WriteFile(p.Conf(), []byte(text.String()), 0o644)
 }
 
-// monHost begins the line of ceph.conf with the monitors' addresses.
+// monHost is the prefix of the ceph.conf line that lists the monitors' addresses.
 const monHost = "mon host = "

@@ -13,15 +13,15 @@ import (
 	"github.com/holdfast-storage/holdfast/pkg/objectstore"
 )
 
-// Gateway is how a gateway for S3 is reached. Its store has the name of its daemon: that of rgw.photos is photos.
+// Gateway holds the listener settings of an S3 gateway. Its object store is named after its daemon: rgw.photos serves photos.
 type Gateway struct {
 	TLSPort     int
 	Certificate string // the directory with tls.crt and tls.key
-	PlainPort   int    // without TLS; 0: there is none
+	PlainPort   int    // without TLS; 0 for none
 }
 
-// MakeStore makes the object store that a gateway serves, and its administrator, and puts the administrator's key where the operator finds it. Somebody has to
-// make the pools first. The key comes last: if it is there, all is.
+// MakeStore creates a gateway's object store and its administrator, and stores the administrator's key for the operator. The pools must
+// exist. The key is stored last, so its presence means that the store is complete.
 func MakeStore(ctx context.Context, runner command.Runner, conf string, gateway daemon.Ref) error {
 	store := gateway.ID
 	as := []string{"--conf", conf, "--name", gateway.Entity()}
@@ -37,9 +37,12 @@ func MakeStore(ctx context.Context, runner command.Runner, conf string, gateway 
 		}
 	}
 	tool := objectstore.Tool{Runner: runner, Args: append(objectstore.Zone(store), as...)}
-	for _, step := range [][]string{{"realm", "create"}, {"zonegroup", "create", "--master"}, {"zone", "create", "--master"}, {"period", "update", "--commit"}} {
-		if _, err := tool.Run(ctx, step...); err != nil && !strings.Contains(err.Error(), "exists") { // it was cut off, or another gateway is at it
-			return fault.New(fault.Unavailable, "make the object store %s: %w", store, err)
+	for _, step := range [][]string{
+		{"realm", "create"}, {"zonegroup", "create", "--master"}, {"zone", "create", "--master"}, {"period", "update", "--commit"},
+	} {
+		// The object may already exist, from an interrupted run or from another gateway.
+		if _, err := tool.Run(ctx, step...); err != nil && !strings.Contains(err.Error(), "exists") {
+			return fault.New(fault.Unavailable, "create the object store %s: %w", store, err)
 		}
 	}
 	key, err := tool.MakeAdministrator(ctx)
@@ -51,25 +54,26 @@ func MakeStore(ctx context.Context, runner command.Runner, conf string, gateway 
 		return err
 	}
 	if _, err := rados(text, append(object, "put", name, "-")...); err != nil {
-		return fmt.Errorf("keep the key of the administrator of %s: %w", store, err)
+		return fmt.Errorf("store the administrator key of %s: %w", store, err)
 	}
 	return nil
 }
 
-// checkGateway refuses what the gateway could not start with.
+// checkGateway rejects settings with which the gateway could not start.
 func (c Container) checkGateway() error {
 	if c.Gateway.TLSPort == 0 || c.Gateway.Certificate == "" {
 		return fault.New(fault.Invalid, "%s needs a port and a certificate for TLS", c.Ref.Name())
 	}
-	if strings.ContainsAny(c.Gateway.Certificate, " ,") { // Ceph takes them for the end of the path
+	if strings.ContainsAny(c.Gateway.Certificate, " ,") { // Ceph treats a space or a comma as the end of the path
 		return fault.New(fault.Invalid, "%q has a space or a comma: use another path for the certificate", c.Gateway.Certificate)
 	}
 	return nil
 }
 
-// Arguments complete the command of a gateway that serves a store.
+// Arguments returns the additional arguments for a gateway that serves the given object store.
 func (g Gateway) Arguments(store string) []string {
-	frontends := daemon.GatewayFrontend + fmt.Sprintf("ssl_port=%d ssl_certificate=%s ssl_private_key=%s", g.TLSPort, filepath.Join(g.Certificate, "tls.crt"), filepath.Join(g.Certificate, "tls.key"))
+	frontends := daemon.GatewayFrontend + fmt.Sprintf("ssl_port=%d ssl_certificate=%s ssl_private_key=%s",
+		g.TLSPort, filepath.Join(g.Certificate, "tls.crt"), filepath.Join(g.Certificate, "tls.key"))
 	if g.PlainPort != 0 {
 		frontends += fmt.Sprintf(" port=%d", g.PlainPort)
 	}

@@ -13,20 +13,21 @@ import (
 	"github.com/holdfast-storage/holdfast/pkg/rpc/agentapi"
 )
 
-// inherit takes over the plans and stacks of an agent that was on the node before there was a
-// Ceph cluster. fault.Precondition: that agent still runs.
+// inherit takes over the plans and stacks of an agent that ran on the node before the Ceph cluster existed. It returns fault.Precondition
+// if that agent is still running.
 func inherit(ctx context.Context, from, to string) error {
 	plans := ledger.Of(from).Dir
 	_, err := os.Stat(plans)
 	if errors.Is(err, fs.ErrNotExist) || from == to {
 		return nil
 	}
-	if _, there := os.Stat(ledger.Of(to).Dir); err == nil && there == nil {
+	if _, existing := os.Stat(ledger.Of(to).Dir); err == nil && existing == nil {
 		return nil
 	}
 	if conn, dialErr := (&net.Dialer{}).DialContext(ctx, "unix", agentapi.Socket(from)); dialErr == nil {
 		_ = conn.Close()
-		return fault.New(fault.Precondition, "another agent has this node's disks, in %s: this one begins when that one has ended", from)
+		return fault.New(fault.Precondition, "another agent is managing this node's disks, in %s: this agent will start after that one stops",
+			from)
 	}
 	if err == nil {
 		err = os.Rename(plans, ledger.Of(to).Dir)

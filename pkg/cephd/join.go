@@ -12,29 +12,30 @@ import (
 	"github.com/holdfast-storage/holdfast/pkg/fault"
 )
 
-// Names of the files that say where a cluster is and who comes to it.
+// Names of the files with the cluster's description and the client's key.
 const (
 	ClusterFile = "cluster.json"
 	KeyringFile = "keyring"
 )
 
-// Join writes the configuration of the cluster that the files in dir name, and its agents' key,
-// to a node's data directory, where the node's OSDs have their stores. fault.Precondition: the
-// directory is of another cluster.
+// Join writes the cluster's configuration and the agents' key to the node's data directory, which also holds the OSDs' stores. It reads
+// them from the files in dir. It returns fault.Precondition if the data directory belongs to another cluster.
 func Join(ctx context.Context, runner command.Runner, p daemon.Paths, dir, node string) error {
 	data, err := os.ReadFile(filepath.Join(dir, ClusterFile))
 	if err != nil {
-		return fmt.Errorf("read where the cluster is: %w", err)
+		return fmt.Errorf("read the cluster's connection details: %w", err)
 	}
 	cluster, err := ParseCluster(data)
 	if err != nil {
 		return err
 	}
 	if fsid := p.FSID(); fsid != "" && fsid != cluster.FSID {
-		return fault.New(fault.Precondition, "%s is of the Ceph cluster %s, and this one is %s: a node has OSDs of one cluster", p.Dir, fsid, cluster.FSID)
+		return fault.New(fault.Precondition, "%s belongs to the Ceph cluster %s, not to %s: a node can only have OSDs of one cluster",
+			p.Dir, fsid, cluster.FSID)
 	}
 	if fsid := (daemon.Paths{Dir: cluster.HostDir}).FSID(); cluster.HostDir != "" && fsid != "" && fsid != cluster.FSID {
-		return fault.New(fault.Precondition, "%s has the Ceph cluster %s of `holdfast up`, and a node has one agent: take that cluster down for good, or set spec.dataDirHostPath to another directory", cluster.HostDir, fsid)
+		return fault.New(fault.Precondition, "%s contains the Ceph cluster %s created by `holdfast up`, and a node can run only one agent: "+
+			"remove that cluster, or set spec.dataDirHostPath to another directory", cluster.HostDir, fsid)
 	}
 	keyring, err := os.ReadFile(filepath.Join(dir, KeyringFile))
 	if err != nil {
@@ -47,10 +48,16 @@ func Join(ctx context.Context, runner command.Runner, p daemon.Paths, dir, node 
 	config.Paths, config.NodeName = p, node
 	for _, dir := range []string{p.Keys(), p.Run(), p.Crash(), p.Log()} {
 		if err := os.MkdirAll(dir, 0o750); err != nil {
-			return fmt.Errorf("make a directory of the node's OSDs: %w", err)
+			return fmt.Errorf("create a directory for the node's OSDs: %w", err)
 		}
 	}
-	for _, dir := range []string{p.Dir, cluster.HostDir} { // also in the directory that has those of all clusters: `holdfast up` makes no other one there
+	// Restrict access. Kubelet creates the directory with mode 0755, and it may contain the stores of former monitors, which still hold the
+	// cluster's keys.
+	if err := os.Chmod(p.Dir, 0o700); err != nil {
+		return fmt.Errorf("restrict access to the cluster's directory: %w", err)
+	}
+	// Also mark the parent directory that all clusters share, so that `holdfast up` does not create a cluster there.
+	for _, dir := range []string{p.Dir, cluster.HostDir} {
 		if dir == "" {
 			continue
 		}

@@ -13,39 +13,38 @@ import (
 	"github.com/holdfast-storage/holdfast/pkg/durable"
 )
 
-// mark is the file in a store that says that its mkfs came to its end.
-const mark = "holdfast-made"
+// mkfsDoneFile is the file in a store that records that its mkfs has finished.
+const mkfsDoneFile = "holdfast-made"
 
-// Made reports whether a daemon's store is whole.
+// Made reports whether a daemon's store is complete.
 func Made(p daemon.Paths, r daemon.Ref) bool {
-	_, err := os.Stat(filepath.Join(p.Data(r), mark))
+	_, err := os.Stat(filepath.Join(p.Data(r), mkfsDoneFile))
 	return err == nil
 }
 
-// Mark says that a daemon's store is whole.
+// Mark records that a daemon's store is complete.
 func Mark(p daemon.Paths, r daemon.Ref) error {
-	return durable.WriteFile(filepath.Join(p.Data(r), mark), nil, 0o644)
+	return durable.WriteFile(filepath.Join(p.Data(r), mkfsDoneFile), nil, 0o644)
 }
 
-// MakeMon makes a monitor's store where none is. Configuration, first monitor map and boot
-// keyring must be there. Half a store, of a mkfs that was cut off, goes first: a monitor
-// without the mark never ran.
+// MakeMon creates a monitor's store unless it exists. The configuration, initial monitor map and boot keyring must exist. The remains of an
+// interrupted mkfs are removed first. That is safe because a monitor never runs before its store is marked as complete.
 func MakeMon(ctx context.Context, runner command.Runner, c daemon.Config, r daemon.Ref) error {
 	if Made(c.Paths, r) {
 		return nil
 	}
 	data := c.Paths.Data(r)
-	if err := empty(data); err != nil {
+	if err := ensureEmptyDir(data); err != nil {
 		return fmt.Errorf("clear the unfinished store of %s: %w", r.Name(), err)
 	}
 	if _, err := runner.Run(ctx, c.MonMkfsCommand(r)); err != nil {
-		return fmt.Errorf("make the store of %s: %w", r.Name(), err)
+		return fmt.Errorf("create the store of %s: %w", r.Name(), err)
 	}
 	return Mark(c.Paths, r)
 }
 
-// empty makes dir an empty directory. The directory itself may be a mount, so it stays.
-func empty(dir string) error {
+// ensureEmptyDir makes dir an empty directory. The directory itself may be a mount, so it stays.
+func ensureEmptyDir(dir string) error {
 	entries, err := os.ReadDir(dir)
 	if errors.Is(err, fs.ErrNotExist) {
 		return os.Mkdir(dir, 0o750)

@@ -12,20 +12,20 @@ import (
 	"github.com/holdfast-storage/holdfast/pkg/fault"
 )
 
-// answerLimit bounds what is read of an answer.
-const answerLimit = 16 << 20
+// maxResponseSize limits the size of a response.
+const maxResponseSize = 16 << 20
 
-// Ask sends a command to a daemon's admin socket: the command as JSON, ended by a zero byte;
-// the answer has its length in front.
+// Ask sends a command to a daemon's admin socket. The request is JSON terminated by a zero byte, and the response is prefixed with its
+// length.
 func Ask(ctx context.Context, socket, prefix string) ([]byte, error) {
 	conn, err := (&net.Dialer{}).DialContext(ctx, "unix", socket)
 	if err != nil {
-		return nil, fault.New(fault.Unavailable, "the daemon does not listen: %w", err)
+		return nil, fault.New(fault.Unavailable, "the daemon is not listening: %w", err)
 	}
 	defer conn.Close()
 	if deadline, ok := ctx.Deadline(); ok {
 		if err := conn.SetDeadline(deadline); err != nil {
-			return nil, fmt.Errorf("limit the daemon's time: %w", err)
+			return nil, fmt.Errorf("set a deadline on the connection to the daemon: %w", err)
 		}
 	}
 	request, err := json.Marshal(map[string]string{"prefix": prefix, "format": "json"})
@@ -33,44 +33,44 @@ func Ask(ctx context.Context, socket, prefix string) ([]byte, error) {
 		return nil, fmt.Errorf("encode %q: %w", prefix, err)
 	}
 	if _, err := conn.Write(append(request, 0)); err != nil {
-		return nil, fault.New(fault.Unavailable, "ask the daemon for %q: %w", prefix, err)
+		return nil, fault.New(fault.Unavailable, "send %q to the daemon: %w", prefix, err)
 	}
 	var length uint32
 	if err := binary.Read(conn, binary.BigEndian, &length); err != nil {
-		return nil, fault.New(fault.Unavailable, "the daemon does not answer %q: %w", prefix, err)
+		return nil, fault.New(fault.Unavailable, "the daemon does not respond to %q: %w", prefix, err)
 	}
-	if length > answerLimit {
-		return nil, fault.New(fault.Invalid, "the answer to %q has %d bytes", prefix, length)
+	if length > maxResponseSize {
+		return nil, fault.New(fault.Invalid, "the response to %q is too large (%d bytes)", prefix, length)
 	}
-	answer := make([]byte, length)
-	if _, err := io.ReadFull(conn, answer); err != nil {
-		return nil, fault.New(fault.Unavailable, "the daemon's answer to %q ends early: %w", prefix, err)
+	response := make([]byte, length)
+	if _, err := io.ReadFull(conn, response); err != nil {
+		return nil, fault.New(fault.Unavailable, "the daemon's response to %q is truncated: %w", prefix, err)
 	}
-	return answer, nil
+	return response, nil
 }
 
-// Ready is nil if the daemon does its work: a monitor only in a quorum.
+// Ready returns nil if the daemon is working. A monitor must be in a quorum.
 func Ready(ctx context.Context, p daemon.Paths, r daemon.Ref) error {
 	if r.Kind != daemon.Mon {
 		return Live(ctx, p, r)
 	}
-	answer, err := Ask(ctx, p.AdminSocket(r), "mon_status")
+	response, err := Ask(ctx, p.AdminSocket(r), "mon_status")
 	if err != nil {
 		return err
 	}
 	var status struct {
 		State string `json:"state"`
 	}
-	if err := json.Unmarshal(answer, &status); err != nil { // one that has just begun does not know the command yet
-		return fault.New(fault.Unavailable, "%s does not say how it is: %.100q", r.Name(), answer)
+	if err := json.Unmarshal(response, &status); err != nil { // a monitor that has just started does not know the command yet
+		return fault.New(fault.Unavailable, "%s does not report its state: %.100q", r.Name(), response)
 	}
 	if status.State != "leader" && status.State != "peon" {
-		return fault.New(fault.Unavailable, "%s is in no quorum: it is %s", r.Name(), status.State)
+		return fault.New(fault.Unavailable, "%s is not in quorum: its state is %s", r.Name(), status.State)
 	}
 	return nil
 }
 
-// Live is nil if the daemon answers.
+// Live returns nil if the daemon responds.
 func Live(ctx context.Context, p daemon.Paths, r daemon.Ref) error {
 	_, err := Ask(ctx, p.AdminSocket(r), "version")
 	return err

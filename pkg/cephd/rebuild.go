@@ -1,11 +1,13 @@
 package cephd
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
 	"os"
 	"path/filepath"
+	"time"
 
 	"github.com/holdfast-storage/holdfast/pkg/command"
 	"github.com/holdfast-storage/holdfast/pkg/daemon"
@@ -13,35 +15,35 @@ import (
 	"github.com/holdfast-storage/holdfast/pkg/fault"
 )
 
-// Database is what the OSDs of a cluster have told of its maps, and the monitor that is to have a store of that.
+// Database is a monitor database collected from the OSDs, and the monitor whose store is built from it.
 type Database struct {
-	Name    string // of the collection: see Store.Rebuilt
-	Dir     string // as `ceph-objectstore-tool --op update-mon-db` has left it, or the store of a monitor that does not run; it stays as it is
-	Scratch string // a directory to work in, on the file system of Paths
-	Keyring []byte // who the monitors are to know beside the OSDs, with capabilities
+	Name    string // identifies this collected database; see Store.Rebuilt
+	Dir     string // the output of `ceph-objectstore-tool --op update-mon-db`, or the store of a stopped monitor; it is not modified
+	Scratch string // a working directory on the file system of Paths
+	Keyring []byte // the entities other than OSDs, with their capabilities
 	FSID    string
 	Ceph    daemon.Version
 	Paths   daemon.Paths
 	Monitor daemon.Ref
 }
 
-// rebuiltMark is the file in a store that names the collection that it was made of.
+// rebuiltMark is the file in a store that names the collected database from which the store was built.
 const rebuiltMark = "holdfast-rebuilt"
 
-// anywhere is the monitor's address until it begins: then it gets its own, as the only one (Container.goOnAlone).
-const anywhere = "127.0.0.1"
+// placeholderAddress is a placeholder address. The monitor gets its real one when it starts (Container.removeOtherMonitors).
+const placeholderAddress = "127.0.0.1"
 
-// Rebuild makes a monitor's store of a database. The store lacks its mark, which is the last thing to be given to it: see Mark.
+// Rebuild builds a monitor's store from a database. The caller completes it by calling Mark.
 func Rebuild(ctx context.Context, runner command.Runner, d Database) error {
-	defer os.RemoveAll(d.Scratch) // keys are in it
+	defer os.RemoveAll(d.Scratch) // it contains keys
 	work := daemon.Paths{Dir: d.Scratch}
 	store, keyring, conf := filepath.Join(d.Scratch, "store"), work.BootKeyring(), work.Conf()
 	if err := errors.Join(os.RemoveAll(d.Scratch), os.MkdirAll(work.Keys(), 0o700), os.CopyFS(store, os.DirFS(d.Dir))); err != nil {
 		return fmt.Errorf("copy the monitors' database: %w", err)
 	}
-	for _, of := range []string{mark, restoredMark} { // they were for another monitor
+	for _, of := range []string{mkfsDoneFile, restoredMark} { // these marker files belong to another monitor
 		if err := os.RemoveAll(filepath.Join(store, of)); err != nil {
-			return fmt.Errorf("make a store of its own: %w", err)
+			return fmt.Errorf("create a temporary store: %w", err)
 		}
 	}
 	key, err := daemon.ParseKeyring(d.Keyring, daemon.Monitors)
@@ -49,25 +51,42 @@ func Rebuild(ctx context.Context, runner command.Runner, d Database) error {
 		return err
 	}
 	own := daemon.EncodeKeyring(daemon.Entity{Name: daemon.Monitors, Key: key, Caps: daemon.Caps{"mon": "allow *"}})
-	config := daemon.Config{Ceph: d.Ceph, FSID: d.FSID, Paths: work, Monitors: []daemon.Monitor{{Ref: d.Monitor, Address: anywhere, V2: daemon.MonPortV2, V1: daemon.MonPortV1}}}
+	config := daemon.Config{
+		Ceph: d.Ceph, FSID: d.FSID, Paths: work, Monitors: []daemon.Monitor{
+			{Ref: d.Monitor, Address: placeholderAddress, V2: daemon.MonPortV2, V1: daemon.MonPortV1},
+		},
+	}
 	text := fmt.Sprintf("[global]\nfsid = %s\nmon host = %s\nmon data = %s\n", d.FSID, config.Addresses(config.Monitors[0]), store)
-	for path, data := range map[string][]byte{keyring: d.Keyring, filepath.Join(store, "keyring"): own, conf: []byte(text), filepath.Join(store, rebuiltMark): []byte(d.Name)} {
+	for path, data := range map[string][]byte{
+		keyring: d.Keyring, filepath.Join(store, "keyring"): own, conf: []byte(text), filepath.Join(store, rebuiltMark): []byte(d.Name),
+	} {
 		if err := durable.WriteFile(path, data, 0o600); err != nil {
 			return err
 		}
 	}
-	// It prints the keys: nothing of what it says may be told.
-	if _, err := runner.Run(ctx, command.Cmd{Name: "ceph-monstore-tool", Args: []string{store, "rebuild", "--conf=" + conf, "--", "--keyring", keyring, "--mon-ids", d.Monitor.ID}}); err != nil {
-		return fault.New(fault.Invalid, "make a store of the monitors' database: ceph-monstore-tool ends with status %d", command.ExitCode(err))
+	if _, err := os.Stat(filepath.Join(d.Dir, mkfsDoneFile)); err != nil { // a monitor's store has its own counters
+		if err := (OfflineStore{Runner: runner, Dir: store, Scratch: d.Scratch}).raiseCounters(ctx, time.Now()); err != nil {
+			return err
+		}
 	}
-	for _, cmd := range []command.Cmd{config.MonMapCommand(), {Name: d.Monitor.Program(), Args: []string{"--conf", conf, "--id", d.Monitor.ID, "--inject-monmap", work.MonMap()}}} {
+	// The tool prints the keys, so its output must never be shown.
+	if _, err := runner.Run(ctx, command.Cmd{
+		Name: "ceph-monstore-tool", Args: []string{store, "rebuild", "--conf=" + conf, "--", "--keyring", keyring, "--mon-ids", d.Monitor.ID},
+	}); err != nil {
+		return fault.New(fault.Invalid, "rebuild the monitors' store: ceph-monstore-tool exited with status %d", command.ExitCode(err))
+	}
+	for _, cmd := range []command.Cmd{
+		config.MonMapCommand(), {
+			Name: d.Monitor.Program(), Args: []string{"--conf", conf, "--id", d.Monitor.ID, "--inject-monmap", work.MonMap()},
+		},
+	} {
 		if _, err := runner.Run(ctx, cmd); err != nil {
-			return fmt.Errorf("tell %s of itself: %w", d.Monitor.Name(), err)
+			return fmt.Errorf("write the monitor map of %s: %w", d.Monitor.Name(), err)
 		}
 	}
 	target := d.Paths.Data(d.Monitor)
-	if err := errors.Join(os.RemoveAll(target), os.Rename(store, target)); err != nil {
-		return fmt.Errorf("put the store of %s in its place: %w", d.Monitor.Name(), err)
+	if err := cmp.Or(os.Chmod(store, 0o700), os.RemoveAll(target), os.Rename(store, target)); err != nil {
+		return fmt.Errorf("move the store of %s into place: %w", d.Monitor.Name(), err)
 	}
 	return durable.SyncDir(d.Paths.Dir)
 }

@@ -24,44 +24,44 @@ import (
 	"github.com/holdfast-storage/holdfast/pkg/storage"
 )
 
-// Store is what a monitor's store has, as it lies on a node without the monitor.
+// Store describes the store of a stopped monitor.
 type Store struct {
 	ID string `json:"id"` // the monitor's
-	// Version is the number of the last change that the store has. All monitors of a cluster count alike.
+	// Version is the store's last committed version. It is comparable between the monitors of a cluster.
 	Version uint64 `json:"version,omitempty"`
-	// Members are the monitors that the store knows.
+	// Members are the monitors in the store's monitor map.
 	Members []string `json:"members,omitempty"`
-	// Rebuilt names the collection of what OSDs know that the store was made of; "": monitors made it.
+	// Rebuilt identifies the database, collected from the OSDs, from which the store was built. It is "" if the store was not rebuilt.
 	Rebuilt string `json:"rebuilt,omitempty"`
-	// Wrong says why no monitor can go on with the store; "": one can.
+	// Wrong explains why the store is unusable; "" if it is usable.
 	Wrong string `json:"wrong,omitempty"`
 }
 
-// The last key that every monitor's store has, and where the store says which change is its last.
+// The key with the last committed version. It is also the last key in every monitor's store.
 const (
 	paxosPrefix = "paxos"
 	paxosLast   = "last_committed"
 )
 
-// firstMap is a key that a store has until its monitor's first quorum has agreed on a monitor map.
+// firstMap is a key that a new store contains only until the first quorum has committed a monitor map.
 const firstMap = "mkfs\tmonmap\n"
 
-// Examine reads a monitor's store from its first key to its last. fault.Busy: the monitor runs. fault.Exhausted: the node lacks the space or the
-// memory to read the store, which may be whole.
+// Examine reads all keys of a monitor's store. It returns fault.Busy if the monitor is running, and fault.Exhausted if the node lacks the
+// space or memory to read the store, which may be intact.
 func Examine(ctx context.Context, runner command.Runner, p daemon.Paths, r daemon.Ref) (s Store, err error) {
 	data := p.Data(r)
 	s.ID = r.ID
 	db := filepath.Join(data, "store.db")
 	switch running, err := locked(filepath.Join(db, "LOCK")); {
 	case errors.Is(err, fs.ErrNotExist):
-		s.Wrong = "there is no store in its directory"
+		s.Wrong = "its directory contains no store"
 		return s, nil
 	case err != nil:
 		return s, fmt.Errorf("examine the store of %s: %w", r.Name(), err)
 	case running:
 		return s, fault.New(fault.Busy, "%s runs", r.Name())
 	case !Made(p, r):
-		s.Wrong = "it was never made to its end"
+		s.Wrong = "the store's creation never finished"
 		return s, nil
 	}
 	if rebuilt, err := os.ReadFile(filepath.Join(data, rebuiltMark)); err == nil {
@@ -75,13 +75,13 @@ func Examine(ctx context.Context, runner command.Runner, p daemon.Paths, r daemo
 		return s, fmt.Errorf("examine the store of %s: %w", r.Name(), err)
 	}
 	defer os.RemoveAll(scratch)
-	defer func() { err = errors.Join(err, giveBack(data)) }() // to open a store is to write to it
+	defer func() { err = errors.Join(err, restoreOwner(data)) }() // opening a store writes to it
 	version, monmap := filepath.Join(scratch, "version"), filepath.Join(scratch, "monmap")
 	listed, err := runner.Run(ctx, command.Cmd{Name: "ceph-kvstore-tool", Args: []string{"rocksdb", db, "list"}})
 	if err == nil && !bytes.Contains(listed.Stdout, []byte(paxosPrefix+"\t"+paxosLast+"\n")) {
-		s.Wrong = "it is damaged: not all of it can be read" // the tool ends at such a place without an error
+		s.Wrong = "the store is damaged: parts of it cannot be read" // the tool stops at damage without reporting an error
 		if bytes.Contains(listed.Stdout, []byte(firstMap)) {
-			s.Wrong = "its monitor ended before it had learned anything of the cluster"
+			s.Wrong = "the monitor stopped before it received any cluster data"
 		}
 		return s, nil
 	}
@@ -97,7 +97,7 @@ func Examine(ctx context.Context, runner command.Runner, p daemon.Paths, r daemo
 		if err := shortage(exit, data, scratch); err != nil {
 			return s, fmt.Errorf("examine the store of %s: %w", r.Name(), err)
 		}
-		s.Wrong = "it is damaged: it cannot be opened"
+		s.Wrong = "the store is damaged: it cannot be opened"
 		return s, nil
 	}
 	if err != nil {
@@ -105,41 +105,45 @@ func Examine(ctx context.Context, runner command.Runner, p daemon.Paths, r daemo
 	}
 	number, err := os.ReadFile(version)
 	if err != nil || len(number) != 8 {
-		return s, fault.New(fault.Invalid, "the store of %s says no version: %d bytes, %w", r.Name(), len(number), err)
+		return s, fault.New(fault.Invalid, "the store of %s has no valid version: %d bytes, %w", r.Name(), len(number), err)
 	}
 	s.Version = binary.LittleEndian.Uint64(number)
 	s.Members, err = members(ctx, runner, monmap)
 	return s, err
 }
 
-// roomToOpen is ample for what RocksDB writes when it opens a store: its log, of some 32 MiB, as a table.
-const roomToOpen = 256 * storage.MiB
+// minFreeToOpen is the amount of free space that is certainly enough to open a store. Opening needs space because RocksDB converts its log,
+// about 32 MiB, to a table.
+const minFreeToOpen = 256 * storage.MiB
 
-// shortage returns fault.Exhausted if a tool may have failed for want of memory or space. Ceph's tools end alike on a full disk and on a damaged store.
+// shortage returns fault.Exhausted if a tool may have failed for lack of memory or space. Ceph's tools fail in the same way on a full disk
+// and on a damaged store.
 func shortage(exit *command.ExitError, data, scratch string) error {
 	if exit.Killed {
-		return fault.New(fault.Exhausted, "Ceph's tool was killed: see whether the node lacks memory")
+		return fault.New(fault.Exhausted, "Ceph's tool was killed: check whether the node is out of memory")
 	}
 	for _, room := range []struct {
 		of, dir string
 		need    storage.Bytes
-	}{{"the store", data, roomToOpen}, {"temporary files", scratch, storage.MiB}} {
+	}{{"the store", data, minFreeToOpen}, {"temporary files", scratch, storage.MiB}} {
 		free, err := preflight.FreeSpace(room.dir)
 		if err != nil {
 			return err
 		}
 		if free < room.need {
-			return fault.New(fault.Exhausted, "the file system of %s has less than %s free: free some space on the node, and delete nothing of the store", room.of, room.need)
+			return fault.New(fault.Exhausted,
+				"the file system of %s has less than %s free: free some space on the node, but do not delete any of the store's files",
+				room.of, room.need)
 		}
 	}
 	return nil
 }
 
-// giveBack makes all files of a store those of the user who has its directory.
-func giveBack(data string) error {
+// restoreOwner changes the owner of a store's files to the owner of its directory.
+func restoreOwner(data string) error {
 	info, err := os.Stat(data)
 	if err != nil {
-		return fmt.Errorf("find whose %s is: %w", data, err)
+		return fmt.Errorf("look up the owner of %s: %w", data, err)
 	}
 	owner, ok := info.Sys().(*syscall.Stat_t)
 	if !ok {
@@ -148,14 +152,14 @@ func giveBack(data string) error {
 	return Give(data, int(owner.Uid), int(owner.Gid))
 }
 
-// Give makes a directory with all in it a user's, if this process may.
+// Give recursively changes the owner of a directory. It does nothing without root.
 func Give(dir string, uid, gid int) error {
 	if os.Geteuid() != 0 {
 		return nil
 	}
-	root, err := os.OpenRoot(dir) // the user may write to it: no link leads out of it
+	root, err := os.OpenRoot(dir) // the user can write to dir, so symlinks must not escape it
 	if err != nil {
-		return fmt.Errorf("give %s to its user: %w", dir, err)
+		return fmt.Errorf("change the owner of %s: %w", dir, err)
 	}
 	defer func() { _ = root.Close() }()
 	return fs.WalkDir(root.FS(), ".", func(path string, _ fs.DirEntry, err error) error {
@@ -178,10 +182,10 @@ func locked(path string) (bool, error) {
 	return lock.Type != unix.F_UNLCK, err
 }
 
-// member is a line of `monmaptool --print`: "0: [v2:10.0.0.1:3300/0,v1:10.0.0.1:6789/0] mon.a".
+// member matches a line of `monmaptool --print`: "0: [v2:10.0.0.1:3300/0,v1:10.0.0.1:6789/0] mon.a".
 var member = regexp.MustCompile(`(?m)^\d+: .* mon\.(\S+)$`)
 
-// members are the IDs of the monitors in a monitor map.
+// members returns the monitor IDs in a monitor map.
 func members(ctx context.Context, runner command.Runner, file string) (ids []string, err error) {
 	printed, err := runner.Run(ctx, command.Cmd{Name: "monmaptool", Args: []string{"--print", file}})
 	if err != nil {
@@ -193,12 +197,13 @@ func members(ctx context.Context, runner command.Runner, file string) (ids []str
 	return ids, nil
 }
 
-// restoredMark is the file in a store that names the last restore which has made its monitor the only one.
+// restoredMark is a file in a monitor's store. It holds the ID of the last restore for which the other monitors were removed from the
+// store's monitor map.
 const restoredMark = "holdfast-restored"
 
-// goOnAlone makes a monitor the only one of its cluster, once for each restore: its store knows monitors that are lost, and none would have a quorum without
-// them.
-func (c Container) goOnAlone(ctx context.Context, config daemon.Config) error {
+// removeOtherMonitors removes all other monitors from a monitor's map, once per restore. Otherwise the monitor could not form a quorum,
+// because the other monitors are lost.
+func (c Container) removeOtherMonitors(ctx context.Context, config daemon.Config) error {
 	restore, mark := c.own().Restored, filepath.Join(config.Paths.Data(c.Ref), restoredMark)
 	if restore == "" {
 		return nil
@@ -206,7 +211,8 @@ func (c Container) goOnAlone(ctx context.Context, config daemon.Config) error {
 	if done, err := os.ReadFile(mark); err == nil && string(done) == restore {
 		return nil
 	}
-	if slices.Contains(c.Cluster.Blank, c.Ref.ID) { // its store was lost after the restore, and the others have a quorum, which the new store joins
+	// This monitor's store was lost after the restore. The other monitors have a quorum, which the new store joins.
+	if slices.Contains(c.Cluster.Blank, c.Ref.ID) {
 		return durable.WriteFile(mark, []byte(restore), 0o644)
 	}
 	monitor := func(what ...string) command.Cmd {
@@ -214,7 +220,7 @@ func (c Container) goOnAlone(ctx context.Context, config daemon.Config) error {
 	}
 	file := config.Paths.MonMap() + "-alone"
 	if _, err := c.Runner.Run(ctx, monitor("--extract-monmap", file)); err != nil {
-		return fmt.Errorf("read which monitors %s knows: %w", c.Ref.Name(), err)
+		return fmt.Errorf("extract the monitor map of %s: %w", c.Ref.Name(), err)
 	}
 	ids, err := members(ctx, c.Runner, file)
 	if err != nil {
@@ -226,7 +232,7 @@ func (c Container) goOnAlone(ctx context.Context, config daemon.Config) error {
 	}
 	for _, cmd := range []command.Cmd{
 		{Name: "monmaptool", Args: args},
-		{Name: "monmaptool", Args: []string{file, "--addv", c.Ref.ID, config.Addresses(c.own().daemon())}}, // which may be a new one
+		{Name: "monmaptool", Args: []string{file, "--addv", c.Ref.ID, config.Addresses(c.own().daemon())}}, // the address may have changed
 		monitor("--inject-monmap", file),
 	} {
 		if _, err := c.Runner.Run(ctx, cmd); err != nil {
@@ -236,7 +242,7 @@ func (c Container) goOnAlone(ctx context.Context, config daemon.Config) error {
 	return durable.WriteFile(mark, []byte(restore), 0o644)
 }
 
-// Stores are the monitors that have a directory on a node.
+// Stores lists the monitors that have a directory on this node.
 func Stores(p daemon.Paths) (list []daemon.Ref, err error) {
 	entries, err := os.ReadDir(p.Dir)
 	if errors.Is(err, fs.ErrNotExist) {

@@ -14,7 +14,8 @@ import (
 	"github.com/holdfast-storage/holdfast/pkg/fault"
 )
 
-// TestAMonitorGoesOnWithoutTheOthers loses two of three monitors. The third one gets a new address, as in a new Kubernetes.
+// TestAMonitorGoesOnWithoutTheOthers simulates the loss of two of three monitors. The surviving monitor gets a new address, as it would in
+// a new Kubernetes cluster.
 func TestAMonitorGoesOnWithoutTheOthers(t *testing.T) {
 	dir := t.TempDir()
 	cluster, keyring := newCluster("127.78.23."), newKeyring(t, dir)
@@ -22,7 +23,8 @@ func TestAMonitorGoesOnWithoutTheOthers(t *testing.T) {
 	var stops []func()
 	for _, m := range cluster.Monitors {
 		c := cephd.Container{
-			Ref: daemon.Ref{Kind: daemon.Mon, ID: m.ID}, Address: m.Address, Dir: filepath.Join(dir, m.ID), Keyring: keyring, Cluster: cluster, Runner: command.System{},
+			Ref: daemon.Ref{Kind: daemon.Mon, ID: m.ID}, Address: m.Address, Dir: filepath.Join(dir, m.ID), Keyring: keyring, Cluster: cluster,
+			Runner: command.System{},
 		}
 		containers[m.ID] = c
 		stops = append(stops, start(t, c))
@@ -67,27 +69,34 @@ func TestAMonitorGoesOnWithoutTheOthers(t *testing.T) {
 	awaitReady(t, c)
 	joinLater(t, c, "127.78.23.4")
 	stop()
-	start(t, c) // a second time it must not forget the new one
+	start(t, c) // a second start must not forget the new monitor
 	awaitReady(t, c)
-	answer, err := cephd.Ask(t.Context(), daemon.Paths{Dir: c.Dir}.AdminSocket(c.Ref), "mon_status")
-	if err != nil || !strings.Contains(string(answer), "127.78.23.4:3300") {
-		t.Errorf("after its second start: %s, %v", answer, err)
+	response, err := cephd.Ask(t.Context(), daemon.Paths{Dir: c.Dir}.AdminSocket(c.Ref), "mon_status")
+	if err != nil || !strings.Contains(string(response), "127.78.23.4:3300") {
+		t.Errorf("after its second start: %s, %v", response, err)
 	}
 }
 
-// TestAMonitorWhoseKeysAreLostGetsNewOnes makes another monitor of its store, which knows what the first did.
+// TestAMonitorWhoseKeysAreLostGetsNewOnes builds a new monitor from the old store and checks that the data survives.
 func TestAMonitorWhoseKeysAreLostGetsNewOnes(t *testing.T) {
 	dir, again := t.TempDir(), t.TempDir()
 	cluster := newCluster("127.78.25.")
 	cluster.Monitors = cluster.Monitors[:1]
-	c := cephd.Container{Ref: daemon.Ref{Kind: daemon.Mon, ID: "a"}, Address: cluster.Monitors[0].Address, Dir: filepath.Join(dir, "a"), Keyring: newKeyring(t, dir), Cluster: cluster, Runner: command.System{}}
+	c := cephd.Container{
+		Ref: daemon.Ref{Kind: daemon.Mon, ID: "a"}, Address: cluster.Monitors[0].Address, Dir: filepath.Join(dir, "a"),
+		Keyring: newKeyring(t, dir), Cluster: cluster, Runner: command.System{},
+	}
 	ceph := func(c cephd.Container, args ...string) string {
 		t.Helper()
-		said, err := c.Runner.Run(t.Context(), command.Cmd{Name: "ceph", Args: append([]string{"--conf", daemon.Paths{Dir: c.Dir}.Conf(), "--keyring", c.Keyring, "--connect-timeout", "60"}, args...)})
+		result, err := c.Runner.Run(t.Context(), command.Cmd{
+			Name: "ceph", Args: append([]string{
+				"--conf", daemon.Paths{Dir: c.Dir}.Conf(), "--keyring", c.Keyring, "--connect-timeout", "60",
+			}, args...),
+		})
 		if err != nil {
 			t.Fatal(err)
 		}
-		return strings.TrimSpace(string(said.Stdout))
+		return strings.TrimSpace(string(result.Stdout))
 	}
 	stop := start(t, c)
 	awaitReady(t, c)
@@ -107,7 +116,8 @@ func TestAMonitorWhoseKeysAreLostGetsNewOnes(t *testing.T) {
 	next.Cluster.Formed, next.Cluster.Monitors = true, []cephd.Monitor{{ID: "b", Address: c.Address, Restored: "r1"}}
 	paths := daemon.Paths{Dir: c.Dir}
 	if err := cephd.Rebuild(t.Context(), c.Runner, cephd.Database{
-		Name: "r1", Dir: paths.Data(c.Ref), Scratch: filepath.Join(c.Dir, "work"), Keyring: keyring, FSID: cluster.FSID, Ceph: version, Paths: paths, Monitor: next.Ref,
+		Name: "r1", Dir: paths.Data(c.Ref), Scratch: filepath.Join(c.Dir, "work"), Keyring: keyring, FSID: cluster.FSID, Ceph: version,
+		Paths: paths, Monitor: next.Ref,
 	}); err != nil {
 		t.Fatal(err)
 	}
@@ -127,7 +137,9 @@ func TestAMonitorWhoseKeysAreLostGetsNewOnes(t *testing.T) {
 // damage writes over the middle of the largest file of a monitor's store.
 func damage(t *testing.T, data string) {
 	t.Helper()
-	if _, err := (command.System{}).Run(t.Context(), command.Cmd{Name: "ceph-kvstore-tool", Args: []string{"rocksdb", filepath.Join(data, "store.db"), "compact"}}); err != nil {
+	if _, err := (command.System{}).Run(t.Context(), command.Cmd{
+		Name: "ceph-kvstore-tool", Args: []string{"rocksdb", filepath.Join(data, "store.db"), "compact"},
+	}); err != nil {
 		t.Fatal(err)
 	}
 	files, err := filepath.Glob(filepath.Join(data, "store.db", "*.sst"))

@@ -1,10 +1,7 @@
-// Package certs makes and checks the certificates by which Holdfast's processes know each other: one CA a cluster, one
-// certificate a process. It names the process by role and name in a URI (holdfast://agent/n1), and the role alone as a
-// host (agent.holdfast), which is what other programs can check.
-//
-// Invariant: a private key is written with mode 0600 and never leaves the package but inside a tls.Certificate.
-//
-// Keys are ECDSA P-256. It must not import what uses it.
+// Package certs creates and verifies the certificates that authenticate Holdfast's processes: one CA per cluster, one certificate per
+// process. A certificate carries the role and name in a URI (holdfast://agent/n1), and the role as a host name (agent.holdfast), which
+// other programs can verify. Invariant: a private key is written with mode 0600 and leaves the package only inside a tls.Certificate. Keys
+// are ECDSA P-256. The package must not import the packages that use it.
 package certs
 
 import (
@@ -23,7 +20,7 @@ import (
 	"github.com/holdfast-storage/holdfast/pkg/fault"
 )
 
-// Role is what a process may do.
+// Role determines a process's permissions.
 type Role string
 
 // The roles.
@@ -31,50 +28,50 @@ const (
 	Coordinator Role = "coordinator"
 	Agent       Role = "agent"
 	Operator    Role = "operator" // the Kubernetes operator
-	Admin       Role = "admin"    // a person
-	Viewer      Role = "viewer"   // a program or a person that only looks, such as Prometheus
-	CSI         Role = "csi"      // the CSI services: they tell their metrics, and may ask nobody
+	Admin       Role = "admin"    // a human administrator
+	Viewer      Role = "viewer"   // a user or program with read-only access, such as Prometheus
+	CSI         Role = "csi"      // the CSI services, which serve metrics and may not call any API
 )
 
-// Viewers are the roles that may see what concerns the whole cluster. Agents know of their own nodes alone.
+// Viewers are the roles that may read cluster-wide data. Agents see only their own nodes.
 func Viewers() []Role { return []Role{Viewer, Admin, Operator, Coordinator} }
 
-// Host is the name by which programs check the certificate of a process that do not know roles.
+// Host returns the host name in the role's certificates, for programs that do not understand roles.
 func (r Role) Host() string { return string(r) + ".holdfast" }
 
-// Identity is who a certificate is for.
+// Identity is the subject of a certificate.
 type Identity struct {
 	Role Role
 	Name string
 }
 
-// String is the identity as logs and histories have it: "agent/n1".
+// String formats the identity as it appears in logs and histories: "agent/n1".
 func (i Identity) String() string { return string(i.Role) + "/" + i.Name }
 
 func (i Identity) url() *url.URL {
 	return &url.URL{Scheme: "holdfast", Host: string(i.Role), Path: "/" + i.Name}
 }
 
-// check refuses identities that do not come out of a certificate as they went in.
+// check refuses identities that would change when written to a certificate and read back.
 func (i Identity) check() error {
 	switch i.Role {
 	case Coordinator, Agent, Operator, Admin, Viewer, CSI:
 	default:
-		return fault.New(fault.Invalid, "there is no role %q", i.Role)
+		return fault.New(fault.Invalid, "unknown role %q", i.Role)
 	}
-	if i.Role == Agent && i.Name == string(Coordinator) { // it would be taken for the coordinators themselves
-		return fault.New(fault.Invalid, "no node can have the name %q", i.Name)
+	if i.Role == Agent && i.Name == string(Coordinator) { // it would be confused with the coordinators
+		return fault.New(fault.Invalid, "the name %q is reserved and cannot be used for a node", i.Name)
 	}
 	if i.Name == "" || len(i.Name) > 253 || strings.ContainsAny(i.Name, "/?#%\x00\n") {
-		return fault.New(fault.Invalid, "a certificate cannot be for the name %q", i.Name)
+		return fault.New(fault.Invalid, "%q is not a valid name for a certificate", i.Name)
 	}
 	return nil
 }
 
-// IdentityOf reads who a certificate is for. fault.Denied: it is not one of these.
+// IdentityOf returns a certificate's identity, or fault.Denied if it has no valid one.
 func IdentityOf(c *x509.Certificate) (Identity, error) {
 	if len(c.URIs) != 1 || c.URIs[0].Scheme != "holdfast" {
-		return Identity{}, fault.New(fault.Denied, "the certificate of %q names no identity of this cluster", c.Subject.CommonName)
+		return Identity{}, fault.New(fault.Denied, "the certificate of %q contains no identity of this cluster", c.Subject.CommonName)
 	}
 	i := Identity{Role(c.URIs[0].Host), strings.TrimPrefix(c.URIs[0].Path, "/")}
 	if err := i.check(); err != nil {
@@ -83,12 +80,12 @@ func IdentityOf(c *x509.Certificate) (Identity, error) {
 	return i, nil
 }
 
-// The times that certificates live, and the tolerance for clocks that go wrong.
+// The lifetimes of certificates, and the tolerance for clock skew.
 const (
 	caLife  = 10 * 365 * 24 * time.Hour
-	Life    = 90 * 24 * time.Hour // of a process's certificate
+	Life    = 90 * 24 * time.Hour // lifetime of a process's certificate
 	backlog = time.Hour
-	// Soon is how long before its end a certificate is to be renewed: it is a health check's matter from then on.
+	// Soon is how long before its expiry a certificate should be renewed. A health check warns from then on.
 	Soon = 14 * 24 * time.Hour
 )
 
@@ -105,8 +102,9 @@ func NewCA(cluster string, now time.Time) (Pair, error) {
 		return Pair{}, err
 	}
 	template := &x509.Certificate{
-		SerialNumber: serial, Subject: pkix.Name{CommonName: "Holdfast CA of " + cluster}, NotBefore: now.Add(-backlog), NotAfter: now.Add(caLife),
-		IsCA: true, BasicConstraintsValid: true, MaxPathLenZero: true, KeyUsage: x509.KeyUsageCertSign | x509.KeyUsageCRLSign,
+		SerialNumber: serial, Subject: pkix.Name{CommonName: "Holdfast CA of " + cluster}, NotBefore: now.Add(-backlog),
+		NotAfter: now.Add(caLife),
+		IsCA:     true, BasicConstraintsValid: true, MaxPathLenZero: true, KeyUsage: x509.KeyUsageCertSign | x509.KeyUsageCRLSign,
 	}
 	key, err := newKey()
 	if err != nil {
@@ -115,7 +113,7 @@ func NewCA(cluster string, now time.Time) (Pair, error) {
 	return pair(template, template, key, key)
 }
 
-// Issue makes a certificate for one identity, for TLS as client and server alike.
+// Issue creates a certificate for one identity, valid for both TLS clients and servers.
 func (ca Pair) Issue(id Identity, now time.Time) (Pair, error) {
 	if err := id.check(); err != nil {
 		return Pair{}, err
@@ -135,8 +133,8 @@ func (ca Pair) Issue(id Identity, now time.Time) (Pair, error) {
 	return pair(template, parent, key, signer)
 }
 
-// SignRequest makes a certificate for an identity and the public key of a request (PKCS #10, DER). Nothing else of the request counts.
-// fault.Denied: who asks has not the private key.
+// SignRequest issues a certificate for an identity and the public key of a request (PKCS #10, DER). It ignores the rest of the request. It
+// returns fault.Denied if the requester does not have the private key.
 func (ca Pair) SignRequest(id Identity, request []byte, now time.Time) ([]byte, error) {
 	if err := id.check(); err != nil {
 		return nil, err
@@ -147,10 +145,10 @@ func (ca Pair) SignRequest(id Identity, request []byte, now time.Time) ([]byte, 
 	}
 	r, err := x509.ParseCertificateRequest(request)
 	if err != nil {
-		return nil, fault.New(fault.Invalid, "read request for a certificate: %w", err)
+		return nil, fault.New(fault.Invalid, "read certificate request: %w", err)
 	}
 	if err := r.CheckSignature(); err != nil {
-		return nil, fault.New(fault.Denied, "request for a certificate: %w", err)
+		return nil, fault.New(fault.Denied, "certificate request: %w", err)
 	}
 	template, err := templateOf(id, parent, now)
 	if err != nil {
@@ -163,7 +161,7 @@ func (ca Pair) SignRequest(id Identity, request []byte, now time.Time) ([]byte, 
 	return pem.EncodeToMemory(&pem.Block{Type: "CERTIFICATE", Bytes: der}), nil
 }
 
-// templateOf is the certificate of an identity, for TLS as client and server alike.
+// templateOf returns the certificate template for an identity, valid for both TLS clients and servers.
 func templateOf(id Identity, parent *x509.Certificate, now time.Time) (*x509.Certificate, error) {
 	serial, err := newSerial()
 	if err != nil {
@@ -194,12 +192,12 @@ func newKey() (*ecdsa.PrivateKey, error) {
 func newSerial() (*big.Int, error) {
 	n, err := rand.Int(rand.Reader, new(big.Int).Lsh(big.NewInt(1), 127))
 	if err != nil {
-		return nil, fmt.Errorf("make a serial number: %w", err)
+		return nil, fmt.Errorf("create a serial number: %w", err)
 	}
 	return n, nil
 }
 
-// pair signs template, which is key's, by parent, which is signer's.
+// pair creates a certificate for key from the template. The certificate is issued by parent and signed with signer, the parent's key.
 func pair(template, parent *x509.Certificate, key, signer *ecdsa.PrivateKey) (Pair, error) {
 	der, err := x509.CreateCertificate(rand.Reader, template, parent, &key.PublicKey, signer)
 	if err != nil {
@@ -220,7 +218,7 @@ func encodeKey(key *ecdsa.PrivateKey) ([]byte, error) {
 func decodeKey(text []byte) (*ecdsa.PrivateKey, error) {
 	block, _ := pem.Decode(text)
 	if block == nil {
-		return nil, fault.New(fault.Invalid, "the key is no PEM")
+		return nil, fault.New(fault.Invalid, "the key is not in PEM format")
 	}
 	key, err := x509.ParsePKCS8PrivateKey(block.Bytes)
 	if err != nil {
@@ -228,7 +226,7 @@ func decodeKey(text []byte) (*ecdsa.PrivateKey, error) {
 	}
 	private, ok := key.(*ecdsa.PrivateKey)
 	if !ok {
-		return nil, fault.New(fault.Invalid, "the key is no ECDSA key")
+		return nil, fault.New(fault.Invalid, "the key is not an ECDSA key")
 	}
 	return private, nil
 }
@@ -236,11 +234,11 @@ func decodeKey(text []byte) (*ecdsa.PrivateKey, error) {
 func (ca Pair) parse() (*x509.Certificate, *ecdsa.PrivateKey, error) {
 	block, _ := pem.Decode(ca.Cert)
 	if block == nil {
-		return nil, nil, fault.New(fault.Invalid, "the CA's certificate is no PEM")
+		return nil, nil, fault.New(fault.Invalid, "the CA's certificate is not in PEM format")
 	}
 	cert, err := x509.ParseCertificate(block.Bytes)
 	if err != nil {
-		return nil, nil, fault.New(fault.Invalid, "the CA's certificate: %w", err)
+		return nil, nil, fault.New(fault.Invalid, "parse the CA's certificate: %w", err)
 	}
 	signer, err := decodeKey(ca.Key)
 	if err != nil {

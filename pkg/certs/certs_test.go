@@ -48,7 +48,7 @@ func open(t *testing.T, ca certs.Pair, id certs.Identity) *certs.Store {
 	return s
 }
 
-// greet listens with server's configuration and returns what a client gets that dials with its own.
+// greet connects a client to a server with the given configurations and returns the client's error.
 func greet(t *testing.T, server, client *tls.Config) error {
 	t.Helper()
 	l, err := (&net.ListenConfig{}).Listen(t.Context(), "tcp", "127.0.0.1:0")
@@ -122,7 +122,7 @@ func TestCertificatesChangeWithoutARestart(t *testing.T) {
 		}
 		stores[id] = s
 	}
-	server, client := stores[member].Server(agents), stores[agent].Client(certs.GRPC, certs.Coordinator, "c1") // both made once
+	server, client := stores[member].Server(agents), stores[agent].Client(certs.GRPC, certs.Coordinator, "c1") // both are created only once
 	step := func(id certs.Identity, trusted []byte, ca certs.Pair) {
 		t.Helper()
 		write(t, dirs[id], trusted, ca, id, time.Now())
@@ -133,7 +133,7 @@ func TestCertificatesChangeWithoutARestart(t *testing.T) {
 			t.Fatalf("after a step of %s: %v", id, err)
 		}
 	}
-	for _, id := range []certs.Identity{member, agent} { // trust both, then change, then trust the new one alone
+	for _, id := range []certs.Identity{member, agent} { // trust both CAs, switch certificates, then trust only the new CA
 		step(id, both, old)
 	}
 	for _, id := range []certs.Identity{member, agent} {
@@ -156,7 +156,9 @@ func TestCertificatesChangeWithoutARestart(t *testing.T) {
 func TestOnePortHandsEachProtocolToItsOwn(t *testing.T) {
 	ca := newCA(t)
 	c, a := open(t, ca, member), open(t, ca, agent)
-	l, err := c.Listen(t.Context(), "127.0.0.1:0", map[certs.Protocol][]certs.Role{certs.GRPC: {certs.Agent, certs.Coordinator}, certs.Raft: {certs.Coordinator}})
+	l, err := c.Listen(t.Context(), "127.0.0.1:0", map[certs.Protocol][]certs.Role{
+		certs.GRPC: {certs.Agent, certs.Coordinator}, certs.Raft: {certs.Coordinator},
+	})
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -173,7 +175,7 @@ func TestOnePortHandsEachProtocolToItsOwn(t *testing.T) {
 			}
 		}()
 	}
-	say := func(s *certs.Store, p certs.Protocol) string {
+	report := func(s *certs.Store, p certs.Protocol) string {
 		conn, err := (&tls.Dialer{Config: s.Client(p, certs.Coordinator, "c1")}).DialContext(t.Context(), "tcp", l.Addr().String())
 		if err != nil {
 			return ""
@@ -182,15 +184,15 @@ func TestOnePortHandsEachProtocolToItsOwn(t *testing.T) {
 		data, _ := io.ReadAll(conn)
 		return string(data)
 	}
-	if got := say(a, certs.GRPC) + " " + say(c, certs.Raft) + " " + say(a, certs.Raft); got != "h2 holdfast-raft " {
+	if got := report(a, certs.GRPC) + " " + report(c, certs.Raft) + " " + report(a, certs.Raft); got != "h2 holdfast-raft " {
 		t.Errorf("%q", got)
 	}
-	silent, err := (&net.Dialer{}).DialContext(t.Context(), "tcp", l.Addr().String()) // holds nobody else up
+	silent, err := (&net.Dialer{}).DialContext(t.Context(), "tcp", l.Addr().String()) // must not block other clients
 	if err != nil {
 		t.Fatal(err)
 	}
 	defer silent.Close()
-	if say(a, certs.GRPC) != "h2" {
+	if report(a, certs.GRPC) != "h2" {
 		t.Error("somebody who says nothing holds the others up")
 	}
 	_ = silent.Close()

@@ -9,54 +9,54 @@ import (
 	"time"
 )
 
-// Protocol is what is spoken on a connection, as ALPN names it.
+// Protocol is the ALPN name of a connection's protocol.
 type Protocol string
 
-// The protocols of one port.
+// The protocols that share one port.
 const (
 	GRPC Protocol = "h2"
 	Raft Protocol = "holdfast-raft"
-	// HTTP is also what a client speaks that names no protocol.
+	// HTTP is also the default for a client that names no protocol.
 	HTTP Protocol = "http/1.1"
-	// Join is spoken by who has no certificate yet, and nothing else is.
+	// Join is the only protocol for clients that have no certificate yet.
 	Join Protocol = "holdfast-join"
 )
 
-// acceptAgain is the pause after a connection that could not be taken.
-const acceptAgain = 100 * time.Millisecond
+// acceptRetryDelay is the pause after a failed Accept.
+const acceptRetryDelay = 100 * time.Millisecond
 
-// handshakePatience is how long a client may take until it is known.
-const handshakePatience = 10 * time.Second
+// handshakeTimeout is the timeout of the TLS handshake.
+const handshakeTimeout = 10 * time.Second
 
-// Listener takes connections on one port, and hands each to those who speak its protocol, once it is known who came.
+// Listener accepts connections on one port, authenticates them, and passes each to the listener of its protocol.
 type Listener struct {
 	net.Listener
 
-	config *tls.Config
-	doors  map[Protocol]*door
-	once   sync.Once
-	done   chan struct{}
-	work   sync.WaitGroup
+	config     *tls.Config
+	byProtocol map[Protocol]*protocolListener
+	once       sync.Once
+	done       chan struct{}
+	work       sync.WaitGroup
 }
 
-// Listen begins to listen on address, for protocols and who may speak each.
+// Listen listens on address. The map specifies which roles may use each protocol.
 func (s *Store) Listen(ctx context.Context, address string, allowed map[Protocol][]Role) (*Listener, error) {
 	l, err := (&net.ListenConfig{}).Listen(ctx, "tcp", address)
 	if err != nil {
-		return nil, fmt.Errorf("listen for the cluster: %w", err)
+		return nil, fmt.Errorf("listen for cluster connections: %w", err)
 	}
-	mux := &Listener{Listener: l, config: s.Server(allowed), doors: map[Protocol]*door{}, done: make(chan struct{})}
+	mux := &Listener{Listener: l, config: s.Server(allowed), byProtocol: map[Protocol]*protocolListener{}, done: make(chan struct{})}
 	for p := range allowed {
-		mux.doors[p] = &door{mux: mux, conns: make(chan net.Conn), closed: make(chan struct{})}
+		mux.byProtocol[p] = &protocolListener{mux: mux, conns: make(chan net.Conn), closed: make(chan struct{})}
 	}
 	mux.work.Go(mux.accept)
 	return mux, nil
 }
 
-// For is the listener of one protocol. Its Close leaves the port open for the others.
-func (l *Listener) For(p Protocol) net.Listener { return l.doors[p] }
+// For returns the listener for one protocol. Closing that listener leaves the port open for the other protocols.
+func (l *Listener) For(p Protocol) net.Listener { return l.byProtocol[p] }
 
-// Close closes the port. Connections that were handed on stay.
+// Close closes the port. Accepted connections stay open.
 func (l *Listener) Close() error {
 	l.once.Do(func() {
 		close(l.done)
@@ -73,46 +73,46 @@ func (l *Listener) accept() {
 			l.work.Go(func() { l.admit(c) })
 			continue
 		}
-		select { // no descriptor or no memory is left: others close theirs, in a while
+		select { // out of descriptors or memory: wait until other connections close
 		case <-l.done:
 			return
-		case <-time.After(acceptAgain):
+		case <-time.After(acceptRetryDelay):
 		}
 	}
 }
 
-// admit learns who came, and hands the connection on.
+// admit does the handshake and passes the connection on.
 func (l *Listener) admit(c net.Conn) {
-	ctx, cancel := context.WithTimeout(context.Background(), handshakePatience)
+	ctx, cancel := context.WithTimeout(context.Background(), handshakeTimeout)
 	defer cancel()
 	stop := context.AfterFunc(ctx, func() { _ = c.Close() })
 	conn := tls.Server(c, l.config)
 	err := conn.HandshakeContext(ctx)
 	stop()
-	to := l.doors[Protocol(conn.ConnectionState().NegotiatedProtocol)]
+	to := l.byProtocol[Protocol(conn.ConnectionState().NegotiatedProtocol)]
 	if err != nil || to == nil {
 		_ = c.Close()
 		return
 	}
 	select {
 	case to.conns <- conn:
-	case <-ctx.Done(): // there are as many as are served
+	case <-ctx.Done(): // the server is at its connection limit
 		_ = c.Close()
 	case <-l.done:
 		_ = c.Close()
 	}
 }
 
-// door is the listener of one protocol.
-type door struct {
+// protocolListener is the listener of one protocol.
+type protocolListener struct {
 	mux    *Listener
 	conns  chan net.Conn
 	once   sync.Once
 	closed chan struct{}
 }
 
-// Accept takes the next connection.
-func (d *door) Accept() (net.Conn, error) {
+// Accept returns the next connection.
+func (d *protocolListener) Accept() (net.Conn, error) {
 	select {
 	case c := <-d.conns:
 		return c, nil
@@ -122,11 +122,11 @@ func (d *door) Accept() (net.Conn, error) {
 	return nil, net.ErrClosed
 }
 
-// Close ends Accept.
-func (d *door) Close() error {
+// Close makes Accept return.
+func (d *protocolListener) Close() error {
 	d.once.Do(func() { close(d.closed) })
 	return nil
 }
 
-// Addr is the port's.
-func (d *door) Addr() net.Addr { return d.mux.Addr() }
+// Addr is the address of the shared port.
+func (d *protocolListener) Addr() net.Addr { return d.mux.Addr() }

@@ -15,11 +15,11 @@ import (
 	"github.com/holdfast-storage/holdfast/pkg/fault"
 )
 
-// ServerLife is that of the certificates of IssueServer.
+// ServerLife is the lifetime of certificates from IssueServer.
 const ServerLife = 398 * 24 * time.Hour
 
-// IssueServer issues a certificate for a server that clients of any kind know by its host names and IP addresses. It is nobody's identity
-// towards Holdfast's own processes.
+// IssueServer issues an ordinary server certificate for host names and IP addresses. Holdfast's own processes do not accept it as an
+// identity.
 func (ca Pair) IssueServer(names []string, addresses []net.IP, now time.Time) (Pair, error) {
 	parent, signer, err := ca.parse()
 	if err != nil {
@@ -41,18 +41,18 @@ func (ca Pair) IssueServer(names []string, addresses []net.IP, now time.Time) (P
 	return pair(template, parent, key, signer)
 }
 
-// Server is what a server shows to clients of any kind.
+// Server is an ordinary server certificate.
 type Server struct {
 	leaf *x509.Certificate
-	// Chain are its certificate and those of its issuers, as PEM.
+	// Chain holds the server's certificate and its issuers' certificates, as PEM.
 	Chain []byte
 }
 
-// ParseServer reads PEM text with a certificate and its key, as programs foreign to Holdfast take it.
+// ParseServer reads PEM text with a certificate and its key, the form that other programs use.
 func ParseServer(text []byte) (Server, error) {
 	pair, err := tls.X509KeyPair(text, text)
 	if err != nil {
-		return Server{}, fault.New(fault.Invalid, "no certificate with its key: %w", err)
+		return Server{}, fault.New(fault.Invalid, "no valid certificate with a matching key: %w", err)
 	}
 	s := Server{leaf: pair.Leaf}
 	for block, rest := pem.Decode(text); block != nil; block, rest = pem.Decode(rest) {
@@ -63,7 +63,7 @@ func ParseServer(text []byte) (Server, error) {
 	return s, nil
 }
 
-// ReadServer reads a file of such text.
+// ReadServer reads a file in the format that ParseServer accepts.
 func ReadServer(path string) (Server, error) {
 	text, err := os.ReadFile(path)
 	if err != nil {
@@ -71,12 +71,12 @@ func ReadServer(path string) (Server, error) {
 	}
 	s, err := ParseServer(text)
 	if err != nil {
-		return s, fmt.Errorf("%s: want one PEM file with both: %w", path, err)
+		return s, fmt.Errorf("%s: want one PEM file with both the certificate and its key: %w", path, err)
 	}
 	return s, nil
 }
 
-// Name returns for which name or address the server is. The error says why clients would refuse it.
+// Name returns the certificate's host name or address. If clients would reject the certificate, it returns an error that explains why.
 func (s Server) Name(now time.Time) (name string, err error) {
 	for _, dns := range s.leaf.DNSNames {
 		if !strings.HasPrefix(dns, "*") {
@@ -88,14 +88,14 @@ func (s Server) Name(now time.Time) (name string, err error) {
 	}
 	switch {
 	case name == "":
-		err = fault.New(fault.Invalid, "the certificate is for no name of one host: want one with such a name")
+		err = fault.New(fault.Invalid, "the certificate has no specific host name: use one with a host name that is not a wildcard")
 	case now.After(s.leaf.NotAfter):
-		err = fault.New(fault.Invalid, "the certificate ended on %s", s.leaf.NotAfter.Format(time.DateOnly))
+		err = fault.New(fault.Invalid, "the certificate expired on %s", s.leaf.NotAfter.Format(time.DateOnly))
 	}
 	return name, err
 }
 
-// Lasts returns until when the server is good for all these names and addresses; zero: it is not.
+// Lasts returns the certificate's expiry, or the zero time if it is not valid for all these names and addresses.
 func (s Server) Lasts(names []string, addresses []net.IP) time.Time {
 	if s.leaf == nil {
 		return time.Time{}

@@ -24,19 +24,20 @@ import (
 	"github.com/holdfast-storage/holdfast/pkg/poll"
 )
 
-// The files of a process's directory. ca.crt may hold several CAs: an old one and its successor, while they change.
+// The files of a process's directory. During a CA rotation, ca.crt contains both the old and the new CA.
 const (
 	caFile   = "ca.crt"
 	certFile = "tls.crt"
 	keyFile  = "tls.key"
 )
 
-// Files are those of a process's directory, by their names.
+// Files returns the files of a process's directory, by name.
 func Files(ca []byte, p Pair) map[string][]byte {
 	return map[string][]byte{caFile: ca, certFile: p.Cert, keyFile: p.Key}
 }
 
-// Lasts returns until when files that trust a CA are good for an identity; zero: they are not, or lack the name of a host.
+// Lasts returns the expiry of the certificate in files. It returns the zero time if the certificate has a different identity or CA, or
+// lacks a host name.
 func Lasts(files map[string][]byte, id Identity, ca []byte) time.Time {
 	s, err := Read(files)
 	if err != nil || s.Identity() != id || !s.Named() || !bytes.Equal(files[caFile], ca) {
@@ -45,11 +46,11 @@ func Lasts(files map[string][]byte, id Identity, ca []byte) time.Time {
 	return s.Expires()
 }
 
-// Write puts a pair and the CAs that are trusted into a directory, as Store reads them. A reader meets either the old
-// pair or the new one: the key goes first, and a pair that does not fit is not taken.
+// Write writes a key pair and the trusted CAs to a directory, from which a Store can load them. A concurrent reader gets either the old
+// pair or the new one, because it ignores a key and a certificate that do not match.
 func Write(dir string, ca []byte, p Pair) error {
 	if err := os.MkdirAll(dir, 0o700); err != nil {
-		return fmt.Errorf("make directory of certificates: %w", err)
+		return fmt.Errorf("create directory of certificates: %w", err)
 	}
 	for _, f := range []struct {
 		name string
@@ -62,8 +63,8 @@ func Write(dir string, ca []byte, p Pair) error {
 	return nil
 }
 
-// Request makes the request for a certificate, DER, by the private key in a directory. It makes the key where there is none: who asks again
-// after a crash comes with the same one.
+// Request creates a certificate request (DER) with the private key in a directory. It creates and stores the key if there is none, so a
+// retry after a crash uses the same key.
 func Request(dir string) (key, request []byte, err error) {
 	path := filepath.Join(dir, keyFile)
 	var private *ecdsa.PrivateKey
@@ -78,7 +79,7 @@ func Request(dir string) (key, request []byte, err error) {
 	}
 	request, err = x509.CreateCertificateRequest(rand.Reader, &x509.CertificateRequest{}, private)
 	if err != nil {
-		return nil, nil, fmt.Errorf("make request for a certificate: %w", err)
+		return nil, nil, fmt.Errorf("create a certificate request: %w", err)
 	}
 	return key, request, nil
 }
@@ -98,11 +99,11 @@ func storeKey(path string) (*ecdsa.PrivateKey, []byte, error) {
 	return private, key, WriteSecret(path, key)
 }
 
-// KeyHash is the SHA-256 of the public key that a request is for, in hexadecimal digits.
+// KeyHash returns the SHA-256 of the public key in a certificate request, in hexadecimal.
 func KeyHash(request []byte) (string, error) {
 	r, err := x509.ParseCertificateRequest(request)
 	if err != nil {
-		return "", fault.New(fault.Invalid, "read request for a certificate: %w", err)
+		return "", fault.New(fault.Invalid, "read certificate request: %w", err)
 	}
 	sum := sha256.Sum256(r.RawSubjectPublicKeyInfo)
 	return hex.EncodeToString(sum[:]), nil
@@ -117,12 +118,12 @@ const (
 // WriteCA puts a CA into a directory of its own.
 func WriteCA(dir string, ca Pair) error {
 	if err := os.MkdirAll(dir, 0o700); err != nil {
-		return fmt.Errorf("make directory of the CA: %w", err)
+		return fmt.Errorf("create directory of the CA: %w", err)
 	}
 	return errors.Join(WriteSecret(filepath.Join(dir, caKeyFile), ca.Key), WriteSecret(filepath.Join(dir, caCertFile), ca.Cert))
 }
 
-// ReadCA reads what WriteCA wrote.
+// ReadCA reads the files that WriteCA wrote.
 func ReadCA(dir string) (Pair, error) {
 	cert, err := os.ReadFile(filepath.Join(dir, caCertFile))
 	if err != nil {
@@ -135,13 +136,12 @@ func ReadCA(dir string) (Pair, error) {
 	return Pair{Cert: cert, Key: key}, nil
 }
 
-// WriteSecret writes a file that its owner alone may read, mode 0600, also where there was another.
+// WriteSecret writes a file with mode 0600, even if it replaces one with another mode.
 func WriteSecret(path string, data []byte) error {
 	return durable.WriteFile(path, data, 0o600)
 }
 
-// Trust adds a CA to those that a directory trusts, whichever they are; it returns all of them. A renewed certificate must not
-// make a process forget a CA that others still have.
+// Trust returns the CAs that a directory trusts, with ca added. A renewal must not drop a CA that other processes still use.
 func Trust(dir string, ca []byte) ([]byte, error) {
 	known, err := os.ReadFile(filepath.Join(dir, caFile))
 	if err != nil && !errors.Is(err, fs.ErrNotExist) {
@@ -153,8 +153,7 @@ func Trust(dir string, ca []byte) ([]byte, error) {
 	return append(known, ca...), nil
 }
 
-// Store holds the certificate of this process, and follows its directory: a new certificate or CA is used by the next
-// handshake, without a restart.
+// Store holds this process's certificate and watches its directory. The next handshake uses a new certificate or CA, without a restart.
 type Store struct {
 	dir string
 
@@ -165,52 +164,52 @@ type Store struct {
 	id    Identity
 }
 
-// Open reads the directory. fault.Invalid: the files do not fit each other.
+// Open reads the directory. It returns fault.Invalid if the files do not match.
 func Open(dir string) (*Store, error) {
 	s := &Store{dir: dir}
 	return s, s.Reload()
 }
 
-// Hold makes a store of a pair that is in memory alone. It does not renew itself.
+// Hold creates a store from a pair in memory. It is never reloaded.
 func Hold(ca []byte, p Pair) (*Store, error) {
 	s := &Store{}
-	return s, s.take(ca, p)
+	return s, s.setCertificate(ca, p)
 }
 
-// Read makes a store of files that Files has named. It does not renew itself.
+// Read creates a store from the result of Files. It is never reloaded.
 func Read(files map[string][]byte) (*Store, error) {
 	return Hold(files[caFile], Pair{Cert: files[certFile], Key: files[keyFile]})
 }
 
-// Identity is who this process is.
+// Identity returns this process's identity.
 func (s *Store) Identity() Identity {
 	s.mu.RLock()
 	defer s.mu.RUnlock()
 	return s.id
 }
 
-// CAs are those that are trusted, PEM.
+// CAs returns the trusted CAs as PEM.
 func (s *Store) CAs() []byte {
 	s.mu.RLock()
 	defer s.mu.RUnlock()
 	return bytes.Clone(s.cas)
 }
 
-// Expires is when the certificate in use ends.
+// Expires returns the expiry of the current certificate.
 func (s *Store) Expires() time.Time {
 	s.mu.RLock()
 	defer s.mu.RUnlock()
 	return s.cert.Leaf.NotAfter
 }
 
-// Named reports whether programs that do not know roles can check the certificate.
+// Named reports whether the certificate contains the role's host name, so that programs that do not understand roles can verify it.
 func (s *Store) Named() bool {
 	s.mu.RLock()
 	defer s.mu.RUnlock()
 	return s.cert.Leaf.VerifyHostname(s.id.Role.Host()) == nil
 }
 
-// Reload reads the directory anew. On an error the old certificate stays in use.
+// Reload reads the directory again. On an error the old certificate stays in use.
 func (s *Store) Reload() error {
 	var files [3][]byte
 	for i, name := range []string{caFile, certFile, keyFile} {
@@ -223,17 +222,17 @@ func (s *Store) Reload() error {
 		}
 		files[i] = data
 	}
-	return s.take(files[0], Pair{Cert: files[1], Key: files[2]})
+	return s.setCertificate(files[0], Pair{Cert: files[1], Key: files[2]})
 }
 
-func (s *Store) take(ca []byte, p Pair) error {
+func (s *Store) setCertificate(ca []byte, p Pair) error {
 	cert, err := tls.X509KeyPair(p.Cert, p.Key)
 	if err != nil {
 		return fault.New(fault.Invalid, "certificate in %s: %w", s.dir, err)
 	}
 	roots := x509.NewCertPool()
 	if !roots.AppendCertsFromPEM(ca) {
-		return fault.New(fault.Invalid, "%s in %s holds no certificate", caFile, s.dir)
+		return fault.New(fault.Invalid, "%s in %s contains no certificate", caFile, s.dir)
 	}
 	id, err := IdentityOf(cert.Leaf)
 	if err != nil {
@@ -245,10 +244,10 @@ func (s *Store) take(ca []byte, p Pair) error {
 	return nil
 }
 
-// Follow reads the directory anew when a file of it has changed, until ctx ends. failed hears why one was not taken.
+// Follow reloads the directory when a file changes, until ctx ends. It calls failed if a reload fails.
 func (s *Store) Follow(ctx context.Context, every time.Duration, failed func(error)) {
 	var seen []byte
-	_ = poll.Until(ctx, every, func() (bool, error) { // ends with ctx alone
+	_ = poll.Until(ctx, every, func() (bool, error) { // returns only when ctx ends
 		var now []byte
 		for _, name := range []string{caFile, certFile, keyFile} {
 			data, _ := os.ReadFile(filepath.Join(s.dir, name))
@@ -264,7 +263,7 @@ func (s *Store) Follow(ctx context.Context, every time.Duration, failed func(err
 	})
 }
 
-// Server is the configuration of a listener for protocols, and who may speak each.
+// Server returns the TLS configuration for a listener. The map specifies which roles may use each protocol.
 func (s *Store) Server(allowed map[Protocol][]Role) *tls.Config {
 	protocols := make([]string, 0, len(allowed))
 	for p := range allowed {
@@ -277,24 +276,25 @@ func (s *Store) Server(allowed map[Protocol][]Role) *tls.Config {
 			defer s.mu.RUnlock()
 			if _, open := allowed[Join]; open && slices.Equal(hello.SupportedProtos, []string{string(Join)}) {
 				return &tls.Config{
-					MinVersion: tls.VersionTLS13, Certificates: []tls.Certificate{s.cert}, SessionTicketsDisabled: true, NextProtos: []string{string(Join)},
+					MinVersion: tls.VersionTLS13, Certificates: []tls.Certificate{s.cert}, SessionTicketsDisabled: true,
+					NextProtos: []string{string(Join)},
 				}, nil
 			}
 			return &tls.Config{
 				MinVersion: tls.VersionTLS13, Certificates: []tls.Certificate{s.cert}, ClientCAs: s.roots,
-				ClientAuth: tls.RequireAndVerifyClientCert, VerifyConnection: only(allowed),
-				SessionTicketsDisabled: true, // every connection is checked by what is trusted now
+				ClientAuth: tls.RequireAndVerifyClientCert, VerifyConnection: verifyRoles(allowed),
+				SessionTicketsDisabled: true, // every connection is verified against the current CAs
 				NextProtos:             protocols,
 			}, nil
 		},
 	}
 }
 
-// Client of a token is the configuration for a connection to a coordinator of its CA, by who has no certificate yet.
+// Client returns the TLS configuration for connecting to a coordinator without a client certificate. It trusts the token's CA.
 func (t Token) Client() (*tls.Config, error) {
 	roots := x509.NewCertPool()
 	if !roots.AppendCertsFromPEM([]byte(t.CA)) {
-		return nil, fault.New(fault.Invalid, "the join token holds no CA")
+		return nil, fault.New(fault.Invalid, "the join token contains no CA")
 	}
 	return &tls.Config{
 		MinVersion: tls.VersionTLS13, NextProtos: []string{string(Join)},
@@ -303,10 +303,12 @@ func (t Token) Client() (*tls.Config, error) {
 	}, nil
 }
 
-// verify checks that a server has a role, by a certificate of these CAs.
+// verify checks that the server presented a certificate for the given role, issued by one of the given CAs.
 func verify(c tls.ConnectionState, roots *x509.CertPool, role Role, name string) error {
-	if _, err := c.PeerCertificates[0].Verify(x509.VerifyOptions{Roots: roots, KeyUsages: []x509.ExtKeyUsage{x509.ExtKeyUsageServerAuth}}); err != nil {
-		return fault.New(fault.Denied, "the server's certificate: %w", err)
+	if _, err := c.PeerCertificates[0].Verify(x509.VerifyOptions{
+		Roots: roots, KeyUsages: []x509.ExtKeyUsage{x509.ExtKeyUsageServerAuth},
+	}); err != nil {
+		return fault.New(fault.Denied, "verify the server's certificate: %w", err)
 	}
 	id, err := IdentityOf(c.PeerCertificates[0])
 	if err != nil {
@@ -318,8 +320,8 @@ func verify(c tls.ConnectionState, roots *x509.CertPool, role Role, name string)
 	return nil
 }
 
-// Client is the configuration for a connection to a process of that role; name "" for any of them. Addresses do not
-// count: members move, their names stay.
+// Client returns the TLS configuration for connecting to a process with the given role and name. An empty name matches any name. Addresses
+// are not checked, because members keep their names when they move.
 func (s *Store) Client(p Protocol, role Role, name string) *tls.Config {
 	return &tls.Config{
 		MinVersion: tls.VersionTLS13, NextProtos: []string{string(p)},
@@ -339,7 +341,7 @@ func (s *Store) Client(p Protocol, role Role, name string) *tls.Config {
 	}
 }
 
-func only(allowed map[Protocol][]Role) func(tls.ConnectionState) error {
+func verifyRoles(allowed map[Protocol][]Role) func(tls.ConnectionState) error {
 	return func(c tls.ConnectionState) error {
 		id, err := IdentityOf(c.PeerCertificates[0])
 		if err != nil {
@@ -347,7 +349,7 @@ func only(allowed map[Protocol][]Role) func(tls.ConnectionState) error {
 		}
 		protocol := cmp.Or(Protocol(c.NegotiatedProtocol), HTTP)
 		if !slices.Contains(allowed[protocol], id.Role) {
-			return fault.New(fault.Denied, "%s may not speak %q here", id, protocol)
+			return fault.New(fault.Denied, "%s is not allowed to use protocol %q here", id, protocol)
 		}
 		return nil
 	}

@@ -13,8 +13,8 @@ import (
 	"github.com/holdfast-storage/holdfast/pkg/storage"
 )
 
-// Token is what a process joins a cluster with: it says where, whom to trust, and for whom a certificate is asked. Its Secret
-// is known to the cluster by its hash alone, and is good once and until it expires.
+// Token lets a process join a cluster. It contains the coordinators' addresses, the CA to trust, and the identity to request. The cluster
+// stores only the hash of the token's Secret, which can be used once, before it expires.
 type Token struct {
 	Addresses []string       `json:"addresses"`
 	CA        string         `json:"ca"` // PEM
@@ -22,7 +22,7 @@ type Token struct {
 	Secret    storage.Secret `json:"-"`
 }
 
-// tokenPrefix begins every token, so that one is known when it is found in the wrong place.
+// tokenPrefix starts every token, so that a token in the wrong place can be recognised.
 const tokenPrefix = "holdfast-join-1."
 
 // NewToken makes a token for an identity.
@@ -33,7 +33,7 @@ func NewToken(addresses []string, ca []byte, id Identity) (Token, error) {
 	return Token{addresses, string(ca), id, storage.NewSecret(rand.Text() + rand.Text())}, nil
 }
 
-// Hash is what the cluster knows of the secret.
+// Hash returns the hash under which the cluster stores the secret.
 func (t Token) Hash() string { return HashOf(t.Secret) }
 
 // HashOf is the SHA-256 of a token's secret, in hexadecimal digits.
@@ -42,14 +42,14 @@ func HashOf(secret storage.Secret) string {
 	return hex.EncodeToString(sum[:])
 }
 
-// wire is a token as it is written; the secret is in it.
+// wire is the encoded form of a token, with the secret.
 type wire struct {
 	Token
 
 	Secret string `json:"secret"`
 }
 
-// Reveal writes the token, secret and all, for the one who joins.
+// Reveal encodes the token with its secret, for the process that joins.
 func (t Token) Reveal() (string, error) {
 	data, err := json.Marshal(wire{t, t.Secret.Reveal()}) //nolint:gosec // the one place that writes a token
 	if err != nil {
@@ -58,25 +58,25 @@ func (t Token) Reveal() (string, error) {
 	return tokenPrefix + base64.RawURLEncoding.EncodeToString(data), nil
 }
 
-// IsToken reports whether a text is meant as a token: such a text must not be quoted.
+// IsToken reports whether a text looks like a token. Messages must not quote such a text.
 func IsToken(text string) bool { return strings.HasPrefix(text, tokenPrefix) }
 
-// ParseToken reads what Reveal wrote. Errors do not quote it.
+// ParseToken decodes the result of Reveal. Errors do not quote it.
 func ParseToken(text string) (Token, error) {
 	encoded, ok := strings.CutPrefix(strings.TrimSpace(text), tokenPrefix)
 	if !ok {
-		return Token{}, fault.New(fault.Invalid, "this is no join token: one begins with %q", tokenPrefix)
+		return Token{}, fault.New(fault.Invalid, "not a join token: a join token starts with %q", tokenPrefix)
 	}
 	data, err := base64.RawURLEncoding.DecodeString(encoded)
 	if err != nil {
-		return Token{}, fault.New(fault.Invalid, "the join token is cut off or damaged")
+		return Token{}, fault.New(fault.Invalid, "the join token is truncated or damaged")
 	}
 	var w wire
 	if err := json.Unmarshal(data, &w); err != nil {
 		return Token{}, fault.New(fault.Invalid, "the join token is damaged")
 	}
 	if err := w.For.check(); err != nil || w.CA == "" || w.Secret == "" {
-		return Token{}, fault.New(fault.Invalid, "the join token is not whole")
+		return Token{}, fault.New(fault.Invalid, "the join token is incomplete")
 	}
 	w.Token.Secret = storage.NewSecret(w.Secret)
 	return w.Token, nil

@@ -18,9 +18,9 @@ import (
 func volumeAdopt() *cobra.Command {
 	cmd := &cobra.Command{
 		Use: "adopt", Short: "Move volumes from ceph-csi to Holdfast without copying them",
-		Long: "Holdfast accepts the volume handles of ceph-csi. It reads the name and the place of each volume from the journal that ceph-csi keeps in the cluster. " +
-			"`list` shows the volumes, and `manifest` rewrites their PersistentVolumes for Holdfast's drivers. Neither command changes the cluster. " +
-			"docs/moving-from-ceph-csi.md describes the whole move, and the way back.",
+		Long: "Holdfast accepts the volume handles of ceph-csi. It reads the name and location of each volume from the journal that ceph-csi " +
+			"keeps in the cluster. `list` shows the volumes, and `manifest` rewrites their PersistentVolumes for Holdfast's drivers. " +
+			"Neither command changes the cluster. docs/moving-from-ceph-csi.md describes the whole migration and how to roll it back.",
 	}
 	cmd.AddCommand(adoptList(), adoptManifest())
 	return cmd
@@ -28,7 +28,7 @@ func volumeAdopt() *cobra.Command {
 
 func adoptList() *cobra.Command {
 	cmd := &cobra.Command{
-		Use: "list", Aliases: []string{"ls"}, Short: "List the volumes that ceph-csi made", Args: cobra.NoArgs,
+		Use: "list", Aliases: []string{"ls"}, Short: "List the volumes that ceph-csi created", Args: cobra.NoArgs,
 		RunE: func(cmd *cobra.Command, _ []string) error {
 			return withAdmin(cmd, func(ctx context.Context, c *volumeapi.Client, driver storage.Driver) error {
 				found, err := c.Adoptable(ctx)
@@ -72,8 +72,9 @@ func adoptManifest() *cobra.Command {
 	var namespace string
 	cmd := &cobra.Command{
 		Use: "manifest [FILE]", Short: "Rewrite PersistentVolumes of ceph-csi for Holdfast",
-		Long: "The command reads PersistentVolumes from FILE or from the standard input, as `kubectl get pv -o json` prints them, or as YAML. It prints the volumes " +
-			"of ceph-csi with the same name, handle, size, claim and class, but with Holdfast's driver and secrets, and with the reclaim policy Retain. It needs no cluster.",
+		Long: "The command reads PersistentVolumes from FILE or from the standard input, as `kubectl get pv -o json` prints them, or as YAML. " +
+			"It prints the volumes of ceph-csi with the same name, handle, size, claim and class, but with Holdfast's driver and secrets, " +
+			"and with the reclaim policy Retain. It needs no cluster.",
 		Example: "  kubectl get pv -o json > old.json\n  holdfast volume adopt manifest old.json > new.yaml",
 		Args:    cobra.MaximumNArgs(1),
 		RunE: func(cmd *cobra.Command, args []string) error {
@@ -85,8 +86,8 @@ func adoptManifest() *cobra.Command {
 			if err != nil {
 				return err
 			}
-			for _, why := range passed {
-				fmt.Fprintf(cmd.ErrOrStderr(), "! %s\n", why)
+			for _, reason := range passed {
+				fmt.Fprintf(cmd.ErrOrStderr(), "! %s\n", reason)
 			}
 			for _, pv := range converted {
 				text, err := yaml.Marshal(pv)
@@ -95,7 +96,8 @@ func adoptManifest() *cobra.Command {
 				}
 				fmt.Fprintf(cmd.OutOrStdout(), "---\n%s", text)
 			}
-			fmt.Fprintf(cmd.ErrOrStderr(), "%d PersistentVolumes were rewritten; %d of ceph-csi were left as they are\n", len(converted), len(passed))
+			fmt.Fprintf(cmd.ErrOrStderr(), "%d PersistentVolumes were rewritten; %d ceph-csi PersistentVolumes were left unchanged\n",
+				len(converted), len(passed))
 			return nil
 		},
 	}
@@ -103,7 +105,7 @@ func adoptManifest() *cobra.Command {
 	return cmd
 }
 
-// readInput reads the file that is named, or the standard input.
+// readInput reads the named file, or the standard input.
 func readInput(cmd *cobra.Command, args []string) ([]byte, error) {
 	if len(args) == 0 || args[0] == "-" {
 		data, err := io.ReadAll(cmd.InOrStdin())
@@ -119,8 +121,8 @@ func readInput(cmd *cobra.Command, args []string) ([]byte, error) {
 	return data, nil
 }
 
-// adoptManifests rewrites the PersistentVolumes in data, a list of them or one. passed are words about those of ceph-csi
-// that cannot be rewritten; others are left out.
+// adoptManifests rewrites the PersistentVolumes in data, which is one object or a list. It also returns an explanation for each ceph-csi
+// volume that cannot be rewritten. Volumes of other drivers are omitted.
 func adoptManifests(data []byte, namespace string) (converted []*persistentVolume, passed []string, err error) {
 	var all struct {
 		Kind  string             `json:"kind"`
@@ -132,22 +134,22 @@ func adoptManifests(data []byte, namespace string) (converted []*persistentVolum
 	if all.Kind == "PersistentVolume" {
 		all.Items = make([]persistentVolume, 1)
 		if err := yaml.Unmarshal(data, &all.Items[0]); err != nil {
-			return nil, nil, fault.New(fault.Invalid, "the input is no PersistentVolume: %v", err)
+			return nil, nil, fault.New(fault.Invalid, "the input is not a PersistentVolume: %v", err)
 		}
 	}
 	if all.Kind != "PersistentVolume" && len(all.Items) == 0 {
-		return nil, nil, fault.New(fault.Invalid, "there is no PersistentVolume in the input: give it what `kubectl get pv -o json` prints")
+		return nil, nil, fault.New(fault.Invalid, "the input contains no PersistentVolume: pass the output of `kubectl get pv -o json`")
 	}
 	for _, pv := range all.Items {
 		driver, ours := cephCSIDriver(pv.Spec.CSI)
 		if !ours {
 			continue
 		}
-		if why := unadoptable(&pv); why != "" {
-			passed = append(passed, pv.Metadata.Name+": "+why)
+		if reason := whyNotAdoptable(&pv); reason != "" {
+			passed = append(passed, pv.Metadata.Name+": "+reason)
 			continue
 		}
-		converted = append(converted, pv.adopted(driver, namespace))
+		converted = append(converted, pv.adoptedCopy(driver, namespace))
 	}
 	sort.Slice(converted, func(i, j int) bool { return converted[i].Metadata.Name < converted[j].Metadata.Name })
 	return converted, passed, nil

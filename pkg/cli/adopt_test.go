@@ -30,8 +30,8 @@ func TestPersistentVolumesOfCephCSIAreRewritten(t *testing.T) {
 		}
 		text.WriteString("---\n" + string(data))
 	}
-	for _, why := range passed {
-		text.WriteString("# " + why + "\n")
+	for _, reason := range passed {
+		text.WriteString("# " + reason + "\n")
 	}
 	golden := filepath.Join("testdata", "adopted-pv.yaml")
 	want, err := os.ReadFile(golden)

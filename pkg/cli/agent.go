@@ -9,13 +9,14 @@ import (
 	"github.com/spf13/cobra"
 
 	"github.com/holdfast-storage/holdfast/pkg/fault"
+	"github.com/holdfast-storage/holdfast/pkg/internal/shell"
 	"github.com/holdfast-storage/holdfast/pkg/rpc/agentapi"
 )
 
 func agentCommand() *cobra.Command {
-	cmd := &cobra.Command{Use: "agent", Short: "Show what this machine's agent does"}
+	cmd := &cobra.Command{Use: "agent", Short: "Show the state of this machine's agent"}
 	status := &cobra.Command{
-		Use: "status", Short: "Show the agent's disks, its running plan and the faults that it found", Args: cobra.NoArgs,
+		Use: "status", Short: "Show the agent's disks, running plan and detected faults", Args: cobra.NoArgs,
 		RunE: func(cmd *cobra.Command, _ []string) error {
 			dir, err := dataDir(cmd)
 			if err != nil {
@@ -23,7 +24,7 @@ func agentCommand() *cobra.Command {
 			}
 			s, err := agentapi.NewClient(dir).Status(cmd.Context())
 			if errors.Is(err, fault.Unavailable) {
-				return fmt.Errorf("%w; `holdfastd agent --data-dir %s` starts one", err, dir)
+				return fmt.Errorf("%w; start an agent with `holdfastd agent --data-dir %s`", err, shell.Quote(dir))
 			}
 			if err != nil {
 				return err
@@ -36,25 +37,26 @@ func agentCommand() *cobra.Command {
 	return cmd
 }
 
-// printAgent shows a person what the agent does.
+// printAgent prints the agent's status.
 func printAgent(out io.Writer, s agentapi.Status, now time.Time) {
 	fmt.Fprintf(out, "agent %s on %s\n", s.Version, s.Node)
 	if s.Generation == 0 {
 		fmt.Fprintln(out, "disks:   the first scan is running")
 	} else {
-		fmt.Fprintf(out, "disks:   %d, %d free (scanned %s ago, generation %d)\n", s.Disks, s.Free, now.Sub(s.Scanned).Round(time.Second), s.Generation)
+		fmt.Fprintf(out, "disks:   %d, %d free (scanned %s ago, generation %d)\n",
+			s.Disks, s.Free, now.Sub(s.Scanned).Round(time.Second), s.Generation)
 	}
 	switch {
 	case s.Running != "":
 		fmt.Fprintf(out, "plan:    %s runs\n", s.Running)
 	case s.Waiting != "":
-		fmt.Fprintf(out, "plan:    none runs: %s\n", s.Waiting)
+		fmt.Fprintf(out, "plan:    none is running: %s\n", s.Waiting)
 	default:
-		fmt.Fprintln(out, "plan:    none runs")
+		fmt.Fprintln(out, "plan:    none is running")
 	}
 	switch {
 	case s.Coordinated && s.Term > 0:
-		fmt.Fprintf(out, "orders:  from the coordinators, the newest from term %d\n", s.Term)
+		fmt.Fprintf(out, "orders:  from the coordinators (latest leader term: %d)\n", s.Term)
 	case s.Coordinated:
 		fmt.Fprintln(out, "orders:  from the coordinators")
 	}
@@ -72,6 +74,6 @@ func printAgent(out io.Writer, s agentapi.Status, now time.Time) {
 		if c.Action != "" {
 			fmt.Fprintf(out, "  do:  %s\n", c.Action)
 		}
-		fmt.Fprintf(out, "  see: holdfast explain %s\n", c.Code)
+		fmt.Fprintf(out, "  see: holdfast explain %s\n", shell.Quote(c.Code))
 	}
 }

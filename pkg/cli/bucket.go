@@ -12,19 +12,19 @@ import (
 
 	"github.com/holdfast-storage/holdfast/pkg/fault"
 	"github.com/holdfast-storage/holdfast/pkg/objectstore"
-	"github.com/holdfast-storage/holdfast/pkg/storage"
 )
 
 func bucketCommand() *cobra.Command {
 	cmd := &cobra.Command{
-		Use: "bucket", Short: "Make buckets for S3, and the users who own them",
-		Long: "The commands manage the object store of a cluster that runs a gateway for S3: `holdfast up --s3` starts one. Objects are written and read by any client for S3.",
+		Use: "bucket", Short: "Manage S3 buckets and their users",
+		Long: "These commands manage the object store of a cluster that runs an S3 gateway: `holdfast up --s3` starts one. " +
+			"Use any S3 client to write and read objects.",
 	}
 	cmd.AddCommand(bucketCreate(), bucketList(), bucketShow(), bucketSet(), bucketDelete(), bucketUserCommand())
 	return cmd
 }
 
-// withStore has a command ask the gateway of the cluster in --data-dir.
+// withStore calls the given function with the object store of the cluster in --data-dir.
 func withStore(cmd *cobra.Command, do func(context.Context, *objectstore.Store) error) error {
 	dir, err := dataDir(cmd)
 	if err != nil {
@@ -54,7 +54,7 @@ type bucketOutput struct {
 	URL          string     `json:"url"`
 }
 
-func outputOf(store *objectstore.Store, b objectstore.Bucket) bucketOutput {
+func bucketOutputOf(store *objectstore.Store, b objectstore.Bucket) bucketOutput {
 	out := bucketOutput{
 		Name: b.Name, Owner: b.Owner, Objects: b.Objects, Bytes: int64(b.Bytes), QuotaBytes: int64(b.Quota.Bytes), QuotaObjects: b.Quota.Objects,
 		URL: store.Endpoint() + "/" + b.Name,
@@ -65,7 +65,7 @@ func outputOf(store *objectstore.Store, b objectstore.Bucket) bucketOutput {
 	return out
 }
 
-// quotaText says how full something is, and which bounds it has.
+// quotaText formats a quota.
 func quotaText(q objectstore.Quota) string {
 	switch {
 	case q == objectstore.Quota{}:
@@ -78,23 +78,23 @@ func quotaText(q objectstore.Quota) string {
 	return fmt.Sprintf("%s, %d objects", q.Bytes, q.Objects)
 }
 
-// quotaFlags bound what a bucket or a user stores.
+// quotaFlags are the flags that limit how much a bucket or a user may store.
 type quotaFlags struct {
 	bytes   string
 	objects int64
 }
 
 func (f *quotaFlags) add(cmd *cobra.Command, of string) {
-	cmd.Flags().StringVar(&f.bytes, "quota", "0", "most bytes in "+of+", such as 100GiB; 0: no limit")
-	cmd.Flags().Int64Var(&f.objects, "quota-objects", 0, "most objects in "+of+"; 0: no limit")
+	cmd.Flags().StringVar(&f.bytes, "quota", "0", "maximum size of "+of+", such as 100GiB; 0: no limit")
+	cmd.Flags().Int64Var(&f.objects, "quota-objects", 0, "maximum number of objects in "+of+"; 0: no limit")
 }
 
 func (f *quotaFlags) quota() (q objectstore.Quota, err error) {
-	if q.Bytes, err = storage.ParseBytes(f.bytes); err != nil {
+	if q.Bytes, err = parseBytes(f.bytes); err != nil {
 		return q, fmt.Errorf("--quota: %w", err)
 	}
 	if q.Bytes < 0 || f.objects < 0 {
-		return q, fault.New(fault.Invalid, "a quota cannot be below 0")
+		return q, fault.New(fault.Invalid, "a quota cannot be negative")
 	}
 	q.Objects = f.objects
 	return q, nil
@@ -106,8 +106,9 @@ func bucketCreate() *cobra.Command {
 	var quota quotaFlags
 	cmd := &cobra.Command{
 		Use: "create NAME", Short: "Make a bucket", Args: cobra.ExactArgs(1),
-		Long: "The bucket belongs to --user, or to the only user if there is one. With --versions, it keeps what objects were before they are overwritten or deleted. With --object-lock, " +
-			"clients can also keep objects from being deleted for a time; a bucket cannot get this later.",
+		Long: "The bucket belongs to --user, or to the only user if there is one. With --versions, it keeps earlier versions of objects that " +
+			"are overwritten or deleted. With --object-lock, clients can also protect objects from deletion for a period; " +
+			"this cannot be turned on later.",
 		Example: "  holdfast bucket create holidays --user photos --quota 100GiB\n  holdfast bucket create letters --versions",
 		RunE: func(cmd *cobra.Command, args []string) error {
 			bounds, err := quota.quota()
@@ -123,17 +124,17 @@ func bucketCreate() *cobra.Command {
 				if err != nil {
 					return err
 				}
-				if versions && !locks { // locks need versions, and bring them
+				if versions && !locks { // object lock already enables versioning
 					err = store.KeepVersions(ctx, b)
 				}
 				if err == nil && bounds != (objectstore.Quota{}) {
 					err = store.SetBucketQuota(ctx, b, bounds)
 					b.Quota = bounds
 				}
-				if err != nil { // the command can be repeated
+				if err != nil { // undo, so that the command can be repeated
 					return errors.Join(err, store.DeleteBucket(ctx, b.Name, false))
 				}
-				return emit(cmd, outputOf(store, b), nil, func(w io.Writer) {
+				return emit(cmd, bucketOutputOf(store, b), nil, func(w io.Writer) {
 					fmt.Fprintf(w, "bucket %s of user %s: %s/%s\n", b.Name, b.Owner, store.Endpoint(), b.Name)
 				})
 			})
@@ -141,13 +142,13 @@ func bucketCreate() *cobra.Command {
 	}
 	cmd.Flags().StringVar(&user, "user", "", "owner of the bucket")
 	cmd.Flags().BoolVar(&versions, "versions", false, "keep earlier versions of objects")
-	cmd.Flags().BoolVar(&locks, "object-lock", false, "let clients keep objects from being deleted for a time")
+	cmd.Flags().BoolVar(&locks, "object-lock", false, "let clients protect objects from deletion for a period")
 	quota.add(cmd, "the bucket")
 	addOutputFlag(cmd)
 	return cmd
 }
 
-// ownerOf returns the user that is meant: the only one, if nobody is named.
+// ownerOf returns the given user. If that is "", it returns the store's only user.
 func ownerOf(ctx context.Context, store *objectstore.Store, user string) (string, error) {
 	if user != "" {
 		return user, nil
@@ -157,9 +158,9 @@ func ownerOf(ctx context.Context, store *objectstore.Store, user string) (string
 	case err != nil:
 		return "", err
 	case len(names) == 0:
-		return "", fault.New(fault.Precondition, "there is no user yet who could own the bucket: `holdfast bucket user create NAME` makes one")
+		return "", fault.New(fault.Precondition, "there is no user to own the bucket: create one with `holdfast bucket user create NAME`")
 	case len(names) > 1:
-		return "", fault.New(fault.Precondition, "there are %d users: say with --user whose bucket it is to be", len(names))
+		return "", fault.New(fault.Precondition, "there are %d users: choose the bucket's owner with --user", len(names))
 	}
 	return names[0], nil
 }
@@ -167,7 +168,7 @@ func ownerOf(ctx context.Context, store *objectstore.Store, user string) (string
 func bucketList() *cobra.Command {
 	var user string
 	cmd := &cobra.Command{
-		Use: "list", Aliases: []string{"ls"}, Short: "List buckets, and how full they are", Args: cobra.NoArgs,
+		Use: "list", Aliases: []string{"ls"}, Short: "List buckets and their usage", Args: cobra.NoArgs,
 		RunE: func(cmd *cobra.Command, _ []string) error {
 			return withStore(cmd, func(ctx context.Context, store *objectstore.Store) error {
 				list, err := store.Buckets(ctx, user)
@@ -176,7 +177,7 @@ func bucketList() *cobra.Command {
 				}
 				out, table := []bucketOutput{}, &Table{Header: []string{"NAME", "USER", "OBJECTS", "STORED", "QUOTA"}}
 				for _, b := range list {
-					out = append(out, outputOf(store, b))
+					out = append(out, bucketOutputOf(store, b))
 					table.Rows = append(table.Rows, []string{b.Name, b.Owner, strconv.FormatInt(b.Objects, 10), b.Bytes.String(), quotaText(b.Quota)})
 				}
 				return emit(cmd, out, table, nil)
@@ -197,8 +198,9 @@ func bucketShow() *cobra.Command {
 				if err != nil {
 					return err
 				}
-				return emit(cmd, outputOf(store, b), nil, func(w io.Writer) {
-					fmt.Fprintf(w, "%s\n  user:    %s\n  stored:  %s in %d objects\n  quota:   %s\n  URL:     %s/%s\n", b.Name, b.Owner, b.Bytes, b.Objects, quotaText(b.Quota), store.Endpoint(), b.Name)
+				return emit(cmd, bucketOutputOf(store, b), nil, func(w io.Writer) {
+					fmt.Fprintf(w, "%s\n  user:    %s\n  stored:  %s in %d objects\n  quota:   %s\n  URL:     %s/%s\n",
+						b.Name, b.Owner, b.Bytes, b.Objects, quotaText(b.Quota), store.Endpoint(), b.Name)
 				})
 			})
 		},
@@ -211,7 +213,7 @@ func bucketSet() *cobra.Command {
 	var versions bool
 	var quota quotaFlags
 	cmd := &cobra.Command{
-		Use: "set NAME", Short: "Change a bucket's quota, or have it keep versions", Args: cobra.ExactArgs(1),
+		Use: "set NAME", Short: "Change a bucket's quota, or turn on versioning", Args: cobra.ExactArgs(1),
 		Example: "  holdfast bucket set holidays --quota 200GiB\n  holdfast bucket set holidays --versions",
 		RunE: func(cmd *cobra.Command, args []string) error {
 			bounds, err := quota.quota()
@@ -247,10 +249,12 @@ func bucketSet() *cobra.Command {
 }
 
 func bucketDelete() *cobra.Command {
-	var consent destruction
+	var consent destroyConsent
 	cmd := &cobra.Command{
-		Use: "delete NAME", Aliases: []string{"rm"}, Short: "Delete a bucket", Args: cobra.ExactArgs(1), Example: "  holdfast bucket delete holidays",
-		Long: "An empty bucket is deleted at once. If there are objects in it, the command deletes nothing without consent: it says what would be destroyed, and which --token consents to it.",
+		Use: "delete NAME", Aliases: []string{"rm"}, Short: "Delete a bucket", Args: cobra.ExactArgs(1),
+		Example: "  holdfast bucket delete holidays",
+		Long: "An empty bucket is deleted at once. If the bucket contains objects, the command shows what would be destroyed and prints the " +
+			"--token that confirms the deletion.",
 		RunE: func(cmd *cobra.Command, args []string) error {
 			return withStore(cmd, func(ctx context.Context, store *objectstore.Store) error {
 				b, err := store.Bucket(ctx, args[0])
@@ -261,11 +265,11 @@ func bucketDelete() *cobra.Command {
 				if !errors.Is(err, fault.Precondition) {
 					return err
 				}
-				what := fmt.Sprintf("bucket %q with %d objects, %s", b.Name, b.Objects, b.Bytes)
+				what := fmt.Sprintf("bucket %q with %d objects (%s)", b.Name, b.Objects, b.Bytes)
 				if b.Objects == 0 {
-					what = fmt.Sprintf("bucket %q with earlier versions of objects, or uploads that have not ended", b.Name)
+					what = fmt.Sprintf("bucket %q with earlier versions of objects, or unfinished uploads", b.Name)
 				}
-				if err := consent.of(cmd, dead{what: what, typed: b.Name, token: b.ID}); err != nil {
+				if err := consent.confirm(cmd, destroyTarget{what: what, promptText: b.Name, token: b.ID}); err != nil {
 					return err
 				}
 				return store.DeleteBucket(ctx, b.Name, true)

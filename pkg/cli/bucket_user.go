@@ -5,37 +5,38 @@ import (
 	"errors"
 	"fmt"
 	"io"
-	"net/url"
 	"slices"
 	"strconv"
 
 	"github.com/spf13/cobra"
 
 	"github.com/holdfast-storage/holdfast/pkg/fault"
+	"github.com/holdfast-storage/holdfast/pkg/internal/shell"
 	"github.com/holdfast-storage/holdfast/pkg/objectstore"
 )
 
 func bucketUserCommand() *cobra.Command {
 	cmd := &cobra.Command{
-		Use: "user", Short: "Make users of S3, and their keys",
+		Use: "user", Short: "Manage S3 users and their keys",
 	}
 	cmd.AddCommand(bucketUserCreate(), bucketUserList(), bucketUserDelete(), bucketUserRotate())
 	return cmd
 }
 
-// userOutput is a user as -o json prints it. The secret is in it only where it is new.
+// userOutput is a user as -o json prints it. It includes the secret key only when the key was just created.
 type userOutput struct {
 	Name       string   `json:"name"`
 	AccessKeys []string `json:"access_keys,omitempty"`
 	AccessKey  string   `json:"access_key,omitempty"`
 	SecretKey  string   `json:"secret_key,omitempty"`
 	Endpoint   string   `json:"endpoint,omitempty"`
+	Remote     string   `json:"remote_endpoint,omitempty"` // for other machines
 	CA         string   `json:"ca,omitempty"`
 	QuotaBytes int64    `json:"quota_bytes,omitempty"`
 	QuotaCount int64    `json:"quota_objects,omitempty"`
 }
 
-// printKey shows a new key, once, and how clients use it: none of these lines has it in a program's arguments.
+// printKey prints a new key with example client commands. None of the commands takes the key as an argument.
 func printKey(cmd *cobra.Command, store *objectstore.Store, user string, key objectstore.Key) error {
 	ca := ""
 	if dir, err := dataDir(cmd); err == nil {
@@ -43,21 +44,17 @@ func printKey(cmd *cobra.Command, store *objectstore.Store, user string, key obj
 			ca = status.S3.CA
 		}
 	}
-	out := userOutput{Name: user, AccessKey: key.ID, SecretKey: key.Secret.Reveal(), Endpoint: store.Endpoint(), CA: ca}
-	return emit(cmd, out, nil, func(w io.Writer) {
-		fmt.Fprintf(w, "# The key of user %s. It is shown this once.\n", user)
-		fmt.Fprintf(w, "export AWS_ACCESS_KEY_ID=%s AWS_SECRET_ACCESS_KEY=%s\n\n", key.ID, key.Secret.Reveal())
-		for _, line := range clientLines(store.Endpoint(), ca) {
-			fmt.Fprintln(w, line)
-		}
-	})
+	out := userOutput{
+		Name: user, AccessKey: key.ID, SecretKey: key.Secret.Reveal(), Endpoint: store.Endpoint(), Remote: store.RemoteEndpoint(), CA: ca,
+	}
+	return emit(cmd, out, nil, func(w io.Writer) { printClientLines(w, self(cmd), out) })
 }
 
 func bucketUserCreate() *cobra.Command {
 	var display string
 	var quota quotaFlags
 	cmd := &cobra.Command{
-		Use: "create NAME", Short: "Make a user, and print its key once", Args: cobra.ExactArgs(1),
+		Use: "create NAME", Short: "Create a user, and print its key once", Args: cobra.ExactArgs(1),
 		Example: "  holdfast bucket user create photos\n  holdfast bucket user create backup --quota 2TiB -o json",
 		RunE: func(cmd *cobra.Command, args []string) error {
 			bounds, err := quota.quota()
@@ -70,18 +67,19 @@ func bucketUserCreate() *cobra.Command {
 					return err
 				}
 				if len(u.Keys) == 0 {
-					return fault.New(fault.Unavailable, "the gateway gave user %s no key: `holdfast bucket user rotate %s` makes one", u.Name, u.Name)
+					return fault.New(fault.Unavailable, "the gateway returned no key for user %s: create one with `holdfast bucket user rotate %s`",
+						u.Name, shell.Quote(u.Name))
 				}
 				if bounds != (objectstore.Quota{}) {
 					if err := store.SetUserQuota(ctx, u.Name, bounds); err != nil {
-						return errors.Join(err, printKey(cmd, store, u.Name, u.Keys[0])) // it is not shown again
+						return errors.Join(err, printKey(cmd, store, u.Name, u.Keys[0])) // the key will never be shown again
 					}
 				}
 				return printKey(cmd, store, u.Name, u.Keys[0])
 			})
 		},
 	}
-	cmd.Flags().StringVar(&display, "display-name", "", "name for people (default: NAME)")
+	cmd.Flags().StringVar(&display, "display-name", "", "display name (default: NAME)")
 	quota.add(cmd, "all buckets of the user")
 	addOutputFlag(cmd)
 	return cmd
@@ -122,7 +120,8 @@ func bucketUserList() *cobra.Command {
 
 func bucketUserDelete() *cobra.Command {
 	return &cobra.Command{
-		Use: "delete NAME", Aliases: []string{"rm"}, Short: "Delete a user that has no buckets", Args: cobra.ExactArgs(1), Example: "  holdfast bucket user delete photos",
+		Use: "delete NAME", Aliases: []string{"rm"}, Short: "Delete a user that has no buckets", Args: cobra.ExactArgs(1),
+		Example: "  holdfast bucket user delete photos",
 		RunE: func(cmd *cobra.Command, args []string) error {
 			return withStore(cmd, func(ctx context.Context, store *objectstore.Store) error { return store.DeleteUser(ctx, args[0]) })
 		},
@@ -133,9 +132,9 @@ func bucketUserRotate() *cobra.Command {
 	var keep bool
 	var revoke string
 	cmd := &cobra.Command{
-		Use: "rotate NAME", Short: "Give a user a new key, and end the old ones", Args: cobra.ExactArgs(1),
-		Long: "The new key is printed once. Clients with an old key are refused from then on. With --keep-old, old keys go on working, so that you can change the clients one after another; " +
-			"afterwards, --revoke ends an old key and makes no new one.",
+		Use: "rotate NAME", Short: "Give a user a new key and revoke the old keys", Args: cobra.ExactArgs(1),
+		Long: "The new key is printed once. Clients with an old key are refused from then on. With --keep-old, old keys stay valid, " +
+			"so that you can change the clients one after another; afterwards, --revoke revokes an old key without creating a new one.",
 		Example: "  holdfast bucket user rotate photos --keep-old\n  holdfast bucket user rotate photos --revoke 0PN5J17HBGZHT7JJ3X82",
 		RunE: func(cmd *cobra.Command, args []string) error {
 			return withStore(cmd, func(ctx context.Context, store *objectstore.Store) error {
@@ -153,7 +152,8 @@ func bucketUserRotate() *cobra.Command {
 				if err != nil {
 					return err
 				}
-				if err := printKey(cmd, store, args[0], key); err != nil || keep { // before an old one ends: a key that nobody saw is of no use
+				// Print the new key before revoking the old keys, or the user could be left without any key.
+				if err := printKey(cmd, store, args[0], key); err != nil || keep {
 					return err
 				}
 				for _, old := range before.Keys {
@@ -165,33 +165,9 @@ func bucketUserRotate() *cobra.Command {
 			})
 		},
 	}
-	cmd.Flags().BoolVar(&keep, "keep-old", false, "let the old keys work, too")
-	cmd.Flags().StringVar(&revoke, "revoke", "", "end this access `KEY` instead of making one")
+	cmd.Flags().BoolVar(&keep, "keep-old", false, "keep the old keys valid")
+	cmd.Flags().StringVar(&revoke, "revoke", "", "revoke this access `KEY` instead of creating one")
 	cmd.MarkFlagsMutuallyExclusive("keep-old", "revoke")
 	addOutputFlag(cmd)
 	return cmd
-}
-
-// clientLines are how well-known clients list the buckets of the user whose key is in the environment.
-func clientLines(endpoint, ca string) []string {
-	at, err := url.Parse(endpoint)
-	if err != nil {
-		return nil
-	}
-	trust := func(format string) string {
-		if ca == "" {
-			return ""
-		}
-		return fmt.Sprintf(format, ca)
-	}
-	ssl := " --no-ssl"
-	if at.Scheme == "https" {
-		ssl = " --ssl"
-	}
-	return []string{
-		"aws --endpoint-url " + endpoint + trust(" --ca-bundle %s") + " s3 ls",
-		trust("SSL_CERT_FILE=%s ") + "MC_HOST_holdfast=" + at.Scheme + "://$AWS_ACCESS_KEY_ID:$AWS_SECRET_ACCESS_KEY@" + at.Host + " mc ls holdfast",
-		"s3cmd --host " + at.Host + " --host-bucket " + at.Host + ssl + trust(" --ca-certs %s") + " ls",
-		"rclone lsd :s3: --s3-provider Ceph --s3-env-auth --s3-endpoint " + endpoint + trust(" --ca-cert %s"),
-	}
 }

@@ -2,9 +2,11 @@ package cli
 
 import (
 	"bufio"
+	"context"
 	"crypto/sha256"
 	"errors"
 	"fmt"
+	"io"
 	"os"
 	"slices"
 	"strconv"
@@ -15,76 +17,95 @@ import (
 
 	"github.com/holdfast-storage/holdfast/pkg/disk"
 	"github.com/holdfast-storage/holdfast/pkg/fault"
+	"github.com/holdfast-storage/holdfast/pkg/internal/shell"
 	"github.com/holdfast-storage/holdfast/pkg/machine"
 	"github.com/holdfast-storage/holdfast/pkg/storage"
 )
 
-// A person consents in one way to what a command does: by --yes if nothing is destroyed,
-// and by --token if something is. The dry run prints the token.
+// Every command is confirmed in the same way: with --yes if it destroys nothing, and with --token if it does. The dry run prints the token.
 const (
-	yesUsage   = "do it; without --yes, the command only shows what it would do"
-	tokenUsage = "approval token, which the dry run prints"
+	yesUsage   = "apply the change; without --yes, the command only shows what it would do"
+	tokenUsage = "approval token printed by --dry-run"
 )
 
-// destruction is the consent to destroy something. Its token is the ID of what is
-// destroyed, so a token never applies to another thing that has the same name by now.
-type destruction struct {
+// destroyConsent holds the confirmation flags of a destructive command. The token is the ID of the object, so it never applies to a new
+// object with the same name.
+type destroyConsent struct {
 	token string
-	yes   bool // --yes, by which earlier versions took consent
+	yes   bool // --yes, which earlier versions accepted
 }
 
-// addFlags adds --token, and the --yes of earlier versions, which the help does not show.
-func (d *destruction) addFlags(cmd *cobra.Command) {
+// addFlags adds --token, and a hidden --yes for compatibility.
+func (d *destroyConsent) addFlags(cmd *cobra.Command) {
 	cmd.Flags().StringVar(&d.token, "token", "", tokenUsage)
-	cmd.Flags().BoolVarP(&d.yes, "yes", "y", false, "do not ask")
+	cmd.Flags().BoolVarP(&d.yes, "yes", "y", false, "do not ask for confirmation")
 	_ = cmd.Flags().MarkHidden("yes")
 }
 
-// given reports whether there is any consent to look at.
-func (d *destruction) given() bool { return d.token != "" || d.yes }
+// given reports whether either flag is set.
+func (d *destroyConsent) given() bool { return d.token != "" || d.yes }
 
-// dead is what a command destroys.
-type dead struct {
-	what  string // for a person: volume "data" and its data
-	typed string // what a person types to confirm it on a terminal
-	token string
+// destroyTarget is the object that a command destroys.
+type destroyTarget struct {
+	what       string // a description: volume "data" and its data
+	promptText string // the text to type at the terminal prompt
+	token      string
 }
 
-// of returns nil if the person has consented to the destruction of it: by its token, by
-// --yes, or on the terminal. fault.Denied: by the token of something else.
-func (d *destruction) of(cmd *cobra.Command, it dead) error {
+// confirm returns nil if the user has confirmed the destruction, with the token, with --yes or at the prompt. It returns fault.Denied for a
+// wrong token.
+func (d *destroyConsent) confirm(cmd *cobra.Command, it destroyTarget) error {
 	switch {
 	case d.token != "" && d.token == it.token, d.token == "" && d.yes:
 		return nil
 	case d.token != "":
-		return fault.New(fault.Denied, "%q is not the token for this: to destroy %s, use --token %s", d.token, it.what, quoted(it.token))
+		return fault.New(fault.Denied, "the token %q does not match: to destroy %s, use --token %s", d.token, it.what, shell.Quote(it.token))
 	}
 	in, ok := cmd.InOrStdin().(*os.File)
 	if !ok || !term.IsTerminal(int(in.Fd())) {
-		return fault.New(fault.Precondition, "this would destroy %s: to do so, repeat the command with --token %s", it.what, quoted(it.token))
+		return fault.New(fault.Precondition, "this would destroy %s: to confirm, repeat the command with --token %s",
+			it.what, shell.Quote(it.token))
 	}
-	fmt.Fprintf(cmd.ErrOrStderr(), "This destroys %s.\nType %s to continue: ", it.what, it.typed)
-	line, err := bufio.NewReader(in).ReadString('\n')
-	if err != nil || strings.TrimSpace(line) != it.typed {
-		return fault.New(fault.Invalid, "you did not type %s: nothing was destroyed", it.typed)
+	fmt.Fprintf(cmd.ErrOrStderr(), "This destroys %s.\nType %s to continue: ", it.what, it.promptText)
+	line, err := readLine(cmd.Context(), in)
+	if err != nil || strings.TrimSpace(line) != it.promptText {
+		return fault.New(fault.Invalid, "you did not type %s: nothing was destroyed", it.promptText)
 	}
 	return nil
 }
 
-// replacement is the consent to replace a file that exists.
-type replacement struct {
+// readLine reads a line of input, or returns when a signal cancels ctx. The read then stays blocked until the program exits.
+func readLine(ctx context.Context, in *os.File) (string, error) {
+	lines := make(chan string, 1)
+	go func() {
+		line, _ := bufio.NewReader(in).ReadString('\n') // an incomplete line is rejected below
+		lines <- line
+	}()
+	select {
+	case line := <-lines:
+		if !strings.HasSuffix(line, "\n") {
+			return "", io.ErrUnexpectedEOF
+		}
+		return line, nil
+	case <-ctx.Done():
+		return "", ctx.Err()
+	}
+}
+
+// overwriteConsent holds the confirmation flags for replacing an existing file.
+type overwriteConsent struct {
 	token     string
-	overwrite *bool // a backup that runs each night knows no token
+	overwrite *bool // for scheduled backups, which cannot know a token
 }
 
-func (r *replacement) addFlags(cmd *cobra.Command, overwrite *bool) {
+func (r *overwriteConsent) addFlags(cmd *cobra.Command, overwrite *bool) {
 	r.overwrite = overwrite
-	cmd.Flags().StringVar(&r.token, "token", "", "replace the file that exists; the command prints its token")
-	cmd.Flags().BoolVar(overwrite, "overwrite", false, "replace whatever file exists, without a token; for scripts")
+	cmd.Flags().StringVar(&r.token, "token", "", "approval token for replacing an existing file; the command prints it")
+	cmd.Flags().BoolVar(overwrite, "overwrite", false, "replace an existing file without a token; for scripts")
 }
 
-// of refuses to replace a file without its token. Where no file is, there is nothing to ask.
-func (r *replacement) of(path string) error {
+// confirm refuses to replace an existing file without its token.
+func (r *overwriteConsent) confirm(path string) error {
 	info, err := os.Stat(path)
 	if err != nil || *r.overwrite {
 		return nil //nolint:nilerr // whoever writes the file says what is wrong
@@ -95,58 +116,53 @@ func (r *replacement) of(path string) error {
 		*r.overwrite = true
 		return nil
 	case "":
-		return fault.New(fault.Exists, "%s exists already: use another name, or --token %s to replace it", path, token)
+		return fault.New(fault.Exists, "%s already exists: use another name, or --token %s to replace it", path, shell.Quote(token))
 	default:
-		return fault.New(fault.Denied, "%q is not the token of the file that is there: to replace %s, use --token %s", r.token, path, token)
+		return fault.New(fault.Denied, "token %q does not match the existing file: to replace %s, use --token %s",
+			r.token, path, shell.Quote(token))
 	}
 }
 
-// next tells the reader of a dry run how to consent.
-func (d dead) next(cmd *cobra.Command) {
-	fmt.Fprintf(cmd.ErrOrStderr(), "next: to destroy %s, repeat the command with --token %s and without --dry-run\n", d.what, quoted(d.token))
+// printNextStep prints how to confirm, after a dry run.
+func (d destroyTarget) printNextStep(cmd *cobra.Command) {
+	fmt.Fprintf(cmd.ErrOrStderr(), "next: to destroy %s, repeat the command with --token %s and without --dry-run\n",
+		d.what, shell.Quote(d.token))
 }
 
-// quoted is a token as a shell takes it.
-func quoted(token string) string {
-	if strings.ContainsAny(token, " \t'\"$&|;<>()*?[]#~`\\!{}") {
-		return "'" + token + "'"
-	}
-	return token
-}
-
-// tokenOf is one token for many things, in any order.
+// tokenOf returns one token for a set of IDs, regardless of their order.
 func tokenOf(ids []string) string {
 	sum := sha256.Sum256([]byte(strings.Join(slices.Sorted(slices.Values(ids)), "\n")))
 	return fmt.Sprintf("%x", sum[:6])
 }
 
-// planConsent is the consent to a plan. --yes is enough for a plan that destroys nothing:
-// its token is its ID.
+// planConsent holds the confirmation flags for a plan. For a plan that destroys nothing, --yes is enough, and the token is the plan's ID.
 type planConsent struct {
 	token string
 	yes   bool
 }
 
 func (c *planConsent) addFlags(cmd *cobra.Command) {
-	cmd.Flags().StringVar(&c.token, "token", "", "approval token, which the command prints: the serial numbers of the disks whose content the plan may destroy")
+	cmd.Flags().StringVar(&c.token, "token", "",
+		"approval token printed by this command; it lists the serial numbers of the disks whose contents the plan may destroy")
 	cmd.Flags().BoolVar(&c.yes, "yes", false, "approve a plan that destroys nothing")
 }
 
-// planConsentOf reads the flags of a command that may have none.
+// planConsentOf reads the confirmation flags, which the command may not define.
 func planConsentOf(cmd *cobra.Command) (c planConsent) {
 	c.token, _ = cmd.Flags().GetString("token")
 	c.yes, _ = cmd.Flags().GetBool("yes")
 	return c
 }
 
-// forPlan is tokenFor with the plan's own names of its disks, whichever of their names the person has used.
+// forPlan is like tokenFor, but also accepts a token that refers to the disks by other names. It translates those names to the disk IDs
+// that the plan uses.
 func (c planConsent) forPlan(cmd *cobra.Command, id, token string) (string, error) {
-	said, err := c.tokenFor(id, token)
-	if err != nil || said == "" {
-		return said, err
+	output, err := c.tokenFor(id, token)
+	if err != nil || output == "" {
+		return output, err
 	}
 	var disks []storage.Disk
-	stake, parts := strings.Split(token, ","), strings.Split(said, ",")
+	stake, parts := strings.Split(token, ","), strings.Split(output, ",")
 	for i, part := range parts {
 		if slices.Contains(stake, part) || part == id {
 			continue
@@ -167,22 +183,23 @@ func (c planConsent) forPlan(cmd *cobra.Command, id, token string) (string, erro
 	return strings.Join(parts, ","), nil
 }
 
-// tokenFor returns the token to approve a plan with; "": the person has not consented.
+// tokenFor returns the token to approve a plan with, or "" if the user has not confirmed.
 func (c planConsent) tokenFor(id, token string) (string, error) {
 	switch {
 	case c.token != "" || !c.yes:
 		return c.token, nil
 	case token != id:
-		return "", fault.New(fault.Denied, "--yes is not enough, because plan %s may destroy what is on disks: use --token %s", id, quoted(token))
+		return "", fault.New(fault.Denied, "--yes is not enough, because plan %s may destroy data on disks: use --token %s",
+			id, shell.Quote(token))
 	default:
 		return id, nil
 	}
 }
 
-// consentFlag is the flag that approves a plan, as a person types it.
-func consentFlag(id, token string) string {
+// quotedConsent returns the flag that approves a plan, quoted for a shell.
+func quotedConsent(id, token string) string {
 	if token == id {
 		return "--yes"
 	}
-	return "--token " + quoted(token)
+	return "--token " + shell.Quote(token)
 }

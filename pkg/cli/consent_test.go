@@ -3,7 +3,10 @@ package cli
 import (
 	"bytes"
 	"errors"
+	"fmt"
+	"io"
 	"os"
+	"os/exec"
 	"path/filepath"
 	"strings"
 	"testing"
@@ -13,20 +16,20 @@ import (
 )
 
 func TestNothingIsDestroyedWithoutItsOwnToken(t *testing.T) {
-	it := dead{what: `volume "data" and its data`, typed: "data", token: "id-1"}
+	it := destroyTarget{what: `volume "data" and its data`, promptText: "data", token: "id-1"}
 	for _, c := range []struct {
 		name    string
-		consent destruction
+		consent destroyConsent
 		want    error
 	}{
-		{"nothing said", destruction{}, fault.Precondition},
-		{"the token of another volume of that name", destruction{token: "id-0"}, fault.Denied},
-		{"another token, and --yes", destruction{token: "id-0", yes: true}, fault.Denied},
-		{"its token", destruction{token: "id-1"}, nil},
-		{"--yes, as scripts of earlier versions have it", destruction{yes: true}, nil},
+		{"nothing said", destroyConsent{}, fault.Precondition},
+		{"the token of another volume of that name", destroyConsent{token: "id-0"}, fault.Denied},
+		{"another token, and --yes", destroyConsent{token: "id-0", yes: true}, fault.Denied},
+		{"its token", destroyConsent{token: "id-1"}, nil},
+		{"--yes, as scripts of earlier versions have it", destroyConsent{yes: true}, nil},
 	} {
 		cmd := New(Streams{In: &bytes.Buffer{}, Out: &bytes.Buffer{}, Err: &bytes.Buffer{}}, "test")
-		err := c.consent.of(cmd, it)
+		err := c.consent.confirm(cmd, it)
 		if !errors.Is(err, c.want) || c.want != nil && !strings.Contains(err.Error(), "--token id-1") {
 			t.Errorf("%s: %v", c.name, err)
 		}
@@ -56,23 +59,30 @@ func TestYesIsEnoughForAPlanThatDestroysNothing(t *testing.T) {
 func TestTheDryRunOfDownPrintsTheTokenThatWipesTheCluster(t *testing.T) {
 	dir := t.TempDir()
 	const fsid = "6fb7c0a2-4c1f-4c0e-9c55-2f0f5f0c9a11"
-	if err := os.WriteFile(filepath.Join(dir, "cluster.json"), []byte(`{"kind":"`+localapi.IdentityKind+`","fsid":"`+fsid+`"}`), 0o600); err != nil {
+	if err := os.WriteFile(filepath.Join(dir, "cluster.json"), []byte(`{"kind":"`+localapi.IdentityKind+`","fsid":"`+fsid+`"}`),
+		0o600); err != nil {
 		t.Fatal(err)
 	}
-	var told bytes.Buffer
-	cmd := New(Streams{In: &bytes.Buffer{}, Out: &bytes.Buffer{}, Err: &told}, "test")
+	var output bytes.Buffer
+	cmd := New(Streams{In: &bytes.Buffer{}, Out: &bytes.Buffer{}, Err: &output}, "test")
 	cmd.SetArgs([]string{"down", "--wipe", "--dry-run", "--data-dir", dir})
-	if err := cmd.Execute(); err != nil || !strings.Contains(told.String(), "--token "+fsid) {
-		t.Errorf("%v: %s", err, told.String())
+	if err := cmd.Execute(); err != nil || !strings.Contains(output.String(), "--token "+fsid) {
+		t.Errorf("%v: %s", err, output.String())
 	}
 	fails(t, "down --wipe --data-dir "+dir, "--token "+fsid)
 	fails(t, "down --wipe --token x --data-dir "+dir, "--token "+fsid)
 }
 
-func TestATokenIsWrittenAsAShellTakesIt(t *testing.T) {
-	for token, want := range map[string]string{"id-1": "id-1", "WD-1,WD-2": "WD-1,WD-2", "wipe WD-1": "'wipe WD-1'"} {
-		if got := quoted(token); got != want {
-			t.Errorf("got %s, want %s", got, want)
-		}
+func TestAPrintedCommandCanBePasted(t *testing.T) {
+	t.Chdir(t.TempDir())
+	dir := filepath.Join(t.TempDir(), "<i>x</i> it's $HOME")
+	cmd := New(Streams{Out: io.Discard, Err: io.Discard}, "test")
+	cmd.SetArgs([]string{"volume", "list", "--data-dir", dir})
+	message := fmt.Sprint(cmd.Execute())
+	_, hint, _ := strings.Cut(message, "`")
+	hint, _, _ = strings.Cut(hint, "`")
+	words, err := exec.CommandContext(t.Context(), "sh", "-c", `printf '%s|' `+hint).CombinedOutput()
+	if want := "holdfast|up|--data-dir|" + dir + "|"; err != nil || string(words) != want {
+		t.Errorf("a shell reads %q, %v in: %s", words, err, message)
 	}
 }

@@ -16,6 +16,7 @@ import (
 
 	"github.com/holdfast-storage/holdfast/pkg/certs"
 	"github.com/holdfast-storage/holdfast/pkg/fault"
+	"github.com/holdfast-storage/holdfast/pkg/internal/shell"
 	"github.com/holdfast-storage/holdfast/pkg/obs/codes"
 	"github.com/holdfast-storage/holdfast/pkg/rpc/coordinatorapi"
 	"github.com/holdfast-storage/holdfast/pkg/rpc/coordinatorapi/coordinatorv1"
@@ -23,9 +24,9 @@ import (
 )
 
 func coordinatorCommand() *cobra.Command {
-	cmd := &cobra.Command{Use: "coordinator", Short: "Manage the coordinators, which decide on plans",
-		Long: "A cluster has one, three or five coordinators (`holdfastd coordinator`). Together they keep its plans, its policies and the list of its nodes. One of " +
-			"them leads.",
+	cmd := &cobra.Command{Use: "coordinator", Short: "Manage the coordinators, which store and schedule plans",
+		Long: "A cluster has one, three or five coordinators (`holdfastd coordinator`). Together they keep its plans, its policies and the " +
+			"list of its nodes. One of them leads.",
 	}
 	addCoordinatorFlags(cmd)
 	cmd.AddCommand(
@@ -44,63 +45,69 @@ func coordinatorCommand() *cobra.Command {
 	return cmd
 }
 
-// addCoordinatorFlags adds those that say how the coordinators are reached.
+// addCoordinatorFlags adds the flags for connecting to the coordinators.
 func addCoordinatorFlags(cmd *cobra.Command) {
 	flags := cmd.PersistentFlags()
-	flags.String("certs", "", "directory with your certificate, which \"holdfast coordinator init\" makes (default: $"+certsVariable+", then the directory that \"holdfast up\" made in --data-dir, then "+usualCerts+")")
-	flags.StringSlice("endpoints", nil, "HOST:PORT of the coordinators, or srv:NAME to take them from the SRV records of NAME (default: the file endpoints in --certs)")
-	flags.Duration("timeout", 30*time.Second, "how long to search for the leading coordinator")
+	flags.String("certs", "", "directory with your certificate, which \"holdfast coordinator init\" creates (default: $"+certsVariable+
+		", then the directory that \"holdfast up\" created in --data-dir, then "+defaultCertsDir+")")
+	flags.StringSlice("endpoints", nil,
+		"HOST:PORT of the coordinators, or srv:NAME to look them up in the SRV records of NAME (default: "+
+			"read from the \"endpoints\" file in --certs)")
+	flags.Duration("timeout", 30*time.Second, "how long to search for the leader")
 }
 
-// Where a person's certificate is, unless --certs says so.
+// The default locations of the user's certificate.
 const (
-	certsVariable = "HOLDFAST_CERTS"
-	usualCerts    = "/etc/holdfast/admin"
+	certsVariable   = "HOLDFAST_CERTS"
+	defaultCertsDir = "/etc/holdfast/admin"
 )
 
-// certsOf finds the directory of a person's certificate. asked: the person has said where it is, rather than that there is one.
-func certsOf(cmd *cobra.Command) (dir string, asked, there bool) {
+// certsOf finds the directory of the user's certificate. It also reports whether the user explicitly asked for the coordinators, and
+// whether the directory exists.
+func certsOf(cmd *cobra.Command) (dir string, requested, exists bool) {
 	if dir, _ = cmd.Flags().GetString("certs"); dir != "" {
 		return dir, true, true
 	}
 	if dir = os.Getenv(certsVariable); dir != "" {
 		return dir, true, true
 	}
-	asked = cmd.Flags().Changed("endpoints")
+	requested = cmd.Flags().Changed("endpoints")
 	data, _ := cmd.Flags().GetString("data-dir")
-	for _, dir = range []string{filepath.Join(localapi.CoordinatorDir(data), localapi.AdminDir), usualCerts} {
+	for _, dir = range []string{filepath.Join(localapi.CoordinatorDir(data), localapi.AdminDir), defaultCertsDir} {
 		if _, err := os.Stat(dir); err == nil {
-			return dir, asked, true
+			return dir, requested, true
 		}
 	}
-	return usualCerts, asked, false
+	return defaultCertsDir, requested, false
 }
 
-// coordinators connects to them by the command's flags.
+// coordinators connects to the coordinators that the command's flags name.
 func coordinators(cmd *cobra.Command) (*coordinatorapi.Client, error) {
 	dir, _, _ := certsOf(cmd)
 	store, err := certs.Open(dir)
 	if errors.Is(err, fault.NotFound) {
-		return nil, fault.New(fault.NotFound, "%w; --certs names the directory that `holdfast coordinator init` made", err)
+		return nil, fault.New(fault.NotFound, "%w; set --certs to the directory that `holdfast coordinator init` created", err)
 	}
 	if err != nil {
 		return nil, err
 	}
-	reminded.Do(func() { fmt.Fprint(cmd.ErrOrStderr(), endOf(dir, store.Identity(), store.Expires(), time.Now())) })
+	expiryWarningOnce.Do(func() {
+		fmt.Fprint(cmd.ErrOrStderr(), certExpiryWarning(dir, store.Identity(), store.Expires(), time.Now()))
+	})
 	addresses, _ := cmd.Flags().GetStringSlice("endpoints")
 	if len(addresses) == 0 {
 		if addresses, err = coordinatorapi.Endpoints(dir); err != nil {
-			return nil, fmt.Errorf("find the coordinators, because --endpoints is not given: %w", err)
+			return nil, fmt.Errorf("--endpoints is not set, and the coordinators' addresses cannot be found: %w", err)
 		}
 	}
 	return coordinatorapi.New(store, addresses), nil
 }
 
-// reminded: some commands connect twice.
-var reminded sync.Once
+// expiryWarningOnce prints the expiry warning only once, because some commands connect twice.
+var expiryWarningOnce sync.Once
 
-// endOf reminds a person of the certificate in dir when it is to be renewed; "" before that.
-func endOf(dir string, id certs.Identity, ends, now time.Time) string {
+// certExpiryWarning returns a warning if the certificate in dir expires soon, or "".
+func certExpiryWarning(dir string, id certs.Identity, ends, now time.Time) string {
 	if ends.Sub(now) >= certs.Soon {
 		return ""
 	}
@@ -108,11 +115,11 @@ func endOf(dir string, id certs.Identity, ends, now time.Time) string {
 	if !ends.After(now) {
 		verb = "has ended"
 	}
-	return fmt.Sprintf("your certificate %s: %s; the next one comes by `holdfast coordinator certificate %s --ca DIR --role %s --name %s`\n",
-		verb, ends.Local().Format(time.DateTime), dir, id.Role, id.Name)
+	return fmt.Sprintf("your certificate %s: %s; renew it with `holdfast coordinator certificate %s --ca DIR --role %s --name %s`\n",
+		verb, ends.Local().Format(time.DateTime), shell.Quote(dir), shell.Quote(string(id.Role)), shell.Quote(id.Name))
 }
 
-// withCoordinators runs do with a client and a deadline.
+// withCoordinators calls the given function with a client and a deadline.
 func withCoordinators(cmd *cobra.Command, do func(context.Context, *coordinatorapi.Client) error) error {
 	client, err := coordinators(cmd)
 	if err != nil {
@@ -125,8 +132,8 @@ func withCoordinators(cmd *cobra.Command, do func(context.Context, *coordinatora
 	return do(ctx, client)
 }
 
-// namesOf completes the names of what the coordinators list.
-func namesOf[V any](list func(context.Context, *coordinatorapi.Client) ([]V, error), name func(V) string) cobra.CompletionFunc {
+// completeNames returns a shell completion for names that the coordinators list.
+func completeNames[V any](list func(context.Context, *coordinatorapi.Client) ([]V, error), name func(V) string) cobra.CompletionFunc {
 	return func(cmd *cobra.Command, _ []string, prefix string) (names []string, _ cobra.ShellCompDirective) {
 		_ = withCoordinators(cmd, func(ctx context.Context, c *coordinatorapi.Client) error {
 			all, err := list(ctx, c)
@@ -141,7 +148,7 @@ func namesOf[V any](list func(context.Context, *coordinatorapi.Client) ([]V, err
 	}
 }
 
-// memberView is a coordinator as it tells of itself.
+// memberView is a coordinator's own status.
 type memberView struct {
 	Name        string     `json:"name"`
 	Address     string     `json:"address"`
@@ -154,42 +161,42 @@ type memberView struct {
 	Error       string     `json:"error,omitempty"`
 }
 
-// checkView is one thing that is wrong.
+// checkView is a failed health check.
 type checkView struct {
 	Code    string `json:"code"`
 	Message string `json:"message"`
 }
 
-// coordinatorsView is all of them.
+// coordinatorsView is the status of all coordinators.
 type coordinatorsView struct {
 	Leader  string       `json:"leader,omitempty"`
 	Members []memberView `json:"members"`
-	// Balancer is the Ceph manager's: on, off, "" where that is not known.
+	// Balancer is the state of the Ceph manager's balancer: on, off, or "" if unknown.
 	Balancer string `json:"manager_balancer,omitempty"`
-	// Checks are what is wrong, by the codes of `holdfast explain`.
+	// Checks are the problems, with the codes of `holdfast explain`.
 	Checks []checkView `json:"checks"`
-	// Spare is how many members may still fail; below zero nothing can be decided.
+	// Spare is how many more members may fail. It is negative if there is no quorum.
 	Spare int `json:"failures_to_survive"`
 }
 
 func coordinatorStatusCommand() *cobra.Command {
 	cmd := &cobra.Command{
-		Use: "status", Short: "Show who leads, which coordinators answer, and how many more may fail", Args: cobra.NoArgs,
+		Use: "status", Short: "Show the leader, which coordinators respond, and how many more failures can be tolerated", Args: cobra.NoArgs,
 		RunE: func(cmd *cobra.Command, _ []string) error {
 			client, err := coordinators(cmd)
 			if err != nil {
 				return err
 			}
 			defer client.Close()
-			v, err := lookAtMembers(cmd.Context(), client)
+			v, err := queryMembers(cmd.Context(), client)
 			if err != nil {
 				return err
 			}
 			if v.Balancer != "" {
-				fmt.Fprintf(cmd.ErrOrStderr(), "the Ceph manager's balancer is %s; the coordinators move data\n", v.Balancer)
+				fmt.Fprintf(cmd.ErrOrStderr(), "the Ceph manager's balancer is %s; data is rebalanced by the coordinators\n", v.Balancer)
 			}
 			for _, check := range v.Checks {
-				fmt.Fprintf(cmd.ErrOrStderr(), "%s %s; see holdfast explain %s\n", check.Code, check.Message, check.Code)
+				fmt.Fprintf(cmd.ErrOrStderr(), "%s %s; see holdfast explain %s\n", check.Code, check.Message, shell.Quote(check.Code))
 			}
 			return emit(cmd, v, v.table(), nil)
 		},
@@ -198,11 +205,11 @@ func coordinatorStatusCommand() *cobra.Command {
 	return cmd
 }
 
-// lookPatience is how long a member may take to tell of itself.
-const lookPatience = 3 * time.Second
+// memberStatusTimeout is the timeout for a member's status.
+const memberStatusTimeout = 3 * time.Second
 
 func statusOf(ctx context.Context, client *coordinatorapi.Client, address string) (*coordinatorv1.Status, error) {
-	ctx, cancel := context.WithTimeout(ctx, lookPatience)
+	ctx, cancel := context.WithTimeout(ctx, memberStatusTimeout)
 	defer cancel()
 	api, err := client.At(address)
 	if err != nil {
@@ -212,8 +219,8 @@ func statusOf(ctx context.Context, client *coordinatorapi.Client, address string
 	return s, fault.FromStatus(err)
 }
 
-// lookAtMembers asks each member of the configuration that the first one to answer tells.
-func lookAtMembers(ctx context.Context, client *coordinatorapi.Client) (*coordinatorsView, error) {
+// queryMembers gets the member list from the first coordinator that responds, and queries each member.
+func queryMembers(ctx context.Context, client *coordinatorapi.Client) (*coordinatorsView, error) {
 	var errs []error
 	for _, address := range client.Addresses(ctx) {
 		first, err := statusOf(ctx, client, address)
@@ -224,33 +231,33 @@ func lookAtMembers(ctx context.Context, client *coordinatorapi.Client) (*coordin
 		v := &coordinatorsView{Leader: first.GetLeader().GetName(), Balancer: first.GetBalancer()}
 		up := 0
 		for _, m := range first.GetMembers() {
-			view := lookAt(ctx, client, m)
+			view := queryMember(ctx, client, m)
 			if view.Error == "" {
 				up++
 			}
 			v.Members = append(v.Members, view)
 		}
 		v.Spare = up - (len(v.Members)/2 + 1)
-		v.judge(first)
+		v.collectProblems(first)
 		return v, nil
 	}
-	return nil, fault.New(fault.Unavailable, "no coordinator answers: %w", errors.Join(errs...))
+	return nil, fault.New(fault.Unavailable, "no coordinator responds: %w", errors.Join(errs...))
 }
 
-// judge lists what is wrong: what the first member says, and who does not answer.
-func (v *coordinatorsView) judge(first *coordinatorv1.Status) {
+// collectProblems lists the problems that the first member reports, and the members that do not respond.
+func (v *coordinatorsView) collectProblems(first *coordinatorv1.Status) {
 	v.Checks = []checkView{}
 	for _, c := range first.GetChecks() {
 		v.Checks = append(v.Checks, checkView{c.GetCode(), c.GetMessage()})
 	}
 	for _, m := range v.Members {
 		if m.Error != "" {
-			v.Checks = append(v.Checks, checkView{string(codes.CoordinatorDown), m.Name + " does not answer"})
+			v.Checks = append(v.Checks, checkView{string(codes.CoordinatorDown), m.Name + " does not respond"})
 		}
 	}
 }
 
-func lookAt(ctx context.Context, client *coordinatorapi.Client, m *coordinatorv1.Member) memberView {
+func queryMember(ctx context.Context, client *coordinatorapi.Client, m *coordinatorv1.Member) memberView {
 	v := memberView{Name: m.GetName(), Address: m.GetAddress(), Role: "down"}
 	s, err := statusOf(ctx, client, m.GetAddress())
 	if err != nil {
@@ -277,23 +284,27 @@ func (v *coordinatorsView) table() *Table {
 		if m.Expires != nil {
 			until = m.Expires.Format(time.DateOnly)
 		}
-		t.Rows = append(t.Rows, []string{m.Name, m.Role, m.Address, strconv.FormatUint(m.Term, 10), strconv.FormatUint(m.Index, 10), strconv.Itoa(int(m.Held)), until, m.Error})
+		t.Rows = append(t.Rows, []string{
+			m.Name, m.Role, m.Address, strconv.FormatUint(m.Term, 10), strconv.FormatUint(m.Index, 10), strconv.Itoa(int(m.Held)), until, m.Error,
+		})
 	}
 	return t
 }
 
 func coordinatorTransferCommand() *cobra.Command {
 	return &cobra.Command{
-		Use: "transfer [NAME]", Short: "Hand leadership to another coordinator",
-		Long:    "Use this command before you stop the leader's machine. Without NAME, the leader picks the coordinator that has the newest data.",
+		Use: "transfer [NAME]", Short: "Transfer leadership to another coordinator",
+		Long: "Use this command before you stop the leader's machine. Without NAME, the leader picks the coordinator that has " +
+			"the newest data.",
 		Example: "  holdfast coordinator transfer c2",
 		Args:    cobra.MaximumNArgs(1),
 		RunE: func(cmd *cobra.Command, args []string) error {
 			to := strings.Join(args, "")
 			return withCoordinators(cmd, func(ctx context.Context, c *coordinatorapi.Client) error {
-				_, err := coordinatorapi.Call(ctx, c, func(ctx context.Context, api coordinatorv1.CoordinatorClient, o ...coordinatorapi.CallOption) (*coordinatorv1.Status, error) {
-					return api.Transfer(ctx, &coordinatorv1.TransferRequest{To: to}, o...)
-				})
+				_, err := coordinatorapi.Call(ctx, c,
+					func(ctx context.Context, api coordinatorv1.CoordinatorClient, o ...coordinatorapi.CallOption) (*coordinatorv1.Status, error) {
+						return api.Transfer(ctx, &coordinatorv1.TransferRequest{To: to}, o...)
+					})
 				return err
 			})
 		},
@@ -307,9 +318,10 @@ func coordinatorAddCommand() *cobra.Command {
 		Args:    cobra.ExactArgs(2),
 		RunE: func(cmd *cobra.Command, args []string) error {
 			return withCoordinators(cmd, func(ctx context.Context, c *coordinatorapi.Client) error {
-				_, err := coordinatorapi.Call(ctx, c, func(ctx context.Context, api coordinatorv1.CoordinatorClient, o ...coordinatorapi.CallOption) (*coordinatorv1.Status, error) {
-					return api.AddMember(ctx, &coordinatorv1.AddMemberRequest{Member: &coordinatorv1.Member{Name: args[0], Address: args[1]}}, o...)
-				})
+				_, err := coordinatorapi.Call(ctx, c,
+					func(ctx context.Context, api coordinatorv1.CoordinatorClient, o ...coordinatorapi.CallOption) (*coordinatorv1.Status, error) {
+						return api.AddMember(ctx, &coordinatorv1.AddMemberRequest{Member: &coordinatorv1.Member{Name: args[0], Address: args[1]}}, o...)
+					})
 				return err
 			})
 		},
@@ -318,18 +330,21 @@ func coordinatorAddCommand() *cobra.Command {
 
 func coordinatorRemoveCommand() *cobra.Command {
 	cmd := &cobra.Command{
-		Use: "remove NAME", Short: "Remove a coordinator from the members for good",
-		Long:    "The removed coordinator no longer votes, so fewer of the remaining ones may fail.",
+		Use: "remove NAME", Short: "Permanently remove a coordinator from the members",
+		Long:    "The removed coordinator no longer votes, so the remaining coordinators may tolerate fewer failures.",
 		Example: "  holdfast coordinator remove c2 --yes",
 		Args:    cobra.ExactArgs(1),
 		RunE: func(cmd *cobra.Command, args []string) error {
 			if yes, _ := cmd.Flags().GetBool("yes"); !yes {
-				return fault.New(fault.Precondition, "%s would no longer vote, and fewer of the other coordinators may fail then: to remove it, repeat the command with --yes", args[0])
+				return fault.New(fault.Precondition,
+					"%s would no longer vote, and the remaining coordinators may tolerate fewer failures: to remove it, repeat the command with --yes",
+					args[0])
 			}
 			return withCoordinators(cmd, func(ctx context.Context, c *coordinatorapi.Client) error {
-				_, err := coordinatorapi.Call(ctx, c, func(ctx context.Context, api coordinatorv1.CoordinatorClient, o ...coordinatorapi.CallOption) (*coordinatorv1.Status, error) {
-					return api.RemoveMember(ctx, &coordinatorv1.RemoveMemberRequest{Name: args[0]}, o...)
-				})
+				_, err := coordinatorapi.Call(ctx, c,
+					func(ctx context.Context, api coordinatorv1.CoordinatorClient, o ...coordinatorapi.CallOption) (*coordinatorv1.Status, error) {
+						return api.RemoveMember(ctx, &coordinatorv1.RemoveMemberRequest{Name: args[0]}, o...)
+					})
 				return err
 			})
 		},
@@ -355,7 +370,7 @@ func coordinatorBackupCommand() *cobra.Command {
 	}
 }
 
-// writeNew writes a file that is not there yet, whole or not at all.
+// writeNew creates a file that must not exist yet, and removes it on error.
 func writeNew(path string, data []byte) error {
 	f, err := os.OpenFile(path, os.O_WRONLY|os.O_CREATE|os.O_EXCL, 0o600)
 	if err != nil {
@@ -387,31 +402,35 @@ func backup(ctx context.Context, api coordinatorv1.CoordinatorClient, o ...coord
 }
 
 func coordinatorRestoreCommand() *cobra.Command {
-	var consent destruction
+	var consent destroyConsent
 	var dryRun bool
 	cmd := &cobra.Command{
-		Use: "restore FILE", Short: "Replace the plans, policies, nodes and history by a backup",
+		Use: "restore FILE", Short: "Replace the plans, policies, nodes and history with a backup",
 		Example: "  holdfast coordinator restore coordinators.backup --dry-run",
 		Args:    cobra.ExactArgs(1),
-		Long: "The coordinators forget everything that was proposed, approved and done since the backup. Disks and pools stay as they are. Plans that were running " +
-			"when the backup was made are paused until someone resumes or abandons them.",
+		Long: "The coordinators lose everything that was proposed, approved and done since the backup. Disks and pools stay as they are. " +
+			"Plans that were running when the backup was taken are paused until a user resumes or abandons them.",
 		RunE: func(cmd *cobra.Command, args []string) error {
 			data, err := os.ReadFile(args[0])
 			if err != nil {
 				return fmt.Errorf("read backup: %w", err)
 			}
-			all := dead{what: "the present plans, policies, nodes and history of the coordinators", typed: "restore", token: tokenOf([]string{string(data)})}
+			all := destroyTarget{
+				what: "the coordinators' current plans, policies, nodes and history", promptText: "restore",
+				token: tokenOf([]string{string(data)}),
+			}
 			if dryRun {
-				all.next(cmd)
+				all.printNextStep(cmd)
 				return nil
 			}
-			if err := consent.of(cmd, all); err != nil {
+			if err := consent.confirm(cmd, all); err != nil {
 				return err
 			}
 			return withCoordinators(cmd, func(ctx context.Context, c *coordinatorapi.Client) error {
-				_, err := coordinatorapi.Once(ctx, c, func(ctx context.Context, api coordinatorv1.CoordinatorClient, o ...coordinatorapi.CallOption) (*coordinatorv1.Status, error) {
-					return restore(ctx, api, data, o...)
-				})
+				_, err := coordinatorapi.Once(ctx, c,
+					func(ctx context.Context, api coordinatorv1.CoordinatorClient, o ...coordinatorapi.CallOption) (*coordinatorv1.Status, error) {
+						return restore(ctx, api, data, o...)
+					})
 				return err
 			})
 		},
@@ -421,17 +440,19 @@ func coordinatorRestoreCommand() *cobra.Command {
 	return cmd
 }
 
-// backupPart is how much of a backup goes in one message.
-const backupPart = 1 << 20
+// backupChunkSize is the size of one message of a backup.
+const backupChunkSize = 1 << 20
 
-func restore(ctx context.Context, api coordinatorv1.CoordinatorClient, data []byte, o ...coordinatorapi.CallOption) (*coordinatorv1.Status, error) {
+func restore(
+	ctx context.Context, api coordinatorv1.CoordinatorClient, data []byte, o ...coordinatorapi.CallOption,
+) (*coordinatorv1.Status, error) {
 	stream, err := api.Restore(ctx, o...)
 	if err != nil {
 		return nil, err
 	}
-	for rest := data; len(rest) > 0; rest = rest[min(backupPart, len(rest)):] {
-		if err := stream.Send(&coordinatorv1.Chunk{Data: rest[:min(backupPart, len(rest))]}); err != nil {
-			break // CloseAndRecv tells why
+	for rest := data; len(rest) > 0; rest = rest[min(backupChunkSize, len(rest)):] {
+		if err := stream.Send(&coordinatorv1.Chunk{Data: rest[:min(backupChunkSize, len(rest))]}); err != nil {
+			break // CloseAndRecv returns the reason
 		}
 	}
 	return stream.CloseAndRecv()

@@ -14,10 +14,11 @@ import (
 
 	"github.com/holdfast-storage/holdfast/pkg/certs"
 	"github.com/holdfast-storage/holdfast/pkg/fault"
+	"github.com/holdfast-storage/holdfast/pkg/internal/shell"
 	"github.com/holdfast-storage/holdfast/pkg/rpc/coordinatorapi"
 )
 
-// The places below the directory that init makes.
+// The subdirectories that init creates.
 const (
 	caDir    = "ca"
 	adminDir = "admin"
@@ -25,12 +26,12 @@ const (
 
 func coordinatorInitCommand() *cobra.Command {
 	cmd := &cobra.Command{
-		Use: "init DIR", Short: "Make the CA and the first certificates of a new set of coordinators", Args: cobra.ExactArgs(1),
+		Use: "init DIR", Short: "Create the CA and the first certificates of a new set of coordinators", Args: cobra.ExactArgs(1),
 		Example: "  holdfast coordinator init /root/holdfast --member c1=10.0.0.1:7480 --member c2=10.0.0.2:7480 --member c3=10.0.0.3:7480",
 		RunE:    runCoordinatorInit,
 	}
 	cmd.Flags().String("cluster", "holdfast", "name of the cluster in the CA")
-	cmd.Flags().StringSlice("member", nil, "NAME=HOST:PORT of a coordinator; there are 1, 3 or 5")
+	cmd.Flags().StringSlice("member", nil, "NAME=HOST:PORT of a coordinator; specify 1, 3 or 5")
 	_ = cmd.MarkFlagRequired("member")
 	return cmd
 }
@@ -55,28 +56,32 @@ func runCoordinatorInit(cmd *cobra.Command, args []string) error {
 	}
 	var addresses, pairs []string
 	for _, m := range members {
-		if err := issue(ca, certs.Identity{Role: certs.Coordinator, Name: m[0]}, filepath.Join(dir, m[0])); err != nil {
+		if err := issueCertificate(ca, certs.Identity{Role: certs.Coordinator, Name: m[0]}, filepath.Join(dir, m[0])); err != nil {
 			return err
 		}
 		addresses, pairs = append(addresses, m[1]), append(pairs, m[0]+"="+m[1])
 	}
-	if err := issue(ca, certs.Identity{Role: certs.Admin, Name: "admin"}, filepath.Join(dir, adminDir)); err != nil {
+	if err := issueCertificate(ca, certs.Identity{Role: certs.Admin, Name: "admin"}, filepath.Join(dir, adminDir)); err != nil {
 		return err
 	}
-	if err := certs.WriteSecret(filepath.Join(dir, adminDir, coordinatorapi.EndpointsFile), coordinatorapi.EncodeEndpoints(addresses)); err != nil {
+	if err := certs.WriteSecret(filepath.Join(dir, adminDir, coordinatorapi.EndpointsFile),
+		coordinatorapi.EncodeEndpoints(addresses)); err != nil {
 		return fmt.Errorf("write addresses: %w", err)
 	}
 	out := cmd.ErrOrStderr()
-	fmt.Fprintf(out, "The key of the CA is in %s. Do not copy it to the coordinators' machines. Copy each coordinator's directory to its machine, and start the coordinator there:\n", filepath.Join(dir, caDir))
+	fmt.Fprintf(out, "The key of the CA is in %s. Do not copy it to the coordinators' machines. Copy each coordinator's directory to its "+
+		"machine, and start the coordinator there:\n", filepath.Join(dir, caDir))
 	for _, m := range members {
-		fmt.Fprintf(out, "  holdfastd coordinator --certs %s --address %s --members %s\n", filepath.Join(dir, m[0]), m[1], strings.Join(pairs, ","))
+		fmt.Fprintf(out, "  holdfastd coordinator --certs %s --address %s --members %s\n",
+			shell.Quote(filepath.Join(dir, m[0])), shell.Quote(m[1]), shell.Quote(strings.Join(pairs, ",")))
 	}
-	fmt.Fprintln(out, "Use --members only for this first start. To add or replace a coordinator later, start it without --members and run `holdfast coordinator add NAME HOST:PORT`.")
-	fmt.Fprintf(out, "next: holdfast coordinator status --certs %s\n", filepath.Join(dir, adminDir))
+	fmt.Fprintln(out, "Use --members only for this first start. To add or replace a coordinator later, start it without --members and run "+
+		"`holdfast coordinator add NAME HOST:PORT`.")
+	fmt.Fprintf(out, "next: holdfast coordinator status --certs %s\n", shell.Quote(filepath.Join(dir, adminDir)))
 	return nil
 }
 
-// readMembers reads NAME=HOST:PORT, an odd number of times.
+// readMembers parses an odd number of NAME=HOST:PORT values.
 func readMembers(list []string) ([][2]string, error) {
 	var members [][2]string
 	for _, text := range list {
@@ -85,18 +90,19 @@ func readMembers(list []string) ([][2]string, error) {
 			return nil, fault.New(fault.Invalid, "--member %q is not NAME=HOST:PORT", text)
 		}
 		if name == caDir || name == adminDir || slices.ContainsFunc(members, func(m [2]string) bool { return m[0] == name || m[1] == address }) {
-			return nil, fault.New(fault.Invalid, "--member %s: the name or the address is taken", text)
+			return nil, fault.New(fault.Invalid, "--member %s: the name or the address is already in use", text)
 		}
 		members = append(members, [2]string{name, address})
 	}
 	if n := len(members); n != 1 && n != 3 && n != 5 {
-		return nil, fault.New(fault.Invalid, "%d members: want 1, 3 or 5, because an even number survives no more failures than one less", n)
+		return nil, fault.New(fault.Invalid,
+			"%d members: want 1, 3 or 5, because an even number tolerates no more failures than the next lower odd number", n)
 	}
 	return members, nil
 }
 
-// issue writes a certificate for an identity into a directory.
-func issue(ca certs.Pair, id certs.Identity, dir string) error {
+// issueCertificate writes a certificate for an identity into a directory.
+func issueCertificate(ca certs.Pair, id certs.Identity, dir string) error {
 	pair, err := ca.Issue(id, time.Now())
 	if err != nil {
 		return err
@@ -110,7 +116,7 @@ func issue(ca certs.Pair, id certs.Identity, dir string) error {
 
 func coordinatorCertificateCommand() *cobra.Command {
 	cmd := &cobra.Command{
-		Use: "certificate DIR", Short: "Make or renew the certificate of a process or a person",
+		Use: "certificate DIR", Short: "Create or renew the certificate of a process or a user",
 		Long:    "A running process uses the new certificate without a restart.",
 		Args:    cobra.ExactArgs(1),
 		Example: "  holdfast coordinator certificate /etc/holdfast/certs --ca /root/holdfast/ca --role agent --name n1",
@@ -122,15 +128,17 @@ func coordinatorCertificateCommand() *cobra.Command {
 			if err != nil {
 				return err
 			}
-			return issue(ca, certs.Identity{Role: certs.Role(role), Name: name}, args[0])
+			return issueCertificate(ca, certs.Identity{Role: certs.Role(role), Name: name}, args[0])
 		},
 	}
 	cmd.Flags().String("ca", "", "directory of the CA")
-	cmd.Flags().String("role", "", "coordinator, agent, csi, operator, admin, or viewer for a program that reads metrics")
-	cmd.Flags().String("name", "", "name of the coordinator, node or person")
+	cmd.Flags().String("role", "",
+		"role of the certificate: coordinator, agent, csi, operator, admin or viewer (for programs that read metrics)")
+	cmd.Flags().String("name", "", "name of the coordinator, node or user")
 	for _, name := range []string{"ca", "role", "name"} {
 		_ = cmd.MarkFlagRequired(name)
 	}
-	_ = cmd.RegisterFlagCompletionFunc("role", cobra.FixedCompletions([]string{"coordinator", "agent", "csi", "operator", "admin", "viewer"}, cobra.ShellCompDirectiveNoFileComp))
+	_ = cmd.RegisterFlagCompletionFunc("role",
+		cobra.FixedCompletions([]string{"coordinator", "agent", "csi", "operator", "admin", "viewer"}, cobra.ShellCompDirectiveNoFileComp))
 	return cmd
 }

@@ -14,13 +14,14 @@ import (
 
 	"github.com/holdfast-storage/holdfast/pkg/executor"
 	"github.com/holdfast-storage/holdfast/pkg/fault"
+	"github.com/holdfast-storage/holdfast/pkg/internal/shell"
 	"github.com/holdfast-storage/holdfast/pkg/plan"
 	"github.com/holdfast-storage/holdfast/pkg/rpc/agentapi"
 	"github.com/holdfast-storage/holdfast/pkg/rpc/coordinatorapi"
 	v1 "github.com/holdfast-storage/holdfast/pkg/rpc/coordinatorapi/coordinatorv1"
 )
 
-// planView is a plan as scripts get it.
+// planView is the JSON output for a plan.
 type planView struct {
 	ID         string `json:"id"`
 	Subject    string `json:"subject"`
@@ -32,7 +33,8 @@ type planView struct {
 	PausedBy   string `json:"paused_by,omitempty"`
 	PausedWhy  string `json:"paused_why,omitempty"`
 	Cancelling bool   `json:"cancelling,omitempty"`
-	// SupersededBy is "" where nothing was left to do, and Why where it was not superseded.
+	// SupersededBy is the ID of the plan that replaced this one, or "" if no work was left. SupersededWhy is the reason, or "" if the plan
+	// was not superseded.
 	SupersededBy  string          `json:"superseded_by,omitempty"`
 	SupersededWhy string          `json:"superseded_why,omitempty"`
 	Token         string          `json:"token"`
@@ -40,7 +42,7 @@ type planView struct {
 	Plan          *plan.Plan      `json:"plan,omitempty"`
 }
 
-func viewOf(m *v1.Plan) (planView, error) {
+func planViewOf(m *v1.Plan) (planView, error) {
 	v := planView{
 		ID: m.GetId(), Subject: m.GetSubject(), What: m.GetWhat(), Phase: m.GetPhase(), Worker: m.GetWorker(), ProposedBy: m.GetProposedBy(),
 		ApprovedBy: m.GetApprovedBy(), PausedBy: m.GetPausedBy(), PausedWhy: m.GetPausedWhy(), Cancelling: m.GetCancelling(), Token: m.GetToken(),
@@ -59,32 +61,33 @@ func viewOf(m *v1.Plan) (planView, error) {
 	return v, nil
 }
 
-// progress is how far the plan is, in a line.
+// progress describes the plan's progress in one line.
 func (v planView) progress() string {
 	switch {
 	case v.PausedBy != "":
 		return fmt.Sprintf("paused by %s: %s", v.PausedBy, v.PausedWhy)
 	case v.Phase == "proposed":
-		return "waits for approval"
+		return "waiting for approval"
 	case v.Cancelling:
-		return "ends before its next step; " + v.Status.String()
+		return "will stop before its next step; " + v.Status.String()
 	case v.Phase == "completed":
 		return "all steps are done and verified"
 	case v.SupersededBy != "":
-		return fmt.Sprintf("superseded by plan %s (%s): holdfast plan watch %[1]s", v.SupersededBy, v.SupersededWhy)
+		return fmt.Sprintf("superseded by plan %s (%s): holdfast plan watch %[1]s", shell.Quote(v.SupersededBy), v.SupersededWhy)
 	case v.SupersededWhy != "":
-		return fmt.Sprintf("given up with nothing left to do (%s)", v.SupersededWhy)
+		return fmt.Sprintf("abandoned, with nothing left to do (%s)", v.SupersededWhy)
 	case v.Phase == "abandoned" || v.Phase == "cancelled":
-		return fmt.Sprintf("ended at step %d of %d", min(v.Status.Step+1, v.Status.Steps), v.Status.Steps)
+		return fmt.Sprintf("stopped at step %d of %d", min(v.Status.Step+1, v.Status.Steps), v.Status.Steps)
 	default:
 		return v.Status.String()
 	}
 }
 
-// listByCoordinators lists their plans, and those that are known on this machine alone, also where no coordinator answers: that is an error then.
+// listByCoordinators lists the coordinators' plans and the local plans. If no coordinator responds, it prints the local plans and returns
+// an error.
 func listByCoordinators(cmd *cobra.Command, _ []string) error {
 	all, _ := cmd.Flags().GetBool("all")
-	here, err := plansHere(cmd)
+	here, err := listLocalPlans(cmd)
 	if err != nil {
 		return err
 	}
@@ -96,12 +99,14 @@ func listByCoordinators(cmd *cobra.Command, _ []string) error {
 	if err != nil && len(here) == 0 {
 		return err
 	}
-	if err != nil { // what is known is told all the same
+	if err != nil { // still print the local plans
 		err = fmt.Errorf("the coordinators' plans are missing: %w", err)
 	}
 	t := &Table{Header: []string{"ID", "PHASE", "SUBJECT", "WHAT", "PROGRESS"}}
 	for _, e := range here {
-		list = append(list, planView{ID: string(e.Plan.ID), Subject: e.Plan.Subject, What: e.Plan.What, Phase: stateOf(e), Token: e.Plan.Token(), Status: e.Status})
+		list = append(list, planView{
+			ID: string(e.Plan.ID), Subject: e.Plan.Subject, What: e.Plan.What, Phase: stateOf(e), Token: e.Plan.Token(), Status: e.Status,
+		})
 	}
 	for _, v := range list {
 		t.Rows = append(t.Rows, []string{v.ID, v.Phase, v.Subject, v.What, v.progress()})
@@ -112,14 +117,15 @@ func listByCoordinators(cmd *cobra.Command, _ []string) error {
 func listPlans(ctx context.Context, c *coordinatorapi.Client, all bool) ([]planView, error) {
 	list := []planView{}
 	for token := ""; ; {
-		page, err := coordinatorapi.Call(ctx, c, func(ctx context.Context, api v1.CoordinatorClient, o ...coordinatorapi.CallOption) (*v1.ListPlansResponse, error) {
-			return api.ListPlans(ctx, &v1.ListPlansRequest{Over: all, PageToken: token}, o...)
-		})
+		page, err := coordinatorapi.Call(ctx, c,
+			func(ctx context.Context, api v1.CoordinatorClient, o ...coordinatorapi.CallOption) (*v1.ListPlansResponse, error) {
+				return api.ListPlans(ctx, &v1.ListPlansRequest{Over: all, PageToken: token}, o...)
+			})
 		if err != nil {
 			return nil, err
 		}
 		for _, m := range page.GetPlans() {
-			v, err := viewOf(m)
+			v, err := planViewOf(m)
 			if err != nil {
 				return nil, err
 			}
@@ -148,28 +154,28 @@ func getPlan(ctx context.Context, c *coordinatorapi.Client, id string) (*v1.Plan
 }
 
 func showPlan(cmd *cobra.Command, m *v1.Plan) error {
-	v, err := viewOf(m)
+	v, err := planViewOf(m)
 	if err != nil {
 		return err
 	}
 	return emit(cmd, v, nil, func(out io.Writer) {
 		if v.Plan == nil {
-			fmt.Fprintf(out, "plan %s: %s: %s; the plan ended long ago, and its steps are no longer stored\n", v.ID, v.Subject, v.What)
+			fmt.Fprintf(out, "plan %s: %s: %s; the plan finished long ago, and its steps are no longer stored\n", v.ID, v.Subject, v.What)
 		} else {
 			fmt.Fprint(out, v.Plan.Text())
 		}
-		if v.Phase == "" { // of a dry run
+		if v.Phase == "" { // a dry run
 			return
 		}
 		fmt.Fprintln(out, v.progress())
-		if yes, _ := cmd.Flags().GetBool("yes"); v.Phase == "proposed" && !yes { // else the command approves it itself
-			fmt.Fprintf(out, "next: %s plan approve %s %s\n", self(cmd), v.ID, consentFlag(v.ID, v.Token))
+		if yes, _ := cmd.Flags().GetBool("yes"); v.Phase == "proposed" && !yes { // with --yes, the command approves it itself
+			fmt.Fprintf(out, "next: %s plan approve %s %s\n", self(cmd), shell.Quote(v.ID), quotedConsent(v.ID, v.Token))
 		}
 	})
 }
 
-// orderByCoordinators does a verb to a plan. What names what is at stake is asked for where the verb needs it.
-func orderByCoordinators(verb agentapi.Verb, needsToken bool) func(*cobra.Command, []string) error {
+// coordinatorVerbRunner returns a command that applies a verb to a plan. If needsToken is true, the command requires the plan's token.
+func coordinatorVerbRunner(verb agentapi.Verb, needsToken bool) func(*cobra.Command, []string) error {
 	return func(cmd *cobra.Command, args []string) error {
 		token := ""
 		return withCoordinators(cmd, func(ctx context.Context, c *coordinatorapi.Client) error {
@@ -182,11 +188,12 @@ func orderByCoordinators(verb agentapi.Verb, needsToken bool) func(*cobra.Comman
 					return err
 				}
 				if token == "" {
-					fmt.Fprintf(cmd.ErrOrStderr(), "nothing was done; next: %s plan %s %s %s\n", self(cmd), verb, m.GetId(), consentFlag(m.GetId(), m.GetToken()))
+					fmt.Fprintf(cmd.ErrOrStderr(), "nothing was done; next: %s plan %s %s %s\n",
+						self(cmd), shell.Quote(string(verb)), shell.Quote(m.GetId()), quotedConsent(m.GetId(), m.GetToken()))
 					return showPlan(cmd, m)
 				}
 				if !sameToken(token, m.GetToken()) {
-					return fault.New(fault.Denied, "%q does not name what is at stake: it must be %s", token, m.GetToken())
+					return fault.New(fault.Denied, "the token %q does not match the plan: it must be %s", token, m.GetToken())
 				}
 				token = m.GetToken()
 			}
@@ -200,7 +207,7 @@ func orderByCoordinators(verb agentapi.Verb, needsToken bool) func(*cobra.Comman
 	}
 }
 
-// sameToken compares serials in any order.
+// sameToken compares two tokens, ignoring the order of their disks.
 func sameToken(a, b string) bool {
 	x, y := strings.Split(a, ","), strings.Split(b, ",")
 	slices.Sort(x)
@@ -208,8 +215,8 @@ func sameToken(a, b string) bool {
 	return slices.Equal(x, y)
 }
 
-// changes are the verbs as the API has them.
-var changes = map[agentapi.Verb]v1.ChangePlanRequest_Verb{
+// apiVerbs maps verbs to the API's values.
+var apiVerbs = map[agentapi.Verb]v1.ChangePlanRequest_Verb{
 	agentapi.Approve: v1.ChangePlanRequest_VERB_APPROVE,
 	agentapi.Pause:   v1.ChangePlanRequest_VERB_PAUSE,
 	agentapi.Resume:  v1.ChangePlanRequest_VERB_RESUME,
@@ -218,13 +225,14 @@ var changes = map[agentapi.Verb]v1.ChangePlanRequest_Verb{
 }
 
 func changePlan(ctx context.Context, c *coordinatorapi.Client, id string, verb agentapi.Verb, token string) (planView, error) {
-	m, err := coordinatorapi.Call(ctx, c, func(ctx context.Context, api v1.CoordinatorClient, o ...coordinatorapi.CallOption) (*v1.Plan, error) {
-		return api.ChangePlan(ctx, &v1.ChangePlanRequest{Id: id, Verb: changes[verb], Token: token}, o...)
-	})
+	m, err := coordinatorapi.Call(ctx, c,
+		func(ctx context.Context, api v1.CoordinatorClient, o ...coordinatorapi.CallOption) (*v1.Plan, error) {
+			return api.ChangePlan(ctx, &v1.ChangePlanRequest{Id: id, Verb: apiVerbs[verb], Token: token}, o...)
+		})
 	if err != nil {
 		return planView{}, err
 	}
-	return viewOf(m)
+	return planViewOf(m)
 }
 
 func watchByCoordinators(cmd *cobra.Command, args []string) error {
@@ -234,18 +242,18 @@ func watchByCoordinators(cmd *cobra.Command, args []string) error {
 	}
 	defer client.Close()
 	format, _ := cmd.Flags().GetString("output")
-	return watchPlan(cmd.Context(), client, args[0], lines(cmd.OutOrStdout(), format))
+	return watchPlan(cmd.Context(), client, args[0], planLinePrinter(cmd.OutOrStdout(), format))
 }
 
-// lines tells a plan's progress in lines, or in JSON objects, each on a line of its own.
-func lines(out io.Writer, format string) func(planView) {
+// planLinePrinter returns a function that prints a plan's progress, as one line of text or JSON per change.
+func planLinePrinter(out io.Writer, format string) func(planView) {
 	encoder, last := json.NewEncoder(out), ""
 	return func(v planView) {
 		line := v.Phase + ": " + v.progress()
 		switch {
 		case line == last:
 		case format == "json":
-			_ = encoder.Encode(v) // as printing does, it ends with its reader
+			_ = encoder.Encode(v) // a write error means that the reader has gone
 		default:
 			fmt.Fprintln(out, line)
 		}
@@ -253,14 +261,14 @@ func lines(out io.Writer, format string) func(planView) {
 	}
 }
 
-// watchAgain is the pause before another member is asked.
-const watchAgain = time.Second
+// watchRetryDelay is the delay before trying another member.
+const watchRetryDelay = time.Second
 
-// watchPlan tells of the plan whenever it changes. fault.Precondition: it did not complete.
-func watchPlan(ctx context.Context, c *coordinatorapi.Client, id string, tell func(planView)) error {
+// watchPlan calls report whenever the plan changes. It returns fault.Precondition if the plan did not complete.
+func watchPlan(ctx context.Context, c *coordinatorapi.Client, id string, report func(planView)) error {
 	for {
 		for _, address := range c.Addresses(ctx) {
-			over, err := watchAt(ctx, c, address, id, tell)
+			over, err := watchAt(ctx, c, address, id, report)
 			if over || ctx.Err() != nil || err != nil && !errors.Is(err, fault.Unavailable) {
 				return err
 			}
@@ -268,12 +276,12 @@ func watchPlan(ctx context.Context, c *coordinatorapi.Client, id string, tell fu
 		select {
 		case <-ctx.Done():
 			return ctx.Err()
-		case <-time.After(watchAgain):
+		case <-time.After(watchRetryDelay):
 		}
 	}
 }
 
-func watchAt(ctx context.Context, c *coordinatorapi.Client, address, id string, tell func(planView)) (over bool, err error) {
+func watchAt(ctx context.Context, c *coordinatorapi.Client, address, id string, report func(planView)) (over bool, err error) {
 	api, err := c.At(address)
 	if err != nil {
 		return false, err
@@ -287,11 +295,11 @@ func watchAt(ctx context.Context, c *coordinatorapi.Client, address, id string, 
 		if err != nil {
 			return false, fault.FromStatus(err)
 		}
-		v, err := viewOf(m)
+		v, err := planViewOf(m)
 		if err != nil {
 			return true, err
 		}
-		tell(v)
+		report(v)
 		switch v.Phase {
 		case "completed":
 			return true, nil

@@ -13,10 +13,9 @@ import (
 	"github.com/holdfast-storage/holdfast/pkg/fault"
 	"github.com/holdfast-storage/holdfast/pkg/rpc/coordinatorapi"
 	v1 "github.com/holdfast-storage/holdfast/pkg/rpc/coordinatorapi/coordinatorv1"
-	"github.com/holdfast-storage/holdfast/pkg/storage"
 )
 
-// rebalanceFlags are those of the commands that plan changes of the OSDs.
+// rebalanceFlags are the flags of the commands that plan OSD changes.
 type rebalanceFlags struct {
 	prefer, bytes                               string
 	backfills                                   uint32
@@ -27,31 +26,34 @@ type rebalanceFlags struct {
 func coordinatorRebalanceCommand() *cobra.Command {
 	var f rebalanceFlags
 	cmd := &cobra.Command{
-		Use: "rebalance [CHANGE...]", Short: "Plan to balance the pools over the OSDs, and to add or remove OSDs", Args: cobra.NoArgs,
-		Long: "The command proposes a plan. Nothing moves before someone approves the plan.\n\n" +
-			"The plan moves data in waves. Changes that give space come first; upmaps keep all data in place meanwhile. Then the data moves. Changes that take " +
-			"space away come last, when no data is left there.\n\n" +
-			"New OSDs must run and must have no weight yet (osd_crush_initial_weight = 0, or osd_crush_update_on_start = false). Otherwise Ceph moves data to them " +
-			"before the plan does.",
+		Use: "rebalance [CHANGE...]", Short: "Create a plan to rebalance pools across OSDs, and to add or remove OSDs", Args: cobra.NoArgs,
+		Long: "The command proposes a plan. No data moves until the plan is approved.\n\n" +
+			"The plan moves data in waves. Changes that add capacity come first; upmaps keep all data in place meanwhile. Then the data moves. " +
+			"Changes that remove capacity come last, when the affected OSDs are empty.\n\n" +
+			"New OSDs must be running and must have no weight yet (osd_crush_initial_weight = 0, or osd_crush_update_on_start = false). " +
+			"Otherwise Ceph moves data to them before the plan does.",
 		Example: "  holdfast coordinator rebalance --add-host n4=6,7\n  holdfast coordinator rebalance --replace 3=8TB --drain-host n1 --dry-run",
 		RunE:    func(cmd *cobra.Command, _ []string) error { return f.run(cmd) },
 	}
 	f.addPlanFlags(cmd)
 	flags := cmd.Flags()
-	flags.StringArrayVar(&f.add, "add-host", nil, "put running OSDs below a new or existing host, as `HOST=OSD[:SIZE],...`; an OSD weighs as much as its disk, or as SIZE")
-	flags.StringArrayVar(&f.replace, "replace", nil, "adapt the weight of an OSD to its new disk, or to SIZE, as `OSD[=SIZE]`")
+	flags.StringArrayVar(&f.add, "add-host", nil,
+		"add running OSDs to a new or existing host, as `HOST=OSD[:SIZE],...`; an OSD's weight is the size of its disk, or SIZE")
+	flags.StringArrayVar(&f.replace, "replace", nil, "set an OSD's weight to the size of its new disk, or to SIZE, given as `OSD[=SIZE]`")
 	flags.StringArrayVar(&f.drainHosts, "drain-host", nil, "move all data off the OSDs of `HOST`")
 	flags.StringArrayVar(&f.drainOSD, "drain-osd", nil, "move all data off `OSD`")
-	flags.StringArrayVar(&f.rmHosts, "remove-host", nil, "move all data off the OSDs of `HOST`, then remove the host from the CRUSH map; stop and purge the OSDs afterwards")
+	flags.StringArrayVar(&f.rmHosts, "remove-host", nil,
+		"move all data off the OSDs of `HOST`, then remove the host from the CRUSH map; stop and purge the OSDs afterwards")
 	return cmd
 }
 
-// addPlanFlags adds those that say how to plan, whatever changes.
+// addPlanFlags adds the flags that apply to every change.
 func (f *rebalanceFlags) addPlanFlags(cmd *cobra.Command) {
 	flags := cmd.Flags()
-	flags.StringVar(&f.prefer, "prefer", "bytes", "bytes moves the least data; pairs leaves the fewest upmaps")
-	flags.Uint32Var(&f.backfills, "wave-backfills", 0, "how many PGs may move to or from one OSD in a wave (0: the limit of \"coordinator throttle\", or 8)")
-	flags.StringVar(&f.bytes, "wave-bytes", "0", "how much data may move to one OSD in a wave, such as 500GB (0: any amount)")
+	flags.StringVar(&f.prefer, "prefer", "bytes", "what to minimize: bytes (the data moved) or pairs (the number of upmaps)")
+	flags.Uint32Var(&f.backfills, "wave-backfills", 0,
+		"how many PGs may move to or from one OSD in a wave (0: the limit of \"coordinator throttle\", or 8)")
+	flags.StringVar(&f.bytes, "wave-bytes", "0", "how much data may move to one OSD in a wave, such as 500GB (0: no limit)")
 	flags.BoolVar(&f.dryRun, "dry-run", false, "only show the plan")
 	_ = cmd.RegisterFlagCompletionFunc("prefer", cobra.FixedCompletions([]string{"bytes", "pairs"}, cobra.ShellCompDirectiveNoFileComp))
 	addOutputFlag(cmd)
@@ -63,7 +65,7 @@ func (f *rebalanceFlags) run(cmd *cobra.Command) error {
 		return err
 	}
 	return withCoordinators(cmd, func(ctx context.Context, c *coordinatorapi.Client) error {
-		m, err := planned(ctx, c, func(ctx context.Context, api v1.CoordinatorClient, o ...coordinatorapi.CallOption) (*v1.Plan, error) {
+		m, err := requestPlan(ctx, c, func(ctx context.Context, api v1.CoordinatorClient, o ...coordinatorapi.CallOption) (*v1.Plan, error) {
 			return api.PlanRebalance(ctx, r, o...)
 		})
 		if err != nil {
@@ -73,8 +75,12 @@ func (f *rebalanceFlags) run(cmd *cobra.Command) error {
 	})
 }
 
-// planned asks the leader for a plan, again when another leads or the Ceph cluster does not answer: the same state gives the same plan.
-func planned(ctx context.Context, c *coordinatorapi.Client, call func(context.Context, v1.CoordinatorClient, ...coordinatorapi.CallOption) (*v1.Plan, error)) (*v1.Plan, error) {
+// requestPlan requests a plan from the leader. It retries after a leader change or while Ceph is unavailable, which is safe because the
+// same state gives the same plan.
+func requestPlan(
+	ctx context.Context, c *coordinatorapi.Client,
+	call func(context.Context, v1.CoordinatorClient, ...coordinatorapi.CallOption) (*v1.Plan, error),
+) (*v1.Plan, error) {
 	for {
 		m, err := coordinatorapi.Once(ctx, c, call)
 		if !errors.Is(err, fault.Unavailable) || ctx.Err() != nil {
@@ -83,16 +89,16 @@ func planned(ctx context.Context, c *coordinatorapi.Client, call func(context.Co
 		select {
 		case <-ctx.Done():
 			return nil, err
-		case <-time.After(watchAgain):
+		case <-time.After(watchRetryDelay):
 		}
 	}
 }
 
 func (f *rebalanceFlags) request() (*v1.PlanRebalanceRequest, error) {
 	if f.prefer != "bytes" && f.prefer != "pairs" {
-		return nil, fault.New(fault.Invalid, "--prefer %s: bytes or pairs", f.prefer)
+		return nil, fault.New(fault.Invalid, "--prefer %s: want bytes or pairs", f.prefer)
 	}
-	size, err := storage.ParseBytes(f.bytes)
+	size, err := parseBytes(f.bytes)
 	if err != nil {
 		return nil, fmt.Errorf("--wave-bytes: %w", err)
 	}
@@ -103,13 +109,13 @@ func (f *rebalanceFlags) request() (*v1.PlanRebalanceRequest, error) {
 			return nil, fault.New(fault.Invalid, "--add-host %s: want HOST=OSD[:SIZE],..., such as n4=6,7:8TB", text)
 		}
 		for part := range strings.SplitSeq(list, ",") {
-			if err := place(r, host, part, ":"); err != nil {
+			if err := addOSDToRequest(r, host, part, ":"); err != nil {
 				return nil, fmt.Errorf("--add-host %s: %w", text, err)
 			}
 		}
 	}
 	for _, text := range f.replace {
-		if err := place(r, "", text, "="); err != nil {
+		if err := addOSDToRequest(r, "", text, "="); err != nil {
 			return nil, fmt.Errorf("--replace %s: %w", text, err)
 		}
 	}
@@ -129,8 +135,8 @@ func (f *rebalanceFlags) request() (*v1.PlanRebalanceRequest, error) {
 	return r, nil
 }
 
-// place asks for an OSD's place: "6", or with a size "6:8TB".
-func place(r *v1.PlanRebalanceRequest, host, text, separator string) error {
+// addOSDToRequest adds an OSD to the request, given as "6", or with a size as "6:8TB".
+func addOSDToRequest(r *v1.PlanRebalanceRequest, host, text, separator string) error {
 	number, size, sized := strings.Cut(text, separator)
 	osd, err := osdNumber(number)
 	if err != nil {
@@ -138,7 +144,7 @@ func place(r *v1.PlanRebalanceRequest, host, text, separator string) error {
 	}
 	change := &v1.OSDChange{Verb: v1.OSDChange_VERB_PLACE, Osd: &osd, Host: host}
 	if sized {
-		bytes, err := storage.ParseBytes(size)
+		bytes, err := parseBytes(size)
 		if err != nil {
 			return err
 		}
@@ -148,11 +154,11 @@ func place(r *v1.PlanRebalanceRequest, host, text, separator string) error {
 	return nil
 }
 
-// osdNumber reads "3" or "osd.3".
+// osdNumber parses "3" or "osd.3".
 func osdNumber(text string) (int32, error) {
 	n, err := strconv.ParseInt(strings.TrimPrefix(text, "osd."), 10, 32)
 	if err != nil || n < 0 {
-		return 0, fault.New(fault.Invalid, "%q is no OSD: want its number, such as 3", text)
+		return 0, fault.New(fault.Invalid, "%q is not an OSD: want its number, such as 3", text)
 	}
 	return int32(n), nil
 }

@@ -4,7 +4,6 @@ import (
 	"context"
 	"fmt"
 	"io"
-	"strings"
 	"time"
 
 	"github.com/spf13/cobra"
@@ -15,7 +14,7 @@ import (
 	"github.com/holdfast-storage/holdfast/pkg/storage"
 )
 
-// throttleView is the throttle as scripts get it.
+// throttleView is the JSON output for the throttle.
 type throttleView struct {
 	Backfills uint32 `json:"backfills_per_osd"`
 	Bytes     uint64 `json:"bytes_per_second"`
@@ -25,24 +24,26 @@ type throttleView struct {
 func coordinatorThrottleCommand() *cobra.Command {
 	cmd := &cobra.Command{
 		Use: "throttle", Short: "Show or set the limits for moving data", Args: cobra.NoArgs,
-		Long: "Without flags, the command shows the limits. A new limit applies at once, also to running plans. PGs that already move are not stopped, because Ceph " +
-			"moves a PG as a whole; no further PG starts until the limits allow it.",
+		Long: "Without flags, the command shows the limits. A new limit applies at once, also to running plans. " +
+			"PGs that are already moving are not stopped, because Ceph moves a PG as a whole; no further PG starts until the limits allow it.",
 		Example: "  holdfast coordinator throttle --rate 50MB/s --latency 30ms",
 		RunE:    runThrottle,
 	}
 	flags := cmd.Flags()
 	flags.Uint32("backfills", 0, "how many PGs may move to or from one OSD at a time (0: no limit)")
-	flags.String("rate", "0", "how much data may move in a second, such as 50MB/s (0: no limit)")
-	flags.Duration("latency", 0, "start no further PG while the slowest OSD takes longer than this to commit, such as 30ms (0: no limit)")
+	flags.String("rate", "0", "how much data may move per second, such as 50MB/s (0: no limit)")
+	flags.Duration("latency", 0,
+		"do not start moving more PGs while the slowest OSD takes longer than this to commit, such as 30ms (0: no limit)")
 	addOutputFlag(cmd)
 	return cmd
 }
 
 func runThrottle(cmd *cobra.Command, _ []string) error {
 	return withCoordinators(cmd, func(ctx context.Context, c *coordinatorapi.Client) error {
-		m, err := coordinatorapi.Call(ctx, c, func(ctx context.Context, api v1.CoordinatorClient, o ...coordinatorapi.CallOption) (*v1.Throttle, error) {
-			return api.GetThrottle(ctx, &v1.GetThrottleRequest{}, o...)
-		})
+		m, err := coordinatorapi.Call(ctx, c,
+			func(ctx context.Context, api v1.CoordinatorClient, o ...coordinatorapi.CallOption) (*v1.Throttle, error) {
+				return api.GetThrottle(ctx, &v1.GetThrottleRequest{}, o...)
+			})
 		if err != nil {
 			return err
 		}
@@ -51,29 +52,31 @@ func runThrottle(cmd *cobra.Command, _ []string) error {
 			return err
 		}
 		if changed {
-			m, err = coordinatorapi.Call(ctx, c, func(ctx context.Context, api v1.CoordinatorClient, o ...coordinatorapi.CallOption) (*v1.Throttle, error) {
-				return api.SetThrottle(ctx, m, o...)
-			})
+			m, err = coordinatorapi.Call(ctx, c,
+				func(ctx context.Context, api v1.CoordinatorClient, o ...coordinatorapi.CallOption) (*v1.Throttle, error) {
+					return api.SetThrottle(ctx, m, o...)
+				})
 			if err != nil {
 				return err
 			}
 		}
 		v := throttleView{m.GetBackfillsPerOsd(), m.GetBytesPerSecond(), m.GetCommitLatency().AsDuration().Milliseconds()}
 		return emit(cmd, v, nil, func(out io.Writer) {
-			fmt.Fprintf(out, "backfills an OSD  %s\nrate              %s\ncommit latency    %s\n",
-				bound(v.Backfills > 0, fmt.Sprint(v.Backfills)), bound(v.Bytes > 0, storage.Bytes(v.Bytes).String()+"/s"), bound(v.Latency > 0, (time.Duration(v.Latency)*time.Millisecond).String()))
+			fmt.Fprintf(out, "backfills per OSD %s\nrate              %s\ncommit latency    %s\n",
+				limitText(v.Backfills > 0, fmt.Sprint(v.Backfills)), limitText(v.Bytes > 0, storage.Bytes(v.Bytes).String()+"/s"),
+				limitText(v.Latency > 0, (time.Duration(v.Latency)*time.Millisecond).String()))
 		})
 	})
 }
 
-func bound(set bool, text string) string {
+func limitText(set bool, text string) string {
 	if !set {
 		return "no bound"
 	}
 	return "at most " + text
 }
 
-// changeThrottle sets what flags say, and reports whether they say anything.
+// changeThrottle applies the flags to m, and reports whether any was set.
 func changeThrottle(cmd *cobra.Command, m *v1.Throttle) (changed bool, err error) {
 	flags := cmd.Flags()
 	if flags.Changed("backfills") {
@@ -82,7 +85,7 @@ func changeThrottle(cmd *cobra.Command, m *v1.Throttle) (changed bool, err error
 	}
 	if flags.Changed("rate") {
 		text, _ := flags.GetString("rate")
-		size, err := storage.ParseBytes(strings.TrimSuffix(text, "/s"))
+		size, err := parseLimit(text)
 		if err != nil {
 			return false, fmt.Errorf("--rate: %w", err)
 		}

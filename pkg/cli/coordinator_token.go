@@ -16,15 +16,15 @@ import (
 )
 
 func coordinatorTokenCommand() *cobra.Command {
-	cmd := &cobra.Command{Use: "token", Short: "Make join tokens, by which agents and coordinators get their certificates"}
+	cmd := &cobra.Command{Use: "token", Short: "Create join tokens that agents and coordinators use to get their certificates"}
 	cmd.AddCommand(coordinatorTokenCreate())
 	return cmd
 }
 
-// joiners are the roles that may join with a token.
-var joiners = map[string]certs.Role{"agent": certs.Agent, "member": certs.Coordinator}
+// joinRoles are the roles that may join with a token.
+var joinRoles = map[string]certs.Role{"agent": certs.Agent, "member": certs.Coordinator}
 
-// tokenView is a token as scripts get it.
+// tokenView is the JSON output for a token.
 type tokenView struct {
 	Token   string    `json:"token"`
 	Expires time.Time `json:"expires"`
@@ -34,24 +34,28 @@ func coordinatorTokenCreate() *cobra.Command {
 	var role, name, file string
 	var ttl time.Duration
 	cmd := &cobra.Command{
-		Use: "create", Short: "Make a join token for one agent or coordinator", Args: cobra.NoArgs,
-		Long: "The token is a secret: whoever has it can join under the name in --name. It works once, and only until it expires. The token holds the addresses and " +
-			"the CA of the coordinators. To make tokens, the coordinators need the key of the CA (`holdfastd coordinator --ca`).",
-		Example: "  holdfast coordinator token create --role agent --name n7 --ttl 1h --out n7.token\n  holdfastd agent --node-id n7 --join n7.token",
+		Use: "create", Short: "Create a join token for one agent or coordinator", Args: cobra.NoArgs,
+		Long: "The token is a secret: anyone who has it can join under the name in --name. It works once, and only until it expires. " +
+			"The token contains the addresses and the CA of the coordinators. To create tokens, the coordinators need the key of the CA " +
+			"(`holdfastd coordinator --ca`).",
+		Example: "  holdfast coordinator token create --role agent --name n7 --ttl 1h --out n7.token\n" +
+			"  holdfastd agent --node-id n7 --join n7.token",
 		RunE: func(cmd *cobra.Command, _ []string) error {
-			who, ok := joiners[role]
+			who, ok := joinRoles[role]
 			if !ok {
-				return fault.New(fault.Invalid, "--role %s: agent or member", role)
+				return fault.New(fault.Invalid, "--role %s: want agent or member", role)
 			}
 			return withCoordinators(cmd, func(ctx context.Context, c *coordinatorapi.Client) error {
-				t, err := coordinatorapi.Call(ctx, c, func(ctx context.Context, api v1.CoordinatorClient, o ...coordinatorapi.CallOption) (*v1.Token, error) {
-					return api.CreateToken(ctx, &v1.CreateTokenRequest{Role: string(who), Name: name, Ttl: durationpb.New(ttl)}, o...)
-				})
+				t, err := coordinatorapi.Call(ctx, c,
+					func(ctx context.Context, api v1.CoordinatorClient, o ...coordinatorapi.CallOption) (*v1.Token, error) {
+						return api.CreateToken(ctx, &v1.CreateTokenRequest{Role: string(who), Name: name, Ttl: durationpb.New(ttl)}, o...)
+					})
 				if err != nil {
 					return err
 				}
 				v := tokenView{t.GetToken(), t.GetExpires().AsTime()}
-				fmt.Fprintf(cmd.ErrOrStderr(), "the token is for %s/%s; it works once, until %s\n", who, name, v.Expires.Local().Format(time.DateTime))
+				fmt.Fprintf(cmd.ErrOrStderr(), "the token is for %s/%s; it can be used once and expires at %s\n",
+					who, name, v.Expires.Local().Format(time.DateTime))
 				if file != "" {
 					return certs.WriteSecret(file, []byte(v.Token+"\n"))
 				}
@@ -61,8 +65,8 @@ func coordinatorTokenCreate() *cobra.Command {
 	}
 	cmd.Flags().StringVar(&role, "role", "agent", "agent or member")
 	cmd.Flags().StringVar(&name, "name", "", "name of the node or the coordinator")
-	cmd.Flags().StringVar(&file, "out", "", "write the token to this file, which only you can read, and not to the standard output")
-	cmd.Flags().DurationVar(&ttl, "ttl", time.Hour, "how long the token works; at most seven days")
+	cmd.Flags().StringVar(&file, "out", "", "write the token to this file, readable only by you, instead of the standard output")
+	cmd.Flags().DurationVar(&ttl, "ttl", time.Hour, "how long the token is valid; at most seven days")
 	_ = cmd.MarkFlagRequired("name")
 	_ = cmd.RegisterFlagCompletionFunc("role", cobra.FixedCompletions([]string{"agent", "member"}, cobra.ShellCompDirectiveNoFileComp))
 	addOutputFlag(cmd)

@@ -16,13 +16,14 @@ import (
 func crushCommand() *cobra.Command {
 	cmd := &cobra.Command{
 		Use: "crush", Short: "Calculate where CRUSH places data",
-		Long: "CRUSH calculates which OSDs hold a placement group. These commands give the same results as Ceph, without a cluster and without Ceph's tools.",
+		Long: "CRUSH calculates which OSDs hold a placement group. These commands give the same results as Ceph, without a cluster and without " +
+			"Ceph's tools.",
 	}
 	cmd.AddCommand(crushMap())
 	return cmd
 }
 
-// crushMapOptions are the flags of `holdfast crush map`, named as crushtool's are.
+// crushMapOptions are the flags of `holdfast crush map`, with crushtool's names.
 type crushMapOptions struct {
 	file       string
 	rule       int
@@ -34,10 +35,10 @@ type crushMapOptions struct {
 func crushMap() *cobra.Command {
 	var o crushMapOptions
 	cmd := &cobra.Command{
-		Use: "map --crush FILE --rule N --num-rep R --min-x A --max-x B", Short: "Map inputs to OSDs by a CRUSH rule, as crushtool does",
+		Use: "map --crush FILE --rule N --num-rep R --min-x A --max-x B", Short: "Map inputs to OSDs using a CRUSH rule, as crushtool does",
 		Example: "  holdfast crush map --crush crush.bin --rule 0 --num-rep 3 --min-x 0 --max-x 9",
-		Long: "The command maps every input from --min-x to --max-x. It prints the same lines as `crushtool -i FILE --test --show-mappings`. The number 2147483647 " +
-			"marks a position without an OSD, which rules for erasure coding can leave.\n\n" +
+		Long: "The command maps every input from --min-x to --max-x. It prints the same lines as `crushtool -i FILE --test --show-mappings`. " +
+			"The number 2147483647 marks a position without an OSD, which rules for erasure coding can leave.\n\n" +
 			"FILE is a CRUSH map: binary (`ceph osd getcrushmap`), text (`crushtool -d`) or JSON (`ceph osd crush dump`, `crushtool --dump`).",
 		Args: cobra.NoArgs,
 		RunE: func(cmd *cobra.Command, _ []string) error { return o.run(cmd.OutOrStdout()) },
@@ -48,7 +49,7 @@ func crushMap() *cobra.Command {
 	f.IntVar(&o.numRep, "num-rep", 0, "how many OSDs to map each input to; this is the size of a pool")
 	f.Int32Var(&o.minX, "min-x", 0, "first input")
 	f.Int32Var(&o.maxX, "max-x", 1023, "last input")
-	f.StringArrayVar(&o.weights, "weight", nil, "give an OSD only the part W of its share, from 0 (none) to 1 (all), as `OSD=W`; can be repeated")
+	f.StringArrayVar(&o.weights, "weight", nil, "reweight an OSD to W, from 0 (no data) to 1 (its full share), as `OSD=W`; can be repeated")
 	for _, name := range []string{"crush", "rule", "num-rep"} {
 		_ = cmd.MarkFlagRequired(name)
 	}
@@ -64,7 +65,7 @@ func (o crushMapOptions) run(out io.Writer) error {
 		return fmt.Errorf("--min-x %d is above --max-x %d", o.minX, o.maxX)
 	}
 	if mapper.AllOut() {
-		return nil // crushtool maps nothing then
+		return nil // crushtool prints no mappings in this case
 	}
 	w := bufio.NewWriter(out)
 	line, osds := []byte{}, []crush.ItemID{}
@@ -118,7 +119,7 @@ func parseReweight(text string) (crush.ItemID, crush.Weight, error) {
 	}
 	weight, err := crush.ParseWeight(value)
 	if err != nil || weight > crush.One {
-		return 0, 0, fmt.Errorf("--weight %s: the weight is a number from 0 to 1", text)
+		return 0, 0, fmt.Errorf("--weight %s: the weight must be a number from 0 to 1", text)
 	}
 	return crush.ItemID(osd), weight, nil
 }

@@ -16,13 +16,14 @@ import (
 	"github.com/holdfast-storage/holdfast/pkg/command"
 	"github.com/holdfast-storage/holdfast/pkg/daemon"
 	"github.com/holdfast-storage/holdfast/pkg/disk"
+	"github.com/holdfast-storage/holdfast/pkg/internal/plural"
 	"github.com/holdfast-storage/holdfast/pkg/ledger"
 	"github.com/holdfast-storage/holdfast/pkg/smart"
 	"github.com/holdfast-storage/holdfast/pkg/storage"
 )
 
 func disksCommand() *cobra.Command {
-	cmd := &cobra.Command{Use: "disks", Short: "Show this machine's disks, and wipe disks that nobody uses"}
+	cmd := &cobra.Command{Use: "disks", Short: "Show this machine's disks, and wipe unused disks"}
 	cmd.AddCommand(disksList(), disksWipe())
 	return cmd
 }
@@ -33,14 +34,14 @@ type disksOptions struct {
 	all, health          bool
 }
 
-// diskReport is a disk with what is worked out of it.
+// diskReport is a disk with its derived fields.
 type diskReport struct {
 	storage.Disk
 	Free   bool          `json:"free"`
 	Health *smart.Health `json:"health,omitempty"` // with --health
 }
 
-// disksReport is what `-o json` prints.
+// disksReport is the JSON output.
 type disksReport struct {
 	Scanned   time.Time    `json:"scanned"`
 	Took      float64      `json:"took_seconds"`
@@ -48,39 +49,42 @@ type disksReport struct {
 	Selection *selection   `json:"selection,omitempty"`
 }
 
-// selection is what --match would take.
+// selection is the result of --match.
 type selection struct {
-	DryRun   bool             `json:"dry_run"` // always: nothing is taken here
+	DryRun   bool             `json:"dry_run"` // always true: this command uses no disk
 	Selected []storage.DiskID `json:"selected"`
 	Refused  []storage.DiskID `json:"refused"`
-	Error    string           `json:"error,omitempty"` // why there are too few
+	Error    string           `json:"error,omitempty"` // why too few disks were selected
 }
 
 func disksList() *cobra.Command {
 	var o disksOptions
 	cmd := &cobra.Command{
-		Use: "list", Short: "List the disks, with every reason why a disk is not free", Args: cobra.NoArgs,
-		Long: "A disk is free when nothing uses it and nothing is on it: no partitions, mounts, swap, LVM or md, no signature at its start or end, and no unknown " +
-			"data. A free disk also has a serial number or WWN. If a question about a disk has no answer, the disk is not free. The command only reads.\n\n" +
+		Use: "list", Short: "List the disks and, for those that are not free, the reasons why", Args: cobra.NoArgs,
+		Long: "A disk is free when nothing uses it and nothing is on it: no partitions, mounts, swap, LVM or md, no signature at its start or " +
+			"end, and no unknown data. A free disk also has a serial number or WWN. If any check of a disk fails, the disk is not free. " +
+			"The command only reads.\n\n" +
 			"--match selects disks by their properties. Device names are not among the properties, because they change from boot to boot:\n\n" +
-			"  size=4TB..10TB        a range; 4TB.. has no upper end; 4TB alone allows 2 % more or less\n  model= vendor= serial= wwn= id= by-id= bus=\n" +
+			"  size=4TB..10TB        a range; 4TB.. has no upper end; a single size allows 2 % more or less\n" +
+			"  model= vendor= serial= wwn= id= by-id= bus=\n" +
 			"                        a pattern with * and ?; upper and lower case are the same\n  rotational=true|false\n" +
 			"  count=N               exactly N disks, the smallest first\n\nThe command shows the selected disks and does not use them.",
-		Example: "  holdfast disks list\n  holdfast disks list -o wide\n  holdfast disks list --match 'size=4TB..,rotational=true,model=WDC*,count=2'",
-		RunE:    func(cmd *cobra.Command, _ []string) error { return o.run(cmd) },
+		Example: "  holdfast disks list\n  holdfast disks list -o wide\n" +
+			"  holdfast disks list --match 'size=4TB..,rotational=true,model=WDC*,count=2'",
+		RunE: func(cmd *cobra.Command, _ []string) error { return o.run(cmd) },
 	}
 	f := cmd.Flags()
 	f.StringVar(&o.root, "root", "/", "root directory of the machine; in a container, the directory where the host's root is mounted")
 	f.StringVar(&o.minSize, "min-size", disk.DefaultMinSize.String(), "treat smaller disks as not free")
 	f.StringVar(&o.match, "match", "", "show which disks this expression selects")
 	f.BoolVar(&o.all, "all", false, "also list loop, md, device-mapper and other devices, which Holdfast never uses")
-	f.BoolVar(&o.health, "health", false, "ask the disks for their health too (needs smartctl; sleeping disks stay asleep)")
+	f.BoolVar(&o.health, "health", false, "also read the health of the disks (needs smartctl; disks in standby are not woken)")
 	addOutputFlag(cmd)
 	return cmd
 }
 
 func (o disksOptions) run(cmd *cobra.Command) error {
-	minSize, err := storage.ParseBytes(o.minSize)
+	minSize, err := parseBytes(o.minSize)
 	if err != nil {
 		return fmt.Errorf("--min-size: %w", err)
 	}
@@ -96,12 +100,12 @@ func (o disksOptions) run(cmd *cobra.Command) error {
 	begin := time.Now()
 	inventory, err := disk.NewScanner(disk.Config{Root: o.root, MinSize: minSize, FSID: fsidIn(dir)}).Scan(cmd.Context())
 	if err != nil {
-		return fmt.Errorf("look at the disks: %w", err)
+		return fmt.Errorf("scan the disks: %w", err)
 	}
 	return o.report(cmd, dir, inventory, match, time.Since(begin))
 }
 
-// report prints the inventory; a selection that cannot be had fails after that.
+// report prints the inventory. If the selection cannot be satisfied, it returns an error afterwards.
 func (o disksOptions) report(cmd *cobra.Command, dir string, inventory disk.Inventory, match *disk.Match, took time.Duration) error {
 	report := disksReport{Scanned: inventory.Scanned, Took: took.Seconds(), Disks: []diskReport{}}
 	var disks []storage.Disk
@@ -117,9 +121,9 @@ func (o disksOptions) report(cmd *cobra.Command, dir string, inventory disk.Inve
 	if o.health {
 		looks, err := smart.ReadLooks(ledger.Of(dir).HealthFile())
 		if err != nil { // only root may read it
-			fmt.Fprintf(cmd.ErrOrStderr(), "note: what disks told before is not known: %v\n", err)
+			fmt.Fprintf(cmd.ErrOrStderr(), "note: cannot read the stored health of the disks: %v\n", err)
 		}
-		if err := report.askHealth(cmd.Context(), o.root, looks); err != nil {
+		if err := report.queryHealth(cmd.Context(), o.root, looks); err != nil {
 			return err
 		}
 	}
@@ -130,14 +134,15 @@ func (o disksOptions) report(cmd *cobra.Command, dir string, inventory disk.Inve
 	if format == "" || format == "wide" {
 		report.summary(cmd.ErrOrStderr(), time.Now())
 		if os.Geteuid() != 0 {
-			fmt.Fprintln(cmd.ErrOrStderr(), "Only root can look at everything on a disk: run it with sudo.")
+			fmt.Fprintln(cmd.ErrOrStderr(), "Only root can inspect the disks completely: run this with sudo.")
 		}
 	}
 	return tooFew
 }
 
-// askHealth asks some disks at a time: a failing one may take many seconds to answer. What they told the agent before counts as well.
-func (r disksReport) askHealth(ctx context.Context, root string, looks smart.Looks) error {
+// queryHealth queries several disks concurrently, because a failing disk may take many seconds. It also takes the agent's earlier readings
+// into account.
+func (r disksReport) queryHealth(ctx context.Context, root string, looks smart.Looks) error {
 	group, ctx := errgroup.WithContext(ctx)
 	group.SetLimit(8)
 	for i := range r.Disks {
@@ -167,7 +172,7 @@ func selectFrom(disks []storage.Disk, match disk.Match) (*selection, error) {
 	return s, nil
 }
 
-// table has the reasons last, because they are as long as they must be.
+// table builds the table of disks. The reasons go in the last column, because they can be of any length.
 func (r disksReport) table(wide bool) *Table {
 	table := &Table{Header: []string{"ID", "NAME", "SIZE", "TYPE", "MODEL"}}
 	if wide {
@@ -184,7 +189,8 @@ func (r disksReport) table(wide bool) *Table {
 	for _, d := range r.Disks {
 		row := []string{orDash(string(d.ID)), d.Name, d.Size.Decimal(), media(d.Disk), orDash(strings.TrimSpace(d.Vendor + " " + d.Model))}
 		if wide {
-			row = append(row, orDash(d.Serial), orDash(d.Bus), fmt.Sprintf("%d/%d", d.LogicalSector, d.PhysicalSector), orDash(strings.Join(d.ByID, ",")), orDash(onIt(d.Disk)))
+			row = append(row, orDash(d.Serial), orDash(d.Bus), fmt.Sprintf("%d/%d", d.LogicalSector, d.PhysicalSector),
+				orDash(strings.Join(d.ByID, ",")), orDash(diskContents(d.Disk)))
 		}
 		if health {
 			row = append(row, strings.Join(append([]string{string(d.Health.State)}, d.Health.Concerns...), ", "))
@@ -206,7 +212,7 @@ func yesNo(is bool) string {
 
 func media(d storage.Disk) string {
 	switch {
-	case d.Bus == "nvme":
+	case strings.HasPrefix(d.Bus, "nvme"):
 		return "nvme"
 	case d.Rotational:
 		return "hdd"
@@ -215,8 +221,8 @@ func media(d storage.Disk) string {
 	}
 }
 
-// onIt lists what was recognised.
-func onIt(d storage.Disk) string {
+// diskContents lists the recognized contents of a disk.
+func diskContents(d storage.Disk) string {
 	var kinds []string
 	for _, c := range d.Contents {
 		text := c.Kind
@@ -228,7 +234,7 @@ func onIt(d storage.Disk) string {
 	return strings.Join(kinds, ",")
 }
 
-// summary says how old the scan is, and what a selection would take.
+// summary prints the age of the scan and the result of the selection.
 func (r disksReport) summary(out io.Writer, now time.Time) {
 	free := 0
 	for _, d := range r.Disks {
@@ -236,13 +242,13 @@ func (r disksReport) summary(out io.Writer, now time.Time) {
 			free++
 		}
 	}
-	fmt.Fprintf(out, "\n%s, %d free; scanned %s ago in %s\n", plural(len(r.Disks), "disk"), free,
+	fmt.Fprintf(out, "\n%s, %d free; scanned %s ago in %s\n", plural.Count(len(r.Disks), "disk"), free,
 		now.Sub(r.Scanned).Round(time.Second), time.Duration(r.Took*float64(time.Second)).Round(time.Millisecond))
 	if r.Selection != nil && r.Selection.Error == "" {
-		fmt.Fprintf(out, "--match selects %s; not free, though they match: %d. This is a dry run, nothing was taken.\n",
-			plural(len(r.Selection.Selected), "disk"), len(r.Selection.Refused))
+		fmt.Fprintf(out, "--match selects %s; matching but not free: %d. This is a dry run, no disk was changed.\n",
+			plural.Count(len(r.Selection.Selected), "disk"), len(r.Selection.Refused))
 	}
 }
 
-// fsidIn returns the id of the cluster of this machine, "" if there is none.
+// fsidIn returns the FSID of the cluster in dir, or "".
 func fsidIn(dir string) string { return daemon.Paths{Dir: dir}.FSID() }

@@ -30,13 +30,13 @@ func TestDisksListRefusesWhatItCannotRead(t *testing.T) {
 
 func TestDisksListSaysWhatIsWrongWithASelection(t *testing.T) {
 	for args, want := range map[string]string{
-		"--match size=10TB..4TB":    "--match: size=10TB..4TB: the first end is above the second",
-		"--match name=sda":          "may belong to another disk after the next boot",
-		"--match ''":                "is no selection",
-		"--match model=WD*,count=1": "0 free disks match, and 1 are wanted; 1 more match and are not free",
+		"--match size=10TB..4TB":    "--match: size=10TB..4TB: the lower limit is above the upper limit",
+		"--match name=sda":          "can change after a reboot",
+		"--match ''":                "is not a selector",
+		"--match model=WD*,count=1": "0 free disks match, but 1 are requested; 1 other matching disks are not free",
 		"--min-size much":           "--min-size",
-		"--root /nonexistent":       "look at the disks",
-		"-o xml":                    "none of json, yaml, wide, name",
+		"--root /nonexistent":       "scan the disks",
+		"-o xml":                    "not one of json, yaml, wide, name",
 	} {
 		m := disktest.New(t)
 		m.Add(disktest.Disk{Name: "sda", Size: 4e12, WWN: "naa.50014ee200000001", Model: "WD40"})
@@ -49,7 +49,9 @@ func TestDisksListSaysWhatIsWrongWithASelection(t *testing.T) {
 func TestTheTableHasReasonsLast(t *testing.T) {
 	disks := []storage.Disk{
 		{ID: "naa.1", Name: "sdb", Size: 4e12, Rotational: true, Vendor: "ATA", Model: "WD40"},
-		{ID: "naa.2", Name: "sda", Size: 1e12, Reasons: []storage.Reason{{Code: storage.ReasonMounted, Message: "mounted at /"}, {Code: storage.ReasonReadOnly, Message: "it is read-only"}}},
+		{ID: "naa.2", Name: "sda", Size: 1e12, Reasons: []storage.Reason{
+			{Code: storage.ReasonMounted, Message: "mounted at /"}, {Code: storage.ReasonReadOnly, Message: "it is read-only"},
+		}},
 	}
 	match, err := disk.ParseMatch("size=4TB")
 	if err != nil {
@@ -72,7 +74,7 @@ naa.1  sdb   4 TB  hdd   ATA WD40  yes       yes   -
 naa.2  sda   1 TB  ssd   -         no        no    mounted at /; it is read-only
 
 2 disks, 1 free; scanned 3s ago in 2ms
---match selects 1 disk; not free, though they match: 0. This is a dry run, nothing was taken.
+--match selects 1 disk; matching but not free: 0. This is a dry run, no disk was changed.
 `
 	if out.String() != want {
 		t.Errorf("got\n%swant\n%s", out.String(), want)
@@ -94,10 +96,11 @@ func TestAWipeIsShownBeforeItIsDone(t *testing.T) {
 		return out.String(), err
 	}
 	out, err := wipe("naa.50014ee200000001", "")
-	if want := "naa.50014ee200000001 (sda, 4 TB) holds: xfs\nto destroy that: holdfast disks wipe naa.50014ee200000001 --token 'wipe WD-1'\n"; err != nil || out != want {
+	if want := "naa.50014ee200000001 (sda, 4 TB) holds: xfs\n" +
+		"to destroy this data: holdfast disks wipe naa.50014ee200000001 --token 'wipe WD-1'\n"; err != nil || out != want {
 		t.Errorf("got %q, %v", out, err)
 	}
-	if _, err := wipe("naa.50014ee200000001", "wipe WD-2"); err == nil || !strings.Contains(err.Error(), `say "wipe WD-1"`) {
+	if _, err := wipe("naa.50014ee200000001", "wipe WD-2"); err == nil || !strings.Contains(err.Error(), `use the token "wipe WD-1"`) {
 		t.Errorf("a wrong token: %v", err)
 	}
 	if out, err := wipe("naa.50014ee200000001", "wipe WD-1"); err != nil || out != "naa.50014ee200000001 is blank\n" {

@@ -8,16 +8,19 @@ import (
 
 	"github.com/holdfast-storage/holdfast/pkg/disk"
 	"github.com/holdfast-storage/holdfast/pkg/fault"
+	"github.com/holdfast-storage/holdfast/pkg/internal/shell"
 )
 
 func disksWipe() *cobra.Command {
 	var root, token string
 	var dryRun bool
 	cmd := &cobra.Command{
-		Use: "wipe ID", Short: "Destroy what is on a disk that nobody uses", Args: cobra.ExactArgs(1),
-		Long: "Without --token, the command shows what is on the disk and in its partitions, and prints the token. With --token, it overwrites both ends of the disk, and the places of " +
-			"backup copies of partition tables and file systems, with zeros. The rest of the data stays on the disk: programs no longer find it, but a laboratory could.\n\n" +
-			"ID is the disk's ID in `holdfast disks list`, its WWN, its serial number or its name in /dev/disk/by-id. The command refuses a disk that is mounted, open or locked, and a disk with an OSD of this machine's cluster.",
+		Use: "wipe ID", Short: "Destroy the contents of an unused disk", Args: cobra.ExactArgs(1),
+		Long: "Without --token, the command shows what is on the disk and in its partitions, and prints the token. With --token, it overwrites " +
+			"both ends of the disk, and the places of backup copies of partition tables and file systems, with zeros. " +
+			"The rest of the data stays on the disk: programs no longer find it, but forensic tools could recover it.\n\n" +
+			"ID is the disk's ID in `holdfast disks list`, its WWN, its serial number or its name in /dev/disk/by-id. " +
+			"The command refuses a disk that is mounted, open or locked, and a disk with an OSD of this machine's cluster.",
 		Example: "  holdfast disks wipe naa.50014ee2b1c2d3e4\n  holdfast disks wipe naa.50014ee2b1c2d3e4 --token 'wipe WD-WCC4E1234567'",
 		RunE: func(cmd *cobra.Command, args []string) error {
 			if dryRun {
@@ -50,7 +53,7 @@ func wipeDisk(ctx context.Context, cmd *cobra.Command, scanner *disk.Scanner, na
 	}
 	for _, c := range d.Contents {
 		if c.OSD != nil && c.OSD.FSID != "" && c.OSD.FSID == fsid {
-			return fault.New(fault.Precondition, "disk %s carries an OSD of this machine's cluster: %s", id, d.Why())
+			return fault.New(fault.Precondition, "disk %s contains an OSD of this machine's cluster: %s", id, d.Why())
 		}
 	}
 	if token == "" {
@@ -63,7 +66,8 @@ func wipeDisk(ctx context.Context, cmd *cobra.Command, scanner *disk.Scanner, na
 			fmt.Fprintf(cmd.OutOrStdout(), "  %s\n", part)
 		}
 		if len(d.Contents) > 0 {
-			fmt.Fprintf(cmd.OutOrStdout(), "to destroy that: %s disks wipe %s --token '%s'\n", self(cmd), d.ID, disk.Token(d))
+			fmt.Fprintf(cmd.OutOrStdout(), "to destroy this data: %s disks wipe %s --token %s\n",
+				self(cmd), shell.Quote(string(d.ID)), shell.Quote(disk.Token(d)))
 		}
 		return nil
 	}

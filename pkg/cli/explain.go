@@ -11,8 +11,8 @@ import (
 	"github.com/holdfast-storage/holdfast/pkg/obs/codes"
 )
 
-// explained is a code with its text.
-type explained struct {
+// codeExplanation is a code with its text.
+type codeExplanation struct {
 	Code string `json:"code"`
 	codes.Text
 }
@@ -20,9 +20,9 @@ type explained struct {
 func explainCommand() *cobra.Command {
 	cmd := &cobra.Command{
 		Use:   "explain [CODE]",
-		Short: "Explain a health code: what it means and how to mend it",
-		Long: "The text is part of this program, so the command works without a cluster. CODE may be written without HF- and in any case. The name of a health check of Ceph, such as " +
-			"OSD_DOWN, works too. Without CODE, the command lists all codes.",
+		Short: "Explain a health code: what it means and how to fix it",
+		Long: "The text is part of this program, so the command works without a cluster. CODE may be written without HF- and in any case. " +
+			"The name of a health check of Ceph, such as OSD_DOWN, works too. Without CODE, the command lists all codes.",
 		Example: "  holdfast explain\n  holdfast explain pool-nearfull\n  holdfast explain OSD_DOWN",
 		Args:    cobra.MaximumNArgs(1),
 		ValidArgsFunction: func(*cobra.Command, []string, string) ([]string, cobra.ShellCompDirective) {
@@ -41,28 +41,30 @@ func explainCommand() *cobra.Command {
 func runExplain(cmd *cobra.Command, args []string) error {
 	if len(args) == 0 {
 		table := &Table{Header: []string{"CODE", "MEANING"}}
-		list := []explained{}
+		list := []codeExplanation{}
 		for _, c := range codes.All() {
 			text, _ := codes.Explain(c)
-			list = append(list, explained{string(c), text})
+			list = append(list, codeExplanation{string(c), text})
 			table.Rows = append(table.Rows, []string{string(c), text.Meaning})
 		}
 		return emit(cmd, list, table, nil)
 	}
-	code, text, err := lookUp(args[0])
+	code, text, err := findHealthCode(args[0])
 	if err != nil {
 		return err
 	}
-	return emit(cmd, explained{string(code), text}, nil, func(w io.Writer) {
+	return emit(cmd, codeExplanation{string(code), text}, nil, func(w io.Writer) {
 		fmt.Fprintf(w, "%s\n\nMeaning   %s\nImpact    %s\nDiagnose  %s\nFix       %s\nVerify    %s\n",
 			code, text.Meaning, text.Impact, text.Diagnose, text.Fix, text.Verify)
+		if tool := cephToolIn(text.Diagnose, text.Fix, text.Verify); tool != "" {
+			fmt.Fprintf(w, "\n%s\n", cephToolHint(tool))
+		}
 	})
 }
 
-// lookUp finds the code that a person means: by its name, with or without "HF-" and in
-// any case, or by the name of a health check of Ceph.
-func lookUp(asked string) (codes.Code, codes.Text, error) {
-	check := strings.ReplaceAll(strings.ToUpper(strings.TrimSpace(asked)), "-", "_")
+// findHealthCode finds a code by its name, in any case and with or without "HF-", or by the name of a Ceph health check.
+func findHealthCode(requested string) (codes.Code, codes.Text, error) {
+	check := strings.ReplaceAll(strings.ToUpper(strings.TrimSpace(requested)), "-", "_")
 	name := strings.TrimPrefix(strings.ReplaceAll(check, "_", "-"), "HF-")
 	code := codes.Code("HF-" + name)
 	if _, ok := codes.Explain(code); !ok && codes.IsCeph(check) {
@@ -78,7 +80,8 @@ func lookUp(asked string) (codes.Code, codes.Text, error) {
 		}
 	}
 	if len(like) > 0 {
-		return "", codes.Text{}, fault.New(fault.NotFound, "%q is no health code; did you mean %s?", asked, strings.Join(like, " or "))
+		return "", codes.Text{}, fault.New(fault.NotFound, "%q is not a health code; did you mean %s?", requested, strings.Join(like, " or "))
 	}
-	return "", codes.Text{}, fault.New(fault.NotFound, "%q is neither a health code of Holdfast nor a health check of Ceph: `holdfast explain` lists all codes", asked)
+	return "", codes.Text{}, fault.New(fault.NotFound,
+		"%q is neither a Holdfast health code nor a Ceph health check: `holdfast explain` lists all codes", requested)
 }

@@ -9,7 +9,7 @@ import (
 )
 
 func TestExplainFindsACodeHoweverItIsWritten(t *testing.T) {
-	for asked, want := range map[string]string{
+	for requested, want := range map[string]string{
 		"HF-POOL-NEARFULL":  "HF-POOL-NEARFULL",
 		"pool-nearfull":     "HF-POOL-NEARFULL",
 		"hf_pool_nearfull":  "HF-POOL-NEARFULL",
@@ -18,23 +18,23 @@ func TestExplainFindsACodeHoweverItIsWritten(t *testing.T) {
 		"OSD_RACK_DOWN":     "HF-CEPH-OTHER",
 		"TELEMETRY_CHANGED": "HF-CEPH-OTHER",
 	} {
-		out, err := runLine(t, "explain "+asked)
+		out, err := runLine(t, "explain "+requested)
 		if err != nil || !strings.HasPrefix(out, want+"\n") {
-			t.Errorf("explain %s: %v\n%s", asked, err, out)
+			t.Errorf("explain %s: %v\n%s", requested, err, out)
 		}
 	}
 }
 
 func TestExplainRefusesWhatIsNeitherACodeNorACheck(t *testing.T) {
-	for asked, say := range map[string]string{
+	for requested, report := range map[string]string{
 		"nonsense":    "lists all codes",
 		"FOO_BAR":     "lists all codes",
 		"HF-":         "lists all codes",
 		"nearfull":    "HF-HOST-NEARFULL or HF-POOL-NEARFULL",
 		"HF-DISK-GON": "HF-DISK-GONE",
 	} {
-		if _, err := runLine(t, "explain "+asked); !errors.Is(err, fault.NotFound) || !strings.Contains(err.Error(), say) {
-			t.Errorf("explain %s: %v", asked, err)
+		if _, err := runLine(t, "explain "+requested); !errors.Is(err, fault.NotFound) || !strings.Contains(err.Error(), report) {
+			t.Errorf("explain %s: %v", requested, err)
 		}
 	}
 }

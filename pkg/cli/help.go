@@ -35,12 +35,12 @@ func addGroup(root *cobra.Command, group string, commands ...*cobra.Command) {
 	}
 }
 
-// WithSudo tells a person who lacks the rights of root how to get them.
+// WithSudo adds a hint about sudo to a permission error of an unprivileged user.
 func WithSudo(err error) error { return withSudo(err, os.Geteuid()) }
 
 func withSudo(err error, user int) error {
 	if user == 0 || !errors.Is(err, os.ErrPermission) {
 		return err
 	}
-	return fmt.Errorf("this needs root: run it with sudo (%w)", err)
+	return fmt.Errorf("this command requires root: run it with sudo (%w)", err)
 }

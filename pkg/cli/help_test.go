@@ -14,7 +14,7 @@ import (
 	"github.com/spf13/cobra"
 )
 
-// commands are the tree's, the root first, without those that only older versions had.
+// commands returns the command tree, root first, without the commands that only older versions had.
 func commands(t *testing.T) []*cobra.Command {
 	t.Helper()
 	var all []*cobra.Command
@@ -58,7 +58,7 @@ func TestEveryCommandIsInAGroup(t *testing.T) {
 	}
 }
 
-// argument is a word that a person replaces, such as NAME.
+// argument matches a placeholder such as NAME.
 var argument = regexp.MustCompile(`\b[A-Z]{2,}`)
 
 func TestEveryCommandWithArgumentsHasAnExample(t *testing.T) {
@@ -69,7 +69,7 @@ func TestEveryCommandWithArgumentsHasAnExample(t *testing.T) {
 	}
 }
 
-// shellWord is a word of a command line: quotes keep spaces in it.
+// shellWord matches a word of a command line. A quoted word may contain spaces.
 var shellWord = regexp.MustCompile(`'[^']*'|"[^"]*"|[^\s'"]+`)
 
 func TestEveryExampleIsACommandThatExists(t *testing.T) {
@@ -81,7 +81,7 @@ func TestEveryExampleIsACommandThatExists(t *testing.T) {
 			line, _, _ = strings.Cut(line, ">")
 			words := shellWord.FindAllString(line, -1)
 			if words[0] != "holdfast" {
-				continue // Ceph's, kubectl or the daemon
+				continue // a Ceph tool, kubectl or the daemon
 			}
 			for i, word := range words {
 				words[i] = strings.Trim(word, `'"`)
@@ -143,7 +143,8 @@ func TestTheDataDirectoryComesFromTheFlagThenFromTheEnvironment(t *testing.T) {
 
 func TestWhoLacksRightsIsToldToUseSudo(t *testing.T) {
 	denied := fmt.Errorf("ask the supervisor: %w", syscall.EACCES)
-	if err := withSudo(denied, 1000); err == nil || !strings.HasPrefix(err.Error(), "this needs root: run it with sudo") || !errors.Is(err, syscall.EACCES) {
+	if err := withSudo(denied, 1000); err == nil || !strings.HasPrefix(err.Error(), "this command requires root: run it with sudo") ||
+		!errors.Is(err, syscall.EACCES) {
 		t.Error(err)
 	}
 	for _, same := range []error{withSudo(denied, 0), withSudo(nil, 1000)} {

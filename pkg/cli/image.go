@@ -8,6 +8,7 @@ import (
 
 	"github.com/spf13/cobra"
 
+	"github.com/holdfast-storage/holdfast/pkg/internal/plural"
 	"github.com/holdfast-storage/holdfast/pkg/storage"
 	"github.com/holdfast-storage/holdfast/pkg/vdisk"
 	"github.com/holdfast-storage/holdfast/pkg/vdisk/inside"
@@ -16,15 +17,18 @@ import (
 func imageCommand() *cobra.Command {
 	cmd := &cobra.Command{
 		Use: "image", Short: "Inspect, convert, check and grow virtual disks (VMDK, VDI, raw, qcow2)",
-		Long: "Only `import` and `export` need a cluster; the other commands work on files.\n\n  read     VMDK (monolithicSparse, streamOptimized, twoGbMaxExtent*,\n" +
-			"           monolithicFlat, vmfs, vmfsSparse), with the parents of snapshots;\n           an OVA file: disk.ova, or disk.ova:NAME for one of several disks;\n" +
-			"           VDI (dynamic, fixed, differencing); qcow2; raw files and block devices\n  written  VDI, VMDK (monolithicSparse, streamOptimized), raw",
+		Long: "Only `import` and `export` need a cluster; the other commands work on files.\n" +
+			"\n  read     VMDK (monolithicSparse, streamOptimized, twoGbMaxExtent*,\n" +
+			"           monolithicFlat, vmfs, vmfsSparse), with the parents of snapshots;\n" +
+			"           an OVA file: disk.ova, or disk.ova:NAME for one of several disks;\n" +
+			"           VDI (dynamic, fixed, differencing); qcow2; raw files and block devices\n" +
+			"  written  VDI, VMDK (monolithicSparse, streamOptimized), raw",
 	}
 	cmd.AddCommand(imageInfo(), imageMap(), imageCheck(), imageConvert(), imageGrow(), imageImport(), imageExport())
 	return cmd
 }
 
-// imageOptions are the flags of all that open an image.
+// imageOptions are the flags of all commands that open an image.
 type imageOptions struct {
 	from string
 	vdisk.Options
@@ -32,8 +36,9 @@ type imageOptions struct {
 
 func (o *imageOptions) add(cmd *cobra.Command) {
 	cmd.Flags().StringVar(&o.from, "from", "", "format of the file: vmdk, vdi, raw or qcow2 (default: detected)")
-	cmd.Flags().StringSliceVar(&o.ParentDirs, "parent-dir", nil, "more directories in which to search for the parents of a snapshot")
-	_ = cmd.RegisterFlagCompletionFunc("from", cobra.FixedCompletions([]string{"vmdk", "vdi", "raw", "qcow2"}, cobra.ShellCompDirectiveNoFileComp))
+	cmd.Flags().StringSliceVar(&o.ParentDirs, "parent-dir", nil, "additional directories to search for a snapshot's parent disks")
+	_ = cmd.RegisterFlagCompletionFunc("from",
+		cobra.FixedCompletions([]string{"vmdk", "vdi", "raw", "qcow2"}, cobra.ShellCompDirectiveNoFileComp))
 	_ = cmd.MarkFlagDirname("parent-dir")
 }
 
@@ -42,7 +47,7 @@ func (o *imageOptions) open(path string) (*vdisk.Image, error) {
 	return vdisk.Open(path, o.Options)
 }
 
-// with opens an image for fn.
+// with opens an image and passes it to fn.
 func (o *imageOptions) with(path string, fn func(*vdisk.Image) error) (err error) {
 	i, err := o.open(path)
 	if err != nil {
@@ -56,7 +61,7 @@ func (o *imageOptions) with(path string, fn func(*vdisk.Image) error) (err error
 	return fn(i)
 }
 
-// imageReport is what scripts read of an image. Sizes are bytes.
+// imageReport is the JSON output for an image. Sizes are in bytes.
 type imageReport struct {
 	Path      string   `json:"path"`
 	Member    string   `json:"member,omitempty"`
@@ -67,9 +72,11 @@ type imageReport struct {
 	FileBytes int64    `json:"file_bytes"`
 	Files     []string `json:"files"`
 	Parents   []string `json:"parents"`
+	Snapshots []string `json:"newer_snapshots,omitempty"` // older ones first
+	Notes     []string `json:"notes,omitempty"`
 
-	Inside  *inside.Layout `json:"inside,omitempty"`         // of `image info` alone
-	Trouble string         `json:"inside_trouble,omitempty"` // why it could not be looked at
+	Inside  *inside.Layout `json:"inside,omitempty"`         // only for `image info`
+	Trouble string         `json:"inside_trouble,omitempty"` // why the contents could not be read
 }
 
 func reportImage(i *vdisk.Image) (imageReport, error) {
@@ -81,17 +88,40 @@ func reportImage(i *vdisk.Image) (imageReport, error) {
 	if r.Parents == nil {
 		r.Parents = []string{}
 	}
+	r.Snapshots, r.Notes = imageNotes(i)
 	return r, err
+}
+
+// imageNotes returns warnings that explain why the image's content may differ from what the user expects.
+func imageNotes(i *vdisk.Image) (snapshots, notes []string) {
+	snapshots, err := i.Snapshots()
+	if len(snapshots) > 0 {
+		notes = append(notes, fmt.Sprintf("%s contains the disk as it was before a snapshot; newer data is in %s",
+			i.Path, strings.Join(snapshots, ", then in ")))
+	}
+	if err != nil {
+		notes = append(notes, fmt.Sprintf("cannot check whether %s has newer snapshots: %v", i.Path, err))
+	}
+	if i.MarkedCorrupt() {
+		notes = append(notes, fmt.Sprintf("QEMU has marked %s as corrupt, so its content may be wrong", i.Path))
+	}
+	return snapshots, notes
+}
+
+func printNotes(out io.Writer, notes []string) {
+	for _, note := range notes {
+		fmt.Fprintf(out, "note: %s\n", note)
+	}
 }
 
 func (r imageReport) print(out io.Writer) {
 	fmt.Fprintf(out, "%s: %s %s\n", r.Path, r.Format, r.Subformat)
 	if r.Member != "" {
-		fmt.Fprintf(out, "disk in it   %s\n", r.Member)
+		fmt.Fprintf(out, "inner disk   %s\n", r.Member)
 	}
 	fmt.Fprintf(out, "disk         %s (%d bytes)\n", storage.Bytes(r.Size), r.Size)
 	fmt.Fprintf(out, "data         %s\n", storage.Bytes(r.Allocated))
-	fmt.Fprintf(out, "on disk      %s in %s\n", storage.Bytes(r.FileBytes), plural(len(r.Files), "file"))
+	fmt.Fprintf(out, "on disk      %s in %s\n", storage.Bytes(r.FileBytes), plural.Count(len(r.Files), "file"))
 	for _, parent := range r.Parents {
 		fmt.Fprintf(out, "parent       %s\n", parent)
 	}
@@ -101,6 +131,7 @@ func (r imageReport) print(out io.Writer) {
 	if r.Trouble != "" {
 		fmt.Fprintf(out, "inside       %s\n", r.Trouble)
 	}
+	printNotes(out, r.Notes)
 }
 
 func imageInfo() *cobra.Command {
@@ -136,7 +167,7 @@ type imageSpan struct {
 func imageMap() *cobra.Command {
 	var o imageOptions
 	cmd := &cobra.Command{
-		Use: "map FILE", Short: "List which parts of a virtual disk hold data, zeros or nothing",
+		Use: "map FILE", Short: "List which parts of a virtual disk contain data, contain zeros or are unallocated",
 		Example: "  holdfast image map disk.vmdk",
 		Args:    cobra.ExactArgs(1),
 		RunE: func(cmd *cobra.Command, args []string) error {
@@ -150,15 +181,15 @@ func imageMap() *cobra.Command {
 	return cmd
 }
 
-// imageFindings is what a check found.
+// imageFindings holds the results of an image check.
 type imageFindings struct {
 	Path   string   `json:"path"`
 	Damage []string `json:"damage"`
 	Counts []string `json:"counts"`
 }
 
-// mostFindings bounds what a check lists of each kind.
-const mostFindings = 100
+// maxFindings limits the findings of each kind.
+const maxFindings = 100
 
 func imageCheck() *cobra.Command {
 	var o imageOptions
@@ -166,11 +197,12 @@ func imageCheck() *cobra.Command {
 		Use: "check FILE", Short: "Check the structure of a virtual disk's file for damage",
 		Example: "  holdfast image check disk.vmdk",
 		Args:    cobra.ExactArgs(1),
-		Long: "The command reads all tables and decompresses all compressed data. If it finds damage that can cost content, the exit status is 1. A wrong counter " +
-			"costs no content and is only reported. The command does not check the file systems on the disk; use their own tools for this.",
+		Long: "The command reads all tables and decompresses all compressed data. If it finds damage that can cause data loss, the exit status " +
+			"is 1. A wrong counter causes no data loss and is only reported. The command does not check the file systems on the disk; " +
+			"use their own tools for this.",
 		RunE: func(cmd *cobra.Command, args []string) error {
 			return o.with(args[0], func(i *vdisk.Image) error {
-				damage, counts, err := i.Check(mostFindings)
+				damage, counts, err := i.Check(maxFindings)
 				if err != nil {
 					return err
 				}
@@ -178,7 +210,7 @@ func imageCheck() *cobra.Command {
 				if err := emit(cmd, found, nil, found.print); err != nil || len(damage) == 0 {
 					return err
 				}
-				return fmt.Errorf("%s is damaged: %s", i.Path, plural(len(damage), "finding"))
+				return fmt.Errorf("%s is damaged: %s", i.Path, plural.Count(len(damage), "finding"))
 			})
 		},
 	}
@@ -199,7 +231,7 @@ func (f imageFindings) print(out io.Writer) {
 	}
 }
 
-// formatByName is the format that a file's name asks for.
+// formatByName derives the format from a file's extension.
 func formatByName(path string) (vdisk.Format, error) {
 	lower := strings.ToLower(path)
 	for suffix, format := range map[string]vdisk.Format{".vdi": vdisk.VDI, ".vmdk": vdisk.VMDK, ".img": vdisk.Raw, ".raw": vdisk.Raw} {
@@ -207,15 +239,17 @@ func formatByName(path string) (vdisk.Format, error) {
 			return format, nil
 		}
 	}
-	return "", fmt.Errorf("the name %s tells no format: give one with --format (vdi, vmdk, raw), or end the name with .vdi, .vmdk or .img", path)
+	return "",
+		fmt.Errorf("cannot determine the format from the name %s: use --format (vdi, vmdk, raw), or a name that ends in .vdi, .vmdk or .img",
+			path)
 }
 
-// parseSize reads --size: an empty one is 0.
-func parseSize(text string) (int64, error) {
+// parseSize parses --size, given the disk's current size in bytes. It returns 0 if text is empty.
+func parseSize(text string, now int64) (int64, error) {
 	if text == "" {
 		return 0, nil
 	}
-	size, err := storage.ParseBytes(text)
+	size, err := parseNewSize(text, storage.Bytes(now))
 	if err != nil {
 		return 0, fmt.Errorf("--size: %w", err)
 	}

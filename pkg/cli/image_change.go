@@ -18,17 +18,17 @@ import (
 	"github.com/holdfast-storage/holdfast/pkg/vdisk/content"
 )
 
-// conversion are the flags of `image convert`.
+// conversion holds the flags of `image convert`.
 type conversion struct {
 	imageOptions
 	vdisk.Target
-	growInside
-	consent      replacement
+	innerGrowFlags
+	consent      overwriteConsent
 	format, size string
 	dryRun       bool
 }
 
-// conversionReport is what scripts read of a conversion. Sizes are bytes.
+// conversionReport is the JSON output of a conversion. Sizes are in bytes.
 type conversionReport struct {
 	Source    imageReport `json:"source"`
 	Target    string      `json:"target"`
@@ -38,29 +38,32 @@ type conversionReport struct {
 	FileBytes int64       `json:"file_bytes,omitempty"`
 	DryRun    bool        `json:"dry_run"`
 
-	Inside *insideReport `json:"inside,omitempty"`
+	Inside *innerGrowReport `json:"inside,omitempty"`
 }
 
 func imageConvert() *cobra.Command {
 	var c conversion
 	cmd := &cobra.Command{
-		Use: "convert SOURCE TARGET", Short: "Convert a virtual disk to another format, and make it larger if you like", Args: cobra.ExactArgs(2),
-		Long: "The command only reads SOURCE. TARGET appears when the new file is complete and synced. If the command is interrupted, it leaves no file behind.",
+		Use: "convert SOURCE TARGET", Short: "Convert a virtual disk to another format, and optionally make it larger", Args: cobra.ExactArgs(2),
+		Long: "The command only reads SOURCE. TARGET appears when the new file is complete and synced. If the command is interrupted, " +
+			"it leaves no file behind.",
 		Example: "  holdfast image convert disk.vmdk disk.vdi\n" +
 			"  holdfast image convert appliance.ova disk.vdi --size 64GiB --grow-partition last --grow-fs\n" +
 			"  holdfast image convert disk.vdi disk.vmdk --subformat streamOptimized",
 		RunE: func(cmd *cobra.Command, args []string) error { return c.run(cmd, args[0], args[1]) },
 	}
 	c.imageOptions.add(cmd)
-	c.growInside.add(cmd)
+	c.innerGrowFlags.add(cmd)
 	f := cmd.Flags()
-	f.StringVar(&c.format, "format", "", "format of the new file: vdi, vmdk or raw (default: by the ending of its name)")
+	f.StringVar(&c.format, "format", "", "format of the new file: vdi, vmdk or raw (default: from its extension)")
 	f.StringVar(&c.Subformat, "subformat", "", "kind of VMDK: monolithicSparse (default) or streamOptimized")
-	f.StringVar(&c.size, "size", "", "size of the new disk, such as 64GiB; at least the size of the old one (default: the same size)")
+	f.StringVar(&c.size, "size", "",
+		"size of the new disk, such as 64GiB, or +10GiB to add to the source's size (default: the same size)")
 	c.consent.addFlags(cmd, &c.Overwrite)
 	f.BoolVar(&c.dryRun, "dry-run", false, "only show what would be done")
 	_ = cmd.RegisterFlagCompletionFunc("format", cobra.FixedCompletions([]string{"vdi", "vmdk", "raw"}, cobra.ShellCompDirectiveNoFileComp))
-	_ = cmd.RegisterFlagCompletionFunc("subformat", cobra.FixedCompletions([]string{"monolithicSparse", "streamOptimized"}, cobra.ShellCompDirectiveNoFileComp))
+	_ = cmd.RegisterFlagCompletionFunc("subformat",
+		cobra.FixedCompletions([]string{"monolithicSparse", "streamOptimized"}, cobra.ShellCompDirectiveNoFileComp))
 	addOutputFlag(cmd)
 	return cmd
 }
@@ -72,16 +75,16 @@ func (c *conversion) run(cmd *cobra.Command, source, target string) (err error) 
 			return err
 		}
 	}
-	if c.Size, err = parseSize(c.size); err != nil {
-		return err
-	}
-	return c.with(source, func(i *vdisk.Image) error {
+	return c.with(source, func(i *vdisk.Image) (err error) {
+		if c.Size, err = parseSize(c.size, i.Size()); err != nil {
+			return err
+		}
 		for _, part := range slices.Concat(i.Files, i.Parents) {
 			if sameFile(part, target) {
-				return fmt.Errorf("%s is one of the files to read: the new disk needs a name of its own", target)
+				return fmt.Errorf("%s is one of the source files: choose another name for the new disk", target)
 			}
 		}
-		if err := c.consent.of(target); err != nil {
+		if err := c.consent.confirm(target); err != nil {
 			return err
 		}
 		if err := c.Makeable(i.Size()); err != nil {
@@ -97,7 +100,7 @@ func (c *conversion) run(cmd *cobra.Command, source, target string) (err error) 
 		}
 		report.Inside = within
 		if !c.dryRun {
-			if err := c.do(cmd, disk, within); err != nil {
+			if err := c.writeTarget(cmd, disk, within); err != nil {
 				return err
 			}
 			if info, err := os.Stat(target); err == nil {
@@ -108,9 +111,9 @@ func (c *conversion) run(cmd *cobra.Command, source, target string) (err error) 
 	})
 }
 
-// do writes the new file.
-func (c *conversion) do(cmd *cobra.Command, disk content.Disk, within *insideReport) error {
-	bar := newBar(cmd.ErrOrStderr(), "converted")
+// writeTarget writes the new file.
+func (c *conversion) writeTarget(cmd *cobra.Command, disk content.Disk, within *innerGrowReport) error {
+	bar := newProgressBar(cmd.ErrOrStderr(), "converted")
 	defer bar.close()
 	if within != nil && within.Growth != nil && within.Growth.Way.Here() {
 		return within.convert(cmd.Context(), disk, c.Target, bar.show)
@@ -120,7 +123,9 @@ func (c *conversion) do(cmd *cobra.Command, disk content.Disk, within *insideRep
 
 func (c *conversion) report(i *vdisk.Image) (conversionReport, error) {
 	source, err := reportImage(i)
-	return conversionReport{Source: source, Target: c.Path, Format: string(c.Target.Format), Subformat: c.Target.Subformat, Size: c.Size, DryRun: c.dryRun}, err
+	return conversionReport{
+		Source: source, Target: c.Path, Format: string(c.Target.Format), Subformat: c.Target.Subformat, Size: c.Size, DryRun: c.dryRun,
+	}, err
 }
 
 func (r conversionReport) print(out io.Writer) {
@@ -140,9 +145,10 @@ func (r conversionReport) print(out io.Writer) {
 	if r.Inside != nil {
 		r.Inside.print(out)
 	}
+	printNotes(out, r.Source.Notes)
 }
 
-// imageGrowth is what scripts read of a growth. Sizes are bytes.
+// imageGrowth is the JSON output of `image grow`. Sizes are in bytes.
 type imageGrowth struct {
 	Path   string `json:"path"`
 	Before int64  `json:"before_bytes"`
@@ -158,25 +164,24 @@ func imageGrow() *cobra.Command {
 		Use: "grow FILE --size SIZE", Short: "Make a virtual disk larger, in place",
 		Example: "  holdfast image grow disk.vdi --size 64GiB",
 		Args:    cobra.ExactArgs(1),
-		Long: "The command works on VDI (dynamic, fixed), VMDK (monolithicSparse, monolithicFlat, vmfs) and raw files. No virtual machine may use the disk " +
-			"meanwhile. If the command is interrupted, the file holds either the old disk or the larger one; repeat the command. The partitions and file systems " +
-			"on the disk keep their size.",
+		Long: "The command works on VDI (dynamic, fixed), VMDK (monolithicSparse, monolithicFlat, vmfs) and raw files. No virtual machine may " +
+			"use the disk meanwhile. If the command is interrupted, the file contains either the old disk or the larger one; " +
+			"repeat the command with the total size. The partitions and file systems on the disk keep their size.",
 		RunE: func(cmd *cobra.Command, args []string) error {
-			size, err := parseSize(sizeText)
-			if err != nil {
-				return err
-			}
-			report := imageGrowth{Path: args[0], After: size, DryRun: dryRun}
-			err = o.with(args[0], func(i *vdisk.Image) error {
+			report := imageGrowth{Path: args[0], DryRun: dryRun}
+			err := o.with(args[0], func(i *vdisk.Image) (err error) {
 				report.Before = i.Size()
-				return i.CanGrow(size)
+				if report.After, err = parseSize(sizeText, i.Size()); err != nil {
+					return err
+				}
+				return i.CanGrow(report.After)
 			})
 			change := vdisk.Grow
 			if dryRun {
 				change = vdisk.Growable
 			}
 			if err == nil {
-				err = change(args[0], o.Options, size)
+				err = change(args[0], o.Options, report.After)
 			}
 			if err != nil {
 				return err
@@ -185,7 +190,7 @@ func imageGrow() *cobra.Command {
 		},
 	}
 	o.add(cmd)
-	cmd.Flags().StringVar(&sizeText, "size", "", "size of the disk, such as 64GiB")
+	cmd.Flags().StringVar(&sizeText, "size", "", "new size of the disk, such as 64GiB, or +10GiB to add to the current size")
 	cmd.Flags().BoolVar(&dryRun, "dry-run", false, "only show what would be done")
 	_ = cmd.MarkFlagRequired("size")
 	addOutputFlag(cmd)
@@ -197,37 +202,37 @@ func (r imageGrowth) print(out io.Writer) {
 	case r.Before == r.After:
 		fmt.Fprintf(out, "%s has %s already\n", r.Path, storage.Bytes(r.Before))
 	case r.DryRun:
-		fmt.Fprintf(out, "%s would grow from %s to %s\n", r.Path, storage.Bytes(r.Before), storage.Bytes(r.After))
+		fmt.Fprintf(out, "%s would grow from %s to %s (%d bytes)\n", r.Path, storage.Bytes(r.Before), storage.Bytes(r.After), r.After)
 	default:
-		fmt.Fprintf(out, "%s grew from %s to %s\n", r.Path, storage.Bytes(r.Before), storage.Bytes(r.After))
+		fmt.Fprintf(out, "%s grew from %s to %s (%d bytes)\n", r.Path, storage.Bytes(r.Before), storage.Bytes(r.After), r.After)
 	}
 }
 
-// bar shows on a terminal how far something is, in place; elsewhere nothing.
-type bar struct {
-	out   io.Writer
-	verb  string
-	shown bool
-	begun time.Time
+// progressBar shows progress on a terminal, redrawing one line in place. It prints nothing if the output is not a terminal.
+type progressBar struct {
+	out     io.Writer
+	verb    string
+	shown   bool
+	started time.Time
 
 	mu   sync.Mutex
 	last time.Time
 }
 
-func newBar(out io.Writer, verb string) *bar {
+func newProgressBar(out io.Writer, verb string) *progressBar {
 	file, ok := out.(*os.File)
-	return &bar{out: out, verb: verb, begun: time.Now(), shown: ok && term.IsTerminal(int(file.Fd())) && os.Getenv("TERM") != "dumb"}
+	return &progressBar{out: out, verb: verb, started: time.Now(), shown: ok && term.IsTerminal(int(file.Fd())) && os.Getenv("TERM") != "dumb"}
 }
 
-// show is told bytes done, and of how many.
-func (b *bar) show(done, total int64) {
+// show updates the progress.
+func (b *progressBar) show(done, total int64) {
 	b.mu.Lock()
 	defer b.mu.Unlock()
-	if !b.shown || total == 0 || time.Since(b.last) < drawEvery && done < total {
+	if !b.shown || total == 0 || time.Since(b.last) < redrawInterval && done < total {
 		return
 	}
 	b.last = time.Now()
-	took := time.Since(b.begun)
+	took := time.Since(b.started)
 	text := fmt.Sprintf("  %s %3d %%  %s of %s", b.verb, done*100/total, storage.Bytes(done), storage.Bytes(total))
 	if done > 0 && took > time.Second {
 		left := time.Duration(float64(took) * float64(total-done) / float64(done))
@@ -236,11 +241,11 @@ func (b *bar) show(done, total int64) {
 	fmt.Fprintf(b.out, "\r%s", runewidth.FillRight(text, barWidth))
 }
 
-// barWidth covers what was drawn before, in cells.
+// barWidth is the width in cells to which the line is padded, so that it overwrites the previous line.
 const barWidth = 70
 
-// close takes it off the terminal.
-func (b *bar) close() {
+// close erases the progress line.
+func (b *progressBar) close() {
 	if b.shown {
 		fmt.Fprintf(b.out, "\r%*s\r", barWidth, "")
 	}

@@ -21,7 +21,7 @@ import (
 	"github.com/holdfast-storage/holdfast/pkg/vdisk"
 )
 
-// exportBed is a cluster's directory with services of the fake cluster, and a folder for the files.
+// exportBed is a data directory with services backed by the fake cluster, and a folder for the exported files.
 type exportBed struct {
 	images      ceph.Images
 	dir, folder string
@@ -29,7 +29,7 @@ type exportBed struct {
 
 func newExportBed(t *testing.T, fake *cephtest.Fake, dialer ceph.Dialer) exportBed {
 	t.Helper()
-	dir, err := os.MkdirTemp("", "hf") // a socket's path is short
+	dir, err := os.MkdirTemp("", "hf") // a socket path must be short
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -40,7 +40,7 @@ func newExportBed(t *testing.T, fake *cephtest.Fake, dialer ceph.Dialer) exportB
 
 const exportSize = 9 << 20
 
-// image makes one that holds a little, and returns all of it.
+// image creates an image with a little data and returns its whole content.
 func (b exportBed) image(t *testing.T, name string) []byte {
 	t.Helper()
 	if err := b.images.Create(t.Context(), name, ceph.ImageSpec{Size: exportSize}); err != nil {
@@ -51,7 +51,7 @@ func (b exportBed) image(t *testing.T, name string) []byte {
 	return disk
 }
 
-// write puts text at some offsets, in the image and in disk.
+// write writes text at the given offsets, both to the image and to the disk buffer.
 func (b exportBed) write(t *testing.T, name string, disk []byte, text string, offsets ...int) {
 	t.Helper()
 	open, err := b.images.Open(t.Context(), name, "")
@@ -69,16 +69,16 @@ func (b exportBed) write(t *testing.T, name string, disk []byte, text string, of
 	}
 }
 
-// file is a path in the folder of the bed.
+// file returns a path in the export folder.
 func (b exportBed) file(name string) string { return filepath.Join(b.folder, name) }
 
 // export runs the command.
-func (b exportBed) export(t *testing.T, argv ...string) (said string, err error) {
+func (b exportBed) export(t *testing.T, argv ...string) (output string, err error) {
 	t.Helper()
 	return runLine(t, strings.Join(append([]string{"image", "export", "--data-dir", b.dir}, argv...), " "))
 }
 
-// left sees what is in the folder, and that the image has no snapshot.
+// left checks the folder's content and that the image has no snapshot.
 func (b exportBed) left(t *testing.T, image string, want ...string) {
 	t.Helper()
 	entries, err := os.ReadDir(b.folder)
@@ -97,7 +97,7 @@ func (b exportBed) left(t *testing.T, image string, want ...string) {
 	}
 }
 
-// holds sees that a file is a disk.
+// holds checks that the disk file at path has the wanted content.
 func holds(t *testing.T, path string, want []byte) {
 	t.Helper()
 	i, err := vdisk.Open(path, vdisk.Options{})
@@ -119,9 +119,9 @@ func TestAnImageIsExported(t *testing.T) {
 	b := newExportBed(t, fake, fake.Dialer())
 	disk := b.image(t, "i")
 	for _, name := range []string{"i.img", "i.vdi", "i.vmdk"} {
-		said, err := b.export(t, "rbd:rbd/i", b.file(name))
-		if err != nil || !strings.HasPrefix(said, "exported rbd:rbd/i") {
-			t.Errorf("%s: %q, %v", name, said, err)
+		output, err := b.export(t, "rbd:rbd/i", b.file(name))
+		if err != nil || !strings.HasPrefix(output, "exported rbd:rbd/i") {
+			t.Errorf("%s: %q, %v", name, output, err)
 		}
 		holds(t, b.file(name), disk)
 		if _, err := b.export(t, "rbd:rbd/i", b.file(name)); !errors.Is(err, fault.Exists) {
@@ -131,12 +131,12 @@ func TestAnImageIsExported(t *testing.T) {
 	b.left(t, "i", "i.img", "i.vdi", "i.vmdk")
 }
 
-// full tells that an image is allocated from end to end.
+// full reports an image as fully allocated.
 func full(from, to uint64, _ func(func(ceph.Extent) error) error, fn func(ceph.Extent) error) error {
 	return fn(ceph.Extent{Offset: from, Length: to - from})
 }
 
-// An image of three quarters of what is free goes into a raw file, and into no other that is made of one.
+// The image takes three quarters of the free space. It fits as a raw file, but not in a format that needs an intermediate raw file.
 func TestAnExportWithoutRoomIsRefusedAndLeavesNothing(t *testing.T) {
 	fake := cephtest.NewFake()
 	b := newExportBed(t, fake, imageiotest.Telling(fake.Dialer(), full))
@@ -155,7 +155,10 @@ func TestAnExportWithoutRoomIsRefusedAndLeavesNothing(t *testing.T) {
 	if !errors.Is(err, fault.Exhausted) {
 		t.Fatal(err)
 	}
-	for _, part := range []string{"large.vmdk has ", " free", storage.Bytes(size).String() + " of them for the raw disk", "another folder", "--format raw needs "} {
+	for _, part := range []string{
+		"large.vmdk has ", " free", storage.Bytes(size).String() + " of them for the intermediate raw disk", "another folder",
+		"--format raw needs ",
+	} {
 		if !strings.Contains(err.Error(), part) {
 			t.Errorf("%q is not said: %v", part, err)
 		}
@@ -163,7 +166,7 @@ func TestAnExportWithoutRoomIsRefusedAndLeavesNothing(t *testing.T) {
 	b.left(t, "large")
 }
 
-// cutAtEnd exports image "i", and ends that when the file has its name.
+// cutAtEnd exports image "i" and interrupts the export once the file has its final name.
 func (b exportBed) cutAtEnd(t *testing.T, fake *cephtest.Fake, path string) {
 	t.Helper()
 	fake.Hook(func(op string) error {
@@ -178,7 +181,7 @@ func (b exportBed) cutAtEnd(t *testing.T, fake *cephtest.Fake, path string) {
 	fake.Hook(nil)
 }
 
-// A file that an earlier run made, and that somebody has written to since, is said to be that, and left as it is.
+// If the file from an earlier run has been modified since, the command reports that and leaves the file unchanged.
 func TestAnExportThatWasChangedSinceItWasCutOff(t *testing.T) {
 	fake := cephtest.NewFake()
 	b := newExportBed(t, fake, fake.Dialer())
@@ -188,9 +191,9 @@ func TestAnExportThatWasChangedSinceItWasCutOff(t *testing.T) {
 	if err := os.WriteFile(path, changed, 0o600); err != nil {
 		t.Fatal(err)
 	}
-	said, err := b.export(t, "rbd:rbd/i", path)
-	if err != nil || !strings.Contains(said, "has been changed since") || strings.Contains(said, "whole") {
-		t.Errorf("%v: %s", err, said)
+	output, err := b.export(t, "rbd:rbd/i", path)
+	if err != nil || !strings.Contains(output, "has been modified since") || strings.Contains(output, "complete") {
+		t.Errorf("%v: %s", err, output)
 	}
 	holds(t, path, changed)
 	if _, err := b.export(t, "rbd:rbd/i", path, "--overwrite"); err != nil {
@@ -200,16 +203,18 @@ func TestAnExportThatWasChangedSinceItWasCutOff(t *testing.T) {
 	b.left(t, "i", "i.img")
 }
 
-// A backup that is made anew each night is one of this night, whatever became of the last one's end.
+// A nightly backup must contain the current data, even if the previous run was interrupted at its end.
 func TestAnExportIsOfNowWhateverWasCutOffAtItsEnd(t *testing.T) {
 	for name, since := range map[string]struct {
 		does func(b exportBed, path string) error
 		argv []string
 	}{
-		"nothing":              {func(exportBed, string) error { return nil }, []string{"--overwrite"}},
-		"the file was changed": {func(_ exportBed, path string) error { return os.WriteFile(path, []byte("changed"), 0o600) }, []string{"--overwrite"}},
-		"the file was moved":   {func(_ exportBed, path string) error { return os.Remove(path) }, nil},
-		"another format":       {func(exportBed, string) error { return nil }, []string{"--overwrite", "--format", "vdi"}},
+		"nothing": {func(exportBed, string) error { return nil }, []string{"--overwrite"}},
+		"the file was changed": {func(_ exportBed, path string) error {
+			return os.WriteFile(path, []byte("changed"), 0o600)
+		}, []string{"--overwrite"}},
+		"the file was moved": {func(_ exportBed, path string) error { return os.Remove(path) }, nil},
+		"another format":     {func(exportBed, string) error { return nil }, []string{"--overwrite", "--format", "vdi"}},
 		"the snapshot is gone": {func(b exportBed, _ string) error {
 			list, err := b.images.Snapshots(context.Background(), "i")
 			for _, s := range list {
@@ -227,8 +232,9 @@ func TestAnExportIsOfNowWhateverWasCutOffAtItsEnd(t *testing.T) {
 			if err := since.does(b, path); err != nil {
 				t.Fatal(err)
 			}
-			if said, err := b.export(t, append([]string{"rbd:rbd/i", path}, since.argv...)...); err != nil || !strings.HasPrefix(said, "exported ") {
-				t.Errorf("%q, %v", said, err)
+			if output, err := b.export(t, append([]string{"rbd:rbd/i", path}, since.argv...)...); err != nil ||
+				!strings.HasPrefix(output, "exported ") {
+				t.Errorf("%q, %v", output, err)
 			}
 			holds(t, path, now)
 			b.left(t, "i", "i.img")
@@ -236,7 +242,7 @@ func TestAnExportIsOfNowWhateverWasCutOffAtItsEnd(t *testing.T) {
 	}
 }
 
-// cut begins an export, and ends it when something of the image is read.
+// cut starts an export and interrupts it at the first read of the image.
 func (b exportBed) cut(t *testing.T, fake *cephtest.Fake, argv ...string) {
 	t.Helper()
 	broken := errors.New("cut off")
@@ -246,8 +252,8 @@ func (b exportBed) cut(t *testing.T, fake *cephtest.Fake, argv ...string) {
 		}
 		return nil
 	})
-	if said, err := b.export(t, argv...); err == nil {
-		t.Fatal("it was not cut off: ", said)
+	if output, err := b.export(t, argv...); err == nil {
+		t.Fatal("it was not cut off: ", output)
 	}
 	fake.Hook(nil)
 }
@@ -258,7 +264,8 @@ func TestARestartRemovesTheSnapshotOfWhateverWasCutOff(t *testing.T) {
 	b.image(t, "other")
 	disk := b.image(t, "i")
 	b.cut(t, fake, "rbd:rbd/other", b.file("i.img"))
-	if _, err := b.export(t, "rbd:rbd/i", b.file("i.img")); !errors.Is(err, fault.Precondition) || !strings.Contains(err.Error(), "--restart") {
+	if _, err := b.export(t, "rbd:rbd/i", b.file("i.img")); !errors.Is(err, fault.Precondition) ||
+		!strings.Contains(err.Error(), "--restart") {
 		t.Error(err)
 	}
 	if _, err := b.export(t, "rbd:rbd/i", b.file("i.img"), "--restart"); err != nil {
@@ -291,10 +298,10 @@ func TestAnExportWhoseSnapshotIsGoneSaysHowToBeginAnew(t *testing.T) {
 	b.left(t, "i", "i.img")
 }
 
-// exportLine has the arguments of an export for TestAnExportInAnotherProcess.
+// exportLine names the environment variable with the command line for TestAnExportInAnotherProcess.
 const exportLine = "HOLDFAST_TEST_EXPORT"
 
-// It is no test by itself: others run it, and kill it.
+// This is a helper process that other tests run and kill.
 func TestAnExportInAnotherProcess(t *testing.T) {
 	line := os.Getenv(exportLine)
 	if line == "" {
@@ -305,7 +312,7 @@ func TestAnExportInAnotherProcess(t *testing.T) {
 	}
 }
 
-// Killed before any step, an export goes on, or is found done by the next one; nothing else is left.
+// If an export is killed before any of its steps, the next run resumes it or finds it complete, and leaves no other files.
 func TestAnExportThatIsKilledGoesOn(t *testing.T) {
 	fake := cephtest.NewFake()
 	for _, name := range []string{"i.img", "i.vmdk"} {
@@ -317,21 +324,21 @@ func TestAnExportThatIsKilledGoesOn(t *testing.T) {
 			found, step := 0, 1
 			for ; ; step++ {
 				cmd := exec.CommandContext(t.Context(), os.Args[0], "-test.run=^TestAnExportInAnotherProcess$")
-				cmd.Env, cmd.Cancel = append(os.Environ(), exportLine+"="+line), nil // it is waited for past cmd, and ends with this thread
+				cmd.Env, cmd.Cancel = append(os.Environ(), exportLine+"="+line), nil // runKilled reaps the process, which exits with this thread
 				if !runKilled(t, cmd, step) {
 					break
 				}
-				said, err := runLine(t, line)
+				output, err := runLine(t, line)
 				if err != nil {
 					t.Fatalf("step %d: %v", step, err)
 				}
-				if strings.Contains(said, "by an earlier run") {
+				if strings.Contains(output, "by an earlier run") {
 					found++
 				}
 				holds(t, path, disk)
 				b.left(t, image, name)
 				if t.Failed() {
-					t.Fatalf("step %d: %s", step, said)
+					t.Fatalf("step %d: %s", step, output)
 				}
 				if err := os.Remove(path); err != nil {
 					t.Fatal(err)
@@ -339,7 +346,8 @@ func TestAnExportThatIsKilledGoesOn(t *testing.T) {
 			}
 			holds(t, path, disk)
 			b.left(t, image, name)
-			if t.Logf("%d steps; the file was whole behind %d of them", step-1, found); found < 3 { // the folder is synced, two files are removed
+			// three steps follow the rename: a folder sync and two removals
+			if t.Logf("%d steps; the file was whole behind %d of them", step-1, found); found < 3 {
 				t.Error("no run was cut off behind the file's name")
 			}
 		})

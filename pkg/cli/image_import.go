@@ -12,18 +12,18 @@ import (
 	"github.com/holdfast-storage/holdfast/pkg/vdisk"
 )
 
-// importReport is what scripts read of an import. Sizes are bytes.
+// importReport is the JSON output of an import. Sizes are in bytes.
 type importReport struct {
 	Source  imageReport `json:"source"`
 	Image   string      `json:"image"`
 	Size    int64       `json:"size_bytes"`
-	From    int64       `json:"resumed_at_bytes"`  // of an import that was cut off; 0: from the beginning
-	Digest  string      `json:"sha256,omitempty"`  // over the checksums of all chunks of 4 MiB that are not zeros, with their offsets
-	Trashed string      `json:"trashed,omitempty"` // the image whose place it took
+	From    int64       `json:"resumed_at_bytes"`  // where an interrupted import was resumed; 0 for a new one
+	Digest  string      `json:"sha256,omitempty"`  // hash of the checksums and offsets of all non-zero 4 MiB chunks
+	Trashed string      `json:"trashed,omitempty"` // the image that the import replaced
 	DryRun  bool        `json:"dry_run"`
 }
 
-// rbdImport are the flags of `image import`.
+// rbdImport holds the flags of `image import`.
 type rbdImport struct {
 	imageOptions
 	size, dataPool             string
@@ -34,8 +34,8 @@ func imageImport() *cobra.Command {
 	var o rbdImport
 	cmd := &cobra.Command{
 		Use: "import FILE rbd:POOL/IMAGE", Short: "Write a virtual disk to a new RBD image", Args: cobra.ExactArgs(2),
-		Long: "The command fills an image named IMAGE.partial, reads it back and compares it, and then renames it to IMAGE. Empty parts of the disk take no space in " +
-			"the cluster. If the command is interrupted, repeat it to continue.",
+		Long: "The command fills an image named IMAGE.partial, reads it back and compares it, and then renames it to IMAGE. " +
+			"Empty parts of the disk take no space in the cluster. If the command is interrupted, repeat it to continue.",
 		Example: "  holdfast image import disk.vmdk rbd:rbd/vm1\n  holdfast image import appliance.ova rbd:rbd/vm2 --size 64GiB",
 		RunE: func(cmd *cobra.Command, args []string) error {
 			return o.with(args[0], func(i *vdisk.Image) error { return o.run(cmd, i, args[1]) })
@@ -43,8 +43,8 @@ func imageImport() *cobra.Command {
 	}
 	o.add(cmd)
 	f := cmd.Flags()
-	f.StringVar(&o.size, "size", "", "size of the image, such as 64GiB; at least the size of the disk (default: the same size)")
-	f.StringVar(&o.dataPool, "data-pool", "", "pool for the image's data, if it is not the pool of the image")
+	f.StringVar(&o.size, "size", "", "size of the image, such as 64GiB, or +10GiB to add to the disk's size (default: the same size)")
+	f.StringVar(&o.dataPool, "data-pool", "", "separate pool for the image's data (default: the image's own pool)")
 	f.BoolVar(&o.overwrite, "overwrite", false, "replace an existing image; the old one goes to the trash")
 	f.BoolVar(&o.restart, "restart", false, "discard the data of an interrupted import and start from the beginning")
 	f.BoolVar(&o.dryRun, "dry-run", false, "only show what would be done")
@@ -77,16 +77,16 @@ func (o *rbdImport) run(cmd *cobra.Command, i *vdisk.Image, to string) error {
 	if look.Partial != nil && !o.restart {
 		report.From = look.Partial.Mark.UpTo
 	}
-	if err := refuseImport(look, request); err != nil {
+	if err := validateImport(look, request); err != nil {
 		return err
 	}
 	if !o.dryRun {
-		done, digest, err := fill(cmd.Context(), client, i, request, cmd.ErrOrStderr())
+		done, digest, err := copyToRBD(cmd.Context(), client, i, request, cmd.ErrOrStderr())
 		if err != nil {
 			return fmt.Errorf("import %s: %w", i.Path, err)
 		}
 		report.Digest, report.Trashed = digest, done.Trashed
-		if look.Exists { // also where the answer that says so was lost
+		if look.Exists { // the old image was trashed, even if the response saying so was lost
 			report.Trashed = request.Name.Image
 		}
 	}
@@ -98,7 +98,7 @@ func (o *rbdImport) request(i *vdisk.Image, to string) (volumeapi.ImportRequest,
 	if err != nil {
 		return volumeapi.ImportRequest{}, err
 	}
-	size, err := parseSize(o.size)
+	size, err := parseSize(o.size, i.Size())
 	if err != nil {
 		return volumeapi.ImportRequest{}, err
 	}
@@ -106,23 +106,26 @@ func (o *rbdImport) request(i *vdisk.Image, to string) (volumeapi.ImportRequest,
 		size = i.Size()
 	}
 	if size < i.Size() {
-		return volumeapi.ImportRequest{}, fault.New(fault.Range, "--size: %[2]s is less than the size of the disk, %[1]s", storage.Bytes(i.Size()), storage.Bytes(size))
+		return volumeapi.ImportRequest{}, fault.New(fault.Range, "--size: %[2]s is less than the size of the disk, %[1]s",
+			storage.Bytes(i.Size()), storage.Bytes(size))
 	}
-	source, err := sourceOf(i)
+	source, err := importSourceID(i)
 	return volumeapi.ImportRequest{
-		Name: name, Source: source, Disk: storage.Bytes(i.Size()), Bytes: storage.Bytes(size), DataPool: o.dataPool, Overwrite: o.overwrite, Restart: o.restart,
+		Name: name, Source: source, Disk: storage.Bytes(i.Size()), Bytes: storage.Bytes(size), DataPool: o.dataPool, Overwrite: o.overwrite,
+		Restart: o.restart,
 	}, err
 }
 
-// refuseImport says before anything is written what the services would refuse.
-func refuseImport(look volumeapi.ImageLook, r volumeapi.ImportRequest) error {
+// validateImport applies the services' checks before anything is written.
+func validateImport(look volumeapi.ImageLook, r volumeapi.ImportRequest) error {
 	switch {
 	case look.Exists && !r.Overwrite:
-		return fault.New(fault.Exists, "image %s exists already: use another name, or --overwrite", r.Name)
+		return fault.New(fault.Exists, "image %s already exists: use another name, or --overwrite", r.Name)
 	case look.Used:
-		return fault.New(fault.Busy, "image %s is in use, so it is not replaced", r.Name)
+		return fault.New(fault.Busy, "image %s is in use and cannot be replaced", r.Name)
 	case look.Partial != nil && !r.Restart && (look.Partial.Source != r.Source || look.Partial.Size != int64(r.Disk)):
-		return fault.New(fault.Precondition, "an import of another disk into %s was interrupted (from %s; this one is from %s): continue the other import, or use --restart to discard its data", r.Name, look.Partial.Source, r.Source)
+		return fault.New(fault.Precondition, "an earlier import of a different disk into %s was interrupted (earlier source: "+
+			"%s, current source: %s): resume the earlier import, or use --restart to discard its data", r.Name, look.Partial.Source, r.Source)
 	}
 	return nil
 }
@@ -134,12 +137,13 @@ func (r importReport) print(out io.Writer) {
 	}
 	fmt.Fprintf(out, "%s %s: a disk of %s with %s of data", verb, r.Image, storage.Bytes(r.Size), storage.Bytes(r.Source.Allocated))
 	if r.From > 0 {
-		fmt.Fprintf(out, ", going on at %s", storage.Bytes(r.From))
+		fmt.Fprintf(out, ", resuming at %s", storage.Bytes(r.From))
 	}
 	if !r.DryRun {
 		fmt.Fprint(out, "; all of it was read back and compared")
 	}
 	fmt.Fprintln(out)
+	printNotes(out, r.Source.Notes)
 	if r.Trashed != "" {
 		fmt.Fprintf(out, "the old image is in the trash: `rbd trash ls` shows it\n")
 	}

@@ -12,7 +12,7 @@ import (
 	"github.com/holdfast-storage/holdfast/pkg/vdisk/content"
 )
 
-// listSpans prints the spans of a disk as they are found, as emit would: there may be millions.
+// listSpans prints a disk's spans in the same formats as emit. It streams them, because there may be millions.
 func listSpans(cmd *cobra.Command, disk content.Disk) error {
 	out := cmd.OutOrStdout()
 	switch format, _ := cmd.Flags().GetString("output"); format {
@@ -28,7 +28,7 @@ func listSpans(cmd *cobra.Command, disk content.Disk) error {
 	case "", "wide":
 		return spansAsTable(out, disk)
 	}
-	return emit(cmd, nil, nil, nil) // says what formats there are
+	return emit(cmd, nil, nil, nil) // returns the error that lists the formats
 }
 
 func spansAsJSON(out io.Writer, disk content.Disk) error {
@@ -65,7 +65,7 @@ func spansAsYAML(out io.Writer, disk content.Disk) error {
 	return err
 }
 
-// spansAsTable goes over the disk twice: the columns are as wide as what is in them.
+// spansAsTable walks the disk twice, first to compute the column widths.
 func spansAsTable(out io.Writer, disk content.Disk) error {
 	row := func(s content.Span) []string {
 		return []string{fmt.Sprint(s.Offset), fmt.Sprint(s.Length), s.Kind.String(), storage.Bytes(s.Length).String()}

@@ -8,9 +8,9 @@ import (
 )
 
 func TestTheSpansOfAnImageAreThoseOfItsExtents(t *testing.T) {
-	asked := 0
+	requests := 0
 	d := &rbdDisk{size: 100, extents: func(off, _ int64) ([]volumeapi.ImageExtent, error) {
-		asked++
+		requests++
 		return []volumeapi.ImageExtent{{Offset: 10, Length: 10}, {Offset: 20, Length: 5}, {Offset: 50, Length: 1}}, nil
 	}}
 	for off, want := range map[int64]content.Span{
@@ -31,7 +31,7 @@ func TestTheSpansOfAnImageAreThoseOfItsExtents(t *testing.T) {
 			t.Errorf("at %d: %+v, %v; want %+v", off, got, err, want)
 		}
 	}
-	if asked != 8 {
-		t.Errorf("asked %d times", asked)
+	if requests != 8 {
+		t.Errorf("asked %d times", requests)
 	}
 }

@@ -12,7 +12,7 @@ import (
 	"github.com/holdfast-storage/holdfast/pkg/fault"
 )
 
-// rawImage makes a raw disk with a little in it.
+// rawImage creates a raw disk with a little data.
 func rawImage(t *testing.T, folder string) string {
 	t.Helper()
 	path := filepath.Join(folder, "disk.img")
@@ -27,8 +27,8 @@ func rawImage(t *testing.T, folder string) string {
 func TestImagesForScripts(t *testing.T) {
 	folder := t.TempDir()
 	source := rawImage(t, folder)
-	made := filepath.Join(folder, "made.vdi")
-	out, err := runLine(t, "image convert "+source+" "+made+" --size 16MiB -o json")
+	created := filepath.Join(folder, "made.vdi")
+	out, err := runLine(t, "image convert "+source+" "+created+" --size 16MiB -o json")
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -38,22 +38,24 @@ func TestImagesForScripts(t *testing.T) {
 		Bytes  int64  `json:"file_bytes"`
 		DryRun bool   `json:"dry_run"`
 	}
-	if err := json.Unmarshal([]byte(out), &report); err != nil || report.Format != "vdi" || report.Size != 16<<20 || report.Bytes == 0 || report.DryRun {
+	if err := json.Unmarshal([]byte(out), &report); err != nil || report.Format != "vdi" || report.Size != 16<<20 || report.Bytes == 0 ||
+		report.DryRun {
 		t.Errorf("%+v, %v\n%s", report, err, out)
 	}
-	if _, err := runLine(t, "image grow "+made+" --size 1GiB"); err != nil {
+	if _, err := runLine(t, "image grow "+created+" --size 1GiB"); err != nil {
 		t.Fatal(err)
 	}
-	out, err = runLine(t, "image info "+made+" -o json")
+	out, err = runLine(t, "image info "+created+" -o json")
 	var info struct {
 		Subformat string   `json:"subformat"`
 		Size      int64    `json:"size_bytes"`
 		Parents   []string `json:"parents"`
 	}
-	if jsonErr := json.Unmarshal([]byte(out), &info); err != nil || jsonErr != nil || info.Size != 1<<30 || info.Subformat != "dynamic" || info.Parents == nil {
+	if jsonErr := json.Unmarshal([]byte(out), &info); err != nil || jsonErr != nil || info.Size != 1<<30 || info.Subformat != "dynamic" ||
+		info.Parents == nil {
 		t.Errorf("%+v, %v, %v", info, err, jsonErr)
 	}
-	out, err = runLine(t, "image map "+made)
+	out, err = runLine(t, "image map "+created)
 	if err != nil || !strings.Contains(out, "3145728  1048576     data  1 MiB") {
 		t.Errorf("%v\n%s", err, out)
 	}
@@ -61,17 +63,18 @@ func TestImagesForScripts(t *testing.T) {
 		Offset, Length int64
 		Kind           string
 	}
-	out, err = runLine(t, "image map "+made+" -o json")
-	if jsonErr := json.Unmarshal([]byte(out), &spans); err != nil || jsonErr != nil || len(spans) != 3 || spans[1].Offset != 3<<20 || spans[1].Kind != "data" {
+	out, err = runLine(t, "image map "+created+" -o json")
+	if jsonErr := json.Unmarshal([]byte(out), &spans); err != nil || jsonErr != nil || len(spans) != 3 || spans[1].Offset != 3<<20 ||
+		spans[1].Kind != "data" {
 		t.Errorf("%v, %v\n%s", err, jsonErr, out)
 	}
-	if out, err = runLine(t, "image map "+made+" -o yaml"); err != nil || strings.Count(out, "- kind:") != 3 {
+	if out, err = runLine(t, "image map "+created+" -o yaml"); err != nil || strings.Count(out, "- kind:") != 3 {
 		t.Errorf("%v\n%s", err, out)
 	}
-	if _, err = runLine(t, "image map "+made+" -o no"); err == nil {
+	if _, err = runLine(t, "image map "+created+" -o no"); err == nil {
 		t.Error("an output format that is none")
 	}
-	if out, err = runLine(t, "image check "+made); err != nil || !strings.Contains(out, "nothing wrong") {
+	if out, err = runLine(t, "image check "+created); err != nil || !strings.Contains(out, "nothing wrong") {
 		t.Errorf("%v\n%s", err, out)
 	}
 }
@@ -79,13 +82,13 @@ func TestImagesForScripts(t *testing.T) {
 func TestImagesThatAreRefused(t *testing.T) {
 	folder := t.TempDir()
 	source := rawImage(t, folder)
-	there := filepath.Join(folder, "there.vdi")
-	if err := os.WriteFile(there, []byte("precious"), 0o600); err != nil {
+	existing := filepath.Join(folder, "there.vdi")
+	if err := os.WriteFile(existing, []byte("precious"), 0o600); err != nil {
 		t.Fatal(err)
 	}
-	for line, say := range map[string]string{
-		"image convert " + source + " " + there:                                                "--token",
-		"image convert " + source + " " + source:                                               "name of its own",
+	for line, report := range map[string]string{
+		"image convert " + source + " " + existing:                                             "--token",
+		"image convert " + source + " " + source:                                               "choose another name",
 		"image convert " + source + " " + folder + "/x":                                        "--format",
 		"image convert " + source + " " + folder + "/x.vdi --size 1MiB":                        "smaller",
 		"image convert " + source + " " + folder + "/x.vdi --size 1MiBi":                       "--size",
@@ -93,14 +96,14 @@ func TestImagesThatAreRefused(t *testing.T) {
 		"image convert " + source + " " + folder + "/x.vdi --grow-fs":                          "--grow-partition",
 		"image convert " + source + " " + folder + "/x.vdi --grow-partition last --size 16MiB": "no partition table",
 		"image convert " + source + " " + folder + "/x.vdi --from vmdk":                        "signature",
-		"image grow " + there + " --size 1GiB":                                                 "no raw disk",
+		"image grow " + existing + " --size 1GiB":                                              "not a raw disk",
 		"image info " + folder + "/none":                                                       "no such file",
 	} {
-		if _, err := runLine(t, line); err == nil || !strings.Contains(err.Error(), say) {
+		if _, err := runLine(t, line); err == nil || !strings.Contains(err.Error(), report) {
 			t.Errorf("%s: %v", line, err)
 		}
 	}
-	if data, err := os.ReadFile(there); err != nil || string(data) != "precious" {
+	if data, err := os.ReadFile(existing); err != nil || string(data) != "precious" {
 		t.Errorf("%q, %v", data, err)
 	}
 	left, err := filepath.Glob(filepath.Join(folder, "*"))
@@ -112,8 +115,8 @@ func TestImagesThatAreRefused(t *testing.T) {
 func TestAFileIsReplacedByItsToken(t *testing.T) {
 	folder := t.TempDir()
 	line := "image convert " + rawImage(t, folder) + " " + filepath.Join(folder, "there.vdi")
-	there := filepath.Join(folder, "there.vdi")
-	if err := os.WriteFile(there, []byte("precious"), 0o600); err != nil {
+	existing := filepath.Join(folder, "there.vdi")
+	if err := os.WriteFile(existing, []byte("precious"), 0o600); err != nil {
 		t.Fatal(err)
 	}
 	if _, err := runLine(t, line+" --token 012345678901"); !errors.Is(err, fault.Denied) {
@@ -130,7 +133,7 @@ func TestAFileIsReplacedByItsToken(t *testing.T) {
 	if _, err := runLine(t, line+" --token "+token[1]); err != nil {
 		t.Error(err)
 	}
-	if out, err := runLine(t, "image info "+there); err != nil || !strings.Contains(out, "vdi") {
+	if out, err := runLine(t, "image info "+existing); err != nil || !strings.Contains(out, "vdi") {
 		t.Errorf("%v\n%s", err, out)
 	}
 }

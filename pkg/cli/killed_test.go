@@ -13,18 +13,17 @@ import (
 	"golang.org/x/sys/unix"
 )
 
-// fileSteps are the system calls by which files get and lose names and lengths, and are made to last.
+// fileSteps are the system calls that rename, remove, truncate or sync files.
 var fileSteps = map[uint64]bool{
 	unix.SYS_RENAMEAT: true, unix.SYS_RENAMEAT2: true, unix.SYS_UNLINKAT: true, unix.SYS_FTRUNCATE: true, unix.SYS_FSYNC: true,
 }
 
-// runKilled runs a command, and kills it (SIGKILL) when it is about to take the step of that number, from 1 on. killed is false when
-// it ended before.
+// runKilled runs a command and sends it SIGKILL just before the given step, counted from 1. It returns false if the command exited earlier.
 func runKilled(t *testing.T, cmd *exec.Cmd, step int) (killed bool) {
 	t.Helper()
-	runtime.LockOSThread() // a tracer is a thread
+	runtime.LockOSThread() // ptrace calls must all come from one thread
 	defer runtime.UnlockOSThread()
-	var said bytes.Buffer
+	var logged bytes.Buffer
 	output, err := os.CreateTemp(t.TempDir(), "said")
 	if err != nil {
 		t.Fatal(err)
@@ -53,22 +52,22 @@ func runKilled(t *testing.T, cmd *exec.Cmd, step int) (killed bool) {
 			t.Fatal(err)
 		case thread == tracee && (status.Exited() || status.Signaled()):
 			if _, err := output.Seek(0, 0); err == nil {
-				_, _ = said.ReadFrom(output)
+				_, _ = logged.ReadFrom(output)
 			}
 			if !killed && status.ExitStatus() != 0 {
-				t.Fatalf("it failed: %s", said.String())
+				t.Fatalf("it failed: %s", logged.String())
 			}
 			return killed
 		case !status.Stopped():
-			continue // another thread has ended
+			continue // another thread has exited
 		}
 		signal := int(status.StopSignal())
 		switch {
-		case signal == int(unix.SIGTRAP)|0x80: // a system call begins or ends
+		case signal == int(unix.SIGTRAP)|0x80: // system call entry or exit
 			if signal = 0; fileSteps[enters(thread)] {
 				step--
 			}
-		case signal == int(unix.SIGTRAP) || signal == int(unix.SIGSTOP): // a thread begins
+		case signal == int(unix.SIGTRAP) || signal == int(unix.SIGSTOP): // a new thread
 			signal = 0
 		}
 		if step == 0 && !killed {
@@ -82,7 +81,7 @@ func runKilled(t *testing.T, cmd *exec.Cmd, step int) (killed bool) {
 	}
 }
 
-// enters is the system call that a thread is about to make; one that there is not when it comes back from one.
+// enters returns the system call that a thread is entering, or an invalid number if the thread is returning from one.
 func enters(thread int) uint64 {
 	const getSyscallInfo, entry = 0x420e, 1 // ptrace(2), PTRACE_GET_SYSCALL_INFO
 	var info struct {

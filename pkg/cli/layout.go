@@ -4,19 +4,20 @@ import (
 	"errors"
 	"fmt"
 	"io"
-	"strings"
 
 	"github.com/spf13/cobra"
 
+	"github.com/holdfast-storage/holdfast/pkg/internal/plural"
 	"github.com/holdfast-storage/holdfast/pkg/layout"
 	"github.com/holdfast-storage/holdfast/pkg/storage"
 )
 
 func layoutCommand() *cobra.Command {
 	cmd := &cobra.Command{
-		Use: "layout", Short: "Calculate what disks of mixed sizes yield together",
-		Long: "Holdfast cuts disks of mixed sizes into slices of equal height and makes an md array of each slice: a mirror of two disks, RAID5 of three or more, or " +
-			"RAID6 if two disks may be lost. These commands only calculate. They read no disk and change nothing.\n\n" +
+		Use: "layout", Short: "Calculate the capacity of disks of mixed sizes",
+		Long: "Holdfast cuts disks of mixed sizes into slices of equal height and makes an md array of each slice: a mirror of two disks, " +
+			"RAID5 of three or more, or RAID6 to tolerate two disk failures. These commands only calculate. " +
+			"They read no disk and change nothing.\n\n" +
 			"Sizes can be decimal, as disks are sold (4TB = 4,000,000,000,000 bytes), or binary (4TiB).",
 	}
 	cmd.AddCommand(layoutPlan(), layoutGrow(), layoutAdvise())
@@ -25,42 +26,46 @@ func layoutCommand() *cobra.Command {
 
 // layoutOptions are the flags that all layout commands have.
 type layoutOptions struct {
-	disks             []string
-	reserve, rate     string
-	policy            layout.Policy
-	zeroed            bool
-	disksFlag, forWho string
+	disks                 []string
+	reserve, rate         string
+	policy                layout.Policy
+	zeroed                bool
+	disksFlag, disksUsage string
 }
 
 func (o *layoutOptions) add(cmd *cobra.Command) {
 	f := cmd.Flags()
-	f.StringSliceVar(&o.disks, o.disksFlag, nil, o.forWho+", separated by commas, such as 4TB,8TB,8TB; the disks are named disk1, disk2 and so on")
-	f.IntVar(&o.policy.Tolerance, "tolerance", 1, "how many disks may be lost: 1 or 2")
-	f.BoolVar(&o.policy.ThreeWayMirror, "three-way-mirror", false, "with --tolerance 2: mirror data on three disks where there is no fourth disk")
-	f.StringVar(&o.reserve, "reserve", layout.DefaultReserve.String(), "space to leave unused on each disk, for the partition table, metadata and small differences in size (0: exact figures)")
-	f.IntVar(&o.policy.Bays, "bays", 0, "how many disks fit into the machine (0: enough)")
+	f.StringSliceVar(&o.disks, o.disksFlag, nil,
+		o.disksUsage+", separated by commas, such as 4TB,8TB,8TB; the disks are named disk1, disk2 and so on")
+	f.IntVar(&o.policy.Tolerance, "tolerance", 1, "how many disk failures to tolerate: 1 or 2")
+	f.BoolVar(&o.policy.ThreeWayMirror, "three-way-mirror", false,
+		"with --tolerance 2: use a three-way mirror for space that is available on only three disks")
+	f.StringVar(&o.reserve, "reserve", layout.DefaultReserve.String(),
+		"space to leave unused on each disk, for the partition table, metadata and small differences in size (0: exact figures)")
+	f.IntVar(&o.policy.Bays, "bays", 0, "number of drive bays in the machine (0: unlimited)")
 	f.BoolVar(&o.zeroed, "zeroed", false, "the disks contain only zeros, so new arrays need no initial sync")
 	_ = cmd.MarkFlagRequired(o.disksFlag)
 	_ = cmd.RegisterFlagCompletionFunc("tolerance", cobra.FixedCompletions([]string{"1", "2"}, cobra.ShellCompDirectiveNoFileComp))
 	addOutputFlag(cmd)
 }
 
-// addRate adds the flags of what is done to a pool.
+// addRate adds the flags for changes to a pool.
 func (o *layoutOptions) addRate(cmd *cobra.Command) {
-	cmd.Flags().StringVar(&o.rate, "rate", "150MB/s", "how fast md copies, for the forecast: the speed of the slowest disk")
-	cmd.Flags().BoolVar(&o.policy.AllowDegraded, "allow-degraded", false, "replace a disk even if no bay is free; until the new disk is in sync, fewer disks may be lost")
+	cmd.Flags().StringVar(&o.rate, "rate", "150MB/s", "md sync rate for the time estimate: the speed of the slowest disk")
+	cmd.Flags().BoolVar(&o.policy.AllowDegraded, "allow-degraded", false,
+		"replace a disk even if no bay is free; until the new disk is in sync, redundancy is reduced")
 }
 
-// layout is the fresh layout of the disks named.
+// layout returns a fresh layout of the given disks.
 func (o *layoutOptions) layout() (layout.Layout, error) {
-	reserve, err := storage.ParseBytes(o.reserve)
+	reserve, err := parseBytes(o.reserve)
 	if err != nil {
 		return layout.Layout{}, fmt.Errorf("--reserve: %w", err)
 	}
 	o.policy.Reserve = reserve
 	var disks []layout.Disk
 	for i, text := range o.disks {
-		size, err := storage.ParseBytes(text)
+		size, err := parseBytes(text)
 		if err != nil {
 			return layout.Layout{}, fmt.Errorf("--%s: %w", o.disksFlag, err)
 		}
@@ -69,7 +74,7 @@ func (o *layoutOptions) layout() (layout.Layout, error) {
 	return layout.Fresh(disks, o.policy)
 }
 
-// layoutAndRate is the fresh layout, and what md gets through, in bytes a second.
+// layoutAndRate returns the fresh layout, and md's sync speed in bytes per second.
 func (o *layoutOptions) layoutAndRate() (layout.Layout, storage.Bytes, error) {
 	l, err := o.layout()
 	if err != nil {
@@ -84,7 +89,7 @@ func (o *layoutOptions) layoutAndRate() (layout.Layout, storage.Bytes, error) {
 
 func diskName(n int) string { return fmt.Sprintf("disk%d", n) }
 
-// layoutReport is a layout with its sums.
+// layoutReport is a layout with its totals.
 type layoutReport struct {
 	Capacity    storage.Bytes  `json:"capacity_bytes"`
 	Unprotected storage.Bytes  `json:"unprotected_bytes"`
@@ -113,30 +118,20 @@ func reportOf(l layout.Layout) layoutReport {
 	return r
 }
 
-// print shows a layout to a person.
+// print prints a layout.
 func (r layoutReport) print(out io.Writer, l layout.Layout) {
 	fmt.Fprintf(out, "%s\ncapacity %s of %s raw", l.Picture(), r.Capacity.Decimal(), r.Raw.Decimal())
 	if r.Unused > 0 {
 		fmt.Fprintf(out, ", %s unused", r.Unused.Decimal())
 	}
-	fmt.Fprintf(out, "; survives the loss of %s\n", plural(r.Survives, "disk"))
+	fmt.Fprintf(out, "; survives the loss of %s\n", plural.Count(r.Survives, "disk"))
 	if r.Shortfall != "" {
-		fmt.Fprintf(out, "less protected than you asked for: %s\n", r.Shortfall)
+		fmt.Fprintf(out, "less protected than requested: %s\n", r.Shortfall)
 	}
-}
-
-func plural(n int, what string) string {
-	if n == 1 {
-		return "1 " + what
-	}
-	if strings.HasSuffix(what, "s") {
-		what += "e"
-	}
-	return fmt.Sprintf("%d %ss", n, what)
 }
 
 func layoutPlan() *cobra.Command {
-	o := layoutOptions{disksFlag: "disks", forWho: "sizes of the disks"}
+	o := layoutOptions{disksFlag: "disks", disksUsage: "sizes of the disks"}
 	cmd := &cobra.Command{
 		Use: "plan --disks SIZE,...", Short: "Calculate the capacity and the arrays of empty disks", Args: cobra.NoArgs,
 		Example: "  holdfast layout plan --disks 4TB,8TB,8TB\n  holdfast layout plan --disks 4TB,4TB,4TB,8TB --tolerance 2 -o json",
@@ -153,7 +148,7 @@ func layoutPlan() *cobra.Command {
 	return cmd
 }
 
-// growthReport is what a pool's way through several steps takes.
+// growthReport is the JSON output for a sequence of steps.
 type growthReport struct {
 	Steps    []layout.Step `json:"steps"`
 	Passes   int           `json:"passes"`
@@ -165,15 +160,17 @@ type growthReport struct {
 }
 
 func layoutGrow() *cobra.Command {
-	o := layoutOptions{disksFlag: "disks", forWho: "sizes of the first disks"}
+	o := layoutOptions{disksFlag: "disks", disksUsage: "sizes of the first disks"}
 	var steps []string
 	cmd := &cobra.Command{
-		Use: "grow --disks SIZE,... --step STEP...", Short: "Calculate what adding, replacing or growing disks yields, and how long it takes", Args: cobra.NoArgs,
+		Use:   "grow --disks SIZE,... --step STEP...",
+		Short: "Calculate the capacity gained by adding, replacing or growing disks, and how long it takes", Args: cobra.NoArgs,
 		Long: "The command lays out the disks in --disks and then applies each --step:\n\n" +
 			"  add:SIZE,...           add disks; several disks in one step need one reshape per slice\n" +
-			"  replace:DISK=SIZE,...  replace a disk by one that is large enough for its slices\n  grow:DISK=SIZE,...     a partition or virtual disk has become larger\n\n" +
-			"DISK is a name (disk1) or a size; a size means the first disk of that size. A new disk gets the next free name. In the output, a pass is one initial " +
-			"sync, recovery or reshape of one array, and sync_bytes counts the array's component size once per pass.",
+			"  replace:DISK=SIZE,...  replace a disk by one that is large enough for its slices\n" +
+			"  grow:DISK=SIZE,...     a partition or virtual disk has become larger\n\n" +
+			"DISK is a name (disk1) or a size; a size means the first disk of that size. A new disk gets the next free name. In the output, " +
+			"a pass is one initial sync, recovery or reshape of one array, and sync_bytes counts the array's component size once per pass.",
 		Example: "  holdfast layout grow --disks 4TB --step add:8TB --step replace:4TB=8TB --step add:8TB,8TB",
 		RunE: func(cmd *cobra.Command, _ []string) error {
 			l, rate, err := o.layoutAndRate()
@@ -181,7 +178,7 @@ func layoutGrow() *cobra.Command {
 				return err
 			}
 			if len(steps) == 0 {
-				return errors.New("--step is missing, such as --step add:8TB")
+				return errors.New("--step is required, for example --step add:8TB")
 			}
 			return grow(cmd, l, steps, rate, o.zeroed)
 		},
@@ -214,7 +211,7 @@ func grow(cmd *cobra.Command, l layout.Layout, steps []string, rate storage.Byte
 	return emit(cmd, report, nil, func(out io.Writer) { report.print(out, pictures) })
 }
 
-// print shows the layout before, and each step with the layout after it.
+// print shows the initial layout, and then each step with its resulting layout.
 func (r growthReport) print(out io.Writer, pictures []layout.Layout) {
 	fmt.Fprintf(out, "%s\n", pictures[0].Picture())
 	for i, s := range r.Steps {
@@ -222,17 +219,19 @@ func (r growthReport) print(out io.Writer, pictures []layout.Layout) {
 		for _, op := range s.Operations {
 			fmt.Fprintf(out, "  ~ %s\n", op)
 		}
-		fmt.Fprintf(out, "  capacity %s -> %s; %s over %s, about %s at %s/s; survives the loss of %s meanwhile\n",
-			s.Before.Decimal(), s.After.Decimal(), plural(s.Passes, "pass"), s.Sync.Decimal(), forecast(s.Forecast), r.Rate.Decimal(), plural(s.Redundancy, "disk"))
+		fmt.Fprintf(out, "  capacity %s -> %s; %s over %s, about %s at %s/s; survives the loss of %s during this step\n",
+			s.Before.Decimal(), s.After.Decimal(), plural.Count(s.Passes, "pass"), s.Sync.Decimal(), forecast(s.Forecast), r.Rate.Decimal(),
+			plural.Count(s.Redundancy, "disk"))
 		for _, note := range s.Notes {
 			fmt.Fprintf(out, "  ! %s\n", note)
 		}
 		fmt.Fprintf(out, "\n%s\n", pictures[i+1].Picture())
 	}
-	fmt.Fprintf(out, "in all: capacity %s, %s over %s, about %s\n", r.Capacity.Decimal(), plural(r.Passes, "pass"), r.Sync.Decimal(), forecast(r.Forecast))
+	fmt.Fprintf(out, "total: capacity %s, %s over %s, about %s\n",
+		r.Capacity.Decimal(), plural.Count(r.Passes, "pass"), r.Sync.Decimal(), forecast(r.Forecast))
 }
 
-// forecast prints seconds, rounded up to a minute: "7h25m", "90h0m".
+// forecast formats a number of seconds, rounded up to a minute: "7h25m", "90h0m".
 func forecast(seconds int64) string {
 	minutes := (seconds + 59) / 60
 	if minutes < 60 {
@@ -242,15 +241,16 @@ func forecast(seconds int64) string {
 }
 
 func layoutAdvise() *cobra.Command {
-	o := layoutOptions{disksFlag: "have", forWho: "sizes of the disks that you have"}
+	o := layoutOptions{disksFlag: "have", disksUsage: "sizes of the disks that you have"}
 	var buy int
 	var sizes []string
 	cmd := &cobra.Command{
 		Use: "advise --have SIZE,... --buy N", Short: "Compare the disk sizes that you could buy next", Args: cobra.NoArgs,
-		Long: "For each size, the command shows the capacity that N such disks add (GAIN), the part of the bought bytes that becomes capacity (YIELD), the space " +
-			"that no slice could use afterwards (UNUSED), and the time that the change takes. If --bays leaves no free bay for a new disk, the new disk replaces " +
-			"the smallest one.",
-		Example: "  holdfast layout advise --have 4TB,4TB,8TB --buy 2\n  holdfast layout advise --have 4TB,4TB,4TB,4TB --buy 2 --bays 4 --sizes 8TB,16TB",
+		Long: "For each size, the command shows the capacity that N such disks add (GAIN), the part of the bought bytes that becomes capacity " +
+			"(YIELD), the space that no slice could use afterwards (UNUSED), and the time that the change takes. " +
+			"If --bays leaves no free bay for a new disk, the new disk replaces the smallest one.",
+		Example: "  holdfast layout advise --have 4TB,4TB,8TB --buy 2\n" +
+			"  holdfast layout advise --have 4TB,4TB,4TB,4TB --buy 2 --bays 4 --sizes 8TB,16TB",
 		RunE: func(cmd *cobra.Command, _ []string) error {
 			l, rate, err := o.layoutAndRate()
 			if err != nil {
@@ -261,7 +261,7 @@ func layoutAdvise() *cobra.Command {
 				candidates = nil
 			}
 			for _, text := range sizes {
-				size, err := storage.ParseBytes(text)
+				size, err := parseBytes(text)
 				if err != nil {
 					return fmt.Errorf("--sizes: %w", err)
 				}
@@ -277,14 +277,17 @@ func layoutAdvise() *cobra.Command {
 	o.add(cmd)
 	o.addRate(cmd)
 	cmd.Flags().IntVar(&buy, "buy", 1, "how many disks of one size to buy")
-	cmd.Flags().StringSliceVar(&sizes, "sizes", nil, "sizes to compare (default: the sizes on the market)")
+	cmd.Flags().StringSliceVar(&sizes, "sizes", nil, "sizes to compare (default: commonly sold sizes)")
 	return cmd
 }
 
 func adviceTable(advice []layout.Advice, buy int) *Table {
 	table := &Table{Header: []string{"SIZE", "CAPACITY", "GAIN", "YIELD", "UNUSED", "TIME", "HOW"}}
 	for _, a := range advice {
-		row := []string{a.Size.Decimal(), a.Capacity.Decimal(), "+" + a.Gain.Decimal(), fmt.Sprintf("%.0f %%", 100*a.Yield(buy)), a.Unused.Decimal(), forecast(a.Forecast), a.Change}
+		row := []string{
+			a.Size.Decimal(), a.Capacity.Decimal(), "+" + a.Gain.Decimal(), fmt.Sprintf("%.0f %%", 100*a.Yield(buy)), a.Unused.Decimal(),
+			forecast(a.Forecast), a.Change,
+		}
 		if a.Why != "" {
 			row = []string{a.Size.Decimal(), "-", "-", "-", "-", "-", a.Why}
 		}

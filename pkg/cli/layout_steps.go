@@ -6,29 +6,16 @@ import (
 	"strings"
 
 	"github.com/holdfast-storage/holdfast/pkg/layout"
-	"github.com/holdfast-storage/holdfast/pkg/storage"
 )
 
-// parseRate reads "150MB/s" or "150MB", in bytes a second.
-func parseRate(text string) (storage.Bytes, error) {
-	rate, err := storage.ParseBytes(strings.TrimSuffix(strings.TrimSpace(text), "/s"))
-	if err != nil {
-		return 0, err
-	}
-	if rate <= 0 {
-		return 0, fmt.Errorf("%q is no rate: want bytes per second, such as 150MB/s", text)
-	}
-	return rate, nil
-}
-
-// diskNames gives names to new disks: disk4 after disk3, no name twice.
+// diskNames assigns unique, consecutive names to new disks.
 type diskNames struct {
 	last   int
 	zeroed bool
 }
 
 func (n *diskNames) disk(text string) (layout.Disk, error) {
-	size, err := storage.ParseBytes(text)
+	size, err := parseBytes(text)
 	if err != nil {
 		return layout.Disk{}, err
 	}
@@ -63,7 +50,7 @@ func (n *diskNames) change(l layout.Layout, text string) (layout.Change, error) 
 			}
 			taken[old] = true
 			if kind == layout.StepGrow {
-				grown, err := storage.ParseBytes(size)
+				grown, err := parseBytes(size)
 				if err != nil {
 					return c, err
 				}
@@ -76,21 +63,21 @@ func (n *diskNames) change(l layout.Layout, text string) (layout.Change, error) 
 			}
 			c.Replace = append(c.Replace, layout.Replacement{Old: old, New: d})
 		default:
-			return c, fmt.Errorf("%q is none of add, replace, grow", kind)
+			return c, fmt.Errorf("%q is not one of add, replace, grow", kind)
 		}
 	}
 	return c, nil
 }
 
-// findDisk finds a disk by its name, or the first of a size that is not taken.
+// findDisk finds a disk by name. If given a size, it returns the first disk of that size that is not in taken.
 func findDisk(l layout.Layout, which string, taken map[string]bool) (string, error) {
-	size, err := storage.ParseBytes(which)
-	var there []string
+	size, err := parseBytes(which)
+	var existing []string
 	for _, d := range l.Disks {
 		if !taken[d.ID] && (d.ID == which || err == nil && d.Size == size) {
 			return d.ID, nil
 		}
-		there = append(there, fmt.Sprintf("%s (%s)", d.ID, d.Size.Decimal()))
+		existing = append(existing, fmt.Sprintf("%s (%s)", d.ID, d.Size.Decimal()))
 	}
-	return "", fmt.Errorf("no disk %q; there are %s", which, strings.Join(there, ", "))
+	return "", fmt.Errorf("disk %q does not exist; available disks: %s", which, strings.Join(existing, ", "))
 }

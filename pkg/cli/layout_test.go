@@ -25,8 +25,8 @@ func runLine(t *testing.T, line string) (string, error) {
 
 func TestLayoutTranscripts(t *testing.T) { checkTranscript(t, "layout.txt") }
 
-// checkTranscript compares what people read with a file of testdata: commands after "$", what
-// they print after that. HOLDFAST_GOLDEN=write writes it anew.
+// checkTranscript compares command output with a file in testdata, in which each command follows a "$" and precedes its output.
+// HOLDFAST_GOLDEN=write regenerates the file.
 func checkTranscript(t *testing.T, file string) {
 	t.Helper()
 	path := filepath.Join("testdata", file)
@@ -103,12 +103,16 @@ func TestLayoutForScripts(t *testing.T) {
 	}
 }
 
-// FuzzLayoutStep: any text is a change or an error, and a change is planned or refused.
+// FuzzLayoutStep checks that any text parses to a change or an error, and that every change is either planned or refused.
 func FuzzLayoutStep(f *testing.F) {
-	for _, text := range []string{"add:8TB", "add:8TB,8TB", "replace:4TB=8TB", "replace:disk1=8TB,disk2=9TB", "grow:disk2=6TiB", "add:", "x", "replace:4TB", "add:-1", "add:9223372036854775807"} {
+	for _, text := range []string{
+		"add:8TB", "add:8TB,8TB", "replace:4TB=8TB", "replace:disk1=8TB,disk2=9TB", "grow:disk2=6TiB", "add:", "x", "replace:4TB", "add:-1",
+		"add:9223372036854775807",
+	} {
 		f.Add(text)
 	}
-	pool, err := layout.Fresh([]layout.Disk{{ID: "disk1", Size: 4 * layout.TB}, {ID: "disk2", Size: 4 * layout.TB}}, layout.Policy{Tolerance: 1, Reserve: storage.GiB})
+	pool, err := layout.Fresh([]layout.Disk{{ID: "disk1", Size: 4 * layout.TB}, {ID: "disk2", Size: 4 * layout.TB}},
+		layout.Policy{Tolerance: 1, Reserve: storage.GiB})
 	if err != nil {
 		f.Fatal(err)
 	}

@@ -10,7 +10,7 @@ import (
 	"github.com/holdfast-storage/holdfast/tests/manual"
 )
 
-// TestCommandsOfTheManualExist reads every call of holdfast in the manual as the program would, and runs none.
+// TestCommandsOfTheManualExist parses every holdfast command line in the manual without running it.
 func TestCommandsOfTheManualExist(t *testing.T) {
 	for _, page := range manual.Pages(t) {
 		for _, args := range manual.Calls(t, page, "holdfast") {
@@ -18,7 +18,7 @@ func TestCommandsOfTheManualExist(t *testing.T) {
 			if err == nil {
 				err = cmd.ParseFlags(rest)
 			}
-			if err == nil && !cmd.HasSubCommands() && cmd.Flags().NArg() > 0 { // a sentence may name a command alone
+			if err == nil && !cmd.HasSubCommands() && cmd.Flags().NArg() > 0 { // a sentence may name a command without its arguments
 				err = cmd.ValidateArgs(cmd.Flags().Args())
 			}
 			if err != nil || cmd.HasSubCommands() && cmd.Flags().NArg() > 0 {
@@ -28,7 +28,7 @@ func TestCommandsOfTheManualExist(t *testing.T) {
 	}
 }
 
-// TestTheManualShowsWhatCommandsPrint runs the commands that calculate, where the manual shows what they print.
+// TestTheManualShowsWhatCommandsPrint runs the calculation commands whose output the manual shows.
 func TestTheManualShowsWhatCommandsPrint(t *testing.T) {
 	dir := t.TempDir()
 	for name, source := range map[string]string{"osd.json": "osd.json", "crush.bin": "crush.txt", "pg.json": "pg.json"} {

@@ -24,25 +24,25 @@ func nodesCommand() *cobra.Command {
 	return cmd
 }
 
-// nodeView is a node as scripts get it.
+// nodeView is the JSON output for a node.
 type nodeView struct {
 	Name        string         `json:"name"`
 	Disks       int            `json:"disks"`
 	Free        int            `json:"free"`
-	Capacity    storage.Bytes  `json:"capacity_bytes"` // of all its disks
+	Capacity    storage.Bytes  `json:"capacity_bytes"` // total capacity of the node's disks
 	Generation  uint64         `json:"generation"`
 	Reported    time.Time      `json:"reported"`
 	Maintenance string         `json:"maintenance,omitempty"`
 	List        []storage.Disk `json:"list,omitempty"`
 }
 
-// silentAfter is how old a report may be: agents tell at least once a minute.
-const silentAfter = 3 * time.Minute
+// staleReportAge is the age of a report after which a node is shown as silent. Agents report at least once a minute.
+const staleReportAge = 3 * time.Minute
 
-// state is the node's in a word.
+// state describes the node's state.
 func (v nodeView) state(now time.Time) string {
 	switch {
-	case now.Sub(v.Reported) > silentAfter:
+	case now.Sub(v.Reported) > staleReportAge:
 		return "silent"
 	case v.Maintenance != "":
 		return "maintenance: " + v.Maintenance
@@ -54,7 +54,8 @@ func (v nodeView) state(now time.Time) string {
 func nodesList() *cobra.Command {
 	cmd := &cobra.Command{
 		Use: "list", Aliases: []string{"ls"}, Short: "List the nodes with their disks", Args: cobra.NoArgs,
-		Long: "If a node's agent has not reported for " + silentAfter.String() + ", the node is shown as silent. With -o json, the list includes the disks.",
+		Long: "If a node's agent has not reported for " + staleReportAge.String() +
+			", the node is shown as silent. With -o json, the list includes the disks.",
 		RunE: func(cmd *cobra.Command, _ []string) error {
 			return withCoordinators(cmd, func(ctx context.Context, c *coordinatorapi.Client) error {
 				list, err := listNodes(ctx, c)
@@ -64,7 +65,10 @@ func nodesList() *cobra.Command {
 				now := time.Now()
 				t := &Table{Header: []string{"NAME", "STATE", "DISKS", "FREE", "CAPACITY", "AGE"}}
 				for _, v := range list {
-					t.Rows = append(t.Rows, []string{v.Name, v.state(now), strconv.Itoa(v.Disks), strconv.Itoa(v.Free), v.Capacity.Decimal(), now.Sub(v.Reported).Round(time.Second).String()})
+					t.Rows = append(t.Rows, []string{
+						v.Name, v.state(now), strconv.Itoa(v.Disks), strconv.Itoa(v.Free), v.Capacity.Decimal(),
+						now.Sub(v.Reported).Round(time.Second).String(),
+					})
 				}
 				return emit(cmd, list, t, nil)
 			})
@@ -74,15 +78,16 @@ func nodesList() *cobra.Command {
 	return cmd
 }
 
-// nodesAtOnce is how many nodes are asked for at a time.
-const nodesAtOnce = 200
+// nodePageSize is the page size for listing nodes.
+const nodePageSize = 200
 
 func listNodes(ctx context.Context, c *coordinatorapi.Client) ([]nodeView, error) {
 	list := []nodeView{}
 	for token := ""; ; {
-		page, err := coordinatorapi.Call(ctx, c, func(ctx context.Context, api v1.CoordinatorClient, o ...coordinatorapi.CallOption) (*v1.ListNodesResponse, error) {
-			return api.ListNodes(ctx, &v1.ListNodesRequest{Inventory: true, PageSize: nodesAtOnce, PageToken: token}, o...)
-		})
+		page, err := coordinatorapi.Call(ctx, c,
+			func(ctx context.Context, api v1.CoordinatorClient, o ...coordinatorapi.CallOption) (*v1.ListNodesResponse, error) {
+				return api.ListNodes(ctx, &v1.ListNodesRequest{Inventory: true, PageSize: nodePageSize, PageToken: token}, o...)
+			})
 		if err != nil {
 			return nil, err
 		}
@@ -108,7 +113,7 @@ func nodeOf(m *v1.Node) (nodeView, error) {
 	}
 	for _, d := range i.Disks {
 		if d.Because(storage.ReasonKind) {
-			continue // no disk at all
+			continue // not a real disk
 		}
 		v.List = append(v.List, d)
 		v.Disks, v.Capacity = v.Disks+1, v.Capacity+d.Size
@@ -122,13 +127,15 @@ func nodeOf(m *v1.Node) (nodeView, error) {
 func nodesDrain() *cobra.Command {
 	var f rebalanceFlags
 	cmd := &cobra.Command{
-		Use: "drain NODE", Short: "Plan to move all data off a node's OSDs", Args: cobra.ExactArgs(1), ValidArgsFunction: namesOf(listNodes, func(v nodeView) string { return v.Name }),
-		Long: "The command proposes a plan. Nothing moves before someone approves the plan.\n\n" +
-			"The data moves in waves. The OSDs keep running, and the host stays in the CRUSH map. To give the host data again, use `holdfast coordinator rebalance " +
-			"--add-host NODE=OSD,...`.",
+		Use: "drain NODE", Short: "Create a plan to move all data off a node's OSDs", Args: cobra.ExactArgs(1),
+		ValidArgsFunction: completeNames(listNodes, func(v nodeView) string { return v.Name }),
+		Long: "The command proposes a plan. No data moves until the plan is approved.\n\n" +
+			"The data moves in waves. The OSDs keep running, and the host stays in the CRUSH map. To give the host data again, " +
+			"use `holdfast coordinator rebalance --add-host NODE=OSD,...`.",
 		Example: "  holdfast nodes drain n4 --dry-run\n  holdfast nodes drain n4",
 	}
-	remove := cmd.Flags().Bool("remove", false, "remove the host and its OSDs from the CRUSH map at the end; stop and purge the OSDs afterwards")
+	remove := cmd.Flags().Bool("remove", false,
+		"remove the host and its OSDs from the CRUSH map at the end; stop and purge the OSDs afterwards")
 	cmd.RunE = func(cmd *cobra.Command, args []string) error {
 		if f.drainHosts, f.rmHosts = args, nil; *remove {
 			f.drainHosts, f.rmHosts = nil, args
@@ -140,33 +147,36 @@ func nodesDrain() *cobra.Command {
 }
 
 func nodesMaintenance() *cobra.Command {
-	var why string
+	var reason string
 	var end bool
 	cmd := &cobra.Command{
-		Use: "maintenance NODE", Short: "Start no plans on a node until its maintenance ends",
+		Use: "maintenance NODE", Short: "Put a node into maintenance, so that no plans start on it",
 		Example: "  holdfast nodes maintenance n4 --why \"new fan\"\n  holdfast nodes maintenance n4 --end",
-		Args:    cobra.ExactArgs(1), ValidArgsFunction: namesOf(listNodes, func(v nodeView) string { return v.Name }),
-		Long: "A running plan continues to its end. No data moves. To end the maintenance, use --end.",
+		Args:    cobra.ExactArgs(1), ValidArgsFunction: completeNames(listNodes, func(v nodeView) string { return v.Name }),
+		Long: "A running plan continues until it is finished. No data moves. To end the maintenance, use --end.",
 		RunE: func(cmd *cobra.Command, args []string) error {
-			if end == (why != "") {
+			if end == (reason != "") {
 				return fault.New(fault.Invalid, "use either --why with a reason, such as --why \"new fan\", or --end")
 			}
 			return withCoordinators(cmd, func(ctx context.Context, c *coordinatorapi.Client) error {
-				_, err := coordinatorapi.Call(ctx, c, func(ctx context.Context, api v1.CoordinatorClient, o ...coordinatorapi.CallOption) (*v1.SetMaintenanceResponse, error) {
-					return api.SetMaintenance(ctx, &v1.SetMaintenanceRequest{Node: args[0], Why: why}, o...)
-				})
+				_, err := coordinatorapi.Call(ctx, c,
+					func(ctx context.Context, api v1.CoordinatorClient, o ...coordinatorapi.CallOption) (*v1.SetMaintenanceResponse, error) {
+						return api.SetMaintenance(ctx, &v1.SetMaintenanceRequest{Node: args[0], Why: reason}, o...)
+					})
 				if err != nil {
 					return err
 				}
-				state := "has work again"
+				state := "is no longer in maintenance"
 				if !end {
-					state = "is in maintenance: " + why
+					state = "is in maintenance: " + reason
 				}
-				return emit(cmd, map[string]string{"name": args[0], "maintenance": why}, nil, func(out io.Writer) { fmt.Fprintf(out, "node %s %s\n", args[0], state) })
+				return emit(cmd, map[string]string{"name": args[0], "maintenance": reason}, nil, func(out io.Writer) {
+					fmt.Fprintf(out, "node %s %s\n", args[0], state)
+				})
 			})
 		},
 	}
-	cmd.Flags().StringVar(&why, "why", "", "reason, which others see in \"holdfast nodes list\"")
+	cmd.Flags().StringVar(&reason, "why", "", "reason, which others see in \"holdfast nodes list\"")
 	cmd.Flags().BoolVar(&end, "end", false, "end the maintenance")
 	addOutputFlag(cmd)
 	return cmd

@@ -10,15 +10,15 @@ import (
 
 	"github.com/spf13/cobra"
 
+	"github.com/holdfast-storage/holdfast/pkg/internal/plural"
 	"github.com/holdfast-storage/holdfast/pkg/rpc/volumeapi"
 	"github.com/holdfast-storage/holdfast/pkg/storage"
 )
 
-// searchTimeout bounds a search through all images, and a deletion of what it found.
+// searchTimeout limits the time for searching all images and deleting the orphans found.
 const searchTimeout = 30 * time.Minute
 
-// withAdmin runs fn with a client of the admin API alone, wherever that is: nothing else of a
-// single-machine cluster need be there.
+// withAdmin runs fn with a client that uses only the admin API, so it also works without a single-machine cluster.
 func withAdmin(cmd *cobra.Command, fn func(context.Context, *volumeapi.Client, storage.Driver) error) error {
 	socket, _ := cmd.Flags().GetString("admin-socket")
 	if socket == "" {
@@ -39,18 +39,20 @@ func withAdmin(cmd *cobra.Command, fn func(context.Context, *volumeapi.Client, s
 }
 
 func addAdminFlag(cmd *cobra.Command) {
-	cmd.Flags().String("admin-socket", "", "socket of the controller (holdfastd csi --admin-socket), if the controller is not part of the cluster in --data-dir")
+	cmd.Flags().String("admin-socket", "",
+		"socket of the controller (holdfastd csi --admin-socket), if the controller is not part of the cluster in --data-dir")
 }
 
 func volumeOrphans() *cobra.Command {
-	var consent destruction
+	var consent destroyConsent
 	var remove, dryRun bool
 	cmd := &cobra.Command{
 		Use: "orphans", Short: "List images, snapshots and records that no volume needs, or delete them",
 		Example: "  holdfast volume orphans\n  holdfast volume orphans --delete --dry-run",
-		Long: "Orphans are\n\n  - images, subvolumes, snapshots and trash entries that have a name of Holdfast but no record;\n" +
-			"  - records whose image or subvolume is gone or cannot be opened;\n  - unfinished records on which nobody has worked for ten minutes.\n\n" +
-			"The command never deletes what a client has open or what a record needs. It checks both again right before each deletion.",
+		Long: "Orphans are\n\n  - images, subvolumes, snapshots and trash entries that have Holdfast names but no record;\n" +
+			"  - records whose image or subvolume is gone or cannot be opened;\n" +
+			"  - unfinished records that no controller has worked on for ten minutes.\n\n" +
+			"The command never deletes anything that a client has open or that a record refers to. It checks both again right before each deletion.",
 		Args: cobra.NoArgs, ValidArgsFunction: cobra.NoFileCompletions,
 		RunE: func(cmd *cobra.Command, _ []string) error {
 			return withAdmin(cmd, func(ctx context.Context, c *volumeapi.Client, driver storage.Driver) error {
@@ -59,7 +61,7 @@ func volumeOrphans() *cobra.Command {
 					return err
 				}
 				for _, p := range found.Problems {
-					fmt.Fprintln(cmd.ErrOrStderr(), "not looked at:", p)
+					fmt.Fprintln(cmd.ErrOrStderr(), "not checked:", p)
 				}
 				list := []volumeapi.Orphan{}
 				for _, o := range found.Orphans {
@@ -94,7 +96,7 @@ func orphanTable(list []volumeapi.Orphan) *Table {
 	return t
 }
 
-func deleteOrphans(cmd *cobra.Command, c *volumeapi.Client, list []volumeapi.Orphan, consent destruction, dryRun bool) error {
+func deleteOrphans(cmd *cobra.Command, c *volumeapi.Client, list []volumeapi.Orphan, consent destroyConsent, dryRun bool) error {
 	out := cmd.ErrOrStderr()
 	var ids []string
 	for _, o := range list {
@@ -109,13 +111,13 @@ func deleteOrphans(cmd *cobra.Command, c *volumeapi.Client, list []volumeapi.Orp
 		fmt.Fprintln(out, "there is nothing to delete")
 		return emit(cmd, []volumeapi.Deletion{}, &Table{Header: []string{"ORPHAN", "OUTCOME"}}, nil)
 	}
-	all := dead{what: plural(len(ids), "orphan"), typed: strconv.Itoa(len(ids)), token: tokenOf(ids)}
+	all := destroyTarget{what: plural.Count(len(ids), "orphan"), promptText: strconv.Itoa(len(ids)), token: tokenOf(ids)}
 	if dryRun {
 		fmt.Fprintf(out, "%d to delete (dry run: nothing was deleted)\n", len(ids))
-		all.next(cmd)
+		all.printNextStep(cmd)
 		return nil
 	}
-	if err := consent.of(cmd, all); err != nil {
+	if err := consent.confirm(cmd, all); err != nil {
 		return err
 	}
 	ctx, cancel := context.WithTimeout(cmd.Context(), searchTimeout)
@@ -143,8 +145,8 @@ func deleteOrphans(cmd *cobra.Command, c *volumeapi.Client, list []volumeapi.Orp
 func volumeWhyPending() *cobra.Command {
 	cmd := &cobra.Command{
 		Use: "why-pending NAME", Short: "Explain why a volume or snapshot does not exist yet or cannot be used",
-		Long: "NAME is one of: the volume's name in CSI (in Kubernetes, the name of the PersistentVolume), its ID, the claim as NAME or NAMESPACE/NAME, or the " +
-			"claim's UID. The volume need not exist.",
+		Long: "NAME is one of: the volume's name in CSI (in Kubernetes, the name of the PersistentVolume), its ID, the claim as NAME or " +
+			"NAMESPACE/NAME, or the claim's UID. The volume need not exist.",
 		Example: "  holdfast volume why-pending default/data\n  holdfast volume why-pending pvc-0f3a…",
 		Args:    cobra.ExactArgs(1), ValidArgsFunction: completeFirst(completePending),
 		RunE: func(cmd *cobra.Command, args []string) error {
@@ -190,7 +192,7 @@ func describePending(out io.Writer, list []volumeapi.Pending) {
 	}
 }
 
-// completePending completes the names of all records, those included that are not ready.
+// completePending completes the names of all records, including those that are not ready.
 func completePending(cmd *cobra.Command, _ []string, _ string) ([]string, cobra.ShellCompDirective) {
 	var names []string
 	_ = withAdmin(cmd, func(ctx context.Context, c *volumeapi.Client, _ storage.Driver) error {

@@ -11,14 +11,15 @@ import (
 	"github.com/spf13/cobra"
 
 	"github.com/holdfast-storage/holdfast/pkg/fault"
+	"github.com/holdfast-storage/holdfast/pkg/internal/shell"
 	"github.com/holdfast-storage/holdfast/pkg/rpc/agentapi"
 )
 
 func osdCommand() *cobra.Command {
 	cmd := &cobra.Command{
-		Use: "osd", Short: "Make OSDs of this machine's disks, and grow, replace and remove them",
-		Long: "Each command that changes an OSD makes a plan and shows it. With --yes, this machine's agent (`holdfastd agent`) runs the plan. If the agent or the " +
-			"machine stops, the plan continues after the restart. The content of a disk is destroyed only with --token.",
+		Use: "osd", Short: "Create OSDs on this machine's disks, and grow, replace and remove them",
+		Long: "Each command that changes an OSD creates a plan and shows it. With --yes, this machine's agent (`holdfastd agent`) runs the " +
+			"plan. If the agent or the machine stops, the plan continues after the restart. The content of a disk is destroyed only with --token.",
 	}
 	addCoordinatorFlags(cmd)
 	cmd.AddCommand(osdList(), osdActivate())
@@ -28,7 +29,7 @@ func osdCommand() *cobra.Command {
 	return cmd
 }
 
-// agentOf connects to the agent, which must run: OSDs need it, since it has the library that talks to Ceph and starts them again.
+// agentOf connects to the agent. OSD commands need the agent, because it has Ceph's client library and restarts the OSDs.
 func agentOf(cmd *cobra.Command) (*agentapi.Client, error) {
 	dir, err := dataDir(cmd)
 	if err != nil {
@@ -37,14 +38,18 @@ func agentOf(cmd *cobra.Command) (*agentapi.Client, error) {
 	client := agentapi.NewClient(dir)
 	_, err = client.Status(cmd.Context())
 	if errors.Is(err, fault.Unavailable) {
-		return nil, fault.New(fault.Unavailable, "%w; OSDs need the agent: start it with `holdfastd agent --data-dir %s` or, if the cluster is down, with `%s up --agent`", err, dir, self(cmd))
+		return nil, fault.New(fault.Unavailable,
+			"%w; OSDs require the agent: run `%[2]s down` and then `%[2]s up --agent`, or run `holdfastd agent --data-dir %[3]s` to start an "+
+				"agent until the next reboot",
+			err, self(cmd), shell.Quote(dir))
 	}
 	return client, err
 }
 
 func osdList() *cobra.Command {
 	cmd := &cobra.Command{
-		Use: "list", Aliases: []string{"ls"}, Short: "List the OSDs on this machine's disks, including OSDs of other clusters", Args: cobra.NoArgs,
+		Use: "list", Aliases: []string{"ls"}, Short: "List the OSDs on this machine's disks, including OSDs of other clusters",
+		Args: cobra.NoArgs,
 		RunE: func(cmd *cobra.Command, _ []string) error {
 			client, err := agentOf(cmd)
 			if err != nil {
@@ -61,7 +66,8 @@ func osdList() *cobra.Command {
 					id = strconv.Itoa(o.ID)
 				}
 				table.Rows = append(table.Rows, []string{
-					id, o.State, yesNo(o.In), orDash(o.Class), o.Size.Decimal(), string(o.Disk), o.Device, orDash(o.Keeper), orDash(o.FSID), orDash(o.UUID),
+					id, o.State, yesNo(o.In), orDash(o.Class), o.Size.Decimal(), string(o.Disk), o.Device, orDash(o.Keeper), orDash(o.FSID),
+					orDash(o.UUID),
 				})
 			}
 			return emit(cmd, list, table, nil)
@@ -74,7 +80,7 @@ func osdList() *cobra.Command {
 func osdActivate() *cobra.Command {
 	return &cobra.Command{
 		Use: "activate", Short: "Start all stopped OSDs on this machine's disks now",
-		Long: "The agent does the same by itself every few seconds.",
+		Long: "The agent does the same automatically every few seconds.",
 		Args: cobra.NoArgs,
 		RunE: func(cmd *cobra.Command, _ []string) error {
 			client, err := agentOf(cmd)
@@ -89,14 +95,14 @@ func osdActivate() *cobra.Command {
 				fmt.Fprintf(cmd.OutOrStdout(), "osd.%d was started\n", id)
 			}
 			if len(started) == 0 {
-				fmt.Fprintln(cmd.ErrOrStderr(), "all OSDs run already")
+				fmt.Fprintln(cmd.ErrOrStderr(), "all OSDs are already running")
 			}
 			return nil
 		},
 	}
 }
 
-// osdVerb is something that is done to an OSD.
+// osdVerb describes a subcommand that changes an OSD.
 type osdVerb struct {
 	use, short, long string
 	example          string
@@ -108,25 +114,27 @@ type osdVerb struct {
 func withID(r *agentapi.OSDRequest, text string) (err error) {
 	r.ID, err = strconv.Atoi(strings.TrimPrefix(text, "osd."))
 	if err != nil || r.ID < 0 {
-		return fault.New(fault.Invalid, "%q is no OSD: want a number", text)
+		return fault.New(fault.Invalid, "%q is not an OSD: want a number", text)
 	}
 	return nil
 }
 
 var osdVerbs = []osdVerb{
-	{use: "prepare DISK", short: "Make an OSD of a free disk", args: 1, class: true,
-		long:    "DISK is an ID from `holdfast disks list`, a WWN, a serial number or a name in /dev/disk/by-id. If the disk is not free, the command refuses it and shows all reasons.",
+	{use: "prepare DISK", short: "Create an OSD on a free disk", args: 1, class: true,
+		long: "DISK is an ID from `holdfast disks list`, a WWN, a serial number or a name in /dev/disk/by-id. If the disk is not free, " +
+			"the command refuses it and shows all reasons.",
 		example: "holdfast osd prepare WD-1234\nholdfast osd prepare WD-1234 --yes",
 		fill:    func(r *agentapi.OSDRequest, args []string) error { r.Disk = args[0]; return nil }},
-	{use: "adopt DISK", short: "Start an OSD that came with a disk from another machine", args: 1,
-		long:    "The disk must come from a machine of the same cluster. The command refuses an OSD of another cluster, and an OSD that this cluster has replaced or removed.",
+	{use: "adopt DISK", short: "Start the OSD on a disk that was moved from another machine", args: 1,
+		long: "The disk must come from a machine of the same cluster. The command refuses an OSD of another cluster, and an OSD that this " +
+			"cluster has replaced or removed.",
 		example: "holdfast osd adopt WD-1234 --yes",
 		fill:    func(r *agentapi.OSDRequest, args []string) error { r.Disk = args[0]; return nil }},
-	{use: "grow ID", short: "Let an OSD use all space of a disk that has grown", args: 1, example: "holdfast osd grow 3 --yes",
+	{use: "grow ID", short: "Expand an OSD to use all the space on a disk that has grown", args: 1, example: "holdfast osd grow 3 --yes",
 		fill: func(r *agentapi.OSDRequest, args []string) error { return withID(r, args[0]) }},
 	{use: "replace ID DISK", short: "Move an OSD to another disk; the OSD keeps its number", args: 2, class: true, wipe: true,
-		long: "The data moves to other OSDs first, so that no copy is missing at any time. If the other OSDs have too little space for this, use `holdfast osd prepare` for the new disk and " +
-			"then `holdfast osd remove` for the old OSD; the new OSD then has another number.",
+		long: "The data is moved to other OSDs first, so redundancy is never reduced. If the other OSDs do not have enough free space, " +
+			"use `holdfast osd prepare` for the new disk and then `holdfast osd remove` for the old OSD; the new OSD then gets a different number.",
 		example: "holdfast osd replace 3 WD-5678 --yes",
 		fill:    func(r *agentapi.OSDRequest, args []string) error { r.Disk = args[1]; return withID(r, args[0]) }},
 	{use: "remove ID", short: "Move all data off an OSD, then remove the OSD", args: 1, wipe: true,
@@ -153,18 +161,18 @@ func osdChange(v osdVerb) *cobra.Command {
 				return err
 			}
 			r.DryRun = !yes
-			made, err := client.PlanOSD(cmd.Context(), r)
+			created, err := client.PlanOSD(cmd.Context(), r)
 			if err != nil {
 				return err
 			}
-			if err := emit(cmd, made.Plan, nil, func(out io.Writer) { printPlan(out, made.Plan) }); err != nil {
+			if err := emit(cmd, created.Plan, nil, func(out io.Writer) { printPlan(out, created.Plan) }); err != nil {
 				return err
 			}
 			if !yes {
 				fmt.Fprintln(cmd.ErrOrStderr(), "\nnothing was done; next: repeat the command with --yes")
 				return nil
 			}
-			return runOSDPlan(cmd.Context(), cmd, client, made)
+			return runOSDPlan(cmd.Context(), cmd, client, created)
 		},
 	}
 	cmd.Flags().BoolVar(&yes, "yes", false, yesUsage)
@@ -173,7 +181,8 @@ func osdChange(v osdVerb) *cobra.Command {
 		cmd.Flags().BoolVar(&r.Encrypt, "encrypt", false, "encrypt the disk (LUKS2); the monitors store the key")
 	}
 	if v.wipe {
-		cmd.Flags().StringVar(&token, "token", "", "do it, and wipe the old disk at the end; the command prints the token when it runs without --yes")
+		cmd.Flags().StringVar(&token, "token", "",
+			"apply the change and wipe the old disk at the end; run the command without --yes to print the token")
 		cmd.Flags().StringVar(&r.Wipe, "wipe", "", "with --yes: the same as --token, as in earlier versions")
 		_ = cmd.Flags().MarkHidden("wipe")
 	}
@@ -182,20 +191,21 @@ func osdChange(v osdVerb) *cobra.Command {
 }
 
 // runOSDPlan approves a plan that was shown and follows it.
-func runOSDPlan(ctx context.Context, cmd *cobra.Command, client *agentapi.Client, made agentapi.Plan) error {
+func runOSDPlan(ctx context.Context, cmd *cobra.Command, client *agentapi.Client, created agentapi.Plan) error {
 	agent, err := client.Status(ctx)
 	if err != nil {
 		return err
 	}
 	if agent.Coordinated {
-		return runByCoordinators(cmd, made.Plan, made.Plan.Token())
+		return runByCoordinators(cmd, created.Plan, created.Plan.Token())
 	}
-	if _, err := client.Do(ctx, made.Plan.ID, agentapi.Approve, made.Plan.Token()); err != nil {
+	if _, err := client.Do(ctx, created.Plan.ID, agentapi.Approve, created.Plan.Token()); err != nil {
 		return err
 	}
-	last, err := client.Watch(ctx, made.Plan.ID, teller(cmd))
+	last, err := client.Watch(ctx, created.Plan.ID, planProgressPrinter(cmd))
 	if err != nil {
-		return fmt.Errorf("%w; the plan continues when the agent runs again: %s plan watch %s", err, self(cmd), made.Plan.ID)
+		return fmt.Errorf("%w; the plan continues when the agent runs again: %s plan watch %s",
+			err, self(cmd), shell.Quote(string(created.Plan.ID)))
 	}
-	return concluded(cmd, made.Plan, last)
+	return reportFinalState(cmd, created.Plan, last)
 }

@@ -12,27 +12,33 @@ import (
 	"github.com/holdfast-storage/holdfast/pkg/rpc/agentapi"
 )
 
-// TestAnAgentThatIsNotCoordinatedIsOrderedHere, whatever certificate the person has.
+// An agent without coordinators takes orders locally, whatever certificate the user has.
 func TestAnAgentThatIsNotCoordinatedIsOrderedHere(t *testing.T) {
 	dir := t.TempDir()
 	t.Setenv(certsVariable, t.TempDir())
-	p, err := plan.Plan{Subject: "osd on D1", What: "make an OSD", Parent: "0", Steps: []plan.Step{{Kind: "a", What: "a", Args: []byte(`{}`)}}}.Seal(1)
+	p, err := plan.Plan{
+		Subject: "osd on D1", What: "make an OSD", Parent: "0", Steps: []plan.Step{{Kind: "a", What: "a", Args: []byte(`{}`)}},
+	}.Seal(1)
 	if err != nil {
 		t.Fatal(err)
 	}
 	var mu sync.Mutex
-	var asked []string
+	var requests []string
 	mux := http.NewServeMux()
 	for path, v := range map[string]any{
-		"GET " + agentapi.PathStatus:                                   agentapi.Status{},
-		"POST " + agentapi.PathOSDPlan:                                 agentapi.Plan{Plan: p, Status: executor.Status{Plan: p.ID, Phase: executor.Proposed}},
-		"POST " + agentapi.PathPlans + "/" + string(p.ID) + "/approve": agentapi.Plan{Plan: p, Status: executor.Status{Plan: p.ID, Phase: executor.Waiting}},
-		"GET " + agentapi.PathPlans + "/" + string(p.ID) + "/watch":    executor.Status{Plan: p.ID, Phase: executor.Succeeded},
+		"GET " + agentapi.PathStatus: agentapi.Status{},
+		"POST " + agentapi.PathOSDPlan: agentapi.Plan{
+			Plan: p, Status: executor.Status{Plan: p.ID, Phase: executor.Proposed},
+		},
+		"POST " + agentapi.PathPlans + "/" + string(p.ID) + "/approve": agentapi.Plan{
+			Plan: p, Status: executor.Status{Plan: p.ID, Phase: executor.Waiting},
+		},
+		"GET " + agentapi.PathPlans + "/" + string(p.ID) + "/watch": executor.Status{Plan: p.ID, Phase: executor.Succeeded},
 	} {
 		mux.HandleFunc(path, func(w http.ResponseWriter, r *http.Request) {
 			mu.Lock()
 			defer mu.Unlock()
-			asked = append(asked, r.URL.Path)
+			requests = append(requests, r.URL.Path)
 			_ = json.NewEncoder(w).Encode(v)
 		})
 	}
@@ -44,6 +50,6 @@ func TestAnAgentThatIsNotCoordinatedIsOrderedHere(t *testing.T) {
 	go func() { _ = s.Serve(l) }()
 	t.Cleanup(func() { _ = s.Close() })
 	if out, err := runLine(t, "osd prepare D1 --yes --data-dir "+dir); err != nil {
-		t.Errorf("%v after %v: %s", err, asked, out)
+		t.Errorf("%v after %v: %s", err, requests, out)
 	}
 }

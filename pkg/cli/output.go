@@ -11,21 +11,21 @@ import (
 	"sigs.k8s.io/yaml"
 )
 
-// Table is the output of a list command for a person. Its columns are aligned by the
-// width of the characters on a terminal: a Korean one takes two cells. `-o name` prints
+// Table is the text output of a list command. Columns are aligned by display width, so a Korean character takes two cells. `-o name` prints
 // only the first column.
 type Table struct {
 	Header []string
 	Rows   [][]string
-	Wide   int // number of last columns that only `-o wide` shows
+	Wide   int // number of trailing columns that only `-o wide` shows
 }
 
 func addOutputFlag(cmd *cobra.Command) {
 	cmd.Flags().StringP("output", "o", "", "output format: json, yaml, wide or name (default: a table)")
-	_ = cmd.RegisterFlagCompletionFunc("output", cobra.FixedCompletions([]string{"json", "yaml", "wide", "name"}, cobra.ShellCompDirectiveNoFileComp))
+	_ = cmd.RegisterFlagCompletionFunc("output",
+		cobra.FixedCompletions([]string{"json", "yaml", "wide", "name"}, cobra.ShellCompDirectiveNoFileComp))
 }
 
-// emit prints value as -o asks; table (may be nil: then human is called) serves people.
+// emit prints value in the format that -o selects. For text output it prints the table, or calls the human function if table is nil.
 func emit(cmd *cobra.Command, value any, table *Table, human func(io.Writer)) error {
 	format, _ := cmd.Flags().GetString("output")
 	out := cmd.OutOrStdout()
@@ -49,7 +49,7 @@ func emit(cmd *cobra.Command, value any, table *Table, human func(io.Writer)) er
 		}
 		return table.print(out, format)
 	default:
-		return fmt.Errorf("output format %q is none of json, yaml, wide, name", format)
+		return fmt.Errorf("output format %q is not one of json, yaml, wide, name", format)
 	}
 }
 
@@ -73,7 +73,7 @@ func (t *Table) print(out io.Writer, format string) error {
 	return nil
 }
 
-// widths are how many cells the first columns take.
+// widths returns the display widths of the first columns.
 func (t *Table) widths(columns int) []int {
 	widths := make([]int, columns)
 	for _, row := range append([][]string{t.Header}, t.Rows...) {

@@ -7,7 +7,7 @@ import (
 	"github.com/holdfast-storage/holdfast/pkg/storage"
 )
 
-// persistentVolume is what is kept of a Kubernetes PersistentVolume (API core/v1) that changes its driver.
+// persistentVolume holds the fields of a Kubernetes PersistentVolume (core/v1) that are kept when its driver changes.
 type persistentVolume struct {
 	APIVersion string `json:"apiVersion"`
 	Kind       string `json:"kind"`
@@ -28,8 +28,8 @@ type persistentVolume struct {
 	} `json:"spec"`
 }
 
-// claimRef binds the volume to its claim. The uid is that of the claim which is there: it takes a volume that
-// comes back under its name.
+// claimRef binds the volume to its claim. It must hold the existing claim's UID for that claim to accept a volume that is recreated under
+// the same name.
 type claimRef struct {
 	APIVersion string `json:"apiVersion,omitempty"`
 	Kind       string `json:"kind,omitempty"`
@@ -55,7 +55,7 @@ type secretRef struct {
 	Namespace string `json:"namespace"`
 }
 
-// cephCSIDriver tells ceph-csi's drivers, which Rook puts its namespace in front of, and which of ours is like it.
+// cephCSIDriver returns Holdfast's equivalent of a ceph-csi driver. Rook prefixes ceph-csi's driver names with its namespace.
 func cephCSIDriver(source *csiSource) (storage.Driver, bool) {
 	switch {
 	case source == nil:
@@ -68,38 +68,38 @@ func cephCSIDriver(source *csiSource) (storage.Driver, bool) {
 	return "", false
 }
 
-// unadoptable says why a volume of ceph-csi's cannot be adopted, "" if nothing is known against it.
-func unadoptable(pv *persistentVolume) string {
+// whyNotAdoptable returns why a ceph-csi volume cannot be adopted, or "" if no reason is known.
+func whyNotAdoptable(pv *persistentVolume) string {
 	source := pv.Spec.CSI
 	_, err := volumeid.ParseForeign(source.VolumeHandle)
 	switch {
 	case source.VolumeAttributes["staticVolume"] == "true" || err != nil:
-		return "its handle " + source.VolumeHandle + " is not one that ceph-csi gave out: a volume that was made by hand is not in its journal"
+		return "its handle " + source.VolumeHandle + " was not issued by ceph-csi: manually created volumes are not in ceph-csi's journal"
 	case source.VolumeAttributes["encrypted"] == "true":
-		return "it is encrypted by ceph-csi, whose headers and keys Holdfast does not read: keep ceph-csi for it, or copy its files"
+		return "it is encrypted by ceph-csi, whose headers and keys Holdfast cannot read: keep ceph-csi for it, or copy its files"
 	case source.VolumeAttributes["backingSnapshot"] == "true":
-		return "it shows a snapshot without a copy, of which ceph-csi alone keeps count: keep ceph-csi for it, or restore the snapshot"
+		return "it is backed by a snapshot whose references only ceph-csi can track: keep using ceph-csi for it, or restore the snapshot"
 	}
 	return ""
 }
 
-// adopted is the volume for one of Holdfast's drivers. Its annotations and topology were the old driver's.
-func (pv *persistentVolume) adopted(driver storage.Driver, namespace string) *persistentVolume {
-	made := *pv
-	made.APIVersion, made.Kind = "v1", "PersistentVolume"
+// adoptedCopy returns the volume rewritten for one of Holdfast's drivers, without the old driver's annotations and topology.
+func (pv *persistentVolume) adoptedCopy(driver storage.Driver, namespace string) *persistentVolume {
+	created := *pv
+	created.APIVersion, created.Kind = "v1", "PersistentVolume"
 	secret := func(who string) *secretRef {
 		return &secretRef{Name: "holdfast-csi-" + kindOf(driver) + "-" + who, Namespace: namespace}
 	}
-	made.Metadata.Annotations = map[string]string{
+	created.Metadata.Annotations = map[string]string{
 		"pv.kubernetes.io/provisioned-by":                            string(driver),
 		"volume.kubernetes.io/provisioner-deletion-secret-name":      secret("provisioner").Name,
 		"volume.kubernetes.io/provisioner-deletion-secret-namespace": namespace,
 	}
-	made.Spec.ReclaimPolicy = "Retain"
+	created.Spec.ReclaimPolicy = "Retain"
 	source := *pv.Spec.CSI
 	source.Driver = string(driver)
 	source.Publish, source.Expand, source.Stage = secret("provisioner"), secret("provisioner"), secret("node")
 	source.Grow = secret("node")
-	made.Spec.CSI = &source
-	return &made
+	created.Spec.CSI = &source
+	return &created
 }

@@ -9,6 +9,7 @@ import (
 	"github.com/spf13/cobra"
 
 	"github.com/holdfast-storage/holdfast/pkg/crush"
+	"github.com/holdfast-storage/holdfast/pkg/internal/plural"
 	"github.com/holdfast-storage/holdfast/pkg/placement"
 	"github.com/holdfast-storage/holdfast/pkg/placement/osdmap"
 	"github.com/holdfast-storage/holdfast/pkg/storage"
@@ -31,17 +32,18 @@ type clusterFiles struct {
 
 func (f *clusterFiles) add(cmd *cobra.Command) {
 	flags := cmd.Flags()
-	flags.StringVar(&f.osdmap, "osdmap", "", "OSD map in JSON: the `DUMP` of \"ceph osd dump -f json\" or \"osdmaptool --dump json\"")
+	flags.StringVar(&f.osdmap, "osdmap", "", "OSD map in JSON: a `DUMP` from \"ceph osd dump -f json\" or \"osdmaptool --dump json\"")
 	flags.StringVar(&f.crush, "crush", "", "`FILE` with the CRUSH map: binary (recommended), text or JSON")
-	flags.StringVar(&f.pgs, "pgs", "", "data in each PG: the `PGDUMP` of \"ceph pg dump -f json\" (default: all PGs count the same)")
+	flags.StringVar(&f.pgs, "pgs", "",
+		"size of each PG: a `PGDUMP` from \"ceph pg dump -f json\" (default: all PGs are treated as equal in size)")
 	flags.BoolVar(&f.markUpIn, "mark-up-in", false, "treat all OSDs as up and in, as osdmaptool does with this flag")
 	for _, name := range []string{"osdmap", "crush"} {
 		_ = cmd.MarkFlagRequired(name)
 	}
 }
 
-// read reads the dumps. A map without a single OSD, as osdmaptool --createsimple makes it,
-// is taken as if all were up and in, and one whose OSDs are all down as if they were up.
+// read reads the dumps. If the map has no OSDs, as from osdmaptool --createsimple, all are marked up and in. If all OSDs are down, they are
+// marked up.
 func (f *clusterFiles) read(warn io.Writer) (placement.Cluster, error) {
 	var c placement.Cluster
 	data, err := os.ReadFile(f.osdmap)
@@ -53,12 +55,12 @@ func (f *clusterFiles) read(warn io.Writer) (placement.Cluster, error) {
 	}
 	if f.markUpIn || c.OSDs.Existing() == 0 {
 		if !f.markUpIn {
-			fmt.Fprintln(warn, "note: no OSD exists in this map, so all count as up and in (--mark-up-in)")
+			fmt.Fprintln(warn, "note: this map has no OSDs, so all OSDs are treated as up and in (--mark-up-in)")
 		}
 		c.OSDs.MarkUpIn()
 	}
 	if c.OSDs.AllDown() {
-		fmt.Fprintln(warn, "note: no OSD is up in this map, so all that exist count as up")
+		fmt.Fprintln(warn, "note: no OSD is up in this map, so all existing OSDs are treated as up")
 		c.OSDs.MarkUp()
 	}
 	if data, err = os.ReadFile(f.crush); err != nil {
@@ -76,16 +78,20 @@ func (f *clusterFiles) read(warn io.Writer) (placement.Cluster, error) {
 	if c.PGs, c.Disks, err = placement.ParsePGDump(data); err != nil {
 		return c, fmt.Errorf("--pgs %s: %w", f.pgs, err)
 	}
+	if note := c.UnknownNote(); note != "" {
+		fmt.Fprintln(warn, "note: "+note)
+	}
 	return c, nil
 }
 
-// addPlanOutput adds -o with the formats of a plan of upmaps.
+// addPlanOutput adds the -o flag, with the output formats for an upmap plan.
 func addPlanOutput(cmd *cobra.Command) {
 	cmd.Flags().StringP("output", "o", "", "output format: json, yaml or commands (default: a summary)")
-	_ = cmd.RegisterFlagCompletionFunc("output", cobra.FixedCompletions([]string{"json", "yaml", "commands"}, cobra.ShellCompDirectiveNoFileComp))
+	_ = cmd.RegisterFlagCompletionFunc("output",
+		cobra.FixedCompletions([]string{"json", "yaml", "commands"}, cobra.ShellCompDirectiveNoFileComp))
 }
 
-// emitPlan prints a plan as -o asks.
+// emitPlan prints a plan in the format that -o selects.
 func emitPlan(cmd *cobra.Command, value any, upmaps []placement.Upmap, human func(io.Writer)) error {
 	if format, _ := cmd.Flags().GetString("output"); format != "commands" {
 		return emit(cmd, value, nil, human)
@@ -102,15 +108,16 @@ func placementBalance() *cobra.Command {
 	var o placement.BalanceOptions
 	cmd := &cobra.Command{
 		Use: "balance --osdmap DUMP --crush FILE", Short: "Calculate upmaps that fill the OSDs evenly", Args: cobra.NoArgs,
-		Long: "The command calculates pg_upmap_items that make the fullest OSD as empty as the rules of the pools allow. It prints this best possible result (the " +
-			"bound), the least data that has to move for it, and the reason why no better result is possible.\n\n" +
-			"With `-o commands`, it prints the commands to run. Upmaps need clients of Ceph 12 (luminous) or newer: `ceph osd set-require-min-compat-client luminous`.",
+		Long: "The command calculates pg_upmap_items that make the fullest OSD as empty as the rules of the pools allow. It prints this best " +
+			"possible result (the optimum), the least data that has to move for it, and the reason why no better result is possible.\n\n" +
+			"With `-o commands`, it prints the commands to run. Upmaps need clients of Ceph 12 (luminous) or newer: " +
+			"`ceph osd set-require-min-compat-client luminous`.",
 		Example: "  ceph osd dump -f json > osd.json; ceph osd getcrushmap -o crush.bin; ceph pg dump -f json > pg.json\n" +
 			"  holdfast placement balance --osdmap osd.json --crush crush.bin --pgs pg.json\n" +
 			"  holdfast placement balance --osdmap osd.json --crush crush.bin --pgs pg.json --max-moves 50 -o commands",
 		RunE: func(cmd *cobra.Command, _ []string) error {
 			if o.MaxMoves < 0 {
-				return fmt.Errorf("--max-moves %d: 0 (as many as it takes) or more", o.MaxMoves)
+				return fmt.Errorf("--max-moves %d: want 0 (no limit) or more", o.MaxMoves)
 			}
 			c, err := files.read(cmd.ErrOrStderr())
 			if err != nil {
@@ -129,47 +136,47 @@ func placementBalance() *cobra.Command {
 	return cmd
 }
 
-// printBalance shows a plan to a person.
+// printBalance prints a plan as text.
 func printBalance(out io.Writer, b *placement.Balance) {
-	fmt.Fprintf(out, "usable   %s of the raw capacity -> %s; the bound is %s\n",
+	fmt.Fprintf(out, "usable   %s of the raw capacity -> %s; the optimum is %s\n",
 		percent(b.UsableBefore), percent(b.UsableAfter), percent(b.Bound))
-	fmt.Fprintf(out, "to move  %s", plural(int(b.Moves), "shard"))
+	fmt.Fprintf(out, "to move  %s", plural.Count(int(b.Moves), "shard"))
 	if b.Known {
-		fmt.Fprintf(out, ", %s (%s of the data)", storage.Bytes(b.BytesMoved), percent(part(b.BytesMoved, b.BytesTotal)))
+		fmt.Fprintf(out, ", %s (%s of the data)", storage.Bytes(b.BytesMoved), percent(fractionOf(b.BytesMoved, b.BytesTotal)))
 	}
-	fmt.Fprintf(out, "; at least %d would have to, to reach the bound\n", b.MovesLowerBound)
-	fmt.Fprintf(out, "upmaps   %s; %s in the map then\n", plural(len(b.Upmaps), "change"), plural(b.UpmapPairs, "pair"))
+	fmt.Fprintf(out, "; at least %d must move to reach the optimum\n", b.MovesLowerBound)
+	fmt.Fprintf(out, "upmaps   %s; %s in the map afterwards\n", plural.Count(len(b.Upmaps), "change"), plural.Count(b.UpmapPairs, "pair"))
 	fmt.Fprintf(out, "limit    %s\n", b.LimitedBy)
 	printUntouched(out, b.Untouched)
 	printHints(out, b.Hints)
 	if !b.Known {
-		fmt.Fprintf(out, "note     what PGs hold is not known (--pgs): all shards count the same\n")
+		fmt.Fprintf(out, "note     PG sizes are unknown without --pgs, so all shards are treated as equal in size\n")
 	}
 	if len(b.Upmaps) > 0 {
-		fmt.Fprintf(out, "next: the same with `-o commands` prints what to run\n")
+		fmt.Fprintf(out, "next: repeat the command with `-o commands` to print the commands to run\n")
 	}
 }
 
-// printUntouched shows the pools that a plan leaves as they are.
+// printUntouched prints the pools that a plan skips.
 func printUntouched(out io.Writer, pools []string) {
-	for _, why := range pools {
-		fmt.Fprintf(out, "as is    %s\n", why)
+	for _, reason := range pools {
+		fmt.Fprintf(out, "as is    %s\n", reason)
 	}
 }
 
-// printHints shows what upmaps do not mend, and what does.
+// printHints prints the problems that upmaps cannot fix, and the commands that fix them.
 func printHints(out io.Writer, hints []placement.Hint) {
 	for _, h := range hints {
-		fmt.Fprintf(out, "mend     %s: `%s`\n", h.Text, h.Command)
+		fmt.Fprintf(out, "advice   %s: `%s`\n", h.Text, h.Command)
 	}
 }
 
-func part(a, b int64) float64 {
+func fractionOf(a, b int64) float64 {
 	if b == 0 {
 		return 0
 	}
 	return float64(a) / float64(b)
 }
 
-// percent prints a part with two decimals.
+// percent formats a fraction as a percentage with two decimals.
 func percent(p float64) string { return fmt.Sprintf("%.2f %%", p*100) }

@@ -7,6 +7,7 @@ import (
 
 	"github.com/spf13/cobra"
 
+	"github.com/holdfast-storage/holdfast/pkg/internal/plural"
 	"github.com/holdfast-storage/holdfast/pkg/placement"
 	"github.com/holdfast-storage/holdfast/pkg/storage"
 )
@@ -47,14 +48,16 @@ func placementAdvise() *cobra.Command {
 	flags.IntVar(&f.osds, "osds", 0, "number of OSDs")
 	flags.IntVar(&f.hosts, "hosts", 0, "number of hosts (0: unknown; each OSD then counts as a host)")
 	flags.IntVar(&f.racks, "racks", 0, "number of racks (0: none)")
-	flags.IntVar(&f.policy.Failures, "failures", 1, "how many failures at the same time the pool survives")
+	flags.IntVar(&f.policy.Failures, "failures", 1, "how many simultaneous failures the pool must survive")
 	flags.StringVar(&f.profile, "profile", string(placement.RBD), "purpose of the pool: rbd, cephfs, search or backup")
-	flags.StringVar(&f.policy.Domain, "failure-domain", "host", "what fails as a whole: rack, host or osd; if there are too few, the next smaller one is used")
+	flags.StringVar(&f.policy.Domain, "failure-domain", "host",
+		"failure domain: rack, host or osd; if there are too few, the next smaller one is used")
 	flags.StringVar(&f.policy.Class, "class", "", "device class")
-	flags.StringVar(&f.pgBytes, "pg-bytes", "50GB", "most data that one PG should hold on one OSD")
-	flags.IntVar(&f.policy.PGsPerOSD, "pgs-per-osd", 100, "most PGs that one OSD should hold")
+	flags.StringVar(&f.pgBytes, "pg-bytes", "50GB", "maximum size of a PG on one OSD")
+	flags.IntVar(&f.policy.PGsPerOSD, "pgs-per-osd", 100, "maximum number of PGs on one OSD")
 	flags.StringVar(&f.memory, "osd-memory", "4GiB", "memory of an OSD (osd_memory_target)")
-	_ = cmd.RegisterFlagCompletionFunc("profile", cobra.FixedCompletions([]string{"rbd", "cephfs", "search", "backup"}, cobra.ShellCompDirectiveNoFileComp))
+	_ = cmd.RegisterFlagCompletionFunc("profile",
+		cobra.FixedCompletions([]string{"rbd", "cephfs", "search", "backup"}, cobra.ShellCompDirectiveNoFileComp))
 	for _, name := range []string{"bytes", "osds"} {
 		_ = cmd.MarkFlagRequired(name)
 	}
@@ -69,7 +72,7 @@ func (f *adviseFlags) advise() (*placement.Advice, error) {
 		flag, text string
 		to         *storage.Bytes
 	}{{"bytes", f.bytes, &f.policy.Bytes}, {"pg-bytes", f.pgBytes, &f.policy.PGBytes}, {"osd-memory", f.memory, &f.policy.OSDMemory}} {
-		n, err := storage.ParseBytes(size.text)
+		n, err := parseBytes(size.text)
 		if err != nil {
 			return nil, fmt.Errorf("--%s: %w", size.flag, err)
 		}
@@ -85,7 +88,7 @@ func (f *adviseFlags) advise() (*placement.Advice, error) {
 	return placement.Advise(f.policy, placement.Inventory{Levels: levels})
 }
 
-// printAdvice shows it to a person.
+// printAdvice prints the advice as text.
 func printAdvice(out io.Writer, a *placement.Advice) {
 	if a.Type == "erasure" {
 		fmt.Fprintf(out, "pool      erasure %d+%d, min_size %d, failure domain %s, pg_num %d\n", a.K, a.M, a.MinSize, a.Domain, a.PGs)
@@ -94,19 +97,21 @@ func printAdvice(out io.Writer, a *placement.Advice) {
 	}
 	var survives []string
 	for _, s := range a.Survives {
-		survives = append(survives, plural(s.Failures, s.Domain))
+		survives = append(survives, plural.Count(s.Failures, s.Domain))
 	}
 	fmt.Fprintf(out, "survives  the loss of %s\n", strings.Join(survives, ", or of "))
-	fmt.Fprintf(out, "holds     %s in %s raw; %s a PG, %.1f PGs an OSD\n", a.Policy.Bytes.Decimal(), a.Raw.Decimal(), a.PGHolds.Decimal(), a.PGsOnOSD)
+	fmt.Fprintf(out, "stores    %s in %s raw; %s per PG, %.1f PGs per OSD\n",
+		a.Policy.Bytes.Decimal(), a.Raw.Decimal(), a.PGHolds.Decimal(), a.PGsOnOSD)
 	fmt.Fprintf(out, "rule      %s\n", strings.Join(a.Rule, "; "))
-	fmt.Fprintf(out, "bound by  %s\n", a.Binding)
+	fmt.Fprintf(out, "limit     %s\n", a.Binding)
 	for _, r := range a.Reasons {
 		fmt.Fprintf(out, "- %s\n", r)
 	}
 	if a.Index == nil {
 		return
 	}
-	fmt.Fprintf(out, "index     %s of %s, %s each\n", plural(a.Index.Shards, "primary shard"), a.Index.Shard.Decimal(), plural(a.Index.Replicas, "replica"))
+	fmt.Fprintf(out, "index     %s of %s, %s each\n",
+		plural.Count(a.Index.Shards, "primary shard"), a.Index.Shard.Decimal(), plural.Count(a.Index.Replicas, "replica"))
 	for _, r := range a.Index.Reasons {
 		fmt.Fprintf(out, "- %s\n", r)
 	}

@@ -10,11 +10,12 @@ import (
 	"github.com/spf13/cobra"
 
 	"github.com/holdfast-storage/holdfast/pkg/crush"
+	"github.com/holdfast-storage/holdfast/pkg/internal/plural"
 	"github.com/holdfast-storage/holdfast/pkg/placement"
 	"github.com/holdfast-storage/holdfast/pkg/storage"
 )
 
-// changeFlags are the changes of a cluster that commands take.
+// changeFlags are the flags that describe changes to a cluster.
 type changeFlags struct {
 	files                             clusterFiles
 	addHost, addOSD, replace, rmHosts []string
@@ -26,30 +27,36 @@ type changeFlags struct {
 func (f *changeFlags) add(cmd *cobra.Command) {
 	f.files.add(cmd)
 	flags := cmd.Flags()
-	flags.StringArrayVar(&f.addHost, "add-host", nil, "add a host with disks of these sizes, as `NAME=SIZE,...`, such as n4=4TB,8TB; if there are racks, the host goes into the lightest one")
+	flags.StringArrayVar(&f.addHost, "add-host", nil,
+		"add a host with disks of these sizes, as `NAME=SIZE,...`, such as n4=4TB,8TB; if there are racks, the host goes into the rack with "+
+			"the lowest weight")
 	flags.StringArrayVar(&f.addOSD, "add-osd", nil, "add OSDs to an existing host, as `HOST=SIZE,...`")
-	flags.StringArrayVar(&f.replace, "replace", nil, "give an OSD a disk of another size, as `OSD=SIZE`; the OSD keeps its number")
-	flags.IntSliceVar(&f.rmOSDs, "remove-osd", nil, "remove the OSD with the number `N` for good")
+	flags.StringArrayVar(&f.replace, "replace", nil,
+		"replace an OSD's disk with one of a different size, as `OSD=SIZE`; the OSD keeps its number")
+	flags.IntSliceVar(&f.rmOSDs, "remove-osd", nil, "permanently remove OSD number `N`")
 	flags.StringArrayVar(&f.rmHosts, "remove-host", nil, "remove `HOST` and its OSDs")
-	flags.StringArrayVar(&f.domains, "failure-domain", nil, "spread a pool's copies over CRUSH buckets of one type, as `POOL=TYPE`, such as rbd=rack")
+	flags.StringArrayVar(&f.domains, "failure-domain", nil,
+		"spread a pool's copies over CRUSH buckets of one type, as `POOL=TYPE`, such as rbd=rack")
 	flags.StringVar(&f.class, "class", "", "device class of new OSDs (default: the class of most OSDs)")
-	flags.StringVar(&f.prefer, "prefer", string(placement.PreferBytes), "bytes moves the least data, pairs needs the fewest upmaps")
+	flags.StringVar(&f.prefer, "prefer", string(placement.PreferBytes),
+		"what to minimize: bytes (the data moved) or pairs (the number of upmaps)")
 	_ = cmd.RegisterFlagCompletionFunc("prefer", cobra.FixedCompletions([]string{"bytes", "pairs"}, cobra.ShellCompDirectiveNoFileComp))
 	addPlanOutput(cmd)
 }
 
-// plan makes the changes and plans for them.
+// plan applies the changes and plans for them.
 func (f *changeFlags) plan(warn io.Writer) (placement.Path, *placement.Change, error) {
 	var path placement.Path
 	if len(f.addHost)+len(f.addOSD)+len(f.replace)+len(f.rmOSDs)+len(f.rmHosts)+len(f.domains) == 0 {
-		return path, nil, errors.New("the change is missing: use --add-host, --add-osd, --replace, --remove-osd, --remove-host or --failure-domain")
+		return path, nil,
+			errors.New("no change was specified: use --add-host, --add-osd, --replace, --remove-osd, --remove-host or --failure-domain")
 	}
 	before, err := f.files.read(warn)
 	if err != nil {
 		return path, nil, err
 	}
 	edit := before.Edit(f.class)
-	for _, step := range []func(*placement.Editor) error{f.replaceLarger, f.addAll, f.replaceSmaller, f.remove, f.spread} {
+	for _, step := range []func(*placement.Editor) error{f.replaceLarger, f.addAll, f.replaceSmaller, f.remove, f.setFailureDomains} {
 		if err := step(edit); err != nil {
 			return path, nil, err
 		}
@@ -61,7 +68,7 @@ func (f *changeFlags) plan(warn io.Writer) (placement.Path, *placement.Change, e
 	return path, c, err
 }
 
-func (f *changeFlags) spread(e *placement.Editor) error {
+func (f *changeFlags) setFailureDomains(e *placement.Editor) error {
 	for _, text := range f.domains {
 		pool, domain, ok := strings.Cut(text, "=")
 		if !ok {
@@ -89,13 +96,15 @@ func (f *changeFlags) remove(e *placement.Editor) error {
 }
 
 func (f *changeFlags) replaceLarger(e *placement.Editor) error {
-	return f.replaceThose(e, func(osd crush.ItemID, size storage.Bytes) bool { return !e.Shrinks(osd, size) })
+	return f.replaceMatching(e, func(osd crush.ItemID, size storage.Bytes) bool { return !e.Shrinks(osd, size) })
 }
 
-// replaceSmaller comes after all that adds space. What got larger is as large by then.
-func (f *changeFlags) replaceSmaller(e *placement.Editor) error { return f.replaceThose(e, e.Shrinks) }
+// replaceSmaller applies replacements by smaller disks. It must run after all changes that add space.
+func (f *changeFlags) replaceSmaller(e *placement.Editor) error {
+	return f.replaceMatching(e, e.Shrinks)
+}
 
-func (f *changeFlags) replaceThose(e *placement.Editor, which func(crush.ItemID, storage.Bytes) bool) error {
+func (f *changeFlags) replaceMatching(e *placement.Editor, which func(crush.ItemID, storage.Bytes) bool) error {
 	for _, text := range f.replace {
 		osd, sizes, err := nameAndSizes(text)
 		if err != nil || len(sizes) != 1 {
@@ -139,7 +148,7 @@ func (f *changeFlags) addAll(e *placement.Editor) error {
 	return nil
 }
 
-// nameAndSizes reads "n4=4TB,8TB".
+// nameAndSizes parses "n4=4TB,8TB".
 func nameAndSizes(text string) (string, []storage.Bytes, error) {
 	name, list, ok := strings.Cut(text, "=")
 	if !ok || name == "" {
@@ -162,9 +171,10 @@ func nameAndSizes(text string) (string, []storage.Bytes, error) {
 func placementSimulate() *cobra.Command {
 	var f changeFlags
 	cmd := &cobra.Command{
-		Use: "simulate --osdmap DUMP --crush FILE CHANGE...", Short: "Calculate what adding, replacing or removing OSDs would do", Args: cobra.NoArgs,
-		Long: "The output shows the usable space, the data that would move, and the upmaps. Several changes can be combined: replacements and additions are applied " +
-			"first, then removals and new failure domains.",
+		Use: "simulate --osdmap DUMP --crush FILE CHANGE...", Short: "Calculate what adding, replacing or removing OSDs would do",
+		Args: cobra.NoArgs,
+		Long: "The output shows the usable space, the data that would move, and the upmaps. Several changes can be combined: " +
+			"replacements and additions are applied first, then removals and new failure domains.",
 		Example: "  holdfast placement simulate --osdmap osd.json --crush crush.bin --pgs pg.json --add-host n4=4TB,8TB --remove-osd 3",
 		RunE: func(cmd *cobra.Command, _ []string) error {
 			_, c, err := f.plan(cmd.ErrOrStderr())
@@ -178,18 +188,21 @@ func placementSimulate() *cobra.Command {
 	return cmd
 }
 
-// printChange shows to a person what a change does.
+// printChange prints the effect of a change as text.
 func printChange(out io.Writer, c *placement.Change) {
 	fmt.Fprintf(out, "raw      %s -> %s\n", storage.Bytes(c.RawBefore), storage.Bytes(c.RawAfter))
-	fmt.Fprintf(out, "usable   %s of it, %s -> %s, %s (CRUSH alone: %s; the bound is %s)\n",
-		percent(c.UsableBefore), scaled(c.RawBefore, c.UsableBefore), percent(c.UsableAfter), scaled(c.RawAfter, c.UsableAfter), percent(c.UsableCrush), percent(c.Bound))
-	fmt.Fprintf(out, "to move  %s, %s of all (CRUSH alone: %d); at least %d would have to, to reach the bound\n",
-		plural(int(c.Moves), "shard"), percent(part(c.Moves, c.ShardsTotal)), c.MovesCrush, c.MovesLowerBound)
+	fmt.Fprintf(out, "usable   %s of it, %s -> %s, %s (CRUSH alone: %s; the optimum is %s)\n",
+		percent(c.UsableBefore), scaled(c.RawBefore, c.UsableBefore), percent(c.UsableAfter), scaled(c.RawAfter, c.UsableAfter),
+		percent(c.UsableCrush), percent(c.Bound))
+	fmt.Fprintf(out, "to move  %s, %s of all (CRUSH alone: %d); at least %d must move to reach the optimum\n",
+		plural.Count(int(c.Moves), "shard"), percent(fractionOf(c.Moves, c.ShardsTotal)), c.MovesCrush, c.MovesLowerBound)
 	if c.Known {
 		fmt.Fprintf(out, "bytes    %s, %s of the data (CRUSH alone: %s; at least %s)\n",
-			storage.Bytes(c.BytesMoved), percent(part(c.BytesMoved, c.BytesTotal)), storage.Bytes(c.BytesCrush), storage.Bytes(c.BytesLowerBound))
+			storage.Bytes(c.BytesMoved), percent(fractionOf(c.BytesMoved, c.BytesTotal)), storage.Bytes(c.BytesCrush),
+			storage.Bytes(c.BytesLowerBound))
 	}
-	fmt.Fprintf(out, "upmaps   %s; %s in the map then (--prefer %s)\n", plural(len(c.Upmaps), "change"), plural(c.UpmapPairs, "pair"), c.Prefer)
+	fmt.Fprintf(out, "upmaps   %s; %s in the map afterwards (--prefer %s)\n",
+		plural.Count(len(c.Upmaps), "change"), plural.Count(c.UpmapPairs, "pair"), c.Prefer)
 	fmt.Fprintf(out, "limit    %s\n", c.LimitedBy)
 	printUntouched(out, c.Untouched)
 	printHints(out, c.Hints)

@@ -16,8 +16,11 @@ import (
 func placementExplain() *cobra.Command {
 	var files clusterFiles
 	cmd := &cobra.Command{
-		Use: "explain pg|osd|host|pool ID --osdmap DUMP --crush FILE", Short: "Explain why data is where it is, and what limits the balance", Args: cobra.ExactArgs(2),
-		Example:   "  holdfast placement explain pg 1.1f --osdmap osd.json --crush crush.bin\n  holdfast placement explain osd 3 --osdmap osd.json --crush crush.bin --pgs pg.json\n  holdfast placement explain host n4 --osdmap osd.json --crush crush.bin",
+		Use: "explain pg|osd|host|pool ID --osdmap DUMP --crush FILE", Short: "Explain why data is where it is, and what limits the balance",
+		Args: cobra.ExactArgs(2),
+		Example: "  holdfast placement explain pg 1.1f --osdmap osd.json --crush crush.bin\n" +
+			"  holdfast placement explain osd 3 --osdmap osd.json --crush crush.bin --pgs pg.json\n" +
+			"  holdfast placement explain host n4 --osdmap osd.json --crush crush.bin",
 		ValidArgs: []string{"pg", "osd", "host", "pool"},
 		RunE: func(cmd *cobra.Command, args []string) error {
 			c, err := files.read(cmd.ErrOrStderr())
@@ -47,7 +50,7 @@ func explain(c placement.Cluster, what, id string) (*placement.Explanation, erro
 	case "osd":
 		n, err := strconv.ParseInt(strings.TrimPrefix(id, "osd."), 10, 32)
 		if err != nil {
-			return nil, fmt.Errorf("%q is no OSD: want a number", id)
+			return nil, fmt.Errorf("%q is not an OSD: want a number", id)
 		}
 		return placement.ExplainOSD(c, crush.ItemID(n))
 	case "host":
@@ -60,12 +63,11 @@ func explain(c placement.Cluster, what, id string) (*placement.Explanation, erro
 		}
 		return nil, fmt.Errorf("the map has no pool %s", id)
 	default:
-		return nil, fmt.Errorf("%q cannot be explained here: pg, osd, host and pool can", what)
+		return nil, fmt.Errorf("cannot explain %q: want pg, osd, host or pool", what)
 	}
 }
 
-// printExplanation shows it to a person; OSDs that a PG could not be on are summed up by
-// reason.
+// printExplanation prints an explanation as text. Rejected OSDs are grouped by reason.
 func printExplanation(out io.Writer, e *placement.Explanation) {
 	fmt.Fprintln(out, e.Subject)
 	for _, f := range e.Facts {
@@ -75,7 +77,7 @@ func printExplanation(out io.Writer, e *placement.Explanation) {
 		fmt.Fprintf(out, "  %-16s %s: %s\n", d.Decider, d.Decision, d.Reason)
 	}
 	printCandidates(out, e.Candidates)
-	fmt.Fprintf(out, "  %-16s %s, the bound is %s, the gap %s\n", "usable", percent(e.Usable), percent(e.Bound), percent(e.Gap))
+	fmt.Fprintf(out, "  %-16s %s, optimum %s, gap %s\n", "usable", percent(e.Usable), percent(e.Bound), percent(e.Gap))
 	fmt.Fprintf(out, "  %-16s %s\n", "limited by", e.LimitedBy)
 	fmt.Fprintf(out, "  %-16s %s\n", "lifted by", e.Lift)
 }

@@ -9,11 +9,11 @@ import (
 
 	"github.com/spf13/cobra"
 
+	"github.com/holdfast-storage/holdfast/pkg/internal/plural"
 	"github.com/holdfast-storage/holdfast/pkg/placement"
-	"github.com/holdfast-storage/holdfast/pkg/storage"
 )
 
-// planFlags are those of `holdfast placement plan`.
+// planFlags are the flags of `holdfast placement plan`.
 type planFlags struct {
 	changeFlags
 	waves placement.WaveOptions
@@ -24,14 +24,17 @@ type planFlags struct {
 func placementPlan() *cobra.Command {
 	var f planFlags
 	cmd := &cobra.Command{
-		Use: "plan --osdmap DUMP --crush FILE CHANGE...", Short: "Calculate the steps of a change, so that little data moves at a time", Args: cobra.NoArgs,
-		Long: "The steps come in this order:\n\n  1. Changes that give space; upmaps keep all data in place meanwhile.\n" +
+		Use: "plan --osdmap DUMP --crush FILE CHANGE...", Short: "Split a change into steps that each move only a small amount of data",
+		Args: cobra.NoArgs,
+		Long: "The steps come in this order:\n\n  1. Changes that add capacity; upmaps keep all data in place meanwhile.\n" +
 			"  2. Waves that move the data. Each wave moves a limited amount to or from an OSD,\n" +
 			"     and fills no OSD above the nearfull ratio (or above the backfillfull ratio,\n     if nothing could move otherwise).\n" +
-			"  3. Changes that take space away or change a rule, when no data is left there.\n" +
-			"     If data cannot leave, the change is in no step, and the output lists it as left out.\n\n" +
-			"After each step, wait until all PGs are active+clean. Each step leaves the cluster as its rules want it, so you can also calculate the remaining steps anew.\n\n" +
-			"With `-o commands`, the command prints a script. The script exits where you have to wait or to do something by hand; run the remaining lines afterwards.",
+			"  3. Changes that remove capacity or change a rule, after the affected data has moved.\n" +
+			"     If data cannot be moved, no step includes the change, and the output lists it as left out.\n\n" +
+			"After each step, wait until all PGs are active+clean. After each step the cluster satisfies its rules, so you can also recalculate " +
+			"the remaining steps.\n\n" +
+			"With `-o commands`, the command prints a script. The script exits where you have to wait or to do something by hand; " +
+			"run the remaining lines afterwards.",
 		Example: "  holdfast placement plan --osdmap osd.json --crush crush.bin --pgs pg.json --add-host n4=4TB,8TB --prefer pairs\n" +
 			"  holdfast placement plan --osdmap osd.json --crush crush.bin --pgs pg.json --remove-host n1 --wave-backfills 2 --step 1 -o commands",
 		RunE: func(cmd *cobra.Command, _ []string) error { return f.run(cmd) },
@@ -40,11 +43,11 @@ func placementPlan() *cobra.Command {
 	flags := cmd.Flags()
 	flags.IntVar(&f.waves.Backfills, "wave-backfills", 8, "how many PGs may move to or from one OSD in a wave")
 	flags.StringVar(&f.bytes, "wave-bytes", "0", "how much data may move to one OSD in a wave, such as 500GB (0: any amount)")
-	flags.IntVar(&f.step, "step", 0, "only show or print this step (0: all)")
+	flags.IntVar(&f.step, "step", 0, "show only this step (0: all steps)")
 	return cmd
 }
 
-// plannedChange is a change and its steps, for scripts.
+// plannedChange is the JSON output for a change and its steps.
 type plannedChange struct {
 	*placement.Change
 	Steps    []plannedStep `json:"steps"`
@@ -60,7 +63,7 @@ type plannedStep struct {
 }
 
 func (f *planFlags) run(cmd *cobra.Command) error {
-	size, err := storage.ParseBytes(f.bytes)
+	size, err := parseBytes(f.bytes)
 	if err != nil {
 		return fmt.Errorf("--wave-bytes: %w", err)
 	}
@@ -80,7 +83,7 @@ func (f *planFlags) run(cmd *cobra.Command) error {
 		}
 	}
 	if f.step > 0 && len(waves.Steps) == 0 {
-		return fmt.Errorf("--step %d: the plan has no steps; without --step it says what is in the way", f.step)
+		return fmt.Errorf("--step %d: the plan has no steps; run the command without --step to see why", f.step)
 	}
 	if f.step < 0 || f.step > len(waves.Steps) {
 		return fmt.Errorf("--step %d: the plan has steps 1 to %d", f.step, len(waves.Steps))
@@ -91,8 +94,8 @@ func (f *planFlags) run(cmd *cobra.Command) error {
 	return emit(cmd, all, nil, func(out io.Writer) { printChangePlan(out, all) })
 }
 
-// printStepCommands prints what to run, with a line of comment before each step, what is left out
-// as comments, and an end of the shell wherever people have to do something or wait.
+// printStepCommands prints a shell script. Each step has a comment, omitted changes appear as comments, and the script exits wherever the
+// user must act or wait.
 func printStepCommands(out io.Writer, c plannedChange) error {
 	w := bufio.NewWriter(out)
 	for i, s := range c.Steps {
@@ -101,7 +104,8 @@ func printStepCommands(out io.Writer, c plannedChange) error {
 			fmt.Fprintln(w, line)
 		}
 		if i+1 < len(c.Steps) {
-			fmt.Fprintln(w, placement.StopShell(fmt.Sprintf("wait until all PGs are active+clean, then go on with --step %d", c.Steps[i+1].Number)))
+			fmt.Fprintln(w, placement.StopShell(fmt.Sprintf("wait until all PGs are active+clean, then continue with --step %d",
+				c.Steps[i+1].Number)))
 			continue
 		}
 		fmt.Fprintln(w, "# wait until all PGs are active+clean")
@@ -117,12 +121,12 @@ func printChangePlan(out io.Writer, c plannedChange) {
 	printChange(out, c.Change)
 	fmt.Fprintln(out)
 	for _, s := range c.Steps {
-		fmt.Fprintf(out, "%d %s; %s\n", s.Number, s, plural(len(s.Upmaps), "upmap"))
+		fmt.Fprintf(out, "%d %s; %s\n", s.Number, s, plural.Count(len(s.Upmaps), "upmap"))
 		for _, line := range s.Change {
 			fmt.Fprintf(out, "    %s\n", line)
 		}
 		if s.Crowded {
-			fmt.Fprintf(out, "    above the nearfull ratio meanwhile: nothing moves else\n")
+			fmt.Fprintf(out, "    temporarily exceeds the nearfull ratio: no data could move otherwise\n")
 		}
 	}
 	printHeldBack(out, c)
@@ -132,19 +136,20 @@ func printChangePlan(out io.Writer, c plannedChange) {
 	fmt.Fprintln(out, "next: `--step 1 -o commands` prints what to run first")
 }
 
-// printHeldBack says what the steps leave undone, and why.
+// printHeldBack prints the changes that the steps leave out, and why.
 func printHeldBack(out io.Writer, c plannedChange) {
 	switch {
 	case c.HeldBack == 0:
 	case len(c.Short()) > 0:
-		fmt.Fprintf(out, "held back: %s: their copies have nowhere to go: %s\n", plural(c.HeldBack, "PG"), strings.Join(c.Short(), "; "))
+		fmt.Fprintf(out, "held back: %s: no OSD can take their copies: %s\n", plural.Count(c.HeldBack, "PG"), strings.Join(c.Short(), "; "))
 	default:
-		fmt.Fprintf(out, "held back: %s: no order of moves keeps the OSDs below the backfillfull ratio, or no upmap puts them there; add space, raise the ratio, or try the other --prefer\n", plural(c.HeldBack, "PG"))
+		fmt.Fprintf(out, "held back: %s: no order of moves keeps the OSDs below the backfillfull ratio, or no upmap can place the PGs on their "+
+			"target OSDs; add space, raise the ratio, or try the other --prefer\n", plural.Count(c.HeldBack, "PG"))
 	}
 	if len(c.LeftOut) == 0 {
 		return
 	}
-	fmt.Fprintln(out, "left out, as data is in the way:")
+	fmt.Fprintln(out, "left out, because the data cannot be moved:")
 	for _, line := range c.LeftOut {
 		fmt.Fprintf(out, "    %s\n", line)
 	}

@@ -23,42 +23,45 @@ import (
 func planCommand() *cobra.Command {
 	cmd := &cobra.Command{
 		Use: "plan", Short: "Show, approve and run plans, and plan storage stacks",
-		Long: "A plan lists the steps of a change and the disks that each step concerns, by serial number or WWN. `new` and `grow` only make a plan. `approve` and " +
-			"`run` show the plan, and carry it out only with your consent: --token repeats the serial numbers of the disks whose content the plan may destroy; if " +
-			"the plan destroys nothing, --yes is enough. If the machine stops, the plan continues after the restart.\n\n" +
-			"If the agent runs (`holdfastd agent`), it keeps the plans and carries out the approved ones. Otherwise these commands work on the plans in " +
-			"--data-dir, and `run` carries out a plan itself.\n\n" +
-			"If the cluster has coordinators, then `list`, `show`, `approve`, `pause`, `resume`, `cancel`, `abandon` and `watch` work on the coordinators' plans. " +
-			"This holds if you have a certificate (see --certs), unless an agent that takes no orders from coordinators runs here.",
+		Long: "A plan lists the steps of a change and the disks that each step affects, by serial number or WWN. `new` and `grow` only create " +
+			"a plan. `approve` and `run` show the plan, and carry it out only with your consent: --token repeats the serial numbers of the disks " +
+			"whose content the plan may destroy; if the plan destroys nothing, --yes is enough. If the machine stops, the plan continues after " +
+			"the restart.\n\n" +
+			"If the agent runs (`holdfastd agent`), it stores the plans and carries out the approved ones. Otherwise these commands work on the " +
+			"plans in --data-dir, and `run` carries out a plan itself.\n\n" +
+			"If the cluster has coordinators, then `list`, `show`, `approve`, `pause`, `resume`, `cancel`, `abandon` and `watch` work on the " +
+			"coordinators' plans. This applies if you have a certificate (see --certs), unless this machine runs an agent that is not managed by " +
+			"coordinators.",
 	}
 	addDiskFlags(cmd)
 	addCoordinatorFlags(cmd)
-	cmd.AddCommand(planNew(), planGrow(), planShow(), planRun(), planList(), planWatch(), planActivate(), planAdopt(), planPropose(), planApprove())
-	for _, o := range orders {
-		cmd.AddCommand(planOrder(o))
+	cmd.AddCommand(planNew(), planGrow(), planShow(), planRun(), planList(), planWatch(), planActivate(), planAdopt(), planPropose(),
+		planApprove())
+	for _, o := range planVerbs {
+		cmd.AddCommand(planVerbCommand(o))
 	}
 	return cmd
 }
 
-// addDiskFlags are how a machine's disks are looked for.
+// addDiskFlags adds the flags that control the search for disks.
 func addDiskFlags(cmd *cobra.Command) {
 	cmd.PersistentFlags().String("root", "/", "root directory of the machine; in a container, the directory where the host's root is mounted")
-	cmd.PersistentFlags().StringArray("device", nil, "a loop or UML device that counts as a disk, for tests")
-	cmd.PersistentFlags().Bool("images", false, "files below the root's /dev count as disks, for tests")
+	cmd.PersistentFlags().StringArray("device", nil, "a loop or UML device to treat as a disk, for tests")
+	cmd.PersistentFlags().Bool("images", false, "treat files below the root's /dev as disks, for tests")
 	_ = cmd.PersistentFlags().MarkHidden("device")
 	_ = cmd.PersistentFlags().MarkHidden("images")
 }
 
-// diskConfig is how the flags have disks looked at.
+// diskConfig returns the scanner configuration from the flags.
 func diskConfig(cmd *cobra.Command) disk.Config {
 	root, _ := cmd.Flags().GetString("root")
-	asked, _ := cmd.Flags().GetStringArray("device")
+	requests, _ := cmd.Flags().GetStringArray("device")
 	images, _ := cmd.Flags().GetBool("images")
 	dir, _ := cmd.Flags().GetString("data-dir")
-	return disk.Config{Root: root, FSID: fsidIn(dir), Asked: asked, Images: images}
+	return disk.Config{Root: root, FSID: fsidIn(dir), Asked: requests, Images: images}
 }
 
-// machineOf is this machine with the plans below the data directory.
+// machineOf returns this machine, with the plans in the data directory.
 func machineOf(cmd *cobra.Command) (*machine.Machine, error) {
 	dir, err := dataDir(cmd)
 	if err != nil {
@@ -74,7 +77,8 @@ func machineOf(cmd *cobra.Command) (*machine.Machine, error) {
 	return &machine.Machine{Ledger: ledger.Of(dir), Devices: machine.NewDisks(diskConfig(cmd)), Warn: warn}, nil
 }
 
-// findPlan reads a plan from a file, or by its ID from those that are known here.
+// findPlan reads a plan from a file, or looks it up by ID among the local plans and then, on a coordinated node, among the coordinators'
+// plans.
 func findPlan(cmd *cobra.Command, name string) (p plan.Plan, err error) {
 	data, err := os.ReadFile(name)
 	if err == nil {
@@ -84,16 +88,16 @@ func findPlan(cmd *cobra.Command, name string) (p plan.Plan, err error) {
 	if !errors.Is(err, os.ErrNotExist) {
 		return p, fmt.Errorf("read plan: %w", err)
 	}
-	k, err := keeperOf(cmd)
+	k, err := planManagerOf(cmd)
 	if err != nil {
 		return p, err
 	}
 	e, err := k.find(cmd.Context(), plan.ID(filepath.Base(name)))
-	if errors.Is(err, fault.NotFound) && k.theirs {
-		return theirPlan(cmd, name)
+	if errors.Is(err, fault.NotFound) && k.coordinated {
+		return fetchCoordinatorPlan(cmd, name)
 	}
 	if errors.Is(err, fault.NotFound) {
-		return p, fault.New(fault.NotFound, "%s is neither a file nor a plan of this machine: see `%s plan list`", name, self(cmd))
+		return p, fault.New(fault.NotFound, "%s is neither a file nor the ID of a plan on this machine: see `%s plan list`", name, self(cmd))
 	}
 	return e.Plan, err
 }
@@ -116,13 +120,13 @@ func planShow() *cobra.Command {
 		if _, err := os.Stat(args[0]); err == nil {
 			return here(cmd, args)
 		}
-		return either(showByCoordinators, here)(cmd, args)
+		return remoteOrLocal(showByCoordinators, here)(cmd, args)
 	}
 	addOutputFlag(cmd)
 	return cmd
 }
 
-// printPlan shows a plan with the layout that it ends with.
+// printPlan shows a plan and its resulting layout.
 func printPlan(out io.Writer, p plan.Plan) {
 	fmt.Fprint(out, p.Text())
 	if kind, _ := ledger.Subject(p); kind != ledger.Stacks {
@@ -133,7 +137,7 @@ func printPlan(out io.Writer, p plan.Plan) {
 	}
 }
 
-// planRow is a plan in a list.
+// planRow is an entry in the list of plans.
 type planRow struct {
 	ID         plan.ID         `json:"id"`
 	Subject    string          `json:"subject"`
@@ -145,14 +149,16 @@ type planRow struct {
 }
 
 func rowOf(e agentapi.Plan) planRow {
-	return planRow{ID: e.Plan.ID, Subject: e.Plan.Subject, What: e.Plan.What, Status: e.Status, Pausing: e.Pausing, Cancelling: e.Cancelling, Error: e.Error}
+	return planRow{
+		ID: e.Plan.ID, Subject: e.Plan.Subject, What: e.Plan.What, Status: e.Status, Pausing: e.Pausing, Cancelling: e.Cancelling, Error: e.Error,
+	}
 }
 
 func planList() *cobra.Command {
 	cmd := &cobra.Command{
 		Use: "list", Aliases: []string{"ls"}, Short: "List the plans, the oldest first", Args: cobra.NoArgs,
-		RunE: either(listByCoordinators, func(cmd *cobra.Command, _ []string) error {
-			k, err := keeperOf(cmd)
+		RunE: remoteOrLocal(listByCoordinators, func(cmd *cobra.Command, _ []string) error {
+			k, err := planManagerOf(cmd)
 			if err != nil {
 				return err
 			}
@@ -166,7 +172,8 @@ func planList() *cobra.Command {
 				row := rowOf(e)
 				rows = append(rows, row)
 				table.Rows = append(table.Rows, []string{
-					string(row.ID), row.Subject, stateOf(e), fmt.Sprintf("%d/%d", row.Status.Step, row.Status.Steps), e.Plan.After.String(), strings.TrimSpace(row.What + " " + row.Error),
+					string(row.ID), row.Subject, stateOf(e), fmt.Sprintf("%d/%d", row.Status.Step, row.Status.Steps), e.Plan.After.String(),
+					strings.TrimSpace(row.What + " " + row.Error),
 				})
 			}
 			return emit(cmd, rows, table, nil)
@@ -177,7 +184,7 @@ func planList() *cobra.Command {
 	return cmd
 }
 
-// stateOf is a plan's state in a word.
+// stateOf returns a plan's state in one word.
 func stateOf(e agentapi.Plan) string {
 	switch {
 	case e.Plan.Steps == nil && e.Error != "":

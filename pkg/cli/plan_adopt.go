@@ -18,20 +18,22 @@ import (
 	"github.com/holdfast-storage/holdfast/pkg/storage"
 )
 
-// strayRow is a stack that could be taken over.
+// strayRow is a stack that can be adopted.
 type strayRow struct {
 	Name     string        `json:"name"`
 	UUID     string        `json:"uuid"`
-	Machine  string        `json:"machine"` // that had it last
+	Machine  string        `json:"machine"` // the machine that last had the stack
 	Capacity storage.Bytes `json:"capacity_bytes"`
-	Disks    []plan.DiskID `json:"disks"`             // that are here, by their IDs here
-	Missing  []string      `json:"missing,omitempty"` // by the IDs that they had there
-	Plan     plan.ID       `json:"plan,omitempty"`    // that was at work on it
+	Disks    []plan.DiskID `json:"disks"`             // the attached disks, by their IDs on this machine
+	Missing  []string      `json:"missing,omitempty"` // the missing disks, by their IDs on the old machine
+	Plan     plan.ID       `json:"plan,omitempty"`    // the plan that was in progress
 	Problem  string        `json:"problem,omitempty"`
 }
 
 func strayRowOf(s machine.Stray) strayRow {
-	r := strayRow{Name: s.Name(), UUID: s.UUID(), Machine: s.Machine, Capacity: s.Stack.Capacity(), Missing: s.Stack.Lacks(s.Here), Problem: s.Torn}
+	r := strayRow{
+		Name: s.Name(), UUID: s.UUID(), Machine: s.Machine, Capacity: s.Stack.Capacity(), Missing: s.Stack.Lacks(s.Here), Problem: s.Torn,
+	}
 	for _, id := range s.Here {
 		r.Disks = append(r.Disks, id)
 	}
@@ -52,14 +54,15 @@ func planAdopt() *cobra.Command {
 	var o adoptOptions
 	cmd := &cobra.Command{
 		Use: "adopt [NAME|UUID]", Short: "Take over a storage stack whose machine died, or whose plans are lost", Args: cobra.MaximumNArgs(1),
-		Long: "The disks of a stack say what it is. The command looks for stacks on this machine's disks that no plan in --data-dir has made, and lists them. With NAME it shows " +
-			"what it would do, and with --yes it does it: it starts the stack's arrays, its volume and its mount, and destroys nothing. Afterwards `holdfast plan activate` and " +
-			"`holdfast plan grow` work as on the machine that made the stack.\n\n" +
-			"If a stack of this name exists here already, --as gives the other one a new name.",
-		Example: "  holdfast plan adopt\n  holdfast plan adopt media --yes\n  holdfast plan adopt media --as oldmedia --mount /srv/oldmedia --yes",
-		RunE:    o.run,
+		Long: "The disks of a stack store its description. The command lists the stacks on this machine's disks that --data-dir has no plan " +
+			"for. With NAME it shows what it would do. With --yes it starts the stack's arrays, its volume and its mount, and destroys nothing. " +
+			"Afterwards `holdfast plan activate` and `holdfast plan grow` work as on the machine that created the stack.\n\n" +
+			"If a stack of this name already exists on this machine, use --as to rename the adopted stack.",
+		Example: "  holdfast plan adopt\n  holdfast plan adopt media --yes\n" +
+			"  holdfast plan adopt media --as oldmedia --mount /srv/oldmedia --yes",
+		RunE: o.run,
 	}
-	cmd.Flags().StringVar(&o.as, "as", "", "name that the stack gets here (default: the one that it has)")
+	cmd.Flags().StringVar(&o.as, "as", "", "name for the stack on this machine (default: its current name)")
 	cmd.Flags().StringVar(&o.mount, "mount", "", "directory where its file system is mounted (default: the same as before)")
 	cmd.Flags().BoolVar(&o.yes, "yes", false, yesUsage)
 	addOutputFlag(cmd)
@@ -67,7 +70,7 @@ func planAdopt() *cobra.Command {
 }
 
 func (o *adoptOptions) run(cmd *cobra.Command, args []string) error {
-	k, err := keeperOf(cmd)
+	k, err := planManagerOf(cmd)
 	if err != nil {
 		return err
 	}
@@ -75,8 +78,8 @@ func (o *adoptOptions) run(cmd *cobra.Command, args []string) error {
 	if err != nil {
 		return err
 	}
-	for _, why := range unread {
-		fmt.Fprintf(cmd.ErrOrStderr(), "! %v\n", why)
+	for _, cause := range unread {
+		fmt.Fprintf(cmd.ErrOrStderr(), "! %v\n", cause)
 	}
 	if len(args) == 0 && (!o.yes || len(list) == 0) {
 		return listStrays(cmd, list)
@@ -109,25 +112,27 @@ func listStrays(cmd *cobra.Command, list []machine.Stray) error {
 		case r.Problem != "":
 			state = "! " + r.Problem
 		case s.Stack.UUID == "":
-			state = "! it was still being made"
+			state = "! its creation was not finished"
 		case r.Plan != "":
-			state = "can be taken over, in the middle of plan " + string(r.Plan)
+			state = "can be taken over; has the unfinished plan " + string(r.Plan)
 		}
 		rows = append(rows, r)
-		table.Rows = append(table.Rows, []string{r.Name, r.UUID, r.Machine, r.Capacity.String(), fmt.Sprint(len(r.Disks)), orDash(strings.Join(r.Missing, ",")), state})
+		table.Rows = append(table.Rows, []string{
+			r.Name, r.UUID, r.Machine, r.Capacity.String(), fmt.Sprint(len(r.Disks)), orDash(strings.Join(r.Missing, ",")), state,
+		})
 	}
 	if err := emit(cmd, rows, table, nil); err != nil {
 		return err
 	}
 	if len(list) == 0 {
-		fmt.Fprintln(cmd.ErrOrStderr(), "The disks of this machine hold no stack that it does not know.")
+		fmt.Fprintln(cmd.ErrOrStderr(), "No stacks to adopt were found on this machine's disks.")
 		return nil
 	}
 	fmt.Fprintf(cmd.ErrOrStderr(), "\nnothing was done; next: %s plan adopt NAME\n", self(cmd))
 	return nil
 }
 
-// pickStray finds the stack that is named, or the only one.
+// pickStray returns the stack that args names, or the only stack if args is empty.
 func pickStray(list []machine.Stray, args []string) (machine.Stray, error) {
 	var found []machine.Stray
 	var names []string
@@ -139,19 +144,19 @@ func pickStray(list []machine.Stray, args []string) (machine.Stray, error) {
 	}
 	switch {
 	case len(list) == 0:
-		return machine.Stray{}, fault.New(fault.NotFound, "the disks of this machine hold no stack that it does not know")
+		return machine.Stray{}, fault.New(fault.NotFound, "no stacks to adopt were found on this machine's disks")
 	case len(found) == 0:
-		return machine.Stray{}, fault.New(fault.NotFound, "there is no stack %s to take over: there is %s", args[0], strings.Join(names, ", "))
+		return machine.Stray{}, fault.New(fault.NotFound, "there is no stack %s to take over; found: %s", args[0], strings.Join(names, ", "))
 	case len(found) > 1:
-		return machine.Stray{}, fault.New(fault.Invalid, "which one? Name it by its UUID: %s", strings.Join(names, ", "))
+		return machine.Stray{}, fault.New(fault.Invalid, "several stacks match: specify one by its UUID: %s", strings.Join(names, ", "))
 	case found[0].Torn != "":
 		return machine.Stray{}, fault.New(fault.Precondition, "stack %s: %s", found[0].Name(), found[0].Torn)
 	}
 	return found[0], nil
 }
 
-// plan refuses a name and a mount point that others have.
-func (o *adoptOptions) plan(s machine.Stray, book ledger.Ledger) (plan.Plan, error) {
+// plan creates the adoption plan. It rejects a name or mount point that is in use.
+func (o *adoptOptions) plan(s machine.Stray, records ledger.Ledger) (plan.Plan, error) {
 	p, err := s.Adopt(stack.Adoption{Name: o.as, MountPoint: o.mount, Disks: s.Here})
 	if err != nil {
 		return p, err
@@ -160,12 +165,12 @@ func (o *adoptOptions) plan(s machine.Stray, book ledger.Ledger) (plan.Plan, err
 	if err != nil {
 		return p, err
 	}
-	stacks, err := book.LastOfAll()
+	stacks, err := records.LastOfAll()
 	if err != nil {
 		return p, err
 	}
-	if _, there := stacks[after.Name]; there {
-		return p, fault.New(fault.Exists, "a stack %s exists here already: give this one another name by --as", after.Name)
+	if _, exists := stacks[after.Name]; exists {
+		return p, fault.New(fault.Exists, "stack %s already exists on this machine: use --as to give the adopted stack another name", after.Name)
 	}
 	mount := after.Volume.MountPoint
 	if mount == "" {
@@ -177,11 +182,11 @@ func (o *adoptOptions) plan(s machine.Stray, book ledger.Ledger) (plan.Plan, err
 			return p, err
 		}
 		if other.Volume.MountPoint == mount {
-			return p, fault.New(fault.Exists, "stack %s is mounted at %s: name another directory by --mount", name, mount)
+			return p, fault.New(fault.Exists, "stack %s is mounted at %s: choose another directory with --mount", name, mount)
 		}
 	}
 	if _, err := filesystem.MountedFrom(lvm.Path(after.Volume.Group, after.Volume.Name), mount); err != nil {
-		return p, fault.New(fault.Exists, "something else is mounted at %s: name another directory by --mount: %w", mount, err)
+		return p, fault.New(fault.Exists, "another file system is mounted at %s: choose another directory with --mount: %w", mount, err)
 	}
-	return p, checkMount(mount, after.Name, book)
+	return p, checkMount(mount, after.Name, records)
 }

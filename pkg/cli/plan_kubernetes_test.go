@@ -8,7 +8,7 @@ import (
 	"testing"
 )
 
-// TestPlansOnKubernetesAreAskedForInAReadyPod has a kubectl that prints its arguments. tests/kube/operator has the real one.
+// TestPlansOnKubernetesAreAskedForInAReadyPod uses a kubectl that prints its arguments. tests/kube/operator uses the real one.
 func TestPlansOnKubernetesAreAskedForInAReadyPod(t *testing.T) {
 	dir := t.TempDir()
 	const kubectl = `#!/bin/sh
@@ -28,20 +28,21 @@ esac
 		line, says string
 		code       int
 	}{
-		{"plan approve 3f9a -n ceph --token A,B -o json", "--namespace=ceph exec mon-b --container=coordinator -- holdfast plan approve --output=json --token=A,B 3f9a\n", 0},
+		{"plan approve 3f9a -n ceph --token A,B -o json",
+			"--namespace=ceph exec mon-b --container=coordinator -- holdfast plan approve --output=json --token=A,B 3f9a\n", 0},
 		{"-n ceph plan list", "-- holdfast plan list\n", 0},
 		{"plan list -n no-quorum", "exec mon-c ", 0},
 		{"plan list --namespace=", "--namespace is empty", 1},
 		{"plan watch 3f9a -n ceph", "it has failed", 3},
-		{"plan list -n empty", "no monitor's pod runs in the namespace empty", 1},
-		{"plan list -n ceph --data-dir /c", "--namespace and --data-dir name different clusters", 1},
+		{"plan list -n empty", "no monitor pod is running in the namespace empty", 1},
+		{"plan list -n ceph --data-dir /c", "--namespace and --data-dir refer to different clusters", 1},
 	} {
 		var out strings.Builder
 		root := New(Streams{Out: &out, Err: &out}, "test")
 		root.SetArgs(strings.Fields(c.line))
 		err := root.ExecuteContext(t.Context())
-		if said := fmt.Sprint(out.String(), err); CodeOf(err) != c.code || !strings.Contains(said, c.says) {
-			t.Errorf("%s: status %d, %q, want %d, %q", c.line, CodeOf(err), said, c.code, c.says)
+		if output := fmt.Sprint(out.String(), err); CodeOf(err) != c.code || !strings.Contains(output, c.says) {
+			t.Errorf("%s: status %d, %q, want %d, %q", c.line, CodeOf(err), output, c.code, c.says)
 		}
 	}
 }

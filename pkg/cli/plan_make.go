@@ -13,6 +13,7 @@ import (
 	"github.com/spf13/cobra"
 
 	"github.com/holdfast-storage/holdfast/pkg/fault"
+	"github.com/holdfast-storage/holdfast/pkg/internal/shell"
 	"github.com/holdfast-storage/holdfast/pkg/layout"
 	"github.com/holdfast-storage/holdfast/pkg/machine"
 	"github.com/holdfast-storage/holdfast/pkg/plan"
@@ -20,47 +21,49 @@ import (
 	"github.com/holdfast-storage/holdfast/pkg/storage"
 )
 
-// save writes a plan to --out, or has the agent keep it, and shows it.
-func save(cmd *cobra.Command, p plan.Plan, out string) error {
+// savePlan writes a plan to --out or proposes it to the agent, and prints it.
+func savePlan(cmd *cobra.Command, p plan.Plan, out string) error {
 	data, err := json.MarshalIndent(p, "", "  ")
 	if err != nil {
 		return fmt.Errorf("encode plan: %w", err)
 	}
-	next := "plan run " + out
+	quotedNext := shell.Join("plan", "run", out)
 	if out != "" {
 		err = os.WriteFile(out, append(data, '\n'), 0o600)
 	} else {
-		next, err = proposeToAgent(cmd, p)
+		quotedNext, err = proposeToAgent(cmd, p)
 	}
 	if err != nil {
-		return fmt.Errorf("keep the plan: %w", err)
+		return fmt.Errorf("store the plan: %w", err)
 	}
 	err = emit(cmd, p, nil, func(w io.Writer) { printPlan(w, p) })
-	if err == nil && next != "" {
-		fmt.Fprintf(cmd.ErrOrStderr(), "\nnext: %s %s\n", self(cmd), next)
+	if err == nil && quotedNext != "" {
+		fmt.Fprintf(cmd.ErrOrStderr(), "\nnext: %s %s\n", self(cmd), quotedNext)
 	}
 	return err
 }
 
-// proposeToAgent hands a plan to the agent, if one runs, and returns what is done next.
+// proposeToAgent proposes a plan to the agent, if one is running, and returns the next command.
 func proposeToAgent(cmd *cobra.Command, p plan.Plan) (next string, err error) {
-	k, err := keeperOf(cmd)
+	k, err := planManagerOf(cmd)
 	if err != nil || !k.agent {
 		return "", err
 	}
 	if _, err := k.Propose(cmd.Context(), p); err != nil {
 		return "", err
 	}
-	return "plan approve " + string(p.ID), nil
+	return shell.Join("plan", "approve", string(p.ID)), nil
 }
 
-// found looks disks up on this machine, by one of the ways that disks has.
-func found(cmd *cobra.Command, disks *machine.Disks, look func(context.Context, string) (storage.Disk, error), names []string) ([]layout.Disk, error) {
+// resolveDisks resolves disk names on this machine with the given lookup function.
+func resolveDisks(
+	cmd *cobra.Command, disks *machine.Disks, look func(context.Context, string) (storage.Disk, error), names []string,
+) ([]layout.Disk, error) {
 	var list []layout.Disk
 	for _, name := range names {
 		d, err := look(cmd.Context(), name)
 		if errors.Is(err, fault.NotFound) {
-			return nil, fault.New(fault.NotFound, "disk %s is not in this machine; its disks are %s", name, known(cmd, disks))
+			return nil, fault.New(fault.NotFound, "disk %s was not found on this machine; available disks: %s", name, availableDisksText(cmd, disks))
 		}
 		if err != nil {
 			return nil, err
@@ -70,8 +73,8 @@ func found(cmd *cobra.Command, disks *machine.Disks, look func(context.Context, 
 	return list, nil
 }
 
-// known lists what disks are called.
-func known(cmd *cobra.Command, disks *machine.Disks) string {
+// availableDisksText lists this machine's disks, for error messages.
+func availableDisksText(cmd *cobra.Command, disks *machine.Disks) string {
 	list, err := disks.List(cmd.Context())
 	var names []string
 	for _, d := range list {
@@ -93,9 +96,11 @@ func planNew() *cobra.Command {
 	var o stack.OSD
 	var withOSD bool
 	cmd := &cobra.Command{
-		Use: "new NAME --disk SERIAL,...", Short: "Plan a storage stack (partitions, md, LVM, file system) on free disks", Args: cobra.ExactArgs(1),
-		Long: "The stack's volume carries a file system or, with --osd, an OSD of the cluster in --data-dir. The agent starts the OSD after a boot, and the OSD " +
-			"grows with the stack.\n\nThe command only makes the plan. `holdfast plan approve` or `holdfast plan run` carries it out.",
+		Use: "new NAME --disk SERIAL,...", Short: "Plan a storage stack (partitions, md, LVM, file system) on free disks",
+		Args: cobra.ExactArgs(1),
+		Long: "The stack's volume carries a file system or, with --osd, an OSD of the cluster in --data-dir. The agent starts the OSD after a " +
+			"boot, and the OSD grows with the stack.\n" +
+			"\nThe command only creates the plan. `holdfast plan approve` or `holdfast plan run` carries it out.",
 		Example: "  holdfast plan new media --disk WD-1234,WD-5678 --mount /srv/media --out media.json\n" +
 			"  holdfast plan new bulk --disk WD-1234,WD-5678 --osd",
 		RunE: func(cmd *cobra.Command, args []string) error {
@@ -103,13 +108,13 @@ func planNew() *cobra.Command {
 			if err != nil {
 				return err
 			}
-			if _, there, err := m.Ledger.Stack(args[0]); err != nil || there {
-				return errors.Join(err, exists(there, args[0]))
+			if _, present, err := m.Ledger.Stack(args[0]); err != nil || present {
+				return errors.Join(err, rejectExistingStack(present, args[0]))
 			}
 			if err := checkMount(v.MountPoint, args[0], m.Ledger); err != nil {
 				return err
 			}
-			if p.Reserve, err = storage.ParseBytes(reserve); err != nil {
+			if p.Reserve, err = parseBytes(reserve); err != nil {
 				return fmt.Errorf("--reserve: %w", err)
 			}
 			perSecond, err := parseRate(rate)
@@ -117,27 +122,30 @@ func planNew() *cobra.Command {
 				return fmt.Errorf("--rate: %w", err)
 			}
 			known := machine.NewDisks(diskConfig(cmd))
-			list, err := found(cmd, known, known.Untaken, disks)
+			list, err := resolveDisks(cmd, known, known.Untaken, disks)
 			if err != nil {
 				return err
 			}
-			_, made, err := stack.New(args[0], machine.FreshUUID(), list, p, v, perSecond)
+			_, created, err := stack.New(args[0], machine.FreshUUID(), list, p, v, perSecond)
 			if err != nil {
 				return err
 			}
-			return save(cmd, made, out)
+			return savePlan(cmd, created, out)
 		},
 	}
 	f := cmd.Flags()
-	f.StringSliceVar(&disks, "disk", nil, "disks, separated by commas: serial numbers, WWNs, IDs of \"holdfast disks list\" or names in /dev/disk/by-id")
-	f.IntVar(&p.Tolerance, "tolerance", 1, "how many disks may be lost: 1 or 2")
-	f.BoolVar(&p.ThreeWayMirror, "three-way-mirror", false, "with --tolerance 2: mirror data on three disks where there is no fourth disk")
-	f.IntVar(&p.Bays, "bays", 0, "how many disks fit into the machine (0: enough)")
-	f.StringVar(&reserve, "reserve", layout.DefaultReserve.String(), "space to leave unused on each disk, for the partition table, metadata and small differences in size")
-	f.StringVar(&v.FileSystem, "fs", "ext4", "file system: ext4 or xfs; none makes only the logical volume")
+	f.StringSliceVar(&disks, "disk", nil,
+		"disks, separated by commas: serial numbers, WWNs, IDs of \"holdfast disks list\" or names in /dev/disk/by-id")
+	f.IntVar(&p.Tolerance, "tolerance", 1, "number of disk failures to tolerate: 1 or 2")
+	f.BoolVar(&p.ThreeWayMirror, "three-way-mirror", false,
+		"with --tolerance 2: use a three-way mirror for space that only three disks can provide")
+	f.IntVar(&p.Bays, "bays", 0, "number of drive bays in the machine (0: unlimited)")
+	f.StringVar(&reserve, "reserve", layout.DefaultReserve.String(),
+		"space to leave unused on each disk, for the partition table, metadata and small differences in size")
+	f.StringVar(&v.FileSystem, "fs", "ext4", "file system: ext4 or xfs; none creates only the logical volume")
 	f.StringVar(&v.MountPoint, "mount", "", "directory where the file system is mounted")
-	f.BoolVar(&withOSD, "osd", false, "make an OSD and no file system")
-	f.StringVar(&o.Class, "class", "", "with --osd: device class of the OSD (default: Ceph's choice)")
+	f.BoolVar(&withOSD, "osd", false, "create an OSD instead of a file system")
+	f.StringVar(&o.Class, "class", "", "with --osd: device class of the OSD (default: chosen by Ceph)")
 	cmd.MarkFlagsMutuallyExclusive("osd", "fs")
 	cmd.MarkFlagsMutuallyExclusive("osd", "mount")
 	addPlanFlags(cmd, &rate, &out)
@@ -146,38 +154,39 @@ func planNew() *cobra.Command {
 		switch {
 		case withOSD:
 			v.FileSystem, v.OSD = "", &o
-			return clusterHere(cmd)
+			return requireLocalCluster(cmd)
 		case o.Class != "":
 			return errors.New("--class needs --osd")
 		case v.FileSystem == "none":
 			v.FileSystem = ""
 		}
 		if v.FileSystem != "" && v.MountPoint == "" {
-			return errors.New("--mount is missing, because a file system can only grow while it is mounted; without a file system, use --fs none")
+			return errors.New(
+				"--mount is required, because a file system can only grow while it is mounted; for a volume without a file system, use --fs none")
 		}
 		return nil
 	}
 	return cmd
 }
 
-// clusterHere refuses an OSD without a cluster that it would be of.
-func clusterHere(cmd *cobra.Command) error {
+// requireLocalCluster returns an error if the data directory has no cluster that an OSD could join.
+func requireLocalCluster(cmd *cobra.Command) error {
 	dir, err := dataDir(cmd)
 	if err == nil && fsidIn(dir) == "" {
-		err = fault.New(fault.NotFound, "there is no cluster in %s for the OSD: `holdfast up` makes one", dir)
+		err = fault.New(fault.NotFound, "there is no cluster in %s for the OSD: `holdfast up` creates one", dir)
 	}
 	return err
 }
 
-func exists(there bool, name string) error {
-	if !there {
+func rejectExistingStack(present bool, name string) error {
+	if !present {
 		return nil
 	}
-	return fault.New(fault.Exists, "stack %s exists already: `holdfast plan grow %s` grows it", name, name)
+	return fault.New(fault.Exists, "stack %s already exists: use `holdfast plan grow %s` to grow it", name, shell.Quote(name))
 }
 
 func addPlanFlags(cmd *cobra.Command, rate, out *string) {
-	cmd.Flags().StringVar(rate, "rate", "150MB/s", "how fast md copies, for the forecast")
+	cmd.Flags().StringVar(rate, "rate", "150MB/s", "expected md sync rate, for the time estimate")
 	cmd.Flags().StringVar(out, "out", "", "write the plan to this file, for \"holdfast plan run\"")
 	addOutputFlag(cmd)
 }
@@ -185,40 +194,42 @@ func addPlanFlags(cmd *cobra.Command, rate, out *string) {
 func planGrow() *cobra.Command {
 	var step, rate, out string
 	cmd := &cobra.Command{
-		Use: "grow NAME --step STEP", Short: "Plan to add disks to a stack, to replace one, or to use a disk that has grown", Args: cobra.ExactArgs(1),
+		Use: "grow NAME --step STEP", Short: "Plan to add disks to a stack, replace a disk, or use the new space of an enlarged disk",
+		Args: cobra.ExactArgs(1),
 		Long: "STEP is one of:\n\n  add:SERIAL,...      add disks; several disks in one step need one reshape per slice\n" +
-			"  replace:OLD=SERIAL  replace a disk by one that is large enough for its slices;\n                      for a dead disk, the end of its ID is enough\n" +
+			"  replace:OLD=SERIAL  replace a disk by one that is large enough for its slices;\n" +
+			"                      for a dead disk, the end of its ID is enough\n" +
 			"  grow:SERIAL         use the new space of a virtual disk that has grown\n\n" +
-			"The command only makes the plan. `holdfast plan approve` or `holdfast plan run` carries it out.",
+			"The command only creates the plan. `holdfast plan approve` or `holdfast plan run` carries it out.",
 		Example: "  holdfast plan grow media --step add:WD-1111,WD-2222 --out grow.json",
 		RunE: func(cmd *cobra.Command, args []string) error {
 			m, err := machineOf(cmd)
 			if err != nil {
 				return err
 			}
-			s, there, err := m.Ledger.Stack(args[0])
+			s, exists, err := m.Ledger.Stack(args[0])
 			if err != nil {
 				return err
 			}
-			if !there {
-				return fault.New(fault.NotFound, "no plan in %s has made a stack %s", m.Ledger.Dir, args[0])
+			if !exists {
+				return fault.New(fault.NotFound, "no plan in %s has created a stack named %s", m.Ledger.Dir, args[0])
 			}
 			perSecond, err := parseRate(rate)
 			if err != nil {
 				return fmt.Errorf("--rate: %w", err)
 			}
-			change, err := changeOf(cmd, s, step)
+			change, err := parseStackChange(cmd, s, step)
 			if err != nil {
 				return fmt.Errorf("--step %q: %w", step, err)
 			}
-			_, made, err := s.Grow(change, perSecond)
+			_, created, err := s.Grow(change, perSecond)
 			if err != nil {
 				return err
 			}
-			if err := m.Fits(cmd.Context(), made); err != nil {
+			if err := m.Fits(cmd.Context(), created); err != nil {
 				return fmt.Errorf("--step %q: %w", step, err)
 			}
-			return save(cmd, made, out)
+			return savePlan(cmd, created, out)
 		},
 	}
 	cmd.Flags().StringVar(&step, "step", "", "the change, as described above")
@@ -227,8 +238,9 @@ func planGrow() *cobra.Command {
 	return cmd
 }
 
-// joining finds a disk that a stack would take. One that is the stack's already is left to the layout to refuse: nobody is to be told how to wipe it.
-func joining(disks *machine.Disks, s stack.Stack) func(context.Context, string) (storage.Disk, error) {
+// newDiskLookup returns a function that looks up the disks to add to a stack. The function also accepts disks that are already in the
+// stack. The layout rejects those later, with an error that does not suggest wiping them.
+func newDiskLookup(disks *machine.Disks, s stack.Stack) func(context.Context, string) (storage.Disk, error) {
 	return func(ctx context.Context, name string) (storage.Disk, error) {
 		d, err := disks.Named(ctx, name)
 		if err != nil || slices.ContainsFunc(s.Layout.Disks, func(own layout.Disk) bool { return own.ID == string(d.ID) }) {
@@ -238,27 +250,27 @@ func joining(disks *machine.Disks, s stack.Stack) func(context.Context, string) 
 	}
 }
 
-// changeOf reads a step for a stack whose disks are real ones.
-func changeOf(cmd *cobra.Command, s stack.Stack, text string) (layout.Change, error) {
-	c := layout.Change{Connected: true} // or it would not be found
+// parseStackChange parses a step for a stack of real disks.
+func parseStackChange(cmd *cobra.Command, s stack.Stack, text string) (layout.Change, error) {
+	c := layout.Change{Connected: true} // the new disk must be attached to be found
 	kind, list, ok := strings.Cut(text, ":")
 	if !ok || list == "" {
 		return c, errors.New("want add:SERIAL,..., replace:SERIAL=SERIAL or grow:SERIAL")
 	}
 	known := machine.NewDisks(diskConfig(cmd))
-	look := joining(known, s)
+	look := newDiskLookup(known, s)
 	if kind == layout.StepGrow {
 		look = known.Named
 	}
 	for _, item := range strings.Split(list, ",") {
 		old, fresh, pair := strings.Cut(item, "=")
 		if pair != (kind == layout.StepReplace) {
-			return c, fmt.Errorf("%q: SERIAL=SERIAL is for replace", item)
+			return c, fmt.Errorf("%q: SERIAL=SERIAL is only valid for replace", item)
 		}
 		if !pair {
 			fresh = item
 		}
-		disks, err := found(cmd, known, look, []string{fresh})
+		disks, err := resolveDisks(cmd, known, look, []string{fresh})
 		if err != nil {
 			return c, err
 		}
@@ -266,14 +278,14 @@ func changeOf(cmd *cobra.Command, s stack.Stack, text string) (layout.Change, er
 		case layout.StepAdd:
 			c.Add = append(c.Add, disks[0])
 		case layout.StepReplace:
-			if old, err = leaving(cmd.Context(), known, s, old); err != nil {
+			if old, err = findReplacedDisk(cmd.Context(), known, s, old); err != nil {
 				return c, err
 			}
 			c.Replace = append(c.Replace, layout.Replacement{Old: old, New: disks[0]})
 		case layout.StepGrow:
 			c.Grown = append(c.Grown, disks[0])
 		default:
-			return c, fmt.Errorf("%q is none of add, replace, grow", kind)
+			return c, fmt.Errorf("%q is not one of add, replace, grow", kind)
 		}
 	}
 	return c, nil

@@ -5,26 +5,30 @@ import (
 	"strings"
 
 	"github.com/holdfast-storage/holdfast/pkg/fault"
+	"github.com/holdfast-storage/holdfast/pkg/internal/shell"
 	"github.com/holdfast-storage/holdfast/pkg/ledger"
 )
 
-// checkMount refuses a mount point that would hide the plans: the stack is started by them after a boot, and its own journal is among them.
+// checkMount rejects a mount point that would hide the directory with the plans. The plans and their journals are needed to start the stack
+// after a boot.
 func checkMount(mount, stack string, plans ledger.Ledger) error {
-	if mount == "" || !within(plans.Dir, mount) {
+	if mount == "" || !isWithinDir(plans.Dir, mount) {
 		return nil
 	}
-	return fault.New(fault.Invalid, "--mount %s: it would hide the plans in %s, and without them the stack cannot be started after a boot; mount it elsewhere, such as at /srv/%s, "+
-		"and keep what is to be on it in a directory there: `holdfast up --data-dir /srv/%s/holdfast` makes a cluster in one", mount, plans.Dir, stack, stack)
+	return fault.New(fault.Invalid, "--mount %s: this mount would hide the plans in %s, which are needed to start the stack after a reboot. "+
+		"Mount the stack elsewhere, such as at /srv/%s, and use a subdirectory: `holdfast up --data-dir /srv/%s/holdfast` creates a "+
+		"cluster there",
+		mount, plans.Dir, stack, shell.Quote(stack))
 }
 
-// within reports whether a path is a directory or lies below it, by whatever links.
-func within(path, dir string) bool {
-	relative, err := filepath.Rel(resolved(dir), resolved(path))
+// isWithinDir reports whether path is dir or below it, after resolving links.
+func isWithinDir(path, dir string) bool {
+	relative, err := filepath.Rel(resolveLinks(dir), resolveLinks(path))
 	return err == nil && relative != ".." && !strings.HasPrefix(relative, "../")
 }
 
-// resolved follows the links of as much of a path as is there.
-func resolved(path string) string {
+// resolveLinks resolves the links in the existing part of a path.
+func resolveLinks(path string) string {
 	path, err := filepath.Abs(path)
 	if err != nil {
 		return path
@@ -32,5 +36,5 @@ func resolved(path string) string {
 	if target, err := filepath.EvalSymlinks(path); err == nil || path == "/" {
 		return target
 	}
-	return filepath.Join(resolved(filepath.Dir(path)), filepath.Base(path))
+	return filepath.Join(resolveLinks(filepath.Dir(path)), filepath.Base(path))
 }

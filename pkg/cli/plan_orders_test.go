@@ -12,14 +12,14 @@ import (
 	"github.com/holdfast-storage/holdfast/pkg/plan"
 )
 
-// phase runs an order and returns what has become of the plan.
+// phase runs a command line and returns the plan's resulting phase.
 func phase(t *testing.T, line string) executor.Phase {
 	t.Helper()
 	out, err := runLine(t, line+" -o json")
 	if err != nil {
 		t.Fatalf("%s: %v\n%s", line, err, out)
 	}
-	_, object, _ := strings.Cut(out, "{") // behind what is for a person
+	_, object, _ := strings.Cut(out, "{") // skip the human-readable text
 	var row planRow
 	if err := json.NewDecoder(strings.NewReader("{" + object)).Decode(&row); err != nil {
 		t.Fatalf("%s: %v\n%s", line, err, out)
@@ -63,7 +63,7 @@ func TestOrdersWithoutAnAgent(t *testing.T) {
 	if got := phase(t, "plan abandon "+id+" --token D1,D2"+global); got != executor.GivenUp {
 		t.Error(got)
 	}
-	fails(t, "plan resume "+id+global, "come to its end")
+	fails(t, "plan resume "+id+global, "already finished")
 	fails(t, "plan watch "+id[:6]+global, "abandoned")
 	if out, err := runLine(t, "plan run "+id+global); err != nil || !strings.Contains(out, "2 to take") {
 		t.Error("what was given up cannot be run anew:", err, out)
@@ -76,7 +76,8 @@ func TestOrdersWithoutAnAgent(t *testing.T) {
 	fails(t, "agent status"+" --data-dir "+dir, "holdfastd agent")
 }
 
-// TestNobodyOrdersHereOnceCoordinatorsDo, also while the agent is stopped: the next one would go on with it.
+// Once coordinators manage a node, local orders are refused even while the agent is stopped. Otherwise the agent would carry them out at
+// its next start.
 func TestNobodyOrdersHereOnceCoordinatorsDo(t *testing.T) {
 	root, dir := fakeDisks(t, 8, 8), t.TempDir()
 	global := " --images --root " + root + " --data-dir " + dir
@@ -99,6 +100,6 @@ func TestNobodyOrdersHereOnceCoordinatorsDo(t *testing.T) {
 	if err != nil {
 		t.Fatal(err)
 	}
-	fails(t, "plan approve "+string(p.ID)+" --token D1,D2"+global, "takes orders of the coordinators (term 7)")
+	fails(t, "plan approve "+string(p.ID)+" --token D1,D2"+global, "managed by the coordinators (term 7)")
 	fails(t, "plan run "+file+" --approve D1,D2"+global, term)
 }

@@ -27,8 +27,8 @@ import (
 	"github.com/holdfast-storage/holdfast/pkg/storage"
 )
 
-// policyFile is what people write. A pool's policy leaves to its device class's what it does not say, that to the cluster's, that to the
-// defaults.
+// policyFile is the format of a policy file. A pool's policy inherits unset fields from its device class, then from the cluster, then from
+// the defaults.
 type policyFile struct {
 	Cluster *policySpec            `json:"cluster,omitempty"`
 	Classes map[string]*policySpec `json:"classes,omitempty"`
@@ -49,13 +49,13 @@ type policySpec struct {
 	PGBytes   size              `json:"pg_bytes,omitempty"`
 	PGsPerOSD int               `json:"pgs_per_osd,omitempty"`
 	OSDMemory size              `json:"osd_memory,omitempty"`
-	// Degraded is the part of all copies, in percent, that may be missing while plans go on.
+	// Degraded is the percentage of all copies that may be missing while plans continue.
 	Degraded float64 `json:"max_degraded_percent,omitempty"`
-	// Approves are kinds of steps that run without a person's approval; the cluster's policy alone has them.
+	// Approves lists the kinds of steps that run without manual approval. Only the cluster's policy may set it.
 	Approves []string `json:"approves,omitempty"`
 }
 
-// size is in bytes, in a file also as text.
+// size is a number of bytes that can also be written as text.
 type size storage.Bytes
 
 // UnmarshalJSON reads 50000000000, "50GB" or "40GiB".
@@ -65,14 +65,14 @@ func (s *size) UnmarshalJSON(data []byte) error {
 	return err
 }
 
-// The names of policies begin so.
+// The prefixes of policy names.
 const (
 	clusterPolicy = "cluster"
 	classPolicy   = "class "
 	poolPolicy    = "pool "
 )
 
-// policies are those of a file by their names.
+// policies returns the file's policies by name.
 func (f *policyFile) policies() map[string]*policySpec {
 	all := map[string]*policySpec{}
 	if f.Cluster != nil {
@@ -87,7 +87,7 @@ func (f *policyFile) policies() map[string]*policySpec {
 	return all
 }
 
-// readPolicies reads a file and refuses what no policy can be.
+// readPolicies parses and validates a policy file.
 func readPolicies(data []byte) (map[string]*policySpec, error) {
 	var f policyFile
 	if err := yaml.UnmarshalStrict(data, &f); err != nil {
@@ -105,48 +105,51 @@ func readPolicies(data []byte) (map[string]*policySpec, error) {
 	return all, nil
 }
 
-// placement is the part of a policy that says what pools are like.
+// placement returns the part of a policy that describes pools.
 func (p *policySpec) placement() placement.Policy {
 	return placement.Policy{
-		Profile: p.Profile, Bytes: storage.Bytes(p.Bytes), Objects: p.Objects, Failures: p.Failures, Size: p.Size, DataChunks: p.Data, CodingChunks: p.Coding,
-		Domain: p.Domain, Class: p.Class, PGBytes: storage.Bytes(p.PGBytes), PGsPerOSD: p.PGsPerOSD, OSDMemory: storage.Bytes(p.OSDMemory),
+		Profile: p.Profile, Bytes: storage.Bytes(p.Bytes), Objects: p.Objects, Failures: p.Failures, Size: p.Size, DataChunks: p.Data,
+		CodingChunks: p.Coding,
+		Domain:       p.Domain, Class: p.Class, PGBytes: storage.Bytes(p.PGBytes), PGsPerOSD: p.PGsPerOSD, OSDMemory: storage.Bytes(p.OSDMemory),
 	}
 }
 
 func (p *policySpec) check(name string) error {
 	switch {
 	case p == nil:
-		return fault.New(fault.Invalid, "it is empty")
+		return fault.New(fault.Invalid, "the policy is empty")
 	case p.Degraded < 0 || p.Degraded > 100:
 		return fault.New(fault.Invalid, "max_degraded_percent %g: want 0 to 100", p.Degraded)
 	case name != clusterPolicy && p.Degraded != 0:
-		return fault.New(fault.Invalid, "max_degraded_percent belongs below cluster")
+		return fault.New(fault.Invalid, "max_degraded_percent is only valid in the cluster section")
 	case name != clusterPolicy && len(p.Approves) > 0:
-		return fault.New(fault.Invalid, "approves belongs below cluster, because it applies to all plans")
+		return fault.New(fault.Invalid, "approves is only valid in the cluster section, because it applies to all plans")
 	}
 	if err := p.placement().Check(); err != nil {
 		return err
 	}
-	known := kinds()
+	known := stepKinds()
 	for _, kind := range p.Approves {
 		if !slices.Contains(known, plan.Kind(kind)) {
-			return fault.New(fault.Invalid, "approves: no step is of the kind %q: there are %v", kind, known)
+			return fault.New(fault.Invalid, "approves: unknown kind of step %q: want one of %v", kind, known)
 		}
 	}
 	return nil
 }
 
-// kinds are those of all steps that plans have.
-func kinds() []plan.Kind {
+// stepKinds returns all kinds of plan steps.
+func stepKinds() []plan.Kind {
 	all := executor.Registry{}
-	for _, each := range []executor.Registry{rebalance.Steps(nil, nil), pools.Steps(nil), osd.Registry(nil), osd.VolumeRegistry(nil), (&live.Machine{}).Registry()} {
+	for _, each := range []executor.Registry{
+		rebalance.Steps(nil, nil), pools.Steps(nil), osd.Registry(nil), osd.VolumeRegistry(nil), (&live.Machine{}).Registry(),
+	} {
 		maps.Copy(all, each)
 	}
 	return slices.Sorted(maps.Keys(all))
 }
 
 func policyCommand() *cobra.Command {
-	cmd := &cobra.Command{Use: "policy", Short: "Set and show policies: your wishes for the cluster, its device classes and its pools"}
+	cmd := &cobra.Command{Use: "policy", Short: "Set and show the policies for the cluster, its device classes and its pools"}
 	addCoordinatorFlags(cmd)
 	cmd.AddCommand(policyApply(), policyShow())
 	return cmd
@@ -154,15 +157,16 @@ func policyCommand() *cobra.Command {
 
 func policyApply() *cobra.Command {
 	cmd := &cobra.Command{
-		Use: "apply FILE", Short: "Write the policies of a YAML file, and keep all others",
+		Use: "apply FILE", Short: "Apply the policies in a YAML file, and leave other policies unchanged",
 		Example: "  holdfast policy apply policies.yaml --dry-run",
 		Args:    cobra.ExactArgs(1),
 		Long: "FILE can be \"-\" for the standard input.\n\n  cluster:\n    failures: 1\n    failure_domain: host\n" +
 			"    max_degraded_percent: 1                # pause plans while more copies are missing\n" +
-			"    approves: [upmap-wave, crush-change]   # steps that need no approval by a person\n  classes:\n    ssd: {pgs_per_osd: 150}\n  pools:\n" +
+			"    approves: [upmap-wave, crush-change]   # steps that are approved automatically\n  classes:\n" +
+			"    ssd: {pgs_per_osd: 150}\n  pools:\n" +
 			"    vms: {bytes: 2TB, device_class: ssd, failures: 2}\n\n" +
-			"If a pool's policy leaves a value out, the policy of its device class decides, then the policy of the cluster, then the default. A policy applies to " +
-			"new pools. For an existing pool, `holdfast pool set` applies it.",
+			"If a pool's policy omits a value, the value comes from the policy of its device class, then the policy of the cluster, " +
+			"then the default. A policy applies to new pools. For an existing pool, `holdfast pool set` applies it.",
 		RunE: runPolicyApply,
 	}
 	cmd.Flags().Bool("dry-run", false, "only show what would change")
@@ -170,7 +174,7 @@ func policyApply() *cobra.Command {
 	return cmd
 }
 
-// policyChange is what applying does to one policy.
+// policyChange is the effect of `policy apply` on one policy.
 type policyChange struct {
 	Name string `json:"name"`
 	Does string `json:"does"` // create, change or keep
@@ -205,9 +209,10 @@ func runPolicyApply(cmd *cobra.Command, args []string) error {
 				}
 			}
 			if change.Does != "keep" && !dry {
-				if _, err := coordinatorapi.Call(ctx, c, func(ctx context.Context, api v1.CoordinatorClient, o ...coordinatorapi.CallOption) (*v1.Policy, error) {
-					return api.SetPolicy(ctx, &v1.SetPolicyRequest{Policy: m}, o...)
-				}); err != nil {
+				if _, err := coordinatorapi.Call(ctx, c,
+					func(ctx context.Context, api v1.CoordinatorClient, o ...coordinatorapi.CallOption) (*v1.Policy, error) {
+						return api.SetPolicy(ctx, &v1.SetPolicyRequest{Policy: m}, o...)
+					}); err != nil {
 					return err
 				}
 			}
@@ -217,7 +222,7 @@ func runPolicyApply(cmd *cobra.Command, args []string) error {
 	})
 }
 
-// policyMessage is a policy as the API has it: what approves goes beside the rest.
+// policyMessage converts a policy to the API's form, in which Approves is a separate field.
 func policyMessage(name string, p *policySpec) (*v1.Policy, error) {
 	spec := *p
 	spec.Approves = nil
@@ -231,9 +236,10 @@ func policyMessage(name string, p *policySpec) (*v1.Policy, error) {
 func listPolicies(ctx context.Context, c *coordinatorapi.Client) (map[string]*v1.Policy, error) {
 	all := map[string]*v1.Policy{}
 	for token := ""; ; {
-		page, err := coordinatorapi.Call(ctx, c, func(ctx context.Context, api v1.CoordinatorClient, o ...coordinatorapi.CallOption) (*v1.ListPoliciesResponse, error) {
-			return api.ListPolicies(ctx, &v1.ListPoliciesRequest{PageToken: token}, o...)
-		})
+		page, err := coordinatorapi.Call(ctx, c,
+			func(ctx context.Context, api v1.CoordinatorClient, o ...coordinatorapi.CallOption) (*v1.ListPoliciesResponse, error) {
+				return api.ListPolicies(ctx, &v1.ListPoliciesRequest{PageToken: token}, o...)
+			})
 		if err != nil {
 			return nil, err
 		}
@@ -268,7 +274,7 @@ func policyShow() *cobra.Command {
 	return cmd
 }
 
-// policyFileOf is the file that policies come from. Those of another form are told of, and left out.
+// policyFileOf converts stored policies to a policy file. Policies in an unknown format are omitted with a warning.
 func policyFileOf(warn io.Writer, all map[string]*v1.Policy) *policyFile {
 	f := &policyFile{Classes: map[string]*policySpec{}, Pools: map[string]*policySpec{}}
 	for _, name := range slices.Sorted(maps.Keys(all)) {
@@ -288,7 +294,7 @@ func policyFileOf(warn io.Writer, all map[string]*v1.Policy) *policyFile {
 		case isPool:
 			f.Pools[pool] = p
 		default:
-			fmt.Fprintf(warn, "policy %s belongs neither to the cluster, nor to a device class, nor to a pool\n", name)
+			fmt.Fprintf(warn, "policy %s does not apply to the cluster, a device class or a pool\n", name)
 		}
 	}
 	return f

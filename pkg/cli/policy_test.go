@@ -33,7 +33,8 @@ func TestPoliciesComeBackAsTheyWereApplied(t *testing.T) {
 		}
 	}
 	var pool placement.Policy
-	if err := json.Unmarshal(stored["pool 밤"].GetSpec(), &pool); err != nil || pool.Bytes != 2e12 || pool.PGBytes != 40e9 || pool.Class != "ssd" || pool.Failures != 2 {
+	if err := json.Unmarshal(stored["pool 밤"].GetSpec(), &pool); err != nil || pool.Bytes != 2e12 || pool.PGBytes != 40e9 ||
+		pool.Class != "ssd" || pool.Failures != 2 {
 		t.Errorf("the pool's policy is %+v, %v", pool, err)
 	}
 	if got := stored["cluster"]; len(got.GetApproves()) != 1 || strings.Contains(string(got.GetSpec()), "approves") {
@@ -65,9 +66,9 @@ func TestPoliciesThatCannotBeAreRefused(t *testing.T) {
 		"cluster: {max_degraded_percent: 101}":     "0 to 100",
 		"cluster: {approves: [upmap-waves]}":       "upmap-waves",
 		"cluster: {profile: films}":                "films",
-		"pools: {vms: {max_degraded_percent: 1}}":  "belongs below cluster",
-		"pools: {vms: {approves: [upmap-wave]}}":   "approves belongs below cluster",
-		"classes: {ssd: {approves: [upmap-wave]}}": "approves belongs below cluster",
+		"pools: {vms: {max_degraded_percent: 1}}":  "is only valid in the cluster section",
+		"pools: {vms: {approves: [upmap-wave]}}":   "approves is only valid in the cluster section",
+		"classes: {ssd: {approves: [upmap-wave]}}": "approves is only valid in the cluster section",
 		"pools: {vms: {bytes: many}}":              "many",
 		"pools: {vms: }":                           "empty",
 		"- cluster":                                "read policies",

@@ -11,6 +11,7 @@ import (
 	"github.com/spf13/cobra"
 
 	"github.com/holdfast-storage/holdfast/pkg/fault"
+	"github.com/holdfast-storage/holdfast/pkg/internal/shell"
 	"github.com/holdfast-storage/holdfast/pkg/placement"
 	"github.com/holdfast-storage/holdfast/pkg/rpc/agentapi"
 	"github.com/holdfast-storage/holdfast/pkg/rpc/coordinatorapi"
@@ -31,13 +32,13 @@ func poolCommand() *cobra.Command {
 	)
 	for _, each := range cmd.Commands() {
 		if (strings.HasSuffix(each.Use, " NAME") || strings.HasSuffix(each.Use, "[NAME]")) && each.Name() != "create" {
-			each.ValidArgsFunction = namesOf(listPools, func(v poolView) string { return v.Name })
+			each.ValidArgsFunction = completeNames(listPools, func(v poolView) string { return v.Name })
 		}
 	}
 	return cmd
 }
 
-// poolView is a pool as scripts get it.
+// poolView is the JSON output for a pool.
 type poolView struct {
 	Name         string   `json:"name"`
 	ID           int64    `json:"id"`
@@ -63,9 +64,10 @@ func poolViewOf(m *v1.Pool) poolView {
 func listPools(ctx context.Context, c *coordinatorapi.Client) ([]poolView, error) {
 	list := []poolView{}
 	for token := ""; ; {
-		page, err := coordinatorapi.Call(ctx, c, func(ctx context.Context, api v1.CoordinatorClient, o ...coordinatorapi.CallOption) (*v1.ListPoolsResponse, error) {
-			return api.ListPools(ctx, &v1.ListPoolsRequest{PageToken: token}, o...)
-		})
+		page, err := coordinatorapi.Call(ctx, c,
+			func(ctx context.Context, api v1.CoordinatorClient, o ...coordinatorapi.CallOption) (*v1.ListPoolsResponse, error) {
+				return api.ListPools(ctx, &v1.ListPoolsRequest{PageToken: token}, o...)
+			})
 		if err != nil {
 			return nil, err
 		}
@@ -79,22 +81,24 @@ func listPools(ctx context.Context, c *coordinatorapi.Client) ([]poolView, error
 }
 
 func poolList() *cobra.Command {
-	cmd := &cobra.Command{Use: "list", Aliases: []string{"ls"}, Short: "List the pools", Args: cobra.NoArgs, RunE: func(cmd *cobra.Command, _ []string) error {
-		return withCoordinators(cmd, func(ctx context.Context, c *coordinatorapi.Client) error {
-			list, err := listPools(ctx, c)
-			if err != nil {
-				return err
-			}
-			t := &Table{Header: []string{"NAME", "TYPE", "SIZE", "MIN", "PGS", "DOMAIN", "CLASS", "STORED", "AVAILABLE", "RULE", "USE"}, Wide: 2}
-			for _, v := range list {
-				t.Rows = append(t.Rows, []string{
-					v.Name, v.Type, strconv.Itoa(int(v.Size)), strconv.Itoa(int(v.MinSize)), strconv.Itoa(int(v.PGs)), v.Domain, v.Class,
-					storage.Bytes(v.Stored).String(), storage.Bytes(v.Available).String(), v.Rule, strings.Join(v.Applications, ","),
-				})
-			}
-			return emit(cmd, list, t, nil)
-		})
-	}}
+	cmd := &cobra.Command{
+		Use: "list", Aliases: []string{"ls"}, Short: "List the pools", Args: cobra.NoArgs, RunE: func(cmd *cobra.Command, _ []string) error {
+			return withCoordinators(cmd, func(ctx context.Context, c *coordinatorapi.Client) error {
+				list, err := listPools(ctx, c)
+				if err != nil {
+					return err
+				}
+				t := &Table{Header: []string{"NAME", "TYPE", "SIZE", "MIN", "PGS", "DOMAIN", "CLASS", "STORED", "AVAILABLE", "RULE", "USE"}, Wide: 2}
+				for _, v := range list {
+					t.Rows = append(t.Rows, []string{
+						v.Name, v.Type, strconv.Itoa(int(v.Size)), strconv.Itoa(int(v.MinSize)), strconv.Itoa(int(v.PGs)), v.Domain, v.Class,
+						storage.Bytes(v.Stored).String(), storage.Bytes(v.Available).String(), v.Rule, strings.Join(v.Applications, ","),
+					})
+				}
+				return emit(cmd, list, t, nil)
+			})
+		},
+	}
 	addOutputFlag(cmd)
 	return cmd
 }
@@ -113,12 +117,13 @@ func poolShow() *cobra.Command {
 						continue
 					}
 					return emit(cmd, v, nil, func(out io.Writer) {
-						fmt.Fprintf(out, "pool       %s (%d), %s, size %d, min_size %d, %d PGs\nrule       %s: over %s", v.Name, v.ID, v.Type, v.Size, v.MinSize, v.PGs, v.Rule, v.Domain)
+						fmt.Fprintf(out, "pool       %s (%d), %s, size %d, min_size %d, %d PGs\nrule       %s: over %s",
+							v.Name, v.ID, v.Type, v.Size, v.MinSize, v.PGs, v.Rule, v.Domain)
 						if v.Class != "" {
 							fmt.Fprintf(out, " of class %s", v.Class)
 						}
-						fmt.Fprintf(out, "\nholds      %s; %s can still be written\nused for   %s\nnext: holdfast pool explain %s\n",
-							storage.Bytes(v.Stored), storage.Bytes(v.Available), strings.Join(v.Applications, ", "), v.Name)
+						fmt.Fprintf(out, "\nstored     %s; %s can still be written\nused for   %s\nnext: holdfast pool explain %s\n",
+							storage.Bytes(v.Stored), storage.Bytes(v.Available), strings.Join(v.Applications, ", "), shell.Quote(v.Name))
 					})
 				}
 				return fault.New(fault.NotFound, "there is no pool %s: `holdfast pool list` lists them", args[0])
@@ -133,9 +138,10 @@ func poolExplain() *cobra.Command {
 		Example: "  holdfast pool explain vms",
 		Args:    cobra.ExactArgs(1), RunE: func(cmd *cobra.Command, args []string) error {
 			return withCoordinators(cmd, func(ctx context.Context, c *coordinatorapi.Client) error {
-				m, err := coordinatorapi.Call(ctx, c, func(ctx context.Context, api v1.CoordinatorClient, o ...coordinatorapi.CallOption) (*v1.ExplainPoolResponse, error) {
-					return api.ExplainPool(ctx, &v1.ExplainPoolRequest{Name: args[0]}, o...)
-				})
+				m, err := coordinatorapi.Call(ctx, c,
+					func(ctx context.Context, api v1.CoordinatorClient, o ...coordinatorapi.CallOption) (*v1.ExplainPoolResponse, error) {
+						return api.ExplainPool(ctx, &v1.ExplainPoolRequest{Name: args[0]}, o...)
+					})
 				if err != nil {
 					return err
 				}
@@ -150,7 +156,7 @@ func poolExplain() *cobra.Command {
 	return cmd
 }
 
-// poolFlags are what is wanted of a pool, beyond its policies.
+// poolFlags are the pool settings that override its policies.
 type poolFlags struct {
 	profile, bytes, pgBytes, domain, class string
 	objects                                int64
@@ -159,14 +165,14 @@ type poolFlags struct {
 	dry, yes                               bool
 }
 
-// poolLong says where a pool's settings come from.
-const poolLong = "If you leave a flag out, the policy of the pool decides, then the policy of its device class, then the policy of the cluster (`holdfast policy apply`), then the default. " +
-	"The output shows the reason for each setting."
+// poolLong is the help text that explains where a pool's settings come from.
+const poolLong = "If you omit a flag, its value comes from the policy of the pool, then the policy of its device class, " +
+	"then the policy of the cluster (`holdfast policy apply`), then the default. The output shows the reason for each setting."
 
 func poolPlan(use, short string, set, dry bool) *cobra.Command {
 	long := poolLong
 	if !dry {
-		long += "\n\nThe command proposes a plan. With --yes, it also approves the plan and follows it to its end."
+		long += "\n\nThe command proposes a plan. With --yes, it also approves the plan and follows it until it finishes."
 	}
 	f := poolFlags{dry: dry}
 	cmd := &cobra.Command{
@@ -179,30 +185,35 @@ func poolPlan(use, short string, set, dry bool) *cobra.Command {
 	flags.StringVar(&f.profile, "profile", "", "purpose of the pool: rbd, cephfs, search or backup")
 	flags.StringVar(&f.bytes, "bytes", "0", "data to store, before replication, such as 30TB")
 	flags.Int64Var(&f.objects, "objects", 0, "number of objects")
-	flags.IntVar(&f.failures, "failures", 0, "how many failures at the same time the pool survives")
+	flags.IntVar(&f.failures, "failures", 0, "number of simultaneous failures that the pool must survive")
 	flags.IntVar(&f.size, "size", 0, "exact number of copies, instead of --failures")
 	flags.StringVar(&f.erasure, "erasure", "", "exact erasure code, instead of copies: data chunks and coding chunks, such as 4+2")
-	flags.StringVar(&f.domain, "failure-domain", "", "what fails as a whole: rack, host or osd")
+	flags.StringVar(&f.domain, "failure-domain", "",
+		"failure domain: rack, host or osd; a new pool is refused if the cluster has too few of them")
 	flags.StringVar(&f.class, "class", "", "device class")
-	flags.StringVar(&f.pgBytes, "pg-bytes", "0", "most data that one PG should hold on one OSD")
-	flags.IntVar(&f.pgsPerOSD, "pgs-per-osd", 0, "most PGs that one OSD should hold")
+	flags.StringVar(&f.pgBytes, "pg-bytes", "0", "maximum size of a PG on one OSD")
+	flags.IntVar(&f.pgsPerOSD, "pgs-per-osd", 0, "maximum number of PGs on one OSD")
 	if !dry {
 		flags.BoolVar(&f.dry, "dry-run", false, "only show the plan")
-		flags.BoolVar(&f.yes, "yes", false, "approve the plan and follow it to its end")
+		flags.BoolVar(&f.yes, "yes", false, "approve the plan and follow it until it finishes")
 	}
-	_ = cmd.RegisterFlagCompletionFunc("profile", cobra.FixedCompletions([]string{"rbd", "cephfs", "search", "backup"}, cobra.ShellCompDirectiveNoFileComp))
+	_ = cmd.RegisterFlagCompletionFunc("profile",
+		cobra.FixedCompletions([]string{"rbd", "cephfs", "search", "backup"}, cobra.ShellCompDirectiveNoFileComp))
 	addOutputFlag(cmd)
 	return cmd
 }
 
-// request is what is asked for.
+// request builds the request from the flags.
 func (f *poolFlags) request(name string, set bool) (*v1.PlanPoolRequest, error) {
-	p := placement.Policy{Profile: placement.Profile(f.profile), Objects: f.objects, Failures: f.failures, Size: f.size, Domain: f.domain, Class: f.class, PGsPerOSD: f.pgsPerOSD}
+	p := placement.Policy{
+		Profile: placement.Profile(f.profile), Objects: f.objects, Failures: f.failures, Size: f.size, Domain: f.domain, Class: f.class,
+		PGsPerOSD: f.pgsPerOSD,
+	}
 	for _, each := range []struct {
 		flag, text string
 		to         *storage.Bytes
 	}{{"bytes", f.bytes, &p.Bytes}, {"pg-bytes", f.pgBytes, &p.PGBytes}} {
-		n, err := storage.ParseBytes(each.text)
+		n, err := parseBytes(each.text)
 		if err != nil {
 			return nil, fmt.Errorf("--%s: %w", each.flag, err)
 		}
@@ -238,13 +249,13 @@ func (f *poolFlags) run(cmd *cobra.Command, name string, set bool) error {
 	if err := followPlan(cmd, m); err != nil || set || placement.Profile(f.profile) == placement.CephFS {
 		return err
 	}
-	return admitPool(cmd, name)
+	return grantCSIPoolAccess(cmd, name)
 }
 
-// planPool has the coordinators plan what is wanted of pools.
+// planPool asks the coordinators for a pool plan.
 func planPool(cmd *cobra.Command, r *v1.PlanPoolRequest) (m *v1.Plan, err error) {
 	err = withCoordinators(cmd, func(ctx context.Context, c *coordinatorapi.Client) (err error) {
-		m, err = planned(ctx, c, func(ctx context.Context, api v1.CoordinatorClient, o ...coordinatorapi.CallOption) (*v1.Plan, error) {
+		m, err = requestPlan(ctx, c, func(ctx context.Context, api v1.CoordinatorClient, o ...coordinatorapi.CallOption) (*v1.Plan, error) {
 			return api.PlanPool(ctx, r, o...)
 		})
 		return err
@@ -252,7 +263,7 @@ func planPool(cmd *cobra.Command, r *v1.PlanPoolRequest) (m *v1.Plan, err error)
 	return m, err
 }
 
-// followPlan approves a plan that destroys nothing, and waits for its end.
+// followPlan approves a plan that destroys nothing, and waits for it to finish.
 func followPlan(cmd *cobra.Command, m *v1.Plan) error {
 	client, err := coordinators(cmd)
 	if err != nil {
@@ -264,17 +275,18 @@ func followPlan(cmd *cobra.Command, m *v1.Plan) error {
 			return err
 		}
 	}
-	return watchPlan(cmd.Context(), client, m.GetId(), lines(cmd.ErrOrStderr(), ""))
+	return watchPlan(cmd.Context(), client, m.GetId(), planLinePrinter(cmd.ErrOrStderr(), ""))
 }
 
-// admitPool has volumes allowed in a pool that was just made.
-func admitPool(cmd *cobra.Command, name string) error {
+// grantCSIPoolAccess gives the CSI users access to a new pool.
+func grantCSIPoolAccess(cmd *cobra.Command, name string) error {
 	dir, err := dataDir(cmd)
 	if err != nil {
 		return err
 	}
 	if err := localapi.NewClient(dir).AdmitPools(cmd.Context()); err != nil {
-		fmt.Fprintf(cmd.ErrOrStderr(), "note: volumes in %[1]s need the right to it: add `profile rbd pool=%[1]s` to the OSD capabilities of both CSI users (`ceph auth caps`), because Holdfast could not: %[2]v\n", name, err)
+		fmt.Fprintf(cmd.ErrOrStderr(), "note: volumes in %[1]s need caps for that pool: add `profile rbd pool=%[1]s` to the OSD capabilities "+
+			"of both CSI users (`ceph auth caps`), because Holdfast could not add it: %[2]v\n", name, err)
 	}
 	return nil
 }
@@ -282,12 +294,16 @@ func admitPool(cmd *cobra.Command, name string) error {
 func poolRaise() *cobra.Command {
 	var yes bool
 	cmd := &cobra.Command{
-		Use: "raise [NAME]", Short: "Give pools the copies that there are disks and hosts for", Args: cobra.MaximumNArgs(1),
-		Long: "With one disk, pools keep one copy of their data. With two disks they can have two copies, and with three disks three. With a second host no host has more than " +
-			"two of the three copies, and with a third host each copy is on a host of its own. The command plans the step from what the pools have to what there are disks for, and " +
-			"says how much data Ceph copies. It never takes copies away.\n\n" +
-			"Without NAME, the plan is for all pools that follow the disks: those that `holdfast up` made. A pool stops following when a person sets its size or min_size, or sets " +
-			"its flag nosizechange, or when a policy names the failures that it survives. With NAME, the plan is for this pool, and the pool follows the disks from then on.",
+		Use: "raise [NAME]", Short: "Increase the replica and PG counts of pools to match the available disks and hosts",
+		Args: cobra.MaximumNArgs(1),
+		Long: "With one disk, pools keep one copy of their data. With two disks they can have two copies, and with three disks three. " +
+			"With a second host no host has more than two of the three copies, and with a third host each copy is on its own host. " +
+			"The command plans the change from the pools' current settings to those that the disks allow, and shows how much data Ceph will copy. " +
+			"It never removes copies.\n\n" +
+			"If OSDs were added and a data pool has fewer than 16 PG copies for each OSD, the plan also raises its number of PGs.\n\n" +
+			"Without NAME, the plan is for all pools that follow the disks: those that `holdfast up` created. A pool stops following when an " +
+			"administrator sets its size or min_size, or sets its flag nosizechange, or when a policy sets the number of failures that it must " +
+			"survive. With NAME, the plan is for this pool, and the pool follows the disks from then on.",
 		Example: "  holdfast pool raise\n  holdfast pool raise --yes\n  holdfast pool raise vms --yes",
 		RunE: func(cmd *cobra.Command, args []string) error {
 			r := &v1.PlanPoolRequest{Raise: true, DryRun: !yes}
@@ -302,7 +318,7 @@ func poolRaise() *cobra.Command {
 				return err
 			}
 			if !yes {
-				fmt.Fprintln(cmd.ErrOrStderr(), "next: to do it, repeat the command with --yes")
+				fmt.Fprintln(cmd.ErrOrStderr(), "next: to apply the plan, repeat the command with --yes")
 				return nil
 			}
 			return followPlan(cmd, m)

@@ -17,10 +17,11 @@ func preflightCommand() *cobra.Command {
 	var root string
 	var peers []string
 	cmd := &cobra.Command{
-		Use: "preflight", Short: "Check whether this machine is fit for a Ceph cluster", Args: cobra.NoArgs,
-		Long: "Run it before the machine gets a part in a cluster. It looks at the kernel, kubelet, the clock, the network, disks, memory, what is installed, and what another Ceph left, " +
-			"and says what to do. The command only reads.\n\n" +
-			"  blocker  a cluster does not work with this; the exit status is 1\n  warning  worth a look\n  unknown  could not be read, mostly without root\n  ok\n\n" +
+		Use: "preflight", Short: "Check whether this machine can run a Ceph cluster", Args: cobra.NoArgs,
+		Long: "Run it before the machine joins a cluster. It checks the kernel, kubelet, the clock, the network, disks, memory, " +
+			"installed packages and leftovers of another Ceph, and shows what to do. The command only reads.\n\n" +
+			"  blocker  prevents a cluster from working; the exit status is 1\n  warning  should be checked\n" +
+			"  unknown  could not be read, usually because root is required\n  ok\n\n" +
 			"With --peer it also sends pings of full size to that address, and finds the largest packet that arrives.\n\n" +
 			"deploy/preflight.yaml runs the command on the nodes of a Kubernetes cluster.",
 		Example: "  holdfast preflight\n  holdfast preflight --peer 10.0.0.2 --peer 10.0.0.3\n  holdfast preflight -o json",
@@ -45,7 +46,8 @@ func preflightCommand() *cobra.Command {
 		},
 	}
 	cmd.Flags().StringVar(&root, "root", "/", "root directory of the machine; in a container, the directory where the host's root is mounted")
-	cmd.Flags().StringArrayVar(&peers, "peer", nil, "IP address of another machine of the cluster, to which full packets must get; repeat it for each")
+	cmd.Flags().StringArrayVar(&peers, "peer", nil,
+		"IP address of another machine of the cluster, which full-size packets must reach; can be repeated")
 	addOutputFlag(cmd)
 	return cmd
 }
@@ -66,10 +68,11 @@ func reportPreflight(cmd *cobra.Command, findings []preflight.Finding) error {
 		return err
 	}
 	if len(blockers) > 0 {
-		return fault.New(fault.Precondition, "this machine is not fit for a cluster yet: %s", strings.Join(blockers, ", "))
+		return fault.New(fault.Precondition, "this machine cannot run a cluster yet: %s", strings.Join(blockers, ", "))
 	}
 	if format, _ := cmd.Flags().GetString("output"); format == "" || format == "wide" {
-		fmt.Fprintf(cmd.ErrOrStderr(), "\nNothing that was seen stops a cluster here. Warnings: %d, unknown: %d.\n", count[preflight.Warning], count[preflight.Unknown])
+		fmt.Fprintf(cmd.ErrOrStderr(), "\nNo blockers were found. Warnings: %d, unknown: %d.\n",
+			count[preflight.Warning], count[preflight.Unknown])
 	}
 	return nil
 }

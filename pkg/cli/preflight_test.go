@@ -16,7 +16,7 @@ func TestPreflightFailsWhereSomethingStopsACluster(t *testing.T) {
 	m.Write("proc/sys/kernel/osrelease", "4.19.0-27-amd64")
 	m.Write("proc/50/cmdline", "/usr/bin/kubelet") // so that no package is needed
 	out, err := runLine(t, "preflight -o json --root "+m.Root)
-	if !errors.Is(err, fault.Precondition) || !strings.Contains(err.Error(), "not fit for a cluster yet: kernel") {
+	if !errors.Is(err, fault.Precondition) || !strings.Contains(err.Error(), "cannot run a cluster yet: kernel") {
 		t.Errorf("got %v", err)
 	}
 	var findings []preflight.Finding
@@ -32,7 +32,7 @@ func TestPreflightFailsWhereSomethingStopsACluster(t *testing.T) {
 func TestPreflightRefusesWhatItCannotLookAt(t *testing.T) {
 	for args, want := range map[string]string{
 		"--peer node2":        `--peer: "node2" is not the IP address of a machine`,
-		"--root /nonexistent": "look at the machine in /nonexistent",
+		"--root /nonexistent": "inspect the machine in /nonexistent",
 		"now":                 "unknown command",
 	} {
 		if _, err := runLine(t, "preflight "+args); err == nil || !strings.Contains(err.Error(), want) {

@@ -15,15 +15,14 @@ import (
 	"github.com/holdfast-storage/holdfast/pkg/rpc/localapi"
 )
 
-// drawEvery is how often the time of the running step is drawn anew on a terminal.
-const drawEvery = 250 * time.Millisecond
+// redrawInterval is how often the running step's time is redrawn on a terminal.
+const redrawInterval = 250 * time.Millisecond
 
-// progress shows steps to a person: a line each when it is done. On a terminal the step
-// that runs is shown too, on the last line, in place. It uses no colours and no escape
-// sequences, so NO_COLOR asks for nothing more. close ends it.
+// progress prints a line for each finished step. On a terminal it also shows the running step on the last line. It uses no colours or
+// escape sequences, so it needs no NO_COLOR. Call close when done.
 type progress struct {
 	out   io.Writer
-	width int // of the terminal in cells; 0: there is none
+	width int // terminal width in cells; 0 without a terminal
 
 	mu      sync.Mutex
 	running []runningStep
@@ -58,7 +57,7 @@ func startProgress(out io.Writer, width int) *progress {
 }
 
 func (p *progress) tick() {
-	ticker := time.NewTicker(drawEvery)
+	ticker := time.NewTicker(redrawInterval)
 	defer ticker.Stop()
 	for {
 		select {
@@ -72,7 +71,7 @@ func (p *progress) tick() {
 	}
 }
 
-// close takes the running step off the terminal. Nothing may be shown afterwards.
+// close erases the running step. The progress must not be used afterwards.
 func (p *progress) close() {
 	close(p.stop)
 	p.done.Wait()
@@ -100,7 +99,7 @@ func (p *progress) event(e localapi.Event) {
 	p.draw()
 }
 
-// line prints what stays; it ends the step.
+// line prints a permanent line, and marks the step as finished.
 func (p *progress) line(step, format string, args ...any) {
 	p.running = slices.DeleteFunc(p.running, func(r runningStep) bool { return r.name == step })
 	p.erase()
@@ -114,7 +113,7 @@ func (p *progress) erase() {
 	}
 }
 
-// draw puts the running step, the longest at it of several, in place of the last line.
+// draw redraws the last line with the longest-running step.
 func (p *progress) draw() {
 	if p.width == 0 {
 		return

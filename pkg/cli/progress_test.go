@@ -3,13 +3,13 @@ package cli
 import (
 	"strings"
 	"testing"
-	"testing/synctest"
 	"time"
 
 	"github.com/holdfast-storage/holdfast/pkg/rpc/localapi"
+	"github.com/holdfast-storage/holdfast/tests/bubble"
 )
 
-// steps plays a bring-up in which time passes while a step runs.
+// steps simulates a bring-up in which time passes while a step runs.
 func steps(p *progress) {
 	p.event(localapi.Event{Step: "keys", State: localapi.EventStart})
 	p.event(localapi.Event{Step: "keys", State: localapi.EventSkip})
@@ -25,7 +25,7 @@ func steps(p *progress) {
 const steady = "  keys             there\n  note: slow\n  monitors         done    0.6 s\n"
 
 func TestProgressWithoutATerminalIsPlainLines(t *testing.T) {
-	synctest.Test(t, func(t *testing.T) {
+	bubble.Test(t, func(t *testing.T) {
 		var out strings.Builder
 		steps(startProgress(&out, 0))
 		if out.String() != steady {
@@ -35,7 +35,7 @@ func TestProgressWithoutATerminalIsPlainLines(t *testing.T) {
 }
 
 func TestProgressOnATerminalShowsTheRunningStepInPlace(t *testing.T) {
-	synctest.Test(t, func(t *testing.T) {
+	bubble.Test(t, func(t *testing.T) {
 		var out strings.Builder
 		steps(startProgress(&out, 80))
 		text := out.String()
@@ -57,7 +57,7 @@ func TestProgressOnATerminalShowsTheRunningStepInPlace(t *testing.T) {
 }
 
 func TestProgressFitsANarrowTerminal(t *testing.T) {
-	synctest.Test(t, func(t *testing.T) {
+	bubble.Test(t, func(t *testing.T) {
 		var out strings.Builder
 		p := startProgress(&out, 12)
 		p.event(localapi.Event{Step: "file system", State: localapi.EventStart})
@@ -70,7 +70,7 @@ func TestProgressFitsANarrowTerminal(t *testing.T) {
 	})
 }
 
-// screen is what a terminal shows in the end, without the blanks at the ends of lines.
+// screen returns the final content of a terminal, without trailing spaces.
 func screen(text string) string {
 	lines := strings.Split(text, "\n")
 	for i, line := range lines {

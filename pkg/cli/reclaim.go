@@ -8,6 +8,7 @@ import (
 
 	"github.com/spf13/cobra"
 
+	"github.com/holdfast-storage/holdfast/csi/kms"
 	"github.com/holdfast-storage/holdfast/pkg/csiclient"
 	"github.com/holdfast-storage/holdfast/pkg/fault"
 	"github.com/holdfast-storage/holdfast/pkg/headroom"
@@ -20,15 +21,16 @@ func volumeReclaim() *cobra.Command {
 	cmd := &cobra.Command{
 		Use: "reclaim [NAME]", Short: "Return a volume's unused space to the cluster",
 		Example: "  holdfast volume reclaim data\n  holdfast volume reclaim data --full",
-		Long: "If the volume is mounted on this machine, its file system reports the unused blocks to the cluster (fstrim). If no node uses the volume, the command " +
-			"frees the blocks that hold only zeros (rbd sparsify), and reads the whole volume for this. `holdfastd csi --trim-every` trims mounted volumes by " +
-			"itself every week.\n\n" +
-			"An encrypted volume gives space back only while it is mounted on a node whose kernel has rbd and dm-crypt. Elsewhere a trim would allocate the whole volume, " +
-			"and the command refuses it." +
+		Long: "If the volume is mounted on this machine, its file system reports the unused blocks to the cluster (fstrim). " +
+			"If no node uses the volume, the command frees the blocks that hold only zeros (rbd sparsify), and reads the whole volume for this. " +
+			"`holdfastd csi --trim-every` trims mounted volumes automatically every week.\n\n" +
+			"An encrypted volume releases space only while it is mounted on a node whose kernel has rbd and dm-crypt. " +
+			"Elsewhere a trim would allocate the whole volume, and the command refuses it." +
 			"\n\n" +
-			"When the cluster is full, deleting files and trimming wait, because both must write. --full lets clients write meanwhile: it raises the ratio from which on an OSD " +
-			"counts as full by 1 %, to 96.5 % at most, and sets it back at the end. If the command is killed, its next run sets the ratio back, or the supervisor of `holdfast up` does. " +
-			"Without NAME, --full waits until you have freed enough space yourself, for 10 minutes at most. It needs the program `ceph` and the key of the Ceph administrator.",
+			"When the cluster is full, deleting files and trimming block, because both need to write. --full temporarily lets clients write: " +
+			"it raises the ratio at which an OSD counts as full by 1 %, to 96.5 % at most, and sets it back at the end. If the command is killed, " +
+			"its next run sets the ratio back, or the supervisor of `holdfast up` does. Without NAME, --full waits until you have freed enough " +
+			"space yourself, for 10 minutes at most. It needs the program `ceph` and the key of the Ceph administrator.",
 		Args: func(cmd *cobra.Command, args []string) error {
 			if full {
 				return cobra.MaximumNArgs(1)(cmd, args)
@@ -40,7 +42,7 @@ func volumeReclaim() *cobra.Command {
 			if !full {
 				return reclaimOne(cmd, args[0], nil)
 			}
-			ceph, err := administrator(cmd)
+			ceph, err := adminCephTool(cmd)
 			if err != nil {
 				return err
 			}
@@ -54,16 +56,17 @@ func volumeReclaim() *cobra.Command {
 			if err != nil {
 				return err
 			}
-			return whileWritable(cmd, ceph, func(ctx context.Context) error { return awaitRoom(ctx, cmd, ceph, now.Ratio) })
+			return whileWritable(cmd, ceph, func(ctx context.Context) error { return awaitFreeSpace(ctx, cmd, ceph, now.Ratio) })
 		},
 	}
-	cmd.Flags().BoolVar(&full, "full", false, "let clients of a full cluster write meanwhile")
-	cmd.Flags().String("ceph-conf", "", "with --full: Ceph's configuration file that names the cluster and the administrator's key (default: that of --data-dir, else Ceph's own)")
+	cmd.Flags().BoolVar(&full, "full", false, "temporarily let clients write to a full cluster")
+	cmd.Flags().String("ceph-conf", "", "with --full: Ceph configuration file that specifies the cluster and the administrator's key "+
+		"(default: the file in --data-dir, otherwise Ceph's default file)")
 	addOutputFlag(cmd)
 	return cmd
 }
 
-// reclaimOne reclaims the space of a volume, on a full cluster by the administrator's help.
+// reclaimOne reclaims a volume's space. If a cluster is given, it raises that cluster's full ratio until the work is done.
 func reclaimOne(cmd *cobra.Command, name string, full headroom.Cluster) error {
 	return withClient(cmd, func(ctx context.Context, c *csiclient.Client, driver storage.Driver) error {
 		v, err := c.Find(ctx, name, driver)
@@ -85,7 +88,7 @@ func reclaimOne(cmd *cobra.Command, name string, full headroom.Cluster) error {
 			return fmt.Errorf("reclaim space of volume %s: %w", v.Name, err)
 		}
 		done.Name = v.Name
-		return emit(cmd, done, reclaimed(done), nil)
+		return emit(cmd, done, reclaimTable(done), nil)
 	})
 }
 
@@ -93,15 +96,18 @@ func volumeRewrap() *cobra.Command {
 	var all, dryRun bool
 	var secretsFile string
 	cmd := &cobra.Command{
-		Use: "rewrap NAME|--all", Short: "Protect the keys of encrypted volumes by a new passphrase",
-		Long: "Every encrypted volume has its own key. Holdfast stores the key only in encrypted (wrapped) form, and the passphrase decrypts it. After you change " +
-			"the passphrase, `rewrap` encrypts the keys of a volume and its snapshots, or of all volumes, by the new passphrase.\n\n" +
-			"The data and its key do not change. Someone who has the key, or the old passphrase and an old copy of the wrapped key, can still read the data. To " +
-			"prevent this, copy the data to a new volume.\n\n" +
-			"--secrets-file gives the new passphrase as encryptionPassphrase and the old one as encryptionPassphraseOld. Both add to DIR/csi/secrets.yaml " +
-			"(CreateVolumeSecret). A KMS that uses a file reads the passphrase from that file, and Vault uses the newest version of its key.\n\n" +
-			"Before you start, put the new passphrase into the nodes' Secret, and the old one as encryptionPassphraseOld. A node that has only the old passphrase " +
-			"cannot open a volume whose key was rewrapped.",
+		Use: "rewrap NAME|--all", Short: "Re-encrypt the keys of encrypted volumes with a new passphrase",
+		Long: "Every encrypted volume has its own key. Holdfast stores the key only in encrypted (wrapped) form, and the passphrase decrypts " +
+			"it. After you change the passphrase, `rewrap` encrypts the keys of a volume and its snapshots, or of all volumes, " +
+			"with the new passphrase.\n\n" +
+			"For a cluster created by `holdfast up`, use `holdfast volume change-passphrase`, which also activates the new passphrase.\n\n" +
+			"The data and its key do not change. Someone who has the key, or the old passphrase and an old copy of the wrapped key, " +
+			"can still read the data. To prevent this, copy the data to a new volume.\n\n" +
+			"--secrets-file gives the new passphrase as encryptionPassphrase and the old one as encryptionPassphraseOld. " +
+			"Both add to DIR/csi/secrets.yaml (CreateVolumeSecret). A new passphrase that YAML would alter is refused: put it in single quotes. " +
+			"A KMS that uses a file reads the passphrase from that file, and Vault uses the newest version of its key.\n\n" +
+			"Before you start, put the new passphrase into the nodes' Secret, and the old one as encryptionPassphraseOld. " +
+			"A node that has only the old passphrase cannot open a volume whose key was rewrapped.",
 		Example: "  holdfast volume rewrap data --secrets-file /root/new-passphrase.yaml",
 		Args: func(_ *cobra.Command, args []string) error {
 			if all == (len(args) == 1) || len(args) > 1 {
@@ -143,7 +149,7 @@ func volumeRewrap() *cobra.Command {
 	return cmd
 }
 
-// encryptedRecords are all encrypted volumes and snapshots, or the volume of a name with its snapshots.
+// encryptedRecords returns all encrypted volumes and snapshots, or the named volume with its snapshots.
 func encryptedRecords(ctx context.Context, c *csiclient.Client, driver storage.Driver, name string) ([]volumeapi.Record, error) {
 	id := ""
 	if name != "" {
@@ -167,7 +173,7 @@ func encryptedRecords(ctx context.Context, c *csiclient.Client, driver storage.D
 	return wanted, nil
 }
 
-// rewrapOutcome is what became of one of them.
+// rewrapOutcome is the result for one volume or snapshot.
 type rewrapOutcome struct {
 	Name  string `json:"name"`
 	Kind  string `json:"kind"`
@@ -176,18 +182,27 @@ type rewrapOutcome struct {
 }
 
 func rewrap(ctx context.Context, cmd *cobra.Command, c *csiclient.Client, wanted []volumeapi.Record, secrets map[string]string) error {
-	table := &Table{Header: []string{"NAME", "KIND", "KMS", "OUTCOME"}}
+	dir, dirErr := dataDir(cmd)
+	effective, err := c.Secrets("")
+	if err := errors.Join(dirErr, err); err != nil {
+		return err
+	}
+	table, next := &Table{Header: []string{"NAME", "KIND", "KMS", "OUTCOME"}}, ""
 	list := []rewrapOutcome{}
 	var failed error
 	for _, r := range wanted {
 		o := rewrapOutcome{Name: r.Name, Kind: r.Kind, KMS: r.Encryption}
 		outcome := "wrapped anew"
 		if _, err := c.Admin().Rewrap(ctx, volumeapi.RewrapRequest{ID: r.ID, Secrets: secrets}); err != nil {
-			o.Error, outcome = err.Error(), "! as it was: "+err.Error()
+			o.Error, outcome = err.Error(), "! unchanged: "+err.Error()
 			failed = fmt.Errorf("rewrap %s %s: %w", r.Kind, r.Name, err)
+		} else if r.Encryption == kms.Default {
+			next = rewrapHint(dir, effective, secrets)
 		}
 		list = append(list, o)
 		table.Rows = append(table.Rows, []string{o.Name, o.Kind, o.KMS, outcome})
 	}
-	return errors.Join(emit(cmd, list, table, nil), failed)
+	err = emit(cmd, list, table, nil)
+	fmt.Fprint(cmd.ErrOrStderr(), next)
+	return errors.Join(err, failed)
 }

@@ -19,17 +19,17 @@ import (
 )
 
 const (
-	raisedFor    = 10 * time.Minute // at most
-	restoreLimit = time.Minute
-	writableIn   = 2 * time.Minute // OSDs hear of a new ratio, and tell the monitors that they are not full
-	reclaimEvery = 3 * time.Second
-	idlePasses   = 3 // in a row that free nothing: what was deleted has been given back
+	maxRaiseDuration    = 10 * time.Minute // at most
+	restoreRatioTimeout = time.Minute
+	writableTimeout     = 2 * time.Minute // time for the OSDs to learn the new ratio and stop reporting full
+	reclaimInterval     = 3 * time.Second
+	idlePasses          = 3 // stop after this many consecutive passes that free nothing
 )
 
-// cephTool is a cluster as the program `ceph` reaches it, with the administrator's key.
+// cephTool sends commands through the program `ceph`, with the administrator's key.
 type cephTool struct {
 	run  command.Runner
-	conf string // "" is Ceph's own choice
+	conf string // "" uses Ceph's default
 }
 
 var _ headroom.Cluster = cephTool{}
@@ -46,13 +46,14 @@ func (t cephTool) Ask(ctx context.Context, c headroom.Command) ([]byte, error) {
 	}
 	result, err := t.run.Run(ctx, command.Cmd{Name: "ceph", Args: args})
 	if err != nil {
-		return nil, fmt.Errorf("ask the monitors as the administrator (--ceph-conf names another cluster or key): %w", err)
+		return nil, fmt.Errorf("query the monitors as the administrator (--ceph-conf selects another cluster or key): %w", err)
 	}
 	return result.Stdout, nil
 }
 
-// administrator is the cluster of --ceph-conf, else that of the data directory, else the one that `ceph` finds.
-func administrator(cmd *cobra.Command) (cephTool, error) {
+// adminCephTool returns a cephTool that uses --ceph-conf if it is set, or else the data directory's cluster, or else Ceph's default
+// configuration.
+func adminCephTool(cmd *cobra.Command) (cephTool, error) {
 	t := cephTool{run: command.Steady{}}
 	t.conf, _ = cmd.Flags().GetString("ceph-conf")
 	if t.conf != "" {
@@ -73,33 +74,34 @@ func fileExists(path string) bool {
 	return err == nil
 }
 
-// whileWritable runs work while the clients of a full cluster can write. The full ratio is set back afterwards, also when
-// ctx ends; if this process is killed, the next run or the supervisor does it.
+// whileWritable raises the full ratio while work runs. It restores the ratio afterwards, even if ctx is cancelled. If this process is
+// killed, the next run or the supervisor restores it.
 func whileWritable(cmd *cobra.Command, c headroom.Cluster, work func(context.Context) error) (err error) {
-	said := cmd.ErrOrStderr()
-	ctx, cancel := context.WithTimeout(cmd.Context(), raisedFor)
+	output := cmd.ErrOrStderr()
+	ctx, cancel := context.WithTimeout(cmd.Context(), maxRaiseDuration)
 	defer cancel()
-	ratio, err := headroom.Raise(ctx, c, time.Now().Add(raisedFor+restoreLimit))
+	ratio, err := headroom.Raise(ctx, c, time.Now().Add(maxRaiseDuration+restoreRatioTimeout))
 	if errors.Is(err, headroom.ErrRoom) {
-		fmt.Fprintln(said, "no OSD is full: the full ratio stays as it is")
+		fmt.Fprintln(output, "no OSD is full: the full ratio is unchanged")
 		return work(ctx)
 	}
 	defer func() {
-		ending, cancel := context.WithTimeout(context.WithoutCancel(ctx), restoreLimit)
+		ending, cancel := context.WithTimeout(context.WithoutCancel(ctx), restoreRatioTimeout)
 		defer cancel()
 		old, failed := headroom.Restore(ending, c)
 		if failed != nil {
-			failed = fmt.Errorf("set the full ratio back; run the command again, or `holdfast up`: %w", failed)
+			failed = fmt.Errorf("restore the full ratio (to retry, repeat the command or run `holdfast up`): %w", failed)
 		} else if old > 0 {
-			fmt.Fprintf(said, "the full ratio is %s again\n", asPercent(old))
+			fmt.Fprintf(output, "the full ratio was restored to %s\n", asPercent(old))
 		}
 		err = errors.Join(err, failed)
 	}()
 	if err != nil {
 		return err
 	}
-	fmt.Fprintf(said, "the full ratio is %s for %v at most: all clients of the cluster can write meanwhile\n", asPercent(ratio), raisedFor)
-	waiting, stop := context.WithTimeout(ctx, writableIn)
+	fmt.Fprintf(output, "the full ratio is raised to %s for at most %v: all clients of the cluster can write during this time\n",
+		asPercent(ratio), maxRaiseDuration)
+	waiting, stop := context.WithTimeout(ctx, writableTimeout)
 	defer stop()
 	if err := headroom.Writable(waiting, c); err != nil {
 		return fmt.Errorf("wait until clients can write: %w", err)
@@ -109,14 +111,14 @@ func whileWritable(cmd *cobra.Command, c headroom.Cluster, work func(context.Con
 
 func asPercent(ratio float64) string { return fmt.Sprintf("%.4g %%", 100*ratio) }
 
-// reclaimAll reclaims until nothing more comes back: a file system gives space back a moment after its files are deleted.
+// reclaimAll repeats reclaim until it frees nothing more, because a file system releases space shortly after files are deleted.
 func reclaimAll(ctx context.Context, reclaim func(context.Context) (volumeapi.Reclaimed, error)) (volumeapi.Reclaimed, error) {
 	var all volumeapi.Reclaimed
 	idle := 0
-	err := poll.Until(ctx, reclaimEvery, func() (bool, error) {
+	err := poll.Until(ctx, reclaimInterval, func() (bool, error) {
 		done, err := reclaim(ctx)
 		switch {
-		case errors.Is(err, fault.Exhausted): // the services have not heard yet that there is room
+		case errors.Is(err, fault.Exhausted): // the services have not seen the new ratio yet
 			return false, nil
 		case err != nil:
 			return false, err
@@ -134,21 +136,23 @@ func reclaimAll(ctx context.Context, reclaim func(context.Context) (volumeapi.Re
 	return all, err
 }
 
-// awaitRoom waits until a person has deleted enough.
-func awaitRoom(ctx context.Context, cmd *cobra.Command, c headroom.Cluster, old float64) error {
-	fmt.Fprintf(cmd.ErrOrStderr(), "delete files and trim their file systems now; this command ends when every OSD is less than %s full\n", asPercent(old))
-	err := poll.Until(ctx, reclaimEvery, func() (bool, error) {
+// awaitFreeSpace waits until the user has deleted enough data.
+func awaitFreeSpace(ctx context.Context, cmd *cobra.Command, c headroom.Cluster, old float64) error {
+	fmt.Fprintf(cmd.ErrOrStderr(), "delete files and trim their file systems now; this command exits when every OSD is less than %s full\n",
+		asPercent(old))
+	err := poll.Until(ctx, reclaimInterval, func() (bool, error) {
 		now, err := headroom.Look(ctx, c)
 		return err == nil && now.Fullest < old, err
 	})
 	if errors.Is(err, context.DeadlineExceeded) {
-		return fault.New(fault.Exhausted, "after %v an OSD is still %s full or more: delete more, or add a disk", raisedFor, asPercent(old))
+		return fault.New(fault.Exhausted, "after %v an OSD is still at least %s full: delete more data, or add a disk",
+			maxRaiseDuration, asPercent(old))
 	}
 	return err
 }
 
-// reclaimed is the table of what came back.
-func reclaimed(done volumeapi.Reclaimed) *Table {
+// reclaimTable returns the result as a table.
+func reclaimTable(done volumeapi.Reclaimed) *Table {
 	return &Table{
 		Header: []string{"NAME", "BY", "TRIMMED", "ALLOCATED BEFORE", "AFTER"},
 		Rows:   [][]string{{done.Name, done.How, done.Trimmed.String(), done.Before.String(), done.After.String()}},

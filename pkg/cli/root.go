@@ -1,7 +1,6 @@
-// Package cli has the commands of the program holdfast, one file for each group. It is
-// pure Go, and talks to Holdfast's services over their sockets. Commands write data to
-// stdout, and progress, questions and hints to stderr. If a command succeeds, the exit
-// status is 0. The package must not import a library of Ceph.
+// Package cli implements the commands of the holdfast program, with one file per command group. It is pure Go, and talks to Holdfast's
+// services over their sockets. Commands write data to stdout, and progress, questions and hints to stderr. If a command succeeds, the exit
+// status is 0. The package must not import any Ceph library.
 package cli
 
 import (
@@ -11,6 +10,7 @@ import (
 
 	"github.com/spf13/cobra"
 
+	"github.com/holdfast-storage/holdfast/pkg/internal/shell"
 	"github.com/holdfast-storage/holdfast/pkg/manual"
 )
 
@@ -20,7 +20,7 @@ type Streams struct {
 	Out, Err io.Writer
 }
 
-// ExitCode is an error that ends the program with an exit status of its own. Other errors end it with 1.
+// ExitCode is an error with its own exit status. Other errors exit with 1.
 type ExitCode struct {
 	Code int
 	Err  error
@@ -42,16 +42,16 @@ func CodeOf(err error) int {
 	}
 }
 
-// Where the single-machine cluster is, unless --data-dir or the variable says otherwise.
+// The default data directory, and the environment variable that overrides it.
 const (
 	defaultDataDir  = "/var/lib/holdfast"
 	dataDirVariable = "HOLDFAST_DATA_DIR"
 )
 
-// self is how a hint calls this program again for the same cluster.
+// self returns the start of a command line that runs this program on the same cluster. It is used in hints.
 func self(cmd *cobra.Command) string {
 	if dir, _ := cmd.Flags().GetString("data-dir"); dir != defaultDataDir {
-		return "holdfast --data-dir " + dir
+		return "holdfast --data-dir " + shell.Quote(dir)
 	}
 	return "holdfast"
 }
@@ -61,8 +61,8 @@ func New(streams Streams, version string) *cobra.Command {
 	root := &cobra.Command{
 		Use:   "holdfast",
 		Short: "Ceph on the disks you have, for Kubernetes and for a single machine",
-		Long: "`holdfast up` starts a whole Ceph cluster on this machine. The same program works on the volumes, disks and plans of larger clusters, and it is also installed as " +
-			"kubectl-holdfast.",
+		Long: "`holdfast up` starts a whole Ceph cluster on this machine. The same program works on the volumes, disks and plans of larger " +
+			"clusters, and it is also installed as kubectl-holdfast.",
 		Example:       "  holdfast up\n  holdfast volume create data --size 10GiB\n  holdfast volume mount data /mnt/data\n  holdfast status",
 		Version:       version,
 		SilenceUsage:  true,
@@ -72,17 +72,19 @@ func New(streams Streams, version string) *cobra.Command {
 	root.SetOut(streams.Out)
 	root.SetErr(streams.Err)
 	flags := root.PersistentFlags()
-	flags.String("data-dir", defaultDataDir, "directory of the single-machine cluster; $"+dataDirVariable+" sets another default")
+	flags.String("data-dir", defaultDataDir, "directory of the single-machine cluster; $"+dataDirVariable+" overrides the default")
 	flags.BoolP("help", "h", false, "show what the command does")
 	root.Flags().BoolP("version", "v", false, "show the version of this program")
 	if dir := os.Getenv(dataDirVariable); dir != "" {
-		_ = flags.Lookup("data-dir").Value.Set(dir) // text is never refused
+		_ = flags.Lookup("data-dir").Value.Set(dir) // setting a string flag cannot fail
 	}
 	root.AddGroup(groups...)
-	addGroup(root, groupCluster, preflightCommand(), upCommand(), downCommand(), statusCommand(), explainCommand(), nodesCommand(), poolCommand(), coordinatorCommand())
+	addGroup(root, groupCluster, preflightCommand(), upCommand(), downCommand(), rescueCommand(), keysCommand(), statusCommand(),
+		explainCommand(), nodesCommand(), poolCommand(), coordinatorCommand())
+	addGroup(root, groupCluster, append(cephToolCommands(), supportCommand())...)
 	addGroup(root, groupVolumes, volumeCommand(), bucketCommand(), imageCommand())
 	addGroup(root, groupDisks, disksCommand(), osdCommand(), agentCommand())
-	addGroup(root, groupPlans, alsoOnKubernetes(planCommand()), policyCommand())
+	addGroup(root, groupPlans, addPlanNamespaceFlag(planCommand()), policyCommand())
 	addGroup(root, groupCalculators, layoutCommand(), placementCommand(), crushCommand())
 	help := manual.HelpCommand("holdfast help volume create")
 	addGroup(root, groupProgram, help)

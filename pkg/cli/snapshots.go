@@ -11,6 +11,7 @@ import (
 	"github.com/holdfast-storage/holdfast/csi/volumeid"
 	"github.com/holdfast-storage/holdfast/pkg/csiclient"
 	"github.com/holdfast-storage/holdfast/pkg/fault"
+	"github.com/holdfast-storage/holdfast/pkg/internal/shell"
 	"github.com/holdfast-storage/holdfast/pkg/rpc/volumeapi"
 	"github.com/holdfast-storage/holdfast/pkg/storage"
 )
@@ -19,8 +20,9 @@ func volumeSnapshot() *cobra.Command {
 	cmd := &cobra.Command{
 		Use: "snapshot", Aliases: []string{"snapshots", "snap"},
 		Short: "Take, list and delete snapshots of volumes",
-		Long: "A snapshot keeps the content that a volume has at one moment. Data that programs have not written to the volume yet is not in the snapshot, as after " +
-			"a power failure. A snapshot stays when its volume is deleted. `holdfast volume clone` makes a volume from a snapshot.",
+		Long: "A snapshot preserves the content of a volume at one point in time. Data that programs have not written to the volume yet is not " +
+			"in the snapshot, as after a power failure. A snapshot stays when its volume is deleted. `holdfast volume clone` creates a volume " +
+			"from a snapshot.",
 	}
 	cmd.AddCommand(snapshotCreate(), snapshotList(), snapshotDelete())
 	return cmd
@@ -31,14 +33,14 @@ type Snapshot struct {
 	Name    string         `json:"name"`
 	ID      string         `json:"id"`
 	Driver  storage.Driver `json:"driver"`
-	Volume  string         `json:"volume,omitempty"` // its name; "" when it is gone
+	Volume  string         `json:"volume,omitempty"` // the source volume's name; "" if the volume was deleted
 	Bytes   storage.Bytes  `json:"bytes"`
 	State   string         `json:"state"`
 	Created time.Time      `json:"created"`
 	Claim   string         `json:"claim,omitempty"` // NAMESPACE/NAME of the VolumeSnapshot
 }
 
-// snapshotsOf lists the snapshots of the drivers that --type names, of one volume unless it is "".
+// snapshotsOf lists snapshots, filtered by driver and volume. An empty value disables that filter.
 func snapshotsOf(ctx context.Context, c *csiclient.Client, driver storage.Driver, volumeID string) ([]Snapshot, error) {
 	all, err := c.Admin().Records(ctx)
 	if err != nil {
@@ -58,7 +60,7 @@ func snapshotsOf(ctx context.Context, c *csiclient.Client, driver storage.Driver
 	return list, nil
 }
 
-// findSnapshot returns the snapshot of a name or an id.
+// findSnapshot returns the snapshot with the given name or ID.
 func findSnapshot(ctx context.Context, c *csiclient.Client, driver storage.Driver, name string) (Snapshot, error) {
 	list, err := snapshotsOf(ctx, c, driver, "")
 	if err != nil {
@@ -74,12 +76,12 @@ func findSnapshot(ctx context.Context, c *csiclient.Client, driver storage.Drive
 	case 1:
 		return found[0], nil
 	case 0:
-		if s, err := c.FindSnapshot(ctx, name); err == nil || !errors.Is(err, fault.NotFound) { // ceph-csi's are not listed
+		if s, err := c.FindSnapshot(ctx, name); err == nil || !errors.Is(err, fault.NotFound) { // ceph-csi's snapshots are not listed
 			return Snapshot{Name: s.ID, ID: s.ID, Driver: s.Driver, Bytes: s.Bytes, State: "ready", Created: s.Created}, err
 		}
 		return Snapshot{}, fault.New(fault.NotFound, "there is no snapshot %q: `holdfast volume snapshot list` shows all snapshots", name)
 	default:
-		return Snapshot{}, fault.New(fault.Invalid, "both drivers have a snapshot %q: use --type rbd or --type cephfs", name)
+		return Snapshot{}, fault.New(fault.Invalid, "both an rbd and a cephfs snapshot are named %q: use --type rbd or --type cephfs", name)
 	}
 }
 
@@ -115,27 +117,28 @@ func snapshotCreate() *cobra.Command {
 		RunE: func(cmd *cobra.Command, args []string) error {
 			return withVolume(cmd, args[0], func(ctx context.Context, c *csiclient.Client, v csiclient.Volume) error {
 				if dryRun {
-					fmt.Fprintf(cmd.ErrOrStderr(), "+ snapshot %q of volume %s (dry run: nothing was made)\n", args[1], v.Name)
+					fmt.Fprintf(cmd.ErrOrStderr(), "+ snapshot %q of volume %s (dry run: nothing was created)\n", args[1], v.Name)
 					return nil
 				}
-				there, err := existing(ctx, c, "snapshot", v.Driver, args[1])
+				current, err := findReadyRecord(ctx, c, "snapshot", v.Driver, args[1])
 				if err != nil {
 					return err
 				}
-				if there != nil {
-					return fault.New(fault.Exists, "there is a snapshot %q already, taken %s: choose another name, or delete it first", args[1], ago(there.Created, time.Now()))
+				if current != nil {
+					return fault.New(fault.Exists, "snapshot %q already exists (taken %s): choose another name, or delete it first",
+						args[1], ago(current.Created, time.Now()))
 				}
 				taken, err := c.Snapshot(ctx, v, args[1])
 				if err != nil {
 					return err
 				}
 				s := Snapshot{Name: args[1], ID: taken.ID, Driver: v.Driver, Volume: v.Name, Bytes: taken.Bytes, State: "ready", Created: taken.Created}
-				fmt.Fprintf(cmd.ErrOrStderr(), "next: %s volume clone --from-snapshot %s NEW-VOLUME\n", self(cmd), s.Name)
+				fmt.Fprintf(cmd.ErrOrStderr(), "next: %s volume clone --from-snapshot %s NEW-VOLUME\n", self(cmd), shell.Quote(s.Name))
 				return emit(cmd, s, snapshotTable([]Snapshot{s}), nil)
 			})
 		},
 	}
-	cmd.Flags().BoolVar(&dryRun, "dry-run", false, "only show what would be made")
+	cmd.Flags().BoolVar(&dryRun, "dry-run", false, "only show what would be created")
 	addOutputFlag(cmd)
 	return cmd
 }
@@ -169,11 +172,11 @@ func snapshotList() *cobra.Command {
 }
 
 func snapshotDelete() *cobra.Command {
-	var consent destruction
+	var consent destroyConsent
 	var dryRun bool
 	cmd := &cobra.Command{
 		Use: "delete NAME", Aliases: []string{"rm"}, Short: "Delete a snapshot",
-		Long:    "Volumes that were made from the snapshot stay.",
+		Long:    "Volumes that were created from the snapshot are not affected.",
 		Example: "  holdfast volume snapshot delete before-upgrade --dry-run",
 		Args:    cobra.ExactArgs(1), ValidArgsFunction: completeSnapshots,
 		RunE: func(cmd *cobra.Command, args []string) error {
@@ -182,16 +185,16 @@ func snapshotDelete() *cobra.Command {
 				if err != nil {
 					return err
 				}
-				it := dead{what: fmt.Sprintf("snapshot %q", s.Name), typed: s.Name, token: s.ID}
+				it := destroyTarget{what: fmt.Sprintf("snapshot %q", s.Name), promptText: s.Name, token: s.ID}
 				if dryRun {
 					fmt.Fprintf(cmd.ErrOrStderr(), "- snapshot %q of volume %s (dry run: nothing was deleted)\n", s.Name, orDash(s.Volume))
-					it.next(cmd)
+					it.printNextStep(cmd)
 					return nil
 				}
-				if err := consent.of(cmd, it); err != nil {
+				if err := consent.confirm(cmd, it); err != nil {
 					return err
 				}
-				deletion, cancel := context.WithTimeout(cmd.Context(), volumeTimeout) // a person may take their time
+				deletion, cancel := context.WithTimeout(cmd.Context(), volumeTimeout) // a new timeout, because the prompt may have taken long
 				defer cancel()
 				return c.DeleteSnapshot(deletion, csiclient.Snapshot{ID: s.ID, Driver: s.Driver})
 			})
@@ -218,7 +221,7 @@ func completeSnapshots(cmd *cobra.Command, args []string, _ string) ([]string, c
 	return names, cobra.ShellCompDirectiveNoFileComp
 }
 
-// completeFirst completes the first argument; the others are not files either.
+// completeFirst completes only the first argument, and disables file completion for the other arguments.
 func completeFirst(complete cobra.CompletionFunc) cobra.CompletionFunc {
 	return func(cmd *cobra.Command, args []string, typed string) ([]string, cobra.ShellCompDirective) {
 		if len(args) > 0 {
@@ -232,17 +235,17 @@ func volumeClone() *cobra.Command {
 	var size string
 	var fromSnapshot, dryRun bool
 	cmd := &cobra.Command{
-		Use: "clone SOURCE NAME", Short: "Make a new volume from a volume or a snapshot",
-		Long: "The new volume has the content that SOURCE has now, and does not depend on SOURCE afterwards. An rbd volume is ready at once, because it shares its " +
-			"data with SOURCE until one of the two is written to. A cephfs volume is copied completely, which takes longer. If the command is interrupted, repeat " +
-			"it with the same NAME to continue.",
+		Use: "clone SOURCE NAME", Short: "Create a volume from another volume or a snapshot",
+		Long: "The new volume has the content that SOURCE has now, and does not depend on SOURCE afterwards. An rbd volume is ready at once, " +
+			"because it shares its data with SOURCE until one of the two is written to. A cephfs volume is copied completely, which takes longer. " +
+			"If the command is interrupted, repeat it with the same NAME to continue.",
 		Example: "  holdfast volume clone data data-copy --size 20GiB\n  holdfast volume clone --from-snapshot before-upgrade data-old",
 		Args:    cobra.ExactArgs(2),
 		RunE: func(cmd *cobra.Command, args []string) error {
 			var bytes storage.Bytes
 			if size != "" {
 				var err error
-				if bytes, err = storage.ParseBytes(size); err != nil {
+				if bytes, err = parseBytes(size); err != nil {
 					return fmt.Errorf("--size: %w", err)
 				}
 			}
@@ -252,18 +255,19 @@ func volumeClone() *cobra.Command {
 					return err
 				}
 				if bytes != 0 && bytes < has {
-					return fault.New(fault.Invalid, "--size: a copy cannot be smaller than %s, which has %s", args[0], has)
+					return fault.New(fault.Invalid, "--size: a clone cannot be smaller than its source %s (%s)", args[0], has)
 				}
 				request.Name, request.Bytes = args[1], max(bytes, has)
 				if dryRun {
-					fmt.Fprintf(cmd.ErrOrStderr(), "+ %s volume %q of %s from %s (dry run: nothing was made)\n", request.Driver, request.Name, request.Bytes, args[0])
+					fmt.Fprintf(cmd.ErrOrStderr(), "+ %s volume %q of %s from %s (dry run: nothing was created)\n",
+						request.Driver, request.Name, request.Bytes, args[0])
 					return nil
 				}
 				v, err := c.Create(ctx, request)
 				if err != nil {
-					return fmt.Errorf("%w (`%s volume why-pending %s` shows the progress)", err, self(cmd), args[1])
+					return fmt.Errorf("%w (`%s volume why-pending %s` shows the progress)", err, self(cmd), shell.Quote(args[1]))
 				}
-				fmt.Fprintf(cmd.ErrOrStderr(), "next: %s volume mount %s /mnt/%s\n", self(cmd), v.Name, v.Name)
+				printMountHint(cmd, v.Name, request.Block)
 				return emit(cmd, v, volumeTable([]csiclient.Volume{v}), nil)
 			})
 		},
@@ -276,13 +280,15 @@ func volumeClone() *cobra.Command {
 	}
 	cmd.Flags().StringVar(&size, "size", "", "size of the new volume, if it should be larger than SOURCE")
 	cmd.Flags().BoolVar(&fromSnapshot, "from-snapshot", false, "SOURCE is a snapshot")
-	cmd.Flags().BoolVar(&dryRun, "dry-run", false, "only show what would be made")
+	cmd.Flags().BoolVar(&dryRun, "dry-run", false, "only show what would be created")
 	addOutputFlag(cmd)
 	return cmd
 }
 
-// cloneRequest asks for a copy of a volume or snapshot, with the source's ways, and returns its size.
-func cloneRequest(ctx context.Context, c *csiclient.Client, driver storage.Driver, source string, snapshot bool) (csiclient.Request, storage.Bytes, error) {
+// cloneRequest builds the request for a clone of a volume or snapshot, using the source's settings. It also returns the source's size.
+func cloneRequest(
+	ctx context.Context, c *csiclient.Client, driver storage.Driver, source string, snapshot bool,
+) (csiclient.Request, storage.Bytes, error) {
 	var request csiclient.Request
 	var id string
 	var bytes storage.Bytes
@@ -314,12 +320,12 @@ func cloneRequest(ctx context.Context, c *csiclient.Client, driver storage.Drive
 		return request, r.Bytes, nil
 	}
 	if _, err := volumeid.ParseForeign(id); err == nil {
-		return request, bytes, nil // of ceph-csi's, and not used yet
+		return request, bytes, nil // a ceph-csi volume that has no record yet
 	}
 	return request, 0, fault.New(fault.NotFound, "%s is gone", source)
 }
 
-// recordsByID are the records of the API, for what CSI's answers do not tell.
+// recordsByID returns the admin API's records, which have fields that CSI responses lack.
 func recordsByID(ctx context.Context, c *csiclient.Client) (map[string]volumeapi.Record, error) {
 	all, err := c.Admin().Records(ctx)
 	byID := map[string]volumeapi.Record{}

@@ -11,6 +11,7 @@ import (
 
 	"github.com/holdfast-storage/holdfast/pkg/fault"
 	"github.com/holdfast-storage/holdfast/pkg/health"
+	"github.com/holdfast-storage/holdfast/pkg/internal/shell"
 	"github.com/holdfast-storage/holdfast/pkg/obs/codes"
 	"github.com/holdfast-storage/holdfast/pkg/rpc/agentapi"
 	"github.com/holdfast-storage/holdfast/pkg/rpc/localapi"
@@ -20,42 +21,59 @@ func statusCommand() *cobra.Command {
 	cmd := &cobra.Command{
 		Use:     "status",
 		Short:   "Show the cluster's health, and what to do about faults",
-		Example: "  holdfast status\n  holdfast status --watch",
-		Long: "The output answers four questions: is the data safe, do writes work, how many more failures can the cluster survive, and what should you do now. If there are disks for more copies " +
-			"of the data, it says so. With `-o json`, the field verdict.findings has a key and arguments beside each sentence, for programs.\n\n" +
-			"The exit status is 0 if the question could be answered. With --exit-code, the exit status is the health: 0 for HEALTH_OK, 2 for HEALTH_WARN, 3 for " +
-			"HEALTH_ERR, and 4 if the cluster is down or its health is unknown.",
+		Example: "  holdfast status\n  holdfast status --watch\n  kubectl holdfast status",
+		Long: "The output answers four questions: is the data safe, do writes work, how many more failures can the cluster survive, and what " +
+			"should you do now. If there are disks for more copies of the data, the output shows that. With `-o json`, the field verdict.findings " +
+			"has a key and arguments for each sentence, for programs.\n\n" +
+			"The exit status is 0 if the status could be read. With --exit-code, the exit status is the health: " +
+			"0 for HEALTH_OK, 2 for HEALTH_WARN, 3 for HEALTH_ERR, and 4 if the cluster is down or its health is unknown.\n\n" +
+			"On Kubernetes the command shows the operator's report in the CephCluster, so it needs no monitor. If the operator is not running, " +
+			"the health is unknown, and the last report is marked as old.",
 		Args: cobra.NoArgs,
 		RunE: runStatus,
 	}
 	addOutputFlag(cmd)
 	cmd.Flags().BoolP("watch", "w", false, "repeat the output every two seconds until you interrupt it")
 	cmd.Flags().Bool("exit-code", false, "use the exit status to report the health")
-	return cmd
+	return withKubernetes(cmd, runKubernetesStatus)
 }
 
-const watchEvery = 2 * time.Second
+const statusWatchInterval = 2 * time.Second
 
 func runStatus(cmd *cobra.Command, _ []string) error {
 	dir, err := dataDir(cmd)
 	if err != nil {
 		return err
 	}
-	watch, _ := cmd.Flags().GetBool("watch")
-	ticker := time.NewTicker(watchEvery)
-	defer ticker.Stop()
-	for {
+	format, _ := cmd.Flags().GetString("output")
+	return repeatStatus(cmd, func() (string, error) {
 		status, err := currentStatus(cmd.Context(), dir)
 		if err != nil {
-			return err
+			return "", err
 		}
-		addAgent(cmd.Context(), dir, status)
-		format, _ := cmd.Flags().GetString("output")
-		if err := emit(cmd, status, nil, func(w io.Writer) { printStatus(w, status, format == "wide") }); err != nil {
+		addAgentChecks(cmd.Context(), dir, status)
+		return status.Health, emit(cmd, status, nil, func(w io.Writer) {
+			printStatus(w, status, format == "wide")
+			printProposals(cmd.Context(), w, status)
+		})
+	})
+}
+
+// repeatStatus implements --watch and --exit-code. The show function prints the status once and returns the health.
+func repeatStatus(cmd *cobra.Command, show func() (string, error)) error {
+	watch, _ := cmd.Flags().GetBool("watch")
+	format, _ := cmd.Flags().GetString("output")
+	ticker := time.NewTicker(statusWatchInterval)
+	defer ticker.Stop()
+	for {
+		level, err := show()
+		switch {
+		case watch && cmd.Context().Err() != nil:
+			return nil
+		case err != nil:
 			return err
-		}
-		if !watch {
-			return exitByHealth(cmd, status)
+		case !watch:
+			return exitByHealth(cmd, level)
 		}
 		select {
 		case <-cmd.Context().Done():
@@ -68,19 +86,18 @@ func runStatus(cmd *cobra.Command, _ []string) error {
 	}
 }
 
-func exitByHealth(cmd *cobra.Command, status *localapi.Status) error {
-	if wanted, _ := cmd.Flags().GetBool("exit-code"); !wanted || status.Health == localapi.HealthOK {
+func exitByHealth(cmd *cobra.Command, level string) error {
+	if wanted, _ := cmd.Flags().GetBool("exit-code"); !wanted || level == localapi.HealthOK {
 		return nil
 	}
-	code := map[string]int{localapi.HealthWarn: 2, localapi.HealthErr: 3}[status.Health]
+	code := map[string]int{localapi.HealthWarn: 2, localapi.HealthErr: 3}[level]
 	if code == 0 {
 		code = 4
 	}
-	return &ExitCode{Code: code, Err: fmt.Errorf("the cluster is %s", status.Health)}
+	return &ExitCode{Code: code, Err: fmt.Errorf("the cluster is %s", level)}
 }
 
-// currentStatus asks the supervisor, or says from the directory alone how things are
-// when none runs.
+// currentStatus queries the supervisor. If none is running, it derives the status from the directory.
 func currentStatus(ctx context.Context, dir string) (*localapi.Status, error) {
 	status, err := localapi.NewClient(dir).Status(ctx)
 	if !errors.Is(err, fault.Unavailable) {
@@ -89,26 +106,39 @@ func currentStatus(ctx context.Context, dir string) (*localapi.Status, error) {
 	return localapi.Offline(dir)
 }
 
-// addAgent adds what the agent of the same directory finds wrong with disks, stacks and plans, where one runs.
-func addAgent(ctx context.Context, dir string, status *localapi.Status) {
+// addAgentChecks adds the agent's health checks for disks, stacks and plans, if an agent is running.
+func addAgentChecks(ctx context.Context, dir string, status *localapi.Status) {
 	agent, err := agentapi.NewClient(dir).Status(ctx)
 	if err != nil {
-		return // a cluster needs no agent
+		return // a cluster can run without an agent
 	}
 	for _, c := range agent.Checks {
 		status.Checks = append(status.Checks, localapi.Check{Code: c.Code, Severity: c.Severity, Message: c.Message, Action: c.Action})
-		status.Health = string(health.Worse(health.Level(status.Health), health.Level(c.Severity)))
+		worse := string(health.Worse(health.Level(status.Health), health.Level(c.Severity)))
+		if worse != status.Health && c.Action != "" {
+			status.Verdict.Next = c.Action
+		}
+		status.Health = worse
 	}
 }
 
-// printStatus answers the four questions first; details follow, troubles before them.
+// printStatus prints the verdict first, then the problems, then the details.
 func printStatus(w io.Writer, s *localapi.Status, wide bool) {
 	fmt.Fprintf(w, "%s  (%s)  %s\n", s.Health, s.State, s.DataDir)
-	fmt.Fprintf(w, "  data:    %s\n  writes:  %s\n  spare:   %s\n", s.Verdict.Data, s.Verdict.Writes, s.Verdict.Spare)
-	if s.Verdict.Next != "" {
-		fmt.Fprintf(w, "  do now:  %s\n", s.Verdict.Next)
+	printVerdict(w, s.Verdict, s.Checks)
+	if s.State == localapi.StateDown || s.State == localapi.StateUnsupervised {
+		return
 	}
-	for _, c := range s.Checks {
+	printResources(w, s, wide)
+	printDaemons(w, s, wide)
+}
+
+func printVerdict(w io.Writer, v localapi.Verdict, checks []localapi.Check) {
+	fmt.Fprintf(w, "  data:    %s\n  writes:  %s\n  spare:   %s\n", v.Data, v.Writes, v.Spare)
+	if v.Next != "" {
+		fmt.Fprintf(w, "  do now:  %s\n", v.Next)
+	}
+	for _, c := range checks {
 		if c.Severity == localapi.SeverityInfo {
 			fmt.Fprintf(w, "\nnote: %s (%s)\n", c.Message, c.Code)
 			continue
@@ -122,11 +152,6 @@ func printStatus(w io.Writer, s *localapi.Status, wide bool) {
 		if c.Action != "" {
 			fmt.Fprintf(w, "  action: %s\n", c.Action)
 		}
-		fmt.Fprintf(w, "  see:    holdfast explain %s\n", c.Code)
+		fmt.Fprintf(w, "  see:    holdfast explain %s\n", shell.Quote(c.Code))
 	}
-	if s.State == localapi.StateDown || s.State == localapi.StateUnsupervised {
-		return
-	}
-	printResources(w, s, wide)
-	printDaemons(w, s, wide)
 }

@@ -8,6 +8,7 @@ import (
 	"text/tabwriter"
 	"time"
 
+	"github.com/holdfast-storage/holdfast/pkg/internal/shell"
 	"github.com/holdfast-storage/holdfast/pkg/rpc/localapi"
 	"github.com/holdfast-storage/holdfast/pkg/storage"
 )
@@ -15,7 +16,7 @@ import (
 func printResources(w io.Writer, s *localapi.Status, wide bool) {
 	c := s.Capacity
 	fmt.Fprintf(w, "\ncapacity: %s of %s used (raw), %s free on the host; fullest OSD: %s\n",
-		storage.Bytes(c.Used), storage.Bytes(c.Total), storage.Bytes(c.HostFree), fullest(s.OSDs.List))
+		storage.Bytes(c.Used), storage.Bytes(c.Total), storage.Bytes(c.HostFree), fullestOSD(s.OSDs.List))
 	fmt.Fprintf(w, "volumes:  %s rbd, %s cephfs\n", count(s.Volumes.RBD), count(s.Volumes.CephFS))
 	printS3(w, s.S3)
 	fmt.Fprintf(w, "OSDs:     %d, %d up, %d in\n", s.OSDs.Total, s.OSDs.Up, s.OSDs.In)
@@ -29,7 +30,8 @@ func printResources(w io.Writer, s *localapi.Status, wide bool) {
 		if p.Full {
 			full = " (full)"
 		}
-		fmt.Fprintf(t, "%s\t%s\t%s%s\t%d\t%d\t%s\n", p.Name, storage.Bytes(p.Stored), storage.Bytes(p.MaxAvail), full, p.Size, p.PGs, strings.Join(p.Applications, ","))
+		fmt.Fprintf(t, "%s\t%s\t%s%s\t%d\t%d\t%s\n",
+			p.Name, storage.Bytes(p.Stored), storage.Bytes(p.MaxAvail), full, p.Size, p.PGs, strings.Join(p.Applications, ","))
 	}
 	if wide {
 		fmt.Fprintln(t, "\nOSD\tSTATE\tUSED\tSIZE\tSTORE\t")
@@ -37,7 +39,7 @@ func printResources(w io.Writer, s *localapi.Status, wide bool) {
 			fmt.Fprintf(t, "%d\t%s\t%s\t%s\t%s\t\n", o.ID, osdState(o), storage.Bytes(o.Used), storage.Bytes(o.Size), o.Store)
 		}
 	}
-	_ = t.Flush() // as with every print to the terminal: there is nobody to tell
+	_ = t.Flush() // there is nowhere to report a terminal write error
 }
 
 func printS3(w io.Writer, s *localapi.S3) {
@@ -58,7 +60,7 @@ func printS3(w io.Writer, s *localapi.S3) {
 	}
 	fmt.Fprintf(w, "%d buckets with %d objects, %s", s.Buckets, s.Objects, storage.Bytes(s.Bytes))
 	if s.Garbage > 0 {
-		fmt.Fprintf(w, "; %d RADOS objects of what was deleted wait to be removed", s.Garbage)
+		fmt.Fprintf(w, "; %d RADOS objects of deleted data are awaiting garbage collection", s.Garbage)
 	}
 	fmt.Fprintln(w)
 }
@@ -78,14 +80,14 @@ func printDaemons(w io.Writer, s *localapi.Status, wide bool) {
 		fmt.Fprintf(t, "%s\t%s\t%s\t%d\t%s\t%s\n", d.Name, d.State, pid, d.Restarts, uptime, last)
 	}
 	_ = t.Flush()
-	fmt.Fprintf(w, "\nceph:     export CEPH_CONF=%s\nmetrics:  %s\n", s.CephConf, s.MetricsURL)
+	fmt.Fprintf(w, "\nceph:     export CEPH_CONF=%s\nmetrics:  %s\n", shell.Quote(s.CephConf), s.MetricsURL)
 	if wide {
 		fmt.Fprintf(w, "csi:      %s\n          %s\nfsid:     %s\n", s.CSI.RBDSocket, s.CSI.CephFSSocket, s.FSID)
 	}
 }
 
-// fullest names the worst OSD, not the average.
-func fullest(list []localapi.OSD) string {
+// fullestOSD describes the fullest OSD, rather than the average usage.
+func fullestOSD(list []localapi.OSD) string {
 	worst, name := -1.0, "unknown"
 	for _, o := range list {
 		if o.Size > 0 && float64(o.Used)/float64(o.Size) > worst {

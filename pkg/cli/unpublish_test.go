@@ -13,7 +13,9 @@ import (
 func TestWhichVolumeIsTakenFromWhichNode(t *testing.T) {
 	nodes := []volumeapi.Node{{ID: "hf1:a"}, {ID: "hf1:b"}}
 	records := []volumeapi.Record{
-		{Kind: "volume", Driver: storage.RBD, Name: "pvc-1", ID: "one", Nodes: nodes, Claim: &volumeapi.Claim{Namespace: "web", Name: "data", Volume: "pvc-1"}},
+		{Kind: "volume", Driver: storage.RBD, Name: "pvc-1", ID: "one", Nodes: nodes, Claim: &volumeapi.Claim{
+			Namespace: "web", Name: "data", Volume: "pvc-1",
+		}},
 		{Kind: "snapshot", Driver: storage.RBD, Name: "pvc-1", ID: "two"},
 		{Kind: "volume", Driver: storage.CephFS, Name: "pvc-1", ID: "three"},
 	}
@@ -25,12 +27,12 @@ func TestWhichVolumeIsTakenFromWhichNode(t *testing.T) {
 	}{
 		{"", "web/data", "b", nil, ""},
 		{storage.RBD, "pvc-1", "hf1:b", nil, ""},
-		{"", "pvc-1", "b", fault.Invalid, "2 volumes are called pvc-1"},
-		{"", "one", "c", fault.NotFound, "nodes that have it: hf1:a, hf1:b"},
-		{"", "three", "a", fault.NotFound, "nodes that have it: -"},
-		{"", "other", "a", fault.NotFound, "no volume other"},
+		{"", "pvc-1", "b", fault.Invalid, "2 volumes are named pvc-1"},
+		{"", "one", "c", fault.NotFound, "it is published to: hf1:a, hf1:b"},
+		{"", "three", "a", fault.NotFound, "it is published to: -"},
+		{"", "other", "a", fault.NotFound, "volume other was not found"},
 	} {
-		r, n, err := publishedTo(records, c.driver, c.volume, c.node)
+		r, n, err := findPublication(records, c.driver, c.volume, c.node)
 		if c.class == nil {
 			if err != nil || r.ID != "one" || n.ID != "hf1:b" {
 				t.Errorf("%s on %s: %+v %+v %v", c.volume, c.node, r, n, err)

@@ -14,17 +14,19 @@ import (
 
 	"github.com/holdfast-storage/holdfast/pkg/command"
 	"github.com/holdfast-storage/holdfast/pkg/fault"
+	"github.com/holdfast-storage/holdfast/pkg/internal/shell"
 	"github.com/holdfast-storage/holdfast/pkg/rpc/localapi"
 )
 
-// upFlags are passed on to the supervisor where the user gave them: their defaults are
-// the supervisor's (or what the cluster was made with), told here for the reader alone.
+// upFlags lists the flags that are passed on to the supervisor. A flag is passed only if the user set it, so that an existing cluster keeps
+// its settings. The help texts show the supervisor's defaults.
 var upFlags = [...]struct{ name, value, usage string }{
 	{"osds", "N", "number of OSDs, each on a sparse file (default 3)"},
 	{"osd-size", "SIZE", "size of each OSD's file (default 4GiB)"},
 	{"mons", "N", "number of monitors: 1, 3 or 5 (default 1)"},
 	{"coordinators", "N", "number of coordinators: 1, 3 or 5 (default 1)"},
-	{"listen", "HOST:PORT", "address for metrics and health checks (default: a free port of 127.0.0.1); if HOST is not a loopback address, clients need a certificate"},
+	{"listen", "HOST:PORT", "address for metrics and health checks (default: a free port of 127.0.0.1); if HOST is not a loopback address, " +
+		"clients need a certificate"},
 	{"ceph-addr", "IP", "address on which Ceph's daemons listen (default 127.0.0.1)"},
 	{"port-base", "PORT", "first port of the cluster (default: chosen automatically)"},
 }
@@ -32,10 +34,10 @@ var upFlags = [...]struct{ name, value, usage string }{
 func upCommand() *cobra.Command {
 	cmd := &cobra.Command{
 		Use:   "up",
-		Short: "Start a Ceph cluster on this machine, and make it the first time",
-		Long: "The cluster consists of Ceph's monitor, manager, OSDs and MDS, the CSI services for volumes, and a coordinator for plans. All its files are in " +
-			"--data-dir. The first `up` makes the cluster; every later one starts the same cluster with the same data, also after a crash. The flags of the first " +
-			"`up` are remembered, so you can leave them out later.",
+		Short: "Start the Ceph cluster on this machine, or create it",
+		Long: "The cluster consists of Ceph's monitor, manager, OSDs and MDS, the CSI services for volumes, and a coordinator for plans. " +
+			"All its files are in --data-dir. The first `up` creates the cluster; every later one starts the same cluster with the same data, " +
+			"also after a crash, and mounts its volumes again. The flags of the first `up` are remembered, so you can leave them out later.",
 		Example: `  holdfast up
   holdfast up --data-dir /srv/hf --osds 3 --osd-size 20GiB
   holdfast up --s3
@@ -47,12 +49,17 @@ func upCommand() *cobra.Command {
 		cmd.Flags().String(f.name, "", f.usage)
 		cmd.Flags().Lookup(f.name).DefValue = ""
 	}
-	cmd.Flags().StringArray("disk", nil, "use this blank disk and no file: its ID in \"holdfast disks list\", WWN, serial number, or name in /dev/disk/by-id or /dev/disk/by-path; can be repeated")
+	cmd.Flags().StringArray("disk", nil, "use this blank disk instead of a file: its ID in \"holdfast disks list\", WWN, serial number, "+
+		"or name in /dev/disk/by-id or /dev/disk/by-path; can be repeated")
 	cmd.Flags().Bool("no-csi", false, "run only Ceph, without the CSI services")
-	cmd.Flags().Bool("s3", false, "also run a gateway for S3, also beside a cluster that is up; \"holdfast bucket\" makes users and buckets")
-	cmd.Flags().String("s3-listen", "", "`IP:PORT` of the gateway for S3 (default: a free port of 127.0.0.1); it speaks TLS if other machines can reach it")
-	cmd.Flags().String("s3-certificate", "", "PEM `file` with the certificate and key of the gateway for S3 (default: of the cluster's own CA, if it speaks TLS); \"none\" takes it back")
-	cmd.Flags().Bool("agent", false, "also run the agent, which \"holdfast osd\" and \"holdfast plan\" need")
+	cmd.Flags().Bool("s3", false, "also run an S3 gateway; this works on a running cluster too; \"holdfast bucket\" creates users and buckets")
+	cmd.Flags().String("s3-listen", "",
+		"`IP:PORT` of the S3 gateway (default: a free port of 127.0.0.1); it uses TLS if other machines can reach it")
+	cmd.Flags().String("s3-certificate", "", "PEM `file` with the certificate and key of the S3 gateway (default with TLS: "+
+		"a certificate from the cluster's own CA); \"none\" returns to the default")
+	cmd.Flags().Bool("agent", true,
+		"run the agent, which creates and starts OSDs and storage stacks, unless another agent already manages --data-dir; "+
+			"--agent=false also applies to later runs")
 	return cmd
 }
 
@@ -61,7 +68,7 @@ func runUp(cmd *cobra.Command, _ []string) error {
 	if err != nil {
 		return err
 	}
-	show := newProgress(cmd.ErrOrStderr())
+	show, unit := newProgress(cmd.ErrOrStderr()), needsUnit(cmd.Context(), dir)
 	status, err := localapi.NewClient(dir).Status(cmd.Context())
 	switch {
 	case err == nil && status.State == localapi.StateUp:
@@ -75,32 +82,40 @@ func runUp(cmd *cobra.Command, _ []string) error {
 		}
 	case err == nil && status.State == localapi.StateStopping:
 		if err = localapi.AwaitEnd(cmd.Context(), dir); err == nil {
-			err = startSupervisor(cmd.Context(), upArgs(cmd, dir), show.event)
+			err = startSupervisor(cmd.Context(), upArgs(cmd, dir), unit, show.event)
 		}
 	case err == nil:
 		err = localapi.NewClient(dir).Follow(cmd.Context(), show.event)
 	case errors.Is(err, fault.Unavailable):
-		err = startSupervisor(cmd.Context(), upArgs(cmd, dir), show.event)
+		err = startSupervisor(cmd.Context(), upArgs(cmd, dir), unit, show.event)
 	}
 	show.close()
+	if unit && (err == nil || isSupervised(cmd.Context(), dir)) { // after a failure, the supervisor may keep trying
+		switchUnit(cmd.Context(), "start", cmd.ErrOrStderr())
+	}
 	if err != nil {
 		return err
 	}
 	return finishUp(cmd, dir)
 }
 
-// finishUp says what there is now and what to do with it.
+func isSupervised(ctx context.Context, dir string) bool {
+	_, err := localapi.NewClient(dir).Status(ctx)
+	return err == nil
+}
+
+// finishUp prints the cluster's state and the next steps.
 func finishUp(cmd *cobra.Command, dir string) error {
 	status, err := localapi.NewClient(dir).Status(cmd.Context())
 	if err != nil {
-		return fmt.Errorf("ask for the status: %w", err)
+		return fmt.Errorf("read the status: %w", err)
 	}
 	w := cmd.ErrOrStderr()
 	fmt.Fprintf(w, "%s  %d of %d OSDs up, %s\n", status.Health, status.OSDs.Up, status.OSDs.Total, dir)
-	fmt.Fprintf(w, "ceph:    export CEPH_CONF=%s\n", status.CephConf)
+	fmt.Fprintf(w, "ceph:    export CEPH_CONF=%s\n", shell.Quote(status.CephConf))
 	fmt.Fprintf(w, "metrics: %s\n", status.MetricsURL)
 	if status.S3 != nil {
-		fmt.Fprintf(w, "S3:      %s; `%s bucket user create NAME` makes a user\n", status.S3.URL, self(cmd))
+		fmt.Fprintf(w, "S3:      %s; `%s bucket user create NAME` creates a user\n", status.S3.URL, self(cmd))
 	}
 	fmt.Fprintf(w, "next:    %[1]s volume create --help; %[1]s status; %[1]s down\n", self(cmd))
 	return nil
@@ -130,20 +145,21 @@ func upArgs(cmd *cobra.Command, dir string) []string {
 	return args
 }
 
-// s3Flags are what the flags ask of the gateway for S3. Its address alone asks for one, too.
+// s3Flags returns the S3 gateway settings from the flags. Setting the gateway's address or certificate also enables the gateway.
 func s3Flags(cmd *cobra.Command) (g localapi.Gateway) {
 	on, _ := cmd.Flags().GetBool("s3")
 	g.Listen, _ = cmd.Flags().GetString("s3-listen")
 	g.Certificate, _ = cmd.Flags().GetString("s3-certificate")
 	if g.Certificate != "" && g.Certificate != localapi.NoCertificate {
-		g.Certificate, _ = filepath.Abs(g.Certificate) // its only error: there is no directory, and then no file either
+		// Abs fails only without a working directory, and in that case the file cannot be found either.
+		g.Certificate, _ = filepath.Abs(g.Certificate)
 	}
 	g.Off = cmd.Flags().Changed("s3") && !on
 	g.On = !g.Off && (on || g.Listen != "" || g.Certificate != "")
 	return g
 }
 
-// s3Args hands the same on to the supervisor.
+// s3Args returns the supervisor's arguments for the gateway.
 func s3Args(g localapi.Gateway) (args []string) {
 	if g.On || g.Off {
 		args = append(args, "--s3="+strconv.FormatBool(g.On))
@@ -157,9 +173,8 @@ func s3Args(g localapi.Gateway) (args []string) {
 	return args
 }
 
-// startSupervisor starts holdfastd in a session of its own and passes on its progress
-// until it says that it is done or why not.
-func startSupervisor(ctx context.Context, args []string, progress func(localapi.Event)) error {
+// startSupervisor starts holdfastd in its own session, and forwards its progress until it is ready or fails.
+func startSupervisor(ctx context.Context, args []string, scoped bool, progress func(localapi.Event)) error {
 	program, err := findDaemon()
 	if err != nil {
 		return err
@@ -174,23 +189,29 @@ func startSupervisor(ctx context.Context, args []string, progress func(localapi.
 		return fmt.Errorf("open %s: %w", os.DevNull, err)
 	}
 	defer null.Close()
-	process, err := command.Start(command.Cmd{Name: program, Args: append(args, "--progress-fd", "3")}, null, write)
+	supervisor := command.Cmd{Name: program, Args: append(args, "--progress-fd", "3")}
+	if scoped {
+		supervisor = inScope(ctx, supervisor)
+	}
+	process, err := command.Start(supervisor, null, write)
 	write.Close()
 	if err != nil {
 		return err
 	}
 	defer func() { _ = process.Release() }()
-	// an interrupt ends the watching, not the work: `up` again goes on to watch it
+	// An interrupt only stops watching the supervisor. Running `up` again resumes watching.
 	stop := context.AfterFunc(ctx, func() { read.Close() })
 	defer stop()
 	err = localapi.ReadEvents(read, progress)
 	if ctx.Err() != nil {
-		return fmt.Errorf("interrupted: the cluster continues to start; `holdfast up` shows its progress, `holdfast down` stops it: %w", ctx.Err())
+		return fmt.Errorf("interrupted, but the cluster is still starting in the background; run `holdfast up` to follow its progress, "+
+			"or `holdfast down` to stop it: %w",
+			ctx.Err())
 	}
 	return err
 }
 
-// findDaemon looks for holdfastd beside this program, then in PATH.
+// findDaemon looks for holdfastd in this program's directory, then in PATH.
 func findDaemon() (string, error) {
 	if self, err := os.Executable(); err == nil {
 		if resolved, err := filepath.EvalSymlinks(self); err == nil {
@@ -203,7 +224,8 @@ func findDaemon() (string, error) {
 	}
 	path, err := exec.LookPath("holdfastd")
 	if err != nil {
-		return "", fault.New(fault.NotFound, "holdfastd is neither beside this program nor in PATH: build it with `make build`, or install it")
+		return "", fault.New(fault.NotFound,
+			"holdfastd is neither in this program's directory nor in PATH: build it with `make build`, or install it")
 	}
 	return filepath.Abs(path)
 }

@@ -8,16 +8,18 @@ import (
 	"path/filepath"
 	"slices"
 	"strings"
+	"sync"
 	"time"
 
 	"github.com/spf13/cobra"
 
 	"github.com/holdfast-storage/holdfast/csi/volumeid"
 	"github.com/holdfast-storage/holdfast/pkg/csiclient"
+	"github.com/holdfast-storage/holdfast/pkg/internal/shell"
 	"github.com/holdfast-storage/holdfast/pkg/storage"
 )
 
-// volumeTimeout bounds one verb on a volume.
+// volumeTimeout limits one operation on a volume.
 const volumeTimeout = 2 * time.Minute
 
 var driverNames = map[string]storage.Driver{"": "", "rbd": storage.RBD, "cephfs": storage.CephFS}
@@ -26,12 +28,15 @@ func volumeCommand() *cobra.Command {
 	cmd := &cobra.Command{
 		Use: "volume", Aliases: []string{"volumes", "vol"},
 		Short: "Create, mount, grow, copy and delete volumes",
-		Long:  "The commands work on the volumes of the single-machine cluster in --data-dir. They use the same CSI services that Kubernetes uses.",
+		Long: "The commands work on the volumes of the single-machine cluster in --data-dir. " +
+			"They use the same CSI services that Kubernetes uses.",
 	}
 	cmd.PersistentFlags().String("type", "", "rbd (a block device for one node) or cephfs (a file system for many nodes)")
 	_ = cmd.RegisterFlagCompletionFunc("type", cobra.FixedCompletions([]string{"rbd", "cephfs"}, cobra.ShellCompDirectiveNoFileComp))
-	cmd.AddCommand(volumeCreate(), volumeList(), volumeShow(), volumeMount(), volumeUnmount(), volumeExpand(), volumeDelete(), volumeAdopt(), volumeManifest(),
-		volumeSnapshot(), volumeClone(), volumeOrphans(), volumeWhyPending(), volumeRewrap(), volumeReclaim(), volumeUnpublish())
+	cmd.AddCommand(volumeCreate(), volumeList(), volumeShow(), volumeMount(), volumeUnmount(), volumeExpand(), volumeDelete(), volumeAdopt(),
+		volumeManifest(),
+		volumeSnapshot(), volumeClone(), volumeOrphans(), volumeWhyPending(), volumeRewrap(), volumeChangePassphrase(),
+		volumeReclaim(), volumeUnpublish())
 	return cmd
 }
 
@@ -56,7 +61,7 @@ func withClient(cmd *cobra.Command, fn func(context.Context, *csiclient.Client, 
 	return fn(ctx, client, driver)
 }
 
-// withVolume is withClient for verbs on one volume, named by the first argument.
+// withVolume is like withClient, but also finds the named volume.
 func withVolume(cmd *cobra.Command, name string, fn func(context.Context, *csiclient.Client, csiclient.Volume) error) error {
 	return withClient(cmd, func(ctx context.Context, c *csiclient.Client, driver storage.Driver) error {
 		v, err := c.Find(ctx, name, driver)
@@ -89,10 +94,11 @@ func volumeCreate() *cobra.Command {
 	var parameters map[string]string
 	cmd := &cobra.Command{
 		Use: "create NAME", Short: "Create a volume",
-		Example: "  holdfast volume create data --size 10GiB\n  holdfast volume create shared --type cephfs --size 50GiB\n  holdfast volume create vm --from-image disk.vmdk",
-		Args:    cobra.ExactArgs(1),
+		Example: "  holdfast volume create data --size 10GiB\n  holdfast volume create shared --type cephfs --size 50GiB\n" +
+			"  holdfast volume create vm --from-image disk.vmdk",
+		Args: cobra.ExactArgs(1),
 		RunE: func(cmd *cobra.Command, args []string) error {
-			bytes, err := storage.ParseBytes(size)
+			bytes, err := parseBytes(size)
 			if err != nil {
 				return fmt.Errorf("--size: %w", err)
 			}
@@ -105,34 +111,44 @@ func volumeCreate() *cobra.Command {
 					return createFromImage(cmd, c, request, image, dryRun)
 				}
 				if dryRun {
-					fmt.Fprintf(cmd.ErrOrStderr(), "+ %s volume %q of %s (dry run: nothing was made)\n", driver, args[0], bytes)
+					fmt.Fprintf(cmd.ErrOrStderr(), "+ %s volume %q of %s (dry run: nothing was created)\n", driver, args[0], bytes)
 					return nil
 				}
-				there, err := existing(ctx, c, "volume", driver, args[0])
+				current, err := findReadyRecord(ctx, c, "volume", driver, args[0])
 				if err != nil {
 					return err
 				}
-				if there != nil {
-					return showExisting(ctx, cmd, c, there, wish{given(cmd, "size", bytes), filesystem, block})
+				if current != nil {
+					return showExisting(ctx, cmd, c, current, volumeSpec{sizeIfSet(cmd, "size", bytes), filesystem, block})
 				}
 				v, err := c.Create(ctx, request)
 				if err != nil {
 					return err
 				}
-				fmt.Fprintf(cmd.ErrOrStderr(), "next: %s volume mount %s /mnt/%s\n", self(cmd), args[0], args[0])
+				printMountHint(cmd, args[0], block)
 				return emit(cmd, v, volumeTable([]csiclient.Volume{v}), nil)
 			})
 		},
 	}
 	flags := cmd.Flags()
 	flags.StringVar(&size, "size", "1GiB", "size, such as 10GiB")
-	flags.StringVar(&filesystem, "fs", "", "file system of an rbd volume: xfs or ext4 (default: xfs; ext4 if the volume is smaller than 300 MiB)")
-	flags.BoolVar(&block, "block", false, "make an rbd volume without a file system, for use as a block device")
-	flags.StringVar(&image, "from-image", "", "fill the new block volume with the virtual disk in this file (see \"holdfast image\"); --size can make the volume larger than the disk")
+	flags.StringVar(&filesystem, "fs", "",
+		"file system of an rbd volume: xfs or ext4 (default: xfs; ext4 if the volume is smaller than 300 MiB)")
+	flags.BoolVar(&block, "block", false, "create an rbd volume without a file system, for use as a block device")
+	flags.StringVar(&image, "from-image", "", "fill the new volume from this virtual disk file (see \"holdfast image\"); "+
+		"the volume is a raw block device unless --fs specifies the image's file system; --size can make the volume larger than the image")
 	flags.StringToStringVar(&parameters, "parameter", nil, "StorageClass parameter, NAME=VALUE; can be repeated")
-	flags.BoolVar(&dryRun, "dry-run", false, "only show what would be made")
+	flags.BoolVar(&dryRun, "dry-run", false, "only show what would be created")
 	addOutputFlag(cmd)
 	return cmd
+}
+
+func printMountHint(cmd *cobra.Command, name string, block bool) {
+	words := []string{name, "/mnt/" + name}
+	if block {
+		words = append(words, "--block")
+	}
+	fmt.Fprintf(cmd.ErrOrStderr(), "next: %s volume mount %s\n", self(cmd), shell.Join(words...))
 }
 
 func volumeTable(list []csiclient.Volume) *Table {
@@ -142,12 +158,14 @@ func volumeTable(list []csiclient.Volume) *Table {
 		if v.Abnormal {
 			condition = "! " + condition
 		}
-		t.Rows = append(t.Rows, []string{v.Name, typeOf(v), v.Bytes.String(), dash(v.Mounts), orDash(v.Claim), condition, dash(v.Nodes), madeFrom(v.Origin), v.ID})
+		t.Rows = append(t.Rows, []string{
+			v.Name, typeOf(v), v.Bytes.String(), joinOrDash(v.Mounts), orDash(v.Claim), condition, joinOrDash(v.Nodes), originText(v.Origin), v.ID,
+		})
 	}
 	return t
 }
 
-// typeOf is a volume's driver, with a mark on what ceph-csi made.
+// typeOf returns a volume's driver, with a note if ceph-csi created it.
 func typeOf(v csiclient.Volume) string {
 	if _, err := volumeid.ParseForeign(v.ID); err == nil {
 		return kindOf(v.Driver) + " (ceph-csi)"
@@ -155,17 +173,17 @@ func typeOf(v csiclient.Volume) string {
 	return kindOf(v.Driver)
 }
 
-func madeFrom(o *csiclient.Origin) string {
+func originText(o *csiclient.Origin) string {
 	switch {
 	case o == nil:
 		return "-"
 	case o.Name == "":
-		return o.Kind + " that is gone"
+		return o.Kind + " that no longer exists"
 	}
 	return o.Kind + " " + o.Name
 }
 
-// nameOrigins completes what volumes were made from by the names of what there is.
+// nameOrigins fills in the names of the volumes' sources.
 func nameOrigins(ctx context.Context, c *csiclient.Client, list []csiclient.Volume) error {
 	if !slices.ContainsFunc(list, func(v csiclient.Volume) bool { return v.Origin != nil }) {
 		return nil
@@ -179,7 +197,23 @@ func nameOrigins(ctx context.Context, c *csiclient.Client, list []csiclient.Volu
 	return err
 }
 
-func dash(list []string) string {
+// addMountFaults adds problems with a volume's local mounts to its condition.
+func addMountFaults(ctx context.Context, c *csiclient.Client, list []csiclient.Volume) {
+	var checks sync.WaitGroup
+	for i, v := range list {
+		if len(v.Mounts) > 0 {
+			checks.Go(func() {
+				// an error means that another command is running
+				if check, err := c.CheckMounts(ctx, v); err == nil && check.State != csiclient.MountWorks {
+					list[i].Abnormal, list[i].Condition = true, check.Reason
+				}
+			})
+		}
+	}
+	checks.Wait()
+}
+
+func joinOrDash(list []string) string {
 	if len(list) == 0 {
 		return "-"
 	}
@@ -204,6 +238,7 @@ func volumeList() *cobra.Command {
 				if err := nameOrigins(ctx, c, shown); err != nil {
 					return err
 				}
+				addMountFaults(ctx, c, shown)
 				return emit(cmd, shown, volumeTable(shown), nil)
 			})
 		},
@@ -219,9 +254,12 @@ func volumeShow() *cobra.Command {
 		Args:    cobra.ExactArgs(1), ValidArgsFunction: completeVolumes,
 		RunE: func(cmd *cobra.Command, args []string) error {
 			return withVolume(cmd, args[0], func(ctx context.Context, c *csiclient.Client, v csiclient.Volume) error {
-				if err := nameOrigins(ctx, c, []csiclient.Volume{v}); err != nil {
+				one := []csiclient.Volume{v}
+				if err := nameOrigins(ctx, c, one); err != nil {
 					return err
 				}
+				addMountFaults(ctx, c, one)
+				v = one[0]
 				usage, mounted, err := c.Stats(ctx, v)
 				if err != nil {
 					return err
@@ -242,9 +280,10 @@ func volumeShow() *cobra.Command {
 }
 
 func describeVolume(out io.Writer, v csiclient.Volume, usage *csiclient.Usage) {
-	fmt.Fprintf(out, "name        %s\nid          %s\ndriver      %s\nsize        %s (%d bytes)\n", v.Name, v.ID, v.Driver, v.Bytes, int64(v.Bytes))
-	fmt.Fprintf(out, "condition   %s\nnodes       %s\nmounted at  %s\n", v.Condition, dash(v.Nodes), dash(v.Mounts))
-	fmt.Fprintf(out, "claim       %s\nmade from   %s\n", orDash(v.Claim), madeFrom(v.Origin))
+	fmt.Fprintf(out, "name        %s\nid          %s\ndriver      %s\nsize        %s (%d bytes)\n",
+		v.Name, v.ID, v.Driver, v.Bytes, int64(v.Bytes))
+	fmt.Fprintf(out, "condition   %s\nnodes       %s\nmounted at  %s\n", v.Condition, joinOrDash(v.Nodes), joinOrDash(v.Mounts))
+	fmt.Fprintf(out, "claim       %s\nmade from   %s\n", orDash(v.Claim), originText(v.Origin))
 	if usage != nil && usage.Used > 0 {
 		fmt.Fprintf(out, "used        %s of %s\n", usage.Used, usage.Total)
 	}
@@ -257,6 +296,8 @@ func volumeMount() *cobra.Command {
 	var o csiclient.MountOptions
 	cmd := &cobra.Command{
 		Use: "mount NAME PATH", Short: "Mount a volume on this machine",
+		Long: "The mount lasts until `holdfast volume umount`: `holdfast up` mounts the volume again, also after a reboot. While the volume is " +
+			"not mounted, writes to PATH fail.",
 		Example: "  holdfast volume mount data /mnt/data",
 		Args:    cobra.ExactArgs(2), ValidArgsFunction: completeVolumes,
 		RunE: func(cmd *cobra.Command, args []string) error {
@@ -267,19 +308,22 @@ func volumeMount() *cobra.Command {
 				}
 				o.Target = target
 				if err := os.MkdirAll(filepath.Dir(target), 0o755); err != nil {
-					return fmt.Errorf("make the directory above %s: %w", target, err)
+					return fmt.Errorf("create the parent directory of %s: %w", target, err)
 				}
 				if err := c.Mount(ctx, v, o); err != nil {
 					return err
 				}
 				fmt.Fprintf(cmd.ErrOrStderr(), "volume %s is mounted at %s\n", v.Name, target)
+				if err := csiclient.Guard(target); err != nil {
+					fmt.Fprintf(cmd.ErrOrStderr(), "warning: while the volume is not mounted, writes to %s go to the underlying disk: %v\n", target, err)
+				}
 				return nil
 			})
 		},
 	}
 	cmd.Flags().BoolVar(&o.ReadOnly, "read-only", false, "mount the volume read-only")
 	cmd.Flags().BoolVar(&o.Block, "block", false, "make PATH the block device itself, without a file system")
-	cmd.Flags().StringVar(&o.Filesystem, "fs", "", "file system to make on a new volume: xfs or ext4")
+	cmd.Flags().StringVar(&o.Filesystem, "fs", "", "file system to create on a new volume: xfs or ext4")
 	return cmd
 }
 
@@ -306,17 +350,17 @@ func volumeUnmount() *cobra.Command {
 func volumeExpand() *cobra.Command {
 	return &cobra.Command{
 		Use: "expand NAME SIZE", Short: "Make a volume larger",
-		Long:    "The volume can stay mounted. Volumes never become smaller.",
+		Long:    "SIZE is the new size, or with a leading + the amount to add. The volume can stay mounted. Volumes never become smaller.",
 		Example: "  holdfast volume expand data 20GiB",
 		Args:    cobra.ExactArgs(2), ValidArgsFunction: completeVolumes,
 		RunE: func(cmd *cobra.Command, args []string) error {
-			size, err := storage.ParseBytes(args[1])
-			if err != nil {
-				return err
-			}
 			return withVolume(cmd, args[0], func(ctx context.Context, c *csiclient.Client, v csiclient.Volume) error {
+				size, err := parseNewSize(args[1], v.Bytes)
+				if err != nil {
+					return err
+				}
 				if size < v.Bytes {
-					return fmt.Errorf("volume %s has %s: volumes never shrink", v.Name, v.Bytes)
+					return fmt.Errorf("volume %s is already %s, and volumes cannot shrink", v.Name, v.Bytes)
 				}
 				now, err := c.Expand(ctx, v, size)
 				if err != nil {
@@ -330,7 +374,7 @@ func volumeExpand() *cobra.Command {
 }
 
 func volumeDelete() *cobra.Command {
-	var consent destruction
+	var consent destroyConsent
 	var dryRun bool
 	cmd := &cobra.Command{
 		Use: "delete NAME", Aliases: []string{"rm"}, Short: "Delete a volume and its data",
@@ -340,21 +384,23 @@ func volumeDelete() *cobra.Command {
 		RunE: func(cmd *cobra.Command, args []string) error {
 			return withVolume(cmd, args[0], func(ctx context.Context, c *csiclient.Client, v csiclient.Volume) error {
 				if len(v.Mounts) > 0 {
-					return fmt.Errorf("volume %s is mounted at %s: run `%s volume umount %s` first", v.Name, dash(v.Mounts), self(cmd), v.Name)
+					return fmt.Errorf("volume %s is mounted at %s: run `%s volume umount %s` first",
+						v.Name, joinOrDash(v.Mounts), self(cmd), shell.Quote(v.Name))
 				}
 				if len(v.Nodes) > 0 {
-					return fmt.Errorf("volume %s is in use on %s: unmount it there first (on this machine: `%s volume umount %s`)", v.Name, dash(v.Nodes), self(cmd), v.Name)
+					return fmt.Errorf("volume %s is in use on %s: unmount it there first (on this machine: `%s volume umount %s`)",
+						v.Name, joinOrDash(v.Nodes), self(cmd), shell.Quote(v.Name))
 				}
-				it := dead{what: fmt.Sprintf("volume %q and its data", v.Name), typed: v.Name, token: v.ID}
+				it := destroyTarget{what: fmt.Sprintf("volume %q and its data", v.Name), promptText: v.Name, token: v.ID}
 				if dryRun {
 					fmt.Fprintf(cmd.ErrOrStderr(), "- %s volume %q of %s (dry run: nothing was deleted)\n", v.Driver, v.Name, v.Bytes)
-					it.next(cmd)
+					it.printNextStep(cmd)
 					return nil
 				}
-				if err := consent.of(cmd, it); err != nil {
+				if err := consent.confirm(cmd, it); err != nil {
 					return err
 				}
-				deletion, cancel := context.WithTimeout(cmd.Context(), volumeTimeout) // a person may take their time
+				deletion, cancel := context.WithTimeout(cmd.Context(), volumeTimeout) // a new timeout, because the prompt may have taken long
 				defer cancel()
 				return c.Delete(deletion, v)
 			})

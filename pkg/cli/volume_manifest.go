@@ -17,12 +17,15 @@ import (
 func volumeManifest() *cobra.Command {
 	var namespace, class string
 	cmd := &cobra.Command{
-		Use: "manifest", Short: "Print PersistentVolumes for the volumes, after Kubernetes was lost",
-		Long: "Holdfast keeps with each volume which claim it was made for. The command prints a PersistentVolume for each volume that was made for Kubernetes. It has the old name and the " +
-			"reclaim policy Retain, and waits for a claim of the old name and namespace. So apply the PersistentVolumes first, and then your claims.\n\n" +
-			"A claim must name the same StorageClass as its PersistentVolume. Each volume gets the class of deploy/csi for its type, unless --class names another one.",
-		Example: "  kubectl -n holdfast-system exec deploy/holdfast-csi-rbd -c csi -- holdfast volume manifest --admin-socket /csi/admin.sock > volumes.yaml",
-		Args:    cobra.NoArgs,
+		Use: "manifest", Short: "Print PersistentVolumes for existing volumes, to recover from the loss of Kubernetes",
+		Long: "Holdfast records the claim of each volume. The command prints a PersistentVolume for each volume that was created for " +
+			"Kubernetes. It has the old name and the reclaim policy Retain, and waits for a claim of the old name and namespace. " +
+			"So apply the PersistentVolumes first, and then your claims.\n\n" +
+			"A claim must name the same StorageClass as its PersistentVolume. Each volume gets the class of deploy/csi for its type, " +
+			"unless --class names another one.",
+		Example: "  kubectl -n holdfast-system exec deploy/holdfast-csi-rbd -c csi -- holdfast volume manifest --admin-socket /csi/admin.sock " +
+			"> volumes.yaml",
+		Args: cobra.NoArgs,
 		RunE: func(cmd *cobra.Command, _ []string) error {
 			return withAdmin(cmd, func(ctx context.Context, c *volumeapi.Client, driver storage.Driver) error {
 				found, err := c.Records(ctx)
@@ -33,8 +36,8 @@ func volumeManifest() *cobra.Command {
 					fmt.Fprintf(cmd.ErrOrStderr(), "! %s\n", problem)
 				}
 				list, passed := volumesOf(found.Records, driver, namespace, class)
-				for _, why := range passed {
-					fmt.Fprintf(cmd.ErrOrStderr(), "! %s\n", why)
+				for _, reason := range passed {
+					fmt.Fprintf(cmd.ErrOrStderr(), "! %s\n", reason)
 				}
 				for _, pv := range list {
 					text, err := yaml.Marshal(pv)
@@ -53,7 +56,8 @@ func volumeManifest() *cobra.Command {
 	return cmd
 }
 
-// volumesOf are the PersistentVolumes of the volumes that were made for claims. passed says which volumes have none, and why.
+// volumesOf returns PersistentVolumes for the volumes that were created for claims. It also returns an explanation for each volume that it
+// skipped.
 func volumesOf(records []volumeapi.Record, only storage.Driver, namespace, class string) (list []*persistentVolume, passed []string) {
 	for _, r := range records {
 		switch {
@@ -61,7 +65,7 @@ func volumesOf(records []volumeapi.Record, only storage.Driver, namespace, class
 		case r.State != "ready":
 			passed = append(passed, fmt.Sprintf("%s is %s", r.Name, r.State))
 		case r.Claim == nil || r.Claim.Name == "" || r.Claim.Namespace == "":
-			passed = append(passed, r.Name+" was not made for a claim")
+			passed = append(passed, r.Name+" was not created for a claim")
 		default:
 			list = append(list, volumeOf(r, namespace, class))
 		}
@@ -84,5 +88,5 @@ func volumeOf(r volumeapi.Record, namespace, class string) *persistentVolume {
 	}
 	pv.Spec.ClaimRef = &claimRef{APIVersion: "v1", Kind: "PersistentVolumeClaim", Namespace: r.Claim.Namespace, Name: r.Claim.Name}
 	pv.Spec.CSI = &csiSource{VolumeHandle: r.ID, VolumeAttributes: r.Context}
-	return pv.adopted(r.Driver, namespace)
+	return pv.adoptedCopy(r.Driver, namespace)
 }

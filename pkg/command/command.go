@@ -1,7 +1,6 @@
-// Package command runs the operating system's programs: the one place that does.
-// Arguments are slices, never a shell line; the locale is C, so that output can be
-// parsed; a failure is an *ExitError with exit code and stderr. Secrets go by Stdin
-// or by a file, never by an argument (arguments are visible to every user).
+// Package command is the only place that runs external programs. Arguments are slices, never a shell line. The locale is C, so that output
+// can be parsed. A failure is an *ExitError with the exit code and stderr. Pass secrets on Stdin or in a file, never as an argument, which
+// every user can see.
 package command
 
 import (
@@ -25,36 +24,37 @@ type Cmd struct {
 	Stdin io.Reader
 	Env   []string // added to the process's own environment
 	Dir   string
-	// Stdout and Stderr, if they are set, take the output of Run in place of the Result: for output that is too long to keep, or that a person follows.
+	// Stdout and Stderr, if set, receive the program's output, which Run then omits from the Result. Use them for output that is too long
+	// to keep, or that the user watches.
 	Stdout, Stderr io.Writer
 }
 
-// String is for messages: the program and its arguments.
+// String returns the program and its arguments, for use in messages.
 func (c Cmd) String() string { return strings.Join(append([]string{c.Name}, c.Args...), " ") }
 
-// Result is what a program printed.
+// Result is a program's output.
 type Result struct {
 	Stdout, Stderr []byte
 	Took           time.Duration
 }
 
-// Runner runs programs. Run returns the result also beside an *ExitError.
+// Runner runs programs. If Run fails with an *ExitError, it still returns the result.
 type Runner interface {
 	Run(ctx context.Context, cmd Cmd) (Result, error)
 }
 
-// ExitError says that a program ran and failed.
+// ExitError reports that a program ran and failed.
 type ExitError struct {
 	Cmd    string
-	Code   int  // -1 when a signal ended it
-	Killed bool // the signal was SIGKILL, so the failure says nothing about the program's input
+	Code   int  // -1 if a signal killed it
+	Killed bool // the signal was SIGKILL, so the program's input is not the cause
 	Stderr string
 }
 
 func (e *ExitError) Error() string {
 	text := strings.TrimSpace(e.Stderr)
 	if text == "" {
-		text = "it printed nothing"
+		text = "no output"
 	}
 	return fmt.Sprintf("%s: exit status %d: %s", e.Cmd, e.Code, text)
 }
@@ -71,7 +71,7 @@ func ExitCode(err error) int {
 	return -1
 }
 
-// System runs programs for real.
+// System runs real programs.
 type System struct{}
 
 var _ Runner = System{}
@@ -79,8 +79,8 @@ var _ Runner = System{}
 // Run starts the program, waits for it and kills it when ctx ends.
 func (System) Run(ctx context.Context, c Cmd) (Result, error) { return run(ctx, c, nil) }
 
-// Steady runs programs that must not be cut off in the middle of what they change: they go on to their end when ctx
-// ends, and a terminal's interrupt does not reach them. None is started after ctx has ended.
+// Steady runs programs that must not be interrupted. They run to completion even if ctx is done, and a terminal's Ctrl-C does not reach
+// them. No program is started once ctx is done.
 type Steady struct{}
 
 var _ Runner = Steady{}

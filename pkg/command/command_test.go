@@ -43,12 +43,12 @@ func TestProgramEndsWithItsContext(t *testing.T) {
 
 func TestASteadyProgramGoesOnToItsEnd(t *testing.T) {
 	ctx, cancel := context.WithCancel(t.Context())
-	made := filepath.Join(t.TempDir(), "made")
+	created := filepath.Join(t.TempDir(), "made")
 	time.AfterFunc(50*time.Millisecond, cancel)
-	if _, err := (command.Steady{}).Run(ctx, command.Cmd{Name: "bash", Args: []string{"-c", "sleep 0.3; touch " + made}}); err != nil {
+	if _, err := (command.Steady{}).Run(ctx, command.Cmd{Name: "bash", Args: []string{"-c", "sleep 0.3; touch " + created}}); err != nil {
 		t.Error(err)
 	}
-	if _, err := os.Stat(made); err != nil {
+	if _, err := os.Stat(created); err != nil {
 		t.Error(err)
 	}
 	if _, err := (command.Steady{}).Run(ctx, command.Cmd{Name: "true"}); !errors.Is(err, context.Canceled) {
@@ -61,7 +61,7 @@ func TestADaemonMayOpenAllFilesThatTheHardLimitAllows(t *testing.T) {
 	if err := syscall.Getrlimit(syscall.RLIMIT_NOFILE, &own); err != nil {
 		t.Fatal(err)
 	}
-	// as a login shell or systemd starts it
+	// A low soft limit, as set by a login shell or systemd.
 	if err := syscall.Setrlimit(syscall.RLIMIT_NOFILE, &syscall.Rlimit{Cur: 256, Max: own.Max}); err != nil {
 		t.Fatal(err)
 	}

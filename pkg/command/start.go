@@ -11,11 +11,13 @@ import (
 	"golang.org/x/sys/unix"
 )
 
-// Start starts a program that outlives its starter: in a session of its own, with
-// output (may be nil) as stdout and stderr, nothing on stdin, and files as descriptors
-// 3 and up. It works in / unless c.Dir says otherwise: it keeps no file system busy, and does not
-// depend on where its starter was called. The environment is the process's own without CEPH_* (a user's CEPH_CONF or
-// CEPH_ARGS would redirect a daemon) plus c.Env. The caller must Wait for it while it lives.
+// Start starts a program that outlives its parent. The program runs in its own session with no stdin. Its stdout and stderr go to output,
+// which may be nil. It inherits the given files as descriptors 3 and up. The caller must call Wait, so that the program is reaped if it
+// exits first.
+//
+// The working directory is / unless c.Dir is set, so the program keeps no file system busy and does not depend on the caller's directory.
+// The environment is this process's plus c.Env. Inherited CEPH_* variables are removed, because a user's CEPH_CONF or CEPH_ARGS would point
+// a daemon at the wrong configuration.
 func Start(c Cmd, output *os.File, files ...*os.File) (*os.Process, error) {
 	cmd := exec.Command(c.Name, c.Args...) //nolint:noctx // it outlives every context
 	cmd.Dir = cmp.Or(c.Dir, "/")
@@ -28,23 +30,23 @@ func Start(c Cmd, output *os.File, files ...*os.File) (*os.Process, error) {
 	if err := cmd.Start(); err != nil {
 		return nil, fmt.Errorf("start %s: %w", c, err)
 	}
-	allowFiles(cmd.Process.Pid)
+	raiseOpenFileLimit(cmd.Process.Pid)
 	return cmd.Process, nil
 }
 
-// openFiles is how many files a daemon may have open, as Ceph's own units say. No more,
-// since some programs go through all descriptors that they may have.
+// openFiles is a daemon's limit of open files, as in Ceph's systemd units. It is not higher because some programs iterate over all possible
+// descriptors.
 const openFiles = 1 << 20
 
-// allowFiles lets a process open as many files as its hard limit allows. Login shells and
-// systemd give 1024, which an OSD with many clients uses up.
-func allowFiles(pid int) {
+// raiseOpenFileLimit lets a process open as many files as its hard limit allows. Login shells and systemd set a soft limit of 1024, which
+// an OSD with many clients exhausts.
+func raiseOpenFileLimit(pid int) {
 	var limit unix.Rlimit
 	if unix.Prlimit(pid, unix.RLIMIT_NOFILE, nil, &limit) != nil || limit.Cur >= min(limit.Max, openFiles) {
 		return
 	}
 	limit.Cur = min(limit.Max, openFiles)
-	_ = unix.Prlimit(pid, unix.RLIMIT_NOFILE, &limit, nil) // it has ended
+	_ = unix.Prlimit(pid, unix.RLIMIT_NOFILE, &limit, nil) // it may have exited
 }
 
 func withoutCeph(environ []string) []string {
@@ -57,8 +59,8 @@ func withoutCeph(environ []string) []string {
 	return kept
 }
 
-// Become replaces this process by a program, which gets the environment and the open files
-// of a daemon, as in Start. It returns only if it failed.
+// Become replaces this process with a program. As in Start, the program gets a daemon's environment and open file limit. Become returns
+// only on failure.
 func Become(c Cmd) error {
 	path, err := exec.LookPath(c.Name)
 	if err != nil {

@@ -11,36 +11,36 @@ import (
 	"github.com/holdfast-storage/holdfast/pkg/obs/codes"
 )
 
-// check is one thing that is wrong.
+// check is a failing health check.
 type check struct {
 	Code    codes.Code
 	Message string
 }
 
-// quietLeader is how long nothing may be heard of a leader.
-const quietLeader = 10 * time.Second
+// leaderContactTimeout is how long a member may go without contact with a leader before it reports a problem.
+const leaderContactTimeout = 10 * time.Second
 
-// checks are what is wrong, as this member sees it.
+// checks returns all failing health checks of this member.
 func (s *Server) checks() []check { return append(s.ownChecks(), s.planChecks()...) }
 
-// ownChecks are what is wrong beside the plans.
+// ownChecks returns the failing checks that do not concern plans.
 func (s *Server) ownChecks() (list []check) {
 	add := func(code codes.Code, format string, args ...any) {
 		list = append(list, check{code, fmt.Sprintf(format, args...)})
 	}
-	if last := s.members.LastContact(); s.members.Leader().Name == "" || s.now().Sub(last) > quietLeader {
-		add(codes.CoordinatorNoLeader, "nobody leads, as %s knows", s.members.Name())
+	if last := s.members.LastContact(); s.members.Leader().Name == "" || s.now().Sub(last) > leaderContactTimeout {
+		add(codes.CoordinatorNoLeader, "%s has no known leader", s.members.Name())
 	}
 	if left := s.certs.Expires().Sub(s.now()); left < certs.Soon {
-		add(codes.CertificateExpires, "the certificate of %s ends in %s", s.members.Name(), left.Round(time.Hour))
+		add(codes.CertificateExpires, "the certificate of %s expires in %s", s.members.Name(), left.Round(time.Hour))
 	}
 	if s.planner != nil && s.planner.Balancer() == "on" {
-		add(codes.BalancerOn, "the Ceph manager's balancer is on, beside the coordinators")
+		add(codes.BalancerOn, "the Ceph manager's balancer is enabled and conflicts with the coordinators' balancing")
 	}
 	return list
 }
 
-// planChecks are what is wrong with plans, of all nodes.
+// planChecks returns the failing health checks for all nodes' plans.
 func (s *Server) planChecks() (list []check) {
 	add := func(code codes.Code, format string, args ...any) {
 		list = append(list, check{code, fmt.Sprintf(format, args...)})

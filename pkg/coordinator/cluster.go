@@ -24,7 +24,8 @@ import (
 	"github.com/holdfast-storage/holdfast/pkg/storage"
 )
 
-// GetStatus tells how this member sees the cluster; agents, which know of their own nodes' plans alone, nothing of what is wrong with plans.
+// GetStatus returns this member's view of the cluster. Agents may only see the plans of their own nodes, so the response to an agent omits
+// the health checks about plans.
 func (s *Server) GetStatus(ctx context.Context, _ *coordinatorv1.GetStatusRequest) (*coordinatorv1.Status, error) {
 	members, err := s.members.Members()
 	if err != nil {
@@ -66,33 +67,33 @@ func (s *Server) GetStatus(ctx context.Context, _ *coordinatorv1.GetStatusReques
 	return m, nil
 }
 
-// AddMember takes a process in.
+// AddMember adds a coordinator to the raft configuration.
 func (s *Server) AddMember(ctx context.Context, r *coordinatorv1.AddMemberRequest) (*coordinatorv1.Status, error) {
 	m := raftnode.Member{Name: r.GetMember().GetName(), Address: r.GetMember().GetAddress()}
-	return s.after(ctx, s.members.Add(ctx, m))
+	return s.statusAfter(ctx, s.members.Add(ctx, m))
 }
 
-// RemoveMember takes a member out.
+// RemoveMember removes a coordinator from the raft configuration.
 func (s *Server) RemoveMember(ctx context.Context, r *coordinatorv1.RemoveMemberRequest) (*coordinatorv1.Status, error) {
-	return s.after(ctx, s.members.Remove(ctx, r.GetName()))
+	return s.statusAfter(ctx, s.members.Remove(ctx, r.GetName()))
 }
 
-// Transfer hands leadership on.
+// Transfer transfers leadership to another member.
 func (s *Server) Transfer(ctx context.Context, r *coordinatorv1.TransferRequest) (*coordinatorv1.Status, error) {
-	return s.after(ctx, s.members.Transfer(ctx, r.GetTo()))
+	return s.statusAfter(ctx, s.members.Transfer(ctx, r.GetTo()))
 }
 
-func (s *Server) after(ctx context.Context, err error) (*coordinatorv1.Status, error) {
+func (s *Server) statusAfter(ctx context.Context, err error) (*coordinatorv1.Status, error) {
 	if err != nil {
 		return nil, err
 	}
 	return s.GetStatus(ctx, nil)
 }
 
-// chunk is the size of a backup's parts.
-const chunk = 1 << 20
+// backupChunkSize is the size of each message of a backup.
+const backupChunkSize = 1 << 20
 
-// Backup sends the state as it is now.
+// Backup streams the current state.
 func (s *Server) Backup(_ *coordinatorv1.BackupRequest, stream grpc.ServerStreamingServer[coordinatorv1.Chunk]) error {
 	var data []byte
 	err := s.read(stream.Context(), func(state *fsm.State) (err error) {
@@ -102,7 +103,7 @@ func (s *Server) Backup(_ *coordinatorv1.BackupRequest, stream grpc.ServerStream
 	if err != nil {
 		return err
 	}
-	for part := range slices.Chunk(data, chunk) {
+	for part := range slices.Chunk(data, backupChunkSize) {
 		if err := stream.Send(&coordinatorv1.Chunk{Data: part}); err != nil {
 			return fmt.Errorf("send backup: %w", err)
 		}
@@ -110,8 +111,8 @@ func (s *Server) Backup(_ *coordinatorv1.BackupRequest, stream grpc.ServerStream
 	return nil
 }
 
-// mostBackup is the largest backup that is taken in.
-const mostBackup = 1 << 30
+// maxBackupSize is the size of the largest backup that Restore accepts.
+const maxBackupSize = 1 << 30
 
 // Restore replaces the state by a backup.
 func (s *Server) Restore(stream grpc.ClientStreamingServer[coordinatorv1.Chunk, coordinatorv1.Status]) error {
@@ -124,8 +125,8 @@ func (s *Server) Restore(stream grpc.ClientStreamingServer[coordinatorv1.Chunk, 
 		if err != nil {
 			return fmt.Errorf("receive backup: %w", err)
 		}
-		if data.Write(part.GetData()); data.Len() > mostBackup {
-			return fault.New(fault.Range, "a backup of more than %d bytes", mostBackup)
+		if data.Write(part.GetData()); data.Len() > maxBackupSize {
+			return fault.New(fault.Range, "the backup is larger than %d bytes", maxBackupSize)
 		}
 	}
 	if err := s.members.Restore(stream.Context(), data.Bytes(), caller(stream.Context()).String()); err != nil {
@@ -138,19 +139,21 @@ func (s *Server) Restore(stream grpc.ClientStreamingServer[coordinatorv1.Chunk, 
 	return stream.SendAndClose(status)
 }
 
-// SetThrottle bounds what plans cost.
+// SetThrottle limits the load that plans put on the cluster.
 func (s *Server) SetThrottle(ctx context.Context, r *coordinatorv1.Throttle) (*coordinatorv1.Throttle, error) {
 	if r.GetBytesPerSecond() > math.MaxInt64 {
-		return nil, fault.New(fault.Range, "a throttle of %d bytes a second", r.GetBytesPerSecond())
+		return nil, fault.New(fault.Range, "a throttle of %d bytes per second is too large", r.GetBytesPerSecond())
 	}
-	t := fsm.Throttle{Backfills: int(r.GetBackfillsPerOsd()), Bytes: storage.Bytes(r.GetBytesPerSecond()), Latency: r.GetCommitLatency().AsDuration()}
-	if err := s.do(ctx, "", &fsm.SetThrottle{Throttle: t}, &t); err != nil {
+	t := fsm.Throttle{
+		Backfills: int(r.GetBackfillsPerOsd()), Bytes: storage.Bytes(r.GetBytesPerSecond()), Latency: r.GetCommitLatency().AsDuration(),
+	}
+	if err := s.commit(ctx, "", &fsm.SetThrottle{Throttle: t}, &t); err != nil {
 		return nil, err
 	}
 	return throttleMessage(t), nil
 }
 
-// GetThrottle tells it.
+// GetThrottle returns the current throttle.
 func (s *Server) GetThrottle(ctx context.Context, _ *coordinatorv1.GetThrottleRequest) (m *coordinatorv1.Throttle, err error) {
 	err = s.read(ctx, func(state *fsm.State) error {
 		m = throttleMessage(state.Throttle)
@@ -173,7 +176,7 @@ func (s *Server) SetPolicy(ctx context.Context, r *coordinatorv1.SetPolicyReques
 	if !r.GetRemove() {
 		b.Policy = &fsm.Policy{}
 		if spec := r.GetPolicy().GetSpec(); len(spec) > 0 {
-			document, err := document(spec, "policy "+b.Name)
+			document, err := validateJSON(spec, "policy "+b.Name)
 			if err != nil {
 				return nil, err
 			}
@@ -183,79 +186,84 @@ func (s *Server) SetPolicy(ctx context.Context, r *coordinatorv1.SetPolicyReques
 			b.Policy.Approves = append(b.Policy.Approves, plan.Kind(kind))
 		}
 	}
-	return r.GetPolicy(), s.do(ctx, r.GetKey(), b, nil)
+	return r.GetPolicy(), s.commit(ctx, r.GetKey(), b, nil)
 }
 
 // ListPolicies lists policies by name.
 func (s *Server) ListPolicies(ctx context.Context, r *coordinatorv1.ListPoliciesRequest) (*coordinatorv1.ListPoliciesResponse, error) {
-	answer := &coordinatorv1.ListPoliciesResponse{}
-	return answer, s.read(ctx, func(state *fsm.State) error {
+	response := &coordinatorv1.ListPoliciesResponse{}
+	return response, s.read(ctx, func(state *fsm.State) error {
 		names, next := page(slices.Sorted(maps.Keys(state.Policies)), func(name string) string { return name }, r.GetPageSize(), r.GetPageToken())
-		answer.NextPageToken = next
+		response.NextPageToken = next
 		for _, name := range names {
 			m := &coordinatorv1.Policy{Name: name, Spec: slices.Clone(state.Policies[name].Spec)}
 			for _, kind := range state.Policies[name].Approves {
 				m.Approves = append(m.Approves, string(kind))
 			}
-			answer.Policies = append(answer.Policies, m)
+			response.Policies = append(response.Policies, m)
 		}
 		return nil
 	})
 }
 
-// ListHistory lists what was done, the newest first. A token counts events from the newest, so what comes meanwhile moves it.
+// ListHistory lists events, the newest first. A page token counts events from the newest, so new events shift the pages.
 func (s *Server) ListHistory(ctx context.Context, r *coordinatorv1.ListHistoryRequest) (*coordinatorv1.ListHistoryResponse, error) {
 	skip := 0
 	if t := r.GetPageToken(); t != "" {
 		n, err := strconv.Atoi(t)
 		if err != nil || n < 0 {
-			return nil, fault.New(fault.Token, "page token %q is none of this service", t)
+			return nil, fault.New(fault.Token, "page token %q was not issued by this service", t)
 		}
 		skip = n
 	}
-	answer := &coordinatorv1.ListHistoryResponse{}
-	return answer, s.read(ctx, func(state *fsm.State) error {
+	response := &coordinatorv1.ListHistoryResponse{}
+	return response, s.read(ctx, func(state *fsm.State) error {
 		for i := len(state.History) - 1 - skip; i >= 0; i-- {
-			if len(answer.Events) == pageSize(r.GetPageSize()) {
-				answer.NextPageToken = strconv.Itoa(skip + len(answer.GetEvents()))
+			if len(response.Events) == pageSize(r.GetPageSize()) {
+				response.NextPageToken = strconv.Itoa(skip + len(response.GetEvents()))
 				return nil
 			}
 			e := state.History[i]
-			answer.Events = append(answer.Events, &coordinatorv1.Event{At: timestamppb.New(e.At), Who: e.Who, What: e.What, On: e.On})
+			response.Events = append(response.Events, &coordinatorv1.Event{At: timestamppb.New(e.At), Who: e.Who, What: e.What, On: e.On})
 		}
 		return nil
 	})
 }
 
-// nodesPage is how many bytes of inventories end a page of nodes: a message holds 16 MiB, and an inventory at most 8 MiB.
-const nodesPage = 4 << 20
+// maxNodePageBytes is the total inventory size at which a page of nodes is full. A message is limited to 16 MiB, and one inventory to 8
+// MiB.
+const maxNodePageBytes = 4 << 20
 
-// ListNodes lists the nodes whose agents have reported, by name; a token is the last name of the page before.
+// ListNodes lists the nodes whose agents have reported, sorted by name. A page token is the last name of the previous page.
 func (s *Server) ListNodes(ctx context.Context, r *coordinatorv1.ListNodesRequest) (*coordinatorv1.ListNodesResponse, error) {
-	answer := &coordinatorv1.ListNodesResponse{}
-	return answer, s.read(ctx, func(state *fsm.State) error {
+	response := &coordinatorv1.ListNodesResponse{}
+	return response, s.read(ctx, func(state *fsm.State) error {
 		size := 0
 		for _, name := range slices.Sorted(maps.Keys(state.Nodes)) {
 			if string(name) <= r.GetPageToken() {
 				continue
 			}
-			if n := len(answer.Nodes); n == pageSize(r.GetPageSize()) || size >= nodesPage {
-				answer.NextPageToken = answer.Nodes[n-1].GetName()
+			if n := len(response.Nodes); n == pageSize(r.GetPageSize()) || size >= maxNodePageBytes {
+				response.NextPageToken = response.Nodes[n-1].GetName()
 				return nil
 			}
 			n := state.Nodes[name]
-			m := &coordinatorv1.Node{Name: string(name), Boot: n.Boot, Generation: n.Generation, Reported: timestamppb.New(n.Reported), Maintenance: n.Maintenance}
+			m := &coordinatorv1.Node{
+				Name: string(name), Boot: n.Boot, Generation: n.Generation, Reported: timestamppb.New(n.Reported), Maintenance: n.Maintenance,
+			}
 			if r.GetInventory() {
 				m.Inventory = slices.Clone(n.Inventory)
 				size += len(m.Inventory)
 			}
-			answer.Nodes = append(answer.Nodes, m)
+			response.Nodes = append(response.Nodes, m)
 		}
 		return nil
 	})
 }
 
-// SetMaintenance keeps work from a node, or gives it back.
-func (s *Server) SetMaintenance(ctx context.Context, r *coordinatorv1.SetMaintenanceRequest) (*coordinatorv1.SetMaintenanceResponse, error) {
-	return &coordinatorv1.SetMaintenanceResponse{}, s.do(ctx, "", &fsm.Maintain{Node: storage.NodeID(r.GetNode()), Why: r.GetWhy()}, nil)
+// SetMaintenance starts or stops the maintenance of a node. A node in maintenance gets no work.
+func (s *Server) SetMaintenance(
+	ctx context.Context, r *coordinatorv1.SetMaintenanceRequest,
+) (*coordinatorv1.SetMaintenanceResponse, error) {
+	return &coordinatorv1.SetMaintenanceResponse{}, s.commit(ctx, "", &fsm.Maintain{Node: storage.NodeID(r.GetNode()), Why: r.GetWhy()}, nil)
 }

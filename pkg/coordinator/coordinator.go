@@ -1,9 +1,9 @@
-// Package coordinator serves the coordinators' API: plans, the work on them, nodes, policies and the members themselves.
+// Package coordinator serves the coordinators' API: plans, leases, nodes, policies and raft members.
 //
-// Invariant: it decides nothing that package fsm could decide, and answers no question about the present but as the
-// leader, after a majority has confirmed that it leads.
+// Invariant: every decision that package fsm can make is left to package fsm. A member serves the current state only as the leader, after a
+// majority has confirmed its leadership.
 //
-// It must not import hashicorp/raft, nor what plans.
+// The package must not import hashicorp/raft or the planners.
 package coordinator
 
 import (
@@ -20,19 +20,19 @@ import (
 	"github.com/holdfast-storage/holdfast/pkg/rpc/coordinatorapi/coordinatorv1"
 )
 
-// Log is the members' common memory.
+// Log is the replicated raft log and its state.
 type Log interface {
-	// Apply commits a command and returns its answer. fault.Unavailable leaves open whether it was done.
+	// Apply commits a command and returns its result. After fault.Unavailable the command may or may not have been applied.
 	Apply(ctx context.Context, c fsm.Command) (fsm.Answer, error)
-	// Current returns once View shows all that was committed before.
+	// Current returns once View reflects every command that was committed before the call.
 	Current(ctx context.Context) error
 	View(f func(*fsm.State))
-	// Changed is closed with the next change of what View shows.
+	// Changed returns a channel that is closed at the next change of the state.
 	Changed() <-chan struct{}
 	Leads() (term uint64, ok bool)
 }
 
-// Members is what is known and done about the members themselves.
+// Members reads and changes the raft configuration.
 type Members interface {
 	Name() string
 	Members() ([]raftnode.Member, error)
@@ -54,13 +54,15 @@ var (
 	_ Members = (*raftnode.Node)(nil)
 )
 
-// Planner plans for the cluster as it is.
+// Planner computes plans from the current state of the Ceph cluster.
 type Planner interface {
-	// Rebalance returns a plan with the state of its subject that it was made from. backfills is the most that a wave moves to or from an OSD.
+	// Rebalance returns a plan and the subject's state from which the plan was computed. Each wave of the plan moves at most the given
+	// number of shards to or from one OSD.
 	Rebalance(ctx context.Context, r *coordinatorv1.PlanRebalanceRequest, backfills int) (plan.Plan, json.RawMessage, error)
-	// Balancer is how the manager's balancer was found last: "on", "off", or "" where that is not known.
+	// Balancer returns the last observed state of the manager's balancer: "on", "off", or "" if unknown.
 	Balancer() string
-	// Balance is which part of the raw space can be filled, and could be at best, from 0 to 1, and when that was looked at: the zero time for never.
+	// Balance returns the usable fraction of the raw space, the best possible fraction, and the time of the measurement. The time is zero
+	// if nothing has been measured yet.
 	Balance() (usable, bound float64, at time.Time)
 }
 
@@ -68,11 +70,12 @@ type Planner interface {
 type Server struct {
 	coordinatorv1.UnimplementedCoordinatorServer
 
-	// CA signs the certificates of those who join; nil: this member cannot.
+	// CA signs the certificates of joining agents and coordinators. It is nil if this member has no CA key.
 	CA *certs.Pair
-	// Watch looks at the Ceph cluster for the metrics of whoever leads; nil: there is none.
+	// Watch connects to Ceph for the leader's metrics. It is nil without a Ceph cluster.
 	Watch *survey.Watcher
 
+	ceph    cephWatch
 	log     Log
 	members Members
 	certs   *certs.Store
@@ -83,27 +86,30 @@ type Server struct {
 	logger  *slog.Logger
 }
 
-// New makes a server. planner and pools are nil for one that knows no Ceph cluster.
+// New creates a server. The planner and pools arguments are nil if there is no Ceph cluster.
 func New(log Log, members Members, store *certs.Store, planner Planner, pools Pools, logger *slog.Logger) *Server {
-	return &Server{log: log, members: members, certs: store, planner: planner, pools: pools, limits: limiter{callers: map[string]*bucket{}}, now: time.Now, logger: logger}
+	return &Server{
+		log: log, members: members, certs: store, planner: planner, pools: pools, limits: limiter{callers: map[string]*bucket{}}, now: time.Now,
+		logger: logger,
+	}
 }
 
-// do commits a body for whoever asks, and decodes the answer into v unless that is nil.
-func (s *Server) do(ctx context.Context, key string, b fsm.Body, v any) error {
-	if key != "" { // two who give the same key mean two requests
+// commit commits a command on behalf of the caller, and decodes the result into v unless v is nil.
+func (s *Server) commit(ctx context.Context, key string, b fsm.Body, v any) error {
+	if key != "" { // the same key from two callers means two requests
 		key = caller(ctx).String() + " " + key
 	}
-	answer, err := s.log.Apply(ctx, fsm.NewCommand(caller(ctx).String(), key, s.now(), b))
+	response, err := s.log.Apply(ctx, fsm.NewCommand(caller(ctx).String(), key, s.now(), b))
 	if err != nil {
 		return err
 	}
 	if v == nil {
-		return answer.Err()
+		return response.Err()
 	}
-	return answer.Read(v)
+	return response.Read(v)
 }
 
-// read shows the present state to f, which must not keep any of it.
+// read passes the current state to f, which must not retain any part of it.
 func (s *Server) read(ctx context.Context, f func(*fsm.State) error) error {
 	if err := s.log.Current(ctx); err != nil {
 		return err

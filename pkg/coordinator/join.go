@@ -21,22 +21,23 @@ import (
 	"github.com/holdfast-storage/holdfast/pkg/storage"
 )
 
-// noCA says what a member without the CA's key cannot do.
-func (s *Server) noCA() error {
-	return fault.New(fault.Precondition, "coordinator %s has no key of the CA: start the coordinators with --ca, or make certificates by `holdfast coordinator certificate`", s.members.Name())
+// errNoCAKey returns the error for a member that does not have the CA's key.
+func (s *Server) errNoCAKey() error {
+	return fault.New(fault.Precondition, "coordinator %s does not have the CA key: start the coordinators with --ca, or create certificates "+
+		"with `holdfast coordinator certificate`", s.members.Name())
 }
 
-// CreateToken makes a token by which a process gets its certificate.
+// CreateToken creates a token with which an agent or coordinator gets its certificate.
 func (s *Server) CreateToken(ctx context.Context, r *coordinatorv1.CreateTokenRequest) (*coordinatorv1.Token, error) {
-	if err := s.log.Current(ctx); err != nil { // it is the leader's key that counts
+	if err := s.log.Current(ctx); err != nil { // only the leader's CA key matters
 		return nil, err
 	}
 	if s.CA == nil {
-		return nil, s.noCA()
+		return nil, s.errNoCAKey()
 	}
 	id := certs.Identity{Role: certs.Role(r.GetRole()), Name: r.GetName()}
 	if id.Role != certs.Agent && id.Role != certs.Coordinator {
-		return nil, fault.New(fault.Invalid, "tokens are for agents and coordinators, not for %s", id)
+		return nil, fault.New(fault.Invalid, "tokens can only be issued for agents and coordinators, not for %s", id)
 	}
 	members, err := s.members.Members()
 	if err != nil {
@@ -51,58 +52,61 @@ func (s *Server) CreateToken(ctx context.Context, r *coordinatorv1.CreateTokenRe
 		return nil, err
 	}
 	expires := s.now().Add(r.GetTtl().AsDuration()).UTC()
-	if err := s.do(ctx, "", &fsm.Admit{Hash: token.Hash(), Token: fsm.Token{Role: string(id.Role), Name: id.Name, Expires: expires}}, nil); err != nil {
+	if err := s.commit(ctx, "", &fsm.Admit{Hash: token.Hash(), Token: fsm.Token{Role: string(id.Role), Name: id.Name, Expires: expires}},
+		nil); err != nil {
 		return nil, err
 	}
 	text, err := token.Reveal()
 	return &coordinatorv1.Token{Token: text, Expires: timestamppb.New(expires)}, err
 }
 
-// Bounds of what those may cost who have no certificate.
+// Limits for clients without a certificate.
 const (
-	largestJoin  = 64 << 10        // bytes of a request
-	joinPatience = 5 * time.Second // to send it, and to answer it
-	mostJoining  = 64              // connections
+	maxJoinRequestSize = 64 << 10        // in bytes
+	joinTimeout        = 5 * time.Second // applies to both the request and the response
+	maxJoinConns       = 64              // connections
 )
 
-// Joining serves those who have a token and no certificate, on connections of certs.Join, through Plain.
+// Joining returns the server for clients that have a token but no certificate. Serve it on the connections of certs.Join, wrapped by Plain.
 func (s *Server) Joining() *http.Server {
 	mux := http.NewServeMux()
 	mux.HandleFunc("POST "+coordinatorapi.JoinPath, func(w http.ResponseWriter, r *http.Request) {
 		var q coordinatorapi.JoinRequest
-		err := json.NewDecoder(http.MaxBytesReader(w, r.Body, largestJoin)).Decode(&q)
+		err := json.NewDecoder(http.MaxBytesReader(w, r.Body, maxJoinRequestSize)).Decode(&q)
 		if err != nil {
-			err = fault.New(fault.Invalid, "read request to join: %w", err)
+			err = fault.New(fault.Invalid, "read join request: %w", err)
 		}
-		var answer coordinatorapi.JoinAnswer
+		var response coordinatorapi.JoinAnswer
 		if err == nil {
-			ctx, cancel := context.WithTimeout(r.Context(), joinPatience)
+			ctx, cancel := context.WithTimeout(r.Context(), joinTimeout)
 			defer cancel()
-			answer, err = s.join(ctx, q)
+			response, err = s.join(ctx, q)
 		}
 		var not *raftnode.NotLeader
 		code := http.StatusOK
 		switch {
 		case errors.As(err, &not):
-			code, answer.Leader = http.StatusMisdirectedRequest, not.Leader.Address
+			code, response.Leader = http.StatusMisdirectedRequest, not.Leader.Address
 		case errors.Is(err, fault.Unavailable), errors.Is(err, fault.Exhausted):
 			code = http.StatusServiceUnavailable
 		case err != nil:
 			code = http.StatusForbidden
-			s.logger.Warn("somebody may not join", "from", r.RemoteAddr, obs.KeyError, err)
+			s.logger.Warn("join refused", "from", r.RemoteAddr, obs.KeyError, err)
 		}
 		if err != nil {
-			answer.Error = err.Error()
+			response.Error = err.Error()
 		}
 		w.Header().Set("Content-Type", "application/json")
 		w.WriteHeader(code)
-		_ = json.NewEncoder(w).Encode(answer) // its only error: who asks went away
+		_ = json.NewEncoder(w).Encode(response) // fails only if the client has disconnected
 	})
-	return &http.Server{Handler: mux, ReadTimeout: joinPatience, WriteTimeout: 2 * joinPatience, IdleTimeout: time.Second, MaxHeaderBytes: largestJoin}
+	return &http.Server{
+		Handler: mux, ReadTimeout: joinTimeout, WriteTimeout: 2 * joinTimeout, IdleTimeout: time.Second, MaxHeaderBytes: maxJoinRequestSize,
+	}
 }
 
-// Plain bounds the connections, and hides from net/http that they are of TLS: it serves no protocols but its own there.
-func Plain(l net.Listener) net.Listener { return plain{netutil.LimitListener(l, mostJoining)} }
+// Plain limits the number of connections and hides their TLS type from net/http, which would reject an unknown ALPN protocol.
+func Plain(l net.Listener) net.Listener { return plain{netutil.LimitListener(l, maxJoinConns)} }
 
 type plain struct{ net.Listener }
 
@@ -112,7 +116,7 @@ func (p plain) Accept() (net.Conn, error) {
 	return struct{ net.Conn }{c}, err //nolint:wrapcheck // net/http looks at it
 }
 
-// join uses a token and signs. What does not come with the secret of a token leaves no trace in the log, which raft's barriers are in, too.
+// join redeems a token and signs a certificate. A request without a valid secret adds nothing to the raft log, not even a barrier.
 func (s *Server) join(ctx context.Context, q coordinatorapi.JoinRequest) (a coordinatorapi.JoinAnswer, err error) {
 	hash, known := certs.HashOf(storage.NewSecret(q.Secret)), false
 	s.log.View(func(state *fsm.State) { _, known = state.Tokens[hash] })
@@ -121,7 +125,7 @@ func (s *Server) join(ctx context.Context, q coordinatorapi.JoinRequest) (a coor
 	case !leads:
 		return a, &raftnode.NotLeader{Leader: s.members.Leader()}
 	case !known:
-		return a, fault.New(fault.Denied, "there is no such join token, or it has expired: make a new one")
+		return a, fault.New(fault.Denied, "the join token is unknown or has expired: create a new one")
 	}
 	if err := s.limits.allow("who joins", s.now()); err != nil {
 		return a, err
@@ -130,7 +134,7 @@ func (s *Server) join(ctx context.Context, q coordinatorapi.JoinRequest) (a coor
 		return a, err
 	}
 	if s.CA == nil {
-		return a, s.noCA()
+		return a, s.errNoCAKey()
 	}
 	id := certs.Identity{Role: certs.Role(q.Role), Name: q.Name}
 	cert, err := s.CA.SignRequest(id, q.Request, s.now())
@@ -141,13 +145,13 @@ func (s *Server) join(ctx context.Context, q coordinatorapi.JoinRequest) (a coor
 	if err != nil {
 		return a, err
 	}
-	answer, err := s.log.Apply(ctx, fsm.NewCommand(id.String(), "", s.now(), &fsm.Join{Hash: hash, Role: q.Role, Name: q.Name, Key: key}))
+	response, err := s.log.Apply(ctx, fsm.NewCommand(id.String(), "", s.now(), &fsm.Join{Hash: hash, Role: q.Role, Name: q.Name, Key: key}))
 	if err == nil {
-		err = answer.Err()
+		err = response.Err()
 	}
 	if err != nil {
 		return a, err
 	}
-	s.logger.Info("somebody has joined", "who", id.String())
+	s.logger.Info("join accepted", "who", id.String())
 	return coordinatorapi.JoinAnswer{Certificate: cert, CA: s.certs.CAs()}, nil
 }

@@ -20,7 +20,7 @@ import (
 	"github.com/holdfast-storage/holdfast/pkg/storage"
 )
 
-// counted counts what goes into raft's log.
+// counted counts the entries appended to the Raft log.
 type counted struct {
 	*memory
 
@@ -37,7 +37,7 @@ func (c *counted) Current(ctx context.Context) error {
 	return c.memory.Current(ctx)
 }
 
-// door serves those who join, and makes a token for agent/n7.
+// door serves join requests and creates a token for agent/n7.
 func door(t *testing.T) (*Server, *counted, certs.Token) {
 	t.Helper()
 	log := &counted{memory: newMemory()}
@@ -62,11 +62,11 @@ func door(t *testing.T) (*Server, *counted, certs.Token) {
 			t.Error(err)
 		}
 	})
-	made, err := s.CreateToken(t.Context(), &coordinatorv1.CreateTokenRequest{Role: "agent", Name: "n7", Ttl: durationpb.New(time.Hour)})
+	created, err := s.CreateToken(t.Context(), &coordinatorv1.CreateTokenRequest{Role: "agent", Name: "n7", Ttl: durationpb.New(time.Hour)})
 	if err != nil {
 		t.Fatal(err)
 	}
-	token, err := certs.ParseToken(made.GetToken())
+	token, err := certs.ParseToken(created.GetToken())
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -83,7 +83,7 @@ func TestWhoJoinsMayBeInterruptedAndComeAgain(t *testing.T) {
 	if err := coordinatorapi.Join(t.Context(), token, n7, dir); err != nil {
 		t.Fatal(err)
 	}
-	if err := os.Remove(filepath.Join(dir, "tls.crt")); err != nil { // as if the answer had been lost, and the process killed
+	if err := os.Remove(filepath.Join(dir, "tls.crt")); err != nil { // as if the response had been lost and the process killed
 		t.Fatal(err)
 	}
 	if err := coordinatorapi.Join(t.Context(), token, n7, dir); err != nil {
@@ -105,20 +105,23 @@ func TestASecretThatIsNoTokensLeavesNoTraceInTheLog(t *testing.T) {
 	s, log, token := door(t)
 	guess := token
 	guess.Secret = storage.NewSecret("guess")
-	if err := coordinatorapi.Join(t.Context(), guess, n7, filepath.Join(t.TempDir(), "certs")); !errors.Is(err, fault.Denied) || log.entries != 0 {
+	if err := coordinatorapi.Join(t.Context(), guess, n7, filepath.Join(t.TempDir(), "certs")); !errors.Is(err, fault.Denied) ||
+		log.entries != 0 {
 		t.Errorf("%v, and %d entries", err, log.entries)
 	}
 	log.lead(0)
-	if _, err := s.join(t.Context(), coordinatorapi.JoinRequest{Role: "agent", Name: "n7", Secret: token.Secret.Reveal()}); !errors.Is(err, fault.Unavailable) || log.entries != 0 {
+	if _, err := s.join(t.Context(), coordinatorapi.JoinRequest{Role: "agent", Name: "n7", Secret: token.Secret.Reveal()}); !errors.Is(err,
+		fault.Unavailable) || log.entries != 0 {
 		t.Errorf("at one that does not lead: %v, and %d entries", err, log.entries)
 	}
 	log.lead(1)
 	now := time.Now()
 	s.now = func() time.Time { return now }
-	for range callsAtOnce {
+	for range callBurst {
 		_ = s.limits.allow("who joins", now)
 	}
-	if _, err := s.join(t.Context(), coordinatorapi.JoinRequest{Role: "agent", Name: "n7", Secret: token.Secret.Reveal()}); !errors.Is(err, fault.Exhausted) || log.entries != 0 {
+	if _, err := s.join(t.Context(), coordinatorapi.JoinRequest{Role: "agent", Name: "n7", Secret: token.Secret.Reveal()}); !errors.Is(err,
+		fault.Exhausted) || log.entries != 0 {
 		t.Errorf("too often: %v, and %d entries", err, log.entries)
 	}
 }

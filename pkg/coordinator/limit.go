@@ -7,16 +7,16 @@ import (
 	"github.com/holdfast-storage/holdfast/pkg/fault"
 )
 
-// The rate at which one caller may call: as many at once, and so many a second after that. An agent that reports steps and looks for work
-// stays far below it.
+// The rate limit for each caller: a burst size, and a sustained rate in calls per second. An agent that reports steps and polls for work
+// stays far below the limit.
 const (
-	callsAtOnce    = 1000
+	callBurst      = 1000
 	callsPerSecond = 500
-	// mostCallers bounds what is remembered; a caller that has been quiet for long is forgotten first.
-	mostCallers = 4096
+	// maxCallers limits the number of token buckets. The buckets of idle callers are dropped first.
+	maxCallers = 4096
 )
 
-// limiter bounds how often each caller calls, by a bucket of tokens each.
+// limiter limits the rate of each caller's calls by a token bucket.
 type limiter struct {
 	mu      sync.Mutex
 	callers map[string]*bucket
@@ -27,33 +27,33 @@ type bucket struct {
 	at     time.Time
 }
 
-// allow takes a token of a caller's. fault.Exhausted: there is none.
+// allow takes a token from the caller's bucket. It returns fault.Exhausted if the bucket is empty.
 func (l *limiter) allow(who string, now time.Time) error {
 	l.mu.Lock()
 	defer l.mu.Unlock()
 	b, ok := l.callers[who]
 	if !ok {
-		l.forget(now)
-		b = &bucket{tokens: callsAtOnce, at: now}
+		l.evictIdle(now)
+		b = &bucket{tokens: callBurst, at: now}
 		l.callers[who] = b
 	}
 	if gone := now.Sub(b.at).Seconds(); gone > 0 {
-		b.tokens, b.at = min(callsAtOnce, b.tokens+gone*callsPerSecond), now
+		b.tokens, b.at = min(callBurst, b.tokens+gone*callsPerSecond), now
 	}
 	if b.tokens < 1 {
-		return fault.New(fault.Exhausted, "%s calls more than %d times a second: wait a moment", who, callsPerSecond)
+		return fault.New(fault.Exhausted, "%s exceeds the rate limit of %d calls per second: retry later", who, callsPerSecond)
 	}
 	b.tokens--
 	return nil
 }
 
-// forget makes room for one more caller.
-func (l *limiter) forget(now time.Time) {
-	if len(l.callers) < mostCallers {
+// evictIdle drops the buckets of idle callers when the limit is reached.
+func (l *limiter) evictIdle(now time.Time) {
+	if len(l.callers) < maxCallers {
 		return
 	}
 	for who, b := range l.callers {
-		if now.Sub(b.at).Seconds()*callsPerSecond >= callsAtOnce { // its bucket is full again
+		if now.Sub(b.at).Seconds()*callsPerSecond >= callBurst { // its bucket is full again
 			delete(l.callers, who)
 		}
 	}

@@ -17,23 +17,25 @@ import (
 
 // The metrics of a coordinator. States are one-hot.
 var (
-	descInfo     = metrics.Describe("holdfast_coordinator_info", "The coordinator that runs.", "member")
-	descState    = metrics.Describe("holdfast_raft_state", "1 for the state that this member is in.", "state")
-	descTerm     = metrics.Describe("holdfast_raft_term", "The newest term that this member knows.")
-	descCommit   = metrics.Describe("holdfast_raft_commit_index", "The newest entry of the log that a majority has, as this member knows.")
-	descLag      = metrics.Describe("holdfast_raft_apply_lag_entries", "Entries that a majority has and this member's state does not show yet.")
-	descContact  = metrics.Describe("holdfast_raft_leader_contact_seconds", "How long ago this member heard of its leader.")
-	descMembers  = metrics.Describe("holdfast_raft_members", "Members of the configuration.")
-	descPlans    = metrics.Describe("holdfast_plans", "Plans by phase.", "state")
-	descLeft     = metrics.Describe("holdfast_plan_left_bytes", "What is still to be copied by a plan at work.", "plan", "subject")
-	descUsable   = metrics.Describe("holdfast_cluster_usable_ratio", "The part of the raw space that can be filled before the fullest OSD is full, as it was looked at last.")
-	descBound    = metrics.Describe("holdfast_cluster_usable_bound_ratio", "The same for the best balance that the rules allow.")
-	descBalancer = metrics.Describe("holdfast_manager_balancer_state", "1 for the state that the Ceph manager's balancer is in.", "state")
-	descCheck    = metrics.Describe("holdfast_coordinator_check", "How many things of a code are wrong now.", "code")
+	descInfo    = metrics.Describe("holdfast_coordinator_info", "The running coordinator.", "member")
+	descState   = metrics.Describe("holdfast_raft_state", "1 for this member's current Raft state.", "state")
+	descTerm    = metrics.Describe("holdfast_raft_term", "The newest term that this member knows.")
+	descCommit  = metrics.Describe("holdfast_raft_commit_index", "The newest log entry that this member knows to be committed.")
+	descLag     = metrics.Describe("holdfast_raft_apply_lag_entries", "Committed entries that this member has not applied yet.")
+	descContact = metrics.Describe("holdfast_raft_leader_contact_seconds", "The time since this member's last contact with its leader.")
+	descMembers = metrics.Describe("holdfast_raft_members", "Members in the Raft configuration.")
+	descPlans   = metrics.Describe("holdfast_plans", "Plans by phase.", "state")
+	descLeft    = metrics.Describe("holdfast_plan_left_bytes", "Bytes that a running plan still has to copy.", "plan", "subject")
+	descUsable  = metrics.Describe("holdfast_cluster_usable_ratio",
+		"The fraction of the raw space that can be filled before the fullest OSD is full, at the last check.")
+	descBound = metrics.Describe("holdfast_cluster_usable_bound_ratio",
+		"The usable fraction of the raw space with the best balance that the rules allow.")
+	descBalancer = metrics.Describe("holdfast_manager_balancer_state", "1 for the current state of the Ceph manager's balancer.", "state")
+	descCheck    = metrics.Describe("holdfast_coordinator_check", "The number of failing checks, by health code.", "code")
 )
 
-// tell tells what is known now.
-func (s *Server) tell(v metrics.Values) {
+// collect collects the current metrics.
+func (s *Server) collect(v metrics.Values) {
 	m := s.members
 	v.Set(descInfo, 1, m.Name())
 	v.OneHot(descState, m.State(), []string{"leader", "candidate", "follower", "shutdown"})
@@ -47,10 +49,10 @@ func (s *Server) tell(v metrics.Values) {
 	if members, err := m.Members(); err == nil {
 		v.Set(descMembers, float64(len(members)))
 	}
-	if s.Watch != nil && m.State() == "leader" { // one for all
-		s.Watch.Figures(context.Background()).Tell(v)
+	if s.Watch != nil && m.State() == "leader" { // only one member exports Ceph's metrics
+		s.ceph.currentMetrics(context.Background(), s.Watch.Connected).Tell(v)
 	}
-	s.tellPlans(v)
+	s.collectPlans(v)
 	if s.planner != nil {
 		v.OneHot(descBalancer, s.planner.Balancer(), []string{"on", "off", ""})
 		if usable, bound, at := s.planner.Balance(); !at.IsZero() {
@@ -67,9 +69,11 @@ func (s *Server) tell(v metrics.Values) {
 	}
 }
 
-// tellPlans tells of all plans by phase, and of those at work how far they are.
-func (s *Server) tellPlans(v metrics.Values) {
-	phases := map[fsm.Phase]float64{fsm.Proposed: 0, fsm.Approved: 0, fsm.Running: 0, fsm.Stopped: 0, fsm.Cancelled: 0, fsm.Completed: 0, fsm.Abandoned: 0}
+// collectPlans collects the number of plans in each phase, and the progress of running plans.
+func (s *Server) collectPlans(v metrics.Values) {
+	phases := map[fsm.Phase]float64{
+		fsm.Proposed: 0, fsm.Approved: 0, fsm.Running: 0, fsm.Stopped: 0, fsm.Cancelled: 0, fsm.Completed: 0, fsm.Abandoned: 0,
+	}
 	type atWork struct {
 		plan    plan.Plan
 		subject string
@@ -99,10 +103,10 @@ func (s *Server) tellPlans(v metrics.Values) {
 	}
 }
 
-// MetricsHandler answers /metrics and /healthz, which says that the process answers.
+// MetricsHandler serves /metrics and /healthz. The latter only shows that the process responds.
 func (s *Server) MetricsHandler() http.Handler {
 	registry := prometheus.NewRegistry()
-	registry.MustRegister(metrics.Collector(s.tell))
+	registry.MustRegister(metrics.Collector(s.collect))
 	mux := http.NewServeMux()
 	mux.Handle("GET /metrics", promhttp.HandlerFor(registry, promhttp.HandlerOpts{Timeout: 10 * time.Second}))
 	mux.HandleFunc("GET /healthz", func(w http.ResponseWriter, _ *http.Request) { fmt.Fprintln(w, "ok") })

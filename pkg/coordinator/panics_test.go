@@ -25,7 +25,9 @@ func TestAPanicOfAPlannerEndsItsCallAlone(t *testing.T) {
 	var log bytes.Buffer
 	s.logger = slog.New(slog.NewTextHandler(&log, nil))
 	call := func(method string) error {
-		_, err := s.unary(contexts[0], nil, &grpc.UnaryServerInfo{FullMethod: "/holdfast/" + method}, func(context.Context, any) (any, error) { panic("no such bucket") })
+		_, err := s.unary(contexts[0], nil, &grpc.UnaryServerInfo{FullMethod: "/holdfast/" + method}, func(context.Context, any) (any, error) {
+			panic("no such bucket")
+		})
 		return err
 	}
 	if err := call("PlanRebalance"); status.Code(err) != codes.Internal || !strings.Contains(err.Error(), "no such bucket") {

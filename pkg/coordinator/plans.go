@@ -19,46 +19,47 @@ import (
 	"github.com/holdfast-storage/holdfast/pkg/storage"
 )
 
-// mostPlan is the largest plan, in bytes.
-const mostPlan = 4 << 20
+// maxPlanSize is the maximum size of a plan, in bytes.
+const maxPlanSize = 4 << 20
 
-// ProposePlan takes a plan in. An agent proposes for its own node alone.
+// ProposePlan submits a plan. An agent may only propose plans for its own node.
 func (s *Server) ProposePlan(ctx context.Context, r *coordinatorv1.ProposePlanRequest) (*coordinatorv1.Plan, error) {
-	if len(r.GetPlan()) > mostPlan {
-		return nil, fault.New(fault.Range, "a plan of %d bytes: %d are possible", len(r.GetPlan()), mostPlan)
+	if len(r.GetPlan()) > maxPlanSize {
+		return nil, fault.New(fault.Range, "the plan is too large: %d bytes (the limit is %d)", len(r.GetPlan()), maxPlanSize)
 	}
 	p, err := plan.Parse(r.GetPlan())
 	if err != nil {
 		return nil, err
 	}
 	node := r.GetNode()
-	if who := caller(ctx); who.Role == certs.Agent {
-		if node != who.Name || slices.ContainsFunc(p.Steps, func(step plan.Step) bool { return step.Executor == fsm.Coordinator }) {
-			return nil, fault.New(fault.Denied, "%s may propose plans for the disks of %s alone", who, who.Name)
+	if identity := caller(ctx); identity.Role == certs.Agent {
+		if node != identity.Name || slices.ContainsFunc(p.Steps, func(step plan.Step) bool { return step.Executor == fsm.Coordinator }) {
+			return nil, fault.New(fault.Denied, "%s may only propose plans for the disks of %s", identity, identity.Name)
 		}
 	}
-	return s.change(ctx, r.GetKey(), &fsm.Propose{Plan: p, Node: storage.NodeID(node), Subject: onNode(p.Subject, node)})
+	return s.change(ctx, r.GetKey(), &fsm.Propose{Plan: p, Node: storage.NodeID(node), Subject: nodeSubjectName(p.Subject, node)})
 }
 
-// onNode is the name that a node's subject has among those of all nodes, such as "stack media on n1"; "" if it has that already.
-func onNode(subject, node string) string {
+// nodeSubjectName returns the cluster-wide name of a node's subject, such as "stack media on n1". It returns "" if subject is already a
+// cluster-wide name.
+func nodeSubjectName(subject, node string) string {
 	if node == "" || strings.HasSuffix(subject, " on "+node) {
 		return ""
 	}
 	return subject + " on " + node
 }
 
-// usualBackfills is how many shards move to or from one OSD in a wave, unless somebody says otherwise.
-const usualBackfills = 8
+// defaultBackfills is the default number of shards that move to or from one OSD in a wave.
+const defaultBackfills = 8
 
-// PlanRebalance makes a plan of the cluster as it is, and proposes it.
+// PlanRebalance computes a plan from the cluster's current state and proposes it.
 func (s *Server) PlanRebalance(ctx context.Context, r *coordinatorv1.PlanRebalanceRequest) (*coordinatorv1.Plan, error) {
 	if s.planner == nil {
 		return nil, errNoCluster()
 	}
 	backfills := int(r.GetWaveBackfills())
 	if err := s.read(ctx, func(state *fsm.State) error {
-		backfills = cmp.Or(backfills, state.Throttle.Backfills, usualBackfills)
+		backfills = cmp.Or(backfills, state.Throttle.Backfills, defaultBackfills)
 		return nil
 	}); err != nil {
 		return nil, err
@@ -67,15 +68,15 @@ func (s *Server) PlanRebalance(ctx context.Context, r *coordinatorv1.PlanRebalan
 	if err != nil {
 		return nil, err
 	}
-	return s.offer(ctx, p, state, r.GetDryRun())
+	return s.proposePlan(ctx, p, state, r.GetDryRun())
 }
 
-// ChangePlan approves, pauses, resumes, cancels or abandons a plan. An agent may take back what it has proposed, and no more.
+// ChangePlan approves, pauses, resumes, cancels or abandons a plan. An agent may only withdraw its own proposals.
 func (s *Server) ChangePlan(ctx context.Context, r *coordinatorv1.ChangePlanRequest) (*coordinatorv1.Plan, error) {
 	id := plan.ID(r.GetId())
-	who := caller(ctx)
-	if who.Role == certs.Agent && r.GetVerb() != coordinatorv1.ChangePlanRequest_VERB_CANCEL {
-		return nil, fault.New(fault.Denied, "%s may take back what it has proposed, and no more", who)
+	identity := caller(ctx)
+	if identity.Role == certs.Agent && r.GetVerb() != coordinatorv1.ChangePlanRequest_VERB_CANCEL {
+		return nil, fault.New(fault.Denied, "%s may only withdraw its own proposals", identity)
 	}
 	var b fsm.Body
 	switch r.GetVerb() {
@@ -86,28 +87,28 @@ func (s *Server) ChangePlan(ctx context.Context, r *coordinatorv1.ChangePlanRequ
 	case coordinatorv1.ChangePlanRequest_VERB_RESUME:
 		b = &fsm.Resume{Plan: id}
 	case coordinatorv1.ChangePlanRequest_VERB_CANCEL:
-		b = &fsm.Cancel{Plan: id, Own: who.Role == certs.Agent}
+		b = &fsm.Cancel{Plan: id, Own: identity.Role == certs.Agent}
 	case coordinatorv1.ChangePlanRequest_VERB_ABANDON:
 		b = &fsm.Abandon{Plan: id}
 	case coordinatorv1.ChangePlanRequest_VERB_UNSPECIFIED:
 		fallthrough
 	default:
-		return nil, fault.New(fault.Invalid, "plan %s: verb %v is none", id, r.GetVerb())
+		return nil, fault.New(fault.Invalid, "plan %s: unknown verb %v", id, r.GetVerb())
 	}
 	return s.change(ctx, r.GetKey(), b)
 }
 
-// change commits what concerns a plan, and returns the plan as it is then.
+// change commits a command on a plan and returns the updated plan.
 func (s *Server) change(ctx context.Context, key string, b fsm.Body) (*coordinatorv1.Plan, error) {
 	var done fsm.Changed
-	if err := s.do(ctx, key, b, &done); err != nil {
+	if err := s.commit(ctx, key, b, &done); err != nil {
 		return nil, err
 	}
 	var m *coordinatorv1.Plan
-	err := fault.New(fault.NotFound, "plan %s has gone since", done.Plan)
-	s.log.View(func(state *fsm.State) { // it is applied here: this member led
+	err := fault.New(fault.NotFound, "plan %s no longer exists", done.Plan)
+	s.log.View(func(state *fsm.State) { // this member was the leader, so it has applied the command
 		if e, ok := state.Plans[done.Plan]; ok {
-			m, err = message(e, true)
+			m, err = planMessage(e, true)
 		}
 	})
 	return m, err
@@ -117,67 +118,67 @@ func (s *Server) change(ctx context.Context, key string, b fsm.Body) (*coordinat
 func (s *Server) GetPlan(ctx context.Context, r *coordinatorv1.GetPlanRequest) (m *coordinatorv1.Plan, err error) {
 	err = s.read(ctx, func(state *fsm.State) error {
 		e, ok := state.Plans[plan.ID(r.GetId())]
-		if !ok || !concerns(caller(ctx), e) {
+		if !ok || !canSeePlan(caller(ctx), e) {
 			return fault.New(fault.NotFound, "there is no plan %s", r.GetId())
 		}
-		m, err = message(e, true)
+		m, err = planMessage(e, true)
 		return err
 	})
 	return m, err
 }
 
-// concerns reports whether somebody may know of a plan: agents know of those of their own nodes.
-func concerns(who certs.Identity, e *fsm.Entry) bool {
-	return who.Role != certs.Agent || string(e.Node) == who.Name
+// canSeePlan reports whether a caller may see a plan. Agents only see the plans of their own nodes.
+func canSeePlan(identity certs.Identity, e *fsm.Entry) bool {
+	return identity.Role != certs.Agent || string(e.Node) == identity.Name
 }
 
-// The sizes of a page.
+// The default and the maximum size of a page.
 const (
-	usualPage = 100
-	mostPage  = 1000
+	defaultPageSize = 100
+	maxPageSize     = 1000
 )
 
 func pageSize(asked uint32) int {
-	return min(cmp.Or(int(asked), usualPage), mostPage)
+	return min(cmp.Or(int(asked), defaultPageSize), maxPageSize)
 }
 
-// ListPlans lists plans by their ids; a token is the last id of the page before.
+// ListPlans lists plans, sorted by ID. A page token is the last ID of the previous page.
 func (s *Server) ListPlans(ctx context.Context, r *coordinatorv1.ListPlansRequest) (*coordinatorv1.ListPlansResponse, error) {
-	answer := &coordinatorv1.ListPlansResponse{}
+	response := &coordinatorv1.ListPlansResponse{}
 	err := s.read(ctx, func(state *fsm.State) error {
 		for _, id := range slices.Sorted(maps.Keys(state.Plans)) {
 			e := state.Plans[id]
-			if string(id) <= r.GetPageToken() || e.Over() && !r.GetOver() || !concerns(caller(ctx), e) {
+			if string(id) <= r.GetPageToken() || e.Over() && !r.GetOver() || !canSeePlan(caller(ctx), e) {
 				continue
 			}
-			if len(answer.Plans) == pageSize(r.GetPageSize()) {
-				answer.NextPageToken = answer.GetPlans()[len(answer.GetPlans())-1].GetId()
+			if len(response.Plans) == pageSize(r.GetPageSize()) {
+				response.NextPageToken = response.GetPlans()[len(response.GetPlans())-1].GetId()
 				return nil
 			}
-			m, err := message(e, false)
+			m, err := planMessage(e, false)
 			if err != nil {
 				return err
 			}
-			answer.Plans = append(answer.Plans, m)
+			response.Plans = append(response.Plans, m)
 		}
 		return nil
 	})
-	return answer, err
+	return response, err
 }
 
-// watchProof is how long a watcher may hear nothing before the leader proves again that it leads.
-const watchProof = 10 * time.Second
+// leaderCheckInterval is how often the leader confirms its leadership while a watched plan does not change.
+const leaderCheckInterval = 10 * time.Second
 
-// watchPause is the least time between two looks at the state for one watcher.
-const watchPause = 100 * time.Millisecond
+// minWatchInterval is the minimum time between two reads of the state for one watcher.
+const minWatchInterval = 100 * time.Millisecond
 
-// WatchPlans sends plans whenever they change. It ends when this member does not lead any more, or with the plan that it is about.
+// WatchPlans sends plans whenever they change. It returns when this member loses leadership or the watched plan finishes.
 func (s *Server) WatchPlans(r *coordinatorv1.WatchPlansRequest, stream coordinatorv1.Coordinator_WatchPlansServer) error {
 	ctx := stream.Context()
 	sent := map[plan.ID]string{}
 	for {
 		changed := s.log.Changed()
-		list, over, err := s.news(ctx, plan.ID(r.GetId()), sent)
+		list, over, err := s.changedPlans(ctx, plan.ID(r.GetId()), sent)
 		if err != nil {
 			return err
 		}
@@ -189,39 +190,39 @@ func (s *Server) WatchPlans(r *coordinatorv1.WatchPlansRequest, stream coordinat
 		if over {
 			return nil
 		}
-		for _, wait := range []<-chan struct{}{changed, after(ctx, watchPause)} {
+		for _, wait := range []<-chan struct{}{changed, after(ctx, minWatchInterval)} {
 			select {
 			case <-ctx.Done():
 				return ctx.Err()
 			case <-wait:
-			case <-time.After(watchProof): // a leader that was cut off sees no change, and must not be believed
+			case <-time.After(leaderCheckInterval): // a partitioned leader sees no changes, so confirm the leadership
 			}
 		}
 	}
 }
 
-// after is closed after a time, or with ctx.
+// after returns a channel that is closed after d or when ctx is done.
 func after(ctx context.Context, d time.Duration) <-chan struct{} {
 	ctx, cancel := context.WithTimeout(ctx, d)
 	context.AfterFunc(ctx, cancel)
 	return ctx.Done()
 }
 
-// news are the plans that are not as they were sent, which it notes.
-func (s *Server) news(ctx context.Context, id plan.ID, sent map[plan.ID]string) (list []*coordinatorv1.Plan, over bool, err error) {
+// changedPlans returns the plans that have changed since they were last sent, and records them in the map as sent.
+func (s *Server) changedPlans(ctx context.Context, id plan.ID, sent map[plan.ID]string) (list []*coordinatorv1.Plan, over bool, err error) {
 	err = s.read(ctx, func(state *fsm.State) error {
 		if e, ok := state.Plans[id]; id != "" {
-			if !ok || !concerns(caller(ctx), e) {
+			if !ok || !canSeePlan(caller(ctx), e) {
 				return fault.New(fault.NotFound, "there is no plan %s", id)
 			}
 			over = e.Over()
 		}
 		for _, key := range slices.Sorted(maps.Keys(state.Plans)) {
 			e := state.Plans[key]
-			if id != "" && key != id || id == "" && e.Over() && sent[key] == "" || !concerns(caller(ctx), e) {
+			if id != "" && key != id || id == "" && e.Over() && sent[key] == "" || !canSeePlan(caller(ctx), e) {
 				continue
 			}
-			m, err := message(e, false)
+			m, err := planMessage(e, false)
 			if err != nil {
 				return err
 			}
@@ -235,8 +236,8 @@ func (s *Server) news(ctx context.Context, id plan.ID, sent map[plan.ID]string) 
 	return list, over, err
 }
 
-// message is a plan as the API shows it.
-func message(e *fsm.Entry, whole bool) (*coordinatorv1.Plan, error) {
+// planMessage converts a plan to its API message.
+func planMessage(e *fsm.Entry, whole bool) (*coordinatorv1.Plan, error) {
 	at := e.Status()
 	if e.Over() {
 		at.Forecast, at.Progress.Rate = 0, 0

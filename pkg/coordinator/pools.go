@@ -11,21 +11,23 @@ import (
 	"github.com/holdfast-storage/holdfast/pkg/rpc/coordinatorapi/coordinatorv1"
 )
 
-// Pools lists, explains and plans the pools of the cluster as it is.
+// Pools lists, explains and plans the pools of the Ceph cluster.
 type Pools interface {
 	List(ctx context.Context) ([]*coordinatorv1.Pool, error)
-	// Explain answers in JSON.
+	// Explain returns JSON.
 	Explain(ctx context.Context, name string) ([]byte, error)
-	// Plan returns a plan with the state of its subject that it was made from. policies gives the specs of policies by name, nil for none.
+	// Plan returns a plan and the subject's state from which the plan was computed. The callback looks up a policy's spec by name, and
+	// returns nil if there is none.
 	Plan(ctx context.Context, r *coordinatorv1.PlanPoolRequest, policies func(name string) []byte) (plan.Plan, json.RawMessage, error)
 }
 
-// errNoCluster is what is answered where no Ceph cluster is known.
+// errNoCluster returns the error for a coordinator that has no Ceph cluster.
 func errNoCluster() error {
-	return fault.New(fault.Unsupported, "this coordinator was started without a Ceph cluster (holdfastd coordinator --ceph-monitors)")
+	return fault.New(fault.Unsupported,
+		"this coordinator is not configured for a Ceph cluster: start `holdfastd coordinator` with --ceph-monitors")
 }
 
-// PlanPool proposes a plan that makes a pool, or sets one.
+// PlanPool proposes a plan that creates or changes a pool.
 func (s *Server) PlanPool(ctx context.Context, r *coordinatorv1.PlanPoolRequest) (*coordinatorv1.Plan, error) {
 	if s.pools == nil {
 		return nil, errNoCluster()
@@ -43,15 +45,15 @@ func (s *Server) PlanPool(ctx context.Context, r *coordinatorv1.PlanPoolRequest)
 	if err != nil {
 		return nil, err
 	}
-	return s.offer(ctx, p, state, r.GetDryRun())
+	return s.proposePlan(ctx, p, state, r.GetDryRun())
 }
 
-// offer proposes a plan that was just made, or shows it alone.
-func (s *Server) offer(ctx context.Context, p plan.Plan, state json.RawMessage, dry bool) (*coordinatorv1.Plan, error) {
+// proposePlan proposes a new plan. In a dry run it only returns the plan.
+func (s *Server) proposePlan(ctx context.Context, p plan.Plan, state json.RawMessage, dry bool) (*coordinatorv1.Plan, error) {
 	if dry {
-		return message(&fsm.Entry{Plan: p, By: caller(ctx).String(), At: s.now()}, true)
+		return planMessage(&fsm.Entry{Plan: p, By: caller(ctx).String(), At: s.now()}, true)
 	}
-	if err := s.do(ctx, "", &fsm.SetSubject{Subject: p.Subject, State: state}, nil); err != nil {
+	if err := s.commit(ctx, "", &fsm.SetSubject{Subject: p.Subject, State: state}, nil); err != nil {
 		return nil, err
 	}
 	return s.change(ctx, "", &fsm.Propose{Plan: p})
@@ -70,7 +72,7 @@ func (s *Server) ListPools(ctx context.Context, r *coordinatorv1.ListPoolsReques
 	return &coordinatorv1.ListPoolsResponse{Pools: list, NextPageToken: next}, nil
 }
 
-// ExplainPool says how well a pool's data can be spread.
+// ExplainPool reports how evenly a pool's data can be distributed.
 func (s *Server) ExplainPool(ctx context.Context, r *coordinatorv1.ExplainPoolRequest) (*coordinatorv1.ExplainPoolResponse, error) {
 	if s.pools == nil {
 		return nil, errNoCluster()
@@ -79,7 +81,7 @@ func (s *Server) ExplainPool(ctx context.Context, r *coordinatorv1.ExplainPoolRe
 	return &coordinatorv1.ExplainPoolResponse{Explanation: data}, err
 }
 
-// page is the part of a list, sorted by name, after a token, which is the last name of the page before.
+// page returns one page of a list that is sorted by name. The token is the last name on the previous page.
 func page[T any](all []T, name func(T) string, size uint32, token string) (part []T, next string) {
 	first := 0
 	if token != "" {

@@ -15,58 +15,58 @@ import (
 	"github.com/holdfast-storage/holdfast/pkg/plan"
 )
 
-// Replanner plans anew where the cluster has changed under a plan.
+// Replanner replaces plans that a change of the cluster has made stale.
 type Replanner interface {
-	// Stale says what a plan that has come so far was not made for, "" for nothing.
+	// Stale describes the cluster change that invalidates the rest of the plan. It returns "" if the plan is still valid.
 	Stale(ctx context.Context, p plan.Plan, records []executor.Record) (string, error)
-	// Finish ends what the plan's run has begun and must not be left so. It is for the member that leads, while nobody works on the plan, and
-	// may be called again.
+	// Finish cleans up the temporary changes of the plan's run. The leader calls it while no worker runs the plan. It is idempotent.
 	Finish(ctx context.Context, p plan.Plan, records []executor.Record) error
-	// Again plans what is left of a plan that was finished, for the cluster as it is, and returns the state that this was made from. nil: there
-	// is nothing left to do.
+	// Again computes a new plan for the remaining work of p, based on the current cluster. Call it after Finish. It also returns the state
+	// that the new plan was computed from. The new plan is nil if nothing is left to do.
 	Again(ctx context.Context, p plan.Plan, records []executor.Record, backfills int) (*plan.Plan, json.RawMessage, error)
 }
 
-// staleEvery is how often the cluster is compared with a plan.
-const staleEvery = 5 * time.Second
+// staleCheckInterval is how often the cluster is compared with a plan.
+const staleCheckInterval = 5 * time.Second
 
-// The pauses before what is left of a plan is planned once more, after that has failed: it takes seconds in a large cluster.
+// The limits of the backoff after planning has failed. Planning takes seconds in a large cluster.
 const (
-	shortPause = 10 * time.Second
-	longPause  = 5 * time.Minute
+	minReplanBackoff = 10 * time.Second
+	maxReplanBackoff = 5 * time.Minute
 )
 
-// sight is what was found when a plan was looked at that nobody worked on. The zero value is that of none.
-type sight struct {
-	due time.Time // it is looked at again
-	// stuck: it must not go on. The cluster has changed under it, or does not tell, and there is no plan in its place yet.
-	stuck bool
-	stale string // what has changed
-	why   string // no plan can be made, "" while nobody has tried
-	pause time.Duration
-	again time.Time // when that is tried once more
+// planCheck is the result of checking a plan that is not running. The zero value means that there was no check.
+type planCheck struct {
+	due time.Time // the time of the next check
+	// stuck means that the plan must not continue: the cluster has changed or does not respond, and there is no replacement yet.
+	stuck   bool
+	stale   string // the cluster change that made the plan stale
+	why     string // why no replacement can be planned; empty before the first attempt
+	backoff time.Duration
+	retryAt time.Time // the time of the next attempt
 }
 
-// look finishes what a run of the plan has left, whoever has paused or cancelled it since: where it goes on, that begins anew. One that is to
-// be cancelled then is, and one that the cluster has changed under is superseded, unless a person has paused it. was is how it was found before.
-func (w *Worker) look(ctx context.Context, e fsm.Entry, was sight) (sight, error) {
-	if err := w.finish(ctx, e); err != nil {
+// checkPlan checks a plan that is not running, given the result of the previous check. It first cleans up after the last run, even if the
+// plan was paused or cancelled, because a resumed step starts over. It then completes a requested cancellation. Otherwise it supersedes the
+// plan if the plan is stale and no user has paused it.
+func (w *Worker) checkPlan(ctx context.Context, e fsm.Entry, was planCheck) (planCheck, error) {
+	if err := w.cleanUpRun(ctx, e); err != nil {
 		was.stuck = true
 		if !errors.Is(err, fault.Unavailable) && ctx.Err() == nil {
-			was.why = fmt.Sprintf("what was begun cannot be ended: %v; it is tried again: put that right", err)
+			was.why = fmt.Sprintf("cannot clean up after the plan's last run: %v; the coordinator will retry once you fix the cause", err)
 		}
-		return was, fmt.Errorf("end what was begun: %w", err)
+		return was, fmt.Errorf("clean up after the last run: %w", err)
 	}
 	switch {
 	case e.Cancel:
 		_, err := w.apply(ctx, &fsm.Cancel{Plan: e.Plan.ID})
-		return sight{}, err
+		return planCheck{}, err
 	case w.Replanner == nil, e.Phase == fsm.Cancelled, e.Pause != nil && e.Pause.By != fsm.Coordinator:
-		return sight{}, nil
+		return planCheck{}, nil
 	}
 	stale, err := w.Replanner.Stale(ctx, e.Plan, e.Records)
 	if err == nil && stale == "" {
-		return sight{}, nil
+		return planCheck{}, nil
 	}
 	was.stuck = true
 	if err != nil {
@@ -75,9 +75,10 @@ func (w *Worker) look(ctx context.Context, e fsm.Entry, was sight) (sight, error
 	return w.supersede(ctx, e, stale, was)
 }
 
-// finish ends what a plan's run has begun, once: what is set after that is a person's, whoever leads.
-func (w *Worker) finish(ctx context.Context, e fsm.Entry) error {
-	if _, begun := executor.Reached(e.Records); w.Replanner == nil || !begun || e.Tidy {
+// cleanUpRun removes the temporary settings of a plan's run. It does so only once per run, even if the leader changes. If the same settings
+// appear later, a user made them, and they must be kept.
+func (w *Worker) cleanUpRun(ctx context.Context, e fsm.Entry) error {
+	if _, started := executor.Reached(e.Records); w.Replanner == nil || !started || e.Tidy {
 		return nil
 	}
 	if err := w.Replanner.Finish(ctx, e.Plan, e.Records); err != nil {
@@ -87,17 +88,17 @@ func (w *Worker) finish(ctx context.Context, e fsm.Entry) error {
 	return err
 }
 
-// supersede puts another plan in the place of one that is stale, once there is no trouble any more.
-func (w *Worker) supersede(ctx context.Context, e fsm.Entry, stale string, was sight) (sight, error) {
+// supersede replaces a stale plan once the cluster is healthy enough.
+func (w *Worker) supersede(ctx context.Context, e fsm.Entry, stale string, was planCheck) (planCheck, error) {
 	if was.stale != stale {
-		was = sight{stuck: true, stale: stale}
+		was = planCheck{stuck: true, stale: stale}
 	}
-	if time.Now().Before(was.again) {
+	if time.Now().Before(was.retryAt) {
 		return was, nil
 	}
 	if w.Trouble != nil {
-		if trouble, err := w.Trouble(ctx); err != nil || trouble != "" {
-			return was, err // copies are made anew, or somebody has to help first
+		if problem, err := w.Trouble(ctx); err != nil || problem != "" {
+			return was, err // Ceph is recovering, or an administrator must act first
 		}
 	}
 	next, state, err := w.Replanner.Again(ctx, e.Plan, e.Records, w.backfills())
@@ -107,18 +108,19 @@ func (w *Worker) supersede(ctx context.Context, e fsm.Entry, stale string, was s
 	switch {
 	case err == nil:
 		w.Logger.Info("plan superseded", obs.KeyPlan, e.Plan.ID, "why", stale)
-		return sight{}, nil
+		return planCheck{}, nil
 	case !errors.Is(err, fault.Unavailable) && ctx.Err() == nil:
-		was.why = fmt.Sprintf("%s, and what is left cannot be planned for that: %v; it is tried again: put that right, or cancel and abandon the plan", stale, err)
+		was.why = fmt.Sprintf("%s, and the remaining work cannot be planned: %v; either fix the cause (the coordinator retries automatically), "+
+			"or cancel and abandon the plan", stale, err)
 	}
-	was.pause = min(max(2*was.pause, shortPause), longPause)
-	was.again = time.Now().Add(was.pause)
+	was.backoff = min(max(2*was.backoff, minReplanBackoff), maxReplanBackoff)
+	was.retryAt = time.Now().Add(was.backoff)
 	return was, err
 }
 
-// backfills bounds the waves of plans where nobody said otherwise.
+// backfills returns the default size of a plan's waves.
 func (w *Worker) backfills() int {
-	n := usualBackfills
+	n := defaultBackfills
 	w.Log.View(func(s *fsm.State) {
 		if s.Throttle.Backfills > 0 {
 			n = s.Throttle.Backfills
@@ -127,22 +129,22 @@ func (w *Worker) backfills() int {
 	return n
 }
 
-// stale reports whether the plan at work was not made for the cluster as it is. Nobody knows: it is not.
-func (w *Worker) stale(ctx context.Context, p plan.Plan) bool {
+// isStale reports whether the cluster has changed in a way that invalidates the running plan. If the comparison fails, it returns false.
+func (w *Worker) isStale(ctx context.Context, p plan.Plan) bool {
 	if w.Replanner == nil {
 		return false
 	}
 	records := w.records(p.ID)
-	why, err := w.Replanner.Stale(ctx, p, records)
+	reason, err := w.Replanner.Stale(ctx, p, records)
 	if err != nil && ctx.Err() == nil {
-		w.Logger.Debug("compare the cluster with the plan", obs.KeyError, err)
+		w.Logger.Debug("cannot compare the cluster with the plan", obs.KeyError, err)
 	}
 	was, _ := executor.Reached(records)
 	now, _ := executor.Reached(w.records(p.ID))
-	return err == nil && why != "" && now == was // else the plan itself has changed the cluster meanwhile
+	return err == nil && reason != "" && now == was // if the journal changed, the plan itself changed the cluster
 }
 
-// records are what is known of a plan's run.
+// records returns the journal of a plan.
 func (w *Worker) records(id plan.ID) (records []executor.Record) {
 	w.Log.View(func(s *fsm.State) {
 		if e, ok := s.Plans[id]; ok {

@@ -4,22 +4,22 @@ import (
 	"context"
 	"errors"
 	"testing"
-	"testing/synctest"
 	"time"
 
 	"github.com/holdfast-storage/holdfast/pkg/coordinator/fsm"
 	"github.com/holdfast-storage/holdfast/pkg/executor"
 	"github.com/holdfast-storage/holdfast/pkg/plan"
+	"github.com/holdfast-storage/holdfast/tests/bubble"
 )
 
-// ended is how often what was begun was ended.
+// ended returns the number of cleanups after a started plan.
 func (o *other) ended() int {
 	o.mu.Lock()
 	defer o.mu.Unlock()
 	return o.finished
 }
 
-// patient is a step that waits for ever, and tells that it does.
+// patient is a step that waits forever and reports that it is waiting.
 type patient struct {
 	slow
 
@@ -37,7 +37,7 @@ func (s patient) Do(ctx context.Context) error {
 	return ctx.Err()
 }
 
-// waiting has a worker's waves wait for ever, and o finish them.
+// waiting returns an option that makes a worker's waves wait forever. The option also installs the given Replanner to clean up after them.
 func waiting(o *other) func(*Worker) {
 	return func(w *Worker) {
 		w.Replanner = o
@@ -48,7 +48,7 @@ func waiting(o *other) func(*Worker) {
 }
 
 func TestAStepThatWaitsForEverIsCancelled(t *testing.T) {
-	synctest.Test(t, func(t *testing.T) {
+	bubble.Test(t, func(t *testing.T) {
 		m, o := newMemory(), &other{}
 		p := approved(t, m, "placement", 2)
 		worker(t, m, 0, waiting(o))
@@ -57,10 +57,10 @@ func TestAStepThatWaitsForEverIsCancelled(t *testing.T) {
 			t.Fatalf("it is %s, finished %d times", phase, o.ended())
 		}
 		m.do(t, &fsm.Cancel{Plan: p.ID})
-		time.Sleep(10 * time.Second) // its lease has not ended
+		time.Sleep(10 * time.Second) // its lease has not expired
 		m.lead(0)
 		time.Sleep(10 * time.Second)
-		m.lead(2) // who leads next does not end it once more: what is there since is a person's
+		m.lead(2) // the next leader must not clean up again: later changes are the user's
 		time.Sleep(time.Hour)
 		if phase, _ := m.phase(p.ID); phase != fsm.Cancelled || o.ended() != 1 {
 			t.Errorf("it is %s, finished %d times", phase, o.ended())
@@ -75,7 +75,7 @@ func TestWhatALeaderHasBegunIsFinishedByTheNextOne(t *testing.T) {
 		fsm.Running:   func(id plan.ID) fsm.Body { return &fsm.PausePlan{Plan: id, Why: "let me look"} },
 		fsm.Cancelled: func(id plan.ID) fsm.Body { return &fsm.Cancel{Plan: id} },
 	} {
-		synctest.Test(t, func(t *testing.T) {
+		bubble.Test(t, func(t *testing.T) {
 			m, o := newMemory(), &other{}
 			p := approved(t, m, "placement", 2)
 			worker(t, m, 0, waiting(o))
@@ -97,7 +97,7 @@ func TestWhatALeaderHasBegunIsFinishedByTheNextOne(t *testing.T) {
 			time.Sleep(time.Hour)
 			m.lead(0)
 			time.Sleep(time.Minute)
-			m.lead(2) // what is there since is a person's
+			m.lead(2) // later changes are the user's
 			time.Sleep(time.Hour)
 			if phase, _ := m.phase(p.ID); phase != want || o.ended() != 1 {
 				t.Errorf("it is %s, finished %d times", phase, o.ended())
@@ -107,7 +107,7 @@ func TestWhatALeaderHasBegunIsFinishedByTheNextOne(t *testing.T) {
 }
 
 func TestAPlanThatTakesLongToMakeKeepsNoOtherBack(t *testing.T) {
-	synctest.Test(t, func(t *testing.T) {
+	bubble.Test(t, func(t *testing.T) {
 		m := newMemory()
 		p := approved(t, m, "placement", 2)
 		o := &other{why: "osd.3 is out", takes: 24 * time.Hour}
@@ -132,7 +132,7 @@ func TestAPlanThatTakesLongToMakeKeepsNoOtherBack(t *testing.T) {
 }
 
 func TestTheClusterIsComparedNowAndThen(t *testing.T) {
-	synctest.Test(t, func(t *testing.T) {
+	bubble.Test(t, func(t *testing.T) {
 		m, o := newMemory(), &other{}
 		approved(t, m, "placement", 2)
 		trouble := func(context.Context) (string, error) { return "OSD_NEARFULL", nil }
@@ -140,7 +140,7 @@ func TestTheClusterIsComparedNowAndThen(t *testing.T) {
 		time.Sleep(time.Hour)
 		o.mu.Lock()
 		defer o.mu.Unlock()
-		if most := int(time.Hour / staleEvery); o.asked == 0 || o.asked > most+1 {
+		if most := int(time.Hour / staleCheckInterval); o.asked == 0 || o.asked > most+1 {
 			t.Errorf("compared %d times in an hour", o.asked)
 		}
 	})

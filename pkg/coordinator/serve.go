@@ -23,16 +23,16 @@ import (
 	"github.com/holdfast-storage/holdfast/pkg/rpc/coordinatorapi/coordinatorv1"
 )
 
-// Patience is how long a call without a deadline of its own may take.
-const patience = 30 * time.Second
+// defaultCallTimeout is the timeout of a call that has no deadline.
+const defaultCallTimeout = 30 * time.Second
 
-// largest is the largest message: a plan for a node full of disks, or a part of a backup.
-const largest = 16 << 20
+// maxMessageSize is the maximum size of a message, such as a plan for a node full of disks or a chunk of a backup.
+const maxMessageSize = 16 << 20
 
-// rights says who may call what, beside persons and the operator, who may call all but what is for agents.
-var rights = map[string][]certs.Role{
+// methodRoles lists the roles that may call each method. Methods that are not listed are for administrators and the operator.
+var methodRoles = map[string][]certs.Role{
 	"GetStatus":   {certs.Coordinator, certs.Agent, certs.Admin, certs.Operator},
-	"ChangePlan":  {certs.Agent, certs.Admin, certs.Operator}, // agents: see there
+	"ChangePlan":  {certs.Agent, certs.Admin, certs.Operator}, // ChangePlan restricts agents further
 	"ProposePlan": {certs.Agent, certs.Admin, certs.Operator},
 	"GetPlan":     {certs.Agent, certs.Admin, certs.Operator},
 	"ListPlans":   {certs.Agent, certs.Admin, certs.Operator},
@@ -43,12 +43,12 @@ var rights = map[string][]certs.Role{
 	"ReportStep":  {certs.Agent},
 }
 
-var persons = []certs.Role{certs.Admin, certs.Operator}
+var userRoles = []certs.Role{certs.Admin, certs.Operator}
 
-// GRPC makes the gRPC server for connections of a certs.Listener.
+// GRPC creates the gRPC server for the connections of a certs.Listener.
 func (s *Server) GRPC() *grpc.Server {
 	g := grpc.NewServer(
-		grpc.Creds(admitted{}), grpc.MaxRecvMsgSize(largest), grpc.MaxSendMsgSize(largest),
+		grpc.Creds(identityCredentials{}), grpc.MaxRecvMsgSize(maxMessageSize), grpc.MaxSendMsgSize(maxMessageSize),
 		grpc.KeepaliveEnforcementPolicy(keepalive.EnforcementPolicy{MinTime: coordinatorapi.Ping / 2}),
 		grpc.UnaryInterceptor(s.unary), grpc.StreamInterceptor(s.stream),
 	)
@@ -56,59 +56,61 @@ func (s *Server) GRPC() *grpc.Server {
 	return g
 }
 
-// admitted tells gRPC who is behind a connection whose handshake a certs.Listener has done.
-type admitted struct{}
+// identityCredentials passes the peer's identity to gRPC. A certs.Listener has already done the TLS handshake.
+type identityCredentials struct{}
 
-// ServerHandshake reads the identity; nothing goes over the wire.
-func (admitted) ServerHandshake(c net.Conn) (net.Conn, credentials.AuthInfo, error) {
+// ServerHandshake reads the identity. It sends and receives nothing.
+func (identityCredentials) ServerHandshake(c net.Conn) (net.Conn, credentials.AuthInfo, error) {
 	t, ok := c.(*tls.Conn)
 	if !ok {
-		return nil, nil, fault.New(fault.Denied, "a connection without TLS")
+		return nil, nil, fault.New(fault.Denied, "the connection does not use TLS")
 	}
-	return c, credentials.TLSInfo{State: t.ConnectionState(), CommonAuthInfo: credentials.CommonAuthInfo{SecurityLevel: credentials.PrivacyAndIntegrity}}, nil
+	return c, credentials.TLSInfo{
+		State: t.ConnectionState(), CommonAuthInfo: credentials.CommonAuthInfo{SecurityLevel: credentials.PrivacyAndIntegrity},
+	}, nil
 }
 
-// ClientHandshake is not for servers.
-func (admitted) ClientHandshake(context.Context, string, net.Conn) (net.Conn, credentials.AuthInfo, error) {
-	return nil, nil, fault.New(fault.Unsupported, "these credentials are a server's")
+// ClientHandshake is not used on a server.
+func (identityCredentials) ClientHandshake(context.Context, string, net.Conn) (net.Conn, credentials.AuthInfo, error) {
+	return nil, nil, fault.New(fault.Unsupported, "server credentials cannot be used by a client")
 }
 
 // Info names the protocol.
-func (admitted) Info() credentials.ProtocolInfo {
+func (identityCredentials) Info() credentials.ProtocolInfo {
 	return credentials.ProtocolInfo{SecurityProtocol: "tls"}
 }
 
-// Clone returns the same.
-func (a admitted) Clone() credentials.TransportCredentials { return a }
+// Clone returns the receiver, which has no state.
+func (a identityCredentials) Clone() credentials.TransportCredentials { return a }
 
-// OverrideServerName is not for servers.
-func (admitted) OverrideServerName(string) error { return nil }
+// OverrideServerName is not used on a server.
+func (identityCredentials) OverrideServerName(string) error { return nil }
 
 type callerKey struct{}
 
-// caller is who called.
+// caller returns the identity of the client.
 func caller(ctx context.Context) certs.Identity {
 	id, _ := ctx.Value(callerKey{}).(certs.Identity)
 	return id
 }
 
-// admit learns who calls, and whether they may, and so often.
-func (s *Server) admit(ctx context.Context, method string) (context.Context, error) {
+// authorize authenticates and authorizes a call, and applies the rate limit.
+func (s *Server) authorize(ctx context.Context, method string) (context.Context, error) {
 	p, ok := peer.FromContext(ctx)
 	if !ok {
 		return nil, fault.New(fault.Denied, "nobody calls")
 	}
 	info, ok := p.AuthInfo.(credentials.TLSInfo)
 	if !ok || len(info.State.PeerCertificates) == 0 {
-		return nil, fault.New(fault.Denied, "a caller without a certificate")
+		return nil, fault.New(fault.Denied, "the caller presented no certificate")
 	}
 	id, err := certs.IdentityOf(info.State.PeerCertificates[0])
 	if err != nil {
 		return nil, err
 	}
-	allowed := rights[method]
+	allowed := methodRoles[method]
 	if allowed == nil {
-		allowed = persons
+		allowed = userRoles
 	}
 	if !slices.Contains(allowed, id.Role) {
 		return nil, fault.New(fault.Denied, "%s may not call %s", id, method)
@@ -121,45 +123,45 @@ func (s *Server) admit(ctx context.Context, method string) (context.Context, err
 
 func (s *Server) unary(ctx context.Context, request any, info *grpc.UnaryServerInfo, next grpc.UnaryHandler) (any, error) {
 	method := path.Base(info.FullMethod)
-	ctx, err := s.admit(ctx, method)
+	ctx, err := s.authorize(ctx, method)
 	if err != nil {
 		return nil, fault.Status(err)
 	}
 	if _, has := ctx.Deadline(); !has {
 		var cancel context.CancelFunc
-		ctx, cancel = context.WithTimeout(ctx, patience)
+		ctx, cancel = context.WithTimeout(ctx, defaultCallTimeout)
 		defer cancel()
 	}
 	start := s.now()
-	answer, err := s.survive(ctx, method, request, next)
+	response, err := s.callWithRecover(ctx, method, request, next)
 	s.audit(ctx, method, start, err)
-	return answer, s.answered(err, func(md metadata.MD) { _ = grpc.SetTrailer(ctx, md) })
+	return response, s.toStatusError(err, func(md metadata.MD) { _ = grpc.SetTrailer(ctx, md) })
 }
 
-// called is a stream whose context knows who called.
-type called struct {
+// callerStream is a stream whose context has the caller's identity.
+type callerStream struct {
 	grpc.ServerStream
 
 	ctx context.Context //nolint:containedctx // grpc.ServerStream has it so
 }
 
-// Context is the call's.
-func (c called) Context() context.Context { return c.ctx }
+// Context returns the call's context.
+func (c callerStream) Context() context.Context { return c.ctx }
 
 func (s *Server) stream(service any, stream grpc.ServerStream, info *grpc.StreamServerInfo, next grpc.StreamHandler) error {
 	method := path.Base(info.FullMethod)
-	ctx, err := s.admit(stream.Context(), method)
+	ctx, err := s.authorize(stream.Context(), method)
 	if err != nil {
 		return fault.Status(err)
 	}
 	start := s.now()
-	err = next(service, called{stream, ctx})
+	err = next(service, callerStream{stream, ctx})
 	s.audit(ctx, method, start, err)
-	return s.answered(err, stream.SetTrailer)
+	return s.toStatusError(err, stream.SetTrailer)
 }
 
-// answered gives an error its code, and tells where the leader is.
-func (s *Server) answered(err error, trailer func(metadata.MD)) error {
+// toStatusError converts an error to a gRPC status, and puts the leader's address into the trailer.
+func (s *Server) toStatusError(err error, trailer func(metadata.MD)) error {
 	var not *raftnode.NotLeader
 	if errors.As(err, &not) && not.Leader.Address != "" {
 		trailer(metadata.Pairs(coordinatorapi.LeaderTrailer, not.Leader.Address))
@@ -167,18 +169,21 @@ func (s *Server) answered(err error, trailer func(metadata.MD)) error {
 	return fault.Status(err)
 }
 
-// quiet are calls that change nothing, or too often to be told each time.
-var quiet = []string{"GetStatus", "GetPlan", "ListPlans", "WatchPlans", "GetThrottle", "ListPolicies", "ListPools", "ExplainPool", "ListHistory", "ListNodes", "ReportNode", "ReportStep"}
+// unloggedMethods lists the calls that are not logged, because they change nothing or are too frequent.
+var unloggedMethods = []string{
+	"GetStatus", "GetPlan", "ListPlans", "WatchPlans", "GetThrottle", "ListPolicies", "ListPools", "ExplainPool", "ListHistory", "ListNodes",
+	"ReportNode", "ReportStep",
+}
 
-// audit logs who did what.
+// audit logs a call and its caller.
 func (s *Server) audit(ctx context.Context, method string, start time.Time, err error) {
 	log := s.logger.With(obs.KeyMethod, method, "who", caller(ctx).String(), obs.KeyTook, s.now().Sub(start).Round(time.Millisecond))
 	switch {
 	case err != nil && errors.Is(err, fault.Unavailable):
-		log.Debug("call not answered", obs.KeyError, err)
+		log.Debug("call failed: unavailable", obs.KeyError, err)
 	case err != nil:
 		log.Warn("call refused", obs.KeyError, err)
-	case !slices.Contains(quiet, method):
+	case !slices.Contains(unloggedMethods, method):
 		log.Info("call done")
 	}
 }

@@ -12,7 +12,7 @@ import (
 
 func TestACallerThatCallsTooOftenIsRefusedAlone(t *testing.T) {
 	l, now := limiter{callers: map[string]*bucket{}}, time.Unix(0, 0)
-	for i := range callsAtOnce {
+	for i := range callBurst {
 		if err := l.allow("agent/n1", now); err != nil {
 			t.Fatalf("call %d: %v", i, err)
 		}
@@ -26,12 +26,12 @@ func TestACallerThatCallsTooOftenIsRefusedAlone(t *testing.T) {
 	if err := l.allow("agent/n1", now.Add(time.Second/callsPerSecond)); err != nil {
 		t.Errorf("a moment later: %v", err)
 	}
-	for i := range 2 * mostCallers {
+	for i := range 2 * maxCallers {
 		if err := l.allow(fmt.Sprint("agent/x", i), now.Add(time.Hour+time.Duration(i)*time.Minute)); err != nil {
 			t.Fatal(err)
 		}
 	}
-	if len(l.callers) > mostCallers {
+	if len(l.callers) > maxCallers {
 		t.Errorf("%d callers are remembered", len(l.callers))
 	}
 }

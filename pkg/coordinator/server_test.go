@@ -52,7 +52,7 @@ func (alone) Remove(context.Context, string) error          { return nil }
 func (alone) Transfer(context.Context, string) error        { return nil }
 func (alone) Restore(context.Context, []byte, string) error { return nil }
 
-// serverOn is a server of that member on a log.
+// serverOn returns a server on the log m that sees the given leader.
 func serverOn(t testing.TB, m *memory, leader string) *Server {
 	t.Helper()
 	store := certstest.Store(t, certstest.CA(t), certs.Identity{Role: certs.Coordinator, Name: "c1"})
@@ -62,17 +62,19 @@ func serverOn(t testing.TB, m *memory, leader string) *Server {
 func TestMetricsTellOfRaftAndPlans(t *testing.T) {
 	m := newMemory()
 	p := approved(t, m, "placement", 3)
-	a, err := m.Apply(t.Context(), fsm.NewCommand(fsm.Coordinator, "", time.Now(), &fsm.TakeLease{Plan: p.ID, Holder: fsm.Coordinator, For: time.Minute}))
+	a, err := m.Apply(t.Context(),
+		fsm.NewCommand(fsm.Coordinator, "", time.Now(), &fsm.TakeLease{Plan: p.ID, Holder: fsm.Coordinator, For: time.Minute}))
 	var work fsm.Work
 	if err = errors.Join(err, a.Read(&work)); err != nil {
 		t.Fatal(err)
 	}
 	m.do(t, &fsm.ReportStep{Plan: p.ID, Holder: fsm.Coordinator, Term: work.Lease.Term, Record: executor.Record{Event: executor.StepBegun}})
-	answer := httptest.NewRecorder()
-	serverOn(t, m, "c1").MetricsHandler().ServeHTTP(answer, httptest.NewRequest(http.MethodGet, "/metrics", nil))
-	text := answer.Body.String()
+	response := httptest.NewRecorder()
+	serverOn(t, m, "c1").MetricsHandler().ServeHTTP(response, httptest.NewRequest(http.MethodGet, "/metrics", nil))
+	text := response.Body.String()
 	for _, line := range []string{
-		`holdfast_raft_state{state="leader"} 1`, `holdfast_raft_state{state="follower"} 0`, "holdfast_raft_term 3", "holdfast_raft_commit_index 20",
+		`holdfast_raft_state{state="leader"} 1`, `holdfast_raft_state{state="follower"} 0`, "holdfast_raft_term 3",
+		"holdfast_raft_commit_index 20",
 		"holdfast_raft_apply_lag_entries 3", `holdfast_plans{state="running"} 1`, `holdfast_plans{state="proposed"} 0`,
 		fmt.Sprintf(`holdfast_plan_left_bytes{plan=%q,subject="placement"} 0`, p.ID),
 	} {
@@ -85,7 +87,8 @@ func TestMetricsTellOfRaftAndPlans(t *testing.T) {
 func TestChecksNameWhatIsWrong(t *testing.T) {
 	m := newMemory()
 	p := approved(t, m, "placement", 3)
-	if _, err := m.Apply(t.Context(), fsm.NewCommand(fsm.Coordinator, "", time.Now(), &fsm.PausePlan{Plan: p.ID, Why: "OSD_NEARFULL"})); err != nil {
+	if _, err := m.Apply(t.Context(),
+		fsm.NewCommand(fsm.Coordinator, "", time.Now(), &fsm.PausePlan{Plan: p.ID, Why: "OSD_NEARFULL"})); err != nil {
 		t.Fatal(err)
 	}
 	s := serverOn(t, m, "")
@@ -118,7 +121,9 @@ func TestAnAgentChangesNoPlanButItsProposals(t *testing.T) {
 	p := approved(t, m, "placement", 1)
 	ctx := context.WithValue(t.Context(), callerKey{}, certs.Identity{Role: certs.Agent, Name: "n1"})
 	for _, verb := range coordinatorv1.ChangePlanRequest_Verb_value {
-		if _, err := serverOn(t, m, "c1").ChangePlan(ctx, &coordinatorv1.ChangePlanRequest{Id: string(p.ID), Verb: coordinatorv1.ChangePlanRequest_Verb(verb), Token: p.Token()}); !errors.Is(err, fault.Denied) {
+		if _, err := serverOn(t, m, "c1").ChangePlan(ctx, &coordinatorv1.ChangePlanRequest{
+			Id: string(p.ID), Verb: coordinatorv1.ChangePlanRequest_Verb(verb), Token: p.Token(),
+		}); !errors.Is(err, fault.Denied) {
 			t.Errorf("%v: %v", coordinatorv1.ChangePlanRequest_Verb(verb), err)
 		}
 	}
@@ -135,18 +140,18 @@ func TestPagesOfNodesFitAMessage(t *testing.T) {
 	s := serverOn(t, m, "c1")
 	pages := 0
 	for token := ""; ; {
-		answer, err := s.ListNodes(t.Context(), &coordinatorv1.ListNodesRequest{Inventory: true, PageToken: token})
+		response, err := s.ListNodes(t.Context(), &coordinatorv1.ListNodesRequest{Inventory: true, PageToken: token})
 		if err != nil {
 			t.Fatal(err)
 		}
-		if size := proto.Size(answer); size > 12<<20 {
+		if size := proto.Size(response); size > 12<<20 {
 			t.Errorf("a page of %d bytes", size)
 		}
-		for _, n := range answer.GetNodes() {
+		for _, n := range response.GetNodes() {
 			got = append(got, n.GetName())
 		}
 		pages++
-		if token = answer.GetNextPageToken(); token == "" {
+		if token = response.GetNextPageToken(); token == "" {
 			break
 		}
 	}
@@ -155,7 +160,7 @@ func TestPagesOfNodesFitAMessage(t *testing.T) {
 	}
 }
 
-// cluster plans for a Ceph cluster that has nothing.
+// cluster is a planner for an empty Ceph cluster.
 type cluster struct{ t testing.TB }
 
 func (c cluster) Rebalance(context.Context, *coordinatorv1.PlanRebalanceRequest, int) (plan.Plan, json.RawMessage, error) {
@@ -167,15 +172,20 @@ func (cluster) List(context.Context) ([]*coordinatorv1.Pool, error) {
 	return []*coordinatorv1.Pool{{Name: "vms"}}, nil
 }
 func (cluster) Explain(context.Context, string) ([]byte, error) { return []byte(`{}`), nil }
-func (c cluster) Plan(_ context.Context, r *coordinatorv1.PlanPoolRequest, policies func(string) []byte) (plan.Plan, json.RawMessage, error) {
+func (c cluster) Plan(
+	_ context.Context, r *coordinatorv1.PlanPoolRequest, policies func(string) []byte,
+) (plan.Plan, json.RawMessage, error) {
 	policies(r.GetName())
 	return propose(c.t, "pool "+r.GetName(), `{"a":1}`, 1), json.RawMessage(`{"a":1}`), nil
 }
 
-// callers are the contexts of calls by one of each role.
+// callers returns a call context and an identity for each role.
 func callers(t testing.TB, ca certs.Pair) (list []context.Context, ids []certs.Identity) {
 	t.Helper()
-	for _, id := range []certs.Identity{{Role: certs.Admin, Name: "minji"}, {Role: certs.Agent, Name: "n1"}, {Role: certs.Coordinator, Name: "c2"}, {Role: certs.Operator, Name: "o"}} {
+	for _, id := range []certs.Identity{
+		{Role: certs.Admin, Name: "minji"}, {Role: certs.Agent, Name: "n1"}, {Role: certs.Coordinator, Name: "c2"},
+		{Role: certs.Operator, Name: "o"},
+	} {
 		pair, err := ca.Issue(id, time.Now())
 		if err != nil {
 			t.Fatal(err)
@@ -185,17 +195,21 @@ func callers(t testing.TB, ca certs.Pair) (list []context.Context, ids []certs.I
 		if err != nil {
 			t.Fatal(err)
 		}
-		list = append(list, peer.NewContext(t.Context(), &peer.Peer{AuthInfo: credentials.TLSInfo{State: tls.ConnectionState{PeerCertificates: []*x509.Certificate{cert}}}}))
+		list = append(list, peer.NewContext(t.Context(), &peer.Peer{
+			AuthInfo: credentials.TLSInfo{State: tls.ConnectionState{PeerCertificates: []*x509.Certificate{cert}}},
+		}))
 		ids = append(ids, id)
 	}
 	return list, ids
 }
 
-// FuzzRequests: whatever a caller of whatever role sends to whatever method, it gets an answer, the state can be written and read, and who may
-// not call a method changes nothing.
+// FuzzRequests sends arbitrary requests to any method in any role. The caller must get a response, the state must remain encodable and
+// decodable, and an unauthorized caller must change nothing.
 func FuzzRequests(f *testing.F) {
 	for i, r := range []proto.Message{
-		&coordinatorv1.SetPolicyRequest{Policy: &coordinatorv1.Policy{Name: "cluster", Spec: []byte(`{"failures":1}`), Approves: []string{"upmap-wave"}}},
+		&coordinatorv1.SetPolicyRequest{
+			Policy: &coordinatorv1.Policy{Name: "cluster", Spec: []byte(`{"failures":1}`), Approves: []string{"upmap-wave"}},
+		},
 		&coordinatorv1.ChangePlanRequest{Id: "x", Verb: coordinatorv1.ChangePlanRequest_VERB_PAUSE, Why: "w"},
 		&coordinatorv1.Throttle{BackfillsPerOsd: 3, BytesPerSecond: 1 << 63},
 		&coordinatorv1.ListPlansRequest{PageSize: 3, PageToken: "a", Over: true},
@@ -236,7 +250,7 @@ func FuzzRequests(f *testing.F) {
 		if err != nil {
 			t.Fatal(err)
 		}
-		for range 2 { // again: it is remembered, or refused
+		for range 2 { // the repeat is deduplicated or refused
 			_, err = desc.Handler(s, ctx, func(v any) error {
 				r, ok := v.(proto.Message)
 				if !ok {
@@ -252,8 +266,10 @@ func FuzzRequests(f *testing.F) {
 		if _, err := fsm.DecodeState(encoded); err != nil {
 			t.Fatalf("%v: %s", err, encoded)
 		}
-		only := []string{"SetPolicy", "SetThrottle", "PlanRebalance", "PlanPool", "CreateToken", "AddMember", "RemoveMember", "Transfer", "SetMaintenance"}
-		if slices.Contains(only, desc.MethodName) && !slices.Contains(persons, id.Role) && (err == nil || !bytes.Equal(before, encoded)) {
+		only := []string{
+			"SetPolicy", "SetThrottle", "PlanRebalance", "PlanPool", "CreateToken", "AddMember", "RemoveMember", "Transfer", "SetMaintenance",
+		}
+		if slices.Contains(only, desc.MethodName) && !slices.Contains(userRoles, id.Role) && (err == nil || !bytes.Equal(before, encoded)) {
 			t.Errorf("%s calls %s: %v", id, desc.MethodName, err)
 		}
 	})

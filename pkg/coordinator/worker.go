@@ -18,30 +18,30 @@ import (
 	"github.com/holdfast-storage/holdfast/pkg/poll"
 )
 
-// Worker does the steps that are for the coordinator, on the member that leads.
+// Worker runs the coordinator's own steps. It is only active on the leader.
 type Worker struct {
 	Log      Log
 	Registry executor.Registry
-	// Trouble is why no further step may begin now, "" for nothing. nil: nobody looks.
+	// Trouble returns the reason why no further step may start now, or "". If Trouble is nil, steps may always start.
 	Trouble func(context.Context) (string, error)
-	// Replanner is nil where plans are not made here.
+	// Replanner is nil if this coordinator does not compute plans.
 	Replanner Replanner
 	Logger    *slog.Logger
 
-	mu      sync.Mutex
-	term    uint64            // in which plans were looked at
-	sights  map[plan.ID]sight // of plans that nobody works on
-	running map[plan.ID]bool  // they are at work here, or looked at
-	runs    sync.WaitGroup
+	mu         sync.Mutex
+	term       uint64                // the term in which the plans were checked
+	lastChecks map[plan.ID]planCheck // the last checks of plans that are not running
+	running    map[plan.ID]bool      // the plans that are being run or checked
+	runs       sync.WaitGroup
 }
 
 const (
-	leaseFor  = time.Minute
-	lookAgain = time.Second // at plans and at the cluster's health, when nothing changes
-	answerIn  = 10 * time.Second
+	leaseDuration   = time.Minute
+	recheckInterval = time.Second // how often plans and the cluster's health are checked when nothing changes
+	responseTimeout = 10 * time.Second
 )
 
-// Run works until ctx ends.
+// Run works until ctx is done.
 func (w *Worker) Run(ctx context.Context) error {
 	w.running = map[plan.ID]bool{}
 	defer w.runs.Wait()
@@ -49,79 +49,79 @@ func (w *Worker) Run(ctx context.Context) error {
 		changed := w.Log.Changed()
 		if term, leads := w.Log.Leads(); leads {
 			if err := w.lead(ctx, term); err != nil && ctx.Err() == nil {
-				w.Logger.Warn("work of the coordinator", obs.KeyError, err)
+				w.Logger.Warn("coordinator worker failed", obs.KeyError, err)
 			}
 		}
 		select {
 		case <-ctx.Done():
 			return nil
 		case <-changed:
-		case <-time.After(lookAgain):
+		case <-time.After(recheckInterval):
 		}
-		select { // a change a second is enough
+		select { // limit the rate of passes
 		case <-ctx.Done():
 			return nil
-		case <-time.After(lookAgain / 4):
+		case <-time.After(recheckInterval / 4):
 		}
 	}
 }
 
-// lead looks after the plans as the leader of a term, and goes on with those that may run: plans of different subjects beside each other.
-// One that takes long to look at keeps no other back.
+// lead checks the plans and runs those that may continue, for as long as this member is the leader of the given term. Plans for different
+// subjects run concurrently, so a slow check of one plan does not delay the others.
 func (w *Worker) lead(ctx context.Context, term uint64) error {
-	w.enter(term)
-	if err := errors.Join(w.guard(ctx), w.bury(ctx)); err != nil {
+	w.enterTerm(term)
+	if err := errors.Join(w.guard(ctx), w.finishCancellations(ctx)); err != nil {
 		return err
 	}
-	for _, e := range w.next() {
+	for _, e := range w.claimDuePlans() {
 		w.runs.Go(func() {
-			defer w.leave(e.Plan.ID)
-			if err := w.attend(ctx, term, e); err != nil && ctx.Err() == nil {
-				w.Logger.Warn("work of the coordinator", obs.KeyPlan, e.Plan.ID, obs.KeyError, err)
+			defer w.markIdle(e.Plan.ID)
+			if err := w.checkAndRun(ctx, term, e); err != nil && ctx.Err() == nil {
+				w.Logger.Warn("coordinator worker failed", obs.KeyPlan, e.Plan.ID, obs.KeyError, err)
 			}
 		})
 	}
 	return nil
 }
 
-// enter forgets what was seen in other terms: another may have worked on the plans since.
-func (w *Worker) enter(term uint64) {
+// enterTerm discards the results of plan checks from earlier terms, because another leader may have run the plans since.
+func (w *Worker) enterTerm(term uint64) {
 	w.mu.Lock()
 	defer w.mu.Unlock()
 	if w.term != term {
-		w.term, w.sights = term, map[plan.ID]sight{}
+		w.term, w.lastChecks = term, map[plan.ID]planCheck{}
 	}
 }
 
-// attend looks at a plan, and works on it where it may go on.
-func (w *Worker) attend(ctx context.Context, term uint64, e fsm.Entry) error {
-	ctx, cancel := w.during(ctx, term)
+// checkAndRun checks a plan, and runs it if it may continue.
+func (w *Worker) checkAndRun(ctx context.Context, term uint64, e fsm.Entry) error {
+	ctx, cancel := w.termContext(ctx, term)
 	defer cancel()
-	now, err := w.look(ctx, e, w.sight(e.Plan.ID))
+	now, err := w.checkPlan(ctx, e, w.lastCheck(e.Plan.ID))
 	if ctx.Err() != nil {
-		return nil // it was to end
+		return nil // the check was cancelled
 	}
-	goes := err == nil && !now.stuck && may(&e)
-	if now.due = time.Now().Add(staleEvery); goes {
-		now = sight{} // what is found does not hold after a run
+	goes := err == nil && !now.stuck && isRunnable(&e)
+	if now.due = time.Now().Add(staleCheckInterval); goes {
+		now = planCheck{} // a run invalidates the check
 	}
 	w.mu.Lock()
 	if w.term == term {
-		w.sights[e.Plan.ID] = now
+		w.lastChecks[e.Plan.ID] = now
 	}
 	w.mu.Unlock()
 	if !goes {
 		return err
 	}
-	return w.work(ctx, e.Plan)
+	return w.runWithLease(ctx, e.Plan)
 }
 
-// during is a context that ends when this member leads that term no more.
-func (w *Worker) during(ctx context.Context, term uint64) (context.Context, context.CancelFunc) {
+// termContext returns a context that is cancelled when this member is no longer the leader of the term.
+func (w *Worker) termContext(ctx context.Context, term uint64) (context.Context, context.CancelFunc) {
 	ctx, cancel := context.WithCancel(ctx)
 	w.runs.Go(func() {
 		defer cancel()
-		_ = poll.Until(ctx, lookAgain, func() (bool, error) {
+		_ = poll.Until(ctx, recheckInterval, func() (bool, error) {
 			now, leads := w.Log.Leads()
 			return !leads || now != term, nil
 		})
@@ -129,28 +129,28 @@ func (w *Worker) during(ctx context.Context, term uint64) (context.Context, cont
 	return ctx, cancel
 }
 
-// may reports whether a plan's next step may begin, as far as people say.
-func may(e *fsm.Entry) bool {
+// isRunnable reports whether a plan is approved, and neither paused nor cancelled.
+func isRunnable(e *fsm.Entry) bool {
 	return (e.Phase == fsm.Approved || e.Phase == fsm.Running) && e.Pause == nil && !e.Cancel
 }
 
-// sight is how a plan was found last.
-func (w *Worker) sight(id plan.ID) sight {
+// lastCheck returns the last check of a plan.
+func (w *Worker) lastCheck(id plan.ID) planCheck {
 	w.mu.Lock()
 	defer w.mu.Unlock()
-	return w.sights[id]
+	return w.lastChecks[id]
 }
 
-// leave notes that a plan is not at work here any more.
-func (w *Worker) leave(id plan.ID) {
+// markIdle records that a plan is no longer being run or checked.
+func (w *Worker) markIdle(id plan.ID) {
 	w.mu.Lock()
 	defer w.mu.Unlock()
 	delete(w.running, id)
 }
 
-// work does a plan's steps as long as it has the lease, and the cluster is the one that the plan was made for.
-func (w *Worker) work(ctx context.Context, p plan.Plan) error {
-	a, err := w.apply(ctx, &fsm.TakeLease{Plan: p.ID, Holder: fsm.Coordinator, For: leaseFor})
+// runWithLease runs a plan's steps while it holds the lease and the plan is not stale.
+func (w *Worker) runWithLease(ctx context.Context, p plan.Plan) error {
+	a, err := w.apply(ctx, &fsm.TakeLease{Plan: p.ID, Holder: fsm.Coordinator, For: leaseDuration})
 	if err != nil {
 		return err
 	}
@@ -167,17 +167,17 @@ func (w *Worker) work(ctx context.Context, p plan.Plan) error {
 	}()
 	err = w.run(ctx, work)
 	if ctx.Err() != nil {
-		err = nil // it was to end
+		err = nil // the run was cancelled
 	}
 	cancel()
 	<-watched
 	return err
 }
 
-// watch ends the work when the plan is to be cancelled, the lease is another's or nobody's, or the cluster is not the one that the plan was
-// made for. The coordinator's steps may be ended anywhere: they go on from there, or are finished.
+// watch cancels the run when the plan is cancelled, the lease is lost or the plan becomes stale. The coordinator's steps can be interrupted
+// at any point: they are later resumed or cleaned up.
 func (w *Worker) watch(ctx context.Context, cancel context.CancelFunc, work fsm.Work) {
-	ticker, compare := time.NewTicker(lookAgain), time.NewTicker(staleEvery)
+	ticker, compare := time.NewTicker(recheckInterval), time.NewTicker(staleCheckInterval)
 	defer ticker.Stop()
 	defer compare.Stop()
 	for {
@@ -185,12 +185,12 @@ func (w *Worker) watch(ctx context.Context, cancel context.CancelFunc, work fsm.
 		case <-ctx.Done():
 			return
 		case <-ticker.C:
-			if !w.holds(work) {
+			if !w.holdsLease(work) {
 				cancel()
 				return
 			}
 		case <-compare.C:
-			if w.stale(ctx, work.Plan) {
+			if w.isStale(ctx, work.Plan) {
 				cancel()
 				return
 			}
@@ -198,8 +198,8 @@ func (w *Worker) watch(ctx context.Context, cancel context.CancelFunc, work fsm.
 	}
 }
 
-// holds reports whether a lease still counts, and nobody wants the plan cancelled.
-func (w *Worker) holds(work fsm.Work) (holds bool) {
+// holdsLease reports whether a lease is still valid and no cancellation was requested.
+func (w *Worker) holdsLease(work fsm.Work) (holds bool) {
 	w.Log.View(func(s *fsm.State) {
 		e, ok := s.Plans[work.Plan.ID]
 		holds = ok && e.Lease != nil && e.Lease.Term == work.Lease.Term && !e.Cancel
@@ -207,25 +207,27 @@ func (w *Worker) holds(work fsm.Work) (holds bool) {
 	return holds
 }
 
-// next are the plans whose next step is for the coordinator, that nobody works on here, and that may go on or are to be looked at. They count
-// as at work then.
-func (w *Worker) next() (list []fsm.Entry) {
+// claimDuePlans returns the plans that may continue or are due for a check, and marks them as running. It skips plans that are already
+// running, and plans whose next step runs on a node.
+func (w *Worker) claimDuePlans() (list []fsm.Entry) {
 	var held []fsm.Entry
 	w.Log.View(func(s *fsm.State) {
 		for _, id := range slices.Sorted(maps.Keys(s.Plans)) {
 			if e := s.Plans[id]; e.Held() && e.Worker() == fsm.Coordinator {
-				held = append(held, fsm.Entry{Plan: e.Plan, Phase: e.Phase, Pause: e.Pause, Cancel: e.Cancel, Tidy: e.Tidy, Records: slices.Clone(e.Records)})
+				held = append(held, fsm.Entry{
+					Plan: e.Plan, Phase: e.Phase, Pause: e.Pause, Cancel: e.Cancel, Tidy: e.Tidy, Records: slices.Clone(e.Records),
+				})
 			}
 		}
 	})
 	w.mu.Lock()
 	defer w.mu.Unlock()
-	known := w.sights
-	w.sights = map[plan.ID]sight{}
+	known := w.lastChecks
+	w.lastChecks = map[plan.ID]planCheck{}
 	for _, e := range held {
 		was := known[e.Plan.ID]
-		w.sights[e.Plan.ID] = was
-		if due := !time.Now().Before(was.due); !w.running[e.Plan.ID] && (due || !was.stuck && may(&e)) {
+		w.lastChecks[e.Plan.ID] = was
+		if due := !time.Now().Before(was.due); !w.running[e.Plan.ID] && (due || !was.stuck && isRunnable(&e)) {
 			w.running[e.Plan.ID] = true
 			list = append(list, e)
 		}
@@ -233,8 +235,8 @@ func (w *Worker) next() (list []fsm.Entry) {
 	return list
 }
 
-// bury ends plans that were to be cancelled by an agent that has died since.
-func (w *Worker) bury(ctx context.Context) error {
+// finishCancellations completes the cancellation of plans whose agent has died.
+func (w *Worker) finishCancellations(ctx context.Context) error {
 	var ids []plan.ID
 	w.Log.View(func(s *fsm.State) {
 		for _, id := range slices.Sorted(maps.Keys(s.Plans)) {
@@ -251,12 +253,14 @@ func (w *Worker) bury(ctx context.Context) error {
 	return nil
 }
 
-// guard pauses the coordinator's plans while there is trouble or they are stuck, and lets those go on that it paused.
+// guard pauses the coordinator's plans while the cluster is unhealthy or the plans are stuck. Afterwards, it resumes the plans that it
+// paused.
 func (w *Worker) guard(ctx context.Context) error {
 	pauses := map[plan.ID]*fsm.Pause{}
 	w.Log.View(func(s *fsm.State) {
 		for id, e := range s.Plans {
-			if e.Held() && e.Worker() == fsm.Coordinator && e.Phase != fsm.Stopped && e.Phase != fsm.Cancelled && (e.Pause == nil || e.Pause.By == fsm.Coordinator) {
+			if e.Held() && e.Worker() == fsm.Coordinator && e.Phase != fsm.Stopped && e.Phase != fsm.Cancelled &&
+				(e.Pause == nil || e.Pause.By == fsm.Coordinator) {
 				pauses[id] = e.Pause
 			}
 		}
@@ -264,15 +268,15 @@ func (w *Worker) guard(ctx context.Context) error {
 	if len(pauses) == 0 {
 		return nil
 	}
-	trouble := ""
+	problem := ""
 	if w.Trouble != nil {
 		var err error
-		if trouble, err = w.Trouble(ctx); err != nil {
-			trouble = "the cluster does not tell how it is: " + err.Error()
+		if problem, err = w.Trouble(ctx); err != nil {
+			problem = "cannot read the cluster's health: " + err.Error()
 		}
 	}
 	for _, id := range slices.Sorted(maps.Keys(pauses)) {
-		if b := guarded(id, pauses[id], w.sight(id).why, trouble); b != nil {
+		if b := guardCommand(id, pauses[id], w.lastCheck(id).why, problem); b != nil {
 			if _, err := w.apply(ctx, b); err != nil {
 				return err
 			}
@@ -281,15 +285,15 @@ func (w *Worker) guard(ctx context.Context) error {
 	return nil
 }
 
-// guarded is what is to be done to a plan that is paused so, or not, while it is stuck or there is trouble; nil for nothing. Trouble that
-// changes, as objects are counted, is not told anew.
-func guarded(id plan.ID, pause *fsm.Pause, stuck, trouble string) fsm.Body {
+// guardCommand returns the command that pauses or resumes a plan, or nil if none is needed. It does not update an existing pause just
+// because the problem's description has changed. The description contains object counts, which change constantly.
+func guardCommand(id plan.ID, pause *fsm.Pause, stuck, problem string) fsm.Body {
 	switch {
 	case stuck != "" && (pause == nil || pause.Why != stuck):
 		return &fsm.PausePlan{Plan: id, Why: stuck}
-	case stuck == "" && trouble != "" && pause == nil:
-		return &fsm.PausePlan{Plan: id, Why: trouble}
-	case stuck == "" && trouble == "" && pause != nil:
+	case stuck == "" && problem != "" && pause == nil:
+		return &fsm.PausePlan{Plan: id, Why: problem}
+	case stuck == "" && problem == "" && pause != nil:
 		return &fsm.Resume{Plan: id, PausedBy: fsm.Coordinator}
 	default:
 		return nil
@@ -297,7 +301,7 @@ func guarded(id plan.ID, pause *fsm.Pause, stuck, trouble string) fsm.Body {
 }
 
 func (w *Worker) apply(ctx context.Context, b fsm.Body) (fsm.Answer, error) {
-	ctx, cancel := context.WithTimeout(ctx, answerIn)
+	ctx, cancel := context.WithTimeout(ctx, responseTimeout)
 	defer cancel()
 	a, err := w.Log.Apply(ctx, fsm.NewCommand(fsm.Coordinator, "", time.Now(), b))
 	if err != nil {
@@ -306,15 +310,15 @@ func (w *Worker) apply(ctx context.Context, b fsm.Body) (fsm.Answer, error) {
 	return a, a.Err()
 }
 
-// run does the steps of a plan that are for the coordinator, from where it is.
+// run runs the coordinator's steps of a plan, starting at the current one.
 func (w *Worker) run(ctx context.Context, work fsm.Work) error {
 	j := &logJournal{worker: w, ctx: ctx, work: work}
-	e := executor.Executor{Registry: w.Registry, Now: time.Now, Paused: j.rests}
+	e := executor.Executor{Registry: w.Registry, Now: time.Now, Paused: j.shouldStop}
 	err := e.Run(ctx, work.Plan, j)
 	if errors.Is(err, executor.ErrPaused) {
 		return nil
 	}
-	if errors.Is(err, fault.Unsupported) && !j.rest { // it could not even be begun: no record tells that
+	if errors.Is(err, fault.Unsupported) && !j.stopped { // the plan could not start, so the executor has recorded nothing
 		at, _ := executor.Reached(work.Records)
 		err = errors.Join(err, j.Append(executor.Record{Event: executor.Stopped, Step: at, Error: err.Error()}))
 	}
@@ -326,28 +330,30 @@ func (w *Worker) run(ctx context.Context, work fsm.Work) error {
 
 // logJournal is a plan's journal in the coordinators' log.
 type logJournal struct {
-	worker *Worker
-	ctx    context.Context //nolint:containedctx // the journal lives as long as the run
-	work   fsm.Work
-	rest   bool // no further step may be begun here
+	worker  *Worker
+	ctx     context.Context //nolint:containedctx // the journal lives as long as the run
+	work    fsm.Work
+	stopped bool // this worker may not start another step
 }
 
 var _ executor.Journal = (*logJournal)(nil)
 
-// Records are those that the log had when the work was taken.
+// Records returns the records that the log had when the lease was granted.
 func (j *logJournal) Records() []executor.Record { return j.work.Records }
 
-// rests reports whether somebody wants no further step, or the next one is another's.
-func (j *logJournal) rests() bool { return j.rest }
+// shouldStop reports whether the plan is paused or cancelled, or its next step is for another worker.
+func (j *logJournal) shouldStop() bool { return j.stopped }
 
-// Append commits a record. What the log concludes from others (that a plan is complete, paused or cancelled) is not told to it.
+// Append commits a record. It omits the events that the state machine deduces itself: completed, paused and cancelled.
 func (j *logJournal) Append(r executor.Record) error {
 	switch r.Event {
 	case executor.StepBegun, executor.StepProgress, executor.StepDone, executor.StepVerified, executor.Stopped:
 	default:
 		return nil
 	}
-	a, err := j.worker.apply(j.ctx, &fsm.ReportStep{Plan: j.work.Plan.ID, Holder: fsm.Coordinator, Term: j.work.Lease.Term, Record: r, For: leaseFor})
+	a, err := j.worker.apply(j.ctx, &fsm.ReportStep{
+		Plan: j.work.Plan.ID, Holder: fsm.Coordinator, Term: j.work.Lease.Term, Record: r, For: leaseDuration,
+	})
 	if err != nil {
 		return err
 	}
@@ -355,9 +361,9 @@ func (j *logJournal) Append(r executor.Record) error {
 	if err := a.Read(&o); err != nil {
 		return fmt.Errorf("read orders: %w", err)
 	}
-	j.rest = o.Lease == nil || o.Rest != ""
+	j.stopped = o.Lease == nil || o.Rest != ""
 	if o.Lease == nil && r.Event != executor.StepVerified && r.Event != executor.Stopped {
-		return fault.New(fault.Aborted, "the work on plan %s was taken away", j.work.Plan.ID)
+		return fault.New(fault.Aborted, "the lease on plan %s was lost", j.work.Plan.ID)
 	}
 	return nil
 }

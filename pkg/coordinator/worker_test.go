@@ -8,21 +8,21 @@ import (
 	"strings"
 	"sync"
 	"testing"
-	"testing/synctest"
 	"time"
 
 	"github.com/holdfast-storage/holdfast/pkg/coordinator/fsm"
 	"github.com/holdfast-storage/holdfast/pkg/executor"
 	"github.com/holdfast-storage/holdfast/pkg/fault"
 	"github.com/holdfast-storage/holdfast/pkg/plan"
+	"github.com/holdfast-storage/holdfast/tests/bubble"
 )
 
-// memory is the log of a single member that leads while it is told so.
+// memory is the log of a single member whose leadership the test controls.
 type memory struct {
 	mu      sync.Mutex
 	state   *fsm.State
 	changed chan struct{}
-	term    uint64 // 0: another leads
+	term    uint64 // 0: another member leads
 }
 
 func newMemory() *memory {
@@ -67,7 +67,7 @@ func (m *memory) lead(term uint64) {
 	m.term = term
 }
 
-// do gives a command as a person.
+// do applies a command as a user.
 func (m *memory) do(t *testing.T, b fsm.Body) {
 	t.Helper()
 	a, err := m.Apply(t.Context(), fsm.NewCommand("minji", "", time.Now(), b))
@@ -87,7 +87,7 @@ func (m *memory) phase(id plan.ID) (phase fsm.Phase, pause string) {
 	return phase, pause
 }
 
-// approved is a plan of so many steps for a subject that a person has allowed.
+// approved returns a user-approved plan for subject with the given number of steps.
 func approved(t *testing.T, m *memory, subject string, steps int) plan.Plan {
 	t.Helper()
 	p := propose(t, subject, `{"a":1}`, steps)
@@ -113,7 +113,7 @@ func propose(t testing.TB, subject, state string, steps int) plan.Plan {
 	return p
 }
 
-// slow is a step that takes a time, and counts.
+// slow is a step that takes some time and counts its starts.
 type slow struct {
 	takes time.Duration
 	mu    *sync.Mutex
@@ -136,7 +136,7 @@ func (s slow) Do(ctx context.Context) error {
 
 func (s slow) Verify(context.Context) error { return nil }
 
-// worker runs one on a log, with steps that take a time; begun counts those that were begun.
+// worker runs a Worker on a log, with steps of the given duration. The returned function reports how many steps have started.
 func worker(t *testing.T, m *memory, takes time.Duration, set func(*Worker)) (begun func() int) {
 	t.Helper()
 	var mu sync.Mutex
@@ -164,7 +164,7 @@ func worker(t *testing.T, m *memory, takes time.Duration, set func(*Worker)) (be
 }
 
 func TestPlansOfDifferentSubjectsRunBesideEachOther(t *testing.T) {
-	synctest.Test(t, func(t *testing.T) {
+	bubble.Test(t, func(t *testing.T) {
 		m := newMemory()
 		long, short := approved(t, m, "placement", 10), approved(t, m, "pool vms", 1)
 		worker(t, m, time.Hour, nil)
@@ -183,10 +183,10 @@ func TestPlansOfDifferentSubjectsRunBesideEachOther(t *testing.T) {
 }
 
 func TestAPlanThatNobodyKnowsToDoStops(t *testing.T) {
-	synctest.Test(t, func(t *testing.T) {
+	bubble.Test(t, func(t *testing.T) {
 		m := newMemory()
 		p := approved(t, m, "placement", 1)
-		first := uint64(time.Now().Unix()) // the first lease's term: it is given at once
+		first := uint64(time.Now().Unix()) // the term of the first lease, which is granted at once
 		worker(t, m, time.Minute, func(w *Worker) { w.Registry = nil })
 		time.Sleep(time.Hour)
 		var term uint64
@@ -198,7 +198,7 @@ func TestAPlanThatNobodyKnowsToDoStops(t *testing.T) {
 }
 
 func TestAPlanGoesFromTheCoordinatorToANode(t *testing.T) {
-	synctest.Test(t, func(t *testing.T) {
+	bubble.Test(t, func(t *testing.T) {
 		m := newMemory()
 		p := propose(t, "placement", `{"a":1}`, 2)
 		p.Steps[1].Executor, p.Steps[1].Kind = "node", "array-reshape"
@@ -221,31 +221,31 @@ func TestAPlanGoesFromTheCoordinatorToANode(t *testing.T) {
 }
 
 func TestPlansRestWhileThereIsTrouble(t *testing.T) {
-	synctest.Test(t, func(t *testing.T) {
+	bubble.Test(t, func(t *testing.T) {
 		m := newMemory()
 		p := approved(t, m, "placement", 3)
 		var mu sync.Mutex
-		why := ""
-		tell := func(text string) {
+		reason := ""
+		report := func(text string) {
 			mu.Lock()
 			defer mu.Unlock()
-			why = text
+			reason = text
 		}
 		begun := worker(t, m, time.Minute, func(w *Worker) {
 			w.Trouble = func(context.Context) (string, error) {
 				mu.Lock()
 				defer mu.Unlock()
-				return why, nil
+				return reason, nil
 			}
 		})
 		time.Sleep(30 * time.Second)
-		tell("OSD_NEARFULL")
+		report("OSD_NEARFULL")
 		time.Sleep(time.Hour)
 		if _, by := m.phase(p.ID); by != fsm.Coordinator || begun() != 1 {
 			t.Errorf("%d steps were begun, paused by %q", begun(), by)
 		}
 		m.do(t, &fsm.PausePlan{Plan: p.ID, Why: "let me look"})
-		tell("")
+		report("")
 		time.Sleep(time.Hour)
 		if _, by := m.phase(p.ID); by != "minji" || begun() != 1 {
 			t.Errorf("%d steps were begun, paused by %q", begun(), by)
@@ -259,7 +259,7 @@ func TestPlansRestWhileThereIsTrouble(t *testing.T) {
 }
 
 func TestWhoLeadsNoMoreWorksNoMore(t *testing.T) {
-	synctest.Test(t, func(t *testing.T) {
+	bubble.Test(t, func(t *testing.T) {
 		m := newMemory()
 		p := approved(t, m, "placement", 2)
 		begun := worker(t, m, time.Hour, nil)
@@ -277,26 +277,26 @@ func TestWhoLeadsNoMoreWorksNoMore(t *testing.T) {
 	})
 }
 
-// other plans anew once it is told that plans are stale.
+// other is a Replanner that produces a new plan once the test declares the plans stale.
 type other struct {
 	mu   sync.Mutex
 	why  string
 	next *plan.Plan
 	from int
-	fail error // of planning anew
-	deaf error // of comparing
-	made int   // how often it was asked for
+	fail error // the error from replanning
+	deaf error // the error from comparing plans
+	made int   // number of replanning calls
 
-	asked    int           // how often plans were compared
-	finished int           // how often what was begun was ended
-	stays    error         // of that
-	takes    time.Duration // to plan anew
+	asked    int           // number of comparisons
+	finished int           // number of cleanups
+	stays    error         // the error from a cleanup
+	takes    time.Duration // duration of replanning
 }
 
 func (o *other) Finish(_ context.Context, _ plan.Plan, records []executor.Record) error {
 	o.mu.Lock()
 	defer o.mu.Unlock()
-	if _, begun := executor.Reached(records); begun && o.stays == nil {
+	if _, started := executor.Reached(records); started && o.stays == nil {
 		o.finished++
 	}
 	return o.stays
@@ -315,10 +315,10 @@ func (o *other) Stale(_ context.Context, p plan.Plan, _ []executor.Record) (stri
 	return o.why, o.deaf
 }
 
-func (o *other) set(why string, fail error) {
+func (o *other) set(reason string, fail error) {
 	o.mu.Lock()
 	defer o.mu.Unlock()
-	o.why, o.fail = why, fail
+	o.why, o.fail = reason, fail
 }
 
 func (o *other) Again(ctx context.Context, _ plan.Plan, records []executor.Record, _ int) (*plan.Plan, json.RawMessage, error) {
@@ -343,25 +343,25 @@ func (o *other) Again(ctx context.Context, _ plan.Plan, records []executor.Recor
 }
 
 func TestAStalePlanIsSupersededOnceTheTroubleIsOver(t *testing.T) {
-	synctest.Test(t, func(t *testing.T) {
+	bubble.Test(t, func(t *testing.T) {
 		m := newMemory()
 		p := approved(t, m, "placement", 3)
 		m.do(t, &fsm.SetPolicy{Name: "cluster", Policy: &fsm.Policy{Approves: []plan.Kind{"wave"}}})
 		next := propose(t, "placement", `{"a":7}`, 1)
 		o := &other{next: &next}
 		var mu sync.Mutex
-		trouble := ""
+		problem := ""
 		begun := worker(t, m, time.Hour, func(w *Worker) {
 			w.Replanner = o
 			w.Trouble = func(context.Context) (string, error) {
 				mu.Lock()
 				defer mu.Unlock()
-				return trouble, nil
+				return problem, nil
 			}
 		})
 		time.Sleep(90 * time.Minute)
 		mu.Lock()
-		trouble = "copies are missing"
+		problem = "copies are missing"
 		mu.Unlock()
 		o.mu.Lock()
 		o.why = "osd.3 is out"
@@ -371,7 +371,7 @@ func TestAStalePlanIsSupersededOnceTheTroubleIsOver(t *testing.T) {
 			t.Errorf("while copies are missing the plan is %s after %d steps", phase, begun())
 		}
 		mu.Lock()
-		trouble = ""
+		problem = ""
 		mu.Unlock()
 		time.Sleep(2 * time.Hour)
 		was, _ := m.phase(p.ID)
@@ -383,7 +383,7 @@ func TestAStalePlanIsSupersededOnceTheTroubleIsOver(t *testing.T) {
 }
 
 func TestAPlanThatCannotBePlannedAnewKeepsNoOtherBack(t *testing.T) {
-	synctest.Test(t, func(t *testing.T) {
+	bubble.Test(t, func(t *testing.T) {
 		m := newMemory()
 		p, pool := approved(t, m, "placement", 3), approved(t, m, "pool vms", 1)
 		m.do(t, &fsm.SetPolicy{Name: "cluster", Policy: &fsm.Policy{Approves: []plan.Kind{"wave"}}})
@@ -399,7 +399,8 @@ func TestAPlanThatCannotBePlannedAnewKeepsNoOtherBack(t *testing.T) {
 			t.Errorf("it was planned %d times in a day", o.made)
 		}
 		m.View(func(s *fsm.State) {
-			if e := s.Plans[p.ID]; e.Pause == nil || e.Pause.By != fsm.Coordinator || !strings.Contains(e.Pause.Why, "osd.3 is out") || !strings.Contains(e.Pause.Why, "add space") {
+			if e := s.Plans[p.ID]; e.Pause == nil || e.Pause.By != fsm.Coordinator || !strings.Contains(e.Pause.Why, "osd.3 is out") ||
+				!strings.Contains(e.Pause.Why, "add space") {
 				t.Errorf("the plan is paused by %+v", e.Pause)
 			}
 			if n := len(s.History); n > 20 {
@@ -416,7 +417,7 @@ func TestAPlanThatCannotBePlannedAnewKeepsNoOtherBack(t *testing.T) {
 }
 
 func TestAPlanThatIsStaleNoMoreGoesOn(t *testing.T) {
-	synctest.Test(t, func(t *testing.T) {
+	bubble.Test(t, func(t *testing.T) {
 		m := newMemory()
 		p := approved(t, m, "placement", 3)
 		o := &other{}
@@ -435,7 +436,7 @@ func TestAPlanThatIsStaleNoMoreGoesOn(t *testing.T) {
 }
 
 func TestAPlanThatNobodyCanCompareKeepsNoOtherBack(t *testing.T) {
-	synctest.Test(t, func(t *testing.T) {
+	bubble.Test(t, func(t *testing.T) {
 		m := newMemory()
 		p, pool := approved(t, m, "placement", 3), approved(t, m, "pool vms", 1)
 		worker(t, m, time.Minute, func(w *Worker) { w.Replanner = &other{deaf: errors.New("the map cannot be read")} })
@@ -450,26 +451,26 @@ func TestAPlanThatNobodyCanCompareKeepsNoOtherBack(t *testing.T) {
 }
 
 func TestWorkEndsWithItsLease(t *testing.T) {
-	synctest.Test(t, func(t *testing.T) {
+	bubble.Test(t, func(t *testing.T) {
 		m := newMemory()
 		p := approved(t, m, "placement", 1)
-		ended := make(chan struct{})
+		done := make(chan struct{})
 		worker(t, m, 0, func(w *Worker) {
 			w.Registry["wave"] = func(plan.Step, func(executor.Progress)) (executor.Step, error) {
-				return waits{slow{takes: 0}, ended}, nil
+				return waits{slow{takes: 0}, done}, nil
 			}
 		})
-		time.Sleep(10 * time.Minute) // the lease is long over
+		time.Sleep(10 * time.Minute) // the lease has long expired
 		m.do(t, &fsm.Cancel{Plan: p.ID})
 		select {
-		case <-ended:
+		case <-done:
 		case <-time.After(time.Minute):
 			t.Error("the step goes on without a lease")
 		}
 	})
 }
 
-// waits is a step that reports nothing and ends with its context.
+// waits is a step that reports nothing and returns when its context is done.
 type waits struct {
 	slow
 

@@ -8,7 +8,7 @@ import (
 	"github.com/holdfast-storage/holdfast/pkg/crush"
 )
 
-// flat is a map of that many hosts with OSDs of several weights, maybe in racks.
+// flat returns a map with the given number of hosts, optionally in racks, and OSDs of several weights.
 func flat(hosts, perHost, racks int) string {
 	var s strings.Builder
 	s.WriteString("tunable choose_local_tries 0\ntunable choose_local_fallback_tries 0\ntunable choose_total_tries 50\n" +
@@ -37,11 +37,12 @@ func flat(hosts, perHost, racks int) string {
 	for i := range children {
 		fmt.Fprintf(&s, "item %s%d\n", child, i)
 	}
-	s.WriteString("}\nrule r {\nid 0\ntype replicated\nmin_size 1\nmax_size 10\nstep take default\nstep chooseleaf firstn 0 type host\nstep emit\n}\n")
+	s.WriteString("}\nrule r {\nid 0\ntype replicated\nmin_size 1\nmax_size 10\nstep take default\nstep chooseleaf firstn 0 type host\n" +
+		"step emit\n}\n")
 	return s.String()
 }
 
-// benchMaps are the maps whose rates are measured, and how many inputs take about a second.
+// benchMaps are the maps to benchmark. Each has an input count, chosen so that mapping the inputs takes about a second.
 var benchMaps = []struct {
 	name                          string
 	hosts, perHost, racks, inputs int

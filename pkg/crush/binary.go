@@ -10,9 +10,8 @@ import (
 // binaryMagic starts every binary map (CRUSH_MAGIC in crush.h).
 const binaryMagic = 0x00010000
 
-// binaryReader reads what CrushWrapper::encode writes: little endian, no padding, and
-// sections that older releases did not know at the end. Nothing is allocated by a
-// length before as many bytes are known to be there.
+// binaryReader reads the output of CrushWrapper::encode: little endian, without padding, with the sections of newer releases at the end. It
+// checks each length against the remaining data before it allocates.
 type binaryReader struct {
 	data []byte
 	at   int
@@ -29,12 +28,12 @@ type binaryReader struct {
 func ParseBinary(data []byte) (*Map, error) {
 	r := binaryReader{data: data, m: &Map{Tunables: Legacy()}}
 	if magic := r.u32(); r.err == nil && magic != binaryMagic {
-		return nil, fault.New(fault.Invalid, "offset 0: 0x%08x is not the start of a CRUSH map (0x%08x is)", magic, binaryMagic)
+		return nil, fault.New(fault.Invalid, "offset 0: 0x%08x is not the magic number of a CRUSH map (want 0x%08x)", magic, binaryMagic)
 	}
 	buckets, rules := r.count(4, maxBuckets, "buckets"), r.count(4, maxRules, "rules")
 	at := r.at
 	if r.m.maxDevices = int(r.i32()); r.m.maxDevices < 0 || r.m.maxDevices > maxDevices {
-		r.fail(at, "max_devices is %d: 0 to %d are possible", r.m.maxDevices, maxDevices)
+		r.fail(at, "max_devices is %d: want 0 to %d", r.m.maxDevices, maxDevices)
 		return nil, r.err
 	}
 	r.m.Buckets = make([]*Bucket, buckets)
@@ -61,7 +60,7 @@ func ParseBinary(data []byte) (*Map, error) {
 		r.m.msr, r.m.Tunables.MSRDescents, r.m.Tunables.MSRCollisionTries = true, r.u32(), r.u32()
 	}
 	if r.more() {
-		r.m.newer = bytes.Clone(r.data[r.at:])
+		r.m.trailingData = bytes.Clone(r.data[r.at:])
 	}
 	if r.err != nil {
 		return nil, r.err
@@ -76,7 +75,7 @@ func (r *binaryReader) more() bool { return r.err == nil && r.at < len(r.data) }
 // take returns the next n bytes, or zeros after an error.
 func (r *binaryReader) take(n int) []byte {
 	if r.err == nil && n > len(r.data)-r.at {
-		r.err = fault.New(fault.Invalid, "offset %d: the map ends where %d more bytes should be", r.at, n)
+		r.err = fault.New(fault.Invalid, "offset %d: the map is truncated: expected %d more bytes", r.at, n)
 	}
 	if r.err != nil {
 		return make([]byte, min(n, 8))
@@ -90,12 +89,12 @@ func (r *binaryReader) u16() uint16 { return binary.LittleEndian.Uint16(r.take(2
 func (r *binaryReader) u32() uint32 { return binary.LittleEndian.Uint32(r.take(4)) }
 func (r *binaryReader) i32() int32  { return int32(r.u32()) }
 
-// count reads how many things of at least that many bytes follow.
+// count reads an element count. It checks the count against the remaining data, given the minimum size of an element in bytes.
 func (r *binaryReader) count(size, most int, what string) int {
 	at := r.at
 	n := int(r.u32())
 	if r.err == nil && (n > most || n*size > len(r.data)-r.at) {
-		r.err = fault.New(fault.Invalid, "offset %d: %d %s are more than the map can hold", at, n, what)
+		r.err = fault.New(fault.Invalid, "offset %d: %d %s exceed the size of the map", at, n, what)
 	}
 	if r.err != nil {
 		return 0
@@ -132,16 +131,15 @@ func (r *binaryReader) bucket(i int) {
 			b.Weights[j] = Weight(r.u32())
 		}
 	default:
-		r.fail(at, "bucket %d: algorithm %d is not known", b.ID, b.Algorithm)
+		r.fail(at, "bucket %d: unknown algorithm %d", b.ID, b.Algorithm)
 	}
 	if b.ID != ItemID(-1-i) {
-		r.fail(at, "bucket %d stands in the place of %d", b.ID, -1-i)
+		r.fail(at, "bucket %d is stored at the position of bucket %d", b.ID, -1-i)
 	}
 	r.m.Buckets[i] = b
 }
 
-// treeNodes reads the nodes of a tree. Their number is a byte, so Ceph itself cannot
-// store trees of more than 64 items.
+// treeNodes reads the nodes of a tree bucket. The node count is a single byte, so Ceph itself cannot store trees of more than 64 items.
 func (r *binaryReader) treeNodes(b *Bucket) {
 	at := r.at
 	b.derived = make([]uint32, r.u8())
@@ -150,7 +148,7 @@ func (r *binaryReader) treeNodes(b *Bucket) {
 	}
 	n := len(b.derived)
 	if n&(n-1) != 0 || n < 2*len(b.Items) || n > 0 && len(b.Items) == 0 {
-		r.fail(at, "bucket %d: a tree of %d nodes for %d items", b.ID, n, len(b.Items))
+		r.fail(at, "bucket %d: a tree of %d nodes is invalid for %d items", b.ID, n, len(b.Items))
 		return
 	}
 	for j := range b.Weights {
@@ -186,7 +184,7 @@ func (r *binaryReader) strings() map[int32]string {
 	return names
 }
 
-// tunables reads what each release added at the end.
+// tunables reads the fields that successive Ceph releases appended to the encoding.
 func (r *binaryReader) tunables() {
 	t := &r.m.Tunables
 	if r.more() {
@@ -217,14 +215,14 @@ func (r *binaryReader) deviceClasses() {
 		r.classes[id] = r.i32()
 	}
 	r.className = r.strings()
-	for range r.count(8, len(r.data), "buckets with copies") {
+	for range r.count(8, len(r.data), "buckets with shadow buckets") {
 		b := r.m.Bucket(ItemID(r.i32()))
 		for range r.count(8, len(r.data), "copies") {
 			at := r.at
 			class, id := r.className[r.i32()], ItemID(r.i32())
 			shadow := r.m.Bucket(id)
 			if b == nil || shadow == nil {
-				r.fail(at, "a copy for the class %s, of or as a bucket that is not there", class)
+				r.fail(at, "a shadow bucket for the class %s refers to a bucket that does not exist", class)
 				return
 			}
 			b.Shadows = append(b.Shadows, Shadow{Class: class, ID: id})
@@ -254,7 +252,7 @@ func (r *binaryReader) chooseArgs() {
 	}
 }
 
-// applyNames gives items and rules the names that stand behind them.
+// applyNames assigns the names, which follow the items and rules in the encoding.
 func (r *binaryReader) applyNames() {
 	for id, name := range r.names {
 		switch b := r.m.Bucket(ItemID(id)); {

@@ -6,14 +6,14 @@ import (
 	"slices"
 )
 
-// binaryWriter writes what CrushWrapper::encode does, for releases from Luminous on.
+// binaryWriter writes the same encoding as CrushWrapper::encode in Luminous and later.
 type binaryWriter struct {
 	out []byte
 	m   *Map
 }
 
-// Binary writes a map in Ceph's binary form. A map that was read from that form comes out
-// byte by byte, with what newer releases have added at its end.
+// Binary encodes a map in Ceph's binary form. A map that was read from that form is reproduced byte for byte, including any sections of
+// newer releases at its end.
 func (m *Map) Binary() ([]byte, error) {
 	if err := m.Validate(); err != nil {
 		return nil, err
@@ -40,16 +40,15 @@ func (m *Map) Binary() ([]byte, error) {
 	w.tunables()
 	w.classes()
 	w.chooseArgs()
-	if m.saysMSR() {
+	if m.hasMSRTunables() {
 		descents, collisionTries := m.msrTries()
 		w.u32(descents)
 		w.u32(collisionTries)
 	}
-	return append(w.out, m.newer...), nil
+	return append(w.out, m.trailingData...), nil
 }
 
-// bucketSlots is how many places for buckets Ceph would have: 8, doubled as often as it
-// takes (crush_add_bucket in builder.c).
+// bucketSlots returns the size of Ceph's bucket array: 8, doubled as often as necessary (crush_add_bucket in builder.c).
 func (m *Map) bucketSlots() int {
 	slots := 0
 	for slots < len(m.Buckets) {
@@ -117,7 +116,7 @@ func (w *binaryWriter) rule(r *Rule) {
 	}
 }
 
-// strings writes a map of names, by rising id.
+// strings writes a map of names, in ascending order of ID.
 func (w *binaryWriter) strings(names map[int32]string) {
 	w.u32(uint32(len(names)))
 	for _, id := range slices.Sorted(maps.Keys(names)) {
@@ -162,7 +161,7 @@ func (w *binaryWriter) tunables() {
 	w.u8(t.ChooseleafStable)
 }
 
-// classes writes which class an OSD or a copy has, the classes, and the copies.
+// classes writes the class of each OSD and shadow bucket, the class names, and the shadow buckets' IDs.
 func (w *binaryWriter) classes() {
 	number, names := map[string]int32{}, map[int32]string{}
 	for i, name := range w.m.Classes {

@@ -8,8 +8,8 @@ import (
 	"github.com/holdfast-storage/holdfast/pkg/fault"
 )
 
-// derive returns what the bucket's algorithm draws with beside the weights, as Ceph's
-// src/crush/builder.c computes it; nil for those that need no more.
+// derive returns the values that the bucket's algorithm needs in addition to the weights, as Ceph's src/crush/builder.c computes them. It
+// returns nil for algorithms that need none.
 func (m *Map) derive(b *Bucket) ([]uint32, error) {
 	if b.derived != nil {
 		return b.derived, nil
@@ -26,9 +26,10 @@ func (m *Map) derive(b *Bucket) ([]uint32, error) {
 	}
 }
 
-// errOverflow is Ceph's ERANGE: sums of weights are 16.16 numbers of 32 bits.
+// errOverflow corresponds to Ceph's ERANGE. A sum of weights must fit into a 32-bit 16.16 fixed-point number.
 func errOverflow(b *Bucket) error {
-	return fault.New(fault.Range, "bucket %s: its items weigh 65536.0 or more in all, which a map cannot hold: lower their weights", b.Name)
+	return fault.New(fault.Range,
+		"bucket %s: the total weight of its items is 65536.0 or more, which is too large for a CRUSH map: lower their weights", b.Name)
 }
 
 func listSums(b *Bucket) ([]uint32, error) {
@@ -44,8 +45,8 @@ func listSums(b *Bucket) ([]uint32, error) {
 	return sums, nil
 }
 
-// treeNodes returns the weights of the nodes of the binary tree over the items: item i is
-// node 2i+1, and a node of height h has its children 2^(h-1) to the left and right.
+// treeNodes returns the node weights of a tree bucket's binary tree. Item i is node 2i+1. For a node of height h, the two children are
+// 2^(h-1) positions to its left and right.
 func treeNodes(b *Bucket) ([]uint32, error) {
 	if len(b.Items) == 0 {
 		return []uint32{}, nil
@@ -71,8 +72,8 @@ func treeNodes(b *Bucket) ([]uint32, error) {
 	return nodes, nil
 }
 
-// straws returns the length of each item's straw (crush_calc_straw). Version 0 is wrong
-// for weights that are 0 or equal, and is kept as it is: maps were made with it.
+// straws returns the length of each item's straw (crush_calc_straw). Version 0 is wrong for zero or equal weights, but existing maps depend
+// on it.
 func straws(weights []Weight, version uint8) []uint32 {
 	size := len(weights)
 	lengths := make([]uint32, size)

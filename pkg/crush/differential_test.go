@@ -16,13 +16,13 @@ import (
 	"github.com/holdfast-storage/holdfast/tests/long"
 )
 
-// crushtool is Ceph's own tool, against which everything here is checked.
+// crushtool is Ceph's own tool, which serves as the reference for these tests.
 type crushtool struct {
 	placementtest.Release
-	dir string // for files, as crushtool sees it
+	dir string // directory for files, as crushtool sees it
 }
 
-// eachCrushtool runs a test with the crushtool of each release that is here.
+// eachCrushtool runs a test with the crushtool of each installed release.
 func eachCrushtool(t *testing.T, test func(*testing.T, crushtool)) {
 	t.Helper()
 	placementtest.NeedTools(t)
@@ -33,8 +33,7 @@ func eachCrushtool(t *testing.T, test func(*testing.T, crushtool)) {
 
 func (c crushtool) path(name string) string { return filepath.Join(c.dir, name) }
 
-// run returns what crushtool prints; ok is false where it crashed or hung, which it does
-// on some maps that its own compiler takes.
+// run returns crushtool's output. ok is false if crushtool crashed or hung, which happens on some maps that its own compiler accepts.
 func (c crushtool) run(t *testing.T, args ...string) (out []byte, ok bool) {
 	t.Helper()
 	var stderr bytes.Buffer
@@ -59,7 +58,8 @@ func (c crushtool) compile(t *testing.T, text string) (path string, ok bool) {
 	return c.path("map.bin"), ok
 }
 
-// sample is how many of some random maps or mappings to try: a quarter, and all in `make test-long`.
+// sample returns how many random maps or mappings to try. It returns the given total under `make test-long`, and a quarter of that total in
+// other runs.
 func sample(all uint64) uint64 {
 	if long.Wanted() {
 		return all
@@ -83,9 +83,8 @@ func environment(t *testing.T, name string, otherwise uint64) uint64 {
 
 var everyAlgorithm = []string{"straw2", "straw2", "straw2", "straw2", "uniform", "list", "tree", "straw"}
 
-// TestMappingsAreThoseOfCrushtool compares mappings of random maps, one run of crushtool
-// a map and rule. HOLDFAST_CRUSH_MAPPINGS sets how many mappings, HOLDFAST_CRUSH_SEED
-// where the maps start.
+// TestMappingsAreThoseOfCrushtool compares mappings of random maps, with one crushtool run per map and rule. HOLDFAST_CRUSH_MAPPINGS sets
+// the number of mappings, and HOLDFAST_CRUSH_SEED the first seed.
 func TestMappingsAreThoseOfCrushtool(t *testing.T) {
 	eachCrushtool(t, compareMaps)
 }
@@ -110,8 +109,8 @@ func compareMaps(t *testing.T, tool crushtool) {
 	t.Logf("%d mappings of %d maps (seeds %d to %d) are the same; %d of them have holes or are short", done, seed-first, first, seed-1, holes)
 }
 
-// compareMappings compares all rules of a map and returns the number of mappings, and of
-// those that are short or have a hole.
+// compareMappings compares this package's mappings with crushtool's for all rules of a map. It returns the total number of mappings, and
+// how many of them have too few OSDs or an empty position.
 func compareMappings(t *testing.T, tool crushtool, seed uint64, m randomMap) (mappings, holes uint64) {
 	t.Helper()
 	binary, ok := tool.compile(t, m.text)
@@ -151,7 +150,7 @@ func compareMappings(t *testing.T, tool crushtool, seed uint64, m randomMap) (ma
 	return mappings, holes
 }
 
-// formOf returns the map as text, binary or JSON, in turn.
+// formOf returns the map as text, binary or JSON, depending on the seed.
 func formOf(t *testing.T, tool crushtool, seed uint64, text, binary string) []byte {
 	t.Helper()
 	switch seed % 3 {
@@ -169,7 +168,7 @@ func formOf(t *testing.T, tool crushtool, seed uint64, text, binary string) []by
 	return []byte(text)
 }
 
-// reweight puts some OSDs out, wholly or in part, and returns that as crushtool's flags.
+// reweight marks some OSDs fully or partly out and returns the equivalent crushtool flags.
 func reweight(random *rand.Rand, mapper *crush.Mapper, osds int) []string {
 	var flags []string
 	if random.IntN(2) == 0 {

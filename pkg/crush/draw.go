@@ -18,10 +18,10 @@ func (m *Mapper) draw(b *bucket, r int32, position int) ItemID {
 	}
 }
 
-// drawStraw2 draws for each item an exponentially distributed number of rate 1/weight;
-// the smallest wins (bucket_straw2_choose). C hashes one by one, and divides a logarithm by the weight for every
-// item. Here a lower bound of the quotient, from a small table and the inverse of the
-// weight, first says whether the item can win at all; only then is the division done.
+// drawStraw2 draws an exponentially distributed number for each item, scaled by 1/weight, and picks the item with the smallest number
+// (bucket_straw2_choose). For each item, the C code divides the logarithm of a hash by the weight. To avoid most divisions, this code first
+// computes a lower bound on the quotient from a small table and the inverse weight. It divides only if the bound shows that the item can
+// still win.
 func (m *Mapper) drawStraw2(d *straw2Draw, r uint32) int {
 	coarse := m.coarse
 	best, winner := uint64(math.MaxUint64), 0
@@ -40,14 +40,14 @@ func (m *Mapper) drawStraw2(d *straw2Draw, r uint32) int {
 		}
 		if cost := lnCost(u) / w; cost < best {
 			best, winner = cost, i
-			// The product above is too large by a rounding at most, which the last factor covers.
+			// The last factor compensates for the product above, which may be too large by one rounding error.
 			limit = float32(best+1) * (1 + 1.0/(1<<21))
 		}
 	}
 	return winner
 }
 
-// drawStraw is the straw of old: each item's straw is scaled by its weight beforehand.
+// drawStraw is the original straw algorithm, in which each item's straw is scaled by its weight in advance.
 func (m *Mapper) drawStraw(b *bucket, r int32) ItemID {
 	var winner int
 	var longest uint64
@@ -60,8 +60,8 @@ func (m *Mapper) drawStraw(b *bucket, r int32) ItemID {
 	return b.items[winner]
 }
 
-// drawList walks from the newest item to the oldest, and stops with the chance of the
-// item's weight among all that are left.
+// drawList walks from the newest item to the oldest. The probability of picking the current item is its weight divided by the total weight
+// of the items not yet passed.
 func (m *Mapper) drawList(b *bucket, r int32) ItemID {
 	for i := len(b.items) - 1; i >= 0; i-- {
 		w := uint64(hash4(m.x, uint32(b.items[i]), uint32(r), uint32(b.id)) & 0xffff)
@@ -87,8 +87,8 @@ func (m *Mapper) drawTree(b *bucket, r int32) ItemID {
 	return b.items[node>>1]
 }
 
-// permuted picks the r-th item of a pseudo-random order of the bucket's items
-// (bucket_perm_choose). The order is drawn only as far as it is asked for.
+// permuted picks the r-th item of a pseudo-random permutation of the bucket's items (bucket_perm_choose). The permutation is computed
+// lazily.
 func (m *Mapper) permuted(b *bucket, r int32) ItemID {
 	size := uint32(len(b.items))
 	want := uint32(r) % size

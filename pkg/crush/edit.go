@@ -8,7 +8,7 @@ import (
 	"github.com/holdfast-storage/holdfast/pkg/storage"
 )
 
-// WeightOf is the weight that Ceph gives to a disk of that size: 1.0 a TiB.
+// WeightOf returns the weight that Ceph gives to a disk of the given size: 1.0 per TiB.
 func WeightOf(size storage.Bytes) Weight {
 	return Weight(math.Round(float64(size) / float64(storage.TiB) * float64(One)))
 }
@@ -50,7 +50,7 @@ func (m *Map) BucketNamed(name string) *Bucket {
 	return nil
 }
 
-// Holder returns the bucket that holds an item, copies for device classes left out, or nil.
+// Holder returns the bucket that contains an item, or nil. It ignores shadow buckets.
 func (m *Map) Holder(item ItemID) *Bucket {
 	for _, b := range m.Buckets {
 		if b != nil && b.Class == "" && slices.Contains(b.Items, item) {
@@ -60,11 +60,10 @@ func (m *Map) Holder(item ItemID) *Bucket {
 	return nil
 }
 
-// AddBucket makes an empty straw2 bucket below another, with the first free id
-// (CrushWrapper::add_bucket, move_bucket).
+// AddBucket creates an empty straw2 bucket below another, with the first free id (CrushWrapper::add_bucket, move_bucket).
 func (m *Map) AddBucket(name string, kind int, below *Bucket) (*Bucket, error) {
 	if m.BucketNamed(name) != nil {
-		return nil, fault.New(fault.Exists, "there is a bucket %s already", name)
+		return nil, fault.New(fault.Exists, "bucket %s already exists", name)
 	}
 	b := &Bucket{ID: -1, Name: name, Type: kind, Algorithm: Straw2}
 	for m.Bucket(b.ID) != nil {
@@ -77,7 +76,7 @@ func (m *Map) AddBucket(name string, kind int, below *Bucket) (*Bucket, error) {
 	return b, nil
 }
 
-// AddDevice puts a new OSD into a bucket. Rebuild must follow.
+// AddDevice puts a new OSD into a bucket. Call Rebuild afterwards.
 func (m *Map) AddDevice(d Device, in *Bucket, w Weight) {
 	m.Devices = append(m.Devices, d)
 	if d.Class != "" {
@@ -87,7 +86,7 @@ func (m *Map) AddDevice(d Device, in *Bucket, w Weight) {
 	sortNames(m)
 }
 
-// insert appends an item to a bucket, and to what choose_args say of it.
+// insert appends an item to a bucket and to the bucket's choose_args.
 func (m *Map) insert(b *Bucket, item ItemID, w Weight) {
 	b.Items, b.Weights, b.derived = append(b.Items, item), append(b.Weights, w), nil
 	m.eachArg(b.ID, func(arg *ChooseArg) {
@@ -111,12 +110,11 @@ func (m *Map) eachArg(bucket ItemID, change func(*ChooseArg)) {
 	}
 }
 
-// Remove takes an item out of its bucket; an OSD is forgotten, a bucket goes with all that
-// is in it. Rebuild must follow.
+// Remove removes an OSD, or a bucket with all its contents. Call Rebuild afterwards.
 func (m *Map) Remove(item ItemID) error {
 	holder := m.Holder(item)
 	if holder == nil {
-		return fault.New(fault.NotFound, "item %d is in no bucket", item)
+		return fault.New(fault.NotFound, "item %d is not in any bucket", item)
 	}
 	i := slices.Index(holder.Items, item)
 	holder.Items, holder.Weights, holder.derived = slices.Delete(holder.Items, i, i+1), slices.Delete(holder.Weights, i, i+1), nil
@@ -149,12 +147,11 @@ func (m *Map) drop(bucket ItemID) {
 	}
 }
 
-// SetItemWeight sets what an OSD weighs, also where choose_args say otherwise
-// (CrushWrapper::adjust_item_weight). Rebuild must follow.
+// SetItemWeight sets an OSD's weight, including in choose_args (CrushWrapper::adjust_item_weight). Call Rebuild afterwards.
 func (m *Map) SetItemWeight(osd ItemID, w Weight) error {
 	holder := m.Holder(osd)
 	if holder == nil {
-		return fault.New(fault.NotFound, "osd.%d is in no bucket", osd)
+		return fault.New(fault.NotFound, "osd.%d is not in any bucket", osd)
 	}
 	i := slices.Index(holder.Items, osd)
 	holder.Weights[i], holder.derived = w, nil
@@ -166,9 +163,8 @@ func (m *Map) SetItemWeight(osd ItemID, w Weight) error {
 	return nil
 }
 
-// Rebuild adds weights up anew from below and makes the copies for device classes anew,
-// with the ids that they had (CrushWrapper::rebuild_roots_with_classes). What
-// choose_args say of the copies is lost, as their items change.
+// Rebuild recomputes the weights bottom-up and recreates the shadow buckets with their former ids
+// (CrushWrapper::rebuild_roots_with_classes). The choose_args of shadow buckets are dropped, because their items change.
 func (m *Map) Rebuild() error {
 	for i, b := range m.Buckets {
 		if b != nil && b.Class != "" {
@@ -178,7 +174,7 @@ func (m *Map) Rebuild() error {
 	done := map[ItemID]bool{}
 	for _, b := range m.Buckets {
 		if b != nil {
-			if err := m.weigh(b, done); err != nil {
+			if err := m.sumWeights(b, done); err != nil {
 				return err
 			}
 		}
@@ -189,9 +185,9 @@ func (m *Map) Rebuild() error {
 	return m.Validate()
 }
 
-// weigh sums a bucket's items, those below first. A bucket's own entry in a
-// weight_set follows only where it was the plain weight.
-func (m *Map) weigh(b *Bucket, done map[ItemID]bool) error {
+// sumWeights recomputes a bucket's weight from its items, processing child buckets first. It updates a child's entry in a weight_set only
+// if that entry was equal to the child's ordinary weight.
+func (m *Map) sumWeights(b *Bucket, done map[ItemID]bool) error {
 	if done[b.ID] {
 		return nil
 	}
@@ -199,7 +195,7 @@ func (m *Map) weigh(b *Bucket, done map[ItemID]bool) error {
 	var sum uint64
 	for i, item := range b.Items {
 		if child := m.Bucket(item); child != nil {
-			if err := m.weigh(child, done); err != nil {
+			if err := m.sumWeights(child, done); err != nil {
 				return err
 			}
 			was := b.Weights[i]

@@ -8,7 +8,8 @@ import (
 )
 
 func TestEditsAddWeightsUpAndKeepCopiesOfClasses(t *testing.T) {
-	before, err := crush.Parse([]byte(head + "device 2 osd.2 class ssd\nhost a {\n\talg straw2\n\titem osd.0 weight 1\n\titem osd.2 weight 2\n}\nroot r {\n\talg straw2\n\titem a\n}\n"))
+	before, err := crush.Parse([]byte(head + "device 2 osd.2 class ssd\nhost a {\n\talg straw2\n\titem osd.0 weight 1\n" +
+		"\titem osd.2 weight 2\n}\nroot r {\n\talg straw2\n\titem a\n}\n"))
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -29,7 +30,8 @@ func TestEditsAddWeightsUpAndKeepCopiesOfClasses(t *testing.T) {
 			t.Errorf("%s: %+v, want %d", name, b, want)
 		}
 	}
-	if m.BucketNamed("a~ssd").ID != before.BucketNamed("a~ssd").ID || before.BucketNamed("r").Weight != 3*crush.One || before.BucketNamed("b") != nil {
+	if m.BucketNamed("a~ssd").ID != before.BucketNamed("a~ssd").ID || before.BucketNamed("r").Weight != 3*crush.One ||
+		before.BucketNamed("b") != nil {
 		t.Error("a copy changed its id, or the map before was changed")
 	}
 	if err := m.Remove(host.ID); err != nil {

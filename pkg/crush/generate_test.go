@@ -14,15 +14,15 @@ type generator struct {
 	algorithms []string
 	text       strings.Builder
 	nextID     int
-	ids        []int // of straw2 buckets, in the order written
+	ids        []int // IDs of straw2 buckets, in the order written
 	sizes      []int
 	osds       int
 	classes    []string
 	racked     bool
-	release    placementtest.Release // whose crushtool is to take the map
+	release    placementtest.Release // the release whose crushtool must accept the map
 }
 
-// randomMap is a map with its rules' numbers and the OSDs it has.
+// randomMap is a map with its numbers of rules and OSDs.
 type randomMap struct {
 	text  string
 	rules int
@@ -31,12 +31,12 @@ type randomMap struct {
 
 func (g *generator) pick(from ...string) string { return from[g.IntN(len(from))] }
 
-// chance is true once in n times.
+// chance returns true with a probability of 1/n.
 func (g *generator) chance(n int) bool { return g.IntN(n) == 0 }
 
 func (g *generator) printf(format string, args ...any) { fmt.Fprintf(&g.text, format, args...) }
 
-// generate writes a map of OSDs in hosts, maybe in racks, below a root or two.
+// generate writes a map of OSDs in hosts, optionally in racks, below one or two roots.
 func generate(seed uint64, algorithms []string) randomMap {
 	return generateFor(placementtest.Release{}, seed, algorithms)
 }
@@ -62,14 +62,14 @@ func generateFor(release placementtest.Release, seed uint64, algorithms []string
 
 func (g *generator) tunables() {
 	switch g.IntN(3) {
-	case 0: // today's
+	case 0: // current tunables
 		g.printf("tunable choose_local_tries 0\ntunable choose_local_fallback_tries 0\ntunable choose_total_tries 50\n")
 		g.printf("tunable chooseleaf_descend_once 1\ntunable chooseleaf_vary_r 1\ntunable chooseleaf_stable 1\ntunable straw_calc_version 1\n")
 	case 1:
 		g.printf("tunable choose_local_tries %d\ntunable choose_local_fallback_tries %d\n", g.IntN(4), g.IntN(7))
 		g.printf("tunable choose_total_tries %d\ntunable chooseleaf_descend_once %d\n", g.IntN(60), g.IntN(2))
 		g.printf("tunable chooseleaf_vary_r %d\ntunable chooseleaf_stable %d\ntunable straw_calc_version %d\n", g.IntN(5), g.IntN(2), g.IntN(2))
-	default: // the oldest, by saying nothing
+	default: // the legacy tunables, which apply when none are given
 	}
 	if g.release.MSR {
 		g.printf("tunable msr_descents %d\ntunable msr_collision_tries %d\n", 100-99*(g.IntN(5)/4), 1+g.IntN(100))
@@ -90,7 +90,7 @@ func (g *generator) devices(n int) {
 	}
 }
 
-// weight is a weight with three decimals, often round, sometimes zero.
+// weight returns a weight with three decimals, often round, sometimes zero.
 func (g *generator) weight() float64 {
 	switch g.IntN(8) {
 	case 0:
@@ -107,21 +107,21 @@ type item struct {
 	weight float64
 }
 
-// bucket writes one, and returns it as an item of the next level.
+// bucket writes a bucket and returns it as an item for the next level.
 func (g *generator) bucket(kind, name string, items []item) item {
 	alg := g.pick(g.algorithms...)
 	if alg == "tree" && len(g.classes) > 0 {
-		alg = "list" // crushtool builds copies of trees from memory that it has not set
+		alg = "list" // crushtool builds class copies of tree buckets from uninitialized memory
 	}
 	if len(items) == 0 {
-		alg = "straw2" // crushtool aborts on others that are empty
+		alg = "straw2" // crushtool aborts on empty buckets of other algorithms
 	}
 	if alg == "uniform" {
 		for i := range items {
 			items[i].weight = max(items[0].weight, 1) // crushtool aborts on weight 0 here
 		}
 		if len(g.classes) > 0 {
-			alg = "straw2" // crushtool refuses copies for classes
+			alg = "straw2" // crushtool refuses to create device class copies of this bucket
 		}
 	}
 	g.printf("%s %s {\n\tid %d\n\talg %s\n\thash 0\n", kind, name, g.nextID, alg)
@@ -174,7 +174,7 @@ func (g *generator) hierarchy(hosts, perHost int) {
 	g.bucket("root", "default", all)
 }
 
-// rules writes some, each of another shape.
+// rules writes a few rules of different shapes.
 func (g *generator) rules() int {
 	n := 3
 	for i := range n {
@@ -182,7 +182,9 @@ func (g *generator) rules() int {
 		if !g.release.Sizeless {
 			g.printf("\tmin_size 1\n\tmax_size 10\n")
 		}
-		for _, set := range []string{"choose_tries", "chooseleaf_tries", "choose_local_tries", "choose_local_fallback_tries", "chooseleaf_vary_r", "chooseleaf_stable"} {
+		for _, set := range []string{
+			"choose_tries", "chooseleaf_tries", "choose_local_tries", "choose_local_fallback_tries", "chooseleaf_vary_r", "chooseleaf_stable",
+		} {
 			if g.chance(8) {
 				g.printf("\tstep set_%s %d\n", set, g.IntN(12))
 			}
@@ -200,7 +202,7 @@ func (g *generator) rules() int {
 	return n
 }
 
-// msrRule writes a rule of one block, or of two. What it chooses has to be there: crushtool reads beyond its memory where it is not.
+// msrRule writes a rule with one or two blocks. The types that it chooses must exist, or crushtool reads out of bounds.
 func (g *generator) msrRule(id int) {
 	g.printf("rule m%d {\n\tid %d\n\ttype %s\n", id, id, g.pick("msr_firstn", "msr_indep"))
 	if g.chance(4) {
@@ -233,7 +235,7 @@ func (g *generator) take() {
 func (g *generator) choose() {
 	mode := g.pick("firstn", "indep")
 	switch g.IntN(6) {
-	case 0: // a rule that ends at buckets makes crushtool write beyond its memory
+	case 0: // a rule that ends at buckets makes crushtool write out of bounds
 		g.printf("\tstep choose %s %d type osd\n", mode, g.IntN(5)-1)
 	case 1:
 		g.printf("\tstep choose %s %d type %s\n", mode, g.IntN(4), g.pick("host", "rack"))

@@ -1,7 +1,6 @@
 package crush
 
-// Robert Jenkins' 32-bit mix, as in Ceph's src/crush/hash.c (hash type 0, rjenkins1,
-// the only one there is).
+// Robert Jenkins' 32-bit mix, as in Ceph's src/crush/hash.c (hash type 0, rjenkins1, which is the only type).
 const (
 	hashSeed = 1315423911
 	hashX    = 231232
@@ -21,8 +20,8 @@ func mix(a, b, c uint32) (uint32, uint32, uint32) {
 	return a, b, c
 }
 
-// Hash2 is crush_hash32_2: what turns a placement seed and a pool's id into the input
-// of a rule, and what decides whether a partly reweighted OSD takes an input.
+// Hash2 is crush_hash32_2. It turns a placement seed and a pool ID into a rule's input. It also decides whether a partly reweighted OSD
+// accepts an input.
 func Hash2(a, b uint32) uint32 {
 	hash := hashSeed ^ a ^ b
 	x, y := uint32(hashX), uint32(hashY)
@@ -32,7 +31,7 @@ func Hash2(a, b uint32) uint32 {
 	return hash
 }
 
-// hash3 is crush_hash32_3, the draw of one item of a bucket.
+// hash3 is crush_hash32_3, which computes the draw for one item of a bucket.
 func hash3(a, b, c uint32) uint32 {
 	hash := hashSeed ^ a ^ b ^ c
 	x, y := uint32(hashX), uint32(hashY)
@@ -44,7 +43,7 @@ func hash3(a, b, c uint32) uint32 {
 	return hash
 }
 
-// hash4 is crush_hash32_4, the draw of list and tree buckets.
+// hash4 is crush_hash32_4, which computes the draws in list and tree buckets.
 func hash4(a, b, c, d uint32) uint32 {
 	hash := hashSeed ^ a ^ b ^ c ^ d
 	x, y := uint32(hashX), uint32(hashY)
@@ -57,10 +56,10 @@ func hash4(a, b, c, d uint32) uint32 {
 	return hash
 }
 
-// hashGroup is how many draws hashItems makes at a time.
+// hashGroup is how many draws hashItems computes at a time.
 const hashGroup = 8
 
-// hashOneByOne is hashItems for machines without vectors.
+// hashOneByOne is the scalar version of hashItems, for machines without vector instructions.
 func hashOneByOne(out []uint32, ids []ItemID, x, r uint32) {
 	for i, id := range ids {
 		out[i] = hash3(x, uint32(id), r)

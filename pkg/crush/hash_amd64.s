@@ -1,7 +1,7 @@
 #include "textflag.h"
 
-// Eight draws of a bucket at a time: hash3 of hash.go on 32-bit lanes, and two such groups
-// side by side, as each step of the mix waits for the one before it.
+// Computes eight bucket draws at a time: hash3 of hash.go on 32-bit lanes. Two such groups are
+// interleaved, because each step of the mix depends on the previous one.
 
 // RIGHT is p = (p - q - s) ^ s>>n, LEFT the same with s<<n, on two groups.
 #define RIGHT(p, q, s, t, P, Q, S, T, n) \
@@ -59,8 +59,8 @@
 	LEFT1(b, c, a, t, 10)  \
 	RIGHT1(c, a, b, t, 15)
 
-// The words of mixed, and where they lie in registers: a is the input, b the item, c the
-// draw's number, h the hash, x and y the constants of hash.go.
+// mixed contains the constants x and y of hash.go and the hash seed. In the registers, a is the input,
+// b the item, c the draw number and h the hash.
 DATA ·mixed+0(SB)/4, $231232
 DATA ·mixed+4(SB)/4, $1232
 DATA ·mixed+8(SB)/4, $1315423911

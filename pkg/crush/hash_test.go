@@ -7,8 +7,7 @@ import (
 	"golang.org/x/sys/cpu"
 )
 
-// TestDrawsInGroupsAreThoseOneByOne compares the vectors' hashes with the plain ones, for
-// lengths of whole pairs of groups and of single ones.
+// TestDrawsInGroupsAreThoseOneByOne compares the vectorized hashes with the scalar ones, for even and odd numbers of groups.
 func TestDrawsInGroupsAreThoseOneByOne(t *testing.T) {
 	if !cpu.X86.HasAVX2 {
 		t.Skip("SKIPPED: this processor has no AVX2, so all hashes are made one by one and there is nothing to compare")

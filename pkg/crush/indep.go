@@ -1,16 +1,16 @@
 package crush
 
-// indep fills room positions of c.out from position on, each by itself, so that the loss
-// of one item moves no other; what stays empty becomes None (crush_choose_indep).
-func (c *choice) indep(start, room, position int, parentR int32) {
-	end := position + room
+// indep fills the given number of entries in c.out, starting at the given position. Each entry is chosen independently, so losing one item
+// does not move the others. Entries that cannot be filled are set to None (crush_choose_indep).
+func (c *choice) indep(start, space, position int, parentR int32) {
+	end := position + space
 	for i := position; i < end; i++ {
 		c.out[i] = undefined
 		if c.leaves != nil {
 			c.leaves[i] = undefined
 		}
 	}
-	left := room
+	left := space
 	for failed := uint32(0); left > 0 && failed < c.tries; failed++ {
 		for rep := position; rep < end; rep++ {
 			if c.out[rep] == undefined && c.oneIndep(start, rep, position, end, parentR, failed) {
@@ -28,12 +28,12 @@ func (c *choice) indep(start, room, position int, parentR int32) {
 	}
 }
 
-// oneIndep tries once to fill one position; it says whether the position is settled.
+// oneIndep makes one attempt to fill a position. It returns true if the position needs no further attempts.
 func (c *choice) oneIndep(start, rep, position, end int, parentR int32, failed uint32) bool {
 	in := &c.buckets[start]
 	for {
 		if len(in.items) == 0 {
-			c.note(in, None, 0, position)
+			c.recordDraw(in, None, 0, position)
 			return false
 		}
 		stride := uint32(c.count)
@@ -42,7 +42,7 @@ func (c *choice) oneIndep(start, rep, position, end int, parentR int32, failed u
 		}
 		r := int32(rep) + parentR + int32(stride*failed)
 		item := c.draw(in, r, position)
-		c.note(in, item, r, position)
+		c.recordDraw(in, item, r, position)
 		if int(item) >= c.maxDevices {
 			return c.giveUp(rep)
 		}
@@ -79,7 +79,7 @@ func (c *choice) giveUp(rep int) bool {
 	return true
 }
 
-// leafIndep looks for an OSD below item, and keeps it.
+// leafIndep searches for an OSD below item, and stores it.
 func (c *choice) leafIndep(item ItemID, rep int, r int32) bool {
 	if item >= 0 {
 		c.leaves[rep] = item

@@ -8,8 +8,8 @@ import (
 	"github.com/holdfast-storage/holdfast/pkg/fault"
 )
 
-// jsonMap is what `crushtool --dump` and `ceph osd crush dump` print. Weights of items
-// are 16.16 numbers there; those of choose_args are decimal and rounded.
+// jsonMap is the output of `crushtool --dump` and `ceph osd crush dump`. In it, item weights are 16.16 fixed-point numbers, whereas
+// choose_args weights are rounded decimals.
 type jsonMap struct {
 	Devices []struct {
 		ID          ItemID
@@ -52,7 +52,7 @@ type jsonRule struct {
 		Item int32
 		Num  int32
 		Type string
-		// Steps that the dump has no name for are told by numbers.
+		// If the dump has no name for a step, it prints the numeric opcode.
 		Opcode     *Op
 		Arg1, Arg2 int32
 	}
@@ -62,15 +62,15 @@ type jsonRule struct {
 func ParseJSON(data []byte) (*Map, error) {
 	var j jsonMap
 	if err := json.Unmarshal(data, &j); err != nil {
-		return nil, fault.New(fault.Invalid, "the JSON of a CRUSH map: %w", err)
+		return nil, fault.New(fault.Invalid, "parse CRUSH map JSON: %w", err)
 	}
 	if len(j.Types) == 0 {
-		return nil, fault.New(fault.Invalid, "types: a CRUSH map in JSON has them (`crushtool --dump`, `ceph osd crush dump`)")
+		return nil, fault.New(fault.Invalid, "the JSON CRUSH map has no types: use the output of `crushtool --dump` or `ceph osd crush dump`")
 	}
 	m := &Map{Tunables: Legacy()}
 	for name, value := range j.Tunables {
 		if n, ok := value.(float64); ok && n >= 0 && n <= 1<<31 {
-			m.setTunable(name, int64(n)) // others are remarks
+			m.setTunable(name, int64(n)) // other keys are only informational
 		}
 	}
 	for _, d := range j.Devices {
@@ -103,7 +103,7 @@ func (j *jsonMap) buckets(m *Map) error {
 		b := &Bucket{ID: from.ID, Name: from.Name, Type: from.Type, Weight: from.Weight}
 		var ok bool
 		if b.Algorithm, ok = parseAlgorithm(from.Algorithm); !ok || from.Hash != "rjenkins1" {
-			return fault.New(fault.Invalid, "buckets[%d] (%s): alg %q or hash %q is not known", i, from.Name, from.Algorithm, from.Hash)
+			return fault.New(fault.Invalid, "buckets[%d] (%s): unknown alg %q or hash %q", i, from.Name, from.Algorithm, from.Hash)
 		}
 		for _, item := range from.Items {
 			b.Items, b.Weights = append(b.Items, item.ID), append(b.Weights, item.Weight)
@@ -129,9 +129,9 @@ func (j *jsonMap) buckets(m *Map) error {
 func (r jsonRule) add(m *Map) error {
 	rule := &Rule{
 		ID: r.ID, Name: r.Name, Type: r.Type, Ruleset: valueOr(r.Ruleset, uint8(r.ID)),
-		MinSize: valueOr(r.MinSize, leastSize), MaxSize: valueOr(r.MaxSize, mostSize),
+		MinSize: valueOr(r.MinSize, defaultRuleMinSize), MaxSize: valueOr(r.MaxSize, defaultRuleMaxSize),
 	}
-	m.sized = m.sized || r.MinSize != nil || r.MaxSize != nil
+	m.explicitSizes = m.explicitSizes || r.MinSize != nil || r.MaxSize != nil
 	for i, s := range r.Steps {
 		if s.Opcode != nil {
 			rule.Steps = append(rule.Steps, Step{Op: *s.Opcode, Arg1: s.Arg1, Arg2: s.Arg2})
@@ -160,12 +160,12 @@ func (r jsonRule) add(m *Map) error {
 		case "choosemsr":
 			step.Op = OpChooseMSR
 		default:
-			return fault.New(fault.Invalid, "steps[%d]: the step %q is not known: %s", i, s.Op, ifNewer)
+			return fault.New(fault.Invalid, "steps[%d]: unknown step %q: %s", i, s.Op, newerReleaseHint)
 		}
 		if strings.HasPrefix(s.Op, "choose") {
 			kind, ok := m.typeID(s.Type)
 			if !ok {
-				return fault.New(fault.Invalid, "steps[%d]: the type %q is not known", i, s.Type)
+				return fault.New(fault.Invalid, "steps[%d]: unknown type %q", i, s.Type)
 			}
 			step.Arg2 = int32(kind)
 		}
@@ -174,7 +174,7 @@ func (r jsonRule) add(m *Map) error {
 	return m.addRule(rule)
 }
 
-// valueOr is what a field says, or otherwise where the field is missing.
+// valueOr returns the field's value, or the given default if the field is missing.
 func valueOr(field *uint8, otherwise uint8) uint8 {
 	if field == nil {
 		return otherwise
@@ -195,7 +195,7 @@ func (j *jsonMap) chooseArgs(m *Map) error {
 	for name, args := range j.ChooseArgs {
 		index, err := strconv.ParseInt(name, 10, 64)
 		if err != nil {
-			return fault.New(fault.Invalid, "choose_args: %q is no pool's id", name)
+			return fault.New(fault.Invalid, "choose_args: %q is not a pool id", name)
 		}
 		set := ChooseArgs{Index: index}
 		for _, from := range args {
@@ -204,7 +204,7 @@ func (j *jsonMap) chooseArgs(m *Map) error {
 				row := make([]Weight, len(weights))
 				for i, w := range weights {
 					if w < 0 || w >= 65536 {
-						return fault.New(fault.Invalid, "choose_args %s: the weight %g of bucket %d", name, w, from.Bucket)
+						return fault.New(fault.Invalid, "choose_args %s: weight %g of bucket %d is out of range", name, w, from.Bucket)
 					}
 					row[i] = Weight(w * 0x10000)
 				}

@@ -6,8 +6,8 @@ import (
 	"sync"
 )
 
-// lnCost is 2^48 - crush_ln(u) for u of 16 bits: how far a draw is below the best one,
-// from 2^28 (u = 65535) to 2^48 (u = 0).
+// lnCost returns 2^48 - crush_ln(u) for a 16-bit u. This is the distance between a draw and the best possible draw, and ranges from 2^28 (u
+// = 65535) to 2^48 (u = 0).
 func lnCost(u uint32) uint64 {
 	x := uint64(u) + 1
 	exponent := 15
@@ -23,11 +23,10 @@ func lnCost(u uint32) uint64 {
 	return 1<<48 - (uint64(exponent)<<44 + (log2High[k]+log2Low[low])>>4)
 }
 
-// coarseBits is how many of a draw's 16 bits the coarse table looks at: 4096 entries of
-// 4 bytes stay in a core's first cache.
+// coarseBits is how many of a draw's 16 bits index the coarse table. The resulting 4096 entries of 4 bytes fit in a core's L1 cache.
 const coarseBits = 12
 
-// coarseCosts holds, for each of the coarse steps, a lower bound of lnCost in it.
+// coarseCosts holds a lower bound on lnCost for each range of draws that share their top coarseBits bits.
 type coarseCosts [1 << coarseBits]float32
 
 // sharedCoarseCosts computes the table once for all mappers, which only read it.

@@ -1,12 +1,10 @@
 package crush
 
-// log2Low and log2High are the fixed-point logarithms behind straw2 (__LL_tbl and the
-// LH half of __RH_LH_tbl in Ceph's src/crush/crush_ln_table.h). They are data, not
-// code: every Ceph client and daemon computes with these very numbers, and one that
-// differed in a bit would look for data where it is not. Interoperability constants.
+// log2Low and log2High are the fixed-point logarithms behind straw2 (__LL_tbl and the LH half of __RH_LH_tbl in Ceph's
+// src/crush/crush_ln_table.h). They are interoperability constants: every Ceph client and daemon uses exactly these numbers, and a single
+// different bit would place data elsewhere.
 
-// log2High[k] is floor(2^48 * log2(1 + k/128)), but for the last entry, which is short
-// of 2^48 by 2^32.
+// log2High[k] is floor(2^48 * log2(1 + k/128)), except for the last entry, which is 2^48 - 2^32.
 var log2High = [129]uint64{
 	0x0, 0x2dfca16dde1, 0x5b9e5a170b4, 0x88e68ea899a, 0xb5d69bac77e, 0xe26fd5c8555,
 	0x10eb389fa29f, 0x13aa2fdd27f1, 0x1663f6fac913, 0x1918a16e4633, 0x1bc84240adab, 0x1e72ec117fa5,
@@ -32,8 +30,8 @@ var log2High = [129]uint64{
 	0xfd1a708bbe11, 0xfe8df263f957, 0xffff00000000,
 }
 
-// log2Low[k] should be 2^48 * log2(1 + k/2^15). Many entries are not, so no formula can
-// stand in for them.
+// log2Low[k] should be 2^48 * log2(1 + k/2^15). Many of Ceph's entries deviate from that value, so the table cannot be replaced by a
+// formula.
 var log2Low = [256]uint64{
 	0x0, 0x2e2a60a00, 0x70cb64ec5, 0x9ef50ce67, 0xcd1e588fd, 0xfb4747e9c,
 	0x1296fdaf5e, 0x1579811b58, 0x185bfec2a1, 0x1b3e76a552, 0x1e20e8c380, 0x2103551d43,

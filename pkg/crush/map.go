@@ -1,7 +1,6 @@
-// Package crush computes where CRUSH puts data, exactly as Ceph does (src/crush/mapper.c),
-// and reads and writes CRUSH maps. Given one map, one rule and one input, the result is
-// that of every Ceph client and daemon, to the bit. It is pure: it reads no file and asks
-// no cluster, and it must not import os, net or any source of time or chance.
+// Package crush computes where CRUSH places data, exactly as Ceph does (src/crush/mapper.c), and reads and writes CRUSH maps. For a given
+// map, rule and input, the result is identical to that of every Ceph client and daemon. It is pure: it must not import os, net, or any
+// source of time or randomness.
 package crush
 
 import (
@@ -10,29 +9,28 @@ import (
 	"github.com/holdfast-storage/holdfast/pkg/fault"
 )
 
-// ItemID names what a bucket holds: an OSD (0 and up) or a bucket (below 0).
+// ItemID identifies an item of a bucket: an OSD (0 and up) or a bucket (below 0).
 type ItemID int32
 
-// None is what an erasure-coded rule leaves where it finds no OSD (CRUSH_ITEM_NONE).
+// None marks a position for which an erasure-coded rule found no OSD (CRUSH_ITEM_NONE).
 const None ItemID = 0x7fffffff
 
 // undefined is a position that indep has not filled yet (CRUSH_ITEM_UNDEF).
 const undefined ItemID = 0x7ffffffe
 
-// Weight is a 16.16 fixed-point number: 0x10000 is 1.0. For items of a bucket 1.0 stands
-// for 1 TiB by convention; for reweights of OSDs 1.0 is in and 0 is out.
+// Weight is a 16.16 fixed-point number: 0x10000 is 1.0. For a bucket's items, 1.0 stands for 1 TiB by convention. For an OSD's reweight,
+// 1.0 means in and 0 means out.
 type Weight uint32
 
 // One is the weight 1.0.
 const One Weight = 0x10000
 
-// MaxWeight is the largest weight of an item in a text map (CRUSH_MAX_BUCKET_WEIGHT in
-// crush.h). Ceph's compiler stops at 100.0 for OSDs, also in maps that crushtool wrote
-// itself; clusters hold larger ones, and they are read here.
+// MaxWeight is the largest weight of an item in a text map (CRUSH_MAX_BUCKET_WEIGHT in crush.h). Ceph's compiler rejects OSD weights above
+// 100.0, even in maps that crushtool wrote itself. Real clusters have larger weights, so this package accepts them.
 const MaxWeight = 65535 * One
 
-// The largest ids that a map may use. Ceph has no such bound, but it allocates by the
-// largest id, and so does this package.
+// The largest IDs that a map may use. Ceph has no such limit. This package needs one because, like Ceph, it allocates memory according to
+// the largest ID.
 const (
 	maxDevices = 1 << 20
 	maxBuckets = 1 << 20
@@ -42,7 +40,7 @@ const (
 // Algorithm is how a bucket picks an item (CRUSH_BUCKET_* in crush.h).
 type Algorithm uint8
 
-// The algorithms, by the numbers that binary maps have for them.
+// The algorithms, with the numbers that binary maps use for them.
 const (
 	Uniform Algorithm = iota + 1
 	List
@@ -51,7 +49,7 @@ const (
 	Straw2
 )
 
-// algorithmNames are in the order of the numbers, from 1.
+// algorithmNames lists the names in order of algorithm number, starting at 1.
 var algorithmNames = [...]string{"uniform", "list", "tree", "straw", "straw2"}
 
 func (a Algorithm) String() string {
@@ -66,7 +64,7 @@ func parseAlgorithm(name string) (Algorithm, bool) {
 	return Algorithm(i + 1), i >= 0
 }
 
-// Tunables change how rules search. The zero value is no profile of Ceph's: see Legacy.
+// Tunables change how rules search. The zero value is not one of Ceph's profiles: see Legacy.
 type Tunables struct {
 	ChooseLocalTries         uint32
 	ChooseLocalFallbackTries uint32
@@ -75,14 +73,13 @@ type Tunables struct {
 	ChooseleafVaryR          uint8
 	ChooseleafStable         uint8
 	StrawCalcVersion         uint8
-	AllowedBucketAlgs        uint32 // a bit an algorithm, by its number; Ceph enforces it when buckets are made, not when they are used
-	// MSRDescents is how often an MSR rule goes down from its root for the places that are still empty, MSRCollisionTries how often
-	// it draws in one descent until it finds an item that no other place has. Ceph has them since release 19.
+	AllowedBucketAlgs        uint32 // one bit for each algorithm number; Ceph only enforces it when a bucket is created
+	// MSRDescents is how many times an MSR rule descends from its root to fill empty positions. MSRCollisionTries is how many times it
+	// draws in one descent to find an item that no other position uses. Ceph 19 introduced both.
 	MSRDescents, MSRCollisionTries uint32
 }
 
-// Legacy are the tunables of a map that says nothing (argonaut; set_legacy_crush_map in
-// builder.c): what a text map starts from.
+// Legacy returns the default tunables of a map (argonaut; set_legacy_crush_map in builder.c). A text map starts from them.
 func Legacy() Tunables {
 	return Tunables{
 		ChooseLocalTries: 2, ChooseLocalFallbackTries: 5, ChooseTotalTries: 19,
@@ -91,7 +88,7 @@ func Legacy() Tunables {
 	}
 }
 
-// defaultMSRTries is what both tunables of MSR rules are in maps that do not have them (set_default_msr_tunables in CrushWrapper.h).
+// defaultMSRTries is the value of both MSR tunables in maps that do not set them (set_default_msr_tunables in CrushWrapper.h).
 const defaultMSRTries = 100
 
 // Device is an OSD that the map names.
@@ -101,7 +98,7 @@ type Device struct {
 	Class string // "" for none
 }
 
-// Type is a level of the hierarchy; 0 is that of OSDs.
+// Type is a level of the hierarchy. Type 0 is the OSD level.
 type Type struct {
 	ID   int
 	Name string
@@ -113,18 +110,18 @@ type Bucket struct {
 	Name      string
 	Type      int
 	Algorithm Algorithm
-	Hash      uint8 // 0, rjenkins1, is all there is
+	Hash      uint8 // always 0, rjenkins1
 	Items     []ItemID
-	Weights   []Weight // as long as Items
-	Weight    Weight   // what the map says the bucket weighs in all
-	// Shadows are the copies of this bucket that hold one device class alone.
+	Weights   []Weight // same length as Items
+	Weight    Weight   // the bucket's total weight, as stored in the map
+	// Shadows are the copies of this bucket that contain only one device class.
 	Shadows []Shadow
-	// ShadowOf is set in such a copy: it is the bucket copied, and Class is the class.
+	// ShadowOf is set only in a shadow bucket, and is the ID of the original bucket. Class is the shadow bucket's device class.
 	ShadowOf ItemID
 	Class    string
 
-	// derived is what the algorithm draws with beside the weights: the sums of a list,
-	// the nodes of a tree, the straws of a straw bucket. A binary map brings its own.
+	// derived holds the values that the algorithm needs in addition to the weights: the sums of a list, the nodes of a tree, or the straws
+	// of a straw bucket. A binary map contains them.
 	derived []uint32
 }
 
@@ -134,8 +131,8 @@ type Shadow struct {
 	ID    ItemID
 }
 
-// ChooseArg overrides what one straw2 bucket draws with: weights, one set a position of
-// the result (the last one serves all positions after it), and ids.
+// ChooseArg overrides the weights and ids of one straw2 bucket. It has one set of weights for each position of the result, and the last set
+// also applies to all later positions.
 type ChooseArg struct {
 	Bucket    ItemID
 	WeightSet [][]Weight
@@ -148,12 +145,11 @@ type ChooseArgs struct {
 	Args  []ChooseArg
 }
 
-// DefaultChooseArgs is the set that serves pools without one of their own
-// (CrushWrapper::DEFAULT_CHOOSE_ARGS), where `ceph osd crush weight-set` and the
-// balancer's crush-compat mode write.
+// DefaultChooseArgs is the index of the set that is used for pools without their own set (CrushWrapper::DEFAULT_CHOOSE_ARGS). `ceph osd
+// crush weight-set` and the balancer's crush-compat mode write to this set.
 const DefaultChooseArgs int64 = -1
 
-// Map is a CRUSH map. Buckets and Rules have nil where a number is not in use.
+// Map is a CRUSH map. Entries of Buckets and Rules are nil for unused IDs.
 type Map struct {
 	Tunables   Tunables
 	Devices    []Device  // by rising id
@@ -163,11 +159,12 @@ type Map struct {
 	Rules      []*Rule   // by id
 	ChooseArgs []ChooseArgs
 
-	maxDevices int  // what a binary map says; it can be more than its buckets and names need
-	sized      bool // text or JSON gave the rules' sizes; see hasSizes
-	msr        bool // the map came with the tunables of MSR rules; see saysMSR
-	// newer is what a binary map has after the parts that this package knows: tunables of releases to come. It is kept as it is.
-	newer []byte
+	maxDevices    int  // as stored in a binary map; may exceed the highest OSD in use
+	explicitSizes bool // the text or JSON specified the rules' sizes; see hasSizes
+	msr           bool // the parsed map included the MSR tunables; see hasMSRTunables
+	// trailingData holds any bytes at the end of a binary map that this package does not understand, such as future tunables. They are
+	// written back unchanged.
+	trailingData []byte
 }
 
 // Bucket returns the bucket with that id, or nil.
@@ -178,7 +175,7 @@ func (m *Map) Bucket(id ItemID) *Bucket {
 	return nil
 }
 
-// MaxDevices is one more than the largest OSD that the map holds or names.
+// MaxDevices returns one more than the largest OSD ID that the map contains or names.
 func (m *Map) MaxDevices() int {
 	most := m.maxDevices
 	for _, d := range m.Devices {
@@ -195,7 +192,7 @@ func (m *Map) MaxDevices() int {
 	return most
 }
 
-// InTree returns for each OSD below MaxDevices whether any bucket holds it.
+// InTree returns a slice of length MaxDevices, indexed by OSD ID. An entry is true if some bucket contains that OSD.
 func (m *Map) InTree() []bool {
 	in := make([]bool, m.MaxDevices())
 	for _, b := range m.Buckets {
@@ -211,11 +208,11 @@ func (m *Map) InTree() []bool {
 	return in
 }
 
-// addBucket puts a bucket at its place.
+// addBucket stores a bucket at the index that corresponds to its ID.
 func (m *Map) addBucket(b *Bucket) error {
 	i := -1 - int(b.ID)
 	if i < 0 || i >= maxBuckets {
-		return fault.New(fault.Invalid, "bucket %s has the id %d: ids of buckets are -1 to %d", b.Name, b.ID, -maxBuckets)
+		return fault.New(fault.Invalid, "bucket %s has id %d: bucket ids must be from -1 to %d", b.Name, b.ID, -maxBuckets)
 	}
 	for len(m.Buckets) <= i {
 		m.Buckets = append(m.Buckets, nil)

@@ -6,32 +6,31 @@ import (
 	"github.com/holdfast-storage/holdfast/pkg/fault"
 )
 
-// Mapper runs a map's rules. It keeps scratch memory, so that a mapping allocates
-// nothing, and serves one goroutine at a time: Fork makes one for another goroutine.
-// It takes from the map what it needs; later changes of the map do not reach it.
+// Mapper runs a map's rules. It has scratch memory, so that a mapping allocates nothing. It is not safe for concurrent use: call Fork for
+// another goroutine. Later changes of the map do not affect it.
 type Mapper struct {
 	*compiled
-	weights []Weight // of OSDs: reweights, 0 for out
+	weights []Weight // the OSDs' reweights; 0 means out
 	x       uint32
 	perms   []permutation // by bucket, for uniform buckets and local fallback tries
 	scratch [3][]ItemID
-	hashes  []uint32 // of the draws of the largest bucket
-	// msrChoices are the choices of an MSR rule's block, for as many as any block has had.
+	hashes  []uint32 // scratch space for the draws of the largest bucket
+	// msrChoices is scratch space for the choices of an MSR rule's block. It is as long as the largest block seen so far.
 	msrChoices []msrChoice
 	tracing    bool
 	trace      []Draw
 }
 
-// compiled is what mappers of one map share, read only.
+// compiled is the read-only data that all mappers of one map share.
 type compiled struct {
 	tunables   Tunables
 	rules      []*Rule
-	msr        []*msrRule // by rule; nil for others
+	msr        []*msrRule // indexed by rule; nil for non-MSR rules
 	buckets    []bucket
 	present    []bool
 	maxDevices int
 	coarse     *coarseCosts
-	largest    int // length of the longest ids
+	largest    int // length of the longest list of IDs
 }
 
 // bucket is a Bucket made ready for drawing.
@@ -42,28 +41,27 @@ type bucket struct {
 	items     []ItemID
 	weights   []Weight
 	derived   []uint32
-	draws     []straw2Draw // straw2: what to draw with for each position, the last for all after it
+	draws     []straw2Draw // straw2 only: one entry per position; the last covers the rest
 }
 
-// straw2Draw is what a straw2 bucket draws with: its own ids and weights, or those of a
-// choose_args entry. inverse holds 1/weight, rounded down, and +Inf for weight 0. The ids are
-// followed by zeros up to a whole number of groups of hashItems.
+// straw2Draw holds the item IDs and weights that a straw2 bucket uses for its draws. They come from the bucket itself or from a choose_args
+// entry. The inverse field holds 1/weight, rounded down, or +Inf for weight 0. The IDs are padded with zeros to a multiple of hashGroup.
 type straw2Draw struct {
 	ids     []ItemID
 	weights []Weight
 	inverse []float32
 }
 
-// permutation is the start of a pseudo-random order of a bucket's items, for one input.
+// permutation holds the first entries of a pseudo-random order of a bucket's items. It is valid for one input.
 type permutation struct {
 	x     uint32
 	n     int
 	order []uint32
 }
 
-// NewMapper prepares a map for drawing with the choose_args of that index, or where it
-// has none, with DefaultChooseArgs, or without (choose_args_get_with_fallback in
-// CrushWrapper.h). The map is validated first. All OSDs in the tree are in.
+// NewMapper validates a map and prepares it for drawing. It uses the choose_args with the given index. If the map has no such set, it falls
+// back to DefaultChooseArgs, and then to no choose_args (choose_args_get_with_fallback in CrushWrapper.h). All OSDs in the tree start out
+// marked in.
 func NewMapper(m *Map, chooseArgs int64) (*Mapper, error) {
 	if err := m.Validate(); err != nil {
 		return nil, err
@@ -153,16 +151,15 @@ func (m *Mapper) Fork() *Mapper {
 	return f
 }
 
-// SetWeight sets how much of its share an OSD takes: 1.0 (or more) all of it, 0 none,
-// which is what `ceph osd reweight` sets and `ceph osd out` sets to 0. An OSD that the
-// map does not know is left alone.
+// SetWeight sets the fraction of its normal share that an OSD receives, from 0 to 1.0, as `ceph osd reweight` does. `ceph osd out` sets it
+// to 0. Unknown OSDs are ignored.
 func (m *Mapper) SetWeight(osd ItemID, w Weight) {
 	if osd >= 0 && int(osd) < len(m.weights) {
 		m.weights[osd] = w
 	}
 }
 
-// AllOut says whether no OSD takes any data, where `crushtool --test` maps nothing.
+// AllOut reports whether all OSDs are out, in which case `crushtool --test` maps nothing.
 func (m *Mapper) AllOut() bool {
 	for _, w := range m.weights {
 		if w > 0 {
@@ -172,7 +169,7 @@ func (m *Mapper) AllOut() bool {
 	return true
 }
 
-// isOut decides for one input whether an OSD that is in for a part only is in.
+// isOut decides whether a partly reweighted OSD rejects the current input.
 func (m *Mapper) isOut(item ItemID) bool {
 	if int(item) >= len(m.weights) {
 		return true
@@ -192,17 +189,17 @@ func (m *Mapper) kindOf(item ItemID) int {
 	return m.buckets[-1-item].kind
 }
 
-// maxReplicas bounds the size of a result. Pools have a few, erasure-coded ones a few dozen.
+// maxReplicas bounds the size of a result. Replicated pools need only a few OSDs, and erasure-coded pools a few dozen.
 const maxReplicas = 1 << 16
 
-// Do runs a rule for input x and appends the OSDs to out: at most replicas of them, for
-// erasure-coded rules with None where there was none (crush_do_rule in mapper.c).
+// Do runs a rule for input x and appends at most replicas OSDs to out. For erasure-coded rules, it appends None for each position where no
+// OSD was found (crush_do_rule in mapper.c).
 func (m *Mapper) Do(out []ItemID, rule int, x int32, replicas int) ([]ItemID, error) {
 	if rule < 0 || rule >= len(m.rules) || m.rules[rule] == nil {
 		return out, fault.New(fault.NotFound, "the map has no rule %d", rule)
 	}
 	if replicas < 0 || replicas > maxReplicas {
-		return out, fault.New(fault.Invalid, "%d replicas: 0 to %d are possible", replicas, maxReplicas)
+		return out, fault.New(fault.Invalid, "%d replicas: want 0 to %d", replicas, maxReplicas)
 	}
 	for i := range m.scratch {
 		if len(m.scratch[i]) < replicas {
@@ -222,8 +219,8 @@ func (m *Mapper) Do(out []ItemID, rule int, x int32, replicas int) ([]ItemID, er
 		case OpChooseFirstN, OpChooseIndep, OpChooseleafFirstN, OpChooseleafIndep:
 			r.choose(step)
 		case OpEmit:
-			room := replicas - (len(out) - start)
-			out = append(out, r.working[:min(r.size, room)]...)
+			space := replicas - (len(out) - start)
+			out = append(out, r.working[:min(r.size, space)]...)
 			r.size = 0
 		default:
 			r.set(step)

@@ -1,25 +1,28 @@
 package crush
 
-// msrRun is the state of one MSR rule at work on one input (crush_msr_do_rule in mapper.c).
+// msrRun is the state of one MSR rule for one input (crush_msr_do_rule in mapper.c).
 //
-// Each choice divides the places that it has to fill into parts of equal length: one part for each item that it is to choose. The next
-// choice divides each part further, below that item, and the last one finds one OSD for each place. A place whose OSD is out stays
-// empty until the next descent from the root, which may lead to another bucket, but never to one that another part has.
+// Each choose step ("choice") divides its range of result positions into equal parts, and picks one item for each part. The next choice
+// subdivides each part, and picks among the descendants of that part's item. The last choice finds one OSD for each position. If that OSD
+// is out, the position stays empty until the next descent from the root. That descent may pick a different bucket for the part, but never a
+// bucket that another part uses.
 type msrRun struct {
 	*Mapper
 	rule    *msrRule
 	result  []ItemID
-	found   int         // how many places have an OSD
-	choices []msrChoice // of the block at work
+	found   int         // how many positions have an OSD
+	choices []msrChoice // the current block's choices
 	descent uint32
 }
 
-// msrChoice is one choosemsr step at work.
+// msrChoice is the state of one choosemsr step.
 type msrChoice struct {
 	kind   int
-	length int      // how many places one chosen item serves
-	chosen []ItemID // the items that serve a part stand at the start of its places; undefined stands after them
-	failed []bool   // by the first place of a part: the item that it took last served none of its places
+	length int      // how many positions one chosen item covers
+	chosen []ItemID // per part: the items chosen so far, padded with undefined
+	// failed has an entry for each part, indexed by the part's first position. The entry is true if no OSD was found below the item most
+	// recently chosen for that part.
+	failed []bool
 }
 
 // doMSR runs an MSR rule for input m.x and appends the OSDs to out.
@@ -42,7 +45,7 @@ func (m *Mapper) doMSR(out []ItemID, rule *msrRule, replicas int) []ItemID {
 	return out
 }
 
-// run fills the places of one block, from a place on, and returns where the next block starts.
+// run fills the positions of one block, starting at from, and returns the position where the next block starts.
 func (r *msrRun) run(b *msrBlock, from int) int {
 	end := min(from+r.prepare(b), len(r.result))
 	enough := r.found + end - from
@@ -52,7 +55,7 @@ func (r *msrRun) run(b *msrBlock, from int) int {
 	return end
 }
 
-// prepare sets up the block's choices, and returns how many places they fill in all.
+// prepare sets up the block's choices, and returns the total number of positions that they fill.
 func (r *msrRun) prepare(b *msrBlock) int {
 	for len(r.msrChoices) < len(b.choices) {
 		r.msrChoices = append(r.msrChoices, msrChoice{})
@@ -72,12 +75,13 @@ func (r *msrRun) prepare(b *msrBlock) int {
 		if count == 0 {
 			count = replicas
 		}
-		length = min(length*count, maxReplicas) // more places than a result has make no difference
+		length = min(length*count, maxReplicas) // positions beyond the maximum result size make no difference
 	}
 	return length
 }
 
-// choose fills the places from start to end below a bucket, by the choices from number n on, and returns how many it filled.
+// choose fills the positions from start to end with OSDs below a bucket, using choice n and the choices after it. It returns how many
+// positions it filled.
 func (r *msrRun) choose(in *bucket, n, start, end int) int {
 	c := &r.choices[n]
 	filled := 0
@@ -88,19 +92,19 @@ func (r *msrRun) choose(in *bucket, n, start, end int) int {
 			continue
 		}
 		if item, ok := r.find(in, c, part, span{start, end}, span{from, to}); ok {
-			filled += r.serve(item, n, from, to)
+			filled += r.assign(item, n, from, to)
 		}
 	}
-	// Items that serve no place are given back only now: until then the other parts may not have them.
+	// Release the items that yielded no OSD. Doing so only now keeps the other parts from picking the same items in the meantime.
 	for from := start; from < end; from += c.length {
 		if c.failed[from] {
-			c.giveBack(from, min(from+c.length, end))
+			c.release(from, min(from+c.length, end))
 		}
 	}
 	return filled
 }
 
-// full reports whether all places from start to end have an OSD.
+// full reports whether all positions from start to end have an OSD.
 func (r *msrRun) full(start, end int) bool {
 	for _, osd := range r.choices[len(r.choices)-1].chosen[start:end] {
 		if osd == undefined {
@@ -110,11 +114,11 @@ func (r *msrRun) full(start, end int) bool {
 	return true
 }
 
-// serve gives the places from start to end to an item that choice n has found, and returns how many of them got an OSD.
-func (r *msrRun) serve(item ItemID, n, start, end int) int {
+// assign fills the positions from start to end using an item that choice n found. It returns how many of the positions got an OSD.
+func (r *msrRun) assign(item ItemID, n, start, end int) int {
 	c, last := &r.choices[n], n == len(r.choices)-1
 	switch {
-	case last != (c.kind == 0): // OSDs have to be chosen last, and by the last choice
+	case last != (c.kind == 0): // the last choice must choose OSDs, and no other choice may
 		return 0
 	case last:
 		if r.isOut(item) {
@@ -133,7 +137,7 @@ func (r *msrRun) serve(item ItemID, n, start, end int) int {
 	return filled
 }
 
-// take notes that an item serves the part from start to end; false if it did already.
+// take records that an item was chosen for the part from start to end. It returns false if that was already recorded.
 func (c *msrChoice) take(item ItemID, start, end int) bool {
 	for place := start; place < end; place++ {
 		switch c.chosen[place] {
@@ -144,11 +148,11 @@ func (c *msrChoice) take(item ItemID, start, end int) bool {
 			return true
 		}
 	}
-	return false // not reached: each item noted has filled a place, and one place is empty
+	return false // unreachable: each recorded item filled a position, and one is empty
 }
 
-// giveBack forgets the item that the part from start to end took last.
-func (c *msrChoice) giveBack(start, end int) {
+// release forgets the item that was most recently chosen for the part from start to end.
+func (c *msrChoice) release(start, end int) {
 	for place := end - 1; place >= start; place-- {
 		if c.chosen[place] != undefined {
 			c.chosen[place] = undefined
@@ -157,10 +161,11 @@ func (c *msrChoice) giveBack(start, end int) {
 	}
 }
 
-// span is the places from start to end.
+// span is the range of positions from start to end.
 type span struct{ start, end int }
 
-// find draws below a bucket until it comes to an item that serves none of the places, or serves the part already.
+// find draws items below a bucket until it gets an acceptable one. An item is acceptable if this part already uses it, or if no position in
+// the given range uses it.
 func (r *msrRun) find(in *bucket, c *msrChoice, part int, places, own span) (ItemID, bool) {
 	for try := uint32(0); try < r.rule.collisions; try++ {
 		item, ok := r.descend(in, c.kind, part, try)
@@ -178,13 +183,13 @@ func (r *msrRun) find(in *bucket, c *msrChoice, part int, places, own span) (Ite
 	return 0, false
 }
 
-// descend draws from a bucket downwards until it comes to an item of a type. Ceph aborts where it comes to an empty bucket, or to an
-// OSD when it wants a bucket; here nothing is found.
+// descend draws downwards from a bucket until it reaches an item of the given type. If it reaches an empty bucket, or an OSD while looking
+// for a bucket, it returns false. Ceph aborts in those cases.
 func (r *msrRun) descend(in *bucket, kind, part int, try uint32) (ItemID, bool) {
 	number := (r.descent*uint32(len(r.result))+uint32(part))<<16 + try
 	for len(in.items) > 0 {
 		item := r.draw(in, int32(number), part)
-		r.note(in, item, int32(number), part)
+		r.recordDraw(in, item, int32(number), part)
 		if item >= 0 {
 			return item, kind == 0
 		}
@@ -192,6 +197,6 @@ func (r *msrRun) descend(in *bucket, kind, part int, try uint32) (ItemID, bool) 
 			return item, true
 		}
 	}
-	r.note(in, None, int32(number), part)
+	r.recordDraw(in, None, int32(number), part)
 	return 0, false
 }

@@ -10,7 +10,7 @@ import (
 	"github.com/holdfast-storage/holdfast/pkg/crush"
 )
 
-// TestMSRRulesMapAsRecorded has what crushtool 20.2.4 said: a line of its arguments, then its answers for the inputs from 0 on.
+// TestMSRRulesMapAsRecorded uses recorded output of crushtool 20.2.4: a line of arguments, then the mappings for inputs from 0 upward.
 func TestMSRRulesMapAsRecorded(t *testing.T) {
 	m, err := crush.Parse(recorded(t, "tentacle.bin"))
 	if err != nil {
@@ -49,9 +49,10 @@ func number(t *testing.T, text string) int {
 	return n
 }
 
-// TestMSRRulesInNoOrderOfCephsFindNothing has rules that crushtool maps to nothing, and such that make it abort.
+// TestMSRRulesInNoOrderOfCephsFindNothing covers rules that crushtool maps to nothing and rules that make it abort.
 func TestMSRRulesInNoOrderOfCephsFindNothing(t *testing.T) {
-	text := head + "host a {\nalg straw2\nitem osd.0\nitem osd.1\n}\nhost b {\nalg straw2\n}\nroot r {\nalg straw2\nitem a\n}\nrule x {\nid 0\ntype msr_indep\nSTEPS}\n"
+	text := head + "host a {\nalg straw2\nitem osd.0\nitem osd.1\n}\nhost b {\nalg straw2\n}\nroot r {\nalg straw2\nitem a\n}\nrule x {\n" +
+		"id 0\ntype msr_indep\nSTEPS}\n"
 	for steps, want := range map[string]string{
 		"take r,choosemsr 1 type host,choosemsr 2 type osd,emit": "2 of 2",
 		"take r,choosemsr 1 type host,emit":                      "0 of 2",
@@ -62,9 +63,9 @@ func TestMSRRulesInNoOrderOfCephsFindNothing(t *testing.T) {
 		"take r,choosemsr 2 type osd,emit,set_msr_descents 1":    "0 of 0",
 		"take b,choosemsr 2 type osd,emit":                       "0 of 2",
 		"set_msr_descents 0,take r,choosemsr 2 type osd,emit":    "0 of 2",
-		"take r,emit":                       "rule x: it has no choosemsr step",
-		"take osd.0,emit":                   "rule x: it takes item 0, which is no bucket",
-		"take r,choosemsr -1 type osd,emit": "rule x: it has the step `choosemsr -1`",
+		"take r,emit":                       "rule x: there is no choosemsr step",
+		"take osd.0,emit":                   "rule x: the take step refers to item 0, which is not a bucket",
+		"take r,choosemsr -1 type osd,emit": "rule x: step `choosemsr -1`",
 	} {
 		m, err := crush.Parse([]byte(strings.Replace(text, "STEPS", "step "+strings.ReplaceAll(steps, ",", "\nstep ")+"\n", 1)))
 		if err != nil {
@@ -90,11 +91,11 @@ func TestMSRRulesInNoOrderOfCephsFindNothing(t *testing.T) {
 	}
 }
 
-// TestWhatNewerReleasesAddIsKept edits a map that ends with tunables of a release to come.
+// TestWhatNewerReleasesAddIsKept edits a map that ends with tunables of a future release.
 func TestWhatNewerReleasesAddIsKept(t *testing.T) {
 	for _, name := range []string{"tentacle.bin", "reef.bin"} {
 		data, newer := recorded(t, name), []byte("tunables to come")
-		if name == "reef.bin" { // it ends before those of MSR rules
+		if name == "reef.bin" { // this map ends before the MSR tunables
 			data = append(data, 7, 0, 0, 0, 9, 0, 0, 0)
 		}
 		m, err := crush.Parse(slices.Concat(data, newer))
@@ -118,7 +119,7 @@ func TestWhatNewerReleasesAddIsKept(t *testing.T) {
 	}
 }
 
-// TestMapsMadeByCodeHaveTheDefaultsOfMSRRules has a map as a program makes it that was written before there were such rules.
+// TestMapsMadeByCodeHaveTheDefaultsOfMSRRules builds a map as a program that predates MSR rules would.
 func TestMapsMadeByCodeHaveTheDefaultsOfMSRRules(t *testing.T) {
 	m := &crush.Map{Tunables: crush.Tunables{ChooseTotalTries: 50}, Types: []crush.Type{{ID: 0, Name: "osd"}}}
 	data, err := m.Binary()

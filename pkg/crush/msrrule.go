@@ -2,12 +2,12 @@ package crush
 
 import "github.com/holdfast-storage/holdfast/pkg/fault"
 
-// msrRule is an MSR rule made ready to run: what it sets, and its blocks.
+// msrRule is a compiled MSR rule: its settings and its blocks.
 type msrRule struct {
-	firstN               bool // the result closes up where a place stays empty
+	firstN               bool // empty positions are omitted from the result
 	descents, collisions uint32
 	blocks               []msrBlock
-	// malformed is set where the steps are in an order that Ceph does not take: such a rule finds nothing.
+	// malformed is set if Ceph does not accept the order of the steps. Such a rule maps nothing.
 	malformed bool
 }
 
@@ -17,7 +17,7 @@ type msrBlock struct {
 	choices []Step
 }
 
-// msrRule takes an MSR rule apart. An error is a rule that makes Ceph's daemons abort.
+// msrRule compiles an MSR rule. It returns an error for a rule that would make Ceph's daemons abort.
 func (m *Map) msrRule(r *Rule) (*msrRule, error) {
 	plan := &msrRule{firstN: r.Type == MSRFirstN}
 	plan.descents, plan.collisions = m.msrTries()
@@ -42,7 +42,7 @@ func (m *Map) msrRule(r *Rule) (*msrRule, error) {
 	return plan, nil
 }
 
-// set takes one of the steps that stand before the first block; false for others.
+// set applies one of the steps before the first block. It returns false for other steps.
 func (r *msrRule) set(s Step) bool {
 	switch s.Op {
 	case OpSetMSRDescents:
@@ -57,14 +57,14 @@ func (r *msrRule) set(s Step) bool {
 
 func (m *Map) validateMSRBlock(root ItemID, choices []Step) error {
 	if m.Bucket(root) == nil {
-		return fault.New(fault.Invalid, "it takes item %d, which is no bucket of the map", root)
+		return fault.New(fault.Invalid, "the take step refers to item %d, which is not a bucket in the map", root)
 	}
 	if len(choices) == 0 {
-		return fault.New(fault.Invalid, "it has no choosemsr step between take and emit: add one that chooses OSDs")
+		return fault.New(fault.Invalid, "there is no choosemsr step between take and emit: add one that chooses OSDs")
 	}
 	for _, s := range choices {
 		if s.Arg1 < 0 || s.Arg1 > maxReplicas {
-			return fault.New(fault.Invalid, "it has the step `choosemsr %d`: 0 to %d are possible", s.Arg1, maxReplicas)
+			return fault.New(fault.Invalid, "step `choosemsr %d` is out of range: want 0 to %d", s.Arg1, maxReplicas)
 		}
 	}
 	return nil

@@ -5,13 +5,15 @@ import (
 	"encoding/binary"
 )
 
-// Forms says for people which forms of a map Parse reads.
+// Forms is the help text that lists the map formats that Parse accepts.
 const Forms = "a CRUSH map: binary (`ceph osd getcrushmap`), text (`crushtool -d`) or JSON (`ceph osd crush dump`, `crushtool --dump`)"
 
-// ifNewer is what to do about words that are not known here. The binary form has numbers instead, which are kept.
-const ifNewer = "if it is right, the map is of a newer release of Ceph: use its binary form (ceph osd getcrushmap)"
+// newerReleaseHint is the advice for an unknown keyword. The binary form uses numbers instead of keywords, and the decoder preserves
+// unknown numbers.
+const newerReleaseHint = "if the name is spelled correctly, the map is from a newer Ceph release: " +
+	"use the binary map instead (ceph osd getcrushmap)"
 
-// Parse reads a map in any form: which one it is shows in the content.
+// Parse reads a map in any form, which it detects from the content.
 func Parse(data []byte) (*Map, error) {
 	if len(data) >= 4 && binary.LittleEndian.Uint32(data) == binaryMagic {
 		return ParseBinary(data)

@@ -12,12 +12,11 @@ import (
 	"github.com/holdfast-storage/holdfast/pkg/crush"
 )
 
-// benchRounds is how often this code and crushtool take turns.
+// benchRounds is the number of times that this code and crushtool alternate.
 const benchRounds = 5
 
-// BenchmarkCrushtool maps the same inputs here and by `crushtool --test`, which prints nothing,
-// in turn, and reports mappings a second of CPU of both: medians of the turns. It fails
-// where C's rate is the higher one.
+// BenchmarkCrushtool maps the same inputs alternately with this code and with a silent `crushtool --test`, and reports each one's median
+// mappings per CPU second. It fails if crushtool is faster.
 func BenchmarkCrushtool(b *testing.B) {
 	if _, err := exec.LookPath("crushtool"); err != nil {
 		b.Skip("SKIPPED: crushtool is not installed (Debian package ceph-base), so there is nothing to compare with")
@@ -38,7 +37,7 @@ func BenchmarkCrushtool(b *testing.B) {
 			for b.Loop() {
 				for range benchRounds {
 					its = append(its, float64(c.inputs)/measured(b, "crushtool", func() float64 {
-						// What reading the map takes is taken off by a run of hardly any input.
+						// Subtract a run with one input to exclude the time for reading the map.
 						return crushtoolTime(b, binary, c.inputs) - crushtoolTime(b, binary, 1)
 					}))
 					own = append(own, float64(c.inputs)/measured(b, "this code", func() float64 { return mapTime(b, mapper, c.inputs) }))
@@ -56,8 +55,8 @@ func BenchmarkCrushtool(b *testing.B) {
 	}
 }
 
-// measured repeats what takes too little CPU time for a rate, in seconds, and skips the
-// benchmark if that stays so: times of two runs are taken from each other, and clocks are coarse.
+// measured returns a CPU time in seconds. The time is the difference between two runs and the clocks are coarse, so it can be too small to
+// compute a rate. In that case, measured retries, and skips the benchmark if the time stays too small.
 func measured(b *testing.B, what string, measure func() float64) float64 {
 	b.Helper()
 	const least, tries = 0.05, 5
@@ -81,7 +80,8 @@ func seconds(u syscall.Rusage) float64 {
 
 func crushtoolTime(b *testing.B, file string, inputs int) float64 {
 	b.Helper()
-	cmd := exec.CommandContext(b.Context(), "crushtool", "-i", file, "--test", "--rule", "0", "--num-rep", "3", "--min-x", "0", "--max-x", strconv.Itoa(inputs-1))
+	cmd := exec.CommandContext(b.Context(), "crushtool", "-i", file, "--test", "--rule", "0", "--num-rep", "3", "--min-x", "0", "--max-x",
+		strconv.Itoa(inputs-1))
 	if out, err := cmd.CombinedOutput(); err != nil {
 		b.Fatalf("%v: %s", err, out)
 	}

@@ -20,7 +20,7 @@ func recorded(t testing.TB, name string) []byte {
 	return data
 }
 
-// TestMapsOfLaterReleasesComeOutAsTheyWentIn has one map in the three forms that the crushtool of each release wrote.
+// TestMapsOfLaterReleasesComeOutAsTheyWentIn uses one map in the three forms written by each release's crushtool.
 func TestMapsOfLaterReleasesComeOutAsTheyWentIn(t *testing.T) {
 	for _, release := range []string{"reef", "tentacle"} {
 		binary, text := recorded(t, release+".bin"), recorded(t, release+".txt")

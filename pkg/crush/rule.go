@@ -1,12 +1,12 @@
 package crush
 
-// run is the state of one rule at work on one input.
+// run is the state of one rule for one input.
 type run struct {
 	*Mapper
 	replicas int
-	working  []ItemID // what the last step chose
-	output   []ItemID // what this step chooses
-	leaves   []ItemID // the OSDs under it, for chooseleaf
+	working  []ItemID // the items that the previous step chose
+	output   []ItemID // the items that this step chooses
+	leaves   []ItemID // the OSDs below those items, for chooseleaf
 	size     int      // of working
 
 	tries, leafTries    uint32
@@ -21,7 +21,7 @@ func newRun(m *Mapper, replicas int) run {
 	return run{
 		Mapper: m, replicas: replicas,
 		working: m.scratch[0][:replicas], output: m.scratch[1][:replicas], leaves: m.scratch[2][:replicas],
-		// The tunable counts retries after the first try, the step counts tries.
+		// Add one, because the tunable counts only the retries, whereas the step counts all tries.
 		tries: t.ChooseTotalTries + 1, leafTriesAreFromMap: true,
 		localRetries: t.ChooseLocalTries, localFallback: t.ChooseLocalFallbackTries,
 		varyR: int32(t.ChooseleafVaryR), stable: int32(t.ChooseleafStable),
@@ -39,7 +39,7 @@ func (r *run) take(item ItemID) {
 	}
 }
 
-// set takes a set_* step; steps that are not known do nothing, as in Ceph.
+// set applies a set_* step. Unknown steps do nothing, as in Ceph.
 func (r *run) set(step Step) {
 	arg := step.Arg1
 	switch step.Op {
@@ -70,7 +70,7 @@ func (r *run) set(step Step) {
 	}
 }
 
-// choose replaces each bucket of the working set by what is chosen in it.
+// choose replaces each bucket in the working set with the items chosen below it.
 func (r *run) choose(step Step) {
 	if r.size == 0 {
 		return
@@ -79,7 +79,7 @@ func (r *run) choose(step Step) {
 	firstN := step.Op == OpChooseFirstN || step.Op == OpChooseleafFirstN
 	size := 0
 	for _, item := range r.working[:r.size] {
-		// 0 and below are relative to the size of the result.
+		// A count of 0 or less is relative to the size of the result.
 		count := int(step.Arg1)
 		if count <= 0 {
 			count += r.replicas
@@ -101,9 +101,9 @@ func (r *run) choose(step Step) {
 		if !r.leafTriesAreFromMap {
 			c.leafTries = r.leafTries
 		}
-		room := min(count, r.replicas-size)
-		c.indep(number, room, 0, 0)
-		size += room
+		space := min(count, r.replicas-size)
+		c.indep(number, space, 0, 0)
+		size += space
 	}
 	if toLeaf {
 		copy(r.output[:size], r.leaves[:size])
@@ -128,48 +128,48 @@ type choice struct {
 	*run
 	kind             int
 	toLeaf           bool // look for an OSD below each item, too
-	count            int  // how many to choose; indep steps through inputs by it
+	count            int  // how many items to choose; indep also uses it as its retry stride
 	out, leaves      []ItemID
 	tries, leafTries uint32
 }
 
-// firstN chooses distinct items until there are c.count, or room is used up, and fills
-// c.out from position on; it returns where it ended (crush_choose_firstn).
-func (c *choice) firstN(start, position int, parentR int32, room int) int {
+// firstN chooses distinct items until it has c.count of them or the available space is used up. It fills c.out starting at position, and
+// returns the next free position (crush_choose_firstn).
+func (c *choice) firstN(start, position int, parentR int32, space int) int {
 	first := position
 	if c.stable != 0 {
 		first = 0
 	}
-	for rep := first; rep < c.count && room > 0; rep++ {
-		item, ok := c.oneFirstN(start, int32(rep)+parentR, position, room)
+	for rep := first; rep < c.count && space > 0; rep++ {
+		item, ok := c.oneFirstN(start, int32(rep)+parentR, position, space)
 		if !ok {
 			continue
 		}
 		c.out[position] = item
 		position++
-		room--
+		space--
 	}
 	return position
 }
 
-// verdict is what became of a draw.
+// verdict is the outcome of a draw.
 type verdict uint8
 
 const (
 	accepted verdict = iota
 	rejected
 	collided
-	hopeless // a bucket holds what it may not: this replica is given up
+	unplaceable // a bucket contains an invalid item, so this replica is given up
 )
 
 // oneFirstN searches for one replica, with retries.
-func (c *choice) oneFirstN(start int, r int32, position, room int) (ItemID, bool) {
+func (c *choice) oneFirstN(start int, r int32, position, space int) (ItemID, bool) {
 	var failed uint32
 	for {
 		in := &c.buckets[start]
 		var failedHere uint32
 		for {
-			item, next, v := c.drawFirstN(in, r+int32(failed), failedHere, position, room)
+			item, next, v := c.drawFirstN(in, r+int32(failed), failedHere, position, space)
 			if next != nil {
 				in = next
 				continue
@@ -177,7 +177,7 @@ func (c *choice) oneFirstN(start int, r int32, position, room int) (ItemID, bool
 			if v == accepted {
 				return item, true
 			}
-			if v == hopeless {
+			if v == unplaceable {
 				return 0, false
 			}
 			failed++
@@ -196,11 +196,11 @@ func (c *choice) oneFirstN(start int, r int32, position, room int) (ItemID, bool
 	}
 }
 
-// drawFirstN draws once in a bucket. It returns the bucket to go on in where the draw is
-// of another type than is wanted.
-func (c *choice) drawFirstN(in *bucket, r int32, failedHere uint32, position, room int) (ItemID, *bucket, verdict) {
+// drawFirstN draws one item from a bucket. If that item is a bucket of another type than the wanted one, drawFirstN returns it so that the
+// search can descend into it.
+func (c *choice) drawFirstN(in *bucket, r int32, failedHere uint32, position, space int) (ItemID, *bucket, verdict) {
 	if len(in.items) == 0 {
-		c.note(in, None, r, position)
+		c.recordDraw(in, None, r, position)
 		return 0, nil, rejected
 	}
 	var item ItemID
@@ -209,14 +209,14 @@ func (c *choice) drawFirstN(in *bucket, r int32, failedHere uint32, position, ro
 	} else {
 		item = c.draw(in, r, position)
 	}
-	c.note(in, item, r, position)
+	c.recordDraw(in, item, r, position)
 	if int(item) >= c.maxDevices {
-		return 0, nil, hopeless
+		return 0, nil, unplaceable
 	}
 	kind := c.kindOf(item)
 	if kind != c.kind {
 		if item >= 0 {
-			return 0, nil, hopeless
+			return 0, nil, unplaceable
 		}
 		return 0, &c.buckets[-1-item], accepted
 	}
@@ -225,7 +225,7 @@ func (c *choice) drawFirstN(in *bucket, r int32, failedHere uint32, position, ro
 			return 0, nil, collided
 		}
 	}
-	if c.toLeaf && !c.leafFirstN(item, r, position, room) {
+	if c.toLeaf && !c.leafFirstN(item, r, position, space) {
 		return 0, nil, rejected
 	}
 	if kind == 0 && c.isOut(item) {
@@ -234,8 +234,8 @@ func (c *choice) drawFirstN(in *bucket, r int32, failedHere uint32, position, ro
 	return item, nil, accepted
 }
 
-// leafFirstN looks for an OSD below item, and keeps it.
-func (c *choice) leafFirstN(item ItemID, r int32, position, room int) bool {
+// leafFirstN searches for an OSD below item, and stores it.
+func (c *choice) leafFirstN(item ItemID, r int32, position, space int) bool {
 	if item >= 0 {
 		c.leaves[position] = item
 		return true
@@ -248,5 +248,5 @@ func (c *choice) leafFirstN(item ItemID, r int32, position, room int) bool {
 	if c.stable != 0 {
 		leaf.count = 1
 	}
-	return leaf.firstN(int(-1-item), position, subR, room) > position
+	return leaf.firstN(int(-1-item), position, subR, space) > position
 }

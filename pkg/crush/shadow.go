@@ -6,13 +6,12 @@ import (
 	"slices"
 )
 
-// buildShadows makes, for every root and every device class, a copy of the tree that
-// holds the OSDs of that class alone (CrushWrapper::populate_classes). Buckets may say
-// which ids their copies have; others get the first free ones, in Ceph's order: by rising
-// id of the root, then by class, children before parents. The order matters, as ids are
-// what straw2 draws with.
+// buildShadows creates, for every root and device class, a copy of the tree with only the OSDs of that class
+// (CrushWrapper::populate_classes). A bucket may specify the IDs of its copies. The other copies get the first free IDs, assigned in the
+// same order as in Ceph: by ascending root ID, then by class, with children before parents. The order affects placement, because straw2
+// hashes the IDs.
 func (m *Map) buildShadows() error {
-	s := shadowBuilder{m: m, reserved: map[ItemID]bool{}, class: map[ItemID]string{}, made: map[shadowKey]*Bucket{}}
+	s := shadowBuilder{m: m, reserved: map[ItemID]bool{}, class: map[ItemID]string{}, built: map[shadowKey]*Bucket{}}
 	contained := map[ItemID]bool{}
 	for _, b := range m.Buckets {
 		if b == nil {
@@ -44,8 +43,7 @@ func (m *Map) buildShadows() error {
 	return nil
 }
 
-// sortShadows puts each bucket's copies in the order of the classes' ids, without those
-// that were asked for but not made.
+// sortShadows sorts each bucket's copies by class id, and drops copies that were specified but not created.
 func (m *Map) sortShadows(originals []*Bucket) {
 	for _, b := range originals {
 		if b == nil {
@@ -67,14 +65,14 @@ type shadowBuilder struct {
 	m        *Map
 	reserved map[ItemID]bool
 	class    map[ItemID]string
-	made     map[shadowKey]*Bucket
+	built    map[shadowKey]*Bucket
 }
 
-// copy makes the copy of b for one class, and those of its children first.
+// copy creates the copy of b for one class, after first copying b's children.
 func (s *shadowBuilder) copy(b *Bucket, class string) (*Bucket, error) {
 	key := shadowKey{b.ID, class}
-	if made := s.made[key]; made != nil {
-		return made, nil
+	if created := s.built[key]; created != nil {
+		return created, nil
 	}
 	shadow := &Bucket{Name: b.Name + "~" + class, Type: b.Type, Algorithm: b.Algorithm, Hash: b.Hash, ShadowOf: b.ID, Class: class}
 	var sum uint64
@@ -105,7 +103,7 @@ func (s *shadowBuilder) copy(b *Bucket, class string) (*Bucket, error) {
 		}
 		b.Shadows = append(b.Shadows, Shadow{Class: class, ID: shadow.ID})
 	}
-	s.made[key] = shadow
+	s.built[key] = shadow
 	return shadow, s.m.addBucket(shadow)
 }
 

@@ -6,10 +6,10 @@ import (
 	"github.com/holdfast-storage/holdfast/pkg/fault"
 )
 
-// Op is what a step of a rule does (CRUSH_RULE_* in crush.h).
+// Op is the operation of a rule's step (CRUSH_RULE_* in crush.h).
 type Op uint32
 
-// The operations, by the numbers that binary maps have for them.
+// The operations, with the numbers that binary maps use for them.
 const (
 	OpNoop Op = iota
 	OpTake
@@ -30,15 +30,15 @@ const (
 	OpChooseMSR
 )
 
-// Step is one step of a rule. Arg1 is the item taken, the number to choose or the value
-// set; Arg2 the type to choose.
+// Step is one step of a rule. Depending on the operation, Arg1 is the item to take, the number of items to choose or the value to set. Arg2
+// is the type to choose.
 type Step struct {
 	Op         Op
 	Arg1, Arg2 int32
 }
 
-// Rule types (enum crush_rule_type in crush.h). The first two are the types of pools, too. Rules of the other two retry all of their
-// steps (MSR, multi-step retry): MSRFirstN serves replicated pools, MSRIndep erasure-coded ones.
+// Rule types (enum crush_rule_type in crush.h). The first two are also pool types. The other two are MSR (multi-step retry) rules, which
+// retry all of their steps: MSRFirstN for replicated pools, and MSRIndep for erasure-coded pools.
 const (
 	Replicated = 1
 	Erasure    = 3
@@ -46,47 +46,48 @@ const (
 	MSRIndep   = 5
 )
 
-// ruleTypes are their names in text maps.
+// ruleTypes maps the names in text maps to rule types.
 var ruleTypes = map[string]uint8{"replicated": Replicated, "erasure": Erasure, "msr_firstn": MSRFirstN, "msr_indep": MSRIndep}
 
-// Rule says how an input becomes a list of OSDs.
+// Rule maps an input to a list of OSDs.
 type Rule struct {
 	ID      int
 	Name    string
 	Type    uint8
-	Ruleset uint8 // equal to ID in every map of this decade
-	// MinSize and MaxSize are the sizes of the pools that the rule serves. Ceph 17 and later serve pools of all sizes: their maps
-	// have no sizes in text and JSON, and 1 and 100 in the binary form.
+	Ruleset uint8 // equal to ID in all modern maps
+	// MinSize and MaxSize limit the pool sizes that the rule applies to. In Ceph 17 and later, a rule applies to pools of any size: text
+	// and JSON maps omit both fields, and binary maps store 1 and 100.
 	MinSize, MaxSize uint8
 	Steps            []Step
 }
 
-// MSR reports whether the rule is one of Ceph 19 and later that retries all of its steps.
+// MSR reports whether the rule is a multi-step retry rule, which Ceph 19 introduced.
 func (r *Rule) MSR() bool { return r.Type == MSRFirstN || r.Type == MSRIndep }
 
-// What MinSize and MaxSize are where a map says nothing of sizes (CrushWrapper::encode).
+// The defaults of MinSize and MaxSize (CrushWrapper::encode).
 const (
-	leastSize = 1
-	mostSize  = 100
+	defaultRuleMinSize = 1
+	defaultRuleMaxSize = 100
 )
 
-// hasSizes reports whether the map's text says which sizes of pools its rules serve. The text of Ceph 16 has to, that of later releases
-// does not. The binary forms of both have sizes: a map is of a later release if all rules have 1 and 100, or if it knows MSR rules.
+// hasSizes reports whether the rules in the map's text form include min_size and max_size. Ceph 16 requires them, and later releases omit
+// them. A binary map always contains the sizes, so its release has to be guessed. It counts as newer than Ceph 16 if it supports MSR rules,
+// or if every rule has min_size 1 and max_size 100.
 func (m *Map) hasSizes() bool {
-	return m.sized || !m.saysMSR() && slices.ContainsFunc(m.Rules, func(r *Rule) bool {
-		return r != nil && (r.MinSize != leastSize || r.MaxSize != mostSize)
+	return m.explicitSizes || !m.hasMSRTunables() && slices.ContainsFunc(m.Rules, func(r *Rule) bool {
+		return r != nil && (r.MinSize != defaultRuleMinSize || r.MaxSize != defaultRuleMaxSize)
 	})
 }
 
-// saysMSR reports whether the binary form has the tunables of MSR rules. Maps of Ceph 18 and older end before them.
-func (m *Map) saysMSR() bool {
+// hasMSRTunables reports whether the map's binary form includes the MSR tunables. The encoding of Ceph 18 and older ends before these
+// fields.
+func (m *Map) hasMSRTunables() bool {
 	descents, collisionTries := m.msrTries()
 	return m.msr || descents != defaultMSRTries || collisionTries != defaultMSRTries ||
 		slices.ContainsFunc(m.Rules, func(r *Rule) bool { return r != nil && r.MSR() })
 }
 
-// msrTries are the tunables of MSR rules. A map that was not read, but made by code that does not know them, has 0 for both: that
-// stands for what they are by default.
+// msrTries returns the tunables of MSR rules. A map that was built in code may have 0 for both, which means the defaults.
 func (m *Map) msrTries() (descents, collisionTries uint32) {
 	t := m.Tunables
 	if !m.msr && t.MSRDescents == 0 && t.MSRCollisionTries == 0 {
@@ -95,10 +96,10 @@ func (m *Map) msrTries() (descents, collisionTries uint32) {
 	return t.MSRDescents, t.MSRCollisionTries
 }
 
-// addRule puts a rule at its place.
+// addRule stores a rule at the index that corresponds to its ID.
 func (m *Map) addRule(r *Rule) error {
 	if r.ID < 0 || r.ID >= maxRules {
-		return fault.New(fault.Invalid, "rule %s has the id %d: ids of rules are 0 to %d", r.Name, r.ID, maxRules-1)
+		return fault.New(fault.Invalid, "rule %s has id %d: rule ids must be from 0 to %d", r.Name, r.ID, maxRules-1)
 	}
 	for len(m.Rules) <= r.ID {
 		m.Rules = append(m.Rules, nil)

@@ -6,16 +6,15 @@ import (
 	"github.com/holdfast-storage/holdfast/pkg/fault"
 )
 
-// textReader reads the language of `crushtool -c` and `crushtool -d` (src/crush/grammar.h,
-// CrushCompiler.cc). Its weights have three decimals, so a map that has been through text
-// can differ from the one it was written from; that is so for crushtool, too.
+// textReader reads the language of `crushtool -c` and `crushtool -d` (src/crush/grammar.h, CrushCompiler.cc). Its weights have three
+// decimals, so a round trip through text can change a map, as it does with crushtool.
 type textReader struct {
 	*scanner
 	m       *Map
 	items   map[string]ItemID
 	types   map[string]int
-	sizes   map[ItemID]Weight // what each bucket weighs, for items without a weight
-	used    map[ItemID]bool   // ids that buckets of the file ask for
+	sizes   map[ItemID]Weight // each bucket's weight, the default for items without a weight
+	used    map[ItemID]bool   // ids that the file assigns explicitly
 	shadows bool
 }
 
@@ -38,7 +37,7 @@ func ParseText(data []byte) (*Map, error) {
 	return r.m, r.m.Validate()
 }
 
-// findUsedIDs notes the ids that buckets are given, so that others get none of them.
+// findUsedIDs collects the explicit ids of buckets, so that they are not assigned to others.
 func (r *textReader) findUsedIDs(data []byte) {
 	s := newScanner(data)
 	for s.peek() != "" {
@@ -86,12 +85,12 @@ func (r *textReader) tunable() error {
 		return err
 	}
 	if !r.m.setTunable(name, n) {
-		return r.errorf("the tunable %s is not known: %s", name, ifNewer)
+		return r.errorf("unknown tunable %s: %s", name, newerReleaseHint)
 	}
 	return nil
 }
 
-// setTunable gives a tunable its value, which is known to fit; false if there is no such tunable.
+// setTunable sets a tunable to a value that is known to be in range. It returns false if there is no such tunable.
 func (m *Map) setTunable(name string, n int64) bool {
 	t := &m.Tunables
 	switch name {
@@ -190,7 +189,7 @@ func (r *textReader) item() (ItemID, error) {
 	}
 	id, ok := r.items[name]
 	if !ok {
-		return 0, r.errorf("the item %s is not defined (above here)", name)
+		return 0, r.errorf("item %s is not defined before this line", name)
 	}
 	return id, nil
 }

@@ -6,14 +6,14 @@ import "math"
 type textItem struct {
 	id     ItemID
 	weight Weight
-	pos    int // -1 where none is given
+	pos    int // -1 if no position is given
 }
 
-// bucket reads `TYPE NAME { ... }`; TYPE is taken already.
+// bucket reads `TYPE NAME { ... }`. The caller has already consumed TYPE.
 func (r *textReader) bucket(kind string) error {
 	id, ok := r.types[kind]
 	if !ok {
-		return r.errorf("%q is neither a type defined above here nor a statement", kind)
+		return r.errorf("%q is neither a previously defined type nor a statement", kind)
 	}
 	b := &Bucket{Type: id, Algorithm: 0}
 	var err error
@@ -35,7 +35,7 @@ func (r *textReader) bucket(kind string) error {
 	if b.Algorithm == 0 {
 		return r.errorf("bucket %s has no alg", b.Name)
 	}
-	if err := r.place(b, items); err != nil {
+	if err := r.orderItems(b, items); err != nil {
 		return err
 	}
 	if b.ID == 0 {
@@ -67,7 +67,7 @@ func (r *textReader) bucketLine(b *Bucket, items []textItem) ([]textItem, error)
 			return nil, err
 		}
 		if b.Algorithm, _ = parseAlgorithm(name); b.Algorithm == 0 {
-			return nil, r.errorf("the algorithm %s is not known", name)
+			return nil, r.errorf("unknown algorithm %s", name)
 		}
 		return items, nil
 	case "hash":
@@ -81,7 +81,7 @@ func (r *textReader) bucketLine(b *Bucket, items []textItem) ([]textItem, error)
 		item, err := r.bucketItem()
 		return append(items, item), err
 	default:
-		return nil, r.errorf("%q in bucket %s: id, alg, hash, item or } can stand here", word, b.Name)
+		return nil, r.errorf("unexpected %q in bucket %s: want id, alg, hash, item or }", word, b.Name)
 	}
 }
 
@@ -132,13 +132,13 @@ func (r *textReader) bucketItem() (textItem, error) {
 	return item, nil
 }
 
-// place puts the items in the order that their positions ask for.
-func (r *textReader) place(b *Bucket, items []textItem) error {
+// orderItems orders the items by their explicit positions.
+func (r *textReader) orderItems(b *Bucket, items []textItem) error {
 	b.Items, b.Weights = make([]ItemID, len(items)), make([]Weight, len(items))
 	taken := make([]bool, len(items))
 	for _, item := range items {
 		if item.pos >= len(items) {
-			return r.errorf("bucket %s: position %d of %d items", b.Name, item.pos, len(items))
+			return r.errorf("bucket %s: position %d is out of range for %d items", b.Name, item.pos, len(items))
 		}
 		if item.pos >= 0 {
 			if taken[item.pos] {

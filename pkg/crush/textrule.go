@@ -7,7 +7,7 @@ func (r *textReader) rule() error {
 	if err := r.makeShadows(); err != nil {
 		return err
 	}
-	rule := &Rule{ID: -1, MinSize: leastSize, MaxSize: mostSize}
+	rule := &Rule{ID: -1, MinSize: defaultRuleMinSize, MaxSize: defaultRuleMaxSize}
 	var err error
 	if r.peek() != "{" {
 		if rule.Name, err = r.name("name of a rule"); err != nil {
@@ -53,13 +53,13 @@ func (r *textReader) ruleLine(rule *Rule) error {
 		rule.Steps = append(rule.Steps, step)
 		return err
 	default:
-		return r.errorf("%q in rule %s: id, type, min_size, max_size, step or } can stand here", word, rule.Name)
+		return r.errorf("unexpected %q in rule %s: want id, type, min_size, max_size, step or }", word, rule.Name)
 	}
 }
 
 func (r *textReader) size(to *uint8) error {
 	n, err := r.integer("size", 0, math.MaxUint8)
-	*to, r.m.sized = uint8(n), true
+	*to, r.m.explicitSizes = uint8(n), true
 	return err
 }
 
@@ -110,7 +110,7 @@ func (r *textReader) step() (Step, error) {
 	case "choosemsr":
 		return r.chosenStep(OpChooseMSR)
 	default:
-		return Step{}, r.errorf("the step %s is not known: %s", word, ifNewer)
+		return Step{}, r.errorf("unknown step %s: %s", word, newerReleaseHint)
 	}
 }
 
@@ -130,7 +130,7 @@ func (r *textReader) takeStep() (Step, error) {
 			}
 		}
 	}
-	return Step{}, r.errorf("nothing below item %d has the class %s", id, class)
+	return Step{}, r.errorf("no device under item %d has the class %s", id, class)
 }
 
 func (r *textReader) chooseStep(firstN, indep Op) (Step, error) {
@@ -143,7 +143,7 @@ func (r *textReader) chooseStep(firstN, indep Op) (Step, error) {
 	return r.chosenStep(indep)
 }
 
-// chosenStep reads how many of what to choose.
+// chosenStep reads the count and the bucket type of a choose step.
 func (r *textReader) chosenStep(op Op) (Step, error) {
 	step := Step{Op: op}
 	n, err := r.integer("number to choose", math.MinInt16, math.MaxInt16)
@@ -158,7 +158,7 @@ func (r *textReader) chosenStep(op Op) (Step, error) {
 	return step, err
 }
 
-// defaultChooseArgsText is how crushtool writes DefaultChooseArgs: as a number without a sign.
+// defaultChooseArgsText is how crushtool writes DefaultChooseArgs: as an unsigned number.
 const defaultChooseArgsText = "18446744073709551615"
 
 // chooseArgs reads `choose_args INDEX { { bucket_id N weight_set [...] ids [...] } ... }`.
@@ -176,7 +176,7 @@ func (r *textReader) chooseArgs() error {
 	set := ChooseArgs{Index: index}
 	for _, other := range r.m.ChooseArgs {
 		if other.Index == index {
-			return r.errorf("choose_args %d are there twice", index)
+			return r.errorf("choose_args %d occur twice", index)
 		}
 	}
 	if err := r.expect("{"); err != nil {
@@ -216,7 +216,7 @@ func (r *textReader) chooseArg() (ChooseArg, error) {
 		case "ids":
 			err = r.chooseIDs(&arg)
 		default:
-			err = r.errorf("%q in choose_args: bucket_id, weight_set, ids or } can stand here", word)
+			err = r.errorf("unexpected %q in choose_args: want bucket_id, weight_set, ids or }", word)
 		}
 		if err != nil {
 			return arg, err

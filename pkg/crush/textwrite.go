@@ -17,8 +17,8 @@ type textWriter struct {
 
 func (w *textWriter) printf(format string, args ...any) { fmt.Fprintf(w, format, args...) }
 
-// Text writes a map as text, in the words of Ceph 16 where the rules say which sizes of pools they serve, and else in those of later
-// releases. Weights are rounded to three or five decimals, as Ceph's are: a map that comes back from text may map differently.
+// Text formats a map as text. It uses the syntax of Ceph 16 if the rules have min_size and max_size, and the syntax of later releases
+// otherwise. Weights are rounded to three or five decimals, as in Ceph, so a map may place data differently after a round trip.
 func (m *Map) Text() (string, error) {
 	if err := m.Validate(); err != nil {
 		return "", err
@@ -55,7 +55,7 @@ func (m *Map) Text() (string, error) {
 	return w.String(), nil
 }
 
-// tunables that are as in a map that says nothing are left out.
+// tunables writes the tunables that differ from the defaults.
 func (w *textWriter) tunables() {
 	was, is := Legacy(), w.m.Tunables
 	for _, t := range []struct {
@@ -80,7 +80,7 @@ func (w *textWriter) tunables() {
 	}
 }
 
-// name of an item; those without one are called by number, as Ceph does.
+// name returns an item's name. An unnamed item is called by its number, as in Ceph.
 func (w *textWriter) name(id ItemID) string {
 	if b := w.m.Bucket(id); b != nil && b.Name != "" {
 		return b.Name
@@ -108,7 +108,7 @@ func (w *textWriter) typeName(id int) string {
 	return fmt.Sprintf("type%d", id)
 }
 
-// decimal writes a weight with as many decimals as the release does whose text it is: three, or five from 17 on.
+// decimal formats a weight with three decimals, or with five for Ceph 17 and later.
 func (w *textWriter) decimal(weight Weight) string {
 	decimals := 5
 	if w.m.hasSizes() {
@@ -117,8 +117,7 @@ func (w *textWriter) decimal(weight Weight) string {
 	return strconv.FormatFloat(float64(float32(weight)/float32(One)), 'f', decimals, 64)
 }
 
-// bucket writes those below it first. Copies for device classes are a line of their
-// originals.
+// bucket writes a bucket after its children. A shadow bucket is written as a single line inside the original bucket.
 func (w *textWriter) bucket(b *Bucket) {
 	if w.done[b.ID] || b.Class != "" {
 		return

@@ -2,15 +2,15 @@ package crush
 
 import "slices"
 
-// Draw is one draw of a mapping: what a bucket gave for which number. A mapping is decided by
-// its draws, by whether the OSDs among them are in, and by its rule and the tunables.
+// Draw records one draw of a mapping: the item that a bucket picked for a given replica number. A mapping depends only on its draws, on
+// whether the drawn OSDs are in, and on its rule and the tunables.
 type Draw struct {
-	Bucket, Item ItemID // Item is None where the bucket was empty
+	Bucket, Item ItemID // Item is None if the bucket was empty
 	R            uint32
 	Position     int32
 }
 
-// DoTraced is Do, and appends what it drew to trace.
+// DoTraced is like Do, but also appends its draws to trace.
 func (m *Mapper) DoTraced(out []ItemID, trace []Draw, rule int, x int32, replicas int) ([]ItemID, []Draw, error) {
 	m.tracing, m.trace = true, trace
 	out, err := m.Do(out, rule, x, replicas)
@@ -18,32 +18,31 @@ func (m *Mapper) DoTraced(out []ItemID, trace []Draw, rule int, x int32, replica
 	return out, trace, err
 }
 
-// note keeps a draw, where they are kept.
-func (m *Mapper) note(b *bucket, item ItemID, r int32, position int) {
+// recordDraw records a draw if tracing is on.
+func (m *Mapper) recordDraw(b *bucket, item ItemID, r int32, position int) {
 	if m.tracing {
 		m.trace = append(m.trace, Draw{b.id, item, uint32(r), int32(position)})
 	}
 }
 
-// Delta is what differs between two maps, for finding the mappings that this can touch. It
-// serves one goroutine at a time.
+// Delta is the difference between two maps. It is used to find the mappings that may have changed. It is not safe for concurrent use.
 type Delta struct {
 	before, after *Mapper
-	global        bool           // tunables differ: all can be touched
+	global        bool           // the tunables differ, so any mapping may change
 	buckets       []bucketChange // by index
 }
 
-// bucketChange is what became of a bucket.
+// bucketChange describes how a bucket has changed.
 type bucketChange struct {
 	differs bool
-	// For straw2 buckets whose remaining items are in the order they were: by set of weights,
-	// the places of the items, after the change, that are new or weigh otherwise.
+	// quick is set for a straw2 bucket if the items that are in both maps have the same order. The changed field then lists the new
+	// positions of the added or reweighted items, with one list for each set of weights.
 	quick   bool
 	changed [][]int
-	at      map[ItemID]int // by item: its place after the change
+	at      map[ItemID]int // each item's position after the change
 }
 
-// NewDelta compares the maps of two mappers, with the reweights that they have now.
+// NewDelta compares the maps of two mappers, including their current reweights.
 func NewDelta(before, after *Mapper) *Delta {
 	d := &Delta{before: before.Fork(), after: after.Fork()}
 	d.global = before.tunables != after.tunables
@@ -61,7 +60,7 @@ func (d *Delta) Fork() *Delta {
 	return &f
 }
 
-// lookup is a bucket that is there, or nil.
+// lookup returns an existing bucket, or nil.
 func (c *compiled) lookup(index int) *bucket {
 	if index < 0 || index >= len(c.buckets) || !c.present[index] {
 		return nil
@@ -111,28 +110,27 @@ func (d *Delta) compare(index int) bucketChange {
 	return c
 }
 
-// Keeps says whether a mapping is surely the same after the change: that of a rule that has
-// the same number in both maps, and drew what the trace says.
+// Keeps reports whether a mapping with the given trace is certain to be unchanged. The rule must have the same number in both maps.
 func (d *Delta) Keeps(rule int, x int32, trace []Draw) bool {
 	a, b := d.before.compiled, d.after.compiled
 	if d.global || rule < 0 || rule >= len(a.rules) || rule >= len(b.rules) || a.rules[rule] == nil || b.rules[rule] == nil {
 		return false
 	}
-	if a.rules[rule].Type != b.rules[rule].Type || !slices.Equal(a.rules[rule].Steps, b.rules[rule].Steps) || !d.takesTheSame(rule) {
+	if a.rules[rule].Type != b.rules[rule].Type || !slices.Equal(a.rules[rule].Steps, b.rules[rule].Steps) || !d.hasSameTakeItems(rule) {
 		return false
 	}
 	d.before.x, d.after.x = uint32(x), uint32(x)
-	local := d.local(rule)
+	local := d.usesLocalFallback(rule)
 	for i := range trace {
-		if !d.keepsDraw(&trace[i], local) {
+		if !d.isDrawUnchanged(&trace[i], local) {
 			return false
 		}
 	}
 	return true
 }
 
-// takesTheSame says whether what a rule takes is, or is not, there in both maps.
-func (d *Delta) takesTheSame(rule int) bool {
+// hasSameTakeItems reports whether every item named in the rule's take steps exists either in both maps or in neither.
+func (d *Delta) hasSameTakeItems(rule int) bool {
 	return !slices.ContainsFunc(d.before.rules[rule].Steps, func(s Step) bool {
 		if s.Op != OpTake {
 			return false
@@ -145,15 +143,15 @@ func (d *Delta) takesTheSame(rule int) bool {
 	})
 }
 
-// local says whether a rule may fall back to permutations of a bucket, which depend on all of it.
-func (d *Delta) local(rule int) bool {
+// usesLocalFallback reports whether a rule may fall back to permutations of a bucket, which depend on all its items.
+func (d *Delta) usesLocalFallback(rule int) bool {
 	return d.before.tunables.ChooseLocalFallbackTries > 0 || slices.ContainsFunc(d.before.rules[rule].Steps, func(s Step) bool {
 		return s.Op == OpSetChooseLocalFallbackTries
 	})
 }
 
-// keepsDraw says whether a draw comes out as it did, and means the same.
-func (d *Delta) keepsDraw(t *Draw, local bool) bool {
+// isDrawUnchanged reports whether a draw has the same result and effect after the change.
+func (d *Delta) isDrawUnchanged(t *Draw, local bool) bool {
 	if t.Item >= 0 && t.Item != None {
 		if (int(t.Item) < d.before.maxDevices) != (int(t.Item) < d.after.maxDevices) || d.before.isOut(t.Item) != d.after.isOut(t.Item) {
 			return false
@@ -172,12 +170,12 @@ func (d *Delta) keepsDraw(t *Draw, local bool) bool {
 	if local || !c.quick || t.Item == None {
 		return false
 	}
-	return d.drawsAgain(c, t)
+	return d.drawsSameItem(c, t)
 }
 
-// drawsAgain says whether a changed straw2 bucket gives the same item. If that weighs what it
-// did, only items that are new or weigh otherwise can have taken its place.
-func (d *Delta) drawsAgain(c *bucketChange, t *Draw) bool {
+// drawsSameItem reports whether a straw2 bucket still picks the same item after a change. If the previous winner's weight is unchanged,
+// only new or reweighted items can beat it.
+func (d *Delta) drawsSameItem(c *bucketChange, t *Draw) bool {
 	winner, ok := c.at[t.Item]
 	if !ok {
 		return false

@@ -9,7 +9,7 @@ import (
 	"github.com/holdfast-storage/holdfast/pkg/placement/placementtest"
 )
 
-// change edits a map at random: weights, OSDs that come and go, hosts that go.
+// change edits a map at random: it changes weights, adds and removes OSDs, and removes hosts.
 func change(t *testing.T, random *rand.Rand, m *crush.Map) *crush.Map {
 	t.Helper()
 	next := m.Clone()
@@ -37,7 +37,7 @@ func change(t *testing.T, random *rand.Rand, m *crush.Map) *crush.Map {
 	return next
 }
 
-// TestWhatADeltaKeepsIsTheSame changes random maps at random, and maps all inputs anew.
+// TestWhatADeltaKeepsIsTheSame makes random changes to random maps and remaps all inputs.
 func TestWhatADeltaKeepsIsTheSame(t *testing.T) {
 	kept, same, all := 0, 0, 0
 	for seed := range sample(400) {

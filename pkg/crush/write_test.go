@@ -8,8 +8,7 @@ import (
 	"github.com/holdfast-storage/holdfast/pkg/crush"
 )
 
-// TestBinaryMapsComeOutAsTheyWentIn reads maps that crushtool compiled and writes them again,
-// and compiles the same text without it.
+// TestBinaryMapsComeOutAsTheyWentIn round-trips maps that crushtool compiled, and also compiles the same text without crushtool.
 func TestBinaryMapsComeOutAsTheyWentIn(t *testing.T) { eachCrushtool(t, compareBinary) }
 
 func compareBinary(t *testing.T, tool crushtool) {

@@ -1,6 +1,5 @@
-// Package csiclient drives the CSI sockets of a single-machine cluster as Kubernetes'
-// sidecars and kubelet do: create, publish, stage, mount, and back. It is the one code
-// path for volumes without Kubernetes. It imports no service and no cgo.
+// Package csiclient calls the CSI sockets of a single-machine cluster as Kubernetes' sidecars and kubelet do: it creates, publishes, stages
+// and mounts volumes, and undoes those steps. It is the only code path for volumes outside Kubernetes. It imports no service and no cgo.
 package csiclient
 
 import (
@@ -20,6 +19,7 @@ import (
 	"sigs.k8s.io/yaml"
 
 	"github.com/holdfast-storage/holdfast/pkg/fault"
+	"github.com/holdfast-storage/holdfast/pkg/internal/shell"
 	"github.com/holdfast-storage/holdfast/pkg/rpc/volumeapi"
 	"github.com/holdfast-storage/holdfast/pkg/storage"
 )
@@ -28,22 +28,23 @@ import (
 type Client struct {
 	dir     string
 	conns   map[storage.Driver]*grpc.ClientConn
-	secrets map[string]map[string]string // by csi-sanity's names: CreateVolumeSecret, ...
+	secrets map[string]map[string]string // keyed by csi-sanity's names, such as CreateVolumeSecret
 }
 
-// files are the two drivers' files below DIR/csi.
+// files maps each driver to the name used for its files in DIR/csi.
 var files = map[storage.Driver]string{storage.RBD: "rbd", storage.CephFS: "cephfs"}
 
 // Drivers are both drivers in the order in which they are listed.
 var Drivers = []storage.Driver{storage.CephFS, storage.RBD}
 
-// Open reads the secrets below dir (which only root can) and prepares the connections.
-// fault.NotFound: there is no cluster with CSI services in dir.
+// Open reads the secrets under dir, which requires root, and prepares the connections. It returns fault.NotFound if dir has no cluster with
+// CSI services.
 func Open(dir string) (*Client, error) {
 	c := &Client{dir: dir, conns: map[storage.Driver]*grpc.ClientConn{}}
 	if err := readYAML(filepath.Join(dir, "csi", "secrets.yaml"), &c.secrets); err != nil {
 		if errors.Is(err, os.ErrNotExist) {
-			return nil, fault.New(fault.NotFound, "there is no cluster with CSI services in %s: start one with `holdfast up --data-dir %s`", dir, dir)
+			return nil, fault.New(fault.NotFound, "there is no cluster with CSI services in %s: start one with `holdfast up --data-dir %s`",
+				dir, shell.Quote(dir))
 		}
 		return nil, err
 	}
@@ -58,7 +59,7 @@ func Open(dir string) (*Client, error) {
 	return c, nil
 }
 
-// Close ends the connections.
+// Close closes the connections.
 func (c *Client) Close() {
 	for _, conn := range c.conns {
 		_ = conn.Close()
@@ -76,11 +77,11 @@ func readYAML(path string, into any) error {
 	return nil
 }
 
-// Admin returns a client of the API for what CSI has no calls for.
+// Admin returns a client of the API for the operations that CSI lacks.
 func (c *Client) Admin() *volumeapi.Client { return volumeapi.NewClient(volumeapi.Socket(c.dir)) }
 
-// Secrets are those for making volumes, with what file holds on top: YAML or JSON, names and values.
-// "" is no file.
+// Secrets returns the secrets for creating volumes. If file is not "", it names a YAML or JSON map whose entries override the default
+// secrets.
 func (c *Client) Secrets(file string) (map[string]string, error) {
 	all := maps.Clone(c.secrets["CreateVolumeSecret"])
 	if file == "" {
@@ -91,8 +92,11 @@ func (c *Client) Secrets(file string) (map[string]string, error) {
 	if err != nil {
 		return nil, fmt.Errorf("read secrets: %w", err)
 	}
-	if yaml.Unmarshal(data, &more) != nil { // whose error may quote a secret
-		return nil, fault.New(fault.Invalid, "read secrets: %s is not YAML of names and texts", file)
+	if yaml.Unmarshal(data, &more) != nil { // do not report the parse error, which may quote a secret
+		return nil, fault.New(fault.Invalid, "read secrets: %s is not a YAML map of names to strings", file)
+	}
+	if err := checkNewPassphrases(data, more, all[passphraseKey]); err != nil {
+		return nil, fmt.Errorf("read secrets: %s: %w", file, err)
 	}
 	if all == nil {
 		all = map[string]string{}
@@ -107,22 +111,22 @@ func (c *Client) controller(d storage.Driver) csi.ControllerClient {
 
 func (c *Client) node(d storage.Driver) csi.NodeClient { return csi.NewNodeClient(c.conns[d]) }
 
-// classes turn a status code back into a class, so that the CLI can tell them apart.
+// classes map a status code back to an error class, so that the CLI can distinguish errors.
 var classes = map[codes.Code]error{
 	codes.NotFound: fault.NotFound, codes.InvalidArgument: fault.Invalid, codes.AlreadyExists: fault.Exists,
 	codes.FailedPrecondition: fault.Precondition, codes.ResourceExhausted: fault.Exhausted,
 	codes.Unavailable: fault.Unavailable, codes.OutOfRange: fault.Range, codes.PermissionDenied: fault.Denied,
 }
 
-// explain strips gRPC's wrapping from err and says what was being done.
-func explain(what string, err error) error {
+// wrapRPCError removes gRPC's wrapping from err and prefixes the operation.
+func wrapRPCError(what string, err error) error {
 	s, ok := status.FromError(err)
 	if err == nil || !ok {
 		return err
 	}
 	text := s.Message()
 	if s.Code() == codes.Unavailable && strings.Contains(text, "connection error") {
-		text = "the CSI services do not answer; `holdfast status` says what runs (" + text + ")"
+		text = "the CSI services do not respond; `holdfast status` shows what is running (" + text + ")"
 	}
 	if class, known := classes[s.Code()]; known {
 		return fault.New(class, "%s: %s", what, text)
@@ -136,20 +140,21 @@ type Volume struct {
 	ID        string            `json:"id"`
 	Driver    storage.Driver    `json:"driver"`
 	Bytes     storage.Bytes     `json:"bytes"`
-	Nodes     []string          `json:"nodes,omitempty"` // that it is published to
+	Nodes     []string          `json:"nodes,omitempty"` // nodes that the volume is published to
 	Abnormal  bool              `json:"abnormal"`
 	Condition string            `json:"condition"`
-	Mounts    []string          `json:"mounts,omitempty"` // of this directory's own making
+	Mounts    []string          `json:"mounts,omitempty"`         // paths where the volume is mounted on this machine
+	Missing   []string          `json:"missing_mounts,omitempty"` // paths where it should be mounted but is not
 	Context   map[string]string `json:"context,omitempty"`
 	Claim     string            `json:"claim,omitempty"`  // NAMESPACE/NAME of the PersistentVolumeClaim
-	Origin    *Origin           `json:"origin,omitempty"` // what it was made from; nil: it was made empty
+	Origin    *Origin           `json:"origin,omitempty"` // its source; nil if it was created empty
 }
 
 // Origin is the source of a volume, which may be gone by now.
 type Origin struct {
 	Kind string `json:"kind"` // "volume" or "snapshot"
 	ID   string `json:"id"`
-	Name string `json:"name,omitempty"` // where it is known
+	Name string `json:"name,omitempty"` // if it is known
 }
 
 func originOf(s *csi.VolumeContentSource) *Origin {
@@ -163,7 +168,7 @@ func originOf(s *csi.VolumeContentSource) *Origin {
 	}
 }
 
-// claimOf reads what the provisioner told of the claim (--extra-create-metadata).
+// claimOf reads the claim's name from the provisioner's metadata (--extra-create-metadata).
 func claimOf(volumeContext map[string]string) string {
 	namespace, name := volumeContext["csi.storage.k8s.io/pvc/namespace"], volumeContext["csi.storage.k8s.io/pvc/name"]
 	if namespace == "" || name == "" {
@@ -172,21 +177,21 @@ func claimOf(volumeContext map[string]string) string {
 	return namespace + "/" + name
 }
 
-// Request describes a volume to be made.
+// Request describes a volume to create.
 type Request struct {
 	Name       string
 	Driver     storage.Driver
 	Bytes      storage.Bytes
 	Block      bool
 	Filesystem string            // "" (the driver's choice), "xfs" or "ext4"; RBD only
-	Parameters map[string]string // on top of DIR/csi/<driver>-params.yaml
-	// At most one of them: the id of what the volume is made from. Its size is the source's
-	// unless Bytes asks for more.
+	Parameters map[string]string // these override DIR/csi/<driver>-params.yaml
+	// FromSnapshot and FromVolume give the ID of the volume's source; at most one is set. The volume has the source's size unless Bytes is
+	// larger.
 	FromSnapshot, FromVolume string
-	ReadOnly                 bool // made to be read only
+	ReadOnly                 bool // create a read-only volume
 }
 
-// source is CSI's form of what the volume is made from.
+// source returns the volume's source in CSI's form.
 func (r *Request) source() *csi.VolumeContentSource {
 	switch {
 	case r.FromSnapshot != "":
@@ -202,7 +207,7 @@ func (r *Request) source() *csi.VolumeContentSource {
 	}
 }
 
-// Create makes a volume, or returns the one of that name.
+// Create creates a volume, or returns the existing one with that name.
 func (c *Client) Create(ctx context.Context, r Request) (Volume, error) {
 	parameters := map[string]string{}
 	if err := readYAML(filepath.Join(c.dir, "csi", files[r.Driver]+"-params.yaml"), &parameters); err != nil {
@@ -223,7 +228,7 @@ func (c *Client) Create(ctx context.Context, r Request) (Volume, error) {
 		VolumeContentSource: r.source(),
 	})
 	if err != nil {
-		return Volume{}, explain("create volume "+r.Name, err)
+		return Volume{}, wrapRPCError("create volume "+r.Name, err)
 	}
 	v := response.GetVolume()
 	return Volume{
@@ -249,21 +254,25 @@ func capability(driver storage.Driver, block bool, filesystem string, readOnly b
 	return c
 }
 
-// pageSize is how many volumes one call asks for.
+// pageSize is the number of volumes per call.
 const pageSize = 500
 
 // List lists the volumes of both drivers.
 func (c *Client) List(ctx context.Context) ([]Volume, error) {
+	table, err := readMountTable()
+	if err != nil {
+		return nil, err
+	}
 	var list []Volume
 	for _, driver := range Drivers {
 		token := ""
 		for {
 			response, err := c.controller(driver).ListVolumes(ctx, &csi.ListVolumesRequest{MaxEntries: pageSize, StartingToken: token})
 			if err != nil {
-				return nil, explain("list volumes", err)
+				return nil, wrapRPCError("list volumes", err)
 			}
 			for _, e := range response.GetEntries() {
-				list = append(list, c.volume(driver, e.GetVolume(), e.GetStatus().GetPublishedNodeIds(), e.GetStatus().GetVolumeCondition()))
+				list = append(list, c.volume(table, driver, e.GetVolume(), e.GetStatus().GetPublishedNodeIds(), e.GetStatus().GetVolumeCondition()))
 			}
 			if token = response.GetNextToken(); token == "" {
 				break
@@ -273,17 +282,21 @@ func (c *Client) List(ctx context.Context) ([]Volume, error) {
 	return list, nil
 }
 
-func (c *Client) volume(driver storage.Driver, v *csi.Volume, nodes []string, condition *csi.VolumeCondition) Volume {
-	return Volume{
+func (c *Client) volume(table mountTable, driver storage.Driver, v *csi.Volume, nodes []string, condition *csi.VolumeCondition) Volume {
+	found := Volume{
 		Name: v.GetVolumeContext()["name"], ID: v.GetVolumeId(), Driver: driver, Bytes: storage.Bytes(v.GetCapacityBytes()),
 		Nodes: nodes, Abnormal: condition.GetAbnormal(), Condition: condition.GetMessage(),
-		Mounts: c.mounts(v.GetVolumeId()).Targets, Context: v.GetVolumeContext(),
-		Claim: claimOf(v.GetVolumeContext()), Origin: originOf(v.GetContentSource()),
+		Context: v.GetVolumeContext(), Claim: claimOf(v.GetVolumeContext()), Origin: originOf(v.GetContentSource()),
 	}
+	found.Mounts, found.Missing = table.split(c.mounts(found.ID), c.staging(found.ID))
+	if len(found.Missing) > 0 && !found.Abnormal {
+		found.Abnormal, found.Condition = true, notMounted(found.Missing)
+	}
+	return found
 }
 
-// Find returns the volume of a name or an id. driver "" looks in both and refuses a
-// name that both have (fault.Invalid).
+// Find returns the volume with the given name or ID. If driver is "", it searches both drivers, and returns fault.Invalid if the name
+// exists in both.
 func (c *Client) Find(ctx context.Context, nameOrID string, driver storage.Driver) (Volume, error) {
 	list, err := c.List(ctx)
 	if err != nil {
@@ -299,14 +312,18 @@ func (c *Client) Find(ctx context.Context, nameOrID string, driver storage.Drive
 	case 1:
 		return found[0], nil
 	case 0:
-		return c.unlisted(ctx, nameOrID, driver)
+		return c.findByID(ctx, nameOrID, driver)
 	default:
-		return Volume{}, fault.New(fault.Invalid, "both drivers have a volume %q: say --type rbd or --type cephfs", nameOrID)
+		return Volume{}, fault.New(fault.Invalid, "both an rbd and a cephfs volume are named %q: use --type rbd or --type cephfs", nameOrID)
 	}
 }
 
-// unlisted returns a volume that has an id and is not listed: ceph-csi's are when they are first used.
-func (c *Client) unlisted(ctx context.Context, id string, driver storage.Driver) (Volume, error) {
+// findByID finds a volume by its ID. ceph-csi's volumes are not listed until their first use.
+func (c *Client) findByID(ctx context.Context, id string, driver storage.Driver) (Volume, error) {
+	table, err := readMountTable()
+	if err != nil {
+		return Volume{}, err
+	}
 	var refused error
 	for _, d := range Drivers {
 		if driver != "" && d != driver {
@@ -315,41 +332,45 @@ func (c *Client) unlisted(ctx context.Context, id string, driver storage.Driver)
 		response, err := c.controller(d).ControllerGetVolume(ctx, &csi.ControllerGetVolumeRequest{VolumeId: id})
 		if err == nil {
 			s := response.GetStatus()
-			return c.volume(d, response.GetVolume(), s.GetPublishedNodeIds(), s.GetVolumeCondition()), nil
+			return c.volume(table, d, response.GetVolume(), s.GetPublishedNodeIds(), s.GetVolumeCondition()), nil
 		}
 		if status.Code(err) != codes.NotFound {
-			refused = errors.Join(refused, explain("look for volume "+id, err))
+			refused = errors.Join(refused, wrapRPCError("find volume "+id, err))
 		}
 	}
 	if refused != nil {
 		return Volume{}, refused
 	}
-	return Volume{}, fault.New(fault.NotFound, "there is no volume %q: `holdfast volume list` shows those there are", id)
+	return Volume{}, fault.New(fault.NotFound, "there is no volume %q: `holdfast volume list` shows all volumes", id)
 }
 
-// Delete removes a volume that is mounted nowhere.
+// Delete removes a volume that is not mounted anywhere.
 func (c *Client) Delete(ctx context.Context, v Volume) error {
 	_, err := c.controller(v.Driver).DeleteVolume(ctx, &csi.DeleteVolumeRequest{VolumeId: v.ID, Secrets: c.secrets["DeleteVolumeSecret"]})
-	return explain("delete volume "+v.Name, err)
+	return wrapRPCError("delete volume "+v.Name, err)
 }
 
-// Expand grows a volume, and where it is mounted here what is on it, and returns its new size.
+// Expand grows a volume, and its file system if it is mounted here. It returns the new size.
 func (c *Client) Expand(ctx context.Context, v Volume, size storage.Bytes) (storage.Bytes, error) {
 	capacity := &csi.CapacityRange{RequiredBytes: int64(size)}
 	response, err := c.controller(v.Driver).ControllerExpandVolume(ctx, &csi.ControllerExpandVolumeRequest{
 		VolumeId: v.ID, CapacityRange: capacity, Secrets: c.secrets["ControllerExpandVolumeSecret"],
 	})
 	if err != nil {
-		return 0, explain("expand volume "+v.Name, err)
+		return 0, wrapRPCError("expand volume "+v.Name, err)
 	}
 	m := c.mounts(v.ID)
-	if response.GetNodeExpansionRequired() && len(m.Targets) > 0 {
+	present, err := c.mountedTargets(v.ID)
+	if err != nil {
+		return 0, err
+	}
+	if response.GetNodeExpansionRequired() && len(present) > 0 {
 		_, err := c.node(v.Driver).NodeExpandVolume(ctx, &csi.NodeExpandVolumeRequest{
-			VolumeId: v.ID, VolumePath: m.Targets[0], StagingTargetPath: c.staging(v.ID), CapacityRange: capacity,
+			VolumeId: v.ID, VolumePath: present[0], StagingTargetPath: c.staging(v.ID), CapacityRange: capacity,
 			VolumeCapability: capability(v.Driver, m.Block, "", false),
 		})
 		if err != nil {
-			return 0, explain("grow what is on volume "+v.Name, err)
+			return 0, wrapRPCError("grow the file system of volume "+v.Name, err)
 		}
 	}
 	return storage.Bytes(response.GetCapacityBytes()), nil

@@ -13,63 +13,80 @@ import (
 
 	"github.com/container-storage-interface/spec/lib/go/csi"
 	"golang.org/x/sys/unix"
+	"google.golang.org/grpc/codes"
+	"google.golang.org/grpc/status"
 
 	"github.com/holdfast-storage/holdfast/pkg/durable"
 	"github.com/holdfast-storage/holdfast/pkg/fault"
 	"github.com/holdfast-storage/holdfast/pkg/storage"
 )
 
-// mounted is what this directory has mounted of one volume: DIR/mounts/<hash>/mounts.json,
-// beside the staging path.
-type mounted struct {
+// mountRecord is the record of one volume's mounts: DIR/mounts/<hash>/mounts.json, next to the staging path.
+type mountRecord struct {
 	Block    bool     `json:"block,omitempty"`
 	ReadOnly bool     `json:"readOnly,omitempty"`
 	Targets  []string `json:"targets"`
+	// Temporary mounts belong to a running command and are not restored.
+	Temporary bool `json:"temporary,omitempty"`
+	// ID, Name and Driver are empty in the records of older versions.
+	ID     string         `json:"id,omitempty"`
+	Name   string         `json:"name,omitempty"`
+	Driver storage.Driver `json:"driver,omitempty"`
 }
 
-func (c *Client) place(id string) string {
+const mountsFile = "mounts.json"
+
+func (c *Client) recordDir(id string) string {
 	sum := sha256.Sum256([]byte(id))
 	return filepath.Join(c.dir, "mounts", hex.EncodeToString(sum[:8]))
 }
 
-func (c *Client) staging(id string) string { return filepath.Join(c.place(id), "stage") }
+func (c *Client) staging(id string) string { return filepath.Join(c.recordDir(id), "stage") }
 
 // lock keeps two programs from working on one volume's mounts at once.
-func (c *Client) lock(id string) (unlock func(), err error) {
+func (c *Client) lock(id string) (unlock func(), err error) { return c.lockAs(id, unix.LOCK_EX) }
+
+// lockAs takes the lock with the flags of flock(2).
+func (c *Client) lockAs(id string, how int) (unlock func(), err error) {
 	if err := os.MkdirAll(filepath.Join(c.dir, "mounts"), 0o700); err != nil {
-		return nil, fmt.Errorf("make the directory of mounts: %w", err)
+		return nil, fmt.Errorf("create the directory of mounts: %w", err)
 	}
-	file, err := os.OpenFile(c.place(id)+".lock", os.O_CREATE|os.O_RDWR, 0o600)
+	file, err := os.OpenFile(c.recordDir(id)+".lock", os.O_CREATE|os.O_RDWR, 0o600)
 	if err != nil {
 		return nil, fmt.Errorf("lock the volume's mounts: %w", err)
 	}
-	if err := unix.Flock(int(file.Fd()), unix.LOCK_EX); err != nil {
+	if err := unix.Flock(int(file.Fd()), how); err != nil {
 		_ = file.Close()
+		if errors.Is(err, unix.EWOULDBLOCK) {
+			return nil, fault.New(fault.Busy, "another process is mounting or unmounting the volume")
+		}
 		return nil, fmt.Errorf("lock the volume's mounts: %w", err)
 	}
 	return func() { _ = file.Close() }, nil
 }
 
-func (c *Client) mounts(id string) mounted {
-	var m mounted
-	if data, err := os.ReadFile(filepath.Join(c.place(id), "mounts.json")); err == nil {
-		_ = json.Unmarshal(data, &m) // written by rename: whole or absent
+func (c *Client) mounts(id string) mountRecord { return readMounts(c.recordDir(id)) }
+
+func readMounts(place string) mountRecord {
+	var m mountRecord
+	if data, err := os.ReadFile(filepath.Join(place, mountsFile)); err == nil {
+		_ = json.Unmarshal(data, &m) // the file is written by rename, so it is complete or absent
 	}
 	return m
 }
 
-func (c *Client) saveMounts(id string, m mounted) error {
+func (c *Client) saveMounts(id string, m mountRecord) error {
 	data, err := json.Marshal(m)
 	if err != nil {
 		return fmt.Errorf("encode mounts: %w", err)
 	}
-	if err := os.MkdirAll(c.place(id), 0o700); err != nil {
-		return fmt.Errorf("note the mount: %w", err)
+	if err := os.MkdirAll(c.recordDir(id), 0o700); err != nil {
+		return fmt.Errorf("record the mount: %w", err)
 	}
-	return durable.WriteFile(filepath.Join(c.place(id), "mounts.json"), data, 0o600)
+	return durable.WriteFile(filepath.Join(c.recordDir(id), mountsFile), data, 0o600)
 }
 
-// Hold publishes a block volume to this node and mounts it nowhere, so that no other node gets it. Unmount ends it.
+// Hold publishes a block volume to this node without mounting it, so that no other node gets it. Unmount releases it.
 func (c *Client) Hold(ctx context.Context, v Volume) error {
 	unlock, err := c.lock(v.ID)
 	if err != nil {
@@ -80,29 +97,32 @@ func (c *Client) Hold(ctx context.Context, v Volume) error {
 	return err
 }
 
-// publish has the controller give the volume to this node.
+// publish has the controller publish the volume to this node.
 func (c *Client) publish(ctx context.Context, v Volume, wanted *csi.VolumeCapability) (map[string]string, error) {
 	info, err := c.node(v.Driver).NodeGetInfo(ctx, &csi.NodeGetInfoRequest{})
 	if err != nil {
-		return nil, explain("ask for the node's id", err)
+		return nil, wrapRPCError("read the node's id", err)
 	}
 	published, err := c.controller(v.Driver).ControllerPublishVolume(ctx, &csi.ControllerPublishVolumeRequest{
 		VolumeId: v.ID, NodeId: info.GetNodeId(), VolumeCapability: wanted, VolumeContext: v.Context,
 		Secrets: c.secrets["ControllerPublishVolumeSecret"],
 	})
-	return published.GetPublishContext(), explain("publish volume "+v.Name, err)
+	return published.GetPublishContext(), wrapRPCError("publish volume "+v.Name, err)
 }
 
-// MountOptions say how a volume is mounted.
+// MountOptions configure a mount.
 type MountOptions struct {
-	Target     string // absolute; an empty directory, or with Block an empty file, that is made if missing
+	// Target is the absolute path of an empty directory, or of an empty file if Block is set. It is created if missing.
+	Target     string
 	Block      bool
 	ReadOnly   bool
 	Filesystem string
+	// Temporary means that the caller unmounts the volume before it exits. The mount is neither guarded nor restored after a reboot.
+	Temporary bool
 }
 
-// Mount publishes the volume to this node, stages it and mounts it at the target.
-// Repeated with the same target it changes nothing.
+// Mount publishes the volume to this node, stages it and mounts it at the target. A repeated call with the same target changes nothing if
+// the mount works, and repairs it otherwise.
 func (c *Client) Mount(ctx context.Context, v Volume, o MountOptions) error {
 	if !filepath.IsAbs(o.Target) {
 		return fault.New(fault.Invalid, "target %q: want an absolute path", o.Target)
@@ -112,12 +132,28 @@ func (c *Client) Mount(ctx context.Context, v Volume, o MountOptions) error {
 		return err
 	}
 	defer unlock()
+	return c.mount(ctx, v, o)
+}
+
+// mount implements Mount. The caller must hold the volume's lock.
+func (c *Client) mount(ctx context.Context, v Volume, o MountOptions) error {
 	m := c.mounts(v.ID)
 	if len(m.Targets) > 0 && (m.Block != o.Block || m.ReadOnly != o.ReadOnly) {
-		return fault.New(fault.Precondition, "volume %s is mounted at %v in another way (block %v, read-only %v): unmount it there first", v.Name, m.Targets, m.Block, m.ReadOnly)
+		return fault.New(fault.Precondition, "volume %s is mounted at %v with different options (block %v, read-only %v): unmount it there first",
+			v.Name, m.Targets, m.Block, m.ReadOnly)
 	}
-	if !slices.Contains(m.Targets, o.Target) {
-		if err := vacant(o.Target, o.Block); err != nil {
+	if err := c.unmountStale(ctx, v); err != nil {
+		return err
+	}
+	present, err := c.mountedTargets(v.ID)
+	if err != nil {
+		return err
+	}
+	if !slices.Contains(present, o.Target) {
+		if err := requireVacant(o.Target, o.Block); err != nil {
+			return err
+		}
+		if err := c.requireUnclaimed(v.ID, o.Target); err != nil {
 			return err
 		}
 	}
@@ -126,9 +162,10 @@ func (c *Client) Mount(ctx context.Context, v Volume, o MountOptions) error {
 	if err != nil {
 		return err
 	}
-	// The note comes first: after a crash an unmount finds what there may be.
+	// The record is written first, so that an unmount after a crash finds the mount.
 	before := m
-	m.Block, m.ReadOnly = o.Block, o.ReadOnly
+	m.Block, m.ReadOnly, m.ID, m.Name, m.Driver = o.Block, o.ReadOnly, v.ID, v.Name, v.Driver
+	m.Temporary = o.Temporary && (len(m.Targets) == 0 || m.Temporary)
 	if !slices.Contains(m.Targets, o.Target) {
 		m.Targets = append(slices.Clone(m.Targets), o.Target)
 	}
@@ -141,29 +178,41 @@ func (c *Client) Mount(ctx context.Context, v Volume, o MountOptions) error {
 		}
 		return errors.Join(err, c.release(ctx, v))
 	}
+	if !o.Temporary {
+		_ = Guard(o.Target) // the volume works without the guard
+	}
 	return nil
 }
 
-func (c *Client) stageAndPublish(ctx context.Context, v Volume, wanted *csi.VolumeCapability, publishContext map[string]string, o MountOptions) error {
-	if err := os.MkdirAll(c.staging(v.ID), 0o700); err != nil {
-		return fmt.Errorf("make the staging path: %w", err)
+// mountedTargets returns the targets where the kernel has the volume mounted.
+func (c *Client) mountedTargets(id string) ([]string, error) {
+	table, err := readMountTable()
+	present, _ := table.split(c.mounts(id), c.staging(id))
+	return present, err
+}
+
+func (c *Client) stageAndPublish(
+	ctx context.Context, v Volume, wanted *csi.VolumeCapability, publishContext map[string]string, o MountOptions,
+) error {
+	if err := os.MkdirAll(c.staging(v.ID), 0o700); err != nil && !errors.Is(err, os.ErrExist) { // a dead mount does not look like a directory
+		return fmt.Errorf("create the staging path: %w", err)
 	}
 	_, err := c.node(v.Driver).NodeStageVolume(ctx, &csi.NodeStageVolumeRequest{
 		VolumeId: v.ID, StagingTargetPath: c.staging(v.ID), VolumeCapability: wanted, PublishContext: publishContext,
 		VolumeContext: v.Context, Secrets: c.secrets["NodeStageVolumeSecret"],
 	})
 	if err != nil {
-		return explain("stage volume "+v.Name, err)
+		return wrapRPCError("stage volume "+v.Name, err)
 	}
 	_, err = c.node(v.Driver).NodePublishVolume(ctx, &csi.NodePublishVolumeRequest{
 		VolumeId: v.ID, StagingTargetPath: c.staging(v.ID), TargetPath: o.Target, VolumeCapability: wanted,
 		PublishContext: publishContext, VolumeContext: v.Context, Readonly: o.ReadOnly, Secrets: c.secrets["NodePublishVolumeSecret"],
 	})
-	return explain("mount volume "+v.Name, err)
+	return wrapRPCError("mount volume "+v.Name, err)
 }
 
-// Unmount takes the volume from target, or from all its targets when target is empty.
-// With the last one gone it is unstaged and unpublished from this node.
+// Unmount unmounts the volume from target, or from all its targets if target is empty. Once no target is left, the volume is unstaged and
+// unpublished from this node.
 func (c *Client) Unmount(ctx context.Context, v Volume, target string) error {
 	unlock, err := c.lock(v.ID)
 	if err != nil {
@@ -178,8 +227,8 @@ func (c *Client) Unmount(ctx context.Context, v Volume, target string) error {
 		if target != "" && t != target {
 			continue
 		}
-		if _, err := c.node(v.Driver).NodeUnpublishVolume(ctx, &csi.NodeUnpublishVolumeRequest{VolumeId: v.ID, TargetPath: t}); err != nil {
-			return explain("unmount "+t, err)
+		if err := c.unpublish(ctx, v, t, m); err != nil {
+			return err
 		}
 		m.Targets = slices.DeleteFunc(m.Targets, func(x string) bool { return x == t })
 		if err := c.saveMounts(v.ID, m); err != nil {
@@ -192,22 +241,68 @@ func (c *Client) Unmount(ctx context.Context, v Volume, target string) error {
 	return c.release(ctx, v)
 }
 
-// release unstages the volume and gives it back to the controller.
+// unpublish unmounts the volume from one target. It preserves any files that were written to the target while the volume was not mounted.
+// It also leaves a mount in place if that mount does not belong to the volume.
+func (c *Client) unpublish(ctx context.Context, v Volume, target string, m mountRecord) error {
+	table, err := readMountTable()
+	if err != nil {
+		return err
+	}
+	unguard(target) // the node service removes the mount point
+	if at, staged := table.at(target), table.at(c.staging(v.ID)); at != nil && !isVolume(at, m.Block, staged) &&
+		!c.wasPublished(ctx, v, target) {
+		return nil
+	}
+	if table.at(target) == nil && requireVacant(target, m.Block) != nil {
+		return nil
+	}
+	_, err = c.node(v.Driver).NodeUnpublishVolume(ctx, &csi.NodeUnpublishVolumeRequest{VolumeId: v.ID, TargetPath: target})
+	if err == nil {
+		return nil
+	}
+	if table, tableErr := readMountTable(); tableErr == nil && table.at(target) == nil && requireVacant(target, m.Block) != nil {
+		return nil // unmounted, but the mount was covering existing files
+	}
+	if !m.Temporary {
+		_ = Guard(target)
+	}
+	return wrapRPCError("unmount "+target, err)
+}
+
+// wasPublished reports whether the node service may have mounted the volume at target since the last boot.
+func (c *Client) wasPublished(ctx context.Context, v Volume, target string) bool {
+	_, err := c.node(v.Driver).NodeGetVolumeStats(ctx, &csi.NodeGetVolumeStatsRequest{VolumeId: v.ID, VolumePath: target})
+	return status.Code(err) != codes.NotFound
+}
+
+// removeMountRecord removes the record of a volume's mounts.
+func removeMountRecord(place string) error {
+	for _, target := range readMounts(place).Targets {
+		unguard(target)
+	}
+	if err := os.Remove(filepath.Join(place, mountsFile)); err != nil {
+		return fmt.Errorf("remove the mount records of a deleted volume: %w", err)
+	}
+	return nil
+}
+
+// release unstages the volume and unpublishes it from this node.
 func (c *Client) release(ctx context.Context, v Volume) error {
-	if _, err := c.node(v.Driver).NodeUnstageVolume(ctx, &csi.NodeUnstageVolumeRequest{VolumeId: v.ID, StagingTargetPath: c.staging(v.ID)}); err != nil {
-		return explain("unstage volume "+v.Name, err)
+	if _, err := c.node(v.Driver).NodeUnstageVolume(ctx,
+		&csi.NodeUnstageVolumeRequest{VolumeId: v.ID, StagingTargetPath: c.staging(v.ID)}); err != nil {
+		return wrapRPCError("unstage volume "+v.Name, err)
 	}
 	info, err := c.node(v.Driver).NodeGetInfo(ctx, &csi.NodeGetInfoRequest{})
 	if err != nil {
-		return explain("ask for the node's id", err)
+		return wrapRPCError("read the node's id", err)
 	}
 	_, err = c.controller(v.Driver).ControllerUnpublishVolume(ctx, &csi.ControllerUnpublishVolumeRequest{
 		VolumeId: v.ID, NodeId: info.GetNodeId(), Secrets: c.secrets["ControllerUnpublishVolumeSecret"],
 	})
 	if err != nil {
-		return explain("unpublish volume "+v.Name, err)
+		return wrapRPCError("unpublish volume "+v.Name, err)
 	}
-	return os.RemoveAll(c.place(v.ID))
+	return os.RemoveAll(c.recordDir(v.ID))
 }
 
 // Usage is how full a mounted volume is.
@@ -217,7 +312,7 @@ type Usage struct {
 	Condition   string
 }
 
-// Stats asks the node about a mounted volume; ok is false when it is mounted nowhere here.
+// Stats returns the usage of a mounted volume. ok is false if it is not mounted on this machine.
 func (c *Client) Stats(ctx context.Context, v Volume) (u Usage, ok bool, err error) {
 	if len(v.Mounts) == 0 {
 		return u, false, nil
@@ -226,7 +321,7 @@ func (c *Client) Stats(ctx context.Context, v Volume) (u Usage, ok bool, err err
 		VolumeId: v.ID, VolumePath: v.Mounts[0], StagingTargetPath: c.staging(v.ID),
 	})
 	if err != nil {
-		return u, false, explain("ask for the usage of volume "+v.Name, err)
+		return u, false, wrapRPCError("read the usage of volume "+v.Name, err)
 	}
 	for _, usage := range response.GetUsage() {
 		if usage.GetUnit() == csi.VolumeUsage_BYTES {

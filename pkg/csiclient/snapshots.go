@@ -14,7 +14,7 @@ import (
 type Snapshot struct {
 	ID      string         `json:"id"`
 	Driver  storage.Driver `json:"driver"`
-	Volume  string         `json:"volume"` // id of the volume that it was taken of, which may be gone
+	Volume  string         `json:"volume"` // ID of the source volume, which may have been deleted
 	Bytes   storage.Bytes  `json:"bytes"`
 	Created time.Time      `json:"created"`
 }
@@ -26,7 +26,7 @@ func snapshotOf(driver storage.Driver, s *csi.Snapshot) Snapshot {
 	}
 }
 
-// Snapshot takes a snapshot of a volume, or returns the one of that name.
+// Snapshot takes a snapshot of a volume, or returns the existing snapshot with that name.
 func (c *Client) Snapshot(ctx context.Context, v Volume, name string) (Snapshot, error) {
 	if err := c.sync(ctx, v.ID); err != nil {
 		return Snapshot{}, err
@@ -35,12 +35,12 @@ func (c *Client) Snapshot(ctx context.Context, v Volume, name string) (Snapshot,
 		Name: name, SourceVolumeId: v.ID, Secrets: c.secrets["CreateSnapshotSecret"],
 	})
 	if err != nil {
-		return Snapshot{}, explain("take snapshot "+name, err)
+		return Snapshot{}, wrapRPCError("take snapshot "+name, err)
 	}
 	return snapshotOf(v.Driver, response.GetSnapshot()), nil
 }
 
-// Snapshots lists the snapshots of both drivers; of one volume unless its id is empty.
+// Snapshots lists the snapshots of both drivers. If volume is not empty, it lists only that volume's snapshots.
 func (c *Client) Snapshots(ctx context.Context, volume string) ([]Snapshot, error) {
 	list := []Snapshot{}
 	for _, driver := range Drivers {
@@ -50,7 +50,7 @@ func (c *Client) Snapshots(ctx context.Context, volume string) ([]Snapshot, erro
 				MaxEntries: pageSize, StartingToken: token, SourceVolumeId: volume, Secrets: c.secrets["ListSnapshotsSecret"],
 			})
 			if err != nil {
-				return nil, explain("list snapshots", err)
+				return nil, wrapRPCError("list snapshots", err)
 			}
 			for _, e := range response.GetEntries() {
 				list = append(list, snapshotOf(driver, e.GetSnapshot()))
@@ -66,19 +66,23 @@ func (c *Client) Snapshots(ctx context.Context, volume string) ([]Snapshot, erro
 // FindSnapshot returns the snapshot with the id.
 func (c *Client) FindSnapshot(ctx context.Context, id string) (Snapshot, error) {
 	for _, driver := range Drivers {
-		response, err := c.controller(driver).ListSnapshots(ctx, &csi.ListSnapshotsRequest{SnapshotId: id, Secrets: c.secrets["ListSnapshotsSecret"]})
+		response, err := c.controller(driver).ListSnapshots(ctx, &csi.ListSnapshotsRequest{
+			SnapshotId: id, Secrets: c.secrets["ListSnapshotsSecret"],
+		})
 		if err != nil {
-			return Snapshot{}, explain("look for snapshot "+id, err)
+			return Snapshot{}, wrapRPCError("find snapshot "+id, err)
 		}
 		for _, e := range response.GetEntries() {
 			return snapshotOf(driver, e.GetSnapshot()), nil
 		}
 	}
-	return Snapshot{}, fault.New(fault.NotFound, "there is no snapshot %q: `holdfast volume snapshot list` shows those there are", id)
+	return Snapshot{}, fault.New(fault.NotFound, "there is no snapshot %q: `holdfast volume snapshot list` shows all snapshots", id)
 }
 
-// DeleteSnapshot removes a snapshot. Volumes made from it live on.
+// DeleteSnapshot removes a snapshot. Volumes that were created from it remain.
 func (c *Client) DeleteSnapshot(ctx context.Context, s Snapshot) error {
-	_, err := c.controller(s.Driver).DeleteSnapshot(ctx, &csi.DeleteSnapshotRequest{SnapshotId: s.ID, Secrets: c.secrets["DeleteSnapshotSecret"]})
-	return explain("delete snapshot "+s.ID, err)
+	_, err := c.controller(s.Driver).DeleteSnapshot(ctx, &csi.DeleteSnapshotRequest{
+		SnapshotId: s.ID, Secrets: c.secrets["DeleteSnapshotSecret"],
+	})
+	return wrapRPCError("delete snapshot "+s.ID, err)
 }

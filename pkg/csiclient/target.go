@@ -14,19 +14,19 @@ import (
 	"github.com/holdfast-storage/holdfast/pkg/fault"
 )
 
-// vacant refuses a target where a mount would hide something, or where the end of the mount would take something away: the node
-// service takes whatever is at a target for what is left of an earlier mount of the volume.
-func vacant(target string, block bool) error {
+// requireVacant returns an error if the target is not empty or is already a mount point. Mounting would hide the files there. Unmounting
+// could remove them, because the node service treats anything at a target as left over from an earlier mount of the volume.
+func requireVacant(target string, block bool) error {
 	path := target
-	if resolved, err := filepath.EvalSymlinks(target); err == nil {
-		path = resolved
+	if linked, err := filepath.EvalSymlinks(target); err == nil {
+		path = linked
 	}
-	there, err := mountinfo.GetMounts(mountinfo.SingleEntryFilter(path))
+	existing, err := mountinfo.GetMounts(mountinfo.SingleEntryFilter(path))
 	if err != nil {
 		return fmt.Errorf("read the mount table: %w", err)
 	}
-	if len(there) > 0 {
-		on := there[len(there)-1]
+	if len(existing) > 0 {
+		on := existing[len(existing)-1]
 		return fault.New(fault.Precondition, "%s (%s) is mounted at %s: unmount it first, or choose another path", on.Source, on.FSType, target)
 	}
 	info, err := os.Stat(target)
@@ -36,18 +36,19 @@ func vacant(target string, block bool) error {
 	case err != nil:
 		return fmt.Errorf("look at %s: %w", target, err)
 	case block && info.IsDir():
-		return fault.New(fault.Precondition, "%s is a directory: a raw block device is shown as a file, so name one that does not exist", target)
+		return fault.New(fault.Precondition, "%s is a directory: a raw block device appears as a file, so choose a path that does not exist",
+			target)
 	case block && (!info.Mode().IsRegular() || info.Size() > 0):
-		return fault.New(fault.Precondition, "%s exists and is not empty: name a file that does not exist", target)
+		return fault.New(fault.Precondition, "%s exists and is not empty: choose a file that does not exist", target)
 	case block:
 		return nil
 	case !info.IsDir():
-		return fault.New(fault.Precondition, "%s is no directory: name one that is empty or does not exist", target)
+		return fault.New(fault.Precondition, "%s is not a directory: choose a directory that is empty or does not exist", target)
 	}
-	return empty(target)
+	return requireEmptyDir(target)
 }
 
-func empty(folder string) error {
+func requireEmptyDir(folder string) error {
 	opened, err := os.Open(folder)
 	if err != nil {
 		return err
@@ -60,25 +61,26 @@ func empty(folder string) error {
 	if err != nil {
 		return fmt.Errorf("look into %s: %w", folder, err)
 	}
-	return fault.New(fault.Precondition, "%s has files in it (%s, for one), which the volume would hide: move them away, or choose an empty directory", folder, names[0])
+	return fault.New(fault.Precondition, "%s contains files (such as %s) that the volume would hide: move them, or choose an empty directory",
+		folder, names[0])
 }
 
-// sync has the file systems of a volume that is mounted on this machine write down what they hold, so that a snapshot or copy has it.
+// sync flushes a volume that is mounted on this machine, so that a snapshot or clone has its cached data.
 func (c *Client) sync(ctx context.Context, id string) error {
-	m := c.mounts(id)
-	if m.ReadOnly || len(m.Targets) == 0 {
-		return nil
+	present, err := c.mountedTargets(id)
+	if err != nil || len(present) == 0 || c.mounts(id).ReadOnly {
+		return err
 	}
 	done := make(chan error, 1)
-	go func() { done <- syncTarget(m.Targets[0]) }() // one file system, or one device, at all targets
+	go func() { done <- syncTarget(present[0]) }() // all targets share one file system or device
 	select {
 	case err := <-done:
 		if err != nil {
-			return fmt.Errorf("write down what the volume's file system holds, for a copy that has it: %w", err)
+			return fmt.Errorf("sync the volume's file system before the copy: %w", err)
 		}
 		return nil
 	case <-ctx.Done():
-		return fault.New(fault.Unavailable, "the volume's file system at %s does not write down what it holds: %v", m.Targets[0], ctx.Err())
+		return fault.New(fault.Unavailable, "syncing the volume's file system at %s did not finish: %v", present[0], ctx.Err())
 	}
 }
 

@@ -15,7 +15,7 @@ const (
 	PoolData       = "cephfs.data"
 	Filesystem     = "cephfs"
 	SubvolumeGroup = "csi"
-	NamespaceNotes = "nodes" // in PoolRecords: what nodes note of the clients that they have
+	NamespaceNotes = "nodes" // in PoolRecords: where nodes record their Ceph clients
 )
 
 // The Ceph users of CSI.
@@ -25,21 +25,20 @@ const (
 	Node        = "client.hf-csi-node"
 )
 
-// Monitors is the entity that all monitors are.
+// Monitors is the entity that all monitors share.
 const Monitors = "mon."
 
 // Coordinator is the Ceph user of the coordinators.
 const Coordinator = "client.hf-coordinator"
 
-// MonCaps, MgrCaps, OSDCaps and MDSCaps are what the daemons themselves may do: the
-// capabilities of Ceph's own manual deployment guide.
+// The capabilities of the daemons are those in Ceph's manual deployment guide.
 func monCaps() Caps { return Caps{"mon": "allow *"} }
 func mgrCaps() Caps { return Caps{"mon": "allow profile mgr", "osd": "allow *", "mds": "allow *"} }
 func osdCaps() Caps {
 	return Caps{"mon": "allow profile osd", "mgr": "allow profile osd", "osd": "allow *"}
 }
 
-// rgwCaps: Holdfast makes the gateway's pools, so that it needs no right to make any.
+// rgwCaps does not allow creating pools, because Holdfast creates the gateway's pools.
 func rgwCaps() Caps {
 	return Caps{"mon": "allow r", "mgr": "allow rw", "osd": "allow rwx tag rgw *=*"}
 }
@@ -51,9 +50,8 @@ func mdsCaps() Caps {
 	return Caps{"mon": "allow profile mds", "mgr": "allow profile mds", "osd": "allow rw tag cephfs *=*", "mds": "allow"}
 }
 
-// subvolumeCommands are the manager commands of the controller's CephFS backend. Named
-// one by one: "allow module volumes rw" would also allow `fs volume rm`, which deletes a
-// whole file system.
+// subvolumeCommands are the manager commands that the controller's CephFS backend uses. They are listed individually because "allow module
+// volumes rw" would also allow `fs volume rm`, which deletes a whole file system.
 var subvolumeCommands = [...]string{
 	"fs subvolumegroup create",
 	"fs subvolume create", "fs subvolume info", "fs subvolume ls", "fs subvolume resize", "fs subvolume rm",
@@ -62,30 +60,31 @@ var subvolumeCommands = [...]string{
 	"fs quiesce", // from Ceph 19 on
 }
 
-// unfence takes a single client (an address with its nonce) off the blocklist; to put one on
-// it is a part of "profile rbd", and to empty the list is not allowed.
-const unfence = "allow command 'osd blocklist' with blocklistop=rm addr regex '^[^/]+/[0-9]+$'"
+// unfenceCap allows removing a single client (an address with its nonce) from the blocklist, but not clearing the list. "profile rbd"
+// already allows adding a client.
+const unfenceCap = "allow command 'osd blocklist' with blocklistop=rm addr regex '^[^/]+/[0-9]+$'"
 
-// repeer lets one PG peer anew: the only way to have an OSD forget a watcher that died in the wrong moment.
-const repeer = "allow command 'pg repeer'"
+// repeerCap allows re-peering a PG. That is the only way to make an OSD drop a stale watch, which remains if a client dies while it
+// registers the watch.
+const repeerCap = "allow command 'pg repeer'"
 
-// foreignJournal is where ceph-csi keeps its journal of a file system's volumes, for those that are adopted.
-// Nothing else is in that namespace of the metadata pool.
-const foreignJournal = "allow rw namespace=csi tag cephfs metadata="
+// cephCSIJournalCap grants access to ceph-csi's journal of a file system's volumes, for adopted volumes. That namespace of the metadata
+// pool contains nothing else.
+const cephCSIJournalCap = "allow rw namespace=csi tag cephfs metadata="
 
-// Volumes are where CSI volumes may be.
+// Volumes lists the file systems and pools for CSI volumes.
 type Volumes struct {
 	Filesystems []string
 	Pools       []string // of RBD images
 }
 
-// FirstVolumes is where they are in a cluster that has just been made.
+// FirstVolumes returns the file systems and pools of a new cluster.
 func FirstVolumes() Volumes {
 	return Volumes{Filesystems: []string{Filesystem}, Pools: []string{PoolRBD}}
 }
 
-// rights joins one right for each name.
-func rights(format string, names []string) string {
+// expandCaps expands format once per name, and joins the results.
+func expandCaps(format string, names []string) string {
 	var list []string
 	for _, name := range names {
 		list = append(list, strings.ReplaceAll(format, "{}", name))
@@ -93,9 +92,8 @@ func rights(format string, names []string) string {
 	return strings.Join(list, ", ")
 }
 
-// ProvisionerCaps are what the CSI controller needs: images of the RBD pools, the
-// records, and subvolumes, which the mgr's volumes module makes on its behalf. It can
-// neither read the files of a CephFS volume nor change pools, users or settings.
+// ProvisionerCaps returns the CSI controller's capabilities: RBD images, the records, and subvolumes, which the manager's volumes module
+// creates on its behalf. It cannot read the files of a CephFS volume, or change pools, users or settings.
 func ProvisionerCaps(in Volumes) Caps {
 	var mgr []string
 	for _, filesystem := range in.Filesystems {
@@ -104,28 +102,33 @@ func ProvisionerCaps(in Volumes) Caps {
 		}
 	}
 	return Caps{
-		"mon": "profile rbd, " + rights("allow r fsname={}", in.Filesystems) + ", " + unfence + ", " + repeer,
-		"osd": rights("profile rbd pool={}", in.Pools) + ", allow rwx pool=" + PoolRecords + ", " + rights(foreignJournal+"{}", in.Filesystems),
+		"mon": "profile rbd, " + expandCaps("allow r fsname={}", in.Filesystems) + ", " + unfenceCap + ", " + repeerCap,
+		"osd": expandCaps("profile rbd pool={}", in.Pools) + ", allow rwx pool=" + PoolRecords + ", " + expandCaps(cephCSIJournalCap+"{}",
+			in.Filesystems),
 		"mgr": strings.Join(mgr, ", "),
 	}
 }
 
-// NodeCaps are what a node needs: to open the images of the RBD pools and to read and
-// write below /volumes of the file systems, and to note which clients it has. It cannot see the records.
-// It may read elsewhere in a file system, because a snapshot of files that were deleted since has no path any more:
-// the MDS looks for the path of such a file (Session::check_access) in its own directory of strays, and refuses a user
-// that is held to another one. The data of all files the node can read and write in the data pool already.
-// The wider right stands first: newer clients (Ceph 18.2.7 does) look at their rights themselves before they change a file, and the last one that fits
-// the path decides (ceph_mds_check_access in Linux's fs/ceph/mds_client.c).
+// NodeCaps returns a node's capabilities: opening RBD images, reading and writing below /volumes of the file systems, and recording its
+// clients. A node cannot read the volume records.
+//
+// A node also gets read access to the whole file system, because it must read snapshots that contain deleted files. The MDS keeps such
+// files in its stray directory, and refuses a user that is restricted to another path (Session::check_access). This exposes no additional
+// file data, because a node can already read and write the whole data pool.
+//
+// The read-only grant for the whole file system must come first. Newer clients (such as Ceph 18.2.7) check their own capabilities before
+// changing a file, and use the last matching path (ceph_mds_check_access in Linux's fs/ceph/mds_client.c).
 func NodeCaps(in Volumes) Caps {
 	return Caps{
-		"mon": "profile rbd, " + rights("allow r fsname={}", in.Filesystems),
-		"osd": rights("profile rbd pool={}", in.Pools) + ", " + rights("allow rw tag cephfs data={}", in.Filesystems) + ", allow rw pool=" + PoolRecords + " namespace=" + NamespaceNotes,
-		"mds": rights("allow r fsname={}, allow rw fsname={} path=/volumes", in.Filesystems),
+		"mon": "profile rbd, " + expandCaps("allow r fsname={}", in.Filesystems),
+		"osd": expandCaps("profile rbd pool={}", in.Pools) + ", " + expandCaps("allow rw tag cephfs data={}",
+			in.Filesystems) + ", allow rw pool=" + PoolRecords + " namespace=" + NamespaceNotes,
+		"mds": expandCaps("allow r fsname={}, allow rw fsname={} path=/volumes", in.Filesystems),
 	}
 }
 
-// CoordinatorCaps are what the coordinators need: to look, to move PGs, to make and set pools, and to keep the manager from moving PGs.
+// CoordinatorCaps returns the coordinators' capabilities: reading, moving PGs, creating and changing pools, and turning off the manager's
+// balancer.
 func CoordinatorCaps() Caps {
 	return Caps{
 		"mon": "allow r, allow command 'osd pg-upmap-items', allow command 'osd rm-pg-upmap-items', allow command 'osd setcrushmap', " +
@@ -136,29 +139,39 @@ func CoordinatorCaps() Caps {
 	}
 }
 
-// Agent is the Ceph user of the agents of nodes, where each daemon has a container of its own.
+// Agent is the Ceph user of the node agents, in clusters whose daemons run in containers.
 const Agent = "client.hf-agent"
 
-// AgentCaps are what an agent needs to make OSDs of its node's disks and to remove them. It reads the keys of OSDs, and no others.
+// AgentCaps returns the capabilities for creating and removing OSDs. An agent can read the keys of OSDs, but no others.
 func AgentCaps() Caps {
 	commands := []string{
 		"'osd new'", "'osd in'", "'osd out'", "'osd crush reweight'", "'osd crush rm-device-class'", "'osd crush set-device-class'",
-		"'auth get-key' with entity prefix osd.", "'config-key get' with key prefix dm-crypt/osd/", "'config-key set' with key prefix holdfast/osd-node/", "'config-key set' with key prefix holdfast/node-disks/",
+		"'auth get-key' with entity prefix osd.", "'config-key get' with key prefix dm-crypt/osd/",
+		"'config-key set' with key prefix holdfast/osd-node/", "'config-key set' with key prefix holdfast/node-disks/",
 	}
-	return Caps{"mon": "allow r, allow command " + strings.Join(commands, ", allow command "), "mgr": "allow r, allow command 'osd ok-to-stop', allow command 'osd safe-to-destroy', allow command 'osd destroy', allow command 'osd purge'"}
+	return Caps{
+		"mon": "allow r, allow command " + strings.Join(commands, ", allow command "),
+		"mgr": "allow r, allow command 'osd ok-to-stop', allow command 'osd safe-to-destroy', allow command 'osd destroy', " +
+			"allow command 'osd purge'",
+	}
 }
 
-// rbdPool finds the pools in capabilities for OSDs.
-var rbdPool = regexp.MustCompile(`profile rbd pool=([^, ]+)`)
+// rbdPool matches the pool names in OSD capabilities.
+var rbdPool = regexp.MustCompile(`profile rbd pool=([^, ]+(?: +namespace=[^, ]+)?)`)
 
-// KeepPools returns what a CSI user is to have that has these capabilities: an administrator may have let it into more RBD pools.
-// It gets the right to the pools of more, too.
-func (e Entity) KeepPools(has Caps, more ...string) Caps {
-	pools := []string{PoolRBD}
-	for _, found := range rbdPool.FindAllStringSubmatch(has["osd"], -1) {
+// RBDPools lists the pools for which the capabilities grant the rbd profile. A grant for a single namespace is listed as "POOL
+// namespace=NAME", so that the restriction is preserved when the capabilities are rewritten.
+func (c Caps) RBDPools() (pools []string) {
+	for _, found := range rbdPool.FindAllStringSubmatch(c["osd"], -1) {
 		pools = append(pools, found[1])
 	}
-	pools = unique(append(pools, more...))
+	return pools
+}
+
+// KeepPools returns the updated capabilities for a CSI user, given its current capabilities. It keeps the RBD pools that an administrator
+// has added, and adds any further pools that the caller passes.
+func (e Entity) KeepPools(has Caps, more ...string) Caps {
+	pools := unique(slices.Concat([]string{PoolRBD}, has.RBDPools(), more))
 	switch e.Name {
 	case Provisioner:
 		return ProvisionerCaps(Volumes{[]string{Filesystem}, pools})
@@ -168,7 +181,7 @@ func (e Entity) KeepPools(has Caps, more ...string) Caps {
 	return e.Caps
 }
 
-// unique returns each name once, in the order of the list.
+// unique removes duplicates and keeps the order.
 func unique(list []string) []string {
 	var once []string
 	for _, name := range list {
@@ -195,7 +208,7 @@ func Entities(daemons []Ref) []Entity {
 	return list
 }
 
-// CapsOf are what a daemon itself may do; nil for monitors, which are one entity together.
+// CapsOf returns a daemon's own capabilities; nil for monitors, which share one entity.
 func CapsOf(d Ref) Caps {
 	switch d.Kind {
 	case Mgr:

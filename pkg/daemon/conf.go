@@ -1,17 +1,16 @@
 package daemon
 
-// confTemplate is ceph.conf for a whole cluster on one machine. The aims: small (0.6 GB
-// for everything), quick to start (HEALTH_OK in about ten seconds on two cores), quick to
-// notice a dead daemon, and never a client that hangs for ever.
+// confTemplate is ceph.conf for a whole cluster on one machine. It aims for low memory use (0.6 GB in total), a fast start (HEALTH_OK in
+// about ten seconds on two cores), fast detection of dead daemons, and clients that never hang forever.
 const confTemplate = `# Written by holdfast on every start: changes here are lost.
-# Settings of your own: ceph --conf {dir}/ceph.conf config set ...
+# To add your own settings: ceph --conf {dir}/ceph.conf config set ...
 [global]
 fsid = {fsid}
 mon host = {hosts}
 mon initial members = {ids}
 public addr = {addr}
 cluster addr = {addr}
-# a window of its own: clusters side by side on one machine do not meet
+# a separate port range, so that several clusters can run on one machine
 ms bind port min = {low}
 ms bind port max = {high}
 auth cluster required = cephx
@@ -27,17 +26,17 @@ crash dir = {dir}/crash
 osd crush chooseleaf type = 0
 osd pool default size = {size}
 osd pool default min size = {minsize}
-# few PGs: each costs memory and peering time; pools get theirs when they are made
+# few PGs: each costs memory and peering time; each pool's PG count is set at creation
 osd pool default pg num = 8
 osd pool default pgp num = 8
 osd pool default pg autoscale mode = off
 mon max pg per osd = 1000
-# one OSD can hold one copy alone; status says so, instead of a health warning without end
+# one OSD can only store one copy; status reports that, instead of a permanent health warning
 mon allow pool size one = {sizeone}
 mon warn on pool no redundancy = false
-# CVE-2021-20288: every client here is new enough for the secure way
+# CVE-2021-20288: every client here supports secure global ID reclaim
 auth allow insecure global id reclaim = false
-# a daemon that died is noticed in 5 s instead of 20; on one machine a slow network is no excuse
+# a daemon that died is noticed in 5 s instead of 20; one machine has no network delays
 osd heartbeat interval = 1
 osd heartbeat grace = 5
 mon osd adjust heartbeat grace = false
@@ -47,38 +46,37 @@ mon osd down out interval = 600
 mon tick interval = 1
 paxos propose interval = 0.1
 paxos min wait = 0.01
-mgr tick period = 1
 mgr stats period = 1
 mgr mon bytes = 8388608
 mds beacon interval = 1
 mds beacon grace = 8
 osd mon report interval = 1
-# no chatter with SMART: the files under the OSDs have none
+# no SMART queries: file-backed OSDs have no SMART data
 device failure prediction mode = none
-
+` + quietAll + `
 [mon]
 # the optional modules cost a second each at start; volumes, status and crash are always on
 mgr initial modules = iostat
 mon data = {dir}/$name
-# the store is small, the host's own fill level is watched by holdfast
+# the store is small, and holdfast monitors the host's free space
 mon data avail warn = 2
 mon data avail crit = 1
 mon cluster log file = {dir}/log/cluster.log
 mon memory autotune = false
-# elections on one machine need no 5 s
+# elections on one machine do not need the default 5 s
 mon lease = 2
 mon election timeout = 2
-mon rocksdb options = write_buffer_size=4194304,compression=kNoCompression,level_compaction_dynamic_level_bytes=true
-
+mon rocksdb options = write_buffer_size=16777216,compression=kNoCompression,level_compaction_dynamic_level_bytes=true
+` + quietMon + `
 [mgr]
 mgr data = {dir}/$name
-
+` + quietMgr + `
 [mds]
 mds data = {dir}/$name
 mds cache memory limit = 134217728
 # removal and cloning of subvolumes advance by ticks: 10 s for an empty clone at the default 5 s
 mds tick interval = 0.2
-# a restarted MDS waits for the clients that it knew; on one machine those that live are
+# a restarted MDS waits for its previous clients; on one machine the surviving clients are
 # back within a second, and those that died with it are not worth the default's 45 s
 mds reconnect timeout = 10
 
@@ -98,18 +96,18 @@ bluefs buffered io = true
 # fewer threads: several OSDs share the cores
 osd op num shards = 2
 osd op num threads per shard = 1
-# the scheduler that Ceph 17 and newer would use takes the speed of each OSD at its first start, and ignores the limits below
+# the scheduler that Ceph 17 and newer would use measures the speed of each OSD at its first start, and ignores the limits below
 osd op queue = wpq
-# small disks recover quickly and nobody sleeps for them
+# small disks recover quickly and need no sleeps between operations
 osd max backfills = 4
 osd recovery max active = 8
 osd recovery sleep = 0
 osd recovery sleep hdd = 0
 osd recovery sleep ssd = 0
 osd delete sleep = 0
-# the load average of a busy small machine would put scrubs off for ever
+# the load average of a busy small machine would postpone scrubs indefinitely
 osd scrub load threshold = 99
-# short PG logs: memory
+# short PG logs save memory
 osd min pg log entries = 50
 osd max pg log entries = 100
 osd class load list = *
@@ -122,23 +120,39 @@ log file =
 rbd cache = true
 client quota = true
 # a full or dead cluster gives EIO, not a process in D state: a mount that hangs blocks every sync on the machine
-# (rados mon op timeout is left alone: a manager that answers a tool of 16.2's after that writes into memory which the tool has freed)
+# (rados mon op timeout stays unset: in the tools of 16.2, a manager's response after that timeout writes to freed memory)
 rados osd op timeout = 15
 `
 
-// gatewayTemplate is the part of the gateway for S3.
+// These settings keep an idle cluster from writing to disk, whether it runs on one machine or in pods. By default, the manager logs its
+// statistics to the cluster log at each tick, and each log entry is a commit to the monitors' store. `clog to monitors` must be the same
+// for all channels of a daemon. If only the audit channel is disabled, a Ceph 16 monitor fails an assertion in LogClient.
+const (
+	quietMon = `# commands that only read are in the monitor's own log; Ceph 19 renamed the option
+mon cluster log file level = info
+mon cluster log level = info
+# RocksDB compacts as needed; a compaction after each trim rewrites the store every few minutes
+mon compact on trim = false
+`
+	quietMgr = `# statistics and commands are in the manager's own log
+clog to monitors = false
+# warnings of the modules, without their progress lines
+debug mgr = 1/5
+`
+	quietAll = `# no tables of RocksDB's statistics every ten minutes; a crash still logs them from memory
+debug rocksdb = 1/5
+`
+)
+
+// gatewayTemplate is the ceph.conf section for the S3 gateway.
 const gatewayTemplate = `
 [{entity}]
 rgw data = {dir}/{name}
-# S3 and the API by which users are made: no Swift, no websites
+# S3 and the admin API for creating users: no Swift, no websites
 rgw enable apis = s3, admin
 admin socket = {dir}/run/{name}.asok
 log file = {dir}/log/{name}.log
-# not a line for each request
+# do not log each request
 debug rgw = 0
-# the defaults are for hundreds of clients
-rgw thread pool size = 64
-# deleted objects give their space back after minutes, not hours
-rgw gc obj min wait = 300
-rgw gc processor period = 300
+# rgw thread pool size keeps its default of 512: each write that waits for space occupies a thread, and reads need one too
 `

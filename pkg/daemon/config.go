@@ -11,35 +11,34 @@ import (
 	"github.com/holdfast-storage/holdfast/pkg/storage"
 )
 
-// Config is what the daemons of one cluster are configured by.
+// Config is the configuration of one cluster's daemons.
 type Config struct {
-	Ceph     Version // of the programs that are installed
+	Ceph     Version // the installed version
 	FSID     string
 	Paths    Paths
 	Address  string // the IP that all daemons listen on
 	Monitors []Monitor
-	PortLow  int // first and last port of what is not a monitor
+	PortLow  int // the port range for all daemons except monitors
 	PortHigh int
 	OSDs     int
-	OSDSize  storage.Bytes // of an OSD in a file
+	OSDSize  storage.Bytes // size of a file-backed OSD
 	NodeName string        // the host in CRUSH
-	// Encrypted: daemons that have containers of their own take no other connections.
+	// Encrypted makes daemons in containers accept only encrypted connections.
 	Encrypted bool
-	Gateway   Ref // the gateway for S3; the zero value: there is none
+	Gateway   Ref // the S3 gateway; zero for none
 }
 
-// Monitor is a monitor's place on the network: one port for messenger v2, one for v1,
-// which kernels before 5.11 speak.
+// Monitor is a monitor's address, with one port for messenger v2 and one for v1, which kernels before 5.11 need.
 type Monitor struct {
 	Ref     Ref
-	Address string // "": that of all daemons
+	Address string // if empty, the address that all daemons share
 	V2, V1  int
 }
 
 // Addresses returns the monitor's addresses as ceph.conf and monmaptool write them.
 func (c Config) Addresses(m Monitor) string {
 	address := cmp.Or(m.Address, c.Address)
-	if c.Encrypted { // the older protocol cannot be
+	if c.Encrypted { // v1 does not support encryption
 		return fmt.Sprintf("[v2:%s]", hostPort(address, m.V2))
 	}
 	return fmt.Sprintf("[v2:%s,v1:%s]", hostPort(address, m.V2), hostPort(address, m.V1))
@@ -47,9 +46,8 @@ func (c Config) Addresses(m Monitor) string {
 
 func hostPort(host string, port int) string { return net.JoinHostPort(host, strconv.Itoa(port)) }
 
-// MonitorAddresses returns both addresses of every monitor, each under its protocol: on
-// a port of its own choice a client cannot tell v1 from v2, and trying the wrong one
-// costs it seconds.
+// MonitorAddresses returns both addresses of every monitor, with protocol prefixes. On a non-default port a client cannot distinguish v1
+// from v2, and trying the wrong one costs seconds.
 func (c Config) MonitorAddresses() []string {
 	var list []string
 	for _, m := range c.Monitors {
@@ -58,7 +56,8 @@ func (c Config) MonitorAddresses() []string {
 	return list
 }
 
-// Copies are those that pools get when they are made. More OSDs and other hosts may come later: see placement.Raise.
+// Copies returns the replication settings for new pools. The number of copies can be raised later, when OSDs or hosts are added (see
+// placement.Raise).
 func (c Config) Copies() placement.Copies { return placement.CopiesFor([]int{c.OSDs}) }
 
 // CephConf renders ceph.conf.

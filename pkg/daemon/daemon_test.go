@@ -40,7 +40,7 @@ func TestNewKeyHasTheFormOfCephAuthtool(t *testing.T) {
 }
 
 func TestKeysOfBothTypesAreKnown(t *testing.T) {
-	// ceph-authtool --gen-print-key --key-type of 20.2.4
+	// The keys are from Ceph 20.2.4's `ceph-authtool --gen-print-key --key-type`.
 	for text, want := range map[string]KeyType{
 		"AQBfGSlru1lpKRAAcjXe6IcN4AiLXDOKloEO9w==":                     AES,
 		"AgBfGSlrE7tMGSAAd2FIMqa90WQY5Y6v9keNgumVC+qBShrjiLIGiawNfbo=": AES256K,
@@ -65,7 +65,8 @@ func TestKeyringIsReadBackAsWritten(t *testing.T) {
 	a, _ := NewKey(bytes.NewReader(make([]byte, 16)), time.Unix(1, 0), AES)
 	b, _ := NewKey(bytes.NewReader(make([]byte, 32)), time.Unix(2, 0), AES256K)
 	text := EncodeKeyring(Entity{Name: "client.a", Key: a, Caps: Caps{"osd": "allow *", "mon": "allow r"}}, Entity{Name: "client.b", Key: b})
-	want := "[client.a]\n\tkey = " + a.Reveal() + "\n\tcaps mon = \"allow r\"\n\tcaps osd = \"allow *\"\n[client.b]\n\tkey = " + b.Reveal() + "\n"
+	want := "[client.a]\n\tkey = " + a.Reveal() + "\n\tcaps mon = \"allow r\"\n\tcaps osd = \"allow *\"\n[client.b]\n\tkey = " +
+		b.Reveal() + "\n"
 	if diff := cmp.Diff(want, string(text)); diff != "" {
 		t.Error(diff)
 	}
@@ -123,10 +124,12 @@ func TestCSIUsersAreNarrow(t *testing.T) {
 func TestUsersKeepThePoolsThatTheyWereLetInto(t *testing.T) {
 	for name, want := range map[string]func(Volumes) Caps{Provisioner: ProvisionerCaps, Node: NodeCaps} {
 		user := Entity{Name: name, Caps: want(FirstVolumes())}
-		if got := user.KeepPools(want(Volumes{[]string{Filesystem}, []string{PoolRBD, "vms", "fast"}})); !maps.Equal(got, want(Volumes{[]string{Filesystem}, []string{PoolRBD, "vms", "fast"}})) {
+		if got := user.KeepPools(want(Volumes{[]string{Filesystem}, []string{PoolRBD, "vms", "fast"}})); !maps.Equal(got,
+			want(Volumes{[]string{Filesystem}, []string{PoolRBD, "vms", "fast"}})) {
 			t.Errorf("%s lost what it had: %v", name, got)
 		}
-		if got := user.KeepPools(want(Volumes{[]string{Filesystem}, []string{PoolRBD, "vms"}}), "vms", "new"); !maps.Equal(got, want(Volumes{[]string{Filesystem}, []string{PoolRBD, "vms", "new"}})) {
+		if got := user.KeepPools(want(Volumes{[]string{Filesystem}, []string{PoolRBD, "vms"}}), "vms", "new"); !maps.Equal(got,
+			want(Volumes{[]string{Filesystem}, []string{PoolRBD, "vms", "new"}})) {
 			t.Errorf("%s lacks the right to a new pool: %v", name, got)
 		}
 		if got := user.KeepPools(Caps{"osd": "allow *"}); !maps.Equal(got, user.Caps) {

@@ -14,7 +14,7 @@ import (
 // Caps are an entity's capabilities by service: mon, mgr, osd, mds.
 type Caps map[string]string
 
-// Pairs are the capabilities as Ceph's commands take them: each service and what it allows.
+// Pairs returns the capabilities in the form of Ceph's commands: each service, followed by its grants.
 func (c Caps) Pairs() (list []string) {
 	for _, service := range slices.Sorted(maps.Keys(c)) {
 		list = append(list, service, c[service])
@@ -22,7 +22,7 @@ func (c Caps) Pairs() (list []string) {
 	return list
 }
 
-// Entity is a user or a daemon in the eyes of cephx.
+// Entity is a cephx user or daemon.
 type Entity struct {
 	Name string // "osd.0", "client.admin"
 	Key  storage.Secret
@@ -49,8 +49,8 @@ func EncodeKeyring(entities ...Entity) []byte {
 	return []byte(b.String())
 }
 
-// ParseKeyring reads the key of one entity from a keyring file, fault.NotFound when
-// the entity is not in it. Errors never carry text of the file.
+// ParseKeyring reads one entity's key from a keyring file. It returns fault.NotFound if the entity is not in the file. Errors never quote
+// the file's content.
 func ParseKeyring(data []byte, entity string) (storage.Secret, error) {
 	inside := false
 	for _, line := range strings.Split(string(data), "\n") {

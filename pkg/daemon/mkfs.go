@@ -10,8 +10,9 @@ import (
 func (c Config) MonMapCommand() command.Cmd {
 	args := []string{"--create", "--clobber", "--fsid", c.FSID, "--set-min-mon-release", strconv.Itoa(c.Ceph.Major)}
 	if newest := c.Ceph.KeyType(); newest != AES {
-		// Both types may be used from the first day on (see Entity.KeyType): monitors refuse keys of a type that is not allowed.
-		args = append(args, "--auth-allowed-ciphers", AES.String()+","+newest.String(), "--auth-preferred-cipher", newest.String(), "--auth-service-cipher", newest.String())
+		// Allow both types from the start (see Entity.KeyType), because monitors reject keys of other types.
+		args = append(args, "--auth-allowed-ciphers", AES.String()+","+newest.String(), "--auth-preferred-cipher", newest.String(),
+			"--auth-service-cipher", newest.String())
 	}
 	for _, m := range c.Monitors {
 		args = append(args, "--addv", m.Ref.ID, c.Addresses(m))
@@ -19,8 +20,8 @@ func (c Config) MonMapCommand() command.Cmd {
 	return command.Cmd{Name: "monmaptool", Args: append(args, c.Paths.MonMap())}
 }
 
-// MonMkfsCommand makes a monitor's store; its directory must be there and empty. With
-// every entity in the boot keyring no later call has to add one.
+// MonMkfsCommand returns the command that creates a monitor's store in its directory, which must exist and be empty. The boot keyring
+// contains every entity, so none has to be added later.
 func (c Config) MonMkfsCommand(r Ref) command.Cmd {
 	return command.Cmd{Name: r.Program(), Args: []string{
 		"--mkfs", "--conf", c.Paths.Conf(), "--id", r.ID,
@@ -28,9 +29,8 @@ func (c Config) MonMkfsCommand(r Ref) command.Cmd {
 	}}
 }
 
-// OSDMkfsCommand makes an OSD's store in its directory, which must be there; a link
-// named "block" in it makes it use a disk instead of a file. The monitor map is given,
-// so the store can be made before a monitor answers.
+// OSDMkfsCommand returns the command that creates an OSD's store in its existing directory. If the directory contains a link named "block",
+// the OSD uses a disk instead of a file. The monitor map is passed explicitly, so no monitor has to be running.
 func (c Config) OSDMkfsCommand(r Ref, uuid string) command.Cmd {
 	return command.Cmd{Name: r.Program(), Args: []string{
 		"--mkfs", "--conf", c.Paths.Conf(), "--id", r.ID,

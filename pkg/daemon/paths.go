@@ -8,7 +8,7 @@ type Paths struct{ Dir string }
 // Conf is the cluster's ceph.conf.
 func (p Paths) Conf() string { return filepath.Join(p.Dir, "ceph.conf") }
 
-// Keys holds the keyrings, readable by their owner alone.
+// Keys holds the keyrings, which only their owner can read.
 func (p Paths) Keys() string { return filepath.Join(p.Dir, "keys") }
 
 // Keyring is the keyring of an entity ("osd.0", "client.admin").
@@ -16,7 +16,7 @@ func (p Paths) Keyring(entity string) string {
 	return filepath.Join(p.Keys(), entity+".keyring")
 }
 
-// BootKeyring holds every entity with its capabilities: a monitor's first keyring.
+// BootKeyring is a monitor's initial keyring, which holds every entity with its capabilities.
 func (p Paths) BootKeyring() string { return filepath.Join(p.Keys(), "boot") }
 
 // MonMap is the first monitor map.
@@ -39,6 +39,11 @@ func (p Paths) AdminSocket(r Ref) string {
 	return filepath.Join(p.Run(), r.Name()+".asok")
 }
 
-// Containers is there if the OSDs of this directory run in containers of their own: no process
-// beside the agent may be one then.
+// Containers is a marker file that exists if this directory's OSDs run in containers. The agent must then never start an OSD as a process.
 func (p Paths) Containers() string { return filepath.Join(p.Dir, "osds-in-containers") }
+
+// AdminEnvironment returns the variables that point ceph, rbd and rados at this cluster as its administrator, overriding the user's own
+// variables.
+func (p Paths) AdminEnvironment() []string {
+	return []string{"CEPH_CONF=" + p.Conf(), "CEPH_KEYRING=" + p.Keyring(Admin), "CEPH_ARGS="}
+}

@@ -11,9 +11,18 @@ const (
 // PodDir is the directory of a daemon that has a container of its own.
 const PodDir = "/ceph"
 
-// PodConf renders ceph.conf for one daemon that has a container, an address and a data
-// directory of its own. It holds what a daemon must know to find the others: all else is in
-// the monitors' central configuration, where it changes without a restart.
+// PodKeyring is the path at which a daemon's container mounts the keyring from the daemon's Secret. A monitor's keyring contains the keys
+// of all of the cluster's initial entities.
+const PodKeyring = "/etc/holdfast/keys/keyring"
+
+// PodAdminEnvironment returns the environment variables, as name and value pairs, that make ceph, rbd and rados run as the administrator in
+// a monitor's container.
+func PodAdminEnvironment() [][2]string {
+	return [][2]string{{"CEPH_CONF", Paths{Dir: PodDir}.Conf()}, {"CEPH_KEYRING", PodKeyring}}
+}
+
+// PodConf renders ceph.conf for a daemon with its own container, address and data directory. The file contains only the settings needed to
+// find the other daemons. Everything else is in the monitors' central configuration, which can change without a restart.
 func (c Config) PodConf() string {
 	var ids []string
 	for _, m := range c.Monitors {
@@ -21,7 +30,7 @@ func (c Config) PodConf() string {
 	}
 	secure := ""
 	if c.Encrypted {
-		secure = encrypted
+		secure = secureModeConf
 	}
 	gateway := ""
 	if g := c.Gateway; g != (Ref{}) {
@@ -38,23 +47,18 @@ func (c Config) PodConf() string {
 	).Replace(podTemplate + gateway)
 }
 
-// podGateway is the part of a gateway for S3.
+// podGateway is the ceph.conf section for an S3 gateway.
 const podGateway = `
 [{entity}]
 rgw data = {dir}/{name}
 admin socket = {dir}/run/{name}.asok
 rgw enable apis = s3, admin
-# lines for requests would have the keys that people bring for their users
+# request logs would contain the keys that administrators supply for S3 users
 debug rgw = 0/0
-# clients of a full cluster hear of it
-rados osd op timeout = 15
-# deleted objects give their space back after minutes, not hours
-rgw gc obj min wait = 300
-rgw gc processor period = 300
 `
 
-// encrypted has daemons and their clients refuse connections that are not.
-const encrypted = `ms bind msgr1 = false
+// secureModeConf makes daemons and their clients refuse unencrypted connections.
+const secureModeConf = `ms bind msgr1 = false
 ms cluster mode = secure
 ms service mode = secure
 ms client mode = secure
@@ -75,22 +79,28 @@ keyring = {dir}/keys/$name.keyring
 run dir = {dir}/run
 admin socket = {dir}/run/$name.asok
 crash dir = {dir}/crash
-# what a container says goes to its log
+# stderr goes to the container's log
 log to file = false
 log to stderr = true
 err to stderr = true
-{secure}
+` + quietAll + `{secure}
+[client.admin]
+# for ceph, rbd and rados in a monitor's container: several can run at once, and they give up without a quorum
+admin socket =
+log to stderr = false
+client mount timeout = 30
+
 [mon]
 mon data = {dir}/$name
 mon cluster log to file = false
 mon cluster log to stderr = true
 mgr initial modules = iostat
-
+` + quietMon + `
 [mgr]
 mgr data = {dir}/$name
 # not the address that a monitor behind a Service sees
 public addr = {addr}
-
+` + quietMgr + `
 [mds]
 mds data = {dir}/$name
 public addr = {addr}

@@ -10,22 +10,24 @@ import (
 	"github.com/holdfast-storage/holdfast/pkg/durable"
 )
 
-// bcrypt stands in for Debian 13's module of that name in the manager.
+// bcrypt is a Python module that replaces Debian 13's bcrypt module in the manager.
 //
 //go:embed bcrypt.py
 var bcrypt []byte
 
 var (
-	importsBcrypt   = regexp.MustCompile(`(?m)^import bcrypt$`)
-	loadsInOneAlone = []byte("PyO3 modules do not yet support subinterpreters")
+	importsBcrypt         = regexp.MustCompile(`(?m)^import bcrypt$`)
+	noSubinterpretersText = []byte("PyO3 modules do not yet support subinterpreters")
 )
 
-// ManagerEnvironment returns what the manager's environment needs on the machine whose files are below root ("/"), and writes the files that
-// this names. It is empty nearly everywhere. The manager gives each of its modules an interpreter of its own, and bcrypt as Debian 13 builds it
-// can be loaded by one in a process: without a stand-in no module starts there, and without modules there is no command for CephFS volumes.
+// ManagerEnvironment returns additional environment variables for the manager, and writes the files that they refer to. The root is
+// normally "/". The result is empty unless the machine needs a replacement for Python's bcrypt module, as Debian 13 does. The manager runs
+// each module in its own interpreter, but that bcrypt can be loaded by only one interpreter per process. Without the replacement, no
+// manager module starts, and the commands for CephFS volumes are missing.
 func (p Paths) ManagerEnvironment(root string) ([]string, error) {
 	common, err := os.ReadFile(filepath.Join(root, "usr/share/ceph/mgr/mgr_util.py"))
-	if err != nil || !importsBcrypt.Match(common) || !loadsOnce(filepath.Join(root, "usr/lib/python3/dist-packages/bcrypt/_bcrypt*.so")) {
+	if err != nil || !importsBcrypt.Match(common) ||
+		!isSingleInterpreter(filepath.Join(root, "usr/lib/python3/dist-packages/bcrypt/_bcrypt*.so")) {
 		return nil, nil //nolint:nilerr // a manager without the file does not load the module
 	}
 	dir := filepath.Join(p.Run(), "python")
@@ -35,11 +37,11 @@ func (p Paths) ManagerEnvironment(root string) ([]string, error) {
 	return []string{"PYTHONPATH=" + dir}, durable.WriteFile(filepath.Join(dir, "bcrypt.py"), bcrypt, 0o644)
 }
 
-// loadsOnce reports whether a library that the pattern matches can be loaded by one interpreter of a process alone.
-func loadsOnce(pattern string) bool {
+// isSingleInterpreter reports whether a library that matches the pattern supports only one interpreter per process.
+func isSingleInterpreter(pattern string) bool {
 	found, _ := filepath.Glob(pattern) // the pattern is well formed
 	for _, path := range found {
-		if library, err := os.ReadFile(path); err == nil && bytes.Contains(library, loadsInOneAlone) {
+		if library, err := os.ReadFile(path); err == nil && bytes.Contains(library, noSubinterpretersText) {
 			return true
 		}
 	}

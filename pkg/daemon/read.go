@@ -13,7 +13,7 @@ var (
 	hostLine = regexp.MustCompile(`(?m)^\s*mon[ _]host\s*=\s*(\S.*?)\s*$`)
 )
 
-// FSID reads the id of the cluster from its ceph.conf, "" if there is none.
+// FSID reads the cluster's ID from its ceph.conf. It returns "" if there is none.
 func (p Paths) FSID() string {
 	conf, err := os.ReadFile(p.Conf())
 	if err != nil {
@@ -25,8 +25,8 @@ func (p Paths) FSID() string {
 	return ""
 }
 
-// MonHost reads the monitors' addresses from the cluster's ceph.conf, in the form of its option "mon host". fault.NotFound if there is
-// no cluster.
+// MonHost reads the monitors' addresses from the cluster's ceph.conf, in the format of the "mon host" option. It returns fault.NotFound if
+// there is no cluster.
 func (p Paths) MonHost() (string, error) {
 	conf, err := os.ReadFile(p.Conf())
 	if os.IsNotExist(err) {
@@ -37,7 +37,7 @@ func (p Paths) MonHost() (string, error) {
 	}
 	m := hostLine.FindSubmatch(conf)
 	if m == nil {
-		return "", fault.New(fault.Invalid, "%s names no monitors", p.Conf())
+		return "", fault.New(fault.Invalid, "%s lists no monitors", p.Conf())
 	}
 	return string(m[1]), nil
 }

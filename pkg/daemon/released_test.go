@@ -5,7 +5,7 @@ import (
 	"testing"
 )
 
-// TestKeyringsOfTheReleasedVersionAreRead has the keyrings of a cluster that is gone. They are never edited.
+// TestKeyringsOfTheReleasedVersionAreRead uses the keyrings of a cluster that no longer exists. Never edit them.
 func TestKeyringsOfTheReleasedVersionAreRead(t *testing.T) {
 	for _, c := range []struct{ file, entity, key string }{
 		{"client.admin.keyring", Admin, "AQABIilrMID0FBAAgoYUyxIW90AQSfAVakVrSA=="},

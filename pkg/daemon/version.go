@@ -10,7 +10,7 @@ import (
 	"github.com/holdfast-storage/holdfast/pkg/fault"
 )
 
-// Version is that of Ceph's programs. The major number is the release: 16 is Pacific, 18 Reef, 20 Tentacle.
+// Version is a version of Ceph. The major number is the release: 16 is Pacific, 18 Reef, 20 Tentacle.
 type Version struct{ Major, Minor, Patch int }
 
 func (v Version) String() string { return fmt.Sprintf("%d.%d.%d", v.Major, v.Minor, v.Patch) }
@@ -29,17 +29,31 @@ func (v Version) before(other Version) bool {
 // releases are Ceph's names of the releases that Holdfast runs, as `ceph osd require-osd-release` takes them.
 var releases = map[int]string{16: "pacific", 17: "quincy", 18: "reef", 19: "squid", 20: "tentacle"}
 
-// The releases that Holdfast runs, and how many of them an upgrade may pass at once: a monitor ends if the cluster's own is further back.
+// These constants define the range of supported Ceph releases, and how many releases one upgrade may span. A monitor exits if the cluster
+// is more than UpgradeReach releases behind the monitor's own release.
 const (
 	OldestRelease = 16
 	NewestRelease = 20
 	UpgradeReach  = 2
 )
 
-// Release returns Ceph's name of a release, "" for one that Holdfast does not know.
+// WhyNotAfter returns why this version must not run in a cluster, or "" if it may. The arguments are the oldest and the newest release that
+// the cluster's daemons have run, or 0 if unknown.
+func (v Version) WhyNotAfter(oldest, newest int) string {
+	switch {
+	case v.Major < newest:
+		return fmt.Sprintf("the cluster has run Ceph %d and cannot be downgraded to %s: use an image with Ceph %d", newest, v, newest)
+	case oldest > 0 && v.Major-oldest > UpgradeReach:
+		return fmt.Sprintf("cannot upgrade to Ceph %s directly from Ceph %d: first complete an upgrade to Ceph %d",
+			v, oldest, oldest+UpgradeReach)
+	}
+	return ""
+}
+
+// Release returns Ceph's name for a release, or "" if Holdfast does not know the release.
 func Release(major int) string { return releases[major] }
 
-// ReleaseNumber returns the major version of a release by its name, 0 for one that Holdfast does not know.
+// ReleaseNumber returns the major version of the named release, or 0 if Holdfast does not know the release.
 func ReleaseNumber(name string) int {
 	for major, known := range releases {
 		if known == name {
@@ -51,24 +65,24 @@ func ReleaseNumber(name string) int {
 
 var versionText = regexp.MustCompile(`\bceph version (\d{1,4})\.(\d{1,4})\.(\d{1,4})`)
 
-// ParseVersion reads what Ceph's programs and daemons say of themselves: "ceph version 18.2.7 (...) reef (stable)".
+// ParseVersion parses the version text of Ceph's programs and daemons: "ceph version 18.2.7 (...) reef (stable)".
 func ParseVersion(text string) (Version, error) {
 	m := versionText.FindStringSubmatch(text)
 	if m == nil {
-		return Version{}, fault.New(fault.Invalid, "%.80q names no version of Ceph", text)
+		return Version{}, fault.New(fault.Invalid, "%.80q does not contain a Ceph version", text)
 	}
 	var v Version
 	for i, field := range []*int{&v.Major, &v.Minor, &v.Patch} {
-		*field, _ = strconv.Atoi(m[i+1]) // digits, by the expression
+		*field, _ = strconv.Atoi(m[i+1]) // the pattern only matches digits
 	}
 	return v, nil
 }
 
-// Installed asks the monitor's program for its version: all of Ceph's packages of a machine have the same.
+// Installed returns the version of the monitor's program. All Ceph packages on a machine have the same version.
 func Installed(ctx context.Context, runner command.Runner) (Version, error) {
 	result, err := runner.Run(ctx, command.Cmd{Name: Mon.program(), Args: []string{"--version"}})
 	if err != nil {
-		return Version{}, fmt.Errorf("ask for the version of Ceph: %w", err)
+		return Version{}, fmt.Errorf("read the version of Ceph: %w", err)
 	}
 	return ParseVersion(string(result.Stdout))
 }

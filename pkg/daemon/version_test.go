@@ -29,7 +29,8 @@ func TestVersionsAreRead(t *testing.T) {
 
 func TestNewKeysAreOfATypeThatDaemonsAndKernelsKnow(t *testing.T) {
 	for v, want := range map[Version]KeyType{
-		{16, 2, 15}: AES, {18, 2, 7}: AES, {19, 2, 5}: AES, {19, 2, 6}: AES256K, {19, 3, 0}: AES256K, {20, 2, 3}: AES, {20, 2, 4}: AES256K, {21, 0, 0}: AES256K,
+		{16, 2, 15}: AES, {18, 2, 7}: AES, {19, 2, 5}: AES, {19, 2, 6}: AES256K, {19, 3, 0}: AES256K, {20, 2, 3}: AES, {20, 2, 4}: AES256K,
+		{21, 0, 0}: AES256K,
 	} {
 		if got := (Entity{Name: "osd.0"}).KeyType(v); got != want {
 			t.Errorf("an OSD of %s: %s, want %s", v, got, want)
@@ -46,13 +47,13 @@ func TestNewKeysAreOfATypeThatDaemonsAndKernelsKnow(t *testing.T) {
 }
 
 func TestTheClusterSaysOfWhichTypeNewKeysAre(t *testing.T) {
-	for answer, want := range map[string]KeyType{
+	for response, want := range map[string]KeyType{
 		`{"epoch":1,"min_mon_release":16}`:                             AES,
 		`{"auth_preferred_cipher":{"name":"aes256k","value":2}}`:       AES256K,
 		`{"auth_preferred_cipher":{"name":"aes","value":1},"epoch":1}`: AES,
 	} {
-		if got, err := PreferredKey([]byte(answer)); err != nil || got != want {
-			t.Errorf("%s: %s, %v", answer, got, err)
+		if got, err := PreferredKey([]byte(response)); err != nil || got != want {
+			t.Errorf("%s: %s, %v", response, got, err)
 		}
 	}
 	_, err := PreferredKey([]byte(`{"auth_preferred_cipher":{"name":"aes512","value":3}}`))
@@ -86,7 +87,7 @@ func TestTheManagerGetsAStandInForBcryptOnlyWhereItNeedsOne(t *testing.T) {
 	want("a manager that does without", 0)
 }
 
-// The stand-in makes and checks the passwords that Python's crypt and bcrypt do.
+// The stand-in creates and verifies the same password hashes as Python's crypt and bcrypt.
 func TestTheStandInForBcryptWorks(t *testing.T) {
 	const known = `$2b$05$CCCCCCCCCCCCCCCCCCCCC.E5YPO9kmyuRGyh0XouQYb4YMJKvyOeW` // "U*U", from the tests of crypt_blowfish
 	program := `

@@ -11,7 +11,7 @@ import (
 	"github.com/holdfast-storage/holdfast/pkg/disk/disktest"
 )
 
-// cpu is what this process has used, user and system.
+// cpu returns this process's user and system CPU time.
 func cpu(b *testing.B) time.Duration {
 	var usage unix.Rusage
 	if err := unix.Getrusage(unix.RUSAGE_SELF, &usage); err != nil {
@@ -20,8 +20,8 @@ func cpu(b *testing.B) time.Duration {
 	return time.Duration(usage.Utime.Nano() + usage.Stime.Nano())
 }
 
-// BenchmarkScan scans 1000 simulated disks: all blank, which takes the most reading, and all
-// with an OSD on them. It prints the CPU time of a scan and of a second look at one disk.
+// BenchmarkScan scans 1000 simulated disks, either all blank, which needs the most reads, or all holding an OSD. It prints the CPU time of
+// a scan and of a rescan of one disk.
 func BenchmarkScan(b *testing.B) {
 	for name, head := range map[string][]byte{"blank": nil, "OSDs": []byte("bluestore block device\n")} {
 		b.Run(name, func(b *testing.B) {

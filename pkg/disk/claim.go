@@ -13,15 +13,16 @@ import (
 
 	"github.com/holdfast-storage/holdfast/pkg/disk/signature"
 	"github.com/holdfast-storage/holdfast/pkg/fault"
+	"github.com/holdfast-storage/holdfast/pkg/internal/shell"
 	"github.com/holdfast-storage/holdfast/pkg/storage"
 )
 
-// claimSpan is what must read as zeros at both ends before a disk is taken, in bytes: more
-// than a scan looks at.
+// claimSpan is the number of bytes at each end of a disk that must be zero before the disk is used. This is a larger range than a scan
+// reads.
 const claimSpan = 4 << 20
 
-// Find looks at the one disk with this identity, and at no other's content: fault.NotFound without one, and
-// fault.Precondition when several have it. It waits for a disk that hangs; fault.Unavailable when ctx ends over that.
+// Find probes the disk with this ID, and reads no other disk. It returns fault.NotFound if there is none, and fault.Precondition if several
+// disks have the ID. It waits for a hung disk, and returns fault.Unavailable if ctx is done first.
 func (s *Scanner) Find(ctx context.Context, id storage.DiskID) (storage.Disk, error) {
 	k, all, err := s.identify(ctx)
 	if err != nil {
@@ -35,15 +36,15 @@ func (s *Scanner) Find(ctx context.Context, id storage.DiskID) (storage.Disk, er
 	}
 	switch len(found) {
 	case 0:
-		return storage.Disk{}, fault.New(fault.NotFound, "there is no disk %s in this machine", id)
+		return storage.Disk{}, fault.New(fault.NotFound, "disk %s was not found on this machine", id)
 	case 1:
 		return s.await(ctx, k, found[0])
 	default:
-		return storage.Disk{}, fault.New(fault.Precondition, "%s have the identity %s", strings.Join(found, ", "), id)
+		return storage.Disk{}, fault.New(fault.Precondition, "devices %s have the same disk ID %s", strings.Join(found, ", "), id)
 	}
 }
 
-// Identify says what the disks are, and reads none of them: neither Contents nor Reasons are told.
+// Identify lists the disks without reading them, so Contents and Reasons are empty.
 func (s *Scanner) Identify(ctx context.Context) ([]storage.Disk, error) {
 	_, all, err := s.identify(ctx)
 	return all, err
@@ -63,55 +64,56 @@ func (s *Scanner) identify(ctx context.Context) (kernel, []storage.Disk, error) 
 		if err := ctx.Err(); err != nil {
 			return k, nil, err
 		}
-		if f := s.look(k, name); f.driver != "" {
+		if f := s.readFacts(k, name); f.driver != "" {
 			all = append(all, f.Disk)
 		}
 	}
 	return k, all, nil
 }
 
-// Path returns the disk's device node, which is right until the disk is pulled.
+// Path returns the disk's device node, which is valid until the disk is removed.
 func (s *Scanner) Path(d storage.Disk) string { return s.path(d.Name) }
 
-// Claim looks at the disk again and opens it exclusively and locked, for the moment before
-// the first write. fault.Precondition says why it is not free.
+// Claim reserves a disk just before the first write to it. It probes the disk again, opens it exclusively and locks it. If the disk is not
+// free, Claim returns a fault.Precondition error that lists the reasons.
 func (s *Scanner) Claim(ctx context.Context, id storage.DiskID) (storage.Disk, *os.File, error) {
 	d, err := s.Find(ctx, id)
 	if err != nil {
 		return d, nil, err
 	}
 	if !d.Free() {
-		return d, nil, fault.New(fault.Precondition, "disk %s (%s) is not free, nothing was written to it: %s", id, d.Name, d.Why())
+		return d, nil, fault.New(fault.Precondition, "disk %s (%s) is not free, so nothing was written to it: %s", id, d.Name, d.Why())
 	}
-	file, err := s.hold(d)
+	file, err := s.openExclusive(d)
 	if err != nil {
 		return d, nil, err
 	}
-	if err := blankAtBothEnds(file); err != nil {
-		return d, nil, errors.Join(fault.New(fault.Precondition, "disk %s (%s) is not free, nothing was written to it: %w", id, d.Name, err), file.Close())
+	if err := checkEndsBlank(file); err != nil {
+		return d, nil, errors.Join(fault.New(fault.Precondition, "disk %s (%s) is not free, so nothing was written to it: %w",
+			id, d.Name, err), file.Close())
 	}
 	return d, file, nil
 }
 
-// hold opens the disk for writing, exclusively and locked.
-func (s *Scanner) hold(d storage.Disk) (*os.File, error) {
+// openExclusive opens the disk for writing, exclusively and locked.
+func (s *Scanner) openExclusive(d storage.Disk) (*os.File, error) {
 	file, err := s.openFor(&facts{Disk: d}, os.O_RDWR|unix.O_EXCL)
 	if errors.Is(err, unix.EBUSY) {
-		return nil, fault.New(fault.Busy, "disk %s (%s): something has it open exclusively", d.ID, d.Name)
+		return nil, fault.New(fault.Busy, "disk %s (%s) is opened exclusively by another process or mount", d.ID, d.Name)
 	}
 	if err != nil {
 		return nil, fmt.Errorf("open disk %s: %w", d.ID, err)
 	}
 	if err := unix.Flock(int(file.Fd()), unix.LOCK_EX|unix.LOCK_NB); err != nil {
-		return nil, errors.Join(fault.New(fault.Busy, "disk %s (%s): something has it locked", d.ID, d.Name), file.Close())
+		return nil, errors.Join(fault.New(fault.Busy, "disk %s (%s) is locked by another process", d.ID, d.Name), file.Close())
 	}
 	return file, nil
 }
 
-func blankAtBothEnds(file *os.File) error {
+func checkEndsBlank(file *os.File) error {
 	size, err := file.Seek(0, io.SeekEnd)
 	if err != nil {
-		return fmt.Errorf("ask for its size: %w", err)
+		return fmt.Errorf("read its size: %w", err)
 	}
 	span := make([]byte, min(claimSpan, size))
 	for _, at := range []int64{0, size - int64(len(span))} {
@@ -125,8 +127,8 @@ func blankAtBothEnds(file *os.File) error {
 	return nil
 }
 
-// Token is what a person must say to have the disk wiped: it names the serial number and, for
-// a foreign OSD, its cluster, so that it cannot be meant for another disk.
+// Token returns the text that a user must give to wipe the disk. It contains the serial number and, for a foreign OSD, its cluster, so that
+// it cannot match another disk.
 func Token(d storage.Disk) string {
 	name := d.Serial
 	if name == "" {
@@ -141,34 +143,39 @@ func Token(d storage.Disk) string {
 	return token
 }
 
-// wipeable are the reasons that a wipe takes away; all others mean that somebody uses the
-// disk, or that it is not known well enough.
-var wipeable = []storage.ReasonCode{storage.ReasonCeph, storage.ReasonContent, storage.ReasonTable, storage.ReasonPartitions, storage.ReasonData, storage.ReasonSize}
+// wipeable lists the rejection reasons that wiping the disk resolves. All other reasons mean that the disk is in use or could not be
+// inspected.
+var wipeable = []storage.ReasonCode{
+	storage.ReasonCeph, storage.ReasonContent, storage.ReasonTable, storage.ReasonPartitions, storage.ReasonData, storage.ReasonSize,
+}
 
-// Untaken refuses a disk that somebody uses or that holds anything, for a plan that would take it: fault.Precondition says what to do. Its size
-// and whether it is removable are for those to judge who name the disk.
+// Untaken returns fault.Precondition, with advice on the next step, if a disk is in use or not empty. It is meant for disks that a user has
+// named for a plan, so it ignores the size and whether the disk is removable.
 func Untaken(d storage.Disk) error {
-	var said []string
+	var output []string
 	used := false
 	for _, r := range d.Reasons {
 		if r.Code != storage.ReasonSize && r.Code != storage.ReasonRemovable {
-			said = append(said, r.Message)
+			output = append(output, r.Message)
 			used = used || !slices.Contains(wipeable, r.Code)
 		}
 	}
-	switch why := strings.Join(said, "; "); {
-	case len(said) == 0:
+	switch reason := strings.Join(output, "; "); {
+	case len(output) == 0:
 		return nil
 	case used:
-		return fault.New(fault.Precondition, "disk %s (%s) is not free: %s; take another one, or end what uses it (see `holdfast disks list`)", d.ID, d.Name, why)
+		return fault.New(fault.Precondition,
+			"disk %s (%s) is not free: %s; use another disk, or stop what is using it (see `holdfast disks list`)", d.ID, d.Name, reason)
 	default:
-		return fault.New(fault.Precondition, "disk %s (%s) is not free: %s; if none of that is needed any more, `holdfast disks wipe %s` says which token destroys it", d.ID, d.Name, why, d.ID)
+		return fault.New(fault.Precondition,
+			"disk %s (%s) is not free: %s; if its contents are no longer needed, run `holdfast disks wipe %s` to get the token for wiping it",
+			d.ID, d.Name, reason, shell.Quote(string(d.ID)))
 	}
 }
 
-// Wipe makes all that is recognised on the disk unreadable: zeros at both ends and wherever
-// spare copies lie. The token must be the disk's (see Token). It succeeds when the disk then
-// carries nothing; a disk that is blank already is left alone.
+// Wipe destroys all recognised contents of the disk. It writes zeros at both ends, and wherever on-disk formats keep backup copies of their
+// metadata. The token must match the disk (see Token). Wipe returns an error unless the disk is blank afterwards. It does not write to a
+// disk that is already blank.
 func (s *Scanner) Wipe(ctx context.Context, id storage.DiskID, token string) error {
 	d, err := s.Find(ctx, id)
 	if err != nil {
@@ -176,16 +183,16 @@ func (s *Scanner) Wipe(ctx context.Context, id storage.DiskID, token string) err
 	}
 	for _, r := range d.Reasons {
 		if !slices.Contains(wipeable, r.Code) {
-			return fault.New(fault.Precondition, "disk %s (%s) is not wiped: %s", id, d.Name, r.Message)
+			return fault.New(fault.Precondition, "disk %s (%s) was not wiped: %s", id, d.Name, r.Message)
 		}
 	}
 	if len(d.Contents) == 0 && !d.Because(storage.ReasonPartitions) {
 		return nil
 	}
 	if want := Token(d); token != want {
-		return fault.New(fault.Denied, "disk %s (%s) holds %s; to destroy all that is on it, say %q", id, d.Name, d.Why(), want)
+		return fault.New(fault.Denied, "disk %s (%s) contains %s; to destroy all its contents, use the token %q", id, d.Name, d.Why(), want)
 	}
-	file, err := s.hold(d)
+	file, err := s.openExclusive(d)
 	if err != nil {
 		return err
 	}
@@ -202,8 +209,8 @@ func (s *Scanner) Wipe(ctx context.Context, id storage.DiskID, token string) err
 	return nil
 }
 
-// Blank makes a device that has just been made, such as a logical volume, as blank as Claim wants a disk: zeros at both ends and wherever
-// spare copies lie. What an earlier user of the same place left there would be taken for the new user's.
+// Blank prepares a new device, such as a logical volume, for Claim. It zeroes the same ranges as Wipe. Otherwise old data in the underlying
+// extents would look like the new device's contents.
 func Blank(path string) error {
 	file, err := os.OpenFile(path, os.O_RDWR|unix.O_EXCL, 0)
 	if err != nil {
@@ -219,8 +226,7 @@ func Blank(path string) error {
 	return nil
 }
 
-// zero overwrites both ends and the places of spare copies, and makes the kernel forget
-// partitions.
+// zero overwrites both ends and the locations of backup copies, and makes the kernel drop the partitions.
 func zero(file *os.File, size int64) error {
 	zeros := make([]byte, claimSpan)
 	places := append([]int64{0, size - claimSpan}, signature.SparePlaces()...)
@@ -237,8 +243,8 @@ func zero(file *os.File, size int64) error {
 		return fmt.Errorf("sync: %w", err)
 	}
 	err := unix.IoctlSetInt(int(file.Fd()), unix.BLKRRPART, 0)
-	if err != nil && !errors.Is(err, unix.EINVAL) && !errors.Is(err, unix.ENOTTY) { // it cannot have any
-		return fmt.Errorf("read partitions again: %w", err)
+	if err != nil && !errors.Is(err, unix.EINVAL) && !errors.Is(err, unix.ENOTTY) { // the device cannot have partitions
+		return fmt.Errorf("reread the partition table: %w", err)
 	}
 	return nil
 }

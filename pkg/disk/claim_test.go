@@ -25,7 +25,7 @@ func TestOnlyAFreeDiskIsClaimed(t *testing.T) {
 	if _, _, err := scanner.Claim(t.Context(), "naa.1"); !errors.Is(err, fault.NotFound) {
 		t.Errorf("another disk: %v", err)
 	}
-	for _, at := range []int64{0, 3 << 20, terabyte - 3<<20} { // a scan does not look at the latter two
+	for _, at := range []int64{0, 3 << 20, terabyte - 3<<20} { // a scan does not read the last two offsets
 		poke(t, path, at, "x")
 		if _, _, err := scanner.Claim(t.Context(), "naa.50014ee200000001"); !errors.Is(err, fault.Precondition) {
 			t.Errorf("with data at %d: %v", at, err)

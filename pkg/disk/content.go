@@ -18,8 +18,8 @@ func (s *Scanner) path(name string) string {
 	return filepath.Join(s.cfg.Root, "dev", strings.ReplaceAll(name, "!", "/"))
 }
 
-// open opens the device and makes sure that it is the one that sysfs tells of: between the
-// two, the name may have moved to another disk.
+// open opens the device and checks that it is the same device that sysfs described, because the name may have been reassigned to another
+// disk since then.
 func (s *Scanner) open(f *facts, flags int) (*os.File, error) {
 	return s.openFor(f, os.O_RDONLY|unix.O_NONBLOCK|flags)
 }
@@ -36,60 +36,59 @@ func (s *Scanner) openFor(f *facts, flags int) (*os.File, error) {
 	switch stat.Mode & unix.S_IFMT {
 	case unix.S_IFBLK:
 		if now := fmt.Sprintf("%d:%d", unix.Major(stat.Rdev), unix.Minor(stat.Rdev)); now != f.Device {
-			return nil, errors.Join(fmt.Errorf("%s is device %s, and not %s", file.Name(), now, f.Device), file.Close())
+			return nil, errors.Join(fmt.Errorf("%s is device %s, expected %s", file.Name(), now, f.Device), file.Close())
 		}
 	case unix.S_IFREG:
 		if !s.cfg.Images {
 			return nil, errors.Join(fmt.Errorf("%s is a file", file.Name()), file.Close())
 		}
 	default:
-		return nil, errors.Join(fmt.Errorf("%s is no block device", file.Name()), file.Close())
+		return nil, errors.Join(fmt.Errorf("%s is not a block device", file.Name()), file.Close())
 	}
 	return file, nil
 }
 
-// read looks at what is on the device. Only what may be a disk is read: a question to a CD
-// drive or a dead network device may hang.
-func (s *Scanner) read(e *eye, f *facts) {
+// read probes the contents of the device. It only reads devices that may be disks, because a CD drive or a dead network device may hang.
+func (s *Scanner) read(e *scanBuffers, f *facts) {
 	if f.driver == "" || f.hidden || f.Size == 0 {
 		return
 	}
 	file, err := s.open(f, unix.O_DIRECT)
-	if errors.Is(err, unix.EINVAL) { // a driver without direct reads
+	if errors.Is(err, unix.EINVAL) { // the driver does not support direct reads
 		file, err = s.open(f, 0)
 	}
 	if err != nil {
-		f.unanswered = append(f.unanswered, fmt.Sprintf("open it: %v", err))
+		f.failedChecks = append(f.failedChecks, fmt.Sprintf("open it: %v", err))
 		return
 	}
 	defer file.Close()
 	size, err := file.Seek(0, io.SeekEnd)
 	switch {
 	case err != nil:
-		f.unanswered = append(f.unanswered, fmt.Sprintf("ask for its size: %v", err))
+		f.failedChecks = append(f.failedChecks, fmt.Sprintf("read its size: %v", err))
 		return
 	case storage.Bytes(size) != f.Size:
-		f.unanswered = append(f.unanswered, fmt.Sprintf("its size: the kernel says %s in sysfs and %s when it is opened", f.Size, storage.Bytes(size)))
+		f.failedChecks = append(f.failedChecks, fmt.Sprintf("its size: the kernel reports %s in sysfs and %s when it is opened",
+			f.Size, storage.Bytes(size)))
 	}
 	e.reader.file, e.reader.size = file, size
 	f.Contents, err = e.prober.Probe(&e.reader, size)
 	if err != nil {
-		f.unanswered = append(f.unanswered, strings.ReplaceAll(err.Error(), "\n", "; "))
+		f.failedChecks = append(f.failedChecks, strings.ReplaceAll(err.Error(), "\n", "; "))
 	}
 }
 
-// tryAlone finds users that leave no other trace: it opens the disk exclusively for a
-// moment, which fails while a file system, swap, md, LVM or another program that asked for
-// the same has it, and locks it. Only disks that look free are asked, so that a daemon that
-// starts on a disk of its own never meets this.
-func (s *Scanner) tryAlone(f *facts) {
+// probeExclusive detects users of the disk that no other check can see. It briefly opens the disk exclusively and locks it. The open fails
+// while a file system, swap, md, LVM or another exclusive user holds the disk. Only disks that appear to be free are tested, so the probe
+// never interferes with a daemon that is starting on its own disk.
+func (s *Scanner) probeExclusive(f *facts) {
 	file, err := s.open(f, unix.O_EXCL)
 	if errors.Is(err, unix.EBUSY) {
 		f.busy = "a program or a mount in another namespace has it open exclusively"
 		return
 	}
 	if err != nil {
-		f.unanswered = append(f.unanswered, fmt.Sprintf("open it exclusively: %v", err))
+		f.failedChecks = append(f.failedChecks, fmt.Sprintf("open it exclusively: %v", err))
 		return
 	}
 	defer file.Close()
@@ -97,6 +96,6 @@ func (s *Scanner) tryAlone(f *facts) {
 	if errors.Is(err, unix.EWOULDBLOCK) {
 		f.busy = "a program has it locked (flock)"
 	} else if err != nil {
-		f.unanswered = append(f.unanswered, fmt.Sprintf("lock it: %v", err))
+		f.failedChecks = append(f.failedChecks, fmt.Sprintf("lock it: %v", err))
 	}
 }

@@ -8,26 +8,24 @@ import (
 	"unsafe"
 )
 
-// block is what direct reads are aligned to: no disk has larger logical sectors.
+// block is the alignment of direct reads, in bytes. No disk has larger logical sectors.
 const block = 4096
 
-// directReader reads from the disk itself, past the page cache: what another path wrote is
-// seen, the cache keeps what is of use to others, and it takes less CPU.
+// directReader bypasses the page cache. It sees writes that went through another path, does not evict useful pages, and takes less CPU.
 type directReader struct {
 	file    *os.File
 	size    int64
 	scratch []byte
 }
 
-// ReadAt implements io.ReaderAt. Errors come without the file's name, which says nothing
-// after the next boot.
+// ReadAt implements io.ReaderAt. Errors omit the device name, which may change at the next boot.
 func (r *directReader) ReadAt(buf []byte, at int64) (int, error) {
 	if at < 0 || at >= r.size {
 		return 0, io.EOF
 	}
 	if at%block == 0 && len(buf)%block == 0 && misaligned(buf) == 0 {
 		n, err := r.file.ReadAt(buf, at)
-		return n, bare(err)
+		return n, unwrapPathError(err)
 	}
 	start := at &^ (block - 1)
 	end := min((at+int64(len(buf))+block-1)&^(block-1), r.size)
@@ -40,10 +38,10 @@ func (r *directReader) ReadAt(buf []byte, at int64) (int, error) {
 	if err == nil {
 		err = io.EOF
 	}
-	return got, bare(err)
+	return got, unwrapPathError(err)
 }
 
-// grow makes the scratch hold n bytes, aligned.
+// grow makes the aligned scratch buffer at least n bytes long.
 func (r *directReader) grow(n int) {
 	if len(r.scratch) >= n {
 		return
@@ -53,12 +51,12 @@ func (r *directReader) grow(n int) {
 	r.scratch = raw[skip : skip+n]
 }
 
-// misaligned is how many bytes the buffer lies behind a multiple of block.
+// misaligned returns the buffer's offset from the previous multiple of block.
 func misaligned(buf []byte) int {
 	return int(uintptr(unsafe.Pointer(unsafe.SliceData(buf))) % block) //nolint:gosec // an address is asked for, nothing is reached by it
 }
 
-func bare(err error) error {
+func unwrapPathError(err error) error {
 	var path *fs.PathError
 	if errors.As(err, &path) {
 		return path.Err

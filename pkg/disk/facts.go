@@ -11,96 +11,103 @@ import (
 	"github.com/holdfast-storage/holdfast/pkg/storage"
 )
 
-// facts is all that is known of one device before anything is concluded from it.
+// facts are the raw observations of one device.
 type facts struct {
 	storage.Disk
-	driver     string // of the allow-list; "" for all others
-	volume     string // the name of a device-mapper volume that counts as a disk; "" for all others
-	why        string // why the driver is not on the list
-	hidden     bool
-	scsiType   string
-	zoned      string
-	heldBy     []string // holders of it or of a partition, with what they are
-	swaps      []string
-	busy       string   // who has it, as far as one can tell
-	unanswered []string // questions without an answer
+	driver            string // set for drivers on the allow-list; "" for all others
+	volume            string // the name of a device-mapper volume that counts as a disk; "" for all others
+	unsupportedReason string // why the driver is not on the list
+	hidden            bool
+	scsiType          string
+	zoned             string
+	heldBy            []string // the holders of the disk or its partitions, with their types
+	swaps             []string
+	busy              string   // the exclusive user, as far as it is known
+	failedChecks      []string // checks that failed
 }
 
-// allowed are the drivers of real disks, and what they name them.
-var allowed = map[string]*regexp.Regexp{
+// allowedDrivers maps the drivers of real disks to the patterns of their device names.
+var allowedDrivers = map[string]*regexp.Regexp{
 	"sd":      regexp.MustCompile(`^sd[a-z]+$`),
 	"virtblk": regexp.MustCompile(`^vd[a-z]+$`),
 	"xvd":     regexp.MustCompile(`^xvd[a-z]+$`),
-	"mmc":     regexp.MustCompile(`^mmcblk[0-9]+$`), // not its boot areas
+	"mmc":     regexp.MustCompile(`^mmcblk[0-9]+$`), // excludes the card's boot areas
 	"blkext":  regexp.MustCompile(`^nvme[0-9]+n[0-9]+$`),
 	"nvme":    regexp.MustCompile(`^nvme[0-9]+n[0-9]+$`),
 }
 
-// look asks the kernel about one device.
-func (s *Scanner) look(k kernel, name string) facts {
+// readFacts reads the kernel's information on one device.
+func (s *Scanner) readFacts(k kernel, name string) facts {
 	f := facts{Disk: storage.Disk{Name: name}}
 	path := filepath.Join(s.cfg.Root, "sys/block", name)
 	d, err := openDirectory(path)
 	if err != nil {
-		f.unanswered = append(f.unanswered, err.Error())
+		f.failedChecks = append(f.failedChecks, err.Error())
 		return f
 	}
 	defer d.close()
 	f.Device = f.must(d, "dev")
-	asked := s.asked(name)
-	f.classify(k, asked != "")
+	requested := s.requestedPath(name)
+	f.classify(k, requested != "")
 	if len(s.cfg.Volumes) > 0 {
-		f.classifyVolume(s.cfg.Volumes, f.ask(d, "dm/name"))
+		f.classifyVolume(s.cfg.Volumes, f.readOptional(d, "dm/name"))
 	}
-	f.Size = storage.Bytes(f.mustNumber(d, "size") * 512) // always of 512 bytes: Documentation/ABI/stable/sysfs-block
+	// The size is always in 512-byte sectors (Documentation/ABI/stable/sysfs-block).
+	f.Size = storage.Bytes(f.mustNumber(d, "size") * 512)
 	f.LogicalSector, f.PhysicalSector = int(f.mustNumber(d, "queue/logical_block_size")), int(f.mustNumber(d, "queue/physical_block_size"))
-	f.Rotational, f.ReadOnly, f.Removable = f.mustNumber(d, "queue/rotational") != 0, f.mustNumber(d, "ro") != 0, f.mustNumber(d, "removable") != 0
-	f.hidden, f.zoned = f.ask(d, "hidden") == "1", f.ask(d, "queue/zoned")
+	f.Rotational, f.ReadOnly, f.Removable = f.mustNumber(d, "queue/rotational") != 0, f.mustNumber(d, "ro") != 0, f.mustNumber(d,
+		"removable") != 0
+	f.hidden, f.zoned = f.readOptional(d, "hidden") == "1", f.readOptional(d, "queue/zoned")
 	if place, err := os.Readlink(path); err == nil {
 		f.Bus = busOf(place)
 	}
-	f.identify(d)
-	if f.ID == "" && asked != "" { // whoever asked for it told it by its place
-		f.ID = storage.DiskID("place." + filepath.Base(asked))
+	if f.Bus == "nvme" && overFabrics(d) {
+		f.Bus = busFabrics
 	}
-	f.use(s.cfg.Root, d, k)
-	f.ByID = slices.Sorted(slices.Values(k.links[name]))
+	f.identify(d)
+	if f.ID == "" && requested != "" { // the caller named it by its path
+		f.ID = storage.DiskID("place." + filepath.Base(requested))
+	}
+	f.ByID, f.ByPath = slices.Sorted(slices.Values(k.links[name])), slices.Sorted(slices.Values(k.ports[name]))
+	if links := slices.Concat(f.ByID, f.ByPath); f.ID == "" && f.driver != "" && len(links) > 0 && os.Getenv(ByPlaceVariable) == "true" {
+		f.ID = storage.DiskID(portPrefix + links[0])
+	}
+	f.findUsers(s.cfg.Root, d, k)
 	return f
 }
 
-// classify decides whether the driver is one of real disks. asked is a device that was
-// asked for by its exact path.
-func (f *facts) classify(k kernel, asked bool) {
+// classify decides from the driver whether the device is a real disk. The boolean is true if the caller named the device by its exact path.
+func (f *facts) classify(k kernel, requested bool) {
 	var major, minor uint32
 	if n, err := fmt.Sscanf(f.Device, "%d:%d", &major, &minor); n != 2 || err != nil {
-		f.why = "its device number is unknown"
+		f.unsupportedReason = "its device number is unknown"
 		return
 	}
 	driver := k.drivers[major]
-	pattern := allowed[driver]
+	pattern := allowedDrivers[driver]
 	switch {
 	case pattern != nil && pattern.MatchString(f.Name):
 		f.driver = driver
-	case asked && (driver == "loop" || driver == "ubd"):
+	case requested && (driver == "loop" || driver == "ubd"):
 		f.driver = driver
 	case driver == "":
-		f.why = fmt.Sprintf("no driver is known for major number %d", major)
+		f.unsupportedReason = fmt.Sprintf("no driver is known for major number %d", major)
 	default:
-		f.why = fmt.Sprintf("a device of the driver %q is no disk of this machine", driver)
+		f.unsupportedReason = fmt.Sprintf("devices of the driver %q are not local disks", driver)
 	}
 }
 
-// classifyVolume takes a device-mapper volume for a disk whose name is among those that count as such.
+// classifyVolume treats a device-mapper volume as a disk if its name is in the given list.
 func (f *facts) classifyVolume(volumes []string, name string) {
 	if name != "" && slices.Contains(volumes, name) {
-		f.driver, f.volume, f.why = "device-mapper", name, ""
+		f.driver, f.volume, f.unsupportedReason = "device-mapper", name, ""
 	}
 }
 
 func (f *facts) must(d *directory, name string) string {
 	text, err := d.text(name)
 	if err != nil {
-		f.unanswered = append(f.unanswered, err.Error())
+		f.failedChecks = append(f.failedChecks, err.Error())
 	}
 	return text
 }
@@ -108,7 +115,7 @@ func (f *facts) must(d *directory, name string) string {
 func (f *facts) mustNumber(d *directory, name string) int64 {
 	n, err := d.number(name)
 	if err != nil {
-		f.unanswered = append(f.unanswered, err.Error())
+		f.failedChecks = append(f.failedChecks, err.Error())
 	}
 	return n
 }
@@ -117,33 +124,33 @@ func (f *facts) mustNumber(d *directory, name string) int64 {
 func (f *facts) mustList(d *directory, name string) []string {
 	names, err := d.list(name)
 	if err != nil {
-		f.unanswered = append(f.unanswered, err.Error())
+		f.failedChecks = append(f.failedChecks, err.Error())
 	}
 	slices.Sort(names)
 	return names
 }
 
-// use finds who uses the device and its partitions.
-func (f *facts) use(root string, d *directory, k kernel) {
+// findUsers records the users of the device and its partitions.
+func (f *facts) findUsers(root string, d *directory, k kernel) {
 	f.Slaves = f.mustList(d, "slaves")
-	f.usedBy(root, f.mustList(d, "holders"))
-	f.inUse(k, f.Name, f.Device)
+	f.addHolders(root, f.mustList(d, "holders"))
+	f.addKernelUsers(k, f.Name, f.Device)
 	for _, entry := range f.mustList(d, ".") {
 		if !strings.HasPrefix(entry, f.Name) {
 			continue
 		}
 		if _, err := d.optional(entry + "/partition"); err != nil {
-			f.unanswered = append(f.unanswered, err.Error())
+			f.failedChecks = append(f.failedChecks, err.Error())
 		}
 		f.Partitions = append(f.Partitions, storage.Partition{
 			Name: entry, Start: storage.Bytes(f.mustNumber(d, entry+"/start") * 512), Size: storage.Bytes(f.mustNumber(d, entry+"/size") * 512),
 		})
-		f.usedBy(root, f.mustList(d, entry+"/holders"))
-		f.inUse(k, entry, f.must(d, entry+"/dev"))
+		f.addHolders(root, f.mustList(d, entry+"/holders"))
+		f.addKernelUsers(k, entry, f.must(d, entry+"/dev"))
 	}
 }
 
-func (f *facts) inUse(k kernel, name, device string) {
+func (f *facts) addKernelUsers(k kernel, name, device string) {
 	for _, key := range []string{device, name} {
 		for _, point := range k.mounts[key] {
 			if !slices.Contains(f.Mounts, point) {
@@ -151,19 +158,22 @@ func (f *facts) inUse(k kernel, name, device string) {
 			}
 		}
 	}
+	for _, loop := range slices.Concat(k.loops[device], k.loops[name]) {
+		f.Holders, f.heldBy = append(f.Holders, loop), append(f.heldBy, loop+" (a loop device)")
+	}
 	if k.swaps[name] {
 		f.swaps = append(f.swaps, name)
 	}
 }
 
-func (f *facts) usedBy(root string, holders []string) {
+func (f *facts) addHolders(root string, holders []string) {
 	for _, name := range holders {
 		f.Holders = append(f.Holders, name)
 		f.heldBy = append(f.heldBy, describeHolder(root, name))
 	}
 }
 
-// describeHolder names a device-mapper or md device as its user knows it.
+// describeHolder returns the name by which an administrator knows a device-mapper or md device.
 func describeHolder(root, name string) string {
 	read := func(file string) string {
 		data, _ := os.ReadFile(filepath.Join(root, "sys/block", name, file))

@@ -13,14 +13,15 @@ import (
 	"github.com/holdfast-storage/holdfast/pkg/storage"
 )
 
-// Inside is what lies in a partition.
+// Inside lists the contents of a partition.
 type Inside struct {
 	storage.Partition
 
-	Contents []storage.Content // the outermost first: an array, the volume group on it, its volumes, their file systems
+	// Contents is ordered outermost first: an array, the volume group on it, its volumes, and their file systems.
+	Contents []storage.Content
 }
 
-// String says it in words, such as `sdb3 (3.9 TB): md "nas:2", lvm2 "vg1", volume "data", btrfs "photos" with 2.1 TB of data`.
+// String describes the partition, such as `sdb3 (3.9 TB): md "nas:2", lvm2 "vg1", volume "data", btrfs "photos" with 2.1 TB of data`.
 func (i Inside) String() string {
 	words := make([]string, 0, len(i.Contents))
 	for _, c := range i.Contents {
@@ -42,7 +43,7 @@ func (i Inside) String() string {
 	return fmt.Sprintf("%s (%s): %s", i.Name, i.Size.Decimal(), strings.Join(words, ", "))
 }
 
-// Inside looks into the partitions of a disk, for a person who is to decide whether they are still needed.
+// Inside inspects the partitions of a disk, so that a user can decide whether they are still needed.
 func (s *Scanner) Inside(ctx context.Context, d storage.Disk) ([]Inside, error) {
 	if len(d.Partitions) == 0 {
 		return nil, nil
@@ -52,7 +53,7 @@ func (s *Scanner) Inside(ctx context.Context, d storage.Disk) ([]Inside, error) 
 		file, err = s.open(&facts{Disk: d}, 0)
 	}
 	if err != nil {
-		return nil, fmt.Errorf("look into the partitions of disk %s: %w", d.ID, err)
+		return nil, fmt.Errorf("inspect the partitions of disk %s: %w", d.ID, err)
 	}
 	defer file.Close()
 	reader := &directReader{file: file, size: int64(d.Size)}

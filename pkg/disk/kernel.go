@@ -15,22 +15,26 @@ import (
 	"github.com/moby/sys/mountinfo"
 )
 
-// kernel is what is read once a scan and concerns all disks. Devices are named as the kernel
-// names them ("sdb1", "dm-3").
+// kernel holds the information about all disks that is read once per scan. Devices are identified by their kernel names ("sdb1", "dm-3").
 type kernel struct {
 	drivers map[uint32]string   // by major number
 	mounts  map[string][]string // mount points by "major:minor" and by name
+	loops   map[string][]string // loop devices, by their backing device's "major:minor" or name
 	swaps   map[string]bool
 	links   map[string][]string // names below /dev/disk/by-id; empty without udev
+	ports   map[string][]string // the same for /dev/disk/by-path
 }
 
 func readKernel(root string) (kernel, error) {
 	var k kernel
-	var errs [4]error
+	var errs [5]error
 	k.drivers, errs[0] = readDrivers(root)
-	k.mounts, errs[1] = readMounts(root)
+	var fuse []string
+	k.mounts, fuse, errs[1] = readMounts(root)
+	k.loops = readLoops(root, fuse)
 	k.swaps, errs[2] = readSwaps(root)
-	k.links, errs[3] = readLinks(root)
+	k.links, errs[3] = readLinks(root, ByID)
+	k.ports, errs[4] = readLinks(root, ByPath)
 	return k, errors.Join(errs[:]...)
 }
 
@@ -57,9 +61,10 @@ func readDrivers(root string) (map[uint32]string, error) {
 	return drivers, nil
 }
 
-// readMounts reads the mounts of init and those of this process, which differ in a
-// container: what both have mounted is told as init has it. Mounts in other namespaces show by the exclusive open.
-func readMounts(root string) (map[string][]string, error) {
+// readMounts reads the mounts of both init and this process, because the two differ in a container. If both have mounted a device, init's
+// mount points are reported. Mounts in other namespaces are detected later, by opening the disk exclusively. It also returns the FUSE mount
+// points.
+func readMounts(root string) (mounts map[string][]string, fuse []string, err error) {
 	mounts, read := map[string][]string{}, 0
 	for _, process := range []string{"1", "self"} {
 		data, err := os.ReadFile(filepath.Join(root, "proc", process, "mountinfo"))
@@ -67,17 +72,20 @@ func readMounts(root string) (map[string][]string, error) {
 			continue
 		}
 		if err != nil {
-			return nil, fmt.Errorf("read mounts: %w", err)
+			return nil, nil, fmt.Errorf("read mounts: %w", err)
 		}
 		infos, err := mountinfo.GetMountsFromReader(bytes.NewReader(data), nil)
 		if err != nil {
-			return nil, fmt.Errorf("read mounts: %w", err)
+			return nil, nil, fmt.Errorf("read mounts: %w", err)
 		}
 		read++
 		found := map[string][]string{}
 		for _, m := range infos {
 			addMount(found, fmt.Sprintf("%d:%d", m.Major, m.Minor), m.Mountpoint)
-			if strings.HasPrefix(m.Source, "/dev/") { // btrfs has numbers of its own
+			if (m.FSType == "fuse" || strings.HasPrefix(m.FSType, "fuse.")) && m.Mountpoint != "/" {
+				fuse = append(fuse, m.Mountpoint)
+			}
+			if strings.HasPrefix(m.Source, "/dev/") { // btrfs reports its own device numbers
 				addMount(found, kernelName(root, m.Source), m.Mountpoint)
 			}
 		}
@@ -88,9 +96,9 @@ func readMounts(root string) (map[string][]string, error) {
 		}
 	}
 	if read == 0 {
-		return nil, errors.New("read mounts: there is no readable /proc/self/mountinfo")
+		return nil, nil, errors.New("read mounts: there is no readable /proc/self/mountinfo")
 	}
-	return mounts, nil
+	return mounts, fuse, nil
 }
 
 func addMount(mounts map[string][]string, device, point string) {
@@ -99,7 +107,7 @@ func addMount(mounts map[string][]string, device, point string) {
 	}
 }
 
-// kernelName follows links: "/dev/mapper/vg-lv" is "dm-3".
+// kernelName resolves symlinks to get a device's kernel name, such as "dm-3" for "/dev/mapper/vg-lv".
 func kernelName(root, device string) string {
 	if target, err := filepath.EvalSymlinks(filepath.Join(root, device)); err == nil {
 		device = target
@@ -107,7 +115,7 @@ func kernelName(root, device string) string {
 	return filepath.Base(device)
 }
 
-// readSwaps reads /proc/swaps; a kernel without swap has none.
+// readSwaps reads /proc/swaps. The file does not exist on a kernel without swap support.
 func readSwaps(root string) (map[string]bool, error) {
 	data, err := os.ReadFile(filepath.Join(root, "proc/swaps"))
 	if errors.Is(err, fs.ErrNotExist) {
@@ -126,21 +134,21 @@ func readSwaps(root string) (map[string]bool, error) {
 	return swaps, lines.Err()
 }
 
-// readLinks reads the names that udev gives to disks.
-func readLinks(root string) (map[string][]string, error) {
-	dir := filepath.Join(root, "dev/disk/by-id")
+// readLinks reads the names that udev gives to disks in one directory.
+func readLinks(root, directory string) (map[string][]string, error) {
+	dir := filepath.Join(root, directory)
 	entries, err := os.ReadDir(dir)
 	if errors.Is(err, fs.ErrNotExist) {
 		return nil, nil
 	}
 	if err != nil {
-		return nil, fmt.Errorf("list by-id names: %w", err)
+		return nil, fmt.Errorf("list %s: %w", directory, err)
 	}
 	links := map[string][]string{}
 	for _, entry := range entries {
 		target, err := os.Readlink(filepath.Join(dir, entry.Name()))
 		if err != nil {
-			continue // udev removes and makes them at any time
+			continue // udev removes and creates links at any time
 		}
 		name := filepath.Base(target)
 		links[name] = append(links[name], entry.Name())

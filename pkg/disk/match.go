@@ -11,12 +11,12 @@ import (
 	"github.com/holdfast-storage/holdfast/pkg/storage"
 )
 
-// Match selects disks by what they are, never by a device name.
+// Match selects disks by their properties, never by a device name.
 type Match struct {
 	smallest, largest storage.Bytes
-	patterns          map[string]string // by key, lower case, as path.Match has them
+	patterns          map[string]string // lower-case path.Match patterns, by key
 	rotational        *bool
-	Count             int // how many are wanted; 0: all that match
+	Count             int // the number of disks to select; 0 selects all matches
 }
 
 // matchKeys are the properties that patterns are compared with.
@@ -32,9 +32,8 @@ var matchKeys = map[string]func(storage.Disk) []string{
 
 const matchHelp = "want size=4TB..10TB, model=, vendor=, serial=, wwn=, id=, by-id=, bus=, rotational=true|false or count=N"
 
-// ParseMatch reads "size=4TB..10TB,model=WDC*,rotational=false,count=2". Words are compared
-// without regard to case; '*' and '?' stand for any characters and any one. A size alone
-// means that size give or take two percent, as disks of one class differ.
+// ParseMatch parses "size=4TB..10TB,model=WDC*,rotational=false,count=2". Matching ignores case, and '*' and '?' are wildcards. A single
+// size matches with a tolerance of two percent, because disks of the same nominal size differ slightly.
 func ParseMatch(text string) (Match, error) {
 	m := Match{patterns: map[string]string{}}
 	seen := map[string]bool{}
@@ -43,9 +42,9 @@ func ParseMatch(text string) (Match, error) {
 		key, value = strings.ToLower(strings.TrimSpace(key)), strings.TrimSpace(value)
 		switch {
 		case !ok || value == "":
-			return m, fault.New(fault.Invalid, "%q is no selection: %s", term, matchHelp)
+			return m, fault.New(fault.Invalid, "%q is not a selector: %s", term, matchHelp)
 		case seen[key]:
-			return m, fault.New(fault.Invalid, "%s= is there twice", key)
+			return m, fault.New(fault.Invalid, "%s= occurs twice", key)
 		}
 		seen[key] = true
 		if err := m.set(key, value); err != nil {
@@ -69,18 +68,20 @@ func (m *Match) set(key, value string) (err error) {
 		return nil
 	case "count":
 		if m.Count, err = strconv.Atoi(value); err != nil || m.Count < 1 {
-			return fault.New(fault.Invalid, "count=%s: want a number from 1", value)
+			return fault.New(fault.Invalid, "count=%s: want a number of at least 1", value)
 		}
 		return nil
 	case "name", "dev", "device", "path":
-		return fault.New(fault.Invalid, "%s=%s: a device name may belong to another disk after the next boot; select by what the disk is: %s", key, value, matchHelp)
+		return fault.New(fault.Invalid,
+			"%s=%s: device names can change after a reboot; select the disk by its properties: %s", key, value, matchHelp)
 	}
 	if matchKeys[key] == nil {
-		return fault.New(fault.Invalid, "%q is no property of a disk: %s", key, matchHelp)
+		return fault.New(fault.Invalid, "%q is not a property of a disk: %s", key, matchHelp)
 	}
 	value = strings.TrimPrefix(value, "/dev/disk/by-id/")
 	if strings.HasPrefix(value, "/dev/") {
-		return fault.New(fault.Invalid, "%s=%s: a device name may belong to another disk after the next boot; want a name below /dev/disk/by-id", key, value)
+		return fault.New(fault.Invalid, "%s=%s: device names can change after a reboot; use a name from /dev/disk/by-id",
+			key, value)
 	}
 	value = strings.ToLower(value)
 	if _, err := path.Match(value, ""); err != nil {
@@ -108,15 +109,25 @@ func parseSizes(text string) (smallest, largest storage.Bytes, err error) {
 	case !isRange:
 		return smallest - smallest/50, smallest + smallest/50, nil
 	case low == "" && high == "":
-		return 0, 0, fault.New(fault.Invalid, "size=%s: a range has at least one end", text)
+		return 0, 0, fault.New(fault.Invalid, "size=%s: a range needs at least one limit", text)
 	case smallest > largest:
-		return 0, 0, fault.New(fault.Invalid, "size=%s: the first end is above the second", text)
+		return 0, 0, fault.New(fault.Invalid, "size=%s: the lower limit is above the upper limit", text)
 	}
 	return smallest, largest, nil
 }
 
-// Fits reports whether the disk is as the selection says, free or not.
+// explicit reports whether the selection names a disk, or a bus, without a wildcard.
+func (m Match) explicit() bool {
+	return slices.ContainsFunc([]string{"serial", "wwn", "id", "by-id", "bus"}, func(key string) bool {
+		return m.patterns[key] != "" && !strings.ContainsAny(m.patterns[key], "*?[")
+	})
+}
+
+// Fits reports whether the disk matches, whether or not it is free. A disk on a storage network only matches an explicit selection.
 func (m Match) Fits(d storage.Disk) bool {
+	if slices.Contains(networkBuses, d.Bus) && !m.explicit() {
+		return false
+	}
 	if m.largest > 0 && (d.Size < m.smallest || d.Size > m.largest) || m.rotational != nil && d.Rotational != *m.rotational {
 		return false
 	}
@@ -131,15 +142,14 @@ func (m Match) Fits(d storage.Disk) bool {
 	return true
 }
 
-// Selection is what a Match would take; it takes nothing.
+// Selection lists the disks that a Match selects.
 type Selection struct {
 	Selected []storage.Disk `json:"selected"`
-	Refused  []storage.Disk `json:"refused,omitempty"` // they match and are not free
+	Refused  []storage.Disk `json:"refused,omitempty"` // disks that match but are not free
 }
 
-// Select picks free disks that match: the smallest first, then by identity, so that the same
-// disks give the same selection whatever their names are. With a count, fewer than that are
-// an error.
+// Select picks the free disks that match. It orders them by size, smallest first, and then by identity, so that the selection does not
+// depend on device names. If Count is set and fewer disks are available, Select returns an error.
 func (m Match) Select(disks []storage.Disk) (Selection, error) {
 	s := Selection{Selected: []storage.Disk{}}
 	for _, d := range disks {
@@ -155,7 +165,8 @@ func (m Match) Select(disks []storage.Disk) (Selection, error) {
 		return cmp.Or(cmp.Compare(a.Size, b.Size), cmp.Compare(a.ID, b.ID))
 	})
 	if len(s.Selected) < m.Count {
-		return s, fault.New(fault.Precondition, "%d free disks match, and %d are wanted; %d more match and are not free", len(s.Selected), m.Count, len(s.Refused))
+		return s, fault.New(fault.Precondition, "%d free disks match, but %d are requested; %d other matching disks are not free",
+			len(s.Selected), m.Count, len(s.Refused))
 	}
 	if m.Count > 0 {
 		s.Selected = s.Selected[:m.Count]

@@ -13,7 +13,9 @@ func shelf() []storage.Disk {
 		{ID: "naa.3", Name: "sda", Size: 8e12, Model: "WDC WD80", Rotational: true},
 		{ID: "naa.2", Name: "sdb", Size: 4_000_787_030_016, Model: "WDC WD40", Rotational: true},
 		{ID: "naa.1", Name: "sdc", Size: 4_000_787_030_016, Model: "WDC WD40", Rotational: true, ByID: []string{"wwn-0x1"}},
-		{ID: "naa.4", Name: "sdd", Size: 1e12, Model: "Samsung SSD 870", Reasons: []storage.Reason{{Code: storage.ReasonMounted, Message: "mounted at /"}}},
+		{ID: "naa.4", Name: "sdd", Size: 1e12, Model: "Samsung SSD 870", Reasons: []storage.Reason{
+			{Code: storage.ReasonMounted, Message: "mounted at /"},
+		}},
 		{ID: "naa.5", Name: "sde", Size: 1e12, Model: "Samsung SSD 870"},
 	}
 }
@@ -55,28 +57,29 @@ func TestFewerDisksThanCountedAreAnError(t *testing.T) {
 		t.Fatal(err)
 	}
 	s, err := m.Select(shelf())
-	if err == nil || !strings.Contains(err.Error(), "1 free disks match, and 2 are wanted; 1 more match and are not free") || len(s.Refused) != 1 {
+	if err == nil || !strings.Contains(err.Error(), "1 free disks match, but 2 are requested; 1 other matching disks are not free") ||
+		len(s.Refused) != 1 {
 		t.Errorf("got %v, %v", s, err)
 	}
 }
 
 func TestSelectionsThatMakeNoSenseAreRefused(t *testing.T) {
 	for text, want := range map[string]string{
-		"":                  "is no selection",
-		"size":              "is no selection",
-		"size=":             "is no selection",
+		"":                  "is not a selector",
+		"size":              "is not a selector",
+		"size=":             "is not a selector",
 		"size=big":          "not a number with a unit",
-		"size=10TB..4TB":    "above the second",
-		"size=..":           "at least one end",
-		"count=0":           "a number from 1",
-		"count=two":         "a number from 1",
+		"size=10TB..4TB":    "above the upper limit",
+		"size=..":           "at least one limit",
+		"count=0":           "a number of at least 1",
+		"count=two":         "a number of at least 1",
 		"rotational=yes":    "true or false",
-		"colour=blue":       "no property of a disk",
-		"name=sda":          "after the next boot",
-		"by-id=/dev/sda":    "after the next boot",
+		"colour=blue":       "not a property of a disk",
+		"name=sda":          "after a reboot",
+		"by-id=/dev/sda":    "after a reboot",
 		"model=[":           "syntax error",
 		"size=4TB,size=8TB": "twice",
-		"model=a,,size=4TB": "is no selection",
+		"model=a,,size=4TB": "is not a selector",
 	} {
 		if _, err := disk.ParseMatch(text); err == nil || !strings.Contains(err.Error(), want) {
 			t.Errorf("%q: got %v, want %q", text, err, want)

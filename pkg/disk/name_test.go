@@ -15,7 +15,9 @@ import (
 
 func TestADiskIsNamedInOneWayEverywhere(t *testing.T) {
 	disks := []storage.Disk{
-		{ID: "naa.5000c500a1b2c3d4", Name: "sda", WWN: "naa.5000c500a1b2c3d4", Serial: "WD-1", ByID: []string{"ata-WDC_WD40-WD-1", "wwn-0x5000c500a1b2c3d4"}},
+		{ID: "naa.5000c500a1b2c3d4", Name: "sda", WWN: "naa.5000c500a1b2c3d4", Serial: "WD-1", ByID: []string{
+			"ata-WDC_WD40-WD-1", "wwn-0x5000c500a1b2c3d4",
+		}},
 		{ID: "serial.ATA_WDC_WD30_WD-2", Name: "sdb", Serial: "WD-2", ByID: []string{"ata-WDC_WD30_WD-2"}},
 		{ID: "naa.5000c500a1b2c3d5", Name: "sdc", WWN: "naa.5000c500a1b2c3d5", Serial: "0000", Model: "USB 1"},
 		{ID: "naa.5000c500a1b2c3d6", Name: "sdd", WWN: "naa.5000c500a1b2c3d6", Serial: "0000", Model: "USB 2"},
@@ -38,14 +40,15 @@ func TestADiskIsNamedInOneWayEverywhere(t *testing.T) {
 		"ata-WDC_WD30_WD-2":                 {"sdb", nil, ""},
 		"WD-2":                              {"sdb", nil, ""},
 		"naa.5000c500a1b2c3d5":              {"sdc", nil, ""},
-		"0000":                              {"", fault.Precondition, "naa.5000c500a1b2c3d5 (sdc, 0 B USB 1), naa.5000c500a1b2c3d6 (sdd, 0 B USB 2)"},
-		"TWICE":                             {"", fault.Precondition, "sde, sdf: paths to one disk"},
-		"WD":                                {"", fault.NotFound, "is not there"},
-		"":                                  {"", fault.NotFound, "is not there"},
-		"sda":                               {"", fault.NotFound, "name the disk naa.5000c500a1b2c3d4"},
-		"/dev/sdb":                          {"", fault.NotFound, "name the disk serial.ATA_WDC_WD30_WD-2"},
-		"sdg":                               {"", fault.NotFound, "is not there"},
-		"/dev/disk/by-id/ata-WDC_WD40-WD-1-part1": {"", fault.NotFound, "is not there"},
+		"0000": {"", fault.Precondition,
+			"naa.5000c500a1b2c3d5 (sdc, 0 B USB 1), naa.5000c500a1b2c3d6 (sdd, 0 B USB 2)"},
+		"TWICE":    {"", fault.Precondition, "sde, sdf: if these are paths"},
+		"WD":       {"", fault.NotFound, "was not found"},
+		"":         {"", fault.NotFound, "was not found"},
+		"sda":      {"", fault.NotFound, "use the disk ID naa.5000c500a1b2c3d4"},
+		"/dev/sdb": {"", fault.NotFound, "use the disk ID serial.ATA_WDC_WD30_WD-2"},
+		"sdg":      {"", fault.NotFound, "was not found"},
+		"/dev/disk/by-id/ata-WDC_WD40-WD-1-part1": {"", fault.NotFound, "was not found"},
 	} {
 		d, err := disk.Named(disks, name)
 		if d.Name != c.device || !errors.Is(err, c.class) || err != nil && !strings.Contains(err.Error(), c.says) {
@@ -62,10 +65,10 @@ func TestADiskWithoutIdentityIsKnownByThePlaceThatWasAskedFor(t *testing.T) {
 	if err := os.Symlink("../../vda", link); err != nil {
 		t.Fatal(err)
 	}
-	for asked, want := range map[string]storage.DiskID{"": "", "/dev/disk/by-path/pci-1": "place.pci-1"} {
-		all, err := disk.NewScanner(disk.Config{Root: m.Root, Asked: []string{asked}}).Identify(t.Context())
+	for requested, want := range map[string]storage.DiskID{"": "", "/dev/disk/by-path/pci-1": "place.pci-1"} {
+		all, err := disk.NewScanner(disk.Config{Root: m.Root, Asked: []string{requested}}).Identify(t.Context())
 		if err != nil || len(all) != 1 || all[0].ID != want {
-			t.Errorf("asked for %q: %+v, %v", asked, all, err)
+			t.Errorf("asked for %q: %+v, %v", requested, all, err)
 		}
 	}
 }

@@ -8,18 +8,18 @@ import (
 	"github.com/holdfast-storage/holdfast/pkg/storage"
 )
 
-// reasons concludes from the facts why the disk is not free, the most telling first. It is
-// pure. What concerns several disks at once is twins' work.
+// reasons returns the reasons why the disk is not free, the most informative first. It is a pure function of the facts. Reasons that
+// involve several disks are added by markDuplicateIDs.
 func reasons(f facts, minSize storage.Bytes, fsid string) []storage.Reason {
 	var all []storage.Reason
 	add := func(code storage.ReasonCode, format string, args ...any) {
 		all = append(all, storage.Reason{Code: code, Message: fmt.Sprintf(format, args...)})
 	}
 	if f.driver == "" {
-		add(storage.ReasonKind, "%s", f.why)
+		add(storage.ReasonKind, "%s", f.unsupportedReason)
 	}
 	if f.scsiType != "" && f.scsiType != "0" && f.scsiType != "14" {
-		add(storage.ReasonKind, "it is a SCSI device of type %s, and no disk", f.scsiType)
+		add(storage.ReasonKind, "it is a SCSI device of type %s, not a disk", f.scsiType)
 	}
 	for _, c := range f.Contents {
 		code, text := describe(c, fsid)
@@ -35,16 +35,16 @@ func reasons(f facts, minSize storage.Bytes, fsid string) []storage.Reason {
 		add(storage.ReasonHeld, "used by %s", strings.Join(f.heldBy, ", "))
 	}
 	if len(f.Slaves) > 0 && f.driver != "" && f.volume == "" {
-		add(storage.ReasonKind, "it is made of %s", strings.Join(f.Slaves, ", "))
+		add(storage.ReasonKind, "it is a virtual device built on %s", strings.Join(f.Slaves, ", "))
 	}
 	if len(f.Partitions) > 0 {
 		add(storage.ReasonPartitions, "%s", describePartitions(f))
 	}
-	return append(all, nature(f, minSize)...)
+	return append(all, hardwareReasons(f, minSize)...)
 }
 
-// nature are the reasons that lie in the disk itself.
-func nature(f facts, minSize storage.Bytes) []storage.Reason {
+// hardwareReasons returns the reasons that come from the properties of the disk itself.
+func hardwareReasons(f facts, minSize storage.Bytes) []storage.Reason {
 	var all []storage.Reason
 	for _, r := range []struct {
 		is   bool
@@ -54,23 +54,24 @@ func nature(f facts, minSize storage.Bytes) []storage.Reason {
 		{f.hidden, storage.ReasonHidden, "it is one path of a multipath device"},
 		{f.ReadOnly, storage.ReasonReadOnly, "it is read-only"},
 		{f.Removable, storage.ReasonRemovable, "it is removable"},
-		{f.zoned == "host-managed", storage.ReasonZoned, "its zones take no random writes"},
+		{f.zoned == "host-managed", storage.ReasonZoned, "it is a zoned device that does not support random writes"},
 		{f.Size == 0 && f.driver != "", storage.ReasonSize, "it has no medium"},
-		{f.Size > 0 && f.Size < minSize && f.driver != "" && f.volume == "", storage.ReasonSize, fmt.Sprintf("it has %s: at least %s are wanted", f.Size, minSize)},
-		{f.ID == "" && f.driver != "", storage.ReasonNoIdentity, "it has neither a WWN nor a serial number, so it could not be told from another disk later"},
+		{f.Size > 0 && f.Size < minSize && f.driver != "" && f.volume == "", storage.ReasonSize, fmt.Sprintf("its size is %s: the minimum is %s",
+			f.Size, minSize)},
+		{f.ID == "" && f.driver != "", storage.ReasonNoIdentity, "it has neither a WWN nor a serial number, so it could not be identified later"},
 		{f.busy != "", storage.ReasonBusy, f.busy},
 	} {
 		if r.is {
 			all = append(all, storage.Reason{Code: r.code, Message: r.text})
 		}
 	}
-	for _, text := range f.unanswered {
+	for _, text := range f.failedChecks {
 		all = append(all, storage.Reason{Code: storage.ReasonUnknown, Message: "no answer: " + text})
 	}
 	return all
 }
 
-// describe says what a content means for the disk.
+// describe returns the reason why a disk with the content c is not free.
 func describe(c storage.Content, fsid string) (storage.ReasonCode, string) {
 	text := c.Kind
 	if c.Label != "" {
@@ -100,16 +101,16 @@ func describeOSD(c storage.Content, fsid string) string {
 	}
 	switch {
 	case fsid != "" && c.OSD.FSID == fsid:
-		return text + ", which is this one"
+		return text + ", which is this cluster"
 	case fsid != "" && c.OSD.FSID != "":
-		return text + ", which is a foreign one"
+		return text + ", which is a different cluster"
 	default:
 		return text
 	}
 }
 
-// describePartitions tells phantoms from partitions: BlueStore's label can look like a table
-// of Atari's or Acorn's to the kernel.
+// describePartitions distinguishes real partitions from phantoms: the kernel can mistake BlueStore's label for an Atari or Acorn partition
+// table.
 func describePartitions(f facts) string {
 	names := make([]string, len(f.Partitions))
 	for i, p := range f.Partitions {
@@ -125,8 +126,9 @@ func describePartitions(f facts) string {
 	case table:
 		return "it has partitions: " + list
 	case blueStore:
-		return fmt.Sprintf("the kernel has partitions of it (%s) that no table explains: it took BlueStore's data for one", list)
+		return fmt.Sprintf(
+			"the kernel lists partitions (%s) that are not in any partition table: it mistook BlueStore's data for a partition table", list)
 	default:
-		return fmt.Sprintf("the kernel has partitions of it (%s) that no table explains", list)
+		return fmt.Sprintf("the kernel lists partitions (%s) that are not in any partition table", list)
 	}
 }

@@ -14,42 +14,45 @@ import (
 	"github.com/holdfast-storage/holdfast/pkg/storage"
 )
 
-// DefaultMinSize is what a disk must have to be worth an OSD.
+// DefaultMinSize is the size of the smallest disk that is worth an OSD.
 const DefaultMinSize = 5 * storage.GiB
 
-// Config says where and how to look.
+// Config configures a Scanner.
 type Config struct {
-	Root    string        // of the machine: "/", or where a container has the host's
+	Root    string        // "/", or the mount point of the host's root in a container
 	MinSize storage.Bytes // smaller disks are not free; 0: DefaultMinSize
-	FSID    string        // of the own Ceph cluster, "" if there is none
-	Asked   []string      // exact paths: of loop or ubd devices that count as disks, which no other ever does, and of disks without WWN and serial number, which are known by their place
-	Volumes []string      // names of device-mapper volumes that count as disks: those that carry an OSD, or are to
-	Images  bool          // below Root/dev may lie files in place of devices: a simulated machine
-	// Patience is how long a disk may take to answer before it is told without its contents, as not free; 0: DefaultPatience.
+	FSID    string        // the FSID of our Ceph cluster; "" if there is none
+	// Asked lists the exact paths of loop or ubd devices to treat as disks. It also lists disks that have no WWN or serial number and are
+	// therefore identified by their path.
+	Asked   []string
+	Volumes []string // names of device-mapper volumes that count as disks, because they carry or will carry an OSD
+	Images  bool     // Root/dev may contain files instead of devices, as on a simulated machine
+	// Patience is the timeout for reading a disk. A disk that does not respond in time is reported as not free, and its contents are
+	// omitted. 0 means DefaultPatience.
 	Patience time.Duration
 	Now      func() time.Time
 }
 
-// Inventory is what a scan found.
+// Inventory is the result of a scan.
 type Inventory struct {
-	Generation uint64         `json:"generation"` // grows with every change of Disks
-	Scanned    time.Time      `json:"scanned"`    // when the last full scan ended
-	Disks      []storage.Disk `json:"disks"`      // the free ones first, then by name
+	Generation uint64         `json:"generation"` // increases whenever Disks changes
+	Scanned    time.Time      `json:"scanned"`    // when the last full scan finished
+	Disks      []storage.Disk `json:"disks"`      // free disks first, then sorted by name
 }
 
-// Scanner looks at the block devices of a node. It serves one caller at a time.
+// Scanner scans the block devices of a node. It is not safe for concurrent use.
 type Scanner struct {
 	cfg Config
-	eye *eye
+	eye *scanBuffers
 }
 
-// eye has the buffers that all disks share.
-type eye struct {
+// scanBuffers holds the buffers that are reused for all disks.
+type scanBuffers struct {
 	prober signature.Prober
 	reader directReader
 }
 
-// NewScanner fills in what cfg leaves out.
+// NewScanner returns a Scanner that uses defaults for the unset fields of cfg.
 func NewScanner(cfg Config) *Scanner {
 	if cfg.Root == "" {
 		cfg.Root = "/"
@@ -63,20 +66,20 @@ func NewScanner(cfg Config) *Scanner {
 	if cfg.Now == nil {
 		cfg.Now = time.Now
 	}
-	return &Scanner{cfg: cfg, eye: &eye{}}
+	return &Scanner{cfg: cfg, eye: &scanBuffers{}}
 }
 
-// Scan looks at every block device. What is wrong with one disk becomes its reason not to be
-// free; the error is for what concerns all of them: then nothing is known to be free.
+// Scan inspects every block device. A problem with a single disk is reported as a reason why that disk is not free. A returned error
+// affects all disks, and means that no disk is known to be free.
 func (s *Scanner) Scan(ctx context.Context) (Inventory, error) {
 	disks, err := s.scan(ctx)
 	if err != nil {
 		return Inventory{}, err
 	}
-	return Inventory{Generation: 1, Scanned: s.cfg.Now(), Disks: conclude(disks)}, nil
+	return Inventory{Generation: 1, Scanned: s.cfg.Now(), Disks: finalizeScan(disks)}, nil
 }
 
-// scan looks at every device by itself.
+// scan inspects each device separately.
 func (s *Scanner) scan(ctx context.Context) ([]storage.Disk, error) {
 	k, err := readKernel(s.cfg.Root)
 	if err != nil {
@@ -86,12 +89,12 @@ func (s *Scanner) scan(ctx context.Context) ([]storage.Disk, error) {
 	if err != nil {
 		return nil, err
 	}
-	glances := make([]*glance, 0, len(names))
+	glances := make([]*deviceScan, 0, len(names))
 	for _, name := range names {
 		if err := ctx.Err(); err != nil {
 			return nil, err
 		}
-		glances = append(glances, s.glance(ctx, k, name))
+		glances = append(glances, s.startScan(ctx, k, name))
 	}
 	disks := make([]storage.Disk, 0, len(names))
 	for _, g := range glances {
@@ -100,25 +103,25 @@ func (s *Scanner) scan(ctx context.Context) ([]storage.Disk, error) {
 	return disks, ctx.Err()
 }
 
-// askAnew has the kernel ask SCSI disks once more for their sizes (drivers/scsi/scsi_sysfs.c, store_rescan_field): it does so by itself only where
-// the disk, or the machine that simulates it, says that it has grown. A disk that cannot be asked keeps the size that the kernel knows.
-func (s *Scanner) askAnew(ctx context.Context) error {
+// rescanSCSI makes the kernel reread the sizes of SCSI disks (drivers/scsi/scsi_sysfs.c, store_rescan_field). The kernel only does so
+// automatically if the disk or the hypervisor signals a change. If the rescan fails, the disk keeps its known size.
+func (s *Scanner) rescanSCSI(ctx context.Context) error {
 	names, err := s.names()
 	if err != nil {
 		return err
 	}
 	for _, name := range names {
-		if !allowed["sd"].MatchString(name) {
+		if !allowedDrivers["sd"].MatchString(name) {
 			continue
 		}
 		rescan := filepath.Join(s.cfg.Root, "sys/block", name, "device/rescan")
-		asked, _ := ask(rescan, s.cfg.Patience, func() {
+		asked, _ := startRead(rescan, s.cfg.Patience, func() {
 			if file, err := os.OpenFile(rescan, os.O_WRONLY, 0); err == nil {
 				_, _ = file.WriteString("1")
 				_ = file.Close()
 			}
 		})
-		asked.within(ctx, glimpse)
+		asked.waitFor(ctx, scanStaggerDelay)
 	}
 	return nil
 }
@@ -132,18 +135,18 @@ func (s *Scanner) names() ([]string, error) {
 	return d.list(".")
 }
 
-// see asks the device itself, and concludes.
-func (s *Scanner) see(e *eye, f *facts) {
+// probeDisk probes the device and derives its reasons.
+func (s *Scanner) probeDisk(e *scanBuffers, f *facts) {
 	s.read(e, f)
 	f.Reasons = reasons(*f, s.cfg.MinSize, s.cfg.FSID)
 	if f.Free() {
-		s.tryAlone(f)
+		s.probeExclusive(f)
 		f.Reasons = reasons(*f, s.cfg.MinSize, s.cfg.FSID)
 	}
 }
 
-// asked returns the path by which the device was asked for, "" if it was not.
-func (s *Scanner) asked(name string) string {
+// requestedPath returns the path by which Config.Asked names the device, or "".
+func (s *Scanner) requestedPath(name string) string {
 	for _, path := range s.cfg.Asked {
 		if target, err := filepath.EvalSymlinks(filepath.Join(s.cfg.Root, path)); err == nil && target == s.path(name) {
 			return path
@@ -152,9 +155,9 @@ func (s *Scanner) asked(name string) string {
 	return ""
 }
 
-// conclude adds what only the sight of all disks tells, and sorts: free disks first.
-func conclude(disks []storage.Disk) []storage.Disk {
-	disks = twins(disks)
+// finalizeScan adds the reasons that involve several disks, and sorts the free disks first.
+func finalizeScan(disks []storage.Disk) []storage.Disk {
+	disks = markDuplicateIDs(disks)
 	slices.SortFunc(disks, func(a, b storage.Disk) int {
 		switch {
 		case a.Free() != b.Free():
@@ -169,15 +172,14 @@ func conclude(disks []storage.Disk) []storage.Disk {
 	return disks
 }
 
-// compareNames sorts as a person does: sdb before sdaa, nvme2n1 before nvme10n1.
+// compareNames sorts in natural order: sdb before sdaa, nvme2n1 before nvme10n1.
 func compareNames(a, b string) int {
 	driver := func(name string) string { return name[:min(2, len(name))] }
 	return cmp.Or(cmp.Compare(driver(a), driver(b)), cmp.Compare(len(a), len(b)), cmp.Compare(a, b))
 }
 
-// twins marks disks that say the same of themselves: paths to one disk, or disks with a
-// serial number that a careless vendor gave to many.
-func twins(disks []storage.Disk) []storage.Disk {
+// markDuplicateIDs marks disks with the same ID: several paths to one disk, or disks whose vendor reused a serial number.
+func markDuplicateIDs(disks []storage.Disk) []storage.Disk {
 	names := map[storage.DiskID][]string{}
 	for _, d := range disks {
 		if d.ID != "" {
@@ -190,7 +192,7 @@ func twins(disks []storage.Disk) []storage.Disk {
 			others := strings.Join(slices.DeleteFunc(slices.Clone(same), func(n string) bool { return n == d.Name }), ", ")
 			out[i].Reasons = append(slices.Clone(d.Reasons), storage.Reason{
 				Code:    storage.ReasonMultipath,
-				Message: fmt.Sprintf("it has the identity of %s: they are paths to one disk, or cannot be told apart", others),
+				Message: fmt.Sprintf("it has the same ID as %s: they are paths to one disk, or cannot be distinguished", others),
 			})
 		}
 	}

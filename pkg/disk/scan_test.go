@@ -12,7 +12,10 @@ import (
 const terabyte = 1_000_000_000_000
 
 func blank(name, serial string) disktest.Disk {
-	return disktest.Disk{Name: name, Size: terabyte, Vendor: "ATA", Model: "WDC WD10EFRX-68F", Serial: serial, WWN: "naa.50014ee2" + serial, Link: "wwn-0x50014ee2" + serial}
+	return disktest.Disk{
+		Name: name, Size: terabyte, Vendor: "ATA", Model: "WDC WD10EFRX-68F", Serial: serial, WWN: "naa.50014ee2" + serial,
+		Link: "wwn-0x50014ee2" + serial,
+	}
 }
 
 func scan(t *testing.T, m *disktest.Machine) map[string]storage.Disk {
@@ -35,7 +38,8 @@ func TestABlankDiskIsFreeAndFullyDescribed(t *testing.T) {
 	if !d.Free() {
 		t.Fatalf("it is not free: %s", d.Why())
 	}
-	if d.ID != "naa.50014ee200000001" || d.Serial != "00000001" || d.Vendor != "ATA" || d.Model != "WDC WD10EFRX-68F" || d.Bus != "sata" || !d.Rotational ||
+	if d.ID != "naa.50014ee200000001" || d.Serial != "00000001" || d.Vendor != "ATA" || d.Model != "WDC WD10EFRX-68F" || d.Bus != "sata" ||
+		!d.Rotational ||
 		d.Size != terabyte || d.LogicalSector != 512 || d.PhysicalSector != 4096 || len(d.ByID) != 1 || d.Device != "8:0" {
 		t.Errorf("it is described as %+v", d)
 	}
@@ -45,7 +49,8 @@ func TestAVolumeCountsAsADiskOnlyWhereItIsNamed(t *testing.T) {
 	m := disktest.New(t)
 	for i, name := range []string{"hf--bulk-data", "root"} {
 		m.Add(disktest.Disk{
-			Name: fmt.Sprintf("dm-%d", i), Device: fmt.Sprintf("253:%d", i), Size: 1 << 30, Place: fmt.Sprintf("virtual%d", i), Slaves: []string{"md0"},
+			Name: fmt.Sprintf("dm-%d", i), Device: fmt.Sprintf("253:%d", i), Size: 1 << 30, Place: fmt.Sprintf("virtual%d",
+				i), Slaves: []string{"md0"},
 			Attributes: map[string]string{"dm/name": name},
 		})
 	}
@@ -74,16 +79,18 @@ func TestWhatSpeaksAgainstADiskIsTold(t *testing.T) {
 		disk disktest.Disk
 		want storage.ReasonCode
 	}{
-		"held":                  {with(func(d *disktest.Disk) { d.Holders = []string{"dm-0"} }), storage.ReasonHeld},
-		"partitions":            {with(func(d *disktest.Disk) { d.Partitions = []string{"sda1"} }), storage.ReasonPartitions},
-		"read-only":             {with(func(d *disktest.Disk) { d.ReadOnly = true }), storage.ReasonReadOnly},
-		"removable":             {with(func(d *disktest.Disk) { d.Removable = true }), storage.ReasonRemovable},
-		"too small":             {with(func(d *disktest.Disk) { d.Size = 4 << 30 }), storage.ReasonSize},
-		"no medium":             {with(func(d *disktest.Disk) { d.Size = 0 }), storage.ReasonSize},
-		"no identity":           {with(func(d *disktest.Disk) { d.WWN, d.Serial = "", "" }), storage.ReasonNoIdentity},
-		"an identity of zeros":  {with(func(d *disktest.Disk) { d.WWN, d.Serial = "naa.0000000000000000", "0000" }), storage.ReasonNoIdentity},
-		"a CD drive as sd":      {with(func(d *disktest.Disk) { d.Attributes = map[string]string{"device/type": "5"} }), storage.ReasonKind},
-		"zoned":                 {with(func(d *disktest.Disk) { d.Attributes = map[string]string{"queue/zoned": "host-managed"} }), storage.ReasonZoned},
+		"held":                 {with(func(d *disktest.Disk) { d.Holders = []string{"dm-0"} }), storage.ReasonHeld},
+		"partitions":           {with(func(d *disktest.Disk) { d.Partitions = []string{"sda1"} }), storage.ReasonPartitions},
+		"read-only":            {with(func(d *disktest.Disk) { d.ReadOnly = true }), storage.ReasonReadOnly},
+		"removable":            {with(func(d *disktest.Disk) { d.Removable = true }), storage.ReasonRemovable},
+		"too small":            {with(func(d *disktest.Disk) { d.Size = 4 << 30 }), storage.ReasonSize},
+		"no medium":            {with(func(d *disktest.Disk) { d.Size = 0 }), storage.ReasonSize},
+		"no identity":          {with(func(d *disktest.Disk) { d.WWN, d.Serial = "", "" }), storage.ReasonNoIdentity},
+		"an identity of zeros": {with(func(d *disktest.Disk) { d.WWN, d.Serial = "naa.0000000000000000", "0000" }), storage.ReasonNoIdentity},
+		"a CD drive as sd":     {with(func(d *disktest.Disk) { d.Attributes = map[string]string{"device/type": "5"} }), storage.ReasonKind},
+		"zoned": {with(func(d *disktest.Disk) {
+			d.Attributes = map[string]string{"queue/zoned": "host-managed"}
+		}), storage.ReasonZoned},
 		"loop":                  {with(func(d *disktest.Disk) { d.Device = "7:0" }), storage.ReasonKind},
 		"unknown major":         {with(func(d *disktest.Disk) { d.Device = "99:0" }), storage.ReasonKind},
 		"made of others":        {with(func(d *disktest.Disk) { d.Slaves = []string{"sdz"} }), storage.ReasonKind},
@@ -115,7 +122,9 @@ func TestMountsAndSwapsAreSeen(t *testing.T) {
 	m.Write("proc/self/mountinfo", "22 1 8:0 / /srv/a rw - ext4 /dev/sda rw\n23 1 0:40 / /srv/b rw - btrfs /dev/sdb1 rw\n")
 	m.Write("proc/swaps", "Filename\tType\tSize\tUsed\tPriority\n/dev/sdc partition 1 0 -2\n")
 	disks := scan(t, m)
-	for name, want := range map[string]storage.ReasonCode{"sda": storage.ReasonMounted, "sdb": storage.ReasonMounted, "sdc": storage.ReasonSwap} {
+	for name, want := range map[string]storage.ReasonCode{
+		"sda": storage.ReasonMounted, "sdb": storage.ReasonMounted, "sdc": storage.ReasonSwap,
+	} {
 		if d := disks[name]; !d.Because(want) {
 			t.Errorf("%s: want %s, got %v", name, want, d.Reasons)
 		}

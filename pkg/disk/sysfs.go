@@ -11,8 +11,8 @@ import (
 	"golang.org/x/sys/unix"
 )
 
-// directory is an open directory of sysfs. A scan of many disks reads some dozen small files
-// each, so they are read by descriptor and without a buffer of their own.
+// directory is an open sysfs directory. A scan reads a few dozen small files per disk, so the files are opened through the directory's
+// descriptor and read without allocating a buffer for each.
 type directory struct {
 	fd   int
 	path string
@@ -29,7 +29,7 @@ func openDirectory(path string) (*directory, error) {
 
 func (d *directory) close() { unix.Close(d.fd) }
 
-// raw reads a file as it is.
+// raw returns a file's unmodified contents.
 func (d *directory) raw(name string) ([]byte, error) {
 	fd, err := unix.Openat(d.fd, name, unix.O_RDONLY|unix.O_CLOEXEC, 0)
 	if err != nil {
@@ -43,7 +43,7 @@ func (d *directory) raw(name string) ([]byte, error) {
 	return d.buf[:n], nil
 }
 
-// text reads a file, with every run of blanks made one and none at the ends.
+// text reads a file, collapses runs of whitespace and trims the ends.
 func (d *directory) text(name string) (string, error) {
 	data, err := d.raw(name)
 	return strings.Join(strings.Fields(strings.ToValidUTF8(string(data), "?")), " "), err
@@ -62,18 +62,18 @@ func (d *directory) number(name string) (int64, error) {
 	return n, nil
 }
 
-// optional reads a file that not every device has; "" where there is none.
+// optional reads a file that not every device has. It returns "" if the file is absent.
 func (d *directory) optional(name string) (string, error) {
 	text, err := d.text(name)
-	if absent(err) {
+	if isAbsent(err) {
 		return "", nil
 	}
 	return text, err
 }
 
-// absent reports whether the file is not there. A device may also have the file and nothing
-// to say in it: SCSI's pages then give EINVAL, and ENXIO or ENODATA elsewhere.
-func absent(err error) bool {
+// isAbsent reports whether an error means that the file is missing or has no value. SCSI pages without a value return EINVAL, and other
+// files ENXIO or ENODATA.
+func isAbsent(err error) bool {
 	for _, e := range []error{os.ErrNotExist, unix.ENOTDIR, unix.EINVAL, unix.ENXIO, unix.ENODATA, unix.EOPNOTSUPP} {
 		if errors.Is(err, e) {
 			return true
@@ -82,7 +82,7 @@ func absent(err error) bool {
 	return false
 }
 
-// list returns the names in a directory below this one; "." is this one.
+// list returns the names in a subdirectory. Pass "." to list d itself.
 func (d *directory) list(name string) ([]string, error) {
 	fd, err := unix.Openat(d.fd, name, unix.O_RDONLY|unix.O_DIRECTORY|unix.O_CLOEXEC, 0)
 	if err != nil {

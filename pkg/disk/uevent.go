@@ -13,25 +13,26 @@ import (
 	"golang.org/x/sys/unix"
 )
 
-// Event says that a block device came, went or changed.
+// Event reports that a block device was added, removed or changed.
 type Event struct {
 	Action string // "add", "remove", "change", "move", "online", "offline", ...
-	Name   string // of the whole disk; "" when events were lost and all disks must be looked at
+	// Name is the name of the whole disk. It is "" if events were lost and all disks must be scanned.
+	Name string
 }
 
-// Uevents are the kernel's own messages about devices (netlink, group 1): udev is not needed.
+// Uevents receives the kernel's own device events (netlink, group 1), so udev is not needed.
 type Uevents struct{ socket *os.File }
 
-// receiveBuffer holds what comes while a scan runs; what does not fit is told as lost.
+// receiveBuffer is the size of the socket buffer that queues events during a scan. An overflow is reported as lost events.
 const receiveBuffer = 1 << 20
 
-// OpenUevents begins to listen. It needs the host's network namespace to hear of its devices.
+// OpenUevents starts listening. It must run in the host's network namespace to receive the host's events.
 func OpenUevents() (*Uevents, error) {
 	fd, err := unix.Socket(unix.AF_NETLINK, unix.SOCK_DGRAM|unix.SOCK_CLOEXEC|unix.SOCK_NONBLOCK, unix.NETLINK_KOBJECT_UEVENT)
 	if err != nil {
 		return nil, fmt.Errorf("listen to kernel events: %w", err)
 	}
-	_ = unix.SetsockoptInt(fd, unix.SOL_SOCKET, unix.SO_RCVBUF, receiveBuffer) // a smaller one loses events, which is told
+	_ = unix.SetsockoptInt(fd, unix.SOL_SOCKET, unix.SO_RCVBUF, receiveBuffer) // a smaller buffer only loses events sooner, which Next reports
 	if err := unix.Bind(fd, &unix.SockaddrNetlink{Family: unix.AF_NETLINK, Groups: 1}); err != nil {
 		unix.Close(fd)
 		return nil, fmt.Errorf("listen to kernel events: %w", err)
@@ -39,7 +40,7 @@ func OpenUevents() (*Uevents, error) {
 	return &Uevents{socket: os.NewFile(uintptr(fd), "uevents")}, nil
 }
 
-// Close ends listening; a waiting Next returns.
+// Close stops listening and unblocks Next.
 func (u *Uevents) Close() error { return u.socket.Close() }
 
 // Next waits for the next event of a block device.
@@ -63,8 +64,8 @@ func (u *Uevents) Next(ctx context.Context) (Event, error) {
 	}
 }
 
-// parseUevent reads a message of the kernel: "ACTION@PATH", then NAME=VALUE each, all ended
-// by NUL (lib/kobject_uevent.c). ok is false for what is no block device.
+// parseUevent parses a kernel message: "ACTION@PATH", then NAME=VALUE pairs, each terminated by NUL (lib/kobject_uevent.c). ok is false if
+// the event is not about a block device.
 func parseUevent(message []byte) (event Event, ok bool) {
 	header, rest, _ := bytes.Cut(message, []byte{0})
 	if !bytes.Contains(header, []byte("@")) {

@@ -12,96 +12,96 @@ import (
 )
 
 const (
-	// DefaultPatience is how long a disk may take to answer. One that has to spin up takes some ten seconds; after 30 the kernel gives a
-	// SCSI command up, and tries the same for minutes.
+	// DefaultPatience is the timeout for reading a disk. Spinning up takes about ten seconds. After 30 seconds the kernel aborts a SCSI
+	// command, and then retries it for minutes.
 	DefaultPatience = 40 * time.Second
-	// glimpse is how long a scan stays with one disk before it asks the next one beside it.
-	glimpse = 2 * time.Second
+	// scanStaggerDelay is how long a scan waits for one disk before it starts the next one concurrently.
+	scanStaggerDelay = 2 * time.Second
 )
 
-// visit is a question to a device. If that hangs, nothing can end it, and it holds a thread.
-type visit struct {
-	begun time.Time
-	ended chan struct{}
+// deviceRead is a read of a device. A hung read cannot be cancelled, and blocks a thread.
+type deviceRead struct {
+	started time.Time
+	done    chan struct{}
 }
 
-// visits are those that have not ended, of all Scanners, by path.
-var visits sync.Map
+// pendingReads are the unfinished reads of all Scanners, by path.
+var pendingReads sync.Map
 
-// ask calls do, which puts a question to what is at path, beside the caller. While an earlier one has waited for longer than patience, do is not
-// called, and that one is returned.
-func ask(path string, patience time.Duration, do func()) (v *visit, asked bool) {
-	v = &visit{begun: time.Now(), ended: make(chan struct{})}
-	if earlier, there := visits.LoadOrStore(path, v); there && time.Since(earlier.(*visit).begun) >= patience {
-		return earlier.(*visit), false
+// startRead calls the function do, which reads the device at path, in a goroutine. If an earlier read of the device has been blocked for
+// longer than timeout, startRead returns the earlier read instead of starting another.
+func startRead(path string, timeout time.Duration, do func()) (v *deviceRead, requested bool) {
+	v = &deviceRead{started: time.Now(), done: make(chan struct{})}
+	if earlier, exists := pendingReads.LoadOrStore(path, v); exists && time.Since(earlier.(*deviceRead).started) >= timeout {
+		return earlier.(*deviceRead), false
 	}
 	go func() {
-		defer close(v.ended)
-		defer visits.CompareAndDelete(path, v)
+		defer close(v.done)
+		defer pendingReads.CompareAndDelete(path, v)
 		do()
 	}()
 	return v, true
 }
 
-// within waits until it has ended, for no longer than that after its begin, and reports whether it has.
-func (v *visit) within(ctx context.Context, long time.Duration) bool {
-	timeout := time.NewTimer(long - time.Since(v.begun))
+// waitFor waits for the read to finish and reports whether it did. The given timeout is measured from the start of the read.
+func (v *deviceRead) waitFor(ctx context.Context, long time.Duration) bool {
+	timeout := time.NewTimer(long - time.Since(v.started))
 	defer timeout.Stop()
 	select {
-	case <-v.ended:
+	case <-v.done:
 	case <-timeout.C:
 	case <-ctx.Done():
 	}
-	select { // whatever else is so, too
-	case <-v.ended:
+	select { // a finished read wins over a timeout
+	case <-v.done:
 		return true
 	default:
 		return false
 	}
 }
 
-// glance is a look at one device.
-type glance struct {
-	*visit
-	asked bool
-	known facts // what the kernel says
-	seen  facts // what the device says, too, once the visit has ended
+// deviceScan is the scan of one device.
+type deviceScan struct {
+	*deviceRead
+	requested   bool
+	kernelFacts facts // from the kernel
+	probedFacts facts // kernelFacts plus the device's contents, once the read finishes
 }
 
-func (s *Scanner) glance(ctx context.Context, k kernel, name string) *glance {
-	f := s.look(k, name)
-	g := &glance{known: f, seen: f}
-	g.seen.unanswered = slices.Clone(f.unanswered)
+func (s *Scanner) startScan(ctx context.Context, k kernel, name string) *deviceScan {
+	f := s.readFacts(k, name)
+	g := &deviceScan{kernelFacts: f, probedFacts: f}
+	g.probedFacts.failedChecks = slices.Clone(f.failedChecks)
 	used := s.eye
-	g.visit, g.asked = ask(s.path(name), s.cfg.Patience, func() { s.see(used, &g.seen) })
-	if g.asked && !g.within(ctx, glimpse) {
-		s.eye = new(eye) // that one is in use
+	g.deviceRead, g.requested = startRead(s.path(name), s.cfg.Patience, func() { s.probeDisk(used, &g.probedFacts) })
+	if g.requested && !g.waitFor(ctx, scanStaggerDelay) {
+		s.eye = new(scanBuffers) // the slow read is still using the old buffers
 	}
 	return g
 }
 
-// disk waits for the device's answer. One that has none in time is told as the kernel knows it, and as not free.
-func (s *Scanner) disk(ctx context.Context, g *glance) storage.Disk {
-	if g.asked && g.within(ctx, s.cfg.Patience) {
-		return g.seen.Disk
+// disk waits for the result of the scan. After a timeout it returns only the kernel's data, and marks the disk as not free.
+func (s *Scanner) disk(ctx context.Context, g *deviceScan) storage.Disk {
+	if g.requested && g.waitFor(ctx, s.cfg.Patience) {
+		return g.probedFacts.Disk
 	}
-	f := g.known
-	f.unanswered = append(f.unanswered, fmt.Sprintf("it was asked what is on it, and has said nothing for %s", s.cfg.Patience))
+	f := g.kernelFacts
+	f.failedChecks = append(f.failedChecks, fmt.Sprintf("reading its contents has not finished after %s", s.cfg.Patience))
 	f.Reasons = reasons(f, s.cfg.MinSize, s.cfg.FSID)
 	return f.Disk
 }
 
-// await waits for the answer of a device as long as ctx lasts: who acts on one disk must not take silence for a blank one.
+// await waits for the device until ctx is done. A caller that acts on a disk must not mistake an unresponsive one for a blank one.
 func (s *Scanner) await(ctx context.Context, k kernel, name string) (storage.Disk, error) {
 	for {
-		g := s.glance(ctx, k, name)
+		g := s.startScan(ctx, k, name)
 		select {
-		case <-g.ended:
-			if g.asked {
-				return g.seen.Disk, nil
+		case <-g.done:
+			if g.requested {
+				return g.probedFacts.Disk, nil
 			}
 		case <-ctx.Done():
-			return storage.Disk{}, fault.New(fault.Unavailable, "disk %s (%s) does not answer: %w", g.known.ID, name, ctx.Err())
+			return storage.Disk{}, fault.New(fault.Unavailable, "disk %s (%s) does not respond: %w", g.kernelFacts.ID, name, ctx.Err())
 		}
 	}
 }

@@ -2,6 +2,7 @@ package disk
 
 import (
 	"errors"
+	"regexp"
 	"slices"
 	"strings"
 
@@ -9,13 +10,14 @@ import (
 	"github.com/holdfast-storage/holdfast/pkg/storage"
 )
 
-// Wanted are the disks that somebody has selected beforehand, whenever they come.
+// Wanted selects disks in advance, including disks that are attached later.
 type Wanted struct {
 	matches []Match
 	names   []string
+	paths   []*regexp.Regexp
 }
 
-// ParseWanted reads selections as ParseMatch does, and names as Named does. Empty selections select nothing.
+// ParseWanted parses the selectors in matches as ParseMatch does, and interprets names as Named does. An empty selector selects nothing.
 func ParseWanted(matches, names []string) (Wanted, error) {
 	w := Wanted{names: names}
 	for _, text := range matches {
@@ -27,26 +29,29 @@ func ParseWanted(matches, names []string) (Wanted, error) {
 			return w, err
 		}
 		if match.Count > 0 {
-			return w, fault.New(fault.Invalid, "count= is for plans: here every disk that matches is taken")
+			return w, fault.New(fault.Invalid, "count= is only supported in plans: here, all matching disks are used")
 		}
 		w.matches = append(w.matches, match)
 	}
 	for _, name := range names {
-		if strings.HasPrefix(name, "/dev/") && !strings.HasPrefix(name, ByID) {
-			return w, fault.New(fault.Invalid, "%s may belong to another disk after the next boot: want a name below %s", name, ByID)
+		if strings.HasPrefix(name, "/dev/") && !strings.HasPrefix(name, ByID) && !strings.HasPrefix(name, ByPath) {
+			return w, fault.New(fault.Invalid, "%s may belong to another disk after the next boot: want a name below %s or %s", name, ByID, ByPath)
 		}
 	}
 	return w, nil
 }
 
-// Named finds the disks that are selected by their names. One that is not there may come. A name that several disks have selects none of them, and is an error.
+// Named returns the disks that are selected by name. A missing disk is no error, because it may be attached later. An ambiguous name
+// selects nothing and is an error.
 func (w Wanted) Named(disks []storage.Disk) (map[storage.DiskID]bool, error) {
 	ids := map[storage.DiskID]bool{}
 	var errs []error
 	for _, name := range w.names {
 		d, err := Named(disks, name)
 		if err == nil {
-			ids[d.ID] = true
+			// For compatibility with earlier versions, the by-id name of a disk without an identity is accepted but does not select the
+			// disk.
+			ids[d.ID] = ids[d.ID] || !IsByPlace(d.ID) || !strings.HasPrefix(name, ByID)
 		} else if !errors.Is(err, fault.NotFound) {
 			errs = append(errs, err)
 		}
@@ -54,7 +59,41 @@ func (w Wanted) Named(disks []storage.Disk) (map[storage.DiskID]bool, error) {
 	return ids, errors.Join(errs...)
 }
 
-// Fits reports whether a disk is selected by what it is.
+// WithPaths also selects the disks that have a link in /dev/disk/by-id or /dev/disk/by-path whose full path matches one of the regular
+// expressions. The expressions are not anchored.
+func (w Wanted) WithPaths(expressions []string) (Wanted, error) {
+	for _, text := range expressions {
+		if text == "" { // it would match every disk
+			return w, fault.New(fault.Invalid, "the regular expression for disk paths is empty")
+		}
+		pattern, err := regexp.Compile(text)
+		if err != nil {
+			return w, fault.New(fault.Invalid, "%q is not a regular expression: %w", text, err)
+		}
+		w.paths = append(slices.Clip(w.paths), pattern)
+	}
+	return w, nil
+}
+
+// Fits reports whether a disk is selected by its properties or its paths. It returns false for a disk that has neither a WWN nor a serial
+// number. A disk on a storage network cannot be selected by its path.
 func (w Wanted) Fits(d storage.Disk) bool {
+	return !IsByPlace(d.ID) && (w.matchesProperties(d) || w.matchesPath(d) && !slices.Contains(networkBuses, d.Bus))
+}
+
+// NeedsApproval reports whether a disk matches the selection but may only be used once the user also names it by its ID or its port.
+func (w Wanted) NeedsApproval(d storage.Disk) bool {
+	namedByID := IsByPlace(d.ID) && slices.ContainsFunc(d.ByID, func(link string) bool { return slices.Contains(w.names, ByID+link) })
+	return !w.Fits(d) && (w.matchesProperties(d) || w.matchesPath(d) || namedByID)
+}
+
+func (w Wanted) matchesProperties(d storage.Disk) bool {
 	return slices.ContainsFunc(w.matches, func(m Match) bool { return m.Fits(d) })
+}
+
+func (w Wanted) matchesPath(d storage.Disk) bool {
+	return slices.ContainsFunc(w.paths, func(pattern *regexp.Regexp) bool {
+		return slices.ContainsFunc(d.ByID, func(link string) bool { return pattern.MatchString(ByID + link) }) ||
+			slices.ContainsFunc(d.ByPath, func(link string) bool { return pattern.MatchString(ByPath + link) })
+	})
 }

@@ -21,7 +21,9 @@ func TestANameOfTwoDisksSelectsNeither(t *testing.T) {
 	if err != nil {
 		t.Fatal(err)
 	}
-	ids, err := w.Named([]storage.Disk{{ID: "a", Name: "sda"}, {ID: "b", Name: "sdb", Serial: "12345"}, {ID: "c", Name: "sdc", Serial: "12345"}})
+	ids, err := w.Named([]storage.Disk{
+		{ID: "a", Name: "sda"}, {ID: "b", Name: "sdb", Serial: "12345"}, {ID: "c", Name: "sdc", Serial: "12345"},
+	})
 	if err == nil || len(ids) != 1 || !ids["a"] {
 		t.Errorf("selected are %v: %v", ids, err)
 	}

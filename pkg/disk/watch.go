@@ -14,40 +14,41 @@ import (
 	"github.com/holdfast-storage/holdfast/pkg/storage"
 )
 
-// Events is where a Watcher hears of changes. Next waits; an Event without a name means that
-// some were lost.
+// Events is a Watcher's source of device events. Next blocks. An Event without a name means that events were lost.
 type Events interface {
 	Next(ctx context.Context) (Event, error)
 }
 
-// Watcher keeps an inventory up to date: by events, of which each makes it look at one disk
-// again, and by full scans, because mounts and swaps make no events.
+// Watcher keeps an inventory up to date. Each event triggers a scan of one disk. It also scans all disks periodically, because mounts and
+// swap areas generate no events.
 type Watcher struct {
-	scanner *Scanner
-	settle  time.Duration
-	every   time.Duration
-	changed func(Inventory)
+	scanner        *Scanner
+	settleDelay    time.Duration
+	rescanInterval time.Duration
+	changed        func(Inventory)
 
 	mu      sync.Mutex
 	current Inventory
-	seen    map[string]storage.Disk // by name, before conclude
+	scanned map[string]storage.Disk // by name, before finalizeScan is applied
 }
 
-// WatcherConfig says how a Watcher works.
+// WatcherConfig configures a Watcher.
 type WatcherConfig struct {
-	Settle  time.Duration   // how long events of one disk are gathered; 0: 200 ms
-	Every   time.Duration   // between full scans; 0: 5 minutes
+	Settle  time.Duration   // how long events are batched; default 200 ms
+	Every   time.Duration   // the interval between full scans; default 5 minutes
 	Changed func(Inventory) // called with every new generation, one call at a time; may be nil
 }
 
-// NewWatcher makes a watcher; Run does its work.
+// NewWatcher creates a watcher. Start it with Run.
 func NewWatcher(scanner *Scanner, cfg WatcherConfig) *Watcher {
-	w := &Watcher{scanner: scanner, settle: cfg.Settle, every: cfg.Every, changed: cfg.Changed, seen: map[string]storage.Disk{}}
-	if w.settle == 0 {
-		w.settle = 200 * time.Millisecond
+	w := &Watcher{
+		scanner: scanner, settleDelay: cfg.Settle, rescanInterval: cfg.Every, changed: cfg.Changed, scanned: map[string]storage.Disk{},
 	}
-	if w.every == 0 {
-		w.every = 5 * time.Minute
+	if w.settleDelay == 0 {
+		w.settleDelay = 200 * time.Millisecond
+	}
+	if w.rescanInterval == 0 {
+		w.rescanInterval = 5 * time.Minute
 	}
 	if w.changed == nil {
 		w.changed = func(Inventory) {}
@@ -55,15 +56,15 @@ func NewWatcher(scanner *Scanner, cfg WatcherConfig) *Watcher {
 	return w
 }
 
-// Inventory returns the newest inventory; Generation 0 is none yet.
+// Inventory returns the latest inventory. Generation is 0 before the first scan.
 func (w *Watcher) Inventory() Inventory {
 	w.mu.Lock()
 	defer w.mu.Unlock()
 	return w.current
 }
 
-// Run scans all disks, then follows events until ctx ends. An error of a full scan ends it: a
-// stale inventory must not pass for a fresh one.
+// Run scans all disks, then follows events until ctx is done. It returns if a full scan fails, so that a stale inventory is not taken for a
+// current one.
 func (w *Watcher) Run(ctx context.Context, events Events) error {
 	if err := w.rescan(ctx); err != nil {
 		if ctx.Err() != nil {
@@ -95,12 +96,12 @@ func listen(ctx context.Context, events Events, out chan<- Event) error {
 	}
 }
 
-// follow gathers the names that events tell until they settle, then looks at those disks.
+// follow batches the disk names from events, then scans those disks.
 func (w *Watcher) follow(ctx context.Context, incoming <-chan Event, failed <-chan error) error {
-	full := time.NewTicker(w.every)
+	full := time.NewTicker(w.rescanInterval)
 	defer full.Stop()
 	pending := map[string]bool{}
-	settled := time.NewTimer(w.settle)
+	settled := time.NewTimer(w.settleDelay)
 	settled.Stop()
 	defer settled.Stop()
 	for {
@@ -115,14 +116,14 @@ func (w *Watcher) follow(ctx context.Context, incoming <-chan Event, failed <-ch
 			return nil
 		case event := <-incoming:
 			if len(pending) == 0 {
-				settled.Reset(w.settle)
+				settled.Reset(w.settleDelay)
 			}
 			pending[event.Name] = true
 		case <-settled.C:
 			if pending[""] {
 				err = w.rescan(ctx)
 			} else {
-				err = w.look(ctx, slices.Sorted(maps.Keys(pending)))
+				err = w.scanDisks(ctx, slices.Sorted(maps.Keys(pending)))
 			}
 			pending = map[string]bool{}
 		case <-full.C:
@@ -134,59 +135,59 @@ func (w *Watcher) follow(ctx context.Context, incoming <-chan Event, failed <-ch
 	}
 }
 
-// rescan looks at all disks.
+// rescan scans all disks.
 func (w *Watcher) rescan(ctx context.Context) error {
-	if err := w.scanner.askAnew(ctx); err != nil {
+	if err := w.scanner.rescanSCSI(ctx); err != nil {
 		return err
 	}
 	disks, err := w.scanner.scan(ctx)
 	if err != nil {
 		return err
 	}
-	w.seen = map[string]storage.Disk{}
+	w.scanned = map[string]storage.Disk{}
 	for _, d := range disks {
-		w.seen[d.Name] = d
+		w.scanned[d.Name] = d
 	}
 	w.publish(w.scanner.cfg.Now())
 	return nil
 }
 
-// look looks at the disks named, and at those below and above them: a device-mapper or md
-// device that comes or goes changes the disks that it is made of, which tell nothing of it.
-func (w *Watcher) look(ctx context.Context, names []string) error {
+// scanDisks scans the named disks and the disks related to them. Adding or removing a device-mapper, md or loop device changes its
+// underlying disks, which generate no event of their own.
+func (w *Watcher) scanDisks(ctx context.Context, names []string) error {
 	k, err := readKernel(w.scanner.cfg.Root)
 	if err != nil {
 		return err
 	}
-	there, err := w.scanner.names()
+	existing, err := w.scanner.names()
 	if err != nil {
 		return err
 	}
-	for _, name := range w.related(names) {
-		if slices.Contains(there, name) {
-			w.seen[name] = w.scanner.disk(ctx, w.scanner.glance(ctx, k, name))
+	for _, name := range w.related(k, names) {
+		if slices.Contains(existing, name) {
+			w.scanned[name] = w.scanner.disk(ctx, w.scanner.startScan(ctx, k, name))
 		} else {
-			delete(w.seen, name)
+			delete(w.scanned, name)
 		}
 	}
-	if err := ctx.Err(); err != nil { // what was not waited for is not known
+	if err := ctx.Err(); err != nil { // the results of a cancelled scan are incomplete
 		return err
 	}
 	w.publish(w.Inventory().Scanned)
 	return nil
 }
 
-// related adds the disks that the named ones are made of, now or when last seen.
-func (w *Watcher) related(names []string) []string {
+// related returns the named devices plus the disks that back them, either now or at the last scan.
+func (w *Watcher) related(k kernel, names []string) []string {
 	all := map[string]bool{}
 	for _, name := range names {
 		all[name] = true
 		slaves, _ := filepath.Glob(filepath.Join(w.scanner.cfg.Root, "sys/block", name, "slaves", "*"))
 		for _, slave := range slaves {
-			all[w.whole(filepath.Base(slave))] = true
+			all[w.parentDisk(filepath.Base(slave))] = true
 		}
-		for other, d := range w.seen {
-			if slices.Contains(d.Holders, name) {
+		for other, d := range w.scanned {
+			if slices.Contains(d.Holders, name) || slices.Contains(k.loops[d.Device], name) || slices.Contains(k.loops[other], name) {
 				all[other] = true
 			}
 		}
@@ -194,9 +195,9 @@ func (w *Watcher) related(names []string) []string {
 	return slices.Sorted(maps.Keys(all))
 }
 
-// whole returns the disk that a partition belongs to.
-func (w *Watcher) whole(name string) string {
-	for disk, d := range w.seen {
+// parentDisk returns the disk that a partition belongs to.
+func (w *Watcher) parentDisk(name string) string {
+	for disk, d := range w.scanned {
 		if slices.ContainsFunc(d.Partitions, func(p storage.Partition) bool { return p.Name == name }) {
 			return disk
 		}
@@ -204,9 +205,9 @@ func (w *Watcher) whole(name string) string {
 	return name
 }
 
-// publish makes the next generation if anything is other than before.
+// publish starts a new generation if anything has changed.
 func (w *Watcher) publish(scanned time.Time) {
-	disks := conclude(slices.Collect(maps.Values(w.seen)))
+	disks := finalizeScan(slices.Collect(maps.Values(w.scanned)))
 	w.mu.Lock()
 	w.current.Scanned = scanned
 	same := w.current.Generation > 0 && reflect.DeepEqual(disks, w.current.Disks)
@@ -221,7 +222,7 @@ func (w *Watcher) publish(scanned time.Time) {
 	}
 }
 
-// String is for logs.
+// String returns a summary for logs.
 func (i Inventory) String() string {
 	free := 0
 	for _, d := range i.Disks {

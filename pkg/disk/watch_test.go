@@ -10,9 +10,10 @@ import (
 
 	"github.com/holdfast-storage/holdfast/pkg/disk/disktest"
 	"github.com/holdfast-storage/holdfast/pkg/storage"
+	"github.com/holdfast-storage/holdfast/tests/bubble"
 )
 
-// told are events that a test sends.
+// told is a source of events that a test sends.
 type told chan Event
 
 func (c told) Next(ctx context.Context) (Event, error) {
@@ -27,7 +28,7 @@ func (c told) Next(ctx context.Context) (Event, error) {
 func TestAFullScanHasSCSIDisksAskedForTheirSizes(t *testing.T) {
 	m := disktest.New(t)
 	m.Add(disktest.Disk{Name: "sda", Size: 1e12, WWN: "naa.50014ee200000001", Attributes: map[string]string{"device/rescan": ""}})
-	m.Add(disktest.Disk{Name: "sdb", Size: 1e12, WWN: "naa.50014ee200000002"}) // cannot be asked
+	m.Add(disktest.Disk{Name: "sdb", Size: 1e12, WWN: "naa.50014ee200000002"}) // has no rescan attribute
 	m.Add(disktest.Disk{Name: "vda", Device: "254:0", Size: 1e12, Serial: "1", Attributes: map[string]string{"device/rescan": ""}})
 	w := NewWatcher(NewScanner(Config{Root: m.Root, Images: true}), WatcherConfig{})
 	if err := w.rescan(t.Context()); err != nil {
@@ -44,12 +45,12 @@ func TestAnEventMakesOneDiskBeLookedAt(t *testing.T) {
 	m := disktest.New(t)
 	a := m.Add(disktest.Disk{Name: "sda", Size: 1e12, WWN: "naa.50014ee200000001"})
 	b := m.Add(disktest.Disk{Name: "sdb", Size: 1e12, WWN: "naa.50014ee200000002"})
-	synctest.Test(t, func(t *testing.T) {
+	bubble.Test(t, func(t *testing.T) {
 		w := NewWatcher(NewScanner(Config{Root: m.Root, Images: true}), WatcherConfig{Every: time.Hour})
 		events := make(told)
 		ctx, cancel := context.WithCancel(t.Context())
-		ended := make(chan error, 1)
-		go func() { ended <- w.Run(ctx, events) }()
+		done := make(chan error, 1)
+		go func() { done <- w.Run(ctx, events) }()
 		synctest.Wait()
 		expect(t, w, 1, "sda sdb")
 		for _, path := range []string{a, b} {
@@ -58,12 +59,12 @@ func TestAnEventMakesOneDiskBeLookedAt(t *testing.T) {
 		events <- Event{Action: "change", Name: "sda"}
 		time.Sleep(time.Second)
 		synctest.Wait()
-		expect(t, w, 2, "sdb") // sdb has changed, too, and nobody said so
+		expect(t, w, 2, "sdb") // sdb has changed too, but without an event
 		events <- Event{Action: "change", Name: "sda"}
 		time.Sleep(time.Second)
 		synctest.Wait()
 		expect(t, w, 2, "sdb")
-		events <- Event{} // some were lost
+		events <- Event{} // events were lost
 		time.Sleep(time.Second)
 		synctest.Wait()
 		expect(t, w, 3, "")
@@ -82,7 +83,7 @@ func TestAnEventMakesOneDiskBeLookedAt(t *testing.T) {
 			t.Errorf("%d disks are left", n)
 		}
 		cancel()
-		if err := <-ended; err != nil {
+		if err := <-done; err != nil {
 			t.Error(err)
 		}
 	})
@@ -123,7 +124,7 @@ func TestADiskBelowANewDeviceIsLookedAt(t *testing.T) {
 	}
 	m.Write("sys/block/sda/holders/dm-0", "")
 	m.Add(disktest.Disk{Name: "dm-0", Device: "253:0", Size: 1e12, Slaves: []string{"sda"}, Place: "virtual"})
-	if err := w.look(t.Context(), []string{"dm-0"}); err != nil {
+	if err := w.scanDisks(t.Context(), []string{"dm-0"}); err != nil {
 		t.Fatal(err)
 	}
 	for _, d := range w.Inventory().Disks {
@@ -140,11 +141,13 @@ func TestEventsOfTheKernelAreRead(t *testing.T) {
 		want    Event
 		ok      bool
 	}{
-		"a disk":      {message("add@/devices/virtual/block/sdb", "ACTION=add", "DEVPATH=/devices/pci/host0/block/sdb", "SUBSYSTEM=block", "DEVTYPE=disk"), Event{"add", "sdb"}, true},
-		"a partition": {message("remove@/x", "ACTION=remove", "DEVPATH=/devices/pci/host0/block/sdb/sdb1", "SUBSYSTEM=block", "DEVTYPE=partition"), Event{"remove", "sdb"}, true},
-		"a net card":  {message("add@/x", "ACTION=add", "DEVPATH=/devices/net/eth0", "SUBSYSTEM=net"), Event{}, false},
-		"udev's own":  {message("libudev", "ACTION=add", "DEVPATH=/devices/block/sdb", "SUBSYSTEM=block"), Event{}, false},
-		"no path":     {message("add@", "ACTION=add", "SUBSYSTEM=block"), Event{}, false},
+		"a disk": {message("add@/devices/virtual/block/sdb", "ACTION=add", "DEVPATH=/devices/pci/host0/block/sdb", "SUBSYSTEM=block",
+			"DEVTYPE=disk"), Event{"add", "sdb"}, true},
+		"a partition": {message("remove@/x", "ACTION=remove", "DEVPATH=/devices/pci/host0/block/sdb/sdb1", "SUBSYSTEM=block",
+			"DEVTYPE=partition"), Event{"remove", "sdb"}, true},
+		"a net card": {message("add@/x", "ACTION=add", "DEVPATH=/devices/net/eth0", "SUBSYSTEM=net"), Event{}, false},
+		"udev's own": {message("libudev", "ACTION=add", "DEVPATH=/devices/block/sdb", "SUBSYSTEM=block"), Event{}, false},
+		"no path":    {message("add@", "ACTION=add", "SUBSYSTEM=block"), Event{}, false},
 	} {
 		got, ok := parseUevent(c.message)
 		if ok != c.ok || ok && got != c.want {

@@ -1,4 +1,4 @@
-// Package durable writes files that a crash or a power cut leaves whole: with the content from before, or with the new one.
+// Package durable writes files atomically: after a crash or a power cut, a file has either its old or its new content.
 package durable
 
 import (
@@ -12,29 +12,31 @@ import (
 	"golang.org/x/sys/unix"
 )
 
-// WriteFile replaces the file at path, with the mode given whatever the umask. When it returns nil the new content outlives a power
-// cut; when it fails the old file is there, or none if there was none, or the new one if only its directory could not be synced.
-// Writers of one path do not disturb each other: the last wins.
+// WriteFile replaces the file at path, with the given mode regardless of the umask. If it returns nil, the new content survives a power
+// cut. If it fails, the old state remains, unless only the directory sync failed, in which case the new file is in place. If several
+// writers run concurrently, the last one wins.
 func WriteFile(path string, data []byte, mode fs.FileMode) error {
 	f, err := os.CreateTemp(filepath.Dir(path), prefix(path)+"*")
 	if err != nil {
-		return fmt.Errorf("write %s: %w", path, bare(err))
+		return fmt.Errorf("write %s: %w", path, stripTempName(err))
 	}
 	_, err = f.Write(data)
-	for _, do := range []func() error{func() error { return f.Chmod(mode) }, f.Sync, f.Close, func() error { return os.Rename(f.Name(), path) }} {
+	for _, do := range []func() error{func() error {
+		return f.Chmod(mode)
+	}, f.Sync, f.Close, func() error { return os.Rename(f.Name(), path) }} {
 		if err == nil {
 			err = do()
 		}
 	}
 	if err != nil {
-		_ = errors.Join(f.Close(), os.Remove(f.Name())) // it is the first error that tells
-		return fmt.Errorf("write %s: %w", path, bare(err))
+		_ = errors.Join(f.Close(), os.Remove(f.Name())) // the first error is the cause
+		return fmt.Errorf("write %s: %w", path, stripTempName(err))
 	}
 	return SyncDir(filepath.Dir(path))
 }
 
-// bare is an error without the name of the temporary file, which is another one each time: a write that fails again says the same.
-func bare(err error) error {
+// stripTempName removes the random name of the temporary file from an error, so that a repeated failure has the same message.
+func stripTempName(err error) error {
 	var path *fs.PathError
 	var link *os.LinkError
 	switch {
@@ -47,14 +49,14 @@ func bare(err error) error {
 	}
 }
 
-// SyncDir makes names that were given or taken away in a directory outlive a power cut.
+// SyncDir makes the creation, renaming and removal of a directory's entries survive a power cut.
 func SyncDir(dir string) error {
 	d, err := os.Open(dir)
 	if err != nil {
 		return fmt.Errorf("sync directory: %w", err)
 	}
 	if err = d.Sync(); errors.Is(err, unix.EINVAL) {
-		err = nil // some file systems have no fsync of directories
+		err = nil // some file systems cannot fsync a directory
 	}
 	if err = errors.Join(err, d.Close()); err != nil {
 		return fmt.Errorf("sync directory %s: %w", dir, err)
@@ -62,13 +64,13 @@ func SyncDir(dir string) error {
 	return nil
 }
 
-// Leftovers are files that WriteFile was cut off from making paths of. A directory that is not there has none.
+// Leftovers lists the temporary files that an interrupted WriteFile has left for these paths. A missing directory is treated as empty.
 func Leftovers(paths ...string) (list []string, err error) {
 	for _, path := range paths {
 		dir := filepath.Dir(path)
 		entries, err := os.ReadDir(dir)
 		if err != nil && !errors.Is(err, fs.ErrNotExist) {
-			return nil, fmt.Errorf("look for what was cut off: %w", err)
+			return nil, fmt.Errorf("search for leftovers of interrupted writes: %w", err)
 		}
 		for _, e := range entries {
 			if e.Type().IsRegular() && IsLeftover(path, e.Name()) {
@@ -79,7 +81,7 @@ func Leftovers(paths ...string) (list []string, err error) {
 	return list, nil
 }
 
-// IsLeftover reports whether name, without its directory, is such a file's.
+// IsLeftover reports whether the base name name belongs to a temporary file that WriteFile created for path.
 func IsLeftover(path, name string) bool {
 	random, ok := strings.CutPrefix(name, prefix(path))
 	return ok && random != "" && strings.Trim(random, "0123456789") == ""

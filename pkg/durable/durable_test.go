@@ -32,7 +32,7 @@ func TestAFileIsReplacedAsAWhole(t *testing.T) {
 
 func TestAFailureLeavesWhatWasThere(t *testing.T) {
 	path := filepath.Join(t.TempDir(), "state.json")
-	if err := os.MkdirAll(filepath.Join(path, "full"), 0o700); err != nil { // nothing can be renamed to it
+	if err := os.MkdirAll(filepath.Join(path, "full"), 0o700); err != nil { // a non-empty directory makes the rename fail
 		t.Fatal(err)
 	}
 	first, again := durable.WriteFile(path, []byte("new"), 0o600), durable.WriteFile(path, []byte("new"), 0o600)
@@ -49,7 +49,7 @@ func TestAFullDiskLeavesWhatWasThere(t *testing.T) {
 	if err := durable.WriteFile(path, []byte("old"), 0o600); err != nil {
 		t.Fatal(err)
 	}
-	const allowed = 4096 // bytes a file may have: a write beyond fails as on a full disk
+	const allowed = 4096 // file size limit in bytes: a larger write fails as on a full disk
 	var before unix.Rlimit
 	if err := unix.Getrlimit(unix.RLIMIT_FSIZE, &before); err != nil {
 		t.Fatal(err)

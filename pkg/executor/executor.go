@@ -1,10 +1,10 @@
-// Package executor runs plans: every step is checked, done and verified, and each of that is in the journal before
-// the next begins. It takes only the plan: where the world is not as a step's precondition says, it stops.
+// Package executor runs plans. Every step is checked, done and verified, and each stage is journalled before the next one starts. The
+// executor only follows the plan: if a step's precondition does not hold, it stops.
 //
-// Invariant: whatever a run was ended by (a crash, a kill, a power cut), running the same plan on the same
-// journal goes on where it was; a step may be done twice, so Do must be idempotent, and none is left out.
+// Invariant: after a crash, a kill or a power cut, running the same plan on the same journal continues where it was. No step is skipped,
+// but a step may run twice, so Do must be idempotent.
 //
-// It must not import what a step does, nor read files or the clock itself.
+// It must not import the implementations of steps, nor read files or the clock itself.
 package executor
 
 import (
@@ -19,68 +19,68 @@ import (
 	"github.com/holdfast-storage/holdfast/pkg/storage"
 )
 
-// State is what a check finds.
+// State is the result of a check.
 type State int
 
 // The states.
 const (
-	Todo  State = iota // the precondition holds and nothing of the step is done
-	Begun              // a part is done, by a run that was ended or by what it started: Do goes on
-	Done               // the world is as the step leaves it
+	Todo State = iota // the precondition holds and nothing of the step is done
+	// Begun means that an interrupted run, or a process that it started, has done part of the step. Do continues from that point.
+	Begun
+	Done // the step's result is in place
 )
 
-// Step is the behaviour behind a plan's step.
+// Step implements a step of a plan.
 type Step interface {
-	// Check looks at the world and changes nothing. fault.Precondition, fault.NotFound or fault.Busy say why the step
-	// must not be done.
+	// Check inspects the system and changes nothing. It returns fault.Precondition, fault.NotFound or fault.Busy if the step must not run.
 	Check(ctx context.Context) (State, error)
-	// Do brings the world to where Verify holds, from any point at which an earlier Do was ended.
+	// Do changes the system so that Verify succeeds. It continues from any point at which an earlier Do was interrupted.
 	Do(ctx context.Context) error
-	// Verify confirms the step's end. It is called at least once, also after a crash in between.
+	// Verify confirms the step's result. It is called at least once, even after a crash.
 	Verify(ctx context.Context) error
 }
 
-// Progress is how far a step has come.
+// Progress is the progress of a step.
 type Progress struct {
 	Done  storage.Bytes `json:"done_bytes"`
 	Total storage.Bytes `json:"total_bytes"`
-	// Rate is what is measured now, in bytes a second; 0 if it is not known.
+	// Rate is the current speed in bytes per second, or 0 if unknown.
 	Rate storage.Bytes `json:"rate_bytes_per_second"`
-	// Mark names a point of the step that is behind it, "" for none. A new one is journalled at once: who goes on after a crash must know.
+	// Mark names a checkpoint that the step has passed, if any. A new mark is journalled at once, because a run after a crash needs it.
 	Mark string `json:"mark,omitempty"`
-	// Held is why nothing more is begun of the step now, "" for nothing.
+	// Held is the reason why the step is waiting, or "".
 	Held string `json:"held_back,omitempty"`
 }
 
-// Make makes the behaviour of one kind of step. report may be called from Do at any time; it does not block for long.
+// Make creates the implementation of one kind of step. Do may call report at any time; it does not block for long.
 type Make func(s plan.Step, report func(Progress)) (Step, error)
 
-// Registry binds kinds to behaviour.
+// Registry maps kinds of steps to their implementations.
 type Registry map[plan.Kind]Make
 
-// Journal is the lasting memory of one plan's run.
+// Journal is the persistent record of one plan's runs.
 type Journal interface {
 	// Append returns once the record would survive a power cut.
 	Append(r Record) error
-	// Records are all that were appended, by this run and those before.
+	// Records returns the records of this run and of all earlier runs.
 	Records() []Record
 }
 
-// Event is what has been journalled: the stage that a step has come to.
+// Event is the stage of a step that a record reports.
 type Event string
 
 // The events, in a step's order.
 const (
 	StepBegun    Event = "begun"    // its precondition held; Do comes next
-	StepProgress Event = "progress" // now and then, for the forecast
+	StepProgress Event = "progress" // written periodically, for the forecast
 	StepDone     Event = "done"     // Do has returned; Verify comes next
-	StepVerified Event = "verified" // the next step may begin
-	Stopped      Event = "stopped"  // by an error, which is in the record; it may be run again
+	StepVerified Event = "verified" // the next step may start
+	Stopped      Event = "stopped"  // failed with the error in the record; the plan may be run again
 	Cancelled    Event = "cancelled"
 	Paused       Event = "paused" // between two steps
-	Again        Event = "again"  // after it had stopped, or ended between two steps: it is to run
+	Again        Event = "again"  // resumed after a failure, a pause or a cancellation
 	Completed    Event = "completed"
-	Abandoned    Event = "abandoned" // it will never go on; State is what it left
+	Abandoned    Event = "abandoned" // given up for good; State is the state that the plan left
 )
 
 // Record is one entry of a journal.
@@ -90,13 +90,13 @@ type Record struct {
 	At       time.Time `json:"at"`
 	Progress *Progress `json:"progress,omitempty"`
 	Error    string    `json:"error,omitempty"`
-	// Tries is how often the step was begun until now, where a journal keeps the last record of that alone.
+	// Tries is how many times the step has been started. It is needed for journals that only store the last start.
 	Tries int `json:"tries,omitempty"`
-	// State is the subject's as an abandoned plan left it, null if there is no such subject any more.
+	// State is the subject's state after an abandoned plan, or null if the subject no longer exists.
 	State json.RawMessage `json:"state,omitempty"`
 }
 
-// A run that was asked to end between two steps says by which wish.
+// Errors that Run returns when it stops between two steps on request.
 var (
 	ErrCancelled = errors.New("cancelled between two steps")
 	ErrPaused    = errors.New("paused between two steps")
@@ -107,33 +107,34 @@ type Executor struct {
 	Registry Registry
 	// Now is the clock.
 	Now func() time.Time
-	// Cancelled is asked before each step; nil never cancels.
+	// Cancelled is called before each step. If it is nil, the run is never cancelled.
 	Cancelled func() bool
-	// Paused is asked before each step that was not begun; nil never pauses. A step that was begun goes on: what it copies is
-	// slowed by whoever bounds it, and md would go on without it.
+	// Paused is called before each step that has not started. If it is nil, the run never pauses. A step that has already started is not
+	// paused, because md would continue anyway. Instead, the caller's throttle slows that step down.
 	Paused func() bool
-	// Watch hears of all that happens; nil for nobody.
+	// Watch receives every change of the status. It may be nil.
 	Watch func(Status)
 }
 
-// progressEvery is how often progress goes to the journal.
-const progressEvery = 10 * time.Second
+// progressInterval is how often progress goes to the journal.
+const progressInterval = 10 * time.Second
 
-// Run runs what is left of the plan. nil means that all steps are verified, now or before. A plan that was cancelled
-// goes on, too: what lies between two steps is neither the state before nor the one after, so there is no other way from it.
-// It rests before a step of another executor than that of the step which it begins with. fault.Unsupported without any record in the
-// journal: there is a step here of a kind that is not in the registry.
+// Run runs the remaining steps of the plan, and returns nil once all steps are verified.
+//
+// It also continues a cancelled plan: between two steps the system is in neither the old nor the new state, so the only way out is forward.
+// Run pauses before a step that is assigned to a different executor than the first step of this run. If a step's kind is not in the
+// registry, Run returns fault.Unsupported and journals nothing.
 func (e *Executor) Run(ctx context.Context, p plan.Plan, j Journal) error {
 	past := replay(j.Records())
 	switch {
 	case past.completed:
 		return nil
 	case past.abandoned:
-		return fault.New(fault.Precondition, "plan %s was abandoned: make another one", p.ID)
+		return fault.New(fault.Precondition, "plan %s was abandoned: create another one", p.ID)
 	}
 	left := p.Steps[past.next:]
 	nothing := "nothing"
-	if past.next > 0 || past.begun >= 0 {
+	if past.next > 0 || past.lastStarted >= 0 {
 		nothing = "nothing more"
 	}
 	others := func(s plan.Step) bool { return s.Executor != left[0].Executor }
@@ -142,17 +143,17 @@ func (e *Executor) Run(ctx context.Context, p plan.Plan, j Journal) error {
 			break
 		}
 		if _, ok := e.Registry[s.Kind]; !ok {
-			return fault.New(fault.Unsupported, "%s was done: no step of kind %q is known here, and the plan has one: %s", nothing, s.Kind, s.What)
+			return fault.New(fault.Unsupported, "%s was done: this version does not support steps of kind %q: %s", nothing, s.Kind, s.What)
 		}
 	}
 	for i := past.next; i < len(p.Steps); i++ {
-		if err := e.halt(j, i, past.begun == i, others(p.Steps[i])); err != nil {
+		if err := e.halt(j, i, past.lastStarted == i, others(p.Steps[i])); err != nil {
 			return err
 		}
 		r := &run{Executor: e, plan: p, journal: j, index: i}
 		if err := r.step(ctx); err != nil {
 			if ctx.Err() != nil {
-				return ctx.Err() // it has not stopped: whoever ran it has
+				return ctx.Err() // the caller has stopped; the plan has not failed
 			}
 			err = fmt.Errorf("step %d of %d, %s: %w", i+1, len(p.Steps), p.Steps[i].What, err)
 			return errors.Join(err, e.append(j, Record{Event: Stopped, Step: i, Error: err.Error()}))
@@ -161,12 +162,12 @@ func (e *Executor) Run(ctx context.Context, p plan.Plan, j Journal) error {
 	return e.append(j, Record{Event: Completed, Step: len(p.Steps)})
 }
 
-// halt ends the run before a step if somebody asked for that, or if the step is another's.
-func (e *Executor) halt(j Journal, step int, begun, other bool) error {
+// halt stops the run before a step if that was requested, or if the step is for another executor.
+func (e *Executor) halt(j Journal, step int, started, other bool) error {
 	switch {
 	case e.Cancelled != nil && e.Cancelled():
 		return errors.Join(fault.As(fault.Aborted, ErrCancelled), e.append(j, Record{Event: Cancelled, Step: step}))
-	case other, e.Paused != nil && !begun && e.Paused():
+	case other, e.Paused != nil && !started && e.Paused():
 		return errors.Join(fault.As(fault.Aborted, ErrPaused), e.append(j, Record{Event: Paused, Step: step}))
 	default:
 		return nil
@@ -181,14 +182,14 @@ func (e *Executor) append(j Journal, r Record) error {
 	return nil
 }
 
-// run is one step of a run.
+// run holds the state of one step while it is executed.
 type run struct {
 	*Executor
-	plan    plan.Plan
-	journal Journal
-	index   int
-	said    time.Time // when progress was last journalled
-	mark    string    // and with what mark
+	plan          plan.Plan
+	journal       Journal
+	index         int
+	lastJournaled time.Time // when progress was last journalled
+	mark          string    // the mark that was last journalled
 }
 
 func (r *run) step(ctx context.Context) error {
@@ -201,7 +202,7 @@ func (r *run) step(ctx context.Context) error {
 	if err != nil {
 		return fmt.Errorf("check: %w", err)
 	}
-	r.tell(StepBegun, nil)
+	r.notify(StepBegun, nil)
 	if state != Done {
 		if err := r.append(r.journal, Record{Event: StepBegun, Step: r.index}); err != nil {
 			return err
@@ -219,25 +220,25 @@ func (r *run) step(ctx context.Context) error {
 	if err := r.append(r.journal, Record{Event: StepVerified, Step: r.index}); err != nil {
 		return err
 	}
-	r.tell(StepVerified, nil)
+	r.notify(StepVerified, nil)
 	return nil
 }
 
-// progress tells the watcher always and the journal now and then, and where there is a new mark. A journal that cannot be written ends the step at
-// its next record.
+// progress passes every progress report to the watcher. It writes the report to the journal only periodically, and whenever the mark
+// changes. If that write fails, the step fails when it writes its next record.
 func (r *run) progress(p Progress) {
-	r.tell(StepProgress, &p)
+	r.notify(StepProgress, &p)
 	now := r.Now()
-	if r.said.IsZero() {
-		r.said = now
+	if r.lastJournaled.IsZero() {
+		r.lastJournaled = now
 	}
-	if now.Sub(r.said) >= progressEvery || p.Mark != r.mark {
-		r.said, r.mark = now, p.Mark
+	if now.Sub(r.lastJournaled) >= progressInterval || p.Mark != r.mark {
+		r.lastJournaled, r.mark = now, p.Mark
 		_ = r.append(r.journal, Record{Event: StepProgress, Step: r.index, Progress: &p})
 	}
 }
 
-func (r *run) tell(event Event, p *Progress) {
+func (r *run) notify(event Event, p *Progress) {
 	if r.Watch == nil {
 		return
 	}

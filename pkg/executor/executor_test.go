@@ -15,18 +15,18 @@ import (
 	"github.com/holdfast-storage/holdfast/pkg/storage"
 )
 
-// errKilled ends a run as a crash would: nothing is written after it.
+// errKilled stops a run as a crash would: nothing is written after it.
 var errKilled = errors.New("killed")
 
-// world is what the fake steps work on: each has two halves, which are done one after the other.
+// world is the state that the fake steps change. Each step has two halves, which run in sequence.
 type world struct {
-	halves  []int // of each step: 0 to 2
+	halves  []int // how many halves of each step are done: 0 to 2
 	did     []int // how often a half of the step was done
 	budget  int   // actions before the next kill
 	endless bool
 }
 
-// act is one thing that may be the last.
+// act is a point at which the run may be killed.
 func (w *world) act() error {
 	if w.endless {
 		return nil
@@ -44,7 +44,7 @@ type memory struct {
 	records []executor.Record
 }
 
-// Append dies before the write or after it.
+// Append may be killed before or after the write.
 func (m *memory) Append(r executor.Record) error {
 	if err := m.act(); err != nil {
 		return err
@@ -55,7 +55,7 @@ func (m *memory) Append(r executor.Record) error {
 
 func (m *memory) Records() []executor.Record { return append([]executor.Record(nil), m.records...) }
 
-// half is a fake step: index i of the world.
+// half is a fake step that changes index i of the world's slices.
 type half struct {
 	*world
 	i      int
@@ -178,7 +178,7 @@ func TestARunMayBeKilledAtEveryPoint(t *testing.T) {
 
 func TestARunThatIsKilledAgainAndAgainComesToItsEnd(t *testing.T) {
 	p := fakePlan(t)
-	for budget := 4; budget < 12; budget++ { // fewer than four points do not take a run past its first record
+	for budget := 4; budget < 12; budget++ { // with fewer than four actions, a run never gets past its first record
 		w := newWorld()
 		j := &memory{world: w}
 		w.endless = false
@@ -210,7 +210,7 @@ func TestItStopsWhereThePreconditionDoesNotHold(t *testing.T) {
 	if s.Phase != executor.Failed || s.Step != 2 || !strings.Contains(s.Error, "another disk") {
 		t.Fatalf("%+v", s)
 	}
-	if err := w.executor().Run(t.Context(), p, j); err != nil { // the world was put right
+	if err := w.executor().Run(t.Context(), p, j); err != nil { // the cause has been fixed
 		t.Fatal(err)
 	}
 	if s := executor.StatusOf(p, j.records); s.Phase != executor.Succeeded || s.Forecast != 0 || s.Error != "" {

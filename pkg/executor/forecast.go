@@ -8,9 +8,9 @@ import (
 	"github.com/holdfast-storage/holdfast/pkg/storage"
 )
 
-// Forecast says how long what is left of a plan takes, by what its steps have taken so far.
+// Forecast estimates the remaining time of a plan from the durations of its finished steps.
 type Forecast struct {
-	// Left is what is still to be copied, and Rate what was on the average so far, a second; 0 if nothing was measured.
+	// Left is the data that remains to be copied. Rate is the average speed so far, per second, or 0 if nothing was measured.
 	Left storage.Bytes `json:"left_bytes"`
 	Rate storage.Bytes `json:"rate_bytes_per_second"`
 	// Low, Likely and High are seconds.
@@ -19,16 +19,18 @@ type Forecast struct {
 	High   int64 `json:"high_seconds"`
 }
 
-// spread is the least that a forecast is uncertain by.
-const spread = 0.1
+// minUncertainty is the minimum relative uncertainty of a forecast.
+const minUncertainty = 0.1
 
-// ForecastOf says how long what is left takes, from the plan and its journal alone. A step costs a time of its own and one for each byte,
-// both fitted to the steps of its kind that were verified after one attempt (to those of more attempts, then to all, as long as there is
-// none): many small steps are not as fast as few large ones, a change of the CRUSH map says little of the waves that follow, and what a
-// leader's end costs comes once. ok is false before a step with bytes is verified.
+// ForecastOf estimates the remaining time from the plan and its journal. ok is false until a step that copies data has been verified.
+//
+// A step's duration is modelled as a fixed time plus a time per byte, because many small steps are slower than a few large ones. Both
+// values are fitted to the verified steps of the same kind, because the duration of a CRUSH change says little about the waves of data
+// movement after it. The fit prefers steps that took a single attempt, because a retry after a leader change is a one-off cost. If there
+// are no such steps, it falls back to steps that took several attempts, and then to steps of all kinds.
 func ForecastOf(p plan.Plan, records []Record) (f Forecast, ok bool) {
 	status := StatusOf(p, records)
-	m := measured(p, records)
+	m := measureSteps(p, records)
 	for i := status.Step; i < len(p.Steps); i++ {
 		f.Left += p.Steps[i].Sync
 	}
@@ -39,56 +41,57 @@ func ForecastOf(p plan.Plan, records []Record) (f Forecast, ok bool) {
 	f.Rate = storage.Bytes(m.all.bytes / m.all.seconds)
 	var likely float64
 	for i := status.Step; i < len(p.Steps); i++ {
-		takes := m.of(p.Steps[i].Kind).fit().at(float64(p.Steps[i].Sync))
+		takes := m.sampleFor(p.Steps[i].Kind).fit().at(float64(p.Steps[i].Sync))
 		if i == status.Step && p.Steps[i].Sync > 0 {
 			takes *= 1 - float64(min(status.Progress.Done, p.Steps[i].Sync))/float64(p.Steps[i].Sync)
 		}
 		likely += takes
 	}
-	off := max(spread, m.error())
+	off := max(minUncertainty, m.error())
 	f.Low, f.Likely, f.High = int64(likely*max(0, 1-off)), int64(math.Round(likely)), int64(math.Ceil(likely*(1+off)))
 	return f, true
 }
 
-// measures are what the verified steps took, of all kinds and of each.
-type measures struct {
+// stepDurations are the durations of the verified steps, in total and by kind.
+type stepDurations struct {
 	all   sums
 	kinds map[plan.Kind]*attempts
 }
 
-// attempts are the steps of a kind: those that were done at one go, and those that were begun again, after a crash or by another leader.
-type attempts struct{ one, more sums }
+// attempts holds two samples for one kind of step: the steps that ran once, and the steps that were restarted after a crash or by another
+// leader.
+type attempts struct{ firstTry, retried sums }
 
-// best are those that tell most of the steps to come.
+// best returns the sample that best predicts the remaining steps.
 func (a *attempts) best() *sums {
-	if a.one.n > 0 {
-		return &a.one
+	if a.firstTry.n > 0 {
+		return &a.firstTry
 	}
-	return &a.more
+	return &a.retried
 }
 
-func (m *measures) add(kind plan.Kind, bytes, seconds float64, tries int) {
+func (m *stepDurations) add(kind plan.Kind, bytes, seconds float64, tries int) {
 	if m.kinds[kind] == nil {
 		m.kinds[kind] = &attempts{}
 	}
 	m.all.add(bytes, seconds)
 	if tries > 1 {
-		m.kinds[kind].more.add(bytes, seconds)
+		m.kinds[kind].retried.add(bytes, seconds)
 		return
 	}
-	m.kinds[kind].one.add(bytes, seconds)
+	m.kinds[kind].firstTry.add(bytes, seconds)
 }
 
-// of is what tells most of a kind's steps.
-func (m *measures) of(kind plan.Kind) *sums {
+// sampleFor returns the sample that best predicts the steps of a kind.
+func (m *stepDurations) sampleFor(kind plan.Kind) *sums {
 	if own := m.kinds[kind]; own != nil {
 		return own.best()
 	}
 	return &m.all
 }
 
-// error is how far steps were from their lines, as a part of what they took.
-func (m *measures) error() float64 {
+// error returns the deviation of the steps from their fitted lines, as a fraction of their duration.
+func (m *stepDurations) error() float64 {
 	var off, seconds float64
 	for _, kind := range m.kinds {
 		s := kind.best()
@@ -101,7 +104,7 @@ func (m *measures) error() float64 {
 	return off / max(seconds, 1)
 }
 
-// sums are those that a line is fitted with: over steps, seconds by bytes.
+// sums are the sums for a linear regression of the steps' seconds over their bytes.
 type sums struct {
 	n, bytes, seconds, squares, products float64
 	steps                                [][2]float64 // bytes, seconds
@@ -113,27 +116,27 @@ func (s *sums) add(bytes, seconds float64) {
 	s.steps = append(s.steps, [2]float64{bytes, seconds})
 }
 
-// line is what a step takes: so many seconds, and so many for each byte.
-type line struct{ own, perByte float64 }
+// line is the duration of a step in seconds: a fixed part and a part per byte.
+type line struct{ fixed, perByte float64 }
 
-func (l line) at(bytes float64) float64 { return l.own + l.perByte*bytes }
+func (l line) at(bytes float64) float64 { return l.fixed + l.perByte*bytes }
 
-// usual is what a step without bytes takes, in seconds, as far as nothing else is known: a wave is over when reports that are some
-// seconds old say so.
-const usual = 4
+// defaultStepSeconds is the assumed duration in seconds of a step that copies no data. A wave only finishes when Ceph's statistics show it,
+// and the statistics lag by a few seconds.
+const defaultStepSeconds = 4
 
-// fit is the least-squares line of seconds over bytes, neither of its parts below zero. The first steps of a plan are often alike and say
-// little of smaller ones: one step without bytes, as usual, counts with them.
+// fit returns the least-squares line of seconds over bytes, with a non-negative intercept and slope. The first steps of a plan are often
+// similar in size and say little about smaller steps, so the fit includes one assumed step that copies no data.
 func (s *sums) fit() line {
 	if s.bytes == 0 {
-		return line{own: s.seconds / s.n}
+		return line{fixed: s.seconds / s.n}
 	}
-	n, seconds := s.n+1, s.seconds+usual
+	n, seconds := s.n+1, s.seconds+defaultStepSeconds
 	perByte := (n*s.products - s.bytes*seconds) / (n*s.squares - s.bytes*s.bytes)
 	own := (seconds - perByte*s.bytes) / n
 	switch {
 	case perByte < 0:
-		return line{own: s.seconds / s.n}
+		return line{fixed: s.seconds / s.n}
 	case own < 0:
 		return line{perByte: s.products / s.squares}
 	default:
@@ -141,15 +144,15 @@ func (s *sums) fit() line {
 	}
 }
 
-// between is the most that counts as a step's own of the time since the step before was verified: its check, an attempt that was cut
-// off, the election of another leader. What is longer was a pause.
-const between = time.Minute
+// maxStepGap is the longest gap between two steps that still counts towards the second step's duration. Such a gap is caused by the step's
+// check, an interrupted attempt or a leader election. Any longer gap is treated as a pause.
+const maxStepGap = time.Minute
 
-// measured sums up the steps that are verified.
-func measured(p plan.Plan, records []Record) *measures {
-	m := &measures{kinds: map[plan.Kind]*attempts{}}
+// measureSteps sums up the steps that are verified.
+func measureSteps(p plan.Plan, records []Record) *stepDurations {
+	m := &stepDurations{kinds: map[plan.Kind]*attempts{}}
 	begun, tries := map[int]time.Time{}, map[int]int{}
-	var free time.Time // when the next step might have begun
+	var free time.Time // when the next step could have started
 	for _, r := range records {
 		switch {
 		case r.Event == Paused || r.Event == Again:
@@ -158,13 +161,13 @@ func measured(p plan.Plan, records []Record) *measures {
 			begun[r.Step] = r.At
 			tries[r.Step] = max(tries[r.Step]+1, r.Tries)
 			if gap := r.At.Sub(free); !free.IsZero() && gap > 0 {
-				begun[r.Step] = r.At.Add(-min(gap, between))
+				begun[r.Step] = r.At.Add(-min(gap, maxStepGap))
 			}
 		case r.Event == StepVerified && r.Step < len(p.Steps):
 			free = r.At
 			at, ok := begun[r.Step]
 			if !ok {
-				continue // it was done before
+				continue // the check found the step already done
 			}
 			m.add(p.Steps[r.Step].Kind, float64(p.Steps[r.Step].Sync), r.At.Sub(at).Seconds(), tries[r.Step])
 		}

@@ -11,7 +11,7 @@ import (
 	"github.com/holdfast-storage/holdfast/pkg/storage"
 )
 
-// ran is a plan of steps of so many bytes, and the records of those that took so many seconds.
+// ran returns a plan with steps of the given sizes, and records for the first steps with the given durations.
 func ran(bytes []storage.Bytes, seconds ...int) (p plan.Plan, records []executor.Record) {
 	for _, n := range bytes {
 		p.Steps = append(p.Steps, plan.Step{What: "wave", Sync: n})
@@ -26,7 +26,7 @@ func ran(bytes []storage.Bytes, seconds ...int) (p plan.Plan, records []executor
 }
 
 func TestTheForecastKnowsThatSmallStepsTakeTime(t *testing.T) {
-	// Each step takes 4 s and one more for each 10 bytes.
+	// Each step takes 4 s plus 1 s per 10 bytes.
 	p, records := ran([]storage.Bytes{100, 20, 0, 50, 10, 0}, 14, 6, 4)
 	f, ok := executor.ForecastOf(p, records)
 	if want := int64(9 + 5 + 4); !ok || f.Likely != want || f.Left != 60 || f.Rate != 5 {
@@ -35,7 +35,9 @@ func TestTheForecastKnowsThatSmallStepsTakeTime(t *testing.T) {
 	if f.Low >= f.Likely || f.High <= f.Likely {
 		t.Errorf("no range: %+v", f)
 	}
-	records = append(records, executor.Record{Event: executor.StepProgress, Step: 3, At: time.Unix(30, 0), Progress: &executor.Progress{Done: 25, Total: 50}})
+	records = append(records, executor.Record{
+		Event: executor.StepProgress, Step: 3, At: time.Unix(30, 0), Progress: &executor.Progress{Done: 25, Total: 50},
+	})
 	s := executor.StatusOf(p, records).WithForecast(p, records)
 	if s.Ahead == nil || s.Ahead.Left != 35 || s.Forecast != 14 || !strings.Contains(s.String(), "35 B to go, ETA 12s-15s") {
 		t.Errorf("half a step later: %+v: %s", s.Ahead, s)
@@ -48,7 +50,7 @@ func TestTheForecastOfAStepGoesByItsKind(t *testing.T) {
 	if f, ok := executor.ForecastOf(p, records); !ok || f.Likely != 5+4+5 || f.Rate != 3 {
 		t.Errorf("%+v, %v", f, ok)
 	}
-	p.Steps[3].Sync = 10 // by all that was done: 4 s, and 28.5 s for each 100 bytes
+	p.Steps[3].Sync = 10 // estimated from all finished steps: 4 s plus 28.5 s per 100 bytes
 	if f, ok := executor.ForecastOf(p, records); !ok || f.Likely != 5+7+5 {
 		t.Errorf("%+v, %v", f, ok)
 	}

@@ -9,20 +9,20 @@ import (
 	"github.com/holdfast-storage/holdfast/pkg/storage"
 )
 
-// past is what a journal says of earlier runs.
-type past struct {
-	next      int // the first step that is not verified
-	begun     int // the last step that was begun, -1 if none was
-	completed bool
-	abandoned bool
+// runHistory summarizes the earlier runs in a journal.
+type runHistory struct {
+	next        int // the first step that is not verified
+	lastStarted int // the last step that was started, or -1
+	completed   bool
+	abandoned   bool
 }
 
-func replay(records []Record) past {
-	p := past{begun: -1}
+func replay(records []Record) runHistory {
+	p := runHistory{lastStarted: -1}
 	for _, r := range records {
 		switch r.Event {
 		case StepBegun:
-			p.begun = r.Step
+			p.lastStarted = r.Step
 		case StepVerified:
 			p.next = r.Step + 1
 		case Completed:
@@ -34,58 +34,57 @@ func replay(records []Record) past {
 	return p
 }
 
-// Reached says how many steps are verified, and whether the next one was begun.
-func Reached(records []Record) (verified int, begun bool) {
+// Reached returns the number of verified steps, and whether the next step was started.
+func Reached(records []Record) (verified int, started bool) {
 	p := replay(records)
-	return p.next, p.begun == p.next
+	return p.next, p.lastStarted == p.next
 }
 
-// Phase is where a plan is.
+// Phase is the state of a plan.
 type Phase string
 
 // The phases.
 const (
-	Proposed  Phase = "proposed"  // nobody has approved it
-	Waiting   Phase = "waiting"   // it is approved, and nothing is done
-	Running   Phase = "running"   // or was, when the last run was ended: it may be run again
-	Failed    Phase = "stopped"   // by an error
+	Proposed  Phase = "proposed"  // waits for approval
+	Waiting   Phase = "waiting"   // approved, but not started
+	Running   Phase = "running"   // running, or interrupted and ready to run again
+	Failed    Phase = "stopped"   // failed
 	Ended     Phase = "cancelled" // between two steps
 	Held      Phase = "paused"    // between two steps
 	Succeeded Phase = "completed"
-	GivenUp   Phase = "abandoned" // it ended in another state than it was to
+	GivenUp   Phase = "abandoned" // given up before it reached its target state
 )
 
-// Moves reports whether it goes on without somebody's doing, as long as somebody runs it.
+// Moves reports whether the plan continues without a user's action.
 func (p Phase) Moves() bool { return p == Waiting || p == Running }
 
-// Final reports whether nothing will come after it.
+// Final reports whether the phase is final.
 func (p Phase) Final() bool { return p == Succeeded || p == GivenUp }
 
-// Status is how far a plan has come, from its journal alone.
+// Status is the progress of a plan, derived from its journal.
 type Status struct {
 	Plan  plan.ID `json:"plan"`
 	Phase Phase   `json:"phase"`
-	Step  int     `json:"step"` // from 0; the number of steps at the end
+	Step  int     `json:"step"` // zero-based; equals Steps when the plan is finished
 	Steps int     `json:"steps"`
-	What  string  `json:"what,omitempty"` // the step's words
-	// Progress is of the step, as far as it was measured.
+	What  string  `json:"what,omitempty"` // the step's description
+	// Progress is the last measured progress of the step.
 	Progress Progress  `json:"progress"`
-	Since    time.Time `json:"since"` // when the plan was begun
-	Moved    time.Time `json:"moved"` // when anything happened last
-	// Forecast is what is left, in seconds, by the rate that was measured; by the plan's own as long as there is none.
+	Since    time.Time `json:"since"` // when the plan started
+	Moved    time.Time `json:"moved"` // the time of the last record
+	// Forecast is the remaining time in seconds at the measured rate. Without a measurement it is the plan's own estimate.
 	Forecast int64  `json:"forecast_seconds"`
 	Error    string `json:"error,omitempty"`
-	// Ahead is the forecast by what whole steps have taken; nil before any has.
+	// Ahead is the forecast based on the durations of finished steps. It is nil until such a forecast is available.
 	Ahead *Forecast `json:"ahead,omitempty"`
 }
 
-// StatusOf reads a journal. A step that was begun and begins again after a crash has the progress that was last
-// reported, not none.
+// StatusOf derives the status from a journal. A step that restarts after a crash still shows its last reported progress.
 func StatusOf(p plan.Plan, records []Record) Status {
 	s := Status{Plan: p.ID, Phase: Waiting, Steps: len(p.Steps)}
 	var rate storage.Bytes
 	for _, r := range records {
-		s.take(r)
+		s.applyRecord(r)
 		if r.Progress != nil && r.Progress.Rate > 0 {
 			rate = r.Progress.Rate
 		}
@@ -93,11 +92,11 @@ func StatusOf(p plan.Plan, records []Record) Status {
 	if s.Step < len(p.Steps) {
 		s.What = p.Steps[s.Step].What
 	}
-	s.Forecast = s.left(p, rate)
+	s.Forecast = s.remainingSeconds(p, rate)
 	return s
 }
 
-func (s *Status) take(r Record) {
+func (s *Status) applyRecord(r Record) {
 	if s.Since.IsZero() {
 		s.Since = r.At
 	}
@@ -124,8 +123,8 @@ func (s *Status) take(r Record) {
 	}
 }
 
-// left is the forecast of what is to be done.
-func (s *Status) left(p plan.Plan, rate storage.Bytes) int64 {
+// remainingSeconds returns the remaining time in seconds.
+func (s *Status) remainingSeconds(p plan.Plan, rate storage.Bytes) int64 {
 	if s.Phase.Final() {
 		return 0
 	}
@@ -146,7 +145,7 @@ func (s *Status) left(p plan.Plan, rate storage.Bytes) int64 {
 	return planned
 }
 
-// String is the status in a line: "step 2/3 reshape ... 41 % 143 MiB/s, about 1h10m left".
+// String formats the status as one line: "step 2/3 reshape ... 41 % 143 MiB/s, about 1h10m left".
 func (s Status) String() string {
 	switch s.Phase {
 	case Running:
@@ -173,13 +172,13 @@ func (s Status) String() string {
 	if f := s.Ahead; f != nil {
 		return fmt.Sprintf("%s, %s to go, ETA %s-%s", text, f.Left, plan.Duration(f.Low), plan.Duration(f.High))
 	}
-	if s.Forecast == 0 { // what it takes is not known, or nothing worth telling
+	if s.Forecast == 0 { // the remaining time is unknown or negligible
 		return text
 	}
 	return fmt.Sprintf("%s, about %s left", text, plan.Duration(s.Forecast))
 }
 
-// WithForecast is the status with the forecast by what whole steps have taken.
+// WithForecast adds the forecast from the durations of finished steps.
 func (s Status) WithForecast(p plan.Plan, records []Record) Status {
 	if s.Phase.Final() {
 		return s

@@ -10,10 +10,10 @@ import (
 	"github.com/holdfast-storage/holdfast/pkg/storage"
 )
 
-// Throttle bounds how fast a step may copy, outside of the hours in which nobody minds.
+// Throttle limits how fast a step may copy, except during off-peak hours.
 type Throttle struct {
-	Limit storage.Bytes // a second; 0 for none
-	// Free are the hours without a limit, from the one to before the other, over midnight if From > To; equal for none.
+	Limit storage.Bytes // per second; 0 means no limit
+	// There is no limit from hour From until hour To. If From > To, the period spans midnight. If they are equal, the limit always applies.
 	From, To int
 }
 
@@ -23,7 +23,7 @@ func ParseThrottle(limit, hours string) (Throttle, error) {
 	if limit != "" {
 		n, err := storage.ParseBytes(strings.TrimSuffix(limit, "/s"))
 		if err != nil || n <= 0 {
-			return t, fault.New(fault.Invalid, "limit %q: want bytes a second such as 20MB/s", limit)
+			return t, fault.New(fault.Invalid, "limit %q: want bytes per second, such as 20MB/s", limit)
 		}
 		t.Limit = n
 	}
@@ -35,12 +35,12 @@ func ParseThrottle(limit, hours string) (Throttle, error) {
 	t.From, err1 = strconv.Atoi(from)
 	t.To, err2 = strconv.Atoi(to)
 	if !ok || err1 != nil || err2 != nil || t.From < 0 || t.From > 23 || t.To < 0 || t.To > 23 {
-		return Throttle{}, fault.New(fault.Invalid, "hours %q: want two hours of the day such as 22-6", hours)
+		return Throttle{}, fault.New(fault.Invalid, "hours %q: want a range of hours, such as 22-6", hours)
 	}
 	return t, nil
 }
 
-// At is the bound at a time of its own time zone, in bytes a second; 0 for none.
+// At returns the limit at a time, in that time's zone, in bytes per second. 0 means no limit.
 func (t Throttle) At(now time.Time) storage.Bytes {
 	h := now.Hour()
 	free := t.From < t.To && h >= t.From && h < t.To || t.From > t.To && (h >= t.From || h < t.To)
@@ -50,7 +50,7 @@ func (t Throttle) At(now time.Time) storage.Bytes {
 	return t.Limit
 }
 
-// String says it to a person.
+// String describes the throttle for users.
 func (t Throttle) String() string {
 	switch {
 	case t.Limit == 0:
@@ -58,6 +58,6 @@ func (t Throttle) String() string {
 	case t.From == t.To:
 		return fmt.Sprintf("%s/s", t.Limit)
 	default:
-		return fmt.Sprintf("%s/s, none from %d to %d o'clock", t.Limit, t.From, t.To)
+		return fmt.Sprintf("%s/s, unlimited from %d to %d o'clock", t.Limit, t.From, t.To)
 	}
 }

@@ -6,30 +6,31 @@ import (
 	"github.com/holdfast-storage/holdfast/pkg/storage"
 )
 
-// Yield makes copying give way to clients: while their requests take longer than Target the bound is halved at each look, and
-// else it grows by a twentieth of Most. So it falls within seconds and comes back within half a minute.
+// Yield slows copying down in favour of clients. While client latency exceeds Target, each measurement halves the rate limit. Otherwise
+// each measurement raises the limit by a twentieth of its maximum (Yield.Most). The limit therefore falls within seconds and recovers
+// within half a minute.
 type Yield struct {
 	Target time.Duration
-	// Most and Least are the ends of the bound, in bytes a second. A plan must come to its end, so Least is above 0.
+	// Most and Least are the upper and lower bounds of the limit, in bytes per second. Least must be above 0, so that a plan finishes.
 	Most, Least storage.Bytes
 
-	bound storage.Bytes
+	currentLimit storage.Bytes
 }
 
-// Next is the bound after a look at the clients, in bytes a second. A latency of 0 says that they asked for nothing.
+// Next returns the limit in bytes per second after a measurement. A latency of 0 means that the clients were idle.
 func (y *Yield) Next(latency time.Duration) storage.Bytes {
 	switch {
-	case y.bound == 0:
-		y.bound = y.Most
+	case y.currentLimit == 0:
+		y.currentLimit = y.Most
 	case latency > y.Target:
-		y.bound = max(y.Least, y.bound/2)
+		y.currentLimit = max(y.Least, y.currentLimit/2)
 	default:
-		y.bound = min(y.Most, y.bound+y.Most/20)
+		y.currentLimit = min(y.Most, y.currentLimit+y.Most/20)
 	}
-	return y.bound
+	return y.currentLimit
 }
 
-// Tighter is the lower of two bounds, of which 0 is none.
+// Tighter returns the lower of two limits, where 0 means no limit.
 func Tighter(a, b storage.Bytes) storage.Bytes {
 	if a == 0 || b == 0 {
 		return max(a, b)

@@ -8,11 +8,9 @@ import (
 	"google.golang.org/grpc/status"
 )
 
-// Code returns the gRPC code of err: the first class found in the order below,
-// codes.OK for nil and codes.Internal for an error without a class.
-//
-// Busy maps to FAILED_PRECONDITION (CSI: "volume in use"); two calls that meet on
-// one name are not Busy, they wait for each other.
+// Code returns the gRPC code for the first class in the list below that err matches. It returns codes.OK for nil and codes.Internal for an
+// error without a class. Busy maps to FAILED_PRECONDITION (CSI: "volume in use"). Concurrent calls for the same name do not fail with Busy;
+// they wait for each other.
 func Code(err error) codes.Code {
 	if err == nil {
 		return codes.OK
@@ -56,8 +54,8 @@ func Status(err error) error {
 	return status.Error(Code(err), err.Error())
 }
 
-// FromStatus is the other way: the error behind what a gRPC call returned, with its class. FAILED_PRECONDITION becomes
-// Precondition, and ABORTED Aborted: the codes do not tell Busy and Token apart from these.
+// FromStatus converts the error of a gRPC call back to an error with a class. The conversion is lossy, because some classes share a code.
+// FAILED_PRECONDITION always becomes Precondition, never Busy, and ABORTED always becomes Aborted, never Token.
 func FromStatus(err error) error {
 	s, ok := status.FromError(err)
 	if err == nil || !ok {
@@ -71,5 +69,5 @@ func FromStatus(err error) error {
 	return New(errInternal, "%s", s.Message())
 }
 
-// errInternal is the class of what has none.
+// errInternal is the class for errors that have no other class.
 var errInternal = errors.New("internal")

@@ -1,6 +1,4 @@
-// Package filesystem makes, mounts and grows ext4 and xfs on a block device, and reads their size from the
-// file system itself.
-//
+// Package filesystem creates, mounts and grows ext4 and xfs on a block device, and reads their size from the file system itself.
 // It must not import the other node adapters.
 package filesystem
 
@@ -29,48 +27,58 @@ const (
 	XFS  = "xfs"
 )
 
-// Tool is the programs of e2fsprogs and xfsprogs.
+// Tool runs the programs of e2fsprogs and xfsprogs.
 type Tool struct{ Run command.Runner }
 
-// superblocks is how much of a device's start holds the superblocks of both.
-const superblocks = 4096
+// superblockSpan is the number of bytes at the start of a device that covers both the ext4 and the xfs superblock.
+const superblockSpan = 4096
 
-// Info is a file system as its superblock says.
+// Info is the data of a file system's superblock.
 type Info struct {
-	Type string // "" for none that is known here
+	Type string // "" if it is neither ext4 nor xfs
 	Size storage.Bytes
-	// Group is that of ext4: what the end of a device may lack when it would be too short a group. 0 for xfs.
+	// Group is the size of an ext4 block group; a last group that would be too short is left unused. It is 0 for xfs.
 	Group storage.Bytes
-	// Sector is the largest logical sector that the device may have: with larger ones the kernel does not mount it.
+	// Sector is the largest logical sector size that the device may have. With larger sectors, the kernel refuses to mount the file system.
 	Sector storage.Bytes
 }
 
-// Sector is the largest logical sector that disks have, and what new file systems are made for: a disk that joins later may have it.
+// Sector is the largest logical sector size that disks have. New file systems are created for this size, because a disk that is added later
+// may use it.
 const Sector = 4 * storage.KiB
 
-// Probe reads the superblock on a device. The size of a mounted xfs lags behind: see MountedSize.
+// Probe reads the superblock on a device. While an xfs is mounted, the size in its superblock may be outdated: see MountedSize.
 func Probe(device string) (Info, error) {
 	f, err := os.Open(device)
 	if err != nil {
 		return Info{}, fmt.Errorf("read superblock: %w", err)
 	}
 	defer f.Close()
-	buf := make([]byte, superblocks)
-	if n, err := f.ReadAt(buf, 0); err != nil && (!errors.Is(err, io.EOF) || n == 0) {
-		return Info{}, fmt.Errorf("read superblock of %s: %w", device, err)
+	info, err := ProbeReader(f)
+	if err != nil {
+		return Info{}, fmt.Errorf("%s: %w", device, err)
+	}
+	return info, nil
+}
+
+// ProbeReader is Probe for a disk that is open.
+func ProbeReader(disk io.ReaderAt) (Info, error) {
+	buf := make([]byte, superblockSpan)
+	if n, err := disk.ReadAt(buf, 0); err != nil && (!errors.Is(err, io.EOF) || n == 0) {
+		return Info{}, fmt.Errorf("read superblock: %w", err)
 	}
 	return parse(buf), nil
 }
 
-// parse knows ext4's superblock (Documentation/filesystems/ext4/super.rst: at 1024; s_blocks_count_lo at 4,
-// s_log_block_size at 0x18, s_blocks_per_group at 0x20, s_magic at 0x38, s_blocks_count_hi at 0x150) and xfs's
-// (xfs_format.h, struct xfs_dsb: big endian; sb_blocksize at 4, sb_dblocks at 8, sb_sectsize at 102, sb_inprogress at 126: mkfs has not ended).
+// parse decodes an ext4 superblock (Documentation/filesystems/ext4/super.rst: at 1024; s_blocks_count_lo at 4, s_log_block_size at 0x18,
+// s_blocks_per_group at 0x20, s_magic at 0x38, s_blocks_count_hi at 0x150) or an xfs superblock (xfs_format.h, struct xfs_dsb: big endian;
+// sb_blocksize at 4, sb_dblocks at 8, sb_sectsize at 102, sb_inprogress at 126, which is set until mkfs finishes).
 func parse(buf []byte) Info {
-	if len(buf) < superblocks {
+	if len(buf) < superblockSpan {
 		return Info{}
 	}
 	if string(buf[:4]) == "XFSB" && buf[126] == 0 {
-		info := sized(XFS, binary.BigEndian.Uint64(buf[8:]), uint64(binary.BigEndian.Uint32(buf[4:])))
+		info := infoFromBlocks(XFS, binary.BigEndian.Uint64(buf[8:]), uint64(binary.BigEndian.Uint32(buf[4:])))
 		info.Sector = storage.Bytes(binary.BigEndian.Uint16(buf[102:]))
 		return info
 	}
@@ -78,7 +86,7 @@ func parse(buf []byte) Info {
 	if binary.LittleEndian.Uint16(ext[0x38:]) == 0xef53 {
 		blocks := uint64(binary.LittleEndian.Uint32(ext[4:])) | uint64(binary.LittleEndian.Uint32(ext[0x150:]))<<32
 		block := uint64(1024) << min(binary.LittleEndian.Uint32(ext[0x18:]), 16)
-		info := sized(Ext4, blocks, block)
+		info := infoFromBlocks(Ext4, blocks, block)
 		info.Sector = storage.Bytes(block)
 		info.Group = storage.Bytes(uint64(binary.LittleEndian.Uint32(ext[0x20:])) * block)
 		return info
@@ -86,16 +94,17 @@ func parse(buf []byte) Info {
 	return Info{}
 }
 
-// sized is blocks times size, nothing where that is more than a device can have.
-func sized(kind string, blocks, size uint64) Info {
+// infoFromBlocks returns the Info for a file system with the given block count and block size, or the zero Info if the total is impossibly
+// large.
+func infoFromBlocks(kind string, blocks, size uint64) Info {
 	if size == 0 || blocks > 1<<62/size {
 		return Info{}
 	}
 	return Info{Type: kind, Size: storage.Bytes(blocks * size)}
 }
 
-// Make makes a file system, for devices whose sectors are as large as Sector: mkfs.xfs takes those of the device, and mkfs.ext4 makes smaller blocks on
-// a small one.
+// Make creates a file system that works on devices with sectors of up to Sector bytes. The defaults would not ensure that: mkfs.xfs uses
+// the device's current sector size, and mkfs.ext4 uses smaller blocks on a small device.
 func (t Tool) Make(ctx context.Context, kind, device string) error {
 	sector := strconv.FormatInt(int64(Sector), 10)
 	args := map[string][]string{Ext4: {"-q", "-F", "-b", sector, device}, XFS: {"-q", "-f", "-s", "size=" + sector, device}}[kind]
@@ -108,14 +117,14 @@ func (t Tool) Make(ctx context.Context, kind, device string) error {
 	return nil
 }
 
-// MountedFrom reports whether a device is mounted at a path: fault.Precondition if something else is.
+// MountedFrom reports whether the device is mounted at path. It returns fault.Precondition if a different device is mounted there.
 func MountedFrom(device, path string) (bool, error) {
 	resolved, err := filepath.EvalSymlinks(path)
 	if errors.Is(err, os.ErrNotExist) {
 		return false, nil
 	}
 	if err != nil {
-		return false, fmt.Errorf("look at mount point: %w", err)
+		return false, fmt.Errorf("check mount point: %w", err)
 	}
 	mounts, err := mountinfo.GetMounts(func(m *mountinfo.Info) (skip, stop bool) { return m.Mountpoint != resolved, false })
 	if err != nil || len(mounts) == 0 {
@@ -131,7 +140,7 @@ func MountedFrom(device, path string) (bool, error) {
 	return true, nil
 }
 
-// Mount mounts a device, making the directory.
+// Mount creates the directory and mounts a device on it.
 func Mount(kind, device, path string) error {
 	if err := os.MkdirAll(path, 0o755); err != nil {
 		return fmt.Errorf("mount %s: %w", device, err)
@@ -142,7 +151,7 @@ func Mount(kind, device, path string) error {
 	return nil
 }
 
-// Unmount ends a mount.
+// Unmount unmounts a path.
 func Unmount(path string) error {
 	if err := unix.Unmount(path, 0); err != nil {
 		return fmt.Errorf("unmount %s: %w", path, err)
@@ -150,7 +159,7 @@ func Unmount(path string) error {
 	return nil
 }
 
-// Grow makes a mounted file system as large as its device (resize2fs(8), xfs_growfs(8): both work online, xfs only so).
+// Grow expands a mounted file system to the size of its device. resize2fs(8) and xfs_growfs(8) both work online; xfs works only online.
 func (t Tool) Grow(ctx context.Context, kind, device, path string) error {
 	cmd := command.Cmd{Name: "resize2fs", Args: []string{device}}
 	if kind == XFS {
@@ -162,12 +171,11 @@ func (t Tool) Grow(ctx context.Context, kind, device, path string) error {
 	return nil
 }
 
-// geometry is XFS_IOC_FSGEOMETRY_V1 (xfs_fs.h): _IOR('X', 100, struct xfs_fsop_geom_v1), 112 bytes; blocksize is its
-// first field, datablocks lies at 32.
+// geometry is XFS_IOC_FSGEOMETRY_V1 (xfs_fs.h): _IOR('X', 100, struct xfs_fsop_geom_v1), 112 bytes; blocksize is its first field,
+// datablocks is at offset 32.
 const geometry = 2<<30 | 112<<16 | 'X'<<8 | 100
 
-// MountedSize is the size of the file system that is mounted at a path, as the kernel has it now; device is what it
-// lies on.
+// MountedSize returns the kernel's current size of the file system on device, which is mounted at path.
 func MountedSize(kind, device, path string) (storage.Bytes, error) {
 	if kind != XFS {
 		info, err := Probe(device) // ext4 changes its superblock in the device's cache
@@ -182,5 +190,5 @@ func MountedSize(kind, device, path string) (storage.Bytes, error) {
 	if _, _, errno := unix.Syscall(unix.SYS_IOCTL, f.Fd(), geometry, uintptr(unsafe.Pointer(&buf[0]))); errno != 0 { //nolint:gosec // the form that ioctl(2) has, as package unix documents it
 		return 0, fmt.Errorf("read size of xfs at %s: %w", path, errno)
 	}
-	return sized(XFS, binary.NativeEndian.Uint64(buf[32:]), uint64(binary.NativeEndian.Uint32(buf[:]))).Size, nil
+	return infoFromBlocks(XFS, binary.NativeEndian.Uint64(buf[32:]), uint64(binary.NativeEndian.Uint32(buf[:]))).Size, nil
 }

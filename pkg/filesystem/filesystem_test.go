@@ -47,14 +47,14 @@ func TestSizesAreThoseThatWereMade(t *testing.T) {
 	if err := (filesystem.Tool{}).Make(t.Context(), "ntfs", "x"); !errors.Is(err, fault.Invalid) {
 		t.Error(err)
 	}
-	if there, err := filesystem.MountedFrom("/dev/null", "/nowhere/at/all"); there || err != nil {
-		t.Error(there, err)
+	if exists, err := filesystem.MountedFrom("/dev/null", "/nowhere/at/all"); exists || err != nil {
+		t.Error(exists, err)
 	}
-	if there, err := filesystem.MountedFrom("/dev/null", t.TempDir()); there || err != nil {
-		t.Error(there, err)
+	if exists, err := filesystem.MountedFrom("/dev/null", t.TempDir()); exists || err != nil {
+		t.Error(exists, err)
 	}
-	if there, err := filesystem.MountedFrom("/dev/null", "/proc"); there || !errors.Is(err, fault.Precondition) {
-		t.Errorf("something else is mounted there: %v, %v", there, err)
+	if exists, err := filesystem.MountedFrom("/dev/null", "/proc"); exists || !errors.Is(err, fault.Precondition) {
+		t.Errorf("something else is mounted there: %v, %v", exists, err)
 	}
 }
 

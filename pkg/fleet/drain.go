@@ -7,41 +7,43 @@ import (
 	"time"
 )
 
-// Host is a node that has OSDs or monitors, which cannot run elsewhere.
+// Host is a node that runs OSDs or monitors. These daemons cannot be moved to another node.
 type Host struct {
 	Name string
-	// Cordoned: nothing new starts there, so somebody may be about to drain it.
+	// Cordoned is true if the node is unschedulable, so a drain may follow.
 	Cordoned bool
-	// Anyway: a person lets its daemons stop, whatever depends on them.
+	// Anyway is true if an administrator allows the host's daemons to stop regardless of the consequences.
 	Anyway bool
-	// Needed says why Ceph cannot do without the daemons that run there; "": it can. Only cordoned hosts need it.
+	// Needed explains why the host's daemons must not stop, or is "" if they may. The caller only has to set it for cordoned hosts.
 	Needed string
-	// Down names the OSDs that are down although data belongs on them: "osd.1, osd.2".
+	// Down lists the host's OSDs that are down but still in, such as "osd.1, osd.2".
 	Down string
-	// Runs: at least one of its daemons does.
+	// Runs is true if at least one of the host's daemons is running.
 	Runs bool
-	// Open: its daemons may be evicted.
+	// Open is true if its daemons may be evicted.
 	Open bool
-	// Since is when they might be last; the zero time: never since the host was cordoned.
+	// Since is when eviction was last allowed. It is zero if eviction has not been allowed since the host was cordoned.
 	Since time.Time
-	// Stopped is since when OSDs are down because of a drain; the zero time: none is.
+	// Stopped is when a drain stopped the host's OSDs. It is zero if no OSD is down.
 	Stopped time.Time
 }
 
-// Drains says which hosts may be drained now, and what the others wait for.
+// Drains lists the hosts that may be drained now, and the reasons why the other hosts must wait.
 type Drains struct {
 	Open  []string
-	Waits map[string]string // by the names of hosts that are cordoned
+	Waits map[string]string // by the name of the cordoned host
 }
 
-// idle is how long a host keeps others waiting that nobody drains.
-const idle = 5 * time.Minute
+// idleCordonTimeout is how long a host that is cordoned but not being drained may block other hosts.
+const idleCordonTimeout = 5 * time.Minute
 
-// pause is from the end of one host's turn to the beginning of the next one's: what the API server has just let go shows by then.
-const pause = 30 * time.Second
+// drainSwitchDelay is the delay between forbidding evictions on one host and allowing them on the next. It gives evictions that the API
+// server has just admitted time to become visible.
+const drainSwitchDelay = 30 * time.Second
 
-// NextDrains lets the daemons of one cordoned host stop at a time, and only while Ceph does without them. A host where nothing has stopped after a while
-// makes room for the next one. closed is when a host's turn has ended last. While a host is drained whatever depends on it, no other one is.
+// NextDrains allows the daemons of one cordoned host at a time to stop, and only while Ceph does not need them. If no daemon stops on that
+// host for a while, the next host gets its turn. A forced drain blocks all other drains. The caller passes the time at which it last
+// withdrew a host's permission to evict.
 func NextDrains(hosts []Host, closed, now time.Time) Drains {
 	next := Drains{Waits: map[string]string{}}
 	var queue []Host
@@ -54,9 +56,9 @@ func NextDrains(hosts []Host, closed, now time.Time) Drains {
 			if h.Runs {
 				forced = h.Name
 			}
-		case !h.Runs: // Ceph does without all of it already: what still has a pod may go
-			if why := waits(h, hosts); why != "" {
-				next.Waits[h.Name] = why
+		case !h.Runs: // all its daemons are down already, so remaining pods may be evicted
+			if reason := drainBlocker(h, hosts); reason != "" {
+				next.Waits[h.Name] = reason
 				continue
 			}
 			next.Open = append(next.Open, h.Name)
@@ -72,11 +74,11 @@ func NextDrains(hosts []Host, closed, now time.Time) Drains {
 	var ready []Host
 	for _, h := range queue {
 		if forced != "" {
-			next.Waits[h.Name] = forced + " is drained anyway, and Ceph may not do without both"
+			next.Waits[h.Name] = forced + " is being drained by force, and Ceph may not tolerate the loss of both nodes"
 			continue
 		}
-		if why := waits(h, hosts); why != "" {
-			next.Waits[h.Name] = why
+		if reason := drainBlocker(h, hosts); reason != "" {
+			next.Waits[h.Name] = reason
 			continue
 		}
 		ready = append(ready, h)
@@ -85,40 +87,44 @@ func NextDrains(hosts []Host, closed, now time.Time) Drains {
 		return next
 	}
 	turn := ready[0]
-	if i := slices.IndexFunc(ready, func(h Host) bool { return h.Open }); i >= 0 && (len(ready) == 1 || ready[i].Down != "" || now.Sub(ready[i].Since) < idle) {
+	if i := slices.IndexFunc(ready, func(h Host) bool {
+		return h.Open
+	}); i >= 0 && (len(ready) == 1 || ready[i].Down != "" || now.Sub(ready[i].Since) < idleCordonTimeout) {
 		turn = ready[i]
 	}
 	for _, h := range ready {
 		if h.Name != turn.Name {
-			next.Waits[h.Name] = fmt.Sprintf("%s is drained first: uncordon it when it is back", turn.Name)
+			next.Waits[h.Name] = fmt.Sprintf("%s is being drained first: uncordon it when it is back", turn.Name)
 		}
 	}
-	if open != turn.Name && (open != "" || now.Sub(closed) < pause) {
-		next.Waits[turn.Name] = "another node was drained until now"
+	if open != turn.Name && (open != "" || now.Sub(closed) < drainSwitchDelay) {
+		next.Waits[turn.Name] = "the drain of another node has only just finished"
 		return next
 	}
 	next.Open = append(next.Open, turn.Name)
 	return next
 }
 
-// waits says why a host may not be drained now, whichever others want to be.
-func waits(h Host, hosts []Host) string {
+// drainBlocker returns why a host must not be drained now, regardless of other pending drains.
+func drainBlocker(h Host, hosts []Host) string {
 	for _, other := range hosts {
 		if other.Name == h.Name || other.Down == "" {
 			continue
 		}
 		if other.Cordoned {
-			return fmt.Sprintf("%s is being drained, and its %s is down: uncordon it when it is back", other.Name, other.Down)
+			return fmt.Sprintf("%s is being drained, and its %s is down: uncordon the node when it is back", other.Name, other.Down)
 		}
-		return fmt.Sprintf("%s of %s is down: the drain goes on when it is up, or when Ceph has put its data elsewhere", other.Down, other.Name)
+		return fmt.Sprintf(
+			"%s on %s is down: the drain will continue when that daemon is up again, or when Ceph has recovered its data elsewhere",
+			other.Down, other.Name)
 	}
 	return h.Needed
 }
 
-// Turn returns the host as it is when its daemons may be evicted from now on, or may not.
+// Turn returns the host's state after eviction is allowed (if opens is true) or forbidden.
 func (h Host) Turn(opens bool, now time.Time) Host {
 	switch {
-	case opens && !h.Open && (h.Since.IsZero() || h.Down == ""): // else it goes on
+	case opens && !h.Open && (h.Since.IsZero() || h.Down == ""): // otherwise the same drain continues
 		h.Since = now
 	case !opens && !h.Cordoned && h.Down == "":
 		h.Since = time.Time{}
@@ -133,8 +139,8 @@ func (h Host) Turn(opens bool, now time.Time) Host {
 	return h
 }
 
-// NoOut reports whether the OSDs of a host keep their data while they are down: until they are back, but no longer than limit. Ceph itself waits for ten minutes
-// before it copies data, so this is in time when OSDs have stopped.
+// NoOut reports whether the host's OSDs should have the noout flag. They keep the flag until they are up again, but for no longer than
+// limit. Ceph waits ten minutes before it marks an OSD out, so setting the flag after the OSDs have stopped is early enough.
 func (h Host) NoOut(limit time.Duration, now time.Time) bool {
 	return !h.Stopped.IsZero() && now.Sub(h.Stopped) < limit
 }

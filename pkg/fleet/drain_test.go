@@ -33,25 +33,34 @@ func TestOneHostIsDrainedAtATime(t *testing.T) {
 		name  string
 		hosts []fleet.Host
 		open  string
-		waits map[string]string // parts of what is said
+		waits map[string]string // substrings of the reasons
 	}{
 		{"nobody drains", []fleet.Host{works("a"), works("b")}, "", nil},
 		{"a cordon opens a host", []fleet.Host{works("a"), cordoned("b")}, "b", nil},
-		{"the first of two goes first", []fleet.Host{cordoned("a"), cordoned("b")}, "a", map[string]string{"b": "a is drained first"}},
-		{"one that is open stays so", []fleet.Host{cordoned("a"), cordoned("b", open(time.Minute))}, "b", map[string]string{"a": "b is drained first"}},
+		{"the first of two goes first", []fleet.Host{cordoned("a"), cordoned("b")}, "a", map[string]string{"b": "a is being drained first"}},
+		{"one that is open stays so", []fleet.Host{cordoned("a"), cordoned("b", open(time.Minute))}, "b",
+			map[string]string{"a": "b is being drained first"}},
 		{"also after a long time, if nobody else waits", []fleet.Host{works("a"), cordoned("b", open(time.Hour))}, "b", nil},
 		{"data needs it", []fleet.Host{works("a"), cordoned("b", needed)}, "", map[string]string{"b": "2 PGs would be offline"}},
-		{"data needs the rest of it, since something else has failed", []fleet.Host{works("a"), cordoned("b", open(time.Minute), down, needed)}, "", map[string]string{"b": "2 PGs"}},
-		{"one that nobody drains gives way, after a look with none", []fleet.Host{cordoned("a", open(time.Hour)), cordoned("b")}, "", map[string]string{"a": "b is drained first", "b": "another node was drained until now"}},
-		{"and then the other one is open", []fleet.Host{cordoned("a", was(time.Hour)), cordoned("b")}, "b", map[string]string{"a": "b is drained first"}},
-		{"one whose OSDs stop does not give way", []fleet.Host{cordoned("a", open(time.Hour), down), cordoned("b")}, "a", map[string]string{"b": "a is being drained, and its osd.1 is down"}},
-		{"one that is drained keeps others waiting", []fleet.Host{cordoned("a", open(time.Minute), down, stopped), cordoned("b")}, "a", map[string]string{"b": "a is being drained"}},
+		{"data needs the rest of it, since something else has failed", []fleet.Host{works("a"), cordoned("b", open(time.Minute), down, needed)},
+			"", map[string]string{"b": "2 PGs"}},
+		{"one that nobody drains gives way, after a look with none", []fleet.Host{cordoned("a", open(time.Hour)), cordoned("b")}, "",
+			map[string]string{"a": "b is being drained first", "b": "the drain of another node has only just finished"}},
+		{"and then the other one is open", []fleet.Host{cordoned("a", was(time.Hour)), cordoned("b")}, "b",
+			map[string]string{"a": "b is being drained first"}},
+		{"one whose OSDs stop does not give way", []fleet.Host{cordoned("a", open(time.Hour), down), cordoned("b")}, "a",
+			map[string]string{"b": "a is being drained, and its osd.1 is down"}},
+		{"one that is drained keeps others waiting", []fleet.Host{cordoned("a", open(time.Minute), down, stopped), cordoned("b")}, "a",
+			map[string]string{"b": "a is being drained"}},
 		{"until its data is elsewhere", []fleet.Host{cordoned("a", was(time.Hour), stopped), cordoned("b")}, "a b", nil},
 		{"one whose daemons have all failed", []fleet.Host{cordoned("a", down, stopped), works("b")}, "a", nil},
-		{"… as have some of another one", []fleet.Host{cordoned("a", down, stopped), {Name: "b", Runs: true, Down: "osd.2"}}, "", map[string]string{"a": "osd.2 of b is down"}},
-		{"one that comes back keeps others waiting", []fleet.Host{{Name: "a", Runs: true, Down: "osd.1", Since: ago(time.Minute)}, cordoned("b")}, "", map[string]string{"b": "osd.1 of a is down"}},
+		{"… as have some of another one", []fleet.Host{cordoned("a", down, stopped), {Name: "b", Runs: true, Down: "osd.2"}}, "",
+			map[string]string{"a": "osd.2 on b is down"}},
+		{"one that comes back keeps others waiting", []fleet.Host{{Name: "a", Runs: true, Down: "osd.1", Since: ago(time.Minute)}, cordoned("b")},
+			"", map[string]string{"b": "osd.1 on a is down"}},
 		{"a person decides", []fleet.Host{works("a"), cordoned("b", needed, anyway)}, "b", nil},
-		{"a person decides against the order", []fleet.Host{cordoned("a", open(time.Minute)), cordoned("b", needed, anyway)}, "b", map[string]string{"a": "b is drained anyway"}},
+		{"a person decides against the order", []fleet.Host{cordoned("a", open(time.Minute)), cordoned("b", needed, anyway)}, "b",
+			map[string]string{"a": "b is being drained by force"}},
 		{"… until the other one is empty", []fleet.Host{cordoned("a"), cordoned("b", anyway, stopped)}, "b a", nil},
 		{"a decision without a cordon opens nothing", []fleet.Host{{Name: "a", Runs: true, Anyway: true}}, "", nil},
 	} {
@@ -67,7 +76,7 @@ func TestOneHostIsDrainedAtATime(t *testing.T) {
 	}
 }
 
-// TestDrainsEnd drains all hosts of a model at once: each look evicts what is open, and a host is uncordoned as soon as it is empty.
+// TestDrainsEnd drains all hosts of a model at once. Each iteration evicts the open host, and a host is uncordoned as soon as it is empty.
 func TestDrainsEnd(t *testing.T) {
 	hosts := []fleet.Host{{Name: "a"}, {Name: "b"}, {Name: "c"}}
 	for i := range hosts {

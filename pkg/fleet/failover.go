@@ -7,63 +7,68 @@ import (
 	"strings"
 )
 
-// Monitor is a monitor of a cluster that has a quorum. Two places know of it: the list that daemons are told, and Ceph's own monitor map.
+// Monitor is a monitor of a cluster that has a quorum. It is recorded in two places: the operator's monitor list, which daemons are
+// configured from, and Ceph's monitor map.
 type Monitor struct {
 	ID, Node string
-	// Listed: daemons are told of it, and it has a pod.
+	// Listed is true if the monitor is in the operator's list and has a pod.
 	Listed bool
-	// Joins: it is listed, and has not been in the quorum yet.
+	// Joins is true if the monitor is listed but has never been in the quorum.
 	Joins bool
-	// Mapped: the monitor map has it, so it counts for the majority.
+	// Mapped is true if the monitor is in the monitor map, and so counts towards the majority.
 	Mapped bool
-	// Works: it is in the quorum.
+	// Works is true if it is in the quorum.
 	Works bool
-	// Lost: it has not worked for so long that another one is to take its place.
+	// Lost is true if the monitor has been out of the quorum for so long that it must be replaced.
 	Lost bool
 }
 
-// Monitors is what the next act on monitors is decided from.
+// Monitors is the input of NextMonitor.
 type Monitors struct {
 	Want    int
-	Several bool // a node may have more than one
+	Several bool // a node may run more than one monitor
 	Nodes   []Node
 	All     []Monitor
-	Last    string // the newest name that a monitor has had
-	Avoid   string // the node where a monitor has not come up last
+	Last    string // the most recently assigned monitor ID
+	Avoid   string // the node on which a monitor last failed to start
 }
 
-// Verb is an act on monitors.
+// Verb is an action on a monitor.
 type Verb string
 
-// The acts. Each changes one of the two places, so whoever is cut off after an act finds in them how to go on.
+// Each action changes either the operator's list or the monitor map, never both. After a crash, the next action can therefore be derived by
+// comparing the list with the map.
 const (
-	Enter  Verb = "enter"  // list one that is in the map alone: the list is an older one
-	Add    Verb = "add"    // list a new one, which then joins by itself
-	Joined Verb = "joined" // note that it is in the quorum
-	Remove Verb = "remove" // take one out of the map
-	Forget Verb = "forget" // take one off the list, and end its pod
+	// Enter updates the operator's list by adding a monitor that so far is only in the monitor map.
+	Enter  Verb = "enter"
+	Add    Verb = "add"    // add a new monitor to the list; it then joins automatically
+	Joined Verb = "joined" // record that it is in the quorum
+	Remove Verb = "remove" // remove it from the map
+	Forget Verb = "forget" // remove it from the list and delete its pod
 )
 
-// Act is what is next; Verb "": nothing now.
+// Act is the next action. An empty Verb means that there is nothing to do now.
 type Act struct {
 	Verb     Verb
 	ID, Node string
-	Why      string // or what is waited for
+	Why      string // the reason, or what is being waited for
 }
 
-// NextMonitor says what is next until as many monitors work as are wanted. A lost monitor is replaced: first a new one joins, then the lost one leaves.
+// NextMonitor returns the next action towards the wanted number of working monitors. To replace a lost monitor, a new one joins first, and
+// then the lost one is removed.
 func NextMonitor(m Monitors) Act {
-	var mapped, works, sound, joins int
+	var mapped, works, sound int
 	for _, one := range m.All {
 		switch {
 		case one.Mapped && !one.Listed:
-			return Act{Verb: Enter, ID: one.ID, Why: "the monitor map has it"}
+			return Act{Verb: Enter, ID: one.ID, Why: "it is in the monitor map"}
 		case one.Listed && !one.Mapped && !one.Joins:
 			return Act{Verb: Forget, ID: one.ID, Why: "it has left the monitor map"}
 		case one.Joins && one.Works:
 			return Act{Verb: Joined, ID: one.ID, Why: "it is in the quorum"}
 		}
-		mapped, works, sound, joins = mapped+count(one.Mapped), works+count(one.Works), sound+count(!one.Lost && !one.Joins), joins+count(one.Joins)
+		mapped, works = mapped+count(one.Mapped), works+count(one.Works)
+		sound += count(!one.Lost && !one.Joins && !m.mustMove(one))
 	}
 	if works <= mapped/2 {
 		return Act{Why: "the monitors have no quorum"}
@@ -71,68 +76,87 @@ func NextMonitor(m Monitors) Act {
 	for _, one := range m.All {
 		switch {
 		case !one.Joins:
-		case one.Mapped && one.Lost: // it joined and failed before anybody saw it work
-			return leave(one, mapped, works, "it has not come up")
+		case one.Mapped && one.Lost: // it joined, and failed before it was seen in the quorum
+			return removeMonitor(one, mapped, works, "it did not start")
 		case one.Mapped:
-			return Act{Why: fmt.Sprintf("mon.%s on %s joins the others", one.ID, one.Node)}
+			return Act{Why: fmt.Sprintf("mon.%s on %s is joining the quorum", one.ID, one.Node)}
 		case one.Lost:
-			return Act{Verb: Forget, ID: one.ID, Why: "it has not come up"}
+			return Act{Verb: Forget, ID: one.ID, Why: "it did not start"}
 		case sound >= m.Want:
-			return Act{Verb: Forget, ID: one.ID, Why: "it is not needed any more"}
+			return Act{Verb: Forget, ID: one.ID, Why: "it is no longer needed"}
 		default:
-			return Act{Why: fmt.Sprintf("mon.%s on %s joins the others", one.ID, one.Node)}
+			return Act{Why: fmt.Sprintf("mon.%s on %s is joining the quorum", one.ID, one.Node)}
 		}
 	}
 	if len(m.All) > m.Want {
 		one := slices.MaxFunc(m.All, func(a, b Monitor) int {
-			return cmp.Or(count(a.Lost)-count(b.Lost), count(!a.Works)-count(!b.Works), compareIDs(a.ID, b.ID))
+			return cmp.Or(count(a.Lost)-count(b.Lost), count(!a.Works)-count(!b.Works), count(m.mustMove(a))-count(m.mustMove(b)),
+				compareIDs(a.ID, b.ID))
 		})
-		why := fmt.Sprintf("%d monitors are wanted", m.Want)
+		reason := fmt.Sprintf("%d monitors are requested", m.Want)
 		if one.Lost {
-			why = "it is lost, and another one has taken its place"
+			reason = "it is lost, and another monitor has replaced it"
+		} else if m.mustMove(one) {
+			reason = "its node no longer matches the placement"
 		}
-		return leave(one, mapped, works, why)
+		return removeMonitor(one, mapped, works, reason)
 	}
 	if sound < m.Want {
 		return m.add(m.Want - sound)
 	}
 	if i := slices.IndexFunc(m.All, func(one Monitor) bool { return !one.Works }); i >= 0 {
-		return Act{Why: fmt.Sprintf("mon.%s on %s is out of the quorum, and is replaced if it stays so", m.All[i].ID, m.All[i].Node)}
+		return Act{Why: fmt.Sprintf("mon.%s on %s is out of the quorum, and will be replaced if it does not rejoin", m.All[i].ID, m.All[i].Node)}
 	}
 	return Act{}
 }
 
-// leave takes a monitor out of the map if those that stay have a quorum.
-func leave(one Monitor, mapped, works int, why string) Act {
-	if stay, of := works-count(one.Works), mapped-1; stay <= of/2 {
-		return Act{Why: fmt.Sprintf("mon.%s is to leave, because %s. Without it, %d of %d monitors would work, which is no majority: bring the others up", one.ID, why, stay, of)}
-	}
-	return Act{Verb: Remove, ID: one.ID, Why: why}
+// mustMove reports whether a monitor is replaced because its node is excluded. Moves wait while any member is out of the quorum.
+func (m Monitors) mustMove(one Monitor) bool {
+	return slices.ContainsFunc(m.Nodes, func(n Node) bool { return n.Name == one.Node && n.Excluded }) &&
+		!slices.ContainsFunc(m.All, func(other Monitor) bool { return !other.Works && !other.Joins })
 }
 
-// add chooses the name and the node of one more monitor. More monitors than there were are made only if there is room for all that are missing: of two, none may
-// fail, and of one neither.
+// removeMonitor removes a monitor from the map if the remaining ones have a quorum.
+func removeMonitor(one Monitor, mapped, works int, reason string) Act {
+	if stay, of := works-count(one.Works), mapped-1; stay <= of/2 {
+		return Act{
+			Why: fmt.Sprintf("mon.%s should be removed because %s. Without it, only %d of %d monitors would be up, which is not a majority: "+
+				"start the others", one.ID, reason, stay, of),
+		}
+	}
+	return Act{Verb: Remove, ID: one.ID, Why: reason}
+}
+
+// add chooses the ID and node of a new monitor. The number of monitors only increases if all missing monitors can be placed, because two
+// monitors tolerate no more failures than one.
 func (m Monitors) add(missing int) Act {
-	placed, last, why, lost := map[string]string{}, m.Last, fmt.Sprintf("%d monitors are wanted", m.Want), false
+	placed, last, reason, replaces := map[string]string{}, m.Last, fmt.Sprintf("%d monitors are requested", m.Want), false
 	for _, one := range m.All {
 		placed[one.ID], last = one.Node, NewestID(last, one.ID)
 		if one.Lost {
-			why, lost = fmt.Sprintf("mon.%s on %s is lost", one.ID, one.Node), true
+			reason, replaces = fmt.Sprintf("mon.%s on %s is lost", one.ID, one.Node), true
+		} else if m.mustMove(one) {
+			reason, replaces = fmt.Sprintf("mon.%s must move, because %s no longer matches the placement", one.ID, one.Node), true
 		}
 	}
-	fit, zones := fitting(m.Nodes)
-	node, there := roomiest(slices.DeleteFunc(slices.Clone(fit), func(n Node) bool { return n.Name == m.Avoid }), zones, m.Several, placed)
-	if !there {
-		node, there = roomiest(fit, zones, m.Several, placed)
+	fit, zones := eligibleNodes(m.Nodes)
+	node, exists := pickMonitorNode(slices.DeleteFunc(slices.Clone(fit), func(n Node) bool {
+		return n.Name == m.Avoid
+	}), zones, m.Several, placed)
+	if !exists {
+		node, exists = pickMonitorNode(fit, zones, m.Several, placed)
 	}
-	if !there {
-		return Act{Why: fmt.Sprintf("%s, and no other node can take a monitor%s", why, whyNot(m.Nodes))}
+	if !exists {
+		return Act{Why: fmt.Sprintf("%s, and no other node can run a monitor%s", reason, ineligibleNodesText(m.Nodes))}
 	}
-	free := len(slices.DeleteFunc(slices.Clone(fit), func(n Node) bool { return onNode(placed, n.Name) > 0 }))
-	if !lost && !m.Several && free < missing {
-		return Act{Why: fmt.Sprintf("%s, which is %d more, and %d other nodes can take one%s", why, missing, free, whyNot(m.Nodes))}
+	free := len(slices.DeleteFunc(slices.Clone(fit), func(n Node) bool { return countOnNode(placed, n.Name) > 0 }))
+	if !replaces && !m.Several && free < missing {
+		return Act{
+			Why: fmt.Sprintf("%s (%d more than exist), but only %d other nodes can run a monitor%s",
+				reason, missing, free, ineligibleNodesText(m.Nodes)),
+		}
 	}
-	return Act{Verb: Add, ID: NextID(last), Node: node, Why: why}
+	return Act{Verb: Add, ID: NextID(last), Node: node, Why: reason}
 }
 
 func count(is bool) int {
@@ -142,10 +166,10 @@ func count(is bool) int {
 	return 0
 }
 
-// compareIDs puts monitors into the order in which they got their names: a, b, ..., z, aa.
+// compareIDs orders monitor IDs as they are assigned: a, b, ..., z, aa.
 func compareIDs(a, b string) int { return cmp.Or(cmp.Compare(len(a), len(b)), strings.Compare(a, b)) }
 
-// NewestID returns which of two monitors got its name later.
+// NewestID returns the monitor ID that was assigned later.
 func NewestID(a, b string) string {
 	if compareIDs(a, b) < 0 {
 		return b
@@ -153,7 +177,7 @@ func NewestID(a, b string) string {
 	return a
 }
 
-// NextID is the name after another one; "" has the first after it. Names never come again: a monitor that was removed may still have its store somewhere.
+// NextID returns the ID after last, or the first ID for "". IDs are never reused, because the store of a removed monitor may still exist.
 func NextID(last string) string {
 	digits := []byte(last)
 	for i := len(digits) - 1; i >= 0; i-- {
@@ -166,7 +190,8 @@ func NextID(last string) string {
 	return "a" + string(digits)
 }
 
-// Coordinators says which coordinator joins the set of those that decide, and which one leaves it; "" for none. Each runs beside a monitor.
+// Coordinators returns which coordinator joins the raft cluster and which one leaves it; "" for none. Each coordinator runs next to a
+// monitor.
 func Coordinators(monitors []Monitor, members []string) (joins, leaves string) {
 	for _, one := range monitors {
 		if one.Listed && one.Works && !slices.Contains(members, one.ID) {

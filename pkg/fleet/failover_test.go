@@ -12,7 +12,7 @@ import (
 	"github.com/holdfast-storage/holdfast/pkg/fleet"
 )
 
-// monitorsOf reads "a@n1 c@n3:lost,out": all are listed, mapped and at work, but for what is said.
+// monitorsOf parses text such as "a@n1 c@n3:lost,out". Each monitor is listed, mapped and working unless its flags specify otherwise.
 func monitorsOf(text string) (list []fleet.Monitor) {
 	for _, word := range strings.Fields(text) {
 		place, but, _ := strings.Cut(word, ":")
@@ -43,7 +43,7 @@ func TestWhatIsNextWithMonitors(t *testing.T) {
 	for _, c := range []struct {
 		name     string
 		want     int
-		nodes    string // those that can take a monitor
+		nodes    string // the nodes that can take a monitor
 		monitors string
 		last     string
 		act      string
@@ -55,18 +55,19 @@ func TestWhatIsNextWithMonitors(t *testing.T) {
 		{"its name does not come again", 3, "n1 n2 n4", "a@n1 b@n2 d@n3:lost", "f", "add g n4", ""},
 		{"names go on after z", 3, "n1 n2 n4", "x@n1 y@n2 z@n3:lost", "", "add aa n4", ""},
 		{"and after az", 3, "n1 n2 n4", "x@n1 y@n2 z@n3:lost", "az", "add ba n4", ""},
-		{"no other node", 3, "n1 n2", "a@n1 b@n2 c@n3:lost", "", "", "mon.c on n3 is lost, and no other node can take a monitor"},
-		{"the new one joins", 3, "n1 n2 n4", "a@n1 b@n2 c@n3:lost d@n4:joins", "d", "", "mon.d on n4 joins"},
+		{"no other node", 3, "n1 n2", "a@n1 b@n2 c@n3:lost", "", "", "mon.c on n3 is lost, and no other node can run a monitor"},
+		{"the new one joins", 3, "n1 n2 n4", "a@n1 b@n2 c@n3:lost d@n4:joins", "d", "", "mon.d on n4 is joining"},
 		{"the new one has joined", 3, "n1 n2 n4", "a@n1 b@n2 c@n3:lost d@n4:joined", "d", "joined d", ""},
-		{"then the lost one leaves", 3, "n1 n2 n4", "a@n1 b@n2 c@n3:lost d@n4", "d", "remove c", "another one has taken its place"},
+		{"then the lost one leaves", 3, "n1 n2 n4", "a@n1 b@n2 c@n3:lost d@n4", "d", "remove c", "another monitor has replaced it"},
 		{"and is forgotten", 3, "n1 n2 n4", "a@n1 b@n2 c@n3:lost,unmapped d@n4", "d", "forget c", ""},
 		{"not if the quorum would end", 3, "n1 n4", "a@n1 b@n2:out c@n3:out d@n4", "d", "", "no quorum"},
-		{"a lost one that comes back stays", 3, "n1 n2 n3 n4", "a@n1 b@n2 c@n3 d@n4:joins", "d", "forget d", "not needed"},
-		{"a new one that does not come up", 3, "n1 n2 n5", "a@n1 b@n2 c@n3:lost d@n4:joins,lost", "d", "forget d", "has not come up"},
-		{"more are wanted", 5, "n1 n2 n3 n4 n5", "a@n1 b@n2 c@n3", "", "add d n4", "5 monitors are wanted"},
-		{"three are wanted, and there is room for two", 3, "n1 n2", "a@n1", "", "", "2 more, and 1 other nodes can take one"},
-		{"three are wanted, and there is room", 3, "n1 n2 n3", "a@n1", "", "add b n2", "3 monitors are wanted"},
-		{"fewer are wanted", 3, "n1 n2 n3 n4 n5", "a@n1 b@n2 c@n3 d@n4 e@n5", "", "remove e", "3 monitors are wanted"},
+		{"a lost one that comes back stays", 3, "n1 n2 n3 n4", "a@n1 b@n2 c@n3 d@n4:joins", "d", "forget d", "no longer needed"},
+		{"a new one that does not come up", 3, "n1 n2 n5", "a@n1 b@n2 c@n3:lost d@n4:joins,lost", "d", "forget d", "did not start"},
+		{"more are wanted", 5, "n1 n2 n3 n4 n5", "a@n1 b@n2 c@n3", "", "add d n4", "5 monitors are requested"},
+		{"three are wanted, and there is room for two", 3, "n1 n2", "a@n1", "", "",
+			"(2 more than exist), but only 1 other nodes can run a monitor"},
+		{"three are wanted, and there is room", 3, "n1 n2 n3", "a@n1", "", "add b n2", "3 monitors are requested"},
+		{"fewer are wanted", 3, "n1 n2 n3 n4 n5", "a@n1 b@n2 c@n3 d@n4 e@n5", "", "remove e", "3 monitors are requested"},
 		{"fewer are wanted, and one does not work", 3, "n1 n2 n3 n4 n5", "a@n1 b@n2:out c@n3 d@n4 e@n5", "", "remove b", ""},
 		{"one is wanted, and the other of two is out", 1, "n1", "a@n1 b@n2", "", "remove b", ""},
 		{"an older list", 3, "n1 n2 n3 n4", "a@n1 b@n2 c@n3:unmapped d@n4:unlisted", "", "forget c", ""},
@@ -77,7 +78,8 @@ func TestWhatIsNextWithMonitors(t *testing.T) {
 			m.Nodes = append(m.Nodes, fleet.Node{Name: n})
 		}
 		act := fleet.NextMonitor(m)
-		if got := strings.TrimSpace(fmt.Sprint(act.Verb, " ", act.ID, " ", act.Node)); got != c.act || !strings.Contains(act.Why, c.why) || c.act == "" && c.why == "" && act.Why != "" {
+		if got := strings.TrimSpace(fmt.Sprint(act.Verb, " ", act.ID, " ", act.Node)); got != c.act || !strings.Contains(act.Why, c.why) ||
+			c.act == "" && c.why == "" && act.Why != "" {
 			t.Errorf("%s: %s: %s", c.name, got, act.Why)
 		}
 	}
@@ -85,7 +87,7 @@ func TestWhatIsNextWithMonitors(t *testing.T) {
 
 func TestAMonitorGoesElsewhereIfItDidNotComeUp(t *testing.T) {
 	m := fleet.Monitors{Want: 3, All: monitorsOf("a@n1 b@n2 c@n3:lost"), Last: "d", Avoid: "n4"}
-	for _, want := range []string{"n5", "n4"} { // the last one is the only one at last
+	for _, want := range []string{"n5", "n4"} { // n4 later becomes the only node
 		m.Nodes = append(m.Nodes, fleet.Node{Name: want})
 	}
 	if act := fleet.NextMonitor(m); act.Verb != fleet.Add || act.Node != "n5" {
@@ -112,12 +114,12 @@ func TestCoordinatorsFollowMonitors(t *testing.T) {
 	}
 }
 
-// world is a model of a cluster's monitors: who is listed, who is in the map, and which nodes run.
+// world models a cluster's monitors: which are listed, which are in the monitor map, and which nodes run.
 type world struct {
 	nodes  map[string]bool
 	list   map[string]*fleet.Monitor
 	mapped map[string]bool
-	homes  map[string]string // of all monitors that there ever were
+	homes  map[string]string // the node of every monitor that ever existed
 	last   string
 }
 
@@ -135,7 +137,7 @@ func (w *world) quorum() bool {
 	return n > len(w.mapped)/2
 }
 
-// join has listed monitors that run join by themselves, as Ceph's do while there is a quorum.
+// join adds the running, listed monitors to the map, as Ceph does automatically while there is a quorum.
 func (w *world) join() {
 	for id, m := range w.list {
 		if m.Joins && w.nodes[w.homes[id]] && w.quorum() {
@@ -189,7 +191,7 @@ func (w *world) do(t *testing.T, a fleet.Act) {
 	}
 }
 
-// settled: as many monitors as are wanted, all listed, all at work.
+// settled reports whether there are exactly want monitors, all listed and working.
 func (w *world) settled(want int) bool {
 	for id := range w.mapped {
 		if !w.works(id) || w.list[id].Joins {
@@ -199,8 +201,8 @@ func (w *world) settled(want int) bool {
 	return len(w.mapped) == want && len(w.list) == want
 }
 
-// TestMonitorsSurviveEveryCut lets nodes die and come back, and other numbers of monitors be wanted, between any two acts. The decision has no memory, so each
-// of its looks is also the first one of an operator that has just begun. It always ends with the monitors that are wanted.
+// TestMonitorsSurviveEveryCut kills and revives nodes and changes the desired monitor count between any two actions. The decision is
+// stateless, so each call also represents a freshly started operator. The result must always be the desired monitors.
 func TestMonitorsSurviveEveryCut(t *testing.T) {
 	acts := 0
 	for seed := range uint64(3000) {
@@ -220,7 +222,7 @@ func TestMonitorsSurviveEveryCut(t *testing.T) {
 			if step < 40 {
 				w.disturb(r, &want)
 			} else if step == 40 {
-				for n := range w.nodes { // at most two stay away
+				for n := range w.nodes { // at most two stay down
 					w.nodes[n] = w.nodes[n] || n > "n1"
 				}
 			}
@@ -237,7 +239,7 @@ func TestMonitorsSurviveEveryCut(t *testing.T) {
 	}
 }
 
-// disturb has a node die, if there is a quorum without it, or come back; or has another number of monitors wanted.
+// disturb kills a node if the quorum survives that, revives a node, or changes the desired monitor count.
 func (w *world) disturb(r *rand.Rand, want *int) {
 	switch r.IntN(6) {
 	case 0:

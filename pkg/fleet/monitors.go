@@ -1,6 +1,5 @@
-// Package fleet decides what comes next in a Ceph cluster of many nodes, from what is seen of
-// it. It keeps no plan: whoever acts on it may be killed after any act, and the next look says
-// how to go on.
+// Package fleet decides the next action in a multi-node Ceph cluster from its observed state. It stores no plan: the caller may crash after
+// any action, and the next observation determines how to continue.
 package fleet
 
 import (
@@ -18,44 +17,52 @@ import (
 type Node struct {
 	Name string
 	Zone string // "": unknown
-	// Address is the node's own, for daemons on its network; "" if it is unknown.
+	// Address is the node's address, for daemons on the host network; "" if unknown.
 	Address string
-	Not     string // why nothing new is to run there; "": it may
-	// Since is when it became ready, or ceased to be.
+	Not     string // why no new daemon may run there; "" if one may
+	// Excluded is true if the administrator does not want this kind of daemon on the node. In that case, Node.Not is set too.
+	Excluded bool
+	// Reserved is true if the reason in Node.Not applies until the administrator changes the node or the placement. It is false for
+	// temporary reasons such as a drain or an outage.
+	Reserved bool
+	// Preference ranks otherwise equal nodes for a monitor; the highest wins.
+	Preference int64
+	Ready      bool // its kubelet reports that it works
+	// Since is when its readiness last changed.
 	Since time.Time
 
 	Cordoned bool
-	Anyway   bool // a person lets it be drained, whatever depends on its daemons
+	Anyway   bool // an administrator allows a drain regardless of the consequences
 }
 
 // monitorIDs are the names of a new cluster's monitors.
 const monitorIDs = "abcde"
 
-// PlaceMonitors returns on which node each monitor runs, by the monitors' IDs. Those that have
-// a node keep it. The others go where fewest monitors are: first by zone, then by node, then in
-// the order of the nodes' names. several: a node may have more than one. fault.Precondition:
-// there are too few nodes.
+// PlaceMonitors returns the node of each monitor, by monitor ID. Monitors that already have a node keep it. Each remaining monitor goes to
+// the zone with the fewest monitors, and within that zone to the node with the fewest monitors. Ties are broken by node name. A node only
+// gets more than one monitor if the caller allows that. PlaceMonitors returns fault.Precondition if there are too few nodes.
 func PlaceMonitors(want int, several bool, nodes []Node, have map[string]string) (map[string]string, error) {
 	placed := maps.Clone(have)
 	if placed == nil {
 		placed = map[string]string{}
 	}
-	fit, zones := fitting(nodes)
+	fit, zones := eligibleNodes(nodes)
 	for _, id := range strings.Split(monitorIDs[:want], "") {
 		if placed[id] != "" {
 			continue
 		}
-		node, there := roomiest(fit, zones, several, placed)
-		if !there {
-			return nil, fault.New(fault.Precondition, "%d monitors need as many nodes, and %d can take one%s", want, len(fit), whyNot(nodes))
+		node, exists := pickMonitorNode(fit, zones, several, placed)
+		if !exists {
+			return nil, fault.New(fault.Precondition, "%d monitors need one node each, but only %d nodes can run a monitor%s",
+				want, len(fit), ineligibleNodesText(nodes))
 		}
 		placed[id] = node
 	}
 	return placed, nil
 }
 
-// fitting returns the nodes that new daemons may run on, and the zones of all.
-func fitting(nodes []Node) (fit []Node, zones map[string]string) {
+// eligibleNodes returns the nodes that can run new daemons, and the zone of every node.
+func eligibleNodes(nodes []Node) (fit []Node, zones map[string]string) {
 	zones = map[string]string{}
 	for _, n := range nodes {
 		zones[n.Name] = n.Zone
@@ -66,21 +73,22 @@ func fitting(nodes []Node) (fit []Node, zones map[string]string) {
 	return fit, zones
 }
 
-// roomiest chooses the node of one more monitor.
-func roomiest(fit []Node, zones map[string]string, several bool, placed map[string]string) (string, bool) {
-	free := slices.DeleteFunc(slices.Clone(fit), func(n Node) bool { return !several && onNode(placed, n.Name) > 0 })
+// pickMonitorNode chooses the node for one more monitor.
+func pickMonitorNode(fit []Node, zones map[string]string, several bool, placed map[string]string) (string, bool) {
+	free := slices.DeleteFunc(slices.Clone(fit), func(n Node) bool { return !several && countOnNode(placed, n.Name) > 0 })
 	if len(free) == 0 {
 		return "", false
 	}
 	return slices.MinFunc(free, func(a, b Node) int {
 		return cmp.Or(
-			cmp.Compare(inZone(placed, zones, a.Zone), inZone(placed, zones, b.Zone)),
-			cmp.Compare(onNode(placed, a.Name), onNode(placed, b.Name)),
+			cmp.Compare(countInZone(placed, zones, a.Zone), countInZone(placed, zones, b.Zone)),
+			cmp.Compare(countOnNode(placed, a.Name), countOnNode(placed, b.Name)),
+			cmp.Compare(b.Preference, a.Preference),
 			cmp.Compare(a.Name, b.Name))
 	}).Name, true
 }
 
-func onNode(placed map[string]string, node string) (n int) {
+func countOnNode(placed map[string]string, node string) (n int) {
 	for _, at := range placed {
 		if at == node {
 			n++
@@ -89,7 +97,7 @@ func onNode(placed map[string]string, node string) (n int) {
 	return n
 }
 
-func inZone(placed, zones map[string]string, zone string) (n int) {
+func countInZone(placed, zones map[string]string, zone string) (n int) {
 	for _, at := range placed {
 		if zones[at] == zone {
 			n++
@@ -98,8 +106,8 @@ func inZone(placed, zones map[string]string, zone string) (n int) {
 	return n
 }
 
-// whyNot lists the nodes that nothing new runs on.
-func whyNot(nodes []Node) string {
+// ineligibleNodesText lists the nodes that cannot run new daemons, with the reasons.
+func ineligibleNodesText(nodes []Node) string {
 	var list []string
 	for _, n := range nodes {
 		if n.Not != "" {

@@ -33,12 +33,13 @@ func TestMonitorsAreSpread(t *testing.T) {
 	}{
 		{"one a node", 3, false, "n3 n1 n2", nil, map[string]string{"a": "n1", "b": "n2", "c": "n3"}, ""},
 		{"over zones first", 3, false, "n1@x n2@x n3@x n4@y n5@z", nil, map[string]string{"a": "n1", "b": "n4", "c": "n5"}, ""},
-		{"those that have a node keep it", 3, false, "n1 n2 n3 n4", map[string]string{"b": "n1"}, map[string]string{"a": "n2", "b": "n1", "c": "n3"}, ""},
+		{"those that have a node keep it", 3, false, "n1 n2 n3 n4", map[string]string{"b": "n1"},
+			map[string]string{"a": "n2", "b": "n1", "c": "n3"}, ""},
 		{"not on cordoned nodes", 1, false, "!n1 n2", nil, map[string]string{"a": "n2"}, ""},
 		{"a cordoned node keeps its monitor", 1, false, "!n1 n2", map[string]string{"a": "n1"}, map[string]string{"a": "n1"}, ""},
 		{"several a node", 3, true, "n1 n2", nil, map[string]string{"a": "n1", "b": "n2", "c": "n1"}, ""},
-		{"too few nodes", 3, false, "n1 !n2 n3", nil, nil, "3 monitors need as many nodes, and 2 can take one (n2 is cordoned)"},
-		{"no nodes", 1, true, "", nil, nil, "0 can take one"},
+		{"too few nodes", 3, false, "n1 !n2 n3", nil, nil, "3 monitors need one node each, but only 2 nodes can run a monitor (n2 is cordoned)"},
+		{"no nodes", 1, true, "", nil, nil, "0 nodes can run a monitor"},
 	} {
 		placed, err := fleet.PlaceMonitors(c.want, c.several, nodes(c.nodes), c.have)
 		if c.says != "" {

@@ -5,35 +5,37 @@ import (
 	"time"
 )
 
-// Member is a node of Kubernetes, as far as it matters whether the node is dead.
+// Member holds the facts that are used to decide whether a Kubernetes node is dead.
 type Member struct {
 	Name  string
 	Ready bool
-	// Since is when the node became ready, or ceased to be.
+	// Since is when its readiness last changed.
 	Since time.Time
-	// Taken: the node is marked as out of service, by whomever, and Kubernetes takes its volumes from it. Ours: the operator has marked it.
+	// Taken is true if the node has the out-of-service taint, so Kubernetes detaches its volumes. Ours is true if the operator set the
+	// taint.
 	Taken, Ours bool
 	// Volumes is how many volumes the node has attached.
 	Volumes int
-	// Lives says by what Ceph knows that the node works: "osd.3"; "" for nothing.
+	// Lives names a daemon that proves to Ceph that the node is alive, such as "osd.3"; "" if there is none.
 	Lives string
-	// Keeps says why the volumes must not be taken from the node, "" for no reason.
+	// Keeps explains why the volumes must not be detached from the node; "" if they may be.
 	Keeps string
 }
 
-// Marks says which nodes are to be marked as out of service, which marks of the operator's end, and why other dead nodes keep their volumes.
+// Marks lists the nodes to taint as out of service, the operator's taints to remove, and why other dead nodes keep their volumes.
 type Marks struct {
 	Set, Lift []string
 	Waits     map[string]string
 }
 
-// Silent reports whether a node has not been ready for so long that it may be dead. 0 never calls a node dead.
+// Silent reports whether a node has been not ready for the given duration, so that it may be dead. If the duration is 0, Silent always
+// returns false.
 func (m Member) Silent(after time.Duration, now time.Time) bool {
 	return after > 0 && !m.Ready && now.Sub(m.Since) >= after
 }
 
-// NextMarks marks dead nodes as out of service, and ends the mark of those that are back. If more nodes are silent than answer, it is rather the network that has
-// failed, or the API server, and no node is marked.
+// NextMarks taints dead nodes as out of service, and removes the taint from nodes that have recovered. If most nodes are not ready, a
+// failure of the network or the API server is more likely, so no node is tainted.
 func NextMarks(all []Member, after time.Duration, now time.Time) Marks {
 	next := Marks{Waits: map[string]string{}}
 	away := 0
@@ -48,9 +50,9 @@ func NextMarks(all []Member, after time.Duration, now time.Time) Marks {
 			next.Lift = append(next.Lift, m.Name)
 		case !m.Silent(after, now) || m.Taken || m.Volumes == 0:
 		case m.Lives != "":
-			next.Waits[m.Name] = fmt.Sprintf("the node lives, because its %s works: see why its kubelet does not", m.Lives)
+			next.Waits[m.Name] = fmt.Sprintf("the node is alive, because its %s is still running: check its kubelet", m.Lives)
 		case 2*away > len(all):
-			next.Waits[m.Name] = fmt.Sprintf("%d of %d nodes are not ready, so that the network may have failed and not the node", away, len(all))
+			next.Waits[m.Name] = fmt.Sprintf("%d of %d nodes are not ready, so the network may have failed rather than the node", away, len(all))
 		case m.Keeps != "":
 			next.Waits[m.Name] = m.Keeps
 		default:

@@ -7,55 +7,59 @@ import (
 	"strings"
 )
 
-// Store is a monitor's store that was found on a node while the monitor did not run.
+// Store is the store of a stopped monitor, as found on a node.
 type Store struct {
 	ID, Node string
-	Version  uint64   // the number of its last change: all monitors of a cluster count alike
-	Members  []string // the monitors that it knows
-	Rebuilt  string   // names the rescue that made it of what the OSDs know
-	Wrong    string   // why no monitor can go on with it
+	Version  uint64   // its last committed version, comparable between the monitors of a cluster
+	Members  []string // the monitors in its monitor map
+	Rebuilt  string   // identifies the rescue that rebuilt it from the OSDs
+	Wrong    string   // why it is unusable
 }
 
-// Rescue says from which store a cluster without a quorum goes on.
+// Rescue selects the store from which a cluster without a quorum is recovered.
 type Rescue struct {
-	From Store // ID "": there is no whole store
-	// Whole: no change is lost, because a majority of the monitors has its stores, and the newest of these has all that a quorum ever agreed on.
+	From Store // its ID is "" if no store is intact
+	// Whole is true if the rescue loses no committed change. That is the case if the stores of a majority of the monitors exist, because
+	// the newest of those stores then contains every change.
 	Whole bool
-	// Lost says, one by one, what is not there.
+	// Lost describes each missing part.
 	Lost []string
 }
 
-// PlanRescue chooses the newest store that is whole. dark are the nodes that nothing is known of.
+// PlanRescue chooses the newest intact store. The second argument lists the nodes that did not respond.
 func PlanRescue(stores []Store, dark []string) (r Rescue) {
 	for _, s := range stores {
 		if s.Wrong == "" && (r.From.ID == "" || newer(s, r.From)) {
 			r.From = s
 		}
 	}
-	there := 0
+	existing := 0
 	for _, id := range r.From.Members {
 		i := slices.IndexFunc(stores, func(s Store) bool { return s.ID == id })
 		switch {
 		case i < 0:
-			r.Lost = append(r.Lost, fmt.Sprintf("the store of mon.%s is on no node that answers", id))
+			r.Lost = append(r.Lost, fmt.Sprintf("the store of mon.%s was not found on any responding node", id))
 		case stores[i].Wrong != "":
 			r.Lost = append(r.Lost, fmt.Sprintf("the store of mon.%s on %s: %s", id, stores[i].Node, stores[i].Wrong))
 		default:
-			there++
+			existing++
 		}
 	}
-	r.Whole = r.From.ID != "" && there > len(r.From.Members)/2
+	r.Whole = r.From.ID != "" && existing > len(r.From.Members)/2
 	if len(dark) > 0 {
-		r.Lost = append(r.Lost, fmt.Sprintf("%s does not answer: if a monitor runs there, turn the node off first, because old monitors must not go on beside the new ones", strings.Join(dark, ", ")))
+		r.Lost = append(r.Lost,
+			fmt.Sprintf("%s does not respond: if a monitor runs there, power the node off first, because old monitors must not run alongside "+
+				"the new ones", strings.Join(dark, ", ")))
 	}
 	return r
 }
 
-// newer reports whether a store has more changes than another. Names of monitors never come again, so a store that knows a newer one is newer: a store that
-// a rescue has made counts its changes from the beginning again. Of two with the same changes, one that a rescue made of the other has newer keys. Otherwise
-// the older monitor goes on.
+// newer reports whether store a is more recent than store b. Monitor IDs are never reused, so the store that lists the newer monitor wins.
+// Only then are the versions compared, because versions start over in a rebuilt store. If the versions are equal, a rebuilt store wins,
+// because it has newer keys. Any remaining tie goes to the store of the older monitor.
 func newer(a, b Store) bool {
-	return cmp.Or(compareIDs(b.newestMember(), a.newestMember()), cmp.Compare(b.Version, a.Version), count(a.Rebuilt == "")-count(b.Rebuilt == ""), compareIDs(a.ID, b.ID), strings.Compare(a.Node, b.Node)) < 0
+	return cmp.Or(compareIDs(b.newestMember(), a.newestMember()), cmp.Compare(b.Version, a.Version),
+		count(a.Rebuilt == "")-count(b.Rebuilt == ""), compareIDs(a.ID, b.ID), strings.Compare(a.Node, b.Node)) < 0
 }
 
 func (s Store) newestMember() (id string) {
@@ -65,9 +69,10 @@ func (s Store) newestMember() (id string) {
 	return id
 }
 
-// CollectOver puts nodes into the order in which their OSDs are read. The last one gets the new monitor, so it is one that may have it, if there is any.
-func CollectOver(answer []string, nodes []Node) []string {
-	order := slices.Sorted(slices.Values(answer))
+// CollectOver sorts nodes into the order in which their OSDs are read. The new monitor is created on the last node, so a node that can run
+// a monitor is placed last if there is one.
+func CollectOver(response []string, nodes []Node) []string {
+	order := slices.Sorted(slices.Values(response))
 	for i := len(order) - 1; i >= 0; i-- {
 		if slices.ContainsFunc(nodes, func(n Node) bool { return n.Name == order[i] && n.Not == "" }) {
 			last := order[i]

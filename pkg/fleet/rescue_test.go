@@ -18,15 +18,22 @@ func TestAClusterGoesOnFromItsNewestWholeStore(t *testing.T) {
 		dark   []string
 		from   string
 		whole  bool
-		lost   string // parts, with "|" between
+		lost   string // substrings, separated by "|"
 	}{
 		{"nothing is there", nil, nil, "", false, ""},
-		{"one of three", []fleet.Store{store("b", "n2", 7, abc, "")}, []string{"n1", "n3"}, "b", false, "mon.a is on no node|mon.c is on no node|n1, n3 does not answer"},
-		{"the newer of two has all", []fleet.Store{store("a", "n1", 7, abc, ""), store("b", "n2", 9, abc, "")}, nil, "b", true, "mon.c is on no node"},
-		{"the newest is damaged", []fleet.Store{store("a", "n1", 7, abc, ""), store("b", "n2", 0, nil, "it is damaged"), store("c", "n3", 0, nil, "it is damaged")}, nil, "a", false, "mon.b on n2: it is damaged|mon.c on n3"},
-		{"all have the same", []fleet.Store{store("c", "n3", 7, abc, ""), store("a", "n1", 7, abc, ""), store("b", "n2", 7, abc, "")}, nil, "a", true, ""},
-		{"what an earlier monitor left counts for nothing", []fleet.Store{store("a", "n1", 5, abc, ""), store("b", "n2", 9, bcd, "")}, nil, "b", false, "mon.c is on no node|mon.d is on no node"},
-		{"a store that a rescue has made counts from the beginning", []fleet.Store{store("a", "n1", 5000, abc, ""), store("d", "n2", 70, []string{"d"}, "")}, nil, "d", true, ""},
+		{"one of three", []fleet.Store{store("b", "n2", 7, abc, "")}, []string{"n1", "n3"}, "b", false,
+			"mon.a was not found|mon.c was not found|n1, n3 does not respond"},
+		{"the newer of two has all", []fleet.Store{store("a", "n1", 7, abc, ""), store("b", "n2", 9, abc, "")}, nil, "b", true,
+			"mon.c was not found"},
+		{"the newest is damaged", []fleet.Store{
+			store("a", "n1", 7, abc, ""), store("b", "n2", 0, nil, "it is damaged"), store("c", "n3", 0, nil, "it is damaged"),
+		}, nil, "a", false, "mon.b on n2: it is damaged|mon.c on n3"},
+		{"all have the same", []fleet.Store{store("c", "n3", 7, abc, ""), store("a", "n1", 7, abc, ""), store("b", "n2", 7, abc, "")}, nil,
+			"a", true, ""},
+		{"what an earlier monitor left counts for nothing", []fleet.Store{store("a", "n1", 5, abc, ""), store("b", "n2", 9, bcd, "")}, nil, "b",
+			false, "mon.c was not found|mon.d was not found"},
+		{"a store that a rescue has made counts from the beginning",
+			[]fleet.Store{store("a", "n1", 5000, abc, ""), store("d", "n2", 70, []string{"d"}, "")}, nil, "d", true, ""},
 	} {
 		got := fleet.PlanRescue(c.stores, c.dark)
 		if got.From.ID != c.from || got.Whole != c.whole {

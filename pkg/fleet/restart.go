@@ -7,10 +7,10 @@ import (
 	"slices"
 )
 
-// Kind is what a daemon does, as Ceph calls it.
+// Kind is a Ceph daemon type.
 type Kind string
 
-// The kinds of daemons, in the order in which they get a new image.
+// The daemon types, in upgrade order.
 const (
 	Mon Kind = "mon"
 	Mgr Kind = "mgr"
@@ -21,30 +21,32 @@ const (
 
 var order = []Kind{Mon, Mgr, OSD, MDS, RGW}
 
-// Daemon is a daemon and what it runs.
+// Daemon is a daemon and its current image.
 type Daemon struct {
 	Kind  Kind
 	Name  string
 	Image string
-	Host  string // the node that it cannot leave; "" for none
-	Ready bool   // it works, for all that its node knows
-	// Missed: Ceph does without it already.
+	Host  string // the node that it is bound to; "" for none
+	Ready bool   // its pod is ready
+	// Missed is true if Ceph already considers it down.
 	Missed bool
 }
 
-// State is what Ceph says of itself.
+// State is the cluster's state as reported by Ceph.
 type State struct {
-	Quorum  int  // the monitors in it; 0: none answers
-	Manager bool // one is active
+	Quorum  int  // the number of monitors in the quorum; 0 if none responds
+	Manager bool // a manager is active
 	Serving bool // every file system has its active metadata servers
-	Down    int  // the OSDs that are to have data and are not up
+	Down    int  // the number of OSDs that are in but down
 	Safe    bool // all data has its copies
-	// Cordoned is a node with OSDs or monitors that somebody may be draining; "" for none.
+	// Damaged is true if the copies of a PG differ or objects are missing. Unknown is true if a PG is stale or has not reported yet.
+	Damaged, Unknown bool
+	// Cordoned names a node with OSDs or monitors on which a drain may be in progress, or is "" if there is none.
 	Cordoned string
 }
 
-// WhyNotRestart says why a daemon must not begin anew now, with an image that may be another one; "" if it may. Every other daemon works then and no data lacks
-// copies, so one that ends is one that Ceph can do without. A daemon that Ceph does without already may always begin anew.
+// WhyNotRestart returns why a daemon must not restart now with the given image, or "" if it may. A restart requires that all other daemons
+// work and that no data is degraded, so Ceph tolerates the outage. A daemon that is already down may always restart.
 func WhyNotRestart(d Daemon, image string, all []Daemon, s State) string {
 	if d.Missed {
 		return ""
@@ -54,31 +56,36 @@ func WhyNotRestart(d Daemon, image string, all []Daemon, s State) string {
 		if other.Kind == Mon {
 			monitors++
 		}
-		if why := comesBefore(other, d, image); why != "" {
-			return why
+		if reason := restartBlocker(other, d, image); reason != "" {
+			return reason
 		}
 	}
 	switch {
-	case s.Cordoned != "": // a daemon that ends there does not begin again, and one elsewhere would be one too many
+	// A daemon that stops on the cordoned node is not rescheduled, and stopping a daemon elsewhere would cause a second outage.
+	case s.Cordoned != "":
 		return s.Cordoned + " is cordoned: uncordon it when it is back"
 	case s.Quorum == 0:
-		return "the monitors do not answer"
+		return "the monitors do not respond"
 	case s.Quorum < monitors:
 		return "a monitor is not in the quorum"
 	case !s.Manager:
 		return "no manager is active"
 	case !s.Serving:
-		return "a file system lacks an active metadata server"
+		return "a file system has no active metadata server"
 	case s.Down > 0:
 		return "an OSD is down"
+	case s.Damaged:
+		return "a placement group is damaged: `ceph health detail` names it, and `ceph pg repair` repairs an inconsistent one"
+	case s.Unknown:
+		return "the state of a placement group is unknown"
 	case !s.Safe:
-		return "data lacks copies"
+		return "some data is degraded (copies are missing)"
 	}
 	return ""
 }
 
-// NextOSDs returns which OSDs begin anew next, of those that are to: all of one host, because Ceph may do without all of them at once. A host where some have
-// begun anew already comes before others, which go by their names.
+// NextOSDs returns the pending OSDs to restart next. It picks all pending OSDs of one host, because Ceph tolerates losing them together. A
+// partly restarted host comes first, then the other hosts by name.
 func NextOSDs(pending, all []Daemon) []Daemon {
 	left := map[string][]Daemon{}
 	for _, d := range pending {
@@ -105,21 +112,21 @@ func NextOSDs(pending, all []Daemon) []Daemon {
 	return next
 }
 
-// Order compares kinds by the order in which they get a new image.
+// Order compares daemon types by upgrade order.
 func Order(a, b Kind) int { return slices.Index(order, a) - slices.Index(order, b) }
 
-// comesBefore says why another daemon comes before d.
-func comesBefore(other, d Daemon, image string) string {
+// restartBlocker returns why d must wait for the other daemon.
+func restartBlocker(other, d Daemon, image string) string {
 	standby := d.Kind == Mgr || d.Kind == MDS
 	switch {
 	case Order(other.Kind, d.Kind) < 0 && image != d.Image && image != other.Image:
-		return other.Name + " gets the new image first"
+		return other.Name + " must be updated to the new image first"
 	case other.Name == d.Name || other.Kind != d.Kind || other.Ready:
 		return ""
 	case standby:
-		return fmt.Sprintf("%s does not work", other.Name) // and could not take over
+		return fmt.Sprintf("%s is not working", other.Name) // so it could not take over
 	case (d.Kind == OSD || d.Kind == Mon) && !other.Missed:
-		return other.Name + " is not ready" // Ceph will say soon whether it works
+		return other.Name + " is not ready" // Ceph will soon report it as up or down
 	default:
 		return ""
 	}

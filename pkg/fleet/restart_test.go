@@ -6,7 +6,7 @@ import (
 	"testing"
 )
 
-// well is a cluster in which nothing is wrong.
+// well returns a healthy cluster.
 func well() ([]Daemon, State) {
 	all := []Daemon{}
 	for _, d := range []struct {
@@ -32,22 +32,32 @@ func TestWhyADaemonMustNotBeginAnewNow(t *testing.T) {
 	}{
 		{"all is well", "mon.a", "new", nil, ""},
 		{"only settings change", "mds.a", "old", nil, ""},
-		{"an OSD waits for the monitors' image", "osd.0", "new", nil, "mon.a gets the new image first"},
-		{"a node may be drained", "osd.0", "old", func(_ []Daemon, s *State) { s.Cordoned = "n1" }, "n1 is cordoned: uncordon it when it is back"},
-		{"no answer", "mon.a", "new", func(_ []Daemon, s *State) { s.Quorum = 0 }, "the monitors do not answer"},
+		{"an OSD waits for the monitors' image", "osd.0", "new", nil, "mon.a must be updated to the new image first"},
+		{"a node may be drained", "osd.0", "old", func(_ []Daemon, s *State) {
+			s.Cordoned = "n1"
+		}, "n1 is cordoned: uncordon it when it is back"},
+		{"no answer", "mon.a", "new", func(_ []Daemon, s *State) { s.Quorum = 0 }, "the monitors do not respond"},
 		{"a monitor is away", "mon.a", "new", func(_ []Daemon, s *State) { s.Quorum = 2 }, "a monitor is not in the quorum"},
 		{"… and it is this one", "mon.a", "new", func(all []Daemon, s *State) { s.Quorum, find(all, "mon.a").Missed = 2, true }, ""},
 		{"no manager", "osd.0", "old", func(_ []Daemon, s *State) { s.Manager = false }, "no manager is active"},
-		{"the other manager does not work", "mgr.x", "old", func(all []Daemon, _ *State) { find(all, "mgr.y").Ready = false }, "mgr.y does not work"},
-		{"the other metadata server does not work", "mds.a", "old", func(all []Daemon, _ *State) { find(all, "mds.b").Ready = false }, "mds.b does not work"},
-		{"no active metadata server", "osd.0", "old", func(_ []Daemon, s *State) { s.Serving = false }, "a file system lacks an active metadata server"},
+		{"the other manager does not work", "mgr.x", "old", func(all []Daemon, _ *State) {
+			find(all, "mgr.y").Ready = false
+		}, "mgr.y is not working"},
+		{"the other metadata server does not work", "mds.a", "old", func(all []Daemon, _ *State) {
+			find(all, "mds.b").Ready = false
+		}, "mds.b is not working"},
+		{"no active metadata server", "osd.0", "old", func(_ []Daemon, s *State) {
+			s.Serving = false
+		}, "a file system has no active metadata server"},
 		{"a monitor has just ended", "mon.a", "old", func(all []Daemon, _ *State) { find(all, "mon.b").Ready = false }, "mon.b is not ready"},
 		{"an OSD has just ended", "osd.0", "old", func(all []Daemon, _ *State) { find(all, "osd.1").Ready = false }, "osd.1 is not ready"},
 		{"an OSD is down", "osd.0", "old", func(all []Daemon, s *State) {
 			find(all, "osd.1").Ready, find(all, "osd.1").Missed, s.Down = false, true, 1
 		}, "an OSD is down"},
-		{"an OSD that is out is down", "osd.0", "old", func(all []Daemon, _ *State) { find(all, "osd.1").Ready, find(all, "osd.1").Missed = false, true }, ""},
-		{"copies are missing", "mgr.x", "old", func(_ []Daemon, s *State) { s.Safe = false }, "data lacks copies"},
+		{"an OSD that is out is down", "osd.0", "old", func(all []Daemon, _ *State) {
+			find(all, "osd.1").Ready, find(all, "osd.1").Missed = false, true
+		}, ""},
+		{"copies are missing", "mgr.x", "old", func(_ []Daemon, s *State) { s.Safe = false }, "some data is degraded (copies are missing)"},
 	} {
 		all, s := well()
 		if c.change != nil {
@@ -59,11 +69,11 @@ func TestWhyADaemonMustNotBeginAnewNow(t *testing.T) {
 	}
 }
 
-// TestAnUpgradeGoesThroughAllDaemons changes them as they may be, one at a time, and looks at the order.
+// TestAnUpgradeGoesThroughAllDaemons upgrades the daemons one at a time, as allowed, and checks the order.
 func TestAnUpgradeGoesThroughAllDaemons(t *testing.T) {
 	all, s := well()
 	all = append(all, Daemon{Kind: RGW, Name: "rgw.a", Image: "old", Ready: true}, Daemon{Kind: RGW, Name: "rgw.b", Image: "old", Ready: true})
-	slices.Reverse(all) // a daemon that is allowed too early is taken too early
+	slices.Reverse(all) // so that a daemon that is allowed too early is also picked too early
 	var went []Kind
 	for range len(all) {
 		i := slices.IndexFunc(all, func(d Daemon) bool { return d.Image == "old" && WhyNotRestart(d, "new", all, s) == "" })

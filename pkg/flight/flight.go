@@ -1,7 +1,5 @@
-// Package flight runs one piece of work at a time for each key, detached from its
-// caller: a caller whose context ends is released at once, the work goes on to its
-// end. Two calls on one key meet by waiting for each other, never by an error.
-// Imports keylock alone.
+// Package flight runs one task at a time for each key, detached from its caller. A caller whose context is cancelled returns at once, and
+// the task runs to completion. Concurrent calls for the same key wait for each other instead of failing. The package imports only keylock.
 package flight
 
 import (
@@ -12,27 +10,27 @@ import (
 	"github.com/holdfast-storage/holdfast/pkg/keylock"
 )
 
-// Group owns the work that its Do started. The zero value is not usable; see New.
+// Group owns the tasks that Do has started. The zero value is not usable; see New.
 type Group struct {
 	limit time.Duration
-	turns *keylock.Locks
+	locks *keylock.Locks
 	work  sync.WaitGroup
 }
 
-// New returns a Group whose pieces of work get a context that ends after limit.
+// New returns a Group whose tasks time out after limit.
 func New(limit time.Duration) *Group {
-	return &Group{limit: limit, turns: keylock.New()}
+	return &Group{limit: limit, locks: keylock.New()}
 }
 
-// Do waits for key's turn and runs fn on a context of its own, which carries ctx's
-// values but not its end. It returns fn's result, or ctx.Err() if ctx ends first.
+// Do waits until key is free and runs fn with a context that has ctx's values but not its cancellation. It returns fn's result, or
+// ctx.Err() if ctx is cancelled first.
 func Do[T any](ctx context.Context, g *Group, key string, fn func(context.Context) (T, error)) (T, error) {
 	type outcome struct {
 		value T
 		err   error
 	}
 	var zero T
-	release, err := g.turns.Lock(ctx, key)
+	release, err := g.locks.Lock(ctx, key)
 	if err != nil {
 		return zero, err
 	}
@@ -52,5 +50,5 @@ func Do[T any](ctx context.Context, g *Group, key string, fn func(context.Contex
 	}
 }
 
-// Wait returns when all work has ended. Nothing may be started after it.
+// Wait returns when all tasks have finished. No task may be started after Wait is called.
 func (g *Group) Wait() { g.work.Wait() }

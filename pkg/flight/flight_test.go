@@ -10,10 +10,11 @@ import (
 	"time"
 
 	"github.com/holdfast-storage/holdfast/pkg/flight"
+	"github.com/holdfast-storage/holdfast/tests/bubble"
 )
 
 func TestWorkOfOneKeyNeverOverlapsAndOtherKeysRunBeside(t *testing.T) {
-	synctest.Test(t, func(t *testing.T) {
+	bubble.Test(t, func(t *testing.T) {
 		group := flight.New(time.Minute)
 		var running, overlaps atomic.Int32
 		var callers sync.WaitGroup
@@ -44,7 +45,7 @@ func TestWorkOfOneKeyNeverOverlapsAndOtherKeysRunBeside(t *testing.T) {
 }
 
 func TestCallerWhoseContextEndsIsReleasedAndTheWorkFinishes(t *testing.T) {
-	synctest.Test(t, func(t *testing.T) {
+	bubble.Test(t, func(t *testing.T) {
 		group := flight.New(time.Minute)
 		var finished atomic.Bool
 		ctx, cancel := context.WithTimeout(t.Context(), time.Second)
@@ -65,7 +66,7 @@ func TestCallerWhoseContextEndsIsReleasedAndTheWorkFinishes(t *testing.T) {
 }
 
 func TestWaiterWhoGivesUpLeavesTheTurnToOthers(t *testing.T) {
-	synctest.Test(t, func(t *testing.T) {
+	bubble.Test(t, func(t *testing.T) {
 		group := flight.New(time.Minute)
 		slow := func(context.Context) (int, error) { time.Sleep(10 * time.Second); return 0, nil }
 		var callers sync.WaitGroup

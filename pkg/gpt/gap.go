@@ -12,20 +12,21 @@ import (
 	"github.com/holdfast-storage/holdfast/pkg/storage"
 )
 
-// Gap is what a partition table leaves free between its own entries and the first partition, in bytes from the disk's start.
+// Gap is the free space between a partition table's entries and the first partition, in bytes from the disk's start.
 type Gap struct {
-	GUID     string // the table's, lower case
+	GUID     string // the partition table's GUID, in lower case
 	From, To storage.Bytes
-	Name     string // of the first partition, "" without one
+	Name     string // the first partition's name; "" if there is no partition
 }
 
-// Limits of what is read of a table.
+// Limits on the size of a table that is read.
 const (
-	mostEntries = 1024
-	largestSize = 4096
+	maxEntries   = 1024
+	maxEntrySize = 4096
 )
 
-// ReadGap reads the primary table from the disk itself (UEFI 2.10, 5.3.2 and 5.3.3). fault.NotFound where there is none that is whole.
+// ReadGap reads the primary table directly from the disk (UEFI 2.10, 5.3.2 and 5.3.3). It returns fault.NotFound if the primary table is
+// missing or damaged.
 func ReadGap(disk io.ReaderAt) (Gap, error) {
 	var found []Gap
 	for _, sector := range []int64{512, 4096} {
@@ -39,11 +40,11 @@ func ReadGap(disk io.ReaderAt) (Gap, error) {
 	}
 	switch len(found) {
 	case 0:
-		return Gap{}, fault.New(fault.NotFound, "the disk has no GPT that is whole")
+		return Gap{}, fault.New(fault.NotFound, "the disk has no intact GPT")
 	case 1:
 		return found[0], nil
 	default:
-		return Gap{}, fault.New(fault.Unsupported, "the disk has a GPT for sectors of 512 bytes and another one for 4096")
+		return Gap{}, fault.New(fault.Unsupported, "the disk has two GPTs, one for 512-byte sectors and one for 4096-byte sectors")
 	}
 }
 
@@ -68,19 +69,21 @@ func readGap(disk io.ReaderAt, sector int64) (Gap, error) {
 	for i := range count {
 		entry := entries[i*size:][:size]
 		if binary.LittleEndian.Uint64(entry) == 0 && binary.LittleEndian.Uint64(entry[8:]) == 0 {
-			continue // without a type it is unused
+			continue // an entry without a type is unused
 		}
 		if begin := binary.LittleEndian.Uint64(entry[32:]); none || begin < first {
 			first, name, none = begin, label(entry[56:128]), false
 		}
 	}
 	if first > 1<<40 {
-		return Gap{}, fault.New(fault.NotFound, "the partition table makes no sense")
+		return Gap{}, fault.New(fault.NotFound, "the partition table is invalid")
 	}
-	return Gap{GUID: guid(header[56:72]), From: storage.Bytes(at*sector + count*size), To: storage.Bytes(int64(first) * sector), Name: name}, nil
+	return Gap{
+		GUID: guid(header[56:72]), From: storage.Bytes(at*sector + count*size), To: storage.Bytes(int64(first) * sector), Name: name,
+	}, nil
 }
 
-// parseHeader returns where entries begin, in sectors, how many there are and how long each is.
+// parseHeader returns the first sector of the entries, their number and their size.
 func parseHeader(header []byte) (at, count, size int64, ok bool) {
 	length := binary.LittleEndian.Uint32(header[12:])
 	if string(header[:8]) != "EFI PART" || length < 92 || int(length) > len(header) {
@@ -91,11 +94,12 @@ func parseHeader(header []byte) (at, count, size int64, ok bool) {
 	if crc32.ChecksumIEEE(whole) != binary.LittleEndian.Uint32(header[16:]) {
 		return 0, 0, 0, false
 	}
-	at, count, size = int64(binary.LittleEndian.Uint64(header[72:])), int64(binary.LittleEndian.Uint32(header[80:])), int64(binary.LittleEndian.Uint32(header[84:]))
-	return at, count, size, count > 0 && count <= mostEntries && size >= 128 && size <= largestSize
+	at, count, size = int64(binary.LittleEndian.Uint64(header[72:])), int64(binary.LittleEndian.Uint32(header[80:])),
+		int64(binary.LittleEndian.Uint32(header[84:]))
+	return at, count, size, count > 0 && count <= maxEntries && size >= 128 && size <= maxEntrySize
 }
 
-// label is a partition's name: UTF-16, ended by a zero.
+// label decodes a partition's name, which is zero-terminated UTF-16.
 func label(b []byte) string {
 	var units []uint16
 	for ; len(b) >= 2 && (b[0] != 0 || b[1] != 0); b = b[2:] {
@@ -106,5 +110,6 @@ func label(b []byte) string {
 
 // guid prints a GUID: its first three fields are little endian.
 func guid(b []byte) string {
-	return fmt.Sprintf("%08x-%04x-%04x-%x-%x", binary.LittleEndian.Uint32(b), binary.LittleEndian.Uint16(b[4:]), binary.LittleEndian.Uint16(b[6:]), b[8:10], b[10:16])
+	return fmt.Sprintf("%08x-%04x-%04x-%x-%x",
+		binary.LittleEndian.Uint32(b), binary.LittleEndian.Uint16(b[4:]), binary.LittleEndian.Uint16(b[6:]), b[8:10], b[10:16])
 }

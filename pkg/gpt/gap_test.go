@@ -13,7 +13,7 @@ import (
 	"github.com/holdfast-storage/holdfast/pkg/storage"
 )
 
-// tabled is a disk with a table that sfdisk has written.
+// tabled returns a disk with a partition table written by sfdisk.
 func tabled(t testing.TB, script string) []byte {
 	t.Helper()
 	if _, err := exec.LookPath("sfdisk"); err != nil {

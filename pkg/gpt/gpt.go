@@ -1,6 +1,6 @@
-// Package gpt reads and writes GUID partition tables by sfdisk (util-linux), on disks that may be in use.
+// Package gpt reads and writes GUID partition tables using sfdisk (util-linux), on disks that may be in use.
 //
-// Invariant: a partition is known by its UUID; its number and device are looked up.
+// Invariant: a partition is identified by its UUID; its number and device are looked up.
 //
 // It must not import the other node adapters.
 package gpt
@@ -18,11 +18,10 @@ import (
 	"github.com/holdfast-storage/holdfast/pkg/storage"
 )
 
-// TypeRAID is the type of partitions that are members of md arrays (UEFI's registry by way of
-// sfdisk --list-types: Linux RAID).
+// TypeRAID is the partition type for members of md arrays. sfdisk --list-types lists it as "Linux RAID", following UEFI's registry.
 const TypeRAID = "A19D880F-05FC-4D3B-A006-743F0F84911E"
 
-// Tool is sfdisk, with partx to tell the kernel and wipefs to look for what is there.
+// Tool runs sfdisk, partx to update the kernel, and wipefs to find signatures.
 type Tool struct{ Run command.Runner }
 
 // Partition is an entry of a table.
@@ -48,7 +47,7 @@ func (t Table) Partition(uuid string) (Partition, bool) {
 	return t.Partitions[i], true
 }
 
-// dump is what sfdisk --json prints.
+// dump is the output of sfdisk --json.
 type dump struct {
 	Table *struct {
 		Label      string `json:"label"`
@@ -64,23 +63,24 @@ type dump struct {
 	} `json:"partitiontable"`
 }
 
-// parse reads sfdisk's JSON. fault.Unsupported for a table that is not a GPT or makes no sense.
+// parse decodes sfdisk's JSON. It returns fault.Unsupported if the table is not a GPT or is invalid.
 func parse(data []byte) (Table, error) {
 	var d dump
 	if err := json.Unmarshal(data, &d); err != nil {
 		return Table{}, fault.New(fault.Unsupported, "read sfdisk's table: %w", err)
 	}
 	if d.Table == nil || d.Table.Label != "gpt" {
-		return Table{}, fault.New(fault.Unsupported, "the disk's partition table is no GPT")
+		return Table{}, fault.New(fault.Unsupported, "the disk's partition table is not a GPT")
 	}
 	sector := d.Table.SectorSize
 	if sector != 512 && sector != 4096 {
-		return Table{}, fault.New(fault.Unsupported, "sectors of %d bytes", sector)
+		return Table{}, fault.New(fault.Unsupported, "unsupported sector size of %d bytes", sector)
 	}
 	t := Table{GUID: strings.ToLower(d.Table.ID)}
 	for _, p := range d.Table.Partitions {
 		if p.Start < 0 || p.Size < 0 || p.Start > 1<<50 || p.Size > 1<<50 {
-			return Table{}, fault.New(fault.Unsupported, "partition %s begins at sector %d and has %d", p.Node, p.Start, p.Size)
+			return Table{}, fault.New(fault.Unsupported, "partition %s is out of range: it starts at sector %d and has %d sectors",
+				p.Node, p.Start, p.Size)
 		}
 		t.Partitions = append(t.Partitions, Partition{
 			Device: p.Node, UUID: strings.ToLower(p.UUID), Name: p.Name,
@@ -90,7 +90,7 @@ func parse(data []byte) (Table, error) {
 	return t, nil
 }
 
-// Read reads a disk's table; fault.NotFound where there is none.
+// Read reads a disk's partition table. It returns fault.NotFound if the disk has none.
 func (t Tool) Read(ctx context.Context, disk string) (Table, error) {
 	r, err := t.Run.Run(ctx, command.Cmd{Name: "sfdisk", Args: []string{"--json", disk}})
 	if command.ExitCode(err) > 0 {
@@ -102,11 +102,11 @@ func (t Tool) Read(ctx context.Context, disk string) (Table, error) {
 	return parse(r.Stdout)
 }
 
-// Signatures lists what is on a device by name ("LVM2_member", "gpt", "ext4"), nothing for a blank one.
+// Signatures returns the names of the signatures on a device ("LVM2_member", "gpt", "ext4"). The list is empty for a blank device.
 func (t Tool) Signatures(ctx context.Context, device string) ([]string, error) {
 	r, err := t.Run.Run(ctx, command.Cmd{Name: "wipefs", Args: []string{"--no-act", "--json", device}})
 	if err != nil {
-		return nil, fmt.Errorf("look for signatures: %w", err)
+		return nil, fmt.Errorf("search for signatures: %w", err)
 	}
 	if len(strings.TrimSpace(string(r.Stdout))) == 0 {
 		return nil, nil
@@ -117,7 +117,7 @@ func (t Tool) Signatures(ctx context.Context, device string) ([]string, error) {
 		} `json:"signatures"`
 	}
 	if err := json.Unmarshal(r.Stdout, &found); err != nil {
-		return nil, fault.New(fault.Unsupported, "read wipefs' list: %w", err)
+		return nil, fault.New(fault.Unsupported, "parse the output of wipefs: %w", err)
 	}
 	var list []string
 	for _, s := range found.Signatures {
@@ -134,15 +134,17 @@ func (t Tool) Wipe(ctx context.Context, device string) error {
 	return nil
 }
 
-// sfdisk feeds a script to sfdisk. The kernel is told by partx afterwards, since re-reading a table that is in use is refused.
+// sfdisk feeds a script to sfdisk. partx updates the kernel afterwards, because the kernel refuses to re-read a table that is in use.
 func (t Tool) sfdisk(ctx context.Context, script string, args ...string) error {
-	args = append([]string{"--quiet", "--no-reread", "--no-tell-kernel", "--wipe", "never", "--wipe-partitions", "always", "--lock=yes"}, args...)
+	args = append([]string{
+		"--quiet", "--no-reread", "--no-tell-kernel", "--wipe", "never", "--wipe-partitions", "always", "--lock=yes",
+	}, args...)
 	_, err := t.Run.Run(ctx, command.Cmd{Name: "sfdisk", Args: args, Stdin: strings.NewReader(script)})
 	return err
 }
 
-// Label writes an empty table to a disk, whose partitions may begin at first. Left to itself sfdisk rounds that up to the
-// optimal I/O size, which some disks give as several MiB.
+// Label writes an empty partition table whose usable space starts at the given byte offset. Without an explicit offset, sfdisk would round
+// it up to the optimal I/O size, which is several MiB for some disks.
 func (t Tool) Label(ctx context.Context, disk, guid string, first storage.Bytes) error {
 	sector, err := t.sectorSize(ctx, disk)
 	if err != nil {
@@ -162,35 +164,49 @@ func (t Tool) sectorSize(ctx context.Context, disk string) (storage.Bytes, error
 	}
 	n, err := strconv.ParseInt(strings.TrimSpace(string(r.Stdout)), 10, 64)
 	if err != nil || n < 512 || n > 1<<16 {
-		return 0, fault.New(fault.Unsupported, "disk %s: sectors of %q bytes", disk, r.Stdout)
+		return 0, fault.New(fault.Unsupported, "disk %s: unsupported sector size %q", disk, r.Stdout)
 	}
 	return storage.Bytes(n), nil
 }
 
-// Add adds a partition of type Linux RAID. Sizes are multiples of the disk's sectors, and go to sfdisk as such: it rounds
-// those with a unit to the optimal I/O size.
+// Add adds a partition of type Linux RAID. Sizes must be multiples of the disk's sector size. They are passed to sfdisk in sectors, because
+// sfdisk rounds sizes that have a unit to the optimal I/O size.
 func (t Tool) Add(ctx context.Context, disk string, p Partition) error {
 	sector, err := t.sectorSize(ctx, disk)
 	if err != nil {
 		return err
 	}
 	script := fmt.Sprintf("start=%d, size=%d, type=%s, uuid=%s, name=\"%s\"\n", p.Start/sector, p.Size/sector, TypeRAID, p.UUID, p.Name)
-	if err := t.sfdisk(ctx, script, "--append", "--force", disk); err != nil {
+	added := func(x Partition) bool { return strings.EqualFold(x.UUID, p.UUID) }
+	if err := t.editAndVerify(ctx, disk, added, func() error { return t.sfdisk(ctx, script, "--append", "--force", disk) }); err != nil {
 		return fmt.Errorf("add partition %s to %s: %w", p.Name, disk, err)
 	}
 	return t.Tell(ctx, disk)
 }
 
+// numberOf is a partition's number as text.
+func numberOf(p Partition) string {
+	return p.Device[len(strings.TrimRight(p.Device, "0123456789")):] // sda1, nvme0n1p1, NAME-part1
+}
+
+// force runs an sfdisk command that takes no script, on a disk that may be in use.
+func (t Tool) force(ctx context.Context, args ...string) error {
+	args = append([]string{"--quiet", "--no-reread", "--no-tell-kernel", "--lock=yes", "--force"}, args...)
+	_, err := t.Run.Run(ctx, command.Cmd{Name: "sfdisk", Args: args})
+	return err
+}
+
 // Delete removes a partition from a disk's table.
 func (t Tool) Delete(ctx context.Context, disk string, p Partition) error {
-	number := strings.TrimLeft(strings.TrimPrefix(p.Device, disk), "p") // nvme0n1 has a nvme0n1p1
-	if _, err := t.Run.Run(ctx, command.Cmd{Name: "sfdisk", Args: []string{"--quiet", "--no-reread", "--no-tell-kernel", "--lock=yes", "--force", "--delete", disk, number}}); err != nil {
+	number := numberOf(p)
+	deleted := func(x Partition) bool { return numberOf(x) == number }
+	if err := t.editAndVerify(ctx, disk, deleted, func() error { return t.force(ctx, "--delete", disk, number) }); err != nil {
 		return fmt.Errorf("delete partition %s: %w", p.Device, err)
 	}
 	return t.Tell(ctx, disk)
 }
 
-// Resize sets the size of partition number n; what is in it stays.
+// Resize sets the size of partition number n and keeps its content.
 func (t Tool) Resize(ctx context.Context, disk string, n int, size storage.Bytes) error {
 	sector, err := t.sectorSize(ctx, disk)
 	if err != nil {
@@ -201,7 +217,11 @@ func (t Tool) Resize(ctx context.Context, disk string, n int, size storage.Bytes
 		"--quiet", "--no-reread", "--no-tell-kernel", "--wipe", "never", "--wipe-partitions", "never", "--lock=yes", "--force",
 		"--partno", fmt.Sprint(n), disk,
 	}
-	if _, err := t.Run.Run(ctx, command.Cmd{Name: "sfdisk", Args: args, Stdin: strings.NewReader(script)}); err != nil {
+	err = t.editAndVerify(ctx, disk, func(x Partition) bool { return numberOf(x) == strconv.Itoa(n) }, func() error {
+		_, err := t.Run.Run(ctx, command.Cmd{Name: "sfdisk", Args: args, Stdin: strings.NewReader(script)})
+		return err
+	})
+	if err != nil {
 		return fmt.Errorf("resize partition %d of %s: %w", n, disk, err)
 	}
 	return t.Tell(ctx, disk)
@@ -209,17 +229,18 @@ func (t Tool) Resize(ctx context.Context, disk string, n int, size storage.Bytes
 
 // Relocate moves the table's backup to the end of a disk that has grown.
 func (t Tool) Relocate(ctx context.Context, disk string) error {
-	_, err := t.Run.Run(ctx, command.Cmd{Name: "sfdisk", Args: []string{"--quiet", "--no-reread", "--no-tell-kernel", "--lock=yes", "--force", "--relocate", "gpt-bak-std", disk}})
+	none := func(Partition) bool { return false }
+	err := t.editAndVerify(ctx, disk, none, func() error { return t.force(ctx, "--relocate", "gpt-bak-std", disk) })
 	if err != nil {
-		return fmt.Errorf("move the backup of the partition table of %s: %w", disk, err)
+		return fmt.Errorf("move the backup partition table of %s: %w", disk, err)
 	}
 	return nil
 }
 
-// Tell makes the kernel's view of a disk's partitions that of the table, also while some are in use.
+// Tell updates the kernel's partitions of a disk from the table, even while some are in use.
 func (t Tool) Tell(ctx context.Context, disk string) error {
 	if _, err := t.Run.Run(ctx, command.Cmd{Name: "partx", Args: []string{"--update", disk}}); err != nil && command.ExitCode(err) < 0 {
-		return fmt.Errorf("tell the kernel of the partitions of %s: %w", disk, err)
+		return fmt.Errorf("update the kernel's partitions of %s: %w", disk, err)
 	}
 	return nil
 }
@@ -227,7 +248,7 @@ func (t Tool) Tell(ctx context.Context, disk string) error {
 // Clear removes a disk's table; its partitions vanish.
 func (t Tool) Clear(ctx context.Context, disk string) error {
 	if _, err := t.Run.Run(ctx, command.Cmd{Name: "partx", Args: []string{"--delete", disk}}); err != nil && command.ExitCode(err) < 0 {
-		return fmt.Errorf("forget the partitions of %s: %w", disk, err)
+		return fmt.Errorf("remove the partitions of %s from the kernel: %w", disk, err)
 	}
 	return t.Wipe(ctx, disk)
 }

@@ -59,11 +59,12 @@ func TestATableIsWritten(t *testing.T) {
 		t.Errorf("a blank disk: %v", err)
 	}
 	guid, uuid := "d12beaa8-e416-8343-9ccf-cf3c9b29b56b", "1f54f8ce-989e-8f4c-93df-cf6d4022b9a5"
-	// blockdev reads sector sizes of devices alone, so the script is what is tried here.
+	// blockdev reports sector sizes only for devices, so this tests the script directly.
 	if err := tool.sfdisk(ctx, "label: gpt\nlabel-id: "+guid+"\nfirst-lba: 2048\n", file); err != nil {
 		t.Fatal(err)
 	}
-	if err := tool.sfdisk(ctx, "start=2048, size=20480, type="+TypeRAID+", uuid="+uuid+", name=\"hf-x-1\"\n", "--append", "--force", file); err != nil {
+	if err := tool.sfdisk(ctx, "start=2048, size=20480, type="+TypeRAID+", uuid="+uuid+", name=\"hf-x-1\"\n", "--append", "--force",
+		file); err != nil {
 		t.Fatal(err)
 	}
 	table, err := tool.Read(ctx, file)

@@ -1,10 +1,10 @@
-// Package headroom lets clients of a full cluster write for a while, so that they can free space: to delete a file, a file
-// system must write. It raises the ratio from which on an OSD counts as full, and sets it back.
+// Package headroom lets clients of a full cluster write for a while so that they can free space, since a file system must write even to
+// delete a file. It raises Ceph's full ratio, and later restores it.
 //
-// Invariant: the old ratio is in the monitors' own store before another one is set, and until it is set back. A process that
-// is killed at any point leaves a ratio that Restore, by anybody with the administrator's key, sets back.
+// Invariant: the old ratio is in the monitors' key-value store for as long as the ratio is raised. If a process is killed at any point, any
+// caller with the admin key can restore the ratio.
 //
-// It must not import a client of Ceph: a Cluster is a connection or the program `ceph`.
+// The package must not import a Ceph client. A Cluster is backed by either a connection or the `ceph` program.
 package headroom
 
 import (
@@ -17,12 +17,14 @@ import (
 	"time"
 
 	"github.com/holdfast-storage/holdfast/pkg/fault"
+	"github.com/holdfast-storage/holdfast/pkg/internal/cephadmin"
+	"github.com/holdfast-storage/holdfast/pkg/internal/shell"
 	"github.com/holdfast-storage/holdfast/pkg/poll"
 )
 
-// Cluster carries out commands with the administrator's rights.
+// Cluster runs commands with the admin key.
 type Cluster interface {
-	// Ask returns the answer in JSON.
+	// Ask returns the response in JSON.
 	Ask(ctx context.Context, c Command) ([]byte, error)
 }
 
@@ -30,7 +32,7 @@ type Cluster interface {
 type Command struct {
 	Prefix string // "osd set-full-ratio"
 	Args   []Arg
-	Mgr    bool // the manager answers, not the monitors
+	Mgr    bool // for the manager, not the monitors
 }
 
 // Arg is an argument. `ceph` takes the values in this order.
@@ -40,68 +42,57 @@ type Arg struct {
 }
 
 const (
-	// Limit is the highest ratio that is set. From 97 % on an OSD drops every write whatever the ratio is
-	// (osd_failsafe_full_ratio), also those that would free space, and an OSD whose disk has no space at all cannot start.
-	// The half percent is for what is written before the monitors hear of it.
+	// Limit is the highest full ratio that Raise sets. At 97 % (osd_failsafe_full_ratio), an OSD drops every write regardless of the full
+	// ratio, including writes that would free space. An OSD without any free space cannot even start. Limit is half a percent lower, to
+	// leave room for the writes that arrive before the monitors notice that an OSD is full.
 	Limit = 0.965
-	// step is how much above the fullest OSD the ratio is set.
-	step = 0.01
-	// least is the smallest rise that is of use.
-	least = 0.002
+	// ratioMargin is how far the ratio is set above the usage of the fullest OSD.
+	ratioMargin = 0.01
+	// minIncrease is the smallest useful increase.
+	minIncrease = 0.002
 )
 
-// key is where the old ratio is kept, in the monitors' store.
+// key is the config-key of the old ratio.
 const key = "holdfast/full-ratio"
 
-// memory is the value of key.
-type memory struct {
-	Ratio float64   `json:"ratio"` // to be set back
-	Until time.Time `json:"until"` // whoever raised it has set it back by then, or was killed
+// savedRatio is the value of key.
+type savedRatio struct {
+	Ratio float64 `json:"ratio"` // the ratio to restore
+	// Until is the deadline. If the record still exists after it, the process that raised the ratio must have been killed.
+	Until time.Time `json:"until"`
 }
 
-// ErrRoom says that no OSD is full.
+// ErrRoom reports that no OSD is full.
 var ErrRoom = fault.New(fault.Precondition, "no OSD is full")
 
 // Fullness is how full a cluster is.
 type Fullness struct {
-	Ratio   float64 // from which on an OSD counts as full
-	Full    bool    // writes wait
-	Fullest float64 // the part of the fullest OSD that is in use
+	Ratio   float64 // Ceph's full ratio
+	Full    bool    // writes are blocked
+	Fullest float64 // the used fraction of the fullest OSD
 	OSD     string  // its name
 }
 
-// Look asks how full the cluster is.
+// Look returns how full the cluster is.
 func Look(ctx context.Context, c Cluster) (Fullness, error) {
-	var dump struct {
-		Ratio float64 `json:"full_ratio"`
-		OSDs  []struct {
-			State []string `json:"state"`
-		} `json:"osds"`
-		Pools []struct {
-			Flags string `json:"flags_names"`
-		} `json:"pools"`
-	}
-	var usage struct {
-		Nodes []struct {
-			Name        string  `json:"name"`
-			Utilization float64 `json:"utilization"` // percent
-		} `json:"nodes"`
-	}
-	if err := ask(ctx, c, Command{Prefix: "osd dump"}, &dump); err != nil {
+	dump, err := cephadmin.OSDDump(ctx, queries{c})
+	if err != nil {
 		return Fullness{}, err
 	}
-	if err := ask(ctx, c, Command{Prefix: "osd df", Mgr: true}, &usage); err != nil {
+	usage, err := cephadmin.OSDDF(ctx, queries{c})
+	if err != nil {
 		return Fullness{}, err
 	}
-	f := Fullness{Ratio: round(dump.Ratio)}
+	f := Fullness{Ratio: round(dump.FullRatio)}
 	for _, o := range dump.OSDs {
 		f.Full = f.Full || slices.Contains(o.State, "full")
 	}
-	for _, p := range dump.Pools { // a pool stays full for a moment longer than its OSDs; one that has reached its quota says so, too
+	// A pool stays flagged as full a moment longer than its OSDs. A pool that has reached its quota has the same flag.
+	for _, p := range dump.Pools {
 		flags := strings.Split(p.Flags, ",")
 		f.Full = f.Full || slices.Contains(flags, "full") && !slices.Contains(flags, "full_quota")
 	}
-	for _, n := range usage.Nodes {
+	for _, n := range usage {
 		if used := n.Utilization / 100; used > f.Fullest {
 			f.Fullest, f.OSD = used, n.Name
 		}
@@ -109,11 +100,22 @@ func Look(ctx context.Context, c Cluster) (Fullness, error) {
 	return f, nil
 }
 
-// round takes off what a 32-bit number adds.
+// queries lets package cephadmin send commands without arguments.
+type queries struct{ Cluster }
+
+func (q queries) Mon(ctx context.Context, cmd map[string]any, _ []byte) ([]byte, error) {
+	return q.Ask(ctx, Command{Prefix: fmt.Sprint(cmd["prefix"])})
+}
+
+func (q queries) Mgr(ctx context.Context, cmd map[string]any, _ []byte) ([]byte, error) {
+	return q.Ask(ctx, Command{Prefix: fmt.Sprint(cmd["prefix"]), Mgr: true})
+}
+
+// round removes the rounding error of a 32-bit float.
 func round(ratio float64) float64 { return math.Round(ratio*1e6) / 1e6 }
 
-// Raise lets clients write until Restore, which must be called by the time until. It returns the new ratio. ErrRoom: there is
-// nothing to raise it for. fault.Exhausted: it cannot be raised safely.
+// Raise lets clients write until Restore is called, which must happen before the given deadline. It returns the new ratio. It returns
+// ErrRoom if no OSD is full, and fault.Exhausted if the ratio cannot be raised safely.
 func Raise(ctx context.Context, c Cluster, until time.Time) (float64, error) {
 	if _, err := Restore(ctx, c); err != nil {
 		return 0, err
@@ -125,52 +127,57 @@ func Raise(ctx context.Context, c Cluster, until time.Time) (float64, error) {
 	if !now.Full {
 		return 0, ErrRoom
 	}
-	ratio := round(min(max(now.Ratio, now.Fullest)+step, Limit))
-	if ratio < max(now.Ratio, now.Fullest)+least {
-		return 0, fault.New(fault.Exhausted, "%s is %.1f %% full, and its full ratio is %.1f %%: Holdfast raises the ratio to %.1f %% at most, because from 97 %% on an OSD drops every write. "+
-			"Add a disk (`holdfast osd prepare DISK`); when Ceph has moved data to it, delete what nobody needs", now.OSD, 100*now.Fullest, 100*now.Ratio, 100*Limit)
+	ratio := round(min(max(now.Ratio, now.Fullest)+ratioMargin, Limit))
+	if ratio < max(now.Ratio, now.Fullest)+minIncrease {
+		return 0, fault.New(fault.Exhausted,
+			"%s is %.1f %% full, and its full ratio is %.1f %%: Holdfast does not raise the ratio above %.1f %%, because an OSD that is 97 "+
+				"%% full drops all writes. Add a disk (`holdfast osd prepare DISK`), wait until Ceph has moved data to it, then delete unneeded data",
+			now.OSD,
+			100*now.Fullest, 100*now.Ratio, 100*Limit)
 	}
-	note, err := json.Marshal(memory{now.Ratio, until.UTC()})
+	note, err := json.Marshal(savedRatio{now.Ratio, until.UTC()})
 	if err != nil {
 		return 0, fmt.Errorf("encode the full ratio: %w", err)
 	}
 	if _, err := c.Ask(ctx, Command{Prefix: "config-key set", Args: []Arg{{"key", key}, {"val", string(note)}}}); err != nil {
-		return 0, fmt.Errorf("remember the full ratio: %w", err)
+		return 0, fmt.Errorf("save the current full ratio: %w", err)
 	}
 	return ratio, set(ctx, c, ratio)
 }
 
-// writableEvery is how often Writable looks.
-const writableEvery = time.Second
+// writablePollInterval is Writable's polling interval.
+const writablePollInterval = time.Second
 
-// Writable waits until the OSDs have heard of a new ratio and no client waits any more.
+// Writable waits until the OSDs have the new ratio and writes are no longer blocked.
 func Writable(ctx context.Context, c Cluster) error {
-	return poll.Until(ctx, writableEvery, func() (bool, error) {
+	return poll.Until(ctx, writablePollInterval, func() (bool, error) {
 		now, err := Look(ctx, c)
 		return err == nil && !now.Full, err
 	})
 }
 
-// Restore sets back the ratio that was remembered, if there is one, and forgets it. It returns 0 if there is none.
+// Restore restores the saved ratio and deletes its record. It returns 0 if there is no record.
 func Restore(ctx context.Context, c Cluster) (float64, error) { return restore(ctx, c, nil) }
 
-// RestoreLate does so if whoever raised the ratio should have set it back by now.
+// RestoreLate is Restore, but only if the record's deadline has passed.
 func RestoreLate(ctx context.Context, c Cluster, now time.Time) (float64, error) {
 	return restore(ctx, c, &now)
 }
 
 func restore(ctx context.Context, c Cluster, now *time.Time) (float64, error) {
 	kept := map[string]string{}
-	if err := ask(ctx, c, Command{Prefix: "config-key dump", Args: []Arg{{"key", key}}}, &kept); err != nil {
+	if err := queryJSON(ctx, c, Command{Prefix: "config-key dump", Args: []Arg{{"key", key}}}, &kept); err != nil {
 		return 0, err
 	}
 	text, raised := kept[key]
 	if !raised {
 		return 0, nil
 	}
-	var m memory
+	var m savedRatio
 	if err := json.Unmarshal([]byte(text), &m); err != nil || m.Ratio <= 0 || m.Ratio > 1 {
-		return 0, fault.New(fault.Precondition, "the old full ratio is unreadable (%q): set it with `ceph osd set-full-ratio 0.95`, then run `ceph config-key rm %s`", text, key)
+		return 0, fault.New(fault.Precondition,
+			"the old full ratio is unreadable (%q): set it with `ceph osd set-full-ratio 0.95`, then run `ceph config-key rm %s`",
+			text, shell.Quote(key))
 	}
 	if now != nil && now.Before(m.Until) {
 		return 0, nil
@@ -179,7 +186,7 @@ func restore(ctx context.Context, c Cluster, now *time.Time) (float64, error) {
 		return 0, err
 	}
 	if _, err := c.Ask(ctx, Command{Prefix: "config-key rm", Args: []Arg{{"key", key}}}); err != nil {
-		return 0, fmt.Errorf("forget the old full ratio: %w", err)
+		return 0, fmt.Errorf("delete the saved full ratio: %w", err)
 	}
 	return m.Ratio, nil
 }
@@ -191,13 +198,13 @@ func set(ctx context.Context, c Cluster, ratio float64) error {
 	return nil
 }
 
-func ask(ctx context.Context, c Cluster, command Command, into any) error {
-	answer, err := c.Ask(ctx, command)
+func queryJSON(ctx context.Context, c Cluster, command Command, into any) error {
+	response, err := c.Ask(ctx, command)
 	if err != nil {
 		return err
 	}
-	if err := json.Unmarshal(answer, into); err != nil {
-		return fmt.Errorf("read the answer to %q: %w", command.Prefix, err)
+	if err := json.Unmarshal(response, into); err != nil {
+		return fmt.Errorf("read the response to %q: %w", command.Prefix, err)
 	}
 	return nil
 }

@@ -13,11 +13,11 @@ import (
 	"github.com/holdfast-storage/holdfast/pkg/headroom"
 )
 
-// monitors have one OSD. They answer until they have carried out as many changes as they may.
+// monitors is a fake cluster with one OSD. It stops responding after a set number of changes.
 type monitors struct {
 	ratio, used float64
 	kept        map[string]string
-	changes     int // that are still carried out
+	changes     int // remaining
 }
 
 var errKilled = errors.New("killed")
@@ -37,7 +37,8 @@ func (m *monitors) Ask(_ context.Context, c headroom.Command) ([]byte, error) {
 		if m.used >= m.ratio {
 			state = "full"
 		}
-		return fmt.Appendf(nil, `{"full_ratio":%v,"osds":[{"state":["up",%q]}],"pools":[{"flags_names":"hashpspool,full,full_quota"}]}`, float64(float32(m.ratio)), state), nil
+		return fmt.Appendf(nil, `{"full_ratio":%v,"osds":[{"state":["up",%q]}],"pools":[{"flags_names":"hashpspool,full,full_quota"}]}`,
+			float64(float32(m.ratio)), state), nil
 	case "osd df":
 		return fmt.Appendf(nil, `{"nodes":[{"name":"osd.0","utilization":%v}]}`, 100*m.used), nil
 	case "config-key dump":
@@ -100,7 +101,8 @@ func TestTheRatioIsRaisedOnlyForAFullClusterAndNeverTooHigh(t *testing.T) {
 		t.Errorf("raised to %v, %v", ratio, err)
 	}
 	m := full(0.966)
-	if _, err := headroom.Raise(t.Context(), m, time.Now()); !errors.Is(err, fault.Exhausted) || !strings.Contains(err.Error(), "osd.0") || m.ratio != 0.95 {
+	if _, err := headroom.Raise(t.Context(), m, time.Now()); !errors.Is(err, fault.Exhausted) || !strings.Contains(err.Error(), "osd.0") ||
+		m.ratio != 0.95 {
 		t.Errorf("raised to %v, %v", m.ratio, err)
 	}
 }

@@ -1,9 +1,7 @@
-// Package health judges a cluster: is its data safe, do writes work, how many more failures can it take, and could it have more copies. It gets
-// facts and returns findings, each with a key and arguments for programs beside the sentence for a person.
-//
-// Invariant: data of which there is one copy is never called safe.
-//
-// It is pure: it must not import os, net or any source of time or chance, nor who gathers the facts.
+// Package health evaluates a cluster: is its data safe, do writes work, how many more failures can it take, and could it have more copies.
+// It takes facts and returns findings, each with a sentence for users, and a key and arguments for programs.
+// Invariant: no verdict is better than the worst of its facts. Data on one disk is never called safe, and a missing fact gives "unknown".
+// It is pure: it must not import os, net, a source of time or randomness, or the packages that collect the facts.
 package health
 
 import (
@@ -14,10 +12,10 @@ import (
 	"github.com/holdfast-storage/holdfast/pkg/storage"
 )
 
-// Level is how a cluster is: Ceph's three words, and a fourth one for a cluster that nobody knows anything of.
+// Level is a cluster's health: one of Ceph's three values, or unknown.
 type Level string
 
-// The levels, from the best.
+// The levels, from best to worst.
 const (
 	OK      Level = "HEALTH_OK"
 	Warn    Level = "HEALTH_WARN"
@@ -25,10 +23,10 @@ const (
 	Unknown Level = "HEALTH_UNKNOWN"
 )
 
-// Info is the severity of what is worth knowing and makes no level worse.
+// Info is the severity of a notice that does not affect the level.
 const Info Level = "info"
 
-// Worse returns the worse of two levels. Nothing outweighs Unknown.
+// Worse returns the worse of two levels. Unknown counts as the worst.
 func Worse(a, b Level) Level {
 	order := [...]Level{Info, OK, Warn, Err, Unknown}
 	if slices.Index(order[:], b) > slices.Index(order[:], a) {
@@ -37,34 +35,59 @@ func Worse(a, b Level) Level {
 	return a
 }
 
-// Facts are what a verdict is made from.
+// Facts are the observations from which the cluster's health is determined.
 type Facts struct {
-	Known bool // the cluster answered lately; if not, nothing below counts
+	Known bool // the cluster responded recently; if not, the other fields are ignored
 	OSDs  []OSD
 	Pools []Pool
 	PGs   []PGs
 	Codes []codes.Code // that are raised
 	// Raises are the pools that could have more copies.
 	Raises []placement.Raise
+	// Probe is the result of a recent small read and write. It is needed because the PG states alone prove nothing: if no OSD is left to
+	// report the others as down, Ceph keeps showing the last known states.
+	Probe Probe
+	// NoManager is true if no manager is active, so the PG states are outdated.
+	NoManager bool
 }
 
-// OSD is one OSD, and Host the name of its host, "" where that is not known.
+// Probe is the result of a recent small read and write.
+type Probe string
+
+// The results.
+const (
+	ProbeOmitted Probe = ""        // the caller has other proof that the PG states are current
+	ProbeMissing Probe = "missing" // there is no recent result
+	ProbeFailed  Probe = "failed"  // not even the read succeeded
+	ProbeRead    Probe = "read"    // the read succeeded; the write failed or was not tried
+	ProbeWritten Probe = "written"
+)
+
+// OSD describes one OSD. Its Host field is "" if the host is unknown.
 type OSD struct {
 	ID     int
 	Host   string
 	Up, In bool
+	// Disk names the physical disk, if other OSDs are on it too.
+	Disk string
 }
 
 // Pool is one pool.
 type Pool struct {
 	Name          string
 	Size, MinSize int
-	Data          int // how many copies or shards hold all data: 1 for a replicated pool, k for an erasure-coded one
-	OnHost        int // the most copies or shards of one PG that are on one host; 0: not known
+	// Data is the number of copies or shards needed to recover all data: 1 for a replicated pool, k for an erasure-coded pool.
+	Data int
+	// OnHost is the largest number of one PG's copies or shards that share a host, or 0 if unknown.
+	OnHost int
+	OnDisk int // like OnHost, for a physical disk; 0 is treated as 1
 }
 
 // spare is how many copies or shards can be lost without losing data.
 func (p Pool) spare() int { return p.Size - p.Data }
+
+// disks returns how many disks can fail if the given number of copies or shards may be lost. Copies on the same disk are lost together.
+func (p Pool) disks(copies int) int { return max(0, copies) / max(1, p.OnDisk) }
 
 // PGs are the placement groups in one state, such as "active+clean".
 type PGs struct {
@@ -72,16 +95,16 @@ type PGs struct {
 	Count int
 }
 
-// Verdict answers the questions of a person at night.
+// Verdict summarizes the cluster's health, such as whether data is safe and writes work.
 type Verdict struct {
 	Data   Finding // is the data safe
 	Writes Finding // do writes work
 	Spare  Finding // how many more failures can the cluster take
-	// Raise proposes more copies; nil: the pools have what there are disks for.
+	// Raise proposes more copies. It is nil if the pools already have as many copies as the disks allow.
 	Raise *Finding
 }
 
-// Findings lists what there is of a verdict.
+// Findings lists the verdict's findings.
 func (v Verdict) Findings() []Finding {
 	list := []Finding{v.Data, v.Writes, v.Spare}
 	if v.Raise != nil {
@@ -90,12 +113,12 @@ func (v Verdict) Findings() []Finding {
 	return list
 }
 
-// Finding is one answer. Key never changes its meaning; Text may get other words.
+// Finding is one part of a verdict. Key never changes its meaning; Text may be reworded.
 type Finding struct {
 	Key  Key    `json:"key"`
 	Args Args   `json:"args"`
 	Text string `json:"text"`
-	// Command does what the finding proposes.
+	// Command is the command that carries out the finding's proposal.
 	Command string `json:"command,omitempty"`
 }
 
@@ -104,39 +127,45 @@ type Key string
 
 // The keys, with the arguments that belong to each.
 const (
-	DataUnknown  Key = "data-unknown"
-	DataNone     Key = "data-none"     // there is no data yet
-	DataDamaged  Key = "data-damaged"  // copies differ or are missing
-	DataOneCopy  Key = "data-one-copy" // pools, osds, pgs, of_pgs: the death of one disk loses data
+	DataUnknown Key = "data-unknown"
+	DataNone    Key = "data-none"    // there is no data yet
+	DataDamaged Key = "data-damaged" // copies differ or are missing
+	// DataOneCopy means that the failure of one disk loses data. Its arguments are pools, osds, disks (shared by several OSDs), pgs and
+	// of_pgs.
+	DataOneCopy  Key = "data-one-copy"
 	DataDegraded Key = "data-degraded" // pgs (that have all their copies), of_pgs
 	DataSafe     Key = "data-safe"     // copies: 0 if pools have different numbers
 
 	WritesUnknown Key = "writes-unknown"
 	WritesRefused Key = "writes-refused" // there is no space
 	WritesWait    Key = "writes-wait"    // pgs (that are not active), of_pgs
+	WritesStalled Key = "writes-stalled" // Ceph reports no cause, but a test write does not complete
 	WritesRBDOnly Key = "writes-rbd-only"
 	WritesWork    Key = "writes-work"
 
 	SpareUnknown Key = "spare-unknown"
 	SpareNone    Key = "spare-none" // hosts
-	SpareOSDs    Key = "spare-osds" // lose, write, hosts; single: what is written after the loss of an OSD has no redundancy
+	// SpareOSDs has the arguments "lose", "write", "hosts" and "single". If "single" is set, data written after the loss of an OSD has no
+	// redundancy.
+	SpareOSDs Key = "spare-osds"
 
 	RaiseCopies Key = "raise-copies" // pools, osds, hosts, copies (that they have), wanted, bytes
 )
 
-// Args are the arguments of findings. Those that do not belong to a key are left out, as are zeros.
+// Args are the arguments of findings. Zero values, and arguments that do not apply to the finding's key, are omitted.
 type Args struct {
 	Pools  []string `json:"pools,omitempty"`
 	OSDs   int      `json:"osds,omitempty"`
+	Disks  []string `json:"disks,omitempty"`
 	Hosts  int      `json:"hosts,omitempty"`
 	PGs    int      `json:"pgs,omitempty"`
 	OfPGs  int      `json:"of_pgs,omitempty"`
 	Copies int      `json:"copies,omitempty"`
 	Wanted int      `json:"wanted,omitempty"`
-	// Lose is how many more OSDs can be lost without losing data, Write how many without stopping writes.
+	// Lose is how many more OSDs can be lost without losing data. Write is how many can be lost without stopping writes.
 	Lose  int `json:"lose,omitempty"`
 	Write int `json:"write,omitempty"`
-	// HostLoses says that the death of one host can lose data, though that of one OSD does not.
+	// HostLoses is true if the failure of one host can lose data, although the failure of one OSD cannot.
 	HostLoses bool          `json:"host_loses,omitempty"`
 	Single    bool          `json:"single,omitempty"`
 	Bytes     storage.Bytes `json:"bytes,omitempty"`

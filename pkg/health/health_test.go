@@ -13,7 +13,7 @@ import (
 	"github.com/holdfast-storage/holdfast/pkg/storage"
 )
 
-// disks are OSDs on hosts: "a a b!" has two on a, and one on b that is down.
+// disks parses a list of OSDs by host: "a a b!" means two on host a and one on host b that is down.
 func disks(text string) (list []health.OSD) {
 	for id, host := range strings.Fields(text) {
 		name, down := strings.CutSuffix(host, "!")
@@ -32,14 +32,14 @@ func TestVerdicts(t *testing.T) {
 	for _, test := range []struct {
 		name  string
 		facts health.Facts
-		want  string // the findings by their keys, and sentences
+		want  string // the findings' keys and sentences
 	}{
 		{"nobody knows", health.Facts{}, `
 data-unknown: unknown
 writes-unknown: unknown
 spare-unknown: unknown`},
 		{"one disk", health.Facts{OSDs: disks("a"), Pools: []health.Pool{pool("rbd", 1, 1, 1, 1)}, PGs: clean}, `
-data-one-copy: not safe: there is one copy, and the death of its disk loses the data
+data-one-copy: not safe: there is one copy, and the failure of its disk loses the data
 writes-work: work
 spare-none: none: the loss of another OSD can lose data`},
 		{"three disks and still one copy", health.Facts{
@@ -49,42 +49,52 @@ spare-none: none: the loss of another OSD can lose data`},
 				{Pool: "data", OSDs: 3, Hosts: 1, From: placement.Copies{Size: 1}, To: placement.Copies{Size: 3}, Bytes: 2 * storage.GiB},
 			},
 		}, `
-data-one-copy: not safe: there is one copy, and the death of any of the 3 disks loses data
+data-one-copy: not safe: there is one copy, and the failure of any of the 3 disks loses data
 writes-work: work
 spare-none: none: the loss of another OSD can lose data
-raise-copies: there are 3 disks now, but 2 pools keep 1 copy, and there can be 3: ` + "`holdfast pool raise`" + ` (copies 12 GiB)`},
-		{"one pool of two has one copy", health.Facts{OSDs: disks("a a a"), Pools: []health.Pool{pool("rbd", 3, 2, 1, 3), pool("scratch", 1, 1, 1, 1)}, PGs: clean}, `
-data-one-copy: not safe: the death of one disk loses data of pool scratch, which can lose no copy or shard
+raise-copies: there are 3 disks now, but 2 pools keep 1 copy where 3 are possible: ` + "`holdfast pool raise`" + ` (copies 12 GiB)`},
+		{"one pool of two has one copy", health.Facts{
+			OSDs: disks("a a a"), Pools: []health.Pool{pool("rbd", 3, 2, 1, 3), pool("scratch", 1, 1, 1, 1)}, PGs: clean,
+		}, `
+data-one-copy: not safe: the failure of one disk loses data of pool scratch, because there is no redundant copy or shard
 writes-work: work
 spare-none: none: the loss of another OSD can lose data`},
-		{"an erasure-coded pool without a spare shard", health.Facts{OSDs: disks("a a a"), Pools: []health.Pool{pool("thin", 2, 2, 2, 2)}, PGs: clean}, `
-data-one-copy: not safe: the death of one disk loses data of pool thin, which can lose no copy or shard
+		{"an erasure-coded pool without a spare shard",
+			health.Facts{OSDs: disks("a a a"), Pools: []health.Pool{pool("thin", 2, 2, 2, 2)}, PGs: clean}, `
+data-one-copy: not safe: the failure of one disk loses data of pool thin, because there is no redundant copy or shard
 writes-work: work
 spare-none: none: the loss of another OSD can lose data`},
 		{"two disks", health.Facts{OSDs: disks("a a"), Pools: []health.Pool{pool("rbd", 2, 1, 1, 2)}, PGs: clean}, `
-data-safe: safe: all of it has its 2 copies
+data-safe: safe: all data has 2 copies
 writes-work: work
-spare-osds: 1 more OSD; what is written meanwhile has one copy`},
+spare-osds: 1 more OSD; data written during the outage has only one copy`},
 		{"three disks", health.Facts{OSDs: disks("a a a"), Pools: []health.Pool{pool("rbd", 3, 2, 1, 3)}, PGs: clean}, `
-data-safe: safe: all of it has its 3 copies
+data-safe: safe: all data has 3 copies
 writes-work: work
-spare-osds: 2 more OSDs without losing data; writes go on without 1 of them`},
+spare-osds: 2 more OSDs without losing data; writes continue with up to 1 down`},
 		{"two hosts, and all copies may be on one", health.Facts{
 			OSDs: disks("a a a b"), Pools: []health.Pool{pool("rbd", 3, 2, 1, 3)}, PGs: clean,
-			Raises: []placement.Raise{{Pool: "rbd", OSDs: 4, Hosts: 2, From: placement.Copies{Size: 3, Spread: placement.OverOSDs}, To: placement.Copies{Size: 3, Spread: placement.OverTwoHosts}}},
+			Raises: []placement.Raise{
+				{Pool: "rbd", OSDs: 4, Hosts: 2, From: placement.Copies{Size: 3, Spread: placement.OverOSDs}, To: placement.Copies{
+					Size: 3, Spread: placement.OverTwoHosts,
+				}},
+			},
 		}, `
-data-safe: safe: all of it has its 3 copies
+data-safe: safe: all data has 3 copies
 writes-work: work
-spare-osds: 2 more OSDs without losing data; writes go on without 1 of them; but the death of a whole host can lose data
-raise-copies: there are 4 disks on 2 hosts now, but the copies of 1 pool are not kept apart by host: ` + "`holdfast pool raise`" + ` (copies 0 B)`},
+spare-osds: 2 more OSDs without losing data; writes continue with up to 1 down; but the failure of a whole host can lose data
+raise-copies: there are 4 disks on 2 hosts now, but the copies of 1 pool are not spread across hosts: ` + "`holdfast pool raise`" +
+			` (copies 0 B)`},
 		{"a disk is down", health.Facts{OSDs: disks("a b c!"), Pools: []health.Pool{pool("rbd", 3, 2, 1, 1)}, PGs: degraded}, `
 data-degraded: present, with less redundancy: 2 of 8 placement groups have all their copies
 writes-work: work
-spare-osds: 1 more OSD without losing data, but writes stop at the first`},
-		{"it is full", health.Facts{OSDs: disks("a b c"), Pools: []health.Pool{pool("rbd", 3, 2, 1, 1)}, PGs: clean, Codes: []codes.Code{codes.PoolFull, codes.DataDamaged}}, `
+spare-osds: 1 more OSD without losing data, but writes stop at the first failure`},
+		{"it is full", health.Facts{
+			OSDs: disks("a b c"), Pools: []health.Pool{pool("rbd", 3, 2, 1, 1)}, PGs: clean, Codes: []codes.Code{codes.PoolFull, codes.DataDamaged},
+		}, `
 data-damaged: damaged: some copies differ or are missing
 writes-refused: refused: no space
-spare-osds: 2 more OSDs without losing data; writes go on without 1 of them`},
+spare-none: none: the loss of another OSD can lose data`},
 	} {
 		t.Run(test.name, func(t *testing.T) {
 			test.facts.Known = len(test.facts.OSDs) > 0
@@ -99,7 +109,7 @@ spare-osds: 2 more OSDs without losing data; writes go on without 1 of them`},
 	}
 }
 
-// TestProgramsGetWhatTheSentencesSay holds the names of keys and arguments, which are promised.
+// TestProgramsGetWhatTheSentencesSay pins the names of keys and arguments, which are a stable interface.
 func TestProgramsGetWhatTheSentencesSay(t *testing.T) {
 	v := health.Of(health.Facts{
 		Known: true, OSDs: disks("a a b"), Pools: []health.Pool{pool("rbd", 1, 1, 1, 1)}, PGs: []health.PGs{{State: "active+clean", Count: 8}},
@@ -109,7 +119,8 @@ func TestProgramsGetWhatTheSentencesSay(t *testing.T) {
 	if err != nil {
 		t.Fatal(err)
 	}
-	want := `[{"pools":["rbd"],"osds":3},{"hosts":2},{"pools":["rbd"],"osds":3,"hosts":2,"copies":1,"wanted":3,"bytes":12},"holdfast pool raise"]`
+	want := `[{"pools":["rbd"],"osds":3},{"hosts":2},{"pools":["rbd"],"osds":3,"hosts":2,"copies":1,"wanted":3,"bytes":12},` +
+		`"holdfast pool raise"]`
 	if string(got) != want {
 		t.Errorf("%s, want %s", got, want)
 	}

@@ -2,14 +2,17 @@ package health
 
 import (
 	"fmt"
+	"math"
 	"slices"
 	"strings"
 
+	"github.com/holdfast-storage/holdfast/pkg/internal/pgstate"
+	"github.com/holdfast-storage/holdfast/pkg/internal/plural"
 	"github.com/holdfast-storage/holdfast/pkg/obs/codes"
 	"github.com/holdfast-storage/holdfast/pkg/placement"
 )
 
-// Of judges a cluster.
+// Of returns the verdict on a cluster.
 func Of(f Facts) Verdict {
 	if !f.Known {
 		return unknown("unknown", "unknown", "unknown")
@@ -17,45 +20,75 @@ func Of(f Facts) Verdict {
 	return Verdict{Data: f.data(), Writes: f.writes(), Spare: f.spare(), Raise: f.raise()}
 }
 
-// Down is the verdict on a cluster of which nothing runs.
+// Down is the verdict on a stopped cluster.
 func Down() Verdict {
-	return unknown("on disk, untouched since the cluster ended", "impossible: nothing runs", "unknown until it runs")
+	return unknown("on disk, untouched since the cluster stopped", "not possible: the cluster is not running",
+		"unknown until the cluster is running")
 }
 
-// Unwatched is the verdict on a cluster whose daemons run and whose state nobody watches.
-func Unwatched() Verdict { return unknown("unknown", "probably work", "unknown") }
+// Unwatched is the verdict on a cluster whose daemons run without a supervisor.
+func Unwatched() Verdict { return unknown("unknown", "unknown", "unknown") }
 
 func unknown(data, writes, spare string) Verdict {
-	return Verdict{Data: Finding{Key: DataUnknown, Text: data}, Writes: Finding{Key: WritesUnknown, Text: writes}, Spare: Finding{Key: SpareUnknown, Text: spare}}
+	return Verdict{
+		Data: Finding{Key: DataUnknown, Text: data}, Writes: Finding{Key: WritesUnknown, Text: writes},
+		Spare: Finding{Key: SpareUnknown, Text: spare},
+	}
 }
 
-func (f Facts) raised(code codes.Code) bool { return slices.Contains(f.Codes, code) }
+func (f Facts) hasCheck(code codes.Code) bool { return slices.Contains(f.Codes, code) }
 
-// count counts the placement groups in one of these states, and all.
-func (f Facts) count(states ...string) (those, all int) {
+// count returns the number of placement groups whose state satisfies the predicate, and the total number.
+func (f Facts) count(is func(pgstate.State) bool) (those, all int) {
 	for _, p := range f.PGs {
 		all += p.Count
-		if slices.ContainsFunc(strings.Split(p.State, "+"), func(s string) bool { return slices.Contains(states, s) }) {
+		if is(pgstate.State(p.State)) {
 			those += p.Count
 		}
 	}
 	return those, all
 }
 
-func (f Facts) data() Finding {
-	damaged, all := f.count("inconsistent", "incomplete", "unfound")
-	clean, _ := f.count("clean")
-	var single []string
-	for _, p := range f.Pools {
-		if p.spare() < 1 {
-			single = append(single, p.Name)
-		}
-	}
+// whyUnreliable returns why the PG states cannot be trusted, or "".
+func (f Facts) whyUnreliable() string {
+	unknown, all := f.count(pgstate.State.Unknown)
+	serving, _ := f.count(pgstate.State.Serving)
 	switch {
-	case damaged > 0 || f.raised(codes.DataDamaged):
+	case f.NoManager || f.hasCheck(codes.MgrDown):
+		return "no manager reports the state of the placement groups"
+	case unknown > 0:
+		return fmt.Sprintf("the OSDs have not reported the state of %d of %d placement groups", unknown, all)
+	case all == 0 && len(f.Pools) > 0:
+		return "Ceph has not reported on the placement groups yet"
+	case serving < all: // Ceph knows of the fault, which explains a failed probe
+		return ""
+	case f.Probe == ProbeFailed:
+		return "the OSDs do not respond"
+	case f.Probe == ProbeMissing && f.empty():
+		return "there are no pools yet"
+	case f.Probe == ProbeMissing:
+		return "the OSDs have not been tested yet"
+	}
+	return ""
+}
+
+// empty reports whether the cluster has neither pools nor placement groups.
+func (f Facts) empty() bool {
+	_, all := f.count(pgstate.State.Serving)
+	return all == 0 && len(f.Pools) == 0
+}
+
+func (f Facts) data() Finding {
+	damaged, all := f.count(pgstate.State.Damaged)
+	clean, _ := f.count(pgstate.State.Clean)
+	single := f.poolsWithoutSpare()
+	switch doubt := f.whyUnreliable(); {
+	case damaged > 0 || f.hasCheck(codes.DataDamaged):
 		return Finding{Key: DataDamaged, Text: "damaged: some copies differ or are missing"}
-	case all == 0:
-		return Finding{Key: DataNone, Text: "there is none yet"}
+	case f.empty(): // the monitors can list pools even without a manager or an OSD
+		return Finding{Key: DataNone, Text: "no data is stored yet"}
+	case doubt != "":
+		return Finding{Key: DataUnknown, Text: "unknown: " + doubt}
 	case len(single) > 0:
 		return f.oneCopy(single, clean, all)
 	case clean < all:
@@ -65,13 +98,44 @@ func (f Facts) data() Finding {
 		}
 	}
 	copies := f.copies()
-	if copies == 0 {
-		return Finding{Key: DataSafe, Text: "safe: all of it has the copies and shards that its pools ask for"}
+	switch {
+	case f.sharesDisks():
+		return Finding{
+			Key: DataSafe, Args: Args{Disks: f.sharedDisks()},
+			Text: "safe from the failure of one disk; some copies share " + list("disk", f.sharedDisks()),
+		}
+	case copies == 0:
+		return Finding{Key: DataSafe, Text: "safe: all data has the copies and shards that its pools require"}
 	}
-	return Finding{Key: DataSafe, Args: Args{Copies: copies}, Text: fmt.Sprintf("safe: all of it has its %d copies", copies)}
+	return Finding{Key: DataSafe, Args: Args{Copies: copies}, Text: fmt.Sprintf("safe: all data has %d copies", copies)}
 }
 
-// copies is the number of copies that all pools have, 0 where they differ.
+// poolsWithoutSpare are the pools that lose data if one disk fails.
+func (f Facts) poolsWithoutSpare() (names []string) {
+	for _, p := range f.Pools {
+		if p.disks(p.spare()) < 1 {
+			names = append(names, p.Name)
+		}
+	}
+	return names
+}
+
+// sharesDisks reports whether some PG has several copies on one disk.
+func (f Facts) sharesDisks() bool {
+	return slices.ContainsFunc(f.Pools, func(p Pool) bool { return p.OnDisk > 1 })
+}
+
+// sharedDisks are the disks with several OSDs.
+func (f Facts) sharedDisks() (names []string) {
+	for _, osd := range f.OSDs {
+		if osd.Disk != "" && !slices.Contains(names, osd.Disk) {
+			names = append(names, osd.Disk)
+		}
+	}
+	return names
+}
+
+// copies returns the number of copies that all pools have, or 0 if the pools differ.
 func (f Facts) copies() (copies int) {
 	for i, p := range f.Pools {
 		if p.Data > 1 || i > 0 && p.Size != copies {
@@ -83,100 +147,135 @@ func (f Facts) copies() (copies int) {
 }
 
 func (f Facts) oneCopy(pools []string, clean, all int) Finding {
-	found := Finding{Key: DataOneCopy, Args: Args{Pools: pools, OSDs: len(f.OSDs)}}
+	found := Finding{Key: DataOneCopy, Args: Args{Pools: pools, OSDs: len(f.OSDs), Disks: f.sharedDisks()}}
+	shared := found.Args.Disks
 	switch {
+	case len(shared) == 1 && !slices.ContainsFunc(f.OSDs, func(o OSD) bool { return o.Disk == "" }):
+		found.Text = fmt.Sprintf("not safe: all copies are on one disk, %s, and its failure loses everything", shared[0])
+	case f.sharesDisks():
+		found.Text = fmt.Sprintf("not safe: copies share %s, so a single disk failure loses data in %s",
+			list("disk", shared), list("pool", pools))
 	case len(f.OSDs) == 1:
-		found.Text = "not safe: there is one copy, and the death of its disk loses the data"
+		found.Text = "not safe: there is one copy, and the failure of its disk loses the data"
 	case len(pools) == len(f.Pools) && f.copies() == 1:
-		found.Text = fmt.Sprintf("not safe: there is one copy, and the death of any of the %d disks loses data", len(f.OSDs))
+		found.Text = fmt.Sprintf("not safe: there is one copy, and the failure of any of the %d disks loses data", len(f.OSDs))
 	default:
-		found.Text = fmt.Sprintf("not safe: the death of one disk loses data of %s, which can lose no copy or shard", list("pool", pools))
+		found.Text = fmt.Sprintf("not safe: the failure of one disk loses data of %s, because there is no redundant copy or shard",
+			list("pool", pools))
 	}
 	if clean < all {
 		found.Args.PGs, found.Args.OfPGs = clean, all
-		found.Text += fmt.Sprintf("; %d of %d placement groups are in order", clean, all)
+		found.Text += fmt.Sprintf("; %d of %d placement groups are clean", clean, all)
 	}
 	return found
 }
 
 func (f Facts) writes() Finding {
-	active, all := f.count("active")
+	active, all := f.count(pgstate.State.Serving)
+	unknown, _ := f.count(pgstate.State.Unknown)
 	switch {
-	case f.raised(codes.PoolFull) || f.raised(codes.HostFull):
+	case f.hasCheck(codes.PoolFull) || f.hasCheck(codes.HostFull):
 		return Finding{Key: WritesRefused, Text: "refused: no space"}
-	case active < all:
-		return Finding{Key: WritesWait, Args: Args{PGs: all - active, OfPGs: all}, Text: fmt.Sprintf("some wait: %d of %d placement groups are not active", all-active, all)}
-	case f.raised(codes.MDSDown):
-		return Finding{Key: WritesRBDOnly, Text: "work for RBD; CephFS waits for its metadata server"}
+	case active+unknown < all:
+		return Finding{
+			Key: WritesWait, Args: Args{PGs: all - active, OfPGs: all}, Text: fmt.Sprintf("partly blocked: %d of %d placement groups are not active",
+				all-active, all),
+		}
+	case f.Probe == ProbeFailed || f.Probe == ProbeRead:
+		return Finding{Key: WritesStalled, Text: "stalled: a test write does not complete"}
+	case f.whyUnreliable() != "":
+		return Finding{Key: WritesUnknown, Text: "unknown: " + f.whyUnreliable()}
+	case f.hasCheck(codes.MDSDown):
+		return Finding{Key: WritesRBDOnly, Text: "work for RBD; CephFS is waiting for its metadata server"}
 	default:
 		return Finding{Key: WritesWork, Text: "work"}
 	}
 }
 
-// spare says how many OSDs may fail from here: as many as the weakest pool has copies beyond the last one, or shards beyond those that hold all
-// data, less the OSDs that are down already.
+// spare returns how many more OSDs may fail: the redundant copies or shards of the weakest pool, minus the OSDs that are already down.
 func (f Facts) spare() Finding {
 	if len(f.Pools) == 0 {
 		return Finding{Key: SpareUnknown, Text: "there are no pools yet"}
 	}
-	lose, write, single, host := f.Pools[0].spare(), f.Pools[0].Size-f.Pools[0].MinSize, false, false
+	if f.whyUnreliable() != "" || f.Probe == ProbeFailed || f.Probe == ProbeMissing {
+		return Finding{Key: SpareUnknown, Text: "unknown"}
+	}
+	hosts := map[string]bool{}
+	for _, osd := range f.OSDs {
+		hosts[osd.Host] = true
+	}
+	lose, write, single, host, away := math.MaxInt, math.MaxInt, false, false, f.missingCopies()
 	for _, p := range f.Pools {
-		lose, write = min(lose, p.spare()), min(write, p.Size-p.MinSize)
+		lose, write = min(lose, p.disks(p.spare()-away)), min(write, p.disks(p.Size-p.MinSize-away))
 		single = single || p.MinSize <= p.Data
 		host = host || p.OnHost > p.spare()
 	}
-	away := 0
-	hosts := map[string]bool{}
-	for _, osd := range f.OSDs {
-		if hosts[osd.Host] = true; !osd.Up || !osd.In {
-			away++
-		}
+	if damaged, _ := f.count(func(s pgstate.State) bool { return s.Damaged() || s.Down() }); damaged > 0 || f.hasCheck(codes.DataDamaged) {
+		lose, write = 0, 0 // the only good copy may be on any OSD
 	}
-	if clean, all := f.count("clean"); clean == all {
-		away = 0 // what was on them has been copied elsewhere
-	}
-	lose, write = max(0, lose-away), max(0, write-away)
 	a := Args{Lose: lose, Write: write, Hosts: len(hosts)}
+	unit := "OSD"
+	if f.sharesDisks() {
+		unit = "disk"
+	}
 	if lose == 0 {
-		return Finding{Key: SpareNone, Args: a, Text: "none: the loss of another OSD can lose data"}
+		return Finding{Key: SpareNone, Args: a, Text: "none: the loss of another " + unit + " can lose data"}
 	}
 	a.HostLoses, a.Single = host && len(hosts) > 1, single && write == lose
 	coded := slices.ContainsFunc(f.Pools, func(p Pool) bool { return p.Data > 1 })
-	return Finding{Key: SpareOSDs, Args: a, Text: spareText(a, coded)}
+	return Finding{Key: SpareOSDs, Args: a, Text: spareText(a, "more "+unit, coded)}
 }
 
-func spareText(a Args, coded bool) string {
+// missingCopies is how many copies of a PG may be missing.
+func (f Facts) missingCopies() (missing int) {
+	clean, all := f.count(pgstate.State.Clean)
+	for _, osd := range f.OSDs {
+		// An OSD that is out no longer counts as missing once all PGs are clean, because its data has then been copied. An OSD that is down
+		// but still in always counts, because any clean PG state is then outdated.
+		if !osd.Up && osd.In || !osd.In && clean < all {
+			missing++
+		}
+	}
+	if complete, _ := f.count(pgstate.State.Complete); complete < all {
+		missing = max(missing, 1) // all OSDs are back, and recovery has not finished
+	}
+	return missing
+}
+
+func spareText(a Args, unit string, coded bool) string {
 	var text string
 	switch {
 	case a.Write == 0:
-		text = times(a.Lose, "more OSD") + " without losing data, but writes stop at the first"
+		text = plural.Count(a.Lose, unit) + " without losing data, but writes stop at the first failure"
 	case a.Write < a.Lose:
-		text = fmt.Sprintf("%s without losing data; writes go on without %d of them", times(a.Lose, "more OSD"), a.Write)
+		text = fmt.Sprintf("%s without losing data; writes continue with up to %d down", plural.Count(a.Lose, unit), a.Write)
 	default:
-		text = times(a.Lose, "more OSD")
+		text = plural.Count(a.Lose, unit)
 	}
 	switch {
 	case a.Single && coded:
-		text += "; what is written meanwhile has no redundancy"
+		text += "; data written during the outage has no redundancy"
 	case a.Single:
-		text += "; what is written meanwhile has one copy"
+		text += "; data written during the outage has only one copy"
 	}
 	if a.HostLoses {
-		text += "; but the death of a whole host can lose data"
+		text += "; but the failure of a whole host can lose data"
 	}
 	return text
 }
 
-// RaiseCommand shows the plan that gives pools their copies, and with --yes carries it out.
+// RaiseCommand shows the plan that gives pools more copies, and runs it with --yes.
 const RaiseCommand = "holdfast pool raise"
 
-// raise proposes the copies that pools could have.
+// raise returns a finding that proposes more copies for the pools that could have them.
 func (f Facts) raise() *Finding {
 	if len(f.Raises) == 0 {
 		return nil
 	}
 	first := f.Raises[0]
-	found := &Finding{Key: RaiseCopies, Command: RaiseCommand, Args: Args{OSDs: first.OSDs, Hosts: first.Hosts, Copies: first.From.Size, Wanted: first.To.Size}}
+	found := &Finding{
+		Key: RaiseCopies, Command: RaiseCommand, Args: Args{OSDs: first.OSDs, Hosts: first.Hosts, Copies: first.From.Size, Wanted: first.To.Size},
+	}
 	for _, r := range f.Raises {
 		found.Args.Pools = append(found.Args.Pools, r.Pool)
 		found.Args.OSDs, found.Args.Hosts = max(found.Args.OSDs, r.OSDs), max(found.Args.Hosts, r.Hosts)
@@ -184,24 +283,24 @@ func (f Facts) raise() *Finding {
 		found.Args.Bytes += r.Bytes
 	}
 	a := found.Args
-	there := fmt.Sprintf("there are %s on %s now", times(a.OSDs, "disk"), times(a.Hosts, "host"))
+	existing := fmt.Sprintf("there are %s on %s now", plural.Count(a.OSDs, "disk"), plural.Count(a.Hosts, "host"))
 	if a.Hosts == 1 {
-		there = fmt.Sprintf("there are %s now", times(a.OSDs, "disk"))
+		existing = fmt.Sprintf("there are %s now", plural.Count(a.OSDs, "disk"))
 	}
 	var lag string
 	switch {
 	case a.Copies < a.Wanted:
-		lag = fmt.Sprintf("%s %s, and there can be %d", keep(len(a.Pools)), copies(a.Copies), a.Wanted)
+		lag = fmt.Sprintf("%s %s where %d are possible", poolsKeepText(len(a.Pools)), copies(a.Copies), a.Wanted)
 	case slices.ContainsFunc(f.Raises, func(r placement.Raise) bool { return r.From.Spread != r.To.Spread }):
-		lag = fmt.Sprintf("the copies of %s are not kept apart by host", times(len(a.Pools), "pool"))
+		lag = fmt.Sprintf("the copies of %s are not spread across hosts", plural.Count(len(a.Pools), "pool"))
 	default:
-		lag = times(len(a.Pools), "pool") + " may take writes with a single copy left"
+		lag = plural.Count(len(a.Pools), "pool") + " may accept writes with only one copy left"
 	}
-	found.Text = fmt.Sprintf("%s, but %s: `%s` (copies %s)", there, lag, RaiseCommand, a.Bytes)
+	found.Text = fmt.Sprintf("%s, but %s: `%s` (copies %s)", existing, lag, RaiseCommand, a.Bytes)
 	return found
 }
 
-func keep(pools int) string {
+func poolsKeepText(pools int) string {
 	if pools == 1 {
 		return "1 pool keeps"
 	}
@@ -215,14 +314,7 @@ func copies(n int) string {
 	return fmt.Sprintf("%d copies", n)
 }
 
-func times(n int, what string) string {
-	if n == 1 {
-		return "1 " + what
-	}
-	return fmt.Sprintf("%d %ss", n, what)
-}
-
-// list names things: "pool a", "pools a, b".
+// list formats a noun followed by names, such as "pool a" or "pools a, b".
 func list(what string, names []string) string {
 	if len(names) != 1 {
 		what += "s"

@@ -1,5 +1,5 @@
-// Package keylock serialises work by key: one holder a key at a time, the others wait
-// under their contexts. It keeps nothing for keys that nobody uses.
+// Package keylock serialises work by key: each key has one holder at a time, and the others wait until their context is done. Unused keys
+// take no memory.
 package keylock
 
 import (
@@ -10,24 +10,23 @@ import (
 // Locks are locks by key. Make them with New.
 type Locks struct {
 	mu    sync.Mutex
-	locks map[string]*waited
+	locks map[string]*lockEntry
 }
 
-type waited struct {
+type lockEntry struct {
 	slot  chan struct{}
 	users int
 }
 
-// New returns locks of which none is held.
-func New() *Locks { return &Locks{locks: map[string]*waited{}} }
+// New returns a set of locks, all unlocked.
+func New() *Locks { return &Locks{locks: map[string]*lockEntry{}} }
 
-// Lock waits for the key, or for the end of ctx (then it returns its error). The
-// returned function lets go; call it once.
+// Lock waits for the key, or returns ctx's error. Call the returned function once to unlock.
 func (k *Locks) Lock(ctx context.Context, key string) (func(), error) {
 	k.mu.Lock()
 	w := k.locks[key]
 	if w == nil {
-		w = &waited{slot: make(chan struct{}, 1)}
+		w = &lockEntry{slot: make(chan struct{}, 1)}
 		k.locks[key] = w
 	}
 	w.users++

@@ -10,11 +10,11 @@ import (
 	"github.com/holdfast-storage/holdfast/pkg/fault"
 )
 
-// Map enters a cluster into the cluster map (config.json, in ceph-csi's form). What the map
-// says of other clusters stays, and of this one all but its monitors. An empty map is a new one.
-// StorageClasses without a clusterID stay with the cluster that they have: who comes later is for those that name it.
+// Map adds a cluster to the given cluster map (config.json, in ceph-csi's format), or updates the cluster's monitors. The given map may be
+// empty, and its other entries stay unchanged. StorageClasses without a clusterID keep using their current cluster. A cluster that is added
+// later therefore serves only the StorageClasses that name it.
 func Map(old []byte, fsid string, monitors []string) ([]byte, error) {
-	return enter(old, fsid, monitors, daemon.SubvolumeGroup, func(entry map[string]any, others []map[string]any) error {
+	return upsertEntry(old, fsid, monitors, daemon.SubvolumeGroup, func(entry map[string]any, others []map[string]any) error {
 		if !slices.ContainsFunc(others, func(e map[string]any) bool { return e[whenNamed] != true }) {
 			delete(entry, whenNamed)
 		} else if entry["monitors"] == nil {
@@ -24,26 +24,30 @@ func Map(old []byte, fsid string, monitors []string) ([]byte, error) {
 	})
 }
 
-// whenNamed is on entries that are only for StorageClasses that name their clusterID. All others take the entry without it.
+// whenNamed marks entries that are only used by StorageClasses that name their clusterID. All other StorageClasses use the entry without
+// this mark.
 const whenNamed = "whenNamed"
 
-// MapGroup enters a group of CephFS volumes by an ID of its own, as if it were a cluster.
+// MapGroup adds a CephFS subvolume group under its own ID, as if it were a cluster.
 func MapGroup(old []byte, id string, monitors []string, group string) ([]byte, error) {
-	return enter(old, id, monitors, group, func(entry map[string]any, _ []map[string]any) error {
+	return upsertEntry(old, id, monitors, group, func(entry map[string]any, _ []map[string]any) error {
 		if in, _ := entry["cephFS"].(map[string]any); in["subvolumeGroup"] != group {
-			return fault.New(fault.Precondition, "the clusterID %s stands for something else in %s already: choose another", id, MapFile)
+			return fault.New(fault.Precondition, "the clusterID %s is already used by another cluster in %s: choose another", id, MapFile)
 		}
 		entry[whenNamed] = true
 		return nil
 	})
 }
 
-// enter has check look at the cluster's entry, and at all others. A new entry has no monitors yet.
-func enter(old []byte, id string, monitors []string, group string, check func(entry map[string]any, others []map[string]any) error) ([]byte, error) {
+// upsertEntry adds or updates an entry. It first calls the check function with that entry and all other entries. At that point, a new entry
+// has no monitors yet.
+func upsertEntry(
+	old []byte, id string, monitors []string, group string, check func(entry map[string]any, others []map[string]any) error,
+) ([]byte, error) {
 	var entries []map[string]any
 	if len(old) > 0 {
 		if err := json.Unmarshal(old, &entries); err != nil {
-			return nil, fault.New(fault.Invalid, "%s is no list of clusters: %w", MapFile, err)
+			return nil, fault.New(fault.Invalid, "%s is not a list of clusters: %w", MapFile, err)
 		}
 	}
 	at := slices.IndexFunc(entries, func(e map[string]any) bool { return e["clusterID"] == id })
@@ -55,7 +59,7 @@ func enter(old []byte, id string, monitors []string, group string, check func(en
 		return nil, err
 	}
 	before := entries[at]["monitors"]
-	for _, e := range entries { // groups of the same cluster follow it
+	for _, e := range entries { // also update the subvolume group entries of the same cluster
 		if before != nil && reflect.DeepEqual(e["monitors"], before) {
 			e["monitors"] = monitors
 		}
@@ -68,15 +72,15 @@ func enter(old []byte, id string, monitors []string, group string, check func(en
 	return append(data, '\n'), nil
 }
 
-// Replace makes room in the cluster map for a cluster that takes the place of others: those that are gone leave it, and those that are kept are only
-// for who names them.
+// Replace prepares the cluster map for a cluster that replaces earlier clusters. It removes the entries of the clusters that are gone. The
+// entries of the clusters that are kept then serve only the StorageClasses that name them.
 func Replace(old []byte, gone, kept []string) ([]byte, error) {
 	var entries []map[string]any
 	if len(gone)+len(kept) == 0 {
 		return old, nil
 	}
 	if err := json.Unmarshal(old, &entries); err != nil {
-		return nil, fault.New(fault.Invalid, "%s is no list of clusters: %w", MapFile, err)
+		return nil, fault.New(fault.Invalid, "%s is not a list of clusters: %w", MapFile, err)
 	}
 	return json.Marshal(slices.DeleteFunc(entries, func(e map[string]any) bool {
 		id, _ := e["clusterID"].(string)

@@ -12,10 +12,12 @@ func TestASecondClusterLeavesStorageClassesWithTheFirst(t *testing.T) {
 	const theirs = `[{"clusterID": "other", "monitors": ["10.9.9.9:6789"]}]`
 	var data []byte
 	for _, step := range []struct{ old, want string }{
-		{theirs, "other"}, {"", "other"}, // again, with what it made
-		{`[{"clusterID": "ceph", "monitors": ["10.0.0.1:3300"], "whenNamed": true}]`, "ceph"},                       // the other one is gone
-		{`[{"clusterID": "ceph", "monitors": ["10.0.0.1:3300"]}, ` + theirs[1:], "ceph other"},                      // somebody has entered it since, and must say which is for whom
-		{`[{"clusterID": "ceph", "monitors": ["10.0.0.1:3300"]}, {"clusterID": "old", "whenNamed": true}]`, "ceph"}, // an earlier one with volumes
+		{theirs, "other"}, {"", "other"}, // again, on the previous output
+		{`[{"clusterID": "ceph", "monitors": ["10.0.0.1:3300"], "whenNamed": true}]`, "ceph"}, // the other one is gone
+		// a user has since added the other cluster, and must specify which cluster each class uses
+		{`[{"clusterID": "ceph", "monitors": ["10.0.0.1:3300"]}, ` + theirs[1:], "ceph other"},
+		// an earlier cluster that still has volumes
+		{`[{"clusterID": "ceph", "monitors": ["10.0.0.1:3300"]}, {"clusterID": "old", "whenNamed": true}]`, "ceph"},
 	} {
 		if step.old != "" {
 			data = []byte(step.old)
@@ -44,7 +46,8 @@ func TestASecondClusterLeavesStorageClassesWithTheFirst(t *testing.T) {
 }
 
 func TestAGroupFollowsTheMonitorsOfItsCluster(t *testing.T) {
-	data, err := Map([]byte(`[{"clusterID": "other", "monitors": ["10.9.9.9:6789"], "cephFS": {"subvolumeGroup": "csi"}}]`), "ceph", []string{"10.0.0.1:3300"})
+	data, err := Map([]byte(`[{"clusterID": "other", "monitors": ["10.9.9.9:6789"], "cephFS": {"subvolumeGroup": "csi"}}]`), "ceph",
+		[]string{"10.0.0.1:3300"})
 	if err == nil {
 		data, err = MapGroup(data, "team", []string{"10.0.0.1:3300"}, "team")
 	}
@@ -65,7 +68,8 @@ func TestAGroupFollowsTheMonitorsOfItsCluster(t *testing.T) {
 	if want := "other 10.9.9.9:6789 csi\nceph 10.0.0.2:3300 csi\nteam 10.0.0.2:3300 team\n"; got != want {
 		t.Errorf("%s, want %s", got, want)
 	}
-	if _, err := MapGroup(data, "other", []string{"10.0.0.2:3300"}, "team"); err == nil || !strings.Contains(err.Error(), "the clusterID other stands for something else") {
+	if _, err := MapGroup(data, "other", []string{"10.0.0.2:3300"}, "team"); err == nil ||
+		!strings.Contains(err.Error(), "the clusterID other is already used by another cluster") {
 		t.Error(err)
 	}
 }

@@ -1,8 +1,10 @@
-// Package kubejoin makes the objects by which the CSI services of a Kubernetes cluster find a
-// Ceph cluster and come to it. Their names are those that deploy/ refers to.
+// Package kubejoin creates the objects with which the CSI services of a Kubernetes cluster find and access a Ceph cluster. The manifests in
+// deploy/ refer to their names.
 package kubejoin
 
 import (
+	"maps"
+
 	"github.com/holdfast-storage/holdfast/csi/kms"
 	"github.com/holdfast-storage/holdfast/pkg/daemon"
 	"github.com/holdfast-storage/holdfast/pkg/storage"
@@ -32,13 +34,24 @@ type Object struct {
 	StringData map[string]string `json:"stringData,omitempty"`
 }
 
-// Users are the Ceph users of CSI, by their names, and the passphrase that encrypted volumes are opened by.
+// Users are the Ceph users of CSI by name, and the passphrase of encrypted volumes.
 type Users struct {
 	Entities   map[string]daemon.Entity
 	Passphrase storage.Secret
+	// OldPassphrase opens keys that have not been rewrapped with the current passphrase yet. It may be empty.
+	OldPassphrase storage.Secret
 }
 
-// Credentials are a user's, as the CSI services read them.
+// Passphrases are the secrets that open encrypted volumes, by their names in CSI calls.
+func (u Users) Passphrases() map[string]string {
+	data := map[string]string{kms.Passphrase: u.Passphrase.Reveal()}
+	if old := u.OldPassphrase.Reveal(); old != "" {
+		data[kms.OldPassphrase] = old
+	}
+	return data
+}
+
+// Credentials returns a user's credentials in the format that the CSI services read.
 func Credentials(e daemon.Entity) map[string]string {
 	return map[string]string{"userID": e.User(), "userKey": e.Key.Reveal()}
 }
@@ -47,22 +60,22 @@ func metaOf(name string) Meta {
 	return Meta{Name: name, Namespace: Namespace, Labels: map[string]string{"app.kubernetes.io/part-of": "holdfast"}}
 }
 
-// The Secrets that have the credentials for all clusters, told apart by their keys. These names are in deploy/, too.
+// The Secrets with the credentials for all clusters; the keys have the cluster's ID as a prefix. These names are in deploy/, too.
 const (
-	allOfController = "holdfast-csi-credentials"
-	allOfNodes      = "holdfast-csi-node-credentials"
+	controllerObject = "holdfast-csi-credentials"
+	nodeObject       = "holdfast-csi-node-credentials"
 )
 
-// CredentialsOf returns, by the names of Secrets, what the services' own calls to a cluster need there.
+// CredentialsOf returns the credentials that the CSI services use for their own calls to a cluster, keyed by Secret name.
 func CredentialsOf(id string, users Users) map[string]map[string]string {
 	all := map[string]map[string]string{}
-	for name, user := range map[string]string{allOfController: daemon.Provisioner, allOfNodes: daemon.Node} {
+	for name, user := range map[string]string{controllerObject: daemon.Provisioner, nodeObject: daemon.Node} {
 		all[name] = Beside(id, Credentials(users.Entities[user]))
 	}
 	return all
 }
 
-// Beside returns keys to a cluster as they are in a Secret that has those to another one, too.
+// Beside prefixes the keys of data with a cluster's ID, for a Secret that serves several clusters.
 func Beside(id string, data map[string]string) map[string]string {
 	beside := map[string]string{}
 	for key, value := range data {
@@ -75,12 +88,12 @@ func secretOf(name string, data map[string]string) Object {
 	return Object{APIVersion: "v1", Kind: "Secret", Metadata: metaOf(name), Type: "Opaque", StringData: data}
 }
 
-// SecretsOfClasses hold the users' keys for StorageClasses, which name them.
+// SecretsOfClasses returns the Secrets that StorageClasses refer to. They contain the users' keys.
 func SecretsOfClasses(users Users) []Object {
-	// RBD volumes can be encrypted: who makes and who opens them has the passphrase.
+	// RBD volumes can be encrypted, so both the provisioner and the node need the passphrase.
 	opening := func(user string) map[string]string {
 		data := Credentials(users.Entities[user])
-		data[kms.Passphrase] = users.Passphrase.Reveal()
+		maps.Copy(data, users.Passphrases())
 		return data
 	}
 	return []Object{
@@ -91,17 +104,19 @@ func SecretsOfClasses(users Users) []Object {
 	}
 }
 
-// Secrets hold the users' keys: first those that StorageClasses name, then those to mount below --credentials-dir.
+// Secrets returns all Secrets with the users' keys: first the Secrets that StorageClasses refer to, then the Secrets to mount below
+// --credentials-dir.
 func Secrets(fsid string, users Users) []Object {
 	own := CredentialsOf(fsid, users)
-	return append(SecretsOfClasses(users), secretOf(allOfController, own[allOfController]), secretOf(allOfNodes, own[allOfNodes]))
+	return append(SecretsOfClasses(users), secretOf(controllerObject, own[controllerObject]),
+		secretOf(nodeObject, own[nodeObject]))
 }
 
-// Objects are all that a Kubernetes cluster needs, its namespace too.
+// Objects returns all objects that a Kubernetes cluster needs, including the namespace.
 func Objects(fsid string, clusterMap []byte, users Users) []Object {
 	return append([]Object{
 		{APIVersion: "v1", Kind: "Namespace", Metadata: Meta{
-			Name: Namespace, Labels: map[string]string{"pod-security.kubernetes.io/enforce": "privileged"}, // as deploy/ has it
+			Name: Namespace, Labels: map[string]string{"pod-security.kubernetes.io/enforce": "privileged"}, // same labels as in deploy/
 		}},
 		{APIVersion: "v1", Kind: "ConfigMap", Metadata: metaOf(ConfigMap), Data: map[string]string{MapFile: string(clusterMap)}},
 	}, Secrets(fsid, users)...)

@@ -12,7 +12,7 @@ import (
 // TB is the unit in which disks are sold, 10^12 bytes.
 const TB storage.Bytes = 1e12
 
-// Sold are the sizes that Advise looks at unless told otherwise: those of hard disks on the market.
+// Sold returns the common hard disk sizes, which Advise considers by default.
 func Sold() []storage.Bytes {
 	var list []storage.Bytes
 	for _, n := range []storage.Bytes{2, 3, 4, 6, 8, 10, 12, 14, 16, 18, 20, 22, 24} {
@@ -21,36 +21,36 @@ func Sold() []storage.Bytes {
 	return list
 }
 
-// Advice is what disks of one size would yield.
+// Advice is the result of buying disks of one size.
 type Advice struct {
 	Size     storage.Bytes `json:"size_bytes"`
-	Change   string        `json:"change"` // in words: add or replace
+	Change   string        `json:"change"` // describes the change: add or replace
 	Capacity storage.Bytes `json:"capacity_bytes"`
 	Gain     storage.Bytes `json:"gain_bytes"`
-	// Unused is what no slice could use afterwards, on all disks.
+	// Unused is the space that no slice could use afterwards, summed over all disks.
 	Unused   storage.Bytes `json:"unused_bytes"`
 	Passes   int           `json:"passes"`
 	Sync     storage.Bytes `json:"sync_bytes"`
 	Forecast int64         `json:"forecast_seconds"`
-	// Why is the reason why such disks are of no use; the rest is 0 then.
+	// Why explains why buying these disks would not help. If it is set, the other fields are 0.
 	Why string `json:"why_not,omitempty"`
 }
 
-// Yield is the gain for each byte bought.
+// Yield is the capacity gained per byte bought.
 func (a Advice) Yield(disks int) float64 { return float64(a.Gain) / (float64(a.Size) * float64(disks)) }
 
-// Advise says for each size what as many disks of it would yield: added while bays are free, the rest
-// in the place of the smallest. The sizes come out in ascending order.
+// Advise calculates, for each size, the result of buying the given number of disks. New disks are added while bays are free, and the rest
+// replace the smallest disks. The result is sorted by size.
 func Advise(have Layout, buy int, sizes []storage.Bytes, rate storage.Bytes) ([]Advice, error) {
 	if buy < 1 || buy > MaxDisks {
-		return nil, fault.New(fault.Range, "buy %d disks: want 1 to %d", buy, MaxDisks)
+		return nil, fault.New(fault.Range, "cannot advise on buying %d disks: want 1 to %d", buy, MaxDisks)
 	}
 	sizes = slices.Clone(sizes)
 	slices.Sort(sizes)
 	var list []Advice
 	for _, size := range slices.Compact(sizes) {
 		a := Advice{Size: size}
-		if err := a.look(have, buy, rate); err != nil {
+		if err := a.evaluate(have, buy, rate); err != nil {
 			a = Advice{Size: size, Why: err.Error()}
 		}
 		list = append(list, a)
@@ -58,8 +58,8 @@ func Advise(have Layout, buy int, sizes []storage.Bytes, rate storage.Bytes) ([]
 	return list, nil
 }
 
-func (a *Advice) look(have Layout, buy int, rate storage.Bytes) error {
-	changes, said := have.placed(buy, a.Size)
+func (a *Advice) evaluate(have Layout, buy int, rate storage.Bytes) error {
+	changes, output := have.placeDisks(buy, a.Size)
 	after := have
 	for _, c := range changes {
 		var step Step
@@ -69,14 +69,14 @@ func (a *Advice) look(have Layout, buy int, rate storage.Bytes) error {
 		}
 		a.Passes, a.Sync, a.Forecast = a.Passes+step.Passes, a.Sync+step.Sync, a.Forecast+step.Forecast
 	}
-	a.Change, a.Capacity, a.Unused = said, after.Capacity(), after.Unused()
+	a.Change, a.Capacity, a.Unused = output, after.Capacity(), after.Unused()
 	a.Gain = a.Capacity - have.Capacity()
 	return nil
 }
 
-// placed says where new disks go: first into free bays, which also lets others be replaced without
-// giving up redundancy; then for the smallest disks.
-func (l Layout) placed(buy int, size storage.Bytes) (changes []Change, said string) {
+// placeDisks decides where new disks go. Free bays are used first, which also allows replacing other disks without losing redundancy. Then
+// the smallest disks are replaced.
+func (l Layout) placeDisks(buy int, size storage.Bytes) (changes []Change, output string) {
 	adding := buy
 	if l.Policy.Bays > 0 {
 		adding = min(buy, l.Policy.Bays-len(l.Disks))
@@ -95,14 +95,14 @@ func (l Layout) placed(buy int, size storage.Bytes) (changes []Change, said stri
 		add.Add = append(add.Add, fresh)
 	}
 	if n := len(replace.Replace); n > 0 {
-		changes, said = append(changes, replace), fmt.Sprintf("replace %d", n)
+		changes, output = append(changes, replace), fmt.Sprintf("replace %d", n)
 	}
 	if n := len(add.Add); n > 0 {
 		changes = append(changes, add)
-		if said != "" {
-			said += ", "
+		if output != "" {
+			output += ", "
 		}
-		said += fmt.Sprintf("add %d", n)
+		output += fmt.Sprintf("add %d", n)
 	}
-	return changes, said
+	return changes, output
 }

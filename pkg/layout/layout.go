@@ -1,10 +1,10 @@
-// Package layout decides how disks of mixed sizes are cut into slices and joined into md arrays, what
-// that yields, and in which order such a pool grows. It is pure: sizes in, layouts and steps out.
+// Package layout decides how disks of mixed sizes are divided into slices and combined into md arrays, what capacity results, and in which
+// order such a pool grows. It is pure computation on sizes.
 //
-// Invariant: a slice has one member on each of its disks and never shrinks, so a layout carries
-// its history and what it holds is never copied elsewhere to make room.
+// Invariant: a slice has one member on each of its disks and never shrinks. A layout therefore depends on its history, and data is never
+// moved to make room.
 //
-// It must not import anything that looks at a machine; the executor does what it plans.
+// It must not import anything that accesses a machine. The executor carries out its plans.
 package layout
 
 import (
@@ -15,29 +15,29 @@ import (
 	"github.com/holdfast-storage/holdfast/pkg/storage"
 )
 
-// DefaultReserve is what is left out of each disk, in bytes: Edge at both ends, Head in each slice, and slack, since two
-// disks sold under one size differ by some MB.
+// DefaultReserve is the space left unallocated on each disk. It covers the partition table at both ends (Edge) and md's metadata in each
+// slice (Head). It also includes a margin, because disks of the same nominal size differ by a few MB.
 const DefaultReserve = storage.GiB
 
-// What a disk holds beside data, in bytes.
+// Metadata overhead on a disk, in bytes.
 const (
 	Edge = storage.MiB      // a partition table at each end, rounded up to the alignment
-	Head = 16 * storage.MiB // what md has at the start of each slice
+	Head = 16 * storage.MiB // md's metadata at the start of each slice
 )
 
-// alignment is what slices begin and end at where a reserve is kept, in bytes.
+// alignment is the unit to which slice boundaries are rounded, if the policy keeps a reserve.
 const alignment = storage.MiB
 
-// Limits of what is planned for.
+// Limits of the planner.
 const (
 	MaxDisks = 64
-	maxSize  = 1 << 50 // of a disk, in bytes
+	maxSize  = 1 << 50 // the maximum size of a disk, in bytes
 )
 
-// Level is how a slice's array protects it.
+// Level is the RAID level of a slice.
 type Level string
 
-// The levels. A single is an md RAID1 of one member, so that it can grow.
+// The RAID levels. A single-disk slice is an md RAID1 with one member, so that it can grow.
 const (
 	Single Level = "single"
 	RAID1  Level = "raid1"
@@ -45,7 +45,7 @@ const (
 	RAID6  Level = "raid6"
 )
 
-// Survives is how many members an array of n may lose.
+// Survives returns how many members an array of n members can lose without data loss.
 func (l Level) Survives(n int) int {
 	switch l {
 	case RAID1:
@@ -59,8 +59,8 @@ func (l Level) Survives(n int) int {
 	}
 }
 
-// holds is how many members' worth of data an array of n has.
-func (l Level) holds(n int) int {
+// dataMembers returns the number of data members in an array of n.
+func (l Level) dataMembers(n int) int {
 	switch l {
 	case RAID5:
 		return n - 1
@@ -71,57 +71,56 @@ func (l Level) holds(n int) int {
 	}
 }
 
-// writeHole reports whether a power cut in mid-write can leave parity that does not match: then the
-// loss of a disk before the next resync loses what was written long ago, too (md(4), "write hole").
-func (l Level) writeHole() bool { return l == RAID5 || l == RAID6 }
+// hasWriteHole reports whether a power cut during a write can leave inconsistent parity. If a disk then fails before the next resync, even
+// previously written data is corrupted (md(4), "write hole").
+func (l Level) hasWriteHole() bool { return l == RAID5 || l == RAID6 }
 
-// Policy is what a layout is to keep to.
+// Policy holds the requirements for a layout.
 type Policy struct {
 	// Tolerance is how many disks may be lost, 1 or 2.
 	Tolerance int `json:"tolerance"`
-	// ThreeWayMirror lets three members of a slice that is to survive two losses mirror each other;
-	// without it such a slice stays free until a fourth disk is tall enough.
+	// ThreeWayMirror allows a three-way mirror for a slice that must survive two failures. Without it, the space stays free until a fourth
+	// disk is large enough.
 	ThreeWayMirror bool `json:"three_way_mirror,omitempty"`
-	// Reserve is left out of each disk, in bytes.
+	// Reserve is the space left unallocated on each disk.
 	Reserve storage.Bytes `json:"reserve_bytes"`
-	// Bays is how many disks the machine takes, 0 for enough. Without a free one a disk can only be
-	// replaced by taking it out first.
+	// Bays is the number of drive bays; 0 means unlimited. Without a free bay, a disk must be removed before it is replaced.
 	Bays int `json:"bays,omitempty"`
-	// AllowDegraded lets a disk be taken out first although the pool then survives fewer losses.
+	// AllowDegraded allows removing a disk first, although the pool then survives fewer failures.
 	AllowDegraded bool `json:"allow_degraded,omitempty"`
 }
 
-// Disk is a disk, or a partition or virtual disk in its place.
+// Disk is a disk, partition or virtual disk.
 type Disk struct {
 	ID   string        `json:"id"`
 	Size storage.Bytes `json:"size_bytes"`
-	// Zeroed: all of it reads as zeros, so arrays on it need no initial sync.
+	// Zeroed is true if the whole disk reads as zeros, so arrays on it need no initial sync.
 	Zeroed bool `json:"zeroed,omitempty"`
 }
 
-// Slice is an equal part of several disks, joined by one array.
+// Slice is an md array of equally sized parts of several disks.
 type Slice struct {
 	Size    storage.Bytes `json:"size_bytes"` // of each member
 	Level   Level         `json:"level"`
 	Members []string      `json:"members"` // disks, in the order in which they joined
 }
 
-// Capacity is what the slice's array holds, in bytes.
+// Capacity is the usable size of the slice's array.
 func (s Slice) Capacity() storage.Bytes {
-	return s.Size * storage.Bytes(s.Level.holds(len(s.Members)))
+	return s.Size * storage.Bytes(s.Level.dataMembers(len(s.Members)))
 }
 
 // Survives is how many of its disks the slice may lose.
 func (s Slice) Survives() int { return s.Level.Survives(len(s.Members)) }
 
-// Layout is a pool: slices from the bottom up, all of them physical volumes of one volume group.
+// Layout describes a pool. Its slices are ordered from the bottom up, and each is a physical volume in the same volume group.
 type Layout struct {
 	Policy Policy  `json:"policy"`
 	Disks  []Disk  `json:"disks"`
 	Slices []Slice `json:"slices"`
 }
 
-// Capacity is what the pool holds, in bytes.
+// Capacity is the usable size of the pool.
 func (l Layout) Capacity() storage.Bytes {
 	var sum storage.Bytes
 	for _, s := range l.Slices {
@@ -130,7 +129,7 @@ func (l Layout) Capacity() storage.Bytes {
 	return sum
 }
 
-// Unprotected is how much of the capacity is lost with one disk, in bytes.
+// Unprotected is the capacity that a single disk failure can destroy.
 func (l Layout) Unprotected() storage.Bytes {
 	var sum storage.Bytes
 	for _, s := range l.Slices {
@@ -150,7 +149,7 @@ func (l Layout) Raw() storage.Bytes {
 	return sum
 }
 
-// used is what slices have of a disk, in bytes, and how many they are.
+// used returns the total size and the number of the slices on a disk.
 func (l Layout) used(id string) (sum storage.Bytes, count int) {
 	for _, s := range l.Slices {
 		if slices.Contains(s.Members, id) {
@@ -160,27 +159,26 @@ func (l Layout) used(id string) (sum storage.Bytes, count int) {
 	return sum, count
 }
 
-// height is what slices may have of a disk, in bytes. One that took the place of a slightly larger disk holds what was on
-// that, in its reserve.
-func (l Layout) height(d Disk) storage.Bytes {
+// usableSpace returns the space of a disk that is available to slices. A disk that replaced a slightly larger one uses part of its reserve.
+func (l Layout) usableSpace(d Disk) storage.Bytes {
 	used, _ := l.used(d.ID)
 	return max(used, l.Policy.usable(d.Size))
 }
 
-// Free is what no slice uses of a disk, in bytes, the reserve left out.
+// Free returns the unallocated space of a disk, without the reserve.
 func (l Layout) Free(d Disk) storage.Bytes {
 	used, _ := l.used(d.ID)
-	return l.height(d) - used
+	return l.usableSpace(d) - used
 }
 
-// Least is the size that a disk needs to take the place of another one, in bytes: the slices on that and what is beside them
-// must fit. The rest of the reserve may be lacking, since it is for the difference between two disks of one size.
+// Least returns the minimum size of a replacement for a disk, which must hold the disk's slices and their metadata. The replacement does
+// not need the rest of the reserve, whose purpose is to absorb differences between disks of the same nominal size.
 func (l Layout) Least(id string) storage.Bytes {
 	used, count := l.used(id)
 	return used + min(l.Policy.Reserve, 2*Edge+Head*storage.Bytes(count))
 }
 
-// Unused is the sum of what is free on all disks, in bytes.
+// Unused is the free space of all disks.
 func (l Layout) Unused() storage.Bytes {
 	var sum storage.Bytes
 	for _, d := range l.Disks {
@@ -189,7 +187,7 @@ func (l Layout) Unused() storage.Bytes {
 	return sum
 }
 
-// Survives is how many disks the pool may lose without losing data: that of its weakest slice.
+// Survives returns how many disks the pool can lose without data loss. The weakest slice determines it.
 func (l Layout) Survives() int {
 	least := l.Policy.Tolerance
 	for _, s := range l.Slices {
@@ -201,7 +199,7 @@ func (l Layout) Survives() int {
 	return least
 }
 
-// usable is what slices may have of a disk of size bytes.
+// usable returns the space available to slices on a disk of the given size.
 func (p Policy) usable(size storage.Bytes) storage.Bytes {
 	size = max(0, size-p.Reserve)
 	if p.Reserve > 0 {
@@ -210,7 +208,7 @@ func (p Policy) usable(size storage.Bytes) storage.Bytes {
 	return size
 }
 
-// level is what n members of a new slice become; ok is false where they stay free.
+// level returns the RAID level for a new slice of n members. ok is false if the space must stay free.
 func (p Policy) level(n int) (level Level, ok bool) {
 	switch {
 	case p.Tolerance == 1 && n == 2:
@@ -226,8 +224,8 @@ func (p Policy) level(n int) (level Level, ok bool) {
 	}
 }
 
-// fewest is how many disks a pool under the policy needs to be protected as it says.
-func (p Policy) fewest() int {
+// minDisks returns the minimum number of disks that satisfies the policy.
+func (p Policy) minDisks() int {
 	switch {
 	case p.Tolerance == 1:
 		return 2
@@ -241,23 +239,23 @@ func (p Policy) fewest() int {
 func (p Policy) check() error {
 	switch {
 	case p.Tolerance != 1 && p.Tolerance != 2:
-		return fault.New(fault.Invalid, "tolerance %d: a layout survives the loss of 1 or of 2 disks", p.Tolerance)
+		return fault.New(fault.Invalid, "tolerance %d: want 1 or 2 disk failures", p.Tolerance)
 	case p.ThreeWayMirror && p.Tolerance == 1:
-		return fault.New(fault.Invalid, "three-way mirrors are for tolerance 2; one loss needs two copies")
+		return fault.New(fault.Invalid, "three-way mirrors require tolerance 2: tolerance 1 needs only two copies")
 	case p.Reserve < 0:
 		return fault.New(fault.Invalid, "reserve %d is negative", p.Reserve)
 	case p.Bays < 0:
-		return fault.New(fault.Invalid, "%d bays: want a number, or 0 for enough", p.Bays)
+		return fault.New(fault.Invalid, "%d bays: want a positive number, or 0 for unlimited", p.Bays)
 	}
 	return nil
 }
 
 func (p Policy) checkDisks(disks []Disk) error {
 	if len(disks) == 0 {
-		return fault.New(fault.Invalid, "a layout needs a disk")
+		return fault.New(fault.Invalid, "a layout needs at least one disk")
 	}
 	if len(disks) > MaxDisks {
-		return fault.New(fault.Range, "%d disks: a pool has at most %d", len(disks), MaxDisks)
+		return fault.New(fault.Range, "too many disks (%d): a pool can have at most %d", len(disks), MaxDisks)
 	}
 	if p.Bays > 0 && len(disks) > p.Bays {
 		return fault.New(fault.Range, "%d disks do not fit into %d bays", len(disks), p.Bays)
@@ -268,19 +266,20 @@ func (p Policy) checkDisks(disks []Disk) error {
 		case d.ID == "":
 			return fault.New(fault.Invalid, "a disk has no id")
 		case seen[d.ID]:
-			return fault.New(fault.Invalid, "disk %s stands there twice", d.ID)
+			return fault.New(fault.Invalid, "disk %s is listed twice", d.ID)
 		case d.Size <= 0 || d.Size > maxSize:
-			return fault.New(fault.Range, "disk %s: a size of %d bytes; want 1 byte to 1 PiB", d.ID, d.Size)
+			return fault.New(fault.Range, "disk %s: size of %d bytes is out of range: want 1 byte to 1 PiB", d.ID, d.Size)
 		case p.usable(d.Size) <= 0:
-			return fault.New(fault.Range, "disk %s: %s leave nothing above the reserve of %s", d.ID, d.Size.Decimal(), p.Reserve)
+			return fault.New(fault.Range, "disk %s: its size of %s leaves no usable space after the reserve of %s",
+				d.ID, d.Size.Decimal(), p.Reserve)
 		}
 		seen[d.ID] = true
 	}
 	return nil
 }
 
-// Fresh lays out disks that hold nothing. One disk alone becomes a pool without protection; with more of
-// them, but fewer than the policy needs, the layout has no slices and a capacity of 0.
+// Fresh lays out empty disks. A single disk becomes an unprotected pool. With more disks, but fewer than the policy needs, the layout has
+// no slices and a capacity of 0.
 func Fresh(disks []Disk, p Policy) (Layout, error) {
 	if err := p.check(); err != nil {
 		return Layout{}, err
@@ -293,12 +292,12 @@ func Fresh(disks []Disk, p Policy) (Layout, error) {
 		l.Slices = append(l.Slices, Slice{Size: p.usable(disks[0].Size), Level: Single, Members: []string{disks[0].ID}})
 		return l, nil
 	}
-	l.Slices = append(l.Slices, l.cut(false)...)
+	l.Slices = append(l.Slices, l.cutSlices(false)...)
 	return l, nil
 }
 
-// stacked reports whether the disk is in all slices below the one of index i.
-func (l Layout) stacked(d Disk, i int) bool {
+// isInLowerSlices reports whether the disk is a member of all slices below slice i.
+func (l Layout) isInLowerSlices(d Disk, i int) bool {
 	for _, below := range l.Slices[:i] {
 		if !slices.Contains(below.Members, d.ID) {
 			return false
@@ -307,41 +306,42 @@ func (l Layout) stacked(d Disk, i int) bool {
 	return true
 }
 
-// room is what the disk has for new slices, in bytes; with stacked, none unless it is in all there are.
-func (l Layout) room(d Disk, stacked bool) storage.Bytes {
-	if stacked && !l.stacked(d, len(l.Slices)) {
+// freeSpace returns the disk's space for new slices. If stacked is true, the result is 0 unless the disk is a member of all existing
+// slices.
+func (l Layout) freeSpace(d Disk, stacked bool) storage.Bytes {
+	if stacked && !l.isInLowerSlices(d, len(l.Slices)) {
 		return 0
 	}
 	return l.Free(d)
 }
 
-// cut makes slices of what is free: one between each two successive heights, over all disks that are
-// at least so tall.
-func (l Layout) cut(stacked bool) []Slice {
+// cutSlices divides the free space into slices. Each slice covers the difference between one disk size and the next larger size, and spans
+// all disks that are large enough.
+func (l Layout) cutSlices(stacked bool) []Slice {
 	var heights []storage.Bytes
 	for _, d := range l.Disks {
-		if free := l.room(d, stacked); free > 0 {
+		if free := l.freeSpace(d, stacked); free > 0 {
 			heights = append(heights, free)
 		}
 	}
 	slices.Sort(heights)
-	var made []Slice
+	var created []Slice
 	var bottom storage.Bytes
 	for _, top := range slices.Compact(heights) {
 		var members []string
 		for _, d := range l.Disks {
-			if l.room(d, stacked) >= top {
+			if l.freeSpace(d, stacked) >= top {
 				members = append(members, d.ID)
 			}
 		}
 		level, ok := l.Policy.level(len(members))
 		if !ok {
-			break // what is higher has fewer members still
+			break // higher slices would have even fewer members
 		}
-		made = append(made, Slice{Size: top - bottom, Level: level, Members: members})
+		created = append(created, Slice{Size: top - bottom, Level: level, Members: members})
 		bottom = top
 	}
-	return made
+	return created
 }
 
 // disk finds a disk by its id.
@@ -354,7 +354,7 @@ func (l Layout) disk(id string) (Disk, error) {
 	return Disk{}, fault.New(fault.NotFound, "disk %s is not in the pool", id)
 }
 
-// clone copies what a step changes.
+// clone copies the parts that a step modifies.
 func (l Layout) clone() Layout {
 	l.Disks, l.Slices = slices.Clone(l.Disks), slices.Clone(l.Slices)
 	for i := range l.Slices {
@@ -363,13 +363,13 @@ func (l Layout) clone() Layout {
 	return l
 }
 
-// Shortfall says why the pool is not protected as the policy asks, "" if it is.
+// Shortfall explains why the pool does not meet the policy; "" if it does.
 func (l Layout) Shortfall() string {
 	switch {
 	case l.Survives() >= l.Policy.Tolerance:
 		return ""
-	case len(l.Disks) < l.Policy.fewest():
-		return fmt.Sprintf("%d disks: to survive the loss of %d it takes %d", len(l.Disks), l.Policy.Tolerance, l.Policy.fewest())
+	case len(l.Disks) < l.Policy.minDisks():
+		return fmt.Sprintf("%d disks: to survive the loss of %d it takes %d", len(l.Disks), l.Policy.Tolerance, l.Policy.minDisks())
 	default:
 		return fmt.Sprintf("a slice survives the loss of %d disks, not of %d", l.Survives(), l.Policy.Tolerance)
 	}

@@ -13,7 +13,7 @@ import (
 	"github.com/holdfast-storage/holdfast/pkg/storage"
 )
 
-// sizes in tenths of a TB
+// disks returns disks with the given sizes, in tenths of a TB.
 func disks(tenths ...int) []Disk {
 	var list []Disk
 	for i, n := range tenths {
@@ -64,7 +64,7 @@ func policies() []Policy {
 	return []Policy{{Tolerance: 1}, {Tolerance: 2}, {Tolerance: 2, ThreeWayMirror: true}, {Tolerance: 1, Reserve: storage.GiB}}
 }
 
-// check holds what is true of every layout.
+// check verifies the invariants of a layout.
 func check(t *testing.T, l Layout) {
 	t.Helper()
 	for i, s := range l.Slices {
@@ -82,7 +82,7 @@ func check(t *testing.T, l Layout) {
 		if l.Free(d) < 0 || l.Least(d.ID) > d.Size {
 			t.Fatalf("disk %s holds more than it has: %+v", d.ID, l)
 		}
-		used += l.height(d) - l.Free(d)
+		used += l.usableSpace(d) - l.Free(d)
 	}
 	var members storage.Bytes
 	for _, s := range l.Slices {
@@ -121,7 +121,7 @@ func randomDisks(random *rand.Rand, n int) []Disk {
 	return disks(tenths...)
 }
 
-// bound is the capacity of a fresh layout by the sums alone.
+// bound computes the capacity of a fresh layout from the sums of disk sizes only.
 func bound(p Policy, list []Disk) storage.Bytes {
 	var sizes []storage.Bytes
 	var sum storage.Bytes
@@ -174,7 +174,7 @@ func TestAnOwnersWholeLifeTakesFivePasses(t *testing.T) {
 
 func TestGrowthOfRandomLayouts(t *testing.T) {
 	random := rand.New(rand.NewPCG(3, 4))
-	var refused, made int
+	var refused, created int
 	for range 3000 {
 		for _, p := range policies() {
 			l := fresh(t, p, randomDisks(random, 1+random.IntN(5)))
@@ -188,7 +188,7 @@ func TestGrowthOfRandomLayouts(t *testing.T) {
 					refused++
 					continue
 				}
-				made++
+				created++
 				again, _, _ := l.Grow(c, 1e8)
 				if diff := cmp.Diff(after, again); diff != "" {
 					t.Fatal(diff)
@@ -198,7 +198,7 @@ func TestGrowthOfRandomLayouts(t *testing.T) {
 			}
 		}
 	}
-	t.Logf("%d steps made, %d refused", made, refused)
+	t.Logf("%d steps made, %d refused", created, refused)
 }
 
 func checkGrown(t *testing.T, before, after Layout, step Step) {
@@ -215,7 +215,7 @@ func checkGrown(t *testing.T, before, after Layout, step Step) {
 	if sync != step.Sync || passes != step.Passes {
 		t.Fatalf("sums of %+v", step)
 	}
-	if whole, err := Fresh(after.tall(), after.Policy); err != nil || whole.Capacity() < after.Capacity() {
+	if whole, err := Fresh(after.nominalDisks(), after.Policy); err != nil || whole.Capacity() < after.Capacity() {
 		t.Fatalf("a fresh layout is smaller (%v): %s, grown %s", err, whole.Picture(), after.Picture())
 	}
 }
@@ -230,7 +230,7 @@ func randomChange(random *rand.Rand, l Layout, step int) Change {
 	case 0:
 		return Change{Add: list}
 	case 1:
-		list[0].Size -= storage.Bytes(random.IntN(3)) * 5e6 // disks of one size differ
+		list[0].Size -= storage.Bytes(random.IntN(3)) * 5e6 // disks of the same nominal size differ slightly
 		return Change{Replace: []Replacement{{old.ID, list[0]}}}
 	default:
 		return Change{Grown: []Disk{{ID: old.ID, Size: list[0].Size}}}
@@ -243,7 +243,7 @@ func TestZeroedDisksNeedNoFirstSync(t *testing.T) {
 	if err != nil || step.Passes != 0 || step.Sync != 0 || after.Capacity() != 6*TB {
 		t.Fatalf("%+v, %v", step, err)
 	}
-	// What a partition grew over may hold anything.
+	// The space that a partition has grown into may contain any data.
 	after, step, err = l.Grow(Change{Grown: []Disk{{"a", 6 * TB, true}, {"b", 6 * TB, false}}}, 1e8)
 	if err != nil || step.Passes != 1 || step.Sync != 2*TB || after.Capacity() != 6*TB {
 		t.Fatalf("%+v, %v", step, err)
@@ -252,7 +252,9 @@ func TestZeroedDisksNeedNoFirstSync(t *testing.T) {
 
 func TestAnOnlyDiskIsUsedToItsEnd(t *testing.T) {
 	l := fresh(t, Policy{Tolerance: 1}, disks(10))
-	for _, c := range []Change{{Grown: []Disk{{ID: "disk1", Size: 4 * TB}}}, {Replace: []Replacement{{"disk1", Disk{ID: "new", Size: 4 * TB}}}}} {
+	for _, c := range []Change{
+		{Grown: []Disk{{ID: "disk1", Size: 4 * TB}}}, {Replace: []Replacement{{"disk1", Disk{ID: "new", Size: 4 * TB}}}},
+	} {
 		after, step, err := l.Grow(c, 1e8)
 		if err != nil || after.Capacity() != 4*TB || len(after.Slices) != 1 {
 			t.Fatalf("%+v, %v", step, err)
@@ -333,14 +335,15 @@ func TestAReplacementMayBeSlightlySmaller(t *testing.T) {
 		if err != nil || step.After != step.Before || after.Unused() != 0 || after.Free(after.Disks[0]) != 0 {
 			t.Fatalf("%d disks: %+v, %v", n, step, err)
 		}
-		// It takes nothing from those that come later.
+		// The smaller disk does not reduce the usable size of disks added later.
 		more, _, err := after.Grow(Change{Add: []Disk{{ID: "more", Size: size}}}, 1e8)
 		want := fresh(t, have.Policy, disks([]int{40, 40, 40, 40}[:n+1]...))
 		if err != nil || more.Capacity() != want.Capacity() || more.Unused() != 0 {
 			t.Errorf("%d disks and one more: %s, want %s, %v", n, more.Capacity(), want.Capacity(), err)
 		}
 		least := have.Least("disk1")
-		if _, _, err := have.Grow(Change{Replace: []Replacement{{"disk1", Disk{ID: "new", Size: least - 1}}}}, 1e8); !errors.Is(err, fault.Invalid) {
+		if _, _, err := have.Grow(Change{Replace: []Replacement{{"disk1", Disk{ID: "new", Size: least - 1}}}}, 1e8); !errors.Is(err,
+			fault.Invalid) {
 			t.Errorf("%d disks and one that is too small: %v", n, err)
 		}
 	}

@@ -8,33 +8,33 @@ import (
 
 // Kinds of operations.
 const (
-	OpReplace = "replace" // a member is copied to another disk while it serves (mdadm --replace --with)
-	OpRecover = "recover" // a new member is filled from the others
-	OpReshape = "reshape" // members join and data and parity are spread anew, online
-	OpCreate  = "create"  // a new array with its first sync
-	OpWiden   = "widen"   // the slice of a pool's only disk takes the rest of it (mdadm --grow --size=max)
-	OpExtend  = "extend"  // volume group, logical volume and what is on it take the new space
+	OpReplace = "replace" // a member is copied to another disk while in use (mdadm --replace --with)
+	OpRecover = "recover" // a new member is rebuilt from the others
+	OpReshape = "reshape" // members are added, and data and parity are redistributed online
+	OpCreate  = "create"  // a new array with its initial sync
+	OpWiden   = "widen"   // the slice of a single-disk pool grows to the whole disk (mdadm --grow --size=max)
+	OpExtend  = "extend"  // the volume group, the logical volume and its contents are extended
 )
 
-// Operation is what md or LVM does to one slice, in one pass or none.
+// Operation is an md or LVM operation on one slice. It needs at most one pass.
 type Operation struct {
 	Kind    string        `json:"kind"`
-	Slice   int           `json:"slice,omitempty"` // from 1, from the bottom
+	Slice   int           `json:"slice,omitempty"` // counted from 1, from the bottom
 	From    Level         `json:"from,omitempty"`
 	To      Level         `json:"to,omitempty"`
 	Members int           `json:"members,omitempty"` // afterwards
 	Sync    storage.Bytes `json:"sync_bytes"`        // the array's component size for each pass
 	Passes  int           `json:"passes"`
 	Skipped bool          `json:"sync_skipped,omitempty"` // the disks are known to be zeroed
-	// Joins are the disks that become members, in their order; Leaves is the one that is replaced.
+	// Joins lists the disks that join the array, in order. Leaves is the disk that is being replaced.
 	Joins  []string `json:"joins,omitempty"`
 	Leaves string   `json:"leaves,omitempty"`
-	// Survives is how many disks the slice may lose meanwhile without losing data that is in the pool.
+	// Survives is how many disks the slice can lose during the operation without losing existing data.
 	Survives  int  `json:"redundancy"`
 	WriteHole bool `json:"write_hole,omitempty"`
 }
 
-// String says the operation in a line.
+// String describes the operation in one line.
 func (o Operation) String() string {
 	switch o.Kind {
 	case OpWiden:
@@ -55,15 +55,16 @@ func (o Operation) String() string {
 	}
 }
 
-// join is how a slice takes in more members: nothing where it cannot.
+// join returns the operations that add members to a slice, or none if it cannot grow.
 //
-// md reshapes a mirror of two to RAID5 of any number in one pass, RAID5 to a wider RAID5 and RAID6 to
-// a wider RAID6 likewise (measured on Linux 6.1, mdadm 4.2). Only a mirror of exactly two becomes a RAID5
-// (mdadm's Grow.c, analyse_change), so a mirror of three stays one: to give up a copy first would
-// lower its redundancy.
+// md reshapes a two-way mirror to a RAID5 of any width in one pass, and likewise widens RAID5 and RAID6 (measured on Linux 6.1, mdadm 4.2).
+// Only a mirror with exactly two members can become a RAID5 (mdadm's Grow.c, analyse_change). A three-way mirror therefore stays as it is,
+// because dropping a copy first would lower its redundancy.
 func (p Policy) join(s Slice, more int) []Operation {
 	n := len(s.Members) + more
-	reshape := Operation{Kind: OpReshape, From: s.Level, To: s.Level, Members: n, Sync: s.Size, Passes: 1, Survives: s.Survives(), WriteHole: true}
+	reshape := Operation{
+		Kind: OpReshape, From: s.Level, To: s.Level, Members: n, Sync: s.Size, Passes: 1, Survives: s.Survives(), WriteHole: true,
+	}
 	switch {
 	case s.Level == RAID5 || s.Level == RAID6:
 		return []Operation{reshape}
@@ -77,10 +78,9 @@ func (p Policy) join(s Slice, more int) []Operation {
 	}
 }
 
-// protect is how a single grows to n members: a second copy first, as soon as possible, then the rest.
-// RAID6 takes a pass more: md's RAID6 has four members or more, so a mirror becomes a RAID5 of three before (tried
-// on Linux 6.1 with mdadm 4.2: from two "could not set level to raid6", from three to four or five one
-// reshape without a backup file).
+// protect grows a single-disk slice to n members. It adds a second copy first, to get redundancy as early as possible. RAID6 needs one more
+// pass, via a three-member RAID5. (On Linux 6.1 with mdadm 4.2, converting from two members fails with "could not set level to raid6".
+// Going from three members to four or five takes one reshape, without a backup file.)
 func (p Policy) protect(s Slice, n int) []Operation {
 	level, ok := p.level(n)
 	if !ok {

@@ -1,10 +1,9 @@
-// Package ledger is what a machine knows of its plans: those that are proposed, those that somebody approved, how far
-// each has come, and which state of a stack the next plan starts from. It is a directory of files, so that it is the
-// same for the agent, for the command line without an agent, and after a crash.
+// Package ledger stores the plans of one machine: proposals, approved plans, their progress, and the state of each stack that the next plan
+// starts from. It is a directory of files, so the agent and the command line without an agent see the same data, also after a crash.
 //
-// Invariant: a plan has a journal only after somebody has approved it and its parent was the state that there was.
+// Invariant: a plan only gets a journal after it has been approved and its parent has matched the current state.
 //
-// It must not import what does the steps.
+// It must not import the implementations of steps.
 package ledger
 
 import (
@@ -21,29 +20,32 @@ import (
 	"github.com/holdfast-storage/holdfast/pkg/executor"
 	"github.com/holdfast-storage/holdfast/pkg/executor/journal"
 	"github.com/holdfast-storage/holdfast/pkg/fault"
+	"github.com/holdfast-storage/holdfast/pkg/internal/shell"
 	"github.com/holdfast-storage/holdfast/pkg/plan"
 )
 
 // Ledger is the plans of one machine.
 type Ledger struct {
 	Dir string
-	// Fresh says whether a plan fits the world if its subject is no stack: fault.Precondition with the difference. nil refuses those.
+	// Fresh checks that a plan matches the current state, and otherwise returns a fault.Precondition error that describes the difference.
+	// It is only called for plans whose subject is not a stack. If Fresh is nil, such plans are refused.
 	Fresh func(plan.Plan) error
 }
 
-// Of is the ledger below a data directory.
+// Of returns the ledger that is stored in a data directory.
 func Of(dataDir string) Ledger { return Ledger{Dir: filepath.Join(dataDir, "plans")} }
 
-// TermFile is the file of the newest term of coordinators that this machine has seen.
+// TermFile is the file with the newest coordinator term that this machine has seen.
 func (l Ledger) TermFile() string { return filepath.Join(l.Dir, "term") }
 
-// HealthFile is where the agent keeps what each disk last told of its health: one that sleeps does not tell it after a boot.
+// HealthFile is where the agent stores the last health report of each disk. It is needed after a reboot, because a disk in standby provides
+// no report.
 func (l Ledger) HealthFile() string { return filepath.Join(l.Dir, "health", "disks.json") }
 
-// OSDsFile is where the agent keeps which disk each OSD of the node is on, and which plans for OSDs of failing disks it has proposed.
+// OSDsFile is where the agent stores the disk of each OSD of the node, and the plans that it has proposed for OSDs on failing disks.
 func (l Ledger) OSDsFile() string { return filepath.Join(l.Dir, "health", "osds.json") }
 
-// Term is that term; 0 if there never was a coordinator.
+// Term returns the newest coordinator term, or 0 if there never was a coordinator.
 func (l Ledger) Term() (uint64, error) {
 	data, err := os.ReadFile(l.TermFile())
 	if errors.Is(err, os.ErrNotExist) {
@@ -59,27 +61,28 @@ func (l Ledger) Term() (uint64, error) {
 	return n, nil
 }
 
-// Own refuses the orders of who is at this machine once coordinators have given any: fault.Aborted.
+// Own checks that this machine may accept local orders. It returns fault.Aborted if coordinators control the machine.
 func (l Ledger) Own() error {
 	term, err := l.Term()
 	if err != nil || term == 0 {
 		return err
 	}
-	return fault.New(fault.Aborted, "this node takes orders of the coordinators (term %d): give them there; if there are none any more, remove %s and start the agent again, if it runs", term, l.TermFile())
+	return fault.New(fault.Aborted, "this node is managed by the coordinators (term %d): send the command to them; if they no longer exist, "+
+		"remove %s and restart the agent if it is running", term, l.TermFile())
 }
 
-// Entry is a plan and what has become of it.
+// Entry is a plan and its status.
 type Entry struct {
 	Plan   plan.Plan
 	Status executor.Status
-	// Pausing and Cancelling are wishes of somebody who does not run it.
+	// Pausing and Cancelling are pending requests from another process.
 	Pausing, Cancelling bool
 	// Touched is whether any step may have changed something.
 	Touched bool
-	Err     error // why it cannot be read
+	Err     error // why the plan cannot be read
 }
 
-// List lists the plans that were approved, the oldest first, then the proposals by their IDs.
+// List lists the approved plans, the oldest first, and then the proposals, sorted by ID.
 func (l Ledger) List() ([]Entry, error) {
 	journals, err := journal.List(l.Dir)
 	if err != nil {
@@ -95,7 +98,7 @@ func (l Ledger) List() ([]Entry, error) {
 	}
 	for _, j := range proposals {
 		if !slices.ContainsFunc(list, func(e Entry) bool { return e.Plan.ID == j.Plan.ID }) {
-			e := proposed(j.Plan)
+			e := proposalEntry(j.Plan)
 			e.Err = j.Err
 			list = append(list, e)
 		}
@@ -103,7 +106,7 @@ func (l Ledger) List() ([]Entry, error) {
 	return list, nil
 }
 
-func proposed(p plan.Plan) Entry {
+func proposalEntry(p plan.Plan) Entry {
 	return Entry{Plan: p, Status: executor.Status{Plan: p.ID, Phase: executor.Proposed, Steps: len(p.Steps), Forecast: p.Forecast}}
 }
 
@@ -117,7 +120,7 @@ func (l Ledger) entry(j journal.Entry) Entry {
 	}
 }
 
-// Find finds a plan by its ID, or by the beginning of it that no other plan has.
+// Find finds a plan by its ID or by a unique prefix of it.
 func (l Ledger) Find(id plan.ID) (Entry, error) {
 	list, err := l.List()
 	if err != nil {
@@ -127,7 +130,8 @@ func (l Ledger) Find(id plan.ID) (Entry, error) {
 	return e, errors.Join(err, e.Err)
 }
 
-// Pick finds a plan by its ID, or by the beginning of it that no other plan has. fault.NotFound if there is none; fault.Invalid if there are several.
+// Pick finds a plan by its ID or by a unique prefix of it. It returns fault.NotFound if nothing matches, and fault.Invalid if several plans
+// do.
 func Pick[T any](list []T, id plan.ID, of func(T) plan.ID) (T, error) {
 	var none T
 	var found []T
@@ -145,50 +149,49 @@ func Pick[T any](list []T, id plan.ID, of func(T) plan.ID) (T, error) {
 	case 1:
 		return found[0], nil
 	default:
-		return none, fault.New(fault.Invalid, "%d plans begin with %s: say more of the id", len(found), id)
+		return none, fault.New(fault.Invalid, "%d plan IDs start with %s: use a longer prefix", len(found), id)
 	}
 }
 
-// Propose keeps a plan for somebody to approve. Of one that is known already nothing changes, unless it is over without having come to its
-// end: the same plan has the same ID, so what is known makes way for it.
+// Propose stores a plan for approval. Proposing a known plan changes nothing, unless that plan was dropped. In that case, Propose archives
+// the dropped plan's journal, because the new proposal has the same ID.
 func (l Ledger) Propose(p plan.Plan) (Entry, error) {
 	known, err := l.Find(p.ID)
 	if err == nil && !known.dropped() {
 		return known, nil
 	}
 	again := err == nil
-	if err := l.fresh(p); err != nil {
+	if err := l.checkNotStale(p); err != nil {
 		return Entry{}, err
 	}
 	if again {
 		err := journal.PutAside(l.Dir, p.ID)
-		if errors.Is(err, fault.Busy) { // it is still being ended
+		if errors.Is(err, fault.Busy) { // the dropped plan is still stopping
 			return known, nil
 		}
 		if err != nil {
 			return Entry{}, err
 		}
 	}
-	return proposed(p), journal.Propose(l.Dir, p)
+	return proposalEntry(p), journal.Propose(l.Dir, p)
 }
 
-// dropped reports whether the plan was given up, or cancelled before it changed anything.
+// dropped reports whether the plan was abandoned, or was cancelled before it changed anything.
 func (e Entry) dropped() bool {
 	phase := e.Status.Phase
 	return phase == executor.GivenUp || !e.Touched && (phase == executor.Ended || phase == executor.Waiting && e.Cancelling)
 }
 
-// Approve makes a plan one that may be run, for the token that names what is at stake. fault.Denied for another token;
-// fault.Precondition if the state that it was made from is not the one that there is; fault.Busy while another plan of the
-// subject is between its steps.
+// Approve approves a plan. It returns fault.Denied if token does not name the disks whose data is at risk. It returns fault.Precondition if
+// the plan is stale, and fault.Busy while another plan for the same subject is unfinished.
 func (l Ledger) Approve(p plan.Plan, token string) error {
 	if !Approved(p, token) {
-		return fault.New(fault.Denied, "%q does not name what is at stake: it must be %s", token, p.Token())
+		return fault.New(fault.Denied, "the token %q does not match the plan: it must be %s", token, p.Token())
 	}
 	if _, err := journal.Read(l.Dir, p.ID); err == nil || !errors.Is(err, fault.NotFound) {
 		return errors.Join(err, journal.Withdraw(l.Dir, p.ID)) // approved already
 	}
-	if err := l.fresh(p); err != nil {
+	if err := l.checkNotStale(p); err != nil {
 		return err
 	}
 	j, err := journal.Create(l.Dir, p)
@@ -198,22 +201,22 @@ func (l Ledger) Approve(p plan.Plan, token string) error {
 	return errors.Join(j.Close(), journal.Resume(l.Dir, p.ID), journal.Withdraw(l.Dir, p.ID))
 }
 
-// Approved compares serials in any order.
+// Approved reports whether token approves the plan. The serial numbers may be in any order.
 func Approved(p plan.Plan, token string) bool {
 	list := strings.Split(token, ",")
 	slices.Sort(list)
 	return strings.Join(list, ",") == p.Token()
 }
 
-// Open takes the journal of an approved plan to run what is left of it. One that changed nothing yet must still be of the state
-// that there is. fault.NotFound if nobody has approved it.
+// Open opens the journal of an approved plan in order to run it. A plan that has changed nothing yet must still match the current state.
+// Open returns fault.NotFound if the plan is not approved.
 func (l Ledger) Open(id plan.ID) (*journal.Journal, error) {
 	j, err := journal.Open(l.Dir, id)
 	if err != nil {
 		return nil, err
 	}
 	if !executor.Touched(j.Records()) {
-		err = l.fresh(j.Plan())
+		err = l.checkNotStale(j.Plan())
 	}
 	if err != nil {
 		return nil, errors.Join(err, j.Close())
@@ -221,7 +224,7 @@ func (l Ledger) Open(id plan.ID) (*journal.Journal, error) {
 	return j, nil
 }
 
-// Ask leaves a wish for whoever runs the plan. A proposal that is cancelled is forgotten.
+// Ask stores a request for the process that runs the plan. Cancelling a proposal removes it.
 func (l Ledger) Ask(id plan.ID, w journal.Wish) error {
 	e, err := l.Find(id)
 	switch {
@@ -232,26 +235,26 @@ func (l Ledger) Ask(id plan.ID, w journal.Wish) error {
 	case e.Status.Phase == executor.Proposed:
 		return fault.New(fault.Precondition, "plan %s is not approved: there is nothing to pause", e.Plan.ID)
 	case e.Status.Phase.Final():
-		return fault.New(fault.Precondition, "plan %s has come to its end (%s)", e.Plan.ID, e.Status)
+		return fault.New(fault.Precondition, "plan %s has already finished (%s)", e.Plan.ID, e.Status)
 	}
 	return journal.Ask(l.Dir, e.Plan.ID, w)
 }
 
-// Resume takes wishes back, so that the plan may go on.
+// Resume clears the requests to pause or cancel, so that the plan can continue.
 func (l Ledger) Resume(id plan.ID) error {
 	e, err := l.Find(id)
 	switch {
 	case err != nil:
 		return err
 	case e.Status.Phase == executor.Proposed:
-		return fault.New(fault.Precondition, "plan %s is not approved: `holdfast plan approve %s`", e.Plan.ID, e.Plan.ID)
+		return fault.New(fault.Precondition, "plan %s is not approved: run `holdfast plan approve %s`", e.Plan.ID, shell.Quote(string(e.Plan.ID)))
 	case e.Status.Phase.Final():
-		return fault.New(fault.Precondition, "plan %s has come to its end (%s)", e.Plan.ID, e.Status)
+		return fault.New(fault.Precondition, "plan %s has already finished (%s)", e.Plan.ID, e.Status)
 	}
 	return journal.Resume(l.Dir, e.Plan.ID)
 }
 
-// Again records that a plan which rests is to run. fault.Busy while another process has it.
+// Again records that a stopped, paused or cancelled plan should run. It returns fault.Busy while another process has the journal open.
 func (l Ledger) Again(id plan.ID, now time.Time) error {
 	j, err := journal.Open(l.Dir, id)
 	if err != nil {
@@ -261,18 +264,18 @@ func (l Ledger) Again(id plan.ID, now time.Time) error {
 	return errors.Join(j.Append(executor.Record{Event: executor.Again, Step: verified, At: now.UTC()}), j.Close())
 }
 
-// Paused reports whether the plan is asked to pause.
+// Paused reports whether a pause was requested.
 func (l Ledger) Paused(id plan.ID) bool { return journal.Asked(l.Dir, id, journal.WishPause) }
 
-// Cancelled reports whether the plan is asked to end between two steps.
+// Cancelled reports whether a cancellation was requested.
 func (l Ledger) Cancelled(id plan.ID) bool { return journal.Asked(l.Dir, id, journal.WishCancel) }
 
-// Next is the approved plan that is to be run now: one that was begun before one that was not, the older one first. Plans that
-// were stopped by an error, paused or cancelled wait for a person. false if there is none.
+// Next returns the approved plan that should run now, or false. Started plans come first, then older ones. Failed, paused and cancelled
+// plans wait for a user.
 func Next(list []Entry, skip func(plan.ID) bool) (Entry, bool) {
 	var ready []Entry
 	for _, e := range list {
-		// A step that was begun goes on also under a pause, to be slowed.
+		// A started step continues during a pause, so that it can be throttled.
 		runs := e.Status.Phase == executor.Running || e.Status.Phase == executor.Waiting && !e.Pausing
 		if e.Err == nil && runs && !e.Cancelling && !skip(e.Plan.ID) {
 			ready = append(ready, e)
@@ -293,19 +296,19 @@ func rank(e Entry) int {
 	return 1
 }
 
-// Subject says whose a plan is: the word and the name of its subject, such as "stack" and "media".
+// Subject splits a plan's subject into its kind and name, such as "stack" and "media".
 func Subject(p plan.Plan) (kind, name string) {
 	kind, name, _ = strings.Cut(p.Subject, " ")
 	return kind, name
 }
 
-// fresh refuses a plan that was made from another state than the one that there is.
-func (l Ledger) fresh(p plan.Plan) error {
+// checkNotStale rejects a plan that was not computed from the current state.
+func (l Ledger) checkNotStale(p plan.Plan) error {
 	if kind, _ := Subject(p); kind == Stacks {
-		return l.freshStack(p)
+		return l.checkStackNotStale(p)
 	}
 	if l.Fresh == nil {
-		return fault.New(fault.Unsupported, "plan %s is of %s, which only the agent can look after: start it by `holdfastd agent`", p.ID, p.Subject)
+		return fault.New(fault.Unsupported, "plan %s is for %s, which needs the agent: start it with `holdfastd agent`", p.ID, p.Subject)
 	}
 	if err := l.Fresh(p); err != nil {
 		return fmt.Errorf("plan %s is stale: %w", p.ID, err)

@@ -23,7 +23,8 @@ func disk(id string) layout.Disk { return layout.Disk{ID: id, Size: 8 * storage.
 
 func made(t *testing.T, name string) (stack.Stack, plan.Plan) {
 	t.Helper()
-	s, p, err := stack.New(name, "6a5f3c2e-0000-4000-8000-000000000001", []layout.Disk{disk("D1"), disk("D2")}, layout.Policy{Tolerance: 1, Reserve: storage.GiB},
+	s, p, err := stack.New(name, "6a5f3c2e-0000-4000-8000-000000000001", []layout.Disk{disk("D1"), disk("D2")},
+		layout.Policy{Tolerance: 1, Reserve: storage.GiB},
 		stack.Volume{FileSystem: "ext4", MountPoint: "/mnt/" + name}, storage.MiB)
 	if err != nil {
 		t.Fatal(err)
@@ -78,8 +79,8 @@ func TestAnAbandonedPlanLeadsToWhatItLeft(t *testing.T) {
 	if err := l.Approve(two, two.Token()); !errors.Is(err, fault.Busy) {
 		t.Fatal(err)
 	}
-	if parent, there, err := l.Parent(one); err != nil || !there || parent.Generation != first.Generation {
-		t.Fatal(parent, there, err)
+	if parent, exists, err := l.Parent(one); err != nil || !exists || parent.Generation != first.Generation {
+		t.Fatal(parent, exists, err)
 	}
 	left := first
 	left.Generation = 5
@@ -89,9 +90,9 @@ func TestAnAbandonedPlanLeadsToWhatItLeft(t *testing.T) {
 	}
 	data := marshal(t, left)
 	write(t, l, one, executor.Record{Event: executor.Abandoned, Error: "its disk died", State: data})
-	now, there, err := l.Stack("media")
-	if err != nil || !there || now.Generation != 5 {
-		t.Fatal(now, there, err)
+	now, exists, err := l.Stack("media")
+	if err != nil || !exists || now.Generation != 5 {
+		t.Fatal(now, exists, err)
 	}
 	if err := l.Approve(two, two.Token()); !errors.Is(err, fault.Precondition) {
 		t.Fatal("it was made from what was before:", err)
@@ -114,8 +115,8 @@ func TestANewStackThatWasAbandonedIsNone(t *testing.T) {
 	_, p := made(t, "media")
 	approve(t, l, p)
 	write(t, l, p, executor.Record{Event: executor.StepBegun}, executor.Record{Event: executor.Abandoned, Error: "no disk"})
-	if _, there, err := l.Stack("media"); err != nil || there {
-		t.Fatal(there, err)
+	if _, exists, err := l.Stack("media"); err != nil || exists {
+		t.Fatal(exists, err)
 	}
 }
 
@@ -166,7 +167,8 @@ func TestACancelledPlanThatHasChangedSomethingIsNotMadeAgain(t *testing.T) {
 	l := ledger.Of(t.TempDir())
 	_, p := made(t, "media")
 	approve(t, l, p)
-	write(t, l, p, executor.Record{Event: executor.StepBegun}, executor.Record{Event: executor.StepVerified}, executor.Record{Event: executor.Cancelled, Step: 1})
+	write(t, l, p, executor.Record{Event: executor.StepBegun}, executor.Record{Event: executor.StepVerified},
+		executor.Record{Event: executor.Cancelled, Step: 1})
 	if e, err := l.Propose(p); err != nil || e.Status.Phase != executor.Ended {
 		t.Errorf("%s, %v", e.Status, err)
 	}
@@ -178,7 +180,8 @@ func TestTheNextPlanIsTheOneThatWasBegun(t *testing.T) {
 	}
 	none := func(plan.ID) bool { return false }
 	list := []ledger.Entry{
-		entry("stopped", executor.Failed, 1), entry("done", executor.Succeeded, 1), entry("held", executor.Held, 1), entry("proposed", executor.Proposed, 1),
+		entry("stopped", executor.Failed, 1), entry("done", executor.Succeeded, 1), entry("held", executor.Held, 1),
+		entry("proposed", executor.Proposed, 1),
 		entry("waits", executor.Waiting, 2), entry("later", executor.Running, 9), entry("begun", executor.Running, 5),
 	}
 	if e, ok := ledger.Next(list, none); !ok || e.Plan.ID != "begun" {

@@ -16,8 +16,8 @@ import (
 	"github.com/holdfast-storage/holdfast/tests/kept/fields"
 )
 
-// The plans that the agent of the released version had of a stack: the one that made it, one that was paused while an array was reshaped, and one
-// that nobody had approved. The files are never edited.
+// These are three plans of a stack, as the released version's agent stored them: the plan that created the stack, a plan that was paused
+// during a reshape, and a plan that was never approved. Never edit their files.
 const (
 	releasedMade   plan.ID = "8fb7bf55d4c8028f"
 	releasedPaused plan.ID = "80888544d083b1a2"
@@ -52,7 +52,7 @@ func TestPlansOfTheReleasedVersionAreWhereTheyWere(t *testing.T) {
 	if _, _, err := l.Stack("media"); !errors.Is(err, fault.Busy) {
 		t.Errorf("a plan of the stack is between its steps, and the ledger says %v", err)
 	}
-	if last, there, err := l.Last("media"); err != nil || !there || last.ID != releasedPaused {
+	if last, exists, err := l.Last("media"); err != nil || !exists || last.ID != releasedPaused {
 		t.Errorf("the stack is brought up by plan %q: %v", last.ID, err)
 	}
 }

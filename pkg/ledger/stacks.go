@@ -8,15 +8,15 @@ import (
 	"github.com/holdfast-storage/holdfast/pkg/executor"
 	"github.com/holdfast-storage/holdfast/pkg/executor/journal"
 	"github.com/holdfast-storage/holdfast/pkg/fault"
+	"github.com/holdfast-storage/holdfast/pkg/internal/shell"
 	"github.com/holdfast-storage/holdfast/pkg/plan"
 	"github.com/holdfast-storage/holdfast/pkg/stack"
 )
 
-// Stacks is the first word of the subject of a stack's plan.
+// Stacks is the first word in the subject of every stack plan.
 const Stacks = "stack"
 
-// Stack finds the stack of a name as the last plan left it; false if there is none. fault.Busy while a plan is between
-// its steps.
+// Stack returns the named stack as the last plan left it, or false. It returns fault.Busy while a plan for the stack is unfinished.
 func (l Ledger) Stack(name string) (stack.Stack, bool, error) {
 	list, err := journal.List(l.Dir)
 	if err != nil {
@@ -30,17 +30,18 @@ func (l Ledger) Stack(name string) (stack.Stack, bool, error) {
 			continue
 		}
 		if s := executor.StatusOf(e.Plan, e.Records); !s.Phase.Final() {
-			return stack.Stack{}, false, fault.New(fault.Busy, "plan %s of stack %s has not come to its end (%s): `holdfast plan run %s` goes on with it", e.Plan.ID, name, s, e.Plan.ID)
+			return stack.Stack{}, false, fault.New(fault.Busy, "plan %s of stack %s is unfinished (%s): run `holdfast plan run %s` to continue it",
+				e.Plan.ID, name, s, shell.Quote(string(e.Plan.ID)))
 		}
 	}
-	_, found, there, err := newest(list, name)
-	return found, there, err
+	_, found, exists, err := latestStackState(list, name)
+	return found, exists, err
 }
 
-// OfStack does something for a stack as it is, unless there is none or a plan is on its way.
+// OfStack calls the given function with the stack's current state. It skips the call if the stack does not exist or has an unfinished plan.
 func (l Ledger) OfStack(name string, do func(stack.Stack) error) error {
-	current, there, err := l.Stack(name)
-	if errors.Is(err, fault.Busy) || err == nil && !there {
+	current, exists, err := l.Stack(name)
+	if errors.Is(err, fault.Busy) || err == nil && !exists {
 		return nil
 	}
 	if err != nil {
@@ -49,17 +50,17 @@ func (l Ledger) OfStack(name string, do func(stack.Stack) error) error {
 	return do(current)
 }
 
-// Last is the last plan that changed a stack, to bring it up by; false if there is none.
+// Last returns the last plan that changed a stack, or false. The stack is assembled from that plan.
 func (l Ledger) Last(name string) (plan.Plan, bool, error) {
 	list, err := journal.List(l.Dir)
 	if err != nil {
 		return plan.Plan{}, false, err
 	}
-	last, _, there, err := newest(list, name)
-	return last.Plan, there, err
+	last, _, exists, err := latestStackState(list, name)
+	return last.Plan, exists, err
 }
 
-// LastOfAll are the last plans of all stacks, by the stacks' names.
+// LastOfAll returns the last plan of each stack, keyed by stack name.
 func (l Ledger) LastOfAll() (map[string]plan.Plan, error) {
 	list, err := journal.List(l.Dir)
 	if err != nil {
@@ -71,37 +72,38 @@ func (l Ledger) LastOfAll() (map[string]plan.Plan, error) {
 		if e.Err != nil || kind != Stacks || all[name].ID != "" {
 			continue
 		}
-		last, _, there, err := newest(list, name)
+		last, _, exists, err := latestStackState(list, name)
 		if err != nil {
 			return nil, err
 		}
-		if there {
+		if exists {
 			all[name] = last.Plan
 		}
 	}
 	return all, nil
 }
 
-// newest is the last plan that changed a stack, and the state that it leads to; false if there is none. Plans are
-// told apart by the generation of their state: clocks may have been wrong.
-func newest(list []journal.Entry, name string) (last journal.Entry, state stack.Stack, there bool, err error) {
+// latestStackState returns the last plan that changed a stack and its resulting state, or false. Plans are ordered by the generation of
+// their state, because clocks may have been wrong.
+func latestStackState(list []journal.Entry, name string) (last journal.Entry, state stack.Stack, exists bool, err error) {
 	for _, e := range list {
 		if e.Err != nil || e.Plan.Subject != Stacks+" "+name || !executor.Touched(e.Records) {
 			continue
 		}
-		s, left, err := leads(e)
+		s, left, err := resultingState(e)
 		if err != nil {
 			return e, s, false, err
 		}
-		if left && (!there || s.Generation > state.Generation) {
-			last, state, there = e, s, true
+		if left && (!exists || s.Generation > state.Generation) {
+			last, state, exists = e, s, true
 		}
 	}
-	return last, state, there, nil
+	return last, state, exists, nil
 }
 
-// leads is the state that a plan ends with: its own, or what it left when it was abandoned; false if that is none.
-func leads(e journal.Entry) (stack.Stack, bool, error) {
+// resultingState returns the stack's state after a plan. That is the plan's target state or, for an abandoned plan, the state that it left
+// behind. It returns false if no stack exists afterwards.
+func resultingState(e journal.Entry) (stack.Stack, bool, error) {
 	state := []byte(e.Plan.State)
 	for _, r := range e.Records {
 		if r.Event == executor.Abandoned {
@@ -115,21 +117,21 @@ func leads(e journal.Entry) (stack.Stack, bool, error) {
 	return s, true, err
 }
 
-// Now is what the stack of a plan is like, which the hash of is the plan's parent if the plan is fresh.
+// Now returns the current state of a plan's stack. Unless the plan is stale, the hash of that state equals the plan's Parent field.
 func (l Ledger) Now(p plan.Plan) (stack.Stack, error) {
 	after, err := stack.Parse(p.State)
 	if err != nil {
 		return stack.Stack{}, err
 	}
-	now, there, err := l.Stack(after.Name)
-	if err == nil && !there {
+	now, exists, err := l.Stack(after.Name)
+	if err == nil && !exists {
 		now = stack.Stack{Name: after.Name, UUID: after.UUID, Volume: after.Volume}
 	}
 	return now, err
 }
 
-// freshStack refuses a stack's plan that was made from another state than the one that there is.
-func (l Ledger) freshStack(p plan.Plan) error {
+// checkStackNotStale rejects a stack's plan that was not computed from the current state.
+func (l Ledger) checkStackNotStale(p plan.Plan) error {
 	now, err := l.Now(p)
 	if err != nil {
 		return err
@@ -138,10 +140,11 @@ func (l Ledger) freshStack(p plan.Plan) error {
 	if err != nil || parent == p.Parent {
 		return err
 	}
-	return fault.New(fault.Precondition, "plan %s is stale: stack %s has changed since: %s: plan again", p.ID, now.Name, difference(p, now))
+	return fault.New(fault.Precondition, "plan %s is stale: stack %s has changed since the plan was created (%s): create a new plan",
+		p.ID, now.Name, difference(p, now))
 }
 
-// difference says what a stack has become since a plan was made of it.
+// difference describes how a stack has changed since a plan was computed.
 func difference(p plan.Plan, now stack.Stack) string {
 	before := map[plan.DiskID]bool{}
 	for _, d := range p.Disks {
@@ -150,25 +153,26 @@ func difference(p plan.Plan, now stack.Stack) string {
 	var list []string
 	for _, d := range now.Disks {
 		if !before[d.ID] {
-			list = append(list, fmt.Sprintf("disk %s is part of it", d.ID))
+			list = append(list, fmt.Sprintf("disk %s is now part of the stack", d.ID))
 		}
 		delete(before, d.ID)
 	}
 	for _, d := range p.Disks {
 		if before[d.ID] {
-			list = append(list, fmt.Sprintf("disk %s is no part of it", d.ID))
+			list = append(list, fmt.Sprintf("disk %s is not part of the stack", d.ID))
 		}
 	}
 	if c := now.Capacity(); c != p.Before {
-		list = append(list, fmt.Sprintf("it holds %s and held %s", c, p.Before))
+		list = append(list, fmt.Sprintf("its capacity is %s instead of %s", c, p.Before))
 	}
 	if len(list) == 0 {
-		list = append(list, fmt.Sprintf("it is of generation %d", now.Generation))
+		list = append(list, fmt.Sprintf("its generation is %d", now.Generation))
 	}
 	return strings.Join(list, ", ")
 }
 
-// Parent is the state that a stack's plan was made from; false if the plan makes the stack. fault.NotFound if no plan here has led to it.
+// Parent returns the state that a stack's plan was computed from, or false if the plan creates the stack. It returns fault.NotFound if no
+// plan in the ledger led to that state.
 func (l Ledger) Parent(p plan.Plan) (stack.Stack, bool, error) {
 	after, err := stack.Parse(p.State)
 	if err != nil {
@@ -186,7 +190,7 @@ func (l Ledger) Parent(p plan.Plan) (stack.Stack, bool, error) {
 		if e.Err != nil || e.Plan.Subject != p.Subject {
 			continue
 		}
-		s, _, err := leads(e)
+		s, _, err := resultingState(e)
 		if err != nil {
 			return none, false, err
 		}
@@ -194,5 +198,5 @@ func (l Ledger) Parent(p plan.Plan) (stack.Stack, bool, error) {
 			return s, true, err
 		}
 	}
-	return none, false, fault.New(fault.NotFound, "no plan in %s has led to the state that plan %s was made from", l.Dir, p.ID)
+	return none, false, fault.New(fault.NotFound, "no plan in %s produced the state that plan %s is based on", l.Dir, p.ID)
 }

@@ -1,8 +1,6 @@
-// Package lvm is LVM2 on md arrays: volume groups, and logical volumes in them. State is read as JSON (lvmreport(7)).
-//
-// Invariant: LVM opens md arrays alone. A disk that dies or an RBD device of a cluster that does not answer would hold a call up for good.
-//
-// It must not import the other node adapters.
+// Package lvm manages LVM2 volume groups and logical volumes on md arrays. State is read as JSON (lvmreport(7)). Invariant: LVM opens only
+// md arrays, because opening a dying disk, or an RBD device of an unresponsive cluster, would block a call forever. The package must not
+// import the other node adapters.
 package lvm
 
 import (
@@ -19,19 +17,19 @@ import (
 	"github.com/holdfast-storage/holdfast/pkg/storage"
 )
 
-// Tool is lvm.
+// Tool runs lvm.
 type Tool struct {
 	Run command.Runner
-	// NoUdev is for machines where no udevd runs: LVM then makes its device nodes itself.
+	// NoUdev is for machines without udevd: LVM then creates its own device nodes.
 	NoUdev bool
 
-	devices []string // patterns of the only ones that it opens; nil for all arrays
+	devices []string // patterns for the devices LVM may open; nil means all arrays
 }
 
 // PV is a physical volume.
 type PV struct {
 	Device string
-	Group  string // "" for one that is in none
+	Group  string // "" if the PV is not in a group
 	Size   storage.Bytes
 }
 
@@ -40,7 +38,7 @@ type LV struct {
 	Group, Name string
 	Size        storage.Bytes
 	Active      bool
-	New         bool // made, and what lay there may not be wiped yet
+	New         bool // just created; old signatures may not be wiped yet
 }
 
 // Path is the volume's device.
@@ -49,13 +47,13 @@ func (v LV) Path() string { return Path(v.Group, v.Name) }
 // Path is the device of a volume.
 func Path(group, name string) string { return "/dev/mapper/" + Mapped(group, name) }
 
-// Mapped is what device-mapper calls a volume. A dash in a name is doubled (its rule for such names).
+// Mapped is a volume's device-mapper name, in which each dash of a name is doubled.
 func Mapped(group, name string) string {
 	double := func(s string) string { return strings.ReplaceAll(s, "-", "--") }
 	return double(group) + "-" + double(name)
 }
 
-// report is what lvm prints with --reportformat json: one list a kind, every value a string.
+// report is lvm's output with --reportformat json: one list per kind, and every value is a string.
 type report struct {
 	Report []struct {
 		PV []map[string]string `json:"pv"`
@@ -74,15 +72,16 @@ func parseReport(data []byte) (report, error) {
 func size(text string) (storage.Bytes, error) {
 	n, err := strconv.ParseInt(text, 10, 64)
 	if err != nil || n < 0 {
-		return 0, fault.New(fault.Unsupported, "lvm's report: size %q is no number of bytes", text)
+		return 0, fault.New(fault.Unsupported, "lvm's report: size %q is not a number of bytes", text)
 	}
 	return storage.Bytes(n), nil
 }
 
-// arrays are the names of md arrays, as patterns of a filter.
+// arrays are the filter patterns that match the names of md arrays.
 var arrays = [...]string{"^/dev/md[0-9]+$", "^/dev/md_d[0-9]+$", "^/dev/md/"}
 
-// On is the tool with these devices alone, by their paths: other volume groups of the same name are none to it. Without any it sees nothing.
+// On returns a tool that sees only the given devices, so that other volume groups with the same name do not interfere. If the list is
+// empty, the tool sees no devices.
 func (t Tool) On(devices []string) Tool {
 	t.devices = make([]string, 0, len(devices))
 	for _, d := range devices {
@@ -91,7 +90,7 @@ func (t Tool) On(devices []string) Tool {
 	return t
 }
 
-// filter has LVM open md arrays and nothing else (lvm.conf(5), devices/filter): the first pattern counts that one of a device's names matches.
+// filter restricts LVM to md arrays (lvm.conf(5), devices/filter). The first pattern that matches one of a device's names applies.
 func (t Tool) filter() string {
 	open := t.devices
 	if open == nil {
@@ -104,11 +103,15 @@ func (t Tool) filter() string {
 	return "filter=[" + strings.Join(append(list, `"r|.*|"`), ",") + "]"
 }
 
-// lvm runs a command. No backup of metadata goes to /etc (it may be read-only); the metadata lies on every device. The alignment is
-// what the plan says and not what a reshape will have changed by tomorrow. Arrays with sectors of 512 and of 4096 bytes may be in one group: what lies on the
-// volume is made for the larger ones (package filesystem), and a plan refuses a disk where it is not.
+// lvm runs an LVM command with the following settings.
+//
+// No metadata backup is written to /etc, which may be read-only; every device stores the metadata anyway. The alignment comes from the plan
+// and not from the array's geometry, because a reshape changes the geometry. A volume group may mix arrays with 512-byte and 4096-byte
+// sectors, because file systems are created for the larger size (package filesystem). If a file system was created for smaller sectors,
+// plans refuse disks with 4096-byte sectors.
 func (t Tool) lvm(ctx context.Context, verb string, args ...string) ([]byte, error) {
-	config := "backup{backup=0 archive=0} devices{md_chunk_alignment=0 data_alignment_offset_detection=0 use_devicesfile=0 allow_mixed_block_sizes=1 " + t.filter() + "}"
+	config := "backup{backup=0 archive=0} devices{md_chunk_alignment=0 data_alignment_offset_detection=0 use_devicesfile=0 " +
+		"allow_mixed_block_sizes=1 " + t.filter() + "}"
 	cmd := command.Cmd{Name: "lvm", Args: append([]string{verb, "--config", config}, args...), Env: []string{"LVM_SUPPRESS_FD_WARNINGS=1"}}
 	if t.NoUdev {
 		cmd.Env = append(cmd.Env, "DM_DISABLE_UDEV=1")
@@ -119,7 +122,7 @@ func (t Tool) lvm(ctx context.Context, verb string, args ...string) ([]byte, err
 
 var units = []string{"--reportformat", "json", "--units", "b", "--nosuffix"}
 
-// PVs lists all physical volumes; Size is what they give to their group.
+// PVs lists all physical volumes. Size is the space that they contribute to their group.
 func (t Tool) PVs(ctx context.Context) ([]PV, error) {
 	out, err := t.lvm(ctx, "pvs", append(units, "-o", "pv_name,vg_name,pv_size")...)
 	if err != nil {
@@ -159,7 +162,10 @@ func (t Tool) LVs(ctx context.Context, group string) ([]LV, error) {
 			if err != nil {
 				return nil, err
 			}
-			list = append(list, LV{Group: row["vg_name"], Name: row["lv_name"], Size: n, Active: row["lv_active"] == "active", New: slices.Contains(strings.Split(row["lv_tags"], ","), newTag)})
+			list = append(list, LV{
+				Group: row["vg_name"], Name: row["lv_name"], Size: n, Active: row["lv_active"] == "active",
+				New: slices.Contains(strings.Split(row["lv_tags"], ","), newTag),
+			})
 		}
 	}
 	return list, nil
@@ -173,12 +179,12 @@ func (t Tool) do(ctx context.Context, verb string, args ...string) error {
 	return nil
 }
 
-// CreatePV makes a device a physical volume whose data begin at head.
+// CreatePV initializes a device as a physical volume whose data starts at the given offset.
 func (t Tool) CreatePV(ctx context.Context, device string, head storage.Bytes) error {
 	return t.do(ctx, "pvcreate", "--yes", "--zero", "y", "--dataalignment", bytes(head), "--dataalignmentoffset", "0", device)
 }
 
-// ResizePV takes the device's size.
+// ResizePV resizes a physical volume to the size of its device.
 func (t Tool) ResizePV(ctx context.Context, device string) error {
 	return t.do(ctx, "pvresize", device)
 }
@@ -193,16 +199,16 @@ func (t Tool) ExtendGroup(ctx context.Context, group, device string) error {
 	return t.do(ctx, "vgextend", group, device)
 }
 
-// newTag marks a volume on which old signatures may still lie.
+// newTag marks a volume that may still have old signatures.
 const newTag = "holdfast.new"
 
-// CreateVolume makes a volume of exactly a size. Signatures that lie there are wiped, but for a crash in between: the volume is
-// LV.New until it is Cleared.
+// CreateVolume creates a volume of an exact size and wipes old signatures. A crash can prevent the wipe, so LV.New is true for the volume
+// until Cleared is called.
 func (t Tool) CreateVolume(ctx context.Context, group, name string, size storage.Bytes) error {
 	return t.do(ctx, "lvcreate", "--yes", "--wipesignatures", "y", "--addtag", newTag, "--size", bytes(size), "--name", name, group)
 }
 
-// Cleared says that nothing old lies on a volume any more.
+// Cleared records that a volume has no old signatures.
 func (t Tool) Cleared(ctx context.Context, group, name string) error {
 	return t.do(ctx, "lvchange", "--deltag", newTag, group+"/"+name)
 }
@@ -212,17 +218,17 @@ func (t Tool) ExtendVolume(ctx context.Context, group, name string, size storage
 	return t.do(ctx, "lvextend", "--size", bytes(size), group+"/"+name)
 }
 
-// RenameGroup gives a group another name; its volumes may be up.
+// RenameGroup renames a group. Its volumes may be active.
 func (t Tool) RenameGroup(ctx context.Context, group, to string) error {
 	return t.do(ctx, "vgrename", group, to)
 }
 
-// Activate brings a group's volumes up.
+// Activate activates a group's volumes.
 func (t Tool) Activate(ctx context.Context, group string) error {
 	return t.do(ctx, "vgchange", "--activate", "y", group)
 }
 
-// Deactivate takes a group's volumes down.
+// Deactivate deactivates a group's volumes.
 func (t Tool) Deactivate(ctx context.Context, group string) error {
 	return t.do(ctx, "vgchange", "--activate", "n", group)
 }

@@ -15,7 +15,7 @@ import (
 	"github.com/holdfast-storage/holdfast/pkg/storage"
 )
 
-// canned answers every command with one text.
+// canned returns the same output for every command.
 type canned struct {
 	out string
 	ran []command.Cmd
@@ -28,8 +28,10 @@ func (c *canned) Run(_ context.Context, cmd command.Cmd) (command.Result, error)
 
 // As LVM 2.03.16 prints it.
 const (
-	pvs = `  {"report": [{"pv": [{"pv_name":"/dev/md127", "vg_name":"hf-t", "pv_size":"419430400"}, {"pv_name":"/dev/md126", "vg_name":"", "pv_size":"67108864"}]}]}`
-	lvs = `  {"report": [{"lv": [{"vg_name":"hf-t", "lv_name":"data", "lv_size":"507510784", "lv_active":"active", "lv_tags":""}, {"vg_name":"hf-t", "lv_name":"next", "lv_size":"4194304", "lv_active":"", "lv_tags":"a,holdfast.new"}]}]}`
+	pvs = `  {"report": [{"pv": [{"pv_name":"/dev/md127", "vg_name":"hf-t", "pv_size":"419430400"}, {"pv_name":"/dev/md126", "vg_name":"", ` +
+		`"pv_size":"67108864"}]}]}`
+	lvs = `  {"report": [{"lv": [{"vg_name":"hf-t", "lv_name":"data", "lv_size":"507510784", "lv_active":"active", "lv_tags":""}, ` +
+		`{"vg_name":"hf-t", "lv_name":"next", "lv_size":"4194304", "lv_active":"", "lv_tags":"a,holdfast.new"}]}]}`
 )
 
 func TestReportsAreRead(t *testing.T) {
@@ -38,7 +40,8 @@ func TestReportsAreRead(t *testing.T) {
 		t.Error(err, diff)
 	}
 	volumes, err := Tool{Run: &canned{out: lvs}}.LVs(t.Context(), "hf-t")
-	if diff := cmp.Diff([]LV{{"hf-t", "data", 484 * storage.MiB, true, false}, {"hf-t", "next", 4 * storage.MiB, false, true}}, volumes); err != nil || diff != "" {
+	if diff := cmp.Diff([]LV{{"hf-t", "data", 484 * storage.MiB, true, false}, {"hf-t", "next", 4 * storage.MiB, false, true}},
+		volumes); err != nil || diff != "" {
 		t.Error(err, diff)
 	}
 	if path := volumes[0].Path(); path != "/dev/mapper/hf--t-data" {
@@ -56,12 +59,13 @@ func TestWithoutUdevLVMMakesItsNodesItself(t *testing.T) {
 	if err := (Tool{Run: c, NoUdev: true}).ExtendVolume(t.Context(), "g", "v", storage.GiB); err != nil {
 		t.Fatal(err)
 	}
-	if line := c.ran[0].String(); !strings.HasSuffix(line, "--size 1073741824b g/v") || !strings.Contains(strings.Join(c.ran[0].Env, " "), "DM_DISABLE_UDEV=1") {
+	if line := c.ran[0].String(); !strings.HasSuffix(line, "--size 1073741824b g/v") ||
+		!strings.Contains(strings.Join(c.ran[0].Env, " "), "DM_DISABLE_UDEV=1") {
 		t.Error(line, c.ran[0].Env)
 	}
 }
 
-// LVM takes the first pattern that one of a device's names matches.
+// LVM applies the first pattern that matches any of a device's names.
 func TestLVMOpensArraysAlone(t *testing.T) {
 	for _, c := range []struct {
 		tool  Tool

@@ -16,13 +16,14 @@ import (
 	"github.com/holdfast-storage/holdfast/pkg/storage"
 )
 
-// closingRate is for the forecast of what an abandoned plan left, which copies nothing.
+// closingRate is the assumed rate for the forecast of a closing plan, which copies nothing.
 const closingRate = 100 * storage.MiB
 
-// Abandon ends a plan that nobody runs for good. What it left of a stack becomes the state that the next plan starts from; what must be done so
-// that it is one, such as to give LVM what the arrays have gained, is a plan of its own, which is approved with this. Of OSDs it says nothing: their
-// steps find out from the disk and the cluster what is there. fault.Busy while md is at work on what the plan began.
-func (m *Machine) Abandon(ctx context.Context, id plan.ID, why string) error {
+// Abandon gives up a plan that is not running. For a stack, the state that the plan left behind becomes the starting point of the next
+// plan. If that state needs further work, such as passing the arrays' new space to LVM, Abandon approves a closing plan that does this
+// work. For an OSD plan, no state is recorded, because its steps read their state from the disk and the cluster. Abandon returns fault.Busy
+// while md is still working on one of the plan's arrays.
+func (m *Machine) Abandon(ctx context.Context, id plan.ID, reason string) error {
 	j, err := journal.Open(m.Ledger.Dir, id)
 	if err != nil {
 		return err
@@ -30,34 +31,36 @@ func (m *Machine) Abandon(ctx context.Context, id plan.ID, why string) error {
 	defer func() { _ = j.Close() }() // every record is on disk already
 	p := j.Plan()
 	if s := executor.StatusOf(p, j.Records()); s.Phase.Final() {
-		return fault.New(fault.Precondition, "plan %s has come to its end (%s)", id, s)
+		return fault.New(fault.Precondition, "plan %s has already finished (%s)", id, s)
 	}
 	verified, _ := executor.Reached(j.Records())
-	end := executor.Record{Event: executor.Abandoned, Step: verified, At: time.Now().UTC(), Error: why}
+	end := executor.Record{Event: executor.Abandoned, Step: verified, At: time.Now().UTC(), Error: reason}
 	if kind, _ := ledger.Subject(p); kind == ledger.Stacks && executor.Touched(j.Records()) {
-		if end.State, err = m.leave(ctx, p, j.Records()); err != nil {
-			return fmt.Errorf("plan %s cannot be given up: %w", id, err)
+		if end.State, err = m.settleAbandoned(ctx, p, j.Records()); err != nil {
+			return fmt.Errorf("plan %s cannot be abandoned: %w", id, err)
 		}
 		if err := m.Unbind(p); err != nil {
-			return fmt.Errorf("plan %s cannot be given up: %w", id, err)
+			return fmt.Errorf("plan %s cannot be abandoned: %w", id, err)
 		}
 	}
 	err = errors.Join(j.Append(end), journal.Resume(m.Ledger.Dir, id))
 	if kind, name := ledger.Subject(p); err == nil && kind == ledger.Stacks {
-		m.warn(m.describe(ctx, m.stacks(nil), name))
+		m.warn(m.writeDescription(ctx, m.stacks(nil), name))
 	}
 	return err
 }
 
-// leave works out the state that a stack's plan has left, and has what is missing of it done next.
-func (m *Machine) leave(ctx context.Context, p plan.Plan, records []executor.Record) (json.RawMessage, error) {
-	parent, there, err := m.Ledger.Parent(p)
+// settleAbandoned computes the state in which a plan left its stack, and schedules a closing plan if one is needed.
+func (m *Machine) settleAbandoned(ctx context.Context, p plan.Plan, records []executor.Record) (json.RawMessage, error) {
+	parent, present, err := m.Ledger.Parent(p)
 	if err != nil {
 		return nil, err
 	}
 	stacks := m.stacks(m.limit(p))
-	verified, begun := executor.Reached(records)
-	left, exists, err := stack.Abandon(parent, there, p, verified, begun, func(a stack.ArrayArgs) (bool, error) { return stacks.Reached(ctx, a) })
+	verified, started := executor.Reached(records)
+	left, exists, err := stack.Abandon(parent, present, p, verified, started, func(a stack.ArrayArgs) (bool, error) {
+		return stacks.Reached(ctx, a)
+	})
 	if err != nil || !exists {
 		return nil, err
 	}
@@ -66,7 +69,8 @@ func (m *Machine) leave(ctx context.Context, p plan.Plan, records []executor.Rec
 		return nil, err
 	}
 	if needed {
-		// It is there before the state that it fits: a crash in between leaves a plan that nothing fits yet, and giving up again makes the same.
+		// Store the closing plan first, and then the state that it starts from. A crash in between only leaves a plan that cannot run yet,
+		// and calling Abandon again creates the same plan.
 		j, err := journal.Create(m.Ledger.Dir, closing)
 		if err == nil {
 			err = j.Close()
@@ -77,7 +81,7 @@ func (m *Machine) leave(ctx context.Context, p plan.Plan, records []executor.Rec
 	}
 	data, err := json.Marshal(left)
 	if err != nil {
-		return nil, fmt.Errorf("encode the state that is left: %w", err)
+		return nil, fmt.Errorf("encode the state left by the abandoned plan: %w", err)
 	}
 	return data, nil
 }

@@ -15,28 +15,28 @@ import (
 	"github.com/holdfast-storage/holdfast/pkg/stack/live"
 )
 
-// adopt takes over a stack that another machine has made, or this one before it lost its files.
-type adopt struct {
+// adoptStep takes over a stack that was created on another machine, or on this one before it lost its data directory.
+type adoptStep struct {
 	stacks *live.Machine
 	book   ledger.Ledger
 	args   stack.AdoptArgs
 }
 
-func (m *Machine) adopting(stacks *live.Machine) executor.Make {
+func (m *Machine) adoptStepFactory(stacks *live.Machine) executor.Make {
 	return func(s plan.Step, _ func(executor.Progress)) (executor.Step, error) {
-		a := &adopt{stacks: stacks, book: m.Ledger}
+		a := &adoptStep{stacks: stacks, book: m.Ledger}
 		if err := json.Unmarshal(s.Args, &a.args); err != nil {
-			return nil, fault.New(fault.Invalid, "arguments of step %s: %w", s.Kind, err)
+			return nil, fault.New(fault.Invalid, "decode the arguments of step %s: %w", s.Kind, err)
 		}
 		return a, nil
 	}
 }
 
-// Check changes nothing; whether enough disks are there md says when their arrays are to start.
-func (a *adopt) Check(ctx context.Context) (executor.State, error) {
+// Check changes nothing. md decides whether enough disks are present when the arrays start.
+func (a *adoptStep) Check(ctx context.Context) (executor.State, error) {
 	for _, d := range a.args.Stack.Disks {
 		if _, err := a.stacks.Devices.Find(ctx, d.ID); err == nil {
-			return executor.Begun, nil // what is up already stays so
+			return executor.Begun, nil // arrays that are already running stay running
 		} else if !errors.Is(err, fault.NotFound) {
 			return executor.Todo, err
 		}
@@ -44,7 +44,7 @@ func (a *adopt) Check(ctx context.Context) (executor.State, error) {
 	return executor.Todo, fault.New(fault.Precondition, "none of the disks of stack %s is in this machine", a.args.Stack.Name)
 }
 
-func (a *adopt) Do(ctx context.Context) error {
+func (a *adoptStep) Do(ctx context.Context) error {
 	if err := a.stacks.Adopt(ctx, a.args); err != nil {
 		return err
 	}
@@ -54,8 +54,8 @@ func (a *adopt) Do(ctx context.Context) error {
 	return a.resume()
 }
 
-// resume makes the plan known that was at work on the stack. It rests until a person resumes it.
-func (a *adopt) resume() error {
+// resume imports the plan that was in progress on the stack. The plan stays stopped until a user resumes it.
+func (a *adoptStep) resume() error {
 	p := *a.args.Plan
 	j, err := journal.Create(a.book.Dir, p)
 	if errors.Is(err, fault.Exists) {
@@ -70,14 +70,16 @@ func (a *adopt) resume() error {
 	for step := range a.args.Verified {
 		records = append(records, executor.Record{Event: executor.StepVerified, Step: step, At: now})
 	}
-	if a.args.Verified < len(p.Steps) { // it may have been: who gives the plan up has to look
+	if a.args.Verified < len(p.Steps) { // the step may have started, and Abandon must check that
 		records = append(records, executor.Record{Event: executor.StepBegun, Step: a.args.Verified, At: now})
 	}
-	records = append(records, executor.Record{Event: executor.Stopped, Step: a.args.Verified, At: now, Error: "the stack was taken over in the middle of this plan"})
+	records = append(records, executor.Record{
+		Event: executor.Stopped, Step: a.args.Verified, At: now, Error: "the stack was taken over in the middle of this plan",
+	})
 	for _, r := range records[min(done, len(records)):] {
 		err = errors.Join(err, j.Append(r))
 	}
 	return errors.Join(err, j.Close())
 }
 
-func (a *adopt) Verify(ctx context.Context) error { return a.stacks.Lacks(ctx, a.args.Stack) }
+func (a *adoptStep) Verify(ctx context.Context) error { return a.stacks.Lacks(ctx, a.args.Stack) }

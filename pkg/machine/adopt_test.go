@@ -14,11 +14,12 @@ import (
 	"github.com/holdfast-storage/holdfast/pkg/storage"
 )
 
-// growing is a stack with the plan that lets it grow.
+// growing returns a stack and a plan that grows it.
 func growing(t *testing.T) (stack.Stack, plan.Plan) {
 	t.Helper()
 	disk := func(id string) layout.Disk { return layout.Disk{ID: id, Size: 8 * storage.GiB} }
-	s, _, err := stack.New("media", "6a5f3c2e-0000-4000-8000-000000000001", []layout.Disk{disk("D1"), disk("D2")}, layout.Policy{Tolerance: 1, Reserve: storage.GiB}, stack.Volume{}, storage.MiB)
+	s, _, err := stack.New("media", "6a5f3c2e-0000-4000-8000-000000000001", []layout.Disk{disk("D1"), disk("D2")},
+		layout.Policy{Tolerance: 1, Reserve: storage.GiB}, stack.Volume{}, storage.MiB)
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -29,12 +30,12 @@ func growing(t *testing.T) (stack.Stack, plan.Plan) {
 	return s, p
 }
 
-// The step that takes a stack over makes the plan known that was at work on it. It may be cut off after any record.
+// The step that adopts a stack imports the plan that was running on it. The step may be interrupted after any record.
 func TestThePlanOfADeadMachineIsKnownHoweverOftenItIsCutOff(t *testing.T) {
 	_, p := growing(t)
 	const verified = 3
 	for cut := range verified + 3 {
-		a := &adopt{book: ledger.Of(t.TempDir()), args: stack.AdoptArgs{Plan: &p, Verified: verified}}
+		a := &adoptStep{book: ledger.Of(t.TempDir()), args: stack.AdoptArgs{Plan: &p, Verified: verified}}
 		if err := a.resume(); err != nil {
 			t.Fatal(err)
 		}
@@ -52,7 +53,8 @@ func TestThePlanOfADeadMachineIsKnownHoweverOftenItIsCutOff(t *testing.T) {
 		}
 		e, err := a.book.Find(p.ID)
 		again, bad := journal.Read(a.book.Dir, p.ID)
-		if err := errors.Join(err, bad); err != nil || len(again.Records) != len(whole.Records) || e.Status.Phase != executor.Failed || e.Status.Step != verified {
+		if err := errors.Join(err, bad); err != nil || len(again.Records) != len(whole.Records) || e.Status.Phase != executor.Failed ||
+			e.Status.Step != verified {
 			t.Errorf("cut off after %d records: %+v, %v", cut, e.Status, err)
 		}
 		if _, _, err := a.book.Stack("media"); !errors.Is(err, fault.Busy) {
@@ -79,7 +81,7 @@ func TestOfWhatDisksSayTheNewestIsRight(t *testing.T) {
 	} {
 		found := map[string]*Stray{}
 		for i, d := range c.said {
-			join(found, d, string(rune('a'+i)), plan.DiskID(rune('A'+i)))
+			mergeDescription(found, d, string(rune('a'+i)), plan.DiskID(rune('A'+i)))
 		}
 		if got := found[s.UUID]; len(found) != 1 || got.Verified != c.verified || (got.Torn != "") != c.torn || len(got.Here) != len(c.said) {
 			t.Errorf("%s: %+v", name, got)

@@ -17,55 +17,57 @@ import (
 	"github.com/holdfast-storage/holdfast/pkg/stack/live"
 )
 
-// The disks of a stack say what it is, so that it outlives the files of its machine: what they say follows the journal of its plans, one step behind it at most.
+// The disks of a stack store its description, so that the stack survives the loss of the machine's data directory. The description lags
+// behind the journal by at most one step.
 
-// told is a plan's journal whose records reach the stack's disks, too.
-type told struct {
+// describingJournal is a plan's journal that also updates the description on the stack's disks.
+type describingJournal struct {
 	executor.Journal
 
-	tell func()
+	updateDisks func()
 }
 
 // Append implements executor.Journal.
-func (t told) Append(r executor.Record) error {
+func (t describingJournal) Append(r executor.Record) error {
 	err := t.Journal.Append(r)
 	if err == nil && (r.Event == executor.StepVerified || r.Event == executor.Completed || r.Event == executor.StepBegun && r.Step == 0) {
-		t.tell()
+		t.updateDisks()
 	}
 	return err
 }
 
-// telling is the journal of a plan that is run; of a stack's it tells the disks.
-func (m *Machine) telling(ctx context.Context, stacks *live.Machine, j *journal.Journal) executor.Journal {
+// wrapJournal wraps the journal of a stack's plan so that it updates the disks. Other journals are returned unchanged.
+func (m *Machine) wrapJournal(ctx context.Context, stacks *live.Machine, j *journal.Journal) executor.Journal {
 	kind, name := ledger.Subject(j.Plan())
 	if kind != ledger.Stacks {
 		return j
 	}
-	return told{j, func() { m.warn(m.describe(ctx, stacks, name)) }}
+	return describingJournal{j, func() { m.warn(m.writeDescription(ctx, stacks, name)) }}
 }
 
-// describe has the disks of a stack say what it is and how far a plan has come that is at work on it. Those that say so already are left alone.
-func (m *Machine) describe(ctx context.Context, stacks *live.Machine, name string) error {
-	s, there, err := m.Ledger.Stack(name)
-	if err == nil && there {
+// writeDescription writes the stack's description, with the progress of a running plan, to its disks. Disks that are up to date are not
+// written.
+func (m *Machine) writeDescription(ctx context.Context, stacks *live.Machine, name string) error {
+	s, exists, err := m.Ledger.Stack(name)
+	if err == nil && exists {
 		return stacks.Describe(ctx, stack.Description{Machine: hostname(), Stack: s}, s.Disks)
 	}
 	if !errors.Is(err, fault.Busy) {
 		return err
 	}
 	last, _, err := m.Ledger.Last(name)
-	if err != nil || last.Steps[0].Kind == stack.KindAdopt { // what the disks say holds until that is at its end
+	if err != nil || last.Steps[0].Kind == stack.KindAdopt { // the existing description stays valid until the adoption finishes
 		return err
 	}
 	e, err := m.Ledger.Find(last.ID)
 	if err != nil {
 		return err
 	}
-	parent, there, err := m.Ledger.Parent(last)
+	parent, exists, err := m.Ledger.Parent(last)
 	if err != nil && !errors.Is(err, fault.NotFound) {
 		return err
 	}
-	if !there {
+	if !exists {
 		parent = stack.Stack{}
 	}
 	after, err := stack.Parse(last.State)
@@ -73,7 +75,7 @@ func (m *Machine) describe(ctx context.Context, stacks *live.Machine, name strin
 		return err
 	}
 	disks := slices.Clone(after.Disks)
-	for _, d := range parent.Disks { // those that leave hold data until their successors are filled
+	for _, d := range parent.Disks { // outgoing disks hold data until their replacements are synced
 		if !slices.ContainsFunc(after.Disks, func(x stack.Disk) bool { return x.ID == d.ID }) {
 			disks = append(disks, d)
 		}
@@ -81,7 +83,7 @@ func (m *Machine) describe(ctx context.Context, stacks *live.Machine, name strin
 	return stacks.Describe(ctx, stack.Description{Machine: hostname(), Stack: parent, Plan: &last, Verified: e.Status.Step}, disks)
 }
 
-// warn tells of what does not keep anything from going on.
+// warn reports an error that does not stop the work.
 func (m *Machine) warn(err error) {
 	if err != nil && m.Warn != nil {
 		m.Warn(err)
@@ -96,17 +98,17 @@ func hostname() string {
 	return name
 }
 
-// Stray is a stack on this machine's disks that no plan here has made.
+// Stray is a stack on this machine's disks that is not in its ledger.
 type Stray struct {
 	stack.Description
 
-	// Here are the disks that are in the machine, by the GUIDs of their partition tables.
+	// Here lists the stack's disks that are present in this machine, keyed by the GUID of their partition table.
 	Here map[string]plan.DiskID
-	// Torn says why it cannot be told what the stack is; "" if it can.
+	// Torn explains why the disks disagree about the stack. It is empty if they agree.
 	Torn string
 }
 
-// Strays looks for stacks that no plan here has made. unread says which disks could not be asked.
+// Strays finds the stacks that are not in the ledger. It also returns an error for each disk that could not be read.
 func (m *Machine) Strays(ctx context.Context, disks *Disks) (list []Stray, unread []error, err error) {
 	known, err := m.Ledger.LastOfAll()
 	if err != nil {
@@ -132,7 +134,7 @@ func (m *Machine) Strays(ctx context.Context, disks *Disks) (list []Stray, unrea
 		if d.ID == "" || d.Size == 0 {
 			continue
 		}
-		said, table, err := live.Described(disks.scanner.Path(d))
+		description, table, err := live.Described(disks.scanner.Path(d))
 		if errors.Is(err, fault.NotFound) || err != nil && ours[table] {
 			continue
 		}
@@ -140,8 +142,8 @@ func (m *Machine) Strays(ctx context.Context, disks *Disks) (list []Stray, unrea
 			unread = append(unread, fmt.Errorf("disk %s (%s): %w", d.ID, d.Name, err))
 			continue
 		}
-		if !ours[said.UUID()] {
-			join(found, said, table, plan.DiskID(d.ID))
+		if !ours[description.UUID()] {
+			mergeDescription(found, description, table, plan.DiskID(d.ID))
 		}
 	}
 	for _, s := range found {
@@ -151,18 +153,18 @@ func (m *Machine) Strays(ctx context.Context, disks *Disks) (list []Stray, unrea
 	return list, unread, nil
 }
 
-// join adds what a disk says to what others say of the same stack: the highest serial number is right.
-func join(found map[string]*Stray, said stack.Description, table string, id plan.DiskID) {
-	s := found[said.UUID()]
+// mergeDescription merges one disk's description with those of the other disks of the stack. The highest serial number wins.
+func mergeDescription(found map[string]*Stray, description stack.Description, table string, id plan.DiskID) {
+	s := found[description.UUID()]
 	if s == nil {
-		s = &Stray{Description: said, Here: map[string]plan.DiskID{}}
-		found[said.UUID()] = s
+		s = &Stray{Description: description, Here: map[string]plan.DiskID{}}
+		found[description.UUID()] = s
 	}
 	s.Here[table] = id
 	switch {
-	case said.Serial > s.Serial:
-		s.Description, s.Torn = said, ""
-	case said.Serial == s.Serial && !said.Same(s.Description):
-		s.Torn = "its disks have been in use apart, and say different things: take those out that ran last without the others, or the others"
+	case description.Serial > s.Serial:
+		s.Description, s.Torn = description, ""
+	case description.Serial == s.Serial && !description.Same(s.Description):
+		s.Torn = "its disks were used separately and have conflicting descriptions: disconnect one of the two sets of disks"
 	}
 }

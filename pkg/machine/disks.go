@@ -12,7 +12,7 @@ import (
 	"github.com/holdfast-storage/holdfast/pkg/storage"
 )
 
-// Disks finds disks by the names that disk.Named knows.
+// Disks looks up disks by any name that disk.Named accepts.
 type Disks struct {
 	mu      sync.Mutex // the scanner serves one caller at a time
 	scanner *disk.Scanner
@@ -20,7 +20,7 @@ type Disks struct {
 
 var _ live.Devices = (*Disks)(nil)
 
-// NewDisks returns the disks that a scanner of its own sees.
+// NewDisks returns a Disks with its own scanner.
 func NewDisks(cfg disk.Config) *Disks { return &Disks{scanner: disk.NewScanner(cfg)} }
 
 // Find implements live.Devices.
@@ -29,7 +29,7 @@ func (d *Disks) Find(ctx context.Context, id plan.DiskID) (live.Device, error) {
 	return live.Device{Path: d.scanner.Path(found), Size: found.Size, Sector: storage.Bytes(found.LogicalSector)}, err
 }
 
-// Named returns the disk that somebody names, without what is on it. Names and errors are those of disk.Named.
+// Named returns the disk with the given name, without probing its contents. See disk.Named for the accepted names and the errors.
 func (d *Disks) Named(ctx context.Context, name string) (storage.Disk, error) {
 	all, err := d.List(ctx)
 	if err != nil {
@@ -38,7 +38,7 @@ func (d *Disks) Named(ctx context.Context, name string) (storage.Disk, error) {
 	return disk.Named(all, name)
 }
 
-// Untaken is Named for a disk that a plan would take: fault.Precondition if somebody uses it or anything is on it.
+// Untaken is like Named, but for a disk that a plan is going to use. It returns fault.Precondition if the disk is in use or not empty.
 func (d *Disks) Untaken(ctx context.Context, name string) (storage.Disk, error) {
 	found, err := d.Named(ctx, name)
 	if err != nil {
@@ -51,7 +51,7 @@ func (d *Disks) Untaken(ctx context.Context, name string) (storage.Disk, error) 
 		looked++
 		var err error
 		found, err = d.scanner.Find(ctx, found.ID)
-		return !found.Because(storage.ReasonBusy) || looked == looks, err
+		return !found.Because(storage.ReasonBusy) || looked == maxBusyChecks, err
 	})
 	if err != nil {
 		return found, err
@@ -59,10 +59,11 @@ func (d *Disks) Untaken(ctx context.Context, name string) (storage.Disk, error) 
 	return found, disk.Untaken(found)
 }
 
-// looks is how often a disk may be busy before it counts as used: others who look at it, such as the agent, have it to themselves for a moment.
-const looks = 10
+// maxBusyChecks is how many checks may find a disk busy before it counts as in use. Other scanners, such as the agent, briefly open disks
+// exclusively.
+const maxBusyChecks = 10
 
-// List lists the disks, without what is on them.
+// List lists the disks without probing their contents.
 func (d *Disks) List(ctx context.Context) ([]storage.Disk, error) {
 	d.mu.Lock()
 	defer d.mu.Unlock()

@@ -29,7 +29,8 @@ func TestDisksAreFoundByWhatTheySayTheyAre(t *testing.T) {
 	path := func(name string) string { return filepath.Join(m.Root, "dev", name) }
 	for id, want := range map[plan.DiskID]live.Device{
 		"naa.5000": {Path: path("sda"), Size: storage.GiB, Sector: 512}, "S1": {Path: path("sda"), Size: storage.GiB, Sector: 512},
-		"serial.ATA_WDC_WD30_WD-1": {Path: path("sdd"), Size: 3 * storage.GiB, Sector: 512}, "WD-1": {Path: path("sdd"), Size: 3 * storage.GiB, Sector: 512},
+		"serial.ATA_WDC_WD30_WD-1": {Path: path("sdd"), Size: 3 * storage.GiB, Sector: 512},
+		"WD-1":                     {Path: path("sdd"), Size: 3 * storage.GiB, Sector: 512},
 	} {
 		if got, err := devices.Find(t.Context(), id); err != nil || got != want {
 			t.Errorf("%s: %+v, %v", id, got, err)
@@ -51,7 +52,7 @@ func TestADiskThatSomebodyLooksAtIsNotTaken(t *testing.T) {
 	if err != nil {
 		t.Fatal(err)
 	}
-	defer file.Close() // once more, if the test ends early
+	defer file.Close() // a second Close, in case the test exits early
 	if err := unix.Flock(int(file.Fd()), unix.LOCK_EX); err != nil {
 		t.Fatal(err)
 	}

@@ -1,10 +1,9 @@
-// Package machine runs the plans of a ledger on this machine: it joins the executor with the steps of stacks and of OSDs,
-// with their limits, and with the wishes of those who do not run them. The agent runs plans by it, and so does the command
-// line where there is no agent.
+// Package machine runs the plans of a ledger on this machine. It connects the executor with the steps for stacks and OSDs, the speed
+// limits, and the requests to pause or cancel. The agent uses it, and so does the command line when there is no agent.
 //
-// Invariant: one process of a machine runs plans at a time, by the ledger's lock.
+// Invariant: the ledger's lock allows only one process on a machine to run plans.
 //
-// It must not import how plans come here.
+// It must not import the APIs by which plans arrive.
 package machine
 
 import (
@@ -26,34 +25,35 @@ import (
 	"github.com/holdfast-storage/holdfast/pkg/storage"
 )
 
-// Limits bound how fast plans copy.
+// Limits restrict how fast plans copy.
 type Limits struct {
 	Throttle executor.Throttle
-	// Latency makes copying give way to clients while their requests take longer; 0 never does.
+	// Latency is the target latency for client requests. Copying slows down while requests take longer. 0 disables this limit.
 	Latency time.Duration
 }
 
-// Ends of the bound while copying gives way to clients: what no disk exceeds, and what still brings a plan to its end.
+// Bounds of the speed limit that adapts to client latency. The upper bound is faster than any disk, and the lower bound is enough to finish
+// a plan.
 const (
-	mostCopied  = storage.GiB
-	leastCopied = 4 * storage.MiB
+	maxCopyRate = storage.GiB
+	minCopyRate = 4 * storage.MiB
 )
 
-// Machine is this machine.
+// Machine runs plans on the local machine.
 type Machine struct {
 	Ledger  ledger.Ledger
 	Devices live.Devices
 	Limits  Limits
-	// More are steps beside those of stacks; nil for none.
+	// More registers step kinds other than the built-in steps for stacks. It may be nil.
 	More executor.Registry
-	// Warn hears of what is wrong and keeps nothing from going on; nil for nobody.
+	// Warn receives errors that do not stop the work. It may be nil.
 	Warn func(error)
-	// Interval is how often md is looked at; 0 for the usual.
+	// Interval is how often md is polled. 0 means the default.
 	Interval time.Duration
 }
 
-// Run brings up what is there and runs what is left of an approved plan. watch hears of all that happens. It ends with
-// executor.ErrPaused or executor.ErrCancelled where somebody asked for that.
+// Run assembles the existing parts of the plan's subject and runs the remaining steps of an approved plan. The watch function receives
+// every change of the status. Run returns executor.ErrPaused or executor.ErrCancelled if a pause or a cancellation was requested.
 func (m *Machine) Run(ctx context.Context, id plan.ID, watch func(executor.Status)) error {
 	j, err := m.Ledger.Open(id)
 	if err != nil {
@@ -69,19 +69,19 @@ func (m *Machine) Run(ctx context.Context, id plan.ID, watch func(executor.Statu
 		return err
 	}
 	registry := stacks.Registry()
-	registry[stack.KindAdopt] = m.adopting(stacks)
+	registry[stack.KindAdopt] = m.adoptStepFactory(stacks)
 	maps.Copy(registry, m.More)
 	e := &executor.Executor{
 		Registry: registry, Now: time.Now, Watch: watch,
 		Cancelled: func() bool { return m.Ledger.Cancelled(id) }, Paused: func() bool { return m.Ledger.Paused(id) },
 	}
-	if err := errors.Join(e.Run(ctx, p, m.telling(ctx, stacks, j)), lift(p, stacks)); err != nil {
+	if err := errors.Join(e.Run(ctx, p, m.wrapJournal(ctx, stacks, j)), clearSpeedLimits(p, stacks)); err != nil {
 		return fmt.Errorf("plan %s: %w", id, err)
 	}
 	return nil
 }
 
-// stackOf is the machine with the stack of a plan alone, if it is of one.
+// stackOf returns a live.Machine that is restricted to the plan's stack, if the plan has one.
 func (m *Machine) stackOf(p plan.Plan) (*live.Machine, error) {
 	stacks := m.stacks(m.limit(p))
 	if kind, _ := ledger.Subject(p); kind != ledger.Stacks {
@@ -91,11 +91,11 @@ func (m *Machine) stackOf(p plan.Plan) (*live.Machine, error) {
 	return stacks.Of(s), err
 }
 
-// Unbind lifts the limits that a pause has left on the arrays of a plan which nobody runs.
-func (m *Machine) Unbind(p plan.Plan) error { return lift(p, m.stacks(nil)) }
+// Unbind removes the speed limits that a pause has left on the arrays of a plan that is not running.
+func (m *Machine) Unbind(p plan.Plan) error { return clearSpeedLimits(p, m.stacks(nil)) }
 
-// lift lifts the limits of the arrays of a plan, if it is of a stack.
-func lift(p plan.Plan, stacks *live.Machine) error {
+// clearSpeedLimits removes the speed limits from the arrays of a stack's plan.
+func clearSpeedLimits(p plan.Plan, stacks *live.Machine) error {
 	if kind, _ := ledger.Subject(p); kind != ledger.Stacks {
 		return nil
 	}
@@ -106,14 +106,14 @@ func lift(p plan.Plan, stacks *live.Machine) error {
 	return stacks.Lift(s)
 }
 
-// prepare brings the plan's stack up, if it is one. That it cannot be is why the plan has stopped.
+// prepare assembles the plan's stack, if it has one. A failure is journalled and stops the plan.
 func (m *Machine) prepare(ctx context.Context, stacks *live.Machine, j *journal.Journal) error {
-	p, begun := j.Plan(), len(j.Records()) > 0
-	if kind, _ := ledger.Subject(p); kind != ledger.Stacks || !begun && p.Before == 0 {
-		return nil // a new stack has nothing before its plan was begun
+	p, started := j.Plan(), len(j.Records()) > 0
+	if kind, _ := ledger.Subject(p); kind != ledger.Stacks || !started && p.Before == 0 {
+		return nil // a new stack has nothing to assemble before its plan starts
 	}
-	if !begun && p.Steps[0].Kind == stack.KindAdopt {
-		return nil // the step does it
+	if !started && p.Steps[0].Kind == stack.KindAdopt {
+		return nil // the step assembles it
 	}
 	err := bringUp(ctx, stacks, p)
 	if err == nil && !executor.Touched(j.Records()) {
@@ -126,14 +126,15 @@ func (m *Machine) prepare(ctx context.Context, stacks *live.Machine, j *journal.
 	return errors.Join(err, j.Append(executor.Record{Event: executor.Stopped, Step: verified, At: time.Now().UTC(), Error: err.Error()}))
 }
 
-// Fits refuses a stack's plan whose disks must not join it because of their sectors: fault.Precondition.
+// Fits returns fault.Precondition if a disk of the plan cannot join the stack because of its sector size.
 func (m *Machine) Fits(ctx context.Context, p plan.Plan) error { return m.stacks(nil).Fits(ctx, p) }
 
-// Sector is the largest logical sector that a disk may have which takes the place of another one in a stack.
+// Sector returns the largest logical sector size that a replacement disk for the stack may have.
 func (m *Machine) Sector(s stack.Stack) (storage.Bytes, error) { return m.stacks(nil).Sector(s) }
 
-// BringUp starts the arrays of a stack, its volume and its mount: after a boot nobody else may have done it. p is the stack's
-// last plan. Once that is at its end, all of them must be there: fault.Precondition with the disks that are missing. While that is not at its end, a reshape goes on as soon as its array runs: within the limits, and not at all where it is paused.
+// BringUp starts the arrays, the volume and the mount of a stack, for example after a reboot. p is the stack's last plan. If p has
+// finished, all parts must be present; otherwise BringUp returns a fault.Precondition error that lists the missing disks. If p is
+// unfinished and not paused, an interrupted reshape resumes, within the speed limits, as soon as its array is running.
 func (m *Machine) BringUp(ctx context.Context, p plan.Plan) error {
 	e, err := m.Ledger.Find(p.ID)
 	if err != nil {
@@ -147,20 +148,21 @@ func (m *Machine) BringUp(ctx context.Context, p plan.Plan) error {
 	_, name := ledger.Subject(p)
 	err = errors.Join(bringUp(ctx, stacks, p), m.Ledger.OfStack(name, func(s stack.Stack) error { return stacks.Lacks(ctx, s) }))
 	if err == nil {
-		m.warn(m.describe(ctx, stacks, name))
+		m.warn(m.writeDescription(ctx, stacks, name))
 	}
 	return err
 }
 
-// Remember keeps how far an array has come, so that members which are away now are not started alone later.
+// Remember stores an array's event count. This prevents the array from later being started from only the members that are absent now, whose
+// data is stale.
 func (m *Machine) Remember(a md.Array) error { return m.stacks(nil).Remember(a) }
 
-// Rejoin takes members back into the arrays of a stack that were away, and returns their devices. No plan may be at work on the stack.
+// Rejoin re-adds returned members to the arrays of a stack, and returns their devices. No plan may be running on the stack.
 func (m *Machine) Rejoin(ctx context.Context, s stack.Stack) ([]string, error) {
 	stacks := m.stacks(nil)
 	added, err := stacks.Rejoin(ctx, s)
 	if len(added) > 0 {
-		m.warn(m.describe(ctx, stacks, s.Name))
+		m.warn(m.writeDescription(ctx, stacks, s.Name))
 	}
 	return added, err
 }
@@ -173,7 +175,7 @@ func bringUp(ctx context.Context, stacks *live.Machine, p plan.Plan) error {
 	return stacks.Activate(ctx, s)
 }
 
-// stacks is the machine as package live sees it, which remembers beside the journals how far its arrays had come.
+// stacks returns a live.Machine that stores the event counts of its arrays next to the journals.
 func (m *Machine) stacks(limit func() storage.Bytes) *live.Machine {
 	s := live.New(m.Devices, command.Steady{}, limit)
 	s.Events = filepath.Join(m.Ledger.Dir, "events")
@@ -183,9 +185,10 @@ func (m *Machine) stacks(limit func() storage.Bytes) *live.Machine {
 	return s
 }
 
-// limit is how fast md may copy at the moment: by a pause, the limit, its hours and how long clients wait.
+// limit returns a function that computes md's current speed limit. The limit depends on whether the plan is paused, on the throttle, and on
+// client latency.
 func (m *Machine) limit(p plan.Plan) func() storage.Bytes {
-	clients := m.yield(p)
+	clients := m.latencyLimit(p)
 	return func() storage.Bytes {
 		if m.Ledger.Paused(p.ID) {
 			return live.Standstill
@@ -194,12 +197,12 @@ func (m *Machine) limit(p plan.Plan) func() storage.Bytes {
 	}
 }
 
-// yield is what clients leave, 0 if nobody asks.
-func (m *Machine) yield(p plan.Plan) func() storage.Bytes {
+// latencyLimit returns the speed limit that adapts to client latency. The limit is 0 if that feature is turned off.
+func (m *Machine) latencyLimit(p plan.Plan) func() storage.Bytes {
 	s, err := stack.Parse(p.State)
 	if m.Limits.Latency == 0 || err != nil {
 		return func() storage.Bytes { return 0 }
 	}
-	clients, yield := live.LatencyOf(s.Volume), &executor.Yield{Target: m.Limits.Latency, Most: mostCopied, Least: leastCopied}
+	clients, yield := live.LatencyOf(s.Volume), &executor.Yield{Target: m.Limits.Latency, Most: maxCopyRate, Least: minCopyRate}
 	return func() storage.Bytes { return yield.Next(clients.Measure()) }
 }

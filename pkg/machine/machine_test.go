@@ -19,7 +19,7 @@ import (
 	"github.com/holdfast-storage/holdfast/pkg/storage"
 )
 
-// noVolumes puts an lvm in the path that finds none.
+// noVolumes puts a fake lvm that finds no volumes into PATH.
 func noVolumes(t *testing.T) {
 	t.Helper()
 	dir := t.TempDir()
@@ -31,25 +31,26 @@ func noVolumes(t *testing.T) {
 
 func TestAStackWhoseDisksAreNotThereIsDownOnceItWasMade(t *testing.T) {
 	noVolumes(t)
-	book := ledger.Of(t.TempDir())
+	records := ledger.Of(t.TempDir())
 	disks := []layout.Disk{{ID: "D1", Size: 8 * storage.GiB}, {ID: "D2", Size: 8 * storage.GiB}}
-	_, p, err := stack.New("media", "6a5f3c2e-0000-4000-8000-000000000001", disks, layout.Policy{Tolerance: 1, Reserve: storage.GiB}, stack.Volume{FileSystem: "ext4", MountPoint: "/mnt/media"}, storage.MiB)
+	_, p, err := stack.New("media", "6a5f3c2e-0000-4000-8000-000000000001", disks, layout.Policy{Tolerance: 1, Reserve: storage.GiB},
+		stack.Volume{FileSystem: "ext4", MountPoint: "/mnt/media"}, storage.MiB)
 	if err != nil {
 		t.Fatal(err)
 	}
-	j, err := journal.Create(book.Dir, p)
+	j, err := journal.Create(records.Dir, p)
 	if err != nil {
 		t.Fatal(err)
 	}
 	defer j.Close()
-	m := &machine.Machine{Ledger: book, Devices: machine.NewDisks(disk.Config{Root: disktest.New(t).Root})}
+	m := &machine.Machine{Ledger: records, Devices: machine.NewDisks(disk.Config{Root: disktest.New(t).Root})}
 	if err := errors.Join(j.Append(executor.Record{Event: executor.StepBegun}), m.BringUp(t.Context(), p)); err != nil {
 		t.Errorf("its plan has not come to its volume: %v", err)
 	}
 	if err := j.Append(executor.Record{Event: executor.Completed, Step: len(p.Steps)}); err != nil {
 		t.Fatal(err)
 	}
-	if err := m.BringUp(t.Context(), p); !errors.Is(err, fault.Precondition) || !strings.Contains(err.Error(), "put disk D1, D2 back") {
+	if err := m.BringUp(t.Context(), p); !errors.Is(err, fault.Precondition) || !strings.Contains(err.Error(), "reconnect disk D1, D2") {
 		t.Errorf("it was made: %v", err)
 	}
 }

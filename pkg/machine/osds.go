@@ -2,7 +2,6 @@ package machine
 
 import (
 	"context"
-	"crypto/rand"
 	"errors"
 	"fmt"
 	"maps"
@@ -11,6 +10,9 @@ import (
 	"os"
 	"path/filepath"
 	"slices"
+	"sync/atomic"
+
+	"github.com/google/uuid"
 
 	"github.com/holdfast-storage/holdfast/pkg/ceph"
 	"github.com/holdfast-storage/holdfast/pkg/command"
@@ -28,37 +30,42 @@ import (
 	"github.com/holdfast-storage/holdfast/pkg/storage"
 )
 
-// OSDs are those of this machine, of the cluster whose configuration lies in the data directory.
+// OSDs manages the OSDs on this machine that belong to the cluster configured in the data directory.
 type OSDs struct {
 	Paths daemon.Paths
 	Disks disk.Config
-	// Volumes are the names of volumes that carry OSDs beside disks (see disk.Config); may be nil.
+	// Volumes returns the names of logical volumes that carry OSDs (see disk.Config). It may be nil.
 	Volumes func() ([]string, error)
 	// Dial connects to the cluster as its administrator; the connection is shared.
 	Dial func(ctx context.Context) (osd.Cluster, error)
-	// Runs runs the daemons of OSDs; nil: they are processes beside the agent.
+	// Runs starts and stops the OSD daemons. If it is nil, the daemons run as plain processes on the agent's host.
 	Runs Daemons
-	// Host is the node's name, for daemons that run in containers: their addresses are not the node's.
+	// Host is the node's name. It is needed for daemons in containers, whose addresses differ from the node's.
 	Host string
 	// Tune changes a Node before it is used, for tests; may be nil.
 	Tune func(*osd.Node)
+	// Generation returns the generation of the disk inventory. It may be nil. If it is set, Activate reads no disk as long as all OSDs are
+	// running and nothing changes.
+	Generation func() uint64
+
+	idleFingerprint atomic.Pointer[string] // the fingerprint at which Activate last found nothing to do
 }
 
-// Daemons runs the daemons of OSDs, and knows which run.
+// Daemons runs OSD daemons, and reports which of them are running.
 type Daemons interface {
 	osd.Daemons
 	Running(id int) (bool, error)
 }
 
-func (o *OSDs) runs() Daemons {
+func (o *OSDs) daemonRunner() Daemons {
 	if o.Runs != nil {
 		return o.Runs
 	}
 	return daemons{osd.Processes{Paths: o.Paths}}
 }
 
-// Administrator connects to the cluster whose configuration and keys lie in a data directory: as the agents' own user where
-// there is one, else as the cluster's administrator.
+// Administrator returns a function that connects to the cluster configured in a data directory. It uses the agents' Ceph user if there is
+// one, and client.admin otherwise.
 func Administrator(dialer ceph.Dialer, paths daemon.Paths) func(ctx context.Context) (osd.Cluster, error) {
 	return func(ctx context.Context) (osd.Cluster, error) {
 		hosts, err := paths.MonHost()
@@ -76,18 +83,20 @@ func Administrator(dialer ceph.Dialer, paths daemon.Paths) func(ctx context.Cont
 		if err != nil {
 			return nil, err
 		}
-		return dialer.Dial(ctx, ceph.Endpoint{ID: storage.ClusterID(paths.FSID()), Monitors: []string{hosts}}, ceph.Credentials{User: user.User(), Key: key})
+		return dialer.Dial(ctx, ceph.Endpoint{ID: storage.ClusterID(paths.FSID()), Monitors: []string{hosts}},
+			ceph.Credentials{User: user.User(), Key: key})
 	}
 }
 
-// node connects to the cluster. agentapi.ErrNoCluster without one.
+// node connects to the cluster. It returns agentapi.ErrNoCluster if there is none.
 func (o *OSDs) node(ctx context.Context) (*osd.Node, error) {
 	fsid := o.Paths.FSID()
 	if fsid == "" {
-		return nil, fault.As(fault.NotFound, fmt.Errorf("%w in %s: `holdfast up` makes one", agentapi.ErrNoCluster, o.Paths.Dir))
+		return nil, fault.As(fault.NotFound, fmt.Errorf("%w in %s: `holdfast up` creates one", agentapi.ErrNoCluster, o.Paths.Dir))
 	}
 	if _, err := os.Stat(o.Paths.Containers()); err == nil && o.Runs == nil {
-		return nil, fault.New(fault.Precondition, "the OSDs of this node run in containers, and the agent that makes them is another one: ask that agent (on Kubernetes: `kubectl exec` in its pod)")
+		return nil, fault.New(fault.Precondition,
+			"the OSDs of this node run in containers, and another agent manages them: use that agent (on Kubernetes: `kubectl exec` in its pod)")
 	}
 	cluster, err := o.Dial(ctx)
 	if err != nil {
@@ -100,14 +109,16 @@ func (o *OSDs) node(ctx context.Context) (*osd.Node, error) {
 			return nil, err
 		}
 	}
-	n := &osd.Node{Cluster: cluster, Daemons: o.runs(), Host: o.Host, Run: command.System{}, Disks: disk.NewScanner(cfg), FSID: fsid, Paths: o.Paths}
+	n := &osd.Node{
+		Cluster: cluster, Daemons: o.daemonRunner(), Host: o.Host, Run: command.System{}, Disks: disk.NewScanner(cfg), FSID: fsid, Paths: o.Paths,
+	}
 	if o.Tune != nil {
 		o.Tune(n)
 	}
 	return n, nil
 }
 
-// TellLeft tells the cluster which disks of this node become no OSDs.
+// TellLeft reports to the cluster which of this node's disks are not being used for OSDs.
 func (o *OSDs) TellLeft(ctx context.Context, left []osd.Left) error {
 	n, err := o.node(ctx)
 	if err != nil {
@@ -116,8 +127,8 @@ func (o *OSDs) TellLeft(ctx context.Context, left []osd.Left) error {
 	return n.TellLeft(ctx, left)
 }
 
-// daemons ends those of the supervisor's OSDs for good that a plan stops: the supervisor would start them again, while the plan works on
-// their disk and after they are gone. From then on they are the agent's.
+// daemons takes an OSD over from the supervisor when a plan stops the OSD. Otherwise the supervisor would restart the OSD while the plan
+// works on its disk, or even after the plan has removed it. After the takeover, the agent runs the OSD.
 type daemons struct{ osd.Processes }
 
 func (d daemons) Stop(ctx context.Context, id int) error {
@@ -131,14 +142,14 @@ func (d daemons) Stop(ctx context.Context, id int) error {
 	return d.Processes.Stop(ctx, id)
 }
 
-// Registry are the steps of plans for OSDs, and those of stacks' plans that concern the OSD on a volume.
+// Registry returns the steps for OSDs, including those for the OSD on a stack's volume.
 func (o *OSDs) Registry() executor.Registry {
 	registry := osd.Registry(o.node)
 	maps.Copy(registry, osd.VolumeRegistry(o.node))
 	return registry
 }
 
-// VolumesOf names the volumes of a ledger's stacks that carry an OSD, or are to.
+// VolumesOf returns the volumes of a ledger's stacks that carry or will carry an OSD.
 func VolumesOf(l ledger.Ledger) ([]string, error) {
 	all, err := l.LastOfAll()
 	if err != nil {
@@ -157,7 +168,7 @@ func VolumesOf(l ledger.Ledger) ([]string, error) {
 	return names, nil
 }
 
-// Fresh says whether a plan for OSDs fits the world, as a ledger asks.
+// Fresh checks that a plan for OSDs matches the current state. It implements ledger.Ledger.Fresh.
 func (o *OSDs) Fresh(ctx context.Context, p plan.Plan) error {
 	n, err := o.node(ctx)
 	if err != nil {
@@ -166,7 +177,7 @@ func (o *OSDs) Fresh(ctx context.Context, p plan.Plan) error {
 	return n.Fresh(ctx, p)
 }
 
-// Now is what the disks and OSDs of a plan are like.
+// Now returns the current state of a plan's disks and OSDs.
 func (o *OSDs) Now(ctx context.Context, p plan.Plan) (osd.Situation, error) {
 	n, err := o.node(ctx)
 	if err != nil {
@@ -176,7 +187,7 @@ func (o *OSDs) Now(ctx context.Context, p plan.Plan) (osd.Situation, error) {
 	return now, err
 }
 
-// Plan plans what is asked for.
+// Plan computes the plan for a request.
 func (o *OSDs) Plan(ctx context.Context, r agentapi.OSDRequest) (plan.Plan, error) {
 	n, err := o.node(ctx)
 	if err != nil {
@@ -201,11 +212,11 @@ func (o *OSDs) Plan(ctx context.Context, r agentapi.OSDRequest) (plan.Plan, erro
 	case "replace":
 		return n.RemovePlan(ctx, r.ID, r.Wipe, &request, r.Why)
 	default:
-		return plan.Plan{}, fault.New(fault.Invalid, "%q is nothing that is done to an OSD", r.Do)
+		return plan.Plan{}, fault.New(fault.Invalid, "unknown operation %q for an OSD", r.Do)
 	}
 }
 
-// Standings returns what the cluster has of OSDs, by their UUIDs.
+// Standings returns the cluster's view of the OSDs with the given UUIDs.
 func (o *OSDs) Standings(ctx context.Context, uuids []string) ([]osd.Standing, error) {
 	n, err := o.node(ctx)
 	if err != nil {
@@ -215,12 +226,7 @@ func (o *OSDs) Standings(ctx context.Context, uuids []string) ([]osd.Standing, e
 }
 
 // FreshUUID is a random UUID (RFC 9562, version 4).
-func FreshUUID() string {
-	var b [16]byte
-	_, _ = rand.Read(b[:]) // never fails: it would end the program
-	b[6], b[8] = b[6]&0x0f|0x40, b[8]&0x3f|0x80
-	return fmt.Sprintf("%x-%x-%x-%x-%x", b[:4], b[4:6], b[6:8], b[8:10], b[10:])
-}
+func FreshUUID() string { return uuid.NewString() }
 
 // List lists the OSDs on this machine's disks.
 func (o *OSDs) List(ctx context.Context) ([]agentapi.OSD, error) {
@@ -239,11 +245,12 @@ func (o *OSDs) List(ctx context.Context) ([]agentapi.OSD, error) {
 	list := []agentapi.OSD{}
 	for _, p := range placed {
 		one := agentapi.OSD{
-			ID: p.ID, UUID: p.Label.UUID, Disk: p.Disk.ID, Device: p.Disk.Name, Size: p.Disk.Size, Used: p.Label.Size, Class: p.Class, Encrypted: p.Label.Encrypted, In: p.In, FSID: p.Label.FSID,
-			State: state(p, n.FSID), Keeper: keeperOf(p, n.FSID, own),
+			ID: p.ID, UUID: p.Label.UUID, Disk: p.Disk.ID, Device: p.Disk.Name, Size: p.Disk.Size, Used: p.Label.Size, Class: p.Class,
+			Encrypted: p.Label.Encrypted, In: p.In, FSID: p.Label.FSID,
+			State: state(p, n.FSID), Keeper: managerOf(p, n.FSID, own),
 		}
 		if one.Keeper != "" {
-			if one.Running, err = o.runs().Running(p.ID); err != nil {
+			if one.Running, err = o.daemonRunner().Running(p.ID); err != nil {
 				return nil, err
 			}
 		}
@@ -273,8 +280,8 @@ func state(p osd.Placed, fsid string) string {
 	}
 }
 
-// keeperOf is who starts an OSD, "" if nobody does.
-func keeperOf(p osd.Placed, fsid string, supervised []int) string {
+// managerOf returns which process starts an OSD, or "" if none does.
+func managerOf(p osd.Placed, fsid string, supervised []int) string {
 	switch {
 	case !p.Own(fsid) || !p.Known:
 		return ""
@@ -285,8 +292,8 @@ func keeperOf(p osd.Placed, fsid string, supervised []int) string {
 	}
 }
 
-// wanted reports whether the cluster is to run: one that a supervisor looks after may be down because somebody wants it so.
-func (o *OSDs) wanted(ctx context.Context) bool {
+// shouldRun reports whether the cluster should run. A user may have stopped a cluster that has a supervisor.
+func (o *OSDs) shouldRun(ctx context.Context) bool {
 	if _, err := localapi.ReadIdentity(o.Paths.Dir); errors.Is(err, fault.NotFound) {
 		return true
 	}
@@ -294,10 +301,15 @@ func (o *OSDs) wanted(ctx context.Context) bool {
 	return err == nil && status.State != localapi.StateStopping
 }
 
-// Activate starts the OSDs of this cluster that are on this machine's disks and do not run, but for those of the supervisor, those
-// whose disk is busy with a plan, and those that run or belong elsewhere. One that cannot be started does not keep the others from it.
+// Activate starts this cluster's stopped OSDs on this machine's disks. It skips the supervisor's OSDs, disks that a plan is using, and OSDs
+// that run or belong elsewhere. If one OSD fails to start, the others are still started.
 func (o *OSDs) Activate(ctx context.Context, busy func(storage.DiskID) bool) (started []int, err error) {
-	if !o.wanted(ctx) {
+	now := o.fingerprint()
+	if last := o.idleFingerprint.Swap(nil); last != nil && *last == now {
+		o.idleFingerprint.Store(last)
+		return nil, nil
+	}
+	if !o.shouldRun(ctx) {
 		return nil, nil
 	}
 	n, err := o.node(ctx)
@@ -317,12 +329,14 @@ func (o *OSDs) Activate(ctx context.Context, busy func(storage.DiskID) bool) (st
 		return nil, fmt.Errorf("find the addresses of this machine: %w", err)
 	}
 	var errs []error
+	resting := now != ""
 	for _, p := range placed {
-		if keeperOf(p, n.FSID, own) != agentapi.KeeperAgent {
+		if managerOf(p, n.FSID, own) != agentapi.KeeperAgent {
 			continue
 		}
-		running, err := o.runs().Running(p.ID)
-		away := elsewhere(p, addresses)
+		running, err := o.daemonRunner().Running(p.ID)
+		resting = resting && running && err == nil
+		away := mayRunElsewhere(p, addresses)
 		if err == nil && o.Host != "" {
 			away, err = n.Elsewhere(ctx, p)
 		}
@@ -338,22 +352,28 @@ func (o *OSDs) Activate(ctx context.Context, busy func(storage.DiskID) bool) (st
 		}
 		started = append(started, p.ID)
 	}
+	if resting {
+		o.idleFingerprint.Store(&now)
+	}
 	return started, errors.Join(errs...)
 }
 
-// elsewhere reports whether an OSD that does not run here may run on another machine, which has the disk too (dual-ported SAS, iSCSI): two
-// that write one disk destroy it. "up" at an address of this machine is what the map remembers of a daemon that died with it.
-func elsewhere(p osd.Placed, addresses []net.Addr) bool {
+// mayRunElsewhere reports whether an OSD that is not running on this machine may be running on another machine that shares the disk
+// (dual-ported SAS, iSCSI). Two daemons that write to the same disk destroy its data. If the OSD map shows the OSD as up at one of this
+// machine's addresses, the entry is a leftover from a crash.
+func mayRunElsewhere(p osd.Placed, addresses []net.Addr) bool {
 	return p.Up && !slices.ContainsFunc(addresses, func(a net.Addr) bool {
 		prefix, err := netip.ParsePrefix(a.String())
 		return err == nil && prefix.Addr().WithZone("") == p.Address.Unmap()
 	})
 }
 
-// start starts an OSD that has run on this machine before: a disk alone does not say that it was to come here.
+// start starts an OSD, but only if it has run on this machine before. The mere presence of its disk does not prove that the OSD should run
+// on this machine.
 func (o *OSDs) start(ctx context.Context, n *osd.Node, p osd.Placed) error {
 	if _, err := os.Stat(filepath.Join(o.Paths.Data(daemon.OSDRef(p.ID)), "ready")); errors.Is(err, os.ErrNotExist) {
-		return fault.New(fault.Precondition, "it has never run on this machine: `holdfast osd adopt` brings it here, if it runs on no other one")
+		return fault.New(fault.Precondition,
+			"the OSD has never run on this machine: if it is not running on another machine, use `holdfast osd adopt` to move it here")
 	}
 	return n.Start(ctx, osd.Adoption{ID: p.ID, UUID: p.Label.UUID, Disk: p.Disk.ID})
 }

@@ -29,7 +29,7 @@ func TestWhoStartsAnOSD(t *testing.T) {
 		"one of another cluster":         {osd.Placed{ID: 5, Label: storage.OSD{FSID: theirs}}, "foreign", ""},
 		"one that does not say of which": {osd.Placed{ID: -1}, "foreign", ""},
 	} {
-		if s, k := state(c.placed, ours), keeperOf(c.placed, ours, []int{0, 1, 2}); s != c.state || k != c.keeper {
+		if s, k := state(c.placed, ours), managerOf(c.placed, ours, []int{0, 1, 2}); s != c.state || k != c.keeper {
 			t.Errorf("%s: %q started by %q, want %q by %q", name, s, k, c.state, c.keeper)
 		}
 	}
@@ -37,13 +37,14 @@ func TestWhoStartsAnOSD(t *testing.T) {
 
 func TestOSDsAreNotStartedBesideASupervisorThatIsGone(t *testing.T) {
 	o := &OSDs{Paths: daemon.Paths{Dir: t.TempDir()}}
-	if !o.wanted(t.Context()) {
+	if !o.shouldRun(t.Context()) {
 		t.Error("there is no supervisor")
 	}
-	if err := os.WriteFile(localapi.StateFile(o.Paths.Dir), []byte(`{"kind": "`+localapi.IdentityKind+`", "osds": [{"id": 0}, {"id": 4}]}`), 0o600); err != nil {
+	if err := os.WriteFile(localapi.StateFile(o.Paths.Dir), []byte(`{"kind": "`+localapi.IdentityKind+`", "osds": [{"id": 0}, {"id": 4}]}`),
+		0o600); err != nil {
 		t.Fatal(err)
 	}
-	if o.wanted(t.Context()) {
+	if o.shouldRun(t.Context()) {
 		t.Error("the cluster is down because somebody wants it so")
 	}
 	if ids, err := localapi.OwnOSDs(o.Paths.Dir); err != nil || len(ids) != 2 || ids[1] != 4 {
@@ -65,7 +66,10 @@ func TestWithoutAClusterThereAreNoOSDs(t *testing.T) {
 }
 
 func TestAnOSDIsNotStartedOnTwoMachines(t *testing.T) {
-	here := []net.Addr{&net.IPNet{IP: net.ParseIP("127.0.0.1"), Mask: net.CIDRMask(8, 32)}, &net.IPNet{IP: net.ParseIP("10.0.0.7"), Mask: net.CIDRMask(24, 32)}, &net.IPNet{IP: net.ParseIP("fd00::7"), Mask: net.CIDRMask(64, 128)}}
+	here := []net.Addr{
+		&net.IPNet{IP: net.ParseIP("127.0.0.1"), Mask: net.CIDRMask(8, 32)}, &net.IPNet{IP: net.ParseIP("10.0.0.7"), Mask: net.CIDRMask(24, 32)},
+		&net.IPNet{IP: net.ParseIP("fd00::7"), Mask: net.CIDRMask(64, 128)},
+	}
 	at := netip.MustParseAddr
 	for name, c := range map[string]struct {
 		placed osd.Placed
@@ -77,7 +81,7 @@ func TestAnOSDIsNotStartedOnTwoMachines(t *testing.T) {
 		"up at another machine of the subnet": {osd.Placed{Up: true, Address: at("10.0.0.8")}, true},
 		"up, and nobody knows where":          {osd.Placed{Up: true}, true},
 	} {
-		if got := elsewhere(c.placed, here); got != c.want {
+		if got := mayRunElsewhere(c.placed, here); got != c.want {
 			t.Errorf("%s: %v", name, got)
 		}
 	}
@@ -85,7 +89,8 @@ func TestAnOSDIsNotStartedOnTwoMachines(t *testing.T) {
 
 func TestADiskThatWasMovedHereIsAdoptedByAPersonAlone(t *testing.T) {
 	o := &OSDs{Paths: daemon.Paths{Dir: t.TempDir()}}
-	if err := o.start(t.Context(), nil, osd.Placed{ID: 5}); !errors.Is(err, fault.Precondition) || !strings.Contains(err.Error(), "holdfast osd adopt") {
+	if err := o.start(t.Context(), nil, osd.Placed{ID: 5}); !errors.Is(err, fault.Precondition) ||
+		!strings.Contains(err.Error(), "holdfast osd adopt") {
 		t.Error(err)
 	}
 }

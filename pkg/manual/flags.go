@@ -9,21 +9,21 @@ import (
 	"github.com/spf13/pflag"
 )
 
-// flag is a flag as a person reads it.
+// flag is a flag as the help shows it.
 type flag struct {
 	short string // -o, or ""
 	name  string // --output VALUE
-	text  string // what it does, and its default
+	text  string // the description and the default value
 }
 
-// values are what a person writes for a flag, by pflag's names of types. A usage text can
-// name another value in `backquotes`.
+// values maps pflag's type names to the placeholders shown for flag values. A usage text can specify a different placeholder in
+// `backquotes`.
 var values = map[string]string{
 	"string": "VALUE", "strings": "VALUE,...", "stringArray": "VALUE", "stringToString": "NAME=VALUE", "duration": "TIME",
 	"int": "N", "int32": "N", "int64": "N", "uint": "N", "uint32": "N", "uint64": "N", "ints": "N,...", "float": "N", "float64": "N",
 }
 
-// zeros are defaults that say nothing.
+// zeros are the defaults that the help omits.
 var zeros = []string{"", "0", "0s", "false", "[]", "<nil>"}
 
 // flagsOf returns the flags of a set that are not hidden, sorted by name.
@@ -49,10 +49,10 @@ func flagsOf(set *pflag.FlagSet) []flag {
 	return list
 }
 
-// ownFlags are the flags that a command's page lists; the rest is on the pages above it.
+// ownFlags returns the flags that a command's page lists. Inherited flags are listed on the pages of its parent commands.
 func ownFlags(cmd *cobra.Command) []flag { return flagsOf(cmd.LocalFlags()) }
 
-// usage is how a command is called.
+// usage returns a command's usage line.
 func usage(cmd *cobra.Command) string {
 	if cmd.HasAvailableSubCommands() {
 		return cmd.CommandPath() + " COMMAND"
@@ -60,8 +60,8 @@ func usage(cmd *cobra.Command) string {
 	return cmd.UseLine()
 }
 
-// shown reports whether the help lists a command.
-func shown(cmd *cobra.Command) bool { return cmd.IsAvailableCommand() || cmd.Name() == "help" }
+// isListed reports whether the help lists a command.
+func isListed(cmd *cobra.Command) bool { return cmd.IsAvailableCommand() || cmd.Name() == "help" }
 
 // section is a group of commands with its title.
 type section struct {
@@ -69,13 +69,13 @@ type section struct {
 	commands []*cobra.Command
 }
 
-// sections are the commands directly below cmd, by their groups.
+// sections returns the direct subcommands of cmd, arranged by group.
 func sections(cmd *cobra.Command) []section {
 	var list []section
 	for _, g := range append(slices.Clone(cmd.Groups()), &cobra.Group{Title: "Commands"}) {
 		s := section{title: g.Title}
 		for _, c := range cmd.Commands() {
-			if shown(c) && c.GroupID == g.ID {
+			if isListed(c) && c.GroupID == g.ID {
 				s.commands = append(s.commands, c)
 			}
 		}

@@ -11,20 +11,20 @@ import (
 	"golang.org/x/term"
 )
 
-// widest is how many cells a line of help takes at most: longer lines are hard to read.
-const widest = 100
+// maxHelpWidth is the maximum width of a help line, in terminal columns. Longer lines are hard to read.
+const maxHelpWidth = 100
 
-// widthOf is how many cells a line of help may take on out.
+// widthOf returns the maximum width of a help line on the writer out, in terminal columns.
 func widthOf(out io.Writer) int {
 	if file, ok := out.(*os.File); ok {
 		if w, _, err := term.GetSize(int(file.Fd())); err == nil && w > 0 {
-			return min(w, widest)
+			return min(w, maxHelpWidth)
 		}
 	}
-	return widest
+	return maxHelpWidth
 }
 
-// printPage prints what --help shows: the summary first, then the details, then how the command is called.
+// printPage prints the output of --help: the summary, the details, then the usage.
 func printPage(out io.Writer, cmd *cobra.Command) {
 	fmt.Fprintln(out, cmd.Short)
 	if cmd.Long != "" {
@@ -50,14 +50,14 @@ func printUsage(out io.Writer, cmd *cobra.Command) {
 		printRows(out, s.title, rows, cmd.Commands()[0].NamePadding(), width)
 	}
 	printFlags(out, "Flags", ownFlags(cmd), width)
-	printFlags(out, "Flags of all these commands", flagsOf(cmd.InheritedFlags()), width)
+	printFlags(out, "Flags shared by these commands", flagsOf(cmd.InheritedFlags()), width)
 	if cmd.HasAvailableSubCommands() {
-		fmt.Fprintf(out, "\n`%s COMMAND --help` says more about a command.\n", cmd.CommandPath())
+		fmt.Fprintf(out, "\n`%s COMMAND --help` describes a command.\n", cmd.CommandPath())
 	}
 }
 
-// widestFlag is the widest name of a flag that has its text beside it.
-const widestFlag = 30
+// maxFlagWidth is the widest flag name whose text starts on the same line.
+const maxFlagWidth = 30
 
 func printFlags(out io.Writer, title string, flags []flag, width int) {
 	var rows [][2]string
@@ -68,7 +68,7 @@ func printFlags(out io.Writer, title string, flags []flag, width int) {
 			name = f.short + ", " + f.name
 		}
 		rows = append(rows, [2]string{name, f.text})
-		if n := runewidth.StringWidth(name); n <= widestFlag {
+		if n := runewidth.StringWidth(name); n <= maxFlagWidth {
 			column = max(column, n)
 		}
 	}
@@ -83,7 +83,7 @@ func printRows(out io.Writer, title string, rows [][2]string, column, width int)
 	fmt.Fprintf(out, "\n%s:\n", title)
 	indent := "\n" + strings.Repeat(" ", column+4)
 	for _, row := range rows {
-		text := strings.ReplaceAll(wrap(row[1], max(width-column-4, widestFlag)), "\n", indent)
+		text := strings.ReplaceAll(wrap(row[1], max(width-column-4, maxFlagWidth)), "\n", indent)
 		if runewidth.StringWidth(row[0]) > column {
 			fmt.Fprintf(out, "  %s%s%s\n", row[0], indent, text)
 			continue

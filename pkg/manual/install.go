@@ -1,7 +1,5 @@
-// Package manual is what a program's commands say of themselves: the pages that --help
-// prints, the same pages as Markdown and for man, and one answer to commands and flags
-// that do not exist. Everything comes from the tree of commands, so it is always complete.
-// The package knows no command by name, and imports nothing of this module but pkg/fault.
+// Package manual generates a program's documentation from its command tree: the --help pages, the same pages as Markdown and as man pages,
+// and the errors for unknown commands and flags. It refers to no specific command, and imports only pkg/fault from this module.
 package manual
 
 import (
@@ -12,19 +10,19 @@ import (
 	"github.com/holdfast-storage/holdfast/pkg/fault"
 )
 
-// Install gives a finished tree of commands its help. The root has the flag --help already.
+// Install sets up the help for a complete command tree. The root command must already have the --help flag.
 func Install(root *cobra.Command) {
 	root.SetHelpFunc(func(cmd *cobra.Command, _ []string) { printPage(cmd.OutOrStdout(), cmd) })
 	root.SetUsageFunc(func(cmd *cobra.Command) error { printUsage(cmd.OutOrStderr(), cmd); return nil })
 	root.SetFlagErrorFunc(flagError)
-	strict(root)
+	rejectUnknownCommands(root)
 }
 
-// strict gives every command that only groups others one rule: alone it prints its help,
-// and with a command that it does not have it fails.
-func strict(cmd *cobra.Command) {
+// rejectUnknownCommands configures every command that only groups subcommands. Such a command prints its help when called without
+// arguments, and fails for an unknown subcommand.
+func rejectUnknownCommands(cmd *cobra.Command) {
 	for _, c := range cmd.Commands() {
-		strict(c)
+		rejectUnknownCommands(c)
 	}
 	if !cmd.HasSubCommands() || cmd.Runnable() {
 		return
@@ -39,8 +37,8 @@ func strict(cmd *cobra.Command) {
 	}
 }
 
-// flagError is the error for a flag that does not exist or has a wrong value. The flags
-// of an unknown command are unknown as well; then the error names the command.
+// flagError returns the error for a flag that does not exist or has an invalid value. If the flag is unknown because the command itself is
+// unknown, the error names the command instead.
 func flagError(cmd *cobra.Command, err error) error {
 	if args := cmd.Flags().Args(); len(args) > 0 && cmd.HasSubCommands() {
 		return unknownCommand(cmd, args[0])
@@ -56,7 +54,7 @@ func unknownCommand(cmd *cobra.Command, name string) error {
 	return fault.New(fault.Invalid, "%s has no command %q: `%[1]s --help` lists its commands", cmd.CommandPath(), name)
 }
 
-// HelpCommand is `help`: the page of any command. The caller puts it into the tree.
+// HelpCommand returns the `help` command, which prints the page of any command. The caller adds it to the command tree.
 func HelpCommand(program string) *cobra.Command {
 	return &cobra.Command{
 		Use: "help [COMMAND...]", Short: "Show what a command does, as --help does",
@@ -74,7 +72,7 @@ func HelpCommand(program string) *cobra.Command {
 	}
 }
 
-// AddCompletion adds cobra's command `completion` to a group, in the words of the other commands.
+// AddCompletion adds cobra's `completion` command to a group, and rewords its help to match the other commands.
 func AddCompletion(root *cobra.Command, group string) {
 	root.SetCompletionCommandGroupID(group)
 	root.InitDefaultCompletionCmd()
@@ -85,7 +83,7 @@ func AddCompletion(root *cobra.Command, group string) {
 		c.Short, c.Long = "Print a script that lets your shell complete commands", "The Debian package installs these scripts."
 		for _, shell := range c.Commands() {
 			shell.Short = "Print the script for " + shell.Name()
-			_, shell.Long, _ = strings.Cut(shell.Long, "\n\n") // the rest says how a shell loads the script
+			_, shell.Long, _ = strings.Cut(shell.Long, "\n\n") // the rest explains how a shell loads the script
 			shell.Long = strings.NewReplacer("#### ", "", "\t", "  ").Replace(shell.Long)
 		}
 	}

@@ -7,8 +7,8 @@ import (
 	"github.com/spf13/cobra"
 )
 
-// Pages returns the pages for man(1) by the names of their files: one for the program, and
-// one for each of its commands with everything below it.
+// Pages returns the man pages, keyed by file name. There is one page for the program, and one for each top-level command, which also covers
+// all of its subcommands.
 func Pages(root *cobra.Command, section int) map[string]string {
 	pages := map[string]string{}
 	var others []string
@@ -28,11 +28,12 @@ func Page(root *cobra.Command, section int) string {
 	return page(root, section, `\fBholdfast\fR(1)`, true)
 }
 
-// page is the page of a command. whole: with everything below the command, and not only a list of it.
+// page returns a command's man page. If whole is true, it documents all subcommands in full instead of only listing them.
 func page(cmd *cobra.Command, section int, also string, whole bool) string {
 	var b strings.Builder
 	name := anchor(cmd)
-	fmt.Fprintf(&b, ".TH %s %d \"\" \"Holdfast\" \"Holdfast\"\n.SH NAME\n%s \\- %s\n", strings.ToUpper(name), section, roff(name), roff(cmd.Short))
+	fmt.Fprintf(&b, ".TH %s %d \"\" \"Holdfast\" \"Holdfast\"\n.SH NAME\n%s \\- %s\n",
+		strings.ToUpper(name), section, roff(name), roff(cmd.Short))
 	fmt.Fprintf(&b, ".SH SYNOPSIS\n.B %s\n", roff(usage(cmd)))
 	if cmd.Long != "" {
 		fmt.Fprint(&b, ".SH DESCRIPTION\n")
@@ -60,7 +61,7 @@ func page(cmd *cobra.Command, section int, also string, whole bool) string {
 	return b.String()
 }
 
-// roffCommand is a command on the page of the one above it.
+// roffCommand writes the section for a subcommand on its parent's man page.
 func roffCommand(b *strings.Builder, cmd *cobra.Command) {
 	if !cmd.HasSubCommands() {
 		fmt.Fprintf(b, ".SS %s\n%s.\n", roff(usage(cmd)), roff(cmd.Short))
@@ -70,7 +71,7 @@ func roffCommand(b *strings.Builder, cmd *cobra.Command) {
 		return
 	}
 	for _, c := range cmd.Commands() {
-		if shown(c) {
+		if isListed(c) {
 			roffCommand(b, c)
 		}
 	}
@@ -99,7 +100,7 @@ func roffExample(b *strings.Builder, heading, example string) {
 	fmt.Fprintf(b, ".PP\n.nf\n%s\n.fi\n", roff(example))
 }
 
-// roffText is a long text: paragraphs are filled, indented lines stay as they are.
+// roffText writes a long description. Paragraphs are filled, and indented lines are kept as they are.
 func roffText(b *strings.Builder, text string) {
 	for _, block := range blocks(text) {
 		if block.indented {
@@ -110,8 +111,7 @@ func roffText(b *strings.Builder, text string) {
 	}
 }
 
-// roff escapes text for man, with what is in `backquotes` in bold type. No line is taken
-// for a request.
+// roff escapes text for man, and sets text in `backquotes` in bold. It ensures that no line is interpreted as a roff request.
 func roff(text string) string {
 	parts := strings.Split(strings.NewReplacer(`\`, `\e`, "-", `\-`).Replace(text), "`")
 	for i := 1; i < len(parts); i += 2 {

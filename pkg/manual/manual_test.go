@@ -14,17 +14,18 @@ func tree() *cobra.Command {
 	root := &cobra.Command{Use: "tool", Short: "Do things", SilenceErrors: true, SilenceUsage: true}
 	root.PersistentFlags().BoolP("help", "h", false, "show what the command does")
 	root.AddGroup(&cobra.Group{ID: "a", Title: "Things"})
-	thing := &cobra.Command{Use: "thing", Short: "Make and cut things", GroupID: "a"}
+	object := &cobra.Command{Use: "thing", Short: "Make and cut things", GroupID: "a"}
 	cut := &cobra.Command{
-		Use: "cut NAME", Short: "Cut a thing", Long: "The knife is sharp.\nIt cuts `all`.\n\n  how   well\n  sharp very\n\n  - one\n  - two", Example: "  tool thing cut x",
-		Run: func(*cobra.Command, []string) {},
+		Use: "cut NAME", Short: "Cut a thing", Long: "The knife is sharp.\nIt cuts `all`.\n\n  how   well\n  sharp very\n\n  - one\n  - two",
+		Example: "  tool thing cut x",
+		Run:     func(*cobra.Command, []string) {},
 	}
 	cut.Flags().StringP("depth", "d", "3cm", "how deep, as `CM`|MM")
 	cut.Flags().StringArray("from", nil, "where to begin")
 	cut.Flags().String("old", "", "what it was called")
 	_ = cut.Flags().MarkHidden("old")
-	thing.AddCommand(cut)
-	root.AddCommand(thing)
+	object.AddCommand(cut)
+	root.AddCommand(object)
 	Install(root)
 	return root
 }
@@ -62,7 +63,7 @@ Flags:
   -d, --depth CM    how deep, as CM|MM (default 3cm)
       --from VALUE  where to begin
 
-Flags of all these commands:
+Flags shared by these commands:
   -h, --help  show what the command does
 `
 	if diff := cmp.Diff(want, out); err != nil || diff != "" {

@@ -7,8 +7,8 @@ import (
 	"github.com/spf13/cobra"
 )
 
-// Markdown returns one document with the pages of all commands. source says where its
-// text comes from, for people who want to change it.
+// Markdown returns one document with the pages of all commands. The document names the given source, so that anyone who wants to edit it
+// knows where the text is generated from.
 func Markdown(root *cobra.Command, source string) string {
 	var b strings.Builder
 	fmt.Fprintf(&b, "<!-- `make generate` writes this file from %s. -->\n\n# Commands of %s\n\n%s.\n", source, root.Name(), root.Short)
@@ -37,7 +37,7 @@ func markdownPage(b *strings.Builder, cmd *cobra.Command, level int) {
 	}
 }
 
-// markdownBody is what a page has below its summary.
+// markdownBody writes the part of a command's page that follows its summary.
 func markdownBody(b *strings.Builder, cmd *cobra.Command) {
 	for _, block := range blocks(cmd.Long) {
 		switch {
@@ -70,22 +70,22 @@ func markdownBody(b *strings.Builder, cmd *cobra.Command) {
 	}
 }
 
-// anchor is the place of a command's heading in the document.
+// anchor returns the link anchor of a command's heading in the document.
 func anchor(cmd *cobra.Command) string { return strings.ReplaceAll(cmd.CommandPath(), " ", "-") }
 
-// cell is text in a table.
+// cell escapes text for use in a table cell.
 func cell(text string) string {
 	return strings.NewReplacer("|", `\|`, "\n", " ").Replace(text)
 }
 
-// block is a part of a long text between blank lines.
+// block is a paragraph of a long text.
 type block struct {
 	text     string
 	indented bool // its lines stay as they are
 	list     bool // it is a list
 }
 
-// blocks are the parts of a long text. A part that is indented in its midst is two parts.
+// blocks splits a long text at blank lines and at changes of the indentation.
 func blocks(text string) []block {
 	var list []block
 	open := false

@@ -2,11 +2,10 @@ package manual
 
 import "runtime/debug"
 
-// Unset is the version of a program that no release script has built.
+// Unset is the version of a program that was not built by the release script.
 const Unset = "dev"
 
-// Version is what a program says of its own version: what the linker has set, or, after
-// `go install MODULE@VERSION`, what Go has noted.
+// Version returns a program's version. That is the version set by the linker, or else the module version after `go install MODULE@VERSION`.
 func Version(linked string) string {
 	if info, ok := debug.ReadBuildInfo(); ok && linked == Unset && info.Main.Version != "" && info.Main.Version != "(devel)" {
 		return info.Main.Version

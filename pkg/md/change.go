@@ -12,21 +12,23 @@ import (
 	"github.com/holdfast-storage/holdfast/pkg/storage"
 )
 
-// Creation is an array to be made.
+// Creation describes a new array.
 type Creation struct {
 	Name, UUID string
 	Level      string // raid1, raid5, raid6
 	Component  storage.Bytes
 	DataOffset storage.Bytes
-	Chunk      storage.Bytes // of raid5 and raid6
-	// Consistency is resync or bitmap; a partial parity log comes once the array is in sync (Protect).
+	Chunk      storage.Bytes // for raid5 and raid6 only
+	// Consistency is the initial consistency policy, "resync" or "bitmap". For a partial parity log, call Protect once the array is in
+	// sync.
 	Consistency string
-	// AssumeClean skips the first sync: only for members that read as zeros.
+	// AssumeClean skips the initial sync. Use it only if all members read as zeros.
 	AssumeClean bool
 	Members     []string // paths
 }
 
-// node is the path by which an array is started. Another one that runs may have its name already, such as that of a dead machine.
+// node returns the device path under which to start an array. If another running array already uses the name, such as an array from a dead
+// machine, the start of the UUID is appended to the path.
 func (t Tool) node(name, uuid string) string {
 	path := "/dev/md/" + name
 	target, err := filepath.EvalSymlinks(path)
@@ -44,7 +46,8 @@ func (t Tool) node(name, uuid string) string {
 func (t Tool) Create(ctx context.Context, c Creation) error {
 	args := []string{
 		"--create", t.node(c.Name, c.UUID), "--run", "--force", "--metadata=1.2", "--homehost=any", "--name=" + c.Name, "--uuid=" + c.UUID,
-		"--level=" + c.Level, "--raid-devices=" + strconv.Itoa(len(c.Members)), "--size=" + kib(c.Component), "--data-offset=" + kib(c.DataOffset),
+		"--level=" + c.Level, "--raid-devices=" + strconv.Itoa(len(c.Members)), "--size=" + kib(c.Component),
+		"--data-offset=" + kib(c.DataOffset),
 	}
 	if c.Level != "raid1" {
 		args = append(args, "--chunk="+kib(c.Chunk))
@@ -74,12 +77,12 @@ func (t Tool) manage(ctx context.Context, a Array, verb string, args ...string) 
 	return nil
 }
 
-// Add makes devices spares; an array that misses members starts to fill them.
+// Add adds devices as spares. A degraded array starts to rebuild onto them.
 func (t Tool) Add(ctx context.Context, a Array, devices ...string) error {
 	return t.manage(ctx, a, "add to", append([]string{a.Path(), "--add"}, devices...)...)
 }
 
-// ReAdd gives a member that was away what it missed, by the bitmap.
+// ReAdd adds a former member again, and resyncs only the regions that the bitmap marks.
 func (t Tool) ReAdd(ctx context.Context, a Array, device string) error {
 	return t.manage(ctx, a, "re-add to", a.Path(), "--re-add", device)
 }
@@ -96,10 +99,10 @@ func (t Tool) Remove(ctx context.Context, a Array, device string) error {
 
 // RemoveDetached takes out members whose devices are gone.
 func (t Tool) RemoveDetached(ctx context.Context, a Array) error {
-	return t.manage(ctx, a, "remove what is gone from", a.Path(), "--fail", "detached", "--remove", "detached")
+	return t.manage(ctx, a, "remove detached members from", a.Path(), "--fail", "detached", "--remove", "detached")
 }
 
-// Replace copies a member to a spare while it serves.
+// Replace copies a member to a spare while the member stays in use.
 func (t Tool) Replace(ctx context.Context, a Array, old, with string) error {
 	return t.manage(ctx, a, "replace a member of", a.Path(), "--replace", old, "--with", with)
 }
@@ -123,7 +126,7 @@ func (t Tool) Widen(ctx context.Context, a Array, component storage.Bytes) error
 	return t.manage(ctx, a, "widen", "--grow", a.Path(), "--size="+kib(component))
 }
 
-// Protect changes the consistency policy to resync, bitmap or ppl; what is there goes first.
+// Protect changes the consistency policy to resync, bitmap or ppl. It removes the current one first.
 func (t Tool) Protect(ctx context.Context, a Array, policy string) error {
 	if a.Consistency == policy {
 		return nil
@@ -147,8 +150,8 @@ func (t Tool) Protect(ctx context.Context, a Array, policy string) error {
 	return nil
 }
 
-// Assemble starts an array from members that are there, also in the middle of a reshape; those that miss the writes of others
-// are left out. Where others are missing that were there before, it is not started: ErrMissing.
+// Assemble starts an array from the given members, even in the middle of a reshape, and leaves out stale members. If any member that was
+// present when the array last ran is missing, Assemble returns ErrMissing and does not start the array.
 func (t Tool) Assemble(ctx context.Context, name, uuid string, devices []string) error {
 	err := t.assemble(ctx, name, uuid, devices)
 	if command.ExitCode(err) == 1 { // mdadm(8), exit status and --run
@@ -160,14 +163,14 @@ func (t Tool) Assemble(ctx context.Context, name, uuid string, devices []string)
 	return nil
 }
 
-// ErrMissing says that an array was not started because not all members are there that it had when it last ran.
-var ErrMissing = errors.New("members are missing that were there before")
+// ErrMissing reports that an array was not started because some members that were present when it last ran are missing.
+var ErrMissing = errors.New("some members that the array had when it last ran are missing")
 
-// AssembleWithout starts an array without the members that are missing. md refuses it if too many are. Whether those that are
-// there have the newest data cannot be told from them.
+// AssembleWithout starts an array without its missing members. md refuses if too many are missing. The remaining members may be stale, and
+// nothing stored on them reveals that.
 func (t Tool) AssembleWithout(ctx context.Context, name, uuid string, devices []string) error {
 	if err := t.assemble(ctx, name, uuid, devices, "--run"); err != nil {
-		return fmt.Errorf("assemble array %s without members that are missing: %w", name, err)
+		return fmt.Errorf("assemble array %s without its missing members: %w", name, err)
 	}
 	return nil
 }
@@ -177,26 +180,26 @@ func (t Tool) assemble(ctx context.Context, name, uuid string, devices []string,
 	return t.mdadm(ctx, append(args, options...)...)
 }
 
-// Writable ends the state in which an array waits for the first write before it syncs.
+// Writable takes an array out of the auto-read-only state. In that state, md would not start syncing until the first write.
 func (t Tool) Writable(ctx context.Context, a Array) error {
 	return t.manage(ctx, a, "make writable", "--readwrite", a.Path())
 }
 
-// Stop ends an array.
+// Stop stops an array.
 func (t Tool) Stop(ctx context.Context, a Array) error {
 	return t.manage(ctx, a, "stop", "--stop", a.Path())
 }
 
-// Forget wipes md's superblock from a device; one that has none is left alone.
+// Forget wipes md's superblock from a device. A device without one does not change.
 func (t Tool) Forget(ctx context.Context, device string) error {
 	if err := t.mdadm(ctx, "--zero-superblock", "--force", device); err != nil {
-		return fmt.Errorf("forget array on %s: %w", device, err)
+		return fmt.Errorf("wipe the md superblock on %s: %w", device, err)
 	}
 	return nil
 }
 
-// Events is how often the newest of the devices says that the state of its array was written; devices without a superblock
-// count for nothing. It grows with every change of the members and between clean and dirty.
+// Events returns the highest event count in the devices' superblocks, and ignores devices without one. The count grows with every change of
+// the members, and every change between clean and dirty.
 func (t Tool) Events(devices []string) (uint64, error) {
 	var newest uint64
 	for _, d := range devices {
@@ -212,8 +215,8 @@ func (t Tool) Events(devices []string) (uint64, error) {
 // MemberOf returns the UUID of the array that a device's superblock names, "" if it has none.
 func (t Tool) MemberOf(device string) (string, error) { return superblockUUID(device) }
 
-// Knows reports whether a member last ran together with any of the others, by its superblock. When a member drops out, those that run on are
-// in it; one that has run without all of them has taken them out.
+// Knows reports whether a member's superblock lists any of the other given devices as active. This distinguishes two cases. A member that
+// merely dropped out still lists the members that kept running, whereas a member that has run on its own lists none of them.
 func (t Tool) Knows(device string, others []string) (bool, error) {
 	buf, err := readSuperblock(device)
 	if err != nil {
@@ -224,7 +227,7 @@ func (t Tool) Knows(device string, others []string) (bool, error) {
 		if err != nil {
 			return false, err
 		}
-		if n, ok := parseNumber(theirs); ok && hasPlace(buf, n) {
+		if n, ok := parseNumber(theirs); ok && hasSlot(buf, n) {
 			return true, nil
 		}
 	}

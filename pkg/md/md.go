@@ -1,9 +1,6 @@
-// Package md is Linux software RAID: arrays are read from sysfs (Documentation/admin-guide/md.rst) and changed
-// by mdadm. An array is known by its UUID, a member by its partition's device at the moment of the call.
-//
-// Invariant: nothing here creates an array over members that belong to one; what is inactive is assembled.
-//
-// It must not import the other node adapters.
+// Package md manages Linux software RAID: it reads arrays from sysfs (Documentation/admin-guide/md.rst) and changes them with mdadm. An
+// array is identified by its UUID, and a member by its partition's current device. Invariant: no array is created over the members of
+// another array; an inactive array is assembled instead. The package must not import the other node adapters.
 package md
 
 import (
@@ -22,10 +19,10 @@ import (
 	"github.com/holdfast-storage/holdfast/pkg/storage"
 )
 
-// Tool is mdadm with the kernel's own view beside it.
+// Tool runs mdadm and reads sysfs.
 type Tool struct {
 	Run command.Runner
-	// Sys is where sysfs is mounted, "/sys" unless a test says otherwise.
+	// Sys is where sysfs is mounted: "/sys", except in tests.
 	Sys string
 }
 
@@ -35,9 +32,9 @@ type Member struct {
 	Slot   int    // -1 for a spare
 	Faulty bool
 	InSync bool
-	// Replacing: it is the copy that takes over from the member of the same slot.
+	// Replacing is true if the device is the copy that will take over from the member in the same slot.
 	Replacing bool
-	// WantReplacement: it is being copied to another.
+	// WantReplacement is true if the member is being copied to another device.
 	WantReplacement bool
 }
 
@@ -48,11 +45,11 @@ type Array struct {
 	Level       string // raid1, raid5, raid6
 	Disks       int
 	Component   storage.Bytes
-	Capacity    storage.Bytes // of the block device
+	Capacity    storage.Bytes // the size of the array's block device
 	State       string        // array_state
 	Action      string        // sync_action: idle, resync, recover, reshape, check, repair, frozen
-	Done, Total storage.Bytes // of the action, per member; 0 and 0 when there is none
-	Speed       storage.Bytes // of the action, a second
+	Done, Total storage.Bytes // progress of Action, per member; both 0 when idle
+	Speed       storage.Bytes // speed of Action, in bytes per second
 	Degraded    int
 	Consistency string // consistency_policy
 	Mismatches  int64  // sectors that the last check found unequal
@@ -62,10 +59,10 @@ type Array struct {
 // Busy reports whether the array is syncing, reshaping or scrubbing, or is about to.
 func (a Array) Busy() bool { return a.Action != "idle" && a.Action != "frozen" && a.Action != "" }
 
-// Scrubbing reports whether all that the array does is to compare, which can be ended and begun again at any time.
+// Scrubbing reports whether the array only runs a check, which can be stopped and restarted at any time.
 func (a Array) Scrubbing() bool { return a.Action == "check" }
 
-// Syncing reports whether the array writes what its members lack, or reshapes, or is about to.
+// Syncing reports whether the array resyncs, recovers or reshapes, or is about to.
 func (a Array) Syncing() bool { return a.Busy() && !a.Scrubbing() }
 
 // Path is the device's path.
@@ -80,7 +77,7 @@ func (a Array) Member(device string) (Member, bool) {
 	return a.Members[i], true
 }
 
-// Arrays lists what the kernel has, inactive arrays too.
+// Arrays lists the kernel's arrays, including inactive ones.
 func (t Tool) Arrays() ([]Array, error) {
 	dirs, err := filepath.Glob(filepath.Join(t.Sys, "block", "md*", "md"))
 	if err != nil {
@@ -89,8 +86,8 @@ func (t Tool) Arrays() ([]Array, error) {
 	var list []Array
 	for _, dir := range dirs {
 		a, err := t.read(filepath.Base(filepath.Dir(dir)))
-		if errors.Is(err, fs.ErrNotExist) {
-			continue // it was stopped meanwhile
+		if isBeingRemoved(err) {
+			continue
 		}
 		if err != nil {
 			return nil, err
@@ -100,7 +97,7 @@ func (t Tool) Arrays() ([]Array, error) {
 	return list, nil
 }
 
-// Find returns the array of a UUID; fault.NotFound if the kernel has none.
+// Find returns the array with the given UUID, or fault.NotFound if the kernel has no such array.
 func (t Tool) Find(uuid string) (Array, error) {
 	list, err := t.Arrays()
 	if err != nil {
@@ -108,10 +105,11 @@ func (t Tool) Find(uuid string) (Array, error) {
 	}
 	for _, a := range list {
 		if a.UUID == uuid {
+			t.ensureNode(a)
 			return a, nil
 		}
 	}
-	return Array{}, fault.New(fault.NotFound, "array %s does not run", uuid)
+	return Array{}, fault.New(fault.NotFound, "array %s is not running", uuid)
 }
 
 // attributes reads files of one directory and keeps the first error.
@@ -120,7 +118,7 @@ type attributes struct {
 	err error
 }
 
-// text reads an attribute; one that is not there is "".
+// text reads an attribute; a missing one is "".
 func (r *attributes) text(name string) string {
 	data, err := os.ReadFile(filepath.Join(r.dir, name))
 	if err != nil && !errors.Is(err, fs.ErrNotExist) && r.err == nil {
@@ -129,7 +127,7 @@ func (r *attributes) text(name string) string {
 	return strings.TrimSpace(string(data))
 }
 
-// number reads a number; what is not one ("none", "") is 0.
+// number reads a number; other text ("none", "") is 0.
 func (r *attributes) number(name string) int64 {
 	n, err := strconv.ParseInt(r.text(name), 10, 64)
 	if err != nil {
@@ -147,7 +145,7 @@ func (t Tool) read(device string) (Array, error) {
 		Component: storage.Bytes(r.number("component_size")) * storage.KiB, Speed: storage.Bytes(r.number("sync_speed")) * storage.KiB,
 		Capacity: storage.Bytes(block.number("size")) * 512,
 	}
-	// During a reshape it is "4 (2)": what is to be, and what was.
+	// During a reshape, raid_disks reads "4 (2)": the new number, then the old number.
 	disks, _, _ := strings.Cut(r.text("raid_disks"), " ")
 	a.Disks, _ = strconv.Atoi(disks)
 	a.Done, a.Total = parseCompleted(r.text("sync_completed"))
@@ -158,7 +156,9 @@ func (t Tool) read(device string) (Array, error) {
 	for _, link := range links {
 		a.Members = append(a.Members, readMember(link))
 	}
-	if a.UUID == "" && r.err == nil {
+	// The state "clear" means that the device has no members. If the array was stopped while its attributes were being read, its UUID is
+	// gone by now.
+	if stopped := a.UUID == "" || a.State == "clear" || r.text("uuid") != a.UUID; stopped && r.err == nil {
 		return a, fs.ErrNotExist
 	}
 	return a, errors.Join(r.err, block.err)
@@ -177,7 +177,8 @@ func readMember(dir string) Member {
 	r := &attributes{dir: dir}
 	flags := strings.Split(r.text("state"), ",")
 	m := Member{
-		Device: strings.TrimPrefix(filepath.Base(dir), "dev-"), Slot: -1, Faulty: slices.Contains(flags, "faulty"), InSync: slices.Contains(flags, "in_sync"),
+		Device: strings.TrimPrefix(filepath.Base(dir), "dev-"), Slot: -1, Faulty: slices.Contains(flags, "faulty"),
+		InSync:    slices.Contains(flags, "in_sync"),
 		Replacing: slices.Contains(flags, "replacement"), WantReplacement: slices.Contains(flags, "want_replacement"),
 	}
 	if n, err := strconv.Atoi(r.text("slot")); err == nil {
@@ -186,8 +187,9 @@ func readMember(dir string) Member {
 	return m
 }
 
-// FixedSector is the logical sector that a running array keeps, in bytes; 0 where a new member may change it. Kernels that let it be chosen keep it
-// (Documentation/admin-guide/md.rst, logical_block_size), and refuse members with larger ones for a mirror that runs.
+// FixedSector returns a running array's logical sector size in bytes if that size is fixed, or 0 if a new member may change it. The size is
+// fixed on kernels that allow choosing it (Documentation/admin-guide/md.rst, logical_block_size). These kernels refuse to add a member with
+// larger sectors to a running mirror.
 func (t Tool) FixedSector(a Array) storage.Bytes {
 	if _, err := os.Stat(filepath.Join(t.Sys, "block", a.Device, "md/logical_block_size")); err != nil {
 		return 0
@@ -205,12 +207,12 @@ func (t Tool) set(device, name, value string) error {
 	return nil
 }
 
-// Throttle bounds how fast the array syncs or reshapes, in bytes a second; 0 lifts the bound.
+// Throttle limits how fast the array syncs or reshapes, in bytes per second. A rate of 0 removes the limit.
 func (t Tool) Throttle(a Array, rate storage.Bytes) error {
 	value := "system"
 	if rate > 0 {
 		value = strconv.FormatInt(max(1, int64(rate/storage.KiB)), 10)
-		// The lower bound wins over the upper one and is 1000 KiB/s unless it is set.
+		// The minimum speed takes precedence over the maximum, and defaults to 1000 KiB/s.
 		if err := t.set(a.Device, "sync_speed_min", "1"); err != nil {
 			return err
 		}
@@ -220,16 +222,15 @@ func (t Tool) Throttle(a Array, rate storage.Bytes) error {
 	return t.set(a.Device, "sync_speed_max", value)
 }
 
-// Scrub starts to compare all copies or parity ("check"); Array.Mismatches says afterwards what differed.
+// Scrub starts to compare all copies or parity ("check"). Array.Mismatches has the result afterwards.
 func (t Tool) Scrub(a Array) error { return t.set(a.Device, "sync_action", "check") }
 
-// Freeze keeps md from beginning a sync or a recovery, and interrupts one, until Idle.
+// Freeze interrupts a resync or recovery, and prevents new ones until Idle.
 func (t Tool) Freeze(a Array) error { return t.set(a.Device, "sync_action", "frozen") }
 
-// Idle ends what Freeze began, and a check; a recovery or a resync that is due begins by itself.
+// Idle undoes Freeze and stops a check. A pending recovery or resync starts automatically.
 func (t Tool) Idle(a Array) error { return t.set(a.Device, "sync_action", "idle") }
 
-// mdadm runs mdadm.
 func (t Tool) mdadm(ctx context.Context, args ...string) error {
 	_, err := t.Run.Run(ctx, command.Cmd{Name: "mdadm", Args: args})
 	return err

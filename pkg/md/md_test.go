@@ -25,8 +25,10 @@ func sysfs(t *testing.T) string {
 	t.Helper()
 	sys := t.TempDir()
 	for name, text := range map[string]string{
-		"size": "204800", "md/uuid": uuid, "md/level": "raid5", "md/array_state": "active", "md/sync_action": "reshape", "md/consistency_policy": "resync",
-		"md/degraded": "1", "md/mismatch_cnt": "8", "md/component_size": "102400", "md/sync_speed": "2048", "md/raid_disks": "4 (2)", "md/sync_completed": "51200 / 204800",
+		"size": "204800", "md/uuid": uuid, "md/level": "raid5", "md/array_state": "active", "md/sync_action": "reshape",
+		"md/consistency_policy": "resync",
+		"md/degraded":           "1", "md/mismatch_cnt": "8", "md/component_size": "102400", "md/sync_speed": "2048", "md/raid_disks": "4 (2)",
+		"md/sync_completed": "51200 / 204800",
 		"md/sync_speed_max": "", "md/sync_speed_min": "",
 		"md/dev-sda1/state": "in_sync", "md/dev-sda1/slot": "0",
 		"md/dev-sdb1/state": "faulty,want_replacement", "md/dev-sdb1/slot": "none",
@@ -50,8 +52,9 @@ func TestAnArrayIsReadFromSysfs(t *testing.T) {
 		t.Fatal(err)
 	}
 	want := Array{
-		Device: "md127", UUID: uuid, Level: "raid5", Disks: 4, Component: 100 * storage.MiB, Capacity: 100 * storage.MiB, State: "active", Action: "reshape",
-		Done: 25 * storage.MiB, Total: 100 * storage.MiB, Speed: 2 * storage.MiB, Degraded: 1, Consistency: "resync", Mismatches: 8,
+		Device: "md127", UUID: uuid, Level: "raid5", Disks: 4, Component: 100 * storage.MiB, Capacity: 100 * storage.MiB, State: "active",
+		Action: "reshape",
+		Done:   25 * storage.MiB, Total: 100 * storage.MiB, Speed: 2 * storage.MiB, Degraded: 1, Consistency: "resync", Mismatches: 8,
 		Members: []Member{
 			{Device: "sda1", Slot: 0, InSync: true},
 			{Device: "sdb1", Slot: -1, Faulty: true, WantReplacement: true},
@@ -84,7 +87,7 @@ func TestTheThrottleIsSetAndLifted(t *testing.T) {
 	}
 }
 
-// recorder keeps what was run.
+// recorder records the commands that were run.
 type recorder struct{ lines []string }
 
 func (r *recorder) Run(_ context.Context, cmd command.Cmd) (command.Result, error) {
@@ -97,15 +100,20 @@ func TestWhatMdadmIsTold(t *testing.T) {
 	tool, ctx := Tool{Run: r, Sys: sysfs(t)}, t.Context()
 	a := Array{Device: "md127", UUID: uuid, Level: "raid1", Consistency: "bitmap"}
 	for _, err := range []error{
-		tool.Create(ctx, Creation{Name: "hf-x-1", UUID: uuid, Level: "raid5", Component: storage.GiB, DataOffset: storage.MiB, Chunk: 64 * storage.KiB, Consistency: "bitmap", AssumeClean: true, Members: []string{"/dev/a", "/dev/b"}}),
-		tool.Reshape(ctx, a, "raid5", 4), tool.Reshape(ctx, a, "raid1", 3), tool.Replace(ctx, a, "/dev/a", "/dev/b"), tool.Protect(ctx, a, "resync"), tool.Protect(ctx, a, "bitmap"),
+		tool.Create(ctx, Creation{
+			Name: "hf-x-1", UUID: uuid, Level: "raid5", Component: storage.GiB, DataOffset: storage.MiB, Chunk: 64 * storage.KiB,
+			Consistency: "bitmap", AssumeClean: true, Members: []string{"/dev/a", "/dev/b"},
+		}),
+		tool.Reshape(ctx, a, "raid5", 4), tool.Reshape(ctx, a, "raid1", 3), tool.Replace(ctx, a, "/dev/a", "/dev/b"),
+		tool.Protect(ctx, a, "resync"), tool.Protect(ctx, a, "bitmap"),
 	} {
 		if err != nil {
 			t.Fatal(err)
 		}
 	}
 	want := []string{
-		"mdadm --create /dev/md/hf-x-1 --run --force --metadata=1.2 --homehost=any --name=hf-x-1 --uuid=" + uuid + " --level=raid5 --raid-devices=2 --size=1048576 --data-offset=1024 --chunk=64 --bitmap=internal --assume-clean /dev/a /dev/b",
+		"mdadm --create /dev/md/hf-x-1 --run --force --metadata=1.2 --homehost=any --name=hf-x-1 --uuid=" + uuid +
+			" --level=raid5 --raid-devices=2 --size=1048576 --data-offset=1024 --chunk=64 --bitmap=internal --assume-clean /dev/a /dev/b",
 		"mdadm --grow /dev/md127 --raid-devices=4 --level=raid5",
 		"mdadm --grow /dev/md127 --raid-devices=3",
 		"mdadm /dev/md127 --replace /dev/a --with /dev/b",
@@ -146,7 +154,7 @@ func FuzzParseSuperblock(f *testing.F) {
 		if n := parseEvents(data); n != 0 && parseSuperblock(data) == "" {
 			t.Fatalf("%d events without a superblock", n)
 		}
-		if n, ok := parseNumber(data); ok && hasPlace(data, n) && len(data) < rolesAt {
+		if n, ok := parseNumber(data); ok && hasSlot(data, n) && len(data) < rolesAt {
 			t.Fatalf("device %d has a place in a superblock that ends before", n)
 		}
 	})

@@ -14,20 +14,22 @@ import (
 	"github.com/holdfast-storage/holdfast/pkg/storage"
 )
 
-// Where the partial parity log lies on each member, in sectors of 512 bytes from its start. mdadm puts it right behind the
-// superblock and gives up ("Not enough space to add ppl") where the bad block log is, which every member has unless
-// mdadm.conf(5) says otherwise; the kernel takes any place before the data (Documentation/admin-guide/md.rst, ppl_sector
-// and ppl_size). 1 MiB is what mdadm gives it. It begins behind all that mdadm puts before the data: the bad block log
-// is at sector 24, 144 or 272, by the member's size, and at 2064 on one that is added while there is a log (mdadm: super1.c,
+// The position of the partial parity log (PPL) on each member, in 512-byte sectors from the member's start. mdadm puts the PPL directly
+// after the superblock, and fails ("Not enough space to add ppl") if the bad block log occupies that space. Every member has a bad block
+// log unless mdadm.conf(5) disables it. The kernel accepts any position before the data (Documentation/admin-guide/md.rst, ppl_sector and
+// ppl_size).
+//
+// The PPL is 1 MiB long, as with mdadm, and starts after everything that mdadm puts before the data. The bad block log is at sector 24, 144
+// or 272, depending on the member's size, or at sector 2064 on a member that is added while the array has a PPL (mdadm: super1.c,
 // write_init_super1, choose_bm_space).
 const (
 	logAt     = 4096
 	logLength = 2048
 )
 
-// The log's header (linux/raid/md_p.h, struct ppl_header): 512 reserved bytes of 0xff, the signature, 4 bytes of padding, an
-// 8-byte generation, the number of entries, the checksum. Both sums are CRC-32C, the signature's over the
-// array's UUID (drivers/md/raid5-ppl.c, ppl_init_log).
+// The layout of the log's header (linux/raid/md_p.h, struct ppl_header): 512 reserved bytes of 0xff, the signature, 4 bytes of padding, an
+// 8-byte generation, the number of entries, and the checksum. The signature and the checksum are both CRC-32C; the signature is computed
+// over the array's UUID (drivers/md/raid5-ppl.c, ppl_init_log).
 const (
 	logHeader   = 4096
 	signatureAt = 512
@@ -50,7 +52,7 @@ func emptyLog(uuid string) ([]byte, error) {
 	return buf, nil
 }
 
-// addLog gives an array in sync a partial parity log: an empty one on each member, then the kernel is told.
+// addLog adds a partial parity log to an array that is in sync. It writes an empty log to each member, then enables the log in the kernel.
 func (t Tool) addLog(a Array) error {
 	header, err := emptyLog(a.UUID)
 	if err != nil {
@@ -67,7 +69,7 @@ func (t Tool) addLog(a Array) error {
 func (t Tool) addMemberLog(a Array, m Member, header []byte) error {
 	r := &attributes{dir: filepath.Join(t.Sys, "block", a.Device, "md", "dev-"+m.Device)}
 	if data := r.number("offset"); r.err != nil || data < logAt+logLength {
-		return fault.New(fault.Unsupported, "%s: data begin at sector %d, so there is no room for a log (%v)", m.Device, data, r.err)
+		return fault.New(fault.Unsupported, "%s: data starts at sector %d, so there is no space for a log (%v)", m.Device, data, r.err)
 	}
 	if err := writeAt("/dev/"+m.Device, header, logAt*512); err != nil {
 		return err
@@ -78,7 +80,7 @@ func (t Tool) addMemberLog(a Array, m Member, header []byte) error {
 	return t.set(a.Device, "dev-"+m.Device+"/ppl_size", strconv.Itoa(logLength))
 }
 
-// writeAt writes to a device and waits until it is there.
+// writeAt writes to a device synchronously.
 func writeAt(device string, data []byte, at storage.Bytes) error {
 	f, err := os.OpenFile(device, os.O_WRONLY|os.O_SYNC, 0)
 	if err != nil {

@@ -17,11 +17,11 @@ const (
 	superblockAt    = 4096
 	superblockMagic = 0xa92b4efc
 	setUUIDAt       = 16
-	numberAt        = 160 // of the device in the array
+	numberAt        = 160 // the device's number in the array
 	eventsAt        = 200
 	devicesAt       = 220    // how many roles follow
-	rolesAt         = 256    // 2 bytes for each number
-	lastPlace       = 0xff00 // what is above is no place: a spare, a journal, a faulty device
+	rolesAt         = 256    // the roles, 2 bytes per device number
+	maxSlotRole     = 0xff00 // higher roles are not slots: a spare, a journal, a faulty device
 )
 
 // superblockUUID reads the array's UUID from a member.
@@ -38,7 +38,7 @@ func superblockUUID(device string) (string, error) {
 	return parseSuperblock(buf), nil
 }
 
-// readSuperblock reads a member's superblock past the cache: md writes it past that, too.
+// readSuperblock bypasses the page cache, as md does when it writes.
 func readSuperblock(device string) ([]byte, error) {
 	fd, err := unix.Open(device, unix.O_RDONLY|unix.O_DIRECT|unix.O_CLOEXEC, 0)
 	if err != nil {
@@ -62,7 +62,7 @@ func superblockEvents(device string) (uint64, error) {
 	return parseEvents(buf), err
 }
 
-// parseNumber returns the number by which superblocks of the array name a device; false where there is no superblock.
+// parseNumber returns the number that identifies the device in the array's superblocks. It returns false if buf is not a superblock.
 func parseNumber(buf []byte) (int, bool) {
 	if len(buf) < numberAt+4 || parseSuperblock(buf) == "" {
 		return 0, false
@@ -70,16 +70,16 @@ func parseNumber(buf []byte) (int, bool) {
 	return int(binary.LittleEndian.Uint32(buf[numberAt:])), true
 }
 
-// hasPlace reports whether the device of a number held a place in the array when a superblock was written.
-func hasPlace(buf []byte, number int) bool {
+// hasSlot reports whether the device with the given number had a slot in the array when the superblock in buf was written.
+func hasSlot(buf []byte, number int) bool {
 	if len(buf) < rolesAt || parseSuperblock(buf) == "" || number >= int(binary.LittleEndian.Uint32(buf[devicesAt:])) {
 		return false
 	}
 	at := rolesAt + 2*number
-	return at+2 <= len(buf) && binary.LittleEndian.Uint16(buf[at:]) <= lastPlace
+	return at+2 <= len(buf) && binary.LittleEndian.Uint16(buf[at:]) <= maxSlotRole
 }
 
-// parseEvents returns the count of events, 0 where there is no superblock.
+// parseEvents returns the event count, or 0 if buf is not a superblock.
 func parseEvents(buf []byte) uint64 {
 	if len(buf) < eventsAt+8 || parseSuperblock(buf) == "" {
 		return 0
@@ -87,14 +87,14 @@ func parseEvents(buf []byte) uint64 {
 	return binary.LittleEndian.Uint64(buf[eventsAt:])
 }
 
-// parseSuperblock returns the UUID of an array, 8-4-4-4-12, or "" where there is no superblock.
+// parseSuperblock returns the array's UUID in 8-4-4-4-12 format, or "" if buf is not a superblock.
 func parseSuperblock(buf []byte) string {
 	if len(buf) < setUUIDAt+16 || binary.LittleEndian.Uint32(buf) != superblockMagic {
 		return ""
 	}
-	return dashed(hex.EncodeToString(buf[setUUIDAt : setUUIDAt+16]))
+	return formatUUID(hex.EncodeToString(buf[setUUIDAt : setUUIDAt+16]))
 }
 
-func dashed(t string) string {
+func formatUUID(t string) string {
 	return t[:8] + "-" + t[8:12] + "-" + t[12:16] + "-" + t[16:20] + "-" + t[20:]
 }

@@ -7,13 +7,13 @@ import (
 	"github.com/holdfast-storage/holdfast/pkg/health"
 )
 
-// Cluster is what is known of a Ceph cluster.
+// Cluster is the observed state of a Ceph cluster.
 type Cluster struct {
 	FSID    string
-	DataDir string // of a cluster on one machine
+	DataDir string // only set for a single-machine cluster
 	Health  health.Level
 	Checks  []Check
-	Age     float64 // seconds since Ceph told this; -1: it never did
+	Age     float64 // seconds since Ceph reported this; -1: never
 	Total   int64   // bytes, raw
 	Used    int64
 	Avail   int64
@@ -21,10 +21,10 @@ type Cluster struct {
 	Pools   []Pool
 }
 
-// Check is one thing that is wrong.
+// Check is one health check that is raised.
 type Check struct {
 	Code, Severity string
-	Ceph           string // Ceph's own name of it
+	Ceph           string // Ceph's own name for the check
 }
 
 // OSD is one OSD.
@@ -32,10 +32,10 @@ type OSD struct {
 	ID     int
 	Up, In bool
 	Used   int64 // bytes
-	Size   int64 // 0: the manager has not told it, nor Used
+	Size   int64 // 0 if the manager has not reported Size and Used
 }
 
-// Pool is one pool. Bytes are those of users, before replication.
+// Pool describes one pool. Its byte counts are user data, before replication.
 type Pool struct {
 	Name              string
 	Stored, Available int64
@@ -43,29 +43,30 @@ type Pool struct {
 
 var (
 	clusterInfo   = Describe("holdfast_cluster_info", "The cluster.", "fsid", "data_dir")
-	clusterHealth = Describe("holdfast_cluster_health", "1 for the state that the cluster is in.", "state")
-	clusterCheck  = Describe("holdfast_cluster_check", "1 for each check that is wrong now.", "code", "severity", "ceph")
-	clusterAge    = Describe("holdfast_cluster_observation_age_seconds", "Age of what is known about Ceph; -1: nothing yet.")
+	clusterHealth = Describe("holdfast_cluster_health", "1 for the cluster's current health state.", "state")
+	clusterCheck  = Describe("holdfast_cluster_check", "1 for each failing check.", "code", "severity", "ceph")
+	clusterAge    = Describe("holdfast_cluster_observation_age_seconds", "Age of the last observation of Ceph; -1 if there is none yet.")
 	clusterBytes  = Describe("holdfast_cluster_bytes", "Raw capacity of the cluster by use.", "kind")
 	osdUp         = Describe("holdfast_osd_up", "Whether an OSD is up.", "osd")
-	osdIn         = Describe("holdfast_osd_in", "Whether an OSD takes data.", "osd")
+	osdIn         = Describe("holdfast_osd_in", "Whether an OSD is in (receives data).", "osd")
 	osdUsed       = Describe("holdfast_osd_used_bytes", "Used bytes of an OSD.", "osd")
 	osdSize       = Describe("holdfast_osd_size_bytes", "Size of an OSD.", "osd")
-	poolStored    = Describe("holdfast_pool_stored_bytes", "What users stored in a pool, before replication.", "pool")
-	poolAvailable = Describe("holdfast_pool_available_bytes", "What can still be stored in a pool, before replication.", "pool")
+	poolStored    = Describe("holdfast_pool_stored_bytes", "Bytes stored in a pool, before replication.", "pool")
+	poolAvailable = Describe("holdfast_pool_available_bytes", "Bytes that can still be stored in a pool, before replication.", "pool")
 )
 
-// ofCluster reports whether a metric is one of the above.
-func ofCluster(name string) bool {
+// isClusterMetric reports whether a metric is one of the above.
+func isClusterMetric(name string) bool {
 	switch name {
-	case "holdfast_cluster_info", "holdfast_cluster_health", "holdfast_cluster_check", "holdfast_cluster_observation_age_seconds", "holdfast_cluster_bytes":
+	case "holdfast_cluster_info", "holdfast_cluster_health", "holdfast_cluster_check", "holdfast_cluster_observation_age_seconds",
+		"holdfast_cluster_bytes":
 		return true
 	default:
 		return strings.HasPrefix(name, "holdfast_osd_") || strings.HasPrefix(name, "holdfast_pool_")
 	}
 }
 
-// Tell tells the cluster's figures.
+// Tell sets the cluster's metrics.
 func (c Cluster) Tell(v Values) {
 	v.Set(clusterInfo, 1, c.FSID, c.DataDir)
 	v.OneHot(clusterHealth, string(c.Health), []string{string(health.OK), string(health.Warn), string(health.Err), string(health.Unknown)})
@@ -78,7 +79,7 @@ func (c Cluster) Tell(v Values) {
 	}
 	v.Set(clusterAge, c.Age)
 	if c.Age < 0 {
-		return // nothing is known, which is not the same as none
+		return // unknown is not the same as zero
 	}
 	v.Set(clusterBytes, float64(c.Total), "total")
 	v.Set(clusterBytes, float64(c.Used), "used")

@@ -23,15 +23,16 @@ type Families map[string]*dto.MetricFamily
 
 // Source is a process whose metrics are on a joined page.
 type Source struct {
-	Labels map[string]string // that tell its series from those of other processes, such as its role
+	Labels map[string]string // distinguish its series from other processes', such as by role
 	Read   func(context.Context) (Families, error)
 }
 
-// scrapeUp says of each source whether it answered. It has the source's labels.
+// scrapeUp reports for each source whether it responded. It has the source's labels.
 const scrapeUp = "holdfast_scrape_up"
 
-// Join reads all sources at once and makes one page of them. The figures of the cluster are there once, from the first source that
-// tells them. The error says which sources did not answer, or contradict earlier ones; the page has the rest.
+// Join reads all sources in parallel and merges them into one page. The cluster's metrics appear only once, and are taken from the first
+// source that has them. If some sources do not respond or conflict with earlier sources, Join returns an error that names them, along with
+// the remaining metrics.
 func Join(ctx context.Context, sources []Source) (Families, error) {
 	read, errs := make([]Families, len(sources)), make([]error, len(sources))
 	var work sync.WaitGroup
@@ -39,7 +40,9 @@ func Join(ctx context.Context, sources []Source) (Families, error) {
 		work.Go(func() { read[i], errs[i] = s.Read(ctx) })
 	}
 	work.Wait()
-	page, up := Families{}, &dto.MetricFamily{Name: new(scrapeUp), Help: new("Whether a process gave its metrics."), Type: dto.MetricType_GAUGE.Enum()}
+	page, up := Families{}, &dto.MetricFamily{
+		Name: new(scrapeUp), Help: new("Whether scraping a process's metrics succeeded."), Type: dto.MetricType_GAUGE.Enum(),
+	}
 	var failed []string
 	for i, s := range sources {
 		up.Metric = append(up.Metric, &dto.Metric{Label: labels(nil, s.Labels), Gauge: &dto.Gauge{Value: new(Truth(errs[i] == nil))}})
@@ -47,22 +50,22 @@ func Join(ctx context.Context, sources []Source) (Families, error) {
 			failed = append(failed, fmt.Sprintf("%v: %v", s.Labels, errs[i]))
 		}
 		if names := page.add(read[i], s.Labels); len(names) > 0 {
-			failed = append(failed, fmt.Sprintf("%v: %v are of another type elsewhere", s.Labels, names))
+			failed = append(failed, fmt.Sprintf("%v: metrics %v have a different type in another source", s.Labels, names))
 		}
 	}
 	page[scrapeUp] = up
 	if len(failed) > 0 {
-		return page, fault.New(fault.Unavailable, "no metrics of %s", strings.Join(failed, "; "))
+		return page, fault.New(fault.Unavailable, "cannot collect metrics from %s", strings.Join(failed, "; "))
 	}
 	return page, nil
 }
 
-// add takes in a process's metrics, each with these labels more. It returns the names of those that cannot be on the page, because they are of
-// another type there.
+// add merges a process's metrics into f, with the extra labels. It returns the names of the metrics that it refused because f already
+// contains them with a different type.
 func (f Families) add(more Families, extra map[string]string) (refused []string) {
-	told := slices.ContainsFunc(slices.Collect(maps.Keys(f)), ofCluster)
+	reported := slices.ContainsFunc(slices.Collect(maps.Keys(f)), isClusterMetric)
 	for name, family := range more {
-		if told && ofCluster(name) {
+		if reported && isClusterMetric(name) {
 			continue
 		}
 		known := f[name]
@@ -82,7 +85,7 @@ func (f Families) add(more Families, extra map[string]string) (refused []string)
 	return refused
 }
 
-// labels adds labels to those that a series has. One that it has stays.
+// labels adds labels to a series, without replacing existing ones.
 func labels(list []*dto.LabelPair, extra map[string]string) []*dto.LabelPair {
 	for _, name := range slices.Sorted(maps.Keys(extra)) {
 		if !slices.ContainsFunc(list, func(l *dto.LabelPair) bool { return l.GetName() == name }) {
@@ -107,14 +110,14 @@ func (f Families) Write(w io.Writer) error {
 	return nil
 }
 
-// ContentType is that of what Write writes.
+// ContentType is the content type of Write's output.
 func ContentType() string { return string(expfmt.NewFormat(expfmt.TypeTextPlain)) }
 
 // Own is the source of this process's own metrics.
-func Own(tell func(context.Context, Values)) func(context.Context) (Families, error) {
+func Own(report func(context.Context, Values)) func(context.Context) (Families, error) {
 	return func(ctx context.Context) (Families, error) {
 		registry := prometheus.NewRegistry()
-		registry.MustRegister(Collector(func(v Values) { tell(ctx, v) }))
+		registry.MustRegister(Collector(func(v Values) { report(ctx, v) }))
 		list, err := registry.Gather()
 		page := Families{}
 		for _, family := range list {
@@ -127,26 +130,26 @@ func Own(tell func(context.Context, Values)) func(context.Context) (Families, er
 	}
 }
 
-// mostPage is the largest page that is read of another process.
-const mostPage = 16 << 20
+// maxPageSize is the maximum size of a metrics page that is read from another process.
+const maxPageSize = 16 << 20
 
-// Fetch is the source of another process's metrics, which an HTTP client reaches at url.
+// Fetch returns a function that reads another process's metrics from url with the given HTTP client.
 func Fetch(client *http.Client, url string) func(context.Context) (Families, error) {
 	return func(ctx context.Context) (Families, error) {
 		request, err := http.NewRequestWithContext(ctx, http.MethodGet, url, nil)
 		if err != nil {
-			return nil, fmt.Errorf("ask for metrics: %w", err)
+			return nil, fmt.Errorf("request metrics: %w", err)
 		}
 		response, err := client.Do(request)
 		if err != nil {
-			return nil, fmt.Errorf("ask for metrics: %w", err)
+			return nil, fmt.Errorf("request metrics: %w", err)
 		}
 		defer response.Body.Close()
 		if response.StatusCode != http.StatusOK {
-			return nil, fault.New(fault.Unavailable, "ask for metrics: %s", response.Status)
+			return nil, fault.New(fault.Unavailable, "request metrics: %s", response.Status)
 		}
 		parser := expfmt.NewTextParser(model.LegacyValidation)
-		page, err := parser.TextToMetricFamilies(io.LimitReader(response.Body, mostPage))
+		page, err := parser.TextToMetricFamilies(io.LimitReader(response.Body, maxPageSize))
 		if err != nil {
 			return nil, fmt.Errorf("read metrics: %w", err)
 		}

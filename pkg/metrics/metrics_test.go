@@ -26,9 +26,11 @@ import (
 
 var cluster = metrics.Cluster{
 	FSID: "f", Health: health.Warn, Total: 3, Used: 1, Avail: 2,
-	Checks: []metrics.Check{{"HF-OSD-DOWN", "HEALTH_WARN", "OSD_DOWN"}, {"HF-OSD-DOWN", "HEALTH_WARN", "OSD_DOWN"}, {"HF-OSD-DOWN", "HEALTH_WARN", "OSD_HOST_DOWN"}},
-	OSDs:   []metrics.OSD{{ID: 0, Up: true, In: true, Used: 1, Size: 3}, {ID: 1}},
-	Pools:  []metrics.Pool{{Name: "hf-rbd", Stored: 5, Available: 7}},
+	Checks: []metrics.Check{
+		{"HF-OSD-DOWN", "HEALTH_WARN", "OSD_DOWN"}, {"HF-OSD-DOWN", "HEALTH_WARN", "OSD_DOWN"}, {"HF-OSD-DOWN", "HEALTH_WARN", "OSD_HOST_DOWN"},
+	},
+	OSDs:  []metrics.OSD{{ID: 0, Up: true, In: true, Used: 1, Size: 3}, {ID: 1}},
+	Pools: []metrics.Pool{{Name: "hf-rbd", Stored: 5, Available: 7}},
 }
 
 func role(name string) map[string]string { return map[string]string{"role": name} }
@@ -56,8 +58,10 @@ func TestAPageHasEveryProcessByItsRoleAndTheClusterOnce(t *testing.T) {
 		}
 	}
 	other := httptest.NewServer(http.HandlerFunc(func(w http.ResponseWriter, _ *http.Request) {
-		_, _ = io.WriteString(w, "# HELP holdfast_plan_forecast_seconds Another text.\n# TYPE holdfast_plan_forecast_seconds gauge\nholdfast_plan_forecast_seconds{plan=\"p2\",bound=\"likely\"} 8\n"+
-			"# HELP holdfast_cluster_usable_ratio R.\n# TYPE holdfast_cluster_usable_ratio gauge\nholdfast_cluster_usable_ratio 0.5\n# HELP holdfast_osd_up U.\n# TYPE holdfast_osd_up gauge\nholdfast_osd_up{osd=\"0\"} 1\n")
+		_, _ = io.WriteString(w, "# HELP holdfast_plan_forecast_seconds Another text.\n# TYPE holdfast_plan_forecast_seconds gauge\n"+
+			"holdfast_plan_forecast_seconds{plan=\"p2\",bound=\"likely\"} 8\n"+
+			"# HELP holdfast_cluster_usable_ratio R.\n# TYPE holdfast_cluster_usable_ratio gauge\nholdfast_cluster_usable_ratio 0.5\n"+
+			"# HELP holdfast_osd_up U.\n# TYPE holdfast_osd_up gauge\nholdfast_osd_up{osd=\"0\"} 1\n")
 	}))
 	defer other.Close()
 	text, err := page(t,
@@ -88,7 +92,8 @@ func TestAPageHasEveryProcessByItsRoleAndTheClusterOnce(t *testing.T) {
 	}
 }
 
-// TestMonitorsKnowWhatTheLeaderAloneTells: the series of the cluster lose the labels of the pod that leads, and no others do.
+// TestMonitorsKnowWhatTheLeaderAloneTells checks that relabeling drops the leader pod's labels from the cluster-wide series, and only from
+// those.
 func TestMonitorsKnowWhatTheLeaderAloneTells(t *testing.T) {
 	told, err := metrics.Own(func(_ context.Context, v metrics.Values) { cluster.Tell(v) })(t.Context())
 	if err != nil || len(told) == 0 {
@@ -128,7 +133,8 @@ func TestAMetricHasOneTypeOnAPage(t *testing.T) {
 		}
 	}
 	text, err := page(t, metrics.Source{Labels: role("csi"), Read: of("counter")}, metrics.Source{Labels: role("agent"), Read: of("gauge")})
-	if !errors.Is(err, fault.Unavailable) || !strings.Contains(err.Error(), "a_total") || !strings.Contains(text, `a_total{role="csi"} 1`) || strings.Contains(text, `a_total{role="agent"}`) {
+	if !errors.Is(err, fault.Unavailable) || !strings.Contains(err.Error(), "a_total") || !strings.Contains(text, `a_total{role="csi"} 1`) ||
+		strings.Contains(text, `a_total{role="agent"}`) {
 		t.Errorf("%v\n%s", err, text)
 	}
 }
@@ -176,18 +182,19 @@ func TestOtherMachinesNeedACertificateToRead(t *testing.T) {
 		if err != nil {
 			t.Fatal(err)
 		}
-		if !plain { // as it is at an address that other machines reach
+		if !plain { // as for an address that other machines can reach
 			l = metrics.Guard(l, agent)
 		}
 		ctx, stop := context.WithCancel(t.Context())
-		ended := make(chan error)
-		go func() { ended <- unixhttp.Serve(ctx, l, http.NotFoundHandler()) }()
+		done := make(chan error)
+		go func() { done <- unixhttp.Serve(ctx, l, http.NotFoundHandler()) }()
 		for _, client := range []struct {
 			name  string
 			store *certs.Store
 			reads bool
 		}{
-			{"viewer", identity(t, ca, certs.Viewer), true}, {"admin", identity(t, ca, certs.Admin), true}, {"coordinator", identity(t, ca, certs.Coordinator), true},
+			{"viewer", identity(t, ca, certs.Viewer), true}, {"admin", identity(t, ca, certs.Admin), true},
+			{"coordinator", identity(t, ca, certs.Coordinator), true},
 			{"another agent", agent, false}, {"a viewer of another cluster", identity(t, foreign, certs.Viewer), false}, {"nobody", nil, false},
 		} {
 			err := read(t, l.Addr().String(), ca, client.store, plain)
@@ -196,7 +203,7 @@ func TestOtherMachinesNeedACertificateToRead(t *testing.T) {
 			}
 		}
 		stop()
-		if err := <-ended; err != nil {
+		if err := <-done; err != nil {
 			t.Error(err)
 		}
 	}
@@ -211,7 +218,7 @@ func pool(t *testing.T, ca certs.Pair) *x509.CertPool {
 	return p
 }
 
-// read asks as Prometheus does: it checks the name of a host.
+// read scrapes as Prometheus does, including the host name check.
 func read(t *testing.T, address string, ca certs.Pair, store *certs.Store, plain bool) error {
 	t.Helper()
 	url, config := "https://", &tls.Config{RootCAs: pool(t, ca), ServerName: certs.Agent.Host()}

@@ -1,40 +1,41 @@
-// Package metrics is what Holdfast's processes share to tell Prometheus what they know: values, the figures of a Ceph
-// cluster, the page that joins several processes, and who may read a page.
-//
-// Invariant: a metric that several processes tell has one name, one help text and the same labels in all of them.
+// Package metrics is the Prometheus code that Holdfast's processes share: values, the metrics of a Ceph cluster, a page that merges several
+// processes, and access control.
+// Invariant: a metric that several processes export has the same name, help text and labels in all of them.
 package metrics
 
 import "github.com/prometheus/client_golang/prometheus"
 
-// PlanForecast is told of each machine's plans by its agent, and of the plans for the whole cluster by the coordinators.
-var PlanForecast = Describe("holdfast_plan_forecast_seconds", "What is left of a plan at work, by bound: low, likely or high.", "plan", "bound")
+// PlanForecast is exported by each agent for its machine's plans, and by the coordinators for cluster-wide plans.
+var PlanForecast = Describe("holdfast_plan_forecast_seconds",
+	"Estimated remaining time of a running plan; the bound label is low, likely or high.",
+	"plan", "bound")
 
 // Describe makes the description of a metric.
 func Describe(name, help string, labels ...string) *prometheus.Desc {
 	return prometheus.NewDesc(name, help, labels, nil)
 }
 
-// Values takes the values of metrics.
+// Values is a channel that collects metric values.
 type Values chan<- prometheus.Metric
 
-// Set tells the value of a gauge.
+// Set sets the value of a gauge.
 func (v Values) Set(d *prometheus.Desc, value float64, labels ...string) {
 	v <- prometheus.MustNewConstMetric(d, prometheus.GaugeValue, value, labels...)
 }
 
-// Count tells the value of a counter.
+// Count sets the value of a counter.
 func (v Values) Count(d *prometheus.Desc, value float64, labels ...string) {
 	v <- prometheus.MustNewConstMetric(d, prometheus.CounterValue, value, labels...)
 }
 
-// OneHot tells 1 for the state that is, and 0 for the others. The state is the last label.
+// OneHot sets 1 for the current state and 0 for the others. The state is the last label.
 func (v Values) OneHot(d *prometheus.Desc, is string, states []string, labels ...string) {
 	for _, s := range states {
 		v.Set(d, Truth(s == is), append(append([]string(nil), labels...), s)...)
 	}
 }
 
-// Truth is 1 for true.
+// Truth returns 1 for true and 0 for false.
 func Truth(b bool) float64 {
 	if b {
 		return 1
@@ -42,7 +43,7 @@ func Truth(b bool) float64 {
 	return 0
 }
 
-// Collector makes metrics at the moment they are asked for. It describes none before: which labels there are depends on what there is.
+// Collector computes metrics when they are scraped. It describes none in advance, because the labels depend on the current objects.
 type Collector func(Values)
 
 var _ prometheus.Collector = Collector(nil)

@@ -9,14 +9,14 @@ import (
 	"github.com/holdfast-storage/holdfast/pkg/storage"
 )
 
-// Administrator is the gateway's user that makes all others. Lists do not have it.
+// Administrator is the gateway's admin user, which creates all other users. It is omitted from user listings.
 const Administrator = "holdfast-admin"
 
-// administratorCaps are what it may do beside its own buckets.
+// administratorCaps are its admin capabilities.
 const administratorCaps = "users=*;buckets=*;metadata=read"
 
-// MakeAdministrator makes the administrator, if there is none, and returns its key. Ceph makes the key itself: a program cannot be told one but by its arguments,
-// which others can read.
+// MakeAdministrator creates the admin user if it is missing, and returns its key. It lets Ceph generate the key, because radosgw-admin only
+// accepts a key as a command-line argument, which other local users could read.
 func (t Tool) MakeAdministrator(ctx context.Context) (Key, error) {
 	look := func() ([]byte, error) { return t.Run(ctx, "user", "info", "--uid", Administrator) }
 	out, err := look()
@@ -24,12 +24,12 @@ func (t Tool) MakeAdministrator(ctx context.Context) (Key, error) {
 		out, err = t.Run(ctx, "user", "create", "--uid", Administrator, "--display-name", "Holdfast", "--caps", administratorCaps)
 	}
 	if err != nil { // another gateway of the store may have been faster
-		if made, again := look(); again == nil {
-			out, err = made, nil
+		if created, again := look(); again == nil {
+			out, err = created, nil
 		}
 	}
 	if err != nil {
-		return Key{}, fmt.Errorf("make the gateway's administrator: %w", err)
+		return Key{}, fmt.Errorf("create the gateway's administrator: %w", err)
 	}
 	keys, err := keysIn(out)
 	if err != nil || len(keys) == 0 {
@@ -45,16 +45,17 @@ type storedKey struct {
 
 func (k storedKey) key() Key { return Key{k.ID, storage.NewSecret(k.Secret)} }
 
-// RootPool is where gateways look first. Who may read it may read every user's keys.
+// RootPool has the gateways' configuration. Read access to it gives access to every user's keys.
 const RootPool = ".rgw.root"
 
-// Namespace in RootPool is Holdfast's: gateways do not look there. For each store, the object that AdministratorIn names has the administrator's key.
+// Namespace is Holdfast's RADOS namespace in RootPool. Gateways do not use it. It contains one object per store, named by AdministratorIn,
+// which holds the admin user's key.
 const Namespace = "holdfast"
 
-// AdministratorIn is the name of that object.
+// AdministratorIn returns the name of the RADOS object that holds the admin user's key for a store.
 func AdministratorIn(store string) string { return "administrator." + store }
 
-// Encode returns the key as that object has it.
+// Encode returns the key in the format that is stored in the object named by AdministratorIn.
 func (k Key) Encode() ([]byte, error) {
 	text, err := json.Marshal(storedKey{k.ID, k.Secret.Reveal()}) //nolint:gosec // for a place where all keys are
 	if err != nil {
@@ -63,11 +64,11 @@ func (k Key) Encode() ([]byte, error) {
 	return text, nil
 }
 
-// ParseKey reads what Encode has written.
+// ParseKey decodes the result of Encode.
 func ParseKey(text []byte) (Key, error) {
 	var k storedKey
 	if err := json.Unmarshal(text, &k); err != nil || k.ID == "" || k.Secret == "" {
-		return Key{}, fault.New(fault.Invalid, "the administrator's key is damaged") // its text is not shown
+		return Key{}, fault.New(fault.Invalid, "the administrator's key is damaged") // the error must not reveal the stored text
 	}
 	return k.key(), nil
 }

@@ -16,13 +16,14 @@ import (
 	"github.com/ceph/go-ceph/rgw/admin"
 
 	"github.com/holdfast-storage/holdfast/pkg/fault"
+	"github.com/holdfast-storage/holdfast/pkg/internal/shell"
 	"github.com/holdfast-storage/holdfast/pkg/storage"
 )
 
 // Bucket holds objects.
 type Bucket struct {
 	Name    string
-	ID      string // of this one alone: another one of the same name has another
+	ID      string // unique: a later bucket of the same name has another ID
 	Owner   string
 	Bytes   storage.Bytes
 	Objects int64
@@ -46,7 +47,7 @@ func bucketOf(b admin.Bucket) Bucket {
 	return bucket
 }
 
-// Buckets returns the buckets of a user with what they hold; "": of all users.
+// Buckets returns a user's buckets with their usage, or those of all users if user is "".
 func (s *Store) Buckets(ctx context.Context, user string) ([]Bucket, error) {
 	var list []admin.Bucket
 	var err error
@@ -56,7 +57,7 @@ func (s *Store) Buckets(ctx context.Context, user string) ([]Bucket, error) {
 		list, err = s.api.ListUsersBucketsWithStat(ctx, user)
 	}
 	if err != nil {
-		return nil, s.failed("list the buckets", err)
+		return nil, s.wrapError("list the buckets", err)
 	}
 	buckets := make([]Bucket, 0, len(list))
 	for _, b := range list {
@@ -70,49 +71,51 @@ func (s *Store) Buckets(ctx context.Context, user string) ([]Bucket, error) {
 func (s *Store) Bucket(ctx context.Context, name string) (Bucket, error) {
 	b, err := s.api.GetBucketInfo(ctx, admin.Bucket{Bucket: name})
 	if err != nil {
-		return Bucket{}, s.failed("look up bucket "+name, err)
+		return Bucket{}, s.wrapError("look up bucket "+name, err)
 	}
 	return bucketOf(b), nil
 }
 
-// bucketName is what S3 takes everywhere.
+// bucketName matches the names that all S3 implementations accept.
 var bucketName = regexp.MustCompile(`^[a-z0-9][a-z0-9.-]{1,61}[a-z0-9]$`)
 
-// CheckBucketName says what is wrong with a bucket's name.
+// CheckBucketName validates a bucket's name.
 func CheckBucketName(name string) error {
 	if !bucketName.MatchString(name) || strings.Contains(name, "..") {
-		return fault.New(fault.Invalid, "%q cannot be a bucket's name: want 3 to 63 small letters, digits, dots and hyphens, with a letter or digit at both ends", name)
+		return fault.New(fault.Invalid,
+			"%q is not a valid bucket name: want 3 to 63 lowercase letters, digits, dots and hyphens, with a letter or digit at both ends", name)
 	}
 	return nil
 }
 
-// CreateBucket makes a bucket of a user, as the user would; fault.Exists if somebody has one of that name. locks: objects can be kept from being deleted
-// for a time, which cannot be had later.
+// CreateBucket creates a bucket using its owner's key. It returns fault.Exists if any user has a bucket of that name. If locks is true, it
+// enables Object Lock, which cannot be enabled later.
 func (s *Store) CreateBucket(ctx context.Context, owner, name string, locks bool) (Bucket, error) {
 	if err := CheckBucketName(name); err != nil {
 		return Bucket{}, err
 	}
 	if b, err := s.Bucket(ctx, name); err == nil {
-		return b, fault.New(fault.Exists, "there is a bucket %s already: it is %s's", name, b.Owner)
+		return b, fault.New(fault.Exists, "bucket %s already exists and belongs to %s", name, b.Owner)
 	}
 	user, err := s.User(ctx, owner)
 	if err != nil {
 		return Bucket{}, err
 	}
 	if len(user.Keys) == 0 {
-		return Bucket{}, fault.New(fault.Precondition, "user %s has no key, without which no bucket can be made for it: `holdfast bucket user rotate %s` makes one", owner, owner)
+		return Bucket{}, fault.New(fault.Precondition,
+			"user %s has no key, which is needed to create a bucket: `holdfast bucket user rotate %s` creates one", owner, shell.Quote(owner))
 	}
 	header := http.Header{}
 	if locks {
 		header.Set("X-Amz-Bucket-Object-Lock-Enabled", "true")
 	}
 	if err := s.put(ctx, user.Keys[0], "/"+name, header, nil); err != nil {
-		return Bucket{}, s.failed("make bucket "+name, err)
+		return Bucket{}, s.wrapError("make bucket "+name, err)
 	}
 	return s.Bucket(ctx, name)
 }
 
-// KeepVersions has a bucket keep what objects were before they are overwritten or deleted.
+// KeepVersions enables versioning for a bucket.
 func (s *Store) KeepVersions(ctx context.Context, b Bucket) error {
 	owner, err := s.User(ctx, b.Owner)
 	if err != nil {
@@ -122,21 +125,21 @@ func (s *Store) KeepVersions(ctx context.Context, b Bucket) error {
 		return fault.New(fault.Precondition, "user %s has no key", b.Owner)
 	}
 	const body = `<VersioningConfiguration xmlns="http://s3.amazonaws.com/doc/2006-03-01/"><Status>Enabled</Status></VersioningConfiguration>`
-	return s.failed("keep versions in bucket "+b.Name, s.put(ctx, owner.Keys[0], "/"+b.Name+"?versioning=", nil, []byte(body)))
+	return s.wrapError("turn on versioning for bucket "+b.Name, s.put(ctx, owner.Keys[0], "/"+b.Name+"?versioning=", nil, []byte(body)))
 }
 
-// SetBucketQuota bounds what a bucket holds.
+// SetBucketQuota sets a bucket's quota.
 func (s *Store) SetBucketQuota(ctx context.Context, b Bucket, q Quota) error {
-	return s.failed("set the quota of bucket "+b.Name, s.api.SetIndividualBucketQuota(ctx, q.spec(b.Owner, b.Name)))
+	return s.wrapError("set the quota of bucket "+b.Name, s.api.SetIndividualBucketQuota(ctx, q.spec(b.Owner, b.Name)))
 }
 
-// DeleteBucket deletes a bucket; purge: with all that is in it, otherwise fault.Precondition if there is something.
+// DeleteBucket deletes a bucket, with its objects if purge is set. Otherwise it returns fault.Precondition if the bucket is not empty.
 func (s *Store) DeleteBucket(ctx context.Context, name string, purge bool) error {
-	return s.failed("delete bucket "+name, s.api.RemoveBucket(ctx, admin.Bucket{Bucket: name, PurgeObject: &purge}))
+	return s.wrapError("delete bucket "+name, s.api.RemoveBucket(ctx, admin.Bucket{Bucket: name, PurgeObject: &purge}))
 }
 
-// refusal is what the gateway says to a request for S3 that it does not carry out.
-type refusal struct {
+// s3ErrorBody is the body of an S3 error response.
+type s3ErrorBody struct {
 	Code    string
 	Message string
 }
@@ -158,12 +161,12 @@ func (s *Store) put(ctx context.Context, key Key, path string, header http.Heade
 		return err //nolint:wrapcheck // the caller says what for
 	}
 	defer response.Body.Close()
-	answer, err := io.ReadAll(io.LimitReader(response.Body, 1<<16))
+	reply, err := io.ReadAll(io.LimitReader(response.Body, 1<<16))
 	if err != nil || response.StatusCode < http.StatusMultipleChoices {
 		return err //nolint:wrapcheck // the caller says what for
 	}
-	var said refusal
-	_ = xml.Unmarshal(answer, &said) // without words the status has to do
+	var said s3ErrorBody
+	_ = xml.Unmarshal(reply, &said) // without a body, the status is the message
 	text := strings.TrimSuffix(strings.Join([]string{response.Status, said.Code, said.Message}, " "), " ")
 	switch response.StatusCode {
 	case http.StatusConflict:

@@ -11,26 +11,26 @@ import (
 	"github.com/holdfast-storage/holdfast/pkg/fault"
 )
 
-// garbageWithin is how long the tool may take to list the garbage.
-const garbageWithin = 30 * time.Second
+// garbageListTimeout is how long the tool may take to list the garbage.
+const garbageListTimeout = 30 * time.Second
 
-// Garbage counts the RADOS objects, of up to 4 MiB each, that deleted or overwritten S3 objects have left and that no gateway has removed yet.
-// The list has some 50 MB for each TiB of garbage, so it is counted while the tool prints it.
+// Garbage counts the RADOS objects that are left over from deleted or overwritten S3 objects and have not been garbage-collected yet. Each
+// holds up to 4 MiB. The tool prints about 50 MB per TiB of garbage, so its output is streamed instead of being loaded into memory.
 func (t Tool) Garbage(ctx context.Context) (int, error) {
-	ctx, cancel := context.WithTimeout(ctx, garbageWithin)
+	ctx, cancel := context.WithTimeout(ctx, garbageListTimeout)
 	defer cancel()
 	list, printed := io.Pipe()
 	cmd := t.command("gc", "list", "--include-all")
 	cmd.Stdout = printed
-	ended := make(chan error)
+	done := make(chan error)
 	go func() {
 		_, err := t.Runner.Run(ctx, cmd)
 		_ = printed.Close()
-		ended <- err
+		done <- err
 	}()
 	n, err := countGarbage(list)
-	_, _ = io.Copy(io.Discard, list) // the tool ends only after all of its output is read
-	if err := cmp.Or(<-ended, err); err != nil {
+	_, _ = io.Copy(io.Discard, list) // the tool exits only after all of its output is read
+	if err := cmp.Or(<-done, err); err != nil {
 		return 0, fmt.Errorf("list deleted objects: %w", err)
 	}
 	return n, nil
@@ -40,7 +40,7 @@ func (t Tool) Garbage(ctx context.Context) (int, error) {
 func countGarbage(list io.Reader) (n int, err error) {
 	entries := json.NewDecoder(list)
 	if first, err := entries.Token(); err != nil || first != json.Delim('[') {
-		return 0, fault.New(fault.Unavailable, "the answer is no list")
+		return 0, fault.New(fault.Unavailable, "the response is not a list")
 	}
 	for entries.More() {
 		var entry struct {
@@ -52,7 +52,7 @@ func countGarbage(list io.Reader) (n int, err error) {
 		n += len(entry.Objects)
 	}
 	if _, err := entries.Token(); err != nil {
-		return 0, fault.New(fault.Unavailable, "the list has no end: %w", err)
+		return 0, fault.New(fault.Unavailable, "the list is truncated: %w", err)
 	}
 	return n, nil
 }

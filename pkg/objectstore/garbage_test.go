@@ -13,9 +13,10 @@ import (
 	"github.com/holdfast-storage/holdfast/pkg/storage"
 )
 
-const threeObjects = `[{"tag": "a", "objs": [{"oid": "1"}, {"oid": "2"}]}, {"tag": "b", "objs": []}, {"tag": "c", "objs": [{"oid": "3"}]}]` + "\n"
+const threeObjects = `[{"tag": "a", "objs": [{"oid": "1"}, {"oid": "2"}]}, {"tag": "b", "objs": []}, {"tag": "c", "objs": ` +
+	`[{"oid": "3"}]}]` + "\n"
 
-// printer is a program that prints a text and ends with an error.
+// printer is a fake program that prints text and returns err.
 type printer struct {
 	text string
 	err  error
@@ -53,7 +54,7 @@ func TestTheKeyOfTheToolIsNoArgument(t *testing.T) {
 	}
 }
 
-// FuzzCountGarbage compares the count with that of a reader which holds the whole list.
+// FuzzCountGarbage compares the count with that of a decoder that loads the whole list.
 func FuzzCountGarbage(f *testing.F) {
 	for _, seed := range []string{threeObjects, "[]", "[{}", "null", `[{"objs": 1}]`} {
 		f.Add(seed)

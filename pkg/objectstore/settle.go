@@ -12,10 +12,11 @@ import (
 	"github.com/holdfast-storage/holdfast/pkg/fault"
 )
 
-// mostBuckets is how many buckets a user may have of whom nobody says it: it is Ceph's default.
-const mostBuckets = 1000
+// defaultMaxBuckets is Ceph's default for the number of buckets per user.
+const defaultMaxBuckets = 1000
 
-// Settle makes a user, or changes it, so that it is as wanted. Without keys in want it keeps those that it has, or gets one. It returns the user with its keys.
+// Settle creates or updates a user to match the given spec, and returns the user with its keys. If the spec lists no keys, the user keeps
+// its existing keys, or gets a new key if it has none.
 func (s *Store) Settle(ctx context.Context, want User) (User, error) {
 	now, err := s.User(ctx, want.Name)
 	if errors.Is(err, fault.NotFound) {
@@ -24,9 +25,10 @@ func (s *Store) Settle(ctx context.Context, want User) (User, error) {
 	if err != nil {
 		return now, err
 	}
-	if most := cmp.Or(want.MaxBuckets, mostBuckets); want.DisplayName != "" && want.DisplayName != now.DisplayName || most != now.MaxBuckets {
+	if most := cmp.Or(want.MaxBuckets, defaultMaxBuckets); want.DisplayName != "" && want.DisplayName != now.DisplayName ||
+		most != now.MaxBuckets {
 		if _, err := s.api.ModifyUser(ctx, admin.User{ID: want.Name, DisplayName: want.DisplayName, MaxBuckets: &most}); err != nil {
-			return now, s.failed("change user "+want.Name, err)
+			return now, s.wrapError("change user "+want.Name, err)
 		}
 	}
 	if want.Quota.Kept() != now.Quota {
@@ -34,46 +36,47 @@ func (s *Store) Settle(ctx context.Context, want User) (User, error) {
 			return now, err
 		}
 	}
-	if err := s.settleCaps(ctx, now, want.Caps); err != nil {
+	if err := s.syncCaps(ctx, now, want.Caps); err != nil {
 		return now, err
 	}
-	if err := s.settleKeys(ctx, now, want.Keys); err != nil {
+	if err := s.syncKeys(ctx, now, want.Keys); err != nil {
 		return now, err
 	}
 	return s.User(ctx, want.Name)
 }
 
-// settleCaps gives a user its rights, and takes others from it.
-func (s *Store) settleCaps(ctx context.Context, now User, want map[string]string) error {
+// syncCaps gives a user exactly these capabilities.
+func (s *Store) syncCaps(ctx context.Context, now User, want map[string]string) error {
 	for kind, right := range now.Caps {
-		if rightOf(want[kind]) == right {
+		if permissionOf(want[kind]) == right {
 			continue
 		}
 		if _, err := s.api.RemoveUserCap(ctx, now.Name, kind+"="+right); err != nil {
-			return s.failed("take the right to "+kind+" from user "+now.Name, err)
+			return s.wrapError("revoke the capability for "+kind+" from user "+now.Name, err)
 		}
 	}
 	for kind, right := range want {
-		if rightOf(right) == now.Caps[kind] {
+		if permissionOf(right) == now.Caps[kind] {
 			continue
 		}
 		if _, err := s.api.AddUserCap(ctx, now.Name, kind+"="+right); err != nil {
-			return s.failed("give user "+now.Name+" the right to "+kind, err)
+			return s.wrapError("give user "+now.Name+" the capability for "+kind, err)
 		}
 	}
 	return nil
 }
 
-// rightOf is a right as the gateway says it.
-func rightOf(right string) string {
+// permissionOf is a permission in the gateway's notation.
+func permissionOf(right string) string {
 	if strings.Contains(right, "read") && strings.Contains(right, "write") {
 		return "*"
 	}
 	return right
 }
 
-// settleKeys gives a user keys that somebody has chosen, and ends all others. With none, the user keeps what it has, or gets one.
-func (s *Store) settleKeys(ctx context.Context, now User, want []Key) error {
+// syncKeys replaces a user's keys with the given keys. If no keys are given, the user keeps its existing keys, or gets a new key if it has
+// none.
+func (s *Store) syncKeys(ctx context.Context, now User, want []Key) error {
 	if len(want) == 0 {
 		if len(now.Keys) > 0 {
 			return nil
@@ -84,7 +87,7 @@ func (s *Store) settleKeys(ctx context.Context, now User, want []Key) error {
 	named := func(list []Key, id string) bool {
 		return slices.ContainsFunc(list, func(k Key) bool { return k.ID == id })
 	}
-	for _, k := range want { // first, so that the user is never without a key
+	for _, k := range want { // add keys first, so that the user is never without one
 		if slices.Contains(now.Keys, k) {
 			continue
 		}
@@ -96,7 +99,7 @@ func (s *Store) settleKeys(ctx context.Context, now User, want []Key) error {
 		generate := false
 		spec := admin.UserKeySpec{UID: now.Name, KeyType: "s3", AccessKey: k.ID, SecretKey: k.Secret.Reveal(), GenerateKey: &generate}
 		if _, err := s.api.CreateKey(ctx, spec); err != nil {
-			return s.failed("give user "+now.Name+" its key", err)
+			return s.wrapError("give user "+now.Name+" its key", err)
 		}
 	}
 	for _, k := range now.Keys {
@@ -109,7 +112,7 @@ func (s *Store) settleKeys(ctx context.Context, now User, want []Key) error {
 	return nil
 }
 
-// Retire ends a user: its keys at once, and the user itself if it has no buckets. It returns how many it has.
+// Retire revokes a user's keys, and deletes the user if it has no buckets. It returns the number of its buckets.
 func (s *Store) Retire(ctx context.Context, name string) (buckets int, err error) {
 	now, err := s.User(ctx, name)
 	if errors.Is(err, fault.NotFound) {

@@ -1,4 +1,4 @@
-// Package objectstore makes users and buckets at a Ceph object gateway, as its administrator.
+// Package objectstore manages users and buckets through the admin API of a Ceph object gateway.
 package objectstore
 
 import (
@@ -25,24 +25,33 @@ import (
 
 	"github.com/holdfast-storage/holdfast/pkg/durable"
 	"github.com/holdfast-storage/holdfast/pkg/fault"
+	"github.com/holdfast-storage/holdfast/pkg/internal/shell"
 	"github.com/holdfast-storage/holdfast/pkg/storage"
 )
 
-// Access says where a gateway is, and who asks it.
+// Access is a gateway's address, and the credentials for it.
 type Access struct {
 	Endpoint string // https://s3.example.org:7480
-	Address  string // HOST:PORT that is dialled; "": that of Endpoint
-	CA       []byte // PEM; empty: that of the machine
+	Address  string // HOST:PORT to dial; defaults to Endpoint's host and port
+	CA       []byte // in PEM format; defaults to the system's CAs
 	Key      Key
+	Remote   string // the URL for clients on other machines; defaults to Endpoint
 }
 
-// Key is a pair by which S3 knows a user.
+// S3 clients need this setting in their environment. Without it, current AWS SDKs append a checksum to every upload over TLS, and older
+// gateways reject such uploads with MissingContentLength.
+const (
+	ChecksumVariable = "AWS_REQUEST_CHECKSUM_CALCULATION"
+	ChecksumValue    = "when_required"
+)
+
+// Key is a user's S3 access key and secret key.
 type Key struct {
 	ID     string
 	Secret storage.Secret
 }
 
-// Sign signs a request for S3 whose body has a SHA-256 sum.
+// Sign signs an S3 request. The body parameter is the SHA-256 hash of the request's body.
 func (k Key) Sign(request *http.Request, body [sha256.Size]byte) error {
 	sum := hex.EncodeToString(body[:])
 	request.Header.Set("X-Amz-Content-Sha256", sum)
@@ -50,41 +59,44 @@ func (k Key) Sign(request *http.Request, body [sha256.Size]byte) error {
 	return v4.NewSigner().SignHTTP(request.Context(), as, request, sum, "s3", "us-east-1", time.Now()) //nolint:wrapcheck // the caller says what for
 }
 
-// accessFile is where a machine keeps the access of its gateway's administrator.
+// accessFile returns the path of the file that stores the Access of the gateway's admin user.
 func accessFile(dir string) string { return filepath.Join(dir, "keys", "s3-admin.json") }
 
 type storedAccess struct {
 	Endpoint string `json:"endpoint"`
 	Address  string `json:"address,omitempty"`
 	CA       []byte `json:"ca,omitempty"`
+	Remote   string `json:"remote,omitempty"`
 	storedKey
 }
 
-// Save keeps the access of a cluster's administrator in the cluster's directory, for its owner alone.
+// Save stores the admin user's access in the cluster's directory, with mode 0600.
 func (a Access) Save(dir string) error {
-	text, err := json.Marshal(storedAccess{a.Endpoint, a.Address, a.CA, storedKey{a.Key.ID, a.Key.Secret.Reveal()}})
+	text, err := json.Marshal(storedAccess{a.Endpoint, a.Address, a.CA, a.Remote, storedKey{a.Key.ID, a.Key.Secret.Reveal()}})
 	if err != nil {
-		return fmt.Errorf("encode the gateway's access: %w", err)
+		return fmt.Errorf("encode the gateway's access settings: %w", err)
 	}
 	return durable.WriteFile(accessFile(dir), append(text, '\n'), 0o600)
 }
 
-// Load reads what Save has kept; fault.NotFound: the cluster has no gateway.
+// Load reads the file that Save wrote. It returns fault.NotFound if the cluster has no gateway.
 func Load(dir string) (Access, error) {
 	text, err := os.ReadFile(accessFile(dir))
 	switch {
 	case errors.Is(err, fs.ErrNotExist):
-		return Access{}, fault.New(fault.NotFound, "the cluster in %s has no gateway for S3: `holdfast up --data-dir %s --s3` starts one", dir, dir)
+		return Access{}, fault.New(fault.NotFound, "the cluster in %s has no S3 gateway: `holdfast up --data-dir %s --s3` starts one",
+			dir, shell.Quote(dir))
 	case errors.Is(err, fs.ErrPermission):
-		return Access{}, fault.New(fault.Denied, "only the owner of %s manages its buckets: run the command as root", dir)
+		return Access{}, fault.New(fault.Denied, "only the owner of %s can manage its buckets: run the command as root", dir)
 	case err != nil:
-		return Access{}, fmt.Errorf("read the gateway's access: %w", err)
+		return Access{}, fmt.Errorf("read the gateway's access settings: %w", err)
 	}
 	var s storedAccess
 	if err := json.Unmarshal(text, &s); err != nil {
-		return Access{}, fault.New(fault.Invalid, "%s is damaged: `holdfast up --data-dir %s --s3` writes it anew", accessFile(dir), dir)
+		return Access{}, fault.New(fault.Invalid, "%s is damaged: `holdfast up --data-dir %s --s3` rewrites it",
+			accessFile(dir), shell.Quote(dir))
 	}
-	return Access{s.Endpoint, s.Address, s.CA, s.key()}, nil
+	return Access{s.Endpoint, s.Address, s.CA, s.key(), s.Remote}, nil
 }
 
 // Store is the object store behind a gateway.
@@ -94,7 +106,7 @@ type Store struct {
 	api    *admin.API
 }
 
-// Open prepares to ask a gateway.
+// Open creates a client of a gateway.
 func Open(a Access) (*Store, error) {
 	dialer := &net.Dialer{Timeout: 5 * time.Second}
 	dial := func(ctx context.Context, network, address string) (net.Conn, error) {
@@ -104,14 +116,14 @@ func Open(a Access) (*Store, error) {
 	if len(a.CA) > 0 {
 		pool := x509.NewCertPool()
 		if !pool.AppendCertsFromPEM(a.CA) {
-			return nil, fault.New(fault.Invalid, "the CA of the gateway %s is no PEM", a.Endpoint)
+			return nil, fault.New(fault.Invalid, "the CA of the gateway %s is not in PEM format", a.Endpoint)
 		}
 		transport.TLSClientConfig = &tls.Config{RootCAs: pool, MinVersion: tls.VersionTLS12}
 	}
 	client := &http.Client{Transport: transport}
 	api, err := admin.New(a.Endpoint, a.Key.ID, a.Key.Secret.Reveal(), client)
 	if err != nil {
-		return nil, fault.New(fault.Invalid, "the access of the gateway is not complete: %w", err)
+		return nil, fault.New(fault.Invalid, "the gateway's endpoint or credentials are incomplete: %w", err)
 	}
 	return &Store{access: a, http: client, api: api}, nil
 }
@@ -119,29 +131,32 @@ func Open(a Access) (*Store, error) {
 // Endpoint is where clients reach the gateway.
 func (s *Store) Endpoint() string { return s.access.Endpoint }
 
-// Close ends idle connections.
+// RemoteEndpoint is where clients on other machines reach the gateway, unless it listens only on loopback.
+func (s *Store) RemoteEndpoint() string { return cmp.Or(s.access.Remote, s.access.Endpoint) }
+
+// Close closes idle connections.
 func (s *Store) Close() { s.http.CloseIdleConnections() }
 
-// refusals are what the gateway says no with.
-var refusals = []struct {
+// gatewayErrors map the gateway's errors to classes and messages.
+var gatewayErrors = []struct {
 	reason, class error
 	text          string
 }{
 	{admin.ErrNoSuchUser, fault.NotFound, "there is no such user"},
 	{admin.ErrNoSuchBucket, fault.NotFound, "there is no such bucket"},
 	{admin.ErrNoSuchKey, fault.NotFound, "there is no such key"},
-	{admin.ErrUserExists, fault.Exists, "there is a user of that name"},
+	{admin.ErrUserExists, fault.Exists, "a user with that name already exists"},
 	{admin.ErrKeyExists, fault.Exists, "another user has that key"},
-	{admin.ErrEmailExists, fault.Exists, "another user has that address"},
-	{admin.ErrBucketNotEmpty, fault.Precondition, "it is not empty"},
-	{admin.ErrInvalidArgument, fault.Invalid, "the gateway does not take this"},
-	{admin.ErrAccessDenied, fault.Denied, "the gateway does not allow it"},
-	{admin.ErrInvalidAccessKey, fault.Denied, "the gateway does not know the administrator's key"},
-	{admin.ErrSignatureDoesNotMatch, fault.Denied, "the gateway does not take the administrator's key"},
+	{admin.ErrEmailExists, fault.Exists, "another user has that email address"},
+	{admin.ErrBucketNotEmpty, fault.Precondition, "the bucket is not empty"},
+	{admin.ErrInvalidArgument, fault.Invalid, "the gateway rejects the arguments"},
+	{admin.ErrAccessDenied, fault.Denied, "the gateway denied access"},
+	{admin.ErrInvalidAccessKey, fault.Denied, "the gateway does not recognize the administrator's key"},
+	{admin.ErrSignatureDoesNotMatch, fault.Denied, "the gateway rejects the administrator's key"},
 }
 
-// failed classifies an error of the gateway.
-func (s *Store) failed(doing string, err error) error {
+// wrapError classifies an error of the gateway.
+func (s *Store) wrapError(doing string, err error) error {
 	var unreachable *url.Error
 	var syntax *json.SyntaxError
 	var kind *json.UnmarshalTypeError
@@ -149,12 +164,12 @@ func (s *Store) failed(doing string, err error) error {
 	case err == nil:
 		return nil
 	case errors.As(err, &unreachable):
-		return fault.New(fault.Unavailable, "%s: the gateway %s does not answer: %w", doing, s.access.Endpoint, unreachable.Err)
-	case errors.As(err, &syntax), errors.As(err, &kind): // the text of err has the whole answer, which may have keys
-		return fault.New(fault.Unavailable, "%s: the gateway %s gives an answer that is not understood", doing, s.access.Endpoint)
+		return fault.New(fault.Unavailable, "%s: the gateway %s does not respond: %w", doing, s.access.Endpoint, unreachable.Err)
+	case errors.As(err, &syntax), errors.As(err, &kind): // the text of err has the whole response, which may contain keys
+		return fault.New(fault.Unavailable, "%s: cannot parse the response of the gateway %s", doing, s.access.Endpoint)
 	}
-	for _, r := range refusals {
-		if errors.Is(err, r.reason) { // its text has the number of the request, which tells nobody anything
+	for _, r := range gatewayErrors {
+		if errors.Is(err, r.reason) { // its text has only a request ID, which does not help the user
 			return fault.New(r.class, "%s: %s", doing, r.text)
 		}
 	}

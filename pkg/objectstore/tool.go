@@ -15,12 +15,12 @@ import (
 // Tool is Ceph's radosgw-admin for one object store. It works on the store's pools, so it needs no gateway.
 type Tool struct {
 	Runner command.Runner
-	Args   []string       // name the cluster, the Ceph user and the store
-	Key    storage.Secret // the Ceph user's; empty if Args lead to a keyring
+	Args   []string       // arguments that select the cluster, Ceph user and store
+	Key    storage.Secret // the Ceph user's key; empty if Args specify a keyring
 }
 
-// Zone returns the arguments that name a store to Ceph's programs. Each store has a realm, a zone group and a zone of its own name, so that several
-// stores stand side by side.
+// Zone returns the arguments that select a store in Ceph's programs. Each store has its own realm, zone group and zone, all named after the
+// store, so that several stores can coexist.
 func Zone(store string) []string {
 	return []string{"--rgw-realm", store, "--rgw-zonegroup", store, "--rgw-zone", store}
 }
@@ -33,13 +33,13 @@ func (t Tool) command(args ...string) command.Cmd {
 	return cmd
 }
 
-// Run returns what the tool prints. The output may have keys.
+// Run returns the tool's output, which may contain keys.
 func (t Tool) Run(ctx context.Context, args ...string) ([]byte, error) {
 	out, err := t.Runner.Run(ctx, t.command(args...))
 	return out.Stdout, err
 }
 
-// EndKeys takes all keys from a user. The user and its buckets stay. If there is no such user, nothing happens.
+// EndKeys revokes all keys of a user. The user and its buckets stay. A missing user is not an error.
 func (t Tool) EndKeys(ctx context.Context, user string) error {
 	var users []string // the exit status of `user info` does not tell a missing user from other errors
 	out, err := t.Run(ctx, "user", "list")
@@ -67,13 +67,13 @@ func (t Tool) EndKeys(ctx context.Context, user string) error {
 	return nil
 }
 
-// keysIn reads the keys of a user that the tool has printed.
+// keysIn parses a user's keys from the tool's output.
 func keysIn(out []byte) ([]storedKey, error) {
 	var user struct {
 		Keys []storedKey `json:"keys"`
 	}
 	if err := json.Unmarshal(out, &user); err != nil {
-		return nil, fault.New(fault.Unavailable, "radosgw-admin gives an answer that is not understood") // the answer may have keys, and is not shown
+		return nil, fault.New(fault.Unavailable, "cannot parse the output of radosgw-admin") // the output may contain keys, and is not shown
 	}
 	return user.Keys, nil
 }

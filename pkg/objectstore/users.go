@@ -12,18 +12,18 @@ import (
 	"github.com/holdfast-storage/holdfast/pkg/storage"
 )
 
-// User is who owns buckets.
+// User is an S3 user.
 type User struct {
 	Name        string
 	DisplayName string
 	Keys        []Key
-	Quota       Quota // of all buckets together
-	MaxBuckets  int   // how many it may have
-	// Caps are rights to the gateway's own administration: "buckets" to "read".
+	Quota       Quota // applies to all of the user's buckets together
+	MaxBuckets  int   // the maximum number of buckets
+	// Caps are admin capabilities, such as "buckets": "read".
 	Caps map[string]string
 }
 
-// Quota bounds what is stored; zero: nothing does.
+// Quota limits the stored data; zero means no limit.
 type Quota struct {
 	Bytes   storage.Bytes
 	Objects int64
@@ -42,13 +42,13 @@ func quotaOf(q admin.QuotaSpec) (quota Quota) {
 	return quota
 }
 
-// Kept is the quota as the gateway keeps it: in whole KiB, because Ceph 16 knows no bytes here.
+// Kept is the quota as the gateway stores it: in whole KiB, because Ceph 16 does not accept bytes here.
 func (q Quota) Kept() Quota {
 	q.Bytes = (q.Bytes + storage.KiB - 1) / storage.KiB * storage.KiB
 	return q
 }
 
-// spec is the quota as the gateway takes it: there -1 is no bound.
+// spec is the quota in the gateway's form, where -1 means no limit.
 func (q Quota) spec(user, bucket string) admin.QuotaSpec {
 	enabled, size, objects := q != Quota{}, -1, int64(-1)
 	if q.Bytes > 0 {
@@ -69,7 +69,7 @@ func userOf(u admin.User) User {
 		user.Caps[c.Type] = c.Perm
 	}
 	for _, k := range u.Keys {
-		if k.User == u.ID { // those of subusers are not the user's
+		if k.User == u.ID { // skip the keys of subusers
 			user.Keys = append(user.Keys, Key{k.AccessKey, storage.NewSecret(k.SecretKey)})
 		}
 	}
@@ -81,7 +81,7 @@ func userOf(u admin.User) User {
 func (s *Store) Users(ctx context.Context) ([]string, error) {
 	list, err := s.api.GetUsers(ctx)
 	if err != nil {
-		return nil, s.failed("list the users", err)
+		return nil, s.wrapError("list the users", err)
 	}
 	names := slices.DeleteFunc(*list, func(name string) bool { return name == Administrator })
 	slices.Sort(names)
@@ -92,22 +92,22 @@ func (s *Store) Users(ctx context.Context) ([]string, error) {
 func (s *Store) User(ctx context.Context, name string) (User, error) {
 	u, err := s.api.GetUser(ctx, admin.User{ID: name})
 	if err != nil {
-		return User{}, s.failed("look up user "+name, err)
+		return User{}, s.wrapError("look up user "+name, err)
 	}
 	return userOf(u), nil
 }
 
-// CreateUser makes a user with a new key; fault.Exists if it is there.
+// CreateUser creates a user with a new key. It returns fault.Exists if the user exists.
 func (s *Store) CreateUser(ctx context.Context, name, displayName string) (User, error) {
-	if _, err := s.User(ctx, name); err == nil { // the gateway takes the same words a second time
-		return User{}, fault.New(fault.Exists, "there is a user %s already", name)
+	if _, err := s.User(ctx, name); err == nil { // the gateway accepts an identical request twice
+		return User{}, fault.New(fault.Exists, "user %s already exists", name)
 	} else if !errors.Is(err, fault.NotFound) {
 		return User{}, err
 	}
 	generate := true
 	u, err := s.api.CreateUser(ctx, admin.User{ID: name, DisplayName: cmp.Or(displayName, name), GenerateKey: &generate})
 	if err != nil {
-		return User{}, s.failed("make user "+name, err)
+		return User{}, s.wrapError("make user "+name, err)
 	}
 	return userOf(u), nil
 }
@@ -121,10 +121,10 @@ func (s *Store) DeleteUser(ctx context.Context, name string) error {
 	if len(buckets) > 0 {
 		return fault.New(fault.Precondition, "user %s has %d buckets, such as %s: delete them first", name, len(buckets), buckets[0].Name)
 	}
-	return s.failed("delete user "+name, s.api.RemoveUser(ctx, admin.User{ID: name}))
+	return s.wrapError("delete user "+name, s.api.RemoveUser(ctx, admin.User{ID: name}))
 }
 
-// AddKey gives a user one key more. Those that it has go on working.
+// AddKey gives a user another key. Its existing keys keep working.
 func (s *Store) AddKey(ctx context.Context, name string) (Key, error) {
 	before, err := s.User(ctx, name)
 	if err != nil {
@@ -132,7 +132,7 @@ func (s *Store) AddKey(ctx context.Context, name string) (Key, error) {
 	}
 	generate := true
 	if _, err := s.api.CreateKey(ctx, admin.UserKeySpec{UID: name, KeyType: "s3", GenerateKey: &generate}); err != nil {
-		return Key{}, s.failed("make a key of user "+name, err)
+		return Key{}, s.wrapError("create a key for user "+name, err)
 	}
 	after, err := s.User(ctx, name)
 	if err != nil {
@@ -143,19 +143,19 @@ func (s *Store) AddKey(ctx context.Context, name string) (Key, error) {
 			return k, nil
 		}
 	}
-	return Key{}, fault.New(fault.Unavailable, "the gateway made no key of user %s", name)
+	return Key{}, fault.New(fault.Unavailable, "the gateway created no key for user %s", name)
 }
 
-// RemoveKey takes a key from a user; one that is gone is no error.
+// RemoveKey revokes a user's key. A missing key is not an error.
 func (s *Store) RemoveKey(ctx context.Context, name, id string) error {
-	err := s.failed("remove a key of user "+name, s.api.RemoveKey(ctx, admin.UserKeySpec{UID: name, AccessKey: id, KeyType: "s3"}))
+	err := s.wrapError("remove a key of user "+name, s.api.RemoveKey(ctx, admin.UserKeySpec{UID: name, AccessKey: id, KeyType: "s3"}))
 	if errors.Is(err, fault.NotFound) {
 		return nil
 	}
 	return err
 }
 
-// SetUserQuota bounds what all buckets of a user hold together.
+// SetUserQuota sets the quota for all buckets of a user together.
 func (s *Store) SetUserQuota(ctx context.Context, name string, q Quota) error {
-	return s.failed("set the quota of user "+name, s.api.SetUserQuota(ctx, q.spec(name, "")))
+	return s.wrapError("set the quota of user "+name, s.api.SetUserQuota(ctx, q.spec(name, "")))
 }

@@ -1,6 +1,5 @@
-// Package obs holds what logs and metrics share: the keys of structured logs and
-// the way a logger is made. Log messages are constant and in lower case; what varies
-// stands in attributes under these keys.
+// Package obs creates loggers and defines the keys of structured logs, which metrics also use. Log messages are constant and in lower case;
+// variable parts are attributes with these keys.
 package obs
 
 // Keys of log attributes.

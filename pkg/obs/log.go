@@ -6,12 +6,12 @@ import (
 	"log/slog"
 )
 
-// NewLogger returns a logger that writes format "json" or "text" at the given level
-// ("debug", "info", "warn", "error") to w. Text in any script comes out as it went in.
+// NewLogger returns a logger that writes to w in the format "json" or "text", at the given level ("debug", "info", "warn", "error").
+// Non-ASCII text is written unchanged.
 func NewLogger(w io.Writer, format, level string) (*slog.Logger, error) {
 	var at slog.Level
 	if err := at.UnmarshalText([]byte(level)); err != nil {
-		return nil, fmt.Errorf("log level %q is none of debug, info, warn, error", level)
+		return nil, fmt.Errorf("log level %q is not one of debug, info, warn, error", level)
 	}
 	options := &slog.HandlerOptions{Level: at}
 	switch format {

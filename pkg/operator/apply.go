@@ -16,37 +16,42 @@ import (
 	"sigs.k8s.io/controller-runtime/pkg/client"
 )
 
-// applied remembers what objects were made by, so that the API server is not asked again where nothing has changed on either side.
-type applied struct {
+// applyCache remembers what was last applied to each object, so that the request can be skipped if neither the desired nor the live object
+// has changed.
+type applyCache struct {
 	mu   sync.Mutex
-	last map[string]application
-	// ended is when a daemon was last ended for a change of its pod.
-	ended time.Time
-	// waits says why Deployments are not changed yet.
-	waits map[string]string
-	// turn is which OSDs may be changed, and stops what Ceph has said of them.
-	turn  turn
-	stops answer
-	// certificates says when the Secret of each was last seen to be right.
+	last map[string]appliedRecord
+	// restartedAt is when a daemon was last restarted for a change to its pod.
+	restartedAt time.Time
+	// waitReasons has the reason for each postponed Deployment change.
+	waitReasons map[string]string
+	// monitorsImage is the old image while monitors are being upgraded to another release.
+	monitorsImage string
+	// heldImage is the name of the daemons' image if that name now refers to a different Ceph release than before. Otherwise it is empty.
+	heldImage string
+	// batch is the batch of OSDs that may restart, and okToStop is Ceph's last response about them.
+	batch    restartBatch
+	okToStop okToStopResult
+	// certificates has the time at which each certificate's Secret was last verified.
 	certificates map[string]time.Time
 }
 
-func (a *applied) lastEnd() time.Time {
+func (a *applyCache) lastRestart() time.Time {
 	a.mu.Lock()
 	defer a.mu.Unlock()
-	return a.ended
+	return a.restartedAt
 }
 
-// certificateLook is how often the Secrets of certificates are read: each node has one.
-const certificateLook = 10 * time.Minute
+// certCheckInterval is how often the certificates' Secrets are read. There is one per node.
+const certCheckInterval = 10 * time.Minute
 
-func (a *applied) certified(secret string) bool {
+func (a *applyCache) isCertFresh(secret string) bool {
 	a.mu.Lock()
 	defer a.mu.Unlock()
-	return time.Since(a.certificates[secret]) < certificateLook
+	return time.Since(a.certificates[secret]) < certCheckInterval
 }
 
-func (a *applied) certify(secret string) {
+func (a *applyCache) recordCertCheck(secret string) {
 	a.mu.Lock()
 	defer a.mu.Unlock()
 	if a.certificates == nil {
@@ -55,16 +60,25 @@ func (a *applied) certify(secret string) {
 	a.certificates[secret] = time.Now()
 }
 
-type application struct {
+type appliedRecord struct {
 	wanted [sha256.Size]byte
-	is     string // the object's version afterwards
+	is     string // the object's version after it was applied
 }
 
-// apply makes an object what it is to be. Fields that others have set stay.
-func (c *clusters) apply(ctx context.Context, object client.Object) error {
+// apply applies an object server-side. Fields that others have set are kept.
+func (c *clusterReconciler) apply(ctx context.Context, object client.Object) error {
 	what := object.GetObjectKind().GroupVersionKind().Kind + " " + object.GetName()
+	if err := c.fitToNode(ctx, object); err != nil {
+		return err
+	}
+	if err := c.followMonitors(ctx, object); err != nil {
+		return err
+	}
+	if held, err := c.holdsAgent(ctx, object); err != nil || held {
+		return err
+	}
 	if d, ok := object.(*appsv1.Deployment); ok {
-		if waits, err := c.postpones(ctx, d); err != nil || waits {
+		if waits, err := c.mustPostpone(ctx, d); err != nil || waits {
 			return err
 		}
 	}
@@ -72,8 +86,8 @@ func (c *clusters) apply(ctx context.Context, object client.Object) error {
 	if err != nil {
 		return fmt.Errorf("encode %s: %w", what, err)
 	}
-	now := application{wanted: sha256.Sum256(data)}
-	if now.is, err = c.versionNow(ctx, object); err != nil {
+	now := appliedRecord{wanted: sha256.Sum256(data)}
+	if now.is, err = c.currentVersion(ctx, object); err != nil {
 		return err
 	}
 	c.applied.mu.Lock()
@@ -87,22 +101,23 @@ func (c *clusters) apply(ctx context.Context, object client.Object) error {
 		return fmt.Errorf("encode %s: %w", what, err)
 	}
 	delete(fields, "status")
-	made := &unstructured.Unstructured{Object: fields}
-	if err := c.Apply(ctx, client.ApplyConfigurationFromUnstructured(made), fieldOwner, client.ForceOwnership); err != nil {
+	created := &unstructured.Unstructured{Object: fields}
+	if err := c.Apply(ctx, client.ApplyConfigurationFromUnstructured(created), fieldOwner, client.ForceOwnership); err != nil {
 		return fmt.Errorf("apply %s: %w", what, err)
 	}
-	now.is = versionOf(made)
+	now.is = versionOf(created)
 	c.applied.mu.Lock()
 	defer c.applied.mu.Unlock()
 	if c.applied.last == nil {
-		c.applied.last = map[string]application{}
+		c.applied.last = map[string]appliedRecord{}
 	}
 	c.applied.last[what] = now
 	return nil
 }
 
-// versionNow is the version of an object of a kind that the operator watches; "" if there is none, or if it would have to ask.
-func (c *clusters) versionNow(ctx context.Context, object client.Object) (string, error) {
+// currentVersion returns the cached version of an object. It is "" if the object does not exist, or if the operator does not watch its
+// kind.
+func (c *clusterReconciler) currentVersion(ctx context.Context, object client.Object) (string, error) {
 	var now client.Object
 	switch object.(type) {
 	case *appsv1.Deployment:
@@ -124,7 +139,7 @@ func (c *clusters) versionNow(ctx context.Context, object client.Object) (string
 	return versionOf(now), nil
 }
 
-// versionOf changes when somebody changes what an object is to be. Only some kinds count that apart from their status.
+// versionOf returns a value that changes when an object's spec changes. For kinds without a generation it also changes with the status.
 func versionOf(object client.Object) string {
 	if generation := object.GetGeneration(); generation > 0 {
 		return fmt.Sprint(object.GetUID(), " ", generation)

@@ -26,29 +26,30 @@ import (
 	"github.com/holdfast-storage/holdfast/pkg/storage"
 )
 
-// bucketProvisioner is what StorageClasses for buckets name.
+// bucketProvisioner is the provisioner name in StorageClasses for buckets.
 const bucketProvisioner = "holdfast.io/bucket"
 
 // bucketClaims reconciles ObjectBucketClaims, in all namespaces.
-func bucketClaims(c *clusters) *inside[*claims.ObjectBucketClaim] {
-	return &inside[*claims.ObjectBucketClaim]{
-		clusters: c, kind: "ObjectBucketClaim", everywhere: true,
-		blank: func() *claims.ObjectBucketClaim { return &claims.ObjectBucketClaim{} },
-		list:  func() client.ObjectList { return &claims.ObjectBucketClaimList{} },
-		ours: func(ctx context.Context, claim *claims.ObjectBucketClaim) (bool, error) {
-			if claim.Status.ObjectStore != "" { // whatever has become of its class
+func bucketClaims(c *clusterReconciler) *resourceReconciler[*claims.ObjectBucketClaim] {
+	return &resourceReconciler[*claims.ObjectBucketClaim]{
+		clusterReconciler: c, kind: "ObjectBucketClaim", allNamespaces: true,
+		newObject: func() *claims.ObjectBucketClaim { return &claims.ObjectBucketClaim{} },
+		newList:   func() client.ObjectList { return &claims.ObjectBucketClaimList{} },
+		isOurs: func(ctx context.Context, claim *claims.ObjectBucketClaim) (bool, error) {
+			if claim.Status.ObjectStore != "" { // regardless of later changes to its class
 				return true, nil
 			}
 			class, err := c.classOf(ctx, claim)
 			return class != nil, err
 		},
-		make: c.makeBucketClaim,
-		end:  c.endBucketClaim,
+		ensure:  c.ensureBucketClaim,
+		cleanUp: c.finalizeBucketClaim,
 	}
 }
 
-// classOf returns a claim's StorageClass; nil if it is another provider's, and fault.NotFound if there is none.
-func (c *clusters) classOf(ctx context.Context, claim *claims.ObjectBucketClaim) (*storagev1.StorageClass, error) {
+// classOf returns a claim's StorageClass. It returns nil if the class belongs to another provisioner, and fault.NotFound if the class does
+// not exist.
+func (c *clusterReconciler) classOf(ctx context.Context, claim *claims.ObjectBucketClaim) (*storagev1.StorageClass, error) {
 	if claim.Spec.StorageClassName == "" {
 		return nil, nil
 	}
@@ -65,15 +66,15 @@ func (c *clusters) classOf(ctx context.Context, claim *claims.ObjectBucketClaim)
 	return &class, nil
 }
 
-// ownerOf is the user that has a claim's bucket. A claim that is made again finds its bucket by it.
+// ownerOf returns the user that owns a claim's bucket. A recreated claim finds its bucket through this user.
 func ownerOf(claim *claims.ObjectBucketClaim) string {
 	return "claim." + claim.Namespace + "." + claim.Name
 }
 
-// makeBucketClaim makes a claim's bucket, with a user of its own, and says in a Secret and a ConfigMap how to use it.
-func (c *clusters) makeBucketClaim(ctx context.Context, s *site, claim *claims.ObjectBucketClaim) error {
+// ensureBucketClaim creates a claim's bucket and user, and writes the access details to a Secret and a ConfigMap.
+func (c *clusterReconciler) ensureBucketClaim(ctx context.Context, s *cephConnection, claim *claims.ObjectBucketClaim) error {
 	claim.Status.Phase = cmp.Or(claim.Status.Phase, claims.Pending)
-	if err := c.bind(ctx, claim); err != nil {
+	if err := c.bindClaim(ctx, claim); err != nil {
 		return err
 	}
 	quota, err := quotaOf(claim.Spec.AdditionalConfig)
@@ -86,13 +87,15 @@ func (c *clusters) makeBucketClaim(ctx context.Context, s *site, claim *claims.O
 	}
 	defer api.Close()
 	if store.Status.Endpoint == "" {
-		return fault.New(fault.Precondition, "the gateways of the CephObjectStore %s start", store.Name)
+		return fault.New(fault.Precondition, "the gateways of the CephObjectStore %s are starting", store.Name)
 	}
-	owner, err := api.Settle(ctx, objectstore.User{Name: ownerOf(claim), DisplayName: "the ObjectBucketClaim " + claim.Namespace + "/" + claim.Name})
+	owner, err := api.Settle(ctx, objectstore.User{
+		Name: ownerOf(claim), DisplayName: "the ObjectBucketClaim " + claim.Namespace + "/" + claim.Name,
+	})
 	if err != nil {
 		return err
 	}
-	bucket, err := c.bucketOf(ctx, api, claim, owner.Name)
+	bucket, err := c.ensureBucket(ctx, api, claim, owner.Name)
 	if err != nil {
 		return err
 	}
@@ -103,25 +106,26 @@ func (c *clusters) makeBucketClaim(ctx context.Context, s *site, claim *claims.O
 	}
 	claim.Status.BucketName = bucket.Name
 	holds := ""
-	if deletes(claim) && bucket.Objects > 0 {
+	if deletesBucket(claim) && bucket.Objects > 0 {
 		holds = fmt.Sprintf("the bucket %s with %d objects (%s)", bucket.Name, bucket.Objects, bucket.Bytes)
 	}
-	if err := c.guard(ctx, claim.DeepCopy(), holds); err != nil {
+	if err := c.setDeletionGuard(ctx, claim.DeepCopy(), holds); err != nil {
 		return err
 	}
 	access, err := accessOf(store, bucket.Name, owner.Keys[0], s.id.ca.Cert)
 	if err != nil {
 		return err
 	}
-	if err := c.handOver(ctx, claim, access); err != nil {
+	if err := c.writeClaimAccess(ctx, claim, access); err != nil {
 		return err
 	}
 	claim.Status.Phase = claims.Bound
 	return nil
 }
 
-// bind notes in a claim what its StorageClass says. It holds from then on, whatever becomes of the class: the claim's data is there.
-func (c *clusters) bind(ctx context.Context, claim *claims.ObjectBucketClaim) error {
+// bindClaim copies the StorageClass's settings to the claim's status. The copied settings still apply if the class changes later, because
+// the bucket's data has already been placed.
+func (c *clusterReconciler) bindClaim(ctx context.Context, claim *claims.ObjectBucketClaim) error {
 	class, err := c.classOf(ctx, claim)
 	if errors.Is(err, fault.NotFound) && claim.Status.ObjectStore != "" {
 		return nil
@@ -134,7 +138,10 @@ func (c *clusters) bind(ctx context.Context, claim *claims.ObjectBucketClaim) er
 		return err
 	}
 	if is := claim.Status.ObjectStore; is != "" && is != store {
-		return fault.New(fault.Precondition, "the bucket is in the object store %s, and the StorageClass %s names %s now: a bucket does not move. Give the class its store back", is, class.Name, store)
+		return fault.New(fault.Precondition,
+			"the bucket is in the object store %s, but the StorageClass %s now specifies %s, and buckets cannot be moved: "+
+				"revert objectStoreName in the StorageClass",
+			is, class.Name, store)
 	}
 	claim.Status.ObjectStore, claim.Status.ReclaimPolicy = store, string(corev1.PersistentVolumeReclaimDelete)
 	if class.ReclaimPolicy != nil {
@@ -143,30 +150,32 @@ func (c *clusters) bind(ctx context.Context, claim *claims.ObjectBucketClaim) er
 	return nil
 }
 
-// deletes reports whether a bucket is to end with its claim.
-func deletes(claim *claims.ObjectBucketClaim) bool {
+// deletesBucket reports whether the bucket is deleted with its claim.
+func deletesBucket(claim *claims.ObjectBucketClaim) bool {
 	return claim.Status.ReclaimPolicy == string(corev1.PersistentVolumeReclaimDelete)
 }
 
-// storeOfClass is the object store that a StorageClass names.
-func (c *clusters) storeOfClass(class *storagev1.StorageClass) (string, error) {
+// storeOfClass returns the object store that a StorageClass names.
+func (c *clusterReconciler) storeOfClass(class *storagev1.StorageClass) (string, error) {
 	for name, value := range class.Parameters {
 		switch {
 		case name == "objectStoreName", name == "region", name == "objectStoreNamespace" && value == c.Namespace:
 		case name == "objectStoreNamespace":
-			return "", fault.New(fault.Invalid, "StorageClass %s: objectStoreNamespace is %s, and object stores are in %s", class.Name, value, c.Namespace)
+			return "", fault.New(fault.Invalid, "StorageClass %s: objectStoreNamespace is %s, but object stores are in the namespace %s",
+				class.Name, value, c.Namespace)
 		default:
-			return "", fault.New(fault.Invalid, "StorageClass %s: the parameter %s is not known: want objectStoreName", class.Name, name)
+			return "", fault.New(fault.Invalid, "StorageClass %s: unknown parameter %s: want objectStoreName", class.Name, name)
 		}
 	}
 	store := class.Parameters["objectStoreName"]
 	if store == "" {
-		return "", fault.New(fault.Invalid, "StorageClass %s: the parameter objectStoreName is missing: want the name of a CephObjectStore", class.Name)
+		return "", fault.New(fault.Invalid, "StorageClass %s: the parameter objectStoreName is missing: want the name of a CephObjectStore",
+			class.Name)
 	}
 	return store, nil
 }
 
-// quotaOf reads what a claim says of its bucket's limits: the smallest, where there are two.
+// quotaOf reads a claim's quota. If a limit is given twice, the smaller one applies.
 func quotaOf(config map[string]string) (quota objectstore.Quota, err error) {
 	for _, name := range slices.Sorted(maps.Keys(config)) {
 		value := config[name]
@@ -176,30 +185,34 @@ func quotaOf(config map[string]string) (quota objectstore.Quota, err error) {
 			if err != nil {
 				return quota, fault.New(fault.Invalid, "spec.additionalConfig.%s: %w", name, err)
 			}
-			quota.Bytes = least(quota.Bytes, size)
+			quota.Bytes = smallerLimit(quota.Bytes, size)
 		case "maxObjects", "bucketMaxObjects":
 			n, err := strconv.ParseUint(value, 10, 62)
 			if err != nil {
 				return quota, fault.New(fault.Invalid, "spec.additionalConfig.%s is %q: want a whole number, or 0 for no limit", name, value)
 			}
-			quota.Objects = least(quota.Objects, int64(n))
+			quota.Objects = smallerLimit(quota.Objects, int64(n))
 		default:
-			return quota, fault.New(fault.Invalid, "spec.additionalConfig.%s is not known: want maxSize or maxObjects, and set all else with the bucket's keys", name)
+			return quota, fault.New(fault.Invalid,
+				"spec.additionalConfig.%s is not supported: want maxSize or maxObjects; configure other settings through S3 with the bucket's keys",
+				name)
 		}
 	}
 	return quota, nil
 }
 
-// least is the smaller one of two limits, of which 0 is none.
-func least[N storage.Bytes | int64](a, b N) N {
+// smallerLimit returns the smaller of two limits, where 0 means unlimited.
+func smallerLimit[N storage.Bytes | int64](a, b N) N {
 	if a == 0 || b != 0 && b < a {
 		return b
 	}
 	return a
 }
 
-// bucketOf makes a claim's bucket, or finds it.
-func (c *clusters) bucketOf(ctx context.Context, api *objectstore.Store, claim *claims.ObjectBucketClaim, owner string) (objectstore.Bucket, error) {
+// ensureBucket makes a claim's bucket, or finds it.
+func (c *clusterReconciler) ensureBucket(
+	ctx context.Context, api *objectstore.Store, claim *claims.ObjectBucketClaim, owner string,
+) (objectstore.Bucket, error) {
 	has, err := api.Buckets(ctx, owner)
 	if err != nil {
 		return objectstore.Bucket{}, err
@@ -210,21 +223,21 @@ func (c *clusters) bucketOf(ctx context.Context, api *objectstore.Store, claim *
 			return b, nil
 		}
 	}
-	if wanted == "" { // a claim of the same name that is made later must not hit the name of a bucket that has stayed
+	if wanted == "" { // include the UID, so that a later claim of the same name does not collide with a retained bucket
 		wanted = strings.Trim(cmp.Or(claim.Spec.GenerateBucketName, claim.Name), "-") + "-" + strings.ReplaceAll(string(claim.UID), "-", "")
-		wanted = wanted[:min(len(wanted), longestName)]
+		wanted = wanted[:min(len(wanted), maxBucketName)]
 	}
 	b, err := api.CreateBucket(ctx, owner, wanted, false)
 	if errors.Is(err, fault.Exists) {
-		return b, fault.New(fault.Precondition, "%w: choose another spec.bucketName, or say spec.generateBucketName", err)
+		return b, fault.New(fault.Precondition, "%w: choose another spec.bucketName, or set spec.generateBucketName", err)
 	}
 	return b, err
 }
 
-// longestName is how long the name of a bucket may be.
-const longestName = 63
+// maxBucketName is the maximum length of a bucket name.
+const maxBucketName = 63
 
-// accessOf says how clients use a bucket: what is secret, and what is not. ca is the cluster's own.
+// accessOf returns the data for a claim's Secret and ConfigMap. The ca parameter is the cluster's CA.
 func accessOf(store *v1alpha1.CephObjectStore, bucket string, key objectstore.Key, ca []byte) (access [2]map[string]string, err error) {
 	at, err := url.Parse(store.Status.Endpoint)
 	if err != nil {
@@ -239,6 +252,7 @@ func accessOf(store *v1alpha1.CephObjectStore, bucket string, key objectstore.Ke
 		{
 			"BUCKET_HOST": at.Hostname(), "BUCKET_PORT": port, "BUCKET_NAME": bucket, "BUCKET_REGION": region, "BUCKET_SUBREGION": "",
 			"AWS_ENDPOINT_URL": store.Status.Endpoint, "AWS_REGION": region,
+			objectstore.ChecksumVariable: objectstore.ChecksumValue,
 		},
 	}
 	if at.Scheme == "https" && store.Spec.Gateway.SSLCertificateRef == "" {
@@ -247,12 +261,12 @@ func accessOf(store *v1alpha1.CephObjectStore, bucket string, key objectstore.Ke
 	return access, nil
 }
 
-// region is what clients sign requests for. The gateways take any.
+// region is the region that clients sign requests for. The gateways accept any.
 const region = "us-east-1"
 
-// handOver writes a claim's Secret and ConfigMap. The operator may make and delete them, and not read those of other people: so it knows by the claim's status
-// what it has written.
-func (c *clusters) handOver(ctx context.Context, claim *claims.ObjectBucketClaim, access [2]map[string]string) error {
+// writeClaimAccess writes a claim's Secret and ConfigMap. The operator may create and delete them but not read them, so it tracks what it
+// wrote in the claim's status.
+func (c *clusterReconciler) writeClaimAccess(ctx context.Context, claim *claims.ObjectBucketClaim, access [2]map[string]string) error {
 	meta := metav1.ObjectMeta{
 		Namespace: claim.Namespace, Name: claim.Name, Labels: map[string]string{labelManager: managerName},
 		OwnerReferences: []metav1.OwnerReference{*metav1.NewControllerRef(claim, claims.Version.WithKind("ObjectBucketClaim"))},
@@ -264,47 +278,50 @@ func (c *clusters) handOver(ctx context.Context, claim *claims.ObjectBucketClaim
 	for _, object := range []client.Object{config, secret} {
 		err := c.Create(ctx, object, fieldOwner)
 		switch {
-		case claim.Status.Written == written && (apierrors.IsAlreadyExists(err) || apierrors.IsForbidden(err)): // it is there, or the namespace is at its quota
+		// it exists, or the namespace has reached its quota
+		case claim.Status.Written == written && (apierrors.IsAlreadyExists(err) || apierrors.IsForbidden(err)):
 		case apierrors.IsAlreadyExists(err):
 			err := c.Delete(ctx, object)
 			if apierrors.IsForbidden(err) {
-				return fault.New(fault.Precondition, "the namespace %s has a Secret or ConfigMap %s that is not this claim's: choose another name for the claim", claim.Namespace, claim.Name)
+				return fault.New(fault.Precondition,
+					"the namespace %s has a Secret or ConfigMap %s that does not belong to this claim: choose another name for the claim",
+					claim.Namespace, claim.Name)
 			}
 			if client.IgnoreNotFound(err) == nil {
 				object.SetResourceVersion("")
 				err = c.Create(ctx, object, fieldOwner)
 			}
 			if err != nil {
-				return fmt.Errorf("say anew how to use the bucket: %w", err)
+				return fmt.Errorf("update the claim's Secret and ConfigMap: %w", err)
 			}
 		case err != nil:
-			return fmt.Errorf("say how to use the bucket: %w", err)
+			return fmt.Errorf("write the claim's Secret and ConfigMap: %w", err)
 		}
 	}
 	claim.Status.Written = written
 	return nil
 }
 
-// endBucketClaim ends a claim's keys. Its bucket goes, too, where the StorageClass has said so: with objects in it only if a person has agreed. What stays belongs
-// to the next claim of the same name.
-func (c *clusters) endBucketClaim(ctx context.Context, s *site, claim *claims.ObjectBucketClaim) error {
+// finalizeBucketClaim revokes a claim's keys. If the reclaim policy is Delete, it also deletes the bucket, but a bucket that is not empty
+// requires the user's approval. A retained bucket is reused by the next claim with the same name.
+func (c *clusterReconciler) finalizeBucketClaim(ctx context.Context, s *cephConnection, claim *claims.ObjectBucketClaim) error {
 	if claim.Status.ObjectStore == "" {
 		return nil
 	}
 	_, api, err := c.storeNamed(ctx, s, claim.Status.ObjectStore)
 	if errors.Is(err, fault.NotFound) {
-		return c.endKeysWithoutGateways(ctx, s, claim.Status.ObjectStore, ownerOf(claim))
+		return c.revokeKeysWithoutGateways(ctx, s, claim.Status.ObjectStore, ownerOf(claim))
 	}
 	if err != nil {
 		return err
 	}
 	defer api.Close()
-	left, err := api.Retire(ctx, ownerOf(claim)) // first the keys, so that nobody writes meanwhile
+	left, err := api.Retire(ctx, ownerOf(claim)) // revoke the keys first, so that no client writes meanwhile
 	if err != nil || left == 0 {
 		return err
 	}
-	if deletes(claim) {
-		agreed := mayEnd(claim)
+	if deletesBucket(claim) {
+		agreed := deletionApproved(claim)
 		err := api.DeleteBucket(ctx, claim.Status.BucketName, agreed)
 		if err != nil && !errors.Is(err, fault.NotFound) && (agreed || !errors.Is(err, fault.Precondition)) {
 			return err
@@ -314,7 +331,8 @@ func (c *clusters) endBucketClaim(ctx context.Context, s *site, claim *claims.Ob
 		}
 	}
 	if left > 0 {
-		c.Log.Info("a bucket outlives its claim", "claim", claim.Namespace+"/"+claim.Name, "bucket", claim.Status.BucketName)
+		c.Log.Info("bucket is retained after the deletion of its claim", "claim", claim.Namespace+"/"+claim.Name, "bucket",
+			claim.Status.BucketName)
 	}
 	return nil
 }

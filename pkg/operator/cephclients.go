@@ -13,45 +13,47 @@ import (
 	"github.com/holdfast-storage/holdfast/pkg/api/v1alpha1"
 	"github.com/holdfast-storage/holdfast/pkg/daemon"
 	"github.com/holdfast-storage/holdfast/pkg/fault"
+	cephcluster "github.com/holdfast-storage/holdfast/pkg/internal/cluster"
 	"github.com/holdfast-storage/holdfast/pkg/kubejoin"
 	"github.com/holdfast-storage/holdfast/pkg/operator/pods"
 )
 
 // cephClients reconciles CephClients.
-func cephClients(c *clusters) *inside[*v1alpha1.CephClient] {
-	return &inside[*v1alpha1.CephClient]{
-		clusters: c, kind: "CephClient",
-		blank: func() *v1alpha1.CephClient { return &v1alpha1.CephClient{} },
-		list:  func() client.ObjectList { return &v1alpha1.CephClientList{} },
-		make:  c.makeCephClient,
+func cephClients(c *clusterReconciler) *resourceReconciler[*v1alpha1.CephClient] {
+	return &resourceReconciler[*v1alpha1.CephClient]{
+		clusterReconciler: c, kind: "CephClient",
+		newObject: func() *v1alpha1.CephClient { return &v1alpha1.CephClient{} },
+		newList:   func() client.ObjectList { return &v1alpha1.CephClientList{} },
+		ensure:    c.ensureCephClient,
 	}
 }
 
-// makeCephClient makes a Ceph user, and puts its key into a Secret that goes with the object.
-func (c *clusters) makeCephClient(ctx context.Context, s *site, user *v1alpha1.CephClient) error {
+// ensureCephClient creates a Ceph user, and writes its key to a Secret that the CephClient owns.
+func (c *clusterReconciler) ensureCephClient(ctx context.Context, s *cephConnection, user *v1alpha1.CephClient) error {
 	name := client.ObjectKey{Namespace: user.Namespace, Name: secretOf(user)}
-	var there corev1.Secret
-	err := c.Get(ctx, name, &there)
+	var existing corev1.Secret
+	err := c.Get(ctx, name, &existing)
 	switch {
-	case err == nil && !metav1.IsControlledBy(&there, user):
-		return fault.New(fault.Precondition, "spec.secretName: there is a Secret %s already, which is not of this CephClient: say another name", name.Name)
+	case err == nil && !metav1.IsControlledBy(&existing, user):
+		return fault.New(fault.Precondition,
+			"spec.secretName: the Secret %s already exists and does not belong to this CephClient: choose another name", name.Name)
 	case err != nil && !apierrors.IsNotFound(err):
 		return fmt.Errorf("read the Secret %s: %w", name.Name, err)
 	}
-	made, err := admit(ctx, s, daemon.Entity{Name: "client." + user.Name, Caps: user.Spec.Caps})
+	created, err := cephcluster.EnsureUser(ctx, s, daemon.Entity{Name: "client." + user.Name, Caps: user.Spec.Caps})
 	if err != nil {
 		return err
 	}
-	data := map[string][]byte{"keyring": daemon.EncodeKeyring(daemon.Entity{Name: made.Name, Key: made.Key})}
-	for key, value := range kubejoin.Credentials(made) {
+	data := map[string][]byte{"keyring": daemon.EncodeKeyring(daemon.Entity{Name: created.Name, Key: created.Key})}
+	for key, value := range kubejoin.Credentials(created) {
 		data[key] = []byte(value)
 	}
 	user.Status.SecretName = name.Name
 	return c.apply(ctx, s.secretFor(user, "CephClient", name.Name, data))
 }
 
-// secretFor has a user's key, and goes with the object that describes the user.
-func (s *site) secretFor(user client.Object, kind, name string, data map[string][]byte) *corev1.Secret {
+// secretFor returns a Secret with a user's key, owned by the user's resource.
+func (s *cephConnection) secretFor(user client.Object, kind, name string, data map[string][]byte) *corev1.Secret {
 	return &corev1.Secret{
 		TypeMeta: metav1.TypeMeta{APIVersion: "v1", Kind: "Secret"},
 		ObjectMeta: metav1.ObjectMeta{

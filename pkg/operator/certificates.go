@@ -17,56 +17,59 @@ import (
 	"github.com/holdfast-storage/holdfast/pkg/rpc/coordinatorapi"
 )
 
-// renewBefore is how long before its end a certificate is renewed. Who uses it takes the new one by itself.
+// renewBefore is how long before its expiry a certificate is renewed. The processes that use the certificate load the new one
+// automatically.
 const renewBefore = certs.Life / 3
 
-// certify gives the coordinators, the CSI services, and who speaks to them, their certificates.
-func (c *clusters) certify(ctx context.Context, objects pods.Cluster, id identity, monitors []cephd.Monitor) error {
+// ensureCertificates issues the certificates of the coordinators, the CSI services and their clients.
+func (c *clusterReconciler) ensureCertificates(ctx context.Context, objects pods.Cluster, id identity, monitors []cephd.Monitor) error {
 	key, err := daemon.ParseKeyring(id.keyring, daemon.Coordinator)
 	if err != nil {
-		return fmt.Errorf("the key of %s: %w", daemon.Coordinator, err)
+		return fmt.Errorf("read the key of %s: %w", daemon.Coordinator, err)
 	}
 	for _, m := range monitors {
 		more := map[string][]byte{pods.CephKeyFile: []byte(key.Reveal())}
-		if err := c.certificate(ctx, objects, id, certs.Identity{Role: certs.Coordinator, Name: m.ID}, more); err != nil {
+		if err := c.ensureCertificate(ctx, objects, id, certs.Identity{Role: certs.Coordinator, Name: m.ID}, more); err != nil {
 			return err
 		}
 	}
-	for _, who := range []certs.Identity{{Role: certs.Viewer, Name: pods.Prometheus}, {Role: certs.CSI, Name: "metrics"}} {
-		if err := c.certificate(ctx, objects, id, who, nil); err != nil {
+	for _, caller := range []certs.Identity{{Role: certs.Viewer, Name: pods.Prometheus}, {Role: certs.CSI, Name: "metrics"}} {
+		if err := c.ensureCertificate(ctx, objects, id, caller, nil); err != nil {
 			return err
 		}
 	}
 	more := map[string][]byte{coordinatorapi.EndpointsFile: coordinatorapi.EncodeEndpoints(pods.CoordinatorAddresses(monitors))}
-	return c.certificate(ctx, objects, id, certs.Identity{Role: certs.Admin, Name: "kubernetes"}, more)
+	return c.ensureCertificate(ctx, objects, id, certs.Identity{Role: certs.Admin, Name: "kubernetes"}, more)
 }
 
-// certificate makes or renews the Secret with a certificate and more files.
-func (c *clusters) certificate(ctx context.Context, objects pods.Cluster, id identity, who certs.Identity, more map[string][]byte) error {
-	secret := objects.Certificate(who)
+// ensureCertificate creates or renews the Secret that contains a certificate and additional files.
+func (c *clusterReconciler) ensureCertificate(
+	ctx context.Context, objects pods.Cluster, id identity, caller certs.Identity, more map[string][]byte,
+) error {
+	secret := objects.Certificate(caller)
 	looked := string(objects.Owner.UID) + secret.Name + string(more[coordinatorapi.EndpointsFile])
-	if c.applied.certified(looked) {
+	if c.applied.isCertFresh(looked) {
 		return nil
 	}
 	var now corev1.Secret
 	if err := c.Get(ctx, client.ObjectKeyFromObject(secret), &now); client.IgnoreNotFound(err) != nil {
-		return fmt.Errorf("read the certificate of %s: %w", who, err)
+		return fmt.Errorf("read the certificate of %s: %w", caller, err)
 	}
-	if now.Name != "" && now.Labels[pods.LabelCluster] == "" { // somebody has made one
-		c.applied.certify(looked)
+	if now.Name != "" && now.Labels[pods.LabelCluster] == "" { // provided by the user
+		c.applied.recordCertCheck(looked)
 		return nil
 	}
-	if time.Until(certs.Lasts(now.Data, who, id.ca.Cert)) > renewBefore {
+	if time.Until(certs.Lasts(now.Data, caller, id.ca.Cert)) > renewBefore {
 		secret.Data = maps.Clone(now.Data)
 		maps.Copy(secret.Data, more)
-		// What a deleted cluster of the same name owned is about to be deleted too.
+		// Compare the owners too: a Secret that is still owned by a deleted cluster of the same name is about to be garbage-collected.
 		if equality.Semantic.DeepEqual(secret.Data, now.Data) && equality.Semantic.DeepEqual(secret.OwnerReferences, now.OwnerReferences) {
-			c.applied.certify(looked)
+			c.applied.recordCertCheck(looked)
 			return nil
 		}
-		return c.apply(ctx, secret) // with the certificate that there is
+		return c.apply(ctx, secret) // keep the existing certificate
 	}
-	pair, err := id.ca.Issue(who, time.Now())
+	pair, err := id.ca.Issue(caller, time.Now())
 	if err != nil {
 		return err
 	}

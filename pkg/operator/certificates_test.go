@@ -15,11 +15,11 @@ import (
 
 func TestAClusterThatIsMadeAnewGetsItsCertificatesAgain(t *testing.T) {
 	c := bed(t)
-	id, err := identify(t.Context(), c.Client, name, c.Ceph, "")
+	id, err := ensureIdentity(t.Context(), c.Client, name, c.Ceph, "")
 	if err != nil {
 		t.Fatal(err)
 	}
-	who := certs.Identity{Role: certs.Admin, Name: "kubernetes"}
+	identity := certs.Identity{Role: certs.Admin, Name: "kubernetes"}
 	var cluster v1alpha1.CephCluster
 	if err := c.Get(t.Context(), name, &cluster); err != nil {
 		t.Fatal(err)
@@ -28,13 +28,13 @@ func TestAClusterThatIsMadeAnewGetsItsCertificatesAgain(t *testing.T) {
 		t.Helper()
 		cluster.UID = types.UID(uid)
 		objects := c.objects(&cluster, id.fsid)
-		for range 2 { // the second one sees that all is right
-			if err := c.certificate(t.Context(), objects, id, who, nil); err != nil {
+		for range 2 { // the second call finds nothing to change
+			if err := c.ensureCertificate(t.Context(), objects, id, identity, nil); err != nil {
 				t.Fatal(err)
 			}
 		}
 		var secret corev1.Secret
-		if err := c.Get(t.Context(), client.ObjectKeyFromObject(objects.Certificate(who)), &secret); err != nil {
+		if err := c.Get(t.Context(), client.ObjectKeyFromObject(objects.Certificate(identity)), &secret); err != nil {
 			t.Fatalf("after %s: %v", uid, err)
 		}
 		if len(secret.OwnerReferences) != 1 || secret.OwnerReferences[0].UID != cluster.UID {
@@ -43,7 +43,7 @@ func TestAClusterThatIsMadeAnewGetsItsCertificatesAgain(t *testing.T) {
 		return &secret
 	}
 	owned("first")
-	// Kubernetes has not deleted yet what the first one owned.
+	// Kubernetes has not yet deleted the first cluster's objects.
 	second := owned("second")
 	if err := c.Delete(t.Context(), second); err != nil {
 		t.Fatal(err)
@@ -52,8 +52,10 @@ func TestAClusterThatIsMadeAnewGetsItsCertificatesAgain(t *testing.T) {
 }
 
 func TestTheCSIServicesHaveACertificateOfTheClusterUnlessSomebodyMadeOne(t *testing.T) {
-	who := certs.Identity{Role: certs.CSI, Name: "metrics"}
-	theirs := &corev1.Secret{ObjectMeta: metav1.ObjectMeta{Namespace: name.Namespace, Name: "holdfast-csi-metrics"}, Data: map[string][]byte{"tls.crt": []byte("x")}}
+	caller := certs.Identity{Role: certs.CSI, Name: "metrics"}
+	theirs := &corev1.Secret{
+		ObjectMeta: metav1.ObjectMeta{Namespace: name.Namespace, Name: "holdfast-csi-metrics"}, Data: map[string][]byte{"tls.crt": []byte("x")},
+	}
 	for _, before := range []*corev1.Secret{nil, theirs} {
 		c := bed(t)
 		if before != nil {
@@ -66,14 +68,16 @@ func TestTheCSIServicesHaveACertificateOfTheClusterUnlessSomebodyMadeOne(t *test
 		var id identity
 		for range 2 { // the second time with another CA, as when the cluster's keys were deleted
 			var err error
-			if id, err = identify(t.Context(), c.Client, name, c.Ceph, ""); err != nil {
+			if id, err = ensureIdentity(t.Context(), c.Client, name, c.Ceph, ""); err != nil {
 				t.Fatal(err)
 			}
-			c.applied = applied{}
-			if err := c.certify(t.Context(), c.objects(&cluster, id.fsid), id, nil); err != nil {
+			c.applied = applyCache{}
+			if err := c.ensureCertificates(t.Context(), c.objects(&cluster, id.fsid), id, nil); err != nil {
 				t.Fatal(err)
 			}
-			if err := c.Delete(t.Context(), &corev1.Secret{ObjectMeta: metav1.ObjectMeta{Namespace: name.Namespace, Name: pods.IdentityName(name.Name)}}); err != nil {
+			if err := c.Delete(t.Context(), &corev1.Secret{
+				ObjectMeta: metav1.ObjectMeta{Namespace: name.Namespace, Name: pods.IdentityName(name.Name)},
+			}); err != nil {
 				t.Fatal(err)
 			}
 		}
@@ -81,7 +85,8 @@ func TestTheCSIServicesHaveACertificateOfTheClusterUnlessSomebodyMadeOne(t *test
 		if err := c.Get(t.Context(), client.ObjectKeyFromObject(theirs), &secret); err != nil {
 			t.Fatal(err)
 		}
-		if lasts := certs.Lasts(secret.Data, who, id.ca.Cert); lasts.IsZero() != (before != nil) || before != nil && string(secret.Data["tls.crt"]) != "x" {
+		if lasts := certs.Lasts(secret.Data, caller, id.ca.Cert); lasts.IsZero() != (before != nil) ||
+			before != nil && string(secret.Data["tls.crt"]) != "x" {
 			t.Errorf("with a Secret before %t the certificate lasts until %v", before != nil, lasts)
 		}
 	}

@@ -2,7 +2,6 @@ package operator
 
 import (
 	"context"
-	"encoding/json"
 	"errors"
 	"log/slog"
 	"slices"
@@ -37,7 +36,7 @@ import (
 var name = types.NamespacedName{Namespace: "holdfast-system", Name: "ceph"}
 
 // bed is an operator with a simulated API server.
-func bed(t *testing.T, objects ...client.Object) *clusters {
+func bed(t *testing.T, objects ...client.Object) *clusterReconciler {
 	t.Helper()
 	scheme := runtime.NewScheme()
 	if err := clientgoscheme.AddToScheme(scheme); err != nil {
@@ -51,13 +50,23 @@ func bed(t *testing.T, objects ...client.Object) *clusters {
 	}
 	cluster := &v1alpha1.CephCluster{ObjectMeta: metav1.ObjectMeta{Namespace: name.Namespace, Name: name.Name, UID: "1"}}
 	cluster.Spec.Mon.Count, cluster.Spec.Mgr.Count = 3, 1
-	api := fake.NewClientBuilder().WithScheme(scheme).WithStatusSubresource(cluster, &v1alpha1.CephBlockPool{}).WithObjects(append(objects, cluster)...).Build()
-	o := &observer{dialer: cephtest.NewFake().Dialer(), clusters: map[types.NamespacedName]*watched{}, changes: make(chan event.TypedGenericEvent[*v1alpha1.CephCluster])}
-	return &clusters{Config: Config{Namespace: name.Namespace, Image: "holdfast", Ceph: daemon.Version{Major: 20}, Log: slog.New(slog.DiscardHandler)}, Client: api, observer: o, life: t.Context()}
+	api := fake.NewClientBuilder().WithScheme(scheme).WithStatusSubresource(cluster, &v1alpha1.CephBlockPool{}).
+		WithIndex(&corev1.Pod{}, "spec.nodeName", func(o client.Object) []string { return []string{o.(*corev1.Pod).Spec.NodeName} }).
+		WithIndex(&corev1.Event{}, "type", func(o client.Object) []string { return []string{o.(*corev1.Event).Type} }).
+		WithObjects(append(objects, cluster)...).Build()
+	o := &observer{
+		dialer: cephtest.NewFake().Dialer(), clusters: map[types.NamespacedName]*watchedCluster{},
+		changes: make(chan event.TypedGenericEvent[*v1alpha1.CephCluster]),
+	}
+	return &clusterReconciler{
+		Config: Config{
+			Namespace: name.Namespace, Image: "holdfast", Ceph: daemon.Version{Major: 20}, Log: slog.New(slog.DiscardHandler),
+		}, Client: api, observer: o, lifetime: t.Context(),
+	}
 }
 
 // theCluster is the CephCluster of a bed.
-func theCluster(t *testing.T, c *clusters) *v1alpha1.CephCluster {
+func theCluster(t *testing.T, c *clusterReconciler) *v1alpha1.CephCluster {
 	t.Helper()
 	var cluster v1alpha1.CephCluster
 	if err := c.Get(t.Context(), name, &cluster); err != nil {
@@ -67,11 +76,15 @@ func theCluster(t *testing.T, c *clusters) *v1alpha1.CephCluster {
 }
 
 func node(name string) *corev1.Node {
-	return &corev1.Node{ObjectMeta: metav1.ObjectMeta{Name: name}, Status: corev1.NodeStatus{Conditions: []corev1.NodeCondition{{Type: corev1.NodeReady, Status: corev1.ConditionTrue}}}}
+	return &corev1.Node{
+		ObjectMeta: metav1.ObjectMeta{Name: name}, Status: corev1.NodeStatus{
+			Conditions: []corev1.NodeCondition{{Type: corev1.NodeReady, Status: corev1.ConditionTrue}},
+		},
+	}
 }
 
-// waits reconciles, and returns what the cluster says that it waits for.
-func (c *clusters) waits(t *testing.T) string {
+// waits reconciles and returns the message of the cluster's Ready condition, which must be false.
+func (c *clusterReconciler) waits(t *testing.T) string {
 	t.Helper()
 	if _, err := c.Reconcile(t.Context(), ctrl.Request{NamespacedName: name}); err != nil {
 		t.Fatal(err)
@@ -89,37 +102,40 @@ func (c *clusters) waits(t *testing.T) string {
 
 func TestAClusterSaysThatNodesAreMissing(t *testing.T) {
 	c := bed(t, node("n1"), node("n2"))
-	if says := c.waits(t); !strings.Contains(says, "3 monitors need as many nodes, and 2 can take one") {
-		t.Error(says)
+	if message := c.waits(t); !strings.Contains(message, "3 monitors need one node each, but only 2 nodes can run a monitor") {
+		t.Error(message)
 	}
 }
 
 func TestMonitorsAreNotMadeAnewWhereTheirPlacesWereLost(t *testing.T) {
 	c := bed(t, node("n1"), node("n2"), node("n3"))
-	id, err := identify(t.Context(), c.Client, name, c.Ceph, "")
+	id, err := ensureIdentity(t.Context(), c.Client, name, c.Ceph, "")
 	if err != nil {
 		t.Fatal(err)
 	}
-	if err := id.form(t.Context(), c.Client); err != nil {
+	if err := id.markFormed(t.Context(), c.Client); err != nil {
 		t.Fatal(err)
 	}
-	if says := c.waits(t); !strings.Contains(says, "ConfigMap ceph-monitors is missing") {
-		t.Error(says)
+	if message := c.waits(t); !strings.Contains(message,
+		"ConfigMap ceph-monitors, which lists the monitors' nodes and addresses, is missing") {
+		t.Error(message)
 	}
-	var made appsv1.DeploymentList
-	if err := c.List(t.Context(), &made); err != nil || len(made.Items) > 0 {
-		t.Errorf("%d Deployments, %v", len(made.Items), err)
+	var created appsv1.DeploymentList
+	if err := c.List(t.Context(), &created); err != nil || len(created.Items) > 0 {
+		t.Errorf("%d Deployments, %v", len(created.Items), err)
 	}
 }
 
 func TestKeysAreNotMadeAnewForAClusterThatThereIs(t *testing.T) {
-	where, err := pods.Cluster{Namespace: name.Namespace, Name: name.Name}.Map(cephd.Cluster{FSID: "f", Monitors: []cephd.Monitor{{ID: "a", Address: "10.0.0.1", Node: "n1"}}, HostDir: "/d"})
+	where, err := pods.Cluster{Namespace: name.Namespace, Name: name.Name}.Map(cephd.Cluster{
+		FSID: "f", Monitors: []cephd.Monitor{{ID: "a", Address: "10.0.0.1", Node: "n1"}}, HostDir: "/d",
+	})
 	if err != nil {
 		t.Fatal(err)
 	}
 	c := bed(t, node("n1"), where)
-	if says := c.waits(t); !strings.Contains(says, "Secret ceph-identity is missing") {
-		t.Error(says)
+	if message := c.waits(t); !strings.Contains(message, "Secret ceph-identity with the keys of the cluster f is missing") {
+		t.Error(message)
 	}
 }
 
@@ -127,29 +143,34 @@ func TestANodeIsNewsWhenDaemonsMayRunThereOrNoLonger(t *testing.T) {
 	before, reported, cordoned := node("n1"), node("n1"), node("n1")
 	reported.Status.Conditions[0].LastHeartbeatTime = metav1.Now()
 	cordoned.Spec.Unschedulable = true
-	if news(event.UpdateEvent{ObjectOld: before, ObjectNew: reported}) || !news(event.UpdateEvent{ObjectOld: before, ObjectNew: cordoned}) {
+	if nodeChanged(event.UpdateEvent{ObjectOld: before, ObjectNew: reported}) ||
+		!nodeChanged(event.UpdateEvent{ObjectOld: before, ObjectNew: cordoned}) {
 		t.Error("a heartbeat is news, or a cordon is none")
 	}
 }
 
 func TestEarlierAgentsMakeWay(t *testing.T) {
 	earlier := func(dir string) *appsv1.DaemonSet {
-		d := &appsv1.DaemonSet{ObjectMeta: metav1.ObjectMeta{Namespace: name.Namespace, Name: earlierAgents}}
-		d.Spec.Template.Spec.Volumes = []corev1.Volume{{Name: "data", VolumeSource: corev1.VolumeSource{HostPath: &corev1.HostPathVolumeSource{Path: dir}}}}
+		d := &appsv1.DaemonSet{ObjectMeta: metav1.ObjectMeta{Namespace: name.Namespace, Name: bootstrapAgentName}}
+		d.Spec.Template.Spec.Volumes = []corev1.Volume{
+			{Name: "data", VolumeSource: corev1.VolumeSource{HostPath: &corev1.HostPathVolumeSource{Path: dir}}},
+		}
 		return d
 	}
 	objects := pods.Cluster{Namespace: name.Namespace, HostDir: "/var/lib/holdfast"}
 	c := bed(t, earlier("/elsewhere"))
-	if err := c.takeOver(t.Context(), objects); !errors.Is(err, fault.Precondition) || !strings.Contains(err.Error(), "/elsewhere") {
+	if err := c.replaceEarlierAgents(t.Context(), objects); !errors.Is(err, fault.Precondition) ||
+		!strings.Contains(err.Error(), "/elsewhere") {
 		t.Errorf("agents with another directory: %v", err)
 	}
 	c = bed(t, earlier(objects.HostDir))
 	for range 2 {
-		if err := c.takeOver(t.Context(), objects); err != nil {
+		if err := c.replaceEarlierAgents(t.Context(), objects); err != nil {
 			t.Error(err)
 		}
 	}
-	if err := c.Get(t.Context(), client.ObjectKey{Namespace: name.Namespace, Name: earlierAgents}, &appsv1.DaemonSet{}); !apierrors.IsNotFound(err) {
+	if err := c.Get(t.Context(), client.ObjectKey{Namespace: name.Namespace, Name: bootstrapAgentName},
+		&appsv1.DaemonSet{}); !apierrors.IsNotFound(err) {
 		t.Errorf("the earlier agents are still there: %v", err)
 	}
 }
@@ -160,21 +181,23 @@ func TestASelectionThatIsTakenBackReachesTheAgentsAndRemovesNoOSD(t *testing.T) 
 	if err := c.Get(t.Context(), name, &cluster); err != nil {
 		t.Fatal(err)
 	}
-	id, err := identify(t.Context(), c.Client, name, c.Ceph, "")
+	id, err := ensureIdentity(t.Context(), c.Client, name, c.Ceph, "")
 	if err != nil {
 		t.Fatal(err)
 	}
 	for _, match := range []string{"size=1GB..", ""} {
 		cluster.Spec.Storage.Match = match
 		cluster.Spec.Storage.Config = &v1alpha1.StorageConfig{EncryptedDevice: strconv.FormatBool(match != "")}
-		if err := c.store(t.Context(), &cluster, c.objects(&cluster, id.fsid), id, cephd.Cluster{}, sight{Quorum: "a", Nodes: "0=n1 ", IDs: "0 "}); err != nil {
+		if err := c.reconcileStorage(t.Context(), &cluster, c.objects(&cluster, id.fsid), id, cephd.Cluster{},
+			observed("a").withOSDs("n1")); err != nil {
 			t.Fatal(err)
 		}
 		var agent appsv1.DaemonSet
 		if err := c.Get(t.Context(), client.ObjectKey{Namespace: name.Namespace, Name: pods.AgentName(name.Name, "n1")}, &agent); err != nil {
 			t.Fatal(err)
 		}
-		if args := agent.Spec.Template.Spec.Containers[0].Args; !slices.Contains(args, "--take="+match) || slices.Contains(args, "--encrypt") != (match != "") {
+		if args := agent.Spec.Template.Spec.Containers[0].Args; !slices.Contains(args, "--take="+match) ||
+			slices.Contains(args, "--encrypt") != (match != "") {
 			t.Errorf("with the selection %q the agent runs with %q", match, args)
 		}
 		if err := c.Get(t.Context(), client.ObjectKey{Namespace: name.Namespace, Name: "ceph-osd-0"}, &appsv1.Deployment{}); err != nil {
@@ -185,10 +208,13 @@ func TestASelectionThatIsTakenBackReachesTheAgentsAndRemovesNoOSD(t *testing.T) 
 
 func TestWhatWasSeenLastHoldsWhileTheMonitorsDoNotAnswer(t *testing.T) {
 	cluster, status := &v1alpha1.CephCluster{}, &v1alpha1.CephClusterStatus{}
-	show(status, cluster, 1, sight{Quorum: "a", Health: "HEALTH_OK", OSDs: 2, UpOf: 2, Usable: "95 GiB", Used: "1 GiB", Versions: "20.2.4"}, nil, "")
-	for _, s := range []sight{{Err: "the monitors do not answer"}, {}} {
-		show(status, cluster, 1, s, nil, "")
-		if status.Usable != "95 GiB" || status.OSDs != "2/2" || status.Mons != "0/1" || status.Health != "" {
+	seen := observed("a").withOSDs("n1", "n2")
+	seen.Usable = 95 * storage.GiB
+	setDaemonStatus(status, cluster, 1, seen, nil, "")
+	for _, s := range []observation{{Err: errors.New("the monitors do not answer")}, {}} {
+		setDaemonStatus(status, cluster, 1, s, nil, "")
+		setHealthStatus(status, cluster, s)
+		if status.Usable != "95 GiB" || status.OSDs != "2/2" || status.Mons != "0/1" || status.Health != "HEALTH_UNKNOWN" {
 			t.Errorf("after %+v the status is %+v", s, status)
 		}
 	}
@@ -200,7 +226,8 @@ func TestAnotherClustersMonitorsGetOtherAddresses(t *testing.T) {
 	served := func(fsid, address string) *corev1.Service {
 		t.Helper()
 		m.Address = address
-		if err := c.serveMonitor(t.Context(), pods.Cluster{Namespace: name.Namespace, Name: name.Name, FSID: fsid}.MonitorService(m)); err != nil {
+		if err := c.ensureMonitorService(t.Context(),
+			pods.Cluster{Namespace: name.Namespace, Name: name.Name, FSID: fsid}.MonitorService(m)); err != nil {
 			t.Fatal(err)
 		}
 		var s corev1.Service
@@ -209,49 +236,51 @@ func TestAnotherClustersMonitorsGetOtherAddresses(t *testing.T) {
 		}
 		return &s
 	}
-	// The API server lets nobody change the address of a Service, so only a new one can have another.
+	// A Service's address is immutable, so a different address needs a new Service.
 	for _, step := range []struct{ fsid, address string }{{"old", "10.96.0.1"}, {"new", ""}, {"old", "10.96.0.1"}} {
 		if s := served(step.fsid, step.address); s.Spec.ClusterIP != step.address || s.Annotations[pods.AnnotationFSID] != step.fsid {
 			t.Errorf("the monitor of %s is at %q, want %q", step.fsid, s.Spec.ClusterIP, step.address)
 		}
 	}
 	old := served("old", "10.96.0.1")
-	if placed, err := c.place(t.Context(), &v1alpha1.CephCluster{ObjectMeta: metav1.ObjectMeta{Namespace: name.Namespace, Name: name.Name}, Spec: v1alpha1.CephClusterSpec{Mon: v1alpha1.MonSpec{Count: 1}}}, "new"); err != nil || placed[0].Address != "" {
+	if placed, err := c.placeMonitors(t.Context(), &v1alpha1.CephCluster{
+		ObjectMeta: metav1.ObjectMeta{Namespace: name.Namespace, Name: name.Name},
+		Spec:       v1alpha1.CephClusterSpec{Mon: v1alpha1.MonSpec{Count: 1}},
+	}, "new"); err != nil || placed[0].Address != "" {
 		t.Errorf("a new cluster takes the address %s of the old one: %+v, %v", old.Spec.ClusterIP, placed, err)
 	}
 }
 
 func TestAClusterWithoutOSDsSaysWhyNoDiskBecameOne(t *testing.T) {
-	left := func(disks ...string) (text string) {
-		var list []v1alpha1.DiskLeft
+	left := func(disks ...string) (list []v1alpha1.DiskLeft) {
 		for _, name := range disks {
 			list = append(list, v1alpha1.DiskLeft{Node: "n1", Disk: name, Why: "it has a partition table"})
 		}
-		data, err := json.Marshal(list)
-		if err != nil {
-			t.Fatal(err)
-		}
-		return string(data)
+		return list
 	}
 	for _, test := range []struct {
-		match, left, approval, want string
+		match          string
+		left           []v1alpha1.DiskLeft
+		approval, want string
 	}{
-		{"", "", "", "spec.storage selects no disks: say which by spec.storage.match"},
-		{"size=1GB..", "", "", "there are no OSDs yet"},
+		{"", nil, "", "spec.storage selects no disks: select some with spec.storage.match"},
+		{"size=1GB..", nil, "", "there are no OSDs yet"},
 		{"size=1GB..", left("sda"), "", "there are no OSDs: sda on n1: it has a partition table"},
-		{"size=1GB..", left("sda", "sdb", "sdc"), "", "and 2 disks more: `kubectl describe cephcluster ceph` has them"},
+		{"size=1GB..", left("sda", "sdb", "sdc"), "", "and 2 more disks: see `kubectl describe cephclusters.holdfast.io ceph`"},
 		{"", left("sda"), "2 disks wait for approval", "there are no OSDs: 2 disks wait for approval"},
 	} {
 		cluster, status := &v1alpha1.CephCluster{ObjectMeta: metav1.ObjectMeta{Name: name.Name}}, &v1alpha1.CephClusterStatus{}
 		cluster.Spec.Storage.Match = test.match
-		show(status, cluster, 1, sight{Quorum: "a", Manager: true, Left: test.left}, nil, test.approval)
-		if says := meta.FindStatusCondition(status.Conditions, v1alpha1.Ready).Message; !strings.Contains(says, test.want) {
-			t.Errorf("it says %q, want %q", says, test.want)
+		seen := observed("a")
+		seen.Agents.Left = test.left
+		setDaemonStatus(status, cluster, 1, seen, nil, test.approval)
+		if message := meta.FindStatusCondition(status.Conditions, v1alpha1.Ready).Message; !strings.Contains(message, test.want) {
+			t.Errorf("it says %q, want %q", message, test.want)
 		}
 	}
 }
 
-// deafTo dials clusters, of which one never answers.
+// deafTo is a dialer that simulates one cluster that never responds.
 type deafTo struct {
 	ceph.Dialer
 	id storage.ClusterID
@@ -277,7 +306,7 @@ func TestAClusterThatDoesNotAnswerHoldsUpNoOther(t *testing.T) {
 	if told := <-o.changes; told.Object.Name != works.Name {
 		t.Errorf("%s is told of first", told.Object.Name)
 	}
-	if seen, _ := o.last(hangs); seen != (sight{}) {
+	if seen, _ := o.last(hangs); seen.attempted() {
 		t.Errorf("the one that does not answer is seen: %+v", seen)
 	}
 }

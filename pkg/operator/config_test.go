@@ -13,7 +13,7 @@ import (
 	"github.com/holdfast-storage/holdfast/pkg/fault"
 )
 
-// central is the configuration that monitors keep.
+// central is a fake of the monitors' configuration database.
 type central struct {
 	ceph.Cluster
 
@@ -45,9 +45,11 @@ func TestOptionsThatAreNoLongerWantedGetTheirDefaultsBack(t *testing.T) {
 		wanted string
 		given  []string
 	}{
-		{`{"osd": {"osd_max_backfills": "2", "osd_op_queue": "wpq"}}`, []string{"config set osd osd_max_backfills 2", "config set osd osd_op_queue wpq"}},
+		{`{"osd": {"osd_max_backfills": "2", "osd_op_queue": "wpq"}}`,
+			[]string{"config set osd osd_max_backfills 2", "config set osd osd_op_queue wpq"}},
 		{`{"osd": {"osd_op_queue": "wpq", "osd_max_backfills": "2"}}`, nil},
-		{`{"osd": {"osd_op_queue": "mclock_scheduler"}}`, []string{"config set osd osd_op_queue mclock_scheduler", "config rm osd osd_max_backfills"}},
+		{`{"osd": {"osd_op_queue": "mclock_scheduler"}}`,
+			[]string{"config set osd osd_op_queue mclock_scheduler", "config rm osd osd_max_backfills"}},
 		{`{}`, []string{"config rm osd osd_op_queue"}},
 	} {
 		var wanted options
@@ -59,16 +61,17 @@ func TestOptionsThatAreNoLongerWantedGetTheirDefaultsBack(t *testing.T) {
 			t.Errorf("%s: %v, %q", step.wanted, err, c.given)
 		}
 	}
-	if err := setOptions(t.Context(), c, options{"global": {"ms_client_mode": "crc"}}); !errors.Is(err, fault.Invalid) || !strings.Contains(err.Error(), "encryption") {
+	if err := setOptions(t.Context(), c, options{"global": {"ms_client_mode": "crc"}}); !errors.Is(err, fault.Invalid) ||
+		!strings.Contains(err.Error(), "encryption") {
 		t.Errorf("an option that has a field: %v", err)
 	}
 }
 
 func TestAnOptionThatWasRefusedIsSetAgain(t *testing.T) {
 	c := &central{kept: map[string]string{}}
-	for attempt, answer := range []error{fault.Unavailable, fault.Invalid, nil} {
-		c.refuses = answer
-		if err := setOptions(t.Context(), c, options{"osd": {"osd_max_backfills": "2"}}); !errors.Is(err, answer) || len(c.given) != attempt+1 {
+	for attempt, response := range []error{fault.Unavailable, fault.Invalid, nil} {
+		c.refuses = response
+		if err := setOptions(t.Context(), c, options{"osd": {"osd_max_backfills": "2"}}); !errors.Is(err, response) || len(c.given) != attempt+1 {
 			t.Errorf("attempt %d: %v after %q", attempt, err, c.given)
 		}
 	}
@@ -77,7 +80,8 @@ func TestAnOptionThatWasRefusedIsSetAgain(t *testing.T) {
 func TestAFieldSaysWhenOSDsGoOut(t *testing.T) {
 	spec := v1alpha1.CephClusterSpec{CephConfig: options{"mon": {"mon_data_avail_warn": "10"}}}
 	spec.DisruptionManagement.OSDOutAfter = "1h30m"
-	if got, err := optionsOf(spec); err != nil || got["mon"]["mon_osd_down_out_interval"] != "5400" || len(got["mon"]) != 2 || len(spec.CephConfig["mon"]) != 1 {
+	if got, err := optionsOf(spec); err != nil || got["mon"]["mon_osd_down_out_interval"] != "5400" || len(got["mon"]) != 2 ||
+		len(spec.CephConfig["mon"]) != 1 {
 		t.Errorf("%v of %v, %v", got, spec.CephConfig, err)
 	}
 	spec.CephConfig["global"] = map[string]string{"mon_osd_down_out_interval": "60"}

@@ -15,9 +15,10 @@ import (
 	"github.com/holdfast-storage/holdfast/pkg/rpc/coordinatorapi/coordinatorv1"
 )
 
-// coordinate has the coordinators beside the monitors decide, and no others. The error says what is under way.
-func (k *keepers) coordinate(ctx context.Context, where cephd.Cluster, all []fleet.Monitor) error {
-	api, members, err := k.deciding(ctx, where)
+// reconcileCoordinators changes the raft membership so that the voters are the coordinators in the monitors' pods. While a change is in
+// progress, it returns an error that describes the change.
+func (k *monitorReconciler) reconcileCoordinators(ctx context.Context, described cephd.Cluster, all []fleet.Monitor) error {
+	api, members, err := k.voters(ctx, described)
 	if err != nil {
 		return err
 	}
@@ -27,31 +28,35 @@ func (k *keepers) coordinate(ctx context.Context, where cephd.Cluster, all []fle
 		return nil
 	}
 	k.Log.Info("coordinators change", "joins", joins, "leaves", leaves)
-	_, err = coordinatorapi.Once(ctx, api, func(ctx context.Context, api coordinatorv1.CoordinatorClient, o ...coordinatorapi.CallOption) (*coordinatorv1.Status, error) {
-		if leaves != "" {
-			return api.RemoveMember(ctx, &coordinatorv1.RemoveMemberRequest{Name: leaves}, o...)
-		}
-		i := slices.IndexFunc(where.Monitors, func(m cephd.Monitor) bool { return m.ID == joins })
-		return api.AddMember(ctx, &coordinatorv1.AddMemberRequest{Member: &coordinatorv1.Member{Name: joins, Address: pods.CoordinatorAt(where.Monitors[i])}}, o...)
-	})
+	_, err = coordinatorapi.Once(ctx, api,
+		func(ctx context.Context, api coordinatorv1.CoordinatorClient, o ...coordinatorapi.CallOption) (*coordinatorv1.Status, error) {
+			if leaves != "" {
+				return api.RemoveMember(ctx, &coordinatorv1.RemoveMemberRequest{Name: leaves}, o...)
+			}
+			i := slices.IndexFunc(described.Monitors, func(m cephd.Monitor) bool { return m.ID == joins })
+			return api.AddMember(ctx, &coordinatorv1.AddMemberRequest{
+				Member: &coordinatorv1.Member{Name: joins, Address: pods.CoordinatorAt(described.Monitors[i])},
+			}, o...)
+		})
 	if err != nil {
-		return fmt.Errorf("the coordinators follow the monitors: %w", err)
+		return fmt.Errorf("update the coordinator membership to match the monitors: %w", err)
 	}
-	return fault.New(fault.Busy, "the coordinators follow the monitors")
+	return fault.New(fault.Busy, "updating the coordinator members to match the monitors")
 }
 
-// deciding connects to the coordinators, and returns the names of those that decide.
-func (k *keepers) deciding(ctx context.Context, where cephd.Cluster) (*coordinatorapi.Client, []string, error) {
-	api, err := coordinators(k.id, where.Monitors)
+// voters connects to the coordinators, and returns the names of the voting members.
+func (k *monitorReconciler) voters(ctx context.Context, described cephd.Cluster) (*coordinatorapi.Client, []string, error) {
+	api, err := dialCoordinators(k.id, described.Monitors)
 	if err != nil {
 		return nil, nil, err
 	}
-	status, err := coordinatorapi.Once(ctx, api, func(ctx context.Context, api coordinatorv1.CoordinatorClient, o ...coordinatorapi.CallOption) (*coordinatorv1.Status, error) {
-		return api.GetStatus(ctx, &coordinatorv1.GetStatusRequest{}, o...)
-	})
+	status, err := coordinatorapi.Once(ctx, api,
+		func(ctx context.Context, api coordinatorv1.CoordinatorClient, o ...coordinatorapi.CallOption) (*coordinatorv1.Status, error) {
+			return api.GetStatus(ctx, &coordinatorv1.GetStatusRequest{}, o...)
+		})
 	if err != nil {
 		api.Close()
-		return nil, nil, fmt.Errorf("ask the coordinators who they are: %w", err)
+		return nil, nil, fmt.Errorf("list the coordinator members: %w", err)
 	}
 	var members []string
 	for _, m := range status.GetMembers() {
@@ -60,13 +65,14 @@ func (k *keepers) deciding(ctx context.Context, where cephd.Cluster) (*coordinat
 	return api, members, nil
 }
 
-// dismissCoordinator has the others decide without the coordinator beside a monitor. They refuse if they would have no majority.
-func (k *keepers) dismissCoordinator(ctx context.Context, id string) error {
-	where, err := k.where(ctx, client.ObjectKeyFromObject(k.cluster))
+// removeCoordinator removes a monitor's coordinator from the raft cluster. The other coordinators refuse the removal if it would leave them
+// without a majority.
+func (k *monitorReconciler) removeCoordinator(ctx context.Context, id string) error {
+	described, err := k.readMonitorList(ctx, client.ObjectKeyFromObject(k.cluster))
 	if err != nil {
 		return err
 	}
-	api, members, err := k.deciding(ctx, where)
+	api, members, err := k.voters(ctx, described)
 	if err != nil {
 		return err
 	}
@@ -74,11 +80,12 @@ func (k *keepers) dismissCoordinator(ctx context.Context, id string) error {
 	if !slices.Contains(members, id) {
 		return nil
 	}
-	_, err = coordinatorapi.Once(ctx, api, func(ctx context.Context, api coordinatorv1.CoordinatorClient, o ...coordinatorapi.CallOption) (*coordinatorv1.Status, error) {
-		return api.RemoveMember(ctx, &coordinatorv1.RemoveMemberRequest{Name: id}, o...)
-	})
+	_, err = coordinatorapi.Once(ctx, api,
+		func(ctx context.Context, api coordinatorv1.CoordinatorClient, o ...coordinatorapi.CallOption) (*coordinatorv1.Status, error) {
+			return api.RemoveMember(ctx, &coordinatorv1.RemoveMemberRequest{Name: id}, o...)
+		})
 	if err != nil {
-		return fmt.Errorf("the coordinators are to decide without the one beside mon.%s: %w", id, err)
+		return fmt.Errorf("remove the coordinator of mon.%s: %w", id, err)
 	}
 	return nil
 }

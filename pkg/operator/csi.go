@@ -5,7 +5,6 @@ import (
 	"context"
 	"fmt"
 	"maps"
-	"slices"
 	"strings"
 
 	corev1 "k8s.io/api/core/v1"
@@ -17,15 +16,15 @@ import (
 	"github.com/holdfast-storage/holdfast/csi/volumeid"
 	"github.com/holdfast-storage/holdfast/pkg/api/v1alpha1"
 	"github.com/holdfast-storage/holdfast/pkg/cephd"
-	"github.com/holdfast-storage/holdfast/pkg/daemon"
+	cephcluster "github.com/holdfast-storage/holdfast/pkg/internal/cluster"
 	"github.com/holdfast-storage/holdfast/pkg/kubejoin"
 	"github.com/holdfast-storage/holdfast/pkg/operator/pods"
-	"github.com/holdfast-storage/holdfast/pkg/pools"
 )
 
-// join tells the CSI services where the cluster is and who comes to it, and runs them. All of it outlives the cluster's object, as volumes do.
-func (c *clusters) join(ctx context.Context, cluster *v1alpha1.CephCluster, id identity, where cephd.Cluster) error {
-	if err := c.enter(ctx, cluster, id.fsid, where.Endpoints()); err != nil {
+// reconcileCSI gives the CSI services the cluster's addresses and keys, and runs the services. Like the volumes, the services and their
+// configuration outlive the CephCluster.
+func (c *clusterReconciler) reconcileCSI(ctx context.Context, cluster *v1alpha1.CephCluster, id identity, described cephd.Cluster) error {
+	if err := c.addToClusterMap(ctx, cluster, id.fsid, described.Endpoints()); err != nil {
 		return err
 	}
 	users, err := id.csi()
@@ -37,17 +36,17 @@ func (c *clusters) join(ctx context.Context, cluster *v1alpha1.CephCluster, id i
 			return err
 		}
 	}
-	return c.jobs.do(c.life, "csi services", c.Image, func(ctx context.Context) error { return c.runCSI(ctx, true) }, func() {})
+	return c.jobs.do(c.lifetime, "csi services", c.Image, func(ctx context.Context) error { return c.runCSI(ctx, true) }, func() {})
 }
 
-// enter enters the cluster into the cluster map, which may have others.
-func (c *clusters) enter(ctx context.Context, cluster *v1alpha1.CephCluster, fsid string, monitors []string) error {
-	return c.editMap(ctx, cluster.Namespace, func(config *corev1.ConfigMap) ([]byte, error) {
-		gone, kept, err := c.earlier(ctx, config, cluster.Name, fsid)
+// addToClusterMap adds the cluster to the CSI cluster map, which may list others.
+func (c *clusterReconciler) addToClusterMap(ctx context.Context, cluster *v1alpha1.CephCluster, fsid string, monitors []string) error {
+	return c.editClusterMap(ctx, cluster.Namespace, func(config *corev1.ConfigMap) ([]byte, error) {
+		gone, kept, err := c.earlierFSIDs(ctx, config, cluster.Name, fsid)
 		if err != nil {
 			return nil, err
 		}
-		config.Annotations = with(config.Annotations, annotationIDs+cluster.Name, strings.Join(append(kept, fsid), " "))
+		config.Annotations = withEntry(config.Annotations, annotationIDs+cluster.Name, strings.Join(append(kept, fsid), " "))
 		rest, err := kubejoin.Replace([]byte(config.Data[kubejoin.MapFile]), gone, kept)
 		if err != nil {
 			return nil, err
@@ -56,10 +55,11 @@ func (c *clusters) enter(ctx context.Context, cluster *v1alpha1.CephCluster, fsi
 	})
 }
 
-// editMap makes the cluster map what edit returns. edit may also change annotations. One at a time does: of many at once the API server would refuse all but one.
-func (c *clusters) editMap(ctx context.Context, namespace string, edit func(*corev1.ConfigMap) ([]byte, error)) error {
-	c.mapping.Lock()
-	defer c.mapping.Unlock()
+// editClusterMap replaces the cluster map with the result of the edit function, which may also change annotations. Calls are serialized,
+// because concurrent updates would conflict.
+func (c *clusterReconciler) editClusterMap(ctx context.Context, namespace string, edit func(*corev1.ConfigMap) ([]byte, error)) error {
+	c.clusterMapMu.Lock()
+	defer c.clusterMapMu.Unlock()
 	var config corev1.ConfigMap
 	err := c.Get(ctx, client.ObjectKey{Namespace: namespace, Name: kubejoin.ConfigMap}, &config)
 	missing := apierrors.IsNotFound(err)
@@ -71,7 +71,7 @@ func (c *clusters) editMap(ctx context.Context, namespace string, edit func(*cor
 	if err != nil {
 		return fmt.Errorf("ConfigMap %s: %w", kubejoin.ConfigMap, err)
 	}
-	config.Data = with(config.Data, kubejoin.MapFile, string(data))
+	config.Data = withEntry(config.Data, kubejoin.MapFile, string(data))
 	switch {
 	case missing:
 		config.Namespace, config.Name = namespace, kubejoin.ConfigMap
@@ -80,21 +80,24 @@ func (c *clusters) editMap(ctx context.Context, namespace string, edit func(*cor
 		err = c.Patch(ctx, &config, client.MergeFromWithOptions(before, client.MergeFromWithOptimisticLock{}), fieldOwner)
 	}
 	if err != nil {
-		return fmt.Errorf("enter the cluster into the cluster map: %w", err)
+		return fmt.Errorf("add the cluster to the cluster map: %w", err)
 	}
 	return nil
 }
 
-// annotationIDs, with the name of a CephCluster, is on the cluster map: the IDs that the map has of it. One that was made anew has several.
+// annotationIDs is the prefix of an annotation on the cluster map, and is followed by a CephCluster's name. The annotation lists that
+// cluster's FSIDs. There are several FSIDs if the cluster has been recreated.
 const annotationIDs = "holdfast.io/ids-"
 
-// earlier returns the IDs that a CephCluster had before: of clusters that are gone, and of those that still have volumes.
-func (c *clusters) earlier(ctx context.Context, config *corev1.ConfigMap, name, fsid string) (gone, kept []string, err error) {
+// earlierFSIDs returns a CephCluster's previous FSIDs in two lists: the unused FSIDs, and the FSIDs that still have volumes.
+func (c *clusterReconciler) earlierFSIDs(
+	ctx context.Context, config *corev1.ConfigMap, name, fsid string,
+) (gone, kept []string, err error) {
 	for _, id := range strings.Fields(config.Annotations[annotationIDs+name]) {
 		if id == fsid {
 			continue
 		}
-		holds, err := c.volumes(ctx, id, func(h volumeid.Handle) bool { return string(h.Cluster) == id })
+		holds, err := c.describeVolumes(ctx, id, func(h volumeid.Handle) bool { return string(h.Cluster) == id })
 		if err != nil {
 			return nil, nil, err
 		}
@@ -107,21 +110,24 @@ func (c *clusters) earlier(ctx context.Context, config *corev1.ConfigMap, name, 
 	return gone, kept, nil
 }
 
-func with(data map[string]string, key, value string) map[string]string {
+func withEntry[V any](data map[string]V, key string, value V) map[string]V {
 	all := maps.Clone(data)
 	if all == nil {
-		all = map[string]string{}
+		all = map[string]V{}
 	}
 	all[key] = value
 	return all
 }
 
-// applySecret gives the CSI services keys to a cluster. Where a Secret has those to another one, which volumes refer to, they come beside them.
-func (c *clusters) applySecret(ctx context.Context, cluster *v1alpha1.CephCluster, fsid string, object kubejoin.Object) error {
+// applySecret gives the CSI services a cluster's keys. If the Secret has the keys of another cluster that volumes still use, it keeps those
+// too.
+func (c *clusterReconciler) applySecret(ctx context.Context, cluster *v1alpha1.CephCluster, fsid string, object kubejoin.Object) error {
 	secret := &corev1.Secret{
-		TypeMeta:   metav1.TypeMeta{APIVersion: object.APIVersion, Kind: object.Kind},
-		ObjectMeta: metav1.ObjectMeta{Namespace: cluster.Namespace, Name: object.Metadata.Name, Labels: with(object.Metadata.Labels, pods.LabelCluster, cluster.Name)},
-		Data:       map[string][]byte{},
+		TypeMeta: metav1.TypeMeta{APIVersion: object.APIVersion, Kind: object.Kind},
+		ObjectMeta: metav1.ObjectMeta{
+			Namespace: cluster.Namespace, Name: object.Metadata.Name, Labels: withEntry(object.Metadata.Labels, pods.LabelCluster, cluster.Name),
+		},
+		Data: map[string][]byte{},
 	}
 	for key, value := range object.StringData {
 		secret.Data[key] = []byte(value)
@@ -131,7 +137,7 @@ func (c *clusters) applySecret(ctx context.Context, cluster *v1alpha1.CephCluste
 	if client.IgnoreNotFound(err) != nil {
 		return fmt.Errorf("read the Secret %s: %w", secret.Name, err)
 	}
-	if now.Labels[pods.LabelCluster] != cluster.Name && keysOfAnother(&now, object) {
+	if now.Labels[pods.LabelCluster] != cluster.Name && hasOtherKeys(&now, object) {
 		return c.addToSecret(ctx, client.ObjectKeyFromObject(secret), kubejoin.Beside(fsid, object.StringData))
 	}
 	for key, value := range secret.Data {
@@ -142,18 +148,18 @@ func (c *clusters) applySecret(ctx context.Context, cluster *v1alpha1.CephCluste
 	return nil
 }
 
-// keysOfAnother reports whether a Secret has other keys to a Ceph cluster than these.
-func keysOfAnother(now *corev1.Secret, object kubejoin.Object) bool {
+// hasOtherKeys reports whether a Secret has different keys than object.
+func hasOtherKeys(now *corev1.Secret, object kubejoin.Object) bool {
 	for key, value := range object.StringData {
-		if has, there := now.Data[key]; there && string(has) != value {
+		if has, exists := now.Data[key]; exists && string(has) != value {
 			return true
 		}
 	}
 	return false
 }
 
-// addToSecret sets keys of a Secret that is there, and leaves all others.
-func (c *clusters) addToSecret(ctx context.Context, name client.ObjectKey, data map[string]string) error {
+// addToSecret sets entries of an existing Secret, and keeps the others.
+func (c *clusterReconciler) addToSecret(ctx context.Context, name client.ObjectKey, data map[string]string) error {
 	var secret corev1.Secret
 	if err := c.Get(ctx, name, &secret); err != nil {
 		return fmt.Errorf("read the Secret %s: %w", name.Name, err)
@@ -169,38 +175,15 @@ func (c *clusters) addToSecret(ctx context.Context, name client.ObjectKey, data 
 		return nil
 	}
 	if err := c.Patch(ctx, &secret, client.MergeFrom(before), fieldOwner); err != nil {
-		return fmt.Errorf("add to the Secret %s: %w", name.Name, err)
+		return fmt.Errorf("update the Secret %s: %w", name.Name, err)
 	}
 	return nil
 }
 
-// admitVolumes gives the CSI users the right to every file system, and to every pool of images.
-func (c *clusters) admitVolumes(ctx context.Context, s *site) error {
-	c.admitting.Lock()
-	defer c.admitting.Unlock()
-	in := daemon.FirstVolumes()
-	var list []struct {
-		Name string `json:"name"`
-	}
-	if err := ask(ctx, s, &list, map[string]any{"prefix": "fs ls"}); err != nil {
-		return fmt.Errorf("list the file systems: %w", err)
-	}
-	for _, one := range list {
-		in.Filesystems = append(in.Filesystems, one.Name)
-	}
-	made, err := pools.ForImages(ctx, s)
-	if err != nil {
-		return err
-	}
-	in.Pools = append(in.Pools, made...)
-	for _, names := range []*[]string{&in.Filesystems, &in.Pools} {
-		slices.Sort(*names)
-		*names = slices.Compact(*names)
-	}
-	for name, caps := range map[string]daemon.Caps{daemon.Provisioner: daemon.ProvisionerCaps(in), daemon.Node: daemon.NodeCaps(in)} {
-		if _, err := admit(ctx, s, daemon.Entity{Name: name, Caps: caps}); err != nil {
-			return err
-		}
-	}
-	return nil
+// ensureCSIUsers gives the CSI users access to every file system and every pool for images.
+func (c *clusterReconciler) ensureCSIUsers(ctx context.Context, s *cephConnection) error {
+	c.capsMu.Lock()
+	defer c.capsMu.Unlock()
+	_, err := cephcluster.EnsureCSIUsers(ctx, s, cephcluster.CSIUsers{AllFilesystems: true, Create: true})
+	return err
 }

@@ -17,13 +17,16 @@ import (
 func TestTheClusterMapKeepsEarlierClustersThatHaveVolumes(t *testing.T) {
 	const volume = "hf1.c.22222222-2222-4222-8222-222222222222.1.1832848e5bb7fec99f6ec2abac0467c8.83859ec27c121f4425c953195dece864"
 	c := bed(t, &corev1.PersistentVolume{ObjectMeta: metav1.ObjectMeta{Name: "v"}, Spec: corev1.PersistentVolumeSpec{
-		PersistentVolumeSource: corev1.PersistentVolumeSource{CSI: &corev1.CSIPersistentVolumeSource{Driver: "cephfs.csi.holdfast.io", VolumeHandle: volume}},
+		PersistentVolumeSource: corev1.PersistentVolumeSource{
+			CSI: &corev1.CSIPersistentVolumeSource{Driver: "cephfs.csi.holdfast.io", VolumeHandle: volume},
+		},
 	}})
 	var cluster v1alpha1.CephCluster
 	if err := c.Get(t.Context(), name, &cluster); err != nil {
 		t.Fatal(err)
 	}
-	const empty, used, newest = "11111111-1111-4111-8111-111111111111", "22222222-2222-4222-8222-222222222222", "33333333-3333-4333-8333-333333333333"
+	const empty, used, newest = "11111111-1111-4111-8111-111111111111", "22222222-2222-4222-8222-222222222222",
+		"33333333-3333-4333-8333-333333333333"
 	for _, step := range []struct {
 		fsid string
 		want []string
@@ -33,7 +36,7 @@ func TestTheClusterMapKeepsEarlierClustersThatHaveVolumes(t *testing.T) {
 		{newest, []string{used, newest}},
 		{used, []string{used}}, // as when a saved identity is restored
 	} {
-		if err := c.enter(t.Context(), &cluster, step.fsid, []string{"10.0.0.1:6789"}); err != nil {
+		if err := c.addToClusterMap(t.Context(), &cluster, step.fsid, []string{"10.0.0.1:6789"}); err != nil {
 			t.Fatal(err)
 		}
 		var config corev1.ConfigMap
@@ -61,23 +64,29 @@ func TestTheClusterMapKeepsEarlierClustersThatHaveVolumes(t *testing.T) {
 }
 
 func TestVolumesOfAnotherCephClusterKeepTheirKeys(t *testing.T) {
-	theirs := &corev1.Secret{ObjectMeta: metav1.ObjectMeta{Namespace: name.Namespace, Name: "holdfast-csi-rbd-node"}, Data: map[string][]byte{"userID": []byte("hf-csi-node"), "userKey": []byte("theirs")}}
+	theirs := &corev1.Secret{
+		ObjectMeta: metav1.ObjectMeta{Namespace: name.Namespace, Name: "holdfast-csi-rbd-node"}, Data: map[string][]byte{
+			"userID": []byte("hf-csi-node"), "userKey": []byte("theirs"),
+		},
+	}
 	c := bed(t, theirs)
 	var cluster v1alpha1.CephCluster
 	if err := c.Get(t.Context(), name, &cluster); err != nil {
 		t.Fatal(err)
 	}
-	id, err := identify(t.Context(), c.Client, name, c.Ceph, "")
+	id, err := ensureIdentity(t.Context(), c.Client, name, c.Ceph, "")
 	if err != nil {
 		t.Fatal(err)
 	}
 	for range 2 {
-		if err := c.join(t.Context(), &cluster, id, cephd.Cluster{Monitors: []cephd.Monitor{{ID: "a", Address: "10.0.0.1"}}}); err != nil {
+		if err := c.reconcileCSI(t.Context(), &cluster, id,
+			cephd.Cluster{Monitors: []cephd.Monitor{{ID: "a", Address: "10.0.0.1"}}}); err != nil {
 			t.Fatal(err)
 		}
 	}
 	for _, test := range []struct{ secret, key, has string }{
-		{"holdfast-csi-rbd-node", "userKey", "theirs"}, {"holdfast-csi-rbd-node", id.fsid + ".userID", "hf-csi-node"}, {"holdfast-csi-cephfs-node", "userID", "hf-csi-node"},
+		{"holdfast-csi-rbd-node", "userKey", "theirs"}, {"holdfast-csi-rbd-node", id.fsid + ".userID", "hf-csi-node"},
+		{"holdfast-csi-cephfs-node", "userID", "hf-csi-node"},
 	} {
 		var secret corev1.Secret
 		if err := c.Get(t.Context(), client.ObjectKey{Namespace: name.Namespace, Name: test.secret}, &secret); err != nil {

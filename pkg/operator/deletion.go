@@ -11,18 +11,22 @@ import (
 	"sigs.k8s.io/controller-runtime/pkg/controller/controllerutil"
 	"sigs.k8s.io/controller-runtime/pkg/event"
 
+	"github.com/holdfast-storage/holdfast/pkg/internal/shell"
 	"github.com/holdfast-storage/holdfast/pkg/operator/pods"
 )
 
-// annotationDelete is by which a person agrees that what an object holds ends with it.
+// annotationDelete is how a user approves deleting an object's data together with the object.
 const annotationDelete = "holdfast.io/delete"
 
-// mayEnd reports whether a person has agreed. The policy holdfast-holds of deploy/operator.yaml asks for the same word.
-func mayEnd(object client.Object) bool { return object.GetAnnotations()[annotationDelete] == "yes" }
+// deletionApproved reports whether the user has approved. The policy holdfast-holds in deploy/operator.yaml checks the same value.
+func deletionApproved(object client.Object) bool {
+	return object.GetAnnotations()[annotationDelete] == "yes"
+}
 
-// releaseKept lets go of the Secret and the ConfigMap that outlive a deleted cluster, if a person has deleted them with the annotation that agrees to it.
-// A deleted namespace alone does not end them. The operator may not watch Secrets, so it looks again as long as one of the two objects is there.
-func (c *clusters) releaseKept(ctx context.Context, cluster client.ObjectKey) (again ctrl.Result, err error) {
+// releaseRetained handles the Secret and the ConfigMap that outlive a deleted cluster. It removes their finalizers once a user has added
+// the approval annotation and deleted them; deleting the namespace is not enough. The operator has no permission to watch Secrets, so it
+// polls as long as either object exists.
+func (c *clusterReconciler) releaseRetained(ctx context.Context, cluster client.ObjectKey) (again ctrl.Result, err error) {
 	for _, kept := range []struct {
 		name   string
 		object client.Object
@@ -32,10 +36,10 @@ func (c *clusters) releaseKept(ctx context.Context, cluster client.ObjectKey) (a
 		case apierrors.IsNotFound(err):
 		case err != nil:
 			return ctrl.Result{}, fmt.Errorf("read %s: %w", kept.name, err)
-		case kept.object.GetDeletionTimestamp().IsZero() || !mayEnd(kept.object):
-			again.RequeueAfter = restWaits
+		case kept.object.GetDeletionTimestamp().IsZero() || !deletionApproved(kept.object):
+			again.RequeueAfter = retryInterval
 		default:
-			if err := c.letGo(ctx, kept.object, pods.FinalizerHolds); err != nil {
+			if err := c.removeFinalizer(ctx, kept.object, pods.FinalizerHolds); err != nil {
 				return ctrl.Result{}, err
 			}
 		}
@@ -43,8 +47,8 @@ func (c *clusters) releaseKept(ctx context.Context, cluster client.ObjectKey) (a
 	return again, nil
 }
 
-// letGo takes a finalizer off a deleted object.
-func (c *clusters) letGo(ctx context.Context, object client.Object, finalizer string) error {
+// removeFinalizer removes a finalizer from a deleted object.
+func (c *clusterReconciler) removeFinalizer(ctx context.Context, object client.Object, finalizer string) error {
 	before, _ := object.DeepCopyObject().(client.Object)
 	controllerutil.RemoveFinalizer(object, finalizer)
 	if err := c.Patch(ctx, object, client.MergeFrom(before), fieldOwner); client.IgnoreNotFound(err) != nil {
@@ -53,14 +57,17 @@ func (c *clusters) letGo(ctx context.Context, object client.Object, finalizer st
 	return nil
 }
 
-// deleted reports whether an object that has changed waits for its end.
-func deleted(change event.UpdateEvent) bool { return !change.ObjectNew.GetDeletionTimestamp().IsZero() }
+// isDeleted reports whether an updated object is marked for deletion.
+func isDeleted(change event.UpdateEvent) bool {
+	return !change.ObjectNew.GetDeletionTimestamp().IsZero()
+}
 
-// ending warns if the Secret of a living cluster will go with the cluster; otherwise it returns "".
-func (id identity) ending() string {
-	if id.secret.DeletionTimestamp.IsZero() || !mayEnd(id.secret) {
+// deletionWarning returns a warning if a running cluster's Secret will be deleted with the cluster, and otherwise "".
+func (id identity) deletionWarning() string {
+	if id.secret.DeletionTimestamp.IsZero() || !deletionApproved(id.secret) {
 		return ""
 	}
-	return fmt.Sprintf("the Secret %s is deleted, and stays only as long as this CephCluster. Nobody reaches the data without its keys. To keep it: kubectl -n %s annotate secret %[1]s %[3]s-",
-		id.secret.Name, id.secret.Namespace, annotationDelete)
+	return fmt.Sprintf("the Secret %s is marked for deletion and will be deleted together with this CephCluster. "+
+		"Without its keys the data is inaccessible. To keep the Secret, run: kubectl -n %s annotate secret %[1]s %[3]s-",
+		shell.Quote(id.secret.Name), shell.Quote(id.secret.Namespace), shell.Quote(annotationDelete))
 }

@@ -28,7 +28,7 @@ func TestTheKeysGoOnlyAfterTheirClusterAndIfAPersonAgrees(t *testing.T) {
 	} {
 		t.Run(what, func(t *testing.T) {
 			c := bed(t)
-			id, err := identify(t.Context(), c.Client, name, c.Ceph, "")
+			id, err := ensureIdentity(t.Context(), c.Client, name, c.Ceph, "")
 			if err != nil {
 				t.Fatal(err)
 			}
@@ -57,8 +57,9 @@ func TestTheKeysGoOnlyAfterTheirClusterAndIfAPersonAgrees(t *testing.T) {
 			if err := c.Get(t.Context(), client.ObjectKeyFromObject(id.secret), now.secret); apierrors.IsNotFound(err) != test.goes {
 				t.Errorf("the Secret: %v", err)
 			}
-			if test.lives && !strings.Contains(now.ending(), "To keep it: kubectl -n holdfast-system annotate secret "+id.secret.Name+" holdfast.io/delete-") {
-				t.Errorf("what holds the Secret: %q", now.ending())
+			if test.lives && !strings.Contains(now.deletionWarning(),
+				"To keep the Secret, run: kubectl -n holdfast-system annotate secret "+id.secret.Name+" holdfast.io/delete-") {
+				t.Errorf("what holds the Secret: %q", now.deletionWarning())
 			}
 		})
 	}
@@ -66,18 +67,19 @@ func TestTheKeysGoOnlyAfterTheirClusterAndIfAPersonAgrees(t *testing.T) {
 
 func TestADeletedObjectSaysWhatHoldsItAndGoesAfterAnHour(t *testing.T) {
 	pool := &v1alpha1.CephBlockPool{ObjectMeta: metaOf("vms")}
-	pool.Finalizers = []string{finalizerEnds}
-	kind := blockPools(bed(t, pool)) // of a cluster that does not answer
+	pool.Finalizers = []string{cleanupFinalizer}
+	kind := blockPools(bed(t, pool)) // the cluster does not respond
 	read := func() error { return kind.Get(t.Context(), client.ObjectKeyFromObject(pool), pool) }
 	if err := errors.Join(kind.Delete(t.Context(), pool), read()); err != nil {
 		t.Fatal(err)
 	}
-	waits := kind.finish(t.Context(), pool)
-	if err := read(); err != nil || waits == nil || len(pool.Status.Conditions) != 1 || !strings.Contains(pool.Status.Conditions[0].Message, "the monitors of CephCluster") {
+	waits := kind.finalize(t.Context(), pool)
+	if err := read(); err != nil || waits == nil || len(pool.Status.Conditions) != 1 ||
+		!strings.Contains(pool.Status.Conditions[0].Message, "the monitors of CephCluster") {
 		t.Fatalf("%+v, %v, %v", pool.Status, waits, err)
 	}
-	kind.ending.Store(pool.UID, time.Now().Add(-time.Hour))
-	if err := kind.finish(t.Context(), pool); err != nil || !apierrors.IsNotFound(read()) {
+	kind.cleanupStarted.Store(pool.UID, time.Now().Add(-time.Hour))
+	if err := kind.finalize(t.Context(), pool); err != nil || !apierrors.IsNotFound(read()) {
 		t.Errorf("after an hour: %v, %v", err, read())
 	}
 }

@@ -3,90 +3,159 @@ package operator
 import (
 	"cmp"
 	"fmt"
+	"regexp"
 	"slices"
 	"strings"
 
 	"github.com/holdfast-storage/holdfast/pkg/api/v1alpha1"
+	"github.com/holdfast-storage/holdfast/pkg/disk"
 	"github.com/holdfast-storage/holdfast/pkg/operator/pods"
+	"github.com/holdfast-storage/holdfast/pkg/storage"
 )
 
-// wanted are the disks that a cluster wants of a node.
-type wanted struct {
+// diskSelection selects the disks of a node for a cluster.
+type diskSelection struct {
 	pods.Selection
-	// rest: the other blank disks, too, as soon as a person approves them.
+	// rest is true if all other blank disks are selected too, once a user approves them.
 	rest bool
+	// devices holds regular expressions that match /dev/NAME, and names holds regular expressions that match NAME. Kernel names change
+	// between boots, so a disk selected this way also needs an approval, which records the disk's identity.
+	devices, names []string
 }
 
-func (w wanted) any() bool { return w.rest || len(w.Matches)+len(w.Disks) > 0 }
+func (w diskSelection) any() bool {
+	return w.approvesAny() || len(w.Matches)+len(w.Disks)+len(w.Paths) > 0
+}
 
-// wantedOf reads which disks of a node a cluster wants. approved are disks of all nodes, as the cluster's status has them.
-func wantedOf(spec v1alpha1.StorageSpec, node string, approved []string) wanted {
-	w := wanted{rest: spec.UseAllDevices}
-	match, devices := spec.Match, spec.Devices
+// approvesAny reports whether the user can approve a disk even if it is not selected by a stable name or property.
+func (w diskSelection) approvesAny() bool { return w.rest || len(w.devices)+len(w.names) > 0 }
+
+// keepsApproval reports whether a disk's approval still applies. An approval expires once the selection has no field left that could
+// require it.
+func (w diskSelection) keepsApproval(id string) bool {
+	return w.approvesAny() || len(w.Paths) > 0 || len(w.Matches)+len(w.Disks) > 0 && disk.IsByPlace(storage.DiskID(id))
+}
+
+// blankDisk is a blank disk that an agent does not take without an approval.
+type blankDisk struct {
+	node    string
+	id      storage.DiskID
+	name    string // the kernel's
+	matches bool   // see disk.Wanted.NeedsApproval
+}
+
+// key is the disk's entry in status.disksApproved.
+func (d blankDisk) key() string { return d.node + "/" + string(d.id) }
+
+// wantsApproval reports whether the user is asked to approve a disk.
+func (w diskSelection) wantsApproval(d blankDisk) bool {
+	matches := func(expressions []string, text string) bool {
+		return slices.ContainsFunc(expressions, func(expression string) bool {
+			matched, _ := regexp.MatchString(expression, text) // the API server refuses an invalid one
+			return matched
+		})
+	}
+	return w.rest || d.matches && w.keepsApproval(string(d.id)) || matches(w.names, d.name) || matches(w.devices, "/dev/"+d.name)
+}
+
+// selectorsOf returns the fields that apply to a node: its own if it has any, otherwise the cluster's.
+func selectorsOf(spec v1alpha1.StorageSpec, node string) (n v1alpha1.StorageNode) {
 	if len(spec.Nodes) > 0 {
 		i := slices.IndexFunc(spec.Nodes, func(n v1alpha1.StorageNode) bool { return n.Name == node })
 		if i < 0 {
-			return wanted{}
+			return n
 		}
-		n := spec.Nodes[i]
-		if n.Match != "" || n.Devices != nil || n.UseAllDevices != nil {
-			match, devices, w.rest = n.Match, n.Devices, n.UseAllDevices != nil && *n.UseAllDevices
+		if n = spec.Nodes[i]; n.Match+n.DeviceFilter+n.DevicePathFilter != "" || n.Devices != nil || n.UseAllDevices != nil {
+			return n
 		}
 	}
-	if match != "" {
-		w.Matches = []string{match}
+	n.Match, n.Devices, n.UseAllDevices = spec.Match, spec.Devices, &spec.UseAllDevices
+	n.DeviceFilter, n.DevicePathFilter = spec.DeviceFilter, spec.DevicePathFilter
+	return n
+}
+
+// diskSelectionOf returns the disk selection for a node. The caller passes the approved disks of all nodes, as recorded in the cluster's
+// status.
+func diskSelectionOf(spec v1alpha1.StorageSpec, node string, approved []string) diskSelection {
+	n := selectorsOf(spec, node)
+	w := diskSelection{rest: n.UseAllDevices != nil && *n.UseAllDevices}
+	if n.Match != "" {
+		w.Matches = []string{n.Match}
 	}
-	for _, d := range devices {
-		w.Disks = append(w.Disks, d.Name)
+	if n.DeviceFilter != "" {
+		w.names = []string{n.DeviceFilter}
 	}
-	if w.rest {
-		for _, one := range approved {
-			if at, disk, _ := strings.Cut(one, "/"); at == node {
-				w.Disks = append(w.Disks, disk)
-			}
+	if n.DevicePathFilter != "" {
+		w.Paths, w.devices = []string{n.DevicePathFilter}, []string{n.DevicePathFilter}
+	}
+	for _, d := range n.Devices {
+		if strings.HasPrefix(d.Name, "/dev/disk/") {
+			w.Disks = append(w.Disks, d.Name)
+		} else {
+			w.names = append(w.names, "^"+regexp.QuoteMeta(strings.TrimPrefix(d.Name, "/dev/"))+"$")
+		}
+	}
+	for _, one := range approved {
+		if at, id, _ := strings.Cut(one, "/"); at == node && w.keepsApproval(id) {
+			w.Disks = append(w.Disks, id)
 		}
 	}
 	return w
 }
 
-// approveDisks returns the blank disks that a person has approved, and what is said of those that wait for an approval: one for all of them.
-func approveDisks(cluster *v1alpha1.CephCluster, unselected string) (approved []string, waits string, err error) {
-	approved = slices.DeleteFunc(slices.Clone(cluster.Status.DisksApproved), func(one string) bool { // it was for what is wanted no more
-		node, _, _ := strings.Cut(one, "/")
-		return !wantedOf(cluster.Spec.Storage, node, nil).rest
+// approveDisks returns the approved blank disks, and a message about those that wait for approval. One token approves all of them.
+func approveDisks(cluster *v1alpha1.CephCluster, unselected []blankDisk) (approved []string, waits string, err error) {
+	approved = slices.DeleteFunc(slices.Clone(cluster.Status.DisksApproved), func(one string) bool {
+		node, id, _ := strings.Cut(one, "/")
+		return !diskSelectionOf(cluster.Spec.Storage, node, nil).keepsApproval(id)
 	})
-	var asked []string
-	for _, one := range strings.Fields(unselected) {
-		node, _, _ := strings.Cut(one, "/")
-		if wantedOf(cluster.Spec.Storage, node, nil).rest && !slices.Contains(approved, one) {
-			asked = append(asked, one)
+	var requests []string
+	for _, d := range unselected {
+		if diskSelectionOf(cluster.Spec.Storage, d.node, nil).wantsApproval(d) && !slices.Contains(approved, d.key()) {
+			requests = append(requests, d.key())
 		}
 	}
-	if len(asked) == 0 {
+	if len(requests) == 0 {
 		return approved, "", nil
 	}
-	slices.Sort(asked)
-	token, err := tokenOf(asked)
+	slices.Sort(requests)
+	token, err := tokenOf(requests)
 	if err != nil {
 		return approved, "", err
 	}
 	if slices.Contains(approvedBy(cluster.Annotations), token) {
-		return append(approved, asked...), "", nil
+		return append(approved, requests...), "", nil
 	}
-	count := "1 blank disk waits"
-	if len(asked) > 1 {
-		count = fmt.Sprintf("%d blank disks wait", len(asked))
+	count := "1 blank disk is waiting"
+	if len(requests) > 1 {
+		count = fmt.Sprintf("%d blank disks are waiting", len(requests))
 	}
-	return approved, fmt.Sprintf("%s for your approval, because OSDs overwrite them (see status.disksLeft): %s", count, approvalOf(cluster, token)), nil
+	return approved, fmt.Sprintf("%s for your approval, because creating an OSD overwrites the disk (see status.disksLeft): %s",
+		count, approvalCommand(cluster, token)), nil
 }
 
-// missingNodes are the nodes that spec.storage.nodes names and that are not there, as if they were disks.
+// missingNodes lists the nodes in spec.storage.nodes that do not exist, as entries for status.disksLeft.
 func missingNodes(spec v1alpha1.StorageSpec, known []string) (list []v1alpha1.DiskLeft) {
 	for _, n := range spec.Nodes {
 		if !slices.Contains(known, n.Name) {
-			list = append(list, v1alpha1.DiskLeft{Node: n.Name, Disk: "all disks", Why: "spec.storage.nodes: there is no node of this name: `kubectl get nodes` lists them"})
+			list = append(list, v1alpha1.DiskLeft{
+				Node: n.Name, Disk: "all disks", Why: "spec.storage.nodes: no node has this name: see `kubectl get nodes`",
+			})
 		}
 	}
 	slices.SortFunc(list, func(a, b v1alpha1.DiskLeft) int { return cmp.Compare(a.Node, b.Node) })
+	return list
+}
+
+// markAwaitingApproval updates the reported reason of each disk that the pending approval covers, so that the user sees which disks the
+// token would overwrite. An agent cannot report this itself, because it does not know which kernel names the spec selects.
+func markAwaitingApproval(spec v1alpha1.StorageSpec, reports agentReports) []v1alpha1.DiskLeft {
+	list := slices.Clone(reports.Left)
+	for _, d := range reports.Unselected {
+		i := slices.IndexFunc(list, func(left v1alpha1.DiskLeft) bool { return left.Node == d.node && left.Disk == d.name })
+		if i >= 0 && !d.matches && diskSelectionOf(spec, d.node, nil).wantsApproval(d) {
+			list[i].Why = "the disk is blank, and becomes an OSD when you approve it"
+		}
+	}
 	return list
 }

@@ -8,6 +8,7 @@ import (
 
 	"github.com/holdfast-storage/holdfast/pkg/api/v1alpha1"
 	"github.com/holdfast-storage/holdfast/pkg/operator/pods"
+	"github.com/holdfast-storage/holdfast/pkg/storage"
 )
 
 func TestEachNodeGetsItsOwnSelection(t *testing.T) {
@@ -15,52 +16,109 @@ func TestEachNodeGetsItsOwnSelection(t *testing.T) {
 		Match: "size=1TB..", UseAllDevices: true, Devices: []v1alpha1.StorageDevice{{Name: "/dev/disk/by-id/a"}},
 	}
 	approved := []string{"n1/serial.x/y", "n2/z"}
-	if got, want := wantedOf(spec, "n1", approved), (wanted{pods.Selection{Matches: []string{"size=1TB.."}, Disks: []string{"/dev/disk/by-id/a", "serial.x/y"}}, true}); !equal(got, want) {
+	if got, want := diskSelectionOf(spec, "n1", approved), (diskSelection{
+		Selection: pods.Selection{Matches: []string{"size=1TB.."}, Disks: []string{"/dev/disk/by-id/a", "serial.x/y"}}, rest: true,
+	}); !equal(got, want) {
 		t.Errorf("without nodes: %+v", got)
 	}
 	spec.Nodes = []v1alpha1.StorageNode{
-		{Name: "n1"}, {Name: "n2", Match: "rotational=false"}, {Name: "n3", Devices: []v1alpha1.StorageDevice{{Name: "/dev/disk/by-id/b"}}}, {Name: "n4", UseAllDevices: new(false)},
+		{Name: "n1"}, {Name: "n2", Match: "rotational=false"}, {Name: "n3", Devices: []v1alpha1.StorageDevice{{Name: "/dev/disk/by-id/b"}}},
+		{Name: "n4", UseAllDevices: new(false)},
 	}
-	for node, want := range map[string]wanted{
-		"n1": {pods.Selection{Matches: []string{"size=1TB.."}, Disks: []string{"/dev/disk/by-id/a", "serial.x/y"}}, true},
-		"n2": {pods.Selection{Matches: []string{"rotational=false"}}, false},
-		"n3": {pods.Selection{Disks: []string{"/dev/disk/by-id/b"}}, false},
+	for node, want := range map[string]diskSelection{
+		"n1": {Selection: pods.Selection{Matches: []string{"size=1TB.."}, Disks: []string{"/dev/disk/by-id/a", "serial.x/y"}}, rest: true},
+		"n2": {Selection: pods.Selection{Matches: []string{"rotational=false"}}},
+		"n3": {Selection: pods.Selection{Disks: []string{"/dev/disk/by-id/b"}}},
 		"n4": {}, "n5": {},
 	} {
-		if got := wantedOf(spec, node, approved); !equal(got, want) {
+		if got := diskSelectionOf(spec, node, approved); !equal(got, want) {
 			t.Errorf("%s: %+v, want %+v", node, got, want)
 		}
 	}
 }
 
-func equal(a, b wanted) bool { return a.rest == b.rest && cmp.Equal(a.Selection, b.Selection) }
+func equal(a, b diskSelection) bool { return a.rest == b.rest && cmp.Equal(a.Selection, b.Selection) }
+
+// blank returns disks that are given as NODE/ID or NODE/ID=NAME.
+func blank(text string) (list []blankDisk) {
+	for word := range strings.FieldsSeq(text) {
+		node, rest, _ := strings.Cut(word, "/")
+		id, name, _ := strings.Cut(rest, "=")
+		list = append(list, blankDisk{node: node, id: storage.DiskID(id), name: name})
+	}
+	return list
+}
+
+// approve approves the disks that wait, as a user would.
+func approve(t *testing.T, cluster *v1alpha1.CephCluster, disks []blankDisk) {
+	t.Helper()
+	_, waits, _ := approveDisks(cluster, disks)
+	_, token, _ := strings.Cut(waits, v1alpha1.Approve+"=")
+	cluster.Annotations = map[string]string{v1alpha1.Approve: token}
+	var err error
+	if cluster.Status.DisksApproved, _, err = approveDisks(cluster, disks); err != nil {
+		t.Fatal(err)
+	}
+}
+
+func TestNoFurtherDiskIsTakenWhenKernelNamesChangePlaces(t *testing.T) {
+	for _, spec := range []string{
+		"deviceFilter: ^sdb$", "devicePathFilter: ^/dev/sdb", "devices: [{name: sdb}]", "devices: [{name: /dev/sdb}]",
+	} {
+		cluster := clusterWith(t, bed(t), "storage: {"+spec+"}")
+		taken := func() []string {
+			return diskSelectionOf(cluster.Spec.Storage, "n1", cluster.Status.DisksApproved).Disks
+		}
+		if len(taken()) > 0 {
+			t.Errorf("%s: taken without an approval: %v", spec, taken())
+		}
+		approve(t, cluster, blank("n1/first=sdb n1/second=sdc"))
+		var waits string
+		var err error
+		cluster.Status.DisksApproved, waits, err = approveDisks(cluster, blank("n1/second=sdb")) // after a boot
+		if err != nil || !cmp.Equal(taken(), []string{"first"}) || !strings.HasPrefix(waits, "1 blank disk is waiting") {
+			t.Errorf("%s: taken are %v; %q, %v", spec, taken(), waits, err)
+		}
+	}
+}
+
+func TestAMatchingDiskWithoutIdentityWaitsForApproval(t *testing.T) {
+	cluster, disks := clusterWith(t, bed(t), "storage: {match: size=1GB..}"), blank("n1/port.scsi1=sdb n1/port.small=sdc")
+	disks[0].matches = true
+	approve(t, cluster, disks)
+	if taken := diskSelectionOf(cluster.Spec.Storage, "n1", cluster.Status.DisksApproved).Disks; !cmp.Equal(taken, []string{"port.scsi1"}) {
+		t.Errorf("taken are %v", taken)
+	}
+}
 
 func TestOneApprovalIsForTheDisksThatWaitedThen(t *testing.T) {
 	cluster := &v1alpha1.CephCluster{}
 	cluster.Name, cluster.Namespace = "ceph", "storage"
-	if _, waits, err := approveDisks(cluster, "n1/a n1/b"); waits != "" || err != nil {
+	if _, waits, err := approveDisks(cluster, blank("n1/a n1/b")); waits != "" || err != nil {
 		t.Errorf("disks that nobody wants: %q, %v", waits, err)
 	}
 	cluster.Spec.Storage.UseAllDevices = true
-	approved, waits, err := approveDisks(cluster, "n1/b n1/a ")
+	approved, waits, err := approveDisks(cluster, blank("n1/b n1/a "))
 	_, token, _ := strings.Cut(waits, v1alpha1.Approve+"=")
-	if len(approved) > 0 || token == "" || err != nil || !strings.HasPrefix(waits, "2 blank disks wait for your approval") {
+	if len(approved) > 0 || token == "" || err != nil || !strings.HasPrefix(waits, "2 blank disks are waiting for your approval") {
 		t.Fatalf("%q, %q, %v", approved, waits, err)
 	}
 	cluster.Annotations = map[string]string{v1alpha1.Approve: token}
-	if approved, waits, err = approveDisks(cluster, "n1/a n1/b n2/c"); len(approved) > 0 || !strings.HasPrefix(waits, "3 blank disks wait") || err != nil {
+	if approved, waits, err = approveDisks(cluster, blank("n1/a n1/b n2/c")); len(approved) > 0 ||
+		!strings.HasPrefix(waits, "3 blank disks are waiting") || err != nil {
 		t.Errorf("a disk has come since: %q, %q, %v", approved, waits, err)
 	}
-	if approved, waits, err = approveDisks(cluster, "n1/a n1/b"); len(approved) != 2 || waits != "" || err != nil {
+	if approved, waits, err = approveDisks(cluster, blank("n1/a n1/b")); len(approved) != 2 || waits != "" || err != nil {
 		t.Errorf("approved: %q, %q, %v", approved, waits, err)
 	}
 	cluster.Status.DisksApproved = approved
 	cluster.Spec.Storage.UseAllDevices = false
-	if approved, _, err = approveDisks(cluster, ""); len(approved) > 0 || err != nil {
+	if approved, _, err = approveDisks(cluster, blank("")); len(approved) > 0 || err != nil {
 		t.Errorf("an approval outlives what it was for: %q, %v", approved, err)
 	}
 	cluster.Spec.Storage.UseAllDevices = true
-	if approved, waits, err = approveDisks(cluster, "n1/b n2/c"); len(approved) != 2 || !strings.HasPrefix(waits, "1 blank disk waits") || err != nil {
+	if approved, waits, err = approveDisks(cluster, blank("n1/b n2/c")); len(approved) != 2 ||
+		!strings.HasPrefix(waits, "1 blank disk is waiting") || err != nil {
 		t.Errorf("later: %q, %q, %v", approved, waits, err)
 	}
 }

@@ -18,71 +18,83 @@ import (
 	"github.com/holdfast-storage/holdfast/pkg/cephd"
 	"github.com/holdfast-storage/holdfast/pkg/daemon"
 	"github.com/holdfast-storage/holdfast/pkg/fleet"
+	"github.com/holdfast-storage/holdfast/pkg/internal/cephadmin"
+	cephcluster "github.com/holdfast-storage/holdfast/pkg/internal/cluster"
+	"github.com/holdfast-storage/holdfast/pkg/internal/shell"
 	"github.com/holdfast-storage/holdfast/pkg/operator/pods"
 )
 
-// drains is what drains of a cluster's nodes are decided by.
-type drains struct {
-	*clusters
+// drainReconciler decides which of a cluster's nodes may be drained.
+type drainReconciler struct {
+	*clusterReconciler
 	ceph.Cluster
 
-	objects pods.Cluster
-	where   cephd.Cluster
-	seen    sight
-	nodes   []fleet.Node
-	limit   time.Duration // of noout
+	objects      pods.Cluster
+	cephdCluster cephd.Cluster
+	observed     observation
+	nodes        []fleet.Node
+	nooutTimeout time.Duration // of noout
 }
 
-// comeAndGo has nodes drained, replaces the monitors of those that are lost, and takes the volumes from dead ones. It returns what is under way.
-func (c *clusters) comeAndGo(ctx context.Context, cluster *v1alpha1.CephCluster, objects pods.Cluster, where cephd.Cluster, id identity, seen sight) (string, error) {
-	drains, err := c.drain(ctx, cluster, objects, where, id, seen)
+// reconcileNodes handles drains, replaces the monitors of lost nodes, and releases the volumes of dead nodes. It returns a description of
+// the work in progress.
+func (c *clusterReconciler) reconcileNodes(
+	ctx context.Context, cluster *v1alpha1.CephCluster, objects pods.Cluster, described cephd.Cluster, id identity, seen observation,
+) (string, error) {
+	drains, err := c.reconcileDrains(ctx, cluster, objects, described, id, seen)
 	if err != nil {
 		return "", err
 	}
-	replaced, err := c.tend(ctx, cluster, objects, where, id, seen)
+	replaced, err := c.reconcileMonitors(ctx, cluster, objects, described, id, seen)
 	if err != nil {
 		return "", err
 	}
-	dead, err := c.markDead(ctx, cluster, where, id, seen)
-	return together(replaced, dead, drains), err
+	dead, err := c.taintDeadNodes(ctx, cluster, described, id, seen)
+	return joinTasks(replaced, dead, drains), err
 }
 
-// drain keeps the budgets by which `kubectl drain` may end daemons, and returns what drains wait for; "" for nothing.
-func (c *clusters) drain(ctx context.Context, cluster *v1alpha1.CephCluster, objects pods.Cluster, where cephd.Cluster, id identity, seen sight) (string, error) {
+// reconcileDrains maintains the PodDisruptionBudgets that control `kubectl drain`. It returns the reason why drains are waiting, or "".
+func (c *clusterReconciler) reconcileDrains(
+	ctx context.Context, cluster *v1alpha1.CephCluster, objects pods.Cluster, described cephd.Cluster, id identity, seen observation,
+) (string, error) {
 	nodes, err := c.nodes(ctx)
-	if err != nil || seen == (sight{}) {
+	if err != nil || !seen.attempted() {
 		return "", err
 	}
-	if seen.Quorum == "" {
-		return c.freeze(ctx, objects, nodes)
+	if !seen.hasQuorum() {
+		return c.blockEvictions(ctx, objects, nodes)
 	}
-	to, as, err := id.admin(where.Endpoints())
+	to, as, err := id.admin(described.Endpoints())
 	if err != nil {
 		return "", err
 	}
-	version := fmt.Sprint(cluster.Generation, nodes, seen.Nodes, seen.Down, seen.Quorum, where.Monitors)
+	version := fmt.Sprint(cluster.Generation, nodes, seen.Nodes, seen.DownOSDs(), seen.Status.Quorum, described.Monitors)
 	name := client.ObjectKeyFromObject(cluster)
-	err = c.jobs.do(c.life, "drains of "+name.Name, version, func(ctx context.Context) error {
-		ctx, cancel := context.WithTimeout(ctx, lookLimit)
+	err = c.jobs.do(c.lifetime, "drains of "+name.Name, version, func(ctx context.Context) error {
+		ctx, cancel := context.WithTimeout(ctx, cephTimeout)
 		defer cancel()
 		reached, err := c.Dialer.Dial(ctx, to, as)
 		if err != nil {
 			return err
 		}
-		d := &drains{clusters: c, Cluster: reached, objects: objects, where: where, seen: seen, nodes: nodes, limit: cluster.Spec.DisruptionManagement.Maintenance()}
-		return d.settle(ctx, time.Now())
-	}, func() { c.observer.tell(c.life, name) })
+		d := &drainReconciler{
+			clusterReconciler: c, Cluster: reached, objects: objects, cephdCluster: described, observed: seen, nodes: nodes,
+			nooutTimeout: cluster.Spec.DisruptionManagement.Maintenance(),
+		}
+		return d.reconcile(ctx, time.Now())
+	}, func() { c.observer.notify(c.lifetime, name) })
 	if err != nil {
 		return err.Error(), nil
 	}
 	return "", nil
 }
 
-// freeze lets nothing be evicted while the monitors do not answer, but for what a person decides. It says so if a drain is under way.
-func (c *clusters) freeze(ctx context.Context, objects pods.Cluster, nodes []fleet.Node) (waits string, err error) {
+// blockEvictions forbids all evictions while the monitors do not respond, unless a user forces one. It returns a message if a drain is in
+// progress.
+func (c *clusterReconciler) blockEvictions(ctx context.Context, objects pods.Cluster, nodes []fleet.Node) (waits string, err error) {
 	var list policyv1.PodDisruptionBudgetList
 	if err := c.List(ctx, &list, client.InNamespace(objects.Namespace), client.MatchingLabels{pods.LabelCluster: objects.Name}); err != nil {
-		return "", fmt.Errorf("list the budgets for drains: %w", err)
+		return "", fmt.Errorf("list the PodDisruptionBudgets for node drains: %w", err)
 	}
 	for i := range list.Items {
 		b := &list.Items[i]
@@ -92,28 +104,28 @@ func (c *clusters) freeze(ctx context.Context, objects pods.Cluster, nodes []fle
 		}
 		n := nodes[at]
 		if n.Cordoned && !n.Anyway {
-			waits = fmt.Sprintf("the drain of %s waits: the monitors have no quorum. To end its daemons all the same: kubectl annotate node %s %s=%s", n.Name, n.Name, v1alpha1.Drain, v1alpha1.DrainAnyway)
+			waits = fmt.Sprintf("the drain of %s is blocked: the monitors have no quorum. To stop its daemons anyway: "+
+				"kubectl annotate node %s %s=%s", n.Name, shell.Quote(n.Name), v1alpha1.Drain, v1alpha1.DrainAnyway)
 		}
 		next := b.DeepCopy()
 		next.Spec.MaxUnavailable = pods.Most(n.Cordoned && n.Anyway)
 		if equality.Semantic.DeepEqual(next.Spec, b.Spec) {
 			continue
 		}
-		c.told.closes(objects.Name, time.Now())
+		c.drains.recordClosed(objects.Name, time.Now())
 		if err := c.Patch(ctx, next, client.MergeFrom(b), fieldOwner); client.IgnoreNotFound(err) != nil {
-			return waits, fmt.Errorf("change the budget %s: %w", b.Name, err)
+			return waits, fmt.Errorf("update the PodDisruptionBudget %s: %w", b.Name, err)
 		}
 	}
 	return waits, nil
 }
 
-// host is a node with the daemons that have their data there.
+// host is a node with the daemons that store data on it.
 type host struct {
 	fleet.Host
 
-	osds, monitors []string // IDs of all
-	flagged        bool     // its OSDs have noout, whoever set it
-	marked         bool     // the operator has set it
+	osds, monitors []string // their IDs
+	noOut          cephcluster.NoOut
 }
 
 func (h *host) daemons() (names []string) {
@@ -126,11 +138,12 @@ func (h *host) daemons() (names []string) {
 	return names
 }
 
-// settle makes the budgets what they are to be. The error says what is under way: then it is looked at again soon.
-func (d *drains) settle(ctx context.Context, now time.Time) error {
+// reconcile updates the budgets. While a drain is in progress, it returns an error that describes the drain, which causes an early retry.
+func (d *drainReconciler) reconcile(ctx context.Context, now time.Time) error {
 	var list policyv1.PodDisruptionBudgetList
-	if err := d.List(ctx, &list, client.InNamespace(d.objects.Namespace), client.MatchingLabels{pods.LabelCluster: d.objects.Name}); err != nil {
-		return fmt.Errorf("list the budgets for drains: %w", err)
+	if err := d.List(ctx, &list, client.InNamespace(d.objects.Namespace),
+		client.MatchingLabels{pods.LabelCluster: d.objects.Name}); err != nil {
+		return fmt.Errorf("list the PodDisruptionBudgets for node drains: %w", err)
 	}
 	budgets := map[string]*policyv1.PodDisruptionBudget{}
 	for i := range list.Items {
@@ -144,13 +157,13 @@ func (d *drains) settle(ctx context.Context, now time.Time) error {
 	for _, h := range hosts {
 		all = append(all, h.Host)
 	}
-	ended := d.told.closed(d.objects.Name)
-	if restarted := d.applied.lastEnd(); restarted.After(ended) { // a daemon of another host may still be on its way
+	ended := d.drains.lastClosed(d.objects.Name)
+	if restarted := d.applied.lastRestart(); restarted.After(ended) { // a daemon on another host may still be restarting
 		ended = restarted
 	}
 	next := fleet.NextDrains(all, ended, now)
 	opens := func(h *host) bool { return slices.Contains(next.Open, h.Name) }
-	slices.SortStableFunc(hosts, func(a, b *host) int { // those that close come first
+	slices.SortStableFunc(hosts, func(a, b *host) int { // forbid evictions on hosts before allowing them on others
 		switch {
 		case opens(a) == opens(b):
 			return 0
@@ -163,77 +176,54 @@ func (d *drains) settle(ctx context.Context, now time.Time) error {
 	kept := map[string]bool{}
 	for _, h := range hosts {
 		if len(h.daemons()) == 0 {
-			if err := d.keepData(ctx, h, false); err != nil {
+			if err := cephcluster.EnsureNoOut(ctx, d, h.Name, h.noOut, false); err != nil {
 				return err
 			}
 			continue
 		}
 		kept[pods.HostBudget(d.objects.Name, h.Name)] = true
 		if h.Open && !opens(h) {
-			d.told.closes(d.objects.Name, now)
+			d.drains.recordClosed(d.objects.Name, now)
 		}
-		if err := d.settleHost(ctx, h, opens(h), budgets, now); err != nil {
+		if err := d.reconcileHost(ctx, h, opens(h), budgets, now); err != nil {
 			return fmt.Errorf("drain of %s: %w", h.Name, err)
 		}
 	}
-	elsewhere, err := d.settleOthers(ctx, budgets, kept)
+	elsewhere, err := d.reconcileStatelessBudgets(ctx, budgets, kept)
 	if err != nil {
 		return err
 	}
-	for node, why := range elsewhere {
+	for node, reason := range elsewhere {
 		if next.Waits[node] == "" {
-			next.Waits[node] = why
+			next.Waits[node] = reason
 		}
 	}
 	for name, b := range budgets {
 		if !kept[name] {
 			if err := d.Delete(ctx, b); client.IgnoreNotFound(err) != nil {
-				return fmt.Errorf("remove the budget %s: %w", name, err)
+				return fmt.Errorf("remove the PodDisruptionBudget %s: %w", name, err)
 			}
 		}
 	}
-	return d.say(ctx, hosts, next, now)
+	return d.reportDrains(ctx, hosts, next, now)
 }
 
-// settleHost opens or closes a host, and has its OSDs keep their data while they are down.
-func (d *drains) settleHost(ctx context.Context, h *host, opens bool, budgets map[string]*policyv1.PodDisruptionBudget, now time.Time) error {
+// reconcileHost allows or forbids evictions on a host, and sets noout while its OSDs are down.
+func (d *drainReconciler) reconcileHost(
+	ctx context.Context, h *host, opens bool, budgets map[string]*policyv1.PodDisruptionBudget, now time.Time,
+) error {
 	h.Host = h.Turn(opens, now)
 	is := pods.Disruption{Open: opens, Since: h.Since, Stopped: h.Stopped}
-	if err := d.budget(ctx, budgets, d.objects.Host(h.Name, h.daemons(), is)); err != nil {
+	if err := d.applyBudget(ctx, budgets, d.objects.Host(h.Name, h.daemons(), is)); err != nil {
 		return err
 	}
-	return d.keepData(ctx, h, h.NoOut(d.limit, now))
+	return cephcluster.EnsureNoOut(ctx, d, h.Name, h.noOut, h.NoOut(d.nooutTimeout, now))
 }
 
-// noOutPrefix is where the monitors' store has the hosts whose OSDs have noout by the operator's doing. A person may have set it for others. The mark comes
-// before the flag, and goes after it.
-const noOutPrefix = "holdfast/noout/"
-
-func (d *drains) keepData(ctx context.Context, h *host, keeps bool) error {
-	flag := func(verb string) map[string]any {
-		return map[string]any{"prefix": verb, "flags": "noout", "who": []string{h.Name}}
-	}
-	mark := map[string]any{"prefix": "config-key set", "key": noOutPrefix + h.Name, "val": "drain"}
-	unmark := map[string]any{"prefix": "config-key rm", "key": noOutPrefix + h.Name}
-	var commands []map[string]any
-	switch {
-	case keeps && !h.flagged:
-		commands = []map[string]any{mark, flag("osd set-group")}
-	case !keeps && h.marked && h.flagged:
-		commands = []map[string]any{flag("osd unset-group"), unmark}
-	case !keeps && h.marked:
-		commands = []map[string]any{unmark}
-	}
-	for _, command := range commands {
-		if _, err := d.Mon(ctx, command, nil); err != nil {
-			return fmt.Errorf("noout for the OSDs of %s: %w", h.Name, err)
-		}
-	}
-	return nil
-}
-
-// budget applies a budget unless it is there already.
-func (d *drains) budget(ctx context.Context, known map[string]*policyv1.PodDisruptionBudget, b *policyv1.PodDisruptionBudget) error {
+// applyBudget applies a budget unless it is unchanged.
+func (d *drainReconciler) applyBudget(
+	ctx context.Context, known map[string]*policyv1.PodDisruptionBudget, b *policyv1.PodDisruptionBudget,
+) error {
 	if now := known[b.Name]; now != nil && equality.Semantic.DeepEqual(now.Spec, b.Spec) && maps.Equal(now.Annotations, b.Annotations) {
 		return nil
 	}
@@ -244,38 +234,29 @@ func (d *drains) budget(ctx context.Context, known map[string]*policyv1.PodDisru
 	return nil
 }
 
-// osdState is what the OSD map says of the OSDs, and which hosts have flags.
-type osdState struct {
-	OSDs []struct {
-		ID int `json:"osd"`
-		Up int `json:"up"`
-		In int `json:"in"`
-	} `json:"osds"`
-	Flags map[string][]string `json:"crush_node_flags"`
-}
-
-// hosts looks at all nodes that have OSDs or monitors, and asks Ceph whether it can do without those that are cordoned.
-func (d *drains) hosts(ctx context.Context, budgets map[string]*policyv1.PodDisruptionBudget) ([]*host, error) {
-	var state osdState
-	if err := ask(ctx, d, &state, map[string]any{"prefix": "osd dump"}); err != nil {
-		return nil, fmt.Errorf("read which OSDs are up: %w", err)
+// hosts returns all nodes with OSDs or monitors. For cordoned nodes, it asks Ceph whether their daemons may stop.
+func (d *drainReconciler) hosts(ctx context.Context, budgets map[string]*policyv1.PodDisruptionBudget) ([]*host, error) {
+	state, err := cephadmin.OSDDump(ctx, d)
+	if err != nil {
+		return nil, fmt.Errorf("read the OSD states: %w", err)
 	}
-	marks := map[string]string{}
-	if err := ask(ctx, d, &marks, map[string]any{"prefix": "config-key dump", "key": noOutPrefix}); err != nil {
-		return nil, fmt.Errorf("read which OSDs keep their data: %w", err)
+	noOuts, err := cephcluster.NoOuts(ctx, d, state)
+	if err != nil {
+		return nil, err
 	}
 	byName := map[string]*host{}
 	at := func(node string) *host {
 		if byName[node] == nil {
-			_, marked := marks[noOutPrefix+node]
-			byName[node] = &host{Host: fleet.Host{Name: node}, flagged: slices.Contains(state.Flags[node], "noout"), marked: marked}
+			byName[node] = &host{Host: fleet.Host{Name: node}, noOut: noOuts[node]}
 		}
 		return byName[node]
 	}
-	for key := range marks { // also of a host that has no OSDs any more
-		at(strings.TrimPrefix(key, noOutPrefix))
+	for node, noOut := range noOuts {
+		if noOut.Marked { // including a host that no longer has OSDs
+			at(node)
+		}
 	}
-	nodes, up, quorum := d.seen.nodes(), map[string][]string{}, map[string][]string{}
+	nodes, up, quorum := d.observed.Nodes, map[string][]string{}, map[string][]string{}
 	for _, osd := range state.OSDs {
 		node := nodes[osd.ID]
 		if node == "" {
@@ -290,10 +271,10 @@ func (d *drains) hosts(ctx context.Context, budgets map[string]*policyv1.PodDisr
 			h.Down = strings.TrimPrefix(h.Down+", osd."+id, ", ")
 		}
 	}
-	for _, m := range d.where.Monitors {
+	for _, m := range d.cephdCluster.Monitors {
 		h := at(m.Node)
 		h.monitors = append(h.monitors, m.ID)
-		if slices.Contains(strings.Split(d.seen.Quorum, ","), m.ID) {
+		if slices.Contains(d.observed.Status.Quorum, m.ID) {
 			quorum[m.Node] = append(quorum[m.Node], m.ID)
 		}
 	}
@@ -309,22 +290,22 @@ func (d *drains) hosts(ctx context.Context, budgets map[string]*policyv1.PodDisr
 		}
 		h.Runs = len(up[name])+len(quorum[name]) > 0
 		if h.Cordoned && !h.Anyway {
-			h.Needed = d.needed(ctx, up[name], quorum[name])
+			h.Needed = d.whyNeeded(ctx, up[name], quorum[name])
 		}
 		list = append(list, h)
 	}
 	return list, nil
 }
 
-// needed says why Ceph cannot do without some OSDs and monitors; "": it can.
-func (d *drains) needed(ctx context.Context, osds, monitors []string) string {
+// whyNeeded returns why the OSDs and monitors must not stop, or "" if they may.
+func (d *drainReconciler) whyNeeded(ctx context.Context, osds, monitors []string) string {
 	if len(osds) > 0 {
 		if err := whyNotStop(ctx, d, osds); err != nil {
-			return fmt.Sprintf("data needs osd.%s: %v", strings.Join(osds, ", osd."), err)
+			return fmt.Sprintf("data availability depends on osd.%s: %v", strings.Join(osds, ", osd."), err)
 		}
 	}
 	if len(monitors) > 0 {
-		if _, err := d.Mon(ctx, map[string]any{"prefix": "mon ok-to-stop", "ids": monitors}, nil); err != nil {
+		if err := cephadmin.MonOKToStop(ctx, d, monitors); err != nil {
 			return fmt.Sprintf("the quorum needs mon.%s: %v", strings.Join(monitors, ", mon."), err)
 		}
 	}

@@ -15,7 +15,7 @@ import (
 	"github.com/holdfast-storage/holdfast/pkg/operator/pods"
 )
 
-// eventuallyUp waits until all OSDs are up, and data does without any host of one.
+// eventuallyUp waits until all OSDs are up and no PG is peering, so that a host can be stopped.
 func eventuallyUp(t *testing.T, b *realBed) {
 	t.Helper()
 	for range 600 {
@@ -27,13 +27,14 @@ func eventuallyUp(t *testing.T, b *realBed) {
 	t.Fatal("the OSDs are not up")
 }
 
-// testDrains drains the host that has one of three OSDs, and then tries it with the host that has the two others and the only monitor.
+// testDrains first drains the host that has one of the three OSDs. It then tries to drain the host that has the other two OSDs and the only
+// monitor.
 func (b *realBed) testDrains(t *testing.T) {
 	crushHost := strings.Fields(b.ceph.Tool(t, "ceph", "osd", "crush", "ls", "default"))[0]
-	d := &drains{
-		clusters: b.clusters, Cluster: b.site.Cluster, objects: b.site.objects, limit: time.Hour,
-		where: cephd.Cluster{Monitors: []cephd.Monitor{{ID: "a", Node: crushHost}}},
-		seen:  sight{Quorum: "a", Nodes: "0=" + crushHost + " 1=" + crushHost + " 2=other "},
+	d := &drainReconciler{
+		clusterReconciler: b.clusterReconciler, Cluster: b.site.Cluster, objects: b.site.objects, nooutTimeout: time.Hour,
+		cephdCluster: cephd.Cluster{Monitors: []cephd.Monitor{{ID: "a", Node: crushHost}}},
+		observed:     observed("a").withOSDs(crushHost, crushHost, "other"),
 	}
 	now := time.Now().Truncate(time.Second)
 	look := func(after time.Duration, cordoned ...string) string {
@@ -44,7 +45,7 @@ func (b *realBed) testDrains(t *testing.T) {
 			d.nodes = append(d.nodes, fleet.Node{Name: name, Cordoned: true, Anyway: anyway})
 		}
 		now = now.Add(after)
-		if err := d.settle(t.Context(), now); err != nil {
+		if err := d.reconcile(t.Context(), now); err != nil {
 			return err.Error()
 		}
 		return ""
@@ -53,64 +54,66 @@ func (b *realBed) testDrains(t *testing.T) {
 		t.Helper()
 		for _, name := range []string{crushHost, "other"} {
 			var budget policyv1.PodDisruptionBudget
-			if err := b.Get(t.Context(), client.ObjectKey{Namespace: d.objects.Namespace, Name: pods.HostBudget(d.objects.Name, name)}, &budget); err != nil {
+			if err := b.Get(t.Context(), client.ObjectKey{Namespace: d.objects.Namespace, Name: pods.HostBudget(d.objects.Name, name)},
+				&budget); err != nil {
 				t.Fatal(err)
 			}
 			if is := pods.HostDisruption(&budget); is.Open != (name == open) {
 				t.Errorf("%s: %s is %+v", when, name, is)
 			}
 		}
-		if marks := b.ceph.Tool(t, "ceph", "config-key", "ls"); strings.Contains(marks, noOutPrefix+"other") != noout {
+		if marks := b.ceph.Tool(t, "ceph", "config-key", "ls"); strings.Contains(marks, "holdfast/noout/other") != noout {
 			t.Errorf("%s: the mark for noout: want %v, have %s", when, noout, marks)
 		}
 		if flags := b.ceph.Tool(t, "ceph", "osd", "dump", "--format=json"); strings.Contains(flags, `"noout"`) != noout {
 			t.Errorf("%s: is noout set? want %v", when, noout)
 		}
 	}
-	for end := time.Now().Add(2 * time.Minute); time.Now().Before(end); time.Sleep(time.Second) { // the cases before have moved data
+	for end := time.Now().Add(2 * time.Minute); time.Now().Before(end); time.Sleep(time.Second) { // the earlier cases have moved data
 		if _, err := b.ceph.TryTool("ceph", "osd", "ok-to-stop", "2"); err == nil {
 			break
 		}
 	}
-	if says := look(0); says != "" {
-		t.Error(says)
+	if message := look(0); message != "" {
+		t.Error(message)
 	}
 	is("without a cordon", "", false)
-	if says := look(time.Second, "other"); !strings.Contains(says, "other may be drained") {
-		t.Error(says)
+	if message := look(time.Second, "other"); !strings.Contains(message, "other may be drained") {
+		t.Error(message)
 	}
 	is("a cordoned host", "other", false)
 	b.ceph.Commands(t, "osd set noup", "osd down 2") // as if it were evicted
-	if says := look(time.Second, "other"); says != "" {
-		t.Error(says)
+	if message := look(time.Second, "other"); message != "" {
+		t.Error(message)
 	}
 	is("a host that is away", "other", true)
 	look(2*time.Hour, "other")
 	is("a host that does not come back", "other", false)
 	b.ceph.Commands(t, "osd unset noup")
 	eventuallyUp(t, b)
-	if says := look(time.Second); says != "" {
-		t.Error(says)
+	if message := look(time.Second); message != "" {
+		t.Error(message)
 	}
 	is("uncordoned", "", false)
-	if says := look(time.Second, crushHost); !strings.Contains(says, "waits: data needs osd.0, osd.1") || !strings.Contains(says, "kubectl annotate node "+crushHost+" holdfast.io/drain=anyway") {
-		t.Error(says)
+	if message := look(time.Second, crushHost); !strings.Contains(message, "is blocked: data availability depends on osd.0, osd.1") ||
+		!strings.Contains(message, "kubectl annotate node "+crushHost+" holdfast.io/drain=anyway") {
+		t.Error(message)
 	}
 	is("a host that data needs", "", false)
-	if says := look(time.Second, crushHost+"!"); !strings.Contains(says, "because of the annotation") {
-		t.Error(says)
+	if message := look(time.Second, crushHost+"!"); !strings.Contains(message, "because the node has the annotation") {
+		t.Error(message)
 	}
 	is("a person's decision", crushHost, false)
-	if says := look(time.Second); says != "" {
-		t.Error(says)
+	if message := look(time.Second); message != "" {
+		t.Error(message)
 	}
 	is("uncordoned again", "", false)
-	var said eventsv1.EventList
-	if err := b.List(t.Context(), &said); err != nil {
+	var events eventsv1.EventList
+	if err := b.List(t.Context(), &events); err != nil {
 		t.Fatal(err)
 	}
 	got := map[string]string{}
-	for _, event := range said.Items {
+	for _, event := range events.Items {
 		got[event.Reason] += event.Regarding.Name
 	}
 	if want := map[string]string{"DrainAllowed": "other", "DrainWaits": crushHost, "DrainAnyway": crushHost}; !maps.Equal(got, want) {

@@ -23,12 +23,12 @@ import (
 	"github.com/holdfast-storage/holdfast/pkg/operator/pods"
 )
 
-// monitorMap is a Ceph cluster that knows of its monitors alone.
+// monitorMap is a fake Ceph cluster that only has a monitor map.
 type monitorMap struct {
 	ceph.Cluster
 
-	works map[string]bool // by the names of those in the map
-	write func() error    // may cut the operator off
+	works map[string]bool // keyed by the monitors in the map
+	write func() error    // may interrupt the operator
 }
 
 func (m *monitorMap) Mon(_ context.Context, command map[string]any, _ []byte) ([]byte, error) {
@@ -57,12 +57,13 @@ func (m *monitorMap) Mon(_ context.Context, command map[string]any, _ []byte) ([
 	return json.Marshal(status)
 }
 
-// replaced is how it ends. The Deployment of a new monitor is made by the reconcile.
+// replaced is the expected final state. The new monitor's Deployment is not included, because the cluster's reconcile creates it.
 const replaced = "Deployments of a b, a map with [a b d], last d: a@n1=127.79.0.1 b@n2=127.79.0.2 d@n4=127.79.0.9"
 
 var errCut = errors.New("the operator ends here")
 
-// TestALostMonitorIsReplacedWhereverTheOperatorEnds cuts the operator off before each of its writes in turn, and lets another one go on.
+// TestALostMonitorIsReplacedWhereverTheOperatorEnds interrupts the operator before each of its writes in turn, and lets another operator
+// continue.
 func TestALostMonitorIsReplacedWhereverTheOperatorEnds(t *testing.T) {
 	for cut := 0; ; cut++ {
 		writes := 0
@@ -73,7 +74,7 @@ func TestALostMonitorIsReplacedWhereverTheOperatorEnds(t *testing.T) {
 			return nil
 		}
 		c := bed(t, node("n1"), node("n2"), node("n4"))
-		id, err := identify(t.Context(), c.Client, name, c.Ceph, "")
+		id, err := ensureIdentity(t.Context(), c.Client, name, c.Ceph, "")
 		if err != nil {
 			t.Fatal(err)
 		}
@@ -98,9 +99,12 @@ func TestALostMonitorIsReplacedWhereverTheOperatorEnds(t *testing.T) {
 		fake, _ := c.Client.(client.WithWatch)
 		c.Client = cutOff(fake, write)
 		ceph := &monitorMap{works: map[string]bool{"a": true, "b": true, "c": false}, write: write}
-		k := &keepers{clusters: c, Cluster: ceph, cluster: &v1alpha1.CephCluster{}, objects: objects, id: id, nodes: []fleet.Node{{Name: "n1"}, {Name: "n2"}, {Name: "n4"}}}
+		k := &monitorReconciler{
+			clusterReconciler: c, Cluster: ceph, cluster: &v1alpha1.CephCluster{}, objects: objects, id: id,
+			nodes: []fleet.Node{{Name: "n1"}, {Name: "n2"}, {Name: "n4"}},
+		}
 		k.cluster.Spec.Mon.Count = 3
-		k.dismiss = func(_ context.Context, id string) error {
+		k.removeVoter = func(_ context.Context, id string) error {
 			if !slices.Contains(strings.Fields(deployed(t, c)), id) {
 				t.Errorf("the coordinator beside mon.%s ended before it was dismissed", id)
 			}
@@ -108,12 +112,12 @@ func TestALostMonitorIsReplacedWhereverTheOperatorEnds(t *testing.T) {
 		}
 		cuts, is := 0, ""
 		for range 20 {
-			if _, _, _, err := k.settle(t.Context()); errors.Is(err, errCut) {
+			if _, _, _, err := k.reconcile(t.Context()); errors.Is(err, errCut) {
 				cuts++
 			} else if err != nil {
 				t.Fatal(err)
 			}
-			now, err := c.where(t.Context(), name)
+			now, err := c.readMonitorList(t.Context(), name)
 			if err != nil {
 				t.Fatal(err)
 			}
@@ -121,7 +125,7 @@ func TestALostMonitorIsReplacedWhereverTheOperatorEnds(t *testing.T) {
 			for _, m := range now.Monitors {
 				is += " " + m.ID + "@" + m.Node + "=" + m.Address
 				if m.Joins {
-					ceph.works[m.ID] = true // it joins by itself
+					ceph.works[m.ID] = true // it joins automatically
 				}
 			}
 			if is == replaced {
@@ -141,7 +145,7 @@ func TestALostMonitorIsReplacedWhereverTheOperatorEnds(t *testing.T) {
 }
 
 // deployed lists the monitors that have Deployments.
-func deployed(t *testing.T, c *clusters) string {
+func deployed(t *testing.T, c *clusterReconciler) string {
 	t.Helper()
 	var list appsv1.DeploymentList
 	if err := c.List(t.Context(), &list); err != nil {
@@ -154,15 +158,15 @@ func deployed(t *testing.T, c *clusters) string {
 	return strings.Join(names, " ")
 }
 
-// TestAMonitorIsLostAfterAWhile looks at one that is in no quorum.
+// TestAMonitorIsLostAfterAWhile checks a monitor that is out of the quorum.
 func TestAMonitorIsLostAfterAWhile(t *testing.T) {
 	objects := pods.Cluster{Namespace: name.Namespace, Name: name.Name, FSID: "f", HostDir: "/d"}
 	for _, c := range []struct {
 		what  string
 		node  fleet.Node
 		joins bool
-		out   time.Duration // its pod is not ready
-		seen  time.Duration // this operator has missed it
+		out   time.Duration // how long its pod has not been ready
+		seen  time.Duration // how long this operator has seen it missing
 		want  bool
 	}{
 		{"for a minute", fleet.Node{Name: "n1"}, false, time.Minute, time.Minute, false},
@@ -176,10 +180,12 @@ func TestAMonitorIsLostAfterAWhile(t *testing.T) {
 	} {
 		m := cephd.Monitor{ID: "a", Node: "n1", Joins: c.joins}
 		d := objects.Monitor(m)
-		d.Status.Conditions = []appsv1.DeploymentCondition{{Type: appsv1.DeploymentAvailable, Status: corev1.ConditionFalse, LastTransitionTime: metav1.NewTime(time.Now().Add(-c.out))}}
-		k := &keepers{clusters: bed(t, d), cluster: &v1alpha1.CephCluster{}, objects: objects, nodes: []fleet.Node{c.node}}
-		k.out.since("f", m.ID, time.Now().Add(-c.seen))
-		if got, err := k.lost(t.Context(), m); err != nil || got != c.want {
+		d.Status.Conditions = []appsv1.DeploymentCondition{
+			{Type: appsv1.DeploymentAvailable, Status: corev1.ConditionFalse, LastTransitionTime: metav1.NewTime(time.Now().Add(-c.out))},
+		}
+		k := &monitorReconciler{clusterReconciler: bed(t, d), cluster: &v1alpha1.CephCluster{}, objects: objects, nodes: []fleet.Node{c.node}}
+		k.absences.since("f", m.ID, time.Now().Add(-c.seen))
+		if got, err := k.isLost(t.Context(), m); err != nil || got != c.want {
 			t.Errorf("a monitor that is out %s: lost %v, %v", c.what, got, err)
 		}
 	}

@@ -15,49 +15,52 @@ import (
 	"github.com/holdfast-storage/holdfast/pkg/operator/pods"
 )
 
-// named is how many things are named of those that an object holds.
-const named = 3
+// maxListedNames is how many of an object's contents are listed by name.
+const maxListedNames = 3
 
-// guard has the API server refuse to delete an object as long as it holds something (deploy/guard.yaml); "" for nothing.
-func (c *clusters) guard(ctx context.Context, object client.Object, holds string) error {
+// setDeletionGuard sets the annotation that makes the API server refuse to delete an object (deploy/guard.yaml). The annotation's value is
+// the given description of the object's contents. An empty description removes the guard.
+func (c *clusterReconciler) setDeletionGuard(ctx context.Context, object client.Object, holds string) error {
 	if object.GetAnnotations()[pods.AnnotationHolds] == holds {
 		return nil
 	}
 	before, _ := object.DeepCopyObject().(client.Object)
-	annotations := with(object.GetAnnotations(), pods.AnnotationHolds, holds)
+	annotations := withEntry(object.GetAnnotations(), pods.AnnotationHolds, holds)
 	if holds == "" {
 		delete(annotations, pods.AnnotationHolds)
 	}
 	object.SetAnnotations(annotations)
 	if err := c.Patch(ctx, object, client.MergeFrom(before), fieldOwner); client.IgnoreNotFound(err) != nil {
-		return fmt.Errorf("note what %s holds: %w", object.GetName(), err)
+		return fmt.Errorf("update the deletion guard annotation on %s: %w", object.GetName(), err)
 	}
 	return nil
 }
 
-// guardCluster keeps the namespace, with the cluster's keys, and the cluster's object as long as there are volumes.
-func (c *clusters) guardCluster(ctx context.Context, cluster *v1alpha1.CephCluster, fsid string) error {
+// guardCluster protects the namespace from deletion, because the namespace contains the cluster's keys. It also protects the CephCluster as
+// long as the cluster has volumes.
+func (c *clusterReconciler) guardCluster(ctx context.Context, cluster *v1alpha1.CephCluster, fsid string) error {
 	var namespace corev1.Namespace
 	if err := c.Get(ctx, client.ObjectKey{Name: cluster.Namespace}, &namespace); err != nil {
 		return fmt.Errorf("read the namespace: %w", err)
 	}
-	if err := c.guard(ctx, &namespace, "the keys of the Ceph cluster "+cluster.Name); err != nil {
+	if err := c.setDeletionGuard(ctx, &namespace, "the keys of the Ceph cluster "+cluster.Name); err != nil {
 		return err
 	}
-	holds, err := c.volumes(ctx, fsid, func(volumeid.Handle) bool { return true })
+	holds, err := c.describeVolumes(ctx, fsid, func(volumeid.Handle) bool { return true })
 	if err != nil {
 		return err
 	}
-	return c.guard(ctx, cluster.DeepCopy(), holds)
+	return c.setDeletionGuard(ctx, cluster.DeepCopy(), holds)
 }
 
-// volumes says which Kubernetes volumes are in a part of a cluster, by their claims; "" for none.
-func (c *clusters) volumes(ctx context.Context, fsid string, in func(volumeid.Handle) bool) (string, error) {
+// describeVolumes lists the claims of the cluster's PersistentVolumes whose handles match the given predicate. It returns "" if there are
+// none.
+func (c *clusterReconciler) describeVolumes(ctx context.Context, fsid string, in func(volumeid.Handle) bool) (string, error) {
 	var groups v1alpha1.CephFilesystemSubVolumeGroupList
 	if err := c.List(ctx, &groups, client.InNamespace(c.Namespace)); err != nil {
-		return "", fmt.Errorf("list the groups of volumes: %w", err)
+		return "", fmt.Errorf("list the subvolume groups: %w", err)
 	}
-	names := map[string]bool{fsid: true} // by which volumes know the cluster
+	names := map[string]bool{fsid: true} // the cluster IDs that volume handles use
 	for _, g := range groups.Items {
 		names[g.Status.ClusterID] = true
 	}
@@ -87,18 +90,18 @@ func (c *clusters) volumes(ctx context.Context, fsid string, in func(volumeid.Ha
 	if len(claims) == 1 {
 		text = "the volume of "
 	}
-	return text + firstOf(claims), nil
+	return text + joinFirstNames(claims), nil
 }
 
-// firstOf names the first of a list.
-func firstOf(names []string) string {
-	if len(names) > named {
-		names = append(names[:named:named], "...")
+// joinFirstNames joins the first few names.
+func joinFirstNames(names []string) string {
+	if len(names) > maxListedNames {
+		names = append(names[:maxListedNames:maxListedNames], "...")
 	}
 	return strings.Join(names, ", ")
 }
 
-// slimVolume leaves of a volume what says where it is and whose.
+// slimVolume reduces a PersistentVolume to its handle and claim before it is cached.
 func slimVolume(object any) (any, error) {
 	if v, ok := object.(*corev1.PersistentVolume); ok {
 		slim := &corev1.PersistentVolume{ObjectMeta: metav1.ObjectMeta{Name: v.Name, UID: v.UID, ResourceVersion: v.ResourceVersion}}

@@ -23,13 +23,13 @@ import (
 	"github.com/holdfast-storage/holdfast/pkg/storage"
 )
 
-// identity is what a cluster cannot be without.
+// identity holds a cluster's irreplaceable ID and keys.
 type identity struct {
-	fsid    string
-	keyring []byte         // of all entities that the cluster begins with
-	opens   storage.Secret // the keys of encrypted volumes
-	ca      certs.Pair     // of the coordinators and all that speak to them
-	secret  *corev1.Secret
+	fsid       string
+	keyring    []byte         // the keyring of the cluster's initial entities
+	passphrase storage.Secret // the passphrase that wraps the keys of encrypted volumes
+	ca         certs.Pair     // the CA of the coordinators and their clients
+	secret     *corev1.Secret
 }
 
 // Keys of the Secret for the CA.
@@ -38,63 +38,73 @@ const (
 	caKey  = "ca.key"
 )
 
-// annotationFormed is on the Secret of a cluster whose monitors have their places: from then on there are stores, and none may be made elsewhere.
+// annotationFormed is set on the Secret once the monitors are placed. From then on they have stores, and must not be created elsewhere.
 const annotationFormed = "holdfast.io/formed"
 
 func (id identity) formed() bool { return id.secret.Annotations[annotationFormed] != "" }
 
-// form notes that the monitors have their places.
-func (id identity) form(ctx context.Context, api client.Client) error {
+// markFormed records that the monitors are placed.
+func (id identity) markFormed(ctx context.Context, api client.Client) error {
 	if id.formed() {
 		return nil
 	}
 	before := id.secret.DeepCopy()
 	metav1.SetMetaDataAnnotation(&id.secret.ObjectMeta, annotationFormed, "true")
-	metav1.SetMetaDataAnnotation(&id.secret.ObjectMeta, pods.AnnotationHolds, "the keys of the Ceph cluster "+id.fsid+", without which nobody reaches its data")
+	metav1.SetMetaDataAnnotation(&id.secret.ObjectMeta, pods.AnnotationHolds,
+		"the keys of the Ceph cluster "+id.fsid+", without which its data is inaccessible")
 	if err := api.Patch(ctx, id.secret, client.MergeFrom(before), fieldOwner); err != nil {
-		return fmt.Errorf("note that the cluster has monitors: %w", err)
+		return fmt.Errorf("record that the cluster has monitors: %w", err)
 	}
 	return nil
 }
 
-// managers are those that a cluster may have.
+// managers returns a cluster's first n managers.
 func managers(n int) []daemon.Ref {
 	return []daemon.Ref{{Kind: daemon.Mgr, ID: "a"}, {Kind: daemon.Mgr, ID: "b"}}[:n]
 }
 
 const maxManagers = 2
 
-// identify reads a cluster's identity, or makes that of a new one: known is the ID of a cluster that there is. Of two operators that make one at the same
-// time, one finds that it is there.
-func identify(ctx context.Context, api client.Client, cluster types.NamespacedName, version daemon.Version, known string) (identity, error) {
+// ensureIdentity reads a cluster's identity, or creates an identity for a new cluster. If the cluster already exists, the caller passes its
+// FSID. If two operators create the identity concurrently, one of them gets a conflict.
+func ensureIdentity(
+	ctx context.Context, api client.Client, cluster types.NamespacedName, version daemon.Version, known string,
+) (identity, error) {
 	name := types.NamespacedName{Namespace: cluster.Namespace, Name: pods.IdentityName(cluster.Name)}
 	var secret corev1.Secret
 	err := api.Get(ctx, name, &secret)
 	if apierrors.IsNotFound(err) && known != "" {
-		return identity{}, fault.New(fault.Precondition, "the Secret %s is missing, which has the keys of the cluster %s: restore it. Without them nobody reaches the cluster's data", name.Name, known)
+		return identity{}, fault.New(fault.Precondition,
+			"the Secret %s with the keys of the cluster %s is missing: restore it. Without the keys the cluster's data is inaccessible",
+			name.Name, known)
 	}
 	if apierrors.IsNotFound(err) {
-		made, makeErr := newIdentity(name, cluster.Name, version, uuid.NewString())
+		created, makeErr := newIdentity(name, cluster.Name, version, uuid.NewString())
 		if makeErr != nil {
 			return identity{}, makeErr
 		}
-		if err = api.Create(ctx, made, fieldOwner); err == nil {
-			secret = *made
+		if err = api.Create(ctx, created, fieldOwner); err == nil {
+			secret = *created
 		}
 	}
 	if err != nil {
-		return identity{}, fmt.Errorf("identity of the cluster: %w", err)
+		return identity{}, fmt.Errorf("get or create the cluster's identity Secret: %w", err)
 	}
-	id := identity{fsid: string(secret.Data["fsid"]), keyring: secret.Data["keyring"], opens: storage.NewSecret(string(secret.Data[kms.Passphrase])), secret: &secret}
+	id := identity{
+		fsid: string(secret.Data["fsid"]), keyring: secret.Data["keyring"], passphrase: storage.NewSecret(string(secret.Data[kms.Passphrase])),
+		secret: &secret,
+	}
 	id.ca = certs.Pair{Cert: secret.Data[caCert], Key: secret.Data[caKey]}
-	if id.fsid == "" || len(id.keyring) == 0 || id.opens.Reveal() == "" || len(id.ca.Key) == 0 {
-		return id, fault.New(fault.Invalid, "the Secret %s lacks one of fsid, keyring, "+kms.Passphrase+", "+caKey+": restore it, because the cluster's data cannot be reached without", name)
+	if id.fsid == "" || len(id.keyring) == 0 || id.passphrase.Reveal() == "" || len(id.ca.Key) == 0 {
+		return id, fault.New(fault.Invalid, "the Secret %s lacks one of fsid, keyring, "+kms.Passphrase+", "+caKey+
+			": restore it, because the cluster's data is inaccessible without it", name)
 	}
 	return id, nil
 }
 
 func newIdentity(name types.NamespacedName, cluster string, version daemon.Version, fsid string) (*corev1.Secret, error) {
-	entities := append(daemon.Entities(managers(maxManagers)), daemon.Entity{Name: daemon.Agent, Caps: daemon.AgentCaps()}, daemon.Entity{Name: daemon.Coordinator, Caps: daemon.CoordinatorCaps()})
+	entities := append(daemon.Entities(managers(maxManagers)), daemon.Entity{Name: daemon.Agent, Caps: daemon.AgentCaps()},
+		daemon.Entity{Name: daemon.Coordinator, Caps: daemon.CoordinatorCaps()})
 	for i := range entities {
 		key, err := daemon.NewKey(rand.Reader, time.Now(), entities[i].KeyType(version))
 		if err != nil {
@@ -106,15 +116,20 @@ func newIdentity(name types.NamespacedName, cluster string, version daemon.Versi
 	if err != nil {
 		return nil, err
 	}
-	return identitySecret(name, cluster, map[string][]byte{"fsid": []byte(fsid), "keyring": daemon.EncodeKeyring(entities...), caCert: ca.Cert, caKey: ca.Key}), nil
+	return identitySecret(name, cluster, map[string][]byte{
+		"fsid": []byte(fsid), "keyring": daemon.EncodeKeyring(entities...), caCert: ca.Cert, caKey: ca.Key,
+	}), nil
 }
 
-// identitySecret holds what is given, and a new passphrase of encrypted volumes.
+// identitySecret returns the Secret with data and a new passphrase for encrypted volumes.
 func identitySecret(name types.NamespacedName, cluster string, data map[string][]byte) *corev1.Secret {
 	data[kms.Passphrase] = []byte(rand.Text())
 	return &corev1.Secret{
-		ObjectMeta: metav1.ObjectMeta{Namespace: name.Namespace, Name: name.Name, Labels: map[string]string{pods.LabelCluster: cluster}, Finalizers: []string{pods.FinalizerHolds}},
-		Immutable:  new(true), Data: data,
+		ObjectMeta: metav1.ObjectMeta{
+			Namespace: name.Namespace, Name: name.Name, Labels: map[string]string{pods.LabelCluster: cluster},
+			Finalizers: []string{pods.FinalizerHolds},
+		},
+		Immutable: new(true), Data: data,
 	}
 }
 
@@ -126,18 +141,18 @@ func (id identity) keyringOf(r daemon.Ref) ([]byte, error) {
 
 // csi returns the users of the CSI services.
 func (id identity) csi() (kubejoin.Users, error) {
-	users := kubejoin.Users{Entities: map[string]daemon.Entity{}, Passphrase: id.opens}
+	users := kubejoin.Users{Entities: map[string]daemon.Entity{}, Passphrase: id.passphrase}
 	for _, name := range []string{daemon.Provisioner, daemon.Node} {
 		key, err := daemon.ParseKeyring(id.keyring, name)
 		if err != nil {
-			return users, fmt.Errorf("the key of %s: %w", name, err)
+			return users, fmt.Errorf("read the key of %s: %w", name, err)
 		}
 		users.Entities[name] = daemon.Entity{Name: name, Key: key}
 	}
 	return users, nil
 }
 
-// admin returns how the operator comes to the cluster.
+// admin returns the operator's endpoint and credentials for the cluster.
 func (id identity) admin(monitors []string) (ceph.Endpoint, ceph.Credentials, error) {
 	key, err := daemon.ParseKeyring(id.keyring, daemon.Admin)
 	return ceph.Endpoint{ID: storage.ClusterID(id.fsid), Monitors: monitors}, ceph.Credentials{User: "admin", Key: key}, err

@@ -6,13 +6,13 @@ import (
 	"time"
 )
 
-// Between two looks at what is inside a Ceph cluster: if all was well, and if something was waited for.
+// The intervals between reconciles of Ceph's state: normally, and while waiting for something.
 const (
-	restWell  = time.Minute
-	restWaits = 5 * time.Second
+	resyncInterval = time.Minute
+	retryInterval  = 5 * time.Second
 )
 
-// jobs is work that takes time. It runs beside the reconciles, which never wait, and once for each key at a time.
+// jobs runs slow work in the background, so that reconciles never block. Each key has at most one run at a time.
 type jobs struct {
 	mu      sync.Mutex
 	running sync.WaitGroup
@@ -20,14 +20,14 @@ type jobs struct {
 }
 
 type job struct {
-	runs    bool
-	version string
-	ended   time.Time
-	err     error
+	running    bool
+	version    string
+	finishedAt time.Time
+	err        error
 }
 
-// do begins the work for a key, unless it runs, or is not due again. Another version is due at once. It returns how the work ended last; done is called
-// when it ends.
+// do starts the work for a key, unless it is running or not due yet. If version has changed, the work is due immediately. It returns the
+// result of the last run, and calls the done function after each run.
 func (j *jobs) do(ctx context.Context, key, version string, work func(context.Context) error, done func()) error {
 	j.mu.Lock()
 	defer j.mu.Unlock()
@@ -39,29 +39,29 @@ func (j *jobs) do(ctx context.Context, key, version string, work func(context.Co
 		one = &job{}
 		j.all[key] = one
 	}
-	rest := restWell
+	rest := resyncInterval
 	if one.err != nil {
-		rest = restWaits
+		rest = retryInterval
 	}
-	if one.runs || one.version == version && time.Since(one.ended) < rest || ctx.Err() != nil {
+	if one.running || one.version == version && time.Since(one.finishedAt) < rest || ctx.Err() != nil {
 		return one.err
 	}
-	one.runs, one.version = true, version
+	one.running, one.version = true, version
 	j.running.Go(func() {
 		err := work(ctx)
 		j.mu.Lock()
-		one.runs, one.ended, one.err = false, time.Now(), err
+		one.running, one.finishedAt, one.err = false, time.Now(), err
 		j.mu.Unlock()
 		done()
 	})
 	return one.err
 }
 
-// forget is for what is no more.
+// forget drops the record of an idle job.
 func (j *jobs) forget(key string) {
 	j.mu.Lock()
 	defer j.mu.Unlock()
-	if one := j.all[key]; one != nil && !one.runs {
+	if one := j.all[key]; one != nil && !one.running {
 		delete(j.all, key)
 	}
 }

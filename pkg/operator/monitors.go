@@ -10,7 +10,6 @@ import (
 	corev1 "k8s.io/api/core/v1"
 	apierrors "k8s.io/apimachinery/pkg/api/errors"
 	"sigs.k8s.io/controller-runtime/pkg/client"
-	"sigs.k8s.io/controller-runtime/pkg/event"
 
 	"github.com/holdfast-storage/holdfast/pkg/api/v1alpha1"
 	"github.com/holdfast-storage/holdfast/pkg/cephd"
@@ -20,85 +19,97 @@ import (
 	"github.com/holdfast-storage/holdfast/pkg/operator/pods"
 )
 
-// where reads where the monitors of a cluster are; the zero value if they have no places yet.
-func (c *clusters) where(ctx context.Context, cluster client.ObjectKey) (cephd.Cluster, error) {
+// readMonitorList reads a cluster's monitor list. It returns the zero value if the monitors are not placed yet.
+func (c *clusterReconciler) readMonitorList(ctx context.Context, cluster client.ObjectKey) (cephd.Cluster, error) {
 	var known corev1.ConfigMap
 	err := c.Get(ctx, client.ObjectKey{Namespace: cluster.Namespace, Name: pods.MapName(cluster.Name)}, &known)
 	switch {
 	case apierrors.IsNotFound(err):
 		return cephd.Cluster{}, nil
 	case err != nil:
-		return cephd.Cluster{}, fmt.Errorf("read where the monitors are: %w", err)
+		return cephd.Cluster{}, fmt.Errorf("read the monitor list: %w", err)
 	}
 	return pods.ParseMap(&known)
 }
 
-// monitors sees that every monitor has a node and an address, and that both stay. It returns no monitors while addresses are missing.
-func (c *clusters) monitors(ctx context.Context, cluster *v1alpha1.CephCluster, objects pods.Cluster, id identity, known cephd.Cluster) (cephd.Cluster, error) {
+// ensureMonitorList gives every monitor a permanent node and address. It returns no monitors while addresses are missing.
+func (c *clusterReconciler) ensureMonitorList(
+	ctx context.Context, cluster *v1alpha1.CephCluster, objects pods.Cluster, id identity, known cephd.Cluster,
+) (cephd.Cluster, error) {
 	switch {
 	case known.FSID == "" && id.formed():
-		return known, fault.New(fault.Precondition, "the ConfigMap %s is missing, which says on which nodes the monitors' stores are and under which addresses: restore it, or have the operator look for the stores "+
-			"by spec.adopt: %s. Monitors that are made anew would know nothing of the cluster's data", pods.MapName(cluster.Name), id.fsid)
+		return known, fault.New(fault.Precondition,
+			"the ConfigMap %s, which lists the monitors' nodes and addresses, is missing: restore it, or set spec.adopt: %s so that the operator "+
+				"searches for the monitors' stores. New monitors would have no record of the cluster's data", pods.MapName(cluster.Name), id.fsid)
 	case known.FSID == "":
 	case known.FSID != id.fsid:
-		return known, fault.New(fault.Precondition, "the ConfigMap %s is of the cluster %s, and the Secret %s of %s: restore the one that belongs to the other",
+		return known, fault.New(fault.Precondition,
+			"the ConfigMap %s belongs to the cluster %s, but the Secret %s belongs to %s: restore both from the same cluster",
 			pods.MapName(cluster.Name), known.FSID, pods.IdentityName(cluster.Name), id.fsid)
 	case known.HostDir != objects.HostDir:
-		return known, fault.New(fault.Precondition, "spec.dataDirHostPath: the monitors' stores are in %s on their nodes, not in %s: set it back", known.HostDir, objects.HostDir)
+		return known, fault.New(fault.Precondition,
+			"spec.dataDirHostPath: the monitors' stores are in %s on their nodes, not in %s: restore the previous value",
+			known.HostDir, objects.HostDir)
 	case known.Encrypted != cluster.Spec.Network.Connections.Encryption.Enabled:
-		return known, fault.New(fault.Precondition, "spec.network.connections.encryption.enabled: the cluster was made with %v, which cannot be changed: set it back", known.Encrypted)
+		return known, fault.New(fault.Precondition,
+			"spec.network.connections.encryption.enabled: the cluster was created with %v, which cannot be changed: restore the previous value",
+			known.Encrypted)
 	case known.HostNetwork != (cluster.Spec.Network.Provider == v1alpha1.HostNetwork):
-		return known, fault.New(fault.Precondition, "spec.network.provider: the monitors have their addresses on another network than this one, which cannot be changed: set it back")
+		return known, fault.New(fault.Precondition, "spec.network.provider: the monitors' addresses are on a different network, "+
+			"and the network cannot be changed: restore the previous value")
 	default:
-		return known, id.form(ctx, c.Client)
+		return known, id.markFormed(ctx, c.Client)
 	}
-	placed, err := c.place(ctx, cluster, id.fsid)
+	placed, err := c.placeMonitors(ctx, cluster, id.fsid)
 	if err != nil {
 		return known, err
 	}
 	missing := false
 	for _, m := range placed {
 		if m.Address == "" && objects.HostNetwork {
-			return known, fault.New(fault.Precondition, "the node %s has no internal IP address, and %s needs it (spec.network.provider: host)", m.Node, m.ID)
+			return known, fault.New(fault.Precondition, "the node %s has no internal IP address, and %s needs it (spec.network.provider: host)",
+				m.Node, m.ID)
 		}
 		if m.Address == "" {
 			missing = true
-			if err := c.serveMonitor(ctx, objects.MonitorService(m)); err != nil {
+			if err := c.ensureMonitorService(ctx, objects.MonitorService(m)); err != nil {
 				return known, err
 			}
 		}
 	}
 	if missing {
-		return known, nil // the Services' addresses bring the next look
+		return known, nil // the Services' addresses trigger the next reconcile
 	}
-	where := cephd.Cluster{
-		FSID: id.fsid, Monitors: placed, HostDir: objects.HostDir, Encrypted: cluster.Spec.Network.Connections.Encryption.Enabled, HostNetwork: objects.HostNetwork,
+	described := cephd.Cluster{
+		FSID: id.fsid, Monitors: placed, HostDir: objects.HostDir, Encrypted: cluster.Spec.Network.Connections.Encryption.Enabled,
+		HostNetwork: objects.HostNetwork,
 	}
-	object, err := objects.Map(where)
+	object, err := objects.Map(described)
 	if err != nil {
-		return known, fmt.Errorf("say where the monitors are: %w", err)
+		return known, fmt.Errorf("write the monitors' addresses: %w", err)
 	}
-	if err := c.Create(ctx, object, fieldOwner); err != nil { // not again: the stores are made by it
-		return known, fmt.Errorf("say where the monitors are: %w", err)
+	if err := c.Create(ctx, object, fieldOwner); err != nil { // create the list only once: the monitors' stores are built from it
+		return known, fmt.Errorf("write the monitors' addresses: %w", err)
 	}
-	return where, id.form(ctx, c.Client)
+	return described, id.markFormed(ctx, c.Client)
 }
 
-// place chooses the nodes of a new cluster's monitors. Those that have a Service keep theirs.
-func (c *clusters) place(ctx context.Context, cluster *v1alpha1.CephCluster, fsid string) ([]cephd.Monitor, error) {
+// placeMonitors chooses the nodes for a new cluster's monitors. A monitor that already has a Service keeps its node.
+func (c *clusterReconciler) placeMonitors(ctx context.Context, cluster *v1alpha1.CephCluster, fsid string) ([]cephd.Monitor, error) {
 	var services corev1.ServiceList
-	if err := c.List(ctx, &services, client.InNamespace(cluster.Namespace), client.MatchingLabels{pods.LabelCluster: cluster.Name, pods.LabelKind: string(daemon.Mon)}); err != nil {
+	if err := c.List(ctx, &services, client.InNamespace(cluster.Namespace),
+		client.MatchingLabels{pods.LabelCluster: cluster.Name, pods.LabelKind: string(daemon.Mon)}); err != nil {
 		return nil, fmt.Errorf("list the monitors' Services: %w", err)
 	}
 	have, addresses := map[string]string{}, map[string]string{}
 	for _, s := range services.Items {
-		if ofAnother(&s, fsid) {
+		if isOfOtherCluster(&s, fsid) {
 			continue
 		}
 		id := strings.TrimPrefix(s.Labels[pods.LabelDaemon], string(daemon.Mon)+".")
 		have[id], addresses[id] = s.Annotations[pods.AnnotationNode], s.Spec.ClusterIP
 	}
-	nodes, err := c.nodes(ctx)
+	nodes, err := c.nodesFor(ctx, cluster.Spec, daemon.Mon)
 	if err != nil {
 		return nil, err
 	}
@@ -117,73 +128,23 @@ func (c *clusters) place(ctx context.Context, cluster *v1alpha1.CephCluster, fsi
 	return monitors, err
 }
 
-// ofAnother reports whether a monitor's Service is that of an earlier Ceph cluster, whose object had the same name.
-func ofAnother(s *corev1.Service, fsid string) bool {
+// isOfOtherCluster reports whether a monitor's Service belongs to an earlier Ceph cluster of the same name.
+func isOfOtherCluster(s *corev1.Service, fsid string) bool {
 	of := s.Annotations[pods.AnnotationFSID]
 	return of != "" && of != fsid
 }
 
-// serveMonitor gives a monitor its Service. That of another Ceph cluster goes first: clients that still have volumes of that one would meet strangers at its
-// address, who do not know their keys, and would give up for ever instead of waiting for their own monitors.
-func (c *clusters) serveMonitor(ctx context.Context, service *corev1.Service) error {
+// ensureMonitorService applies a monitor's Service, after deleting a Service left by an earlier cluster. Otherwise the earlier cluster's
+// clients would reach new monitors at the old address, fail to authenticate, and give up permanently instead of waiting for their own
+// monitors.
+func (c *clusterReconciler) ensureMonitorService(ctx context.Context, service *corev1.Service) error {
 	var now corev1.Service
 	err := c.Get(ctx, client.ObjectKeyFromObject(service), &now)
-	if err == nil && ofAnother(&now, service.Annotations[pods.AnnotationFSID]) {
+	if err == nil && isOfOtherCluster(&now, service.Annotations[pods.AnnotationFSID]) {
 		err = c.Delete(ctx, &now, client.Preconditions{UID: &now.UID})
 	}
 	if client.IgnoreNotFound(err) != nil {
-		return fmt.Errorf("make way for the Service %s: %w", service.Name, err)
+		return fmt.Errorf("replace the Service %s: %w", service.Name, err)
 	}
 	return c.apply(ctx, service)
-}
-
-// nodes are the cluster's nodes, and why nothing new runs on some.
-func (c *clusters) nodes(ctx context.Context) ([]fleet.Node, error) {
-	var list corev1.NodeList
-	if err := c.List(ctx, &list); err != nil {
-		return nil, fmt.Errorf("list the nodes: %w", err)
-	}
-	nodes := make([]fleet.Node, 0, len(list.Items))
-	for i := range list.Items {
-		nodes = append(nodes, nodeOf(&list.Items[i]))
-	}
-	return nodes, nil
-}
-
-// news reports whether a node's change matters to clusters: kubelets report all the time.
-func news(e event.UpdateEvent) bool {
-	before, is := e.ObjectOld.(*corev1.Node)
-	now, too := e.ObjectNew.(*corev1.Node)
-	return !is || !too || nodeOf(before) != nodeOf(now)
-}
-
-func nodeOf(n *corev1.Node) fleet.Node {
-	node := fleet.Node{
-		Name: n.Name, Zone: n.Labels[corev1.LabelTopologyZone], Not: unfit(n), Cordoned: n.Spec.Unschedulable, Anyway: n.Annotations[v1alpha1.Drain] == v1alpha1.DrainAnyway,
-	}
-	if i := slices.IndexFunc(n.Status.Addresses, func(a corev1.NodeAddress) bool { return a.Type == corev1.NodeInternalIP }); i >= 0 {
-		node.Address = n.Status.Addresses[i].Address
-	}
-	if i := slices.IndexFunc(n.Status.Conditions, func(c corev1.NodeCondition) bool { return c.Type == corev1.NodeReady }); i >= 0 {
-		node.Since = n.Status.Conditions[i].LastTransitionTime.Time
-	}
-	return node
-}
-
-// unfit says why nothing new runs on a node.
-func unfit(n *corev1.Node) string {
-	if n.Spec.Unschedulable {
-		return "is cordoned"
-	}
-	for _, taint := range n.Spec.Taints {
-		if taint.Effect != corev1.TaintEffectPreferNoSchedule {
-			return "has the taint " + taint.Key
-		}
-	}
-	for _, condition := range n.Status.Conditions {
-		if condition.Type == corev1.NodeReady && condition.Status == corev1.ConditionTrue {
-			return ""
-		}
-	}
-	return "is not ready"
 }

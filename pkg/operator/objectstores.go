@@ -1,6 +1,7 @@
 package operator
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
@@ -19,29 +20,31 @@ import (
 	"github.com/holdfast-storage/holdfast/pkg/certs"
 	"github.com/holdfast-storage/holdfast/pkg/daemon"
 	"github.com/holdfast-storage/holdfast/pkg/fault"
+	cephcluster "github.com/holdfast-storage/holdfast/pkg/internal/cluster"
+	"github.com/holdfast-storage/holdfast/pkg/internal/shell"
 	"github.com/holdfast-storage/holdfast/pkg/objectstore"
 	"github.com/holdfast-storage/holdfast/pkg/operator/pods"
 	"github.com/holdfast-storage/holdfast/pkg/storage"
 )
 
 // objectStores reconciles CephObjectStores.
-func objectStores(c *clusters) *inside[*v1alpha1.CephObjectStore] {
-	return &inside[*v1alpha1.CephObjectStore]{
-		clusters: c, kind: "CephObjectStore",
-		blank: func() *v1alpha1.CephObjectStore { return &v1alpha1.CephObjectStore{} },
-		list:  func() client.ObjectList { return &v1alpha1.CephObjectStoreList{} },
-		make:  c.makeObjectStore,
+func objectStores(c *clusterReconciler) *resourceReconciler[*v1alpha1.CephObjectStore] {
+	return &resourceReconciler[*v1alpha1.CephObjectStore]{
+		clusterReconciler: c, kind: "CephObjectStore",
+		newObject: func() *v1alpha1.CephObjectStore { return &v1alpha1.CephObjectStore{} },
+		newList:   func() client.ObjectList { return &v1alpha1.CephObjectStoreList{} },
+		ensure:    c.ensureObjectStore,
 	}
 }
 
-// makeObjectStore makes an object store's pools and its gateways. The first gateway makes the store in them.
-func (c *clusters) makeObjectStore(ctx context.Context, s *site, store *v1alpha1.CephObjectStore) error {
+// ensureObjectStore creates an object store's pools and gateways. The first gateway creates the store itself.
+func (c *clusterReconciler) ensureObjectStore(ctx context.Context, s *cephConnection, store *v1alpha1.CephObjectStore) error {
 	store.Status.Garbage = nil
-	if err := ensureRecords(ctx, s); err != nil {
+	if err := cephcluster.EnsureRecordsPool(ctx, s); err != nil {
 		return err
 	}
-	waits := settleStorePools(ctx, s, store)
-	if waits != nil && !errors.As(waits, new(*planned)) {
+	waits := ensureStorePools(ctx, s, store)
+	if waits != nil && !errors.As(waits, new(*pendingChange)) {
 		return waits
 	}
 	working, err := c.startGateways(ctx, s, store)
@@ -57,7 +60,7 @@ func (c *clusters) makeObjectStore(ctx context.Context, s *site, store *v1alpha1
 	if err != nil {
 		return err
 	}
-	if err := c.guard(ctx, store.DeepCopy(), holdsBuckets(buckets)); err != nil {
+	if err := c.setDeletionGuard(ctx, store.DeepCopy(), describeBuckets(buckets)); err != nil {
 		return err
 	}
 	used := storage.Bytes(0)
@@ -73,13 +76,14 @@ func (c *clusters) makeObjectStore(ctx context.Context, s *site, store *v1alpha1
 		store.Status.Endpoint = endpoint("http", host, plain)
 	}
 	if working < store.Spec.Gateway.Instances {
-		return fault.New(fault.Precondition, "%d of %d gateways work", working, store.Spec.Gateway.Instances)
+		return withReason(v1alpha1.ReasonDaemonsStarting,
+			fault.New(fault.Precondition, "%d of %d gateways are running", working, store.Spec.Gateway.Instances))
 	}
-	store.Status.Garbage = c.garbageOf(ctx, s, store.Name) // last, because a store that waits is looked at every few seconds
+	store.Status.Garbage = c.garbageOf(ctx, s, store.Name) // last, because a waiting store is reconciled every few seconds
 	return waits
 }
 
-// endpoint is a URL, without the port that everybody expects.
+// endpoint returns a URL, omitting the scheme's default port.
 func endpoint(scheme, host string, port int32) string {
 	if scheme == "http" && port == v1alpha1.DefaultPort || scheme == "https" && port == 443 {
 		return scheme + "://" + host
@@ -87,8 +91,8 @@ func endpoint(scheme, host string, port int32) string {
 	return scheme + "://" + net.JoinHostPort(host, strconv.Itoa(int(port)))
 }
 
-// holdsBuckets says what clients could no longer reach without the gateways; "" for nothing.
-func holdsBuckets(list []objectstore.Bucket) string {
+// describeBuckets describes the buckets that would be unreachable without the gateways; "" if there are none.
+func describeBuckets(list []objectstore.Bucket) string {
 	if len(list) == 0 {
 		return ""
 	}
@@ -96,51 +100,41 @@ func holdsBuckets(list []objectstore.Bucket) string {
 	for _, b := range list {
 		names = append(names, b.Name)
 	}
-	return fmt.Sprintf("%d buckets: %s", len(list), firstOf(names))
+	return fmt.Sprintf("%d buckets: %s", len(list), joinFirstNames(names))
 }
 
-// storePools are the pools of an object store as its object describes them: the small ones, the lists of what buckets hold, and the data.
-func storePools(store *v1alpha1.CephObjectStore) []wish {
-	metadata, data := store.Spec.MetadataPool, store.Spec.DataPool
-	if metadata == nil {
-		metadata = &v1alpha1.PoolSpec{}
-	}
-	if data == nil {
-		data = &v1alpha1.PoolSpec{}
-	}
-	list := []wish{
-		{name: objectstore.RootPool, spec: &v1alpha1.PoolSpec{}, share: recordsShare}, // of all stores
-		{name: store.Name + ".rgw.buckets.index", spec: metadata, share: metadataShare},
-	}
-	for _, small := range []string{"meta", "log", "control", "otp", "buckets.non-ec"} {
-		list = append(list, wish{name: store.Name + ".rgw." + small, spec: metadata, share: recordsShare})
-	}
-	list = append(list, wish{name: store.Name + ".rgw.buckets.data", spec: data, share: 1})
-	return wishesOf(store, store.Status.Pools, list)
+func zoneOf(store *v1alpha1.CephObjectStore) cephcluster.Zone {
+	return cephcluster.Zone{Name: store.Name, OTP: true}
 }
 
-// rgwApplication is on pools that gateways may use.
-const rgwApplication = "rgw"
+// storePools returns the specs of an object store's pools.
+func storePools(store *v1alpha1.CephObjectStore) []poolSpec {
+	metadata, data := cmp.Or(store.Spec.MetadataPool, &v1alpha1.PoolSpec{}), cmp.Or(store.Spec.DataPool, &v1alpha1.PoolSpec{})
+	byRole := map[cephcluster.PoolRole]poolSpec{
+		cephcluster.RootPool:  {spec: &v1alpha1.PoolSpec{}, share: cephcluster.RecordsShare},
+		cephcluster.SmallPool: {spec: metadata, share: cephcluster.RecordsShare},
+		cephcluster.IndexPool: {spec: metadata, share: cephcluster.MetadataShare},
+		cephcluster.DataPool:  {spec: data, share: 1},
+	}
+	var list []poolSpec
+	for _, pool := range zoneOf(store).Pools() {
+		w := byRole[pool.Role]
+		w.name = pool.Name
+		list = append(list, w)
+	}
+	return poolSpecsOf(store, store.Status.Pools, list)
+}
 
-// settleStorePools makes the pools as they are wished for. It returns a change that waits for a person as an error, once all else is done.
-func settleStorePools(ctx context.Context, s *site, store *v1alpha1.CephObjectStore) error {
-	states, waits, err := s.settlePools(ctx, storePools(store))
+// ensureStorePools applies the specs of a store's pools. If a pool change needs approval, it completes all other work and then returns the
+// pending change as an error.
+func ensureStorePools(ctx context.Context, s *cephConnection, store *v1alpha1.CephObjectStore) error {
+	states, waits, err := s.reconcilePools(ctx, storePools(store))
 	if err != nil {
 		return err
 	}
 	store.Status.Pools = states
-	known, err := s.Pools(ctx)
-	if err != nil {
-		return fmt.Errorf("list the pools: %w", err)
-	}
-	for _, state := range states {
-		for _, p := range known {
-			if p.Name == state.Name && !slices.Contains(p.Applications, rgwApplication) {
-				if _, err := s.Mon(ctx, map[string]any{"prefix": "osd pool application enable", "pool": p.Name, "app": rgwApplication}, nil); err != nil {
-					return fmt.Errorf("let gateways use pool %s: %w", p.Name, err)
-				}
-			}
-		}
+	if err := cephcluster.EnsureGatewayAccess(ctx, s, zoneOf(store)); err != nil {
+		return err
 	}
 	if waits != nil {
 		return waits
@@ -148,14 +142,13 @@ func settleStorePools(ctx context.Context, s *site, store *v1alpha1.CephObjectSt
 	return nil
 }
 
-// startGateways runs a store's gateways, and returns how many work. There is one until the store is made.
-func (c *clusters) startGateways(ctx context.Context, s *site, store *v1alpha1.CephObjectStore) (working int32, err error) {
-	objects := s.objects
-	objects.Owner = *metav1.NewControllerRef(store, v1alpha1.Version.WithKind("CephObjectStore"))
+// startGateways runs a store's gateways, and returns how many are available. Until the store has been created, it runs only one gateway.
+func (c *clusterReconciler) startGateways(
+	ctx context.Context, s *cephConnection, store *v1alpha1.CephObjectStore,
+) (working int32, err error) {
 	spec := store.Spec.Gateway
-	if spec.Resources != nil {
-		objects.Resources = map[string]corev1.ResourceRequirements{string(daemon.RGW): *spec.Resources}
-	}
+	objects := s.objects.With(daemon.RGW, spec.PodSettings, spec.Resources)
+	objects.Owner = *metav1.NewControllerRef(store, v1alpha1.Version.WithKind("CephObjectStore"))
 	g := pods.Gateways{Store: store.Name, Instances: 1, Plain: spec.Plain(), TLS: spec.SecurePort}
 	if store.Status.Endpoint != "" {
 		g.Instances = spec.Instances
@@ -164,7 +157,7 @@ func (c *clusters) startGateways(ctx context.Context, s *site, store *v1alpha1.C
 		return 0, err
 	}
 	r := g.Ref()
-	user, err := admitGateways(ctx, s, store.Name)
+	user, err := ensureGatewayUser(ctx, s, store.Name)
 	if err != nil {
 		return 0, err
 	}
@@ -176,17 +169,23 @@ func (c *clusters) startGateways(ctx context.Context, s *site, store *v1alpha1.C
 	}
 	var now appsv1.Deployment
 	if err := c.Get(ctx, client.ObjectKey{Namespace: store.Namespace, Name: objects.ObjectName(r)}, &now); client.IgnoreNotFound(err) != nil {
-		return 0, fmt.Errorf("read the gateways: %w", err)
+		return 0, fmt.Errorf("read the gateway's Deployment: %w", err)
 	}
 	store.Status.Gateways = fmt.Sprintf("%d/%d", now.Status.AvailableReplicas, spec.Instances)
 	if now.Status.AvailableReplicas == 0 {
-		return 0, fault.New(fault.Precondition, "no gateway works yet: kubectl -n %s logs deployment/%s says more", store.Namespace, objects.ObjectName(r))
+		if reason := c.explainDaemons(ctx, r.Name()); reason != "" {
+			return 0, withReason(v1alpha1.ReasonDaemonsStarting, fault.New(fault.Precondition, "no gateway is running yet%s", reason))
+		}
+		return 0, withReason(v1alpha1.ReasonDaemonsStarting, fault.New(fault.Precondition,
+			"no gateway is running yet: see kubectl -n %s logs deployment/%s", shell.Quote(store.Namespace), shell.Quote(objects.ObjectName(r))))
 	}
 	return now.Status.AvailableReplicas, nil
 }
 
-// certifyGateways returns the certificate and the key of a store's gateways: those that a person has given, or of the cluster's CA.
-func (c *clusters) certifyGateways(ctx context.Context, s *site, store *v1alpha1.CephObjectStore) (certificate, key []byte, err error) {
+// certifyGateways returns the gateways' certificate and key: the user's own, or a pair from the cluster's CA.
+func (c *clusterReconciler) certifyGateways(
+	ctx context.Context, s *cephConnection, store *v1alpha1.CephObjectStore,
+) (certificate, key []byte, err error) {
 	given := store.Spec.Gateway.SSLCertificateRef
 	name := client.ObjectKey{Namespace: store.Namespace, Name: given}
 	if given == "" {
@@ -221,11 +220,11 @@ func serverOf(certificate, key []byte) (certs.Server, error) {
 	return certs.ParseServer(slices.Concat(certificate, []byte("\n"), key))
 }
 
-// administratorOf returns the key of a store's administrator; fault.Precondition if the store is not made.
-func administratorOf(ctx context.Context, s *site, store string) (objectstore.Key, error) {
+// administratorOf returns the key of a store's administrator, or fault.Precondition if the store does not exist yet.
+func administratorOf(ctx context.Context, s *cephConnection, store string) (objectstore.Key, error) {
 	text, err := s.Objects(objectstore.RootPool, objectstore.Namespace).Read(ctx, objectstore.AdministratorIn(store))
 	if errors.Is(err, fault.NotFound) {
-		return objectstore.Key{}, fault.New(fault.Precondition, "the first gateway of the object store %s has not made it yet", store)
+		return objectstore.Key{}, fault.New(fault.Precondition, "the first gateway has not created the object store %s yet", store)
 	}
 	if err != nil {
 		return objectstore.Key{}, fmt.Errorf("read the key of the administrator of %s: %w", store, err)
@@ -234,7 +233,7 @@ func administratorOf(ctx context.Context, s *site, store string) (objectstore.Ke
 }
 
 // openStore connects to a store's gateways as their administrator.
-func (c *clusters) openStore(ctx context.Context, s *site, store *v1alpha1.CephObjectStore) (*objectstore.Store, error) {
+func (c *clusterReconciler) openStore(ctx context.Context, s *cephConnection, store *v1alpha1.CephObjectStore) (*objectstore.Store, error) {
 	key, err := administratorOf(ctx, s, store.Name)
 	if err != nil {
 		return nil, err
@@ -260,7 +259,7 @@ func (c *clusters) openStore(ctx context.Context, s *site, store *v1alpha1.CephO
 		return nil, fmt.Errorf("find the gateways: %w", err)
 	}
 	port := store.Spec.Gateway.SecurePort
-	// Gateways that have yet to begin anew show an earlier certificate of the same CA.
+	// Gateways that have not restarted yet present an earlier certificate from the same CA.
 	access.Endpoint, access.CA = endpoint("https", host, port), slices.Concat(server.Chain, s.id.ca.Cert)
 	access.Address = net.JoinHostPort(service.Spec.ClusterIP, strconv.Itoa(int(port)))
 	return objectstore.Open(access)

@@ -25,15 +25,17 @@ import (
 	"github.com/holdfast-storage/holdfast/pkg/operator/pods"
 )
 
-// testObjectStores does what pods do: it starts the gateway that the operator describes.
+// testObjectStores stands in for the pods: it starts the gateway that the operator describes.
 func (b *realBed) testObjectStores(t *testing.T) {
 	port := freePort(t)
-	store := &v1alpha1.CephObjectStore{ObjectMeta: metaOf("objects"), Spec: v1alpha1.CephObjectStoreSpec{Gateway: v1alpha1.GatewaySpec{SecurePort: int32(port), Instances: 2}}}
+	store := &v1alpha1.CephObjectStore{
+		ObjectMeta: metaOf("objects"), Spec: v1alpha1.CephObjectStoreSpec{Gateway: v1alpha1.GatewaySpec{SecurePort: int32(port), Instances: 2}},
+	}
 	if err := b.Create(t.Context(), store); err != nil {
 		t.Fatal(err)
 	}
-	err := b.makeObjectStore(t.Context(), b.site, store)
-	if !errors.Is(err, fault.Precondition) || !strings.Contains(err.Error(), "no gateway works yet") {
+	err := b.ensureObjectStore(t.Context(), b.site, store)
+	if !errors.Is(err, fault.Precondition) || !strings.Contains(err.Error(), "no gateway is running yet") {
 		t.Fatal(err)
 	}
 	g := pods.Gateways{Store: store.Name}
@@ -55,7 +57,7 @@ func (b *realBed) testObjectStores(t *testing.T) {
 		t.Fatal(err)
 	}
 	for end := time.Now().Add(2 * time.Minute); ; time.Sleep(time.Second) {
-		if err = b.makeObjectStore(t.Context(), b.site, store); err != nil && strings.HasSuffix(err.Error(), "1 of 2 gateways work") {
+		if err = b.ensureObjectStore(t.Context(), b.site, store); err != nil && strings.HasSuffix(err.Error(), "1 of 2 gateways are running") {
 			break
 		}
 		if time.Now().After(end) {
@@ -98,7 +100,7 @@ func (b *realBed) startGateway(t *testing.T, g pods.Gateways, port int, files ma
 			t.Fatal(err)
 		}
 	}
-	for range 2 { // the second time all is there
+	for range 2 { // the second call finds everything in place
 		if err := cephd.MakeStore(t.Context(), command.System{}, conf, r); err != nil {
 			t.Fatal(err)
 		}
@@ -109,7 +111,7 @@ func (b *realBed) startGateway(t *testing.T, g pods.Gateways, port int, files ma
 	if err := cmd.Start(); err != nil {
 		t.Fatal(err)
 	}
-	t.Cleanup(func() { _ = cmd.Wait() }) // it ends with the test's context
+	t.Cleanup(func() { _ = cmd.Wait() }) // it exits with the test's context
 }
 
 func (b *realBed) testObjectStoreUsers(t *testing.T) {
@@ -125,19 +127,24 @@ func (b *realBed) testObjectStoreUsers(t *testing.T) {
 	for _, c := range []struct {
 		name string
 		spec v1alpha1.CephObjectStoreUserSpec
-		want []string // of `radosgw-admin user info`, without spaces
+		want []string // in the output of `radosgw-admin user info`, without spaces
 	}{
 		{"with nothing said", v1alpha1.CephObjectStoreUserSpec{}, []string{`"display_name":"ann"`, `"max_buckets":1000`, `"caps":[]`}},
 		{"with rights and limits", v1alpha1.CephObjectStoreUserSpec{
 			DisplayName: "Ann", Capabilities: map[string]v1alpha1.Capability{"bucket": "read", "usage": "read, write"},
 			Quotas: &v1alpha1.UserQuotaSpec{MaxBuckets: 5, MaxSize: "10Gi", MaxObjects: 7},
-		}, []string{`"display_name":"Ann"`, `"max_buckets":5`, `"max_size":10737418240`, `"max_objects":7`, `{"type":"buckets","perm":"read"}`, `{"type":"usage","perm":"*"}`}},
-		{"with fewer rights and a key of its own", v1alpha1.CephObjectStoreUserSpec{Capabilities: map[string]v1alpha1.Capability{"buckets": "read"}, Keys: own}, []string{`"access_key":"MYKEY"`, `"max_buckets":1000`, `"caps":[{"type":"buckets","perm":"read"}]`}},
+		}, []string{
+			`"display_name":"Ann"`, `"max_buckets":5`, `"max_size":10737418240`, `"max_objects":7`, `{"type":"buckets","perm":"read"}`,
+			`{"type":"usage","perm":"*"}`,
+		}},
+		{"with fewer rights and a key of its own", v1alpha1.CephObjectStoreUserSpec{
+			Capabilities: map[string]v1alpha1.Capability{"buckets": "read"}, Keys: own,
+		}, []string{`"access_key":"MYKEY"`, `"max_buckets":1000`, `"caps":[{"type":"buckets","perm":"read"}]`}},
 	} {
 		t.Run(c.name, func(t *testing.T) {
 			user.Spec = c.spec
 			user.Spec.Store = "objects"
-			if err := b.makeObjectStoreUser(t.Context(), b.site, user); err != nil {
+			if err := b.ensureObjectStoreUser(t.Context(), b.site, user); err != nil {
 				t.Fatal(err)
 			}
 			text := strings.Join(strings.Fields(b.gatewayTool(t, "user", "info", "--uid", "ann")), "")
@@ -153,12 +160,13 @@ func (b *realBed) testObjectStoreUsers(t *testing.T) {
 			if err := b.Get(t.Context(), client.ObjectKey{Namespace: user.Namespace, Name: user.Status.SecretName}, &secret); err != nil {
 				t.Fatal(err)
 			}
-			if !strings.Contains(text, `"access_key":"`+string(secret.Data["AccessKey"])+`"`) || string(secret.Data["Endpoint"]) != "http://ceph-rgw-objects.holdfast-system.svc" {
+			if !strings.Contains(text, `"access_key":"`+string(secret.Data["AccessKey"])+`"`) ||
+				string(secret.Data["Endpoint"]) != "http://ceph-rgw-objects.holdfast-system.svc" {
 				t.Errorf("the Secret has %q and %q", secret.Data["AccessKey"], secret.Data["Endpoint"])
 			}
 		})
 	}
-	if err := b.endObjectStoreUser(t.Context(), b.site, user); err != nil {
+	if err := b.finalizeObjectStoreUser(t.Context(), b.site, user); err != nil {
 		t.Fatal(err)
 	}
 	if list := b.gatewayTool(t, "user", "list"); strings.Contains(list, "ann") {
@@ -166,33 +174,42 @@ func (b *realBed) testObjectStoreUsers(t *testing.T) {
 	}
 }
 
-// gatewayTool asks the object store by Ceph's own tool.
+// gatewayTool queries the object store with radosgw-admin.
 func (b *realBed) gatewayTool(t *testing.T, args ...string) string {
 	t.Helper()
-	return b.ceph.Tool(t, append([]string{"radosgw-admin", "--rgw-realm", "objects", "--rgw-zonegroup", "objects", "--rgw-zone", "objects"}, args...)...)
+	return b.ceph.Tool(t, append([]string{
+		"radosgw-admin", "--rgw-realm", "objects", "--rgw-zonegroup", "objects", "--rgw-zone", "objects",
+	}, args...)...)
 }
 
 func (b *realBed) testBucketClaims(t *testing.T) {
-	class := &storagev1.StorageClass{ObjectMeta: metav1.ObjectMeta{Name: "buckets"}, Provisioner: bucketProvisioner, Parameters: map[string]string{"objectStoreName": "objects"}}
+	class := &storagev1.StorageClass{
+		ObjectMeta: metav1.ObjectMeta{Name: "buckets"}, Provisioner: bucketProvisioner,
+		Parameters: map[string]string{"objectStoreName": "objects"},
+	}
 	foreign := &storagev1.StorageClass{ObjectMeta: metav1.ObjectMeta{Name: "foreign"}, Provisioner: "rook-ceph.ceph.rook.io/bucket"}
 	if err := errors.Join(b.Create(t.Context(), class), b.Create(t.Context(), foreign)); err != nil {
 		t.Fatal(err)
 	}
 	claimOf := func(name string, spec claims.ObjectBucketClaimSpec) *claims.ObjectBucketClaim {
 		t.Helper()
-		claim := &claims.ObjectBucketClaim{ObjectMeta: metav1.ObjectMeta{Namespace: "default", Name: name, UID: "11111111-2222-3333-4444-555555555555"}, Spec: spec}
+		claim := &claims.ObjectBucketClaim{
+			ObjectMeta: metav1.ObjectMeta{Namespace: "default", Name: name, UID: "11111111-2222-3333-4444-555555555555"}, Spec: spec,
+		}
 		if err := b.Create(t.Context(), claim); err != nil {
 			t.Fatal(err)
 		}
 		return claim
 	}
-	ours := bucketClaims(b.clusters).ours
+	ours := bucketClaims(b.clusterReconciler).isOurs
 	if yes, err := ours(t.Context(), claimOf("other", claims.ObjectBucketClaimSpec{StorageClassName: "foreign"})); yes || err != nil {
 		t.Errorf("a claim for another provider: %v, %v", yes, err)
 	}
-	claim := claimOf("photos", claims.ObjectBucketClaimSpec{StorageClassName: "buckets", GenerateBucketName: "photos", AdditionalConfig: map[string]string{"maxSize": "2Gi"}})
+	claim := claimOf("photos", claims.ObjectBucketClaimSpec{
+		StorageClassName: "buckets", GenerateBucketName: "photos", AdditionalConfig: map[string]string{"maxSize": "2Gi"},
+	})
 	for range 2 {
-		if err := b.makeBucketClaim(t.Context(), b.site, claim); err != nil {
+		if err := b.ensureBucketClaim(t.Context(), b.site, claim); err != nil {
 			t.Fatal(err)
 		}
 	}
@@ -207,24 +224,29 @@ func (b *realBed) testBucketClaims(t *testing.T) {
 			t.Fatal(err)
 		}
 	}
-	if config.Data["BUCKET_NAME"] != bucket || config.Data["BUCKET_HOST"] != "ceph-rgw-objects.holdfast-system.svc" || config.Data["BUCKET_PORT"] != "80" || secret.StringData["AWS_ACCESS_KEY_ID"] == "" {
+	if config.Data["BUCKET_NAME"] != bucket || config.Data["BUCKET_HOST"] != "ceph-rgw-objects.holdfast-system.svc" ||
+		config.Data["BUCKET_PORT"] != "80" || secret.StringData["AWS_ACCESS_KEY_ID"] == "" {
 		t.Errorf("%v", config.Data)
 	}
-	if text := strings.Join(strings.Fields(b.gatewayTool(t, "bucket", "stats", "--bucket", bucket)), ""); !strings.Contains(text, `"max_size":`+strconv.Itoa(2<<30)) || !strings.Contains(text, `"owner":"claim.default.photos"`) {
+	if text := strings.Join(strings.Fields(b.gatewayTool(t, "bucket", "stats", "--bucket", bucket)), ""); !strings.Contains(text,
+		`"max_size":`+strconv.Itoa(2<<30)) || !strings.Contains(text, `"owner":"claim.default.photos"`) {
 		t.Error(text)
 	}
 	taken := claimOf("taken", claims.ObjectBucketClaimSpec{StorageClassName: "buckets", BucketName: bucket})
-	if err := b.makeBucketClaim(t.Context(), b.site, taken); !errors.Is(err, fault.Precondition) || !strings.Contains(err.Error(), "choose another spec.bucketName") {
+	if err := b.ensureBucketClaim(t.Context(), b.site, taken); !errors.Is(err, fault.Precondition) ||
+		!strings.Contains(err.Error(), "choose another spec.bucketName") {
 		t.Errorf("a bucket that another claim has: %v", err)
 	}
 	odd := claimOf("odd", claims.ObjectBucketClaimSpec{StorageClassName: "buckets", AdditionalConfig: map[string]string{"bucketPolicy": "{}"}})
-	if err := b.makeBucketClaim(t.Context(), b.site, odd); !errors.Is(err, fault.Invalid) || !strings.Contains(err.Error(), "spec.additionalConfig.bucketPolicy") {
+	if err := b.ensureBucketClaim(t.Context(), b.site, odd); !errors.Is(err, fault.Invalid) ||
+		!strings.Contains(err.Error(), "spec.additionalConfig.bucketPolicy") {
 		t.Errorf("a setting that is not known: %v", err)
 	}
-	if err := errors.Join(b.endBucketClaim(t.Context(), b.site, claim), b.endBucketClaim(t.Context(), b.site, taken)); err != nil {
+	if err := errors.Join(b.finalizeBucketClaim(t.Context(), b.site, claim), b.finalizeBucketClaim(t.Context(), b.site, taken)); err != nil {
 		t.Fatal(err)
 	}
-	if list := b.gatewayTool(t, "bucket", "list") + b.gatewayTool(t, "user", "list"); strings.Contains(list, "photos") || strings.Contains(list, "taken") {
+	if list := b.gatewayTool(t, "bucket", "list") + b.gatewayTool(t, "user", "list"); strings.Contains(list, "photos") ||
+		strings.Contains(list, "taken") {
 		t.Errorf("of a deleted claim is left: %s", list)
 	}
 }

@@ -17,18 +17,20 @@ import (
 )
 
 // objectStoreUsers reconciles CephObjectStoreUsers.
-func objectStoreUsers(c *clusters) *inside[*v1alpha1.CephObjectStoreUser] {
-	return &inside[*v1alpha1.CephObjectStoreUser]{
-		clusters: c, kind: "CephObjectStoreUser",
-		blank: func() *v1alpha1.CephObjectStoreUser { return &v1alpha1.CephObjectStoreUser{} },
-		list:  func() client.ObjectList { return &v1alpha1.CephObjectStoreUserList{} },
-		make:  c.makeObjectStoreUser,
-		end:   c.endObjectStoreUser,
+func objectStoreUsers(c *clusterReconciler) *resourceReconciler[*v1alpha1.CephObjectStoreUser] {
+	return &resourceReconciler[*v1alpha1.CephObjectStoreUser]{
+		clusterReconciler: c, kind: "CephObjectStoreUser",
+		newObject: func() *v1alpha1.CephObjectStoreUser { return &v1alpha1.CephObjectStoreUser{} },
+		newList:   func() client.ObjectList { return &v1alpha1.CephObjectStoreUserList{} },
+		ensure:    c.ensureObjectStoreUser,
+		cleanUp:   c.finalizeObjectStoreUser,
 	}
 }
 
-// storeNamed connects to the object store of a name; fault.NotFound if nobody describes one.
-func (c *clusters) storeNamed(ctx context.Context, s *site, name string) (*v1alpha1.CephObjectStore, *objectstore.Store, error) {
+// storeNamed connects to an object store by name. It returns fault.NotFound if there is no such CephObjectStore.
+func (c *clusterReconciler) storeNamed(
+	ctx context.Context, s *cephConnection, name string,
+) (*v1alpha1.CephObjectStore, *objectstore.Store, error) {
 	var store v1alpha1.CephObjectStore
 	err := c.Get(ctx, client.ObjectKey{Namespace: c.Namespace, Name: name}, &store)
 	if apierrors.IsNotFound(err) {
@@ -41,8 +43,8 @@ func (c *clusters) storeNamed(ctx context.Context, s *site, name string) (*v1alp
 	return &store, api, err
 }
 
-// makeObjectStoreUser makes a user, and puts its key into a Secret that goes with the object.
-func (c *clusters) makeObjectStoreUser(ctx context.Context, s *site, user *v1alpha1.CephObjectStoreUser) error {
+// ensureObjectStoreUser creates a user, and writes its key to a Secret that the resource owns.
+func (c *clusterReconciler) ensureObjectStoreUser(ctx context.Context, s *cephConnection, user *v1alpha1.CephObjectStoreUser) error {
 	store, api, err := c.storeNamed(ctx, s, user.Spec.Store)
 	if err != nil {
 		return err
@@ -63,7 +65,7 @@ func (c *clusters) makeObjectStoreUser(ctx context.Context, s *site, user *v1alp
 	if want.Keys, err = c.ownKeys(ctx, user); err != nil {
 		return err
 	}
-	made, err := api.Settle(ctx, want)
+	created, err := api.Settle(ctx, want)
 	if err != nil {
 		return err
 	}
@@ -71,10 +73,10 @@ func (c *clusters) makeObjectStoreUser(ctx context.Context, s *site, user *v1alp
 	if err != nil {
 		return err
 	}
-	if err := c.guard(ctx, user.DeepCopy(), holdsBuckets(buckets)); err != nil {
+	if err := c.setDeletionGuard(ctx, user.DeepCopy(), describeBuckets(buckets)); err != nil {
 		return err
 	}
-	key := made.Keys[0]
+	key := created.Keys[0]
 	if len(want.Keys) > 0 {
 		key = want.Keys[0]
 	}
@@ -84,7 +86,7 @@ func (c *clusters) makeObjectStoreUser(ctx context.Context, s *site, user *v1alp
 	}))
 }
 
-// capabilityOf is what a right is for, as the gateway says it.
+// capabilityOf returns the gateway's name for a capability.
 func capabilityOf(kind string) string {
 	if kind == "user" || kind == "bucket" {
 		return kind + "s"
@@ -92,14 +94,14 @@ func capabilityOf(kind string) string {
 	return kind
 }
 
-// ownKeys reads the keys that a person has chosen for a user.
-func (c *clusters) ownKeys(ctx context.Context, user *v1alpha1.CephObjectStoreUser) (keys []objectstore.Key, err error) {
+// ownKeys reads the keys that the user's spec refers to.
+func (c *clusterReconciler) ownKeys(ctx context.Context, user *v1alpha1.CephObjectStoreUser) (keys []objectstore.Key, err error) {
 	for i, k := range user.Spec.Keys {
-		id, err := c.partOf(ctx, user.Namespace, k.AccessKeyRef)
+		id, err := c.secretValue(ctx, user.Namespace, k.AccessKeyRef)
 		if err != nil {
 			return nil, fmt.Errorf("spec.keys[%d].accessKeyRef: %w", i, err)
 		}
-		secret, err := c.partOf(ctx, user.Namespace, k.SecretKeyRef)
+		secret, err := c.secretValue(ctx, user.Namespace, k.SecretKeyRef)
 		if err != nil {
 			return nil, fmt.Errorf("spec.keys[%d].secretKeyRef: %w", i, err)
 		}
@@ -108,8 +110,8 @@ func (c *clusters) ownKeys(ctx context.Context, user *v1alpha1.CephObjectStoreUs
 	return keys, nil
 }
 
-// partOf reads one value of a Secret.
-func (c *clusters) partOf(ctx context.Context, namespace string, ref corev1.SecretKeySelector) (string, error) {
+// secretValue reads one value of a Secret.
+func (c *clusterReconciler) secretValue(ctx context.Context, namespace string, ref corev1.SecretKeySelector) (string, error) {
 	var secret corev1.Secret
 	if err := c.Get(ctx, client.ObjectKey{Namespace: namespace, Name: ref.Name}, &secret); err != nil {
 		return "", fmt.Errorf("read the Secret %s: %w", ref.Name, err)
@@ -120,11 +122,11 @@ func (c *clusters) partOf(ctx context.Context, namespace string, ref corev1.Secr
 	return string(secret.Data[ref.Key]), nil
 }
 
-// endObjectStoreUser ends the keys of a user that nobody describes any more, and the user itself if it has no buckets.
-func (c *clusters) endObjectStoreUser(ctx context.Context, s *site, user *v1alpha1.CephObjectStoreUser) error {
+// finalizeObjectStoreUser revokes the keys of a deleted user, and removes the user if it has no buckets.
+func (c *clusterReconciler) finalizeObjectStoreUser(ctx context.Context, s *cephConnection, user *v1alpha1.CephObjectStoreUser) error {
 	_, api, err := c.storeNamed(ctx, s, user.Spec.Store)
 	if errors.Is(err, fault.NotFound) {
-		return c.endKeysWithoutGateways(ctx, s, user.Spec.Store, user.Name)
+		return c.revokeKeysWithoutGateways(ctx, s, user.Spec.Store, user.Name)
 	}
 	if err != nil {
 		return err

@@ -1,11 +1,9 @@
-// Package operator makes Ceph clusters of what people describe to Kubernetes. Each reconcile
-// looks, does what is next and comes back: none waits for a cluster or a node, so one that is
-// stuck holds up no other. What runs where is decided by package fleet, and what a daemon's
-// objects are by package pods.
+// Package operator runs Ceph clusters from Kubernetes resources. Each reconcile observes, takes the next step and returns. No reconcile
+// waits for a cluster or a node, so a stuck cluster or node does not block the others. Package fleet decides what runs where, and package
+// pods builds each daemon's objects.
 //
-// The truth is elsewhere: what a person wants is in the objects, which monitors there are in
-// their Services and in the monitor map. The one thing that cannot be made again is the Secret
-// NAME-identity.
+// The operator keeps no state of its own. The desired state is in the resources, and the monitors are recorded in their Services and the
+// monitor map. Only the Secret NAME-identity cannot be recreated.
 package operator
 
 import (
@@ -38,71 +36,85 @@ import (
 	"github.com/holdfast-storage/holdfast/pkg/operator/pods"
 )
 
-// fieldOwner is who the API server says has set a field.
+// fieldOwner is the operator's field manager for server-side apply.
 const fieldOwner = client.FieldOwner("holdfast-operator")
 
-// Config is what the operator works with.
+// Config is the operator's configuration.
 type Config struct {
 	API       *rest.Config
-	Namespace string // of the clusters, and of the lease by which one of several operators leads
-	Pod       string // the operator's own, whose image all daemons have; "": Image says it
-	Image     string
-	Kubelet   string         // the directory of the nodes' kubelets
-	Ceph      daemon.Version // of the image
-	Dialer    ceph.Dialer
-	Runner    command.Runner // runs Ceph's tools
-	Log       *slog.Logger
-	Devices   string // loop devices that count as disks, for tests: "NODE=/dev/loop7,..."
-	Alone     bool   // no other operator runs: do not ask who leads
+	Namespace string // contains the clusters and the leader election lease
+	// Pod is the name of the operator's own pod, whose image the daemons use. If it is "", they use Image.
+	Pod     string
+	Image   string
+	Kubelet string         // the directory of the nodes' kubelets
+	Ceph    daemon.Version // of the image
+	Dialer  ceph.Dialer
+	Runner  command.Runner // runs Ceph's tools
+	Log     *slog.Logger
+	Devices string // loop devices that count as disks, for tests: "NODE=/dev/loop7,..."
+	Alone   bool   // no other operator is running, so skip leader election
 }
 
-// Run works until ctx ends.
+// Run runs the operator until ctx is done.
 func Run(ctx context.Context, c Config) error {
 	ctrl.SetLogger(logr.FromSlogHandler(c.Log.Handler()))
 	scheme := runtime.NewScheme()
 	if err := clientgoscheme.AddToScheme(scheme); err != nil {
-		return fmt.Errorf("know Kubernetes' objects: %w", err)
+		return fmt.Errorf("register the Kubernetes API types: %w", err)
 	}
 	if err := errors.Join(v1alpha1.AddToScheme(scheme), claims.AddToScheme(scheme)); err != nil {
-		return fmt.Errorf("know Holdfast's objects: %w", err)
+		return fmt.Errorf("register Holdfast's API types: %w", err)
 	}
 	ours, err := labels.Parse(pods.LabelCluster)
 	if err != nil {
-		return fmt.Errorf("select what belongs to clusters: %w", err)
+		return fmt.Errorf("build the label selector: %w", err)
 	}
 	manager, err := ctrl.NewManager(c.API, ctrl.Options{
 		Scheme: scheme, Metrics: metricsserver.Options{BindAddress: "0"},
-		LeaderElection: !c.Alone, LeaderElectionID: "holdfast-operator", LeaderElectionNamespace: c.Namespace, LeaderElectionReleaseOnCancel: true,
+		LeaderElection: !c.Alone, LeaderElectionID: "holdfast-operator", LeaderElectionNamespace: c.Namespace,
+		LeaderElectionReleaseOnCancel: true,
 		Cache: cache.Options{
 			DefaultNamespaces: map[string]cache.Config{c.Namespace: {}},
 			DefaultTransform:  cache.TransformStripManagedFields(),
 			ByObject: map[client.Object]cache.ByObject{
-				&corev1.Service{}: {Label: ours}, &appsv1.Deployment{}: {Label: ours}, &appsv1.DaemonSet{}: {Label: ours}, &corev1.Node{}: {Transform: slim},
-				&corev1.ConfigMap{}: {Label: ours}, &corev1.PersistentVolume{}: {Transform: slimVolume}, &claims.ObjectBucketClaim{}: {Namespaces: map[string]cache.Config{cache.AllNamespaces: {}}},
+				&corev1.Service{}: {Label: ours}, &appsv1.Deployment{}: {Label: ours}, &appsv1.DaemonSet{}: {Label: ours},
+				&corev1.Node{}:      {Transform: slimNode},
+				&corev1.ConfigMap{}: {Label: ours}, &corev1.PersistentVolume{}: {Transform: slimVolume}, &claims.ObjectBucketClaim{}: {
+					Namespaces: map[string]cache.Config{cache.AllNamespaces: {}},
+				},
 			},
 		},
-		// Secrets are asked for one by one: no list of them is kept in memory.
+		// Secrets are read individually and never cached.
 		Client: client.Options{Cache: &client.CacheOptions{DisableFor: []client.Object{
-			&corev1.Secret{}, &corev1.ConfigMap{}, &corev1.Pod{}, &corev1.Namespace{}, &policyv1.PodDisruptionBudget{}, &storagev1.VolumeAttachment{}, &storagev1.StorageClass{},
+			&corev1.Secret{}, &corev1.ConfigMap{}, &corev1.Pod{}, &corev1.Event{}, &corev1.Namespace{}, &policyv1.PodDisruptionBudget{},
+			&storagev1.VolumeAttachment{}, &storagev1.StorageClass{},
 		}}},
 	})
 	if err != nil {
 		return fmt.Errorf("reach Kubernetes: %w", err)
 	}
-	if c.Image == "" {
-		if c.Image, err = ownImage(ctx, manager.GetAPIReader(), types.NamespacedName{Namespace: c.Namespace, Name: c.Pod}); err != nil {
-			return err
-		}
+	own, err := ownPod(ctx, manager.GetAPIReader(), c)
+	if err != nil {
+		return err
 	}
-	o := &observer{dialer: c.Dialer, clusters: map[types.NamespacedName]*watched{}, changes: make(chan event.TypedGenericEvent[*v1alpha1.CephCluster])}
-	life, end := context.WithCancel(ctx) // the manager also ends by itself, when another operator leads
-	clusters := &clusters{Config: c, Client: manager.GetClient(), observer: o, life: life}
+	imageByFlag := c.Image != ""
+	if !imageByFlag {
+		c.Image = own.Containers[0].Image
+	}
+	o := &observer{
+		dialer: c.Dialer, clusters: map[types.NamespacedName]*watchedCluster{},
+		changes: make(chan event.TypedGenericEvent[*v1alpha1.CephCluster]),
+	}
+	life, end := context.WithCancel(ctx) // the manager also stops when it loses the leadership
+	clusters := &clusterReconciler{Config: c, Client: manager.GetClient(), observer: o, lifetime: life, imageByFlag: imageByFlag}
+	clusters.pullSecrets = own.ImagePullSecrets
 	defer func() { end(); o.running.Wait(); clusters.jobs.running.Wait() }()
 	if err := clusters.setUp(manager); err != nil {
 		return fmt.Errorf("watch CephClusters: %w", err)
 	}
 	for _, kind := range []interface{ setUp(ctrl.Manager) error }{
-		filesystems(clusters), blockPools(clusters), volumeGroups(clusters), cephClients(clusters), objectStores(clusters), objectStoreUsers(clusters), bucketClaims(clusters),
+		filesystems(clusters), blockPools(clusters), volumeGroups(clusters), cephClients(clusters), objectStores(clusters),
+		objectStoreUsers(clusters), bucketClaims(clusters),
 	} {
 		if err := kind.setUp(manager); err != nil {
 			return err
@@ -111,17 +123,21 @@ func Run(ctx context.Context, c Config) error {
 	return manager.Start(ctx)
 }
 
-// ownImage returns the image that the operator runs from.
-func ownImage(ctx context.Context, api client.Reader, pod types.NamespacedName) (string, error) {
+// ownPod returns the spec of the operator's own pod, which provides the image and the pull secrets. The spec is empty if an image is
+// configured and the operator runs outside a pod.
+func ownPod(ctx context.Context, api client.Reader, c Config) (corev1.PodSpec, error) {
 	var own corev1.Pod
-	if err := api.Get(ctx, pod, &own); err != nil {
-		return "", fmt.Errorf("find the operator's own image: %w", err)
+	if c.Pod == "" && c.Image != "" {
+		return own.Spec, nil
 	}
-	return own.Spec.Containers[0].Image, nil
+	if err := api.Get(ctx, types.NamespacedName{Namespace: c.Namespace, Name: c.Pod}, &own); err != nil {
+		return own.Spec, fmt.Errorf("read the operator's own pod: %w", err)
+	}
+	return own.Spec, nil
 }
 
-// slim leaves of a node what says whether daemons may run there.
-func slim(object any) (any, error) {
+// slimNode reduces a Node, before it is cached, to the fields that determine whether daemons may run on it.
+func slimNode(object any) (any, error) {
 	if n, ok := object.(*corev1.Node); ok {
 		drain, has := n.Annotations[v1alpha1.Drain]
 		n.ManagedFields, n.Status.Images, n.Annotations = nil, nil, nil

@@ -21,7 +21,7 @@ import (
 	"github.com/holdfast-storage/holdfast/pkg/storage"
 )
 
-// silent is a node whose kubelet has not answered for a time.
+// silent returns a node whose kubelet has not responded for the given time.
 func silent(name string, since time.Duration, uses ...string) *corev1.Node {
 	n := node(name)
 	n.Status.Conditions[0].Status, n.Status.Conditions[0].LastTransitionTime = corev1.ConditionUnknown, metav1.NewTime(time.Now().Add(-since))
@@ -36,7 +36,9 @@ func silent(name string, since time.Duration, uses ...string) *corev1.Node {
 func volume(name, driver string) []client.Object {
 	return []client.Object{
 		&corev1.PersistentVolume{ObjectMeta: metav1.ObjectMeta{Name: name}, Spec: corev1.PersistentVolumeSpec{
-			PersistentVolumeSource: corev1.PersistentVolumeSource{CSI: &corev1.CSIPersistentVolumeSource{Driver: driver, VolumeHandle: "handle-" + name}},
+			PersistentVolumeSource: corev1.PersistentVolumeSource{
+				CSI: &corev1.CSIPersistentVolumeSource{Driver: driver, VolumeHandle: "handle-" + name},
+			},
 		}},
 		&storagev1.VolumeAttachment{ObjectMeta: metav1.ObjectMeta{Name: "of-" + name}, Spec: storagev1.VolumeAttachmentSpec{
 			Attacher: driver, NodeName: "n1", Source: storagev1.VolumeAttachmentSource{PersistentVolumeName: &name},
@@ -53,17 +55,24 @@ func TestADeadNodeLosesItsVolumesOnlyIfAllCanBeFenced(t *testing.T) {
 		name    string
 		objects []client.Object
 		note    *fence.Note
-		seen    sight
-		keeps   string // "": it loses them
+		seen    observation
+		keeps   string // why the node keeps its volumes; "" if it loses them
 	}{
-		{name: "its clients are known", objects: append(volume("a", rbd), silent("n1", time.Hour, listed(rbd, "a"))), note: &fence.Note{Clients: named}},
+		{name: "its clients are known", objects: append(volume("a", rbd),
+			silent("n1", time.Hour, listed(rbd, "a"))), note: &fence.Note{Clients: named}},
 		{name: "it has not come to using the volume", objects: append(volume("a", rbd), silent("n1", time.Hour))},
-		{name: "it has told of no client", objects: append(volume("a", rbd), silent("n1", time.Hour, listed(rbd, "a"))), keeps: "a cannot be fenced"},
-		{name: "it could not name its client", objects: append(volume("a", rbd), silent("n1", time.Hour, listed(rbd, "a"))), note: &fence.Note{Unknown: nameless}, keeps: "could not name the client"},
-		{name: "another driver's volume", objects: append(volume("a", other), silent("n1", time.Hour, listed(other, "a"))), keeps: "a is one of " + other},
-		{name: "a volume of Kubernetes' own kinds", objects: append(volume("a", rbd), silent("n1", time.Hour, "kubernetes.io/iscsi/x")), keeps: "kubernetes.io/iscsi/x, which is not Holdfast's"},
-		{name: "its OSD works", objects: append(volume("a", rbd), silent("n1", time.Hour)), seen: sight{Nodes: "3=n1 4=n2 ", Down: "4 "}, keeps: "its osd.3 works"},
-		{name: "its monitor works", objects: append(volume("a", rbd), silent("n1", time.Hour)), seen: sight{Quorum: "a,b"}, keeps: "its mon.a works"},
+		{name: "it has told of no client", objects: append(volume("a", rbd),
+			silent("n1", time.Hour, listed(rbd, "a"))), keeps: "a cannot be fenced"},
+		{name: "it could not name its client", objects: append(volume("a", rbd),
+			silent("n1", time.Hour, listed(rbd, "a"))), note: &fence.Note{Unknown: nameless}, keeps: "could not identify its Ceph client"},
+		{name: "another driver's volume", objects: append(volume("a", other),
+			silent("n1", time.Hour, listed(other, "a"))), keeps: "a is managed by the driver " + other},
+		{name: "a volume of Kubernetes' own kinds", objects: append(volume("a", rbd),
+			silent("n1", time.Hour, "kubernetes.io/iscsi/x")), keeps: "kubernetes.io/iscsi/x, which is not managed by Holdfast"},
+		{name: "its OSD works", objects: append(volume("a", rbd), silent("n1", time.Hour)), seen: observed().withOSDs("", "", "", "n1", "n2").
+			withDown(4), keeps: "its osd.3 is still running"},
+		{name: "its monitor works", objects: append(volume("a", rbd), silent("n1", time.Hour)), seen: observed("a",
+			"b"), keeps: "its mon.a is still running"},
 	} {
 		t.Run(c.name, func(t *testing.T) {
 			clusters := bed(t, append(c.objects, node("n2"), node("n3"))...)
@@ -74,8 +83,11 @@ func TestADeadNodeLosesItsVolumesOnlyIfAllCanBeFenced(t *testing.T) {
 					t.Fatal(err)
 				}
 			}
-			u := &outOfServiceMarker{clusters: clusters, Cluster: reached, seen: c.seen, monitors: []cephd.Monitor{{ID: "a", Node: "n1"}}, after: 5 * time.Minute}
-			err := u.settle(t.Context(), time.Now())
+			u := &outOfServiceMarker{
+				clusterReconciler: clusters, Cluster: reached, observed: c.seen, monitors: []cephd.Monitor{{ID: "a", Node: "n1"}},
+				gracePeriod: 5 * time.Minute,
+			}
+			err := u.reconcile(t.Context(), time.Now())
 			if c.keeps == "" && err != nil || c.keeps != "" && (!errors.Is(err, fault.Busy) || !strings.Contains(err.Error(), c.keeps)) {
 				t.Errorf("it says %v, want %q", err, c.keeps)
 			}
@@ -86,7 +98,7 @@ func TestADeadNodeLosesItsVolumesOnlyIfAllCanBeFenced(t *testing.T) {
 	}
 }
 
-func outOfService(t *testing.T, c *clusters, name string) bool {
+func outOfService(t *testing.T, c *clusterReconciler, name string) bool {
 	t.Helper()
 	var n corev1.Node
 	if err := c.Get(t.Context(), client.ObjectKey{Name: name}, &n); err != nil {
@@ -109,12 +121,12 @@ func fakeCeph(t *testing.T) ceph.Cluster {
 
 func TestANodeThatIsBackGetsPodsAgainUnlessAPersonHasTaintedIt(t *testing.T) {
 	ours, theirs, away := node("n1"), node("n2"), silent("n3", time.Hour)
-	for n, value := range map[*corev1.Node]string{ours: byOperator, theirs: "nodeshutdown", away: byOperator} {
+	for n, value := range map[*corev1.Node]string{ours: operatorTaintValue, theirs: "nodeshutdown", away: operatorTaintValue} {
 		n.Spec.Taints = []corev1.Taint{{Key: corev1.TaintNodeOutOfService, Value: value, Effect: corev1.TaintEffectNoExecute}}
 	}
 	ours.Spec.Taints = append(ours.Spec.Taints, corev1.Taint{Key: "mine", Effect: corev1.TaintEffectNoSchedule})
 	c := bed(t, ours, theirs, away)
-	if err := c.liftMarks(t.Context()); err != nil {
+	if err := c.untaintReturnedNodes(t.Context()); err != nil {
 		t.Fatal(err)
 	}
 	for name, want := range map[string]bool{"n1": false, "n2": true, "n3": true} {
@@ -126,8 +138,9 @@ func TestANodeThatIsBackGetsPodsAgainUnlessAPersonHasTaintedIt(t *testing.T) {
 	if err := c.Get(t.Context(), client.ObjectKey{Name: "n1"}, &n); err != nil || len(n.Spec.Taints) != 1 {
 		t.Errorf("%+v, %v", n.Spec.Taints, err)
 	}
-	var said eventsv1.EventList
-	if err := c.List(t.Context(), &said); err != nil || len(said.Items) != 1 || said.Items[0].Reason != "InService" || said.Items[0].Regarding.Name != "n1" {
-		t.Errorf("%+v, %v", said.Items, err)
+	var events eventsv1.EventList
+	if err := c.List(t.Context(), &events); err != nil || len(events.Items) != 1 || events.Items[0].Reason != "InService" ||
+		events.Items[0].Regarding.Name != "n1" {
+		t.Errorf("%+v, %v", events.Items, err)
 	}
 }

@@ -11,13 +11,14 @@ import (
 
 	"github.com/holdfast-storage/holdfast/pkg/api/v1alpha1"
 	"github.com/holdfast-storage/holdfast/pkg/fault"
+	"github.com/holdfast-storage/holdfast/pkg/internal/shell"
 	"github.com/holdfast-storage/holdfast/pkg/osd"
 	"github.com/holdfast-storage/holdfast/pkg/plan"
 	"github.com/holdfast-storage/holdfast/pkg/rpc/coordinatorapi"
 	"github.com/holdfast-storage/holdfast/pkg/rpc/coordinatorapi/coordinatorv1"
 )
 
-// proposals are the coordinators' plans that wait for a person, by the cluster.
+// proposals holds the coordinators' plans that wait for approval, by cluster.
 type proposals struct {
 	mu  sync.Mutex
 	all map[types.NamespacedName][]v1alpha1.ProposedPlan
@@ -38,36 +39,40 @@ func (p *proposals) set(cluster types.NamespacedName, list []v1alpha1.ProposedPl
 	p.all[cluster] = list
 }
 
-// settleProposals approves the proposed plans whose tokens a person has given, and those that the CephCluster approves beforehand. It returns the others.
-func (s *site) settleProposals(ctx context.Context, api *coordinatorapi.Client, list []*coordinatorv1.Plan) (waiting []v1alpha1.ProposedPlan, err error) {
+// reconcileProposals approves each proposed plan whose token the user has supplied, or that the CephCluster approves in advance. It returns
+// the plans that are still waiting.
+func (s *cephConnection) reconcileProposals(
+	ctx context.Context, api *coordinatorapi.Client, list []*coordinatorv1.Plan,
+) (waiting []v1alpha1.ProposedPlan, err error) {
 	for _, p := range list {
-		if p.GetPhase() != proposed {
+		if p.GetPhase() != phaseProposed {
 			continue
 		}
-		token, err := tokenOf([]string{p.GetId(), p.GetToken()}) // another plan for the same disks has another one
+		token, err := tokenOf([]string{p.GetId(), p.GetToken()}) // another plan for the same disks gets another token
 		if err != nil {
 			return nil, err
 		}
-		body, err := bodyOf(ctx, api, p)
+		body, err := fetchPlanBody(ctx, api, p)
 		if err != nil {
 			return nil, err
 		}
 		allowed := slices.Contains(s.approved, token)
 		if !allowed {
-			if allowed, err = s.allows(ctx, body); err != nil {
+			if allowed, err = s.isPreapproved(ctx, body); err != nil {
 				return nil, err
 			}
 		}
-		one := describe(p, body)
+		one := describePlan(p, body)
 		if allowed {
-			err := approve(ctx, api, p)
+			err := approvePlan(ctx, api, p)
 			if err == nil {
 				continue
 			}
 			if !errors.Is(err, fault.Precondition) && !errors.Is(err, fault.Busy) {
 				return nil, err
 			}
-			one.Reasons = append([]string{fmt.Sprintf("it is approved and cannot run yet: %v", err)}, one.Reasons...) // other plans, and new OSDs, do not wait for it
+			// it does not block other plans or new OSDs
+			one.Reasons = append([]string{fmt.Sprintf("the plan is approved but cannot run yet: %v", err)}, one.Reasons...)
 		}
 		one.Token = token
 		waiting = append(waiting, one)
@@ -75,8 +80,9 @@ func (s *site) settleProposals(ctx context.Context, api *coordinatorapi.Client, 
 	return waiting, nil
 }
 
-// allows reports whether a plan needs no person: it only removes an OSD, the CephCluster lets that be done, and Ceph says now that all data has its copies elsewhere.
-func (s *site) allows(ctx context.Context, p plan.Plan) (bool, error) {
+// isPreapproved reports whether a plan needs no approval: it only removes an OSD, the CephCluster allows that, and Ceph currently reports
+// the OSD as safe to destroy.
+func (s *cephConnection) isPreapproved(ctx context.Context, p plan.Plan) (bool, error) {
 	id, only := osd.Removes(p)
 	if !only || !s.removesOSDs {
 		return false, nil
@@ -86,16 +92,17 @@ func (s *site) allows(ctx context.Context, p plan.Plan) (bool, error) {
 		return false, nil
 	}
 	if err != nil {
-		return false, fmt.Errorf("ask whether osd.%d is safe to destroy: %w", id, err)
+		return false, fmt.Errorf("check whether osd.%d is safe to destroy: %w", id, err)
 	}
 	return safe, nil
 }
 
-// bodyOf reads what a plan would do. Lists of plans do not have it.
-func bodyOf(ctx context.Context, api *coordinatorapi.Client, p *coordinatorv1.Plan) (plan.Plan, error) {
-	whole, err := coordinatorapi.Once(ctx, api, func(ctx context.Context, api coordinatorv1.CoordinatorClient, o ...coordinatorapi.CallOption) (*coordinatorv1.Plan, error) {
-		return api.GetPlan(ctx, &coordinatorv1.GetPlanRequest{Id: p.GetId()}, o...)
-	})
+// fetchPlanBody fetches a plan's steps, which lists of plans omit.
+func fetchPlanBody(ctx context.Context, api *coordinatorapi.Client, p *coordinatorv1.Plan) (plan.Plan, error) {
+	whole, err := coordinatorapi.Once(ctx, api,
+		func(ctx context.Context, api coordinatorv1.CoordinatorClient, o ...coordinatorapi.CallOption) (*coordinatorv1.Plan, error) {
+			return api.GetPlan(ctx, &coordinatorv1.GetPlanRequest{Id: p.GetId()}, o...)
+		})
 	if err != nil {
 		return plan.Plan{}, fmt.Errorf("read plan %s: %w", p.GetId(), err)
 	}
@@ -106,8 +113,8 @@ func bodyOf(ctx context.Context, api *coordinatorapi.Client, p *coordinatorv1.Pl
 	return body, nil
 }
 
-// describe says what a plan would do.
-func describe(p *coordinatorv1.Plan, body plan.Plan) v1alpha1.ProposedPlan {
+// describePlan summarizes a plan for the status.
+func describePlan(p *coordinatorv1.Plan, body plan.Plan) v1alpha1.ProposedPlan {
 	one := v1alpha1.ProposedPlan{ID: p.GetId(), Node: p.GetNode(), Lasts: plan.Duration(body.Forecast)}
 	one.What, one.Copies, one.Reasons = body.What, body.Sync.String(), body.Notes
 	if body.After != body.Before {
@@ -119,19 +126,20 @@ func describe(p *coordinatorv1.Plan, body plan.Plan) v1alpha1.ProposedPlan {
 	return one
 }
 
-// askFor asks a person to approve the first plan that waits; "" if there is none.
-func askFor(cluster *v1alpha1.CephCluster, waiting []v1alpha1.ProposedPlan) string {
+// approvalRequest returns the message that asks for approval of the first waiting plan, or "".
+func approvalRequest(cluster *v1alpha1.CephCluster, waiting []v1alpha1.ProposedPlan) string {
 	if len(waiting) == 0 {
 		return ""
 	}
-	text := fmt.Sprintf("your approval of plan %s (%s): %s", waiting[0].ID, waiting[0].What, approvalOf(cluster, waiting[0].Token))
+	text := fmt.Sprintf("your approval of plan %s (%s): %s", waiting[0].ID, waiting[0].What, approvalCommand(cluster, waiting[0].Token))
 	if len(waiting) > 1 {
 		text += fmt.Sprintf("; status.plans has %d more", len(waiting)-1)
 	}
 	return text
 }
 
-// approvalOf is the command by which a person approves something of a cluster.
-func approvalOf(cluster *v1alpha1.CephCluster, token string) string {
-	return fmt.Sprintf("kubectl -n %s annotate --overwrite cephcluster %s %s=%s", cluster.Namespace, cluster.Name, v1alpha1.Approve, token)
+// approvalCommand returns the kubectl command that approves a token.
+func approvalCommand(cluster *v1alpha1.CephCluster, token string) string {
+	return fmt.Sprintf("kubectl -n %s annotate --overwrite cephclusters.holdfast.io %s %s=%s",
+		shell.Quote(cluster.Namespace), shell.Quote(cluster.Name), v1alpha1.Approve, shell.Quote(token))
 }

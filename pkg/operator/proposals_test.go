@@ -12,7 +12,7 @@ import (
 	"github.com/holdfast-storage/holdfast/pkg/plan"
 )
 
-// outlook is what Ceph says of osd.3.
+// outlook fakes Ceph's responses about osd.3.
 type outlook struct {
 	ceph.Cluster
 
@@ -52,11 +52,12 @@ func TestAnOSDIsRemovedWithoutAPersonOnlyWhereThatIsWantedAndSafe(t *testing.T) 
 		{"nobody wants it", remove, false, outlook{safe: true}, false},
 		{"the disk fails, and still has data", remove, true, outlook{in: 1, safe: true}, false},
 		{"not all copies are elsewhere", remove, true, outlook{}, false},
-		{"another disk is taken for it", append(remove[:2:2], step("osd-mkfs", osd.Args{Prepare: &osd.Request{}})), true, outlook{safe: true}, false},
+		{"another disk is taken for it", append(remove[:2:2], step("osd-mkfs", osd.Args{Prepare: &osd.Request{}})), true,
+			outlook{safe: true}, false},
 		{"a plan for something else", []plan.Step{step("osd-expand", osd.Args{Grow: &osd.Growth{ID: 3}})}, true, outlook{safe: true}, false},
 	} {
-		s := &site{Cluster: c.ceph, removesOSDs: c.wanted}
-		if got, err := s.allows(t.Context(), plan.Plan{Steps: c.steps}); err != nil || got != c.want {
+		s := &cephConnection{Cluster: c.ceph, removesOSDs: c.wanted}
+		if got, err := s.isPreapproved(t.Context(), plan.Plan{Steps: c.steps}); err != nil || got != c.want {
 			t.Errorf("%s: %v, %v", c.name, got, err)
 		}
 	}

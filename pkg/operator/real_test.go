@@ -4,9 +4,12 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"path/filepath"
+	"regexp"
 	"slices"
 	"strings"
 	"testing"
+	"time"
 
 	corev1 "k8s.io/api/core/v1"
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
@@ -16,24 +19,29 @@ import (
 	"github.com/holdfast-storage/holdfast/pkg/command"
 	"github.com/holdfast-storage/holdfast/pkg/daemon"
 	"github.com/holdfast-storage/holdfast/pkg/fault"
+	cephcluster "github.com/holdfast-storage/holdfast/pkg/internal/cluster"
 	"github.com/holdfast-storage/holdfast/pkg/kubejoin"
 	"github.com/holdfast-storage/holdfast/pkg/operator/pods"
+	"github.com/holdfast-storage/holdfast/pkg/storage"
 	"github.com/holdfast-storage/holdfast/tests/realceph"
 	"github.com/holdfast-storage/holdfast/tests/realceph/admin"
+	"github.com/holdfast-storage/holdfast/tests/realceph/transcript"
 )
 
-// TestWhatObjectsDescribeIsMadeInRealCeph has everything but Kubernetes.
+// TestWhatObjectsDescribeIsMadeInRealCeph uses real components, except for Kubernetes.
 func TestWhatObjectsDescribeIsMadeInRealCeph(t *testing.T) {
 	ceph := realceph.Own(t, realceph.Place(t, "operator"), "--osds", "3", "--osd-size", "6GiB")
 	c := bed(t)
 	c.Runner = command.System{}
-	id, err := identify(t.Context(), c.Client, name, c.Ceph, "")
+	id, err := ensureIdentity(t.Context(), c.Client, name, c.Ceph, "")
 	if err != nil {
 		t.Fatal(err)
 	}
-	s := &site{
-		Cluster: admin.Of(t, ceph).Cluster, objects: pods.Cluster{Namespace: name.Namespace, Name: name.Name}, seen: sight{OSDs: 3}, id: id, monitors: ceph.Entry.Monitors,
-		placing: func(context.Context) (string, error) { return "", nil },
+	var commands transcript.Recorder
+	s := &cephConnection{
+		Cluster: commands.Cluster(admin.Of(t, ceph).Cluster), objects: pods.Cluster{Namespace: name.Namespace, Name: name.Name},
+		observed: observed("a").withOSDs("", "", ""), id: id, monitors: ceph.Entry.Monitors,
+		placementStatus: func(context.Context) (string, error) { return "", nil },
 	}
 	cluster := &v1alpha1.CephCluster{ObjectMeta: metav1.ObjectMeta{Namespace: name.Namespace, Name: name.Name}}
 	users, err := id.csi()
@@ -45,21 +53,51 @@ func TestWhatObjectsDescribeIsMadeInRealCeph(t *testing.T) {
 			t.Fatal(err)
 		}
 	}
-	b := &realBed{clusters: c, site: s, ceph: ceph}
-	t.Run("a file system that monitors have forgotten", b.testFilesystemAgain) // before there are others: one metadata server runs
-	t.Run("block pools", b.testBlockPools)
-	t.Run("file systems", b.testFilesystems)
-	t.Run("groups of volumes", b.testVolumeGroups)
-	t.Run("users", b.testUsers)
-	t.Run("object stores", b.testObjectStores)
-	t.Run("a second host", b.testSecondHost)
-	t.Run("drains", b.testDrains)
+	b := &realBed{clusterReconciler: c, site: s, ceph: ceph}
+	run := func(name string, test func(*testing.T)) {
+		t.Run(name, func(t *testing.T) {
+			test(t)
+			golden := filepath.Join("testdata", "commands", strings.ReplaceAll(name, " ", "-")+".golden")
+			transcript.Compare(t, golden, stableCommands(commands.Take()))
+		})
+	}
+	// This must run before other file systems exist, because only one metadata server runs.
+	run("a file system that monitors have forgotten", b.testFilesystemAgain)
+	// This must run before a file system without metadata servers exists, which could take over the servers.
+	run("metadata servers get a new image", b.testMDSUpgrade)
+	run("block pools", b.testBlockPools)
+	run("file systems", b.testFilesystems)
+	run("groups of volumes", b.testVolumeGroups)
+	run("users", b.testUsers)
+	run("object stores", b.testObjectStores)
+	run("a second host", b.testSecondHost)
+	run("drains", b.testDrains)
+}
+
+var (
+	// variableCommand matches commands that vary between runs: the steps of a pool's plan, which is recomputed if it takes long; an option
+	// that Ceph 16 does not store; and the caps of the CSI users, which this cluster's supervisor may update first.
+	variableCommand = regexp.MustCompile(`var=(size|min_size|pgp?_num|crush_rule)\b|key=holdfast_copies|^osd setcrushmap|clone_no_wait|` +
+		`^auth caps:.*entity=client.hf-csi`)
+	// plannedPGs depend on the statistics that the OSDs have reported so far.
+	plannedPGs = regexp.MustCompile(`(pgp?_num)=\d+`)
+)
+
+// stableCommands removes from a transcript everything that depends on timing or on Ceph's release. That includes the order, because a
+// reconciler that polls sends a command as soon as the cluster is ready for it.
+func stableCommands(lines []string) []string {
+	lines = slices.DeleteFunc(lines, variableCommand.MatchString)
+	for i := range lines {
+		lines[i] = plannedPGs.ReplaceAllString(lines[i], "$1=*")
+	}
+	slices.Sort(lines)
+	return slices.Compact(lines)
 }
 
 type realBed struct {
-	*clusters
+	*clusterReconciler
 
-	site *site
+	site *cephConnection
 	ceph realceph.Cluster
 }
 
@@ -67,11 +105,14 @@ func metaOf(name string) metav1.ObjectMeta {
 	return metav1.ObjectMeta{Namespace: "holdfast-system", Name: name, UID: "u-1", Generation: 1}
 }
 
-// pool has a pool made, and returns how it is.
+// pool reconciles a pool and returns a summary of its state.
 func (b *realBed) pool(t *testing.T, name string, spec v1alpha1.PoolSpec) (string, error) {
 	t.Helper()
-	p := &v1alpha1.CephBlockPool{ObjectMeta: metaOf(name), Spec: spec} // without a status: as if it had just been changed
-	err := b.makeBlockPool(t.Context(), b.site, p)
+	p := &v1alpha1.CephBlockPool{ObjectMeta: metaOf(name), Spec: spec} // no status, as if the resource had just been changed
+	err := b.ensureBlockPool(t.Context(), b.site, p)
+	for start := time.Now(); errors.Is(err, errChangeInProgress) && time.Since(start) < 4*time.Minute; { // retry, as the operator does
+		err = b.ensureBlockPool(t.Context(), b.site, p)
+	}
 	if p.Status.Pool == nil {
 		return "", err
 	}
@@ -80,16 +121,16 @@ func (b *realBed) pool(t *testing.T, name string, spec v1alpha1.PoolSpec) (strin
 }
 
 func (b *realBed) testBlockPools(t *testing.T) {
+	b.testSafeguards(t)
 	unsafe := false
 	for _, c := range []struct {
 		name string
 		spec v1alpha1.PoolSpec
 		want string
 	}{
-		{"vms", v1alpha1.PoolSpec{}, "replicated 3/2 over osd"},
-		{"vms", v1alpha1.PoolSpec{}, "replicated 3/2 over osd"},
-		{"vms", v1alpha1.PoolSpec{Replicated: &v1alpha1.ReplicatedSpec{Size: 2}}, "replicated 2/1 over osd"},
 		{"vms", v1alpha1.PoolSpec{Replicated: &v1alpha1.ReplicatedSpec{Size: 3}, FailureDomain: "osd"}, "replicated 3/2 over osd"},
+		{"vms", v1alpha1.PoolSpec{}, "replicated 3/2 over osd"},
+		{"vms", v1alpha1.PoolSpec{}, "replicated 3/2 over osd"},
 		{"one", v1alpha1.PoolSpec{Replicated: &v1alpha1.ReplicatedSpec{Size: 1, RequireSafeReplicaSize: &unsafe}}, "replicated 1/1 over host"},
 		{"one", v1alpha1.PoolSpec{}, "replicated 3/2 over osd"},
 		{"bulk", v1alpha1.PoolSpec{ErasureCoded: &v1alpha1.ErasureCodedSpec{DataChunks: 2, CodingChunks: 1}}, "erasure 3/2 over osd"},
@@ -98,19 +139,25 @@ func (b *realBed) testBlockPools(t *testing.T) {
 			t.Errorf("%s %+v: %q, %v, want %q", c.name, c.spec, got, err, c.want)
 		}
 	}
-	if _, err := b.pool(t, "wide", v1alpha1.PoolSpec{Replicated: &v1alpha1.ReplicatedSpec{Size: 5}}); !errors.Is(err, fault.Precondition) || !strings.Contains(err.Error(), "5 copies need 5 OSDs") {
+	if _, err := b.pool(t, "wide", v1alpha1.PoolSpec{Replicated: &v1alpha1.ReplicatedSpec{Size: 5}}); !errors.Is(err, fault.Precondition) ||
+		!strings.Contains(err.Error(), "5 copies need 5 OSDs") {
 		t.Errorf("five copies on three OSDs: %v", err)
 	}
-	if _, err := b.pool(t, "vms", v1alpha1.PoolSpec{ErasureCoded: &v1alpha1.ErasureCodedSpec{DataChunks: 2, CodingChunks: 1}}); err == nil || !strings.Contains(err.Error(), "make another pool and move the data") {
+	if _, err := b.pool(t, "vms", v1alpha1.PoolSpec{ErasureCoded: &v1alpha1.ErasureCodedSpec{DataChunks: 2, CodingChunks: 1}}); err == nil ||
+		!strings.Contains(err.Error(), "create another pool and move the data") {
 		t.Errorf("copies that become shards: %v", err)
 	}
-	if _, err := b.pool(t, daemon.PoolData, v1alpha1.PoolSpec{}); err == nil || !strings.Contains(err.Error(), "is for cephfs") {
+	if _, err := b.pool(t, daemon.PoolData, v1alpha1.PoolSpec{}); err == nil || !strings.Contains(err.Error(), "is used for cephfs") {
 		t.Errorf("a pool of a file system: %v", err)
 	}
 	limited := v1alpha1.PoolSpec{
-		Quotas: &v1alpha1.QuotaSpec{MaxSize: "1Gi", MaxObjects: 500}, Parameters: map[string]v1alpha1.Parameter{"compression_mode": "aggressive", "compression_required_ratio": "0.9"},
+		Quotas: &v1alpha1.QuotaSpec{MaxSize: "1Gi", MaxObjects: 500}, Parameters: map[string]v1alpha1.Parameter{
+			"compression_mode": "aggressive", "compression_required_ratio": "0.9",
+		},
 	}
-	for spec, want := range map[*v1alpha1.PoolSpec][]string{&limited: {`"quota_max_bytes":1073741824`, `"quota_max_objects":500`, `"compression_mode":"aggressive"`}} {
+	for spec, want := range map[*v1alpha1.PoolSpec][]string{
+		&limited: {`"quota_max_bytes":1073741824`, `"quota_max_objects":500`, `"compression_mode":"aggressive"`},
+	} {
 		if _, err := b.pool(t, "vms", *spec); err != nil {
 			t.Error(err)
 		}
@@ -128,7 +175,8 @@ func (b *realBed) testBlockPools(t *testing.T) {
 	if _, err := b.pool(t, "vms", v1alpha1.PoolSpec{}); err != nil {
 		t.Error(err)
 	}
-	if text := b.ceph.Tool(t, "ceph", "osd", "dump", "--format=json"); strings.Contains(text, "compression_") || strings.Contains(text, "1073741824") {
+	if text := b.ceph.Tool(t, "ceph", "osd", "dump", "--format=json"); strings.Contains(text, "compression_") ||
+		strings.Contains(text, "1073741824") {
 		t.Error("limits stay when nobody wants them")
 	}
 	b.ceph.Commands(t, "osd pool create byhand 8 8 replicated")
@@ -142,7 +190,37 @@ func (b *realBed) testBlockPools(t *testing.T) {
 	}
 }
 
-// testSecondHost makes a pool of three copies where there are two hosts: none has all of them.
+// testSafeguards requests changes that would weaken a pool or are impossible on one host.
+func (b *realBed) testSafeguards(t *testing.T) {
+	three, two := &v1alpha1.ReplicatedSpec{Size: 3}, &v1alpha1.ReplicatedSpec{Size: 2}
+	var waits *pendingChange
+	got, err := b.pool(t, "zoned", v1alpha1.PoolSpec{FailureDomain: "zone", Replicated: three})
+	if got != "" || errors.As(err, &waits) || !strings.Contains(fmt.Sprint(err), "3 copies need 3 zones") {
+		t.Errorf("a new pool over zones: %q, %v", got, err)
+	}
+	if got, err := b.pool(t, "vms", v1alpha1.PoolSpec{}); err != nil || got != "replicated 3/2 over osd" {
+		t.Fatalf("a new pool that names nothing: %q, %v", got, err)
+	}
+	got, err = b.pool(t, "vms", v1alpha1.PoolSpec{FailureDomain: "host", Replicated: three})
+	if got != "replicated 3/2 over osd" || !errors.As(err, &waits) || !strings.Contains(err.Error(), "one host can contain several copies") {
+		t.Errorf("a pool over OSDs that should be over hosts: %q, %v", got, err)
+	}
+	seen, err := observe(t.Context(), b.site, &cephcluster.Observer{})
+	if err != nil || seen.Usable < 5*storage.GiB || seen.Usable > 6*storage.GiB {
+		t.Errorf("three copies on three OSDs of 6 GiB hold %q: %v", seen.Usable, err)
+	}
+	got, err = b.pool(t, "vms", v1alpha1.PoolSpec{Replicated: two})
+	if got != "replicated 3/2 over osd" || !errors.As(err, &waits) || waits.change.Token == "" {
+		t.Fatalf("min_size 1 without approval: %q, %v", got, err)
+	}
+	p := &v1alpha1.CephBlockPool{ObjectMeta: metaOf("vms"), Spec: v1alpha1.PoolSpec{Replicated: two}}
+	p.Annotations = map[string]string{v1alpha1.Approve: waits.change.Token}
+	if err := b.ensureBlockPool(t.Context(), b.site, p); err != nil || p.Status.Pool.Size != 2 || p.Status.Pool.MinSize != 1 {
+		t.Errorf("min_size 1 with approval: %+v, %v", p.Status.Pool, err)
+	}
+}
+
+// testSecondHost creates a pool with three copies on two hosts. No host may hold all copies.
 func (b *realBed) testSecondHost(t *testing.T) {
 	b.ceph.Commands(t, "osd crush add-bucket other host", "osd crush move other root=default", "osd crush move osd.2 host=other")
 	if got, err := b.pool(t, "apart", v1alpha1.PoolSpec{}); err != nil || got != "replicated 3/2 over osd" {
@@ -150,6 +228,16 @@ func (b *realBed) testSecondHost(t *testing.T) {
 	}
 	if rule := b.ceph.Tool(t, "ceph", "osd", "pool", "get", "apart", "crush_rule"); !strings.Contains(rule, "over_two_hosts") {
 		t.Error(rule)
+	}
+	hosts := v1alpha1.PoolSpec{FailureDomain: "host"}
+	if got, err := b.pool(t, "hosts", hosts); err != nil || got != "replicated 2/1 over host" {
+		t.Errorf("a pool that names hosts: %q, %v", got, err)
+	}
+	var waits *pendingChange
+	hosts.Replicated = &v1alpha1.ReplicatedSpec{Size: 3}
+	got, err := b.pool(t, "hosts", hosts)
+	if got != "replicated 2/1 over host" || !errors.As(err, &waits) || !strings.Contains(err.Error(), "3 copies need 3 hosts") {
+		t.Errorf("more copies than hosts: %q, %v", got, err)
 	}
 	if caps := b.ceph.Tool(t, "ceph", "auth", "get", daemon.Node); !strings.Contains(caps, "profile rbd pool=apart") {
 		t.Errorf("nodes cannot open volumes in a pool with another rule: %s", caps)
@@ -162,17 +250,19 @@ func (b *realBed) epoch(t *testing.T) string {
 	return first
 }
 
-// testFilesystems makes a file system, whose metadata servers nobody runs here.
+// testFilesystems creates a file system without running its metadata servers.
 func (b *realBed) testFilesystems(t *testing.T) {
 	b.ceph.Commands(t, "fs flag set enable_multiple true --yes-i-really-mean-it")
 	fs := &v1alpha1.CephFilesystem{ObjectMeta: metaOf("two")}
 	fs.Spec.MetadataServer.ActiveCount = 1
 	fs.Spec.DataPools = []v1alpha1.DataPoolSpec{{Name: "replicated"}}
-	if err := b.makeFilesystem(t.Context(), b.site, fs); !errors.Is(err, fault.Precondition) {
+	if err := b.ensureFilesystem(t.Context(), b.site, fs); !errors.Is(err, fault.Precondition) {
 		t.Errorf("without metadata servers: %v", err)
 	}
-	fs.Spec.DataPools = append(fs.Spec.DataPools, v1alpha1.DataPoolSpec{PoolSpec: v1alpha1.PoolSpec{ErasureCoded: &v1alpha1.ErasureCodedSpec{DataChunks: 2, CodingChunks: 1}}})
-	if err := settleFilesystem(t.Context(), b.site, fs); err != nil {
+	fs.Spec.DataPools = append(fs.Spec.DataPools, v1alpha1.DataPoolSpec{
+		PoolSpec: v1alpha1.PoolSpec{ErasureCoded: &v1alpha1.ErasureCodedSpec{DataChunks: 2, CodingChunks: 1}},
+	})
+	if err := ensureFilesystem(t.Context(), b.site, fs); err != nil {
 		t.Error(err)
 	}
 	var names []string
@@ -182,28 +272,28 @@ func (b *realBed) testFilesystems(t *testing.T) {
 	if want := []string{"two-metadata replicated", "two-replicated replicated", "two-data1 erasure"}; !slices.Equal(names, want) {
 		t.Errorf("%q, want %q", names, want)
 	}
-	if text := b.ceph.Tool(t, "ceph", "fs", "ls"); !strings.Contains(text, "name: two, metadata pool: two-metadata, data pools: [two-replicated two-data1 ]") {
+	if text := b.ceph.Tool(t, "ceph", "fs", "ls"); !strings.Contains(text,
+		"name: two, metadata pool: two-metadata, data pools: [two-replicated two-data1 ]") {
 		t.Error(text)
 	}
 	fs.Spec.DataPools = fs.Spec.DataPools[1:]
-	if err := settleFilesystem(t.Context(), b.site, fs); err == nil || !strings.Contains(err.Error(), "the first data pool is two-replicated") {
+	if err := ensureFilesystem(t.Context(), b.site, fs); err == nil ||
+		!strings.Contains(err.Error(), "the first data pool is two-replicated") {
 		t.Errorf("without its first pool: %v", err)
 	}
 }
 
-// testFilesystemAgain has the monitors know the pools of a file system alone, as if they had been made anew.
+// testFilesystemAgain leaves the monitors with only the pools of a file system, as after a monitor rebuild.
 func (b *realBed) testFilesystemAgain(t *testing.T) {
 	b.ceph.Tool(t, "ceph", "fs", "subvolumegroup", "create", daemon.Filesystem, "kept")
 	b.ceph.Commands(t, "fs fail "+daemon.Filesystem, "fs rm "+daemon.Filesystem+" --yes-i-really-mean-it")
-	if err := newFilesystem(t.Context(), b.site, daemon.Filesystem, daemon.PoolMeta, daemon.PoolData); err != nil {
-		t.Fatal(err)
-	}
+	spec := cephcluster.Filesystem{Name: daemon.Filesystem, MetadataPool: daemon.PoolMeta, DataPools: []string{daemon.PoolData}}
 	for range 2 {
-		if err := openAgain(t.Context(), b.site, daemon.Filesystem); err != nil {
+		if err := cephcluster.EnsureFilesystem(t.Context(), b.site, spec); err != nil {
 			t.Fatal(err)
 		}
 	}
-	now, err := filesystemNamed(t.Context(), b.site, daemon.Filesystem)
+	now, err := cephcluster.FindFilesystem(t.Context(), b.site, daemon.Filesystem)
 	if err != nil || now == nil || now.ID != 1 {
 		t.Errorf("it is %+v, %v", now, err)
 	}
@@ -217,11 +307,12 @@ func (b *realBed) testVolumeGroups(t *testing.T) {
 	g.Spec = v1alpha1.SubVolumeGroupSpec{FilesystemName: daemon.Filesystem, Quota: "1Gi"}
 	for _, quota := range []string{"1Gi", "2Gi", ""} {
 		g.Spec.Quota = quota
-		if err := b.makeVolumeGroup(t.Context(), b.site, g); err != nil {
+		if err := b.ensureVolumeGroup(t.Context(), b.site, g); err != nil {
 			t.Fatal(err)
 		}
 		want := map[string]string{"1Gi": "1073741824", "2Gi": "2147483648", "": `"infinite"`}[quota]
-		if text := b.ceph.Tool(t, "ceph", "fs", "subvolumegroup", "info", daemon.Filesystem, "team"); !strings.Contains(text, `"bytes_quota": `+want) {
+		if text := b.ceph.Tool(t, "ceph", "fs", "subvolumegroup", "info", daemon.Filesystem, "team"); !strings.Contains(text,
+			`"bytes_quota": `+want) {
 			t.Errorf("quota %q: %s", quota, text)
 		}
 	}
@@ -229,7 +320,8 @@ func (b *realBed) testVolumeGroups(t *testing.T) {
 	if err := b.Get(t.Context(), client.ObjectKey{Namespace: name.Namespace, Name: kubejoin.ConfigMap}, &config); err != nil {
 		t.Fatal(err)
 	}
-	if text := config.Data[kubejoin.MapFile]; !strings.Contains(text, g.Status.ClusterID) || !strings.Contains(text, `"subvolumeGroup": "team"`) {
+	if text := config.Data[kubejoin.MapFile]; !strings.Contains(text, g.Status.ClusterID) ||
+		!strings.Contains(text, `"subvolumeGroup": "team"`) {
 		t.Errorf("%s: %s", g.Status.ClusterID, text)
 	}
 	var secret corev1.Secret
@@ -240,15 +332,17 @@ func (b *realBed) testVolumeGroups(t *testing.T) {
 		t.Error("the services have no key for the group, or none for the cluster any more")
 	}
 	g.Spec.DataPoolName = "none"
-	if err := b.makeVolumeGroup(t.Context(), b.site, g); err == nil || !strings.Contains(err.Error(), "spec.dataPoolName: the file system") {
+	if err := b.ensureVolumeGroup(t.Context(), b.site, g); err == nil || !strings.Contains(err.Error(), "spec.dataPoolName: the file system") {
 		t.Errorf("a pool that is not there: %v", err)
 	}
 }
 
 func (b *realBed) testUsers(t *testing.T) {
-	user := &v1alpha1.CephClient{ObjectMeta: metaOf("app"), Spec: v1alpha1.CephClientSpec{Caps: map[string]string{"mon": "allow r", "osd": "allow rw pool=vms"}}}
+	user := &v1alpha1.CephClient{
+		ObjectMeta: metaOf("app"), Spec: v1alpha1.CephClientSpec{Caps: map[string]string{"mon": "allow r", "osd": "allow rw pool=vms"}},
+	}
 	for range 2 {
-		if err := b.makeCephClient(t.Context(), b.site, user); err != nil {
+		if err := b.ensureCephClient(t.Context(), b.site, user); err != nil {
 			t.Fatal(err)
 		}
 	}
@@ -257,11 +351,12 @@ func (b *realBed) testUsers(t *testing.T) {
 		t.Fatal(err)
 	}
 	key := strings.TrimSpace(b.ceph.Tool(t, "ceph", "auth", "get-key", "client.app"))
-	if string(secret.Data["userID"]) != "app" || string(secret.Data["userKey"]) != key || !strings.Contains(string(secret.Data["keyring"]), key) {
+	if string(secret.Data["userID"]) != "app" || string(secret.Data["userKey"]) != key ||
+		!strings.Contains(string(secret.Data["keyring"]), key) {
 		t.Error("the Secret has another key")
 	}
 	user.Spec.SecretName = pods.IdentityName(name.Name)
-	if err := b.makeCephClient(t.Context(), b.site, user); err == nil || !strings.Contains(err.Error(), "spec.secretName: there is a Secret") {
+	if err := b.ensureCephClient(t.Context(), b.site, user); err == nil || !strings.Contains(err.Error(), "spec.secretName: the Secret") {
 		t.Errorf("somebody else's Secret: %v", err)
 	}
 }

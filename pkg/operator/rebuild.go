@@ -20,49 +20,51 @@ import (
 	"github.com/holdfast-storage/holdfast/pkg/rescue"
 )
 
-// rebuild makes a monitor's store of what the OSDs know: no store is left. One node after another adds its OSDs to the monitors' database, and the last one makes
-// the store. A node that has done its part says so when it is asked again, so whoever is cut off goes on from there.
-func (r *rescuer) rebuild(ctx context.Context, found remnants) error {
-	if found.osds == len(found.closed) {
-		return fault.New(fault.Precondition, "no node has a monitor's store of the cluster %s, or an OSD that can be read%s", r.objects.FSID, reasons(append(found.wrong(), found.closed...), found.dark))
+// rebuild builds a monitor's store from the OSDs, when no store is left. Each node in turn adds the data from its OSDs to the database, and
+// the last node builds the store. Each node records that it has finished, so an interrupted rebuild resumes.
+func (r *rescuer) rebuild(ctx context.Context, found foundStores) error {
+	if found.osds == len(found.lockedDisks) {
+		return fault.New(fault.Precondition, "no node has a monitor store or a readable OSD of the cluster %s%s",
+			r.objects.FSID, reasons(append(found.storeProblems(), found.lockedDisks...), found.unresponsive))
 	}
 	nodes, err := r.nodes(ctx)
 	if err != nil {
 		return err
 	}
 	order := fleet.CollectOver(slices.Collect(maps.Keys(found.nodes)), nodes)
-	known, err := r.where(ctx, client.ObjectKeyFromObject(r.cluster))
+	known, err := r.readMonitorList(ctx, client.ObjectKeyFromObject(r.cluster))
 	if err != nil {
 		return err
 	}
-	token, err := tokenOf([]any{r.objects.FSID, "rebuild", order, found.dark, r.cluster.UID, known.Last}) // an earlier approval is none for a second loss
+	// an earlier approval must not cover a second loss
+	token, err := tokenOf([]any{r.objects.FSID, "rebuild", order, found.unresponsive, r.cluster.UID, known.Last})
 	if err != nil {
 		return err
 	}
 	if !r.approved(token) {
-		return fault.New(fault.Precondition, "your approval: %s. %s", r.describeRebuild(order, found), approvalOf(r.cluster, token))
+		return fault.New(fault.Precondition, "your approval: %s. %s", r.describeRebuild(order, found), approvalCommand(r.cluster, token))
 	}
-	there, err := r.identity(ctx, found)
+	exists, err := r.identity(ctx, found)
 	if err != nil {
 		return err
 	}
-	if !there {
-		made, err := newIdentity(client.ObjectKey{Namespace: r.objects.Namespace, Name: pods.IdentityName(r.objects.Name)}, r.objects.Name, r.Ceph, r.objects.FSID)
+	if !exists {
+		created, err := r.newIdentity(ctx)
 		if err != nil {
 			return err
 		}
-		if err := r.Create(ctx, made, fieldOwner); err != nil {
-			return fmt.Errorf("identity of the cluster: %w", err)
+		if err := r.Create(ctx, created, fieldOwner); err != nil {
+			return fmt.Errorf("create the cluster's identity Secret: %w", err)
 		}
 	}
-	id, err := identify(ctx, r.Client, client.ObjectKeyFromObject(r.cluster), r.Ceph, r.objects.FSID)
+	id, err := ensureIdentity(ctx, r.Client, client.ObjectKeyFromObject(r.cluster), r.Ceph, r.objects.FSID)
 	if err != nil {
 		return err
 	}
 	osds, from := 0, ""
 	var left []string
 	for _, node := range order {
-		r.Log.Info("the monitors' database is made of what OSDs know", "node", node)
+		r.Log.Info("rebuilding the monitors' database from the OSDs", "node", node)
 		done, err := found.nodes[node].Collect(ctx, rescue.Collection{Name: token, From: from})
 		if err != nil {
 			return fmt.Errorf("read the OSDs on %s: %w", node, err)
@@ -83,23 +85,25 @@ func (r *rescuer) rebuild(ctx context.Context, found remnants) error {
 	if err != nil {
 		return err
 	}
-	if _, err := found.nodes[order[len(order)-1]].Rebuild(ctx, rescue.Rebuild{Name: token, Monitor: monitor, Keyring: append(slices.Clone(id.keyring), more...)}); err != nil {
-		return fmt.Errorf("make the store of mon.%s: %w", monitor, err)
+	if _, err := found.nodes[order[len(order)-1]].Rebuild(ctx,
+		rescue.Rebuild{Name: token, Monitor: monitor, Keyring: append(slices.Clone(id.keyring), more...)}); err != nil {
+		return fmt.Errorf("create the store of mon.%s: %w", monitor, err)
 	}
 	return nil
 }
 
-// users are the metadata servers, gateways and Ceph users whose keys Kubernetes has: they go on with these.
+// users returns a keyring of the metadata servers, gateways and Ceph users whose keys are in Secrets, so that those keys stay valid.
 func (r *rescuer) users(ctx context.Context) ([]byte, error) {
 	var servers appsv1.DeploymentList
-	if err := r.List(ctx, &servers, client.InNamespace(r.objects.Namespace), client.MatchingLabels{pods.LabelCluster: r.objects.Name}); err != nil {
+	if err := r.List(ctx, &servers, client.InNamespace(r.objects.Namespace),
+		client.MatchingLabels{pods.LabelCluster: r.objects.Name}); err != nil {
 		return nil, fmt.Errorf("list the daemons: %w", err)
 	}
 	var clients v1alpha1.CephClientList
 	if err := r.List(ctx, &clients, client.InNamespace(r.objects.Namespace)); err != nil {
 		return nil, fmt.Errorf("list the Ceph users: %w", err)
 	}
-	entities := map[string]daemon.Entity{} // by their Secrets
+	entities := map[string]daemon.Entity{} // by Secret name
 	for _, d := range servers.Items {
 		kind, id, _ := strings.Cut(d.Labels[pods.LabelDaemon], ".")
 		if ref := (daemon.Ref{Kind: daemon.Kind(kind), ID: id}); ref.Kind == daemon.MDS || ref.Kind == daemon.RGW {
@@ -119,16 +123,16 @@ func (r *rescuer) users(ctx context.Context) ([]byte, error) {
 		}
 		e := entities[name]
 		var err error
-		if e.Key, err = daemon.ParseKeyring(secret.Data["keyring"], e.Name); err == nil { // one without a key gets another one
+		if e.Key, err = daemon.ParseKeyring(secret.Data["keyring"], e.Name); err == nil { // an entity without a key gets a new one later
 			list = append(list, e)
 		}
 	}
 	return daemon.EncodeKeyring(list...), nil
 }
 
-// nextMonitor is a name that no monitor has had.
-func (r *rescuer) nextMonitor(ctx context.Context, found remnants) (string, error) {
-	known, err := r.where(ctx, client.ObjectKeyFromObject(r.cluster))
+// nextMonitor returns an ID that no monitor has had.
+func (r *rescuer) nextMonitor(ctx context.Context, found foundStores) (string, error) {
+	known, err := r.readMonitorList(ctx, client.ObjectKeyFromObject(r.cluster))
 	last := known.Last
 	for _, m := range known.Monitors {
 		last = fleet.NewestID(last, m.ID)
@@ -141,32 +145,37 @@ func (r *rescuer) nextMonitor(ctx context.Context, found remnants) (string, erro
 	return fleet.NextID(last), err
 }
 
-// reasons are what is wrong, and which nodes do not answer.
+// reasons formats the problems and the unresponsive nodes.
 func reasons(wrong, dark []string) string {
 	if len(dark) > 0 {
-		wrong = append(wrong, strings.Join(dark, ", ")+" does not answer")
+		wrong = append(wrong, strings.Join(dark, ", ")+" does not respond")
 	}
 	if len(wrong) == 0 {
-		return ": is the ID right?"
+		return ": is the cluster ID correct?"
 	}
 	return ": " + strings.Join(wrong, "; ")
 }
 
-// describeRebuild says what a person approves.
-func (r *rescuer) describeRebuild(order []string, found remnants) string {
-	text := fmt.Sprintf("no store of a monitor is whole, so the monitors' database is made anew of what the OSDs on %s know. The OSDs end for that", strings.Join(order, ", "))
-	if wrong := found.wrong(); len(wrong) > 0 {
+// describeRebuild describes the rebuild for the approval request.
+func (r *rescuer) describeRebuild(order []string, found foundStores) string {
+	text := fmt.Sprintf("no monitor store is intact, so the monitors' database is rebuilt from the OSDs on %s. "+
+		"The OSDs are stopped during the rebuild", strings.Join(order, ", "))
+	if wrong := found.storeProblems(); len(wrong) > 0 {
 		text += " (" + strings.Join(wrong, "; ") + ")"
 	}
-	text += ". What only the monitors had is lost: settings by `ceph config`, Ceph users that Holdfast did not make, and the keys of encrypted OSDs"
-	if len(found.closed) > 0 {
-		text += " (of " + strings.Join(found.closed, ", ") + ", whose data is lost with them)"
+	text += ". Data that was stored only on the monitors will be lost: settings from `ceph config`, Ceph users that Holdfast did not " +
+		"create, and the keys of encrypted OSDs"
+	if len(found.lockedDisks) > 0 {
+		text += " (of " + strings.Join(found.lockedDisks, ", ") + ", whose data is lost with them)"
 	}
-	if len(found.keep) == 0 && r.cluster.Spec.Adopt != "" {
-		text += fmt.Sprintf("; so is the passphrase of encrypted volumes, unless you apply the Secret %s that you saved before you approve this", pods.IdentityName(r.cluster.Name))
+	if len(found.nodesWithKeys) == 0 && r.cluster.Spec.Adopt != "" {
+		text += fmt.Sprintf(
+			"; the passphrase of encrypted volumes will also be lost, unless you apply your saved copy of the Secret %s before approving",
+			pods.IdentityName(r.cluster.Name))
 	}
-	if len(found.dark) > 0 {
-		text += ". " + strings.Join(found.dark, ", ") + " does not answer, and its OSDs are left out: they join again when it is back"
+	if len(found.unresponsive) > 0 {
+		text += ". " + strings.Join(found.unresponsive,
+			", ") + " does not respond, so its OSDs are skipped: they will rejoin when the node is back"
 	}
 	return text
 }

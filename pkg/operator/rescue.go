@@ -14,53 +14,56 @@ import (
 	"github.com/holdfast-storage/holdfast/pkg/api/v1alpha1"
 	"github.com/holdfast-storage/holdfast/pkg/cephd"
 	"github.com/holdfast-storage/holdfast/pkg/certs"
+	"github.com/holdfast-storage/holdfast/pkg/daemon"
 	"github.com/holdfast-storage/holdfast/pkg/fault"
 	"github.com/holdfast-storage/holdfast/pkg/fleet"
 	"github.com/holdfast-storage/holdfast/pkg/operator/pods"
 	"github.com/holdfast-storage/holdfast/pkg/rescue"
 )
 
-// A rescue brings a cluster's monitors back from what the nodes have: after a majority of the monitors was lost, or after Kubernetes was. It ends the monitors that
-// are left, looks for their stores on all nodes, and tells the cluster's daemons of one monitor that goes on alone. Then the usual work adds the others.
+// A rescue restores a cluster's monitors from the nodes, after a majority of the monitors or the whole Kubernetes cluster was lost. It
+// stops the remaining monitors, searches all nodes for their stores, and publishes a monitor list with a single monitor. Normal reconciles
+// then add more monitors.
 //
-// There is no record of how far a rescue is. Each step finds out from Kubernetes and the nodes what is done, and the last one takes the wish for it back.
+// A rescue does not store its progress. Instead, each step inspects Kubernetes and the nodes to see whether it is already done. The last
+// step clears the rescue request.
 
-// Bounds of a rescue.
+// Timeouts of a rescue.
 const (
-	limitOfRescue = 10 * time.Minute // of one attempt: a large store takes a while to read
-	// answersWithin is how long a node may take to answer: it may have to load the image.
-	answersWithin = 5 * time.Minute
+	rescueTimeout = 10 * time.Minute // per attempt; a large store takes a while to read
+	// nodeResponseTimeout is how long a node may take to respond. It may have to pull the image.
+	nodeResponseTimeout = 5 * time.Minute
 )
 
-// rescuer is one rescue.
+// rescuer runs one rescue.
 type rescuer struct {
-	*clusters
+	*clusterReconciler
 
 	cluster *v1alpha1.CephCluster
 	objects pods.Cluster
-	// ask connects to what looks for stores on a node.
-	ask func(address string, as *certs.Store) remains
+	// dial connects to a node's rescue pod.
+	dial func(address string, as *certs.Store) rescueClient
 }
 
-// run goes as far as it can. The error says what is waited for.
+// run advances the rescue as far as possible. If it has to wait, it returns an error that describes the reason.
 func (r *rescuer) run(ctx context.Context) error {
 	nodes, err := r.readyNodes(ctx)
 	if err != nil {
 		return err
 	}
-	if err := r.endMonitors(ctx, nodes); err != nil {
+	if err := r.stopMonitors(ctx, nodes); err != nil {
 		return err
 	}
-	as, err := r.send(ctx, nodes)
+	as, err := r.startRescuePods(ctx, nodes)
 	if err != nil {
 		return err
 	}
-	found, err := r.look(ctx, nodes, as)
+	found, err := r.queryNodes(ctx, nodes, as)
 	if err != nil {
 		return err
 	}
-	plan := fleet.PlanRescue(found.stores, found.dark)
-	if plan.From.ID == "" { // the next look finds what this makes
+	plan := fleet.PlanRescue(found.stores, found.unresponsive)
+	if plan.From.ID == "" { // the next run finds the rebuilt store
 		if err := r.rebuild(ctx, found); err != nil {
 			return err
 		}
@@ -73,13 +76,14 @@ func (r *rescuer) run(ctx context.Context) error {
 	switch {
 	case r.approved(plan.From.Rebuilt):
 		token = plan.From.Rebuilt
-	case r.cluster.Spec.Adopt == "" && plan.Whole: // monitors that were down for a moment: the usual work starts them again
-		return r.refuse(ctx, r.cluster, "most monitors have whole stores, and are started again")
+	case r.cluster.Spec.Adopt == "" && plan.Whole: // the monitors were only down briefly, and normal reconciles restart them
+		return r.refuseRestore(ctx, r.cluster, "a majority of the monitors have intact stores and will be restarted automatically")
 	case r.cluster.Spec.Adopt != "" && plan.Whole, r.approved(token):
 	default:
-		return fault.New(fault.Precondition, "your approval: %s. %s", r.describe(plan), approvalOf(r.cluster, token))
+		return fault.New(fault.Precondition, "your approval: %s. %s", r.describe(plan), approvalCommand(r.cluster, token))
 	}
-	r.Log.Info("monitors are brought back", "cluster", r.cluster.Name, "monitor", plan.From.ID, "node", plan.From.Node, "version", plan.From.Version, "lost", plan.Lost)
+	r.Log.Info("restoring the monitors", "cluster", r.cluster.Name, "monitor", plan.From.ID, "node", plan.From.Node, "version",
+		plan.From.Version, "lost", plan.Lost)
 	for _, node := range slices.Sorted(maps.Keys(found.nodes)) {
 		if err := found.nodes[node].Forget(ctx); err != nil {
 			return fmt.Errorf("remove the copy of the monitors' database on %s: %w", node, err)
@@ -91,72 +95,87 @@ func (r *rescuer) run(ctx context.Context) error {
 			return fmt.Errorf("take over the OSDs on %s: %w", node, err)
 		}
 	}
-	there, err := r.identity(ctx, found)
+	exists, err := r.identity(ctx, found)
 	if err != nil {
 		return err
 	}
-	if !there {
-		if plan.From, err = r.giveKeys(ctx, found, plan.From, token); err != nil {
+	if !exists {
+		if plan.From, err = r.replaceKeys(ctx, found, plan.From, token); err != nil {
 			return err
 		}
 	}
-	return r.begin(ctx, plan.From, found, token)
+	return r.publishMonitor(ctx, plan.From, found, token)
 }
 
 func (r *rescuer) approved(token string) bool {
 	return token != "" && slices.Contains(approvedBy(r.cluster.Annotations), token)
 }
 
-// describe says what a person approves.
+// describe describes the rescue for the approval request.
 func (r *rescuer) describe(plan fleet.Rescue) string {
-	text := fmt.Sprintf("mon.%s on %s goes on alone with its store of %d changes, and new monitors join it", plan.From.ID, plan.From.Node, plan.From.Version)
+	text := fmt.Sprintf("mon.%s on %s continues as the only monitor, with its store at version %d, and new monitors join it",
+		plan.From.ID, plan.From.Node, plan.From.Version)
 	switch {
 	case plan.Whole:
-		text += ". Nothing is lost that a quorum agreed on, although " + strings.Join(plan.Lost, "; ")
+		text += ". No committed changes will be lost, although " + strings.Join(plan.Lost, "; ")
 	default:
-		text += ". Changes to the cluster since are lost, such as new pools and OSDs, if only the other monitors had them: " + strings.Join(plan.Lost, "; ")
+		text += ". Later changes to the cluster are lost, such as new pools and OSDs, if only the other monitors had them: " +
+			strings.Join(plan.Lost, "; ")
 	}
 	if r.cluster.Spec.Adopt != "" {
-		text += ". Monitors of the old cluster must not run any more, also on machines that this Kubernetes does not have"
+		text += ". Make sure that no monitor of the old cluster is still running, including on machines outside this Kubernetes cluster"
 	}
 	return text
 }
 
-// identity makes the cluster's identity of what a node keeps, unless it is there. false: no node has it.
-func (r *rescuer) identity(ctx context.Context, found remnants) (there bool, err error) {
+// identity restores the identity Secret from a node's copy, unless it exists. It returns false if no node has a copy.
+func (r *rescuer) identity(ctx context.Context, found foundStores) (exists bool, err error) {
 	name := client.ObjectKey{Namespace: r.objects.Namespace, Name: pods.IdentityName(r.objects.Name)}
 	var secret corev1.Secret
 	err = r.Get(ctx, name, &secret)
 	if client.IgnoreNotFound(err) != nil {
-		return false, fmt.Errorf("identity of the cluster: %w", err)
+		return false, fmt.Errorf("restore the cluster's identity Secret: %w", err)
 	}
 	if err == nil {
 		if fsid := string(secret.Data["fsid"]); fsid != r.objects.FSID {
-			return false, fault.New(fault.Precondition, "the Secret %s is of the cluster %s, not of %s: delete it, or apply the one that you saved", name.Name, fsid, r.objects.FSID)
+			return false, fault.New(fault.Precondition,
+				"the Secret %s belongs to the cluster %s, not to %s: delete it, or apply the one that you saved", name.Name, fsid, r.objects.FSID)
 		}
 		return true, nil
 	}
-	for _, node := range found.keep {
+	for _, node := range found.nodesWithKeys {
 		kept, err := found.nodes[node].Identity(ctx)
 		if err != nil {
-			return false, fmt.Errorf("take the cluster's keys from %s: %w", node, err)
+			return false, fmt.Errorf("read the cluster's keys from %s: %w", node, err)
 		}
 		if string(kept["fsid"]) != r.objects.FSID {
 			continue
 		}
 		if err := r.Create(ctx, identitySecret(name, r.objects.Name, kept), fieldOwner); err != nil {
-			return false, fmt.Errorf("identity of the cluster: %w", err)
+			return false, fmt.Errorf("restore the cluster's identity Secret: %w", err)
 		}
-		r.Log.Warn("the cluster's keys are back, but for the passphrase of encrypted volumes: only a copy of the Secret that was saved has it", "secret", name.Name, "from", node)
+		r.Log.Warn("restored the cluster's keys; the passphrase of encrypted volumes can only be restored from a saved copy of the Secret",
+			"secret",
+			name.Name, "from", node)
 		return true, nil
 	}
 	return false, nil
 }
 
-// giveKeys makes new keys for a cluster whose keys nobody has, and another monitor that knows them and all that an earlier one knew. The Secret comes last: as long as it
-// is missing, whoever goes on makes new keys again.
-func (r *rescuer) giveKeys(ctx context.Context, found remnants, from fleet.Store, token string) (fleet.Store, error) {
-	made, err := newIdentity(client.ObjectKey{Namespace: r.objects.Namespace, Name: pods.IdentityName(r.objects.Name)}, r.objects.Name, r.Ceph, r.objects.FSID)
+// newIdentity creates new keys for the cluster, of a type that the Ceph of its image knows.
+func (r *rescuer) newIdentity(ctx context.Context) (*corev1.Secret, error) {
+	version, err := r.cephVersion(ctx, r.objects)
+	if err != nil {
+		return nil, err
+	}
+	name := client.ObjectKey{Namespace: r.objects.Namespace, Name: pods.IdentityName(r.objects.Name)}
+	return newIdentity(name, r.objects.Name, version, r.objects.FSID)
+}
+
+// replaceKeys creates new keys for a cluster whose keys are lost. It also creates a new monitor store with the new keys and the old store's
+// data. The Secret is written last, so an interrupted run starts over with new keys.
+func (r *rescuer) replaceKeys(ctx context.Context, found foundStores, from fleet.Store, token string) (fleet.Store, error) {
+	created, err := r.newIdentity(ctx)
 	if err != nil {
 		return from, err
 	}
@@ -164,37 +183,43 @@ func (r *rescuer) giveKeys(ctx context.Context, found remnants, from fleet.Store
 	if err != nil {
 		return from, err
 	}
-	store, err := found.nodes[from.Node].Rebuild(ctx, rescue.Rebuild{Name: token, From: from.ID, Monitor: monitor, Keyring: made.Data["keyring"]})
+	store, err := found.nodes[from.Node].Rebuild(ctx, rescue.Rebuild{
+		Name: token, From: from.ID, Monitor: monitor, Keyring: created.Data["keyring"],
+	})
 	if err != nil {
-		return from, fmt.Errorf("give the cluster new keys: %w", err)
+		return from, fmt.Errorf("create new keys for the cluster: %w", err)
 	}
-	if err := r.Create(ctx, made, fieldOwner); err != nil {
-		return from, fmt.Errorf("identity of the cluster: %w", err)
+	if err := r.Create(ctx, created, fieldOwner); err != nil {
+		return from, fmt.Errorf("restore the cluster's identity Secret: %w", err)
 	}
-	r.Log.Warn("no node had the cluster's keys: it has new ones. The passphrase of encrypted volumes is only in a copy of the Secret that was saved", "secret", made.Name)
+	r.Log.Warn("no node had the cluster's keys, so new ones were created; the passphrase of encrypted volumes can only be restored from a "+
+		"saved copy of the Secret", "secret", created.Name)
 	return fleet.Store{ID: store.ID, Node: from.Node, Version: store.Version, Members: store.Members, Rebuilt: store.Rebuilt}, nil
 }
 
-// begin tells the cluster's daemons of the one monitor that goes on.
-func (r *rescuer) begin(ctx context.Context, from fleet.Store, found remnants, restore string) error {
+// publishMonitor writes the monitor list with the one remaining monitor.
+func (r *rescuer) publishMonitor(ctx context.Context, from fleet.Store, found foundStores, restore string) error {
 	var now v1alpha1.CephCluster
 	if err := r.Get(ctx, client.ObjectKeyFromObject(r.cluster), &now); err != nil {
 		return fmt.Errorf("read the CephCluster: %w", err)
 	}
-	if now.UID != r.cluster.UID || !now.DeletionTimestamp.IsZero() || now.Spec.Adopt != r.cluster.Spec.Adopt || now.Annotations[v1alpha1.Restore] != r.cluster.Annotations[v1alpha1.Restore] {
-		return fault.New(fault.Precondition, "the wish for this was taken back")
+	if now.UID != r.cluster.UID || !now.DeletionTimestamp.IsZero() || now.Spec.Adopt != r.cluster.Spec.Adopt ||
+		now.Annotations[v1alpha1.Restore] != r.cluster.Annotations[v1alpha1.Restore] {
+		return fault.New(fault.Precondition, "the request was withdrawn")
 	}
-	nodes, err := r.nodes(ctx)
+	nodes, err := r.nodesFor(ctx, r.cluster.Spec, daemon.Mon)
 	if err != nil {
 		return err
 	}
-	k := &keepers{clusters: r.clusters, cluster: r.cluster, objects: r.objects, id: identity{fsid: r.objects.FSID}, nodes: nodes}
+	k := &monitorReconciler{
+		clusterReconciler: r.clusterReconciler, cluster: r.cluster, objects: r.objects, id: identity{fsid: r.objects.FSID}, nodes: nodes,
+	}
 	m := cephd.Monitor{ID: from.ID, Node: from.Node, Restored: restore}
-	if err := k.settleAddress(ctx, &m); err != nil {
+	if err := k.ensureAddress(ctx, &m); err != nil {
 		return err
 	}
 	if m.Address == "" {
-		return fault.New(fault.Busy, "mon.%s gets its address", m.ID)
+		return fault.New(fault.Busy, "mon.%s is waiting for its address", m.ID)
 	}
 	alone := func(c *cephd.Cluster) {
 		for _, s := range found.stores {
@@ -212,19 +237,20 @@ func (r *rescuer) begin(ctx context.Context, from fleet.Store, found remnants, r
 		}
 	}
 	if r.cluster.Spec.Adopt == "" {
-		_, err := k.rewrite(ctx, alone)
+		_, err := k.updateMonitorList(ctx, alone)
 		return err
 	}
-	where := cephd.Cluster{
-		FSID: r.objects.FSID, HostDir: r.objects.HostDir, Encrypted: r.cluster.Spec.Network.Connections.Encryption.Enabled, HostNetwork: r.objects.HostNetwork,
+	described := cephd.Cluster{
+		FSID: r.objects.FSID, HostDir: r.objects.HostDir, Encrypted: r.cluster.Spec.Network.Connections.Encryption.Enabled,
+		HostNetwork: r.objects.HostNetwork,
 	}
-	alone(&where)
-	object, err := r.objects.Map(where)
+	alone(&described)
+	object, err := r.objects.Map(described)
 	if err != nil {
-		return fmt.Errorf("say where the monitors are: %w", err)
+		return fmt.Errorf("write the monitors' addresses: %w", err)
 	}
 	if err := r.Create(ctx, object, fieldOwner); err != nil {
-		return fmt.Errorf("say where the monitors are: %w", err)
+		return fmt.Errorf("write the monitors' addresses: %w", err)
 	}
 	return nil
 }

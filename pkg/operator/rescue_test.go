@@ -29,13 +29,13 @@ import (
 
 const adopted = "11111111-2222-4333-8444-555555555555"
 
-// remainsOf is what a node has, as its pod would say.
+// remainsOf is a node's remaining data, as its rescue pod would report it.
 type remainsOf struct {
 	report rescue.Report
-	err    error // of the report
+	err    error // returned for the report
 	keys   map[string][]byte
 	osds   []int
-	calls  *[]string // what it was asked to do
+	calls  *[]string // the calls that it received
 	made   *[]cephd.Store
 }
 
@@ -75,7 +75,7 @@ func (r remainsOf) Identity(context.Context) (map[string][]byte, error) {
 	return maps.Clone(r.keys), nil
 }
 
-// rescueBed is a cluster on three nodes. What these have is given by their names.
+// rescueBed returns a cluster on three nodes. The have parameter maps each node's name to its remaining data.
 func rescueBed(t *testing.T, have map[string]remainsOf) *rescuer {
 	t.Helper()
 	objects := []client.Object{}
@@ -92,12 +92,14 @@ func rescueBed(t *testing.T, have map[string]remainsOf) *rescuer {
 		t.Fatal(err)
 	}
 	cluster.Spec.DataDirHostPath = "/d"
-	return &rescuer{clusters: c, cluster: &cluster, objects: c.objects(&cluster, adopted), ask: func(address string, _ *certs.Store) remains {
-		return have["n"+strings.TrimSuffix(strings.TrimPrefix(address, "127.79.1."), ":7480")]
-	}}
+	return &rescuer{
+		clusterReconciler: c, cluster: &cluster, objects: c.objects(&cluster, adopted), dial: func(address string, _ *certs.Store) rescueClient {
+			return have["n"+strings.TrimSuffix(strings.TrimPrefix(address, "127.79.1."), ":7480")]
+		},
+	}
 }
 
-// adopt has a person ask for the old cluster.
+// adopt requests adoption of the old cluster, as a user would.
 func (r *rescuer) adopt(t *testing.T) {
 	t.Helper()
 	r.cluster.Spec.Adopt = adopted
@@ -108,14 +110,14 @@ func (r *rescuer) adopt(t *testing.T) {
 
 func stores(list ...cephd.Store) remainsOf { return remainsOf{report: rescue.Report{Stores: list}} }
 
-// approve has a person approve what the rescue asks for.
-func (r *rescuer) approve(t *testing.T, err error, says ...string) {
+// approve approves the rescue's request, as a user would.
+func (r *rescuer) approve(t *testing.T, err error, messages ...string) {
 	t.Helper()
-	_, token, asked := strings.Cut(err.Error(), v1alpha1.Approve+"=")
-	if !errors.Is(err, fault.Precondition) || !asked || r.cluster.Annotations[v1alpha1.Approve] != "" {
+	_, token, requested := strings.Cut(err.Error(), v1alpha1.Approve+"=")
+	if !errors.Is(err, fault.Precondition) || !requested || r.cluster.Annotations[v1alpha1.Approve] != "" {
 		t.Fatalf("want a question, got %v", err)
 	}
-	for _, part := range says {
+	for _, part := range messages {
 		if !strings.Contains(err.Error(), part) {
 			t.Errorf("%q lacks %q", err, part)
 		}
@@ -123,7 +125,7 @@ func (r *rescuer) approve(t *testing.T, err error, says ...string) {
 	metav1.SetMetaDataAnnotation(&r.cluster.ObjectMeta, v1alpha1.Approve, "other,"+token)
 }
 
-// TestMonitorsAreRestoredWhereverTheOperatorEnds cuts the operator off before each of its writes in turn.
+// TestMonitorsAreRestoredWhereverTheOperatorEnds interrupts the operator before each of its writes in turn.
 func TestMonitorsAreRestoredWhereverTheOperatorEnds(t *testing.T) {
 	members := []string{"a", "b", "c"}
 	have := map[string]remainsOf{
@@ -132,24 +134,25 @@ func TestMonitorsAreRestoredWhereverTheOperatorEnds(t *testing.T) {
 	}
 	for cut := 0; ; cut++ {
 		r := rescueBed(t, have)
-		where := cephd.Cluster{FSID: adopted, HostDir: "/d", Formed: true}
+		described := cephd.Cluster{FSID: adopted, HostDir: "/d", Formed: true}
 		for i, id := range members {
 			m := cephd.Monitor{ID: id, Address: fmt.Sprint("127.79.0.", i+1), Node: fmt.Sprint("n", i+1)}
-			where.Monitors = append(where.Monitors, m)
+			described.Monitors = append(described.Monitors, m)
 			for _, o := range []client.Object{r.objects.MonitorService(m), r.objects.Monitor(m)} {
 				if err := r.apply(t.Context(), o); err != nil {
 					t.Fatal(err)
 				}
 			}
 		}
-		written, err := r.objects.Map(where)
+		written, err := r.objects.Map(described)
 		if err != nil {
 			t.Fatal(err)
 		}
 		if err := r.Create(t.Context(), written); err != nil {
 			t.Fatal(err)
 		}
-		if err := r.Create(t.Context(), identitySecret(client.ObjectKey{Namespace: name.Namespace, Name: pods.IdentityName(name.Name)}, name.Name, map[string][]byte{"fsid": []byte(adopted)})); err != nil {
+		if err := r.Create(t.Context(), identitySecret(client.ObjectKey{Namespace: name.Namespace, Name: pods.IdentityName(name.Name)}, name.Name,
+			map[string][]byte{"fsid": []byte(adopted)})); err != nil {
 			t.Fatal(err)
 		}
 		writes := 0
@@ -166,20 +169,21 @@ func TestMonitorsAreRestoredWhereverTheOperatorEnds(t *testing.T) {
 			if err == nil {
 				break
 			}
-			if errors.Is(err, errCut) { // another operator goes on
+			if errors.Is(err, errCut) { // another operator continues
 				cuts++
 				continue
 			}
-			r.approve(t, err, "mon.b on n2 goes on alone", "the store of mon.a on n1: it is damaged", "mon.c is on no node")
+			r.approve(t, err, "mon.b on n2 continues as the only monitor", "the store of mon.a on n1: it is damaged", "mon.c was not found")
 		}
-		now, err := r.where(t.Context(), name)
+		now, err := r.readMonitorList(t.Context(), name)
 		if err != nil {
 			t.Fatal(err)
 		}
-		if len(now.Monitors) != 1 || now.Monitors[0].ID != "b" || now.Monitors[0].Address != "127.79.0.2" || now.Monitors[0].Restored == "" || now.Last != "e" || !now.Formed {
+		if len(now.Monitors) != 1 || now.Monitors[0].ID != "b" || now.Monitors[0].Address != "127.79.0.2" || now.Monitors[0].Restored == "" ||
+			now.Last != "e" || !now.Formed {
 			t.Fatalf("cut off before write %d: %+v", cut, now)
 		}
-		if !restored(r.cluster, now) {
+		if !isRestored(r.cluster, now) {
 			t.Error("nobody sees that the restore is done")
 		}
 		if cut > 0 && cuts == 0 {
@@ -191,7 +195,7 @@ func TestMonitorsAreRestoredWhereverTheOperatorEnds(t *testing.T) {
 	}
 }
 
-// cutOff has each write go through a gate, and gives Services an address.
+// cutOff returns a client that calls write before each write and gives Services an address.
 func cutOff(fake client.WithWatch, write func() error) client.Client {
 	return interceptor.NewClient(fake, interceptor.Funcs{
 		Apply: func(ctx context.Context, api client.WithWatch, o runtime.ApplyConfiguration, options ...client.ApplyOption) error {
@@ -234,12 +238,12 @@ func TestAClusterThatKubernetesHasLostIsAdopted(t *testing.T) {
 	r.adopt(t)
 	fake, _ := r.Client.(client.WithWatch)
 	r.Client = cutOff(fake, func() error { return nil })
-	there := maps.Clone(have)
+	existing := maps.Clone(have)
 	clear(have)
-	if err := r.run(t.Context()); !errors.Is(err, fault.Precondition) || !strings.Contains(err.Error(), "is the ID right?") {
+	if err := r.run(t.Context()); !errors.Is(err, fault.Precondition) || !strings.Contains(err.Error(), "is the cluster ID correct?") {
 		t.Fatalf("a cluster that nobody has: %v", err)
 	}
-	maps.Copy(have, there)
+	maps.Copy(have, existing)
 	keys := map[string][]byte{"fsid": []byte(adopted), "keyring": []byte("k"), "ca.crt": []byte("c"), "ca.key": []byte("s")}
 	kept := have["n3"]
 	kept.report.Identity, kept.keys = true, keys
@@ -254,26 +258,27 @@ func TestAClusterThatKubernetesHasLostIsAdopted(t *testing.T) {
 	if string(secret.Data["ca.key"]) != "s" || len(secret.Data[kms.Passphrase]) == 0 {
 		t.Error("the Secret lacks the keys")
 	}
-	where, err := r.where(t.Context(), name)
-	if err != nil || len(where.Monitors) != 1 || where.Monitors[0].ID != "b" || where.Monitors[0].Node != "n2" || where.Monitors[0].Address != "127.79.0.9" || where.FSID != adopted {
-		t.Errorf("%+v, %v", where, err)
+	described, err := r.readMonitorList(t.Context(), name)
+	if err != nil || len(described.Monitors) != 1 || described.Monitors[0].ID != "b" || described.Monitors[0].Node != "n2" ||
+		described.Monitors[0].Address != "127.79.0.9" || described.FSID != adopted {
+		t.Errorf("%+v, %v", described, err)
 	}
-	if again, err := adopts(r.cluster, where); again || err != nil {
+	if again, err := wantsAdoption(r.cluster, described); again || err != nil {
 		t.Errorf("it is adopted again: %v", err)
 	}
 	r.cluster.Spec.Adopt = "another"
-	if _, err := adopts(r.cluster, where); !errors.Is(err, fault.Precondition) {
+	if _, err := wantsAdoption(r.cluster, described); !errors.Is(err, fault.Precondition) {
 		t.Errorf("a cluster becomes another one: %v", err)
 	}
 }
 
-// TestAClusterWhoseKeysAreLostGetsNewOnes cuts the operator off before each of its writes in turn.
+// TestAClusterWhoseKeysAreLostGetsNewOnes interrupts the operator before each of its writes in turn.
 func TestAClusterWhoseKeysAreLostGetsNewOnes(t *testing.T) {
 	for cut := 0; ; cut++ {
 		var calls []string
-		var made []cephd.Store
+		var created []cephd.Store
 		one := stores(cephd.Store{ID: "a", Version: 70, Members: []string{"a"}})
-		one.calls, one.made = &calls, &made
+		one.calls, one.made = &calls, &created
 		r := rescueBed(t, map[string]remainsOf{"n1": one})
 		r.adopt(t)
 		fake, _ := r.Client.(client.WithWatch)
@@ -289,9 +294,9 @@ func TestAClusterWhoseKeysAreLostGetsNewOnes(t *testing.T) {
 				t.Fatal(err)
 			}
 		}
-		where, err := r.where(t.Context(), name)
-		if err != nil || len(where.Monitors) != 1 || where.Monitors[0].ID != made[0].ID || where.Monitors[0].ID == "a" {
-			t.Errorf("cut off before write %d: %+v, %v; %q", cut, where, err, calls)
+		described, err := r.readMonitorList(t.Context(), name)
+		if err != nil || len(described.Monitors) != 1 || described.Monitors[0].ID != created[0].ID || described.Monitors[0].ID == "a" {
+			t.Errorf("cut off before write %d: %+v, %v; %q", cut, described, err, calls)
 		}
 		if cut > 0 && cuts == 0 {
 			return
@@ -299,10 +304,10 @@ func TestAClusterWhoseKeysAreLostGetsNewOnes(t *testing.T) {
 	}
 }
 
-// TestMonitorsAreMadeOfWhatOSDsKnow has no store left, and no keys.
+// TestMonitorsAreMadeOfWhatOSDsKnow starts with no monitor store and no keys.
 func TestMonitorsAreMadeOfWhatOSDsKnow(t *testing.T) {
 	var calls []string
-	var made []cephd.Store
+	var created []cephd.Store
 	have := map[string]remainsOf{}
 	for i, n := range []string{"n1", "n2", "n3"} {
 		have[n] = remainsOf{report: rescue.Report{OSDs: 1}, osds: []int{i}, calls: &calls}
@@ -310,8 +315,8 @@ func TestMonitorsAreMadeOfWhatOSDsKnow(t *testing.T) {
 	closed := have["n3"]
 	closed.report.OSDs, closed.report.Closed = 2, []string{"wwn-1"}
 	have["n3"] = closed
-	last := have["n2"] // the third node takes no monitor
-	last.made = &made
+	last := have["n2"] // no monitor may run on the third node
+	last.made = &created
 	have["n2"] = last
 	r := rescueBed(t, have)
 	cordoned := node("n3")
@@ -320,7 +325,10 @@ func TestMonitorsAreMadeOfWhatOSDsKnow(t *testing.T) {
 		t.Fatal(err)
 	}
 	server := daemon.Ref{Kind: daemon.MDS, ID: "files-a"}
-	for _, o := range []client.Object{r.objects.MetadataServer(server.ID), r.objects.Keyring(server, daemon.EncodeKeyring(daemon.Entity{Name: server.Name(), Key: storage.NewSecret("AQCuCCprOz+1CxAAPSwxbTtWURjR1xNlufWV4A==")}))} {
+	for _, o := range []client.Object{
+		r.objects.MetadataServer(server.ID), r.objects.Keyring(server,
+			daemon.EncodeKeyring(daemon.Entity{Name: server.Name(), Key: storage.NewSecret("AQCuCCprOz+1CxAAPSwxbTtWURjR1xNlufWV4A==")})),
+	} {
 		if err := r.apply(t.Context(), o); err != nil {
 			t.Fatal(err)
 		}
@@ -328,54 +336,61 @@ func TestMonitorsAreMadeOfWhatOSDsKnow(t *testing.T) {
 	r.adopt(t)
 	fake, _ := r.Client.(client.WithWatch)
 	r.Client = cutOff(fake, func() error { return nil })
-	r.approve(t, r.run(t.Context()), "made anew of what the OSDs on n1, n3, n2 know", "keys of encrypted OSDs (of wwn-1 on n3,", "passphrase")
+	r.approve(t, r.run(t.Context()), "rebuilt from the OSDs on n1, n3, n2.", "keys of encrypted OSDs (of wwn-1 on n3,", "passphrase")
 	if len(calls) > 0 {
 		t.Fatalf("without an approval: %q", calls)
 	}
 	if err := r.run(t.Context()); err != nil {
 		t.Fatal(err)
 	}
-	want := []string{`add [0] to that of ""`, `add [2] to that of "127.79.1.1:7480"`, `add [1] to that of "127.79.1.3:7480"`, "make mon.a", "forget", "forget", "forget"}
+	want := []string{
+		`add [0] to that of ""`, `add [2] to that of "127.79.1.1:7480"`, `add [1] to that of "127.79.1.3:7480"`, "make mon.a", "forget",
+		"forget", "forget",
+	}
 	if !slices.Equal(calls, want) {
 		t.Errorf("%q, want %q", calls, want)
 	}
-	where, err := r.where(t.Context(), name)
-	if err != nil || len(where.Monitors) != 1 || where.Monitors[0].ID != "a" || where.Monitors[0].Node != "n2" || where.Monitors[0].Restored != made[0].Rebuilt {
-		t.Errorf("%+v, %v", where, err)
+	described, err := r.readMonitorList(t.Context(), name)
+	if err != nil || len(described.Monitors) != 1 || described.Monitors[0].ID != "a" || described.Monitors[0].Node != "n2" ||
+		described.Monitors[0].Restored != created[0].Rebuilt {
+		t.Errorf("%+v, %v", described, err)
 	}
 }
 
-// TestMonitorsThatWereDownForAMomentStartAgain has whole stores of two in three monitors.
+// TestMonitorsThatWereDownForAMomentStartAgain starts with intact stores for two of three monitors.
 func TestMonitorsThatWereDownForAMomentStartAgain(t *testing.T) {
 	members := []string{"a", "b", "c"}
-	r := rescueBed(t, map[string]remainsOf{"n1": stores(cephd.Store{ID: "a", Version: 69, Members: members}), "n2": stores(cephd.Store{ID: "b", Version: 70, Members: members})})
+	r := rescueBed(t, map[string]remainsOf{
+		"n1": stores(cephd.Store{ID: "a", Version: 69, Members: members}), "n2": stores(cephd.Store{ID: "b", Version: 70, Members: members}),
+	})
 	metav1.SetMetaDataAnnotation(&r.cluster.ObjectMeta, v1alpha1.Restore, v1alpha1.RestoreMonitors)
 	if err := r.run(t.Context()); err != nil {
 		t.Fatal(err)
 	}
-	wish := theCluster(t, r.clusters).Annotations[v1alpha1.Restore]
-	if where, err := r.where(t.Context(), name); err != nil || len(where.Monitors) != 0 || !strings.HasPrefix(wish, refusal) {
-		t.Errorf("the wish is %q, and the monitors are %+v, %v", wish, where, err)
+	desired := theCluster(t, r.clusterReconciler).Annotations[v1alpha1.Restore]
+	if described, err := r.readMonitorList(t.Context(), name); err != nil || len(described.Monitors) != 0 ||
+		!strings.HasPrefix(desired, refusedPrefix) {
+		t.Errorf("the wish is %q, and the monitors are %+v, %v", desired, described, err)
 	}
 }
 
-// TestMonitorsAreNotRestoredWhileThereIsAQuorum looks at what the operator has seen, and at what kubelets have.
+// TestMonitorsAreNotRestoredWhileThereIsAQuorum covers a quorum seen by the operator and one reported by the kubelets.
 func TestMonitorsAreNotRestoredWhileThereIsAQuorum(t *testing.T) {
 	r := rescueBed(t, nil)
 	known := cephd.Cluster{FSID: adopted, Monitors: []cephd.Monitor{{ID: "a", Address: "127.79.0.1", Node: "n1"}}}
-	wants := func(seen sight, want bool, says string) {
+	wants := func(seen observation, want bool, message string) {
 		t.Helper()
-		got, told, err := r.restores(t.Context(), r.cluster, known, seen)
-		if err != nil || got != want || !strings.Contains(told, says) {
-			t.Errorf("%v %q, %v; want %v %q", got, told, err, want, says)
+		got, reported, err := r.wantsRestore(t.Context(), r.cluster, known, seen)
+		if err != nil || got != want || !strings.Contains(reported, message) {
+			t.Errorf("%v %q, %v; want %v %q", got, reported, err, want, message)
 		}
 	}
-	wants(sight{}, false, "")
+	wants(observation{}, false, "")
 	metav1.SetMetaDataAnnotation(&r.cluster.ObjectMeta, v1alpha1.Restore, v1alpha1.RestoreMonitors)
-	wants(sight{}, false, "looks whether")
-	wants(sight{Err: "nobody answers"}, true, "")
-	wants(sight{Quorum: "a,b"}, false, "there is a quorum (a, b)")
-	wants(sight{Err: "nobody answers"}, false, "there is a quorum (a, b)") // a wish that was refused is over
+	wants(observation{}, false, "is checking whether")
+	wants(observation{Err: errors.New("nobody answers")}, true, "")
+	wants(observed("a", "b"), false, "there is a quorum (a, b)")
+	wants(observation{Err: errors.New("nobody answers")}, false, "there is a quorum (a, b)") // a refused request stays refused
 	r.cluster.Annotations[v1alpha1.Restore] = v1alpha1.RestoreMonitors
 	d := r.objects.Monitor(known.Monitors[0])
 	if err := r.apply(t.Context(), d); err != nil {
@@ -389,12 +404,12 @@ func TestMonitorsAreNotRestoredWhileThereIsAQuorum(t *testing.T) {
 	if err := r.Status().Update(t.Context(), &now); err != nil {
 		t.Fatal(err)
 	}
-	wants(sight{Err: "nobody answers"}, false, "there is a quorum (a)")
+	wants(observation{Err: errors.New("nobody answers")}, false, "there is a quorum (a)")
 
 	known.Monitors[0].Restored = "token"
 	r.cluster.Annotations[v1alpha1.Restore] = v1alpha1.RestoreMonitors
 	r.cluster.Annotations[v1alpha1.Approve] = "other,token"
-	wants(sight{}, false, "")
+	wants(observation{}, false, "")
 	var cluster v1alpha1.CephCluster
 	if err := r.Get(t.Context(), name, &cluster); err != nil {
 		t.Fatal(err)
@@ -419,12 +434,40 @@ func TestANodeThatCannotReadItsStoreIsWaitedFor(t *testing.T) {
 	} {
 		r := rescueBed(t, map[string]remainsOf{"n1": whole("a"), "n2": {err: fault.New(c.class, "the reason")}, "n3": c.third})
 		nodes := []string{"n1", "n2", "n3"}
-		as, err := r.send(t.Context(), nodes)
+		as, err := r.startRescuePods(t.Context(), nodes)
 		if err != nil {
 			t.Fatal(err)
 		}
-		if _, err := r.look(t.Context(), nodes, as); (err != nil) != c.waits || c.waits && !strings.Contains(err.Error(), "on n2: the reason. To go on without this node") {
+		if _, err := r.queryNodes(t.Context(), nodes, as); (err != nil) != c.waits ||
+			c.waits && !strings.Contains(err.Error(), "on n2: the reason. To continue without this node") {
 			t.Errorf("%s: %v", what, err)
+		}
+	}
+}
+
+func TestAnAdoptionNeedsAnImageThatCanOpenTheStores(t *testing.T) {
+	whole := stores(cephd.Store{ID: "d", Version: 70, Members: []string{"d"}})
+	newer := remainsOf{report: rescue.Report{NewerRelease: "cannot be downgraded"}}
+	older := remainsOf{report: rescue.Report{OlderRelease: "too old", Stores: []cephd.Store{{ID: "a", Wrong: "too old"}}, OSDs: 1}}
+	for message, have := range map[string]map[string]remainsOf{
+		"On n2, cannot be downgraded": {"n1": whole, "n2": newer}, "On n2, too old": {"n2": older}, "": {"n1": whole, "n2": older},
+	} {
+		r, nodes := rescueBed(t, have), []string{"n1", "n2", "n3"}
+		as, err := r.startRescuePods(t.Context(), nodes)
+		noError(t, err)
+		_, err = r.queryNodes(t.Context(), nodes, as)
+		if (err == nil) != (message == "") || err != nil && !strings.Contains(err.Error(), message) {
+			t.Errorf("want %q, got %v", message, err)
+		}
+		r.objects.Image = "corrected"
+		if _, err := r.startRescuePods(t.Context(), nodes); !errors.Is(err, fault.Busy) {
+			t.Errorf("the old pods are asked: %v", err)
+		}
+		_, err = r.startRescuePods(t.Context(), nodes)
+		noError(t, err)
+		looks := r.objects.Rescue("n1", nil)
+		if err := r.Get(t.Context(), client.ObjectKeyFromObject(looks), looks); err != nil || imageOf(looks) != "corrected" {
+			t.Errorf("the image is %s: %v", imageOf(looks), err)
 		}
 	}
 }

@@ -14,44 +14,53 @@ import (
 	"github.com/holdfast-storage/holdfast/pkg/certs"
 	"github.com/holdfast-storage/holdfast/pkg/daemon"
 	"github.com/holdfast-storage/holdfast/pkg/fault"
+	"github.com/holdfast-storage/holdfast/pkg/internal/shell"
 	"github.com/holdfast-storage/holdfast/pkg/operator/pods"
 	"github.com/holdfast-storage/holdfast/pkg/rescue"
 )
 
-// adopts reports whether a cluster is to be one that Kubernetes does not know, and that the nodes have.
-func adopts(cluster *v1alpha1.CephCluster, known cephd.Cluster) (bool, error) {
+// wantsAdoption reports whether the CephCluster should adopt a cluster that exists on the nodes but not in Kubernetes.
+func wantsAdoption(cluster *v1alpha1.CephCluster, known cephd.Cluster) (bool, error) {
 	switch adopt := cluster.Spec.Adopt; {
 	case adopt == "":
 		return false, nil
 	case known.FSID == "":
 		return true, nil
 	case known.FSID != adopt:
-		return false, fault.New(fault.Precondition, "spec.adopt: this is the cluster %s, and cannot become %s: delete it with its keys first, or take spec.adopt out", known.FSID, adopt)
-	default: // it is done
+		return false, fault.New(fault.Precondition,
+			"spec.adopt: this cluster has the ID %s and cannot adopt the cluster %s: delete this cluster and its keys first, or remove spec.adopt",
+			known.FSID, adopt)
+	default: // already adopted
 		return false, nil
 	}
 }
 
-// refusal begins the annotation of a wish that was refused. The wish must not stay: monitors that are down for a moment, after a power cut say, would be ended for it.
-const refusal = "refused: "
+// refusedPrefix is the prefix of the annotation value that replaces a refused restore request. If the request stayed in place, a later
+// brief outage of the monitors, such as a power cut, would trigger a restore.
+const refusedPrefix = "refused: "
 
-// restores reports whether a cluster's monitors are to be restored. told says why not, although a person wants it.
-func (c *clusters) restores(ctx context.Context, cluster *v1alpha1.CephCluster, known cephd.Cluster, seen sight) (wanted bool, told string, err error) {
-	wish, wished := cluster.Annotations[v1alpha1.Restore]
+// wantsRestore reports whether a cluster's monitors must be restored. If a restore was requested but is not carried out, it also returns
+// the reason.
+func (c *clusterReconciler) wantsRestore(
+	ctx context.Context, cluster *v1alpha1.CephCluster, known cephd.Cluster, seen observation,
+) (wanted bool, reported string, err error) {
+	desired, wished := cluster.Annotations[v1alpha1.Restore]
 	switch {
 	case !wished || known.FSID == "":
 		return false, "", nil
-	case strings.HasPrefix(wish, refusal):
-		return false, fmt.Sprintf("monitors are not restored (%s). To end this message: kubectl -n %s annotate cephcluster %s %s-", wish, cluster.Namespace, cluster.Name, v1alpha1.Restore), nil
-	case wish != v1alpha1.RestoreMonitors:
-		return false, fmt.Sprintf("the annotation %s is %q: want %s", v1alpha1.Restore, wish, v1alpha1.RestoreMonitors), nil
-	case restored(cluster, known):
-		return false, "", c.withdraw(ctx, cluster, known)
-	case seen == sight{}:
-		return false, "the operator looks whether the monitors have a quorum", nil
+	case strings.HasPrefix(desired, refusedPrefix):
+		return false, fmt.Sprintf("monitors are not restored (%s). To clear this message: kubectl -n %s annotate cephclusters.holdfast.io %s %s-",
+			desired, shell.Quote(cluster.Namespace), shell.Quote(cluster.Name), v1alpha1.Restore), nil
+	case desired != v1alpha1.RestoreMonitors:
+		return false, fmt.Sprintf("the annotation %s is %q: want %s", v1alpha1.Restore, desired, v1alpha1.RestoreMonitors), nil
+	case isRestored(cluster, known):
+		return false, "", c.clearRestoreRequest(ctx, cluster, known)
+	case !seen.attempted():
+		return false, "the operator is checking whether the monitors have a quorum", nil
 	}
-	quorum := strings.Split(seen.Quorum, ",")
-	if seen.Quorum == "" { // the operator may be the one that is cut off: pods of monitors are ready while these are in a quorum
+	quorum := seen.Status.Quorum
+	// The operator itself may be disconnected, so also check the monitors' pods, which are ready while they are in the quorum.
+	if !seen.hasQuorum() {
 		if quorum, err = c.readyMonitors(ctx, cluster); err != nil {
 			return false, "", err
 		}
@@ -59,24 +68,26 @@ func (c *clusters) restores(ctx context.Context, cluster *v1alpha1.CephCluster, 
 	if len(quorum) == 0 {
 		return true, "", nil
 	}
-	err = c.refuse(ctx, cluster, fmt.Sprintf("there is a quorum (%s), and lost monitors are replaced without a command", strings.Join(quorum, ", ")))
+	err = c.refuseRestore(ctx, cluster, fmt.Sprintf("there is a quorum (%s), and lost monitors are replaced automatically",
+		strings.Join(quorum, ", ")))
 	return false, cluster.Annotations[v1alpha1.Restore], err
 }
 
-// refuse takes back the wish for a restore, and says why.
-func (c *clusters) refuse(ctx context.Context, cluster *v1alpha1.CephCluster, why string) error {
+// refuseRestore replaces the restore request by the reason for refusing it.
+func (c *clusterReconciler) refuseRestore(ctx context.Context, cluster *v1alpha1.CephCluster, reason string) error {
 	before := cluster.DeepCopy()
-	cluster.Annotations[v1alpha1.Restore] = refusal + why
+	cluster.Annotations[v1alpha1.Restore] = refusedPrefix + reason
 	if err := c.Patch(ctx, cluster, client.MergeFrom(before), fieldOwner); err != nil {
-		return fmt.Errorf("refuse to restore monitors: %w", err)
+		return fmt.Errorf("record that the monitor restore was refused: %w", err)
 	}
 	return nil
 }
 
-// readyMonitors are the IDs of those whose pods are ready.
-func (c *clusters) readyMonitors(ctx context.Context, cluster *v1alpha1.CephCluster) (ids []string, err error) {
+// readyMonitors returns the IDs of the monitors whose pods are ready.
+func (c *clusterReconciler) readyMonitors(ctx context.Context, cluster *v1alpha1.CephCluster) (ids []string, err error) {
 	var list appsv1.DeploymentList
-	if err := c.List(ctx, &list, client.InNamespace(cluster.Namespace), client.MatchingLabels{pods.LabelCluster: cluster.Name, pods.LabelKind: string(daemon.Mon)}); err != nil {
+	if err := c.List(ctx, &list, client.InNamespace(cluster.Namespace),
+		client.MatchingLabels{pods.LabelCluster: cluster.Name, pods.LabelKind: string(daemon.Mon)}); err != nil {
 		return nil, fmt.Errorf("list the monitors: %w", err)
 	}
 	for _, d := range list.Items {
@@ -87,15 +98,15 @@ func (c *clusters) readyMonitors(ctx context.Context, cluster *v1alpha1.CephClus
 	return ids, nil
 }
 
-// restored reports whether the restore that a person has approved is done.
-func restored(cluster *v1alpha1.CephCluster, known cephd.Cluster) bool {
+// isRestored reports whether the approved restore is done.
+func isRestored(cluster *v1alpha1.CephCluster, known cephd.Cluster) bool {
 	return slices.ContainsFunc(known.Monitors, func(m cephd.Monitor) bool {
 		return m.Restored != "" && slices.Contains(approvedBy(cluster.Annotations), m.Restored)
 	})
 }
 
-// withdraw takes back the wish for a restore that is done, and its approval.
-func (c *clusters) withdraw(ctx context.Context, cluster *v1alpha1.CephCluster, known cephd.Cluster) error {
+// clearRestoreRequest removes the request and the approval of a finished restore.
+func (c *clusterReconciler) clearRestoreRequest(ctx context.Context, cluster *v1alpha1.CephCluster, known cephd.Cluster) error {
 	before := cluster.DeepCopy()
 	left := slices.DeleteFunc(approvedBy(cluster.Annotations), func(token string) bool {
 		return slices.ContainsFunc(known.Monitors, func(m cephd.Monitor) bool { return m.Restored == token })
@@ -106,33 +117,39 @@ func (c *clusters) withdraw(ctx context.Context, cluster *v1alpha1.CephCluster, 
 		cluster.Annotations[v1alpha1.Approve] = strings.Join(left, ",")
 	}
 	if err := c.Patch(ctx, cluster, client.MergeFrom(before), fieldOwner); err != nil {
-		return fmt.Errorf("note that the monitors are restored: %w", err)
+		return fmt.Errorf("record that the monitors are restored: %w", err)
 	}
 	return nil
 }
 
-// rescue does what is next for a cluster whose monitors are to be brought back, and says in its status what it waits for.
-func (c *clusters) rescue(cluster *v1alpha1.CephCluster, objects pods.Cluster, status *v1alpha1.CephClusterStatus) {
+// reconcileRescue advances the rescue of a cluster's monitors, and reports its progress in the status.
+func (c *clusterReconciler) reconcileRescue(cluster *v1alpha1.CephCluster, objects pods.Cluster, status *v1alpha1.CephClusterStatus) {
 	name := client.ObjectKeyFromObject(cluster)
-	r := &rescuer{clusters: c, cluster: cluster.DeepCopy(), objects: objects, ask: func(address string, as *certs.Store) remains { return rescue.Dial(address, as) }}
-	err := c.jobs.do(c.life, "rescue of "+name.Name, fmt.Sprint(cluster.UID, cluster.Generation, cluster.Annotations), func(ctx context.Context) error {
-		ctx, cancel := context.WithTimeout(ctx, limitOfRescue)
-		defer cancel()
-		return r.run(ctx)
-	}, func() { c.observer.tell(c.life, name) })
-	status.Task, status.Mons, status.Health = "the monitors are brought back", "", ""
+	r := &rescuer{
+		clusterReconciler: c, cluster: cluster.DeepCopy(), objects: objects, dial: func(address string, as *certs.Store) rescueClient {
+			return rescue.Dial(address, as)
+		},
+	}
+	err := c.jobs.do(c.lifetime, "rescue of "+name.Name, fmt.Sprint(cluster.UID, cluster.Generation, cluster.Annotations),
+		func(ctx context.Context) error {
+			ctx, cancel := context.WithTimeout(ctx, rescueTimeout)
+			defer cancel()
+			return r.run(ctx)
+		}, func() { c.observer.notify(c.lifetime, name) })
+	status.Task, status.Mons = "the monitors are being restored", ""
 	waits := status.Task
 	if err != nil {
 		waits = err.Error()
 	}
-	setReady(&status.Conditions, cluster.Generation, waits)
+	setReady(&status.Conditions, cluster.Generation, readiness{v1alpha1.ReasonMonitorsRestoring, waits})
 }
 
-// endRescue ends the pods of a rescue that is over. The Secret with their certificate goes with them.
-func (c *clusters) endRescue(ctx context.Context, cluster client.ObjectKey) error {
+// removeRescuePods deletes the pods of a finished rescue, which also deletes their Secret.
+func (c *clusterReconciler) removeRescuePods(ctx context.Context, cluster client.ObjectKey) error {
 	var list appsv1.DeploymentList
-	if err := c.List(ctx, &list, client.InNamespace(cluster.Namespace), client.MatchingLabels{pods.LabelCluster: cluster.Name, pods.LabelKind: pods.RescueKind}); err != nil {
-		return fmt.Errorf("list what looked for monitors: %w", err)
+	if err := c.List(ctx, &list, client.InNamespace(cluster.Namespace),
+		client.MatchingLabels{pods.LabelCluster: cluster.Name, pods.LabelKind: pods.RescueKind}); err != nil {
+		return fmt.Errorf("list the rescue's pods: %w", err)
 	}
 	for i := range list.Items {
 		if err := c.Delete(ctx, &list.Items[i]); client.IgnoreNotFound(err) != nil {

@@ -8,10 +8,12 @@ import (
 	"fmt"
 	"maps"
 	"slices"
+	"strconv"
 	"strings"
 	"time"
 
 	appsv1 "k8s.io/api/apps/v1"
+	corev1 "k8s.io/api/core/v1"
 	apierrors "k8s.io/apimachinery/pkg/api/errors"
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 	"k8s.io/apimachinery/pkg/types"
@@ -22,48 +24,50 @@ import (
 	"github.com/holdfast-storage/holdfast/pkg/operator/pods"
 )
 
-// annotationTemplate is on the Deployment of a daemon: the hash of its pod, by which a change is known that ends the daemon.
+// annotationTemplate is the hash of a Deployment's pod template. It detects changes that restart the daemon.
 const annotationTemplate = "holdfast.io/template"
 
-// between is the time from one daemon's new start to the next one's: what the API server and the monitors say of the first must have come.
-const between = 15 * time.Second
+// restartGap is the minimum time between two restarts. It gives the API server and the monitors time to report the first restart.
+const restartGap = 15 * time.Second
 
-// postpones reports whether a daemon's Deployment is to stay as it is for now: a change of its pod ends the daemon, and that is done to one at a time or to the
-// OSDs of one host, while all others work and no data lacks copies. A daemon that Ceph does without may be changed at any time, so that one with a broken image
-// is mended whatever the others wait for, and so may one of an earlier cluster.
-func (c *clusters) postpones(ctx context.Context, d *appsv1.Deployment) (bool, error) {
+// mustPostpone reports whether a change to a daemon's Deployment must wait, because it would restart the daemon. Daemons restart one at a
+// time, or one host's OSDs at a time, and only while all other daemons work and no data is degraded. A daemon that is already down may be
+// changed at any time, so a broken image can always be fixed. The same applies to a daemon of an earlier cluster.
+func (c *clusterReconciler) mustPostpone(ctx context.Context, d *appsv1.Deployment) (bool, error) {
 	cluster := types.NamespacedName{Namespace: d.Namespace, Name: d.Labels[pods.LabelCluster]}
 	seen, _ := c.observer.last(cluster)
-	now, err := c.ends(ctx, seen, d)
+	now, err := c.restartedBy(ctx, seen, d)
 	if err != nil {
 		return false, err
 	}
-	why := ""
+	reason := ""
 	if now != nil {
-		if why, err = c.keeps(ctx, cluster, seen, now, d); err != nil {
+		if reason, err = c.whyNotRestart(ctx, cluster, seen, now, d); err != nil {
 			return false, err
 		}
 	}
-	c.applied.mu.Lock()
-	defer c.applied.mu.Unlock()
-	if why == "" {
-		delete(c.applied.waits, d.Name)
-		return false, nil
-	}
-	if c.applied.waits == nil {
-		c.applied.waits = map[string]string{}
-	}
-	c.applied.waits[d.Name] = why
-	return true, nil
+	c.applied.recordWait(d.Name, reason)
+	return reason != "", nil
 }
 
-// ends returns the Deployment that there is, if applying d would end a daemon that works; nil if not. It gives d the hash of its pod.
-func (c *clusters) ends(ctx context.Context, seen sight, d *appsv1.Deployment) (*appsv1.Deployment, error) {
-	text, err := json.Marshal(d.Spec.Template)
-	if err != nil {
-		return nil, fmt.Errorf("encode the pod of %s: %w", d.Name, err)
+// recordWait records why a Deployment's change is postponed; "" clears it.
+func (a *applyCache) recordWait(name, reason string) {
+	a.mu.Lock()
+	defer a.mu.Unlock()
+	if reason == "" {
+		delete(a.waitReasons, name)
+		return
 	}
-	hash := fmt.Sprintf("%x", sha256.Sum256(text))[:16]
+	a.waitReasons = withEntry(a.waitReasons, name, reason)
+}
+
+// restartedBy returns the existing Deployment if applying d would restart a working daemon, and otherwise nil. It adds the template hash to
+// d.
+func (c *clusterReconciler) restartedBy(ctx context.Context, seen observation, d *appsv1.Deployment) (*appsv1.Deployment, error) {
+	hash, err := templateHash(&d.Spec.Template)
+	if err != nil {
+		return nil, err
+	}
 	metav1.SetMetaDataAnnotation(&d.ObjectMeta, annotationTemplate, hash)
 	var now appsv1.Deployment
 	err = c.Get(ctx, client.ObjectKeyFromObject(d), &now)
@@ -72,60 +76,76 @@ func (c *clusters) ends(ctx context.Context, seen sight, d *appsv1.Deployment) (
 		return nil, nil
 	case err != nil:
 		return nil, fmt.Errorf("read %s: %w", d.Name, err)
-	case now.Annotations[annotationTemplate] == hash, missed(seen, &now):
+	case now.Annotations[annotationTemplate] == hash, isDown(seen, &now):
 		return nil, nil
 	}
 	for _, of := range []string{pods.AnnotationID, pods.AnnotationRebuilt} {
-		if now.Spec.Template.Annotations[of] != d.Spec.Template.Annotations[of] { // it is cut off
+		if now.Spec.Template.Annotations[of] != d.Spec.Template.Annotations[of] { // it cannot reach the current monitors anyway
 			return nil, nil
 		}
 	}
 	return &now, nil
 }
 
-// missed reports whether Ceph does without a daemon already.
-func missed(s sight, d *appsv1.Deployment) bool {
+func templateHash(pod *corev1.PodTemplateSpec) (string, error) {
+	text, err := json.Marshal(pod)
+	if err != nil {
+		return "", fmt.Errorf("encode a pod: %w", err)
+	}
+	return fmt.Sprintf("%x", sha256.Sum256(text))[:16], nil
+}
+
+// isDown reports whether Ceph already considers a daemon down.
+func isDown(s observation, d *appsv1.Deployment) bool {
 	kind, id, _ := strings.Cut(d.Labels[pods.LabelDaemon], ".")
 	switch {
-	case s == sight{}: // nobody has looked yet
+	case !s.attempted():
 		return false
-	case kind == string(daemon.Mon) && s.Quorum != "":
-		return !slices.Contains(strings.Split(s.Quorum, ","), id)
+	case kind == string(daemon.Mon) && s.hasQuorum():
+		return !slices.Contains(s.Status.Quorum, id)
 	case kind == string(daemon.OSD):
-		return slices.Contains(strings.Fields(s.Down), id)
+		return slices.ContainsFunc(s.DownOSDs(), func(down int) bool { return strconv.Itoa(down) == id })
 	default:
 		return d.Status.AvailableReplicas == 0
 	}
 }
 
-// keeps says why a daemon may not end now; "": it may, and no other one for a while, but for those whose turn it is too.
-func (c *clusters) keeps(ctx context.Context, cluster types.NamespacedName, seen sight, now, next *appsv1.Deployment) (string, error) {
+// whyNotRestart returns why a daemon may not restart now, or "" if it may. Allowing a restart has a side effect: for a while, it blocks the
+// restart of all daemons outside the same batch.
+func (c *clusterReconciler) whyNotRestart(
+	ctx context.Context, cluster types.NamespacedName, seen observation, now, next *appsv1.Deployment,
+) (string, error) {
+	if reason := c.applied.whyHeld(imageOf(next)); reason != "" && now.Labels[pods.LabelKind] != "" {
+		return reason, nil
+	}
 	if now.Labels[pods.LabelKind] == string(daemon.OSD) {
-		if why, decided := c.applied.turnOf(now.Name); decided {
-			return why, nil
+		if reason, decided := c.applied.whyNotInBatch(now.Name); decided {
+			return reason, nil
 		}
 	}
 	all, state, err := c.daemons(ctx, cluster, seen)
 	if err != nil {
 		return "", err
 	}
-	if why := fleet.WhyNotRestart(daemonOf(seen, now), imageOf(next), all, state); why != "" {
-		return why, nil
+	if reason := fleet.WhyNotRestart(daemonOf(seen, now), imageOf(next), all, state); reason != "" {
+		return reason, nil
 	}
 	c.applied.mu.Lock()
 	defer c.applied.mu.Unlock()
-	if time.Since(c.applied.ended) < between {
-		return justBegun, nil
+	if time.Since(c.applied.restartedAt) < restartGap {
+		return restartTooRecent, nil
 	}
-	c.applied.ended = time.Now()
+	c.applied.restartedAt = time.Now()
 	return "", nil
 }
 
-// justBegun is why a daemon waits for a moment.
-const justBegun = "another one has just begun anew"
+// restartTooRecent is the reason for waiting out restartGap.
+const restartTooRecent = "another daemon has just restarted"
 
-// daemons are those of a cluster, and what decisions go by.
-func (c *clusters) daemons(ctx context.Context, cluster types.NamespacedName, seen sight) ([]fleet.Daemon, fleet.State, error) {
+// daemons returns a cluster's daemons and the state that restart decisions depend on.
+func (c *clusterReconciler) daemons(
+	ctx context.Context, cluster types.NamespacedName, seen observation,
+) ([]fleet.Daemon, fleet.State, error) {
 	var list appsv1.DeploymentList
 	if err := c.List(ctx, &list, client.InNamespace(cluster.Namespace), client.MatchingLabels{pods.LabelCluster: cluster.Name}); err != nil {
 		return nil, fleet.State{}, fmt.Errorf("list the daemons: %w", err)
@@ -134,7 +154,7 @@ func (c *clusters) daemons(ctx context.Context, cluster types.NamespacedName, se
 	if err != nil {
 		return nil, fleet.State{}, err
 	}
-	all, state := make([]fleet.Daemon, 0, len(list.Items)), seen.state()
+	all, state := make([]fleet.Daemon, 0, len(list.Items)), seen.State()
 	for i := range list.Items {
 		one := daemonOf(seen, &list.Items[i])
 		if one.Kind == "" {
@@ -148,35 +168,35 @@ func (c *clusters) daemons(ctx context.Context, cluster types.NamespacedName, se
 	return all, state, nil
 }
 
-func daemonOf(seen sight, d *appsv1.Deployment) fleet.Daemon {
-	return fleet.Daemon{Kind: fleet.Kind(d.Labels[pods.LabelKind]), Name: d.Name, Image: imageOf(d), Host: pods.NodeOf(d), Ready: d.Status.AvailableReplicas > 0 && d.Status.ObservedGeneration >= d.Generation, Missed: missed(seen, d)}
+func daemonOf(seen observation, d *appsv1.Deployment) fleet.Daemon {
+	return fleet.Daemon{
+		Kind: fleet.Kind(d.Labels[pods.LabelKind]), Name: d.Name, Image: imageOf(d), Host: pods.NodeOf(d),
+		Ready: d.Status.AvailableReplicas > 0 && d.Status.ObservedGeneration >= d.Generation, Missed: isDown(seen, d),
+	}
 }
 
 func imageOf(d *appsv1.Deployment) string { return d.Spec.Template.Spec.Containers[0].Image }
 
-// state is what decisions go by.
-func (s sight) state() fleet.State {
-	return fleet.State{Quorum: len(strings.FieldsFunc(s.Quorum, func(r rune) bool { return r == ',' })), Manager: s.Manager, Serving: s.Serving, Down: s.DownIn, Safe: s.Safe}
-}
-
-// progress says how many daemons have begun anew with their new settings, and what the next one waits for; "" if none is to. It forgets those that are gone.
-func (a *applied) progress(all []fleet.Daemon) string {
+// progress describes how many daemons have restarted with their new settings, and what the next daemon is waiting for. It returns "" if no
+// restart is pending. It also drops the records of deleted daemons.
+func (a *applyCache) progress(all []fleet.Daemon) string {
 	a.mu.Lock()
 	defer a.mu.Unlock()
-	maps.DeleteFunc(a.waits, func(name, _ string) bool {
+	maps.DeleteFunc(a.waitReasons, func(name, _ string) bool {
 		return !slices.ContainsFunc(all, func(d fleet.Daemon) bool { return d.Name == name })
 	})
-	if len(a.waits) == 0 {
+	if len(a.waitReasons) == 0 {
 		return ""
 	}
 	var waiting []fleet.Daemon
 	for _, d := range all {
-		if a.waits[d.Name] != "" {
+		if a.waitReasons[d.Name] != "" {
 			waiting = append(waiting, d)
 		}
 	}
 	next := slices.MinFunc(waiting, func(x, y fleet.Daemon) int {
-		return cmp.Or(fleet.Order(x.Kind, y.Kind), a.turn.place(x.Name)-a.turn.place(y.Name), cmp.Compare(x.Name, y.Name))
+		return cmp.Or(fleet.Order(x.Kind, y.Kind), a.batch.sortRank(x.Name)-a.batch.sortRank(y.Name), cmp.Compare(x.Name, y.Name))
 	})
-	return fmt.Sprintf("%d of %d daemons run with their new settings: %s waits, because %s", len(all)-len(waiting), len(all), next.Name, a.waits[next.Name])
+	return fmt.Sprintf("%d of %d daemons run with their new settings: %s is waiting, because %s",
+		len(all)-len(waiting), len(all), next.Name, a.waitReasons[next.Name])
 }

@@ -15,11 +15,11 @@ import (
 	"github.com/holdfast-storage/holdfast/pkg/operator/pods"
 )
 
-// TestDaemonsGetANewImageOneByOne changes the image of three OSDs that work.
+// TestDaemonsGetANewImageOneByOne changes the image of three healthy OSDs.
 func TestDaemonsGetANewImageOneByOne(t *testing.T) {
 	c := bed(t)
-	well := sight{Quorum: "a", Safe: true, Serving: true, Manager: true, OSDs: 3, UpOf: 3}
-	c.observer.clusters[name] = &watched{last: well}
+	well := observed("a").withOSDs("", "", "")
+	c.observer.clusters[name] = &watchedCluster{last: well}
 	cluster := pods.Cluster{Namespace: name.Namespace, Name: name.Name, FSID: "f", HostDir: "/d"}
 	roll := func(image string) (changed int) {
 		t.Helper()
@@ -52,27 +52,26 @@ func TestDaemonsGetANewImageOneByOne(t *testing.T) {
 		t.Fatalf("%d new OSDs of 3", n)
 	}
 	for want := range 3 {
-		c.applied.ended = time.Time{}
+		c.applied.restartedAt = time.Time{}
 		if n := roll("two"); n != want+1 {
 			t.Errorf("%d have the new image, want %d", n, want+1)
 		}
 	}
-	c.applied.ended = time.Time{}
+	c.applied.restartedAt = time.Time{}
 	if n := roll("typo"); n != 1 {
 		t.Errorf("%d have an image that does not exist", n)
 	}
-	c.applied.ended = time.Time{}
+	c.applied.restartedAt = time.Time{}
 	if n := roll("typo"); n != 1 {
 		t.Errorf("%d have an image that does not exist, although the first does not start", n)
 	}
-	broken := well
-	broken.OSDs, broken.Down, broken.DownIn = 2, "0 1 2 ", 1 // the one that does not start is among these
-	c.observer.clusters[name] = &watched{last: broken}
+	broken := well.withDown(0, 1, 2) // includes the OSD that does not start
+	c.observer.clusters[name] = &watchedCluster{last: broken}
 	if roll("two") != 3 {
 		t.Error("the one that does not start is not mended")
 	}
-	c.observer.clusters[name] = &watched{last: sight{Quorum: "a", OSDs: 3, UpOf: 3}}
-	c.applied.ended = time.Time{}
+	c.observer.clusters[name] = &watchedCluster{last: well.withPGs("active+undersized")}
+	c.applied.restartedAt = time.Time{}
 	if n := roll("three"); n != 0 {
 		t.Errorf("%d OSDs end while copies are missing", n)
 	}
@@ -82,10 +81,10 @@ func TestDaemonsGetANewImageOneByOne(t *testing.T) {
 	}
 }
 
-// TestManagersBeginAnewAfterARebuildFromOSDs has both managers cut off, so that no other rule would let them end.
+// TestManagersBeginAnewAfterARebuildFromOSDs disconnects both managers, so that no other rule would allow their restart.
 func TestManagersBeginAnewAfterARebuildFromOSDs(t *testing.T) {
 	c := bed(t)
-	c.observer.clusters[name] = &watched{last: sight{Quorum: "d", OSDs: 3, UpOf: 3}}
+	c.observer.clusters[name] = &watchedCluster{last: observed("d").withOSDs("", "", "").withPGs("unknown")}
 	cluster := pods.Cluster{Namespace: name.Namespace, Name: name.Name, FSID: "f"}
 	for _, rebuilt := range []string{"", "r1"} {
 		cluster.Rebuilt = rebuilt
@@ -114,14 +113,14 @@ func TestASecondClusterOfANamespaceTakesNoDisks(t *testing.T) {
 	if err := c.Create(t.Context(), younger); err != nil {
 		t.Fatal(err)
 	}
-	if err := c.first(t.Context(), younger); !errors.Is(err, fault.Precondition) || !strings.Contains(err.Error(), name.Name) {
+	if err := c.checkOnlyCluster(t.Context(), younger); !errors.Is(err, fault.Precondition) || !strings.Contains(err.Error(), name.Name) {
 		t.Errorf("the younger one: %v", err)
 	}
 	var older v1alpha1.CephCluster
 	if err := c.Get(t.Context(), name, &older); err != nil {
 		t.Fatal(err)
 	}
-	if err := c.first(t.Context(), &older); err != nil {
+	if err := c.checkOnlyCluster(t.Context(), &older); err != nil {
 		t.Errorf("the older one: %v", err)
 	}
 }

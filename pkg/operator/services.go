@@ -25,27 +25,29 @@ import (
 	"github.com/holdfast-storage/holdfast/pkg/poll"
 )
 
-// labelManager is on what the operator made and keeps up to date, or took over.
+// labelManager marks the objects that the operator has created or taken over.
 const (
 	labelManager = "app.kubernetes.io/managed-by"
 	managerName  = "holdfast-operator"
 )
 
-// takeOverCSI takes over the CSI services that `kubectl apply -k deploy/` has installed. They have a Ceph cluster already, so no CephCluster has to ask for
-// them. No mount ends: the nodes' kernels have the mounts, and the pods of holdfast-csi-attach, which keep others, are replaced on deletion alone.
-func (c *clusters) takeOverCSI(ctx context.Context) error {
-	_ = poll.Until(ctx, restWaits, func() (bool, error) { // ends with ctx alone
+// takeOverCSI takes over the CSI services that `kubectl apply -k deploy/` installed. They already use a Ceph cluster, so no CephCluster is
+// needed. No mount is interrupted: kernel mounts do not depend on the pods, and all other mounts are served by the holdfast-csi-attach
+// pods, which are only replaced when they are deleted.
+func (c *clusterReconciler) takeOverCSI(ctx context.Context) error {
+	_ = poll.Until(ctx, retryInterval, func() (bool, error) { // only fails when ctx is done
 		err := c.runCSI(ctx, false)
 		if err != nil && ctx.Err() == nil {
-			c.Log.Error("take over the CSI services", obs.KeyError, err)
+			c.Log.Error("cannot take over the CSI services", obs.KeyError, err)
 		}
 		return err == nil, nil
 	})
 	return nil
 }
 
-// runCSI runs the CSI services with the operator's image: all, or those that there are. One whose manifest somebody has changed stays as it is.
-func (c *clusters) runCSI(ctx context.Context, all bool) error {
+// runCSI runs the CSI services with the operator's image. It always updates the existing services, but only creates missing services if the
+// caller asks for all of them. A service that was changed manually is left as it is.
+func (c *clusterReconciler) runCSI(ctx context.Context, all bool) error {
 	_, err := c.RESTMapper().KindFor(schema.GroupVersionResource{Group: "snapshot.storage.k8s.io", Resource: "volumesnapshotcontents"})
 	snapshots := !meta.IsNoMatchError(err)
 	return fs.WalkDir(deploy.CSI, ".", func(path string, entry fs.DirEntry, err error) error {
@@ -60,12 +62,15 @@ func (c *clusters) runCSI(ctx context.Context, all bool) error {
 		if err != nil {
 			return fmt.Errorf("%s: %w", path, err)
 		}
+		if err := addPullSecrets(object, c.pullSecrets); err != nil {
+			return fmt.Errorf("%s: %w", path, err)
+		}
 		return c.runService(ctx, object, all)
 	})
 }
 
-// runService makes a CSI service what it is to be. If there is none, create says whether to make one.
-func (c *clusters) runService(ctx context.Context, object *unstructured.Unstructured, create bool) error {
+// runService applies a CSI service. A missing service is only created if the create parameter is true.
+func (c *clusterReconciler) runService(ctx context.Context, object *unstructured.Unstructured, create bool) error {
 	now := &unstructured.Unstructured{}
 	now.SetGroupVersionKind(object.GroupVersionKind())
 	err := c.Get(ctx, client.ObjectKeyFromObject(object), now)
@@ -76,41 +81,44 @@ func (c *clusters) runService(ctx context.Context, object *unstructured.Unstruct
 		return fmt.Errorf("read %s: %w", object.GetName(), err)
 	}
 	if err == nil && now.GetLabels()[labelManager] != managerName {
-		changed, err := changedBySomebody(now, object)
+		changed, err := manualChange(now, object)
 		if err != nil {
 			return err
 		}
 		if changed != "" {
-			if c.told.news("service/"+object.GetName(), saying{"Stays", changed, time.Now()}) {
-				c.Log.Warn("a CSI service stays as somebody has installed it", "service", object.GetName(), "because", changed)
+			if c.drains.isNew("service/"+object.GetName(), drainEvent{"Stays", changed, time.Now()}) {
+				c.Log.Warn("leaving a separately installed CSI service unchanged", "service", object.GetName(), "because", changed)
 			}
 			return nil
 		}
-		c.Log.Info("the operator takes over a CSI service", "service", object.GetName())
+		c.Log.Info("taking over a CSI service", "service", object.GetName())
 	}
 	return c.apply(ctx, object)
 }
 
-// changedBySomebody says what somebody has added to a CSI service of deploy/ that would be lost with the operator's manifest; "" for nothing.
-func changedBySomebody(now, ours *unstructured.Unstructured) (string, error) {
+// manualChange describes a manual addition to a CSI service that the operator's manifest would remove; "" if there is none.
+func manualChange(now, ours *unstructured.Unstructured) (string, error) {
 	if manager := now.GetLabels()[labelManager]; manager != "" {
 		return "it belongs to " + manager, nil
 	}
-	var is, will appsv1.Deployment // a DaemonSet has its pods in the same place
-	if err := errors.Join(runtime.DefaultUnstructuredConverter.FromUnstructured(now.Object, &is), runtime.DefaultUnstructuredConverter.FromUnstructured(ours.Object, &will)); err != nil {
-		return "", fmt.Errorf("read the pods of %s: %w", now.GetName(), err)
+	var is, will appsv1.Deployment // a DaemonSet has its pod template in the same field
+	if err := errors.Join(runtime.DefaultUnstructuredConverter.FromUnstructured(now.Object, &is),
+		runtime.DefaultUnstructuredConverter.FromUnstructured(ours.Object, &will)); err != nil {
+		return "", fmt.Errorf("read the pod template of %s: %w", now.GetName(), err)
 	}
 	if had, has := kubeletOf(is.Spec.Template.Spec), kubeletOf(will.Spec.Template.Spec); had != has {
-		return fmt.Sprintf("kubelet's directory is %s there, and %s for the operator: see --kubelet-dir", had, has), nil
+		return fmt.Sprintf("it uses the kubelet directory %s, but the operator uses %s: see --kubelet-dir", had, has), nil
 	}
 	for _, container := range is.Spec.Template.Spec.Containers {
 		at := slices.IndexFunc(will.Spec.Template.Spec.Containers, func(c corev1.Container) bool { return c.Name == container.Name })
 		if at < 0 {
-			continue // containers beside ours stay
+			continue // additional containers are kept
 		}
 		for _, argument := range container.Args {
 			flag, _, _ := strings.Cut(argument, "=")
-			if !slices.ContainsFunc(will.Spec.Template.Spec.Containers[at].Args, func(a string) bool { return a == flag || strings.HasPrefix(a, flag+"=") }) {
+			if !slices.ContainsFunc(will.Spec.Template.Spec.Containers[at].Args, func(a string) bool {
+				return a == flag || strings.HasPrefix(a, flag+"=")
+			}) {
 				return fmt.Sprintf("the container %s has the argument %s", container.Name, flag), nil
 			}
 		}
@@ -118,7 +126,7 @@ func changedBySomebody(now, ours *unstructured.Unstructured) (string, error) {
 	return "", nil
 }
 
-// kubeletOf is kubelet's directory in the pod of a node service; "" for others.
+// kubeletOf returns kubelet's directory in the pod of a node service; "" for other pods.
 func kubeletOf(pod corev1.PodSpec) string {
 	for _, volume := range pod.Volumes {
 		if volume.Name == "kubelet" && volume.HostPath != nil {
@@ -128,7 +136,8 @@ func kubeletOf(pod corev1.PodSpec) string {
 	return ""
 }
 
-// serviceOf is a CSI service as the operator runs it. Without the kinds that snapshots need, its snapshotter would end again and again.
+// serviceOf adapts a CSI service's manifest for the operator. Without the snapshot CRDs it drops the snapshotter, which would crash in a
+// loop.
 func serviceOf(text []byte, image, namespace string, snapshots bool) (*unstructured.Unstructured, error) {
 	text = bytes.ReplaceAll(text, []byte(deploy.Namespace), []byte(namespace))
 	object := &unstructured.Unstructured{}
@@ -146,6 +155,18 @@ func serviceOf(text []byte, image, namespace string, snapshots bool) (*unstructu
 		}
 		return fields["name"] == "snapshotter" && !snapshots
 	})
-	object.SetLabels(with(object.GetLabels(), labelManager, managerName))
+	object.SetLabels(withEntry(object.GetLabels(), labelManager, managerName))
 	return object, unstructured.SetNestedSlice(object.Object, containers, "spec", "template", "spec", "containers")
+}
+
+// addPullSecrets sets the pull secrets of a CSI service's pods.
+func addPullSecrets(object *unstructured.Unstructured, secrets []corev1.LocalObjectReference) error {
+	if len(secrets) == 0 {
+		return nil
+	}
+	var list []any
+	for _, secret := range secrets {
+		list = append(list, map[string]any{"name": secret.Name})
+	}
+	return unstructured.SetNestedSlice(object.Object, list, "spec", "template", "spec", "imagePullSecrets")
 }

@@ -14,7 +14,7 @@ import (
 	"github.com/holdfast-storage/holdfast/deploy"
 )
 
-// installed is a CSI service as `kubectl apply -k deploy/` of an earlier version made it.
+// installed returns a CSI service as `kubectl apply -k deploy/` of an earlier version created it.
 func installed[T client.Object](t *testing.T, file string, into T) T {
 	t.Helper()
 	text, err := deploy.CSI.ReadFile(file)
@@ -39,9 +39,12 @@ func TestTheOperatorTakesOverCSIServicesThatNobodyChanged(t *testing.T) {
 			d.Spec.Template.Spec.Containers[0].Image, d.Spec.Template.Spec.Containers[0].Resources.Requests = "registry/holdfast:0.1", nil
 		}, true},
 		{"with an argument more", func(d *appsv1.DaemonSet) {
-			d.Spec.Template.Spec.Containers[0].Args = append(d.Spec.Template.Spec.Containers[0].Args, "--topology-labels=topology.kubernetes.io/zone")
+			d.Spec.Template.Spec.Containers[0].Args = append(d.Spec.Template.Spec.Containers[0].Args,
+				"--topology-labels=topology.kubernetes.io/zone")
 		}, false},
-		{"with another directory of kubelet", func(d *appsv1.DaemonSet) { d.Spec.Template.Spec.Volumes[0].HostPath.Path = "/var/snap/kubelet" }, false},
+		{"with another directory of kubelet", func(d *appsv1.DaemonSet) {
+			d.Spec.Template.Spec.Volumes[0].HostPath.Path = "/var/snap/kubelet"
+		}, false},
 		{"of a chart", func(d *appsv1.DaemonSet) { d.Labels[labelManager] = "Helm" }, false},
 	} {
 		t.Run(test.name, func(t *testing.T) {
@@ -63,7 +66,7 @@ func TestTheOperatorTakesOverCSIServicesThatNobodyChanged(t *testing.T) {
 			if todays != test.over || (container.Image == c.Image) != test.over || (now.Labels[labelManager] == managerName) != test.over {
 				t.Errorf("it runs %s with %v, labelled %v", container.Image, container.Args, now.Labels)
 			}
-			// Nobody has asked for the others.
+			// The other services were not requested.
 			err := c.Get(t.Context(), client.ObjectKey{Namespace: name.Namespace, Name: "holdfast-csi-rbd"}, &appsv1.Deployment{})
 			if !apierrors.IsNotFound(err) {
 				t.Errorf("the RBD controller is there as well: %v", err)

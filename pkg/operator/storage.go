@@ -1,6 +1,7 @@
 package operator
 
 import (
+	"cmp"
 	"context"
 	"fmt"
 	"maps"
@@ -15,94 +16,122 @@ import (
 	"github.com/holdfast-storage/holdfast/pkg/certs"
 	"github.com/holdfast-storage/holdfast/pkg/daemon"
 	"github.com/holdfast-storage/holdfast/pkg/disk"
+	"github.com/holdfast-storage/holdfast/pkg/fleet"
+	"github.com/holdfast-storage/holdfast/pkg/internal/cephadmin"
 	"github.com/holdfast-storage/holdfast/pkg/operator/pods"
 	"github.com/holdfast-storage/holdfast/pkg/rpc/coordinatorapi"
 )
 
-// store gives each node its agent, which makes OSDs of the disks that are selected, and each OSD
-// its pod on the node that the agent has told the cluster.
-func (c *clusters) store(ctx context.Context, cluster *v1alpha1.CephCluster, objects pods.Cluster, id identity, where cephd.Cluster, seen sight) error {
-	nodes := seen.nodes()
+// reconcileStorage runs an agent on each node, which creates OSDs on the selected disks. It runs each OSD's pod on the node that the agent
+// has reported.
+func (c *clusterReconciler) reconcileStorage(
+	ctx context.Context, cluster *v1alpha1.CephCluster, objects pods.Cluster, id identity, described cephd.Cluster, seen observation,
+) error {
+	nodes := seen.Nodes
 	var osds []*appsv1.Deployment
 	for _, osd := range slices.Sorted(maps.Keys(nodes)) {
 		osds = append(osds, objects.OSD(osd, nodes[osd]))
 	}
-	to, as, err := id.admin(where.Endpoints())
+	to, as, err := id.admin(described.Endpoints())
 	if err == nil {
-		err = c.takeTurns(ctx, cluster, to, as, seen, osds)
+		err = c.chooseRestartBatch(ctx, cluster, to, as, seen, osds)
 	}
 	if err != nil {
 		return err
 	}
+	var failed error // the first one; the other nodes still get their daemons
 	for _, osd := range osds {
-		if err := c.apply(ctx, osd); err != nil {
-			return err
+		failed = cmp.Or(failed, c.apply(ctx, osd))
+	}
+	failed = cmp.Or(failed, c.removeOSDDeployments(ctx, objects, seen))
+	if !seen.hasQuorum() {
+		return failed
+	}
+	return cmp.Or(failed, c.reconcileAgents(ctx, cluster, objects, id, described, seen))
+}
+
+// reconcileAgents runs the nodes' agents, and removes those of deleted nodes.
+func (c *clusterReconciler) reconcileAgents(
+	ctx context.Context, cluster *v1alpha1.CephCluster, objects pods.Cluster, id identity, described cephd.Cluster, seen observation,
+) error {
+	agents, orphans, err := c.agentNodes(ctx, cluster, seen)
+	for _, orphan := range orphans {
+		if err := c.Delete(ctx, orphan); client.IgnoreNotFound(err) != nil {
+			return fmt.Errorf("remove the agent of a deleted node: %w", err)
 		}
 	}
-	if err := c.endOSDs(ctx, objects, seen); err != nil {
-		return err
-	}
-	if seen.Quorum == "" {
-		return nil
-	}
-	agents, err := c.agentNodes(ctx, cluster)
 	if err != nil || len(agents) == 0 {
 		return err
 	}
 	key, err := daemon.ParseKeyring(id.keyring, daemon.Agent)
 	if err != nil {
-		return fmt.Errorf("the key of the agents: %w", err)
+		return fmt.Errorf("read the agents' key: %w", err)
 	}
 	if err := c.apply(ctx, objects.AgentKeyring(daemon.EncodeKeyring(daemon.Entity{Name: daemon.Agent, Key: key}))); err != nil {
 		return err
 	}
-	if err := c.takeOver(ctx, objects); err != nil {
+	if err := c.replaceEarlierAgents(ctx, objects); err != nil {
 		return err
 	}
-	more := map[string][]byte{coordinatorapi.EndpointsFile: coordinatorapi.EncodeEndpoints(pods.CoordinatorAddresses(where.Monitors))}
-	for _, node := range agents {
-		disks := wantedOf(cluster.Spec.Storage, node, cluster.Status.DisksApproved).Selection
+	more := map[string][]byte{coordinatorapi.EndpointsFile: coordinatorapi.EncodeEndpoints(pods.CoordinatorAddresses(described.Monitors))}
+	rollout, failed := c.newAgentRollout(ctx, objects, agents)
+	if failed != nil {
+		return failed
+	}
+	for _, n := range agents {
+		node, disks := n.Name, pods.Selection{}
+		if !n.Reserved {
+			disks = diskSelectionOf(cluster.Spec.Storage, node, cluster.Status.DisksApproved).Selection
+		}
 		if _, err := disk.ParseWanted(disks.Matches, disks.Disks); err != nil {
 			return fmt.Errorf("spec.storage: %w", err)
 		}
-		if err := c.certificate(ctx, objects, id, certs.Identity{Role: certs.Agent, Name: node}, more); err != nil {
-			return err
+		err := c.ensureCertificate(ctx, objects, id, certs.Identity{Role: certs.Agent, Name: node}, more)
+		if agent := objects.Agent(node, disks, c.devicesOf(node)); err == nil && rollout.admit(agent) {
+			err = c.apply(ctx, agent)
 		}
-		if err := c.apply(ctx, objects.Agent(node, disks, c.devicesOf(node))); err != nil {
-			return err
-		}
+		failed = cmp.Or(failed, err)
 	}
-	return nil
+	return failed
 }
 
-// agentNodes are the nodes that have an agent, or are to get one. Those that have one hear of every change of the selection.
-func (c *clusters) agentNodes(ctx context.Context, cluster *v1alpha1.CephCluster) (names []string, err error) {
+// agentNodes returns the nodes that have or need an agent, and the agents of deleted nodes. A node keeps its agent when it no longer
+// matches the placement, because the agent starts the node's OSDs and stacks.
+func (c *clusterReconciler) agentNodes(
+	ctx context.Context, cluster *v1alpha1.CephCluster, seen observation,
+) (nodes []fleet.Node, orphans []client.Object, err error) {
 	var have appsv1.DaemonSetList
 	if err := c.List(ctx, &have, client.InNamespace(cluster.Namespace), client.MatchingLabels{pods.LabelCluster: cluster.Name}); err != nil {
-		return nil, fmt.Errorf("list the agents: %w", err)
+		return nil, nil, fmt.Errorf("list the agents: %w", err)
 	}
-	nodes, err := c.nodes(ctx)
-	for _, n := range nodes {
-		has := slices.ContainsFunc(have.Items, func(d appsv1.DaemonSet) bool { return d.Name == pods.AgentName(cluster.Name, n.Name) })
-		if has || n.Not == "" && wantedOf(cluster.Spec.Storage, n.Name, nil).any() {
-			names = append(names, n.Name)
+	if nodes, err = c.nodesFor(ctx, cluster.Spec, daemon.OSD); err != nil {
+		return nil, nil, err
+	}
+	needed := slices.Collect(maps.Values(seen.Nodes))
+	for i := range have.Items {
+		node := pods.NodeOfPod(&have.Items[i].Spec.Template)
+		if needed = append(needed, node); node != "" && !slices.ContainsFunc(nodes, func(n fleet.Node) bool { return n.Name == node }) {
+			orphans = append(orphans, &have.Items[i])
 		}
 	}
-	return names, err
+	return slices.DeleteFunc(nodes, func(n fleet.Node) bool {
+		return !slices.Contains(needed, n.Name) && (n.Not != "" || !diskSelectionOf(cluster.Spec.Storage, n.Name, nil).any())
+	}), orphans, nil
 }
 
-// endOSDs takes away the pods of OSDs that the cluster no longer has.
-func (c *clusters) endOSDs(ctx context.Context, objects pods.Cluster, seen sight) error {
-	if seen.IDs == "" {
+// removeOSDDeployments deletes the Deployments of OSDs that the cluster no longer has.
+func (c *clusterReconciler) removeOSDDeployments(ctx context.Context, objects pods.Cluster, seen observation) error {
+	if seen.totalOSDs() == 0 {
 		return nil
 	}
 	var list appsv1.DeploymentList
-	if err := c.List(ctx, &list, client.InNamespace(objects.Namespace), client.MatchingLabels{pods.LabelCluster: objects.Name, pods.LabelKind: string(daemon.OSD)}); err != nil {
+	if err := c.List(ctx, &list, client.InNamespace(objects.Namespace),
+		client.MatchingLabels{pods.LabelCluster: objects.Name, pods.LabelKind: string(daemon.OSD)}); err != nil {
 		return fmt.Errorf("list the OSDs' Deployments: %w", err)
 	}
 	for i := range list.Items {
 		d := &list.Items[i]
-		if slices.Contains(strings.Fields(seen.IDs), strings.TrimPrefix(d.Labels[pods.LabelDaemon], "osd.")) {
+		if slices.ContainsFunc(seen.OSDMap.OSDs, func(o cephadmin.OSD) bool { return daemon.OSDRef(o.ID).Name() == d.Labels[pods.LabelDaemon] }) {
 			continue
 		}
 		if err := c.Delete(ctx, d); client.IgnoreNotFound(err) != nil {
@@ -112,33 +141,39 @@ func (c *clusters) endOSDs(ctx context.Context, objects pods.Cluster, seen sight
 	return nil
 }
 
-// skipped are the nodes that get no agent, as if they were disks.
-func (c *clusters) skipped(ctx context.Context, spec v1alpha1.StorageSpec) (list []v1alpha1.DiskLeft, err error) {
-	nodes, err := c.nodes(ctx)
+// skippedNodes lists the nodes that get no new OSDs, as entries for status.disksLeft. A node that the placement excludes is listed only if
+// it has OSDs or spec.storage.nodes names it: a large cluster has hundreds of others.
+func (c *clusterReconciler) skippedNodes(
+	ctx context.Context, spec v1alpha1.CephClusterSpec, seen observation,
+) (list []v1alpha1.DiskLeft, err error) {
+	nodes, err := c.nodesFor(ctx, spec, daemon.OSD)
+	someMatch := slices.ContainsFunc(nodes, func(n fleet.Node) bool { return !n.Excluded })
 	var names []string
 	for _, n := range nodes {
 		names = append(names, n.Name)
-		if n.Not != "" && wantedOf(spec, n.Name, nil).any() {
+		if n.Excluded && someMatch && len(spec.Storage.Nodes) == 0 && !slices.Contains(slices.Collect(maps.Values(seen.Nodes)), n.Name) {
+			continue
+		}
+		if n.Not != "" && diskSelectionOf(spec.Storage, n.Name, nil).any() {
 			list = append(list, v1alpha1.DiskLeft{Node: n.Name, Disk: "all disks", Why: "the node " + n.Not})
 		}
 	}
-	return append(missingNodes(spec, names), list...), err
+	return append(missingNodes(spec.Storage, names), list...), err
 }
 
-// fitNodes counts the nodes that have an agent for their disks.
-func (c *clusters) fitNodes(ctx context.Context, spec v1alpha1.StorageSpec) (n int, err error) {
-	nodes, err := c.nodes(ctx)
+// countAgentNodes counts the nodes that have an agent for their disks.
+func (c *clusterReconciler) countAgentNodes(ctx context.Context, spec v1alpha1.CephClusterSpec) (n int, err error) {
+	nodes, err := c.nodesFor(ctx, spec, daemon.OSD)
 	for _, node := range nodes {
-		if node.Not == "" && wantedOf(spec, node.Name, nil).any() {
+		if node.Not == "" && diskSelectionOf(spec.Storage, node.Name, nil).any() {
 			n++
 		}
 	}
 	return n, err
 }
 
-// devicesOf are the loop devices that count as a node's disks, for tests: nodes that are
-// namespaces of one machine have the same devices.
-func (c *clusters) devicesOf(node string) (list []string) {
+// devicesOf returns the loop devices that count as a node's disks. It is for tests, whose nodes share one machine's devices.
+func (c *clusterReconciler) devicesOf(node string) (list []string) {
 	for _, word := range strings.Split(c.Devices, ",") {
 		if name, device, ok := strings.Cut(word, "="); ok && name == node {
 			list = append(list, device)

@@ -7,25 +7,27 @@ import (
 
 	"github.com/holdfast-storage/holdfast/pkg/daemon"
 	"github.com/holdfast-storage/holdfast/pkg/fault"
+	cephcluster "github.com/holdfast-storage/holdfast/pkg/internal/cluster"
 	"github.com/holdfast-storage/holdfast/pkg/objectstore"
 	"github.com/holdfast-storage/holdfast/pkg/operator/pods"
 )
 
-// admitGateways returns the Ceph user of a store's gateways.
-func admitGateways(ctx context.Context, s *site, store string) (daemon.Entity, error) {
+// ensureGatewayUser returns the Ceph user of a store's gateways.
+func ensureGatewayUser(ctx context.Context, s *cephConnection, store string) (daemon.Entity, error) {
 	r := pods.Gateways{Store: store}.Ref()
-	return admit(ctx, s, daemon.Entity{Name: r.Entity(), Caps: daemon.CapsOf(r)})
+	return cephcluster.EnsureUser(ctx, s, daemon.Entity{Name: r.Entity(), Caps: daemon.CapsOf(r)})
 }
 
-// storeTool returns Ceph's tool for a store, with the rights of the store's gateways. The tool needs no file, because the operator cannot write one.
-func (c *clusters) storeTool(ctx context.Context, s *site, store string) (objectstore.Tool, error) {
-	user, err := admitGateways(ctx, s, store)
+// storeTool returns the radosgw-admin tool for a store, with the caps of the store's gateways. It is configured without files, because the
+// operator cannot write any.
+func (c *clusterReconciler) storeTool(ctx context.Context, s *cephConnection, store string) (objectstore.Tool, error) {
+	user, err := ensureGatewayUser(ctx, s, store)
 	args := []string{"--conf", "/dev/null", "--keyring", "/dev/null", "--mon-host", strings.Join(s.monitors, ","), "--name", user.Name}
 	return objectstore.Tool{Runner: c.Runner, Args: append(args, objectstore.Zone(store)...), Key: user.Key}, err
 }
 
-// garbageOf counts the garbage of a store. If the count fails, the store works all the same: the result is nil, and the log has the reason.
-func (c *clusters) garbageOf(ctx context.Context, s *site, store string) *int {
+// garbageOf counts a store's garbage objects. A failure does not affect the store, so garbageOf only logs it and returns nil.
+func (c *clusterReconciler) garbageOf(ctx context.Context, s *cephConnection, store string) *int {
 	n := 0
 	tool, err := c.storeTool(ctx, s, store)
 	if err == nil {
@@ -38,11 +40,11 @@ func (c *clusters) garbageOf(ctx context.Context, s *site, store string) *int {
 	return &n
 }
 
-// endKeysWithoutGateways ends a user's keys in a store whose CephObjectStore is deleted. The store's pools have stayed, so the keys would work again
-// with the next gateway.
-func (c *clusters) endKeysWithoutGateways(ctx context.Context, s *site, store, user string) error {
+// revokeKeysWithoutGateways revokes a user's keys in a store whose CephObjectStore was deleted. The store's pools remain, so the keys would
+// otherwise work again with the next gateway.
+func (c *clusterReconciler) revokeKeysWithoutGateways(ctx context.Context, s *cephConnection, store, user string) error {
 	_, err := administratorOf(ctx, s, store)
-	if errors.Is(err, fault.Precondition) { // the store was never made
+	if errors.Is(err, fault.Precondition) { // the store was never created
 		return nil
 	}
 	if err != nil {
@@ -52,7 +54,7 @@ func (c *clusters) endKeysWithoutGateways(ctx context.Context, s *site, store, u
 	if err != nil {
 		return err
 	}
-	c.endingKeys.Lock()
-	defer c.endingKeys.Unlock()
+	c.revokeMu.Lock()
+	defer c.revokeMu.Unlock()
 	return tool.EndKeys(ctx, user)
 }

@@ -13,11 +13,15 @@ import (
 	"github.com/holdfast-storage/holdfast/pkg/api/v1alpha1"
 )
 
-// boundClaim makes a claim with its bucket.
+// boundClaim creates a claim and its bucket.
 func (b *realBed) boundClaim(t *testing.T, name string) *claims.ObjectBucketClaim {
 	t.Helper()
-	claim := &claims.ObjectBucketClaim{ObjectMeta: metav1.ObjectMeta{Namespace: "default", Name: name}, Spec: claims.ObjectBucketClaimSpec{StorageClassName: "buckets", BucketName: name}}
-	if err := b.makeBucketClaim(t.Context(), b.site, claim); err != nil {
+	claim := &claims.ObjectBucketClaim{
+		ObjectMeta: metav1.ObjectMeta{Namespace: "default", Name: name}, Spec: claims.ObjectBucketClaimSpec{
+			StorageClassName: "buckets", BucketName: name,
+		},
+	}
+	if err := b.ensureBucketClaim(t.Context(), b.site, claim); err != nil {
 		t.Fatal(err)
 	}
 	return claim
@@ -27,7 +31,7 @@ func (b *realBed) testGarbage(t *testing.T, store *v1alpha1.CephObjectStore) {
 	store.Spec.Gateway.Instances = 1
 	counts := func(want int) {
 		t.Helper()
-		waits := b.makeObjectStore(t.Context(), b.site, store)
+		waits := b.ensureObjectStore(t.Context(), b.site, store)
 		if got := store.Status.Garbage; got == nil {
 			t.Fatalf("the garbage is not counted; the store waits for: %v", waits)
 		} else if *got != want {
@@ -41,11 +45,11 @@ func (b *realBed) testGarbage(t *testing.T, store *v1alpha1.CephObjectStore) {
 	b.boundClaim(t, "films")
 	b.gatewayTool(t, "object", "put", "--bucket", "films", "--object", "film", "--infile", file)
 	b.gatewayTool(t, "object", "rm", "--bucket", "films", "--object", "film")
-	counts(2) // the first 4 MiB go at once
+	counts(2) // the first 4 MiB are freed at once
 	b.gatewayTool(t, "gc", "process", "--include-all")
 	counts(0)
 	t.Setenv("PATH", t.TempDir())
-	if err := b.makeObjectStore(t.Context(), b.site, store); err != nil || store.Status.Garbage != nil {
+	if err := b.ensureObjectStore(t.Context(), b.site, store); err != nil || store.Status.Garbage != nil {
 		t.Errorf("without Ceph's tool: %v, %v", store.Status.Garbage, err)
 	}
 }
@@ -55,11 +59,12 @@ func (b *realBed) testKeysEndWithoutGateways(t *testing.T, store *v1alpha1.CephO
 		return &v1alpha1.CephObjectStoreUser{ObjectMeta: metaOf(name), Spec: v1alpha1.CephObjectStoreUserSpec{Store: store}}
 	}
 	user, claim, other := userOf("bob", store.Name), b.boundClaim(t, "letters"), b.boundClaim(t, "bills")
-	if err := errors.Join(b.makeObjectStoreUser(t.Context(), b.site, user), b.Delete(t.Context(), store), b.endBucketClaim(t.Context(), b.site, claim)); err != nil {
+	if err := errors.Join(b.ensureObjectStoreUser(t.Context(), b.site, user), b.Delete(t.Context(), store),
+		b.finalizeBucketClaim(t.Context(), b.site, claim)); err != nil {
 		t.Fatal(err)
 	}
 	for _, u := range []*v1alpha1.CephObjectStoreUser{user, userOf("never-made", store.Name), userOf("bob", "never-made")} {
-		if err := b.endObjectStoreUser(t.Context(), b.site, u); err != nil {
+		if err := b.finalizeObjectStoreUser(t.Context(), b.site, u); err != nil {
 			t.Errorf("user %s of store %s: %v", u.Name, u.Spec.Store, err)
 		}
 	}

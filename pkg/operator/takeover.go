@@ -11,36 +11,37 @@ import (
 	"github.com/holdfast-storage/holdfast/pkg/operator/pods"
 )
 
-// earlierAgents is the DaemonSet of deploy/node/agent.yaml.
-const earlierAgents = "holdfast-agent"
+// bootstrapAgentName is the DaemonSet of deploy/node/agent.yaml.
+const bootstrapAgentName = "holdfast-agent"
 
-// takeOver ends the agents that ran before there was a Ceph cluster: a node's disks have one agent. The cluster's own go on with their plans and stacks, which are
-// in the same directory.
-func (c *clusters) takeOver(ctx context.Context, objects pods.Cluster) error {
-	earlier := &unstructured.Unstructured{} // without our labels it is not among what the operator watches
+// replaceEarlierAgents stops the agents that ran before the Ceph cluster existed, because a node must have only one agent. The cluster's
+// agents take over their plans and stacks.
+func (c *clusterReconciler) replaceEarlierAgents(ctx context.Context, objects pods.Cluster) error {
+	earlier := &unstructured.Unstructured{} // it lacks the operator's labels, so it is not in the cache
 	earlier.SetAPIVersion("apps/v1")
 	earlier.SetKind("DaemonSet")
-	err := c.Get(ctx, client.ObjectKey{Namespace: objects.Namespace, Name: earlierAgents}, earlier)
+	err := c.Get(ctx, client.ObjectKey{Namespace: objects.Namespace, Name: bootstrapAgentName}, earlier)
 	if err != nil {
 		if client.IgnoreNotFound(err) == nil {
 			return nil
 		}
-		return fmt.Errorf("look for earlier agents: %w", err)
+		return fmt.Errorf("search for earlier agents: %w", err)
 	}
 	volumes, _, err := unstructured.NestedSlice(earlier.Object, "spec", "template", "spec", "volumes")
 	if err != nil {
-		return fmt.Errorf("read the DaemonSet %s: %w", earlierAgents, err)
+		return fmt.Errorf("read the DaemonSet %s: %w", bootstrapAgentName, err)
 	}
 	for _, one := range volumes {
 		fields, _ := one.(map[string]any)
 		if dir, _, _ := unstructured.NestedString(fields, "hostPath", "path"); fields["name"] == "data" && dir != objects.HostDir {
-			return fault.New(fault.Precondition, "the DaemonSet %s has an agent on the nodes already, with its plans in %s and not in %s (spec.dataDirHostPath): delete it, or make this cluster with that directory",
-				earlierAgents, dir, objects.HostDir)
+			return fault.New(fault.Precondition, "the DaemonSet %s already runs an agent on the nodes, with its plans in %s instead of %s "+
+				"(spec.dataDirHostPath): delete the DaemonSet, or create this cluster with that directory",
+				bootstrapAgentName, dir, objects.HostDir)
 		}
 	}
-	c.Log.Info("the cluster's agents take the place of earlier ones", "daemonset", earlierAgents)
+	c.Log.Info("replacing earlier agents with the cluster's agents", "daemonset", bootstrapAgentName)
 	if err := c.Delete(ctx, earlier); client.IgnoreNotFound(err) != nil {
-		return fmt.Errorf("end the earlier agents: %w", err)
+		return fmt.Errorf("stop the earlier agents: %w", err)
 	}
 	return nil
 }

@@ -3,8 +3,6 @@ package operator
 import (
 	"cmp"
 	"context"
-	"encoding/json"
-	"errors"
 	"fmt"
 	"slices"
 	"strconv"
@@ -16,45 +14,39 @@ import (
 
 	"github.com/holdfast-storage/holdfast/pkg/api/v1alpha1"
 	"github.com/holdfast-storage/holdfast/pkg/fault"
+	"github.com/holdfast-storage/holdfast/pkg/internal/cephadmin"
+	cephcluster "github.com/holdfast-storage/holdfast/pkg/internal/cluster"
 	"github.com/holdfast-storage/holdfast/pkg/kubejoin"
 	"github.com/holdfast-storage/holdfast/pkg/plan"
 	"github.com/holdfast-storage/holdfast/pkg/storage"
 )
 
 // volumeGroups reconciles CephFilesystemSubVolumeGroups.
-func volumeGroups(c *clusters) *inside[*v1alpha1.CephFilesystemSubVolumeGroup] {
-	return &inside[*v1alpha1.CephFilesystemSubVolumeGroup]{
-		clusters: c, kind: "CephFilesystemSubVolumeGroup",
-		blank: func() *v1alpha1.CephFilesystemSubVolumeGroup { return &v1alpha1.CephFilesystemSubVolumeGroup{} },
-		list:  func() client.ObjectList { return &v1alpha1.CephFilesystemSubVolumeGroupList{} },
-		make:  c.makeVolumeGroup,
+func volumeGroups(c *clusterReconciler) *resourceReconciler[*v1alpha1.CephFilesystemSubVolumeGroup] {
+	return &resourceReconciler[*v1alpha1.CephFilesystemSubVolumeGroup]{
+		clusterReconciler: c, kind: "CephFilesystemSubVolumeGroup",
+		newObject: func() *v1alpha1.CephFilesystemSubVolumeGroup { return &v1alpha1.CephFilesystemSubVolumeGroup{} },
+		newList:   func() client.ObjectList { return &v1alpha1.CephFilesystemSubVolumeGroupList{} },
+		ensure:    c.ensureVolumeGroup,
 	}
 }
 
-// makeVolumeGroup makes a group, and tells the CSI services of it as of a cluster of its own.
-func (c *clusters) makeVolumeGroup(ctx context.Context, s *site, g *v1alpha1.CephFilesystemSubVolumeGroup) error {
-	group := volumeGroup{site: s, filesystem: g.Spec.FilesystemName, name: cmp.Or(g.Spec.Name, g.Name)}
-	if err := group.make(ctx, g.Spec.DataPoolName); err != nil {
+// ensureVolumeGroup creates a subvolume group, and adds it to the cluster map of the CSI services under a cluster ID of its own.
+func (c *clusterReconciler) ensureVolumeGroup(ctx context.Context, s *cephConnection, g *v1alpha1.CephFilesystemSubVolumeGroup) error {
+	group := cephadmin.Group{Filesystem: g.Spec.FilesystemName, Name: cmp.Or(g.Spec.Name, g.Name)}
+	if err := ensureGroup(ctx, s, group, g); err != nil {
 		return err
-	}
-	if err := group.limit(ctx, g.Spec.Quota); err != nil {
-		return err
-	}
-	if !settled(g) {
-		if err := group.pin(ctx, g.Spec.Pinning); err != nil {
-			return err
-		}
 	}
 	id := g.Spec.ClusterID
-	if id == "" { // the same one for the same group, also if its object is made again
-		sum, err := plan.Hash([]string{s.id.fsid, group.filesystem, group.name})
+	if id == "" { // deterministic, so a recreated resource gets the same ID
+		sum, err := plan.Hash([]string{s.id.fsid, group.Filesystem, group.Name})
 		if err != nil {
 			return err
 		}
 		id = sum[:32]
 	}
-	err := c.editMap(ctx, g.Namespace, func(config *corev1.ConfigMap) ([]byte, error) {
-		return kubejoin.MapGroup([]byte(config.Data[kubejoin.MapFile]), id, s.monitors, group.name)
+	err := c.editClusterMap(ctx, g.Namespace, func(config *corev1.ConfigMap) ([]byte, error) {
+		return kubejoin.MapGroup([]byte(config.Data[kubejoin.MapFile]), id, s.monitors, group.Name)
 	})
 	if err != nil {
 		return err
@@ -74,7 +66,7 @@ func (c *clusters) makeVolumeGroup(ctx context.Context, s *site, g *v1alpha1.Cep
 		if err := c.Get(ctx, name, &now); err != nil {
 			return fmt.Errorf("read the Secret %s: %w", name.Name, err)
 		}
-		if keysOfAnother(&now, object) {
+		if hasOtherKeys(&now, object) {
 			if err := c.addToSecret(ctx, name, kubejoin.Beside(id, object.StringData)); err != nil {
 				return err
 			}
@@ -84,104 +76,62 @@ func (c *clusters) makeVolumeGroup(ctx context.Context, s *site, g *v1alpha1.Cep
 	return nil
 }
 
-// settled says whether the object was as it is now when all was well.
-func settled(g *v1alpha1.CephFilesystemSubVolumeGroup) bool {
+// isApplied reports whether the current spec has been applied.
+func isApplied(g *v1alpha1.CephFilesystemSubVolumeGroup) bool {
 	ready := meta.FindStatusCondition(g.Status.Conditions, v1alpha1.Ready)
 	return ready != nil && ready.Status == metav1.ConditionTrue && ready.ObservedGeneration == g.Generation
 }
 
-type volumeGroup struct {
-	*site
-
-	filesystem, name string
-}
-
-func (g volumeGroup) order(ctx context.Context, command string, more map[string]any) ([]byte, error) {
-	args := map[string]any{"prefix": "fs subvolumegroup " + command, "vol_name": g.filesystem, "group_name": g.name}
-	for name, value := range more {
-		args[name] = value
-	}
-	answer, err := g.Mgr(ctx, args, nil)
+// ensureGroup applies a group's spec in Ceph.
+func ensureGroup(ctx context.Context, s *cephConnection, group cephadmin.Group, g *v1alpha1.CephFilesystemSubVolumeGroup) error {
+	pool, err := groupPool(ctx, s, group.Filesystem, g.Spec.DataPoolName)
 	if err != nil {
-		return nil, fmt.Errorf("%s the group of volumes %s of %s: %w", command, g.name, g.filesystem, err)
-	}
-	return answer, nil
-}
-
-// make makes the group where it is missing.
-func (g volumeGroup) make(ctx context.Context, pool string) error {
-	var list []struct {
-		Name string   `json:"name"`
-		Data []string `json:"data_pools"`
-	}
-	if err := ask(ctx, g, &list, map[string]any{"prefix": "fs ls"}); err != nil {
-		return fmt.Errorf("list the file systems: %w", err)
-	}
-	more := map[string]any{}
-	for _, fs := range list {
-		if fs.Name != g.filesystem {
-			continue
-		}
-		if pool != "" {
-			i := slices.IndexFunc(fs.Data, func(name string) bool { return name == pool || name == dataPool(fs.Name, pool, 0) })
-			if i < 0 {
-				return fault.New(fault.Precondition, "spec.dataPoolName: the file system %s has no data pool %s: there are %v", fs.Name, pool, fs.Data)
-			}
-			more["pool_layout"] = fs.Data[i]
-		}
-		_, err := g.order(ctx, "create", more)
 		return err
 	}
-	return fault.New(fault.Precondition, "spec.filesystemName: there is no file system %s yet", g.filesystem)
-}
-
-// limit sets the group's quota where it is another one.
-func (g volumeGroup) limit(ctx context.Context, quota string) error {
-	wanted := "infinite"
-	if quota != "" {
-		n, err := storage.ParseBytes(quota)
-		if err != nil {
+	var quota storage.Bytes
+	if g.Spec.Quota != "" {
+		if quota, err = storage.ParseBytes(g.Spec.Quota); err != nil {
 			return fault.New(fault.Invalid, "spec.quota: %w", err)
 		}
-		wanted = strconv.FormatInt(int64(n), 10)
 	}
-	answer, err := g.order(ctx, "info", nil)
-	if quota == "" && (errors.Is(err, fault.Invalid) || errors.Is(err, fault.Unsupported)) {
-		return nil // Ceph 16 has no quotas for groups
-	}
-	var info struct {
-		Quota json.RawMessage `json:"bytes_quota"`
-	}
-	if err == nil {
-		err = json.Unmarshal(answer, &info)
-	}
-	if err != nil || string(info.Quota) == wanted || string(info.Quota) == strconv.Quote(wanted) {
+	if err := cephcluster.EnsureGroup(ctx, s, group, pool); err != nil {
 		return err
 	}
-	if quota == "" {
-		wanted = "inf"
+	if err := cephcluster.EnsureGroupQuota(ctx, s, group, quota); err != nil || isApplied(g) {
+		return err
 	}
-	_, err = g.order(ctx, "resize", map[string]any{"new_size": wanted})
-	return err
+	return cephcluster.PinGroup(ctx, s, group, pinsOf(g.Spec.Pinning))
 }
 
-// pin spreads the group over metadata servers, and takes back how it was spread before.
-func (g volumeGroup) pin(ctx context.Context, p *v1alpha1.Pinning) error {
-	settings := []struct{ kind, value string }{{"export", "-1"}, {"distributed", "0"}, {"random", "0"}}
+// groupPool resolves spec.dataPoolName, which may omit the file system's name. An empty name stays empty.
+func groupPool(ctx context.Context, s *cephConnection, filesystem, pool string) (string, error) {
+	names, err := cephcluster.DataPools(ctx, s, filesystem)
+	switch {
+	case err != nil:
+		return "", err
+	case len(names) == 0:
+		return "", fault.New(fault.Precondition, "spec.filesystemName: there is no file system %s yet", filesystem)
+	case pool == "":
+		return "", nil
+	}
+	i := slices.IndexFunc(names, func(name string) bool { return name == pool || name == dataPool(filesystem, pool, 0) })
+	if i < 0 {
+		return "", fault.New(fault.Precondition, "spec.dataPoolName: the file system %s has no data pool %s: its data pools are %v",
+			filesystem, pool, names)
+	}
+	return names[i], nil
+}
+
+// pinsOf translates spec.pinning. By default, a group's subvolumes are distributed over the metadata servers.
+func pinsOf(p *v1alpha1.Pinning) cephcluster.Pins {
 	switch {
 	case p != nil && p.Export != nil:
-		settings[0].value = strconv.Itoa(*p.Export)
+		return cephcluster.Pins{Export: strconv.Itoa(*p.Export)}
 	case p != nil && p.Random != "":
-		settings[2].value = p.Random.String()
+		return cephcluster.Pins{Random: p.Random.String()}
 	case p != nil && p.Distributed != nil:
-		settings[1].value = strconv.Itoa(*p.Distributed)
+		return cephcluster.Pins{Distributed: strconv.Itoa(*p.Distributed)}
 	default:
-		settings[1].value = "1"
+		return cephcluster.Pins{Distributed: "1"}
 	}
-	for _, s := range settings {
-		if _, err := g.order(ctx, "pin", map[string]any{"pin_type": s.kind, "pin_setting": s.value}); err != nil {
-			return err
-		}
-	}
-	return nil
 }

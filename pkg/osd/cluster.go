@@ -2,89 +2,40 @@ package osd
 
 import (
 	"context"
-	"encoding/json"
 	"errors"
-	"fmt"
 	"net/netip"
 	"slices"
-	"strings"
+	"strconv"
 	"time"
 
 	"github.com/holdfast-storage/holdfast/pkg/fault"
+	"github.com/holdfast-storage/holdfast/pkg/internal/cephadmin"
+	"github.com/holdfast-storage/holdfast/pkg/internal/pgstate"
+	"github.com/holdfast-storage/holdfast/pkg/internal/shell"
 	"github.com/holdfast-storage/holdfast/pkg/poll"
 	"github.com/holdfast-storage/holdfast/pkg/storage"
 )
 
-// pollEvery is how often the cluster is asked for what it does not announce.
-const pollEvery = 500 * time.Millisecond
+// pollInterval is the polling interval for the cluster's state.
+const pollInterval = 500 * time.Millisecond
 
-// entry is an OSD in the cluster's map (`osd dump`).
-type entry struct {
-	ID     int      `json:"osd"`
-	UUID   string   `json:"uuid"`
-	Up     int      `json:"up"`
-	In     int      `json:"in"`
-	States []string `json:"state"`
-	Public struct {
-		Addresses []struct {
-			Address string `json:"addr"`
-		} `json:"addrvec"`
-	} `json:"public_addrs"`
-}
+// entry is an OSD in the cluster's map.
+type entry = cephadmin.OSD
 
-// address is where clients find the OSD; the zero value if the map does not say.
-func (e entry) address() netip.Addr {
-	for _, a := range e.Public.Addresses {
-		if at, err := netip.ParseAddrPort(a.Address); err == nil {
-			return at.Addr()
-		}
-	}
-	return netip.Addr{}
-}
-
-func (e entry) destroyed() bool { return slices.Contains(e.States, "destroyed") }
-
-func (n *Node) mon(ctx context.Context, into any, prefix string, args map[string]any) error {
-	return decode(ctx, n.Cluster.Mon, into, prefix, args, nil)
-}
-
-func decode(ctx context.Context, send func(context.Context, map[string]any, []byte) ([]byte, error), into any, prefix string, args map[string]any, input []byte) error {
-	cmd := map[string]any{"prefix": prefix}
-	for key, value := range args {
-		cmd[key] = value
-	}
-	out, err := send(ctx, cmd, input)
-	if err != nil || into == nil {
-		return err
-	}
-	if err := json.Unmarshal(out, into); err != nil {
-		return fmt.Errorf("read the answer to %q: %w", prefix, err)
-	}
-	return nil
-}
-
-// osdMap is what is used here of the cluster's map.
-type osdMap struct {
-	OSDs  []entry `json:"osds"`
-	Pools []struct {
-		Name string `json:"pool_name"`
-		Size int    `json:"size"` // copies, or chunks of an erasure code
-	} `json:"pools"`
-}
-
-func (n *Node) osdMap(ctx context.Context) (m osdMap, err error) {
-	err = n.mon(ctx, &m, "osd dump", nil)
-	return m, err
+// addressOf is where clients find the OSD; the zero value if the map has no address.
+func addressOf(e entry) netip.Addr {
+	address, _ := netip.ParseAddr(e.Addresses.IP())
+	return address
 }
 
 func (n *Node) entries(ctx context.Context) ([]entry, error) {
-	m, err := n.osdMap(ctx)
+	m, err := cephadmin.OSDDump(ctx, n.Cluster)
 	return m.OSDs, err
 }
 
-// expendable refuses a removal that would never end: what the OSD holds must have room on others, each of which has one copy. another is the disk that
-// could have an OSD first.
-func (m osdMap) expendable(id int, another string) error {
+// checkRemovable rejects a removal that could never finish, because too few OSDs would remain to hold all copies. The error message
+// suggests creating a new OSD on the given disk.
+func checkRemovable(m cephadmin.OSDMap, id int, another string) error {
 	left, idle := 0, ""
 	for _, e := range m.OSDs {
 		switch {
@@ -99,14 +50,15 @@ func (m osdMap) expendable(id int, another string) error {
 	}
 	for _, p := range m.Pools {
 		if p.Size > left {
-			return fault.New(fault.Precondition, "%s cannot go yet: pool %s keeps its data on %d OSDs, and besides this one %d are up and in%s. First make one of another disk: `holdfast osd prepare %s`, and then `holdfast osd remove %d`",
-				name(id), p.Name, p.Size, left, idle, another, id)
+			return fault.New(fault.Precondition, "%s cannot be removed yet: pool %s needs %d OSDs, but only %d others are up and in%s. "+
+				"First create an OSD on another disk with `holdfast osd prepare %s`, then run `holdfast osd remove %d`",
+				name(id), p.Name, p.Size, left, idle, shell.Quote(another), id)
 		}
 	}
 	return nil
 }
 
-// byID returns the map's entry, fault.NotFound without one.
+// byID returns an OSD's entry in the OSD map, or fault.NotFound if there is none.
 func (n *Node) byID(ctx context.Context, id int) (entry, error) {
 	return n.find(ctx, name(id), func(e entry) bool { return e.ID == id })
 }
@@ -123,22 +75,15 @@ func (n *Node) find(ctx context.Context, what string, is func(entry) bool) (entr
 	if i := slices.IndexFunc(all, is); i >= 0 {
 		return all[i], nil
 	}
-	return entry{}, fault.New(fault.NotFound, "the cluster knows no %s", what)
+	return entry{}, fault.New(fault.NotFound, "%s was not found in the cluster", what)
 }
 
 // crushItem is an OSD in the CRUSH tree.
-type crushItem struct {
-	ID     int     `json:"id"`
-	Class  string  `json:"device_class"`
-	Weight float64 `json:"crush_weight"` // TiB
-}
+type crushItem = cephadmin.TreeNode
 
 func (n *Node) crush(ctx context.Context, id int) (crushItem, error) {
-	var tree struct {
-		Nodes []crushItem `json:"nodes"`
-		Stray []crushItem `json:"stray"`
-	}
-	if err := n.mon(ctx, &tree, "osd tree", nil); err != nil {
+	tree, err := cephadmin.OSDTree(ctx, n.Cluster)
+	if err != nil {
 		return crushItem{}, err
 	}
 	all := slices.Concat(tree.Nodes, tree.Stray)
@@ -151,47 +96,43 @@ func (n *Node) crush(ctx context.Context, id int) (crushItem, error) {
 // weightOf is the CRUSH weight of a device: its size in TiB.
 func weightOf(size storage.Bytes) float64 { return float64(size) / float64(storage.TiB) }
 
-// awaitUp waits until the map calls the OSD up.
+// awaitUp waits until the OSD is up in the map.
 func (n *Node) awaitUp(ctx context.Context, id int) error {
-	return n.await(ctx, name(id)+" to come up; its log says why it does not", func(ctx context.Context) (bool, error) {
+	return n.await(ctx, name(id)+" to come up; its log shows why it does not", func(ctx context.Context) (bool, error) {
 		e, err := n.byID(ctx, id)
 		return e.Up == 1, err
 	})
 }
 
 func (n *Node) await(ctx context.Context, what string, done func(ctx context.Context) (bool, error)) error {
-	bounded, cancel := context.WithTimeout(ctx, n.patience())
+	bounded, cancel := context.WithTimeout(ctx, n.timeout())
 	defer cancel()
-	err := poll.Until(bounded, pollEvery, func() (bool, error) { return done(bounded) })
+	err := poll.Until(bounded, pollInterval, func() (bool, error) { return done(bounded) })
 	if err != nil && ctx.Err() == nil && bounded.Err() != nil {
-		return fault.New(fault.Unavailable, "waited %s for %s", n.patience(), what)
+		return fault.New(fault.Unavailable, "waited %s for %s", n.timeout(), what)
 	}
 	return err
 }
 
 // safeToDestroy reports whether every PG has its full number of copies elsewhere.
 func (n *Node) safeToDestroy(ctx context.Context, id int) (bool, error) {
-	var answer struct {
-		Safe []int `json:"safe_to_destroy"`
-	}
-	err := decode(ctx, n.Cluster.Mgr, &answer, "osd safe-to-destroy", map[string]any{"ids": []string{fmt.Sprint(id)}}, nil)
-	if unsafe(err) {
+	safe, err := cephadmin.OSDSafeToDestroy(ctx, n.Cluster, id)
+	if isNotSafeYet(err) {
 		return false, nil
 	}
-	return slices.Contains(answer.Safe, id), err
+	return safe, err
 }
 
-// awaitSafe waits until the OSD is called safe to destroy for a while on end. The manager
-// judges by what the OSDs reported last: of one that has just started or was just marked out
-// it knows nothing yet, and calls it empty.
+// awaitSafe waits until the OSD has been safe to destroy continuously for a while. A single check is not enough: the manager relies on the
+// OSDs' last reports, so an OSD that has just started or was just marked out appears empty.
 func (n *Node) awaitSafe(ctx context.Context, id int) error {
-	return n.await(ctx, name(id)+" to become safe to destroy; it holds data that has no other place yet", n.safeOnEnd(id))
+	return n.await(ctx, name(id)+" to become safe to destroy; it holds data that has no other place yet", n.stablySafe(id))
 }
 
-// drained waits as awaitSafe does, but for as long as data is copied: days, for a large disk.
-func (n *Node) drained(ctx context.Context, id int) error {
-	safe, moved := n.safeOnEnd(id), time.Now()
-	return poll.Until(ctx, pollEvery, func() (bool, error) {
+// awaitDrained is like awaitSafe, but keeps waiting while data is being copied, which takes days for a large disk.
+func (n *Node) awaitDrained(ctx context.Context, id int) error {
+	safe, moved := n.stablySafe(id), time.Now()
+	return poll.Until(ctx, pollInterval, func() (bool, error) {
 		done, err := safe(ctx)
 		if done || err != nil {
 			return done, err
@@ -200,15 +141,16 @@ func (n *Node) drained(ctx context.Context, id int) error {
 		if moving {
 			moved = time.Now()
 		}
-		if err == nil && time.Since(moved) > n.patience() {
-			err = fault.New(fault.Precondition, "%s holds data that has no other place, and nothing was copied for %s: see `holdfast status`, make another OSD (`holdfast osd prepare DISK`), then resume this plan", name(id), n.patience())
+		if err == nil && time.Since(moved) > n.timeout() {
+			err = fault.New(fault.Precondition, "%s still has data that cannot be moved to another OSD, and nothing was copied for %s: "+
+				"see `holdfast status`, create another OSD (`holdfast osd prepare DISK`), then resume this plan", name(id), n.timeout())
 		}
 		return false, err
 	})
 }
 
-// safeOnEnd returns a question that has the answer yes when it was safe to destroy the OSD each time for a while.
-func (n *Node) safeOnEnd(id int) func(context.Context) (bool, error) {
+// stablySafe returns a condition that is true once the OSD has been safe to destroy at every poll for a while.
+func (n *Node) stablySafe(id int) func(context.Context) (bool, error) {
 	var since time.Time
 	return func(ctx context.Context) (bool, error) {
 		safe, err := n.safeToDestroy(ctx, id)
@@ -219,68 +161,36 @@ func (n *Node) safeOnEnd(id int) func(context.Context) (bool, error) {
 		if since.IsZero() {
 			since = time.Now()
 		}
-		return time.Since(since) >= n.settle(), nil
+		return time.Since(since) >= n.settleTime(), nil
 	}
 }
 
 // okToStop reports whether all data stays available without the OSD.
 func (n *Node) okToStop(ctx context.Context, id int) (bool, error) {
-	var answer struct {
-		OK bool `json:"ok_to_stop"`
-	}
-	err := decode(ctx, n.Cluster.Mgr, &answer, "osd ok-to-stop", map[string]any{"ids": []string{fmt.Sprint(id)}}, nil)
-	if unsafe(err) {
+	ok, err := cephadmin.OSDsOKToStop(ctx, n.Cluster, []string{strconv.Itoa(id)})
+	if isNotSafeYet(err) {
 		return false, nil
 	}
-	return answer.OK, err
+	return ok, err
 }
 
-// pgMap is what is used here of the cluster's `status`.
-type pgMap struct {
-	Total  int `json:"num_pgs"`
-	States []struct {
-		Name  string `json:"state_name"`
-		Count int    `json:"count"`
-	} `json:"pgs_by_state"`
-	RecoveringObjects float64 `json:"recovering_objects_per_sec"` // left out at 0, as the next
-	RecoveringBytes   float64 `json:"recovering_bytes_per_sec"`
+// allPGsClean reports whether every PG has all its copies, so that waiting would not help.
+func (n *Node) allPGsClean(ctx context.Context) (bool, error) {
+	status, err := cephadmin.GetStatus(ctx, n.Cluster)
+	return err == nil && status.PGMap.Count(pgstate.State.Clean) == status.PGMap.PGs, err
 }
 
-func (n *Node) pgMap(ctx context.Context) (pgMap, error) {
-	var status struct {
-		PGMap pgMap `json:"pgmap"`
-	}
-	err := n.mon(ctx, &status, "status", nil)
-	return status.PGMap, err
-}
-
-// atRest reports whether every PG has all its copies: waiting makes nothing safer then.
-func (n *Node) atRest(ctx context.Context) (bool, error) {
-	pgs, err := n.pgMap(ctx)
-	if err != nil {
-		return false, err
-	}
-	clean := 0
-	for _, s := range pgs.States {
-		states := strings.Split(s.Name, "+") // such as active+clean+scrubbing
-		if slices.Contains(states, "active") && slices.Contains(states, "clean") {
-			clean += s.Count
-		}
-	}
-	return clean == pgs.Total, nil
-}
-
-// recovering reports whether data is being copied, as far as anybody can say: not while no monitor answers.
+// recovering reports whether data is being copied. It returns false while no monitor responds.
 func (n *Node) recovering(ctx context.Context) (bool, error) {
-	pgs, err := n.pgMap(ctx)
-	if unsafe(err) {
+	status, err := cephadmin.GetStatus(ctx, n.Cluster)
+	if isNotSafeYet(err) {
 		return false, nil
 	}
-	return pgs.RecoveringObjects+pgs.RecoveringBytes > 0, err
+	return status.PGMap.RecoveringObjects+status.PGMap.RecoveringBytes > 0, err
 }
 
-// unsafe are the manager's ways to say "not now": EBUSY, and EAGAIN while it has no statistics.
-func unsafe(err error) bool {
+// isNotSafeYet reports whether an error is a temporary refusal by the manager: EBUSY, or EAGAIN while it has no statistics.
+func isNotSafeYet(err error) bool {
 	return errors.Is(err, fault.Busy) || errors.Is(err, fault.Unavailable) || errors.Is(err, fault.Precondition)
 }
 
@@ -288,19 +198,19 @@ func unsafe(err error) bool {
 type Placed struct {
 	Disk  storage.Disk
 	Label storage.OSD
-	ID    int // -1 if neither the label nor the cluster says
+	ID    int // -1 if neither the label nor the cluster provides the ID
 	Known bool
 	Up    bool
 	In    bool
 	Class string
-	// Address is where the cluster found it last; the zero value if it never ran.
+	// Address is the OSD's last address in the OSD map. It is zero if the OSD has never run.
 	Address netip.Addr
 }
 
-// Own reports whether the OSD is one of a cluster.
+// Own reports whether the OSD belongs to the cluster fsid.
 func (p Placed) Own(fsid string) bool { return p.Label.FSID == fsid }
 
-// List finds the OSDs on the disks of an inventory, and what the cluster has of its own.
+// List returns the OSDs on the given disks. For OSDs of this cluster, it includes their state in the cluster.
 func (n *Node) List(ctx context.Context, disks []storage.Disk) ([]Placed, error) {
 	all, err := n.entries(ctx)
 	if err != nil {
@@ -308,19 +218,19 @@ func (n *Node) List(ctx context.Context, disks []storage.Disk) ([]Placed, error)
 	}
 	var list []Placed
 	for _, d := range disks {
-		label := onDisk(d)
+		label := findOSDOnDisk(d)
 		if label == nil {
 			continue
 		}
 		p := Placed{Disk: d, Label: *label, ID: -1}
-		p.Label.Size = used(*label)
+		p.Label.Size = usedBytes(*label)
 		if id, err := idOf(*label); err == nil {
 			p.ID = id
 		}
-		i := slices.IndexFunc(all, func(e entry) bool { return e.UUID == label.UUID && !e.destroyed() })
+		i := slices.IndexFunc(all, func(e entry) bool { return e.UUID == label.UUID && !e.Destroyed() })
 		if i >= 0 && label.FSID == n.FSID {
 			p.ID, p.Known, p.Up, p.In = all[i].ID, true, all[i].Up == 1, all[i].In == 1
-			p.Address = all[i].address()
+			p.Address = addressOf(all[i])
 			item, err := n.crush(ctx, p.ID)
 			if err != nil && !errors.Is(err, fault.NotFound) {
 				return nil, err

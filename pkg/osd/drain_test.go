@@ -4,18 +4,18 @@ import (
 	"context"
 	"errors"
 	"testing"
-	"testing/synctest"
 	"time"
 
 	"github.com/holdfast-storage/holdfast/pkg/fault"
+	"github.com/holdfast-storage/holdfast/tests/bubble"
 )
 
-// draining is a cluster that copies data for a while, after which it may call an OSD safe to destroy.
+// draining is a fake cluster that copies data for a while and may then report an OSD as safe to destroy.
 type draining struct {
 	begun     time.Time
 	copies    time.Duration
 	safe      bool
-	electsFor time.Duration // after an hour: no monitor answers
+	electsFor time.Duration // how long no monitor responds; the outage starts after an hour
 }
 
 func (d draining) Mgr(context.Context, map[string]any, []byte) ([]byte, error) {
@@ -46,9 +46,9 @@ func TestAnOSDIsWaitedForAsLongAsItsDataMoves(t *testing.T) {
 		"no room is left":                  {draining{copies: time.Hour}, fault.Precondition, time.Hour + 10*time.Minute},
 	} {
 		t.Run(what, func(t *testing.T) {
-			synctest.Test(t, func(t *testing.T) {
+			bubble.Test(t, func(t *testing.T) {
 				c.cluster.begun = time.Now()
-				err := (&Node{Cluster: c.cluster}).drained(t.Context(), 3)
+				err := (&Node{Cluster: c.cluster}).awaitDrained(t.Context(), 3)
 				if took := time.Since(c.cluster.begun); !errors.Is(err, c.want) || took < c.after || took > c.after+time.Minute {
 					t.Errorf("after %v: %v", took, err)
 				}

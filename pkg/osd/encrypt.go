@@ -11,30 +11,49 @@ import (
 	"github.com/holdfast-storage/holdfast/pkg/command"
 	"github.com/holdfast-storage/holdfast/pkg/disk/signature"
 	"github.com/holdfast-storage/holdfast/pkg/fault"
+	"github.com/holdfast-storage/holdfast/pkg/internal/cephadmin"
 	"github.com/holdfast-storage/holdfast/pkg/storage"
 )
 
-// An encrypted OSD lies in a LUKS2 volume over the whole disk. Its header says in its label
-// which OSD it is and in its subsystem of which cluster, so that it is known without its key;
-// the key lies with the cluster.
+// An encrypted OSD is inside a LUKS2 volume on the whole disk. The header's label field identifies the OSD, and its subsystem field
+// identifies the cluster, so the OSD can be recognized without its key. The monitors store the key.
 
-// mapping is the name of the opened volume below /dev/mapper.
-func mapping(uuid string) string { return signature.LabelOfOSD + uuid }
+// mapperName is the name of the opened volume below /dev/mapper.
+func mapperName(uuid string) string { return signature.LabelOfOSD + uuid }
 
-func mappedDevice(uuid string) string { return "/dev/mapper/" + mapping(uuid) }
+func mappedDevice(uuid string) string { return "/dev/mapper/" + mapperName(uuid) }
 
-// encrypted: the disk has the header of this very OSD.
-func (n *Node) encrypted(ctx context.Context, r Request) (State, error) {
+// EncryptionKeyPrefix starts the names of the LUKS keys in the monitors' key-value store.
+const EncryptionKeyPrefix = "dm-crypt/osd/"
+
+// EncryptionKeyName is the name of an OSD's LUKS key in that store.
+func EncryptionKeyName(uuid string) string { return EncryptionKeyPrefix + uuid + "/luks" }
+
+// DecryptedDevice is the device of an encrypted OSD while it is open.
+func DecryptedDevice(uuid string) string { return mappedDevice(uuid) }
+
+// OpenEncryption opens the encrypted OSD on a device, for a caller that has the key and no monitors.
+func OpenEncryption(ctx context.Context, run command.Runner, device, uuid string, key storage.Secret) error {
+	return (&Node{Run: run}).cryptsetup(ctx, key, "open", "--type", "luks2", "--key-file", "-", device, mapperName(uuid))
+}
+
+// CloseEncryption closes an encrypted OSD, if it is open.
+func CloseEncryption(ctx context.Context, run command.Runner, uuid string) error {
+	return (&Node{Run: run}).closeEncryption(ctx, uuid)
+}
+
+// checkEncrypted checks whether the disk has this OSD's LUKS header.
+func (n *Node) checkEncrypted(ctx context.Context, r Request) (State, error) {
 	d, err := n.Disks.Find(ctx, r.Disk)
 	if err != nil {
 		return Todo, err
 	}
-	osd := onDisk(d)
+	osd := findOSDOnDisk(d)
 	switch {
 	case osd != nil && osd.UUID == r.UUID && osd.Encrypted:
 		return Done, nil
 	case osd != nil:
-		_, err := n.own(d)
+		_, err := n.ownOSD(d)
 		return Todo, errors.Join(err, fault.New(fault.Precondition, "disk %s carries %s", d.ID, osdName(*osd)))
 	default:
 		return Todo, nil
@@ -47,20 +66,20 @@ func (n *Node) encrypt(ctx context.Context, r Request) error {
 		return err
 	}
 	if err := file.Close(); err != nil {
-		return fmt.Errorf("let go of the disk: %w", err)
+		return fmt.Errorf("release the disk: %w", err)
 	}
 	key, err := n.luksKey(ctx, r.UUID)
 	if err != nil {
 		return err
 	}
-	// The key is random and long, so that stretching it would gain nothing.
+	// The key is long and random, so key stretching would add nothing.
 	return n.cryptsetup(ctx, key, "luksFormat", "--type", "luks2", "--batch-mode", "--cipher", "aes-xts-plain64", "--key-size", "512",
-		"--pbkdf", "pbkdf2", "--pbkdf-force-iterations", "1000", "--label", mapping(r.UUID), "--subsystem", signature.SubsystemOfOSD+n.FSID,
+		"--pbkdf", "pbkdf2", "--pbkdf-force-iterations", "1000", "--label", mapperName(r.UUID), "--subsystem", signature.SubsystemOfOSD+n.FSID,
 		"--key-file", "-", n.Disks.Path(d))
 }
 
 func (n *Node) luksKey(ctx context.Context, uuid string) (storage.Secret, error) {
-	out, err := n.Cluster.Mon(ctx, map[string]any{"prefix": "config-key get", "key": "dm-crypt/osd/" + uuid + "/luks"}, nil)
+	out, err := cephadmin.ConfigKeyGet(ctx, n.Cluster, EncryptionKeyName(uuid))
 	if err != nil {
 		return storage.Secret{}, fmt.Errorf("fetch the encryption key of OSD %s: %w", uuid, err)
 	}
@@ -68,11 +87,13 @@ func (n *Node) luksKey(ctx context.Context, uuid string) (storage.Secret, error)
 }
 
 func (n *Node) cryptsetup(ctx context.Context, key storage.Secret, args ...string) error {
-	_, err := n.Run.Run(ctx, command.Cmd{Name: "cryptsetup", Args: args, Stdin: strings.NewReader(key.Reveal()), Env: []string{"DM_DISABLE_UDEV=" + noUdev()}})
+	_, err := n.Run.Run(ctx, command.Cmd{
+		Name: "cryptsetup", Args: args, Stdin: strings.NewReader(key.Reveal()), Env: []string{"DM_DISABLE_UDEV=" + noUdev()},
+	})
 	return err
 }
 
-// noUdev tells device-mapper not to wait for a udev that is not there.
+// noUdev returns the value of DM_DISABLE_UDEV, so that device-mapper does not wait for a missing udev.
 func noUdev() string {
 	if _, err := os.Stat("/run/udev/control"); err != nil {
 		return "1"
@@ -80,18 +101,17 @@ func noUdev() string {
 	return ""
 }
 
-// inside returns the BlueStore label of the OSD on a disk and the device that it lies on: the
-// disk, or the opened encryption, which it opens. fault.NotFound: there is none (yet); the
-// device is returned all the same.
-func (n *Node) inside(ctx context.Context, d storage.Disk) (storage.OSD, string, error) {
-	osd := onDisk(d)
+// labelAndDevice returns the BlueStore label of the OSD on a disk, and the OSD's device. The device is the disk itself or, for an encrypted
+// OSD, the decrypted device, which this function opens. If there is no label yet, it returns the device and fault.NotFound.
+func (n *Node) labelAndDevice(ctx context.Context, d storage.Disk) (storage.OSD, string, error) {
+	osd := findOSDOnDisk(d)
 	switch {
 	case osd == nil:
-		return storage.OSD{}, n.Disks.Path(d), fault.New(fault.NotFound, "disk %s carries no OSD", d.ID)
+		return storage.OSD{}, n.Disks.Path(d), fault.New(fault.NotFound, "disk %s contains no OSD", d.ID)
 	case !osd.Encrypted:
 		return *osd, n.Disks.Path(d), nil
 	}
-	if _, err := n.own(d); err != nil {
+	if _, err := n.ownOSD(d); err != nil {
 		return storage.OSD{}, "", err
 	}
 	if err := n.openEncryption(ctx, d, osd.UUID); err != nil {
@@ -110,22 +130,22 @@ func (n *Node) openEncryption(ctx context.Context, d storage.Disk, uuid string) 
 	if err != nil {
 		return err
 	}
-	return n.cryptsetup(ctx, key, "open", "--type", "luks2", "--key-file", "-", n.Disks.Path(d), mapping(uuid))
+	return OpenEncryption(ctx, n.Run, n.Disks.Path(d), uuid, key)
 }
 
-// closeEncryption is no error when it is closed.
+// closeEncryption closes the decrypted device, if it is open.
 func (n *Node) closeEncryption(ctx context.Context, uuid string) error {
 	if _, err := os.Stat(mappedDevice(uuid)); errors.Is(err, os.ErrNotExist) {
 		return nil
 	}
-	return n.cryptsetup(ctx, storage.NewSecret(""), "close", mapping(uuid))
+	return n.cryptsetup(ctx, storage.NewSecret(""), "close", mapperName(uuid))
 }
 
-// encryptionHeader is what LUKS2 has in front of the data, by cryptsetup's default.
+// encryptionHeader is the size of cryptsetup's default LUKS2 header.
 const encryptionHeader = 16 * storage.MiB
 
-// used is what an OSD uses of its disk, with the encryption around it; 0 where neither the disk nor an open encryption says.
-func used(label storage.OSD) storage.Bytes {
+// usedBytes returns how much of its disk an OSD uses, including the LUKS header. It is 0 for an encrypted OSD that is not open.
+func usedBytes(label storage.OSD) storage.Bytes {
 	if !label.Encrypted {
 		return label.Size
 	}
@@ -148,8 +168,8 @@ func readLabel(device string) (storage.OSD, error) {
 		return storage.OSD{}, fmt.Errorf("read %s: %w", device, err)
 	}
 	content, ok := signature.ParseLabel(head)
-	if !ok { // a fresh encryption decrypts zeros to noise
-		return storage.OSD{}, fault.New(fault.NotFound, "%s carries no OSD", device)
+	if !ok { // a new LUKS volume decrypts to noise
+		return storage.OSD{}, fault.New(fault.NotFound, "%s contains no OSD", device)
 	}
 	return *content.OSD, nil
 }

@@ -17,17 +17,17 @@ import (
 	"github.com/holdfast-storage/holdfast/pkg/stack"
 )
 
-// What the label says that ceph-osd made.
+// The values in the recorded label that ceph-osd wrote.
 const (
 	madeFSID = "99999999-8888-4777-8666-555555555555"
 	madeUUID = "11111111-2222-4333-8444-555555555555"
 )
 
-// world is a node whose volume carries osd.7: what the cluster says, which program is run, and whether the OSD runs.
+// world fakes a node whose volume holds osd.7: the cluster's responses, the programs that are run, and whether the OSD runs.
 type world struct {
 	answers map[string]string
 	fails   error
-	opened  []string // what the store pointed at when it was expanded
+	opened  []string // the store's block device at each expansion
 	runs    bool
 }
 
@@ -49,7 +49,7 @@ func (w *world) Run(_ context.Context, cmd command.Cmd) (command.Result, error) 
 	return command.Result{}, errors.Join(err, w.fails)
 }
 
-// volume makes a node with a stack's volume, under a kernel name, that carries osd.7.
+// volume creates a node with a stack's volume that has the given kernel name and holds osd.7.
 func volume(t *testing.T, kernel string) (*Node, *world, stack.Volume) {
 	t.Helper()
 	label, err := os.ReadFile("../disk/signature/testdata/bluestore-16.2.label")
@@ -58,15 +58,22 @@ func volume(t *testing.T, kernel string) (*Node, *world, stack.Volume) {
 	}
 	m := disktest.New(t)
 	m.Add(disktest.Disk{
-		Name: kernel, Device: "253:" + strings.TrimPrefix(kernel, "dm-"), Size: 1 << 31, Place: "virtual", Slaves: []string{"md0"}, Head: label, Attributes: map[string]string{"dm/name": "hf--bulk-data"},
+		Name: kernel, Device: "253:" + strings.TrimPrefix(kernel, "dm-"), Size: 1 << 31, Place: "virtual", Slaves: []string{"md0"}, Head: label,
+		Attributes: map[string]string{"dm/name": "hf--bulk-data"},
 	})
-	w := &world{answers: map[string]string{"osd dump": `{"osds": [{"osd": 7, "uuid": "` + madeUUID + `"}]}`, "auth get-key": `{"key": "AQABAAAAAgAAABAABwcHBwcHBwcHBwcHBwcHBw=="}`}}
+	w := &world{
+		answers: map[string]string{
+			"osd dump": `{"osds": [{"osd": 7, "uuid": "` + madeUUID + `"}]}`, "auth get-key": `{"key": "AQABAAAAAgAAABAABwcHBwcHBwcHBwcHBwcHBw=="}`,
+		},
+	}
 	n := &Node{
 		Cluster: w, Daemons: w, Run: w, FSID: madeFSID, Paths: daemon.Paths{Dir: t.TempDir()},
 		Disks: disk.NewScanner(disk.Config{Root: m.Root, Images: true, FSID: madeFSID, Volumes: []string{"hf--bulk-data"}}),
 	}
 	store := n.store(7)
-	err = errors.Join(os.MkdirAll(store, 0o750), os.MkdirAll(filepath.Dir(n.Paths.Keyring("osd.7")), 0o750), os.WriteFile(filepath.Join(store, "ready"), nil, 0o600), os.WriteFile(filepath.Join(store, "type"), nil, 0o600), os.Symlink("/dev/dm-0", filepath.Join(store, "block")))
+	err = errors.Join(os.MkdirAll(store, 0o750), os.MkdirAll(filepath.Dir(n.Paths.Keyring("osd.7")), 0o750),
+		os.WriteFile(filepath.Join(store, "ready"), nil, 0o600), os.WriteFile(filepath.Join(store, "type"), nil, 0o600), os.Symlink("/dev/dm-0",
+			filepath.Join(store, "block")))
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -98,7 +105,7 @@ func TestAStackGrowsTheOSDThatIsOnItsVolume(t *testing.T) {
 	n, w, v := volume(t, "dm-0")
 	for _, c := range []struct{ uuid, dump, want string }{
 		{madeUUID, w.answers["osd dump"], "osd.7"},
-		{"11111111-2222-4333-8444-666666666666", w.answers["osd dump"], "osd.7"}, // a person has made it anew
+		{"11111111-2222-4333-8444-666666666666", w.answers["osd dump"], "osd.7"}, // an administrator has recreated the OSD
 		{madeUUID, `{"osds": []}`, ""},
 		{madeUUID, `{"osds": [{"osd": 7, "uuid": "` + madeUUID + `", "state": ["destroyed"]}]}`, ""},
 	} {

@@ -1,10 +1,8 @@
-// Package osd makes OSDs of whole disks and looks after them: prepare, activate after a
-// reboot, grow, drain, replace, remove, adopt. Each is a list of steps that are checked, done
-// and verified, and can be run again after a crash at any point. DESIGN.md says why they are
-// in this order.
+// Package osd creates OSDs on whole disks and manages them: prepare, activate after a reboot, grow, drain, replace, remove, adopt. Each
+// operation is a list of steps that are checked, done and verified, and can be repeated after a crash at any point. DESIGN.md explains
+// their order.
 //
-// Invariant: nothing is written to a disk that pkg/disk does not call free a moment before,
-// and nothing is wiped without a token that names the disk.
+// Invariant: nothing is written to a disk unless pkg/disk has just found it free, and nothing is wiped without a token that names the disk.
 package osd
 
 import (
@@ -28,8 +26,8 @@ type Cluster interface {
 	Mgr(ctx context.Context, cmd map[string]any, input []byte) ([]byte, error)
 }
 
-// Daemons runs OSD daemons on this node. Both return once it is so, and are no error if it
-// was so already; a daemon that ends by itself may be started again by whoever runs it.
+// Daemons starts and stops OSD daemons on this node. Both methods are idempotent and return when they are done. The implementation may
+// restart a daemon that exits.
 type Daemons interface {
 	Start(ctx context.Context, id int) error
 	Stop(ctx context.Context, id int) error
@@ -42,14 +40,19 @@ type Node struct {
 	Run     command.Runner
 	Disks   *disk.Scanner // its Config.FSID must be FSID
 	FSID    string        // of the cluster
-	Paths   daemon.Paths  // of stores, keyrings and ceph.conf
-	Host    string        // "": daemons run beside the agent; else the node's name, which the cluster is told for whoever makes their containers
-	Wait    time.Duration // for an OSD to come up or to become safe to destroy; 0: 10 minutes
-	Settle  time.Duration // for how long it must be called safe on end; 0: 15 s, three of Ceph's default reports (mgr_stats_period)
+	Paths   daemon.Paths  // the locations of stores, keyrings and ceph.conf
+	// Host is "" if the daemons run as processes next to the agent. Otherwise it is the node's name, which is recorded in the cluster so
+	// that the operator can create the daemons' pods.
+	Host string
+	// Wait is the timeout for an OSD to come up or to become safe to destroy. The default is 10 minutes.
+	Wait time.Duration
+	// Settle is how long an OSD must be continuously safe to destroy. The default is 15 s, which spans three of Ceph's reports at the
+	// default mgr_stats_period.
+	Settle time.Duration
 }
 
-// Request says what OSD is wanted on which disk. The same request again goes on where the
-// last run ended, so it is written down before the first run, and UUID is its identity.
+// Request describes a new OSD on a disk. Repeating the same request resumes the work, so the request must be stored before the first run.
+// The UUID field identifies it.
 type Request struct {
 	UUID    string         `json:"uuid"`
 	Disk    storage.DiskID `json:"disk"`
@@ -66,33 +69,33 @@ var (
 func (r Request) validate() error {
 	switch {
 	case !uuidPattern.MatchString(r.UUID):
-		return fault.New(fault.Invalid, "%q is no UUID", r.UUID)
+		return fault.New(fault.Invalid, "%q is not a UUID", r.UUID)
 	case r.Disk == "":
-		return fault.New(fault.Invalid, "say which disk, by its identity")
+		return fault.New(fault.Invalid, "specify the disk by its ID")
 	case r.Class != "" && !classPattern.MatchString(r.Class):
 		return fault.New(fault.Invalid, "device class %q: want letters, digits, '-', '_' and '.'", r.Class)
 	case r.Replace != nil && *r.Replace < 0:
-		return fault.New(fault.Invalid, "osd.%d cannot be", *r.Replace)
+		return fault.New(fault.Invalid, "osd.%d is not a valid OSD", *r.Replace)
 	}
 	return nil
 }
 
-func (n *Node) patience() time.Duration {
+func (n *Node) timeout() time.Duration {
 	if n.Wait == 0 {
 		return 10 * time.Minute
 	}
 	return n.Wait
 }
 
-func (n *Node) settle() time.Duration {
+func (n *Node) settleTime() time.Duration {
 	if n.Settle == 0 {
 		return 15 * time.Second
 	}
 	return n.Settle
 }
 
-// onDisk returns the OSD on a disk, by its label or through its open encryption.
-func onDisk(d storage.Disk) *storage.OSD {
+// findOSDOnDisk returns the OSD on a disk, by its label or through its open encryption.
+func findOSDOnDisk(d storage.Disk) *storage.OSD {
 	i := slices.IndexFunc(d.Contents, func(c storage.Content) bool { return c.OSD != nil })
 	if i < 0 {
 		return nil
@@ -100,16 +103,17 @@ func onDisk(d storage.Disk) *storage.OSD {
 	return d.Contents[i].OSD
 }
 
-// own returns the OSD on a disk if it is one of this cluster.
-func (n *Node) own(d storage.Disk) (*storage.OSD, error) {
-	osd := onDisk(d)
+// ownOSD returns the OSD on a disk if it belongs to this cluster.
+func (n *Node) ownOSD(d storage.Disk) (*storage.OSD, error) {
+	osd := findOSDOnDisk(d)
 	switch {
 	case osd == nil:
-		return nil, fault.New(fault.NotFound, "disk %s carries no OSD: %s", d.ID, d.Why())
+		return nil, fault.New(fault.NotFound, "disk %s contains no OSD: %s", d.ID, d.Why())
 	case osd.FSID == "":
-		return nil, fault.New(fault.Precondition, "disk %s carries an OSD whose label does not say of which cluster", d.ID)
+		return nil, fault.New(fault.Precondition, "disk %s contains an OSD whose label has no cluster ID", d.ID)
 	case osd.FSID != n.FSID:
-		return nil, fault.New(fault.Precondition, "disk %s carries %s of a foreign cluster, %s: it is not touched", d.ID, osdName(*osd), osd.FSID)
+		return nil, fault.New(fault.Precondition, "disk %s contains %s of another cluster (%s): the disk was not changed",
+			d.ID, osdName(*osd), osd.FSID)
 	}
 	return osd, nil
 }
@@ -124,7 +128,7 @@ func osdName(osd storage.OSD) string {
 func idOf(osd storage.OSD) (int, error) {
 	id, err := strconv.Atoi(osd.ID)
 	if err != nil || id < 0 {
-		return 0, fault.New(fault.Precondition, "the label's OSD number %q is none", osd.ID)
+		return 0, fault.New(fault.Precondition, "the label's OSD number %q is invalid", osd.ID)
 	}
 	return id, nil
 }

@@ -11,6 +11,8 @@ import (
 	"time"
 
 	"github.com/holdfast-storage/holdfast/pkg/fault"
+	"github.com/holdfast-storage/holdfast/pkg/internal/cephadmin"
+	"github.com/holdfast-storage/holdfast/pkg/internal/shell"
 	"github.com/holdfast-storage/holdfast/pkg/placement"
 	"github.com/holdfast-storage/holdfast/pkg/plan"
 	"github.com/holdfast-storage/holdfast/pkg/storage"
@@ -19,7 +21,7 @@ import (
 // Subject is the first word of the subject of a plan for OSDs.
 const Subject = "osd"
 
-// draft is a plan in the making.
+// draft is a plan under construction.
 type draft struct {
 	plan.Plan
 	node  *Node
@@ -42,7 +44,7 @@ func (d *draft) add(a Args, disks ...storage.DiskID) {
 	}
 }
 
-// use says what the plan does with a disk.
+// use records what the plan does with a disk.
 func (d *draft) use(found storage.Disk, use plan.Use) {
 	d.Disks = append(d.Disks, plan.Disk{ID: plan.DiskID(found.ID), Size: found.Size, Use: use})
 	d.disks = append(d.disks, found.ID)
@@ -52,7 +54,7 @@ func (d *draft) seal(ctx context.Context) (plan.Plan, error) {
 	if d.err != nil {
 		return plan.Plan{}, d.err
 	}
-	s, err := d.node.look(ctx, d.disks, d.osds)
+	s, err := d.node.readSituation(ctx, d.disks, d.osds)
 	if err != nil {
 		return plan.Plan{}, err
 	}
@@ -60,12 +62,12 @@ func (d *draft) seal(ctx context.Context) (plan.Plan, error) {
 		return plan.Plan{}, err
 	}
 	if d.State, err = json.Marshal(s); err != nil {
-		return plan.Plan{}, fmt.Errorf("encode the situation: %w", err)
+		return plan.Plan{}, fmt.Errorf("encode the state that the plan is computed from: %w", err)
 	}
-	return d.Seal(-1) // copies are made by Ceph
+	return d.Seal(-1) // redundancy is Ceph's concern
 }
 
-// NewPlan plans a new OSD on a free disk. fault.Precondition says why the disk is not free.
+// NewPlan plans a new OSD on a free disk. If the disk is not free, it returns fault.Precondition with the reason.
 func (n *Node) NewPlan(ctx context.Context, r Request) (plan.Plan, error) {
 	d, err := n.Disks.Find(ctx, r.Disk)
 	if err != nil {
@@ -84,7 +86,7 @@ func (n *Node) NewPlan(ctx context.Context, r Request) (plan.Plan, error) {
 	return p.seal(ctx)
 }
 
-// AdoptPlan plans to bring an OSD back that was found on a disk.
+// AdoptPlan plans to start an OSD that was found on a disk.
 func (n *Node) AdoptPlan(ctx context.Context, id storage.DiskID) (plan.Plan, error) {
 	a, err := n.PlanAdoption(ctx, id)
 	if err != nil {
@@ -94,7 +96,12 @@ func (n *Node) AdoptPlan(ctx context.Context, id storage.DiskID) (plan.Plan, err
 	if err != nil {
 		return plan.Plan{}, err
 	}
-	p := &draft{node: n, osds: []int{a.ID}, Plan: plan.Plan{Subject: fmt.Sprintf("%s %d", Subject, a.ID), What: fmt.Sprintf("start %s, which is on disk %s", name(a.ID), id), Before: d.Size, After: d.Size}}
+	p := &draft{
+		node: n, osds: []int{a.ID}, Plan: plan.Plan{
+			Subject: fmt.Sprintf("%s %d", Subject, a.ID), What: fmt.Sprintf("start %s, which is on disk %s", name(a.ID), id), Before: d.Size,
+			After: d.Size,
+		},
+	}
 	p.use(d, plan.Keep)
 	p.add(Args{Adopt: &a}, id)
 	return p.seal(ctx)
@@ -106,18 +113,25 @@ func (n *Node) GrowPlan(ctx context.Context, id int) (plan.Plan, error) {
 	if err != nil {
 		return plan.Plan{}, err
 	}
-	g := Growth{ID: id, UUID: onDisk(d).UUID, Disk: d.ID}
-	p := &draft{node: n, osds: []int{id}, Plan: plan.Plan{Subject: fmt.Sprintf("%s %d", Subject, id), What: fmt.Sprintf("let %s use all of disk %s", name(id), d.ID), Before: used(*onDisk(d)), After: d.Size}}
+	g := Growth{ID: id, UUID: findOSDOnDisk(d).UUID, Disk: d.ID}
+	p := &draft{
+		node: n, osds: []int{id}, Plan: plan.Plan{
+			Subject: fmt.Sprintf("%s %d", Subject, id), What: fmt.Sprintf("let %s use all of disk %s",
+				name(id), d.ID), Before: usedBytes(*findOSDOnDisk(d)), After: d.Size,
+		},
+	}
 	p.Notes = append(p.Notes, name(id)+" is stopped for some seconds, when all data is available without it")
 	p.use(d, plan.Keep)
 	p.add(Args{Grow: &g}, d.ID)
 	return p.seal(ctx)
 }
 
-// RemovePlan plans to remove an OSD, and to put another disk in its place if there is one. token, which names the disk, has it wiped;
-// without one the disk keeps what it has. why, if it is not "", tells the person who approves the plan what is wrong with the OSD. fault.Denied says the token,
-// fault.Precondition that the other OSDs are too few.
-func (n *Node) RemovePlan(ctx context.Context, id int, token string, successor *Request, why string) (plan.Plan, error) {
+// RemovePlan plans the removal of an OSD. If successor is not nil, the plan also creates that replacement. If token is the disk's token,
+// the plan also wipes the disk. The optional reason tells the approver what is wrong with the OSD.
+//
+// If token is wrong, RemovePlan returns a fault.Denied error that names the correct token. It returns fault.Precondition if too few OSDs
+// would remain.
+func (n *Node) RemovePlan(ctx context.Context, id int, token string, successor *Request, reason string) (plan.Plan, error) {
 	r, want, err := n.PlanRemoval(ctx, id, successor != nil)
 	if err != nil {
 		return plan.Plan{}, err
@@ -126,15 +140,15 @@ func (n *Node) RemovePlan(ctx context.Context, id int, token string, successor *
 	if successor != nil {
 		another = string(successor.Disk)
 	}
-	m, err := n.osdMap(ctx)
+	m, err := cephadmin.OSDDump(ctx, n.Cluster)
 	if err == nil {
-		err = m.expendable(id, another)
+		err = checkRemovable(m, id, another)
 	}
 	if err != nil {
 		return plan.Plan{}, err
 	}
 	p := &draft{node: n, osds: []int{id}, Plan: plan.Plan{Subject: fmt.Sprintf("%s %d", Subject, id), What: "remove " + name(id)}}
-	if err := p.old(ctx, &r, token, want); err != nil {
+	if err := p.recordOldDisk(ctx, &r, token, want); err != nil {
 		return plan.Plan{}, err
 	}
 	p.add(Args{Remove: &r}, slices.DeleteFunc([]storage.DiskID{r.Disk}, func(d storage.DiskID) bool { return d == "" })...)
@@ -154,28 +168,28 @@ func (n *Node) RemovePlan(ctx context.Context, id int, token string, successor *
 		p.use(d, plan.Take)
 		p.add(Args{Prepare: successor}, d.ID)
 	}
-	if why != "" {
-		p.What += ": " + why
+	if reason != "" {
+		p.What += ": " + reason
 	}
 	return p.seal(ctx)
 }
 
-// forecastWithin is how long the manager may take to say how much data an OSD has.
-const forecastWithin = 10 * time.Second
+// forecastTimeout is the timeout for asking the manager how much data an OSD has.
+const forecastTimeout = 10 * time.Second
 
-// forecast says how much data moves off an OSD, and how long that takes, unless the manager does not answer now.
+// forecast adds the amount of data that moves off an OSD and the estimated time, if the manager responds.
 func (d *draft) forecast(ctx context.Context, id int) error {
-	limited, cancel := context.WithTimeout(ctx, forecastWithin)
+	limited, cancel := context.WithTimeout(ctx, forecastTimeout)
 	defer cancel()
-	stats, err := d.node.stats(limited)
-	if unsafe(err) || limited.Err() != nil && ctx.Err() == nil {
+	stats, err := cephadmin.OSDStats(limited, d.node.Cluster)
+	if isNotSafeYet(err) || limited.Err() != nil && ctx.Err() == nil {
 		d.Notes = append(d.Notes, "data moves off it first; it takes as long as its data takes to be copied")
 		return nil
 	}
 	if err != nil {
 		return err
 	}
-	data := storage.Bytes(stats.of(id).DataKB) * storage.KiB
+	data := storage.Bytes(statOf(stats, id).DataKB) * storage.KiB
 	took := int64((data + placement.CopyRate - 1) / placement.CopyRate)
 	for i := range d.Steps {
 		if d.Steps[i].Kind == kindDrain {
@@ -186,8 +200,8 @@ func (d *draft) forecast(ctx context.Context, id int) error {
 	return nil
 }
 
-// old says what becomes of the disk of an OSD that goes.
-func (d *draft) old(ctx context.Context, r *Removal, token, want string) error {
+// recordOldDisk records what happens to the disk of the removed OSD.
+func (d *draft) recordOldDisk(ctx context.Context, r *Removal, token, want string) error {
 	if r.Disk == "" {
 		note := "no disk of this machine that answers carries it: nothing is wiped"
 		if file, err := os.Lstat(filepath.Join(d.node.store(r.ID), "block")); err == nil && file.Mode().IsRegular() {
@@ -204,12 +218,13 @@ func (d *draft) old(ctx context.Context, r *Removal, token, want string) error {
 	switch token {
 	case "":
 		d.use(found, plan.Keep)
-		d.Notes = append(d.Notes, fmt.Sprintf("disk %s keeps what is on it; with the token '%s' it is wiped in the end", found.ID, want))
+		d.Notes = append(d.Notes, fmt.Sprintf("disk %s keeps what is on it; with the token %s it is wiped in the end",
+			found.ID, shell.Quote(want)))
 	case want:
 		r.Token = token
 		d.use(found, plan.Release)
 	default:
-		return fault.New(fault.Denied, "disk %s holds %s; to have it wiped afterwards, say %q", found.ID, found.Why(), want)
+		return fault.New(fault.Denied, "disk %s contains %s; to wipe it afterwards, use the token %q", found.ID, found.Why(), want)
 	}
 	return nil
 }

@@ -14,73 +14,79 @@ import (
 	"github.com/holdfast-storage/holdfast/pkg/daemon"
 	"github.com/holdfast-storage/holdfast/pkg/durable"
 	"github.com/holdfast-storage/holdfast/pkg/fault"
-	"github.com/holdfast-storage/holdfast/pkg/storage"
+	"github.com/holdfast-storage/holdfast/pkg/internal/cephadmin"
 )
 
-// Prepare returns the steps that make a new OSD of a free disk.
+// Prepare returns the steps that create a new OSD on a free disk.
 func (n *Node) Prepare(r Request) ([]Step, error) {
-	steps, err := n.making(r)
+	steps, err := n.creationSteps(r)
 	if err != nil {
 		return nil, err
 	}
-	steps = append(steps, n.activation(r.UUID, r.Disk), n.entering(r.UUID))
+	steps = append(steps, n.activation(r.UUID, r.Disk), n.markInStep(r.UUID))
 	if r.Class != "" {
-		steps = append(steps, n.classing(r))
+		steps = append(steps, n.setClassStep(r))
 	}
 	return steps, nil
 }
 
-// Make makes the store of an OSD on a free disk, ready for a daemon that somebody else starts.
+// Make creates an OSD's store on a free disk. The caller starts the daemon.
 func (n *Node) Make(ctx context.Context, r Request) error {
-	steps, err := n.making(r)
+	steps, err := n.creationSteps(r)
 	if err != nil {
 		return err
 	}
 	if err := Run(ctx, steps, nil); err != nil {
 		return err
 	}
-	_, err = n.place(ctx, r.UUID, r.Disk)
+	_, err = n.prepareStore(ctx, r.UUID, r.Disk)
 	return err
 }
 
-// making are the steps up to a finished store.
-func (n *Node) making(r Request) ([]Step, error) {
+// creationSteps returns the steps up to a finished store.
+func (n *Node) creationSteps(r Request) ([]Step, error) {
 	if err := r.validate(); err != nil {
 		return nil, err
 	}
 	steps := []Step{
-		{Kind: "osd-claim", What: "make sure that the disk is free", check: func(ctx context.Context) (State, error) { return n.claimable(ctx, r) },
-			do: func(ctx context.Context) error { return n.claim(ctx, r) }, verify: nothing},
-		{Kind: "osd-register", What: "register the OSD", check: func(ctx context.Context) (State, error) { return n.registered(ctx, r) },
+		{Kind: "osd-claim", What: "make sure that the disk is free", check: func(ctx context.Context) (State, error) {
+			return n.checkClaimed(ctx, r)
+		},
+			do: func(ctx context.Context) error { return n.claim(ctx, r) }, verify: noop},
+		{Kind: "osd-register", What: "register the OSD", check: func(ctx context.Context) (State, error) { return n.checkRegistered(ctx, r) },
 			do: func(ctx context.Context) error { return n.register(ctx, r) }},
 	}
 	if r.Encrypt {
-		steps = append(steps, Step{Kind: "osd-encrypt", What: "encrypt the disk", check: func(ctx context.Context) (State, error) { return n.encrypted(ctx, r) },
+		steps = append(steps, Step{Kind: "osd-encrypt", What: "encrypt the disk", check: func(ctx context.Context) (State, error) {
+			return n.checkEncrypted(ctx, r)
+		},
 			do: func(ctx context.Context) error { return n.encrypt(ctx, r) }})
 	}
-	return append(steps, Step{Kind: kindMkfs, What: "make the OSD's store", check: func(ctx context.Context) (State, error) { return n.made(ctx, r) },
+	return append(steps, Step{Kind: kindMkfs, What: "make the OSD's store", check: func(ctx context.Context) (State, error) {
+		return n.checkMkfs(ctx, r)
+	},
 		do: func(ctx context.Context) error { return n.mkfs(ctx, r) }}), nil
 }
 
-func nothing(context.Context) error { return nil }
+func noop(context.Context) error { return nil }
 
-// claimable finds Done when a run before has begun to write to the disk.
-func (n *Node) claimable(ctx context.Context, r Request) (State, error) {
+// checkClaimed returns Done if an earlier run has started writing to the disk.
+func (n *Node) checkClaimed(ctx context.Context, r Request) (State, error) {
 	d, err := n.Disks.Find(ctx, r.Disk)
 	if err != nil {
 		return Todo, err
 	}
-	if osd := onDisk(d); osd != nil && osd.UUID == r.UUID && (osd.FSID == n.FSID || osd.FSID == "") { // mkfs writes the FSID later
+	if osd := findOSDOnDisk(d); osd != nil && osd.UUID == r.UUID && (osd.FSID == n.FSID || osd.FSID == "") { // mkfs writes the FSID later
 		return Done, nil
 	}
 	if !d.Free() {
-		return Todo, fault.New(fault.Precondition, "disk %s (%s) is not free, nothing was written to it: %s", d.ID, d.Name, d.Why())
+		return Todo, fault.New(fault.Precondition, "disk %s (%s) is not free, so nothing was written to it: %s", d.ID, d.Name, d.Why())
 	}
 	return Todo, nil
 }
 
-// claim looks at more of the disk than a scan, under its lock. The lock is let go of at once:
-// cryptsetup and ceph-osd take one of their own.
+// claim locks the disk and checks it more thoroughly than a scan does. It releases the lock immediately, because cryptsetup and ceph-osd
+// take their own locks.
 func (n *Node) claim(ctx context.Context, r Request) error {
 	_, file, err := n.Disks.Claim(ctx, r.Disk)
 	if err != nil {
@@ -89,11 +95,12 @@ func (n *Node) claim(ctx context.Context, r Request) error {
 	return file.Close()
 }
 
-// registered: the map has the UUID. An id to keep must be that of a destroyed OSD until then.
-func (n *Node) registered(ctx context.Context, r Request) (State, error) {
+// checkRegistered checks whether the OSD map contains the request's UUID. If the UUID is missing and the request reuses an ID, it also
+// checks that the ID belongs to a destroyed OSD.
+func (n *Node) checkRegistered(ctx context.Context, r Request) (State, error) {
 	e, err := n.byUUID(ctx, r.UUID)
 	if err == nil && r.Replace != nil && e.ID != *r.Replace {
-		return Todo, fault.New(fault.Precondition, "OSD %s is %s already, and not %s", r.UUID, name(e.ID), name(*r.Replace))
+		return Todo, fault.New(fault.Precondition, "OSD %s is already registered as %s, not as %s", r.UUID, name(e.ID), name(*r.Replace))
 	}
 	if err == nil {
 		if _, err := os.Stat(n.Paths.Keyring(name(e.ID))); errors.Is(err, os.ErrNotExist) {
@@ -108,14 +115,13 @@ func (n *Node) registered(ctx context.Context, r Request) (State, error) {
 		return Todo, nil
 	}
 	old, err := n.byID(ctx, *r.Replace)
-	if err == nil && !old.destroyed() {
-		err = fault.New(fault.Precondition, "%s is not destroyed: its id is not free", name(*r.Replace))
+	if err == nil && !old.Destroyed() {
+		err = fault.New(fault.Precondition, "%s has not been destroyed, so its ID cannot be reused", name(*r.Replace))
 	}
 	return Todo, err
 }
 
-// secrets are what `osd new` takes with an encrypted OSD: the cluster keeps the key, as
-// ceph-volume has it keep it, at dm-crypt/osd/UUID/luks.
+// secrets is the input of `osd new`. Like ceph-volume, it stores the key of an encrypted OSD at dm-crypt/osd/UUID/luks.
 type secrets struct {
 	Cephx   string `json:"cephx_secret"`
 	Lockbox string `json:"cephx_lockbox_secret,omitempty"`
@@ -130,7 +136,7 @@ func (n *Node) register(ctx context.Context, r Request) error {
 		}
 	}
 	if err == nil {
-		err = n.sayWhere(ctx, e.ID)
+		err = n.recordHost(ctx, e.ID)
 	}
 	if err != nil {
 		return err
@@ -138,11 +144,11 @@ func (n *Node) register(ctx context.Context, r Request) error {
 	return n.fetchKeyring(ctx, e.ID)
 }
 
-// newOSD makes map entry, keys and encryption key in one command of the monitors.
+// newOSD creates the map entry, the cephx keys and the encryption key in one monitor command.
 func (n *Node) newOSD(ctx context.Context, r Request) error {
 	monitors, err := n.Cluster.Mon(ctx, map[string]any{"prefix": "mon dump"}, nil)
 	if err != nil {
-		return fmt.Errorf("ask for the type of new keys: %w", err)
+		return fmt.Errorf("determine the key type for new keys: %w", err)
 	}
 	keyType, err := daemon.PreferredKey(monitors)
 	if err != nil {
@@ -169,39 +175,34 @@ func (n *Node) newOSD(ctx context.Context, r Request) error {
 	if err != nil {
 		return fmt.Errorf("encode the OSD's keys: %w", err)
 	}
-	args := map[string]any{"uuid": r.UUID}
-	if r.Replace != nil {
-		args["id"] = *r.Replace
-	}
-	return decode(ctx, n.Cluster.Mon, nil, "osd new", args, input)
+	return cephadmin.OSDCreateWithKeys(ctx, n.Cluster, r.UUID, r.Replace, input)
 }
 
-// fetchKeyring writes the OSD's key, with the capabilities that it must have, to its file.
+// fetchKeyring writes the OSD's key to its keyring file.
 func (n *Node) fetchKeyring(ctx context.Context, id int) error {
-	var answer struct {
-		Key string `json:"key"`
-	}
-	if err := n.mon(ctx, &answer, "auth get-key", map[string]any{"entity": name(id)}); err != nil {
+	key, err := cephadmin.OSDKey(ctx, n.Cluster, id)
+	if err != nil {
 		return err
 	}
-	keyring := daemon.EncodeKeyring(daemon.Entity{Name: name(id), Key: storage.NewSecret(answer.Key)})
+	keyring := daemon.EncodeKeyring(daemon.Entity{Name: name(id), Key: key})
 	return durable.WriteFile(n.Paths.Keyring(name(id)), keyring, 0o600)
 }
 
-// made: the label says that mkfs came to its end.
-func (n *Node) made(ctx context.Context, r Request) (State, error) {
+// checkMkfs checks in the label whether mkfs has finished.
+func (n *Node) checkMkfs(ctx context.Context, r Request) (State, error) {
 	d, err := n.Disks.Find(ctx, r.Disk)
 	if err != nil {
 		return Todo, err
 	}
-	label, _, err := n.inside(ctx, d)
+	label, _, err := n.labelAndDevice(ctx, d)
 	switch {
 	case errors.Is(err, fault.NotFound): // blank, or encrypted and blank inside
 		return Todo, nil
 	case err != nil:
 		return Todo, err
 	case label.UUID != r.UUID || label.FSID != "" && label.FSID != n.FSID:
-		return Todo, fault.New(fault.Precondition, "disk %s carries %s of cluster %s: it is not touched", d.ID, osdName(label), label.FSID)
+		return Todo, fault.New(fault.Precondition, "disk %s contains %s of cluster %s: the disk was not changed",
+			d.ID, osdName(label), label.FSID)
 	case !label.Ready:
 		return Begun, nil
 	default:
@@ -209,9 +210,9 @@ func (n *Node) made(ctx context.Context, r Request) (State, error) {
 	}
 }
 
-// mkfs makes the store. What a mkfs that was cut off left is made anew: it never ran.
+// mkfs creates the store. It overwrites the result of an interrupted mkfs, which never ran as an OSD.
 func (n *Node) mkfs(ctx context.Context, r Request) error {
-	state, err := n.made(ctx, r)
+	state, err := n.checkMkfs(ctx, r)
 	if err != nil {
 		return err
 	}
@@ -228,7 +229,7 @@ func (n *Node) mkfs(ctx context.Context, r Request) error {
 	if err != nil {
 		return err
 	}
-	_, device, err := n.inside(ctx, d)
+	_, device, err := n.labelAndDevice(ctx, d)
 	if err != nil && !errors.Is(err, fault.NotFound) {
 		return err
 	}
@@ -241,20 +242,19 @@ func (n *Node) mkfs(ctx context.Context, r Request) error {
 	return err
 }
 
-// freshStore makes an empty data directory with a link to the device. The directory of an
-// OSD that has a daemon is never one that mkfs is asked for.
+// freshStore creates an empty data directory with a link to the device. It is never called for an OSD that has a daemon.
 func (n *Node) freshStore(id int, device string) error {
 	dir := n.store(id)
 	if err := os.RemoveAll(dir); err != nil {
 		return fmt.Errorf("clear %s: %w", dir, err)
 	}
 	if err := os.Mkdir(dir, 0o750); err != nil {
-		return fmt.Errorf("make the store of %s: %w", name(id), err)
+		return fmt.Errorf("create the store of %s: %w", name(id), err)
 	}
 	return linkDevice(dir, device)
 }
 
-// linkDevice points the store's link at the device, wherever it is now.
+// linkDevice points the store's link at the device's current path.
 func linkDevice(dir, device string) error {
 	link := dir + "/block"
 	if now, err := os.Readlink(link); err == nil && now == device {
@@ -268,8 +268,8 @@ func linkDevice(dir, device string) error {
 	return nil
 }
 
-// entering makes an OSD take data: one that keeps the id of an old one is out as that was.
-func (n *Node) entering(uuid string) Step {
+// markInStep returns the step that marks an OSD in. An OSD that reuses an old ID is initially marked out.
+func (n *Node) markInStep(uuid string) Step {
 	return Step{Kind: "osd-in", What: "let the OSD take data", check: func(ctx context.Context) (State, error) {
 		e, err := n.byUUID(ctx, uuid)
 		if err != nil || e.In == 0 {
@@ -281,12 +281,12 @@ func (n *Node) entering(uuid string) Step {
 		if err != nil {
 			return err
 		}
-		return n.mon(ctx, nil, "osd in", map[string]any{"ids": []string{fmt.Sprint(e.ID)}})
+		return cephadmin.OSDIn(ctx, n.Cluster, e.ID)
 	}}
 }
 
-// classing sets the device class; Ceph changes none that is set.
-func (n *Node) classing(r Request) Step {
+// setClassStep sets the device class, which Ceph does not change once it is set.
+func (n *Node) setClassStep(r Request) Step {
 	current := func(ctx context.Context) (crushItem, error) {
 		e, err := n.byUUID(ctx, r.UUID)
 		if err != nil {
@@ -305,10 +305,6 @@ func (n *Node) classing(r Request) Step {
 		if err != nil {
 			return err
 		}
-		ids := []string{name(c.ID)}
-		if err := n.mon(ctx, nil, "osd crush rm-device-class", map[string]any{"ids": ids}); err != nil {
-			return err
-		}
-		return n.mon(ctx, nil, "osd crush set-device-class", map[string]any{"class": r.Class, "ids": ids})
+		return cephadmin.OSDSetClass(ctx, n.Cluster, c.ID, r.Class)
 	}}
 }

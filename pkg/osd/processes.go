@@ -16,16 +16,15 @@ import (
 	"github.com/holdfast-storage/holdfast/pkg/process"
 )
 
-// Processes runs OSDs as plain processes that outlive their starter. A running one is known
-// by its command line, which is the same for the life of a cluster; nothing starts one again
-// that ended.
+// Processes runs OSDs as plain processes that outlive their parent. A running OSD is recognized by its command line, which never changes.
+// An OSD that exits is not restarted.
 type Processes struct{ Paths daemon.Paths }
 
 var _ Daemons = Processes{}
 
 const (
-	stopAsk    = 20 * time.Second // for SIGTERM
-	stopInsist = 5 * time.Second  // for SIGKILL
+	termTimeout = 20 * time.Second // for SIGTERM
+	killTimeout = 5 * time.Second  // for SIGKILL
 )
 
 func (p Processes) command(id int) command.Cmd {
@@ -50,7 +49,7 @@ func (p Processes) Start(_ context.Context, id int) error {
 	if err != nil {
 		return err
 	}
-	go func() { _, _ = started.Wait() }() // reaps it while this program lives
+	go func() { _, _ = started.Wait() }() // reaps it while this program runs
 	return nil
 }
 
@@ -60,25 +59,25 @@ func (p Processes) Running(id int) (bool, error) {
 	return len(list) > 0, err
 }
 
-// Stop asks the daemon to end and, in the end, makes it.
+// Stop sends the daemon SIGTERM, and SIGKILL after a grace period.
 func (p Processes) Stop(ctx context.Context, id int) error {
 	list, err := process.Running(p.Paths.Dir, p.command(id))
 	if err != nil {
 		return err
 	}
 	for _, found := range list {
-		if err := end(ctx, found); err != nil {
+		if err := stopProcess(ctx, found); err != nil {
 			return fmt.Errorf("stop %s: %w", name(id), err)
 		}
 	}
 	return nil
 }
 
-// end returns when all of the process is gone, its open devices included.
-func end(ctx context.Context, p process.Process) error {
+// stopProcess stops a process, and returns when it has exited and closed its devices.
+func stopProcess(ctx context.Context, p process.Process) error {
 	h, err := process.Open(p)
 	if errors.Is(err, fault.NotFound) {
-		return nil // it has ended
+		return nil // it has already exited
 	}
 	if err != nil {
 		return err
@@ -87,7 +86,7 @@ func end(ctx context.Context, p process.Process) error {
 	for _, try := range []struct {
 		signal   unix.Signal
 		patience time.Duration
-	}{{unix.SIGTERM, stopAsk}, {unix.SIGKILL, stopInsist}} {
+	}{{unix.SIGTERM, termTimeout}, {unix.SIGKILL, killTimeout}} {
 		if err := h.Signal(try.signal); err != nil {
 			return err
 		}
@@ -98,5 +97,5 @@ func end(ctx context.Context, p process.Process) error {
 			return err
 		}
 	}
-	return errors.New("it does not end")
+	return errors.New("the process did not exit")
 }

@@ -16,7 +16,7 @@ import (
 
 const standsIn = "HOLDFAST_TEST_STANDS_IN"
 
-// TestMain lets this program stand in for a daemon until its input ends.
+// TestMain lets this program stand in for a daemon until its input is closed.
 func TestMain(m *testing.M) {
 	if os.Getenv(standsIn) != "" {
 		_, _ = io.Copy(io.Discard, os.Stdin)
@@ -25,7 +25,7 @@ func TestMain(m *testing.M) {
 	os.Exit(m.Run())
 }
 
-// A container on the same machine may run an OSD of the same number from a directory of the same name.
+// A container on the same machine may run an OSD with the same id and the same directory name.
 func TestAnOSDOfAContainerIsNotStopped(t *testing.T) {
 	p := Processes{daemon.Paths{Dir: t.TempDir()}}
 	program, err := os.Executable()
@@ -52,11 +52,11 @@ func TestAnOSDOfAContainerIsNotStopped(t *testing.T) {
 			if err := cmd.Start(); err != nil {
 				t.Skipf("cannot make namespaces: %v", err)
 			}
-			ended := make(chan error, 1)
-			go func() { ended <- cmd.Wait() }()
+			done := make(chan error, 1)
+			go func() { done <- cmd.Wait() }()
 			ctx, cancel := context.WithTimeout(t.Context(), time.Minute)
 			defer cancel()
-			err = poll.Until(ctx, 10*time.Millisecond, func() (bool, error) { // within execve(2) it has no arguments
+			err = poll.Until(ctx, 10*time.Millisecond, func() (bool, error) { // during execve(2) the process has no arguments
 				now, err := process.Identify(cmd.Process.Pid)
 				return len(now.Args) == len(cmd.Args), err
 			})
@@ -75,7 +75,7 @@ func TestAnOSDOfAContainerIsNotStopped(t *testing.T) {
 				}
 				_ = input.Close()
 			}
-			<-ended
+			<-done
 		})
 	}
 }

@@ -10,8 +10,8 @@ import (
 	"github.com/holdfast-storage/holdfast/pkg/plan"
 )
 
-// Args are those of every step of a plan for OSDs: the request that its list of steps is made from. The step's kind says which of
-// the list it is.
+// Args are the arguments of every step of an OSD plan. They hold the request from which the list of steps is built, and the step's kind
+// selects one step from that list.
 type Args struct {
 	Prepare *Request  `json:"prepare,omitempty"`
 	Adopt   *Adoption `json:"adopt,omitempty"`
@@ -19,7 +19,7 @@ type Args struct {
 	Remove  *Removal  `json:"remove,omitempty"`
 }
 
-// steps is the list that a step belongs to.
+// steps builds the list of steps for a request.
 func (n *Node) steps(a Args) ([]Step, error) {
 	switch {
 	case a.Prepare != nil:
@@ -31,43 +31,44 @@ func (n *Node) steps(a Args) ([]Step, error) {
 	case a.Remove != nil:
 		return n.Remove(*a.Remove), nil
 	default:
-		return nil, fault.New(fault.Invalid, "a step of an OSD without a request")
+		return nil, fault.New(fault.Invalid, "the OSD step has no request")
 	}
 }
 
-// Connect makes a Node for one step: the cluster may not have answered when the machine came up.
+// Connect creates a Node for one step. It connects late, because the cluster may have been unreachable at boot.
 type Connect func(ctx context.Context) (*Node, error)
 
-// Registry binds the steps of plans for OSDs to their behaviour.
+// Registry returns the implementations of the steps of OSD plans.
 func Registry(connect Connect) executor.Registry {
 	registry := executor.Registry{}
 	for _, kind := range []plan.Kind{
-		"osd-claim", "osd-register", "osd-encrypt", kindMkfs, "osd-activate", "osd-in", "osd-class", "osd-expand", "osd-weight", "osd-out", kindDrain, "osd-stop", kindPurge,
+		"osd-claim", "osd-register", "osd-encrypt", kindMkfs, "osd-activate", "osd-in", "osd-class", "osd-expand", "osd-weight", "osd-out",
+		kindDrain, "osd-stop", kindPurge,
 		"osd-forget", "osd-wipe",
 	} {
 		registry[kind] = func(s plan.Step, _ func(executor.Progress)) (executor.Step, error) {
 			var a Args
 			if err := json.Unmarshal(s.Args, &a); err != nil {
-				return nil, fault.New(fault.Invalid, "arguments of step %s: %w", s.Kind, err)
+				return nil, fault.New(fault.Invalid, "decode the arguments of step %s: %w", s.Kind, err)
 			}
-			return &planned{connect: connect, kind: s.Kind, args: a}, nil
+			return &plannedStep{connect: connect, kind: s.Kind, args: a}, nil
 		}
 	}
 	return registry
 }
 
-// planned is a step as the executor runs it.
-type planned struct {
+// plannedStep is a step as the executor runs it.
+type plannedStep struct {
 	connect Connect
 	kind    plan.Kind
 	args    Args
 	found   *Step
 }
 
-var _ executor.Step = (*planned)(nil)
+var _ executor.Step = (*plannedStep)(nil)
 
-// step makes the list anew and finds the step in it.
-func (s *planned) step(ctx context.Context) (*Step, error) {
+// step rebuilds the list of steps and finds this one.
+func (s *plannedStep) step(ctx context.Context) (*Step, error) {
 	if s.found != nil {
 		return s.found, nil
 	}
@@ -88,7 +89,7 @@ func (s *planned) step(ctx context.Context) (*Step, error) {
 }
 
 // Check implements executor.Step.
-func (s *planned) Check(ctx context.Context) (executor.State, error) {
+func (s *plannedStep) Check(ctx context.Context) (executor.State, error) {
 	step, err := s.step(ctx)
 	if err != nil {
 		return executor.Todo, err
@@ -97,12 +98,12 @@ func (s *planned) Check(ctx context.Context) (executor.State, error) {
 }
 
 // Do implements executor.Step.
-func (s *planned) Do(ctx context.Context) error { return s.with(ctx, Step.Do) }
+func (s *plannedStep) Do(ctx context.Context) error { return s.with(ctx, Step.Do) }
 
 // Verify implements executor.Step.
-func (s *planned) Verify(ctx context.Context) error { return s.with(ctx, Step.Verify) }
+func (s *plannedStep) Verify(ctx context.Context) error { return s.with(ctx, Step.Verify) }
 
-func (s *planned) with(ctx context.Context, do func(Step, context.Context) error) error {
+func (s *plannedStep) with(ctx context.Context, do func(Step, context.Context) error) error {
 	step, err := s.step(ctx)
 	if err != nil {
 		return err
@@ -110,7 +111,7 @@ func (s *planned) with(ctx context.Context, do func(Step, context.Context) error
 	return do(*step, ctx)
 }
 
-// The kinds of steps by which plans are told apart.
+// The step kinds that identify the type of a plan.
 const (
 	kindMkfs  = "osd-mkfs"
 	kindDrain = "osd-drain"
@@ -134,7 +135,7 @@ func Prepared(p plan.Plan) map[string]Request {
 	return requests
 }
 
-// Removes returns the OSD that a plan removes, and false if it removes none, or puts another disk in its place.
+// Removes returns the OSD that a plan removes. It returns false if the plan removes no OSD, or replaces the OSD with a new one.
 func Removes(p plan.Plan) (id int, only bool) {
 	i := slices.IndexFunc(p.Steps, func(s plan.Step) bool { return s.Kind == kindPurge })
 	if i < 0 || Makes(p) {

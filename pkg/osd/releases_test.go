@@ -20,7 +20,7 @@ func TestOSDsOfEachRelease(t *testing.T) {
 			if id == 4 {
 				in = 0
 			}
-			if e.ID != id || e.Up != 1 || e.In != in || e.destroyed() || e.address().String() != "127.0.0.1" {
+			if e.ID != id || e.Up != 1 || e.In != in || e.Destroyed() || addressOf(e).String() != "127.0.0.1" {
 				t.Errorf("osd.%d is %+v", id, e)
 			}
 			if found, err := n.byUUID(t.Context(), e.UUID); err != nil || found.ID != id {
@@ -40,7 +40,7 @@ func TestOSDsOfEachRelease(t *testing.T) {
 func TestMayAnOSDOfEachReleaseGo(t *testing.T) {
 	answertest.Each(t, "", func(t *testing.T, c answertest.Cluster) {
 		n := &Node{Cluster: c}
-		for id, want := range map[int]bool{0: false, 4: true} { // as it was asked for osd.4
+		for id, want := range map[int]bool{0: false, 4: true} { // the response was recorded for osd.4
 			if safe, err := n.safeToDestroy(t.Context(), id); err != nil || safe != want {
 				t.Errorf("osd.%d is safe to destroy: %v, %v", id, safe, err)
 			}
@@ -51,7 +51,7 @@ func TestMayAnOSDOfEachReleaseGo(t *testing.T) {
 	})
 	for state, want := range map[string]bool{"": true, "waiting": false} {
 		answertest.Each(t, state, func(t *testing.T, c answertest.Cluster) {
-			if rests, err := (&Node{Cluster: c}).atRest(t.Context()); err != nil || rests != want {
+			if rests, err := (&Node{Cluster: c}).allPGsClean(t.Context()); err != nil || rests != want {
 				t.Errorf("all PGs are clean: %v, %v", rests, err)
 			}
 		})

@@ -9,20 +9,21 @@ import (
 	"github.com/holdfast-storage/holdfast/pkg/disk"
 	"github.com/holdfast-storage/holdfast/pkg/durable"
 	"github.com/holdfast-storage/holdfast/pkg/fault"
+	"github.com/holdfast-storage/holdfast/pkg/internal/cephadmin"
 	"github.com/holdfast-storage/holdfast/pkg/storage"
 )
 
-// Removal says which OSD is to go. It is made by PlanRemoval, and written down before the
-// first run: afterwards the cluster does not know any more what was where.
+// Removal identifies an OSD to remove. PlanRemoval creates it. It must be stored before the first run, because afterwards the cluster no
+// longer knows the OSD's disk.
 type Removal struct {
 	ID    int            `json:"id"`
 	UUID  string         `json:"uuid"`
-	Disk  storage.DiskID `json:"disk,omitempty"` // "" if the disk is gone: then there is nothing to wipe
+	Disk  storage.DiskID `json:"disk,omitempty"` // "" if the disk is missing, and there is nothing to wipe
 	Keep  bool           `json:"keep"`           // keep the id, for a replacement
-	Token string         `json:"token"`          // wipe the disk; "" leaves it as it is
+	Token string         `json:"token"`          // the token for wiping the disk; "" leaves the disk as it is
 }
 
-// PlanRemoval says what a removal concerns, and the token that it needs to wipe the disk.
+// PlanRemoval returns the Removal for an OSD, and the token for wiping its disk.
 func (n *Node) PlanRemoval(ctx context.Context, id int, keep bool) (r Removal, wipeToken string, err error) {
 	e, err := n.byID(ctx, id)
 	if err != nil {
@@ -40,42 +41,48 @@ func (n *Node) PlanRemoval(ctx context.Context, id int, keep bool) (r Removal, w
 	return r, disk.Token(d), nil
 }
 
-// Remove returns the steps: out, wait until every PG has its copies elsewhere, stop, purge (or
-// destroy, which keeps the id), wipe. Data is at risk at no point: the OSD keeps its copies
-// until others have them.
+// Remove returns the steps that remove an OSD: mark it out, wait until every PG has its copies elsewhere, stop it, purge it (or destroy it,
+// which keeps the ID), and wipe the disk. Data is never at risk, because the OSD keeps its copies until other OSDs have them.
 func (n *Node) Remove(r Removal) []Step {
 	steps := []Step{
-		{Kind: "osd-out", What: fmt.Sprintf("let data move off %s", name(r.ID)), check: n.whileThere(r, func(_ context.Context, e entry) (State, error) {
+		{Kind: "osd-out", What: fmt.Sprintf("let data move off %s",
+			name(r.ID)), check: n.checkIfExists(r, func(_ context.Context, e entry) (State, error) {
 			if e.In == 1 {
 				return Todo, nil
 			}
 			return Done, nil
 		}), do: func(ctx context.Context) error {
-			return n.mon(ctx, nil, "osd out", map[string]any{"ids": []string{fmt.Sprint(r.ID)}})
+			return cephadmin.OSDOut(ctx, n.Cluster, r.ID)
 		}},
-		{Kind: kindDrain, What: "wait until all data has its copies elsewhere", check: n.whileThere(r, func(ctx context.Context, _ entry) (State, error) {
-			return Begun, nil // Do does not wait long for what is so
-		}), do: func(ctx context.Context) error { return n.drained(ctx, r.ID) }, verify: nothing},
-		{Kind: "osd-stop", What: "stop " + name(r.ID), check: n.whileThere(r, func(_ context.Context, e entry) (State, error) {
+		{Kind: kindDrain, What: "wait until all data has its copies elsewhere", check: n.checkIfExists(r,
+			func(ctx context.Context, _ entry) (State, error) {
+				return Begun, nil // Do returns quickly if it is already drained
+			}), do: func(ctx context.Context) error { return n.awaitDrained(ctx, r.ID) }, verify: noop},
+		{Kind: "osd-stop", What: "stop " + name(r.ID), check: n.checkIfExists(r, func(_ context.Context, e entry) (State, error) {
 			if e.Up == 1 {
 				return Todo, nil
 			}
 			return Done, nil
 		}), do: func(ctx context.Context) error { return n.stop(ctx, r.ID) }},
-		{Kind: kindPurge, What: "remove " + name(r.ID) + " from the cluster", check: n.whileThere(r, func(context.Context, entry) (State, error) { return Todo, nil }),
+		{Kind: kindPurge, What: "remove " + name(r.ID) + " from the cluster", check: n.checkIfExists(r,
+			func(context.Context, entry) (State, error) { return Todo, nil }),
 			do: func(ctx context.Context) error { return n.purge(ctx, r) }},
-		{Kind: "osd-forget", What: "remove what this node keeps of " + name(r.ID), check: func(ctx context.Context) (State, error) { return n.forgotten(ctx, r) },
+		{Kind: "osd-forget", What: "remove what this node keeps of " + name(r.ID), check: func(ctx context.Context) (State, error) {
+			return n.checkForgotten(ctx, r)
+		},
 			do: func(ctx context.Context) error { return n.forget(ctx, r) }},
 	}
 	if r.Token != "" && r.Disk != "" {
-		steps = append(steps, Step{Kind: "osd-wipe", What: fmt.Sprintf("wipe disk %s", r.Disk), check: func(ctx context.Context) (State, error) { return n.wiped(ctx, r.Disk) },
+		steps = append(steps, Step{Kind: "osd-wipe", What: fmt.Sprintf("wipe disk %s", r.Disk), check: func(ctx context.Context) (State, error) {
+			return n.checkWiped(ctx, r.Disk)
+		},
 			do: func(ctx context.Context) error { return n.Zap(ctx, r.Disk, r.Token) }})
 	}
 	return steps
 }
 
-// whileThere checks as long as the map has this very OSD; without it the step is done.
-func (n *Node) whileThere(r Removal, check func(context.Context, entry) (State, error)) func(context.Context) (State, error) {
+// checkIfExists calls the check function as long as the map contains this exact OSD. Once the OSD is gone, the step is done.
+func (n *Node) checkIfExists(r Removal, check func(context.Context, entry) (State, error)) func(context.Context) (State, error) {
 	return func(ctx context.Context) (State, error) {
 		e, err := n.byID(ctx, r.ID)
 		switch {
@@ -83,7 +90,7 @@ func (n *Node) whileThere(r Removal, check func(context.Context, entry) (State, 
 			return Done, nil
 		case err != nil:
 			return Todo, err
-		case e.destroyed() || e.UUID != r.UUID: // gone; the id may be another OSD's by now
+		case e.Destroyed() || e.UUID != r.UUID: // removed; the ID may now belong to another OSD
 			return Done, nil
 		}
 		return check(ctx, e)
@@ -100,30 +107,29 @@ func (n *Node) stop(ctx context.Context, id int) error {
 	})
 }
 
-// purge goes through the manager, which looks once more whether it is safe.
+// purge sends its command through the manager, which checks once more that removing the OSD is safe.
 func (n *Node) purge(ctx context.Context, r Removal) error {
 	if err := n.awaitSafe(ctx, r.ID); err != nil {
-		return fmt.Errorf("%w; if that does not end, start it again: it is stopped", err)
+		return fmt.Errorf("%w; the OSD is stopped: if the removal does not finish, start the OSD again", err)
 	}
-	prefix := "osd purge"
 	if r.Keep {
-		prefix = "osd destroy"
+		return cephadmin.OSDDestroy(ctx, n.Cluster, r.ID)
 	}
-	return decode(ctx, n.Cluster.Mgr, nil, prefix, map[string]any{"id": r.ID, "yes_i_really_mean_it": true}, nil)
+	return cephadmin.OSDPurge(ctx, n.Cluster, r.ID)
 }
 
-// reused reports whether another OSD has the id by now.
-func (n *Node) reused(ctx context.Context, r Removal) (bool, error) {
+// isIDReused reports whether the ID now belongs to another OSD.
+func (n *Node) isIDReused(ctx context.Context, r Removal) (bool, error) {
 	e, err := n.byID(ctx, r.ID)
 	if errors.Is(err, fault.NotFound) {
 		return false, nil
 	}
-	return err == nil && !e.destroyed() && e.UUID != r.UUID, err
+	return err == nil && !e.Destroyed() && e.UUID != r.UUID, err
 }
 
-func (n *Node) forgotten(ctx context.Context, r Removal) (State, error) {
-	if other, err := n.reused(ctx, r); err != nil || other {
-		return Done, err // what is kept under the id is the other one's
+func (n *Node) checkForgotten(ctx context.Context, r Removal) (State, error) {
+	if other, err := n.isIDReused(ctx, r); err != nil || other {
+		return Done, err // the files under this ID belong to the other OSD
 	}
 	for _, path := range []string{n.store(r.ID), n.Paths.Keyring(name(r.ID)), mappedDevice(r.UUID)} {
 		if _, err := os.Lstat(path); err == nil {
@@ -134,7 +140,7 @@ func (n *Node) forgotten(ctx context.Context, r Removal) (State, error) {
 }
 
 func (n *Node) forget(ctx context.Context, r Removal) error {
-	if other, err := n.reused(ctx, r); err != nil || other {
+	if other, err := n.isIDReused(ctx, r); err != nil || other {
 		return errors.Join(err, n.closeEncryption(ctx, r.UUID))
 	}
 	if err := n.Daemons.Stop(ctx, r.ID); err != nil {
@@ -151,7 +157,7 @@ func (n *Node) forget(ctx context.Context, r Removal) error {
 	return err
 }
 
-func (n *Node) wiped(ctx context.Context, id storage.DiskID) (State, error) {
+func (n *Node) checkWiped(ctx context.Context, id storage.DiskID) (State, error) {
 	d, err := n.Disks.Find(ctx, id)
 	if errors.Is(err, fault.NotFound) {
 		return Done, nil // it was pulled
@@ -162,17 +168,16 @@ func (n *Node) wiped(ctx context.Context, id storage.DiskID) (State, error) {
 	return Done, nil
 }
 
-// Zap wipes a disk for its token (see disk.Token). A disk of an OSD that the cluster still
-// has is refused: remove the OSD first.
+// Zap wipes a disk, given the disk's token (see disk.Token). It refuses a disk whose OSD is still in the cluster; remove the OSD first.
 func (n *Node) Zap(ctx context.Context, id storage.DiskID, token string) error {
 	d, err := n.Disks.Find(ctx, id)
 	if err != nil {
 		return err
 	}
-	if osd := onDisk(d); osd != nil && osd.FSID == n.FSID {
+	if osd := findOSDOnDisk(d); osd != nil && osd.FSID == n.FSID {
 		e, err := n.byUUID(ctx, osd.UUID)
-		if err == nil && !e.destroyed() {
-			return fault.New(fault.Precondition, "disk %s carries %s, which the cluster still has: remove the OSD first", id, name(e.ID))
+		if err == nil && !e.Destroyed() {
+			return fault.New(fault.Precondition, "disk %s contains %s, which is still part of the cluster: remove the OSD first", id, name(e.ID))
 		}
 		if err != nil && !errors.Is(err, fault.NotFound) {
 			return err

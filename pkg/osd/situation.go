@@ -11,8 +11,8 @@ import (
 	"github.com/holdfast-storage/holdfast/pkg/storage"
 )
 
-// Situation is what a plan for OSDs was made from: disks with what lies on them, and OSDs with what the cluster has of them. It is the
-// plan's state, so that it can be looked at again.
+// Situation is the state that an OSD plan is based on: the disks with their contents, and the OSDs as the cluster knows them. It is stored
+// in the plan, so that it can be checked again.
 type Situation struct {
 	Disks []Found `json:"disks"`
 	OSDs  []Known `json:"osds"`
@@ -25,15 +25,15 @@ type Found struct {
 	Contents []storage.Content `json:"contents,omitempty"`
 }
 
-// Known is an OSD as the cluster knows it; UUID is "" where it knows none.
+// Known is an OSD in the cluster. UUID is "" if the ID is unused.
 type Known struct {
 	ID        int    `json:"id"`
 	UUID      string `json:"uuid,omitempty"`
 	Destroyed bool   `json:"destroyed,omitempty"`
 }
 
-// look finds the situation of disks and OSDs.
-func (n *Node) look(ctx context.Context, disks []storage.DiskID, osds []int) (Situation, error) {
+// readSituation reads the situation of disks and OSDs.
+func (n *Node) readSituation(ctx context.Context, disks []storage.DiskID, osds []int) (Situation, error) {
 	var s Situation
 	for _, id := range disks {
 		d, err := n.Disks.Find(ctx, id)
@@ -47,15 +47,15 @@ func (n *Node) look(ctx context.Context, disks []storage.DiskID, osds []int) (Si
 		if err != nil && !errors.Is(err, fault.NotFound) {
 			return s, err
 		}
-		s.OSDs = append(s.OSDs, Known{id, e.UUID, e.destroyed()})
+		s.OSDs = append(s.OSDs, Known{id, e.UUID, e.Destroyed()})
 	}
 	return s, nil
 }
 
-// Now finds what a plan was made from, and what there is of that now.
+// Now returns the situation that a plan is based on, and the current one.
 func (n *Node) Now(ctx context.Context, p plan.Plan) (before, now Situation, err error) {
 	if err := json.Unmarshal(p.State, &before); err != nil {
-		return before, now, fault.New(fault.Invalid, "read what the plan was made from: %w", err)
+		return before, now, fault.New(fault.Invalid, "read the state that the plan was computed from: %w", err)
 	}
 	var disks []storage.DiskID
 	var osds []int
@@ -65,11 +65,11 @@ func (n *Node) Now(ctx context.Context, p plan.Plan) (before, now Situation, err
 	for _, o := range before.OSDs {
 		osds = append(osds, o.ID)
 	}
-	now, err = n.look(ctx, disks, osds)
+	now, err = n.readSituation(ctx, disks, osds)
 	return before, now, err
 }
 
-// Fresh refuses a plan whose disks or OSDs are not any more what it was made from: fault.Precondition with the difference.
+// Fresh returns fault.Precondition, with the difference, if a plan's disks or OSDs have changed since it was created.
 func (n *Node) Fresh(ctx context.Context, p plan.Plan) error {
 	before, now, err := n.Now(ctx, p)
 	if err != nil {
@@ -79,10 +79,10 @@ func (n *Node) Fresh(ctx context.Context, p plan.Plan) error {
 	if err != nil || hash == p.Parent {
 		return err
 	}
-	return fault.New(fault.Precondition, "it was made from %s, and now there is %s: plan again", before, now)
+	return fault.New(fault.Precondition, "the plan was created for %s, but the current state is %s: create a new plan", before, now)
 }
 
-// String says a situation to a person.
+// String describes a situation for error messages.
 func (s Situation) String() string {
 	var list []string
 	for _, d := range s.Disks {

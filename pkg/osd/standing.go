@@ -9,47 +9,32 @@ import (
 	"slices"
 
 	"github.com/holdfast-storage/holdfast/pkg/fault"
+	"github.com/holdfast-storage/holdfast/pkg/internal/cephadmin"
 	"github.com/holdfast-storage/holdfast/pkg/storage"
 )
 
-// Standing is what the cluster has of an OSD.
+// Standing is an OSD's state in the cluster.
 type Standing struct {
 	ID     int
 	UUID   string
 	Up, In bool
-	// Here: the OSD ran on this node last. It is looked up only for an OSD that is down.
+	// Here is true if the OSD last ran on this node. It is only set for an OSD that is down.
 	Here bool
 	// Data is how much the OSD holds.
 	Data storage.Bytes
-	// Repaired counts the reads that the disk could not answer, and which Ceph has answered from other copies since the OSD started.
+	// Repaired counts the failed reads that Ceph has served from other copies since the OSD started.
 	Repaired int
 }
 
-// osdStats are those of `pg dump osds`.
-type osdStats struct {
-	OSDs []osdStat `json:"osd_stats"`
-}
-
-type osdStat struct {
-	ID       int   `json:"osd"`
-	DataKB   int64 `json:"kb_used_data"`
-	Repaired int   `json:"num_shards_repaired"`
-}
-
-func (n *Node) stats(ctx context.Context) (s osdStats, err error) {
-	err = decode(ctx, n.Cluster.Mgr, &s, "pg dump", map[string]any{"dumpcontents": []string{"osds"}}, nil)
-	return s, err
-}
-
-// of returns the statistics of an OSD; the zero value if there are none.
-func (s osdStats) of(id int) osdStat {
-	if i := slices.IndexFunc(s.OSDs, func(o osdStat) bool { return o.ID == id }); i >= 0 {
-		return s.OSDs[i]
+// statOf returns the statistics of an OSD; the zero value if there are none.
+func statOf(stats []cephadmin.OSDStat, id int) cephadmin.OSDStat {
+	if i := slices.IndexFunc(stats, func(o cephadmin.OSDStat) bool { return o.ID == id }); i >= 0 {
+		return stats[i]
 	}
-	return osdStat{ID: id}
+	return cephadmin.OSDStat{ID: id}
 }
 
-// Standings returns what the cluster has of OSDs, by their UUIDs. An OSD that was removed or destroyed is left out.
+// Standings returns the state of the OSDs with the given UUIDs. Removed and destroyed OSDs are omitted.
 func (n *Node) Standings(ctx context.Context, uuids []string) ([]Standing, error) {
 	if len(uuids) == 0 {
 		return nil, nil
@@ -58,16 +43,16 @@ func (n *Node) Standings(ctx context.Context, uuids []string) ([]Standing, error
 	if err != nil {
 		return nil, err
 	}
-	stats, err := n.stats(ctx)
+	stats, err := cephadmin.OSDStats(ctx, n.Cluster)
 	if err != nil {
 		return nil, err
 	}
 	var list []Standing
 	for _, e := range all {
-		if e.destroyed() || !slices.Contains(uuids, e.UUID) {
+		if e.Destroyed() || !slices.Contains(uuids, e.UUID) {
 			continue
 		}
-		of := stats.of(e.ID)
+		of := statOf(stats, e.ID)
 		s := Standing{ID: e.ID, UUID: e.UUID, Up: e.Up == 1, In: e.In == 1, Data: storage.Bytes(of.DataKB) * storage.KiB, Repaired: of.Repaired}
 		if !s.Up {
 			if s.Here, err = n.ranHere(ctx, e.ID); err != nil {
@@ -79,10 +64,10 @@ func (n *Node) Standings(ctx context.Context, uuids []string) ([]Standing, error
 	return list, nil
 }
 
-// ranHere reports whether an OSD told the cluster the name of this node when it started last.
+// ranHere reports whether an OSD reported this node's name at its last start.
 func (n *Node) ranHere(ctx context.Context, id int) (bool, error) {
-	host, err := n.hostOf(ctx, id)
-	if errors.Is(err, fault.NotFound) { // monitors that were made anew do not know it until the OSD starts
+	host, err := cephadmin.OSDHostname(ctx, n.Cluster, id)
+	if errors.Is(err, fault.NotFound) { // rebuilt monitors do not know it until the OSD starts
 		return false, nil
 	}
 	if err != nil {
@@ -95,7 +80,7 @@ func (n *Node) ranHere(ctx context.Context, id int) (bool, error) {
 	return host == cmp.Or(n.Host, own), nil
 }
 
-// OutAndSafe reports whether an OSD gets no data any more, and Ceph says that it can be destroyed: every PG has all its copies elsewhere.
+// OutAndSafe reports whether an OSD is out and safe to destroy, which means that every PG has all its copies elsewhere.
 func OutAndSafe(ctx context.Context, cluster Cluster, id int) (bool, error) {
 	n := &Node{Cluster: cluster}
 	e, err := n.byID(ctx, id)

@@ -7,7 +7,7 @@ import (
 	"github.com/holdfast-storage/holdfast/pkg/executor"
 )
 
-// State is what a check finds.
+// State is the result of a check.
 type State = executor.State
 
 // The states.
@@ -17,11 +17,11 @@ const (
 	Done  = executor.Done
 )
 
-// Step is one thing done to an OSD. Every function may be called again at any time: after a
-// crash the same steps are made from the same request and run again.
+// Step is one operation on an OSD. Every function is idempotent: after a crash, the same steps are built from the same request and run
+// again.
 type Step struct {
-	Kind string // for a registry: "osd-register", ...
-	What string // in words
+	Kind string // the key in a step registry, such as "osd-register"
+	What string // a description
 
 	check  func(ctx context.Context) (State, error)
 	do     func(ctx context.Context) error
@@ -30,25 +30,25 @@ type Step struct {
 
 var _ executor.Step = Step{}
 
-// Check looks at the world and changes nothing. Its error says why the step must not be done.
+// Check reads the current state and changes nothing. An error means that the step must not run.
 func (s Step) Check(ctx context.Context) (State, error) { return s.check(ctx) }
 
-// Do brings the world to where Verify holds, from any point at which an earlier Do ended.
+// Do performs the step, continuing from wherever an earlier Do stopped.
 func (s Step) Do(ctx context.Context) error { return s.do(ctx) }
 
-// Verify confirms the step's end: without a check of its own, Check must find Done.
+// Verify confirms that the step has finished. By default, Check must return Done.
 func (s Step) Verify(ctx context.Context) error {
 	if s.verify != nil {
 		return s.verify(ctx)
 	}
 	state, err := s.check(ctx)
 	if err == nil && state != Done {
-		err = fmt.Errorf("%s: it was done, and what it does is not there", s.What)
+		err = fmt.Errorf("%s: the step ran, but did not have the expected effect", s.What)
 	}
 	return err
 }
 
-// Run runs the steps in order and tells note (may be nil) of each that is not done yet.
+// Run runs the steps in order. If the note function is not nil, Run calls it for each step that is not done yet.
 func Run(ctx context.Context, steps []Step, note func(what string)) error {
 	for _, s := range steps {
 		state, err := s.Check(ctx)

@@ -13,59 +13,61 @@ import (
 	"github.com/holdfast-storage/holdfast/pkg/storage"
 )
 
-// VolumeDisk is a stack's volume as a disk.
+// VolumeDisk returns the disk ID of a stack's volume.
 func VolumeDisk(v stack.Volume) storage.DiskID {
 	return storage.VolumeDisk(lvm.Mapped(v.Group, v.Name))
 }
 
-// VolumeRegistry binds the steps by which a stack's plan makes and grows the OSD on its volume. The Node's scanner must take the volume for a disk.
+// VolumeRegistry returns the steps with which a stack's plan creates and grows the OSD on its volume. The Node's scanner must treat the
+// volume as a disk.
 func VolumeRegistry(connect Connect) executor.Registry {
 	bind := func(steps func(context.Context, *Node, stack.Volume) ([]Step, error)) executor.Make {
 		return func(s plan.Step, _ func(executor.Progress)) (executor.Step, error) {
 			var a stack.VolumeArgs
 			if err := json.Unmarshal(s.Args, &a); err != nil {
-				return nil, fault.New(fault.Invalid, "arguments of step %s: %w", s.Kind, err)
+				return nil, fault.New(fault.Invalid, "decode the arguments of step %s: %w", s.Kind, err)
 			}
 			if a.Volume.OSD == nil {
-				return nil, fault.New(fault.Invalid, "arguments of step %s: they say nothing of an OSD", s.Kind)
+				return nil, fault.New(fault.Invalid, "arguments of step %s: no OSD is specified", s.Kind)
 			}
-			return &onVolume{connect: connect, volume: a.Volume, steps: steps}, nil
+			return &volumeStep{connect: connect, volume: a.Volume, steps: steps}, nil
 		}
 	}
-	return executor.Registry{stack.KindMakeOSD: bind(makeOnVolume), stack.KindGrowOSD: bind(growOnVolume)}
+	return executor.Registry{stack.KindMakeOSD: bind(createOnVolume), stack.KindGrowOSD: bind(growOnVolume)}
 }
 
-func makeOnVolume(_ context.Context, n *Node, v stack.Volume) ([]Step, error) {
+func createOnVolume(_ context.Context, n *Node, v stack.Volume) ([]Step, error) {
 	return n.Prepare(Request{UUID: v.OSD.UUID, Disk: VolumeDisk(v), Class: v.OSD.Class})
 }
 
-// growOnVolume has nothing to do where somebody has removed the OSD. Where a person has made another one in its place, that is grown.
+// growOnVolume returns the steps that grow the OSD on a volume, or no steps if the OSD was removed. If an administrator has created another
+// OSD on the volume, the steps grow that OSD.
 func growOnVolume(ctx context.Context, n *Node, v stack.Volume) ([]Step, error) {
 	d, err := n.Disks.Find(ctx, VolumeDisk(v))
 	if err != nil {
 		return nil, err
 	}
 	uuid := v.OSD.UUID
-	if osd := onDisk(d); osd != nil && osd.FSID == n.FSID {
+	if osd := findOSDOnDisk(d); osd != nil && osd.FSID == n.FSID {
 		uuid = osd.UUID
 	}
 	e, err := n.byUUID(ctx, uuid)
-	if errors.Is(err, fault.NotFound) || err == nil && e.destroyed() {
+	if errors.Is(err, fault.NotFound) || err == nil && e.Destroyed() {
 		return nil, nil
 	}
 	return n.Grow(Growth{ID: e.ID, UUID: uuid, Disk: d.ID, Interrupt: true}), err
 }
 
-// onVolume is one step of a stack's plan: a list of an OSD's own steps, which find out by themselves how far they have come.
-type onVolume struct {
+// volumeStep is one step of a stack's plan. It runs a list of OSD steps, each of which detects its own progress.
+type volumeStep struct {
 	connect Connect
 	volume  stack.Volume
 	steps   func(context.Context, *Node, stack.Volume) ([]Step, error)
 }
 
-var _ executor.Step = (*onVolume)(nil)
+var _ executor.Step = (*volumeStep)(nil)
 
-func (s *onVolume) list(ctx context.Context) ([]Step, error) {
+func (s *volumeStep) list(ctx context.Context) ([]Step, error) {
 	n, err := s.connect(ctx)
 	if err != nil {
 		return nil, err
@@ -74,7 +76,7 @@ func (s *onVolume) list(ctx context.Context) ([]Step, error) {
 }
 
 // Check implements executor.Step.
-func (s *onVolume) Check(ctx context.Context) (State, error) {
+func (s *volumeStep) Check(ctx context.Context) (State, error) {
 	steps, err := s.list(ctx)
 	if err != nil {
 		return Todo, err
@@ -91,7 +93,7 @@ func (s *onVolume) Check(ctx context.Context) (State, error) {
 }
 
 // Do implements executor.Step.
-func (s *onVolume) Do(ctx context.Context) error {
+func (s *volumeStep) Do(ctx context.Context) error {
 	steps, err := s.list(ctx)
 	if err != nil {
 		return err
@@ -100,7 +102,7 @@ func (s *onVolume) Do(ctx context.Context) error {
 }
 
 // Verify implements executor.Step.
-func (s *onVolume) Verify(ctx context.Context) error {
+func (s *volumeStep) Verify(ctx context.Context) error {
 	steps, err := s.list(ctx)
 	if err != nil {
 		return err

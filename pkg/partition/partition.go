@@ -1,7 +1,6 @@
-// Package partition reads partition tables: GPT with its backup, and MBR. It looks at both
-// copies of a GPT each for itself, because a leftover backup alone already means that a disk
-// is somebody's. It reads from an io.ReaderAt, writes nothing and imports no other package
-// of this module.
+// Package partition reads partition tables: GPT with its backup, and MBR. It examines both copies of a GPT separately, because even a
+// leftover backup means that the disk may have data. It reads from an io.ReaderAt, writes nothing and imports no other package of this
+// module.
 package partition
 
 import (
@@ -13,7 +12,7 @@ import (
 	"io"
 )
 
-// State is what a copy of a GPT is like.
+// State is the condition of one copy of a GPT.
 type State string
 
 // The states.
@@ -27,11 +26,11 @@ const (
 type Copy struct {
 	State  State
 	Offset int64  // bytes
-	Why    string // what is wrong with a damaged one
+	Why    string // why the copy is damaged, if it is
 	Used   int    // entries in use
 }
 
-// MBR is what sector 0 holds.
+// MBR is the content of sector 0.
 type MBR struct {
 	Signature  bool // 55 AA at byte 510
 	Used       int  // entries that have a type and a size
@@ -39,7 +38,7 @@ type MBR struct {
 	Code       bool // boot code or anything else in the first 440 bytes
 }
 
-// Table is all that is there of partition tables.
+// Table has all partition tables that a disk contains.
 type Table struct {
 	MBR             MBR
 	Primary, Backup Copy
@@ -56,8 +55,8 @@ const (
 
 var signature = []byte("EFI PART")
 
-// Read looks for tables on a disk of size bytes. A GPT is looked for at the places of both
-// sector sizes, 512 and 4096: an image may have been written under the other one.
+// Read looks for partition tables on a disk of size bytes. It looks for a GPT with both sector sizes, 512 and 4096, because an image may
+// have been written with a different size than the disk's.
 func Read(r io.ReaderAt, size int64) (Table, error) {
 	t := Table{Primary: Copy{State: Absent}, Backup: Copy{State: Absent}}
 	sector := make([]byte, mbrSize)
@@ -69,10 +68,10 @@ func Read(r io.ReaderAt, size int64) (Table, error) {
 	}
 	t.MBR = parseMBR(sector)
 	var err error
-	if t.Primary, err = either(r, size, func(sector int64) int64 { return sector }); err != nil {
+	if t.Primary, err = readBestCopy(r, size, func(sector int64) int64 { return sector }); err != nil {
 		return t, err
 	}
-	t.Backup, err = either(r, size, func(sector int64) int64 { return size/sector*sector - sector })
+	t.Backup, err = readBestCopy(r, size, func(sector int64) int64 { return size/sector*sector - sector })
 	return t, err
 }
 
@@ -94,8 +93,8 @@ func parseMBR(sector []byte) MBR {
 	for i := range 4 {
 		entry := sector[446+16*i:][:16]
 		kind, sectors := entry[4], binary.LittleEndian.Uint32(entry[12:])
-		// The first byte is 0x80 (active) or 0: boot sectors of file systems end with 55 AA, too,
-		// and have text here.
+		// A valid entry starts with 0x80 (active) or 0. This check is needed because boot sectors of file systems also end with 55 AA, but
+		// contain text at this offset.
 		if kind == 0 || sectors == 0 || entry[0]&0x7f != 0 {
 			continue
 		}
@@ -105,8 +104,8 @@ func parseMBR(sector []byte) MBR {
 	return m
 }
 
-// either reads the copy for both sector sizes and returns the better one.
-func either(r io.ReaderAt, size int64, place func(sector int64) int64) (Copy, error) {
+// readBestCopy reads the copy for both sector sizes and returns the better one.
+func readBestCopy(r io.ReaderAt, size int64, place func(sector int64) int64) (Copy, error) {
 	best := Copy{State: Absent}
 	for _, sector := range []int64{sectorSmall, sectorLarge} {
 		c, err := readCopy(r, size, place(sector), sector)
@@ -141,7 +140,7 @@ func readCopy(r io.ReaderAt, size, at, sector int64) (Copy, error) {
 	return c, err
 }
 
-// check returns what is wrong with the header or its entries, "" if nothing is.
+// check returns a description of the problem with the header or its entries, or "" if they are valid.
 func (c *Copy) check(r io.ReaderAt, header []byte, size, sector int64) (string, error) {
 	le := binary.LittleEndian
 	length := le.Uint32(header[12:])
@@ -154,7 +153,7 @@ func (c *Copy) check(r io.ReaderAt, header []byte, size, sector int64) (string, 
 		return "its header's checksum is wrong", nil
 	}
 	if int64(le.Uint64(header[24:])) != c.Offset/sector {
-		return "its header belongs to another place", nil
+		return "its header records a different location", nil
 	}
 	number, width := le.Uint32(header[80:]), le.Uint32(header[84:])
 	if width < entrySize || width > sectorLarge || number > maxEntries {
@@ -163,7 +162,7 @@ func (c *Copy) check(r io.ReaderAt, header []byte, size, sector int64) (string, 
 	start := le.Uint64(header[72:])
 	entries := make([]byte, int(number)*int(width))
 	if start > uint64(size/sector) || int64(start)*sector+int64(len(entries)) > size {
-		return "its entries lie beyond the disk", nil
+		return "its entries are beyond the end of the disk", nil
 	}
 	if err := readFull(r, entries, int64(start)*sector); err != nil {
 		return "", err

@@ -50,13 +50,20 @@ func TestEachCopyOfAGPTIsJudgedByItself(t *testing.T) {
 		"its primary header is damaged":   {func(d []byte) []byte { d[600] ^= 1; return d }, partition.Damaged, partition.Intact, 2},
 		"its primary entries are damaged": {func(d []byte) []byte { d[1030] ^= 1; return d }, partition.Damaged, partition.Intact, 2},
 		"its backup is gone":              {func(d []byte) []byte { clear(d[size-512:]); return d }, partition.Intact, partition.Absent, 2},
-		"the disk has grown":              {func(d []byte) []byte { return append(d, make([]byte, 1<<20)...) }, partition.Intact, partition.Absent, 2},
-		"both are damaged":                {func(d []byte) []byte { d[600] ^= 1; d[size-500] ^= 1; return d }, partition.Damaged, partition.Damaged, 0},
+		"the disk has grown": {func(d []byte) []byte {
+			return append(d, make([]byte, 1<<20)...)
+		}, partition.Intact, partition.Absent, 2},
+		"both are damaged": {func(d []byte) []byte {
+			d[600] ^= 1
+			d[size-500] ^= 1
+			return d
+		}, partition.Damaged, partition.Damaged, 0},
 	} {
 		t.Run(name, func(t *testing.T) {
 			data := c.change(bytes.Clone(whole))
 			table, err := partition.Read(bytes.NewReader(data), int64(len(data)))
-			if err != nil || table.Primary.State != c.primary || table.Backup.State != c.backup || max(table.Primary.Used, table.Backup.Used) != c.used || !table.MBR.Protective {
+			if err != nil || table.Primary.State != c.primary || table.Backup.State != c.backup ||
+				max(table.Primary.Used, table.Backup.Used) != c.used || !table.MBR.Protective {
 				t.Errorf("got %+v, %v", table, err)
 			}
 		})

@@ -7,10 +7,11 @@ import (
 	"slices"
 
 	"github.com/holdfast-storage/holdfast/pkg/fault"
+	"github.com/holdfast-storage/holdfast/pkg/internal/plural"
 	"github.com/holdfast-storage/holdfast/pkg/storage"
 )
 
-// Profile is what a pool is for.
+// Profile is the workload of a pool.
 type Profile string
 
 // The profiles.
@@ -21,36 +22,35 @@ const (
 	Backup Profile = "backup"
 )
 
-// Policy is what is wanted of a pool. Fields that are zero are inherited: see Inherit.
+// Policy holds the requirements for a pool. Zero fields are inherited: see Inherit.
 type Policy struct {
 	Profile  Profile       `json:"profile,omitempty"`
-	Bytes    storage.Bytes `json:"bytes,omitempty"`   // to be stored, before replication
+	Bytes    storage.Bytes `json:"bytes,omitempty"`   // the amount of data to store, before replication
 	Objects  int64         `json:"objects,omitempty"` // 0: not known
 	Failures int           `json:"failures,omitempty"`
-	// Size is an exact number of copies; DataChunks and CodingChunks are an exact erasure code. Where one of them is named, Failures does not count.
+	// Size is an exact number of copies; DataChunks and CodingChunks are an exact erasure code. If any of them is set, Failures is ignored.
 	Size         int `json:"size,omitempty"`
 	DataChunks   int `json:"data_chunks,omitempty"`
 	CodingChunks int `json:"coding_chunks,omitempty"`
-	// Domain is the failure domain wanted; where there are not enough of it, the next
-	// lower level serves.
+	// Domain is the requested failure domain. If there are too few buckets of that type, Advise falls back to the next lower level and
+	// reports the fallback. Package pools only accepts such a fallback for a new pool if Domain is empty.
 	Domain string `json:"failure_domain,omitempty"`
 	Class  string `json:"device_class,omitempty"`
-	// PGBytes is what a PG should hold at most, and PGsPerOSD how many an OSD may have.
+	// PGBytes is the maximum size of a PG, and PGsPerOSD the maximum number of PGs on an OSD.
 	PGBytes   storage.Bytes `json:"pg_bytes,omitempty"`
 	PGsPerOSD int           `json:"pgs_per_osd,omitempty"`
-	// OSDMemory is osd_memory_target; an OSD needs some for each of its PGs.
+	// OSDMemory is osd_memory_target. Each PG of an OSD uses some of it.
 	OSDMemory storage.Bytes `json:"osd_memory,omitempty"`
 }
 
-// DefaultPolicy is what is taken where nobody says anything: one failure, hosts, PGs of at
-// most 50 GB (the shard size that Elasticsearch's guide gives as the upper end), 100 PGs an
-// OSD (mon_target_pg_per_osd) and 4 GiB an OSD (osd_memory_target).
+// DefaultPolicy returns the defaults: tolerate one failure, use hosts as the failure domain, limit PGs to 50 GB (the largest shard size
+// that Elasticsearch's guide recommends), and assume 100 PGs (mon_target_pg_per_osd) and 4 GiB of memory (osd_memory_target) per OSD.
 func DefaultPolicy() Policy {
 	return Policy{Profile: RBD, Failures: 1, Domain: "host", PGBytes: 50e9, PGsPerOSD: 100, OSDMemory: 4 * storage.GiB}
 }
 
-// Inherit fills what a policy leaves open from the one above it: a pool's from its device
-// class's, that from the cluster's, that from DefaultPolicy.
+// Inherit fills unset fields from the parent policy. A pool inherits from its device class, a class from the cluster, and the cluster from
+// DefaultPolicy.
 func (p Policy) Inherit(above Policy) Policy {
 	set(&p.Profile, above.Profile)
 	set(&p.Bytes, above.Bytes)
@@ -67,12 +67,13 @@ func (p Policy) Inherit(above Policy) Policy {
 	return p
 }
 
-// NamesCopies says whether the policy decides how many copies or shards there are. Otherwise they follow the OSDs and hosts that there are.
+// NamesCopies reports whether the policy specifies an exact number of copies or shards. If not, the number depends on the available OSDs
+// and hosts.
 func (p Policy) NamesCopies() bool {
 	return p.Failures > 0 || p.Size > 0 || p.DataChunks > 0 || p.CodingChunks > 0
 }
 
-// Check refuses what no pool can have.
+// Check rejects invalid policies.
 func (p Policy) Check() error {
 	code := p.DataChunks != 0 || p.CodingChunks != 0
 	switch {
@@ -81,18 +82,20 @@ func (p Policy) Check() error {
 	case p.Size < 0 || p.Size > maxSize:
 		return fault.New(fault.Invalid, "size %d: a pool can have 1 to %d copies", p.Size, maxSize)
 	case code && p.Size != 0:
-		return fault.New(fault.Invalid, "a pool has either copies (size) or an erasure code (data_chunks, coding_chunks)")
+		return fault.New(fault.Invalid,
+			"a pool can have either a replica count (size) or an erasure code (data_chunks, coding_chunks), but not both")
 	case code && (p.DataChunks < 2 || p.CodingChunks < 1 || p.DataChunks+p.CodingChunks > maxShards):
-		return fault.New(fault.Invalid, "erasure code %d+%d: want at least 2 data chunks, at least 1 coding chunk, and at most %d in all", p.DataChunks, p.CodingChunks, maxShards)
+		return fault.New(fault.Invalid, "erasure code %d+%d: want at least 2 data chunks, at least 1 coding chunk, and at most %d in all",
+			p.DataChunks, p.CodingChunks, maxShards)
 	case p.Bytes < 0 || p.PGBytes < 0 || p.OSDMemory < 0 || p.Objects < 0 || p.PGsPerOSD < 0:
-		return fault.New(fault.Invalid, "no amount can be negative")
+		return fault.New(fault.Invalid, "amounts cannot be negative")
 	case p.Profile != "" && !slices.Contains([]Profile{RBD, CephFS, Search, Backup}, p.Profile):
-		return fault.New(fault.Invalid, "the profile %q is none of rbd, cephfs, search, backup", p.Profile)
+		return fault.New(fault.Invalid, "the profile %q is not one of rbd, cephfs, search, backup", p.Profile)
 	}
 	return nil
 }
 
-// Monitors take up to 10 copies (OSDMonitor::prepare_command_pool_set). 20 shards are more than erasure codes are used with.
+// Monitors accept up to 10 copies (OSDMonitor::prepare_command_pool_set). Erasure codes in practical use have fewer than 20 shards.
 const (
 	maxSize   = 10
 	maxShards = 20
@@ -105,28 +108,31 @@ func set[T comparable](to *T, from T) {
 	}
 }
 
-// Level is how many buckets of a type there are.
+// Level is the number of buckets of one type.
 type Level struct {
 	Type  string `json:"type"`
 	Count int    `json:"count"`
 }
 
-// Inventory is what a pool can be made of: levels from the widest ("rack") to "osd".
+// Inventory lists the levels available to a pool, from the widest ("rack") to "osd".
 type Inventory struct {
 	Levels []Level `json:"levels"`
 }
 
-// OSDs is how many there are.
-func (v Inventory) OSDs() int {
+// OSDs returns the number of OSDs.
+func (v Inventory) OSDs() int { return v.Count("osd") }
+
+// Count returns the number of buckets of a type.
+func (v Inventory) Count(kind string) int {
 	for _, l := range v.Levels {
-		if l.Type == "osd" {
+		if l.Type == kind {
 			return l.Count
 		}
 	}
 	return 0
 }
 
-// Advice is the pool that a policy asks for. It keeps what it was made from.
+// Advice is the recommended pool for a policy, together with the inputs.
 type Advice struct {
 	Policy    Policy    `json:"policy"`
 	Inventory Inventory `json:"inventory"`
@@ -138,29 +144,29 @@ type Advice struct {
 	M       int    `json:"m,omitempty"`
 	Domain  string `json:"failure_domain"`
 	PGs     int    `json:"pg_num"`
-	// Survives says, from the widest level down, how many may fail at once without losing data.
+	// Survives lists, from the widest level down, how many buckets can fail at once without data loss.
 	Survives []Survival `json:"survives"`
-	// Rule has the steps of the CRUSH rule, ECProfile what the erasure-code profile sets.
+	// Rule has the steps of the CRUSH rule, and ECProfile the settings of the erasure-code profile.
 	Rule      []string          `json:"rule"`
 	ECProfile map[string]string `json:"erasure_code_profile,omitempty"`
 	Raw       storage.Bytes     `json:"raw_bytes"`
-	// PGHolds is what a PG will hold, and PGsOnOSD how many shards an OSD will have.
+	// PGHolds is the expected size of a PG, and PGsOnOSD the expected number of shards on an OSD.
 	PGHolds  storage.Bytes `json:"bytes_per_pg"`
 	PGsOnOSD float64       `json:"pgs_per_osd"`
-	// Binding is the constraint that decided pg_num, and Reasons say why all is as it is.
+	// Binding is the constraint that decided pg_num. Reasons explain each choice.
 	Binding string   `json:"binding_constraint"`
 	Reasons []string `json:"reasons"`
 	// Index is set for the search profile.
 	Index *Index `json:"index,omitempty"`
 }
 
-// Survival is how many racks, hosts or OSDs a pool can lose at once without losing data, wherever its copies lie.
+// Survival is how many racks, hosts or OSDs a pool can lose at once without data loss, in the worst placement.
 type Survival struct {
 	Domain   string `json:"failure_domain"`
 	Failures int    `json:"failures"`
 }
 
-// Index is how a search index that replicates itself should be cut.
+// Index is the recommended sharding of a search index that does its own replication.
 type Index struct {
 	Shards   int           `json:"primary_shards"`
 	Replicas int           `json:"replicas"`
@@ -168,10 +174,9 @@ type Index struct {
 	Reasons  []string      `json:"reasons"`
 }
 
-// What is known of PGs' memory and of objects: a PG costs an OSD about 2 MiB beside its
-// cache (its log of up to 10,000 entries of some 200 bytes: osd_max_pg_log_entries), of
-// which PGs may have a quarter of the target; a PG of more than some 250,000 objects
-// takes long to scrub and to list.
+// Limits for PGs. A PG uses about 2 MiB of an OSD's memory besides the cache: its log has up to 10,000 entries of about 200 bytes
+// (osd_max_pg_log_entries). PGs may use a quarter of the memory target. A PG of more than about 250,000 objects is slow to scrub and to
+// list.
 const (
 	pgMemory     = 2 * storage.MiB
 	pgMemoryPart = 4
@@ -179,7 +184,7 @@ const (
 	maxPGNum     = 65536 // mon_max_pool_pg_num
 )
 
-// Advise turns a policy into a pool.
+// Advise recommends a pool for a policy.
 func Advise(p Policy, v Inventory) (*Advice, error) {
 	p = p.Inherit(DefaultPolicy())
 	if err := p.Check(); err != nil {
@@ -187,15 +192,15 @@ func Advise(p Policy, v Inventory) (*Advice, error) {
 	}
 	switch {
 	case p.Bytes <= 0:
-		return nil, fault.New(fault.Invalid, "say how many bytes there will be, such as 30TB")
+		return nil, fault.New(fault.Invalid, "specify the expected amount of data, such as 30TB")
 	case v.OSDs() < 1:
-		return nil, fault.New(fault.Invalid, "say how many OSDs there are")
+		return nil, fault.New(fault.Invalid, "specify the number of OSDs")
 	}
 	a := &Advice{Policy: p, Inventory: v}
 	if err := a.redundancy(); err != nil {
 		return nil, err
 	}
-	a.survive()
+	a.computeTolerance()
 	a.makeRule()
 	a.placementGroups()
 	if p.Profile == Search {
@@ -204,7 +209,7 @@ func Advise(p Policy, v Inventory) (*Advice, error) {
 	return a, nil
 }
 
-func (a *Advice) because(format string, args ...any) {
+func (a *Advice) addReason(format string, args ...any) {
 	a.Reasons = append(a.Reasons, fmt.Sprintf(format, args...))
 }
 
@@ -214,9 +219,10 @@ func (a *Advice) redundancy() error {
 	case p.DataChunks > 0:
 		a.Type, a.K, a.M, a.Size = "erasure", p.DataChunks, p.CodingChunks, p.DataChunks+p.CodingChunks
 		a.MinSize = a.K + min(1, a.M-1)
-		a.because("erasure coding %d+%d: the policy names it", a.K, a.M)
+		a.addReason("erasure coding %d+%d: the policy names it", a.K, a.M)
 		if a.M == 1 {
-			a.because("beware: after a failure writes go on without a shard to spare, and the next fault loses them; with 2 coding chunks there is one")
+			a.addReason(
+				"beware: after a failure writes go on without a shard to spare, and the next fault loses them; with 2 coding chunks there is one")
 		}
 		return a.domain(a.Size)
 	case p.Profile == Backup && p.Size == 0 && a.erasure():
@@ -227,18 +233,19 @@ func (a *Advice) redundancy() error {
 	return a.domain(a.Size)
 }
 
-// safeCopies is the least size with which writes go on after a failure and are never
-// acknowledged by a single copy: a min_size of 2 and one more. Ceph's own defaults are the
-// same (osd_pool_default_size 3, min_size 2), and its documentation warns of min_size 1.
+// safeCopies is the smallest pool size at which writes continue after a failure and are never acknowledged with only one copy. That
+// requires a min_size of 2 and one more copy. Ceph has the same defaults (osd_pool_default_size 3, min_size 2), and its documentation warns
+// against a min_size of 1.
 const safeCopies = 3
 
 // copies decides size and min_size of a replicated pool.
 func (a *Advice) copies() {
 	if n := a.Policy.Size; n > 0 {
 		a.Size, a.MinSize = n, max(1, n-1)
-		a.because("size %d, min_size %d: the policy names the size", a.Size, a.MinSize)
+		a.addReason("size %d, min_size %d: the policy names the size", a.Size, a.MinSize)
 		if a.MinSize == 1 {
-			a.because("beware: while a disk is away there is a single copy or none, and the next fault loses what was written; size 3 would have min_size 2")
+			a.addReason(
+				"beware: while a disk is away there is a single copy or none, and the next fault loses what was written; size 3 would have min_size 2")
 		}
 		return
 	}
@@ -246,27 +253,30 @@ func (a *Advice) copies() {
 	a.Size = max(least, safeCopies)
 	if a.Policy.Profile == Search {
 		a.Size, a.MinSize = 2, 1
-		a.because("size 2, min_size 1: the store keeps a whole copy in another volume for each of its replicas, and makes a lost volume anew from those")
+		a.addReason(
+			"size 2, min_size 1: the store keeps a whole copy in another volume for each of its replicas, and makes a lost volume anew from those")
 		return
 	}
 	level, n := a.widest(a.Size)
 	if wider, _ := a.widest(least); n < a.Size || level != wider {
-		a.Size = least // a wide failure domain comes before the copy to spare
+		a.Size = least // a wider failure domain matters more than the extra copy
 	}
 	a.MinSize = max(1, a.Size-1)
 	if a.Size == least {
-		a.because("size %d: a copy more than the %s to survive", a.Size, times(a.Policy.Failures, "failure"))
+		a.addReason("size %d: a copy more than the %s to survive", a.Size, plural.Count(a.Policy.Failures, "failure"))
 	} else {
-		a.because("size %d: %d would hold the data after %s, but then writes would have to stop (min_size 2) or go to a single copy (min_size 1), which the next fault loses", a.Size, least, times(a.Policy.Failures, "failure"))
+		a.addReason("size %d: %d would hold the data after %s, but then writes would have to stop (min_size 2) or go to a single copy "+
+			"(min_size 1), which the next fault loses", a.Size, least, plural.Count(a.Policy.Failures, "failure"))
 	}
-	a.because("min_size %d: writes go on after 1 failure", a.MinSize)
+	a.addReason("min_size %d: writes go on after 1 failure", a.MinSize)
 	if a.MinSize == 1 {
-		a.because("beware: after a failure writes go to a single copy, and the next fault loses them; with a third of the failure domain it would be size 3 and min_size 2")
+		a.addReason("beware: after a failure writes go to a single copy, and the next fault loses them; with a third of the failure domain it " +
+			"would be size 3 and min_size 2")
 	}
 }
 
-// erasure chooses k+m where there are enough of the failure domain: m for the failures,
-// and one bucket to spare to rebuild in. False: too few.
+// erasure chooses k+m, so that m covers the failures to tolerate and one bucket stays spare for recovery. It returns false if there are too
+// few buckets.
 func (a *Advice) erasure() bool {
 	m := a.Policy.Failures + 1
 	level, n := a.widest(m + 2)
@@ -277,26 +287,30 @@ func (a *Advice) erasure() bool {
 			break
 		}
 	}
-	if wide := a.apart(level); k > 0 && wide != "" {
-		a.because("replicated: erasure coding that survives %s of a %s needs %d of them, and over %s one %s may hold more shards than can be lost", times(a.Policy.Failures, "failure"), wide, m+2, level, wide)
+	if wide := a.widestSpreadLevel(level); k > 0 && wide != "" {
+		a.addReason("replicated: erasure coding that survives %s of a %s needs %d of them, and over %s one %s may hold more shards "+
+			"than can be lost", plural.Count(a.Policy.Failures, "failure"), wide, m+2, level, wide)
 		return false
 	}
 	if k == 0 {
-		a.because("replicated: erasure coding that writes after %s needs %d of a failure domain, and there are %d", times(a.Policy.Failures, "failure"), m+2, n)
+		a.addReason("replicated: erasure coding that writes after %s needs %d of a failure domain, and there are %d",
+			plural.Count(a.Policy.Failures, "failure"), m+2, n)
 		return false
 	}
 	a.Type, a.K, a.M, a.Size, a.MinSize, a.Domain = "erasure", k, m, k+m, k+1, level
-	a.because("erasure coding %d+%d: backups are written once in large pieces, and take %.2f times their size instead of %d", k, m, float64(k+m)/float64(k), m+1)
-	a.because("m is %d, a failure more than is to be survived: writes need min_size %d shards", m, k+1)
+	a.addReason("erasure coding %d+%d: backups are written once in large pieces, and take %.2f times their size instead of %d",
+		k, m, float64(k+m)/float64(k), m+1)
+	a.addReason("m is %d, a failure more than is to be survived: writes need min_size %d shards", m, k+1)
 	if a.Domain != a.Policy.Domain {
-		a.because("failure domain %s: there is one %s", a.Domain, a.Policy.Domain)
+		a.addReason("failure domain %s: there is one %s", a.Domain, a.Policy.Domain)
 	}
 	return true
 }
 
-// apart returns the widest level from the policy's domain down to above a level that has several buckets; "" for none. Shards that are spread over the lower
-// level are not kept apart by it.
-func (a *Advice) apart(level string) string {
+// widestSpreadLevel returns the widest level that has several buckets and is above the given level, or "" if there is none. Levels above
+// the policy's failure domain are ignored. If shards are only spread across the given level, several of them may share a bucket at the
+// returned level.
+func (a *Advice) widestSpreadLevel(level string) string {
 	open := false
 	for _, l := range a.Inventory.Levels {
 		if l.Type == level {
@@ -309,8 +323,9 @@ func (a *Advice) apart(level string) string {
 	return ""
 }
 
-// survive works out what may fail. Of buckets that are wider than the failure domain, one may hold as many copies or shards as it has of that domain.
-func (a *Advice) survive() {
+// computeTolerance calculates the tolerated failures. A bucket above the failure domain may hold one copy or shard for each failure domain
+// in it.
+func (a *Advice) computeTolerance() {
 	spare := a.Size - max(1, a.K)
 	domains, below := 0, false
 	for _, l := range a.Inventory.Levels {
@@ -325,17 +340,16 @@ func (a *Advice) survive() {
 		}
 		s := Survival{l.Type, spare}
 		if !below {
-			s.Failures = spare / min(a.Size, domains-l.Count+1) // the others have one each, at the least
+			s.Failures = spare / min(a.Size, domains-l.Count+1) // each of the other buckets has at least one
 		}
 		if s.Failures == 0 {
-			a.because("beware: one %s may hold more copies or shards of the same data than can be lost, so its death can lose data", l.Type)
+			a.addReason("beware: one %s may hold more copies or shards of the same data than can be lost, so its death can lose data", l.Type)
 		}
 		a.Survives = append(a.Survives, s)
 	}
 }
 
-// domain chooses the failure domain: that of the policy, or the next lower level that has
-// enough.
+// domain chooses the policy's failure domain, or the next lower level with enough buckets.
 func (a *Advice) domain(need int) error {
 	level, n := a.widest(need)
 	if n < need {
@@ -343,22 +357,27 @@ func (a *Advice) domain(need int) error {
 		if a.K > 0 {
 			what = "shards"
 		}
-		return fault.New(fault.Precondition, "%[1]d %[3]s need %[1]d OSDs, and there are fewer (%[2]d): add disks first", need, n, what)
+		return fault.New(fault.Precondition, "%[1]d %[3]s need %[1]d OSDs, but there are only %[2]d: add disks first", need, n, what)
 	}
 	if a.Domain = level; level != a.Policy.Domain {
-		a.because("failure domain %s: there are not %d of %s; when there are, `holdfast pool raise` spreads the copies over them", level, need, a.Policy.Domain)
+		a.addReason("failure domain %s: there are not %d of %s; when there are, `holdfast pool raise` spreads the copies over them",
+			level, need, a.Policy.Domain)
 	} else {
-		a.because("failure domain %s: there are %d, and %d are needed", level, n, need)
+		a.addReason("failure domain %s: there are %d, and %d are needed", level, n, need)
 	}
 	return nil
 }
 
-// widest is the first level from the policy's domain down that has that many buckets, or
-// the last one.
+// widest searches from the policy's failure domain downwards, and returns the first level that has at least the needed number of buckets.
+// If there is none, it returns the last level.
 func (a *Advice) widest(need int) (level string, count int) {
+	from := a.Policy.Domain
+	if a.Inventory.Count(from) == 0 && from != "osd" { // without zones or racks, hosts are the next level
+		from = "host"
+	}
 	open := false
 	for _, l := range a.Inventory.Levels {
-		if open = open || l.Type == a.Policy.Domain; open {
+		if open = open || l.Type == from; open {
 			if level, count = l.Type, l.Count; count >= need {
 				return level, count
 			}
@@ -370,8 +389,7 @@ func (a *Advice) widest(need int) (level string, count int) {
 	return level, count
 }
 
-// placementGroups decides pg_num: as many as bytes and objects ask for, within what OSDs
-// can have, a power of two.
+// placementGroups chooses pg_num: a power of two that is large enough for the bytes and objects, within the limits of the OSDs.
 func (a *Advice) placementGroups() {
 	p, osds := a.Policy, float64(a.Inventory.OSDs())
 	shards := max(1, a.K)
@@ -401,11 +419,12 @@ func (a *Advice) placementGroups() {
 	a.PGHolds = storage.Bytes(stored / float64(a.PGs))
 	a.PGsOnOSD = math.Round(float64(a.PGs)*float64(a.Size)/osds*10) / 10
 	a.Raw = storage.Bytes(stored * float64(a.Size) / float64(shards))
-	a.because("pg_num %d, a power of two: bytes ask for %.0f, objects for %.0f, evenness for %.0f; the PG budget allows %.0f, memory %.0f", a.PGs, bySize, byObjects, byEven, byBudget, byMemory)
+	a.addReason("pg_num %d, a power of two: bytes ask for %.0f, objects for %.0f, evenness for %.0f; the PG budget allows %.0f, memory %.0f",
+		a.PGs, bySize, byObjects, byEven, byBudget, byMemory)
 }
 
-// powerOfTwo is the least power of two that is at least want, or if that is beyond most, the one
-// below; within what monitors take.
+// powerOfTwo rounds a value up to a power of two, or down if rounding up would exceed the given maximum. The result is always within the
+// monitors' limits.
 func powerOfTwo(want, most float64) int {
 	n := 1 << bits.Len(uint(max(0, math.Ceil(want)-1)))
 	if float64(n) > most {
@@ -414,14 +433,14 @@ func powerOfTwo(want, most float64) int {
 	return min(max(n, 1), maxPGNum)
 }
 
-// Sizes of an index's shards: Elasticsearch's guide says 10 to 50 GB, and at most 200
-// million documents in one. Older rules by heap (20 a GB) were retired in 8.3.
+// Limits for an index's shards. Elasticsearch's guide recommends 10 to 50 GB and at most 200 million documents per shard. The older rule of
+// 20 shards per GB of heap was retired in 8.3.
 const (
 	indexShard     = 40e9
 	indexDocuments = 200_000_000
 )
 
-// index says how a search index should be cut.
+// index recommends the sharding of a search index.
 func (a *Advice) index() {
 	p := a.Policy
 	byBytes := math.Ceil(float64(p.Bytes) / indexShard)
@@ -429,16 +448,12 @@ func (a *Advice) index() {
 	i := &Index{Shards: int(max(1, byBytes, byDocuments)), Replicas: p.Failures}
 	i.Shard = storage.Bytes(float64(p.Bytes) / float64(i.Shards))
 	i.Reasons = append(i.Reasons,
-		fmt.Sprintf("%d primary shards of %s: 10 to 50 GB are what search and recovery go well with; by documents (at most %d a shard) it would take %.0f", i.Shards, i.Shard.Decimal(), indexDocuments, byDocuments),
-		fmt.Sprintf("%s: as many as nodes that may fail at once; each costs its part of every write", times(i.Replicas, "replica")),
+		fmt.Sprintf("%d primary shards of %s: 10 to 50 GB are what search and recovery go well with; by documents (at most %d a shard) it "+
+			"would take %.0f", i.Shards, i.Shard.Decimal(), indexDocuments, byDocuments),
+		fmt.Sprintf("%s: as many as nodes that may fail at once; each costs its part of every write", plural.Count(i.Replicas, "replica")),
 		"the bytes are those of the primaries; the store itself writes them once more for each replica, so the pool has to hold all of them",
-		fmt.Sprintf("of its pool such a store should ask the least: it survives the loss of a volume by itself, so that size %d keeps %d copies of everything. A pool a host of size 1, with each node's volumes on its own, keeps %d, but every lost disk then means copying its shards anew over the network", a.Size, a.Size*(1+i.Replicas), 1+i.Replicas))
+		fmt.Sprintf("of its pool such a store should ask the least: it survives the loss of a volume by itself, so that size %d keeps %d "+
+			"copies of everything. A pool a host of size 1, with each node's volumes on its own, keeps %d, but every lost disk then means copying "+
+			"its shards anew over the network", a.Size, a.Size*(1+i.Replicas), 1+i.Replicas))
 	a.Index = i
-}
-
-func times(n int, what string) string {
-	if n == 1 {
-		return "1 " + what
-	}
-	return fmt.Sprintf("%d %ss", n, what)
 }

@@ -3,9 +3,11 @@ package placement
 import (
 	"fmt"
 	"strconv"
+
+	"github.com/holdfast-storage/holdfast/pkg/internal/shell"
 )
 
-// makeRule says which CRUSH rule, and which erasure-code profile, the pool needs.
+// makeRule sets the pool's CRUSH rule and erasure-code profile.
 func (a *Advice) makeRule() {
 	take, mode := "take default", "firstn"
 	if a.Policy.Class != "" {
@@ -24,25 +26,26 @@ func (a *Advice) makeRule() {
 	}
 }
 
-// Commands make a pool of that name as advised; its rule and profile bear the name, too.
+// Commands returns the commands that create the advised pool. Its rule and profile are named after the pool.
 func (a *Advice) Commands(pool string) []string {
-	class := ""
+	quotedClass := ""
 	if a.Policy.Class != "" {
-		class = " " + a.Policy.Class
+		quotedClass = " " + shell.Quote(a.Policy.Class)
 	}
 	var list []string
 	if a.Type == "erasure" {
-		if class != "" {
-			class = " crush-device-class=" + a.Policy.Class
+		if quotedClass != "" {
+			quotedClass = " crush-device-class=" + shell.Quote(a.Policy.Class)
 		}
 		list = append(list,
-			fmt.Sprintf("ceph osd erasure-code-profile set %s k=%d m=%d crush-failure-domain=%s%s", pool, a.K, a.M, a.Domain, class),
-			fmt.Sprintf("ceph osd pool create %s %d %d erasure %s", pool, a.PGs, a.PGs, pool))
+			fmt.Sprintf("ceph osd erasure-code-profile set %s k=%d m=%d crush-failure-domain=%s%s",
+				shell.Quote(pool), a.K, a.M, shell.Quote(a.Domain), quotedClass),
+			fmt.Sprintf("ceph osd pool create %s %d %d erasure %s", shell.Quote(pool), a.PGs, a.PGs, shell.Quote(pool)))
 	} else {
 		list = append(list,
-			fmt.Sprintf("ceph osd crush rule create-replicated %s default %s%s", pool, a.Domain, class),
-			fmt.Sprintf("ceph osd pool create %s %d %d replicated %s", pool, a.PGs, a.PGs, pool),
-			fmt.Sprintf("ceph osd pool set %s size %d", pool, a.Size))
+			fmt.Sprintf("ceph osd crush rule create-replicated %s default %s%s", shell.Quote(pool), shell.Quote(a.Domain), quotedClass),
+			fmt.Sprintf("ceph osd pool create %s %d %d replicated %s", shell.Quote(pool), a.PGs, a.PGs, shell.Quote(pool)),
+			fmt.Sprintf("ceph osd pool set %s size %d", shell.Quote(pool), a.Size))
 	}
-	return append(list, fmt.Sprintf("ceph osd pool set %s min_size %d", pool, a.MinSize))
+	return append(list, fmt.Sprintf("ceph osd pool set %s min_size %d", shell.Quote(pool), a.MinSize))
 }

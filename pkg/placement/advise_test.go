@@ -11,7 +11,9 @@ import (
 )
 
 func inventory(racks, hosts, osds int) placement.Inventory {
-	return placement.Inventory{Levels: []placement.Level{{Type: "rack", Count: racks}, {Type: "host", Count: hosts}, {Type: "osd", Count: osds}}}
+	return placement.Inventory{
+		Levels: []placement.Level{{Type: "rack", Count: racks}, {Type: "host", Count: hosts}, {Type: "osd", Count: osds}},
+	}
 }
 
 func TestFailureDomainFallsAndRises(t *testing.T) {
@@ -32,8 +34,8 @@ func TestWritesGoOnAfterAFailureAndNeverToASingleCopy(t *testing.T) {
 		profile                    placement.Profile
 	}{
 		{1, 6, 3, 2, placement.RBD}, {2, 6, 3, 2, placement.RBD}, {3, 6, 4, 3, placement.CephFS},
-		{1, 2, 2, 1, placement.RBD},    // no third host: hosts stay apart, and it says what is at risk
-		{1, 6, 2, 1, placement.Search}, // the store has copies of its own
+		{1, 2, 2, 1, placement.RBD},    // no third host: copies stay on separate hosts, and the advice names the risk
+		{1, 6, 2, 1, placement.Search}, // the application keeps its own copies
 	} {
 		a, err := placement.Advise(placement.Policy{Bytes: 1e12, Failures: c.failures, Profile: c.profile}, inventory(0, c.hosts, 24))
 		if err != nil || a.Size != c.size || a.MinSize != c.min || a.Domain != "host" {
@@ -114,7 +116,8 @@ func TestBackupsAreErasureCodedWhereThereIsRoom(t *testing.T) {
 	}
 }
 
-// TestAdviceSaysWhatItSurvives holds that erasure coding is advised only where one host's death loses nothing, or where a person asks for OSDs.
+// TestAdviceSaysWhatItSurvives checks that erasure coding is advised only if losing one host loses no data, or if the user chooses OSDs as
+// the failure domain.
 func TestAdviceSaysWhatItSurvives(t *testing.T) {
 	for _, c := range []struct {
 		name        string
@@ -124,17 +127,21 @@ func TestAdviceSaysWhatItSurvives(t *testing.T) {
 		want        []placement.Survival
 		warns       bool
 	}{
-		{"three hosts of many disks", placement.Policy{Profile: placement.Backup}, 3, 48, "replicated", []placement.Survival{{"host", 2}, {"osd", 2}}, false},
+		{"three hosts of many disks", placement.Policy{Profile: placement.Backup}, 3, 48, "replicated",
+			[]placement.Survival{{"host", 2}, {"osd", 2}}, false},
 		{"two hosts", placement.Policy{Profile: placement.Backup}, 2, 24, "replicated", []placement.Survival{{"host", 1}, {"osd", 1}}, false},
 		{"enough hosts", placement.Policy{Profile: placement.Backup}, 6, 48, "erasure", []placement.Survival{{"host", 2}, {"osd", 2}}, false},
 		{"one host", placement.Policy{Profile: placement.Backup}, 1, 12, "erasure", []placement.Survival{{"host", 0}, {"osd", 2}}, true},
-		{"a person wants OSDs", placement.Policy{Profile: placement.Backup, Domain: "osd"}, 3, 48, "erasure", []placement.Survival{{"host", 0}, {"osd", 2}}, true},
+		{"a person wants OSDs", placement.Policy{Profile: placement.Backup, Domain: "osd"}, 3, 48, "erasure",
+			[]placement.Survival{{"host", 0}, {"osd", 2}}, true},
 		{"three copies on two hosts", placement.Policy{Failures: 2}, 2, 12, "replicated", []placement.Survival{{"host", 0}, {"osd", 2}}, true},
 		{"hosts of one disk", placement.Policy{Domain: "osd"}, 4, 4, "replicated", []placement.Survival{{"host", 2}, {"osd", 2}}, false},
 	} {
 		t.Run(c.name, func(t *testing.T) {
 			c.policy.Bytes = 1e13
-			a, err := placement.Advise(c.policy, placement.Inventory{Levels: []placement.Level{{Type: "host", Count: c.hosts}, {Type: "osd", Count: c.osds}}})
+			a, err := placement.Advise(c.policy, placement.Inventory{
+				Levels: []placement.Level{{Type: "host", Count: c.hosts}, {Type: "osd", Count: c.osds}},
+			})
 			if err != nil {
 				t.Fatal(err)
 			}

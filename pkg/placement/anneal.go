@@ -2,60 +2,62 @@ package placement
 
 import "slices"
 
-// tries are what is tried in turn: temperatures to begin and end with, as parts of a shard,
-// and what may move, as a factor of the least.
-var tries = []attempt{
-	{0.2, 0.002, frugal, 1}, {0.05, 0.002, frugal, 1}, {0.2, 0.002, spending, 1}, {0.5, 0.005, spending, 1},
-	{0.2, 0.002, frugal, 4}, {0.3, 0.002, frugal, 6}, {0.2, 0.002, spending, 8},
+// annealAttempts lists the annealing attempts in order. Each has a start and an end temperature, as fractions of a shard, and a move
+// budget, as a multiple of the minimum number of moves.
+var annealAttempts = []attempt{
+	{0.2, 0.002, lowMoveBudget, 1}, {0.05, 0.002, lowMoveBudget, 1}, {0.2, 0.002, highMoveBudget, 1}, {0.5, 0.005, highMoveBudget, 1},
+	{0.2, 0.002, lowMoveBudget, 4}, {0.3, 0.002, lowMoveBudget, 6}, {0.2, 0.002, highMoveBudget, 8},
 }
 
-// bundledTries are those for rules whose places move together: what they have to move is hardly known.
-// More than three times that is not worth the last half of a percent.
+// bundledTries are the attempts for rules whose shards move together. For such rules, the minimum number of moves is only roughly known.
+// Moving more than three times that minimum is not worth the last half percent of balance.
 var bundledTries = []attempt{
 	{1, 0.02, 1.5, 1}, {0.2, 0.002, 1.5, 2}, {1, 0.02, 3, 1}, {0.3, 0.002, 3, 3},
 }
 
-// halvings is how often tune looks for a level within reach between the lowest and the one it got
-// to, where places move together: their bound may be far out of reach.
-const halvings = 5
+// bisectionSteps is the number of bisection steps between the lowest possible level and the level achieved so far. Bisection is used for
+// rules whose shards move together, because the lowest level may then be far out of reach.
+const bisectionSteps = 5
 
-// squeezes is how often it looks for a plan that moves less there, and heats what it begins with in turn.
-const squeezes = 9
+// squeezeAttempts is the number of attempts to find a plan with fewer moves. The attempts cycle through the start temperatures listed in
+// the variable heats.
+const squeezeAttempts = 9
 
 var heats = []float64{0.2, 0.05, 0.5}
 
 type attempt struct {
 	hot, cold, budget float64
-	patience          int // how many times longer than the shortest
+	durationFactor    int // the duration, as a multiple of the shortest
 }
 
-// aim is what tune is after: a plan near to a level that moves hardly more than the least since start.
-type aim struct {
-	start   *saved
+// tuneTarget describes the plan that tune aims for. The plan's fill level should be close to the target level. Its moves, counted from the
+// starting placement, should barely exceed the minimum.
+type tuneTarget struct {
+	start   *savedPlacement
 	level   float64
 	least   int64
-	bundled bool // some places move together
+	bundled bool // some shards move together
 }
 
-// tune improves a plan as far as proposals go. Moves count from start.
-func (g *group) tune(start *saved, lowest float64, least int64) {
-	a := aim{start, lowest, least, slices.ContainsFunc(g.members, (*pool).bundled)}
+// tune improves a plan by simulated annealing. Moves are counted from start.
+func (g *group) tune(start *savedPlacement, lowest float64, least int64) {
+	a := tuneTarget{start, lowest, least, slices.ContainsFunc(g.members, (*pool).bundled)}
 	switch {
 	case a.bundled:
-		if g.anneal(bundledTries, a); !g.near(a) {
+		if g.anneal(bundledTries, a); !g.isNearTarget(a) {
 			g.approach(a)
 		}
-	case !g.even: // else chains of moves have evened out all that can be
-		g.anneal(tries, a)
+	case !g.even: // with equal shards, chains of moves have already found the optimum
+		g.anneal(annealAttempts, a)
 	}
 	g.squeeze(a)
 }
 
-// approach looks for a level within reach.
-func (g *group) approach(a aim) {
+// approach uses bisection to find a level that can be reached.
+func (g *group) approach(a tuneTarget) {
 	low, high := a.level, g.fullest()
-	for range halvings {
-		if high <= a.level*near {
+	for range bisectionSteps {
+		if high <= a.level*levelTolerance {
 			return
 		}
 		mid, was := a, g.save()
@@ -66,30 +68,31 @@ func (g *group) approach(a aim) {
 		} else {
 			g.load(was)
 		}
-		if !g.near(mid) {
+		if !g.isNearTarget(mid) {
 			low = mid.level
 		}
 	}
 }
 
-// squeeze looks for plans as even that move less: hardly more than the least at first, then half of the way there.
-func (g *group) squeeze(a aim) {
+// squeeze searches for equally balanced plans that move less data. It first tries to cut the moves to just above the minimum. After each
+// failure, it tries a cut that is half as large.
+func (g *group) squeeze(a tuneTarget) {
 	if g.shards() > manyShards {
 		return
 	}
-	a.level = max(a.level, g.fullest()/near)
-	part, patience := 1.0, 2
+	a.level = max(a.level, g.fullest()/levelTolerance)
+	part, timeout := 1.0, 2
 	if a.bundled {
-		patience = 4
+		timeout = 4
 	}
-	for i := range squeezes {
+	for i := range squeezeAttempts {
 		moved := g.movedSince(a)
-		if moved <= enough {
+		if moved <= goodEnoughMoves {
 			return
 		}
 		best, full := g.save(), g.fullest()
-		g.anneal([]attempt{{heats[i%len(heats)], 0.002, max(frugal, moved-part*(moved-1)), patience}}, a)
-		if !g.near(a) || g.movedSince(a) >= moved || g.even && !a.bundled && g.fullest() > full {
+		g.anneal([]attempt{{heats[i%len(heats)], 0.002, max(lowMoveBudget, moved-part*(moved-1)), timeout}}, a)
+		if !g.isNearTarget(a) || g.movedSince(a) >= moved || g.even && !a.bundled && g.fullest() > full {
 			g.load(best)
 			part /= 2
 		}
@@ -104,20 +107,20 @@ func (g *group) shards() (n int) {
 	return n
 }
 
-// near says whether a plan is near enough to the level.
-func (g *group) near(a aim) bool { return g.fullest() <= a.level*near }
+// isNearTarget reports whether the plan is close enough to the target level.
+func (g *group) isNearTarget(a tuneTarget) bool { return g.fullest() <= a.level*levelTolerance }
 
-// movedSince is what moves, as a factor of the least.
-func (g *group) movedSince(a aim) float64 {
+// movedSince returns the moved load as a multiple of the minimum.
+func (g *group) movedSince(a tuneTarget) float64 {
 	_, load := g.change(a.start)
 	return float64(load) / float64(max(1, a.least))
 }
 
-// anneal searches on for a plan at a level, and keeps what it finds if that is better.
-func (g *group) anneal(list []attempt, a aim) {
-	best, was := g.save(), g.wrong(a)
+// anneal continues the search for a plan at the target level, and keeps the result if it is better.
+func (g *group) anneal(list []attempt, a tuneTarget) {
+	best, was := g.save(), g.targetDistance(a)
 	for i, try := range list {
-		if was == 0 || a.bundled && len(list) > 1 && g.near(a) {
+		if was == 0 || a.bundled && len(list) > 1 && g.isNearTarget(a) {
 			return
 		}
 		t := g.newTuner(a.level)
@@ -128,7 +131,7 @@ func (g *group) anneal(list []attempt, a aim) {
 		t.state += uint64(i)
 		t.attempt, t.most = try, int64(try.budget*float64(a.least))
 		g.load(t.search())
-		if now := g.wrong(a); now < was {
+		if now := g.targetDistance(a); now < was {
 			best, was = g.save(), now
 		} else {
 			g.load(best)
@@ -136,16 +139,16 @@ func (g *group) anneal(list []attempt, a aim) {
 	}
 }
 
-// enough is how much of the least bytes a plan may move, as a factor, to be left as it is.
-const enough = 1.01
+// goodEnoughMoves is the multiple of the minimum moved bytes below which a plan is not optimized further.
+const goodEnoughMoves = 1.01
 
-// wrong says how far a plan is from near to the level with hardly more than the least bytes: 0 where it is there.
-// More than 3 % of the least bytes count much more than more than 1 %, and little where places move together.
-func (g *group) wrong(a aim) float64 {
+// targetDistance scores the plan's distance from the target; 0 means that the target is reached. Moves above the minimum are penalized, and
+// much more heavily at 3 % above it than at 1 %. For rules whose shards move together, the penalty is small.
+func (g *group) targetDistance(a tuneTarget) float64 {
 	moved := g.movedSince(a)
-	above := max(0, g.fullest()/a.level-near) * 20
+	above := max(0, g.fullest()/a.level-levelTolerance) * 20
 	if a.bundled {
-		return above + max(0, moved-enough)/200
+		return above + max(0, moved-goodEnoughMoves)/200
 	}
-	return above + max(0, moved-enough)/5 + max(0, moved-1.03)*5
+	return above + max(0, moved-goodEnoughMoves)/5 + max(0, moved-1.03)*5
 }

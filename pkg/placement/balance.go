@@ -5,41 +5,45 @@ import (
 	"slices"
 )
 
-// Balance is a plan that evens out how full OSDs are.
+// Balance is a plan that evens out OSD utilization.
 type Balance struct {
-	// UsableBefore, UsableAfter and Bound are parts of the raw capacity, 0 to 1: what can
-	// be filled before the fullest OSD is full, now, after the plan, and at best.
+	// These fields are the fraction of the raw capacity, from 0 to 1, that can be filled before the first OSD is full. UsableBefore is the
+	// current value, UsableAfter is the value after the plan, and Bound is the best possible value.
 	UsableBefore float64 `json:"usable_before"`
 	UsableAfter  float64 `json:"usable_after"`
 	Bound        float64 `json:"bound"`
-	// Moves counts shards that change their OSD, MovesLowerBound what no plan that
-	// reaches the bound can do without.
+	// Moves counts the shards that change their OSD. MovesLowerBound is the minimum for any plan that reaches the bound.
 	Moves           int64 `json:"moves"`
 	MovesLowerBound int64 `json:"moves_lower_bound"`
-	// BytesMoved is 0 where the PGs' bytes are not known.
+	// BytesMoved is 0 if the PG sizes are unknown.
 	BytesMoved int64 `json:"bytes_moved"`
-	// UpmapPairs is how many pairs pg_upmap_items has in all after the plan.
+	// UpmapPairs is the total number of pairs in pg_upmap_items after the plan.
 	UpmapPairs int `json:"upmap_pairs"`
-	// LimitedBy says what keeps usable_after from being more.
+	// LimitedBy explains what limits usable_after.
 	LimitedBy string `json:"limited_by"`
-	// Untouched says which pools the plan leaves as they are, and why.
+	// Untouched lists the pools that the plan skips, with the reasons.
 	Untouched []string `json:"untouched,omitempty"`
-	// Hints are what keeps the cluster from more and no upmap mends, with the commands that do.
+	// Hints lists the problems that upmaps cannot fix, each with a command that fixes it.
 	Hints []Hint `json:"hints,omitempty"`
+	// Pinned lists the pools that have upmaps and can hold at least 10 % more after the plan.
+	Pinned []string `json:"-"`
+	// UnknownPGs counts the PGs whose size was estimated: see Cluster.UnknownPGs.
+	UnknownPGs int `json:"unknown_pgs,omitempty"`
 
 	Upmaps []Upmap `json:"-"`
-	// Known says whether the PGs' bytes were known: else all shards counted the same.
+	// Known is true if the PG sizes were known. Otherwise all shards counted the same.
 	Known bool `json:"-"`
-	// BytesLowerBound is to BytesMoved what MovesLowerBound is to Moves.
+	// BytesLowerBound is the minimum of BytesMoved for any plan that reaches the bound.
 	BytesLowerBound int64 `json:"-"`
 	BytesTotal      int64 `json:"-"`
 }
 
-// BalanceOptions bound a plan.
+// BalanceOptions limit a plan.
 type BalanceOptions struct {
-	MaxMoves int // shards that may move, beside those that have to leave their OSDs; 0: as many as it takes
+	// MaxMoves is the maximum number of shards to move, not counting shards that must leave their OSDs. 0 means unlimited.
+	MaxMoves int
 
-	since []int32 // places that moves are counted from; nil: those that the plan sets out from
+	since []int32 // moves are counted from this placement; nil for the current one
 }
 
 // PlanBalance plans upmaps for the whole cluster.
@@ -51,16 +55,36 @@ func PlanBalance(c Cluster, o BalanceOptions) (*Balance, error) {
 	return w.balance(o), nil
 }
 
-// balance plans, group by group.
+// balance plans for the pools that hold data, and then spreads the nearly empty ones.
 func (w *world) balance(o BalanceOptions) *Balance {
-	r := &Balance{UsableBefore: 1, UsableAfter: 1, Bound: 1, Known: !w.counts, Untouched: w.untouched()}
-	left := int64(o.MaxMoves)
+	r := &Balance{UsableBefore: 1, UsableAfter: 1, Bound: 1, Known: w.sizesKnown, Untouched: w.unmovablePools(), UnknownPGs: w.UnknownPGs()}
+	if w.allSparse() {
+		w.balanceSparse(r, o)
+	} else {
+		left := w.balanceGroups(r, o)
+		w.resetRemovedOSDPGs()
+		w.spreadSparse(o.MaxMoves > 0, left)
+	}
+	r.Moves, r.BytesMoved = w.moved()
+	if w.countsShards {
+		r.BytesLowerBound, r.BytesTotal = 0, w.totalBytes()
+	}
+	shards, bytes := w.leastForSparse()
+	r.MovesLowerBound, r.BytesLowerBound = r.MovesLowerBound+shards, r.BytesLowerBound+bytes
+	r.Upmaps, r.UpmapPairs = w.upmaps()
+	r.Hints, r.Pinned = w.hints(len(r.Upmaps) > 0), w.pinned()
+	return r
+}
+
+// balanceGroups balances each group, and returns the unused move budget.
+func (w *world) balanceGroups(r *Balance, o BalanceOptions) (left int64) {
+	left = int64(o.MaxMoves)
 	for _, g := range w.groups() {
-		before := g.room()
+		before := g.usableFraction()
 		res := w.balanceGroup(g, o, left)
-		if left -= res.moves; g.weighsOther() {
-			res.before, res.after = before, g.room()
-			res.bound = max(res.after, g.roomAt(res.bound))
+		if left -= res.moves; g.hasWeightMismatch() {
+			res.before, res.after = before, g.usableFraction()
+			res.bound = max(res.after, g.usableFractionAt(res.bound))
 		}
 		if res.bound < r.Bound || r.LimitedBy == "" {
 			r.LimitedBy = res.limitedBy
@@ -69,7 +93,7 @@ func (w *world) balance(o BalanceOptions) *Balance {
 		r.MovesLowerBound += res.leastMoves
 		r.BytesLowerBound += res.leastLoad
 		r.BytesTotal += g.total
-		for _, part := range g.within() { // the fullest class is no reason to leave the others uneven
+		for _, part := range g.splitByClass() { // balance the other device classes, even if the fullest one limits the capacity
 			if o.MaxMoves > 0 && left <= 0 {
 				break
 			}
@@ -82,14 +106,7 @@ func (w *world) balance(o BalanceOptions) *Balance {
 			}
 		}
 	}
-	w.leaveGone()
-	r.Moves, r.BytesMoved = w.moved()
-	if w.counts {
-		r.BytesMoved, r.BytesLowerBound, r.BytesTotal = 0, 0, 0
-	}
-	r.Upmaps, r.UpmapPairs = w.upmaps()
-	r.Hints = w.hints(len(r.Upmaps) > 0)
-	return r
+	return left
 }
 
 // balanceGroup plans for a group, as long as the gain is worth the moves.
@@ -101,57 +118,59 @@ func (w *world) balanceGroup(g *group, o BalanceOptions, left int64) groupResult
 	}
 	old := w.old
 	defer func() { w.old = old }()
-	if o.since == nil && !g.even { // what tune counts: shards that leave the place that CRUSH has them in after a change take a pair
+	// tune measures moves against w.old. After a change, a shard that leaves its CRUSH placement needs an upmap pair.
+	if o.since == nil && !g.even {
 		w.old = slices.Clone(w.cur)
 	}
 	res := g.balance(start, o.MaxMoves > 0, left)
-	if g.worth(from, res) {
+	if g.isWorthMoving(from, res) {
 		return res
 	}
-	if o.MaxMoves > 0 { // the first of many moves may gain nothing by themselves
+	if o.MaxMoves > 0 { // the first few of many moves may gain nothing on their own
 		some := g.save()
 		g.load(from)
-		if all := g.balance(start, false, 0); g.worth(from, all) {
+		if all := g.balance(start, false, 0); g.isWorthMoving(from, all) {
 			g.load(some)
 			return res
 		}
 	}
 	_, load := g.change(from)
 	g.load(from)
-	res.limitedBy = fmt.Sprintf("what moves gain: to move %s of the data would make %s more of the capacity usable", percent(float64(load)/float64(g.total)), percent(max(0, res.after-res.before)))
+	res.limitedBy = fmt.Sprintf("what moves gain: to move %s of the data would make %s more of the capacity usable",
+		percent(float64(load)/float64(g.total)), percent(max(0, res.after-res.before)))
 	res.after = res.before
 	res.leastMoves, res.leastLoad = g.change(start)
 	res.moves = res.leastMoves
 	return res
 }
 
-// worthPart is how much of the capacity a plan has to make usable for all data that it moves, so that it is worth the moves: who moves a tenth of the data gains at
-// least a fortieth of the capacity. Plans for uneven clusters gain as much as they move, or more.
-const worthPart = 0.25
+// minGainRatio is the minimum ratio of capacity gained to data moved. For example, a plan that moves 10 % of the data must gain at least
+// 2.5 % of the capacity. Plans for unbalanced clusters reach a ratio of at least 1.
+const minGainRatio = 0.25
 
-// worth says whether a plan gains enough for what it moves from where the shards are. Data that has to leave its OSDs moves in any case.
-func (g *group) worth(from *saved, r groupResult) bool {
+// isWorthMoving reports whether a plan gains enough for the data that it moves. Data that must leave its OSDs moves in any case.
+func (g *group) isWorthMoving(from *savedPlacement, r groupResult) bool {
 	_, load := g.change(from)
-	return r.after-r.before >= worthPart*float64(load)/float64(max(1, g.total)) || slices.ContainsFunc(from.places, g.isGone)
+	return r.after-r.before >= minGainRatio*float64(load)/float64(max(1, g.total)) || slices.ContainsFunc(from.places, g.isRemoved)
 }
 
-// leaveGone has CRUSH place what is in no group, and was on OSDs that are gone: pools that hold nothing.
-func (w *world) leaveGone() {
+// resetRemovedOSDPGs restores the CRUSH placement of PGs that are on removed OSDs and in no group. These belong to empty pools.
+func (w *world) resetRemovedOSDPGs() {
 	for i := range w.pgs {
-		if p := &w.pgs[i]; slices.ContainsFunc(w.places(p), w.isGone) && !slices.ContainsFunc(w.basePlaces(p), w.isGone) {
+		if p := &w.pgs[i]; slices.ContainsFunc(w.places(p), w.isRemoved) && !slices.ContainsFunc(w.basePlaces(p), w.isRemoved) {
 			copy(w.places(p), w.basePlaces(p))
 		}
 	}
 }
 
-// moved compares the plan's places with the old ones.
-func (w *world) moved() (shards, load int64) {
+// moved counts the shards and bytes that the plan moves.
+func (w *world) moved() (shards, bytes int64) {
 	for i := range w.pgs {
 		p := &w.pgs[i]
 		n := p.differing(w.places(p), w.oldPlaces(p))
-		shards, load = shards+n, load+n*p.size
+		shards, bytes = shards+n, bytes+n*p.bytes
 	}
-	return shards, load
+	return shards, bytes
 }
 
 // groupResult is a group's part of a Balance.
@@ -162,35 +181,36 @@ type groupResult struct {
 	limitedBy             string
 }
 
-// relaxed are the levels that are tried, as factors of the lowest one, until one works
-// out: where shards differ in size, the lowest is hardly ever within reach, and the last
-// thousandths cost the most moves.
-var relaxed = []float64{1, 1.0005, 1.001, 1.0015, 1.002, 1.0025, 1.003, 1.0035, 1.004, 1.0045, 1.005, 1.006, 1.008, 1.01, 1.015, 1.02, 1.03, 1.05, 1.1}
+// levelFactors are the levels to try in order, as multiples of the lowest level. If shards differ in size, the lowest level is rarely
+// reachable, and the last thousandths cost the most moves.
+var levelFactors = []float64{
+	1, 1.0005, 1.001, 1.0015, 1.002, 1.0025, 1.003, 1.0035, 1.004, 1.0045, 1.005, 1.006, 1.008, 1.01, 1.015, 1.02, 1.03, 1.05, 1.1,
+}
 
-// thrifty is how much more than the least a plan may move, as a factor, before a
-// slightly less even one is preferred; only shards of several sizes make it matter.
-const thrifty = 1.06
+// maxMovesFactor limits a plan's moves, as a multiple of the minimum. If a plan exceeds the limit, a slightly less balanced plan is
+// preferred. This only matters if shards differ in size.
+const maxMovesFactor = 1.06
 
-// balance plans for a group. Moves count from start.
-func (g *group) balance(start *saved, limited bool, most int64) groupResult {
+// balance plans for a group. Moves are counted from the placement in start.
+func (g *group) balance(start *savedPlacement, limited bool, most int64) groupResult {
 	b := g.newBound()
 	lowest := g.lowest(b)
 	r := groupResult{before: g.usable(), bound: min(1, g.mean()/lowest)}
-	if g.settled(lowest) {
+	if g.isBalanced(lowest) {
 		r.after = r.before
 		r.limitedBy = fmt.Sprintf("nothing that is worth a move: it is as near to the bound of %s as plans come", percent(r.bound))
 		if r.leastMoves, r.leastLoad = g.change(start); r.leastMoves > 0 {
-			load, shards := g.least(start, lowest)
+			load, shards := g.minMoves(start, lowest)
 			r.leastMoves, r.leastLoad = min(r.leastMoves, shards), min(r.leastLoad, load)
 		}
 		return r
 	}
-	r.leastLoad, r.leastMoves = g.least(start, lowest)
+	r.leastLoad, r.leastMoves = g.minMoves(start, lowest)
 	level := lowest
 	if limited && r.leastMoves > most {
-		level = g.affordable(lowest, most)
+		level = g.affordableLevel(lowest, most)
 	}
-	proven := g.searchOn(start, level, r.leastLoad, r.leastMoves)
+	proven := g.searchUntilStable(start, level, r.leastLoad, r.leastMoves)
 	g.evict()
 	if proven && level == lowest {
 		r.leastMoves = g.changed(start)
@@ -213,44 +233,43 @@ func (g *group) balance(start *saved, limited bool, most int64) groupResult {
 	}
 	g.evict()
 	r.after, r.moves = g.usable(), g.changed(start)
-	r.limitedBy = g.limit(b, r, lowest, limited && level > lowest)
+	r.limitedBy = g.explainLimit(b, r, lowest, limited && level > lowest)
 	return r
 }
 
-// least is what plans that come to the lowest level (or near to it, where shards differ) have to move since start:
-// in bytes (or shards), and as a number of shards.
-func (g *group) least(start *saved, lowest float64) (load, shards int64) {
+// minMoves returns the minimum load and the minimum number of shards that any plan must move to reach the lowest level. If shards differ in
+// size, a plan only has to come close to that level. Moves are counted from the given starting placement.
+func (g *group) minMoves(start *savedPlacement, lowest float64) (load, shards int64) {
 	load, shards = g.excess(g.caps(lowest))
-	load = max(load, g.refit(lowest*near))
-	// What has left its place already may go on at no cost.
+	load = max(load, g.refit(lowest*levelTolerance))
+	// Shards that have already moved can move again at no cost.
 	n, gone := g.change(start)
 	load, shards = max(0, load-gone), max(0, shards-n)
 	if !g.even {
-		load = max(load, g.priced(g.caps(lowest*near)))
+		load = max(load, g.pricedBound(g.caps(lowest*levelTolerance)))
 	}
 	return load, shards
 }
 
-// settled says whether all OSDs are near to the lowest level, where shards are of several sizes, or
-// several move at once: a little further than tune aims for, so that plans leave nothing to plan.
-func (g *group) settled(lowest float64) bool {
+// isBalanced reports whether all OSDs are close to the lowest level, for shards that differ in size or move together. Its tolerance is
+// slightly wider than tune's, so that planning again after a plan finds nothing to do.
+func (g *group) isBalanced(lowest float64) bool {
 	if g.even && !slices.ContainsFunc(g.members, (*pool).bundled) {
 		return false
 	}
 	return !slices.ContainsFunc(g.ids, func(o int32) bool {
-		return float64(g.osds[o].load) > lowest*near*1.0005*g.osds[o].weight
+		return float64(g.osds[o].load) > lowest*levelTolerance*1.0005*g.osds[o].weight
 	})
 }
 
-// near is how near to the lowest level is near enough, as a factor.
-const near = 1.002
+// levelTolerance is the tolerance around the lowest level, as a factor.
+const levelTolerance = 1.002
 
-// maxSearches bounds how often a search starts from where the last one ended.
+// maxSearches limits how often a search restarts from its last result.
 const maxSearches = 6
 
-// searchOn searches until that makes nothing better, so that a plan that was carried out
-// leaves nothing to plan.
-func (g *group) searchOn(start *saved, lowest float64, leastLoad, leastMoves int64) (proven bool) {
+// searchUntilStable repeats the search until it stops improving, so that planning again after the plan finds nothing to do.
+func (g *group) searchUntilStable(start *savedPlacement, lowest float64, leastLoad, leastMoves int64) (proven bool) {
 	from := g.save()
 	for range maxSearches {
 		was := g.usable()
@@ -263,13 +282,12 @@ func (g *group) searchOn(start *saved, lowest float64, leastLoad, leastMoves int
 	return proven
 }
 
-// search tries levels from the lowest on and keeps the first plan that works out and is
-// thrifty, or else the one that ends most even; polish evens that out further. It says
-// whether that plan is at the lowest level and proven to have the fewest moves. Moves count from start, the search
-// sets out from where it is told.
-func (g *group) search(start, from *saved, lowest float64, leastLoad, leastMoves int64) (proven bool) {
+// search tries levels from the lowest up, and keeps the first plan that succeeds with few enough moves. If there is no such plan, it keeps
+// the most balanced plan and improves it with polish. It reports whether the plan reaches the lowest level with provably the fewest moves.
+// Moves are counted from the first placement argument, and the search begins at the second.
+func (g *group) search(start, from *savedPlacement, lowest float64, leastLoad, leastMoves int64) (proven bool) {
 	best, bestUsable := from, g.usable()
-	for _, factor := range relaxed {
+	for _, factor := range levelFactors {
 		g.load(from)
 		s := g.newSolver(g.caps(lowest * factor))
 		ok := s.solve()
@@ -280,7 +298,7 @@ func (g *group) search(start, from *saved, lowest float64, leastLoad, leastMoves
 		if u := g.usable(); u > bestUsable {
 			best, bestUsable = g.save(), u
 		}
-		if ok && float64(load) <= thrifty*float64(leastLoad) {
+		if ok && float64(load) <= maxMovesFactor*float64(leastLoad) {
 			best = g.save()
 			break
 		}
@@ -288,13 +306,13 @@ func (g *group) search(start, from *saved, lowest float64, leastLoad, leastMoves
 	g.load(best)
 	if !g.even {
 		_, load := g.change(start)
-		g.polish(start, lowest, max(load, int64(thrifty*float64(leastLoad))))
+		g.polish(start, lowest, max(load, int64(maxMovesFactor*float64(leastLoad))))
 	}
 	return false
 }
 
-// affordable is the lowest level that at least does not need more moves than allowed.
-func (g *group) affordable(lowest float64, most int64) float64 {
+// affordableLevel returns the lowest level whose minimum number of moves fits within the given budget.
+func (g *group) affordableLevel(lowest float64, most int64) float64 {
 	high := g.fullest()
 	low := lowest
 	for range 40 {
@@ -308,8 +326,8 @@ func (g *group) affordable(lowest float64, most int64) float64 {
 	return high
 }
 
-// limit says what keeps the group from more.
-func (g *group) limit(b *bound, r groupResult, lowest float64, cut bool) string {
+// explainLimit explains what limits the group's usable capacity.
+func (g *group) explainLimit(b *bound, r groupResult, lowest float64, cut bool) string {
 	switch {
 	case cut:
 		return fmt.Sprintf("the number of moves allowed; %d moves would reach %s", r.leastMoves, percent(r.bound))
@@ -318,10 +336,10 @@ func (g *group) limit(b *bound, r groupResult, lowest float64, cut bool) string 
 	case r.after < r.bound*0.9999:
 		return fmt.Sprintf("shards of different sizes that do not fit any better: the bound of %s is not quite within reach", percent(r.bound))
 	}
-	if text := g.full(lowest); text != "" {
+	if text := g.describeFullOSD(lowest); text != "" {
 		return text
 	}
-	if text := g.tight(b, lowest); text != "" {
+	if text := g.describeTightBucket(b, lowest); text != "" {
 		return text
 	}
 	if r.bound > 0.99999 {
@@ -330,10 +348,10 @@ func (g *group) limit(b *bound, r groupResult, lowest float64, cut bool) string 
 	return "placement groups are placed whole: more of them would even out further"
 }
 
-// full names an OSD that the nearfull or backfillfull ratio keeps from its part.
-func (g *group) full(lowest float64) string {
+// describeFullOSD names an OSD that cannot take its fair share of the data because of the nearfull or backfillfull ratio.
+func (g *group) describeFullOSD(lowest float64) string {
 	for _, o := range g.ids {
-		if float64(g.mostOf(o)) < lowest*g.osds[o].weight*0.999 {
+		if float64(g.maxLoad(o)) < lowest*g.osds[o].weight*0.999 {
 			ratio := "nearfull"
 			if g.crowded {
 				ratio = "backfillfull"
@@ -344,21 +362,21 @@ func (g *group) full(lowest float64) string {
 	return ""
 }
 
-// tight names a bucket that holds all that a rule lets it, while there is room below it.
-func (g *group) tight(b *bound, lowest float64) string {
+// describeTightBucket names a bucket that holds the maximum that a rule allows, although its OSDs have room.
+func (g *group) describeTightBucket(b *bound, lowest float64) string {
 	caps := g.caps(lowest)
 	if !b.feasible(caps) {
 		return ""
 	}
 	for _, in := range b.inner {
 		if b.arcs[in.arc^1].left < b.full[in.arc] {
-			continue // it carries less than the rule lets it
+			continue // it holds less than the rule allows
 		}
 		var below, held float64
 		for i, o := range g.ids {
-			if in.pool.rule.below(in.bucket, o) {
+			if in.pool.rule.containsOSD(in.bucket, o) {
 				below += lowest * g.osds[o].weight
-				held += float64((b.room(caps[i]) - b.arcs[b.sinks[i]].left) / b.scale)
+				held += float64((b.arcCapacity(caps[i]) - b.arcs[b.sinks[i]].left) / b.scale)
 			}
 		}
 		if held < below*0.999-float64(g.unit) {
@@ -369,8 +387,8 @@ func (g *group) tight(b *bound, lowest float64) string {
 	return ""
 }
 
-// below says whether an OSD is in a bucket that the rule counts.
-func (r *rule) below(bucket, o int32) bool {
+// containsOSD reports whether an OSD is inside one of the rule's buckets.
+func (r *rule) containsOSD(bucket, o int32) bool {
 	for _, b := range r.blocks {
 		for _, l := range b.levels {
 			if l.parent[o] == bucket {

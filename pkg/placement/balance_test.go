@@ -10,7 +10,7 @@ import (
 	"github.com/holdfast-storage/holdfast/pkg/placement/placementtest"
 )
 
-// read makes a cluster of what osdmaptool dumps.
+// read builds a cluster from osdmaptool's dump.
 func read(t testing.TB, im *placementtest.Image) placement.Cluster {
 	t.Helper()
 	m, err := osdmap.Parse(placementtest.Dump(t, im.Write(t)))
@@ -41,9 +41,11 @@ func apply(im *placementtest.Image, upmaps []placement.Upmap) *placementtest.Ima
 	return &after
 }
 
-// judge counts moves, and says how much is usable, from osdmaptool's mappings alone. It
-// fails where two places of a PG share an OSD or a host.
-func judge(t testing.TB, hosts []placementtest.Host, im *placementtest.Image, before, after map[osdmap.PG]osdmap.Mapping) (usable float64, moves int64) {
+// judge computes the moves and the usable fraction from osdmaptool's mappings only. It fails the test if two shards of a PG share an OSD or
+// a host.
+func judge(
+	t testing.TB, hosts []placementtest.Host, im *placementtest.Image, before, after map[osdmap.PG]osdmap.Mapping,
+) (usable float64, moves int64) {
 	t.Helper()
 	var hostOf, weight []int
 	for h, host := range hosts {
@@ -84,7 +86,7 @@ func poolOf(im *placementtest.Image, pg osdmap.PG) placementtest.Pool {
 	return im.Pools[slices.IndexFunc(im.Pools, func(p placementtest.Pool) bool { return p.ID == pg.Pool })]
 }
 
-// check plans a case, lets osdmaptool judge, and returns the plan.
+// check plans a case, verifies the plan with osdmaptool and returns it.
 func check(t testing.TB, c placementtest.Case) *placement.Balance {
 	t.Helper()
 	im := c.Image(t)
@@ -95,9 +97,11 @@ func check(t testing.TB, c placementtest.Case) *placement.Balance {
 	before, after := placementtest.Mappings(t, im.Write(t)), placementtest.Mappings(t, apply(im, plan.Upmaps).Write(t))
 	usable, moves := judge(t, c.Hosts, im, before, after)
 	start, _ := judge(t, c.Hosts, im, before, before)
-	t.Logf("%s: usable %.2f %% -> %.2f %% (bound %.2f %%), %d moves (at least %d), %d pairs; %s", c.Name, start*100, usable*100, plan.Bound*100, moves, plan.MovesLowerBound, plan.UpmapPairs, plan.LimitedBy)
+	t.Logf("%s: usable %.2f %% -> %.2f %% (bound %.2f %%), %d moves (at least %d), %d pairs; %s",
+		c.Name, start*100, usable*100, plan.Bound*100, moves, plan.MovesLowerBound, plan.UpmapPairs, plan.LimitedBy)
 	if moves != plan.Moves || !near(usable, plan.UsableAfter) || !near(start, plan.UsableBefore) {
-		t.Errorf("%s: osdmaptool's mappings have %d moves, usable %f -> %f; the plan says %d, %f -> %f", c.Name, moves, start, usable, plan.Moves, plan.UsableBefore, plan.UsableAfter)
+		t.Errorf("%s: osdmaptool's mappings have %d moves, usable %f -> %f; the plan says %d, %f -> %f",
+			c.Name, moves, start, usable, plan.Moves, plan.UsableBefore, plan.UsableAfter)
 	}
 	return plan
 }

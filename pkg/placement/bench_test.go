@@ -11,16 +11,15 @@ import (
 	"github.com/holdfast-storage/holdfast/pkg/placement/placementtest"
 )
 
-// cpu is the CPU time that this process has taken, in seconds.
+// cpu returns the CPU time that this process has used, in seconds.
 func cpu() float64 {
 	var u syscall.Rusage
 	_ = syscall.Getrusage(syscall.RUSAGE_SELF, &u)
 	return float64(u.Utime.Sec+u.Stime.Sec) + float64(u.Utime.Usec+u.Stime.Usec)/1e6
 }
 
-// BenchmarkBalance plans the cases that balancers are compared on, in turn with osdmaptool,
-// which the large ones would take for hours. What is usable, and how many shards move, is
-// read from osdmaptool's own mappings in both.
+// BenchmarkBalance plans the standard cases for comparing balancers, alternating with osdmaptool except on the large cases, where it would
+// take hours. For both, the usable fraction and the moved shards are computed from osdmaptool's mappings.
 func BenchmarkBalance(b *testing.B) {
 	placementtest.NeedTools(b)
 	for _, c := range placementtest.Cases() {
@@ -66,9 +65,8 @@ func benchmark(b *testing.B, c placementtest.Case, peer bool) {
 	b.ReportMetric(float64(moves), "osdmaptool-moves")
 }
 
-// BenchmarkChange plans changes of the balanced case B, in turn with what people do without:
-// CRUSH moves what it wants, and osdmaptool evens out. Moves are read from osdmaptool's own
-// mappings in both, pairs counted in the upmaps of both.
+// BenchmarkChange plans changes to the balanced case B, alternating with the usual procedure: CRUSH moves the data, and osdmaptool
+// rebalances. For both, moves are counted from osdmaptool's mappings and pairs from the upmaps.
 func BenchmarkChange(b *testing.B) {
 	placementtest.NeedTools(b)
 	im, before := balanced(b)
@@ -83,7 +81,7 @@ func BenchmarkChange(b *testing.B) {
 			b.Fatal(err)
 		}
 		changed := after(b, im, cluster)
-		// Monitors cancel upmaps that have lost their OSDs before anyone balances.
+		// Monitors cancel upmaps whose OSDs are gone before any balancer runs.
 		changed = changed.Carry(b, placementtest.Cleanup(b, changed.Write(b)))
 		commands, _ := placementtest.Balance(b, changed.Write(b))
 		peer := changed.Carry(b, commands)
@@ -103,20 +101,24 @@ func BenchmarkChange(b *testing.B) {
 				own := movesBetween(was, placementtest.Mappings(b, apply(after(b, im, cluster), c.Upmaps).Write(b)))
 				b.ReportMetric(0, "ns/op")
 				for unit, value := range map[string]float64{
-					"moves": float64(own), "least-moves": float64(c.MovesLowerBound), "pairs": float64(c.UpmapPairs), "usable-%": c.UsableAfter * 100, "bound-%": c.Bound * 100,
-					"osdmaptool-moves": float64(moves), "osdmaptool-pairs": float64(pairs), "pairs-to-osdmaptool's": float64(c.UpmapPairs) / float64(pairs),
+					"moves": float64(own), "least-moves": float64(c.MovesLowerBound), "pairs": float64(c.UpmapPairs), "usable-%": c.UsableAfter * 100,
+					"bound-%":          c.Bound * 100,
+					"osdmaptool-moves": float64(moves), "osdmaptool-pairs": float64(pairs),
+					"pairs-to-osdmaptool's": float64(c.UpmapPairs) / float64(pairs),
 				} {
 					b.ReportMetric(value, unit)
 				}
-				if prefer == placement.PreferPairs && float64(c.UpmapPairs) > 1.25*float64(pairs) || prefer == placement.PreferBytes && float64(own) > 1.01*float64(c.MovesLowerBound) {
-					b.Errorf("%s, sparing %s: %d pairs against %d of osdmaptool, %d moves of at least %d", name, prefer, c.UpmapPairs, pairs, own, c.MovesLowerBound)
+				if prefer == placement.PreferPairs && float64(c.UpmapPairs) > 1.25*float64(pairs) ||
+					prefer == placement.PreferBytes && float64(own) > 1.01*float64(c.MovesLowerBound) {
+					b.Errorf("%s, sparing %s: %d pairs against %d of osdmaptool, %d moves of at least %d",
+						name, prefer, c.UpmapPairs, pairs, own, c.MovesLowerBound)
 				}
 			})
 		}
 	}
 }
 
-// movesBetween counts shards of replicated PGs that are on another OSD.
+// movesBetween counts the shards of replicated PGs that moved to another OSD.
 func movesBetween(was, is map[osdmap.PG]osdmap.Mapping) (moves int) {
 	for pg, m := range is {
 		for _, o := range m.Up {

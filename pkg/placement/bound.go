@@ -6,28 +6,27 @@ import (
 	"slices"
 )
 
-// bound is the best that any placement by the pools' rules can do: the lowest level (load
-// a unit of weight of the fullest OSD) at which the data can be laid out.
+// bound computes the best result that any placement under the pools' rules can reach: the lowest level at which all data fits. The level is
+// the load per unit of weight on the fullest OSD.
 //
-// It is found by a maximum flow: pool -> each bucket that the rule counts, at most the
-// number of places it may have in every PG -> OSD, at most one place of every PG, and at
-// most what fills it to the level -> done. A level is possible only if all data flows.
-// Where all shards are of one size, OSDs hold whole ones. Where they differ, only what a number
-// of them can hold at all is looked at, so that the bound may not be quite within reach.
+// This is a maximum flow problem. Data flows from a pool to each failure domain, limited by the number of shards per PG that the rule
+// allows in that domain. From each domain it flows to the OSDs, limited to one shard per PG and to the load that fills the OSD to the
+// level. A level is feasible only if all data flows. If all shards have the same size, OSDs hold whole shards. If sizes differ, the model
+// assumes that n shards can add up to any load between the smallest and the largest possible sum, so the bound may not be quite reachable.
 type bound struct {
 	*network
 	source, sink int32
 	demand       int64
-	scale        int64   // capacities are loads times this
-	sinks        []int32 // by OSD of the group: its arc to the sink
+	scale        int64   // the factor that converts loads to arc capacities
+	sinks        []int32 // each OSD's arc to the sink, by index in the group
 	inner        []inner
-	full         []int64 // capacities as built, by arc
+	full         []int64 // the initial capacity of each arc
 	outer        []outer
 	cuts         []cut
-	work         int // that linear programs may still cost
+	work         int // the remaining work budget for linear programs
 }
 
-// inner is an arc into a bucket that a rule counts.
+// inner is an arc into a failure domain.
 type inner struct {
 	arc    int32
 	pool   *pool
@@ -38,8 +37,8 @@ type inner struct {
 // newBound builds the network of a group.
 func (g *group) newBound() *bound {
 	b := &bound{network: &network{}, scale: 1, work: maxWork}
-	if g.counts && slices.ContainsFunc(g.members, (*pool).bundled) {
-		b.scale = fine
+	if g.countsShards && slices.ContainsFunc(g.members, (*pool).bundled) {
+		b.scale = flowResolution
 	}
 	b.source, b.sink = b.node(), b.node()
 	leaf := make([]int32, len(g.osds))
@@ -47,7 +46,7 @@ func (g *group) newBound() *bound {
 		leaf[o] = b.node()
 		b.sinks = append(b.sinks, b.connect(leaf[o], b.sink, 0))
 	}
-	for _, alike := range g.alike() {
+	for _, alike := range g.equivalentPools() {
 		for i := range alike[0].rule.blocks {
 			g.addBlock(b, alike, i, leaf)
 		}
@@ -58,10 +57,10 @@ func (g *group) newBound() *bound {
 	return b
 }
 
-// alike lists the pools of the group, those together that have the same size and rules that say the
-// same. They are like one pool: what lays that out, lays each of them out in proportion. One by
-// one, each would be promised what only one of them can have.
-func (g *group) alike() (list [][]*pool) {
+// equivalentPools groups the pools that have the same size and equivalent rules. They can be treated as one pool, because a layout for
+// their sum works for each pool in proportion. If they were treated separately, each would be promised capacity that only one of them can
+// have.
+func (g *group) equivalentPools() (list [][]*pool) {
 	for _, p := range g.members {
 		i := slices.IndexFunc(list, func(l []*pool) bool { return l[0].Size == p.Size && l[0].rule.equal(p.rule) })
 		if i < 0 {
@@ -73,14 +72,13 @@ func (g *group) alike() (list [][]*pool) {
 	return list
 }
 
-// addBlock adds one block of the rule that pools have in common: their data, the buckets of its
-// levels, its OSDs.
+// addBlock adds one block of the pools' common rule: their data, the buckets of each level, and the OSDs.
 func (g *group) addBlock(b *bound, pools []*pool, number int, leaf []int32) {
 	p, bl := pools[0], &pools[0].rule.blocks[number]
 	var demand, once int64
 	for _, p := range pools {
-		all, there := g.demandOf(p, bl)
-		once, demand = once+all*b.scale, demand+there*b.scale
+		all, existing := g.demandOf(p, bl)
+		once, demand = once+all*b.scale, demand+existing*b.scale
 	}
 	b.demand += demand
 	top := b.node()
@@ -103,14 +101,16 @@ func (g *group) addBlock(b *bound, pools []*pool, number int, leaf []int32) {
 				b.inner = append(b.inner, inner{a, p, bucket, each})
 				if l == 0 && each > 1 {
 					outers[bucket] = len(b.outer)
-					o := outer{family: family, once: once, most: bl.levels[0].most, lacking: once*int64(bl.levels[0].most*each) - demand, inner: map[int32][]int{}}
+					o := outer{
+						family: family, once: once, most: bl.levels[0].most, lacking: once*int64(bl.levels[0].most*each) - demand, inner: map[int32][]int{},
+					}
 					if len(bl.levels) == 2 {
 						o.mostIn = bl.levels[1].each
 					}
 					b.outer = append(b.outer, o)
 				}
 				if i, ok := outers[bl.levels[0].parent[o]]; ok {
-					b.outer[i].arcs = append(b.outer[i].arcs, carries{a, each})
+					b.outer[i].arcs = append(b.outer[i].arcs, shardArc{a, each})
 				}
 			}
 			if i, ok := outers[bl.levels[0].parent[o]]; ok {
@@ -122,12 +122,12 @@ func (g *group) addBlock(b *bound, pools []*pool, number int, leaf []int32) {
 		}
 		a := b.connect(at, leaf[o], once)
 		if within >= 0 {
-			b.outer[within].arcs = append(b.outer[within].arcs, carries{a, 1})
+			b.outer[within].arcs = append(b.outer[within].arcs, shardArc{a, 1})
 		}
 	}
 }
 
-// demandOf is the load of one place in every PG of a pool, and that of the block's places that PGs have.
+// demandOf returns the load of one shard position across all PGs of a pool, and the load of the block's existing shards.
 func (g *group) demandOf(p *pool, bl *block) (once, demand int64) {
 	for i := p.first; i < p.end; i++ {
 		once += g.pgs[i].size
@@ -140,9 +140,9 @@ func (g *group) demandOf(p *pool, bl *block) (once, demand int64) {
 	return once, demand
 }
 
-// caps is what each OSD of the group may hold at a level: as many whole shards as fit,
-// where all are of one size, else as much as some number of shards can hold. OSDs that take nothing keep at most what they have, and none
-// grows beyond the nearfull ratio, or the backfillfull ratio where all cannot stay below that.
+// caps returns the maximum load of each OSD at a level. If all shards have the same size, that is the load of as many whole shards as fit.
+// Otherwise it is the largest load that some number of shards can add up to. OSDs that accept no data keep at most their current load. No
+// OSD grows beyond the nearfull ratio, or beyond the backfillfull ratio if the data does not fit below nearfull.
 func (g *group) caps(level float64) []int64 {
 	caps := make([]int64, len(g.ids))
 	for i, o := range g.ids {
@@ -154,23 +154,23 @@ func (g *group) caps(level float64) []int64 {
 		if !g.even {
 			caps[i] = g.fills[o].upTo(caps[i])
 		}
-		if !g.osds[o].takes {
+		if !g.osds[o].acceptsShards {
 			caps[i] = min(caps[i], g.osds[o].load)
 		}
-		caps[i] = min(caps[i], g.mostOf(o))
+		caps[i] = min(caps[i], g.maxLoad(o))
 	}
 	return caps
 }
 
-// mostOf is what an OSD may grow to.
-func (g *group) mostOf(o int32) int64 {
+// maxLoad returns the maximum load of an OSD.
+func (g *group) maxLoad(o int32) int64 {
 	if g.crowded {
-		return g.osds[o].most
+		return g.osds[o].backfillFullLoad
 	}
-	return g.osds[o].near
+	return g.osds[o].nearFullLoad
 }
 
-// feasible says whether all data can be laid out with those caps.
+// feasible reports whether all data fits within the caps.
 func (b *bound) feasible(caps []int64) bool {
 	if len(b.outer) > 0 {
 		return b.feasibleAlone(caps) && b.feasibleNested(caps)
@@ -179,20 +179,20 @@ func (b *bound) feasible(caps []int64) bool {
 	return b.push(b.source, b.sink) == b.demand
 }
 
-// reset takes all flow back, and sets the OSDs' capacities.
+// reset clears the flow and sets the OSDs' capacities.
 func (b *bound) reset(caps []int64) {
 	for i := range b.arcs {
 		b.arcs[i].left = b.full[i]
 	}
 	for i, a := range b.sinks {
-		b.arcs[a].left = b.room(caps[i])
+		b.arcs[a].left = b.arcCapacity(caps[i])
 	}
 }
 
-// room is a cap of an OSD as a capacity: no more than all data.
-func (b *bound) room(most int64) int64 { return min(most, b.demand/b.scale) * b.scale }
+// arcCapacity converts an OSD's cap to an arc capacity, limited to the total demand.
+func (b *bound) arcCapacity(most int64) int64 { return min(most, b.demand/b.scale) * b.scale }
 
-// lowest searches for the lowest level that is feasible, and at least low.
+// lowest searches for the lowest feasible level.
 func (g *group) lowest(b *bound) float64 {
 	if !g.crowded && !b.feasible(g.caps(unlimited/max(1, g.weight))) {
 		g.crowded = true
@@ -202,10 +202,10 @@ func (g *group) lowest(b *bound) float64 {
 	if b.feasible(g.caps(low)) {
 		return low
 	}
-	// OSDs that leave may make it necessary to fill others more than any is now.
+	// If OSDs are removed, the remaining OSDs may have to become fuller than the fullest OSD is now.
 	for try := 0; !b.feasible(g.caps(high)); try++ {
 		if try == 200 {
-			return max(g.fullest(), g.mean()) // nobody may take what has to go
+			return max(g.fullest(), g.mean()) // no OSD may take the data that has to move
 		}
 		low, high = high, high*1.1
 	}
@@ -220,12 +220,12 @@ func (g *group) lowest(b *bound) float64 {
 			low = mid
 		}
 	}
-	return g.settle(high)
+	return g.roundLevel(high)
 }
 
-// settle makes a level exactly the highest that an OSD at its cap has: a hair below it, caps of some OSDs would be a
-// shard less.
-func (g *group) settle(level float64) float64 {
+// roundLevel returns the exact level of the fullest OSD when all OSDs are filled to their caps for the given level. At any lower level than
+// the result, some caps would be one shard smaller.
+func (g *group) roundLevel(level float64) float64 {
 	if !g.even {
 		return level
 	}
@@ -238,9 +238,8 @@ func (g *group) settle(level float64) float64 {
 	return most
 }
 
-// excess is the least that has to leave OSDs for all of them to be within their caps: in
-// bytes (or shards), of whole shards, and as a number of shards, the largest leaving first. No plan moves
-// less.
+// excess returns the minimum amount of data that any plan must move off the OSDs to bring them all within their caps. The first result is
+// that amount as a load, made up of whole shards. The second is the number of shards, assuming that the largest shards leave first.
 func (g *group) excess(caps []int64) (load, shards int64) {
 	over := make([]int64, len(g.osds))
 	for i, o := range g.ids {

@@ -2,11 +2,10 @@ package placement
 
 import "slices"
 
-// A rule that chooses a few buckets first and several OSDs in each (two racks, two hosts
-// in each) lets no single shard change the outer bucket: all shards of a PG in it have to
-// go together, a bundle.
+// Some rules choose a few buckets and then several OSDs in each, such as two racks with two hosts each. A single shard then cannot change
+// its outer bucket. All shards of a PG in that bucket must move together, as a bundle.
 
-// bundled says whether the pool's rule is of that kind.
+// bundled reports whether the pool's rule has bundles.
 func (p *pool) bundled() bool {
 	return slices.ContainsFunc(p.rule.blocks, func(b block) bool { return b.bundles() })
 }
@@ -15,16 +14,14 @@ func (b *block) bundles() bool {
 	return len(b.levels) > 0 && b.levels[0].each > 1 && !b.levels[0].distinct
 }
 
-// bundled says whether a shard is part of a bundle.
+// bundled reports whether a shard is part of a bundle.
 func (s *solver) bundled(x shard) bool {
 	b := s.pgs[x.pg].pool.rule.blockOf(int(x.place))
 	return b != nil && b.bundles()
 }
 
-// moveBundles moves bundles off OSDs above their caps, to outer buckets where their shards
-// find OSDs with room. With strict all shards of a bundle are on such OSDs and all find
-// room, so that no move is spent in vain; else more OSDs have to be relieved than get
-// too much.
+// moveBundles moves bundles from OSDs above their caps to outer buckets that have room. If strict is true, every shard of the bundle must
+// come from an overfull OSD and find room, so no move is wasted. Otherwise a move must relieve more OSDs than it overfills.
 func (s *solver) moveBundles(strict bool) {
 	if !slices.ContainsFunc(s.members, (*pool).bundled) {
 		return
@@ -32,7 +29,7 @@ func (s *solver) moveBundles(strict bool) {
 	for range maxBundleRounds {
 		moved := false
 		room := s.receivers()
-		for _, o := range s.over() {
+		for _, o := range s.overfullOSDs() {
 			for _, x := range s.own[o] {
 				if s.slack(o) >= 0 {
 					break
@@ -48,10 +45,10 @@ func (s *solver) moveBundles(strict bool) {
 	}
 }
 
-// maxBundleRounds bounds how often OSDs above their caps are gone through.
+// maxBundleRounds limits the passes over the overfull OSDs.
 const maxBundleRounds = 4
 
-// bundle lists the shards that are in one outer bucket with x.
+// bundle lists the shards that share an outer bucket with x.
 func (s *solver) bundle(x shard) []shard {
 	p := &s.pgs[x.pg]
 	b := p.pool.rule.blockOf(int(x.place))
@@ -104,13 +101,13 @@ func (s *solver) moveBundle(x shard, room []int32, strict bool) bool {
 	return false
 }
 
-// targets finds OSDs for a bundle, the first of them given; all but as many as may be
-// crowded have room. Places are the PG's without the bundle, and are left so.
+// targets finds OSDs for a bundle. The bundle's first shard goes to the given OSD. The last argument limits how many of the chosen OSDs may
+// lack room for their shard. The places slice holds the PG's OSDs without the bundle, and is restored on return.
 func (s *solver) targets(places []int32, bundle []shard, first int32, room, found []int32, crowded int) []int32 {
 	p := &s.pgs[bundle[0].pg]
 	for i, y := range bundle {
 		fits := func(o int32, most int64) bool {
-			return s.slack(o) >= most && s.fitsAnyOrder(y, o) && s.osds[o].takes && p.pool.rule.allows(places, int(y.place), o)
+			return s.slack(o) >= most && s.fitsAnyOrder(y, o) && s.osds[o].acceptsShards && p.pool.rule.allows(places, int(y.place), o)
 		}
 		to := none
 		if i == 0 {
@@ -134,7 +131,7 @@ func (s *solver) targets(places []int32, bundle []shard, first int32, room, foun
 	return found
 }
 
-// leastCrowded is the OSD with the most room, or the least too much, that fits, or none.
+// leastCrowded returns the fitting OSD with the most room or the smallest excess, or none.
 func (s *solver) leastCrowded(fits func(int32, int64) bool) int32 {
 	best := none
 	for _, o := range s.ids {

@@ -6,26 +6,25 @@ import (
 	"github.com/holdfast-storage/holdfast/pkg/fault"
 )
 
-// Prefer says what a plan for a change spares.
+// Prefer selects what a plan for a change minimizes.
 type Prefer string
 
-// The preferences. PreferBytes keeps every shard where it is unless it has to leave, which
-// takes an upmap for each that CRUSH would move. PreferPairs lets CRUSH move what it wants
-// and evens out after it.
+// PreferBytes keeps every shard in place unless it must move, which needs an upmap for each shard that CRUSH would move. PreferPairs
+// accepts CRUSH's moves and balances afterwards.
 const (
 	PreferBytes Prefer = "bytes"
 	PreferPairs Prefer = "pairs"
 )
 
-// Change is a plan for a cluster that changes: OSDs come, go or change their size.
+// Change is a plan for adding, removing or resizing OSDs.
 type Change struct {
 	Prefer Prefer `json:"prefer"`
-	// Raw capacities are sums of CRUSH weights, in bytes, a weight of 1.0 being a TiB. Disks of another size than their weight count with their size, where that
-	// is known.
+	// Raw capacities are sums of CRUSH weights in bytes, where a weight of 1.0 is one TiB. If a disk's size is known and differs from its
+	// weight, the size is used.
 	RawBefore int64 `json:"raw_bytes_before"`
 	RawAfter  int64 `json:"raw_bytes_after"`
-	// Parts of the raw capacity that can be filled: before, after if CRUSH alone decides,
-	// after the plan, at best.
+	// These fields are the usable fractions of the raw capacity: before the change, after the change if CRUSH alone places the data, after
+	// the plan, and in the best possible case.
 	UsableBefore float64 `json:"usable_before"`
 	UsableCrush  float64 `json:"usable_crush_alone"`
 	UsableAfter  float64 `json:"usable_after"`
@@ -35,44 +34,48 @@ type Change struct {
 	MovesCrush      int64 `json:"moves_crush_alone"`
 	MovesLowerBound int64 `json:"moves_lower_bound"`
 	ShardsTotal     int64 `json:"shards"`
-	// Bytes are 0 where the PGs' bytes are not known.
+	// Bytes are 0 if the PG sizes are unknown.
 	BytesMoved      int64  `json:"bytes_moved"`
 	BytesCrush      int64  `json:"bytes_moved_crush_alone"`
 	BytesLowerBound int64  `json:"bytes_lower_bound"`
 	BytesTotal      int64  `json:"bytes"`
 	UpmapPairs      int    `json:"upmap_pairs"`
 	LimitedBy       string `json:"limited_by"`
-	// Untouched says which pools have no upmaps from the plan, and why: CRUSH alone decides where their PGs go.
+	// Untouched lists the pools for which the plan sets no upmaps, with the reasons. CRUSH alone places their PGs.
 	Untouched []string `json:"untouched,omitempty"`
-	// Hints are what the cluster lacks after the change, with the commands that mend it.
+	// Hints are the problems that remain after the change, with the commands that fix them.
 	Hints []Hint `json:"hints,omitempty"`
+	// UnknownPGs counts the PGs whose size was estimated: see Cluster.UnknownPGs.
+	UnknownPGs int `json:"unknown_pgs,omitempty"`
 
 	Upmaps []Upmap `json:"-"`
 	Known  bool    `json:"-"`
 
-	target []int32 // the plan's places, as those of a world
+	target []int32 // the planned placement, indexed like world.cur
 }
 
-// PlanChange plans the way from one cluster to another of the same pools. The upmaps are
-// for the second: they are to be set right after the change, while `norebalance` is set.
+// PlanChange plans the transition between two states of a cluster with the same pools. The upmaps apply to the state after the change. Set
+// them immediately after the change, while `norebalance` is set.
 func PlanChange(before, after Cluster, prefer Prefer) (*Change, error) {
 	if prefer != PreferBytes && prefer != PreferPairs {
-		return nil, fault.New(fault.Invalid, "%q is no preference: bytes or pairs", prefer)
+		return nil, fault.New(fault.Invalid, "invalid preference %q: want bytes or pairs", prefer)
 	}
 	was, err := newWorldToChange(before)
 	if err != nil {
 		return nil, err
 	}
-	w, err := was.after(after)
+	w, err := was.remapAfter(after)
 	if err != nil {
 		return nil, err
 	}
 	if len(was.cur) != len(w.cur) {
 		return nil, fault.New(fault.Invalid, "the pools before and after the change are not the same")
 	}
-	c := &Change{Prefer: prefer, RawBefore: was.raw(), RawAfter: w.raw(), UsableBefore: was.usable(), UsableCrush: w.usable(), Known: !w.counts}
+	c := &Change{
+		Prefer: prefer, RawBefore: was.raw(), RawAfter: w.raw(), UsableBefore: was.usable(), UsableCrush: w.usable(), Known: w.sizesKnown,
+	}
 	w.old = was.cur
-	w.limits()
+	w.setLoadLimits()
 	c.MovesCrush, c.BytesCrush = w.moved()
 	crushed := slices.Clone(w.cur)
 	forced := w.keepOld()
@@ -90,8 +93,8 @@ func PlanChange(before, after Cluster, prefer Prefer) (*Change, error) {
 	for i := range w.pgs {
 		c.ShardsTotal += int64(w.pgs[i].n)
 	}
-	if w.counts {
-		c.BytesCrush, c.BytesLowerBound = 0, 0
+	if w.countsShards { // the bounds above are in shards
+		_, c.BytesLowerBound = w.leastForSparse()
 	}
 	return c, nil
 }
@@ -101,9 +104,10 @@ func (c *Change) apply(b *Balance) {
 	c.Moves, c.MovesLowerBound = b.Moves, b.MovesLowerBound
 	c.BytesMoved, c.BytesLowerBound, c.BytesTotal = b.BytesMoved, b.BytesLowerBound, b.BytesTotal
 	c.Upmaps, c.UpmapPairs, c.Untouched, c.Hints = b.Upmaps, b.UpmapPairs, b.Untouched, b.Hints
+	c.UnknownPGs = b.UnknownPGs
 }
 
-// Short says which pools have fewer hosts (racks, OSDs) after the change than their copies need.
+// Short lists the pools that have too few hosts (or racks, or OSDs) for their copies after the change.
 func (c *Change) Short() (list []string) {
 	for _, h := range c.Hints {
 		if h.Key == PoolShort {
@@ -122,19 +126,19 @@ func (w *world) raw() int64 {
 	return int64(sum * (1 << 40))
 }
 
-// usable is that of the group with the least.
+// usable returns the smallest usable fraction of any group.
 func (w *world) usable() float64 {
 	least := 1.0
 	for _, g := range w.groups() {
-		least = min(least, g.room())
+		least = min(least, g.usableFraction())
 	}
 	return least
 }
 
-// leastMoves adds up what has to leave OSDs for the bound.
+// leastMoves sums the minimum moves that reach the bound.
 func (w *world) leastMoves() (shards, load int64) {
 	for _, g := range w.groups() {
-		l, n := g.least(g.saveFrom(w.old), g.lowest(g.newBound()))
+		l, n := g.minMoves(g.saveFrom(w.old), g.lowest(g.newBound()))
 		shards, load = shards+n, load+l
 	}
 	return shards, load

@@ -24,8 +24,7 @@ func balanced(t testing.TB) (*placementtest.Image, placement.Cluster) {
 	return im, read(t, im)
 }
 
-// after is the map that Ceph would have after a change: its tools read the CRUSH map that
-// was edited here.
+// after returns the map that Ceph would have after a change, so that Ceph's tools read the CRUSH map edited here.
 func after(t testing.TB, im *placementtest.Image, c placement.Cluster) *placementtest.Image {
 	t.Helper()
 	binary, err := c.Crush.Binary()
@@ -109,8 +108,10 @@ func judgeChange(t *testing.T, name string, im *placementtest.Image, cluster pla
 			hosts[pg] = true
 		}
 	}
-	t.Logf("%s, sparing %s: usable %.2f %% -> %.2f %% (CRUSH alone %.2f %%, bound %.2f %%), %d moves, %.2f %% (CRUSH alone %d; at least %d, %.2f %%), %d pairs; %s", name, c.Prefer,
-		c.UsableBefore*100, c.UsableAfter*100, c.UsableCrush*100, c.Bound*100, moves, float64(moves)*100/float64(c.ShardsTotal), c.MovesCrush, c.MovesLowerBound, float64(c.MovesLowerBound)*100/float64(c.ShardsTotal), c.UpmapPairs, c.LimitedBy)
+	t.Logf("%s, sparing %s: usable %.2f %% -> %.2f %% (CRUSH alone %.2f %%, bound %.2f %%), %d moves, %.2f %% (CRUSH alone %d; "+
+		"at least %d, %.2f %%), %d pairs; %s", name, c.Prefer,
+		c.UsableBefore*100, c.UsableAfter*100, c.UsableCrush*100, c.Bound*100, moves, float64(moves)*100/float64(c.ShardsTotal), c.MovesCrush,
+		c.MovesLowerBound, float64(c.MovesLowerBound)*100/float64(c.ShardsTotal), c.UpmapPairs, c.LimitedBy)
 	if moves != c.Moves || len(hosts) > 0 {
 		t.Errorf("%s: osdmaptool's mappings have %d moves, the plan %d; %d PGs are not on 3 hosts", name, moves, c.Moves, len(hosts))
 	}
@@ -122,9 +123,9 @@ func judgeChange(t *testing.T, name string, im *placementtest.Image, cluster pla
 	}
 }
 
-// TestChangesOfUnseenClusters changes made-up clusters at random, as they are and with a
-// plan carried out before: osdmaptool must cancel no upmap of the plan, and count its
-// moves, and no PG may break its rule. Plans that spare bytes must move hardly more than the least.
+// TestChangesOfUnseenClusters applies random changes to generated clusters, with and without balancing them first. osdmaptool must cancel
+// none of the plan's upmaps and count the same moves, and no PG may break its rule. Plans that minimize bytes must move little more than
+// the lower bound.
 func TestChangesOfUnseenClusters(t *testing.T) {
 	placementtest.NeedTools(t)
 	var even, uneven, bundled spared
@@ -147,11 +148,11 @@ func TestChangesOfUnseenClusters(t *testing.T) {
 	}
 }
 
-// spared counts plans that spare bytes, and those that do well.
+// spared counts the plans that minimize bytes, and how many of them are good.
 type spared struct{ all, good int }
 
-// count judges one. The least is what the plan says: were it too much, the other plan, which spares pairs,
-// might move less and be at the bound.
+// count evaluates one plan against the lower bound that the plan itself reports. The plan that minimizes upmap pairs serves as a
+// cross-check: if the lower bound were too high, that plan could reach the best usable fraction with fewer moves than the bound allows.
 func (s *spared) count(t *testing.T, seed uint64, c, pairs *placement.Change) {
 	t.Helper()
 	moved, least, others := float64(c.Moves), float64(c.MovesLowerBound), float64(pairs.Moves)
@@ -166,11 +167,12 @@ func (s *spared) count(t *testing.T, seed uint64, c, pairs *placement.Change) {
 		s.good++
 		return
 	}
-	t.Logf("seed %d: usable %.3f %%, bound %.3f %%, moved %.0f, at least %.0f (%.3f); %s", seed, c.UsableAfter*100, c.Bound*100, moved, least, moved/least, c.LimitedBy)
+	t.Logf("seed %d: usable %.3f %%, bound %.3f %%, moved %.0f, at least %.0f (%.3f); %s",
+		seed, c.UsableAfter*100, c.Bound*100, moved, least, moved/least, c.LimitedBy)
 }
 
-// TestChangesThatLeavePGsShort takes away what PGs need: CRUSH finds no fifth host for
-// some of an erasure-coded pool (53), no second one in a rack for some of a replicated (84).
+// TestChangesThatLeavePGsShort removes failure domains that PGs need. With seed 53, CRUSH finds no fifth host for some PGs of an
+// erasure-coded pool; with seed 84, it finds no second host in a rack for some PGs of a replicated pool.
 func TestChangesThatLeavePGsShort(t *testing.T) {
 	placementtest.NeedTools(t)
 	withoutRaceDetector(t)
@@ -187,7 +189,7 @@ func TestChangesThatLeavePGsShort(t *testing.T) {
 	}
 }
 
-// changeUnseen changes one made-up cluster, balanced before or not, with both preferences.
+// changeUnseen changes one generated cluster, optionally balanced first, and plans with both preferences.
 func changeUnseen(t *testing.T, seed uint64, balanced bool, judge func(r *placementtest.Random, bytes, pairs *placement.Change)) {
 	t.Helper()
 	r := placementtest.NewRandom(seed + 500)
@@ -232,7 +234,7 @@ func changeUnseen(t *testing.T, seed uint64, balanced bool, judge func(r *placem
 	judge(r, plans[0], plans[1])
 }
 
-// readWithBytes reads a made-up cluster's map, and knows what its PGs hold.
+// readWithBytes reads a generated cluster's map and adds the sizes of its PGs.
 func readWithBytes(t *testing.T, r *placementtest.Random, im *placementtest.Image) placement.Cluster {
 	t.Helper()
 	cluster := read(t, im)
@@ -245,13 +247,15 @@ func readWithBytes(t *testing.T, r *placementtest.Random, im *placementtest.Imag
 	return cluster
 }
 
-func checkChange(t *testing.T, seed uint64, r *placementtest.Random, im *placementtest.Image, cluster placement.Cluster, c *placement.Change) {
+func checkChange(
+	t *testing.T, seed uint64, r *placementtest.Random, im *placementtest.Image, cluster placement.Cluster, c *placement.Change,
+) {
 	t.Helper()
 	changed := after(t, im, cluster)
 	file := apply(changed, c.Upmaps).Write(t)
 	crushed, was, is := placementtest.Mappings(t, changed.Write(t)), placementtest.Mappings(t, im.Write(t)), placementtest.Mappings(t, file)
 	known := *r
-	for id := len(r.OSDs); id < len(cluster.OSDs.OSDs); id++ { // the new host's are in a host and a rack of their own
+	for id := len(r.OSDs); id < len(cluster.OSDs.OSDs); id++ { // the new host's OSDs get their own host and rack entry
 		rack := -1
 		if holder := cluster.Crush.Holder(cluster.Crush.BucketNamed("new").ID); r.Racks > 0 {
 			rack = int(holder.Name[1] - '0')
@@ -266,7 +270,8 @@ func checkChange(t *testing.T, seed uint64, r *placementtest.Random, im *placeme
 				t.Fatalf("seed %d: %s is at %v, domain %d class %q", seed, pg, is[pg].Up, p.Domain, p.Class)
 			}
 			for i, o := range is[pg].Up {
-				if o == osdmap.None || p.Type == crush.Erasure && i < len(was[pg].Up) && was[pg].Up[i] == o || p.Type != crush.Erasure && slices.Contains(was[pg].Up, o) {
+				if o == osdmap.None || p.Type == crush.Erasure && i < len(was[pg].Up) && was[pg].Up[i] == o ||
+					p.Type != crush.Erasure && slices.Contains(was[pg].Up, o) {
 					continue
 				}
 				moves++

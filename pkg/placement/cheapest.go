@@ -5,10 +5,10 @@ import (
 	"slices"
 )
 
-// leaf is an OSD below a block of a rule, and the innermost and the outermost bucket above it that the block counts.
+// leaf is an OSD in a block of a rule, with its innermost and outermost failure domain.
 type leaf struct{ osd, inner, outer int32 }
 
-// pick is an OSD that a PG may take, with its price, and what moving there costs.
+// pick is a candidate OSD for a PG, with its price and the cost of moving there.
 type pick struct {
 	osd          int32
 	price, moved float64
@@ -16,19 +16,19 @@ type pick struct {
 
 func (p pick) sum() float64 { return p.price + p.moved }
 
-// picked is room for what a PG takes: in an inner bucket, in an outer one, in all.
+// picked is scratch space for a PG's picks: in an inner bucket, in an outer one, and overall.
 type picked struct {
 	inner, outer, all []pick
 	osds              []int32
 }
 
-// choice is where a PG goes, how many of its shards move there, and what it costs with the prices of the OSDs.
+// choice is a PG's placement, the number of shards that move, and the cost including the OSDs' prices.
 type choice struct {
 	osds        []int32
 	moved, cost float64
 }
 
-// cheapestOf is cheapest for a PG of whose OSDs one of each ring has to leave its place: whichever is the cheapest.
+// cheapestOf is like the cheapest method, but requires one OSD of each ring to leave its position. It picks the cheapest combination.
 func (x *pricer) cheapestOf(p *pg, b *block, rings [][]int, leaving []int32) choice {
 	if len(rings) == 0 {
 		return x.cheapest(p, b, leaving)
@@ -44,11 +44,11 @@ func (x *pricer) cheapestOf(p *pg, b *block, rings [][]int, leaving []int32) cho
 	return best
 }
 
-// cheapest takes the cheapest places for a PG that a block of its rule allows. OSDs that leave their place
-// cost a move. Where a rule is intricate it takes cheaper ones yet: rules of more than two levels count by the
-// innermost one alone, and so do PGs that lack places of rules of two.
+// cheapest returns the cheapest placement of a PG that a block of its rule allows. The caller lists the OSDs that must leave their
+// positions; keeping such an OSD still costs a move. For rules with more than two levels, and for two-level rules if the PG lacks shards,
+// only the innermost level is enforced. The cost is then an underestimate.
 func (x *pricer) cheapest(p *pg, b *block, leaving []int32) (c choice) {
-	list, n := x.below(b), 0
+	list, n := x.blockLeaves(b), 0
 	for _, o := range x.places(p)[b.from:min(b.to, int(p.n))] {
 		if o != none {
 			n++
@@ -65,18 +65,18 @@ func (x *pricer) cheapest(p *pg, b *block, leaving []int32) (c choice) {
 		k.inner = k.inner[:0]
 		for ; at < len(list) && list[at].inner == first.inner; at++ {
 			if o, ok := x.offer(p, list[at].osd, leaving); ok {
-				k.inner = cheaper(k.inner, o, each)
+				k.inner = insertPick(k.inner, o, each)
 			}
 		}
 		for _, o := range k.inner {
 			if nested {
-				k.outer = cheaper(k.outer, o, b.levels[0].each)
+				k.outer = insertPick(k.outer, o, b.levels[0].each)
 			} else {
-				k.all = cheaper(k.all, o, n)
+				k.all = insertPick(k.all, o, n)
 			}
 		}
 		if nested && (at == len(list) || list[at].outer != first.outer) {
-			k.all = cheaperBucket(k.all, k.outer, b.levels[0])
+			k.all = insertBucketPicks(k.all, k.outer, b.levels[0])
 			k.outer = k.outer[:0]
 		}
 	}
@@ -89,7 +89,7 @@ func (x *pricer) cheapest(p *pg, b *block, leaving []int32) (c choice) {
 	return c
 }
 
-// offer is what an OSD costs a PG.
+// offer returns the cost of an OSD for a PG.
 func (x *pricer) offer(p *pg, o int32, leaving []int32) (pick, bool) {
 	if slices.Contains(x.oldPlaces(p), o) {
 		if slices.Contains(leaving, o) {
@@ -97,11 +97,11 @@ func (x *pricer) offer(p *pg, o int32, leaving []int32) (pick, bool) {
 		}
 		return pick{o, x.price[o], 0}, true
 	}
-	return pick{o, x.price[o], 1}, x.osds[o].takes
+	return pick{o, x.price[o], 1}, x.osds[o].acceptsShards
 }
 
-// below lists the OSDs of a block that may have data, bucket by bucket.
-func (x *pricer) below(b *block) []leaf {
+// blockLeaves lists the OSDs of a block that have weight, sorted by bucket.
+func (x *pricer) blockLeaves(b *block) []leaf {
 	if list := x.leaves[b]; list != nil {
 		return list
 	}
@@ -121,8 +121,8 @@ func (x *pricer) below(b *block) []leaf {
 	return list
 }
 
-// cheaper adds to a list of the cheapest, so many at most.
-func cheaper(list []pick, c pick, most int) []pick {
+// insertPick inserts c into a sorted list, and truncates the list to the given maximum length.
+func insertPick(list []pick, c pick, most int) []pick {
 	at := len(list)
 	for at > 0 && list[at-1].sum() > c.sum() {
 		at--
@@ -133,8 +133,8 @@ func cheaper(list []pick, c pick, most int) []pick {
 	return slices.Insert(list[:min(len(list), most-1)], at, c)
 }
 
-// cheaperBucket adds the picks of an outer bucket to those of the cheapest ones, all of the same number.
-func cheaperBucket(all, bucket []pick, l level) []pick {
+// insertBucketPicks inserts the picks of an outer bucket into the list of the cheapest buckets. Every bucket has the same number of picks.
+func insertBucketPicks(all, bucket []pick, l level) []pick {
 	if len(bucket) < l.each {
 		return all
 	}

@@ -11,20 +11,20 @@ import (
 	"github.com/holdfast-storage/holdfast/pkg/storage"
 )
 
-// Spread says what keeps the copies of one PG apart.
+// Spread is how the copies of a PG are separated: one of the constants, or the name of another bucket type, such as "rack".
 type Spread string
 
 // The spreads, from the narrowest.
 const (
-	OverOSDs     Spread = "osds"      // each copy on an OSD of its own
+	OverOSDs     Spread = "osds"      // each copy on a different OSD
 	OverTwoHosts Spread = "two hosts" // at most two copies on a host
-	OverHosts    Spread = "hosts"     // each copy on a host of its own
+	OverHosts    Spread = "hosts"     // each copy on a different host
 )
 
-// spreads are in their order.
+// spreads is sorted from narrow to wide.
 var spreads = [...]Spread{OverOSDs, OverTwoHosts, OverHosts}
 
-// wider says whether s keeps copies further apart than o. A spread that is none of the three is wider than all.
+// wider reports whether s separates copies more than o. Any other bucket type is wider than the three constants.
 func (s Spread) wider(o Spread) bool { return s.rank() > o.rank() }
 
 func (s Spread) rank() int {
@@ -34,15 +34,16 @@ func (s Spread) rank() int {
 	return len(spreads)
 }
 
-// Copies is how many copies the data of a replicated pool has, and how they are spread.
+// Copies is the number of copies of a replicated pool, and how they are spread.
 type Copies struct {
 	Size    int    `json:"size"`
 	MinSize int    `json:"min_size"`
 	Spread  Spread `json:"spread"`
 }
 
-// CopiesFor returns the copies for what there is: hosts has the number of OSDs of each host. Three copies take three OSDs. The copies are as far
-// apart as the hosts allow. With two copies, min_size is 1, because writes would else stop with the first OSD.
+// CopiesFor returns the best replication for the available hardware. The hosts parameter lists the number of OSDs on each host. Three
+// copies need three OSDs, and are spread as widely as the hosts allow. With two copies min_size is 1, because one failed OSD would
+// otherwise block writes.
 func CopiesFor(hosts []int) Copies {
 	osds, full := 0, 0
 	for _, n := range hosts {
@@ -64,20 +65,20 @@ func CopiesFor(hosts []int) Copies {
 	}
 }
 
-// Raise is a pool that can have more copies, or copies that are further apart, because there are more OSDs or hosts than when it got its own.
+// Raise describes a pool that can have more copies, or a wider spread, because OSDs or hosts were added.
 type Raise struct {
 	Pool string `json:"pool"`
 	From Copies `json:"from"`
 	To   Copies `json:"to"`
-	// Rule is the name of the CRUSH rule that the pool has then, and Bytes is what Ceph copies for it.
+	// Rule is the pool's new CRUSH rule, and Bytes is how much Ceph will copy.
 	Rule  string        `json:"rule"`
 	Bytes storage.Bytes `json:"bytes"`
 	Class string        `json:"device_class,omitempty"`
-	OSDs  int           `json:"osds"` // that there are for the pool
+	OSDs  int           `json:"osds"` // available to the pool
 	Hosts int           `json:"hosts"`
 }
 
-// Raises lists the pools that follow what there is (Follows) and lag behind it. Nothing in it lowers copies, min_size or spread.
+// Raises lists the pools with automatic replication (see Follows) that can be improved. It never lowers size, min_size or spread.
 func (c Cluster) Raises() ([]Raise, error) {
 	var list []Raise
 	for i := range c.OSDs.Pools {
@@ -96,8 +97,8 @@ func (c Cluster) Raises() ([]Raise, error) {
 	return list, nil
 }
 
-// RaiseOf says what a pool can have more than it has; nil: nothing. Pools that are erasure-coded, or whose CRUSH rule is of another form than
-// Holdfast's own three, are left as they are.
+// RaiseOf returns how a pool's replication can be improved, or nil. It ignores erasure-coded pools, and pools whose CRUSH rule does not
+// have one of Holdfast's three forms.
 func (c Cluster) RaiseOf(p *osdmap.Pool) (*Raise, error) {
 	id := osdmap.RuleOf(c.Crush, p)
 	if p.Erasure() || id < 0 {
@@ -112,13 +113,13 @@ func (c Cluster) RaiseOf(p *osdmap.Pool) (*Raise, error) {
 	to.Size, to.MinSize = max(to.Size, now.Size), max(to.MinSize, now.MinSize)
 	crowded := to.Size > now.Size && now.Spread == OverHosts && countFull(hosts) < to.Size // more copies than hosts
 	if !to.Spread.wider(now.Spread) && !crowded || to.Spread == OverHosts && countFull(hosts) < to.Size {
-		to.Spread = now.Spread // a pool of four copies stays over OSDs where there are three hosts
+		to.Spread = now.Spread // with three hosts, a four-copy pool stays spread over OSDs
 	}
 	return c.change(p, root, now, to)
 }
 
-// ChangeOf says what it takes to give a replicated pool these copies, which may be fewer than it has. nil: it has them, or its CRUSH rule is of
-// another form than Holdfast's own three.
+// ChangeOf returns the change that gives a replicated pool these copies, which may be fewer than now. It returns nil if the pool already
+// has them, or if its CRUSH rule does not have one of Holdfast's three forms.
 func (c Cluster) ChangeOf(p *osdmap.Pool, to Copies) (*Raise, error) {
 	id := osdmap.RuleOf(c.Crush, p)
 	if p.Erasure() || id < 0 {
@@ -152,7 +153,7 @@ func (c Cluster) change(p *osdmap.Pool, root crush.ItemID, now, to Copies) (*Rai
 		r.Rule = rule.Name
 	}
 	var err error
-	r.Bytes, err = c.copied(p, after, rule, to.Size)
+	r.Bytes, err = c.bytesToCopy(p, after, rule, to.Size)
 	return r, err
 }
 
@@ -165,15 +166,18 @@ func countFull(hosts []int) (n int) {
 	return n
 }
 
-// hostType is the type of hosts in the CRUSH map, -1 where there is none.
-func hostType(m *crush.Map) int {
-	if i := slices.IndexFunc(m.Types, func(t crush.Type) bool { return t.Name == "host" }); i >= 0 {
+// hostType returns the ID of the CRUSH type "host", or -1.
+func hostType(m *crush.Map) int { return typeNamed(m, "host") }
+
+func typeNamed(m *crush.Map, name string) int {
+	if i := slices.IndexFunc(m.Types, func(t crush.Type) bool { return t.Name == name }); i >= 0 {
 		return m.Types[i].ID
 	}
 	return -1
 }
 
-// spreadOf reads the root and the spread of a rule that is of one of the forms that WithSpread makes. A rule that chooses racks, say, is not.
+// spreadOf returns the root and spread of a rule in one of the forms that WithSpread creates. ok is false for other rules, such as one that
+// chooses racks.
 func (c Cluster) spreadOf(r *crush.Rule) (root crush.ItemID, s Spread, ok bool) {
 	var steps []crush.Step
 	for _, step := range r.Steps {
@@ -189,7 +193,8 @@ func (c Cluster) spreadOf(r *crush.Rule) (root crush.ItemID, s Spread, ok bool) 
 	}
 	root = crush.ItemID(steps[0].Arg1)
 	for _, s := range spreads {
-		if slices.Equal(steps, stepsFor(root, s, hostType(c.Crush))) || s == OverOSDs && len(steps) == 3 && steps[1].Arg1 == 0 && steps[1].Arg2 == 0 {
+		if slices.Equal(steps, stepsFor(root, s, hostType(c.Crush))) || s == OverOSDs && len(steps) == 3 && steps[1].Arg1 == 0 &&
+			steps[1].Arg2 == 0 {
 			return root, s, true
 		}
 	}
@@ -208,16 +213,21 @@ func stepsFor(root crush.ItemID, s Spread, host int) []crush.Step {
 	return []crush.Step{take, {Op: crush.OpChooseFirstN}, emit}
 }
 
-// WithSpread returns a CRUSH map that has a rule for replicated pools of that size, below a root and with that spread, and the rule. A rule
-// that does the same already is taken, and then the map is the one given.
+// WithSpread returns a rule for replicated pools with the given root, spread and size, and a CRUSH map that contains it. If an equivalent
+// rule exists, it returns that rule and the unchanged map.
 func WithSpread(m *crush.Map, root crush.ItemID, s Spread, size int) (*crush.Map, *crush.Rule, error) {
-	host := hostType(m)
-	if host < 0 && s != OverOSDs {
-		return nil, nil, fault.New(fault.Precondition, "the CRUSH map has no type host")
+	domain, form := "host", s
+	if s.wider(OverHosts) {
+		domain, form = string(s), OverHosts
 	}
-	steps := stepsFor(root, s, host)
+	kind := typeNamed(m, domain)
+	if kind < 0 && s != OverOSDs {
+		return nil, nil, fault.New(fault.Precondition, "the CRUSH map has no type %s", domain)
+	}
+	steps := stepsFor(root, form, kind)
 	for _, r := range m.Rules {
-		if r != nil && r.Type == crush.Replicated && slices.Equal(r.Steps, steps) && int(r.MinSize) <= size && (r.MaxSize == 0 || size <= int(r.MaxSize)) {
+		if r != nil && r.Type == crush.Replicated && slices.Equal(r.Steps, steps) && int(r.MinSize) <= size &&
+			(r.MaxSize == 0 || size <= int(r.MaxSize)) {
 			return m, r, nil
 		}
 	}
@@ -226,7 +236,7 @@ func WithSpread(m *crush.Map, root crush.ItemID, s Spread, size int) (*crush.Map
 		id = len(m.Rules)
 	}
 	if id > 255 {
-		return nil, nil, fault.New(fault.Precondition, "the CRUSH map has %d rules: remove one that no pool uses", id)
+		return nil, nil, fault.New(fault.Precondition, "the CRUSH map already has the maximum of %d rules: remove an unused rule", id)
 	}
 	name := "over_" + strings.ReplaceAll(string(s), " ", "_")
 	if b := m.Bucket(root); b != nil && b.Name != "default" {
@@ -250,7 +260,7 @@ func WithSpread(m *crush.Map, root crush.ItemID, s Spread, size int) (*crush.Map
 	return after, rule, nil
 }
 
-// osdsByHost counts the OSDs below a bucket that have weight and are in, host by host. An OSD that is down for a while counts.
+// osdsByHost counts, per host, the OSDs below a bucket that have weight and are marked in. This includes OSDs that are down.
 func (c Cluster) osdsByHost(root crush.ItemID) []int {
 	host, count := hostType(c.Crush), map[crush.ItemID]int{}
 	seen := map[crush.ItemID]bool{}
@@ -285,17 +295,17 @@ func (c Cluster) osdsByHost(root crush.ItemID) []int {
 	return list
 }
 
-// Stored is what the PGs of a pool hold, with all copies.
+// Stored returns the raw size of a pool's data, including all copies.
 func (c Cluster) Stored(p *osdmap.Pool) storage.Bytes {
 	var total int64
-	for seed := range p.PGs {
-		total += c.PGs[osdmap.PG{Pool: p.ID, Seed: seed}].Bytes * int64(p.Size)
+	for _, stat := range c.estimate()[p.ID] {
+		total += stat.Bytes * int64(p.Size)
 	}
 	return storage.Bytes(total)
 }
 
-// copied is what Ceph copies to OSDs that do not have it yet, when a pool gets another rule and size.
-func (c Cluster) copied(p *osdmap.Pool, after *crush.Map, rule *crush.Rule, size int) (storage.Bytes, error) {
+// bytesToCopy returns how much Ceph must copy when a pool gets a new rule and size.
+func (c Cluster) bytesToCopy(p *osdmap.Pool, after *crush.Map, rule *crush.Rule, size int) (storage.Bytes, error) {
 	was, err := osdmap.NewMapper(c.OSDs, c.Crush)
 	if err != nil {
 		return 0, err
@@ -312,8 +322,8 @@ func (c Cluster) copied(p *osdmap.Pool, after *crush.Map, rule *crush.Rule, size
 		return 0, err
 	}
 	var total int64
-	for seed := range p.PGs {
-		pg := osdmap.PG{Pool: p.ID, Seed: seed}
+	for seed, stat := range c.estimate()[p.ID] {
+		pg := osdmap.PG{Pool: p.ID, Seed: uint32(seed)}
 		from, err := was.Map(pg)
 		if err != nil {
 			return 0, err
@@ -324,16 +334,16 @@ func (c Cluster) copied(p *osdmap.Pool, after *crush.Map, rule *crush.Rule, size
 		}
 		for _, osd := range to.Up {
 			if !slices.Contains(from.Up, osd) {
-				total += c.PGs[pg].Bytes
+				total += stat.Bytes
 			}
 		}
 	}
 	return storage.Bytes(total), nil
 }
 
-// Follows says whether a pool's copies follow what there is. It does when the pool has the copies that Holdfast has noted on it (Note): who sets
-// another size or min_size by any other way has decided on it, and so has who sets the flag nosizechange. The pools that Ceph makes for its manager bear
-// no note and follow.
+// Follows reports whether a pool's replication is adjusted automatically to the available hardware. That is the case as long as the pool
+// has the copies that Holdfast recorded on it (see Note). Setting another size or min_size, or the flag nosizechange, turns the adjustment
+// off. The pools of Ceph's manager are adjusted even though they have no such record.
 func Follows(p *osdmap.Pool) bool {
 	if p.Erasure() || p.Flags&osdmap.FlagNoSizeChange != 0 {
 		return false
@@ -347,10 +357,11 @@ func Follows(p *osdmap.Pool) bool {
 	return low[0] <= p.Size && p.Size <= high[0] && low[1] <= p.MinSize && p.MinSize <= high[1]
 }
 
-// OfManager reports whether Ceph makes a pool of this name for its manager.
+// OfManager reports whether Ceph creates a pool of this name for its manager.
 func OfManager(pool string) bool { return pool == ".mgr" || pool == "device_health_metrics" }
 
-// Note is what is noted on a pool that follows what there is: its copies, or while it gets others, both.
+// Note returns the value to record on a pool with automatic replication. The value describes the pool's copies. During a change, it
+// describes both the old and the new copies.
 func Note(from, to Copies) string {
 	if from.Size == to.Size && from.MinSize == to.MinSize {
 		return fmt.Sprintf("%d/%d", to.Size, to.MinSize)
@@ -358,16 +369,27 @@ func Note(from, to Copies) string {
 	return fmt.Sprintf("%d/%d to %d/%d", from.Size, from.MinSize, to.Size, to.MinSize)
 }
 
-// MostOnHost returns, by the ids of pools, the most copies or shards of one PG that lie on one host.
+// MostOnHost returns, by pool ID, the highest number of copies or shards that any PG has on a single host.
 func (c Cluster) MostOnHost() (map[int64]int, error) {
+	return c.MostTogether(func(osd int) string {
+		if b := c.Crush.Holder(crush.ItemID(osd)); b != nil {
+			return b.Name
+		}
+		return "no host"
+	})
+}
+
+// MostTogether returns, by pool, the highest number of copies that any PG has in a single group of OSDs. An OSD whose group is "" forms a
+// group of its own.
+func (c Cluster) MostTogether(groupOf func(osd int) string) (map[int64]int, error) {
 	mapper, err := osdmap.NewMapper(c.OSDs, c.Crush)
 	if err != nil {
 		return nil, err
 	}
-	host := make([]crush.ItemID, len(c.OSDs.OSDs))
-	for osd := range host {
-		if b := c.Crush.Holder(crush.ItemID(osd)); b != nil {
-			host[osd] = b.ID
+	group := make([]string, len(c.OSDs.OSDs))
+	for osd := range group {
+		if group[osd] = groupOf(osd); group[osd] == "" {
+			group[osd] = fmt.Sprint("osd ", osd) // cannot collide: CRUSH names contain no spaces
 		}
 	}
 	most := map[int64]int{}
@@ -377,14 +399,28 @@ func (c Cluster) MostOnHost() (map[int64]int, error) {
 			if err != nil {
 				return nil, err
 			}
-			on := map[crush.ItemID]int{}
+			on := map[string]int{}
 			for _, osd := range pg.Up {
-				if osd >= 0 && int(osd) < len(host) {
-					on[host[osd]]++
-					most[p.ID] = max(most[p.ID], on[host[osd]])
+				if osd >= 0 && int(osd) < len(group) {
+					on[group[osd]]++
+					most[p.ID] = max(most[p.ID], on[group[osd]])
 				}
 			}
 		}
 	}
 	return most, nil
+}
+
+// OSDsOf counts the OSDs that can hold a pool's data. It is 0 if the pool's rule does not have one of Holdfast's three forms.
+func (c Cluster) OSDsOf(p *osdmap.Pool) (osds int) {
+	id := osdmap.RuleOf(c.Crush, p)
+	if id < 0 {
+		return 0
+	}
+	if root, _, ok := c.spreadOf(c.Crush.Rules[id]); ok {
+		for _, n := range c.osdsByHost(root) {
+			osds += n
+		}
+	}
+	return osds
 }

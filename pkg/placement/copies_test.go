@@ -35,7 +35,7 @@ func TestCopiesFollowWhatThereIs(t *testing.T) {
 	}
 }
 
-// clusterOf has hosts with so many OSDs each, and a pool over OSDs with 32 PGs of 1000 bytes.
+// clusterOf returns a cluster with the given number of OSDs on each host, and a pool of 32 PGs of 1000 bytes that is spread over OSDs.
 func clusterOf(t *testing.T, hosts []int, size, minSize int, copies string, flags uint64) placement.Cluster {
 	t.Helper()
 	var devices, buckets, items strings.Builder
@@ -53,7 +53,8 @@ func clusterOf(t *testing.T, hosts []int, size, minSize int, copies string, flag
 	}
 	m, err := crush.Parse([]byte(devices.String() + "type 0 osd\ntype 1 host\ntype 10 root\n" + buckets.String() +
 		"root default {\nid -1\nalg straw2\nhash 0\n" + items.String() + "}\n" +
-		"rule replicated_rule {\nid 0\ntype replicated\nmin_size 1\nmax_size 10\nstep take default\nstep choose firstn 0 type osd\nstep emit\n}\n"))
+		"rule replicated_rule {\nid 0\ntype replicated\nmin_size 1\nmax_size 10\nstep take default\nstep choose firstn 0 type osd\n" +
+		"step emit\n}\n"))
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -75,7 +76,7 @@ func clusterOf(t *testing.T, hosts []int, size, minSize int, copies string, flag
 	return c
 }
 
-// TestMoreCopiesThanHostsArePlaced raises pools whose copies are on a host each, where there are more OSDs than hosts.
+// TestMoreCopiesThanHostsArePlaced raises the size of pools that have one copy per host, in clusters with more OSDs than hosts.
 func TestMoreCopiesThanHostsArePlaced(t *testing.T) {
 	for _, test := range []struct {
 		hosts         []int
@@ -86,7 +87,7 @@ func TestMoreCopiesThanHostsArePlaced(t *testing.T) {
 		{[]int{1, 1}, 1, 1, placement.Copies{Size: 2, MinSize: 1, Spread: placement.OverHosts}},
 		{[]int{2, 2}, 2, 1, placement.Copies{Size: 3, MinSize: 2, Spread: placement.OverTwoHosts}},
 		{[]int{2, 2, 2}, 2, 1, placement.Copies{Size: 3, MinSize: 2, Spread: placement.OverHosts}},
-		{[]int{2, 2}, 3, 2, placement.Copies{}}, // a host is gone for a while
+		{[]int{2, 2}, 3, 2, placement.Copies{}}, // a host is temporarily missing
 	} {
 		c := clusterOf(t, test.hosts, test.size, test.minSize, "", 0)
 		after, rule, err := placement.WithSpread(c.Crush, c.Crush.BucketNamed("default").ID, placement.OverHosts, test.size)
@@ -110,7 +111,7 @@ func TestPoolsThatLagBehindAreRaised(t *testing.T) {
 		size, minSize int
 		copies        string
 		flags         uint64
-		want          string // the pool's copies afterwards; "": nothing is raised
+		want          string // the pool's resulting copies; "" if nothing is raised
 	}{
 		"a second disk":                       {[]int{2}, 1, 1, "1/1", 0, "2/1 over osds by replicated_rule, 32 kB"},
 		"three disks":                         {[]int{3}, 1, 1, "1/1", 0, "3/2 over osds by replicated_rule, 64 kB"},
@@ -141,7 +142,7 @@ func TestPoolsThatLagBehindAreRaised(t *testing.T) {
 	}
 }
 
-// TestTheRulesOfRaisesKeepCopiesApart maps all PGs by the rules that raises make.
+// TestTheRulesOfRaisesKeepCopiesApart maps all PGs with the rules that a raise creates.
 func TestTheRulesOfRaisesKeepCopiesApart(t *testing.T) {
 	for _, test := range []struct {
 		hosts       []int

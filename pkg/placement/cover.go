@@ -1,16 +1,16 @@
 package placement
 
 const (
-	// coverSteps is how finely cover tells sums apart: a part of what has to leave.
+	// coverSteps is the resolution of cover's sums, as a fraction of the excess.
 	coverSteps = 1 << 14
-	// coverShards is how many average shards may have to leave for cover to look at sums: those
-	// of more are as good as dense.
+	// coverShards is the largest excess for which cover computes subset sums, measured in average-sized shards. For a larger excess,
+	// practically every sum is possible.
 	coverShards = 12
 )
 
-// cover is the least that whole shards of those sizes can add up to and be at least excess,
-// or a little less than that, never more: sums are told apart to a 16,384th, sizes rounded
-// down. All sums are found as bits of one long number, shifted by each size (Bellman 1957).
+// cover returns the smallest sum of a subset of sizes that is at least excess. It may underestimate slightly, but never overestimates,
+// because sizes are rounded down to 1/16,384 of excess. The possible sums are stored as a bit set, which is shifted by each size in turn
+// (Bellman 1957).
 func cover(sizes []int64, excess int64) int64 {
 	if excess <= 0 || len(sizes) == 0 {
 		return max(0, excess)
@@ -29,7 +29,7 @@ func cover(sizes []int64, excess int64) int64 {
 	for _, s := range sizes {
 		shiftIn(sums, int(s/quantum), top)
 	}
-	// A sum of n shards may have lost a quantum for each by rounding.
+	// Rounding may have reduced a sum by up to one quantum per shard.
 	for at := int(excess/quantum) - coverShards*2; at <= top; at++ {
 		if at > 0 && sums[at/64]>>(at%64)&1 == 1 {
 			return max(excess, int64(at)*quantum)
@@ -38,7 +38,7 @@ func cover(sizes []int64, excess int64) int64 {
 	return excess
 }
 
-// shiftIn adds to a set of sums those that are larger by so much, up to top.
+// shiftIn extends the bit set with every existing sum increased by the given amount, ignoring results above top.
 func shiftIn(sums []uint64, by, top int) {
 	words, rest := by/64, by%64
 	for i := min(len(sums)-1, top/64); i >= words; i-- {

@@ -6,13 +6,13 @@ import (
 
 	"github.com/holdfast-storage/holdfast/pkg/crush"
 	"github.com/holdfast-storage/holdfast/pkg/fault"
+	"github.com/holdfast-storage/holdfast/pkg/internal/shell"
 	"github.com/holdfast-storage/holdfast/pkg/placement/osdmap"
 )
 
-// SetFailureDomain gives a pool a rule of its own that spreads its places over buckets of
-// that type ("rack", "host", "osd"), and is like the one it has else. It is called POOL_DOMAIN,
-// or where another rule is, POOL_DOMAIN_2 and so on. Rules that choose in
-// several steps say more than a failure domain, and are refused.
+// SetFailureDomain gives a pool a copy of its rule with another failure domain ("rack", "host", "osd"). The new rule is named POOL_DOMAIN,
+// or POOL_DOMAIN_2 and so on if that name is taken. A rule with several choose steps is rejected, because it specifies more than just a
+// failure domain.
 func (e *Editor) SetFailureDomain(pool, domain string) error {
 	i := slices.IndexFunc(e.osds.Pools, func(p osdmap.Pool) bool { return p.Name == pool })
 	if i < 0 {
@@ -22,7 +22,7 @@ func (e *Editor) SetFailureDomain(pool, domain string) error {
 	if kind < 0 {
 		return fault.New(fault.NotFound, "the CRUSH map has no type %s", domain)
 	}
-	if err := e.settle(); err != nil {
+	if err := e.saveIntermediate(); err != nil {
 		return err
 	}
 	p := &e.osds.Pools[i]
@@ -38,15 +38,14 @@ func (e *Editor) SetFailureDomain(pool, domain string) error {
 		e.last = append(e.last, createRule(e.crush, rule, domain))
 	}
 	e.osds.Pools[i].Rule = int(rule.Ruleset)
-	e.last = append(e.last, "ceph osd pool set "+pool+" crush_rule "+rule.Name)
+	e.last = append(e.last, "ceph osd pool set "+shell.Quote(pool)+" crush_rule "+shell.Quote(rule.Name))
 	return nil
 }
 
-// nameRule gives a new rule a name that is free: Ceph leaves a rule of that name as it is, and
-// says that all is well. A rule of such a name that is the same for pools of that size is
-// returned instead.
+// nameRule gives a new rule an unused name. If the name were taken, Ceph would silently keep the existing rule and report success. If a
+// candidate name belongs to a rule that is equivalent for pools of the given size, nameRule returns that existing rule instead.
 func (e *Editor) nameRule(rule *crush.Rule, size int) *crush.Rule {
-	wish := rule.Name
+	desired := rule.Name
 	for n := 2; ; n++ {
 		i := slices.IndexFunc(e.crush.Rules, func(r *crush.Rule) bool { return r != nil && r.Name == rule.Name })
 		if i < 0 {
@@ -56,7 +55,7 @@ func (e *Editor) nameRule(rule *crush.Rule, size int) *crush.Rule {
 		if r.Type == rule.Type && slices.Equal(r.Steps, rule.Steps) && int(r.MinSize) <= size && size <= int(r.MaxSize) {
 			return r
 		}
-		rule.Name = fmt.Sprintf("%s_%d", wish, n)
+		rule.Name = fmt.Sprintf("%s_%d", desired, n)
 	}
 }
 
@@ -68,12 +67,14 @@ func (e *Editor) spreadOver(p *osdmap.Pool, domain crush.Type) (*crush.Rule, err
 		return nil, fault.New(fault.Precondition, "pool %s has no CRUSH rule", p.Name)
 	}
 	if e.crush.Rules[id].MSR() {
-		return nil, fault.New(fault.Precondition, "rule %s of pool %s retries all of its steps (MSR): write the rule that you want, and simulate with it in the map", e.crush.Rules[id].Name, p.Name)
+		return nil, fault.New(fault.Precondition,
+			"rule %s of pool %s retries all of its steps (MSR): add the desired rule to the CRUSH map manually, and simulate with that map",
+			e.crush.Rules[id].Name, p.Name)
 	}
 	rule := *e.crush.Rules[id]
 	rule.ID = len(e.crush.Rules)
 	if rule.ID > 255 {
-		return nil, fault.New(fault.Precondition, "the CRUSH map has %d rules: remove one that no pool uses", rule.ID)
+		return nil, fault.New(fault.Precondition, "the CRUSH map already has the maximum of %d rules: remove an unused rule", rule.ID)
 	}
 	rule.Ruleset, rule.Name = uint8(rule.ID), p.Name+"_"+domain.Name
 	rule.Steps = slices.Clone(rule.Steps)
@@ -92,15 +93,18 @@ func (e *Editor) spreadOver(p *osdmap.Pool, domain crush.Type) (*crush.Rule, err
 		}
 	}
 	if choices != 1 {
-		return nil, fault.New(fault.Precondition, "rule %s of pool %s has %d choose steps: write the rule that you want, and simulate with it in the map", e.crush.Rules[id].Name, p.Name, choices)
+		return nil, fault.New(fault.Precondition,
+			"rule %s of pool %s has %d choose steps: add the desired rule to the CRUSH map manually, and simulate with that map",
+			e.crush.Rules[id].Name, p.Name, choices)
 	}
 	if n := w.countBelow(root, domain.ID); n < p.Size {
-		return nil, fault.New(fault.Precondition, "pool %s of size %d needs %d of %s below %s, and there are %d", p.Name, p.Size, p.Size, domain.Name, w.name(int32(root)), n)
+		return nil, fault.New(fault.Precondition, "pool %s of size %d needs %d buckets of type %s below %s, but there are only %d",
+			p.Name, p.Size, p.Size, domain.Name, w.name(int32(root)), n)
 	}
 	return &rule, nil
 }
 
-// chooseOp is the step for a type: OSDs are chosen, all else is descended from.
+// chooseOp returns choose for OSDs, and chooseleaf for every bucket type.
 func chooseOp(kind int, choose, chooseleaf crush.Op) crush.Op {
 	if kind == 0 {
 		return choose
@@ -108,7 +112,7 @@ func chooseOp(kind int, choose, chooseleaf crush.Op) crush.Op {
 	return chooseleaf
 }
 
-// countBelow counts the items of a type below a bucket that have weight.
+// countBelow counts the items below a bucket that are of the given type and have weight.
 func (w *world) countBelow(item crush.ItemID, kind int) (n int) {
 	b := w.Crush.Bucket(item)
 	if b == nil {
@@ -128,15 +132,15 @@ func (w *world) countBelow(item crush.ItemID, kind int) (n int) {
 	return n
 }
 
-// createRule makes a rule by Ceph's own command, where there is one, or says what to do.
+// createRule returns the Ceph command that creates a rule, or manual instructions if no command can create it.
 func createRule(m *crush.Map, rule *crush.Rule, domain string) string {
 	if rule.Type != crush.Replicated || len(rule.Steps) != 3 {
 		return "# add the rule " + rule.Name + " to the CRUSH map: that of the pool, with type " + domain + " in its choose step"
 	}
 	w := &world{Cluster: Cluster{Crush: m}}
-	create := "ceph osd crush rule create-replicated " + rule.Name + " " + w.name(rule.Steps[0].Arg1) + " " + domain
+	create := "ceph osd crush rule create-replicated " + shell.Join(rule.Name, w.name(rule.Steps[0].Arg1), domain)
 	if b := m.Bucket(crush.ItemID(rule.Steps[0].Arg1)); b != nil && b.Class != "" {
-		create += " " + b.Class
+		create += " " + shell.Quote(b.Class)
 	}
 	return create
 }

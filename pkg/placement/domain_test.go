@@ -8,9 +8,8 @@ import (
 	"github.com/holdfast-storage/holdfast/pkg/placement/placementtest"
 )
 
-// TestARuleOfAnotherContentKeepsItsName spreads a pool over racks where a rule has the name
-// already that the new one would have: one that says something else, and then one that says
-// the same.
+// TestARuleOfAnotherContentKeepsItsName spreads a pool over racks when the new rule's name is already taken: first by a different rule,
+// then by an identical one.
 func TestARuleOfAnotherContentKeepsItsName(t *testing.T) {
 	placementtest.NeedTools(t)
 	im, _ := racked(t)

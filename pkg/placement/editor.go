@@ -7,33 +7,33 @@ import (
 
 	"github.com/holdfast-storage/holdfast/pkg/crush"
 	"github.com/holdfast-storage/holdfast/pkg/fault"
+	"github.com/holdfast-storage/holdfast/pkg/internal/plural"
+	"github.com/holdfast-storage/holdfast/pkg/internal/shell"
 	"github.com/holdfast-storage/holdfast/pkg/placement/osdmap"
 	"github.com/holdfast-storage/holdfast/pkg/storage"
 )
 
-// Editor makes the cluster that there would be after changes. The cluster it is made of
-// stays as it is. What takes space away, or changes rules, comes last: see Path.
+// Editor applies changes to a copy of a cluster. Changes that remove space or modify rules come last: see Path.
 type Editor struct {
 	osds   *osdmap.Map
 	crush  *crush.Map
 	disks  map[crush.ItemID]Disk
 	from   Cluster
 	class  string
-	during *Cluster // as it was before the first change that comes last
-	first  []string // what to do by hand before data moves
-	last   []string // and after it
+	during *Cluster // the cluster before the first change that must come last
+	first  []string // manual steps before data moves
+	last   []string // manual steps after data has moved
 }
 
-// Path is the way of a cluster through changes: what gives space is done first (During),
-// what takes space away or changes a rule last (After), when data has moved. First and Last
-// say what to do by hand; both may be empty.
+// Path is the sequence of a cluster's states during changes. Changes that add space come first and lead to the state in During. Changes
+// that remove space or modify a rule come last, once data has moved, and lead to the state in After. The First and Last fields list the
+// manual steps; both may be empty.
 type Path struct {
 	Before, During, After Cluster
 	First, Last           []string
 }
 
-// Edit starts with a cluster as it is. New OSDs get the class given, or if it is "", the
-// one that most OSDs have.
+// Edit starts editing a cluster. New OSDs get the given device class, or the most common one if it is "".
 func (c Cluster) Edit(class string) *Editor {
 	m := *c.OSDs
 	m.OSDs = slices.Clone(m.OSDs)
@@ -61,10 +61,10 @@ func (e *Editor) Cluster() (Cluster, error) {
 	return c, nil
 }
 
-// Path is the way from the cluster as it was to that after the changes.
+// Path returns the states from the original cluster to the changed one.
 func (e *Editor) Path() (Path, error) {
 	p := Path{Before: e.from, First: e.first, Last: e.last}
-	if err := e.settle(); err != nil {
+	if err := e.saveIntermediate(); err != nil {
 		return p, err
 	}
 	p.During = *e.during
@@ -73,8 +73,8 @@ func (e *Editor) Path() (Path, error) {
 	return p, err
 }
 
-// settle keeps the cluster as it is before the first change that comes last.
-func (e *Editor) settle() error {
+// saveIntermediate saves the cluster before the first change that must come last.
+func (e *Editor) saveIntermediate() error {
 	if e.during != nil {
 		return nil
 	}
@@ -87,21 +87,20 @@ func (e *Editor) settle() error {
 	return err
 }
 
-// grows notes a change that comes first. It is refused after one that comes last.
-func (e *Editor) grows(format string, args ...any) error {
+// recordGrowth records a change that adds space. It returns an error if a change that must come last has already been made.
+func (e *Editor) recordGrowth(format string, args ...any) error {
 	if e.during != nil {
-		return fault.New(fault.Invalid, "what is added, or replaced by larger disks, has to be told before what is removed or gets smaller")
+		return fault.New(fault.Invalid, "steps that add or enlarge disks must come before steps that remove or shrink disks")
 	}
 	e.first = append(e.first, fmt.Sprintf(format, args...))
 	return nil
 }
 
-// AddHost adds a host with disks of those sizes. It is put where hosts are: below the
-// first root, in the lightest rack (or whatever is between) where there are racks.
+// AddHost adds a host with disks of the given sizes. It goes into the lightest bucket that already holds hosts, such as a rack or the root.
 func (e *Editor) AddHost(name string, sizes []storage.Bytes) error {
 	kind := slices.IndexFunc(e.crush.Types, func(t crush.Type) bool { return t.Name == "host" })
 	if kind < 0 {
-		return fault.New(fault.Precondition, "the CRUSH map has no type host")
+		return fault.New(fault.Precondition, "the CRUSH map has no bucket type \"host\"")
 	}
 	host := e.crush.Types[kind].ID
 	below, err := e.holderOf(host)
@@ -115,7 +114,7 @@ func (e *Editor) AddHost(name string, sizes []storage.Bytes) error {
 	for _, size := range sizes {
 		e.addTo(bucket, size)
 	}
-	return e.grows("# add host %s with %s", name, times(len(sizes), "OSD"))
+	return e.recordGrowth("# add host %s with %s", name, plural.Count(len(sizes), "OSD"))
 }
 
 // holderOf finds the lightest bucket that holds buckets of a type.
@@ -133,7 +132,7 @@ func (e *Editor) holderOf(kind int) (*crush.Bucket, error) {
 		}
 	}
 	if best == nil {
-		return nil, fault.New(fault.Precondition, "the CRUSH map has no bucket that holds hosts")
+		return nil, fault.New(fault.Precondition, "the CRUSH map has no bucket that contains hosts")
 	}
 	return best, nil
 }
@@ -144,7 +143,7 @@ func (e *Editor) AddOSD(host string, size storage.Bytes) error {
 	if b == nil {
 		return fault.New(fault.NotFound, "there is no host %s", host)
 	}
-	return e.grows("# add osd.%d of %s to host %s", e.addTo(b, size), size.Decimal(), host)
+	return e.recordGrowth("# add osd.%d of %s to host %s", e.addTo(b, size), size.Decimal(), host)
 }
 
 // addTo gives the new OSD the first free id, as `ceph osd new` does.
@@ -164,16 +163,16 @@ func (e *Editor) addTo(b *crush.Bucket, size storage.Bytes) int {
 	return id
 }
 
-// Replace gives an OSD a disk of another size; it keeps its id. A smaller disk takes space
-// away, and so comes last.
+// Replace gives an OSD a disk of another size, keeping its ID. A smaller disk removes space, and so comes last.
 func (e *Editor) Replace(osd crush.ItemID, size storage.Bytes) error {
-	what := fmt.Sprintf("# replace the disk of osd.%d by one of %s, its data copied (ceph osd crush reweight osd.%d %.5f)", osd, size.Decimal(), osd, float64(crush.WeightOf(size))/float64(crush.One))
+	what := fmt.Sprintf("# replace the disk of osd.%d by one of %s, its data copied (ceph osd crush reweight osd.%d %.5f)",
+		osd, size.Decimal(), osd, float64(crush.WeightOf(size))/float64(crush.One))
 	if e.Shrinks(osd, size) {
-		if err := e.settle(); err != nil {
+		if err := e.saveIntermediate(); err != nil {
 			return err
 		}
 		e.last = append(e.last, what)
-	} else if err := e.grows("%s", what); err != nil {
+	} else if err := e.recordGrowth("%s", what); err != nil {
 		return err
 	}
 	if disk, known := e.disks[osd]; known {
@@ -182,8 +181,7 @@ func (e *Editor) Replace(osd crush.ItemID, size storage.Bytes) error {
 	return e.crush.SetItemWeight(osd, crush.WeightOf(size))
 }
 
-// Shrinks says whether a disk of that size is smaller than the one that an OSD has, or weighs
-// less.
+// Shrinks reports whether size is below the OSD's current disk size or weight.
 func (e *Editor) Shrinks(osd crush.ItemID, size storage.Bytes) bool {
 	if int64(size) < e.disks[osd].Size {
 		return true
@@ -192,12 +190,12 @@ func (e *Editor) Shrinks(osd crush.ItemID, size storage.Bytes) bool {
 	return holder != nil && crush.WeightOf(size) < holder.Weights[slices.Index(holder.Items, osd)]
 }
 
-// RemoveOSD removes an OSD for good.
+// RemoveOSD removes an OSD permanently.
 func (e *Editor) RemoveOSD(osd crush.ItemID) error {
 	if osd < 0 || int(osd) >= len(e.osds.OSDs) || !e.osds.OSDs[osd].Exists {
 		return fault.New(fault.NotFound, "there is no osd.%d", osd)
 	}
-	if err := e.settle(); err != nil {
+	if err := e.saveIntermediate(); err != nil {
 		return err
 	}
 	e.osds.OSDs[osd] = osdmap.OSD{}
@@ -205,16 +203,16 @@ func (e *Editor) RemoveOSD(osd crush.ItemID) error {
 	return e.crush.Remove(osd)
 }
 
-// RemoveHost removes a host with its OSDs. fault.Precondition: a rule takes it by name.
+// RemoveHost removes a host and its OSDs. It returns fault.Precondition if a rule refers to the host by name.
 func (e *Editor) RemoveHost(name string) error {
 	b := e.crush.BucketNamed(name)
 	if b == nil {
 		return fault.New(fault.NotFound, "there is no host %s", name)
 	}
-	if err := e.untaken(b.ID); err != nil {
+	if err := e.checkUnreferenced(b.ID); err != nil {
 		return err
 	}
-	if err := e.settle(); err != nil {
+	if err := e.saveIntermediate(); err != nil {
 		return err
 	}
 	for _, item := range b.Items {
@@ -223,17 +221,17 @@ func (e *Editor) RemoveHost(name string) error {
 			e.purge(item)
 		}
 	}
-	e.last = append(e.last, "ceph osd crush remove "+name)
+	e.last = append(e.last, "ceph osd crush remove "+shell.Quote(name))
 	return e.crush.Remove(b.ID)
 }
 
-// What removes an OSD for good.
+// The steps that remove an OSD permanently.
 const (
 	stopPrefix  = "# stop "
 	purgeFormat = "ceph osd purge %d --yes-i-really-mean-it"
 )
 
-// purge notes what removes an OSD for good.
+// purge records the steps that remove an OSD permanently.
 func (e *Editor) purge(osd crush.ItemID) {
 	e.last = append(e.last, fmt.Sprintf(stopPrefix+"osd.%d on its host", osd), fmt.Sprintf(purgeFormat, osd))
 }

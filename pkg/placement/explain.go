@@ -10,15 +10,14 @@ import (
 	"github.com/holdfast-storage/holdfast/pkg/placement/osdmap"
 )
 
-// Explanation says why something is where it is, how good that is, and what would make
-// it better.
+// Explanation describes why something is placed where it is, how good that is, and what would improve it.
 type Explanation struct {
 	Subject   string     `json:"subject"`
 	Facts     []Fact     `json:"facts"`
 	Decisions []Decision `json:"decisions"`
-	// Candidates are, for a PG, the OSDs that it is not on, and what speaks against each.
+	// Candidates lists, for a PG, the other OSDs and why each is not used.
 	Candidates []Candidate `json:"candidates,omitempty"`
-	// Usable and Bound are those of the OSDs that share data with the subject.
+	// Usable and Bound refer to the group of OSDs that share data with the subject.
 	Usable    float64 `json:"usable"`
 	Bound     float64 `json:"bound"`
 	Gap       float64 `json:"gap"`
@@ -26,13 +25,13 @@ type Explanation struct {
 	Lift      string  `json:"what_would_lift_it"`
 }
 
-// Fact is a name and what there is of it.
+// Fact is a named value.
 type Fact struct {
 	Name  string `json:"name"`
 	Value string `json:"value"`
 }
 
-// Decision is what one decider decided, and why.
+// Decision is the result of one placement check (a decider), with its reason.
 type Decision struct {
 	Decider  string `json:"decider"`
 	Decision string `json:"decision"`
@@ -43,7 +42,7 @@ type Decision struct {
 type Candidate struct {
 	OSD     int32  `json:"osd"`
 	Allowed bool   `json:"allowed"`
-	Decider string `json:"decider,omitempty"` // the first that said no
+	Decider string `json:"decider,omitempty"` // the first decider that rejected it
 	Reason  string `json:"reason,omitempty"`
 }
 
@@ -82,22 +81,23 @@ func ExplainPool(c Cluster, id int64) (*Explanation, error) {
 		}
 	}
 	if short > 0 {
-		e.decide("crush", "short", "%d PGs have fewer places than the size asks for: too few buckets of the failure domain, or too few tries", short)
+		e.decide("crush", "short", "%d PGs have fewer OSDs than the pool's size: too few buckets of the failure domain, or too few tries", short)
 	} else {
 		e.decide("crush", "complete", "all PGs have all their places")
 	}
-	e.decide("pg_upmap_items", "moves", "%d PGs are elsewhere than CRUSH has them", upmapped)
-	if p.rule.stays != "" {
-		e.decide("balance", "cannot move", "any PG: the rule %s", p.rule.stays)
+	e.decide("pg_upmap_items", "moves", "%d PGs are not where CRUSH places them", upmapped)
+	if p.rule.pinReason != "" {
+		e.decide("balance", "cannot move", "any PG: the rule %s", p.rule.pinReason)
 	} else if frozen > 0 {
-		e.decide("balance", "cannot move", "%d PGs: their places are not as the rule wants them, CRUSH leaves one of an erasure-coded PG empty, or they are about to be merged", frozen)
+		e.decide("balance", "cannot move",
+			"%d PGs: their OSDs violate the rule, CRUSH leaves one of an erasure-coded PG empty, or they are about to be merged", frozen)
 	}
-	w.judge(e, p)
+	w.explainBalance(e, p)
 	return e, nil
 }
 
-// judge adds how even the OSDs of a pool are.
-func (w *world) judge(e *Explanation, p *pool) {
+// explainBalance adds how balanced the OSDs of a pool are.
+func (w *world) explainBalance(e *Explanation, p *pool) {
 	for _, g := range w.groups() {
 		if slices.Contains(g.members, p) {
 			g.explain(e)
@@ -105,14 +105,14 @@ func (w *world) judge(e *Explanation, p *pool) {
 	}
 }
 
-// explain adds usable space, bound and gap of a group, and what would lift the bound.
+// explain adds a group's usable space, bound and gap, and what would raise the bound.
 func (g *group) explain(e *Explanation) {
 	b := g.newBound()
 	lowest := g.lowest(b)
-	e.Usable = g.room()
-	e.Bound = max(e.Usable, g.roomAt(min(1, g.mean()/lowest)))
+	e.Usable = g.usableFraction()
+	e.Bound = max(e.Usable, g.usableFractionAt(min(1, g.mean()/lowest)))
 	e.Gap = max(0, e.Bound-e.Usable)
-	tight := g.tight(b, lowest)
+	tight := g.describeTightBucket(b, lowest)
 	switch {
 	case tight != "":
 		e.LimitedBy, e.Lift = tight, "more space in the other buckets of that type, as much as it has, or a smaller size or failure domain"
@@ -130,7 +130,7 @@ func (g *group) pgCount() (n int) {
 	return n
 }
 
-// ruleText says what a pool's rule demands.
+// ruleText describes a pool's rule.
 func (w *world) ruleText(p *pool) string {
 	var parts []string
 	for _, b := range p.rule.blocks {
@@ -159,7 +159,7 @@ func (w *world) typeName(kind int) string {
 	return fmt.Sprintf("bucket of type %d", kind)
 }
 
-// path names a bucket and those above it.
+// path returns the names of a bucket and its ancestors.
 func (w *world) path(b *crush.Bucket) string {
 	names := []string{}
 	for ; b != nil; b = w.Crush.Holder(b.ID) {
@@ -182,9 +182,9 @@ func (w *world) list(osds []crush.ItemID) string {
 	return "[" + strings.Join(names, " ") + "]"
 }
 
-// amount is a load for people.
+// amount formats a load.
 func (w *world) amount(load int64) string {
-	if w.counts {
+	if w.countsShards {
 		return fmt.Sprintf("%d shards", load)
 	}
 	return fmt.Sprintf("%.1f GiB", float64(load)/(1<<30))

@@ -6,10 +6,11 @@ import (
 
 	"github.com/holdfast-storage/holdfast/pkg/crush"
 	"github.com/holdfast-storage/holdfast/pkg/fault"
+	"github.com/holdfast-storage/holdfast/pkg/internal/plural"
 )
 
-// ExplainHost explains how full a host is, what the pools' rules let it have, and what its
-// loss would take along. It explains any other bucket of the CRUSH map that holds OSDs, too.
+// ExplainHost explains how full a host is, how much the pools' rules allow it to hold, and the effect of its failure. It also works for any
+// other CRUSH bucket that contains OSDs.
 func ExplainHost(c Cluster, name string) (*Explanation, error) {
 	w, err := newWorld(c)
 	if err != nil {
@@ -25,7 +26,7 @@ func ExplainHost(c Cluster, name string) (*Explanation, error) {
 	e := &Explanation{Subject: w.typeName(b.Type) + " " + name}
 	h.facts(e)
 	h.decideOSDs(e)
-	e.decide("pg_upmap_items", "moves", "%d shards to it, %d away from it", h.came, h.left)
+	e.decide("pg_upmap_items", "moves", "%d shards to it, %d away from it", h.movedIn, h.movedOut)
 	for _, p := range w.pools {
 		h.decideDomain(e, p)
 	}
@@ -35,19 +36,19 @@ func ExplainHost(c Cluster, name string) (*Explanation, error) {
 			h.decideFill(e, g)
 		}
 	}
-	w.judgeWorst(e, func(g *group) bool { return slices.ContainsFunc(h.osds, func(o int32) bool { return g.in[o] }) })
+	w.explainWorstGroup(e, func(g *group) bool { return slices.ContainsFunc(h.osds, func(o int32) bool { return g.in[o] }) })
 	return e, nil
 }
 
-// host is a bucket, the OSDs below it, and what they hold.
+// host is a bucket with its OSDs and their load.
 type host struct {
 	*world
-	bucket             *crush.Bucket
-	osds               []int32
-	in                 []bool // by OSD
-	weight             float64
-	load               int64
-	shards, came, left int
+	bucket                    *crush.Bucket
+	osds                      []int32
+	in                        []bool // by OSD
+	weight                    float64
+	load                      int64
+	shards, movedIn, movedOut int
 }
 
 // gather collects the OSDs below a bucket.
@@ -64,18 +65,18 @@ func (h *host) gather(b *crush.Bucket) {
 	}
 }
 
-// countShards counts what the bucket's OSDs have, and what upmaps brought or took.
+// countShards counts the bucket's shards, and how many shards upmaps moved into or out of it.
 func (h *host) countShards() {
 	for i := range h.pgs {
 		p := &h.pgs[i]
-		h.shards += h.inside(h.places(p))
-		h.came += h.inside(minus(h.places(p), h.basePlaces(p)))
-		h.left += h.inside(minus(h.basePlaces(p), h.places(p)))
+		h.shards += h.countOwnShards(h.places(p))
+		h.movedIn += h.countOwnShards(minus(h.places(p), h.basePlaces(p)))
+		h.movedOut += h.countOwnShards(minus(h.basePlaces(p), h.places(p)))
 	}
 }
 
-// inside counts the places that are on the bucket's OSDs.
-func (h *host) inside(places []int32) (n int) {
+// countOwnShards counts the shards that are on the bucket's OSDs.
+func (h *host) countOwnShards(places []int32) (n int) {
 	for _, o := range places {
 		if h.isOSD(o) && h.in[o] {
 			n++
@@ -86,22 +87,22 @@ func (h *host) inside(places []int32) (n int) {
 
 func (h *host) facts(e *Explanation) {
 	e.fact("place", "%s", h.path(h.bucket))
-	e.fact("weight", "%.3f in %s", h.weight, times(len(h.osds), "OSD"))
+	e.fact("weight", "%.3f in %s", h.weight, plural.Count(len(h.osds), "OSD"))
 	holds := h.amount(h.load)
-	if !h.counts {
+	if !h.countsShards {
 		holds += fmt.Sprintf(" in %d shards", h.shards)
 	}
 	e.fact("holds", "%s", holds)
 }
 
-// decideOSDs says which of the OSDs take no data, and why.
+// decideOSDs reports which OSDs accept no data, and why.
 func (h *host) decideOSDs(e *Explanation) {
 	taking := 0
 	for _, o := range h.osds {
 		exists := int(o) < len(h.OSDs.OSDs) && h.OSDs.OSDs[o].Exists
 		switch {
 		case !exists:
-			e.decide("osd", "no data", "%s is in the CRUSH map alone: it does not exist", h.name(o))
+			e.decide("osd", "no data", "%s is only in the CRUSH map: it does not exist", h.name(o))
 		case h.OSDs.OSDs[o].Weight == 0:
 			e.decide("in", "no data", "%s is out (reweight 0)", h.name(o))
 		case !h.OSDs.OSDs[o].Up:
@@ -112,11 +113,11 @@ func (h *host) decideOSDs(e *Explanation) {
 			taking++
 		}
 	}
-	e.decide("weight", "takes data", "%d of its %s do, each a part by its weight", taking, times(len(h.osds), "OSD"))
+	e.decide("weight", "takes data", "%d of its %s do, each a part by its weight", taking, plural.Count(len(h.osds), "OSD"))
 }
 
-// decideDomain says how many places of a PG a pool's rule lets the bucket have, and how many
-// its weight asks for.
+// decideDomain compares two numbers of shards per PG: how many a pool's rule allows in the bucket, and how many the bucket should hold
+// according to its weight.
 func (h *host) decideDomain(e *Explanation, p *pool) {
 	var below, all float64
 	for o := range h.world.osds {
@@ -131,9 +132,10 @@ func (h *host) decideDomain(e *Explanation, p *pool) {
 		e.decide("rule", "no data", "pool %s takes another root or device class", p.Name)
 		return
 	}
-	most := h.mostPlaces(p)
+	most := h.maxShardsPerPG(p)
 	asks := float64(p.Size) * below / all
-	text := fmt.Sprintf("at most %d of %d places of every PG of pool %s; its weight asks for %.2f, and it has %.2f on average", most, p.Size, p.Name, asks, h.average(p))
+	text := fmt.Sprintf("at most %d of %d places of every PG of pool %s; its share by weight is %.2f, and it has %.2f on average",
+		most, p.Size, p.Name, asks, h.average(p))
 	if asks > float64(most) {
 		e.decide("failure_domain", "caps", "%s", text)
 		return
@@ -141,8 +143,8 @@ func (h *host) decideDomain(e *Explanation, p *pool) {
 	e.decide("failure_domain", "allows", "%s", text)
 }
 
-// mostPlaces is how many places of one PG a rule lets a bucket have.
-func (h *host) mostPlaces(p *pool) int {
+// maxShardsPerPG returns the maximum number of shards of one PG that a rule allows in the bucket.
+func (h *host) maxShardsPerPG(p *pool) int {
 	most := 0
 	for _, b := range p.rule.blocks {
 		part := b.to - b.from
@@ -160,21 +162,21 @@ func (h *host) mostPlaces(p *pool) int {
 	return min(most, p.Size, len(h.osds))
 }
 
-// average is how many places of a pool's PG the bucket has, on average.
+// average returns the mean number of shards per PG of the pool in the bucket.
 func (h *host) average(p *pool) float64 {
 	n := 0
 	for i := p.first; i < p.end; i++ {
-		n += h.inside(h.places(&h.pgs[i]))
+		n += h.countOwnShards(h.places(&h.pgs[i]))
 	}
 	return float64(n) / float64(max(1, p.end-p.first))
 }
 
-// decideLoss says what the loss of the bucket would do to the PGs.
+// decideLoss reports the effect of the bucket's failure on the PGs.
 func (h *host) decideLoss(e *Explanation) {
 	degraded, inactive, lost := 0, 0, 0
 	for i := range h.pgs {
 		p := &h.pgs[i]
-		gone := h.inside(h.places(p))
+		gone := h.countOwnShards(h.places(p))
 		left := int(p.n) - holes(h.places(p)) - gone
 		switch {
 		case gone == 0:
@@ -192,14 +194,13 @@ func (h *host) decideLoss(e *Explanation) {
 	case inactive > 0:
 		e.decide("redundancy", "writes stop", "without it %d PGs would be below min_size until they are rebuilt; no data would be lost", inactive)
 	default:
-		e.decide("redundancy", "survives", "without it %d PGs would have a place less, all of them written on", degraded)
+		e.decide("redundancy", "survives", "without it %d PGs would have one copy less, and all would stay writable", degraded)
 	}
 }
 
-// decideFill compares the OSDs of the bucket in one group with the group's mean, and with
-// what they could have at the bound.
+// decideFill compares the load of the bucket's OSDs in one group with the group's mean and with the bound.
 func (h *host) decideFill(e *Explanation, g *group) {
-	var load, room, over int64
+	var load, space, over int64
 	var weight float64
 	lowest := g.lowest(g.newBound())
 	for _, o := range h.osds {
@@ -208,18 +209,19 @@ func (h *host) decideFill(e *Explanation, g *group) {
 		}
 		load, weight = load+g.osds[o].load, weight+g.osds[o].weight
 		most := int64(lowest * g.osds[o].weight)
-		room, over = room+max(0, most-g.osds[o].load), over+max(0, g.osds[o].load-most)
+		space, over = space+max(0, most-g.osds[o].load), over+max(0, g.osds[o].load-most)
 	}
 	fill := percent(float64(load) / weight / g.mean())
 	if over > 0 {
-		e.decide("balance", "uneven", "%s of the mean: %s have to leave some of its OSDs for the bound, others could take %s", fill, g.amount(over), g.amount(room))
+		e.decide("balance", "uneven", "%s of the mean: %s must move off some of its OSDs to reach the optimum; others could take %s",
+			fill, g.amount(over), g.amount(space))
 		return
 	}
-	e.decide("balance", "has room", "%s of the mean: its OSDs could take %s more at the bound", fill, g.amount(room))
+	e.decide("balance", "has room", "%s of the mean: its OSDs could take %s more at the optimum", fill, g.amount(space))
 }
 
-// judgeWorst adds how even the OSDs of the chosen group with the lowest bound are.
-func (w *world) judgeWorst(e *Explanation, chosen func(*group) bool) {
+// explainWorstGroup considers the groups for which chosen returns true, and adds the balance of the group with the least usable space.
+func (w *world) explainWorstGroup(e *Explanation, chosen func(*group) bool) {
 	e.Usable, e.Bound, e.LimitedBy, e.Lift = 1, 1, "no pool reaches it", "a pool whose rule takes the root or the device class that it is in"
 	first := true
 	for _, g := range w.groups() {

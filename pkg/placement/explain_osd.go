@@ -25,7 +25,7 @@ func ExplainOSD(c Cluster, id crush.ItemID) (*Explanation, error) {
 	e.fact("weight", "%.3f (reweight %.3f)", o.weight, float64(state.Weight)/float64(crush.One))
 	shards, primaries, came, left := w.countShards(int32(id))
 	holds := w.amount(o.load)
-	if !w.counts {
+	if !w.countsShards {
 		holds += fmt.Sprintf(" in %d shards", shards)
 	}
 	e.fact("holds", "%s, primary of %d", holds, primaries)
@@ -45,11 +45,11 @@ func ExplainOSD(c Cluster, id crush.ItemID) (*Explanation, error) {
 			g.decideFill(e, int32(id))
 		}
 	}
-	w.judgeWorst(e, func(g *group) bool { return g.in[id] && o.weight > 0 })
+	w.explainWorstGroup(e, func(g *group) bool { return g.in[id] && o.weight > 0 })
 	return e, nil
 }
 
-// decideFill compares an OSD with the mean, and with what the plan would leave it.
+// decideFill compares an OSD's load with the mean and with the bound.
 func (g *group) decideFill(e *Explanation, o int32) {
 	fill := float64(g.osds[o].load) / g.osds[o].weight / g.mean()
 	lowest := g.lowest(g.newBound())
@@ -58,13 +58,13 @@ func (g *group) decideFill(e *Explanation, o int32) {
 	case fill == 0:
 		e.decide("balance", "empty", "it holds nothing")
 	case g.osds[o].load > most:
-		e.decide("balance", "too full", "%s of the mean: %s have to leave for the bound", percent(fill), g.amount(g.osds[o].load-most))
+		e.decide("balance", "too full", "%s of the mean: %s must move off it to reach the optimum", percent(fill), g.amount(g.osds[o].load-most))
 	default:
-		e.decide("balance", "has room", "%s of the mean: it could take %s more at the bound", percent(fill), g.amount(most-g.osds[o].load))
+		e.decide("balance", "has room", "%s of the mean: it could take %s more at the optimum", percent(fill), g.amount(most-g.osds[o].load))
 	}
 }
 
-// countShards counts an OSD's shards and primaries, and those that upmaps brought or took.
+// countShards counts an OSD's shards and primaries, and the shards that upmaps moved in or out.
 func (w *world) countShards(id int32) (shards, primaries, came, left int) {
 	for i := range w.pgs {
 		p := &w.pgs[i]

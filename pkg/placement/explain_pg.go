@@ -37,7 +37,7 @@ func ExplainPG(c Cluster, id osdmap.PG) (*Explanation, error) {
 	}
 	q := &w.pgs[p.first+int(id.Seed)]
 	e.Candidates = w.candidates(q)
-	w.judge(e, p)
+	w.explainBalance(e, p)
 	return e, nil
 }
 
@@ -57,13 +57,13 @@ func (w *world) decideCRUSH(e *Explanation, p *pool, m osdmap.Mapping) {
 
 func (w *world) decideUpmap(e *Explanation, id osdmap.PG, m osdmap.Mapping) {
 	if full, ok := w.OSDs.Upmap[id]; ok {
-		e.decide("pg_upmap", "overrides", "%s, whatever CRUSH says", w.list(full))
+		e.decide("pg_upmap", "overrides", "%s, regardless of CRUSH", w.list(full))
 	}
 	for _, pair := range w.OSDs.UpmapItems[id] {
 		from, to := w.name(int32(pair.From)), w.name(int32(pair.To))
 		switch {
 		case !slices.Contains(m.Raw, pair.From):
-			e.decide("pg_upmap_items", "ignored", "%s -> %s: CRUSH does not choose %s any more", from, to, from)
+			e.decide("pg_upmap_items", "ignored", "%s -> %s: CRUSH no longer chooses %s", from, to, from)
 		case slices.Contains(m.Target, pair.To):
 			e.decide("pg_upmap_items", "moves", "%s -> %s", from, to)
 		default:
@@ -90,15 +90,15 @@ func (w *world) decidePrimary(e *Explanation, m osdmap.Mapping) {
 	}
 	for _, o := range m.Up {
 		if o != osdmap.None && w.OSDs.OSDs[o].Affinity != osdmap.FullAffinity {
-			e.decide("primary_affinity", "weighs", "%s has %.2f; the primary is %s", w.name(int32(o)), float64(w.OSDs.OSDs[o].Affinity)/osdmap.FullAffinity, w.name(int32(m.UpPrimary)))
+			e.decide("primary_affinity", "weighs", "%s has %.2f; the primary is %s",
+				w.name(int32(o)), float64(w.OSDs.OSDs[o].Affinity)/osdmap.FullAffinity, w.name(int32(m.UpPrimary)))
 			return
 		}
 	}
 	e.decide("primary", "first", "%s, the first that is up", w.name(int32(m.UpPrimary)))
 }
 
-// candidates says for each OSD of weight that a PG is not on whether a shard could go
-// there, and which decider says no.
+// candidates reports, for each other OSD that has weight, whether a shard of the PG could move there, and if not, which decider rejects it.
 func (w *world) candidates(p *pg) []Candidate {
 	var all []Candidate
 	for o := range w.osds {
@@ -113,17 +113,20 @@ func (w *world) candidates(p *pg) []Candidate {
 
 func (w *world) candidate(p *pg, o int32) Candidate {
 	rule := p.pool.rule
-	if rule.stays != "" {
-		return Candidate{o, false, "rule", "the rule " + rule.stays}
+	if rule.pinReason != "" {
+		return Candidate{o, false, "rule", "the rule " + rule.pinReason}
 	}
 	if !slices.ContainsFunc(rule.blocks, func(b block) bool { return b.in[o] }) {
 		return Candidate{o, false, "rule", "is not below what the rule takes: another root or device class"}
 	}
-	if !w.osds[o].takes {
+	if !w.osds[o].acceptsShards {
 		return Candidate{o, false, "up", "is down"}
 	}
 	if p.frozen {
-		return Candidate{o, false, "pg", "the PG's places are not as the rule wants them, CRUSH leaves one of an erasure-coded PG empty, or it is about to be merged: upmaps would be cancelled"}
+		return Candidate{
+			o, false, "pg", "the PG's OSDs violate the rule, CRUSH leaves one of an erasure-coded PG empty, or it is about to be merged: " +
+				"upmaps would be cancelled",
+		}
 	}
 	for place := range w.places(p) {
 		if rule.allows(w.places(p), place, o) {
@@ -133,9 +136,8 @@ func (w *world) candidate(p *pg, o int32) Candidate {
 	return Candidate{o, false, "failure_domain", w.whyDomain(p, o)}
 }
 
-// whyDomain names the bucket that has all of the PG's places that it may have. An OSD in
-// it can take the place of one in the same bucket alone, so this is reached where that is
-// not possible either.
+// whyDomain names the bucket that already holds the maximum number of the PG's shards. An OSD in such a bucket can only take a shard over
+// from another OSD in the same bucket. The caller has already ruled that out.
 func (w *world) whyDomain(p *pg, o int32) string {
 	for _, b := range p.pool.rule.blocks {
 		for _, l := range b.levels {

@@ -5,15 +5,15 @@ import (
 	"math/rand/v2"
 )
 
-// CheapestIsNoDearer balances a cluster and holds the cheapest places of each PG, for some sets of made-up prices, against
-// those that the plan gives it: that the former never cost more is what the least moves rest on. It
-// says how many it looked at, and which are dearer.
-func CheapestIsNoDearer(c Cluster, seed uint64) (looked int, dearer []string, err error) {
+// CheapestIsNoDearer balances a cluster and, for several sets of random prices, compares each PG's cheapest placement with its planned
+// placement. The lower bound on moves is only valid if the cheapest placement never costs more. It returns the number of PGs checked and
+// the violations.
+func CheapestIsNoDearer(c Cluster, seed uint64) (looked int, costlier []string, err error) {
 	w, err := newWorld(c)
 	if err != nil {
 		return 0, nil, err
 	}
-	chance := rand.New(rand.NewPCG(seed, 0))
+	random := rand.New(rand.NewPCG(seed, 0))
 	for _, g := range w.groups() {
 		g.balance(g.save(), false, 0)
 		x := g.newPricer(g.caps(g.fullest()))
@@ -22,7 +22,7 @@ func CheapestIsNoDearer(c Cluster, seed uint64) (looked int, dearer []string, er
 		}
 		for range 6 {
 			for _, o := range g.ids {
-				x.price[o] = max(0, 2*chance.Float64()-0.5)
+				x.price[o] = max(0, 2*random.Float64()-0.5)
 			}
 			for _, p := range g.members {
 				for i := p.first; i < p.end; i++ {
@@ -40,11 +40,11 @@ func CheapestIsNoDearer(c Cluster, seed uint64) (looked int, dearer []string, er
 						}
 					}
 					if looked++; least > have+1e-9 {
-						dearer = append(dearer, fmt.Sprintf("%v at %v costs %.3f, the cheapest %.3f", q.id(), g.places(q), have, least))
+						costlier = append(costlier, fmt.Sprintf("%v at %v costs %.3f, the cheapest %.3f", q.id(), g.places(q), have, least))
 					}
 				}
 			}
 		}
 	}
-	return looked, dearer, nil
+	return looked, costlier, nil
 }

@@ -5,25 +5,25 @@ import (
 	"slices"
 )
 
-// wholeFill says how full whole shards of several sizes can make an OSD: n of them hold at least
-// what the n smallest do, and at most what the n largest do. Between what n hold at most and
-// n+1 at least an OSD of few shards has space that nothing fits.
+// wholeFill describes the loads that whole shards of different sizes can add up to. The load of n shards is at least the sum of the n
+// smallest shards, and at most the sum of the n largest. On an OSD with few shards, there can be a gap between the largest load of n shards
+// and the smallest load of n+1 shards. No load in that gap is possible.
 type wholeFill struct{ least, most []int64 } // by number of shards
 
-// upTo is the most that whole shards can hold within a cap.
-func (f *wholeFill) upTo(room int64) int64 {
-	n, found := slices.BinarySearch(f.least, room)
+// upTo returns the largest load of whole shards that fits into the given space.
+func (f *wholeFill) upTo(space int64) int64 {
+	n, found := slices.BinarySearch(f.least, space)
 	if !found {
 		n--
 	}
 	if n < 0 {
 		return 0
 	}
-	return min(room, f.most[n])
+	return min(space, f.most[n])
 }
 
-// findFills prepares, for groups whose shards differ, what whole shards can fill: by the
-// pools that reach an OSD, of which each PG has one place there.
+// findFills computes each OSD's wholeFill, for groups whose shards differ in size. It considers one shard of every PG of the pools that
+// reach the OSD.
 func (g *group) findFills() {
 	if g.even {
 		return

@@ -2,7 +2,7 @@ package placement
 
 import "math"
 
-// network is a flow network with whole capacities (Dinic's algorithm).
+// network is a flow network with integer capacities (Dinic's algorithm).
 type network struct {
 	head  []int32 // by node: its last arc, or -1
 	arcs  []arc
@@ -11,7 +11,7 @@ type network struct {
 	queue []int32
 }
 
-// arc goes to a node; arcs 2i and 2i+1 are each other's reverse.
+// arc is a directed edge to a node. Arcs 2i and 2i+1 are each other's reverse.
 type arc struct {
 	to, next int32
 	left     int64
@@ -32,7 +32,7 @@ func (n *network) connect(from, to int32, capacity int64) int32 {
 	return i
 }
 
-// push sends as much as can go and returns how much it was.
+// push computes the maximum flow and returns its value.
 func (n *network) push(source, sink int32) int64 {
 	var sum int64
 	for n.layers(source, sink) {
@@ -70,7 +70,7 @@ func (n *network) layers(source, sink int32) bool {
 	return n.level[sink] >= 0
 }
 
-// augment sends up to most along the layers; their number bounds the recursion.
+// augment sends up to the given amount of flow along the layers. The recursion depth is limited by the number of layers.
 func (n *network) augment(from, sink int32, most int64) int64 {
 	if from == sink {
 		return most

@@ -5,8 +5,8 @@ import (
 	"slices"
 )
 
-// group is a set of OSDs that share data by way of some pools, and the pools: what is in
-// one group cannot relieve another, as with device classes. OSDs rise.
+// group is a set of pools together with the OSDs that they share. Groups are balanced independently, as with device classes. The OSD IDs
+// are sorted.
 type group struct {
 	*world
 	members []*pool
@@ -16,12 +16,12 @@ type group struct {
 	weight  float64
 	even    bool // all shards are of one size
 	unit    int64
-	fills   []*wholeFill // by OSD, where shards are of several sizes
-	crowded bool         // the data cannot be laid out with all OSDs below the nearfull ratio
+	fills   []*wholeFill // by OSD; only set if shards differ in size
+	crowded bool         // the data does not fit with all OSDs below the nearfull ratio
 }
 
-// groups splits a world. OSDs that no pool reaches are in none. A pool that holds next to nothing makes no groups one: it belongs to the first that
-// it reaches.
+// groups splits a world into independent groups. OSDs that no pool reaches belong to no group. A nearly empty pool does not merge groups;
+// it joins the first group that it reaches.
 func (w *world) groups() []*group {
 	var heavy, light []*pool
 	for _, p := range w.pools {
@@ -45,7 +45,7 @@ func (w *world) groups() []*group {
 	return slices.DeleteFunc(all, func(g *group) bool { return g.total == 0 || g.weight == 0 })
 }
 
-// part is a number of pools, and all OSDs that they reach.
+// part is a set of pools and all OSDs that they reach.
 type part struct {
 	pools []*pool
 	osds  []int32
@@ -96,9 +96,10 @@ func (w *world) parts(pools []*pool) []part {
 	return all
 }
 
-// within splits a group whose pools reach different OSDs: some a class, and others all. Each part has the OSDs that pools of the narrower kind share, and
-// all pools that reach them. What such a part moves stays within it. nil: there is nothing to split.
-func (g *group) within() (list []*group) {
+// splitByClass splits a group in which some pools use one device class and other pools use all OSDs. Each resulting part consists of the
+// OSDs shared by some class-specific pools, together with all pools that can use those OSDs. Shards only move within a part. The result is
+// nil if there is nothing to split.
+func (g *group) splitByClass() (list []*group) {
 	narrow := slices.DeleteFunc(slices.Clone(g.members), func(p *pool) bool {
 		return slices.ContainsFunc(g.members, func(q *pool) bool { return !q.light && p.spans(q, g) })
 	})
@@ -131,7 +132,7 @@ func (g *group) within() (list []*group) {
 	return list
 }
 
-// spans says whether a pool reaches all OSDs of the group that another one reaches, and more.
+// spans reports whether p reaches a strict superset of the group's OSDs that q reaches.
 func (p *pool) spans(q *pool, g *group) bool {
 	more := false
 	for _, o := range g.ids {
@@ -144,17 +145,17 @@ func (p *pool) spans(q *pool, g *group) bool {
 	return more
 }
 
-// reaches says whether the pool's rule can choose an OSD that has weight.
+// reaches reports whether the OSD has weight and the pool's rule can choose it.
 func (p *pool) reaches(w *world, o int) bool {
 	return w.osds[o].weight > 0 && slices.ContainsFunc(p.rule.blocks, func(b block) bool { return b.in[o] })
 }
 
-// newGroup sums up the OSDs of a group. OSDs without weight that still have shards belong to it, too: all has to leave them.
+// newGroup computes a group's totals. It includes OSDs without weight that still have shards, which must all move away.
 func (w *world) newGroup(pools []*pool, osds []int32) *group {
 	g := &group{world: w, members: pools, in: make([]bool, len(w.osds))}
 	for _, o := range osds {
 		if g.osds[o].weight == 0 {
-			continue // found again below
+			continue // added below if it still has shards
 		}
 		g.ids = append(g.ids, o)
 		g.in[o] = true
@@ -181,10 +182,10 @@ func (w *world) newGroup(pools []*pool, osds []int32) *group {
 	return g
 }
 
-// mean is the load that one unit of weight has on average.
+// mean returns the average load per unit of weight.
 func (g *group) mean() float64 { return float64(g.total) / g.weight }
 
-// fullest returns the highest load that a unit of weight has.
+// fullest returns the highest load per unit of weight.
 func (g *group) fullest() float64 {
 	var level float64
 	for _, o := range g.ids {
@@ -195,8 +196,8 @@ func (g *group) fullest() float64 {
 	return level
 }
 
-// usable says how even the OSDs are by their weights: 1 over the fullest OSD's relative fill. Where weights are sizes, that is the part of the raw capacity that can be
-// filled before the fullest OSD is full, if data grows alike everywhere. See room.
+// usable measures the balance by weight: 1 divided by the fullest OSD's relative load. If weights equal sizes, this is the fraction of the
+// raw capacity that can be filled before the first OSD is full, assuming uniform growth. See usableFraction.
 func (g *group) usable() float64 {
 	level := g.fullest()
 	if level == 0 {
@@ -205,17 +206,18 @@ func (g *group) usable() float64 {
 	return g.mean() / level
 }
 
-// room is the part of the disks' capacity that can be filled before the first disk is full, if data grows alike everywhere.
-func (g *group) room() float64 {
-	return g.roomOf(func(o int32) float64 { return float64(g.osds[o].load) })
+// usableFraction returns the fraction of the disks' capacity that can be filled before the first disk is full, assuming uniform growth.
+func (g *group) usableFraction() float64 {
+	return g.usableFractionOf(func(o int32) float64 { return float64(g.osds[o].load) })
 }
 
-// roomAt is that where the OSDs are filled by their weights, as even as a bound says: a part of what there would be if weights were sizes.
-func (g *group) roomAt(bound float64) float64 {
-	return g.roomOf(func(o int32) float64 { return g.mean() / bound * g.osds[o].weight })
+// usableFractionAt returns the value that usableFraction would have if the OSDs were filled by weight, as evenly as the given bound allows.
+// If the OSDs' weights differ from their sizes, the result is less than that bound.
+func (g *group) usableFractionAt(bound float64) float64 {
+	return g.usableFractionOf(func(o int32) float64 { return g.mean() / bound * g.osds[o].weight })
 }
 
-func (g *group) roomOf(load func(o int32) float64) float64 {
+func (g *group) usableFractionOf(load func(o int32) float64) float64 {
 	size, fullest := 0.0, 0.0
 	for _, o := range g.ids {
 		if g.osds[o].weight > 0 {
@@ -228,7 +230,7 @@ func (g *group) roomOf(load func(o int32) float64) float64 {
 	return min(1, float64(g.total)/size/fullest)
 }
 
-// weighsOther says whether weights are not sizes.
-func (g *group) weighsOther() bool {
+// hasWeightMismatch reports whether any OSD's weight differs from its size.
+func (g *group) hasWeightMismatch() bool {
 	return slices.ContainsFunc(g.ids, func(o int32) bool { return g.osds[o].size != g.osds[o].weight })
 }

@@ -5,9 +5,11 @@ import (
 	"strings"
 
 	"github.com/holdfast-storage/holdfast/pkg/crush"
+	"github.com/holdfast-storage/holdfast/pkg/internal/plural"
+	"github.com/holdfast-storage/holdfast/pkg/internal/shell"
 )
 
-// Hint is something that keeps a cluster from being even or whole and that no upmap mends. Command mends it.
+// Hint is a balance or redundancy problem that upmaps cannot fix. Command fixes it.
 type Hint struct {
 	Key     HintKey `json:"key"`
 	Text    string  `json:"text"`
@@ -19,25 +21,25 @@ type HintKey string
 
 // The kinds of hints.
 const (
-	PoolShort    HintKey = "pool-short"     // a pool's rule needs more hosts (racks, OSDs) than there are
-	Reweighted   HintKey = "osd-reweighted" // an OSD has a reweight below 1, of before there were upmaps
-	WeighsOther  HintKey = "osd-weight"     // an OSD's weight is not the size of its disk
-	PoolFewPGs   HintKey = "pool-few-pgs"   // single PGs show in how full OSDs are
-	BalancerToo  HintKey = "balancer"       // Ceph's balancer would undo a plan
-	evenShards           = 32               // that many shards an OSD even out: see Advise
-	fewestShards         = evenShards / 2
-	mostInHints          = 8 // OSDs that a hint names
+	PoolShort     HintKey = "pool-short"     // a pool's rule needs more hosts (racks, OSDs) than there are
+	Reweighted    HintKey = "osd-reweighted" // an OSD has a reweight below 1, a method that predates upmaps
+	WeighsOther   HintKey = "osd-weight"     // an OSD's weight is not the size of its disk
+	PoolFewPGs    HintKey = "pool-few-pgs"   // so few PGs that a single one noticeably changes an OSD's utilization
+	BalancerToo   HintKey = "balancer"       // Ceph's balancer would undo a plan
+	evenShards            = 32               // the shards per OSD needed for a good balance: see Advise
+	fewestShards          = evenShards / 2
+	maxOSDsInHint         = 8 // the maximum number of OSDs in a hint
 )
 
-// hints lists what upmaps do not mend. moves: there are upmaps to set.
+// hints lists the problems that upmaps cannot fix. The argument specifies whether the plan sets any upmaps.
 func (w *world) hints(moves bool) (list []Hint) {
 	for _, p := range w.pools {
-		if h, ok := w.short(p); ok {
+		if h, ok := w.shortageHint(p); ok {
 			list = append(list, h)
 		}
 	}
 	for _, p := range w.pools {
-		if h, ok := w.few(p); ok {
+		if h, ok := w.fewPGsHint(p); ok {
 			list = append(list, h)
 		}
 	}
@@ -54,13 +56,15 @@ func (w *world) hints(moves bool) (list []Hint) {
 	}
 	if len(reweighted) > 0 {
 		list = append(list, Hint{
-			Reweighted, fmt.Sprintf("%s get less data than their disks have room for, by a reweight below 1, which upmaps make needless", names(reweighted)),
+			Reweighted, fmt.Sprintf("%s get less data than their disks have room for, by a reweight below 1, which upmaps make needless",
+				names(reweighted)),
 			commands(reweighted, func(o crush.ItemID) string { return fmt.Sprintf("ceph osd reweight %d 1", o) }),
 		})
 	}
 	if len(other) > 0 {
 		list = append(list, Hint{
-			WeighsOther, fmt.Sprintf("%s weigh something else than their disks' sizes, so that the smallest for its weight is full first", names(other)),
+			WeighsOther, fmt.Sprintf("%s have weights that differ from their disks' sizes, so the smallest for its weight fills up first",
+				names(other)),
 			commands(other, func(o crush.ItemID) string {
 				return fmt.Sprintf("ceph osd crush reweight osd.%d %.5f", o, w.osds[o].size)
 			}),
@@ -72,21 +76,21 @@ func (w *world) hints(moves bool) (list []Hint) {
 	return list
 }
 
-// short says that a pool's rule needs more buckets of a type, or OSDs, than have weight.
-func (w *world) short(p *pool) (Hint, bool) {
+// shortageHint returns a hint if there are too few buckets or OSDs with weight for a pool's rule.
+func (w *world) shortageHint(p *pool) (Hint, bool) {
 	for i := range p.rule.blocks {
 		b := &p.rule.blocks[i]
 		places, need := b.to-b.from, 1
 		for _, l := range b.levels {
 			need *= max(1, l.most)
-			there := map[int32]bool{}
+			existing := map[int32]bool{}
 			for o, in := range b.in {
 				if in && w.osds[o].weight > 0 && l.parent[o] != noParent {
-					there[l.parent[o]] = true
+					existing[l.parent[o]] = true
 				}
 			}
-			if n := min(need, places); len(there) < n {
-				return w.shortOf(p, w.typeName(l.kind), n, len(there)), true
+			if n := min(need, places); len(existing) < n {
+				return w.newShortageHint(p, w.typeName(l.kind), n, len(existing)), true
 			}
 		}
 		osds := 0
@@ -96,20 +100,20 @@ func (w *world) short(p *pool) (Hint, bool) {
 			}
 		}
 		if osds < places {
-			return w.shortOf(p, "OSD", places, osds), true
+			return w.newShortageHint(p, "OSD", places, osds), true
 		}
 	}
 	return Hint{}, false
 }
 
-func (w *world) shortOf(p *pool, what string, need, there int) Hint {
+func (w *world) newShortageHint(p *pool, what string, need, existing int) Hint {
 	copies := "copies"
 	if p.Erasure() {
 		copies = "shards"
 	}
 	h := Hint{
 		Key: PoolShort, Command: "holdfast osd prepare DISK --yes",
-		Text: fmt.Sprintf("pool %s: %d %s need %s, and there are %d: add some", p.Name, p.Size, copies, times(need, what), there),
+		Text: fmt.Sprintf("pool %s: %d %s need %s, and there are %d: add some", p.Name, p.Size, copies, plural.Count(need, what), existing),
 	}
 	if p.Erasure() || what == "OSD" {
 		return h
@@ -118,13 +122,13 @@ func (w *world) shortOf(p *pool, what string, need, there int) Hint {
 	if what == domain {
 		domain, over = "osd", "OSDs"
 	}
-	h.Text += fmt.Sprintf(", or spread the copies over %s, where the death of a %s can lose data", over, what)
-	h.Command = fmt.Sprintf("holdfast placement plan --failure-domain %s=%s", p.Name, domain)
+	h.Text += fmt.Sprintf(", or spread the copies over %s, where the failure of a %s can lose data", over, what)
+	h.Command = fmt.Sprintf("holdfast placement plan --failure-domain %s=%s", shell.Quote(p.Name), shell.Quote(domain))
 	return h
 }
 
-// few says that a pool with a good part of the data has too few PGs to be spread evenly.
-func (w *world) few(p *pool) (Hint, bool) {
+// fewPGsHint returns a hint if a pool with a significant share of the data has too few PGs to be balanced.
+func (w *world) fewPGsHint(p *pool) (Hint, bool) {
 	osds, held, total := 0, int64(0), int64(0)
 	for o := range w.osds {
 		if p.reaches(w, o) {
@@ -134,22 +138,31 @@ func (w *world) few(p *pool) (Hint, bool) {
 	for i := p.first; i < p.end; i++ {
 		held += w.pgs[i].size * int64(p.Size)
 	}
-	if osds <= p.Size || held*10 < total || held == 0 || int(p.PGs)*p.Size >= fewestShards*osds {
+	want := EvenPGs(int(p.PGs), p.Size, osds)
+	if held*10 < total || held == 0 || want == int(p.PGs) {
 		return Hint{}, false
 	}
-	want := powerOfTwo(float64(osds*evenShards)/float64(p.Size), float64(osds*evenShards))
 	return Hint{
-		PoolFewPGs, fmt.Sprintf("pool %s has %d PGs, so that an OSD has %.1f of its shards, and one more or less shows", p.Name, p.PGs, float64(int(p.PGs)*p.Size)/float64(osds)),
-		fmt.Sprintf("ceph osd pool set %s pg_num %d", p.Name, want),
+		PoolFewPGs, fmt.Sprintf("pool %s has %d PGs, so an OSD has only %.1f of its shards, and one more or less makes a visible difference",
+			p.Name, p.PGs, float64(int(p.PGs)*p.Size)/float64(osds)),
+		fmt.Sprintf("ceph osd pool set %s pg_num %d", shell.Quote(p.Name), want),
 	}, true
+}
+
+// EvenPGs returns the pg_num with which a pool of the given size can fill the OSDs evenly. It returns pgs if that is enough.
+func EvenPGs(pgs, size, osds int) int {
+	if osds <= size || pgs*size >= fewestShards*osds {
+		return pgs
+	}
+	return powerOfTwo(float64(osds*evenShards)/float64(size), float64(osds*evenShards))
 }
 
 func names(osds []crush.ItemID) string {
 	var list []string
-	for _, o := range osds[:min(len(osds), mostInHints)] {
+	for _, o := range osds[:min(len(osds), maxOSDsInHint)] {
 		list = append(list, fmt.Sprintf("osd.%d", o))
 	}
-	if more := len(osds) - mostInHints; more > 0 {
+	if more := len(osds) - maxOSDsInHint; more > 0 {
 		list = append(list, fmt.Sprintf("%d more", more))
 	}
 	return strings.Join(list, ", ")

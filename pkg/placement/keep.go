@@ -5,10 +5,9 @@ import (
 	"slices"
 )
 
-// keepOld puts every shard back to where it was before the change, also onto OSDs that
-// are gone: from there it has to leave, as from any OSD above its cap. PGs that the rule does
-// not allow there any more keep what it allows; those whose upmaps would be cancelled follow
-// CRUSH. It returns what of that the rules alone make move.
+// keepOld moves every shard back to the OSD that held it before the change. Shards even return to removed OSDs, which the solver later
+// empties like any other OSD above its cap. If the rule no longer allows a PG's old placement, the PG keeps the part that is still allowed.
+// PGs whose upmaps Ceph would cancel are placed by CRUSH. keepOld returns the moves that the rules force.
 func (w *world) keepOld() (forced amountMoved) {
 	all := slices.Clone(w.cur)
 	for i := range w.pgs {
@@ -17,7 +16,7 @@ func (w *world) keepOld() (forced amountMoved) {
 			continue
 		}
 		crushed := all[p.at : int(p.at)+int(p.n)]
-		if p.pool.rule.holds(w.withoutGone(w.oldPlaces(p))) {
+		if p.pool.rule.isSatisfiedBy(w.withoutRemoved(w.oldPlaces(p))) {
 			copy(w.places(p), w.oldPlaces(p))
 		} else {
 			n := w.keepAllowed(p)
@@ -42,12 +41,11 @@ func (w *world) keepOld() (forced amountMoved) {
 	return forced
 }
 
-// amountMoved is a number of shards, and what they hold.
+// amountMoved is a number of shards and their load.
 type amountMoved struct{ shards, load int64 }
 
-// keepAllowed gives a PG of its old places those that the rule allows together, the first
-// ones first, and empties the others; it returns how many. Where a rule has one level of
-// one place a bucket, no choice keeps more.
+// keepAllowed keeps as many of a PG's old OSDs as the rule allows in combination, preferring earlier positions. It empties the other
+// positions and returns their number. For rules with one level and one shard per bucket, this is optimal.
 func (w *world) keepAllowed(p *pg) (lost int64) {
 	places := w.places(p)
 	for i := range places {
@@ -55,7 +53,7 @@ func (w *world) keepAllowed(p *pg) (lost int64) {
 	}
 	for i, o := range w.oldPlaces(p) {
 		switch {
-		case o == none || w.isGone(o):
+		case o == none || w.isRemoved(o):
 		case w.isOSD(o) && p.pool.rule.allows(places, i, o):
 			places[i] = o
 		default:
@@ -65,21 +63,21 @@ func (w *world) keepAllowed(p *pg) (lost int64) {
 	return lost
 }
 
-// withoutGone copies places, those on OSDs that take no data any more empty.
-func (w *world) withoutGone(places []int32) []int32 {
+// withoutRemoved returns a copy of places in which the positions of removed OSDs are empty.
+func (w *world) withoutRemoved(places []int32) []int32 {
 	left := slices.Clone(places)
 	for i, o := range left {
-		if w.isGone(o) {
+		if w.isRemoved(o) {
 			left[i] = none
 		}
 	}
 	return left
 }
 
-// isGone says whether a place is on an OSD that takes no data any more.
-func (w *world) isGone(o int32) bool { return w.isOSD(o) && w.osds[o].weight == 0 }
+// isRemoved reports whether an OSD has no weight and must be emptied.
+func (w *world) isRemoved(o int32) bool { return w.isOSD(o) && w.osds[o].weight == 0 }
 
-// fillHoles gives empty places what CRUSH has for the PG.
+// fillHoles fills empty positions with CRUSH's choice for the PG.
 func (w *world) fillHoles(p *pg, crushed []int32) {
 	places := w.places(p)
 	for place, o := range places {
@@ -92,8 +90,7 @@ func (w *world) fillHoles(p *pg, crushed []int32) {
 	}
 }
 
-// fillEmptiest gives empty places the OSDs that are the least full by what CRUSH gave them,
-// until there are no more holes than wanted.
+// fillEmptiest fills a PG's empty positions with the least loaded OSDs, until no more than the given number of positions are empty.
 func (w *world) fillEmptiest(p *pg, want int) {
 	places := w.places(p)
 	for place, o := range places {
@@ -103,25 +100,24 @@ func (w *world) fillEmptiest(p *pg, want int) {
 		best := none
 		for id := range w.osds {
 			to := int32(id)
-			if !w.osds[to].takes || best != none && w.levelWith(to, 0) >= w.levelWith(best, 0) || !p.pool.rule.allows(places, place, to) {
+			if !w.osds[to].acceptsShards || best != none && w.levelWith(to, 0) >= w.levelWith(best, 0) || !p.pool.rule.allows(places, place, to) {
 				continue
 			}
 			best = to
 		}
 		if best != none {
 			places[place] = best
-			w.osds[best].load += p.size // to spread what follows; all is summed up anew after it
+			w.osds[best].load += p.size // spreads the following shards; loads are recomputed afterwards
 		}
 	}
 }
 
-// trim empties places until there are as many holes as CRUSH leaves in the PG, since pairs
-// only replace what CRUSH has chosen: first those on OSDs that are gone, then the last
-// ones that CRUSH has not chosen. PGs whose places count do not come here with more.
+// trim empties positions until the PG has as many holes as CRUSH leaves, because upmap pairs can only replace OSDs that CRUSH chose. It
+// first drops removed OSDs, and then, starting from the end, OSDs that CRUSH did not choose. Positional PGs never need this trimming.
 func (w *world) trim(p *pg, want int) {
 	places := w.places(p)
 	spare := []func(int32) bool{
-		w.isGone,
+		w.isRemoved,
 		func(o int32) bool { return !slices.Contains(w.basePlaces(p), o) },
 	}
 	for _, dispensable := range spare {
@@ -133,7 +129,7 @@ func (w *world) trim(p *pg, want int) {
 	}
 }
 
-// holes counts empty places.
+// holes counts empty positions.
 func holes(places []int32) (n int) {
 	for _, o := range places {
 		if o == none {
@@ -143,8 +139,9 @@ func holes(places []int32) (n int) {
 	return n
 }
 
-// keepInOrder keeps of the old places what pairs can say. Of OSDs that CRUSH has in each other's places now
-// one has to leave the PG, or else all of them follow CRUSH.
+// keepInOrder keeps as much of the old placement as upmap pairs can express. Pairs cannot swap OSDs. So if CRUSH now assigns some of the
+// PG's OSDs to each other's positions, either one of those OSDs must leave the PG, or all of them must take the positions that CRUSH
+// assigns.
 func (w *world) keepInOrder(p *pg, crushed []int32) {
 	places := w.places(p)
 	for _, ring := range rings(w.basePlaces(p), places) {
@@ -154,20 +151,20 @@ func (w *world) keepInOrder(p *pg, crushed []int32) {
 	if slices.Equal(at, places) {
 		return
 	}
-	if !p.pool.rule.holds(w.withoutGone(at)) {
+	if !p.pool.rule.isSatisfiedBy(w.withoutRemoved(at)) {
 		at = crushed
 	}
 	copy(places, at)
 }
 
-// breakRing sends one of a ring's shards from the fullest OSD to the emptiest one that may have it.
+// breakRing moves one shard of a ring (see rings) from the ring's fullest OSD to the emptiest OSD that the rule allows.
 func (w *world) breakRing(p *pg, ring []int) {
 	places := w.places(p)
 	place, best, relief := 0, none, math.Inf(-1)
 	for _, i := range ring {
 		for id := range w.osds {
 			to := int32(id)
-			if !w.osds[to].takes || slices.Contains(w.basePlaces(p), to) || !p.pool.rule.allows(places, i, to) {
+			if !w.osds[to].acceptsShards || slices.Contains(w.basePlaces(p), to) || !p.pool.rule.allows(places, i, to) {
 				continue
 			}
 			if r := w.levelWith(places[i], 0) - w.levelWith(to, p.size); r > relief {
@@ -182,8 +179,8 @@ func (w *world) breakRing(p *pg, ring []int) {
 	}
 }
 
-// evict makes sure that no shard stays on an OSD that is gone: what found no place within
-// the caps goes to the emptiest OSD that may have it, or where CRUSH wants it.
+// evict ensures that no shard stays on a removed OSD. A shard that found no room within the caps goes to the emptiest allowed OSD, or to
+// CRUSH's choice.
 func (g *group) evict() {
 	for _, p := range g.members {
 		for i := p.first; i < p.end; i++ {

@@ -11,7 +11,8 @@ import (
 	"github.com/holdfast-storage/holdfast/pkg/placement/placementtest"
 )
 
-// lopsided is a small cluster, one host of which has more than the third of the space that it may have shards for.
+// lopsided returns a small cluster in which one host has more than a third of the space, although it can hold at most a third of the
+// shards.
 func lopsided() *placementtest.Random {
 	r := &placementtest.Random{}
 	for i, milli := range []int{9000, 7000, 3000, 3000, 2000, 4000, 2500, 2500, 3000, 1500} {
@@ -21,8 +22,8 @@ func lopsided() *placementtest.Random {
 	return r
 }
 
-// TestLeastMovesAreThoseOfALinearProgram: an OSD goes, and hosts limit where its shards may be, so that more has to
-// move than what leaves it. A linear program of every PG and OSD says how much; the plan says no more and hardly less.
+// TestLeastMovesAreThoseOfALinearProgram removes an OSD. Hosts restrict where its shards can go, so additional shards must move. A linear
+// program over all PGs and OSDs gives the minimum; the plan's lower bound must not exceed it and must be close to it.
 func TestLeastMovesAreThoseOfALinearProgram(t *testing.T) {
 	placementtest.NeedTools(t)
 	r := lopsided()
@@ -43,16 +44,20 @@ func TestLeastMovesAreThoseOfALinearProgram(t *testing.T) {
 			t.Fatal(err)
 		}
 		least, leaving := leastWithout(r, was, gone, c.Bound)
-		t.Logf("without osd.%d: %d leave it and those above the level, at least %.2f move, the plan says %d and moves %d", gone, leaving, least, c.MovesLowerBound, c.Moves)
+		t.Logf("without osd.%d: %d leave it and those above the level, at least %.2f move, the plan says %d and moves %d",
+			gone, leaving, least, c.MovesLowerBound, c.Moves)
 		if float64(c.MovesLowerBound) > math.Ceil(least-1e-3) || float64(c.MovesLowerBound) < 0.99*least || float64(c.Moves) < least-1e-3 {
 			t.Errorf("without osd.%d: at least %.2f move, the plan says %d and moves %d", gone, least, c.MovesLowerBound, c.Moves)
 		}
 	}
 }
 
-// leastWithout is the least number of shards that move where an OSD goes and the others are to be within a bound,
-// and how many leave OSDs that have too much. To place a shard at all counts as much as many that stay.
-func leastWithout(r *placementtest.Random, was map[osdmap.PG]osdmap.Mapping, gone crush.ItemID, bound float64) (least float64, leaving int) {
+// leastWithout returns the minimum number of shards that move when an OSD is removed and the other OSDs must stay within a bound. It also
+// returns the number of shards that leave overfull OSDs. The objective function rewards finding an OSD for a shard much more than keeping a
+// shard in place.
+func leastWithout(
+	r *placementtest.Random, was map[osdmap.PG]osdmap.Mapping, gone crush.ItemID, bound float64,
+) (least float64, leaving int) {
 	const placed = 50
 	p := r.Pools[0]
 	n, total := len(r.OSDs), float64(p.PGs)*float64(p.Size)
@@ -87,12 +92,12 @@ func leastWithout(r *placementtest.Random, was map[osdmap.PG]osdmap.Mapping, gon
 		}
 	}
 	for i, o := range r.OSDs {
-		room := math.Floor(total / weight / bound * float64(o.Milli) / 1000 * (1 + 1e-9))
+		space := math.Floor(total / weight / bound * float64(o.Milli) / 1000 * (1 + 1e-9))
 		if crush.ItemID(i) == gone {
-			room = 0
+			space = 0
 		}
-		leaving += max(0, held[i]-int(room))
-		l.row(room, rooms[i])
+		leaving += max(0, held[i]-int(space))
+		l.row(space, rooms[i])
 	}
 	return (placed+1)*total - l.most(l.columns), leaving
 }

@@ -57,7 +57,7 @@ func TestNoOSDIsFilledBeyondTheBackfillfullRatio(t *testing.T) {
 	for seed := range uint32(8192) {
 		cluster.PGs[osdmap.PG{Pool: 1, Seed: seed}] = placement.PGStat{Bytes: 1 << 30}
 	}
-	// An OSD that has room for 5 GiB more, and one that is too full already.
+	// One OSD has space for 5 GiB more, and one is already too full.
 	cluster.Disks = map[crush.ItemID]placement.Disk{3: {Size: 100 << 30, Used: 85 << 30}, 8: {Size: 100 << 30, Used: 95 << 30}}
 	plan, err := placement.PlanBalance(cluster, placement.BalanceOptions{})
 	if err != nil {

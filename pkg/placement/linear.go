@@ -2,17 +2,16 @@ package placement
 
 import "math"
 
-// linear is a linear program: rows that are at most their limits, which are not below 0, of
-// variables that are not, either.
+// linear is a linear program with non-negative variables. Each row must be at most its non-negative limit.
 type linear struct {
 	columns int
 	rows    [][]float64
 	limits  []float64
-	work    *int // multiplications that are left
+	work    *int // the remaining budget of multiplications
 }
 
-// limit adds a row by its terms.
-func (l *linear) limit(most float64, terms map[int]float64) {
+// addConstraint adds a constraint.
+func (l *linear) addConstraint(most float64, terms map[int]float64) {
 	row := make([]float64, l.columns)
 	for i, c := range terms {
 		row[i] = c
@@ -20,14 +19,14 @@ func (l *linear) limit(most float64, terms map[int]float64) {
 	l.rows, l.limits = append(l.rows, row), append(l.limits, most)
 }
 
-// pivotal is how large a number has to be to be told from roundings.
-const pivotal = 1e-10
+// pivotEpsilon is the smallest value that is distinguished from rounding errors.
+const pivotEpsilon = 1e-10
 
-// most returns variables with the highest value of one of them, and what it cannot exceed; nil where the work that was
-// left did not lead to an end. Rows and columns are exchanged as in a dictionary, by Bland's rule (1977). No variable is to be above 2.
-func (l *linear) most(goal int) (values []float64, ceiling float64) {
+// maximize maximizes one variable. It returns the values of all variables and an upper bound for the goal, or nil if the work budget ran
+// out. It is the simplex method in dictionary form, with Bland's rule (1977). No variable may exceed 2.
+func (l *linear) maximize(goal int) (values []float64, ceiling float64) {
 	m := len(l.rows)
-	table := make([][]float64, m+1) // the last column: limits; the last row: the goal
+	table := make([][]float64, m+1) // the last column holds the limits, and the last row the goal
 	for i, row := range l.rows {
 		table[i] = append(append(make([]float64, 0, l.columns+1), row...), l.limits[i])
 	}
@@ -61,10 +60,10 @@ func (l *linear) most(goal int) (values []float64, ceiling float64) {
 	return nil, 0
 }
 
-// ceiling is what the goal cannot exceed by the rows as they were given, weighed as the last table says (weak duality): roundings on the
-// way there do not make it too low.
+// ceiling returns an upper bound for the goal, from the original rows and the final table's dual weights (weak duality). Accumulated
+// rounding errors cannot make it too low.
 func (l *linear) ceiling(goal int, weights []float64, outside []int) (most float64) {
-	short := make([]float64, l.columns) // of what a variable is to be weighed with
+	short := make([]float64, l.columns) // the weight that each variable still lacks
 	short[goal] = 1
 	for j, v := range outside {
 		w := weights[j]
@@ -83,22 +82,22 @@ func (l *linear) ceiling(goal int, weights []float64, outside []int) (most float
 	return most
 }
 
-// firstBelow is the column of the first variable that would help.
+// firstBelow returns the column of the first variable that would improve the goal.
 func firstBelow(goal []float64, outside []int) int {
 	best := -1
 	for j, c := range goal {
-		if c < -pivotal && (best < 0 || outside[j] < outside[best]) {
+		if c < -pivotEpsilon && (best < 0 || outside[j] < outside[best]) {
 			best = j
 		}
 	}
 	return best
 }
 
-// tightest is the row that stops a variable first.
+// tightest returns the row that limits the entering variable first.
 func tightest(rows [][]float64, enter int, basis []int) int {
 	best, least := -1, math.Inf(1)
 	for i, row := range rows {
-		if row[enter] <= pivotal {
+		if row[enter] <= pivotEpsilon {
 			continue
 		}
 		ratio := row[len(row)-1] / row[enter]
@@ -109,7 +108,7 @@ func tightest(rows [][]float64, enter int, basis []int) int {
 	return best
 }
 
-// exchange solves a row for a column's variable.
+// exchange pivots on a row and column.
 func exchange(table [][]float64, row, column int) {
 	from := table[row]
 	scale := 1 / from[column]

@@ -6,15 +6,14 @@ import (
 	"github.com/holdfast-storage/holdfast/pkg/placement/placementtest"
 )
 
-// program is a linear program: the most of a sum of variables, none below 0, each row of which
-// is at most its limit, and no limit below 0. Dantzig's simplex method on a full tableau.
+// program is a linear program that maximizes a sum of non-negative variables, with each row at most its non-negative limit. It is solved by
+// Dantzig's simplex method on a full tableau.
 type program struct {
 	columns int
 	rows    [][]float64 // the coefficients of the variables
 	limits  []float64
 }
 
-// row adds a row.
 func (p *program) row(limit float64, terms map[int]float64) {
 	row := make([]float64, p.columns)
 	for i, c := range terms {
@@ -23,7 +22,7 @@ func (p *program) row(limit float64, terms map[int]float64) {
 	p.rows, p.limits = append(p.rows, row), append(p.limits, limit)
 }
 
-// most is the highest sum of the first variables, so many of them.
+// most returns the maximum sum of the first n variables, where n is its argument.
 func (p *program) most(first int) float64 {
 	const tiny = 1e-9
 	m, width := len(p.rows), p.columns+len(p.rows)+1
@@ -32,7 +31,7 @@ func (p *program) most(first int) float64 {
 		table[i] = make([]float64, width)
 		copy(table[i], row)
 		table[i][p.columns+i] = 1
-		table[i][width-1] = p.limits[i] + 1e-9*float64(i+1)/float64(m) // no two rows tie, so it ends
+		table[i][width-1] = p.limits[i] + 1e-9*float64(i+1)/float64(m) // perturbed so that no rows tie, which guarantees termination
 	}
 	goal := make([]float64, width)
 	table[m] = goal
@@ -80,10 +79,10 @@ func pivot(table [][]float64, row, column int) {
 	}
 }
 
-// fitsNested is fits where some pools' PGs have two hosts in each of two racks: a linear program of what
-// each OSD holds of each kind of pools, and of how many of their PGs are in each rack. A host holds
-// no more than one place of each of those, a rack two. That is exact but for whole numbers: a host
-// that keeps to it finds another one in the rack for each of its PGs.
+// fitsNested is the variant of fits for pools whose PGs use two hosts in each of two racks. It solves a linear program. The variables are
+// each OSD's load for each kind of pool, and the number of PGs of that kind in each rack. A host holds at most one shard of each such PG,
+// and a rack holds two. The model is exact except that it allows fractions: if a host is within its limit, each of its PGs can find a
+// second host in the same rack.
 func (o oracle) fitsNested(level float64) bool {
 	kinds := o.kinds()
 	var unit, demand float64

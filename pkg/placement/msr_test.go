@@ -13,10 +13,11 @@ import (
 	"github.com/holdfast-storage/holdfast/pkg/placement/placementtest"
 )
 
-// msrHosts is how many hosts there are, of four OSDs each.
+// msrHosts is the number of hosts. Each has four OSDs.
 const msrHosts = 6
 
-// msrText has rules that retry all of their steps: two OSDs on each of four hosts, one on each host, and one that takes twice.
+// msrText returns a map with MSR rules, which retry all their steps: two OSDs on each of four hosts, one OSD per host, and a rule with two
+// take steps.
 func msrText() string {
 	var s strings.Builder
 	s.WriteString("tunable choose_local_tries 0\ntunable choose_local_fallback_tries 0\ntunable choose_total_tries 50\n" +
@@ -26,7 +27,9 @@ func msrText() string {
 	}
 	s.WriteString("type 0 osd\ntype 1 host\ntype 2 root\n")
 	for h := range msrHosts {
-		fmt.Fprintf(&s, "host h%d {\nalg straw2\nitem osd.%d weight 2.0\nitem osd.%d weight 2.0\nitem osd.%d weight 4.0\nitem osd.%d weight 4.0\n}\n", h, 4*h, 4*h+1, 4*h+2, 4*h+3)
+		fmt.Fprintf(&s,
+			"host h%d {\nalg straw2\nitem osd.%d weight 2.0\nitem osd.%d weight 2.0\nitem osd.%d weight 4.0\nitem osd.%d weight 4.0\n}\n",
+			h, 4*h, 4*h+1, 4*h+2, 4*h+3)
 	}
 	s.WriteString("root default {\nalg straw2\n")
 	for h := range msrHosts {
@@ -69,11 +72,13 @@ func msrCluster(t *testing.T) placement.Cluster {
 	return placement.Cluster{OSDs: m, Crush: c}
 }
 
-// TestPoolsOfMSRRulesAreEvenedOut has a plan keep to the failure domains, and leave the pool alone whose upmaps monitors cancel.
+// TestPoolsOfMSRRulesAreEvenedOut checks that a plan respects the failure domains and skips the pool whose upmaps the monitors would
+// cancel.
 func TestPoolsOfMSRRulesAreEvenedOut(t *testing.T) {
 	c := msrCluster(t)
 	plan := carryOut(t, c)
-	t.Logf("usable %.4f -> %.4f of %.4f, %d moves, at least %d", plan.UsableBefore, plan.UsableAfter, plan.Bound, plan.Moves, plan.MovesLowerBound)
+	t.Logf("usable %.4f -> %.4f of %.4f, %d moves, at least %d",
+		plan.UsableBefore, plan.UsableAfter, plan.Bound, plan.Moves, plan.MovesLowerBound)
 	if plan.UsableAfter < 0.995*plan.Bound || plan.Moves == 0 {
 		t.Errorf("%+v", plan)
 	}
@@ -91,7 +96,7 @@ func TestPoolsOfMSRRulesAreEvenedOut(t *testing.T) {
 	}
 }
 
-// inDomains fails where a PG of the first two pools is not spread as its rule says.
+// inDomains fails the test if a PG of the first two pools violates its rule.
 func inDomains(t *testing.T, c placement.Cluster) {
 	t.Helper()
 	mapper, err := osdmap.NewMapper(c.OSDs, c.Crush)
@@ -162,7 +167,7 @@ func TestChangesKeepPoolsOfMSRRulesInTheirDomains(t *testing.T) {
 	}
 }
 
-// TestMonitorsKeepTheUpmapsOfMSRPools asks the osdmaptool of releases that have such rules.
+// TestMonitorsKeepTheUpmapsOfMSRPools uses the osdmaptool of the releases that support MSR rules.
 func TestMonitorsKeepTheUpmapsOfMSRPools(t *testing.T) {
 	placementtest.NeedTools(t)
 	releases := slices.DeleteFunc(placementtest.Releases(t), func(r placementtest.Release) bool { return !r.MSR })
@@ -190,7 +195,7 @@ func TestMonitorsKeepTheUpmapsOfMSRPools(t *testing.T) {
 	}
 }
 
-// TestPoolsOfRulesToComeAreLeftAlone has a rule of a type, and one with a step, that no release has yet.
+// TestPoolsOfRulesToComeAreLeftAlone uses a rule type and a rule step that no release has yet.
 func TestPoolsOfRulesToComeAreLeftAlone(t *testing.T) {
 	for _, rule := range []crush.Rule{
 		{Type: 9, Steps: []crush.Step{{Op: crush.OpTake, Arg1: -1}, {Op: crush.OpChooseFirstN, Arg2: 0}, {Op: crush.OpEmit}}},
@@ -204,7 +209,8 @@ func TestPoolsOfRulesToComeAreLeftAlone(t *testing.T) {
 		if err != nil {
 			t.Fatal(err)
 		}
-		if want := "pool pool3: its CRUSH rule new is of a kind that this release of Holdfast does not know"; !slices.Equal(plan.Untouched, []string{want}) {
+		if want := "pool pool3: its CRUSH rule new is of a kind that this release of Holdfast does not know"; !slices.Equal(plan.Untouched,
+			[]string{want}) {
 			t.Errorf("untouched: %q", plan.Untouched)
 		}
 		why, err := placement.ExplainPG(c, osdmap.PG{Pool: 3})

@@ -2,56 +2,56 @@ package placement
 
 import "math"
 
-// outer is a bucket of which a rule wants several places of a PG, spread over what is below it:
-// two hosts of a rack. However much room one host has, it can take one place only of each
-// PG that is in the rack, so that the others have to match it (see alone).
+// outer is a bucket in which a rule places several shards of a PG, such as a rack in which it chooses two hosts. Even a very large host can
+// take only one shard of each PG, so the rack's other hosts must have room for the remaining shards (see maxLoadAlone).
 //
-// That holds of each by itself. Of all together, how many PGs are in each outer bucket is open: their numbers
-// are variables of a linear program. For given ones a flow tells whether all data can be laid out, and if it
-// cannot, its least cut is a limit that any numbers have to keep (Benders 1962).
+// This reasoning only limits each bucket on its own. To limit all buckets together, the number of PGs in each outer bucket becomes a
+// variable of a linear program. For given values of these variables, a maximum flow shows whether all data fits. If it does not, the
+// minimum cut becomes a new constraint (Benders 1962).
 type outer struct {
-	family int // of pools that are counted as one
+	family int // identifies pools that are treated as one
 	once   int64
-	most   int       // outer buckets that a PG may be in
-	arcs   []carries // the one into it first
+	most   int        // the maximum number of outer buckets per PG
+	arcs   []shardArc // the incoming arc is first
 
-	// What it can take by itself.
-	lacking int64           // places that PGs do not have anywhere
-	mostIn  int             // places that a PG has in one inner bucket; 0: what is below it is not looked at
-	inner   map[int32][]int // by inner bucket: its OSDs, as numbers of the group's
+	// The inputs of maxLoadAlone.
+	lacking int64           // shards that PGs lack altogether
+	mostIn  int             // the shards of a PG per inner bucket; 0: inner buckets are ignored
+	inner   map[int32][]int // the OSDs of each inner bucket, as indexes into the group
 }
 
-// carries is an arc into or below an outer bucket: so many places of each PG in it.
-type carries struct {
+// shardArc is an arc into or below an outer bucket, with the number of shards per PG that it carries.
+type shardArc struct {
 	arc    int32
 	places int
 }
 
 // cut is a set of arcs that all data has to pass.
 type cut struct {
-	fixed int64     // what those of them carry that are always the same
-	sinks []int     // OSDs, by number, that are among them
-	outer []float64 // places of a PG that are among them, by outer bucket
+	fixed int64     // the capacity of its constant arcs
+	sinks []int     // the indexes of the OSDs whose arcs it contains
+	outer []float64 // the shards per PG that it contains, by outer bucket
 }
 
 const (
-	// nearly is how near to all data is all, as a factor: sums of roundings.
-	nearly = 1 - 1e-7
-	// maxWork bounds what the linear programs of a bound cost, in multiplications: half a second. A level that is not
-	// known to be impossible then counts as possible.
+	// completeFraction is the fraction of the data that is treated as all of it, to allow for rounding errors.
+	completeFraction = 1 - 1e-7
+	// maxWork limits the number of multiplications in the linear programs for one bound. The limit corresponds to about half a second. Once
+	// it is reached, a level counts as feasible unless it has been proven infeasible.
 	maxWork = 400_000_000
-	// fine is how much finer than shards flows are told apart.
-	fine = 1 << 12
+	// flowResolution is the resolution of flows, in parts of a shard.
+	flowResolution = 1 << 12
 )
 
-// feasibleNested says whether some numbers of PGs in the outer buckets lay out all data, as far as it is known not to be so.
+// feasibleNested reports whether some distribution of PGs across the outer buckets fits all data. If that cannot be decided, it returns
+// true.
 func (b *bound) feasibleNested(caps []int64) bool {
 	for {
 		reach, share, ok := b.bestShares(caps)
 		if !ok {
 			return true
 		}
-		if reach < nearly {
+		if reach < completeFraction {
 			return false
 		}
 		b.reset(caps)
@@ -61,22 +61,22 @@ func (b *bound) feasibleNested(caps []int64) bool {
 			}
 		}
 		flow := float64(b.push(b.source, b.sink)) / float64(b.demand)
-		if flow >= nearly || flow >= reach*(1-1e-9) {
+		if flow >= completeFraction || flow >= reach*(1-1e-9) {
 			return true
 		}
 		b.cuts = append(b.cuts, b.leastCut())
 	}
 }
 
-// bestShares chooses, for each outer bucket, the part of its pools' PGs that are in it, such that the
-// known cuts let as much of the data pass as can be: that part is reach. False: that is not known.
+// bestShares chooses each outer bucket's share of its pools' PGs so as to maximize the fraction of data that can pass the known cuts. It
+// returns that fraction and the shares. ok is false if the work budget ran out.
 func (b *bound) bestShares(caps []int64) (reach float64, share []float64, ok bool) {
 	n := len(b.outer)
 	l := linear{columns: n + 1, work: &b.work}
-	l.limit(2, map[int]float64{n: 1})
+	l.addConstraint(2, map[int]float64{n: 1})
 	families := map[int]map[int]float64{}
 	for i, o := range b.outer {
-		l.limit(1, map[int]float64{i: 1})
+		l.addConstraint(1, map[int]float64{i: 1})
 		if families[o.family] == nil {
 			families[o.family] = map[int]float64{}
 		}
@@ -84,29 +84,29 @@ func (b *bound) bestShares(caps []int64) (reach float64, share []float64, ok boo
 	}
 	for family := range len(b.outer) {
 		if families[family] != nil {
-			l.limit(1, families[family])
+			l.addConstraint(1, families[family])
 		}
 	}
 	demand := float64(b.demand)
 	for _, c := range b.cuts {
 		fixed := c.fixed
 		for _, i := range c.sinks {
-			fixed += b.room(caps[i])
+			fixed += b.arcCapacity(caps[i])
 		}
 		terms := map[int]float64{n: 1}
 		for i, places := range c.outer {
 			terms[i] = -places * float64(b.outer[i].once) / demand
 		}
-		l.limit(float64(fixed)/demand, terms)
+		l.addConstraint(float64(fixed)/demand, terms)
 	}
-	values, ceiling := l.most(n)
+	values, ceiling := l.maximize(n)
 	if values == nil {
 		return 0, nil, false
 	}
 	return ceiling, values[:n], true
 }
 
-// leastCut reads the cut that ended a flow: arcs from what the source still reaches to what it does not.
+// leastCut returns the minimum cut after a maximum flow: the arcs from nodes that the source still reaches to nodes that it does not.
 func (b *bound) leastCut() cut {
 	c := cut{outer: make([]float64, len(b.outer))}
 	nested, sinks := map[int32]bool{}, map[int32]bool{}

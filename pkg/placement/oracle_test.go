@@ -15,16 +15,16 @@ import (
 	"github.com/holdfast-storage/holdfast/pkg/placement/placementtest"
 )
 
-// oracle works out the bound the slow way: it knows the cluster from how it was made up,
-// not from its CRUSH map, and lays out PG by PG, one augmenting path after the other.
+// oracle computes the bound the slow way. It uses the generator's description of the cluster instead of the CRUSH map, and places PG by PG,
+// one augmenting path at a time.
 type oracle struct {
 	*placementtest.Random
 	pools  []placementtest.RandomPool // of one group
 	osds   []int
-	demand map[int64]float64 // by pool: what its placed shards hold
+	demand map[int64]float64 // by pool: the load of its placed shards
 }
 
-// groupsOf splits pools that share no OSDs: those of different classes, if none is without.
+// groupsOf splits the pools into groups that share no OSDs: one per class, unless a pool has no class.
 func groupsOf(r *placementtest.Random) []oracle {
 	byClass := map[string][]placementtest.RandomPool{}
 	all := false
@@ -48,7 +48,7 @@ func groupsOf(r *placementtest.Random) []oracle {
 	return groups
 }
 
-// size of a shard of a PG.
+// size returns the size of one shard of a PG.
 func (o oracle) size(p placementtest.RandomPool, pg uint32) float64 {
 	if o.Bytes == nil {
 		return 1
@@ -60,8 +60,7 @@ func (o oracle) size(p placementtest.RandomPool, pg uint32) float64 {
 	return float64(bytes)
 }
 
-// edges lists the OSDs of a pool, with the two buckets above each that limit a PG: how
-// many of its places each may have.
+// edges lists a pool's OSDs, the two buckets above each OSD that constrain a PG, and how many of the PG's shards an outer bucket may hold.
 func (o oracle) edges(p placementtest.RandomPool) (osds []int, outer, inner []int, each int) {
 	each = 1
 	for _, i := range o.osds {
@@ -84,15 +83,15 @@ func (o oracle) edges(p placementtest.RandomPool) (osds []int, outer, inner []in
 	return osds, outer, inner, each
 }
 
-// kind is pools that are spread over the same OSDs in the same way: they are as good as one.
+// kind is a set of pools that are spread over the same OSDs in the same way and can be treated as one.
 type kind struct {
 	placementtest.RandomPool         // the first of them
-	sum                      float64 // what one place in each of their PGs holds
-	demand                   float64 // what their placed shards hold
+	sum                      float64 // the load of one shard from each of their PGs
+	demand                   float64 // the load of their placed shards
 }
 
-// kinds puts pools together. PGs of one size are alike, too: a PG that stands for them all is enough for a
-// flow of any amount, and whole shards flow as whole numbers.
+// kinds merges equivalent pools. PGs of the same size are interchangeable too, so a single representative PG can carry a flow of any
+// amount. With whole shards, the flows are integers.
 func (o oracle) kinds() (list []kind) {
 	for _, p := range o.pools {
 		at := slices.IndexFunc(list, func(k kind) bool {
@@ -109,7 +108,7 @@ func (o oracle) kinds() (list []kind) {
 	return list
 }
 
-// fits says whether all data can be laid out up to a level.
+// fits reports whether all data can be placed without exceeding a fill level.
 func (o oracle) fits(level float64) bool {
 	if bundled(o.pools) {
 		return o.fitsNested(level)
@@ -119,8 +118,8 @@ func (o oracle) fits(level float64) bool {
 	leaf := map[int]int{}
 	for _, i := range o.osds {
 		leaf[i] = next
-		room := level * float64(o.OSDs[i].Milli) / 1000 * (1 + 1e-9)
-		f.connect(next, 1, o.whole(i, room))
+		space := level * float64(o.OSDs[i].Milli) / 1000 * (1 + 1e-9)
+		f.connect(next, 1, o.whole(i, space))
 		next++
 	}
 	var demand float64
@@ -150,7 +149,7 @@ func (o oracle) fits(level float64) bool {
 	return f.max() >= demand*(1-1e-9)
 }
 
-// sizes are those of the shards that may come to an OSD, smallest first.
+// sizes returns the sizes of the shards that an OSD may receive, smallest first.
 func (o oracle) sizes(osd int) (sizes []float64) {
 	for _, p := range o.pools {
 		if p.Class != "" && p.Class != o.OSDs[osd].Class {
@@ -164,25 +163,25 @@ func (o oracle) sizes(osd int) (sizes []float64) {
 	return sizes
 }
 
-// whole is what whole shards can hold of an OSD's room: as many as there is room for if they are
-// the smallest, and no more than as many of the largest.
-func (o oracle) whole(osd int, room float64) float64 {
+// whole bounds how much of an OSD's free space whole shards can fill. It counts how many of the smallest shards fit, and allows at most the
+// sum of that many of the largest.
+func (o oracle) whole(osd int, space float64) float64 {
 	if o.Bytes == nil {
-		return math.Floor(room)
+		return math.Floor(space)
 	}
 	sizes := o.sizes(osd)
 	var least, most float64
 	for i, size := range sizes {
-		if least += size; least > room {
-			return min(room, most)
+		if least += size; least > space {
+			return min(space, most)
 		}
 		most += sizes[len(sizes)-1-i]
 	}
-	return min(room, most)
+	return min(space, most)
 }
 
-// leaving is the least that an OSD's shards can add up to and be at least excess: where few
-// have to leave, all sums are tried, told apart to a thousandth of excess.
+// leaving returns the smallest sum of an OSD's shards that is at least excess. If only a few must leave, it tries all sums, at a resolution
+// of a thousandth of excess.
 func (o oracle) leaving(where map[osdmap.PG]osdmap.Mapping, osd int, excess float64) float64 {
 	if excess <= 0 || o.Bytes == nil {
 		return max(0, excess)
@@ -197,8 +196,9 @@ func (o oracle) leaving(where map[osdmap.PG]osdmap.Mapping, osd int, excess floa
 			size := o.size(p, pg)
 			sum, n = sum+size, n+1
 			for _, s := range slices.Collect(maps.Values(sums)) {
-				if s < excess && excess < 4*size { // of larger excesses some sum is as good as exact
-					if at := int((s + size) / excess * 1000); sums[at] == 0 || s+size < sums[at] && s+size >= excess || sums[at] < excess && s+size > sums[at] {
+				if s < excess && excess < 4*size { // for a larger excess, some sum is nearly exact
+					if at := int((s + size) / excess * 1000); sums[at] == 0 || s+size < sums[at] && s+size >= excess ||
+						sums[at] < excess && s+size > sums[at] {
 						sums[at] = s + size
 					}
 				}
@@ -217,7 +217,7 @@ func (o oracle) leaving(where map[osdmap.PG]osdmap.Mapping, osd int, excess floa
 	return max(excess, best*0.998)
 }
 
-// slowFlow is Ford and Fulkerson's flow, by breadth (Edmonds and Karp), on a map.
+// slowFlow computes a maximum flow with the Edmonds-Karp variant of Ford-Fulkerson, on a map.
 type slowFlow struct {
 	to  map[[2]int]float64
 	out map[int][]int
@@ -256,10 +256,10 @@ func (f *slowFlow) max() float64 {
 	}
 }
 
-// result is what an oracle finds for a group.
+// result is the oracle's result for a group.
 type result struct{ usable, bound, excess float64 }
 
-// judge works a group out from osdmaptool's mappings.
+// judge computes a group's loads from osdmaptool's mappings.
 func (o oracle) judge(mappings map[osdmap.PG]osdmap.Mapping) (load map[int]float64, fullest, mean float64) {
 	load = map[int]float64{}
 	for _, p := range o.pools {
@@ -280,7 +280,7 @@ func (o oracle) judge(mappings map[osdmap.PG]osdmap.Mapping) (load map[int]float
 	return load, fullest, sum / weight
 }
 
-// work finds the bound, and the least load that has to leave OSDs for it.
+// work computes the bound and the minimum load that must leave OSDs to reach it.
 func (o oracle) work(before map[osdmap.PG]osdmap.Mapping) result {
 	load, high, mean := o.judge(before)
 	for _, p := range o.pools {
@@ -321,8 +321,8 @@ func (o oracle) work(before map[osdmap.PG]osdmap.Mapping) result {
 	}
 	r.bound = min(1, mean/high)
 	for _, i := range o.osds {
-		room := o.whole(i, high*float64(o.OSDs[i].Milli)/1000*(1+1e-9))
-		r.excess += o.leaving(before, i, load[i]-room)
+		space := o.whole(i, high*float64(o.OSDs[i].Milli)/1000*(1+1e-9))
+		r.excess += o.leaving(before, i, load[i]-space)
 	}
 	if o.Bytes != nil {
 		r.excess = max(r.excess, o.refit(before, high/(nearBound-rounding)))
@@ -330,7 +330,7 @@ func (o oracle) work(before map[osdmap.PG]osdmap.Mapping) result {
 	return r
 }
 
-// moved counts shards and their load that are elsewhere.
+// moved returns the load of the shards that changed their OSD.
 func (o oracle) moved(before, after map[osdmap.PG]osdmap.Mapping) (load float64) {
 	for _, p := range o.pools {
 		for seed := range p.PGs {
@@ -345,7 +345,7 @@ func (o oracle) moved(before, after map[osdmap.PG]osdmap.Mapping) (load float64)
 	return load
 }
 
-// obeys says whether a PG's places are as its pool wants them.
+// obeys reports whether a PG's OSDs satisfy its pool's rule.
 func obeys(r *placementtest.Random, p placementtest.RandomPool, up []crush.ItemID) bool {
 	racks, hosts, osds := map[int]int{}, map[int]int{}, map[crush.ItemID]int{}
 	for _, o := range up {
@@ -379,10 +379,11 @@ func obeys(r *placementtest.Random, p placementtest.RandomPool, up []crush.ItemI
 	}
 }
 
-// tally counts the groups of made-up clusters that a plan served as well as can be.
+// tally counts the groups in the generated clusters, and how many of them got an optimal plan.
 type tally struct{ even, uneven, bundled, evenGood, unevenGood, bundledGood int }
 
-// clusters are the seeds of made-up clusters to try: as many as HOLDFAST_PLACEMENT_CLUSTERS says, or a sample.
+// clusters returns the seeds of the generated clusters to test. If HOLDFAST_PLACEMENT_CLUSTERS is set, it returns that many seeds, and
+// otherwise the given sample.
 func clusters(t *testing.T, sample ...uint64) []uint64 {
 	t.Helper()
 	withoutRaceDetector(t)
@@ -400,7 +401,8 @@ func clusters(t *testing.T, sample ...uint64) []uint64 {
 	return seeds
 }
 
-// withoutRaceDetector skips what makes many plans: that is ten times as slow with the detector, and all plans map PGs in parallel alike.
+// withoutRaceDetector skips a test that computes many plans when the race detector is on. The detector makes it ten times slower, and all
+// plans use the same parallel mapping code.
 func withoutRaceDetector(t *testing.T) {
 	t.Helper()
 	if racing {
@@ -408,19 +410,19 @@ func withoutRaceDetector(t *testing.T) {
 	}
 }
 
-// thorough says whether all cases are to be tried, and not a sample.
+// thorough reports whether to run all cases instead of a sample.
 func thorough() bool { return os.Getenv("HOLDFAST_PLACEMENT_CLUSTERS") != "" }
 
-// TestUnseenClusters holds plans for made-up clusters against the oracle, with all
-// mappings from osdmaptool, which must cancel none of the upmaps. Bounds must agree.
-// Where shards are of one size, plans must reach them; elsewhere most have to.
+// TestUnseenClusters compares plans for generated clusters with the oracle. All mappings come from osdmaptool, which must cancel none of
+// the upmaps. The bounds must agree. With shards of equal size every plan must reach the bound; otherwise most plans must.
 func TestUnseenClusters(t *testing.T) {
 	placementtest.NeedTools(t)
 	var sum tally
 	for _, seed := range clusters(t, 1, 4) { // pools of all kinds, and plans that take a second
 		sum.try(t, seed)
 	}
-	t.Logf("of one size: %d of %d groups at the bound; of several sizes: %d of %d within 0.2 %% of it and 3 %% of the least bytes; by racks and hosts: %d of %d within 0.2 %% of it",
+	t.Logf("of one size: %d of %d groups at the bound; of several sizes: %d of %d within 0.2 %% of it and 3 %% of the least bytes; "+
+		"by racks and hosts: %d of %d within 0.2 %% of it",
 		sum.evenGood, sum.even, sum.unevenGood, sum.uneven, sum.bundledGood, sum.bundled)
 	if sum.evenGood < sum.even {
 		t.Errorf("%d groups with shards of one size miss the bound", sum.even-sum.evenGood)
@@ -456,8 +458,10 @@ func (sum *tally) try(t *testing.T, seed uint64) {
 	sum.compare(t, seed, r, plan, before, after)
 }
 
-// compare holds a plan against what the oracle finds, group by group.
-func (sum *tally) compare(t *testing.T, seed uint64, r *placementtest.Random, plan *placement.Balance, before, after map[osdmap.PG]osdmap.Mapping) {
+// compare checks a plan against the oracle, group by group.
+func (sum *tally) compare(
+	t *testing.T, seed uint64, r *placementtest.Random, plan *placement.Balance, before, after map[osdmap.PG]osdmap.Mapping,
+) {
 	t.Helper()
 	groups := groupsOf(r)
 	slices.SortFunc(groups, func(a, b oracle) int { return cmp.Compare(a.pools[0].ID, b.pools[0].ID) })
@@ -467,12 +471,13 @@ func (sum *tally) compare(t *testing.T, seed uint64, r *placementtest.Random, pl
 		_, fullest, mean := o.judge(after)
 		usable, moved := mean/fullest, o.moved(before, after)
 		bound = min(bound, want.bound)
-		// Where more moves are needed than the excess, the plan has proven it (TestLeastMovesAreThoseOfALinearProgram); that
-		// cannot be told by group where another one of the same cluster is bundled.
+		// A plan that moves more than the excess must have proven that the extra moves are necessary
+		// (TestLeastMovesAreThoseOfALinearProgram). That cannot be checked for a single group if another group of the same cluster has
+		// bundled shards.
 		proven := plan.Moves == plan.MovesLowerBound || bundled(r.Pools)
 		all, good, ok := &sum.even, &sum.evenGood, usable > want.bound-0.002 && (moved < want.excess*1.03+1e-6 || proven)
 		switch {
-		case bundled(o.pools): // what they have to move is not known
+		case bundled(o.pools): // their minimum movement is unknown
 			all, good, ok = &sum.bundled, &sum.bundledGood, usable > want.bound-0.002
 		case o.Bytes != nil:
 			all, good, ok = &sum.uneven, &sum.unevenGood, usable > want.bound*nearBound-rounding && moved < want.excess*1.03
@@ -482,7 +487,8 @@ func (sum *tally) compare(t *testing.T, seed uint64, r *placementtest.Random, pl
 			*good++
 			continue
 		}
-		t.Logf("seed %d, group of pool %d (of %d pools, bytes %v, domains %v): usable %.3f %% -> %.3f %%, bound %.3f %%, moved %.0f, at least %.0f (%.3f); %s", seed, o.pools[0].ID, len(o.pools), o.Bytes != nil, domains(o),
+		t.Logf("seed %d, group of pool %d (of %d pools, bytes %v, domains %v): usable %.3f %% -> %.3f %%, bound %.3f %%, moved %.0f, "+
+			"at least %.0f (%.3f); %s", seed, o.pools[0].ID, len(o.pools), o.Bytes != nil, domains(o),
 			want.usable*100, usable*100, want.bound*100, moved, want.excess, moved/want.excess, plan.LimitedBy)
 	}
 	if math.Abs(bound-plan.Bound) > 1e-5 {

@@ -8,16 +8,17 @@ import (
 	"github.com/holdfast-storage/holdfast/pkg/placement/osdmap"
 )
 
-// PGForms says for people what ParsePGDump reads.
+// PGForms describes the input of ParsePGDump, for help texts.
 const PGForms = "what the PGs hold, in JSON: `ceph pg dump -f json`"
 
 // pgMap has the fields of PGMap::dump that matter here.
 type pgMap struct {
 	PGs []struct {
-		ID  string `json:"pgid"`
-		Sum struct {
+		ID    string `json:"pgid"`
+		State string `json:"state"`
+		Sum   struct {
 			Bytes   int64 `json:"num_bytes"`
-			Omap    int64 `json:"num_omap_bytes"` // as of the last deep scrub; the indexes of S3's buckets are nothing else
+			Omap    int64 `json:"num_omap_bytes"` // as of the last deep scrub; S3 bucket indexes consist only of omap
 			Objects int64 `json:"num_objects"`
 		} `json:"stat_sum"`
 	} `json:"pg_stats"`
@@ -28,9 +29,8 @@ type pgMap struct {
 	} `json:"osd_stats"`
 }
 
-// ParsePGDump reads what PGs hold and how large the OSDs are. Since Nautilus the map is
-// wrapped in "pg_map"; both forms are read, and what was printed before the JSON is
-// skipped.
+// ParsePGDump reads the sizes of PGs and OSDs. Since Nautilus the map is wrapped in "pg_map"; both forms are accepted, and any output
+// before the JSON is skipped. PGs in the state "unknown" are omitted, because the manager reports zeros for them.
 func ParsePGDump(data []byte) (map[osdmap.PG]PGStat, map[crush.ItemID]Disk, error) {
 	for i, c := range data {
 		if c == '{' {
@@ -43,14 +43,14 @@ func ParsePGDump(data []byte) (map[osdmap.PG]PGStat, map[crush.ItemID]Disk, erro
 		pgMap
 	}
 	if err := json.Unmarshal(data, &wrapped); err != nil {
-		return nil, nil, fault.New(fault.Invalid, "the JSON of `ceph pg dump`: %w", err)
+		return nil, nil, fault.New(fault.Invalid, "parse the JSON of `ceph pg dump`: %w", err)
 	}
 	m := wrapped.Map
 	if m == nil {
 		m = &wrapped.pgMap
 	}
 	if m.PGs == nil {
-		return nil, nil, fault.New(fault.Invalid, "pg_stats: the JSON of `ceph pg dump` has them")
+		return nil, nil, fault.New(fault.Invalid, "pg_stats is missing: want the JSON output of `ceph pg dump`")
 	}
 	pgs, disks := map[osdmap.PG]PGStat{}, map[crush.ItemID]Disk{}
 	for i, p := range m.PGs {
@@ -63,7 +63,9 @@ func ParsePGDump(data []byte) (map[osdmap.PG]PGStat, map[crush.ItemID]Disk, erro
 				return nil, nil, fault.New(fault.Invalid, "pg_stats[%d]: %s is %d", i, name, n)
 			}
 		}
-		pgs[pg] = PGStat{Bytes: p.Sum.Bytes + p.Sum.Omap, Objects: p.Sum.Objects}
+		if p.State != "unknown" {
+			pgs[pg] = PGStat{Bytes: p.Sum.Bytes + p.Sum.Omap, Objects: p.Sum.Objects}
+		}
 	}
 	for _, o := range m.OSDs {
 		disks[o.ID] = Disk{Size: o.Size << 10, Used: o.Used << 10}

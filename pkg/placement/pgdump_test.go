@@ -25,12 +25,13 @@ func TestOmapsCountAsData(t *testing.T) {
 	if index.Bytes != 4096 || data.Bytes != 10 {
 		t.Errorf("the PG of a bucket's index holds %d bytes, the other one %d", index.Bytes, data.Bytes)
 	}
-	if _, _, err := placement.ParsePGDump([]byte(`{"pg_stats": [{"pgid": "7.0", "stat_sum": {"num_omap_bytes": -1}}]}`)); !errors.Is(err, fault.Invalid) {
+	if _, _, err := placement.ParsePGDump([]byte(`{"pg_stats": [{"pgid": "7.0", "stat_sum": {"num_omap_bytes": -1}}]}`)); !errors.Is(err,
+		fault.Invalid) {
 		t.Errorf("less than nothing: %v", err)
 	}
 }
 
-// TestABucketIndexIsBalancedByItsOmaps starts where all OSDs have the same number of PGs, so only the omaps' bytes give a reason to move any.
+// TestABucketIndexIsBalancedByItsOmaps starts with the same number of PGs on all OSDs, so the omap sizes are the only reason to move PGs.
 func TestABucketIndexIsBalancedByItsOmaps(t *testing.T) {
 	placementtest.NeedTools(t)
 	const osds = 6

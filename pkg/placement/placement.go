@@ -1,8 +1,9 @@
-// Package placement says where data should be: how full the OSDs are, how full they could
-// be at best, and which upmaps lead there with the least data moved. One thing holds
-// throughout: a plan never leaves a placement group in a place that its pool's rule does
-// not allow. The package is pure: it reads no file and asks no cluster, and it must not
-// import os, net or any source of time or chance; the same input gives the same plan.
+// Package placement decides where data should be. It computes how full the OSDs are, how balanced they could be at best, and which upmaps
+// get there with the least data movement.
+//
+// Invariant: a plan never puts a placement group where its pool's rule does not allow it.
+//
+// The package is pure, so the same input gives the same plan. It must not import os, net or any source of time or randomness.
 package placement
 
 import (
@@ -16,18 +17,18 @@ import (
 	"github.com/holdfast-storage/holdfast/pkg/placement/osdmap"
 )
 
-// Cluster is what a plan is made from.
+// Cluster is the input of a plan.
 type Cluster struct {
 	OSDs  *osdmap.Map
 	Crush *crush.Map
-	// PGs are what the PGs hold; nil where that is not known: then every shard counts the
-	// same.
+	// PGs has the size of each PG. If it is nil, every shard counts the same. A PG that is missing from the map is unknown, not empty: see
+	// UnknownPGs.
 	PGs map[osdmap.PG]PGStat
 	// Disks are the OSDs' sizes by id; OSDs may be missing.
 	Disks map[crush.ItemID]Disk
 }
 
-// PGStat is what one PG holds, in bytes before replication or coding.
+// PGStat is the size of one PG, before replication or erasure coding.
 type PGStat struct {
 	Bytes   int64
 	Objects int64
@@ -36,56 +37,61 @@ type PGStat struct {
 // Disk is one OSD's space in bytes, all metadata included.
 type Disk struct{ Size, Used int64 }
 
-// none is an empty place.
+// none marks an empty position.
 const none = int32(osdmap.None)
 
-// world is a cluster made ready for planning: all PGs mapped, loads summed. A shard is
-// one place of one PG. Places of all PGs lie in flat slices: PG i has those from
-// pgs[i].at on, pgs[i].n of them.
+// world is a cluster prepared for planning, with all PGs mapped and the loads summed. A shard is one copy or chunk of a PG, and a place is
+// the OSD that holds a shard. The places of all PGs are stored in flat slices: PG i has pgs[i].n places, starting at index pgs[i].at.
 type world struct {
 	Cluster
-	mapper *osdmap.Mapper
-	table  *osdmap.Table
-	byPool map[int64]*pool
-	pools  []*pool
-	pgs    []pg
-	base   []int32 // what pairs of an upmap start from: CRUSH, or pg_upmap
-	old    []int32 // where the shards are now
-	cur    []int32 // where the plan has them
-	osds   []osd
-	counts bool // shards count the same: their bytes are not known
+	mapper       *osdmap.Mapper
+	table        *osdmap.Table
+	byPool       map[int64]*pool
+	pools        []*pool
+	pgs          []pg
+	base         []int32 // the input of upmap pairs: CRUSH's result, or pg_upmap
+	old          []int32 // where the shards are now
+	cur          []int32 // where the plan puts them
+	osds         []osd
+	countsShards bool // all shards count the same: their sizes are unknown, or all pools are nearly empty
+	sizesKnown   bool // the PG sizes are known
 }
 
 type pool struct {
 	*osdmap.Pool
 	rule       *rule
-	number     int // in the map's order
+	number     int // the pool's index in the OSD map
 	first, end int // its PGs
 	positional bool
-	light      bool // it holds next to nothing
+	// A sparse pool is nearly empty, and is balanced by shard count instead of bytes: see findSparse.
+	sparse bool
+	// light is true for a sparse pool in a cluster that also has non-sparse pools. The shards of a light pool count as size 0.
+	light bool
 }
 
 type pg struct {
-	pool   *pool
-	seed   uint32
-	at     int32
-	n      int16
-	frozen bool  // not to be moved: the rule does not hold, or upmaps are ignored or cancelled
-	size   int64 // of one shard: bytes, or 1
+	pool *pool
+	seed uint32
+	at   int32
+	n    int16
+	// A frozen PG must not move, because it violates the rule, or because Ceph ignores or cancels its upmaps.
+	frozen bool
+	size   int64 // the load of one shard: its size in bytes, or 1, or 0
+	bytes  int64 // of one shard
 }
 
 type osd struct {
-	weight float64 // CRUSH weight times reweight; 0 for what takes no data
-	size   float64 // of its disk in TiB, where that is known and not what it weighs; else the weight
-	takes  bool    // may be moved to: up and in
-	load   int64   // the sum of the sizes of its shards
-	most   int64   // what load may grow to before the OSD takes no backfill
-	near   int64   // and before Ceph warns of it
+	weight           float64 // CRUSH weight times reweight; 0 if it must hold no data
+	size             float64 // the disk size in TiB, if it is known and differs from the weight; else the weight
+	acceptsShards    bool    // may receive shards: up and in
+	load             int64   // the sum of the sizes of its shards
+	backfillFullLoad int64   // the load at which the OSD refuses backfill
+	nearFullLoad     int64   // the load at which Ceph warns
 }
 
 func (p *pg) id() osdmap.PG { return osdmap.PG{Pool: p.pool.ID, Seed: p.seed} }
 
-// places are the plan's places of a PG.
+// places returns the planned OSDs of a PG.
 func (w *world) places(p *pg) []int32 { return w.cur[p.at : int(p.at)+int(p.n)] }
 
 func (w *world) oldPlaces(p *pg) []int32 { return w.old[p.at : int(p.at)+int(p.n)] }
@@ -97,13 +103,13 @@ func newWorld(c Cluster) (*world, error) {
 	return makeWorld(c, func() (*osdmap.Table, error) { return osdmap.NewTable(c.OSDs, c.Crush, false) })
 }
 
-// newWorldToChange does, and remembers how mappings come about, for after.
+// newWorldToChange is like newWorld, but also traces the mappings, which remapAfter needs.
 func newWorldToChange(c Cluster) (*world, error) {
 	return makeWorld(c, func() (*osdmap.Table, error) { return osdmap.NewTable(c.OSDs, c.Crush, true) })
 }
 
-// after maps the PGs of the cluster after a change: anew those that the change can touch.
-func (w *world) after(c Cluster) (*world, error) {
+// remapAfter maps the cluster after a change, recomputing only the PGs that the change can affect.
+func (w *world) remapAfter(c Cluster) (*world, error) {
 	return makeWorld(c, func() (*osdmap.Table, error) { return w.table.After(c.OSDs, c.Crush) })
 }
 
@@ -116,16 +122,9 @@ func makeWorld(c Cluster, tabulate func() (*osdmap.Table, error)) (*world, error
 		return nil, err
 	}
 	w := &world{Cluster: c, mapper: table.Mapper(), table: table, byPool: map[int64]*pool{}}
-	w.weigh()
+	w.setWeights()
 	w.measure()
-	w.counts = !slices.ContainsFunc(c.OSDs.Pools, func(p osdmap.Pool) bool {
-		for seed := range p.PGs {
-			if c.PGs[osdmap.PG{Pool: p.ID, Seed: seed}].Bytes > 0 {
-				return true
-			}
-		}
-		return false
-	})
+	stats := c.estimate()
 	at := int32(0)
 	for i := range c.OSDs.Pools {
 		p := &pool{Pool: &c.OSDs.Pools[i], number: i, first: len(w.pgs)}
@@ -134,12 +133,8 @@ func makeWorld(c Cluster, tabulate func() (*osdmap.Table, error)) (*world, error
 		}
 		p.positional = p.Erasure() || len(p.rule.blocks) > 1
 		shards := int64(c.OSDs.DataShards(p.Pool))
-		for seed := range p.PGs {
-			size := int64(1)
-			if !w.counts {
-				size = (c.PGs[osdmap.PG{Pool: p.ID, Seed: seed}].Bytes + shards - 1) / shards
-			}
-			w.pgs = append(w.pgs, pg{pool: p, seed: seed, at: at, n: int16(p.Size), size: size})
+		for seed, stat := range stats[p.ID] {
+			w.pgs = append(w.pgs, pg{pool: p, seed: uint32(seed), at: at, n: int16(p.Size), bytes: (stat.Bytes + shards - 1) / shards})
 			at += int32(p.Size)
 		}
 		p.end = len(w.pgs)
@@ -148,60 +143,28 @@ func makeWorld(c Cluster, tabulate func() (*osdmap.Table, error)) (*world, error
 	w.base, w.cur = make([]int32, at), make([]int32, at)
 	w.mapAll()
 	w.old = slices.Clone(w.cur)
-	w.sum()
-	w.findLight()
-	w.limits()
+	w.findSparse()
+	w.setLoadLimits()
 	return w, nil
 }
 
-// lightPart is the part of what an OSD holds on average below which a pool holds next to nothing.
-const lightPart = 0.002
-
-// findLight finds the pools that hold so little that no OSD would be noticeably fuller if it had a copy of all of it. Their PGs count for nothing: to move one
-// makes no OSD emptier.
-func (w *world) findLight() {
-	if w.counts {
-		return
-	}
-	total, osds := int64(0), 0
-	for _, o := range w.osds {
-		if total += o.load; o.weight > 0 {
-			osds++
-		}
-	}
-	for _, p := range w.pools {
-		held := int64(0)
-		for i := p.first; i < p.end; i++ {
-			held += w.pgs[i].size
-		}
-		if p.light = float64(held) <= lightPart*float64(total)/float64(max(1, osds)); !p.light {
-			continue
-		}
-		for i := p.first; i < p.end; i++ {
-			w.pgs[i].size = 0
-		}
-	}
-	w.sum()
-}
-
-// limits notes how far each OSD may be filled from where the shards are now: to the
-// backfillfull ratio of its disk, where that is known, and to the nearfull ratio. What an OSD
-// has already may stay.
-func (w *world) limits() {
+// setLoadLimits sets each OSD's maximum load from the backfillfull and nearfull ratios of its disk, if the disk size is known. An OSD may
+// always keep its current load.
+func (w *world) setLoadLimits() {
 	loads := w.loadsOf(w.old)
 	for i := range w.osds {
 		o := &w.osds[i]
-		o.most, o.near = unlimited, unlimited
+		o.backfillFullLoad, o.nearFullLoad = unlimited, unlimited
 		disk, known := w.Disks[crush.ItemID(i)]
-		if !known || disk.Size <= 0 || w.counts {
+		if !known || disk.Size <= 0 || w.countsShards {
 			continue
 		}
-		o.most = room(disk, w.OSDs.Ratios.BackfillFull, loads[i])
-		o.near = min(o.most, room(disk, w.OSDs.Ratios.NearFull, loads[i]))
+		o.backfillFullLoad = loadAtRatio(disk, w.OSDs.Ratios.BackfillFull, loads[i])
+		o.nearFullLoad = min(o.backfillFullLoad, loadAtRatio(disk, w.OSDs.Ratios.NearFull, loads[i]))
 	}
 }
 
-// loadsOf adds up what OSDs hold, by id, where shards are at those places.
+// loadsOf returns the load of each OSD for a placement.
 func (w *world) loadsOf(places []int32) []int64 {
 	loads := make([]int64, len(w.osds))
 	for i := range w.pgs {
@@ -215,8 +178,8 @@ func (w *world) loadsOf(places []int32) []int64 {
 	return loads
 }
 
-// weigh gives each OSD its weight: that of the bucket that holds it, times its reweight.
-func (w *world) weigh() {
+// setWeights sets each OSD's weight: its CRUSH weight times its reweight.
+func (w *world) setWeights() {
 	w.osds = make([]osd, max(len(w.OSDs.OSDs), w.Crush.MaxDevices()))
 	for _, b := range w.Crush.Buckets {
 		if b == nil || b.Class != "" {
@@ -228,15 +191,17 @@ func (w *world) weigh() {
 			}
 			o := w.OSDs.OSDs[item]
 			w.osds[item].weight = float64(b.Weights[i]) / float64(crush.One) * float64(o.Weight) / float64(crush.One)
-			w.osds[item].takes = o.Up && w.osds[item].weight > 0
+			w.osds[item].acceptsShards = o.Up && w.osds[item].weight > 0
 		}
 	}
 }
 
-// weightError is how far, as a part of a disk's size, a weight may be from it and still count as the size: Ceph weighs a disk with what its store takes itself.
+// weightError is the relative tolerance for treating a weight as equal to the disk size. A tolerance is needed because Ceph's initial
+// weight includes the space that the store itself uses.
 const weightError = 0.05
 
-// measure notes the sizes of disks that weigh something else. Plans go by weights, since these say where people want data; how much can be stored goes by sizes.
+// measure records the sizes of disks whose weight differs from their size. Plans are based on the weights, which express where the
+// administrator wants the data. Capacity figures are based on the sizes.
 func (w *world) measure() {
 	for i := range w.osds {
 		o := &w.osds[i]
@@ -247,7 +212,7 @@ func (w *world) measure() {
 	}
 }
 
-// mapAll fills base and cur.
+// mapAll fills the base and cur fields for all PGs.
 func (w *world) mapAll() {
 	parts := runtime.GOMAXPROCS(0)
 	var wait sync.WaitGroup
@@ -264,7 +229,7 @@ func (w *world) mapAll() {
 	wait.Wait()
 }
 
-// mapOne fills base and cur of a PG from what CRUSH says.
+// mapOne stores CRUSH's result for a PG in world.base and world.cur.
 func (w *world) mapOne(p *pg, raw []crush.ItemID) {
 	base, open := w.mapper.Base(raw, p.id())
 	fill(w.basePlaces(p), base)
@@ -272,20 +237,19 @@ func (w *world) mapOne(p *pg, raw []crush.ItemID) {
 		w.mapper.ApplyPairs(base, w.OSDs.UpmapItems[p.id()])
 	}
 	fill(w.places(p), base)
-	if w.gapped(p) || !p.pool.rule.holds(w.places(p)) && p.pool.rule.holds(w.basePlaces(p)) {
+	if w.hasGap(p) || !p.pool.rule.isSatisfiedBy(w.places(p)) && p.pool.rule.isSatisfiedBy(w.basePlaces(p)) {
 		copy(w.places(p), w.basePlaces(p)) // monitors cancel such upmaps
 	}
-	p.frozen = !open || w.gapped(p) || p.pool.Merging(p.seed) || len(base) > int(p.n) || !p.pool.rule.holds(w.places(p))
+	p.frozen = !open || w.hasGap(p) || p.pool.Merging(p.seed) || len(base) > int(p.n) || !p.pool.rule.isSatisfiedBy(w.places(p))
 }
 
-// gapped says whether CRUSH leaves a place of an erasure-coded PG empty: monitors
-// cancel all upmaps of such a PG, since the gap is below no bucket (verify_upmap,
-// check_pg_upmaps). Replicated PGs close up.
-func (w *world) gapped(p *pg) bool {
+// hasGap reports whether CRUSH leaves a position of an erasure-coded PG empty. Monitors cancel all upmaps of such a PG, because the gap is
+// in no bucket (verify_upmap, check_pg_upmaps). Replicated PGs are compacted and have no gaps.
+func (w *world) hasGap(p *pg) bool {
 	return p.pool.Erasure() && slices.Contains(w.basePlaces(p), none)
 }
 
-// fill copies a mapping to its places, the missing ones empty.
+// fill copies a mapping into a slice of places, and marks the remaining positions as empty.
 func fill(to []int32, from []crush.ItemID) {
 	for i := range to {
 		to[i] = none
@@ -295,12 +259,12 @@ func fill(to []int32, from []crush.ItemID) {
 	}
 }
 
-// sum adds up the loads of the plan's places.
+// sum recomputes the loads of the planned placement.
 func (w *world) sum() {
 	for i, load := range w.loadsOf(w.cur) {
 		w.osds[i].load = load
 	}
 }
 
-// isOSD says whether a place has an OSD, and not a hole or nonsense of a pg_upmap.
+// isOSD reports whether o is a valid OSD, and not a hole or an invalid ID from a pg_upmap.
 func (w *world) isOSD(o int32) bool { return o >= 0 && int(o) < len(w.osds) }

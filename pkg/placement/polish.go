@@ -6,31 +6,31 @@ import (
 )
 
 const (
-	// polished is how near to the lowest level polish leaves OSDs alone, as a factor.
-	polished = 1.0005
-	// maxPolish bounds the pairs of a shard and an OSD that polish looks at: about two seconds.
+	// polishTolerance is a multiple of the lowest level. OSDs at or below that multiple are not polished.
+	polishTolerance = 1.0005
+	// maxPolish limits the number of (shard, OSD) pairs that polish examines. The limit corresponds to about two seconds.
 	maxPolish = 5_000_000
-	// neighbours is how many shards about the best size are tried for coming back.
+	// neighbours is the number of shards near the ideal size that are tried as the counterpart of a swap.
 	neighbours = 4
 )
 
-// swap is a shard that leaves an OSD, and one that comes back for it (pg -1: none).
+// swap is an exchange of two shards: one leaves an OSD, and the other comes back in return. If back.pg is -1, no shard comes back.
 type swap struct {
 	out, back shard
 	to        int32
-	level     float64 // that of the fuller of the two OSDs after it
-	cost      int64   // bytes moved more than before, of the whole plan
-	thrifty   bool    // only swaps that move no more than they relieve
+	level     float64 // the level of the fuller of the two OSDs afterwards
+	cost      int64   // the change in the plan's moved bytes
+	thrifty   bool    // accept only swaps that move no more than they relieve
 }
 
-// polish evens out shards of several sizes further than whole levels do: as long as it
-// helps the fullest OSD, that gives a larger shard for a smaller one to the OSD where
-// the difference fits best. All in all not more than so many bytes move since start.
-func (g *group) polish(start *saved, lowest float64, most int64) {
+// polish improves the balance when shards differ in size. The fullest OSD repeatedly swaps a larger shard for a smaller one, choosing the
+// partner OSD that can best absorb the difference. This continues until no swap helps. The last argument limits the bytes that the plan
+// moves, counted from the given starting placement.
+func (g *group) polish(start *savedPlacement, lowest float64, most int64) {
 	s := g.newSolver(g.caps(lowest))
-	held := s.held()
+	held := s.shardsByOSD()
 	_, moved := g.change(start)
-	goal := lowest * polished
+	goal := lowest * polishTolerance
 	for tries := maxPolish; tries > 0; {
 		o := s.fullestOSD()
 		if o == none || s.levelWith(o, 0) <= goal {
@@ -52,7 +52,7 @@ func (g *group) polish(start *saved, lowest float64, most int64) {
 	}
 }
 
-// fullestOSD is that with the most load a unit of weight.
+// fullestOSD returns the OSD with the highest load per unit of weight.
 func (g *group) fullestOSD() int32 {
 	best := none
 	for _, o := range g.ids {
@@ -63,18 +63,17 @@ func (g *group) fullestOSD() int32 {
 	return best
 }
 
-// levelWith is the load a unit of weight that an OSD would have with so much more.
+// levelWith returns an OSD's load per unit of weight after adding the given load.
 func (w *world) levelWith(o int32, more int64) float64 {
 	return float64(w.osds[o].load+more) / w.osds[o].weight
 }
 
-// bestSwap looks for what relieves an OSD best: of the swaps that reach the goal that which
-// moves the least, else that which ends the lowest. With thrifty no swap moves more bytes
-// than it relieves the OSD of.
+// bestSwap finds the best swap for an OSD: the cheapest swap that reaches the goal, or else the swap with the lowest resulting level. If
+// thrifty is true, a swap must not move more bytes than it removes from the OSD.
 func (s *solver) bestSwap(o int32, held [][]shard, goal float64, most int64, thrifty bool) swap {
 	best := swap{level: s.levelWith(o, 0) * (1 - 1e-7), to: none, thrifty: thrifty}
 	for _, t := range s.ids {
-		if t != o && s.osds[t].takes {
+		if t != o && s.osds[t].acceptsShards {
 			s.swapWith(&best, o, t, held, goal, most)
 		}
 	}
@@ -83,7 +82,7 @@ func (s *solver) bestSwap(o int32, held [][]shard, goal float64, most int64, thr
 
 // swapWith looks for a swap between two OSDs that is better than the best one known.
 func (s *solver) swapWith(best *swap, o, t int32, held [][]shard, goal float64, most int64) {
-	want := s.evening(o, t)
+	want := s.equalizingLoad(o, t)
 	if want <= 0 {
 		return
 	}
@@ -96,13 +95,13 @@ func (s *solver) swapWith(best *swap, o, t int32, held [][]shard, goal float64, 
 	}
 }
 
-// evening is the load that would have to go from one OSD to another for both to be as full.
-func (s *solver) evening(o, t int32) int64 {
+// equalizingLoad returns the load that must move from o to t to make them equally full.
+func (s *solver) equalizingLoad(o, t int32) int64 {
 	a, b := &s.osds[o], &s.osds[t]
 	return int64((float64(a.load)*b.weight - float64(b.load)*a.weight) / (a.weight + b.weight))
 }
 
-// trySwap takes a swap for the best one if it is better and allowed.
+// trySwap replaces best by x if x is better and allowed.
 func (s *solver) trySwap(best *swap, x swap, goal float64, most int64) {
 	o := s.at(x.out)
 	gone := s.size(x.out)
@@ -115,7 +114,7 @@ func (s *solver) trySwap(best *swap, x swap, goal float64, most int64) {
 		x.cost += s.extra(x.back, o)
 	}
 	x.level = max(s.levelWith(o, -gone), s.levelWith(x.to, gone))
-	if x.cost > most || x.thrifty && x.cost > gone || s.osds[x.to].load+gone > s.mostOf(x.to) || !x.betters(best, goal) {
+	if x.cost > most || x.thrifty && x.cost > gone || s.osds[x.to].load+gone > s.maxLoad(x.to) || !x.isBetterThan(best, goal) {
 		return
 	}
 	if s.allowed(x.out, x.to) && (x.back.pg < 0 || s.allowed(x.back, o)) {
@@ -123,16 +122,15 @@ func (s *solver) trySwap(best *swap, x swap, goal float64, most int64) {
 	}
 }
 
-// betters says whether a swap is better than another one.
-func (x *swap) betters(best *swap, goal float64) bool {
+// isBetterThan reports whether x is better than best.
+func (x *swap) isBetterThan(best *swap, goal float64) bool {
 	if x.level <= goal && best.level <= goal {
 		return x.cost < best.cost
 	}
 	return x.level < best.level
 }
 
-// extra is how many bytes more the plan moves if a shard goes to an OSD: fewer than none
-// where it goes back.
+// extra returns the change in moved bytes if a shard goes to an OSD. It is negative if the shard returns to its old OSD.
 func (s *solver) extra(x shard, to int32) int64 {
 	return s.size(x) * int64(s.foreign(x, to)-s.foreign(x, s.at(x)))
 }

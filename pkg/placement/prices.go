@@ -6,34 +6,32 @@ import (
 )
 
 const (
-	// maxPriced bounds the pairs of a PG and an OSD that are looked at with one set of prices, and pricings is how
-	// many sets are tried.
+	// maxPriced limits the (PG, OSD) pairs examined for one set of prices. pricings is the number of sets tried.
 	maxPriced = 500_000
 	pricings  = 400
-	// maxRings is how many rings of a PG are looked at, since all their choices are tried: fewer make it cheaper.
+	// maxRings limits the rings considered per PG, because every combination of choices is tried. Ignoring rings only lowers the bound.
 	maxRings = 5
-	// boldest and finest are by how much prices change at first and at last.
-	boldest, finest = 0.3, 0.001
+	// firstPriceStep and lastPriceStep are the first and last step sizes for prices.
+	firstPriceStep, lastPriceStep = 0.3, 0.001
 )
 
-// pricer finds out what plans within caps have to move, whatever the rules. It is the problem that is left
-// when OSDs have prices instead of caps: each PG by itself takes the cheapest places that its rule
-// allows, where a place that it had costs the price alone, and another one a move, too. No plan within the caps
-// moves less than what PGs pay then, less the price of all that the caps let in (weak duality; Held and Karp 1971).
-// That holds for any prices. Good ones are found by raising those of OSDs that too much goes to, and lowering the
-// others, in steps that get finer (Kingma and Ba 2015).
+// pricer computes a lower bound for the moves of any plan within the caps, for any rule. It is a Lagrangian relaxation: OSDs have prices
+// instead of caps. Each PG independently takes the cheapest placement that its rule allows. Keeping an OSD costs its price, and switching
+// to a new OSD also costs a move. The total cost, minus the price of all capacity, is a lower bound for any prices (weak duality; Held and
+// Karp 1971). Good prices are found by raising the prices of overfull OSDs and lowering the other prices, in decreasing steps (Kingma and
+// Ba 2015).
 type pricer struct {
 	*group
-	caps   []int64   // by OSD of the group
-	price  []float64 // by OSD, of a unit of load, where moving it costs 1
-	took   []float64 // by OSD: what PGs take at these prices
-	leaves map[*block][]leaf
-	rings  map[*pg][][]int // what pairs cannot keep of a PG's old places
-	picked picked
+	caps       []int64   // by OSD of the group
+	price      []float64 // by OSD: the price of a unit of load; moving a unit costs 1
+	chosenLoad []float64 // by OSD: the load that PGs choose at these prices
+	leaves     map[*block][]leaf
+	rings      map[*pg][][]int // the parts of a PG's old placement that upmap pairs cannot preserve
+	picked     picked
 }
 
-// priced is the least load that plans within caps move, if there are any, as far as it is found: maybe too low, never too high.
-func (g *group) priced(caps []int64) int64 {
+// pricedBound returns a lower bound for the load that any plan within the caps moves.
+func (g *group) pricedBound(caps []int64) int64 {
 	x := g.newPricer(caps)
 	if x == nil {
 		return 0
@@ -47,12 +45,12 @@ func (g *group) priced(caps []int64) int64 {
 	return x.ascend(math.Inf(1))
 }
 
-// pricedBySteps is the same where there is a plan that moves so much since start, if it is within the caps: from prices
-// that make no single step worth its cost, which often are the best.
+// pricedBySteps is like pricedBound, but starts from an existing plan, which moves the given load. If that plan is within the caps, the
+// search starts from prices at which no single move pays off. Such prices are often optimal.
 func (g *group) pricedBySteps(caps []int64, moved int64) int64 {
 	s := g.newSolver(caps)
-	if len(s.over()) > 0 {
-		return g.priced(caps)
+	if len(s.overfullOSDs()) > 0 {
+		return g.pricedBound(caps)
 	}
 	x := g.newPricer(caps)
 	if x == nil {
@@ -64,7 +62,7 @@ func (g *group) pricedBySteps(caps []int64, moved int64) int64 {
 	return x.ascend(float64(moved))
 }
 
-// newPricer prepares, or returns nil where that is too much.
+// newPricer creates a pricer, or returns nil if the problem is too large.
 func (g *group) newPricer(caps []int64) *pricer {
 	pgs := 0
 	for _, p := range g.members {
@@ -74,13 +72,14 @@ func (g *group) newPricer(caps []int64) *pricer {
 		return nil
 	}
 	x := &pricer{
-		group: g, caps: g.withFrozen(caps), price: make([]float64, len(g.osds)), took: make([]float64, len(g.osds)), leaves: map[*block][]leaf{},
+		group: g, caps: g.withFrozen(caps), price: make([]float64, len(g.osds)), chosenLoad: make([]float64, len(g.osds)),
+		leaves: map[*block][]leaf{},
 	}
 	x.findRings()
 	return x
 }
 
-// withFrozen raises caps to what PGs that no upmap can move have on the OSDs.
+// withFrozen raises each cap to at least the load of the PGs that upmaps cannot move.
 func (g *group) withFrozen(caps []int64) []int64 {
 	held := make([]int64, len(g.osds))
 	for _, p := range g.members {
@@ -101,17 +100,17 @@ func (g *group) withFrozen(caps []int64) []int64 {
 	return caps
 }
 
-// ascend looks for better prices until they say that so much has to move, and returns what the best ones say.
+// ascend improves the prices until the lower bound reaches the given value, and returns the best bound that it found.
 func (x *pricer) ascend(known float64) int64 {
 	drift, spread := make([]float64, len(x.osds)), make([]float64, len(x.osds))
 	most := 0.0
 	for n := range pricings {
-		if most = max(most, x.pay()); most >= known-0.5 {
+		if most = max(most, x.evaluatePrices()); most >= known-0.5 {
 			break
 		}
-		step := boldest * math.Pow(finest/boldest, float64(n)/pricings)
+		step := firstPriceStep * math.Pow(lastPriceStep/firstPriceStep, float64(n)/pricings)
 		for i, o := range x.ids {
-			over := (x.took[o] - float64(x.caps[i])) / float64(x.caps[i]+x.unit)
+			over := (x.chosenLoad[o] - float64(x.caps[i])) / float64(x.caps[i]+x.unit)
 			if over < 0 && x.price[o] == 0 {
 				over = 0
 			}
@@ -124,15 +123,16 @@ func (x *pricer) ascend(known float64) int64 {
 	for o := range x.price {
 		x.price[o] *= 1000
 	}
-	if max(most, x.pay()) > float64(x.total) { // more than there is: no plan is within the caps, and prices may rise for ever
+	// a bound above the total load means that no plan fits the caps, so prices would rise without limit
+	if max(most, x.evaluatePrices()) > float64(x.total) {
 		return 0
 	}
 	return int64(math.Ceil(most*(1-1e-9) - 1e-6))
 }
 
-// pay lets all PGs choose, and returns what plans have to move at least.
-func (x *pricer) pay() (paid float64) {
-	clear(x.took)
+// evaluatePrices lets each PG choose its cheapest placement at the current prices, and returns the resulting lower bound.
+func (x *pricer) evaluatePrices() (paid float64) {
+	clear(x.chosenLoad)
 	for _, p := range x.members {
 		for i := p.first; i < p.end; i++ {
 			q := &x.pgs[i]
@@ -149,21 +149,21 @@ func (x *pricer) pay() (paid float64) {
 		}
 	}
 	for i, o := range x.ids {
-		paid += x.price[o] * (x.took[o] - float64(x.caps[i]))
+		paid += x.price[o] * (x.chosenLoad[o] - float64(x.caps[i]))
 	}
 	return paid
 }
 
-// take notes where a PG's shards are.
+// take adds a PG's shards to the chosen loads.
 func (x *pricer) take(p *pg, osds []int32) {
 	for _, o := range osds {
 		if x.isOSD(o) {
-			x.took[o] += float64(p.size)
+			x.chosenLoad[o] += float64(p.size)
 		}
 	}
 }
 
-// findRings notes what pairs cannot keep.
+// findRings finds the placements that upmap pairs cannot preserve.
 func (x *pricer) findRings() {
 	x.rings = map[*pg][][]int{}
 	for _, p := range x.members {

@@ -9,18 +9,18 @@ import (
 	"github.com/holdfast-storage/holdfast/pkg/placement/placementtest"
 )
 
-// TestNoPlanIsCheaperThanTheCheapestPlaces: of made-up clusters with all kinds of rules, erasure-coded pools among them.
+// TestNoPlanIsCheaperThanTheCheapestPlaces uses generated clusters with all kinds of rules, including erasure-coded pools.
 func TestNoPlanIsCheaperThanTheCheapestPlaces(t *testing.T) {
 	placementtest.NeedTools(t)
 	looked := 0
 	for _, seed := range clusters(t, 1, 4) {
 		r := placementtest.NewRandom(seed)
-		n, dearer, err := placement.CheapestIsNoDearer(readWithBytes(t, r, r.Image(t)), seed)
+		n, costlier, err := placement.CheapestIsNoDearer(readWithBytes(t, r, r.Image(t)), seed)
 		if err != nil {
 			t.Fatal(err)
 		}
-		if len(dearer) > 0 {
-			t.Errorf("seed %d: of %d PGs %d, the first %s", seed, n, len(dearer), dearer[0])
+		if len(costlier) > 0 {
+			t.Errorf("seed %d: of %d PGs %d, the first %s", seed, n, len(costlier), costlier[0])
 		}
 		looked += n
 	}
@@ -29,8 +29,9 @@ func TestNoPlanIsCheaperThanTheCheapestPlaces(t *testing.T) {
 	}
 }
 
-// TestWhatNoUpmapMovesIsNotInTheLeastMoves: five hosts for six shards, so CRUSH leaves a gap in each PG of a pool, and no upmap
-// moves it. Of the other pool little can be moved, and prices on the OSDs that are too full by then must not rise for ever.
+// TestWhatNoUpmapMovesIsNotInTheLeastMoves uses two pools. The first has six shards per PG on five hosts, so each of its PGs has an
+// unplaced shard and no upmap can move that PG. Little of the second pool's data can move, so some OSDs remain too full. The solver's
+// prices for those OSDs must stay bounded.
 func TestWhatNoUpmapMovesIsNotInTheLeastMoves(t *testing.T) {
 	placementtest.NeedTools(t)
 	r := &placementtest.Random{Bytes: map[osdmap.PG]int64{}}

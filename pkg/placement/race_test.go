@@ -2,5 +2,5 @@
 
 package placement_test
 
-// racing: the race detector is on.
+// racing reports whether the race detector is on.
 const racing = true

@@ -9,8 +9,8 @@ import (
 	"github.com/holdfast-storage/holdfast/pkg/placement/placementtest"
 )
 
-// TestManyRacksOfSeveralClasses: rules of racks and hosts for each class, and one host that has much of the space. The linear programs of that
-// many racks do not come to their end; the bound is no higher for it than what each rack by itself can take.
+// TestManyRacksOfSeveralClasses gives each device class a rule that chooses racks and then hosts. One host has much of the space. With this
+// many racks, the linear programs do not finish. The bound must still respect the capacity of each individual rack.
 func TestManyRacksOfSeveralClasses(t *testing.T) {
 	placementtest.NeedTools(t)
 	r := &placementtest.Random{Racks: 30}
@@ -25,7 +25,11 @@ func TestManyRacksOfSeveralClasses(t *testing.T) {
 		}
 	}
 	for i, class := range []string{"", "hdd", "ssd", ""} {
-		p := placementtest.RandomPool{Pool: placementtest.Pool{ID: int64(i + 1), Type: crush.Replicated, Size: 4, Rule: uint8(i), PGs: 256, PGPs: 256}, Class: class, Domain: placementtest.TwoRacks}
+		p := placementtest.RandomPool{
+			Pool: placementtest.Pool{
+				ID: int64(i + 1), Type: crush.Replicated, Size: 4, Rule: uint8(i), PGs: 256, PGPs: 256,
+			}, Class: class, Domain: placementtest.TwoRacks,
+		}
 		if i == 3 {
 			p.Domain, p.Size = placementtest.OverHosts, 3
 		}
@@ -41,7 +45,8 @@ func TestManyRacksOfSeveralClasses(t *testing.T) {
 	t.Logf("%.3f %% at best", 100*plan.Bound)
 }
 
-// TestThreeCopiesInTwoRacks: the rule has room for four, so that one rack has a single copy. There a host may have more than the others can match.
+// TestThreeCopiesInTwoRacks stores three copies with a rule that allows four, so one of the two racks holds only a single copy. That copy
+// needs no second host, so a large host in that rack can take more shards than the rack's other hosts could pair with.
 func TestThreeCopiesInTwoRacks(t *testing.T) {
 	placementtest.NeedTools(t)
 	r := &placementtest.Random{Racks: 2}
@@ -50,14 +55,16 @@ func TestThreeCopiesInTwoRacks(t *testing.T) {
 			r.OSDs = append(r.OSDs, placementtest.RandomOSD{Host: host, Rack: min(host, 1), Class: "hdd", Milli: weight})
 		}
 	}
-	r.Pools = []placementtest.RandomPool{{Pool: placementtest.Pool{ID: 1, Type: crush.Replicated, Size: 3, PGs: 128, PGPs: 128}, Domain: placementtest.TwoRacks}}
+	r.Pools = []placementtest.RandomPool{
+		{Pool: placementtest.Pool{ID: 1, Type: crush.Replicated, Size: 3, PGs: 128, PGPs: 128}, Domain: placementtest.TwoRacks},
+	}
 	plan, err := placement.PlanBalance(read(t, r.Image(t)), placement.BalanceOptions{})
 	if err != nil || plan.UsableAfter < 0.89 || plan.Bound < plan.UsableAfter {
 		t.Errorf("%v: %.2f %% usable, %.2f %% at best", err, 100*plan.UsableAfter, 100*plan.Bound)
 	}
 }
 
-// TestRulesThatTakeTwiceAndCountBuckets: monitors cancel any upmap of theirs, so none is planned.
+// TestRulesThatTakeTwiceAndCountBuckets checks that no upmap is planned for such rules, because the monitors would cancel it.
 func TestRulesThatTakeTwiceAndCountBuckets(t *testing.T) {
 	placementtest.NeedTools(t)
 	r := &placementtest.Random{}
@@ -66,18 +73,22 @@ func TestRulesThatTakeTwiceAndCountBuckets(t *testing.T) {
 			r.OSDs = append(r.OSDs, placementtest.RandomOSD{Host: host, Class: []string{"hdd", "ssd"}[i%2], Milli: 1000 * (1 + host%3)})
 		}
 	}
-	r.Pools = []placementtest.RandomPool{{Pool: placementtest.Pool{ID: 1, Type: crush.Replicated, Size: 5, PGs: 128, PGPs: 128}, Domain: placementtest.OverHosts}}
+	r.Pools = []placementtest.RandomPool{
+		{Pool: placementtest.Pool{ID: 1, Type: crush.Replicated, Size: 5, PGs: 128, PGPs: 128}, Domain: placementtest.OverHosts},
+	}
 	text := strings.Replace(r.Text(), "step take default\n\tstep chooseleaf firstn 0 type host\n",
-		"step take default class ssd\n\tstep choose firstn 1 type osd\n\tstep emit\n\tstep take default class hdd\n\tstep choose firstn 2 type host\n\tstep choose firstn 2 type osd\n", 1)
+		"step take default class ssd\n\tstep choose firstn 1 type osd\n\tstep emit\n\tstep take default class hdd\n"+
+			"\tstep choose firstn 2 type host\n\tstep choose firstn 2 type osd\n", 1)
 	im := placementtest.New(t, len(r.OSDs), placementtest.Compile(t, text))
 	im.Pools = append(im.Pools, r.Pools[0].Pool)
 	plan, err := placement.PlanBalance(read(t, im), placement.BalanceOptions{})
 	if err != nil || len(plan.Upmaps) > 0 {
-		t.Errorf("%v: %d upmaps, of which %d are cancelled", err, len(plan.Upmaps), len(placementtest.Cleanup(t, apply(im, plan.Upmaps).Write(t))))
+		t.Errorf("%v: %d upmaps, of which %d are cancelled",
+			err, len(plan.Upmaps), len(placementtest.Cleanup(t, apply(im, plan.Upmaps).Write(t))))
 	}
 }
 
-// TestSeveralPlacesABucketStaySo: rules that choose two buckets and two OSDs in each. A plan keeps every PG to two buckets.
+// TestSeveralPlacesABucketStaySo uses rules that choose two buckets and two OSDs in each. A plan must keep every PG in two buckets.
 func TestSeveralPlacesABucketStaySo(t *testing.T) {
 	placementtest.NeedTools(t)
 	withoutRaceDetector(t)
@@ -94,7 +105,9 @@ func TestSeveralPlacesABucketStaySo(t *testing.T) {
 				host := i / 3
 				r.OSDs = append(r.OSDs, placementtest.RandomOSD{Host: host, Rack: host % 4, Class: "hdd", Milli: 1000 + 300*((host*3+i%3*5)%7)})
 			}
-			r.Pools = []placementtest.RandomPool{{Pool: placementtest.Pool{ID: 1, Type: crush.Replicated, Size: 4, PGs: pgs, PGPs: pgs}, Domain: placementtest.TwoRacks}}
+			r.Pools = []placementtest.RandomPool{
+				{Pool: placementtest.Pool{ID: 1, Type: crush.Replicated, Size: 4, PGs: pgs, PGPs: pgs}, Domain: placementtest.TwoRacks},
+			}
 			rule := "step choose firstn 2 type " + kind + "\n\tstep choose firstn 2 type osd\n"
 			text := strings.Replace(r.Text(), "step choose firstn 2 type rack\n\tstep chooseleaf firstn 2 type host\n", rule, 1)
 			if !strings.Contains(text, rule) {

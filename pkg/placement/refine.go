@@ -2,23 +2,19 @@ package placement
 
 import "slices"
 
-// maxRefine bounds the checks of whether a shard may move, in one look at all of them:
-// about a second.
+// maxRefine limits the number of moves that are checked in one pass over all shards. The limit corresponds to about a second.
 const maxRefine = 20_000_000
 
-// maxCycles bounds the improvements.
+// maxCycles limits the number of improvements.
 const maxCycles = 2000
 
-// refine lowers the number of moves of a solution in which the shards are of one size,
-// and says whether it is proven that no solution within these caps has fewer.
+// refine reduces the moves of a solution with equal shards, and reports whether the result is provably minimal within these caps.
 //
-// Moves are the cost of a flow: PG -> bucket that the rule counts -> OSD -> done, where an
-// OSD that the PG was on costs nothing and another one 1. A flow costs the least if its
-// residual network has no cycle of negative cost (Klein 1967). A cycle through PGs is one
-// through OSDs: a shard goes from one to the next, which costs -1 if it goes back home,
-// 1 if it leaves home, else 0. That is exact where rules have at most one level above
-// OSDs, with one place a bucket. Where places matter, a shard may also take the place of another one of its PG,
-// which goes home.
+// The problem is a minimum-cost flow from PGs through failure domains to OSDs. A PG's old OSD costs nothing and any other OSD costs 1. A
+// flow is minimal if its residual network has no negative cycle (Klein 1967). Cycles are searched between OSDs: moving a shard costs -1 if
+// it returns to its old OSD, 1 if it leaves its old OSD, and otherwise 0. This is exact for rules with at most one level above OSDs and one
+// shard per bucket. In positional pools, a shard may also take over the OSD of another shard of the same PG, and that other shard then
+// returns to its old OSD.
 func (s *solver) refine() (proven bool) {
 	exact, shards := true, 0
 	for _, p := range s.members {
@@ -33,30 +29,30 @@ func (s *solver) refine() (proven bool) {
 		if cycle == nil {
 			return exact
 		}
-		if !s.turn(cycle) {
+		if !s.applyCycle(cycle) {
 			return false
 		}
 	}
 	return false
 }
 
-// flat says whether a rule is one `take`, one choose step with one place a bucket, `emit`.
+// flat reports whether a rule is one `take`, one choose step with one shard per bucket, and `emit`.
 func (r *rule) flat() bool {
 	return len(r.blocks) == 1 && len(r.blocks[0].levels) <= 1 && (len(r.blocks[0].levels) == 0 || r.blocks[0].levels[0].each == 1)
 }
 
-// step is the cheapest move of a shard between two OSDs. Or the shard takes another place of its PG, and what was
-// there goes to the second OSD.
+// step is the cheapest move of a shard between two OSDs. The move may be indirect: the shard takes over the OSD of another shard of the
+// same PG, and that other shard moves to the second OSD.
 type step struct {
 	shard shard
-	by    int32 // that place, or none
+	by    int32 // the position of that other shard, or none
 	cost  int8
 }
 
-const never = int8(2)
+const noMoveCost = int8(2)
 
-// costs has a step for every two OSDs of the group, by index, and as the last index the
-// end of the flow: OSDs with room lead there, and from there any OSD can be had.
+// costs holds a step for each pair of the group's OSDs. The last index is the sink, which has an edge from every OSD with room and an edge
+// to every OSD.
 type costs struct {
 	n     int
 	steps []step
@@ -66,7 +62,7 @@ func (s *solver) newCosts() *costs {
 	n := len(s.ids) + 1
 	c := &costs{n: n, steps: make([]step, n*n)}
 	for i := range c.steps {
-		c.steps[i].cost = never
+		c.steps[i].cost = noMoveCost
 	}
 	index := make([]int32, len(s.osds))
 	for i, o := range s.ids {
@@ -91,7 +87,7 @@ func (s *solver) newCosts() *costs {
 	return c
 }
 
-// offer notes where a shard could go, if that is cheaper than what is known.
+// offer records a shard's possible moves, where they are cheaper than the known steps.
 func (s *solver) offer(c *costs, index []int32, x shard) {
 	from := s.at(x)
 	for i, to := range s.ids {
@@ -103,7 +99,8 @@ func (s *solver) offer(c *costs, index []int32, x shard) {
 	s.offerPlaces(c, index, x)
 }
 
-// offerPlaces notes which other places of its PG a shard could take, if what is there goes home and that is cheaper.
+// offerPlaces records moves in which a shard takes over the OSD of another shard of the same PG, while that other shard returns to its old
+// OSD.
 func (s *solver) offerPlaces(c *costs, index []int32, x shard) {
 	p := &s.pgs[x.pg]
 	if !p.pool.positional {
@@ -122,7 +119,7 @@ func (s *solver) offerPlaces(c *costs, index []int32, x shard) {
 	}
 }
 
-// allowedVia says whether a shard may take another one's place, and that one go to an OSD.
+// allowedVia reports whether x may take over y's OSD while y moves to the given target OSD.
 func (s *solver) allowedVia(x, y shard, to int32) bool {
 	places := s.places(&s.pgs[x.pg])
 	from, via := s.at(x), s.at(y)
@@ -134,8 +131,8 @@ func (s *solver) allowedVia(x, y shard, to int32) bool {
 	return ok
 }
 
-// foreign is 0 for an OSD that a shard's PG was on (in its place, where places matter), and 1
-// for another.
+// foreign returns the cost of putting a shard on an OSD: 0 if the shard's PG was on that OSD before, and otherwise 1. In positional pools,
+// the OSD must also have held the same position.
 func (s *solver) foreign(x shard, o int32) int8 {
 	p := &s.pgs[x.pg]
 	for i, old := range s.oldPlaces(p) {
@@ -146,8 +143,8 @@ func (s *solver) foreign(x shard, o int32) int8 {
 	return 1
 }
 
-// shortest finds the least that it costs to come to each OSD from any (Bellman and Ford), the OSD before it, and one
-// that comes after a cycle of negative cost, or none.
+// shortest runs Bellman-Ford from all OSDs. It returns each OSD's distance and predecessor, and an OSD that is reachable from a negative
+// cycle, or -1.
 func (c *costs) shortest() (dist, before []int, last int) {
 	dist, before = make([]int, c.n), make([]int, c.n)
 	for range c.n {
@@ -155,7 +152,7 @@ func (c *costs) shortest() (dist, before []int, last int) {
 		for from := range c.n {
 			for to := range c.n {
 				cost := c.steps[from*c.n+to].cost
-				if cost == never || from == to {
+				if cost == noMoveCost || from == to {
 					continue
 				}
 				if d := dist[from] + int(cost); d < dist[to] {
@@ -170,7 +167,7 @@ func (c *costs) shortest() (dist, before []int, last int) {
 	return dist, before, last
 }
 
-// prices are what makes no step worth its cost: those of OSDs by index, of a unit where a move costs 1.
+// prices returns prices per OSD at which no step pays off. A move costs 1.
 func (c *costs) prices() []float64 {
 	dist, _, _ := c.shortest()
 	list := make([]float64, c.n-1)
@@ -180,13 +177,13 @@ func (c *costs) prices() []float64 {
 	return list
 }
 
-// negativeCycle finds one, as a list of steps, or nil.
+// negativeCycle returns the steps of a negative cycle, or nil.
 func (c *costs) negativeCycle() []cycleStep {
 	_, before, last := c.shortest()
 	if last < 0 {
 		return nil
 	}
-	for range c.n { // surely inside of the cycle then
+	for range c.n { // after n steps back, last is inside the cycle
 		last = before[last]
 	}
 	var cycle []cycleStep
@@ -202,19 +199,19 @@ func (c *costs) negativeCycle() []cycleStep {
 	}
 }
 
-// cycleStep is a shard, the place that it takes, or none, and the index of the OSD that it, or what was there, goes to.
+// cycleStep is one step of a cycle. It holds a shard, the position whose OSD the shard takes over (or none), and the index of the target
+// OSD.
 type cycleStep struct {
 	shard shard
 	by    int32
 	to    int
 }
 
-// turn makes a cycle's moves. Two of them may be of one PG and exclude each other: then
-// none is made.
-func (s *solver) turn(cycle []cycleStep) bool {
+// applyCycle applies a cycle's moves. If two moves of the same PG conflict, it applies none.
+func (s *solver) applyCycle(cycle []cycleStep) bool {
 	var was []relocated
 	for _, c := range cycle {
-		if c.by != none && clash(cycle, c) || !s.turnStep(c, &was) {
+		if c.by != none && clash(cycle, c) || !s.applyCycleStep(c, &was) {
 			for _, r := range slices.Backward(was) {
 				s.move(r.shard, r.from)
 			}
@@ -224,19 +221,19 @@ func (s *solver) turn(cycle []cycleStep) bool {
 	return true
 }
 
-// clash says whether a cycle has another step of the same PG.
+// clash reports whether a cycle has another step of the same PG.
 func clash(cycle []cycleStep, c cycleStep) bool {
 	return slices.ContainsFunc(cycle, func(d cycleStep) bool { return d.shard.pg == c.shard.pg && d != c })
 }
 
-// relocated is a shard and where it was.
+// relocated records a shard and its previous OSD.
 type relocated struct {
 	shard shard
 	from  int32
 }
 
-// turnStep makes one step of a cycle, if that is allowed by now, and notes where shards were.
-func (s *solver) turnStep(c cycleStep, was *[]relocated) bool {
+// applyCycleStep applies one step of a cycle if it is still allowed, and records how to undo it.
+func (s *solver) applyCycleStep(c cycleStep, was *[]relocated) bool {
 	x, to := c.shard, s.ids[c.to]
 	if c.by == none {
 		if !s.allowed(x, to) {

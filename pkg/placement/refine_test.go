@@ -6,8 +6,8 @@ import (
 	"github.com/holdfast-storage/holdfast/pkg/placement/placementtest"
 )
 
-// TestAShardTakesThePlaceOfOneThatGoesHome: of this cluster's erasure-coded PGs one can be moved less only if a shard
-// takes the place of another one, which goes back to an OSD of the host that the first one leaves.
+// TestAShardTakesThePlaceOfOneThatGoesHome uses a cluster with an erasure-coded PG whose moves can only be reduced in one way: shard A
+// takes the place of shard B, and B returns to an OSD on the host that A leaves.
 func TestAShardTakesThePlaceOfOneThatGoesHome(t *testing.T) {
 	placementtest.NeedTools(t)
 	var sum tally

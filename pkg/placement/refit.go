@@ -6,24 +6,23 @@ import (
 )
 
 const (
-	// refitSteps is how finely refit tells apart the space that OSDs leave empty.
+	// refitSteps is the number of steps into which refit divides the space that OSDs leave empty.
 	refitSteps = 300
-	// refitSums is how finely it tells sums of shards apart: parts of a shard.
+	// refitSums is the resolution of sums of shards, in parts of a shard.
 	refitSums = 2048
-	// refitShards is how many shards may leave an OSD beyond its excess for others to fit.
+	// refitShards is how many extra shards an OSD may give away, beyond those that cover its excess, to make room for incoming shards.
 	refitShards = 6
-	// refitOSDs is how many OSDs are looked at: where there are more, their excess says enough.
+	// refitOSDs is the largest group that refit examines. For larger ones, the excess is a good enough bound.
 	refitOSDs = 500
 )
 
-// refit is the least load that has to leave OSDs for all to be within a level, if that is more than
-// their excess. At a level near to the lowest there is hardly any space left over, so that
-// OSDs have to be filled, and one of six shards may have to give two of them away to be.
+// refit returns a lower bound for the load that must leave OSDs to bring them all within a level. The bound can be higher than the OSDs'
+// total excess. Near the lowest level there is almost no spare space, so every OSD must be filled tightly. For example, an OSD with six
+// shards may have to give away two of them to end up close enough to the level.
 //
-// An OSD that leaves some space empty gives away the least sum of its shards for which some number of others
-// can fill the rest: n of them hold between what the n smallest and the n largest do. How much
-// each leaves empty is chosen for all together, the sum being known (a knapsack). Sums are
-// rounded so that the result is too low, never too high.
+// For each amount of space that an OSD may leave empty, refit finds the smallest sum of shards that the OSD must give away so that other
+// shards can fill the rest (see wholeFill). It then distributes the known total of empty space across all OSDs (a knapsack problem).
+// Rounding only lowers the result.
 func (g *group) refit(level float64) int64 {
 	space := int64(level*g.weight) - g.total
 	if g.even || space < 0 || len(g.ids) > refitOSDs {
@@ -53,8 +52,7 @@ func (g *group) refit(level float64) int64 {
 	return 0
 }
 
-// sizesByOSD lists the sizes of each OSD's shards, smallest first, and how finely to tell their sums
-// apart.
+// sizesByOSD returns the sorted sizes of each OSD's shards, and the resolution for their sums.
 func (g *group) sizesByOSD() (sizes [][]int64, quantum int64) {
 	sizes = make([][]int64, len(g.osds))
 	var sum, n int64
@@ -74,10 +72,10 @@ func (g *group) sizesByOSD() (sizes [][]int64, quantum int64) {
 	return sizes, max(1, sum/max(1, n)/refitSums)
 }
 
-// refitCosts is what has to leave an OSD that has so much room (less than none if it is above the
-// level), for it to leave 0, 1, 2... steps of space empty, each up to the next.
-func (g *group) refitCosts(o int32, sizes []int64, room, quantum, step int64) []float64 {
-	beyond := max(0, -room) + refitShards*refitSums*quantum
+// refitCosts returns the load that must leave an OSD so that it ends up with 0, 1, 2... steps of empty space. The caller passes the OSD's
+// free space below the level, which is negative if the OSD is above the level.
+func (g *group) refitCosts(o int32, sizes []int64, space, quantum, step int64) []float64 {
+	beyond := max(0, -space) + refitShards*refitSums*quantum
 	top := int(beyond / quantum)
 	sums := make([]uint64, top/64+2)
 	sums[0] = 1
@@ -91,11 +89,11 @@ func (g *group) refitCosts(o int32, sizes []int64, room, quantum, step int64) []
 	costs := make([]float64, refitSteps+1)
 	for i := range costs {
 		costs[i] = float64(beyond)
-		for at := max(0, int((-room-rounding)/quantum)); at <= top; at++ {
+		for at := max(0, int((-space-rounding)/quantum)); at <= top; at++ {
 			if sums[at/64]>>(at%64)&1 == 0 {
 				continue
 			}
-			least := room + int64(at)*quantum - int64(i+1)*step
+			least := space + int64(at)*quantum - int64(i+1)*step
 			most := least + step
 			if at > 0 || len(sizes) > 0 && sizes[0] < quantum {
 				most += rounding

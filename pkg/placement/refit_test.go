@@ -8,26 +8,25 @@ import (
 	"github.com/holdfast-storage/holdfast/pkg/placement/osdmap"
 )
 
-// The oracle's bar for being near to the bound: 0.2 %, and a two-hundredth of that for roundings.
+// The oracle treats a plan as near the bound if it is within 0.2 %. That tolerance is widened by 1/200 to allow for rounding.
 const (
 	nearBound = 1 - 0.002
 	rounding  = 1e-5
 )
 
 const (
-	// leftovers is in how many parts the space that a plan leaves empty is told apart.
+	// leftovers is the resolution of the search: a plan's empty space is divided into this many steps.
 	leftovers = 300
-	// dense is how many shards' sums are as dense as a liquid.
+	// dense is a threshold for the number of shards. With more shards than this, their subset sums are treated as continuous.
 	dense = 250
-	// swapped is how many shards may leave an OSD beyond its excess for others to fit; more are taken
-	// to do any good.
+	// swapped is how many extra shards an OSD may give away, beyond those that cover its excess, to make room for incoming shards. If it
+	// gives away more, any sum is assumed to be possible.
 	swapped = 6
 )
 
-// refit is the least load that has to leave OSDs for none of them to be above a level: what leaves an OSD
-// is a sum of shards that it has, what comes to it is some number of others, between that many
-// of the smallest and of the largest, and what stays empty in all OSDs together is known. All of that
-// is what any plan does, whatever its rules: no plan that gets to the level moves less.
+// refit returns the minimum load that must leave OSDs so that none exceeds a level. It uses three facts: the load that leaves an OSD is a
+// sum of its shards; n arriving shards weigh between the n smallest and the n largest; and the total empty space is known. These hold for
+// any plan and any rules, so no plan that reaches the level moves less.
 func (o oracle) refit(before map[osdmap.PG]osdmap.Mapping, level float64) float64 {
 	load, _, _ := o.judge(before)
 	empty := 0.0
@@ -35,20 +34,20 @@ func (o oracle) refit(before map[osdmap.PG]osdmap.Mapping, level float64) float6
 		empty += level*float64(o.OSDs[i].Milli)/1000 - load[i]
 	}
 	part := empty / leftovers
-	total := make([]float64, leftovers+1) // by parts that are left empty at most
+	total := make([]float64, leftovers+1) // indexed by the maximum number of parts left empty
 	for _, i := range o.osds {
-		room := level*float64(o.OSDs[i].Milli)/1000 - load[i]
-		gives := o.gives(before, i, max(0, -room))
+		space := level*float64(o.OSDs[i].Milli)/1000 - load[i]
+		gives := o.gives(before, i, max(0, -space))
 		takes := o.takes(i)
 		next := make([]float64, leftovers+1)
 		for at := range next {
 			next[at] = math.Inf(1)
 		}
 		for left := range leftovers + 1 {
-			leaves := max(0, float64(left)*part-room) // what it takes if sums are as dense as a liquid
+			leaves := max(0, float64(left)*part-space) // the load that leaves if sums are continuous
 			if gives != nil {
 				leaves = gives.least(func(sum span) bool {
-					return takes.meets(span{sum.from + room - float64(left+1)*part, sum.to + room - float64(left)*part})
+					return takes.meets(span{sum.from + space - float64(left+1)*part, sum.to + space - float64(left)*part})
 				})
 			}
 			for at := left; at <= leftovers; at++ {
@@ -60,18 +59,18 @@ func (o oracle) refit(before map[osdmap.PG]osdmap.Mapping, level float64) float6
 	return total[leftovers]
 }
 
-// span is numbers from one to another.
+// span is an interval.
 type span struct{ from, to float64 }
 
-// spans rise.
+// spans is a list of intervals in ascending order.
 type spans []span
 
-// meets says whether some number of one of the spans is in another one.
+// meets reports whether any of the spans overlaps the given span.
 func (s spans) meets(with span) bool {
 	return slices.ContainsFunc(s, func(x span) bool { return x.from <= with.to && with.from <= x.to })
 }
 
-// least is the start of the first span that will do.
+// least returns the start of the first span that satisfies the given predicate.
 func (s spans) least(will func(span) bool) float64 {
 	for _, x := range s {
 		if will(x) {
@@ -81,8 +80,8 @@ func (s spans) least(will func(span) bool) float64 {
 	return math.Inf(1)
 }
 
-// gives are the sums of an OSD's shards, put together where they are within a thousandth of a shard,
-// and from a few shards more than its excess on; nil where they are dense.
+// gives returns the subset sums of an OSD's shards. Sums that differ by less than a thousandth of a shard are merged, and so are all sums
+// that exceed the excess by more than a few shards. It returns nil if there are so many shards that practically any sum is possible.
 func (o oracle) gives(where map[osdmap.PG]osdmap.Mapping, osd int, excess float64) spans {
 	var sizes []float64
 	for _, p := range o.pools {
@@ -112,7 +111,7 @@ func (o oracle) gives(where map[osdmap.PG]osdmap.Mapping, osd int, excess float6
 	return append(all, span{beyond, math.Inf(1)})
 }
 
-// merge puts spans in order, and those together that start within the same grain.
+// merge merges two sorted lists, and joins spans that start within the same grain.
 func merge(a, b spans, grain float64) (all spans) {
 	for len(a)+len(b) > 0 {
 		var x span
@@ -130,7 +129,7 @@ func merge(a, b spans, grain float64) (all spans) {
 	return all
 }
 
-// takes are what some number of the shards that may come to an OSD add up to.
+// takes returns the possible sums of the shards that an OSD may receive.
 func (o oracle) takes(osd int) (all spans) {
 	sizes := o.sizes(osd)
 	var x span

@@ -5,12 +5,11 @@ import (
 	"slices"
 )
 
-// maxRelayed bounds how many shards of one OSD a chain tries to pass on.
+// maxRelayed limits how many shards of one OSD a chain tries to pass on.
 const maxRelayed = 64
 
-// relay finds a short chain of moves of shards of several sizes that lowers one OSD's
-// excess: each OSD of the chain passes on a shard that makes room for what it is given,
-// the last one has room. OSDs that have too much themselves end with no more than that.
+// relay finds a short chain of moves that lowers one OSD's excess, for shards that differ in size. Each OSD in the chain passes on a shard
+// to make room for the shard that it receives. The last OSD already has enough room. No overfull OSD in the chain gets fuller.
 func (s *solver) relay(start int32, held [][]shard) bool {
 	hops := make([]hop, len(s.osds))
 	need := make([]int64, len(s.osds))
@@ -24,7 +23,7 @@ func (s *solver) relay(start int32, held [][]shard) bool {
 		}
 		for _, room := range []bool{true, false} {
 			for _, to := range s.ids {
-				if hops[to].seen || !s.osds[to].takes {
+				if hops[to].seen || !s.osds[to].acceptsShards {
 					continue
 				}
 				i := slices.IndexFunc(shards, func(x shard) bool {
@@ -48,8 +47,8 @@ func (s *solver) relay(start int32, held [][]shard) bool {
 	return false
 }
 
-// shed lists what an OSD may be rid of: the smallest shards that cover its excess, then
-// smaller ones, the largest first.
+// shed orders the shards that an OSD could give away. Shards that cover its excess come first, smallest first. The other shards follow,
+// largest first.
 func (s *solver) shed(held []shard, excess int64) []shard {
 	cover, _ := slices.BinarySearchFunc(held, excess, func(x shard, size int64) int { return cmp.Compare(s.size(x), size) })
 	list := slices.Clone(held[cover:])
@@ -59,8 +58,7 @@ func (s *solver) shed(held []shard, excess int64) []shard {
 	return list
 }
 
-// relayed lists the smallest shards that are large enough, those first that have moved
-// already.
+// relayed lists the smallest shards that are large enough. Shards that have already moved come first.
 func (s *solver) relayed(held []shard, least int64) []shard {
 	var moved, others []shard
 	for _, x := range held {

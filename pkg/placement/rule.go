@@ -7,22 +7,22 @@ import (
 
 	"github.com/holdfast-storage/holdfast/pkg/crush"
 	"github.com/holdfast-storage/holdfast/pkg/fault"
+	"github.com/holdfast-storage/holdfast/pkg/internal/shell"
 	"github.com/holdfast-storage/holdfast/pkg/placement/osdmap"
 )
 
-// rule is what a CRUSH rule demands of the OSDs of a PG: the same that Ceph demands of
-// upmaps (CrushWrapper::verify_upmap cancels others), and where a rule counts the places
-// in each bucket, that count, too.
+// rule holds the constraints that a CRUSH rule puts on a PG's OSDs. These are the constraints that Ceph checks for upmaps
+// (CrushWrapper::verify_upmap), plus the number of shards per bucket if the rule sets one.
 type rule struct {
-	id     int
-	blocks []block
-	stays  string // why the PGs stay where CRUSH has them; "" where upmaps may move them
+	id        int
+	blocks    []block
+	pinReason string // why the PGs must stay where CRUSH puts them; "" if upmaps may move them
 }
 
-// block is one `take ... emit` of a rule; it fills the places [from, to).
+// block is one `take ... emit` of a rule. It fills the positions [from, to).
 type block struct {
 	from, to int
-	in       []bool // by OSD: below the root that is taken
+	in       []bool // by OSD: whether it is below the root of the take step
 	root     crush.ItemID
 	levels   []level // outermost first
 }
@@ -31,22 +31,23 @@ type block struct {
 type level struct {
 	kind     int
 	parent   []int32 // by OSD: the bucket of that type above it, or noParent
-	most     int     // how many such buckets a PG's places may be in
-	each     int     // how many places one such bucket may have
-	distinct bool    // chooseleaf: no two places of the whole PG in one bucket
+	most     int     // the maximum number of such buckets per PG
+	each     int     // the maximum number of shards per bucket
+	distinct bool    // chooseleaf: no two shards of the whole PG share a bucket
 }
 
 const noParent = int32(math.MaxInt32)
 
-// compile reads the steps of the rule that serves a pool.
+// compile derives the constraints from a pool's CRUSH rule.
 func (w *world) compile(p *osdmap.Pool) (*rule, error) {
 	id := osdmap.RuleOf(w.Crush, p)
 	if id < 0 {
-		return nil, fault.New(fault.Precondition, "pool %s (%d): the CRUSH map has no rule %d for a pool of its type and size, so its PGs have no OSDs: give the pool another rule first (ceph osd pool set %s crush_rule RULE)", p.Name, p.ID, p.Rule, p.Name)
+		return nil, fault.New(fault.Precondition, "pool %s (%d): the CRUSH map has no rule %d for a pool of its type and size, so its PGs have "+
+			"no OSDs: give the pool another rule first (ceph osd pool set %s crush_rule RULE)", p.Name, p.ID, p.Rule, shell.Quote(p.Name))
 	}
 	r := &rule{id: id}
-	if !known(w.Crush.Rules[id]) {
-		r.stays = "is of a kind that this release of Holdfast does not know"
+	if !isSupportedRule(w.Crush.Rules[id]) {
+		r.pinReason = "is of a kind that this release of Holdfast does not know"
 		return r, nil
 	}
 	var open *block
@@ -55,7 +56,9 @@ func (w *world) compile(p *osdmap.Pool) (*rule, error) {
 		case crush.OpTake:
 			open = &block{root: crush.ItemID(step.Arg1)}
 			if open.root < 0 && w.Crush.Bucket(open.root) == nil {
-				return nil, fault.New(fault.Precondition, "pool %s (%d): its CRUSH rule %s takes bucket %d, which the map does not have: give the pool another rule first", p.Name, p.ID, w.Crush.Rules[id].Name, open.root)
+				return nil, fault.New(fault.Precondition,
+					"pool %s (%d): its CRUSH rule %s refers to bucket %d, which is not in the CRUSH map: give the pool another rule first",
+					p.Name, p.ID, w.Crush.Rules[id].Name, open.root)
 			}
 		case crush.OpChooseFirstN, crush.OpChooseIndep, crush.OpChooseleafFirstN, crush.OpChooseleafIndep, crush.OpChooseMSR:
 			if open == nil {
@@ -75,34 +78,34 @@ func (w *world) compile(p *osdmap.Pool) (*rule, error) {
 		}
 	}
 	if len(r.blocks) > 1 && (w.Crush.Rules[id].MSR() || slices.ContainsFunc(r.blocks, block.counts)) {
-		r.stays = "has several take steps, and monitors cancel the upmaps of such pools"
+		r.pinReason = "has several take steps, and monitors cancel the upmaps of such pools"
 	}
 	return r, nil
 }
 
-// known reports whether all of a rule is known here. Releases to come may add types of rules, and steps.
-func known(r *crush.Rule) bool {
+// isSupportedRule reports whether the rule's type and all its steps are supported. Future releases may add more.
+func isSupportedRule(r *crush.Rule) bool {
 	return (r.Type == crush.Replicated || r.Type == crush.Erasure || r.MSR()) &&
 		!slices.ContainsFunc(r.Steps, func(s crush.Step) bool { return s.Op > crush.OpChooseMSR })
 }
 
-// counts reports whether the block chooses some buckets for several places. Ceph counts them in all that the rule takes, where the rule
-// means those of one take.
+// counts reports whether the block chooses buckets that hold several shards each. When it verifies upmaps, Ceph counts such buckets across
+// the whole rule, although the limit is only meant for a single take step.
 func (b block) counts() bool {
 	return slices.ContainsFunc(b.levels, func(l level) bool { return !l.distinct })
 }
 
-// untouched lists the pools whose PGs no plan moves, and why.
-func (w *world) untouched() (list []string) {
+// unmovablePools lists the pools whose PGs no plan moves, and why.
+func (w *world) unmovablePools() (list []string) {
 	for _, p := range w.pools {
-		if p.rule.stays != "" {
-			list = append(list, fmt.Sprintf("pool %s: its CRUSH rule %s %s", p.Name, w.Crush.Rules[p.rule.id].Name, p.rule.stays))
+		if p.rule.pinReason != "" {
+			list = append(list, fmt.Sprintf("pool %s: its CRUSH rule %s %s", p.Name, w.Crush.Rules[p.rule.id].Name, p.rule.pinReason))
 		}
 	}
 	return list
 }
 
-// finish turns the counts of a block's steps into what each bucket may have.
+// finish converts the counts of a block's steps into limits per bucket.
 func (w *world) finish(r *rule, b *block, size int) {
 	if len(r.blocks) > 0 {
 		b.from = r.blocks[len(r.blocks)-1].to
@@ -130,7 +133,7 @@ func (w *world) finish(r *rule, b *block, size int) {
 	r.blocks = append(r.blocks, *b)
 }
 
-// descend notes for each OSD below item which buckets are above it.
+// descend records the ancestor buckets of each OSD below item.
 func (w *world) descend(b *block, item crush.ItemID, above []*crush.Bucket) {
 	if item >= 0 {
 		b.in[item] = true
@@ -150,7 +153,7 @@ func (w *world) descend(b *block, item crush.ItemID, above []*crush.Bucket) {
 	}
 }
 
-// blockOf returns the block that fills a place, or nil.
+// blockOf returns the block that fills a position, or nil.
 func (r *rule) blockOf(place int) *block {
 	for i := range r.blocks {
 		if b := &r.blocks[i]; place >= b.from && place < b.to {
@@ -160,7 +163,7 @@ func (r *rule) blockOf(place int) *block {
 	return nil
 }
 
-// allows says whether OSD to may take one place of a PG, the others staying.
+// allows reports whether the given OSD may take one position of a PG while the other positions stay unchanged.
 func (r *rule) allows(places []int32, place int, to int32) bool {
 	b := r.blockOf(place)
 	if b == nil || !b.in[to] {
@@ -179,7 +182,7 @@ func (r *rule) allows(places []int32, place int, to int32) bool {
 	return true
 }
 
-// allows says whether one level does.
+// allows checks the constraints of one level.
 func (l *level) allows(b *block, places []int32, place int, to int32) bool {
 	mine := l.parent[to]
 	if mine == noParent {
@@ -206,7 +209,7 @@ func (l *level) allows(b *block, places []int32, place int, to int32) bool {
 	return same < l.each && (l.distinct || others < l.most)
 }
 
-// firstOf says whether no earlier place but the one left out has the parent of place i.
+// firstOf reports whether position i is the first position in its parent bucket. The last argument is a position to ignore.
 func firstOf(l *level, places []int32, from, i, without int) bool {
 	for j := from; j < i; j++ {
 		if o := places[j]; j != without && o >= 0 && int(o) < len(l.parent) && l.parent[o] == l.parent[places[i]] {
@@ -216,9 +219,9 @@ func firstOf(l *level, places []int32, from, i, without int) bool {
 	return true
 }
 
-// holds says whether upmaps may lead to the places: they are as the rule demands. Holes are.
-func (r *rule) holds(places []int32) bool {
-	if r.stays != "" {
+// isSatisfiedBy reports whether a placement satisfies the rule, so that upmaps may produce it. Holes are allowed.
+func (r *rule) isSatisfiedBy(places []int32) bool {
+	if r.pinReason != "" {
 		return false
 	}
 	for i, o := range places {
@@ -235,7 +238,7 @@ func (r *rule) holds(places []int32) bool {
 	return true
 }
 
-// equal says whether two rules demand the same.
+// equal reports whether two rules have the same constraints.
 func (r *rule) equal(other *rule) bool {
 	return slices.EqualFunc(r.blocks, other.blocks, func(a, b block) bool {
 		return a.from == b.from && a.to == b.to && slices.Equal(a.in, b.in) && slices.EqualFunc(a.levels, b.levels, func(a, b level) bool {

@@ -8,19 +8,19 @@ import (
 	"github.com/holdfast-storage/holdfast/pkg/crush"
 )
 
-// saved is a state of the plan to go back to: the places of the group's PGs.
-type saved struct{ places []int32 }
+// savedPlacement is a snapshot of the placement of the group's PGs.
+type savedPlacement struct{ places []int32 }
 
-func (g *group) save() *saved {
-	var s saved
+func (g *group) save() *savedPlacement {
+	var s savedPlacement
 	for _, p := range g.members {
 		s.places = append(s.places, g.poolPlaces(p)...)
 	}
 	return &s
 }
 
-// saveFrom saves other places than the plan's.
-func (g *group) saveFrom(places []int32) *saved {
+// saveFrom takes a snapshot of the given placement instead of the planned one.
+func (g *group) saveFrom(places []int32) *savedPlacement {
 	was := g.cur
 	g.world.cur = places
 	s := g.save()
@@ -28,7 +28,7 @@ func (g *group) saveFrom(places []int32) *saved {
 	return s
 }
 
-func (g *group) load(s *saved) {
+func (g *group) load(s *savedPlacement) {
 	at := 0
 	for _, p := range g.members {
 		at += copy(g.poolPlaces(p), s.places[at:])
@@ -45,8 +45,8 @@ func (g *group) poolPlaces(p *pool) []int32 {
 	return g.cur[g.pgs[p.first].at : int(last.at)+int(last.n)]
 }
 
-// change counts the shards that are not where they were saved, and their load.
-func (g *group) change(s *saved) (shards, load int64) {
+// change counts the shards that have moved since the snapshot, and their load.
+func (g *group) change(s *savedPlacement) (shards, load int64) {
 	at := 0
 	for _, p := range g.members {
 		for i := p.first; i < p.end; i++ {
@@ -58,8 +58,7 @@ func (g *group) change(s *saved) (shards, load int64) {
 	return shards, load
 }
 
-// differing counts the OSDs that a PG has and did not have before. Places of replicated
-// PGs have no meaning of their own, those of erasure-coded ones do.
+// differing counts the OSDs that are new to a PG. Positions matter for erasure-coded PGs, but not for replicated ones.
 func (p *pg) differing(now, before []int32) int64 {
 	var n int64
 	for i, o := range now {
@@ -71,12 +70,12 @@ func (p *pg) differing(now, before []int32) int64 {
 	return n
 }
 
-func (g *group) changed(s *saved) int64 {
+func (g *group) changed(s *savedPlacement) int64 {
 	n, _ := g.change(s)
 	return n
 }
 
-// name is what people call an OSD or bucket.
+// name returns the display name of an OSD or bucket.
 func (w *world) name(id int32) string {
 	if id >= 0 {
 		return fmt.Sprintf("osd.%d", id)
@@ -88,5 +87,5 @@ func (w *world) name(id int32) string {
 	return fmt.Sprintf("bucket %d", id)
 }
 
-// percent prints a part with two decimals.
+// percent formats a fraction as a percentage with two decimals.
 func percent(part float64) string { return fmt.Sprintf("%.2f %%", part*100) }

@@ -5,42 +5,41 @@ import (
 	"slices"
 )
 
-// shard is one place of one PG.
+// shard is one position of one PG.
 type shard struct{ pg, place int32 }
 
-// solver moves shards of one group until no OSD holds more than its cap. It works on
-// world.cur. Senders are the OSDs that hold too much at the start; they alone lose
-// shards that they had, and nobody gains beyond its cap, so a solution moves no more
-// than has to leave the senders.
+// solver moves the shards of one group, in world.cur, until no OSD exceeds its cap. Senders are the OSDs that exceed their cap at the
+// start. Only senders lose their original shards, and no OSD grows beyond its cap, so a solution moves only the load that must leave the
+// senders.
 type solver struct {
 	*group
-	cap    []int64   // by OSD
-	sender []bool    // by OSD
-	own    [][]shard // by OSD: what senders had at the start, upmapped shards first
-	got    [][]shard // by OSD: what was moved there; may hold shards that have left again
-	firsts []int     // by OSD: of how many PGs it is first, and so primary
-	fair   []float64 // by OSD: of how many its weight asks it to be
-	wide   bool      // shards may move that no sender had
+	cap           []int64   // by OSD
+	sender        []bool    // by OSD
+	own           [][]shard // by OSD: a sender's original shards, upmapped ones first
+	received      [][]shard // by OSD: the shards moved to it, even if they have left again
+	primaries     []int     // by OSD: the number of PGs of which it is the primary
+	fairPrimaries []float64 // by OSD: its fair number of primaries, by weight
+	wide          bool      // if true, shards of non-sender OSDs may move too
 }
 
-// newSolver prepares for those caps (in the order of the group's OSDs).
+// newSolver creates a solver. caps is in the order of the group's OSDs.
 func (g *group) newSolver(caps []int64) *solver {
 	s := &solver{
 		group: g, cap: make([]int64, len(g.osds)), sender: make([]bool, len(g.osds)),
-		own: make([][]shard, len(g.osds)), got: make([][]shard, len(g.osds)),
+		own: make([][]shard, len(g.osds)), received: make([][]shard, len(g.osds)),
 	}
 	for i, o := range g.ids {
 		s.cap[o] = caps[i]
 		s.sender[o] = g.osds[o].load > caps[i]
 	}
-	s.countFirsts()
+	s.countPrimaries()
 	s.list(func(o int32) bool { return s.sender[o] })
 	return s
 }
 
-// list notes what OSDs have: upmapped shards first, since moving those costs no new pair,
-// then those that move anyway, then others. Among equals, OSDs that are primary too often
-// give first places away first, and others keep theirs: the place goes with the shard.
+// list sorts the shards of the selected OSDs into the order in which they should move. Upmapped shards come first, because moving them
+// needs no new pair. Next come shards that move anyway, and then the rest. A primary stays the primary when it moves. So within each of
+// these three classes, an OSD with too many primaries gives its primaries away first, and other OSDs give their primaries away last.
 func (s *solver) list(wanted func(int32) bool) {
 	for class := range 3 {
 		for _, first := range []bool{true, false} {
@@ -51,7 +50,7 @@ func (s *solver) list(wanted func(int32) bool) {
 						continue
 					}
 					for place, o := range s.places(g) {
-						if s.isOSD(o) && s.in[o] && wanted(o) && ((place == 0) == s.firstTooOften(o, 0)) == first && s.class(g, place) == class {
+						if s.isOSD(o) && s.in[o] && wanted(o) && ((place == 0) == s.exceedsPrimaries(o, 0)) == first && s.class(g, place) == class {
 							s.own[o] = append(s.own[o], shard{int32(i), int32(place)})
 						}
 					}
@@ -61,30 +60,29 @@ func (s *solver) list(wanted func(int32) bool) {
 	}
 }
 
-// countFirsts counts how many PGs each OSD is first of, and how many its weight asks for.
-func (s *solver) countFirsts() {
-	s.firsts, s.fair = make([]int, len(s.osds)), make([]float64, len(s.osds))
+// countPrimaries counts each OSD's primaries, and computes how many it should have according to its weight.
+func (s *solver) countPrimaries() {
+	s.primaries, s.fairPrimaries = make([]int, len(s.osds)), make([]float64, len(s.osds))
 	pgs := 0
 	for _, p := range s.members {
 		for i := p.first; i < p.end; i++ {
 			if o := s.places(&s.pgs[i])[0]; s.isOSD(o) {
-				s.firsts[o]++
+				s.primaries[o]++
 				pgs++
 			}
 		}
 	}
-	for o := range s.fair {
-		s.fair[o] = float64(pgs) * s.osds[o].weight / s.weight
+	for o := range s.fairPrimaries {
+		s.fairPrimaries[o] = float64(pgs) * s.osds[o].weight / s.weight
 	}
 }
 
-// firstTooOften says whether an OSD is primary of more PGs than its weight asks for, or
-// would be with more.
-func (s *solver) firstTooOften(o int32, more int) bool {
-	return float64(s.firsts[o]+more) > s.fair[o]
+// exceedsPrimaries reports whether an OSD would exceed its fair number of primaries after gaining the given number.
+func (s *solver) exceedsPrimaries(o int32, more int) bool {
+	return float64(s.primaries[o]+more) > s.fairPrimaries[o]
 }
 
-// class sorts shards by what moving them costs.
+// class ranks a shard by the cost of moving it.
 func (s *solver) class(p *pg, place int) int {
 	switch {
 	case s.isUpmapped(p, place):
@@ -96,7 +94,7 @@ func (s *solver) class(p *pg, place int) int {
 	}
 }
 
-// isUpmapped says whether CRUSH would not have a PG on the OSD of a place.
+// isUpmapped reports whether a shard is on an OSD that CRUSH did not choose.
 func (s *solver) isUpmapped(p *pg, place int) bool {
 	o, base := s.places(p)[place], s.basePlaces(p)
 	if p.pool.positional {
@@ -109,18 +107,17 @@ func (s *solver) at(x shard) int32 { return s.cur[int(s.pgs[x.pg].at)+int(x.plac
 
 func (s *solver) size(x shard) int64 { return s.pgs[x.pg].size }
 
-// slack is how much an OSD may still take.
+// slack returns an OSD's room below its cap.
 func (s *solver) slack(o int32) int64 { return s.cap[o] - s.osds[o].load }
 
-// allowed says whether a shard may move to an OSD: by the rule, and so that pairs of an
-// upmap can say it.
+// allowed reports whether a shard may move to an OSD: the rule must allow it, and upmap pairs must be able to express it.
 func (s *solver) allowed(x shard, to int32) bool {
 	p := &s.pgs[x.pg]
-	return s.osds[to].takes && s.in[to] && s.fitsPairs(x, to) && p.pool.rule.allows(s.places(p), int(x.place), to)
+	return s.osds[to].acceptsShards && s.in[to] && s.fitsPairs(x, to) && p.pool.rule.allows(s.places(p), int(x.place), to)
 }
 
-// fitsPairs says whether pairs can put an OSD into a shard's place: where places matter, one that CRUSH gives
-// another place has to be replaced there first, and none can be replaced first where several go round in a ring.
+// fitsPairs reports whether upmap pairs can put an OSD into a shard's position. In a positional pool, if CRUSH assigns that OSD to another
+// position, a pair must first replace the OSD in that position. That is impossible if several OSDs form a ring (see rings).
 func (s *solver) fitsPairs(x shard, to int32) bool {
 	p := &s.pgs[x.pg]
 	if !p.pool.positional {
@@ -143,29 +140,28 @@ func (s *solver) fitsPairs(x shard, to int32) bool {
 	return false
 }
 
-// fitsAnyOrder says whether pairs can, whatever the PG's other places are.
+// fitsAnyOrder is like fitsPairs, but independent of the PG's other positions.
 func (s *solver) fitsAnyOrder(x shard, to int32) bool {
 	p := &s.pgs[x.pg]
 	at := slices.Index(s.basePlaces(p), to)
 	return !p.pool.positional || at < 0 || at == int(x.place)
 }
 
-// move moves a shard.
 func (s *solver) move(x shard, to int32) {
 	size := s.size(x)
 	i := int(s.pgs[x.pg].at) + int(x.place)
 	s.osds[s.cur[i]].load -= size
 	if x.place == 0 {
-		s.firsts[s.cur[i]]--
-		s.firsts[to]++
+		s.primaries[s.cur[i]]--
+		s.primaries[to]++
 	}
 	s.cur[i] = to
 	s.osds[to].load += size
-	s.got[to] = append(s.got[to], x)
+	s.received[to] = append(s.received[to], x)
 }
 
-// over lists the OSDs above their caps, the most first.
-func (s *solver) over() []int32 {
+// overfullOSDs lists the OSDs above their caps, by descending excess.
+func (s *solver) overfullOSDs() []int32 {
 	var list []int32
 	for _, o := range s.ids {
 		if s.slack(o) < 0 {
@@ -176,11 +172,11 @@ func (s *solver) over() []int32 {
 	return list
 }
 
-// receivers lists the OSDs with room, the most first.
+// receivers lists the OSDs with room, by descending room.
 func (s *solver) receivers() []int32 {
 	var list []int32
 	for _, o := range s.ids {
-		if s.slack(o) > 0 && s.osds[o].takes {
+		if s.slack(o) > 0 && s.osds[o].acceptsShards {
 			list = append(list, o)
 		}
 	}
@@ -188,7 +184,7 @@ func (s *solver) receivers() []int32 {
 	return list
 }
 
-// solve returns whether all OSDs are within their caps now.
+// solve moves shards, and reports whether all OSDs are within their caps afterwards.
 func (s *solver) solve() bool {
 	s.undoUpmaps()
 	s.undoMoves()
@@ -200,11 +196,10 @@ func (s *solver) solve() bool {
 			s.solveUneven()
 		}
 	}
-	return len(s.over()) == 0
+	return len(s.overfullOSDs()) == 0
 }
 
-// undoUpmaps moves upmapped shards of senders back to where CRUSH wants them: that is
-// a move and a pair less.
+// undoUpmaps moves upmapped shards of senders back to CRUSH's choice, which also saves a pair.
 func (s *solver) undoUpmaps() {
 	for _, o := range s.ids {
 		if !s.sender[o] {
@@ -228,7 +223,7 @@ func (s *solver) undoUpmaps() {
 	}
 }
 
-// undoMoves moves shards of senders that move anyway back to where they were: a move less.
+// undoMoves returns moved shards of senders to their old OSDs, which saves a move.
 func (s *solver) undoMoves() {
 	for _, o := range s.ids {
 		if !s.sender[o] {
@@ -255,12 +250,12 @@ func (s *solver) undoMoves() {
 	}
 }
 
-// solveEven moves shards of equal size, by chains where nothing else is left.
+// solveEven moves shards of equal size: greedily first, then by chains.
 func (s *solver) solveEven() {
 	s.greedy()
 	for _, wide := range []bool{false, true} {
 		s.widen(wide)
-		for _, o := range s.over() {
+		for _, o := range s.overfullOSDs() {
 			for s.slack(o) < 0 && s.augment(o) {
 			}
 		}
@@ -268,11 +263,10 @@ func (s *solver) solveEven() {
 	s.wide = false
 }
 
-// greedy moves shards of equal size, receivers taking turns. First places do not go to
-// OSDs that are primary too often.
+// greedy moves shards of equal size to the receivers in turn. Primaries do not go to OSDs that already have too many.
 func (s *solver) greedy() {
 	open, next := s.receivers(), 0
-	for _, o := range s.over() {
+	for _, o := range s.overfullOSDs() {
 		for _, x := range s.own[o] {
 			if s.slack(o) >= 0 || len(open) == 0 {
 				break
@@ -283,7 +277,7 @@ func (s *solver) greedy() {
 			for try := range open {
 				i := (next + try) % len(open)
 				to := open[i]
-				if x.place == 0 && s.firstTooOften(to, 1) || !s.allowed(x, to) {
+				if x.place == 0 && s.exceedsPrimaries(to, 1) || !s.allowed(x, to) {
 					continue
 				}
 				s.move(x, to)
@@ -298,9 +292,9 @@ func (s *solver) greedy() {
 	}
 }
 
-// widen lets shards move that no sender had, at a move more than the least.
+// widen allows moving shards from OSDs that are not senders, which costs extra moves.
 func (s *solver) widen(wide bool) {
-	if s.wide = wide; wide && len(s.over()) > 0 {
+	if s.wide = wide; wide && len(s.overfullOSDs()) > 0 {
 		for _, o := range s.ids {
 			s.own[o] = nil
 		}
@@ -308,16 +302,15 @@ func (s *solver) widen(wide bool) {
 	}
 }
 
-// hop is how a search came to an OSD: a shard of another one moved there.
+// hop records how a search reached an OSD, namely which shard it moved there from which other OSD.
 type hop struct {
 	from  int32
 	shard shard
 	seen  bool
 }
 
-// augment finds the shortest chain of moves that takes one shard off an OSD: the last
-// OSD of the chain has room, those between pass on what they were given before. A shard
-// that is passed on, or goes back, is no move more.
+// augment finds the shortest chain of moves that takes one shard off an OSD. The last OSD in the chain has room. Each OSD in between passes
+// on a shard that the solver moved to it earlier. Such a shard already counts as moved, so passing it on or returning it adds no move.
 func (s *solver) augment(start int32) bool {
 	hops := make([]hop, len(s.osds))
 	hops[start].seen = true
@@ -327,7 +320,7 @@ func (s *solver) augment(start int32) bool {
 		shards := s.movable(from)
 		for _, room := range []bool{true, false} {
 			for _, to := range s.ids {
-				if hops[to].seen || !s.osds[to].takes || (s.slack(to) >= s.unit) != room {
+				if hops[to].seen || !s.osds[to].acceptsShards || (s.slack(to) >= s.unit) != room {
 					continue
 				}
 				x, ok := s.pick(shards, to, hops, from, start)
@@ -346,29 +339,30 @@ func (s *solver) augment(start int32) bool {
 	return false
 }
 
-// movable lists what an OSD may pass on: a sender what it had, others what they got.
+// movable lists the shards that an OSD may pass on. For a sender these are its original shards, and for any other OSD the shards that it
+// has received.
 func (s *solver) movable(o int32) []shard {
-	list := s.got[o]
+	list := s.received[o]
 	if s.sender[o] || s.wide {
 		list = s.own[o]
 	}
 	if s.wide {
-		list = append(slices.Clone(s.got[o]), list...)
+		list = append(slices.Clone(s.received[o]), list...)
 	}
-	there := make([]shard, 0, len(list))
+	existing := make([]shard, 0, len(list))
 	for _, x := range list {
 		if s.at(x) == o {
-			there = append(there, x)
+			existing = append(existing, x)
 		}
 	}
-	return there
+	return existing
 }
 
-// pick chooses a shard that may move to an OSD, of a PG that the chain does not move yet.
+// pick chooses a shard that may move to an OSD. It skips PGs that the chain already moves.
 func (s *solver) pick(shards []shard, to int32, hops []hop, from, start int32) (shard, bool) {
 	for _, x := range shards {
 		if s.sender[to] && !s.wide && s.old[int(s.pgs[x.pg].at)+int(x.place)] != to {
-			continue // senders take back what they had, nothing else
+			continue // senders only take back their own shards
 		}
 		if s.allowed(x, to) && !onChain(hops, from, start, x.pg) {
 			return x, true
@@ -386,7 +380,7 @@ func onChain(hops []hop, at, start, pg int32) bool {
 	return false
 }
 
-// follow makes a chain's moves, the last first.
+// follow applies a chain's moves, last first.
 func (s *solver) follow(hops []hop, start, end int32) {
 	for at := end; at != start; at = hops[at].from {
 		s.move(hops[at].shard, at)

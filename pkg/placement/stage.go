@@ -7,18 +7,24 @@ import (
 
 	"github.com/holdfast-storage/holdfast/pkg/crush"
 	"github.com/holdfast-storage/holdfast/pkg/fault"
+	"github.com/holdfast-storage/holdfast/pkg/internal/plural"
 )
 
-// within maps the PGs as a change of the map makes them, with upmaps that leave data where it
-// is, or else bring it where it has to go. The staging stays as it is.
+// within maps the PGs under a changed map. The result has upmaps that keep data where it is or, if that is impossible, send it to its
+// target. The staging is not modified.
 func (s *staging) within(c Cluster) (*world, error) {
-	w, err := s.world.after(s.withItems(c))
+	w, err := s.world.remapAfter(s.withItems(c))
 	if err != nil {
 		return nil, err
 	}
+	w.countBytes()
 	for i := range w.pgs {
 		p := &w.pgs[i]
-		for _, wish := range [][]int32{s.at, s.target} {
+		desired := [][]int32{s.at, s.target}
+		if w.isEmpty(p) { // an empty PG need not be held in place, and every upmap costs the monitors a commit
+			slices.Reverse(desired)
+		}
+		for _, wish := range desired {
 			if places := wish[p.at : int(p.at)+int(p.n)]; w.expressible(p, places) {
 				copy(w.places(p), places)
 				break
@@ -28,10 +34,12 @@ func (s *staging) within(c Cluster) (*world, error) {
 	return w, nil
 }
 
-// enter makes the change that a world is within. It is refused where more moves by it than in a wave.
+// enter applies the map change that w was computed for. It fails if the change would move more data than a single wave may move.
 func (s *staging) enter(w *world, kind StepKind, change []string) error {
-	if n := s.uprooted(w); n > 0 {
-		return fault.New(fault.Precondition, "%s would move all at once, as no upmap holds them where they are, with: %q; make the change in smaller parts, or all at once: `holdfast placement simulate` says what moves then", times(n, "PG"), change)
+	if n := s.countForcedMoves(w); n > 0 {
+		return fault.New(fault.Precondition, "%s would move all at once, because no upmap can keep them in place during the change %q; "+
+			"split the change into smaller parts, or apply it all at once (`holdfast placement simulate` shows what would move)", plural.Count(n,
+			"PG"), change)
 	}
 	was := slices.Clone(s.at)
 	s.world = w
@@ -45,20 +53,20 @@ func (s *staging) enter(w *world, kind StepKind, change []string) error {
 	return nil
 }
 
-// finish makes the change that comes last, and moves what only that allows. The change is left
-// out where data is in its way.
+// finish applies the last change, and then the moves that depend on it. The change is skipped if the data that it affects could not be
+// moved away first.
 func (s *staging) finish(path Path) error {
 	w, err := s.within(path.After)
 	if err != nil {
 		return err
 	}
-	if n := s.uprooted(w); n > 0 {
+	if n := s.countForcedMoves(w); n > 0 {
 		s.HeldBack = n
-		s.Why = append(s.Why, fmt.Sprintf("%s would move all at once, whatever room there is", times(n, "PG")))
+		s.Why = append(s.Why, fmt.Sprintf("%s would move all at once, whatever room there is", plural.Count(n, "PG")))
 	}
 	s.Why = append(s.Why, s.tooFull(w)...)
 	if len(s.Why) > 0 {
-		s.LeftOut = undone(path.Last)
+		s.LeftOut = describeSkipped(path.Last)
 		return nil
 	}
 	if err := s.enter(w, Finish, path.Last); err != nil {
@@ -68,8 +76,8 @@ func (s *staging) finish(path Path) error {
 	return nil
 }
 
-// undone tells changes that are left out, so that nobody takes them for what to run.
-func undone(change []string) (list []string) {
+// describeSkipped describes skipped changes in words, so that nobody mistakes them for commands to run.
+func describeSkipped(change []string) (list []string) {
 	for _, line := range change {
 		var osd int
 		if _, err := fmt.Sscanf(line, purgeFormat, &osd); err == nil {
@@ -81,19 +89,19 @@ func undone(change []string) (list []string) {
 	return list
 }
 
-// uprooted counts the PGs that a change of the map must not move: no upmap holds them, and they would lose a shard on an OSD
-// that goes, or all such PGs together are more than a wave may move. What is within a wave's bounds moves with the change.
-func (s *staging) uprooted(w *world) (n int) {
+// countForcedMoves counts the PGs that a map change would move in an unsafe way. A PG counts if no upmap can hold it in place, and its move
+// either drops a shard on a removed OSD or exceeds the limits of a wave. Other PGs are allowed to move together with the change.
+func (s *staging) countForcedMoves(w *world) (n int) {
 	clear(s.in)
 	count := make([]int, len(s.load))
 	for i := range w.pgs {
 		p := &w.pgs[i]
-		if !s.uproots(w, p) {
+		if !s.forcesMove(w, p) {
 			continue
 		}
 		at, to := s.at[p.at:int(p.at)+int(p.n)], w.places(p)
 		come, leave := p.arrivals(at, to), p.arrivals(to, at)
-		if slices.ContainsFunc(leave, w.isGone) || !s.hasRoom(p, come, s.most) || !s.takes(come, leave, count) {
+		if slices.ContainsFunc(leave, w.isRemoved) || !s.hasSpace(p, come, s.most) || !s.reserveBackfills(come, leave, count) {
 			n++
 			continue
 		}
@@ -104,19 +112,22 @@ func (s *staging) uprooted(w *world) (n int) {
 	return n
 }
 
-// uproots says whether a change moves a PG. One that lacks shards is to be recovered as soon as a map lets it,
-// by whatever moves; but it must not lose those that it has.
-func (s *staging) uproots(w *world, p *pg) bool {
+// forcesMove reports whether a change moves a PG. A degraded PG may move freely, so that it recovers as soon as possible, but it must not
+// lose the shards that it has.
+func (s *staging) forcesMove(w *world, p *pg) bool {
 	at := s.at[p.at : int(p.at)+int(p.n)]
+	if w.isEmpty(p) && !slices.ContainsFunc(at, w.isRemoved) {
+		return false
+	}
 	if holes(at) > 0 {
-		return slices.ContainsFunc(at, func(o int32) bool { return s.isOSD(o) && !s.isGone(o) && w.isGone(o) })
+		return slices.ContainsFunc(at, func(o int32) bool { return s.isOSD(o) && !s.isRemoved(o) && w.isRemoved(o) })
 	}
 	return p.moves(at, w.places(p))
 }
 
-// tooFull lists the OSDs that get smaller disks than what they hold by now takes.
+// tooFull lists the OSDs whose data would not fit on their new, smaller disks.
 func (s *staging) tooFull(w *world) (list []string) {
-	if s.counts {
+	if s.countsShards {
 		return nil
 	}
 	ratio := w.OSDs.Ratios.BackfillFull
@@ -125,7 +136,7 @@ func (s *staging) tooFull(w *world) (list []string) {
 	}
 	for i := range s.used {
 		was, next := s.used[i], w.Disks[crush.ItemID(i)].Size
-		has := was.Used + s.load[i] - s.held[i]
+		has := was.Used + s.load[i] - s.initialLoad[i]
 		if next > 0 && next < was.Size && has > int64(ratio*float64(next)) {
 			list = append(list, fmt.Sprintf("osd.%d would be %s full with its smaller disk", i, percent(float64(has)/float64(next))))
 		}

@@ -11,7 +11,7 @@ import (
 	"github.com/holdfast-storage/holdfast/pkg/storage"
 )
 
-// wavesOf plans a change of the racked cluster, whose OSDs take backfill up to a ratio.
+// wavesOf plans a change to the racked cluster with the given backfillfull ratio.
 func wavesOf(t *testing.T, backfillFull float64, change func(*placement.Editor, placement.Cluster) error) *placement.Waves {
 	t.Helper()
 	im, _ := racked(t)
@@ -36,15 +36,16 @@ func wavesOf(t *testing.T, backfillFull float64, change func(*placement.Editor, 
 	return plan
 }
 
-// TestAHostThatDataCannotLeaveIsNotPurged removes a host where there is no room for its data, or
-// for a part of it only: what can move moves, and no step purges an OSD.
+// TestAHostThatDataCannotLeaveIsNotPurged removes a host when there is space for none or only part of its data. The data that fits moves,
+// and no step purges an OSD.
 func TestAHostThatDataCannotLeaveIsNotPurged(t *testing.T) {
 	placementtest.NeedTools(t)
 	for name, full := range map[string]float64{"no room": 0.01, "room for some": 0.75} {
 		t.Run(name, func(t *testing.T) {
 			plan := wavesOf(t, full, func(e *placement.Editor, _ placement.Cluster) error { return e.RemoveHost("h2") })
 			t.Logf("%d steps, %d PGs held back; %v", len(plan.Steps), plan.HeldBack, plan.Why)
-			if plan.HeldBack == 0 || len(plan.Why) == 0 || !strings.Contains(strings.Join(plan.LeftOut, "\n"), "the removal of osd.") || strings.Contains(strings.Join(plan.LeftOut, "\n"), "purge") {
+			if plan.HeldBack == 0 || len(plan.Why) == 0 || !strings.Contains(strings.Join(plan.LeftOut, "\n"), "the removal of osd.") ||
+				strings.Contains(strings.Join(plan.LeftOut, "\n"), "purge") {
 				t.Errorf("%d PGs are held back, left out %q: %q", plan.HeldBack, plan.LeftOut, plan.Why)
 			}
 			if (len(plan.Steps) == 0) != (name == "no room") {

@@ -10,7 +10,7 @@ import (
 	"github.com/holdfast-storage/holdfast/pkg/placement/placementtest"
 )
 
-// TestOnlyWhatAChangeCanTouchIsMappedAnew compares tables after changes with tables made anew.
+// TestOnlyWhatAChangeCanTouchIsMappedAnew compares incrementally updated tables with rebuilt ones.
 func TestOnlyWhatAChangeCanTouchIsMappedAnew(t *testing.T) {
 	placementtest.NeedTools(t)
 	im := placementtest.Cases()[2].Image(t)

@@ -11,7 +11,7 @@ import (
 	"github.com/holdfast-storage/holdfast/pkg/placement/osdmap"
 )
 
-// pinned is two hosts, and a pool whose rule takes one of them by name, or its OSDs of one class.
+// pinned returns a cluster of two hosts and a pool whose rule takes one host by name, or that host's OSDs of one class.
 func pinned(t *testing.T, take string) placement.Cluster {
 	t.Helper()
 	m, err := crush.ParseText([]byte(`
@@ -65,7 +65,8 @@ func TestAHostThatARuleTakesByNameIsNotRemoved(t *testing.T) {
 			"released": func(e *placement.Editor) error { return e.Release(host) },
 		} {
 			err := remove(c.Edit(""))
-			if !errors.Is(err, fault.Precondition) || !strings.Contains(err.Error(), "pool vms takes n1") || !strings.Contains(err.Error(), "crush_rule") {
+			if !errors.Is(err, fault.Precondition) || !strings.Contains(err.Error(), "pool vms refers to n1") ||
+				!strings.Contains(err.Error(), "crush_rule") {
 				t.Errorf("take %s, %s: %v", take, name, err)
 			}
 		}
@@ -80,7 +81,8 @@ func TestAPoolWhoseRuleTakesWhatIsGoneIsRefused(t *testing.T) {
 	if err := c.Crush.Remove(c.Crush.BucketNamed("n1").ID); err != nil {
 		t.Fatal(err)
 	}
-	if _, err := placement.PlanBalance(c, placement.BalanceOptions{}); !errors.Is(err, fault.Precondition) || !strings.Contains(err.Error(), "pool vms") {
+	if _, err := placement.PlanBalance(c, placement.BalanceOptions{}); !errors.Is(err, fault.Precondition) ||
+		!strings.Contains(err.Error(), "pool vms") {
 		t.Error(err)
 	}
 }

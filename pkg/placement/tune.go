@@ -6,46 +6,44 @@ import (
 )
 
 const (
-	// tuned is how near to the lowest level tune tries to come, as a factor, and frugal how
-	// near to the least bytes; spending where that leads nowhere.
-	tuned            = 1.00198
-	frugal, spending = 1.008, 1.028
-	// looked is how many shards are looked at for coming back.
-	looked = 6
-	// maxTune bounds the proposals of one search of the shortest patience: some two seconds.
+	// tuneTargetFactor is the level that tune aims for, as a multiple of the lowest level. lowMoveBudget is tune's move budget, as a
+	// multiple of the minimum bytes to move. highMoveBudget applies if tune fails with the low budget.
+	tuneTargetFactor              = 1.00198
+	lowMoveBudget, highMoveBudget = 1.008, 1.028
+	// swapCandidates is the number of shards considered as the counterpart of a swap.
+	swapCandidates = 6
+	// maxTune limits the number of proposals in the shortest kind of search. The limit corresponds to about two seconds.
 	maxTune = 2_500_000
-	// maxBundleTune bounds those that move bundles, each of which takes longer.
+	// maxBundleTune is the limit with bundles, whose proposals take longer.
 	maxBundleTune = 600_000
-	// manyShards is how many shards make a second search too dear.
+	// manyShards is the number of shards above which a second search is too expensive.
 	manyShards = 100_000
 )
 
-// tuner searches on where moves one by one have come to an end: shards of several sizes, and
-// rules whose places move together. It takes proposals in a fixed order that looks like chance
-// (a generator with a fixed seed), and at first also such as make things a little worse:
-// simulated annealing (Kirkpatrick 1983). What is wrong with a plan is measured in bytes: what
-// OSDs hold above the level, and what moves beyond the least.
+// tuner continues the search when single moves no longer help, which happens with shards that differ in size or that move together. It uses
+// simulated annealing (Kirkpatrick 1983) with a fixed seed, so results are reproducible. The energy of a plan is in bytes: the load above
+// the level on all OSDs, plus the moves beyond the budget.
 type tuner struct {
 	*solver
 	attempt
 	held   [][]int32 // by OSD: its shards, by their index in cur
-	at     []int32   // by shard: where it is in held
+	at     []int32   // by shard: its index in held
 	owner  []int32   // by shard: its PG
 	all    []int32   // shards that may move
-	moved  []int32   // shards that are not where they were
-	atMove []int32   // by shard: where it is in moved, or -1
-	state  uint64    // of the generator
-	bytes  int64     // what moves
-	most   int64     // and may move
-	over   int64     // what OSDs hold above the level, in all
-	heat   float64   // in bytes
-	offers *pricer   // what OSDs cost a PG
+	moved  []int32   // shards that have left their old OSD
+	atMove []int32   // by shard: its index in moved, or -1
+	state  uint64    // the state of the random number generator
+	bytes  int64     // the moved bytes
+	most   int64     // the budget for bytes
+	over   int64     // the total load above the level
+	heat   float64   // the temperature, in bytes
+	offers *pricer   // computes the cost of each OSD for a PG
 }
 
 func (g *group) newTuner(lowest float64) *tuner {
 	level := lowest
 	if !g.even {
-		level *= tuned
+		level *= tuneTargetFactor
 	}
 	t := &tuner{solver: g.newSolver(g.caps(level)), held: make([][]int32, len(g.osds)), state: 0x9e3779b97f4a7c15}
 	t.offers = &pricer{group: g, price: make([]float64, len(g.osds)), leaves: map[*block][]leaf{}}
@@ -60,7 +58,7 @@ func (g *group) newTuner(lowest float64) *tuner {
 					continue
 				}
 				t.all = append(t.all, s)
-				t.hold(s, o)
+				t.addShard(s, o)
 			}
 		}
 	}
@@ -70,8 +68,8 @@ func (g *group) newTuner(lowest float64) *tuner {
 	return t
 }
 
-// hold adds a shard to an OSD's list, and to those that have moved.
-func (t *tuner) hold(s, o int32) {
+// addShard adds a shard to an OSD's list. If the shard has left its old OSD, it also adds the shard to the moved list.
+func (t *tuner) addShard(s, o int32) {
 	t.at[s] = int32(len(t.held[o]))
 	t.held[o] = append(t.held[o], s)
 	if t.foreign(t.shard(s), o) > 0 {
@@ -80,8 +78,8 @@ func (t *tuner) hold(s, o int32) {
 	}
 }
 
-// drop takes it off again.
-func (t *tuner) drop(s, o int32) {
+// removeShard undoes hold.
+func (t *tuner) removeShard(s, o int32) {
 	list := t.held[o]
 	last := list[len(list)-1]
 	list[t.at[s]], t.at[last] = last, t.at[s]
@@ -97,7 +95,7 @@ func (t *tuner) shard(s int32) shard {
 	return shard{t.owner[s], s - t.pgs[t.owner[s]].at}
 }
 
-// next is the generator (xorshift64*, Vigna 2016).
+// next returns a pseudo-random number (xorshift64*, Vigna 2016).
 func (t *tuner) next() uint64 {
 	t.state ^= t.state >> 12
 	t.state ^= t.state << 25
@@ -105,11 +103,11 @@ func (t *tuner) next() uint64 {
 	return t.state * 0x2545f4914f6cdd1d
 }
 
-// below is a number from 0 to n-1.
-func (t *tuner) below(n int) int { return int((t.next() >> 33) * uint64(n) >> 31) }
+// randomBelow is a number from 0 to n-1.
+func (t *tuner) randomBelow(n int) int { return int((t.next() >> 33) * uint64(n) >> 31) }
 
-// search makes proposals until nothing is wrong, or all are made, and returns the best state.
-func (t *tuner) search() *saved {
+// search makes proposals until the energy is 0 or the limit is reached, and returns the best state.
+func (t *tuner) search() *savedPlacement {
 	best, least := t.save(), t.energy(t.over, t.bytes)
 	var mean float64
 	for _, s := range t.all {
@@ -120,14 +118,14 @@ func (t *tuner) search() *saved {
 	if slices.ContainsFunc(t.members, (*pool).bundled) {
 		rounds = min(rounds, maxBundleTune)
 	}
-	rounds *= t.patience
+	rounds *= t.durationFactor
 	next := rounds / 2
 	for i := 0; i < rounds && least > 0; i++ {
 		t.heat = mean * t.hot * math.Pow(t.cold/t.hot, float64(i)/float64(rounds))
 		if !t.propose() {
 			continue
 		}
-		// Copying a state costs, and those of the first half are passed by anyway.
+		// Saving a state is expensive, and states from the first half of the search would be superseded anyway.
 		if e := t.energy(t.over, t.bytes); e < least && (e == 0 || i >= next) {
 			best, least, next = t.save(), e, i+rounds/500
 		}
@@ -138,7 +136,7 @@ func (t *tuner) search() *saved {
 	return best
 }
 
-// energy is what is wrong.
+// energy is the cost that the search minimizes.
 func (t *tuner) energy(over, bytes int64) float64 {
 	return float64(over + max(0, bytes-t.most))
 }
@@ -146,9 +144,9 @@ func (t *tuner) energy(over, bytes int64) float64 {
 // relocation is one shard's part of a proposal.
 type relocation struct{ shard, to int32 }
 
-// propose makes one proposal, and carries it out if it is taken.
+// propose makes one proposal, and applies it if it is accepted.
 func (t *tuner) propose() bool {
-	kind := t.below(12)
+	kind := t.randomBelow(12)
 	switch {
 	case kind >= 10:
 		return t.proposeTrade()
@@ -160,14 +158,14 @@ func (t *tuner) propose() bool {
 		return false
 	}
 	x := t.shard(s)
-	if t.bundled(x) && t.below(2) == 0 {
-		if p := &t.pgs[x.pg]; !p.pool.positional && t.below(2) == 0 {
-			return t.proposeAnew(p)
+	if t.bundled(x) && t.randomBelow(2) == 0 {
+		if p := &t.pgs[x.pg]; !p.pool.positional && t.randomBelow(2) == 0 {
+			return t.proposeRemap(p)
 		}
 		return t.proposeBundle(x)
 	}
 	to := t.target(s, kind)
-	if to == none || to == t.cur[s] || !t.osds[to].takes || !t.in[to] {
+	if to == none || to == t.cur[s] || !t.osds[to].acceptsShards || !t.in[to] {
 		return false
 	}
 	if kind%2 == 0 {
@@ -176,20 +174,20 @@ func (t *tuner) propose() bool {
 	return t.tryBest(s, to, t.held[to], func(int32) bool { return true })
 }
 
-// tryBest proposes to send a shard to an OSD, and another one back: of a few of the list that
-// may, that which fits best.
+// tryBest proposes moving a shard to an OSD in exchange for another shard. It picks that other shard as the best of a few eligible
+// candidates from list.
 func (t *tuner) tryBest(s, to int32, list []int32, may func(int32) bool) bool {
 	if len(list) == 0 {
 		return false
 	}
 	best, least := none, math.Inf(1)
-	first := t.below(len(list))
-	for i := range min(looked, len(list)) {
+	first := t.randomBelow(len(list))
+	for i := range min(swapCandidates, len(list)) {
 		y := list[(first+i)%len(list)]
 		if t.owner[y] == t.owner[s] || !may(y) {
 			continue
 		}
-		if e := t.after([]relocation{{s, to}, {y, t.cur[s]}}); e < least {
+		if e := t.energyAfter([]relocation{{s, to}, {y, t.cur[s]}}); e < least {
 			best, least = y, e
 		}
 	}
@@ -199,39 +197,39 @@ func (t *tuner) tryBest(s, to int32, list []int32, may func(int32) bool) bool {
 	return t.try([]relocation{{s, to}, {best, t.cur[s]}})
 }
 
-// proposeTrade exchanges two shards that move anyway: that costs no move more.
+// proposeTrade swaps two shards that move anyway, which adds no move.
 func (t *tuner) proposeTrade() bool {
 	if len(t.moved) == 0 {
 		return false
 	}
-	s := t.moved[t.below(len(t.moved))]
+	s := t.moved[t.randomBelow(len(t.moved))]
 	best, least := none, math.Inf(1)
-	for range looked {
-		y := t.moved[t.below(len(t.moved))]
+	for range swapCandidates {
+		y := t.moved[t.randomBelow(len(t.moved))]
 		if t.owner[y] == t.owner[s] || t.cur[y] == t.cur[s] {
 			continue
 		}
-		if e := t.after([]relocation{{s, t.cur[y]}, {y, t.cur[s]}}); e < least {
+		if e := t.energyAfter([]relocation{{s, t.cur[y]}, {y, t.cur[s]}}); e < least {
 			best, least = y, e
 		}
 	}
 	return best != none && t.try([]relocation{{s, t.cur[best]}, {best, t.cur[s]}})
 }
 
-// proposeInstead takes a shard that moves back home, and sends another one from there instead.
+// proposeInstead returns a moved shard to its old OSD, and moves a different shard off that OSD instead.
 func (t *tuner) proposeInstead() bool {
 	if len(t.moved) == 0 {
 		return false
 	}
-	s := t.moved[t.below(len(t.moved))]
+	s := t.moved[t.randomBelow(len(t.moved))]
 	home := t.home(s)
-	if home == none || !t.in[home] || !t.osds[home].takes {
+	if home == none || !t.in[home] || !t.osds[home].acceptsShards {
 		return false
 	}
 	return t.tryBest(s, home, t.held[home], func(y int32) bool { return t.atMove[y] < 0 })
 }
 
-// home is an OSD that a shard's PG has left, or none.
+// home returns an OSD that the shard's PG has left, or none.
 func (t *tuner) home(s int32) int32 {
 	p := &t.pgs[t.owner[s]]
 	if p.pool.positional {
@@ -245,35 +243,35 @@ func (t *tuner) home(s int32) int32 {
 	return none
 }
 
-// pick chooses a shard: one that moves, one of a crowded OSD, or any.
+// pick chooses a shard. Depending on kind, that is a shard that has moved, a shard on an overfull OSD, or any shard.
 func (t *tuner) pick(kind int) int32 {
 	switch {
 	case kind < 3 && len(t.moved) > 0:
-		return t.moved[t.below(len(t.moved))]
+		return t.moved[t.randomBelow(len(t.moved))]
 	case kind < 6:
-		held := t.held[t.crowded()]
+		held := t.held[t.pickOverfullOSD()]
 		if len(held) == 0 {
 			return none
 		}
-		return held[t.below(len(held))]
+		return held[t.randomBelow(len(held))]
 	default:
-		return t.all[t.below(len(t.all))]
+		return t.all[t.randomBelow(len(t.all))]
 	}
 }
 
-// crowded is an OSD: one above the level, if a few looks find one.
-func (t *tuner) crowded() int32 {
-	o := t.ids[t.below(len(t.ids))]
+// pickOverfullOSD returns a random OSD, preferring one above the level.
+func (t *tuner) pickOverfullOSD() int32 {
+	o := t.ids[t.randomBelow(len(t.ids))]
 	for range 8 {
 		if t.slack(o) < 0 {
 			break
 		}
-		o = t.ids[t.below(len(t.ids))]
+		o = t.ids[t.randomBelow(len(t.ids))]
 	}
 	return o
 }
 
-// target is where a shard could go: home, if it is not there, or anywhere.
+// target chooses a destination for a shard: its old OSD, or a random one.
 func (t *tuner) target(s int32, kind int) int32 {
 	if kind == 0 && t.atMove[s] >= 0 {
 		p := &t.pgs[t.owner[s]]
@@ -281,9 +279,9 @@ func (t *tuner) target(s int32, kind int) int32 {
 		if p.pool.positional {
 			return t.osdOr(old[s-p.at])
 		}
-		return t.osdOr(old[t.below(len(old))])
+		return t.osdOr(old[t.randomBelow(len(old))])
 	}
-	return t.ids[t.below(len(t.ids))]
+	return t.ids[t.randomBelow(len(t.ids))]
 }
 
 func (t *tuner) osdOr(o int32) int32 {
@@ -293,8 +291,8 @@ func (t *tuner) osdOr(o int32) int32 {
 	return o
 }
 
-// after is the energy after a proposal of at most two OSDs that give to each other.
-func (t *tuner) after(list []relocation) float64 {
+// energyAfter returns the energy after a proposal that moves shards between two OSDs.
+func (t *tuner) energyAfter(list []relocation) float64 {
 	over, bytes := t.over, t.bytes
 	from, to := t.cur[list[0].shard], list[0].to
 	var gone int64
@@ -312,26 +310,25 @@ func (t *tuner) after(list []relocation) float64 {
 	return t.energy(over, bytes)
 }
 
-// overWith is how much more an OSD is above the level with so much more.
+// overWith returns the change in an OSD's excess after adding the given load.
 func (t *tuner) overWith(o int32, more int64) int64 {
 	slack := t.slack(o)
 	return max(0, more-slack) - max(0, -slack)
 }
 
-// takes says whether a proposal of that energy is taken.
-func (t *tuner) takes(energy float64) bool {
-	return t.bears(energy - t.energy(t.over, t.bytes))
+// accepts reports whether a proposal with that energy is accepted.
+func (t *tuner) accepts(energy float64) bool {
+	return t.acceptsIncrease(energy - t.energy(t.over, t.bytes))
 }
 
-// bears says whether something may get worse by that, at the heat that there is.
-func (t *tuner) bears(worse float64) bool {
+// acceptsIncrease reports whether an increase in energy is accepted at the current temperature.
+func (t *tuner) acceptsIncrease(worse float64) bool {
 	return worse <= 0 || float64(t.next()>>11)/(1<<53) < math.Exp(-worse/t.heat)
 }
 
-// try carries out a proposal of one shard, or of two that change OSDs, if it is taken and the
-// rules allow it.
+// try applies a move or a swap, if it is accepted and the rules allow it.
 func (t *tuner) try(list []relocation) bool {
-	if !t.takes(t.after(list)) {
+	if !t.accepts(t.energyAfter(list)) {
 		return false
 	}
 	for _, r := range list {
@@ -345,7 +342,7 @@ func (t *tuner) try(list []relocation) bool {
 	return true
 }
 
-// relocate moves a shard and keeps the sums.
+// relocate moves a shard and updates the totals.
 func (t *tuner) relocate(r relocation) {
 	from, x := t.cur[r.shard], t.shard(r.shard)
 	size := t.size(x)
@@ -354,7 +351,7 @@ func (t *tuner) relocate(r relocation) {
 	t.over += t.overWith(r.to, size)
 	t.osds[r.to].load += size
 	t.bytes += size * int64(t.foreign(x, r.to)-t.foreign(x, from))
-	t.drop(r.shard, from)
+	t.removeShard(r.shard, from)
 	t.cur[r.shard] = r.to
-	t.hold(r.shard, r.to)
+	t.addShard(r.shard, r.to)
 }

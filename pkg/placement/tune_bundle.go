@@ -5,13 +5,12 @@ import (
 	"slices"
 )
 
-// proposeBundle moves all of a PG's places in one outer bucket to another: see bundle. What
-// is not taken is taken back.
+// proposeBundle moves a bundle to another outer bucket. A rejected proposal is undone.
 func (t *tuner) proposeBundle(x shard) bool {
 	p := &t.pgs[x.pg]
 	all := t.bundle(x)
 	outer := p.pool.rule.blockOf(int(x.place)).levels[0].parent
-	first := t.ids[t.below(len(t.ids))]
+	first := t.ids[t.randomBelow(len(t.ids))]
 	if outer[first] == noParent || outer[first] == outer[t.solver.at(x)] {
 		return false
 	}
@@ -30,7 +29,7 @@ func (t *tuner) proposeBundle(x shard) bool {
 	for i, y := range all {
 		t.relocate(relocation{p.at + y.place, to[i]})
 	}
-	if t.bears(t.energy(t.over, t.bytes) - energy) {
+	if t.acceptsIncrease(t.energy(t.over, t.bytes) - energy) {
 		return true
 	}
 	for i, y := range all {
@@ -39,7 +38,7 @@ func (t *tuner) proposeBundle(x shard) bool {
 	return false
 }
 
-// bundleTo chooses OSDs for a bundle in the outer bucket of the first one.
+// bundleTo chooses OSDs for a bundle, all in the same outer bucket as the OSD given in first.
 func (t *tuner) bundleTo(all []shard, first int32) (to []int32, ok bool) {
 	p := &t.pgs[all[0].pg]
 	places := slices.Clone(t.places(p))
@@ -51,9 +50,10 @@ func (t *tuner) bundleTo(all []shard, first int32) (to []int32, ok bool) {
 		for try := range 40 {
 			o := first
 			if i > 0 || try > 0 {
-				o = t.ids[t.below(len(t.ids))]
+				o = t.ids[t.randomBelow(len(t.ids))]
 			}
-			if t.osds[o].takes && t.fitsAnyOrder(y, o) && p.pool.rule.allows(places, int(y.place), o) && (found == none || t.slack(o) > t.slack(found)) {
+			if t.osds[o].acceptsShards && t.fitsAnyOrder(y, o) && p.pool.rule.allows(places, int(y.place), o) &&
+				(found == none || t.slack(o) > t.slack(found)) {
 				found = o
 				if i == 0 || try > 20 {
 					break
@@ -69,9 +69,9 @@ func (t *tuner) bundleTo(all []shard, first int32) (to []int32, ok bool) {
 	return to, true
 }
 
-// proposeAnew looks for the best places for all of a PG's shards, OSDs by how far they would be above the level with
-// one, and by chance as far as the heat goes.
-func (t *tuner) proposeAnew(p *pg) bool {
+// proposeRemap chooses new OSDs for all shards of a PG. An OSD's price is the excess that one more shard would cause, plus noise that
+// depends on the temperature.
+func (t *tuner) proposeRemap(p *pg) bool {
 	size, energy := p.size, t.energy(t.over, t.bytes)
 	places := t.places(p)
 	for _, o := range t.ids {
@@ -83,8 +83,10 @@ func (t *tuner) proposeAnew(p *pg) bool {
 		t.offers.price[o] = (float64(over) - t.heat*math.Log(float64(t.next()>>11|1)/(1<<53))) / float64(size)
 	}
 	c := t.offers.cheapest(p, p.pool.rule.blockOf(0), nil)
-	// What is cheapest may be more than an intricate rule allows: see cheapest.
-	if len(c.osds) != len(places) || !p.pool.rule.holds(c.osds) || slices.ContainsFunc(places, func(o int32) bool { return !t.isOSD(o) || !t.in[o] }) {
+	// The cheapest placement may violate a complex rule: see cheapest.
+	if len(c.osds) != len(places) || !p.pool.rule.isSatisfiedBy(c.osds) || slices.ContainsFunc(places, func(o int32) bool {
+		return !t.isOSD(o) || !t.in[o]
+	}) {
 		return false
 	}
 	coming := minus(c.osds, places)
@@ -95,7 +97,7 @@ func (t *tuner) proposeAnew(p *pg) bool {
 			coming = coming[1:]
 		}
 	}
-	if t.bears(t.energy(t.over, t.bytes) - energy) {
+	if t.acceptsIncrease(t.energy(t.over, t.bytes) - energy) {
 		return true
 	}
 	for place, o := range was {

@@ -5,11 +5,10 @@ import (
 	"slices"
 )
 
-// solveUneven is solve for shards of several sizes: the senders' excess is made up of few
-// shards, these are laid out like parcels, the largest first, and what does not fit is
-// mended by exchanges.
+// solveUneven is the variant of solve for shards that differ in size. It picks a few shards that cover each sender's excess and packs them
+// largest first. It then uses swaps to place the shards that did not fit.
 func (s *solver) solveUneven() {
-	for _, o := range s.over() {
+	for _, o := range s.overfullOSDs() {
 		slices.SortStableFunc(s.own[o], func(a, b shard) int { return cmp.Compare(s.size(b), s.size(a)) })
 	}
 	parcels := s.parcels()
@@ -17,14 +16,14 @@ func (s *solver) solveUneven() {
 	for _, x := range parcels {
 		s.place(x)
 	}
-	s.mend()
+	s.repair()
 }
 
-// parcels chooses what leaves the senders: largest first as long as it fits into the
-// excess, and the smallest one that covers the rest.
+// parcels chooses the shards that leave the senders: the largest shards that fit into the excess, then the smallest shard that covers the
+// rest.
 func (s *solver) parcels() []shard {
 	var all []shard
-	for _, o := range s.over() {
+	for _, o := range s.overfullOSDs() {
 		left := -s.slack(o)
 		var last shard
 		have := false
@@ -39,8 +38,8 @@ func (s *solver) parcels() []shard {
 				last, have = x, true
 			}
 		}
-		// Of those that were too large at their turn, the last is the smallest that
-		// still covers what is left now, or the search goes on in mend.
+		// Add the smallest shard that was skipped for being too large, because it covers the remainder. If no shard was skipped, the repair
+		// method continues the search.
 		if left > 0 && have {
 			all = append(all, s.smallestCover(o, left, last, all))
 		}
@@ -48,7 +47,7 @@ func (s *solver) parcels() []shard {
 	return all
 }
 
-// smallestCover is the smallest shard of a sender, not chosen yet, that is at least left.
+// smallestCover returns the sender's smallest shard that has not been chosen yet and is large enough to cover the given remaining excess.
 func (s *solver) smallestCover(o int32, left int64, best shard, chosen []shard) shard {
 	for _, x := range s.own[o] {
 		if s.at(x) == o && s.size(x) >= left && s.size(x) < s.size(best) && !slices.Contains(chosen, x) {
@@ -60,10 +59,10 @@ func (s *solver) smallestCover(o int32, left int64, best shard, chosen []shard) 
 
 // place moves a shard to the OSD with the most room that may take it.
 func (s *solver) place(x shard) bool {
-	best, room := int32(-1), s.size(x)-1
+	best, space := int32(-1), s.size(x)-1
 	for _, to := range s.ids {
-		if slack := s.slack(to); slack > room && !s.sender[to] && s.allowed(x, to) {
-			best, room = to, slack
+		if slack := s.slack(to); slack > space && !s.sender[to] && s.allowed(x, to) {
+			best, space = to, slack
 		}
 	}
 	if best >= 0 {
@@ -72,20 +71,19 @@ func (s *solver) place(x shard) bool {
 	return best >= 0
 }
 
-// maxMends bounds the exchanges; a map of 10,000 OSDs needs fewer.
-const maxMends = 20_000
+// maxRepairSwaps limits the swaps. A map of 10,000 OSDs needs fewer.
+const maxRepairSwaps = 20_000
 
-// mend brings OSDs within their caps by exchanges, the cheapest for the fullest OSD
-// first, and by chains.
-func (s *solver) mend() {
-	held := s.held()
+// repair brings OSDs within their caps by swaps and chains, starting with the cheapest swap for the fullest OSD.
+func (s *solver) repair() {
+	held := s.shardsByOSD()
 	stuck := make([]bool, len(s.osds))
-	for range maxMends {
-		at := slices.IndexFunc(s.over(), func(o int32) bool { return !stuck[o] })
+	for range maxRepairSwaps {
+		at := slices.IndexFunc(s.overfullOSDs(), func(o int32) bool { return !stuck[o] })
 		if at < 0 {
 			return
 		}
-		o := s.over()[at]
+		o := s.overfullOSDs()[at]
 		if out, back, to, ok := s.exchange(o, held); ok {
 			s.transfer(held, out, to)
 			if back.pg >= 0 {
@@ -97,8 +95,8 @@ func (s *solver) mend() {
 	}
 }
 
-// held lists each OSD's shards, smallest first.
-func (s *solver) held() [][]shard {
+// shardsByOSD lists each OSD's shards, smallest first.
+func (s *solver) shardsByOSD() [][]shard {
 	held := make([][]shard, len(s.osds))
 	for _, p := range s.members {
 		for i := p.first; i < p.end; i++ {
@@ -118,7 +116,7 @@ func (s *solver) held() [][]shard {
 	return held
 }
 
-// transfer moves a shard and keeps held in order.
+// transfer moves a shard and keeps the lists in held sorted.
 func (s *solver) transfer(held [][]shard, x shard, to int32) {
 	from := s.at(x)
 	i := slices.Index(held[from], x)
@@ -128,8 +126,8 @@ func (s *solver) transfer(held [][]shard, x shard, to int32) {
 	s.move(x, to)
 }
 
-// exchange finds the cheapest way to bring one OSD within its cap: a shard that leaves,
-// and maybe one that comes back for it (pg -1: none).
+// exchange finds the cheapest way to bring one OSD within its cap. It returns a shard that leaves, and possibly a shard that comes back in
+// return (back.pg is -1 if there is none).
 func (s *solver) exchange(o int32, held [][]shard) (out, back shard, to int32, ok bool) {
 	excess := -s.slack(o)
 	var cheapest int64 = unlimited
@@ -138,7 +136,7 @@ func (s *solver) exchange(o int32, held [][]shard) (out, back shard, to int32, o
 			continue
 		}
 		for _, t := range s.ids {
-			if t == o || !s.osds[t].takes || s.slack(t) < 0 {
+			if t == o || !s.osds[t].acceptsShards || s.slack(t) < 0 {
 				continue
 			}
 			if s.slack(t) >= s.size(a) {
@@ -156,13 +154,13 @@ func (s *solver) exchange(o int32, held [][]shard) (out, back shard, to int32, o
 	return out, back, to, ok
 }
 
-// counterpart finds what t can give for a, so that both stay within their caps.
-func (s *solver) counterpart(a shard, t int32, excess int64, there []shard, cheapest int64) (shard, int64) {
+// counterpart finds a shard that OSD t can give in return for shard a, so that both OSDs stay within their caps.
+func (s *solver) counterpart(a shard, t int32, excess int64, existing []shard, cheapest int64) (shard, int64) {
 	low, high := s.size(a)-s.slack(t), s.size(a)-excess
-	i, _ := slices.BinarySearchFunc(there, low, func(y shard, size int64) int { return cmp.Compare(s.size(y), size) })
+	i, _ := slices.BinarySearchFunc(existing, low, func(y shard, size int64) int { return cmp.Compare(s.size(y), size) })
 	o := s.at(a)
-	for ; i < len(there) && s.size(there[i]) <= high; i++ {
-		b := there[i]
+	for ; i < len(existing) && s.size(existing[i]) <= high; i++ {
+		b := existing[i]
 		if b.pg == a.pg {
 			continue
 		}
@@ -173,7 +171,7 @@ func (s *solver) counterpart(a shard, t int32, excess int64, there []shard, chea
 	return shard{}, unlimited
 }
 
-// cost is how many bytes more are moved if a shard moves: none if it has moved before.
+// cost returns the additional bytes for moving a shard. It is minimal if the shard has already moved.
 func (s *solver) cost(x shard) int64 {
 	if s.at(x) != s.old[int(s.pgs[x.pg].at)+int(x.place)] {
 		return 1

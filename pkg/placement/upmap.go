@@ -6,10 +6,11 @@ import (
 	"strings"
 
 	"github.com/holdfast-storage/holdfast/pkg/crush"
+	"github.com/holdfast-storage/holdfast/pkg/internal/shell"
 	"github.com/holdfast-storage/holdfast/pkg/placement/osdmap"
 )
 
-// Upmap is a change of one PG's pg_upmap_items; no pairs: they are removed.
+// Upmap sets one PG's pg_upmap_items. Without pairs it removes them.
 type Upmap struct {
 	PG    osdmap.PG
 	Pairs []osdmap.Pair
@@ -18,23 +19,22 @@ type Upmap struct {
 // Command is the command that makes the change.
 func (u Upmap) Command() string {
 	if len(u.Pairs) == 0 {
-		return "ceph osd rm-pg-upmap-items " + u.PG.String()
+		return "ceph osd rm-pg-upmap-items " + shell.Quote(u.PG.String())
 	}
 	var s strings.Builder
-	fmt.Fprintf(&s, "ceph osd pg-upmap-items %s", u.PG)
+	fmt.Fprintf(&s, "ceph osd pg-upmap-items %s", shell.Quote(u.PG.String()))
 	for _, p := range u.Pairs {
 		fmt.Fprintf(&s, " %d %d", p.From, p.To)
 	}
 	return s.String()
 }
 
-// upmaps lists what has to be changed for the plan's places, by rising PG, and how many
-// pairs the whole table has then.
+// upmaps returns the changes that produce the planned placement, sorted by PG, and the total number of pairs afterwards.
 func (w *world) upmaps() (changes []Upmap, pairs int) {
 	for i := range w.pgs {
 		p := &w.pgs[i]
 		have := w.OSDs.UpmapItems[p.id()]
-		if w.gapped(p) && len(have) > 0 {
+		if w.hasGap(p) && len(have) > 0 {
 			changes = append(changes, Upmap{PG: p.id()})
 			continue
 		}
@@ -52,8 +52,7 @@ func (w *world) upmaps() (changes []Upmap, pairs int) {
 	return changes, pairs
 }
 
-// effective says whether all pairs of a PG have something to replace, and an OSD with
-// weight to replace it by: monitors cancel others.
+// effective reports whether every pair of a PG replaces an OSD in its mapping with an OSD that has weight. Monitors cancel all other pairs.
 func (w *world) effective(p *pg, pairs []osdmap.Pair) bool {
 	return !slices.ContainsFunc(pairs, func(pair osdmap.Pair) bool {
 		to := int32(pair.To)
@@ -61,7 +60,7 @@ func (w *world) effective(p *pg, pairs []osdmap.Pair) bool {
 	})
 }
 
-// mapped is where the map has a PG without any change.
+// mapped returns a PG's placement under the unchanged map.
 func (w *world) mapped(p *pg) []int32 {
 	if p.frozen {
 		return w.places(p)
@@ -76,9 +75,8 @@ func (w *world) mapped(p *pg) []int32 {
 	return out
 }
 
-// pairs are the exceptions that turn a PG's base into the plan's places. Where places
-// have no meaning of their own, OSDs that are in both are left out, wherever they stand;
-// a pair that there is already is kept.
+// pairs returns the upmap pairs that turn a PG's base mapping into its planned placement. In non-positional pools, OSDs that are in both
+// the base and the planned placement need no pair, and existing pairs are kept.
 func (w *world) pairs(p *pg) []osdmap.Pair {
 	base, want := w.basePlaces(p), w.places(p)
 	if p.pool.positional {
@@ -99,7 +97,7 @@ func (w *world) pairs(p *pg) []osdmap.Pair {
 	return pairs
 }
 
-// minus lists what is in a and not in b, holes left out.
+// minus lists the OSDs that are in a but not in b.
 func minus(a, b []int32) []int32 {
 	var left []int32
 	for _, o := range a {
@@ -110,14 +108,14 @@ func minus(a, b []int32) []int32 {
 	return left
 }
 
-// ordered lists pairs place by place, each after the one that frees its target.
+// ordered lists pairs by position, each after the pair that frees its target.
 func ordered(base, want []int32) []osdmap.Pair {
 	pairs, _ := order(base, want)
 	return pairs
 }
 
-// order lists pairs, and says what they make of base: not all of want, where OSDs would have
-// to swap places.
+// order returns the upmap pairs that lead from the base mapping towards the wanted placement, and the placement that they actually produce.
+// The two placements differ if OSDs would have to swap positions.
 func order(base, want []int32) (pairs []osdmap.Pair, at []int32) {
 	at = slices.Clone(base)
 	for progress := true; progress; {
@@ -133,8 +131,9 @@ func order(base, want []int32) (pairs []osdmap.Pair, at []int32) {
 	return pairs, at
 }
 
-// rings lists places whose OSDs CRUSH has in each other's: pairs cannot say so, as each would have to
-// be replaced before another one.
+// rings lists the cycles of positions whose OSDs would have to swap places. In such a cycle, CRUSH has chosen the wanted OSDs but assigned
+// them to each other's positions. Upmap pairs cannot express this, because each OSD in the cycle would have to be replaced before the next
+// one.
 func rings(base, want []int32) (list [][]int) {
 	seen := make([]bool, len(want))
 	for first := range want {

@@ -5,13 +5,12 @@ import (
 	"slices"
 )
 
-// release moves PGs to where they have to go, wave by wave, as far as the map in force can
-// say it.
+// release moves PGs to their targets in waves, as far as the current map allows.
 func (s *staging) release() {
 	for {
 		was := slices.Clone(s.at)
 		pending := s.pending()
-		// Below nearfull if that gets anywhere, else below backfillfull.
+		// Stay below nearfull if that makes progress, otherwise below backfillfull.
 		for _, crowded := range []bool{false, true} {
 			if s.wave(pending, crowded) {
 				s.record(Wave, was, nil, crowded)
@@ -24,7 +23,7 @@ func (s *staging) release() {
 	}
 }
 
-// pending lists the PGs that have to move and can, those on the fullest OSDs first.
+// pending lists the PGs that must and can move, starting with those on the fullest OSDs.
 func (s *staging) pending() []int32 {
 	type entry struct {
 		pg    int32
@@ -51,10 +50,10 @@ func (s *staging) pending() []int32 {
 	return pgs
 }
 
-// levelOf is how full an OSD is: by its disk where that is known, else by its weight.
+// levelOf returns an OSD's utilization: by its disk size if that is known, else by its weight.
 func (s *staging) levelOf(o int32) float64 {
-	if disk := s.used[o]; disk.Size > 0 && !s.counts {
-		return float64(disk.Used+s.load[o]-s.held[o]) / float64(disk.Size)
+	if disk := s.used[o]; disk.Size > 0 && !s.countsShards {
+		return float64(disk.Used+s.load[o]-s.initialLoad[o]) / float64(disk.Size)
 	}
 	if weight := s.osds[o].weight; weight > 0 {
 		return float64(s.load[o]) / weight
@@ -62,7 +61,7 @@ func (s *staging) levelOf(o int32) float64 {
 	return 0
 }
 
-// wave moves those of the PGs that go together; it says whether there were any.
+// wave moves as many pending PGs as fit into one wave, and reports whether there were any.
 func (s *staging) wave(pending []int32, crowded bool) bool {
 	most := s.near
 	if crowded {
@@ -75,7 +74,7 @@ func (s *staging) wave(pending []int32, crowded bool) bool {
 		p := &s.pgs[i]
 		from, to := s.at[p.at:int(p.at)+int(p.n)], s.target[p.at:int(p.at)+int(p.n)]
 		come, leave := p.arrivals(from, to), p.arrivals(to, from)
-		if !s.hasRoom(p, come, most) || !s.takes(come, leave, count) {
+		if !s.hasSpace(p, come, most) || !s.reserveBackfills(come, leave, count) {
 			continue
 		}
 		for _, o := range come {
@@ -87,17 +86,17 @@ func (s *staging) wave(pending []int32, crowded bool) bool {
 	return moved
 }
 
-// hasRoom says whether the OSDs that a PG comes to may hold it, with what comes in the wave
-// already. What leaves them counts until all of the wave has moved.
-func (s *staging) hasRoom(p *pg, come []int32, most []int64) bool {
+// hasSpace reports whether a PG's target OSDs have room for it, in addition to the rest of the wave. Departing shards still take space
+// until the whole wave has moved.
+func (s *staging) hasSpace(p *pg, come []int32, most []int64) bool {
 	return !slices.ContainsFunc(come, func(o int32) bool {
 		return s.load[o]+s.in[o]+p.size > most[o] || s.in[o] > 0 && s.Bytes > 0 && s.in[o]+p.size > s.Bytes
 	})
 }
 
-// takes counts what comes and goes if no OSD has more of that than it may. The first PG of an
-// OSD always fits.
-func (s *staging) takes(come, leave []int32, count []int) bool {
+// reserveBackfills adds a PG's backfills to the per-OSD counts, unless an OSD would exceed its limit. The first PG on each OSD is always
+// accepted, regardless of the limit.
+func (s *staging) reserveBackfills(come, leave []int32, count []int) bool {
 	touched := append(slices.Clone(come), leave...)
 	for i, o := range touched {
 		if count[o]++; count[o] > s.Backfills && !slices.Contains(touched[:i], o) {

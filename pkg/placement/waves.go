@@ -8,58 +8,55 @@ import (
 
 	"github.com/holdfast-storage/holdfast/pkg/crush"
 	"github.com/holdfast-storage/holdfast/pkg/fault"
+	"github.com/holdfast-storage/holdfast/pkg/internal/plural"
+	"github.com/holdfast-storage/holdfast/pkg/internal/shell"
 	"github.com/holdfast-storage/holdfast/pkg/placement/osdmap"
 )
 
-// CopyRate is how many bytes Ceph copies in a second, for forecasts before anything was measured.
+// CopyRate is Ceph's assumed backfill speed in bytes per second, for forecasts before any measurement.
 const CopyRate = 100 << 20
 
-// WaveOptions bound what moves at a time.
+// WaveOptions limit how much moves at a time.
 type WaveOptions struct {
-	// Backfills is how many shards may move to or from one OSD in one wave. At least one
-	// PG moves, also where a bound is less than that takes.
+	// Backfills is how many shards may move to or from one OSD in one wave. At least one PG always moves, even if it exceeds a limit.
 	Backfills int
-	// Bytes is how much may move to one OSD in one wave; 0: any amount.
+	// Bytes is how much may move to one OSD in one wave; 0: unlimited.
 	Bytes int64
 }
 
-// StepKind is what a step of a plan in waves does.
+// StepKind is the type of a step in a plan of waves.
 type StepKind string
 
-// The kinds. Hold makes the changes that give space, and upmaps that keep data where it is.
-// Wave moves data. Finish makes the changes that take space away, which data has left by then,
-// or change a rule, which it fits by then: neither Hold nor Finish moves a shard that has a
-// place.
+// Hold applies the changes that add space, with upmaps that keep the data in place. Wave moves data. Finish applies the changes that remove
+// space or modify a rule, after the data has moved accordingly. Neither Hold nor Finish moves an existing shard, unless its PG is empty.
 const (
 	Hold   StepKind = "hold"
 	Wave   StepKind = "wave"
 	Finish StepKind = "finish"
 )
 
-// Step is one step of a plan in waves. When all its PGs are active+clean, the next may come;
-// each leaves every PG where it was or where it will be, as the rules want it.
+// Step is one step of a plan of waves. The next step may start when all its PGs are active+clean. After each step, every PG is at its old
+// or its final placement, and satisfies its rule.
 type Step struct {
 	Kind  StepKind `json:"kind"`
 	Moves int64    `json:"moves"`
-	Bytes int64    `json:"bytes_moved"` // 0 where the PGs' bytes are not known
-	// Fullest is the part of its disk that the fullest OSD fills while the step's data is
-	// under way, when targets have it already and sources have it still; 0: not known.
+	Bytes int64    `json:"bytes_moved"` // 0 if the PG sizes are unknown
+	// Fullest is the peak utilization of the fullest OSD during the step, while both sources and targets hold the data; 0 if unknown.
 	Fullest    float64 `json:"fullest,omitempty"`
 	FullestOSD int32   `json:"fullest_osd"`
-	// Change lists what changes the map, before the upmaps and with norebalance set: commands,
-	// and after a "# " what to do by hand.
+	// Change lists the map changes, which are made before the upmaps and with norebalance set. Lines that start with "# " are manual steps;
+	// the others are commands.
 	Change []string `json:"change,omitempty"`
-	// Crowded says that OSDs go above the nearfull ratio in this step, as nothing moved
-	// without; none goes above the backfillfull ratio.
+	// Crowded is true if OSDs exceed the nearfull ratio in this step, because nothing could move otherwise. None exceeds the backfillfull
+	// ratio.
 	Crowded bool `json:"crowded,omitempty"`
 
 	Upmaps []Upmap `json:"-"`
 	After  Cluster `json:"-"` // the cluster after the step
 }
 
-// Commands are what the step runs, for a shell. Where something has to be done by hand, a
-// line says so and ends the shell, with norebalance set: what comes after it is to be run when
-// that is done.
+// Commands returns the step as shell commands. If the step includes a manual action, the script prints it and exits while norebalance is
+// still set. The user runs the remaining lines after that action.
 func (s Step) Commands() []string {
 	if len(s.Change) == 0 {
 		return s.upmapCommands()
@@ -74,7 +71,7 @@ func (s Step) Commands() []string {
 		}
 	}
 	if len(hands) > 0 {
-		list = append(list, StopShell("do by hand, then run what comes after this line: "+strings.Join(hands, "; ")))
+		list = append(list, StopShell("do this manually, then run the rest of the script: "+strings.Join(hands, "; ")))
 	}
 	return append(append(append(list, change...), s.upmapCommands()...), "ceph osd unset norebalance")
 }
@@ -87,36 +84,36 @@ func (s Step) upmapCommands() []string {
 	return list
 }
 
-// StopShell is a line that says something and ends the shell that reads it.
-func StopShell(why string) string {
-	return "echo '" + strings.ReplaceAll(why, "'", `'\''`) + "' >&2; exit 1"
+// StopShell returns a shell line that prints a message and exits.
+func StopShell(reason string) string {
+	return "echo " + shell.Quote(reason) + " >&2; exit 1"
 }
 
-// Waves is a change in steps.
+// Waves is a change divided into steps.
 type Waves struct {
 	Steps []Step `json:"steps"`
-	// HeldBack counts PGs that stay where they are, since no order of moves keeps the OSDs
-	// that they would go to below the backfillfull ratio, or no upmap puts them there before
-	// the change that they wait for.
+	// HeldBack counts the PGs that cannot move. Either no order of moves keeps their target OSDs below the backfillfull ratio, or no upmap
+	// can put them on those OSDs until a later map change has been made.
 	HeldBack int `json:"held_back"`
-	// LeftOut tells what was to be done last, and is in no step: PGs that are held back would move
-	// all at once with it, or OSDs that go for good hold them still.
+	// LeftOut describes the final changes that were omitted from the plan. A change is omitted if it would make the held-back PGs all move
+	// at once, or would remove OSDs that still hold them.
 	LeftOut []string `json:"left_out,omitempty"`
-	// Why says what keeps it from being done, a sentence each.
+	// Why has the reasons for LeftOut, one sentence each.
 	Why []string `json:"why_left_out,omitempty"`
 }
 
-// PlanWaves puts a change that was planned into steps. The change must have been made from
-// the path's Before and After. fault.Precondition: shards would move at once by what comes
-// first.
+// PlanWaves divides a planned change into steps. The change must have been planned from the path's Before and After. It returns
+// fault.Precondition if the first changes would move shards all at once.
 func PlanWaves(path Path, c *Change, o WaveOptions) (*Waves, error) {
 	if o.Backfills < 1 || o.Bytes < 0 {
-		return nil, fault.New(fault.Invalid, "waves of %d backfills and %d bytes an OSD: at least 1 backfill, and 0 or more bytes", o.Backfills, o.Bytes)
+		return nil, fault.New(fault.Invalid,
+			"invalid wave limits of %d backfills and %d bytes per OSD: want at least 1 backfill, and 0 or more bytes", o.Backfills, o.Bytes)
 	}
 	was, err := newWorldToChange(path.Before)
 	if err != nil {
 		return nil, err
 	}
+	was.countBytes()
 	if len(c.target) != len(was.cur) {
 		return nil, fault.New(fault.Invalid, "the plan is for another cluster")
 	}
@@ -147,27 +144,25 @@ func PlanWaves(path Path, c *Change, o WaveOptions) (*Waves, error) {
 	return &s.Waves, nil
 }
 
-// staging is a plan in waves in the making. The world is that of the map in force: its cur
-// holds what the upmaps say then.
+// staging is the state while waves are planned. The world field holds the current step's map, and world.cur reflects that step's upmaps.
 type staging struct {
 	WaveOptions
 	Waves
 	*world
-	target, at []int32 // where shards have to go, and where they are
-	items      map[osdmap.PG][]osdmap.Pair
-	most, near []int64 // by OSD: what it may hold
-	used       []Disk  // by OSD
-	held       []int64 // what it held at first
-	load, in   []int64 // what it holds now, and what comes in this wave
+	target, at  []int32 // the final and the current placement
+	items       map[osdmap.PG][]osdmap.Pair
+	most, near  []int64 // by OSD: the load limits
+	used        []Disk  // by OSD
+	initialLoad []int64 // by OSD: the initial load
+	load, in    []int64 // by OSD: the current load, and the load arriving in this wave
 }
 
-// limitFrom notes how full the OSDs may get, by the smaller of the disks that they have on the
-// way and in the end.
+// limitFrom sets each OSD's load limits based on its disk size. If the change replaces the disk, the smaller of the two sizes applies.
 func (s *staging) limitFrom(path Path) {
 	n := max(len(path.During.OSDs.OSDs), len(path.After.OSDs.OSDs), len(s.osds))
-	s.held = make([]int64, n)
-	copy(s.held, s.loadsOf(s.at))
-	s.load, s.in = slices.Clone(s.held), make([]int64, n)
+	s.initialLoad = make([]int64, n)
+	copy(s.initialLoad, s.loadsOf(s.at))
+	s.load, s.in = slices.Clone(s.initialLoad), make([]int64, n)
 	s.most, s.near, s.used = make([]int64, n), make([]int64, n), make([]Disk, n)
 	for i := range s.most {
 		disk := path.During.Disks[crush.ItemID(i)]
@@ -175,16 +170,16 @@ func (s *staging) limitFrom(path Path) {
 		if last := path.After.Disks[crush.ItemID(i)].Size; last > 0 {
 			disk.Size = min(disk.Size, last)
 		}
-		if disk.Size <= 0 || s.counts {
+		if disk.Size <= 0 || s.countsShards {
 			continue
 		}
 		ratios := s.OSDs.Ratios
-		s.most[i] = room(disk, ratios.BackfillFull, s.held[i])
-		s.near[i] = min(s.most[i], room(disk, ratios.NearFull, s.held[i]))
+		s.most[i] = loadAtRatio(disk, ratios.BackfillFull, s.initialLoad[i])
+		s.near[i] = min(s.most[i], loadAtRatio(disk, ratios.NearFull, s.initialLoad[i]))
 	}
 }
 
-// withItems is a cluster with the upmaps that are in force now.
+// withItems returns a cluster with the current step's upmaps.
 func (s *staging) withItems(c Cluster) Cluster {
 	m := *c.OSDs
 	m.UpmapItems = maps.Clone(s.items)
@@ -192,13 +187,13 @@ func (s *staging) withItems(c Cluster) Cluster {
 	return c
 }
 
-// expressible says whether upmaps can put a PG there, and monitors would leave them.
+// expressible reports whether upmaps can produce a placement, and the monitors would keep them.
 func (w *world) expressible(p *pg, places []int32) bool {
 	if p.frozen {
 		return !p.moves(w.places(p), places)
 	}
 	base := w.basePlaces(p)
-	if holes(places) != holes(base) || !p.pool.rule.holds(places) {
+	if holes(places) != holes(base) || !p.pool.rule.isSatisfiedBy(places) {
 		return false
 	}
 	for _, o := range places {
@@ -213,7 +208,7 @@ func (w *world) expressible(p *pg, places []int32) bool {
 	return true
 }
 
-// moves says whether shards of a PG have to move from one list of places to another.
+// moves reports whether data must move between two placements of a PG.
 func (p *pg) moves(from, to []int32) bool {
 	return p.differing(to, from) > 0 || holes(from) != holes(to)
 }
@@ -222,7 +217,7 @@ func (s *staging) differs(p *pg, a, b []int32) bool {
 	return p.moves(a[p.at:int(p.at)+int(p.n)], b[p.at:int(p.at)+int(p.n)])
 }
 
-// record adds the step that leads from where shards were to where they are.
+// record appends a step that leads from the given previous placement to the current placement.
 func (s *staging) record(kind StepKind, was []int32, change []string, crowded bool) {
 	step := Step{Kind: kind, Change: change, Crowded: crowded, FullestOSD: -1}
 	clear(s.in)
@@ -236,14 +231,14 @@ func (s *staging) record(kind StepKind, was []int32, change []string, crowded bo
 		}
 	}
 	for i := range s.load {
-		if s.used[i].Size > 0 && !s.counts {
-			full := float64(s.used[i].Used+s.load[i]+s.in[i]-s.held[i]) / float64(s.used[i].Size)
+		if s.used[i].Size > 0 && !s.countsShards {
+			full := float64(s.used[i].Used+s.load[i]+s.in[i]-s.initialLoad[i]) / float64(s.used[i].Size)
 			if full > step.Fullest {
 				step.Fullest, step.FullestOSD = full, int32(i)
 			}
 		}
 	}
-	if s.counts {
+	if s.countsShards {
 		step.Bytes = 0
 	}
 	copy(s.cur, s.at)
@@ -261,7 +256,7 @@ func (s *staging) record(kind StepKind, was []int32, change []string, crowded bo
 	s.Steps = append(s.Steps, step)
 }
 
-// arrivals lists the OSDs that a PG comes to.
+// arrivals lists the OSDs that receive a shard of the PG.
 func (p *pg) arrivals(from, to []int32) []int32 {
 	var list []int32
 	for i, o := range to {
@@ -272,18 +267,17 @@ func (p *pg) arrivals(from, to []int32) []int32 {
 	return list
 }
 
-// room is what an OSD may hold, in shards' bytes, when its disk is full to a ratio. What it
-// has may stay.
-func room(disk Disk, ratio float64, held int64) int64 {
+// loadAtRatio returns an OSD's load when its disk is filled to ratio, but at least its current load.
+func loadAtRatio(disk Disk, ratio float64, held int64) int64 {
 	if ratio <= 0 {
 		return unlimited
 	}
 	return held + max(0, int64(ratio*float64(disk.Size))-disk.Used)
 }
 
-// String says what a step does in one line.
+// String describes a step in one line.
 func (s Step) String() string {
-	text := fmt.Sprintf("%s: %s to move", s.Kind, times(int(s.Moves), "shard"))
+	text := fmt.Sprintf("%s: %s to move", s.Kind, plural.Count(int(s.Moves), "shard"))
 	if s.Fullest > 0 {
 		text += fmt.Sprintf(", the fullest OSD %s full meanwhile", percent(s.Fullest))
 	}

@@ -12,8 +12,8 @@ import (
 	"github.com/holdfast-storage/holdfast/pkg/storage"
 )
 
-// filled gives a cluster's PGs bytes, and its OSDs disks by their weights of which the fullest
-// is full to that part.
+// filled assigns sizes to a cluster's PGs, and gives its OSDs disks that are proportional to their weights. The fullest disk is filled to
+// the given fraction.
 func filled(c placement.Cluster, im *placementtest.Image, where map[osdmap.PG]osdmap.Mapping, fullest float64) placement.Cluster {
 	random := rand.New(rand.NewPCG(9, 9))
 	c.PGs, c.Disks = map[osdmap.PG]placement.PGStat{}, map[crush.ItemID]placement.Disk{}
@@ -52,7 +52,7 @@ func shardSize(c placement.Cluster, pg osdmap.PG) int64 {
 	return (c.PGs[pg].Bytes + k - 1) / k
 }
 
-// racked is hosts of unequal disks in four racks.
+// racked returns a cluster of hosts with unequal disks in four racks.
 func racked(t *testing.T) (*placementtest.Image, []placementtest.Host) {
 	t.Helper()
 	hosts := placementtest.Hosts(4, 12, 4, placementtest.Sizes...)
@@ -71,9 +71,8 @@ func racked(t *testing.T) (*placementtest.Image, []placementtest.Host) {
 	return im, hosts
 }
 
-// TestWavesLeadToThePlanAndKeepEveryBoundOnTheWay carries out plans in waves, and has
-// osdmaptool say after each step where PGs are: none breaks its rule, no OSD goes above its
-// ratio while data is under way, and at the end all is where the plan has it.
+// TestWavesLeadToThePlanAndKeepEveryBoundOnTheWay carries out plans in waves and maps the PGs with osdmaptool after each step. No PG may
+// break its rule, no OSD may exceed its ratio while data moves, and the final placement must match the plan.
 func TestWavesLeadToThePlanAndKeepEveryBoundOnTheWay(t *testing.T) {
 	placementtest.NeedTools(t)
 	withoutRaceDetector(t)
@@ -95,7 +94,7 @@ func TestWavesLeadToThePlanAndKeepEveryBoundOnTheWay(t *testing.T) {
 	} {
 		for i, prefer := range []placement.Prefer{placement.PreferBytes, placement.PreferPairs} {
 			if !thorough() && (i == len(name)%2 || name == "a host more" || name == "a host less") {
-				continue // "a host for a host" is both
+				continue // the case "a host for a host" covers both
 			}
 			t.Run(name+", sparing "+string(prefer), func(t *testing.T) { carryWaves(t, change, prefer) })
 		}
@@ -136,7 +135,9 @@ func carryWaves(t *testing.T, change func(*placement.Editor) error, prefer place
 		moves += checkStep(t, i+1, step, path.During, where, next, options)
 		where = next
 	}
-	t.Logf("usable %.2f %% -> %.2f %% (bound %.2f %%), %d moves (at least %d), %.4f of the least bytes, in %d steps, %d held back", c.UsableBefore*100, c.UsableAfter*100, c.Bound*100, moves, c.MovesLowerBound, float64(c.BytesMoved)/float64(c.BytesLowerBound), len(plan.Steps), plan.HeldBack)
+	t.Logf("usable %.2f %% -> %.2f %% (bound %.2f %%), %d moves (at least %d), %.4f of the least bytes, in %d steps, %d held back",
+		c.UsableBefore*100, c.UsableAfter*100, c.Bound*100, moves, c.MovesLowerBound, float64(c.BytesMoved)/float64(c.BytesLowerBound),
+		len(plan.Steps), plan.HeldBack)
 	if plan.HeldBack > 0 || moves != c.Moves {
 		t.Errorf("%d PGs are held back, %d moves instead of %d", plan.HeldBack, moves, c.Moves)
 	}
@@ -148,7 +149,7 @@ func carryWaves(t *testing.T, change func(*placement.Editor) error, prefer place
 	}
 }
 
-// withRules gives a map's pools the rules that a cluster's have.
+// withRules copies the pools' rules from a cluster to a map.
 func withRules(im *placementtest.Image, c placement.Cluster) *placementtest.Image {
 	im.Pools = slices.Clone(im.Pools)
 	for i := range im.Pools {
@@ -166,8 +167,10 @@ func sameOSDs(p *osdmap.Pool, a, b []crush.ItemID) bool {
 	return slices.Equal(slices.Sorted(slices.Values(a)), slices.Sorted(slices.Values(b)))
 }
 
-// checkStep holds one step against the bounds, and returns how many shards moved.
-func checkStep(t *testing.T, number int, step placement.Step, c placement.Cluster, from, to map[osdmap.PG]osdmap.Mapping, o placement.WaveOptions) (moves int64) {
+// checkStep checks one step against the bounds and returns the number of moved shards.
+func checkStep(
+	t *testing.T, number int, step placement.Step, c placement.Cluster, from, to map[osdmap.PG]osdmap.Mapping, o placement.WaveOptions,
+) (moves int64) {
 	t.Helper()
 	come, bytes, leave, has := map[crush.ItemID]int{}, map[crush.ItemID]int64{}, map[crush.ItemID]int{}, map[crush.ItemID]int64{}
 	start := placement.Cluster{PGs: c.PGs, OSDs: c.OSDs}
@@ -200,8 +203,8 @@ func checkStep(t *testing.T, number int, step placement.Step, c placement.Cluste
 		return moves
 	}
 	for osd, n := range come {
-		// A PG that leaves one place of an OSD and comes to another may be the one too many.
-		// Disks hold nothing else here, so what an OSD has is what it uses.
+		// The limit may be exceeded by one if a PG's shard changes its position but stays on the same OSD. In this test the disks hold
+		// nothing but shards, so an OSD's usage is the sum of its shards.
 		full := float64(has[osd]+bytes[osd]) / float64(c.Disks[osd].Size)
 		if most := map[bool]float64{false: 0.85, true: 0.90}[step.Crowded]; full > most {
 			t.Errorf("step %d: osd.%d is %.1f %% full meanwhile", number, osd, full*100)

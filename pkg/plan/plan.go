@@ -1,10 +1,10 @@
-// Package plan holds what is to be done to disks and pools as data: a Plan is computed by a pure
-// function from a state, read and approved by a person, and only then run by the executor.
+// Package plan describes changes to disks and pools as data. A pure function computes a Plan from a state, a user reads and approves it,
+// and only then does the executor run it.
 //
-// Invariant: a plan is immutable. Its ID is a hash of everything in it, its parent a hash of the state
-// that it was computed from, so neither can change unnoticed.
+// Invariant: a plan is immutable. Its ID is a hash of its content, and its parent is a hash of the state that it was computed from, so
+// neither can change unnoticed.
 //
-// It must not import what plans or what executes; both import it.
+// It must not import the planners or the executor; both import it.
 package plan
 
 import (
@@ -22,7 +22,7 @@ import (
 // ID names a plan: the first 16 hexadecimal digits of the SHA-256 of its content.
 type ID string
 
-// DiskID is what a disk is known by wherever it is plugged in: its WWN or serial number, never a device name.
+// DiskID identifies a disk wherever it is plugged in. It is the WWN or serial number, never a device name.
 type DiskID string
 
 // Use is what a plan does with a disk.
@@ -30,55 +30,56 @@ type Use string
 
 // The uses.
 const (
-	Take    Use = "take"    // it is free and becomes a part of the subject: what is on it is gone
-	Keep    Use = "keep"    // it is a part and stays one
-	Release Use = "release" // it was a part and is free afterwards
+	Take    Use = "take"    // a free disk joins the subject, and its contents are destroyed
+	Keep    Use = "keep"    // the disk stays part of the subject
+	Release Use = "release" // the disk leaves the subject and is free afterwards
 )
 
-// Disk is a disk that a plan speaks of.
+// Disk is a disk that a plan refers to.
 type Disk struct {
 	ID   DiskID        `json:"id"`
 	Size storage.Bytes `json:"size_bytes"`
 	Use  Use           `json:"use"`
 }
 
-// Kind names what a step does; the executor's registry binds it to behaviour.
+// Kind names the action of a step. The executor's registry maps it to an implementation.
 type Kind string
 
-// Step is one thing to be done: checked before, verified after.
+// Step is one action. It is checked before it runs, and verified afterwards.
 type Step struct {
 	Kind Kind   `json:"kind"`
-	What string `json:"what"` // in words
-	// Executor is who does it: "node" for the machine that has the disks.
+	What string `json:"what"` // a description for users
+	// Executor names the component that runs the step: "node" for the machine that has the disks.
 	Executor string   `json:"executor"`
 	Disks    []DiskID `json:"disks,omitempty"`
-	// Requires says in words what must hold before; Args say it to the executor.
+	// Requires describes the step's preconditions for human readers. The executor does not use it, and gets the preconditions from Args
+	// instead.
 	Requires []string `json:"requires,omitempty"`
 	// Before and After are the subject's capacity in bytes.
 	Before storage.Bytes `json:"capacity_before_bytes"`
 	After  storage.Bytes `json:"capacity_after_bytes"`
-	// Sync is what is copied, reshaped or first synced: the array's component size for each pass, in bytes.
+	// Sync is the amount of data that is copied, reshaped or initially synced, in bytes. Each pass counts with the array's component size.
 	Sync   storage.Bytes `json:"sync_bytes"`
 	Passes int           `json:"passes"`
-	// Redundancy is how many disks may be lost meanwhile.
+	// Redundancy is how many disks may fail during the step.
 	Redundancy int `json:"redundancy_during"`
-	// WriteHole: a power cut together with the loss of a disk can lose data meanwhile.
+	// WriteHole means that a power cut combined with a disk failure during the step can lose data.
 	WriteHole bool  `json:"write_hole,omitempty"`
 	Forecast  int64 `json:"forecast_seconds"`
-	// Args are the kind's own.
+	// Args depend on the kind.
 	Args json.RawMessage `json:"args"`
 }
 
-// Version is that of the encoding.
+// Version is the version of the encoding.
 const Version = 1
 
-// Plan is what is to be done, in order.
+// Plan is a sequence of steps.
 type Plan struct {
 	Version int    `json:"version"`
 	ID      ID     `json:"id"`
 	Parent  string `json:"parent"`  // hash of the state that it was computed from
-	Subject string `json:"subject"` // what it changes, such as "stack media"
-	// Excludes are other subjects, plans for which must not be at work at the same time.
+	Subject string `json:"subject"` // the object that it changes, such as "stack media"
+	// Excludes lists other subjects whose plans must not run at the same time.
 	Excludes []string `json:"excludes,omitempty"`
 	What     string   `json:"what"`
 	Disks    []Disk   `json:"disks"`
@@ -95,7 +96,8 @@ type Plan struct {
 	Notes      []string        `json:"notes,omitempty"`
 }
 
-// Seal sums the steps up and gives the plan its ID. redundancy is what the subject survives before; -1 where others than the steps see to that.
+// Seal computes the plan's totals and its ID. The argument is the number of disk failures that the subject survives before the plan, or -1
+// if the steps do not affect redundancy.
 func (p Plan) Seal(redundancy int) (Plan, error) {
 	p.Version, p.Redundancy = Version, redundancy
 	p.Steps = slices.Clone(p.Steps)
@@ -108,7 +110,7 @@ func (p Plan) Seal(redundancy int) (Plan, error) {
 	return p, err
 }
 
-// hash is the ID that the content asks for.
+// hash computes the ID from the content.
 func (p Plan) hash() (ID, error) {
 	p.ID = ""
 	sum, err := Hash(p)
@@ -118,17 +120,17 @@ func (p Plan) hash() (ID, error) {
 	return ID(sum[:16]), nil
 }
 
-// Hash is the SHA-256 of a value's JSON, in hexadecimal digits: what a parent is named by.
+// Hash returns the SHA-256 of a value's JSON in hexadecimal. Parents are such hashes.
 func Hash(v any) (string, error) {
 	data, err := json.Marshal(v)
 	if err != nil {
-		return "", fmt.Errorf("hash a plan's part: %w", err)
+		return "", fmt.Errorf("hash part of a plan: %w", err)
 	}
 	sum := sha256.Sum256(data)
 	return hex.EncodeToString(sum[:]), nil
 }
 
-// Parse reads a plan and refuses one whose content is not what its ID says.
+// Parse reads a plan, and rejects it if its content does not match its ID.
 func Parse(data []byte) (Plan, error) {
 	var p Plan
 	if err := json.Unmarshal(data, &p); err != nil {
@@ -140,22 +142,22 @@ func Parse(data []byte) (Plan, error) {
 	return p, nil
 }
 
-// Check refuses a plan of another version, and one whose content is not what its ID says.
+// Check rejects a plan of another version, or one whose content does not match its ID.
 func (p Plan) Check() error {
 	if p.Version != Version {
-		return fault.New(fault.Unsupported, "plan of version %d: this program knows version %d", p.Version, Version)
+		return fault.New(fault.Unsupported, "the plan has format version %d, but this program supports version %d", p.Version, Version)
 	}
 	want, err := p.hash()
 	if err != nil {
 		return fault.As(fault.Invalid, err)
 	}
 	if p.ID != want {
-		return fault.New(fault.Invalid, "plan %q was changed after it was made: its content has the id %q", p.ID, want)
+		return fault.New(fault.Invalid, "plan %q was modified after its creation: its content has the id %q", p.ID, want)
 	}
 	return nil
 }
 
-// Of lists the disks of a use, by their IDs in order.
+// Of returns the sorted IDs of the disks that have the given use.
 func (p Plan) Of(use Use) []DiskID {
 	var list []DiskID
 	for _, d := range p.Disks {
@@ -167,8 +169,8 @@ func (p Plan) Of(use Use) []DiskID {
 	return list
 }
 
-// Token is what approval must say: the serials of all disks whose content is at stake, sorted and joined by
-// commas; the plan's ID where there are none.
+// Token returns the text that an approval must repeat: the serial numbers of all disks whose contents are at stake, sorted and joined by
+// commas. Without such disks it is the plan's ID.
 func (p Plan) Token() string {
 	var list []string
 	for _, id := range append(p.Of(Take), p.Of(Release)...) {

@@ -14,11 +14,13 @@ import (
 func sealed(t testing.TB) plan.Plan {
 	t.Helper()
 	p, err := plan.Plan{
-		Parent: "p", Subject: "stack 미디어", What: "replace A by B", Before: 4 << 40, After: 8 << 40, Notes: []string{"mind the gap"}, State: []byte(`{"a":1}`),
+		Parent: "p", Subject: "stack 미디어", What: "replace A by B", Before: 4 << 40, After: 8 << 40, Notes: []string{"mind the gap"},
+		State: []byte(`{"a":1}`),
 		Disks: []plan.Disk{{"B", 8e12, plan.Take}, {"C", 8e12, plan.Keep}, {"A", 4e12, plan.Release}},
 		Steps: []plan.Step{
 			{Kind: "partition-add", What: "add", Redundancy: 1, Args: []byte(`{}`), Requires: []string{"it is blank"}},
-			{Kind: "array-reshape", What: "reshape", Sync: 4 << 40, Passes: 1, Redundancy: 0, WriteHole: true, Forecast: 30000, Before: 4 << 40, After: 8 << 40, Args: []byte(`{}`)},
+			{Kind: "array-reshape", What: "reshape", Sync: 4 << 40, Passes: 1, Redundancy: 0, WriteHole: true, Forecast: 30000, Before: 4 << 40,
+				After: 8 << 40, Args: []byte(`{}`)},
 		},
 	}.Seal(1)
 	if err != nil {
@@ -40,7 +42,9 @@ func TestAPlanIsReadAsItWasSealed(t *testing.T) {
 	if err != nil || again.Text() != p.Text() || again.ID != p.ID {
 		t.Fatalf("%v\n%s", err, again.Text())
 	}
-	for _, change := range [][2]string{{"4398046511104", "4398046511103"}, {`"A"`, `"Z"`}, {"미디어", "사진"}, {`"write_hole": true`, `"write_hole": false`}} {
+	for _, change := range [][2]string{
+		{"4398046511104", "4398046511103"}, {`"A"`, `"Z"`}, {"미디어", "사진"}, {`"write_hole": true`, `"write_hole": false`},
+	} {
 		changed := bytes.Replace(data, []byte(change[0]), []byte(change[1]), 1)
 		if _, err := plan.Parse(changed); !errors.Is(err, fault.Invalid) {
 			t.Errorf("%s became %s and nobody says so: %v", change[0], change[1], err)

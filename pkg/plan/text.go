@@ -4,9 +4,11 @@ import (
 	"fmt"
 	"strings"
 	"time"
+
+	"github.com/holdfast-storage/holdfast/pkg/internal/plural"
 )
 
-// Text is the plan for a person: "+" for disks that come, "-" for those that go, "~" for steps.
+// Text formats the plan for users: "+" marks added disks, "-" removed disks and "~" steps.
 func (p Plan) Text() string {
 	var b strings.Builder
 	fmt.Fprintf(&b, "plan %s: %s: %s\n", p.ID, p.Subject, p.What)
@@ -24,19 +26,19 @@ func (p Plan) Text() string {
 	fmt.Fprintf(&b, "capacity %s -> %s", p.Before, p.After)
 	if p.Redundancy >= 0 {
 		fmt.Fprintf(&b, "; %s over %s, about %s; survives the loss of %s meanwhile",
-			count(p.Passes, "pass", "passes"), p.Sync, Duration(p.Forecast), count(p.Redundancy, "disk", "disks"))
+			plural.Count(p.Passes, "pass"), p.Sync, Duration(p.Forecast), plural.Count(p.Redundancy, "disk"))
 	}
 	b.WriteString("\n")
 	fmt.Fprintf(&b, "%d to take, %d to keep, %d to release\n", len(p.Of(Take)), len(p.Of(Keep)), len(p.Of(Release)))
 	return b.String()
 }
 
-// details are what a step costs, where it costs something.
+// details formats the cost and the preconditions of a step, if it has any.
 func (s Step) details() string {
 	var b strings.Builder
 	if s.Passes > 0 {
 		fmt.Fprintf(&b, "      %s in %s, about %s; survives the loss of %s meanwhile",
-			s.Sync, count(s.Passes, "pass", "passes"), Duration(s.Forecast), count(s.Redundancy, "disk", "disks"))
+			s.Sync, plural.Count(s.Passes, "pass"), Duration(s.Forecast), plural.Count(s.Redundancy, "disk"))
 		if s.WriteHole {
 			b.WriteString("; no protection against a power cut together with the loss of a disk")
 		}
@@ -51,14 +53,7 @@ func (s Step) details() string {
 	return b.String()
 }
 
-func count(n int, one, more string) string {
-	if n == 1 {
-		return "1 " + one
-	}
-	return fmt.Sprintf("%d %s", n, more)
-}
-
-// Duration prints seconds as a person counts them: "40s", "7m", "7h25m".
+// Duration formats seconds for users: "40s", "7m", "7h25m".
 func Duration(seconds int64) string {
 	switch d := time.Duration(seconds) * time.Second; {
 	case seconds < 60:

@@ -1,4 +1,4 @@
-// Package poll waits for what nobody announces. Imports the standard library only.
+// Package poll waits for a condition by polling. It imports only the standard library.
 package poll
 
 import (
@@ -6,8 +6,8 @@ import (
 	"time"
 )
 
-// Until calls done at once and then every interval until it reports true or fails, or
-// ctx ends (then it returns ctx's error).
+// Until calls the done function immediately and then once per interval, until it returns true or an error. If ctx is done first, Until
+// returns ctx's error.
 func Until(ctx context.Context, interval time.Duration, done func() (bool, error)) error {
 	ticker := time.NewTicker(interval)
 	defer ticker.Stop()

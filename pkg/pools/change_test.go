@@ -5,15 +5,15 @@ import (
 	"errors"
 	"strings"
 	"testing"
-	"testing/synctest"
 
 	"github.com/holdfast-storage/holdfast/pkg/ceph"
 	"github.com/holdfast-storage/holdfast/pkg/executor"
 	"github.com/holdfast-storage/holdfast/pkg/placement"
 	"github.com/holdfast-storage/holdfast/pkg/rpc/coordinatorapi/coordinatorv1"
+	"github.com/holdfast-storage/holdfast/tests/bubble"
 )
 
-// TestAPoolOfANamedSizeIsSpreadAnew changes what copies are kept apart by, and finds that done.
+// TestAPoolOfANamedSizeIsSpreadAnew changes a pool's failure domain and checks that nothing is left to plan afterwards.
 func TestAPoolOfANamedSizeIsSpreadAnew(t *testing.T) {
 	for name, c := range map[string]struct {
 		policy placement.Policy
@@ -21,13 +21,14 @@ func TestAPoolOfANamedSizeIsSpreadAnew(t *testing.T) {
 		hosts  int
 		says   string
 	}{
-		"hosts have come":       {placement.Policy{Size: 3}, 0, 3, "size 3 -> 3, min_size 2 -> 2, PGs 8 -> 32, spread over osds -> hosts; Ceph copies about"},
+		"hosts have come": {placement.Policy{Size: 3}, 0, 3,
+			"size 3 -> 3, min_size 2 -> 2, PGs 8 -> 32, spread over osds -> hosts; Ceph copies about"},
 		"a person wants disks":  {placement.Policy{Size: 3, Domain: "osd"}, 1, 3, "spread over hosts -> osds"},
 		"more copies":           {placement.Policy{Size: 4}, 1, 4, "size 3 -> 4, min_size 2 -> 3, PGs 8 -> 32; Ceph copies about"},
-		"another class of disk": {placement.Policy{Size: 3, Class: "ssd"}, 1, 3, "make another pool and move the data"},
+		"another class of disk": {placement.Policy{Size: 3, Class: "ssd"}, 1, 3, "create another pool and move the data"},
 	} {
 		t.Run(name, func(t *testing.T) {
-			synctest.Test(t, func(t *testing.T) {
+			bubble.Test(t, func(t *testing.T) {
 				f := newFake(t, []string{"1", "1", "1", "1"}[:c.hosts]...)
 				f.crush.Rules[0].Steps[1].Arg2 = c.over
 				c.policy.Bytes = 1e12

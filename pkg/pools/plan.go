@@ -9,6 +9,7 @@ import (
 
 	"github.com/holdfast-storage/holdfast/pkg/ceph/dumps"
 	"github.com/holdfast-storage/holdfast/pkg/fault"
+	"github.com/holdfast-storage/holdfast/pkg/internal/shell"
 	"github.com/holdfast-storage/holdfast/pkg/placement"
 	"github.com/holdfast-storage/holdfast/pkg/plan"
 	"github.com/holdfast-storage/holdfast/pkg/rpc/coordinatorapi/coordinatorv1"
@@ -18,9 +19,11 @@ import (
 const (
 	KindCreate plan.Kind = "pool-create"
 	KindSet    plan.Kind = "pool-set"
+	// KindMinSizeOne is a KindSet or KindRaise that lowers min_size to 1. It needs its own approval.
+	KindMinSizeOne plan.Kind = "pool-min-size-1"
 )
 
-// Create is what a step of that kind does.
+// Create holds the arguments of a KindCreate step.
 type Create struct {
 	Name        string            `json:"name"`
 	Application string            `json:"application,omitempty"`
@@ -35,16 +38,18 @@ type Set struct {
 	Advice *placement.Advice `json:"advice"`
 }
 
-// ErrAsWanted says that a pool is as its policy wants it.
-var ErrAsWanted = errors.New("the pool is as its policy wants it")
+// ErrAsWanted means that a pool already matches its policy.
+var ErrAsWanted = errors.New("the pool already matches its policy")
 
-// Plan plans a pool that is to be made, or set, as its policies want it: what the request says, then the pool's own, its device class's and
-// the cluster's policy, by name, and the defaults. The state that it was made from is the second value.
-func (k *Keeper) Plan(ctx context.Context, r *coordinatorv1.PlanPoolRequest, policies func(name string) []byte) (plan.Plan, json.RawMessage, error) {
+// Plan plans the creation or modification of a pool. Settings come from the request, then from the policies of the pool, its device class
+// and the cluster, and then from the defaults. The second result is the state that the plan is based on.
+func (k *Keeper) Plan(
+	ctx context.Context, r *coordinatorv1.PlanPoolRequest, policies func(name string) []byte,
+) (plan.Plan, json.RawMessage, error) {
 	if r.GetRaise() {
 		return k.planRaise(ctx, r.GetName(), policies)
 	}
-	policy, asked, err := said(r, policies)
+	policy, requested, err := explicitPolicy(r, policies)
 	if err != nil {
 		return plan.Plan{}, nil, err
 	}
@@ -54,51 +59,48 @@ func (k *Keeper) Plan(ctx context.Context, r *coordinatorv1.PlanPoolRequest, pol
 	}
 	root := w.root(r.GetName(), policy.Class)
 	if root == nil || root.Weight == 0 {
-		return plan.Plan{}, nil, fault.New(fault.Precondition, "pool %s has no OSDs to be on (class %q): `ceph osd crush tree --show-shadow` shows which have weight, and where", r.GetName(), policy.Class)
+		return plan.Plan{}, nil, fault.New(fault.Precondition,
+			"pool %s has no OSDs (class %q): `ceph osd crush tree --show-shadow` shows the OSDs with their weights and locations",
+			r.GetName(), policy.Class)
 	}
-	there := w.inventory(root)
-	if !policy.NamesCopies() && there.OSDs() == 1 {
-		policy.Size = 1 // as placement.CopiesFor has it
+	existing := w.inventory(root)
+	if !policy.NamesCopies() && existing.OSDs() == 1 {
+		policy.Size = 1 // as in placement.CopiesFor
 	}
-	advice, err := placement.Advise(policy, there)
+	advice, err := placement.Advise(policy, existing)
 	if err != nil {
 		return plan.Plan{}, nil, err
 	}
 	now := w.state(r.GetName())
-	p := plan.Plan{Subject: Subject(r.GetName()), Disks: []plan.Disk{}, Notes: advice.Reasons}
-	if p.Parent, err = plan.Hash(now); err != nil {
-		return plan.Plan{}, nil, err
+	if !r.GetSet() && w.pool(r.GetName()) == nil {
+		if err := checkNewDomain(r.GetName(), policy.Domain, advice); err != nil {
+			return plan.Plan{}, nil, err
+		}
 	}
-	step, after, err := w.step(r, now, advice, asked)
-	if err == nil && r.GetSet() { // the long list of PGs is asked for only where something changes
+	p := plan.Plan{Subject: Subject(r.GetName()), Disks: []plan.Disk{}, Notes: advice.Reasons}
+	step, after, err := w.step(r, now, advice, requested)
+	if err == nil && r.GetSet() { // fetch the long PG list only if something changes
 		known := w.cluster()
 		if err = dumps.PGs(ctx, c, &known); err == nil {
 			w.pgs = known.PGs
-			step, after, err = w.step(r, now, advice, asked)
+			step, after, err = w.step(r, now, advice, requested)
 		}
 	}
 	if err != nil {
 		return plan.Plan{}, nil, err
 	}
 	p.What, p.Steps = step.What, []plan.Step{step}
-	if r.GetSet() { // other PGs and sizes are what plans for the placement are not made for
+	if r.GetSet() { // a placement plan is invalid after pg_num or size changes
 		p.Excludes = []string{"placement"}
 	}
-	if p.State, err = json.Marshal(after); err != nil {
-		return plan.Plan{}, nil, fmt.Errorf("encode state: %w", err)
-	}
-	state, err := json.Marshal(now)
-	if err != nil {
-		return plan.Plan{}, nil, fmt.Errorf("encode state: %w", err)
-	}
-	p, err = p.Seal(-1)
-	return p, state, err
+	return seal(p, now, after)
 }
 
-// said is what a request and policies say of a pool, without the defaults. asked: the request itself says how many copies there are to be.
-func said(r *coordinatorv1.PlanPoolRequest, policies func(string) []byte) (p placement.Policy, asked bool, err error) {
+// explicitPolicy merges the request and the policies for a pool, without the defaults. It also reports whether the request itself sets the
+// number of copies.
+func explicitPolicy(r *coordinatorv1.PlanPoolRequest, policies func(string) []byte) (p placement.Policy, requested bool, err error) {
 	if name := r.GetName(); name == "" || strings.ContainsAny(name, "/@ \t\n") {
-		return p, false, fault.New(fault.Invalid, "a pool named %q: no spaces, / or @", name)
+		return p, false, fault.New(fault.Invalid, "invalid pool name %q: it must not contain spaces, / or @", name)
 	}
 	parse := func(what string, data []byte) (p placement.Policy, err error) {
 		if len(data) > 0 {
@@ -108,10 +110,10 @@ func said(r *coordinatorv1.PlanPoolRequest, policies func(string) []byte) (p pla
 		}
 		return p, err
 	}
-	if p, err = parse("what is wanted of the pool", r.GetPolicy()); err != nil {
+	if p, err = parse("the requested settings of the pool", r.GetPolicy()); err != nil {
 		return p, false, err
 	}
-	asked = p.NamesCopies()
+	requested = p.NamesCopies()
 	cluster, err := parse("the cluster's policy", policies("cluster"))
 	if err != nil {
 		return p, false, err
@@ -128,27 +130,29 @@ func said(r *coordinatorv1.PlanPoolRequest, policies func(string) []byte) (p pla
 		}
 		p = p.Inherit(above)
 	}
-	return p.Inherit(cluster), asked, nil
+	return p.Inherit(cluster), requested, nil
 }
 
-// step is what is to be done for an advice, and the pool afterwards. What a pool survives is lowered only where that was asked for with the
-// request itself: an inventory that is short for a while, or a policy of all pools, must not do it.
-func (w world) step(r *coordinatorv1.PlanPoolRequest, now State, a *placement.Advice, asked bool) (plan.Step, State, error) {
+// step returns the step that implements an advice, and the pool's state afterwards. Redundancy is only lowered if the request itself asks
+// for it. A temporarily incomplete inventory, or a cluster-wide policy, must never lower it.
+func (w world) step(r *coordinatorv1.PlanPoolRequest, now State, a *placement.Advice, requested bool) (plan.Step, State, error) {
 	name := r.GetName()
 	want := State{Size: a.Size, MinSize: a.MinSize, PGs: uint32(a.PGs), Rule: name}
 	p := w.pool(name)
 	switch {
 	case !r.GetSet() && p != nil:
-		return plan.Step{}, want, fault.New(fault.Exists, "there is a pool %s already: `holdfast pool set %s` makes it as its policy wants it", name, name)
+		return plan.Step{}, want, fault.New(fault.Exists, "pool %s already exists: `holdfast pool set %s` applies its policy",
+			name, shell.Quote(name))
 	case r.GetSet() && p == nil:
-		return plan.Step{}, want, fault.New(fault.NotFound, "there is no pool %s", name)
+		return plan.Step{}, want, fault.New(fault.NotFound, "pool %s does not exist", name)
 	case p == nil:
 		args, err := json.Marshal(Create{Name: name, Application: application(a.Policy.Profile), Advice: a})
 		if err != nil {
 			return plan.Step{}, want, fmt.Errorf("encode step: %w", err)
 		}
 		return plan.Step{
-			Kind: KindCreate, What: fmt.Sprintf("make the %s pool %s: size %d, min_size %d, failure domain %s, %d PGs", a.Type, name, a.Size, a.MinSize, a.Domain, a.PGs),
+			Kind: KindCreate, What: fmt.Sprintf("make the %s pool %s: size %d, min_size %d, failure domain %s, %d PGs",
+				a.Type, name, a.Size, a.MinSize, a.Domain, a.PGs),
 			Executor: "coordinator", Requires: []string{"there is no such pool"}, Redundancy: -1, Args: args,
 		}, want, nil
 	}
@@ -156,28 +160,36 @@ func (w world) step(r *coordinatorv1.PlanPoolRequest, now State, a *placement.Ad
 	if err != nil {
 		return plan.Step{}, want, err
 	}
-	if want.Rule = now.Rule; p.Erasure() { // both are its profile's, which is for ever
+	if other == nil {
+		if err := w.checkMoreCopies(p, a); err != nil {
+			return plan.Step{}, want, err
+		}
+	}
+	if want.Rule = now.Rule; p.Erasure() { // both are fixed by its erasure-code profile
 		want.Size, want.MinSize = now.Size, now.MinSize
 	}
 	if other != nil {
 		want.Rule = other.Rule
 	}
-	if want.PGs < now.PGs && want.PGs > now.PGs/fewerPGs {
+	safer := want.Size > now.Size || want.MinSize > now.MinSize // more redundancy must not wait for PGs to merge
+	if want.PGs < now.PGs && (safer || want.PGs > now.PGs/pgMergeFactor) {
 		want.PGs = now.PGs
 	}
 	switch {
 	case now == want:
 		return plan.Step{}, want, fault.As(fault.Precondition, ErrAsWanted)
-	case (want.Size < now.Size || want.MinSize < now.MinSize) && !asked:
+	case (want.Size < now.Size || want.MinSize < now.MinSize) && !requested:
 		return plan.Step{}, want, fault.New(fault.Precondition,
-			"pool %s has size %d, min_size %d, and for what there is now its policies give size %d, min_size %d, which is less: bring back what is missing, or say --failures %d to have it lowered",
+			"pool %s has size %d, min_size %d, but with the current OSDs its policies allow only size %d, min_size %d: restore the missing OSDs, "+
+				"or use --failures %d to reduce the pool's size",
 			name, now.Size, now.MinSize, want.Size, want.MinSize, a.Policy.Failures)
 	}
 	return w.setStep(p, Set{Name: name, From: now, To: want, Advice: a}, other)
 }
 
-// fewerPGs is by how much a pool must have too many PGs before some are merged, which takes long and gains little.
-const fewerPGs = 4
+// pgMergeFactor is the threshold for merging PGs. A pool's PGs are only merged if their number would shrink by at least this factor,
+// because merging is slow and gains little.
+const pgMergeFactor = 4
 
 func typeOf(erasure bool) string {
 	if erasure {
@@ -186,7 +198,7 @@ func typeOf(erasure bool) string {
 	return "replicated"
 }
 
-// application is what Ceph calls the use of a pool. That of CephFS is set by `fs new` and `fs add_data_pool`.
+// application returns the Ceph application for a profile. For CephFS, the application is set by `fs new` and `fs add_data_pool` instead.
 func application(p placement.Profile) string {
 	if p == placement.CephFS {
 		return ""

@@ -1,9 +1,9 @@
-// Package pools makes pools of a living cluster as policies want them: it reads what there is, plans what is missing, and does the
-// plans' steps.
+// Package pools creates and changes the pools of a running cluster according to policies. It reads the cluster, makes plans, and implements
+// their steps.
 //
-// Invariant: a plan keeps what it was made from (the policy, the inventory, the reasons), and a step changes the one pool that it names.
+// Invariant: a plan records its inputs (policy, inventory, reasons), and a step changes only the pool that it names.
 //
-// It must not import who runs plans.
+// It must not import the packages that run plans.
 package pools
 
 import (
@@ -15,17 +15,19 @@ import (
 
 	"github.com/holdfast-storage/holdfast/pkg/ceph"
 	"github.com/holdfast-storage/holdfast/pkg/ceph/dumps"
+	"github.com/holdfast-storage/holdfast/pkg/ceph/survey"
 	"github.com/holdfast-storage/holdfast/pkg/crush"
 	"github.com/holdfast-storage/holdfast/pkg/fault"
+	"github.com/holdfast-storage/holdfast/pkg/internal/cephadmin"
 	"github.com/holdfast-storage/holdfast/pkg/placement"
 	"github.com/holdfast-storage/holdfast/pkg/placement/osdmap"
 	"github.com/holdfast-storage/holdfast/pkg/rpc/coordinatorapi/coordinatorv1"
 )
 
-// Subject is what plans for a pool change.
+// Subject returns the subject of plans for a pool.
 func Subject(pool string) string { return "pool " + pool }
 
-// State is what a plan for a pool is made from; the zero value is a pool that is not there.
+// State is the state of a pool that a plan is based on. The zero value is a pool that does not exist.
 type State struct {
 	Size    int    `json:"size,omitempty"`
 	MinSize int    `json:"min_size,omitempty"`
@@ -33,11 +35,11 @@ type State struct {
 	Rule    string `json:"rule,omitempty"`
 }
 
-// world is what pools are planned from.
+// world is the input for planning pools.
 type world struct {
 	osds  *osdmap.Map
 	crush *crush.Map
-	pgs   map[osdmap.PG]placement.PGStat // where bytes matter
+	pgs   map[osdmap.PG]placement.PGStat // only set where sizes matter
 }
 
 func read(ctx context.Context, c ceph.Cluster) (world, error) {
@@ -49,7 +51,7 @@ func (w world) cluster() placement.Cluster {
 	return placement.Cluster{OSDs: w.osds, Crush: w.crush, PGs: w.pgs}
 }
 
-// pool finds a pool by its name; nil for none.
+// pool returns the pool with the given name, or nil.
 func (w world) pool(name string) *osdmap.Pool {
 	i := slices.IndexFunc(w.osds.Pools, func(p osdmap.Pool) bool { return p.Name == name })
 	if i < 0 {
@@ -58,7 +60,7 @@ func (w world) pool(name string) *osdmap.Pool {
 	return &w.osds.Pools[i]
 }
 
-// rule is the rule of a pool, nil for none.
+// rule returns a pool's CRUSH rule, or nil if there is none.
 func (w world) rule(p *osdmap.Pool) *crush.Rule {
 	if id := osdmap.RuleOf(w.crush, p); id >= 0 {
 		return w.crush.Rules[id]
@@ -66,7 +68,7 @@ func (w world) rule(p *osdmap.Pool) *crush.Rule {
 	return nil
 }
 
-// state is that of a pool.
+// state returns the state of the named pool.
 func (w world) state(name string) State {
 	p := w.pool(name)
 	if p == nil {
@@ -79,7 +81,7 @@ func (w world) state(name string) State {
 	return s
 }
 
-// spread is the failure domain and the device class of a rule, by its last choice and its root.
+// spread returns a rule's failure domain, from its last choose step, and its device class, from its root.
 func (w world) spread(r *crush.Rule) (domain, class string) {
 	if r == nil {
 		return "", ""
@@ -93,7 +95,7 @@ func (w world) spread(r *crush.Rule) (domain, class string) {
 		case crush.OpChooseFirstN, crush.OpChooseIndep, crush.OpChooseleafFirstN, crush.OpChooseleafIndep:
 			domain = w.typeName(int(s.Arg2))
 		case crush.OpChooseMSR:
-			if s.Arg1 != 1 { // one of each: the domain is that of the choice before
+			if s.Arg1 != 1 { // a step that chooses one item keeps the previous step's domain
 				domain = w.typeName(int(s.Arg2))
 			}
 		}
@@ -110,12 +112,12 @@ func (w world) typeName(id int) string {
 	return fmt.Sprint("type ", id)
 }
 
-// root is where a pool's OSDs are: the bucket that its rule takes, or for a pool that is to be made that of the rule it will
-// have (placement.Advice.Rule). nil where there is none.
+// root returns the bucket that a pool's rule takes, or nil if there is none. For a new pool, it uses the rule that the pool will get
+// (placement.Advice.Rule).
 func (w world) root(pool, class string) *crush.Bucket {
 	if p := w.pool(pool); p != nil {
 		if r := w.rule(p); r != nil {
-			for _, s := range slices.Backward(r.Steps) { // as spread has it
+			for _, s := range slices.Backward(r.Steps) { // the last take, as in spread
 				if s.Op == crush.OpTake {
 					return w.crush.Bucket(crush.ItemID(s.Arg1))
 				}
@@ -128,7 +130,7 @@ func (w world) root(pool, class string) *crush.Bucket {
 	return w.crush.BucketNamed("default" + class)
 }
 
-// inventory counts what has weight below a bucket, from the widest type down.
+// inventory counts the buckets and OSDs with weight below root, from the widest type down.
 func (w world) inventory(root *crush.Bucket) placement.Inventory {
 	count, osds := map[int]int{}, map[crush.ItemID]bool{}
 	for open := []*crush.Bucket{root}; len(open) > 0; open = open[1:] {
@@ -157,65 +159,54 @@ func (w world) inventory(root *crush.Bucket) placement.Inventory {
 	return v
 }
 
-// ForImages lists the pools for RBD images that plans of this package have made, and those of AllowVolumes. A pool that was made has a CRUSH rule of its
-// name, or its copies are noted on it, because it got others later.
-// It asks the monitors, because ceph.Cluster may not know a pool yet that was made a moment ago.
+// ForImages lists the RBD pools that this package created, and the pools marked by AllowVolumes. This package's pools are recognized by a
+// CRUSH rule with the same name as the pool. If a pool's replication was changed later, it is recognized by the number of copies recorded
+// in its metadata. ForImages queries the monitors, because ceph.Cluster may not yet know about a pool that was just created.
 func ForImages(ctx context.Context, c ceph.Cluster) ([]string, error) {
-	var dump struct {
-		Pools []struct {
-			Name         string                    `json:"pool_name"`
-			Rule         int                       `json:"crush_rule"`
-			Applications map[string]map[string]any `json:"application_metadata"`
-		} `json:"pools"`
+	dump, err := cephadmin.OSDDump(ctx, c)
+	if err != nil {
+		return nil, err
 	}
-	var rules []struct {
-		ID   int    `json:"rule_id"`
-		Name string `json:"rule_name"`
-	}
-	for _, ask := range []struct {
-		command string
-		into    any
-	}{{"osd dump", &dump}, {"osd crush rule dump", &rules}} {
-		answer, err := c.Mon(ctx, map[string]any{"prefix": ask.command}, nil)
-		if err != nil {
-			return nil, err
-		}
-		if err := json.Unmarshal(answer, ask.into); err != nil {
-			return nil, fmt.Errorf("read the answer to %q: %w", ask.command, err)
-		}
+	rules, err := cephadmin.CrushRules(ctx, c)
+	if err != nil {
+		return nil, err
 	}
 	var list []string
 	for _, p := range dump.Pools {
 		notes, images := p.Applications["rbd"]
-		made := notes[osdmap.CopiesKey] != nil || notes[volumesKey] != nil
+		created := notes[osdmap.CopiesKey] != "" || notes[volumesKey] != ""
 		for _, r := range rules {
-			made = made || r.ID == p.Rule && r.Name == p.Name
+			created = created || r.ID == p.Rule && r.Name == p.Name
 		}
-		if images && made {
+		if images && created {
 			list = append(list, p.Name)
 		}
 	}
 	return list, nil
 }
 
-// volumesKey is noted on pools that plans of this package have not made, and that are for volumes all the same.
+// volumesKey marks pools that are used for volumes although this package did not create them.
 const volumesKey = "holdfast_volumes"
 
-// AllowVolumes has a pool that somebody else has made count as one for RBD images of volumes.
+// AllowVolumes marks a pool that was created elsewhere as usable for the RBD images of volumes.
 func AllowVolumes(ctx context.Context, c ceph.Cluster, pool string) error {
-	for _, command := range []map[string]any{
-		{"prefix": "osd pool application enable", "pool": pool, "app": "rbd"},
-		{"prefix": "osd pool application set", "pool": pool, "app": "rbd", "key": volumesKey, "value": "true"},
-	} {
-		if _, err := c.Mon(ctx, command, nil); err != nil {
-			return fmt.Errorf("use pool %s for volumes: %w", pool, err)
-		}
+	err := cephadmin.PoolEnableApplication(ctx, c, pool, "rbd")
+	if err == nil {
+		err = cephadmin.PoolSetApplicationKey(ctx, c, pool, "rbd", volumesKey, "true")
+	}
+	if err != nil {
+		return fmt.Errorf("enable pool %s for volumes: %w", pool, err)
 	}
 	return nil
 }
 
-// Keeper lists, explains and plans pools of one cluster, once it is connected.
-type Keeper struct{ Connected func() (ceph.Cluster, error) }
+// Keeper lists, explains and plans the pools of one cluster.
+type Keeper struct {
+	Connected func() (ceph.Cluster, error)
+	// RaisesPGs makes plans that add copies also increase pg_num. The operator does not set it, because each pool's Kubernetes resource
+	// determines the PG count.
+	RaisesPGs bool
+}
 
 // read reads the cluster.
 func (k *Keeper) read(ctx context.Context) (c ceph.Cluster, w world, err error) {
@@ -235,10 +226,28 @@ func (k *Keeper) List(ctx context.Context) ([]*coordinatorv1.Pool, error) {
 	if err != nil {
 		return nil, err
 	}
+	if footprint, err := w.cluster().Footprint(); err == nil { // a pool without a rule must not hide the list
+		survey.SetAvailable(infos, footprint, survey.UsageOf(ctx, c))
+	}
+	return w.list(infos), nil
+}
+
+// Settings is like List, but omits the pools' byte counts and applications. It works without a manager.
+func (k *Keeper) Settings(ctx context.Context) ([]*coordinatorv1.Pool, error) {
+	_, w, err := k.read(ctx)
+	if err != nil {
+		return nil, err
+	}
+	return w.list(nil), nil
+}
+
+func (w world) list(infos []ceph.PoolInfo) []*coordinatorv1.Pool {
 	var list []*coordinatorv1.Pool
 	for _, p := range w.osds.Pools {
 		rule := w.rule(&p)
-		m := &coordinatorv1.Pool{Name: p.Name, Id: p.ID, Type: typeOf(p.Erasure()), Size: uint32(p.Size), MinSize: uint32(p.MinSize), PgNum: p.PGs}
+		m := &coordinatorv1.Pool{
+			Name: p.Name, Id: p.ID, Type: typeOf(p.Erasure()), Size: uint32(p.Size), MinSize: uint32(p.MinSize), PgNum: p.PGs,
+		}
 		m.FailureDomain, m.DeviceClass = w.spread(rule)
 		if rule != nil {
 			m.Rule = rule.Name
@@ -251,10 +260,10 @@ func (k *Keeper) List(ctx context.Context) ([]*coordinatorv1.Pool, error) {
 		list = append(list, m)
 	}
 	slices.SortFunc(list, func(a, b *coordinatorv1.Pool) int { return strings.Compare(a.GetName(), b.GetName()) })
-	return list, nil
+	return list
 }
 
-// Explain says in JSON (placement.Explanation) how well a pool's data can be spread.
+// Explain returns a placement.Explanation of a pool's balance, as JSON.
 func (k *Keeper) Explain(ctx context.Context, name string) ([]byte, error) {
 	c, w, err := k.read(ctx)
 	if err != nil {
@@ -262,7 +271,7 @@ func (k *Keeper) Explain(ctx context.Context, name string) ([]byte, error) {
 	}
 	p := w.pool(name)
 	if p == nil {
-		return nil, fault.New(fault.NotFound, "there is no pool %s", name)
+		return nil, fault.New(fault.NotFound, "pool %s does not exist", name)
 	}
 	now := placement.Cluster{OSDs: w.osds, Crush: w.crush}
 	if err := dumps.PGs(ctx, c, &now); err != nil {

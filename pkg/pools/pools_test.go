@@ -10,7 +10,6 @@ import (
 	"strconv"
 	"strings"
 	"testing"
-	"testing/synctest"
 	"time"
 
 	"github.com/holdfast-storage/holdfast/pkg/ceph"
@@ -20,9 +19,10 @@ import (
 	"github.com/holdfast-storage/holdfast/pkg/placement"
 	"github.com/holdfast-storage/holdfast/pkg/plan"
 	"github.com/holdfast-storage/holdfast/pkg/rpc/coordinatorapi/coordinatorv1"
+	"github.com/holdfast-storage/holdfast/tests/bubble"
 )
 
-// rules are those of the fake's pools.
+// rules are the CRUSH rules of the fake's pools.
 const rules = `
 rule vms {
 	id 0
@@ -44,7 +44,7 @@ rule bulk {
 }
 `
 
-// mapOf is a CRUSH map of hosts of an OSD, with these weights.
+// mapOf returns a CRUSH map of hosts with one OSD each, with the given weights.
 func mapOf(t *testing.T, weights []string) *crush.Map {
 	t.Helper()
 	text, root := "type 0 osd\ntype 1 host\ntype 10 root\n", "root default {\nid -1\nalg straw2\nhash 0\n"
@@ -64,21 +64,21 @@ func mapOf(t *testing.T, weights []string) *crush.Map {
 
 // fakeCeph models pools: their fields, and the commands that set them.
 type fakeCeph struct {
-	ceph.Cluster // what is not asked for
+	ceph.Cluster // for the methods that are never called
 
 	crush *crush.Map
 	pools []map[string]any
 	asked int
 	fail  func(cmd map[string]any) error
-	busy  int // looks until all copies are made
+	busy  int // polls until all copies exist
 
 	eager  bool // monitors raise min_size together with the size
-	takes  int  // looks, at least, that they take
-	stands bool // none is
+	takes  int  // the minimum number of polls that copying takes
+	stands bool // copying makes no progress
 	sparse bool // the manager adds no PGs
-	stuck  bool // copies do not even wait for their turn: there is no room
-	others int  // looks that other pools' copies are made before
-	mute   int  // looks that the manager does not answer, after the first
+	stuck  bool // copying is not even queued: there is no free space
+	others int  // polls during which other pools are copied first
+	mute   int  // polls, after the first, to which the manager does not respond
 	looks  int
 }
 
@@ -127,7 +127,7 @@ func (f *fakeCeph) Mon(_ context.Context, cmd map[string]any, input []byte) ([]b
 	}
 }
 
-// set sets a field of a pool. PGs with fewer copies than min_size stand still.
+// set sets a field of a pool. PGs with fewer copies than min_size are inactive.
 func (f *fakeCeph) set(pool, field, text string) error {
 	value, err := strconv.Atoi(text)
 	if err != nil {
@@ -187,10 +187,15 @@ func (f *fakeCeph) Mgr(_ context.Context, cmd map[string]any, _ []byte) ([]byte,
 			state = "active+undersized+degraded+remapped+backfill_toofull"
 		}
 	}
-	return json.Marshal(map[string]any{"pg_ready": true, "pg_stats": []map[string]any{{"pgid": "1.0", "state": state, "stat_sum": map[string]int{"num_objects_degraded": f.busy + f.looks%2}}}}) // clients write and delete
+	// clients write and delete
+	return json.Marshal(map[string]any{
+		"pg_ready": true, "pg_stats": []map[string]any{
+			{"pgid": "1.0", "state": state, "stat_sum": map[string]int{"num_objects_degraded": f.busy + f.looks%2}},
+		},
+	})
 }
 
-// setting plans to set a pool.
+// setting plans a policy for a pool and returns the arguments of the plan's step.
 func setting(t *testing.T, f *fakeCeph, pool string, p placement.Policy) (Set, error) {
 	t.Helper()
 	policy, err := json.Marshal(p)
@@ -198,12 +203,14 @@ func setting(t *testing.T, f *fakeCeph, pool string, p placement.Policy) (Set, e
 		t.Fatal(err)
 	}
 	k := Keeper{Connected: func() (ceph.Cluster, error) { return f, nil }}
-	made, _, err := k.Plan(t.Context(), &coordinatorv1.PlanPoolRequest{Name: pool, Policy: policy, Set: true}, func(string) []byte { return nil })
+	created, _, err := k.Plan(t.Context(), &coordinatorv1.PlanPoolRequest{Name: pool, Policy: policy, Set: true}, func(string) []byte {
+		return nil
+	})
 	if err != nil {
 		return Set{}, err
 	}
 	var s Set
-	if err := json.Unmarshal(made.Steps[0].Args, &s); err != nil {
+	if err := json.Unmarshal(created.Steps[0].Args, &s); err != nil {
 		t.Fatal(err)
 	}
 	return s, nil
@@ -217,7 +224,8 @@ func TestWhatAPoolSurvivesIsLoweredOnlyWhereSomebodyAskedForThat(t *testing.T) {
 	if s, err := setting(t, drained, "vms", placement.Policy{Bytes: 2e12, Failures: 1}); err != nil || s.To.Size != 2 || s.To.MinSize != 1 {
 		t.Errorf("asked for: %+v, %v", s.To, err)
 	}
-	if s, err := setting(t, newFake(t, "1", "1", "1"), "vms", placement.Policy{Bytes: 2e12}); err != nil || s.To.Size != 3 || s.To.MinSize != 2 || s.To.PGs <= 8 {
+	if s, err := setting(t, newFake(t, "1", "1", "1"), "vms", placement.Policy{Bytes: 2e12}); err != nil || s.To.Size != 3 ||
+		s.To.MinSize != 2 || s.To.PGs <= 8 {
 		t.Errorf("three hosts: %+v, %v", s.To, err)
 	}
 }
@@ -233,22 +241,24 @@ func TestOnlyHostsBelowAPoolsRootCount(t *testing.T) {
 	if f.crush, err = crush.Parse([]byte(text)); err != nil {
 		t.Fatal(err)
 	}
-	if s, err := setting(t, f, "vms", placement.Policy{Bytes: 2e12, Failures: 1}); err != nil || s.To.Size != 2 || s.Advice.Inventory.OSDs() != 2 {
+	if s, err := setting(t, f, "vms", placement.Policy{Bytes: 2e12, Failures: 1}); err != nil || s.To.Size != 2 ||
+		s.Advice.Inventory.OSDs() != 2 {
 		t.Errorf("two hosts, and one elsewhere: %+v, %v", s.To, err)
 	}
 }
 
 func TestSizesOfErasureCodedPoolsAreLeftAlone(t *testing.T) {
 	f := newFake(t, "1", "1", "1", "1", "1", "1")
-	f.pools[1]["min_size"] = 3 // somebody wants it so
-	if s, err := setting(t, f, "bulk", placement.Policy{Bytes: 2e12, Profile: placement.Backup}); err != nil || s.To.Size != 3 || s.To.MinSize != 3 || s.To.PGs <= 8 {
+	f.pools[1]["min_size"] = 3 // set deliberately by an administrator
+	if s, err := setting(t, f, "bulk", placement.Policy{Bytes: 2e12, Profile: placement.Backup}); err != nil || s.To.Size != 3 ||
+		s.To.MinSize != 3 || s.To.PGs <= 8 {
 		t.Errorf("%+v, %v", s.To, err)
 	}
 }
 
 // TestAPoolIsSetThroughElections raises min_size, which has to wait for the copies.
 func TestAPoolIsSetThroughElections(t *testing.T) {
-	synctest.Test(t, func(t *testing.T) {
+	bubble.Test(t, func(t *testing.T) {
 		f := newFake(t, "1", "1", "1", "1", "1")
 		s, err := setting(t, f, "vms", placement.Policy{Bytes: 2e12, Failures: 4})
 		if err != nil || s.To.Size != 5 || s.To.MinSize != 4 {
@@ -291,14 +301,14 @@ func TestAPoolThatIsLargerThanTheOneToBeMadeIsAnothers(t *testing.T) {
 	if err != nil {
 		t.Fatal(err)
 	}
-	if _, err := step.Check(t.Context()); !errors.Is(err, fault.Precondition) || !strings.Contains(err.Error(), "of size 3") {
+	if _, err := step.Check(t.Context()); !errors.Is(err, fault.Precondition) || !strings.Contains(err.Error(), "with size 3") {
 		t.Error(err)
 	}
 }
 
-// TestCopiesThatAreNotMadeEndAStep, and PGs that are not added: it may be resumed once they are.
+// TestCopiesThatAreNotMadeEndAStep checks that a step fails if copies or PGs are not created, and can be resumed once they are.
 func TestCopiesThatAreNotMadeEndAStep(t *testing.T) {
-	synctest.Test(t, func(t *testing.T) {
+	bubble.Test(t, func(t *testing.T) {
 		f := newFake(t, "1", "1", "1", "1", "1")
 		s, err := setting(t, f, "vms", placement.Policy{Bytes: 2e12, Failures: 4})
 		if err != nil {
@@ -313,16 +323,16 @@ func TestCopiesThatAreNotMadeEndAStep(t *testing.T) {
 			t.Fatal(err)
 		}
 		f.sparse = true
-		if err := step.Do(t.Context()); !errors.Is(err, fault.Precondition) || !strings.Contains(err.Error(), "is to have 64") {
+		if err := step.Do(t.Context()); !errors.Is(err, fault.Precondition) || !strings.Contains(err.Error(), "instead of 64") {
 			t.Errorf("without more PGs: %v", err)
 		}
 		start := time.Now()
-		f.fail = func(map[string]any) error { // no monitor answers for longer, then the manager goes on
+		f.fail = func(map[string]any) error { // the monitors are unavailable past the stall limit, then the manager continues
 			switch since := time.Since(start); {
-			case since > 2*stalled+time.Minute:
+			case since > 2*stallTimeout+time.Minute:
 				f.sparse, f.fail = false, nil
 				return f.set("vms", "pg_num", "64")
-			case since > time.Minute && since < 2*stalled:
+			case since > time.Minute && since < 2*stallTimeout:
 				return fault.New(fault.Unavailable, "no quorum")
 			}
 			return nil
@@ -339,9 +349,9 @@ func TestCopiesThatAreNotMadeEndAStep(t *testing.T) {
 		if state, err := step.Check(t.Context()); err != nil || state != executor.Begun {
 			t.Errorf("check: %v, %v", state, err)
 		}
-		f.takes = int(2 * stalled / copyEvery) // copies are made for longer than they may stand
-		f.mute, f.looks = f.takes, 1           // nobody tells of them for as long, and then there is one more
-		f.others = f.takes                     // other pools' come first, and that takes as long, too
+		f.takes = int(2 * stallTimeout / copyPollInterval) // copying takes longer than the stall limit
+		f.mute, f.looks = f.takes, 1                       // no status for equally long, and then one more missing copy
+		f.others = f.takes                                 // other pools are copied first, for equally long
 		if err := errors.Join(step.Do(t.Context()), step.Verify(t.Context())); err != nil {
 			t.Error(err)
 		}

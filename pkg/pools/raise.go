@@ -4,12 +4,14 @@ import (
 	"context"
 	"encoding/json"
 	"fmt"
+	"maps"
 	"strings"
 
 	"github.com/holdfast-storage/holdfast/pkg/ceph"
 	"github.com/holdfast-storage/holdfast/pkg/ceph/dumps"
 	"github.com/holdfast-storage/holdfast/pkg/executor"
 	"github.com/holdfast-storage/holdfast/pkg/fault"
+	"github.com/holdfast-storage/holdfast/pkg/internal/shell"
 	"github.com/holdfast-storage/holdfast/pkg/placement"
 	"github.com/holdfast-storage/holdfast/pkg/placement/osdmap"
 	"github.com/holdfast-storage/holdfast/pkg/plan"
@@ -20,94 +22,118 @@ import (
 // KindRaise is the kind of steps that give a pool more copies, or spread them further.
 const KindRaise plan.Kind = "pool-raise"
 
-// Raise is what such a step does. Nothing of it lowers what the pool has.
+// Raise holds the arguments of a KindRaise step. It never lowers a pool's redundancy.
 type Raise struct {
 	Set
 
 	Copies      placement.Raise `json:"copies"`
-	Application string          `json:"application,omitempty"` // where the copies are noted
+	Application string          `json:"application,omitempty"` // the application whose metadata records the copies
 }
 
-// subjectCopies is what plans for the copies of all pools change.
+// subjectCopies is the subject of plans for the copies of all pools.
 const subjectCopies = "copies of pools"
 
-// Named says whether a policy names how many failures a pool is to survive, or its copies: then its copies are the policy's, and do not follow what there is.
-// policies gives the specs of policies by name, nil for none.
+// Named reports whether a policy specifies a pool's number of copies or tolerated failures. If so, the pool's replication is not adjusted
+// to the hardware automatically. The policies function returns the spec of a policy by name, or nil.
 func Named(pool, class string, policies func(name string) []byte) (bool, error) {
 	own, err := json.Marshal(placement.Policy{Class: class})
 	if err != nil {
 		return false, fmt.Errorf("encode policy: %w", err)
 	}
-	p, _, err := said(&coordinatorv1.PlanPoolRequest{Name: pool, Policy: own}, policies)
+	p, _, err := explicitPolicy(&coordinatorv1.PlanPoolRequest{Name: pool, Policy: own}, policies)
 	return p.NamesCopies(), err
 }
 
-// planRaise plans the copies of all pools that follow what there is, or of one pool that a person names.
+// planRaise plans the copies and PGs of the named pool, or of all pools with automatic replication.
 func (k *Keeper) planRaise(ctx context.Context, name string, policies func(string) []byte) (p plan.Plan, state json.RawMessage, err error) {
 	c, w, err := k.read(ctx)
 	if err != nil {
 		return p, nil, err
 	}
-	if err := raisable(w, name); err != nil {
+	if err := checkRaisable(w, name); err != nil {
 		return p, nil, err
 	}
-	now := w.cluster()
-	if some, err := lagging(now, name); err != nil {
+	now, more := w.cluster(), map[string]uint32{}
+	if k.RaisesPGs {
+		more = w.morePGs(name)
+	}
+	if some, err := needsRaise(now, name); err != nil {
 		return p, nil, err
-	} else if some { // the long list of PGs is asked for only where something changes
+	} else if some || len(more) > 0 { // fetch the long PG list only if something changes
 		if err := dumps.PGs(ctx, c, &now); err != nil {
 			return p, nil, err
 		}
+		w.pgs = now.PGs
 	}
 	p = plan.Plan{Subject: subjectCopies, Disks: []plan.Disk{}, Excludes: []string{"placement"}}
-	before, after, total := map[string]State{}, map[string]State{}, storage.Bytes(0)
+	after := w.states()
 	for i := range w.osds.Pools {
 		pool := &w.osds.Pools[i]
-		p.Excludes = append(p.Excludes, Subject(pool.Name))
-		before[pool.Name], after[pool.Name] = w.state(pool.Name), w.state(pool.Name)
-		if !meant(pool, name) {
-			continue
+		if p.Excludes = append(p.Excludes, Subject(pool.Name)); raiseAppliesTo(pool, name) {
+			if after[pool.Name], err = w.addRaise(&p, pool, more[pool.Name], policies); err != nil {
+				return p, nil, err
+			}
 		}
-		r, err := now.RaiseOf(pool)
-		if err != nil {
-			return p, nil, err
-		}
-		if r == nil {
-			continue
-		}
-		if named, err := Named(pool.Name, r.Class, policies); err != nil {
-			return p, nil, err
-		} else if named {
-			p.Notes = append(p.Notes, fmt.Sprintf("pool %s stays as it is, because a policy names its copies or the failures that it survives: `holdfast pool set %s` follows the policy", pool.Name, pool.Name))
-			continue
-		}
-		step, to, err := raiseStep(pool, before[pool.Name], r)
-		if err != nil {
-			return p, nil, err
-		}
-		after[pool.Name], total = to, total+r.Bytes
-		p.Steps = append(p.Steps, step)
 	}
 	if len(p.Steps) == 0 {
 		return p, nil, nothingToRaise(w.pool(name), p.Notes)
 	}
-	pools := fmt.Sprintf("%d pools", len(p.Steps))
+	describeRaise(&p, w.states(), after)
+	return seal(p, w.states(), after)
+}
+
+// addRaise adds a pool's step to a plan, and returns the pool's state afterwards. pgs is its new pg_num, or 0 to keep it.
+func (w world) addRaise(to *plan.Plan, p *osdmap.Pool, pgs uint32, policies func(string) []byte) (State, error) {
+	now := w.state(p.Name)
+	r, err := w.cluster().RaiseOf(p)
+	if err != nil || r == nil && pgs == 0 {
+		return now, err
+	}
+	if named, err := w.hasFixedCopies(p, policies); err != nil || named {
+		to.Notes = append(to.Notes, fmt.Sprintf("pool %[1]s stays as it is, because a policy names its copies or the failures that it survives: "+
+			"`holdfast pool set %[1]s` follows the policy", shell.Quote(p.Name)))
+		return now, err
+	}
+	want := now
+	want.PGs = max(now.PGs, pgs)
+	var step plan.Step
+	if r == nil {
+		step, _, err = w.setStep(p, Set{Name: p.Name, From: now, To: want}, nil)
+	} else {
+		want.Size, want.MinSize, want.Rule = r.To.Size, r.To.MinSize, r.Rule
+		step, err = w.raiseStep(p, Set{Name: p.Name, From: now, To: want}, r)
+	}
+	to.Steps = append(to.Steps, step)
+	return want, err
+}
+
+// describeRaise sets the summary of a plan with steps.
+func describeRaise(p *plan.Plan, before, after map[string]State) {
+	total, pools, what := storage.Bytes(0), fmt.Sprintf("%d pools", len(p.Steps)), "copies"
+	for _, step := range p.Steps {
+		total += step.Sync
+	}
 	if len(p.Steps) == 1 {
 		pools = "1 pool"
 	}
-	p.What = fmt.Sprintf("give %s the copies that there are disks for; Ceph copies %s", pools, total)
-	return sealRaise(p, before, after)
+	if !maps.EqualFunc(before, after, func(a, b State) bool { return a.PGs == b.PGs }) {
+		what = "copies and PGs"
+		p.Notes = append(p.Notes, "with few PGs, one OSD is full long before the others; "+
+			"when Ceph has moved the new PGs, `holdfast coordinator rebalance` evens them out")
+	}
+	p.What = fmt.Sprintf("give %s the %s that there are disks for; Ceph copies %s", pools, what, total)
 }
 
-// meant says whether a raise is for a pool: for the one that is named, or for all that follow what there is.
-func meant(p *osdmap.Pool, name string) bool {
+// raiseAppliesTo reports whether a raise applies to a pool. It applies to the named pool or, if name is empty, to every pool with automatic
+// replication.
+func raiseAppliesTo(p *osdmap.Pool, name string) bool {
 	return p.Name == name || name == "" && placement.Follows(p)
 }
 
-// lagging says whether a raise has something to do.
-func lagging(now placement.Cluster, name string) (bool, error) {
+// needsRaise reports whether a raise would change anything.
+func needsRaise(now placement.Cluster, name string) (bool, error) {
 	for i := range now.OSDs.Pools {
-		if !meant(&now.OSDs.Pools[i], name) {
+		if !raiseAppliesTo(&now.OSDs.Pools[i], name) {
 			continue
 		}
 		if r, err := now.RaiseOf(&now.OSDs.Pools[i]); r != nil || err != nil {
@@ -117,15 +143,16 @@ func lagging(now placement.Cluster, name string) (bool, error) {
 	return false, nil
 }
 
-// raisable refuses a pool that is not there, or whose size monitors do not change.
-func raisable(w world, name string) error {
+// checkRaisable rejects a pool that does not exist or has the flag nosizechange.
+func checkRaisable(w world, name string) error {
 	switch p := w.pool(name); {
 	case name == "":
 		return nil
 	case p == nil:
-		return fault.New(fault.NotFound, "there is no pool %s", name)
+		return fault.New(fault.NotFound, "pool %s does not exist", name)
 	case p.Flags&osdmap.FlagNoSizeChange != 0:
-		return fault.New(fault.Precondition, "the size of pool %s is held by its flag: `ceph osd pool set %s nosizechange false` lets go of it", name, name)
+		return fault.New(fault.Precondition,
+			"the size of pool %s is locked by the nosizechange flag: `ceph osd pool set %s nosizechange false` unlocks it", name, shell.Quote(name))
 	default:
 		return nil
 	}
@@ -136,13 +163,15 @@ func nothingToRaise(p *osdmap.Pool, notes []string) error {
 	case len(notes) > 0:
 		return fault.New(fault.Precondition, "%s", notes[0])
 	case p != nil:
-		return fault.New(fault.Precondition, "pool %s has the copies that there are OSDs and hosts for, or a CRUSH rule of its own kind, which stays: size %d, min_size %d", p.Name, p.Size, p.MinSize)
+		return fault.New(fault.Precondition, "pool %s already has as many copies as the OSDs and hosts allow, or has a custom CRUSH rule, "+
+			"which Holdfast does not change: size %d, min_size %d", p.Name, p.Size, p.MinSize)
 	default:
-		return fault.New(fault.Precondition, "all pools that follow what there is have the copies that there are OSDs and hosts for")
+		return fault.New(fault.Precondition, "all pools with automatic replication already have as many copies as the OSDs and hosts allow")
 	}
 }
 
-func sealRaise(p plan.Plan, before, after map[string]State) (_ plan.Plan, state json.RawMessage, err error) {
+// seal completes a plan, and returns the state that it is based on as JSON.
+func seal[S State | map[string]State](p plan.Plan, before, after S) (_ plan.Plan, state json.RawMessage, err error) {
 	if p.Parent, err = plan.Hash(before); err != nil {
 		return p, nil, err
 	}
@@ -156,20 +185,20 @@ func sealRaise(p plan.Plan, before, after map[string]State) (_ plan.Plan, state 
 	return p, state, err
 }
 
-func raiseStep(p *osdmap.Pool, now State, r *placement.Raise) (plan.Step, State, error) {
-	to := State{Size: r.To.Size, MinSize: r.To.MinSize, PGs: now.PGs, Rule: r.Rule}
-	args, err := json.Marshal(Raise{Set: Set{Name: p.Name, From: now, To: to}, Copies: *r, Application: p.Application})
+func (w world) raiseStep(p *osdmap.Pool, s Set, r *placement.Raise) (plan.Step, error) {
+	args, err := json.Marshal(Raise{Set: s, Copies: *r, Application: p.Application})
 	if err != nil {
-		return plan.Step{}, to, fmt.Errorf("encode step: %w", err)
+		return plan.Step{}, fmt.Errorf("encode step: %w", err)
 	}
+	bytes := r.Bytes + movedByPGs(w.cluster().Stored(p), s)
 	return plan.Step{
 		Kind: KindRaise, Executor: "coordinator", Requires: []string{"the pool is as it was planned from"}, Redundancy: -1, Args: args,
-		What: "pool " + p.Name + ": " + changes(r), Sync: r.Bytes,
-	}, to, nil
+		What: "pool " + p.Name + ": " + changes(r, s) + "; Ceph copies " + bytes.String(), Sync: bytes,
+	}, nil
 }
 
-// changes says what a pool gets.
-func changes(r *placement.Raise) string {
+// changes describes the changes to a pool.
+func changes(r *placement.Raise, s Set) string {
 	var parts []string
 	if r.From.Size != r.To.Size {
 		parts = append(parts, fmt.Sprintf("copies %d -> %d", r.From.Size, r.To.Size))
@@ -180,7 +209,10 @@ func changes(r *placement.Raise) string {
 	if r.From.Spread != r.To.Spread {
 		parts = append(parts, fmt.Sprintf("spread over %s -> %s", r.From.Spread, r.To.Spread))
 	}
-	return strings.Join(parts, ", ") + "; Ceph copies " + r.Bytes.String()
+	if s.From.PGs != s.To.PGs {
+		parts = append(parts, fmt.Sprintf("PGs %d -> %d", s.From.PGs, s.To.PGs))
+	}
+	return strings.Join(parts, ", ")
 }
 
 // raise gives a pool more copies.
@@ -192,34 +224,34 @@ type raise struct {
 
 var _ executor.Step = (*raise)(nil)
 
-// Check finds the pool done only where its copies are noted, too.
+// Check reports Done only if the copies are also recorded on the pool.
 func (r *raise) Check(ctx context.Context) (executor.State, error) {
 	state, err := r.set.Check(ctx)
 	if err != nil || state != executor.Done {
 		return state, err
 	}
-	w, err := patientRead(ctx, r.cluster, r.works)
+	w, err := readWithRetry(ctx, r.cluster, r.heartbeat)
 	if err != nil {
 		return state, err
 	}
-	if p := w.pool(r.Name); p != nil && r.want.Application != "" && p.Copies != r.noteAfter() {
+	if p := w.pool(r.Name); p != nil && r.want.Application != "" && p.Copies != r.targetRecord() {
 		return executor.Begun, nil
 	}
 	return state, nil
 }
 
-func (r *raise) noteAfter() string { return placement.Note(r.want.Copies.To, r.want.Copies.To) }
+func (r *raise) targetRecord() string { return placement.Note(r.want.Copies.To, r.want.Copies.To) }
 
-// Do changes the rule first, so that new copies are made where they are to stay. min_size rises when all copies are there.
+// Do changes the rule first, so that new copies are created in their final place. min_size is raised once all copies exist.
 func (r *raise) Do(ctx context.Context) error {
 	for _, step := range []func(context.Context) error{
 		func(ctx context.Context) error {
-			return r.note(ctx, placement.Note(r.want.Copies.From, r.want.Copies.To))
+			return r.recordCopies(ctx, placement.Note(r.want.Copies.From, r.want.Copies.To))
 		},
 		r.changeRule,
 		r.set.Do,
-		r.copiedToo,
-		func(ctx context.Context) error { return r.note(ctx, r.noteAfter()) },
+		r.ensureCopied,
+		func(ctx context.Context) error { return r.recordCopies(ctx, r.targetRecord()) },
 	} {
 		if err := step(ctx); err != nil {
 			return err
@@ -228,46 +260,50 @@ func (r *raise) Do(ctx context.Context) error {
 	return nil
 }
 
-// copiedToo waits for the copies where set.Do does not, because no larger min_size asks for them.
-func (r *raise) copiedToo(ctx context.Context) error {
+// ensureCopied waits for the copies unless set.Do already did. set.Do only waits when it is about to raise min_size.
+func (r *raise) ensureCopied(ctx context.Context) error {
 	if r.To.MinSize > r.From.MinSize {
 		return nil
 	}
-	return r.copied(ctx)
+	return r.awaitCopies(ctx)
 }
 
-// note notes copies on the pool. Without an application there is no place for it: such a pool is raised again only where a person names it.
-func (r *raise) note(ctx context.Context, text string) error {
+// recordCopies records the number of copies in the pool's application metadata. A pool without an application cannot store this record, so
+// it only gets more copies later if the user names it explicitly.
+func (r *raise) recordCopies(ctx context.Context, text string) error {
 	if r.want.Application == "" {
 		return nil
 	}
-	err := order(ctx, r.cluster, r.works, map[string]any{"prefix": "osd pool application set", "pool": r.Name, "app": r.want.Application, "key": osdmap.CopiesKey, "value": text})
+	err := sendMonCommand(ctx, r.cluster, r.heartbeat, map[string]any{
+		"prefix": "osd pool application set", "pool": r.Name, "app": r.want.Application, "key": osdmap.CopiesKey, "value": text,
+	})
 	if err != nil {
-		return fmt.Errorf("note the copies of pool %s: %w", r.Name, err)
+		return fmt.Errorf("record the replica count of pool %s: %w", r.Name, err)
 	}
 	return nil
 }
 
-// changeRule gives the pool its rule, which is made where it is missing. Monitors refuse the CRUSH map when another has come meanwhile.
+// changeRule sets the pool's rule, creating it if necessary. The monitors reject the CRUSH map if it was changed concurrently.
 func (r *raise) changeRule(ctx context.Context) error {
 	if r.To.Rule == r.From.Rule {
 		return nil
 	}
-	err := ceph.Patiently(ctx, r.works, func() error {
+	err := ceph.Patiently(ctx, r.heartbeat, func() error {
 		w, err := read(ctx, r.cluster)
 		if err != nil {
 			return err
 		}
 		p := w.pool(r.Name)
 		if p == nil {
-			return fault.New(fault.NotFound, "pool %s is gone", r.Name)
+			return fault.New(fault.NotFound, "pool %s no longer exists", r.Name)
 		}
 		after, rule, err := placement.WithSpread(w.crush, w.root(r.Name, "").ID, r.want.Copies.To.Spread, r.To.Size)
 		if err != nil {
 			return err
 		}
 		if rule.Name != r.To.Rule {
-			return fault.New(fault.Precondition, "the CRUSH map has changed since the plan was made (a rule %s is there): plan again", rule.Name)
+			return fault.New(fault.Precondition, "the CRUSH map has changed since the plan was created (rule %s already exists): plan again",
+				rule.Name)
 		}
 		if after == w.crush {
 			return nil
@@ -279,7 +315,7 @@ func (r *raise) changeRule(ctx context.Context) error {
 		return ceph.Order(ctx, r.cluster, map[string]any{"prefix": "osd setcrushmap", "prior_version": w.osds.CrushEpoch}, binary)
 	})
 	if err != nil {
-		return fmt.Errorf("make CRUSH rule %s: %w", r.To.Rule, err)
+		return fmt.Errorf("create CRUSH rule %s: %w", r.To.Rule, err)
 	}
 	return r.apply(ctx, [][2]string{{"crush_rule", r.To.Rule}})
 }

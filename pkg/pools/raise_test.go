@@ -4,7 +4,6 @@ import (
 	"errors"
 	"strings"
 	"testing"
-	"testing/synctest"
 
 	"github.com/holdfast-storage/holdfast/pkg/ceph"
 	"github.com/holdfast-storage/holdfast/pkg/executor"
@@ -13,9 +12,10 @@ import (
 	"github.com/holdfast-storage/holdfast/pkg/placement/osdmap"
 	"github.com/holdfast-storage/holdfast/pkg/plan"
 	"github.com/holdfast-storage/holdfast/pkg/rpc/coordinatorapi/coordinatorv1"
+	"github.com/holdfast-storage/holdfast/tests/bubble"
 )
 
-// grown is a cluster that began with one disk and has three hosts now.
+// grown returns a cluster that started with one disk and now has three hosts.
 func grown(t *testing.T) *fakeCeph {
 	t.Helper()
 	f := newFake(t, "1", "1", "1")
@@ -40,13 +40,14 @@ func raising(t *testing.T, f *fakeCeph, name, policy string) (plan.Plan, error) 
 }
 
 func TestAClusterThatGrewGetsItsCopies(t *testing.T) {
-	synctest.Test(t, func(t *testing.T) {
+	bubble.Test(t, func(t *testing.T) {
 		f := grown(t)
 		p, err := raising(t, f, "", "")
-		if err != nil || len(p.Steps) != 1 || p.Token() != string(p.ID) || !strings.Contains(p.Steps[0].What, "copies 1 -> 3, min_size 1 -> 2, spread over osds -> hosts; Ceph copies ") {
+		if err != nil || len(p.Steps) != 1 || p.Token() != string(p.ID) ||
+			!strings.Contains(p.Steps[0].What, "copies 1 -> 3, min_size 1 -> 2, spread over osds -> hosts; Ceph copies ") {
 			t.Fatalf("%+v, %v", p, err)
 		}
-		// The run ends after any of its orders, and another one goes on.
+		// Interrupt the run after each of its commands in turn, and resume with another run.
 		for after := 1; ; after++ {
 			step, err := Steps(f)[KindRaise](p.Steps[0], func(executor.Progress) {})
 			if err != nil {

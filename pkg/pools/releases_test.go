@@ -1,9 +1,11 @@
 package pools
 
 import (
+	"context"
 	"regexp"
 	"testing"
 
+	"github.com/holdfast-storage/holdfast/pkg/ceph"
 	"github.com/holdfast-storage/holdfast/pkg/ceph/answertest"
 )
 
@@ -24,22 +26,37 @@ func TestPoolsOfEachRelease(t *testing.T) {
 				t.Errorf("pool %s is spread by %q", name, domain)
 			}
 		}
-		if lacks, err := lacking(t.Context(), c, "rbd"); err != nil || lacks != (lack{}) {
+		if lacks, err := queryDegraded(t.Context(), c, "rbd"); err != nil || lacks != (degradedCount{}) {
 			t.Errorf("all copies are there, got %+v, %v", lacks, err)
 		}
-		if recovers(t.Context(), c) {
+		if isRecovering(t.Context(), c) {
 			t.Error("nothing is copied")
 		}
 	})
 	answertest.Each(t, "waiting", func(t *testing.T, c answertest.Cluster) {
-		want := len(regexp.MustCompile(`"state":"[^"]*(degraded|undersized)`).FindAll(c.Answer(t, "pg ls-by-pool"), -1)) // in some releases PGs wait with all their copies
-		if lacks, err := lacking(t.Context(), c, "rbd"); err != nil || lacks.pgs != want || lacks.queued != (want > 0) || lacks.objects > 0 != (want > 0) {
+		// in some releases the waiting PGs have all their copies
+		want := len(regexp.MustCompile(`"state":"[^"]*(degraded|undersized)`).FindAll(c.Answer(t, "pg ls-by-pool"), -1))
+		if lacks, err := queryDegraded(t.Context(), c, "rbd"); err != nil || lacks.pgs != want || lacks.queued != (want > 0) ||
+			lacks.objects > 0 != (want > 0) {
 			t.Errorf("%d PGs lack copies, got %+v, %v", want, lacks, err)
 		}
 	})
 	answertest.Each(t, "moving", func(t *testing.T, c answertest.Cluster) {
-		if !recovers(t.Context(), c) {
+		if !isRecovering(t.Context(), c) {
 			t.Error("data is copied")
 		}
 	})
+}
+
+// stalePGs is a manager that has no recent report on a pool's only PG.
+type stalePGs struct{ ceph.Cluster }
+
+func (stalePGs) Mgr(context.Context, map[string]any, []byte) ([]byte, error) {
+	return []byte(`{"pg_stats": [{"state": "stale+active+clean"}]}`), nil
+}
+
+func TestAStalePGDoesNotCountAsComplete(t *testing.T) {
+	if lacks, err := queryDegraded(t.Context(), stalePGs{}, "rbd"); err != nil || lacks.pgs != 1 {
+		t.Errorf("%+v, %v", lacks, err)
+	}
 }

@@ -3,6 +3,7 @@ package pools
 import (
 	"context"
 	"encoding/json"
+	"errors"
 	"fmt"
 	"maps"
 	"math"
@@ -14,65 +15,78 @@ import (
 	"github.com/holdfast-storage/holdfast/pkg/ceph"
 	"github.com/holdfast-storage/holdfast/pkg/executor"
 	"github.com/holdfast-storage/holdfast/pkg/fault"
+	"github.com/holdfast-storage/holdfast/pkg/internal/cephadmin"
+	"github.com/holdfast-storage/holdfast/pkg/internal/shell"
 	"github.com/holdfast-storage/holdfast/pkg/plan"
 	"github.com/holdfast-storage/holdfast/pkg/poll"
 )
 
-// Steps binds the kinds of this package.
+// Steps returns the implementations of this package's step kinds.
 func Steps(c ceph.Cluster) executor.Registry {
-	return executor.Registry{
+	steps := executor.Registry{
 		KindCreate: func(s plan.Step, report func(executor.Progress)) (executor.Step, error) {
-			step := &create{cluster: c, works: func() { report(executor.Progress{}) }}
+			step := &create{cluster: c, heartbeat: func() { report(executor.Progress{}) }}
 			if err := json.Unmarshal(s.Args, &step.Create); err != nil || step.Advice == nil {
-				return nil, fault.New(fault.Invalid, "read pool to make: %w", err)
+				return nil, fault.New(fault.Invalid, "decode the step that creates a pool: %w", err)
 			}
 			return step, nil
 		},
 		KindSet: func(s plan.Step, report func(executor.Progress)) (executor.Step, error) {
-			step := &set{cluster: c, works: func() { report(executor.Progress{}) }}
+			step := &set{cluster: c, heartbeat: func() { report(executor.Progress{}) }}
 			if err := json.Unmarshal(s.Args, &step.Set); err != nil {
-				return nil, fault.New(fault.Invalid, "read pool to set: %w", err)
+				return nil, fault.New(fault.Invalid, "decode the step that changes a pool: %w", err)
 			}
 			return step, nil
 		},
 		KindRaise: func(s plan.Step, report func(executor.Progress)) (executor.Step, error) {
-			step := &raise{set: &set{cluster: c, works: func() { report(executor.Progress{}) }}}
+			step := &raise{set: &set{cluster: c, heartbeat: func() { report(executor.Progress{}) }}}
 			if err := json.Unmarshal(s.Args, &step.want); err != nil {
-				return nil, fault.New(fault.Invalid, "read pool to raise: %w", err)
+				return nil, fault.New(fault.Invalid, "decode the step that adds copies to a pool: %w", err)
 			}
 			step.Set = step.want.Set
 			return step, nil
 		},
 	}
+	steps[KindMinSizeOne] = func(s plan.Step, report func(executor.Progress)) (executor.Step, error) {
+		var args Raise
+		if json.Unmarshal(s.Args, &args) == nil && args.Copies.Pool != "" { // the pool's rule changes, too
+			return steps[KindRaise](s, report)
+		}
+		return steps[KindSet](s, report)
+	}
+	return steps
 }
 
 // create makes a pool.
 type create struct {
 	Create
 
-	cluster ceph.Cluster
-	works   func() // tells that the step is at work
+	cluster   ceph.Cluster
+	heartbeat func() // reports that the step is alive
 }
 
 var _ executor.Step = (*create)(nil)
 
-// Check finds the pool missing, or as it is to be. One that was made with another rule, or larger, is another's.
+// Check fails if the pool exists with another rule or a larger size, because somebody else must have created it.
 func (s *create) Check(ctx context.Context) (executor.State, error) {
-	w, err := patientRead(ctx, s.cluster, s.works)
+	w, err := readWithRetry(ctx, s.cluster, s.heartbeat)
 	if err != nil || w.pool(s.Name) == nil {
 		return executor.Todo, err
 	}
 	if now := w.state(s.Name); now.Rule != s.Name || now.Size > s.Advice.Size {
-		return executor.Todo, fault.New(fault.Precondition, "somebody has made a pool %s of size %d with the rule %s: `holdfast pool set` changes it", s.Name, now.Size, now.Rule)
+		return executor.Todo, fault.New(fault.Precondition,
+			"pool %s was created in the meantime, with size %d and rule %s: use `holdfast pool set` to change it", s.Name, now.Size, now.Rule)
 	}
 	return executor.Begun, nil
 }
 
-// Do makes the rule or profile, the pool, and sets it. Ceph takes each command again where it is done already.
+// Do creates the rule or profile and the pool, and configures it. Every command is idempotent.
 func (s *create) Do(ctx context.Context) error {
 	a := s.Advice
-	pool := map[string]any{"prefix": "osd pool create", "pool": s.Name, "pg_num": a.PGs, "pgp_num": a.PGs, "pool_type": a.Type, "autoscale_mode": "off"}
-	if strings.HasPrefix(s.Name, ".") { // Ceph keeps such names for pools of programs
+	pool := map[string]any{
+		"prefix": "osd pool create", "pool": s.Name, "pg_num": a.PGs, "pgp_num": a.PGs, "pool_type": a.Type, "autoscale_mode": "off",
+	}
+	if strings.HasPrefix(s.Name, ".") { // Ceph reserves such names for internal pools
 		pool["yes_i_really_mean_it"] = true
 	}
 	var commands []map[string]any
@@ -89,12 +103,12 @@ func (s *create) Do(ctx context.Context) error {
 			rule["class"] = a.Policy.Class
 		}
 		commands = append(commands, rule)
-		pool["rule"], pool["size"] = s.Name, a.Size // never larger than wanted, for Check
+		pool["rule"], pool["size"] = s.Name, a.Size // never larger than requested, which Check relies on
 	}
 	commands = append(commands, pool)
 	if a.Type == "erasure" {
 		commands = append(commands, option(s.Name, "allow_ec_overwrites", "true"))
-	} else if a.Size > 1 { // it was made with one copy at least
+	} else if a.Size > 1 { // it was created with at least one copy
 		commands = append(commands, option(s.Name, "size", strconv.Itoa(a.Size)))
 	}
 	commands = append(commands, option(s.Name, "min_size", strconv.Itoa(a.MinSize)))
@@ -102,20 +116,20 @@ func (s *create) Do(ctx context.Context) error {
 		commands = append(commands, map[string]any{"prefix": "osd pool application enable", "pool": s.Name, "app": s.Application})
 	}
 	for _, c := range commands {
-		if err := order(ctx, s.cluster, s.works, c); err != nil {
+		if err := sendMonCommand(ctx, s.cluster, s.heartbeat, c); err != nil {
 			return fmt.Errorf("make pool %s: %w", s.Name, err)
 		}
 	}
 	return nil
 }
 
-// order gives the monitors a command, and sits out elections.
-func order(ctx context.Context, c ceph.Cluster, works func(), command map[string]any) error {
+// sendMonCommand sends a command to the monitors, and retries during elections.
+func sendMonCommand(ctx context.Context, c ceph.Cluster, works func(), command map[string]any) error {
 	return ceph.Patiently(ctx, works, func() error { return ceph.Order(ctx, c, command, nil) })
 }
 
-// patientRead reads what there is, and sits out elections.
-func patientRead(ctx context.Context, c ceph.Cluster, works func()) (w world, err error) {
+// readWithRetry reads the cluster, and retries during elections.
+func readWithRetry(ctx context.Context, c ceph.Cluster, works func()) (w world, err error) {
 	err = ceph.Patiently(ctx, works, func() (err error) {
 		w, err = read(ctx, c)
 		return err
@@ -125,26 +139,27 @@ func patientRead(ctx context.Context, c ceph.Cluster, works func()) (w world, er
 
 func option(pool, name, value string) map[string]any {
 	command := map[string]any{"prefix": "osd pool set", "pool": pool, "var": name, "val": value}
-	if name == "size" && value == "1" { // monitors ask whether one copy is meant
+	if name == "size" && value == "1" { // the monitors require a confirmation for a single copy
 		command["yes_i_really_mean_it"] = true
 	}
 	return command
 }
 
-// Verify finds the pool as it was to be made.
+// Verify checks that the pool matches the plan.
 func (s *create) Verify(ctx context.Context) error {
-	w, err := patientRead(ctx, s.cluster, s.works)
+	w, err := readWithRetry(ctx, s.cluster, s.heartbeat)
 	if err != nil {
 		return err
 	}
 	p := w.pool(s.Name)
 	if p == nil {
-		return fault.New(fault.NotFound, "pool %s is gone since it was made", s.Name)
+		return fault.New(fault.NotFound, "pool %s was created but has since been deleted", s.Name)
 	}
 	a := s.Advice
 	domain, class := w.spread(w.rule(p))
 	if p.Size != a.Size || p.MinSize != a.MinSize || domain != a.Domain || class != a.Policy.Class || p.Erasure() != (a.Type == "erasure") {
-		return fault.New(fault.Precondition, "pool %s is %s of size %d, min_size %d over %s (class %q), and was to be %s of size %d, min_size %d over %s (class %q): a rule or profile of its name was there before",
+		return fault.New(fault.Precondition, "pool %s is %s of size %d, min_size %d over %s (class %q), but should be %s of size %d, "+
+			"min_size %d over %s (class %q): a rule or profile with the same name already existed",
 			s.Name, typeOf(p.Erasure()), p.Size, p.MinSize, domain, class, a.Type, a.Size, a.MinSize, a.Domain, a.Policy.Class)
 	}
 	return nil
@@ -154,14 +169,14 @@ func (s *create) Verify(ctx context.Context) error {
 type set struct {
 	Set
 
-	cluster ceph.Cluster
-	works   func() // tells that the step is at work
+	cluster   ceph.Cluster
+	heartbeat func() // reports that the step is alive
 }
 
 var _ executor.Step = (*set)(nil)
 
-// options are the fields of a pool that a step sets, in order, and those for when its data has come to rest: a smaller size waits for a
-// min_size that it allows, and a larger min_size for the copies that it asks for.
+// options returns two ordered lists of pool options: the options to set now, and the options to set after the data has been copied.
+// min_size is lowered before the size, and raised only once the copies exist.
 func (s *set) options() (list, last [][2]string) {
 	if s.To.MinSize < s.From.MinSize {
 		list = append(list, [2]string{"min_size", strconv.Itoa(s.To.MinSize)})
@@ -178,9 +193,9 @@ func (s *set) options() (list, last [][2]string) {
 	return list, last
 }
 
-// Check refuses a pool that is in none of the states between the plan's.
+// Check fails unless the pool is in the plan's initial or final state, or between them.
 func (s *set) Check(ctx context.Context) (executor.State, error) {
-	w, err := patientRead(ctx, s.cluster, s.works)
+	w, err := readWithRetry(ctx, s.cluster, s.heartbeat)
 	if err != nil {
 		return executor.Todo, err
 	}
@@ -189,29 +204,33 @@ func (s *set) Check(ctx context.Context) (executor.State, error) {
 		return executor.Done, nil
 	case now == s.From:
 		return executor.Todo, nil
-	case between(now.Size, s.From.Size, s.To.Size) && between(now.MinSize, s.From.MinSize, s.To.MinSize) && between(int(now.PGs), int(s.From.PGs), int(s.To.PGs)) && (now.Rule == s.From.Rule || now.Rule == s.To.Rule):
+	case between(now.Size, s.From.Size, s.To.Size) && between(now.MinSize, s.From.MinSize, s.To.MinSize) &&
+		between(int(now.PGs), int(s.From.PGs), int(s.To.PGs)) && (now.Rule == s.From.Rule || now.Rule == s.To.Rule):
 		return executor.Begun, nil
 	default:
-		return executor.Todo, fault.New(fault.Precondition, "pool %s is %+v: the plan knew it as %+v and wants %+v; plan again", s.Name, now, s.From, s.To)
+		return executor.Todo, fault.New(fault.Precondition,
+			"pool %s has the settings %+v, but the plan expects to change them from %+v to %+v: create a new plan",
+			s.Name, now, s.From, s.To)
 	}
 }
 
 func between(n, a, b int) bool { return min(a, b) <= n && n <= max(a, b) }
 
 const (
-	// pgEvery is how often a pool is asked how many PGs it has: the manager adds them little by little.
-	pgEvery = time.Second
-	// copyEvery is how often PGs are asked for their copies: the answer has kilobytes for each.
-	copyEvery = 5 * time.Second
+	// pgPollInterval is the polling interval for pg_num, which the manager raises gradually.
+	pgPollInterval = time.Second
+	// copyPollInterval is the polling interval for PG states. The response has kilobytes per PG.
+	copyPollInterval = 5 * time.Second
 )
 
-// calm is how many looks in a row must find all copies: the manager hears of a new map a moment late.
-const calm = 3
+// stablePolls is the number of consecutive polls that must show all copies as present. One poll is not enough, because the manager learns
+// of a new map slightly late.
+const stablePolls = 3
 
-// stalled is how long PGs may be added, or copies made, without any progress, of theirs or of others in front of them.
-const stalled = 10 * time.Minute
+// stallTimeout is how long splitting or copying may make no progress. Recovery of other pools counts as progress.
+const stallTimeout = 10 * time.Minute
 
-// Do sets what differs, and waits for the PGs.
+// Do sets the options that differ from the plan, and waits for the PGs.
 func (s *set) Do(ctx context.Context) error {
 	list, last := s.options()
 	if err := s.apply(ctx, list); err != nil {
@@ -220,117 +239,96 @@ func (s *set) Do(ctx context.Context) error {
 	if err := s.waitWithMinSize(ctx); err != nil {
 		return err
 	}
-	if err := s.grown(ctx); err != nil || len(last) == 0 {
+	if err := s.awaitPGNum(ctx); err != nil || len(last) == 0 {
 		return err
 	}
-	if err := s.copied(ctx); err != nil {
+	if err := s.awaitCopies(ctx); err != nil {
 		return err
 	}
 	return s.apply(ctx, last)
 }
 
-// waitWithMinSize sets min_size again where monitors have changed it together with the size, as they do by their defaults. The lower one counts: with
-// the higher one PGs would take no writes until new copies are made.
+// waitWithMinSize sets the min_size that applies while the pool waits for new copies. This is needed because the monitors change min_size
+// whenever the size changes. It uses the lower of the old and the new min_size, because with the higher value, PGs would block writes until
+// the new copies exist.
 func (s *set) waitWithMinSize(ctx context.Context) error {
 	if s.To.Size == s.From.Size {
 		return nil
 	}
 	least := min(s.From.MinSize, s.To.MinSize)
-	w, err := patientRead(ctx, s.cluster, s.works)
+	w, err := readWithRetry(ctx, s.cluster, s.heartbeat)
 	if err != nil || w.state(s.Name).MinSize == least {
 		return err
 	}
 	return s.apply(ctx, [][2]string{{"min_size", strconv.Itoa(least)}})
 }
 
-// copied waits until the pool's PGs have all copies. Those of other pools do not matter.
-func (s *set) copied(ctx context.Context) error {
-	still, least, since := 0, lack{pgs: math.MaxInt, objects: math.MaxInt64}, time.Now()
-	return s.until(ctx, copyEvery, func(ctx context.Context) (bool, error) {
-		now, err := lacking(ctx, s.cluster, s.Name)
+// awaitCopies waits until the PGs of this pool have all copies.
+func (s *set) awaitCopies(ctx context.Context) error {
+	still, least, since := 0, degradedCount{pgs: math.MaxInt, objects: math.MaxInt64}, time.Now()
+	return s.pollUntil(ctx, copyPollInterval, func(ctx context.Context) (bool, error) {
+		now, err := queryDegraded(ctx, s.cluster, s.Name)
 		if err != nil {
-			since = time.Now() // nobody knows
+			since = time.Now() // progress is unknown
 			return false, err
 		}
 		if still++; now.pgs > 0 {
 			still = 0
 		}
-		if now.pgs < least.pgs || now.objects < least.objects || now.queued && recovers(ctx, s.cluster) {
+		if now.pgs < least.pgs || now.objects < least.objects || now.queued && isRecovering(ctx, s.cluster) {
 			since = time.Now()
 		}
-		least = lack{pgs: min(least.pgs, now.pgs), objects: min(least.objects, now.objects)}
-		if still == 0 && time.Since(since) > stalled {
+		least = degradedCount{pgs: min(least.pgs, now.pgs), objects: min(least.objects, now.objects)}
+		if still == 0 && time.Since(since) > stallTimeout {
 			return false, fault.New(fault.Precondition,
-				"%d PGs of pool %s lack copies, and for %v none was made: `ceph pg ls-by-pool %s` says which; put that right, then resume the plan", now.pgs, s.Name, stalled, s.Name)
+				"%d PGs of pool %s lack copies, and recovery has made no progress for %v: `ceph pg ls-by-pool %s` lists them; "+
+					"fix the cause, then resume the plan", now.pgs, s.Name, stallTimeout, shell.Quote(s.Name))
 		}
-		return still >= calm, nil
+		return still >= stablePolls, nil
 	})
 }
 
-// lack is what of a pool has not all copies.
-type lack struct {
+// degradedCount counts the degraded PGs and objects of a pool.
+type degradedCount struct {
 	pgs     int
 	objects int64
-	queued  bool // copies are being made, or wait for their turn
+	queued  bool // recovery is running or queued
 }
 
-// inTurn are the states of PGs whose copies are made sooner or later. Those that lack room or have lost objects wait for a person.
-var inTurn = []string{"recovering", "recovery_wait", "backfilling", "backfill_wait"}
-
-// lacking asks the manager what of a pool lacks copies.
-func lacking(ctx context.Context, c ceph.Cluster, pool string) (l lack, err error) {
-	data, err := c.Mgr(ctx, map[string]any{"prefix": "pg ls-by-pool", "poolstr": pool}, nil)
-	if err != nil {
-		return l, err
+// queryDegraded asks the manager for a pool's degraded PGs. A PG in an unknown state counts as degraded.
+func queryDegraded(ctx context.Context, c ceph.Cluster, pool string) (l degradedCount, err error) {
+	pgs, err := cephadmin.PoolPGs(ctx, c, pool)
+	if errors.As(err, new(*json.SyntaxError)) || err == nil && len(pgs) == 0 { // a manager that has just started returns no JSON
+		return l, fault.New(fault.Unavailable, "the Ceph manager does not report any PGs for pool %s yet", pool)
 	}
-	var list struct {
-		PGs []struct {
-			State string `json:"state"`
-			Sum   struct {
-				Degraded int64 `json:"num_objects_degraded"`
-			} `json:"stat_sum"`
-		} `json:"pg_stats"`
-	}
-	if err := json.Unmarshal(data, &list); err != nil {
-		return l, fault.New(fault.Unavailable, "read the PGs of pool %s from %.200q: %w", pool, data, err)
-	}
-	if len(list.PGs) == 0 {
-		return l, fault.New(fault.Unavailable, "the manager knows no PG of pool %s yet", pool)
-	}
-	for _, pg := range list.PGs {
-		states := strings.Split(pg.State, "+")
-		if !slices.Contains(states, "active") || slices.Contains(states, "undersized") || slices.Contains(states, "degraded") {
-			l.pgs, l.objects = l.pgs+1, l.objects+pg.Sum.Degraded
-			l.queued = l.queued || slices.ContainsFunc(states, func(s string) bool { return slices.Contains(inTurn, s) })
+	for _, pg := range pgs {
+		if !pg.State.Complete() {
+			l.pgs, l.objects, l.queued = l.pgs+1, l.objects+pg.Sum.Degraded, l.queued || pg.State.Queued()
 		}
 	}
-	return l, nil
+	return l, err
 }
 
-// recovers reports whether copies of anything are being made, as far as the manager tells: those of other pools may come first.
-func recovers(ctx context.Context, c ceph.Cluster) bool {
-	data, err := c.Mgr(ctx, map[string]any{"prefix": "pg stat"}, nil)
-	var stat struct {
-		Summary struct {
-			Objects int64 `json:"recovering_objects_per_sec"` // left out when there are none
-		} `json:"pg_summary"`
-	}
-	return err != nil || json.Unmarshal(data, &stat) == nil && stat.Summary.Objects > 0
+// isRecovering reports whether recovery is running in any pool, because Ceph may recover other pools first. It returns true if the manager
+// does not respond.
+func isRecovering(ctx context.Context, c ceph.Cluster) bool {
+	rate, err := cephadmin.RecoveryRate(ctx, c)
+	return err != nil || rate > 0
 }
 
 func (s *set) apply(ctx context.Context, options [][2]string) error {
 	for _, o := range options {
-		if err := order(ctx, s.cluster, s.works, option(s.Name, o[0], o[1])); err != nil {
+		if err := sendMonCommand(ctx, s.cluster, s.heartbeat, option(s.Name, o[0], o[1])); err != nil {
 			return fmt.Errorf("set %s of pool %s: %w", o[0], s.Name, err)
 		}
 	}
 	return nil
 }
 
-// until waits, and tells that it does.
-func (s *set) until(ctx context.Context, every time.Duration, done func(context.Context) (bool, error)) error {
+// pollUntil polls the done function, and keeps reporting that the step is alive.
+func (s *set) pollUntil(ctx context.Context, every time.Duration, done func(context.Context) (bool, error)) error {
 	return poll.Until(ctx, every, func() (bool, error) {
-		s.works()
+		s.heartbeat()
 		ok, err := done(ctx)
 		if err != nil && ceph.Passing(err) && ctx.Err() == nil {
 			return false, nil
@@ -339,39 +337,40 @@ func (s *set) until(ctx context.Context, every time.Duration, done func(context.
 	})
 }
 
-// grown waits until the pool has the PGs that it is to have. The manager adds some whenever little data is misplaced.
-func (s *set) grown(ctx context.Context) error {
+// awaitPGNum waits until the pool has its target pg_num. The manager adds PGs whenever little data is misplaced.
+func (s *set) awaitPGNum(ctx context.Context) error {
 	had, since := s.From.PGs, time.Now()
-	return s.until(ctx, pgEvery, func(ctx context.Context) (bool, error) {
+	return s.pollUntil(ctx, pgPollInterval, func(ctx context.Context) (bool, error) {
 		w, err := read(ctx, s.cluster)
 		if err != nil {
-			since = time.Now() // nobody knows
+			since = time.Now() // progress is unknown
 			return false, err
 		}
 		p := w.pool(s.Name)
 		switch {
 		case p == nil:
-			return false, fault.New(fault.NotFound, "pool %s is gone", s.Name)
+			return false, fault.New(fault.NotFound, "pool %s no longer exists", s.Name)
 		case p.PGs == s.To.PGs:
 			return true, nil
-		case p.PGs != had || recovers(ctx, s.cluster):
+		case p.PGs != had || isRecovering(ctx, s.cluster):
 			had, since = p.PGs, time.Now()
-		case time.Since(since) > stalled:
+		case time.Since(since) > stallTimeout:
 			return false, fault.New(fault.Precondition,
-				"pool %s has %d PGs and is to have %d, and for %v the manager has added none: `ceph health detail` says what keeps it; put that right, then resume the plan", s.Name, had, s.To.PGs, stalled)
+				"pool %s has %d PGs instead of %d, and the manager has added none for %v: `ceph health detail` shows why; "+
+					"fix the cause, then resume the plan", s.Name, had, s.To.PGs, stallTimeout)
 		}
 		return false, nil
 	})
 }
 
-// Verify finds the pool as wanted.
+// Verify checks that the pool matches the plan.
 func (s *set) Verify(ctx context.Context) error {
-	w, err := patientRead(ctx, s.cluster, s.works)
+	w, err := readWithRetry(ctx, s.cluster, s.heartbeat)
 	if err != nil {
 		return err
 	}
 	if now := w.state(s.Name); now != s.To {
-		return fault.New(fault.Precondition, "pool %s is %+v, and was to be %+v", s.Name, now, s.To)
+		return fault.New(fault.Precondition, "pool %s is %+v, but should be %+v", s.Name, now, s.To)
 	}
 	return nil
 }

@@ -7,21 +7,21 @@ import (
 	"golang.org/x/sys/unix"
 )
 
-// maxDrift is by how much the clocks of monitors may differ (mon_clock_drift_allowed).
+// maxDrift is the maximum allowed difference between the monitors' clocks (mon_clock_drift_allowed).
 const maxDrift = 50 * time.Millisecond
 
-// clock is what the kernel knows of its own clock.
+// clock is the kernel's state of clock synchronisation.
 type clock struct {
 	synchronised bool
-	off          time.Duration // by which it is known to be wrong, either way
+	off          time.Duration // the known error, in either direction
 }
 
-// readClock asks the kernel, and changes nothing: adjtimex(2) with no mode.
+// readClock calls adjtimex(2) without a mode, which changes nothing.
 func readClock() (clock, error) {
 	var t unix.Timex
 	state, err := unix.Adjtimex(&t)
 	if err != nil {
-		return clock{}, fmt.Errorf("ask for the clock's state: %w", err)
+		return clock{}, fmt.Errorf("read the clock's state: %w", err)
 	}
 	return clockOf(t, state), nil
 }
@@ -39,10 +39,13 @@ func judgeClock(c clock) Finding {
 	const check = "clock"
 	switch {
 	case !c.synchronised:
-		return Finding{check, Warning, "not synchronised", fmt.Sprintf("apt-get install chrony: the clocks of monitors may differ by %s at most", maxDrift)}
+		return Finding{
+			check, Warning, "not synchronised", fmt.Sprintf("apt-get install chrony: the clocks of monitors must not differ by more than %s",
+				maxDrift),
+		}
 	case c.off >= maxDrift:
 		return Finding{check, Warning, fmt.Sprintf("synchronised, but still off by %s", c.off.Round(time.Millisecond)),
-			fmt.Sprintf("wait, and look again (chronyc tracking): the clocks of monitors may differ by %s at most", maxDrift)}
+			fmt.Sprintf("wait, and check again (chronyc tracking): the clocks of monitors must not differ by more than %s", maxDrift)}
 	}
 	return Finding{check, OK, fmt.Sprintf("synchronised, off by %s", c.off.Round(10*time.Microsecond)), ""}
 }

@@ -6,16 +6,20 @@ import (
 	"slices"
 	"strings"
 
+	"github.com/holdfast-storage/holdfast/pkg/internal/shell"
 	"github.com/holdfast-storage/holdfast/pkg/storage"
 )
 
-// inUse are the reasons why a disk cannot be had: somebody works with it now.
+// inUse lists the reason codes that indicate that a disk is currently in use.
 var inUse = []storage.ReasonCode{storage.ReasonMounted, storage.ReasonSwap, storage.ReasonHeld, storage.ReasonBusy}
 
-// emptiable are the reasons that end with a wipe.
-var emptiable = []storage.ReasonCode{storage.ReasonCeph, storage.ReasonContent, storage.ReasonTable, storage.ReasonPartitions, storage.ReasonData}
+// wipeableReasons are the reasons that a wipe removes.
+var wipeableReasons = []storage.ReasonCode{
+	storage.ReasonCeph, storage.ReasonContent, storage.ReasonTable, storage.ReasonPartitions, storage.ReasonData,
+}
 
-// judgeDisks returns a line for the blank disks, and one for each other. blank is how many can get an OSD, all how many can get one or have one.
+// judgeDisks returns one finding for all blank disks together, and a separate finding for each other disk. It also returns two counts: the
+// disks that can get an OSD, and the disks that can get or already have an OSD.
 func judgeDisks(disks []storage.Disk, root bool) (findings []Finding, blank, all int) {
 	var free, hidden []string
 	var size storage.Bytes
@@ -34,38 +38,40 @@ func judgeDisks(disks []storage.Disk, root bool) (findings []Finding, blank, all
 		}
 	}
 	if len(hidden) > 0 {
-		findings = append(findings, Finding{"disks", Unknown, "only root can look at " + few(hidden), "run it with sudo"})
+		findings = append(findings, Finding{"disks", Unknown, "only root can inspect " + abbreviateList(hidden), "run it with sudo"})
 	}
 	blank = len(free)
 	switch {
 	case blank > 0:
-		findings = append(findings, Finding{"disks", OK, fmt.Sprintf("%d blank, %s: %s", blank, size.Decimal(), few(free)), ""})
+		findings = append(findings, Finding{"disks", OK, fmt.Sprintf("%d blank, %s: %s", blank, size.Decimal(), abbreviateList(free)), ""})
 	case len(hidden) == 0:
-		findings = append(findings, Finding{"disks", Warning, "none is blank", "add one, or wipe one; `holdfast up` can also keep its data in files"})
+		findings = append(findings, Finding{
+			"disks", Warning, "no blank disk found", "add or wipe a disk; `holdfast up` can also store its data in files",
+		})
 	}
 	return findings, blank, all + blank
 }
 
-// judgeDisk is about one that is not free.
+// judgeDisk evaluates a disk that is not free.
 func judgeDisk(d storage.Disk) Finding {
 	f := Finding{"disk " + d.Name, OK, d.Size.Decimal() + ", not taken: " + reason(d, inUse), ""}
 	switch {
-	case because(d, inUse):
+	case hasReason(d, inUse):
 	case d.Because(storage.ReasonUnknown):
-		f.Verdict, f.Do = Warning, "look at its cables and at `dmesg`: a disk that does not answer is never taken"
-	case because(d, emptiable) && d.ID != "":
-		f.Verdict, f.Do = Warning, fmt.Sprintf("if nobody needs what is on it: holdfast disks wipe %s", d.ID)
+		f.Verdict, f.Do = Warning, "check the disk's cables and `dmesg`: Holdfast does not use unresponsive disks"
+	case hasReason(d, wipeableReasons) && d.ID != "":
+		f.Verdict, f.Do = Warning, fmt.Sprintf("if its contents are not needed: holdfast disks wipe %s", shell.Quote(string(d.ID)))
 	}
 	return f
 }
 
-func because(d storage.Disk, codes []storage.ReasonCode) bool {
+func hasReason(d storage.Disk, codes []storage.ReasonCode) bool {
 	return slices.ContainsFunc(codes, d.Because)
 }
 
-// reason is the first of these, or else the most telling one.
+// reason returns the first of the disk's reasons whose code is in the given list, or else the disk's most important reason.
 func reason(d storage.Disk, first []storage.ReasonCode) string {
-	if len(d.Mounts) > 0 { // one is enough: a container has many more
+	if len(d.Mounts) > 0 { // one mount point is enough; a container has many more
 		return "mounted at " + slices.MinFunc(d.Mounts, func(a, b string) int { return cmp.Compare(len(a), len(b)) })
 	}
 	for _, r := range d.Reasons {

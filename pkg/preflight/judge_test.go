@@ -13,7 +13,7 @@ import (
 	"github.com/holdfast-storage/holdfast/pkg/storage"
 )
 
-// TestFindingsSayWhatIsAndWhatToDo has what people read: a verdict, and words that must be in it.
+// TestFindingsSayWhatIsAndWhatToDo checks the user-visible output: the verdict, and words that the text must contain.
 func TestFindingsSayWhatIsAndWhatToDo(t *testing.T) {
 	peer := netip.MustParseAddr("10.0.0.2")
 	version := func(major int) *daemon.Version { return &daemon.Version{Major: major, Minor: 2} }
@@ -25,46 +25,52 @@ func TestFindingsSayWhatIsAndWhatToDo(t *testing.T) {
 	}{
 		{"a kernel of Debian 10", judgeKernel("4.19.0-27-amd64"), Blocker, "install Linux 5.6 or newer"},
 		{"a kernel without encrypted connections", judgeKernel("5.10.0-32-amd64"), Warning, "5.11 or newer"},
-		{"a kernel that knows older keys", judgeKernel("6.12.48+deb13-amd64"), OK, "keys of type aes only"},
+		{"a kernel that knows older keys", judgeKernel("6.12.48+deb13-amd64"), OK, "only mount with Ceph keys of type aes"},
 		{"a kernel that knows all keys", judgeKernel("7.0.1"), OK, "Linux 7.0.1"},
 		{"a kernel with an odd name", judgeKernel("custom"), Unknown, "Linux custom"},
 
-		{"the kernel's clients", judgeClients(clients{rbd: true, ceph: true}), OK, "by the kernel's rbd and ceph"},
-		{"FUSE in their place", judgeClients(clients{fuse: true, loop: true}), OK, "by FUSE, which is slower: the kernel has no rbd and no ceph"},
-		{"no way to mount", judgeClients(clients{ceph: true}), Warning, "mount no volumes here"},
+		{"the kernel's clients", judgeClients(clients{rbd: true, ceph: true}), OK, "mounted with the rbd and ceph kernel modules"},
+		{"FUSE in their place", judgeClients(clients{fuse: true, loop: true}), OK,
+			"mounted with FUSE, which is slower: the kernel has no rbd and no ceph"},
+		{"no way to mount", judgeClients(clients{ceph: true}), Warning, "do not mount volumes"},
 
-		{"no kubelet", judgeKubelet(kubelet{}), OK, "none runs here"},
+		{"no kubelet", judgeKubelet(kubelet{}), OK, "not running"},
 		{"kubelet where most have it", judgeKubelet(kubelet{1, "kubelet", "/var/lib/kubelet", ""}), OK, "kubelet (pid 1)"},
-		{"kubelet elsewhere", judgeKubelet(kubelet{1, "kubelet", "/var/lib/k0s/kubelet", ""}), Warning, "sed -i 's#/var/lib/kubelet#/var/lib/k0s/kubelet#' deploy/csi/node.yaml"},
-		{"a runtime and its socket", judgeRuntime([]string{"containerd (pid 7)"}, []string{"/run/containerd/containerd.sock"}, true), OK, "containerd (pid 7), /run/"},
+		{"kubelet elsewhere", judgeKubelet(kubelet{1, "kubelet", "/var/lib/k0s/kubelet", ""}), Warning,
+			"sed -i 's#/var/lib/kubelet#/var/lib/k0s/kubelet#' deploy/csi/node.yaml"},
+		{"a runtime and its socket", judgeRuntime([]string{"containerd (pid 7)"}, []string{"/run/containerd/containerd.sock"}, true), OK,
+			"containerd (pid 7), /run/"},
 		{"kubelet without a runtime", judgeRuntime(nil, nil, true), Warning, "start containerd"},
-		{"neither", judgeRuntime(nil, nil, false), OK, "only Kubernetes needs one"},
+		{"neither", judgeRuntime(nil, nil, false), OK, "only needed for Kubernetes"},
 		{"cgroups of yesterday under kubelet", judgeCgroups(1, true), Warning, "systemd.unified_cgroup_hierarchy=1"},
 		{"cgroups of yesterday without it", judgeCgroups(1, false), OK, "version 1"},
 
 		{"swap before kubelet", judgeSwap(memory{swap: storage.GiB}, false), Warning, "kubelet does not start with swap"},
-		{"memory for all OSDs", judgeMemory(memory{total: 16 * storage.GiB}, 4), OK, "OSDs on 4 disks take 16 GiB"},
+		{"memory for all OSDs", judgeMemory(memory{total: 16 * storage.GiB}, 4), OK, "OSDs on 4 disks need 16 GiB"},
 		{"memory for some OSDs", judgeMemory(memory{total: 16 * storage.GiB}, 5), Warning, "use at most 4 disks"},
-		{"AIO for all OSDs", judgeAIO(6144, 65536, 29), OK, "room for 29 more OSDs"},
+		{"AIO for all OSDs", judgeAIO(6144, 65536, 29), OK, "enough for 29 more OSDs"},
 		{"AIO for some OSDs", judgeAIO(6144, 65536, 30), Warning, "fs.aio-max-nr=1048576"},
 		{"AIO for none", judgeAIO(65000, 65536, 1), Blocker, "fs.aio-max-nr=1048576"},
 		{"no room for monitors", judgeSpace("/var/lib/holdfast", 500*storage.MiB), Blocker, "500 MiB free for /var/lib/holdfast"},
 
 		{"a clock that nobody sets", judgeClock(clockOf(unix.Timex{Status: unix.STA_UNSYNC}, unix.TIME_ERROR)), Warning, "not synchronised"},
-		{"a clock that is off", judgeClock(clockOf(unix.Timex{Offset: -80_000_000, Status: unix.STA_NANO}, unix.TIME_OK)), Warning, "off by 80ms"},
+		{"a clock that is off", judgeClock(clockOf(unix.Timex{Offset: -80_000_000, Status: unix.STA_NANO}, unix.TIME_OK)), Warning,
+			"off by 80ms"},
 		{"a good clock", judgeClock(clockOf(unix.Timex{Offset: 120, Esterror: 300}, unix.TIME_OK)), OK, "off by 300µs"},
 
-		{"no Ceph", judgeVersions("1.0", nil, nil, false), Warning, "no Ceph is installed"},
+		{"no Ceph", judgeVersions("1.0", nil, nil, false), Warning, "Ceph is not installed"},
 		{"Ceph of last decade", judgeVersions("1.0", version(14), nil, false), Blocker, "install Ceph 16 to 20"},
-		{"Ceph of tomorrow", judgeVersions("1.0", version(21), nil, false), Warning, "tested are Ceph 16 to 20"},
+		{"Ceph of tomorrow", judgeVersions("1.0", version(21), nil, false), Warning, "tested with Ceph 16 to 20"},
 		{"libraries of another Ceph", judgeVersions("1.0", version(18), version(16), false), Warning, "its libraries 16.2.0"},
-		{"missing packages", judgePackages([]string{"ceph-mon", "ceph-osd"}, false), Warning, "apt-get install -y --no-install-recommends ceph-mon ceph-osd"},
-		{"missing packages on a node of Kubernetes", judgePackages([]string{"ceph-mon"}, true), OK, "pods bring their own"},
+		{"missing packages", judgePackages([]string{"ceph-mon", "ceph-osd"}, false), Warning,
+			"apt-get install -y --no-install-recommends ceph-mon ceph-osd"},
+		{"missing packages on a node of Kubernetes", judgePackages([]string{"ceph-mon"}, true), OK, "pods need no host packages"},
 
-		{"a peer that gets full packets", judgeRoute(peer, route{mtu: 9000, passes: 9000}), OK, "full packets of 9000 bytes"},
-		{"a switch that drops them", judgeRoute(peer, route{mtu: 9000, passes: 1500}), Blocker, "9000 bytes leave here, at most 1500 arrive there"},
-		{"a router that says so", judgeRoute(peer, route{mtu: 1500, passes: 1480, told: true}), Warning, "to 1480"},
-		{"a peer that is silent", judgeRoute(peer, route{mtu: 1500}), Unknown, "no answer"},
+		{"a peer that gets full packets", judgeRoute(peer, route{mtu: 9000, largestPassed: 9000}), OK, "full-size packets of 9000 bytes"},
+		{"a switch that drops them", judgeRoute(peer, route{mtu: 9000, largestPassed: 1500}), Blocker,
+			"9000 bytes, but only packets of up to 1500 bytes reach the peer"},
+		{"a router that says so", judgeRoute(peer, route{mtu: 1500, largestPassed: 1480, tooBigReported: true}), Warning, "to 1480"},
+		{"a peer that is silent", judgeRoute(peer, route{mtu: 1500}), Unknown, "no response"},
 	} {
 		if text := test.got.Found + " | " + test.got.Do; test.got.Verdict != test.verdict || !strings.Contains(text, test.words) {
 			t.Errorf("%s: got %s: %s; want %s: ...%s...", test.name, test.got.Verdict, text, test.verdict, test.words)
@@ -97,10 +103,14 @@ func TestKubeletsDirectoryIsReadOffItsCommandLine(t *testing.T) {
 }
 
 func TestPortsNameWhoHasThem(t *testing.T) {
-	for _, f := range judgePorts([]Listener{{3300, 7, "ceph-mon"}, {6789, 8, "nginx"}, {6800, 9, "ceph-osd"}, {6801, 9, "ceph-osd"}, {9809, 0, ""}}) {
+	for _, f := range judgePorts([]Listener{
+		{3300, 7, "ceph-mon"}, {6789, 8, "nginx"}, {6800, 9, "ceph-osd"}, {6801, 9, "ceph-osd"}, {9809, 0, ""},
+	}) {
 		want := map[string]string{
-			"port 3300": "ok for the monitor: taken by ceph-mon (pid 7)", "port 6789": "warning for the monitor: taken by nginx (pid 8)",
-			"port 9809": "unknown for the CSI node service: taken, only root sees by whom", "ports 6800-7568": "ok 2 taken by ceph-osd (pid 9); room for 95 more OSDs",
+			"port 3300":       "ok needed for the monitor, but in use by ceph-mon (pid 7)",
+			"port 6789":       "warning needed for the monitor, but in use by nginx (pid 8)",
+			"port 9809":       "unknown needed for the CSI node service, but in use; only root can see by which process",
+			"ports 6800-7568": "ok 2 in use by ceph-osd (pid 9); enough free ports for 95 more OSDs",
 		}[f.Check]
 		if got := string(f.Verdict) + " " + f.Found; got != want {
 			t.Errorf("%s: got %q, want %q", f.Check, got, want)
@@ -108,10 +118,11 @@ func TestPortsNameWhoHasThem(t *testing.T) {
 	}
 }
 
-// TestPortsOfServicesAreThoseOfTheManifests keeps the list from growing old.
+// TestPortsOfServicesAreThoseOfTheManifests keeps the port list from going out of date.
 func TestPortsOfServicesAreThoseOfTheManifests(t *testing.T) {
 	for file, port := range map[string]string{
-		"deploy/csi/node.yaml": "--metrics-listen=127.0.0.1:9809\n            - --metrics-listen=:9287", "cmd/holdfastd/agent.go": `"127.0.0.1:9284"`, "docs/coordinators.md": "127.0.0.1:9285", "docs/commands.md": ":7480",
+		"deploy/csi/node.yaml":   "--metrics-listen=127.0.0.1:9809\n            - --metrics-listen=:9287",
+		"cmd/holdfastd/agent.go": `"127.0.0.1:9284"`, "docs/coordinators.md": "127.0.0.1:9285", "docs/commands.md": ":7480",
 	} {
 		if text, err := os.ReadFile("../../" + file); err != nil || !strings.Contains(string(text), port) {
 			t.Errorf("%s has no %s (%v)", file, port, err)
@@ -164,13 +175,15 @@ disks ok 1 blank, 4 TB: blank (4 TB)`
 	if got := strings.Join(lines, "\n"); got != want {
 		t.Errorf("got\n%s\nwant\n%s", got, want)
 	}
-	if findings, _, _ := judgeDisks([]storage.Disk{because("sda", storage.ReasonUnknown)}, false); len(findings) != 1 || findings[0].Verdict != Unknown || findings[0].Do != "run it with sudo" {
+	if findings, _, _ := judgeDisks([]storage.Disk{because("sda", storage.ReasonUnknown)}, false); len(findings) != 1 ||
+		findings[0].Verdict != Unknown || findings[0].Do != "run it with sudo" {
 		t.Errorf("without root: %+v", findings)
 	}
 }
 
 func TestLibrariesHaveTheVersionThatDpkgSays(t *testing.T) {
-	const status = "Package: librados-dev\nStatus: install ok installed\nVersion: 17.2.1-1\n\nPackage: librados2\nStatus: install ok installed\nPriority: optional\nSource: ceph\nVersion: 18.2.7+ds-1\nDepends: libc6\n"
+	const status = "Package: librados-dev\nStatus: install ok installed\nVersion: 17.2.1-1\n\nPackage: librados2\n" +
+		"Status: install ok installed\nPriority: optional\nSource: ceph\nVersion: 18.2.7+ds-1\nDepends: libc6\n"
 	if v, ok := libraryVersion([]byte(status)); !ok || v != (daemon.Version{Major: 18, Minor: 2, Patch: 7}) {
 		t.Errorf("got %v, %v", v, ok)
 	}

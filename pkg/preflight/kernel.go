@@ -14,7 +14,7 @@ func (l linux) before(major, minor int) bool {
 	return l.major < major || l.major == major && l.minor < minor
 }
 
-// judgeKernel takes the text of /proc/sys/kernel/osrelease: "6.1.0-18-amd64".
+// judgeKernel evaluates the kernel version, given the text of /proc/sys/kernel/osrelease, such as "6.1.0-18-amd64".
 func judgeKernel(release string) Finding {
 	const check = "kernel"
 	found := "Linux " + release
@@ -23,19 +23,23 @@ func judgeKernel(release string) Finding {
 		return Finding{check, Unknown, found, "Holdfast needs Linux 5.6 or newer"}
 	}
 	switch {
-	case l.before(5, 6): // openat2, by which pkg/process tells the own daemons from a container's
-		return Finding{check, Blocker, found, "install Linux 5.6 or newer: Holdfast does not find its daemons on older ones"}
+	// Linux 5.6 added openat2, which pkg/process uses to distinguish the cluster's daemons from a container's.
+	case l.before(5, 6):
+		return Finding{check, Blocker, found, "install Linux 5.6 or newer: Holdfast cannot find its daemons on older kernels"}
 	case l.before(5, 11):
-		return Finding{check, Warning, found, "install 5.11 or newer, or do not encrypt connections: this kernel mounts no volumes over encrypted ones (msgr2)"}
+		return Finding{
+			check, Warning, found,
+			"install Linux 5.11 or newer, or disable connection encryption: this kernel cannot mount volumes over encrypted connections (msgr2)",
+		}
 	case l.before(7, 0):
-		found += ", mounts with Ceph keys of type aes only"
+		found += ", can only mount with Ceph keys of type aes"
 	}
 	return Finding{check, OK, found, ""}
 }
 
-// clients says by what volumes can be mounted.
+// clients are the available ways to mount volumes.
 type clients struct {
-	rbd, ceph  bool // the kernel's own, loaded or to be loaded
+	rbd, ceph  bool // the kernel's modules, loaded or loadable
 	fuse, loop bool
 }
 
@@ -70,12 +74,15 @@ func judgeClients(c clients) Finding {
 			missing = append(missing, m.name)
 		}
 	}
-	why := "the kernel has no " + strings.Join(missing, " and no ")
+	reason := "the kernel has no " + strings.Join(missing, " and no ")
 	switch {
 	case len(missing) == 0:
-		return Finding{check, OK, "by the kernel's rbd and ceph", ""}
+		return Finding{check, OK, "mounted with the rbd and ceph kernel modules", ""}
 	case c.fuse && (c.loop || c.rbd):
-		return Finding{check, OK, "by FUSE, which is slower: " + why, ""}
+		return Finding{check, OK, "mounted with FUSE, which is slower: " + reason, ""}
 	}
-	return Finding{check, Warning, why + ", and /dev/fuse or loop devices are missing", "install a kernel that has them, or mount no volumes here"}
+	return Finding{
+		check, Warning, reason + ", and /dev/fuse or loop devices are missing",
+		"install a kernel that has them, or do not mount volumes on this machine",
+	}
 }

@@ -10,24 +10,26 @@ import (
 	"slices"
 	"strings"
 
+	"github.com/holdfast-storage/holdfast/pkg/internal/shell"
 	"github.com/holdfast-storage/holdfast/pkg/process"
 )
 
-// kubeletDir is where kubelet keeps its files unless it is told otherwise, and where deploy/csi/node.yaml expects them.
+// kubeletDir is kubelet's default directory, which deploy/csi/node.yaml expects.
 const kubeletDir = "/var/lib/kubelet"
 
-// kubelet is what runs as kubelet.
+// kubelet is the running kubelet process.
 type kubelet struct {
 	pid     int // 0: none runs
 	program string
 	dir     string
-	socket  string // of the container runtime, "" if the command line does not name it
+	socket  string // the container runtime's socket; "" if no flag names it
 }
 
-// findKubelet reads kubelet's directory off its command line. read reads a file of the machine: microk8s keeps the flags in one.
+// findKubelet gets kubelet's directory from its command line. The read function reads a file on the machine, which is needed because
+// microk8s stores the flags in a file.
 func findKubelet(running []process.Visible, read func(name string) string) kubelet {
 	for _, p := range running {
-		if p.Apart { // kind's and its like: a node in a container
+		if p.Apart { // a node in a container, as with kind
 			continue
 		}
 		dir := ""
@@ -55,12 +57,13 @@ func judgeKubelet(k kubelet) Finding {
 	const check = "kubelet"
 	switch k.dir {
 	case "":
-		return Finding{check, OK, "none runs here; only Kubernetes needs one", ""}
+		return Finding{check, OK, "not running; only needed for Kubernetes", ""}
 	case kubeletDir:
 		return Finding{check, OK, fmt.Sprintf("%s (pid %d), directory %s", k.program, k.pid, k.dir), ""}
 	}
 	return Finding{check, Warning, fmt.Sprintf("%s (pid %d), directory %s", k.program, k.pid, k.dir),
-		fmt.Sprintf("before `kubectl apply -k deploy/`: sed -i 's#%s#%s#' deploy/csi/node.yaml", kubeletDir, k.dir)}
+		fmt.Sprintf("add %s to the operator's arguments; without the operator, before `kubectl apply -k deploy/`: sed -i %s deploy/csi/node.yaml",
+			shell.Quote("--kubelet-dir="+k.dir), shell.Quote("s#"+kubeletDir+"#"+k.dir+"#"))}
 }
 
 // runtimeSockets are where container runtimes listen for kubelet.
@@ -69,7 +72,8 @@ var runtimeSockets = [...]string{
 	"/run/k3s/containerd/containerd.sock", "/run/k0s/containerd.sock", "/var/snap/microk8s/common/run/containerd.sock",
 }
 
-// findRuntime returns the runtimes' processes and sockets, of which kubelet's command line may name one. It asks none of them anything.
+// findRuntime returns the processes and sockets of the container runtimes. The caller passes the socket named on kubelet's command line, if
+// any. findRuntime does not connect to any socket.
 func findRuntime(root string, running []process.Visible, named string) (programs, sockets []string) {
 	for _, p := range running {
 		if name := p.Program(); slices.Contains([]string{"containerd", "crio", "cri-dockerd", "dockerd"}, name) && !p.Apart {
@@ -86,21 +90,21 @@ func findRuntime(root string, running []process.Visible, named string) (programs
 
 func judgeRuntime(programs, sockets []string, kubernetes bool) Finding {
 	const check = "runtime"
-	found := few(append(slices.Clone(programs), sockets...))
+	found := abbreviateList(append(slices.Clone(programs), sockets...))
 	switch {
 	case len(programs) > 0 && len(sockets) > 0:
 		return Finding{check, OK, found, ""}
 	case !kubernetes:
-		return Finding{check, OK, cmp.Or(found, "no container runtime; only Kubernetes needs one"), ""}
+		return Finding{check, OK, cmp.Or(found, "no container runtime; only needed for Kubernetes"), ""}
 	case len(programs) > 0:
-		return Finding{check, Warning, found + " without a socket in any usual place", "see kubelet's containerRuntimeEndpoint"}
+		return Finding{check, Warning, found + " is running, but has no socket at a standard path", "see kubelet's containerRuntimeEndpoint"}
 	case len(sockets) > 0:
 		return Finding{check, Warning, found + " without a process", "start the container runtime: pods do not start without it"}
 	}
-	return Finding{check, Warning, "no container runtime runs", "start containerd or CRI-O: pods do not start without it"}
+	return Finding{check, Warning, "no container runtime is running", "start containerd or CRI-O: pods do not start without it"}
 }
 
-// cgroupVersion is 0 where no cgroups are mounted.
+// cgroupVersion returns the cgroup version, or 0 if no cgroups are mounted.
 func cgroupVersion(root string) int {
 	dir := filepath.Join(root, "sys/fs/cgroup")
 	if _, err := os.Stat(filepath.Join(dir, "cgroup.controllers")); err == nil {
@@ -116,11 +120,14 @@ func judgeCgroups(version int, kubernetes bool) Finding {
 	const check = "cgroups"
 	switch {
 	case version == 0:
-		return Finding{check, Unknown, "none are mounted at /sys/fs/cgroup", "Kubernetes needs version 2"}
+		return Finding{check, Unknown, "not mounted at /sys/fs/cgroup", "Kubernetes needs version 2"}
 	case version == 1 && !kubernetes:
 		return Finding{check, OK, "version 1; only Kubernetes needs version 2", ""}
 	case version == 1:
-		return Finding{check, Warning, "version 1", "boot with systemd.unified_cgroup_hierarchy=1: from 1.35 on kubelet does not start with version 1 by default"}
+		return Finding{
+			check, Warning, "version 1",
+			"boot with systemd.unified_cgroup_hierarchy=1: kubelet 1.35 and later does not start with cgroup v1 by default",
+		}
 	}
 	return Finding{check, OK, "version 2", ""}
 }

@@ -13,10 +13,12 @@ import (
 	"strings"
 )
 
-// Listener is a TCP port that somebody listens on.
+// Listener is a listening TCP port and its process.
 type Listener struct {
 	Port int
-	PID  int    // 0 if it cannot be seen: without root, in another pid namespace, for a socket of the kernel
+	// PID is 0 if the process is not visible: when not running as root, for a process in another PID namespace, or for a socket that the
+	// kernel owns.
+	PID  int
 	Name string // of the process
 }
 
@@ -28,7 +30,8 @@ func (l Listener) String() string {
 	return fmt.Sprintf("%s (pid %d)", l.Name, l.PID)
 }
 
-// Listeners returns who listens on the ports that wanted accepts, in this network namespace. root is the machine's root directory.
+// Listeners returns the listeners in this network namespace on the ports for which wanted returns true. The root parameter is the machine's
+// root directory.
 func Listeners(root string, wanted func(port int) bool) ([]Listener, error) {
 	ports := map[string]int{} // by inode
 	for _, table := range [...]string{"tcp", "tcp6"} {
@@ -37,9 +40,9 @@ func Listeners(root string, wanted func(port int) bool) ([]Listener, error) {
 			continue
 		}
 		if err != nil {
-			return nil, fmt.Errorf("read who listens: %w", err)
+			return nil, fmt.Errorf("list the listening sockets: %w", err)
 		}
-		for inode, port := range listening(f) {
+		for inode, port := range listeningPorts(f) {
 			if wanted(port) {
 				ports[inode] = port
 			}
@@ -49,12 +52,12 @@ func Listeners(root string, wanted func(port int) bool) ([]Listener, error) {
 	if len(ports) == 0 {
 		return nil, nil
 	}
-	return holders(root, ports), nil
+	return socketOwners(root, ports), nil
 }
 
-// listening returns the ports that somebody listens on by the inodes of their sockets, from a table of proc(5) net/tcp: field 1 is
-// ADDRESS:PORT in hex, field 3 the state (0A: listen), field 9 the inode.
-func listening(table io.Reader) map[string]int {
+// listeningPorts returns the listening ports, keyed by socket inode. It parses a table in the format of /proc/net/tcp (proc(5)), in which
+// field 1 is ADDRESS:PORT in hex, field 3 is the state (0A means listening), and field 9 is the inode.
+func listeningPorts(table io.Reader) map[string]int {
 	ports := map[string]int{}
 	for lines := bufio.NewScanner(table); lines.Scan(); {
 		fields := strings.Fields(lines.Text())
@@ -69,8 +72,8 @@ func listening(table io.Reader) map[string]int {
 	return ports
 }
 
-// holders finds the processes that have the sockets open, one for each port.
-func holders(root string, ports map[string]int) []Listener {
+// socketOwners finds the processes that have the sockets open, one for each port.
+func socketOwners(root string, ports map[string]int) []Listener {
 	found := map[int]Listener{}
 	for _, port := range ports {
 		found[port] = Listener{Port: port}

@@ -11,7 +11,7 @@ import (
 	"github.com/holdfast-storage/holdfast/pkg/storage"
 )
 
-// memory is what /proc/meminfo tells.
+// memory has the totals of /proc/meminfo.
 type memory struct{ total, swap storage.Bytes }
 
 func parseMemory(meminfo string) memory {
@@ -28,21 +28,21 @@ func parseMemory(meminfo string) memory {
 	return m
 }
 
-// judgeMemory takes the number of disks that have an OSD or can have one.
+// judgeMemory evaluates the machine's memory. The disks parameter is the number of disks that have an OSD or could get one.
 func judgeMemory(m memory, disks int) Finding {
 	const check = "memory"
 	each := placement.DefaultPolicy().OSDMemory
 	need := storage.Bytes(disks) * each
 	switch {
 	case m.total == 0:
-		return Finding{check, Unknown, "/proc/meminfo does not say how much there is", ""}
+		return Finding{check, Unknown, "/proc/meminfo does not show the total memory", ""}
 	case disks == 0:
 		return Finding{check, OK, m.total.String(), ""}
 	case need > m.total:
-		return Finding{check, Warning, fmt.Sprintf("%s; OSDs on %d disks take %s", m.total, disks, need),
+		return Finding{check, Warning, fmt.Sprintf("%s; OSDs on %d disks need %s", m.total, disks, need),
 			fmt.Sprintf("add memory, use at most %d disks, or lower osd_memory_target, which is %s", m.total/each, each)}
 	}
-	return Finding{check, OK, fmt.Sprintf("%s; OSDs on %d disks take %s", m.total, disks, need), ""}
+	return Finding{check, OK, fmt.Sprintf("%s; OSDs on %d disks need %s", m.total, disks, need), ""}
 }
 
 func judgeSwap(m memory, kubernetes bool) Finding {
@@ -50,11 +50,11 @@ func judgeSwap(m memory, kubernetes bool) Finding {
 	if m.swap == 0 {
 		return Finding{check, OK, "none", ""}
 	}
-	why := "OSDs in swap are slow, and kubelet does not start with swap unless it is told to"
+	reason := "OSDs in swap are slow, and kubelet does not start with swap unless it is configured for it"
 	if kubernetes {
-		why = "OSDs in swap are slow"
+		reason = "OSDs in swap are slow"
 	}
-	return Finding{check, Warning, m.swap.String(), "swapoff -a, and remove it from /etc/fstab: " + why}
+	return Finding{check, Warning, m.swap.String(), "run `swapoff -a`, and remove the swap entry from /etc/fstab: " + reason}
 }
 
 // aioPerOSD is how many asynchronous requests an OSD reserves: 1024 (bdev_aio_max_queue_depth) for its data and as many for its database,
@@ -70,16 +70,16 @@ func readNumber(root, name string) (int, error) {
 	return strconv.Atoi(strings.TrimSpace(string(text)))
 }
 
-// judgeAIO takes the number of blank disks: the OSDs that run have what they need.
+// judgeAIO counts only blank disks, because running OSDs already have their reservation.
 func judgeAIO(used, limit, blank int) Finding {
 	const check = "aio"
-	room := max(limit-used, 0) / aioPerOSD
-	found := fmt.Sprintf("fs.aio-max-nr is %d: room for %d more OSDs", limit, room)
-	if room >= max(blank, 1) {
+	space := max(limit-used, 0) / aioPerOSD
+	found := fmt.Sprintf("fs.aio-max-nr is %d: enough for %d more OSDs", limit, space)
+	if space >= max(blank, 1) {
 		return Finding{check, OK, found, ""}
 	}
 	verdict := Warning
-	if room == 0 {
+	if space == 0 {
 		verdict = Blocker
 	}
 	return Finding{check, verdict, found, "echo fs.aio-max-nr=1048576 > /etc/sysctl.d/90-ceph.conf && sysctl --system"}

@@ -12,7 +12,7 @@ import (
 	"strings"
 )
 
-// What a tunnel adds to each packet, in bytes.
+// The overhead of tunnels per packet, in bytes.
 const (
 	ipipOverhead  = 20
 	vxlanOverhead = 50
@@ -27,7 +27,7 @@ type link struct {
 	overhead int
 }
 
-// readLinks reads the interfaces of the network namespace that root's /sys shows, but loopback.
+// readLinks reads the interfaces in root's /sys, except loopback.
 func readLinks(root string) ([]link, error) {
 	dir := filepath.Join(root, "sys/class/net")
 	entries, err := os.ReadDir(dir)
@@ -37,7 +37,7 @@ func readLinks(root string) ([]link, error) {
 	var links []link
 	for _, entry := range entries {
 		read := func(name string) string {
-			text, _ := os.ReadFile(filepath.Join(dir, entry.Name(), name)) // an interface may go meanwhile
+			text, _ := os.ReadFile(filepath.Join(dir, entry.Name(), name)) // an interface may disappear meanwhile
 			return strings.TrimSpace(string(text))
 		}
 		flags, _ := strconv.ParseUint(strings.TrimPrefix(read("flags"), "0x"), 16, 32)
@@ -60,7 +60,8 @@ func readLinks(root string) ([]link, error) {
 	return links, nil
 }
 
-// judgeLinks names the interfaces that carry the machine's traffic, and tunnels that do not fit into any of them.
+// judgeLinks reports the interfaces that carry the machine's traffic, and any tunnel whose packets are too large for all of those
+// interfaces.
 func judgeLinks(links []link) []Finding {
 	const check = "mtu"
 	carriers := slices.DeleteFunc(slices.Clone(links), func(l link) bool { return !l.physical })
@@ -74,11 +75,12 @@ func judgeLinks(links []link) []Finding {
 	for _, c := range carriers {
 		names = append(names, fmt.Sprintf("%s %d", c.name, c.mtu))
 	}
-	findings := []Finding{{check, OK, few(names), ""}}
+	findings := []Finding{{check, OK, abbreviateList(names), ""}}
 	widest := slices.MaxFunc(carriers, func(a, b link) int { return cmp.Compare(a.mtu, b.mtu) })
 	for _, l := range links {
 		if fits := widest.mtu - l.overhead; l.tunnel != "" && l.mtu > fits {
-			findings = append(findings, Finding{check, Warning, fmt.Sprintf("%s tunnel %s has %d, and %s below it %d", l.tunnel, l.name, l.mtu, widest.name, widest.mtu),
+			findings = append(findings, Finding{check, Warning, fmt.Sprintf("%s tunnel %s has MTU %d, and the underlying interface %s has MTU %d",
+				l.tunnel, l.name, l.mtu, widest.name, widest.mtu),
 				fmt.Sprintf("set the MTU of the pod network to %d: the tunnel adds %d bytes to each packet", fits, l.overhead)})
 		}
 	}

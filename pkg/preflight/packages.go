@@ -12,7 +12,7 @@ import (
 	"github.com/holdfast-storage/holdfast/pkg/fault"
 )
 
-// csiPrograms are what the CSI services call beside Ceph's daemons, each with its Debian package.
+// csiPrograms are the programs that the CSI services need, each with its Debian package.
 var csiPrograms = [...][2]string{
 	{"ceph-fuse", "ceph-fuse"},
 	{"qemu-storage-daemon", "qemu-system-common"},
@@ -21,11 +21,11 @@ var csiPrograms = [...][2]string{
 	{"mkfs.ext4", "e2fsprogs"},
 }
 
-// qemuRBD is the plug-in that lets qemu-storage-daemon speak RBD; a file, not a program.
+// qemuRBD is the plug-in that lets qemu-storage-daemon use RBD. It is a file pattern, not a program name.
 const qemuRBD = "/usr/lib/*/qemu/block-rbd.so"
 
-// MissingPackages returns the Debian packages that a cluster on this machine needs and has (says whether a program is there) misses. csi:
-// volumes are to be mounted, too.
+// MissingPackages returns the Debian packages that a cluster on this machine needs and that are not installed. It calls the given function
+// to check whether a program exists. If csi is true, the packages for mounting volumes are included.
 func MissingPackages(has func(program string) bool, csi bool) []string {
 	var missing []string
 	for program, pkg := range daemon.Programs() {
@@ -44,29 +44,31 @@ func MissingPackages(has func(program string) bool, csi bool) []string {
 	return slices.Compact(missing)
 }
 
-// installCommand installs all of them at once.
+// installCommand returns a single command that installs all the given packages.
 func installCommand(packages []string) string {
 	return "apt-get install -y --no-install-recommends " + strings.Join(packages, " ")
 }
 
-// CheckPackages names everything that this machine misses in one command.
+// CheckPackages returns an error with one command that installs all missing packages.
 func CheckPackages(csi bool) error {
 	if missing := MissingPackages(Has("/"), csi); len(missing) > 0 {
-		return fault.New(fault.Precondition, "programs are missing: install them with\n  %s", installCommand(missing))
+		return fault.New(fault.Precondition, "required programs are missing: install them with\n  %s", installCommand(missing))
 	}
 	return nil
 }
 
-// CheckGateway says what a gateway for S3 misses on this machine.
+// CheckGateway returns an error if the programs of the S3 gateway are missing.
 func CheckGateway() error {
 	has := Has("/")
 	if has("radosgw") && has("radosgw-admin") {
 		return nil
 	}
-	return fault.New(fault.Precondition, "the gateway for S3 needs programs that are missing: install them with\n  %s", installCommand([]string{"radosgw"}))
+	return fault.New(fault.Precondition, "programs that the S3 gateway needs are missing: install them with\n  %s",
+		installCommand([]string{"radosgw"}))
 }
 
-// Has looks for programs below root, also where root's PATH is a user's (after su without -), and for files by a pattern.
+// Has returns a function that reports whether a program, or a file that matches a pattern, exists below root. It also searches sbin, which
+// is missing from root's PATH after a plain `su` (as opposed to `su -`).
 func Has(root string) func(program string) bool {
 	dirs := append(filepath.SplitList(os.Getenv("PATH")), "/usr/sbin", "/sbin")
 	return func(program string) bool {
@@ -85,9 +87,12 @@ func judgePackages(missing []string, kubernetes bool) Finding {
 	const check = "packages"
 	switch {
 	case len(missing) == 0:
-		return Finding{check, OK, "all that `holdfast up` needs are installed", ""}
+		return Finding{check, OK, "all packages that `holdfast up` needs are installed", ""}
 	case kubernetes:
-		return Finding{check, OK, "pods bring their own; `holdfast up` would miss some", ""}
+		return Finding{check, OK, "pods need no host packages; some packages for `holdfast up` are missing", ""}
 	}
-	return Finding{check, Warning, fmt.Sprintf("%d that `holdfast up` needs are missing; pods bring their own", len(missing)), installCommand(missing)}
+	return Finding{
+		check, Warning, fmt.Sprintf("%d packages that `holdfast up` needs are missing; pods do not need them",
+			len(missing)), installCommand(missing),
+	}
 }

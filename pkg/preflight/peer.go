@@ -26,33 +26,39 @@ func ParsePeer(text string) (netip.Addr, error) {
 	return peer.Unmap(), nil
 }
 
-// route is what came of packets to a peer.
+// route is the result of probing the path to a peer.
 type route struct {
-	mtu    int  // of the interface by which they leave
-	passes int  // size of the largest one that was answered; 0: none
-	told   bool // a router said that larger ones do not fit
+	mtu            int  // the MTU of the outgoing interface
+	largestPassed  int  // size of the largest packet that got a reply; 0: none
+	tooBigReported bool // a router reported that larger packets do not fit
 }
 
 func judgeRoute(peer netip.Addr, r route) Finding {
 	check := "mtu to " + peer.String()
-	found := fmt.Sprintf("%d bytes leave here, at most %d arrive there", r.mtu, r.passes)
+	found := fmt.Sprintf("the local MTU is %d bytes, but only packets of up to %d bytes reach the peer", r.mtu, r.largestPassed)
 	switch {
-	case r.passes == 0:
-		return Finding{check, Unknown, "no answer to pings", "check the address, and that firewalls let ICMP through"}
-	case r.passes >= r.mtu:
-		return Finding{check, OK, fmt.Sprintf("full packets of %d bytes arrive", r.mtu), ""}
-	case r.told:
-		return Finding{check, Warning, found, fmt.Sprintf("set the MTU of both machines to %d; until then each connection has to find out", r.passes)}
+	case r.largestPassed == 0:
+		return Finding{check, Unknown, "no response to pings", "check the address, and that firewalls let ICMP through"}
+	case r.largestPassed >= r.mtu:
+		return Finding{check, OK, fmt.Sprintf("full-size packets of %d bytes reach the peer", r.mtu), ""}
+	case r.tooBigReported:
+		return Finding{
+			check, Warning, found, fmt.Sprintf("set the MTU of both machines to %d; until then each connection has to discover the path MTU",
+				r.largestPassed),
+		}
 	}
-	return Finding{check, Blocker, found, "set one MTU on both machines and all switches between them: larger packets vanish, and connections can hang"}
+	return Finding{
+		check, Blocker, found,
+		"set the same MTU on both machines and all switches between them: larger packets are silently dropped, and connections can hang",
+	}
 }
 
 const (
-	smallest = 68 // bytes: a packet that every network carries
-	vlanTag  = 4  // bytes: with an MTU of 1500, machines take packets of 1504
+	minPacketSize = 68 // in bytes; every network carries a packet of this size
+	vlanTag       = 4  // in bytes; with an MTU of 1500, machines accept 1504 bytes
 )
 
-// measure finds out which packets reach the peer in one piece, by pings that must not be fragmented.
+// measure determines the largest packet that reaches the peer unfragmented, by sending pings with fragmentation disabled.
 func measure(ctx context.Context, peer netip.Addr) (route, error) {
 	mtu, err := mtuTowards(ctx, peer)
 	if err != nil {
@@ -65,15 +71,15 @@ func measure(ctx context.Context, peer netip.Addr) (route, error) {
 	defer unix.Close(p.fd)
 	r := route{mtu: mtu}
 	start := time.Now()
-	if !p.reaches(ctx, smallest) {
+	if !p.reaches(ctx, minPacketSize) {
 		return r, ctx.Err()
 	}
-	p.patience = min(max(10*time.Since(start), 200*time.Millisecond), p.patience)
+	p.timeout = min(max(10*time.Since(start), 200*time.Millisecond), p.timeout)
 	if p.reaches(ctx, mtu) {
-		r.passes = mtu
+		r.largestPassed = mtu
 		return r, nil
 	}
-	low, high := smallest, mtu // low arrives, high does not
+	low, high := minPacketSize, mtu // a packet of size low arrives; one of size high does not
 	for high-low > 1 && ctx.Err() == nil {
 		if middle := (low + high) / 2; p.reaches(ctx, middle) {
 			low = middle
@@ -81,18 +87,18 @@ func measure(ctx context.Context, peer netip.Addr) (route, error) {
 			high = middle
 		}
 	}
-	r.passes, r.told = low, p.told
-	if !r.told && low%10 == vlanTag {
-		r.passes -= vlanTag
+	r.largestPassed, r.tooBigReported = low, p.tooBigReported
+	if !r.tooBigReported && low%10 == vlanTag {
+		r.largestPassed -= vlanTag
 	}
 	return r, ctx.Err()
 }
 
-// mtuTowards returns that of the interface by which packets to the peer leave. A UDP socket that connects sends nothing.
+// mtuTowards returns the MTU of the interface that leads to the peer. Connecting a UDP socket sends nothing.
 func mtuTowards(ctx context.Context, peer netip.Addr) (int, error) {
 	conn, err := (&net.Dialer{}).DialContext(ctx, "udp", netip.AddrPortFrom(peer, 9).String())
 	if err != nil {
-		return 0, fmt.Errorf("find the way to %s: %w", peer, err)
+		return 0, fmt.Errorf("find a route to %s: %w", peer, err)
 	}
 	defer conn.Close()
 	from := conn.LocalAddr().(*net.UDPAddr).IP
@@ -101,30 +107,30 @@ func mtuTowards(ctx context.Context, peer netip.Addr) (int, error) {
 		return 0, fmt.Errorf("list network interfaces: %w", err)
 	}
 	for _, i := range interfaces {
-		addresses, _ := i.Addrs() // it may go meanwhile
+		addresses, _ := i.Addrs() // it may disappear meanwhile
 		if slices.ContainsFunc(addresses, func(a net.Addr) bool { n, ok := a.(*net.IPNet); return ok && n.IP.Equal(from) }) {
 			return i.MTU, nil
 		}
 	}
-	return 0, fault.New(fault.NotFound, "no interface has the address %s, from which packets to %s leave", from, peer)
+	return 0, fault.New(fault.NotFound, "no interface has the address %s, the source address for packets to %s", from, peer)
 }
 
 // pinger sends ICMP echo requests that no machine on the way may fragment.
 type pinger struct {
-	fd       int
-	request  icmp.Type
-	reply    icmp.Type
-	header   int // bytes of the IP and ICMP headers
-	raw      bool
-	id, seq  int
-	patience time.Duration
-	told     bool
+	fd             int
+	request        icmp.Type
+	reply          icmp.Type
+	header         int // bytes of the IP and ICMP headers
+	raw            bool
+	id, seq        int
+	timeout        time.Duration
+	tooBigReported bool
 }
 
 func newPinger(peer netip.Addr) (*pinger, error) {
-	p := &pinger{request: ipv4.ICMPTypeEcho, reply: ipv4.ICMPTypeEchoReply, header: 20 + 8, id: unix.Getpid() & 0xffff, patience: time.Second}
+	p := &pinger{request: ipv4.ICMPTypeEcho, reply: ipv4.ICMPTypeEchoReply, header: 20 + 8, id: unix.Getpid() & 0xffff, timeout: time.Second}
 	family, protocol := unix.AF_INET, unix.IPPROTO_ICMP
-	level, option, value := unix.IPPROTO_IP, unix.IP_MTU_DISCOVER, unix.IP_PMTUDISC_PROBE // never fragment, and forget what is known of the way
+	level, option, value := unix.IPPROTO_IP, unix.IP_MTU_DISCOVER, unix.IP_PMTUDISC_PROBE // never fragment, and ignore the cached path MTU
 	var address unix.Sockaddr = &unix.SockaddrInet4{Addr: [4]byte(peer.AsSlice())}
 	if peer.Is6() {
 		p.request, p.reply, p.header = ipv6.ICMPTypeEchoRequest, ipv6.ICMPTypeEchoReply, 40+8
@@ -142,7 +148,7 @@ func newPinger(peer netip.Addr) (*pinger, error) {
 		return nil, fmt.Errorf("open a socket for pings: %w", err)
 	}
 	if err = unix.SetsockoptInt(p.fd, level, option, value); err == nil && peer.Is6() {
-		err = unix.SetsockoptInt(p.fd, level, unix.IPV6_RECVERR, 1) // IPv4 tells what routers say without
+		err = unix.SetsockoptInt(p.fd, level, unix.IPV6_RECVERR, 1) // IPv4 reports routers' errors without this
 	}
 	if err == nil {
 		err = unix.Connect(p.fd, address)
@@ -162,7 +168,7 @@ func zone(peer netip.Addr) uint32 {
 	return uint32(i.Index)
 }
 
-// reaches reports whether a packet of so many bytes is answered. It asks twice, because packets get lost.
+// reaches reports whether a packet of this size gets a reply. It tries twice, because packets get lost.
 func (p *pinger) reaches(ctx context.Context, size int) bool {
 	for range 2 {
 		if ctx.Err() == nil && p.ping(size) {
@@ -180,11 +186,11 @@ func (p *pinger) ping(size int) bool {
 		return false
 	}
 	if _, err := unix.Write(p.fd, packet); err != nil {
-		p.hears(err)
+		p.recordTooBig(err)
 		return false
 	}
 	buffer := make([]byte, 1<<16)
-	for deadline := time.Now().Add(p.patience); ; {
+	for deadline := time.Now().Add(p.timeout); ; {
 		left := time.Until(deadline)
 		if left <= 0 {
 			return false
@@ -198,20 +204,23 @@ func (p *pinger) ping(size int) bool {
 			continue
 		}
 		if err != nil {
-			p.hears(err)
+			p.recordTooBig(err)
 			return false
 		}
-		if p.answers(buffer[:n]) {
+		if p.isReply(buffer[:n]) {
 			return true
 		}
 	}
 }
 
-// hears takes note of a router's word that a packet does not fit.
-func (p *pinger) hears(err error) { p.told = p.told || errors.Is(err, unix.EMSGSIZE) }
+// recordTooBig records a router's report that a packet is too large.
+func (p *pinger) recordTooBig(err error) {
+	p.tooBigReported = p.tooBigReported || errors.Is(err, unix.EMSGSIZE)
+}
 
-// answers reports whether a packet is the reply to the last request. Raw sockets of IPv4 see the IP header, and the replies to other programs.
-func (p *pinger) answers(packet []byte) bool {
+// isReply reports whether a packet is the reply to the last request. Raw IPv4 sockets also receive the IP header, and replies that are
+// meant for other programs.
+func (p *pinger) isReply(packet []byte) bool {
 	protocol := unix.IPPROTO_ICMPV6
 	if p.reply == ipv4.ICMPTypeEchoReply {
 		protocol = unix.IPPROTO_ICMP

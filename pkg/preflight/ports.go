@@ -9,39 +9,43 @@ import (
 	"github.com/holdfast-storage/holdfast/pkg/daemon"
 )
 
-// PortsPerOSD is the most that one OSD binds: four messengers, v1 and v2 each.
+// PortsPerOSD is the maximum number of ports that one OSD binds: a v1 and a v2 port for each of four messengers.
 const PortsPerOSD = 8
 
-// The ports of Ceph's daemons but monitors (ms_bind_port_min, ms_bind_port_max): each takes the first that are free.
+// The port range of Ceph's daemons other than monitors (ms_bind_port_min, ms_bind_port_max). Each daemon takes the first free ports.
 const (
 	firstDaemonPort = 6800
 	lastDaemonPort  = 7568
 )
 
-// service is who needs one certain port.
+// service is a service that needs a fixed port.
 type service struct {
 	port    int
 	name    string
-	program string // that may have it
-	instead string // what to do if somebody else has it
+	program string // the program that is allowed to use the port
+	advice  string // the advice if another program uses the port
 }
 
 var services = [...]service{
-	{daemon.MonPortV2, "monitor", "ceph-mon", "free it if a monitor is to use this machine's address; `holdfast up` and pods take other ports"},
-	{daemon.MonPortV1, "monitor", "ceph-mon", "free it if a monitor is to use this machine's address; `holdfast up` and pods take other ports"},
-	{7480, "coordinator", "holdfastd", "free it, or name another port in `holdfast coordinator init --member`"},
-	{9284, "agent", "holdfastd", "free it, or start the agent with another --metrics-listen"},
-	{9285, "coordinator's metrics", "holdfastd", "free it, or start the coordinator with another --metrics-listen"},
-	{9287, "CSI node service's metrics", "holdfastd", "free it, or change the port in deploy/csi/node.yaml and the monitor of Prometheus"},
-	{9809, "CSI node service", "holdfastd", "free it, or change the port in deploy/csi/node.yaml"},
+	{daemon.MonPortV2, "monitor", "ceph-mon",
+		"free the port if a monitor should use this machine's address; `holdfast up` and pods use other ports"},
+	{daemon.MonPortV1, "monitor", "ceph-mon",
+		"free the port if a monitor should use this machine's address; `holdfast up` and pods use other ports"},
+	{7480, "coordinator", "holdfastd", "free the port, or specify another port in `holdfast coordinator init --member`"},
+	{9284, "agent", "holdfastd", "free the port, or start the agent with another --metrics-listen"},
+	{9285, "coordinator's metrics", "holdfastd", "free the port, or start the coordinator with another --metrics-listen"},
+	{9287, "CSI node service's metrics", "holdfastd", "free the port, or change it in deploy/csi/node.yaml and in the Prometheus monitor"},
+	{9809, "CSI node service", "holdfastd", "free the port, or change it in deploy/csi/node.yaml"},
 }
 
-// neededPort reports whether a daemon may need it.
+// neededPort reports whether a daemon may need the port.
 func neededPort(port int) bool {
-	return port >= firstDaemonPort && port <= lastDaemonPort || slices.ContainsFunc(services[:], func(s service) bool { return s.port == port })
+	return port >= firstDaemonPort && port <= lastDaemonPort || slices.ContainsFunc(services[:], func(s service) bool {
+		return s.port == port
+	})
 }
 
-// judgePorts takes who listens on the ports that are needed.
+// judgePorts evaluates the listeners on the needed ports.
 func judgePorts(taken []Listener) []Finding {
 	var findings []Finding
 	var others []string
@@ -65,21 +69,24 @@ func judgePorts(taken []Listener) []Finding {
 	if inRange == 0 {
 		return findings
 	}
-	room := (lastDaemonPort - firstDaemonPort + 1 - inRange) / PortsPerOSD
-	f := Finding{fmt.Sprintf("ports %d-%d", firstDaemonPort, lastDaemonPort), OK, fmt.Sprintf("%d taken by %s; room for %d more OSDs", inRange, few(others), room), ""}
-	if room == 0 {
-		f.Verdict, f.Do = Warning, "free some: each OSD needs "+fmt.Sprint(PortsPerOSD)
+	space := (lastDaemonPort - firstDaemonPort + 1 - inRange) / PortsPerOSD
+	f := Finding{
+		fmt.Sprintf("ports %d-%d", firstDaemonPort, lastDaemonPort), OK, fmt.Sprintf("%d in use by %s; enough free ports for %d more OSDs",
+			inRange, abbreviateList(others), space), "",
+	}
+	if space == 0 {
+		f.Verdict, f.Do = Warning, "free some ports: each OSD needs "+fmt.Sprint(PortsPerOSD)
 	}
 	return append(findings, f)
 }
 
 func (s service) judge(l Listener) Finding {
-	f := Finding{fmt.Sprintf("port %d", s.port), Warning, fmt.Sprintf("for the %s: taken by %s", s.name, l), s.instead}
+	f := Finding{fmt.Sprintf("port %d", s.port), Warning, fmt.Sprintf("needed for the %s, but in use by %s", s.name, l), s.advice}
 	switch {
 	case l.Name == s.program:
 		f.Verdict, f.Do = OK, ""
 	case l.PID == 0:
-		f.Verdict, f.Found = Unknown, fmt.Sprintf("for the %s: taken, only root sees by whom", s.name)
+		f.Verdict, f.Found = Unknown, fmt.Sprintf("needed for the %s, but in use; only root can see by which process", s.name)
 	}
 	return f
 }

@@ -1,21 +1,20 @@
-// Package preflight looks at a machine before it gets a part in a Ceph cluster. It also owns the rules by which `holdfast up` refuses a machine.
-//
-// It reads and changes nothing, starts no program but `ceph-mon --version`, and connects to nobody: only the peers that a person names get
-// ICMP packets. Each subject has a file, in which a pure function judges what was read.
+// Package preflight checks a machine before it joins a Ceph cluster. It also contains the rules by which `holdfast up` refuses a machine.
+// It changes nothing, starts no program except `ceph-mon --version`, and opens no connections. It only sends ICMP packets to the peers that
+// the user names. Each topic has its own file, in which a pure function evaluates the data that was read.
 package preflight
 
-// Verdict says how well a finding is.
+// Verdict is the severity of a finding.
 type Verdict string
 
 // The verdicts, the worst first.
 const (
-	Blocker Verdict = "blocker" // with this a cluster does not work
+	Blocker Verdict = "blocker" // a cluster will not work
 	Warning Verdict = "warning"
-	Unknown Verdict = "unknown" // it could not be read
+	Unknown Verdict = "unknown" // the data for the check could not be read
 	OK      Verdict = "ok"
 )
 
-// Finding is what one look gave.
+// Finding is the result of one check.
 type Finding struct {
 	Check   string  `json:"check"`
 	Verdict Verdict `json:"verdict"`

@@ -15,7 +15,8 @@ import (
 	"github.com/holdfast-storage/holdfast/pkg/process"
 )
 
-// judgeDaemons names the clusters whose daemons run here. Those of Holdfast have their configuration below dir, or in a pod.
+// judgeDaemons reports the clusters whose daemons run on this machine. Holdfast's daemons are recognized by their configuration, which is
+// below dir or in a pod.
 func judgeDaemons(running []process.Visible, dir string) []Finding {
 	programs := map[string][]string{} // by cluster
 	for _, p := range running {
@@ -32,15 +33,17 @@ func judgeDaemons(running []process.Visible, dir string) []Finding {
 	for _, cluster := range slices.Sorted(maps.Keys(programs)) {
 		found := fmt.Sprintf("%s of %s", strings.Join(programs[cluster], ", "), cluster)
 		if strings.HasPrefix(cluster, dir+"/") || cluster == (daemon.Paths{Dir: daemon.PodDir}).Conf() {
-			findings = append(findings, Finding{"cluster", OK, "runs here already: " + found, ""})
+			findings = append(findings, Finding{"cluster", OK, "already running on this machine: " + found, ""})
 			continue
 		}
-		findings = append(findings, Finding{"other Ceph", Warning, "runs here: " + found, "join that cluster in place of making one, or keep its disks out of the new one"})
+		findings = append(findings, Finding{
+			"other Ceph", Warning, "runs here: " + found, "join that cluster instead of creating one, or do not use its disks for the new cluster",
+		})
 	}
 	return findings
 }
 
-// findRemains lists what is below Ceph's or Rook's directory. Debian's packages make empty directories, which are no remains.
+// findRemains lists the entries of Ceph's or Rook's directory, except the empty directories that Debian's packages create.
 func findRemains(root, dir string) ([]string, error) {
 	var found []string
 	top := filepath.Join(root, dir)
@@ -63,10 +66,12 @@ func findRemains(root, dir string) ([]string, error) {
 	return found, err
 }
 
-// remains are directories that another Ceph leaves.
+// remains are the directories that another Ceph installation leaves behind.
 var remains = [...]struct{ dir, of, means string }{
-	{"/var/lib/rook", "Rook", "Rook's monitors start from it again. If that cluster is gone for good, remove the directory, and wipe its disks by `holdfast disks wipe`"},
-	{"/var/lib/ceph", "another Ceph", "its daemons may start at the next boot. If that cluster is gone for good, remove what is in it, and wipe its disks by `holdfast disks wipe`"},
+	{"/var/lib/rook", "Rook", "Rook's monitors would reuse this data. If that cluster is no longer needed, remove the directory, " +
+		"and wipe its disks with `holdfast disks wipe`"},
+	{"/var/lib/ceph", "another Ceph", "its daemons may start at the next boot. If that cluster is no longer needed, empty the directory, " +
+		"and wipe its disks with `holdfast disks wipe`"},
 }
 
 func judgeRemains(root string) []Finding {
@@ -75,19 +80,19 @@ func judgeRemains(root string) []Finding {
 		list, err := findRemains(root, r.dir)
 		switch {
 		case err != nil:
-			findings = append(findings, unseen("remains", r.dir, err))
+			findings = append(findings, unreadableFinding("remains", r.dir, err))
 		case len(list) > 0:
-			findings = append(findings, Finding{"remains", Warning, fmt.Sprintf("%s of %s has %s", r.dir, r.of, few(list)), r.means})
+			findings = append(findings, Finding{"remains", Warning, fmt.Sprintf("%s of %s has %s", r.dir, r.of, abbreviateList(list)), r.means})
 		}
 	}
 	if len(findings) == 0 {
-		return []Finding{{"remains", OK, "none of another Ceph or of Rook", ""}}
+		return []Finding{{"remains", OK, "no leftovers of Rook or another Ceph cluster", ""}}
 	}
 	return findings
 }
 
-// few names the first ones of a long list.
-func few(list []string) string {
+// abbreviateList formats only the first few entries of a long list.
+func abbreviateList(list []string) string {
 	const most = 3
 	if len(list) <= most {
 		return strings.Join(list, ", ")
@@ -95,8 +100,8 @@ func few(list []string) string {
 	return fmt.Sprintf("%s and %d more", strings.Join(list[:most], ", "), len(list)-most)
 }
 
-// unseen is for what could not be read.
-func unseen(check, what string, err error) Finding {
+// unreadableFinding is the finding for data that could not be read.
+func unreadableFinding(check, what string, err error) Finding {
 	if errors.Is(err, os.ErrPermission) {
 		return Finding{check, Unknown, "only root can read " + what, "run it with sudo"}
 	}

@@ -14,7 +14,8 @@ func TestPackagesAreNamedInOneCommand(t *testing.T) {
 	missing := MissingPackages(func(name string) bool {
 		return name != "ceph-osd" && name != "qemu-storage-daemon" && name != qemuRBD
 	}, true)
-	if got, want := installCommand(missing), "apt-get install -y --no-install-recommends ceph-osd qemu-block-extra qemu-system-common"; got != want {
+	if got, want := installCommand(missing),
+		"apt-get install -y --no-install-recommends ceph-osd qemu-block-extra qemu-system-common"; got != want {
 		t.Errorf("got %q", got)
 	}
 }

@@ -13,11 +13,11 @@ import (
 )
 
 const (
-	floorOfSpace          = storage.GiB // of a cluster whose OSDs are on disks
-	shareOfSpaceForOneOSD = 256 * storage.MiB
+	minFreeSpace = storage.GiB // for a cluster whose OSDs are on disks
+	spacePerOSD  = 256 * storage.MiB
 )
 
-// FreeSpace returns what root can still write to the file system of dir.
+// FreeSpace returns the free space of dir's file system.
 func FreeSpace(dir string) (storage.Bytes, error) {
 	var stat unix.Statfs_t
 	if err := unix.Statfs(dir, &stat); err != nil {
@@ -26,21 +26,22 @@ func FreeSpace(dir string) (storage.Bytes, error) {
 	return storage.Bytes(stat.Bavail) * storage.Bytes(stat.Bsize), nil
 }
 
-// CheckSpace refuses a new cluster where even the empty one would not have room. The
-// OSDs' files are sparse: that they may grow beyond the free space is told, and watched
-// later, but not refused.
+// CheckSpace rejects a new cluster if there is not even room for an empty cluster. The OSDs' files are sparse, so they may later outgrow
+// the free space. In that case CheckSpace only returns a note, because the cluster's status keeps monitoring the free space.
 func CheckSpace(dir string, free storage.Bytes, files int, size storage.Bytes) (note string, err error) {
-	need := floorOfSpace + storage.Bytes(files)*shareOfSpaceForOneOSD
+	need := minFreeSpace + storage.Bytes(files)*spacePerOSD
 	if free < need {
-		return "", fault.New(fault.Exhausted, "%s has %s free: a cluster needs at least %s to begin with; free some, or choose another --data-dir", dir, free, need)
+		return "", fault.New(fault.Exhausted, "%s has %s free: a cluster needs at least %s; free up space, or choose another --data-dir",
+			dir, free, need)
 	}
 	if wanted := storage.Bytes(files) * size; free < wanted {
-		return fmt.Sprintf("%s has %s free, and full OSDs would take %s: keep an eye on it, or use fewer or smaller OSDs", dir, free, wanted), nil
+		return fmt.Sprintf("%s has %s free, and full OSDs would take %s: monitor the free space, or use fewer or smaller OSDs",
+			dir, free, wanted), nil
 	}
 	return "", nil
 }
 
-// spaceFor returns what is free for dir below root, which need not be there yet.
+// spaceFor returns the free space for dir below root, which need not exist yet.
 func spaceFor(root, dir string) (storage.Bytes, error) {
 	for {
 		free, err := FreeSpace(filepath.Join(root, dir))
@@ -54,7 +55,7 @@ func spaceFor(root, dir string) (storage.Bytes, error) {
 func judgeSpace(dir string, free storage.Bytes) Finding {
 	found := fmt.Sprintf("%s free for %s", free, dir)
 	if _, err := CheckSpace(dir, free, 0, 0); err != nil {
-		return Finding{"space", Blocker, found, fmt.Sprintf("free some: monitors need at least %s there", floorOfSpace)}
+		return Finding{"space", Blocker, found, fmt.Sprintf("free up space: monitors need at least %s on this file system", minFreeSpace)}
 	}
 	return Finding{"space", OK, found, ""}
 }

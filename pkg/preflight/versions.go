@@ -11,28 +11,33 @@ import (
 	"github.com/holdfast-storage/holdfast/pkg/fault"
 )
 
-// CheckCeph refuses a Ceph that Holdfast does not run. The note is for one that is newer than those that it was tested with.
+// CheckCeph rejects a Ceph version that Holdfast does not support. It returns a note if the version is newer than all versions that
+// Holdfast was tested with.
 func CheckCeph(installed daemon.Version) (note string, err error) {
 	switch {
 	case installed.Major < daemon.OldestRelease:
-		return "", fault.New(fault.Precondition, "Ceph %s is installed here, and Holdfast runs Ceph %d to %d: install a newer one, as Debian 12 and later have it", installed, daemon.OldestRelease, daemon.NewestRelease)
+		return "", fault.New(fault.Precondition,
+			"Ceph %s is installed, but Holdfast supports Ceph %d to %d: install a newer release, such as the one in Debian 12 or later",
+			installed, daemon.OldestRelease, daemon.NewestRelease)
 	case installed.Major > daemon.NewestRelease:
-		return fmt.Sprintf("Ceph %s is newer than what Holdfast was tested with (%d to %d)", installed, daemon.OldestRelease, daemon.NewestRelease), nil
+		return fmt.Sprintf("Ceph %s is newer than the releases that Holdfast was tested with (%d to %d)",
+			installed, daemon.OldestRelease, daemon.NewestRelease), nil
 	}
 	return "", nil
 }
 
-// library is that of Ceph's client libraries by whose package Debian says the version.
+// library matches the version of librados2 in dpkg's status file.
 var library = regexp.MustCompile(`(?m)^Package: librados2\nStatus: install ok installed\n(?:.+\n)*?Version: (?:\d+:)?(\d+)\.(\d+)\.(\d+)`)
 
-// libraryVersion reads it from dpkg's list, which has a paragraph for each package. ok is false where it has none.
+// libraryVersion reads the version of librados2 from dpkg's status file, which has a paragraph for each package. ok is false if the package
+// is not listed.
 func libraryVersion(status []byte) (v daemon.Version, ok bool) {
 	m := library.FindSubmatch(status)
 	if m == nil {
 		return v, false
 	}
 	for i, field := range []*int{&v.Major, &v.Minor, &v.Patch} {
-		*field, _ = strconv.Atoi(string(m[i+1])) // digits, by the expression
+		*field, _ = strconv.Atoi(string(m[i+1])) // cannot fail: the pattern matches only digits
 	}
 	return v, true
 }
@@ -45,14 +50,14 @@ func readLibraryVersion(root string) (daemon.Version, bool) {
 	return libraryVersion(status)
 }
 
-// judgeVersions is about the programs that this process would run: in a container, those of its image.
+// judgeVersions evaluates the versions of the programs that this process would run. In a container, these are the programs in its image.
 func judgeVersions(holdfast string, programs, libraries *daemon.Version, kubernetes bool) Finding {
 	const check = "versions"
 	if programs == nil && kubernetes {
-		return Finding{check, OK, fmt.Sprintf("Holdfast %s; pods bring their own Ceph", holdfast), ""}
+		return Finding{check, OK, fmt.Sprintf("Holdfast %s; pods include their own Ceph", holdfast), ""}
 	}
 	if programs == nil {
-		return Finding{check, Warning, fmt.Sprintf("Holdfast %s; no Ceph is installed", holdfast), "see packages"}
+		return Finding{check, Warning, fmt.Sprintf("Holdfast %s; Ceph is not installed", holdfast), "see packages"}
 	}
 	found := fmt.Sprintf("Holdfast %s, Ceph %s", holdfast, programs)
 	if libraries != nil && *libraries != *programs {
@@ -63,9 +68,12 @@ func judgeVersions(holdfast string, programs, libraries *daemon.Version, kuberne
 	case err != nil:
 		return Finding{check, Blocker, found, fmt.Sprintf("install Ceph %d to %d", daemon.OldestRelease, daemon.NewestRelease)}
 	case libraries != nil && *libraries != *programs:
-		return Finding{check, Warning, found, "install Ceph's programs and libraries of one version"}
+		return Finding{check, Warning, found, "install the same version of Ceph's programs and libraries"}
 	case note != "":
-		return Finding{check, Warning, found, fmt.Sprintf("tested are Ceph %d to %d: try it before data depends on it", daemon.OldestRelease, daemon.NewestRelease)}
+		return Finding{
+			check, Warning, found, fmt.Sprintf("Holdfast is tested with Ceph %d to %d: test this version before you store important data",
+				daemon.OldestRelease, daemon.NewestRelease),
+		}
 	}
 	return Finding{check, OK, found, ""}
 }

@@ -1,8 +1,6 @@
-// Package process finds the processes of daemons, takes hold of them and ends them. It is the only package that looks for
-// processes by their command lines.
-//
-// Invariant: a process counts as a daemon's only if it means the same by the daemon's directory as this process does. A
-// container's process may have the very same command line and be of another cluster.
+// Package process finds, opens and stops the processes of daemons. It is the only package that searches for processes by their command
+// lines. Invariant: a process counts as a daemon only if the daemon's directory path resolves to the same directory in that process as in
+// this one. This matters because a process in a container may have the same command line but belong to another cluster.
 package process
 
 import (
@@ -25,8 +23,7 @@ import (
 	"github.com/holdfast-storage/holdfast/pkg/fault"
 )
 
-// Process identifies a process beyond its pid, which the kernel uses again: by boot,
-// start time and command line.
+// Process identifies a process by boot, start time and command line, because the kernel reuses pids.
 type Process struct {
 	PID   int      `json:"pid"`
 	Boot  string   `json:"boot"`
@@ -34,18 +31,18 @@ type Process struct {
 	Args  []string `json:"args"`
 }
 
-// State returns when a process began, as Process.Start has it, and its state: 'Z' for a zombie, which is nobody's daemon any
-// more. fault.NotFound: it is gone.
+// State returns a process's start time, as in Process.Start, and its state ('Z' for a zombie). It returns fault.NotFound if the process is
+// gone.
 func State(pid int) (start uint64, state byte, err error) {
 	stat, err := os.ReadFile(filepath.Join("/proc", strconv.Itoa(pid), "stat"))
 	if err != nil {
-		return 0, 0, fault.New(fault.NotFound, "process %d is gone", pid)
+		return 0, 0, fault.New(fault.NotFound, "process %d no longer exists", pid)
 	}
-	// the second field is the name in parentheses and may hold anything: count after the last one
+	// The second field is the name in parentheses, which may contain any character. So count the fields from the last closing parenthesis.
 	end := bytes.LastIndexByte(stat, ')')
 	fields := strings.Fields(string(stat[end+1:]))
 	if end < 0 || len(fields) < 20 {
-		return 0, 0, fmt.Errorf("read state of process %d: %q is no line of proc(5)", pid, stat)
+		return 0, 0, fmt.Errorf("read state of process %d: %q does not match proc(5)", pid, stat)
 	}
 	if start, err = strconv.ParseUint(fields[19], 10, 64); err != nil {
 		return 0, 0, fmt.Errorf("read start time of process %d: %w", pid, err)
@@ -53,7 +50,7 @@ func State(pid int) (start uint64, state byte, err error) {
 	return start, fields[0][0], nil
 }
 
-// Boot identifies the running boot (random(4)).
+// Boot returns the ID of the current boot (random(4)).
 func Boot() (string, error) {
 	boot, err := os.ReadFile("/proc/sys/kernel/random/boot_id")
 	if err != nil {
@@ -62,7 +59,7 @@ func Boot() (string, error) {
 	return strings.TrimSpace(string(boot)), nil
 }
 
-// Identify reads what /proc knows about pid: fault.NotFound when it is gone or a zombie.
+// Identify reads a process's identity from /proc. It returns fault.NotFound if the process has exited or is a zombie.
 func Identify(pid int) (Process, error) {
 	start, state, err := State(pid)
 	if err != nil {
@@ -70,7 +67,7 @@ func Identify(pid int) (Process, error) {
 	}
 	cmdline, err := os.ReadFile(filepath.Join("/proc", strconv.Itoa(pid), "cmdline"))
 	if err != nil || state == 'Z' || state == 'X' {
-		return Process{}, fault.New(fault.NotFound, "process %d is gone", pid)
+		return Process{}, fault.New(fault.NotFound, "process %d no longer exists", pid)
 	}
 	boot, err := Boot()
 	if err != nil {
@@ -80,16 +77,16 @@ func Identify(pid int) (Process, error) {
 	return Process{PID: pid, Boot: boot, Start: start, Args: args}, nil
 }
 
-// Program returns the file that the process was started from, and whether that file has been removed or replaced since. A
-// process that is gone has none.
+// Program returns the file that the process was started from, and whether that file has been removed or replaced since. The path is empty
+// if the process has exited.
 func (p Process) Program() (path string, replaced bool) {
 	link := filepath.Join("/proc", strconv.Itoa(p.PID), "exe")
 	path, err := os.Readlink(link)
 	if err != nil {
 		return "", false
 	}
-	path = strings.TrimSuffix(path, deleted)
-	runs, err := os.Stat(link) // the file itself, also when it has no name any more
+	path = strings.TrimSuffix(path, deletedSuffix)
+	runs, err := os.Stat(link) // reaches the running file even if it was unlinked
 	if err != nil {
 		return "", false
 	}
@@ -97,8 +94,8 @@ func (p Process) Program() (path string, replaced bool) {
 	return path, err != nil || !os.SameFile(runs, now)
 }
 
-// deleted is what the kernel appends to the path of a file that is gone; proc(5), /proc/pid/exe.
-const deleted = " (deleted)"
+// deletedSuffix is what the kernel appends to the path of a file that is gone; proc(5), /proc/pid/exe.
+const deletedSuffix = " (deleted)"
 
 // Same reports whether both are one and the same process.
 func (p Process) Same(other Process) bool {
@@ -115,9 +112,8 @@ func (p Process) Age() time.Duration {
 	return time.Duration(now.Nano()) - time.Duration(p.Start)*10*time.Millisecond
 }
 
-// Find returns the running process of a child: the recorded one where that is still
-// itself, otherwise one with exactly the child's command line (its parent died between
-// starting and recording it). fault.NotFound: none runs.
+// Find returns the running process of a child. That is the recorded process if it is still running, and otherwise a process with exactly
+// the child's command line, because the parent may have died before recording it. Find returns fault.NotFound if there is no such process.
 func Find(record string, cmd command.Cmd) (Process, error) {
 	dir := filepath.Dir(record)
 	data, err := os.ReadFile(record)
@@ -125,7 +121,7 @@ func Find(record string, cmd command.Cmd) (Process, error) {
 		var recorded Process
 		if json.Unmarshal(data, &recorded) == nil && recorded.PID > 0 {
 			now, err := Identify(recorded.PID)
-			if err == nil && now.Same(recorded) && sees(now.PID, dir) {
+			if err == nil && now.Same(recorded) && seesSameDir(now.PID, dir) {
 				return now, nil
 			}
 		}
@@ -142,14 +138,15 @@ func Find(record string, cmd command.Cmd) (Process, error) {
 	return list[0], nil
 }
 
-// Running returns the processes with exactly this command line for which dir is the directory that it is here.
+// Running returns the processes that have exactly this command line, and for which the path dir resolves to the same directory as it does
+// for the calling process.
 func Running(dir string, cmd command.Cmd) ([]Process, error) {
 	want := append([]string{cmd.Name}, cmd.Args...)
 	return All(dir, func(p Process) bool { return slices.Equal(p.Args, want) })
 }
 
-// All returns all that match accepts and for which dir is the directory that it is
-// here.
+// All returns the processes for which match returns true. It omits any process for which the path dir resolves to a different directory
+// than it does for the calling process.
 func All(dir string, match func(Process) bool) ([]Process, error) {
 	entries, err := os.ReadDir("/proc")
 	if err != nil {
@@ -161,24 +158,23 @@ func All(dir string, match func(Process) bool) ([]Process, error) {
 		if err != nil {
 			continue
 		}
-		if p, err := Identify(pid); err == nil && match(p) && sees(pid, dir) {
+		if p, err := Identify(pid); err == nil && match(p) && seesSameDir(pid, dir) {
 			list = append(list, p)
 		}
 	}
 	return list, nil
 }
 
-// sees reports whether a process means the same by dir as this one: a container's process
-// may have the very same command line and be of another cluster. Its mount namespace alone
-// does not tell, since `ip netns exec` makes one at each call, in which dir is the same
-// directory. A process that cannot be looked at is not ours.
-func sees(pid int, dir string) bool {
+// seesSameDir reports whether the path dir resolves to the same directory in the given process as in this process. A process in a container
+// may have the same command line but belong to another cluster. Comparing mount namespaces is not enough, because each `ip netns exec`
+// creates a new mount namespace in which dir is still the same directory. The result is false for a process that cannot be inspected.
+func seesSameDir(pid int, dir string) bool {
 	proc := filepath.Join("/proc", strconv.Itoa(pid))
 	here, err := os.Readlink("/proc/self/ns/pid")
 	if err != nil {
 		return false
 	}
-	if there, err := os.Readlink(filepath.Join(proc, "ns/pid")); err != nil || there != here {
+	if existing, err := os.Readlink(filepath.Join(proc, "ns/pid")); err != nil || existing != here {
 		return false
 	}
 	var ours, theirs unix.Stat_t
@@ -190,7 +186,7 @@ func sees(pid int, dir string) bool {
 		return false
 	}
 	defer unix.Close(root)
-	// a symlink on the way must lead to where it leads for that process, not for this one
+	// symlinks must be resolved in that process's root
 	fd, err := unix.Openat2(root, dir, &unix.OpenHow{Flags: unix.O_PATH | unix.O_CLOEXEC, Resolve: unix.RESOLVE_IN_ROOT})
 	if err != nil {
 		return false
@@ -199,7 +195,7 @@ func sees(pid int, dir string) bool {
 	return unix.Fstat(fd, &theirs) == nil && theirs.Dev == ours.Dev && theirs.Ino == ours.Ino
 }
 
-// Record writes the process down at path, for Find.
+// Record saves the process's identity at path, for Find.
 func (p Process) Record(path string) error {
 	data, err := json.Marshal(p)
 	if err != nil {
@@ -208,33 +204,33 @@ func (p Process) Record(path string) error {
 	return durable.WriteFile(path, append(data, '\n'), 0o644)
 }
 
-// Handle is a hold on one process by a pidfd: it cannot come to mean another one.
+// Handle refers to one process by a pidfd, so a reused pid cannot confuse it.
 type Handle struct {
 	Process
 	fd int
 }
 
-// Open takes hold of p, fault.NotFound when it has ended meanwhile.
+// Open returns a handle of p, or fault.NotFound if it has exited.
 func Open(p Process) (*Handle, error) {
 	fd, err := unix.PidfdOpen(p.PID, 0)
 	if errors.Is(err, unix.ESRCH) {
-		return nil, fault.New(fault.NotFound, "process %d is gone", p.PID)
+		return nil, fault.New(fault.NotFound, "process %d no longer exists", p.PID)
 	}
-	if err != nil { // too many open files, say: it may run
+	if err != nil { // such as too many open files; the process may still be running
 		return nil, fmt.Errorf("open process %d: %w", p.PID, err)
 	}
 	now, err := Identify(p.PID)
 	if err != nil || !now.Same(p) {
 		unix.Close(fd)
-		return nil, fault.New(fault.NotFound, "process %d is gone", p.PID)
+		return nil, fault.New(fault.NotFound, "process %d no longer exists", p.PID)
 	}
 	return &Handle{Process: p, fd: fd}, nil
 }
 
-// Close lets go of the process, which goes on.
+// Close releases the handle. The process keeps running.
 func (h *Handle) Close() { unix.Close(h.fd) }
 
-// Signal sends a signal; a process that has ended is no error.
+// Signal sends a signal. A process that has exited is not an error.
 func (h *Handle) Signal(sig unix.Signal) error {
 	err := unix.PidfdSendSignal(h.fd, sig, nil, 0)
 	if err != nil && !errors.Is(err, unix.ESRCH) {
@@ -243,7 +239,7 @@ func (h *Handle) Signal(sig unix.Signal) error {
 	return nil
 }
 
-// Wait returns nil when the process has ended, and ctx's error when that comes first.
+// Wait returns nil when the process has exited, or ctx's error if ctx is done first.
 func (h *Handle) Wait(ctx context.Context) error {
 	var wake [2]int
 	if err := unix.Pipe2(wake[:], unix.O_CLOEXEC); err != nil {

@@ -8,14 +8,17 @@ import (
 	"strings"
 )
 
-// Visible is a process as /proc shows it to everybody, of any container.
+// Visible is a process of any container, with the data that /proc shows to all users.
 type Visible struct {
-	PID   int
-	Args  []string
-	Apart bool // in another network than this process, as most containers are; false if only root can see that
+	PID  int
+	Args []string
+	// Apart is true if the process is in another network namespace, as most containers are. It is false if finding that out would require
+	// root.
+	Apart bool
 }
 
-// List returns all processes below root's /proc but the kernel's own. Where /proc hides the processes of others (hidepid), they are missing.
+// List returns all processes in the /proc below root, except kernel threads. If /proc hides other users' processes (hidepid), they are
+// omitted.
 func List(root string) ([]Visible, error) {
 	proc := filepath.Join(root, "proc")
 	entries, err := os.ReadDir(proc)
@@ -31,14 +34,15 @@ func List(root string) ([]Visible, error) {
 		}
 		cmdline, err := os.ReadFile(filepath.Join(proc, entry.Name(), "cmdline"))
 		if text := strings.TrimRight(string(cmdline), "\x00"); err == nil && text != "" {
-			there, err := os.Readlink(filepath.Join(proc, entry.Name(), "ns/net"))
-			list = append(list, Visible{PID: pid, Args: strings.Split(text, "\x00"), Apart: err == nil && there != here})
+			existing, err := os.Readlink(filepath.Join(proc, entry.Name(), "ns/net"))
+			list = append(list, Visible{PID: pid, Args: strings.Split(text, "\x00"), Apart: err == nil && existing != here})
 		}
 	}
 	return list, nil
 }
 
-// Program is the name of the program without its directory. Some, as k3s, replace their whole command line by one text.
+// Program returns the name of the program without its directory. Some programs, such as k3s, replace their whole command line with a single
+// string.
 func (v Visible) Program() string {
 	name, _, _ := strings.Cut(v.Args[0], " ")
 	return filepath.Base(name)
@@ -57,7 +61,7 @@ func Flags(args []string, name string) []string {
 	return values
 }
 
-// Flag returns the first of them, "" without one.
+// Flag returns the first value of a flag, or "" if the flag is absent.
 func Flag(args []string, name string) string {
 	if values := Flags(args, name); len(values) > 0 {
 		return values[0]

@@ -13,7 +13,7 @@ func TestProcessesAreListedAsProcShowsThem(t *testing.T) {
 	root := t.TempDir()
 	for pid, cmdline := range map[string]string{
 		"1":  "/sbin/init\x00splash\x00",
-		"2":  "", // the kernel's
+		"2":  "", // a kernel thread
 		"30": "/usr/local/bin/k3s server\x00\x00\x00\x00",
 	} {
 		dir := filepath.Join(root, "proc", pid)

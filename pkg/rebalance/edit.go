@@ -16,23 +16,23 @@ import (
 	"github.com/holdfast-storage/holdfast/pkg/storage"
 )
 
-// Edit is one change of the CRUSH map. What is as it says already is left as it is, so that edits may be made again.
+// Edit is one change to the CRUSH map. Edits are idempotent.
 type Edit struct {
 	Do EditKind `json:"do"`
-	// Item is an OSD, or for Release also a bucket.
+	// Item is an OSD. For a Release edit, it may also be a bucket.
 	Item crush.ItemID `json:"item"`
-	Host string       `json:"host,omitempty"` // of Place; "": where it is
+	Host string       `json:"host,omitempty"` // for Place; "" keeps the current host
 	// Weight is in 1/65536 of a TiB.
 	Weight crush.Weight `json:"weight,omitempty"`
 }
 
-// EditKind is what an edit does.
+// EditKind is the type of an edit.
 type EditKind string
 
 // The kinds.
 const (
-	Place   EditKind = "place"   // an OSD gets its host and weight
-	Release EditKind = "release" // out of the map
+	Place   EditKind = "place"   // set an OSD's host and weight
+	Release EditKind = "release" // remove the item from the map
 )
 
 func (e Edit) apply(to *placement.Editor) error {
@@ -42,12 +42,12 @@ func (e Edit) apply(to *placement.Editor) error {
 	case Release:
 		return to.Release(e.Item)
 	default:
-		return fault.New(fault.Invalid, "%q is no change of the CRUSH map", e.Do)
+		return fault.New(fault.Invalid, "unknown CRUSH map change %q", e.Do)
 	}
 }
 
-// edited is the way of a cluster through edits.
-func edited(c placement.Cluster, edits []Edit) (placement.Path, error) {
+// applyEdits applies edits to a cluster and returns the resulting path.
+func applyEdits(c placement.Cluster, edits []Edit) (placement.Path, error) {
 	editor := c.Edit("")
 	for _, e := range edits {
 		if err := e.apply(editor); err != nil {
@@ -57,8 +57,8 @@ func edited(c placement.Cluster, edits []Edit) (placement.Path, error) {
 	return editor.Path()
 }
 
-// split parts edits into those that give space and those that take it away, for a cluster as it is. The first are made before data
-// moves, the others after it.
+// split separates the edits that add space from the edits that remove space. The former are made before data moves, and the latter
+// afterwards.
 func split(c placement.Cluster, edits []Edit) (first, last []Edit) {
 	for _, e := range edits {
 		if e.Do == Release || e.Weight < weightOf(c.Crush, e.Item) {
@@ -70,7 +70,7 @@ func split(c placement.Cluster, edits []Edit) (first, last []Edit) {
 	return first, last
 }
 
-// weightOf is what an OSD weighs now, 0 for one in no bucket.
+// weightOf returns an OSD's CRUSH weight, or 0 if it is in no bucket.
 func weightOf(m *crush.Map, osd crush.ItemID) crush.Weight {
 	holder := m.Holder(osd)
 	if holder == nil {
@@ -79,7 +79,7 @@ func weightOf(m *crush.Map, osd crush.ItemID) crush.Weight {
 	return holder.Weights[slices.Index(holder.Items, osd)]
 }
 
-// crushHash names a CRUSH map by its content.
+// crushHash hashes a whole CRUSH map.
 func crushHash(m *crush.Map) (string, error) {
 	data, err := m.Binary()
 	if err != nil {
@@ -89,8 +89,8 @@ func crushHash(m *crush.Map) (string, error) {
 	return hex.EncodeToString(sum[:]), nil
 }
 
-// placesHash names what of a CRUSH map decides where rules place data: what has weight, how it is chosen, and the tunables. Rules, names and
-// OSDs without weight come and go without moving any.
+// placesHash hashes the parts of a CRUSH map that affect placement: items with weight, bucket algorithms and tunables. Adding or removing
+// rules, names or OSDs without weight moves no data.
 func placesHash(m *crush.Map) (string, error) {
 	type bucket struct {
 		ID, Type  int
@@ -107,7 +107,7 @@ func placesHash(m *crush.Map) (string, error) {
 	if err != nil {
 		return "", fmt.Errorf("encode CRUSH map: %w", err)
 	}
-	if m, err = crush.Parse(data); err != nil { // as the monitors give it back
+	if m, err = crush.Parse(data); err != nil { // normalize it as the monitors would
 		return "", err
 	}
 	all.Tunables = tunablesOf(m.Tunables)
@@ -115,7 +115,7 @@ func placesHash(m *crush.Map) (string, error) {
 		of := crush.ChooseArgs{Index: set.Index}
 		for _, arg := range set.Args {
 			if b := m.Bucket(arg.Bucket); b != nil && b.Weight > 0 {
-				of.Args = append(of.Args, weighted(arg, b))
+				of.Args = append(of.Args, weightedChooseArgs(arg, b))
 			}
 		}
 		all.ChooseArgs = append(all.ChooseArgs, of)
@@ -135,8 +135,8 @@ func placesHash(m *crush.Map) (string, error) {
 	return plan.Hash(all)
 }
 
-// tunables are a map's in the form that hashes are made of. Plans are stored with them, so it never changes: what Ceph adds is left out where it
-// has Ceph's own value.
+// tunables is the form in which tunables are hashed. Stored plans contain such hashes, so it must never change. Tunables that Ceph adds
+// later are omitted while they have their default value.
 type tunables struct {
 	ChooseLocalTries, ChooseLocalFallbackTries, ChooseTotalTries, ChooseleafDescendOnce uint32
 	ChooseleafVaryR, ChooseleafStable, StrawCalcVersion                                 uint8
@@ -146,8 +146,10 @@ type tunables struct {
 
 func tunablesOf(t crush.Tunables) tunables {
 	of := tunables{
-		ChooseLocalTries: t.ChooseLocalTries, ChooseLocalFallbackTries: t.ChooseLocalFallbackTries, ChooseTotalTries: t.ChooseTotalTries, ChooseleafDescendOnce: t.ChooseleafDescendOnce,
-		ChooseleafVaryR: t.ChooseleafVaryR, ChooseleafStable: t.ChooseleafStable, StrawCalcVersion: t.StrawCalcVersion, AllowedBucketAlgs: t.AllowedBucketAlgs,
+		ChooseLocalTries: t.ChooseLocalTries, ChooseLocalFallbackTries: t.ChooseLocalFallbackTries, ChooseTotalTries: t.ChooseTotalTries,
+		ChooseleafDescendOnce: t.ChooseleafDescendOnce,
+		ChooseleafVaryR:       t.ChooseleafVaryR, ChooseleafStable: t.ChooseleafStable, StrawCalcVersion: t.StrawCalcVersion,
+		AllowedBucketAlgs: t.AllowedBucketAlgs,
 	}
 	if own := crush.Legacy(); t.MSRDescents != own.MSRDescents || t.MSRCollisionTries != own.MSRCollisionTries {
 		of.MSR = []uint32{t.MSRDescents, t.MSRCollisionTries}
@@ -155,8 +157,8 @@ func tunablesOf(t crush.Tunables) tunables {
 	return of
 }
 
-// weighted is what overrides say of a bucket's items that have weight.
-func weighted(arg crush.ChooseArg, b *crush.Bucket) crush.ChooseArg {
+// weightedChooseArgs returns a bucket's choose_args for its items that have weight.
+func weightedChooseArgs(arg crush.ChooseArg, b *crush.Bucket) crush.ChooseArg {
 	of := crush.ChooseArg{Bucket: arg.Bucket, WeightSet: make([][]crush.Weight, len(arg.WeightSet))}
 	for i, w := range b.Weights {
 		if w == 0 {
@@ -174,7 +176,7 @@ func weighted(arg crush.ChooseArg, b *crush.Bucket) crush.ChooseArg {
 	return of
 }
 
-// editsOf says what changes of OSDs and hosts mean for a cluster as it is.
+// editsOf translates requested changes of OSDs and hosts into edits.
 func editsOf(c placement.Cluster, changes []*coordinatorv1.OSDChange) (list []Edit, err error) {
 	for _, change := range changes {
 		osds, err := osdsOf(c, change)
@@ -205,7 +207,7 @@ func editsOf(c placement.Cluster, changes []*coordinatorv1.OSDChange) (list []Ed
 	return list, nil
 }
 
-// order puts what gives space before what takes it away, and that before removals.
+// order ranks edits: adding space first, then reducing it, then removals.
 func order(c placement.Cluster, e Edit) int {
 	switch {
 	case e.Do == Release:
@@ -217,42 +219,42 @@ func order(c placement.Cluster, e Edit) int {
 	}
 }
 
-// osdsOf are the OSDs that a change is about.
+// osdsOf returns the OSDs that a change affects.
 func osdsOf(c placement.Cluster, change *coordinatorv1.OSDChange) ([]crush.ItemID, error) {
 	switch change.GetVerb() {
 	case coordinatorv1.OSDChange_VERB_PLACE:
 		if change.Osd == nil {
-			return nil, fault.New(fault.Invalid, "which OSD goes to host %s?", change.GetHost())
+			return nil, fault.New(fault.Invalid, "no OSD was given for host %s", change.GetHost())
 		}
 	case coordinatorv1.OSDChange_VERB_DRAIN, coordinatorv1.OSDChange_VERB_REMOVE:
 	case coordinatorv1.OSDChange_VERB_UNSPECIFIED:
 		fallthrough
 	default:
-		return nil, fault.New(fault.Invalid, "a change of %v is none: place, drain or remove", change.GetVerb())
+		return nil, fault.New(fault.Invalid, "unknown change %v: want place, drain or remove", change.GetVerb())
 	}
 	if change.Osd != nil {
 		return []crush.ItemID{crush.ItemID(change.GetOsd())}, nil
 	}
 	host := c.Crush.BucketNamed(change.GetHost())
 	if host == nil || change.GetHost() == "" {
-		return nil, fault.New(fault.NotFound, "there is no host %q in the CRUSH map", change.GetHost())
+		return nil, fault.New(fault.NotFound, "host %q is not in the CRUSH map", change.GetHost())
 	}
 	if slices.ContainsFunc(host.Items, func(i crush.ItemID) bool { return i < 0 }) {
-		return nil, fault.New(fault.Invalid, "%s holds other buckets: name hosts", change.GetHost())
+		return nil, fault.New(fault.Invalid, "%s contains other buckets: specify individual hosts", change.GetHost())
 	}
 	return slices.Clone(host.Items), nil
 }
 
-// weightFor is the weight of an OSD by a size, or by that of its disk.
+// weightFor returns the weight for size, or for the OSD's disk if size is 0.
 func weightFor(c placement.Cluster, osd crush.ItemID, size storage.Bytes) (crush.Weight, error) {
 	if size == 0 {
 		size = storage.Bytes(c.Disks[osd].Size)
 	}
 	if size <= 0 {
-		return 0, fault.New(fault.Precondition, "osd.%d does not tell how large its disk is: start it, or say a size", osd)
+		return 0, fault.New(fault.Precondition, "osd.%d has not reported the size of its disk: start it, or specify a size", osd)
 	}
 	return crush.WeightOf(size), nil
 }
 
-// words tells changes in a line.
-func words(lines []string) string { return strings.Join(lines, "; ") }
+// joinChanges joins changes into one line.
+func joinChanges(lines []string) string { return strings.Join(lines, "; ") }

@@ -14,7 +14,7 @@ import (
 	"github.com/holdfast-storage/holdfast/pkg/placement/osdmap"
 )
 
-// text is a CRUSH map of three hosts of two OSDs; osd.6 and osd.7 run and are in none.
+// text is a CRUSH map of three hosts with two OSDs each. osd.6 and osd.7 are running but belong to no host.
 const text = `
 tunable choose_local_tries 0
 tunable choose_local_fallback_tries 0
@@ -72,9 +72,10 @@ rule data {
 }
 `
 
-// fakeCeph models what this package asks a cluster: maps, upmaps, flags, health. Data moves at once, but for a time that is counted in looks.
+// fakeCeph models the parts of a cluster that this package uses: maps, upmaps, flags and health. Data starts moving at once and takes a set
+// number of polls.
 type fakeCeph struct {
-	ceph.Cluster // what is not asked for
+	ceph.Cluster // for the methods that are never called
 
 	mu       turns
 	crush    *crush.Map
@@ -83,29 +84,30 @@ type fakeCeph struct {
 	upmaps   map[string][]osdmap.Pair
 	flags    map[string]bool
 	balancer bool
-	busy     int           // looks until all PGs are settled
-	late     int           // looks until the manager knows of that
-	slow     int           // looks that moving takes
-	moving   map[int32]int // PGs by OSD since all were settled
-	crowd    int           // the most of those
+	busy     int           // polls until all PGs are settled
+	late     int           // polls until the manager reports the movement
+	slow     int           // polls that a movement takes
+	moving   map[int32]int // moving PGs per OSD since all were last settled
+	crowd    int           // the highest count that the moving map has reached
 	degraded int64
 	lacking  float64
 	checks   map[string]any
-	down     bool     // osd.6 and osd.7 are, and count as in: their PGs are served from elsewhere, and do not move
-	others   []string // states of PGs that no plan of the tests moves
+	down     bool     // osd.6 and osd.7 are down but in: their PGs are served by other OSDs and do not move
+	others   []string // states of PGs that no test plan moves
 	latency  float64
 	clients  string // the oldest release that clients may have
 	fail     func(prefix string) error
 	asked    []string
+	frozen   []byte // if set, the manager's last brief dump of the PGs
 }
 
-// check is one of the cluster's health.
+// check is one of the cluster's health checks.
 type check struct {
 	Severity string `json:"severity"`
 	Muted    bool   `json:"muted"`
 }
 
-// damaged is an error about data.
+// damaged is a health error about data.
 var damaged = map[string]any{"PG_DAMAGED": check{Severity: "HEALTH_ERR"}}
 
 const (
@@ -113,7 +115,7 @@ const (
 	fakeBytes = 1 << 20
 )
 
-// turns is a mutex that a synctest may wait for.
+// turns is a mutex on which a synctest goroutine can block durably.
 type turns chan struct{}
 
 func (t turns) Lock()   { t <- struct{}{} }
@@ -125,7 +127,10 @@ func newFake(t *testing.T) *fakeCeph {
 	if err != nil {
 		t.Fatal(err)
 	}
-	f := &fakeCeph{mu: make(turns, 1), crush: m, version: 7, weight: map[int]float64{}, upmaps: map[string][]osdmap.Pair{}, flags: map[string]bool{}, slow: 2, moving: map[int32]int{}, balancer: true, checks: map[string]any{}}
+	f := &fakeCeph{
+		mu: make(turns, 1), crush: m, version: 7, weight: map[int]float64{}, upmaps: map[string][]osdmap.Pair{}, flags: map[string]bool{},
+		slow: 2, moving: map[int32]int{}, balancer: true, checks: map[string]any{},
+	}
 	for osd := range 8 {
 		f.weight[osd] = 1
 	}
@@ -185,9 +190,9 @@ func (f *fakeCeph) Mon(_ context.Context, cmd map[string]any, input []byte) ([]b
 	return nil, nil
 }
 
-// move gives a PG an upmap, and lets it move.
+// move gives a PG an upmap and starts its movement.
 func (f *fakeCeph) move(pg string, pairs []osdmap.Pair) {
-	for _, osd := range touched(Upmap{From: plain(f.upmaps[pg]), To: plain(pairs)}) {
+	for _, osd := range touched(Upmap{From: plainPairs(f.upmaps[pg]), To: plainPairs(pairs)}) {
 		f.moving[osd]++
 		f.crowd = max(f.crowd, f.moving[osd])
 	}
@@ -206,9 +211,14 @@ func (f *fakeCeph) Mgr(_ context.Context, cmd map[string]any, _ []byte) ([]byte,
 	}
 	switch prefix {
 	case "pg dump":
+		if cmd["dumpcontents"] != nil {
+			return f.brief()
+		}
 		var pgs, osds []map[string]any
 		for seed := range fakePGs {
-			pgs = append(pgs, map[string]any{"pgid": fmt.Sprintf("1.%x", seed), "stat_sum": map[string]int{"num_bytes": fakeBytes, "num_objects": 1}})
+			pgs = append(pgs, map[string]any{
+				"pgid": fmt.Sprintf("1.%x", seed), "stat_sum": map[string]int{"num_bytes": fakeBytes, "num_objects": 1},
+			})
 		}
 		for osd := range f.weight {
 			osds = append(osds, map[string]any{"osd": osd, "kb": 1 << 30, "kb_used": 0})
@@ -222,7 +232,7 @@ func (f *fakeCeph) Mgr(_ context.Context, cmd map[string]any, _ []byte) ([]byte,
 		case f.late > 0:
 			f.late--
 		case f.busy > 0:
-			if !f.flags[holding] {
+			if !f.flags[flagNorebalance] {
 				f.busy--
 			}
 			if f.busy == 0 {
@@ -252,7 +262,7 @@ func (f *fakeCeph) Mgr(_ context.Context, cmd map[string]any, _ []byte) ([]byte,
 	}
 }
 
-// dump is `osd dump` of the fields that are read.
+// dump returns the fields of `osd dump` that the package reads.
 func (f *fakeCeph) dump() []byte {
 	var osds, items []map[string]any
 	for _, osd := range slices.Sorted(maps.Keys(f.weight)) {
@@ -272,13 +282,16 @@ func (f *fakeCeph) dump() []byte {
 	data, _ := json.Marshal(map[string]any{
 		"epoch": 1, "max_osd": 8, "crush_version": f.version, "flags_set": slices.Collect(maps.Keys(f.flags)),
 		"require_min_compat_client": f.clients, "nearfull_ratio": 0.85, "backfillfull_ratio": 0.9, "full_ratio": 0.95,
-		"pools": []map[string]any{{"pool": 1, "pool_name": "data", "flags": 1, "type": 1, "size": 2, "min_size": 1, "crush_rule": 0, "pg_num": fakePGs, "pg_placement_num": fakePGs}},
-		"osds":  osds, "pg_upmap_items": items,
+		"pools": []map[string]any{
+			{"pool": 1, "pool_name": "data", "flags": 1, "type": 1, "size": 2, "min_size": 1, "crush_rule": 0, "pg_num": fakePGs,
+				"pg_placement_num": fakePGs},
+		},
+		"osds": osds, "pg_upmap_items": items,
 	})
 	return data
 }
 
-// counts how often something was asked for.
+// count returns how often a command was sent.
 func (f *fakeCeph) count(prefix string) (n int) {
 	f.mu.Lock()
 	defer f.mu.Unlock()
@@ -288,4 +301,28 @@ func (f *fakeCeph) count(prefix string) (n int) {
 		}
 	}
 	return n
+}
+
+// brief is `pg dump pgs_brief`.
+func (f *fakeCeph) brief() ([]byte, error) {
+	if f.frozen != nil {
+		return f.frozen, nil
+	}
+	osds, err := osdmap.Parse(f.dump())
+	if err != nil {
+		return nil, err
+	}
+	mapper, err := osdmap.NewMapper(osds, f.crush)
+	if err != nil {
+		return nil, err
+	}
+	var pgs []map[string]any
+	for seed := range uint32(fakePGs) {
+		mapped, err := mapper.Map(osdmap.PG{Pool: 1, Seed: seed})
+		if err != nil {
+			return nil, err
+		}
+		pgs = append(pgs, map[string]any{"pgid": fmt.Sprintf("1.%x", seed), "state": "active+clean", "up": mapped.Up})
+	}
+	return json.Marshal(map[string]any{"pg_stats": pgs})
 }

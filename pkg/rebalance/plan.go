@@ -14,56 +14,58 @@ import (
 	"github.com/holdfast-storage/holdfast/pkg/storage"
 )
 
-// KindWave is the kind of the steps.
+// KindWave is the kind of steps that move PGs by setting upmaps.
 const KindWave plan.Kind = "upmap-wave"
 
-// Wave is what one step does.
+// Wave holds the arguments of a KindWave step.
 type Wave struct {
 	Upmaps []Upmap `json:"upmaps"`
 	Moves  int64   `json:"moves"` // of shards
-	// Places names what of the CRUSH map places data (placesHash); "" for a change of the map, which knows the whole of it.
+	// Places is the placesHash of the CRUSH map. It is "" in a step that changes the map, which has its own hashes.
 	Places string `json:"places,omitempty"`
 	How    How    `json:"how"`
 }
 
-// How is what somebody wanted of a plan. What is left of it is planned so, too.
+// How holds the options that the user gave. They also apply when the rest of a plan is planned again.
 type How struct {
 	Prefer placement.Prefer `json:"prefer,omitempty"`
-	// Backfills and Bytes bound a wave; 0: nobody said so.
+	// Backfills and Bytes limit a wave; 0: not set.
 	Backfills int   `json:"wave_backfills,omitempty"`
 	Bytes     int64 `json:"wave_bytes,omitempty"`
 }
 
-// options are those of a plan that is made so. backfills bounds waves where nobody said otherwise.
+// options converts h to Options. backfills is the default limit of a wave.
 func (h How) options(backfills int) Options {
 	return Options{How: h, Waves: placement.WaveOptions{Backfills: cmp.Or(h.Backfills, backfills), Bytes: h.Bytes}}
 }
 
-// Upmap is a PG's pg_upmap_items before and after; none is an empty list.
+// Upmap is a PG's pg_upmap_items before and after. An empty list means no upmap.
 type Upmap struct {
 	PG   string     `json:"pg"`
 	From [][2]int32 `json:"from"`
 	To   [][2]int32 `json:"to"`
-	// Bytes is what moves with it, about.
+	// Bytes is the estimated amount of data that it moves.
 	Bytes storage.Bytes `json:"bytes,omitempty"`
 }
 
-// Options say how a cluster is to be changed and balanced.
+// Options describe how to change and balance a cluster.
 type Options struct {
 	How
 
 	Waves placement.WaveOptions
-	// Edits are changes of the CRUSH map: what gives space first.
+	// Edits are changes to the CRUSH map. Edits that add space come first.
 	Edits []Edit
+
+	why string // the plan's first note
 }
 
-// ErrNothing says that no plan is needed.
+// ErrNothing means that no plan is needed.
 var ErrNothing = errors.New("nothing to do: the pools are as balanced as the rules allow")
 
-// Plan plans to change and balance a cluster. state is what Read gave beside it. fault.Precondition: there is nothing to do, or data
-// has nowhere to go.
+// Plan creates a plan that changes and balances a cluster. Its first two arguments are the results of Read. Plan returns fault.Precondition
+// if there is nothing to do, or if data has nowhere to go.
 func Plan(now placement.Cluster, state State, o Options) (plan.Plan, error) {
-	path, err := edited(now, o.Edits)
+	path, err := applyEdits(now, o.Edits)
 	if err != nil {
 		return plan.Plan{}, err
 	}
@@ -76,26 +78,27 @@ func Plan(now placement.Cluster, state State, o Options) (plan.Plan, error) {
 		return plan.Plan{}, err
 	}
 	if len(waves.LeftOut) > 0 {
-		return plan.Plan{}, fault.New(fault.Precondition, "this cannot be done to its end: %s (%s): add space first, or remove less", words(waves.LeftOut), words(slices.Concat(change.Short(), waves.Why)))
+		return plan.Plan{}, fault.New(fault.Precondition, "this change cannot be completed: %s (%s): add capacity first, or remove fewer OSDs",
+			joinChanges(waves.LeftOut), joinChanges(slices.Concat(change.Short(), waves.Why)))
 	}
-	m := &maker{now: now, options: o, state: state, waves: waves}
+	m := &planBuilder{now: now, options: o, state: state, waves: waves}
 	if m.places, err = placesHash(now.Crush); err != nil {
 		return plan.Plan{}, err
 	}
 	return m.plan(change)
 }
 
-// maker makes a plan's steps of waves.
-type maker struct {
+// planBuilder converts waves to the steps of a plan.
+type planBuilder struct {
 	now     placement.Cluster
 	options Options
-	state   State  // after the steps that are made
-	places  string // of the CRUSH map then
+	state   State  // after the steps so far
+	places  string // the placesHash after the steps so far
 	waves   *placement.Waves
 	steps   []plan.Step
 }
 
-func (m *maker) plan(change *placement.Change) (plan.Plan, error) {
+func (m *planBuilder) plan(change *placement.Change) (plan.Plan, error) {
 	parent, err := plan.Hash(m.state)
 	if err != nil {
 		return plan.Plan{}, err
@@ -113,15 +116,22 @@ func (m *maker) plan(change *placement.Change) (plan.Plan, error) {
 	if len(m.options.Edits) > 0 {
 		p.What = "change the OSDs of the cluster, and balance the pools over them"
 	}
+	if m.options.why != "" {
+		p.Notes = append(p.Notes, m.options.why)
+	}
 	p.Before, p.After = scaled(change.RawBefore, change.UsableBefore), scaled(change.RawAfter, change.UsableAfter)
-	p.Notes = append(p.Notes, fmt.Sprintf("usable %.2f %% of %s -> %.2f %% of %s, %.2f %% at best: %s", 100*change.UsableBefore, storage.Bytes(change.RawBefore),
+	p.Notes = append(p.Notes, fmt.Sprintf("usable %.2f %% of %s -> %.2f %% of %s, %.2f %% at best: %s",
+		100*change.UsableBefore, storage.Bytes(change.RawBefore),
 		100*change.UsableAfter, storage.Bytes(change.RawAfter), 100*change.Bound, change.LimitedBy))
 	for _, h := range change.Hints {
-		if h.Key != placement.BalancerToo { // coordinators turn it off
+		if h.Key != placement.BalancerToo { // the coordinator turns Ceph's balancer off
 			p.Notes = append(p.Notes, fmt.Sprintf("%s: `%s`", h.Text, h.Command))
 		}
 	}
 	p.Notes = append(p.Notes, change.Untouched...)
+	if note := m.now.UnknownNote(); note != "" {
+		p.Notes = append(p.Notes, note)
+	}
 	if n := m.waves.HeldBack; n > 0 && len(change.Short()) > 0 {
 		p.Notes = append(p.Notes, fmt.Sprintf("%d PGs stay where they are: their copies have nowhere to go", n))
 	} else if n > 0 {
@@ -135,14 +145,16 @@ func (m *maker) plan(change *placement.Change) (plan.Plan, error) {
 
 func scaled(raw int64, part float64) storage.Bytes { return storage.Bytes(float64(raw) * part) }
 
-// step adds what a step of the waves does, if that is anything.
-func (m *maker) step(i int) error {
+// step appends the plan step for wave i, unless it is empty.
+func (m *planBuilder) step(i int) error {
 	s := m.waves.Steps[i]
 	w := Wave{Moves: s.Moves, Upmaps: m.upmaps(s), Places: m.places, How: m.options.How}
 	bytes := storage.Bytes(s.Bytes)
 	step := plan.Step{
-		Kind: KindWave, What: fmt.Sprintf("wave %d of %d: %d PGs get other OSDs, %s move", i+1, len(m.waves.Steps), len(w.Upmaps), bytes), Executor: "coordinator",
-		Requires: []string{"their upmaps are as they were planned from"}, Sync: bytes, Passes: 1, Redundancy: 1, Forecast: int64((bytes + placement.CopyRate - 1) / placement.CopyRate),
+		Kind: KindWave, What: fmt.Sprintf("wave %d of %d: %d PGs get other OSDs, %s move", i+1, len(m.waves.Steps), len(w.Upmaps), bytes),
+		Executor: "coordinator",
+		Requires: []string{"their upmaps are as they were planned from"}, Sync: bytes, Passes: 1, Redundancy: 1,
+		Forecast: int64((bytes + placement.CopyRate - 1) / placement.CopyRate),
 	}
 	args := any(w)
 	switch {
@@ -161,7 +173,8 @@ func (m *maker) step(i int) error {
 			return err
 		}
 		r.After = m.places
-		step.Kind, step.What = KindReshape, fmt.Sprintf("change the CRUSH map: %s; %d upmaps keep data where it is", words(s.Change), len(w.Upmaps))
+		step.Kind, step.What = KindReshape, fmt.Sprintf("change the CRUSH map: %s; %d upmaps keep data where it is",
+			joinChanges(s.Change), len(w.Upmaps))
 		step.Requires = []string{"the CRUSH map and the upmaps are as they were planned from"}
 		args = r
 	case len(w.Upmaps) == 0:
@@ -175,20 +188,22 @@ func (m *maker) step(i int) error {
 	return nil
 }
 
-// upmaps are those of a step, with what they replace.
-func (m *maker) upmaps(s placement.Step) (list []Upmap) {
+// upmaps returns a step's upmaps, with their previous values.
+func (m *planBuilder) upmaps(s placement.Step) (list []Upmap) {
 	var weight int64
 	for _, u := range s.Upmaps {
-		pg, to := u.PG.String(), plain(u.Pairs)
+		pg, to := u.PG.String(), plainPairs(u.Pairs)
 		list = append(list, Upmap{PG: pg, From: orEmpty(m.state.Upmaps[pg]), To: to})
 		weight += m.now.PGs[u.PG].Bytes
 		if m.state.Upmaps[pg] = to; len(to) == 0 {
 			delete(m.state.Upmaps, pg)
 		}
 	}
-	for i, u := range s.Upmaps {
-		if weight > 0 {
-			list[i].Bytes = storage.Bytes(float64(s.Bytes) * float64(m.now.PGs[u.PG].Bytes) / float64(weight))
+	left := s.Bytes
+	for i, u := range s.Upmaps { // divide the remainder, so that the parts add up exactly
+		if own := m.now.PGs[u.PG].Bytes; own > 0 {
+			part := int64(float64(left) * (float64(own) / float64(weight)))
+			list[i].Bytes, left, weight = storage.Bytes(part), left-part, weight-own
 		}
 	}
 	return list

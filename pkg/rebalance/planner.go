@@ -8,6 +8,7 @@ import (
 
 	"github.com/holdfast-storage/holdfast/pkg/ceph"
 	"github.com/holdfast-storage/holdfast/pkg/fault"
+	"github.com/holdfast-storage/holdfast/pkg/internal/shell"
 	"github.com/holdfast-storage/holdfast/pkg/placement"
 	"github.com/holdfast-storage/holdfast/pkg/plan"
 	"github.com/holdfast-storage/holdfast/pkg/rpc/coordinatorapi/coordinatorv1"
@@ -20,10 +21,10 @@ type Planner struct {
 	balance  atomic.Pointer[balance]
 }
 
-// Connected tells the cluster.
+// Connected sets the cluster.
 func (p *Planner) Connected(c ceph.Cluster) { p.cluster.Store(&c) }
 
-// Rebalance returns a plan for a request, with the state that it was made from. backfills is the most that a wave moves to or from an OSD.
+// Rebalance returns a plan for a request, and the state that it is based on. backfills is the default limit of moves per OSD and wave.
 func (p *Planner) Rebalance(ctx context.Context, r *coordinatorv1.PlanRebalanceRequest, backfills int) (plan.Plan, json.RawMessage, error) {
 	how := How{Backfills: int(r.GetWaveBackfills()), Bytes: int64(r.GetWaveBytes())}
 	if r.GetPreferPairs() {
@@ -38,18 +39,20 @@ func (p *Planner) Rebalance(ctx context.Context, r *coordinatorv1.PlanRebalanceR
 	if err != nil {
 		return plan.Plan{}, nil, err
 	}
-	if isHeld(now.OSDs) {
+	if hasNorebalance(now.OSDs) {
 		return plan.Plan{}, nil, fault.New(fault.Precondition,
-			"%s is set: a plan changes the CRUSH map now, or somebody keeps data where it is; let that end, or `ceph osd unset %s`, and plan then", holding, holding)
+			"%s was set, either by a plan that is changing the CRUSH map or by an administrator: wait until it is cleared, "+
+				"or run `ceph osd unset %s`; then create a new plan", flagNorebalance, shell.Quote(flagNorebalance))
 	}
 	if !now.OSDs.TakesUpmaps() {
 		return plan.Plan{}, nil, fault.New(fault.Precondition,
-			"the cluster lets clients of %s in, which do not know upmaps: run `ceph osd set-require-min-compat-client luminous` (it refuses while such clients are connected), and plan then", now.OSDs.MinCompatClient)
+			"the cluster allows clients as old as %s, which do not support upmaps: run `ceph osd set-require-min-compat-client luminous` (this "+
+				"fails while such clients are connected), then create a new plan", now.OSDs.MinCompatClient)
 	}
 	if o.Edits, err = editsOf(now, r.GetChanges()); err != nil {
 		return plan.Plan{}, nil, err
 	}
-	made, err := Plan(now, state, o)
+	created, err := Plan(now, state, o)
 	if err != nil {
 		return plan.Plan{}, nil, err
 	}
@@ -57,5 +60,5 @@ func (p *Planner) Rebalance(ctx context.Context, r *coordinatorv1.PlanRebalanceR
 	if err != nil {
 		return plan.Plan{}, nil, fmt.Errorf("encode state: %w", err)
 	}
-	return made, data, nil
+	return created, data, nil
 }

@@ -1,10 +1,9 @@
-// Package rebalance moves PGs of a living cluster: it reads what placement plans are made from, makes such a plan of it, and
-// does the plan's waves.
+// Package rebalance moves the PGs of a running cluster. It reads the inputs for package placement, creates a plan, and executes its waves.
 //
-// Invariant: a wave sets upmaps of the PGs that it names, from what they were to what the plan says, and nothing else. Where
-// the map is neither, it stops.
+// Invariant: a wave only changes the upmaps of the PGs that it names, from their recorded value to the planned one. It stops if it finds
+// any other value.
 //
-// It must not import who runs plans.
+// It must not import the packages that run plans.
 package rebalance
 
 import (
@@ -18,19 +17,19 @@ import (
 	"github.com/holdfast-storage/holdfast/pkg/placement/osdmap"
 )
 
-// Subject is what plans of this package change.
+// Subject is the subject of this package's plans.
 const Subject = "placement"
 
-// State is what a plan is made from, as far as a change of it makes the plan wrong.
+// State holds the parts of the cluster's state that invalidate a plan when they change.
 type State struct {
 	CRUSH string            `json:"crush"` // SHA-256 of the map
-	OSDs  map[string]string `json:"osds"`  // "osd.3": its in-weight
+	OSDs  map[string]string `json:"osds"`  // the reweight, by name such as "osd.3"
 	Pools map[string]string `json:"pools"`
-	// Upmaps are pg_upmap_items: pairs of an OSD that CRUSH chose and the one instead.
+	// Upmaps are pg_upmap_items: pairs of the OSD that CRUSH chose and its replacement.
 	Upmaps map[string][][2]int32 `json:"upmaps"`
 }
 
-// Read asks the cluster for what plans are made from.
+// Read fetches the inputs of a plan from the cluster.
 func Read(ctx context.Context, c ceph.Cluster) (placement.Cluster, State, error) {
 	p, err := dumps.Maps(ctx, c)
 	if err != nil {
@@ -53,7 +52,7 @@ func stateOf(p placement.Cluster) (State, error) {
 	return s, nil
 }
 
-// namesOf are the OSDs' in-weights and what pools are like, by their names.
+// namesOf returns the reweight of each OSD and a description of each pool, keyed by name.
 func namesOf(m *osdmap.Map) (osds, pools map[string]string) {
 	osds, pools = map[string]string{}, map[string]string{}
 	for id, o := range m.OSDs {
@@ -67,7 +66,7 @@ func namesOf(m *osdmap.Map) (osds, pools map[string]string) {
 	return osds, pools
 }
 
-func plain(pairs []osdmap.Pair) [][2]int32 {
+func plainPairs(pairs []osdmap.Pair) [][2]int32 {
 	list := make([][2]int32, 0, len(pairs))
 	for _, p := range pairs {
 		list = append(list, [2]int32{int32(p.From), int32(p.To)})
@@ -75,7 +74,7 @@ func plain(pairs []osdmap.Pair) [][2]int32 {
 	return list
 }
 
-// upmaps reads the pg_upmap_items in force.
+// upmaps reads the current pg_upmap_items.
 func upmaps(ctx context.Context, c ceph.Cluster) (map[string][][2]int32, error) {
 	m, err := dumps.OSDs(ctx, c)
 	if err != nil {
@@ -88,10 +87,10 @@ func upmaps(ctx context.Context, c ceph.Cluster) (map[string][][2]int32, error) 
 func upmapsOf(m *osdmap.Map) map[string][][2]int32 {
 	all := map[string][][2]int32{}
 	for pg, pairs := range m.UpmapItems {
-		all[pg.String()] = plain(pairs)
+		all[pg.String()] = plainPairs(pairs)
 	}
 	return all
 }
 
-// isHeld reports whether the flag is set that forbids movement.
-func isHeld(m *osdmap.Map) bool { return slices.Contains(m.Flags, holding) }
+// hasNorebalance reports whether norebalance is set.
+func hasNorebalance(m *osdmap.Map) bool { return slices.Contains(m.Flags, flagNorebalance) }

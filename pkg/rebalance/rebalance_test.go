@@ -8,7 +8,6 @@ import (
 	"strings"
 	"sync"
 	"testing"
-	"testing/synctest"
 	"time"
 
 	"github.com/google/go-cmp/cmp"
@@ -17,6 +16,7 @@ import (
 	"github.com/holdfast-storage/holdfast/pkg/fault"
 	"github.com/holdfast-storage/holdfast/pkg/plan"
 	"github.com/holdfast-storage/holdfast/pkg/rpc/coordinatorapi/coordinatorv1"
+	"github.com/holdfast-storage/holdfast/tests/bubble"
 )
 
 // journal keeps records in memory.
@@ -46,7 +46,7 @@ func (j *journal) Records() []executor.Record {
 
 func osd(n int32) *int32 { return &n }
 
-// adding is the request for a fourth host of osd.6 and osd.7.
+// adding returns the request to add a fourth host with osd.6 and osd.7.
 func adding() *coordinatorv1.PlanRebalanceRequest {
 	place := coordinatorv1.OSDChange_VERB_PLACE
 	return &coordinatorv1.PlanRebalanceRequest{Changes: []*coordinatorv1.OSDChange{
@@ -79,7 +79,7 @@ func run(t *testing.T, f *fakeCeph, p plan.Plan, j *journal, bounds func() Throt
 	return e.Run(ctx, p, j)
 }
 
-// reached fails unless the cluster is in the state that a plan leads to.
+// reached fails the test unless the cluster is in the plan's target state.
 func reached(t *testing.T, f *fakeCeph, p plan.Plan) {
 	t.Helper()
 	_, now, err := Read(t.Context(), f)
@@ -99,7 +99,7 @@ func reached(t *testing.T, f *fakeCeph, p plan.Plan) {
 }
 
 func TestAHostIsAddedAndAnotherDrainedAndRemoved(t *testing.T) {
-	synctest.Test(t, func(t *testing.T) {
+	bubble.Test(t, func(t *testing.T) {
 		f := newFake(t)
 		for i, r := range []*coordinatorv1.PlanRebalanceRequest{
 			adding(),
@@ -122,9 +122,9 @@ func TestAHostIsAddedAndAnotherDrainedAndRemoved(t *testing.T) {
 	})
 }
 
-// TestAPlanGoesOnFromWhereverItWasEnded ends a run at each of its records in turn, and at each command for the cluster.
+// TestAPlanGoesOnFromWhereverItWasEnded interrupts a run at each of its journal records in turn, and at each cluster command.
 func TestAPlanGoesOnFromWhereverItWasEnded(t *testing.T) {
-	synctest.Test(t, func(t *testing.T) {
+	bubble.Test(t, func(t *testing.T) {
 		p := planned(t, newFake(t), adding())
 		gone := errors.New("the process is gone")
 		for n := 0; ; n++ {
@@ -145,12 +145,12 @@ func TestAPlanGoesOnFromWhereverItWasEnded(t *testing.T) {
 			reached(t, f, p)
 		}
 		for n := 1; ; n++ {
-			f, j, asked := newFake(t), &journal{}, 0
+			f, j, requests := newFake(t), &journal{}, 0
 			f.fail = func(prefix string) error {
 				if !changes(prefix) {
 					return nil
 				}
-				if asked++; asked == n {
+				if requests++; requests == n {
 					return gone
 				}
 				return nil
@@ -168,7 +168,7 @@ func TestAPlanGoesOnFromWhereverItWasEnded(t *testing.T) {
 }
 
 func TestAnElectionIsSatOut(t *testing.T) {
-	synctest.Test(t, func(t *testing.T) {
+	bubble.Test(t, func(t *testing.T) {
 		f, n := newFake(t), 0
 		p := planned(t, f, adding())
 		f.fail = func(prefix string) error {
@@ -186,7 +186,7 @@ func TestAnElectionIsSatOut(t *testing.T) {
 }
 
 func TestAStepStopsWhereSomebodyElseChangedTheMap(t *testing.T) {
-	synctest.Test(t, func(t *testing.T) {
+	bubble.Test(t, func(t *testing.T) {
 		f := newFake(t)
 		p := planned(t, f, adding())
 		if err := f.crush.SetItemWeight(3, 5<<16); err != nil {
@@ -211,7 +211,7 @@ func TestAStepStopsWhereSomebodyElseChangedTheMap(t *testing.T) {
 		if _, err := f.Mon(t.Context(), map[string]any{"prefix": "osd pg-upmap-items", "pgid": w.Upmaps[0].PG, "id": ids}, nil); err != nil {
 			t.Fatal(err)
 		}
-		if err := run(t, f, p, &journal{}, free); !errors.Is(err, fault.Precondition) || !strings.Contains(err.Error(), "somebody else") {
+		if err := run(t, f, p, &journal{}, free); !errors.Is(err, fault.Precondition) || !strings.Contains(err.Error(), "plan again") {
 			t.Errorf("another upmap: %v", err)
 		}
 	})
@@ -221,14 +221,14 @@ func TestWhatCannotBeChanged(t *testing.T) {
 	f := newFake(t)
 	drain := coordinatorv1.OSDChange_VERB_DRAIN
 	for text, change := range map[string]*coordinatorv1.OSDChange{
-		"there is no osd.9":    {Verb: drain, Osd: osd(9)},
-		`no host "h9"`:         {Verb: drain, Host: "h9"},
-		"which OSD":            {Verb: coordinatorv1.OSDChange_VERB_PLACE, Host: "h1"},
-		"is none":              {Host: "h1"},
-		"below no host yet":    {Verb: coordinatorv1.OSDChange_VERB_PLACE, Osd: osd(6)},
-		"drain it before":      {Verb: coordinatorv1.OSDChange_VERB_PLACE, Osd: osd(0), Host: "h2"},
-		"holds other buckets":  {Verb: drain, Host: "default"},
-		"is no host in the CR": {Verb: coordinatorv1.OSDChange_VERB_PLACE, Osd: osd(6), Host: "default"},
+		"osd.9 does not exist":              {Verb: drain, Osd: osd(9)},
+		`host "h9" is not in the CRUSH map`: {Verb: drain, Host: "h9"},
+		"no OSD was given":                  {Verb: coordinatorv1.OSDChange_VERB_PLACE, Host: "h1"},
+		"unknown change":                    {Host: "h1"},
+		"not under a host":                  {Verb: coordinatorv1.OSDChange_VERB_PLACE, Osd: osd(6)},
+		"drain it before":                   {Verb: coordinatorv1.OSDChange_VERB_PLACE, Osd: osd(0), Host: "h2"},
+		"contains other buckets":            {Verb: drain, Host: "default"},
+		"is not a host in the CR":           {Verb: coordinatorv1.OSDChange_VERB_PLACE, Osd: osd(6), Host: "default"},
 	} {
 		_, _, err := planner(f).Rebalance(t.Context(), &coordinatorv1.PlanRebalanceRequest{Changes: []*coordinatorv1.OSDChange{change}}, 2)
 		if err == nil || !strings.Contains(err.Error(), text) {
@@ -247,8 +247,10 @@ func TestTroubleIsTold(t *testing.T) {
 				"AUTH_INSECURE_SERVICE_TICKETS": check{Severity: "HEALTH_ERR"}, "MON_CLOCK_SKEW": check{Severity: "HEALTH_WARN"},
 			}
 		},
-		"  ": func() { // errors that data has no part in
-			f.checks = map[string]any{"AUTH_INSECURE_SERVICE_KEY_TYPE": check{Severity: "HEALTH_ERR"}, "MGR_MODULE_ERROR": check{Severity: "HEALTH_ERR"}}
+		"  ": func() { // errors that do not concern data
+			f.checks = map[string]any{
+				"AUTH_INSECURE_SERVICE_KEY_TYPE": check{Severity: "HEALTH_ERR"}, "MGR_MODULE_ERROR": check{Severity: "HEALTH_ERR"},
+			}
 		},
 		"OSD_NEARFULL": func() {
 			f.checks = map[string]any{"OSD_NEARFULL": check{Severity: "HEALTH_WARN"}, "MON_CLOCK_SKEW": check{Severity: "HEALTH_WARN"}}
@@ -258,13 +260,13 @@ func TestTroubleIsTold(t *testing.T) {
 	} {
 		f.checks, f.degraded = map[string]any{}, 0
 		set()
-		if why, err := Trouble(t.Context(), f, 0); err != nil || why != strings.TrimSpace(want) {
-			t.Errorf("got %q, %v, want %q", why, err, want)
+		if reason, err := Trouble(t.Context(), f, 0); err != nil || reason != strings.TrimSpace(want) {
+			t.Errorf("got %q, %v, want %q", reason, err, want)
 		}
 	}
 	f.checks, f.degraded, f.lacking = map[string]any{}, 40, 0.02
-	if why, err := Trouble(t.Context(), f, 0.03); err != nil || why != "" {
-		t.Errorf("within policy: %q, %v", why, err)
+	if reason, err := Trouble(t.Context(), f, 0.03); err != nil || reason != "" {
+		t.Errorf("within policy: %q, %v", reason, err)
 	}
 }
 
@@ -273,11 +275,13 @@ func TestTheThrottleIsKept(t *testing.T) {
 		bounds Throttle
 		least  func(p plan.Plan) time.Duration
 	}{
-		"bytes":                  {Throttle{Bytes: 64 << 10}, func(p plan.Plan) time.Duration { return time.Duration(p.Sync/(64<<10)) * time.Second }},
+		"bytes": {Throttle{Bytes: 64 << 10}, func(p plan.Plan) time.Duration {
+			return time.Duration(p.Sync/(64<<10)) * time.Second
+		}},
 		"one backfill at a time": {Throttle{Backfills: 1}, func(plan.Plan) time.Duration { return 0 }},
 	} {
 		t.Run(name, func(t *testing.T) {
-			synctest.Test(t, func(t *testing.T) {
+			bubble.Test(t, func(t *testing.T) {
 				f := newFake(t)
 				p := planned(t, f, &coordinatorv1.PlanRebalanceRequest{})
 				start := time.Now()
@@ -297,7 +301,7 @@ func TestTheThrottleIsKept(t *testing.T) {
 }
 
 func TestNothingMovesWhileCommitsAreSlow(t *testing.T) {
-	synctest.Test(t, func(t *testing.T) {
+	bubble.Test(t, func(t *testing.T) {
 		f := newFake(t)
 		f.latency = 80
 		p := planned(t, f, &coordinatorv1.PlanRebalanceRequest{})
@@ -306,7 +310,8 @@ func TestNothingMovesWhileCommitsAreSlow(t *testing.T) {
 			done <- run(t, f, p, j, func() Throttle { return Throttle{Latency: 30 * time.Millisecond} })
 		}()
 		time.Sleep(time.Hour)
-		if text := executor.StatusOf(p, j.Records()).String(); !strings.Contains(text, "held back: an OSD takes 80ms to commit, and the throttle wants at most 30ms") {
+		if text := executor.StatusOf(p, j.Records()).String(); !strings.Contains(text,
+			"held back: an OSD takes 80ms to commit, and the throttle allows at most 30ms") {
 			t.Errorf("it does not say why nothing moves: %s", text)
 		}
 		if n := f.count("osd pg-upmap-items"); n > 0 {

@@ -10,8 +10,8 @@ import (
 func TestTroubleOfEachRelease(t *testing.T) {
 	for state, want := range map[string]string{"": "", "waiting": "", "full": "HEALTH_ERR: OSD_FULL"} {
 		answertest.Each(t, state, func(t *testing.T, c answertest.Cluster) {
-			if why, err := Trouble(t.Context(), c, 0.5); err != nil || why != want {
-				t.Errorf("in the state %q there is %q, %v", state, why, err)
+			if reason, err := Trouble(t.Context(), c, 0.5); err != nil || reason != want {
+				t.Errorf("in the state %q there is %q, %v", state, reason, err)
 			}
 		})
 	}

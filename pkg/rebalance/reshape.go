@@ -12,6 +12,7 @@ import (
 	"github.com/holdfast-storage/holdfast/pkg/ceph/dumps"
 	"github.com/holdfast-storage/holdfast/pkg/executor"
 	"github.com/holdfast-storage/holdfast/pkg/fault"
+	"github.com/holdfast-storage/holdfast/pkg/internal/shell"
 	"github.com/holdfast-storage/holdfast/pkg/placement"
 	"github.com/holdfast-storage/holdfast/pkg/plan"
 )
@@ -19,94 +20,96 @@ import (
 // KindReshape is the kind of steps that change the CRUSH map, with upmaps that keep all data where it is.
 const KindReshape plan.Kind = "crush-change"
 
-// Reshape is what such a step does.
+// Reshape holds the arguments of a KindReshape step.
 type Reshape struct {
 	Wave
 
 	Edits []Edit `json:"edits"`
-	// Before and After name what of the CRUSH map places data (placesHash).
+	// Before and After are the placesHash of the CRUSH map before and after the step.
 	Before string `json:"places_before"`
 	After  string `json:"places_after"`
 }
 
-// reshape does one step. The map is replaced as a whole, and only where it places data as the one that the plan was made from: rules, names
-// and OSDs without weight come and go beside it. Movement is forbidden until the upmaps are set.
+// reshape executes a KindReshape step. It replaces the whole CRUSH map, but only if the current map places data in the same way as the map
+// that the plan was based on. Rules, names and OSDs without weight may have changed. The norebalance flag stays set until the upmaps are in
+// place.
 type reshape struct {
 	*wave
 
 	Edits         []Edit
 	Before, After string
 
-	holds bool // this run has set the flag, and not taken it back
+	ownsFlag bool // this run has set norebalance and not unset it yet
 }
 
 var _ executor.Step = (*reshape)(nil)
 
-// Check refuses where the CRUSH map, or a PG's upmap, is neither what the plan saw nor what it wants.
+// Check fails if the CRUSH map or a PG's upmap is in neither the plan's initial nor its target state.
 func (r *reshape) Check(ctx context.Context) (executor.State, error) {
-	now, err := r.look(ctx)
+	now, err := r.readCrush(ctx)
 	if err != nil {
 		return executor.Todo, err
 	}
-	made, err := r.made(now)
+	created, err := r.isApplied(now)
 	if err != nil {
 		return executor.Todo, err
 	}
-	if !made {
-		if now.held { // by somebody else: what a run of this step has left was ended
-			return executor.Todo, errHeld()
+	if !created {
+		if now.norebalance { // set by somebody else, because earlier runs of this step were cleaned up
+			return executor.Todo, norebalanceError()
 		}
-		_, err := r.set(now)
+		_, err := r.countSet(now)
 		return executor.Todo, err
 	}
 	if r.missing(now.upmaps) > 0 {
 		return executor.Begun, nil
 	}
-	if now.held { // by a person: Finish has lifted what a run of this step has left
-		return executor.Todo, errHeld()
+	if now.norebalance { // set by an administrator, because Finish has unset the flag of earlier runs
+		return executor.Todo, norebalanceError()
 	}
 	return r.reached(ctx)
 }
 
-// made reports whether the CRUSH map has the step's changes. It refuses a map that is neither what the plan saw nor what it wants.
-func (r *reshape) made(now crushNow) (bool, error) {
+// isApplied reports whether the CRUSH map has the step's changes. It fails if the map is in neither the initial nor the target state.
+func (r *reshape) isApplied(now crushState) (bool, error) {
 	switch {
 	case now.places != r.Before && now.places != r.After:
-		return false, fault.New(fault.Precondition, "the CRUSH map places data neither as the plan saw it nor as it wants it: somebody else changes it; abandon the plan, and plan again")
+		return false, fault.New(fault.Precondition, "the CRUSH map matches neither the plan's initial state nor its target: "+
+			"it was changed outside the plan; abandon the plan, and plan again")
 	case r.Before != r.After:
 		return now.places == r.After, nil
 	}
-	path, err := edited(now.cluster, r.Edits)
+	path, err := applyEdits(now.cluster, r.Edits)
 	return len(path.First)+len(path.Last) == 0, err
 }
 
-// crushNow is the CRUSH map in force and what belongs to it.
-type crushNow struct {
-	cluster placement.Cluster
-	version int64
-	places  string // see placesHash
-	upmaps  map[string][][2]int32
-	held    bool // norebalance is set
+// crushState is the current CRUSH map with related state.
+type crushState struct {
+	cluster     placement.Cluster
+	version     int64
+	places      string // see placesHash
+	upmaps      map[string][][2]int32
+	norebalance bool // norebalance is set
 }
 
-func (w *wave) look(ctx context.Context) (now crushNow, err error) {
-	err = w.patiently(ctx, func() (err error) {
-		now, err = lookAtCrush(ctx, w.cluster)
+func (w *wave) readCrush(ctx context.Context) (now crushState, err error) {
+	err = w.withRetry(ctx, func() (err error) {
+		now, err = readCrushState(ctx, w.cluster)
 		return err
 	})
 	return now, err
 }
 
-func lookAtCrush(ctx context.Context, c ceph.Cluster) (now crushNow, err error) {
+func readCrushState(ctx context.Context, c ceph.Cluster) (now crushState, err error) {
 	if now.cluster, err = dumps.Maps(ctx, c); err != nil {
 		return now, err
 	}
-	now.version, now.held, now.upmaps = now.cluster.OSDs.CrushEpoch, isHeld(now.cluster.OSDs), upmapsOf(now.cluster.OSDs)
+	now.version, now.norebalance, now.upmaps = now.cluster.OSDs.CrushEpoch, hasNorebalance(now.cluster.OSDs), upmapsOf(now.cluster.OSDs)
 	now.places, err = placesHash(now.cluster.Crush)
 	return now, err
 }
 
-// missing counts the upmaps that are not as the step leaves them.
+// missing counts the upmaps that do not have their target value yet.
 func (r *reshape) missing(upmaps map[string][][2]int32) (n int) {
 	for _, u := range r.Upmaps {
 		if !slices.Equal(orEmpty(upmaps[u.PG]), u.To) {
@@ -116,37 +119,38 @@ func (r *reshape) missing(upmaps map[string][][2]int32) (n int) {
 	return n
 }
 
-// holding is the flag under which Ceph moves nothing that is only misplaced.
-const holding = "norebalance"
+// flagNorebalance is the flag that stops Ceph from moving misplaced data.
+const flagNorebalance = "norebalance"
 
 // Do replaces the map, sets the upmaps and waits until all PGs are where they belong.
 func (r *reshape) Do(ctx context.Context) error {
 	if err := r.change(ctx); err != nil {
-		return r.after(ctx, err)
+		return r.cleanUpAfter(ctx, err)
 	}
-	return r.settle(ctx)
+	return r.awaitSettled(ctx)
 }
 
-// change does all that movement is forbidden for.
+// change performs the part of the step that runs with norebalance set.
 func (r *reshape) change(ctx context.Context) error {
-	for _, step := range []func(context.Context) error{r.takeOver, r.hold, r.replace} {
-		if err := r.patiently(ctx, func() error { return step(ctx) }); err != nil {
+	for _, step := range []func(context.Context) error{r.disableBalancer, r.setNorebalance, r.replace} {
+		if err := r.withRetry(ctx, func() error { return step(ctx) }); err != nil {
 			return err
 		}
 	}
-	if err := r.keep(ctx); err != nil {
+	if err := r.setUpmaps(ctx); err != nil {
 		return err
 	}
-	return r.patiently(ctx, func() error { return r.letGo(ctx) })
+	return r.withRetry(ctx, func() error { return r.unsetNorebalance(ctx) })
 }
 
-// The marks of a step say whose the flag is, if it is set: the step's own, or, once that has let go, a person's.
+// These marks record who owns the norebalance flag. At first the step owns the flag. If the flag is set again after the step has unset it,
+// it belongs to an administrator.
 const (
-	held     = "data is held"
-	released = "data may move"
+	markHeld     = "data is held"
+	markReleased = "data may move"
 )
 
-// markOf is that of the last run of a plan's step, "" for none.
+// markOf returns the mark of the step's last run, or "".
 func markOf(records []executor.Record) string {
 	for _, r := range slices.Backward(records) {
 		switch r.Event { //nolint:exhaustive // the others say nothing of it
@@ -159,110 +163,113 @@ func markOf(records []executor.Record) string {
 	return ""
 }
 
-// mark is journalled at once.
+// mark sets the mark and writes it to the journal immediately.
 func (r *reshape) mark(m string) {
-	r.told.Mark = m
-	r.again()
+	r.lastReport.Mark = m
+	r.repeatReport()
 }
 
-// after lets go where the step has failed: nobody may come back to it. Where the map is new and upmaps are missing, movement stays forbidden
-// until they keep data where it is. A run that is to end leaves all that to Finish.
-func (r *reshape) after(ctx context.Context, failed error) error {
-	if ctx.Err() != nil || !r.holds {
+// cleanUpAfter unsets norebalance when the step has failed, because the plan may never be resumed. If the map is already changed and upmaps
+// are missing, the flag stays, so that data does not move all at once. A cancelled run leaves the cleanup to Finish.
+func (r *reshape) cleanUpAfter(ctx context.Context, failed error) error {
+	if ctx.Err() != nil || !r.ownsFlag {
 		return failed
 	}
-	now, err := r.look(ctx)
+	now, err := r.readCrush(ctx)
 	keeps := now.places == r.After && r.missing(now.upmaps) > 0
-	if err == nil && now.held && !keeps {
-		err = r.patiently(ctx, func() error { return r.letGo(ctx) })
+	if err == nil && now.norebalance && !keeps {
+		err = r.withRetry(ctx, func() error { return r.unsetNorebalance(ctx) })
 	}
-	if err == nil && (!r.holds || !now.held) {
+	if err == nil && (!r.ownsFlag || !now.norebalance) {
 		return failed
 	}
-	return fmt.Errorf("%w; %s is set and nothing that is only misplaced moves: resume the plan, or `ceph osd unset %s`", failed, holding, holding)
+	return fmt.Errorf("%w; %s is set, so misplaced data does not move: resume the plan, or run `ceph osd unset %s`",
+		failed, flagNorebalance, shell.Quote(flagNorebalance))
 }
 
-// Finish ends what a run of a plan has begun and must not be left so, once nobody is at work on it: under a changed CRUSH map data is kept
-// where it is as far as that can be, and then may move. It is no more than a look where nothing was begun, or all is ended. A run that failed has
-// told so and has tidied up: the flag that is set then is a person's, unless upmaps are missing. Errors: those of Ceph where an upmap is refused.
-func (p *Planner) Finish(ctx context.Context, made plan.Plan, records []executor.Record) error {
-	at, begun := executor.Reached(records)
-	if !begun || at >= len(made.Steps) || made.Steps[at].Kind != KindReshape || markOf(records) == released {
+// Finish cleans up after an interrupted change of the CRUSH map. It sets the missing upmaps where possible, and unsets norebalance. It
+// returns Ceph's error if an upmap is rejected. The plan must not be running.
+//
+// Finish changes nothing unless a KindReshape step was started and left unfinished. A failed run normally unsets the flag itself. So if the
+// flag is set after a failed run and no upmaps are missing, an administrator has set it, and Finish leaves it alone.
+func (p *Planner) Finish(ctx context.Context, created plan.Plan, records []executor.Record) error {
+	at, started := executor.Reached(records)
+	if !started || at >= len(created.Steps) || created.Steps[at].Kind != KindReshape || markOf(records) == markReleased {
 		return nil
 	}
 	cluster, err := p.Cluster()
 	if err != nil {
 		return err
 	}
-	step, err := Steps(cluster, nil)[KindReshape](made.Steps[at], func(executor.Progress) {})
+	step, err := Steps(cluster, nil)[KindReshape](created.Steps[at], func(executor.Progress) {})
 	if err != nil {
 		return err
 	}
-	tidy := records[len(records)-1].Event == executor.Stopped && markOf(records) != held
+	tidy := records[len(records)-1].Event == executor.Stopped && markOf(records) != markHeld
 	return step.(*reshape).finish(ctx, tidy) //nolint:forcetypeassert // the kind's
 }
 
-// errGoneOn says that another leader, or somebody else, has gone on with what was to be finished.
-var errGoneOn = errors.New("somebody else has gone on")
+// errTakenOver means that another leader or client has continued the step.
+var errTakenOver = errors.New("another coordinator has taken over the step")
 
 func (r *reshape) finish(ctx context.Context, tidy bool) error {
-	now, err := r.look(ctx)
-	if err != nil || !now.held || tidy && (now.places != r.After || r.missing(now.upmaps) == 0) {
+	now, err := r.readCrush(ctx)
+	if err != nil || !now.norebalance || tidy && (now.places != r.After || r.missing(now.upmaps) == 0) {
 		return err
 	}
 	places := now.places
 	same := func() error {
-		switch now, err := lookAtCrush(ctx, r.cluster); {
+		switch now, err := readCrushState(ctx, r.cluster); {
 		case err != nil:
 			return err
-		case !now.held || now.places != places:
-			return fault.As(fault.Precondition, errGoneOn)
+		case !now.norebalance || now.places != places:
+			return fault.As(fault.Precondition, errTakenOver)
 		}
 		return nil
 	}
-	r.looked = r.now()
+	r.upmapsCheckedAt = r.now()
 	for _, u := range r.Upmaps {
 		if places != r.After || !slices.Equal(orEmpty(now.upmaps[u.PG]), orEmpty(u.From)) {
-			continue // it is there, or somebody else's
+			continue // already set, or changed by somebody else
 		}
-		// An OSD or a pool that is gone is no reason to hold all others.
+		// A deleted OSD or pool must not block all other PGs.
 		if err := r.put(ctx, u, same); err != nil && !errors.Is(err, fault.NotFound) && !errors.Is(err, fault.Invalid) {
 			return err
 		}
 	}
-	return r.patiently(ctx, func() error {
+	return r.withRetry(ctx, func() error {
 		if err := same(); err != nil {
 			return err
 		}
-		return r.letGo(ctx)
+		return r.unsetNorebalance(ctx)
 	})
 }
 
-func (r *reshape) hold(ctx context.Context) error {
-	r.holds = true // or will, where the answer is lost
-	r.mark(held)
-	return ceph.Order(ctx, r.cluster, map[string]any{"prefix": "osd set", "key": holding}, nil)
+func (r *reshape) setNorebalance(ctx context.Context) error {
+	r.ownsFlag = true // set first, because the command may succeed although its response is lost
+	r.mark(markHeld)
+	return ceph.Order(ctx, r.cluster, map[string]any{"prefix": "osd set", "key": flagNorebalance}, nil)
 }
 
-func (r *reshape) letGo(ctx context.Context) error {
-	err := ceph.Order(ctx, r.cluster, map[string]any{"prefix": "osd unset", "key": holding}, nil)
+func (r *reshape) unsetNorebalance(ctx context.Context) error {
+	err := ceph.Order(ctx, r.cluster, map[string]any{"prefix": "osd unset", "key": flagNorebalance}, nil)
 	if err == nil {
-		r.holds = false
-		r.mark(released)
+		r.ownsFlag = false
+		r.mark(markReleased)
 	}
 	return err
 }
 
-// replace writes the new CRUSH map, made from the one in force. The monitors refuse it when another has come meanwhile.
+// replace applies the edits to the current CRUSH map and writes it. The monitors reject it if the map was changed concurrently.
 func (r *reshape) replace(ctx context.Context) error {
-	now, err := lookAtCrush(ctx, r.cluster)
+	now, err := readCrushState(ctx, r.cluster)
 	if err != nil {
 		return err
 	}
-	if made, err := r.made(now); err != nil || made {
+	if created, err := r.isApplied(now); err != nil || created {
 		return err
 	}
-	path, err := edited(now.cluster, r.Edits)
+	path, err := applyEdits(now.cluster, r.Edits)
 	if err != nil {
 		return err
 	}
@@ -271,7 +278,8 @@ func (r *reshape) replace(ctx context.Context) error {
 		return err
 	}
 	if places != r.After {
-		return fault.New(fault.Precondition, "this program makes another CRUSH map of the plan's changes than the one that planned them: plan again")
+		return fault.New(fault.Precondition,
+			"the plan was created by another version of Holdfast, which computed a different CRUSH map for the same changes: create a new plan")
 	}
 	binary, err := path.After.Crush.Binary()
 	if err != nil {
@@ -280,26 +288,27 @@ func (r *reshape) replace(ctx context.Context) error {
 	return ceph.Order(ctx, r.cluster, map[string]any{"prefix": "osd setcrushmap", "prior_version": now.version}, binary)
 }
 
-// keep sets the upmaps.
-func (r *reshape) keep(ctx context.Context) error {
-	now, err := r.look(ctx)
+// setUpmaps sets the upmaps.
+func (r *reshape) setUpmaps(ctx context.Context) error {
+	now, err := r.readCrush(ctx)
 	if err != nil {
 		return err
 	}
-	if now.places != r.After || !now.held {
-		return fault.New(fault.Precondition, "the CRUSH map is not the one that was just written, or somebody has unset %s: plan again", holding)
+	if now.places != r.After || !now.norebalance {
+		return fault.New(fault.Precondition, "the CRUSH map differs from the one that was just written, or %s was unset: plan again",
+			flagNorebalance)
 	}
-	r.looked = r.now()
+	r.upmapsCheckedAt = r.now()
 	left := slices.DeleteFunc(slices.Clone(r.Upmaps), func(u Upmap) bool { return slices.Equal(orEmpty(now.upmaps[u.PG]), u.To) })
-	looking, telling := make(chan struct{}, 1), make(chan struct{}, 1) // each is done by one at a time
-	var lost error                                                     // nobody looks again once somebody else has gone on
+	looking, telling := make(chan struct{}, 1), make(chan struct{}, 1) // these serialize the checks and the progress reports
+	var lost error                                                     // once another client has taken over, stop checking
 	mine := func() error {
 		looking <- struct{}{}
 		defer func() { <-looking }()
 		if lost != nil {
 			return lost
 		}
-		err := r.stillMine(ctx, now.upmaps)
+		err := r.recheckUnchanged(ctx, now.upmaps)
 		if err != nil && !ceph.Passing(err) {
 			lost = err
 		}
@@ -308,10 +317,10 @@ func (r *reshape) keep(ctx context.Context) error {
 	again := func() {
 		telling <- struct{}{}
 		defer func() { <-telling }()
-		r.again()
+		r.repeatReport()
 	}
 	var all errgroup.Group
-	all.SetLimit(atOnce)
+	all.SetLimit(upmapConcurrency)
 	for _, u := range left {
 		all.Go(func() error {
 			err := ceph.Patiently(ctx, again, func() error {
@@ -330,48 +339,51 @@ func (r *reshape) keep(ctx context.Context) error {
 	return errors.Join(all.Wait(), mine())
 }
 
-// atOnce is how many upmaps are set at the same time. The monitors take up to a second for each decision (paxos_propose_interval), and decide on all that has
-// come by then together.
-const atOnce = 32
+// upmapConcurrency is how many upmaps are set concurrently. A monitor commit takes up to a second (paxos_propose_interval), and includes
+// all commands received by then.
+const upmapConcurrency = 32
 
-// stillMine looks again if the last look is not fresh.
-func (r *reshape) stillMine(ctx context.Context, was map[string][][2]int32) error {
-	if r.now().Sub(r.looked) <= fresh {
+// recheckUnchanged calls checkUnchanged, unless the last check is recent.
+func (r *reshape) recheckUnchanged(ctx context.Context, was map[string][][2]int32) error {
+	if r.now().Sub(r.upmapsCheckedAt) <= maxCheckAge {
 		return nil
 	}
-	if err := r.unchanged(ctx, was); err != nil {
+	if err := r.checkUnchanged(ctx, was); err != nil {
 		return err
 	}
-	r.looked = r.now()
+	r.upmapsCheckedAt = r.now()
 	return nil
 }
 
-// unchanged refuses where somebody else has gone on since the map was replaced: all is held then until the upmaps are set.
-func (r *reshape) unchanged(ctx context.Context, was map[string][][2]int32) error {
-	now, err := lookAtCrush(ctx, r.cluster)
+// checkUnchanged fails if another client has changed the map, the flag or an upmap since the map was replaced.
+func (r *reshape) checkUnchanged(ctx context.Context, was map[string][][2]int32) error {
+	now, err := readCrushState(ctx, r.cluster)
 	if err != nil {
 		return err
 	}
 	for _, u := range r.Upmaps {
-		if is := orEmpty(now.upmaps[u.PG]); now.places != r.After || !now.held || !slices.Equal(is, orEmpty(was[u.PG])) && !slices.Equal(is, u.To) {
-			return fault.New(fault.Precondition, "while upmaps were set, somebody else changed the CRUSH map, %s or the upmap of PG %s: plan again", holding, u.PG)
+		if is := orEmpty(now.upmaps[u.PG]); now.places != r.After || !now.norebalance || !slices.Equal(is, orEmpty(was[u.PG])) &&
+			!slices.Equal(is, u.To) {
+			return fault.New(fault.Precondition,
+				"while upmaps were being set, another client changed the CRUSH map, %s or the upmap of PG %s: plan again", flagNorebalance, u.PG)
 		}
 	}
 	return nil
 }
 
-// Verify finds the map and the upmaps in force.
+// Verify checks that the map and the upmaps are in effect.
 func (r *reshape) Verify(ctx context.Context) error {
-	now, err := r.look(ctx)
+	now, err := r.readCrush(ctx)
 	if err != nil {
 		return err
 	}
-	made, err := r.made(now)
+	created, err := r.isApplied(now)
 	if err != nil {
 		return err
 	}
-	if n := r.missing(now.upmaps); n > 0 || !made || now.held {
-		return fault.New(fault.Precondition, "the CRUSH map is not as the step leaves it: %d of %d upmaps are missing, %s is set: %v", n, len(r.Upmaps), holding, now.held)
+	if n := r.missing(now.upmaps); n > 0 || !created || now.norebalance {
+		return fault.New(fault.Precondition, "the CRUSH map does not match the step's expected result: %d of %d upmaps are missing (%s set: %v)",
+			n, len(r.Upmaps), flagNorebalance, now.norebalance)
 	}
 	return nil
 }

@@ -6,7 +6,6 @@ import (
 	"slices"
 	"strings"
 	"testing"
-	"testing/synctest"
 	"time"
 
 	"github.com/holdfast-storage/holdfast/pkg/crush"
@@ -14,9 +13,10 @@ import (
 	"github.com/holdfast-storage/holdfast/pkg/fault"
 	"github.com/holdfast-storage/holdfast/pkg/plan"
 	"github.com/holdfast-storage/holdfast/pkg/rpc/coordinatorapi/coordinatorv1"
+	"github.com/holdfast-storage/holdfast/tests/bubble"
 )
 
-// addRule makes a rule that no pool uses, as making a pool does.
+// addRule adds a rule that no pool uses, as happens while a pool is created.
 func (f *fakeCeph) addRule(t *testing.T) {
 	rule := *f.crush.Rules[0]
 	rule.ID, rule.Ruleset, rule.Name = len(f.crush.Rules), uint8(len(f.crush.Rules)), "another"
@@ -27,7 +27,7 @@ func (f *fakeCeph) addRule(t *testing.T) {
 	f.version++
 }
 
-// once does something as a command is given for the first time.
+// once calls the function do when a command with the given prefix is sent for the first time.
 func once(f *fakeCeph, prefix string, do func()) {
 	f.fail = func(p string) error {
 		if p == prefix {
@@ -38,18 +38,18 @@ func once(f *fakeCeph, prefix string, do func()) {
 	}
 }
 
-// TestPoolsAreMadeBesideAChangeOfTheMap makes a rule before a plan, and in the midst of each of its changes of the CRUSH map.
+// TestPoolsAreMadeBesideAChangeOfTheMap adds a rule before a plan and during each of the plan's CRUSH map changes.
 func TestPoolsAreMadeBesideAChangeOfTheMap(t *testing.T) {
 	for _, at := range []string{"osd dump", "osd set", "osd pg-upmap-items", "osd unset"} {
 		t.Run(at, func(t *testing.T) {
-			synctest.Test(t, func(t *testing.T) {
+			bubble.Test(t, func(t *testing.T) {
 				f := newFake(t)
 				r := adding()
 				r.Changes = append(r.Changes, &coordinatorv1.OSDChange{Verb: coordinatorv1.OSDChange_VERB_DRAIN, Host: "h3"})
 				p := planned(t, f, r)
 				once(f, at, func() {
 					f.addRule(t)
-					time.Sleep(2 * fresh) // so that is looked once more
+					time.Sleep(2 * maxCheckAge) // so that the map is read again
 				})
 				if err := run(t, f, p, &journal{}, free); err != nil {
 					t.Fatal(err)
@@ -62,9 +62,10 @@ func TestPoolsAreMadeBesideAChangeOfTheMap(t *testing.T) {
 	}
 }
 
-// TestAPlanIsStaleWhereTheMapIsNotAsItsNextStepExpects changes weights in the midst of a change of the map, to those that a later step is for.
+// TestAPlanIsStaleWhereTheMapIsNotAsItsNextStepExpects sets the weights that a later step expects while an earlier map change is in
+// progress.
 func TestAPlanIsStaleWhereTheMapIsNotAsItsNextStepExpects(t *testing.T) {
-	synctest.Test(t, func(t *testing.T) {
+	bubble.Test(t, func(t *testing.T) {
 		f, j := newFake(t), &journal{}
 		r := adding()
 		r.Changes = append(r.Changes, &coordinatorv1.OSDChange{Verb: coordinatorv1.OSDChange_VERB_DRAIN, Host: "h3"})
@@ -72,11 +73,11 @@ func TestAPlanIsStaleWhereTheMapIsNotAsItsNextStepExpects(t *testing.T) {
 		if err := run(t, f, p, &journal{}, free); err != nil {
 			t.Fatal(err)
 		}
-		last := f.crush // the last step of the plan is for it
+		last := f.crush // the map that the plan's last step expects
 		f = newFake(t)
 		once(f, "osd pg-upmap-items", func() {
 			f.crush = last
-			time.Sleep(2 * fresh)
+			time.Sleep(2 * maxCheckAge)
 		})
 		err := run(t, f, p, j, free)
 		if !errors.Is(err, fault.Precondition) {
@@ -85,8 +86,8 @@ func TestAPlanIsStaleWhereTheMapIsNotAsItsNextStepExpects(t *testing.T) {
 		if err := run(t, f, p, j, free); !errors.Is(err, fault.Precondition) || !strings.Contains(err.Error(), "abandon") {
 			t.Errorf("once more: %v", err)
 		}
-		if why, err := planner(f).Stale(t.Context(), p, j.Records()); !strings.Contains(why, "CRUSH map") || err != nil {
-			t.Errorf("stale: %q, %v", why, err)
+		if reason, err := planner(f).Stale(t.Context(), p, j.Records()); !strings.Contains(reason, "CRUSH map") || err != nil {
+			t.Errorf("stale: %q, %v", reason, err)
 		}
 		if err := planner(f).Finish(t.Context(), p, j.Records()); err != nil || len(f.flags) > 0 {
 			t.Errorf("%v, flags %v", err, f.flags)
@@ -94,10 +95,10 @@ func TestAPlanIsStaleWhereTheMapIsNotAsItsNextStepExpects(t *testing.T) {
 	})
 }
 
-// TestWhoFinishesAfterHavingStoodStillChangesNothing lets another change the map while a leader ends what was begun.
+// TestWhoFinishesAfterHavingStoodStillChangesNothing lets another leader change the map while a stalled leader cleans up after a run.
 func TestWhoFinishesAfterHavingStoodStillChangesNothing(t *testing.T) {
 	for _, at := range []string{"osd pg-upmap-items", "osd unset"} {
-		synctest.Test(t, func(t *testing.T) {
+		bubble.Test(t, func(t *testing.T) {
 			f, j := newFake(t), &journal{}
 			p := planned(t, f, adding())
 			ctx, cancel := context.WithCancel(t.Context())
@@ -108,7 +109,7 @@ func TestWhoFinishesAfterHavingStoodStillChangesNothing(t *testing.T) {
 				return ctx.Err()
 			}
 			e := executor.Executor{Registry: Steps(f, free), Now: time.Now}
-			if err := e.Run(ctx, p, j); !errors.Is(err, context.Canceled) || !f.flags[holding] {
+			if err := e.Run(ctx, p, j); !errors.Is(err, context.Canceled) || !f.flags[flagNorebalance] {
 				t.Fatalf("%v, flags %v", err, f.flags)
 			}
 			was := len(f.upmaps)
@@ -124,51 +125,51 @@ func TestWhoFinishesAfterHavingStoodStillChangesNothing(t *testing.T) {
 				if err := f.crush.Rebuild(); err != nil {
 					t.Error(err)
 				}
-				time.Sleep(2 * fresh)
+				time.Sleep(2 * maxCheckAge)
 				return fault.New(fault.Unavailable, "an election")
 			}
-			if err := planner(f).Finish(t.Context(), p, j.Records()); !errors.Is(err, errGoneOn) {
+			if err := planner(f).Finish(t.Context(), p, j.Records()); !errors.Is(err, errTakenOver) {
 				t.Errorf("%s: %v", at, err)
 			}
-			if len(f.upmaps) != was || !f.flags[holding] {
+			if len(f.upmaps) != was || !f.flags[flagNorebalance] {
 				t.Errorf("%s: %d upmaps were set, flags %v", at, len(f.upmaps)-was, f.flags)
 			}
 		})
 	}
 }
 
-// TestAPersonsFlagIsLeftAlone sets it before a change of the map, and while data moves after it.
+// TestAPersonsFlagIsLeftAlone sets the flag before a map change, and while data moves after the change.
 func TestAPersonsFlagIsLeftAlone(t *testing.T) {
 	for _, at := range []string{"osd dump", "pg stat"} {
-		synctest.Test(t, func(t *testing.T) {
+		bubble.Test(t, func(t *testing.T) {
 			f, j := newFake(t), &journal{}
 			p := planned(t, f, adding())
 			f.fail = func(prefix string) error {
 				if prefix == at && (at == "osd dump" || slices.Contains(f.asked, "osd unset")) {
-					f.fail, f.flags[holding] = nil, true
+					f.fail, f.flags[flagNorebalance] = nil, true
 				}
 				return nil
 			}
-			time.Sleep(fresh)
-			if err := run(t, f, p, j, free); !errors.Is(err, fault.Precondition) || !strings.Contains(err.Error(), holding) {
+			time.Sleep(maxCheckAge)
+			if err := run(t, f, p, j, free); !errors.Is(err, fault.Precondition) || !strings.Contains(err.Error(), flagNorebalance) {
 				t.Errorf("%s: %v", at, err)
 			}
-			if err := planner(f).Finish(t.Context(), p, j.Records()); err != nil || !f.flags[holding] {
+			if err := planner(f).Finish(t.Context(), p, j.Records()); err != nil || !f.flags[flagNorebalance] {
 				t.Errorf("%s: %v, flags %v", at, err, f.flags)
 			}
 		})
 	}
 }
 
-// TestAFlagThatIsSetBeforeACancelIsLeftAlone: a person wants all movement to stop.
+// TestAFlagThatIsSetBeforeACancelIsLeftAlone covers an administrator who wants all data movement to stop.
 func TestAFlagThatIsSetBeforeACancelIsLeftAlone(t *testing.T) {
-	synctest.Test(t, func(t *testing.T) {
+	bubble.Test(t, func(t *testing.T) {
 		f, j := newFake(t), &journal{}
 		p := planned(t, f, adding())
 		ctx, cancel := context.WithCancel(t.Context())
 		f.fail = func(prefix string) error {
 			if prefix == "pg stat" && slices.Contains(f.asked, "osd unset") {
-				f.fail, f.flags[holding] = nil, true
+				f.fail, f.flags[flagNorebalance] = nil, true
 				cancel()
 			}
 			return nil
@@ -177,15 +178,15 @@ func TestAFlagThatIsSetBeforeACancelIsLeftAlone(t *testing.T) {
 		if err := e.Run(ctx, p, j); !errors.Is(err, context.Canceled) {
 			t.Fatal(err)
 		}
-		if err := planner(f).Finish(t.Context(), p, j.Records()); err != nil || !f.flags[holding] {
+		if err := planner(f).Finish(t.Context(), p, j.Records()); err != nil || !f.flags[flagNorebalance] {
 			t.Errorf("%v, flags %v", err, f.flags)
 		}
 	})
 }
 
-// TestMovementIsNotLetGoBeforeUpmapsKeepData: the monitors refuse upmaps, in the run and to who finishes it, for a while.
+// TestMovementIsNotLetGoBeforeUpmapsKeepData has the monitors refuse upmaps for a while, during both the run and its cleanup.
 func TestMovementIsNotLetGoBeforeUpmapsKeepData(t *testing.T) {
-	synctest.Test(t, func(t *testing.T) {
+	bubble.Test(t, func(t *testing.T) {
 		f, j := newFake(t), &journal{}
 		p := planned(t, f, adding())
 		f.fail = func(prefix string) error {
@@ -197,7 +198,7 @@ func TestMovementIsNotLetGoBeforeUpmapsKeepData(t *testing.T) {
 		if err := run(t, f, p, j, free); !errors.Is(err, fault.Denied) {
 			t.Fatal(err)
 		}
-		if err := planner(f).Finish(t.Context(), p, j.Records()); !errors.Is(err, fault.Denied) || !f.flags[holding] {
+		if err := planner(f).Finish(t.Context(), p, j.Records()); !errors.Is(err, fault.Denied) || !f.flags[flagNorebalance] {
 			t.Errorf("%v, flags %v", err, f.flags)
 		}
 		f.fail = nil
@@ -210,17 +211,17 @@ func TestMovementIsNotLetGoBeforeUpmapsKeepData(t *testing.T) {
 func TestAChangeOfAnOlderProgramIsNotTouched(t *testing.T) {
 	f := newFake(t)
 	p := plan.Plan{Steps: []plan.Step{{Kind: KindReshape, Args: []byte(`{"crush_before":"a","crush_after":"b"}`)}}}
-	f.flags[holding] = true
+	f.flags[flagNorebalance] = true
 	err := planner(f).Finish(t.Context(), p, []executor.Record{{Event: executor.StepBegun}})
-	if !errors.Is(err, fault.Unsupported) || !f.flags[holding] {
+	if !errors.Is(err, fault.Unsupported) || !f.flags[flagNorebalance] {
 		t.Errorf("%v, flags %v", err, f.flags)
 	}
 }
 
-// TestACommandIsDecidedBeforeARunEnds cancels a run while a monitor takes its time.
+// TestACommandIsDecidedBeforeARunEnds cancels a run while a monitor is slow to respond.
 func TestACommandIsDecidedBeforeARunEnds(t *testing.T) {
 	for _, at := range []string{"osd set", "osd setcrushmap", "osd pg-upmap-items", "osd unset"} {
-		synctest.Test(t, func(t *testing.T) {
+		bubble.Test(t, func(t *testing.T) {
 			f := newFake(t)
 			p := planned(t, f, adding())
 			ctx, cancel := context.WithCancel(t.Context())
@@ -238,7 +239,7 @@ func TestACommandIsDecidedBeforeARunEnds(t *testing.T) {
 	}
 }
 
-// cut is a cluster whose calls end with their context, and are carried out all the same.
+// cut is a cluster whose calls return early when their context is done. The commands still take effect afterwards.
 type cut struct{ *fakeCeph }
 
 func (c cut) Mon(ctx context.Context, cmd map[string]any, input []byte) ([]byte, error) {
@@ -257,12 +258,13 @@ func (c cut) Mon(ctx context.Context, cmd map[string]any, input []byte) ([]byte,
 	}
 }
 
-// TestWhatIsRemovedWithoutWeightIsRemoved: such a change moves nothing, and is one all the same.
+// TestWhatIsRemovedWithoutWeightIsRemoved checks that a change that moves no data is still applied.
 func TestWhatIsRemovedWithoutWeightIsRemoved(t *testing.T) {
-	synctest.Test(t, func(t *testing.T) {
+	bubble.Test(t, func(t *testing.T) {
 		f := newFake(t)
 		for _, verb := range []coordinatorv1.OSDChange_Verb{coordinatorv1.OSDChange_VERB_DRAIN, coordinatorv1.OSDChange_VERB_REMOVE} {
-			if err := run(t, f, planned(t, f, &coordinatorv1.PlanRebalanceRequest{Changes: []*coordinatorv1.OSDChange{{Verb: verb, Host: "h3"}}}), &journal{}, free); err != nil {
+			if err := run(t, f, planned(t, f, &coordinatorv1.PlanRebalanceRequest{Changes: []*coordinatorv1.OSDChange{{Verb: verb, Host: "h3"}}}),
+				&journal{}, free); err != nil {
 				t.Fatal(err)
 			}
 		}
@@ -275,7 +277,9 @@ func TestWhatIsRemovedWithoutWeightIsRemoved(t *testing.T) {
 func TestOSDsWithoutWeightPlaceNothing(t *testing.T) {
 	f := newFake(t)
 	h1 := f.crush.BucketNamed("h1")
-	f.crush.ChooseArgs = []crush.ChooseArgs{{Index: crush.DefaultChooseArgs, Args: []crush.ChooseArg{{Bucket: h1.ID, WeightSet: [][]crush.Weight{{crush.One, crush.One / 2}}}}}}
+	f.crush.ChooseArgs = []crush.ChooseArgs{
+		{Index: crush.DefaultChooseArgs, Args: []crush.ChooseArg{{Bucket: h1.ID, WeightSet: [][]crush.Weight{{crush.One, crush.One / 2}}}}},
+	}
 	hash := func() string {
 		if err := f.crush.Rebuild(); err != nil {
 			t.Fatal(err)
@@ -297,15 +301,15 @@ func TestOSDsWithoutWeightPlaceNothing(t *testing.T) {
 	}
 }
 
-// TestAFlagThatAPersonSetsWhileDataMovesStays: also when the leader dies, and the next one goes on.
+// TestAFlagThatAPersonSetsWhileDataMovesStays checks that the flag also survives when the leader dies and the next one continues.
 func TestAFlagThatAPersonSetsWhileDataMovesStays(t *testing.T) {
-	synctest.Test(t, func(t *testing.T) {
+	bubble.Test(t, func(t *testing.T) {
 		f, j := newFake(t), &journal{}
 		p := planned(t, f, adding())
 		ctx, cancel := context.WithCancel(t.Context())
 		f.fail = func(prefix string) error {
 			if prefix == "pg stat" && slices.Contains(f.asked, "osd unset") {
-				f.fail, f.flags[holding] = nil, true
+				f.fail, f.flags[flagNorebalance] = nil, true
 				cancel()
 			}
 			return nil
@@ -314,18 +318,18 @@ func TestAFlagThatAPersonSetsWhileDataMovesStays(t *testing.T) {
 		if err := e.Run(ctx, p, j); !errors.Is(err, context.Canceled) {
 			t.Fatal(err)
 		}
-		if err := planner(f).Finish(t.Context(), p, j.Records()); err != nil || !f.flags[holding] {
+		if err := planner(f).Finish(t.Context(), p, j.Records()); err != nil || !f.flags[flagNorebalance] {
 			t.Fatalf("%v, flags %v", err, f.flags)
 		}
-		if err := run(t, f, p, j, free); !errors.Is(err, fault.Precondition) || !f.flags[holding] {
+		if err := run(t, f, p, j, free); !errors.Is(err, fault.Precondition) || !f.flags[flagNorebalance] {
 			t.Errorf("%v, flags %v", err, f.flags)
 		}
 	})
 }
 
-// TestAFlagThatCouldNotBeLiftedIsLiftedWhenThePlanGoesOn: the monitors were away for longer than a step is patient.
+// TestAFlagThatCouldNotBeLiftedIsLiftedWhenThePlanGoesOn makes the monitors unavailable for longer than a step's timeout.
 func TestAFlagThatCouldNotBeLiftedIsLiftedWhenThePlanGoesOn(t *testing.T) {
-	synctest.Test(t, func(t *testing.T) {
+	bubble.Test(t, func(t *testing.T) {
 		f, j := newFake(t), &journal{}
 		p := planned(t, f, adding())
 		f.fail = func(prefix string) error {

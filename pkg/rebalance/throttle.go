@@ -10,31 +10,37 @@ import (
 	"github.com/holdfast-storage/holdfast/pkg/storage"
 )
 
-// Throttle bounds what moving data costs clients. Zero fields bound nothing.
+// Throttle limits the impact of data movement on clients. A zero field means no limit.
 type Throttle struct {
 	Backfills int           // PGs that move to or from one OSD at a time
-	Bytes     storage.Bytes // that are let move in a second
-	Latency   time.Duration // of the slowest OSD's commits, above which nothing more is let move
-	// Degraded is the part of the objects that may lack copies while data moves, from 0 to 1.
+	Bytes     storage.Bytes // bytes released for movement per second
+	// Latency is the limit for the commit latency of the slowest OSD. While it is exceeded, no further PGs start to move.
+	Latency time.Duration
+	// Degraded is the fraction of objects, 0 to 1, that may be degraded while data moves.
 	Degraded float64
 }
 
-// gate lets PGs move one after the other, and none while there is trouble. What moves already is not slowed down: Ceph moves a PG whole.
+// gate releases PGs for movement one at a time, and none while the cluster has a problem. It cannot slow down a PG that is already moving.
 type gate struct {
 	wave   *wave
 	bounds func() Throttle
 
-	owed   float64       // bytes that were let move, less those that have had their time
-	paid   time.Time     // up to when
-	moving map[int32]int // PGs by OSD since all had come to rest
-	looked time.Time     // at the cluster
-	well   bool          // it was, then
+	owed      float64       // released bytes that the rate limit has not covered yet
+	paid      time.Time     // when owed was last updated
+	moving    map[int32]int // moving PGs per OSD, since the cluster was last settled
+	checkedAt time.Time     // when the cluster was last checked
+	healthy   bool          // the cluster was healthy at that check
+
+	latency time.Duration // the last commit latency that was measured
+	// measured is the time of the last latency measurement. Until there is a measurement, it is the time at which the gate first requested
+	// one.
+	measured time.Time
 }
 
-// pass returns when a PG may move between OSDs.
+// pass blocks until the PG may move.
 func (g *gate) pass(ctx context.Context, u Upmap) error {
 	osds := touched(u)
-	if err := g.wave.until(ctx, func() (bool, error) { return g.open(ctx, osds) }); err != nil {
+	if err := g.wave.pollUntil(ctx, func() (bool, error) { return g.open(ctx, osds) }); err != nil {
 		return err
 	}
 	g.take(u)
@@ -42,7 +48,7 @@ func (g *gate) pass(ctx context.Context, u Upmap) error {
 	return nil
 }
 
-// take counts a PG as on the move.
+// take counts a PG as moving.
 func (g *gate) take(u Upmap) {
 	for _, osd := range touched(u) {
 		g.moving[osd]++
@@ -52,16 +58,16 @@ func (g *gate) take(u Upmap) {
 // open reports whether one more PG may move now.
 func (g *gate) open(ctx context.Context, osds []int32) (bool, error) {
 	bounds := g.bounds()
-	if g.looked.IsZero() || g.wave.now().Sub(g.looked) >= lookEvery {
-		if err := g.look(ctx, bounds); err != nil {
+	if g.checkedAt.IsZero() || g.wave.now().Sub(g.checkedAt) >= pollInterval {
+		if err := g.checkCluster(ctx, bounds); err != nil {
 			return false, err
 		}
 	}
-	return g.well && g.spent(bounds) && !g.crowded(bounds, osds), nil
+	return g.healthy && g.isWithinRate(bounds) && !g.isAtOSDLimit(bounds, osds), nil
 }
 
-// look asks how the cluster is.
-func (g *gate) look(ctx context.Context, bounds Throttle) error {
+// checkCluster checks the cluster's health and latency.
+func (g *gate) checkCluster(ctx context.Context, bounds Throttle) error {
 	asked := g.wave.now()
 	now, err := ceph.LookAtPGs(ctx, g.wave.cluster)
 	if err != nil {
@@ -70,35 +76,57 @@ func (g *gate) look(ctx context.Context, bounds Throttle) error {
 	if err := g.wave.mayMove(ctx, now); err != nil {
 		return err
 	}
-	if g.wave.tell(now) && len(g.moving) > 0 {
-		there, err := g.wave.arrived(ctx)
+	if g.wave.reportProgress(now) && len(g.moving) > 0 {
+		exists, err := g.wave.arrived(ctx)
 		if err != nil {
 			return err
 		}
-		if there {
+		if exists {
 			clear(g.moving)
 		}
 	}
-	why, err := trouble(ctx, g.wave.cluster, now, bounds.Degraded)
+	reason, err := trouble(ctx, g.wave.cluster, now, bounds.Degraded)
 	if err != nil {
 		return err
 	}
-	var took time.Duration
-	if bounds.Latency > 0 {
-		if took, err = commitLatency(ctx, g.wave.cluster); err != nil {
-			return err
-		}
+	if g.wave.slow, err = g.whySlow(ctx, bounds.Latency); err != nil {
+		return err
 	}
-	g.wave.slow = ""
-	if took > bounds.Latency {
-		g.wave.slow = fmt.Sprintf("an OSD takes %s to commit, and the throttle wants at most %s", took, bounds.Latency)
-	}
-	g.well, g.looked = why == "" && took <= bounds.Latency, asked
+	g.healthy, g.checkedAt = reason == "" && g.wave.slow == "", asked
 	return nil
 }
 
-// spent reports whether what was let move has had its time, at the rate that is in force now.
-func (g *gate) spent(bounds Throttle) bool {
+// idleAfter is how long OSDs must report no commit latency before the cluster counts as idle.
+const idleAfter = 15 * time.Second
+
+// whySlow returns why commit latency blocks further moves, or "". An OSD reports a latency of 0 for any period in which no commit finished,
+// which happens both between writes and when a disk stalls. A value of 0 is therefore ignored, and the previous measurement still applies.
+func (g *gate) whySlow(ctx context.Context, limit time.Duration) (string, error) {
+	if limit <= 0 {
+		return "", nil
+	}
+	took, err := commitLatency(ctx, g.wave.cluster)
+	if err != nil {
+		return g.wave.slow, err
+	}
+	now := g.wave.now()
+	if took > 0 || g.measured.IsZero() {
+		g.latency, g.measured = took, now
+	}
+	switch {
+	case now.Sub(g.measured) >= idleAfter:
+		return "", nil
+	case g.latency == 0:
+		return fmt.Sprintf("the throttle waits up to %s for the OSDs to report a commit latency", idleAfter), nil
+	case g.latency > limit:
+		return fmt.Sprintf("an OSD takes %s to commit, and the throttle allows at most %s", g.latency, limit), nil
+	default:
+		return "", nil
+	}
+}
+
+// isWithinRate reports whether enough time has passed to copy the bytes released so far at the current rate limit.
+func (g *gate) isWithinRate(bounds Throttle) bool {
 	now := g.wave.now()
 	had := now.Sub(g.paid).Seconds() * float64(bounds.Bytes)
 	g.paid = now
@@ -108,8 +136,8 @@ func (g *gate) spent(bounds Throttle) bool {
 	return g.owed == 0
 }
 
-// crowded reports whether one of the OSDs has as many PGs on the move as it may.
-func (g *gate) crowded(bounds Throttle, osds []int32) bool {
+// isAtOSDLimit reports whether one of the OSDs has reached its limit of moving PGs.
+func (g *gate) isAtOSDLimit(bounds Throttle, osds []int32) bool {
 	for _, osd := range osds {
 		if bounds.Backfills > 0 && g.moving[osd] >= bounds.Backfills {
 			return true
@@ -118,7 +146,7 @@ func (g *gate) crowded(bounds Throttle, osds []int32) bool {
 	return false
 }
 
-// commitLatency is that of the slowest OSD, as the manager knows it.
+// commitLatency returns the commit latency of the slowest OSD.
 func commitLatency(ctx context.Context, c ceph.Cluster) (time.Duration, error) {
 	data, err := c.Mgr(ctx, map[string]any{"prefix": "osd perf"}, nil)
 	if err != nil {

@@ -12,16 +12,17 @@ import (
 	"github.com/holdfast-storage/holdfast/pkg/ceph/dumps"
 	"github.com/holdfast-storage/holdfast/pkg/executor"
 	"github.com/holdfast-storage/holdfast/pkg/fault"
+	"github.com/holdfast-storage/holdfast/pkg/internal/shell"
 	"github.com/holdfast-storage/holdfast/pkg/placement/osdmap"
 	"github.com/holdfast-storage/holdfast/pkg/plan"
 	"github.com/holdfast-storage/holdfast/pkg/poll"
 	"github.com/holdfast-storage/holdfast/pkg/storage"
 )
 
-// lookEvery is how often the cluster is asked how far it is.
-const lookEvery = time.Second
+// pollInterval is the polling interval for progress.
+const pollInterval = time.Second
 
-// Steps binds the kinds of this package. bounds are asked for before each PG moves.
+// Steps returns the implementations of this package's step kinds. The bounds function is called before each PG moves.
 func Steps(c ceph.Cluster, bounds func() Throttle) executor.Registry {
 	waveOf := func(s plan.Step, report func(executor.Progress)) *wave {
 		return newWave(c, s.Sync, report, bounds, time.Now)
@@ -37,10 +38,13 @@ func Steps(c ceph.Cluster, bounds func() Throttle) executor.Registry {
 		KindReshape: func(s plan.Step, report func(executor.Progress)) (executor.Step, error) {
 			var args Reshape
 			if err := json.Unmarshal(s.Args, &args); err != nil {
-				return nil, fault.New(fault.Invalid, "read change of the CRUSH map: %w", err)
+				return nil, fault.New(fault.Invalid, "decode the CRUSH map change: %w", err)
 			}
-			if args.Before == "" || args.After == "" { // upmaps would not be known to be needed
-				return nil, fault.New(fault.Unsupported, "an older program has planned this change of the CRUSH map: cancel and abandon the plan, see that %s is not left set, and plan again", holding)
+			if args.Before == "" || args.After == "" { // without the hashes, it is unknown whether the upmaps are needed
+				return nil, fault.New(fault.Unsupported,
+					"this CRUSH map change was planned by an older version of Holdfast: cancel and abandon the plan, check that %s is no longer set, "+
+						"and create a new plan",
+					flagNorebalance)
 			}
 			w := waveOf(s, report)
 			w.Wave = args.Wave
@@ -49,7 +53,7 @@ func Steps(c ceph.Cluster, bounds func() Throttle) executor.Registry {
 	}
 }
 
-// wave does one step.
+// wave executes a KindWave step.
 type wave struct {
 	Wave
 
@@ -59,43 +63,44 @@ type wave struct {
 	now     func() time.Time
 	gate    *gate
 
-	since   time.Time // when Do began
-	looked  time.Time // when the upmaps were found as they should be
-	asked   time.Time // whether data may move
-	counted time.Time // the OSDs that are down
-	told    executor.Progress
+	since           time.Time // when Do started
+	upmapsCheckedAt time.Time // when the upmaps were last checked
+	flagCheckedAt   time.Time // when norebalance was last checked
+	osdsCheckedAt   time.Time // when OSDs were last checked for being down
+	lastReport      executor.Progress
 
-	// sent is what upmaps that are set stand for: before Do began, in all, and of what had come to rest.
-	before, sent, rested storage.Bytes
-	most                 int64 // misplaced objects, of all looks since then
-	still                int   // looks in a row that found all settled since then
+	// These fields count the bytes that upmaps move. In order, they cover the upmaps that were set before Do started, all upmaps set so
+	// far, and the upmaps whose data has arrived.
+	before, sent, arrivedBytes storage.Bytes
+	peakMisplaced              int64 // the peak of misplaced objects since the cluster was last settled
+	settledPolls               int   // consecutive polls that found all PGs settled
 
-	slow    string    // why the throttle lets nothing more move
-	down    string    // which OSD PGs wait for
-	least   ceph.PGs  // as they were when they last came further
-	further time.Time // when that was
+	slow        string    // why the throttle blocks further moves
+	down        string    // the OSD that PGs are waiting for
+	progressPGs ceph.PGs  // the PG summary at the last progress
+	progressAt  time.Time // the time of the last progress
 }
 
 func newWave(c ceph.Cluster, bytes storage.Bytes, report func(executor.Progress), bounds func() Throttle, now func() time.Time) *wave {
-	w := &wave{cluster: c, bytes: bytes, report: report, now: now, since: now(), told: executor.Progress{Total: bytes}}
+	w := &wave{cluster: c, bytes: bytes, report: report, now: now, since: now(), lastReport: executor.Progress{Total: bytes}}
 	w.gate = &gate{wave: w, bounds: bounds, moving: map[int32]int{}}
 	return w
 }
 
 var _ executor.Step = (*wave)(nil)
 
-// Check refuses where a PG's upmap is neither what the plan saw nor what it wants.
+// Check fails if a PG's upmap has neither the plan's initial nor its target value.
 func (w *wave) Check(ctx context.Context) (executor.State, error) {
-	at, err := w.look(ctx)
+	at, err := w.readCrush(ctx)
 	if err != nil {
 		return executor.Todo, err
 	}
-	set, err := w.set(at)
+	set, err := w.countSet(at)
 	if err != nil {
 		return executor.Todo, err
 	}
-	if at.held {
-		return executor.Todo, errHeld()
+	if at.norebalance {
+		return executor.Todo, norebalanceError()
 	}
 	if set == 0 {
 		return executor.Todo, nil
@@ -106,22 +111,23 @@ func (w *wave) Check(ctx context.Context) (executor.State, error) {
 	return w.reached(ctx)
 }
 
-// reached tells a step whose maps are in force from one that is done: its data has come to where it belongs.
+// reached is called when the step's maps are in effect. It returns Done if the data has arrived too, and otherwise Begun.
 func (w *wave) reached(ctx context.Context) (executor.State, error) {
 	now, err := ceph.LookAtPGs(ctx, w.cluster)
 	if err != nil || !now.Settled() {
 		return executor.Begun, err
 	}
-	if there, err := w.arrived(ctx); err != nil || !there {
+	if exists, err := w.finished(ctx); err != nil || !exists {
 		return executor.Begun, err
 	}
 	return executor.Done, nil
 }
 
-// set counts the upmaps that are as the plan wants them. Those of a CRUSH map that places data elsewhere mean something else.
-func (w *wave) set(at crushNow) (int, error) {
+// countSet counts the upmaps that have their target value. It fails if the CRUSH map has changed, because the upmaps would then mean
+// something else.
+func (w *wave) countSet(at crushState) (int, error) {
 	if w.Places != "" && at.places != w.Places {
-		return 0, fault.New(fault.Precondition, "the CRUSH map places data otherwise than when the plan was made: somebody else has changed it; plan again")
+		return 0, fault.New(fault.Precondition, "the CRUSH map was changed after the plan was created, and places data differently: plan again")
 	}
 	n := 0
 	for _, u := range w.Upmaps {
@@ -129,7 +135,9 @@ func (w *wave) set(at crushNow) (int, error) {
 		case slices.Equal(now, u.To):
 			n++
 		case !slices.Equal(now, u.From):
-			return 0, fault.New(fault.Precondition, "the upmap of PG %s is %v: the plan knew it as %v and wants %v; somebody else changes the map: plan again", u.PG, now, u.From, u.To)
+			return 0, fault.New(fault.Precondition,
+				"the upmap of PG %s is %v, but the plan expects to change it from %v to %v; another client is modifying the map: plan again",
+				u.PG, now, u.From, u.To)
 		}
 	}
 	return n, nil
@@ -137,55 +145,56 @@ func (w *wave) set(at crushNow) (int, error) {
 
 // Do sets the upmaps and waits until all PGs are where they belong.
 func (w *wave) Do(ctx context.Context) error {
-	if err := w.patiently(ctx, func() error { return w.takeOver(ctx) }); err != nil {
+	if err := w.withRetry(ctx, func() error { return w.disableBalancer(ctx) }); err != nil {
 		return err
 	}
 	all, err := upmaps(ctx, w.cluster)
-	w.since = w.now() // not looked: before the first upmap they are looked at with all else
+	// Leave the times of the last checks at zero, so that all checks run before the first upmap is set.
+	w.since = w.now()
 	var left []Upmap
 	for _, u := range w.Upmaps {
 		if err != nil || !slices.Equal(orEmpty(all[u.PG]), u.To) {
 			left = append(left, u)
 			continue
 		}
-		w.gate.take(u) // it may move still
+		w.gate.take(u) // it may still be moving
 		w.before, w.sent = w.before+u.Bytes, w.sent+u.Bytes
 	}
 	for _, u := range left {
 		if err := w.gate.pass(ctx, u); err != nil {
 			return err
 		}
-		if err := w.put(ctx, u, func() error { return w.unchanged(ctx) }); err != nil {
+		if err := w.put(ctx, u, func() error { return w.checkUnchanged(ctx) }); err != nil {
 			return err
 		}
-		w.sent, w.still = w.sent+u.Bytes, 0
-		w.again()
+		w.sent, w.settledPolls = w.sent+u.Bytes, 0
+		w.repeatReport()
 	}
-	return w.settle(ctx)
+	return w.awaitSettled(ctx)
 }
 
-// again reports what was reported last: who hears nothing for long takes the step for one that is not at work.
-func (w *wave) again() { w.report(w.told) }
+// repeatReport repeats the last progress report. A step that stays silent for long is considered stalled.
+func (w *wave) repeatReport() { w.report(w.lastReport) }
 
-// unchanged refuses where somebody else has gone on.
-func (w *wave) unchanged(ctx context.Context) error {
-	at, err := w.look(ctx)
+// checkUnchanged fails if another client has changed the CRUSH map or the wave's upmaps.
+func (w *wave) checkUnchanged(ctx context.Context) error {
+	at, err := w.readCrush(ctx)
 	if err != nil {
 		return err
 	}
-	_, err = w.set(at)
+	_, err = w.countSet(at)
 	return err
 }
 
-// put gives a PG its upmap. unchanged is asked before if the last look is not fresh: this process may have stood still, and another leader
-// gone on.
+// put sets a PG's upmap. It first calls the given function to check that the cluster is unchanged, unless the last check was recent. The
+// check is needed because this process may have been paused while another leader continued the plan.
 func (w *wave) put(ctx context.Context, u Upmap, unchanged func() error) error {
-	err := w.patiently(ctx, func() error {
-		if w.now().Sub(w.looked) > fresh {
+	err := w.withRetry(ctx, func() error {
+		if w.now().Sub(w.upmapsCheckedAt) > maxCheckAge {
 			if err := unchanged(); err != nil {
 				return err
 			}
-			w.looked = w.now()
+			w.upmapsCheckedAt = w.now()
 		}
 		return ceph.Order(ctx, w.cluster, command(u), nil)
 	})
@@ -195,7 +204,7 @@ func (w *wave) put(ctx context.Context, u Upmap, unchanged func() error) error {
 	return nil
 }
 
-// touched are the OSDs of a PG's changed pairs.
+// touched returns the OSDs in a PG's changed pairs.
 func touched(u Upmap) (osds []int32) {
 	for _, pair := range slices.Concat(u.From, u.To) {
 		if slices.Contains(u.From, pair) != slices.Contains(u.To, pair) {
@@ -206,15 +215,15 @@ func touched(u Upmap) (osds []int32) {
 	return slices.Compact(osds)
 }
 
-// fresh is how long a look at the map may be ago when an upmap is set.
-const fresh = time.Second
+// maxCheckAge is the maximum age of the last map check when an upmap is set.
+const maxCheckAge = time.Second
 
-// patiently tries again what an election may have kept from working, and tells that it does.
-func (w *wave) patiently(ctx context.Context, try func() error) error {
-	return ceph.Patiently(ctx, w.again, try)
+// withRetry retries the given function during monitor elections, and keeps reporting progress.
+func (w *wave) withRetry(ctx context.Context, try func() error) error {
+	return ceph.Patiently(ctx, w.repeatReport, try)
 }
 
-// command is the monitor command that gives a PG its upmap.
+// command returns the monitor command that sets a PG's upmap.
 func command(u Upmap) map[string]any {
 	if len(u.To) == 0 {
 		return map[string]any{"prefix": "osd rm-pg-upmap-items", "pgid": u.PG}
@@ -226,8 +235,8 @@ func command(u Upmap) map[string]any {
 	return map[string]any{"prefix": "osd pg-upmap-items", "pgid": u.PG, "id": ids}
 }
 
-// takeOver switches the manager's balancer off: two that move PGs undo each other's work.
-func (w *wave) takeOver(ctx context.Context) error {
+// disableBalancer turns the manager's balancer off, because two balancers undo each other's work.
+func (w *wave) disableBalancer(ctx context.Context) error {
 	active, err := balancerActive(ctx, w.cluster)
 	if err != nil || !active {
 		return err
@@ -236,141 +245,149 @@ func (w *wave) takeOver(ctx context.Context) error {
 	return err
 }
 
-// calm is how many looks in a row must find the PGs settled: the manager hears of a new map a moment late.
-const calm = 3
+// stablePolls is the number of consecutive polls that must show the PGs as settled. One poll is not enough, because the manager learns of a
+// new map slightly late.
+const stablePolls = 3
 
-// settle waits until nothing moves any more, and reports how far it is.
-func (w *wave) settle(ctx context.Context) error {
-	w.sent, w.still = w.bytes, 0
-	return w.until(ctx, func() (bool, error) {
+// awaitSettled waits until no data is moving, and reports progress.
+func (w *wave) awaitSettled(ctx context.Context) error {
+	w.sent, w.settledPolls = w.bytes, 0
+	return w.pollUntil(ctx, func() (bool, error) {
 		now, err := ceph.LookAtPGs(ctx, w.cluster)
 		if err != nil {
 			return false, err
 		}
-		if err := w.mayMove(ctx, now); err != nil || !w.tell(now) || !w.gate.spent(w.gate.bounds()) {
+		if err := w.mayMove(ctx, now); err != nil || !w.reportProgress(now) || !w.gate.isWithinRate(w.gate.bounds()) {
 			return false, err
 		}
-		return w.arrived(ctx)
+		return w.finished(ctx)
 	})
 }
 
-// until looks again and again, and sits out elections.
-func (w *wave) until(ctx context.Context, look func() (bool, error)) error {
-	return poll.Until(ctx, lookEvery, func() (bool, error) {
+// pollUntil polls the given function, and ignores errors during monitor elections.
+func (w *wave) pollUntil(ctx context.Context, look func() (bool, error)) error {
+	return poll.Until(ctx, pollInterval, func() (bool, error) {
 		done, err := look()
 		if err != nil && ceph.Passing(err) && ctx.Err() == nil {
-			w.again()
+			w.repeatReport()
 			return false, nil
 		}
 		return done, err
 	})
 }
 
-// freeEvery is how often it is looked whether data may move, while it is waited for: in a large cluster the answer has megabytes.
-const freeEvery = 10 * time.Second
+// flagCheckInterval is how often norebalance is checked while waiting. In a large cluster the OSD map has megabytes.
+const flagCheckInterval = 10 * time.Second
 
-// mayMove refuses where PGs that are not settled may not move, as far as it was looked lately.
+// mayMove fails if PGs are unsettled and norebalance is set. It checks at most every flagCheckInterval.
 func (w *wave) mayMove(ctx context.Context, now ceph.PGs) error {
-	if now.Settled() || w.now().Sub(w.asked) < freeEvery {
+	if now.Settled() || w.now().Sub(w.flagCheckedAt) < flagCheckInterval {
 		return nil
 	}
-	w.asked = w.now()
-	return w.free(ctx)
+	w.flagCheckedAt = w.now()
+	return w.checkFlagUnset(ctx)
 }
 
-// free refuses where data that is only misplaced may not move.
-func (w *wave) free(ctx context.Context) error {
+// checkFlagUnset fails if norebalance is set.
+func (w *wave) checkFlagUnset(ctx context.Context) error {
 	m, err := w.osds(ctx)
-	if err != nil || !isHeld(m) {
+	if err != nil || !hasNorebalance(m) {
 		return err
 	}
-	return errHeld()
+	return norebalanceError()
 }
 
 func (w *wave) osds(ctx context.Context) (m *osdmap.Map, err error) {
-	err = w.patiently(ctx, func() (err error) {
+	err = w.withRetry(ctx, func() (err error) {
 		m, err = dumps.OSDs(ctx, w.cluster)
 		return err
 	})
 	return m, err
 }
 
-func errHeld() error {
-	return fault.New(fault.Precondition, "%s is set, and nothing that is only misplaced moves: `ceph osd unset %s` where nobody needs it any more, then resume the plan", holding, holding)
+func norebalanceError() error {
+	return fault.New(fault.Precondition,
+		"%s is set, so misplaced data does not move: if it is no longer needed, run `ceph osd unset %s`, then resume the plan",
+		flagNorebalance, shell.Quote(flagNorebalance))
 }
 
-// tell reports how far the wave is: what has come to rest, and of what was sent since then the part that is not misplaced any more. It
-// returns whether all has come to rest.
-func (w *wave) tell(now ceph.PGs) bool {
-	if w.still++; !now.Settled() {
-		w.still, w.down = 0, ""
+// reportProgress reports how many bytes have been moved, and returns whether all PGs have settled. Data that had arrived when the PGs last
+// settled counts in full. For data released since then, the progress is estimated from how far the misplaced count has fallen from its
+// peak.
+func (w *wave) reportProgress(now ceph.PGs) bool {
+	if w.settledPolls++; !now.Settled() {
+		w.settledPolls, w.down = 0, ""
 	}
-	if w.still >= calm {
-		w.rested, w.most = w.sent, 0
+	if w.settledPolls >= stablePolls {
+		w.arrivedBytes, w.peakMisplaced = w.sent, 0
 	}
-	done := w.rested
-	if w.most = max(w.most, now.Misplaced); w.most > 0 && !now.Settled() {
-		done += storage.Bytes(float64(w.sent-w.rested) * float64(w.most-now.Misplaced) / float64(w.most))
+	done := w.arrivedBytes
+	if w.peakMisplaced = max(w.peakMisplaced, now.Misplaced); w.peakMisplaced > 0 && !now.Settled() {
+		done += storage.Bytes(float64(w.sent-w.arrivedBytes) * float64(w.peakMisplaced-now.Misplaced) / float64(w.peakMisplaced))
 	}
-	w.told.Done = max(w.told.Done, done)
+	w.lastReport.Done = max(w.lastReport.Done, done)
 	if took := w.now().Sub(w.since).Seconds(); took > 0 {
-		w.told.Rate = storage.Bytes(float64(max(0, w.told.Done-w.before)) / took)
+		w.lastReport.Rate = storage.Bytes(float64(max(0, w.lastReport.Done-w.before)) / took)
 	}
-	w.told.Held = cmp.Or(w.slow, w.down, w.stuck(now))
-	w.again()
-	return w.still >= calm
+	w.lastReport.Held = cmp.Or(w.slow, w.down, w.whyStuck(now))
+	w.repeatReport()
+	return w.settledPolls >= stablePolls
 }
 
-// stalled is how long PGs may neither move nor come to rest before that is said.
-const stalled = 10 * time.Minute
+// stallTimeout is how long PGs may make no progress before that is reported.
+const stallTimeout = 10 * time.Minute
 
-// stuck is why a wave does not end, "" for nothing.
-func (w *wave) stuck(now ceph.PGs) string {
-	if now.Settled() || now.Restless != w.least.Restless || now.Misplaced < w.least.Misplaced || now.Degraded < w.least.Degraded {
-		w.least, w.further = now, w.now()
+// whyStuck returns why a wave does not finish, or "".
+func (w *wave) whyStuck(now ceph.PGs) string {
+	if now.Settled() || now.Restless != w.progressPGs.Restless || now.Misplaced < w.progressPGs.Misplaced ||
+		now.Degraded < w.progressPGs.Degraded {
+		w.progressPGs, w.progressAt = now, w.now()
 	}
-	took := w.now().Sub(w.further)
-	if took < stalled {
+	took := w.now().Sub(w.progressAt)
+	if took < stallTimeout {
 		return ""
 	}
-	return fmt.Sprintf("for %s these PGs have neither moved nor come to rest: %s (`ceph health detail` says why)", took.Round(time.Minute), now.Restless)
+	return fmt.Sprintf("for %s these PGs have neither moved nor become clean: %s (`ceph health detail` shows why)",
+		took.Round(time.Minute), now.Restless)
 }
 
-// arrived reports whether PGs that are at rest are where they belong. While an OSD of the step's upmaps is down that counts as in, those that it
-// is to have are served from where they were before, and move once it is back or out.
+// arrived reports whether the settled PGs are really on their target OSDs. While a target OSD is down but still in, its PGs are served from
+// their old OSDs. Those PGs only move once the OSD comes back up or is marked out.
 func (w *wave) arrived(ctx context.Context) (bool, error) {
 	waited := w.down != ""
-	if waited && w.now().Sub(w.counted) < freeEvery {
+	if waited && w.now().Sub(w.osdsCheckedAt) < flagCheckInterval {
 		return false, nil
 	}
 	m, err := w.osds(ctx)
 	if err != nil {
 		return false, err
 	}
-	w.counted, w.down = w.now(), ""
+	w.osdsCheckedAt, w.down = w.now(), ""
 	for id, osd := range m.OSDs {
-		if osd.Exists && !osd.Up && osd.Weight > 0 && slices.ContainsFunc(w.Upmaps, func(u Upmap) bool { return slices.Contains(touched(u), int32(id)) }) {
+		if osd.Exists && !osd.Up && osd.Weight > 0 && slices.ContainsFunc(w.Upmaps, func(u Upmap) bool {
+			return slices.Contains(touched(u), int32(id))
+		}) {
 			w.down = fmt.Sprintf("osd.%d is down, and may come back to its data: start it, or `ceph osd out %d`", id, id)
 		}
 	}
 	if waited {
-		w.still = 0 // the manager hears a moment late that data moves now
+		w.settledPolls = 0 // the manager reports the resumed movement slightly late
 	}
 	return w.down == "" && !waited, nil
 }
 
-// Verify finds all upmaps set; Do has waited until the PGs were settled.
+// Verify checks that all upmaps are set. Do has already waited for the PGs to settle.
 func (w *wave) Verify(ctx context.Context) error {
-	at, err := w.look(ctx)
+	at, err := w.readCrush(ctx)
 	if err != nil {
 		return err
 	}
-	set, err := w.set(at)
+	set, err := w.countSet(at)
 	if err != nil {
 		return err
 	}
 	if set < len(w.Upmaps) {
-		return fault.New(fault.Precondition, "%d of %d upmaps of the wave are set", set, len(w.Upmaps))
+		return fault.New(fault.Precondition, "only %d of the wave's %d upmaps are set", set, len(w.Upmaps))
 	}
 	return nil
 }

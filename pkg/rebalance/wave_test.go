@@ -6,7 +6,6 @@ import (
 	"errors"
 	"strings"
 	"testing"
-	"testing/synctest"
 	"time"
 
 	"github.com/holdfast-storage/holdfast/pkg/crush"
@@ -15,9 +14,11 @@ import (
 	"github.com/holdfast-storage/holdfast/pkg/plan"
 	"github.com/holdfast-storage/holdfast/pkg/rpc/coordinatorapi/coordinatorv1"
 	"github.com/holdfast-storage/holdfast/pkg/storage"
+	"github.com/holdfast-storage/holdfast/tests/bubble"
 )
 
-// waveOf is the first step of a plan that balances, and its bytes by the number of upmaps that are set.
+// waveOf returns the first step of a balancing plan. It also returns the total bytes moved, indexed by the number of upmaps that have been
+// set.
 func waveOf(t *testing.T, f *fakeCeph) (step plan.Step, bytes []storage.Bytes) {
 	t.Helper()
 	p, _, err := planner(f).Rebalance(t.Context(), &coordinatorv1.PlanRebalanceRequest{}, 8)
@@ -35,18 +36,18 @@ func waveOf(t *testing.T, f *fakeCeph) (step plan.Step, bytes []storage.Bytes) {
 	return p.Steps[0], bytes
 }
 
-// TestOneBackfillAtATimeHoldsForTheNextLeader ends a wave once its first PG moves, which takes long.
+// TestOneBackfillAtATimeHoldsForTheNextLeader interrupts a wave once its first PG has started a slow move.
 func TestOneBackfillAtATimeHoldsForTheNextLeader(t *testing.T) {
-	synctest.Test(t, func(t *testing.T) {
+	bubble.Test(t, func(t *testing.T) {
 		f := newFake(t)
 		f.slow = 20
 		step, _ := waveOf(t, f)
 		do := func(ctx context.Context) error {
-			made, err := Steps(f, func() Throttle { return Throttle{Backfills: 1} })[KindWave](step, func(executor.Progress) {})
+			created, err := Steps(f, func() Throttle { return Throttle{Backfills: 1} })[KindWave](step, func(executor.Progress) {})
 			if err != nil {
 				return err
 			}
-			return made.Do(ctx)
+			return created.Do(ctx)
 		}
 		ctx, cancel := context.WithTimeout(t.Context(), 2*time.Second)
 		defer cancel()
@@ -60,25 +61,25 @@ func TestOneBackfillAtATimeHoldsForTheNextLeader(t *testing.T) {
 }
 
 func TestNoMoreIsLetMoveOnceThereIsTrouble(t *testing.T) {
-	synctest.Test(t, func(t *testing.T) {
+	bubble.Test(t, func(t *testing.T) {
 		f := newFake(t)
 		step, bytes := waveOf(t, f)
-		made, err := Steps(f, func() Throttle { return Throttle{Bytes: bytes[1] / 60} })[KindWave](step, func(executor.Progress) {})
+		created, err := Steps(f, func() Throttle { return Throttle{Bytes: bytes[1] / 60} })[KindWave](step, func(executor.Progress) {})
 		if err != nil {
 			t.Fatal(err)
 		}
 		done := make(chan error)
-		go func() { done <- made.Do(t.Context()) }()
-		tell := func(checks map[string]any) (set int) {
+		go func() { done <- created.Do(t.Context()) }()
+		report := func(checks map[string]any) (set int) {
 			f.mu.Lock()
 			f.checks = checks
 			f.mu.Unlock()
 			return f.count("osd pg-upmap-items")
 		}
 		time.Sleep(30 * time.Second)
-		set := tell(damaged)
+		set := report(damaged)
 		time.Sleep(24 * time.Hour)
-		if now := tell(nil); set == 0 || now != set {
+		if now := report(nil); set == 0 || now != set {
 			t.Errorf("%d upmaps were set, and %d after a day of trouble", set, now)
 		}
 		if err := <-done; err != nil {
@@ -88,11 +89,11 @@ func TestNoMoreIsLetMoveOnceThereIsTrouble(t *testing.T) {
 }
 
 func TestProgressTellsOfWhatWasLetMove(t *testing.T) {
-	synctest.Test(t, func(t *testing.T) {
+	bubble.Test(t, func(t *testing.T) {
 		f := newFake(t)
 		step, bytes := waveOf(t, f)
 		var last executor.Progress
-		made, err := Steps(f, func() Throttle { return Throttle{Bytes: bytes[1] / 60} })[KindWave](step, func(p executor.Progress) {
+		created, err := Steps(f, func() Throttle { return Throttle{Bytes: bytes[1] / 60} })[KindWave](step, func(p executor.Progress) {
 			if set := f.count("osd pg-upmap-items"); p.Done < last.Done || p.Done > bytes[set] {
 				t.Errorf("%s is told, %s before, and %d upmaps of %s are set", p.Done, last.Done, set, bytes[set])
 			}
@@ -101,15 +102,16 @@ func TestProgressTellsOfWhatWasLetMove(t *testing.T) {
 		if err != nil {
 			t.Fatal(err)
 		}
-		if err := made.Do(t.Context()); err != nil || last.Done != step.Sync || last.Total != step.Sync {
+		if err := created.Do(t.Context()); err != nil || last.Done != step.Sync || last.Total != step.Sync {
 			t.Errorf("%v: %+v at the end", err, last)
 		}
 	})
 }
 
-// TestStepsReportWhileTheyWork: who hears nothing for a minute takes the work away.
+// TestStepsReportWhileTheyWork checks that steps report progress regularly, because a step that stays silent for a minute is considered
+// stalled and is taken away from its executor.
 func TestStepsReportWhileTheyWork(t *testing.T) {
-	synctest.Test(t, func(t *testing.T) {
+	bubble.Test(t, func(t *testing.T) {
 		f := newFake(t)
 		p := planned(t, f, adding())
 		last, start, longest := time.Now(), time.Now(), time.Duration(0)
@@ -141,7 +143,7 @@ func TestStepsReportWhileTheyWork(t *testing.T) {
 }
 
 func TestAWaveEndsWhereSomebodyElseChangedTheWeights(t *testing.T) {
-	synctest.Test(t, func(t *testing.T) {
+	bubble.Test(t, func(t *testing.T) {
 		f := newFake(t)
 		p := planned(t, f, &coordinatorv1.PlanRebalanceRequest{})
 		change := func(how func() error) {
@@ -149,29 +151,30 @@ func TestAWaveEndsWhereSomebodyElseChangedTheWeights(t *testing.T) {
 				t.Fatal(err)
 			}
 		}
-		change(func() error { // OSDs without weight come by themselves
+		change(func() error { // OSDs without weight appear automatically
 			f.crush.AddDevice(crush.Device{ID: 6, Name: "osd.6"}, f.crush.BucketNamed("h1"), 0)
 			return nil
 		})
-		if why, err := planner(f).Stale(t.Context(), p, nil); why != "" || err != nil {
-			t.Errorf("an OSD without weight: %q, %v", why, err)
+		if reason, err := planner(f).Stale(t.Context(), p, nil); reason != "" || err != nil {
+			t.Errorf("an OSD without weight: %q, %v", reason, err)
 		}
 		delete(f.weight, 7) // it is in no bucket
-		if why, err := planner(f).Stale(t.Context(), p, nil); why != "" || err != nil {
-			t.Errorf("an OSD that was released is purged: %q, %v", why, err)
+		if reason, err := planner(f).Stale(t.Context(), p, nil); reason != "" || err != nil {
+			t.Errorf("an OSD that was released is purged: %q, %v", reason, err)
 		}
 		change(func() error { return f.crush.SetItemWeight(3, 5<<16) })
-		if why, err := planner(f).Stale(t.Context(), p, nil); !strings.Contains(why, "CRUSH map") || err != nil {
-			t.Errorf("another weight: %q, %v", why, err)
+		if reason, err := planner(f).Stale(t.Context(), p, nil); !strings.Contains(reason, "CRUSH map") || err != nil {
+			t.Errorf("another weight: %q, %v", reason, err)
 		}
-		if err := run(t, f, p, &journal{}, free); !errors.Is(err, fault.Precondition) || !strings.Contains(err.Error(), "plan again") || f.count("osd pg-upmap-items") > 0 {
+		if err := run(t, f, p, &journal{}, free); !errors.Is(err, fault.Precondition) || !strings.Contains(err.Error(), "plan again") ||
+			f.count("osd pg-upmap-items") > 0 {
 			t.Errorf("another weight: %v", err)
 		}
 	})
 }
 
 func TestAWaveDoesNotWaitForPGsThatStayAsTheyAre(t *testing.T) {
-	synctest.Test(t, func(t *testing.T) {
+	bubble.Test(t, func(t *testing.T) {
 		f := newFake(t)
 		f.others = []string{"active+clean+inconsistent", "active+undersized", "active+undersized+degraded", "active+clean+remapped"}
 		p, start := planned(t, f, adding()), time.Now()
@@ -182,7 +185,7 @@ func TestAWaveDoesNotWaitForPGsThatStayAsTheyAre(t *testing.T) {
 }
 
 func TestAWaveSaysWhatItWaitsFor(t *testing.T) {
-	synctest.Test(t, func(t *testing.T) {
+	bubble.Test(t, func(t *testing.T) {
 		f := newFake(t)
 		f.others = []string{"active+remapped+backfill_toofull"}
 		f.fail = func(prefix string) error {
@@ -191,20 +194,21 @@ func TestAWaveSaysWhatItWaitsFor(t *testing.T) {
 		}
 		step, _ := waveOf(t, f)
 		var last executor.Progress
-		made, err := Steps(f, func() Throttle { return Throttle{Degraded: 1} })[KindWave](step, func(p executor.Progress) { last = p })
+		created, err := Steps(f, func() Throttle { return Throttle{Degraded: 1} })[KindWave](step, func(p executor.Progress) { last = p })
 		if err != nil {
 			t.Fatal(err)
 		}
 		ctx, cancel := context.WithTimeout(t.Context(), time.Hour)
 		defer cancel()
-		if err := made.Do(ctx); !errors.Is(err, context.DeadlineExceeded) || !strings.Contains(last.Held, "1 active+remapped+backfill_toofull") {
+		if err := created.Do(ctx); !errors.Is(err, context.DeadlineExceeded) ||
+			!strings.Contains(last.Held, "1 active+remapped+backfill_toofull") {
 			t.Errorf("%v, held back by %q", err, last.Held)
 		}
 	})
 }
 
 func TestANewRateCountsAtOnce(t *testing.T) {
-	synctest.Test(t, func(t *testing.T) {
+	bubble.Test(t, func(t *testing.T) {
 		f := newFake(t)
 		p, start := planned(t, f, adding()), time.Now()
 		bounds := func() Throttle {
@@ -220,7 +224,7 @@ func TestANewRateCountsAtOnce(t *testing.T) {
 }
 
 func TestAWaveWaitsForOSDsThatAreDown(t *testing.T) {
-	synctest.Test(t, func(t *testing.T) {
+	bubble.Test(t, func(t *testing.T) {
 		f, j := newFake(t), &journal{}
 		p := planned(t, f, adding())
 		f.down = true
@@ -233,7 +237,7 @@ func TestAWaveWaitsForOSDsThatAreDown(t *testing.T) {
 		}
 		start := time.Now()
 		f.fail = func(prefix string) error {
-			if prefix == "osd dump" && f.down && time.Since(start) > time.Hour { // it is back, and data moves a moment later
+			if prefix == "osd dump" && f.down && time.Since(start) > time.Hour { // the OSDs are up again, and data moves shortly after
 				f.down, f.late, f.busy = false, 1, 20
 			}
 			return nil
@@ -251,12 +255,40 @@ func TestAWaveWaitsForOSDsThatAreDown(t *testing.T) {
 }
 
 func TestOSDsThatHaveNoPartInAWaveMayBeDown(t *testing.T) {
-	synctest.Test(t, func(t *testing.T) {
+	bubble.Test(t, func(t *testing.T) {
 		f := newFake(t)
 		f.down = true // osd.6 and osd.7 are in no bucket
 		start := time.Now()
 		if err := run(t, f, planned(t, f, &coordinatorv1.PlanRebalanceRequest{}), &journal{}, free); err != nil || time.Since(start) > time.Hour {
 			t.Errorf("%v after %v", err, time.Since(start))
+		}
+	})
+}
+
+// TestASecondWithoutCommitsDoesNotOpenTheThrottle has a client that writes every few seconds. OSDs report a latency of 0 in between.
+func TestASecondWithoutCommitsDoesNotOpenTheThrottle(t *testing.T) {
+	bubble.Test(t, func(t *testing.T) {
+		f := newFake(t)
+		step, _ := waveOf(t, f)
+		created, err := Steps(f, func() Throttle { return Throttle{Latency: 30 * time.Millisecond} })[KindWave](step, func(executor.Progress) {})
+		if err != nil {
+			t.Fatal(err)
+		}
+		done := make(chan error)
+		go func() { done <- created.Do(t.Context()) }()
+		for range 20 {
+			for _, latency := range []float64{0, 0, 80, 0} {
+				f.mu.Lock()
+				f.latency = latency
+				f.mu.Unlock()
+				time.Sleep(2 * time.Second)
+			}
+		}
+		if n := f.count("osd pg-upmap-items"); n > 0 {
+			t.Errorf("%d upmaps were set although every commit took 80 ms", n)
+		}
+		if err := <-done; err != nil { // the client has stopped, and an idle cluster moves data
+			t.Error(err)
 		}
 	})
 }

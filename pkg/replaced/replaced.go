@@ -1,6 +1,5 @@
-// Package replaced finds processes that still run a program file which has been replaced
-// since, as an upgrade does. It looks at no process that has another root directory: a container has
-// its own programs.
+// Package replaced finds processes that still run a program file that has since been replaced, for example by an upgrade. It ignores
+// processes with a different root directory, because a container has its own programs.
 package replaced
 
 import (
@@ -16,7 +15,7 @@ type Process struct {
 	Args []string // its command line, the program first
 }
 
-// Role is the first argument, which says what a process of holdfastd does; "" without one.
+// Role returns the first argument, which selects the holdfastd service, or "" if there are no arguments.
 func (p Process) Role() string {
 	if len(p.Args) < 2 {
 		return ""
@@ -27,11 +26,10 @@ func (p Process) Role() string {
 // Flag returns the value of a flag of the command line, written as --name VALUE or --name=VALUE; "" without it.
 func (p Process) Flag(name string) string { return process.Flag(p.Args, name) }
 
-// Find returns the processes that were started from the file program and run what was in
-// it before. Processes that end meanwhile are left out.
+// Find returns the processes that still run an earlier version of the file program. It omits processes that exit meanwhile.
 func Find(program string) ([]Process, error) {
 	if _, err := os.Stat(program); err != nil {
-		return nil, fmt.Errorf("look at the program: %w", err)
+		return nil, fmt.Errorf("check the program file: %w", err)
 	}
 	found, err := process.All("/", func(p process.Process) bool {
 		path, replaced := p.Program()

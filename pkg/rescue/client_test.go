@@ -11,7 +11,7 @@ import (
 
 func TestAClientLearnsWhichErrorsToWaitOut(t *testing.T) {
 	for class, want := range map[error]error{fault.Busy: fault.Busy, fault.Exhausted: fault.Exhausted, fault.Invalid: fault.Unavailable} {
-		node := httptest.NewTLSServer(answer(func(*http.Request) (Report, error) { return Report{}, fault.New(class, "the reason") }))
+		node := httptest.NewTLSServer(serveJSON(func(*http.Request) (Report, error) { return Report{}, fault.New(class, "the reason") }))
 		_, err := (&Client{http: node.Client(), address: node.Listener.Addr().String()}).Report(t.Context())
 		if !errors.Is(err, want) || err.Error() != "the reason" {
 			t.Errorf("%v arrives as %v, want the class %v", class, err, want)

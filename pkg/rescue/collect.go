@@ -21,35 +21,36 @@ import (
 	"github.com/holdfast-storage/holdfast/pkg/fault"
 )
 
-// The monitors' database is made again of what the OSDs know of it. One node after another adds its OSDs to it: each begins with what the one before has handed
-// on. See "Recovery using OSDs" in Ceph's troubleshooting of monitors.
+// The monitors' database is rebuilt from the OSDs. Each node in turn fetches the database from the previous node and adds the maps of its
+// own OSDs. See "Recovery using OSDs" in Ceph's guide to troubleshooting monitors.
 
-// Collection asks a node to add its OSDs.
+// Collection is the request for a node to add its OSDs.
 type Collection struct {
-	// Name tells it from others. A node that has done it says so again.
+	// Name identifies the collection. A node that has already finished this collection returns the same result again.
 	Name string `json:"name"`
-	// From is the HOST:PORT of the node with the database so far; "": this one begins.
+	// From is the HOST:PORT of the node that has the database so far; "" for the first node.
 	From string `json:"from,omitempty"`
 }
 
-// Collected is what a node has added.
+// Collected is a node's result.
 type Collected struct {
 	Name string   `json:"name"`
 	OSDs []int    `json:"osds,omitempty"`
 	Left []string `json:"left,omitempty"` // the disks that cannot be read, and why
 }
 
-// Rebuild asks a node to make a monitor's store of the database.
+// Rebuild is the request for a node to create a monitor's store from the database.
 type Rebuild struct {
-	Name string `json:"name"` // of the collection that ended there
-	// From is the monitor whose store is taken in place of that database: the new one has other keys, and all else.
+	Name string `json:"name"` // the name of the collection that finished on this node
+	// From names a monitor whose store is used instead of the collected database. The new store is a copy of that store with different
+	// keys.
 	From    string `json:"from,omitempty"`
 	Monitor string `json:"monitor"`
-	Keyring []byte `json:"keyring"` // the cluster's, which the monitors are to know again
+	Keyring []byte `json:"keyring"` // the cluster's keys, which are imported
 }
 
 const (
-	collectedDir  = "rescue" // below a node's directory of the cluster
+	collectedDir  = "rescue" // relative to the cluster's directory on the node
 	collectedMark = "collected.json"
 	databaseDir   = "database"
 )
@@ -58,7 +59,15 @@ func (n *Node) scratch(name ...string) string {
 	return filepath.Join(append([]string{n.Paths.Dir, collectedDir}, name...)...)
 }
 
-// collect adds this node's OSDs. It may be repeated, and cut off at any point: then it begins anew.
+func (n *Node) clearScratch() error {
+	if err := errors.Join(os.RemoveAll(n.scratch()), os.MkdirAll(n.scratch(databaseDir), 0o700),
+		os.MkdirAll(n.Paths.Keys(), 0o750)); err != nil {
+		return fmt.Errorf("create the directory of the monitors' database: %w", err)
+	}
+	return nil
+}
+
+// collect adds this node's OSDs. It may be repeated, and starts over after an interruption.
 func (n *Node) collect(ctx context.Context, c Collection) (done Collected, err error) {
 	n.mu.Lock()
 	defer n.mu.Unlock()
@@ -66,8 +75,8 @@ func (n *Node) collect(ctx context.Context, c Collection) (done Collected, err e
 		return done, nil
 	}
 	done = Collected{Name: c.Name}
-	if err := errors.Join(os.RemoveAll(n.scratch()), os.MkdirAll(n.scratch(databaseDir), 0o700), os.MkdirAll(n.Paths.Keys(), 0o750)); err != nil {
-		return done, fmt.Errorf("make room for the monitors' database: %w", err)
+	if err := n.clearScratch(); err != nil {
+		return done, err
 	}
 	if c.From != "" {
 		if err := Dial(c.From, n.Certs).database(ctx, n.scratch(databaseDir)); err != nil {
@@ -80,7 +89,7 @@ func (n *Node) collect(ctx context.Context, c Collection) (done Collected, err e
 	}
 	for _, o := range list {
 		id, err := n.add(ctx, o)
-		if err != nil && ctx.Err() != nil {
+		if err != nil && (ctx.Err() != nil || errors.Is(err, errRelease)) {
 			return done, err
 		}
 		if err != nil {
@@ -91,46 +100,49 @@ func (n *Node) collect(ctx context.Context, c Collection) (done Collected, err e
 	}
 	data, err := json.Marshal(done)
 	if err != nil {
-		return done, fmt.Errorf("encode what is collected: %w", err)
+		return done, fmt.Errorf("encode the collected data: %w", err)
 	}
 	return done, durable.WriteFile(n.scratch(collectedMark), data, 0o600)
 }
 
-// prime makes a directory for an OSD of what its disk says, and returns its number.
+// prime creates an OSD's directory from its disk's label, and returns its ID.
 func (n *Node) prime(ctx context.Context, o OSD, dir string) (id int, err error) {
 	if o.Device == "" {
-		return 0, fault.New(fault.Precondition, "it is encrypted, and its key was in the monitors' database alone")
+		return 0, fault.New(fault.Precondition, "the OSD is encrypted, and its key was stored only in the monitors' database")
 	}
-	if _, err := n.Runner.Run(ctx, command.Cmd{Name: "ceph-bluestore-tool", Args: []string{"prime-osd-dir", "--dev", o.Device, "--path", dir, "--no-mon-config"}}); err != nil {
-		return 0, fault.New(fault.Invalid, "it does not say which OSD it is")
+	if _, err := n.Runner.Run(ctx, command.Cmd{
+		Name: "ceph-bluestore-tool", Args: []string{"prime-osd-dir", "--dev", o.Device, "--path", dir, "--no-mon-config"},
+	}); err != nil {
+		return 0, fault.New(fault.Invalid, "the disk's label has no OSD ID")
 	}
 	text, err := os.ReadFile(filepath.Join(dir, "whoami"))
 	if err == nil {
 		id, err = strconv.Atoi(strings.TrimSpace(string(text)))
 	}
 	if err != nil {
-		return 0, fault.New(fault.Invalid, "it does not say which OSD it is: %w", err)
+		return 0, fault.New(fault.Invalid, "the disk's label has no OSD ID: %w", err)
 	}
 	return id, nil
 }
 
-// readyFile is in the directory of each OSD that has run on this node. Agents start no others.
+// readyFile is a file in the directory of each OSD that has run on this node. Agents only start OSDs that have this file.
 const readyFile = "ready"
 
-// belongs notes that an OSD runs on this node: the directory that said so may be gone with the node's system.
-func (n *Node) belongs(id int) error {
+// markOSDReady records that an OSD belongs on this node. The original record in the OSD's directory may have been lost together with the
+// node's system disk.
+func (n *Node) markOSDReady(id int) error {
 	dir := n.Paths.Data(daemon.OSDRef(id))
 	if _, err := os.Stat(filepath.Join(dir, readyFile)); !errors.Is(err, fs.ErrNotExist) {
 		return err
 	}
 	if err := os.MkdirAll(dir, 0o750); err != nil {
-		return fmt.Errorf("make the directory of osd.%d: %w", id, err)
+		return fmt.Errorf("create the directory of osd.%d: %w", id, err)
 	}
 	return durable.WriteFile(filepath.Join(dir, readyFile), []byte(readyFile+"\n"), 0o600)
 }
 
-// settle notes of all OSDs on this node's disks that they run here.
-func (n *Node) settle(ctx context.Context) error {
+// markAllOSDsReady records that all OSDs on this node's disks run here.
+func (n *Node) markAllOSDsReady(ctx context.Context) error {
 	n.mu.Lock()
 	defer n.mu.Unlock()
 	list, err := n.OSDs(ctx)
@@ -140,33 +152,33 @@ func (n *Node) settle(ctx context.Context) error {
 	for _, o := range list {
 		dir, err := os.MkdirTemp("", "osd-")
 		if err != nil {
-			return fmt.Errorf("make a directory for an OSD: %w", err)
+			return fmt.Errorf("create a directory for an OSD: %w", err)
 		}
 		id, unread := n.prime(ctx, o, dir)
 		if err := os.RemoveAll(dir); err != nil {
 			return fmt.Errorf("remove the directory of an OSD: %w", err)
 		}
-		if unread != nil { // a person brings it back, by the command that its agent names
+		if unread != nil { // the user adopts it with the command that the agent suggests
 			continue
 		}
-		if err := n.belongs(id); err != nil {
+		if err := n.markOSDReady(id); err != nil {
 			return err
 		}
 	}
 	return nil
 }
 
-// add has an OSD add to the database what it knows. The OSD ends for that: its node's agent starts it again when there are monitors.
+// add adds an OSD's maps to the database. It has to stop the OSD first. The agent restarts the OSD once the monitors are running again.
 func (n *Node) add(ctx context.Context, o OSD) (id int, err error) {
 	dir, err := os.MkdirTemp("", "osd-")
 	if err != nil {
-		return 0, fmt.Errorf("make a directory for an OSD: %w", err)
+		return 0, fmt.Errorf("create a directory for an OSD: %w", err)
 	}
 	defer os.RemoveAll(dir)
 	if id, err = n.prime(ctx, o, dir); err != nil {
 		return id, err
 	}
-	if err := n.belongs(id); err != nil {
+	if err := n.markOSDReady(id); err != nil {
 		return id, err
 	}
 	release, err := n.Wishes.Hold(ctx, id)
@@ -174,21 +186,29 @@ func (n *Node) add(ctx context.Context, o OSD) (id int, err error) {
 		return id, err
 	}
 	defer release()
+	if err := n.checkOSDRelease(ctx, o, id); err != nil {
+		return id, err
+	}
 	keyring, err := n.keyOf(ctx, id)
 	if err != nil {
 		return id, err
 	}
-	if err := errors.Join(os.WriteFile(filepath.Join(dir, "keyring"), keyring, 0o600), os.RemoveAll(filepath.Join(dir, "block")), os.Symlink(o.Device, filepath.Join(dir, "block"))); err != nil {
-		return id, fmt.Errorf("make the directory of osd.%d: %w", id, err)
+	if err := errors.Join(os.WriteFile(filepath.Join(dir, "keyring"), keyring, 0o600), linkDevice(dir, o.Device)); err != nil {
+		return id, fmt.Errorf("create the directory of osd.%d: %w", id, err)
 	}
-	tool := command.Cmd{Name: "ceph-objectstore-tool", Args: []string{"--data-path", dir, "--no-mon-config", "--op", "update-mon-db", "--mon-store-path", n.scratch(databaseDir)}}
+	tool := command.Cmd{
+		Name: "ceph-objectstore-tool", Args: []string{
+			"--data-path", dir, "--no-mon-config", "--op", "update-mon-db", "--mon-store-path", n.scratch(databaseDir),
+		},
+	}
 	if _, err := n.Runner.Run(ctx, tool); err != nil {
-		return id, fault.New(fault.Invalid, "osd.%d does not tell what it knows: ceph-objectstore-tool ends with status %d", id, command.ExitCode(err))
+		return id, fault.New(fault.Invalid, "cannot read the maps of osd.%d: ceph-objectstore-tool exited with status %d",
+			id, command.ExitCode(err))
 	}
 	return id, nil
 }
 
-// keyOf returns the keyring of an OSD, by which it knows itself and the monitors are to know it. It makes a key where the node has lost that.
+// keyOf returns an OSD's keyring, which the monitors will import. If the node has lost the OSD's key, keyOf creates a new key.
 func (n *Node) keyOf(ctx context.Context, id int) ([]byte, error) {
 	r := daemon.OSDRef(id)
 	data, err := os.ReadFile(n.Paths.Keyring(r.Name()))
@@ -211,7 +231,7 @@ func (n *Node) keyOf(ctx context.Context, id int) ([]byte, error) {
 	return data, durable.WriteFile(n.Paths.Keyring(r.Name()), data, 0o600)
 }
 
-// rebuild makes a monitor's store of the database, in the monitor's directory.
+// rebuild creates a monitor's store from the database, in the monitor's directory.
 func (n *Node) rebuild(ctx context.Context, b Rebuild) (cephd.Store, error) {
 	n.mu.Lock()
 	defer n.mu.Unlock()
@@ -223,7 +243,7 @@ func (n *Node) rebuild(ctx context.Context, b Rebuild) (cephd.Store, error) {
 	if b.From != "" {
 		database = n.Paths.Data(daemon.Ref{Kind: daemon.Mon, ID: b.From})
 	} else if _, err := os.Stat(n.scratch(collectedMark)); err != nil {
-		return cephd.Store{}, fault.New(fault.Precondition, "the node has no database of monitors: %w", err)
+		return cephd.Store{}, fault.New(fault.Precondition, "the node has no monitor database: %w", err)
 	}
 	version, err := daemon.Installed(ctx, n.Runner)
 	if err != nil {
@@ -234,7 +254,7 @@ func (n *Node) rebuild(ctx context.Context, b Rebuild) (cephd.Store, error) {
 	}); err != nil {
 		return cephd.Store{}, err
 	}
-	if err := toMonitors(n.Paths.Data(r)); err != nil {
+	if err := chownToMonitors(n.Paths.Data(r)); err != nil {
 		return cephd.Store{}, err
 	}
 	if err := cephd.Mark(n.Paths, r); err != nil {
@@ -243,22 +263,22 @@ func (n *Node) rebuild(ctx context.Context, b Rebuild) (cephd.Store, error) {
 	return cephd.Examine(ctx, n.Runner, n.Paths, r)
 }
 
-// toMonitors makes a store that of the user as whom monitors run.
-func toMonitors(store string) error {
+// chownToMonitors gives a store to the user that runs the monitors.
+func chownToMonitors(store string) error {
 	who, err := user.Lookup("ceph")
 	if err != nil {
-		return fmt.Errorf("find the monitors' user: %w", err)
+		return fmt.Errorf("look up the system user ceph: %w", err)
 	}
 	uid, uidErr := strconv.Atoi(who.Uid)
 	gid, gidErr := strconv.Atoi(who.Gid)
 	if err := errors.Join(uidErr, gidErr); err != nil {
-		return fmt.Errorf("find the monitors' user: %w", err)
+		return fmt.Errorf("look up the system user ceph: %w", err)
 	}
 	return cephd.Give(store, uid, gid)
 }
 
-// forget removes what was collected: keys are in it.
-func (n *Node) forget() error {
+// removeDatabase removes the collected database, which contains keys.
+func (n *Node) removeDatabase() error {
 	n.mu.Lock()
 	defer n.mu.Unlock()
 	return os.RemoveAll(n.scratch())

@@ -18,7 +18,8 @@ import (
 	"github.com/holdfast-storage/holdfast/tests/realceph"
 )
 
-// TestMonitorsComeBackFromWhatOSDsKnow removes the only monitor's store of a cluster with two OSDs, as if each were on a node of its own.
+// TestMonitorsComeBackFromWhatOSDsKnow deletes the store of a cluster's only monitor. The cluster has two OSDs, and the test treats each
+// OSD as if it were on a separate node.
 func TestMonitorsComeBackFromWhatOSDsKnow(t *testing.T) {
 	ceph := realceph.Own(t, realceph.Place(t, "rescue"), "--osds", "2", "--osd-size", "6GiB")
 	home := daemon.Paths{Dir: ceph.Dir}
@@ -53,23 +54,26 @@ func TestMonitorsComeBackFromWhatOSDsKnow(t *testing.T) {
 		at = append(at, serve(t, &nodes[i], as))
 	}
 	first, last := rescue.Dial(at[0], as), rescue.Dial(at[1], as)
-	if done, err := first.Collect(t.Context(), rescue.Collection{Name: "c1"}); err != nil || !slices.Equal(done.OSDs, []int{0}) || done.Left != nil {
+	if done, err := first.Collect(t.Context(), rescue.Collection{Name: "c1"}); err != nil || !slices.Equal(done.OSDs, []int{0}) ||
+		done.Left != nil {
 		t.Fatalf("%+v, %v", done, err)
 	}
 	for range 2 { // the operator was killed
 		done, err := last.Collect(t.Context(), rescue.Collection{Name: "c1", From: at[0]})
-		if err != nil || !slices.Equal(done.OSDs, []int{1}) || len(done.Left) != 1 || !strings.Contains(done.Left[0], "disk closed: it is encrypted") {
+		if err != nil || !slices.Equal(done.OSDs, []int{1}) || len(done.Left) != 1 ||
+			!strings.Contains(done.Left[0], "disk closed: the OSD is encrypted") {
 			t.Fatalf("%+v, %v", done, err)
 		}
 	}
 	for range 2 {
-		made, err := last.Rebuild(t.Context(), rescue.Rebuild{Name: "c1", Monitor: "a", Keyring: keyring})
-		if err != nil || made.Wrong != "" || made.Rebuilt != "c1" || !slices.Equal(made.Members, []string{"a"}) {
-			t.Fatalf("%+v, %v", made, err)
+		created, err := last.Rebuild(t.Context(), rescue.Rebuild{Name: "c1", Monitor: "a", Keyring: keyring})
+		if err != nil || created.Wrong != "" || created.Rebuilt != "c1" || !slices.Equal(created.Members, []string{"a"}) {
+			t.Fatalf("%+v, %v", created, err)
 		}
 	}
 	report, err := last.Report(t.Context())
-	if err != nil || len(report.Stores) != 1 || report.Stores[0].Rebuilt != "c1" || report.Identity || report.OSDs != 2 || !slices.Equal(report.Closed, []string{"closed"}) {
+	if err != nil || len(report.Stores) != 1 || report.Stores[0].Rebuilt != "c1" || report.Identity || report.OSDs != 2 ||
+		!slices.Equal(report.Closed, []string{"closed"}) {
 		t.Errorf("%+v, %v", report, err)
 	}
 	must(t, os.RemoveAll(nodes[0].Paths.Data(daemon.OSDRef(0))))
@@ -77,17 +81,19 @@ func TestMonitorsComeBackFromWhatOSDsKnow(t *testing.T) {
 		must(t, c.Settle(t.Context()))
 		must(t, c.Forget(t.Context()))
 	}
-	for i := range nodes { // agents start what has run on their nodes
+	for i := range nodes { // agents start the OSDs that have run on their nodes
 		_, err := os.Stat(filepath.Join(nodes[i].Paths.Data(daemon.OSDRef(i)), "ready"))
 		must(t, err)
 	}
 
-	// The cluster goes on with the store and the new key.
+	// The cluster continues with the rebuilt store and the new key.
 	must(t, os.CopyFS(home.Data(monitor), os.DirFS(nodes[1].Paths.Data(monitor))))
 	key, err := os.ReadFile(nodes[1].Paths.Keyring("osd.1"))
 	must(t, err)
 	must(t, os.WriteFile(home.Keyring("osd.1"), key, 0o600))
-	_, err = command.System{}.Run(t.Context(), command.Cmd{Name: "ceph-mon", Args: []string{"--conf", home.Conf(), "--id", "a", "--inject-monmap", home.MonMap()}})
+	_, err = command.System{}.Run(t.Context(), command.Cmd{
+		Name: "ceph-mon", Args: []string{"--conf", home.Conf(), "--id", "a", "--inject-monmap", home.MonMap()},
+	})
 	must(t, err)
 	for _, r := range []daemon.Ref{monitor, daemon.OSDRef(0), daemon.OSDRef(1)} {
 		start(t, daemon.Config{Paths: home}.Command(r))
@@ -96,7 +102,7 @@ func TestMonitorsComeBackFromWhatOSDsKnow(t *testing.T) {
 		t.Errorf("pools: %s", text)
 	}
 	deadline := time.Now().Add(3 * time.Minute)
-	for { // the OSDs have just begun, and a client waits for 15 seconds only
+	for { // the OSDs have just started, and a client waits only 15 seconds
 		text, err := ceph.TryTool("rados", "--pool", "rbd", "get", "object", "-")
 		if err == nil && text == "kept" {
 			return
@@ -107,7 +113,7 @@ func TestMonitorsComeBackFromWhatOSDsKnow(t *testing.T) {
 	}
 }
 
-// withoutOSDs is what Kubernetes knows of a cluster's keys: OSDs have their own.
+// withoutOSDs returns the cluster keys that Kubernetes stores. OSDs keep their own keys.
 func withoutOSDs(t *testing.T, home daemon.Paths) []byte {
 	t.Helper()
 	boot, err := os.ReadFile(home.BootKeyring())
@@ -155,17 +161,17 @@ func certificate(t *testing.T) *certs.Store {
 	return store
 }
 
-// serve answers for a node until the test ends, and returns where.
+// serve serves a node's rescue API until the test ends, and returns its address.
 func serve(t *testing.T, n *rescue.Node, as *certs.Store) string {
 	t.Helper()
 	port, err := as.Listen(t.Context(), "127.0.0.1:0", map[certs.Protocol][]certs.Role{rescue.Protocol: {rescue.Role}})
 	must(t, err)
 	ctx, cancel := context.WithCancel(context.WithoutCancel(t.Context()))
-	ended := make(chan error, 1)
-	go func() { ended <- unixhttp.Serve(ctx, port.For(rescue.Protocol), n.Handler()) }()
+	done := make(chan error, 1)
+	go func() { done <- unixhttp.Serve(ctx, port.For(rescue.Protocol), n.Handler()) }()
 	t.Cleanup(func() {
 		cancel()
-		if err := <-ended; err != nil {
+		if err := <-done; err != nil {
 			t.Error(err)
 		}
 		_ = port.Close()

@@ -11,12 +11,12 @@ import (
 	"path/filepath"
 )
 
-// handOn sends the monitors' database as a tar archive. One that ends early has no end mark, and whoever reads it begins again.
-func (n *Node) handOn(w http.ResponseWriter) {
+// sendDatabase sends the monitors' database as a tar archive. A truncated archive has no end mark, so the reader starts over.
+func (n *Node) sendDatabase(w http.ResponseWriter) {
 	n.mu.Lock()
 	defer n.mu.Unlock()
 	if _, err := os.Stat(n.scratch(collectedMark)); err != nil {
-		http.Error(w, "the node has no database of monitors", http.StatusNotFound)
+		http.Error(w, "the node has no monitor database", http.StatusNotFound)
 		return
 	}
 	archive := tar.NewWriter(w)
@@ -28,17 +28,17 @@ func (n *Node) handOn(w http.ResponseWriter) {
 
 // database fetches the monitors' database into a directory.
 func (c *Client) database(ctx context.Context, dir string) error {
-	answer, err := c.ask(ctx, http.MethodGet, pathDatabase, nil)
+	response, err := c.send(ctx, http.MethodGet, pathDatabase, nil)
 	if err != nil {
 		return err
 	}
-	defer answer.Body.Close()
+	defer response.Body.Close()
 	root, err := os.OpenRoot(dir)
 	if err != nil {
 		return fmt.Errorf("open the directory of the database: %w", err)
 	}
 	defer func() { _ = root.Close() }()
-	archive := tar.NewReader(answer.Body)
+	archive := tar.NewReader(response.Body)
 	for {
 		header, err := archive.Next()
 		if errors.Is(err, io.EOF) {

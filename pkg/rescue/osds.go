@@ -11,8 +11,8 @@ import (
 
 // OSD is a disk of this node with an OSD of the cluster.
 type OSD struct {
-	Disk string // for people
-	// Device is where the OSD's data is; "" if it is encrypted, and nobody has opened it since the node started.
+	Disk string // for messages
+	// Device is the device that holds the OSD's data. It is "" if the OSD is encrypted and has not been opened since the node started.
 	Device string
 }
 
@@ -21,7 +21,7 @@ func OSDs(scanner *disk.Scanner, fsid string) func(context.Context) ([]OSD, erro
 	return func(ctx context.Context) (list []OSD, err error) {
 		inventory, err := scanner.Scan(ctx)
 		if err != nil {
-			return nil, fmt.Errorf("look for OSDs: %w", err)
+			return nil, fmt.Errorf("search for OSDs: %w", err)
 		}
 		for _, d := range inventory.Disks {
 			for _, c := range d.Contents {

@@ -1,9 +1,8 @@
-// Package rescue finds on a node what is left there of a Ceph cluster whose monitors do not run, and tells the operator of it: the monitors' stores, and the
-// keys that the node keeps.
+// Package rescue finds the remains of a Ceph cluster on a node when the cluster's monitors are not running. The remains are the monitors'
+// stores and the keys stored on the node. The package reports them to the operator.
 //
-// Invariant: what is secret leaves the node by mutual TLS alone, and nothing that it finds is changed by being looked at.
-//
-// It must not import what decides what becomes of the cluster: that is package fleet.
+// Invariant: secrets leave the node only over mutual TLS, and inspecting the remains does not change them. The package must not import
+// package fleet, which decides how to recover the cluster.
 package rescue
 
 import (
@@ -24,29 +23,34 @@ import (
 	"github.com/holdfast-storage/holdfast/pkg/fault"
 )
 
-// Report is what a node has.
+// Report lists the cluster data found on a node.
 type Report struct {
 	Stores []cephd.Store `json:"stores,omitempty"`
-	// Identity: it keeps the cluster's keys.
+	// Identity is true if the node stores the cluster's keys.
 	Identity bool `json:"identity,omitempty"`
-	// OSDs is how many disks have an OSD of the cluster, and Closed are those of them that are encrypted and not open.
+	// OSDs is the number of disks with an OSD of the cluster. Closed lists the disks that are encrypted and not open.
 	OSDs   int      `json:"osds,omitempty"`
 	Closed []string `json:"closed,omitempty"`
+	// NewerRelease explains why no store was opened: the node has run a newer Ceph release than the installed one.
+	NewerRelease string `json:"newer_release,omitempty"`
+	// OlderRelease names a store that is too old for the installed release. Such a store may belong to a monitor that was replaced long
+	// ago.
+	OlderRelease string `json:"older_release,omitempty"`
 }
 
-// Node is the node that is looked at.
+// Node is the node to inspect.
 type Node struct {
 	FSID   string       // of the cluster
-	Paths  daemon.Paths // of the cluster on this node
+	Paths  daemon.Paths // the cluster's paths on this node
 	Runner command.Runner
-	Certs  *certs.Store // by which other nodes know this one
-	Wishes cephd.Wishes // of the node's agent
-	// OSDs are the cluster's on this node.
+	Certs  *certs.Store // authenticates this node to other nodes
+	Wishes cephd.Wishes // the OSDs that the node's agent wants to run
+	// OSDs returns the cluster's OSDs on this node.
 	OSDs func(context.Context) ([]OSD, error)
 
 	mu sync.Mutex // two programs cannot open a store at the same time
-	// seen are the stores that were read, by their monitors: nobody writes to them while this process is there.
-	seen map[string]cephd.Store
+	// storeCache caches the stores that were read, by monitor ID. Nothing writes to them while this process runs.
+	storeCache map[string]cephd.Store
 }
 
 // Paths of the API.
@@ -63,23 +67,25 @@ const (
 // Handler serves the API.
 func (n *Node) Handler() http.Handler {
 	mux := http.NewServeMux()
-	mux.HandleFunc("GET "+pathReport, answer(func(r *http.Request) (Report, error) { return n.look(r.Context()) }))
-	mux.HandleFunc("GET "+pathIdentity, answer(func(*http.Request) (map[string][]byte, error) { return Kept(n.Paths) }))
-	mux.HandleFunc("GET "+pathDatabase, func(w http.ResponseWriter, _ *http.Request) { n.handOn(w) })
-	// What has begun goes on if the operator ends. Another one asks again, and waits for it.
-	mux.HandleFunc("POST "+pathCollect, answer(with(func(r *http.Request, c Collection) (Collected, error) {
+	mux.HandleFunc("GET "+pathReport, serveJSON(func(r *http.Request) (Report, error) { return n.buildReport(r.Context()) }))
+	mux.HandleFunc("GET "+pathIdentity, serveJSON(func(*http.Request) (map[string][]byte, error) { return Kept(n.Paths) }))
+	mux.HandleFunc("GET "+pathDatabase, func(w http.ResponseWriter, _ *http.Request) { n.sendDatabase(w) })
+	// A started operation continues if the operator exits. The next operator repeats the request and waits for it.
+	mux.HandleFunc("POST "+pathCollect, serveJSON(withRequestBody(func(r *http.Request, c Collection) (Collected, error) {
 		return n.collect(context.WithoutCancel(r.Context()), c)
 	})))
-	mux.HandleFunc("POST "+pathRebuild, answer(with(func(r *http.Request, b Rebuild) (cephd.Store, error) {
+	mux.HandleFunc("POST "+pathRebuild, serveJSON(withRequestBody(func(r *http.Request, b Rebuild) (cephd.Store, error) {
 		return n.rebuild(context.WithoutCancel(r.Context()), b)
 	})))
-	mux.HandleFunc("POST "+pathForget, answer(func(*http.Request) (struct{}, error) { return struct{}{}, n.forget() }))
-	mux.HandleFunc("POST "+pathSettle, answer(func(r *http.Request) (struct{}, error) { return struct{}{}, n.settle(r.Context()) }))
+	mux.HandleFunc("POST "+pathForget, serveJSON(func(*http.Request) (struct{}, error) { return struct{}{}, n.removeDatabase() }))
+	mux.HandleFunc("POST "+pathSettle, serveJSON(func(r *http.Request) (struct{}, error) {
+		return struct{}{}, n.markAllOSDsReady(r.Context())
+	}))
 	return mux
 }
 
-// with reads what a request asks for.
-func with[Q, A any](call func(*http.Request, Q) (A, error)) func(*http.Request) (A, error) {
+// withRequestBody decodes the request body for call.
+func withRequestBody[Q, A any](call func(*http.Request, Q) (A, error)) func(*http.Request) (A, error) {
 	return func(r *http.Request) (a A, err error) {
 		var q Q
 		if err := json.NewDecoder(r.Body).Decode(&q); err != nil {
@@ -89,16 +95,16 @@ func with[Q, A any](call func(*http.Request, Q) (A, error)) func(*http.Request) 
 	}
 }
 
-// passing are the classes of errors that a client is to wait out, by their HTTP status.
-var passing = map[int]error{http.StatusConflict: fault.Busy, http.StatusInsufficientStorage: fault.Exhausted}
+// transientErrors maps HTTP statuses to the classes of transient errors, which a client should retry.
+var transientErrors = map[int]error{http.StatusConflict: fault.Busy, http.StatusInsufficientStorage: fault.Exhausted}
 
-// answer serves what a call returns as JSON. A call that cannot be served now is to be repeated.
-func answer[T any](call func(*http.Request) (T, error)) http.HandlerFunc {
+// serveJSON serves a call's result as JSON. Transient errors get a status that makes the client retry.
+func serveJSON[T any](call func(*http.Request) (T, error)) http.HandlerFunc {
 	return func(w http.ResponseWriter, r *http.Request) {
 		result, err := call(r)
 		if err != nil {
 			status := http.StatusInternalServerError
-			for code, class := range passing {
+			for code, class := range transientErrors {
 				if errors.Is(err, class) {
 					status = code
 				}
@@ -107,33 +113,23 @@ func answer[T any](call func(*http.Request) (T, error)) http.HandlerFunc {
 			return
 		}
 		w.Header().Set("Content-Type", "application/json")
-		_ = json.NewEncoder(w).Encode(result) // a client that is gone asks again
+		_ = json.NewEncoder(w).Encode(result) // a disconnected client retries
 	}
 }
 
-// look tells what there is. fault.Busy: a monitor runs, or an earlier request is still being carried out.
-func (n *Node) look(ctx context.Context) (Report, error) {
+// buildReport reports the node's cluster data. It returns fault.Busy if a monitor is running or an earlier request is still in progress.
+func (n *Node) buildReport(ctx context.Context) (Report, error) {
 	var report Report
 	if !n.mu.TryLock() {
-		return report, fault.New(fault.Busy, "the node is still at work for an earlier question")
+		return report, fault.New(fault.Busy, "the node is still working on an earlier request")
 	}
 	defer n.mu.Unlock()
 	monitors, err := cephd.Stores(n.Paths)
 	if err != nil {
-		return report, fmt.Errorf("look for monitors' stores: %w", err)
+		return report, fmt.Errorf("search for monitors' stores: %w", err)
 	}
-	for _, r := range monitors {
-		store, known := n.seen[r.ID]
-		if !known {
-			if store, err = cephd.Examine(ctx, n.Runner, n.Paths, r); err != nil {
-				return report, err
-			}
-			if n.seen == nil {
-				n.seen = map[string]cephd.Store{}
-			}
-			n.seen[r.ID] = store
-		}
-		report.Stores = append(report.Stores, store)
+	if err := n.examineStores(ctx, monitors, &report); err != nil {
+		return report, err
 	}
 	osds, err := n.OSDs(ctx)
 	if err != nil {
@@ -153,20 +149,21 @@ func (n *Node) look(ctx context.Context) (Report, error) {
 	return report, err
 }
 
-// IdentityDir is the directory below a node's directory of a cluster that keeps the cluster's keys.
+// IdentityDir is the subdirectory of a node's cluster directory that stores the cluster's keys.
 const IdentityDir = "identity"
 
-// Parts are what a node keeps of the cluster's identity, by the keys of the operator's Secret. The passphrase of encrypted volumes is not among them: whoever took the machine
-// away would have the volumes and the passphrase.
+// Parts lists the parts of the cluster's identity that a node stores. The names are the same as the keys of the operator's Secret. The
+// passphrase of encrypted volumes is excluded, because a thief who took the machine would otherwise have both the volumes and the
+// passphrase.
 func Parts() []string { return []string{"fsid", "keyring", "ca.crt", "ca.key"} }
 
-// Kept is what the node keeps. fault.NotFound: not all of it is there.
+// Kept returns the identity stored on the node, or fault.NotFound if any part is missing.
 func Kept(p daemon.Paths) (map[string][]byte, error) {
 	kept := map[string][]byte{}
 	for _, name := range Parts() {
 		data, err := os.ReadFile(filepath.Join(p.Dir, IdentityDir, name))
 		if errors.Is(err, fs.ErrNotExist) || err == nil && len(data) == 0 {
-			return nil, fault.New(fault.NotFound, "the node keeps no keys of the cluster")
+			return nil, fault.New(fault.NotFound, "the node has no copy of the cluster's keys")
 		}
 		if err != nil {
 			return nil, fmt.Errorf("read the cluster's keys on the node: %w", err)

@@ -15,24 +15,24 @@ import (
 	"github.com/holdfast-storage/holdfast/pkg/storage"
 )
 
-// Again is how long after the first look a second one says whether sectors really cannot be read. Some healthy SSDs count one for a moment
-// (smartmontools' drivedb.h, Crucial MX500).
+// Again is the delay before a second check, which must confirm any unreadable sectors. Confirmation is needed because some healthy SSDs
+// briefly report an unreadable sector (smartmontools' drivedb.h, Crucial MX500).
 const Again = 5 * time.Minute
 
-// Look is what a disk told at a time, together with what was known before.
+// Look is the result of one health check of a disk, combined with the results of earlier checks.
 type Look struct {
 	Health
 
-	// PendingSince is since when each look has found sectors that cannot be read; zero for never.
+	// PendingSince is the time since which every check has found unreadable sectors; zero if there are none.
 	PendingSince time.Time `json:"pending_since,omitzero"`
 }
 
-// Doubtful reports whether a second look is due that says whether sectors really cannot be read.
+// Doubtful reports whether a second check is due to confirm unreadable sectors.
 func (l Look) Doubtful(now time.Time) bool {
 	return !l.PendingSince.IsZero() && l.Known() != Failing && now.Sub(l.PendingSince) >= Again
 }
 
-// Known is the disk's state, or the last one that it told if it sleeps or does not answer now.
+// Known returns the disk's state, or its last reported state if it is now asleep or not responding.
 func (h Health) Known() State {
 	if h.Last != "" {
 		return h.Last
@@ -40,15 +40,15 @@ func (h Health) Known() State {
 	return h.State
 }
 
-// doubt says what a first look has found.
-func doubt(sectors int64) string {
-	return fmt.Sprintf("it counts %d sectors that cannot be read: a second look some minutes later says whether that is so", sectors)
+// unconfirmedMessage returns the message for unreadable sectors that are not yet confirmed.
+func unconfirmedMessage(sectors int64) string {
+	return fmt.Sprintf("the disk reports %d unreadable sectors: a second check in a few minutes will verify this", sectors)
 }
 
-// Follow judges what a disk tells now by what it told before.
+// Follow evaluates a disk's current health in the light of the previous check.
 func (h Health) Follow(last Look, now time.Time) Look {
 	if h.State == Asleep || h.State == Unknown && h.Pending <= 0 {
-		return h.silent(last)
+		return h.withLastKnown(last)
 	}
 	if h.Pending <= 0 {
 		return Look{Health: h}
@@ -59,14 +59,14 @@ func (h Health) Follow(last Look, now time.Time) Look {
 	}
 	if now.Sub(l.PendingSince) >= Again {
 		l.State = Failing
-		l.Concerns = slices.DeleteFunc(slices.Clone(h.Concerns), func(text string) bool { return text == doubt(h.Pending) })
+		l.Concerns = slices.DeleteFunc(slices.Clone(h.Concerns), func(text string) bool { return text == unconfirmedMessage(h.Pending) })
 		l.Concerns = append([]string{fmt.Sprintf("%d sectors cannot be read", h.Pending)}, l.Concerns...)
 	}
 	return l
 }
 
-// silent keeps what a disk told last.
-func (h Health) silent(last Look) Look {
+// withLastKnown carries over the last reported health when the disk currently reports no health data.
+func (h Health) withLastKnown(last Look) Look {
 	known := last.Known()
 	if known == "" || known == Unknown || known == Asleep {
 		return Look{Health: h}
@@ -74,22 +74,22 @@ func (h Health) silent(last Look) Look {
 	l := last
 	l.State, l.Last, l.Temperature = h.State, known, -1
 	if last.Last == "" {
-		l.Concerns = slices.Concat(h.Concerns, []string{fmt.Sprintf("when it last told its health, that was %s", known)}, last.Concerns)
+		l.Concerns = slices.Concat(h.Concerns, []string{fmt.Sprintf("its last reported health was %s", known)}, last.Concerns)
 	}
 	return l
 }
 
-// Looks are the newest of all disks.
+// Looks contains the latest check of each disk.
 type Looks map[storage.DiskID]Look
 
-// ReadLooks reads what Save has written; a file that is not there has none.
+// ReadLooks reads the file that Save wrote. A missing file yields an empty map.
 func ReadLooks(path string) (Looks, error) {
 	data, err := os.ReadFile(path)
 	if errors.Is(err, fs.ErrNotExist) {
 		return Looks{}, nil
 	}
 	if err != nil {
-		return nil, fmt.Errorf("read the last health of disks: %w", err)
+		return nil, fmt.Errorf("read the stored disk health data: %w", err)
 	}
 	l := Looks{}
 	if err := json.Unmarshal(data, &l); err != nil {
@@ -108,7 +108,7 @@ func (l Looks) Save(path string) error {
 		err = durable.WriteFile(path, append(data, '\n'), 0o600)
 	}
 	if err != nil {
-		return fmt.Errorf("keep the health of disks: %w", err)
+		return fmt.Errorf("store the disk health data: %w", err)
 	}
 	return nil
 }

@@ -51,11 +51,11 @@ type report struct {
 	Endurance *int64 `json:"scsi_percentage_used_endurance_indicator"`
 }
 
-// asleep reports whether smartctl left the disk alone because it sleeps. Up to version 7.4 it says so by its exit status and a message alone
-// (ataprint.cpp and scsiprint.cpp, "Device is in STANDBY mode, exit(255)").
+// asleep reports whether smartctl skipped the disk because it is in standby. Up to version 7.4, smartctl reports that only through its exit
+// status and a message (ataprint.cpp and scsiprint.cpp, "Device is in STANDBY mode, exit(255)").
 func (r report) asleep() bool {
 	name := strings.ToLower(r.Power.Name)
-	return r.Smartctl.Status == leftAsleep || strings.Contains(name, "standby") || strings.Contains(name, "sleep") ||
+	return r.Smartctl.Status == exitStandby || strings.Contains(name, "standby") || strings.Contains(name, "sleep") ||
 		slices.ContainsFunc(r.messages(), func(text string) bool {
 			return strings.HasPrefix(text, "Device is in ") && strings.Contains(text, " mode, exit(")
 		})
@@ -69,7 +69,7 @@ func (r report) messages() []string {
 	return texts
 }
 
-// counters takes what the disk's protocol has.
+// counters copies the counters that the disk's protocol provides into h.
 func (r report) counters(h *Health) {
 	if r.Temperature != nil {
 		h.Temperature = r.Temperature.Current
@@ -92,22 +92,23 @@ func (r report) counters(h *Health) {
 	}
 }
 
-// meanings are the names under which an attribute means what its number usually does, as smartctl's database of drives has them (drivedb.h). Vendors give
-// the numbers other meanings, too: 198 counts what the host has read on some SSDs.
-var meanings = map[int][]string{
+// attributeNames lists, for each attribute ID, the names that the attribute has in smartctl's drive database (drivedb.h) when it has its
+// usual meaning. The ID alone is not enough, because vendors reuse IDs. For example, attribute 198 counts host reads on some SSDs.
+var attributeNames = map[int][]string{
 	5: {
-		"Reallocated_Sector_Ct", "Reallocated_Block_Count", "Reallocate_NAND_Blk_Cnt", "Retired_Block_Count", "Runtime_Bad_Block", "Later_Bad_Block", "New_Bad_Blk_Cnt",
+		"Reallocated_Sector_Ct", "Reallocated_Block_Count", "Reallocate_NAND_Blk_Cnt", "Retired_Block_Count", "Runtime_Bad_Block",
+		"Later_Bad_Block", "New_Bad_Blk_Cnt",
 	},
 	187: {"Reported_Uncorrect", "Reported_Uncorr_Errors", "Reported_UE_Counts", "Uncorrectable_Error_Cnt", "Uncorrectable_ECC_Ct"},
 	197: {"Current_Pending_Sector", "Pending_Sector_Count"},
 	198: {"Offline_Uncorrectable", "Offline_UErr_Media_Scan", "Uncor_Read_Error_Ct"},
 }
 
-// ata reads the table.
+// ata reads the ATA attribute table.
 func (r report) ata(h *Health) {
 	for _, line := range r.ATA.Table {
 		h.Attributes = append(h.Attributes, Attribute{line.ID, line.Name, line.Value, line.Worst, line.Threshold, line.Failed, line.Raw.Value})
-		if !slices.Contains(meanings[line.ID], line.Name) {
+		if !slices.Contains(attributeNames[line.ID], line.Name) {
 			continue
 		}
 		switch line.ID {
@@ -122,10 +123,13 @@ func (r report) ata(h *Health) {
 }
 
 // nvmeWarnings are the bits of the critical warning (NVMe 1.4, figure 196).
-var nvmeWarnings = []string{"its spare is used up", "its temperature is out of range", "its reliability is degraded", "it is read-only", "its power backup has failed", "its persistent memory is unreliable"}
+var nvmeWarnings = []string{
+	"its spare is used up", "its temperature is out of range", "its reliability is degraded", "it is read-only",
+	"its power backup has failed", "its persistent memory is unreliable",
+}
 
-// judge sums up what one look tells. Failing is what the disk says of itself; a single reallocated sector is a warning. Sectors that cannot be read
-// count once a second look has found them, too: see Health.Follow.
+// judge derives the state from a single check. The state is Failing only if the disk itself reports failure; a single reallocated sector is
+// a warning. Unreadable sectors count only after a second check confirms them: see Health.Follow.
 func (r report) judge(h *Health) {
 	failing, worn := r.failures(*h), r.warnings(*h)
 	h.Concerns = slices.Concat(failing, worn)
@@ -137,10 +141,10 @@ func (r report) judge(h *Health) {
 	case r.Status != nil:
 		h.State = Good
 	default:
-		h.Concerns = append([]string{"it does not tell its health"}, r.messages()...)
+		h.Concerns = append([]string{"it does not report its health"}, r.messages()...)
 	}
 	if h.Pending > 0 {
-		h.Concerns = append(h.Concerns, doubt(h.Pending))
+		h.Concerns = append(h.Concerns, unconfirmedMessage(h.Pending))
 	}
 }
 
@@ -173,9 +177,9 @@ func (r report) warnings(h Health) []string {
 	}
 	add(h.Reallocated > 0, "%d sectors were reallocated", h.Reallocated)
 	add(h.Uncorrectable > 0, "%d errors could not be corrected", h.Uncorrectable)
-	add(h.Used >= 90, "%d %% of its rated life are used", h.Used)
+	add(h.Used >= 90, "%d %% of its rated life is used", h.Used)
 	add(r.NVMe != nil && r.NVMe.Warning&2 != 0, "%s", nvmeWarnings[1])
-	add(r.NVMe != nil && r.NVMe.Spare <= r.NVMe.SpareThreshold && r.NVMe.SpareThreshold > 0, "%d %% spare are left", h.Spare)
+	add(r.NVMe != nil && r.NVMe.Spare <= r.NVMe.SpareThreshold && r.NVMe.SpareThreshold > 0, "%d %% of its spare capacity is left", h.Spare)
 	add(r.Smartctl.Status&prefailNow != 0 && len(all) == 0, "an attribute is at its threshold")
 	add(r.Smartctl.Status&failedInPast != 0, "an attribute was below its threshold in the past")
 	return all

@@ -1,6 +1,5 @@
-// Package smart reads a disk's health by smartctl(8), from its JSON alone. A disk without an
-// answer has an unknown health, never a good one. It changes nothing on the disk and does
-// not wake one that sleeps.
+// Package smart reads a disk's health from the JSON output of smartctl(8). A disk that does not respond has unknown health, never good
+// health. The package changes nothing on a disk and does not wake it from standby.
 package smart
 
 import (
@@ -14,35 +13,35 @@ import (
 	"github.com/holdfast-storage/holdfast/pkg/fault"
 )
 
-// State sums a disk's health up.
+// State summarizes a disk's health.
 type State string
 
 // The states.
 const (
 	Good    State = "good"
-	Worn    State = "warning" // it works, and something counts against it
-	Failing State = "failing" // the disk itself says that it fails, or cannot read what was written
-	Asleep  State = "asleep"  // it was left alone
-	Unknown State = "unknown" // it does not answer, or has no health to tell
+	Worn    State = "warning" // it works but shows warning signs
+	Failing State = "failing" // the disk reports failure, or cannot read back written data
+	Asleep  State = "asleep"  // it is in standby and was not woken
+	Unknown State = "unknown" // it does not respond or does not report health
 )
 
-// Health is what a disk tells of itself. Counters are -1 where it does not tell them.
+// Health is a disk's self-reported health. Counters that the disk does not report are -1.
 type Health struct {
 	State         State       `json:"state"`
-	Last          State       `json:"last_state,omitempty"` // what it was when it last told, if it does not tell now
-	Concerns      []string    `json:"concerns,omitempty"`   // what speaks against it, for a person
+	Last          State       `json:"last_state,omitempty"` // the last reported state, if the disk reports none now
+	Concerns      []string    `json:"concerns,omitempty"`   // human-readable problems
 	Temperature   int64       `json:"temperature_celsius"`
 	PowerOnHours  int64       `json:"power_on_hours"`
 	Reallocated   int64       `json:"reallocated_sectors"`  // ATA 5, SCSI's grown defects
-	Pending       int64       `json:"pending_sectors"`      // ATA 197: they could not be read
+	Pending       int64       `json:"pending_sectors"`      // ATA 197: unreadable sectors
 	Uncorrectable int64       `json:"uncorrectable_errors"` // ATA 187 and 198, SCSI's counters, NVMe's media errors
-	Used          int64       `json:"percentage_used"`      // of an SSD's rated life; may pass 100
+	Used          int64       `json:"percentage_used"`      // of an SSD's rated life; may exceed 100
 	Spare         int64       `json:"available_spare"`      // percent, NVMe
 	Attributes    []Attribute `json:"attributes,omitempty"` // ATA's table
 	Protocol      string      `json:"protocol,omitempty"`   // "ATA", "NVMe", "SCSI"
 }
 
-// Attribute is a line of ATA's table.
+// Attribute is a row of the ATA attribute table.
 type Attribute struct {
 	ID        int    `json:"id"`
 	Name      string `json:"name"`
@@ -53,15 +52,17 @@ type Attribute struct {
 	Raw       int64  `json:"raw"`
 }
 
-// Read asks the disk with this device node. An error is Unsupported when smartctl cannot be run;
-// a disk that does not answer is no error and has the state Unknown.
+// Read queries the health of the disk at the given device node. It returns fault.Unsupported if smartctl cannot be run. If the disk does
+// not respond, Read returns the state Unknown and no error.
 func Read(ctx context.Context, run command.Runner, device string) (Health, error) {
-	result, err := run.Run(ctx, command.Cmd{Name: "smartctl", Args: []string{"--json=c", "--nocheck=standby," + strconv.Itoa(leftAsleep), "--all", device}})
+	result, err := run.Run(ctx, command.Cmd{
+		Name: "smartctl", Args: []string{"--json=c", "--nocheck=standby," + strconv.Itoa(exitStandby), "--all", device},
+	})
 	var exit *command.ExitError
 	switch {
 	case err != nil && ctx.Err() != nil:
 		return unknown(), fmt.Errorf("read health of %s: %w", device, err)
-	case err != nil && !errors.As(err, &exit): // smartctl's exit status is a set of bits that its JSON has, too
+	case err != nil && !errors.As(err, &exit): // smartctl's exit status is a bit mask, which is also in its JSON
 		return unknown(), fault.New(fault.Unsupported, "read health of %s (apt-get install smartmontools, if it is missing): %w", device, err)
 	}
 	return Parse(result.Stdout)
@@ -71,8 +72,9 @@ func unknown() Health {
 	return Health{State: Unknown, Temperature: -1, PowerOnHours: -1, Reallocated: -1, Pending: -1, Uncorrectable: -1, Used: -1, Spare: -1}
 }
 
-// leftAsleep is the exit status that smartctl is told to have for a disk that sleeps: all bits, which nothing else gives.
-const leftAsleep = 255
+// exitStandby is the exit status that smartctl is configured to return for a disk in standby. The exit status is a bit mask, and no other
+// condition sets all of its bits.
+const exitStandby = 255
 
 // Bits of smartctl's exit status (smartctl(8), EXIT STATUS).
 const (
@@ -83,7 +85,7 @@ const (
 	failedInPast   = 1 << 5
 )
 
-// Parse reads what `smartctl --json --all` printed.
+// Parse parses the output of `smartctl --json --all`.
 func Parse(output []byte) (Health, error) {
 	var r report
 	h := unknown()
@@ -92,7 +94,7 @@ func Parse(output []byte) (Health, error) {
 	}
 	h.Protocol = r.Device.Protocol
 	if r.asleep() {
-		h.State, h.Concerns = Asleep, []string{"it sleeps and was not woken"}
+		h.State, h.Concerns = Asleep, []string{"it is in standby and was not woken up"}
 		return h, nil
 	}
 	if r.Smartctl.Status&(badCommandLine|openFailed) != 0 {

@@ -11,17 +11,21 @@ import (
 	"github.com/holdfast-storage/holdfast/pkg/storage"
 )
 
-// Look says on which side of a step that was begun an array is: as after it, or as before. fault.Busy while md works at it.
+// Look reports whether an interrupted step has taken effect on an array. It returns false if the array is still in its state from before
+// the step, and fault.Busy while md is working on the array.
 type Look func(ArrayArgs) (after bool, err error)
 
-// Abandon works out what a plan that will never come to its end has left: the steps that are verified have been done, and of the one that was
-// begun look tells. parent is what the plan was made from; false in place of there if the plan was to make the stack. False is returned
-// for exists where nothing is left that could be called a stack. fault.Precondition for a new stack that has its volume already: that plan can
-// come to its end.
-func Abandon(parent Stack, there bool, p plan.Plan, verified int, begun bool, look Look) (left Stack, exists bool, err error) {
-	if !there {
+// Abandon computes the stack that an unfinished plan has left behind. Verified steps count as done, and the given Look function decides
+// whether the interrupted step took effect. The first argument is the stack that the plan is based on. The second is false if the plan was
+// going to create the stack.
+//
+// Abandon returns false if no usable stack is left. It returns fault.Precondition for a new stack whose volume already exists, because that
+// plan can still be finished.
+func Abandon(parent Stack, present bool, p plan.Plan, verified int, started bool, look Look) (left Stack, exists bool, err error) {
+	if !present {
 		if slices.ContainsFunc(p.Steps[:verified], func(s plan.Step) bool { return s.Kind == KindVolumeCreate }) {
-			return left, false, fault.New(fault.Precondition, "the new stack's volume is there, and what is left to do needs no more disks: put right what the plan stopped at")
+			return left, false, fault.New(fault.Precondition,
+				"the new stack's volume already exists, and the remaining steps need no more disks: fix the cause of the plan's failure instead")
 		}
 		return left, false, nil
 	}
@@ -32,7 +36,7 @@ func Abandon(parent Stack, there bool, p plan.Plan, verified int, begun bool, lo
 	left = parent.clone()
 	changed := false
 	for i, s := range p.Steps[:min(verified+1, len(p.Steps))] {
-		if i == verified && !begun {
+		if i == verified && !started {
 			break
 		}
 		did, err := left.apply(s, i < verified, look)
@@ -45,17 +49,17 @@ func Abandon(parent Stack, there bool, p plan.Plan, verified int, begun bool, lo
 		return parent, true, nil
 	}
 	left.Generation = after.Generation
-	left.settle(p, after)
+	left.deriveLayout(p, after)
 	return left, true, nil
 }
 
-// apply does to the stack what a step did.
+// apply updates the stack with the effect of a step.
 func (s *Stack) apply(step plan.Step, done bool, look Look) (changed bool, err error) {
 	switch step.Kind {
 	case KindCreate, KindRecover, KindReshape, KindReplace, KindWiden, KindProtect:
 		var a ArrayArgs
 		if err := json.Unmarshal(step.Args, &a); err != nil {
-			return false, fault.New(fault.Invalid, "arguments of step %s: %w", step.Kind, err)
+			return false, fault.New(fault.Invalid, "decode arguments of step %s: %w", step.Kind, err)
 		}
 		if !done {
 			if done, err = look(a); err != nil || !done {
@@ -67,7 +71,7 @@ func (s *Stack) apply(step plan.Step, done bool, look Look) (changed bool, err e
 	case KindDiskGrow:
 		var a DiskArgs
 		if err := json.Unmarshal(step.Args, &a); err != nil {
-			return false, fault.New(fault.Invalid, "arguments of step %s: %w", step.Kind, err)
+			return false, fault.New(fault.Invalid, "decode arguments of step %s: %w", step.Kind, err)
 		}
 		for i := range s.Disks {
 			if s.Disks[i].ID == a.Disk.ID && done {
@@ -88,9 +92,9 @@ func (s *Stack) put(a Array) {
 	s.Arrays = append(s.Arrays, a)
 }
 
-// settle makes disks and layout what the arrays say: disks that are in an array are in the stack, those that the plan releases and are in
-// none are not.
-func (s *Stack) settle(p plan.Plan, after Stack) {
+// deriveLayout derives the stack's disks and layout from its arrays. Every disk in an array belongs to the stack. A disk that the plan
+// releases is removed from the stack once it is no longer in any array.
+func (s *Stack) deriveLayout(p plan.Plan, after Stack) {
 	in := func(id plan.DiskID) bool {
 		return slices.ContainsFunc(s.Arrays, func(a Array) bool {
 			return slices.ContainsFunc(a.Members, func(m Partition) bool { return m.Disk == id })
@@ -99,8 +103,8 @@ func (s *Stack) settle(p plan.Plan, after Stack) {
 	released := p.Of(plan.Release)
 	s.Disks = slices.DeleteFunc(s.Disks, func(d Disk) bool { return slices.Contains(released, d.ID) && !in(d.ID) })
 	for _, d := range after.Disks {
-		there := slices.ContainsFunc(s.Disks, func(x Disk) bool { return x.ID == d.ID })
-		if !there && in(d.ID) {
+		exists := slices.ContainsFunc(s.Disks, func(x Disk) bool { return x.ID == d.ID })
+		if !exists && in(d.ID) {
 			s.Disks = append(s.Disks, d)
 		}
 	}
@@ -118,8 +122,9 @@ func (s *Stack) settle(p plan.Plan, after Stack) {
 	}
 }
 
-// Close plans what an abandoned plan has left undone: what its arrays have gained goes to the top of the stack, and arrays that are whole get their
-// protection against crashes back. s is what Abandon returned, parent what the plan was made from. False if there is nothing to do.
+// Close plans the cleanup after an abandoned plan. Space that the arrays have gained is passed on to the layers above them, and complete
+// arrays get their consistency policy back. The receiver is the result of Abandon, and parent is the stack that the plan was based on.
+// Close returns false if there is nothing to do.
 func (s Stack) Close(parent Stack, whole func(Array) bool, rate storage.Bytes) (plan.Plan, bool, error) {
 	b := &builder{Stack: s.clone(), rate: rate, survives: s.Layout.Survives(), reported: parent.Capacity(), inGroup: map[string]Array{}}
 	b.Generation++
@@ -128,7 +133,7 @@ func (s Stack) Close(parent Stack, whole func(Array) bool, rate storage.Bytes) (
 	}
 	for i, a := range s.Arrays {
 		if whole(a) {
-			b.protect(i, consistency(a.Level))
+			b.setConsistency(i, consistency(a.Level))
 		}
 	}
 	if s.Capacity() != parent.Capacity() {

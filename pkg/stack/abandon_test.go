@@ -15,10 +15,13 @@ import (
 
 func gone(id string, size storage.Bytes) layout.Disk { return layout.Disk{ID: id, Size: size} }
 
-// TestAPlanMayBeGivenUpAtEveryStep gives plans up before and after every step, and makes of what is left what the plan was to make.
+// TestAPlanMayBeGivenUpAtEveryStep abandons plans before and after every step, and then reaches the plan's goal from the state that is
+// left.
 func TestAPlanMayBeGivenUpAtEveryStep(t *testing.T) {
 	const tb = 1000 * storage.GiB
-	first, _, err := stack.New("media", "6a5f3c2e-0000-4000-8000-000000000001", []layout.Disk{gone("A", 4*tb), gone("B", 8*tb), gone("C", 8*tb)},
+	first, _, err := stack.New("media", "6a5f3c2e-0000-4000-8000-000000000001", []layout.Disk{
+		gone("A", 4*tb), gone("B", 8*tb), gone("C", 8*tb),
+	},
 		layout.Policy{Tolerance: 1, Reserve: storage.GiB}, stack.Volume{FileSystem: "ext4", MountPoint: "/mnt"}, storage.MiB)
 	if err != nil {
 		t.Fatal(err)
@@ -32,9 +35,11 @@ func TestAPlanMayBeGivenUpAtEveryStep(t *testing.T) {
 			t.Fatal(err)
 		}
 		for at := range len(p.Steps) + 1 {
-			for _, begun := range []bool{false, true} {
+			for _, started := range []bool{false, true} {
 				for _, after := range []bool{false, true} {
-					left, exists, err := stack.Abandon(first, true, p, at, begun && at < len(p.Steps), func(stack.ArrayArgs) (bool, error) { return after, nil })
+					left, exists, err := stack.Abandon(first, true, p, at, started && at < len(p.Steps), func(stack.ArrayArgs) (bool, error) {
+						return after, nil
+					})
 					if err != nil || !exists {
 						t.Fatalf("%s, %d steps done: %v", name, at, err)
 					}
@@ -45,7 +50,7 @@ func TestAPlanMayBeGivenUpAtEveryStep(t *testing.T) {
 	}
 }
 
-// goOn closes what a plan left and grows it to what was wanted.
+// goOn runs Close on the stack that an abandoned plan left behind, and then grows the stack to the wanted state.
 func goOn(t *testing.T, parent, left, want stack.Stack) {
 	t.Helper()
 	if closing, needed, err := left.Close(parent, func(stack.Array) bool { return true }, storage.MiB); err != nil {
@@ -78,7 +83,7 @@ func goOn(t *testing.T, parent, left, want stack.Stack) {
 		change.Grown = nil
 	}
 	if has["A"] && has["D"] && len(want.Layout.Disks) == 3 {
-		return // A and D are both in: it has become an addition of D, whose A can be replaced again
+		return // A and D are both members: the replacement has become an addition of D, and A can be replaced again
 	}
 	grown, _, err := left.Grow(change, storage.MiB)
 	if err != nil {

@@ -7,24 +7,28 @@ import (
 	"strings"
 
 	"github.com/holdfast-storage/holdfast/pkg/fault"
+	"github.com/holdfast-storage/holdfast/pkg/internal/shell"
 	"github.com/holdfast-storage/holdfast/pkg/plan"
 )
 
-// Adoption says how a stack is taken over.
+// Adoption holds the options for adopting a stack.
 type Adoption struct {
-	// Name is what it is called from then on; "" leaves its name.
+	// Name is the new name; "" keeps the old one.
 	Name string
-	// MountPoint is where it is mounted from then on; "" leaves that.
+	// MountPoint is the new mount point; "" keeps the old one.
 	MountPoint string
-	// Disks are the identities that its disks have on this machine, by the GUIDs of their partition tables: a USB adapter may hide the one that a disk had.
+	// Disks maps the GUID of each partition table to the disk's ID on this machine. The ID can differ between machines, because a USB
+	// adapter may hide the disk's own ID.
 	Disks map[string]plan.DiskID
 }
 
-// Adopt plans to take over the stack that its disks describe. The plan destroys nothing. fault.Precondition for a stack that was never whole, and for one in the middle of a
-// plan that is to get another name or whose disks have others: the rest of that plan speaks of the old ones.
+// Adopt plans the adoption of the described stack. The plan destroys nothing. Adopt returns fault.Precondition if the stack was never
+// completed. It returns the same error if a plan is in progress and the name or disk IDs would change, because that plan refers to the old
+// name and IDs.
 func (d Description) Adopt(a Adoption) (plan.Plan, error) {
 	if d.Stack.UUID == "" {
-		return plan.Plan{}, fault.New(fault.Precondition, "stack %s was being made, and nothing can be on it yet: `holdfast disks wipe` frees its disks", d.Name())
+		return plan.Plan{}, fault.New(fault.Precondition,
+			"the creation of stack %s was not finished, so it has no data: `holdfast disks wipe` frees its disks", d.Name())
 	}
 	was := d.Stack
 	s := was.clone()
@@ -42,13 +46,14 @@ func (d Description) Adopt(a Adoption) (plan.Plan, error) {
 	}
 	moved := s.rename(a.Disks)
 	if d.Plan != nil && (s.Name != was.Name || s.Volume.MountPoint != was.Volume.MountPoint || moved) {
-		return plan.Plan{}, fault.New(fault.Precondition, "plan %s of stack %s has not come to its end: take the stack over under its own name, at its own mount point and with its disks connected as they were, and let the plan end first", d.Plan.ID, was.Name)
+		return plan.Plan{}, fault.New(fault.Precondition, "plan %s of stack %s is unfinished: adopt the stack with its original name and mount "+
+			"point, and with its disks connected as they were, and let the plan finish first", d.Plan.ID, was.Name)
 	}
-	return s.adopted(was, d)
+	return s.adoptionPlan(was, d)
 }
 
-// adopted is the plan.
-func (s Stack) adopted(was Stack, d Description) (plan.Plan, error) {
+// adoptionPlan creates the adoption plan.
+func (s Stack) adoptionPlan(was Stack, d Description) (plan.Plan, error) {
 	none, err := plan.Hash(Stack{Name: s.Name, UUID: s.UUID, Volume: s.Volume})
 	if err != nil {
 		return plan.Plan{}, err
@@ -62,11 +67,12 @@ func (s Stack) adopted(was Stack, d Description) (plan.Plan, error) {
 		return plan.Plan{}, fmt.Errorf("encode step %s: %w", KindAdopt, err)
 	}
 	p := plan.Plan{
-		Parent: none, Subject: "stack " + s.Name, What: fmt.Sprintf("take over stack %s of machine %s", was.Name, d.Machine), State: state, Before: s.Capacity(), After: s.Capacity(),
+		Parent: none, Subject: "stack " + s.Name, What: fmt.Sprintf("take over stack %s of machine %s", was.Name, d.Machine), State: state,
+		Before: s.Capacity(), After: s.Capacity(),
 	}
 	step := plan.Step{
 		Kind: KindAdopt, Executor: "node", Args: args, Before: s.Capacity(), After: s.Capacity(), Redundancy: s.Layout.Survives(),
-		What:     "start its arrays and its volume" + mounting(s.Volume) + ", and go on with it here",
+		What:     "start its arrays and its volume" + describeMount(s.Volume) + ", and go on with it here",
 		Requires: []string{"so many of its disks are there that its arrays start"},
 	}
 	for _, disk := range s.Disks {
@@ -77,24 +83,25 @@ func (s Stack) adopted(was Stack, d Description) (plan.Plan, error) {
 		p.Notes = append(p.Notes, fmt.Sprintf("its volume group %s is renamed to %s", was.Volume.Group, s.Volume.Group))
 	}
 	if d.Plan != nil {
-		p.Notes = append(p.Notes, fmt.Sprintf("plan %s (%s) is after step %d of %d: `holdfast plan resume %s` goes on with it afterwards", d.Plan.ID, d.Plan.What, d.Verified, len(d.Plan.Steps), d.Plan.ID))
+		p.Notes = append(p.Notes, fmt.Sprintf("plan %s (%s) is after step %d of %d: `holdfast plan resume %s` goes on with it afterwards",
+			d.Plan.ID, d.Plan.What, d.Verified, len(d.Plan.Steps), shell.Quote(string(d.Plan.ID))))
 	}
 	p.Steps = []plan.Step{step}
 	return p.Seal(s.Layout.Survives())
 }
 
-func mounting(v Volume) string {
+func describeMount(v Volume) string {
 	if v.MountPoint == "" {
 		return ""
 	}
 	return ", mount it at " + v.MountPoint
 }
 
-// rename gives disks the identities that they have here. What was derived from the old ones stays.
+// rename replaces each disk's ID with the ID that the disk has on this machine. Identifiers derived from the old IDs are kept.
 func (s *Stack) rename(ids map[string]plan.DiskID) (changed bool) {
 	others := map[plan.DiskID]plan.DiskID{}
 	for i, d := range s.Disks {
-		if id, there := ids[d.GUID]; there && id != d.ID {
+		if id, exists := ids[d.GUID]; exists && id != d.ID {
 			others[d.ID], s.Disks[i].ID = id, id
 		}
 	}
@@ -122,11 +129,11 @@ func (s *Stack) rename(ids map[string]plan.DiskID) (changed bool) {
 	return len(others) > 0
 }
 
-// Lacks lists the disks that are not among those with these partition tables.
+// Lacks lists the stack's disks whose partition table GUIDs are missing from the given map.
 func (s Stack) Lacks(here map[string]plan.DiskID) []string {
 	var list []string
 	for _, d := range s.Disks {
-		if _, there := here[d.GUID]; !there {
+		if _, exists := here[d.GUID]; !exists {
 			list = append(list, string(d.ID))
 		}
 	}

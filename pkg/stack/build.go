@@ -11,9 +11,8 @@ import (
 	"github.com/holdfast-storage/holdfast/pkg/storage"
 )
 
-// New plans a stack on blank disks. uuid is a fresh one, the source of all others; rate is what md gets
-// done, in bytes a second. fault.Invalid and fault.Range for what cannot be; fault.Precondition where the disks
-// hold nothing under the policy.
+// New plans a stack on blank disks. uuid must be new; all other UUIDs are derived from it. rate is md's sync speed in bytes per second. It
+// returns fault.Invalid or fault.Range for an impossible request, and fault.Precondition if the disks have no capacity under the policy.
 func New(name, uuid string, disks []layout.Disk, p layout.Policy, v Volume, rate storage.Bytes) (Stack, plan.Plan, error) {
 	if err := checkName(name); err != nil {
 		return Stack{}, plan.Plan{}, err
@@ -23,17 +22,17 @@ func New(name, uuid string, disks []layout.Disk, p layout.Policy, v Volume, rate
 		return Stack{}, plan.Plan{}, err
 	}
 	if rate <= 0 {
-		return Stack{}, plan.Plan{}, fault.New(fault.Invalid, "rate %d: want bytes a second", rate)
+		return Stack{}, plan.Plan{}, fault.New(fault.Invalid, "invalid rate %d: want bytes per second", rate)
 	}
 	l, err := layout.Fresh(disks, p)
 	if err != nil {
 		return Stack{}, plan.Plan{}, err
 	}
 	if len(l.Slices) == 0 {
-		return Stack{}, plan.Plan{}, fault.New(fault.Precondition, "a stack needs a slice: %s", l.Shortfall())
+		return Stack{}, plan.Plan{}, fault.New(fault.Precondition, "a stack needs at least one slice: %s", l.Shortfall())
 	}
 	if v.OSD != nil {
-		v.OSD = &OSD{UUID: Stack{UUID: uuid}.derive("osd"), Class: v.OSD.Class}
+		v.OSD = &OSD{UUID: Stack{UUID: uuid}.deriveUUID("osd"), Class: v.OSD.Class}
 	}
 	empty := Stack{Name: name, UUID: uuid, Volume: v}
 	b := &builder{Stack: empty, rate: rate, survives: p.Tolerance}
@@ -43,8 +42,9 @@ func New(name, uuid string, disks []layout.Disk, p layout.Policy, v Volume, rate
 		b.create(i, s, zeroed)
 	}
 	b.extend()
-	if v.FileSystem == "xfs" && b.Capacity() < leastXFS {
-		return Stack{}, plan.Plan{}, fault.New(fault.Range, "the volume would have %s, and xfs wants %s: take ext4, or larger disks", b.Capacity(), leastXFS)
+	if v.FileSystem == "xfs" && b.Capacity() < minXFSSize {
+		return Stack{}, plan.Plan{}, fault.New(fault.Range, "the volume would have %s, but xfs needs at least %s: use ext4, or larger disks",
+			b.Capacity(), minXFSSize)
 	}
 	if v.FileSystem != "" {
 		b.volume(KindMakeFS, "make "+v.FileSystem)
@@ -58,7 +58,7 @@ func New(name, uuid string, disks []layout.Disk, p layout.Policy, v Volume, rate
 	return b.seal(empty, plan.Plan{What: fmt.Sprintf("make a stack of %d disks", len(disks))}, l.Survives())
 }
 
-// Grow plans a change of the stack's disks, to the top of the stack. Errors as of layout.Grow.
+// Grow plans a change of the stack's disks, through all its layers. It returns the errors of layout.Grow.
 func (s Stack) Grow(c layout.Change, rate storage.Bytes) (Stack, plan.Plan, error) {
 	after, step, err := s.Layout.Grow(c, rate)
 	if err != nil {
@@ -82,27 +82,27 @@ func (s Stack) Grow(c layout.Change, rate storage.Bytes) (Stack, plan.Plan, erro
 	return b.seal(s, plan.Plan{What: step.What, Notes: step.Notes}, s.Layout.Survives())
 }
 
-// leastXFS is what mkfs.xfs 6 refuses less than.
-const leastXFS = 300 * storage.MiB
+// minXFSSize is the smallest file system that mkfs.xfs 6 creates.
+const minXFSSize = 300 * storage.MiB
 
-// builder is a stack while a plan for it is made.
+// builder holds a stack while a plan for it is being built.
 type builder struct {
 	Stack
 	rate     storage.Bytes
-	survives int // of the data that is there
+	survives int // how many disk failures the existing data can survive
 	reported storage.Bytes
 	steps    []plan.Step
-	inGroup  map[string]Array // the group's arrays as LVM knows them, by their UUIDs; nil before there is a group
+	inGroup  map[string]Array // the volume group's arrays as LVM knows them, by UUID; nil before the group exists
 	released []Disk
 	leaving  []plan.DiskID // disks that the plan replaces
 	notes    []string
 	err      error
 }
 
-// seal checks what came out and makes the plan of it.
+// seal validates the result and creates the plan.
 func (b *builder) seal(parent Stack, p plan.Plan, survives int) (Stack, plan.Plan, error) {
 	if b.err == nil {
-		b.err = b.fits()
+		b.err = b.checkFits()
 	}
 	if b.err != nil {
 		return parent, plan.Plan{}, b.err
@@ -120,7 +120,7 @@ func (b *builder) seal(parent Stack, p plan.Plan, survives int) (Stack, plan.Pla
 	return b.Stack, p, err
 }
 
-// uses says what becomes of each disk.
+// uses lists what the plan does with each disk.
 func (b *builder) uses(parent Stack) []plan.Disk {
 	var list []plan.Disk
 	for _, d := range b.Disks {
@@ -136,7 +136,7 @@ func (b *builder) uses(parent Stack) []plan.Disk {
 	return list
 }
 
-// add appends a step. Its capacity before is what the step before it ended with.
+// add appends a step. The step's initial capacity is the previous step's final capacity.
 func (b *builder) add(s plan.Step, args any) {
 	data, err := json.Marshal(args)
 	if err != nil && b.err == nil {
@@ -161,7 +161,7 @@ func (b *builder) add(s plan.Step, args any) {
 func (b *builder) operate(op layout.Operation) {
 	switch op.Kind {
 	case layout.OpCreate:
-		// As it is created, not as it ends: more disks may join it in the same plan.
+		// Use the slice's initial members, because more disks may join it later in the same plan.
 		b.create(op.Slice-1, layout.Slice{Size: b.Layout.Slices[op.Slice-1].Size, Level: op.To, Members: op.Joins}, op.Skipped)
 	case layout.OpReplace, layout.OpRecover, layout.OpReshape:
 		b.change(op)
@@ -170,11 +170,11 @@ func (b *builder) operate(op layout.Operation) {
 	case layout.OpExtend:
 		b.extend()
 	default:
-		b.err = fault.New(fault.Unsupported, "operation %q of a layout", op.Kind)
+		b.err = fault.New(fault.Unsupported, "unsupported layout operation %q", op.Kind)
 	}
 }
 
-// disk makes sure that a disk is labelled, and returns it.
+// disk returns a disk of the stack. For a new disk it first adds the step that writes a partition table.
 func (b *builder) disk(id string) Disk {
 	for _, d := range b.Disks {
 		if string(d.ID) == id {
@@ -183,13 +183,13 @@ func (b *builder) disk(id string) Disk {
 	}
 	for _, d := range b.Layout.Disks {
 		if d.ID == id {
-			made := Disk{ID: plan.DiskID(id), Size: d.Size, GUID: b.derive("disk/" + id)}
-			b.Disks = append(b.Disks, made)
+			created := Disk{ID: plan.DiskID(id), Size: d.Size, GUID: b.deriveUUID("disk/" + id)}
+			b.Disks = append(b.Disks, created)
 			b.add(plan.Step{
-				Kind: KindLabel, What: fmt.Sprintf("write a partition table to disk %s", id), Disks: []plan.DiskID{made.ID},
+				Kind: KindLabel, What: fmt.Sprintf("write a partition table to disk %s", id), Disks: []plan.DiskID{created.ID},
 				Requires: []string{fmt.Sprintf("disk %s has %d bytes, is in no use and holds nothing", id, d.Size)},
-			}, DiskArgs{made})
-			return made
+			}, DiskArgs{created})
+			return created
 		}
 	}
 	b.err = fault.New(fault.NotFound, "disk %s is not in the layout", id)
@@ -201,16 +201,17 @@ func (b *builder) partition(id string, slice int, size storage.Bytes) Partition 
 	d := b.disk(id)
 	p := b.place(d.ID, slice, size)
 	b.add(plan.Step{
-		Kind: KindPartition, What: fmt.Sprintf("add partition %d of %s to disk %s for slice %d", p.Number, p.Size, id, slice), Disks: []plan.DiskID{d.ID},
+		Kind: KindPartition, What: fmt.Sprintf("add partition %d of %s to disk %s for slice %d", p.Number, p.Size, id, slice),
+		Disks:    []plan.DiskID{d.ID},
 		Requires: []string{fmt.Sprintf("the table of disk %s is %s and has no partition %d", id, d.GUID, p.Number)},
 	}, PartitionArgs{p, d.GUID})
 	return p
 }
 
-// create makes a slice's array.
+// create adds the steps that create a slice's array.
 func (b *builder) create(index int, s layout.Slice, zeroed bool) {
 	a := Array{
-		Name: fmt.Sprintf(NamePrefix+"%s-%d", b.Name, index+1), UUID: b.derive(fmt.Sprintf("array/%d", index+1)),
+		Name: fmt.Sprintf(NamePrefix+"%s-%d", b.Name, index+1), UUID: b.deriveUUID(fmt.Sprintf("array/%d", index+1)),
 		Level: s.Level, Size: s.Size, Consistency: consistency(s.Level),
 	}
 	if a.Consistency == PPL {
@@ -230,10 +231,10 @@ func (b *builder) create(index int, s layout.Slice, zeroed bool) {
 		step.Sync, step.Passes = s.Size, 1
 	}
 	b.add(step, ArrayArgs{After: b.array(at), Zeroed: zeroed})
-	b.protect(at, consistency(s.Level))
+	b.setConsistency(at, consistency(s.Level))
 }
 
-// array is a copy of an array as it is now.
+// array returns a copy of array i.
 func (b *builder) array(i int) Array {
 	a := b.Arrays[i]
 	a.Members = slices.Clone(a.Members)
@@ -248,8 +249,8 @@ func disksOf(a Array) []plan.DiskID {
 	return list
 }
 
-// change replaces a member or takes more in. An array with a partial parity log refuses a reshape (md's raid5_start_reshape
-// gives EINVAL), so it goes without meanwhile.
+// change replaces or adds members. An array with a partial parity log cannot be reshaped (md's raid5_start_reshape returns EINVAL), so the
+// log is disabled during the reshape.
 func (b *builder) change(op layout.Operation) {
 	i := op.Slice - 1
 	var joins []Partition
@@ -257,7 +258,7 @@ func (b *builder) change(op layout.Operation) {
 		joins = append(joins, b.partition(id, op.Slice, b.Arrays[i].Size))
 	}
 	if op.Kind == layout.OpReshape && b.Arrays[i].Consistency == PPL {
-		b.protect(i, Resync) // not before the new disks are known to be good for it
+		b.setConsistency(i, Resync) // only after the new disks have been partitioned successfully
 	}
 	args := ArrayArgs{Before: b.array(i)}
 	step := plan.Step{Kind: KindRecover, What: op.String(), Sync: op.Sync, Passes: op.Passes, Redundancy: op.Survives, WriteHole: op.WriteHole}
@@ -271,7 +272,7 @@ func (b *builder) change(op layout.Operation) {
 		at := slices.IndexFunc(b.Arrays[i].Members, func(m Partition) bool { return string(m.Disk) == op.Leaves })
 		left := b.Arrays[i].Members[at]
 		args.Leaves = &left
-		args.MayLack = b.mayLack(args.Before)
+		args.MayLack = b.replacedMembers(args.Before)
 		b.Arrays[i].Members[at] = joins[0]
 	} else {
 		b.Arrays[i].Members = append(b.Arrays[i].Members, joins...)
@@ -279,13 +280,15 @@ func (b *builder) change(op layout.Operation) {
 	b.Arrays[i].Level = op.To
 	args.After = b.array(i)
 	step.Disks = disksOf(args.After)
-	step.Requires = []string{fmt.Sprintf("array %s is %s of %d and has all its members", args.Before.Name, args.Before.Level, len(args.Before.Members))}
+	step.Requires = []string{
+		fmt.Sprintf("array %s is %s of %d and has all its members", args.Before.Name, args.Before.Level, len(args.Before.Members)),
+	}
 	b.add(step, args)
-	b.protect(i, consistency(op.To))
+	b.setConsistency(i, consistency(op.To))
 }
 
-// mayLack lists the members of an array on disks that the plan replaces.
-func (b *builder) mayLack(a Array) []string {
+// replacedMembers lists the members of an array on disks that the plan replaces.
+func (b *builder) replacedMembers(a Array) []string {
 	var list []string
 	for _, m := range a.Members {
 		if slices.Contains(b.leaving, m.Disk) {
@@ -295,20 +298,22 @@ func (b *builder) mayLack(a Array) []string {
 	return list
 }
 
-// protect changes the consistency policy, if it is another.
-func (b *builder) protect(i int, to Consistency) {
+// setConsistency changes the consistency policy if it differs.
+func (b *builder) setConsistency(i int, to Consistency) {
 	if b.Arrays[i].Consistency == to {
 		return
 	}
 	args := ArrayArgs{Before: b.array(i)}
 	b.Arrays[i].Consistency = to
 	args.After = b.array(i)
-	said := map[Consistency]string{Resync: "without a log, as a reshape wants it", Bitmap: "with a write-intent bitmap", PPL: "with a partial parity log, which closes the write hole"}
+	said := map[Consistency]string{
+		Resync: "without a log, as a reshape wants it", Bitmap: "with a write-intent bitmap",
+		PPL: "with a partial parity log, which closes the write hole",
+	}
 	b.add(plan.Step{Kind: KindProtect, What: fmt.Sprintf("run array %s %s", args.After.Name, said[to]), Disks: disksOf(args.After)}, args)
 }
 
-// dropFirst takes members out of their arrays where no bay is free for their successors: all of them before the
-// first new disk is needed.
+// dropFirst removes old members first if no bay is free for their replacements. All are removed before the first new disk is needed.
 func (b *builder) dropFirst(operations []layout.Operation) {
 	for _, op := range operations {
 		if op.Kind != layout.OpRecover || op.Leaves == "" {
@@ -320,20 +325,22 @@ func (b *builder) dropFirst(operations []layout.Operation) {
 		args := ArrayArgs{Before: b.array(i), After: b.array(i), Leaves: &left}
 		b.survives = min(b.survives, op.Survives)
 		b.add(plan.Step{
-			Kind: KindDrop, What: fmt.Sprintf("take disk %s out of array %s: no bay is free for the one that replaces it", op.Leaves, args.Before.Name),
+			Kind: KindDrop, What: fmt.Sprintf("take disk %s out of array %s: no bay is free for the one that replaces it",
+				op.Leaves, args.Before.Name),
 			Disks: disksOf(args.Before), WriteHole: op.WriteHole,
 		}, args)
 	}
 }
 
-// resize takes the new sizes of disks that have grown.
+// resize records the new sizes of disks that have grown.
 func (b *builder) resize(grown []layout.Disk) {
 	for _, g := range grown {
 		for i := range b.Disks {
 			if d := &b.Disks[i]; string(d.ID) == g.ID && d.Size < g.Size {
 				d.Size = g.Size
 				b.add(plan.Step{
-					Kind: KindDiskGrow, What: fmt.Sprintf("move the backup of the partition table to the new end of disk %s", g.ID), Disks: []plan.DiskID{d.ID},
+					Kind: KindDiskGrow, What: fmt.Sprintf("move the backup of the partition table to the new end of disk %s",
+						g.ID), Disks: []plan.DiskID{d.ID},
 					Requires: []string{fmt.Sprintf("disk %s has %d bytes", g.ID, g.Size)},
 				}, DiskArgs{*d})
 			}
@@ -341,7 +348,7 @@ func (b *builder) resize(grown []layout.Disk) {
 	}
 }
 
-// widen gives the only disk's free end to its only array.
+// widen extends the only array of a single-disk stack to the end of the disk.
 func (b *builder) widen(op layout.Operation) {
 	i := op.Slice - 1
 	args := ArrayArgs{Before: b.array(i)}
@@ -363,11 +370,13 @@ func (b *builder) releaseAll(list []layout.Replacement) {
 	for _, r := range list {
 		at := slices.IndexFunc(b.Disks, func(d Disk) bool { return string(d.ID) == r.Old })
 		if at < 0 {
-			continue // it was in no slice yet
+			continue // the disk was not yet part of any slice
 		}
 		d := b.Disks[at]
 		b.Disks = slices.Delete(b.Disks, at, at+1)
 		b.released = append(b.released, d)
-		b.add(plan.Step{Kind: KindRelease, What: fmt.Sprintf("wipe the labels of disk %s, if it is still there", d.ID), Disks: []plan.DiskID{d.ID}}, DiskArgs{d})
+		b.add(plan.Step{
+			Kind: KindRelease, What: fmt.Sprintf("wipe the labels of disk %s, if it is still there", d.ID), Disks: []plan.DiskID{d.ID},
+		}, DiskArgs{d})
 	}
 }

@@ -17,47 +17,48 @@ import (
 	"github.com/holdfast-storage/holdfast/pkg/storage"
 )
 
-// Description is what the disks of a stack say of it, so that another machine, or this one without its files, can take the stack over.
+// Description is a copy of a stack's definition, stored on the stack's own disks. It allows another machine to adopt the stack, and allows
+// the original machine to recover the stack after losing its data directory.
 type Description struct {
-	// Serial grows with each change: of those on several disks the one with the highest is right.
+	// Serial increases with each change. If disks disagree, the highest serial wins.
 	Serial uint64 `json:"serial"`
 	// Machine is the name of the machine that wrote it.
 	Machine string `json:"machine"`
-	// Stack is as the last plan left it that came to its end; empty before the first has.
+	// Stack is the result of the last finished plan. It is empty until the first plan has finished.
 	Stack Stack `json:"stack"`
-	// Plan is at work on it, and Verified of its steps are done; nil for none.
+	// Plan is the plan in progress, or nil. Verified is the number of its finished steps.
 	Plan     *plan.Plan `json:"plan,omitempty"`
 	Verified int        `json:"verified,omitempty"`
 }
 
-// Where descriptions lie on a disk: in two places behind the partition table, written in turn, so that a crash leaves one of them whole. The first partition
-// begins at Edge.
+// A disk has two slots for descriptions, after the partition table. They are written alternately, so one always survives a crash. The first
+// partition starts at Edge.
 const (
 	DescriptionAt   = 64 * storage.KiB
 	DescriptionRoom = 448 * storage.KiB
 )
 
-// DescriptionPlaces are the two.
+// DescriptionPlaces returns the offsets of the two slots.
 func DescriptionPlaces() [2]storage.Bytes {
 	return [2]storage.Bytes{DescriptionAt, DescriptionAt + DescriptionRoom}
 }
 
-// DescriptionMagic begins a description.
+// DescriptionMagic is the start of a description.
 const DescriptionMagic = "holdfast-stack "
 
 const (
 	descriptionVersion = 1
-	descriptionBlock   = 4 * storage.KiB  // what is written is a multiple of this: the largest sector of disks
-	mostDescribed      = 16 * storage.MiB // unpacked
+	descriptionBlock   = 4 * storage.KiB  // writes are a multiple of this, the largest sector size
+	maxDescriptionSize = 16 * storage.MiB // uncompressed
 )
 
-// Name is the stack's, also before its first plan has come to its end.
+// Name returns the stack's name, even before its first plan has finished.
 func (d Description) Name() string { return d.latest().Name }
 
-// UUID is the stack's.
+// UUID returns the stack's UUID.
 func (d Description) UUID() string { return d.latest().UUID }
 
-// latest is the stack as it is to be.
+// latest returns the stack as it will be after the plan in progress, or the current stack if there is no such plan.
 func (d Description) latest() Stack {
 	if d.Plan == nil {
 		return d.Stack
@@ -69,7 +70,7 @@ func (d Description) latest() Stack {
 	return s
 }
 
-// Same reports whether two descriptions say the same of a stack.
+// Same reports whether two descriptions are equal apart from their serials.
 func (d Description) Same(other Description) bool {
 	d.Serial, other.Serial = 0, 0
 	x, err := json.Marshal(d)
@@ -77,8 +78,8 @@ func (d Description) Same(other Description) bool {
 	return err == nil && bad == nil && bytes.Equal(x, y)
 }
 
-// Encode is what lies on the disk: a line of text with version, name, serial, length and checksum, then JSON packed by gzip, then zeros to the end of a block.
-// fault.Range if it is too long for its place.
+// Encode returns the on-disk form: a text line with version, name, serial, length and checksum, then gzipped JSON, padded with zeros to a
+// block. It returns fault.Range if that does not fit into a slot.
 func (d Description) Encode() ([]byte, error) {
 	var packed bytes.Buffer
 	w := gzip.NewWriter(&packed)
@@ -92,7 +93,8 @@ func (d Description) Encode() ([]byte, error) {
 		out = append(out, make([]byte, int(descriptionBlock)-rest)...)
 	}
 	if len(out) > int(DescriptionRoom) {
-		return nil, fault.New(fault.Range, "the description of stack %s has %d bytes, and there is room for %d", d.Name(), len(out), DescriptionRoom)
+		return nil, fault.New(fault.Range, "the description of stack %s needs %d bytes, but only %d are available",
+			d.Name(), len(out), DescriptionRoom)
 	}
 	return out, nil
 }
@@ -101,34 +103,36 @@ func checksum(head string, packed []byte) [sha256.Size]byte {
 	return sha256.Sum256(slices.Concat([]byte(head), []byte{'\n'}, packed))
 }
 
-// ParseDescription reads what Encode has made, whatever follows it. fault.NotFound where none begins; fault.Invalid for one that is torn or damaged;
-// fault.Unsupported for one of a later version.
+// ParseDescription parses the output of Encode, ignoring trailing data. It returns fault.NotFound if there is no description, fault.Invalid
+// if it is torn or damaged, and fault.Unsupported for a later version.
 func ParseDescription(data []byte) (Description, error) {
 	if !bytes.HasPrefix(data, []byte(DescriptionMagic)) {
-		return Description{}, fault.New(fault.NotFound, "there is no description of a stack")
+		return Description{}, fault.New(fault.NotFound, "no stack description found")
 	}
 	line, _, whole := bytes.Cut(data[:min(len(data), int(descriptionBlock))], []byte{'\n'})
 	fields := strings.Split(string(line[len(DescriptionMagic):]), " ")
 	version, err := strconv.Atoi(fields[0])
 	if err == nil && version > descriptionVersion {
-		return Description{}, fault.New(fault.Unsupported, "the description of a stack is of version %d, and this program knows version %d: use the version of Holdfast that wrote it, or a later one", version, descriptionVersion)
+		return Description{}, fault.New(fault.Unsupported, "the stack description has format version %d, but this program supports version %d: "+
+			"use the version of Holdfast that wrote it, or a later one", version, descriptionVersion)
 	}
 	if !whole || len(fields) != 5 || version != descriptionVersion {
-		return Description{}, fault.New(fault.Invalid, "the description of a stack begins with %q", line[:min(len(line), 100)])
+		return Description{}, fault.New(fault.Invalid, "the stack description has an invalid header %q", line[:min(len(line), 100)])
 	}
 	serial, bad := strconv.ParseUint(fields[2], 10, 64)
 	length, err := strconv.Atoi(fields[3])
 	packed := data[len(line)+1:]
 	if err := errors.Join(bad, err); err != nil || length < 0 || length > len(packed) {
-		return Description{}, fault.New(fault.Invalid, "the description of a stack begins with %q, and %d bytes follow: %w", line, len(packed), err)
+		return Description{}, fault.New(fault.Invalid, "the stack description has an invalid header %q, followed by %d bytes: %w",
+			line, len(packed), err)
 	}
 	packed = packed[:length]
 	if head, sum, _ := strings.Cut(string(line), " "+fields[4]); sum != "" || fmt.Sprintf("%x", checksum(head, packed)) != fields[4] {
-		return Description{}, fault.New(fault.Invalid, "the description of a stack does not have the checksum that it names")
+		return Description{}, fault.New(fault.Invalid, "the stack description has the wrong checksum")
 	}
 	d, err := unpack(packed)
 	if err == nil && (d.Serial != serial || d.Name() != fields[1]) {
-		err = fault.New(fault.Invalid, "the description of a stack contradicts itself")
+		err = fault.New(fault.Invalid, "the stack description is inconsistent")
 	}
 	return d, err
 }
@@ -137,16 +141,16 @@ func unpack(packed []byte) (Description, error) {
 	var d Description
 	r, err := gzip.NewReader(bytes.NewReader(packed))
 	if err == nil {
-		err = json.NewDecoder(io.LimitReader(r, int64(mostDescribed))).Decode(&d)
+		err = json.NewDecoder(io.LimitReader(r, int64(maxDescriptionSize))).Decode(&d)
 	}
 	if err == nil && d.Plan != nil {
 		err = d.Plan.Check()
 	}
 	if err != nil {
-		return Description{}, fault.New(fault.Invalid, "read the description of a stack: %w", err)
+		return Description{}, fault.New(fault.Invalid, "read the stack description: %w", err)
 	}
 	if d.Verified < 0 || d.Plan != nil && d.Verified > len(d.Plan.Steps) || checkName(d.Name()) != nil || d.UUID() == "" {
-		return Description{}, fault.New(fault.Invalid, "the description of a stack contradicts itself")
+		return Description{}, fault.New(fault.Invalid, "the stack description is inconsistent")
 	}
 	return d, nil
 }

@@ -19,14 +19,15 @@ import (
 	"github.com/holdfast-storage/holdfast/pkg/storage"
 )
 
-// ofDisks are a stack of so many disks, each larger than the one before, and the plan that made it.
+// ofDisks returns a stack of n disks of increasing size, and the plan that created it.
 func ofDisks(t testing.TB, n int) (stack.Stack, plan.Plan) {
 	t.Helper()
 	var disks []layout.Disk
 	for i := range n {
 		disks = append(disks, layout.Disk{ID: fmt.Sprintf("naa.5000c500a1b2c3%02x", i), Size: storage.Bytes(8+i/2) * storage.TiB})
 	}
-	s, p, err := stack.New("media", "6a5f3c2e-0000-4000-8000-000000000001", disks, layout.Policy{Tolerance: 1, Reserve: layout.DefaultReserve}, stack.Volume{FileSystem: "ext4", MountPoint: "/srv/media"}, storage.MiB)
+	s, p, err := stack.New("media", "6a5f3c2e-0000-4000-8000-000000000001", disks, layout.Policy{Tolerance: 1, Reserve: layout.DefaultReserve},
+		stack.Volume{FileSystem: "ext4", MountPoint: "/srv/media"}, storage.MiB)
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -97,15 +98,16 @@ func TestAStackIsTakenOverAsItIs(t *testing.T) {
 		want error
 		says string
 	}{
-		"as it is":                         {whole, stack.Adoption{}, nil, ""},
-		"under another name":               {whole, stack.Adoption{Name: "old", MountPoint: "/srv/old"}, nil, "renamed to hf-old"},
-		"with a disk behind an adapter":    {whole, stack.Adoption{Disks: here}, nil, ""},
-		"in the middle of a plan":          {unfinished, stack.Adoption{}, nil, "is after step 1 of"},
-		"in the middle, renamed":           {unfinished, stack.Adoption{Name: "old"}, fault.Precondition, "under its own name"},
-		"in the middle, mounted elsewhere": {unfinished, stack.Adoption{MountPoint: "/srv/old"}, fault.Precondition, "at its own mount point"},
-		"in the middle, behind adapters":   {unfinished, stack.Adoption{Disks: here}, fault.Precondition, "connected as they were"},
-		"while it was being made":          {stack.Description{Plan: &making}, stack.Adoption{}, fault.Precondition, "was being made"},
-		"under a name that cannot be":      {whole, stack.Adoption{Name: "Old Media"}, fault.Invalid, ""},
+		"as it is":                      {whole, stack.Adoption{}, nil, ""},
+		"under another name":            {whole, stack.Adoption{Name: "old", MountPoint: "/srv/old"}, nil, "renamed to hf-old"},
+		"with a disk behind an adapter": {whole, stack.Adoption{Disks: here}, nil, ""},
+		"in the middle of a plan":       {unfinished, stack.Adoption{}, nil, "is after step 1 of"},
+		"in the middle, renamed":        {unfinished, stack.Adoption{Name: "old"}, fault.Precondition, "with its original name"},
+		"in the middle, mounted elsewhere": {unfinished, stack.Adoption{MountPoint: "/srv/old"}, fault.Precondition,
+			"original name and mount point"},
+		"in the middle, behind adapters": {unfinished, stack.Adoption{Disks: here}, fault.Precondition, "connected as they were"},
+		"while it was being made":        {stack.Description{Plan: &making}, stack.Adoption{}, fault.Precondition, "was not finished"},
+		"under a name that cannot be":    {whole, stack.Adoption{Name: "Old Media"}, fault.Invalid, ""},
 	} {
 		p, err := c.what.Adopt(c.how)
 		if !errors.Is(err, c.want) || err != nil && !strings.Contains(err.Error(), c.says) {
@@ -166,7 +168,7 @@ func FuzzParseDescription(f *testing.F) {
 	})
 }
 
-// framed makes JSON a description with the right checksum, which no fuzzer would find.
+// framed wraps JSON as a description with a valid checksum, because a fuzzer would never guess the checksum.
 func framed(t *testing.T, text []byte) []byte {
 	t.Helper()
 	var packed bytes.Buffer

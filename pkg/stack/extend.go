@@ -6,20 +6,20 @@ import (
 	"github.com/holdfast-storage/holdfast/pkg/plan"
 )
 
-// extend takes what the arrays have gained to the top: volume group, logical volume, file system or OSD.
+// extend passes the arrays' new space up to the volume group, the logical volume, and the file system or OSD.
 func (b *builder) extend() {
 	first := b.inGroup == nil
 	if first {
 		b.inGroup = map[string]Array{}
 	}
 	for _, a := range b.Arrays {
-		before, there := b.inGroup[a.UUID]
-		if there && before.Capacity() == a.Capacity() {
+		before, exists := b.inGroup[a.UUID]
+		if exists && before.Capacity() == a.Capacity() {
 			continue
 		}
 		step := plan.Step{Kind: KindPVGrow, What: fmt.Sprintf("let LVM use all of array %s", a.Name), Disks: disksOf(a)}
 		args := PVArgs{Group: b.Volume.Group, Array: a, Bytes: a.Usable()}
-		if !there {
+		if !exists {
 			args.First = first && len(b.inGroup) == 0
 			step.Kind, step.What = KindPVCreate, fmt.Sprintf("add array %s to volume group %s", a.Name, args.Group)
 			step.Requires = []string{"the array holds nothing"}
@@ -41,7 +41,7 @@ func (b *builder) extend() {
 	}
 }
 
-// volume adds a step on the volume or on what it carries.
+// volume adds a step for the volume or its contents.
 func (b *builder) volume(kind plan.Kind, what string) {
 	step := plan.Step{Kind: kind, What: what}
 	if kind == KindVolumeCreate || kind == KindVolumeGrow {

@@ -30,11 +30,11 @@ func policy(tolerance int) layout.Policy {
 
 func made(t *testing.T, p layout.Policy, disks ...layout.Disk) (stack.Stack, plan.Plan) {
 	t.Helper()
-	s, made, err := stack.New("media", uuid, disks, p, stack.Volume{FileSystem: "ext4", MountPoint: "/mnt/media"}, 150*storage.MiB)
+	s, created, err := stack.New("media", uuid, disks, p, stack.Volume{FileSystem: "ext4", MountPoint: "/mnt/media"}, 150*storage.MiB)
 	if err != nil {
 		t.Fatal(err)
 	}
-	return s, made
+	return s, created
 }
 
 func kinds(p plan.Plan) []string {
@@ -79,7 +79,8 @@ func TestTheSmallestReplacementOfALayoutFits(t *testing.T) {
 			t.Errorf("%s of %d bytes for %s: %s", fresh.ID, fresh.Size, old, p.Text())
 		}
 		fresh.Size--
-		if _, _, err := s.Grow(layout.Change{Replace: []layout.Replacement{{Old: old, New: fresh}}}, storage.MiB); !errors.Is(err, fault.Invalid) {
+		if _, _, err := s.Grow(layout.Change{Replace: []layout.Replacement{{Old: old, New: fresh}}}, storage.MiB); !errors.Is(err,
+			fault.Invalid) {
 			t.Errorf("a byte less for %s: %v", old, err)
 		}
 	}
@@ -98,7 +99,8 @@ func TestAnOwnersWholeLife(t *testing.T) {
 	}
 	s, p = grow(t, s, layout.Change{Replace: []layout.Replacement{{Old: "A", New: disk("C", 8)}}})
 	want = []string{
-		"disk-label", "partition-add", "array-replace", "partition-add", "partition-add", "array-create", "pv-create", "volume-grow", "fs-grow", "disk-release",
+		"disk-label", "partition-add", "array-replace", "partition-add", "partition-add", "array-create", "pv-create", "volume-grow", "fs-grow",
+		"disk-release",
 	}
 	if diff := cmp.Diff(want, kinds(p)); diff != "" {
 		t.Fatal(diff)
@@ -117,7 +119,7 @@ func TestAnOwnersWholeLife(t *testing.T) {
 	if p.Passes != 2 {
 		t.Errorf("%d passes", p.Passes)
 	}
-	// A RAID5 gives its log up for a reshape, when the new disk is ready for it, and gets it back.
+	// A RAID5 drops its log for a reshape once the new disk is ready, and gets it back afterwards.
 	_, p = grow(t, s, layout.Change{Add: []layout.Disk{disk("F", 4)}})
 	want = []string{"disk-label", "partition-add", "array-protect", "array-reshape", "array-protect", "pv-grow", "volume-grow", "fs-grow"}
 	if diff := cmp.Diff(want, kinds(p)); diff != "" {
@@ -125,7 +127,7 @@ func TestAnOwnersWholeLife(t *testing.T) {
 	}
 }
 
-// TestTranscriptOfALife compares what a person reads with testdata/life.txt. HOLDFAST_GOLDEN=write writes it anew.
+// TestTranscriptOfALife compares the user-visible output with testdata/life.txt. HOLDFAST_GOLDEN=write regenerates the file.
 func TestTranscriptOfALife(t *testing.T) {
 	s, p := made(t, policy(1), disk("A", 4000))
 	text := p.Text() + s.Layout.Picture()
@@ -169,7 +171,7 @@ func grow(t *testing.T, s stack.Stack, c layout.Change) (stack.Stack, plan.Plan)
 	return after, p
 }
 
-// check holds what is true of every plan.
+// check verifies the invariants of a plan.
 func check(t *testing.T, s stack.Stack, p plan.Plan) {
 	t.Helper()
 	last := p.Before

@@ -2,18 +2,22 @@ package standalone
 
 import (
 	"context"
+	"errors"
+	"net/http"
 	"path/filepath"
 	"strings"
 
 	"github.com/holdfast-storage/holdfast/pkg/certs"
 	"github.com/holdfast-storage/holdfast/pkg/command"
+	"github.com/holdfast-storage/holdfast/pkg/fault"
+	"github.com/holdfast-storage/holdfast/pkg/process"
 	"github.com/holdfast-storage/holdfast/pkg/rpc/agentapi"
 )
 
 // childAgent is the name of the agent among the children.
 const childAgent = "agent"
 
-// agentName is what the node is called towards the coordinators. One name is theirs alone, and a host may have it.
+// agentName returns the name under which the coordinators know this node. It differs from the host's name if that name is reserved.
 func (s *State) agentName() string {
 	if s.NodeName == string(certs.Coordinator) {
 		return s.NodeName + "-node"
@@ -21,7 +25,7 @@ func (s *State) agentName() string {
 	return s.NodeName
 }
 
-// agentCommand calls the node as the certificate says.
+// agentCommand returns the agent's command, with the node name from its certificate.
 func (s *Supervisor) agentCommand() command.Cmd {
 	return command.Cmd{Name: s.tools.Executable, Args: []string{
 		"agent", "--data-dir", s.dir, "--metrics-listen", s.metricsOf(childAgent), "--node-id", s.state.agentName(),
@@ -29,17 +33,55 @@ func (s *Supervisor) agentCommand() command.Cmd {
 	}}
 }
 
+// chooseAgent records whether the user wants the agent to run. If wanted is nil, the previous choice is kept.
+func (s *State) chooseAgent(wanted *bool) {
+	if wanted != nil {
+		s.Agent, s.NoAgent = *wanted, !*wanted
+	}
+}
+
+// runsAgent reports whether the agent is a child of the supervisor.
+func (s *Supervisor) runsAgent() bool {
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	return !s.state.NoAgent && !s.otherAgent
+}
+
+// startAgent starts the agent, unless the user has already started an agent for this directory.
 func (s *Supervisor) startAgent(ctx context.Context) error {
-	if err := s.retire(ctx, childAgent, s.agentCommand()); err != nil {
+	if err := s.stopIfOutdated(ctx, childAgent, s.agentCommand()); err != nil {
 		return err
 	}
-	_, err := s.keep(childAgent, s.agentCommand())
+	_, err := process.Find(s.recordOf(childAgent), s.agentCommand())
+	other := errors.Is(err, fault.NotFound) && isResponding(ctx, agentapi.Socket(s.dir))
+	s.mu.Lock()
+	s.otherAgent = other && s.children[childAgent] == nil
+	s.mu.Unlock()
+	_, err = s.supervise(childAgent, s.agentCommand())
 	return err
 }
 
+// handleYieldAgent stops the default agent so that the user can start their own. An agent requested with `up --agent` keeps running.
+func (s *Supervisor) handleYieldAgent(w http.ResponseWriter, r *http.Request) {
+	s.mu.Lock()
+	agent := s.children[childAgent]
+	if agent == nil || s.state.Agent {
+		s.mu.Unlock()
+		http.Error(w, "the running agent is not the default agent started by `holdfast up`", http.StatusConflict)
+		return
+	}
+	s.otherAgent = true
+	s.forgetChild(childAgent)
+	s.mu.Unlock()
+	if err := agent.release(context.WithoutCancel(r.Context())); err != nil {
+		http.Error(w, err.Error(), http.StatusServiceUnavailable)
+	}
+}
+
 func (s *Supervisor) awaitAgent(ctx context.Context) error {
-	return within(ctx, waitCSI, "the agent does not answer", filepath.Join(s.paths.Log(), childAgent+".out"), func(ctx context.Context) (bool, error) {
-		_, err := agentapi.NewClient(s.dir).Status(ctx)
-		return err == nil, err
-	})
+	return pollWithTimeout(ctx, csiTimeout, "the agent does not respond", filepath.Join(s.paths.Log(), childAgent+".out"),
+		func(ctx context.Context) (bool, error) {
+			_, err := agentapi.NewClient(s.dir).Status(ctx)
+			return err == nil, err
+		})
 }

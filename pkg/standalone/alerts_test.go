@@ -15,6 +15,7 @@ import (
 
 	"github.com/holdfast-storage/holdfast/pkg/agent"
 	"github.com/holdfast-storage/holdfast/pkg/coordinator/fsm"
+	"github.com/holdfast-storage/holdfast/pkg/csiclient"
 	"github.com/holdfast-storage/holdfast/pkg/executor"
 	"github.com/holdfast-storage/holdfast/pkg/md"
 	"github.com/holdfast-storage/holdfast/pkg/obs/alerts"
@@ -25,11 +26,11 @@ import (
 	"github.com/holdfast-storage/holdfast/tests/realceph"
 )
 
-// alertCase is a state of a cluster, and the only alert that it raises; "" for none.
+// alertCase is a cluster state together with the single alert that it should raise. An empty alert means that it should raise none.
 type alertCase struct {
 	name, alert string
 	code        codes.Code   // "": the alert has no such label
-	stage       func(*scene) // nil: Prometheus gets no page
+	stage       func(*scene) // nil: the scrape fails
 }
 
 func alertCases() []alertCase {
@@ -40,11 +41,18 @@ func alertCases() []alertCase {
 		{"a nearly empty pool fills fast", "", "", func(c *scene) { c.later = func() { c.fill(20) } }},
 		{"CSI calls fail and volumes are attached", "", "", func(c *scene) { c.useCSI(); c.later = c.useCSI }},
 		{"PGs are inactive", "HoldfastDataUnavailable", codes.DataUnavailable, cephSays("PG_AVAILABILITY")},
+		{"all OSDs hang", "HoldfastDataUnavailable", codes.WritesStalled, func(c *scene) { c.frozen = true }},
+		{"a volume's attacher has died", "HoldfastStorageDown", codes.VolumeDown, func(c *scene) {
+			c.s.mounts.last = []mountStatus{{MountCheck: csiclient.MountCheck{Targets: []string{"/mnt/data"}, State: csiclient.MountDead}}}
+		}},
+		{"the disk of an OSD is dead", "HoldfastDiskFailing", codes.OSDDiskDead, func(c *scene) { c.seen.dead = []deadDisk{{osd: 1}} }},
 		{"PGs are damaged", "HoldfastDataDamaged", codes.DataDamaged, cephSays("PG_DAMAGED")},
 		{"a pool is full", "HoldfastFull", codes.PoolFull, cephSays("POOL_FULL")},
 		{"the host is full", "HoldfastFull", codes.HostFull, func(c *scene) { c.seen.hostFree = storage.MiB }},
 		{"a stack does not come up", "HoldfastStorageDown", codes.StackDown, (*scene).breakStack},
-		{"an array does not run", "HoldfastStorageDown", codes.ArrayDown, func(c *scene) { c.sight.Arrays = []agent.ArraySight{{Stack: "media", Name: "a"}} }},
+		{"an array does not run", "HoldfastStorageDown", codes.ArrayDown, func(c *scene) {
+			c.sight.Arrays = []agent.ArraySight{{Stack: "media", Name: "a"}}
+		}},
 		{"no metadata server runs", "HoldfastServiceDown", codes.MDSDown, cephSays("MDS_ALL_DOWN")},
 		{"no manager runs", "HoldfastServiceDown", codes.MgrDown, cephSays("MGR_DOWN")},
 		{"a CSI socket is gone", "HoldfastServiceDown", codes.CSIDown, func(c *scene) { c.must(os.Remove(c.s.rbdSocket())) }},
@@ -53,23 +61,33 @@ func alertCases() []alertCase {
 		{"the agent is silent", "HoldfastBlind", codes.MetricsSilent, func(c *scene) { c.silent = childAgent }},
 		{"the supervisor is silent", "HoldfastBlind", codes.MetricsSilent, nil},
 		{"a disk fails", "HoldfastDiskFailing", codes.DiskFailing, func(c *scene) {
-			c.sight.Health = map[storage.DiskID]smart.Health{"D1": {State: smart.Failing, Temperature: 50, Used: 99, Reallocated: 8, Pending: 2, Uncorrectable: 1}}
+			c.sight.Health = map[storage.DiskID]smart.Health{
+				"D1": {State: smart.Failing, Temperature: 50, Used: 99, Reallocated: 8, Pending: 2, Uncorrectable: 1},
+			}
 		}},
-		{"a disk is gone", "HoldfastDiskFailing", codes.DiskGone, func(c *scene) { c.sight.Missing = []agent.Missing{{Stack: "media", Disk: "D2"}} }},
+		{"a disk is gone", "HoldfastDiskFailing", codes.DiskGone, func(c *scene) {
+			c.sight.Missing = []agent.Missing{{Stack: "media", Disk: "D2"}}
+		}},
 		{"an OSD is down", "HoldfastOSDDown", codes.OSDDown, cephSays("OSD_DOWN")},
 		{"a monitor is down", "HoldfastOSDDown", codes.MonDown, cephSays("MON_DOWN")},
 		{"a daemon ends again and again", "HoldfastOSDDown", codes.DaemonCrashloop, func(c *scene) {
-			c.s.order, c.s.children = []string{"osd.0"}, map[string]*child{"osd.0": {name: "osd.0", crashes: slices.Repeat([]time.Time{time.Now()}, crashLimit)}}
+			c.s.order, c.s.children = []string{"osd.0"}, map[string]*child{
+				"osd.0": {name: "osd.0", crashes: slices.Repeat([]time.Time{time.Now()}, crashLimit)},
+			}
 		}},
 		{"an OSD is nearly full", "HoldfastNearFull", codes.PoolNearFull, cephSays("OSD_NEARFULL")},
 		{"the host is nearly full", "HoldfastNearFull", codes.HostNearFull, func(c *scene) { c.seen.hostFree = storage.GiB }},
 		{"PGs lack copies", "HoldfastRedundancyLow", codes.DataDegraded, cephSays("PG_DEGRADED")},
 		{"an array is rebuilt", "HoldfastRedundancyLow", codes.ArrayDegraded, func(c *scene) {
-			c.sight.Arrays = []agent.ArraySight{{Stack: "media", Name: "a", Runs: true, Array: md.Array{Disks: 3, Degraded: 1, Action: "recover", Done: 1, Total: 4}}}
+			c.sight.Arrays = []agent.ArraySight{
+				{Stack: "media", Name: "a", Runs: true, Array: md.Array{Disks: 3, Degraded: 1, Action: "recover", Done: 1, Total: 4}},
+			}
 		}},
 		{"a plan of the node stops", "HoldfastPlanStuck", codes.PlanStopped, func(c *scene) { c.stackPlan(executor.Stopped) }},
 		{"a plan of the cluster stops", "HoldfastPlanStuck", codes.PlanStopped, (*scene).stopClusterPlan},
-		{"a plan waits", "HoldfastPlanStuck", codes.PlanWaits, func(c *scene) { c.commit(fsm.Coordinator, &fsm.PausePlan{Plan: c.clusterPlan(), Why: "OSD_NEARFULL"}) }},
+		{"a plan waits", "HoldfastPlanStuck", codes.PlanWaits, func(c *scene) {
+			c.commit(fsm.Coordinator, &fsm.PausePlan{Plan: c.clusterPlan(), Why: "OSD_NEARFULL"})
+		}},
 		{"no coordinator leads", "HoldfastCoordinators", codes.CoordinatorNoLeader, func(c *scene) { c.member.leader = "" }},
 		{"a coordinator is silent", "HoldfastCoordinators", codes.CoordinatorDown, func(c *scene) { c.silent = "coordinator.c1" }},
 		{"the balancer is on", "HoldfastCoordinators", codes.BalancerOn, func(c *scene) { c.member.balancer = "on" }},
@@ -88,7 +106,8 @@ func TestEveryCodeOfEveryAlertHasACase(t *testing.T) {
 	}
 }
 
-// TestPrometheusFindsEveryTrouble gives promtool the page of each case as an instance, with the rules and boards of deploy/monitoring unchanged.
+// TestPrometheusFindsEveryTrouble passes each case's metrics page to promtool as a separate instance, and evaluates the unmodified rules
+// and dashboards in deploy/monitoring.
 func TestPrometheusFindsEveryTrouble(t *testing.T) {
 	if _, err := exec.LookPath("promtool"); err != nil {
 		realceph.Missing(t, "needs promtool: run `make deps`")
@@ -100,7 +119,7 @@ func TestPrometheusFindsEveryTrouble(t *testing.T) {
 	var r ruleTest
 	for _, c := range alertCases() {
 		t.Run(c.name, func(t *testing.T) {
-			first, last := "up 0\n", "up 0\n" // Prometheus makes this series itself
+			first, last := "up 0\n", "up 0\n" // Prometheus generates this series itself
 			if c.stage != nil {
 				s := newScene(t)
 				c.stage(s)
@@ -126,7 +145,7 @@ func TestPrometheusFindsEveryTrouble(t *testing.T) {
 	for _, q := range boards.Queries(t, monitoring, "20m") {
 		if q.Staged() {
 			for _, query := range alternatives(q.Labelled()) {
-				r.expect("group(("+query+") >= 0)", "{}") // a board cannot draw NaN
+				r.expect("group(("+query+") >= 0)", "{}") // a dashboard cannot draw NaN
 			}
 		}
 	}
@@ -156,7 +175,7 @@ func samples(t *testing.T, page string) map[string]float64 {
 	return values
 }
 
-// Prometheus watches for longer than any alert waits, in simulated time.
+// The simulated scrapes span more time than any alert waits before it fires.
 const (
 	scrapes     = 50
 	scrapeEvery = 4 * time.Minute
@@ -165,7 +184,7 @@ const (
 // ruleTest is the input of `promtool test rules`.
 type ruleTest struct{ series, queries []map[string]any }
 
-// scrape adds an instance whose values go evenly from first to last.
+// scrape adds an instance whose values change linearly from first to last.
 func (r *ruleTest) scrape(instance string, first, last map[string]float64) {
 	for series, value := range last {
 		name, labels, _ := strings.Cut(strings.TrimSuffix(series, "}"), "{")
@@ -176,7 +195,7 @@ func (r *ruleTest) scrape(instance string, first, last map[string]float64) {
 	}
 }
 
-// expect wants exactly these series of a query at the end, each with the value 1.
+// expect requires a query to return exactly these series at the end, each with the value 1.
 func (r *ruleTest) expect(query string, series ...string) {
 	var want []map[string]any
 	for _, labels := range series {

@@ -17,7 +17,7 @@ import (
 	"github.com/holdfast-storage/holdfast/pkg/rpc/localapi"
 )
 
-// servers are the API on the unix socket and metrics and health on --listen.
+// servers holds the two HTTP servers: the API on the unix socket, and the metrics and health endpoints on the --listen address.
 type servers struct {
 	list []*http.Server
 	wg   sync.WaitGroup
@@ -26,8 +26,7 @@ type servers struct {
 
 const shutdownGrace = 3 * time.Second
 
-// serve opens both listeners. The directory's lock is held: a socket file that is there
-// is of a supervisor that is gone.
+// serve opens both listeners. The directory is locked, so an existing socket file is stale.
 func (s *Supervisor) serve(ctx context.Context) (*servers, error) {
 	local, err := listenPrivate(ctx, s.dir)
 	if err != nil {
@@ -51,16 +50,16 @@ func listenPrivate(ctx context.Context, dir string) (net.Listener, error) {
 	if err := os.Remove(path); err != nil && !errors.Is(err, os.ErrNotExist) {
 		return nil, fmt.Errorf("remove the old API socket: %w", err)
 	}
-	listener, err := (&net.ListenConfig{Control: private}).Listen(ctx, "unix", path)
+	listener, err := (&net.ListenConfig{Control: setPrivateMode}).Listen(ctx, "unix", path)
 	if err != nil {
 		return nil, fmt.Errorf("open the API socket: %w", err)
 	}
 	return listener, nil
 }
 
-// private sets the socket's mode before it is bound, so that there is no moment when
-// others may connect: bind(2) gives the file the mode of the socket, less the umask.
-func private(_, _ string, raw syscall.RawConn) error {
+// setPrivateMode sets the socket's mode before bind(2) is called. bind then creates the socket file with that mode, minus the umask, so
+// there is no moment at which other users could connect.
+func setPrivateMode(_, _ string, raw syscall.RawConn) error {
 	var failed error
 	err := raw.Control(func(fd uintptr) { failed = syscall.Fchmod(int(fd), 0o600) })
 	return errors.Join(err, failed)
@@ -96,13 +95,17 @@ func (s *Supervisor) localHandler() http.Handler {
 	})
 	mux.HandleFunc("GET /v1/up", func(w http.ResponseWriter, r *http.Request) {
 		send := sender(w)
-		_ = s.Follow(r.Context(), send) // its only error: the client went away
+		_ = s.Follow(r.Context(), send) // only fails if the client disconnects
 	})
 	mux.HandleFunc("POST /v1/down", s.handleDown)
+	mux.HandleFunc("POST "+localapi.PathCSIFiles, s.handleCSIFiles)
+	mux.HandleFunc("GET "+localapi.PathKeys, s.handleKeys)
+	mux.HandleFunc("POST "+localapi.PathKeys, s.handleKeysExported)
+	mux.HandleFunc("POST "+localapi.PathYieldAgent, s.handleYieldAgent)
 	mux.HandleFunc("POST "+localapi.PathGateway, s.handleGateway)
 	mux.HandleFunc("POST "+localapi.HandOverPath("{id}"), s.handleHandOver)
 	mux.HandleFunc("POST "+localapi.PathAdmitPools, func(w http.ResponseWriter, r *http.Request) {
-		if err := s.admitPools(r.Context()); err != nil {
+		if err := s.grantPoolAccess(r.Context()); err != nil {
 			http.Error(w, err.Error(), http.StatusServiceUnavailable)
 		}
 	})

@@ -13,68 +13,74 @@ import (
 	"github.com/holdfast-storage/holdfast/pkg/cephd"
 	"github.com/holdfast-storage/holdfast/pkg/daemon"
 	"github.com/holdfast-storage/holdfast/pkg/fault"
+	"github.com/holdfast-storage/holdfast/pkg/internal/cephadmin"
+	"github.com/holdfast-storage/holdfast/pkg/internal/cluster"
+	"github.com/holdfast-storage/holdfast/pkg/rpc/agentapi"
 )
 
 // How long the parts of bring-up may take on a slow and busy machine.
 const (
-	waitMon    = 60 * time.Second
-	waitOSDs   = 120 * time.Second
-	waitMgr    = 5 * time.Minute // it compiles two dozen Python modules at each start
-	waitMDS    = 90 * time.Second
-	waitCSI    = 30 * time.Second
-	waitHealth = 60 * time.Second
-	pollEvery  = 100 * time.Millisecond
+	monTimeout    = 60 * time.Second
+	osdsTimeout   = 120 * time.Second
+	mgrTimeout    = 5 * time.Minute // the mgr compiles two dozen Python modules at each start
+	mdsTimeout    = 90 * time.Second
+	csiTimeout    = 30 * time.Second
+	healthTimeout = 60 * time.Second
+	pollInterval  = 100 * time.Millisecond
 )
 
-// steps are the bring-up, for a new cluster as for one that was stopped, killed or cut
-// off anywhere in its making.
+// steps returns the bring-up steps. They work for a new cluster, and for one that was stopped, killed or interrupted at any point.
 func (s *Supervisor) steps() []step {
 	list := []step{
-		{name: "keys", check: s.keysMade, do: s.makeKeys},
-		{name: "configuration", check: never, do: s.writeConfig},
-		{name: "monitors", check: never, do: s.startMons, verify: s.awaitMons},
-		{name: "changed keys", check: never, do: s.fetchKeys},
-		{name: "OSD stores", check: s.osdsMade, do: s.makeOSDs},
-		{name: "daemons", check: never, do: s.startDaemons, verify: s.awaitOSDs},
-		{name: "release", check: never, do: s.useNewest},
+		{name: "keys", check: s.keysExist, do: s.createKeys},
+		{name: "configuration", check: neverDone, do: s.writeConfig},
+		{name: "monitors", check: neverDone, do: s.startMons, verify: s.awaitMons},
+		{name: "changed keys", check: neverDone, do: s.fetchKeys},
+		{name: "OSD stores", check: s.osdsCreated, do: s.makeOSDs},
+		{name: "daemons", check: neverDone, do: s.startDaemons, verify: s.awaitOSDs},
+		{name: "release", check: neverDone, do: s.enableNewFeatures},
 	}
-	// Neither Ceph nor a volume needs the coordinators: what is wrong with them keeps none of those down, nor in a cluster that was up the
-	// agent, which starts OSDs.
-	orders := []step{{name: "coordinators", check: never, do: s.startCoordinators, apart: s.state.Formed}}
-	if s.state.Agent {
-		orders = append(orders, step{name: "agent", check: never, do: s.startAgent, verify: s.awaitAgent, apart: s.state.Formed})
+	if s.state.Rescue.Stage == rescueStarting {
+		list = append(list, step{name: "keys of OSDs", check: neverDone, do: s.storeRescuedKeys})
+	}
+	// Ceph and volumes do not need the coordinators, so a coordinator failure must not block them. In an existing cluster, such a failure
+	// must not block the agent either, because the agent starts OSDs.
+	orders := []step{{name: "coordinators", check: neverDone, do: s.startCoordinators, independent: s.state.Formed}}
+	if !s.state.NoAgent {
+		orders = append(orders, step{name: "agent", check: neverDone, do: s.startAgent, verify: s.awaitAgent, independent: s.state.Formed})
 	}
 	if s.state.Formed { // the pools' data may be on OSDs that the agent starts
 		list = append(list, orders...)
 	}
 	list = append(list, []step{
-		{name: "pools", check: never, do: s.makePools},
-		{name: "file system", check: never, do: s.makeFilesystem, verify: s.awaitMDS},
-		{name: "copies", check: never, do: s.noteCopies},
-		{name: "manager", check: never, do: s.prepareManager},
-		{name: "users", check: never, do: s.ensureUsers},
-		// Also without the CSI services: then they run elsewhere, in Kubernetes say.
-		{name: "CSI files", check: never, do: s.writeCSIFiles},
+		{name: "pools", check: neverDone, do: s.makePools},
+		{name: "file system", check: neverDone, do: s.makeFilesystem, verify: s.awaitMDS},
+		{name: "copies", check: neverDone, do: s.recordCopies},
+		{name: "manager", check: neverDone, do: s.prepareManager},
+		{name: "users", check: neverDone, do: s.ensureUsers},
+		// Write these files even if the CSI services are disabled, because they may run elsewhere, such as in Kubernetes.
+		{name: "CSI files", check: neverDone, do: s.writeCSIFiles},
 	}...)
 	if s.state.CSI {
-		list = append(list, step{name: "CSI services", check: never, do: s.startCSI, verify: s.awaitCSI})
+		list = append(list, step{name: "CSI services", check: neverDone, do: s.startCSI, verify: s.awaitCSI},
+			step{name: "mounts", check: neverDone, do: s.mountVolumes})
 	}
 	if !s.state.Formed {
 		list = append(list, orders...)
 	}
 	if s.lastGateway() != nil {
-		list = append(list, step{name: "gateway for S3", check: never, do: s.bringGateway})
+		list = append(list, step{name: "gateway for S3", check: neverDone, do: s.bringUpGateway})
 	}
 	return append(list,
-		step{name: "leader", check: never, do: s.giveKey, verify: s.awaitLeader, apart: s.state.Formed},
+		step{name: "leader", check: neverDone, do: s.ensureCoordinatorKey, verify: s.awaitLeader, independent: s.state.Formed},
 		step{name: "health", check: s.healthy, do: s.awaitHealth})
 }
 
-// within gives a part of bring-up its time, and says in words when that is over.
-func within(ctx context.Context, d time.Duration, what, see string, fn func(context.Context) (bool, error)) error {
+// pollWithTimeout polls fn for at most d, and returns a descriptive error on timeout.
+func pollWithTimeout(ctx context.Context, d time.Duration, what, see string, fn func(context.Context) (bool, error)) error {
 	limited, cancel := context.WithTimeout(ctx, d)
 	defer cancel()
-	err := poll(limited, pollEvery, fn)
+	err := poll(limited, pollInterval, fn)
 	if err != nil && ctx.Err() == nil {
 		return fault.New(fault.Unavailable, "%s within %s; see %s: %w", what, d, see, err)
 	}
@@ -85,7 +91,7 @@ func (s *Supervisor) writeConfig(ctx context.Context) error {
 	if err := os.MkdirAll(s.paths.Crash(), 0o750); err != nil {
 		return fmt.Errorf("make directory: %w", err)
 	}
-	now := s.config // pools that are made from here on get the copies that there are disks for by now
+	now := s.config // new pools get as many replicas as the current disks allow
 	now.OSDs = max(now.OSDs, len(s.ownOSDs())+len(s.agentOSDs()))
 	if s.gateway() != nil {
 		now.Gateway = gatewayRef()
@@ -97,7 +103,7 @@ func (s *Supervisor) writeConfig(ctx context.Context) error {
 	return err
 }
 
-func (s *Supervisor) isMade(r daemon.Ref) bool { return cephd.Made(s.paths, r) }
+func (s *Supervisor) isCreated(r daemon.Ref) bool { return cephd.Made(s.paths, r) }
 
 func (s *Supervisor) startMons(ctx context.Context) error {
 	for _, m := range s.config.Monitors {
@@ -111,11 +117,11 @@ func (s *Supervisor) startMons(ctx context.Context) error {
 	return nil
 }
 
-// awaitMons waits for a quorum: only then does a monitor answer a client. A port is tried
-// first, since a client that finds it closed waits for seconds before its next attempt.
+// awaitMons waits for a quorum, because monitors serve no clients without one. It checks the monitor's port before connecting, because a
+// Ceph client that finds the port closed waits several seconds before it retries.
 func (s *Supervisor) awaitMons(ctx context.Context) error {
 	dialer := &net.Dialer{Timeout: time.Second}
-	return within(ctx, waitMon, "no monitor answers", s.paths.Log(), func(ctx context.Context) (bool, error) {
+	return pollWithTimeout(ctx, monTimeout, "no monitor responds", s.paths.Log(), func(ctx context.Context) (bool, error) {
 		for _, m := range s.config.Monitors {
 			conn, err := dialer.DialContext(ctx, "tcp", net.JoinHostPort(s.state.Address, strconv.Itoa(m.V2)))
 			if err != nil {
@@ -123,29 +129,35 @@ func (s *Supervisor) awaitMons(ctx context.Context) error {
 			}
 			conn.Close()
 		}
-		_, err := s.mon(ctx, "mon stat", nil)
+		c, err := s.connect(ctx)
+		if err == nil {
+			err = cephadmin.MonStat(ctx, c)
+		}
 		if errors.Is(err, fault.Denied) {
-			return false, s.fetchAdminKey(ctx) // the next try has it
+			return false, s.fetchAdminKey(ctx) // the next attempt uses the fetched key
 		}
 		return err == nil, err
 	})
 }
 
-// startDaemons starts the manager and the OSDs, which wait for what they need by
-// themselves. The MDS comes later: see makeFilesystem.
+// startDaemons starts the manager and the OSDs, which wait for their own dependencies. The MDS starts later: see makeFilesystem.
 func (s *Supervisor) startDaemons(ctx context.Context) error {
-	var before osdMap
-	var mgr activeManager
-	if err := s.monJSON(ctx, "mgr dump", nil, &mgr); err != nil {
+	c, err := s.connect(ctx)
+	if err != nil {
 		return err
 	}
-	if err := s.monJSON(ctx, "osd dump", nil, &before); err != nil {
+	mgr, err := cephadmin.MgrDump(ctx, c)
+	if err != nil {
+		return err
+	}
+	before, err := cephadmin.OSDDump(ctx, c)
+	if err != nil {
 		return err
 	}
 	if err := s.takeBack(before); err != nil {
 		return err
 	}
-	if err := s.admitOSDs(ctx); err != nil {
+	if err := cluster.AdmitRelease(ctx, c, s.config.Ceph.Major); err != nil {
 		return err
 	}
 	for _, osd := range s.ownOSDs() {
@@ -153,8 +165,9 @@ func (s *Supervisor) startDaemons(ctx context.Context) error {
 			return err
 		}
 	}
-	if others := s.agentOSDs(); len(others) > 0 && !s.state.Agent {
-		s.note(fmt.Sprintf("%d OSDs are started by the agent, which does not run beside this cluster: unless another one does, `holdfast down` and `holdfast up --agent`", len(others)))
+	if others := s.agentOSDs(); len(others) > 0 && s.state.NoAgent && !isResponding(ctx, agentapi.Socket(s.dir)) {
+		s.notify(fmt.Sprintf("%d OSDs need the agent to start them, but no agent is running: run `holdfast down`, then `holdfast up --agent`",
+			len(others)))
 	}
 	for _, r := range s.daemons() {
 		if r.Kind == daemon.MDS {
@@ -168,46 +181,57 @@ func (s *Supervisor) startDaemons(ctx context.Context) error {
 			s.bootedAfter[r.ID] = before.Epoch
 		}
 		if started && r.Kind == daemon.Mgr {
-			s.oldMgr = mgr.GID
+			s.oldMgr = mgr.ActiveGID
 		}
 	}
 	return nil
 }
 
-// startDaemon hands a daemon to its keeper. It returns false for one that ran already.
+// startDaemon starts supervising a daemon. It returns false if the daemon was already running.
 func (s *Supervisor) startDaemon(r daemon.Ref) (started bool, err error) {
 	if err := os.MkdirAll(s.paths.Data(r), 0o750); err != nil {
-		return false, fmt.Errorf("make the directory of %s: %w", r.Name(), err)
+		return false, fmt.Errorf("create the directory of %s: %w", r.Name(), err)
 	}
 	cmd := s.config.Command(r)
 	if r.Kind == daemon.Mgr {
-		if cmd.Env, err = s.paths.ManagerEnvironment("/"); err != nil {
-			return false, fmt.Errorf("prepare the manager's Python: %w", err)
+		python, err := s.paths.ManagerEnvironment("/")
+		if err != nil {
+			return false, fmt.Errorf("prepare the manager's Python environment: %w", err)
 		}
+		cmd.Env = append(cmd.Env, python...)
 	}
-	return s.keep(r.Name(), cmd)
+	return s.supervise(r.Name(), cmd)
 }
 
-// awaitOSDs waits until all OSDs that were started here are up; the agent looks after its own. After a crash the map
-// still calls the dead ones up: an OSD that was started here counts from the map that it booted into.
+// awaitOSDs waits until the OSDs that this supervisor started are up. It skips OSDs on dead disks, and OSDs that the agent runs and
+// watches. After a crash, the OSD map still shows dead OSDs as up, so an OSD only counts as up once a newer map records its boot.
 func (s *Supervisor) awaitOSDs(ctx context.Context) error {
-	err := within(ctx, waitOSDs, "not all OSDs came up", s.paths.Log(), func(ctx context.Context) (bool, error) {
-		var now osdMap
-		if err := s.monJSON(ctx, "osd dump", nil, &now); err != nil {
+	err := pollWithTimeout(ctx, osdsTimeout, "not all OSDs came up", s.paths.Log(), func(ctx context.Context) (bool, error) {
+		now, err := s.osdDump(ctx)
+		if err != nil {
 			return false, err
 		}
-		up, own := 0, s.ownOSDs()
-		for _, osd := range now.OSDs {
-			isOwn := slices.ContainsFunc(own, func(o OSDState) bool { return o.ID == osd.ID })
-			if isOwn && osd.Up == 1 && osd.UpFrom > s.bootedAfter[strconv.Itoa(osd.ID)] {
-				up++
-			}
+		own := s.ownOSDs()
+		booted := func(osd osdEntry) bool { return osd.Up == 1 && osd.UpFrom > s.bootedAfter[strconv.Itoa(osd.ID)] }
+		waiting := slices.DeleteFunc(now.OSDs, func(osd osdEntry) bool {
+			return booted(osd) || !slices.ContainsFunc(own, func(o OSDState) bool { return o.ID == osd.ID })
+		})
+		var dead []deadDisk
+		if s.state.Formed {
+			dead = s.deadDisks(ctx, waiting, booted)
 		}
-		return up == len(own), fmt.Errorf("%d of %d OSDs are up", up, len(own))
+		if len(waiting) > len(dead) {
+			return false, fmt.Errorf("%d of %d OSDs are up", len(own)-len(waiting), len(own))
+		}
+		for _, d := range dead {
+			s.notify(fmt.Sprintf("osd.%d cannot start: %s %s", d.osd, d.label, d.why))
+		}
+		return true, nil
 	})
 	if err != nil && s.state.Formed && errors.Is(err, fault.Unavailable) {
-		// an old cluster does its work with what there is: status says what is missing
-		s.note("not all OSDs came up; `holdfast status` says which")
+		// an existing cluster works with the OSDs that it has, and the status lists the missing ones
+		s.notify("not all OSDs came up; `holdfast status` lists them. If you restored the data directory from a backup, run " +
+			"`holdfast down`, then `holdfast rescue`")
 		return nil
 	}
 	return err
@@ -221,21 +245,33 @@ func (s *Supervisor) healthy(ctx context.Context) (bool, error) {
 	return r.settled(), nil
 }
 
-// awaitHealth ends when Ceph is content. A cluster that formed before and is not content
-// is up all the same.
+// awaitHealth waits until Ceph is healthy. An existing cluster counts as up even if it does not become healthy.
 func (s *Supervisor) awaitHealth(ctx context.Context) error {
 	var last *cephReport
-	err := within(ctx, waitHealth, "the cluster runs but is not HEALTH_OK", "`holdfast status`", func(ctx context.Context) (bool, error) {
-		r, err := s.cephReport(ctx)
-		if err != nil {
-			return false, err
-		}
-		last = r
-		return r.settled(), r.summary()
-	})
-	if err != nil && last != nil && s.state.Formed && ctx.Err() == nil {
-		s.note(fmt.Sprintf("the cluster is up and %s: see `holdfast status`", last.health()))
+	err := pollWithTimeout(ctx, healthTimeout, "the cluster is running but is not HEALTH_OK", "`holdfast status`",
+		func(ctx context.Context) (bool, error) {
+			r, err := s.cephReport(ctx)
+			if err != nil {
+				return false, err
+			}
+			last = r
+			return r.settled() || s.state.Formed && r.serving() && s.onlyDeadDisks(ctx), r.summary()
+		})
+	if last != nil && !last.settled() && s.state.Formed && ctx.Err() == nil {
+		s.notify(fmt.Sprintf("the cluster is up with status %s: see `holdfast status`", last.health()))
 		return nil
 	}
 	return err
 }
+
+// onlyDeadDisks reports whether some OSDs are down and all of them are down because of dead disks. In that case, waiting does not help.
+func (s *Supervisor) onlyDeadDisks(ctx context.Context) bool {
+	now, err := s.osdDump(ctx)
+	if err != nil {
+		return false
+	}
+	down := slices.DeleteFunc(now.OSDs, isUp)
+	return len(down) > 0 && len(s.deadDisks(ctx, down, isUp)) == len(down)
+}
+
+func isUp(osd osdEntry) bool { return osd.Up == 1 }

@@ -11,28 +11,33 @@ import (
 	"github.com/holdfast-storage/holdfast/pkg/rpc/localapi"
 )
 
-// bucketWatch looks at what the gateway for S3 holds. One goroutine looks; others take the last answer.
+// bucketWatch counts the S3 gateway's buckets and garbage in one goroutine. Others read the last result.
 type bucketWatch struct {
-	mu      sync.Mutex
-	last    localapi.S3
-	counted time.Time
-	swept   time.Time // when deleted objects were counted whose space is not free yet
-	took    time.Duration
+	mu        sync.Mutex
+	last      localapi.S3
+	counted   time.Time
+	swept     time.Time // when the garbage was last counted
+	took      time.Duration
+	requested bool // a status was requested since then
 }
 
-// run looks until ctx ends.
+// idleSweepInterval is how often deleted objects are counted while no status is requested.
+const idleSweepInterval = 10 * time.Minute
+
+// run polls until ctx is done.
 func (b *bucketWatch) run(ctx context.Context, s *Supervisor) {
-	for sleep(ctx, observeEvery) {
+	for sleep(ctx, observeInterval) {
 		if s.isUp() {
-			b.look(ctx, s)
+			b.refresh(ctx, s)
 		}
 	}
 }
 
-// look counts again if the last count is old.
-func (b *bucketWatch) look(ctx context.Context, s *Supervisor) {
+// refresh counts again if the last count is old.
+func (b *bucketWatch) refresh(ctx context.Context, s *Supervisor) {
 	b.mu.Lock()
-	last, due, sweep := b.last, time.Since(b.counted) > countEvery, time.Since(b.swept) > 20*b.took
+	last, due, sweep := b.last, time.Since(b.counted) > countInterval, time.Since(b.swept) > 20*b.took
+	sweep = sweep && (b.requested || time.Since(b.swept) > idleSweepInterval)
 	b.mu.Unlock()
 	if s.gateway() == nil || !due {
 		return
@@ -42,7 +47,7 @@ func (b *bucketWatch) look(ctx context.Context, s *Supervisor) {
 		now.Error = err.Error()
 	}
 	took := time.Duration(0)
-	if sweep && now.Error == "" { // Ceph's tool takes a second or more for that
+	if sweep && now.Error == "" { // Ceph's tool takes a second or more
 		started := time.Now()
 		n, err := s.storeTool().Garbage(ctx)
 		if err != nil {
@@ -55,19 +60,19 @@ func (b *bucketWatch) look(ctx context.Context, s *Supervisor) {
 	defer b.mu.Unlock()
 	b.last, b.counted = now, time.Now()
 	if took > 0 {
-		b.swept, b.took = b.counted, took
+		b.swept, b.took, b.requested = b.counted, took, false
 	}
 }
 
-// forget has the next look count again.
-func (b *bucketWatch) forget() {
+// invalidate makes the next poll count again.
+func (b *bucketWatch) invalidate() {
 	b.mu.Lock()
 	defer b.mu.Unlock()
 	b.counted, b.swept = time.Time{}, time.Time{}
 }
 
 func countBuckets(ctx context.Context, dir string, into *localapi.S3) error {
-	ctx, cancel := context.WithTimeout(ctx, observeWithin)
+	ctx, cancel := context.WithTimeout(ctx, observeTimeout)
 	defer cancel()
 	access, err := objectstore.Load(dir)
 	if err != nil {
@@ -95,14 +100,15 @@ func (s *Supervisor) storeTool() objectstore.Tool {
 	return objectstore.Tool{Runner: s.tools.Runner, Args: []string{"--conf", s.paths.Conf(), "--name", daemon.Admin}}
 }
 
-// tell returns what is known of the gateway; nil: there is none.
-func (b *bucketWatch) tell(s *Supervisor) *localapi.S3 {
+// status returns the gateway's status, or nil if there is no gateway.
+func (b *bucketWatch) status(s *Supervisor) *localapi.S3 {
 	g := s.gateway()
 	if g == nil {
 		return nil
 	}
 	b.mu.Lock()
 	now := b.last
+	b.requested = true
 	if b.counted.IsZero() {
 		now = localapi.S3{Buckets: -1, Garbage: -1}
 	}

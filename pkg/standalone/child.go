@@ -24,23 +24,24 @@ import (
 const (
 	firstBackoff = time.Second
 	lastBackoff  = 30 * time.Second
-	steadyAfter  = time.Minute // a child that ran this long starts over with the first backoff
+	steadyAfter  = time.Minute // after running this long, a child's backoff is reset
 	termGrace    = 15 * time.Second
-	mdsGrace     = 2 * time.Second // it idles for 7 s on SIGTERM; its journal makes a kill the same
+	// The MDS waits idly for 7 s after SIGTERM. Killing it sooner is just as safe, because it has a journal.
+	mdsGrace = 2 * time.Second
 )
 
-// child keeps one program running: finds it or starts it, waits for its end, starts it
-// again after a backoff. One goroutine (run) owns it.
+// child keeps one program running. It finds or starts the process, waits for it to exit, and restarts it after a backoff. One goroutine
+// (run) owns it.
 type child struct {
 	name   string
 	cmd    command.Cmd
 	grace  time.Duration // from SIGTERM to SIGKILL
-	record string        // the file that holds its process
-	output string        // the file that takes its stdout and stderr
+	record string        // the file that records its process
+	output string        // the file for its stdout and stderr
 	log    *slog.Logger
 
-	letGo context.CancelFunc // ends run
-	ended chan struct{}      // closed when run has
+	cancel context.CancelFunc // stops run
+	done   chan struct{}      // closed when run has returned
 
 	mu       sync.Mutex
 	state    string
@@ -48,7 +49,7 @@ type child struct {
 	adopted  bool
 	restarts int
 	lastExit string
-	crashes  []time.Time // of the last while, for the crash loop check
+	crashes  []time.Time // recent exits, for the crash loop check
 }
 
 func newChild(p daemon.Paths, name string, cmd command.Cmd, log *slog.Logger) *child {
@@ -62,23 +63,23 @@ func newChild(p daemon.Paths, name string, cmd command.Cmd, log *slog.Logger) *c
 	}
 }
 
-// run keeps the child running until ctx ends, and leaves it running then: stop ends it.
+// run keeps the child running until ctx is done. The process keeps running after run returns; the stop method terminates it.
 func (c *child) run(ctx context.Context) {
 	backoff := firstBackoff
 	for ctx.Err() == nil {
-		began := time.Now()
-		exit, err := c.once(ctx)
+		start := time.Now()
+		exit, err := c.runOnce(ctx)
 		if ctx.Err() != nil {
 			return
 		}
 		if err != nil {
 			exit = err.Error()
 		}
-		if time.Since(began) > steadyAfter {
+		if time.Since(start) > steadyAfter {
 			backoff = firstBackoff
 		}
-		c.noteExit(exit)
-		c.log.Warn("daemon ended; will be started again", "exit", exit, "in", backoff)
+		c.recordExit(exit)
+		c.log.Warn("daemon exited; will be restarted", "exit", exit, "in", backoff)
 		if !sleep(ctx, backoff) {
 			return
 		}
@@ -97,13 +98,13 @@ func sleep(ctx context.Context, d time.Duration) bool {
 	}
 }
 
-// once finds or starts the child and waits for its end; it returns how that was.
-func (c *child) once(ctx context.Context) (exit string, err error) {
+// runOnce finds or starts the child, waits for it to exit, and describes how it exited.
+func (c *child) runOnce(ctx context.Context) (exit string, err error) {
 	h, proc, err := c.obtain(ctx)
 	if err != nil {
 		return "", err
 	}
-	c.noteRunning(h, proc == nil)
+	c.recordRunning(h, proc == nil)
 	err = h.Wait(ctx)
 	if err != nil {
 		if proc != nil {
@@ -117,8 +118,8 @@ func (c *child) once(ctx context.Context) (exit string, err error) {
 	c.mu.Unlock()
 	h.Close()
 	if proc == nil {
-		_, _ = unix.Wait4(h.PID, nil, unix.WNOHANG, nil) // reaps it where this process was its parent before it started anew
-		return "ended (started by an earlier supervisor: its exit status is not known)", nil
+		_, _ = unix.Wait4(h.PID, nil, unix.WNOHANG, nil) // reaps the child if this process was its parent before a re-exec
+		return "exited (started by an earlier supervisor: its exit status is not known)", nil
 	}
 	state, err := proc.Wait()
 	if err != nil {
@@ -127,8 +128,7 @@ func (c *child) once(ctx context.Context) (exit string, err error) {
 	return state.String(), nil
 }
 
-// obtain returns a hold on the running child; the process is nil for one that an earlier
-// supervisor started.
+// obtain returns a handle for the running child. The returned os.Process is nil if an earlier supervisor started the child.
 func (c *child) obtain(ctx context.Context) (*process.Handle, *os.Process, error) {
 	p, err := process.Find(c.record, c.cmd)
 	if err == nil {
@@ -148,28 +148,28 @@ func (c *child) obtain(ctx context.Context) (*process.Handle, *os.Process, error
 	if err != nil {
 		return nil, nil, err
 	}
-	p, err = settled(ctx, proc.Pid, append([]string{c.cmd.Name}, c.cmd.Args...))
+	p, err = identifyStarted(ctx, proc.Pid, append([]string{c.cmd.Name}, c.cmd.Args...))
 	var h *process.Handle
 	if err == nil {
 		h, err = process.Open(p)
 	}
-	if errors.Is(err, fault.NotFound) { // it ended at once
+	if errors.Is(err, fault.NotFound) { // it exited immediately
 		state, waitErr := proc.Wait()
 		if waitErr != nil {
 			return nil, nil, fmt.Errorf("wait for %s: %w", c.name, waitErr)
 		}
-		return nil, nil, fmt.Errorf("%s ended at once: %s; see %s", c.name, state, c.output)
+		return nil, nil, fmt.Errorf("%s exited immediately: %s; see %s", c.name, state, c.output)
 	}
 	if err != nil {
-		return nil, nil, err // it runs; the next round finds it by its command line
+		return nil, nil, err // it is running; the next round finds it by its command line
 	}
 	c.log.Info("started daemon", "pid", p.PID)
 	return h, proc, p.Record(c.record)
 }
 
-// settled identifies a process that was just started. Its command line is empty for a
-// moment: the starter hears of a successful execve(2) before the kernel has set it.
-func settled(ctx context.Context, pid int, args []string) (p process.Process, err error) {
+// identifyStarted identifies a process that was just started. Its command line is empty for a moment, because the parent learns of a
+// successful execve(2) before the kernel has set it.
+func identifyStarted(ctx context.Context, pid int, args []string) (p process.Process, err error) {
 	limited, cancel := context.WithTimeout(ctx, time.Second)
 	defer cancel()
 	_ = poll(limited, time.Millisecond, func(context.Context) (bool, error) {
@@ -182,13 +182,13 @@ func settled(ctx context.Context, pid int, args []string) (p process.Process, er
 	return p, err
 }
 
-func (c *child) noteRunning(h *process.Handle, adopted bool) {
+func (c *child) recordRunning(h *process.Handle, adopted bool) {
 	c.mu.Lock()
 	defer c.mu.Unlock()
 	c.state, c.current, c.adopted = localapi.DaemonRunning, h, adopted
 }
 
-func (c *child) noteExit(exit string) {
+func (c *child) recordExit(exit string) {
 	c.mu.Lock()
 	defer c.mu.Unlock()
 	now := time.Now()
@@ -198,8 +198,8 @@ func (c *child) noteExit(exit string) {
 	c.crashes = append(c.crashes, now)
 }
 
-// stop ends the child's process, however it was started: SIGTERM, then SIGKILL. Nothing
-// must be running it any more.
+// stop terminates the child's process with SIGTERM and then SIGKILL, even if an earlier supervisor started it. It must only be called after
+// the run method has returned.
 func (c *child) stop(ctx context.Context) error {
 	p, err := process.Find(c.record, c.cmd)
 	if errors.Is(err, fault.NotFound) {
@@ -222,17 +222,28 @@ func (c *child) stop(ctx context.Context) error {
 		if ctx.Err() != nil {
 			return ctx.Err()
 		}
-		c.log.Info("daemon does not end by SIGTERM: killing it", "pid", p.PID)
+		c.log.Info("daemon did not exit after SIGTERM; killing it", "pid", p.PID)
 		if err := h.Signal(unix.SIGKILL); err != nil {
 			return err
 		}
 		if err := h.Wait(ctx); err != nil {
-			return fmt.Errorf("wait for the end of %s: %w", c.name, err)
+			return fmt.Errorf("wait for %s to exit: %w", c.name, err)
 		}
 	}
-	_, _ = unix.Wait4(p.PID, nil, unix.WNOHANG, nil) // reaps it where this process is its parent
+	_, _ = unix.Wait4(p.PID, nil, unix.WNOHANG, nil) // reaps it if this process is its parent
 	c.log.Info("stopped daemon", "pid", p.PID)
 	return c.forget()
+}
+
+// release stops restarting the child, then stops its process.
+func (c *child) release(ctx context.Context) error {
+	c.cancel()
+	select {
+	case <-c.done:
+	case <-ctx.Done():
+		return ctx.Err()
+	}
+	return c.stop(ctx)
 }
 
 func (c *child) forget() error {
@@ -245,7 +256,7 @@ func (c *child) forget() error {
 	return nil
 }
 
-// crashWindow and crashLimit say when restarts are a crash loop.
+// crashWindow and crashLimit define a crash loop.
 const (
 	crashWindow = 10 * time.Minute
 	crashLimit  = 3

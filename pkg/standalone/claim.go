@@ -17,15 +17,14 @@ import (
 	"github.com/holdfast-storage/holdfast/pkg/rpc/localapi"
 )
 
-// errRunning says that the directory has a living supervisor.
-var errRunning = fault.New(fault.Busy, "a supervisor already runs in this directory")
+// errRunning means that the directory has a running supervisor.
+var errRunning = fault.New(fault.Busy, "a supervisor is already running in this directory")
 
-// lockPatience is for a supervisor that has done its work and is about to end.
-const lockPatience = 5 * time.Second
+// lockTimeout is how long to wait for a supervisor that is about to exit.
+const lockTimeout = 5 * time.Second
 
-// claim makes the directory's skeleton and takes its lock, which lives as long as the
-// returned file and is not inherited by children. A directory that holds something else
-// is refused before anything is written into it.
+// claim creates the directory's structure and locks it. The lock lasts until the returned file is closed, and children do not inherit it. A
+// directory with foreign contents is rejected before anything is written.
 func claim(ctx context.Context, dir string) (*os.File, error) {
 	if err := checkDir(dir); err != nil {
 		return nil, err
@@ -40,7 +39,7 @@ func claim(ctx context.Context, dir string) (*os.File, error) {
 	if err != nil {
 		return nil, fmt.Errorf("open the directory's lock: %w", err)
 	}
-	limited, cancel := context.WithTimeout(ctx, lockPatience)
+	limited, cancel := context.WithTimeout(ctx, lockTimeout)
 	defer cancel()
 	err = poll(limited, 20*time.Millisecond, func(context.Context) (bool, error) {
 		err := unix.Flock(int(lock.Fd()), unix.LOCK_EX|unix.LOCK_NB)
@@ -53,22 +52,22 @@ func claim(ctx context.Context, dir string) (*os.File, error) {
 		}
 		return nil, fmt.Errorf("lock %s: %w", lock.Name(), err)
 	}
-	if err := clearHalves(dir); err != nil {
-		return nil, errors.Join(fmt.Errorf("remove what was cut off: %w", err), lock.Close())
+	if err := removePartialFiles(dir); err != nil {
+		return nil, errors.Join(fmt.Errorf("remove the leftovers of interrupted writes: %w", err), lock.Close())
 	}
 	return lock, nil
 }
 
-// leftBehind tells what a first `up` that was cut off leaves, an agent that was here before it, or mkfs.ext4.
-func leftBehind(entry os.DirEntry) bool {
+// isLeftover reports whether an entry was left by an interrupted first `up`, an earlier agent, or mkfs.ext4.
+func isLeftover(entry os.DirEntry) bool {
 	if entry.IsDir() {
 		return slices.Contains([]string{"run", "log", plansDir, lostFound}, entry.Name())
 	}
 	return durable.IsLeftover(localapi.StateFile(""), entry.Name()) && entry.Type().IsRegular()
 }
 
-// clearHalves removes state files that were cut off while they were written. The lock is held: nobody writes one.
-func clearHalves(dir string) error {
+// removePartialFiles removes partly written state files. The lock is held, so no process is writing one.
+func removePartialFiles(dir string) error {
 	halves, err := durable.Leftovers(localapi.StateFile(dir))
 	for _, path := range halves {
 		err = errors.Join(err, os.Remove(path))
@@ -76,14 +75,15 @@ func clearHalves(dir string) error {
 	return err
 }
 
-// checkDir refuses a directory that is neither Holdfast's nor free to use. What a first
-// `up` leaves when it is cut off early (run/, log/ and a half-written state) counts as free, and so do plans.
+// checkDir rejects a directory that neither belongs to Holdfast nor is empty. A directory counts as empty if it contains only plans and the
+// leftovers of an interrupted first `up` (run/, log/ and a partial state file).
 func checkDir(dir string) error {
 	if !filepath.IsAbs(dir) {
 		return fault.New(fault.Invalid, "--data-dir %s is not an absolute path", dir)
 	}
 	if len(dir) > maxDataDir {
-		return fault.New(fault.Invalid, "--data-dir %s has %d bytes: at most %d, because the path of a unix socket below it must stay under 108; take a shorter one", dir, len(dir), maxDataDir)
+		return fault.New(fault.Invalid, "--data-dir %s is %d bytes long, but the limit is %d, because the path of a unix socket in it must be "+
+			"shorter than 108 bytes; use a shorter path", dir, len(dir), maxDataDir)
 	}
 	_, err := loadState(dir)
 	if err == nil || !errors.Is(err, fault.NotFound) {
@@ -97,8 +97,10 @@ func checkDir(dir string) error {
 		return fmt.Errorf("read --data-dir: %w", err)
 	}
 	for _, entry := range entries {
-		if !leftBehind(entry) {
-			return fault.New(fault.Precondition, "--data-dir %s is not empty (it holds %s) and is not Holdfast's: nothing was touched; choose another directory", dir, entry.Name())
+		if !isLeftover(entry) {
+			return fault.New(fault.Precondition,
+				"--data-dir %s is not empty (it contains %s) and is not a Holdfast data directory: nothing was changed; choose another directory",
+				dir, entry.Name())
 		}
 	}
 	return nil

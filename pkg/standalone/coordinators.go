@@ -29,15 +29,15 @@ type CoordinatorState struct {
 	Port int    `json:"port"`
 }
 
-// The directories below that of the coordinators, beside those of the members.
+// The subdirectories of the coordinators' directory, other than the members' own.
 const (
 	caDir    = "ca"
 	adminDir = localapi.AdminDir
 	agentDir = "agent"
 )
 
-// giveCoordinators decides where the coordinators are, of a cluster that has none yet: at the top of its own window of ports, if nothing has taken that.
-func (s *State) giveCoordinators(count int) error {
+// assignCoordinatorPorts assigns ports to the coordinators of a cluster that has none. It prefers the top of the cluster's own port range.
+func (s *State) assignCoordinatorPorts(count int) error {
 	if len(s.Coordinators) > 0 {
 		return nil
 	}
@@ -46,10 +46,11 @@ func (s *State) giveCoordinators(count int) error {
 	if err == nil {
 		s.PortHigh = base - 1
 	}
-	// Elsewhere in the middle of a block: clusters that are down at the moment may have fixed ports at both ends of theirs.
+	// Otherwise use the middle of a port block, because stopped clusters may have fixed ports at both ends of their blocks.
 	for at := s.PortHigh + portBlock/2; errors.Is(err, fault.Busy); at += portBlock {
 		if at+count > 65536 {
-			return fault.New(fault.Exhausted, "no %d free ports in a row on %s above %d for the coordinators", count, s.Address, s.PortHigh)
+			return fault.New(fault.Exhausted, "cannot find %d consecutive free ports on %s above %d for the coordinators",
+				count, s.Address, s.PortHigh)
 		}
 		base, err = at, checkPorts(s.Address, at, at+count-1)
 	}
@@ -88,36 +89,38 @@ func (s *Supervisor) coordinatorCommand(c CoordinatorState) command.Cmd {
 		members = append(members, m.Name+"="+s.coordinatorAddress(m))
 	}
 	return command.Cmd{Name: s.tools.Executable, Args: []string{
-		"coordinator", "--ca", s.coordinatorDir(caDir), "--certs", s.coordinatorDir(c.Name), "--dir", filepath.Join(s.coordinatorDir(c.Name), "log"),
+		"coordinator", "--ca", s.coordinatorDir(caDir), "--certs", s.coordinatorDir(c.Name), "--dir",
+		filepath.Join(s.coordinatorDir(c.Name), "log"),
 		"--address", s.coordinatorAddress(c), "--members", strings.Join(members, ","),
 		"--ceph-monitors", strings.Join(s.config.MonitorAddresses(), ","), "--ceph-key-file", s.coordinatorKey(),
 		"--metrics-listen", s.metricsOf(childCoordinator(c)),
 	}}
 }
 
-// startCoordinators gives everybody their certificates and starts the members, which wait for Ceph by themselves.
+// startCoordinators issues the certificates and starts the members, which wait for Ceph on their own.
 func (s *Supervisor) startCoordinators(ctx context.Context) error {
 	if err := s.certify(time.Now()); err != nil {
 		return err
 	}
 	for _, c := range s.state.Coordinators {
-		if err := s.retire(ctx, childCoordinator(c), s.coordinatorCommand(c)); err != nil {
+		if err := s.stopIfOutdated(ctx, childCoordinator(c), s.coordinatorCommand(c)); err != nil {
 			return err
 		}
-		if _, err := s.keep(childCoordinator(c), s.coordinatorCommand(c)); err != nil {
+		if _, err := s.supervise(childCoordinator(c), s.coordinatorCommand(c)); err != nil {
 			return err
 		}
 	}
 	return nil
 }
 
-// renewBefore is how long before its end a certificate is renewed, and renewEvery how often that is looked at.
+// renewBefore is how long before its expiry a certificate is renewed, and renewInterval is how often the expiry is checked.
 const (
-	renewBefore = certs.Life / 3
-	renewEvery  = time.Hour
+	renewBefore   = certs.Life / 3
+	renewInterval = time.Hour
 )
 
-// certify makes the CA, and those certificates that are missing, about to end, or without the name of a host. Who uses one takes the new one by itself.
+// certify creates the CA, and issues any certificate that is missing, is about to expire, or lacks a host name. The services load new
+// certificates automatically.
 func (s *Supervisor) certify(now time.Time) error {
 	ca, err := certs.ReadCA(s.coordinatorDir(caDir))
 	if errors.Is(err, fs.ErrNotExist) {
@@ -152,99 +155,87 @@ func (s *Supervisor) certify(now time.Time) error {
 			return err
 		}
 	}
-	return writeIfChanged(filepath.Join(s.coordinatorDir(adminDir), coordinatorapi.EndpointsFile), coordinatorapi.EncodeEndpoints(s.coordinatorAddresses()), 0o600)
+	return writeIfChanged(filepath.Join(s.coordinatorDir(adminDir), coordinatorapi.EndpointsFile),
+		coordinatorapi.EncodeEndpoints(s.coordinatorAddresses()), 0o600)
 }
 
-// machineIdentity opens the certificate of this machine's agent, by which other machines know where they read metrics.
+// machineIdentity opens the agent's certificate, which identifies this machine to remote readers of its metrics.
 func (s *Supervisor) machineIdentity() (*certs.Store, error) {
 	if err := s.certify(time.Now()); err != nil {
 		return nil, err
 	}
 	store, err := certs.Open(s.coordinatorDir(agentDir))
-	s.shown = store
+	s.metricsCert = store
 	return store, err
 }
 
-// renew keeps certificates from ending, until ctx does.
+// renew renews certificates before they expire, until ctx is done.
 func (s *Supervisor) renew(ctx context.Context) {
-	for sleep(ctx, renewEvery) {
+	for sleep(ctx, renewInterval) {
 		if err := s.certify(time.Now()); err != nil {
-			s.tools.Log.Error("certificates are not renewed", obs.KeyError, err)
+			s.tools.Log.Error("could not renew certificates", obs.KeyError, err)
 		}
 		if err := s.renewGateway(ctx); err != nil && ctx.Err() == nil {
-			s.tools.Log.Error("the certificate for S3 is not renewed", obs.KeyError, err)
+			s.tools.Log.Error("could not renew the S3 certificate", obs.KeyError, err)
 		}
-		if s.shown == nil {
+		if s.metricsCert == nil {
 			continue
 		}
-		if err := s.shown.Reload(); err != nil {
-			s.tools.Log.Error("new certificate not taken", obs.KeyError, err)
+		if err := s.metricsCert.Reload(); err != nil {
+			s.tools.Log.Error("cannot load the new certificate", obs.KeyError, err)
 		}
 	}
 }
 
-// giveKey makes the coordinators' Ceph user and puts its key where they look for it.
-func (s *Supervisor) giveKey(ctx context.Context) error {
-	e := daemon.Entity{Name: daemon.Coordinator, Caps: daemon.CoordinatorCaps()}
-	key, err := s.makeUser(ctx, e.Name)
+// ensureCoordinatorKey creates the coordinators' Ceph user and writes its key file.
+func (s *Supervisor) ensureCoordinatorKey(ctx context.Context) error {
+	key, err := s.ensureUser(ctx, daemon.Coordinator, daemon.CoordinatorCaps())
 	if err != nil {
 		return err
 	}
-	if err := s.ensureUser(ctx, e, nil); err != nil {
-		return err
-	}
-	return writeIfChanged(s.coordinatorKey(), []byte(key+"\n"), 0o600)
+	return writeIfChanged(s.coordinatorKey(), []byte(key.Reveal()+"\n"), 0o600)
 }
 
-// makeUser returns the key of a user, which is made if it is not there.
-func (s *Supervisor) makeUser(ctx context.Context, entity string) (string, error) {
-	var made struct {
-		Key string `json:"key"`
-	}
-	if err := s.monJSON(ctx, "auth get-or-create-key", map[string]any{"entity": entity}, &made); err != nil {
-		return "", fmt.Errorf("make user %s: %w", entity, err)
-	}
-	return made.Key, nil
-}
-
-// awaitLeader waits until a coordinator leads. An old cluster does its work without one, and its agent starts OSDs.
+// awaitLeader waits until a coordinator is the leader. For an existing cluster, a missing leader is only reported, because the cluster
+// works without a leader and its agent still starts OSDs.
 func (s *Supervisor) awaitLeader(ctx context.Context) error {
-	err := s.leads(ctx)
+	err := s.checkLeader(ctx)
 	if errors.Is(err, fault.Unavailable) && s.state.Formed {
-		s.note(err.Error())
+		s.notify(err.Error())
 		return nil
 	}
 	return err
 }
 
-func (s *Supervisor) leads(ctx context.Context) error {
+func (s *Supervisor) checkLeader(ctx context.Context) error {
 	store, err := certs.Open(s.coordinatorDir(adminDir))
 	if err != nil {
 		return err
 	}
 	client := coordinatorapi.New(store, s.coordinatorAddresses())
 	defer client.Close()
-	return within(ctx, waitCSI, "no coordinator leads", filepath.Join(s.paths.Log(), "coordinator.*.out"), func(ctx context.Context) (bool, error) {
-		var last error
-		for _, address := range s.coordinatorAddresses() {
-			api, err := client.At(address)
-			if err != nil {
-				return false, err
+	return pollWithTimeout(ctx, csiTimeout, "no coordinator became the leader", filepath.Join(s.paths.Log(), "coordinator.*.out"),
+		func(ctx context.Context) (bool, error) {
+			var last error
+			for _, address := range s.coordinatorAddresses() {
+				api, err := client.At(address)
+				if err != nil {
+					return false, err
+				}
+				asking, cancel := context.WithTimeout(ctx, time.Second)
+				status, err := api.GetStatus(asking, &coordinatorv1.GetStatusRequest{})
+				cancel()
+				if err == nil && status.GetLeader() != nil {
+					return true, nil
+				}
+				last = errors.Join(last, fault.FromStatus(err))
 			}
-			asking, cancel := context.WithTimeout(ctx, time.Second)
-			status, err := api.GetStatus(asking, &coordinatorv1.GetStatusRequest{})
-			cancel()
-			if err == nil && status.GetLeader() != nil {
-				return true, nil
-			}
-			last = errors.Join(last, fault.FromStatus(err))
-		}
-		return false, last
-	})
+			return false, last
+		})
 }
 
-// retire stops a child of an earlier version that runs with another command line: one whose metrics are elsewhere, say.
-func (s *Supervisor) retire(ctx context.Context, name string, cmd command.Cmd) error {
+// stopIfOutdated stops a child that runs with an outdated command line, such as one of an earlier version.
+func (s *Supervisor) stopIfOutdated(ctx context.Context, name string, cmd command.Cmd) error {
 	c := newChild(s.paths, name, cmd, s.tools.Log)
 	p, err := process.Find(c.record, cmd)
 	if errors.Is(err, fault.NotFound) || err == nil && slices.Equal(p.Args, append([]string{cmd.Name}, cmd.Args...)) {

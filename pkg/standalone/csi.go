@@ -25,7 +25,8 @@ func (s *Supervisor) attachSocket() string { return filepath.Join(s.paths.Run(),
 func (s *Supervisor) attachDir() string { return filepath.Join(s.paths.Run(), "attach") }
 func (s *Supervisor) nodeDir() string   { return filepath.Join(s.paths.Run(), "node") }
 
-// csiCommand has no secrets: keys come from the calls and from the credentials directory.
+// csiCommand returns the command that runs the CSI services. It contains no secrets: keys come from the CSI calls and from the credentials
+// directory.
 func (s *Supervisor) csiCommand() command.Cmd {
 	return command.Cmd{Name: s.tools.Executable, Args: []string{
 		"csi", "--services", "controller,node", "--drivers", "rbd,cephfs",
@@ -53,22 +54,23 @@ func (s *Supervisor) startCSI(context.Context) error {
 			return fmt.Errorf("make directory: %w", err)
 		}
 	}
-	if _, err := s.keep(childAttach, s.attachCommand()); err != nil {
+	if _, err := s.supervise(childAttach, s.attachCommand()); err != nil {
 		return err
 	}
-	_, err := s.keep(childCSI, s.csiCommand())
+	_, err := s.supervise(childCSI, s.csiCommand())
 	return err
 }
 
 func (s *Supervisor) awaitCSI(ctx context.Context) error {
-	return within(ctx, waitCSI, "the CSI services do not answer", filepath.Join(s.paths.Log(), "csi.out"), func(ctx context.Context) (bool, error) {
-		for _, path := range []string{s.rbdSocket(), s.cephfsSocket(), volumeapi.Socket(s.dir)} {
-			conn, err := (&net.Dialer{}).DialContext(ctx, "unix", path)
-			if err != nil {
-				return false, err
+	return pollWithTimeout(ctx, csiTimeout, "the CSI services do not respond", filepath.Join(s.paths.Log(), "csi.out"),
+		func(ctx context.Context) (bool, error) {
+			for _, path := range []string{s.rbdSocket(), s.cephfsSocket(), volumeapi.Socket(s.dir)} {
+				conn, err := (&net.Dialer{}).DialContext(ctx, "unix", path)
+				if err != nil {
+					return false, err
+				}
+				conn.Close()
 			}
-			conn.Close()
-		}
-		return true, nil
-	})
+			return true, nil
+		})
 }

@@ -4,18 +4,19 @@ import (
 	"bytes"
 	"context"
 	"fmt"
+	"maps"
+	"net/http"
 	"os"
 	"path/filepath"
 	"slices"
 
 	"sigs.k8s.io/yaml"
 
-	"github.com/holdfast-storage/holdfast/csi/kms"
 	"github.com/holdfast-storage/holdfast/pkg/daemon"
 	"github.com/holdfast-storage/holdfast/pkg/kubejoin"
 )
 
-// secretNames are the sections of csi-sanity's secrets file, by who makes the call.
+// secretNames are the sections of csi-sanity's secrets file, by Ceph user.
 var secretNames = map[string][]string{
 	daemon.Provisioner: {
 		"CreateVolumeSecret", "DeleteVolumeSecret", "ControllerPublishVolumeSecret", "ControllerUnpublishVolumeSecret",
@@ -25,8 +26,8 @@ var secretNames = map[string][]string{
 	daemon.Node: {"NodeStageVolumeSecret", "NodePublishVolumeSecret"},
 }
 
-// opensVolumes are the sections that need the passphrase of encrypted volumes.
-var opensVolumes = []string{"CreateVolumeSecret", "NodeStageVolumeSecret"}
+// passphraseSections are the sections that need the passphrase of encrypted volumes.
+var passphraseSections = []string{"CreateVolumeSecret", "NodeStageVolumeSecret"}
 
 // writeCSIFiles writes what a CSI client needs: the cluster map, parameters, secrets.
 func (s *Supervisor) writeCSIFiles(context.Context) error {
@@ -60,6 +61,17 @@ func (s *Supervisor) writeCSIFiles(context.Context) error {
 	return nil
 }
 
+// handleCSIFiles rewrites the CSI files after the passphrase has changed.
+func (s *Supervisor) handleCSIFiles(w http.ResponseWriter, r *http.Request) {
+	s.gatewayMu.Lock() // a killed command's request must not overtake a later request
+	defer s.gatewayMu.Unlock()
+	if !s.isUp() {
+		http.Error(w, "the cluster is not up yet: `holdfast up` shows its progress", http.StatusServiceUnavailable)
+	} else if err := s.writeCSIFiles(r.Context()); err != nil {
+		http.Error(w, err.Error(), http.StatusInternalServerError)
+	}
+}
+
 type csiFile struct {
 	name string
 	data []byte
@@ -71,20 +83,21 @@ func (s *Supervisor) csiFiles(users map[string]daemon.Entity) ([]csiFile, error)
 	if err != nil {
 		return nil, err
 	}
-	passphrase, err := s.passphrase()
+	stored, err := s.passphrases()
 	if err != nil {
 		return nil, err
 	}
+	opening := kubejoin.Users{Entities: users, Passphrase: stored.Current, OldPassphrase: stored.Old}
 	secrets := map[string]map[string]string{}
 	for user, names := range secretNames {
 		for _, name := range names {
 			secrets[name] = kubejoin.Credentials(users[user])
-			if slices.Contains(opensVolumes, name) {
-				secrets[name][kms.Passphrase] = passphrase.Reveal()
+			if slices.Contains(passphraseSections, name) {
+				maps.Copy(secrets[name], opening.Passphrases())
 			}
 		}
 	}
-	kubernetes, err := manifest(kubejoin.Objects(s.state.FSID, config, kubejoin.Users{Entities: users, Passphrase: passphrase}))
+	kubernetes, err := manifest(kubejoin.Objects(s.state.FSID, config, opening))
 	if err != nil {
 		return nil, err
 	}
@@ -115,7 +128,7 @@ func (s *Supervisor) csiFiles(users map[string]daemon.Entity) ([]csiFile, error)
 	return files, nil
 }
 
-// manifest is a file for kubectl.
+// manifest encodes objects as a YAML file for kubectl.
 func manifest(objects []kubejoin.Object) ([]byte, error) {
 	var out bytes.Buffer
 	for _, object := range objects {

@@ -22,7 +22,7 @@ func TestADiskKeepsThePathThatItsOSDHas(t *testing.T) {
 	}
 	osds := []OSDState{{}, {Disk: filepath.Join(dir, "gone")}, {Disk: filepath.Join(dir, "ata-1")}}
 	for given, want := range map[string]string{"wwn-1": "ata-1", "ata-1": "ata-1", "gone": "gone", "other": "other"} {
-		if got := known(filepath.Join(dir, given), osds); got != filepath.Join(dir, want) {
+		if got := existingOSDPath(filepath.Join(dir, given), osds); got != filepath.Join(dir, want) {
 			t.Errorf("%s: %s", given, got)
 		}
 	}

@@ -13,12 +13,14 @@ import (
 )
 
 func TestAnotherDiskInTheSamePlaceIsRefused(t *testing.T) {
-	found := storage.Disk{ID: "naa.5000c500a1b2c3d4", WWN: "naa.5000c500a1b2c3d4", Serial: "WD-1", ByID: []string{"ata-WDC_WD-1", "wwn-0x5000c500a1b2c3d4"}}
+	found := storage.Disk{
+		ID: "naa.5000c500a1b2c3d4", WWN: "naa.5000c500a1b2c3d4", Serial: "WD-1", ByID: []string{"ata-WDC_WD-1", "wwn-0x5000c500a1b2c3d4"},
+	}
 	for chosen, same := range map[string]bool{
 		identity(found):                    true,
 		"id=naa.5000c500ffffffff":          false,
-		"":                                 true, // a disk that never said anything
-		"device/wwid=naa.5000c500a1b2c3d4": true, // these are of clusters that earlier versions began
+		"":                                 true, // a disk that never reported an identity
+		"device/wwid=naa.5000c500a1b2c3d4": true, // this and the following forms were stored by earlier versions
 		"serial=WD-1":                      true,
 		"udev=WDC_WD-1":                    true,
 		"device/wwid=naa.5000c500ffffffff": false,
@@ -30,7 +32,7 @@ func TestAnotherDiskInTheSamePlaceIsRefused(t *testing.T) {
 	}
 }
 
-// TestOnlyAFreeDiskIsTaken puts on a loop device what others put on disks.
+// TestOnlyAFreeDiskIsTaken writes other programs' signatures to a loop device.
 func TestOnlyAFreeDiskIsTaken(t *testing.T) {
 	if os.Geteuid() != 0 {
 		t.Skip("needs root")
@@ -58,7 +60,8 @@ func TestOnlyAFreeDiskIsTaken(t *testing.T) {
 				t.Fatal(err)
 			}
 			err = d.checkFree(t.Context(), s, found)
-			if test.refusal == "" && err != nil || test.refusal != "" && (err == nil || !strings.Contains(err.Error(), test.refusal) || !strings.Contains(err.Error(), "blkdiscard --zeroout "+d.name)) {
+			if test.refusal == "" && err != nil || test.refusal != "" &&
+				(err == nil || !strings.Contains(err.Error(), test.refusal) || !strings.Contains(err.Error(), "blkdiscard --zeroout "+d.name)) {
 				t.Errorf("got %v, want %q", err, test.refusal)
 			}
 		})

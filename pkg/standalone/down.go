@@ -20,8 +20,7 @@ import (
 	"github.com/holdfast-storage/holdfast/pkg/rpc/localapi"
 )
 
-// handleDown refuses under mounted volumes; otherwise it makes Run stop everything and
-// tells the client how that goes.
+// handleDown makes Run stop everything, and streams the progress to the client. It refuses while volumes are mounted.
 func (s *Supervisor) handleDown(w http.ResponseWriter, r *http.Request) {
 	var request localapi.DownRequest
 	if err := json.NewDecoder(r.Body).Decode(&request); err != nil {
@@ -40,26 +39,26 @@ func (s *Supervisor) handleDown(w http.ResponseWriter, r *http.Request) {
 	s.mu.Unlock()
 	select {
 	case s.stopping <- request:
-	default: // asked for already
+	default: // already requested
 	}
 	_ = s.Follow(r.Context(), send)
 }
 
-// Stop stops a cluster that has no supervisor: s was opened for that alone.
+// Stop stops a cluster that has no running supervisor. s must have been opened only for this.
 func (s *Supervisor) Stop(ctx context.Context, request localapi.DownRequest, report func(localapi.Event) error) error {
 	if err := s.checkMounts(request); err != nil {
 		return err
 	}
 	var wg sync.WaitGroup
 	defer wg.Wait()
-	wg.Go(func() { _ = s.Follow(ctx, report) }) // ends with the last event
+	wg.Go(func() { _ = s.Follow(ctx, report) }) // returns after the last event
 	return s.stopAll(ctx, request)
 }
 
-// stopAll ends the children: services first, then what they work on. OSDs end at the
-// same time, and before the monitors, which hear of it.
+// stopAll stops the children: Holdfast's services first, then Ceph. The OSDs stop concurrently, and before the monitors, so that the
+// monitors record them as down.
 func (s *Supervisor) stopAll(ctx context.Context, request localapi.DownRequest) (err error) {
-	ctx = context.WithoutCancel(ctx) // half stopped is no state to leave
+	ctx = context.WithoutCancel(ctx) // never leave the cluster half stopped
 	defer func() {
 		end := localapi.Event{State: localapi.EventReady}
 		if err != nil {
@@ -69,7 +68,7 @@ func (s *Supervisor) stopAll(ctx context.Context, request localapi.DownRequest) 
 	}()
 	for _, group := range s.stopOrder() {
 		for _, c := range group {
-			s.tell(localapi.Event{Step: "stop " + c.name, State: localapi.EventStart})
+			s.publish(localapi.Event{Step: "stop " + c.name, State: localapi.EventStart})
 		}
 		errs := make([]error, len(group))
 		var wg sync.WaitGroup
@@ -82,12 +81,12 @@ func (s *Supervisor) stopAll(ctx context.Context, request localapi.DownRequest) 
 			return fmt.Errorf("stop daemons: %w", err)
 		}
 		for _, c := range group {
-			s.tell(localapi.Event{Step: "stop " + c.name, State: localapi.EventDone, Took: time.Since(started).Seconds()})
+			s.publish(localapi.Event{Step: "stop " + c.name, State: localapi.EventDone, Took: time.Since(started).Seconds()})
 		}
 		if group[0].name == childAttach {
-			// while the cluster still answers: what is unmounted can be written back
+			// while Ceph is still running, so that unmounting can write back data
 			if err := s.release(ctx, request); err != nil {
-				return fmt.Errorf("let go of volumes (Ceph itself goes on; `holdfast up` starts the CSI services again): %w", err)
+				return fmt.Errorf("release the volumes (Ceph keeps running; `holdfast up` restarts the CSI services): %w", err)
 			}
 		}
 	}
@@ -112,7 +111,7 @@ func (s *Supervisor) stopOrder() [][]*child {
 		{get(childCSI, s.csiCommand())},
 		{get(childAttach, s.attachCommand())},
 	}
-	if last := s.lastGateway(); last != nil { // also one that was turned off: a process may be left
+	if last := s.lastGateway(); last != nil { // even a disabled gateway may have left a process running
 		order = append(order, []*child{get(gatewayRef().Name(), s.gatewayCommand(*last))})
 	}
 	byKind := map[daemon.Kind][]*child{}
@@ -125,12 +124,12 @@ func (s *Supervisor) stopOrder() [][]*child {
 	return slices.DeleteFunc(order, func(g []*child) bool { return len(g) == 0 })
 }
 
-// listenError explains why --listen cannot be had.
+// listenError explains why the --listen address is unavailable.
 func (s *Supervisor) listenError(err error) error {
 	if errors.Is(err, unix.EADDRINUSE) {
 		_, port, _ := net.SplitHostPort(s.state.Listen)
 		n, _ := strconv.Atoi(port)
-		return fault.New(fault.Busy, "--listen %s is taken%s: choose another with --listen 127.0.0.1:PORT", s.state.Listen, holder(n))
+		return fault.New(fault.Busy, "--listen %s is in use%s: choose another address with --listen 127.0.0.1:PORT", s.state.Listen, holder(n))
 	}
 	return fmt.Errorf("listen on %s: %w", s.state.Listen, err)
 }

@@ -7,18 +7,17 @@ import (
 	"golang.org/x/sys/unix"
 )
 
-// flushLimit is how long a forced end waits for mounted volumes to write what they have in memory. On a cluster that hangs, they
-// never would.
-const flushLimit = 10 * time.Second
+// flushTimeout is how long a forced stop waits for mounted volumes to write their dirty data. On a hung cluster they never finish.
+const flushTimeout = 10 * time.Second
 
-// flush writes back what mounted volumes have in memory, all at once: who has a file open there would lose it.
+// flush syncs all mounted volumes concurrently, because programs with open files there would otherwise lose data.
 func flush(mounts []string) {
 	var work sync.WaitGroup
 	for _, m := range mounts {
 		work.Go(func() {
 			fd, err := unix.Open(m, unix.O_RDONLY|unix.O_NONBLOCK|unix.O_CLOEXEC, 0)
 			if err != nil {
-				return // nothing that can be written to, either
+				return // then nothing can be written to it either
 			}
 			_ = unix.Syncfs(fd)
 			_ = unix.Close(fd)
@@ -31,6 +30,6 @@ func flush(mounts []string) {
 	}()
 	select {
 	case <-written:
-	case <-time.After(flushLimit):
+	case <-time.After(flushTimeout):
 	}
 }

@@ -15,28 +15,25 @@ import (
 	"github.com/holdfast-storage/holdfast/pkg/command"
 	"github.com/holdfast-storage/holdfast/pkg/daemon"
 	"github.com/holdfast-storage/holdfast/pkg/fault"
+	"github.com/holdfast-storage/holdfast/pkg/internal/cluster"
 	"github.com/holdfast-storage/holdfast/pkg/objectstore"
 	"github.com/holdfast-storage/holdfast/pkg/obs"
 	"github.com/holdfast-storage/holdfast/pkg/preflight"
 	"github.com/holdfast-storage/holdfast/pkg/process"
-	"github.com/holdfast-storage/holdfast/pkg/storage"
 )
 
 const (
-	waitGateway = 90 * time.Second
-	// tendEvery is how often a gateway that is wanted and does not run is tried again.
-	tendEvery = 15 * time.Second
+	gatewayTimeout = 90 * time.Second
+	// gatewayRetryInterval is the retry interval for an enabled gateway that is not running.
+	gatewayRetryInterval = 15 * time.Second
 )
 
 func gatewayRef() daemon.Ref { return daemon.Ref{Kind: daemon.RGW, ID: "a"} }
 
-// gatewayPools are what the gateway keeps everything in. It could make them itself, but with a right to make any.
-var gatewayPools = [...]pool{
-	{".rgw.root", "rgw", 8}, {"default.rgw.log", "rgw", 8}, {"default.rgw.control", "rgw", 8}, {"default.rgw.meta", "rgw", 8},
-	{"default.rgw.buckets.index", "rgw", 8}, {"default.rgw.buckets.data", "rgw", 16}, {"default.rgw.buckets.non-ec", "rgw", 8},
-}
+// gatewayPools are the pools of Ceph's default zone, which the gateway uses.
+var gatewayPools = cluster.Zone{Name: "default"}.DefaultPools()
 
-// gateway returns what the gateway is to be now; nil: there is to be none.
+// gateway returns the gateway's settings, or nil if it is disabled.
 func (s *Supervisor) gateway() *GatewayState {
 	if last := s.lastGateway(); last != nil && !last.Off {
 		return last
@@ -44,7 +41,7 @@ func (s *Supervisor) gateway() *GatewayState {
 	return nil
 }
 
-// lastGateway is what the gateway was to be last, also if it was turned off; nil: nobody has ever asked for one.
+// lastGateway returns the gateway's last settings, even if it was turned off; nil if it was never enabled.
 func (s *Supervisor) lastGateway() *GatewayState {
 	s.mu.Lock()
 	defer s.mu.Unlock()
@@ -57,12 +54,13 @@ func (s *Supervisor) lastGateway() *GatewayState {
 
 func (s *Supervisor) gatewayDir() string { return filepath.Join(s.dir, "s3") }
 
-// gatewayCA is the file that clients on other machines need to trust the gateway.
+// gatewayCA returns the path of the CA certificate that clients on other machines need in order to trust the gateway.
 func (s *Supervisor) gatewayCA() string { return filepath.Join(s.gatewayDir(), "ca.crt") }
 
 func (s *Supervisor) gatewayCertificate() string { return filepath.Join(s.gatewayDir(), "tls.pem") }
 
-// gatewayCommand has all that the gateway reads when it starts, so that one with other settings is known by its command line.
+// gatewayCommand returns the gateway's command. It includes everything that the gateway reads at startup, so that any change of settings
+// changes the command line.
 func (s *Supervisor) gatewayCommand(g GatewayState) command.Cmd {
 	cmd, frontend := s.config.Command(gatewayRef()), daemon.GatewayFrontend+"endpoint="+g.Listen
 	if pem := s.gatewayPEM(g); pem != "" {
@@ -72,7 +70,7 @@ func (s *Supervisor) gatewayCommand(g GatewayState) command.Cmd {
 	return cmd
 }
 
-// gatewayPEM is the file with the gateway's certificate and key; "": it speaks without TLS.
+// gatewayPEM returns the file with the gateway's certificate and key; "" without TLS.
 func (s *Supervisor) gatewayPEM(g GatewayState) string {
 	if g.ownCertificate() {
 		return s.gatewayCertificate()
@@ -80,23 +78,24 @@ func (s *Supervisor) gatewayPEM(g GatewayState) string {
 	return g.Certificate
 }
 
-// bringGateway is the gateway's part of bring-up. Nothing else needs it, so one that does not start keeps no cluster from being up.
-func (s *Supervisor) bringGateway(ctx context.Context) error {
-	s.changing.Lock()
-	defer s.changing.Unlock()
-	err := s.settleGateway(ctx)
+// bringUpGateway is the gateway's bring-up step. Nothing else depends on it, so its failure does not fail an existing cluster.
+func (s *Supervisor) bringUpGateway(ctx context.Context) error {
+	s.gatewayMu.Lock()
+	defer s.gatewayMu.Unlock()
+	err := s.reconcileGateway(ctx)
 	if err == nil || !s.state.Formed || ctx.Err() != nil {
 		return err
 	}
-	s.note("the gateway for S3 does not run, and is tried again: " + err.Error())
+	s.notify("the S3 gateway is not running (will retry): " + err.Error())
 	return nil
 }
 
-// settleGateway has the gateway run as it is wanted, or not at all. The caller holds changing.
-func (s *Supervisor) settleGateway(ctx context.Context) error {
+// reconcileGateway starts or stops the gateway according to its settings. The caller must hold gatewayMu.
+func (s *Supervisor) reconcileGateway(ctx context.Context) error {
 	g := s.gateway()
 	if g == nil {
-		return errors.Join(s.dismiss(ctx, gatewayRef().Name()), newChild(s.paths, gatewayRef().Name(), s.gatewayCommand(*s.lastGateway()), s.tools.Log).stop(ctx))
+		return errors.Join(s.stopChild(ctx, gatewayRef().Name()),
+			newChild(s.paths, gatewayRef().Name(), s.gatewayCommand(*s.lastGateway()), s.tools.Log).stop(ctx))
 	}
 	if err := s.startGateway(ctx, *g); err != nil {
 		return err
@@ -104,30 +103,27 @@ func (s *Supervisor) settleGateway(ctx context.Context) error {
 	if err := s.awaitGateway(ctx, *g); err != nil {
 		return err
 	}
-	s.buckets.forget()
+	s.buckets.invalidate()
 	return nil
 }
 
-// startGateway makes what the gateway needs, and starts it.
+// startGateway creates the gateway's prerequisites, and starts it.
 func (s *Supervisor) startGateway(ctx context.Context, g GatewayState) error {
 	if err := preflight.CheckGateway(); err != nil {
 		return err
 	}
 	if pem := s.gatewayPEM(g); strings.ContainsAny(pem, " ,") {
-		return fault.New(fault.Invalid, "Ceph's gateway cannot read its certificate from %s, because of the space or comma: use another path", pem)
+		return fault.New(fault.Invalid,
+			"the S3 gateway cannot read its certificate from %s, because the path contains a space or a comma: use another path", pem)
 	}
-	if err := errors.Join(s.writeConfig(ctx), s.createPools(ctx, gatewayPools[:])); err != nil {
+	if err := errors.Join(s.writeConfig(ctx), s.ensurePools(ctx, gatewayPools)); err != nil {
 		return err
 	}
-	e := daemon.Entity{Name: gatewayRef().Entity(), Caps: daemon.CapsOf(gatewayRef())}
-	key, err := s.makeUser(ctx, e.Name)
+	key, err := s.ensureUser(ctx, gatewayRef().Entity(), daemon.CapsOf(gatewayRef()))
 	if err != nil {
 		return err
 	}
-	if err := s.ensureUser(ctx, e, nil); err != nil {
-		return err
-	}
-	e.Key, e.Caps = storage.NewSecret(key), nil
+	e := daemon.Entity{Name: gatewayRef().Entity(), Key: key}
 	if err := writeIfChanged(s.paths.Keyring(e.Name), daemon.EncodeKeyring(e), 0o600); err != nil {
 		return err
 	}
@@ -140,12 +136,12 @@ func (s *Supervisor) startGateway(ctx context.Context, g GatewayState) error {
 		return err
 	}
 	name, cmd := gatewayRef().Name(), s.gatewayCommand(g)
-	if renewed { // it reads the file when it starts
-		if err := errors.Join(s.dismiss(ctx, name), newChild(s.paths, name, cmd, s.tools.Log).stop(ctx)); err != nil {
+	if renewed { // the gateway reads its certificate only at startup
+		if err := errors.Join(s.stopChild(ctx, name), newChild(s.paths, name, cmd, s.tools.Log).stop(ctx)); err != nil {
 			return err
 		}
 	}
-	if err := s.retire(ctx, name, cmd); err != nil {
+	if err := s.stopIfOutdated(ctx, name, cmd); err != nil {
 		return err
 	}
 	if _, err := process.Find(s.recordOf(name), cmd); errors.Is(err, fault.NotFound) {
@@ -154,19 +150,20 @@ func (s *Supervisor) startGateway(ctx context.Context, g GatewayState) error {
 		}
 	}
 	if err := os.MkdirAll(s.paths.Data(gatewayRef()), 0o750); err != nil {
-		return fmt.Errorf("make the directory of %s: %w", name, err)
+		return fmt.Errorf("create the directory of %s: %w", name, err)
 	}
-	_, err = s.keep(name, cmd)
+	_, err = s.supervise(name, cmd)
 	return err
 }
 
-// certifyGateway gives the gateway a certificate of the cluster's CA where it needs one that lasts longer, or is for more names, and reports whether it did.
+// certifyGateway issues a certificate from the cluster's CA if the gateway's current certificate expires soon or lacks a name. It reports
+// whether it issued one.
 func (s *Supervisor) certifyGateway(g GatewayState, names []string, addresses []net.IP) (renewed bool, err error) {
 	now := time.Now()
 	if !g.ownCertificate() {
 		return false, nil
 	}
-	server, _ := certs.ReadServer(s.gatewayCertificate()) // one that cannot be read is replaced
+	server, _ := certs.ReadServer(s.gatewayCertificate()) // an unreadable certificate is replaced
 	if server.Lasts(names, addresses).Sub(now) > certs.ServerLife/3 {
 		return false, nil
 	}
@@ -181,7 +178,7 @@ func (s *Supervisor) certifyGateway(g GatewayState, names []string, addresses []
 	if err != nil {
 		return false, err
 	}
-	if err := os.MkdirAll(s.gatewayDir(), 0o755); err != nil { // clients read the CA's certificate there
+	if err := os.MkdirAll(s.gatewayDir(), 0o755); err != nil { // clients read the CA's certificate from this directory
 		return false, fmt.Errorf("make directory: %w", err)
 	}
 	if err := writeIfChanged(s.gatewayCA(), ca.Cert, 0o644); err != nil {
@@ -190,11 +187,11 @@ func (s *Supervisor) certifyGateway(g GatewayState, names []string, addresses []
 	return true, writeIfChanged(s.gatewayCertificate(), append(pair.Cert, pair.Key...), 0o600)
 }
 
-// hostNames are the names and addresses by which clients know a listener.
+// hostNames returns the names and addresses that clients may use for a listener.
 func hostNames(listen string) ([]string, []net.IP, error) {
 	host, _, err := net.SplitHostPort(listen)
 	if err != nil {
-		return nil, nil, fault.New(fault.Invalid, "%s is no address: %w", listen, err)
+		return nil, nil, fault.New(fault.Invalid, "%s is not an address: %w", listen, err)
 	}
 	names := []string{"localhost"}
 	if name, err := os.Hostname(); err == nil && name != "localhost" {
@@ -217,12 +214,12 @@ func hostNames(listen string) ([]string, []net.IP, error) {
 	return names, addresses, nil
 }
 
-// awaitGateway waits until the gateway answers its administrator, whom it makes the first time.
+// awaitGateway waits until the gateway accepts its administrator's key. It creates the administrator the first time.
 func (s *Supervisor) awaitGateway(ctx context.Context, g GatewayState) error {
-	access := objectstore.Access{Endpoint: g.endpoint(), Address: g.local()}
+	access := objectstore.Access{Endpoint: g.endpoint(), Address: g.local(), Remote: g.remoteEndpoint()}
 	var err error
 	switch {
-	case g.Certificate != "": // whoever has issued it, it is the right one
+	case g.Certificate != "": // trust the user's certificate, whatever its issuer
 		var server certs.Server
 		server, err = certs.ReadServer(g.Certificate)
 		access.CA = server.Chain
@@ -230,7 +227,7 @@ func (s *Supervisor) awaitGateway(ctx context.Context, g GatewayState) error {
 		access.CA, err = os.ReadFile(s.gatewayCA())
 	}
 	if err != nil {
-		return fmt.Errorf("read by which certificate the gateway is known: %w", err)
+		return fmt.Errorf("read the gateway's certificate: %w", err)
 	}
 	if access.Key, err = s.gatewayAdministrator(ctx); err != nil {
 		return err
@@ -241,7 +238,7 @@ func (s *Supervisor) awaitGateway(ctx context.Context, g GatewayState) error {
 	}
 	defer store.Close()
 	log := filepath.Join(s.paths.Log(), gatewayRef().Name()+".log")
-	if err := within(ctx, waitGateway, "the gateway for S3 does not answer", log, func(ctx context.Context) (bool, error) {
+	if err := pollWithTimeout(ctx, gatewayTimeout, "the S3 gateway does not respond", log, func(ctx context.Context) (bool, error) {
 		_, err := store.Users(ctx)
 		return err == nil, err
 	}); err != nil {
@@ -250,30 +247,30 @@ func (s *Supervisor) awaitGateway(ctx context.Context, g GatewayState) error {
 	return access.Save(s.dir)
 }
 
-// tendGateway tries again to start a gateway that is wanted and that nobody keeps running.
-func (s *Supervisor) tendGateway(ctx context.Context) {
-	said := ""
-	for sleep(ctx, tendEvery) {
+// retryGateway periodically tries to start a gateway that should run and is not supervised yet.
+func (s *Supervisor) retryGateway(ctx context.Context) {
+	output := ""
+	for sleep(ctx, gatewayRetryInterval) {
 		s.mu.Lock()
 		kept := s.children[gatewayRef().Name()] != nil
 		s.mu.Unlock()
 		if kept || s.gateway() == nil || !s.isUp() {
 			continue
 		}
-		s.changing.Lock()
-		err := s.settleGateway(ctx)
-		s.changing.Unlock()
-		if err != nil && ctx.Err() == nil && err.Error() != said {
-			said = err.Error()
-			s.tools.Log.Error("the gateway for S3 does not run; will be tried again", obs.KeyError, err)
+		s.gatewayMu.Lock()
+		err := s.reconcileGateway(ctx)
+		s.gatewayMu.Unlock()
+		if err != nil && ctx.Err() == nil && err.Error() != output {
+			output = err.Error()
+			s.tools.Log.Error("the S3 gateway is not running; will retry", obs.KeyError, err)
 		}
 	}
 }
 
-// renewGateway gives the gateway a new certificate before the old one ends, and has it start anew with that.
+// renewGateway renews the gateway's certificate before it expires, and restarts the gateway.
 func (s *Supervisor) renewGateway(ctx context.Context) error {
-	s.changing.Lock()
-	defer s.changing.Unlock()
+	s.gatewayMu.Lock()
+	defer s.gatewayMu.Unlock()
 	g := s.gateway()
 	if g == nil {
 		return nil
@@ -282,11 +279,11 @@ func (s *Supervisor) renewGateway(ctx context.Context) error {
 	if err != nil || !renewed {
 		return err
 	}
-	return errors.Join(s.dismiss(ctx, gatewayRef().Name()), s.settleGateway(ctx))
+	return errors.Join(s.stopChild(ctx, gatewayRef().Name()), s.reconcileGateway(ctx))
 }
 
-// dismiss ends a child for good.
-func (s *Supervisor) dismiss(ctx context.Context, name string) error {
+// stopChild stops a child and stops supervising it.
+func (s *Supervisor) stopChild(ctx context.Context, name string) error {
 	s.mu.Lock()
 	c := s.children[name]
 	delete(s.children, name)
@@ -295,7 +292,7 @@ func (s *Supervisor) dismiss(ctx context.Context, name string) error {
 	if c == nil {
 		return nil
 	}
-	c.letGo()
-	<-c.ended // at once
+	c.cancel()
+	<-c.done // returns immediately
 	return c.stop(ctx)
 }

@@ -19,17 +19,17 @@ import (
 	"github.com/holdfast-storage/holdfast/pkg/rpc/unixhttp"
 )
 
-// GatewayState is the gateway for S3, from the first time that somebody asked for one.
+// GatewayState is the configuration of the S3 gateway. It is created when the user first requests a gateway.
 type GatewayState struct {
 	Off    bool   `json:"off,omitempty"`
 	Listen string `json:"listen"`
-	// Certificate is a PEM file with certificate and key that a person gave, and Name the host that it is for. Without one, the cluster's CA issues it where
-	// other machines reach the gateway.
+	// Certificate is the user's PEM file with a certificate and key, and Name is the certificate's host name. If the user supplies no
+	// certificate and other machines can reach the gateway, the cluster's CA issues one.
 	Certificate string `json:"certificate,omitempty"`
 	Name        string `json:"name,omitempty"`
 }
 
-// adjustGateway applies what is asked of the gateway.
+// adjustGateway applies the requested settings.
 func (s *State) adjustGateway(want localapi.Gateway) error {
 	if want == (localapi.Gateway{}) {
 		return nil
@@ -55,7 +55,7 @@ func (s *State) adjustGateway(want localapi.Gateway) error {
 		now.Certificate, now.Name = "", ""
 	default:
 		if !filepath.IsAbs(want.Certificate) {
-			return fault.New(fault.Invalid, "--s3-certificate %s: want the whole path", want.Certificate)
+			return fault.New(fault.Invalid, "--s3-certificate %s: want an absolute path", want.Certificate)
 		}
 		server, err := certs.ReadServer(want.Certificate)
 		if err != nil {
@@ -78,7 +78,7 @@ func (s *State) adjustGateway(want localapi.Gateway) error {
 	return nil
 }
 
-// gatewayPort takes a free port at the top of the cluster's window.
+// gatewayPort takes a free port at the top of the cluster's port range.
 func (s *State) gatewayPort() (int, error) {
 	for port := s.PortHigh; port > s.PortHigh-portBlock/4; port-- {
 		if err := checkPort(DefaultAddress, port); err == nil {
@@ -105,7 +105,7 @@ func (g GatewayState) local() string {
 	return net.JoinHostPort(host, port)
 }
 
-// endpoint is the gateway's URL: with a certificate of a person's by the name in that.
+// endpoint returns the gateway's URL. If the user supplied a certificate, the URL uses that certificate's host name.
 func (g GatewayState) endpoint() string {
 	switch {
 	case g.Name != "":
@@ -118,65 +118,65 @@ func (g GatewayState) endpoint() string {
 
 func (g GatewayState) port() int {
 	_, port, _ := net.SplitHostPort(g.Listen)
-	n, _ := strconv.Atoi(port) // adjustGateway takes no other
+	n, _ := strconv.Atoi(port) // adjustGateway has validated it
 	return n
 }
 
-// checkPort says who has the gateway's port.
+// checkPort fails if the gateway's port is in use. The error names the process that uses the port.
 func (g GatewayState) checkPort() error {
 	host, _, _ := net.SplitHostPort(g.Listen)
 	if err := checkPort(host, g.port()); err != nil {
-		return fmt.Errorf("the gateway for S3: %w; choose another with --s3-listen IP:PORT", err)
+		return fmt.Errorf("the S3 gateway: %w; choose another address with --s3-listen IP:PORT", err)
 	}
 	return nil
 }
 
-// handleGateway starts, changes or ends the gateway of a cluster that is up. What has begun goes on if the client leaves.
+// handleGateway starts, changes or stops the gateway of a running cluster. The change continues if the client disconnects.
 func (s *Supervisor) handleGateway(w http.ResponseWriter, r *http.Request) {
 	var want localapi.Gateway
 	if err := json.NewDecoder(http.MaxBytesReader(w, r.Body, 1<<16)).Decode(&want); err != nil {
 		http.Error(w, err.Error(), http.StatusBadRequest)
 		return
 	}
-	ctx, cancel := context.WithTimeout(context.WithoutCancel(r.Context()), 2*waitGateway)
+	ctx, cancel := context.WithTimeout(context.WithoutCancel(r.Context()), 2*gatewayTimeout)
 	defer cancel()
 	if err := s.changeGateway(ctx, want); err != nil {
 		http.Error(w, err.Error(), http.StatusConflict)
 	}
 }
 
-// changeGateway has the gateway run as a person wants it. If it does not, it goes on as it was.
+// changeGateway applies the user's settings. If the gateway does not start with them, the previous settings are restored.
 func (s *Supervisor) changeGateway(ctx context.Context, want localapi.Gateway) error {
 	if want.On {
 		if err := preflight.CheckGateway(); err != nil {
 			return err
 		}
 	}
-	s.changing.Lock()
-	defer s.changing.Unlock()
+	s.gatewayMu.Lock()
+	defer s.gatewayMu.Unlock()
 	if !s.isUp() {
 		return fault.New(fault.Unavailable, "the cluster is not up yet: `holdfast up` shows its progress")
 	}
-	before, err := s.noteGateway(func(state *State) error { return state.adjustGateway(want) })
+	before, err := s.saveGateway(func(state *State) error { return state.adjustGateway(want) })
 	if err != nil {
 		return err
 	}
-	err = s.dismiss(ctx, gatewayRef().Name()) // it reads its settings and files when it starts
+	err = s.stopChild(ctx, gatewayRef().Name()) // the gateway reads its settings and files only at startup
 	if err == nil {
-		err = s.settleGateway(ctx)
+		err = s.reconcileGateway(ctx)
 	}
 	if err == nil {
 		return nil
 	}
-	_, back := s.noteGateway(func(state *State) error {
+	_, back := s.saveGateway(func(state *State) error {
 		state.S3 = before
 		return nil
 	})
-	return errors.Join(err, back, s.dismiss(ctx, gatewayRef().Name())) // tendGateway starts it as it was
+	return errors.Join(err, back, s.stopChild(ctx, gatewayRef().Name())) // retryGateway restarts it with the old settings
 }
 
-// noteGateway puts on stable storage what the gateway is to be, and returns what it was.
-func (s *Supervisor) noteGateway(change func(*State) error) (before *GatewayState, err error) {
+// saveGateway saves the gateway's new settings and returns the previous ones.
+func (s *Supervisor) saveGateway(change func(*State) error) (before *GatewayState, err error) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	before, high := s.state.S3, s.state.PortHigh
@@ -190,7 +190,7 @@ func (s *Supervisor) noteGateway(change func(*State) error) (before *GatewayStat
 	return before, err
 }
 
-// gatewayAdministrator returns the key of the administrator, which Ceph's own tool makes.
+// gatewayAdministrator returns the admin user's key, which radosgw-admin creates.
 func (s *Supervisor) gatewayAdministrator(ctx context.Context) (objectstore.Key, error) {
 	if known, err := objectstore.Load(s.dir); err == nil {
 		return known.Key, nil

@@ -22,22 +22,17 @@ func (s *Supervisor) handleHandOver(w http.ResponseWriter, r *http.Request) {
 	}
 }
 
-// handOver ends an OSD and leaves it to the agent: it is not started here until the next `up`, and then only if it is there still.
+// handOver stops an OSD and hands it over to the agent. The supervisor does not start the OSD again until the next `up`, and then only if
+// the OSD still exists.
 func (s *Supervisor) handOver(ctx context.Context, id int) error {
 	keeper, err := s.disown(id)
 	if keeper == nil || err != nil {
 		return err
 	}
-	keeper.letGo()
-	select {
-	case <-keeper.ended:
-	case <-ctx.Done():
-		return ctx.Err()
-	}
-	return keeper.stop(ctx)
+	return keeper.release(ctx)
 }
 
-// disown writes down that an OSD is not the supervisor's any more, and returns who kept it running; nil for one that was not.
+// disown records that the supervisor no longer manages an OSD. It returns the OSD's child, or nil if there was none.
 func (s *Supervisor) disown(id int) (*child, error) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
@@ -47,7 +42,7 @@ func (s *Supervisor) disown(id int) (*child, error) {
 		return nil, nil
 	}
 	if !s.state.Formed || s.phase == localapi.StateStopping {
-		return nil, fault.New(fault.Unavailable, "the cluster is %s: %s cannot be stopped alone now", s.phase, name)
+		return nil, fault.New(fault.Unavailable, "the cluster is %s, so %s cannot be stopped individually right now", s.phase, name)
 	}
 	if !s.state.OSDs[i].HandedOver {
 		s.state.OSDs[i].HandedOver = true
@@ -57,21 +52,26 @@ func (s *Supervisor) disown(id int) (*child, error) {
 		}
 	}
 	keeper := s.children[name]
-	delete(s.children, name)
-	s.order = slices.DeleteFunc(s.order, func(n string) bool { return n == name })
+	s.forgetChild(name)
 	return keeper, nil
 }
 
-// takeBack makes those OSDs the supervisor's again that were handed over and are there still: they have grown, or their removal was given up. One that
-// was removed has lost its store, one that was replaced has another UUID. Whoever works on one of them again asks for it again.
+// forgetChild removes a child from the status. The caller holds mu.
+func (s *Supervisor) forgetChild(name string) {
+	delete(s.children, name)
+	s.order = slices.DeleteFunc(s.order, func(n string) bool { return n == name })
+}
+
+// takeBack resumes managing the OSDs that were handed over to the agent and still exist, because they were only expanded or their removal
+// was cancelled. It skips removed OSDs, which have no store, and replaced OSDs, which have a different UUID.
 func (s *Supervisor) takeBack(now osdMap) error {
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	changed := false
 	for i := range s.state.OSDs {
 		osd := &s.state.OSDs[i]
-		there := slices.ContainsFunc(now.OSDs, func(o osdEntry) bool { return o.ID == osd.ID && o.UUID == osd.UUID })
-		if osd.HandedOver && there && s.isMade(daemon.OSDRef(osd.ID)) {
+		exists := slices.ContainsFunc(now.OSDs, func(o osdEntry) bool { return o.ID == osd.ID && o.UUID == osd.UUID })
+		if osd.HandedOver && exists && s.isCreated(daemon.OSDRef(osd.ID)) {
 			osd.HandedOver, changed = false, true
 		}
 	}
@@ -81,12 +81,12 @@ func (s *Supervisor) takeBack(now osdMap) error {
 	return s.state.save(s.dir)
 }
 
-// isHandedOver reports whether a child is an OSD that is the agent's. The caller holds mu.
+// isHandedOver reports whether a child is an OSD that the agent manages. The caller holds mu.
 func (s *Supervisor) isHandedOver(name string) bool {
 	return slices.ContainsFunc(s.state.OSDs, func(o OSDState) bool { return o.HandedOver && daemon.OSDRef(o.ID).Name() == name })
 }
 
-// ownOSDs and daemons are the state's; an OSD may be handed over meanwhile.
+// ownOSDs and daemons read the state under the lock, because an OSD may be handed over at any time.
 func (s *Supervisor) ownOSDs() []OSDState {
 	s.mu.Lock()
 	defer s.mu.Unlock()

@@ -12,7 +12,8 @@ import (
 func TestTheNextUpTakesBackWhatIsThereStill(t *testing.T) {
 	dir := t.TempDir()
 	s := &Supervisor{dir: dir, paths: daemon.Paths{Dir: dir}, state: &State{OSDs: []OSDState{
-		{ID: 0, UUID: "grown", HandedOver: true}, {ID: 1, UUID: "replaced", HandedOver: true}, {ID: 2, UUID: "removed", HandedOver: true}, {ID: 3, UUID: "own"},
+		{ID: 0, UUID: "grown", HandedOver: true}, {ID: 1, UUID: "replaced", HandedOver: true}, {ID: 2, UUID: "removed", HandedOver: true},
+		{ID: 3, UUID: "own"},
 	}}}
 	for _, id := range []int{0, 1, 3} {
 		if err := os.MkdirAll(s.paths.Data(daemon.OSDRef(id)), 0o700); err != nil {

@@ -7,8 +7,7 @@ import (
 	"github.com/holdfast-storage/holdfast/pkg/rpc/localapi"
 )
 
-// hub keeps the events of the operation under way and hands them to whoever follows:
-// each follower sees all of them in order, however late it came.
+// hub stores the events of the current operation. Each subscriber gets all of them in order, even if it subscribes late.
 type hub struct {
 	mu      sync.Mutex
 	events  []localapi.Event
@@ -25,7 +24,7 @@ func (h *hub) publish(e localapi.Event) {
 	h.changed = make(chan struct{})
 }
 
-// follow calls fn for every event until it returns an error, the operation ends or ctx does.
+// follow calls fn for every event until fn returns an error, the operation ends or ctx is done.
 func (h *hub) follow(ctx context.Context, fn func(localapi.Event) error) error {
 	for next := 0; ; {
 		h.mu.Lock()

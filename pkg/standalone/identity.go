@@ -2,7 +2,6 @@ package standalone
 
 import (
 	"context"
-	"crypto/rand"
 	"errors"
 	"fmt"
 	"net"
@@ -12,26 +11,29 @@ import (
 	"strconv"
 	"strings"
 
+	"github.com/google/uuid"
+
 	"github.com/holdfast-storage/holdfast/pkg/daemon"
 	"github.com/holdfast-storage/holdfast/pkg/fault"
 	"github.com/holdfast-storage/holdfast/pkg/preflight"
 	"github.com/holdfast-storage/holdfast/pkg/rpc/localapi"
 )
 
-// found decides what a new cluster is. Nothing is written.
-func found(o Options) (*State, error) {
+// newClusterState returns the state of a new cluster. It writes nothing.
+func newClusterState(o Options) (*State, error) {
 	if err := o.setDefaults(); err != nil {
 		return nil, err
 	}
 	s := &State{Address: o.CephAddr, NodeName: nodeName(), OSDSize: o.OSDSize}
-	s.Kind, s.Version, s.FSID = localapi.IdentityKind, stateVersion, newUUID()
-	s.CSI, s.Agent, s.Listen = *o.CSI, o.Agent != nil && *o.Agent, o.Listen
+	s.Kind, s.Version, s.FSID = localapi.IdentityKind, stateVersion, uuid.NewString()
+	s.CSI, s.Listen = *o.CSI, o.Listen
+	s.chooseAgent(o.Agent)
 	count := o.OSDs
 	if len(o.Disks) > 0 {
 		count = len(o.Disks)
 	}
 	for id := range count {
-		osd := OSDState{ID: id, UUID: newUUID()}
+		osd := OSDState{ID: id, UUID: uuid.NewString()}
 		if len(o.Disks) > 0 {
 			osd.Disk = o.Disks[id]
 		}
@@ -49,18 +51,18 @@ func found(o Options) (*State, error) {
 	if host, port, _ := net.SplitHostPort(o.Listen); port == "0" {
 		s.Listen = net.JoinHostPort(host, strconv.Itoa(base+2*o.Mons))
 	}
-	if err := s.giveCoordinators(o.Coordinators); err != nil {
+	if err := s.assignCoordinatorPorts(o.Coordinators); err != nil {
 		return nil, err
 	}
 	return s, s.adjustGateway(o.S3)
 }
 
-// quorums are the numbers of which a majority can decide, and more would be of no use.
+// quorums are the supported numbers of monitors and coordinators.
 var quorums = []int{1, 3, 5}
 
 func (o *Options) setDefaults() error {
 	if len(o.Disks) > 0 && o.OSDs > 0 {
-		return fault.New(fault.Invalid, "--osds and --disk exclude each other: every disk becomes one OSD")
+		return fault.New(fault.Invalid, "--osds and --disk are mutually exclusive: every disk becomes one OSD")
 	}
 	set(&o.OSDs, DefaultOSDs)
 	set(&o.OSDSize, DefaultOSDSize)
@@ -76,9 +78,9 @@ func (o *Options) setDefaults() error {
 	case o.OSDs < 1 || o.OSDs > maxOSDs || len(o.Disks) > maxOSDs:
 		return fault.New(fault.Invalid, "--osds %d: want 1 to %d", max(o.OSDs, len(o.Disks)), maxOSDs)
 	case !slices.Contains(quorums, o.Mons):
-		return fault.New(fault.Invalid, "--mons %d: want 1, 3 or 5, so that a majority can decide", o.Mons)
+		return fault.New(fault.Invalid, "--mons %d: want 1, 3 or 5, because a quorum needs a majority", o.Mons)
 	case !slices.Contains(quorums, o.Coordinators):
-		return fault.New(fault.Invalid, "--coordinators %d: want 1, 3 or 5, so that a majority can decide", o.Coordinators)
+		return fault.New(fault.Invalid, "--coordinators %d: want 1, 3 or 5, because a quorum needs a majority", o.Coordinators)
 	case o.OSDSize < MinOSDSize:
 		return fault.New(fault.Invalid, "--osd-size %s: want at least %s", o.OSDSize, MinOSDSize)
 	case net.ParseIP(o.CephAddr) == nil:
@@ -94,10 +96,11 @@ func set[T comparable](field *T, value T) {
 	}
 }
 
-// adjust applies what may change on a later `up` and refuses what may not.
+// adjust applies the options of a later `up`. It refuses changes to settings that are fixed when the cluster is created.
 func (s *State) adjust(o Options) error {
-	mismatch := func(flag string, asked, has any) error {
-		return fault.New(fault.Precondition, "%s %v: the cluster in %s was made with %v, and that cannot be changed by `up`; leave the flag out", flag, asked, o.DataDir, has)
+	mismatch := func(flag string, request, has any) error {
+		return fault.New(fault.Precondition, "%s %v: the cluster in %s was created with %v, and that cannot be changed by `up`; omit the flag",
+			flag, request, o.DataDir, has)
 	}
 	var disks []string
 	files := 0
@@ -118,7 +121,7 @@ func (s *State) adjust(o Options) error {
 	case o.Coordinators != 0 && len(s.Coordinators) > 0 && o.Coordinators != len(s.Coordinators):
 		return mismatch("--coordinators", o.Coordinators, len(s.Coordinators))
 	case o.Coordinators != 0 && !slices.Contains(quorums, o.Coordinators):
-		return fault.New(fault.Invalid, "--coordinators %d: want 1, 3 or 5, so that a majority can decide", o.Coordinators)
+		return fault.New(fault.Invalid, "--coordinators %d: want 1, 3 or 5, because a quorum needs a majority", o.Coordinators)
 	case o.CephAddr != "" && o.CephAddr != s.Address:
 		return mismatch("--ceph-addr", o.CephAddr, s.Address)
 	case len(o.Disks) > 0 && !slices.Equal(o.Disks, disks):
@@ -143,9 +146,7 @@ func (s *State) adjust(o Options) error {
 	if o.CSI != nil {
 		s.CSI = *o.CSI
 	}
-	if o.Agent != nil {
-		s.Agent = *o.Agent
-	}
+	s.chooseAgent(o.Agent)
 	if err := s.adjustGateway(o.S3); err != nil {
 		return err
 	}
@@ -153,12 +154,12 @@ func (s *State) adjust(o Options) error {
 		return nil
 	}
 	set(&o.Coordinators, DefaultCoordinators)
-	return s.giveCoordinators(o.Coordinators)
+	return s.assignCoordinatorPorts(o.Coordinators)
 }
 
-// establish loads the state of the directory, or founds a cluster and puts it on stable
-// storage. note is something that the person should know.
-func establish(ctx context.Context, o Options) (s *State, note string, err error) {
+// loadOrCreateState loads the directory's state, or creates and saves the state of a new cluster. The note result is a message for the
+// user.
+func loadOrCreateState(ctx context.Context, o Options) (s *State, note string, err error) {
 	s, err = loadState(o.DataDir)
 	if err == nil {
 		if o.Disks, err = resolve(ctx, o.Disks, s.OSDs); err != nil {
@@ -176,17 +177,18 @@ func establish(ctx context.Context, o Options) (s *State, note string, err error
 		return nil, "", err
 	}
 	if _, err := os.Stat((daemon.Paths{Dir: o.DataDir}).Containers()); err == nil {
-		return nil, "", fault.New(fault.Precondition, "%s has the OSDs of a Ceph cluster whose daemons run in containers: choose another --data-dir", o.DataDir)
+		return nil, "", fault.New(fault.Precondition,
+			"%s has the OSDs of a Ceph cluster whose daemons run in containers: choose another --data-dir", o.DataDir)
 	}
 	if o.Disks, err = resolve(ctx, o.Disks, nil); err != nil {
 		return nil, "", err
 	}
-	if s, err = found(o); err != nil {
+	if s, err = newClusterState(o); err != nil {
 		return nil, "", err
 	}
 	identities, err := checkBlankDisks(ctx, o.Disks)
 	if err != nil {
-		return nil, "", err
+		return nil, "", adviseRescue(ctx, o, err)
 	}
 	for i, identity := range identities { // every disk is an OSD, in this order
 		s.OSDs[i].DiskID = identity
@@ -204,31 +206,25 @@ func establish(ctx context.Context, o Options) (s *State, note string, err error
 	if note, err = preflight.CheckSpace(o.DataDir, free, files, s.OSDSize); err != nil {
 		return nil, "", err
 	}
+	if files > 0 {
+		note = strings.TrimSpace(note + "\n" + earlierClusterNote(ctx, o.DataDir))
+	}
 	return s, note, s.save(o.DataDir)
 }
 
-var notInName = regexp.MustCompile(`[^a-zA-Z0-9.-]+`)
+var invalidNameChars = regexp.MustCompile(`[^a-zA-Z0-9.-]+`)
 
-// nodeName is what this machine is called in CRUSH and towards CSI, for ever: the
-// cluster keeps it when the host's name changes.
+// nodeName is this machine's name in CRUSH and CSI. The cluster keeps it if the host name changes.
 func nodeName() string {
 	name, err := os.Hostname()
 	if err != nil {
 		name = ""
 	}
 	short, _, _ := strings.Cut(name, ".")
-	if short = strings.Trim(notInName.ReplaceAllString(short, "-"), "-."); short == "" {
+	if short = strings.Trim(invalidNameChars.ReplaceAllString(short, "-"), "-."); short == "" {
 		return "localhost"
 	}
 	return strings.ToLower(short)
-}
-
-// newUUID returns a random UUID (RFC 9562, version 4).
-func newUUID() string {
-	var b [16]byte
-	_, _ = rand.Read(b[:]) // never fails: crypto/rand's documentation
-	b[6], b[8] = b[6]&0x0f|0x40, b[8]&0x3f|0x80
-	return fmt.Sprintf("%x-%x-%x-%x-%x", b[0:4], b[4:6], b[6:8], b[8:10], b[10:16])
 }
 
 // store returns the file or disk that an OSD keeps its data on.

@@ -7,17 +7,18 @@ import (
 	"fmt"
 	"io/fs"
 	"os"
-	"path/filepath"
 	"time"
 
 	"github.com/holdfast-storage/holdfast/pkg/daemon"
 	"github.com/holdfast-storage/holdfast/pkg/durable"
 	"github.com/holdfast-storage/holdfast/pkg/fault"
+	"github.com/holdfast-storage/holdfast/pkg/internal/passphrase"
 	"github.com/holdfast-storage/holdfast/pkg/storage"
 )
 
-// keysMade: the boot keyring is written last, from all the others.
-func (s *Supervisor) keysMade(context.Context) (bool, error) {
+// keysExist reports whether all keys exist. It checks only the boot keyring, because that file is assembled from all the other keys and is
+// written last.
+func (s *Supervisor) keysExist(context.Context) (bool, error) {
 	_, err := os.Stat(s.paths.BootKeyring())
 	if errors.Is(err, fs.ErrNotExist) {
 		return false, nil
@@ -25,20 +26,22 @@ func (s *Supervisor) keysMade(context.Context) (bool, error) {
 	return err == nil, err
 }
 
-// makeKeys makes a key for every entity, or reads the one that an earlier attempt left,
-// and puts them all with their capabilities into the monitors' first keyring.
-func (s *Supervisor) makeKeys(context.Context) error {
-	if err := os.MkdirAll(s.paths.Keys(), 0o700); err != nil {
-		return fmt.Errorf("make directory for keys: %w", err)
+func (s *Supervisor) createKeys(context.Context) error { return writeKeys(s.config, s.daemons()) }
+
+// writeKeys creates a key for every entity that has no key file, and writes the monitors' first keyring.
+func writeKeys(config daemon.Config, daemons []daemon.Ref) error {
+	paths := config.Paths
+	if err := os.MkdirAll(paths.Keys(), 0o700); err != nil {
+		return fmt.Errorf("create directory for keys: %w", err)
 	}
-	entities := daemon.Entities(s.daemons())
+	entities := daemon.Entities(daemons)
 	for i, e := range entities {
-		key, err := s.readKey(e.Name)
+		key, err := readKey(paths, e.Name)
 		if errors.Is(err, fault.NotFound) {
-			if key, err = daemon.NewKey(rand.Reader, time.Now(), e.KeyType(s.config.Ceph)); err != nil {
+			if key, err = daemon.NewKey(rand.Reader, time.Now(), e.KeyType(config.Ceph)); err != nil {
 				return err
 			}
-			err = durable.WriteFile(s.paths.Keyring(e.Name), daemon.EncodeKeyring(daemon.Entity{Name: e.Name, Key: key}), 0o600)
+			err = durable.WriteFile(paths.Keyring(e.Name), daemon.EncodeKeyring(daemon.Entity{Name: e.Name, Key: key}), 0o600)
 		}
 		if err != nil {
 			return err
@@ -46,18 +49,21 @@ func (s *Supervisor) makeKeys(context.Context) error {
 		entities[i].Key = key
 	}
 	// the monitors share one key; each looks for it under its own name
-	for _, m := range s.config.Monitors {
-		if err := durable.WriteFile(s.paths.Keyring(m.Ref.Name()), daemon.EncodeKeyring(daemon.Entity{Name: daemon.Monitors, Key: entities[0].Key}), 0o600); err != nil {
+	for _, m := range config.Monitors {
+		if err := durable.WriteFile(paths.Keyring(m.Ref.Name()), daemon.EncodeKeyring(daemon.Entity{Name: daemon.Monitors, Key: entities[0].Key}),
+			0o600); err != nil {
 			return err
 		}
 	}
-	return durable.WriteFile(s.paths.BootKeyring(), daemon.EncodeKeyring(entities...), 0o600)
+	return durable.WriteFile(paths.BootKeyring(), daemon.EncodeKeyring(entities...), 0o600)
 }
 
-func (s *Supervisor) readKey(entity string) (storage.Secret, error) {
-	data, err := os.ReadFile(s.paths.Keyring(entity))
+func (s *Supervisor) readKey(entity string) (storage.Secret, error) { return readKey(s.paths, entity) }
+
+func readKey(paths daemon.Paths, entity string) (storage.Secret, error) {
+	data, err := os.ReadFile(paths.Keyring(entity))
 	if errors.Is(err, fs.ErrNotExist) {
-		return storage.Secret{}, fault.New(fault.NotFound, "there is no key of %s", entity)
+		return storage.Secret{}, fault.New(fault.NotFound, "no key found for %s", entity)
 	}
 	if err != nil {
 		return storage.Secret{}, fmt.Errorf("read key of %s: %w", entity, err)
@@ -65,17 +71,15 @@ func (s *Supervisor) readKey(entity string) (storage.Secret, error) {
 	return daemon.ParseKeyring(data, entity)
 }
 
-// passphrase returns what the keys of encrypted volumes are wrapped by, made by the first call.
-// Without the file the volumes cannot be opened.
-func (s *Supervisor) passphrase() (storage.Secret, error) {
-	path := filepath.Join(s.paths.Keys(), "encryption.passphrase")
-	data, err := os.ReadFile(path)
-	if errors.Is(err, fs.ErrNotExist) {
-		data = []byte(rand.Text())
-		err = writeIfChanged(path, data, 0o600)
+// passphrases returns the passphrases that wrap the keys of encrypted volumes. The first call creates a passphrase. If the passphrase file
+// is lost, the volumes cannot be opened.
+func (s *Supervisor) passphrases() (passphrase.Pair, error) {
+	stored, err := passphrase.Read(s.dir)
+	if !errors.Is(err, fault.NotFound) {
+		return stored, err
 	}
-	if err != nil {
-		return storage.Secret{}, fmt.Errorf("passphrase of encrypted volumes: %w", err)
+	if err := durable.WriteFile(passphrase.Path(s.dir), []byte(rand.Text()), 0o600); err != nil {
+		return stored, fmt.Errorf("create the passphrase of encrypted volumes: %w", err)
 	}
-	return storage.NewSecret(string(data)), nil
+	return passphrase.Read(s.dir)
 }

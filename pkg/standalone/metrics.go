@@ -1,6 +1,7 @@
 package standalone
 
 import (
+	"cmp"
 	"context"
 	"fmt"
 	"maps"
@@ -8,37 +9,38 @@ import (
 	"path/filepath"
 	"time"
 
-	"github.com/holdfast-storage/holdfast/pkg/ceph/survey"
+	"github.com/holdfast-storage/holdfast/pkg/csiclient"
 	"github.com/holdfast-storage/holdfast/pkg/health"
+	"github.com/holdfast-storage/holdfast/pkg/internal/cluster"
 	"github.com/holdfast-storage/holdfast/pkg/metrics"
 	"github.com/holdfast-storage/holdfast/pkg/obs"
 	"github.com/holdfast-storage/holdfast/pkg/rpc/localapi"
 	"github.com/holdfast-storage/holdfast/pkg/rpc/unixhttp"
+	"github.com/holdfast-storage/holdfast/pkg/storage"
 )
 
 var (
-	hostFree       = metrics.Describe("holdfast_host_free_bytes", "Free space of the file system below the data directory.")
+	hostFree       = metrics.Describe("holdfast_host_free_bytes", "Free space on the file system that contains the data directory.")
 	volumesByKind  = metrics.Describe("holdfast_volumes", "Number of CSI volumes.", "driver")
 	daemonRestarts = metrics.Describe("holdfast_daemon_restarts_total", "Restarts of a daemon since the supervisor started.", "daemon")
-	daemonState    = metrics.Describe("holdfast_daemon_state", "1 for the state that a daemon is in.", "daemon", "state")
-	daemonUptime   = metrics.Describe("holdfast_daemon_uptime_seconds", "For how long a daemon has been running.", "daemon")
-	csiScrapeUp    = metrics.Describe("holdfast_csi_scrape_up", "Whether the CSI services gave their metrics.")
+	daemonState    = metrics.Describe("holdfast_daemon_state", "1 for the current state of each daemon.", "daemon", "state")
+	daemonUptime   = metrics.Describe("holdfast_daemon_uptime_seconds", "How long a daemon has been running.", "daemon")
+	volumeMounted  = metrics.Describe("holdfast_volume_mounted",
+		"1 if a volume that should be mounted on this machine is mounted and works.", "volume", "driver")
+	writeProbeSuccess = metrics.Describe("holdfast_write_probe_success", "1 if a test write has completed in the last 15 seconds.")
+	csiScrapeUp       = metrics.Describe("holdfast_csi_scrape_up", "Whether the metrics of the CSI services could be scraped.")
 )
 
-// figures are those of the last look, with what the supervisor knows beside Ceph.
+// figures combines the last observation with the supervisor's own data.
 func (s *Supervisor) figures(st *localapi.Status) metrics.Cluster {
 	seen, _, _ := s.watch.snapshot()
-	now := survey.Look{Status: seen.report.Status, OSDs: seen.osds, Pools: seen.pools, Usage: seen.usage}
-	c := now.Figures()
-	c.FSID, c.DataDir, c.Health, c.Age, c.Checks = st.FSID, st.DataDir, health.Level(st.Health), st.AgeSeconds, nil
-	for _, check := range st.Checks {
-		c.Checks = append(c.Checks, metrics.Check{Code: check.Code, Severity: check.Severity, Ceph: check.Ceph})
-	}
+	c := seen.Figures(cluster.Report{Health: health.Level(st.Health), Checks: st.Checks})
+	c.FSID, c.DataDir, c.Age = st.FSID, st.DataDir, st.AgeSeconds
 	return c
 }
 
-// tellHost tells what is of this machine.
-func tellHost(v metrics.Values, st *localapi.Status) {
+// setHostMetrics sets the metrics of this machine.
+func setHostMetrics(v metrics.Values, st *localapi.Status) {
 	if st.AgeSeconds >= 0 {
 		v.Set(hostFree, float64(st.Capacity.HostFree))
 	}
@@ -54,23 +56,37 @@ func tellHost(v metrics.Values, st *localapi.Status) {
 	}
 }
 
-// metricsSocket is where a child tells its metrics.
+// reportProbes adds the results of the supervisor's own tests.
+func (s *Supervisor) reportProbes(v metrics.Values) {
+	v.Set(writeProbeSuccess, metrics.Truth(s.probeResult() == health.ProbeWritten))
+	for _, m := range s.mounts.snapshot() {
+		if m.Volume.ID != "" && (len(m.Targets) > 0 || m.State != csiclient.MountWorks) {
+			v.Set(volumeMounted, metrics.Truth(m.State == csiclient.MountWorks), cmp.Or(m.Volume.Name, m.Volume.ID), driverLabel[m.Volume.Driver])
+		}
+	}
+}
+
+var driverLabel = map[storage.Driver]string{storage.RBD: "rbd", storage.CephFS: "cephfs"}
+
+// metricsSocket is the socket on which a child serves its metrics.
 func (s *Supervisor) metricsSocket(child string) string {
 	return filepath.Join(s.paths.Run(), child+"-metrics.sock")
 }
 
-// metricsOf is the flag that says so to the child.
+// metricsOf returns a child's metrics socket in the form that the child's flag expects.
 func (s *Supervisor) metricsOf(child string) string { return "unix://" + s.metricsSocket(child) }
 
-// coordinatorWithin is how long a coordinator may take to tell its metrics: the leader may wait for Ceph. Prometheus gives a page ten seconds.
-const coordinatorWithin = 7 * time.Second
+// coordinatorScrapeTimeout is the timeout for a coordinator's metrics: the leader may wait for Ceph. Prometheus waits ten seconds by
+// default.
+const coordinatorScrapeTimeout = 7 * time.Second
 
-// sources are all processes of the cluster that have metrics. The role is what holdfastd calls the service.
+// sources lists all of the cluster's processes that have metrics. The role label is holdfastd's name for the service.
 func (s *Supervisor) sources() []metrics.Source {
 	list := []metrics.Source{{Labels: map[string]string{"role": "standalone"}, Read: metrics.Own(func(ctx context.Context, v metrics.Values) {
 		st := s.Status(ctx)
 		s.figures(st).Tell(v)
-		tellHost(v, st)
+		setHostMetrics(v, st)
+		s.reportProbes(v)
 	})}}
 	add := func(child string, within time.Duration, labels map[string]string) {
 		fetch := metrics.Fetch(unixhttp.NewClient(s.metricsSocket(child)), "http://"+child+"/metrics")
@@ -85,22 +101,23 @@ func (s *Supervisor) sources() []metrics.Source {
 		list = append(list, metrics.Source{Labels: labels, Read: read})
 	}
 	if s.state.CSI {
-		add(childCSI, askWithin, map[string]string{"role": "csi"})
+		add(childCSI, statusPollTimeout, map[string]string{"role": "csi"})
 	}
-	if s.state.Agent {
-		add(childAgent, askWithin, map[string]string{"role": "agent"})
+	if s.runsAgent() {
+		add(childAgent, statusPollTimeout, map[string]string{"role": "agent"})
 	}
 	for _, c := range s.state.Coordinators {
-		add(childCoordinator(c), coordinatorWithin, map[string]string{"role": "coordinator", "member": c.Name})
+		add(childCoordinator(c), coordinatorScrapeTimeout, map[string]string{"role": "coordinator", "member": c.Name})
 	}
 	return list
 }
 
-// withCSIUp adds whether the services answered, by a name of their own.
+// withCSIUp adds a separate metric for whether the CSI services responded.
 func withCSIUp(read func(context.Context) (metrics.Families, error)) func(context.Context) (metrics.Families, error) {
 	return func(ctx context.Context) (metrics.Families, error) {
 		page, err := read(ctx)
-		all, _ := metrics.Own(func(_ context.Context, v metrics.Values) { v.Set(csiScrapeUp, metrics.Truth(err == nil)) })(ctx) // cannot fail with one value
+		// cannot fail with one value
+		all, _ := metrics.Own(func(_ context.Context, v metrics.Values) { v.Set(csiScrapeUp, metrics.Truth(err == nil)) })(ctx)
 		maps.Copy(all, page)
 		return all, err
 	}
@@ -108,14 +125,14 @@ func withCSIUp(read func(context.Context) (metrics.Families, error)) func(contex
 
 func (s *Supervisor) handleMetrics(w http.ResponseWriter, r *http.Request) {
 	page, err := metrics.Join(r.Context(), s.sources())
-	if err != nil { // the page says it, too
-		s.tools.Log.Debug("metrics are not complete", obs.KeyError, err)
+	if err != nil { // the metrics report it too
+		s.tools.Log.Debug("metrics are incomplete", obs.KeyError, err)
 	}
 	w.Header().Set("Content-Type", metrics.ContentType())
-	_ = page.Write(w) // its only error: the client went away
+	_ = page.Write(w) // fails only if the client disconnects
 }
 
-// handleHealthz tells whether the cluster can be used: 200, or 503 and why not.
+// handleHealthz responds with 200 if the cluster is usable, otherwise with 503 and the reason.
 func (s *Supervisor) handleHealthz(w http.ResponseWriter, r *http.Request) {
 	st := s.Status(r.Context())
 	if st.State != localapi.StateUp || st.Health == localapi.HealthErr || st.Health == localapi.HealthUnknown {

@@ -16,19 +16,18 @@ import (
 	"github.com/holdfast-storage/holdfast/pkg/process"
 )
 
-// usage is what this machine has of the cluster's volumes: found in the kernel's own
-// tables, so that it holds also when no service of ours can be asked.
+// usage lists the cluster's volumes that are in use on this machine. The data comes from the kernel's tables, so it is available even when
+// no service is running.
 type usage struct {
-	mounts  []string // mount points of volumes, innermost last
-	roots   []string // mount points of user-space attachers, below DIR/run
-	loops   []string // loop devices on attached images
-	mapped  []string // kernel RBD devices ("0" for /dev/rbd0)
-	bare    []string // devices of those two that are mounted nowhere: raw block volumes
-	helpers []process.Process
+	mounts     []string // mount points of volumes, innermost last
+	roots      []string // mount points of user-space attachers, below DIR/run
+	loops      []string // loop devices on attached images
+	mapped     []string // kernel RBD devices ("0" for /dev/rbd0)
+	rawDevices []string // unmounted loop and RBD devices, which are raw block volumes
+	helpers    []process.Process
 }
 
-// find what is in use. Every device that an attachment of this cluster gives rise to is
-// followed to all the places where it is mounted.
+// usage follows each device of this cluster's attachments to all its mount points.
 func (s *Supervisor) usage() (usage, error) {
 	var u usage
 	all, err := mountinfo.GetMounts(nil)
@@ -72,15 +71,16 @@ func (s *Supervisor) usage() (usage, error) {
 			delete(blocks, number)
 		}
 	}
-	u.bare = slices.Sorted(maps.Values(blocks))
+	u.rawDevices = slices.Sorted(maps.Values(blocks))
 	u.helpers, err = process.All(s.paths.Run(), func(p process.Process) bool {
-		return len(p.Args) > 1 && slices.Contains(helperPrograms[:], filepath.Base(p.Args[0])) && strings.Contains(strings.Join(p.Args[1:], "\x00"), below)
+		return len(p.Args) > 1 && slices.Contains(helperPrograms[:], filepath.Base(p.Args[0])) &&
+			strings.Contains(strings.Join(p.Args[1:], "\x00"), below)
 	})
 	return u, err
 }
 
-// stagingPaths are where the node service has staged volumes, by its own records: the
-// mount of a ceph-fuse is handed over to its staging path and is nowhere else.
+// stagingPaths reads the staging paths from the node service's records. A ceph-fuse mount is moved to its staging path and exists nowhere
+// else.
 func (s *Supervisor) stagingPaths() map[string]bool {
 	paths := map[string]bool{}
 	files, _ := filepath.Glob(filepath.Join(s.nodeDir(), "*", "*.json")) // DIR/<driver>/<volume>.json
@@ -131,7 +131,8 @@ func (s *Supervisor) mappedImages() []string {
 	return list
 }
 
-// kernelCephFS: the source of a kernel mount names the monitors or the fsid (mount.ceph(8)).
+// kernelCephFS reports whether m is a kernel mount of this cluster's CephFS. The source of such a mount names the monitors or the fsid
+// (mount.ceph(8)).
 func (s *Supervisor) kernelCephFS(m *mountinfo.Info) bool {
 	if m.FSType != "ceph" {
 		return false

@@ -10,49 +10,22 @@ import (
 
 	"github.com/holdfast-storage/holdfast/pkg/daemon"
 	"github.com/holdfast-storage/holdfast/pkg/fault"
+	"github.com/holdfast-storage/holdfast/pkg/internal/cephadmin"
+	"github.com/holdfast-storage/holdfast/pkg/internal/cluster"
 	"github.com/holdfast-storage/holdfast/pkg/obs/codes"
 	"github.com/holdfast-storage/holdfast/pkg/process"
 )
 
-// ciphers are the types of keys by their use: none of monitors that know one type alone.
-type ciphers struct {
-	Service   cipher   `json:"auth_service_cipher"` // of the tickets that clients show to daemons
-	Preferred cipher   `json:"auth_preferred_cipher"`
-	Allowed   []cipher `json:"auth_allowed_ciphers"`
-}
-
-type cipher struct {
-	Type daemon.KeyType `json:"value"`
-}
-
-// newerKeys asks for the monitors' types of keys. newest is the one that this Ceph prefers, 0 if the monitors do not allow it.
-func (s *Supervisor) newerKeys(ctx context.Context) (now ciphers, newest daemon.KeyType, err error) {
-	err = s.monJSON(ctx, "mon dump", nil, &now)
-	if t := s.config.Ceph.KeyType(); slices.Contains(now.Allowed, cipher{t}) {
-		newest = t
-	}
-	return now, newest, err
-}
-
-// prefer sets one of the monitors' types of keys.
-func (s *Supervisor) prefer(ctx context.Context, use string, now, want daemon.KeyType) error {
-	if now == want {
-		return nil
-	}
-	if _, err := s.mon(ctx, "mon set", map[string]any{"name": use, "value": want.String()}); err != nil {
-		return fmt.Errorf("set %s to %s: %w", use, want, err)
-	}
-	return nil
-}
-
-// renewKeys gives daemons that do not run keys of the newest type, after an upgrade to a Ceph that knows it. Nobody but the daemon has its key, so that
-// nothing else has to hear of it; when this is cut off, the next fetchKeys finds the key that the monitors have.
-func (s *Supervisor) renewKeys(ctx context.Context, keys map[string]string) error {
-	now, newest, err := s.newerKeys(ctx)
-	if err != nil || newest == 0 {
+// renewKeys gives stopped daemons keys of the newest type, after an upgrade to a Ceph version that supports that type. Each key is used
+// only by its daemon, so nothing else needs an update. If renewKeys is interrupted, the next fetchKeys gets the current key from the
+// monitors.
+func (s *Supervisor) renewKeys(ctx context.Context, c cephadmin.Conn, keys map[string]string) error {
+	newest := s.config.Ceph.KeyType()
+	types, err := cluster.ReadKeyTypes(ctx, c)
+	if err != nil || !types.Allows(newest) {
 		return err
 	}
-	away, err := s.elsewhere(ctx)
+	away, err := s.remoteOSDs(ctx)
 	if err != nil {
 		return err
 	}
@@ -67,13 +40,13 @@ func (s *Supervisor) renewKeys(ctx context.Context, keys map[string]string) erro
 			continue
 		}
 		if _, err := process.Find(s.recordOf(r.Name()), s.config.Command(r)); !errors.Is(err, fault.NotFound) {
-			continue // it runs, with the key that it has
+			continue // the daemon is running and keeps its current key
 		}
-		renewedKey, err := s.renewKey(ctx, r.Entity(), newest)
+		renewedKey, err := cluster.RotateKey(ctx, c, r.Entity(), newest)
 		if err != nil {
 			return err
 		}
-		if _, err := s.keepKey(r.Entity(), renewedKey); err != nil {
+		if _, err := s.updateKeyFile(r.Entity(), renewedKey.Reveal()); err != nil {
 			return err
 		}
 		renewed = append(renewed, r.Name())
@@ -81,18 +54,20 @@ func (s *Supervisor) renewKeys(ctx context.Context, keys map[string]string) erro
 	if len(renewed) == 0 {
 		return nil
 	}
-	s.note(fmt.Sprintf("%s have keys of the newer type %s now", strings.Join(renewed, ", "), newest))
+	s.notify(fmt.Sprintf("%s now have keys of the newer type %s", strings.Join(renewed, ", "), newest))
 	if users := olderUsers(keys); len(users) > 0 {
-		s.note(fmt.Sprintf("%s have older keys still, since others may know those: `holdfast explain %s` tells how to renew them", strings.Join(users, ", "), codes.KeysOld))
+		s.notify(
+			fmt.Sprintf("%s still have keys of an older type, because clients may be using them: `holdfast explain %s` shows how to renew the keys",
+				strings.Join(users, ", "), codes.KeysOld))
 	}
-	return s.prefer(ctx, "auth_preferred_cipher", now.Preferred.Type, newest)
+	return types.Prefer(ctx, c, newest)
 }
 
-// elsewhere are the OSDs that run on other machines. A disk that was moved leaves its OSD's directory here, and the daemon knows no other key than the
-// one that it started with.
-func (s *Supervisor) elsewhere(ctx context.Context) ([]daemon.Ref, error) {
-	var now osdMap
-	if err := s.monJSON(ctx, "osd dump", nil, &now); err != nil {
+// remoteOSDs lists the OSDs that run on other machines. An OSD whose disk was moved still has a directory on this machine, but its key must
+// not be renewed, because the remote daemon knows only the key that it started with.
+func (s *Supervisor) remoteOSDs(ctx context.Context) ([]daemon.Ref, error) {
+	now, err := s.osdDump(ctx)
+	if err != nil {
 		return nil, err
 	}
 	var away []daemon.Ref
@@ -105,21 +80,7 @@ func (s *Supervisor) elsewhere(ctx context.Context) ([]daemon.Ref, error) {
 	return away, nil
 }
 
-// renewKey has the monitors make a new key for an entity, and returns it.
-func (s *Supervisor) renewKey(ctx context.Context, entity string, t daemon.KeyType) (string, error) {
-	var answer []struct {
-		Key string `json:"key"`
-	}
-	if err := s.monJSON(ctx, "auth rotate", map[string]any{"entity": entity, "key_type": t.String()}, &answer); err != nil {
-		return "", fmt.Errorf("renew the key of %s: %w", entity, err)
-	}
-	if len(answer) != 1 {
-		return "", fmt.Errorf("renew the key of %s: the monitors answered with %d keys", entity, len(answer))
-	}
-	return answer[0].Key, nil
-}
-
-// olderUsers are Holdfast's own with a key of the older type that is not needed.
+// olderUsers lists Holdfast's users that still have a key of the older type although they could use the newer type.
 func olderUsers(keys map[string]string) []string {
 	var list []string
 	for _, name := range []string{daemon.Admin, daemon.Coordinator, daemon.Provisioner} {
@@ -128,13 +89,4 @@ func olderUsers(keys map[string]string) []string {
 		}
 	}
 	return list
-}
-
-// signAnew has the monitors sign what clients show to daemons by keys of the newest type, which all daemons must know.
-func (s *Supervisor) signAnew(ctx context.Context) error {
-	now, newest, err := s.newerKeys(ctx)
-	if err != nil || newest == 0 {
-		return err
-	}
-	return s.prefer(ctx, "auth_service_cipher", now.Service.Type, newest)
 }

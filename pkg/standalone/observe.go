@@ -7,9 +7,7 @@ import (
 	"sync"
 	"time"
 
-	"github.com/holdfast-storage/holdfast/pkg/ceph"
-	"github.com/holdfast-storage/holdfast/pkg/ceph/survey"
-	"github.com/holdfast-storage/holdfast/pkg/headroom"
+	"github.com/holdfast-storage/holdfast/pkg/internal/cluster"
 	"github.com/holdfast-storage/holdfast/pkg/obs"
 	"github.com/holdfast-storage/holdfast/pkg/preflight"
 	"github.com/holdfast-storage/holdfast/pkg/rpc/localapi"
@@ -18,39 +16,40 @@ import (
 )
 
 const (
-	observeEvery  = 2 * time.Second
-	countEvery    = 15 * time.Second
-	freshEnough   = time.Second     // a status asks Ceph again when the last look is older
-	observeWithin = 5 * time.Second // one look
-	askWithin     = 2 * time.Second // a status that asks again
-	staleAfter    = survey.StaleAfter
+	observeInterval = 2 * time.Second
+	// idleObserveInterval is the polling interval of a running cluster while no status is requested. It is long because the monitors log
+	// each command.
+	idleObserveInterval = time.Minute
+	countInterval       = 15 * time.Second
+	maxObservationAge   = time.Second     // a status request polls again if the observation is older than this
+	observeTimeout      = 5 * time.Second // timeout of one poll
+	statusPollTimeout   = 2 * time.Second // timeout of a poll for a status request
+	staleAfter          = cluster.StaleAfter
 )
 
-// observation is what one look at the cluster found.
+// observation is a snapshot of Ceph, with the state of this machine at that time.
 type observation struct {
-	at       time.Time // zero: never
-	report   cephReport
-	osds     osdMap
-	pools    []ceph.PoolInfo
-	usage    map[int]osdUsage
+	cluster.Snapshot
+
 	hostFree storage.Bytes
-	copies   copiesSeen
+	dead     []deadDisk
 }
 
-// observer looks at the cluster again and again and keeps the last good look: whoever
-// asks gets that, with its age, also when the monitors do not answer.
+// observer polls the cluster and keeps the last good observation. Callers get it with its age, even if the monitors do not respond.
 type observer struct {
-	s *Supervisor
+	s    *Supervisor
+	ceph cluster.Observer
 
-	admitted []string // pools for RBD that there were when the CSI users last got their rights; of run alone
+	// The RBD pools at the last update of the CSI users' caps. Only the run method uses this field.
+	admitted []string
 
-	ratios time.Time // when the full ratio was last looked after; of run alone
+	ratioCheckedAt time.Time // when the full ratio was last checked; used only by run()
 
-	looking sync.Mutex // one look at a time
+	pollMu sync.Mutex // one poll at a time
 
 	mu        sync.Mutex
 	last      observation
-	err       error // of the last look
+	err       error // the error of the last poll
 	volumes   localapi.Volumes
 	orphans   int
 	counted   time.Time
@@ -58,21 +57,27 @@ type observer struct {
 }
 
 func newObserver(s *Supervisor) *observer {
-	return &observer{s: s, volumes: localapi.Volumes{RBD: -1, CephFS: -1}}
+	return &observer{
+		s: s, ceph: cluster.Observer{SharedDisks: s.sharedDisks, Propose: s.withoutPolicy}, volumes: localapi.Volumes{RBD: -1, CephFS: -1},
+	}
 }
 
-// run looks until ctx ends.
+// run polls until ctx ends.
 func (o *observer) run(ctx context.Context) {
-	for sleep(ctx, observeEvery) {
-		err := o.look(ctx, observeWithin)
-		if err != nil && ctx.Err() == nil {
-			o.s.tools.Log.Debug("could not look at the cluster", obs.KeyError, err)
+	for sleep(ctx, observeInterval) {
+		if last, _, err := o.snapshot(); err != nil || !o.s.isUp() || time.Since(last.At) > idleObserveInterval {
+			if err := o.pollOnce(ctx, observeTimeout); err != nil && ctx.Err() == nil {
+				o.s.tools.Log.Debug("could not observe the cluster", obs.KeyError, err)
+			}
 		}
-		if err := o.admit(ctx); err != nil && ctx.Err() == nil {
-			o.s.tools.Log.Warn("could not give the CSI users the right to new pools; will be tried again", obs.KeyError, err)
+		if err := o.grantPoolAccess(ctx); err != nil && ctx.Err() == nil {
+			o.s.tools.Log.Warn("could not grant the CSI users access to new pools; will retry", obs.KeyError, err)
 		}
 		if err := o.restoreRatio(ctx); err != nil && ctx.Err() == nil {
-			o.s.tools.Log.Warn("could not set the full ratio back; will be tried again", obs.KeyError, err)
+			o.s.tools.Log.Warn("could not restore the full ratio; will be tried again", obs.KeyError, err)
+		}
+		if err := o.s.resumeUpgrade(ctx); err != nil && ctx.Err() == nil {
+			o.s.tools.Log.Warn("could not finish the upgrade; will retry", obs.KeyError, err)
 		}
 		if o.s.state.CSI && o.countDue(false) {
 			o.count(ctx)
@@ -80,73 +85,54 @@ func (o *observer) run(ctx context.Context) {
 	}
 }
 
-// admit gives the CSI users the right to new pools, if there are any since it last did.
-func (o *observer) admit(ctx context.Context) error {
+// grantPoolAccess gives the CSI users access to new pools.
+func (o *observer) grantPoolAccess(ctx context.Context) error {
 	last, _, _ := o.snapshot()
 	var names []string
-	for _, p := range last.pools {
+	for _, p := range last.Pools {
 		if slices.Contains(p.Applications, "rbd") {
 			names = append(names, p.Name)
 		}
 	}
-	if last.at.IsZero() || slices.Equal(names, o.admitted) || !o.s.isUp() {
+	if last.At.IsZero() || slices.Equal(names, o.admitted) || !o.s.isUp() {
 		return nil
 	}
-	ctx, cancel := context.WithTimeout(ctx, observeWithin)
+	ctx, cancel := context.WithTimeout(ctx, observeTimeout)
 	defer cancel()
-	if err := o.s.admitPools(ctx); err != nil {
+	if err := o.s.grantPoolAccess(ctx); err != nil {
 		return err
 	}
 	o.admitted = names
 	return nil
 }
 
-// restoreRatio sets the full ratio back where a killed `volume reclaim --full` has left it raised: at once when the
-// supervisor has just started, later when the command's time is over.
+// restoreRatio resets the full ratio if a killed `volume reclaim --full` left it raised. It does so immediately if the supervisor has just
+// started, and otherwise when the command's time limit has expired.
 func (o *observer) restoreRatio(ctx context.Context) error {
-	if last, _, err := o.snapshot(); err != nil || last.at.IsZero() || time.Since(o.ratios) < countEvery {
+	if last, _, err := o.snapshot(); err != nil || last.At.IsZero() || time.Since(o.ratioCheckedAt) < idleObserveInterval {
 		return nil
 	}
-	ctx, cancel := context.WithTimeout(ctx, observeWithin)
+	ctx, cancel := context.WithTimeout(ctx, observeTimeout)
 	defer cancel()
-	cluster, err := o.s.connect(ctx)
+	c, err := o.s.connect(ctx)
 	if err != nil {
 		return err
 	}
-	var ratio float64
-	if o.ratios.IsZero() {
-		ratio, err = headroom.Restore(ctx, asker{cluster})
-	} else {
-		ratio, err = headroom.RestoreLate(ctx, asker{cluster}, time.Now())
-	}
+	ratio, err := cluster.RestoreFullRatio(ctx, c, o.ratioCheckedAt.IsZero())
 	if err != nil {
 		return err
 	}
-	o.ratios = time.Now()
+	o.ratioCheckedAt = time.Now()
 	if ratio > 0 {
-		o.s.tools.Log.Info("the full ratio is set back", "ratio", ratio)
+		o.s.tools.Log.Info("restored the full ratio", "ratio", ratio)
 	}
 	return nil
 }
 
-// asker is the supervisor's connection as package headroom uses it.
-type asker struct{ ceph.Cluster }
-
-func (a asker) Ask(ctx context.Context, c headroom.Command) ([]byte, error) {
-	order := map[string]any{"prefix": c.Prefix}
-	for _, arg := range c.Args {
-		order[arg.Name] = arg.Value
-	}
-	if c.Mgr {
-		return a.Mgr(ctx, order, nil)
-	}
-	return a.Mon(ctx, order, nil)
-}
-
-// look asks Ceph once.
-func (o *observer) look(ctx context.Context, within time.Duration) error {
-	o.looking.Lock()
-	defer o.looking.Unlock()
+// pollOnce polls Ceph once.
+func (o *observer) pollOnce(ctx context.Context, within time.Duration) error {
+	o.pollMu.Lock()
+	defer o.pollMu.Unlock()
 	ctx, cancel := context.WithTimeout(ctx, within)
 	defer cancel()
 	seen, err := o.collect(ctx)
@@ -154,50 +140,42 @@ func (o *observer) look(ctx context.Context, within time.Duration) error {
 	defer o.mu.Unlock()
 	o.err = err
 	if err == nil {
-		if seen.usage == nil {
-			seen.usage = o.last.usage
-		}
 		o.last = seen
 	}
 	return err
 }
 
-func (o *observer) collect(ctx context.Context) (observation, error) {
-	seen := observation{}
-	cluster, err := o.s.connect(ctx)
+func (o *observer) collect(ctx context.Context) (seen observation, err error) {
+	c, err := o.s.connect(ctx)
 	if err != nil {
 		return seen, err
 	}
-	now, err := survey.Of(ctx, cluster)
-	if err != nil {
+	if seen.Snapshot, err = o.ceph.Observe(ctx, c); err != nil {
 		return seen, err
 	}
-	seen.report, seen.osds, seen.pools, seen.usage = cephReport{now.Status}, now.OSDs, now.Pools, now.Usage
-	if seen.hostFree, err = preflight.FreeSpace(o.s.dir); err != nil {
-		return seen, err
+	if seen.Copies.Err != nil {
+		o.s.tools.Log.Debug("could not determine the placement of copies", obs.KeyError, seen.Copies.Err)
 	}
-	if seen.copies, err = o.lookAtCopies(ctx, cluster, seen); err != nil { // all else is known
-		o.s.tools.Log.Debug("could not work out where copies are", obs.KeyError, err)
-	}
-	seen.at = time.Now()
-	return seen, nil
+	seen.dead = o.s.deadDisks(ctx, seen.OSDMap.OSDs, isUp)
+	seen.hostFree, err = preflight.FreeSpace(o.s.dir)
+	return seen, err
 }
 
-// countDue: counting reads every record, so it may take no more than a twentieth of the
-// time; without anybody asking it is done seldom.
-func (o *observer) countDue(asked bool) bool {
+// countDue reports whether it is time to count the volumes again. Counting reads every record, so the pause between counts is at least 20
+// times as long as the last count took. While no status is requested, the pause is countInterval instead.
+func (o *observer) countDue(requested bool) bool {
 	o.mu.Lock()
 	defer o.mu.Unlock()
-	wait := countEvery
-	if asked || o.volumes.RBD < 0 || o.volumes.CephFS < 0 {
-		wait = max(freshEnough, 20*o.countTook)
+	wait := countInterval
+	if requested || o.volumes.RBD < 0 || o.volumes.CephFS < 0 {
+		wait = max(maxObservationAge, 20*o.countTook)
 	}
 	return time.Since(o.counted) > wait
 }
 
 // count asks the CSI services how many volumes there are.
 func (o *observer) count(ctx context.Context) {
-	ctx, cancel := context.WithTimeout(ctx, observeWithin)
+	ctx, cancel := context.WithTimeout(ctx, observeTimeout)
 	defer cancel()
 	started := time.Now()
 	rbd, rbdErr := countVolumes(ctx, o.s.rbdSocket())
@@ -207,7 +185,7 @@ func (o *observer) count(ctx context.Context) {
 	}
 	summary, err := volumeapi.NewClient(volumeapi.Socket(o.s.dir)).Summary(ctx)
 	if err != nil {
-		o.s.tools.Log.Debug("could not ask for orphans", obs.KeyError, err)
+		o.s.tools.Log.Debug("could not list orphans", obs.KeyError, err)
 	}
 	o.mu.Lock()
 	defer o.mu.Unlock()
@@ -216,28 +194,38 @@ func (o *observer) count(ctx context.Context) {
 	o.volumes = localapi.Volumes{RBD: rbd, CephFS: cephfs}
 }
 
-// snapshot returns the last look, what went wrong with the last attempt, and the counts.
+// snapshot returns the last observation, the volume counts, and the error of the last poll.
 func (o *observer) snapshot() (observation, localapi.Volumes, error) {
 	o.mu.Lock()
 	defer o.mu.Unlock()
 	return o.last, o.volumes, o.err
 }
 
-// unclaimed is how many orphans the last search found.
-func (o *observer) unclaimed() int {
+// orphanCount is how many orphans the last search found.
+func (o *observer) orphanCount() int {
 	o.mu.Lock()
 	defer o.mu.Unlock()
 	return o.orphans
 }
 
-// refresh looks again when the last look is not fresh; a failure leaves the old one.
+// refresh updates the observation and the volume counts.
 func (o *observer) refresh(ctx context.Context) {
-	if last, _, _ := o.snapshot(); time.Since(last.at) > freshEnough {
-		if err := o.look(ctx, askWithin); err != nil && ctx.Err() == nil {
-			o.s.tools.Log.Debug("could not look at the cluster", obs.KeyError, err)
-		}
-	}
+	o.refreshObservation(ctx)
 	if o.s.state.CSI && o.countDue(true) {
 		o.count(ctx)
+	}
+}
+
+// refreshObservation polls if the last observation is old. If the poll fails, the old observation is kept.
+func (o *observer) refreshObservation(ctx context.Context) {
+	last, _, failed := o.snapshot()
+	within := statusPollTimeout
+	if time.Since(last.At) > staleAfter && failed == nil { // an idle cluster has no recent observation to fall back on
+		within = observeTimeout
+	}
+	if time.Since(last.At) > maxObservationAge {
+		if err := o.pollOnce(ctx, within); err != nil && ctx.Err() == nil {
+			o.s.tools.Log.Debug("could not observe the cluster", obs.KeyError, err)
+		}
 	}
 }

@@ -13,23 +13,25 @@ import (
 
 	"github.com/holdfast-storage/holdfast/pkg/cephd"
 	"github.com/holdfast-storage/holdfast/pkg/daemon"
+	"github.com/holdfast-storage/holdfast/pkg/internal/cephadmin"
 	"github.com/holdfast-storage/holdfast/pkg/osd"
 )
 
-func (s *Supervisor) osdsMade(context.Context) (bool, error) {
+func (s *Supervisor) osdsCreated(context.Context) (bool, error) {
 	for _, osd := range s.ownOSDs() {
-		if !s.isMade(daemon.OSDRef(osd.ID)) {
+		if !s.isCreated(daemon.OSDRef(osd.ID)) {
 			return false, nil
 		}
 	}
 	return true, nil
 }
 
-// agentOSDs are the OSDs that the agent starts: their stores lie in the directory, and the cluster's record leaves them to it.
+// agentOSDs returns the OSDs that the agent starts. These OSDs have a directory on this machine, but cluster.json does not assign them to
+// the supervisor.
 func (s *Supervisor) agentOSDs() []daemon.Ref {
 	entries, err := os.ReadDir(s.dir)
 	if err != nil {
-		return nil // then nothing of them is here
+		return nil // then there are none
 	}
 	var list []daemon.Ref
 	own := s.ownOSDs()
@@ -44,7 +46,7 @@ func (s *Supervisor) agentOSDs() []daemon.Ref {
 	return list
 }
 
-// makeOSDs makes the stores that are missing, all at once.
+// makeOSDs creates the missing stores in parallel.
 func (s *Supervisor) makeOSDs(ctx context.Context) error {
 	if err := s.takeDisks(ctx); err != nil {
 		return err
@@ -53,7 +55,7 @@ func (s *Supervisor) makeOSDs(ctx context.Context) error {
 	errs := make([]error, len(own))
 	var wg sync.WaitGroup
 	for i, osd := range own {
-		if !s.isMade(daemon.OSDRef(osd.ID)) {
+		if !s.isCreated(daemon.OSDRef(osd.ID)) {
 			wg.Go(func() { errs[i] = s.makeOSD(ctx, osd) })
 		}
 	}
@@ -61,8 +63,8 @@ func (s *Supervisor) makeOSDs(ctx context.Context) error {
 	return errors.Join(errs...)
 }
 
-// makeOSD makes one store. What a mkfs that was cut off left goes first: an OSD without
-// the mark never ran.
+// makeOSD creates one store. It first deletes the remains of an interrupted mkfs. That is safe, because an OSD whose store is not marked as
+// finished has never run.
 func (s *Supervisor) makeOSD(ctx context.Context, osd OSDState) error {
 	if osd.Disk != "" {
 		return s.makeOnDisk(ctx, osd)
@@ -73,21 +75,20 @@ func (s *Supervisor) makeOSD(ctx context.Context, osd OSDState) error {
 		return fmt.Errorf("clear the unfinished store of %s: %w", r.Name(), err)
 	}
 	if err := os.Mkdir(data, 0o750); err != nil {
-		return fmt.Errorf("make the store of %s: %w", r.Name(), err)
+		return fmt.Errorf("create the store of %s: %w", r.Name(), err)
 	}
 	if _, err := s.tools.Runner.Run(ctx, s.config.OSDMkfsCommand(r, osd.UUID)); err != nil {
-		return fmt.Errorf("make the store of %s: %w", r.Name(), err)
+		return fmt.Errorf("create the store of %s: %w", r.Name(), err)
 	}
 	return cephd.Mark(s.paths, r)
 }
 
-// takeDisks looks at every disk that has no finished store, refuses those that are not free, and writes down that they are
-// taken before anything is written to them.
+// takeDisks checks that every disk without a finished store is free. It records each such disk as taken before anything is written to it.
 func (s *Supervisor) takeDisks(ctx context.Context) error {
 	changed := false
 	for i := range s.state.OSDs {
 		osd := &s.state.OSDs[i]
-		if osd.Disk == "" || osd.HandedOver || s.isMade(daemon.OSDRef(osd.ID)) {
+		if osd.Disk == "" || osd.HandedOver || s.isCreated(daemon.OSDRef(osd.ID)) {
 			continue
 		}
 		d, err := openDisk(osd.Disk)
@@ -102,7 +103,7 @@ func (s *Supervisor) takeDisks(ctx context.Context) error {
 		if err := d.checkIdentity(found, osd.DiskID); err != nil {
 			return err
 		}
-		if osd.Taken && begunFor(found, osd.UUID) {
+		if osd.Taken && hasStoreOf(found, osd.UUID) {
 			continue
 		}
 		if err := d.checkFree(ctx, disks, found); err != nil {
@@ -117,7 +118,7 @@ func (s *Supervisor) takeDisks(ctx context.Context) error {
 	return nil
 }
 
-// makeOnDisk has package osd make a store, and leaves the daemon to the keepers.
+// makeOnDisk creates a store with package osd. The supervisor starts the daemon.
 func (s *Supervisor) makeOnDisk(ctx context.Context, o OSDState) error {
 	r := daemon.OSDRef(o.ID)
 	d, err := openDisk(o.Disk)
@@ -138,7 +139,7 @@ func (s *Supervisor) makeOnDisk(ctx context.Context, o OSDState) error {
 	}
 	node := &osd.Node{Cluster: cluster, Run: s.tools.Runner, Disks: disks, FSID: s.state.FSID, Paths: s.paths}
 	if err := node.Make(ctx, osd.Request{UUID: o.UUID, Disk: found.ID}); err != nil {
-		return fmt.Errorf("make the store of %s: %w", r.Name(), err)
+		return fmt.Errorf("create the store of %s: %w", r.Name(), err)
 	}
 	link := filepath.Join(s.paths.Data(r), "block") // after a boot the device may have another name
 	if err := errors.Join(os.Remove(link), os.Symlink(o.Disk, link)); err != nil {
@@ -147,9 +148,13 @@ func (s *Supervisor) makeOnDisk(ctx context.Context, o OSDState) error {
 	return cephd.Mark(s.paths, r)
 }
 
-// register makes the OSD's entry in the map. The same id and UUID again change nothing.
+// register adds the OSD to the OSD map. It is idempotent.
 func (s *Supervisor) register(ctx context.Context, o OSDState) error {
-	if _, err := s.mon(ctx, "osd new", map[string]any{"uuid": o.UUID, "id": o.ID}); err != nil {
+	c, err := s.connect(ctx)
+	if err == nil {
+		err = cephadmin.OSDCreate(ctx, c, o.UUID, o.ID)
+	}
+	if err != nil {
 		return fmt.Errorf("register osd.%d: %w", o.ID, err)
 	}
 	return nil

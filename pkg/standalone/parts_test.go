@@ -21,7 +21,7 @@ import (
 
 func TestPortsStayWithinTheirWindow(t *testing.T) {
 	for _, o := range []Options{{DataDir: "/a"}, {DataDir: "/a", OSDs: 32, Mons: 5}} {
-		s, err := found(o)
+		s, err := newClusterState(o)
 		if err != nil {
 			t.Fatal(err)
 		}
@@ -91,7 +91,7 @@ func TestStepsRunOnlyWhatIsNotDone(t *testing.T) {
 	err := runSteps(t.Context(), []step{
 		{name: "a", check: done(true), do: note("a"), verify: note("verify a")},
 		{name: "b", check: done(false), do: note("b")},
-		{name: "apart", check: done(false), do: func(context.Context) error { return aside }, apart: true},
+		{name: "apart", check: done(false), do: func(context.Context) error { return aside }, independent: true},
 		{name: "c", check: done(false), do: func(context.Context) error { return boom }},
 		{name: "d", check: done(false), do: note("d")},
 	}, func(e localapi.Event) { events = append(events, e.Step+" "+e.State) })
@@ -113,7 +113,7 @@ func TestAProcessIsFoundByRecordAndByCommandLine(t *testing.T) {
 	if err != nil {
 		t.Fatal(err)
 	}
-	p, err := settled(t.Context(), proc.Pid, []string{"sleep", "61.0417"})
+	p, err := identifyStarted(t.Context(), proc.Pid, []string{"sleep", "61.0417"})
 	if err != nil {
 		t.Fatal(err)
 	}

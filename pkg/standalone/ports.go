@@ -13,29 +13,27 @@ import (
 	"github.com/holdfast-storage/holdfast/pkg/preflight"
 )
 
-// Ports are searched for below the range from which kernels take ports for outgoing
-// connections (32768 and up), where one of those could sit on a port of ours when the
-// cluster comes back, and below Kubernetes' NodePorts (30000 and up).
+// The search stays below the kernel's ephemeral ports (32768 and up), where an outgoing connection could occupy a port before the cluster
+// restarts, and below Kubernetes' NodePorts (30000 and up).
 const (
 	portsFrom = 10000
 	portsTo   = 29900
 	portBlock = 100
 )
 
-// blockSize returns how many ports a cluster takes: two a monitor, those of the OSDs,
-// two for each mgr and MDS, and as many again as spare, rounded up to whole blocks.
+// blockSize returns how many ports a cluster reserves: two for each monitor, mgr and MDS, the ports of the OSDs, and a similar number of
+// spare ports. The total is rounded up to whole blocks.
 func blockSize(mons, osds int) int {
 	need := 2*mons + 1 + 2*(preflight.PortsPerOSD*osds+8)
 	return (need + portBlock - 1) / portBlock * portBlock
 }
 
-// choosePorts returns the first port of a window in which all are free. The search
-// begins at base, or at a place that depends on the directory, so that two clusters
-// made at the same time do not meet.
+// choosePorts returns the first port of a free range. The search starts at base, or at a hash of the directory, so that two clusters
+// created at the same time do not collide.
 func choosePorts(dir, address string, base, size int) (int, error) {
 	if base > 0 {
 		if base+size > 65536 {
-			return 0, fault.New(fault.Invalid, "--port-base %d leaves less than the %d ports that this cluster needs", base, size)
+			return 0, fault.New(fault.Invalid, "--port-base %d leaves fewer than the %d ports that this cluster needs", base, size)
 		}
 		if err := checkPorts(address, base, base+size-1); err != nil {
 			return 0, err
@@ -55,10 +53,11 @@ func choosePorts(dir, address string, base, size int) (int, error) {
 			return at, nil
 		}
 	}
-	return 0, fault.New(fault.Exhausted, "no %d free ports in a row on %s between %d and %d: say where they are with --port-base", size, address, portsFrom, portsTo)
+	return 0, fault.New(fault.Exhausted, "cannot find %d consecutive free ports on %s between %d and %d: choose a range with --port-base",
+		size, address, portsFrom, portsTo)
 }
 
-// checkPorts says which of the ports low to high cannot be listened on, and who has it.
+// checkPorts returns an error for the first port from low to high that is in use, and names the process.
 func checkPorts(address string, low, high int) error {
 	for port := low; port <= high; port++ {
 		if err := checkPort(address, port); err != nil {
@@ -75,14 +74,14 @@ func checkPort(address string, port int) error {
 	}
 	switch {
 	case errors.Is(err, unix.EADDRINUSE):
-		return fault.New(fault.Busy, "port %d on %s is taken%s", port, address, holder(port))
+		return fault.New(fault.Busy, "port %d on %s is in use%s", port, address, holder(port))
 	case errors.Is(err, unix.EADDRNOTAVAIL):
 		return fault.New(fault.Invalid, "%s is not an address of this machine", address)
 	}
-	return fmt.Errorf("try port %d on %s: %w", port, address, err)
+	return fmt.Errorf("check port %d on %s: %w", port, address, err)
 }
 
-// holder says who listens on a TCP port: " by NAME (pid N)", or nothing when that cannot be seen.
+// holder names the process that listens on a TCP port: " by NAME (pid N)", or "" if it is unknown.
 func holder(port int) string {
 	list, err := preflight.Listeners("/", func(p int) bool { return p == port })
 	if err != nil || len(list) == 0 || list[0].PID == 0 {

@@ -7,15 +7,15 @@ import (
 	"github.com/holdfast-storage/holdfast/pkg/fault"
 )
 
-// checkRoot refuses other users: OSDs on disks, mounts and loop devices need root.
+// checkRoot returns an error unless the user is root. OSDs on disks, mounts and loop devices all need root.
 func checkRoot() error {
 	if os.Geteuid() != 0 {
-		return fault.New(fault.Denied, "this needs root: run it with sudo")
+		return fault.New(fault.Denied, "this command requires root: run it with sudo")
 	}
 	return nil
 }
 
-// checkListen refuses what is no address.
+// checkListen validates the address.
 func checkListen(listen string) error {
 	if _, _, err := net.SplitHostPort(listen); err != nil {
 		return fault.New(fault.Invalid, "--listen %s is not HOST:PORT", listen)

@@ -14,17 +14,17 @@ import (
 	"golang.org/x/sys/unix"
 
 	"github.com/holdfast-storage/holdfast/pkg/command"
+	"github.com/holdfast-storage/holdfast/pkg/csiclient"
 	"github.com/holdfast-storage/holdfast/pkg/fault"
 	"github.com/holdfast-storage/holdfast/pkg/obs"
 	"github.com/holdfast-storage/holdfast/pkg/process"
 	"github.com/holdfast-storage/holdfast/pkg/rpc/localapi"
 )
 
-// helperPatience is for an attacher that writes back what it has: without --force it is
-// never killed.
-const helperPatience = 60 * time.Second
+// helperExitTimeout is how long an attacher may take to flush its data. Without --force it is never killed.
+const helperExitTimeout = 60 * time.Second
 
-// visible are the mount points that a person knows: not those of staging, below DIR.
+// visible lists the mount points that the user knows, without the staging paths below DIR.
 func (u usage) visible(dir string) []string {
 	var list []string
 	for _, m := range u.mounts {
@@ -35,18 +35,18 @@ func (u usage) visible(dir string) []string {
 	if len(list) == 0 {
 		list = append(list, u.mounts...)
 	}
-	for _, dev := range u.bare {
+	for _, dev := range u.rawDevices {
 		list = append(list, dev+" (attached, not mounted)")
 	}
-	if len(list) == 0 { // its mounts are out of sight: in another namespace, or detached with files open
+	if len(list) == 0 { // its mounts are invisible: in another namespace, or detached with files open
 		for _, p := range u.helpers {
-			list = append(list, nameOf(p)+" serves a volume that is not mounted in sight")
+			list = append(list, nameOf(p)+" serves a volume that is not mounted in this namespace")
 		}
 	}
 	return list
 }
 
-// helper names an attacher to a person.
+// nameOf describes an attacher for messages.
 func nameOf(p process.Process) string {
 	return fmt.Sprintf("%s (pid %d)", filepath.Base(p.Args[0]), p.PID)
 }
@@ -55,7 +55,7 @@ func (u usage) inUse() bool {
 	return len(u.mounts)+len(u.loops)+len(u.mapped)+len(u.helpers) > 0
 }
 
-// checkMounts refuses to take the cluster away under a mounted volume.
+// checkMounts refuses to stop the cluster while a volume is mounted.
 func (s *Supervisor) checkMounts(request localapi.DownRequest) error {
 	if request.Force {
 		return nil
@@ -67,14 +67,16 @@ func (s *Supervisor) checkMounts(request localapi.DownRequest) error {
 	if !u.inUse() {
 		return nil
 	}
-	return fault.New(fault.Busy, "volumes are in use on this machine:\n  %s\nunmount them first (holdfast volume umount NAME; `holdfast volume list` shows the names; what Kubernetes or another CSI client mounted, by that), or add --force: whoever uses them gets I/O errors",
+	return fault.New(fault.Busy, "volumes are in use on this machine:\n  %s\n"+
+		"unmount them first with `holdfast volume umount NAME` (`holdfast volume list` shows the names); if Kubernetes or another CSI client "+
+		"mounted a volume, unmount it through that client. Or add --force: programs that use the volumes get I/O errors, "+
+		"and the next `holdfast up` mounts the volumes again",
 		strings.Join(u.visible(s.dir), "\n  "))
 }
 
-// release takes away what is left of volumes on this machine: mounts (lazily: a process
-// that has a file open keeps it, and gets errors), loop devices, mapped images, helpers.
-// Without force nothing but a helper at its end can be left, since checkMounts was asked:
-// a volume that came between is refused as it is there.
+// release removes the remaining mounts, loop devices, mapped images and attachers. It unmounts lazily, so a process with an open file keeps
+// the file and gets errors. If the request is not forced, checkMounts has already verified that nothing remains except attachers that are
+// exiting. In that case, release returns an error if a volume has been mounted since the check.
 func (s *Supervisor) release(ctx context.Context, request localapi.DownRequest) error {
 	u, err := s.usage()
 	if err != nil {
@@ -83,9 +85,14 @@ func (s *Supervisor) release(ctx context.Context, request localapi.DownRequest) 
 	if !request.Force && len(u.mounts)+len(u.loops)+len(u.mapped) > 0 {
 		return s.checkMounts(request)
 	}
+	csiclient.GuardAll(s.dir) // mounts created by an older version have no guard yet
 	flush(u.mounts)
-	var errs []error
-	for _, m := range slices.Backward(u.mounts) {
+	if request.Force {
+		defer time.AfterFunc(unmountTimeout, func() { s.killAttachers(u.helpers) }).Stop()
+	}
+	devices, err := csiclient.DeviceTargets(s.dir)
+	errs := []error{err}
+	for _, m := range slices.Backward(append(u.mounts, devices...)) {
 		errs = append(errs, detachMount(m))
 	}
 	for _, l := range u.loops {
@@ -100,7 +107,24 @@ func (s *Supervisor) release(ctx context.Context, request localapi.DownRequest) 
 	for _, m := range slices.Backward(u.roots) {
 		errs = append(errs, detachMount(m))
 	}
-	return errors.Join(append(errs, s.endHelpers(ctx, u.helpers, request.Force))...)
+	return errors.Join(append(errs, s.stopHelpers(ctx, u.helpers, request.Force))...)
+}
+
+// unmountTimeout is how long a forced stop waits for the kernel to write volumes back as it unmounts them.
+const unmountTimeout = 45 * time.Second
+
+const notWrittenBack = "a volume cannot be flushed, because the cluster does not respond: data that was not synced is lost"
+
+// killAttachers kills the attachers, which makes all I/O on user-space attachments fail. An unmount then no longer waits for a hung
+// cluster.
+func (s *Supervisor) killAttachers(attachers []process.Process) {
+	s.notify(notWrittenBack)
+	for _, p := range attachers {
+		if h, err := process.Open(p); err == nil {
+			_ = h.Signal(unix.SIGKILL) // it may have exited
+			h.Close()
+		}
+	}
 }
 
 func detachMount(path string) error {
@@ -111,34 +135,34 @@ func detachMount(path string) error {
 	return nil
 }
 
-// endHelpers ends attachers, all at once. Nothing is mounted on them any more.
-func (s *Supervisor) endHelpers(ctx context.Context, helpers []process.Process, force bool) error {
-	patience := helperPatience
+// stopHelpers stops attachers in parallel. Nothing is mounted on them any more.
+func (s *Supervisor) stopHelpers(ctx context.Context, helpers []process.Process, force bool) error {
+	timeout := helperExitTimeout
 	if force {
-		patience = termGrace
+		timeout = termGrace
 	}
 	errs := make([]error, len(helpers))
 	var wg sync.WaitGroup
 	for i, p := range helpers {
-		wg.Go(func() { errs[i] = s.endHelper(ctx, p, patience, force) })
+		wg.Go(func() { errs[i] = s.stopHelper(ctx, p, timeout, force) })
 	}
 	wg.Wait()
 	return errors.Join(errs...)
 }
 
-// endHelper asks an attacher to end, upon which it writes back what it has. When that takes
-// longer than patience it is killed, but only by force.
-func (s *Supervisor) endHelper(ctx context.Context, p process.Process, patience time.Duration, force bool) error {
+// stopHelper sends SIGTERM, which makes an attacher flush its data. If force is true, the attacher is killed when the flush takes longer
+// than timeout.
+func (s *Supervisor) stopHelper(ctx context.Context, p process.Process, timeout time.Duration, force bool) error {
 	h, err := process.Open(p)
 	if err != nil {
-		return nil // it has ended by itself
+		return nil // it has exited already
 	}
 	defer h.Close()
 	s.tools.Log.Info("ending attacher", obs.KeyName, filepath.Base(p.Args[0]), "pid", p.PID)
 	if err := h.Signal(unix.SIGTERM); err != nil {
 		return err
 	}
-	limited, cancel := context.WithTimeout(ctx, patience)
+	limited, cancel := context.WithTimeout(ctx, timeout)
 	defer cancel()
 	err = h.Wait(limited)
 	switch {
@@ -147,9 +171,11 @@ func (s *Supervisor) endHelper(ctx context.Context, p process.Process, patience 
 	case ctx.Err() != nil || !errors.Is(err, context.DeadlineExceeded):
 		return err
 	case !force:
-		return fault.New(fault.Busy, "%s has not ended after %s: it may still be writing a volume's data, and was left alone; run `holdfast down` again, or add --force: what it has not written is lost", nameOf(p), patience)
+		return fault.New(fault.Busy, "%s has not exited after %s, and was not killed because it may still be writing a volume's data; "+
+			"run `holdfast down` again, or add --force to kill it and lose the unwritten data", nameOf(p), timeout)
 	}
-	s.tools.Log.Warn("attacher does not end by SIGTERM: killing it", "pid", p.PID)
+	s.tools.Log.Warn("attacher did not exit after SIGTERM; killing it", "pid", p.PID)
+	s.notify(notWrittenBack)
 	if err := h.Signal(unix.SIGKILL); err != nil {
 		return err
 	}

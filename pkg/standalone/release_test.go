@@ -18,13 +18,13 @@ import (
 )
 
 func supervisorOf(dir string) *Supervisor {
-	return &Supervisor{dir: dir, paths: daemon.Paths{Dir: dir}, tools: Tools{Log: slog.New(slog.DiscardHandler)}}
+	return &Supervisor{dir: dir, paths: daemon.Paths{Dir: dir}, events: newHub(), tools: Tools{Log: slog.New(slog.DiscardHandler)}}
 }
 
 func TestStagingPathsOfBothDriversAreRead(t *testing.T) {
 	s := supervisorOf(t.TempDir())
 	for driver, path := range map[string]string{"rbd": "/a/stage", "cephfs": "/b/stage"} {
-		dir := filepath.Join(s.nodeDir(), driver) // as package csi/node lays them out
+		dir := filepath.Join(s.nodeDir(), driver) // the directory layout that package csi/node uses
 		if err := os.MkdirAll(dir, 0o700); err != nil {
 			t.Fatal(err)
 		}
@@ -44,7 +44,7 @@ func TestVolumesOutOfSightAreToldByTheirHelpers(t *testing.T) {
 	}
 }
 
-// TestAHelperIsKilledByForceAlone has one that does not heed SIGTERM.
+// TestAHelperIsKilledByForceAlone uses a helper that ignores SIGTERM.
 func TestAHelperIsKilledByForceAlone(t *testing.T) {
 	s := supervisorOf(t.TempDir())
 	cmd := exec.Command("sh", "-c", `trap "" TERM; echo ready; while :; do sleep 0.05; done`)
@@ -55,24 +55,24 @@ func TestAHelperIsKilledByForceAlone(t *testing.T) {
 	if err := cmd.Start(); err != nil {
 		t.Fatal(err)
 	}
-	ended := make(chan error, 1)
-	t.Cleanup(func() { _ = cmd.Process.Kill(); <-ended })
+	done := make(chan error, 1)
+	t.Cleanup(func() { _ = cmd.Process.Kill(); <-done })
 	if _, err := out.Read(make([]byte, 6)); err != nil {
 		t.Fatal(err)
 	}
-	go func() { ended <- cmd.Wait() }()
+	go func() { done <- cmd.Wait() }()
 	p, err := process.Identify(cmd.Process.Pid)
 	if err != nil {
 		t.Fatal(err)
 	}
-	err = s.endHelper(t.Context(), p, 100*time.Millisecond, false)
+	err = s.stopHelper(t.Context(), p, 100*time.Millisecond, false)
 	if !errors.Is(err, fault.Busy) || !strings.Contains(err.Error(), "--force") {
 		t.Errorf("without force: %v", err)
 	}
 	if _, err := process.Identify(p.PID); err != nil {
 		t.Fatalf("it was ended all the same: %v", err)
 	}
-	if err := s.endHelper(t.Context(), p, 100*time.Millisecond, true); err != nil {
+	if err := s.stopHelper(t.Context(), p, 100*time.Millisecond, true); err != nil {
 		t.Errorf("with force: %v", err)
 	}
 	if _, err := process.Identify(p.PID); !errors.Is(err, fault.NotFound) {
@@ -95,14 +95,16 @@ func TestAContainersProcessIsNotOurs(t *testing.T) {
 	}{
 		{"in this world", []string{"sleep", mark}, 0, true},
 		{"in another mount namespace that has the same directory, as below ip netns exec", []string{"sleep", mark}, syscall.CLONE_NEWNS, true},
-		{"in another mount namespace that has another directory there", []string{"sh", "-c", "mount -t tmpfs none " + dir + " && exec sleep " + mark}, syscall.CLONE_NEWNS, false},
+		{"in another mount namespace that has another directory there", []string{
+			"sh", "-c", "mount -t tmpfs none " + dir + " && exec sleep " + mark,
+		}, syscall.CLONE_NEWNS, false},
 		{"in another pid namespace", []string{"sleep", mark}, syscall.CLONE_NEWPID, false},
 	}
 	for _, test := range cases {
 		t.Run(test.name, func(t *testing.T) {
 			cmd := exec.Command(test.argv[0], test.argv[1:]...)
 			cmd.SysProcAttr = &syscall.SysProcAttr{Cloneflags: test.flags}
-			if test.flags&syscall.CLONE_NEWNS != 0 { // what it mounts stays there
+			if test.flags&syscall.CLONE_NEWNS != 0 { // keeps its mounts private
 				cmd.SysProcAttr = &syscall.SysProcAttr{Unshareflags: test.flags}
 			}
 			if err := cmd.Start(); err != nil {
@@ -110,7 +112,7 @@ func TestAContainersProcessIsNotOurs(t *testing.T) {
 			}
 			t.Cleanup(func() { _ = cmd.Process.Kill(); _ = cmd.Wait() })
 			for end := time.Now().Add(time.Minute); ; { // a shell mounts first
-				p, err := settled(t.Context(), cmd.Process.Pid, []string{"sleep", mark})
+				p, err := identifyStarted(t.Context(), cmd.Process.Pid, []string{"sleep", mark})
 				if slices.Equal(p.Args, []string{"sleep", mark}) {
 					break
 				}

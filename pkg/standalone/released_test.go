@@ -10,8 +10,8 @@ import (
 	"github.com/holdfast-storage/holdfast/tests/kept/fields"
 )
 
-// TestTheStateOfTheReleasedVersionIsRead reads what `holdfast up` of the released version decided for good, and how it knew a daemon that outlives
-// the supervisor. The files are never edited.
+// TestTheStateOfTheReleasedVersionIsRead reads files that the released version's `holdfast up` wrote: the permanent settings, and the
+// process record of a daemon that outlives the supervisor. Never edit these files.
 func TestTheStateOfTheReleasedVersionIsRead(t *testing.T) {
 	const dir = "testdata/released"
 	state, err := loadState(dir)

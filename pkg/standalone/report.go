@@ -6,43 +6,41 @@ import (
 	"sort"
 	"strings"
 
-	"github.com/holdfast-storage/holdfast/pkg/ceph/survey"
 	"github.com/holdfast-storage/holdfast/pkg/fault"
-	"github.com/holdfast-storage/holdfast/pkg/rpc/localapi"
+	"github.com/holdfast-storage/holdfast/pkg/health"
+	"github.com/holdfast-storage/holdfast/pkg/internal/cephadmin"
+	"github.com/holdfast-storage/holdfast/pkg/internal/cluster"
+	"github.com/holdfast-storage/holdfast/pkg/internal/pgstate"
 )
 
-// cephReport is the monitors' answer to "status".
-type cephReport struct{ survey.Status }
+// cephReport is Ceph's status, with the conditions that bring-up waits for.
+type cephReport struct{ cephadmin.Status }
 
 func (s *Supervisor) cephReport(ctx context.Context) (*cephReport, error) {
-	var r cephReport
-	if err := s.monJSON(ctx, "status", nil, &r); err != nil {
+	c, err := s.connect(ctx)
+	if err != nil {
 		return nil, err
 	}
-	return &r, nil
-}
-
-func (r *cephReport) mdsActive() bool {
-	for _, rank := range r.FSMap.ByRank {
-		if rank.Status == "up:active" {
-			return true
-		}
+	status, err := cephadmin.GetStatus(ctx, c)
+	if err != nil {
+		return nil, err
 	}
-	return false
+	return &cephReport{status}, nil
 }
 
-func (r *cephReport) health() string { return string(r.Level()) }
+func (r *cephReport) mdsActive() bool { return r.HasActiveMDS() }
 
-// settled: Ceph is content, and not for want of knowing: new placement groups are no
-// reason for a warning until a minute has passed.
+func (r *cephReport) health() health.Level { return cluster.Level(r.Status) }
+
+// settled reports whether Ceph is healthy and all PGs are clean. Ceph warns about new PGs only after a minute.
 func (r *cephReport) settled() bool {
-	clean := 0
-	for _, p := range r.PGMap.ByState {
-		if strings.HasPrefix(p.Name, "active+clean") { // scrubbing may follow
-			clean += p.Count
-		}
-	}
-	return r.health() == localapi.HealthOK && r.MgrMap.Available && clean == r.PGMap.PGs && clean > 0
+	clean := r.PGMap.Count(pgstate.State.Clean)
+	return r.health() == health.OK && r.MgrMap.Available && clean == r.PGMap.PGs && clean > 0
+}
+
+// serving reports whether every placement group serves requests.
+func (r *cephReport) serving() bool {
+	return r.MgrMap.Available && r.PGMap.PGs > 0 && r.PGMap.All(pgstate.State.Serving)
 }
 
 // summary puts Ceph's checks into an error.
@@ -53,20 +51,20 @@ func (r *cephReport) summary() error {
 	}
 	sort.Strings(texts)
 	for _, p := range r.PGMap.ByState {
-		texts = append(texts, fmt.Sprintf("%d placement groups %s", p.Count, p.Name))
+		texts = append(texts, fmt.Sprintf("%d placement groups %s", p.Count, p.State))
 	}
 	return fault.New(fault.Unavailable, "%s: %s", r.health(), strings.Join(texts, "; "))
 }
 
-// activeManager is what is read of the answer to "mgr dump".
-type activeManager struct {
-	Available bool   `json:"available"`
-	GID       uint64 `json:"active_gid"`
+func (s *Supervisor) osdDump(ctx context.Context) (cephadmin.OSDMap, error) {
+	c, err := s.connect(ctx)
+	if err != nil {
+		return cephadmin.OSDMap{}, err
+	}
+	return cephadmin.OSDDump(ctx, c)
 }
 
-// What is read of the answers to "osd dump" and "osd df".
 type (
-	osdMap   = survey.OSDMap
-	osdEntry = survey.OSD
-	osdUsage = survey.Usage
+	osdMap   = cephadmin.OSDMap
+	osdEntry = cephadmin.OSD
 )

@@ -10,42 +10,42 @@ import (
 	"github.com/holdfast-storage/holdfast/pkg/daemon"
 	"github.com/holdfast-storage/holdfast/pkg/durable"
 	"github.com/holdfast-storage/holdfast/pkg/fault"
+	"github.com/holdfast-storage/holdfast/pkg/internal/cephadmin"
 	"github.com/holdfast-storage/holdfast/pkg/storage"
 )
 
-// fetchKeys writes the keys of the cluster's own daemons and users as the monitors have them: a person may have changed them
-// (`ceph auth rotate`), and a daemon that starts with the old one is not let in.
+// fetchKeys fetches the keys of the cluster's own daemons and users from the monitors, and writes them to their files. An administrator may
+// have changed the keys (`ceph auth rotate`), and a daemon that starts with an old key is rejected.
 func (s *Supervisor) fetchKeys(ctx context.Context) error {
-	var has struct {
-		Entities []struct {
-			Name string `json:"entity"`
-			Key  string `json:"key"`
-		} `json:"auth_dump"`
+	c, err := s.connect(ctx)
+	if err != nil {
+		return err
 	}
-	if err := s.monJSON(ctx, "auth ls", nil, &has); err != nil {
-		return fmt.Errorf("ask for the keys: %w", err)
+	users, err := cephadmin.AuthList(ctx, c)
+	if err != nil {
+		return fmt.Errorf("read the keys: %w", err)
 	}
 	own, keys := daemon.Entities(s.daemons()), map[string]string{}
-	for _, e := range has.Entities {
-		keys[e.Name] = e.Key
+	for _, e := range users {
+		keys[e.Name] = e.Key.Reveal()
 		if e.Name == daemon.Monitors || !slices.ContainsFunc(own, func(o daemon.Entity) bool { return o.Name == e.Name }) {
 			continue
 		}
-		changed, err := s.keepKey(e.Name, e.Key)
+		changed, err := s.updateKeyFile(e.Name, e.Key.Reveal())
 		if err != nil {
 			return err
 		}
 		if changed {
-			s.note("the key of " + e.Name + " was changed: its file has the new one now")
+			s.notify("the key of " + e.Name + " was changed: its key file has been updated")
 		}
 	}
-	return s.renewKeys(ctx, keys)
+	return s.renewKeys(ctx, c, keys)
 }
 
-// keepKey writes an entity's key to its file if it is another one.
-func (s *Supervisor) keepKey(entity, key string) (changed bool, err error) {
+// updateKeyFile writes an entity's key to its file if it has changed.
+func (s *Supervisor) updateKeyFile(entity, key string) (changed bool, err error) {
 	if err := daemon.CheckKey(key); err != nil {
-		return false, fmt.Errorf("the monitors' key of %s: %w", entity, err)
+		return false, fmt.Errorf("validate the key of %s received from the monitors: %w", entity, err)
 	}
 	old, err := s.readKey(entity)
 	if err == nil && old.Reveal() == key {
@@ -54,10 +54,11 @@ func (s *Supervisor) keepKey(entity, key string) (changed bool, err error) {
 	if err != nil && !errors.Is(err, fault.NotFound) && !errors.Is(err, fault.Invalid) {
 		return false, err
 	}
-	return true, durable.WriteFile(s.paths.Keyring(entity), daemon.EncodeKeyring(daemon.Entity{Name: entity, Key: storage.NewSecret(key)}), 0o600)
+	return true, durable.WriteFile(s.paths.Keyring(entity), daemon.EncodeKeyring(daemon.Entity{Name: entity, Key: storage.NewSecret(key)}),
+		0o600)
 }
 
-// fetchAdminKey fetches the administrator's own key anew, in the name of the monitors: it is what they answer to when his is no longer right.
+// fetchAdminKey fetches the administrator's key after it was changed. It authenticates with the monitors' own key.
 func (s *Supervisor) fetchAdminKey(ctx context.Context) error {
 	result, err := s.tools.Runner.Run(ctx, command.Cmd{Name: "ceph", Args: []string{
 		"--conf", s.paths.Conf(), "--name", daemon.Monitors, "--keyring", s.paths.Keyring(s.config.Monitors[0].Ref.Name()),
@@ -70,6 +71,6 @@ func (s *Supervisor) fetchAdminKey(ctx context.Context) error {
 	if err != nil {
 		return fmt.Errorf("fetch the administrator's key: %w", err)
 	}
-	_, err = s.keepKey(daemon.Admin, key.Reveal())
+	_, err = s.updateKeyFile(daemon.Admin, key.Reveal())
 	return err
 }

@@ -40,23 +40,24 @@ import (
 	"github.com/holdfast-storage/holdfast/tests/realceph"
 )
 
-// scene is a supervisor, an agent, a coordinator and CSI servers in one process. A test sets what they have observed of Ceph, disks and raft.
-// Their own code makes the checks and the page of metrics.
+// scene is a supervisor, an agent, a coordinator and CSI servers in one process. A test sets their observations of Ceph, disks and Raft.
+// Their real code produces the checks and the metrics page.
 type scene struct {
 	t      *testing.T
 	s      *Supervisor
-	seen   observation   // stays the last look: the supervisor has no key to look again
+	seen   observation   // never replaced, because the supervisor has no key to poll with
 	age    time.Duration // of seen
 	agent  *agent.Agent
 	sight  agent.Sight
 	member *member
 	csi    *server.Metrics
+	frozen bool   // the OSDs do not respond
 	silent string // the child that serves no metrics
-	later  func() // what changes while Prometheus watches
+	later  func() // changes the scene between scrapes
 	work   sync.WaitGroup
 }
 
-// member is what a coordinator knows of raft and of the balancer. Metrics call no other methods of the interfaces.
+// member is a coordinator's view of Raft and of the balancer. Metrics call no other methods of the interfaces.
 type member struct {
 	coordinator.Log
 	coordinator.Planner
@@ -79,12 +80,14 @@ func (*member) CommitIndex() uint64                    { return 1 }
 func (*member) AppliedIndex() uint64                   { return 1 }
 func (*member) LastContact() time.Time                 { return time.Now() }
 
-// newScene has no trouble.
+// newScene returns a healthy scene.
 func newScene(t *testing.T) *scene {
 	t.Helper()
 	dir, log := realceph.Place(t, "scene"), slog.New(slog.DiscardHandler)
 	c := &scene{
-		t: t, seen: look(t, 3, `{"status": "HEALTH_OK"}`, nil), csi: server.NewMetrics("test", func() error { return nil }),
+		t: t, seen: look(t, 3, `{"status": "HEALTH_OK"}`, map[string]int{"active+clean": 8}), csi: server.NewMetrics("test", func() error {
+			return nil
+		}),
 		member: &member{state: fsm.New(), leader: "c2", balancer: "off"},
 		sight:  agent.Sight{Inventory: inventory.Inventory{Generation: 1, Disks: []storage.Disk{{ID: "D1", Name: "sda"}}}},
 		s: &Supervisor{
@@ -96,7 +99,9 @@ func newScene(t *testing.T) *scene {
 	c.s.state.CSI, c.s.watch = true, newObserver(c.s)
 	c.fill(10)
 	c.agent = agent.New(agent.Config{
-		Ledger: ledger.Of(dir), Log: log, Inventory: func() inventory.Inventory { return c.sight.Inventory }, Problems: func() []agentapi.Check { return c.sight.Checks() },
+		Ledger: ledger.Of(dir), Log: log, Inventory: func() inventory.Inventory {
+			return c.sight.Inventory
+		}, Problems: func() []agentapi.Check { return c.sight.Checks() },
 	})
 	c.must(errors.Join(os.MkdirAll(c.s.paths.Run(), 0o700), os.MkdirAll(c.s.csiDir(), 0o700)))
 	for _, socket := range []string{c.s.rbdSocket(), c.s.cephfsSocket()} {
@@ -146,15 +151,19 @@ func (c *scene) pages() (first, last string) {
 	return first, c.page()
 }
 
-// page asks again if the machine was so busy that the supervisor may have given up on a child. Its shortest patience is a second.
+// page returns the metrics page. It retries if the machine was so busy that the supervisor may have timed out on a child; the shortest
+// timeout is one second.
 func (c *scene) page() string {
 	for range 60 {
-		began, answer := time.Now(), httptest.NewRecorder()
-		c.seen.at = began.Add(-c.age)
-		c.s.watch.last, c.s.watch.counted = c.seen, began
-		c.s.handleMetrics(answer, httptest.NewRequest(http.MethodGet, "/metrics", nil))
-		if time.Since(began) < time.Second {
-			return answer.Body.String()
+		start, response := time.Now(), httptest.NewRecorder()
+		c.seen.At = start.Add(-c.age)
+		c.s.watch.last, c.s.watch.counted = c.seen, start
+		if c.s.probe.Started(start.Add(-time.Minute)); !c.frozen {
+			c.s.probe.Wrote(start)
+		}
+		c.s.handleMetrics(response, httptest.NewRequest(http.MethodGet, "/metrics", nil))
+		if time.Since(start) < time.Second {
+			return response.Body.String()
 		}
 	}
 	c.t.Fatal("the page waits for a child every time")
@@ -164,19 +173,21 @@ func (c *scene) page() string {
 // cephSays raises one of Ceph's health checks.
 func cephSays(check string) func(*scene) {
 	return func(c *scene) {
-		c.must(json.Unmarshal(fmt.Appendf(nil, `{"status": "HEALTH_WARN", "checks": {%q: {"severity": "HEALTH_WARN"}}}`, check), &c.seen.report.Health))
+		c.must(json.Unmarshal(fmt.Appendf(nil, `{"status": "HEALTH_WARN", "checks": {%q: {"severity": "HEALTH_WARN"}}}`,
+			check), &c.seen.Status.Health))
 	}
 }
 
-// fill stores so many GiB in a pool of 100.
+// fill stores n GiB in a pool of 100 GiB.
 func (c *scene) fill(n storage.Bytes) {
-	c.seen.pools = []ceph.PoolInfo{{Name: "rbd", Stored: n * storage.GiB, MaxAvail: (100 - n) * storage.GiB}}
+	c.seen.Pools = []ceph.PoolInfo{{Name: "rbd", Stored: n * storage.GiB, MaxAvail: (100 - n) * storage.GiB}}
 }
 
-// stackPlan gives the agent a plan that makes a stack. The plan's journal ends with the event.
+// stackPlan gives the agent a plan that creates a stack. The plan's journal ends with the given event.
 func (c *scene) stackPlan(event executor.Event) {
 	disks := []layout.Disk{{ID: "D1", Size: 8 * storage.GiB}, {ID: "D2", Size: 8 * storage.GiB}}
-	_, p, err := stack.New("media", "6a5f3c2e-0000-4000-8000-000000000001", disks, layout.Policy{Tolerance: 1, Reserve: storage.GiB}, stack.Volume{FileSystem: "ext4", MountPoint: "/mnt/media"}, storage.MiB)
+	_, p, err := stack.New("media", "6a5f3c2e-0000-4000-8000-000000000001", disks, layout.Policy{Tolerance: 1, Reserve: storage.GiB},
+		stack.Volume{FileSystem: "ext4", MountPoint: "/mnt/media"}, storage.MiB)
 	c.must(err)
 	j, err := journal.Create(c.agent.Ledger.Dir, p)
 	c.must(err)
@@ -187,7 +198,7 @@ func (c *scene) stackPlan(event executor.Event) {
 	c.must(errors.Join(j.Append(executor.Record{Event: executor.StepBegun}), j.Append(last), j.Close()))
 }
 
-// brokenWorker brings no stack up, and ends its agent after the attempt.
+// brokenWorker fails to bring up any stack, and stops its agent after the attempt.
 type brokenWorker struct {
 	agent.Worker
 	end context.CancelFunc
@@ -209,9 +220,9 @@ func (c *scene) breakStack() {
 }
 
 func (c *scene) commit(by string, b fsm.Body) fsm.Answer {
-	answer := c.member.state.Apply(fsm.NewCommand(by, "", time.Now(), b))
-	c.must(answer.Err())
-	return answer
+	response := c.member.state.Apply(fsm.NewCommand(by, "", time.Now(), b))
+	c.must(response.Err())
+	return response
 }
 
 // clusterPlan gives the coordinators an approved plan.
@@ -219,7 +230,11 @@ func (c *scene) clusterPlan() plan.ID {
 	state := json.RawMessage(`{"a":1}`)
 	parent, err := plan.Hash(state)
 	c.must(err)
-	p := plan.Plan{Parent: parent, Subject: "placement", What: "move", State: json.RawMessage(`{"a":2}`), Steps: []plan.Step{{Kind: "wave", What: "wave", Executor: fsm.Coordinator, Args: []byte(`{}`)}}}
+	p := plan.Plan{
+		Parent: parent, Subject: "placement", What: "move", State: json.RawMessage(`{"a":2}`), Steps: []plan.Step{
+			{Kind: "wave", What: "wave", Executor: fsm.Coordinator, Args: []byte(`{}`)},
+		},
+	}
 	p, err = p.Seal(1)
 	c.must(err)
 	c.commit("minji", &fsm.SetSubject{Subject: p.Subject, State: state})
@@ -232,10 +247,12 @@ func (c *scene) stopClusterPlan() {
 	id := c.clusterPlan()
 	var work fsm.Work
 	c.must(c.commit(fsm.Coordinator, &fsm.TakeLease{Plan: id, Holder: fsm.Coordinator, For: 10 * time.Minute}).Read(&work))
-	c.commit(fsm.Coordinator, &fsm.ReportStep{Plan: id, Holder: fsm.Coordinator, Term: work.Lease.Term, Record: executor.Record{Event: executor.Stopped, Error: "no quorum"}})
+	c.commit(fsm.Coordinator, &fsm.ReportStep{
+		Plan: id, Holder: fsm.Coordinator, Term: work.Lease.Term, Record: executor.Record{Event: executor.Stopped, Error: "no quorum"},
+	})
 }
 
-// useCSI makes a call that fails, and notes an attachment.
+// useCSI makes a call that fails, and records an attachment.
 func (c *scene) useCSI() {
 	conn, err := grpc.NewClient("unix://"+c.s.rbdSocket(), grpc.WithTransportCredentials(insecure.NewCredentials()))
 	c.must(err)

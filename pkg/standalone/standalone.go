@@ -1,9 +1,8 @@
-// Package standalone runs a whole cluster on one machine: Ceph's daemons and
-// Holdfast's own as supervised child processes. Bring-up is a list of idempotent steps
-// (Check, Do, Verify), so that it can be cut off at any point and go on later; the
-// children live in sessions of their own, survive the supervisor, and are found again.
-// The one invariant: a directory has at most one supervisor (a lock on DIR/run/lock).
-// It is a service: it imports no other one and talks to them over their sockets.
+// Package standalone runs a whole cluster on one machine, with Ceph's and Holdfast's daemons as supervised child processes.
+// Startup is a list of idempotent steps (Check, Do, Verify), so it can be interrupted at any point and resumed. The children run in their
+// own sessions, survive the supervisor, and are found again when it restarts.
+// Invariant: a directory has at most one supervisor (a lock on DIR/run/lock).
+// It is a service: it imports no other service, and uses their sockets.
 package standalone
 
 import (
@@ -15,25 +14,29 @@ import (
 	"github.com/holdfast-storage/holdfast/pkg/storage"
 )
 
-// Options are what the person who runs `holdfast up` asks for. A zero value means "not
-// said": the default at the first `up`, what the cluster has from then on.
+// Options are the flags of `holdfast up`. A zero value means "not set": the first `up` then uses the default, and later runs use the
+// cluster's stored value.
 type Options struct {
 	DataDir      string
-	OSDs         int              // default 3; 1 to 32
-	OSDSize      storage.Bytes    // of each OSD's file; default 4 GiB, at least 1 GiB
-	Disks        []string         // by-id or by-path names: OSDs on raw disks instead of files
-	Mons         int              // default 1; 1, 3 or 5
-	Coordinators int              // default 1; 1, 3 or 5
-	Listen       string           // of metrics and health checks; default: a free port on 127.0.0.1
-	CephAddr     string           // the IP of Ceph's daemons; default 127.0.0.1
-	PortBase     int              // where the search for free ports begins; default: by the directory's name
-	CSI          *bool            // whether the CSI services run; default true
-	Agent        *bool            // whether the agent runs, which makes OSDs of disks and storage stacks; default false
-	S3           localapi.Gateway // what is asked of the gateway for S3
-	Stop         bool             // only to stop what runs: nothing is checked, nothing founded
+	OSDs         int           // default 3; 1 to 32
+	OSDSize      storage.Bytes // size of each OSD's file; default 4 GiB, at least 1 GiB
+	Disks        []string      // by-id or by-path names: OSDs on raw disks instead of files
+	Mons         int           // default 1; 1, 3 or 5
+	Coordinators int           // default 1; 1, 3 or 5
+	// Listen is the address for metrics and health checks. The default is a free port on 127.0.0.1.
+	Listen   string
+	CephAddr string // the IP of Ceph's daemons; default 127.0.0.1
+	// PortBase is where the search for free ports begins. The default is derived from the directory's name.
+	PortBase int
+	CSI      *bool // whether the CSI services run; default true
+	// Agent specifies whether to run the agent, which creates OSDs and storage stacks. By default it runs unless another agent serves
+	// DataDir.
+	Agent *bool
+	S3    localapi.Gateway // the requested settings of the S3 gateway
+	Stop  bool             // only stop the cluster: nothing is checked or created
 }
 
-// Tools is what the supervisor works with.
+// Tools are the supervisor's dependencies.
 type Tools struct {
 	Dialer     ceph.Dialer
 	Runner     command.Runner
@@ -50,5 +53,7 @@ const (
 	DefaultAddress      = "127.0.0.1"
 	MinOSDSize          = storage.GiB
 	maxOSDs             = 32
-	maxDataDir          = 48 // bytes: with the longest socket name below it, 108 would be exceeded
+	// maxDataDir is the maximum length of the data directory's path, in bytes. With a longer path, the longest socket path in the directory
+	// would exceed the limit of 108 bytes.
+	maxDataDir = 48
 )

@@ -15,8 +15,7 @@ import (
 	"github.com/holdfast-storage/holdfast/pkg/storage"
 )
 
-// State is cluster.json: what was decided at the first `up` and holds from then on. It
-// carries no secrets.
+// State is cluster.json: the settings that the first `up` chose. It contains no secrets.
 type State struct {
 	localapi.Identity
 	Address  string        `json:"ceph_address"`
@@ -26,12 +25,15 @@ type State struct {
 	PortHigh int           `json:"port_high"`
 	OSDs     []OSDState    `json:"osds"`
 	OSDSize  storage.Bytes `json:"osd_size_bytes"`
-	Agent    bool          `json:"agent,omitempty"` // the agent runs beside
-	// Coordinators decide on plans; none in a cluster of before there were any, until its next `up`.
+	Agent    bool          `json:"agent,omitempty"` // the user asked for the agent
+	// NoAgent means that the user asked for no agent. If neither Agent nor NoAgent is set, the agent runs unless another agent is running.
+	NoAgent bool `json:"no_agent,omitempty"`
+	// Coordinators is empty in a cluster of an older version, until its next `up`.
 	Coordinators []CoordinatorState `json:"coordinators,omitempty"`
-	S3           *GatewayState      `json:"s3,omitempty"`     // nil: nobody has asked for it
-	Formed       bool               `json:"formed"`           // bring-up came to its end once
-	Wiping       bool               `json:"wiping,omitempty"` // `down --wipe` has begun
+	S3           *GatewayState      `json:"s3,omitempty"`     // nil: never requested
+	Formed       bool               `json:"formed"`           // startup has completed once
+	Wiping       bool               `json:"wiping,omitempty"` // `down --wipe` has started
+	Rescue       RescueState        `json:"rescue,omitzero"`
 }
 
 // MonState is a monitor's name and ports.
@@ -41,26 +43,26 @@ type MonState struct {
 	V1 int    `json:"v1_port"`
 }
 
-// OSDState is an OSD's identity and where its data lies.
+// OSDState is an OSD's identity and the location of its data.
 type OSDState struct {
 	ID   int    `json:"id"`
 	UUID string `json:"uuid"`
 	Disk string `json:"disk,omitempty"` // by-id or by-path; empty: a file
-	// DiskID is what Disk, a place it may be, said of itself when it was chosen: its
-	// world-wide id or serial number, after where that was read. Empty: it has none.
+	// DiskID is the WWN or serial number that the disk had when it was chosen, with a prefix that names the ID's source. It is empty if the
+	// disk has neither. The ID is needed because the path in the Disk field may identify only a slot.
 	DiskID string `json:"disk_id,omitempty"`
-	// Taken is set, and is on stable storage, before the first write to Disk: the disk
-	// was found blank. From then on a store with UUID on it is ours to finish or redo.
+	// Taken is saved after the disk was found blank and before the first write to it. From then on, a store on the disk that has this OSD's
+	// UUID may be finished or recreated.
 	Taken bool `json:"taken,omitempty"`
-	// HandedOver is set when the agent begins to remove the OSD, or to let it grow; the next `up` takes back what is there still. One that is gone
-	// stays here for the number of OSDs that the cluster was made with, on which its settings depend.
+	// HandedOver is set when the agent starts to remove or expand the OSD. The next `up` takes it back if it still exists. A removed OSD
+	// stays listed, because the cluster's settings depend on its original number of OSDs.
 	HandedOver bool `json:"handed_over,omitempty"`
 }
 
 const stateVersion = 1
 
-// loadState reads cluster.json: fault.NotFound when there is none, fault.Invalid when
-// it is not Holdfast's or of a later version.
+// loadState reads cluster.json. It returns fault.NotFound if the file does not exist, and fault.Invalid if the file was not written by
+// Holdfast or was written by a later version.
 func loadState(dir string) (*State, error) {
 	id, err := localapi.ReadIdentity(dir)
 	if err != nil {
@@ -68,7 +70,9 @@ func loadState(dir string) (*State, error) {
 	}
 	path := localapi.StateFile(dir)
 	if id.Version > stateVersion {
-		return nil, fault.New(fault.Invalid, "%s was written by a newer holdfast (version %d, this one knows %d): use that one", path, id.Version, stateVersion)
+		return nil, fault.New(fault.Invalid,
+			"%s was written by a newer holdfast (format version %d, this program supports %d): use the newer holdfast",
+			path, id.Version, stateVersion)
 	}
 	data, err := os.ReadFile(path)
 	if err != nil {
@@ -101,11 +105,11 @@ func (s *State) config(dir string) daemon.Config {
 	return c
 }
 
-// mgrRef and mdsRef are the only ones of their kind: restarting one takes a second.
+// mgrRef and mdsRef return the cluster's only mgr and only MDS. One of each is enough, because a restart takes a second.
 func mgrRef() daemon.Ref { return daemon.Ref{Kind: daemon.Mgr, ID: "x"} }
 func mdsRef() daemon.Ref { return daemon.Ref{Kind: daemon.MDS, ID: "a"} }
 
-// ownOSDs are the OSDs that the supervisor makes, starts and ends.
+// ownOSDs are the OSDs that the supervisor creates, starts and stops.
 func (s *State) ownOSDs() []OSDState {
 	return slices.DeleteFunc(slices.Clone(s.OSDs), func(o OSDState) bool { return o.HandedOver })
 }
@@ -123,8 +127,7 @@ func (s *State) daemons() []daemon.Ref {
 	return append(list, mdsRef())
 }
 
-// writeIfChanged writes only where the content differs, so that a repeated `up` leaves
-// files, and whoever watches them, alone.
+// writeIfChanged skips identical content, so that a repeated `up` does not trigger programs that watch the file.
 func writeIfChanged(path string, data []byte, mode os.FileMode) error {
 	old, err := os.ReadFile(path)
 	if err == nil && string(old) == string(data) {

@@ -5,26 +5,32 @@ import (
 	"net"
 	"time"
 
+	"github.com/holdfast-storage/holdfast/pkg/health"
+	"github.com/holdfast-storage/holdfast/pkg/rpc/agentapi"
 	"github.com/holdfast-storage/holdfast/pkg/rpc/localapi"
 )
 
-// Status is everything that is known now.
+// Status returns the cluster's current status.
 func (s *Supervisor) Status(ctx context.Context) *localapi.Status {
 	s.watch.refresh(ctx)
+	if s.isUp() && s.probeResult() == health.ProbeMissing { // the cluster was full until now, or the machine was suspended
+		s.awaitProbe(ctx, statusPollTimeout)
+	}
 	seen, volumes, err := s.watch.snapshot()
 	st := &localapi.Status{
 		FSID: s.state.FSID, DataDir: s.dir, CephConf: s.paths.Conf(),
 		CSI:        localapi.CSI{RBDSocket: s.rbdSocket(), CephFSSocket: s.cephfsSocket(), Dir: s.csiDir()},
 		MetricsURL: localapi.MetricsURL(s.state.Listen),
-		ObservedAt: seen.at, AgeSeconds: time.Since(seen.at).Seconds(), Volumes: volumes,
+		ObservedAt: seen.At, AgeSeconds: time.Since(seen.At).Seconds(), Volumes: volumes,
 		Checks: []localapi.Check{}, Pools: []localapi.Pool{}, OSDs: localapi.OSDs{List: []localapi.OSD{}},
 	}
-	if seen.at.IsZero() {
+	if seen.At.IsZero() {
 		st.AgeSeconds = -1
 	}
-	f := facts{seen: seen, err: err, dir: s.dir}
+	f := facts{observed: seen, err: err, dir: s.dir, probe: s.probeResult()}
+	f.noAgent = len(s.agentOSDs()) > 0 && !isResponding(ctx, agentapi.Socket(s.dir))
 	s.mu.Lock()
-	st.State, f.trouble = s.phase, s.trouble
+	st.State, f.startupErr = s.phase, s.startupErr
 	for _, name := range s.order {
 		d, looping := s.children[name].status()
 		st.Daemons = append(st.Daemons, d)
@@ -35,22 +41,23 @@ func (s *Supervisor) Status(ctx context.Context) *localapi.Status {
 	s.mu.Unlock()
 	if s.state.CSI && st.State == localapi.StateUp {
 		for _, socket := range []string{s.rbdSocket(), s.cephfsSocket()} {
-			if !answers(ctx, socket) {
-				f.deaf = append(f.deaf, socket)
+			if !isResponding(ctx, socket) {
+				f.unresponsiveSockets = append(f.unresponsiveSockets, socket)
 			}
 		}
-		f.orphans = s.watch.unclaimed()
+		s.refreshMounts(ctx)
+		f.orphans, f.mounts = s.watch.orphanCount(), s.mounts.snapshot()
 	}
+	f.unexported = s.unexportedKeys(ctx, err == nil && st.State == localapi.StateUp)
 	s.fill(st, seen)
-	st.S3 = s.buckets.tell(s)
+	st.S3 = s.buckets.status(s)
 	f.daemons, f.state = st.Daemons, st.State
-	st.Checks = f.checks()
-	st.Health = worst(f.base(), st.Checks)
-	st.Verdict = f.verdict(st.Checks)
+	report := f.report()
+	st.Health, st.Checks, st.Verdict = string(report.Health), report.Checks, report.Verdict
 	return st
 }
 
-func answers(ctx context.Context, socket string) bool {
+func isResponding(ctx context.Context, socket string) bool {
 	ctx, cancel := context.WithTimeout(ctx, time.Second)
 	defer cancel()
 	conn, err := (&net.Dialer{}).DialContext(ctx, "unix", socket)
@@ -60,14 +67,14 @@ func answers(ctx context.Context, socket string) bool {
 	return conn.Close() == nil
 }
 
-// fill copies what Ceph said.
+// fill copies Ceph's data into the status.
 func (s *Supervisor) fill(st *localapi.Status, seen observation) {
 	stores := map[int]string{}
 	for _, osd := range s.ownOSDs() {
 		stores[osd.ID] = s.state.store(s.dir, osd)
 	}
-	for _, osd := range seen.osds.OSDs {
-		usage := seen.usage[osd.ID]
+	for _, osd := range seen.OSDMap.OSDs {
+		usage := seen.Usage[osd.ID]
 		st.OSDs.List = append(st.OSDs.List, localapi.OSD{
 			ID: osd.ID, Up: osd.Up == 1, In: osd.In == 1, Store: stores[osd.ID],
 			Used: usage.Used * 1024, Size: usage.KB * 1024,
@@ -76,12 +83,12 @@ func (s *Supervisor) fill(st *localapi.Status, seen observation) {
 		st.OSDs.Up += osd.Up
 		st.OSDs.In += osd.In
 	}
-	for _, p := range seen.pools {
+	for _, p := range seen.Pools {
 		st.Pools = append(st.Pools, localapi.Pool{
 			Name: p.Name, Size: p.Size, MinSize: p.MinSize, PGs: p.PGs, Stored: int64(p.Stored),
 			MaxAvail: int64(p.MaxAvail), Full: p.Full, Applications: p.Applications,
 		})
 	}
-	pg := seen.report.PGMap
+	pg := seen.Status.PGMap
 	st.Capacity = localapi.Capacity{Total: pg.Total, Used: pg.Used, Avail: pg.Avail, HostFree: int64(seen.hostFree)}
 }

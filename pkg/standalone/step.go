@@ -9,30 +9,29 @@ import (
 	"github.com/holdfast-storage/holdfast/pkg/rpc/localapi"
 )
 
-// step is one part of bring-up. Check says whether the work is done already; Do does
-// it and may find it half done; Verify (may be nil: Check is asked again) waits until the world
-// is as the next step needs it, and runs also where there was nothing to do.
+// step is one part of startup. The check function reports whether the step is done. The do function performs the step, and must cope with a
+// step that is half done. The optional verify function waits until the next step can start, and runs even if there was nothing to do.
 type step struct {
 	name   string
 	check  func(context.Context) (bool, error)
 	do     func(context.Context) error
 	verify func(context.Context) error
-	// apart: what comes after it does its work without it. Its error is told when all others are through.
-	apart bool
+	// independent means that later steps do not depend on this step. Its error is returned after they have run.
+	independent bool
 }
 
-// never is the check of a step whose Do is itself cheap and idempotent.
-func never(context.Context) (bool, error) { return false, nil }
+// neverDone is the check of a step whose Do is itself cheap and idempotent.
+func neverDone(context.Context) (bool, error) { return false, nil }
 
-func runSteps(ctx context.Context, steps []step, tell func(localapi.Event)) error {
+func runSteps(ctx context.Context, steps []step, report func(localapi.Event)) error {
 	var apart []error
 	for _, s := range steps {
 		started := time.Now()
-		tell(localapi.Event{Step: s.name, State: localapi.EventStart})
+		report(localapi.Event{Step: s.name, State: localapi.EventStart})
 		did, err := s.run(ctx)
 		if err != nil {
 			apart = append(apart, fmt.Errorf("%s: %w", s.name, err))
-			if s.apart && ctx.Err() == nil {
+			if s.independent && ctx.Err() == nil {
 				continue
 			}
 			return errors.Join(apart...)
@@ -41,7 +40,7 @@ func runSteps(ctx context.Context, steps []step, tell func(localapi.Event)) erro
 		if did {
 			state = localapi.EventDone
 		}
-		tell(localapi.Event{Step: s.name, State: state, Took: time.Since(started).Seconds()})
+		report(localapi.Event{Step: s.name, State: state, Took: time.Since(started).Seconds()})
 	}
 	return errors.Join(apart...)
 }
@@ -62,7 +61,7 @@ func (s step) run(ctx context.Context) (did bool, err error) {
 	return !done, nil
 }
 
-// poll calls fn until it says true or ctx ends; the last error says what was missing.
+// poll calls fn until it returns true or ctx ends. A timeout includes fn's last error.
 func poll(ctx context.Context, every time.Duration, fn func(context.Context) (bool, error)) error {
 	timer := time.NewTimer(0)
 	defer timer.Stop()
@@ -71,7 +70,7 @@ func poll(ctx context.Context, every time.Duration, fn func(context.Context) (bo
 		select {
 		case <-ctx.Done():
 			if last != nil {
-				return fmt.Errorf("%w; the last answer: %w", ctx.Err(), last)
+				return fmt.Errorf("%w; the last error: %w", ctx.Err(), last)
 			}
 			return ctx.Err()
 		case <-timer.C:

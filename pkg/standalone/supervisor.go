@@ -7,6 +7,7 @@ import (
 	"os"
 	"path/filepath"
 	"sync"
+	"sync/atomic"
 	"time"
 
 	"github.com/holdfast-storage/holdfast/pkg/ceph"
@@ -14,6 +15,8 @@ import (
 	"github.com/holdfast-storage/holdfast/pkg/command"
 	"github.com/holdfast-storage/holdfast/pkg/daemon"
 	"github.com/holdfast-storage/holdfast/pkg/fault"
+	"github.com/holdfast-storage/holdfast/pkg/internal/cluster"
+	"github.com/holdfast-storage/holdfast/pkg/keylock"
 	"github.com/holdfast-storage/holdfast/pkg/obs"
 	"github.com/holdfast-storage/holdfast/pkg/preflight"
 	"github.com/holdfast-storage/holdfast/pkg/process"
@@ -21,38 +24,46 @@ import (
 	"github.com/holdfast-storage/holdfast/pkg/storage"
 )
 
-// Supervisor is the one process that looks after a directory's cluster.
+// Supervisor is the process that manages a directory's cluster.
 type Supervisor struct {
-	tools  Tools
-	dir    string
-	paths  daemon.Paths
-	lock   *os.File
-	state  *State
-	config daemon.Config
-	events *hub
-	watch  *observer
-	shown  *certs.Store // by the metrics, if other machines can reach them
+	tools       Tools
+	dir         string
+	paths       daemon.Paths
+	lock        *os.File
+	state       *State
+	config      daemon.Config
+	events      *hub
+	watch       *observer
+	metricsCert *certs.Store // the metrics endpoint's certificate, if other machines can reach it
 
-	bootedAfter map[string]int // OSDs started here: the map's epoch before
-	oldMgr      uint64         // a manager started here: the id of the active one before, 0: none
+	bootedAfter map[string]int // the map's epoch before this process started each OSD
+	oldMgr      uint64         // the ID of the active manager before this process started one; 0: none
 
-	keeping context.Context // its end makes the keepers let go of the children
-	letGo   context.CancelFunc
-	keepers sync.WaitGroup
+	upgradeWaits atomic.Bool // some OSD runs an older Ceph than the installed one
 
-	changing sync.Mutex // of the gateway, by one at a time
-	buckets  bucketWatch
+	superviseCtx    context.Context // when it ends, the children are no longer supervised
+	stopSupervising context.CancelFunc
+	supervised      sync.WaitGroup
 
-	mu       sync.Mutex
-	phase    string // localapi.State...
-	trouble  error  // why bring-up does not come to its end
-	children map[string]*child
-	order    []string
-	stopping chan localapi.DownRequest
+	gatewayMu sync.Mutex // serialises changes of the gateway
+	buckets   bucketWatch
+	probe     cluster.WriteProbe
+	probing   *keylock.Locks // one probe at a time
+	mounts    mountWatch
+	disks     diskWatch
+	exports   exportWatch
+
+	mu         sync.Mutex
+	phase      string // localapi.State...
+	startupErr error  // why startup does not complete
+	children   map[string]*child
+	order      []string
+	otherAgent bool // an agent that the supervisor did not start serves the directory
+	stopping   chan localapi.DownRequest
 }
 
-// Open checks what can be checked before anything runs, claims the directory and
-// decides or loads what the cluster is. fault.Busy: a supervisor runs there already.
+// Open runs the preflight checks, locks the directory, and loads or creates the cluster's state. It returns fault.Busy if a supervisor
+// already runs there.
 func Open(ctx context.Context, o Options, tools Tools) (*Supervisor, error) {
 	if err := checkRoot(); err != nil {
 		return nil, err
@@ -82,16 +93,19 @@ func Open(ctx context.Context, o Options, tools Tools) (*Supervisor, error) {
 	}
 	s := &Supervisor{
 		tools: tools, dir: o.DataDir, paths: daemon.Paths{Dir: o.DataDir}, lock: lock,
-		events: newHub(), bootedAfter: map[string]int{}, phase: localapi.StateStarting,
+		events: newHub(), probing: keylock.New(), bootedAfter: map[string]int{}, phase: localapi.StateStarting,
 		children: map[string]*child{}, stopping: make(chan localapi.DownRequest, 1),
 	}
-	state, note, err := establish(ctx, o)
+	state, note, err := loadOrCreateState(ctx, o)
 	if err == nil {
 		s.state, s.config = state, state.config(s.dir)
 		s.config.Ceph = installed
 		if !o.Stop {
 			if err = s.checkUpgrade(); err == nil {
-				err = s.checkWorld()
+				err = s.checkEnvironment()
+			}
+			if err == nil {
+				err = s.checkMonitorsCurrent(ctx)
 			}
 		}
 	}
@@ -100,25 +114,26 @@ func Open(ctx context.Context, o Options, tools Tools) (*Supervisor, error) {
 		return nil, err
 	}
 	if note != "" {
-		s.note(note)
+		s.notify(note)
 	}
-	s.keeping, s.letGo = context.WithCancel(context.WithoutCancel(ctx))
+	s.superviseCtx, s.stopSupervising = context.WithCancel(context.WithoutCancel(ctx))
 	s.watch = newObserver(s)
 	return s, nil
 }
 
-// checkWorld refuses to start when something else has what the cluster needs.
-func (s *Supervisor) checkWorld() error {
-	if err := s.checkLife(); err != nil {
+// checkEnvironment refuses to start if another process uses the cluster's ports.
+func (s *Supervisor) checkEnvironment() error {
+	if err := s.checkStartable(); err != nil {
 		return err
 	}
 	for _, m := range s.config.Monitors {
 		if _, err := process.Find(s.recordOf(m.Ref.Name()), s.config.Command(m.Ref)); err == nil {
-			continue // it runs: the ports are taken by itself
+			continue // the monitor is running and holds the ports itself
 		}
 		for _, port := range []int{m.V2, m.V1} {
 			if err := checkPort(s.state.Address, port); err != nil {
-				return fmt.Errorf("monitor %s: %w; the address of a monitor cannot change: stop what has the port, then run `holdfast up` again", m.Ref.ID, err)
+				return fmt.Errorf("monitor %s: %w; the address of a monitor cannot change: stop the process that uses the port, "+
+					"then run `holdfast up` again", m.Ref.ID, err)
 			}
 		}
 	}
@@ -127,11 +142,11 @@ func (s *Supervisor) checkWorld() error {
 			continue
 		}
 		if err := checkPort(s.state.Address, c.Port); err != nil {
-			err = fmt.Errorf("coordinator %s: %w; the address of a coordinator cannot change: stop what has the port", c.Name, err)
+			err = fmt.Errorf("coordinator %s: %w; the address of a coordinator cannot change: stop the process that uses the port", c.Name, err)
 			if !s.state.Formed {
 				return err
 			}
-			s.note(err.Error()) // data is served without it, and it is started again and again
+			s.notify(err.Error()) // Ceph serves data without the coordinator, whose start is retried
 		}
 	}
 	return nil
@@ -139,18 +154,18 @@ func (s *Supervisor) checkWorld() error {
 
 func (s *Supervisor) recordOf(name string) string { return filepath.Join(s.paths.Run(), name+".pid") }
 
-// Close lets go of the directory; children go on running.
+// Close unlocks the directory. The children keep running.
 func (s *Supervisor) Close() error {
-	s.letGo()
-	s.keepers.Wait()
+	s.stopSupervising()
+	s.supervised.Wait()
 	return s.lock.Close()
 }
 
-const retryBringUp = 15 * time.Second
+const bringUpRetryInterval = 15 * time.Second
 
-// Run brings the cluster up and looks after it until ctx ends (the children go on) or
-// `down` is asked for (the children are stopped). report gets the progress of the first
-// attempt; its errors (nobody listens any more) end the reports alone.
+// Run starts the cluster and supervises it until ctx is done or `down` is requested. The children keep running if ctx is done, but are
+// stopped by `down`. The report function receives the progress of the first attempt to start the cluster. If that function returns an
+// error, Run stops reporting but otherwise continues.
 func (s *Supervisor) Run(ctx context.Context, report func(localapi.Event) error) error {
 	server, err := s.serve(ctx)
 	if err != nil {
@@ -162,8 +177,11 @@ func (s *Supervisor) Run(ctx context.Context, report func(localapi.Event) error)
 	var wg sync.WaitGroup
 	wg.Go(func() { s.bringUp(working) })
 	wg.Go(func() { s.watch.run(working) })
+	wg.Go(func() { s.probeWrites(working) })
+	wg.Go(func() { s.watchMounts(working) })
+	wg.Go(func() { s.runLogRotation(working) })
 	wg.Go(func() { s.renew(working) })
-	wg.Go(func() { s.tendGateway(working) })
+	wg.Go(func() { s.retryGateway(working) })
 	wg.Go(func() { s.buckets.run(working, s) })
 	wg.Go(func() { _ = s.Follow(working, report) })
 	var request *localapi.DownRequest
@@ -174,27 +192,31 @@ func (s *Supervisor) Run(ctx context.Context, report func(localapi.Event) error)
 	}
 	stop()
 	wg.Wait()
-	s.letGo()
-	s.keepers.Wait()
+	s.stopSupervising()
+	s.supervised.Wait()
 	if request == nil {
-		s.tools.Log.Info("supervisor leaves; the daemons go on (`holdfast down` stops them)")
+		s.tools.Log.Info("supervisor is exiting; the daemons keep running (`holdfast down` stops them)")
 		return nil
 	}
 	return s.stopAll(ctx, *request)
 }
 
-// bringUp works through the steps until they succeed once.
+// bringUp repeats the steps until they succeed.
 func (s *Supervisor) bringUp(ctx context.Context) {
 	for {
-		err := runSteps(ctx, s.steps(), s.tell)
+		err := runSteps(ctx, s.steps(), s.publish)
 		if err == nil {
-			err = errors.Join(s.finish(), s.awaitKeepers(ctx), s.watch.look(ctx, observeWithin))
+			err = errors.Join(s.finish(), s.awaitChildren(ctx), s.watch.pollOnce(ctx, observeTimeout))
+			s.awaitProbe(ctx, probeTimeout)
+			if s.state.CSI { // the last count may have failed a moment ago, before the services ran
+				s.watch.count(ctx)
+			}
 		}
 		if ctx.Err() != nil {
 			return
 		}
 		s.mu.Lock()
-		s.trouble = err
+		s.startupErr = err
 		if err == nil {
 			s.phase = localapi.StateUp
 		}
@@ -205,9 +227,9 @@ func (s *Supervisor) bringUp(ctx context.Context) {
 			events.publish(localapi.Event{State: localapi.EventReady})
 			return
 		}
-		s.tools.Log.Error("bring-up failed; will be tried again", obs.KeyError, err, "in", retryBringUp)
+		s.tools.Log.Error("startup failed; will be tried again", obs.KeyError, err, "in", bringUpRetryInterval)
 		events.publish(localapi.Event{State: localapi.EventFail, Text: err.Error()})
-		if !sleep(ctx, retryBringUp) {
+		if !sleep(ctx, bringUpRetryInterval) {
 			return
 		}
 		s.mu.Lock()
@@ -216,32 +238,35 @@ func (s *Supervisor) bringUp(ctx context.Context) {
 	}
 }
 
-// awaitKeepers waits until each keeper has found its process, or started it: what an earlier supervisor left answers
-// before it is found, and status would call it stopped.
-func (s *Supervisor) awaitKeepers(ctx context.Context) error {
-	return within(ctx, waitCSI, "not all processes are looked after", s.paths.Log(), func(context.Context) (bool, error) {
-		s.mu.Lock()
-		defer s.mu.Unlock()
-		for _, c := range s.children {
-			if d, _ := c.status(); d.State == localapi.DaemonStopped {
-				return false, nil
+// awaitChildren waits until each child's process has been found or started. A process started by an earlier supervisor can respond before
+// this supervisor has found it, and the status would then show it as stopped.
+func (s *Supervisor) awaitChildren(ctx context.Context) error {
+	return pollWithTimeout(ctx, csiTimeout, "the supervisor has not started or found all of its processes", s.paths.Log(),
+		func(context.Context) (bool, error) {
+			s.mu.Lock()
+			defer s.mu.Unlock()
+			for _, c := range s.children {
+				if d, _ := c.status(); d.State == localapi.DaemonStopped {
+					return false, nil
+				}
 			}
-		}
-		return true, nil
-	})
+			return true, nil
+		})
 }
 
 func (s *Supervisor) finish() error {
 	s.mu.Lock()
 	defer s.mu.Unlock()
-	if s.state.Formed {
+	if s.state.Rescue.Stage == rescueStarting {
+		s.state.Rescue.Stage = rescueDone
+	} else if s.state.Formed {
 		return nil
 	}
 	s.state.Formed = true
 	return s.state.save(s.dir)
 }
 
-// Follow passes on the progress of the bring-up under way, from its beginning.
+// Follow sends all progress events of the current startup.
 func (s *Supervisor) Follow(ctx context.Context, fn func(localapi.Event) error) error {
 	return s.hub().follow(ctx, fn)
 }
@@ -258,23 +283,23 @@ func (s *Supervisor) hub() *hub {
 	return s.events
 }
 
-func (s *Supervisor) tell(e localapi.Event) {
+func (s *Supervisor) publish(e localapi.Event) {
 	s.hub().publish(e)
 	if e.State == localapi.EventDone {
 		s.tools.Log.Info("finished step", obs.KeyStep, e.Step, obs.KeyTook, time.Duration(e.Took*float64(time.Second)).Round(time.Millisecond))
 	}
 }
 
-func (s *Supervisor) note(text string) {
+func (s *Supervisor) notify(text string) {
 	s.tools.Log.Warn("note", "text", text)
-	s.tell(localapi.Event{State: localapi.EventNote, Text: text})
+	s.publish(localapi.Event{State: localapi.EventNote, Text: text})
 }
 
-// keep starts the keeper of a child, once. started: the child did not run before.
-func (s *Supervisor) keep(name string, cmd command.Cmd) (started bool, err error) {
+// supervise starts supervising a child, unless it is already supervised. The started result is true if the child was not running.
+func (s *Supervisor) supervise(name string, cmd command.Cmd) (started bool, err error) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
-	if s.children[name] != nil || s.isHandedOver(name) {
+	if s.children[name] != nil || s.isHandedOver(name) || name == childAgent && s.otherAgent {
 		return false, nil
 	}
 	c := newChild(s.paths, name, cmd, s.tools.Log)
@@ -284,10 +309,10 @@ func (s *Supervisor) keep(name string, cmd command.Cmd) (started bool, err error
 	}
 	s.children[name] = c
 	s.order = append(s.order, name)
-	keeping, letGo := context.WithCancel(s.keeping)
-	c.letGo, c.ended = letGo, make(chan struct{})
-	s.keepers.Go(func() {
-		defer close(c.ended)
+	keeping, letGo := context.WithCancel(s.superviseCtx)
+	c.cancel, c.done = letGo, make(chan struct{})
+	s.supervised.Go(func() {
+		defer close(c.done)
 		defer letGo()
 		c.run(keeping)
 	})

@@ -2,165 +2,102 @@ package standalone
 
 import (
 	"fmt"
-	"maps"
 	"slices"
-	"time"
 
 	"github.com/holdfast-storage/holdfast/pkg/health"
+	"github.com/holdfast-storage/holdfast/pkg/internal/cluster"
+	"github.com/holdfast-storage/holdfast/pkg/internal/shell"
 	"github.com/holdfast-storage/holdfast/pkg/obs/codes"
-	"github.com/holdfast-storage/holdfast/pkg/placement/osdmap"
 	"github.com/holdfast-storage/holdfast/pkg/rpc/localapi"
 	"github.com/holdfast-storage/holdfast/pkg/storage"
 )
 
-// facts are what checks and verdict are computed from; the computing is pure.
+// facts are the input of the checks and the verdict, which are pure functions.
 type facts struct {
-	seen    observation
-	err     error // of the last look
-	trouble error // of bring-up
-	state   string
-	dir     string
-	daemons []localapi.Daemon
-	looping []string
-	deaf    []string // CSI sockets that do not answer
-	orphans int      // that the last search found
+	observed            observation
+	err                 error // the error of the last poll
+	startupErr          error // of bring-up
+	state               string
+	dir                 string
+	daemons             []localapi.Daemon
+	looping             []string
+	unresponsiveSockets []string // CSI sockets that do not respond
+	orphans             int      // the number of orphans that the last search found
+	probe               health.Probe
+	mounts              []mountStatus
+	noAgent             bool // OSDs need the agent, and none responds
+
+	unexported unexported
 }
 
-// The host's file system is short of space below these.
+// Below these thresholds, the host's file system is considered short of space.
 const (
 	hostNearFull = 2 * storage.GiB
 	hostFull     = 512 * storage.MiB
 )
 
-func (f facts) stale() bool { return f.seen.at.IsZero() || time.Since(f.seen.at) > staleAfter }
-
-// base is the health before Holdfast's own checks: old news is no news.
-func (f facts) base() string {
-	if f.stale() {
-		return localapi.HealthUnknown
-	}
-	return f.seen.report.health()
+// report judges the cluster by Ceph's checks and the supervisor's own.
+func (f facts) report() cluster.Report {
+	return cluster.Evidence{
+		Snapshot: f.observed.Snapshot, Err: f.err, Probe: f.probe, Starting: f.state != localapi.StateUp,
+		Causes: f.machineChecks(), Effects: f.mountChecks(), Action: f.action,
+	}.Report()
 }
 
-func (f facts) checks() []localapi.Check {
-	list := []localapi.Check{}
+// machineChecks returns the checks of this machine's processes and disks.
+func (f facts) machineChecks() (list []localapi.Check) {
 	add := func(code codes.Code, severity, action, format string, args ...any) {
 		list = append(list, localapi.Check{Code: string(code), Severity: severity, Message: fmt.Sprintf(format, args...), Action: action})
 	}
-	if f.stale() {
-		reason := ""
-		if f.err != nil {
-			reason = ": " + f.err.Error()
-		}
-		add(codes.MonUnreachable, localapi.HealthUnknown, "wait for the monitors to come up; "+f.see("mon.a.log"), "the monitors do not answer%s", reason)
+	if f.startupErr != nil {
+		add(codes.UpIncomplete, localapi.HealthWarn, "fix the cause given in the message; the step is retried automatically",
+			"bring-up is stuck: %v", f.startupErr)
 	}
-	if f.trouble != nil {
-		add(codes.UpIncomplete, localapi.HealthWarn, "remove what the message names; it is tried again by itself", "bring-up does not get on: %v", f.trouble)
-	}
+	list = append(list, f.deadDiskChecks()...)
 	for _, d := range f.daemons {
 		switch {
+		case f.hasDeadDisk(d.Name): // the restarts are only a consequence of the dead disk
 		case slices.Contains(f.looping, d.Name):
-			add(codes.DaemonCrashloop, localapi.HealthWarn, f.see(d.Name+".out"), "%s ended %d times (%s)", d.Name, d.Restarts, d.LastExit)
+			add(codes.DaemonCrashloop, localapi.HealthWarn, f.logHint(d.Name+".out"), "%s ended %d times (%s)", d.Name, d.Restarts, d.LastExit)
 		case d.State == localapi.DaemonBackoff && f.state != localapi.StateStopping:
-			add(codes.DaemonDown, localapi.HealthWarn, "it is restarted by itself; "+f.see(d.Name+".out"), "%s ended: %s", d.Name, d.LastExit)
+			add(codes.DaemonDown, localapi.HealthWarn, "it will be restarted automatically; "+f.logHint(d.Name+".out"), "%s ended: %s",
+				d.Name, d.LastExit)
 		}
 	}
-	for _, socket := range f.deaf {
-		add(codes.CSIDown, localapi.HealthWarn, f.see("csi.out"), "no CSI service answers on %s", socket)
+	for _, socket := range f.unresponsiveSockets {
+		add(codes.CSIDown, localapi.HealthWarn, f.logHint("csi.out"), "no CSI service responds on %s", socket)
 	}
 	if f.orphans > 0 {
-		add(codes.VolumeOrphans, localapi.SeverityInfo, "holdfast volume orphans", "%d things on the cluster belong to no volume or snapshot, or are not finished", f.orphans)
+		add(codes.VolumeOrphans, localapi.SeverityInfo, "holdfast volume orphans",
+			"%d orphans in the cluster do not belong to any volume or snapshot, or are incomplete", f.orphans)
 	}
-	switch free := f.seen.hostFree; {
-	case f.seen.at.IsZero():
+	list = append(list, f.exportChecks()...)
+	switch free := f.observed.hostFree; {
+	case f.observed.At.IsZero():
 	case free < hostFull:
-		add(codes.HostFull, localapi.HealthErr, "free space there at once", "the file system of %s has %s left", f.dir, free)
+		add(codes.HostFull, localapi.HealthErr, "free up space on that file system immediately", "the file system of %s has %s left", f.dir, free)
 	case free < hostNearFull:
-		add(codes.HostNearFull, localapi.HealthWarn, "free space there", "the file system of %s has %s left", f.dir, free)
-	}
-	list = append(list, f.cephChecks()...)
-	v := health.Of(f.health(list))
-	if v.Data.Key == health.DataOneCopy {
-		add(codes.NoRedundancy, localapi.SeverityInfo, "", "the data is %s", v.Data.Text)
-	}
-	if v.Raise != nil {
-		add(codes.CopiesFew, localapi.SeverityInfo, v.Raise.Command, "%s", v.Raise.Text)
+		add(codes.HostNearFull, localapi.HealthWarn, "free up space on that file system", "the file system of %s has %s left", f.dir, free)
 	}
 	return list
 }
 
-func (f facts) see(log string) string { return "read " + f.dir + "/log/" + log }
+func (f facts) logHint(log string) string { return "read " + f.dir + "/log/" + log }
 
-// cephChecks puts Ceph's checks into Holdfast's words, keeping Ceph's text.
-func (f facts) cephChecks() []localapi.Check {
-	var list []localapi.Check
-	checks := f.seen.report.Health.Checks
-	for _, name := range slices.Sorted(maps.Keys(checks)) {
-		code := codes.OfCeph(name)
-		list = append(list, localapi.Check{
-			Code: string(code), Ceph: name, Severity: string(checks[name].Weight(name)),
-			Message: checks[name].Summary.Message, Action: cephAction(code),
-		})
-	}
-	return list
-}
-
-func cephAction(code codes.Code) string {
+// action returns the recommended action for the health codes that need different advice on a single machine.
+func (f facts) action(code codes.Code) string {
 	switch code {
+	case codes.MonUnreachable:
+		return "wait for the monitors to come up; " + f.logHint("mon.a.log")
 	case codes.OSDDown:
-		return "the supervisor restarts it; if it stays down, read its log"
+		return f.osdDownAction()
 	case codes.DataDegraded:
-		return "recovery goes on by itself; watch it with `holdfast status -w`"
-	case codes.DataUnavailable:
-		return "bring the OSDs that are down back"
-	case codes.PoolNearFull:
-		return "delete what is not needed, or add capacity"
+		return "Ceph restores the copies when the OSD is back up, or after it has been down for ten minutes; " +
+			"follow the progress with `holdfast status -w`"
 	case codes.PoolFull:
-		return "delete volumes, or delete files and run `holdfast volume reclaim NAME --full`; all steps: `holdfast explain " + string(code) + "`"
+		return "delete volumes, or delete files and run `holdfast volume reclaim NAME --full`; for details, see `holdfast explain " +
+			shell.Quote(string(code)) + "`"
 	default:
-		return "holdfast explain " + string(code)
+		return ""
 	}
-}
-
-// worst raises the base by the checks.
-func worst(base string, checks []localapi.Check) string {
-	level := health.Level(base)
-	for _, c := range checks {
-		level = health.Worse(level, health.Level(c.Severity))
-	}
-	return string(level)
-}
-
-// health gathers what the verdict is made from.
-func (f facts) health(checks []localapi.Check) health.Facts {
-	known := health.Facts{Known: !f.stale(), Raises: f.seen.copies.raises}
-	for _, c := range checks {
-		known.Codes = append(known.Codes, codes.Code(c.Code))
-	}
-	for _, osd := range f.seen.osds.OSDs {
-		known.OSDs = append(known.OSDs, health.OSD{ID: osd.ID, Host: f.seen.copies.hosts[osd.ID], Up: osd.Up == 1, In: osd.In == 1})
-	}
-	for _, p := range f.seen.osds.Pools {
-		known.Pools = append(known.Pools, health.Pool{
-			Name: p.Name, Size: p.Size, MinSize: p.MinSize, Data: osdmap.DataShards(p.Type, p.Size, f.seen.osds.Profiles[p.Profile]), OnHost: f.seen.copies.onHost[p.ID],
-		})
-	}
-	for _, p := range f.seen.report.PGMap.ByState {
-		known.PGs = append(known.PGs, health.PGs{State: p.Name, Count: p.Count})
-	}
-	return known
-}
-
-// verdict answers the four questions. What to do now is what the worst trouble asks for, or without any, what gives the data more copies.
-func (f facts) verdict(checks []localapi.Check) localapi.Verdict {
-	v, next, worst := health.Of(f.health(checks)), "", health.OK
-	if v.Raise != nil {
-		next = v.Raise.Command
-	}
-	for _, c := range checks {
-		if level := health.Level(c.Severity); c.Action != "" && level != health.Info && health.Worse(worst, level) != worst {
-			next, worst = c.Action, level
-		}
-	}
-	return localapi.VerdictOf(v, next)
 }

@@ -7,6 +7,9 @@ import (
 	"testing"
 	"time"
 
+	"github.com/holdfast-storage/holdfast/pkg/internal/cephadmin"
+	"github.com/holdfast-storage/holdfast/pkg/internal/cluster"
+	"github.com/holdfast-storage/holdfast/pkg/internal/pgstate"
 	"github.com/holdfast-storage/holdfast/pkg/placement"
 	"github.com/holdfast-storage/holdfast/pkg/rpc/localapi"
 	"github.com/holdfast-storage/holdfast/pkg/storage"
@@ -15,19 +18,17 @@ import (
 // look builds an observation of three OSDs, some up, from pairs of PG state and count.
 func look(t *testing.T, up int, health string, pgs map[string]int) observation {
 	t.Helper()
-	seen := observation{at: time.Now(), hostFree: 100 * storage.GiB}
-	if err := json.Unmarshal([]byte(health), &seen.report.Health); err != nil {
+	seen := observation{Snapshot: cluster.Snapshot{At: time.Now()}, hostFree: 100 * storage.GiB}
+	seen.Status.MgrMap.Available = true
+	if err := json.Unmarshal([]byte(health), &seen.Status.Health); err != nil {
 		t.Fatal(err)
 	}
 	for state, count := range pgs {
-		seen.report.PGMap.ByState = append(seen.report.PGMap.ByState, struct {
-			Name  string `json:"state_name"`
-			Count int    `json:"count"`
-		}{state, count})
-		seen.report.PGMap.PGs += count
+		seen.Status.PGMap.ByState = append(seen.Status.PGMap.ByState, cephadmin.PGCount{State: pgstate.State(state), Count: count})
+		seen.Status.PGMap.PGs += count
 	}
 	osds, _ := json.Marshal(map[string]any{"pools": []map[string]any{{"size": 3, "min_size": 2}}})
-	if err := json.Unmarshal(osds, &seen.osds); err != nil {
+	if err := json.Unmarshal(osds, &seen.OSDMap); err != nil {
 		t.Fatal(err)
 	}
 	for id := range 3 {
@@ -35,19 +36,19 @@ func look(t *testing.T, up int, health string, pgs map[string]int) observation {
 		if id < up {
 			osd.Up = 1
 		}
-		seen.osds.OSDs = append(seen.osds.OSDs, osd)
+		seen.OSDMap.OSDs = append(seen.OSDMap.OSDs, osd)
 	}
 	return seen
 }
 
-// single has one copy of everything.
+// single reduces the observation's pool to one copy.
 func single(seen observation) observation {
-	seen.osds.Pools[0].Size, seen.osds.Pools[0].MinSize = 1, 1
+	seen.OSDMap.Pools[0].Size, seen.OSDMap.Pools[0].MinSize = 1, 1
 	return seen
 }
 
 func lagging(seen observation) observation {
-	seen.copies.raises = []placement.Raise{{Pool: "rbd", OSDs: 3, Hosts: 1, From: placement.Copies{Size: 1}, To: placement.Copies{Size: 3}}}
+	seen.Copies.Raises = []placement.Raise{{Pool: "rbd", OSDs: 3, Hosts: 1, From: placement.Copies{Size: 1}, To: placement.Copies{Size: 3}}}
 	return seen
 }
 
@@ -58,26 +59,27 @@ func TestVerdict(t *testing.T) {
 		muted = `{"status":"HEALTH_OK","checks":{"MON_CLOCK_SKEW":{"severity":"HEALTH_WARN","muted":true}}}`
 	)
 	oldKeys := func(severity string) string {
-		return `{"status":"` + severity + `","checks":{"AUTH_INSECURE_CLIENT_KEY_TYPE":{"severity":"` + severity + `","summary":{"message":"1 auth client entities"}}}}`
+		return `{"status":"` + severity + `","checks":{"AUTH_INSECURE_CLIENT_KEY_TYPE":{"severity":"` + severity +
+			`","summary":{"message":"1 auth client entities"}}}}`
 	}
 	osdDown := `{"status":"HEALTH_WARN","checks":{"OSD_DOWN":{"severity":"HEALTH_WARN","summary":{"message":"1 osds down"}}}}`
 	cases := []struct {
 		name                        string
 		facts                       facts
 		health, data, writes, spare string
-		code                        string // a check that must be there; empty: none at all
+		code                        string // a check that must be present; empty: no checks at all
 	}{
 		{
-			"all is well", facts{seen: look(t, 3, ok, map[string]int{"active+clean": 8, "active+clean+scrubbing": 1})},
-			"HEALTH_OK", "safe", "work", "2 more OSDs without losing data; writes go on without 1", "",
+			"all is well", facts{observed: look(t, 3, ok, map[string]int{"active+clean": 8, "active+clean+scrubbing": 1})},
+			"HEALTH_OK", "safe", "work", "2 more OSDs without losing data; writes continue with up to 1 down", "",
 		},
 		{
-			"one OSD is down", facts{seen: look(t, 2, osdDown, map[string]int{"active+undersized+degraded": 9})},
+			"one OSD is down", facts{observed: look(t, 2, osdDown, map[string]int{"active+undersized+degraded": 9})},
 			"HEALTH_WARN", "present, with less redundancy", "work", "1 more OSD without losing data, but writes stop", "HF-OSD-DOWN",
 		},
 		{
-			"two OSDs are down", facts{seen: look(t, 1, osdDown, map[string]int{"undersized+degraded+peered": 9})},
-			"HEALTH_WARN", "present", "some wait: 9 of 9", "none", "HF-OSD-DOWN",
+			"two OSDs are down", facts{observed: look(t, 1, osdDown, map[string]int{"undersized+degraded+peered": 9})},
+			"HEALTH_WARN", "present", "partly blocked: 9 of 9", "none", "HF-OSD-DOWN",
 		},
 		{
 			"the monitors never answered", facts{err: errors.New("no route")},
@@ -85,40 +87,44 @@ func TestVerdict(t *testing.T) {
 		},
 		{
 			"a daemon crashes again and again", facts{
-				seen:    look(t, 3, ok, map[string]int{"active+clean": 1}),
-				daemons: []localapi.Daemon{{Name: "csi", State: localapi.DaemonBackoff, Restarts: 4}}, looping: []string{"csi"},
+				observed: look(t, 3, ok, map[string]int{"active+clean": 1}),
+				daemons:  []localapi.Daemon{{Name: "csi", State: localapi.DaemonBackoff, Restarts: 4}}, looping: []string{"csi"},
 			},
 			"HEALTH_WARN", "safe", "work", "2 more", "HF-DAEMON-CRASHLOOP",
 		},
 		{
-			"there is one copy of everything", facts{seen: single(look(t, 3, ok, map[string]int{"active+clean": 1}))},
+			"there is one copy of everything", facts{observed: single(look(t, 3, ok, map[string]int{"active+clean": 1}))},
 			"HEALTH_OK", "not safe: there is one copy", "work", "none", "HF-NO-REDUNDANCY",
 		},
 		{
-			"there could be more copies", facts{seen: lagging(look(t, 3, ok, map[string]int{"active+clean": 1}))},
+			"there could be more copies", facts{observed: lagging(look(t, 3, ok, map[string]int{"active+clean": 1}))},
 			"HEALTH_OK", "safe", "work", "2 more", "HF-COPIES-FEW",
 		},
 		{
-			"the nodes' key is of the old type", facts{seen: look(t, 3, oldKeys(warn), map[string]int{"active+clean": 1})},
+			"the nodes' key is of the old type", facts{observed: look(t, 3, oldKeys(warn), map[string]int{"active+clean": 1})},
 			"HEALTH_OK", "safe", "work", "2 more", "HF-KEYS-OLD",
 		},
 		{
-			"the daemons' keys are of the old type, after an upgrade", facts{seen: look(t, 3, oldKeys("HEALTH_ERR"), map[string]int{"active+clean": 1})},
+			"the daemons' keys are of the old type, after an upgrade", facts{
+				observed: look(t, 3, oldKeys("HEALTH_ERR"), map[string]int{"active+clean": 1}),
+			},
 			"HEALTH_WARN", "safe", "work", "2 more", "HF-KEYS-OLD",
 		},
 		{
-			"a person has muted a warning", facts{seen: look(t, 3, muted, map[string]int{"active+clean": 1})},
+			"a person has muted a warning", facts{observed: look(t, 3, muted, map[string]int{"active+clean": 1})},
 			"HEALTH_OK", "safe", "work", "2 more", "HF-CEPH-OTHER",
 		},
 	}
 	for _, test := range cases {
 		t.Run(test.name, func(t *testing.T) {
-			checks := test.facts.checks()
-			if got := worst(test.facts.base(), checks); got != test.health {
+			report := test.facts.report()
+			checks, v := report.Checks, report.Verdict
+			if got := string(report.Health); got != test.health {
 				t.Errorf("health %s, want %s", got, test.health)
 			}
-			v := test.facts.verdict(checks)
-			for what, pair := range map[string][2]string{"data": {v.Data, test.data}, "writes": {v.Writes, test.writes}, "spare": {v.Spare, test.spare}} {
+			for what, pair := range map[string][2]string{
+				"data": {v.Data, test.data}, "writes": {v.Writes, test.writes}, "spare": {v.Spare, test.spare},
+			} {
 				if !strings.HasPrefix(pair[0], pair[1]) {
 					t.Errorf("%s: %q, want %q", what, pair[0], pair[1])
 				}
@@ -138,9 +144,9 @@ func TestVerdict(t *testing.T) {
 }
 
 func TestOldNewsIsNeverGreen(t *testing.T) {
-	f := facts{seen: look(t, 3, `{"status":"HEALTH_OK"}`, map[string]int{"active+clean": 1})}
-	f.seen.at = time.Now().Add(-time.Minute)
-	if got := worst(f.base(), f.checks()); got != localapi.HealthUnknown {
+	f := facts{observed: look(t, 3, `{"status":"HEALTH_OK"}`, map[string]int{"active+clean": 1})}
+	f.observed.At = time.Now().Add(-time.Minute)
+	if got := string(f.report().Health); got != localapi.HealthUnknown {
 		t.Errorf("health %s of an observation one minute old", got)
 	}
 }

@@ -11,7 +11,7 @@ import (
 
 const listPage = 1000
 
-// countVolumes asks a CSI controller for the number of its volumes, -1 with an error.
+// countVolumes asks a CSI controller for the number of its volumes. On error, the count is -1.
 func countVolumes(ctx context.Context, socket string) (int, error) {
 	conn, err := grpc.NewClient("unix://"+socket, grpc.WithTransportCredentials(insecure.NewCredentials()))
 	if err != nil {

@@ -11,16 +11,16 @@ import (
 	"github.com/moby/sys/mountinfo"
 	"golang.org/x/sys/unix"
 
-	"github.com/holdfast-storage/holdfast/pkg/daemon"
+	"github.com/holdfast-storage/holdfast/pkg/csiclient"
 	"github.com/holdfast-storage/holdfast/pkg/durable"
 	"github.com/holdfast-storage/holdfast/pkg/executor/journal"
 	"github.com/holdfast-storage/holdfast/pkg/fault"
+	"github.com/holdfast-storage/holdfast/pkg/internal/shell"
 	"github.com/holdfast-storage/holdfast/pkg/rpc/localapi"
 )
 
-// wipe removes the cluster's directory; its daemons have ended. cluster.json goes last:
-// whatever cuts this off, the directory stays Holdfast's, and is marked, so that another
-// `down --wipe` finishes the work and no `up` takes the rest for a cluster.
+// wipe removes the directory of a stopped cluster. It marks cluster.json first and removes that file last. After an interruption, another
+// `down --wipe` can therefore finish the job, and `up` refuses to start from the remains.
 func (s *Supervisor) wipe() error {
 	if err := noMountsBelow(s.dir); err != nil {
 		return err
@@ -29,16 +29,17 @@ func (s *Supervisor) wipe() error {
 	if err := s.state.save(s.dir); err != nil {
 		return err
 	}
+	csiclient.Unguard(s.dir)
 	entries, err := os.ReadDir(s.dir)
 	if err != nil {
-		return fmt.Errorf("list what is to be removed: %w", err)
+		return fmt.Errorf("list the files to remove: %w", err)
 	}
 	known := s.ownEntries()
 	var foreign []string
 	for _, entry := range entries {
 		switch path := filepath.Join(s.dir, entry.Name()); {
 		case path == localapi.StateFile(s.dir) || path == s.paths.Run() || entry.Name() == lostFound:
-		case !known[entry.Name()] && !durable.IsLeftover(s.paths.Conf(), entry.Name()):
+		case !known[entry.Name()] && !strings.HasPrefix(entry.Name(), asidePrefix) && !durable.IsLeftover(s.paths.Conf(), entry.Name()):
 			foreign = append(foreign, entry.Name())
 		default:
 			if err := os.RemoveAll(path); err != nil {
@@ -51,17 +52,20 @@ func (s *Supervisor) wipe() error {
 		return fmt.Errorf("remove the cluster's record: %w", err)
 	}
 	if len(foreign) > 0 {
-		return fault.New(fault.Precondition, "the cluster is gone; left in %s, because Holdfast did not put it there: %s", s.dir, strings.Join(foreign, ", "))
+		return fault.New(fault.Precondition, "the cluster was removed, but these files in %s were kept because Holdfast did not create them: %s",
+			s.dir, strings.Join(foreign, ", "))
 	}
-	if err := os.Remove(s.dir); err != nil && !errors.Is(err, os.ErrNotExist) && !errors.Is(err, unix.EBUSY) { // EBUSY: it is a file system's root
+	// EBUSY: it is a file system's root
+	if err := os.Remove(s.dir); err != nil && !errors.Is(err, os.ErrNotExist) && !errors.Is(err, unix.EBUSY) {
 		return fmt.Errorf("remove %s: %w", s.dir, err)
 	}
 	return nil
 }
 
-// ownEntries are the names that Holdfast makes in the directory.
+// ownEntries are the names that Holdfast creates in the directory.
 func (s *Supervisor) ownEntries() map[string]bool {
-	names := map[string]bool{"csi": true, "mounts": true, filepath.Base(localapi.CoordinatorDir(s.dir)): true} // mounts: staging places of the volume commands
+	// The "mounts" directory holds the staging paths of the volume commands.
+	names := map[string]bool{"csi": true, "mounts": true, filepath.Base(localapi.CoordinatorDir(s.dir)): true}
 	for _, path := range []string{s.paths.Conf(), s.paths.Keys(), s.paths.Log(), s.paths.Crash(), s.paths.Run()} {
 		names[filepath.Base(path)] = true
 	}
@@ -76,17 +80,21 @@ func (s *Supervisor) ownEntries() map[string]bool {
 // plansDir is where the agent keeps plans, below the cluster's directory.
 const plansDir = "plans"
 
-// lostFound is what mkfs.ext4 makes in a file system's root.
+// lostFound is the directory that mkfs.ext4 creates in a file system's root.
 const lostFound = "lost+found"
 
-// hasStacks reports whether a plan of a storage stack is kept here: a stack has nothing to do with the cluster, and is known by its
-// plans alone.
+// hasStacks reports whether the directory has the plan of a storage stack. A stack is independent of the cluster, and only its plans
+// describe it.
 func (s *Supervisor) hasStacks() bool {
 	list, err := journal.List(filepath.Join(s.dir, plansDir))
-	return err != nil || slices.ContainsFunc(list, func(e journal.Entry) bool { return e.Err != nil || strings.HasPrefix(e.Plan.Subject, "stack ") })
+	return err != nil || slices.ContainsFunc(list, mayBeStackPlan)
 }
 
-// noMountsBelow: removing a tree would go on into what is mounted in it.
+func mayBeStackPlan(e journal.Entry) bool {
+	return e.Err != nil || strings.HasPrefix(e.Plan.Subject, "stack ")
+}
+
+// noMountsBelow prevents a recursive removal from descending into a mount.
 func noMountsBelow(dir string) error {
 	mounts, err := mountinfo.GetMounts(mountinfo.PrefixFilter(dir))
 	if err != nil {
@@ -94,32 +102,27 @@ func noMountsBelow(dir string) error {
 	}
 	for _, m := range mounts {
 		if m.Mountpoint != dir {
-			return fault.New(fault.Busy, "%s is still mounted: unmount it (umount %s), then try again", m.Mountpoint, m.Mountpoint)
+			return fault.New(fault.Busy, "%s is still mounted: unmount it (umount %s), then try again", m.Mountpoint, shell.Quote(m.Mountpoint))
 		}
 	}
 	return nil
 }
 
-// checkLife refuses to start a cluster of which an essential part is gone. A new one in
-// its place would hide the loss.
-func (s *Supervisor) checkLife() error {
+// checkStartable refuses to start a cluster that lacks an essential part. Recreating the part would hide the loss.
+func (s *Supervisor) checkStartable() error {
 	if s.state.Wiping {
-		return fault.New(fault.Precondition, "the cluster in %s is being removed: `holdfast down --wipe` finishes that", s.dir)
+		return fault.New(fault.Precondition, "the cluster in %s is being removed: run `holdfast down --wipe` to finish the removal", s.dir)
 	}
 	if !s.state.Formed {
 		return nil
 	}
-	var missing []string
-	if _, err := os.Stat(s.paths.BootKeyring()); err != nil {
-		missing = append(missing, s.paths.BootKeyring())
+	rescue := facts{dir: s.dir}.command("rescue")
+	if s.state.Rescue.interrupted() {
+		return fault.New(fault.Precondition, "the rescue of the cluster in %s was interrupted: repeat `%s`, with the same flags", s.dir, rescue)
 	}
-	for _, r := range s.daemons() {
-		if (r.Kind == daemon.Mon || r.Kind == daemon.OSD) && !s.isMade(r) {
-			missing = append(missing, s.paths.Data(r))
-		}
-	}
-	if len(missing) > 0 {
-		return fault.New(fault.Precondition, "parts of the cluster are gone: %s; nothing was touched. Put them back (from a backup, or mount the file system that holds them), then run `holdfast up` again", strings.Join(missing, ", "))
+	if missing := s.state.missingParts(s.dir); len(missing) > 0 {
+		return fault.New(fault.Precondition, "parts of the cluster are missing: %s; nothing was changed. If they were moved or their file "+
+			"system is not mounted, put them back and run `holdfast up` again. If they are lost, run `%s`", strings.Join(missing, ", "), rescue)
 	}
 	return nil
 }

@@ -28,9 +28,8 @@ var units = []struct {
 	{"k", 1e3}, {"m", 1e6}, {"g", 1e9}, {"t", 1e12}, {"p", 1e15}, {"b", 1},
 }
 
-// ParseBytes reads a size such as "4GiB", "1.5TB", "10Gi" (Kubernetes) or a bare
-// number of bytes. KiB..PiB and Ki..Pi are binary, kB..PB and k..P decimal, as disks
-// are sold. It refuses negative numbers and what does not fit into 63 bits.
+// ParseBytes parses a size such as "4GiB", "1.5TB", "10Gi" (Kubernetes) or a bare number of bytes. KiB..PiB and Ki..Pi are binary; kB..PB
+// and k..P are decimal, as disks are sold. It rejects negative sizes and sizes that do not fit in 63 bits.
 func ParseBytes(s string) (Bytes, error) {
 	t := strings.ToLower(strings.TrimSpace(s))
 	number, scale := t, 1.0
@@ -53,11 +52,11 @@ func ParseBytes(s string) (Bytes, error) {
 	return Bytes(f * scale), nil
 }
 
-// String prints the size in the largest binary unit that keeps it at one or more,
-// with at most one decimal: "4 GiB", "1.5 TiB", "512 B".
+// String formats the size in the largest binary unit in which the value is at least 1, with at most one decimal: "4 GiB", "1.5 TiB", "512
+// B".
 func (b Bytes) String() string { return b.in(1024, "B", "KiB", "MiB", "GiB", "TiB", "PiB") }
 
-// Decimal prints the size as disks are sold, likewise in decimal units: "4 TB", "1.5 TB", "512 B".
+// Decimal is like String but uses decimal units, as disks are sold: "4 TB", "1.5 TB", "512 B".
 func (b Bytes) Decimal() string { return b.in(1000, "B", "kB", "MB", "GB", "TB", "PB") }
 
 func (b Bytes) in(step float64, names ...string) string {

@@ -5,25 +5,27 @@ import (
 	"strings"
 )
 
-// DiskID tells a disk from all others for as long as it lives: its world-wide id as the
-// kernel prints it ("naa.5000c500a1b2c3d4", "eui.0025385b71b00001") or, where it has none,
-// "serial." and vendor, model and serial number. It is never a device name: those move.
+// DiskID uniquely identifies a disk for its lifetime. It is the world-wide ID as the kernel prints it ("naa.5000c500a1b2c3d4",
+// "eui.0025385b71b00001") or, for a disk without one, "serial." followed by vendor, model and serial number. It is never a device name,
+// because those change.
 type DiskID string
 
-// VolumeDisk is the identity of a volume of device-mapper that is used as a disk is: its name there ("hf--media-data"), which its maker has chosen.
+// VolumeDisk returns the ID of a device-mapper volume that is used as a disk. The ID is based on the device-mapper name ("hf--media-data"),
+// which the volume's creator chose.
 func VolumeDisk(name string) DiskID { return DiskID(volumePrefix + name) }
 
 const volumePrefix = "volume."
 
-// OfVolume reports whether the identity is that of a volume.
+// OfVolume reports whether the ID belongs to a device-mapper volume.
 func (id DiskID) OfVolume() bool { return strings.HasPrefix(string(id), volumePrefix) }
 
-// Disk is a block device of a node as it was when it was looked at.
+// Disk is a block device of a node, as of the last scan.
 type Disk struct {
-	ID             DiskID      `json:"id"`     // "" if it has nothing to tell it by
-	Name           string      `json:"name"`   // the kernel's, now: "sdb"
+	ID             DiskID      `json:"id"`     // "" if the disk has no identifier
+	Name           string      `json:"name"`   // the current kernel name: "sdb"
 	Device         string      `json:"device"` // "8:16"
 	ByID           []string    `json:"by_id,omitempty"`
+	ByPath         []string    `json:"by_path,omitempty"`
 	WWN            string      `json:"wwn,omitempty"`
 	Serial         string      `json:"serial,omitempty"`
 	Vendor         string      `json:"vendor,omitempty"`
@@ -35,18 +37,18 @@ type Disk struct {
 	Rotational     bool        `json:"rotational"`
 	ReadOnly       bool        `json:"read_only"`
 	Removable      bool        `json:"removable"`
-	Partitions     []Partition `json:"partitions,omitempty"` // as the kernel has them
-	Holders        []string    `json:"holders,omitempty"`    // devices made of this one or of its partitions
-	Slaves         []string    `json:"slaves,omitempty"`     // devices that this one is made of
-	Mounts         []string    `json:"mounts,omitempty"`     // where it or a partition of it is mounted
+	Partitions     []Partition `json:"partitions,omitempty"` // as the kernel sees them
+	Holders        []string    `json:"holders,omitempty"`    // devices built on this one or its partitions
+	Slaves         []string    `json:"slaves,omitempty"`     // devices that this one is built on
+	Mounts         []string    `json:"mounts,omitempty"`     // mount points of the disk or its partitions
 	Contents       []Content   `json:"contents,omitempty"`
 	Reasons        []Reason    `json:"reasons,omitempty"`
 }
 
-// Free reports whether nothing speaks against taking the disk.
+// Free reports whether the disk is available for use.
 func (d Disk) Free() bool { return len(d.Reasons) == 0 }
 
-// HasOSDOf reports whether the disk bears the label of an OSD of a cluster, or one that names no cluster.
+// HasOSDOf reports whether the disk has an OSD label that either names the cluster with the given fsid or does not name any cluster.
 func (d Disk) HasOSDOf(fsid string) bool {
 	return slices.ContainsFunc(d.Contents, func(c Content) bool { return c.OSD != nil && (c.OSD.FSID == "" || c.OSD.FSID == fsid) })
 }
@@ -61,7 +63,7 @@ func (d Disk) Because(code ReasonCode) bool {
 	return false
 }
 
-// Why joins the reasons for a person.
+// Why joins the reasons' messages for display.
 func (d Disk) Why() string {
 	texts := make([]string, len(d.Reasons))
 	for i, r := range d.Reasons {
@@ -70,7 +72,7 @@ func (d Disk) Why() string {
 	return strings.Join(texts, "; ")
 }
 
-// Partition is one that the kernel has.
+// Partition is a partition known to the kernel.
 type Partition struct {
 	Name  string `json:"name"`
 	Start Bytes  `json:"start_bytes"`
@@ -82,46 +84,46 @@ type Content struct {
 	Kind   string `json:"kind"` // "ext4", "lvm2", "gpt", "bluestore", "data", ...
 	Offset int64  `json:"offset_bytes"`
 	UUID   string `json:"uuid,omitempty"`
-	Label  string `json:"label,omitempty"` // a file system's label, an array's, volume group's or pool's name
+	Label  string `json:"label,omitempty"` // a file system's label, or the name of an array, volume group or pool
 	Detail string `json:"detail,omitempty"`
-	Used   Bytes  `json:"used_bytes,omitempty"` // of a file system, where its superblock says so
+	Used   Bytes  `json:"used_bytes,omitempty"` // space used by a file system, if its superblock records it
 	OSD    *OSD   `json:"osd,omitempty"`
 }
 
-// OSD is what the label of an OSD's disk says.
+// OSD is the content of the label on an OSD's disk.
 type OSD struct {
-	FSID string `json:"fsid"`           // of the cluster, "" if the label does not say
-	ID   string `json:"id"`             // the number, "" if the label does not say
+	FSID string `json:"fsid"`           // the cluster's fsid; "" if not in the label
+	ID   string `json:"id"`             // the OSD's number; "" if not in the label
 	UUID string `json:"uuid,omitempty"` // of the OSD
-	Size Bytes  `json:"size_bytes"`     // that it uses; less than the device's after that has grown; 0 if the label does not say
+	Size Bytes  `json:"size_bytes"`     // size that the OSD uses; less than the device's after the device has grown; 0 if not in the label
 
-	Ready     bool `json:"ready"`               // it was made to its end
-	Encrypted bool `json:"encrypted,omitempty"` // the label is that of the encryption around it, which tells less
+	Ready     bool `json:"ready"`               // its creation was completed
+	Encrypted bool `json:"encrypted,omitempty"` // this is the encryption layer's label, which has fewer fields
 }
 
-// ReasonCode says why a disk is not free, for programs.
+// ReasonCode is a machine-readable reason why a disk is not free.
 type ReasonCode string
 
-// The reasons, in the order in which they are told.
+// The reasons, in the order in which they are reported.
 const (
-	ReasonKind       ReasonCode = "kind"        // no disk of this machine: loop, ram, zram, nbd, rbd, drbd, dm, md, a CD drive
+	ReasonKind       ReasonCode = "kind"        // not a local disk: loop, ram, zram, nbd, rbd, drbd, dm, md, a CD drive
 	ReasonCeph       ReasonCode = "ceph"        // an OSD, of this cluster or of another
-	ReasonMounted    ReasonCode = "mounted"     // it or a partition of it
+	ReasonMounted    ReasonCode = "mounted"     // the disk or one of its partitions
 	ReasonSwap       ReasonCode = "swap"        // in use
 	ReasonHeld       ReasonCode = "held"        // LVM, md, dm-crypt, ... use it or a partition of it
 	ReasonContent    ReasonCode = "content"     // a file system, LVM, md, LUKS, ... is on it
-	ReasonTable      ReasonCode = "table"       // a partition table, whole or damaged
-	ReasonPartitions ReasonCode = "partitions"  // the kernel has partitions of it
-	ReasonData       ReasonCode = "data"        // data that nothing recognises
+	ReasonTable      ReasonCode = "table"       // a partition table, intact or damaged
+	ReasonPartitions ReasonCode = "partitions"  // the kernel lists partitions on it
+	ReasonData       ReasonCode = "data"        // unrecognised data
 	ReasonMultipath  ReasonCode = "multipath"   // another device has the same identity
 	ReasonHidden     ReasonCode = "hidden"      // one path of a multipath device
 	ReasonReadOnly   ReasonCode = "read-only"   //
 	ReasonRemovable  ReasonCode = "removable"   //
-	ReasonZoned      ReasonCode = "zoned"       // host-managed zones take no random writes
+	ReasonZoned      ReasonCode = "zoned"       // host-managed zones do not accept random writes
 	ReasonSize       ReasonCode = "size"        // too small, or no medium
 	ReasonNoIdentity ReasonCode = "no-identity" // neither WWN nor serial number
 	ReasonBusy       ReasonCode = "busy"        // something has it open exclusively or locked
-	ReasonUnknown    ReasonCode = "unknown"     // a question to the kernel or to the disk had no answer
+	ReasonUnknown    ReasonCode = "unknown"     // a query to the kernel or the disk failed
 )
 
 // Reason is why a disk is not free.

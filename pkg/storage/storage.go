@@ -1,26 +1,24 @@
-// Package storage holds the values that all of Holdfast speaks of: sizes, ids,
-// volumes. Named types keep a pool's name from passing for a volume's. It imports
-// the standard library only.
+// Package storage defines the value types that all of Holdfast shares: sizes, IDs and volumes. Named types prevent mix-ups, such as passing
+// a pool's name as a volume's. It imports only the standard library.
 package storage
 
 // ClusterID names a Ceph cluster in the cluster map; at most 40 bytes of letters,
 // digits, '-' and '_' (it is a part of every volume handle).
 type ClusterID string
 
-// NodeID is what a node calls itself towards CSI; at most 192 bytes.
+// NodeID is a node's identifier in CSI; at most 192 bytes.
 type NodeID string
 
 // Driver is one of the two CSI drivers.
 type Driver string
 
-// The drivers, by the names that Kubernetes knows them under.
+// The drivers' names in Kubernetes.
 const (
 	RBD    Driver = "rbd.csi.holdfast.io"
 	CephFS Driver = "cephfs.csi.holdfast.io"
 )
 
-// Secret is a Ceph key or another value that must never be printed: every way of
-// formatting it gives "[secret]". Reveal is the one way to read it.
+// Secret is a Ceph key or another value that must never be printed. It always formats as "[secret]"; only Reveal returns the value.
 type Secret struct{ value string }
 
 // NewSecret wraps value.
@@ -38,7 +36,7 @@ func (s Secret) GoString() string { return "[secret]" }
 // MarshalText hides the value from encoders (slog's and JSON's among them).
 func (s Secret) MarshalText() ([]byte, error) { return []byte("[secret]"), nil }
 
-// Condition is a volume's health in a sentence.
+// Condition is a volume's health, with a one-sentence description.
 type Condition struct {
 	Abnormal bool
 	Message  string

@@ -15,32 +15,32 @@ import (
 	"github.com/holdfast-storage/holdfast/pkg/vdisk/vdisktest"
 )
 
-// Readers that are nobody's relatives agree with what is written, also after it was grown in place.
+// Independent readers agree with the written image, even after it has been grown in place.
 func TestOtherReadersAgree(t *testing.T) {
 	const size = 40*mib + 512
 	source := rawDisk(t, t.TempDir(), size, 77)
 	for name, kind := range map[string]string{"vdi": "vdi", "vmdk monolithicSparse": "vmdk", "vmdk streamOptimized": "vmdk"} {
 		t.Run(name, func(t *testing.T) {
-			made := filepath.Join(t.TempDir(), "made."+kind)
-			convert(t, source, made, targets[name])
-			agree(t, source, made, size, size)
+			created := filepath.Join(t.TempDir(), "made."+kind)
+			convert(t, source, created, targets[name])
+			agree(t, source, created, size, size)
 			if name == "vmdk streamOptimized" {
 				return
 			}
-			must(t, vdisk.Grow(made, vdisk.Options{}, 2*size))
-			agree(t, source, made, size, 2*size)
+			must(t, vdisk.Grow(created, vdisk.Options{}, 2*size))
+			agree(t, source, created, size, 2*size)
 		})
 	}
 }
 
-// agree has 7-Zip unpack an image, and libvmdk look at it.
-func agree(t *testing.T, source, made string, length, size int64) {
+// agree unpacks an image with 7-Zip and inspects it with libvmdk.
+func agree(t *testing.T, source, created string, length, size int64) {
 	t.Helper()
-	kind := strings.TrimPrefix(filepath.Ext(made), ".")
+	kind := strings.TrimPrefix(filepath.Ext(created), ".")
 	if _, err := exec.LookPath("7zz"); err != nil {
 		t.Skip("needs 7zz (apt-get install 7zip)")
 	}
-	cmd := exec.CommandContext(t.Context(), "7zz", "e", "-so", "-t"+kind, made)
+	cmd := exec.CommandContext(t.Context(), "7zz", "e", "-so", "-t"+kind, created)
 	out, err := cmd.StdoutPipe()
 	must(t, err)
 	must(t, cmd.Start())
@@ -56,7 +56,7 @@ func agree(t *testing.T, source, made string, length, size int64) {
 	_, err = io.CopyN(want, zeros{}, size-length)
 	must(t, err)
 	if string(got.Sum(nil)) != string(want.Sum(nil)) {
-		t.Errorf("7zz reads another disk from %s", made)
+		t.Errorf("7zz reads another disk from %s", created)
 	}
 	if kind != "vmdk" {
 		return
@@ -64,7 +64,7 @@ func agree(t *testing.T, source, made string, length, size int64) {
 	if _, err := exec.LookPath("vmdkinfo"); err != nil {
 		t.Skip("needs vmdkinfo (apt-get install libvmdk-utils)")
 	}
-	if out := tool(t, "vmdkinfo", made); !strings.Contains(out, fmt.Sprintf("(%d bytes)", size)) {
+	if out := tool(t, "vmdkinfo", created); !strings.Contains(out, fmt.Sprintf("(%d bytes)", size)) {
 		t.Errorf("vmdkinfo sees another size than %d:\n%s", size, out)
 	}
 }
@@ -76,30 +76,31 @@ func (zeros) Read(p []byte) (int, error) {
 	return len(p), nil
 }
 
-// A flat disk is its descriptor and its file: between any two operations the machine crashes, and what is left is the old disk or
-// the new one, and grows again. The descriptor changes by a rename, which a crash leaves done or not.
+// A flat disk consists of a descriptor and a data file. A crash between any two operations must leave the old or the new disk, which can
+// then be grown again. The descriptor is replaced by a rename, which is atomic.
 func TestAFlatGrowthThatIsCutOffLeavesTheOldDiskOrTheNew(t *testing.T) {
 	const size, larger = 2*mib + 1024, 9 * mib
-	made := makeGrowable(t, "flat VMDK", small(t, size))
-	flat := strings.TrimSuffix(made, ".vmdk") + "-flat.vmdk"
-	image := open(t, made)
+	created := makeGrowable(t, "flat VMDK", small(t, size))
+	flat := strings.TrimSuffix(created, ".vmdk") + "-flat.vmdk"
+	image := open(t, created)
 	want := digest(t, image)
 	must(t, image.Close())
 	old, err := os.ReadFile(flat)
 	must(t, err)
-	oldText, err := os.ReadFile(made)
+	oldText, err := os.ReadFile(created)
 	must(t, err)
-	must(t, vdisk.Grow(made, vdisk.Options{}, larger))
-	newText, err := os.ReadFile(made)
+	must(t, vdisk.Grow(created, vdisk.Options{}, larger))
+	newText, err := os.ReadFile(created)
 	must(t, err)
 	for _, c := range []struct {
 		what   string
-		before int // bytes behind the disk's end that were there
+		before int // bytes that existed beyond the disk's end
 		text   []byte
-		after  bool // the file is longer already
+		after  bool // the file has already been extended
 	}{
 		{"nothing was done", 0, oldText, false}, {"the file is longer", 0, oldText, true}, {"all was done", 0, newText, true},
-		{"nothing was done, with something behind the end", 3000, oldText, false}, {"the file is longer, with something that was behind the end", 3000, oldText, true},
+		{"nothing was done, with something behind the end", 3000, oldText, false},
+		{"the file is longer, with something that was behind the end", 3000, oldText, true},
 	} {
 		data := append(append([]byte{}, old...), make([]byte, c.before)...)
 		for n := range c.before {
@@ -111,10 +112,10 @@ func TestAFlatGrowthThatIsCutOffLeavesTheOldDiskOrTheNew(t *testing.T) {
 			must(t, f.Truncate(larger))
 		}
 		must(t, os.WriteFile(flat, f.Bytes(), 0o600))
-		must(t, os.WriteFile(made, c.text, 0o600))
-		checkFlat(t, c.what, made, want, size)
-		must(t, vdisk.Grow(made, vdisk.Options{}, larger))
-		i := open(t, made)
+		must(t, os.WriteFile(created, c.text, 0o600))
+		checkFlat(t, c.what, created, want, size)
+		must(t, vdisk.Grow(created, vdisk.Options{}, larger))
+		i := open(t, created)
 		if i.Size() != larger {
 			t.Errorf("%s: grown again it has %d bytes", c.what, i.Size())
 		}
@@ -123,11 +124,11 @@ func TestAFlatGrowthThatIsCutOffLeavesTheOldDiskOrTheNew(t *testing.T) {
 			t.Errorf("%s: behind the old end there is something, %v", c.what, err)
 		}
 		must(t, i.Close())
-		checkFlat(t, c.what+", grown again", made, want, size)
+		checkFlat(t, c.what+", grown again", created, want, size)
 	}
 }
 
-// checkFlat sees that a disk holds what the old one, of size bytes, held.
+// checkFlat checks that the first size bytes of a disk match the old disk.
 func checkFlat(t *testing.T, what, path, want string, size int64) {
 	t.Helper()
 	image := open(t, path)

@@ -14,7 +14,7 @@ import (
 	"github.com/holdfast-storage/holdfast/pkg/vdisk"
 )
 
-// change writes a little-endian number of 4 or 8 bytes over a place in a file.
+// change overwrites an offset in a file with a little-endian number of 4 or 8 bytes.
 func change(at int64, value any) func(t *testing.T, path string) {
 	return func(t *testing.T, path string) {
 		t.Helper()
@@ -37,7 +37,7 @@ func shorter(by int64) func(t *testing.T, path string) {
 	}
 }
 
-// number reads one of 4 bytes.
+// number reads a little-endian number of 4 bytes.
 func number(t *testing.T, path string, at int64) uint32 {
 	t.Helper()
 	data, err := os.ReadFile(path)
@@ -45,38 +45,41 @@ func number(t *testing.T, path string, at int64) uint32 {
 	return binary.LittleEndian.Uint32(data[at:])
 }
 
-// firstTable is where the first grain table of a sparse VMDK is.
+// firstTable returns the offset of a sparse VMDK's first grain table.
 func firstTable(t *testing.T, path string) int64 {
 	t.Helper()
 	return int64(number(t, path, int64(number(t, path, 56))*512)) * 512
 }
 
-// A damaged image is refused with the field and its offset; no output is left behind, nor memory taken for what a
-// header claims.
+// A damaged image is refused with an error that names the field and its offset. No output is left behind, and no memory is allocated on the
+// basis of a header's claims.
 func TestADamagedImageIsRefusedByItsField(t *testing.T) {
 	const size = 12 * mib
 	sources := map[string]string{}
 	for name, target := range targets {
-		made := filepath.Join(t.TempDir(), "whole."+string(target.Format))
-		convert(t, rawDisk(t, t.TempDir(), size, 1), made, target)
-		sources[name] = made
+		created := filepath.Join(t.TempDir(), "whole."+string(target.Format))
+		convert(t, rawDisk(t, t.TempDir(), size, 1), created, target)
+		sources[name] = created
 	}
 	for name, c := range map[string]struct {
 		of    string
 		spoil func(t *testing.T, path string)
 		say   string
 	}{
-		"VDI: blocks":               {"vdi", change(0x180, uint32(1<<31)), "byte 0x180"},
-		"VDI: size":                 {"vdi", change(0x170, uint64(1)), "byte 0x170"},
-		"VDI: huge":                 {"vdi", func(t *testing.T, p string) { change(0x170, uint64(1<<52))(t, p); change(0x180, uint32(0))(t, p) }, "byte 0x180"},
+		"VDI: blocks": {"vdi", change(0x180, uint32(1<<31)), "byte 0x180"},
+		"VDI: size":   {"vdi", change(0x170, uint64(1)), "byte 0x170"},
+		"VDI: huge": {"vdi", func(t *testing.T, p string) {
+			change(0x170, uint64(1<<52))(t, p)
+			change(0x180, uint32(0))(t, p)
+		}, "byte 0x180"},
 		"VDI: block size":           {"vdi", change(0x178, uint32(3)), "byte 0x178"},
 		"VDI: no type":              {"vdi", change(0x4c, uint32(9)), "byte 0x4c"},
 		"VDI: map in header":        {"vdi", change(0x154, uint32(4)), "byte 0x154"},
 		"VDI: data in map":          {"vdi", change(0x158, uint32(mib)), "byte 0x158"},
 		"VDI: extra data":           {"vdi", change(0x17c, uint32(512)), "byte 0x17c"},
 		"VDI: entry out of range":   {"vdi", change(mib, uint32(4711)), "the map at byte 1048576"},
-		"VDI: cut off":              {"vdi", shorter(4096), "cut off"},
-		"VDI: cut off in its map":   {"vdi", func(t *testing.T, p string) { must(t, os.Truncate(p, mib+8)) }, "cut off"},
+		"VDI: cut off":              {"vdi", shorter(4096), "truncated"},
+		"VDI: cut off in its map":   {"vdi", func(t *testing.T, p string) { must(t, os.Truncate(p, mib+8)) }, "truncated"},
 		"VMDK: grain size":          {"vmdk monolithicSparse", change(20, uint64(3)), "byte 20"},
 		"VMDK: capacity":            {"vmdk monolithicSparse", change(12, uint64(1<<60)), "byte 12"},
 		"VMDK: large capacity":      {"vmdk monolithicSparse", change(12, uint64(1<<45)), "byte 12"},
@@ -86,14 +89,14 @@ func TestADamagedImageIsRefusedByItsField(t *testing.T) {
 		"VMDK: descriptor":          {"vmdk monolithicSparse", change(36, uint64(1<<40)), "byte 28"},
 		"VMDK: sent as text":        {"vmdk monolithicSparse", change(75, uint32(0x0a0a)), "byte 73"},
 		"VMDK: version":             {"vmdk monolithicSparse", change(4, uint32(77)), "byte 4"},
-		"VMDK: cut off":             {"vmdk monolithicSparse", shorter(4096), "cut off"},
+		"VMDK: cut off":             {"vmdk monolithicSparse", shorter(4096), "truncated"},
 		"VMDK: empty descriptor":    {"vmdk monolithicSparse", change(512, [512]byte{}), "descriptor"},
 		"stream: no footer":         {"vmdk streamOptimized", shorter(1024), "footer"},
 		"stream: cut off":           {"vmdk streamOptimized", shorter(4096), "footer"},
 		"stream: spoiled grain":     {"vmdk streamOptimized", change(65536+40, uint64(4711)), "grain 0 at byte 65536"},
 		"stream: wrong grain":       {"vmdk streamOptimized", change(65536, uint64(4711)), "byte 65536"},
 		"stream: length of a grain": {"vmdk streamOptimized", change(65536+8, uint32(1<<31)), "byte 65536"},
-		"raw: half a sector":        {"raw", shorter(100), "sectors"},
+		"raw: half a sector":        {"raw", shorter(100), "sector size"},
 		"VMDK: entry out of range": {"vmdk monolithicSparse", func(t *testing.T, p string) {
 			change(firstTable(t, p), uint32(1<<31))(t, p)
 		}, "grain table entry at byte"},
@@ -133,19 +136,20 @@ func TestTwoBlocksInOnePlaceAreFound(t *testing.T) {
 		"vdi":                   func(*testing.T, string) int64 { return mib },
 		"vmdk monolithicSparse": firstTable,
 	} {
-		made := filepath.Join(t.TempDir(), "twice."+string(targets[name].Format))
-		convert(t, rawDisk(t, t.TempDir(), 12*mib, 1), made, targets[name])
-		at := place(t, made)
-		change(at+4*3, number(t, made, at))(t, made)
-		i := open(t, made)
+		created := filepath.Join(t.TempDir(), "twice."+string(targets[name].Format))
+		convert(t, rawDisk(t, t.TempDir(), 12*mib, 1), created, targets[name])
+		at := place(t, created)
+		change(at+4*3, number(t, created, at))(t, created)
+		i := open(t, created)
 		damage, _, err := i.Check(10)
-		if must(t, err); len(damage) == 0 || !strings.Contains(strings.Join(damage, "\n"), "another is, too") && !strings.Contains(strings.Join(damage, "\n"), "which another block is, too") {
+		if must(t, err); len(damage) == 0 || !strings.Contains(strings.Join(damage, "\n"), "another grain also uses") &&
+			!strings.Contains(strings.Join(damage, "\n"), "which is already used by another block") {
 			t.Errorf("%s: %q", name, damage)
 		}
 	}
 }
 
-// An image that names files elsewhere would put what is in them into what is made of it.
+// If an image could refer to files outside its folder, their content would leak into the converted image.
 func TestAnImageDoesNotReachOutOfItsFolder(t *testing.T) {
 	const head = "# Disk DescriptorFile\nversion=1\nCID=123\nparentCID=ffffffff\ncreateType=\"monolithicFlat\"\n"
 	folder := t.TempDir()
@@ -165,7 +169,8 @@ func TestASnapshotIsReadThroughItsParents(t *testing.T) {
 	folder := t.TempDir()
 	base := rawDisk(t, folder, 12*mib, 1)
 	convert(t, base, filepath.Join(folder, "base.vmdk"), targets["vmdk monolithicSparse"])
-	tool(t, "qemu-img", "create", "-q", "-f", "vmdk", "-b", filepath.Join(folder, "base.vmdk"), "-F", "vmdk", filepath.Join(folder, "snap.vmdk"))
+	tool(t, "qemu-img", "create", "-q", "-f", "vmdk", "-b", filepath.Join(folder, "base.vmdk"), "-F", "vmdk",
+		filepath.Join(folder, "snap.vmdk"))
 	tool(t, "qemu-io", "-f", "vmdk", "-c", "write -P 7 1M 100k", "-c", "write -P 9 11M 64k", filepath.Join(folder, "snap.vmdk"))
 	tool(t, "qemu-img", "convert", "-O", "raw", filepath.Join(folder, "snap.vmdk"), filepath.Join(folder, "want.img"))
 	i := open(t, filepath.Join(folder, "snap.vmdk"))
@@ -216,7 +221,7 @@ func TestASnapshotIsReadThroughItsParents(t *testing.T) {
 		copy(data[512:512+20*512], make([]byte, 20*512))
 		copy(data[512:], strings.TrimRight(text, "\x00"))
 		must(t, os.WriteFile(path, data, 0o600))
-		if _, err := vdisk.Open(path, vdisk.Options{}); !errors.Is(err, fault.Invalid) || !strings.Contains(err.Error(), "its own parents") {
+		if _, err := vdisk.Open(path, vdisk.Options{}); !errors.Is(err, fault.Invalid) || !strings.Contains(err.Error(), "contains a cycle") {
 			t.Errorf("%v", err)
 		}
 	})
@@ -251,9 +256,10 @@ func TestADiskInAnArchiveIsRead(t *testing.T) {
 	}
 }
 
-// Neither a link nor an archive leads out of the folder, and what is no file is not waited for.
+// Neither a link nor an archive may lead out of the folder, and opening a non-regular file must not block.
 func TestExtentsAreFilesOfTheFolder(t *testing.T) {
-	const head = "# Disk DescriptorFile\nversion=1\nCID=123\nparentCID=ffffffff\ncreateType=\"monolithicFlat\"\nRW 2048 FLAT \"d-flat.vmdk\" 0\n"
+	const head = "# Disk DescriptorFile\nversion=1\nCID=123\nparentCID=ffffffff\ncreateType=\"monolithicFlat\"\n" +
+		"RW 2048 FLAT \"d-flat.vmdk\" 0\n"
 	outside := filepath.Join(t.TempDir(), "secret")
 	must(t, os.WriteFile(outside, make([]byte, mib), 0o600))
 	for name, place := range map[string]func(path string) error{
@@ -291,7 +297,8 @@ func TestExtentsAreFilesOfTheFolder(t *testing.T) {
 }
 
 func TestExtentsThatAreTooLargeTogetherAreRefused(t *testing.T) {
-	text := "# Disk DescriptorFile\nversion=1\nCID=123\nparentCID=ffffffff\ncreateType=\"custom\"\n" + strings.Repeat("RW 1125899906842624 ZERO\n", 17)
+	text := "# Disk DescriptorFile\nversion=1\nCID=123\nparentCID=ffffffff\ncreateType=\"custom\"\n" +
+		strings.Repeat("RW 1125899906842624 ZERO\n", 17)
 	path := filepath.Join(t.TempDir(), "d.vmdk")
 	must(t, os.WriteFile(path, []byte(text), 0o600))
 	if _, err := vdisk.Open(path, vdisk.Options{}); !errors.Is(err, fault.Invalid) {

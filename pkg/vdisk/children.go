@@ -1,58 +1,165 @@
 package vdisk
 
 import (
+	"errors"
+	"fmt"
+	"io"
+	"io/fs"
 	"os"
 	"path/filepath"
+	"slices"
 	"strings"
 
+	"golang.org/x/sys/unix"
+
 	"github.com/holdfast-storage/holdfast/pkg/fault"
+	"github.com/holdfast-storage/holdfast/pkg/internal/shell"
+	"github.com/holdfast-storage/holdfast/pkg/vdisk/qcow2"
+	"github.com/holdfast-storage/holdfast/pkg/vdisk/vdi"
 	"github.com/holdfast-storage/holdfast/pkg/vdisk/vmdk"
 )
 
-// snapshotFolder is where VirtualBox keeps the snapshots of a virtual machine, beside its disks.
+// snapshotFolder is where VirtualBox stores the snapshots of a virtual machine, in the folder of its disks.
 const snapshotFolder = "Snapshots"
 
-// childless refuses to grow an image that others are snapshots of: they keep the size that it had, and show a disk whose end is missing.
-func (i *Image) childless() error {
-	if i.Format != VDI && i.Format != VMDK {
-		return nil // nothing names a raw disk as its parent
-	}
-	own, err := i.identifiers()
+// neighbour holds the information in an image file's header or descriptor. The image's data is not opened, because a snapshot whose extents
+// are missing, damaged or of an unknown type is still a snapshot.
+type neighbour struct {
+	path    string
+	uuid    vdi.UUID
+	cid     uint32
+	parent  parentRef
+	backing string   // of qcow2
+	extents []string // the extent paths in a VMDK's descriptor
+}
+
+func readNeighbour(path string) (neighbour, error) {
+	n := neighbour{path: path}
+	file, err := os.OpenFile(path, os.O_RDONLY|unix.O_NONBLOCK, 0)
 	if err != nil {
-		return err
+		return n, err
 	}
-	for _, folder := range []string{filepath.Dir(i.Path), filepath.Join(filepath.Dir(i.Path), snapshotFolder)} {
-		names, err := virtualBoxImages(folder)
-		if err != nil {
-			return err
+	defer func() { _ = file.Close() }()
+	if info, err := file.Stat(); err != nil || !info.Mode().IsRegular() {
+		return n, err
+	}
+	head := make([]byte, 512)
+	if _, err := file.ReadAt(head, 0); err != nil && !errors.Is(err, io.EOF) {
+		return n, err
+	}
+	switch formatOf(head) {
+	case VDI:
+		n.uuid, n.parent.uuid = vdi.Lineage(head)
+	case QCOW2:
+		n.backing, err = qcow2.BackingFile(file)
+	default:
+		d := vmdk.Peek(file)
+		n.cid = d.CID
+		n.uuid, _ = vdi.ParseUUID(d.Settings["ddb.uuid.image"]) // zero without one
+		if n.parent.hint, n.parent.cid = d.ParentHint, d.ParentCID; !d.HasParent() {
+			n.parent.uuid, _ = vdi.ParseUUID(d.Settings["ddb.uuid.parent"])
 		}
-		for _, name := range names {
-			if i.isParentOf(name, own) {
-				return fault.New(fault.Precondition, "%s is a snapshot of it, and would not fit any more: remove the snapshots in the virtual machine's program first, or make a larger disk of the newest one with `holdfast image convert` and --size", name)
+		for _, e := range d.Extents {
+			n.extents = append(n.extents, filepath.Join(filepath.Dir(path), baseName(e.File)))
+		}
+	}
+	return n, err
+}
+
+// baseName returns the last element of a Unix or Windows path.
+func baseName(path string) string { return path[strings.LastIndexAny(path, `/\`)+1:] }
+
+func (n neighbour) isSnapshotOf(parent neighbour) bool {
+	name := filepath.Base(parent.path)
+	switch {
+	case n.backing != "":
+		return baseName(n.backing) == name
+	case !n.parent.uuid.IsZero():
+		return n.parent.uuid == parent.uuid
+	}
+	return n.parent.cid == parent.cid && strings.EqualFold(baseName(n.parent.hint), name) // Windows and macOS ignore case
+}
+
+// neighbours reads the images in a file's folder and its snapshot folder. On error it still returns the readable ones.
+func neighbours(path string) (list []neighbour, err error) {
+	for _, folder := range []string{filepath.Dir(path), filepath.Join(filepath.Dir(path), snapshotFolder)} {
+		entries, listErr := os.ReadDir(folder)
+		if !errors.Is(listErr, fs.ErrNotExist) && !errors.Is(listErr, unix.ENOTDIR) {
+			err = errors.Join(err, listErr)
+		}
+		for _, entry := range entries {
+			other := filepath.Join(folder, entry.Name())
+			if !slices.Contains([]string{".vmdk", ".vdi", ".qcow2"}, strings.ToLower(filepath.Ext(other))) || same(other, path) {
+				continue
+			}
+			if n, readErr := readNeighbour(other); readErr == nil {
+				list = append(list, n)
+			} else if !errors.Is(readErr, fs.ErrNotExist) {
+				err = errors.Join(err, readErr)
 			}
 		}
 	}
-	return nil
+	return list, err
 }
 
-func (i *Image) isParentOf(path string, own identifiers) bool {
-	if same(path, i.Path) {
-		return false
+// relatives are the files that depend on an image file.
+type relatives struct {
+	descriptor string   // the descriptor of the VMDK that uses the file as an extent
+	snapshots  []string // snapshots of the file or of that VMDK, oldest first
+}
+
+func (i *Image) relatives() (r relatives, err error) {
+	if info, err := os.Stat(i.Path); err != nil || !info.Mode().IsRegular() || i.Member != "" {
+		return r, err
 	}
-	child, err := openOne(path, Options{})
-	if err != nil {
-		return false // others in the folder may be anything
+	own := neighbour{path: i.Path}
+	if i.Format != Raw { // the guest can write the first bytes of a raw disk
+		if own, err = readNeighbour(i.Path); err != nil {
+			return r, err
+		}
 	}
-	defer func() { _ = child.Close() }()
+	others, err := neighbours(i.Path)
+	family := []neighbour{own}
+	isOwn := func(extent string) bool {
+		return same(extent, i.Path) || strings.EqualFold(extent, filepath.Clean(i.Path))
+	}
+	for _, n := range others {
+		if i.Format == Raw && slices.ContainsFunc(n.extents, isOwn) {
+			r.descriptor, family = n.path, append(family, n)
+		}
+	}
+	for next := 0; next < len(family); next++ {
+		for _, n := range others {
+			if n.isSnapshotOf(family[next]) && !slices.Contains(r.snapshots, n.path) {
+				r.snapshots, family = append(r.snapshots, n.path), append(family, n)
+			}
+		}
+	}
+	return r, err
+}
+
+// Snapshots lists the snapshots of the image in its folder, oldest first. If some files cannot be read, it returns an error along with a
+// list that may be incomplete.
+func (i *Image) Snapshots() ([]string, error) {
+	r, err := i.relatives()
+	return r.snapshots, err
+}
+
+// checkNoDependents refuses to grow a file that other files depend on, because descriptors and snapshots record the file's current size.
+func (i *Image) checkNoDependents() error {
+	r, err := i.relatives()
 	switch {
-	case child.parent == nil:
-		return false
-	case !child.parent.uuid.IsZero():
-		return child.parent.uuid == own.uuid
+	case len(r.snapshots) > 0:
+		return fault.New(fault.Precondition, "%s is a snapshot of this disk, and growing the disk would invalidate it: first remove the "+
+			"snapshots in your virtual machine manager, or create a larger disk from the newest snapshot with `holdfast image convert` and --size",
+			r.snapshots[0])
+	case r.descriptor != "":
+		return fault.New(fault.Precondition, "%s is only the data file of %s, which stores the disk's size: use `holdfast image grow %s`",
+			i.Path, r.descriptor, shell.Quote(r.descriptor))
+	case err != nil && (i.Format != Raw || flatExtent.MatchString(i.Path)):
+		return fmt.Errorf("check that no other file depends on %s: %w", i.Path, err)
 	}
-	d, ok := i.top.(*vmdk.Disk)
-	hint := strings.ReplaceAll(child.parent.hint, `\`, "/")
-	return ok && child.parent.cid == d.CID && hint[strings.LastIndex(hint, "/")+1:] == filepath.Base(i.Path)
+	return nil
 }
 
 func same(a, b string) bool {

@@ -16,7 +16,7 @@ import (
 	"github.com/holdfast-storage/holdfast/pkg/vdisk/content"
 )
 
-// xfs is the folder of a new file system of size bytes, which can share blocks.
+// xfs mounts a new file system of size bytes that supports reflinks, and returns its mount point.
 func xfs(t *testing.T, size int64) string {
 	t.Helper()
 	if _, err := exec.LookPath("mkfs.xfs"); err != nil || os.Geteuid() != 0 {
@@ -39,7 +39,7 @@ func xfs(t *testing.T, size int64) string {
 	return at
 }
 
-// There is room for one copy, and each is made of the one before.
+// There is only space for one unshared copy, and each copy is made from the previous one.
 func TestACopySharesBlocksWhereItCan(t *testing.T) {
 	at := xfs(t, 400*mib)
 	source := filepath.Join(at, "source.img")
@@ -48,7 +48,9 @@ func TestACopySharesBlocksWhereItCan(t *testing.T) {
 		data[n] = byte(n * 7)
 	}
 	must(t, os.WriteFile(source, data, 0o600))
-	for n, target := range []vdisk.Target{{Format: vdisk.Raw, Size: 300 * mib}, {Format: vdisk.VDI}, {Format: vdisk.VMDK}, {Format: vdisk.VDI}, {Format: vdisk.Raw}} {
+	for n, target := range []vdisk.Target{
+		{Format: vdisk.Raw, Size: 300 * mib}, {Format: vdisk.VDI}, {Format: vdisk.VMDK}, {Format: vdisk.VDI}, {Format: vdisk.Raw},
+	} {
 		target.Path = filepath.Join(at, fmt.Sprintf("made%d.%s", n, target.Format))
 		i := open(t, source)
 		must(t, vdisk.Convert(t.Context(), i, target, nil))
@@ -70,24 +72,28 @@ func sum256(data []byte) []byte {
 	return sum[:]
 }
 
-// What cannot be shared is copied: the last block, what is not at whole blocks, what is compressed; what is zero is left out.
+// Data that cannot be shared is copied: the last block, unaligned data and compressed data. Zeros are skipped.
 func TestACopyOnAFileSystemThatSharesIsTheSameDisk(t *testing.T) {
 	at := xfs(t, 400*mib)
 	source := rawDisk(t, at, sizes[1], 8)
 	flat := filepath.Join(at, "flat.vmdk")
 	shifted := append(make([]byte, 512), vdiBytes(t, source)...)
 	must(t, os.WriteFile(filepath.Join(at, "flat-flat.vmdk"), shifted, 0o600))
-	must(t, os.WriteFile(flat, fmt.Appendf(nil, "# Disk DescriptorFile\nversion=1\nCID=12345678\nparentCID=ffffffff\ncreateType=\"monolithicFlat\"\nRW %d FLAT \"flat-flat.vmdk\" 1\n", sizes[1]/512), 0o600))
+	must(t,
+		os.WriteFile(flat,
+			fmt.Appendf(nil,
+				"# Disk DescriptorFile\nversion=1\nCID=12345678\nparentCID=ffffffff\ncreateType=\"monolithicFlat\"\nRW %d FLAT \"flat-flat.vmdk\" 1\n",
+				sizes[1]/512), 0o600))
 	want := digest(t, open(t, source))
 	for name, target := range targets {
 		first := filepath.Join(at, strings.ReplaceAll(name, " ", "-")+"."+string(target.Format))
 		convert(t, source, first, target)
 		for _, from := range []string{source, flat, first} {
 			for again, target := range targets {
-				made := filepath.Join(at, "again."+string(target.Format))
+				created := filepath.Join(at, "again."+string(target.Format))
 				target.Overwrite = true
-				convert(t, from, made, target)
-				if digest(t, open(t, made)) != want {
+				convert(t, from, created, target)
+				if digest(t, open(t, created)) != want {
 					t.Errorf("%s -> %s: another disk", from, again)
 				}
 			}
@@ -95,7 +101,7 @@ func TestACopyOnAFileSystemThatSharesIsTheSameDisk(t *testing.T) {
 	}
 }
 
-// A change that is kept in memory is in the copy, and is not in the source.
+// An in-memory change appears in the copy but not in the source.
 func TestACopyOfAChangedDiskSharesWhatWasNotChanged(t *testing.T) {
 	at := xfs(t, 400*mib)
 	source := rawDisk(t, at, sizes[1], 9)

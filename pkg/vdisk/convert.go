@@ -8,7 +8,10 @@ import (
 	"io"
 	"os"
 	"path/filepath"
+	"slices"
 	"strings"
+
+	"github.com/google/uuid"
 
 	"github.com/holdfast-storage/holdfast/pkg/fault"
 	"github.com/holdfast-storage/holdfast/pkg/vdisk/content"
@@ -17,23 +20,23 @@ import (
 	"github.com/holdfast-storage/holdfast/pkg/vdisk/vmdk"
 )
 
-// Target says what a conversion makes.
+// Target describes the output of a conversion.
 type Target struct {
 	Path      string
 	Format    Format // VDI, VMDK or Raw
-	Subformat string // of VMDK: monolithicSparse (default) or streamOptimized
-	Size      int64  // of the new disk in bytes; 0: the source's
-	Overwrite bool   // of a file that is there
+	Subformat string // for VMDK: monolithicSparse (default) or streamOptimized
+	Size      int64  // the new disk's size in bytes; 0 means the source's size
+	Overwrite bool   // replace an existing file
 }
 
-// Progress is told how far a conversion is: done and total are bytes of the disk.
+// Progress receives the progress of a conversion, in bytes of the disk.
 type Progress func(done, total int64)
 
-// chunk is what is read, packed and written at a time, in bytes: a block of a VDI, sixteen grains of a VMDK.
+// chunk is the number of bytes that are read, packed and written at a time: one block of a VDI, or sixteen grains of a VMDK.
 const chunk = 1 << 20
 
-// writer makes a format. Pack is called by several at once and keeps of a chunk what is not zero; Put and Finish are
-// called in the order of the disk. Finish returns how long the file is to be.
+// writer writes one format. Pack is called concurrently and returns the non-zero parts of a chunk. Put and Finish are called in disk order.
+// Finish returns the final file length.
 type writer interface {
 	Pack(chunk []byte, pieces []content.Piece) []content.Piece
 	Put(off int64, pieces []content.Piece) error
@@ -47,47 +50,48 @@ var (
 	_ writer = (*flat)(nil)
 )
 
-// Check refuses a target that cannot be made from a disk of size bytes.
+// Check validates the target for a source of size bytes, and fills in defaults.
 func (t *Target) Check(size int64) error {
 	if t.Size == 0 {
 		t.Size = size
 	}
 	switch {
 	case t.Size < size:
-		return fault.New(fault.Range, "the disk has %d bytes: a smaller one, of %d, would cut off what is in it", size, t.Size)
+		return fault.New(fault.Range, "the disk has %d bytes: a smaller size of %d would truncate its contents", size, t.Size)
 	case t.Size%vmdk.SectorSize != 0:
-		return fault.New(fault.Invalid, "%d bytes are no whole number of sectors of %d", t.Size, vmdk.SectorSize)
+		return fault.New(fault.Invalid, "%d bytes is not a multiple of the sector size %d", t.Size, vmdk.SectorSize)
 	case t.Format == VMDK && t.Subformat == "":
 		t.Subformat = "monolithicSparse"
 	case t.Format == VMDK && t.Subformat != "monolithicSparse" && t.Subformat != "streamOptimized":
-		return fault.New(fault.Unsupported, "a VMDK of the subformat %q is not written: monolithicSparse and streamOptimized are", t.Subformat)
+		return fault.New(fault.Unsupported, "cannot write a VMDK with subformat %q: want monolithicSparse or streamOptimized", t.Subformat)
 	case t.Format != VMDK && t.Subformat != "":
-		return fault.New(fault.Invalid, "only a VMDK has subformats")
+		return fault.New(fault.Invalid, "only the VMDK format has subformats")
 	case t.Format == VMDK && strings.ContainsAny(filepath.Base(t.Path), "\"\n\r"):
-		return fault.New(fault.Invalid, "the name %q has a quote or a line's end, which a VMDK's descriptor cannot say", filepath.Base(t.Path))
+		return fault.New(fault.Invalid, "the name %q contains a quote or a line break, which a VMDK's descriptor cannot store",
+			filepath.Base(t.Path))
 	case t.Format == QCOW2:
-		return fault.New(fault.Unsupported, "qcow2 is read only: vdi, vmdk and raw are written")
+		return fault.New(fault.Unsupported, "qcow2 can only be read: the output formats are vdi, vmdk and raw")
 	case t.Format != VDI && t.Format != VMDK && t.Format != Raw:
-		return fault.New(fault.Invalid, "format %q is not known: vdi, vmdk or raw", t.Format)
+		return fault.New(fault.Invalid, "unknown format %q: want vdi, vmdk or raw", t.Format)
 	}
 	return nil
 }
 
-// Makeable refuses what Convert would refuse of a disk of size bytes, and makes nothing.
+// Makeable runs Convert's checks for a source of size bytes, without creating anything.
 func (t *Target) Makeable(size int64) error {
 	if err := t.Check(size); err != nil {
 		return err
 	}
-	return t.free()
+	return t.checkPathFree()
 }
 
-// Convert writes the content of a disk to a new file. The file has another name until it is whole and synced: cut
-// off, nothing is left under its own.
+// Convert writes the content of a disk to a new file. The file has a temporary name until it is complete and synced, so an interruption
+// leaves nothing under the target's name.
 func Convert(ctx context.Context, from content.Disk, target Target, progress Progress) error {
 	return convert(ctx, from, target, nil, progress)
 }
 
-// convert is Convert; naming is output's.
+// convert is Convert with a hook: see output.naming.
 func convert(ctx context.Context, from content.Disk, target Target, naming func(*os.File) error, progress Progress) (err error) {
 	if err := target.Check(from.Size()); err != nil {
 		return err
@@ -96,14 +100,14 @@ func convert(ctx context.Context, from content.Disk, target Target, naming func(
 	if err != nil {
 		return err
 	}
-	out.naming = naming
+	out.beforeRename = naming
 	defer func() {
 		if err != nil {
 			out.discard()
 		}
 	}()
-	if target.Format == Raw && cloned(from, out) {
-		return out.keep(target.Size)
+	if target.Format == Raw && tryClone(from, out) {
+		return out.commit(target.Size)
 	}
 	from = content.Resized(from, target.Size)
 	out.shares, _ = from.(content.Pieces)
@@ -118,11 +122,11 @@ func convert(ctx context.Context, from content.Disk, target Target, naming func(
 	if err != nil {
 		return fmt.Errorf("finish %s: %w", target.Path, err)
 	}
-	return out.keep(length)
+	return out.commit(length)
 }
 
-// cloned has the file system share a raw disk's blocks with the new file, where it can.
-func cloned(from content.Disk, out *output) bool {
+// tryClone shares a raw disk's blocks with the new file if the file system supports it, and reports whether it did.
+func tryClone(from content.Disk, out *output) bool {
 	if i, ok := from.(*Image); ok && len(i.Parents) == 0 {
 		from = i.top
 	}
@@ -142,27 +146,29 @@ func (t *Target) writer(out *output) (writer, error) {
 	return vmdk.NewSparse(out, t.Size, filepath.Base(t.Path), newCID())
 }
 
-// newUUID is a random one (RFC 9562, version 4) in the byte order of a VDI.
-func newUUID() (u vdi.UUID) {
-	_, _ = rand.Read(u[:]) // never fails
-	u[7], u[8] = u[7]&0x0f|0x40, u[8]&0x3f|0x80
+// newUUID returns a random UUID in the byte order of a VDI, where the first three groups are little-endian.
+func newUUID() vdi.UUID {
+	u := vdi.UUID(uuid.New())
+	slices.Reverse(u[0:4])
+	slices.Reverse(u[4:6])
+	slices.Reverse(u[6:8])
 	return u
 }
 
-// newCID is a content id: any number but that of no parent, and VMware's own first one.
+// newCID returns a random content ID. It avoids the value that means "no parent", and VMware's initial value.
 func newCID() uint32 {
 	var b [4]byte
 	_, _ = rand.Read(b[:]) // never fails
 	return binary.LittleEndian.Uint32(b[:])&0x7fffffff | 2
 }
 
-// flat writes a disk as it is, with holes.
+// flat writes a sparse raw file.
 type flat struct {
 	out  io.WriterAt
 	size int64
 }
 
-// flatPage is the length of zeros that is worth a hole, in bytes.
+// flatPage is the smallest run of zeros that becomes a hole, in bytes.
 const flatPage = 32 << 10
 
 func (f *flat) Pack(chunk []byte, pieces []content.Piece) []content.Piece {

@@ -20,7 +20,7 @@ import (
 
 const mib = 1 << 20
 
-// rawDisk makes a raw disk of size bytes with data in some places: at both ends, alone in a block, over borders.
+// rawDisk creates a raw disk of size bytes with data in a few places: at both ends, alone in a block, and across boundaries.
 func rawDisk(t testing.TB, folder string, size int64, seed uint64) string {
 	t.Helper()
 	path := filepath.Join(folder, "raw.img")
@@ -62,7 +62,7 @@ func must(t testing.TB, err error) {
 	}
 }
 
-// tool runs an oracle, or skips the test without it.
+// tool runs a reference program, or skips the test if it is not installed.
 func tool(t testing.TB, argv ...string) string {
 	t.Helper()
 	if _, err := exec.LookPath(argv[0]); err != nil {
@@ -104,7 +104,7 @@ var targets = map[string]vdisk.Target{
 	"raw":                   {Format: vdisk.Raw},
 }
 
-// sizes: whole blocks, not even whole grains, more than one table.
+// sizes cover whole blocks, a partial grain, and more than one table.
 var sizes = []int64{12 * mib, 9*mib + 5*512, 40*mib + 64<<10}
 
 func TestWhatIsWrittenIsWhatOthersRead(t *testing.T) {
@@ -113,9 +113,9 @@ func TestWhatIsWrittenIsWhatOthersRead(t *testing.T) {
 			t.Run(fmt.Sprintf("%s of %d", name, size), func(t *testing.T) {
 				folder := t.TempDir()
 				source := rawDisk(t, folder, size, uint64(size))
-				made := filepath.Join(folder, "한국어 디스크."+string(target.Format))
-				convert(t, source, made, target)
-				i := open(t, made)
+				created := filepath.Join(folder, "한국어 디스크."+string(target.Format))
+				convert(t, source, created, target)
+				i := open(t, created)
 				if i.Size() != size || digest(t, i) != digest(t, open(t, source)) {
 					t.Error("read back, it is another disk")
 				}
@@ -123,9 +123,9 @@ func TestWhatIsWrittenIsWhatOthersRead(t *testing.T) {
 				if must(t, err); len(damage)+len(counts) > 0 {
 					t.Errorf("check: %q %q", damage, counts)
 				}
-				tool(t, "qemu-img", "compare", "-f", "raw", "-F", string(target.Format), source, made)
+				tool(t, "qemu-img", "compare", "-f", "raw", "-F", string(target.Format), source, created)
 				if target.Format != vdisk.Raw {
-					tool(t, "qemu-img", "check", made)
+					tool(t, "qemu-img", "check", created)
 				}
 			})
 		}
@@ -145,15 +145,15 @@ func TestWhatOthersWriteIsRead(t *testing.T) {
 				folder := t.TempDir()
 				source := rawDisk(t, folder, size, uint64(size))
 				kind, options, _ := strings.Cut(format, " ")
-				made := filepath.Join(folder, "made."+kind)
-				argv := []string{"qemu-img", "convert", "-f", "raw", "-O", kind, source, made}
+				created := filepath.Join(folder, "made."+kind)
+				argv := []string{"qemu-img", "convert", "-f", "raw", "-O", kind, source, created}
 				if options != "" {
 					argv = append(argv, "-o", options)
 				}
 				tool(t, argv...)
-				i := open(t, made)
+				i := open(t, created)
 				want := open(t, source)
-				got := content.Resized(i, size) // QEMU rounds some up
+				got := content.Resized(i, size) // QEMU rounds some sizes up
 				if digest(t, got) != digest(t, want) {
 					t.Errorf("another disk, of %d bytes", i.Size())
 				}
@@ -162,8 +162,8 @@ func TestWhatOthersWriteIsRead(t *testing.T) {
 					t.Errorf("check: %q", damage)
 				}
 				again := filepath.Join(folder, "again.vdi")
-				convert(t, made, again, targets["vdi"])
-				tool(t, "qemu-img", "compare", "-f", kind, "-F", "vdi", made, again)
+				convert(t, created, again, targets["vdi"])
+				tool(t, "qemu-img", "compare", "-f", kind, "-F", "vdi", created, again)
 			})
 		}
 	}
@@ -175,9 +175,9 @@ func TestADiskIsReadAtAnyOffset(t *testing.T) {
 	want, err := os.ReadFile(source)
 	must(t, err)
 	for name, target := range targets {
-		made := filepath.Join(folder, strings.ReplaceAll(name, " ", "-")+"."+string(target.Format))
-		convert(t, source, made, target)
-		i := open(t, made)
+		created := filepath.Join(folder, strings.ReplaceAll(name, " ", "-")+"."+string(target.Format))
+		convert(t, source, created, target)
+		i := open(t, created)
 		random := rand.New(rand.NewPCG(1, 2))
 		for range 300 {
 			off := random.Int64N(i.Size())
@@ -197,10 +197,10 @@ func TestALargerCopyHasZerosAtItsEnd(t *testing.T) {
 	folder := t.TempDir()
 	source := rawDisk(t, folder, sizes[1], 4)
 	for name, target := range targets {
-		made := filepath.Join(folder, strings.ReplaceAll(name, " ", "-")+"."+string(target.Format))
+		created := filepath.Join(folder, strings.ReplaceAll(name, " ", "-")+"."+string(target.Format))
 		target.Size = 64 * mib
-		convert(t, source, made, target)
-		i := open(t, made)
+		convert(t, source, created, target)
+		i := open(t, created)
 		if i.Size() != 64*mib || digest(t, i) != digest(t, content.Resized(open(t, source), 64*mib)) {
 			t.Errorf("%s: another disk", name)
 		}

@@ -10,7 +10,7 @@ import (
 	"github.com/holdfast-storage/holdfast/pkg/vdisk/content"
 )
 
-// A raw disk becomes a VDI of twice the size, and what is in it is listed.
+// This example converts a raw disk to a VDI of twice the size and lists its content.
 func Example() {
 	folder, err := os.MkdirTemp("", "vdisk")
 	if err != nil {
@@ -18,7 +18,7 @@ func Example() {
 		return
 	}
 	defer os.RemoveAll(folder)
-	source, made := filepath.Join(folder, "disk.img"), filepath.Join(folder, "disk.vdi")
+	source, created := filepath.Join(folder, "disk.img"), filepath.Join(folder, "disk.vdi")
 	data := make([]byte, 4<<20)
 	copy(data[2<<20:], "something")
 	if err := os.WriteFile(source, data, 0o600); err != nil {
@@ -31,11 +31,11 @@ func Example() {
 		return
 	}
 	defer in.Close()
-	if err := vdisk.Convert(context.Background(), in, vdisk.Target{Path: made, Format: vdisk.VDI, Size: 8 << 20}, nil); err != nil {
+	if err := vdisk.Convert(context.Background(), in, vdisk.Target{Path: created, Format: vdisk.VDI, Size: 8 << 20}, nil); err != nil {
 		fmt.Println(err)
 		return
 	}
-	out, err := vdisk.Open(made, vdisk.Options{})
+	out, err := vdisk.Open(created, vdisk.Options{})
 	if err != nil {
 		fmt.Println(err)
 		return

@@ -14,11 +14,10 @@ import (
 	"github.com/holdfast-storage/holdfast/pkg/vdisk/content"
 )
 
-// Fill writes a disk's content to a block device that reads as zeros from end to end and is at least as large: what is
-// zero is not written, so that the device stays thin. It is synced, and all of the disk is read back from the device
-// and compared.
+// Fill writes a disk's content to a block device, which must be large enough and read as all zeros. Zeros are skipped, so the device stays
+// thin. It then syncs the device, reads everything back and compares it.
 func Fill(ctx context.Context, from content.Disk, path string, progress Progress) error {
-	device, err := os.OpenFile(path, os.O_RDWR|unix.O_EXCL, 0) // of a device: nobody else has it mounted
+	device, err := os.OpenFile(path, os.O_RDWR|unix.O_EXCL, 0) // on a device, O_EXCL fails if it is mounted
 	if err != nil {
 		return err
 	}
@@ -35,9 +34,9 @@ func fill(ctx context.Context, from content.Disk, device *os.File, progress Prog
 		return err
 	}
 	if size < from.Size() {
-		return fault.New(fault.Range, "it has %d bytes, and the disk %d", size, from.Size())
+		return fault.New(fault.Range, "the device has %d bytes, but the disk needs %d", size, from.Size())
 	}
-	// Written, then compared: half of the way each.
+	// Writing and comparing each count as half of the progress.
 	part := func(before int64) Progress {
 		return func(done, total int64) {
 			if progress != nil {
@@ -51,17 +50,17 @@ func fill(ctx context.Context, from content.Disk, device *os.File, progress Prog
 	if err := device.Sync(); err != nil {
 		return fmt.Errorf("sync: %w", err)
 	}
-	// What is compared is to come from the device, not from this machine's memory. A file has no such call.
+	// Drop the page cache, so that the comparison reads from the device. Regular files do not support this ioctl.
 	if err := unix.IoctlSetInt(int(device.Fd()), unix.BLKFLSBUF, 0); err != nil && !errors.Is(err, unix.ENOTTY) {
-		return fmt.Errorf("drop what is cached: %w", err)
+		return fmt.Errorf("drop the page cache: %w", err)
 	}
 	return pump(ctx, from, &comparer{with: device}, part(from.Size()))
 }
 
-// comparer is a writer that compares instead.
+// comparer is a writer that compares instead of writing.
 type comparer struct{ with io.ReaderAt }
 
-// Pack compares a chunk's pieces later, when their place is known.
+// Pack returns the whole chunk as one piece. The comparison happens in Put, which receives the chunk's offset.
 func (*comparer) Pack(chunk []byte, pieces []content.Piece) []content.Piece {
 	return append(pieces, content.Piece{Data: chunk})
 }
@@ -73,7 +72,7 @@ func (c *comparer) Put(off int64, pieces []content.Piece) error {
 			return fmt.Errorf("read back: %w", err)
 		}
 		if !bytes.Equal(got, p.Data) {
-			return fault.New(fault.Unavailable, "what was written there reads back otherwise")
+			return fault.New(fault.Unavailable, "the data that was read back differs from what was written")
 		}
 	}
 	return nil

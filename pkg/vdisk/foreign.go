@@ -12,87 +12,100 @@ import (
 	"github.com/holdfast-storage/holdfast/pkg/fault"
 )
 
-// foreign is a format that is not read, and what makes a disk of it.
-type foreign struct {
+// foreignFormat is an unsupported format, with a hint on how to convert it.
+type foreignFormat struct {
 	name, hint string
-	magic      string // at the file's begin
+	magic      string // at the start of the file
 	extensions []string
 }
 
 const (
-	byQEMU   = "make a disk that is read with `qemu-img convert -O qcow2`"
-	byUnpack = "unpack it, and give the disk that was in it"
+	hintQEMU   = "convert it with `qemu-img convert -O qcow2`"
+	hintUnpack = "unpack it, and use the disk inside"
 )
 
-// vhd stands apart because its signature is at the end, too.
-var vhd = foreign{"VHD", byQEMU, vhdCookie, []string{".vhd", ".avhd"}}
+// vhd has its own variable because its signature must also be checked at the end of the file.
+var vhd = foreignFormat{"VHD", hintQEMU, vhdCookie, []string{".vhd", ".avhd"}}
 
-// foreigners are the formats that a raw disk could be mistaken for. The signatures are those of QEMU's drivers (block/*.c: *_probe) and of
-// file(1).
-var foreigners = []foreign{
-	{"VHDX", byQEMU, "vhdxfile", []string{".vhdx", ".avhdx"}},
+// foreignFormats are the formats that a raw disk could be mistaken for. The signatures are those of QEMU's drivers (block/*.c: *_probe) and
+// of file(1).
+var foreignFormats = []foreignFormat{
+	{"VHDX", hintQEMU, "vhdxfile", []string{".vhdx", ".avhdx"}},
 	vhd,
-	{"QED", byQEMU, "QED\x00", []string{".qed"}},
-	{"Parallels", byQEMU, "WithoutFreeSpace", []string{".hdd", ".hds"}},
-	{"Parallels", byQEMU, "WithouFreSpacExt", nil},
-	{"VMware SEsparse", "give the descriptor's disk to VMware's vmkfstools, or clone the virtual machine without its snapshots", "\xbe\xba\xfe\xca\x00\x00\x00\x00", nil},
+	{"QED", hintQEMU, "QED\x00", []string{".qed"}},
+	{"Parallels", hintQEMU, "WithoutFreeSpace", []string{".hdd", ".hds"}},
+	{"Parallels", hintQEMU, "WithouFreSpacExt", nil},
+	{"VMware SEsparse",
+		"convert the disk with VMware's vmkfstools, using its descriptor file, or clone the virtual machine without its snapshots",
+		"\xbe\xba\xfe\xca\x00\x00\x00\x00", nil},
+	{"a Proxmox backup", "unpack its disks with `vma extract`", "VMA\x00", []string{".vma"}},
+	{"a Partclone backup", "restore it to a raw file with `partclone.restore`", "partclone-image", nil},
+	{"an export of `rbd export --export-format 2`", "read it with `rbd import --export-format 2`", "rbd image v2\n", nil},
+	{"an export of `rbd export-diff`", "apply it with `rbd import-diff`", "rbd diff v", nil},
+	{"an Android sparse image", "convert it with `simg2img`", "\x3a\xff\x26\xed", nil},
+	{"an EnCase image", "convert it with `ewfexport`", "EVF\x09\x0d\x0a\xff\x00", []string{".e01"}},
+	{"a Windows image", "apply it to a disk with `wimapply`", "MSWIM\x00\x00\x00", []string{".wim"}},
 	{"Apple disk image", "convert it with hdiutil", "", []string{".dmg"}},
-	{"gzip", byUnpack, "\x1f\x8b\x08", []string{".gz", ".tgz", ".box"}},
-	{"xz", byUnpack, "\xfd7zXZ\x00", []string{".xz", ".txz"}},
-	{"zstd", byUnpack, "\x28\xb5\x2f\xfd", []string{".zst"}},
-	{"bzip2", byUnpack, "BZh", []string{".bz2"}},
-	{"ZIP", byUnpack, "PK\x03\x04", []string{".zip"}},
-	{"7-Zip", byUnpack, "7z\xbc\xaf\x27\x1c", []string{".7z"}},
-	{"tar", byUnpack, "", []string{".tar"}},
-	{"OVF", "give the disk that it names", "", []string{".ovf"}},
+	{"gzip", hintUnpack, "\x1f\x8b\x08", []string{".gz", ".tgz", ".box"}},
+	{"xz", hintUnpack, "\xfd7zXZ\x00", []string{".xz", ".txz"}},
+	{"zstd", hintUnpack, "\x28\xb5\x2f\xfd", []string{".zst"}},
+	{"bzip2", hintUnpack, "BZh", []string{".bz2"}},
+	{"lzop", hintUnpack, "\x89LZO\x00", []string{".lzo"}},
+	{"LZ4", hintUnpack, "\x04\x22\x4d\x18", []string{".lz4"}},
+	{"RAR", hintUnpack, "Rar!\x1a\x07", []string{".rar"}},
+	{"ZIP", hintUnpack, "PK\x03\x04", []string{".zip"}},
+	{"7-Zip", hintUnpack, "7z\xbc\xaf\x27\x1c", []string{".7z"}},
+	{"tar", hintUnpack, "", []string{".tar"}},
+	{"OVF", "use the disk file that it refers to", "", []string{".ovf"}},
 	{"VMDK", "", "", []string{".vmdk"}},
 	{"VDI", "", "", []string{".vdi"}},
 	{"qcow2", "", "", []string{".qcow2", ".qcow"}},
 	{"OVA", "", "", []string{".ova"}},
 }
 
-// vhdCookie begins the last sector of every VHD; that of a dynamic one stands at the begin, too.
+// vhdCookie starts the last sector of every VHD, and also the first sector of a dynamic one.
 const vhdCookie = "conectix"
 
-// flatExtent is how VMware names a file that holds a disk as it is.
+// flatExtent matches VMware's names for raw extent files.
 var flatExtent = regexp.MustCompile(`(?i)-flat\.vmdk$`)
 
-// isRaw refuses a file that is not taken for a raw disk unless somebody says that it is one: an empty one, one with the signature of a
-// format that is not read, and one whose name promises another format than a raw disk.
+// isRaw returns an error if a file is unlikely to be a raw disk: it is empty, has the signature of an unsupported format, or has a name
+// that suggests another format. Such a file is treated as a raw disk only if the user requests that.
 func isRaw(file *os.File, head []byte, length int64) error {
 	if length == 0 {
-		return fault.New(fault.Invalid, "the file is empty: its copy or download was cut off, or it is no disk")
+		return fault.New(fault.Invalid, "the file is empty: its copy or download was interrupted, or it is not a disk")
 	}
-	for _, f := range foreigners {
+	for _, f := range foreignFormats {
 		if f.magic != "" && bytes.HasPrefix(head, []byte(f.magic)) {
-			return f.refuse("it begins like one")
+			return f.refuse("detected by the signature at its start")
 		}
 	}
 	if info, err := file.Stat(); err != nil || !info.Mode().IsRegular() {
-		return err // a device has no name of its own, and no footer
+		return err // a device has no meaningful name, and no footer
 	}
 	last := make([]byte, len(vhdCookie))
 	if _, err := file.ReadAt(last, length-min(length, 512)); err != nil && err != io.EOF {
 		return fmt.Errorf("read the last sector: %w", err)
 	}
 	if string(last) == vhdCookie {
-		return vhd.refuse("its last sector is that of one")
+		return vhd.refuse("detected by the signature in its last sector")
 	}
 	name := strings.ToLower(file.Name())
-	for _, f := range foreigners {
+	for _, f := range foreignFormats {
 		for _, extension := range f.extensions {
 			if filepath.Ext(name) == extension && !flatExtent.MatchString(name) {
-				return f.refuse("its name says so, and its content does not: it is damaged, or has the wrong name")
+				return f.refuse("its name suggests that format, but its content does not: it is damaged, or has the wrong name")
 			}
 		}
 	}
 	return nil
 }
 
-func (f foreign) refuse(why string) error {
+func (f foreignFormat) refuse(reason string) error {
 	hint := f.hint
 	if hint != "" {
 		hint += ", or "
 	}
-	return fault.New(fault.Unsupported, "this is no raw disk but %s (%s): %ssay `--from raw` if it is a raw disk all the same", f.name, why, hint)
+	return fault.New(fault.Unsupported, "this is not a raw disk but %s (%s): %suse `--from raw` if it really is a raw disk",
+		f.name, reason, hint)
 }

@@ -13,7 +13,7 @@ import (
 	"github.com/holdfast-storage/holdfast/pkg/vdisk"
 )
 
-// What has another format's signature, or a name that promises one, would become a disk full of garbage.
+// A file with another format's signature or file name extension would become a disk full of garbage if it were read as raw.
 func TestOtherFormatsAreNoRawDisks(t *testing.T) {
 	sector := func(begin string) []byte { return append([]byte(begin), make([]byte, mib-len(begin))...) }
 	fixed := sector("\xeb\x63\x90")
@@ -35,7 +35,8 @@ func TestOtherFormatsAreNoRawDisks(t *testing.T) {
 		format, file, _ := strings.Cut(name, " of ")
 		path := filepath.Join(t.TempDir(), file)
 		must(t, os.WriteFile(path, data, 0o600))
-		if _, err := vdisk.Open(path, vdisk.Options{}); !errors.Is(err, fault.Unsupported) || !strings.Contains(err.Error(), format) || !strings.Contains(err.Error(), "--from raw") {
+		if _, err := vdisk.Open(path, vdisk.Options{}); !errors.Is(err, fault.Unsupported) || !strings.Contains(err.Error(), format) ||
+			!strings.Contains(err.Error(), "--from raw") {
 			t.Errorf("%s: %v", name, err)
 		}
 		i, err := vdisk.Open(path, vdisk.Options{Format: vdisk.Raw})
@@ -63,17 +64,19 @@ func TestAnEmptyFileIsNoDisk(t *testing.T) {
 	}
 }
 
-const uuids = "ddb.uuid.image=\"%d1111111-0000-4000-8000-00000000000a\"\nddb.uuid.modification=\"%[1]d2222222-0000-4000-8000-00000000000a\"\n"
+const uuids = "ddb.uuid.image=\"%d1111111-0000-4000-8000-00000000000a\"\n" +
+	"ddb.uuid.modification=\"%[1]d2222222-0000-4000-8000-00000000000a\"\n"
 
-// virtualBox makes a disk and a snapshot of it that VirtualBox describes: the parent stands in the snapshot's UUIDs alone.
+// virtualBox creates a disk and a snapshot as VirtualBox describes them: only the snapshot's UUIDs identify the parent.
 func virtualBox(t *testing.T) (base, snapshot string) {
 	t.Helper()
 	folder := t.TempDir()
 	must(t, os.Mkdir(filepath.Join(folder, "Snapshots"), 0o700))
 	base, snapshot = filepath.Join(folder, "box.vmdk"), filepath.Join(folder, "Snapshots", "{3}.vmdk")
 	for path, text := range map[string]string{
-		base:     fmt.Sprintf(uuids, 1),
-		snapshot: fmt.Sprintf(uuids, 3) + "ddb.uuid.parent=\"11111111-0000-4000-8000-00000000000a\"\nddb.uuid.parentmodification=\"12222222-0000-4000-8000-00000000000a\"\n",
+		base: fmt.Sprintf(uuids, 1),
+		snapshot: fmt.Sprintf(uuids, 3) +
+			"ddb.uuid.parent=\"11111111-0000-4000-8000-00000000000a\"\nddb.uuid.parentmodification=\"12222222-0000-4000-8000-00000000000a\"\n",
 	} {
 		tool(t, "qemu-img", "create", "-q", "-f", "vmdk", path, "4M")
 		letter := map[string]string{base: "write -P 7 0 128k", snapshot: "write -P 9 64k 64k"}[path]
@@ -140,7 +143,8 @@ func TestTheCheckSeesWhatWasCutOffAndDamagedParents(t *testing.T) {
 	convert(t, source, base, targets["vmdk monolithicSparse"])
 	tool(t, "qemu-img", "create", "-q", "-f", "vmdk", "-b", base, "-F", "vmdk", filepath.Join(folder, "snap.vmdk"))
 	change(firstTable(t, base), uint32(1<<31))(t, base)
-	if damage, _, err := open(t, filepath.Join(folder, "snap.vmdk")).Check(10); err != nil || len(damage) == 0 || !strings.Contains(damage[0], base) {
+	if damage, _, err := open(t, filepath.Join(folder, "snap.vmdk")).Check(10); err != nil || len(damage) == 0 ||
+		!strings.Contains(damage[0], base) {
 		t.Errorf("a snapshot of a damaged disk: %q, %v", damage, err)
 	}
 }

@@ -16,30 +16,31 @@ import (
 	"github.com/holdfast-storage/holdfast/pkg/vdisk/vmdk"
 )
 
-// CanGrow refuses an image that Grow cannot make a disk of size bytes, with the reason.
+// CanGrow returns why the image cannot grow to size bytes, or nil.
 func (i *Image) CanGrow(size int64) error {
 	switch {
 	case i.Member != "":
-		return fault.New(fault.Unsupported, "a disk in an archive does not grow in place: use `holdfast image convert` with --size")
+		return fault.New(fault.Unsupported, "a disk in an archive cannot be grown in place: use `holdfast image convert` with --size")
 	case i.Format == QCOW2:
-		return fault.New(fault.Unsupported, "qcow2 is read only: use `holdfast image convert` with --size, or `qemu-img resize`")
+		return fault.New(fault.Unsupported, "qcow2 can only be read: use `holdfast image convert` with --size, or `qemu-img resize`")
 	case size%raw.SectorSize != 0:
-		return fault.New(fault.Invalid, "%d bytes are no whole number of sectors of %d", size, raw.SectorSize)
+		return fault.New(fault.Invalid, "%d bytes is not a multiple of the sector size %d", size, raw.SectorSize)
 	case size < i.Size():
-		return fault.New(fault.Range, "the disk has %d bytes: it only grows, and %d are fewer", i.Size(), size)
+		return fault.New(fault.Range, "the disk has %d bytes and cannot shrink to %d", i.Size(), size)
 	case len(i.Parents) > 0:
-		return fault.New(fault.Unsupported, "a snapshot does not grow by itself: convert the disk to one of its own with --size")
+		return fault.New(fault.Unsupported, "a snapshot cannot grow in place: convert it to a standalone disk with --size")
 	case i.Format == VMDK && i.Subformat != "monolithicSparse" && i.Subformat != "monolithicFlat" && i.Subformat != "vmfs":
-		return fault.New(fault.Unsupported, "a disk of the subformat %s does not grow in place: use `holdfast image convert` with --size", i.Subformat)
+		return fault.New(fault.Unsupported, "a disk with subformat %s cannot be grown in place: use `holdfast image convert` with --size",
+			i.Subformat)
 	}
 	return nil
 }
 
-// Grow makes the disk in the image at path larger, in place: size is in bytes. Cut off, the image is the
-// old one or the new one. Nobody else may have it open: other Holdfasts and QEMU are kept out by their locks, other machines are not.
+// Grow enlarges the disk in an image to size bytes, in place. After an interruption, the image is valid and has either the old or the new
+// size. The image must not be open elsewhere. Locks keep out other Holdfast processes and QEMU, but not other machines.
 func Grow(path string, options Options, size int64) error { return grow(path, options, size, false) }
 
-// Growable refuses what Grow would refuse, and changes nothing.
+// Growable runs Grow's checks without changing anything.
 func Growable(path string, options Options, size int64) error { return grow(path, options, size, true) }
 
 func grow(path string, options Options, size int64, dry bool) error {
@@ -49,7 +50,7 @@ func grow(path string, options Options, size int64, dry bool) error {
 	}
 	err = i.CanGrow(size)
 	if err == nil && size > i.Size() {
-		err = i.childless()
+		err = i.checkNoDependents()
 	}
 	flatFile := ""
 	if d, ok := i.top.(*vmdk.Disk); ok && err == nil && i.Subformat != "monolithicSparse" {
@@ -58,14 +59,14 @@ func grow(path string, options Options, size int64, dry bool) error {
 	if closeErr := i.Close(); err == nil {
 		err = closeErr
 	}
-	sparse := i.Format == VMDK && flatFile == "" // what was cut off may be left to tidy up
+	sparse := i.Format == VMDK && flatFile == "" // an interrupted run may have left something to clean up
 	if err != nil || size == i.Size() && !sparse {
 		return err
 	}
 	if flatFile != "" {
 		return growFlat(i, flatFile, size, dry)
 	}
-	return locked(i.Path, dry, func(file content.Editable, length int64) error {
+	return withLockedFile(i.Path, dry, func(file content.Editable, length int64) error {
 		switch i.Format {
 		case VDI:
 			return vdi.Grow(file, length, size)
@@ -77,22 +78,22 @@ func grow(path string, options Options, size int64, dry bool) error {
 	})
 }
 
-// untouched is a file of which nothing is changed: the first change is errUntouched.
-type untouched struct{ *os.File }
+// dryRunFile is a file for dry runs. Any change returns errDryRunWrite.
+type dryRunFile struct{ *os.File }
 
-var errUntouched = errors.New("a change of the file")
+var errDryRunWrite = errors.New("attempt to modify the file during a dry run")
 
-func (untouched) WriteAt([]byte, int64) (int, error) { return 0, errUntouched }
-func (untouched) Truncate(int64) error               { return errUntouched }
-func (untouched) Sync() error                        { return errUntouched }
+func (dryRunFile) WriteAt([]byte, int64) (int, error) { return 0, errDryRunWrite }
+func (dryRunFile) Truncate(int64) error               { return errDryRunWrite }
+func (dryRunFile) Sync() error                        { return errDryRunWrite }
 
-// locked opens a file for writing and keeps others that lock it out. A dry one ends at the first change.
-func locked(path string, dry bool, do func(file content.Editable, length int64) error) error {
+// withLockedFile opens a file for writing, locks it, and calls do. A dry run stops at the first change.
+func withLockedFile(path string, dry bool, do func(file content.Editable, length int64) error) error {
 	file, err := os.OpenFile(path, os.O_RDWR, 0)
 	if err != nil {
 		return err
 	}
-	defer func() { _ = file.Close() }() // all is synced by then
+	defer func() { _ = file.Close() }() // everything is synced by then
 	if err := unix.Flock(int(file.Fd()), unix.LOCK_EX|unix.LOCK_NB); err != nil {
 		return fault.New(fault.Busy, "%s is in use by another process: %v", path, err)
 	}
@@ -104,20 +105,20 @@ func locked(path string, dry bool, do func(file content.Editable, length int64) 
 		return err
 	}
 	if !info.Mode().IsRegular() {
-		return fault.New(fault.Unsupported, "%s is not a file: a device grows where it is made", path)
+		return fault.New(fault.Unsupported, "%s is not a regular file: grow a device with the tool that created it", path)
 	}
 	var changed content.Editable = file
 	if dry {
-		changed = untouched{file}
+		changed = dryRunFile{file}
 	}
-	if err := do(changed, info.Size()); err != nil && !errors.Is(err, errUntouched) {
+	if err := do(changed, info.Size()); err != nil && !errors.Is(err, errDryRunWrite) {
 		return fmt.Errorf("%s: %w", path, explainWrite(err))
 	}
 	return nil
 }
 
-// QEMU's locks on an image: a byte for each permission that it uses, and for each that it does not share (block/file-posix.c,
-// RAW_LOCK_PERM_BASE and RAW_LOCK_SHARED_BASE).
+// QEMU locks one byte of an image for each permission that it uses, and one byte for each permission that it denies to other processes
+// (block/file-posix.c, RAW_LOCK_PERM_BASE and RAW_LOCK_SHARED_BASE).
 const (
 	qemuLocks     = 100
 	qemuLocksSpan = 200
@@ -128,9 +129,10 @@ func lockOutQEMU(file *os.File) error {
 	lock := unix.Flock_t{Type: unix.F_WRLCK, Whence: io.SeekStart, Start: qemuLocks, Len: qemuLocksSpan}
 	err := unix.FcntlFlock(file.Fd(), unix.F_OFD_SETLK, &lock)
 	if errors.Is(err, unix.EAGAIN) || errors.Is(err, unix.EACCES) {
-		return fault.New(fault.Busy, "%s is in use by a virtual machine, or another program that takes QEMU's locks: shut it down first", file.Name())
+		return fault.New(fault.Busy, "%s is in use by a virtual machine or another program that uses QEMU's file locks: shut it down first",
+			file.Name())
 	}
-	return nil // a file system without locks has none to mind
+	return nil // on a file system without locks, no other process holds any
 }
 
 func extend(file content.Editable, length, size int64) error {
@@ -143,20 +145,19 @@ func extend(file content.Editable, length, size int64) error {
 	return file.Sync()
 }
 
-// soleFlat is the file of a disk that is one flat file as a whole.
+// soleFlat returns the extent file of a disk that consists of exactly one flat extent.
 func soleFlat(i *Image, d *vmdk.Disk) (string, error) {
 	if len(d.Extents) != 1 || d.Extents[0].Offset != 0 || len(i.Files) != 2 {
-		return "", fault.New(fault.Unsupported, "a disk of several extents does not grow in place: use `holdfast image convert` with --size")
+		return "", fault.New(fault.Unsupported, "a disk with several extents cannot be grown in place: use `holdfast image convert` with --size")
 	}
 	return i.Files[1], nil
 }
 
-// growFlat makes the flat file longer and then changes the descriptor: what is in the file behind the disk's end does
-// not count.
+// growFlat extends the flat file first and then changes the descriptor. Data past the disk's end is ignored, so this order is crash-safe.
 func growFlat(i *Image, flatFile string, size int64, dry bool) error {
 	d := i.top.(*vmdk.Disk)
-	err := locked(flatFile, dry, func(file content.Editable, length int64) error {
-		// Behind the end there may be something that the disk never had.
+	err := withLockedFile(flatFile, dry, func(file content.Editable, length int64) error {
+		// The file may have data past the end that was never part of the disk.
 		if length > i.Size() {
 			if err := file.Truncate(i.Size()); err != nil {
 				return err
@@ -168,7 +169,7 @@ func growFlat(i *Image, flatFile string, size int64, dry bool) error {
 		return err
 	}
 	if dry {
-		return (&Target{Path: i.Path, Overwrite: true}).free()
+		return (&Target{Path: i.Path, Overwrite: true}).checkPathFree()
 	}
 	out, err := create(i.Path, true)
 	if err != nil {
@@ -179,15 +180,15 @@ func growFlat(i *Image, flatFile string, size int64, dry bool) error {
 		out.discard()
 		return err
 	}
-	if err := out.keep(int64(len(text))); err != nil {
+	if err := out.commit(int64(len(text))); err != nil {
 		out.discard()
 		return err
 	}
 	return nil
 }
 
-// Check looks at the structure of an image and its parents and returns what is wrong: damage may cost content, counts do
-// not. At most limit findings each for an image.
+// Check validates the structure of an image and its parents, and returns two lists of findings. The first lists damage that may affect the
+// content. The second lists wrong counters, which do not affect it. Each list has at most limit entries per image.
 func (i *Image) Check(limit int) (damage, counts []string, err error) {
 	damage, counts, err = i.checkTop(limit)
 	for _, parent := range i.chain {
@@ -219,7 +220,7 @@ func (i *Image) checkTop(limit int) (damage, counts []string, err error) {
 	return damage, counts, err
 }
 
-// Allocated is how many bytes of the disk are data, parents' included.
+// Allocated returns the bytes of data in the disk, including its parents.
 func (i *Image) Allocated() (int64, error) {
 	var sum int64
 	err := content.Each(i.Disk, func(s content.Span) error {

@@ -22,9 +22,9 @@ import (
 	"github.com/holdfast-storage/holdfast/pkg/vdisk/vmdk"
 )
 
-// growable makes images that grow in place, by name.
+// growable describes, by name, how to create images that can grow in place.
 var growable = map[string]struct {
-	argv   []string // of qemu-img convert; none: our own
+	argv   []string // for qemu-img convert; empty: Holdfast's own converter
 	target vdisk.Target
 }{
 	"our VDI":     {target: targets["vdi"]},
@@ -45,13 +45,13 @@ func makeGrowable(t *testing.T, name, source string) string {
 	} else if name == "raw" {
 		kind = "img"
 	}
-	made := filepath.Join(t.TempDir(), "made."+kind)
+	created := filepath.Join(t.TempDir(), "made."+kind)
 	if how.argv != nil {
-		tool(t, append(append([]string{"qemu-img", "convert", "-f", "raw"}, how.argv...), source, made)...)
+		tool(t, append(append([]string{"qemu-img", "convert", "-f", "raw"}, how.argv...), source, created)...)
 	} else {
-		convert(t, source, made, how.target)
+		convert(t, source, created, how.target)
 	}
-	return made
+	return created
 }
 
 func TestAGrownImageHoldsTheSameAndZerosBehind(t *testing.T) {
@@ -59,26 +59,29 @@ func TestAGrownImageHoldsTheSameAndZerosBehind(t *testing.T) {
 		for _, size := range sizes[1:] {
 			for _, larger := range []int64{size + 512, size + 100*mib, 400 << 30} {
 				if name == "a fixed VDI" && larger > 1<<30 || name == "QEMU's VMDK" && size != sizes[1] {
-					continue // all of it would be allocated; the same for each size, and slow
+					// Skip large fixed VDIs, which would be fully allocated. Test QEMU's VMDK with one size only, because it is slow and
+					// behaves the same for all sizes.
+					continue
 				}
 				t.Run(fmt.Sprintf("%s from %d to %d", name, size, larger), func(t *testing.T) {
 					source := rawDisk(t, t.TempDir(), size, uint64(size))
-					made := makeGrowable(t, name, source)
-					before := open(t, made)
+					created := makeGrowable(t, name, source)
+					before := open(t, created)
 					if larger < before.Size() {
-						larger = before.Size() + 512 // QEMU rounds some up
+						larger = before.Size() + 512 // QEMU rounds some sizes up
 					}
 					want := digest(t, before)
-					if err := vdisk.Grow(made, vdisk.Options{}, larger); !errors.Is(err, fault.Busy) {
+					if err := vdisk.Grow(created, vdisk.Options{}, larger); !errors.Is(err, fault.Busy) {
 						t.Errorf("grown while it is read: %v", err)
 					}
 					must(t, before.Close())
-					must(t, vdisk.Grow(made, vdisk.Options{}, larger))
-					i := open(t, made)
+					must(t, vdisk.Grow(created, vdisk.Options{}, larger))
+					i := open(t, created)
 					if i.Size() != larger || digest(t, content.Resized(i, before.Size())) != want {
 						t.Fatalf("another disk, of %d bytes", i.Size())
 					}
-					if s, err := i.Span(before.Size()); err != nil || s.Kind == content.Data && name != "a fixed VDI" && larger > size+512 && s.Length > mib {
+					if s, err := i.Span(before.Size()); err != nil || s.Kind == content.Data && name != "a fixed VDI" && larger > size+512 &&
+						s.Length > mib {
 						t.Errorf("behind the old end is %+v, %v", s, err)
 					}
 					damage, counts, err := i.Check(10)
@@ -86,8 +89,8 @@ func TestAGrownImageHoldsTheSameAndZerosBehind(t *testing.T) {
 						t.Errorf("check: %q %q", damage, counts)
 					}
 					if name != "raw" {
-						tool(t, "qemu-img", "check", made)
-						tool(t, "qemu-img", "compare", "-f", "raw", source, made)
+						tool(t, "qemu-img", "check", created)
+						tool(t, "qemu-img", "compare", "-f", "raw", source, created)
 					}
 				})
 			}
@@ -95,7 +98,7 @@ func TestAGrownImageHoldsTheSameAndZerosBehind(t *testing.T) {
 	}
 }
 
-// small is a disk of a few blocks, with data in the first and the last.
+// small creates a disk of a few blocks, with data in the first and the last.
 func small(t *testing.T, size int64) string {
 	t.Helper()
 	path := filepath.Join(t.TempDir(), "small.img")
@@ -109,7 +112,7 @@ func small(t *testing.T, size int64) string {
 	return path
 }
 
-// Between any two operations of the growth the machine crashes, with any of the writes that were not synced.
+// The machine crashes between any two operations of the growth, and any subset of the unsynced writes survives.
 func TestAGrowthThatIsCutOffLeavesTheOldDiskOrTheNew(t *testing.T) {
 	type grow func(vdisktest *vdisktest.File, length, size int64) error
 	ways := map[string]grow{
@@ -118,20 +121,22 @@ func TestAGrowthThatIsCutOffLeavesTheOldDiskOrTheNew(t *testing.T) {
 	}
 	for _, name := range []string{"our VDI", "QEMU's VDI", "a fixed VDI", "our VMDK", "QEMU's VMDK"} {
 		for _, larger := range []int64{3 * mib, 4 << 30, 300 << 30} {
-			if name == "a fixed VDI" && larger > 1<<30 || name == "our VDI" && larger < 1<<30 || name != "our VDI" && larger > 8<<30 || strings.Contains(name, "QEMU") && larger < 1<<30 {
+			if name == "a fixed VDI" && larger > 1<<30 || name == "our VDI" && larger < 1<<30 || name != "our VDI" && larger > 8<<30 ||
+				strings.Contains(name, "QEMU") && larger < 1<<30 {
 				continue // slow, or nothing is moved
 			}
 			t.Run(fmt.Sprintf("%s to %d", name, larger), func(t *testing.T) {
 				kind := name[strings.LastIndex(name, " ")+1:]
-				made := makeGrowable(t, name, small(t, 2*mib+1024))
-				old, err := os.ReadFile(made)
+				created := makeGrowable(t, name, small(t, 2*mib+1024))
+				old, err := os.ReadFile(created)
 				must(t, err)
-				was := open(t, made)
+				was := open(t, created)
 				want := digest(t, was)
 				run := func(at int) *vdisktest.File {
 					f := vdisktest.New(old)
 					f.CrashAt = at
-					if err := ways[kind](f, int64(len(old)), larger); (at == 0 || err != nil) && !errors.Is(err, map[bool]error{true: vdisktest.Crash}[at > 0]) {
+					if err := ways[kind](f, int64(len(old)), larger); (at == 0 || err != nil) &&
+						!errors.Is(err, map[bool]error{true: vdisktest.Crash}[at > 0]) {
 						t.Fatalf("crash at %d: %v", at, err)
 					}
 					return f
@@ -139,13 +144,13 @@ func TestAGrowthThatIsCutOffLeavesTheOldDiskOrTheNew(t *testing.T) {
 				steps := run(0).Steps
 				seed := rand.Uint64()
 				t.Logf("%d steps, seed %d", steps, seed)
-				chance := rand.New(rand.NewPCG(seed, 0))
+				random := rand.New(rand.NewPCG(seed, 0))
 				for at := 1; at <= steps; at++ {
 					f := run(at)
 					for try := range 3 {
 						left := f.After(nil)
 						if try > 0 {
-							left = f.After(chance)
+							left = f.After(random)
 						}
 						checkCut(t, fmt.Sprintf("step %d, try %d", at, try), kind, left, want, was.Size(), was.Size(), larger)
 						again := vdisktest.New(left)
@@ -163,7 +168,8 @@ func TestAGrowthThatIsCutOffLeavesTheOldDiskOrTheNew(t *testing.T) {
 	}
 }
 
-// checkCut sees that an image has one of the sizes, and what the old one, of old bytes, held.
+// checkCut checks that an image has one of the given sizes, and that it starts with the content of the old disk. The old argument is that
+// disk's size in bytes.
 func checkCut(t *testing.T, at, kind string, image []byte, want string, old int64, sizes ...int64) {
 	t.Helper()
 	path := filepath.Join(t.TempDir(), "cut."+strings.ToLower(kind))
@@ -196,8 +202,8 @@ func TestWhatCannotGrowIsRefused(t *testing.T) {
 		say   string
 	}{
 		"a stream":   {stream, 1 << 30, fault.Unsupported, "image convert"},
-		"smaller":    {vdiPath, mib, fault.Range, "only grows"},
-		"odd":        {vdiPath, 1<<30 + 1, fault.Invalid, "sectors"},
+		"smaller":    {vdiPath, mib, fault.Range, "cannot shrink"},
+		"odd":        {vdiPath, 1<<30 + 1, fault.Invalid, "sector size"},
 		"far larger": {vdiPath, 1 << 50, fault.Range, "at most"},
 	} {
 		before, err := os.ReadFile(c.path)
@@ -213,13 +219,13 @@ func TestWhatCannotGrowIsRefused(t *testing.T) {
 	}
 }
 
-// A disk of which a virtual machine has QEMU's locks is left alone.
+// A disk that a virtual machine holds with QEMU's locks is not changed.
 func TestADiskInUseByQEMUDoesNotGrow(t *testing.T) {
 	source := rawDisk(t, t.TempDir(), sizes[0], 1)
 	for _, name := range []string{"our VDI", "our VMDK", "raw"} {
-		made := makeGrowable(t, name, source)
+		created := makeGrowable(t, name, source)
 		format := map[bool]string{true: "raw", false: strings.ToLower(name[strings.LastIndex(name, " ")+1:])}[name == "raw"]
-		cmd := exec.Command("qemu-io", "-f", format, made)
+		cmd := exec.Command("qemu-io", "-f", format, created)
 		input, err := cmd.StdinPipe()
 		must(t, err)
 		output, err := cmd.StdoutPipe()
@@ -227,30 +233,31 @@ func TestADiskInUseByQEMUDoesNotGrow(t *testing.T) {
 		must(t, cmd.Start())
 		_, err = input.Write([]byte("length\n"))
 		must(t, err)
-		_, err = output.Read(make([]byte, 100)) // it is open
+		_, err = output.Read(make([]byte, 100)) // waits until the disk is open
 		must(t, err)
 		for what, grow := range map[string]func(string, vdisk.Options, int64) error{"grow": vdisk.Grow, "a dry run": vdisk.Growable} {
-			if err := grow(made, vdisk.Options{}, 1<<30); !errors.Is(err, fault.Busy) || !strings.Contains(err.Error(), "virtual machine") {
+			if err := grow(created, vdisk.Options{}, 1<<30); !errors.Is(err, fault.Busy) || !strings.Contains(err.Error(), "virtual machine") {
 				t.Errorf("%s, %s: %v", name, what, err)
 			}
 		}
 		must(t, input.Close())
 		must(t, cmd.Wait())
-		before, err := os.ReadFile(made)
+		before, err := os.ReadFile(created)
 		must(t, err)
-		must(t, vdisk.Growable(made, vdisk.Options{}, 1<<30))
-		after, err := os.ReadFile(made)
+		must(t, vdisk.Growable(created, vdisk.Options{}, 1<<30))
+		after, err := os.ReadFile(created)
 		if must(t, err); string(before) != string(after) {
 			t.Errorf("%s: a dry run changed it", name)
 		}
-		must(t, vdisk.Grow(made, vdisk.Options{}, 1<<30))
+		must(t, vdisk.Grow(created, vdisk.Options{}, 1<<30))
 	}
 }
 
 func TestWhatADeadProcessLeftIsRemoved(t *testing.T) {
 	folder := t.TempDir()
 	source := rawDisk(t, t.TempDir(), sizes[0], 1)
-	dead, alive, other := filepath.Join(folder, ".made.vdi.partial-1"), filepath.Join(folder, ".made.vdi.partial-2"), filepath.Join(folder, ".other.vdi.partial-3")
+	dead, alive, other := filepath.Join(folder, ".made.vdi.partial-1"), filepath.Join(folder, ".made.vdi.partial-2"), filepath.Join(folder,
+		".other.vdi.partial-3")
 	for _, path := range []string{dead, alive, other} {
 		must(t, os.WriteFile(path, []byte("x"), 0o600))
 	}

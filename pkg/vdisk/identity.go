@@ -6,25 +6,25 @@ import (
 	"golang.org/x/sys/unix"
 )
 
-// identity tells a file from others that had its name, or will: its inode, and when that was made, since numbers are used again.
+// identity distinguishes a file from others with the same name, by its inode number and creation time. Inode numbers alone are reused.
 type identity struct {
 	Inode uint64 `json:"inode"`
-	// Time is that of the birth (statx(2), STATX_BTIME), in nanoseconds since 1970; of the last change where the file system knows no
-	// birth, so that a file that was changed since is another one there.
+	// Time is the creation time (statx(2), STATX_BTIME) in nanoseconds since 1970. If the file system does not record it, Time is the time
+	// of the last change, so on such a file system a modified file counts as a different file.
 	Time int64 `json:"time"`
-	// Bytes and Changed are its size and when its content was last changed, in nanoseconds since 1970.
+	// Bytes is the file's size, and Changed is its modification time in nanoseconds since 1970.
 	Bytes   int64 `json:"bytes"`
 	Changed int64 `json:"changed"`
 }
 
-// is reports whether two files are one, whatever was written to it since.
+// is reports whether two identities are the same file, regardless of later writes.
 func (i identity) is(other identity) bool { return i.Inode == other.Inode && i.Time == other.Time }
 
 func identityOf(file *os.File) (identity, error) {
 	return statIdentity(int(file.Fd()), "", unix.AT_EMPTY_PATH)
 }
 
-// identityAt is that of what has the name; a link is none of the file that it leads to.
+// identityAt returns the identity of path, without following a symbolic link.
 func identityAt(path string) (identity, error) {
 	return statIdentity(unix.AT_FDCWD, path, unix.AT_SYMLINK_NOFOLLOW)
 }

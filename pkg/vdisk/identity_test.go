@@ -8,7 +8,7 @@ import (
 	"testing"
 )
 
-// Numbers of inodes are used again, which a test cannot wait for.
+// Inode numbers are reused, but a test cannot wait for that to happen.
 func TestAFileIsKnownByItsInodeAndItsBirth(t *testing.T) {
 	folder := t.TempDir()
 	path, link := filepath.Join(folder, "file"), filepath.Join(folder, "link")
@@ -20,11 +20,11 @@ func TestAFileIsKnownByItsInodeAndItsBirth(t *testing.T) {
 	if err := errors.Join(err, file.Close(), os.Symlink(path, link)); err != nil {
 		t.Fatal(err)
 	}
-	if there, err := identityAt(path); err != nil || there != open || there.Inode == 0 || there.Time == 0 {
-		t.Errorf("%+v, %+v, %v", open, there, err)
+	if existing, err := identityAt(path); err != nil || existing != open || existing.Inode == 0 || existing.Time == 0 {
+		t.Errorf("%+v, %+v, %v", open, existing, err)
 	}
-	if there, err := identityAt(link); err != nil || there == open {
-		t.Errorf("a link is the file: %+v, %v", there, err)
+	if existing, err := identityAt(link); err != nil || existing == open {
+		t.Errorf("a link is the file: %+v, %v", existing, err)
 	}
 	if _, err := identityAt(path + "x"); !errors.Is(err, fs.ErrNotExist) {
 		t.Error(err)

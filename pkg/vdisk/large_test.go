@@ -13,7 +13,7 @@ import (
 	"github.com/holdfast-storage/holdfast/pkg/vdisk/content"
 )
 
-// A disk of 3 TiB has places that 32 bits of sectors do not reach.
+// A 3 TiB disk has offsets beyond the reach of 32-bit sector numbers.
 func TestADiskOfMoreThan2TiBKeepsWhatIsAtItsEnd(t *testing.T) {
 	folder := t.TempDir()
 	const size = 3 << 40
@@ -27,10 +27,10 @@ func TestADiskOfMoreThan2TiBKeepsWhatIsAtItsEnd(t *testing.T) {
 	}
 	must(t, file.Close())
 	for name, target := range targets {
-		made := filepath.Join(folder, "made."+string(target.Format))
+		created := filepath.Join(folder, "made."+string(target.Format))
 		target.Overwrite = true
-		convert(t, source, made, target)
-		i := open(t, made)
+		convert(t, source, created, target)
+		i := open(t, created)
 		p := make([]byte, mib)
 		for _, at := range []int64{0, 2<<40 - 512, size - mib} {
 			if _, err := i.ReadAt(p, at); err != nil || !bytes.Equal(p, noise()[:mib]) {
@@ -52,7 +52,7 @@ func vdiBytes(t *testing.T, path string) []byte {
 	return data
 }
 
-// A differencing VDI names its parent by the parent's UUID; its holes are the parent's, its zeros its own.
+// A differencing VDI names its parent by UUID. Its holes show the parent's data; its zero blocks do not.
 func TestADifferencingVDIShowsTheImageWithTheParentsUUID(t *testing.T) {
 	folder := t.TempDir()
 	source := rawDisk(t, folder, 8*mib, 2)

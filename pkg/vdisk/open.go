@@ -1,5 +1,5 @@
-// Package vdisk reads, converts, checks and grows virtual disks: VMware's VMDK, VirtualBox's VDI, raw files and block devices;
-// QEMU's qcow2 is read. It opens no file but those that it is given, and those beside them that an image names.
+// Package vdisk reads, converts, checks and grows virtual disks: VMware's VMDK, VirtualBox's VDI, raw files and block devices. It can also
+// read QEMU's qcow2. It only opens the files that it is given, and files next to them that an image refers to.
 package vdisk
 
 import (
@@ -20,7 +20,7 @@ import (
 	"github.com/holdfast-storage/holdfast/pkg/vdisk/vmdk"
 )
 
-// Format is a form of disk images.
+// Format is a disk image format.
 type Format string
 
 // Formats.
@@ -31,12 +31,12 @@ const (
 	QCOW2 Format = "qcow2"
 )
 
-// Options say how an image is opened.
+// Options control how an image is opened.
 type Options struct {
-	// Format is what the file is taken for; "" looks at it. A raw disk whose owner could write its first
-	// bytes could pretend to be something else, and name other files.
+	// Format is the file's format; "" detects it. Detection is unsafe for an untrusted raw disk, whose owner can write a header that refers
+	// to other files.
 	Format Format
-	// ParentDirs are where the parents of snapshots are looked for besides the image's own folder.
+	// ParentDirs are additional folders in which the parents of snapshots are searched.
 	ParentDirs []string
 }
 
@@ -46,31 +46,32 @@ type Image struct {
 	Path      string
 	Member    string // in an OVA
 	Format    Format
-	Subformat string   // as its makers call it: "monolithicSparse", "dynamic"
+	Subformat string   // the vendor's name for it: "monolithicSparse", "dynamic"
 	Parents   []string // the nearest first
-	Files     []string // all that hold the disk, but for parents
-	FileBytes int64    // their length
+	Files     []string // all files of the disk, excluding parents
+	FileBytes int64    // their total length
 
 	top    content.Disk // without parents
 	parent *parentRef   // nil: none
 	chain  []*Image     // the parents
 }
 
-// parentRef is how an image tells what its parent is: by VMware's way or by VirtualBox's, whatever the format.
+// parentRef identifies an image's parent, either as VMware does (file name and CID) or as VirtualBox does (UUIDs). Both methods can occur
+// in any format.
 type parentRef struct {
-	hint string // name of the file
+	hint string // the parent's file name
 	cid  uint32
 
-	identifiers // zero: the hint and the CID count
+	identifiers // if zero, the hint and the CID are used
 }
 
-// identifiers are those that VirtualBox gives to an image. modified changes whenever the image is written to; zero is not known.
+// identifiers are the UUIDs that VirtualBox gives an image. The modified field changes with every write; zero means unknown.
 type identifiers struct{ uuid, modified vdi.UUID }
 
-// maxParents bounds a chain. VMware takes 32 snapshots.
+// maxParents limits the length of a chain. VMware allows 32 snapshots.
 const maxParents = 64
 
-// Open opens an image and its parents. path may name a member of an OVA file behind its name: disk.ova:disk1.vmdk.
+// Open opens an image and its parents. To select a member of an OVA file, append its name: disk.ova:disk1.vmdk.
 func Open(path string, options Options) (*Image, error) {
 	top, err := openOne(path, options)
 	if err != nil {
@@ -90,6 +91,15 @@ func (i *Image) Piece(off int64) (content.Span, io.ReaderAt, error) {
 	return s, i.Disk, err
 }
 
+// SectorSize is the logical sector size in bytes if the image is a block device, and 0 otherwise.
+func (i *Image) SectorSize() int64 { return content.SectorSize(i.top) }
+
+// MarkedCorrupt reports whether the program that last wrote the image has found it damaged.
+func (i *Image) MarkedCorrupt() bool {
+	d, ok := i.top.(*qcow2.Disk)
+	return ok && d.MarkedCorrupt()
+}
+
 // openOne opens an image without its parents.
 func openOne(path string, options Options) (*Image, error) {
 	file, member, err := openFile(path)
@@ -97,7 +107,7 @@ func openOne(path string, options Options) (*Image, error) {
 		return nil, err
 	}
 	i := &Image{Path: file.Name(), Format: options.Format}
-	if err = shared(file); err == nil {
+	if err = lockShared(file); err == nil {
 		err = i.open(file, member)
 	}
 	if err != nil {
@@ -108,7 +118,7 @@ func openOne(path string, options Options) (*Image, error) {
 	return i, nil
 }
 
-// openFile opens a file, or an OVA of which the path names a member.
+// openFile opens a file. If the path names a member of an OVA, it opens the OVA.
 func openFile(path string) (*os.File, string, error) {
 	file, err := os.Open(path)
 	if !errors.Is(err, os.ErrNotExist) {
@@ -128,7 +138,7 @@ func (i *Image) open(file *os.File, member string) error {
 		return err
 	}
 	head = head[:n]
-	looked := i.Format == "" // else it is what the person says, whatever it looks like
+	looked := i.Format == "" // an explicit format overrides detection
 	if looked {
 		i.Format = formatOf(head)
 	}
@@ -156,7 +166,7 @@ func (i *Image) open(file *os.File, member string) error {
 			i.top, err = raw.New(file)
 		}
 	default:
-		err = fault.New(fault.Invalid, "format %q is not known: vmdk, vdi, raw or qcow2", i.Format)
+		err = fault.New(fault.Invalid, "unknown format %q: want vmdk, vdi, raw or qcow2", i.Format)
 	}
 	return err
 }
@@ -189,9 +199,9 @@ func (i *Image) openVMDK(file vmdk.File, length int64) error {
 	folder := filepath.Dir(i.Path)
 	beside := func(name string) (*os.File, error) {
 		if i.Member != "" {
-			return nil, fault.New(fault.Unsupported, "a disk in an archive names the file %q beside it", name)
+			return nil, fault.New(fault.Unsupported, "a disk in an archive refers to the external file %q", name)
 		}
-		path, err := below(folder, name)
+		path, err := resolveInFolder(folder, name)
 		if err != nil {
 			return nil, err
 		}
@@ -216,7 +226,7 @@ func (i *Image) openVMDK(file vmdk.File, length int64) error {
 		return errors.Join(err, d.Close())
 	case d.HasParent():
 		i.parent = &parentRef{hint: d.ParentHint, cid: d.ParentCID}
-	case !parent.uuid.IsZero(): // VirtualBox says so there alone
+	case !parent.uuid.IsZero(): // VirtualBox records the parent only as a UUID
 		i.parent = &parentRef{identifiers: parent}
 	}
 	return nil
@@ -239,17 +249,19 @@ func settingsOf(d *vmdk.Disk, uuid, modified string) (identifiers, error) {
 	return found, nil
 }
 
-// below is the path of a file that an image names: in the image's folder or one below it. An image from somewhere
-// else could name any file of this machine, which would then be in what is made of it.
-func below(folder, name string) (string, error) {
+// resolveInFolder resolves a file name that an image refers to. The file must be in or below the image's folder. Otherwise an untrusted
+// image could pull any local file into the converted disk.
+func resolveInFolder(folder, name string) (string, error) {
 	clean := filepath.Clean(filepath.FromSlash(strings.ReplaceAll(name, `\`, "/")))
 	if !filepath.IsLocal(clean) {
-		return "", fault.New(fault.Precondition, "the image names the file %q, which is not in its folder %s: put it there and correct the descriptor, if you trust the image", name, folder)
+		return "", fault.New(fault.Precondition,
+			"the image refers to the file %q, which is not in its folder %s: put it there and correct the descriptor, if you trust the image",
+			name, folder)
 	}
 	return filepath.Join(folder, clean), nil
 }
 
-// openBelow opens a file of the folder, also through links if they do not lead out of it. What is no file is not waited for.
+// openBelow opens a file in the folder, following only links that stay inside it. It does not block on a FIFO or device.
 func openBelow(folder, path string) (*os.File, error) {
 	root, err := os.OpenRoot(folder)
 	if err != nil {
@@ -264,13 +276,13 @@ func openBelow(folder, path string) (*os.File, error) {
 	if err != nil {
 		return nil, err
 	}
-	return file, shared(file)
+	return file, lockShared(file)
 }
 
-// shared keeps an image from being grown by another Holdfast while it is read. A device takes the lock, too.
-func shared(file *os.File) error {
+// lockShared takes a shared lock, so that no other Holdfast process grows the image while it is read. Devices are locked too.
+func lockShared(file *os.File) error {
 	if err := unix.Flock(int(file.Fd()), unix.LOCK_SH|unix.LOCK_NB); errors.Is(err, unix.EWOULDBLOCK) {
 		return fault.New(fault.Busy, "%s is being changed by another process", file.Name())
 	}
-	return nil // a file system without locks has none to mind
+	return nil // on a file system without locks, no other process holds any
 }

@@ -15,20 +15,20 @@ import (
 	"github.com/holdfast-storage/holdfast/pkg/vdisk/content"
 )
 
-// output is a new file that gets its name when it is whole.
+// output is a new file that is renamed to its final name when it is complete.
 type output struct {
-	file      *os.File
-	path      string
-	overwrite bool
-	through   passing
-	shares    content.Pieces       // what blocks may be taken from; nil: nothing
-	naming    func(*os.File) error // is told of the file when it is whole and synced, before it gets the name; may be nil
+	file         *os.File
+	path         string
+	overwrite    bool
+	through      uncachedWriter
+	shares       content.Pieces       // the source whose blocks may be shared; nil for none
+	beforeRename func(*os.File) error // called when the file is complete and synced, before the rename; may be nil
 }
 
-// create begins a file beside the one at path. That another has the name already is found out now and at the end. What a
-// process that died left of the same file is removed.
+// create creates a temporary file next to path. It checks that path is free, and the check is repeated when the file is complete. It also
+// removes temporary files that crashed processes left for the same path.
 func create(path string, overwrite bool) (*output, error) {
-	if err := (&Target{Path: path, Overwrite: overwrite}).free(); err != nil {
+	if err := (&Target{Path: path, Overwrite: overwrite}).checkPathFree(); err != nil {
 		return nil, err
 	}
 	sweepParts(path)
@@ -47,8 +47,8 @@ func create(path string, overwrite bool) (*output, error) {
 	}
 }
 
-// lockNew shows others that somebody works on a new file or folder. ours is false of one that the sweep of another process took for
-// left over in the moment before, and removes.
+// lockNew locks a new file or folder to mark it as in use. It returns false if another process's cleanup got to the file first; that
+// process then removes it.
 func lockNew(file *os.File) (ours bool, err error) {
 	err = unix.Flock(int(file.Fd()), unix.LOCK_EX|unix.LOCK_NB)
 	if errors.Is(err, unix.EWOULDBLOCK) {
@@ -60,7 +60,7 @@ func lockNew(file *os.File) (ours bool, err error) {
 	return hasName(file, file.Name())
 }
 
-// hasName reports whether what is open is what has the name now.
+// hasName reports whether path still refers to the open file.
 func hasName(file *os.File, path string) (bool, error) {
 	open, err := file.Stat()
 	if err != nil {
@@ -73,14 +73,14 @@ func hasName(file *os.File, path string) (bool, error) {
 	return err == nil && os.SameFile(open, named), err
 }
 
-// free refuses a name that a new file cannot have.
-func (t *Target) free() error {
+// checkPathFree returns an error if the target's path cannot be used.
+func (t *Target) checkPathFree() error {
 	if info, err := os.Lstat(t.Path); err == nil {
 		if !t.Overwrite {
-			return fault.New(fault.Exists, "%s is there already: give another name, or --overwrite", t.Path)
+			return fault.New(fault.Exists, "%s already exists: use another name, or --overwrite", t.Path)
 		}
 		if !info.Mode().IsRegular() {
-			return fault.New(fault.Precondition, "%s is not a file: a device is not overwritten", t.Path)
+			return fault.New(fault.Precondition, "%s is not a regular file: devices are never overwritten", t.Path)
 		}
 	}
 	folder := filepath.Dir(t.Path)
@@ -90,26 +90,26 @@ func (t *Target) free() error {
 		return fault.New(fault.Invalid, "%s is not a folder", folder)
 	}
 	if err := unix.Access(folder, unix.W_OK|unix.X_OK); err != nil {
-		return fault.New(fault.Denied, "a file cannot be made in %s: %v", folder, err)
+		return fault.New(fault.Denied, "cannot create a file in %s: %v", folder, err)
 	}
 	return nil
 }
 
-// partPrefix is how the name begins that a file has until it is whole.
+// partPrefix returns the name prefix of the temporary files for path.
 func partPrefix(path string) string { return "." + shorten(filepath.Base(path)) + ".partial-" }
 
-// sweepParts removes what processes that died left of a file that was to be.
+// sweepParts removes the temporary files that crashed processes left for path.
 func sweepParts(path string) { sweep(filepath.Dir(path), partPrefix(path)) }
 
-// sweep removes the files whose names begin with prefix and that nobody has locked: who wrote them died.
+// sweep removes the unlocked files whose names start with prefix. Their writers have died.
 func sweep(folder, prefix string) {
 	entries, err := os.ReadDir(folder)
 	if err != nil {
-		return // the new file will say so
+		return // creating the new file will report the error
 	}
 	for _, e := range entries {
 		if strings.HasPrefix(e.Name(), prefix) && (e.Type().IsRegular() || e.IsDir()) {
-			_ = sweepOne(filepath.Join(folder, e.Name())) // what cannot be removed is in nobody's way
+			_ = sweepOne(filepath.Join(folder, e.Name())) // a leftover that cannot be removed does no harm
 		}
 	}
 }
@@ -126,8 +126,8 @@ func sweepOne(path string) error {
 	return os.RemoveAll(path)
 }
 
-// WorkFolder makes a folder beside a file that is to be, for what its making needs. done removes it; what a process that
-// died left of another is removed now.
+// WorkFolder creates a temporary folder next to path, and removes any such folders that crashed processes left behind. The returned
+// function removes the new folder.
 func WorkFolder(path string) (folder string, done func(), err error) {
 	prefix := "." + shorten(filepath.Base(path)) + ".work-"
 	sweep(filepath.Dir(path), prefix)
@@ -136,7 +136,7 @@ func WorkFolder(path string) (folder string, done func(), err error) {
 			return "", nil, err
 		}
 		lock, err := os.Open(folder)
-		if errors.Is(err, fs.ErrNotExist) { // as if lockNew said it
+		if errors.Is(err, fs.ErrNotExist) { // another process's cleanup removed it
 			continue
 		}
 		if err != nil {
@@ -155,7 +155,7 @@ func WorkFolder(path string) (folder string, done func(), err error) {
 	}
 }
 
-// shorten keeps the name with its additions within the 255 bytes that file systems take.
+// shorten truncates a name, so that it stays within 255 bytes with its prefix and suffix.
 func shorten(name string) string { return name[:min(len(name), 200)] }
 
 // WriteAt implements io.WriterAt.
@@ -164,13 +164,12 @@ func (o *output) WriteAt(p []byte, off int64) (int, error) {
 	return n, explainWrite(err)
 }
 
-// Share implements content.Sharer by the blocks of the disk's own file (ioctl_ficlonerange(2)), where the file system can:
-// Btrfs and XFS, of what lies at whole blocks of theirs in both files.
+// Share implements content.Sharer with ioctl_ficlonerange(2). Btrfs and XFS support it for ranges that are block-aligned in both files.
 func (o *output) Share(off, at, length int64) bool {
 	for o.shares != nil && length > 0 {
 		from, begin, run, err := content.Locate(o.shares, off)
 		file, ok := from.(*os.File)
-		if err != nil || !ok || run <= 0 { // 0 would be all to the end
+		if err != nil || !ok || run <= 0 { // a length of 0 would mean "up to the end of the file"
 			return false
 		}
 		run = min(run, length)
@@ -178,7 +177,7 @@ func (o *output) Share(off, at, length int64) bool {
 			Src_fd: int64(file.Fd()), Src_offset: uint64(begin), Src_length: uint64(run), Dest_offset: uint64(at),
 		})
 		if err != nil {
-			if !errors.Is(err, unix.EINVAL) { // else it is this place that is not at whole blocks
+			if !errors.Is(err, unix.EINVAL) { // EINVAL only means that this range is unaligned
 				o.shares = nil
 			}
 			return false
@@ -195,8 +194,8 @@ func explainWrite(err error) error {
 	return err
 }
 
-// keep syncs the file, of length bytes, and gives it its name.
-func (o *output) keep(length int64) error {
+// commit sets the file's length, syncs it and renames it.
+func (o *output) commit(length int64) error {
 	if err := o.file.Truncate(length); err != nil {
 		return explainWrite(err)
 	}
@@ -210,27 +209,27 @@ func (o *output) keep(length int64) error {
 	if err := o.file.Sync(); err != nil {
 		return explainWrite(err)
 	}
-	if o.naming != nil {
-		if err := o.naming(o.file); err != nil {
+	if o.beforeRename != nil {
+		if err := o.beforeRename(o.file); err != nil {
 			return err
 		}
 	}
-	if err := o.name(); err != nil {
+	if err := o.rename(); err != nil {
 		return err
 	}
 	return errors.Join(o.file.Close(), durable.SyncDir(filepath.Dir(o.path)))
 }
 
-// name takes the name; RENAME_NOREPLACE refuses one that somebody has taken meanwhile.
-func (o *output) name() error {
+// rename renames the file. RENAME_NOREPLACE fails if the name was taken meanwhile.
+func (o *output) rename() error {
 	if o.overwrite {
 		return os.Rename(o.file.Name(), o.path)
 	}
 	err := unix.Renameat2(unix.AT_FDCWD, o.file.Name(), unix.AT_FDCWD, o.path, unix.RENAME_NOREPLACE)
 	switch {
 	case errors.Is(err, unix.EEXIST):
-		return fault.New(fault.Exists, "%s was made by somebody else meanwhile", o.path)
-	case errors.Is(err, unix.EINVAL), errors.Is(err, unix.ENOSYS): // the file system does not know it
+		return fault.New(fault.Exists, "%s was created by another process in the meantime", o.path)
+	case errors.Is(err, unix.EINVAL), errors.Is(err, unix.ENOSYS): // the file system does not support the flag
 		return os.Rename(o.file.Name(), o.path)
 	}
 	return err
@@ -241,7 +240,7 @@ func (o *output) discard() {
 	_ = os.Remove(o.file.Name())
 }
 
-// umask is that of the process, which can only be read by setting it: /proc tells since Linux 4.7.
+// umask reads the process's umask from /proc (Linux 4.7), because the system call can only read it by changing it.
 func umask() os.FileMode {
 	status, err := os.ReadFile("/proc/self/status")
 	mask := 0o022

@@ -12,13 +12,13 @@ import (
 
 func isTar(head []byte) bool { return len(head) >= 263 && string(head[257:262]) == "ustar" }
 
-// member is a file in an archive: where its content begins, and its length, in bytes.
+// member is a file in an archive, with the offset and length of its content.
 type member struct {
 	name         string
 	from, length int64
 }
 
-// openOVA opens a disk in an OVA file, which is a tar archive. Without a name there must be one only.
+// openOVA opens a disk in an OVA file, which is a tar archive. Without a name, the archive must contain exactly one disk.
 func (i *Image) openOVA(file *os.File, name string) error {
 	disks, err := members(file)
 	if err != nil {
@@ -36,9 +36,10 @@ func (i *Image) openOVA(file *os.File, name string) error {
 		names = append(names, m.name)
 	}
 	if len(names) == 0 {
-		return fault.New(fault.Invalid, "this is an archive, and there is no .vmdk in it")
+		return fault.New(fault.Invalid, "the archive contains no .vmdk file")
 	}
-	return fault.New(fault.Invalid, "this is an archive of several disks: name one behind a colon: %s:%s", file.Name(), strings.Join(names, ", :"))
+	return fault.New(fault.Invalid, "the archive contains several disks: select one by adding its name after a colon: %s:%s",
+		file.Name(), strings.Join(names, ", :"))
 }
 
 // members lists the disks of an archive.
@@ -56,13 +57,15 @@ func members(file *os.File) ([]member, error) {
 		if err != nil {
 			return nil, fault.New(fault.Invalid, "read the archive: %v", err)
 		}
-		// tar.Reader reads no further than the header, so that the content begins here.
+		// tar.Reader does not read ahead, so the content starts at the current offset.
 		from, err := file.Seek(0, io.SeekCurrent)
 		if err != nil {
 			return nil, err
 		}
-		if h.Typeflag == tar.TypeGNUSparse || h.PAXRecords["GNU.sparse.major"] != "" || h.PAXRecords["GNU.sparse.map"] != "" || h.PAXRecords["GNU.sparse.size"] != "" {
-			return nil, fault.New(fault.Unsupported, "%s is in the archive as a sparse file: unpack it with tar, and give the disk", h.Name)
+		if h.Typeflag == tar.TypeGNUSparse || h.PAXRecords["GNU.sparse.major"] != "" || h.PAXRecords["GNU.sparse.map"] != "" ||
+			h.PAXRecords["GNU.sparse.size"] != "" {
+			return nil, fault.New(fault.Unsupported, "%s is stored in the archive as a sparse file: unpack it with tar, and use the unpacked disk",
+				h.Name)
 		}
 		if h.Typeflag == tar.TypeReg && strings.HasSuffix(strings.ToLower(h.Name), ".vmdk") {
 			disks = append(disks, member{h.Name, from, h.Size})
@@ -70,7 +73,7 @@ func members(file *os.File) ([]member, error) {
 	}
 }
 
-// section is a member as a file.
+// section presents an archive member as a file.
 type section struct {
 	*io.SectionReader
 	file *os.File

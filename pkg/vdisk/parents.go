@@ -18,18 +18,18 @@ type opener struct {
 	seen    []os.FileInfo
 }
 
-// chain lays the image over its parents.
+// chain opens the image's parents and layers the image over them.
 func (o *opener) chain(top *Image) error {
 	child := top
 	for child.wantsParent() {
-		if err := o.note(child.Path); err != nil {
+		if err := o.recordVisit(child.Path); err != nil {
 			return err
 		}
 		parent, err := o.find(child)
 		if err != nil {
 			return err
 		}
-		if err := o.fits(child, parent); err != nil {
+		if err := o.checkParentUnchanged(child, parent); err != nil {
 			return errors.Join(err, parent.Close())
 		}
 		top.Parents, top.chain = append(top.Parents, parent.Path), append(top.chain, parent)
@@ -41,34 +41,33 @@ func (o *opener) chain(top *Image) error {
 
 func (i *Image) wantsParent() bool { return i.parent != nil }
 
-// note refuses a chain that bites its tail, or is too long.
-func (o *opener) note(path string) error {
+// recordVisit rejects a chain that has a cycle or is too long.
+func (o *opener) recordVisit(path string) error {
 	info, err := os.Stat(path)
 	if err != nil {
 		return err
 	}
 	for _, other := range o.seen {
 		if os.SameFile(info, other) {
-			return fault.New(fault.Invalid, "%s is among its own parents", path)
+			return fault.New(fault.Invalid, "the chain of parent images of %s contains a cycle", path)
 		}
 	}
 	if o.seen = append(o.seen, info); len(o.seen) > maxParents {
-		return fault.New(fault.Invalid, "there are more than %d parents", maxParents)
+		return fault.New(fault.Invalid, "the image has more than %d parent images", maxParents)
 	}
 	return nil
 }
 
-// find opens the parent. A hint is the path on the machine that made the snapshot: only its last part counts, and the file
-// must be beside the image or in a folder that the person named.
+// find opens the parent. The hint is a path on the machine that took the snapshot, so only its last element is used. The file must be next
+// to the image or in one of ParentDirs.
 func (o *opener) find(child *Image) (*Image, error) {
 	folders := append([]string{filepath.Dir(child.Path)}, o.options.ParentDirs...)
 	if !child.parent.uuid.IsZero() || child.Format == VDI {
 		return o.findByUUID(child, folders)
 	}
-	hint := strings.ReplaceAll(child.parent.hint, `\`, "/")
-	name := hint[strings.LastIndex(hint, "/")+1:]
+	name := baseName(child.parent.hint)
 	if name == "" || name == "." || name == ".." {
-		return nil, fault.New(fault.Invalid, "%s is a snapshot and does not say of what (parentFileNameHint)", child.Path)
+		return nil, fault.New(fault.Invalid, "%s is a snapshot that does not name its parent (parentFileNameHint)", child.Path)
 	}
 	for _, folder := range folders {
 		parent, err := openOne(filepath.Join(folder, name), Options{Format: VMDK})
@@ -76,10 +75,12 @@ func (o *opener) find(child *Image) (*Image, error) {
 			return parent, err
 		}
 	}
-	return nil, fault.New(fault.NotFound, "%s is a snapshot of %q, which is not in %s: say where it is with --parent-dir", child.Path, child.parent.hint, strings.Join(folders, ", "))
+	return nil, fault.New(fault.NotFound, "%s is a snapshot of %q, which is not in %s: specify its directory with --parent-dir",
+		child.Path, child.parent.hint, strings.Join(folders, ", "))
 }
 
-// findByUUID looks for the image that has the parent's UUID and was not changed since: VirtualBox names no file.
+// findByUUID searches for an image that has the parent's UUID and has not been modified since the snapshot. The search is needed because
+// VirtualBox does not record the parent's file name.
 func (o *opener) findByUUID(child *Image, folders []string) (*Image, error) {
 	want := child.parent.identifiers
 	for _, folder := range folders {
@@ -90,15 +91,16 @@ func (o *opener) findByUUID(child *Image, folders []string) (*Image, error) {
 		for _, name := range names {
 			has, err := identifiersOf(name)
 			if err != nil || has.uuid != want.uuid || !want.modified.IsZero() && !has.modified.IsZero() && has.modified != want.modified {
-				continue // others in the folder may be anything
+				continue // unrelated files may be unreadable
 			}
 			return openOne(name, Options{})
 		}
 	}
-	return nil, fault.New(fault.NotFound, "%s shows the image with the UUID %s as it was when it had the modification UUID %s, of which there is none in %s: say where it is with --parent-dir", child.Path, want.uuid, want.modified, strings.Join(folders, ", "))
+	return nil, fault.New(fault.NotFound, "%s is a snapshot of the image with the UUID %s and the modification UUID %s, which is not in %s: "+
+		"specify its directory with --parent-dir", child.Path, want.uuid, want.modified, strings.Join(folders, ", "))
 }
 
-// virtualBoxImages lists the files of a folder that may be VirtualBox's, by their names.
+// virtualBoxImages lists the VDI and VMDK files in a folder.
 func virtualBoxImages(folder string) ([]string, error) {
 	var all []string
 	for _, pattern := range []string{"*.[vV][dD][iI]", "*.[vV][mM][dD][kK]"} {
@@ -125,7 +127,7 @@ func identifiersOf(path string) (identifiers, error) {
 	return found, errors.Join(err, i.Close())
 }
 
-// identifiers are the image's own, zero where it has none.
+// identifiers returns the image's own UUIDs, or zero if it has none.
 func (i *Image) identifiers() (identifiers, error) {
 	switch d := i.top.(type) {
 	case *vdi.Image:
@@ -140,11 +142,12 @@ func escape(folder string) string {
 	return strings.NewReplacer(`\`, `\\`, "*", `\*`, "?", `\?`, "[", `\[`).Replace(folder)
 }
 
-// fits refuses a parent that was changed after the snapshot was taken.
-func (o *opener) fits(child, parent *Image) error {
+// checkParentUnchanged refuses a parent that was changed after the snapshot was taken.
+func (o *opener) checkParentUnchanged(child, parent *Image) error {
 	d, ok := parent.top.(*vmdk.Disk)
 	if ok && child.parent.uuid.IsZero() && child.parent.cid != d.CID {
-		return fault.New(fault.Precondition, "%s was changed after the snapshot %s was taken (its CID is %08x, and the snapshot is of %08x): together they hold no disk that there ever was",
+		return fault.New(fault.Precondition, "%s was changed after the snapshot %s was taken (its CID is %08x, but the snapshot expects %08x): "+
+			"combining them would produce a corrupt disk",
 			parent.Path, child.Path, d.CID, child.parent.cid)
 	}
 	return nil

@@ -20,21 +20,22 @@ import (
 	"github.com/holdfast-storage/holdfast/pkg/vdisk/transfer"
 )
 
-// Partial is a raw disk that comes from elsewhere chunk by chunk, in a file beside the one that it is to be. A note beside it says of
-// what it is and how far; both are left when the copy breaks off, and nothing else has their names.
+// Partial is a raw disk that is being downloaded in chunks, into a hidden file next to the target. A note file records its source and
+// progress. Both remain after an interruption, so that the copy can be resumed.
 type Partial struct {
-	file  *os.File
-	path  string // of what it is to be
-	note  string
-	state partialState
-	gone  bool // the file does not hold what the note tells of
+	file      *os.File
+	path      string // of the target
+	statePath string
+	state     partialState
+	dataLost  bool // the file lacks the data that the note records
 }
 
-// Made is what became of a copy.
+// Made is the outcome of a copy.
 type Made int
 
-// A copy has no name yet; is the file that is asked for, as it was made; is that, and was written to since; or became a file that is
-// not there any more, or has another form than is asked for.
+// NotMade means that the copy has not become the target yet. MadeWhole means that the copy is the target and is unmodified. MadeChanged
+// means that the copy is the target but has since been modified. MadeGone means that the copy became the target, but the target has since
+// been deleted or is not in the requested format.
 const (
 	NotMade Made = iota
 	MadeWhole
@@ -42,20 +43,21 @@ const (
 	MadeGone
 )
 
-// partialState is the note.
+// partialState is the content of the note.
 type partialState struct {
 	Source string        `json:"source"`
 	Tag    string        `json:"tag,omitempty"`
-	Of     string        `json:"of,omitempty"` // what Start was told
+	Of     string        `json:"of,omitempty"` // the source's identity, as passed to Start
 	Begun  bool          `json:"begun,omitempty"`
 	Size   int64         `json:"size"`
 	Mark   transfer.Mark `json:"mark"`
-	// Naming is the file that was about to get the name: when that one has it, what is left is to clean up.
-	Naming *naming `json:"naming,omitempty"`
+	// Naming identifies the file that was about to be renamed to the target. If the target path now refers to that file, the rename
+	// succeeded and only the cleanup remains.
+	Naming *pendingRename `json:"naming,omitempty"`
 }
 
-// naming is a file that is about to get its name.
-type naming struct {
+// pendingRename is a file that is about to be renamed to the target.
+type pendingRename struct {
 	identity
 
 	As string `json:"as"` // format and subformat
@@ -63,45 +65,46 @@ type naming struct {
 
 var _ transfer.Place = (*Partial)(nil)
 
-// partialNames are the files of what is to be at path.
+// partialNames returns the paths of the copy and its note for a target.
 func partialNames(path string) (disk, note string) {
 	disk = filepath.Join(filepath.Dir(path), "."+shorten(filepath.Base(path))+".partial")
 	return disk, disk + ".json"
 }
 
-// OpenPartial begins a copy of source, or goes on with one. tag is kept of a new one: what the caller wants to find again. fault.Precondition:
-// a copy of another source was left; fault.Busy: somebody works on it. Close it.
+// OpenPartial starts or resumes a copy of source. The tag is stored with a new copy, for the caller's use. OpenPartial returns
+// fault.Precondition if a copy of another source exists, and fault.Busy if another process is working on the copy. The caller must close
+// the result.
 func OpenPartial(path, source, tag string) (*Partial, error) {
 	disk, note := partialNames(path)
 	file, err := openLocked(disk)
 	if err != nil {
 		return nil, err
 	}
-	p := &Partial{file: file, path: path, note: note}
+	p := &Partial{file: file, path: path, statePath: note}
 	if err := p.open(source, tag); err != nil {
 		return nil, errors.Join(err, file.Close())
 	}
 	return p, nil
 }
 
-// open finds out what was left.
+// open reads the state of an earlier run.
 func (p *Partial) open(source, tag string) error {
-	if err := p.begin(source, tag); err != nil {
+	if err := p.start(source, tag); err != nil {
 		return err
 	}
 	if p.state.Naming != nil {
-		if err := durable.SyncDir(filepath.Dir(p.path)); err != nil { // it may have been cut off before it did
+		if err := durable.SyncDir(filepath.Dir(p.path)); err != nil { // the earlier run may have been interrupted before this sync
 			return err
 		}
 	}
 	info, err := p.file.Stat()
 	if err == nil && info.Size() < p.state.Mark.UpTo {
-		p.gone, p.state.Mark = true, transfer.Mark{}
+		p.dataLost, p.state.Mark = true, transfer.Mark{}
 	}
 	return err
 }
 
-// openLocked opens the file of that name, or makes it, and locks it. One that another process renamed or removed meanwhile is let go.
+// openLocked opens or creates a file and locks it. It retries if another process renamed or removed the file meanwhile.
 func openLocked(path string) (*os.File, error) {
 	for {
 		file, err := os.OpenFile(path, os.O_RDWR|os.O_CREATE, 0o600)
@@ -109,7 +112,7 @@ func openLocked(path string) (*os.File, error) {
 			return nil, err
 		}
 		if err := unix.Flock(int(file.Fd()), unix.LOCK_EX|unix.LOCK_NB); err != nil {
-			return nil, errors.Join(fault.New(fault.Busy, "%s is written by another process: %v", path, err), file.Close())
+			return nil, errors.Join(fault.New(fault.Busy, "%s is being written by another process: %v", path, err), file.Close())
 		}
 		named, err := hasName(file, path)
 		if err == nil && named {
@@ -121,58 +124,59 @@ func openLocked(path string) (*os.File, error) {
 	}
 }
 
-// Left is what the note beside path tells a copy of that was cut off: "" without one that can be read.
+// Left returns the source of an interrupted copy whose target is path. It returns "" if the copy has no readable note file.
 func Left(path string) (source string) {
 	_, note := partialNames(path)
-	return readNote(note).Source
+	return readPartialState(note).Source
 }
 
-// readNote returns what there is to be read.
-func readNote(path string) (state partialState) {
+// readPartialState reads a note. It returns the zero state on any error.
+func readPartialState(path string) (state partialState) {
 	if text, err := os.ReadFile(path); err != nil || json.Unmarshal(text, &state) != nil {
 		return partialState{}
 	}
 	return state
 }
 
-// WasMade tells whether a copy of source became the file of target, and only its leftovers are there still. It writes nothing.
+// WasMade reports whether a copy of source has already become the target, so that only the copy's leftover files remain. It writes nothing.
 func WasMade(source string, target Target) Made {
 	disk, note := partialNames(target.Path)
-	state := readNote(note)
+	state := readPartialState(note)
 	if state.Source != source {
 		return NotMade
 	}
 	info, err := os.Stat(disk)
-	return state.made(target, err != nil || info.Size() < state.Mark.UpTo)
+	return state.isRenamed(target, err != nil || info.Size() < state.Mark.UpTo)
 }
 
-// made tells whether the copy became the file of target. gone: it is not where it was collected any more.
-func (s *partialState) made(target Target, gone bool) Made {
+// isRenamed reports whether the copy became the target. The gone argument is true if the partial file no longer contains the data.
+func (s *partialState) isRenamed(target Target, gone bool) Made {
 	if s.Naming == nil {
 		return NotMade
 	}
-	there, err := identityAt(target.Path)
-	asked := target.Check(s.Size) == nil && s.Naming.As == target.form() && err == nil && there.is(s.Naming.identity)
+	existing, err := identityAt(target.Path)
+	requested := target.Check(s.Size) == nil && s.Naming.As == target.form() && err == nil && existing.is(s.Naming.identity)
 	switch {
-	case asked && there == s.Naming.identity:
+	case requested && existing == s.Naming.identity:
 		return MadeWhole
-	case asked:
+	case requested:
 		return MadeChanged
 	case gone:
 		return MadeGone
-	default: // it was cut off before it had the name
+	default: // it was interrupted before the rename
 		return NotMade
 	}
 }
 
-// form is what a checked target is made as.
+// form returns the format and subformat of a target that has passed Check.
 func (t *Target) form() string { return string(t.Format) + " " + t.Subformat }
 
-func (p *Partial) begin(source, tag string) error {
-	text, err := os.ReadFile(p.note)
+func (p *Partial) start(source, tag string) error {
+	text, err := os.ReadFile(p.statePath)
 	if errors.Is(err, fs.ErrNotExist) {
 		if info, err := p.file.Stat(); err != nil || info.Size() > 0 {
-			return errors.Join(err, fault.New(fault.Exists, "%s is there, and nothing tells of what it is: remove it", p.file.Name()))
+			return errors.Join(err, fault.New(fault.Exists, "%s already exists, but there is no record of what it was copied from: remove it",
+				p.file.Name()))
 		}
 		p.state = partialState{Source: source, Tag: tag}
 		return p.save()
@@ -181,62 +185,67 @@ func (p *Partial) begin(source, tag string) error {
 		return err
 	}
 	if err := json.Unmarshal(text, &p.state); err != nil {
-		return fault.New(fault.Precondition, "%s cannot be read: remove it, and %s", p.note, p.file.Name())
+		return fault.New(fault.Precondition, "%s cannot be read: remove both it and %s", p.statePath, p.file.Name())
 	}
-	if p.state.Source == "" { // who only looked for what is left was cut off
+	if p.state.Source == "" { // left by a process that was interrupted while it only inspected the copy
 		p.state = partialState{Source: source, Tag: tag}
 		return p.save()
 	}
 	if p.state.Source != source {
-		return fault.New(fault.Precondition, "a copy of %s was cut off here, and this is one of %s: go on with that one, or say --restart to throw away what it left", p.state.Source, source)
+		return fault.New(fault.Precondition,
+			"an interrupted copy of %s exists at the target, but the source is now %s: resume the interrupted copy, or use --restart to discard it",
+			p.state.Source, source)
 	}
 	return nil
 }
 
-// Tag is what was given when the copy was begun.
+// Tag returns the tag that the copy was started with.
 func (p *Partial) Tag() string { return p.state.Tag }
 
-// Begun reports whether Start was called, also by a process before this one.
+// Begun reports whether Start was called, in this or an earlier process.
 func (p *Partial) Begun() bool { return p.state.Begun }
 
-// Made tells whether the copy became the file of target, also by a process before this one that was cut off then.
-func (p *Partial) Made(target Target) Made { return p.state.made(target, p.gone) }
+// Made reports whether the copy became the target, in this or an earlier process.
+func (p *Partial) Made(target Target) Made { return p.state.isRenamed(target, p.dataLost) }
 
-// Size is that of the disk in bytes, when Start was called.
+// Size returns the disk's size in bytes. It is valid after Start.
 func (p *Partial) Size() int64 { return p.state.Size }
 
-// Mark says how far the copy is.
+// Mark returns the progress of the copy.
 func (p *Partial) Mark() transfer.Mark { return p.state.Mark }
 
-// Start says that the source is open, how many bytes it has, and what tells it from another of the same name. fault.Precondition: the
-// copy was begun of another.
+// Start records the source's size and identity. The identity distinguishes sources that have the same name. Start returns
+// fault.Precondition if the copy was started from a different source.
 func (p *Partial) Start(size int64, of string) error {
 	switch {
 	case p.state.Begun && p.state.Size != size:
-		return fault.New(fault.Precondition, "the source has %d bytes, and had %d: say --restart to begin anew", size, p.state.Size)
+		return fault.New(fault.Precondition, "the source has %d bytes, but had %d when the copy started: use --restart to start over",
+			size, p.state.Size)
 	case p.state.Begun && p.state.Of != of:
-		return fault.New(fault.Precondition, "the source was made anew since the copy was begun: say --restart to begin anew")
+		return fault.New(fault.Precondition, "the source was recreated after the copy started: use --restart to start over")
 	}
 	p.state.Begun, p.state.Size, p.state.Of = true, size, of
-	if err := p.save(); err != nil { // before the file is as long as if the mark that it told of were true
+	// Save first. Otherwise, after a crash, the extended file would make an outdated mark look valid.
+	if err := p.save(); err != nil {
 		return err
 	}
 	return explainWrite(p.file.Truncate(size))
 }
 
-// save writes the note: the old one or the new one is there, whatever happens.
+// save replaces the note atomically.
 func (p *Partial) save() error {
 	text, err := json.Marshal(p.state)
 	if err != nil {
 		return err
 	}
-	return explainWrite(durable.WriteFile(p.note, text, 0o600))
+	return explainWrite(durable.WriteFile(p.statePath, text, 0o600))
 }
 
-// ReadAt reads what there is.
+// ReadAt implements io.ReaderAt.
 func (p *Partial) ReadAt(b []byte, off int64) (int, error) { return p.file.ReadAt(b, off) }
 
-// Write implements transfer.Place. Whole grains are kept, so that a VMDK can share them: it has no smaller holes.
+// Write implements transfer.Place. It writes whole grains, so that a VMDK created from the copy can share the copy's blocks. A VMDK cannot
+// have holes smaller than a grain.
 func (p *Partial) Write(_ context.Context, c transfer.Chunk, data []byte) error {
 	for _, piece := range content.Pack(data, grain, nil) {
 		if _, err := p.file.WriteAt(piece.Data, c.Offset+int64(piece.At)); err != nil {
@@ -255,28 +264,28 @@ func (p *Partial) Keep(_ context.Context, m transfer.Mark) error {
 	return p.save()
 }
 
-// Compare implements transfer.Place. What is read comes from the disk, if the kernel follows the advice.
+// Compare implements transfer.Place. It advises the kernel to drop its cache first, so that the data is read from the disk.
 func (p *Partial) Compare(_ context.Context, from, to int64, chunks []transfer.Chunk) error {
 	_ = unix.Fadvise(int(p.file.Fd()), from, to-from, unix.FADV_DONTNEED)
 	at, buffer := from, make([]byte, transfer.ChunkSize)
 	for _, c := range chunks {
-		if err := p.zeros(at, c.Offset, buffer); err != nil {
+		if err := p.checkZeros(at, c.Offset, buffer); err != nil {
 			return err
 		}
 		b := buffer[:c.Length]
 		if n, err := p.file.ReadAt(b, c.Offset); n < len(b) {
-			return fmt.Errorf("read back what is at offset %d: %w", c.Offset, err)
+			return fmt.Errorf("read back the data at offset %d: %w", c.Offset, err)
 		}
 		if sha256.Sum256(b) != c.Sum {
-			return fault.New(fault.Aborted, "what was written at offset %d reads back otherwise", c.Offset)
+			return fault.New(fault.Aborted, "the data at offset %d differs from what was written", c.Offset)
 		}
 		at = c.Offset + int64(c.Length)
 	}
-	return p.zeros(at, to, buffer)
+	return p.checkZeros(at, to, buffer)
 }
 
-// zeros refuses a stretch that holds something.
-func (p *Partial) zeros(from, to int64, buffer []byte) error {
+// checkZeros returns an error unless a range is all zeros.
+func (p *Partial) checkZeros(from, to int64, buffer []byte) error {
 	disk := raw.Section(p.file, 0, p.state.Size)
 	for from < to {
 		s, err := disk.Span(from)
@@ -288,41 +297,41 @@ func (p *Partial) zeros(from, to int64, buffer []byte) error {
 		if s.Kind == content.Data {
 			b = buffer[:s.Length]
 			if n, err := io.NewSectionReader(p.file, from, s.Length).ReadAt(b, 0); n < len(b) {
-				return fmt.Errorf("read back what is at offset %d: %w", from, err)
+				return fmt.Errorf("read back the data at offset %d: %w", from, err)
 			}
 		}
 		if !content.IsZero(b) {
-			return fault.New(fault.Aborted, "what should be zeros at offset %d reads back otherwise", from)
+			return fault.New(fault.Aborted, "the data at offset %d should be zeros, but is not", from)
 		}
 		from = s.End()
 	}
 	return nil
 }
 
-// Become makes the file of target from a copy that is whole: by a new name if it is raw, else by conversion, for which
-// there must be room for both until it is done.
+// Become turns a complete copy into the target: by renaming it if the target is raw, otherwise by conversion, which needs room for both
+// files.
 func (p *Partial) Become(ctx context.Context, target Target, progress Progress) error {
 	if err := target.Check(p.state.Size); err != nil {
 		return err
 	}
-	naming := func(file *os.File) error { return p.naming(file, target.form()) }
-	if p.renames(target) {
-		out := &output{file: p.file, path: target.Path, overwrite: target.Overwrite, naming: naming}
-		if err := out.keep(p.state.Size); err != nil {
+	naming := func(file *os.File) error { return p.recordRename(file, target.form()) }
+	if p.canRename(target) {
+		out := &output{file: p.file, path: target.Path, overwrite: target.Overwrite, beforeRename: naming}
+		if err := out.commit(p.state.Size); err != nil {
 			return err
 		}
-		return p.holdName()
+		return p.lockName()
 	}
 	if err := convert(ctx, raw.Section(p.file, 0, p.state.Size), target, naming, progress); err != nil {
 		return err
 	}
-	return p.file.Truncate(0) // the room is free, and the lock is kept
+	return p.file.Truncate(0) // free the space, but keep the lock
 }
 
-// holdName takes the name that the copy had and is free now, so that nobody begins another one before this one's leftovers are gone.
-func (p *Partial) holdName() error {
+// lockName locks the copy's former name, so that no new copy starts before the leftovers of this one are removed.
+func (p *Partial) lockName() error {
 	file, err := openLocked(p.file.Name())
-	if errors.Is(err, fault.Busy) { // somebody has found what is left, and clears it
+	if errors.Is(err, fault.Busy) { // another process has found the leftovers and removes them
 		return nil
 	}
 	if err == nil {
@@ -331,22 +340,22 @@ func (p *Partial) holdName() error {
 	return err
 }
 
-// renames reports whether the copy itself becomes the file of a target that was checked.
-func (p *Partial) renames(target Target) bool {
+// canRename reports whether the copy can simply be renamed to the target, which must have passed Check.
+func (p *Partial) canRename(target Target) bool {
 	return target.Format == Raw && target.Size == p.state.Size
 }
 
-// naming notes which file is about to get the name, and what it is.
-func (p *Partial) naming(file *os.File, as string) error {
-	made, err := identityOf(file)
+// recordRename records which file is about to be renamed, and its format.
+func (p *Partial) recordRename(file *os.File, as string) error {
+	created, err := identityOf(file)
 	if err != nil {
 		return err
 	}
-	p.state.Naming = &naming{made, as}
+	p.state.Naming = &pendingRename{created, as}
 	return p.save()
 }
 
-// Close leaves what there is for the next one.
+// Close closes the copy, and leaves its files for a later run.
 func (p *Partial) Close() error {
 	if err := p.file.Close(); err != nil && !errors.Is(err, os.ErrClosed) {
 		return err
@@ -354,7 +363,7 @@ func (p *Partial) Close() error {
 	return nil
 }
 
-// Discard removes the copy that is left of what is to be at path.
+// Discard removes an interrupted copy to path.
 func Discard(path string) error {
 	sweepParts(path)
 	disk, note := partialNames(path)

@@ -26,7 +26,7 @@ func openPartial(t *testing.T, path string) *vdisk.Partial {
 	return p
 }
 
-// collected is a partial file that holds all of its disk.
+// collected returns a partial file that contains the whole disk.
 func collected(t *testing.T, path string) *vdisk.Partial {
 	t.Helper()
 	p := openPartial(t, path)
@@ -68,9 +68,9 @@ func TestAPartialGoesOnAndBecomesTheFile(t *testing.T) {
 		t.Errorf("of another source: %v", err)
 	}
 	p = openPartial(t, path)
-	asked := vdisk.Target{Path: path, Format: vdisk.Raw}
-	if p.Made(asked) != vdisk.NotMade || !p.Begun() || p.Tag() != "tag" || p.Mark().UpTo != partialSize {
-		t.Errorf("what is left: %v %v %q %v", p.Made(asked), p.Begun(), p.Tag(), p.Mark())
+	requested := vdisk.Target{Path: path, Format: vdisk.Raw}
+	if p.Made(requested) != vdisk.NotMade || !p.Begun() || p.Tag() != "tag" || p.Mark().UpTo != partialSize {
+		t.Errorf("what is left: %v %v %q %v", p.Made(requested), p.Begun(), p.Tag(), p.Mark())
 	}
 	if err := p.Start(partialSize, "2"); !errors.Is(err, fault.Precondition) {
 		t.Errorf("a source that was made anew: %v", err)
@@ -79,7 +79,7 @@ func TestAPartialGoesOnAndBecomesTheFile(t *testing.T) {
 		t.Fatal(err)
 	}
 	closePartial(t, p)
-	if vdisk.WasMade("rbd:p/i", asked) != vdisk.MadeWhole || vdisk.WasMade("rbd:p/other", asked) != vdisk.NotMade {
+	if vdisk.WasMade("rbd:p/i", requested) != vdisk.MadeWhole || vdisk.WasMade("rbd:p/other", requested) != vdisk.NotMade {
 		t.Error("WasMade")
 	}
 	if err := vdisk.Discard(path); err != nil {
@@ -92,24 +92,24 @@ func TestAPartialGoesOnAndBecomesTheFile(t *testing.T) {
 	only(t, filepath.Dir(path), 1)
 }
 
-// A copy that is cut off between the note that it gets its name and the name is not there yet, and goes on.
+// A copy that is interrupted after recording the rename, but before the rename itself, is not complete and can be resumed.
 func TestAPartialThatIsCutOffBeforeItHasItsName(t *testing.T) {
 	path := filepath.Join(t.TempDir(), "disk.img")
 	p := collected(t, path)
-	if err := os.WriteFile(path, make([]byte, partialSize), 0o600); err != nil { // somebody's, of the same size
+	if err := os.WriteFile(path, make([]byte, partialSize), 0o600); err != nil { // an unrelated file of the same size
 		t.Fatal(err)
 	}
 	if err := p.Become(t.Context(), vdisk.Target{Path: path, Format: vdisk.Raw}, nil); !errors.Is(err, fault.Exists) {
 		t.Fatal(err)
 	}
 	closePartial(t, p)
-	asked := vdisk.Target{Path: path, Format: vdisk.Raw}
-	if vdisk.WasMade("rbd:p/i", asked) != vdisk.NotMade {
+	requested := vdisk.Target{Path: path, Format: vdisk.Raw}
+	if vdisk.WasMade("rbd:p/i", requested) != vdisk.NotMade {
 		t.Error("somebody's file is taken for the copy")
 	}
 	p = openPartial(t, path)
-	if made := p.Made(asked); made != vdisk.NotMade || p.Mark().UpTo != partialSize {
-		t.Errorf("made %v, up to %d", made, p.Mark().UpTo)
+	if result := p.Made(requested); result != vdisk.NotMade || p.Mark().UpTo != partialSize {
+		t.Errorf("made %v, up to %d", result, p.Mark().UpTo)
 	}
 	if err := p.Become(t.Context(), vdisk.Target{Path: path, Format: vdisk.Raw, Overwrite: true}, nil); err != nil {
 		t.Fatal(err)
@@ -117,7 +117,7 @@ func TestAPartialThatIsCutOffBeforeItHasItsName(t *testing.T) {
 	closePartial(t, p)
 }
 
-// A process that dies right behind the renaming leaves what is there when Become returns.
+// A process that dies right after the rename leaves the same state as when Become returns.
 func TestAPartialThatIsCutOffBehindItsName(t *testing.T) {
 	for _, format := range []vdisk.Format{vdisk.Raw, vdisk.VDI} {
 		path := filepath.Join(t.TempDir(), "disk")
@@ -126,20 +126,20 @@ func TestAPartialThatIsCutOffBehindItsName(t *testing.T) {
 		closePartial(t, p)
 		before, err := os.ReadDir(filepath.Dir(path))
 		must(t, err)
-		asked := vdisk.Target{Path: path, Format: format}
-		if vdisk.WasMade("rbd:p/i", asked) != vdisk.MadeWhole || vdisk.WasMade("rbd:p/other", asked) != vdisk.NotMade {
+		requested := vdisk.Target{Path: path, Format: format}
+		if vdisk.WasMade("rbd:p/i", requested) != vdisk.MadeWhole || vdisk.WasMade("rbd:p/other", requested) != vdisk.NotMade {
 			t.Errorf("%s: the file is not known again", format)
 		}
 		if vdisk.WasMade("rbd:p/i", vdisk.Target{Path: path, Format: vdisk.VMDK}) != vdisk.MadeGone {
 			t.Errorf("%s: it is taken for a VMDK", format)
 		}
-		must(t, os.Truncate(path, partialSize*2)) // whoever uses it may change it
-		if vdisk.WasMade("rbd:p/i", asked) != vdisk.MadeChanged {
+		must(t, os.Truncate(path, partialSize*2)) // its user may change it
+		if vdisk.WasMade("rbd:p/i", requested) != vdisk.MadeChanged {
 			t.Errorf("%s: it is not seen that the file was changed", format)
 		}
-		only(t, filepath.Dir(path), len(before)) // to ask makes nothing
+		only(t, filepath.Dir(path), len(before)) // the query creates no file
 		p = openPartial(t, path)
-		if p.Made(asked) != vdisk.MadeChanged || p.Size() != partialSize {
+		if p.Made(requested) != vdisk.MadeChanged || p.Size() != partialSize {
 			t.Errorf("%s: the file is not known again: %d bytes", format, p.Size())
 		}
 		must(t, vdisk.Discard(path))
@@ -148,7 +148,7 @@ func TestAPartialThatIsCutOffBehindItsName(t *testing.T) {
 	}
 }
 
-// The copy's room is free as soon as the file that is made of it has its name.
+// The raw copy's space is freed as soon as the converted file has its name.
 func TestACopyThatWasConvertedTakesNoRoom(t *testing.T) {
 	path := filepath.Join(t.TempDir(), "disk.vdi")
 	p := collected(t, path)
@@ -164,7 +164,7 @@ func TestACopyThatWasConvertedTakesNoRoom(t *testing.T) {
 	closePartial(t, p)
 }
 
-// The first run has its file, and has still to remove a snapshot.
+// A second run must not start while the first run, which has finished its file, still has to remove a snapshot.
 func TestNobodyBeginsAnewWhileAnotherOneCleansUp(t *testing.T) {
 	path := filepath.Join(t.TempDir(), "disk")
 	p := collected(t, path)
@@ -175,7 +175,7 @@ func TestNobodyBeginsAnewWhileAnotherOneCleansUp(t *testing.T) {
 	closePartial(t, p)
 }
 
-// Another file that has taken the name since is not the copy's.
+// A different file that has since taken the name is not mistaken for the copy.
 func TestAFileThatTookThePlaceOfTheOneThatWasMade(t *testing.T) {
 	for _, format := range []vdisk.Format{vdisk.Raw, vdisk.VDI} {
 		path := filepath.Join(t.TempDir(), "disk")
@@ -190,38 +190,38 @@ func TestAFileThatTookThePlaceOfTheOneThatWasMade(t *testing.T) {
 			func() error { return os.Symlink("/dev/null", path) },
 		} {
 			must(t, change())
-			asked := vdisk.Target{Path: path, Format: format}
-			if vdisk.WasMade("rbd:p/i", asked) != vdisk.MadeGone {
+			requested := vdisk.Target{Path: path, Format: format}
+			if vdisk.WasMade("rbd:p/i", requested) != vdisk.MadeGone {
 				t.Errorf("%s: another file is taken for the copy", format)
 			}
 			p := openPartial(t, path)
-			if made := p.Made(asked); made != vdisk.MadeGone || p.Mark().UpTo != 0 {
-				t.Errorf("%s: made %v, up to %d, of a copy that is gone", format, made, p.Mark().UpTo)
+			if result := p.Made(requested); result != vdisk.MadeGone || p.Mark().UpTo != 0 {
+				t.Errorf("%s: made %v, up to %d, of a copy that is gone", format, result, p.Mark().UpTo)
 			}
 			closePartial(t, p)
 		}
 	}
 }
 
-// Without the hidden file there is nothing to go on with, whatever the note says.
+// Without the hidden file there is nothing to resume, whatever the state file says.
 func TestAPartialWhoseFileIsGoneBeginsAnew(t *testing.T) {
 	path := filepath.Join(t.TempDir(), "disk.img")
 	closePartial(t, collected(t, path))
 	if err := os.Remove(filepath.Join(filepath.Dir(path), ".disk.img.partial")); err != nil {
 		t.Fatal(err)
 	}
-	asked := vdisk.Target{Path: path, Format: vdisk.Raw}
-	if vdisk.WasMade("rbd:p/i", asked) != vdisk.NotMade {
+	requested := vdisk.Target{Path: path, Format: vdisk.Raw}
+	if vdisk.WasMade("rbd:p/i", requested) != vdisk.NotMade {
 		t.Error("made, and there is no file")
 	}
 	p := openPartial(t, path)
 	defer closePartial(t, p)
-	if made := p.Made(asked); made != vdisk.NotMade || p.Mark().UpTo != 0 || p.Tag() != "tag" {
-		t.Errorf("made %v, up to %d, tag %q", made, p.Mark().UpTo, p.Tag())
+	if result := p.Made(requested); result != vdisk.NotMade || p.Mark().UpTo != 0 || p.Tag() != "tag" {
+		t.Errorf("made %v, up to %d, tag %q", result, p.Mark().UpTo, p.Tag())
 	}
 }
 
-// Who looks for what is left, and is cut off, leaves a note of nothing.
+// A process that is interrupted while it checks for leftovers leaves an empty state file.
 func TestANoteOfNothingIsNoCopy(t *testing.T) {
 	path := filepath.Join(t.TempDir(), "disk.img")
 	p, err := vdisk.OpenPartial(path, "", "")
@@ -234,7 +234,7 @@ func TestANoteOfNothingIsNoCopy(t *testing.T) {
 	closePartial(t, p)
 }
 
-// What a conversion that was killed left is in the way of none.
+// The leftovers of a killed conversion do not block later ones.
 func TestWhatAKilledConversionLeftIsThrownAway(t *testing.T) {
 	path := filepath.Join(t.TempDir(), "disk.vdi")
 	left := filepath.Join(filepath.Dir(path), ".disk.vdi.partial-123")

@@ -10,7 +10,7 @@ import (
 	"github.com/holdfast-storage/holdfast/pkg/vdisk/content"
 )
 
-// job is a chunk on its way: read and packed by one of several, put in the order of the disk.
+// job is a chunk in progress. Any worker reads and packs it, and it is written in disk order.
 type job struct {
 	off    int64
 	length int
@@ -19,7 +19,7 @@ type job struct {
 	packed chan error
 }
 
-// pump takes all chunks of a disk that may hold something to a writer. Memory: a few chunks for each processor.
+// pump passes all chunks that may contain data to a writer. It uses a few chunks of memory per processor.
 func pump(ctx context.Context, from content.Disk, w writer, progress Progress) error {
 	workers := max(2, runtime.GOMAXPROCS(0))
 	group, ctx := errgroup.WithContext(ctx)
@@ -31,13 +31,13 @@ func pump(ctx context.Context, from content.Disk, w writer, progress Progress) e
 	group.Go(func() error {
 		defer close(todo)
 		defer close(inOrder)
-		return chunks(from, func(off int64, length int) error {
+		return chunks(cancellable{from, ctx.Err}, func(off int64, length int) error {
 			select {
 			case <-ctx.Done():
 				return ctx.Err()
 			case j := <-free:
 				j.off, j.length = off, length
-				inOrder <- j // never full: it holds all jobs
+				inOrder <- j // never blocks: the channel has room for all jobs
 				select {
 				case todo <- j:
 				case <-ctx.Done():
@@ -59,7 +59,21 @@ func pump(ctx context.Context, from content.Disk, w writer, progress Progress) e
 	return group.Wait()
 }
 
-// put takes packed chunks to the writer.
+// cancellable allows the walk over a large empty disk to be cancelled, even though such a walk yields no chunk for a long time.
+type cancellable struct {
+	content.Disk
+	err func() error
+}
+
+// Span implements content.Disk.
+func (c cancellable) Span(off int64) (content.Span, error) {
+	if err := c.err(); err != nil {
+		return content.Span{}, err
+	}
+	return c.Disk.Span(off)
+}
+
+// put passes packed chunks to the writer.
 func put(ctx context.Context, inOrder <-chan *job, free chan<- *job, w writer, total int64, progress Progress) error {
 	for j := range inOrder {
 		select {
@@ -71,12 +85,12 @@ func put(ctx context.Context, inOrder <-chan *job, free chan<- *job, w writer, t
 			return ctx.Err()
 		}
 		if err := w.Put(j.off, j.pieces); err != nil {
-			return fmt.Errorf("write what is at offset %d: %w", j.off, err)
+			return fmt.Errorf("write the data at offset %d: %w", j.off, err)
 		}
 		if progress != nil {
 			progress(j.off+int64(j.length), total)
 		}
-		free <- j // never full: it has room for all jobs
+		free <- j // never blocks: the channel has room for all jobs
 	}
 	return ctx.Err()
 }
@@ -101,7 +115,7 @@ func chunks(from content.Disk, fn func(off int64, length int) error) error {
 func (j *job) fill(from content.Disk, w writer) error {
 	p := j.buffer[:j.length]
 	if n, err := from.ReadAt(p, j.off); n < len(p) {
-		return fmt.Errorf("read what is at offset %d: %w", j.off, err)
+		return fmt.Errorf("read the data at offset %d: %w", j.off, err)
 	}
 	j.pieces = w.Pack(p, j.pieces[:0])
 	return nil

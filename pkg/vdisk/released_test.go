@@ -9,7 +9,8 @@ import (
 	"github.com/holdfast-storage/holdfast/pkg/vdisk"
 )
 
-// TestACopyThatTheReleasedVersionBeganIsGoneOnWith has the note that the released version left of a copy that was cut off. It is never edited.
+// TestACopyThatTheReleasedVersionBeganIsGoneOnWith uses the state file that the released version left after an interrupted copy. Never edit
+// that file.
 func TestACopyThatTheReleasedVersionBeganIsGoneOnWith(t *testing.T) {
 	note, err := os.ReadFile("testdata/released/partial.json")
 	if err != nil {

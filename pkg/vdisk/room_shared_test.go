@@ -14,7 +14,7 @@ import (
 	"github.com/holdfast-storage/holdfast/pkg/vdisk/transfer"
 )
 
-// On a file system that shares blocks a VDI of more than half of what is free can be made, and one that is compressed cannot.
+// On a file system with reflinks, a VDI larger than half the free space fits, but a compressed image does not.
 func TestThereIsRoomForACopyThatShares(t *testing.T) {
 	at := xfs(t, 400*mib)
 	var fs unix.Statfs_t
@@ -37,7 +37,7 @@ func TestThereIsRoomForACopyThatShares(t *testing.T) {
 	}
 }
 
-// What there was said to be room for is made, also of a disk with a hole in each MiB that is no whole grain.
+// A conversion that passed the space check succeeds, even if each MiB of the disk has a hole smaller than a grain.
 func TestASharedCopyTakesNoMoreThanWasSaid(t *testing.T) {
 	at := xfs(t, 400*mib)
 	var fs unix.Statfs_t

@@ -1,5 +1,5 @@
-// Package arch holds the rules of who may import whom. Imports point down only; two
-// packages of one layer may meet where the table of neighbours says so.
+// Package arch enforces the import rules. Imports only point to lower layers; packages in the same layer may import each other only as the
+// neighbours table allows.
 package arch
 
 import (
@@ -16,20 +16,32 @@ import (
 
 const module = "github.com/holdfast-storage/holdfast/"
 
-// layers, from the top. Every package of the module has a place; images and tests are
-// outside of it (they may import anything and nothing may import them).
+// layers lists the packages from the top layer down. Every package of the module must be listed, except images and tests: those may import
+// anything, and nothing may import them.
 var layers = [][]string{
 	{"cmd/holdfast", "cmd/holdfast-operator", "cmd/holdfast/manual", "cmd/holdfastd"},
 	// Services. They talk to each other over sockets, never by import.
-	{"csi/admin", "csi/controller", "csi/identity", "csi/node", "pkg/agent", "pkg/agent/uplink", "pkg/cli", "pkg/coordinator", "pkg/operator", "pkg/standalone"},
+	{"csi/admin", "csi/controller", "csi/identity", "csi/node", "pkg/agent", "pkg/agent/uplink", "pkg/cli", "pkg/coordinator", "pkg/operator",
+		"pkg/standalone"},
 	// Drivers, which combine adapters.
-	{"csi/attach", "csi/cephfs", "csi/imageio", "csi/rbd", "csi/registration", "pkg/cephd", "pkg/kubejoin", "pkg/ledger", "pkg/machine", "pkg/operator/pods", "pkg/osd", "pkg/pools", "pkg/preflight", "pkg/rebalance", "pkg/rescue", "pkg/stack/live"},
-	// Adapters, each of which wraps one outside thing.
-	{"deploy", "csi/attach/keeper", "csi/clustermap", "csi/fence", "csi/journal", "csi/kms", "csi/luks", "csi/nodelabels", "csi/record", "csi/server", "pkg/api/claims", "pkg/api/v1alpha1", "pkg/ceph", "pkg/ceph/dumps", "pkg/ceph/native", "pkg/ceph/survey", "pkg/certs", "pkg/command", "pkg/coordinator/raftnode", "pkg/csiclient", "pkg/daemon", "pkg/disk", "pkg/durable", "pkg/executor/journal", "pkg/filesystem", "pkg/gpt", "pkg/headroom", "pkg/lvm", "pkg/manual", "pkg/md", "pkg/metrics", "pkg/objectstore", "pkg/obs", "pkg/partition/edit", "pkg/process", "pkg/replaced", "pkg/rpc/agentapi", "pkg/rpc/coordinatorapi", "pkg/rpc/coordinatorapi/coordinatorv1", "pkg/rpc/localapi", "pkg/rpc/unixhttp", "pkg/rpc/volumeapi", "pkg/smart", "pkg/vdisk", "pkg/vdisk/inside", "pkg/vdisk/qcow2", "pkg/vdisk/raw", "pkg/vdisk/transfer", "pkg/vdisk/vdi", "pkg/vdisk/vmdk"},
-	// Pure: no files, no network, no clock, no chance.
-	{"csi/capability", "csi/parameter", "csi/topology", "csi/volumeid", "pkg/coordinator/fsm", "pkg/crush", "pkg/disk/signature", "pkg/executor", "pkg/fleet", "pkg/flight", "pkg/health", "pkg/keylock", "pkg/layout", "pkg/obs/alerts", "pkg/obs/codes", "pkg/partition", "pkg/placement", "pkg/placement/osdmap", "pkg/plan", "pkg/poll", "pkg/stack", "pkg/vdisk/content"},
+	{"csi/attach", "csi/cephfs", "csi/imageio", "csi/rbd", "csi/registration", "pkg/cephd", "pkg/internal/cluster", "pkg/internal/support",
+		"pkg/kubejoin", "pkg/ledger", "pkg/machine", "pkg/operator/pods", "pkg/osd", "pkg/pools", "pkg/preflight", "pkg/rebalance", "pkg/rescue",
+		"pkg/stack/live"},
+	// Adapters, each of which wraps one external dependency.
+	{"deploy", "csi/attach/keeper", "csi/clustermap", "csi/fence", "csi/journal", "csi/kms", "csi/luks", "csi/nodelabels", "csi/record",
+		"csi/server", "pkg/api/claims", "pkg/api/v1alpha1", "pkg/ceph", "pkg/ceph/dumps", "pkg/ceph/native", "pkg/ceph/survey", "pkg/certs",
+		"pkg/command", "pkg/coordinator/raftnode", "pkg/csiclient", "pkg/daemon", "pkg/disk", "pkg/durable", "pkg/executor/journal",
+		"pkg/filesystem", "pkg/gpt", "pkg/headroom", "pkg/internal/cephadmin", "pkg/internal/kubectl", "pkg/internal/passphrase", "pkg/lvm",
+		"pkg/manual", "pkg/md", "pkg/metrics", "pkg/objectstore", "pkg/obs", "pkg/partition/edit", "pkg/process", "pkg/replaced",
+		"pkg/rpc/agentapi", "pkg/rpc/coordinatorapi", "pkg/rpc/coordinatorapi/coordinatorv1", "pkg/rpc/localapi", "pkg/rpc/unixhttp",
+		"pkg/rpc/volumeapi", "pkg/smart", "pkg/vdisk", "pkg/vdisk/inside", "pkg/vdisk/qcow2", "pkg/vdisk/raw", "pkg/vdisk/transfer",
+		"pkg/vdisk/vdi", "pkg/vdisk/vmdk"},
+	// Pure: no files, no network, no clock, no randomness.
+	{"csi/capability", "csi/parameter", "csi/topology", "csi/volumeid", "pkg/coordinator/fsm", "pkg/crush", "pkg/disk/signature",
+		"pkg/executor", "pkg/fleet", "pkg/flight", "pkg/health", "pkg/keylock", "pkg/layout", "pkg/obs/alerts", "pkg/obs/codes", "pkg/partition",
+		"pkg/placement", "pkg/placement/osdmap", "pkg/plan", "pkg/poll", "pkg/stack", "pkg/vdisk/content"},
 	// The domain.
-	{"pkg/fault", "pkg/storage"},
+	{"pkg/fault", "pkg/internal/pgstate", "pkg/internal/plural", "pkg/internal/shell", "pkg/storage"},
 }
 
 const (
@@ -37,32 +49,36 @@ const (
 	domainLayer = 5
 )
 
-// neighbours may be imported from within their own layer, by the packages named, or
-// by all ("*").
+// neighbours maps a package to the packages in its own layer that may import it; "*" means all of them.
 var neighbours = map[string][]string{
-	"pkg/ceph":    {"csi/clustermap", "csi/fence", "csi/journal", "csi/record", "pkg/ceph/dumps", "pkg/ceph/native", "pkg/ceph/survey"},
+	"pkg/ceph":       {"csi/clustermap", "csi/fence", "csi/journal", "csi/record", "pkg/ceph/dumps", "pkg/ceph/native", "pkg/ceph/survey"},
+	"pkg/ceph/dumps": {"pkg/ceph/survey"},
+
+	"pkg/internal/cephadmin": {"pkg/ceph/survey", "pkg/headroom"},
+	"pkg/pools":              {"pkg/internal/cluster"},
+
 	"pkg/metrics": {"pkg/ceph/survey"},
 	"csi/kms":     {"csi/clustermap", "csi/record"},
 	"csi/journal": {"csi/clustermap", "csi/record"},
 	"pkg/agent":   {"pkg/agent/uplink"},
 	"pkg/command": {"*"},
-	"pkg/daemon":  {"pkg/ceph/native"}, // the form of a key
+	"pkg/daemon":  {"pkg/ceph/native", "pkg/internal/kubectl"}, // for the key format, and for paths in a pod
 	"pkg/durable": {"*"},
 	"pkg/obs":     {"*"},
 	"pkg/keylock": {"pkg/flight"},
 	"pkg/process": {"deploy", "csi/attach/keeper", "pkg/replaced", "pkg/rpc/localapi"},
-	"pkg/cephd":   {"pkg/operator/pods", "pkg/rescue"}, // what a daemon's container is told
+	"pkg/cephd":   {"pkg/operator/pods", "pkg/rescue"}, // for the configuration of a daemon's container
 	"pkg/rescue":  {"pkg/operator/pods"},
 	"pkg/certs":   {"pkg/coordinator/raftnode", "pkg/metrics", "pkg/rpc/coordinatorapi"},
 
 	"pkg/rpc/coordinatorapi/coordinatorv1": {"pkg/rpc/coordinatorapi"},
-	"pkg/preflight":                        {"pkg/cephd"}, // how much space is free
-	"pkg/rpc/unixhttp":                     {"pkg/metrics", "pkg/rpc/agentapi", "pkg/rpc/localapi", "pkg/rpc/volumeapi"},
+	"pkg/preflight":                        {"pkg/cephd"}, // to check free space
+	"pkg/rpc/unixhttp":                     {"csi/server", "pkg/metrics", "pkg/rpc/agentapi", "pkg/rpc/localapi", "pkg/rpc/volumeapi"},
 
 	"pkg/rpc/volumeapi": {"pkg/csiclient", "pkg/rpc/agentapi"},
 
-	"pkg/ledger":     {"pkg/cephd", "pkg/machine"},
-	"pkg/osd":        {"pkg/machine"},
+	"pkg/ledger":     {"pkg/cephd", "pkg/internal/support", "pkg/machine"},
+	"pkg/osd":        {"pkg/internal/cluster", "pkg/machine"},
 	"pkg/stack/live": {"pkg/machine"},
 
 	"pkg/partition/edit":   {"pkg/vdisk/inside"},
@@ -81,7 +97,7 @@ var neighbours = map[string][]string{
 	"pkg/executor":         {"pkg/coordinator/fsm"},
 }
 
-// outside says who alone may import a module from outside.
+// outside lists, for each external module, the only packages that may import it.
 var outside = map[string][]string{
 	"github.com/ceph/go-ceph":             {"pkg/ceph/native", "pkg/objectstore"},
 	"github.com/spf13/cobra":              {"cmd/holdfast", "cmd/holdfastd", "pkg/cli", "pkg/manual"},
@@ -93,11 +109,10 @@ var outside = map[string][]string{
 	"github.com/hashicorp/raft":           {"pkg/coordinator/raftnode"},
 	"github.com/hashicorp/raft-boltdb":    {"pkg/coordinator/raftnode"},
 	"github.com/hashicorp/vault":          {"csi/kms"},
-	"github.com/diskfs/go-diskfs":         {"pkg/partition/edit"},
 	"github.com/lima-vm/go-qcow2reader":   {"pkg/vdisk/qcow2"},
 }
 
-// impure is what pure packages must not import.
+// impure lists the imports that pure packages must not have.
 var impure = []string{"os", "net", "net/http", "math/rand", "math/rand/v2", "crypto/rand", "os/exec", "io/ioutil"}
 
 type pkg struct {
@@ -129,7 +144,7 @@ func packages(t *testing.T) map[string]pkg {
 	return all
 }
 
-// offLayers are the packages beside the layers: tests, test suites and image tools.
+// offLayers reports whether a package is outside the layers: tests, test suites and image tools.
 func offLayers(name string) bool {
 	return strings.HasPrefix(name, "tests/") || strings.HasPrefix(name, "images/") || strings.HasSuffix(name, "test")
 }
@@ -178,8 +193,8 @@ func mayMeet(from, to string) bool {
 func TestOutsideThingsHaveOneDoor(t *testing.T) {
 	for name, p := range packages(t) {
 		for _, path := range p.Imports {
-			for thing, doors := range outside {
-				if (path == thing || strings.HasPrefix(path, thing+"/")) && !slices.Contains(doors, name) {
+			for object, doors := range outside {
+				if (path == object || strings.HasPrefix(path, object+"/")) && !slices.Contains(doors, name) {
 					t.Errorf("%s imports %s: only %v may", name, path, doors)
 				}
 			}
@@ -219,7 +234,8 @@ func readsClock(t *testing.T, file string) {
 		if !ok {
 			return true
 		}
-		if x, ok := selector.X.(*ast.Ident); ok && x.Name == "time" && slices.Contains([]string{"Now", "Since", "Until", "Sleep"}, selector.Sel.Name) {
+		if x, ok := selector.X.(*ast.Ident); ok && x.Name == "time" &&
+			slices.Contains([]string{"Now", "Since", "Until", "Sleep"}, selector.Sel.Name) {
 			t.Errorf("%s reads the clock: time.%s", file, selector.Sel.Name)
 		}
 		return true

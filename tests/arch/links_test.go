@@ -26,7 +26,7 @@ func anchors(page string) (names []string) {
 	return names
 }
 
-// pages are all documents of the repository, by their paths.
+// pages returns all documents in the repository, by path.
 func pages(t *testing.T, root string) map[string]string {
 	t.Helper()
 	all := map[string]string{}
@@ -49,7 +49,7 @@ func pages(t *testing.T, root string) map[string]string {
 	return all
 }
 
-// TestLinksLeadSomewhere follows all links of all pages that do not leave the repository.
+// TestLinksLeadSomewhere checks every link, on every page, whose target is inside the repository.
 func TestLinksLeadSomewhere(t *testing.T) {
 	root := filepath.Join("..", "..")
 	all := pages(t, root)

@@ -16,8 +16,8 @@ import (
 	"github.com/holdfast-storage/holdfast/pkg/poll"
 )
 
-// byHand mounts images as a person would who knows all the commands: an export by FUSE, a loop
-// device on it, a file system, a mount and a second one where a pod would see it.
+// byHand mounts images with the commands that an expert would run manually: a FUSE export, a loop device on it, a file system, a mount, and
+// a second mount where a pod would see it.
 type byHand struct {
 	run  command.Runner
 	conf string // ceph.conf of the cluster's administrator
@@ -26,7 +26,7 @@ type byHand struct {
 
 func (h byHand) path(volume, what string) string { return filepath.Join(h.dir, volume, what) }
 
-// mount makes the file system too when format is set.
+// mount mounts a volume, and creates its file system first if format is set.
 func (h byHand) mount(ctx context.Context, volume string, format bool) error {
 	for _, name := range []string{"stage", "target"} {
 		if err := os.MkdirAll(h.path(volume, name), 0o700); err != nil {

@@ -10,31 +10,30 @@ import (
 	"time"
 )
 
-// call is one step in a volume's life. Steps of one volume share its name; each finds what
-// the ones before made by it.
+// call is one step in a volume's lifecycle. All steps receive the volume's name, and use it to find the results of earlier steps.
 type call struct {
 	name string
 	run  func(ctx context.Context, volume string) error
 }
 
-// side is one way to take volumes through their life, the same steps in the same order.
-// settle waits until nothing goes on in the background.
+// side is one implementation of the volume lifecycle. Compared sides have the same steps in the same order. settle waits for background
+// work to finish.
 type side struct {
 	calls  []call
 	settle func(ctx context.Context) error
 }
 
-// figures are what one call took on one side, a volume.
+// figures are the measurements of one call on one side.
 type figures struct {
-	rate float64 // volumes a second
-	cpu  float64 // milliseconds of CPU time, of the cluster's processes and this one
+	rate float64 // volumes per second
+	cpu  float64 // CPU milliseconds per volume, for the cluster's processes and this one
 }
 
-// compare runs both sides in turns and prints a line for each call.
+// compare runs both sides alternately and prints a line for each call.
 func (b *bench) compare(ctx context.Context, driver string, inFlight int, a, z side) error {
 	through, bare := map[string][]figures{}, map[string][]figures{}
 	var settling []float64
-	for round := range b.rounds + 1 { // the first warms up
+	for round := range b.rounds + 1 { // the first round is a warm-up
 		x, err := b.life(ctx, a, inFlight, fmt.Sprintf("bench-%s-%d-%d", driver, inFlight, round))
 		if err != nil {
 			return err
@@ -68,7 +67,7 @@ func (b *bench) compare(ctx context.Context, driver string, inFlight int, a, z s
 func rate(f figures) float64 { return f.rate }
 func cpu(f figures) float64  { return f.cpu }
 
-// middle is the median of one figure.
+// middle returns the median of one figure.
 func middle(all []figures, of func(figures) float64) float64 {
 	values := make([]float64, len(all))
 	for i, f := range all {
@@ -77,7 +76,7 @@ func middle(all []figures, of func(figures) float64) float64 {
 	return median(values)
 }
 
-// ratio is the median of the rounds' ratios.
+// ratio returns the median of the per-round ratios.
 func ratio(x, y []figures, of func(figures) float64) float64 {
 	values := make([]float64, len(x))
 	for i := range x {
@@ -91,7 +90,7 @@ func median(values []float64) float64 {
 	return values[len(values)/2]
 }
 
-// life takes all volumes through one call, then all through the next.
+// life runs each call for all volumes before it starts the next call.
 func (b *bench) life(ctx context.Context, s side, inFlight int, prefix string) (map[string]figures, error) {
 	all := map[string]figures{}
 	for _, c := range s.calls {
@@ -105,7 +104,7 @@ func (b *bench) life(ctx context.Context, s side, inFlight int, prefix string) (
 	return all, nil
 }
 
-// each runs a call for all volumes with so many under way at once.
+// each runs a call for all volumes, inFlight at a time.
 func (b *bench) each(ctx context.Context, c call, inFlight int, prefix string) error {
 	var mu sync.Mutex
 	var failed error

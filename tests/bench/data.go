@@ -19,13 +19,13 @@ const (
 	synced   = 200                    // writes of 4 KiB, each with fsync
 )
 
-// pass is one way to use a mounted directory; it returns what it got done, in units a second.
+// pass is one workload on a mounted directory. run returns the throughput in units per second.
 type pass struct {
 	name, unit string
 	run        func(dir string) (float64, error)
 }
 
-// data compares a volume that the node service mounted with an image mounted by hand.
+// data compares a volume that the node service mounted with a manually mounted image.
 func (b *bench) data(ctx context.Context) (err error) {
 	ours, hand := b.nodeSide(), b.handSide()
 	for _, step := range []int{0, 1} { // create and mount
@@ -40,7 +40,7 @@ func (b *bench) data(ctx context.Context) (err error) {
 	}()
 	passes := []pass{{"write 4 MiB", "MB/s", stream}, {"read 4 MiB", "MB/s", readBack}, {"write 4 KiB, fsync", "/s", syncEach}}
 	through, bare := make([][]figures, len(passes)), make([][]figures, len(passes))
-	for round := range b.rounds + 1 { // the first warms up
+	for round := range b.rounds + 1 { // the first round is a warm-up
 		for i, p := range passes {
 			x, err := p.run(filepath.Join(b.scratch, "bench-data"))
 			if err != nil {
@@ -84,7 +84,7 @@ func stream(dir string) (float64, error) {
 	return float64(streamed) / 1e6 / time.Since(start).Seconds(), nil
 }
 
-// readBack reads what stream wrote, none of it from the page cache.
+// readBack reads the file that stream wrote, after dropping it from the page cache.
 func readBack(dir string) (float64, error) {
 	f, err := os.Open(filepath.Join(dir, "stream"))
 	if err != nil {

@@ -8,7 +8,8 @@ import (
 	"github.com/holdfast-storage/holdfast/tests/realceph"
 )
 
-// directly compares the manager with CephFS volumes that are made without it. The last call only takes them away.
+// directly compares creating CephFS volumes with and without the manager. It runs only the first and the last step of the lifecycle, and
+// the last step serves only to clean up.
 func (b *bench) directly(ctx context.Context) error {
 	back, err := realceph.SwitchDirectly(b.dir)
 	if err != nil {

@@ -13,7 +13,7 @@ import (
 	"github.com/holdfast-storage/holdfast/pkg/storage"
 )
 
-// library is a program on go-ceph alone, with Ceph's default settings.
+// library is the baseline that uses only go-ceph, with Ceph's default settings.
 type library struct {
 	conn *rados.Conn
 	pool *rados.IOContext // "rbd"

@@ -1,7 +1,7 @@
-// Command bench measures what the CSI services cost above the bare library: volumes
-// created, grown, snapshotted, restored and deleted a second through CSI, against the same
-// by a program on go-ceph alone and by the manager, and objects through the gateway for S3 against librados, interleaved in one run. It prints medians and ratios,
-// and judges nothing.
+// Command bench measures the overhead of the CSI services over the bare library. It measures the rates of creating, expanding,
+// snapshotting, restoring and deleting volumes, both through CSI and directly through go-ceph and the manager. It also compares the S3
+// gateway with librados. The two sides of each comparison are interleaved in one run. It prints medians and ratios, and applies no
+// thresholds.
 package main
 
 import (
@@ -32,7 +32,7 @@ func main() {
 	}
 }
 
-// bench is what the sides work on.
+// bench is the state that the sides share.
 type bench struct {
 	client  *csiclient.Client
 	cluster ceph.Cluster
@@ -79,8 +79,10 @@ func run(ctx context.Context, dir string, rounds, volumes int, parts []string) e
 	}
 	defer os.RemoveAll(scratch)
 	b := bench{client, cluster, library, rounds, volumes, dir, scratch, command.System{}}
-	fmt.Printf("volumes a second and CPU time a volume, medians of %d interleaved rounds of %d; resident memory before: %s\n", rounds, volumes, memory(dir))
-	fmt.Printf("%-8s %-16s %9s %12s %12s %7s %12s %12s %7s\n", "part", "call", "in flight", "Holdfast", "bare", "ratio", "its CPU", "bare CPU", "ratio")
+	fmt.Printf("volumes a second and CPU time a volume, medians of %d interleaved rounds of %d; resident memory before: %s\n",
+		rounds, volumes, memory(dir))
+	fmt.Printf("%-8s %-16s %9s %12s %12s %7s %12s %12s %7s\n",
+		"part", "call", "in flight", "Holdfast", "bare", "ratio", "its CPU", "bare CPU", "ratio")
 	for _, part := range parts {
 		if err := b.part(ctx, part); err != nil {
 			return err

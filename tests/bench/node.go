@@ -9,9 +9,8 @@ import (
 	"github.com/holdfast-storage/holdfast/pkg/storage"
 )
 
-// nodeSide takes volumes through the node service: "mount" is ControllerPublishVolume,
-// NodeStageVolume with mkfs and NodePublishVolume, "mount again" the same of a volume that has
-// its file system.
+// nodeSide runs the volume lifecycle through the node service. "mount" is ControllerPublishVolume, NodeStageVolume with mkfs, and
+// NodePublishVolume. "mount again" repeats that for a volume that already has a file system.
 func (b *bench) nodeSide() side {
 	volumes := newKnown[csiclient.Volume]()
 	mount := func(ctx context.Context, name string) error {
@@ -31,7 +30,7 @@ func (b *bench) nodeSide() side {
 	}}
 }
 
-// handSide does the same by hand.
+// handSide runs the steps of nodeSide with manual commands.
 func (b *bench) handSide() side {
 	images, hand := b.cluster.Images("rbd", ""), b.hand()
 	return side{settle: nothing, calls: []call{

@@ -18,7 +18,7 @@ import (
 	"github.com/holdfast-storage/holdfast/pkg/storage"
 )
 
-// objects compares the gateway for S3 with the same bytes by librados.
+// objects compares the S3 gateway with librados on the same data.
 func (b *bench) objects(ctx context.Context) error {
 	access, err := objectstore.Load(b.dir)
 	if err != nil {
@@ -44,7 +44,11 @@ func (b *bench) objects(ctx context.Context) error {
 		some.volumes = each.count
 		data := bytes.Repeat([]byte("Holdfast"), int(each.size)/8)
 		sum := sha256.Sum256(data)
-		g := gateway{endpoint: store.Endpoint(), key: user.Keys[0], data: data, sum: sum, http: &http.Client{Transport: &http.Transport{MaxIdleConnsPerHost: 16}}}
+		g := gateway{
+			endpoint: store.Endpoint(), key: user.Keys[0], data: data, sum: sum, http: &http.Client{
+				Transport: &http.Transport{MaxIdleConnsPerHost: 16},
+			},
+		}
 		part := "s3-" + strings.ReplaceAll(each.size.String(), " ", "")
 		settled := func() side { s := g.side(); s.settle = b.collect; return s }
 		if err := some.compareAll(ctx, part, []int{1, 16}, settled, func() side { return b.library.objects(data) }); err != nil {
@@ -54,13 +58,15 @@ func (b *bench) objects(ctx context.Context) error {
 	return store.DeleteBucket(ctx, "bench", true)
 }
 
-// collect has the gateway remove what was deleted: the cluster is small.
+// collect runs the gateway's garbage collection to free space, because the cluster is small.
 func (b *bench) collect(ctx context.Context) error {
-	_, err := b.runner.Run(ctx, command.Cmd{Name: "radosgw-admin", Args: []string{"--conf", filepath.Join(b.dir, "ceph.conf"), "gc", "process", "--include-all"}})
+	_, err := b.runner.Run(ctx, command.Cmd{
+		Name: "radosgw-admin", Args: []string{"--conf", filepath.Join(b.dir, "ceph.conf"), "gc", "process", "--include-all"},
+	})
 	return err
 }
 
-// gateway sends requests for S3 with nothing between them and the network but a signature.
+// gateway is a minimal S3 client that only signs and sends requests.
 type gateway struct {
 	endpoint string
 	key      objectstore.Key
@@ -101,13 +107,14 @@ func (g gateway) do(ctx context.Context, method, name string) error {
 	return err
 }
 
-// chunk is how the gateway cuts objects; it writes and reads some of one object at the same time.
+// The gateway splits objects into pieces whose size in bytes is the `chunk` constant, and transfers several pieces of an object
+// concurrently.
 const (
 	chunk = 4 << 20
 	wide  = 4
 )
 
-// objects is the side of librados: the same chunks, in the pool of RBD images.
+// objects returns the librados side, which stores the same chunks in the RBD pool.
 func (l *library) objects(data []byte) side {
 	each := func(name string, do func(name string, offset, end int) error) error {
 		var group errgroup.Group

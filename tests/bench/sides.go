@@ -13,7 +13,7 @@ import (
 	"github.com/holdfast-storage/holdfast/pkg/storage"
 )
 
-// known remembers what calls returned, by volume name.
+// known stores the results of calls by volume name.
 type known[T any] struct {
 	mu sync.Mutex
 	of map[string]T
@@ -33,7 +33,7 @@ func (k *known[T]) get(name string) T {
 	return k.of[name]
 }
 
-// csi is the side of the CSI services.
+// csi returns the side that uses the CSI services.
 func (b *bench) csi(driver storage.Driver) side {
 	ids := newKnown[string]()
 	create := func(ctx context.Context, name string, r csiclient.Request) error {
@@ -69,7 +69,7 @@ func (b *bench) csi(driver storage.Driver) side {
 	}}
 }
 
-// settle waits until the background work has freed what was deleted.
+// settle waits until background work has freed the deleted images.
 func (b *bench) settle(ctx context.Context) error {
 	images := b.cluster.Images("rbd", "")
 	return poll.Until(ctx, 50*time.Millisecond, func() (bool, error) {
@@ -89,7 +89,7 @@ func (b *bench) settle(ctx context.Context) error {
 
 func nothing(context.Context) error { return nil }
 
-// subvolumes is the side of the manager.
+// subvolumes returns the side that calls the manager directly.
 func (b *bench) subvolumes() side {
 	list := b.cluster.Subvolumes("cephfs", clustermap.DefaultSubvolumeGroup)
 	return side{settle: nothing, calls: []call{
@@ -97,7 +97,7 @@ func (b *bench) subvolumes() side {
 			if err := list.Create(ctx, v, ceph.SubvolumeSpec{Size: storage.GiB, Mode: 0o777}); err != nil {
 				return err
 			}
-			_, err := list.Info(ctx, v) // a volume is of use only with its path
+			_, err := list.Info(ctx, v) // a volume is usable only once its path is known
 			return err
 		}},
 		{"expand", func(ctx context.Context, v string) error { return list.Resize(ctx, v, 2*storage.GiB) }},

@@ -7,12 +7,11 @@ import (
 	"strings"
 )
 
-// ticks are clock ticks of CPU time a second (Linux shows USER_HZ to programs, 100 on every
-// architecture that Go supports).
+// ticks is the number of clock ticks per second. Linux exposes USER_HZ to programs, which is 100 on every architecture that Go supports.
 const ticks = 100
 
-// cpuTime is the CPU time in seconds that the processes of the cluster in dir and this one have
-// used. Other load on the machine changes rates, and hardly changes this.
+// cpuTime returns the CPU seconds used by this process and by the processes of the cluster in dir. Unlike rates, this figure is barely
+// affected by other load on the machine.
 func cpuTime(dir string) float64 {
 	var used float64
 	paths, _ := filepath.Glob("/proc/[0-9]*/cmdline")
@@ -27,15 +26,15 @@ func cpuTime(dir string) float64 {
 		}
 		stat, err := os.ReadFile(filepath.Join(filepath.Dir(path), "stat"))
 		if err != nil {
-			continue // it has ended
+			continue // it has exited
 		}
 		used += statTime(string(stat))
 	}
 	return used
 }
 
-// statTime reads utime and stime of a line of /proc/PID/stat (proc(5)): fields 14 and 15; the
-// second, the program's name in parentheses, may hold spaces.
+// statTime returns utime plus stime, fields 14 and 15 of /proc/PID/stat (proc(5)). The second field, the program's name in parentheses, may
+// contain spaces.
 func statTime(stat string) float64 {
 	fields := strings.Fields(stat[strings.LastIndex(stat, ")")+1:])
 	if len(fields) < 13 {

@@ -1,6 +1,7 @@
-// Package boards reads the queries of the boards for Grafana, and divides them between two tests.
+// Package boards reads the queries of the Grafana dashboards and divides them between two tests.
 //
-// Invariant: each query must give a series, either of a healthy cluster in tests/standalone or of the troubles in pkg/standalone.
+// Invariant: each query must return a series, either for a healthy cluster in tests/standalone or for the simulated faults in
+// pkg/standalone.
 package boards
 
 import (
@@ -15,7 +16,8 @@ import (
 // Query is one query of a panel.
 type Query struct{ Expr, LegendFormat string }
 
-// Queries returns the queries of all boards in dir, as Grafana sends them for all clusters. Rates are taken over interval.
+// Queries returns the queries of all dashboards in dir, in the form that Grafana sends when all clusters are selected. Rates are computed
+// over interval.
 func Queries(t testing.TB, dir, interval string) (list []Query) {
 	t.Helper()
 	names, err := filepath.Glob(filepath.Join(dir, "board-*.json"))
@@ -46,15 +48,15 @@ var (
 	label  = regexp.MustCompile(`{{(\w+)}}`)
 )
 
-// Staged reports whether the query needs something that a healthy test cluster lacks: trouble, plans at work, storage stacks, disks that tell
-// their health, or attached volumes.
+// Staged reports whether the query needs something that a healthy test cluster lacks: faults, running plans, storage stacks, disks that
+// report their health, or attached volumes.
 func (q Query) Staged() bool { return staged.MatchString(q.Expr) }
 
-// Labelled returns a query for only the series that have all labels of the legend.
+// Labelled returns the query restricted to the series that have every label used in the legend.
 func (q Query) Labelled() string {
 	query := "(" + q.Expr + ")"
 	for _, m := range label.FindAllStringSubmatch(q.LegendFormat, -1) {
-		query += " unless on (" + m[1] + ") vector(1)" // vector(1) has no labels, so it matches the series that lack this one
+		query += " unless on (" + m[1] + ") vector(1)" // vector(1) has no labels, so it matches series that lack this label
 	}
 	return query
 }

@@ -7,6 +7,7 @@ import (
 	"os"
 	"os/exec"
 	"path/filepath"
+	"slices"
 	"strings"
 	"syscall"
 	"testing"
@@ -23,7 +24,7 @@ import (
 	"github.com/holdfast-storage/holdfast/tests/realceph"
 )
 
-// node is a machine with disks and an agent, which coordinators give orders.
+// node is a machine with disks and an agent that takes orders from coordinators.
 type node struct {
 	*cluster
 
@@ -33,7 +34,7 @@ type node struct {
 	loops []string
 }
 
-// newNode brings a Ceph cluster, coordinators and the agent of node n1 up.
+// newNode starts a Ceph cluster and coordinators, and prepares the agent of node n1.
 func newNode(t *testing.T, coordinators int) *node {
 	t.Helper()
 	if _, err := exec.LookPath("losetup"); err != nil {
@@ -45,7 +46,7 @@ func newNode(t *testing.T, coordinators int) *node {
 	}
 	t.Cleanup(func() { _ = os.RemoveAll(dir) })
 	n := &node{ceph: realceph.Own(t, filepath.Join(dir, "c"), "--osds", "3", "--osd-size", "1GiB", "--no-csi")}
-	t.Cleanup(func() { // before the cluster goes
+	t.Cleanup(func() { // runs before the cluster is removed
 		for id := 3; id < 6; id++ {
 			_ = osd.Processes{Paths: daemon.Paths{Dir: n.ceph.Dir}}.Stop(context.Background(), id)
 		}
@@ -59,7 +60,7 @@ func newNode(t *testing.T, coordinators int) *node {
 	return n
 }
 
-// disk makes a blank disk and returns its identity.
+// disk creates a blank disk and returns its identity.
 func (n *node) disk(name string) string {
 	n.t.Helper()
 	file := filepath.Join(filepath.Dir(n.ceph.Dir), name)
@@ -81,7 +82,10 @@ func (n *node) disk(name string) string {
 // runAgent starts the agent.
 func (n *node) runAgent() {
 	n.t.Helper()
-	args := []string{"agent", "--data-dir", n.ceph.Dir, "--node-id", "n1", "--min-size", "1GiB", "--metrics-listen", "127.0.0.1:0", "--certs", n.certs("agent-n1"), "--coordinators"}
+	args := []string{
+		"agent", "--data-dir", n.ceph.Dir, "--node-id", "n1", "--min-size", "1GiB", "--metrics-listen", "127.0.0.1:0", "--certs",
+		n.certs("agent-n1"), "--coordinators",
+	}
 	var addresses []string
 	for _, name := range n.names {
 		addresses = append(addresses, n.address[name])
@@ -122,15 +126,19 @@ func (n *node) await(what string, is func() bool) {
 	}
 }
 
-// plan has the agent plan something for an OSD, and waits until the coordinators have it.
+// plan requests an OSD plan from the agent and waits until the coordinators have it.
 func (n *node) plan(r agentapi.OSDRequest) plan.Plan {
 	n.t.Helper()
-	made, err := n.local().PlanOSD(n.t.Context(), r)
+	created, err := n.local().PlanOSD(n.t.Context(), r)
 	if err != nil {
 		n.t.Fatal(err)
 	}
-	n.await("plan "+string(made.Plan.ID)+" is handed over", func() bool { return n.phase(made.Plan.ID) == "proposed" })
-	return made.Plan
+	n.await("plan "+string(created.Plan.ID)+" is handed over", func() bool { // the agent withdraws its own copy afterwards
+		local, err := n.local().Plans(n.t.Context())
+		return err == nil && n.phase(created.Plan.ID) == "proposed" &&
+			!slices.ContainsFunc(local, func(p agentapi.Plan) bool { return p.Plan.ID == created.Plan.ID })
+	})
+	return created.Plan
 }
 
 func (n *node) get(id plan.ID) (*v1.Plan, error) {
@@ -139,7 +147,7 @@ func (n *node) get(id plan.ID) (*v1.Plan, error) {
 	})
 }
 
-// phase is where the coordinators have a plan, "" if they have none.
+// phase returns a plan's phase on the coordinators, or "" if they do not have the plan.
 func (n *node) phase(id plan.ID) string {
 	n.t.Helper()
 	m, err := n.get(id)
@@ -156,7 +164,7 @@ func (n *node) must(verb v1.ChangePlanRequest_Verb, p plan.Plan) {
 	}
 }
 
-// reach waits until the agent is at a step, or the plan has ended there.
+// reach waits until the agent's plan has reached a step, even if the plan stopped there.
 func (n *node) reach(p plan.Plan, step int) {
 	n.t.Helper()
 	n.await(fmt.Sprintf("the agent is at step %d", step+1), func() bool {
@@ -173,32 +181,38 @@ func (n *node) reach(p plan.Plan, step int) {
 	})
 }
 
-// TestAgentsTakeTheirOrdersFromCoordinators makes an OSD of a disk and removes it, by plans that coordinators have approved, while their
-// leader, all of them, and the agent are killed.
+// TestAgentsTakeTheirOrdersFromCoordinators creates and removes an OSD with plans approved through the coordinators, while it kills the
+// leader, all coordinators and the agent.
 func TestAgentsTakeTheirOrdersFromCoordinators(t *testing.T) {
 	n := newNode(t, 3)
 	first := n.disk("first")
 	n.runAgent()
 	n.await("the node's disks are known", func() bool {
-		list, err := ask(n.admin, func(ctx context.Context, api v1.CoordinatorClient, o ...coordinatorapi.CallOption) (*v1.ListNodesResponse, error) {
-			return api.ListNodes(ctx, &v1.ListNodesRequest{Inventory: true}, o...)
-		})
-		return err == nil && len(list.GetNodes()) == 1 && list.GetNodes()[0].GetName() == "n1" && strings.Contains(string(list.GetNodes()[0].GetInventory()), first)
+		list, err := ask(n.admin,
+			func(ctx context.Context, api v1.CoordinatorClient, o ...coordinatorapi.CallOption) (*v1.ListNodesResponse, error) {
+				return api.ListNodes(ctx, &v1.ListNodesRequest{Inventory: true}, o...)
+			})
+		return err == nil && len(list.GetNodes()) == 1 && list.GetNodes()[0].GetName() == "n1" &&
+			strings.Contains(string(list.GetNodes()[0].GetInventory()), first)
 	})
 
-	made, rival := n.plan(agentapi.OSDRequest{Do: "prepare", Disk: first}), n.plan(agentapi.OSDRequest{Do: "prepare", Disk: first, Class: "ssd"})
-	if _, err := n.local().Do(t.Context(), made.ID, agentapi.Approve, made.Token()); !errors.Is(err, fault.Aborted) || !strings.Contains(err.Error(), "coordinators") {
+	created, rival := n.plan(agentapi.OSDRequest{Do: "prepare", Disk: first}), n.plan(agentapi.OSDRequest{
+		Do: "prepare", Disk: first, Class: "ssd",
+	})
+	if _, err := n.local().Do(t.Context(), created.ID, agentapi.Approve, created.Token()); !errors.Is(err, fault.Aborted) ||
+		!strings.Contains(err.Error(), "coordinators") {
 		t.Errorf("approved beside the coordinators: %v", err)
 	}
-	n.must(v1.ChangePlanRequest_VERB_APPROVE, made)
-	if _, err := n.admin.change(v1.ChangePlanRequest_VERB_APPROVE, rival.ID, rival.Token()); err == nil || !strings.Contains(err.Error(), "plan "+string(made.ID)+" is approved") {
+	n.must(v1.ChangePlanRequest_VERB_APPROVE, created)
+	if _, err := n.admin.change(v1.ChangePlanRequest_VERB_APPROVE, rival.ID, rival.Token()); err == nil ||
+		!strings.Contains(err.Error(), "plan "+string(created.ID)+" is approved") {
 		t.Errorf("two plans for one disk: %v", err)
 	}
-	n.reach(made, 1)
+	n.reach(created, 1)
 	leader := n.leader(n.admin.client)
 	n.end(leader, syscall.SIGKILL)
-	t.Logf("killed leader %s while the plan is %s", leader, n.phase(made.ID))
-	n.await("the OSD is made", func() bool { return n.phase(made.ID) == "completed" })
+	t.Logf("killed leader %s while the plan is %s", leader, n.phase(created.ID))
+	n.await("the OSD is made", func() bool { return n.phase(created.ID) == "completed" })
 	n.run(leader)
 	n.await("a stale plan is refused", func() bool {
 		_, err := n.admin.change(v1.ChangePlanRequest_VERB_APPROVE, rival.ID, rival.Token())
@@ -212,15 +226,17 @@ func TestAgentsTakeTheirOrdersFromCoordinators(t *testing.T) {
 	n.killAgent()
 	n.must(v1.ChangePlanRequest_VERB_APPROVE, gone)
 	n.must(v1.ChangePlanRequest_VERB_PAUSE, gone)
-	if out := n.holdfast("nodes", "maintenance", "n1", "--why", "fan", "--certs", n.certs("admin")); !strings.Contains(out, "node n1 is in maintenance: fan") {
+	if out := n.holdfast("nodes", "maintenance", "n1", "--why", "fan", "--certs", n.certs("admin")); !strings.Contains(out,
+		"node n1 is in maintenance: fan") {
 		t.Error(out)
 	}
 	n.runAgent()
-	if list, err := n.local().Plans(t.Context()); err != nil || len(list) != 1 || list[0].Plan.ID != made.ID {
+	if list, err := n.local().Plans(t.Context()); err != nil || len(list) != 1 || list[0].Plan.ID != created.ID {
 		t.Errorf("a plan that is paused was begun: %+v, %v", list, err)
 	}
 	n.must(v1.ChangePlanRequest_VERB_RESUME, gone)
-	if out := n.holdfast("nodes", "list", "--certs", n.certs("admin")); !strings.Contains(out, "n1") || !strings.Contains(out, "maintenance: fan") {
+	if out := n.holdfast("nodes", "list", "--certs", n.certs("admin")); !strings.Contains(out, "n1") ||
+		!strings.Contains(out, "maintenance: fan") {
 		t.Error(out)
 	}
 	n.holdfast("nodes", "maintenance", "n1", "--end", "--certs", n.certs("admin"))
@@ -230,7 +246,7 @@ func TestAgentsTakeTheirOrdersFromCoordinators(t *testing.T) {
 	for _, name := range n.names {
 		n.end(name, syscall.SIGKILL)
 	}
-	n.runAgent() // it goes on alone
+	n.runAgent() // the agent continues without coordinators
 	for _, name := range n.names {
 		n.run(name)
 	}
@@ -239,7 +255,7 @@ func TestAgentsTakeTheirOrdersFromCoordinators(t *testing.T) {
 		t.Errorf("OSDs: %s", out)
 	}
 
-	// As a person does it on the machine, in one command.
+	// Do the same with a single command, as a user on the machine would.
 	second := n.disk("second")
 	n.killAgent()
 	n.runAgent()
@@ -247,11 +263,12 @@ func TestAgentsTakeTheirOrdersFromCoordinators(t *testing.T) {
 	if !strings.Contains(out, "completed") || !strings.Contains(out, "is done") {
 		t.Error(out)
 	}
-	if out := n.holdfast("plan", "list", "--all", "--data-dir", t.TempDir(), "--certs", n.certs("admin")); strings.Count(out, "completed") != 3 {
+	if out := n.holdfast("plan", "list", "--all", "--data-dir", t.TempDir(), "--certs", n.certs("admin")); strings.Count(out,
+		"completed") != 3 {
 		t.Error(out)
 	}
 
-	// The node has heard of a leader of a later term than any that these coordinators give.
+	// Simulate a node that has seen a higher term than any that these coordinators issue.
 	third := n.disk("third")
 	n.killAgent()
 	if err := os.WriteFile(filepath.Join(n.ceph.Dir, "plans", "term"), []byte("9000000000\n"), 0o600); err != nil {
@@ -262,6 +279,6 @@ func TestAgentsTakeTheirOrdersFromCoordinators(t *testing.T) {
 	n.must(v1.ChangePlanRequest_VERB_APPROVE, late)
 	n.await("orders of a deposed leader are refused", func() bool {
 		m, err := n.get(late.ID)
-		return err == nil && m.GetPhase() == "stopped" && strings.Contains(string(m.GetStatus()), "is over, the newest is 9000000000")
+		return err == nil && m.GetPhase() == "stopped" && strings.Contains(string(m.GetStatus()), "is older than the current term 9000000000")
 	})
 }

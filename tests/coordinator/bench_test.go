@@ -14,7 +14,8 @@ import (
 	"github.com/holdfast-storage/holdfast/pkg/rpc/coordinatorapi/coordinatorv1"
 )
 
-// BenchmarkRecovery tells how long after the leader of three was killed the next write was committed: the median and the longest of ten.
+// BenchmarkRecovery measures the time from killing the leader of three to the next committed write. It reports the median and maximum of
+// ten runs.
 func BenchmarkRecovery(b *testing.B) {
 	for b.Loop() {
 		c := start(b, 3, nil)
@@ -44,8 +45,8 @@ func BenchmarkRecovery(b *testing.B) {
 	}
 }
 
-// BenchmarkWatchers tells how long it takes until 500 watchers, each over a connection of its own, have heard of a change: the median and the
-// last of them.
+// BenchmarkWatchers measures how long a change takes to reach 500 watchers, each on its own connection. It reports the median and the
+// maximum.
 func BenchmarkWatchers(b *testing.B) {
 	const watchers = 500
 	for b.Loop() {
@@ -84,7 +85,9 @@ func BenchmarkWatchers(b *testing.B) {
 }
 
 // watchOnce watches until the plan has changed.
-func watchOnce(ctx context.Context, b *testing.B, client *coordinatorapi.Client, address string, ready *sync.WaitGroup, heard chan<- time.Time) {
+func watchOnce(
+	ctx context.Context, b *testing.B, client *coordinatorapi.Client, address string, ready *sync.WaitGroup, heard chan<- time.Time,
+) {
 	api, err := client.At(address)
 	if err != nil {
 		ready.Done()

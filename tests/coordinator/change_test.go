@@ -26,8 +26,8 @@ import (
 	"github.com/holdfast-storage/holdfast/tests/realceph/admin"
 )
 
-// mixedHosts spreads six OSDs over pretend hosts of mixed sizes: h1 has 1 and 1 TiB, h2 2, h3 3; osd.4 and osd.5 run and are in no host
-// yet. The pool has two copies over hosts, and data.
+// mixedHosts spreads six OSDs over simulated hosts of mixed sizes. Host h1 has two OSDs of 1 TiB, h2 has one of 2 TiB, and h3 has one of 3
+// TiB. osd.4 and osd.5 are running but do not belong to a host yet. The pool holds data, with two copies on different hosts.
 func mixedHosts(t *testing.T, ceph realceph.Cluster) {
 	t.Helper()
 	lines := []string{
@@ -52,10 +52,11 @@ func mixedHosts(t *testing.T, ceph realceph.Cluster) {
 	admin.Of(t, ceph).Settle(t)
 }
 
-// clients read at random and write the same objects over and over, so that PGs hold as much at the end as at the beginning. A client whose
-// write was dropped as its PG changed hands, and who has not heard of the new map, asks for it after 10 s (objecter_timeout): it has the
-// time for that, which ceph.conf does not give on a busy machine. Between two calls clients rest: they are there to see that data can be used all the time,
-// and would otherwise keep a processor busy.
+// clients starts clients that read at random and rewrite the same objects, so that the PGs keep their sizes.
+//
+// If a write is dropped when its PG moves, a client that lacks the new map requests the map after 10 s (objecter_timeout). The clients get
+// a longer timeout to allow for that, because the timeout in ceph.conf is too short on a busy machine. They pause between calls, because
+// they only check that data stays available and would otherwise keep a processor busy.
 func clients(t *testing.T, ceph realceph.Cluster) {
 	t.Helper()
 	rest := 500 * time.Millisecond
@@ -88,7 +89,8 @@ func clients(t *testing.T, ceph realceph.Cluster) {
 	})
 	wait.Go(func() {
 		for ctx.Err() == nil {
-			_ = exec.CommandContext(ctx, "rados", "--conf", filepath.Join(ceph.Dir, "ceph.conf"), "-p", "mixed", "bench", "1", "rand", "-t", "1", "--run-name", "data").Run()
+			_ = exec.CommandContext(ctx, "rados", "--conf", filepath.Join(ceph.Dir, "ceph.conf"), "-p", "mixed", "bench", "1", "rand", "-t", "1",
+				"--run-name", "data").Run()
 			time.Sleep(4 * rest)
 		}
 	})
@@ -98,13 +100,13 @@ func clients(t *testing.T, ceph realceph.Cluster) {
 	})
 }
 
-// shards are what `ceph pg dump` says of PGs.
+// shards is a PG's entry in `ceph pg dump`.
 type shards struct {
 	Up    []int32 `json:"up"`
 	Bytes int64
 }
 
-// pgDump reads where PGs are and what they hold, once the reports of all are in.
+// pgDump returns the PGs' locations and sizes, once all PGs have reported.
 func pgDump(t *testing.T, ceph realceph.Cluster) map[string]shards {
 	t.Helper()
 	var dump struct {
@@ -128,7 +130,7 @@ func pgDump(t *testing.T, ceph realceph.Cluster) map[string]shards {
 	return pgs
 }
 
-// moved sums up the bytes of shards on OSDs that a PG was not on before.
+// moved sums the bytes of the shards that are on a new OSD.
 func moved(before, after map[string]shards) (bytes int64) {
 	for id, p := range after {
 		for _, osd := range p.Up {
@@ -140,10 +142,10 @@ func moved(before, after map[string]shards) (bytes int64) {
 	return bytes
 }
 
-// TestChangesOfTheClusterReachTheirPlannedBalance adds a host to a real cluster, gives two OSDs larger disks, and drains a host, each by
-// a plan of the coordinators, with clients at work all the time. During the first the leader is killed, then all coordinators at once, and Ceph's
-// monitors lose their leader; the throttle and the cluster's health hold the last one back. Each plan moves as many bytes as it said, and leaves
-// every PG where it said.
+// TestChangesOfTheClusterReachTheirPlannedBalance uses coordinator plans to add a host to a real cluster, give two OSDs larger disks, and
+// drain a host, with clients running throughout. During the first plan the leader is killed, then all coordinators at once, and Ceph's
+// monitors lose their leader. The throttle and the cluster's health delay the last plan. Each plan must move the predicted bytes and leave
+// every PG where predicted.
 func TestChangesOfTheClusterReachTheirPlannedBalance(t *testing.T) {
 	ceph := realceph.Own(t, ownDir("change"), "--osds", "6", "--osd-size", "4GiB", "--mons", "3", "--no-csi")
 	mixedHosts(t, ceph)
@@ -153,12 +155,14 @@ func TestChangesOfTheClusterReachTheirPlannedBalance(t *testing.T) {
 	c.slowly()
 	clients(t, ceph)
 	elected := quorum(t, ceph).Epoch
-	c.carryOut(t, client, ceph, c.approve, []func(int){c.killLeader(client), c.killAll(client), killMonitor(t, ceph)}, "coordinator", "rebalance", "--add-host", "h4=4:2TiB,5:3TiB")
+	c.carryOut(t, client, ceph, c.approve, []func(int){c.killLeader(client), c.killAll(client), killMonitor(t, ceph)}, "coordinator",
+		"rebalance", "--add-host", "h4=4:2TiB,5:3TiB")
 	if quorum(t, ceph).Epoch == elected {
 		t.Error("the monitors have not elected anew")
 	}
 	if long.Wanted() {
-		c.carryOut(t, client, ceph, c.approve, []func(int){c.killLeader(client)}, "coordinator", "rebalance", "--replace", "0=2TiB", "--replace", "1=3TiB")
+		c.carryOut(t, client, ceph, c.approve, []func(int){c.killLeader(client)}, "coordinator", "rebalance", "--replace", "0=2TiB",
+			"--replace", "1=3TiB")
 	}
 	c.carryOut(t, client, ceph, func(p plan.Plan) { c.goesOnAfter(t, client, ceph, p) }, nil, "nodes", "drain", "h2")
 	for id, p := range pgDump(t, ceph) {
@@ -168,7 +172,8 @@ func TestChangesOfTheClusterReachTheirPlannedBalance(t *testing.T) {
 	}
 }
 
-// waveBackfills are those of the plans: few for many small waves, which take minutes.
+// waveBackfills returns the number of backfills per wave for the test's plans. A low number results in many small waves, which take
+// minutes.
 func waveBackfills() string {
 	if n := os.Getenv("HOLDFAST_WAVE_BACKFILLS"); n != "" {
 		return n
@@ -176,14 +181,15 @@ func waveBackfills() string {
 	return "8"
 }
 
-// slowly lets so much move in a second as HOLDFAST_WAVE_RATE says, such as 4MiB/s: plans in small then take as long by their bytes as large ones do.
+// slowly limits the data movement to HOLDFAST_WAVE_RATE, such as 4MiB/s. The duration of a small plan then depends on its bytes, as for a
+// large plan.
 func (c *cluster) slowly() {
 	if rate := os.Getenv("HOLDFAST_WAVE_RATE"); rate != "" {
 		c.holdfast("coordinator", "throttle", "--rate", rate, "--certs", filepath.Join(c.dir, "init", "admin"))
 	}
 }
 
-// ownDir is where a test's own cluster lies.
+// ownDir returns the directory of a test's own cluster.
 func ownDir(name string) string {
 	base := os.Getenv("HOLDFAST_TEST_BASE")
 	if base == "" {
@@ -196,8 +202,10 @@ func (c *cluster) approve(p plan.Plan) {
 	c.asAdmin("plan", "approve", string(p.ID), "--token", p.Token())
 }
 
-// carryOut plans a change, has the plan approved, does harms on the way, and holds the outcome against the plan.
-func (c *cluster) carryOut(t *testing.T, client *coordinatorapi.Client, ceph realceph.Cluster, approve func(plan.Plan), harms []func(step int), change ...string) {
+// carryOut plans a change, has the plan approved, injects faults while it runs, and compares the outcome with the plan.
+func (c *cluster) carryOut(
+	t *testing.T, client *coordinatorapi.Client, ceph realceph.Cluster, approve func(plan.Plan), harms []func(step int), change ...string,
+) {
 	t.Helper()
 	admin.Of(t, ceph).Settle(t)
 	before := pgDump(t, ceph)
@@ -211,7 +219,8 @@ func (c *cluster) carryOut(t *testing.T, client *coordinatorapi.Client, ceph rea
 	f := c.follow(t, client, p, harms)
 	admin.Of(t, ceph).Settle(t)
 	if f.likely > 0 {
-		t.Logf("forecast %v at %.0f %% of the bytes; it took %v more: %+.0f %%", f.likely, 100*f.part, f.took, 100*(f.likely.Seconds()/f.took.Seconds()-1))
+		t.Logf("forecast %v at %.0f %% of the bytes; it took %v more: %+.0f %%",
+			f.likely, 100*f.part, f.took, 100*(f.likely.Seconds()/f.took.Seconds()-1))
 	}
 	var want rebalance.State
 	if err := json.Unmarshal(p.State, &want); err != nil {
@@ -228,13 +237,13 @@ func (c *cluster) carryOut(t *testing.T, client *coordinatorapi.Client, ceph rea
 	}
 }
 
-// forecast is what a plan said after a tenth of its bytes.
+// forecast is a plan's predicted duration, recorded once the plan has moved a tenth of its bytes.
 type forecast struct {
 	part         float64
 	likely, took time.Duration
 }
 
-// follow waits for a plan's end. Harms are done on the way, each in another step.
+// follow waits for a plan to finish and injects each fault in a different step.
 func (c *cluster) follow(t *testing.T, client *coordinatorapi.Client, p plan.Plan, harms []func(step int)) (f forecast) {
 	t.Helper()
 	var since time.Time
@@ -268,7 +277,7 @@ func (c *cluster) follow(t *testing.T, client *coordinatorapi.Client, p plan.Pla
 	}
 }
 
-// statusOf is where a plan is.
+// statusOf returns a plan's phase and status.
 func (c *cluster) statusOf(client *coordinatorapi.Client, id plan.ID) (string, executor.Status) {
 	c.t.Helper()
 	m := c.planOf(client, id)
@@ -279,14 +288,15 @@ func (c *cluster) statusOf(client *coordinatorapi.Client, id plan.ID) (string, e
 	return m.GetPhase(), status
 }
 
-// planOf is a plan as the coordinators have it.
+// planOf returns a plan as the coordinators store it.
 func (c *cluster) planOf(client *coordinatorapi.Client, id plan.ID) *coordinatorv1.Plan {
 	c.t.Helper()
 	ctx, cancel := context.WithTimeout(c.t.Context(), time.Minute)
 	defer cancel()
-	m, err := coordinatorapi.Call(ctx, client, func(ctx context.Context, api coordinatorv1.CoordinatorClient, o ...coordinatorapi.CallOption) (*coordinatorv1.Plan, error) {
-		return api.GetPlan(ctx, &coordinatorv1.GetPlanRequest{Id: string(id)}, o...)
-	})
+	m, err := coordinatorapi.Call(ctx, client,
+		func(ctx context.Context, api coordinatorv1.CoordinatorClient, o ...coordinatorapi.CallOption) (*coordinatorv1.Plan, error) {
+			return api.GetPlan(ctx, &coordinatorv1.GetPlanRequest{Id: string(id)}, o...)
+		})
 	if err != nil {
 		c.t.Fatalf("%v\n%s", err, c.logs())
 	}

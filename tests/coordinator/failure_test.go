@@ -21,8 +21,8 @@ import (
 	"github.com/holdfast-storage/holdfast/tests/realceph/admin"
 )
 
-// TestAPlanIsMadeAnewWhenAnOSDFails: in the middle of a throttled plan an OSD stops for good. The plan waits while copies are made anew,
-// is superseded by one of the cluster as it is then, which a policy approves, and that one ends.
+// TestAPlanIsMadeAnewWhenAnOSDFails permanently stops an OSD during a throttled plan. The plan waits for recovery and is then superseded by
+// a plan for the new cluster state. A policy approves the new plan, which must complete.
 func TestAPlanIsMadeAnewWhenAnOSDFails(t *testing.T) {
 	long.Only(t)
 	ceph := realceph.Own(t, ownDir("failure"), "--osds", "6", "--osd-size", "4GiB", "--no-csi")
@@ -80,21 +80,22 @@ func TestAPlanIsMadeAnewWhenAnOSDFails(t *testing.T) {
 	}
 }
 
-// plans are all of them.
+// plans returns all plans, including finished ones.
 func (c *cluster) plans(client *coordinatorapi.Client) []*coordinatorv1.Plan {
 	c.t.Helper()
 	ctx, cancel := context.WithTimeout(c.t.Context(), time.Minute)
 	defer cancel()
-	list, err := coordinatorapi.Call(ctx, client, func(ctx context.Context, api coordinatorv1.CoordinatorClient, o ...coordinatorapi.CallOption) (*coordinatorv1.ListPlansResponse, error) {
-		return api.ListPlans(ctx, &coordinatorv1.ListPlansRequest{Over: true}, o...)
-	})
+	list, err := coordinatorapi.Call(ctx, client,
+		func(ctx context.Context, api coordinatorv1.CoordinatorClient, o ...coordinatorapi.CallOption) (*coordinatorv1.ListPlansResponse, error) {
+			return api.ListPlans(ctx, &coordinatorv1.ListPlansRequest{Over: true}, o...)
+		})
 	if err != nil {
 		c.t.Fatal(err)
 	}
 	return list.GetPlans()
 }
 
-// stopOSD stops an OSD's process, which nobody starts anew then.
+// stopOSD suspends an OSD's process, so that it is not restarted.
 func stopOSD(t *testing.T, ceph realceph.Cluster, osd int) {
 	t.Helper()
 	pid := pidOf(t, ceph, "osd."+strconv.Itoa(osd))
@@ -104,7 +105,7 @@ func stopOSD(t *testing.T, ceph realceph.Cluster, osd int) {
 	t.Cleanup(func() { _ = syscall.Kill(pid, syscall.SIGCONT) })
 }
 
-// pidOf is that of one of Ceph's daemons.
+// pidOf returns the process ID of a Ceph daemon.
 func pidOf(t *testing.T, ceph realceph.Cluster, name string) int {
 	t.Helper()
 	data, err := os.ReadFile(filepath.Join(ceph.Dir, "run", name+".pid"))

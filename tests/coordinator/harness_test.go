@@ -1,4 +1,4 @@
-// Package coordinator tests coordinators as they run: processes that are killed, stopped, and whose disks hang.
+// Package coordinator tests coordinators as real processes that are killed or suspended, or whose disks hang.
 package coordinator_test
 
 import (
@@ -19,33 +19,35 @@ import (
 	"github.com/holdfast-storage/holdfast/tests/port"
 )
 
-// cluster is coordinators of the test's own.
+// cluster is a test's own set of coordinators.
 type cluster struct {
 	t       testing.TB
 	dir     string
 	names   []string
 	address map[string]string
-	data    map[string]string // where a member's log lies
-	extra   []string          // more arguments of the members
+	data    map[string]string // the directory of each member's log
+	extra   []string          // additional arguments for the members
 	running map[string]*member
-	network *network // where members are, nil for this machine's own
+	network *network // the members' network; nil means the host's network
 }
 
 const bin = "../../bin"
 
-// limit is for what takes seconds: tests are to name what hangs before all of them are ended.
+// limit is the timeout for operations that take seconds. It lets a test report what hangs before the whole test run times out.
 const limit = 5 * time.Minute
 
-// start makes a cluster of processes. data may say where members keep their logs.
+// start starts a cluster of processes. data optionally specifies the members' log directories.
 func start(t testing.TB, size int, data map[string]string, extra ...string) *cluster {
 	t.Helper()
 	return startIn(t, nil, size, data, extra...)
 }
 
-// startIn makes it in a network of the test's own.
+// startIn is like start, but uses a test's own network.
 func startIn(t testing.TB, n *network, size int, data map[string]string, extra ...string) *cluster {
 	t.Helper()
-	c := &cluster{t: t, dir: t.TempDir(), address: map[string]string{}, data: map[string]string{}, extra: extra, running: map[string]*member{}, network: n}
+	c := &cluster{
+		t: t, dir: t.TempDir(), address: map[string]string{}, data: map[string]string{}, extra: extra, running: map[string]*member{}, network: n,
+	}
 	args := []string{"coordinator", "init", filepath.Join(c.dir, "init")}
 	for i := range size {
 		name := fmt.Sprint("c", i+1)
@@ -72,7 +74,7 @@ func startIn(t testing.TB, n *network, size int, data map[string]string, extra .
 	return c
 }
 
-// holdfast runs the CLI and returns what it printed. One that takes longer than limit waits for something that does not come.
+// holdfast runs the CLI and returns its output. A command that takes longer than limit is considered hung.
 func (c *cluster) holdfast(args ...string) string {
 	c.t.Helper()
 	ctx, cancel := context.WithTimeout(c.t.Context(), limit)
@@ -84,7 +86,7 @@ func (c *cluster) holdfast(args ...string) string {
 	return string(out)
 }
 
-// asAdmin runs the CLI as a person who may do all.
+// asAdmin runs the CLI with the administrator's certificate.
 func (c *cluster) asAdmin(args ...string) string {
 	c.t.Helper()
 	return c.holdfast(append(args, "--certs", c.certs("admin"))...)
@@ -92,7 +94,7 @@ func (c *cluster) asAdmin(args ...string) string {
 
 func (c *cluster) certs(name string) string { return filepath.Join(c.dir, "init", name) }
 
-// issue makes a certificate and opens it.
+// issue creates a certificate and opens it.
 func (c *cluster) issue(role, name string) *certs.Store {
 	c.t.Helper()
 	c.holdfast("coordinator", "certificate", c.certs(role+"-"+name), "--ca", c.certs("ca"), "--role", role, "--name", name)
@@ -129,7 +131,9 @@ func (c *cluster) process(name string) (*exec.Cmd, error) {
 		return nil, err
 	}
 	defer log.Close()
-	args := []string{"coordinator", "--certs", c.certs(name), "--dir", c.data[name], "--address", c.address[name], "--members", strings.Join(members, ",")}
+	args := []string{
+		"coordinator", "--certs", c.certs(name), "--dir", c.data[name], "--address", c.address[name], "--members", strings.Join(members, ","),
+	}
 	args = append([]string{filepath.Join(bin, "holdfastd")}, append(args, c.extra...)...)
 	args = append(c.network.within(name), args...)
 	cmd := exec.Command(args[0], args[1:]...)
@@ -139,7 +143,7 @@ func (c *cluster) process(name string) (*exec.Cmd, error) {
 
 func (c *cluster) signal(name string, s syscall.Signal) { c.running[name].signal(s) }
 
-// end ends a member's process for good and waits for that.
+// end stops a member's process permanently and waits for it to exit.
 func (c *cluster) end(name string, s syscall.Signal) {
 	m := c.running[name]
 	m.leave()
@@ -148,7 +152,7 @@ func (c *cluster) end(name string, s syscall.Signal) {
 	delete(c.running, name)
 }
 
-// client talks to all members as somebody.
+// client returns a client for all members that uses the given certificate.
 func (c *cluster) client(store *certs.Store) *coordinatorapi.Client {
 	var addresses []string
 	for _, name := range c.names {
@@ -159,7 +163,8 @@ func (c *cluster) client(store *certs.Store) *coordinatorapi.Client {
 	return client
 }
 
-// leader asks members, but those left out, who leads, until one is named that is not left out.
+// leader polls the members until one of them reports a leader. The optional names exclude members, which are neither polled nor accepted as
+// the leader.
 func (c *cluster) leader(client *coordinatorapi.Client, but ...string) string {
 	c.t.Helper()
 	for end := time.Now().Add(time.Minute); time.Now().Before(end); time.Sleep(50 * time.Millisecond) {
@@ -195,17 +200,22 @@ func (c *cluster) logs() string {
 // set writes a policy whose spec is a number.
 func set(ctx context.Context, client *coordinatorapi.Client, name string, value int) error {
 	key := fmt.Sprintf("%s=%d", name, value)
-	_, err := coordinatorapi.Call(ctx, client, func(ctx context.Context, api coordinatorv1.CoordinatorClient, o ...coordinatorapi.CallOption) (*coordinatorv1.Policy, error) {
-		return api.SetPolicy(ctx, &coordinatorv1.SetPolicyRequest{Key: key, Policy: &coordinatorv1.Policy{Name: name, Spec: fmt.Append(nil, value)}}, o...)
-	})
+	_, err := coordinatorapi.Call(ctx, client,
+		func(ctx context.Context, api coordinatorv1.CoordinatorClient, o ...coordinatorapi.CallOption) (*coordinatorv1.Policy, error) {
+			return api.SetPolicy(ctx, &coordinatorv1.SetPolicyRequest{
+				Key: key, Policy: &coordinatorv1.Policy{Name: name, Spec: fmt.Append(nil, value)},
+			}, o...)
+		})
 	return err
 }
 
-// get reads policies' numbers.
+// get reads the numbers of all policies.
 func get(ctx context.Context, client *coordinatorapi.Client) (map[string]int, error) {
-	list, err := coordinatorapi.Call(ctx, client, func(ctx context.Context, api coordinatorv1.CoordinatorClient, o ...coordinatorapi.CallOption) (*coordinatorv1.ListPoliciesResponse, error) {
-		return api.ListPolicies(ctx, &coordinatorv1.ListPoliciesRequest{}, o...)
-	})
+	list, err := coordinatorapi.Call(ctx, client,
+		func(ctx context.Context, api coordinatorv1.CoordinatorClient,
+			o ...coordinatorapi.CallOption) (*coordinatorv1.ListPoliciesResponse, error) {
+			return api.ListPolicies(ctx, &coordinatorv1.ListPoliciesRequest{}, o...)
+		})
 	values := map[string]int{}
 	for _, p := range list.GetPolicies() {
 		var n int

@@ -27,7 +27,7 @@ func (h *history) add(o porcupine.Operation) {
 	h.list = append(h.list, o)
 }
 
-// partition parts a history by what its operations are about.
+// partition splits a history by the subject of its operations.
 func partition[K cmp.Ordered](history []porcupine.Operation, about func(input any) K) (list [][]porcupine.Operation) {
 	parts := map[K][]porcupine.Operation{}
 	for _, o := range history {
@@ -39,7 +39,7 @@ func partition[K cmp.Ordered](history []porcupine.Operation, about func(input an
 	return list
 }
 
-// explained holds a history against a model, and tells the shortest part of it that the model surely cannot explain.
+// explained checks a history against a model. On failure it reports the shortest partition that is definitely illegal.
 func (h *history) explained(t *testing.T, model porcupine.Model) bool {
 	t.Helper()
 	since := time.Now()
@@ -60,7 +60,7 @@ func (h *history) explained(t *testing.T, model porcupine.Model) bool {
 	return false
 }
 
-// told is the last operations, in the order in which they were begun.
+// told formats the last operations of a history, ordered by start time.
 func told(model porcupine.Model, part []porcupine.Operation) string {
 	const most = 200
 	part = slices.SortedFunc(slices.Values(part), func(a, b porcupine.Operation) int { return cmp.Compare(a.Call, b.Call) })
@@ -71,7 +71,7 @@ func told(model porcupine.Model, part []porcupine.Operation) string {
 	return text.String()
 }
 
-// spanOf says from when to when an operation was under way.
+// spanOf formats an operation's start and end time.
 func spanOf(o porcupine.Operation) string {
 	end := "..."
 	if o.Return < math.MaxInt64 {

@@ -17,7 +17,8 @@ import (
 func TestProcessesJoinWithTokens(t *testing.T) {
 	c := start(t, 3, nil)
 	admin := c.certs("admin")
-	if out, err := exec.CommandContext(t.Context(), filepath.Join(bin, "holdfast"), "coordinator", "token", "create", "--name", "n7", "--certs", admin).CombinedOutput(); err == nil || !strings.Contains(string(out), "--ca") {
+	if out, err := exec.CommandContext(t.Context(), filepath.Join(bin, "holdfast"), "coordinator", "token", "create", "--name", "n7",
+		"--certs", admin).CombinedOutput(); err == nil || !strings.Contains(string(out), "--ca") {
 		t.Fatalf("a token without the CA's key: %v: %s", err, out)
 	}
 	c.extra = []string{"--ca", c.certs("ca")}
@@ -35,7 +36,8 @@ func TestProcessesJoinWithTokens(t *testing.T) {
 	}
 	home := t.TempDir()
 	agent := func(token, certs string) *exec.Cmd {
-		return exec.CommandContext(t.Context(), filepath.Join(bin, "holdfastd"), "agent", "--data-dir", home, "--node-id", "n7", "--metrics-listen", "127.0.0.1:0", "--join", token, "--certs", filepath.Join(home, certs))
+		return exec.CommandContext(t.Context(), filepath.Join(bin, "holdfastd"), "agent", "--data-dir", home, "--node-id", "n7",
+			"--metrics-listen", "127.0.0.1:0", "--join", token, "--certs", filepath.Join(home, certs))
 	}
 	first := token("--role", "agent", "--name", "n7", "--ttl", "1h")
 	joined := agent(first, "certs")
@@ -80,15 +82,17 @@ func TestProcessesJoinWithTokens(t *testing.T) {
 	if out, err := agent(late, "late").CombinedOutput(); err == nil || !strings.Contains(string(out), "expired") {
 		t.Errorf("a token that has expired: %v: %s", err, out)
 	}
-	if out, err := agent(token("--role", "member", "--name", "n7"), "wrong").CombinedOutput(); err == nil || !strings.Contains(string(out), "is for coordinator/n7") {
+	if out, err := agent(token("--role", "member", "--name", "n7"), "wrong").CombinedOutput(); err == nil ||
+		!strings.Contains(string(out), "was issued for coordinator/n7") {
 		t.Errorf("an agent with a member's token: %v: %s", err, out)
 	}
 
 	address, dir := port.Free(t), t.TempDir()
 	ctx, cancel := context.WithCancel(t.Context())
 	defer cancel()
-	member := exec.CommandContext(ctx, filepath.Join(bin, "holdfastd"), "coordinator", "--certs", filepath.Join(dir, "certs"), "--dir", filepath.Join(dir, "log"), "--address", address, "--join", token("--role", "member", "--name", "c4"),
-		"--stall", "1m") // nobody starts it anew when the disk hangs
+	member := exec.CommandContext(ctx, filepath.Join(bin, "holdfastd"), "coordinator", "--certs", filepath.Join(dir, "certs"), "--dir",
+		filepath.Join(dir, "log"), "--address", address, "--join", token("--role", "member", "--name", "c4"),
+		"--stall", "1m") // nothing would restart it after a disk stall
 	if err := member.Start(); err != nil {
 		t.Fatal(err)
 	}
@@ -106,7 +110,7 @@ func TestProcessesJoinWithTokens(t *testing.T) {
 	})
 }
 
-// until waits for something that comes true in the end.
+// until waits for a condition to become true.
 func until(t *testing.T, what string, is func() bool) {
 	t.Helper()
 	for end := time.Now().Add(time.Minute); !is(); time.Sleep(100 * time.Millisecond) {

@@ -18,7 +18,7 @@ import (
 	"github.com/holdfast-storage/holdfast/pkg/rpc/coordinatorapi"
 )
 
-// An operation on one register: a policy whose spec is a number. 0 is no policy.
+// input is an operation on one register. A register is a policy whose spec is a number; 0 means that the policy does not exist.
 type input struct {
 	register string
 	write    bool
@@ -44,7 +44,7 @@ var registers = porcupine.Model{
 	DescribeOperation: func(in, out any) string { return fmt.Sprint(in, " ", out) },
 }
 
-// faults hurt members, one after the other.
+// faults injects faults into members, one at a time.
 type faults struct {
 	*cluster
 
@@ -57,7 +57,7 @@ func (f *faults) some(least, most int) time.Duration {
 	return time.Duration(least+f.random.IntN(most-least)) * time.Millisecond
 }
 
-// next hurts a member, the leader every other time, and heals it.
+// next injects a fault into a member and then repairs the fault. Half of the time it picks the leader.
 func (f *faults) next(admin *coordinatorapi.Client) {
 	victim := f.names[f.random.IntN(len(f.names))]
 	if f.random.IntN(2) == 0 {
@@ -81,7 +81,7 @@ func (f *faults) pause(victim string) {
 	f.signal(victim, syscall.SIGCONT)
 }
 
-// cutOff parts a member from the others in both directions, while clients reach it.
+// cutOff partitions a member from the others in both directions. Clients can still reach it.
 func (f *faults) cutOff(victim string) {
 	f.count["partition"]++
 	i := slices.Index(f.names, victim)
@@ -100,7 +100,7 @@ func (f *faults) cutOff(victim string) {
 	}
 }
 
-// cutOneWay drops what a member sends to one other.
+// cutOneWay drops the packets that a member sends to one other member.
 func (f *faults) cutOneWay(victim string) {
 	f.count["one-way partition"]++
 	i := slices.Index(f.names, victim)
@@ -110,7 +110,7 @@ func (f *faults) cutOneWay(victim string) {
 	f.network.join(f.t, i, j)
 }
 
-// stall lets a member's disk hang. A process that sees that ends itself, and is started again.
+// stall hangs a member's disk. A process that detects the stall exits and is restarted.
 func (f *faults) stall(victim string) {
 	f.count["disk stall"]++
 	life := f.running[victim].life()
@@ -120,13 +120,13 @@ func (f *faults) stall(victim string) {
 	select {
 	case <-life.ended:
 		f.count["ended by itself"]++
-	case <-time.After(time.Second): // it noticed too late, or not at all
+	case <-time.After(time.Second): // the process noticed the stall too late, or not at all
 		f.end(victim, syscall.SIGKILL)
 		f.run(victim)
 	}
 }
 
-// rounds is how many faults there are.
+// rounds returns the number of faults to inject.
 func rounds() int {
 	if n, err := strconv.Atoi(os.Getenv("HOLDFAST_FAULTS")); err == nil {
 		return n
@@ -134,8 +134,8 @@ func rounds() int {
 	return 8
 }
 
-// TestHistoriesUnderFaultsAreLinearizable lets clients write and read policies, people approve plans and agents carry them out, while members
-// are killed, stopped, cut off from each other, and their disks hang. What was not answered may have been done or not.
+// TestHistoriesUnderFaultsAreLinearizable kills, suspends and partitions members, and makes their disks hang. Meanwhile clients write and
+// read policies, users approve plans, and agents run those plans. An operation without a response may or may not have taken effect.
 func TestHistoriesUnderFaultsAreLinearizable(t *testing.T) {
 	seed := uint64(time.Now().UnixNano())
 	if n, err := strconv.ParseUint(os.Getenv("HOLDFAST_FAULT_SEED"), 10, 64); err == nil {

@@ -14,25 +14,27 @@ import (
 	"github.com/holdfast-storage/holdfast/pkg/storage"
 )
 
-// once calls the leader once, so that what was sent can be done once at most. Any member may say who leads: who led may hang.
-// call is when it was sent, below 0 if it was not.
-func once[T any](ctx context.Context, s *someone, f func(context.Context, v1.CoordinatorClient) (T, error)) (answer T, call int64, err error) {
+// once calls the leader a single time, so that the request takes effect at most once. It asks a random member which member is the leader,
+// because the previous leader may hang. It also returns the time when the request was sent, which is negative if nothing was sent.
+func once[T any](
+	ctx context.Context, s *someone, f func(context.Context, v1.CoordinatorClient) (T, error),
+) (response T, call int64, err error) {
 	status, err := callAt(ctx, s, s.member(), aLook, func(ctx context.Context, api v1.CoordinatorClient) (*v1.Status, error) {
 		return api.GetStatus(ctx, &v1.GetStatusRequest{})
 	})
 	leader := status.GetLeader().GetAddress()
 	if err != nil || leader == "" {
-		return answer, -1, err
+		return response, -1, err
 	}
 	call = s.now()
-	answer, err = callAt(ctx, s, leader, patience, f)
-	return answer, call, err
+	response, err = callAt(ctx, s, leader, patience, f)
+	return response, call, err
 }
 
-// leaseOfALife outlasts the test: time decides nothing then.
+// leaseOfALife outlasts the test, so that lease expiry never affects the outcome.
 const leaseOfALife = 10 * time.Minute
 
-// take asks for the work of a plan. It returns the term and the step to go on with; term 0 for no work.
+// take requests a plan's work from the coordinators. It returns the term and the step to resume at; term 0 means that there is no work.
 func (s *someone) take(ctx context.Context, n int) (term uint64, step int) {
 	w, call, err := once(ctx, s, func(ctx context.Context, api v1.CoordinatorClient) (*v1.Work, error) {
 		return api.TakeWork(ctx, &v1.TakeWorkRequest{Plan: string(s.plans[n]), For: durationpb.New(leaseOfALife)})
@@ -51,7 +53,7 @@ func (s *someone) take(ctx context.Context, n int) (term uint64, step int) {
 	return o.term, now.Step
 }
 
-// reached is how far work that was taken is.
+// reached returns the progress of work that was taken.
 func reached(w *v1.Work) (executor.Status, error) {
 	p, err := plan.Parse(w.GetPlan())
 	if err != nil {
@@ -62,7 +64,7 @@ func reached(w *v1.Work) (executor.Status, error) {
 	return executor.StatusOf(p, records), err
 }
 
-// work is what an agent does, until ctx ends.
+// work acts as an agent until ctx is done.
 func (s *someone) work(ctx context.Context) {
 	for s.wait(ctx, 400) {
 		n := s.pick(s.r)
@@ -72,7 +74,7 @@ func (s *someone) work(ctx context.Context) {
 	}
 }
 
-// carryOut does what is left of a plan, as long as it may. Now and then it stops, or forgets all; and what it said before arrives once more, late.
+// carryOut runs the rest of a plan while it holds the lease. Occasionally it stops the plan, loses its state, or resends an earlier report.
 func (s *someone) carryOut(ctx context.Context, n int, a act) {
 	said := []act{}
 	for ; a.step < stepsOfALife && ctx.Err() == nil; a.step++ {
@@ -95,7 +97,7 @@ func (s *someone) carryOut(ctx context.Context, n int, a act) {
 	}
 }
 
-// tell reports, and again what was not answered, as agents do. It returns whether the work is still the agent's.
+// tell sends a report and, like an agent, retries if there is no response. It returns whether the agent still holds the work.
 func (s *someone) tell(ctx context.Context, n int, a act) bool {
 	data, err := json.Marshal(recordOf(a))
 	for err == nil {
@@ -104,20 +106,22 @@ func (s *someone) tell(ctx context.Context, n int, a act) bool {
 		})
 		o := outcome{unanswered: true}
 		if call >= 0 {
-			o = s.note(a, call, outcome{term: orders.GetLease().GetTerm(), phase: fsm.Phase(orders.GetPhase()), rest: orders.GetRest() != ""}, failed)
+			o = s.note(a, call, outcome{
+				term: orders.GetLease().GetTerm(), phase: fsm.Phase(orders.GetPhase()), rest: orders.GetRest() != "",
+			}, failed)
 		}
 		s.seen(n, o.phase)
-		if !o.unanswered && s.r.IntN(16) > 0 { // else the answer is lost on the way
+		if !o.unanswered && s.r.IntN(16) > 0 { // otherwise simulate a lost response
 			return o.refused == nil && o.term != 0
 		}
 		if s.r.IntN(3) == 0 {
-			return false // it has died
+			return false // simulate the agent's death
 		}
 	}
 	return false
 }
 
-// recordOf is what is told in a report.
+// recordOf returns the record for a report.
 func recordOf(a act) executor.Record {
 	r := executor.Record{Step: a.step, Event: a.event}
 	switch a.event {

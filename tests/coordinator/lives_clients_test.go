@@ -23,7 +23,7 @@ import (
 	v1 "github.com/holdfast-storage/holdfast/pkg/rpc/coordinatorapi/coordinatorv1"
 )
 
-// course is plans for one node, each of a subject of its own, that people and agents go through one after the other.
+// course is a sequence of plans for one node, each with its own subject, that users and agents work through in order.
 type course struct {
 	node  string
 	plans []plan.ID
@@ -32,7 +32,7 @@ type course struct {
 	asked atomic.Int64
 }
 
-// newCourse makes so many plans, whose subjects the coordinators know then.
+// newCourse creates size plans and registers their subjects with the coordinators.
 func newCourse(t *testing.T, node string, size int, agent who) *course {
 	t.Helper()
 	if err := agent.report(); err != nil {
@@ -57,16 +57,17 @@ func newCourse(t *testing.T, node string, size int, agent who) *course {
 			t.Fatal(err)
 		}
 		c.plans, c.data = append(c.plans, p.ID), append(c.data, data)
-		if _, err := ask(agent, func(ctx context.Context, api v1.CoordinatorClient, o ...coordinatorapi.CallOption) (*v1.SetSubjectResponse, error) {
-			return api.SetSubject(ctx, &v1.SetSubjectRequest{Subject: subject + " on " + node, State: state}, o...)
-		}); err != nil {
+		if _, err := ask(agent,
+			func(ctx context.Context, api v1.CoordinatorClient, o ...coordinatorapi.CallOption) (*v1.SetSubjectResponse, error) {
+				return api.SetSubject(ctx, &v1.SetSubjectRequest{Subject: subject + " on " + node, State: state}, o...)
+			}); err != nil {
 			t.Fatal(err)
 		}
 	}
 	return c
 }
 
-// pick is the plan that they are at, now and then the one before it.
+// pick returns the current plan, or occasionally the previous one.
 func (c *course) pick(r *rand.Rand) int {
 	at := int(c.at.Load())
 	if r.IntN(8) == 0 {
@@ -75,43 +76,46 @@ func (c *course) pick(r *rand.Rand) int {
 	return min(max(at, 0), len(c.plans)-1)
 }
 
-// mostDealings is how much is asked of a plan before it is left as it is: what explains a history grows fast with its length.
+// mostDealings is the number of requests after which a plan is left unfinished, because the cost of checking a history grows quickly with
+// its length.
 const mostDealings = 300
 
-// seen goes on when a plan is completed, or enough was asked of it.
+// seen advances to the next plan when a plan is completed or has had enough requests.
 func (c *course) seen(plan int, phase fsm.Phase) {
 	if enough := c.asked.Add(1)%mostDealings == 0; phase == fsm.Completed || enough {
 		c.at.CompareAndSwap(int64(plan), int64(plan)+1)
 	}
 }
 
-// someone is a client whose dealings with a course's plans are noted.
+// someone is a client whose operations on a course's plans are recorded.
 type someone struct {
 	*history
 	*course
 
-	name    string // as the coordinators know it
+	name    string // the client's name as the coordinators know it
 	id      int
 	client  *coordinatorapi.Client
 	members []string // their addresses
 	r       *rand.Rand
 	calls   int
-	deal    func(context.Context) // what it does until the context ends
+	deal    func(context.Context) // what the client does until the context is done
 }
 
-// Patience is for one call. A member that stands still is not waited for long by who only looks, and is looked at when it goes on.
+// Timeouts for one call. Status queries use the short timeout, so that they do not wait long for a stalled member, and reach that member
+// soon after it resumes.
 const (
 	patience = 3 * time.Second
 	aLook    = patience / 6
 )
 
-// answered are the classes of refusals that come from the log; all other errors leave open what was done.
+// answered lists the error classes that mean that a request was definitely refused, because they result from applying the Raft log. After
+// any other error the outcome is unknown.
 var answered = []error{fault.NotFound, fault.Precondition, fault.Aborted, fault.Invalid, fault.Denied, fault.Exists}
 
-// member is the address of any of the coordinators.
+// member returns the address of a random coordinator.
 func (s *someone) member() string { return s.members[s.r.IntN(len(s.members))] }
 
-// note writes an operation down that was begun then. What is not answered may be done at any time later.
+// note records an operation; the `call` argument is its start time. An operation without a response may take effect at any later time.
 func (s *someone) note(a act, call int64, o outcome, err error) outcome {
 	op := porcupine.Operation{ClientId: s.id, Input: a, Call: call, Return: s.now()}
 	if err != nil {
@@ -129,7 +133,7 @@ func (s *someone) note(a act, call int64, o outcome, err error) outcome {
 	return o
 }
 
-// wait waits for less than so many milliseconds, and reports whether ctx goes on.
+// wait sleeps for a random time below the given number of milliseconds, and reports whether ctx is still active.
 func (s *someone) wait(ctx context.Context, most int) bool {
 	select {
 	case <-ctx.Done():
@@ -139,21 +143,23 @@ func (s *someone) wait(ctx context.Context, most int) bool {
 	}
 }
 
-// callAt calls one member, whether it leads or not.
-func callAt[T any](ctx context.Context, s *someone, address string, within time.Duration, f func(context.Context, v1.CoordinatorClient) (T, error)) (answer T, err error) {
+// callAt calls one member, whether or not that member is the leader.
+func callAt[T any](
+	ctx context.Context, s *someone, address string, within time.Duration, f func(context.Context, v1.CoordinatorClient) (T, error),
+) (response T, err error) {
 	ctx, cancel := context.WithTimeout(ctx, within)
 	defer cancel()
 	api, err := s.client.At(address)
 	if err == nil {
-		answer, err = f(ctx, api)
+		response, err = f(ctx, api)
 	}
-	return answer, fault.FromStatus(err)
+	return response, fault.FromStatus(err)
 }
 
-// dealers are all who have to do with the plans.
+// dealers are all clients that operate on the plans.
 type dealers []*someone
 
-// dealers are two people, and two agents of each of two nodes: the one takes the other for dead.
+// dealers returns two users and two agents for each of two nodes. Each agent assumes that the other is dead.
 func (c *cluster) dealers(t *testing.T, h *history, seed uint64) (all dealers) {
 	t.Helper()
 	for _, node := range []string{"n1", "n2"} {
@@ -185,14 +191,14 @@ func (all dealers) lookBack(t *testing.T) {
 		gone := int(s.course.at.Load())
 		t.Logf("%d plans of %s are gone through", gone, s.node)
 		for n := range min(gone+1, len(s.plans)) {
-			for _, member := range s.members { // one of them leads
+			for _, member := range s.members { // one of the members is the leader
 				s.read(t.Context(), n, member)
 			}
 		}
 	}
 }
 
-// done counts what was done of each verb, by answers that were heard.
+// done counts the operations of each verb that are known to have succeeded.
 func (h *history) done() map[verb]int {
 	count := map[verb]int{}
 	for _, op := range h.list {

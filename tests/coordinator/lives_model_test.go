@@ -12,10 +12,10 @@ import (
 	"github.com/holdfast-storage/holdfast/pkg/fault"
 )
 
-// said is an operation of a history in which one comes after the other.
+// said returns an operation for a sequential history.
 func said(a act, o outcome) porcupine.Operation { return porcupine.Operation{Input: a, Output: o} }
 
-// TestTheModelOfAPlanExplainsNoFault gives the model histories that coordinators must not have.
+// TestTheModelOfAPlanExplainsNoFault gives the model histories that coordinators must never produce.
 func TestTheModelOfAPlanExplainsNoFault(t *testing.T) {
 	read := act{verb: reads}
 	proposed := sight{phase: fsm.Proposed, by: "p", run: executor.Waiting}
@@ -39,20 +39,37 @@ func TestTheModelOfAPlanExplainsNoFault(t *testing.T) {
 		then []porcupine.Operation
 		want porcupine.CheckResult
 	}{
-		"what is so":                          {[]porcupine.Operation{said(read, outcome{saw: running}), said(report(7, 0, executor.StepVerified), heard(7)), said(read, outcome{saw: second})}, porcupine.Ok},
-		"an approval that is lost":            {[]porcupine.Operation{said(read, outcome{saw: proposed})}, porcupine.Illegal},
-		"an approval by somebody else":        {[]porcupine.Operation{said(read, outcome{saw: sight{phase: fsm.Running, by: "p", approvedBy: "q", run: executor.Running}})}, porcupine.Illegal},
-		"a plan that is lost":                 {[]porcupine.Operation{said(read, outcome{})}, porcupine.Illegal},
-		"a report of a stale term":            {[]porcupine.Operation{again, said(report(7, 0, executor.StepVerified), heard(9))}, porcupine.Illegal},
-		"a stale term that is refused":        {[]porcupine.Operation{again, said(report(7, 0, executor.StepVerified), outcome{refused: fault.Aborted})}, porcupine.Ok},
-		"a good term that is refused":         {[]porcupine.Operation{said(report(7, 0, executor.StepVerified), outcome{refused: fault.Aborted})}, porcupine.Illegal},
-		"a term made stale by nobody knows":   {[]porcupine.Operation{lost, said(report(7, 0, executor.StepVerified), outcome{refused: fault.Aborted})}, porcupine.Ok},
-		"a term that was given before":        {[]porcupine.Operation{again, said(act{verb: takes}, outcome{term: 8, saw: sight{run: executor.Running}})}, porcupine.Illegal},
-		"a step that goes back":               {[]porcupine.Operation{said(report(7, 0, executor.StepVerified), heard(7)), said(read, outcome{saw: second}), said(read, outcome{saw: running})}, porcupine.Illegal},
-		"work that begins at an earlier step": {[]porcupine.Operation{said(report(7, 0, executor.StepVerified), heard(7)), again}, porcupine.Illegal},
-		"a step that nobody told of":          {[]porcupine.Operation{said(read, outcome{saw: second})}, porcupine.Illegal},
-		"a pause that is forgotten":           {[]porcupine.Operation{said(act{who: "q", verb: pauses}, outcome{}), said(read, outcome{saw: running})}, porcupine.Illegal},
-		"work on a plan that is paused":       {[]porcupine.Operation{said(act{who: "q", verb: pauses}, outcome{}), again}, porcupine.Illegal},
+		"what is so": {[]porcupine.Operation{
+			said(read, outcome{saw: running}), said(report(7, 0, executor.StepVerified), heard(7)), said(read, outcome{saw: second}),
+		}, porcupine.Ok},
+		"an approval that is lost": {[]porcupine.Operation{said(read, outcome{saw: proposed})}, porcupine.Illegal},
+		"an approval by somebody else": {[]porcupine.Operation{
+			said(read, outcome{saw: sight{phase: fsm.Running, by: "p", approvedBy: "q", run: executor.Running}}),
+		}, porcupine.Illegal},
+		"a plan that is lost": {[]porcupine.Operation{said(read, outcome{})}, porcupine.Illegal},
+		"a report of a stale term": {[]porcupine.Operation{again, said(report(7, 0, executor.StepVerified), heard(9))},
+			porcupine.Illegal},
+		"a stale term that is refused": {[]porcupine.Operation{
+			again, said(report(7, 0, executor.StepVerified), outcome{refused: fault.Aborted}),
+		}, porcupine.Ok},
+		"a good term that is refused": {[]porcupine.Operation{said(report(7, 0, executor.StepVerified), outcome{refused: fault.Aborted})},
+			porcupine.Illegal},
+		"a term made stale by nobody knows": {[]porcupine.Operation{
+			lost, said(report(7, 0, executor.StepVerified), outcome{refused: fault.Aborted}),
+		}, porcupine.Ok},
+		"a term that was given before": {[]porcupine.Operation{
+			again, said(act{verb: takes}, outcome{term: 8, saw: sight{run: executor.Running}}),
+		}, porcupine.Illegal},
+		"a step that goes back": {[]porcupine.Operation{
+			said(report(7, 0, executor.StepVerified), heard(7)), said(read, outcome{saw: second}), said(read, outcome{saw: running}),
+		}, porcupine.Illegal},
+		"work that begins at an earlier step": {[]porcupine.Operation{said(report(7, 0, executor.StepVerified), heard(7)), again},
+			porcupine.Illegal},
+		"a step that nobody told of": {[]porcupine.Operation{said(read, outcome{saw: second})}, porcupine.Illegal},
+		"a pause that is forgotten": {[]porcupine.Operation{
+			said(act{who: "q", verb: pauses}, outcome{}), said(read, outcome{saw: running}),
+		}, porcupine.Illegal},
+		"work on a plan that is paused": {[]porcupine.Operation{said(act{who: "q", verb: pauses}, outcome{}), again}, porcupine.Illegal},
 	} {
 		t.Run(name, func(t *testing.T) {
 			history := slices.Concat(begin, each.then)

@@ -13,18 +13,20 @@ import (
 	v1 "github.com/holdfast-storage/holdfast/pkg/rpc/coordinatorapi/coordinatorv1"
 )
 
-// ask does what a person asks for, by its key once however often it is sent. The answer shows the plan a moment later.
+// ask sends a user's request. An idempotency key makes the request take effect only once, however often it is sent. The response shows the
+// plan's state from a moment after the request took effect.
 func (s *someone) ask(ctx context.Context, v verb, n int) {
 	ctx, cancel := context.WithTimeout(ctx, patience)
 	defer cancel()
 	s.calls++
 	a, key, call := act{who: s.name, verb: v, plan: s.plans[n]}, fmt.Sprint("call ", s.calls), s.now()
-	m, err := coordinatorapi.Call(ctx, s.client, func(ctx context.Context, api v1.CoordinatorClient, o ...coordinatorapi.CallOption) (*v1.Plan, error) {
-		if v == proposes {
-			return api.ProposePlan(ctx, &v1.ProposePlanRequest{Plan: s.data[n], Node: s.node, Key: key}, o...)
-		}
-		return api.ChangePlan(ctx, &v1.ChangePlanRequest{Id: string(a.plan), Verb: verbs[v], Token: string(a.plan), Key: key}, o...)
-	})
+	m, err := coordinatorapi.Call(ctx, s.client,
+		func(ctx context.Context, api v1.CoordinatorClient, o ...coordinatorapi.CallOption) (*v1.Plan, error) {
+			if v == proposes {
+				return api.ProposePlan(ctx, &v1.ProposePlanRequest{Plan: s.data[n], Node: s.node, Key: key}, o...)
+			}
+			return api.ChangePlan(ctx, &v1.ChangePlanRequest{Id: string(a.plan), Verb: verbs[v], Token: string(a.plan), Key: key}, o...)
+		})
 	if s.note(a, call, outcome{}, err); err == nil {
 		s.saw(n, call, m)
 	}
@@ -35,8 +37,8 @@ var verbs = map[verb]v1.ChangePlanRequest_Verb{
 	resumes: v1.ChangePlanRequest_VERB_RESUME, cancels: v1.ChangePlanRequest_VERB_CANCEL,
 }
 
-// read looks at a plan through a member: one that led, and does not know that it leads no more, must not answer. A look that is not
-// answered says nothing.
+// read reads a plan through a member. A leader that has been deposed but does not know it yet must not respond. A read without a response
+// is not recorded.
 func (s *someone) read(ctx context.Context, n int, member string) {
 	call := s.now()
 	m, err := callAt(ctx, s, member, aLook, func(ctx context.Context, api v1.CoordinatorClient) (*v1.Plan, error) {
@@ -55,12 +57,15 @@ func (s *someone) saw(n int, call int64, m *v1.Plan) {
 	if err := json.Unmarshal(m.GetStatus(), &status); err != nil {
 		status.Error = err.Error()
 	}
-	saw := sight{fsm.Phase(m.GetPhase()), m.GetProposedBy(), m.GetApprovedBy(), m.GetPausedBy(), m.GetCancelling(), status.Step, status.Phase, int64(status.Progress.Done)}
+	saw := sight{
+		fsm.Phase(m.GetPhase()), m.GetProposedBy(), m.GetApprovedBy(), m.GetPausedBy(), m.GetCancelling(), status.Step, status.Phase,
+		int64(status.Progress.Done),
+	}
 	s.note(act{who: s.name, verb: reads, plan: s.plans[n]}, call, outcome{saw: saw}, nil)
 	s.seen(n, saw.phase)
 }
 
-// decide is what people do, until ctx ends: most of it lets plans go on.
+// decide acts as a user until ctx is done. Most of its requests advance the plans.
 func (s *someone) decide(ctx context.Context) {
 	all := []verb{proposes, proposes, approves, approves, approves, resumes, resumes, resumes, pauses, cancels}
 	for s.wait(ctx, 40) {

@@ -13,13 +13,13 @@ import (
 	"github.com/holdfast-storage/holdfast/pkg/plan"
 )
 
-// sight is what a reader sees of a plan; the zero value: there is none.
+// sight is a reader's view of a plan. The zero value means that the plan does not exist.
 type sight struct {
 	phase                    fsm.Phase
 	by, approvedBy, pausedBy string
 	cancelling               bool
-	step                     int            // the first that is not verified, from 0
-	run                      executor.Phase // of the last record
+	step                     int            // the first unverified step, from 0
+	run                      executor.Phase // the phase of the last record
 	done                     int64          // progress of the step
 }
 
@@ -27,23 +27,24 @@ func (s sight) String() string {
 	if s.phase == "" {
 		return "there is none"
 	}
-	return fmt.Sprintf("%s of %s, approved by %q, paused by %q, cancelling %t, step %d %s at %d", s.phase, s.by, s.approvedBy, s.pausedBy, s.cancelling, s.step, s.run, s.done)
+	return fmt.Sprintf("%s of %s, approved by %q, paused by %q, cancelling %t, step %d %s at %d",
+		s.phase, s.by, s.approvedBy, s.pausedBy, s.cancelling, s.step, s.run, s.done)
 }
 
-// life is the model of one plan for a node: what is seen of it, and who may work on it. Leases do not run out in it.
+// life models one plan for a node: its visible state, and who may work on it. Leases never expire in the model.
 type life struct {
 	sight
 
-	touched bool   // a step was begun
-	begun   bool   // that is the one it is at
-	lease   uint64 // the term that counts, 0 for none
-	newest  uint64 // the largest that was told to anybody
+	touched bool   // a step has started
+	begun   bool   // the current step has started
+	lease   uint64 // the valid term, 0 for none
+	newest  uint64 // the highest term returned to any client
 }
 
-// unheard is the term of a lease that was given in an answer that nobody got.
+// unheard stands for the unknown term of a lease that was granted, but whose response never reached the agent.
 const unheard = math.MaxUint64
 
-// stepsOfALife is how many steps the plans have.
+// stepsOfALife is the number of steps in each plan.
 const stepsOfALife = 3
 
 type verb string
@@ -59,13 +60,13 @@ const (
 	reads    verb = "reads"
 )
 
-// act is what somebody asks of a plan.
+// act is a client's request about a plan.
 type act struct {
 	who  string
 	verb verb
 	plan plan.ID
 
-	// Of a report.
+	// These fields are set only for a report.
 	term  uint64
 	step  int
 	event executor.Event
@@ -79,17 +80,17 @@ func (a act) String() string {
 	return fmt.Sprintf("%s %s %s", a.who, a.verb, a.plan)
 }
 
-// outcome is the answer.
+// outcome is the response to an act.
 type outcome struct {
-	unanswered bool // it may have been done, may be done later, or never
+	unanswered bool // the request may have taken effect, may do so later, or never will
 	refused    error
-	saw        sight     // of a read, and of work that was taken
-	term       uint64    // of the lease that counts after it, 0 for none
-	phase      fsm.Phase // of a report
-	rest       bool      // no further step may be begun
+	saw        sight     // for a read or a request for work
+	term       uint64    // the term of the lease that is valid afterwards; 0 for none
+	phase      fsm.Phase // for a report
+	rest       bool      // no further step may start
 }
 
-// describe says an operation to a person.
+// describe formats an operation for humans.
 func describe(in, out any) string {
 	a, _ := in.(act)
 	o, _ := out.(outcome)
@@ -109,7 +110,7 @@ func describe(in, out any) string {
 	}
 }
 
-// lives is the model: what is answered about a plan follows from what was done to it before.
+// lives is the model that histories are checked against. Each response about a plan must follow from the earlier operations on that plan.
 var lives = porcupine.Model{
 	Partition: func(history []porcupine.Operation) [][]porcupine.Operation {
 		return partition(history, func(in any) plan.ID {
@@ -127,7 +128,7 @@ var lives = porcupine.Model{
 	DescribeOperation: describe,
 }
 
-// explains reports whether an act can have had that outcome now, and what the plan is like after it.
+// explains reports whether an act can have this outcome in the current state, and returns the next state.
 func (l life) explains(a act, o outcome) (bool, life) {
 	if a.verb == reads {
 		return o.saw == l.sight, l
@@ -149,7 +150,7 @@ func (l life) explains(a act, o outcome) (bool, life) {
 	}
 }
 
-// after is what an act makes of the plan, and the class of its refusal.
+// after returns the plan's state after an act, and the error class if the act is refused.
 func (l life) after(a act) (life, error) {
 	switch {
 	case a.verb == proposes:
@@ -177,12 +178,13 @@ func (l life) after(a act) (life, error) {
 	}
 }
 
-// held reports whether the plan may go on some time.
+// held reports whether the plan may still continue at some point.
 func (l life) held() bool {
 	return l.phase == fsm.Approved || l.phase == fsm.Running || l.phase == fsm.Stopped || l.phase == fsm.Cancelled && l.touched
 }
 
-// proposed begins a life: also that of a plan that was cancelled before anything was done. The subject of one that is completed is another since.
+// proposed applies a proposal to the model. It resets the state if the plan is new, or was cancelled before any step started. It refuses a
+// completed plan, because the plan's subject has changed since the plan was created.
 func (l life) proposed(who string) (life, error) {
 	switch {
 	case l.phase == fsm.Completed:
@@ -236,7 +238,7 @@ func (l life) ended(phase fsm.Phase) life {
 	return l
 }
 
-// taken gives the work to whoever asks: a lease that was given before counts no more.
+// taken grants the work to any caller and invalidates the previous lease.
 func (l life) taken() (life, error) {
 	if l.cancelling && l.lease == 0 {
 		l = l.ended(fsm.Cancelled)
@@ -248,7 +250,7 @@ func (l life) taken() (life, error) {
 	return l, nil
 }
 
-// told takes a report. What is told of a step that is verified changes nothing of the step.
+// told applies a report. A report about an already verified step does not change that step.
 func (l life) told(a act) (life, error) {
 	switch {
 	case l.lease != a.term:
@@ -266,7 +268,7 @@ func (l life) told(a act) (life, error) {
 	case l.step == stepsOfALife:
 		l = l.ended(fsm.Completed)
 		l.run = executor.Succeeded
-	case l.begun: // a late word of an earlier step ends nothing
+	case l.begun: // a late report for an earlier step does not end the lease
 	case l.cancelling:
 		l = l.ended(fsm.Cancelled)
 	case l.pausedBy != "":

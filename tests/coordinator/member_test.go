@@ -10,8 +10,8 @@ import (
 // hung is the exit status of a coordinator whose disk hung.
 const hung = 3
 
-// member is a coordinator that runs. As by a service manager its process is started anew when it has ended itself because its disk hung: a busy
-// machine's disk may do so at any time.
+// member is a running coordinator. Like a service manager, it restarts the process if the process exits because its disk hung, which can
+// happen at any time on a busy machine.
 type member struct {
 	t     testing.TB
 	name  string
@@ -19,17 +19,17 @@ type member struct {
 
 	mu    sync.Mutex
 	now   *process
-	alone bool // it is not started anew
+	alone bool // do not restart the process
 }
 
-// process is one life of a member.
+// process is one run of a member.
 type process struct {
 	*exec.Cmd
 
-	ended chan struct{} // closed when it has
+	ended chan struct{} // closed when the process has exited
 }
 
-// begin starts the member's process and looks after it.
+// begin starts the member's process and supervises it.
 func (m *member) begin() error {
 	m.mu.Lock()
 	defer m.mu.Unlock()
@@ -44,7 +44,7 @@ func (m *member) begin() error {
 	m.now = p
 	go func() {
 		defer close(p.ended)
-		_ = p.Wait() // its exit status says all
+		_ = p.Wait() // the exit status is checked below
 		switch p.ProcessState.ExitCode() {
 		case -1, 0: // by a signal
 		case hung:
@@ -59,14 +59,14 @@ func (m *member) begin() error {
 	return nil
 }
 
-// life is the process that runs now.
+// life returns the current process.
 func (m *member) life() *process {
 	m.mu.Lock()
 	defer m.mu.Unlock()
 	return m.now
 }
 
-// leave says that it is not to be started anew.
+// leave disables restarts.
 func (m *member) leave() {
 	m.mu.Lock()
 	defer m.mu.Unlock()

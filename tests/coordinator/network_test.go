@@ -7,10 +7,10 @@ import (
 	"testing"
 )
 
-// network is a bridge with a namespace for each member, so that they can be cut off from each other while clients reach all of them.
+// network is a bridge with a namespace for each member, so that members can be partitioned from each other while clients reach all of them.
 type network struct{ id int }
 
-// newNetwork makes one for so many members, c1 and so on.
+// newNetwork creates a network for size members, named c1 and so on.
 func newNetwork(t *testing.T, size int) *network {
 	t.Helper()
 	if os.Getuid() != 0 {
@@ -27,7 +27,8 @@ func newNetwork(t *testing.T, size int) *network {
 	run(t, "ip", "link", "set", n.bridge(), "up")
 	for i := range size {
 		space, outer := n.space(fmt.Sprint("c", i+1)), fmt.Sprintf("hfv%d-%d", n.id, i+1)
-		_ = exec.Command("ip", "netns", "del", space).Run() // a restart left its name: who has the bridge has the number
+		// A reboot may have left the namespace's name behind. No other run uses it, because the bridge reserves the network's number.
+		_ = exec.Command("ip", "netns", "del", space).Run()
 		run(t, "ip", "netns", "add", space)
 		run(t, "ip", "link", "add", outer, "type", "veth", "peer", "name", "eth0", "netns", space)
 		run(t, "ip", "link", "set", outer, "master", n.bridge(), "up")
@@ -38,7 +39,7 @@ func newNetwork(t *testing.T, size int) *network {
 	return n
 }
 
-// freeNetwork takes one that no other run has.
+// freeNetwork claims a network that no other run uses.
 func freeNetwork(t *testing.T) *network {
 	t.Helper()
 	var out []byte
@@ -59,7 +60,7 @@ func (n *network) space(member string) string { return fmt.Sprintf("hf%d-%s", n.
 
 func (n *network) host(i int) string { return fmt.Sprintf("10.98.%d.%d", n.id, i+1) }
 
-// address is a member's; "" in this machine's own network.
+// address returns a member's address. It returns "" if n is nil, which means that the members run in the host's own network.
 func (n *network) address(i int) string {
 	if n == nil {
 		return ""
@@ -67,7 +68,7 @@ func (n *network) address(i int) string {
 	return n.host(i) + ":7480"
 }
 
-// within is what a member's command begins with.
+// within returns the prefix that runs a command in a member's namespace.
 func (n *network) within(member string) []string {
 	if n == nil {
 		return nil
@@ -80,13 +81,14 @@ func (n *network) in(t testing.TB, space string, args ...string) {
 	run(t, "ip", append([]string{"netns", "exec", space}, args...)...)
 }
 
-// part drops all that one member sends to another, without a word.
+// part silently drops everything that one member sends to another.
 func (n *network) part(t testing.TB, from, to int) {
 	t.Helper()
-	n.in(t, n.space(fmt.Sprint("c", from+1)), "ip", "neigh", "replace", n.host(to), "lladdr", "02:00:00:00:00:99", "dev", "eth0", "nud", "permanent")
+	n.in(t, n.space(fmt.Sprint("c", from+1)), "ip", "neigh", "replace", n.host(to), "lladdr", "02:00:00:00:00:99", "dev", "eth0", "nud",
+		"permanent")
 }
 
-// join lets it through again.
+// join undoes part.
 func (n *network) join(t testing.TB, from, to int) {
 	t.Helper()
 	n.in(t, n.space(fmt.Sprint("c", from+1)), "ip", "neigh", "del", n.host(to), "dev", "eth0")

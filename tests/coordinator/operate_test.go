@@ -11,8 +11,8 @@ import (
 	"github.com/holdfast-storage/holdfast/pkg/rpc/coordinatorapi"
 )
 
-// operate does one operation and notes it. A write that is not answered may be done at any time later; a read that is not
-// answered says nothing.
+// operate performs one operation and records it. A write without a response may take effect at any later time; a read without a response is
+// not recorded.
 func (h *history) operate(t *testing.T, client *coordinatorapi.Client, id int, in input) {
 	ctx, cancel := context.WithTimeout(t.Context(), 3*time.Second)
 	defer cancel()

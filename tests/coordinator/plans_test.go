@@ -18,7 +18,7 @@ import (
 	v1 "github.com/holdfast-storage/holdfast/pkg/rpc/coordinatorapi/coordinatorv1"
 )
 
-// who is a caller of the API, with time enough for an election.
+// who is an API client with a timeout that is long enough for a leader election.
 type who struct {
 	t      testing.TB
 	client *coordinatorapi.Client
@@ -72,14 +72,17 @@ func (w who) step(id plan.ID, term uint64, step int, event executor.Event) (*v1.
 	})
 }
 
-// reshape is a plan of three steps for a node, computed from state.
+// reshape returns a three-step plan for a node, computed from the given state.
 func reshape(t testing.TB, state string) (plan.Plan, []byte) {
 	t.Helper()
 	parent, err := plan.Hash(json.RawMessage(state))
 	if err != nil {
 		t.Fatal(err)
 	}
-	p := plan.Plan{Parent: parent, Subject: "stack media on n1", What: "add B", State: []byte(`{"disks":["A","B"]}`), Disks: []plan.Disk{{ID: "B", Size: 1, Use: plan.Take}}}
+	p := plan.Plan{
+		Parent: parent, Subject: "stack media on n1", What: "add B", State: []byte(`{"disks":["A","B"]}`),
+		Disks: []plan.Disk{{ID: "B", Size: 1, Use: plan.Take}},
+	}
 	for i := range 3 {
 		p.Steps = append(p.Steps, plan.Step{Kind: "array-reshape", What: fmt.Sprint("step ", i+1), Executor: "node", Args: []byte(`{}`)})
 	}
@@ -93,10 +96,12 @@ func reshape(t testing.TB, state string) (plan.Plan, []byte) {
 	return p, data
 }
 
-// TestAPlanGoesOnWhenTheLeaderIsKilled takes a plan from the proposal to its end, with the leader killed after each step.
+// TestAPlanGoesOnWhenTheLeaderIsKilled takes a plan from proposal to completion and kills the leader in each step.
 func TestAPlanGoesOnWhenTheLeaderIsKilled(t *testing.T) {
 	c := start(t, 3, nil)
-	admin, agent, other := who{t, c.client(c.open("admin"))}, who{t, c.client(c.issue("agent", "n1"))}, who{t, c.client(c.issue("agent", "n2"))}
+	admin, agent, other := who{t, c.client(c.open("admin"))}, who{
+		t, c.client(c.issue("agent", "n1")),
+	}, who{t, c.client(c.issue("agent", "n2"))}
 	p, data := reshape(t, `{"disks":["A"]}`)
 	fatal := func(err error) {
 		t.Helper()
@@ -115,7 +120,7 @@ func TestAPlanGoesOnWhenTheLeaderIsKilled(t *testing.T) {
 	_, err := admin.propose(data)
 	fatal(err)
 	_, err = agent.change(v1.ChangePlanRequest_VERB_APPROVE, p.ID, "B")
-	refused(err, fault.Denied) // agents do what is approved, and approve nothing
+	refused(err, fault.Denied) // agents run approved plans but cannot approve any
 	_, err = admin.change(v1.ChangePlanRequest_VERB_APPROVE, p.ID, "B")
 	fatal(err)
 	_, err = other.takeWork(p.ID)
@@ -130,7 +135,7 @@ func TestAPlanGoesOnWhenTheLeaderIsKilled(t *testing.T) {
 		_, err = other.step(p.ID, work.GetLease().GetTerm(), i, executor.StepVerified)
 		refused(err, fault.Denied)
 		old := work.GetLease().GetTerm()
-		work, err = agent.takeWork(p.ID) // it cannot know whether its last word was heard
+		work, err = agent.takeWork(p.ID) // the agent cannot know whether its last report arrived
 		fatal(err)
 		_, err = agent.step(p.ID, old, i, executor.StepVerified)
 		refused(err, fault.Aborted)
@@ -147,5 +152,5 @@ func TestAPlanGoesOnWhenTheLeaderIsKilled(t *testing.T) {
 	}
 	_, stale := reshape(t, `{"disks":["A"]}`+" ")
 	_, err = admin.propose(stale)
-	refused(err, fault.Precondition) // the same plan once more: its subject has changed since
+	refused(err, fault.Precondition) // the same plan again is refused: its subject has changed
 }

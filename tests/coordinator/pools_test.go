@@ -22,14 +22,15 @@ pools:
   vms: {bytes: 40GB, pgs_per_osd: 16}
 `
 
-// TestPoolsAreMadeAsPoliciesWantThem makes, sets and explains pools of a real cluster by plans of a coordinator.
+// TestPoolsAreMadeAsPoliciesWantThem creates, changes and explains pools of a real cluster through a coordinator's plans.
 func TestPoolsAreMadeAsPoliciesWantThem(t *testing.T) {
 	ceph := realceph.Own(t, ownDir("pools"), "--osds", "4", "--osd-size", "4GiB", "--no-csi")
 	c := cephCluster(t, ceph)
 	c.leader(c.client(c.open("admin")))
 	admin := []string{"--certs", filepath.Join(c.dir, "init", "admin")}
 	run := func(args ...string) string { return c.holdfast(append(args, admin...)...) }
-	// The cluster has disks for three copies, and a person has set two; another one asks for what there can be.
+	// The cluster has enough disks for three copies, but one administrator has set the pool's size to two. Another administrator asks for
+	// as many copies as possible.
 	ceph.Tool(t, "ceph", "osd", "pool", "set", "rbd", "size", "2")
 	t.Log(run("pool", "raise", "rbd"), run("pool", "raise", "rbd", "--yes"))
 	if rbd := poolOf(t, ceph, "rbd"); rbd.Size != 3 || rbd.MinSize != 2 {
@@ -58,7 +59,8 @@ func TestPoolsAreMadeAsPoliciesWantThem(t *testing.T) {
 	}
 	t.Log(run("pool", "create", "vms", "--yes"))
 	pool := poolOf(t, ceph, "vms")
-	if pool.Size != 3 || pool.MinSize != 2 || pool.PGs != 32 || !strings.Contains(ceph.Tool(t, "ceph", "osd", "pool", "application", "get", "vms"), "rbd") {
+	if pool.Size != 3 || pool.MinSize != 2 || pool.PGs != 32 ||
+		!strings.Contains(ceph.Tool(t, "ceph", "osd", "pool", "application", "get", "vms"), "rbd") {
 		t.Errorf("vms is %+v", pool)
 	}
 	if rule := ceph.Tool(t, "ceph", "osd", "crush", "rule", "dump", "vms"); pool.Rule < 0 || !strings.Contains(rule, `"type": "osd"`) {
@@ -71,9 +73,9 @@ func TestPoolsAreMadeAsPoliciesWantThem(t *testing.T) {
 			t.Errorf("%v: %v: %s, want %q", args, err, out, text)
 		}
 	}
-	refused("there is a pool vms already", "pool", "create", "vms")
-	refused("as its policy wants it", "pool", "set", "vms")
-	refused("there is no pool none", "pool", "explain", "none")
+	refused("pool vms already exists", "pool", "create", "vms")
+	refused("already matches its policy", "pool", "set", "vms")
+	refused("pool none does not exist", "pool", "explain", "none")
 	t.Log(run("pool", "set", "vms", "--failures", "3", "--bytes", "2TB", "--pgs-per-osd", "64", "--yes"))
 	if pool = poolOf(t, ceph, "vms"); pool.Size != 4 || pool.MinSize != 3 || pool.PGs != 64 {
 		t.Errorf("vms is %+v after it was set", pool)
@@ -85,10 +87,12 @@ func TestPoolsAreMadeAsPoliciesWantThem(t *testing.T) {
 		Type string `json:"type"`
 	}
 	var list []listed
-	if err := json.Unmarshal([]byte(run("pool", "list", "-o", "json")), &list); err != nil || !slices.Contains(list, listed{"bulk", "erasure"}) {
+	if err := json.Unmarshal([]byte(run("pool", "list", "-o", "json")), &list); err != nil ||
+		!slices.Contains(list, listed{"bulk", "erasure"}) {
 		t.Errorf("%v: %+v", err, list)
 	}
-	for end := time.Now().Add(time.Minute); !strings.Contains(run("coordinator", "status", "-o", "json"), `"manager_balancer": "off"`); time.Sleep(time.Second) {
+	for end := time.Now().Add(time.Minute); !strings.Contains(run("coordinator", "status", "-o", "json"),
+		`"manager_balancer": "off"`); time.Sleep(time.Second) {
 		if time.Now().After(end) {
 			t.Fatalf("status does not say that the manager's balancer is off: %s", run("coordinator", "status", "-o", "json"))
 		}

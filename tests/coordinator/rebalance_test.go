@@ -23,9 +23,9 @@ import (
 	"github.com/holdfast-storage/holdfast/tests/realceph/admin"
 )
 
-// TestARebalanceSurvivesItsLeaders moves PGs of a real cluster of mixed OSDs in waves, under load, held back by the throttle and by the
-// cluster's health at first. On the way the leader is killed twice, all coordinators are killed at once and come back with what is on their
-// disks, and Ceph's monitors lose theirs and elect another: the upmaps at the end are those of the plan, and all PGs are active+clean with them.
+// TestARebalanceSurvivesItsLeaders moves PGs in waves on a real cluster of mixed OSDs under load, delayed at first by the throttle and the
+// cluster's health. Meanwhile the leader is killed twice, all coordinators are killed at once and recover from their disks, and Ceph's
+// monitors lose their leader and elect another. In the end the upmaps must match the plan, and all PGs must be active+clean.
 func TestARebalanceSurvivesItsLeaders(t *testing.T) {
 	long.Only(t)
 	ceph := realceph.Own(t, ownDir("rebalance"), "--osds", "6", "--osd-size", "4GiB", "--mons", "3", "--no-csi")
@@ -66,11 +66,11 @@ func TestARebalanceSurvivesItsLeaders(t *testing.T) {
 	}
 	read(t, ceph.Tool(t, "ceph", "balancer", "status", "-f", "json"), &balancer)
 	if balancer.Active {
-		t.Error("the manager's balancer is on, beside the coordinators")
+		t.Error("the manager's balancer is on, and competes with the coordinators")
 	}
 }
 
-// writes keeps a pool busy until the test ends. What a run has written it removes, so that OSDs do not fill up.
+// writes keeps a pool busy until the test ends. Each run removes its objects, so that the OSDs do not fill up.
 func writes(t *testing.T, ceph realceph.Cluster) {
 	t.Helper()
 	ctx, stop := context.WithCancel(context.Background())
@@ -91,7 +91,7 @@ func writes(t *testing.T, ceph realceph.Cluster) {
 	})
 }
 
-// killLeader kills the coordinator that leads, and starts it anew when another one does.
+// killLeader kills the leading coordinator and restarts it once another one leads.
 func (c *cluster) killLeader(client *coordinatorapi.Client) func(step int) {
 	return func(step int) {
 		leader := c.leader(client)
@@ -102,7 +102,7 @@ func (c *cluster) killLeader(client *coordinatorapi.Client) func(step int) {
 	}
 }
 
-// killAll kills all coordinators before it starts them anew: what they know of the plan is what is on their disks.
+// killAll kills all coordinators before it restarts them, so that they must recover the plan from their disks.
 func (c *cluster) killAll(client *coordinatorapi.Client) func(step int) {
 	return func(step int) {
 		for _, name := range c.names {
@@ -119,7 +119,7 @@ func (c *cluster) killAll(client *coordinatorapi.Client) func(step int) {
 	}
 }
 
-// killMonitor kills the monitor that leads the quorum; the supervisor starts it anew.
+// killMonitor kills the monitor that leads the quorum; the supervisor restarts it.
 func killMonitor(t *testing.T, ceph realceph.Cluster) func(step int) {
 	return func(step int) {
 		t.Helper()
@@ -131,7 +131,7 @@ func killMonitor(t *testing.T, ceph realceph.Cluster) func(step int) {
 	}
 }
 
-// monitors is what Ceph says of its quorum.
+// monitors is Ceph's quorum status.
 type monitors struct {
 	Epoch  int    `json:"election_epoch"`
 	Leader string `json:"quorum_leader_name"`

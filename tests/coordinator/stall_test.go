@@ -10,8 +10,7 @@ import (
 	"time"
 )
 
-// stallingDisk is an ext4 that can be frozen: a write to it does not return then until it is thawed, as on a disk that
-// hangs.
+// stallingDisk is an ext4 file system that can be frozen. Writes then block until it is thawed, as on a hung disk.
 type stallingDisk struct{ dir string }
 
 func newStallingDisk(t *testing.T) *stallingDisk {
@@ -54,12 +53,13 @@ func (d *stallingDisk) goOn(t testing.TB) {
 	run(t, "fsfreeze", "-u", d.dir)
 }
 
-// TestALeaderWhoseDiskHangsIsReplaced: its heartbeats are cut, another leads, nothing that was acknowledged is lost, and the process
-// ends by itself.
+// TestALeaderWhoseDiskHangsIsReplaced checks that the leader's heartbeats stop, another member takes over, no acknowledged write is lost,
+// and the process exits on its own.
 func TestALeaderWhoseDiskHangsIsReplaced(t *testing.T) {
 	disk := newStallingDisk(t)
 	c := start(t, 3, map[string]string{"c1": filepath.Join(disk.dir, "c1")})
-	t.Cleanup(func() { _ = exec.Command("fsfreeze", "-u", disk.dir).Run() }) // before the processes end: one may hang in it
+	// thaw before the processes stop, as one may be blocked on the disk
+	t.Cleanup(func() { _ = exec.Command("fsfreeze", "-u", disk.dir).Run() })
 	admin := c.client(c.open("admin"))
 	for c.leader(admin) != "c1" {
 		c.holdfast("coordinator", "transfer", "c1", "--certs", c.certs("admin"))
@@ -78,7 +78,7 @@ func TestALeaderWhoseDiskHangsIsReplaced(t *testing.T) {
 	first.leave()
 	disk.hang(t)
 	since := time.Now()
-	if err := set(ctx, admin, "after", 1); err != nil { // waits on the hung leader first, then on the next
+	if err := set(ctx, admin, "after", 1); err != nil { // waits for the hung leader first, then for the next leader
 		t.Fatalf("%v\n%s", err, c.logs())
 	}
 	t.Logf("next commit %v after the disk began to hang, by %s", time.Since(since).Round(time.Millisecond), c.leader(admin, "c1"))
@@ -86,7 +86,8 @@ func TestALeaderWhoseDiskHangsIsReplaced(t *testing.T) {
 	if err != nil || values["before"] != 20 || values["after"] != 1 {
 		t.Errorf("%v, %v", values, err)
 	}
-	time.Sleep(time.Until(since.Add(6 * time.Second))) // a write that takes three ends the process, and that is looked at now and then
+	// The process exits when a write has taken 3 s, but it checks for that only periodically.
+	time.Sleep(time.Until(since.Add(6 * time.Second)))
 	disk.goOn(t)
 	select {
 	case <-first.life().ended:

@@ -26,10 +26,10 @@ import (
 	"github.com/holdfast-storage/holdfast/tests/services"
 )
 
-// domain of the drivers by their short names.
+// domain maps the drivers' short names to the drivers.
 var domain = map[string]storage.Driver{"rbd": storage.RBD, "cephfs": storage.CephFS}
 
-// bed is a cluster with a healthy controller, and the test's own eyes on the cluster.
+// bed is a cluster with a healthy controller, and the test's own connection for inspecting the cluster.
 type bed struct {
 	t       *testing.T
 	cluster realceph.Cluster
@@ -40,7 +40,7 @@ type bed struct {
 	node    map[string]string // the node's
 }
 
-// newBed uses the cluster of HOLDFAST_TEST_CLUSTER, or one of its own.
+// newBed uses the cluster that HOLDFAST_TEST_CLUSTER names, or else starts its own cluster.
 func newBed(t *testing.T) *bed {
 	t.Helper()
 	var cluster realceph.Cluster
@@ -50,7 +50,10 @@ func newBed(t *testing.T) *bed {
 		cluster = realceph.Own(t, "/var/tmp/hf-crash", "--osds", "3", "--osd-size", "8GiB")
 	}
 	secrets := cluster.Secrets(t)
-	b := &bed{t: t, cluster: cluster, secrets: secrets["CreateVolumeSecret"], node: secrets["NodeStageVolumeSecret"], params: map[string]map[string]string{}}
+	b := &bed{
+		t: t, cluster: cluster, secrets: secrets["CreateVolumeSecret"], node: secrets["NodeStageVolumeSecret"],
+		params: map[string]map[string]string{},
+	}
 	for driver := range domain {
 		b.params[driver] = cluster.Parameters(t, driver)
 	}
@@ -67,15 +70,15 @@ func newBed(t *testing.T) *bed {
 	return b
 }
 
-// directly is the bed for controllers that make CephFS volumes without the manager.
+// directly returns the bed for controllers that create CephFS volumes without the manager.
 func (b *bed) directly() *bed {
 	other := *b
 	other.cluster = b.cluster.Directly(b.t)
 	return &other
 }
 
-// evict ends what a process has mounted of the file system. By itself the MDS does so a minute after the process died, and until then others wait
-// for what it held.
+// evict evicts a process's CephFS sessions. Otherwise the MDS would evict them only a minute after the process died, and other clients
+// would wait that long for the process's caps.
 func (b *bed) evict(pid int) error {
 	out, err := b.cluster.TryTool("ceph", "tell", "mds.a", "client", "ls")
 	if err != nil {
@@ -98,23 +101,24 @@ func (b *bed) evict(pid int) error {
 	return nil
 }
 
-// subject is a volume of one name, and what a test knows of it.
+// subject is a named volume and the test's knowledge of it.
 type subject struct {
 	driver, name, id string
-	features         string // of the image, if not the default
-	made             bool   // it was answered, or its record says that it is there: the id stays
-	size             int64
-	snapshot         string // id of the snapshot of it, or of its source
-	source           *subject
-	content          *csi.VolumeContentSource
+	features         string // the image's features, if not the default
+	// A response or the volume's record confirmed that the volume exists, so the id is final.
+	made     bool
+	size     int64
+	snapshot string // id of a snapshot of this volume or of its source
+	source   *subject
+	content  *csi.VolumeContentSource
 }
 
 const (
 	size = 64 << 20
 	// grown is the size after an expansion.
 	grown = 128 << 20
-	// patience is how long a call is asked again, as the sidecars do. It is above what a
-	// dead controller's lease (15 s) and its watch on an image (30 s) keep others waiting.
+	// patience is how long a call is retried, as the sidecars would retry it. It exceeds the delay caused by a dead controller's lease (15
+	// s) and its watch on an image (30 s).
 	patience = 90 * time.Second
 )
 
@@ -178,7 +182,7 @@ func (b *bed) unpublish(ctx context.Context, c csi.ControllerClient, s *subject)
 	return err
 }
 
-// record reads a subject's record from the cluster: fault.NotFound without one.
+// record reads a subject's record from the cluster. It returns fault.NotFound if there is none.
 func (b *bed) record(ctx context.Context, s *subject) (*record.Record, error) {
 	return b.recordOf(ctx, s.driver, record.KindVolume, s.name)
 }
@@ -192,8 +196,8 @@ func (b *bed) recordOf(ctx context.Context, driver, kind, name string) (*record.
 	return record.NewStore(objects, "test").Read(ctx, volumeid.Hash(domain[driver], kind, name))
 }
 
-// adopt notes the id that the record gives the subject, if it has one.
-func (b *bed) adopt(ctx context.Context, s *subject) (there bool, err error) {
+// adopt sets the subject's id from its record, if there is one.
+func (b *bed) adopt(ctx context.Context, s *subject) (exists bool, err error) {
 	r, err := b.record(ctx, s)
 	if isNotFound(err) {
 		return false, nil
@@ -207,14 +211,15 @@ func (b *bed) adopt(ctx context.Context, s *subject) (there bool, err error) {
 
 func isNotFound(err error) bool { return err != nil && fault.Code(err) == codes.NotFound }
 
-// whole checks that a volume is there as its owner would have it.
+// whole checks that a volume exists and is as its owner expects.
 func (b *bed) whole(ctx context.Context, s *subject) error {
 	r, err := b.record(ctx, s)
 	if err != nil {
 		return err
 	}
 	if r.State != record.Ready || int64(r.Size) != s.size || r.Handle(b.cluster.Entry.ID).String() != s.id {
-		return fmt.Errorf("record of %s: state %s, size %d, id %s; want ready, %d, %s", s.name, r.State, r.Size, r.Handle(b.cluster.Entry.ID), s.size, s.id)
+		return fmt.Errorf("record of %s: state %s, size %d, id %s; want ready, %d, %s",
+			s.name, r.State, r.Size, r.Handle(b.cluster.Entry.ID), s.size, s.id)
 	}
 	var have storage.Bytes
 	if s.driver == "rbd" {
@@ -232,7 +237,7 @@ func (b *bed) whole(ctx context.Context, s *subject) error {
 			return fmt.Errorf("subvolume of %s: %+v; the record says %s", s.name, info, r.Context["subvolumePath"])
 		}
 	}
-	if s.features != "" { // what librbd itself would find wrong with a map that is not there
+	if s.features != "" { // librbd flags a missing object map as invalid
 		flags, err := b.cluster.TryTool("rbd", "info", "--format", "json", "rbd/"+r.BackendName())
 		if err != nil || strings.Contains(flags, "invalid") {
 			return fmt.Errorf("%s: %s, %w", s.name, flags, err)
@@ -244,19 +249,20 @@ func (b *bed) whole(ctx context.Context, s *subject) error {
 	return nil
 }
 
-// away takes a volume away from whatever state it is in.
+// away deletes a volume, whatever state it is in.
 func (b *bed) away(ctx context.Context, c csi.ControllerClient, s *subject) error {
-	there, err := b.adopt(ctx, s)
-	if err != nil || !there {
+	exists, err := b.adopt(ctx, s)
+	if err != nil || !exists {
 		return err
 	}
-	if _, err := c.ControllerUnpublishVolume(ctx, &csi.ControllerUnpublishVolumeRequest{VolumeId: s.id, Secrets: b.secrets}); err != nil { // from all nodes
+	// from all nodes
+	if _, err := c.ControllerUnpublishVolume(ctx, &csi.ControllerUnpublishVolumeRequest{VolumeId: s.id, Secrets: b.secrets}); err != nil {
 		return err
 	}
 	return b.delete(ctx, c, s)
 }
 
-// cloned checks that an image stands on its source: with a parent, which knows of it.
+// cloned checks that an image has its source as parent, and that the source lists it as a child.
 func (b *bed) cloned(ctx context.Context, s *subject) error {
 	if err := b.whole(ctx, s); err != nil || s.driver != "rbd" {
 		return err
@@ -301,7 +307,7 @@ func (b *bed) dropSnapshot(ctx context.Context, c csi.ControllerClient, driver, 
 	return err
 }
 
-// snapped checks that a volume's snapshot is there once, in the record and in Ceph.
+// snapped checks that a volume's snapshot exists exactly once, in the record and in Ceph.
 func (b *bed) snapped(ctx context.Context, s *subject) error {
 	r, err := b.recordOf(ctx, s.driver, record.KindSnapshot, s.name)
 	if err != nil {
@@ -332,7 +338,7 @@ func (b *bed) snapped(ctx context.Context, s *subject) error {
 	return nil
 }
 
-// persist repeats a call as the sidecars do, until it succeeds or patience ends.
+// persist retries a call as the sidecars do, until it succeeds or patience has elapsed.
 func (b *bed) persist(what string, call func(context.Context) error) error {
 	deadline := time.Now().Add(patience)
 	for {
@@ -352,7 +358,7 @@ func (b *bed) persist(what string, call func(context.Context) error) error {
 	}
 }
 
-// nothingLeft waits for background work as long as it gets on, and fails on what is left then.
+// nothingLeft waits while the background work makes progress, and then fails the test on any leftovers.
 func (b *bed) nothingLeft() {
 	b.t.Helper()
 	var left []string

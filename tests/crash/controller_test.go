@@ -22,15 +22,15 @@ import (
 )
 
 const (
-	deadAtOnce    = 4  // controllers started to be killed, side by side
-	healingAtOnce = 16 // calls of the healthy controller, side by side
+	deadAtOnce    = 4  // how many controllers to be killed run concurrently
+	healingAtOnce = 16 // concurrent calls to the healthy controller
 )
 
-// variant is a kind of volumes. The rare ones have their turn when all points do.
+// variant is a kind of volume. Variants marked as rare are tested only in the long run, which covers all crash points.
 type variant struct {
 	title, driver, features string
 	rare                    bool
-	direct                  bool // made without the manager; a matter of CreateVolume alone
+	direct                  bool // created without the manager; affects only CreateVolume
 }
 
 var variants = []variant{
@@ -40,14 +40,13 @@ var variants = []variant{
 	{title: "cephfs directly", driver: "cephfs", rare: true, direct: true},
 }
 
-// A controller is killed at each point of each RPC. The call is repeated in one run and
-// the volume deleted in another: there is the same volume, or nothing at all. All are
-// killed first and healed then, so that the leases of the dead run out side by side.
+// A controller is killed at each point of each RPC. One run retries the call and must get the same volume; another deletes the volume and
+// must leave nothing. All kills happen before any healing, so that the dead controllers' leases expire concurrently.
 func TestControllerKilledAtEachPoint(t *testing.T) {
 	b, shim := newBed(t), buildShim(t)
 	started := time.Now()
 	var runs []*run
-	only, err := regexp.Compile(os.Getenv("HOLDFAST_CRASH_ONLY")) // of the names of the subtests
+	only, err := regexp.Compile(os.Getenv("HOLDFAST_CRASH_ONLY")) // matches subtest names
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -89,7 +88,7 @@ func TestControllerKilledAtEachPoint(t *testing.T) {
 	b.nothingLeft()
 }
 
-// run is an RPC of one driver with all its points of one kind.
+// run tests one RPC of one driver. It covers all crash points of a single kind.
 type run struct {
 	*bed
 	variant
@@ -98,11 +97,11 @@ type run struct {
 	entry    entry
 	kind     kind
 	points   int
-	passed   []string // what the points are
+	passed   []string // the names of the points
 	attempts []*attempt
 }
 
-// attempt is one kill and what comes after it.
+// attempt is one kill and the recovery from it.
 type attempt struct {
 	*run
 	subject
@@ -113,9 +112,9 @@ type attempt struct {
 	err   error
 }
 
-// together runs do on all items, so many at once.
-func together[T any](items []T, atOnce int, do func(T)) {
-	slots := make(chan struct{}, atOnce)
+// together calls the `do` function for all items, with at most `concurrent` calls at a time.
+func together[T any](items []T, concurrent int, do func(T)) {
+	slots := make(chan struct{}, concurrent)
 	var work sync.WaitGroup
 	for _, item := range items {
 		slots <- struct{}{}
@@ -136,7 +135,8 @@ func (r *run) attempt(at int, retry bool) *attempt {
 	return a
 }
 
-// plan returns the run's attempts: each point twice, or the points of a sample by turns.
+// plan returns the run's attempts. It either tries every point with both retry and delete, or takes a sample of the points and alternates
+// between retry and delete.
 func (r *run) plan() []*attempt {
 	for i, at := range sample(r.points) {
 		for _, retry := range []bool{true, false} {
@@ -148,7 +148,7 @@ func (r *run) plan() []*attempt {
 	return r.attempts
 }
 
-// report fails on what went wrong, prints the points and returns how many controllers died.
+// report fails the test for each failed attempt, logs the points and returns the number of killed controllers.
 func (r *run) report(t *testing.T) int {
 	dead := 0
 	for _, a := range r.attempts {
@@ -169,7 +169,7 @@ func (r *run) report(t *testing.T) int {
 	return dead
 }
 
-// sample returns all points from 1 to count, or some of them, the first and last included.
+// sample returns either all points from 1 to count, or a subset that includes the first and the last point.
 func sample(count int) []int {
 	step := 1
 	if !long.Wanted() {
@@ -182,7 +182,7 @@ func sample(count int) []int {
 	return points
 }
 
-// count runs the RPC to its end and notes how many points it has.
+// count runs the RPC to completion and records its number of points.
 func (r *run) count() {
 	a := r.attempt(0, false)
 	if a.setUp(); a.err != nil {
@@ -206,7 +206,7 @@ func (r *run) count() {
 	}
 }
 
-// under starts a controller with points that has its connection to the cluster already.
+// under starts a controller under the shim and calls do once the controller is connected to the cluster.
 func (r *run) under(do func(c csi.ControllerClient, pid int, p *page)) {
 	page, env, free := r.shim.newPage(r.t)
 	defer free()
@@ -216,7 +216,7 @@ func (r *run) under(do func(c csi.ControllerClient, pid int, p *page)) {
 	if _, err := c.GetCapacity(r.t.Context(), &csi.GetCapacityRequest{Parameters: r.params[r.driver]}); err != nil {
 		r.t.Fatal(err)
 	}
-	if r.direct { // from the second volume on
+	if r.direct { // direct creation starts with the second volume
 		first := &subject{driver: r.driver, name: r.title + " first " + filepath.Base(s.Dir)}
 		if err := errors.Join(r.create(r.t.Context(), c, first), r.delete(r.t.Context(), c, first)); err != nil {
 			r.t.Fatal(err)
@@ -225,7 +225,7 @@ func (r *run) under(do func(c csi.ControllerClient, pid int, p *page)) {
 	do(c, s.Process().Pid, page)
 }
 
-// comeBack reports an answer that asks for the same call again, as a copy under way does.
+// comeBack reports whether an error asks the caller to retry, as for a copy in progress.
 func comeBack(err error) bool {
 	return status.Code(err) == codes.Aborted || status.Code(err) == codes.Unavailable
 }
@@ -251,7 +251,7 @@ func (a *attempt) strike() {
 		before := a.subject
 		a.err = a.entry.call(ctx, c, &a.subject)
 		if a.dead = a.err != nil && p.passed() >= a.at; a.dead {
-			a.subject, a.err = before, nil // nobody heard the answer
+			a.subject, a.err = before, nil // the response never arrived
 			if a.direct {
 				a.err = a.evict(pid)
 			}
@@ -264,7 +264,7 @@ func (a *attempt) strike() {
 	})
 }
 
-// heal repeats the call or deletes, on a healthy controller.
+// heal uses a healthy controller to either repeat the call or delete the volume.
 func (a *attempt) heal() {
 	if a.err != nil {
 		return

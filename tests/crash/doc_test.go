@@ -1,4 +1,3 @@
-// Package crash kills and stops the CSI services at points of their work, on a real
-// cluster, and looks from outside at what is there afterwards: the volume that was asked
-// for, or nothing at all.
+// Package crash kills and suspends the CSI services at points in their work, on a real cluster, and checks from outside that the result is
+// either the requested volume or nothing at all.
 package crash

@@ -10,14 +10,13 @@ import (
 	"github.com/holdfast-storage/holdfast/csi/record"
 )
 
-// entry is an RPC under test. All functions are given a controller to call; call alone
-// is given one that dies.
+// entry is an RPC under test. Only its `call` function receives the controller that dies; the other functions receive a healthy controller.
 type entry struct {
 	rpc   string
 	setUp func(context.Context, csi.ControllerClient, *subject) error // before the call
 	call  func(context.Context, csi.ControllerClient, *subject) error
 	check func(context.Context, *subject) error                       // after a call that succeeded
-	undo  func(context.Context, csi.ControllerClient, *subject) error // takes all away, from any state
+	undo  func(context.Context, csi.ControllerClient, *subject) error // removes everything, from any state
 }
 
 // entries are the RPCs that change something.
@@ -34,8 +33,8 @@ func (b *bed) entries() []entry {
 			if err != nil {
 				return err
 			}
-			if _, there := r.Published[nodeID]; there != want {
-				return fmt.Errorf("%s: published to the node is %v", s.name, there)
+			if _, exists := r.Published[nodeID]; exists != want {
+				return fmt.Errorf("%s: published to the node is %v", s.name, exists)
 			}
 			return b.whole(ctx, s)
 		}
@@ -89,7 +88,7 @@ func (b *bed) entries() []entry {
 	}
 }
 
-// snap takes a snapshot of the subject, by its name.
+// snap takes a snapshot of the subject and names the snapshot after it.
 func (b *bed) snap(ctx context.Context, c csi.ControllerClient, s *subject) (err error) {
 	s.snapshot, err = b.takeSnapshot(ctx, c, s, s.name)
 	return err
@@ -102,7 +101,7 @@ func (b *bed) createAndSnap(ctx context.Context, c csi.ControllerClient, s *subj
 	return b.snap(ctx, c, s)
 }
 
-// withSource makes the volume that the subject is to be made from.
+// withSource creates the subject's source volume.
 func (b *bed) withSource(ctx context.Context, c csi.ControllerClient, s *subject) error {
 	if s.source == nil {
 		s.source = &subject{driver: s.driver, features: s.features, name: s.name + " source"}

@@ -19,9 +19,8 @@ import (
 	"github.com/holdfast-storage/holdfast/tests/services"
 )
 
-// All OSDs stand still under a volume that a pod uses. Each RPC of the node is answered
-// within its deadline, the pod's directory can be unmounted, other volumes work when the OSDs are
-// back, and what was fsynced before is there.
+// All OSDs are suspended while a pod uses a volume. Each node RPC must respond within its deadline, the pod's directory must be
+// unmountable, other volumes must work once the OSDs resume, and data fsynced earlier must survive.
 func TestHungClusterUnderANode(t *testing.T) {
 	if os.Geteuid() != 0 {
 		realceph.Missing(t, "mounting needs root")
@@ -54,7 +53,7 @@ func TestHungClusterUnderANode(t *testing.T) {
 	b.nothingLeft()
 }
 
-// deadline is what kubelet would give a call, shortened.
+// deadline is a shortened version of kubelet's timeout for a call.
 const deadline = 5 * time.Second
 
 // hang stops the OSDs and calls each RPC of the node.
@@ -110,7 +109,7 @@ func (b *bed) osds(t *testing.T) []int {
 	return pids
 }
 
-// fromOutside reads an image without Holdfast: exported by rbd, mounted from the file.
+// fromOutside reads an image without using Holdfast. It exports the image with rbd and mounts the exported file.
 func (r *nodeRun) fromOutside(t *testing.T) error {
 	if r.driver != "rbd" {
 		return nil

@@ -9,8 +9,8 @@ import (
 	"time"
 )
 
-// nothingBelow fails on mounts and loop devices below dir and on helpers (qemu-storage-daemon, ceph-fuse)
-// that keep their files there. A helper takes a moment to end.
+// nothingBelow returns an error if there are mounts or loop devices below dir, or helpers (qemu-storage-daemon, ceph-fuse) that keep their
+// files there. It waits a little, because a helper takes a moment to exit.
 func nothingBelow(dir string) error {
 	var left []string
 	for deadline := time.Now().Add(10 * time.Second); time.Now().Before(deadline); time.Sleep(100 * time.Millisecond) {

@@ -19,16 +19,15 @@ import (
 )
 
 const (
-	// onNode is a volume's size: xfs, which grows online everywhere, begins at 300 MiB.
+	// onNode is a volume's size. The test uses XFS, which can grow online on every machine and needs at least 300 MiB.
 	onNode      = 320 << 20
 	onNodeGrown = 384 << 20
-	// nodesAtOnce run side by side.
+	// nodesAtOnce is the number of nodes that run concurrently.
 	nodesAtOnce = 3
 )
 
-// The node service is killed at each system call by which it changes the machine. The
-// call is repeated in one run and undone in another: what was fsynced is there, and
-// nothing is left at the end.
+// The node service is killed at each system call that changes the machine. One run retries the call and another undoes it. Fsynced data
+// must survive, and nothing may be left at the end.
 func TestNodeKilledAtEachPoint(t *testing.T) {
 	if os.Geteuid() != 0 {
 		realceph.Missing(t, "mounting needs root")
@@ -70,7 +69,7 @@ func TestNodeKilledAtEachPoint(t *testing.T) {
 	b.nothingLeft()
 }
 
-// nodeRun is a volume's life on a node of its own, with one kill in it.
+// nodeRun is a volume's life cycle on its own node, with one kill.
 type nodeRun struct {
 	*bed
 	shim   *shim
@@ -88,7 +87,7 @@ type nodeRun struct {
 	gate    *gate
 }
 
-// steps are a volume's life; expand and later steps have data to keep.
+// steps are the steps of a volume's life cycle. Starting with the expand step, the volume holds data that must survive.
 var steps = []struct {
 	name string
 	call func(*nodeRun, context.Context) error
@@ -116,15 +115,19 @@ func (r *nodeRun) live() {
 	page, env, free := r.shim.newPage(r.t)
 	defer free()
 	r.gate = openGate(r.t, page)
-	r.s = services.Start(r.t, r.cluster, services.Options{Services: "node", Drivers: r.driver, Attach: true, Quiet: true, Env: append(env, "HOLDFAST_CRASH_SYSCALLS=1")})
+	r.s = services.Start(r.t, r.cluster, services.Options{
+		Services: "node", Drivers: r.driver, Attach: true, Quiet: true, Env: append(env, "HOLDFAST_CRASH_SYSCALLS=1"),
+	})
 	r.err = r.life()
 	r.err = errors.Join(r.err, r.finish())
 	r.s.Close()
 	r.gate.close()
-	r.err = errors.Join(r.err, r.persist("delete", func(ctx context.Context) error { return r.away(ctx, r.healthy.Controller(r.driver), &r.subject) }))
+	r.err = errors.Join(r.err, r.persist("delete", func(ctx context.Context) error {
+		return r.away(ctx, r.healthy.Controller(r.driver), &r.subject)
+	}))
 }
 
-// make has the controller make the volume.
+// make creates the volume through the controller.
 func (r *nodeRun) make() error {
 	return r.persist("create", func(ctx context.Context) error {
 		request := r.createRequest(&r.subject)
@@ -135,7 +138,7 @@ func (r *nodeRun) make() error {
 	})
 }
 
-// life goes through the steps, one of them with a kill.
+// life runs all steps, and kills the node service during one of them.
 func (r *nodeRun) life() error {
 	for i, step := range steps {
 		if step.name == "expand" {
@@ -165,7 +168,7 @@ func (r *nodeRun) life() error {
 	return nil
 }
 
-// strike calls the step on a node service that is killed in it. stop: it is undone now.
+// strike runs the step, and kills the node service partway through. It returns true if the caller should stop and undo the step.
 func (r *nodeRun) strike() (stop bool, err error) {
 	r.gate.arm(r.at)
 	ctx, cancel := context.WithTimeout(r.t.Context(), time.Minute)
@@ -183,7 +186,7 @@ func (r *nodeRun) strike() (stop bool, err error) {
 	return r.undo, nil
 }
 
-// finish undoes what there is, then looks at the data on a node that has it anew.
+// finish unpublishes and unstages the volume, then stages it again and checks the data.
 func (r *nodeRun) finish() error {
 	down := func() error {
 		return errors.Join(r.persist("unpublish", r.unpublish), r.persist("unstage", r.unstage), nothingBelow(r.s.Dir))
@@ -235,7 +238,8 @@ func (r *nodeRun) publish(ctx context.Context) error {
 		return err
 	}
 	_, err := r.s.Node(r.driver).NodePublishVolume(ctx, &csi.NodePublishVolumeRequest{
-		VolumeId: r.subject.id, StagingTargetPath: r.staging(), TargetPath: r.target(), VolumeCapability: r.capability(), VolumeContext: r.context,
+		VolumeId: r.subject.id, StagingTargetPath: r.staging(), TargetPath: r.target(), VolumeCapability: r.capability(),
+		VolumeContext: r.context,
 	})
 	return err
 }
@@ -262,7 +266,9 @@ func (r *nodeRun) unstage(ctx context.Context) error {
 }
 
 func (r *nodeRun) stats(ctx context.Context) error {
-	_, err := r.s.Node(r.driver).NodeGetVolumeStats(ctx, &csi.NodeGetVolumeStatsRequest{VolumeId: r.subject.id, VolumePath: r.target(), StagingTargetPath: r.staging()})
+	_, err := r.s.Node(r.driver).NodeGetVolumeStats(ctx, &csi.NodeGetVolumeStatsRequest{
+		VolumeId: r.subject.id, VolumePath: r.target(), StagingTargetPath: r.staging(),
+	})
 	return err
 }
 
@@ -285,7 +291,7 @@ func (r *nodeRun) read() error {
 	return err
 }
 
-// check looks at the published volume: the right size, once, and writable.
+// check verifies that the published volume has the right size and is writable.
 func (r *nodeRun) check() error {
 	var fs unix.Statfs_t
 	if err := unix.Statfs(r.target(), &fs); err != nil {

@@ -18,7 +18,7 @@ import (
 	"github.com/holdfast-storage/holdfast/tests/realceph"
 )
 
-// kind says what has points.
+// kind selects the events that count as crash points.
 type kind uint32
 
 const (
@@ -28,15 +28,15 @@ const (
 
 func (k kind) String() string { return map[kind]string{calls: "calls", messages: "messages"}[k] }
 
-// inProcess matches the calls that do nothing but prepare or free memory: a process
-// killed there is one killed at the call before.
-var inProcess = regexp.MustCompile(`_op_[a-z0-9_]*$|_options_|_cleanup$|^rados_(create|release)_|^rados_buffer_free|^rados_conf_|_list_free$|^rbd_snap_list_end|^rados_ioctx_(create|destroy|set_namespace)$|^rados_set_pool_full_try$|^rados_get_|^rbd_version|^rados_version|^ceph_(userperm|conf|create_from|select|init|mount_perms)`)
+// inProcess matches the calls that only prepare or free memory. A kill there is equivalent to a kill at the previous call.
+var inProcess = regexp.MustCompile(
+	`_op_[a-z0-9_]*$|_options_|_cleanup$|^rados_(create|release)_|^rados_buffer_free|^rados_conf_|_list_free$|^rbd_snap_list_end|^rados_ioctx_(create|destroy|set_namespace)$|^rados_set_pool_full_try$|^rados_get_|^rbd_version|^rados_version|^ceph_(userperm|conf|create_from|select|init|mount_perms)`)
 
 func reaches(name string) bool {
 	return strings.HasSuffix(name, "_operate") || strings.HasSuffix(name, "_operate2") || !inProcess.MatchString(name)
 }
 
-// shim is the library that gives holdfastd its points.
+// shim is the library that adds crash points to holdfastd.
 type shim struct {
 	library string
 	calls   []string
@@ -44,7 +44,7 @@ type shim struct {
 	pages   atomic.Int64
 }
 
-// buildShim compiles the library for those functions of Ceph's that holdfastd imports.
+// buildShim compiles the shim library for the Ceph functions that holdfastd imports.
 func buildShim(t *testing.T) *shim {
 	t.Helper()
 	s := &shim{dir: t.TempDir()}
@@ -72,25 +72,25 @@ func buildShim(t *testing.T) *shim {
 		t.Fatal(err)
 	}
 	s.library = filepath.Join(s.dir, "points.so")
-	cc := exec.CommandContext(t.Context(), "cc", "-shared", "-fPIC", "-O1", "-Wall", "-Werror", "-I", s.dir, "-o", s.library, filepath.Join("shim", "points.c"), "-ldl")
+	cc := exec.CommandContext(t.Context(), "cc", "-shared", "-fPIC", "-O1", "-Wall", "-Werror", "-I", s.dir, "-o", s.library,
+		filepath.Join("shim", "points.c"), "-ldl")
 	if out, err := cc.CombinedOutput(); err != nil {
 		t.Fatalf("cc: %v\n%s", err, out)
 	}
 	return s
 }
 
-// seenMost is how many points a page remembers.
+// seenMost is the number of points that a page records.
 const seenMost = 2000
 
-// page is what a process under the shim shares with the test; the fields are those of
-// points.c.
+// page is the memory that a process under the shim shares with the test. Its fields match those in points.c.
 type page struct {
 	what, at, signal, count uint32
 	seen                    [seenMost]uint32
 	pid, listener           uint32
 }
 
-// newPage returns a page and the environment for the process. free unmaps it.
+// newPage returns a page, the environment for the process, and a function that unmaps the page.
 func (s *shim) newPage(t *testing.T) (p *page, env []string, free func()) {
 	t.Helper()
 	path := filepath.Join(s.dir, fmt.Sprintf("page%d", s.pages.Add(1)))
@@ -113,7 +113,7 @@ func (s *shim) newPage(t *testing.T) (p *page, env []string, free func()) {
 	return (*page)(unsafe.Pointer(&memory[0])), []string{"LD_PRELOAD=" + s.library, "HOLDFAST_CRASH_PAGE=" + path}, free
 }
 
-// arm sends signal at point number at of this kind; 0: only count.
+// arm makes the shim send the signal at the given point of kind k. Point 0 means that the shim only counts points.
 func (p *page) arm(k kind, at int, signal unix.Signal) {
 	atomic.StoreUint32(&p.count, 0)
 	atomic.StoreUint32(&p.at, uint32(at))
@@ -123,10 +123,10 @@ func (p *page) arm(k kind, at int, signal unix.Signal) {
 
 func (p *page) disarm() { atomic.StoreUint32(&p.what, 0) }
 
-// passed is how many points the process came by.
+// passed returns the number of points that the process has passed.
 func (p *page) passed() int { return int(atomic.LoadUint32(&p.count)) }
 
-// name says what point number at was, for people.
+// name returns a readable description of the point with the given number.
 func (s *shim) name(p *page, k kind, at int) string {
 	if k == messages || at < 1 || at > seenMost {
 		return fmt.Sprintf("%s %d", k, at)
@@ -139,7 +139,7 @@ func (s *shim) name(p *page, k kind, at int) string {
 	return fmt.Sprintf("point %d, %s %s", at, when, s.call(p, at))
 }
 
-// call is the name of the call at point number at.
+// call returns the name of the call at the point with the given number.
 func (s *shim) call(p *page, at int) string {
 	return s.calls[atomic.LoadUint32(&p.seen[min(at, seenMost)-1])/2]
 }

@@ -27,18 +27,17 @@ import (
 )
 
 const (
-	// lives run side by side.
+	// lives is the number of concurrent volume life cycles.
 	lives = 6
-	// killEvery is the pause between two kills, in seconds. A shorter one leaves no cluster to work on: of some
-	// ten daemons one is the MDS, which takes a minute to be back (15 seconds until it is missed, and 45
-	// that it waits for clients that were killed, too).
+	// killEvery is the pause between two kills, in seconds. With a shorter pause the cluster is never usable, because about one kill in ten
+	// hits the MDS. The MDS takes a minute to recover: its loss is detected after 15 seconds, and it then waits 45 seconds for clients that
+	// were also killed.
 	killEvery = 15
 )
 
-// Volumes live their whole lives while daemons and services are killed at random. At the
-// end nothing is left, and a controller that was never killed has not grown.
-// HOLDFAST_SOAK_VOLUMES and HOLDFAST_SOAK_SEED say how many and which chance, HOLDFAST_SOAK_PAUSE
-// how many seconds are between two kills.
+// Volumes go through their whole life cycle while daemons and services are killed at random. At the end nothing may be left, and the memory
+// of a controller that was never killed must not have grown. HOLDFAST_SOAK_VOLUMES sets the number of volumes, HOLDFAST_SOAK_SEED the seed,
+// and HOLDFAST_SOAK_PAUSE the seconds between two kills.
 func TestSoak(t *testing.T) {
 	volumes := fromEnv(t, "HOLDFAST_SOAK_VOLUMES", 0)
 	if volumes == 0 {
@@ -69,7 +68,8 @@ func TestSoak(t *testing.T) {
 	if left := below(s.cluster.Dir); len(left) > 0 {
 		t.Errorf("left by the cluster's own attach daemon: %v", left)
 	}
-	t.Logf("%d volumes (%d mounted, %d snapshots, %d clones) in %v; killed: %v", volumes, s.mounted.Load(), s.snapshots.Load(), s.clones.Load(),
+	t.Logf("%d volumes (%d mounted, %d snapshots, %d clones) in %v; killed: %v",
+		volumes, s.mounted.Load(), s.snapshots.Load(), s.clones.Load(),
 		time.Since(started).Round(time.Second), s.killed)
 	first, last := s.firstRSS.Load(), s.rss()
 	t.Logf("RSS of the controller that was not killed: %d MiB after a tenth of the volumes, %d MiB at the end", first>>20, last>>20)
@@ -78,7 +78,7 @@ func TestSoak(t *testing.T) {
 	}
 }
 
-// soak has two controllers: the cluster's own, which is killed, and the test's, which is not.
+// soak is the state of the soak test. It uses two controllers: the cluster's own controller is killed, and the test's controller is not.
 type soak struct {
 	*bed
 	dir       string
@@ -100,7 +100,8 @@ func newSoak(t *testing.T, seed int) *soak {
 	t.Cleanup(func() { _ = os.RemoveAll(dir) })
 	s := &soak{bed: newBed(t), dir: dir, seed: seed, own: map[string]*grpc.ClientConn{}, killed: map[string]int{}}
 	for driver := range domain {
-		conn, err := grpc.NewClient("unix://"+filepath.Join(s.cluster.Dir, "csi", driver+".sock"), grpc.WithTransportCredentials(insecure.NewCredentials()))
+		conn, err := grpc.NewClient("unix://"+filepath.Join(s.cluster.Dir, "csi", driver+".sock"),
+			grpc.WithTransportCredentials(insecure.NewCredentials()))
 		if err != nil {
 			t.Fatal(err)
 		}
@@ -110,9 +111,9 @@ func newSoak(t *testing.T, seed int) *soak {
 	return s
 }
 
-// controller is one of the two, by chance.
-func (s *soak) controller(chance *rand.Rand, driver string) csi.ControllerClient {
-	if chance.IntN(2) == 0 {
+// controller picks one of the two controllers at random.
+func (s *soak) controller(random *rand.Rand, driver string) csi.ControllerClient {
+	if random.IntN(2) == 0 {
 		return s.healthy.Controller(driver)
 	}
 	return csi.NewControllerClient(s.own[driver])
@@ -120,20 +121,20 @@ func (s *soak) controller(chance *rand.Rand, driver string) csi.ControllerClient
 
 // life takes one volume from creation to deletion.
 func (s *soak) life(number int) {
-	chance := rand.New(rand.NewPCG(uint64(s.seed), uint64(number)))
-	v := &subject{driver: []string{"rbd", "cephfs"}[chance.IntN(2)], name: fmt.Sprintf("soak %d", number)}
+	random := rand.New(rand.NewPCG(uint64(s.seed), uint64(number)))
+	v := &subject{driver: []string{"rbd", "cephfs"}[random.IntN(2)], name: fmt.Sprintf("soak %d", number)}
 	do := func(what string, call func(context.Context, csi.ControllerClient, *subject) error, of *subject) bool {
-		err := s.persist(what, func(ctx context.Context) error { return call(ctx, s.controller(chance, v.driver), of) })
+		err := s.persist(what, func(ctx context.Context) error { return call(ctx, s.controller(random, v.driver), of) })
 		if err != nil {
 			s.t.Errorf("%s (%s): %v", v.name, v.driver, err)
 		}
 		return err == nil
 	}
 	var clone *subject
-	ok := do("create", s.create, v) && (chance.IntN(3) > 0 || s.mount(v))
-	if ok && chance.IntN(2) == 0 && do("snapshot", s.snap, v) {
+	ok := do("create", s.create, v) && (random.IntN(3) > 0 || s.mount(v))
+	if ok && random.IntN(2) == 0 && do("snapshot", s.snap, v) {
 		s.snapshots.Add(1)
-		if v.driver == "rbd" || chance.IntN(4) == 0 { // CephFS copies, at its leisure
+		if v.driver == "rbd" || random.IntN(4) == 0 { // CephFS clones by copying, which is slow
 			clone = &subject{driver: v.driver, name: v.name + " clone", content: &csi.VolumeContentSource{Type: &csi.VolumeContentSource_Snapshot{
 				Snapshot: &csi.VolumeContentSource_SnapshotSource{SnapshotId: v.snapshot},
 			}}}
@@ -160,7 +161,7 @@ func (s *soak) persistent(name string, call func(context.Context) error) {
 	}
 }
 
-// mount stages and publishes the volume, writes, takes it down, and reads what it wrote.
+// mount stages and publishes the volume, writes data, unmounts it, and reads the data back.
 func (s *soak) mount(v *subject) bool {
 	s.mounted.Add(1)
 	node := csi.NewNodeClient(s.own[v.driver])
@@ -232,10 +233,9 @@ func (s *soak) mount(v *subject) bool {
 	return ok
 }
 
-// kill ends a daemon or service by chance, again and again. The supervisor of
-// `holdfast up` starts it anew.
+// kill repeatedly kills a random daemon or service. The supervisor of `holdfast up` restarts it.
 func (s *soak) kill(ctx context.Context) {
-	chance := rand.New(rand.NewPCG(uint64(s.seed), 1<<40))
+	random := rand.New(rand.NewPCG(uint64(s.seed), 1<<40))
 	pause := time.Duration(fromEnv(s.t, "HOLDFAST_SOAK_PAUSE", killEvery)) * time.Second
 	for {
 		select {
@@ -248,17 +248,17 @@ func (s *soak) kill(ctx context.Context) {
 		if len(names) == 0 {
 			continue
 		}
-		name := names[chance.IntN(len(names))]
+		name := names[random.IntN(len(names))]
 		if unix.Kill(daemons[name], unix.SIGKILL) == nil {
 			s.killed[strings.SplitN(name, ".", 2)[0]]++
 		}
 	}
 }
 
-// daemons are the pids of what runs, but for the attach daemon: what it keeps ends with it
-// only where it is a container.
+// daemons returns the pids of the running daemons, except the attach daemon. That daemon is left out because its helpers die with it only
+// when it runs in a container.
 func (b *bed) daemons() map[string]int {
-	// It ends with an error when the cluster is not well, and says what there is all the same.
+	// The command fails when the cluster is unhealthy, but still prints the status.
 	out, _ := exec.Command(realceph.Binary(b.t, "holdfast"), "status", "--data-dir", b.cluster.Dir, "-o", "json").Output()
 	var status struct {
 		Daemons []struct {
@@ -278,16 +278,17 @@ func (b *bed) daemons() map[string]int {
 	return pids
 }
 
-// await waits until the cluster is well again.
+// await waits until the cluster has recovered.
 func (s *soak) await() {
 	for deadline := time.Now().Add(2 * time.Minute); time.Now().Before(deadline); time.Sleep(time.Second) {
-		if health, err := s.cluster.TryTool("ceph", "--connect-timeout", "10", "pg", "stat"); err == nil && !strings.Contains(health, "peering") && !strings.Contains(health, "down") {
+		if health, err := s.cluster.TryTool("ceph", "--connect-timeout", "10", "pg", "stat"); err == nil &&
+			!strings.Contains(health, "peering") && !strings.Contains(health, "down") {
 			return
 		}
 	}
 }
 
-// rss is what the controller that is not killed has in memory, in bytes.
+// rss returns the resident memory, in bytes, of the controller that is not killed.
 func (s *soak) rss() int64 {
 	status, _ := os.ReadFile(fmt.Sprintf("/proc/%d/status", s.healthy.Process().Pid))
 	for line := range strings.SplitSeq(string(status), "\n") {

@@ -12,7 +12,7 @@ import (
 	"golang.org/x/sys/unix"
 )
 
-// What seccomp_unotify(2) calls them.
+// Constants from seccomp_unotify(2).
 const (
 	notifReceive  = 0xc0502100 // SECCOMP_IOCTL_NOTIF_RECV
 	notifSend     = 0xc0182101 // SECCOMP_IOCTL_NOTIF_SEND
@@ -33,8 +33,7 @@ type leave struct {
 	err, flags uint32
 }
 
-// gate gives a process leave for each of its system calls that change the machine, and
-// kills it at the one asked for.
+// gate intercepts each system call with which a process changes the machine, and kills the process at a chosen call.
 type gate struct {
 	page   *page
 	armed  atomic.Bool
@@ -46,7 +45,8 @@ type gate struct {
 }
 
 var callNames = map[int32]string{
-	unix.SYS_MOUNT: "mount", unix.SYS_UMOUNT2: "umount", unix.SYS_EXECVE: "execve", unix.SYS_IOCTL: "ioctl", unix.SYS_OPENAT: "open for writing",
+	unix.SYS_MOUNT: "mount", unix.SYS_UMOUNT2: "umount", unix.SYS_EXECVE: "execve", unix.SYS_IOCTL: "ioctl",
+	unix.SYS_OPENAT:   "open for writing",
 	unix.SYS_RENAMEAT: "rename", unix.SYS_RENAMEAT2: "rename", unix.SYS_UNLINKAT: "unlink", unix.SYS_MKDIRAT: "mkdir",
 	unix.SYS_RENAME: "rename", unix.SYS_UNLINK: "unlink", unix.SYS_MKDIR: "mkdir", unix.SYS_RMDIR: "rmdir",
 }
@@ -104,20 +104,20 @@ func (g *gate) serve() error {
 			continue
 		}
 		if ready[0].Revents&unix.POLLIN == 0 {
-			return nil // nobody is left to ask
+			return nil // the process is gone
 		}
 		var n notification
 		if _, _, errno := unix.Syscall(unix.SYS_IOCTL, uintptr(listener), notifReceive, uintptr(unsafe.Pointer(&n))); errno != 0 {
-			continue // killed while it asked
+			continue // killed while its call was pending
 		}
 		g.point(pid, n)
-		answer := leave{id: n.id, flags: notifContinue}
-		_, _, _ = unix.Syscall(unix.SYS_IOCTL, uintptr(listener), notifSend, uintptr(unsafe.Pointer(&answer)))
+		response := leave{id: n.id, flags: notifContinue}
+		_, _, _ = unix.Syscall(unix.SYS_IOCTL, uintptr(listener), notifSend, uintptr(unsafe.Pointer(&response)))
 	}
 	return nil
 }
 
-// point counts a call of the process itself or the start of a program by it.
+// point counts a crash point: either a system call by the process itself, or the process starting another program.
 func (g *gate) point(pid int, n notification) {
 	_, err := os.Stat(fmt.Sprintf("/proc/%d/task/%d", pid, n.pid))
 	if !g.armed.Load() || err != nil && n.nr != unix.SYS_EXECVE {
@@ -131,7 +131,7 @@ func (g *gate) point(pid int, n notification) {
 	}
 }
 
-// arm kills at point number at; 0: only counts.
+// arm makes the gate kill the process at the point with the given number. With 0, the gate only counts points.
 func (g *gate) arm(at int) {
 	g.mu.Lock()
 	defer g.mu.Unlock()
@@ -140,7 +140,7 @@ func (g *gate) arm(at int) {
 	g.armed.Store(true)
 }
 
-// disarm returns the calls that were passed.
+// disarm returns the system calls that the gate let through.
 func (g *gate) disarm() []string {
 	g.armed.Store(false)
 	g.mu.Lock()

@@ -19,10 +19,10 @@ import (
 	"github.com/holdfast-storage/holdfast/tests/services"
 )
 
-// pause is how long a controller stands still: longer than its lease (15 s).
+// pause is how long a controller is suspended: longer than its lease (15 s).
 const pause = 17 * time.Second
 
-// fromEnv reads a number, for the length and the chance of a run.
+// fromEnv reads a number, such as a run's length or seed, from the environment.
 func fromEnv(t *testing.T, name string, otherwise int) int {
 	t.Helper()
 	text := os.Getenv(name)
@@ -36,9 +36,8 @@ func fromEnv(t *testing.T, name string, otherwise int) int {
 	return n
 }
 
-// A controller is stopped for longer than its lease at a point of chance, another one
-// does its work or the opposite, and the first goes on. HOLDFAST_CRASH_SEED repeats a
-// run, HOLDFAST_CRASH_ROUNDS makes it longer.
+// A controller is suspended at a random point for longer than its lease. Another controller does the same work or the opposite, and then
+// the first one resumes. HOLDFAST_CRASH_SEED repeats a run, and HOLDFAST_CRASH_ROUNDS makes it longer.
 func TestTwoControllersAliveOnTheSameNames(t *testing.T) {
 	b, shim := newBed(t), buildShim(t)
 	seed := fromEnv(t, "HOLDFAST_CRASH_SEED", int(time.Now().UnixNano()%1_000_000))
@@ -47,15 +46,15 @@ func TestTwoControllersAliveOnTheSameNames(t *testing.T) {
 		rounds = 10
 	}
 	for round := range fromEnv(t, "HOLDFAST_CRASH_ROUNDS", rounds) {
-		chance := rand.New(rand.NewPCG(uint64(seed), uint64(round)))
+		random := rand.New(rand.NewPCG(uint64(seed), uint64(round)))
 		var all []*rivals
 		for i := range 24 {
-			all = append(all, newRivals(b, shim, chance, fmt.Sprintf("rivals %d %d %d", seed, round, i)))
+			all = append(all, newRivals(b, shim, random, fmt.Sprintf("rivals %d %d %d", seed, round, i)))
 		}
 		together(all, deadAtOnce, (*rivals).begin)
-		began := time.Now()
+		start := time.Now()
 		together(all, healingAtOnce, (*rivals).overtake)
-		time.Sleep(time.Until(began.Add(pause)))
+		time.Sleep(time.Until(start.Add(pause)))
 		together(all, len(all), (*rivals).goOn)
 		together(all, healingAtOnce, (*rivals).settle)
 		stopped := 0
@@ -78,7 +77,7 @@ func TestTwoControllersAliveOnTheSameNames(t *testing.T) {
 	}
 }
 
-// rivals are two controllers at work on one name.
+// rivals are two controllers that work on the same name.
 type rivals struct {
 	*bed
 	subject
@@ -93,20 +92,20 @@ type rivals struct {
 	answered   chan error
 	free       func()
 	stopped    bool
-	promised   int64 // bytes that the second controller answered with
+	promised   int64 // the size in bytes that the second controller returned
 	err        error
 }
 
-func newRivals(b *bed, shim *shim, chance *rand.Rand, name string) *rivals {
-	entries, variant := b.entries()[:5], variants[chance.IntN(len(variants))]
+func newRivals(b *bed, shim *shim, random *rand.Rand, name string) *rivals {
+	entries, variant := b.entries()[:5], variants[random.IntN(len(variants))]
 	r := &rivals{
-		bed: b, shim: shim, entry: entries[chance.IntN(3)], kind: kind(1 + chance.IntN(2)), answered: make(chan error, 1),
-		rival: []string{"the same", "delete", "delete and create", "expand"}[chance.IntN(4)],
+		bed: b, shim: shim, entry: entries[random.IntN(3)], kind: kind(1 + random.IntN(2)), answered: make(chan error, 1),
+		rival: []string{"the same", "delete", "delete and create", "expand"}[random.IntN(4)],
 	}
-	if chance.IntN(4) == 0 {
-		r.entry = entries[3+chance.IntN(2)]
+	if random.IntN(4) == 0 {
+		r.entry = entries[3+random.IntN(2)]
 	}
-	r.at = 1 + chance.IntN(map[kind]int{calls: 10, messages: 30}[r.kind])
+	r.at = 1 + random.IntN(map[kind]int{calls: 10, messages: 30}[r.kind])
 	r.subject = subject{driver: variant.driver, features: variant.features, name: name}
 	r.say("%s, %s", variant.title, r.entry.rpc)
 	return r
@@ -116,7 +115,7 @@ func (r *rivals) say(format string, args ...any) {
 	r.transcript = append(r.transcript, time.Now().Format("15:04:05.000 ")+fmt.Sprintf(format, args...))
 }
 
-// begin lets the first controller come to its point.
+// begin runs the first controller up to the point where it is suspended.
 func (r *rivals) begin() {
 	healthy := r.healthy.Controller(r.driver)
 	if r.entry.setUp != nil {
@@ -152,7 +151,7 @@ func (r *rivals) overtake() {
 		return
 	}
 	c := r.healthy.Controller(r.driver)
-	if there, err := r.adopt(r.t.Context(), &r.subject); err != nil || !there && r.rival != "the same" {
+	if exists, err := r.adopt(r.t.Context(), &r.subject); err != nil || !exists && r.rival != "the same" {
 		r.say("there is nothing yet to %s (%v)", r.rival, err)
 		r.err = err
 		return
@@ -163,9 +162,9 @@ func (r *rivals) overtake() {
 			return r.entry.call(ctx, c, &r.subject)
 		case "expand":
 			if r.entry.rpc == "DeleteVolume" {
-				r.made = false // what the first began to delete is deleted, and the name has a new volume
+				r.made = false // the first controller's deletion is completed, and the name gets a new volume
 			}
-			if err := r.create(ctx, c, &r.subject); err != nil { // it may have been begun only
+			if err := r.create(ctx, c, &r.subject); err != nil { // the creation may be unfinished
 				return err
 			}
 			return r.expand(ctx, c, &r.subject, 2*grown)
@@ -183,7 +182,7 @@ func (r *rivals) overtake() {
 	r.say("the second controller: %s: %d bytes, %v", r.rival, r.promised, r.err)
 }
 
-// goOn wakes the first controller and waits for its answer.
+// goOn resumes the first controller and waits for its response.
 func (r *rivals) goOn() {
 	if r.first == nil {
 		return
@@ -198,7 +197,7 @@ func (r *rivals) goOn() {
 	r.page.disarm()
 }
 
-// close ends the first controller, which had time to clear up behind itself.
+// close stops the first controller, which has had time to clean up.
 func (r *rivals) close() {
 	if r.first != nil {
 		r.first.Close()
@@ -206,7 +205,7 @@ func (r *rivals) close() {
 	}
 }
 
-// settle looks for damage and takes all away.
+// settle checks for damage and deletes everything.
 func (r *rivals) settle() {
 	if r.err != nil {
 		return
@@ -216,7 +215,7 @@ func (r *rivals) settle() {
 	r.err = errors.Join(r.err, r.persist("delete", func(ctx context.Context) error { return r.away(ctx, c, &r.subject) }))
 }
 
-// undamaged checks what there is against what was promised.
+// undamaged checks the cluster's state against the second controller's response.
 func (r *rivals) undamaged() error {
 	have, err := r.record(r.t.Context(), &r.subject)
 	if isNotFound(err) {
@@ -239,7 +238,7 @@ func (r *rivals) undamaged() error {
 			return fmt.Errorf("the second controller promised %d bytes, there are %d (%w)", r.promised, bytes, err)
 		}
 	}
-	if string(have.State) == "deleting" { // what the first was asked for
+	if string(have.State) == "deleting" { // the first controller was asked to delete it
 		return nil
 	}
 	r.id, r.made, r.size = handle, have.State != record.Creating, int64(have.Size)
@@ -249,7 +248,7 @@ func (r *rivals) undamaged() error {
 	return r.whole(r.t.Context(), &r.subject)
 }
 
-// bytes is how large the image or subvolume is in Ceph.
+// bytes returns the size of the image or subvolume in Ceph.
 func (r *rivals) bytes(name string) (int64, error) {
 	if r.driver == "rbd" {
 		info, err := r.eyes.Images("rbd", "").Info(r.t.Context(), name)

@@ -1,5 +1,5 @@
-// Package faults breaks a real cluster under the CSI services and looks at what callers
-// get: in time, with the right code, and nothing left behind.
+// Package faults breaks a real cluster under the CSI services and checks that callers get a timely response with the right code, and that
+// nothing is left behind.
 package faults
 
 import (
@@ -30,7 +30,7 @@ import (
 	"github.com/holdfast-storage/holdfast/tests/realceph"
 )
 
-// bed is a cluster of the test's own, which it may break.
+// bed is a dedicated cluster that the test may break.
 type bed struct {
 	dir      string
 	holdfast string
@@ -99,7 +99,7 @@ func (b *bed) ceph(t *testing.T, args ...string) string {
 	return string(out)
 }
 
-// create asks for a volume with a deadline and returns the code and how long it took.
+// create requests a volume with a deadline and returns its id, the status code and the duration.
 func (b *bed) create(t *testing.T, driver storage.Driver, name string, deadline time.Duration) (string, codes.Code, time.Duration) {
 	t.Helper()
 	ctx, cancel := context.WithTimeout(t.Context(), deadline)
@@ -122,15 +122,16 @@ func (b *bed) delete(t *testing.T, driver storage.Driver, id string) {
 	t.Helper()
 	ctx, cancel := context.WithTimeout(t.Context(), time.Minute)
 	defer cancel()
-	if _, err := b.drivers[driver].DeleteVolume(ctx, &csi.DeleteVolumeRequest{VolumeId: id, Secrets: b.secrets["DeleteVolumeSecret"]}); err != nil {
+	if _, err := b.drivers[driver].DeleteVolume(ctx,
+		&csi.DeleteVolumeRequest{VolumeId: id, Secrets: b.secrets["DeleteVolumeSecret"]}); err != nil {
 		t.Fatalf("delete %s: %v", id, err)
 	}
 }
 
-// left lists images, subvolumes and records by Ceph's own tools.
+// left uses Ceph's own tools to list the remaining images, subvolumes and records.
 func (b *bed) left(t *testing.T) (all []string) {
 	t.Helper()
-	ctx, cancel := context.WithTimeout(t.Context(), 2*time.Minute) // the background work looks again after 30 s
+	ctx, cancel := context.WithTimeout(t.Context(), 2*time.Minute) // the background work polls every 30 s
 	defer cancel()
 	_ = poll.Until(ctx, 500*time.Millisecond, func() (bool, error) {
 		all = b.leftNow(t)
@@ -152,7 +153,7 @@ func (b *bed) leftNow(t *testing.T) []string {
 		if err != nil {
 			t.Fatalf("%v: %v", argv, err)
 		}
-		all = append(all, strings.Fields(string(out))...)
+		all = append(all, strings.Fields(realceph.WithoutProbe(string(out)))...)
 	}
 	var volumes []struct{ Name string }
 	if err := json.Unmarshal([]byte(b.ceph(t, "fs", "subvolume", "ls", "cephfs", "--group_name", "csi", "-f", "json")), &volumes); err != nil {
@@ -229,7 +230,7 @@ func hangs(t *testing.T, b *bed) {
 	for what, prefix := range map[string]string{"OSDs": "osd.", "monitors": "mon."} {
 		pids := b.pids(t, prefix)
 		b.signal(t, pids, syscall.SIGSTOP)
-		time.Sleep(1500 * time.Millisecond) // what is known of the pools is a second old at most
+		time.Sleep(1500 * time.Millisecond) // pool information is cached for at most a second
 		for _, driver := range both() {
 			const deadline = 4 * time.Second
 			_, code, took := b.create(t, driver, "hang-"+prefix, deadline)
@@ -251,8 +252,8 @@ func hangs(t *testing.T, b *bed) {
 	}
 }
 
-// lateManager holds the MDS up for longer than a manager command is waited for: its
-// answer comes when nobody listens any more.
+// lateManager suspends the MDS for longer than the timeout of a manager command, so that the response arrives after the caller has given
+// up.
 func lateManager(t *testing.T, b *bed) {
 	before := b.pids(t, "csi")
 	mds := b.pids(t, "mds.")
@@ -307,7 +308,8 @@ func kept(t *testing.T, b *bed) {
 	image := "rbd/hf-" + id[strings.LastIndex(id, ".")+1:]
 	rbd := func(args ...string) {
 		t.Helper()
-		if out, err := exec.Command("rbd", append([]string{"--conf", filepath.Join(b.dir, "ceph.conf")}, args...)...).CombinedOutput(); err != nil {
+		if out, err := exec.Command("rbd", append([]string{"--conf", filepath.Join(b.dir, "ceph.conf")}, args...)...).
+			CombinedOutput(); err != nil {
 			t.Fatalf("rbd %v: %v\n%s", args, err, out)
 		}
 	}
@@ -318,7 +320,7 @@ func kept(t *testing.T, b *bed) {
 		t.Errorf("the name is not free: %v", code)
 	}
 	tombstone := strings.Replace(image, "/hf-", "/hf-gone-", 1)
-	rbd("info", tombstone+"@by-hand") // nothing of it is lost
+	rbd("info", tombstone+"@by-hand") // the snapshot is preserved
 	rbd("snap", "rm", tombstone+"@by-hand")
 	b.delete(t, storage.RBD, again)
 	if left := b.left(t); len(left) != 0 {
@@ -343,7 +345,7 @@ func full(t *testing.T, b *bed) {
 		b.ceph(t, "osd", "set-backfillfull-ratio", "0.90")
 		b.ceph(t, "osd", "set-nearfull-ratio", "0.85")
 		b.await(t, "not full", func() bool { return !b.isFull(t) })
-		time.Sleep(3 * time.Second) // the monitors know of it before the OSDs and the services do
+		time.Sleep(3 * time.Second) // the monitors see the change before the OSDs and the services do
 	}()
 	b.await(t, "full", func() bool { return b.isFull(t) })
 	for _, driver := range both() {
@@ -421,7 +423,7 @@ func secrets(t *testing.T, b *bed) {
 	for _, path := range append(append(logs, lines...), environs...) {
 		text, err := os.ReadFile(path)
 		if err != nil {
-			continue // a process that ended
+			continue // the process has exited
 		}
 		for key := range keys {
 			if bytes.Contains(text, []byte(key)) {

@@ -1,4 +1,4 @@
-// Package kept has the programs of the released version store things of every kind, and those of today find them.
+// Package kept stores data of every kind with the released programs and checks that the current programs find it.
 package kept
 
 import (
@@ -15,10 +15,11 @@ import (
 
 	"github.com/holdfast-storage/holdfast/pkg/rpc/localapi"
 	"github.com/holdfast-storage/holdfast/tests/kept/released"
+	"github.com/holdfast-storage/holdfast/tests/long"
 	"github.com/holdfast-storage/holdfast/tests/realceph"
 )
 
-// version is the programs of one version.
+// version identifies the programs of one Holdfast version.
 type version struct{ name, bin string }
 
 // cluster is a data directory with which the programs of both versions work.
@@ -29,8 +30,17 @@ type cluster struct {
 	today    version
 }
 
-// newCluster returns a place for a cluster, which goes with the test.
-func newCluster(t *testing.T) *cluster {
+// eachRelease runs a test for each released version.
+func eachRelease(t *testing.T, test func(*testing.T, *cluster)) {
+	t.Helper()
+	long.Only(t)
+	for _, commit := range []string{released.Commit, released.Second} {
+		t.Run(commit[:7], func(t *testing.T) { test(t, newCluster(t, commit)) })
+	}
+}
+
+// newCluster returns a directory for a cluster, which is removed when the test ends.
+func newCluster(t *testing.T, commit string) *cluster {
 	t.Helper()
 	if os.Geteuid() != 0 {
 		realceph.Missing(t, "needs root")
@@ -39,7 +49,11 @@ func newCluster(t *testing.T) *cluster {
 		realceph.Missing(t, "needs Ceph: run `make deps`")
 	}
 	realceph.Binary(t, "holdfastd")
-	c := &cluster{t: t, released: version{"released", released.Programs(t)}, today: version{"today's", filepath.Dir(realceph.Binary(t, "holdfast"))}}
+	c := &cluster{
+		t: t, released: version{"released", released.ProgramsOf(t, commit)}, today: version{
+			"today's", filepath.Dir(realceph.Binary(t, "holdfast")),
+		},
+	}
 	c.dir = realceph.Place(t, "k")
 	t.Cleanup(c.remove)
 	return c
@@ -50,17 +64,17 @@ func (c *cluster) remove() {
 		log, _ := os.ReadFile(filepath.Join(c.dir, "log", "holdfastd.log"))
 		c.t.Logf("supervisor's log:\n%s", log[max(0, len(log)-4000):])
 	}
-	if _, said, err := c.try(c.today, "down", "--wipe", "--yes", "--force"); err != nil {
-		c.t.Errorf("remove the cluster: %v\n%s", err, said)
+	if _, output, err := c.try(c.today, "down", "--wipe", "--yes", "--force"); err != nil {
+		c.t.Errorf("remove the cluster: %v\n%s", err, output)
 	}
 	_ = os.RemoveAll(c.dir)
 }
 
-// limit is for what takes a minute or two: one that hangs is to be named by its test.
+// limit is the timeout for operations that take a minute or two, so that a test can report which one hangs.
 const limit = 10 * time.Minute
 
-// try runs holdfast of a version; stdout and stderr come back apart.
-func (c *cluster) try(v version, args ...string) (out, said string, err error) {
+// try runs a version's holdfast and returns stdout and stderr separately.
+func (c *cluster) try(v version, args ...string) (out, output string, err error) {
 	ctx, cancel := context.WithTimeout(context.Background(), limit)
 	defer cancel()
 	cmd := exec.CommandContext(ctx, filepath.Join(v.bin, "holdfast"), append([]string{"--data-dir", c.dir}, args...)...)
@@ -70,17 +84,17 @@ func (c *cluster) try(v version, args ...string) (out, said string, err error) {
 	return stdout.String(), stderr.String(), err
 }
 
-// holdfast is try for what must work, and returns what it prints.
+// holdfast is like try but fails the test on an error. It returns stdout.
 func (c *cluster) holdfast(v version, args ...string) string {
 	c.t.Helper()
-	out, said, err := c.try(v, args...)
+	out, output, err := c.try(v, args...)
 	if err != nil {
-		c.t.Fatalf("the %s holdfast %s: %v\n%s%s", v.name, strings.Join(args, " "), err, out, said)
+		c.t.Fatalf("the %s holdfast %s: %v\n%s%s", v.name, strings.Join(args, " "), err, out, output)
 	}
 	return out
 }
 
-// up brings the cluster up, and makes sure that the services are of that version.
+// up brings the cluster up with the given version, and checks that the services run that version.
 func (c *cluster) up(v version, args ...string) {
 	c.t.Helper()
 	c.holdfast(v, append([]string{"up"}, args...)...)
@@ -99,11 +113,11 @@ func (c *cluster) up(v version, args ...string) {
 }
 
 // read runs a verb with -o json.
-func read[A any](c *cluster, v version, args ...string) (answer A) {
+func read[A any](c *cluster, v version, args ...string) (response A) {
 	c.t.Helper()
 	out := c.holdfast(v, append(args, "-o", "json")...)
-	if err := json.Unmarshal([]byte(out), &answer); err != nil {
+	if err := json.Unmarshal([]byte(out), &response); err != nil {
 		c.t.Fatalf("the %s holdfast %s: %v\n%s", v.name, strings.Join(args, " "), err, out)
 	}
-	return answer
+	return response
 }

@@ -4,15 +4,15 @@ import (
 	"path/filepath"
 	"slices"
 	"testing"
-
-	"github.com/holdfast-storage/holdfast/tests/long"
 )
 
-// TestWhatTheReleasedVersionStoredIsKept makes a cluster with the programs of the released version, and goes on with those of today. The order
+// TestWhatTheReleasedVersionStoredIsKept creates a cluster with the released programs and continues with the current ones. The order
 // matters, so it is one test.
 func TestWhatTheReleasedVersionStoredIsKept(t *testing.T) {
-	long.Only(t)
-	c := newCluster(t)
+	eachRelease(t, testStored)
+}
+
+func testStored(t *testing.T, c *cluster) {
 	old, now := c.released, c.today
 	images, backup := t.TempDir(), filepath.Join(t.TempDir(), "backup")
 	c.up(old, "--osds", "4", "--osd-size", "2GiB", "--agent")
@@ -33,6 +33,8 @@ func TestWhatTheReleasedVersionStoredIsKept(t *testing.T) {
 	c.up(now)
 	c.saysStill(now, said, "after the upgrade")
 	c.saysStill(old, said, "while today's daemons serve")
+	c.requireOneDiskVerdict(now)
+	c.requireOneDiskVerdict(old)
 	c.works(old)
 
 	for _, vol := range all {
@@ -49,7 +51,7 @@ func TestWhatTheReleasedVersionStoredIsKept(t *testing.T) {
 	c.await(now, p.waits, "waits for approval again", func(p planned) bool { return p.Phase == "proposed" })
 }
 
-// works has the programs of one version use the daemons of the other.
+// works checks that one version's programs can use the other version's daemons.
 func (c *cluster) works(v version) {
 	c.t.Helper()
 	passing := []volume{

@@ -4,36 +4,43 @@ import (
 	"slices"
 	"strings"
 
+	"github.com/holdfast-storage/holdfast/pkg/rpc/localapi"
 	"github.com/holdfast-storage/holdfast/tests/kept/fields"
 )
 
-// list is a command that says what there is, with the fields that tell of a moment or of a running program.
+// list is a command that lists stored state. It also names the output fields that vary over time or depend on which program runs.
 type list struct {
 	command string
 	moments []string
 }
 
-// lists are of all that is stored.
+// lists returns commands that cover all stored state.
 func lists() []list {
 	return []list{
 		{"volume list", nil},
 		{"volume snapshot list", nil},
 		{"volume show disk", nil},
 		{"volume orphans", nil},
-		{"plan list --all", []string{"status"}}, // how far it is: a wave that was begun before a pause goes on
+		// The status varies, because a wave that started before a pause continues.
+		{"plan list --all", []string{"status"}},
 		{"pool list", []string{"stored_bytes", "available_bytes"}},
 		{"pool show vms", []string{"stored_bytes", "available_bytes"}},
 		{"policy show", nil},
-		{"coordinator status", []string{"term", "commit_index", "last_contact"}},
+		// The expiry varies, because a certificate without a host name is renewed.
+		{"coordinator status", []string{"term", "commit_index", "last_contact", "certificate_expires"}},
 		{"coordinator throttle", nil},
 		{"nodes list", []string{"generation", "reported"}},
 		{"osd list", nil},
 		{"agent status", []string{"version", "generation", "scanned", "metrics_url"}},
-		{"status", []string{"daemons", "used_bytes", "avail_bytes", "host_free_bytes", "stored_bytes", "max_avail_bytes", "objects", "observed_at", "age_seconds"}},
+		{"status", []string{
+			"daemons", "used_bytes", "avail_bytes", "host_free_bytes", "stored_bytes", "max_avail_bytes", "objects", "observed_at", "age_seconds",
+			// The released versions reported copies on a single disk as safe; see requireOneDiskVerdict.
+			"checks", "data", "spare", "findings",
+		}},
 	}
 }
 
-// said is what a version says there is, by the command.
+// said runs each list command with the given version, and returns the outputs keyed by command.
 func (c *cluster) said(v version) map[string]string {
 	c.t.Helper()
 	all := map[string]string{}
@@ -43,11 +50,24 @@ func (c *cluster) said(v version) map[string]string {
 	return all
 }
 
-// saysStill fails the test where a version leaves out, or says otherwise, what was said before.
+// saysStill fails the test if a version omits or changes anything in the earlier output.
 func (c *cluster) saysStill(v version, before map[string]string, when string) {
 	c.t.Helper()
 	now := c.said(v)
 	for _, l := range lists() {
 		fields.Keep(c.t, "the "+v.name+" holdfast "+l.command+" "+when, []byte(before[l.command]), []byte(now[l.command]), l.moments...)
+	}
+}
+
+// requireOneDiskVerdict checks that the given version's CLI shows the current daemons' corrected verdict, namely that copies on a single
+// disk are not safe. The CLI must show no other fault.
+func (c *cluster) requireOneDiskVerdict(v version) {
+	c.t.Helper()
+	st := read[localapi.Status](c, v, "status")
+	// The encrypted volume's keys are not exported, which is a reminder and not a fault.
+	st.Checks = slices.DeleteFunc(st.Checks, func(c localapi.Check) bool { return c.Code == "HF-KEYS-NOT-EXPORTED" })
+	if !strings.HasPrefix(st.Verdict.Data, "not safe: all copies are on one disk") || !strings.HasPrefix(st.Verdict.Spare, "none") ||
+		len(st.Checks) != 1 || st.Checks[0].Code != "HF-NO-REDUNDANCY" {
+		c.t.Errorf("the %s holdfast status has %+v and %+v", v.name, st.Verdict, st.Checks)
 	}
 }

@@ -12,14 +12,15 @@ import (
 
 	"github.com/holdfast-storage/holdfast/pkg/rpc/localapi"
 	"github.com/holdfast-storage/holdfast/tests/kept/fields"
-	"github.com/holdfast-storage/holdfast/tests/long"
 )
 
-// TestMountedVolumesOutliveTheReleasedServices ends the services of the released version while volumes are mounted, and starts those of today,
-// which know of the volumes by what the others noted.
+// TestMountedVolumesOutliveTheReleasedServices stops the released services while volumes are mounted, and starts the current services.
+// These must find the volumes through the released services' state files.
 func TestMountedVolumesOutliveTheReleasedServices(t *testing.T) {
-	long.Only(t)
-	c := newCluster(t)
+	eachRelease(t, testMounted)
+}
+
+func testMounted(t *testing.T, c *cluster) {
 	c.up(c.released, "--osds", "3", "--osd-size", "1GiB")
 	c.create(c.released, kinds())
 	paths := map[string]string{}
@@ -48,7 +49,7 @@ func TestMountedVolumesOutliveTheReleasedServices(t *testing.T) {
 	}
 }
 
-// endServices kills the supervisor, and then the services that it would start again. Ceph's daemons and what attaches volumes go on.
+// endServices kills the supervisor, and then the services that it would have restarted. Ceph's daemons and the attach helpers keep running.
 func (c *cluster) endServices() {
 	c.t.Helper()
 	services := map[string]int{}
@@ -56,7 +57,8 @@ func (c *cluster) endServices() {
 		services[d.Name] = d.PID
 	}
 	c.kill("the supervisor", parent(c.t, services["csi"]))
-	for end := time.Now().Add(limit); read[localapi.Status](c, c.released, "status").State != localapi.StateUnsupervised; time.Sleep(100 * time.Millisecond) {
+	for end := time.Now().Add(limit); read[localapi.Status](c, c.released, "status").
+		State != localapi.StateUnsupervised; time.Sleep(100 * time.Millisecond) {
 		if time.Now().After(end) {
 			c.t.Fatal("waited in vain until the supervisor was gone")
 		}
@@ -76,7 +78,7 @@ func (c *cluster) kill(name string, pid int) {
 	}
 }
 
-// parent is the process that started another one.
+// parent returns the pid of a process's parent.
 func parent(t *testing.T, pid int) (id int) {
 	t.Helper()
 	data, err := os.ReadFile(fmt.Sprintf("/proc/%d/status", pid))

@@ -13,16 +13,18 @@ import (
 	"github.com/holdfast-storage/holdfast/pkg/osd"
 	"github.com/holdfast-storage/holdfast/pkg/rpc/localapi"
 	"github.com/holdfast-storage/holdfast/tests/kept/fields"
-	"github.com/holdfast-storage/holdfast/tests/long"
 )
 
-// onDisk is the number of the OSD that the agent makes beside those of `holdfast up`.
+// onDisk is the id of the OSD that the agent creates in addition to those of `holdfast up`.
 const onDisk = 3
 
-// TestAnOSDOfTheReleasedAgentIsStarted has the released agent make an OSD of a disk, and that of today find and start it.
+// TestAnOSDOfTheReleasedAgentIsStarted creates an OSD on a disk with the released agent, and checks that the current agent finds and starts
+// it.
 func TestAnOSDOfTheReleasedAgentIsStarted(t *testing.T) {
-	long.Only(t)
-	c := newCluster(t)
+	eachRelease(t, testOSD)
+}
+
+func testOSD(t *testing.T, c *cluster) {
 	file, device := loopDevice(t)
 	c.up(c.released, "--osds", "3", "--osd-size", "1GiB")
 	osds := osd.Processes{Paths: daemon.Paths{Dir: c.dir}}
@@ -51,7 +53,7 @@ func TestAnOSDOfTheReleasedAgentIsStarted(t *testing.T) {
 	c.check(c.today, vol)
 }
 
-// loopDevice makes a disk of a file.
+// loopDevice creates a file and attaches it as a loop device.
 func loopDevice(t *testing.T) (file, device string) {
 	t.Helper()
 	file = filepath.Join(t.TempDir(), "disk")
@@ -70,10 +72,11 @@ func loopDevice(t *testing.T) (file, device string) {
 	return file, device
 }
 
-// agent starts the agent of a version, for a disk, and returns what ends it.
+// agent starts a version's agent for a disk, and returns a function that stops it.
 func (c *cluster) agent(v version, device string) (end func()) {
 	c.t.Helper()
-	cmd := exec.Command(filepath.Join(v.bin, "holdfastd"), "agent", "--data-dir", c.dir, "--min-size", "1GiB", "--rescan", "2s", "--metrics-listen", "127.0.0.1:0", "--device", device)
+	cmd := exec.Command(filepath.Join(v.bin, "holdfastd"), "agent", "--data-dir", c.dir, "--min-size", "1GiB", "--rescan", "2s",
+		"--metrics-listen", "127.0.0.1:0", "--device", device)
 	cmd.Stderr = c.t.Output()
 	if err := cmd.Start(); err != nil {
 		c.t.Fatal(err)
@@ -83,7 +86,7 @@ func (c *cluster) agent(v version, device string) (end func()) {
 	return end
 }
 
-// until waits until something is so, as a version tells.
+// until waits for a condition. On timeout it shows the given version's status.
 func (c *cluster) until(v version, what string, is func() bool) {
 	c.t.Helper()
 	for end := time.Now().Add(2 * time.Minute); !is(); time.Sleep(200 * time.Millisecond) {
@@ -93,7 +96,7 @@ func (c *cluster) until(v version, what string, is func() bool) {
 	}
 }
 
-// allUp tells whether the OSD on the disk takes data beside the others.
+// allUp reports whether the OSD on the disk is up along with the others.
 func (c *cluster) allUp() bool {
 	return read[localapi.Status](c, c.today, "status").OSDs.Up == onDisk+1
 }

@@ -16,7 +16,7 @@ pools:
   vms: {bytes: 1GB, pgs_per_osd: 16}
 `
 
-// planned is what the coordinators say of a plan.
+// planned is a plan as the coordinators report it.
 type planned struct {
 	ID       plan.ID         `json:"id"`
 	Phase    string          `json:"phase"`
@@ -25,10 +25,10 @@ type planned struct {
 	Status   executor.Status `json:"status"`
 }
 
-// plans are those of a cluster: one came to its end, one waits for approval, and one is paused in the middle.
+// plans identifies two of a cluster's plans: one awaits approval and one is paused halfway. The cluster also has a completed plan.
 type plans struct{ waits, paused plan.ID }
 
-// plan has a version write policies, and carry out, propose and pause plans.
+// plan uses the given version's programs to write policies, and to run, propose and pause plans.
 func (c *cluster) plan(v version) plans {
 	c.t.Helper()
 	file := filepath.Join(c.t.TempDir(), "policies.yaml")
@@ -38,7 +38,7 @@ func (c *cluster) plan(v version) plans {
 	c.holdfast(v, "policy", "apply", file)
 	c.holdfast(v, "pool", "create", "vms", "--yes")
 	waits := read[planned](c, v, "pool", "create", "later", "--bytes", "1GB")
-	c.holdfast(v, "coordinator", "throttle", "--backfills", "1", "--rate", "4MiB/s") // so slowly that it can be paused
+	c.holdfast(v, "coordinator", "throttle", "--backfills", "1", "--rate", "4MiB/s") // slow enough to be paused
 	drain := read[planned](c, v, "coordinator", "rebalance", "--drain-osd", "3", "--wave-backfills", "8")
 	c.holdfast(v, "plan", "approve", string(drain.ID), "--token", drain.Token)
 	c.await(v, drain.ID, "has done a step", func(p planned) bool { return p.Status.Step > 0 })
@@ -50,7 +50,7 @@ func (c *cluster) plan(v version) plans {
 	return plans{waits: waits.ID, paused: drain.ID}
 }
 
-// await asks for a plan until it is as wanted.
+// await polls a plan until it meets a condition.
 func (c *cluster) await(v version, id plan.ID, what string, is func(planned) bool) {
 	c.t.Helper()
 	for end := time.Now().Add(limit); ; time.Sleep(200 * time.Millisecond) {
@@ -64,7 +64,7 @@ func (c *cluster) await(v version, id plan.ID, what string, is func(planned) boo
 	}
 }
 
-// goesOn has a version carry out what another one planned.
+// goesOn uses one version to run the plans that another version created.
 func (c *cluster) goesOn(v version, p plans) {
 	c.t.Helper()
 	if paused := read[planned](c, v, "plan", "show", string(p.paused)); paused.PausedBy == "" || paused.Status.Step == 0 {
@@ -75,8 +75,8 @@ func (c *cluster) goesOn(v version, p plans) {
 	waits := read[planned](c, v, "plan", "show", string(p.waits))
 	c.holdfast(v, "plan", "approve", string(p.waits), "--token", waits.Token)
 	for _, id := range []plan.ID{p.paused, p.waits} {
-		if said := c.holdfast(v, "plan", "watch", string(id)); !strings.Contains(said, "completed") {
-			c.t.Errorf("plan %s ends with\n%s", id, said)
+		if output := c.holdfast(v, "plan", "watch", string(id)); !strings.Contains(output, "completed") {
+			c.t.Errorf("plan %s ends with\n%s", id, output)
 		}
 	}
 }

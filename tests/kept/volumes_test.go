@@ -9,10 +9,10 @@ import (
 	"path/filepath"
 )
 
-// volume is one whose content must stay.
+// volume is a volume whose content must survive.
 type volume struct {
 	name  string
-	make  []string // how it is made
+	make  []string // the arguments that create it
 	block bool     // it is mounted as a device
 	holds string   // names its content
 }
@@ -28,7 +28,7 @@ func kinds() []volume {
 	}
 }
 
-// copies are volumes made of the snapshots of disk and files.
+// copies returns volumes cloned from the snapshots of the volumes "disk" and "files".
 func copies(suffix string) []volume {
 	var list []volume
 	for _, of := range []string{"disk", "files"} {
@@ -37,7 +37,7 @@ func copies(suffix string) []volume {
 	return list
 }
 
-// content is 3 MiB that a name stands for.
+// content returns 3 MiB of data derived from name.
 func content(name string) []byte {
 	seed := fnv.New64()
 	_, _ = seed.Write([]byte(name))
@@ -48,7 +48,7 @@ func content(name string) []byte {
 	return data
 }
 
-// mounted mounts a volume for a moment, and names the file that its content is in.
+// mounted mounts a volume temporarily and passes the path of its content to do.
 func (c *cluster) mounted(v version, vol volume, do func(path string) error) {
 	c.t.Helper()
 	path := filepath.Join(c.t.TempDir(), vol.name)
@@ -93,7 +93,7 @@ func (c *cluster) check(v version, vol volume) {
 	})
 }
 
-// create makes volumes, and fills those that are no copies.
+// create creates volumes and fills those that are not copies.
 func (c *cluster) create(v version, volumes []volume) {
 	c.t.Helper()
 	for _, vol := range volumes {
@@ -104,12 +104,12 @@ func (c *cluster) create(v version, volumes []volume) {
 	}
 }
 
-// images are the disk images that the released version writes: the disk below, and as what it is written.
+// images lists the disk images that the released version writes, each with its conversion arguments.
 func images() map[string][]string {
 	return map[string][]string{"disk.vdi": nil, "disk.vmdk": nil, "stream.vmdk": {"--subformat", "streamOptimized"}}
 }
 
-// imagesAreWritten has a disk written in each format, and to an image of the cluster.
+// imagesAreWritten converts a disk to each format and imports it into the cluster.
 func (c *cluster) imagesAreWritten(v version, dir string) {
 	c.t.Helper()
 	source := filepath.Join(dir, "disk.img")
@@ -122,7 +122,7 @@ func (c *cluster) imagesAreWritten(v version, dir string) {
 	c.holdfast(v, "image", "import", filepath.Join(dir, "disk.vmdk"), "rbd:rbd/machine")
 }
 
-// imagesAreRead compares what a version reads in them with the disk.
+// imagesAreRead reads the images with a version and compares them with the original disk.
 func (c *cluster) imagesAreRead(v version, dir string) {
 	c.t.Helper()
 	want, err := os.ReadFile(filepath.Join(dir, "disk.img"))

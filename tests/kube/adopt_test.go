@@ -14,22 +14,24 @@ import (
 	"github.com/holdfast-storage/holdfast/tests/manual"
 )
 
-// legacy is a volume that ceph-csi made, with a file in it.
+// legacy is a volume created by ceph-csi that contains a file.
 type legacy struct {
 	uuid, name, image string
 	handle            volumeid.Foreign
 }
 
-// testAdopt moves a volume of ceph-csi's to Holdfast by the very commands of the guide: the claim is bound to it before and after, a pod finds what is in it,
-// and with the claim go image and journal.
+// testAdopt moves a ceph-csi volume to Holdfast with the guide's exact commands. The claim must be bound before and after, a pod must find
+// the data, and deleting the claim must remove the image and the journal.
 func testAdopt(t *testing.T, s *suite) {
-	v := s.newLegacy(t) // its image goes after the space, whose pods may use it
+	// Create the volume first, so that its image is removed after the namespace whose pods may use it.
+	v := s.newLegacy(t)
 	sp := s.space(t, "adopt")
 	sp.apply(t, v.manifest(sp.name))
 	sp.waitBound(t)
 	s.follow(t, manual.Script(t, "docs/moving-from-ceph-csi.md", "Move", "kubectl get pv -o json > old.json"))
 	sp.waitBound(t)
-	if got := s.mustKubectl(t, "get", "persistentvolume", v.name, "--output", "jsonpath={.spec.csi.driver} {.spec.persistentVolumeReclaimPolicy}"); got != "rbd.csi.holdfast.io Retain" {
+	if got := s.mustKubectl(t, "get", "persistentvolume", v.name, "--output",
+		"jsonpath={.spec.csi.driver} {.spec.persistentVolumeReclaimPolicy}"); got != "rbd.csi.holdfast.io Retain" {
 		t.Fatalf("the volume is of %s", got)
 	}
 	sp.apply(t, pod{name: "reader", claims: []claim{{name: "old"}}}.String())
@@ -54,23 +56,27 @@ func testAdopt(t *testing.T, s *suite) {
 	}
 }
 
-// journal is the object of ceph-csi's that lists its volumes.
+// journal is the object in which ceph-csi lists its volumes.
 const journal = "csi.volumes.default"
 
 // legacyText is what the volume holds.
 const legacyText = "written before Holdfast came"
 
-// newLegacy makes an image with a file system and its journal, as ceph-csi v3 does (internal/journal/voljournal.go, internal/rbd/rbd_journal.go).
+// newLegacy creates an image with a file system, and its journal, as ceph-csi v3 does (internal/journal/voljournal.go,
+// internal/rbd/rbd_journal.go).
 func (s *suite) newLegacy(t *testing.T) legacy {
 	t.Helper()
 	const uuid = "4c0f9a86-5d3b-4f0e-9a58-2f6f1f0c7a11"
 	v := legacy{uuid: uuid, name: "pvc-4c0f9a86", image: "csi-vol-" + uuid}
 	v.handle = volumeid.Foreign{Cluster: s.ceph(t, "ceph", "fsid"), Location: s.poolID(t, "rbd"), UUID: uuid}
 	own := "csi.volume." + uuid
-	t.Cleanup(func() { // of a test that fails half-way; else the journal alone is left
+	// This cleanup is for a test that fails halfway. After a successful test, only the journal is left.
+	t.Cleanup(func() {
 		ctx := context.WithoutCancel(t.Context())
 		_, _ = s.cluster.Kubectl(ctx, "delete", "persistentvolume", v.name, "--ignore-not-found", "--wait=false")
-		for _, argv := range [][]string{{"rbd", "rm", "--no-progress", "rbd/" + v.image}, {"rados", "--pool", "rbd", "rm", own}, {"rados", "--pool", "rbd", "rm", journal}} {
+		for _, argv := range [][]string{
+			{"rbd", "rm", "--no-progress", "rbd/" + v.image}, {"rados", "--pool", "rbd", "rm", own}, {"rados", "--pool", "rbd", "rm", journal},
+		} {
 			_, _ = s.cluster.Ceph(ctx, argv[0], argv[1:]...)
 		}
 	})
@@ -90,7 +96,8 @@ func (s *suite) newLegacy(t *testing.T) legacy {
 	var info struct{ ID string }
 	s.askCeph(t, &info, "rbd", "info", "rbd/"+v.image)
 	for _, entry := range [][3]string{
-		{journal, "csi.volume." + v.name, uuid}, {own, "csi.volname", v.name}, {own, "csi.imagename", v.image}, {own, "csi.imageid", info.ID}, {own, "csi.volume.owner", "adopt"},
+		{journal, "csi.volume." + v.name, uuid}, {own, "csi.volname", v.name}, {own, "csi.imagename", v.image}, {own, "csi.imageid", info.ID},
+		{own, "csi.volume.owner", "adopt"},
 	} {
 		s.ceph(t, "rados", "--pool", "rbd", "setomapval", entry[0], entry[1], entry[2])
 	}
@@ -113,7 +120,7 @@ func (s *suite) poolID(t *testing.T, name string) int64 {
 	return 0
 }
 
-// ceph asks the cluster itself.
+// ceph runs a Ceph tool directly against the cluster.
 func (s *suite) ceph(t *testing.T, program string, arguments ...string) string {
 	t.Helper()
 	out, err := s.cluster.Ceph(t.Context(), program, arguments...)
@@ -123,7 +130,8 @@ func (s *suite) ceph(t *testing.T, program string, arguments ...string) string {
 	return strings.TrimSpace(string(out))
 }
 
-// manifest is the volume as ceph-csi's provisioner leaves it, and its claim. No ceph-csi runs here: nobody deletes or attaches it before it moves.
+// manifest returns the PersistentVolume as ceph-csi's provisioner would create it, and its claim. ceph-csi does not run in this cluster, so
+// nothing deletes or attaches the volume before the move.
 func (v legacy) manifest(namespace string) string {
 	return fmt.Sprintf(`
 apiVersion: v1
@@ -156,18 +164,19 @@ func (sp space) waitBound(t *testing.T) {
 	sp.kubectl(t, "wait", "persistentvolumeclaim/old", "--for=jsonpath={.status.phase}=Bound", "--timeout=110s")
 }
 
-// follow runs what a guide says in bash, with the cluster's kubectl.
+// follow runs a guide's script in bash, with the cluster's kubectl.
 func (s *suite) follow(t *testing.T, script string) {
 	t.Helper()
 	kubectl := "'" + strings.Join(s.cluster.KubectlCommand(), "' '") + "'"
-	shell := exec.CommandContext(t.Context(), "bash", "-c", fmt.Sprintf("kubectl() { %s \"$@\"; }\nholdfast() { '%s' \"$@\"; }\n%s", kubectl, filepath.Join(s.cluster.Bin, "holdfast"), script))
+	shell := exec.CommandContext(t.Context(), "bash", "-c", fmt.Sprintf("kubectl() { %s \"$@\"; }\nholdfast() { '%s' \"$@\"; }\n%s",
+		kubectl, filepath.Join(s.cluster.Bin, "holdfast"), script))
 	shell.Dir = t.TempDir()
 	out, err := shell.CombinedOutput()
 	t.Logf("%s", out)
 	if err != nil {
 		t.Fatalf("%v\n%s", err, script)
 	}
-	for _, bad := range []string{"is still attached", "are there still", "cannot be told"} {
+	for _, bad := range []string{"is still attached", "pods still use it", "cannot list the pods"} {
 		if bytes.Contains(out, []byte(bad)) {
 			t.Fatalf("the guide stops:\n%s", out)
 		}

@@ -15,7 +15,7 @@ import (
 	"github.com/holdfast-storage/holdfast/tests/kube/cluster"
 )
 
-// testAgent runs the agent as a DaemonSet and asks the agent of each node for its disks, also after its pod was replaced.
+// testAgent runs the agent as a DaemonSet and asks each node's agent for its disks, both before and after the agent's pod is replaced.
 func testAgent(t *testing.T, s *suite) {
 	system := space{suite: s, name: cluster.SystemNamespace}
 	manifest := filepath.Join(s.cluster.Repo, "deploy", "node", "agent.yaml")
@@ -26,7 +26,8 @@ func testAgent(t *testing.T, s *suite) {
 			system.explain(ctx, t)
 		}
 		for _, arguments := range [][]string{
-			{"--namespace", system.name, "delete", "--ignore-not-found", "--filename", manifest, "--timeout=110s"}, {"label", "nodes", "--all", "holdfast.io/disks-"},
+			{"--namespace", system.name, "delete", "--ignore-not-found", "--filename", manifest, "--timeout=110s"},
+			{"label", "nodes", "--all", "holdfast.io/disks-"},
 		} {
 			if _, err := s.cluster.Kubectl(ctx, arguments...); err != nil {
 				t.Errorf("%v: %v", arguments, err)
@@ -34,7 +35,8 @@ func testAgent(t *testing.T, s *suite) {
 		}
 	})
 	system.kubectl(t, "apply", "--filename", manifest)
-	if n := system.kubectl(t, "get", "daemonset", "holdfast-agent", "--output", "jsonpath={.status.desiredNumberScheduled}"); n != "" && n != "0" {
+	if n := system.kubectl(t, "get", "daemonset", "holdfast-agent", "--output", "jsonpath={.status.desiredNumberScheduled}"); n != "" &&
+		n != "0" {
 		t.Errorf("%s agents are to run, and no node has the label", n)
 	}
 	system.kubectl(t, "label", "nodes", "--all", "holdfast.io/disks=true")
@@ -49,19 +51,20 @@ func testAgent(t *testing.T, s *suite) {
 	}
 }
 
-// agentOn waits for a node's agent, another pod than one that was deleted.
+// agentOn waits for a node's agent pod. The last argument names a deleted pod to ignore.
 func (sp space) agentOn(t *testing.T, node, not string) string {
 	t.Helper()
 	var pod string
 	eventually(t, "the agent of "+node, func() (bool, string) {
-		pod = sp.kubectl(t, "get", "pods", "--selector", "app.kubernetes.io/name=holdfast-agent", "--field-selector", "spec.nodeName="+node, "--output", "jsonpath={.items[*].metadata.name}")
+		pod = sp.kubectl(t, "get", "pods", "--selector", "app.kubernetes.io/name=holdfast-agent", "--field-selector", "spec.nodeName="+node,
+			"--output", "jsonpath={.items[*].metadata.name}")
 		return pod != "" && pod != not && !strings.Contains(pod, " "), pod
 	})
 	sp.waitReady(t, pod)
 	return pod
 }
 
-// agentsDisks asks an agent, once it has looked, which disks its node has.
+// agentsDisks waits for an agent's first scan and returns its node's disks.
 func (sp space) agentsDisks(t *testing.T, pod, node string) []string {
 	t.Helper()
 	var status agentapi.Status
@@ -73,32 +76,32 @@ func (sp space) agentsDisks(t *testing.T, pod, node string) []string {
 		}
 		return err
 	}
-	ask := func(into any, arguments ...string) {
+	query := func(into any, arguments ...string) {
 		t.Helper()
 		if err := try(into, arguments...); err != nil {
 			t.Fatalf("%v: %v", arguments, err)
 		}
 	}
 	eventually(t, "an inventory of "+node, func() (bool, string) {
-		err := try(&status, "agent", "status") // the pod is ready before the agent answers
+		err := try(&status, "agent", "status") // the pod is ready before the agent responds
 		return err == nil && status.Generation > 0 && status.Waiting == "", fmt.Sprint(status.Waiting, err)
 	})
 	if status.Node != node || len(status.Proposed) > 0 {
 		t.Errorf("%s says that it is %q, and proposes %v", node, status.Node, status.Proposed)
 	}
 	var plans []json.RawMessage
-	if ask(&plans, "plan", "--root", "/host", "list"); len(plans) > 0 {
+	if query(&plans, "plan", "--root", "/host", "list"); len(plans) > 0 {
 		t.Errorf("%s has plans: %s", node, plans)
 	}
 	var seen disk.Inventory
-	ask(&seen, "disks", "list", "--root", "/host")
+	query(&seen, "disks", "list", "--root", "/host")
 	if status.Disks != len(seen.Disks) {
 		t.Errorf("the agent of %s has %d disks in its inventory, the command line finds %v", node, status.Disks, names(seen.Disks))
 	}
 	return names(seen.Disks)
 }
 
-// disksHere are the disks of the machine that the nodes run on.
+// disksHere returns the disks of the machine that the nodes run on.
 func disksHere(t *testing.T) []string {
 	t.Helper()
 	found, err := disk.NewScanner(disk.Config{}).Scan(t.Context())

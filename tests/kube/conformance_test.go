@@ -7,7 +7,8 @@ import (
 	"github.com/holdfast-storage/holdfast/tests/kube/cluster"
 )
 
-// testConformance runs Kubernetes' own storage specs against both drivers: HOLDFAST_CONFORMANCE is "all", or an expression that their names match.
+// testConformance runs Kubernetes' own storage specs against both drivers. HOLDFAST_CONFORMANCE selects the specs: it is either "all" or a
+// regular expression that matches their names.
 func testConformance(t *testing.T, s *suite) {
 	run := cluster.Conformance{Procs: 4}
 	switch focus := os.Getenv("HOLDFAST_CONFORMANCE"); focus {

@@ -14,8 +14,8 @@ import (
 	"github.com/holdfast-storage/holdfast/tests/kube/cluster"
 )
 
-// orphan is a StatefulSet of one pod that says who it is in each volume, again and again, and in
-// /tmp/broken of its own when it cannot any more.
+// orphan returns a StatefulSet with one pod that repeatedly writes its identity to each volume. If a write fails, the pod creates the file
+// /tmp/broken in its container.
 func orphan(claims []claim) string {
 	var mounts, volumes strings.Builder
 	for _, c := range claims {
@@ -48,8 +48,8 @@ spec:
 ---`, cluster.BusyboxImage, script, mounts.String(), volumes.String())
 }
 
-// testDeadNode stops node-b's kubelet and calls the node out of service while a pod there lives on and
-// writes: the pod moves, the old one's writes fail, and when the node is back nothing is left of that.
+// testDeadNode suspends node-b's kubelet and marks the node out of service while a pod there keeps writing. The pod must move, the old
+// pod's writes must fail, and no fence may remain once the node is back.
 func testDeadNode(t *testing.T, s *suite) {
 	sp := s.space(t, "fence")
 	claims := []claim{
@@ -72,12 +72,13 @@ func testDeadNode(t *testing.T, s *suite) {
 	}
 	signal(syscall.SIGSTOP)
 	defer signal(syscall.SIGCONT)
-	// What the node controller says of a silent kubelet after 50 s.
+	// Set the status that the node controller would set after 50 s without a kubelet heartbeat.
 	s.mustKubectl(t, "patch", "node", cluster.NodeB, "--subresource=status", "--patch",
-		`{"status":{"conditions":[{"type":"Ready","status":"Unknown","reason":"NodeStatusUnknown","message":"Kubelet stopped posting node status."}]}}`)
+		`{"status":{"conditions":[{"type":"Ready","status":"Unknown","reason":"NodeStatusUnknown","message":"Kubelet stopped posting `+
+			`node status."}]}}`)
 	const taint = "node.kubernetes.io/out-of-service"
 	s.mustKubectl(t, "taint", "node", cluster.NodeB, taint+"=nodeshutdown:NoSchedule")
-	// What the garbage collector of pods does within 20 s of that.
+	// The pod garbage collector would do this within 20 s.
 	sp.kubectl(t, "delete", "pod", "orphan-0", "--force", "--grace-period=0", "--wait=false")
 
 	sp.awaitWriter(t, cluster.NodeA)
@@ -108,7 +109,8 @@ func testDeadNode(t *testing.T, s *suite) {
 func (sp space) awaitWriter(t *testing.T, node string) {
 	t.Helper()
 	eventually(t, "the writer on "+node, func() (bool, string) {
-		where := sp.kubectl(t, "get", "pods", "--output", `jsonpath={range .items[*]}{.spec.nodeName}{" "}{.status.conditions[?(@.type=="Ready")].status}{end}`)
+		where := sp.kubectl(t, "get", "pods", "--output",
+			`jsonpath={range .items[*]}{.spec.nodeName}{" "}{.status.conditions[?(@.type=="Ready")].status}{end}`)
 		return where == node+" True", where
 	})
 	for _, volume := range []string{"rbd", "cephfs"} {
@@ -144,7 +146,7 @@ func (s *suite) child(t *testing.T, node, program string) int {
 	}
 	files, _ := filepath.Glob("/proc/[0-9]*/status")
 	for _, file := range files {
-		data, _ := os.ReadFile(file) // it may have ended
+		data, _ := os.ReadFile(file) // the process may have exited
 		if bytes.HasPrefix(data, []byte("Name:\t"+program+"\n")) && bytes.Contains(data, fmt.Appendf(nil, "\nPPid:\t%d\n", parent)) {
 			pid, err := strconv.Atoi(filepath.Base(filepath.Dir(file)))
 			if err != nil {
@@ -157,16 +159,16 @@ func (s *suite) child(t *testing.T, node, program string) int {
 	return 0
 }
 
-// firstOfContainer is said of a process that is number 1 in a PID namespace of its own.
+// firstOfContainer matches the status of a process that is PID 1 in its own PID namespace.
 var firstOfContainer = regexp.MustCompile(`(?m)^NSpid:\t.*\t1$`)
 
-// rootOf returns the root directory of the container that holds the word in /tmp/me.
+// rootOf returns the root directory of the container whose file /tmp/me contains the given word.
 func (s *suite) rootOf(t *testing.T, node, word string) string {
 	t.Helper()
 	processes, _ := filepath.Glob("/proc/[0-9]*")
 	for _, process := range processes {
 		status, _ := os.ReadFile(process + "/status")
-		if !firstOfContainer.Match(status) { // the others come and go
+		if !firstOfContainer.Match(status) { // other processes are short-lived
 			continue
 		}
 		root := process + "/root"

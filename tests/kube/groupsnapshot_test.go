@@ -7,15 +7,16 @@ import (
 	"testing"
 )
 
-// testGroupSnapshot has a pod write numbers to two volumes in turn, takes a VolumeGroupSnapshot, and restores both: the second
-// volume can be behind by one number, and never ahead.
+// testGroupSnapshot has a pod write numbers to two volumes in turn, takes a VolumeGroupSnapshot, and restores both. The second volume may
+// be one number behind, but never ahead.
 func testGroupSnapshot(t *testing.T, s *suite) {
 	sp := s.space(t, "group")
 	sources := []claim{
 		{name: "first", class: rbdClass, mode: "ReadWriteOnce", size: "64Mi", block: true},
 		{name: "second", class: rbdClass, mode: "ReadWriteOnce", size: "64Mi", block: true},
 	}
-	const count = `n=1000000; while n=$((n+1)); do for d in first second; do printf %d $n | dd of=/dev/$d conv=notrunc,fsync 2>/dev/null || exit 1; done; sleep 0.05; done`
+	const count = `n=1000000; while n=$((n+1)); do for d in first second; do printf %d $n | dd of=/dev/$d conv=notrunc,fsync 2>/dev/null || ` +
+		`exit 1; done; sleep 0.05; done`
 	sp.apply(t, fmt.Sprint(sources[0], sources[1], pod{name: "writer", claims: sources, script: count}))
 	sp.waitReady(t, "writer")
 	eventually(t, "the first numbers", func() (bool, string) {
@@ -32,7 +33,8 @@ spec: {volumeGroupSnapshotClassName: holdfast-rbd, source: {selector: {matchLabe
 
 	restored := make([]claim, 0, len(sources))
 	for _, c := range sources {
-		name := sp.kubectl(t, "get", "volumesnapshots", "--output", fmt.Sprintf(`jsonpath={.items[?(@.spec.source.persistentVolumeClaimName==%q)].metadata.name}`, c.name))
+		name := sp.kubectl(t, "get", "volumesnapshots", "--output",
+			fmt.Sprintf(`jsonpath={.items[?(@.spec.source.persistentVolumeClaimName==%q)].metadata.name}`, c.name))
 		sp.kubectl(t, "wait", "volumesnapshot/"+name, "--for=jsonpath={.status.readyToUse}=true", "--timeout=110s")
 		c.name, c.source = c.name+"-copy", "snapshot/"+name
 		restored = append(restored, c)

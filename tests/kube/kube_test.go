@@ -13,15 +13,15 @@ import (
 	"github.com/holdfast-storage/holdfast/tests/long"
 )
 
-// TestHoldfastOnKubernetes tells one story: the cases share a cluster, and the last one looks
-// whether anything of the others is left in Ceph or on the nodes.
+// TestHoldfastOnKubernetes runs its cases on one shared cluster. The last case checks that the others left nothing in Ceph or on the nodes.
 func TestHoldfastOnKubernetes(t *testing.T) {
 	s := need(t)
 	t.Run("while volumes are in use", func(t *testing.T) {
 		cases := []struct {
-			name  string
-			run   func(*testing.T, *suite)
-			twice bool // another test of `make test` shows this of Holdfast; kept for `make test-long`
+			name string
+			run  func(*testing.T, *suite)
+			// Another test in `make test` also covers this case, so it runs only in `make test-long`.
+			twice bool
 		}{
 			{"a claim of each kind is bound, mounted and written", testMountAndWrite, false},
 			{"three registries share one CephFS volume", testRegistry, false},
@@ -52,7 +52,8 @@ func TestHoldfastOnKubernetes(t *testing.T) {
 	t.Run("the node plugin restarts and no writer notices", func(t *testing.T) { testPluginRestart(t, s) })
 	t.Run("a node that is called dead and lives is fenced", func(t *testing.T) { testDeadNode(t, s) })
 	t.Run("the agent of each node tells its disks", func(t *testing.T) {
-		long.Only(t) // tests/kube/operator has agents tell disks, which become OSDs
+		// tests/kube/operator also covers agents: there, they report disks that become OSDs.
+		long.Only(t)
 		testAgent(t, s)
 	})
 	t.Run("a Job says whether the nodes are fit for Ceph", func(t *testing.T) { testPreflight(t, s) })
@@ -65,15 +66,16 @@ func testMountAndWrite(t *testing.T, s *suite) {
 		{name: "rbd", class: rbdClass, mode: "ReadWriteOnce", size: "512Mi"},
 		{name: "cephfs", class: cephfsClass, mode: "ReadWriteMany", size: "512Mi"},
 	}
-	// Not root: the files must belong to the pod's group.
+	// Run as a non-root user, so that the files must belong to the pod's group.
 	sp.apply(t, fmt.Sprint(claims[0], claims[1], pod{name: "writer", claims: claims, user: 1000}))
 	sp.waitReady(t, "writer")
 	for _, c := range claims {
 		const text = "안녕 🎉"
-		if got := sp.sh(t, "writer", fmt.Sprintf("mkdir '/%[1]s/볼륨 🎉' && echo '%[2]s' > '/%[1]s/볼륨 🎉/a' && sync && cat '/%[1]s/볼륨 🎉/a'", c.name, text)); got != text {
+		if got := sp.sh(t, "writer", fmt.Sprintf("mkdir '/%[1]s/볼륨 🎉' && echo '%[2]s' > '/%[1]s/볼륨 🎉/a' && sync && cat '/%[1]s/볼륨 🎉/a'",
+			c.name, text)); got != text {
 			t.Errorf("%s: read %q, wrote %q", c.name, got, text)
 		}
-		// 512 MiB, less what the file system itself takes.
+		// 512 MiB, minus the file system's overhead.
 		if size := kib(t, sp, "writer", "/"+c.name); size < 400<<10 || size > 512<<10 {
 			t.Errorf("%s: the pod sees %d KiB, asked for 512 MiB", c.name, size)
 		}
@@ -134,7 +136,7 @@ func testRegistry(t *testing.T, s *suite) {
 			}
 		}
 	}
-	// The Service in front of them, as other pods use it.
+	// Also use the Service in front of the replicas, as other pods would.
 	address := sp.kubectl(t, "get", "service", "kube-registry", "--output", "jsonpath={.spec.clusterIP}")
 	replicas[0].Base = "http://" + address + ":5000"
 	if _, _, err := replicas[0].Pull(t.Context(), "test/image", "by-0"); err != nil {
@@ -149,7 +151,8 @@ func testGrow(t *testing.T, s *suite) {
 		{name: "cephfs", class: cephfsClass, mode: "ReadWriteOnce", size: "512Mi"},
 		{name: "device", class: rbdClass, mode: "ReadWriteOnce", size: "64Mi", block: true},
 	}
-	script := "n=0; while n=$((n+1)); do for v in /rbd /cephfs; do echo $n > $v/n && sync $v/n || { echo broken at $n; exit 1; }; done; sleep 0.2; done"
+	script := "n=0; while n=$((n+1)); do for v in /rbd /cephfs; do echo $n > $v/n && sync $v/n || { echo broken at $n; exit 1; }; done; " +
+		"sleep 0.2; done"
 	sp.apply(t, fmt.Sprint(claims[0], claims[1], claims[2], pod{name: "writer", claims: claims, script: script}))
 	sp.waitReady(t, "writer")
 	for _, c := range claims {
@@ -157,7 +160,8 @@ func testGrow(t *testing.T, s *suite) {
 		if c.block {
 			size = "128Mi"
 		}
-		sp.kubectl(t, "patch", "persistentvolumeclaim", c.name, "--patch", fmt.Sprintf(`{"spec":{"resources":{"requests":{"storage":%q}}}}`, size))
+		sp.kubectl(t, "patch", "persistentvolumeclaim", c.name, "--patch", fmt.Sprintf(`{"spec":{"resources":{"requests":{"storage":%q}}}}`,
+			size))
 	}
 	for _, c := range claims[:2] {
 		eventually(t, c.name+" of 1 GiB", func() (bool, string) {
@@ -166,20 +170,22 @@ func testGrow(t *testing.T, s *suite) {
 		})
 	}
 	eventually(t, "a device of 128 MiB", func() (bool, string) {
-		// Reading its last byte: a device is as long as it can be read.
+		// Read the last MiB to confirm the device's size.
 		out := sp.sh(t, "writer", "dd if=/dev/device bs=1M skip=127 count=1 2>/dev/null | wc -c")
 		return out == strconv.Itoa(1<<20), out
 	})
 	for _, c := range claims {
-		sp.kubectl(t, "wait", "persistentvolumeclaim/"+c.name, "--for=jsonpath={.status.capacity.storage}="+map[bool]string{false: "1Gi", true: "128Mi"}[c.block], "--timeout=110s")
+		sp.kubectl(t, "wait", "persistentvolumeclaim/"+c.name,
+			"--for=jsonpath={.status.capacity.storage}="+map[bool]string{false: "1Gi", true: "128Mi"}[c.block], "--timeout=110s")
 	}
 	sp.assertWriterLives(t, "writer")
 }
 
-// assertWriterLives fails if the pod's program has ended, been restarted or stopped counting.
+// assertWriterLives fails the test if the pod's program has exited, restarted or stopped counting.
 func (sp space) assertWriterLives(t *testing.T, pod string) {
 	t.Helper()
-	if state := sp.kubectl(t, "get", "pod", pod, "--output", "jsonpath={.status.phase} {.status.containerStatuses[0].restartCount}"); state != "Running 0" {
+	if state := sp.kubectl(t, "get", "pod", pod, "--output",
+		"jsonpath={.status.phase} {.status.containerStatuses[0].restartCount}"); state != "Running 0" {
 		t.Fatalf("pod %s is %q: %s", pod, state, sp.kubectl(t, "logs", pod, "--tail=5"))
 	}
 	for _, volume := range []string{"/rbd", "/cephfs"} {
@@ -196,7 +202,8 @@ func testBlock(t *testing.T, s *suite) {
 	device := claim{name: "device", class: rbdClass, mode: "ReadWriteOnce", size: "64Mi", block: true}
 	sp.apply(t, fmt.Sprint(device, pod{name: "first", node: cluster.NodeA, claims: []claim{device}}))
 	sp.waitReady(t, "first")
-	const write = "head -c 4194304 /dev/urandom > /tmp/data && dd if=/tmp/data of=/dev/device bs=1M seek=8 conv=fsync 2>/dev/null && sha256sum < /tmp/data"
+	const write = "head -c 4194304 /dev/urandom > /tmp/data && dd if=/tmp/data of=/dev/device bs=1M seek=8 conv=fsync 2>/dev/null && " +
+		"sha256sum < /tmp/data"
 	want := sp.sh(t, "first", write)
 	sp.deletePod(t, "first")
 	sp.apply(t, pod{name: "second", node: cluster.NodeB, claims: []claim{device}}.String())

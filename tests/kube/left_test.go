@@ -10,10 +10,10 @@ import (
 	"golang.org/x/sys/unix"
 
 	"github.com/holdfast-storage/holdfast/tests/kube/cluster"
+	"github.com/holdfast-storage/holdfast/tests/realceph"
 )
 
-// testNothingLeft deletes what is still there and asks Ceph itself, and the nodes' kernels,
-// whether anything of a volume remains.
+// testNothingLeft deletes the remaining objects and checks in Ceph and in the nodes' kernels that nothing of any volume remains.
 func testNothingLeft(t *testing.T, s *suite) {
 	restarts := s.mustKubectl(t, "--namespace", cluster.SystemNamespace, "get", "pods", "--output",
 		`jsonpath={range .items[*].status.containerStatuses[?(@.restartCount!=0)]}{.name}{" "}{.lastState.terminated.reason}{"\n"}{end}`)
@@ -25,7 +25,7 @@ func testNothingLeft(t *testing.T, s *suite) {
 		left := s.mustKubectl(t, "get", "persistentvolumes,volumeattachments", "--output", "name")
 		return left == "", left
 	})
-	eventually(t, "an empty cluster", func() (bool, string) { // what was deleted is freed in the background
+	eventually(t, "an empty cluster", func() (bool, string) { // deleted volumes are freed in the background
 		left := s.leftInCeph(t)
 		return left == "", left
 	})
@@ -40,7 +40,7 @@ func testNothingLeft(t *testing.T, s *suite) {
 	}
 }
 
-// leftInCeph tells of images, subvolumes and records that are there.
+// leftInCeph describes the remaining images, subvolumes and records.
 func (s *suite) leftInCeph(t *testing.T) string {
 	t.Helper()
 	var images []string
@@ -48,10 +48,11 @@ func (s *suite) leftInCeph(t *testing.T) string {
 	var trash, subvolumes []map[string]any
 	s.askCeph(t, &trash, "rbd", "--pool", "rbd", "trash", "ls")
 	s.askCeph(t, &subvolumes, "ceph", "fs", "subvolume", "ls", "cephfs", "csi")
-	records, err := s.cluster.Ceph(t.Context(), "rados", "--pool", ".holdfast", "--all", "ls")
+	listing, err := s.cluster.Ceph(t.Context(), "rados", "--pool", ".holdfast", "--all", "ls")
 	if err != nil {
 		t.Fatal(err)
 	}
+	records := realceph.WithoutProbe(string(listing))
 	if len(images)+len(trash)+len(subvolumes)+len(records) == 0 {
 		return ""
 	}
@@ -78,14 +79,16 @@ func (s *suite) volumeMounts(t *testing.T, node string) []string {
 	}
 	var found []string
 	for line := range strings.Lines(string(data)) {
-		if strings.Contains(line, "kubernetes.io~csi") || strings.Contains(line, "kubernetes.io/csi") || strings.Contains(line, "/run/holdfast/attach/") {
+		if strings.Contains(line, "kubernetes.io~csi") || strings.Contains(line, "kubernetes.io/csi") ||
+			strings.Contains(line, "/run/holdfast/attach/") {
 			found = append(found, strings.TrimSpace(line))
 		}
 	}
 	return found
 }
 
-// loops lists loop devices of the nodes; the machine's own have other paths, and those of another cluster on it other files.
+// loops lists the nodes' loop devices. It skips the host's own devices, whose backing files have other paths. It also skips the devices of
+// other clusters on the host, whose backing files have the same paths but are different files.
 func (s *suite) loops(t *testing.T) []string {
 	t.Helper()
 	files, err := filepath.Glob("/sys/block/loop*/loop/backing_file")
@@ -96,7 +99,7 @@ func (s *suite) loops(t *testing.T) []string {
 	for _, file := range files {
 		data, err := os.ReadFile(file)
 		if err != nil {
-			continue // it went in between
+			continue // it was detached in the meantime
 		}
 		path := strings.TrimSpace(string(data))
 		if !strings.HasPrefix(path, "/run/holdfast/") && !strings.HasPrefix(path, "/var/lib/kubelet/") {
@@ -109,7 +112,8 @@ func (s *suite) loops(t *testing.T) []string {
 	return found
 }
 
-// foreign reports whether the loop device's file can be reached, and stands at that path in no node of this cluster.
+// foreign reports whether a loop device belongs to another cluster. That is the case if the device's backing file is reachable and none of
+// this cluster's nodes has that same file at path.
 func (s *suite) foreign(t *testing.T, device, path string) bool {
 	t.Helper()
 	loop, err := os.Open(device)
@@ -126,8 +130,8 @@ func (s *suite) foreign(t *testing.T, device, path string) bool {
 		if err != nil {
 			t.Fatal(err)
 		}
-		var there unix.Stat_t
-		if unix.Stat(fmt.Sprintf("/proc/%d/root%s", pid, path), &there) == nil && there.Dev == info.Device && there.Ino == info.Inode {
+		var existing unix.Stat_t
+		if unix.Stat(fmt.Sprintf("/proc/%d/root%s", pid, path), &existing) == nil && existing.Dev == info.Device && existing.Ino == info.Inode {
 			return false
 		}
 	}

@@ -1,9 +1,9 @@
-// Package kube runs Holdfast on a real Kubernetes of two nodes against a real Ceph: one cluster
-// for all cases, brought up here. It needs root, and the packages that cluster.Preflight names.
+// Package kube runs Holdfast on a real two-node Kubernetes against a real Ceph. The package brings up one cluster for all cases. It needs
+// root, and the packages that cluster.Preflight names.
 //
 //	go test -timeout 30m ./tests/kube
 //
-// HOLDFAST_KUBE_KEEP=1 leaves the cluster running afterwards, to look into.
+// HOLDFAST_KUBE_KEEP=1 leaves the cluster running afterwards, for inspection.
 package kube
 
 import (
@@ -18,12 +18,12 @@ import (
 	"github.com/holdfast-storage/holdfast/tests/kube/cluster"
 )
 
-// suite is what every case uses.
+// suite is the state that all cases share.
 type suite struct {
 	cluster *cluster.Cluster
 }
 
-// running is the suite's cluster, or nil with the reason why there is none.
+// running is the suite's cluster. If there is no cluster, running is nil and whySkip holds the reason.
 var (
 	running  *suite
 	whySkip  string
@@ -77,7 +77,7 @@ func runAll(m *testing.M) int {
 	running = &suite{cluster: c}
 	code := m.Run()
 	if code != 0 {
-		late, cancel := context.WithTimeout(context.Background(), takeDown) // bringUp may be over
+		late, cancel := context.WithTimeout(context.Background(), takeDown) // the bringUp timeout may have expired
 		defer cancel()
 		c.Dump(late)
 	}

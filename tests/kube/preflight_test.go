@@ -9,7 +9,7 @@ import (
 	"github.com/holdfast-storage/holdfast/tests/kube/cluster"
 )
 
-// testPreflight runs the Job that looks at nodes, and reads its answers as its first lines say.
+// testPreflight runs the Job that checks nodes, and reads its results by following the instructions at the top of the manifest.
 func testPreflight(t *testing.T, s *suite) {
 	system := space{suite: s, name: cluster.SystemNamespace}
 	manifest, err := os.ReadFile(filepath.Join(s.cluster.Repo, "deploy", "preflight.yaml"))
@@ -33,7 +33,7 @@ func testPreflight(t *testing.T, s *suite) {
 			t.Errorf("not one pod on %s:\n%s", want, logs)
 		}
 	}
-	for _, want := range []string{"kubelet (pid ", "Nothing that was seen stops a cluster here."} {
+	for _, want := range []string{"kubelet (pid ", "No blockers were found."} {
 		if strings.Count(logs, want) != 2 {
 			t.Errorf("%q is not said by both nodes:\n%s", want, logs)
 		}

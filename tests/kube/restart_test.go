@@ -33,7 +33,8 @@ done`
 	system.kubectl(t, "rollout", "status", "daemonset/holdfast-csi-node", "--timeout=110s")
 	sp.assertWriterLives(t, "writer")
 
-	// The new plugin takes the volumes over: another pod beside the writer, growth, then the end.
+	// The new plugin must handle the existing volumes: mount them in a second pod on the writer's node, expand them, and then tear them
+	// down.
 	sp.apply(t, pod{name: "reader", node: cluster.NodeB, claims: claims}.String())
 	sp.waitReady(t, "reader")
 	sp.kubectl(t, "patch", "persistentvolumeclaim", "rbd", "--patch", `{"spec":{"resources":{"requests":{"storage":"1Gi"}}}}`)

@@ -11,8 +11,8 @@ import (
 	"github.com/holdfast-storage/holdfast/tests/kube/cluster"
 )
 
-// testSnapshot takes snapshots, deletes what they were taken of, and looks for the data in what is
-// restored from them: larger volumes, an encrypted one, and the snapshot itself.
+// testSnapshot takes snapshots, deletes their sources, and checks the data in the restored volumes. It restores to larger volumes, to an
+// encrypted volume, and to a volume backed directly by the snapshot.
 func testSnapshot(t *testing.T, s *suite) {
 	sp := s.space(t, "snapshot")
 	sealedClass := s.class(t, rbdClass, "encrypted", "true")
@@ -57,13 +57,14 @@ func testSnapshot(t *testing.T, s *suite) {
 			t.Errorf("%s: restored to %d KiB, asked for 1 GiB", c.name, size)
 		}
 	}
-	if got := sp.sh(t, "reader", "for v in rbd cephfs sealed shown; do touch /$v/mine 2>/dev/null && echo $v; done; true"); got != "rbd\ncephfs\nsealed" {
+	if got := sp.sh(t, "reader",
+		"for v in rbd cephfs sealed shown; do touch /$v/mine 2>/dev/null && echo $v; done; true"); got != "rbd\ncephfs\nsealed" {
 		t.Errorf("these can be written: %q; want all but the snapshot that is shown itself", got)
 	}
 }
 
-// testClone clones volumes that are being written, and mounts clone and source in one pod: on one
-// node, where two xfs of one UUID meet.
+// testClone clones volumes while they are written, and mounts clone and source in one pod, so that two XFS file systems with the same UUID
+// are on one node.
 func testClone(t *testing.T, s *suite) {
 	sp := s.space(t, "clone")
 	sources := []claim{
@@ -71,10 +72,12 @@ func testClone(t *testing.T, s *suite) {
 		{name: "cephfs", class: cephfsClass, mode: "ReadWriteMany", size: "512Mi"},
 		{name: "device", class: rbdClass, mode: "ReadWriteOnce", size: "64Mi", block: true},
 	}
-	script := "n=0; while n=$((n+1)); do for v in /rbd /cephfs; do echo $n > $v/n && sync $v/n || { echo broken at $n; exit 1; }; done; sleep 0.2; done"
+	script := "n=0; while n=$((n+1)); do for v in /rbd /cephfs; do echo $n > $v/n && sync $v/n || { echo broken at $n; exit 1; }; done; " +
+		"sleep 0.2; done"
 	sp.apply(t, fmt.Sprint(sources[0], sources[1], sources[2], pod{name: "writer", node: cluster.NodeA, claims: sources, script: script}))
 	sp.waitReady(t, "writer")
-	want := sp.sh(t, "writer", "head -c 1048576 /dev/urandom > /rbd/data && cp /rbd/data /cephfs/data && dd if=/rbd/data of=/dev/device bs=1M conv=fsync 2>/dev/null; sync; sha256sum < /rbd/data")
+	want := sp.sh(t, "writer", "head -c 1048576 /dev/urandom > /rbd/data && cp /rbd/data /cephfs/data && dd if=/rbd/data of=/dev/device "+
+		"bs=1M conv=fsync 2>/dev/null; sync; sha256sum < /rbd/data")
 
 	both := append([]claim(nil), sources...)
 	for _, c := range sources {
@@ -101,7 +104,7 @@ func testClone(t *testing.T, s *suite) {
 	sp.assertWriterLives(t, "writer")
 }
 
-// class makes a StorageClass that is another one with one parameter more, and returns its name.
+// class creates a copy of a StorageClass with one more parameter, and returns its name.
 func (s *suite) class(t *testing.T, base, parameter, value string) string {
 	t.Helper()
 	var object map[string]any
@@ -130,7 +133,7 @@ func (s *suite) class(t *testing.T, base, parameter, value string) string {
 	return name
 }
 
-// assertEncrypted asks the cluster itself what the first bytes of a claim's image are.
+// assertEncrypted checks the first bytes of a claim's image directly in Ceph.
 func (sp space) assertEncrypted(t *testing.T, claim string, want bool) {
 	t.Helper()
 	volume := sp.kubectl(t, "get", "persistentvolumeclaim", claim, "--output", "jsonpath={.spec.volumeName}")

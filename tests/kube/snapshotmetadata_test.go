@@ -14,13 +14,13 @@ import (
 
 const (
 	mib        = 1 << 20
-	objectSize = 4 * mib  // of an RBD image
-	blockSize  = 64 << 10 // of what is written at once
+	objectSize = 4 * mib  // the object size of an RBD image
+	blockSize  = 64 << 10 // of one write
 	deviceSize = 64 * mib
 )
 
-// testChangedBlocks asks as a backup tool does, through the official sidecar, TLS and tokens, what
-// of two snapshots of a raw block device to copy. The sidecar turns away who may not know.
+// testChangedBlocks takes two snapshots of a raw block device and queries the blocks that changed between them. Like a backup tool, it uses
+// the official sidecar, with TLS and tokens. The sidecar must reject unauthorized callers.
 func testChangedBlocks(t *testing.T, s *suite) {
 	sp := s.space(t, "metadata")
 	tool := sp.backupTool(t)
@@ -58,8 +58,8 @@ func (sp space) snapshot(t *testing.T, name string) {
 	sp.kubectl(t, "wait", "volumesnapshot/"+name, "--for=jsonpath={.status.readyToUse}=true", "--timeout=110s")
 }
 
-// backupTool is a pod of a service account with the rights that docs/kubernetes.md gives one. It can
-// also get tokens of an account that may not read snapshots.
+// backupTool is a pod whose service account has the permissions that docs/kubernetes.md lists for a backup tool. It can also get tokens for
+// an account that may not read snapshots.
 type backupTool struct{ space }
 
 func (sp space) backupTool(t *testing.T) backupTool {
@@ -75,35 +75,38 @@ func (sp space) backupTool(t *testing.T) backupTool {
 		}
 	})
 	sp.kubectl(t, "create", "rolebinding", "backup", "--clusterrole=holdfast-snapshot-metadata-reader", owner)
-	sp.kubectl(t, "create", "role", "backup-token", "--verb=create", "--resource=serviceaccounts/token", "--resource-name=backup", "--resource-name=stranger")
+	sp.kubectl(t, "create", "role", "backup-token", "--verb=create", "--resource=serviceaccounts/token", "--resource-name=backup",
+		"--resource-name=stranger")
 	sp.kubectl(t, "create", "rolebinding", "backup-token", "--role=backup-token", owner)
 
 	const service = "holdfast-csi-rbd-snapshot-metadata"
 	address := sp.mustKubectl(t, "--namespace", cluster.SystemNamespace, "get", "service", service, "--output", "jsonpath={.spec.clusterIP}")
-	sp.apply(t, pod{name: "backup", account: "backup", hosts: map[string]string{service + "." + cluster.SystemNamespace + ".svc": address}}.String())
+	sp.apply(t, pod{
+		name: "backup", account: "backup", hosts: map[string]string{service + "." + cluster.SystemNamespace + ".svc": address},
+	}.String())
 	sp.waitReady(t, "backup")
 	return backupTool{sp}
 }
 
-// ask runs the client with what it needs and the arguments, which come last and win; the answer is
-// what it prints, a refusal's reason included.
+// ask runs the client with default arguments, which the given arguments override. It returns the output, including the reason for a
+// refusal.
 func (tool backupTool) ask(t *testing.T, arguments ...string) string {
 	t.Helper()
 	line := append([]string{"changed-blocks", "-namespace=" + tool.name, "-account=backup", "-snapshot=second"}, arguments...)
 	return tool.sh(t, "backup", strings.Join(line, " ")+" 2>&1 || true")
 }
 
-// assertBlocks fails unless the answer holds the blocks at all offsets and touches no object but
-// theirs: what is told within an object is up to Ceph.
+// assertBlocks fails the test unless the response covers the blocks at all offsets and touches no other object. The granularity within an
+// object is up to Ceph.
 func (tool backupTool) assertBlocks(t *testing.T, offsets []int, arguments ...string) {
 	t.Helper()
-	answer := tool.ask(t, arguments...)
+	response := tool.ask(t, arguments...)
 	var records []struct {
 		Capacity int    `json:"volume_capacity_bytes"`
 		Blocks   []told `json:"block_metadata"`
 	}
-	if err := json.Unmarshal([]byte(answer), &records); err != nil {
-		t.Errorf("%s: %s", arguments, answer)
+	if err := json.Unmarshal([]byte(response), &records); err != nil {
+		t.Errorf("%s: %s", arguments, response)
 		return
 	}
 	var blocks []told
@@ -126,15 +129,16 @@ func (tool backupTool) assertBlocks(t *testing.T, offsets []int, arguments ...st
 			covered += max(0, min(b.Offset+b.Size, at+blockSize)-max(b.Offset, at))
 		}
 		if covered != blockSize {
-			t.Errorf("%s: %d bytes of the block at %d are told: %s", arguments, covered, at, answer)
+			t.Errorf("%s: %d bytes of the block at %d are told: %s", arguments, covered, at, response)
 		}
 	}
 	if !maps.Equal(touched, want) {
-		t.Errorf("%s: blocks of objects %v are told, written were %v", arguments, slices.Sorted(maps.Keys(touched)), slices.Sorted(maps.Keys(want)))
+		t.Errorf("%s: blocks of objects %v are told, written were %v",
+			arguments, slices.Sorted(maps.Keys(touched)), slices.Sorted(maps.Keys(want)))
 	}
 }
 
-// told is one block that the sidecar tells.
+// told is one block that the sidecar reports.
 type told struct {
 	Offset int `json:"byte_offset"`
 	Size   int `json:"size_bytes"`
@@ -142,7 +146,7 @@ type told struct {
 
 func (tool backupTool) assertRefused(t *testing.T, reason string, arguments ...string) {
 	t.Helper()
-	if answer := tool.ask(t, arguments...); strings.HasPrefix(answer, "[") || !strings.Contains(answer, reason) {
-		t.Errorf("%s: answered %q, want a refusal: %s", arguments, answer, reason)
+	if response := tool.ask(t, arguments...); strings.HasPrefix(response, "[") || !strings.Contains(response, reason) {
+		t.Errorf("%s: answered %q, want a refusal: %s", arguments, response, reason)
 	}
 }

@@ -18,7 +18,7 @@ const (
 // patience is how long anything in the cluster may take on a slow machine.
 const patience = 2 * time.Minute
 
-// space is one Kubernetes namespace, which goes with all that is in it when the test ends.
+// space is a Kubernetes namespace that is deleted with its content when the test ends.
 type space struct {
 	*suite
 	name string
@@ -41,7 +41,7 @@ func (s *suite) space(t *testing.T, name string) space {
 	return sp
 }
 
-// explain logs what a person would look at first.
+// explain logs the first things to check after a failure.
 func (sp space) explain(ctx context.Context, t *testing.T) {
 	t.Helper()
 	show := func(arguments ...string) string {
@@ -99,7 +99,7 @@ func (sp space) deletePod(t *testing.T, pod string) {
 	sp.kubectl(t, "delete", "pod", pod, "--timeout=110s")
 }
 
-// eventually waits until done says true.
+// eventually waits until done returns true.
 func eventually(t *testing.T, what string, done func() (bool, string)) {
 	t.Helper()
 	deadline := time.NewTimer(patience)
@@ -125,7 +125,7 @@ func eventually(t *testing.T, what string, done func() (bool, string)) {
 type claim struct {
 	name, class, mode, size string
 	block                   bool
-	source                  string // "snapshot/NAME" or "claim/NAME": what it is a copy of
+	source                  string // the source to copy: "snapshot/NAME" or "claim/NAME"
 }
 
 func (c claim) String() string {
@@ -147,12 +147,12 @@ spec: {%saccessModes: [%s], volumeMode: %s, storageClassName: %s, resources: {re
 ---`, c.name, source, c.mode, volumeMode, c.class, c.size)
 }
 
-// pod describes one pod with claims: a file system under /NAME, a device at /dev/NAME.
+// pod describes one pod with claims. A file system claim is mounted at /NAME, and a block claim appears at /dev/NAME.
 type pod struct {
 	name, node, script string
 	claims             []claim
 	user               int               // also the fsGroup; 0 is root
-	account            string            // none: the namespace's own
+	account            string            // empty: the namespace's default
 	hosts              map[string]string // addresses by name: the cluster has no DNS
 }
 
@@ -164,7 +164,7 @@ func (p pod) String() string {
 	var text strings.Builder
 	fmt.Fprintf(&text, "\napiVersion: v1\nkind: Pod\nmetadata: {name: %q}\nspec:\n  terminationGracePeriodSeconds: 1\n", p.name)
 	if p.node != "" {
-		// By selector, so that the scheduler still takes part.
+		// Use a node selector, so that the pod still goes through the scheduler.
 		fmt.Fprintf(&text, "  nodeSelector: {kubernetes.io/hostname: %s}\n", p.node)
 	}
 	if p.user != 0 {
@@ -189,6 +189,7 @@ func (p pod) String() string {
 		}
 		fmt.Fprintf(&volumes, "{name: %[1]s, persistentVolumeClaim: {claimName: %[1]s}},", c.name)
 	}
-	fmt.Fprintf(&text, "      volumeMounts: [%s]\n      volumeDevices: [%s]\n  volumes: [%s]\n---", mounts.String(), devices.String(), volumes.String())
+	fmt.Fprintf(&text, "      volumeMounts: [%s]\n      volumeDevices: [%s]\n  volumes: [%s]\n---",
+		mounts.String(), devices.String(), volumes.String())
 	return text.String()
 }

@@ -9,8 +9,9 @@ import (
 	"github.com/holdfast-storage/holdfast/tests/long"
 )
 
-// user is a pod that uses a volume in the ways that Kubernetes has beside a plain mount: one file and one directory of it, a program on it, another
-// group, and a second volume that lives as long as the pod. Its arguments are the pod's name, its group and the StorageClass.
+// user is a pod that uses a volume in ways other than a plain mount. It mounts a single file and a single directory of the volume, runs a
+// program from it, uses another group, and has a second, ephemeral volume. The template's arguments are the pod's name, its group and the
+// StorageClass.
 const user = `
 apiVersion: v1
 kind: Pod
@@ -42,7 +43,7 @@ func testUses(t *testing.T, s *suite) {
 	for _, class := range []string{rbdClass, cephfsClass} {
 		t.Run(class, func(t *testing.T) {
 			if class == cephfsClass {
-				long.Only(t) // but for the mount itself it is kubelet's work, as with RBD
+				long.Only(t) // apart from the mount, this is kubelet's work and the same as with RBD
 			}
 			sp := s.space(t, "uses-"+class)
 			kept := claim{name: "kept", class: class, mode: "ReadWriteOnce", size: "512Mi"}
@@ -64,7 +65,7 @@ func testUses(t *testing.T, s *suite) {
 	}
 }
 
-// testKnownSnapshot gives Kubernetes a snapshot that it did not take itself, by its handle.
+// testKnownSnapshot imports a pre-existing snapshot into Kubernetes by its handle.
 func testKnownSnapshot(t *testing.T, s *suite) {
 	sp := s.space(t, "known")
 	source := claim{name: "source", class: rbdClass, mode: "ReadWriteOnce", size: "512Mi"}

@@ -1,4 +1,5 @@
-// Package long tells tests whether they run in `make test-long`, where they may repeat, sample and wait.
+// Package long lets tests check whether they run under `make test-long`, where they may spend more time on repetition, sampling and
+// waiting.
 package long
 
 import (
@@ -6,10 +7,10 @@ import (
 	"testing"
 )
 
-// Wanted reports whether everything is to be tried, and not only once.
+// Wanted reports whether tests should run exhaustively.
 func Wanted() bool { return os.Getenv("HOLDFAST_TEST_LONG") != "" }
 
-// Only skips a test elsewhere.
+// Only skips the test unless it runs in `make test-long`.
 func Only(t testing.TB) {
 	t.Helper()
 	if !Wanted() {

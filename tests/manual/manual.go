@@ -1,4 +1,4 @@
-// Package manual reads README.md and the pages in docs, so that tests run the commands that people are told to type.
+// Package manual reads README.md and the pages in docs, so that tests can run the documented commands.
 package manual
 
 import (
@@ -10,10 +10,10 @@ import (
 	"testing"
 )
 
-// generated pages are written from the programs themselves, which have tests of their own.
+// generated lists the pages generated from the programs, which have their own tests.
 var generated = []string{"docs/commands.md", "docs/health-codes.md", "docs/holdfastd.md"}
 
-// Root is the directory of the repository.
+// Root returns the repository's root directory.
 func Root(t testing.TB) string {
 	t.Helper()
 	dir, err := os.Getwd()
@@ -29,7 +29,7 @@ func Root(t testing.TB) string {
 	return ""
 }
 
-// Pages are the pages that are written by hand, by their paths from the root.
+// Pages returns the pages that are not generated, as paths relative to the root.
 func Pages(t testing.TB) []string {
 	t.Helper()
 	found, err := filepath.Glob(filepath.Join(Root(t), "docs", "*.md"))
@@ -47,8 +47,8 @@ func Pages(t testing.TB) []string {
 
 // Block is a fenced block of a page.
 type Block struct {
-	Section  string // the heading above it, without its signs
-	Language string // "sh" for commands, "" for what they print
+	Section  string // the preceding heading, without the # characters
+	Language string // "sh" for commands, "" for their output
 	Text     string
 }
 
@@ -85,7 +85,7 @@ func Read(t testing.TB, page string) (blocks []Block, prose string) {
 	return blocks, rest.String()
 }
 
-// Script is the shell block of a section that begins with first.
+// Script returns the shell block in the given section that starts with the text in `first`.
 func Script(t testing.TB, page, section, first string) string {
 	t.Helper()
 	blocks, _ := Read(t, page)
@@ -98,10 +98,10 @@ func Script(t testing.TB, page, section, first string) string {
 	return ""
 }
 
-// quoted is a command within a sentence or a table.
+// quoted matches inline code in a sentence or a table.
 var quoted = regexp.MustCompile("`([^`]+)`")
 
-// Calls are the calls of a program on a page, in shell blocks and within sentences, as the words after its name.
+// Calls returns the arguments of each invocation of a program on a page, in shell blocks and in inline code.
 func Calls(t testing.TB, page, program string) (calls [][]string) {
 	t.Helper()
 	blocks, prose := Read(t, page)
@@ -124,18 +124,19 @@ func Calls(t testing.TB, page, program string) (calls [][]string) {
 	return calls
 }
 
-// Commands splits simple shell text into commands and those into words. It knows quotes, comments and continued lines, and expands nothing.
+// Commands splits simple shell text into commands, and each command into words. It handles quotes, comments and line continuations, and
+// performs no expansion.
 func Commands(text string) (commands [][]string) {
 	var words []string
 	var word strings.Builder
 	var quote rune
-	begun, comment := false, false
+	started, comment := false, false
 	endWord := func() {
-		if begun {
+		if started {
 			words = append(words, word.String())
 		}
 		word.Reset()
-		begun = false
+		started = false
 	}
 	for _, r := range strings.ReplaceAll(text, "\\\n", " ") + "\n" {
 		switch {
@@ -145,8 +146,8 @@ func Commands(text string) (commands [][]string) {
 		case quote != 0:
 			quote = 0
 		case r == '\'' || r == '"':
-			quote, begun = r, true
-		case r == '#' && !begun:
+			quote, started = r, true
+		case r == '#' && !started:
 			comment = true
 		case r == ' ':
 			endWord()
@@ -157,7 +158,7 @@ func Commands(text string) (commands [][]string) {
 			}
 		default:
 			word.WriteRune(r)
-			begun = true
+			started = true
 		}
 	}
 	return commands

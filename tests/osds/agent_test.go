@@ -28,7 +28,7 @@ import (
 	"github.com/holdfast-storage/holdfast/tests/realceph"
 )
 
-// A run of a plan in a process of its own, which kills itself: how often it is told of something before, by environment.
+// Environment variables for a child process that runs a plan and kills itself after a given number of events.
 const (
 	envDir     = "HOLDFAST_TEST_RUN_DIR"
 	envPlan    = "HOLDFAST_TEST_RUN_PLAN"
@@ -46,7 +46,7 @@ func TestMain(m *testing.M) {
 	}
 }
 
-// runAndDie runs a plan and kills its own process when it has been told of so many events.
+// runAndDie runs a plan and kills its own process after the configured number of events.
 func runAndDie() error {
 	dialer := native.NewDialer()
 	defer dialer.Close()
@@ -64,9 +64,9 @@ func runAndDie() error {
 }
 
 func bookOf(dir string, osds *machine.OSDs) ledger.Ledger {
-	book := ledger.Of(dir)
-	book.Fresh = func(p plan.Plan) error { return osds.Fresh(context.Background(), p) }
-	return book
+	records := ledger.Of(dir)
+	records.Fresh = func(p plan.Plan) error { return osds.Fresh(context.Background(), p) }
+	return records
 }
 
 func osdsOf(dialer *native.Dialer, dir string, devices []string) *machine.OSDs {
@@ -86,22 +86,23 @@ func (b *bench) devices() []string {
 	return list
 }
 
-// killed runs a plan in processes that are killed after each step, by turns before its successor is begun and after that, until one
-// comes to the plan's end.
+// killed runs a plan in a series of processes until one of them completes it. Each process is killed after it finishes a step. The kills
+// alternate between just before and just after the start of the next step.
 func (b *bench) killed(t *testing.T, osds *machine.OSDs, r agentapi.OSDRequest) {
 	t.Helper()
 	p, err := osds.Plan(t.Context(), r)
 	if err != nil {
 		t.Fatal(err)
 	}
-	book := bookOf(b.ceph.Dir, osds)
-	if err := book.Approve(p, p.Token()); err != nil {
+	records := bookOf(b.ceph.Dir, osds)
+	if err := records.Approve(p, p.Token()); err != nil {
 		t.Fatal(err)
 	}
 	kills := 0
 	for {
 		cmd := exec.CommandContext(t.Context(), os.Args[0])
-		cmd.Env = append(os.Environ(), envDir+"="+b.ceph.Dir, envPlan+"="+string(p.ID), envDevices+"="+strings.Join(b.devices(), " "), envKill+"="+strconv.Itoa(2+kills%2))
+		cmd.Env = append(os.Environ(), envDir+"="+b.ceph.Dir, envPlan+"="+string(p.ID), envDevices+"="+strings.Join(b.devices(), " "),
+			envKill+"="+strconv.Itoa(2+kills%2))
 		var output bytes.Buffer
 		cmd.Stdout, cmd.Stderr = &output, &output
 		err := cmd.Run()
@@ -116,7 +117,7 @@ func (b *bench) killed(t *testing.T, osds *machine.OSDs, r agentapi.OSDRequest) 
 			t.Fatal("it comes to no end")
 		}
 	}
-	e, err := book.Find(p.ID)
+	e, err := records.Find(p.ID)
 	if err != nil || e.Status.Phase != executor.Succeeded || kills < len(p.Steps)/2 {
 		t.Fatalf("%+v, %v after %d kills", e.Status, err, kills)
 	}
@@ -173,7 +174,9 @@ func (b *bench) loopGrows(t *testing.T, name string, size int64) {
 // agent starts the agent and returns its process.
 func (b *bench) agent(t *testing.T, more ...string) *exec.Cmd {
 	t.Helper()
-	args := append([]string{"agent", "--data-dir", b.ceph.Dir, "--min-size", "1GiB", "--rescan", "2s", "--metrics-listen", "127.0.0.1:0"}, more...)
+	args := append([]string{
+		"agent", "--data-dir", b.ceph.Dir, "--min-size", "1GiB", "--rescan", "2s", "--metrics-listen", "127.0.0.1:0",
+	}, more...)
 	for _, d := range b.devices() {
 		args = append(args, "--device", d)
 	}
@@ -211,7 +214,8 @@ func (b *bench) holdfast(t *testing.T, args ...string) string {
 }
 
 func (b *bench) tryHoldfast(t *testing.T, args ...string) (string, error) {
-	out, err := exec.CommandContext(t.Context(), realceph.Binary(t, "holdfast"), append([]string{"--data-dir", b.ceph.Dir}, args...)...).CombinedOutput()
+	out, err := exec.CommandContext(t.Context(), realceph.Binary(t, "holdfast"), append([]string{"--data-dir", b.ceph.Dir}, args...)...).
+		CombinedOutput()
 	return string(out), err
 }
 
@@ -222,7 +226,8 @@ func TestTheAgentLooksAfterOSDs(t *testing.T) {
 		t.Fatalf("without an agent: %v %s", err, out)
 	}
 	a := b.agent(t)
-	if out := b.holdfast(t, "osd", "prepare", string(first), "--class", "hdd"); !strings.Contains(out, "+ disk "+string(first)) || !strings.Contains(out, "nothing was done") {
+	if out := b.holdfast(t, "osd", "prepare", string(first), "--class", "hdd"); !strings.Contains(out, "+ disk "+string(first)) ||
+		!strings.Contains(out, "nothing was done") {
 		t.Fatal(out)
 	}
 	if d, err := b.node().Disks.Find(t.Context(), first); err != nil || !d.Free() {
@@ -230,14 +235,16 @@ func TestTheAgentLooksAfterOSDs(t *testing.T) {
 	}
 	t.Log(b.holdfast(t, "osd", "prepare", string(first), "--class", "hdd", "--yes"))
 	var list []agentapi.OSD
-	if err := json.Unmarshal([]byte(b.holdfast(t, "osd", "list", "-o", "json")), &list); err != nil || len(list) != 1 || list[0].State != "up" || list[0].Keeper != "agent" || list[0].Class != "hdd" {
+	if err := json.Unmarshal([]byte(b.holdfast(t, "osd", "list", "-o", "json")), &list); err != nil || len(list) != 1 ||
+		list[0].State != "up" || list[0].Keeper != "agent" || list[0].Class != "hdd" {
 		t.Fatalf("%+v, %v", list, err)
 	}
 	if out, err := b.tryHoldfast(t, "osd", "prepare", string(first)); err == nil || !strings.Contains(out, "is not free") {
 		t.Errorf("the same disk again: %v %s", err, out)
 	}
 
-	// The OSD dies with the machine, so to speak: its process, its store, and the agent. The disk alone is not started before somebody says that it is to be here.
+	// Simulate the loss of the machine: the OSD's process, its store and the agent are gone. The disk's OSD must not start until an
+	// administrator adopts it.
 	_ = a.Process.Kill()
 	_ = a.Wait()
 	if err := b.daemons().Stop(t.Context(), 3); err != nil {
@@ -252,7 +259,7 @@ func TestTheAgentLooksAfterOSDs(t *testing.T) {
 	}
 	t.Log(b.holdfast(t, "osd", "adopt", string(first), "--yes"))
 	b.awaitUp(t, 3)
-	if err := b.daemons().Stop(t.Context(), 3); err != nil { // and once more, under the agent
+	if err := b.daemons().Stop(t.Context(), 3); err != nil { // stop the OSD once more, while the agent is running
 		t.Fatal(err)
 	}
 	b.awaitUp(t, 3)
@@ -271,7 +278,7 @@ func TestTheAgentLooksAfterOSDs(t *testing.T) {
 	}
 }
 
-// growthIsProposed enlarges the disk of OSD 3 under the agent, and lets what it proposes then be done.
+// growthIsProposed enlarges the disk of OSD 3 while the agent runs, and carries out the plan that the agent proposes.
 func (b *bench) growthIsProposed(t *testing.T) {
 	t.Helper()
 	b.loopGrows(t, "first", 6*gib)

@@ -13,7 +13,7 @@ import (
 	"github.com/holdfast-storage/holdfast/pkg/storage"
 )
 
-// smartctl says that the disks fail which a file beside it names.
+// smartctl is a fake smartctl. It reports a disk as failing if the disk is listed in a file next to the script.
 const smartctl = `#!/bin/sh
 for device; do :; done
 if grep -qx "$device" "$(dirname "$0")/failing" 2>/dev/null; then
@@ -23,7 +23,7 @@ fi
 echo '{"smartctl": {"exit_status": 0}, "smart_status": {"passed": true}}'
 `
 
-// TestTheEndOfAnOSDIsProposedWhenItsDiskDies has a disk fail, a person refuse the plan for it, and the disk disappear then.
+// TestTheEndOfAnOSDIsProposedWhenItsDiskDies makes a disk fail, cancels the resulting plan, and then removes the disk.
 func TestTheEndOfAnOSDIsProposedWhenItsDiskDies(t *testing.T) {
 	b := newBench(t)
 	disk := b.disk("first", 4*gib)
@@ -79,8 +79,8 @@ func TestTheEndOfAnOSDIsProposedWhenItsDiskDies(t *testing.T) {
 	b.healthy(t)
 }
 
-// proposed waits for a plan that says something, and refuses any other one beside it.
-func (b *bench) proposed(t *testing.T, says string) agentapi.Plan {
+// proposed waits for a proposed plan that contains the text, and fails the test if any other plan is proposed.
+func (b *bench) proposed(t *testing.T, message string) agentapi.Plan {
 	t.Helper()
 	for deadline := time.Now().Add(3 * time.Minute); ; time.Sleep(200 * time.Millisecond) {
 		list, err := agentapi.NewClient(b.ceph.Dir).Plans(t.Context())
@@ -93,7 +93,7 @@ func (b *bench) proposed(t *testing.T, says string) agentapi.Plan {
 				found = append(found, p)
 			}
 		}
-		if len(found) > 0 && strings.Contains(found[0].Plan.What, says) {
+		if len(found) > 0 && strings.Contains(found[0].Plan.What, message) {
 			if len(found) > 1 {
 				t.Fatalf("%d plans are proposed", len(found))
 			}
@@ -101,7 +101,7 @@ func (b *bench) proposed(t *testing.T, says string) agentapi.Plan {
 		}
 		if time.Now().After(deadline) {
 			text, _ := os.ReadFile(filepath.Join(b.dir, "agent.log"))
-			t.Fatalf("nobody proposes what says %q: %s", says, text)
+			t.Fatalf("nobody proposes what says %q: %s", message, text)
 		}
 	}
 }

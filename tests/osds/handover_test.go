@@ -11,17 +11,17 @@ import (
 	"github.com/holdfast-storage/holdfast/pkg/daemon"
 )
 
-// TestOSDsThatUpMadeAreRemovedAndReplaced moves a cluster from the files that `holdfast up` made to disks. The supervisor must start nothing again
-// that went, nor miss it at the next `up`.
+// TestOSDsThatUpMadeAreRemovedAndReplaced moves a cluster from the files that `holdfast up` created to disks. The supervisor must not
+// restart a removed OSD, or report it missing at the next `up`.
 func TestOSDsThatUpMadeAreRemovedAndReplaced(t *testing.T) {
 	b := newBench(t)
 	data := b.write(t)
 	first, second, third := b.disk("first", 4*gib), b.disk("second", 4*gib), b.disk("third", 4*gib)
 	b.agent(t)
-	if out, err := b.tryHoldfast(t, "osd", "remove", "0"); err == nil || !strings.Contains(out, "First make one of another disk") {
+	if out, err := b.tryHoldfast(t, "osd", "remove", "0"); err == nil || !strings.Contains(out, "First create an OSD on another disk") {
 		t.Fatalf("the data would have no place: %v %s", err, out)
 	}
-	t.Cleanup(func() { // these ids are the agent's by then
+	t.Cleanup(func() { // by then, the agent manages the OSDs with these ids
 		for id := range 2 {
 			_ = b.daemons().Stop(context.Background(), id)
 		}
@@ -32,8 +32,8 @@ func TestOSDsThatUpMadeAreRemovedAndReplaced(t *testing.T) {
 	if _, err := os.Stat(b.paths().Data(daemon.OSDRef(0))); !os.IsNotExist(err) {
 		t.Errorf("its store is there still: %v", err)
 	}
-	b.holdfast(t, "osd", "prepare", string(second), "--yes") // it gets the id that is free
-	for _, id := range []int{0, 2, 3} {                      // busy ones are taken for dead for a moment, and osd.1 is needed meanwhile
+	b.holdfast(t, "osd", "prepare", string(second), "--yes") // the new OSD gets the freed id
+	for _, id := range []int{0, 2, 3} {                      // busy OSDs are briefly marked down, and osd.1 is needed in the meantime
 		b.becomes(t, id, "up")
 	}
 	b.holdfast(t, "osd", "replace", "1", string(third), "--yes")
@@ -41,7 +41,7 @@ func TestOSDsThatUpMadeAreRemovedAndReplaced(t *testing.T) {
 
 	b.holdfast(t, "down")
 	b.holdfast(t, "up")
-	for _, id := range []int{0, 1, 3} { // and 2, which is the supervisor's
+	for _, id := range []int{0, 1, 3} { // the supervisor itself starts osd.2
 		b.awaitUp(t, id)
 	}
 	b.healthy(t)
@@ -57,7 +57,7 @@ func TestOSDsThatUpMadeAreRemovedAndReplaced(t *testing.T) {
 	}
 }
 
-// dies takes an OSD's store away under it, as a disk that breaks.
+// dies removes the block device of a running OSD, as a disk failure would.
 func (b *bench) dies(t *testing.T, id int) {
 	t.Helper()
 	if err := os.Remove(filepath.Join(b.paths().Data(daemon.OSDRef(id)), "block")); err != nil {
@@ -69,7 +69,7 @@ func (b *bench) dies(t *testing.T, id int) {
 	b.becomes(t, id, "down")
 }
 
-// becomes waits until the cluster's map has an OSD in a state.
+// becomes waits until the OSD map shows an OSD in the given state.
 func (b *bench) becomes(t *testing.T, id int, state string) {
 	t.Helper()
 	for deadline := time.Now().Add(time.Minute); ; time.Sleep(200 * time.Millisecond) {

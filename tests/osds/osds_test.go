@@ -1,4 +1,4 @@
-// Package osds holds the test of pkg/osd: real OSDs of a real cluster, on loop devices.
+// Package osds tests pkg/osd with real OSDs of a real cluster, on loop devices.
 package osds
 
 import (
@@ -30,7 +30,7 @@ import (
 
 const gib = 1 << 30
 
-// bench is a cluster with three OSDs of its own, and disks beside it.
+// bench is a cluster with three OSDs of its own, and additional disks.
 type bench struct {
 	t       *testing.T
 	ceph    realceph.Cluster
@@ -51,7 +51,7 @@ func newBench(t *testing.T) *bench {
 	b := &bench{t: t, dir: dir, loops: map[string]string{}}
 	t.Cleanup(func() { _ = os.RemoveAll(dir) })
 	b.ceph = realceph.Own(t, filepath.Join(dir, "c"))
-	t.Cleanup(func() { // before the cluster goes
+	t.Cleanup(func() { // runs before the cluster is removed
 		for id := 3; id < 10; id++ {
 			_ = b.daemons().Stop(context.Background(), id)
 			_ = os.RemoveAll(b.paths().Data(daemon.OSDRef(id)))
@@ -68,14 +68,17 @@ func (b *bench) paths() daemon.Paths    { return daemon.Paths{Dir: b.ceph.Dir} }
 func (b *bench) daemons() osd.Processes { return osd.Processes{Paths: b.paths()} }
 func (b *bench) fsid() string           { return strings.TrimSpace(b.ceph.Tool(b.t, "ceph", "fsid")) }
 
-// node is a node with all loop devices that there are now.
+// node returns a node with all current loop devices.
 func (b *bench) node() *osd.Node {
 	fsid := b.fsid()
 	scanner := disk.NewScanner(disk.Config{MinSize: gib, FSID: fsid, Asked: b.devices()})
-	return &osd.Node{Cluster: b.cluster, Daemons: b.daemons(), Run: command.System{}, Disks: scanner, FSID: fsid, Paths: b.paths(), Wait: 2 * time.Minute, Settle: 4 * time.Second}
+	return &osd.Node{
+		Cluster: b.cluster, Daemons: b.daemons(), Run: command.System{}, Disks: scanner, FSID: fsid, Paths: b.paths(), Wait: 2 * time.Minute,
+		Settle: 4 * time.Second,
+	}
 }
 
-// disk makes a blank disk and returns its identity.
+// disk creates a blank disk and returns its identity.
 func (b *bench) disk(name string, size int64) storage.DiskID {
 	b.t.Helper()
 	file := filepath.Join(b.dir, name)
@@ -103,7 +106,7 @@ func (b *bench) run(argv ...string) string {
 	return string(out)
 }
 
-// do runs steps that must work and returns what was not done before.
+// do runs steps that must succeed, and returns the descriptions of the steps that were not already done.
 func (b *bench) do(t *testing.T, steps []osd.Step, err error) []string {
 	t.Helper()
 	var notes []string
@@ -147,13 +150,13 @@ func TestAnOSDsLifeOnDisks(t *testing.T) {
 	request := osd.Request{UUID: uuid(1), Disk: first, Class: "ssd"}
 	t.Run("prepare", func(t *testing.T) { b.prepare(t, request) })
 	t.Run("a run that is cut off after any step goes on", func(t *testing.T) {
-		long.Only(t) // TestOSDPlansOutliveKillsBetweenSteps kills processes there
+		long.Only(t) // TestOSDPlansOutliveKillsBetweenSteps covers this with real kills
 		b.cutOff(t)
 	})
 	t.Run("activate after a reboot, under another name", func(t *testing.T) { b.reboot(t, first) })
 	t.Run("grow", func(t *testing.T) { b.grow(t, first) })
 	t.Run("replace, keeping the id", func(t *testing.T) {
-		long.Only(t) // TestOSDPlansOutliveKillsBetweenSteps replaces one, too
+		long.Only(t) // TestOSDPlansOutliveKillsBetweenSteps also replaces a disk
 		b.replace(t, first)
 	})
 	t.Run("a foreign OSD is not touched", func(t *testing.T) { b.foreign(t) })
@@ -161,7 +164,7 @@ func TestAnOSDsLifeOnDisks(t *testing.T) {
 	t.Run("no byte was lost", func(t *testing.T) { b.read(t, data) })
 }
 
-// objects is how many objects of 4 MiB lie in the cluster while OSDs come and go.
+// objects is the number of 4 MiB objects that the cluster stores while OSDs are added and removed.
 const objects = 24
 
 // write fills a pool and returns the file that every object is a copy of.
@@ -199,7 +202,8 @@ func (b *bench) prepare(t *testing.T, r osd.Request) {
 	if n, ok := b.tree(t, 3); !ok || n.Status != "up" || n.Class != "ssd" || math.Abs(n.Weight-4./1024) > 1e-4 {
 		t.Errorf("it is %+v", n)
 	}
-	if d, err := b.node().Disks.Find(t.Context(), r.Disk); err != nil || d.Free() || d.Contents[0].OSD == nil || !strings.Contains(d.Why(), "OSD 3 of Ceph cluster "+b.fsid()+", which is this one") {
+	if d, err := b.node().Disks.Find(t.Context(), r.Disk); err != nil || d.Free() || d.Contents[0].OSD == nil ||
+		!strings.Contains(d.Why(), "OSD 3 of Ceph cluster "+b.fsid()+", which is this cluster") {
 		t.Errorf("the disk is %v, %v", d, err)
 	}
 	steps, err = b.node().Prepare(r)
@@ -216,13 +220,13 @@ func (b *bench) prepare(t *testing.T, r osd.Request) {
 	}
 }
 
-// healthy waits until all PGs have all their copies where CRUSH wants them, on the new OSD too.
+// healthy waits until the copies of all PGs are on the OSDs that CRUSH selects, including the new OSD.
 func (b *bench) healthy(t *testing.T) {
 	t.Helper()
 	admin.Of(t, b.ceph).Settle(t)
 }
 
-// cutOff makes an OSD with a new Node for every step, each of which runs twice.
+// cutOff creates an OSD, using a new Node for every step and running each step twice.
 func (b *bench) cutOff(t *testing.T) {
 	r := osd.Request{UUID: uuid(2), Disk: b.disk("second", 4*gib)}
 	steps, err := b.node().Prepare(r)
@@ -268,12 +272,12 @@ func (b *bench) reboot(t *testing.T, id storage.DiskID) {
 	}
 }
 
-// rename gives a disk, which nothing has open, another name; a new disk takes the old one.
+// rename gives an unused disk another device name; a new disk takes the old name.
 func (b *bench) rename(t *testing.T, name, between string) {
 	t.Helper()
 	file := filepath.Join(b.dir, name)
 	old := b.loops[file]
-	for n := 0; b.loops[file] == old; n++ { // others on this machine take and free names, too
+	for n := 0; b.loops[file] == old; n++ { // other processes on this machine also take and free names
 		if n == 10 {
 			t.Fatalf("it has the same name, %s", old)
 		}
@@ -318,7 +322,7 @@ func (b *bench) grow(t *testing.T, id storage.DiskID) {
 	if running, err := b.daemons().Running(3); err != nil || !running {
 		t.Errorf("it does not run as it was: %v", err)
 	}
-	// The power goes while it is stopped for that.
+	// Simulate a power loss while the OSD is stopped for the expansion.
 	if err := b.daemons().Stop(t.Context(), 3); err != nil {
 		t.Fatal(err)
 	}
@@ -333,7 +337,7 @@ func (b *bench) grow(t *testing.T, id storage.DiskID) {
 	}
 }
 
-// replace puts another disk in the place of the first: the id stays.
+// replace replaces the first disk with another one and keeps the OSD's id.
 func (b *bench) replace(t *testing.T, old storage.DiskID) {
 	plan, token, err := b.node().PlanRemoval(t.Context(), 3, true)
 	if err != nil || plan.Disk != old {
@@ -390,8 +394,8 @@ func (b *bench) foreign(t *testing.T) {
 	}
 }
 
-// remove removes an OSD in two runs; before it, its disk must not be wiped, and afterwards it
-// must not be adopted.
+// remove removes an OSD in two runs. Wiping its disk must be refused before the removal, and adopting the disk must be refused after the
+// removal.
 func (b *bench) remove(t *testing.T, id int) {
 	n := b.node()
 	plan, token, err := n.PlanRemoval(t.Context(), id, false)

@@ -21,7 +21,7 @@ func output(t *testing.T, dir string, env []string, name string, args ...string)
 	return strings.TrimSpace(string(out)), err
 }
 
-// must is output of a program that must not fail.
+// must is like output but fails the test on an error.
 func must(t *testing.T, dir string, env []string, name string, args ...string) string {
 	t.Helper()
 	out, err := output(t, dir, env, name, args...)
@@ -31,9 +31,10 @@ func must(t *testing.T, dir string, env []string, name string, args ...string) s
 	return out
 }
 
-// TestGoInstallsACommitFromALocalRepository builds both programs as a person does who has only the module's name and a commit. Git takes
-// the module from the repository here, and Go takes the other modules from the cache, so the network is not needed. The checksum database
-// would be asked over the network too; what is in the cache was checked by this repository's go.sum when it was built.
+// TestGoInstallsACommitFromALocalRepository builds both programs in the same way as a user who has only the module's name and a commit. Git
+// takes the module from the local repository, and Go takes the other modules from the cache, so no network is needed. The checksum database
+// is not used, because it would need the network. The cached modules were verified against this repository's go.sum when the repository was
+// built.
 func TestGoInstallsACommitFromALocalRepository(t *testing.T) {
 	long.Only(t)
 	here := repository(t)
@@ -46,7 +47,8 @@ func TestGoInstallsACommitFromALocalRepository(t *testing.T) {
 	}
 	cache, bin := must(t, here, nil, "go", "env", "GOMODCACHE"), t.TempDir()
 	env := []string{
-		"GIT_CONFIG_COUNT=1", "GIT_CONFIG_KEY_0=url.file://" + here + ".insteadOf", "GIT_CONFIG_VALUE_0=https://" + module, "GIT_ALLOW_PROTOCOL=file",
+		"GIT_CONFIG_COUNT=1", "GIT_CONFIG_KEY_0=url.file://" + here + ".insteadOf", "GIT_CONFIG_VALUE_0=https://" + module,
+		"GIT_ALLOW_PROTOCOL=file",
 		"GOPRIVATE=" + module, "GOPROXY=file://" + filepath.Join(cache, "cache", "download"), "GOMODCACHE=" + t.TempDir(), "GOSUMDB=off",
 		"GOFLAGS=-modcacherw", "GOBIN=" + bin,
 	}
@@ -56,7 +58,7 @@ func TestGoInstallsACommitFromALocalRepository(t *testing.T) {
 			t.Errorf("%s does not know its commit: %s", program, out)
 		}
 	}
-	// Without build tags there is no library that talks to Ceph, and the program says so.
+	// Without build tags the program has no Ceph library, and reports that.
 	out, err := output(t, bin, nil, filepath.Join(bin, "holdfastd"), "standalone", "--data-dir", t.TempDir())
 	if err == nil || strings.Contains(out, "\n") || !strings.Contains(out, "built without librados and librbd") {
 		t.Errorf("%v: %s", err, out)

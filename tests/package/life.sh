@@ -1,8 +1,8 @@
 #!/bin/bash
-# Runs in a Debian with Holdfast's package: a cluster, a volume, and an upgrade to /newer.deb under its mount.
+# Runs in a Debian system with Holdfast's package: creates a cluster and a volume, then upgrades to /newer.deb while the volume is mounted.
 set -euo pipefail
 fail() { echo "error: $*" >&2; exit 1; }
-# If something fails, the cluster must still stop: its loop devices belong to the whole machine.
+# Stop the cluster even after a failure, because its loop devices are shared with the host.
 trap 'holdfast down --force > /dev/null 2>&1 || true' EXIT
 pids() { pgrep -f -- "$1" | sort | tr '\n' ' '; }
 
@@ -13,7 +13,7 @@ systemctl is-enabled holdfast.service 2> /dev/null | grep -qx enabled || [ -e /e
 
 echo "== up"
 holdfast up --osds 1 --osd-size 3GiB
-if [ -d /run/systemd/system ]; then # from now on the unit has the cluster, as after a boot
+if [ -d /run/systemd/system ]; then # from here on the systemd unit manages the cluster, as after a boot
   holdfast down
   systemctl start holdfast
   systemctl start holdfast-agent
@@ -30,8 +30,8 @@ csi=$(pids '^/usr/bin/holdfastd csi') supervisor=$(pids '^/usr/bin/holdfastd sta
 apt-get install --yes --quiet /newer.deb 2>&1 | tee /upgrade.log
 grep -q '^restarted: holdfastd csi' /upgrade.log || fail "the CSI services were not restarted"
 grep -q '^restarted: holdfastd standalone' /upgrade.log || fail "the supervisor was not restarted"
-grep -q '^still runs the old program: holdfastd attach' /upgrade.log || fail "nothing says what still runs the old program"
-[ "$(grep -c '^still runs the old program' /upgrade.log)" = 1 ] || fail "more than the attacher runs the old program"
+grep -q '^still running the old binary: holdfastd attach' /upgrade.log || fail "nothing says what still runs the old program"
+[ "$(grep -c '^still running the old binary' /upgrade.log)" = 1 ] || fail "more than the attacher runs the old program"
 [ "$ceph" = "$(pids '^/?[a-z/]*ceph-(mon|mgr|osd|mds|fuse)')" ] || fail "Ceph's daemons were restarted"
 [ "$helpers$attach" = "$(pids qemu-storage-daemon)$(pids '^/usr/bin/holdfastd attach')" ] || fail "attachers were restarted"
 [ "$csi" != "$(pids '^/usr/bin/holdfastd csi')" ] || fail "the CSI services are the old ones"

@@ -1,7 +1,9 @@
-// Package install tests how Holdfast comes onto a machine: by its Debian package, and by `go install`.
+// Package install tests the ways to install Holdfast: the Debian package and `go install`.
 package install
 
 import (
+	"os"
+	"os/exec"
 	"path/filepath"
 	"strings"
 	"testing"
@@ -19,7 +21,7 @@ func repository(t *testing.T) string {
 	return here
 }
 
-// pack makes the package of the programs in bin/ and returns its file.
+// pack builds the package from the programs in bin/ and returns its path.
 func pack(t *testing.T, version string) string {
 	t.Helper()
 	dir := t.TempDir()
@@ -35,8 +37,11 @@ func TestThePackageHasBothProgramsAndWhatBelongsToThem(t *testing.T) {
 	deb := pack(t, "1.0")
 	files := must(t, "", nil, "dpkg-deb", "--contents", deb)
 	for _, name := range []string{
-		"/usr/bin/holdfast", "/usr/bin/holdfastd", "/usr/bin/kubectl-holdfast -> holdfast", "/usr/share/man/man8/holdfastd.8.gz", "/usr/share/man/man1/holdfast-volume.1.gz",
-		"/usr/lib/systemd/system/holdfast.service", "/usr/lib/systemd/system/holdfast-agent.service", "/usr/share/holdfast/monitoring/alerts.yaml", "/usr/share/holdfast/monitoring/board-disks.json", "/usr/share/bash-completion/completions/holdfast",
+		"/usr/bin/holdfast", "/usr/bin/holdfastd", "/usr/bin/kubectl-holdfast -> holdfast", "/usr/share/man/man8/holdfastd.8.gz",
+		"/usr/share/man/man1/holdfast-volume.1.gz",
+		"/usr/lib/systemd/system/holdfast.service", "/usr/lib/systemd/system/holdfast-agent.service",
+		"/usr/share/holdfast/monitoring/alerts.yaml", "/usr/share/holdfast/monitoring/board-disks.json",
+		"/usr/share/bash-completion/completions/holdfast",
 	} {
 		if !strings.Contains(files+"\n", " ."+name+"\n") {
 			t.Errorf("%s is missing", name)
@@ -57,14 +62,15 @@ func TestThePackageHasBothProgramsAndWhatBelongsToThem(t *testing.T) {
 }
 
 func TestHoldfastdNeedsNoHeadersOfCephWithoutBuildTags(t *testing.T) {
-	packages := must(t, repository(t), []string{"GOFLAGS=-buildvcs=false"}, "go", "list", "-deps", "-f", "{{if .CgoFiles}}{{.ImportPath}}{{end}}", "./cmd/holdfastd")
+	packages := must(t, repository(t), []string{"GOFLAGS=-buildvcs=false"}, "go", "list", "-deps", "-f",
+		"{{if .CgoFiles}}{{.ImportPath}}{{end}}", "./cmd/holdfastd")
 	if strings.Contains(packages, "ceph/go-ceph") {
 		t.Errorf("it imports packages of go-ceph that need headers: %s", packages)
 	}
 }
 
-// TestTheInstalledPackageRunsAClusterAndKeepsItsMountsThroughAnUpgrade uses a fresh Debian that has nothing but what apt installs for the
-// package: one that systemd runs, and one without. life.sh has the story.
+// TestTheInstalledPackageRunsAClusterAndKeepsItsMountsThroughAnUpgrade uses two fresh Debian systems, with and without systemd, that
+// contain only what apt installs for the package. The scenario is in life.sh.
 func TestTheInstalledPackageRunsAClusterAndKeepsItsMountsThroughAnUpgrade(t *testing.T) {
 	long.Only(t)
 	older, newer := pack(t, "1.0"), pack(t, "1.1")
@@ -75,5 +81,25 @@ func TestTheInstalledPackageRunsAClusterAndKeepsItsMountsThroughAnUpgrade(t *tes
 			must(t, "", nil, "cp", newer, filepath.Join(root, "newer.deb"))
 			t.Log(must(t, "", nil, "./system.sh", start, root, "life.sh"))
 		})
+	}
+}
+
+// TestARebootChangesNothing boots a Debian with the package three times. The first boot ends with a shutdown and the second with a power
+// loss. The scenario is in reboot.sh.
+func TestARebootChangesNothing(t *testing.T) {
+	root := filepath.Join(t.TempDir(), "root")
+	must(t, "", nil, "./system.sh", "make", "bookworm", pack(t, "1.0"), root)
+	disk := filepath.Join(t.TempDir(), "disk")
+	must(t, "", nil, "truncate", "-s", "6G", disk)
+	device := must(t, "", nil, "losetup", "--find", "--show", disk)
+	t.Cleanup(func() {
+		_ = exec.Command("losetup", "--detach", device).Run()
+		_ = exec.Command("chattr", "-i", filepath.Join(root, "mnt", "data")).Run() // a failed run leaves the mount point immutable
+	})
+	if err := os.WriteFile(filepath.Join(root, "disk"), []byte(device), 0o600); err != nil {
+		t.Fatal(err)
+	}
+	for range 3 {
+		t.Log(must(t, "", nil, "./system.sh", "boot", root, "reboot.sh"))
 	}
 }

@@ -1,15 +1,16 @@
 #!/usr/bin/env bash
-# A small Debian of its own, with Holdfast's package and what apt installs for it.
-#   system.sh make SUITE DEB DIR      makes it in the new directory DIR; SUITE is bookworm or trixie
-#   system.sh boot DIR SCRIPT         starts its systemd, in namespaces of its own, and runs a script as a unit there
-#   system.sh run DIR SCRIPT [ARG..]  runs a script there, with processes, /run and /tmp of its own; all end with the script
+# A minimal, isolated Debian system with Holdfast's package and its dependencies.
+#   system.sh make SUITE DEB DIR      creates the system in the new directory DIR; SUITE is bookworm or trixie
+#   system.sh boot DIR SCRIPT         boots systemd in new namespaces, runs SCRIPT as a unit, and shuts down. If SCRIPT created /cut,
+#                                     simulates a power loss instead, and detaches the loop devices listed in that file
+#   system.sh run DIR SCRIPT [ARG..]  runs SCRIPT with a private PID namespace, /run and /tmp; all its processes exit with it
 set -euo pipefail
-usage() { sed -n '2,5p' "$0" | cut -c3-; exit 2; }
+usage() { sed -n '2,6p' "$0" | cut -c3-; exit 2; }
 
 make_system() {
   local suite=$1 deb=$2 dir=$3 host
   host=$(. /etc/os-release; echo "$VERSION_CODENAME")
-  # The mirrors of this machine, with the other suite.
+  # Use the host's mirrors with the requested suite.
   apt-get indextargets --format '$(RELEASE) $(COMPONENT) $(REPO_URI)' 'Created-By: Packages' 'Origin: Debian' |
     awk -v host="$host" -v suite="$suite" '$2 == "main" && index($1, host) == 1 {sub(host, suite, $1); print "deb [signed-by=/usr/share/keyrings/debian-archive-keyring.gpg]", $3, $1, "main"}' |
     mmdebstrap --quiet --variant=minbase --include=systemd-sysv,procps,iproute2 --aptopt='Acquire::Retries "5"' \
@@ -33,7 +34,7 @@ run() {
     exec chroot . /script "$@"' "$dir" "$@"
 }
 
-# What belongs to the machine's own udev and kernel is masked.
+# Units that would act on the host's udev or kernel are masked.
 boot() {
   local dir units unit group
   dir=$(realpath "$1") units="$1/etc/systemd/system"
@@ -44,7 +45,7 @@ After=multi-user.target
 [Service]
 Type=oneshot
 Environment=HOME=/root
-ExecStart=/bin/sh -c '/script > /out 2>&1; echo $? > /rc'
+ExecStart=/bin/sh -c '/script > /out 2>&1; echo $? > /rc; [ ! -e /cut ] || { sync /out /rc; touch /now; sleep infinity; }'
 ExecStopPost=/bin/systemctl exit --no-block
 TimeoutStartSec=infinity
 UNIT
@@ -55,7 +56,8 @@ UNIT
     systemd-modules-load.service systemd-sysctl.service systemd-remount-fs.service dev-hugepages.mount; do
     ln -sf /dev/null "$units/$unit"
   done
-  rm -f "$dir/rc" "$dir/out"
+  rm -f "$dir/rc" "$dir/out" "$dir/cut" "$dir/now"
+  cat /proc/sys/kernel/random/uuid > "$dir/boot_id"
   group=$(findmnt --noheadings --first-only --types cgroup2 --output TARGET)/hf-package.$$
   mkdir "$group"
   (
@@ -65,6 +67,7 @@ UNIT
       mount --bind "$0" "$0"
       cd "$0"
       mount -t proc proc proc
+      mount --bind boot_id proc/sys/kernel/random/boot_id
       mount --rbind /dev dev
       mount --rbind /sys sys
       umount --recursive sys/fs/cgroup
@@ -72,7 +75,14 @@ UNIT
       mount -t tmpfs run run
       mount -t tmpfs tmp tmp
       exec env -i container=holdfast PATH=/usr/sbin:/usr/bin:/sbin:/bin chroot . /lib/systemd/systemd --log-target=console' "$dir"
-  ) < /dev/null > "$dir/console" 2>&1 || true
+  ) < /dev/null > "$dir/console" 2>&1 &
+  disown
+  while kill -0 $! 2> /dev/null; do
+    [ ! -e "$dir/now" ] || echo 1 > "$group/cgroup.kill"
+    sleep 0.2
+  done
+  while grep -qx 'populated 1' "$group/cgroup.events"; do sleep 0.2; done
+  [ ! -e "$dir/cut" ] || grep "^/dev/loop" "$dir/cut" | xargs --no-run-if-empty losetup --detach
   find "$group" -depth -type d -exec rmdir {} +
   cat "$dir/out"
   return "$(cat "$dir/rc")"

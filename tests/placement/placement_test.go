@@ -1,5 +1,4 @@
-// Package placement holds plans against a real cluster: what a plan promises is what
-// `ceph pg dump` says after its commands.
+// Package placement checks plans against a real cluster: after a plan's commands, `ceph pg dump` must match its prediction.
 package placement
 
 import (
@@ -26,7 +25,8 @@ import (
 // weights of the six OSDs.
 var weights = []string{"1", "1", "2", "2", "3", "4"}
 
-// cluster of six OSDs: that of HOLDFAST_TEST_CLUSTER, if it has as many, or one of its own.
+// cluster returns a cluster of six OSDs. It uses HOLDFAST_TEST_CLUSTER if that cluster has six OSDs, and creates a new cluster if the
+// variable is unset.
 func cluster(t *testing.T) realceph.Cluster {
 	t.Helper()
 	if os.Getenv("HOLDFAST_TEST_CLUSTER") != "" {
@@ -39,7 +39,7 @@ func cluster(t *testing.T) realceph.Cluster {
 	return realceph.Own(t, "/var/tmp/hf-placement", "--osds", strconv.Itoa(len(weights)), "--osd-size", "4GiB")
 }
 
-// mix gives the OSDs their weights, makes pools of two kinds and puts data into them.
+// mix gives the OSDs their weights, creates pools of two kinds and writes data to them.
 func mix(t *testing.T, c realceph.Cluster) {
 	t.Helper()
 	lines := []string{
@@ -62,7 +62,7 @@ func mix(t *testing.T, c realceph.Cluster) {
 	}
 }
 
-// pgState is what `ceph pg dump` says of a PG.
+// pgState is a PG's entry in `ceph pg dump`.
 type pgState struct {
 	ID        string         `json:"pgid"`
 	State     string         `json:"state"`
@@ -129,7 +129,7 @@ func read(t *testing.T, flags []string) placement.Cluster {
 	return c
 }
 
-// differences are the PGs whose computed mapping is not what the cluster says.
+// differences lists the PGs whose computed mapping differs from the cluster's.
 func differences(t *testing.T, c placement.Cluster, pgs []pgState) (list []string) {
 	t.Helper()
 	mapper, err := osdmap.NewMapper(c.OSDs, c.Crush)
@@ -152,8 +152,8 @@ func differences(t *testing.T, c placement.Cluster, pgs []pgState) (list []strin
 	return list
 }
 
-// same waits until the cluster is at the computed mappings, and returns its last dump: a PG tells of the newest map only
-// some time after it has it.
+// same waits until the cluster has the computed mappings, and returns its last dump. A PG reports a new map only some time after it
+// receives it.
 func same(t *testing.T, when string, c placement.Cluster, cluster realceph.Cluster) string {
 	t.Helper()
 	_, _ = settled(t, cluster)
@@ -216,8 +216,8 @@ func TestACarriedOutPlanIsWhatTheClusterSays(t *testing.T) {
 	t.Logf("afterwards usable %.2f %%, %d moves more", again.UsableBefore*100, again.Moves)
 }
 
-// TestWavesAreWhatTheClusterSays gives an OSD three times its weight, and carries out the plan
-// for that in waves: after each step PGs are where the plan has them by then.
+// TestWavesAreWhatTheClusterSays triples an OSD's weight and carries out the resulting plan in waves. After each step the PGs must be where
+// the plan predicts.
 func TestWavesAreWhatTheClusterSays(t *testing.T) {
 	c := cluster(t)
 	mix(t, c)
@@ -231,7 +231,7 @@ func TestWavesAreWhatTheClusterSays(t *testing.T) {
 	if err != nil {
 		t.Fatal(err)
 	}
-	// The disks are not what their weights say: how full they are is no matter here.
+	// The disks' sizes do not match their weights, and their usage does not matter here.
 	path.Before.Disks, path.During.Disks, path.After.Disks = nil, nil, nil
 	change, err := placement.PlanChange(path.Before, path.After, placement.PreferBytes)
 	if err != nil {
@@ -244,7 +244,7 @@ func TestWavesAreWhatTheClusterSays(t *testing.T) {
 	for i, step := range plan.Steps {
 		lines := step.Commands()
 		for i, line := range lines {
-			if strings.HasPrefix(line, "echo ") { // what is done by hand
+			if strings.HasPrefix(line, "echo ") { // a manual step
 				line = "ceph osd crush reweight osd.0 3"
 			}
 			lines[i] = strings.TrimPrefix(line, "ceph ")
@@ -261,8 +261,8 @@ func TestWavesAreWhatTheClusterSays(t *testing.T) {
 	}
 }
 
-// ends are the OSDs that pairs take shards from, by number, then those that they give them to. Which goes to which is of no matter to the
-// data, and a wave keeps the pairs of those before it.
+// ends returns the pairs' sorted source OSDs, followed by their sorted target OSDs. It discards the pairing, because the pairing does not
+// affect where the data is stored and a wave keeps the pairs of earlier waves.
 func ends(pairs []osdmap.Pair) []crush.ItemID {
 	var from, to []crush.ItemID
 	for _, p := range pairs {

@@ -9,14 +9,14 @@ import (
 	"testing"
 )
 
-// Outgoing connections have ports from 32768 on, and clusters of `holdfast up` theirs from 10000 on: below them
-// nothing takes a port while its server is down.
+// Outgoing connections use ports from 32768 up, and clusters started by `holdfast up` use ports from 10000 up. Tests use lower ports, so
+// that nothing takes a server's port while the server is down.
 const from, to = 2000, 10000
 
-// given are the ports that this process has had: a server that is down for a moment keeps its own.
+// given records the ports that this process has handed out, so that a temporarily stopped server keeps its port.
 var given sync.Map
 
-// Free returns an address of this machine on which nobody listens.
+// Free returns a loopback address with an unused port.
 func Free(t testing.TB) string {
 	t.Helper()
 	for range 100 {

@@ -12,8 +12,8 @@ import (
 	"github.com/holdfast-storage/holdfast/pkg/daemon"
 )
 
-// Directly is the cluster with a map that has CephFS volumes made without the manager. Until the test ends the
-// provisioner has the rights that this takes.
+// Directly returns a copy of the cluster whose cluster map tells the services to create CephFS volumes without the manager. The provisioner
+// has the necessary caps until the test finishes.
 func (c Cluster) Directly(t testing.TB) Cluster {
 	t.Helper()
 	narrow, err := allowDirectly(c.Dir)
@@ -36,7 +36,7 @@ func (c Cluster) Directly(t testing.TB) Cluster {
 	return c
 }
 
-// SwitchDirectly has the services of the cluster in dir make CephFS volumes without the manager, until back is called.
+// SwitchDirectly makes the services of the cluster in dir create CephFS volumes without the manager, until the returned function is called.
 func SwitchDirectly(dir string) (back func() error, err error) {
 	config := filepath.Join(dir, "csi", "config.json")
 	clusters, err := os.ReadFile(config)
@@ -54,8 +54,8 @@ func SwitchDirectly(dir string) (back func() error, err error) {
 	return back, nil
 }
 
-// allowDirectly gives the provisioner of the cluster in dir the rights that creation without the manager takes
-// (docs/ceph-users.md); narrow takes them back.
+// allowDirectly grants the provisioner of the cluster in dir the caps to create volumes without the manager (docs/ceph-users.md). The
+// returned function revokes the caps.
 func allowDirectly(dir string) (narrow func() error, err error) {
 	conf := filepath.Join(dir, "ceph.conf")
 	text, err := run("ceph", "--conf", conf, "auth", "get", daemon.Provisioner, "-f", "json")
@@ -76,7 +76,7 @@ func allowDirectly(dir string) (narrow func() error, err error) {
 		set(have["osd"]+", allow rw tag cephfs data=cephfs", "mds", "allow rwp fsname=cephfs path=/volumes")
 }
 
-// mapDirectly sets the option in a cluster map.
+// mapDirectly sets createDirectly in a cluster map.
 func mapDirectly(clusters []byte) []byte {
 	return bytes.Replace(clusters, []byte(`"cephFS": {`), []byte(`"cephFS": {"createDirectly": true,`), 1)
 }

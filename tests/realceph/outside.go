@@ -19,8 +19,8 @@ import (
 	"github.com/holdfast-storage/holdfast/pkg/daemon"
 )
 
-// Own brings a cluster of the test's own up in dir, which it may break, and takes it
-// down with the test.
+// Own starts a dedicated cluster in dir, which the test may break, and removes it when the test finishes. The cluster has no agent unless
+// args enable one.
 func Own(t testing.TB, dir string, args ...string) Cluster {
 	t.Helper()
 	if os.Geteuid() != 0 {
@@ -32,8 +32,8 @@ func Own(t testing.TB, dir string, args ...string) Cluster {
 		return err
 	}
 	_ = down()
-	if _, err := run(holdfast, append([]string{"up", "--data-dir", dir}, args...)...); err != nil {
-		_ = down() // its daemons may go on
+	if _, err := run(holdfast, append([]string{"up", "--data-dir", dir, "--agent=false"}, args...)...); err != nil {
+		_ = down() // some daemons may still be running
 		t.Fatal(err)
 	}
 	t.Cleanup(func() {
@@ -52,7 +52,7 @@ func (c Cluster) Parameters(t testing.TB, driver string) map[string]string {
 	return parameters
 }
 
-// Secrets are the secrets by csi-sanity's names: CreateVolumeSecret and so on.
+// Secrets returns the secrets under csi-sanity's names, such as CreateVolumeSecret.
 func (c Cluster) Secrets(t testing.TB) map[string]map[string]string {
 	t.Helper()
 	var secrets map[string]map[string]string
@@ -81,12 +81,12 @@ func (c Cluster) Tool(t testing.TB, argv ...string) string {
 	return out
 }
 
-// TryTool is Tool for what may fail.
+// TryTool is like Tool but returns the error.
 func (c Cluster) TryTool(argv ...string) (string, error) {
 	return run(argv[0], append([]string{"--conf", filepath.Join(c.Dir, "ceph.conf")}, argv[1:]...)...)
 }
 
-// Release is the major version of the Ceph that is installed, which made the cluster.
+// Release returns the major version of the installed Ceph, which created the cluster.
 func Release(t testing.TB) int {
 	t.Helper()
 	installed, err := daemon.Installed(context.Background(), command.System{})
@@ -96,7 +96,7 @@ func Release(t testing.TB) int {
 	return installed.Major
 }
 
-// Commands has one `ceph` carry out several commands, a line each: to start it costs more than most of them.
+// Commands runs several commands, one per line, in a single `ceph` process, because starting the process costs more than most commands.
 func (c Cluster) Commands(t testing.TB, lines ...string) {
 	t.Helper()
 	ctx, cancel := context.WithTimeout(t.Context(), limit)
@@ -104,15 +104,15 @@ func (c Cluster) Commands(t testing.TB, lines ...string) {
 	cmd := exec.CommandContext(ctx, "ceph", "--conf", filepath.Join(c.Dir, "ceph.conf"))
 	cmd.Stdin = strings.NewReader(strings.Join(lines, "\n") + "\n")
 	out, err := cmd.CombinedOutput()
-	if err != nil || strings.Contains("\n"+string(out), "\nError ") { // which is no reason for it to fail
+	if err != nil || strings.Contains("\n"+string(out), "\nError ") { // ceph exits with 0 even if a command fails
 		t.Fatalf("ceph: %v\n%s", err, out)
 	}
 }
 
-// limit is how long a program may take: one that hangs is to be named by its test, not by the end of all tests.
+// limit is the timeout for a program, so that a hang fails its own test instead of timing out the whole run.
 const limit = 5 * time.Minute
 
-// run returns what a program prints.
+// run runs a program and returns its standard output.
 func run(name string, args ...string) (string, error) {
 	ctx, cancel := context.WithTimeout(context.Background(), limit)
 	defer cancel()
@@ -130,11 +130,11 @@ func run(name string, args ...string) (string, error) {
 	return stdout.String(), err
 }
 
-// imageObjects are the prefixes of what librbd keeps for each image.
+// imageObjects are the name prefixes of the objects that librbd stores for each image.
 var imageObjects = []string{"rbd_id.", "rbd_header.", "rbd_data.", "rbd_object_map.", "journal"}
 
-// Left lists what is left of volumes, by Ceph's own tools: images, whether they can be
-// opened or not, their objects, the trash, subvolumes and records.
+// Left uses Ceph's own tools to list the remains of volumes: images (even those that cannot be opened), their objects, the trash,
+// subvolumes and records.
 func (c Cluster) Left(t testing.TB) []string {
 	t.Helper()
 	var left []string
@@ -150,10 +150,10 @@ func (c Cluster) Left(t testing.TB) []string {
 			add("object", object)
 		}
 	}
-	add("record", strings.Fields(c.Tool(t, "rados", "-p", ".holdfast", "ls", "--all"))...)
+	add("record", strings.Fields(WithoutProbe(c.Tool(t, "rados", "-p", ".holdfast", "ls", "--all")))...)
 	var subvolumes []struct{ Name string }
 	list, err := c.TryTool("ceph", "fs", "subvolume", "ls", "cephfs", "--group_name", "csi", "-f", "json")
-	if err == nil { // the group is there from the first subvolume on
+	if err == nil { // the group is created with the first subvolume
 		err = json.Unmarshal([]byte(list), &subvolumes)
 		for _, s := range subvolumes {
 			add("subvolume", s.Name)
@@ -163,4 +163,9 @@ func (c Cluster) Left(t testing.TB) []string {
 		t.Fatal(err)
 	}
 	return left
+}
+
+// WithoutProbe removes the object of the supervisor's write probe from the output of `rados ls --all`. That object belongs to no volume.
+func WithoutProbe(listing string) string {
+	return strings.Replace(listing, "probe\tlast-write\n", "", 1)
 }

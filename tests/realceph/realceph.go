@@ -1,6 +1,5 @@
-// Package realceph gives tests the real Ceph cluster that the test run started:
-// HOLDFAST_TEST_CLUSTER names its data directory (`make test` sets it). Without one
-// a test is skipped, and in CI it fails: a skipped tier is a hole.
+// Package realceph gives tests the real Ceph cluster that the test run started. HOLDFAST_TEST_CLUSTER names its data directory (`make test`
+// sets it). Without a cluster a test is skipped, except in CI, where it fails because a skip would hide a gap in coverage.
 package realceph
 
 import (
@@ -14,7 +13,7 @@ import (
 	"github.com/holdfast-storage/holdfast/pkg/ceph"
 )
 
-// Cluster is where the cluster is and who may talk to it.
+// Cluster is a cluster's location and credentials.
 type Cluster struct {
 	Dir         string
 	Config      string // path of the cluster map
@@ -50,16 +49,16 @@ func open(t testing.TB, dir string) Cluster {
 	return Cluster{Dir: dir, Config: config, Entry: list[0], Credentials: credentials}
 }
 
-// Missing skips the test for want of something; in CI it fails it.
-func Missing(t testing.TB, why string) {
+// Missing skips the test because a prerequisite is missing. In CI it fails the test instead.
+func Missing(t testing.TB, reason string) {
 	t.Helper()
 	if os.Getenv("CI") == "true" {
-		t.Fatal(why)
+		t.Fatal(reason)
 	}
-	t.Skip(why)
+	t.Skip(reason)
 }
 
-// Place makes a directory for a cluster of the test's own, whose path is short enough for sockets.
+// Place creates a directory for a test's own cluster, with a path short enough for sockets.
 func Place(t testing.TB, prefix string) string {
 	t.Helper()
 	base := cmp.Or(os.Getenv("HOLDFAST_TEST_STATE"), "/var/tmp/hf-test")

@@ -13,7 +13,7 @@ import (
 	"github.com/holdfast-storage/holdfast/tests/realceph/release"
 )
 
-// TestClientsOfOtherReleases has Holdfast work on clusters whose release is not that of its own client libraries, in every pair.
+// TestClientsOfOtherReleases runs Holdfast against clusters whose release differs from that of its client libraries, in every combination.
 func TestClientsOfOtherReleases(t *testing.T) {
 	long.Only(t)
 	program := filepath.Join(t.TempDir(), "native.test")
@@ -34,10 +34,11 @@ func TestClientsOfOtherReleases(t *testing.T) {
 	}
 }
 
-// serves lets a client do a bit of everything on the cluster.
+// serves has a client exercise each kind of operation on the cluster.
 func (c *cluster) serves(t *testing.T, server, client release.Machine, program string) {
 	work := func() (string, error) {
-		return client.Run(t.Context(), "env", "HOLDFAST_TEST_CLUSTER="+c.dir, program, "-test.run", "^TestRealClusterConforms$/^(objects|images|image_snapshots|image_trash|subvolumes|subvolume_snapshots|omaps)$")
+		return client.Run(t.Context(), "env", "HOLDFAST_TEST_CLUSTER="+c.dir, program, "-test.run",
+			"^TestRealClusterConforms$/^(objects|images|image_snapshots|image_trash|subvolumes|subvolume_snapshots|omaps)$")
 	}
 	if server.Ceph.KeyType() == daemon.AES256K && client.Ceph.KeyType() == daemon.AES {
 		if out, err := work(); err == nil || !strings.Contains(out, "need client libraries of Ceph 19.2.6, 20.2.4 or newer") {

@@ -1,4 +1,4 @@
-// Package releases runs clusters with the releases of Ceph that people have, and takes one cluster through all of them.
+// Package releases runs clusters with the Ceph releases that users have, and upgrades one cluster through all of them.
 package releases
 
 import (
@@ -15,10 +15,11 @@ import (
 type cluster struct {
 	t    *testing.T
 	dir  string
-	last *release.Machine // that ran it
+	last *release.Machine // the last machine that ran it
 }
 
-// newCluster returns a place for a cluster. The machines that are to run it must be there before, since it is removed by the last of them.
+// newCluster returns a directory for a cluster. Call it after creating the machines that will run the cluster, because the cleanup removes
+// the cluster with the last machine that ran it.
 func newCluster(t *testing.T) *cluster {
 	t.Helper()
 	dir := realceph.Place(t, "r")
@@ -45,7 +46,7 @@ func (c *cluster) argv(args ...string) []string {
 	return append([]string{realceph.Binary(c.t, "holdfast"), "--data-dir", c.dir}, args...)
 }
 
-// up brings the cluster up on a machine and returns what that says.
+// up brings the cluster up on a machine and returns the command's output.
 func (c *cluster) up(m release.Machine) string {
 	c.t.Helper()
 	c.last = &m

@@ -9,7 +9,7 @@ import (
 	"github.com/holdfast-storage/holdfast/tests/realceph/release"
 )
 
-// TestANewClusterWorks makes a cluster with each newer release, and uses it. The upgrade shows how volumes do with 18, too.
+// TestANewClusterWorks creates and uses a cluster with each newer release. The upgrade test also covers volumes on Ceph 18.
 func TestANewClusterWorks(t *testing.T) {
 	releases := []int{20}
 	if long.Wanted() {
@@ -19,9 +19,9 @@ func TestANewClusterWorks(t *testing.T) {
 		t.Run(fmt.Sprintf("Ceph %d", number), func(t *testing.T) {
 			m := release.With(t, number)
 			c := newCluster(t)
-			said := c.up(m)
-			if !strings.Contains(said, "\nHEALTH_OK") {
-				t.Errorf("up says\n%s", said)
+			output := c.up(m)
+			if !strings.Contains(output, "\nHEALTH_OK") {
+				t.Errorf("up says\n%s", output)
 			}
 			volumes := []volume{
 				{name: "disk", make: []string{"create", "disk", "--size", "1GiB"}},
@@ -32,15 +32,15 @@ func TestANewClusterWorks(t *testing.T) {
 			if number < 20 {
 				return
 			}
-			// A person changes keys, that of the administrator among them.
+			// The administrator rotates keys, including client.admin's.
 			conf := c.dir + "/ceph.conf"
 			for _, entity := range []string{"osd.1", "mgr.x", "mds.a", "client.hf-csi-provisioner", "client.hf-coordinator", "client.admin"} {
 				m.Must(t, "ceph", "--conf", conf, "auth", "rotate", entity)
 			}
 			c.holdfast(m, "down")
-			said = c.up(m)
-			if !strings.Contains(said, "the key of osd.1 was changed") || !strings.Contains(said, "\nHEALTH_OK") {
-				t.Errorf("up after the keys were changed says\n%s", said)
+			output = c.up(m)
+			if !strings.Contains(output, "the key of osd.1 was changed") || !strings.Contains(output, "\nHEALTH_OK") {
+				t.Errorf("up after the keys were changed says\n%s", output)
 			}
 			for _, v := range volumes {
 				c.check(m, v)
@@ -49,7 +49,8 @@ func TestANewClusterWorks(t *testing.T) {
 	}
 }
 
-// deleteMember deletes a volume whose image somebody has put into an RBD group: that is refused until the command which the error names is run.
+// deleteMember deletes a volume whose image was added to an RBD group. The deletion must be refused until the command in the error message
+// has been run.
 func (c *cluster) deleteMember(m release.Machine) {
 	c.t.Helper()
 	rbd := func(args ...string) string {

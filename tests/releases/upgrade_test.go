@@ -11,14 +11,14 @@ import (
 	"github.com/holdfast-storage/holdfast/tests/realceph/release"
 )
 
-// volume is one whose content must stay.
+// volume is a volume whose content must survive.
 type volume struct {
 	name   string
-	make   []string // how it is made
-	copies string   // the volume whose content it has; empty: it gets some of its own
+	make   []string // the arguments that create it
+	copies string   // the volume that it is a copy of; empty if it has its own content
 }
 
-// TestAClusterLivesThroughUpgrades makes a cluster with the oldest release and brings it up with each newer one, by `holdfast up` alone.
+// TestAClusterLivesThroughUpgrades creates a cluster with the oldest release and starts it with each newer one, using only `holdfast up`.
 func TestAClusterLivesThroughUpgrades(t *testing.T) {
 	pacific, reef, tentacle := release.With(t, 16), release.With(t, 18), release.With(t, 20)
 	c := newCluster(t)
@@ -41,10 +41,10 @@ func TestAClusterLivesThroughUpgrades(t *testing.T) {
 
 	all := slices.Concat(before, copies(16), []volume{orphan})
 	for _, m := range []release.Machine{reef, tentacle} {
-		said := c.up(m)
-		t.Logf("Ceph %s:\n%s", m.Ceph, said)
-		if !strings.Contains(said, fmt.Sprintf("runs Ceph %s now", m.Ceph)) || !strings.Contains(said, "\nHEALTH_OK") {
-			t.Errorf("up with Ceph %s says\n%s", m.Ceph, said)
+		output := c.up(m)
+		t.Logf("Ceph %s:\n%s", m.Ceph, output)
+		if !strings.Contains(output, fmt.Sprintf("now runs Ceph %s", m.Ceph)) || !strings.Contains(output, "\nHEALTH_OK") {
+			t.Errorf("up with Ceph %s says\n%s", m.Ceph, output)
 		}
 		for _, v := range all {
 			c.check(m, v)
@@ -55,7 +55,8 @@ func TestAClusterLivesThroughUpgrades(t *testing.T) {
 	}
 }
 
-// orphan makes an encrypted copy of a volume, which is deleted then: Ceph 18 and newer look at more of such a source than the copy needs.
+// orphan creates an encrypted copy of a volume and deletes the source. This is tested because Ceph 18 and newer access more of the deleted
+// source than the copy needs.
 func (c *cluster) orphan(m release.Machine) volume {
 	c.t.Helper()
 	c.make(m, []volume{{name: "source", make: []string{"create", "source", "--size", "512MiB", "--parameter", "encrypted=true"}}})
@@ -66,7 +67,7 @@ func (c *cluster) orphan(m release.Machine) volume {
 	return v
 }
 
-// copies are volumes made of the snapshots.
+// copies returns volumes cloned from the snapshots.
 func copies(number int) []volume {
 	disk, files := fmt.Sprintf("disk-%d", number), fmt.Sprintf("files-%d", number)
 	return []volume{
@@ -75,7 +76,7 @@ func copies(number int) []volume {
 	}
 }
 
-// make makes volumes and fills those that are no copies.
+// make creates volumes and fills those that are not copies.
 func (c *cluster) make(m release.Machine, volumes []volume) {
 	c.t.Helper()
 	for _, v := range volumes {
@@ -86,7 +87,7 @@ func (c *cluster) make(m release.Machine, volumes []volume) {
 		}
 		c.mounted(m, v, func(dir string) {
 			m.Must(c.t, "cp", "-r", c.sample(v.name), filepath.Join(dir, "sample"))
-			m.Must(c.t, "chmod", "-R", "go-rwx", filepath.Join(dir, "sample")) // clients of CephFS look at their rights themselves here
+			m.Must(c.t, "chmod", "-R", "go-rwx", filepath.Join(dir, "sample")) // here the CephFS clients check permissions themselves
 		})
 	}
 }
@@ -103,7 +104,7 @@ func (c *cluster) check(m release.Machine, v volume) {
 	})
 }
 
-// mounted mounts a volume for a moment.
+// mounted mounts a volume while do runs.
 func (c *cluster) mounted(m release.Machine, v volume, do func(dir string)) {
 	c.t.Helper()
 	dir := filepath.Join(c.t.TempDir(), v.name)
@@ -112,7 +113,7 @@ func (c *cluster) mounted(m release.Machine, v volume, do func(dir string)) {
 	c.holdfast(m, "volume", "umount", v.name)
 }
 
-// sample is a directory that goes into a volume: files of some blocks, of none, and with names in Korean.
+// sample returns a directory to copy into a volume, with multi-block files, empty files and Korean names.
 func (c *cluster) sample(name string) string {
 	c.t.Helper()
 	dir := filepath.Join(filepath.Dir(c.dir), filepath.Base(c.dir)+"-"+name)

@@ -12,7 +12,8 @@ import (
 	"strings"
 )
 
-// repeated returns one part, which repeats a test such as TestLife or TestLife/wipe, with what the part that has it otherwise needs.
+// repeated returns a part that repeats one test, such as TestLife or TestLife/wipe. The part has the same prerequisites as the part that
+// normally runs the test.
 func repeated(ctx context.Context, name string, times int) ([]part, error) {
 	packages, err := packagesWith(ctx, name)
 	if err != nil {
@@ -41,22 +42,22 @@ func repeated(ctx context.Context, name string, times int) ([]part, error) {
 	return []part{p}, nil
 }
 
-// repeats says what is wrong with a repetition that has passed: the test was skipped, or there is none of this name.
+// repeats returns an error if a repetition passed only because the test was skipped or does not exist.
 func repeats(tests []timed, name string) error {
-	there := false
+	exists := false
 	for _, t := range tests {
 		if t.name == name && t.skipped {
 			return fmt.Errorf("%s was skipped, for the reason above", name)
 		}
-		there = there || t.name == name
+		exists = exists || t.name == name
 	}
-	if !there {
+	if !exists {
 		return fmt.Errorf("there is no test %s", name)
 	}
 	return nil
 }
 
-// packagesWith returns the packages that have a test of this name in this build, as paths from here.
+// packagesWith returns the relative paths of the packages that contain the named test in this build.
 func packagesWith(ctx context.Context, name string) ([]string, error) {
 	function, _, _ := strings.Cut(name, "/")
 	const format = `{{$dir := .Dir}}{{range .TestGoFiles}}{{$dir}}/{{.}}{{"\n"}}{{end}}{{range .XTestGoFiles}}{{$dir}}/{{.}}{{"\n"}}{{end}}`

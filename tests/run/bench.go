@@ -17,11 +17,11 @@ import (
 	"golang.org/x/sys/unix"
 )
 
-// bench is where parts are run, and what they share.
+// bench runs parts and contains their shared state.
 type bench struct {
-	state   string // directory; short, since the paths of Unix sockets end at 107 bytes
+	state   string // state directory; short, as Unix socket paths are limited to 107 bytes
 	started time.Time
-	says    sync.Mutex // one part's output at a time
+	says    sync.Mutex // serializes the output of parts
 }
 
 func newBench() (*bench, error) {
@@ -32,7 +32,7 @@ func newBench() (*bench, error) {
 	return b, nil
 }
 
-// do runs a part, and prints what is worth reading of its output, or all of it if the part fails. The log grows while it runs.
+// do runs a part and prints a summary of its output, or all of it if the part fails. The log file is written while the part runs.
 func (b *bench) do(ctx context.Context, p part) outcome {
 	b.say(p, "begins", nil)
 	o := outcome{part: p}
@@ -44,6 +44,7 @@ func (b *bench) do(ctx context.Context, p part) outcome {
 	printed, err := os.ReadFile(log)
 	if o.err = errors.Join(o.err, err); o.err != nil {
 		b.say(p, fmt.Sprintf("FAILED after %s: %v", o.took.Round(time.Second), o.err), printed)
+		o.failures = failedLines(printed)
 		return o
 	}
 	short, tests := digest(printed)
@@ -52,15 +53,17 @@ func (b *bench) do(ctx context.Context, p part) outcome {
 	return o
 }
 
-// logged runs a part whose output goes to a file. (Daemons that it leaves would keep a pipe open.)
+// logged runs a part with its output in a file. It does not use a pipe, because leftover daemons would keep the pipe open.
 func (b *bench) logged(ctx context.Context, p part, path string, group *os.File) error {
 	log, err := os.Create(path)
 	if err != nil {
 		return fmt.Errorf("keep the output: %w", err)
 	}
-	env := slices.DeleteFunc(os.Environ(), func(v string) bool { return strings.HasPrefix(v, "HOLDFAST_TEST_CLUSTER=") }) // somebody's own
+	// do not use the developer's cluster
+	env := slices.DeleteFunc(os.Environ(), func(v string) bool { return strings.HasPrefix(v, "HOLDFAST_TEST_CLUSTER=") })
 	env = append(env, p.variables()...)
-	env = append(env, "HOLDFAST_TEST_STATE="+b.state, "HOLDFAST_KUBE_DIR="+cmp.Or(os.Getenv("HOLDFAST_KUBE_DIR"), filepath.Join(b.state, "kube")))
+	env = append(env, "HOLDFAST_TEST_STATE="+b.state,
+		"HOLDFAST_KUBE_DIR="+cmp.Or(os.Getenv("HOLDFAST_KUBE_DIR"), filepath.Join(b.state, "kube")))
 	return errors.Join(b.commands(ctx, p, &shell{env: env, printed: log, group: group}), log.Close())
 }
 
@@ -70,7 +73,7 @@ func (b *bench) say(p part, what string, printed []byte) {
 	fmt.Printf("== %s %s (%s, %d s in)\n%s", p.name, what, time.Now().Format(time.TimeOnly), int(time.Since(b.started).Seconds()), printed)
 }
 
-// commands runs those of a part, with a cluster if it needs one.
+// commands runs a part's commands, with a cluster if the part needs one.
 func (b *bench) commands(ctx context.Context, p part, sh *shell) (failed error) {
 	if p.cluster {
 		c, err := b.clusterOf(ctx, p, sh)
@@ -93,15 +96,15 @@ func (b *bench) commands(ctx context.Context, p part, sh *shell) (failed error) 
 	return nil
 }
 
-// cluster is a Ceph cluster of a part's own.
+// cluster is a Ceph cluster dedicated to one part.
 type cluster struct {
 	dir, logs string
 }
 
-// clusterOf brings one up.
+// clusterOf starts a cluster for a part.
 func (b *bench) clusterOf(ctx context.Context, p part, sh *shell) (*cluster, error) {
 	c := &cluster{dir: filepath.Join(b.state, "c-"+p.name), logs: filepath.Join(b.state, "failed-"+p.name)}
-	c.down(sh) // what a run that was killed left
+	c.down(sh) // left over from a killed run
 	err := sh.start(ctx, []string{"bin/holdfast", "up", "--data-dir", c.dir})
 	if err != nil {
 		c.keepLogs(sh.printed)
@@ -109,7 +112,7 @@ func (b *bench) clusterOf(ctx context.Context, p part, sh *shell) (*cluster, err
 	return c, err
 }
 
-// keepLogs keeps what the daemons said, and shows the end of it.
+// keepLogs saves the daemons' logs and prints the end of each.
 func (c *cluster) keepLogs(printed *os.File) {
 	logs, err := filepath.Glob(filepath.Join(c.dir, "log", "*"))
 	if err != nil || len(logs) == 0 {
@@ -124,7 +127,7 @@ func (c *cluster) keepLogs(printed *os.File) {
 	}
 }
 
-// down takes the cluster away, if there is one.
+// down removes the cluster, if it exists.
 func (c *cluster) down(sh *shell) {
 	if _, err := os.Stat(c.dir); err != nil {
 		return
@@ -136,7 +139,7 @@ func (c *cluster) down(sh *shell) {
 	}
 }
 
-// putAside takes a mount whose server is dead out of this namespace.
+// putAside detaches a mount from this namespace if its server is dead.
 func putAside(mount string) {
 	ctx, cancel := context.WithTimeout(context.Background(), 5*time.Second)
 	defer cancel()
@@ -148,7 +151,7 @@ func putAside(mount string) {
 	}
 }
 
-// unescape reads a path as /proc/self/mounts writes it: a blank is \040 (proc(5)).
+// unescape decodes a path from /proc/self/mounts, where a space is \040 (proc(5)).
 func unescape(path string) string {
 	text, err := strconv.Unquote(`"` + strings.ReplaceAll(path, `"`, `\"`) + `"`)
 	if err != nil {

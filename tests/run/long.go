@@ -7,16 +7,20 @@ import (
 	"strconv"
 )
 
-// concerned are the packages whose tests ask the most of a Ceph cluster.
+// concerned lists the packages whose tests depend most on Ceph's behavior.
 var concerned = []string{"./pkg/ceph/native", "./tests/sanity", "./tests/volumes"}
 
-// withCeph tests what another release of Ceph than the one that is installed may change: each package beside a cluster of its own, and CRUSH against
-// that release's crushtool.
+// withCeph returns a part that tests against a Ceph release other than the installed one. Each package gets its own cluster, and CRUSH is
+// compared with that release's crushtool.
 func withCeph(release int, shows string) part {
 	number := strconv.Itoa(release)
-	scripts, _ := filepath.Abs("tests/realceph/release") // it fails where the directory is gone, and then all does
-	cache, _ := os.UserCacheDir()                        // as root.sh has it
-	p := part{name: "ceph-" + number, shows: shows, minutes: 20, cores: 1, env: []string{"HOLDFAST_CEPH_ROOTS=" + filepath.Join(cache, "holdfast", "ceph", number)}}
+	scripts, _ := filepath.Abs("tests/realceph/release") // fails only if the working directory is gone, which fails everything
+	cache, _ := os.UserCacheDir()                        // the same directory that root.sh uses
+	p := part{
+		name: "ceph-" + number, shows: shows, minutes: 20, cores: 1, env: []string{
+			"HOLDFAST_CEPH_ROOTS=" + filepath.Join(cache, "holdfast", "ceph", number),
+		},
+	}
 	within := func(script, name string) {
 		c := test("-timeout 1h", name)
 		c.argv = slices.Insert(c.argv, 2, "-exec="+filepath.Join(scripts, script)+" "+number)
@@ -25,14 +29,15 @@ func withCeph(release int, shows string) part {
 	for _, name := range concerned {
 		within("test.sh", name)
 	}
-	for _, name := range []string{"./tests/placement", "./pkg/cephd", "./pkg/rescue"} { // which make clusters for themselves
+	for _, name := range []string{"./tests/placement", "./pkg/cephd", "./pkg/rescue"} { // these create their own clusters
 		within("root.sh enter", name)
 	}
 	p.run = append(p.run, test("-timeout 1h", "./pkg/crush"))
 	return p
 }
 
-// longer is `make test-long`: what repeats, samples or waits. Each part may take an hour.
+// longer returns the parts of `make test-long`, whose tests take long because they involve repetition, sampling or waiting. Each part may
+// take an hour.
 func longer() []part {
 	return []part{
 		{
@@ -44,7 +49,8 @@ func longer() []part {
 			run: []command{tool("tests/fuzz.sh")},
 		},
 		{
-			name: "placement", shows: "10 million CRUSH mappings against crushtool, 400 OSD maps against osdmaptool, plans for 100 clusters against an oracle, plans carried out", minutes: 55, cores: 2,
+			name: "placement", shows: "10 million CRUSH mappings against crushtool, 400 OSD maps against osdmaptool, plans for 100 clusters " +
+				"against an oracle, plans carried out", minutes: 55, cores: 2,
 			env: []string{"HOLDFAST_CRUSH_MAPPINGS=10000000", "HOLDFAST_OSDMAPS=400", "HOLDFAST_PLACEMENT_CLUSTERS=100"},
 			run: []command{test("-timeout 2h", "./pkg/crush", "./pkg/placement/..."), test("-timeout 1h", "./tests/placement")},
 		},
@@ -54,7 +60,9 @@ func longer() []part {
 			run: []command{test("-timeout 2h -run Simul", "./pkg/coordinator/fsm")},
 		},
 		{
-			name: "package", shows: "the Debian package on fresh systems of Debian 12 and 13: a cluster, a volume, an upgrade under its mount; `go install` of a commit", minutes: 20, cores: 0.8,
+			name: "package",
+			shows: "the Debian package on fresh systems of Debian 12 and 13: a cluster, a volume, an upgrade under its mount; " +
+				"`go install` of a commit", minutes: 20, cores: 0.8,
 			run: []command{test("-timeout 2h", "./tests/package")},
 		},
 		{
@@ -62,17 +70,21 @@ func longer() []part {
 			run: []command{test("-timeout 1h", "./tests/sanity")},
 		},
 		{
-			name: "s3", shows: "an upload of 1 GiB in parts, 10,000 names page by page, and garbage that the gateway collects by itself", minutes: 18, cores: 0.3, env: []string{"HOLDFAST_S3_PARTS=64", "HOLDFAST_S3_KEYS=10000"},
-			run: []command{tool("env GOFLAGS=-buildvcs=false go -C tests/s3 test -v -count=1 -timeout 40m .")},
+			name: "s3",
+			shows: "an upload of 1 GiB in parts, 10,000 names page by page, copies while an OSD hangs, and garbage that the gateway " +
+				"collects by itself", minutes: 45, cores: 0.3, env: []string{"HOLDFAST_S3_PARTS=64", "HOLDFAST_S3_KEYS=10000"},
+			run: []command{tool("env GOFLAGS=-buildvcs=false go -C tests/s3 test -v -count=1 -timeout 80m .")},
 		},
 		{
-			name: "releases", shows: "clients of Ceph 16, 18 and 20 on clusters of the others", minutes: 6, cores: 0.8,
+			name: "releases", shows: "clients of Ceph 16, 18 and 20 on clusters of the others; the commands of `holdfast up` against golden files",
+			minutes: 8, cores: 0.8,
 			run: []command{test("-timeout 1h", "./tests/releases")},
 		},
 		withCeph(18, "Ceph 18: the contract with a cluster, csi-sanity, `holdfast volume`, plans that are carried out, CRUSH"),
 		withCeph(20, "the same with Ceph 20"),
 		{
-			name: "crash-rbd", shows: "controllers killed at every point of every RBD call", minutes: 45, cores: 2, cluster: true, env: []string{"HOLDFAST_CRASH_ONLY=^rbd"},
+			name: "crash-rbd", shows: "controllers killed at every point of every RBD call", minutes: 45, cores: 2, cluster: true,
+			env: []string{"HOLDFAST_CRASH_ONLY=^rbd"},
 			run: []command{test("-timeout 2h -run TestControllerKilled", "./tests/crash")},
 		},
 		{
@@ -80,16 +92,19 @@ func longer() []part {
 			run: []command{test("-timeout 2h -run TestControllerKilled", "./tests/crash")},
 		},
 		{
-			name: "crash-node", shows: "nodes killed at every point, hung clusters, rounds of two controllers on the same names", minutes: 20, cores: 2, cluster: true,
+			name: "crash-node", shows: "nodes killed at every point, hung clusters, rounds of two controllers on the same names", minutes: 20,
+			cores: 2, cluster: true,
 			run: []command{test("-timeout 2h -skip TestControllerKilled", "./tests/crash")},
 		},
 		{
-			name: "soak", shows: "whole lives of 1000 volumes under random kills (HOLDFAST_SOAK_VOLUMES, HOLDFAST_SOAK_SEED)", minutes: 11, cores: 2, cluster: true,
-			env: []string{"HOLDFAST_SOAK_VOLUMES=1000"},
-			run: []command{test("-timeout 6h -run TestSoak", "./tests/crash")},
+			name: "soak", shows: "whole lives of 1000 volumes under random kills (HOLDFAST_SOAK_VOLUMES, HOLDFAST_SOAK_SEED)", minutes: 11, cores: 2,
+			cluster: true,
+			env:     []string{"HOLDFAST_SOAK_VOLUMES=1000"},
+			run:     []command{test("-timeout 6h -run TestSoak", "./tests/crash")},
 		},
 		{
-			name: "coordinator", shows: "changes of a real cluster in many small, slow waves, an OSD that fails in the middle, 60 faults", minutes: 20, cores: 2,
+			name: "coordinator", shows: "changes of a real cluster in many small, slow waves, an OSD that fails in the middle, 60 faults",
+			minutes: 20, cores: 2,
 			env: []string{"HOLDFAST_WAVE_BACKFILLS=2", "HOLDFAST_WAVE_RATE=6MiB/s", "HOLDFAST_FAULTS=60"},
 			run: []command{test("-timeout 2h", "./tests/coordinator")},
 		},
@@ -98,45 +113,79 @@ func longer() []part {
 			run: []command{test("-timeout 1h", "./tests/osds")},
 		},
 		{
-			name: "standalone", shows: "`holdfast up` and its life, also of two clusters on one machine", minutes: 9, cores: 0.5,
-			run: []command{test("-timeout 1h", "./tests/standalone")},
+			name: "standalone", shows: "`holdfast up` and its life, also of two clusters on one machine; its settings against the operator's",
+			minutes: 11, cores: 0.5,
+			run: []command{
+				test("-timeout 1h -skip TestRescue", "./tests/standalone"), test("-timeout 1h -run ConfigureCephAlike", "./pkg/operator"),
+			},
 		},
 		{
-			name: "mixes", shows: "stacks of 50 random mixes of disks in guests, and reshapes that crash or lose a disk (HOLDFAST_LAYOUT_SEED repeats a draw)", minutes: 40, cores: 2,
+			name: "rescue", shows: "`holdfast rescue`: killed at every step, from a backup, without a disk or keys, of an encrypted OSD",
+			minutes: 20, cores: 1,
+			run: []command{test("-timeout 1h -run TestRescue", "./tests/standalone"), test("-timeout 1h -run TestRescue", "./tests/uml")},
+		},
+		{
+			name:    "mixes",
+			shows:   "stacks of 50 random mixes of disks in guests, and reshapes that crash or lose a disk (HOLDFAST_LAYOUT_SEED repeats a draw)",
+			minutes: 40, cores: 2,
 			run: []command{test("-timeout 4h -run Mixes|Reshape", "./tests/uml")},
 		},
 		{
-			name: "uml", shows: "everything else in guests: kills at every journal write, power cuts, disks that rot, fail and vanish", minutes: 55, cores: 2,
-			run: []command{test("-timeout 4h -skip Mixes|Reshape|Released", "./tests/uml")},
+			name: "uml", shows: "everything else in guests: kills at every journal write, power cuts, disks that rot, fail and vanish",
+			minutes: 55, cores: 2,
+			run: []command{test("-timeout 4h -skip Mixes|Reshape|Released|TestRescue", "./tests/uml")},
 		},
 		{
-			name: "kept", shows: "data of the released version, opened by today's: clusters, volumes, plans, disk images, OSDs, a stack in guests", minutes: 5, cores: 0.7,
+			name:    "kept",
+			shows:   "data of the released versions, opened by today's: clusters, volumes, buckets, plans, disk images, OSDs, stacks in guests",
+			minutes: 12, cores: 0.7,
 			run: []command{test("-timeout 1h", "./tests/kept"), test("-timeout 1h -run Released", "./tests/uml")},
 		},
 		{
-			name: "nodes", shows: "three nodes of Kubernetes that lose their power one after another", minutes: 3, cores: 1, holds: "kubernetes", env: []string{"HOLDFAST_THREE_NODES=1"},
+			name: "kept-operator", shows: "a cluster of the released operator, taken over by today's while pods write", minutes: 25, cores: 1,
+			holds: "kubernetes",
+			run:   []command{test("-timeout 1h -run TestReleasedOperator$", "./tests/kube/operator")},
+		},
+		{
+			name: "nodes", shows: "three nodes of Kubernetes that lose their power one after another", minutes: 3, cores: 1, holds: "kubernetes",
+			env: []string{"HOLDFAST_THREE_NODES=1"},
 			run: []command{test("-timeout 30m -run TestThreeNodes", "./tests/kube/cluster")},
 		},
 		{
 			name: "losses", minutes: 55, cores: 1, holds: "kubernetes",
-			shows: "Ceph on three nodes of Kubernetes that lose their power, the names of their disks, a disk, the volumes of a dead node, monitors' stores, and Kubernetes itself; and the CSI services of the released version, which the operator takes over",
-			run:   []command{test("-timeout 2h -run TestPower$|TestLosses$|TestLostMonitors$|TestLostKubernetes$|TestTakeover$", "./tests/kube/operator")},
+			shows: "Ceph on three nodes of Kubernetes that lose their power, the names of their disks, a disk, the volumes of a dead node, " +
+				"monitors' stores, and Kubernetes itself; and the CSI services of the released version, which the operator takes over",
+			run: []command{
+				test("-timeout 2h -run TestPower$|TestLosses$|TestLostMonitors$|TestLostKubernetes$|TestTakeover$", "./tests/kube/operator"),
+			},
 		},
 		{
 			name: "operator", minutes: 60, cores: 1, holds: "kubernetes",
-			shows: "Ceph on three nodes of Kubernetes: reinstallation beside an old cluster, files in the wrong order, pods deleted at random, drains, a node that is lost, Ceph 18 and its upgrade to 20, encrypted connections, the network of the nodes",
-			run:   []command{test("-timeout 2h -skip TestCephOnKubernetes$|TestPower$|TestLosses$|TestLostMonitors$|TestLostKubernetes$|TestTakeover$", "./tests/kube/operator")},
+			shows: "Ceph on three nodes of Kubernetes: reinstallation beside an old cluster, files in the wrong order, pods deleted at random, " +
+				"drains, a node that is lost, Ceph 18 and its upgrade to 20, encrypted connections, the network of the nodes",
+			run: []command{
+				test("-timeout 2h -skip TestCephOnKubernetes$|TestReleasedOperator$|TestPodsUnderAdministratorsRules$|"+
+					"TestPower$|TestLosses$|TestLostMonitors$|TestLostKubernetes$|TestTakeover$", "./tests/kube/operator"),
+			},
 		},
 		{
-			name: "kube", shows: "two nodes of Kubernetes, with the cases that other tests of `make test` show, too", minutes: 14, cores: 0.9, holds: "kubernetes",
-			run: []command{test("-timeout 1h", "./tests/kube")},
+			name: "operator-pods", minutes: 10, cores: 1, holds: "kubernetes",
+			shows: "Ceph on three unlike nodes of Kubernetes: quotas, LimitRanges, taints, a deleted node, a wrong image, pull secrets",
+			run:   []command{test("-timeout 1h -run TestPodsUnderAdministratorsRules$", "./tests/kube/operator")},
 		},
 		{
-			name: "specs-rbd", shows: "Kubernetes' own storage specs on RBD (HOLDFAST_CONFORMANCE=EXPRESSION for some)", minutes: 45, cores: 2, holds: "kubernetes", env: []string{"HOLDFAST_CONFORMANCE=rbd.csi"},
+			name: "kube", shows: "two nodes of Kubernetes, with the cases that other tests of `make test` show, too", minutes: 14, cores: 0.9,
+			holds: "kubernetes",
+			run:   []command{test("-timeout 1h", "./tests/kube")},
+		},
+		{
+			name: "specs-rbd", shows: "Kubernetes' own storage specs on RBD (HOLDFAST_CONFORMANCE=EXPRESSION for some)", minutes: 45, cores: 2,
+			holds: "kubernetes", env: []string{"HOLDFAST_CONFORMANCE=rbd.csi"},
 			run: []command{test("-timeout 4h -run TestHoldfastOnKubernetes/(Kubernetes|with_all)", "./tests/kube")},
 		},
 		{
-			name: "specs-cephfs", shows: "the same on CephFS", minutes: 30, cores: 2, holds: "kubernetes", env: []string{"HOLDFAST_CONFORMANCE=cephfs.csi"},
+			name: "specs-cephfs", shows: "the same on CephFS", minutes: 30, cores: 2, holds: "kubernetes",
+			env: []string{"HOLDFAST_CONFORMANCE=cephfs.csi"},
 			run: []command{test("-timeout 4h -run TestHoldfastOnKubernetes/(Kubernetes|with_all)", "./tests/kube")},
 		},
 	}

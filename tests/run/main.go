@@ -1,5 +1,5 @@
-// Command run is the test run: `make test`, `make test-long` and `make test-again` are this program. It runs the parts of parts.go and long.go,
-// as many at once as there are processors for, prints what each of them printed when it has ended, and a table of their times at the end.
+// Command run implements `make test`, `make test-long` and `make test-again`. It runs the parts defined in parts.go and long.go, as many at
+// once as the CPUs allow. It prints each part's output when the part finishes, and a table of durations at the end.
 package main
 
 import (
@@ -37,7 +37,7 @@ func main() {
 	}
 }
 
-// run reports whether all that was asked for has passed.
+// run reports whether all requested parts passed.
 func run(ctx context.Context, long bool, names []string, again string, times int) (bool, error) {
 	if long && len(names) == 0 {
 		list(os.Stdout, longer())
@@ -75,7 +75,7 @@ func run(ctx context.Context, long bool, names []string, again string, times int
 	return passed, nil
 }
 
-// keepBusy has every processor compute until the returned function is called.
+// keepBusy loads every CPU until the returned function is called.
 func keepBusy() (stop func()) {
 	ctx, stop := context.WithCancel(context.Background())
 	for range runtime.NumCPU() {
@@ -87,8 +87,9 @@ func keepBusy() (stop func()) {
 	return stop
 }
 
-// enterNamespaces starts this program anew in namespaces of its own, unless it is there: what a run mounts goes with its last process, and every process
-// ends with the run. Mounts that an earlier run left are put aside: a FUSE mount without its server, for one, fails every mkfs.btrfs.
+// enterNamespaces re-executes this program in new mount and PID namespaces, unless it already runs in them. No mount or process then
+// outlives the run. It also detaches dead mounts from earlier runs: a FUSE mount without its server, for example, makes every mkfs.btrfs
+// fail.
 func enterNamespaces() error {
 	if os.Getuid() != 0 {
 		return errors.New("the test run mounts file systems and makes networks: run it with sudo")
@@ -102,8 +103,10 @@ func enterNamespaces() error {
 		if err != nil {
 			return fmt.Errorf("%w: `make deps` installs what the test run needs", err)
 		}
-		// The shell is the first process, which has to look after orphans.
-		argv := append([]string{"unshare", "--mount", "--pid", "--fork", "--kill-child", "--mount-proc", "--", "bash", "-c", `"$@"; exit $?`, "-", program}, os.Args[1:]...)
+		// The shell is the init process, which must reap orphans.
+		argv := append([]string{
+			"unshare", "--mount", "--pid", "--fork", "--kill-child", "--mount-proc", "--", "bash", "-c", `"$@"; exit $?`, "-", program,
+		}, os.Args[1:]...)
 		return fmt.Errorf("start anew in namespaces: %w", unix.Exec(unshare, argv, os.Environ()))
 	}
 	mounts, err := os.ReadFile("/proc/self/mounts")

@@ -10,13 +10,13 @@ import (
 	"time"
 )
 
-// meter counts the processor time of all processes of a part, also of those that it leaves behind: they are in a control group of their own.
+// meter measures the CPU time of all processes of a part, including those it leaves behind, by putting them in one cgroup.
 type meter struct {
-	group *os.File // its directory; nil where there are no control groups to be had
+	group *os.File // the cgroup's directory; nil if cgroups are unavailable
 	spent time.Duration
 }
 
-// newMeter makes the group, or takes one that an earlier run has left.
+// newMeter creates the cgroup, or reuses one from an earlier run.
 func newMeter(part string) *meter {
 	mounts, err := os.ReadFile("/proc/self/mounts")
 	if err != nil {
@@ -35,7 +35,7 @@ func newMeter(part string) *meter {
 	return &meter{}
 }
 
-// read returns what the group's processes have taken since it was made.
+// read returns the CPU time that the cgroup has used since its creation.
 func (m *meter) read() (time.Duration, error) {
 	if m.group == nil {
 		return 0, os.ErrNotExist
@@ -52,13 +52,13 @@ func (m *meter) read() (time.Duration, error) {
 	return time.Duration(micros) * time.Microsecond, nil
 }
 
-// end returns what the part has taken, 0 if that is not known.
+// end returns the CPU time that the part used, or 0 if unknown.
 func (m *meter) end() time.Duration {
 	spent, err := m.read()
 	if err != nil {
 		return 0
 	}
 	m.group.Close()
-	_ = os.Remove(m.group.Name()) // it stays as long as it has processes
+	_ = os.Remove(m.group.Name()) // fails while the cgroup has processes
 	return spent - m.spent
 }

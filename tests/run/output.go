@@ -8,7 +8,7 @@ import (
 	"time"
 )
 
-// timed is a test with its time.
+// timed is a test and its duration.
 type timed struct {
 	name string
 	took time.Duration
@@ -16,14 +16,14 @@ type timed struct {
 	skipped bool
 }
 
-// Lines of `go test -v`: on a test that has ended, and on the one whose lines follow.
+// Lines of `go test -v`: a test's result, and the header that names the test whose output follows.
 var (
 	ended   = regexp.MustCompile(`^( *)--- (PASS|FAIL|SKIP): (\S+) \(([0-9.]+)s\)$`)
 	speaker = regexp.MustCompile(`^=== [A-Z]+ +(\S+)$`)
 )
 
-// digest returns what is worth reading of the output of a part that has passed: a line a package, and the tests that were skipped with their
-// reasons. The times are those of all tests.
+// digest summarizes the output of a part that passed: one line per package, and the skipped tests with their reasons. It also returns the
+// durations of all tests.
 func digest(printed []byte) (short []byte, tests []timed) {
 	speaks, said := "", map[string][]byte{}
 	for line := range bytes.Lines(printed) {
@@ -34,8 +34,10 @@ func digest(printed []byte) (short []byte, tests []timed) {
 		}
 		match := ended.FindStringSubmatch(text)
 		switch {
-		case match != nil && (match[1] == "") != strings.Contains(match[3], "/"): // else a test has printed it, of tests that it ran in a guest
-			seconds, _ := strconv.ParseFloat(match[4], 64) // the pattern is that of a number
+		// A result line counts only if its indentation matches the test's name. Other result lines were printed by a test, and refer to
+		// tests that it ran in a guest.
+		case match != nil && (match[1] == "") != strings.Contains(match[3], "/"):
+			seconds, _ := strconv.ParseFloat(match[4], 64) // the pattern matches only numbers
 			skipped := match[2] == "SKIP"
 			tests = append(tests, timed{match[3], time.Duration(seconds * float64(time.Second)), skipped})
 			if skipped {
@@ -49,3 +51,8 @@ func digest(printed []byte) (short []byte, tests []timed) {
 	}
 	return short, tests
 }
+
+var failure = regexp.MustCompile(`(?m)^( *--- FAIL: |FAIL\t|panic: |fatal error: ).*\n`)
+
+// failedLines returns the first lines that name a failed test or package, or a crash.
+func failedLines(printed []byte) []byte { return bytes.Join(failure.FindAll(printed, 10), nil) }

@@ -7,17 +7,17 @@ import (
 	"strings"
 )
 
-// part is a piece of a run: commands that come one after the other.
+// part is the unit of scheduling in a run: a sequence of commands.
 type part struct {
 	name    string
 	shows   string
-	minutes float64   // that it usually takes, with warm caches
-	cores   float64   // processors that it keeps busy meanwhile
-	after   []string  // parts that it needs the results of
-	holds   string    // what one part at a time can have
-	cluster bool      // it has a Ceph cluster of its own, which HOLDFAST_TEST_CLUSTER names
-	env     []string  // a variable that the caller has set stays as it is
-	run     []command // the first that fails is the last
+	minutes float64   // usual duration with warm caches
+	cores   float64   // CPUs that it keeps busy
+	after   []string  // parts that must pass first
+	holds   string    // a resource that only one part can use at a time
+	cluster bool      // it gets its own Ceph cluster, named by HOLDFAST_TEST_CLUSTER
+	env     []string  // defaults; the caller's environment takes precedence
+	run     []command // stops at the first failure
 }
 
 // command is a program with its arguments.
@@ -26,11 +26,11 @@ type command struct {
 	tests []string // the packages that it tests, if it is `go test`
 }
 
-// tool is a command line without quotes.
+// tool parses a command line that has no quotes.
 func tool(line string) command { return command{argv: strings.Fields(line)} }
 
-// test runs the tests of packages. flags are further ones of `go test`. The part "check" vets all packages with more analyzers than `go test` has, which
-// would vet each package a second time, and with -race a third.
+// test returns a command that tests packages, with additional `go test` flags. It disables vet, because the "check" part already vets all
+// packages with more analyzers. Otherwise `go test` would vet each package a second time, and a third time with -race.
 func test(flags string, packages ...string) command {
 	argv := append([]string{"go", "test", "-v", "-vet=off", "-count=1"}, strings.Fields(flags)...)
 	return command{argv: append(argv, packages...), tests: packages}
@@ -44,7 +44,7 @@ func (c command) covers(name string) bool {
 	})
 }
 
-// variables are the part's, but for those that the caller has set.
+// variables returns the part's environment variables, except those that the caller has set.
 func (p part) variables() []string {
 	var list []string
 	for _, v := range p.env {
@@ -55,7 +55,7 @@ func (p part) variables() []string {
 	return list
 }
 
-// choose returns the parts of these names, in their order in the list; "all" means each of them. They do not wait for parts that are left out.
+// choose returns the named parts in list order; "all" selects every part. Dependencies on parts that are not selected are dropped.
 func choose(parts []part, names []string) ([]part, error) {
 	wanted := map[string]bool{}
 	for _, name := range names {
@@ -63,12 +63,12 @@ func choose(parts []part, names []string) ([]part, error) {
 	}
 	all := wanted["all"]
 	delete(wanted, "all")
-	there := map[string]bool{}
+	existing := map[string]bool{}
 	var chosen []part
 	for _, p := range parts {
 		if all || wanted[p.name] {
-			p.after = slices.DeleteFunc(slices.Clone(p.after), func(name string) bool { return !there[name] })
-			chosen, there[p.name] = append(chosen, p), true
+			p.after = slices.DeleteFunc(slices.Clone(p.after), func(name string) bool { return !existing[name] })
+			chosen, existing[p.name] = append(chosen, p), true
 		}
 		delete(wanted, p.name)
 	}

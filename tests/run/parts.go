@@ -1,12 +1,12 @@
 package main
 
-// quick is `make test`: everything that Holdfast does, once, on the real thing. A part says how long it takes and how many processors it keeps
-// busy, with others beside it; run_test.go watches the sum. What repeats, samples or waits is in long.go.
-// Of the parts for which there are processors the first in this list starts first: in this order few processors are idle.
+// quick returns the parts of `make test`, which tests every feature of Holdfast once against real systems. Each part declares how long it
+// takes and how much CPU it uses when it runs alongside other parts; run_test.go checks the total. Tests that involve repetition, sampling
+// or waiting are in long.go. When CPUs are free, parts start in list order, which is chosen to leave few CPUs idle.
 func quick() []part {
 	return []part{
 		{
-			name: "build", shows: "both programs", minutes: 0.3, cores: 2,
+			name: "build", shows: "the three programs", minutes: 0.3, cores: 2,
 			run: []command{tool("make --no-print-directory build")},
 		},
 		{
@@ -14,44 +14,60 @@ func quick() []part {
 			run: []command{tool("tests/check.sh"), tool("go vet ./...")},
 		},
 		{
-			name: "programs", shows: "Kubernetes, its sidecars and the registry are built once, from source", minutes: 0.2, cores: 2, after: []string{"check"},
-			run: []command{tool("go run ./tests/kube/hfkube build")},
+			name: "programs", shows: "Kubernetes, its sidecars and the registry are built once, from source", minutes: 0.2, cores: 2,
+			after: []string{"check"},
+			run:   []command{tool("go run ./tests/kube/hfkube build")},
 		},
 		{
-			name: "kube", shows: "two nodes of Kubernetes with the real sidecars, then three nodes whose disks become a Ceph cluster", minutes: 20, cores: 0.87, after: []string{"programs"},
-			run: []command{test("", "./tests/kube/cluster"), test("-timeout 45m", "./tests/kube"), test("-timeout 40m -run TestCephOnKubernetes$", "./tests/kube/operator")},
+			name: "kube", shows: "two nodes of Kubernetes with the real sidecars, then three nodes whose disks become a Ceph cluster", minutes: 20,
+			cores: 0.87, after: []string{"programs"},
+			run: []command{
+				test("", "./tests/kube/cluster"), test("-timeout 45m", "./tests/kube"),
+				test("-timeout 40m -run TestCephOnKubernetes$", "./tests/kube/operator"),
+			},
 		},
 		{
-			name: "uml", shows: "krbd, kernel CephFS, disks, stacks, the agent and disk images under kernels of their own", minutes: 7.5, cores: 1.1, after: []string{"check"},
-			run: []command{test("-timeout 60m", "./tests/uml")},
+			name: "uml", shows: "krbd, kernel CephFS, disks, stacks, the agent and disk images under kernels of their own", minutes: 7.5, cores: 1.1,
+			after: []string{"check"},
+			run:   []command{test("-timeout 60m", "./tests/uml")},
 		},
 		{
-			name: "lint", shows: "golangci-lint and known vulnerabilities", minutes: 1.5, cores: 1.0, after: []string{"check"},
+			name: "lint", shows: "golangci-lint, actionlint and known vulnerabilities", minutes: 1.5, cores: 1.0, after: []string{"check"},
 			run: []command{tool("make --no-print-directory lint")},
 		},
 		{
-			name: "race", shows: "services, drivers and adapters with the race detector, on fakes and on real Ceph", minutes: 9.5, cores: 0.7, after: []string{"check"}, cluster: true,
+			name: "race", shows: "services, drivers and adapters with the race detector, on fakes and on real Ceph", minutes: 9.5, cores: 0.7,
+			after: []string{"check"}, cluster: true,
 			run: []command{test("-race -timeout 30m", concurrent...)},
 		},
 		{
-			name: "releases", shows: "clusters of Ceph 18 and 20, and one that goes from 16 to 20", minutes: 2.8, cores: 0.6, after: []string{"check"},
-			run: []command{test("-timeout 40m", "./tests/releases")},
+			name: "releases", shows: "clusters of Ceph 18 and 20, and one that goes from 16 to 20", minutes: 2.8, cores: 0.6,
+			after: []string{"check"},
+			run:   []command{test("-timeout 40m", "./tests/releases")},
 		},
 		{
-			name: "standalone", shows: "`holdfast up` and its life, and what Prometheus sees of it", minutes: 7.7, cores: 0.5, after: []string{"check"},
-			run: []command{test("-timeout 40m", "./tests/standalone")},
+			name: "standalone", shows: "`holdfast up` and its life, and what Prometheus sees of it", minutes: 10, cores: 0.45,
+			after: []string{"check"},
+			run:   []command{test("-timeout 40m", "./tests/standalone")},
 		},
 		{
 			name: "osds", shows: "OSDs on disks: made, grown, replaced, adopted, removed", minutes: 9.5, cores: 0.4, after: []string{"check"},
 			run: []command{test("-timeout 40m", "./tests/osds")},
 		},
 		{
-			name: "coordinator", shows: "coordinators that are killed, stopped, cut off, and whose disks hang; plans on a real cluster", minutes: 6.5, cores: 0.5, after: []string{"check"},
+			name: "coordinator", shows: "coordinators that are killed, stopped, cut off, and whose disks hang; plans on a real cluster",
+			minutes: 7.8, cores: 0.5, after: []string{"check"},
 			run: []command{test("-timeout 40m", "./tests/coordinator")},
 		},
 		{
-			name: "volumes", shows: "`holdfast volume`: what a person needs beside CSI", minutes: 6.5, cores: 0.5, after: []string{"check"}, cluster: true,
-			run: []command{buildVault, test("-timeout 40m", "./tests/volumes")},
+			name: "volumes", shows: "the `holdfast volume` commands on a real cluster", minutes: 6.5, cores: 0.5, after: []string{"check"},
+			cluster: true,
+			run:     []command{buildVault, test("-timeout 40m", "./tests/volumes")},
+		},
+		{
+			name: "reboot", shows: "the Debian package under systemd: a volume and an added disk, after a shutdown and a power cut", minutes: 4,
+			cores: 0.6, after: []string{"check"},
+			run: []command{test("-timeout 30m -run Reboot", "./tests/package")},
 		},
 		{
 			name: "faults", shows: "a cluster that breaks under the services", minutes: 2, cores: 0.4, after: []string{"check"},
@@ -66,32 +82,48 @@ func quick() []part {
 			run: []command{test("-timeout 20m -run TestDriversPassCSISanity$/v5.6", "./tests/sanity")},
 		},
 		{
-			name: "rules", shows: "what computes: placement, CRUSH, layouts, disk images, the command line; the Debian package", minutes: 3.5, cores: 1.2, after: []string{"check"},
-			run: []command{test("-timeout 30m", computing...), tool("env GOFLAGS=-buildvcs=false go -C deploy/monitoring/boards test ."), test("-timeout 10m", "./tests/package")},
+			name: "rules", shows: "what computes: placement, CRUSH, layouts, disk images, the command line; the Debian package", minutes: 3.5,
+			cores: 1.2, after: []string{"check"},
+			run: []command{
+				test("-timeout 30m", computing...), tool("env GOFLAGS=-buildvcs=false go -C deploy/monitoring/boards test ."),
+				test("-timeout 10m -skip Reboot", "./tests/package"),
+			},
+		},
+		{
+			name: "api", shows: "apidiff: programs that import the released Go packages still compile", minutes: 0.3, cores: 1,
+			after: []string{"check"},
+			run:   []command{tool("env GOFLAGS=-buildvcs=false go -C tests/api test -v -count=1 -timeout 20m .")},
 		},
 		{
 			name: "placement", shows: "placement plans carried out on a cluster of six OSDs", minutes: 1.5, cores: 0.5, after: []string{"check"},
 			run: []command{test("-timeout 20m", "./tests/placement")},
 		},
 		{
-			name: "crash", shows: "controller and node killed at points of their work", minutes: 3.3, cores: 0.8, after: []string{"check"}, cluster: true,
-			run: []command{test("-timeout 40m", "./tests/crash")},
+			name: "crash", shows: "controller and node killed at points of their work", minutes: 3.3, cores: 0.8, after: []string{"check"},
+			cluster: true,
+			run:     []command{test("-timeout 40m", "./tests/crash")},
 		},
 	}
 }
 
-// concurrent are the packages in which goroutines meet.
+// concurrent lists the packages in which goroutines share state.
 var concurrent = []string{
-	"./cmd/...", "./csi/...", "./images/...", "./pkg/agent/...", "./pkg/ceph/...", "./pkg/cephd", "./pkg/certs", "./pkg/command", "./pkg/coordinator", "./pkg/coordinator/raftnode", "./pkg/csiclient", "./pkg/daemon",
-	"./pkg/disk/...", "./pkg/durable", "./pkg/executor/...", "./pkg/filesystem", "./pkg/flight", "./pkg/gpt", "./pkg/headroom", "./pkg/keylock", "./pkg/ledger", "./pkg/lvm", "./pkg/machine", "./pkg/md", "./pkg/metrics",
-	"./pkg/objectstore", "./pkg/osd", "./pkg/pools", "./pkg/process", "./pkg/rebalance", "./pkg/replaced", "./pkg/rescue", "./pkg/rpc/...", "./pkg/smart", "./pkg/stack/live", "./pkg/standalone",
+	"./cmd/...", "./csi/...", "./images/...", "./pkg/agent/...", "./pkg/ceph/...", "./pkg/cephd", "./pkg/certs", "./pkg/command",
+	"./pkg/coordinator", "./pkg/coordinator/raftnode", "./pkg/csiclient", "./pkg/daemon",
+	"./pkg/disk/...", "./pkg/durable", "./pkg/executor/...", "./pkg/filesystem", "./pkg/flight", "./pkg/gpt", "./pkg/headroom",
+	"./pkg/internal/support", "./pkg/keylock", "./pkg/ledger", "./pkg/lvm", "./pkg/machine", "./pkg/md", "./pkg/metrics",
+	"./pkg/objectstore", "./pkg/osd", "./pkg/pools", "./pkg/process", "./pkg/rebalance", "./pkg/replaced", "./pkg/rescue", "./pkg/rpc/...",
+	"./pkg/smart", "./pkg/stack/live", "./pkg/standalone",
 }
 
-// computing are the others: the detector would make them ten times as slow, and `make test-long PARTS=race` runs them with it.
+// computing lists the remaining packages. The race detector would slow them tenfold, so only `make test-long PARTS=race` runs them with it.
 var computing = []string{
-	"./pkg/api/...", "./pkg/cli", "./pkg/coordinator/fsm", "./pkg/crush/...", "./pkg/fault", "./pkg/fleet", "./pkg/health", "./pkg/kubejoin", "./pkg/layout", "./pkg/manual", "./pkg/obs/...", "./pkg/operator/...", "./pkg/partition/...", "./pkg/placement/...", "./pkg/plan", "./pkg/preflight", "./pkg/stack", "./pkg/storage",
+	"./pkg/api/...", "./pkg/cli", "./pkg/coordinator/fsm", "./pkg/crush/...", "./pkg/fault", "./pkg/fleet", "./pkg/health",
+	"./pkg/internal/cephadmin", "./pkg/internal/cluster", "./pkg/internal/kubectl", "./pkg/internal/passphrase", "./pkg/internal/pgstate",
+	"./pkg/internal/plural", "./pkg/internal/shell", "./pkg/kubejoin", "./pkg/layout", "./pkg/manual", "./pkg/obs/...", "./pkg/operator/...",
+	"./pkg/partition/...", "./pkg/placement/...", "./pkg/plan", "./pkg/preflight", "./pkg/stack", "./pkg/storage",
 	"./pkg/vdisk/...", "./tests/arch", "./tests/kept/...", "./tests/run",
 }
 
-// buildVault ends at once; Go's cache keeps it for the tests.
+// buildVault builds Vault into Go's cache for the tests. The program exits immediately.
 var buildVault = tool("env GOFLAGS=-buildvcs=false CGO_ENABLED=0 go -C tests/vault run .")

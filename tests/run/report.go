@@ -9,10 +9,10 @@ import (
 	"time"
 )
 
-// aim is what all of `make test` is to take on two processors with warm caches.
-const aim = 35 * time.Minute
+// aim is the target duration of `make test` on two CPUs with warm caches.
+const aim = 45 * time.Minute
 
-// report writes a table of the parts, the slowest first, and says what failed. It returns whether all parts passed.
+// report writes a table of the parts, slowest first, and marks the failures. It returns whether all parts passed.
 func report(w io.Writer, parts []part, outcomes []outcome, took time.Duration) bool {
 	slices.SortStableFunc(outcomes, func(a, b outcome) int { return cmp.Compare(b.took, a.took) })
 	fmt.Fprintf(w, "\n%8s %8s %10s %8s  %s\n", "minutes", "usually", "processors", "usually", "part")
@@ -23,7 +23,8 @@ func report(w io.Writer, parts []part, outcomes []outcome, took time.Duration) b
 			passed, failed = passed-1, failed+1
 			verdict = "   FAILED: " + o.err.Error()
 		}
-		fmt.Fprintf(w, "%8.1f %8.1f %10.1f %8.1f  %s: %s%s\n", o.took.Minutes(), o.minutes, o.busy.Seconds()/max(o.took.Seconds(), 1), o.cores, o.name, o.shows, verdict)
+		fmt.Fprintf(w, "%8.1f %8.1f %10.1f %8.1f  %s: %s%s\n",
+			o.took.Minutes(), o.minutes, o.busy.Seconds()/max(o.took.Seconds(), 1), o.cores, o.name, o.shows, verdict)
 	}
 	for _, p := range parts {
 		if !slices.ContainsFunc(outcomes, func(o outcome) bool { return o.name == p.name }) {
@@ -32,8 +33,19 @@ func report(w io.Writer, parts []part, outcomes []outcome, took time.Duration) b
 		}
 	}
 	slowest(w, outcomes)
-	fmt.Fprintf(w, "\n%.1f minutes in all; `make test` is to take %.0f on two processors with warm caches\nparts: %d passed, %d failed\n", took.Minutes(), aim.Minutes(), passed, failed)
+	failures(w, outcomes)
+	fmt.Fprintf(w, "\n%.1f minutes in all; `make test` is to take %.0f on two processors with warm caches\nparts: %d passed, %d failed\n",
+		took.Minutes(), aim.Minutes(), passed, failed)
 	return failed == 0
+}
+
+// failures names the failed parts again at the very end, where a shortened log still shows them.
+func failures(w io.Writer, outcomes []outcome) {
+	for _, o := range outcomes {
+		if o.err != nil {
+			fmt.Fprintf(w, "\nfailed: %s\n%s", o.name, o.failures)
+		}
+	}
 }
 
 // slowest writes the tests that took the longest.
@@ -52,7 +64,7 @@ func slowest(w io.Writer, outcomes []outcome) {
 	}
 }
 
-// list writes what there is to choose from.
+// list prints the available parts.
 func list(w io.Writer, parts []part) {
 	fmt.Fprintf(w, "%8s  %s\n", "minutes", "part")
 	for _, p := range parts {

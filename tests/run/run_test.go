@@ -7,11 +7,12 @@ import (
 	"strings"
 	"sync"
 	"testing"
-	"testing/synctest"
 	"time"
+
+	"github.com/holdfast-storage/holdfast/tests/bubble"
 )
 
-// TestTheRunGetsNoLonger adds up what the parts of `make test` say that they take: who adds one takes time elsewhere.
+// TestTheRunGetsNoLonger adds up the declared durations of the parts of `make test`. A new part must be paid for by saving time elsewhere.
 func TestTheRunGetsNoLonger(t *testing.T) {
 	const (
 		processors = 2
@@ -59,7 +60,7 @@ func TestEveryPackageIsTested(t *testing.T) {
 	}
 }
 
-// listed are the packages that a template of `go list` names.
+// listed returns the packages that `go list` prints with the given template.
 func listed(t *testing.T, template string, patterns ...string) []string {
 	t.Helper()
 	cmd := exec.CommandContext(t.Context(), "go", append([]string{"list", "-f", template}, patterns...)...)
@@ -99,8 +100,8 @@ func TestPartsRunSideBySideWhereThereAreProcessors(t *testing.T) {
 		{name: "only", minutes: 1, cores: 0.5, holds: "the ring"},
 		{name: "one", minutes: 1, cores: 0.5, holds: "the ring"},
 	}
-	synctest.Test(t, func(t *testing.T) {
-		began, order := time.Now(), []string{}
+	bubble.Test(t, func(t *testing.T) {
+		start, order := time.Now(), []string{}
 		var ring sync.Mutex
 		outcomes := carryOut(parts, 2, func(p part) outcome {
 			if p.holds != "" {
@@ -122,7 +123,7 @@ func TestPartsRunSideBySideWhereThereAreProcessors(t *testing.T) {
 		if got, want := strings.Join(order, " "), "build short broken only one long wide"; got != want {
 			t.Errorf("ended: %s; want %s", got, want)
 		}
-		if took := time.Since(began); took != 8*time.Minute {
+		if took := time.Since(start); took != 8*time.Minute {
 			t.Errorf("took %s", took)
 		}
 		var text strings.Builder
@@ -134,7 +135,9 @@ func TestPartsRunSideBySideWhereThereAreProcessors(t *testing.T) {
 
 func TestAPackageIsInThePartThatTestsIt(t *testing.T) {
 	c := test("", "./csi/...", "./pkg/disk")
-	for name, want := range map[string]bool{"./csi": true, "./csi/node": true, "./pkg/disk": true, "./csix": false, "./pkg/disk/signature": false} {
+	for name, want := range map[string]bool{
+		"./csi": true, "./csi/node": true, "./pkg/disk": true, "./csix": false, "./pkg/disk/signature": false,
+	} {
 		if c.covers(name) != want {
 			t.Errorf("%s: got %t", name, !want)
 		}
@@ -142,11 +145,14 @@ func TestAPackageIsInThePartThatTestsIt(t *testing.T) {
 }
 
 func TestAPassedPartIsToldInShort(t *testing.T) {
-	const printed = "$ go test ./a\n=== RUN   TestSlow\n=== RUN   TestSlow/inner\n    a_test.go:5: much\n=== RUN   TestSlow/left\n    a_test.go:7: no network\n" +
-		"=== NAME  TestSlow\n        --- SKIP: TestInAGuest (3.00s)\n--- PASS: TestSlow (12.50s)\n    --- PASS: TestSlow/inner (1.00s)\n    --- SKIP: TestSlow/left (0.00s)\n" +
+	const printed = "$ go test ./a\n=== RUN   TestSlow\n=== RUN   TestSlow/inner\n    a_test.go:5: much\n=== RUN   TestSlow/left\n" +
+		"    a_test.go:7: no network\n" +
+		"=== NAME  TestSlow\n        --- SKIP: TestInAGuest (3.00s)\n--- PASS: TestSlow (12.50s)\n    --- PASS: TestSlow/inner (1.00s)\n" +
+		"    --- SKIP: TestSlow/left (0.00s)\n" +
 		"=== RUN   TestRoot\n    a_test.go:9: needs root\n--- SKIP: TestRoot (0.00s)\nPASS\nok  \ta\t12.6s\n"
 	short, tests := digest([]byte(printed))
-	const want = "$ go test ./a\n    --- SKIP: TestSlow/left (0.00s)\n    a_test.go:7: no network\n--- SKIP: TestRoot (0.00s)\n    a_test.go:9: needs root\nok  \ta\t12.6s\n"
+	const want = "$ go test ./a\n    --- SKIP: TestSlow/left (0.00s)\n    a_test.go:7: no network\n--- SKIP: TestRoot (0.00s)\n" +
+		"    a_test.go:9: needs root\nok  \ta\t12.6s\n"
 	if string(short) != want {
 		t.Errorf("got\n%s", short)
 	}

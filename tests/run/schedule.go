@@ -5,18 +5,20 @@ import (
 	"time"
 )
 
-// outcome is what became of a part.
+// outcome is the result of a part.
 type outcome struct {
 	part
 
 	took  time.Duration
-	busy  time.Duration // of processors, all its processes together; 0 if that is not known
+	busy  time.Duration // total CPU time of its processes; 0 if unknown
 	err   error
 	tests []timed
+
+	failures []byte // the lines of its output that name failed tests
 }
 
-// startable returns the parts to start now, in their order: those whose forerunners have passed, and for which there is what they hold and processors. A part that
-// needs more than there are starts when no other runs.
+// startable returns the parts to start now, in list order. A part can start once its dependencies have passed, its exclusive resource is
+// free, and enough CPUs are free. A part that needs more CPUs than the machine has starts when no other part is running.
 func startable(waiting, running []part, passed map[string]bool, processors float64) []part {
 	busy := 0.0
 	for _, p := range running {
@@ -34,32 +36,32 @@ func startable(waiting, running []part, passed map[string]bool, processors float
 	return start
 }
 
-// without takes parts out of a list.
+// without returns the parts of `list` that are not in `out`.
 func without(list, out []part) []part {
 	return slices.DeleteFunc(slices.Clone(list), func(p part) bool {
 		return slices.ContainsFunc(out, func(o part) bool { return o.name == p.name })
 	})
 }
 
-// carryOut runs all parts, as many at once as there are processors for, and returns what became of those that were run.
-// A part whose forerunner has failed is not run.
+// carryOut runs all parts, as many at once as the CPUs allow, and returns the outcomes of those that ran. A part does not run if one of its
+// dependencies failed.
 func carryOut(parts []part, processors float64, do func(part) outcome) []outcome {
 	var (
 		waiting, running = parts, []part(nil)
 		passed           = map[string]bool{}
-		ended            = make(chan outcome)
+		done             = make(chan outcome)
 		all              []outcome
 	)
 	for {
 		start := startable(waiting, running, passed, processors)
 		waiting, running = without(waiting, start), append(running, start...)
 		for _, p := range start {
-			go func() { ended <- do(p) }()
+			go func() { done <- do(p) }()
 		}
 		if len(running) == 0 {
 			return all
 		}
-		o := <-ended
+		o := <-done
 		running = without(running, []part{o.part})
 		passed[o.name] = o.err == nil
 		all = append(all, o)

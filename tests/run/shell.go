@@ -12,15 +12,15 @@ import (
 	"golang.org/x/sys/unix"
 )
 
-// shell is what the commands of a part have in common.
+// shell is the environment and output file that the commands of a part share.
 type shell struct {
 	env     []string
 	printed *os.File
-	group   *os.File // the control group that they belong to; nil for none
+	group   *os.File // the commands' cgroup; nil for none
 }
 
-// start runs a command to its end. It has a session of its own: kernels share processors out by session (sched(7), autogroup), so that a part of
-// many processes does not push the others aside.
+// start runs a command and waits for it to exit. The command gets its own session, because the kernel divides CPU time by session
+// (sched(7), autogroup). A part with many processes then cannot starve the other parts.
 func (sh *shell) start(ctx context.Context, argv []string) error {
 	fmt.Fprintln(sh.printed, "$", strings.Join(argv, " "))
 	cmd := exec.CommandContext(ctx, argv[0], argv[1:]...)
@@ -30,7 +30,7 @@ func (sh *shell) start(ctx context.Context, argv []string) error {
 		cmd.SysProcAttr.UseCgroupFD, cmd.SysProcAttr.CgroupFD = true, int(sh.group.Fd())
 	}
 	cmd.Cancel = func() error { return unix.Kill(-cmd.Process.Pid, unix.SIGTERM) }
-	cmd.WaitDelay = time.Minute // for what does not end when it is asked to
+	cmd.WaitDelay = time.Minute // for processes that ignore SIGTERM
 	err := cmd.Run()
 	if cmd.Process != nil {
 		_ = unix.Kill(-cmd.Process.Pid, unix.SIGKILL)

@@ -8,8 +8,8 @@ import (
 	"crypto/tls"
 	"crypto/x509"
 	"encoding/pem"
-	"errors"
 	"fmt"
+	"io"
 	"math/big"
 	"net/http"
 	"os"
@@ -17,6 +17,7 @@ import (
 	"path/filepath"
 	"slices"
 	"strings"
+	"sync"
 	"testing"
 	"time"
 
@@ -27,14 +28,15 @@ import (
 // ceph runs one of Ceph's programs as the cluster's administrator.
 func (b *bed) ceph(t *testing.T, name string, args ...string) string {
 	t.Helper()
-	out, err := exec.CommandContext(t.Context(), name, append([]string{"--conf", filepath.Join(b.dir, "ceph.conf")}, args...)...).CombinedOutput()
+	out, err := exec.CommandContext(t.Context(), name, append([]string{"--conf", filepath.Join(b.dir, "ceph.conf")}, args...)...).
+		CombinedOutput()
 	if err != nil {
 		t.Fatalf("%s %s: %v\n%s", name, strings.Join(args, " "), err, out)
 	}
 	return string(out)
 }
 
-// testKills kills the gateway again and again while objects are written. What a client was told to be there has to be there.
+// testKills repeatedly kills the gateway while objects are written. Every acknowledged write must survive.
 func testKills(t *testing.T, b *bed) {
 	c, bucket := b.user.client(), b.bucket(t, "killed")
 	ctx, stop := context.WithCancel(t.Context())
@@ -80,35 +82,67 @@ func testKills(t *testing.T, b *bed) {
 	}
 }
 
-// testFull fills the pool by a quota, and sees that a client hears of it in the time that it would wait anyway.
+// testFull uses a quota to make the pool full. Writes wait for space, however long that takes, and reads continue meanwhile.
 func testFull(t *testing.T, b *bed) {
 	c, bucket := b.user.client(), b.bucket(t, "full")
 	put(t, c, bucket, "before", "there")
+	put(t, c, bucket, "filler", strings.Repeat("x", 1000))
 	b.ceph(t, "ceph", "osd", "pool", "set-quota", "default.rgw.buckets.data", "max_bytes", "1000")
 	eventually(t, "a full pool", func() (bool, string) {
 		out := b.must(t, "status")
 		return strings.Contains(out, "HF-POOL-FULL"), out
 	})
-	once := func(o *s3.Options) { o.RetryMaxAttempts = 1 }
-	_, err := c.PutObject(t.Context(), &s3.PutObjectInput{Bucket: bucket, Key: aws.String("more"), Body: strings.NewReader(strings.Repeat("x", 5<<20))}, once)
-	var answer interface{ HTTPStatusCode() int }
-	if !errors.As(err, &answer) || answer.HTTPStatusCode() != http.StatusRequestTimeout || code(err) != "RequestTimeout" {
-		t.Errorf("a write to a full pool: %v, want 408 RequestTimeout", err)
+	content := func(i int) string { return strings.Repeat("x", 1+5<<20/(1+i*i)) }
+	written := make([]error, 100) // each occupies a thread of the gateway
+	var writes sync.WaitGroup
+	for i := range written {
+		writes.Go(func() {
+			in := &s3.PutObjectInput{Bucket: bucket, Key: aws.String(fmt.Sprint("more-", i)), Body: strings.NewReader(content(i))}
+			_, written[i] = c.PutObject(t.Context(), in, withoutRetries)
+		})
 	}
-	if got := get(t, c, bucket, "before", ""); got != "there" {
-		t.Errorf("reading from a full pool: %q", got)
+	time.Sleep(stall)
+	ctx, cancel := context.WithTimeout(t.Context(), time.Minute)
+	defer cancel()
+	if out, err := c.GetObject(ctx, &s3.GetObjectInput{Bucket: bucket, Key: aws.String("before")}); err != nil {
+		t.Errorf("reading from a full pool: %v", err)
+	} else if got, err := io.ReadAll(out.Body); string(got) != "there" {
+		t.Errorf("reading from a full pool: %q, %v", got, err)
 	}
-	b.ceph(t, "ceph", "osd", "pool", "set-quota", "default.rgw.buckets.data", "max_bytes", "0")
-	eventually(t, "an object after there is space again", func() (bool, string) {
-		_, err := c.PutObject(t.Context(), &s3.PutObjectInput{Bucket: bucket, Key: aws.String("more"), Body: strings.NewReader("x")}, once)
-		return err == nil, fmt.Sprint(err)
+	b.ceph(t, "ceph", "osd", "pool", "set-quota", dataPool, "max_bytes", "0")
+	writes.Wait()
+	for i, err := range written {
+		if err != nil {
+			t.Fatalf("the gateway gave up on a write that could still land: %v", err)
+		}
+		if get(t, c, bucket, fmt.Sprint("more-", i), "") != content(i) {
+			t.Errorf("object %d has another content", i)
+		}
+	}
+}
+
+// testReplaced checks how long the data of a replaced object is kept for downloads that are still running.
+func testReplaced(t *testing.T, b *bed) {
+	c, bucket := b.user.client(), b.bucket(t, "replaced")
+	put(t, c, bucket, "film", strings.Repeat("x", 5<<20))
+	before := time.Now()
+	put(t, c, bucket, "film", "new")
+	var garbage []struct{ Time string }
+	eventually(t, "the old data in the list of garbage", func() (bool, string) {
+		out := b.ceph(t, "radosgw-admin", "gc", "list", "--include-all")
+		must(t, jsonInto(out, &garbage))
+		return len(garbage) > 0, out
 	})
+	due, err := time.Parse("2006-01-02T15:04:05.999999-0700", garbage[0].Time)
+	if err != nil || len(garbage) != 1 || due.Sub(before) < 30*time.Minute {
+		t.Errorf("replaced at %v, removed at %v: %v", before, garbage, err)
+	}
 }
 
 func testDelete(t *testing.T, b *bed) {
 	out := b.refused(t, "--token ", "bucket", "delete", "large")
 	_, token, _ := strings.Cut(out, "--token ")
-	b.refused(t, "is not the token", "bucket", "delete", "names", "--token", strings.TrimSpace(token))
+	b.refused(t, "does not match", "bucket", "delete", "names", "--token", strings.TrimSpace(token))
 	b.must(t, "bucket", "delete", "large", "--token", strings.TrimSpace(token))
 	b.refused(t, "there is no such bucket", "bucket", "show", "large")
 	b.bucket(t, "empty")
@@ -124,10 +158,11 @@ func testDelete(t *testing.T, b *bed) {
 	})
 }
 
-// testGarbage waits for the gateway's own collector, with the settings that users have. With Ceph's defaults it would wait two hours.
+// testGarbage waits for the gateway's own garbage collector, with the same settings that users get. With Ceph's defaults it would wait two
+// hours.
 func testGarbage(t *testing.T, b *bed) {
 	if os.Getenv("HOLDFAST_TEST_LONG") == "" { // tests/long is in another module
-		t.Skip("it takes ten minutes: `make test-long` runs it")
+		t.Skip("it takes 35 minutes: `make test-long` runs it")
 	}
 	c, bucket := b.user.client(), b.bucket(t, "garbage")
 	stored := func() []string {
@@ -142,9 +177,9 @@ func testGarbage(t *testing.T, b *bed) {
 	must(t, err)
 	eventually(t, "garbage in the pool and in the status", func() (bool, string) {
 		out, names := b.must(t, "status"), left()
-		return len(names) > 0 && strings.Contains(out, "wait to be removed"), fmt.Sprint(out, names)
+		return len(names) > 0 && strings.Contains(out, "awaiting garbage collection"), fmt.Sprint(out, names)
 	})
-	within(t, 25*time.Minute, "the end of the garbage", func() (bool, string) {
+	within(t, 50*time.Minute, "the end of the garbage", func() (bool, string) {
 		if now := b.status(t); now.Garbage != 0 {
 			return false, fmt.Sprintf("%+v", now)
 		}
@@ -153,7 +188,7 @@ func testGarbage(t *testing.T, b *bed) {
 	})
 }
 
-// testTLS has the gateway listen for all machines.
+// testTLS has the gateway listen on all addresses.
 func testTLS(t *testing.T, b *bed) {
 	before := b.status(t).URL
 	_, port, _ := strings.Cut(strings.TrimPrefix(before, "http://"), ":")
@@ -188,13 +223,17 @@ func testTLS(t *testing.T, b *bed) {
 func testOwnCertificate(t *testing.T, b *bed) {
 	key, err := ecdsa.GenerateKey(elliptic.P256(), rand.Reader)
 	must(t, err)
-	template := &x509.Certificate{SerialNumber: big.NewInt(1), DNSNames: []string{"s3.example.org"}, NotBefore: time.Now().Add(-time.Hour), NotAfter: time.Now().Add(time.Hour)}
+	template := &x509.Certificate{
+		SerialNumber: big.NewInt(1), DNSNames: []string{"s3.example.org"}, NotBefore: time.Now().Add(-time.Hour),
+		NotAfter: time.Now().Add(time.Hour),
+	}
 	der, err := x509.CreateCertificate(rand.Reader, template, template, &key.PublicKey, key)
 	must(t, err)
 	secret, err := x509.MarshalPKCS8PrivateKey(key)
 	must(t, err)
 	file := filepath.Join(t.TempDir(), "tls.pem")
-	must(t, os.WriteFile(file, append(pem.EncodeToMemory(&pem.Block{Type: "CERTIFICATE", Bytes: der}), pem.EncodeToMemory(&pem.Block{Type: "PRIVATE KEY", Bytes: secret})...), 0o600))
+	must(t, os.WriteFile(file, append(pem.EncodeToMemory(&pem.Block{Type: "CERTIFICATE", Bytes: der}),
+		pem.EncodeToMemory(&pem.Block{Type: "PRIVATE KEY", Bytes: secret})...), 0o600))
 	before := b.status(t).URL
 	b.refused(t, "one PEM file", "up", "--s3-certificate", filepath.Join(b.dir, "ceph.conf"))
 	b.must(t, "up", "--s3-certificate", file)

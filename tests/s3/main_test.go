@@ -1,5 +1,5 @@
-// Package s3 tests the gateway for S3 as its users see it: by clients that nobody here wrote. It is a module of its own, because no program of
-// Holdfast needs those.
+// Package s3 tests the S3 gateway as its users see it, with third-party clients. It is a separate module because no Holdfast program needs
+// those clients.
 package s3
 
 import (
@@ -19,7 +19,7 @@ import (
 	"github.com/aws/aws-sdk-go-v2/service/s3"
 )
 
-// missing skips the test for want of something; in CI it fails it.
+// missing skips the test because a prerequisite is missing. In CI it fails the test instead.
 func missing(t *testing.T, why string) {
 	t.Helper()
 	if os.Getenv("CI") == "true" {
@@ -40,10 +40,11 @@ type user struct {
 	AccessKey string `json:"access_key"`
 	SecretKey string `json:"secret_key"`
 	Endpoint  string `json:"endpoint"`
+	Remote    string `json:"remote_endpoint"`
 	CA        string `json:"ca"`
 }
 
-func newBed(t *testing.T) *bed {
+func newBed(t *testing.T, flags ...string) *bed {
 	t.Helper()
 	if os.Geteuid() != 0 {
 		missing(t, "needs root")
@@ -68,11 +69,11 @@ func newBed(t *testing.T) *bed {
 			t.Errorf("%v\n%s", err, out)
 		}
 	})
-	b.must(t, "up", "--no-csi", "--osd-size", "8GiB")
+	b.must(t, append([]string{"up", "--no-csi", "--osd-size", "8GiB"}, flags...)...)
 	return b
 }
 
-// run runs a verb; the text is stdout and stderr together.
+// run runs a holdfast subcommand and returns its combined stdout and stderr.
 func (b *bed) run(args ...string) (string, error) {
 	ctx, cancel := context.WithTimeout(context.Background(), 5*time.Minute)
 	defer cancel()
@@ -89,7 +90,7 @@ func (b *bed) must(t *testing.T, args ...string) string {
 	return out
 }
 
-// refused runs a verb that must fail with a text in what it says.
+// refused runs a holdfast subcommand that must fail, and whose output must contain `want`.
 func (b *bed) refused(t *testing.T, want string, args ...string) string {
 	t.Helper()
 	out, err := b.run(args...)
@@ -109,7 +110,7 @@ func (b *bed) newUser(t *testing.T, name string, args ...string) (u user) {
 	return u
 }
 
-// gateway is what `holdfast status -o json` says of it.
+// gateway is the gateway's part of `holdfast status -o json`.
 type gateway struct {
 	URL     string `json:"url"`
 	CA      string `json:"ca"`
@@ -131,32 +132,34 @@ func (b *bed) status(t *testing.T) gateway {
 	return *st.S3
 }
 
-// client is the AWS SDK as a user of the cluster.
+// client returns an AWS SDK client with the user's credentials.
 func (u user) client() *s3.Client {
 	return s3.New(s3.Options{
 		BaseEndpoint: &u.Endpoint, Region: "us-east-1", UsePathStyle: true, RetryMaxAttempts: 10,
 		Credentials: credentials.NewStaticCredentialsProvider(u.AccessKey, u.SecretKey, ""),
-		// Ceph 16 knows no checksums at the end of a body.
-		RequestChecksumCalculation: aws.RequestChecksumCalculationWhenRequired, ResponseChecksumValidation: aws.ResponseChecksumValidationWhenRequired,
+		// Ceph 16 does not support trailing checksums.
+		RequestChecksumCalculation: aws.RequestChecksumCalculationWhenRequired,
+		ResponseChecksumValidation: aws.ResponseChecksumValidationWhenRequired,
 	})
 }
 
-// environment has a program know the user by its variables, and nothing else of this machine.
+// environment returns variables that give a program the user's credentials and nothing else from this machine.
 func (u user) environment(t *testing.T) []string {
 	t.Helper()
 	return []string{
-		"PATH=" + os.Getenv("PATH"), "HOME=" + t.TempDir(), "LC_ALL=C.UTF-8", "AWS_ACCESS_KEY_ID=" + u.AccessKey, "AWS_SECRET_ACCESS_KEY=" + u.SecretKey,
+		"PATH=" + os.Getenv("PATH"), "HOME=" + t.TempDir(), "LC_ALL=C.UTF-8", "AWS_ACCESS_KEY_ID=" + u.AccessKey,
+		"AWS_SECRET_ACCESS_KEY=" + u.SecretKey,
 		"AWS_EC2_METADATA_DISABLED=true", // aws would ask a cloud's metadata service for its region
 	}
 }
 
-// eventually waits long, because the machine may be busy.
+// eventually waits for a condition. Its timeout is long, because the machine may be busy.
 func eventually(t *testing.T, what string, done func() (bool, string)) {
 	t.Helper()
 	within(t, 3*time.Minute, what, done)
 }
 
-// within asks up to 600 times before it gives up.
+// within polls up to 600 times before it gives up.
 func within(t *testing.T, patience time.Duration, what string, done func() (bool, string)) {
 	t.Helper()
 	deadline := time.Now().Add(patience)

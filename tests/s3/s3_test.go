@@ -25,19 +25,21 @@ import (
 	"golang.org/x/sync/errgroup"
 )
 
-// TestS3 tells one story on one cluster, which gets its gateway while it runs.
+// TestS3 runs its cases in order on one cluster, whose gateway is added while the cluster runs.
 func TestS3(t *testing.T) {
 	b := newBed(t)
 	b.refused(t, "holdfast up --data-dir "+b.dir+" --s3", "bucket", "list")
 	b.must(t, "up", "--s3")
-	b.refused(t, "there is no user yet", "bucket", "create", "files")
+	b.refused(t, "there is no user to own", "bucket", "create", "files")
 	b.user = b.newUser(t, "photos")
-	b.refused(t, "there is a user photos already", "bucket", "user", "create", "photos")
+	b.refused(t, "user photos already exists", "bucket", "user", "create", "photos")
 	for _, c := range []struct {
 		name string
 		run  func(*testing.T, *bed)
 	}{
 		{"the list tells what each bucket holds", testList},
+		{"down --wipe lists the buckets", testWipeListsBuckets},
+		{"the data of a replaced object stays for 30 minutes", testReplaced},
 		{"a new user gets lines for aws and mc", testClientLines},
 		{"large objects go up in parts", testMultipart},
 		{"earlier versions stay", testVersions},
@@ -49,7 +51,7 @@ func TestS3(t *testing.T) {
 		{"keys end, and wrong ones are refused", testKeys},
 		{"s3cmd and rclone keep a directory", testPrograms},
 		{"no object is lost while gateways are killed", testKills},
-		{"a full pool is told to clients", testFull},
+		{"writes to a full pool wait", testFull},
 		{"a bucket with objects is deleted by its token alone", testDelete},
 		{"the status counts buckets, objects and bytes", testCounts},
 		{"other machines speak TLS", testTLS},
@@ -61,7 +63,7 @@ func TestS3(t *testing.T) {
 	}
 }
 
-// bucket makes a bucket of the bed's user.
+// bucket creates a bucket for the bed's user.
 func (b *bed) bucket(t *testing.T, name string, args ...string) *string {
 	t.Helper()
 	b.must(t, append([]string{"bucket", "create", name, "--user", b.user.Name}, args...)...)
@@ -75,7 +77,7 @@ func put(t *testing.T, c *s3.Client, bucket *string, key, body string) *s3.PutOb
 	return out
 }
 
-// get returns an object; version "": the newest.
+// get returns an object's content. An empty version selects the newest version.
 func get(t *testing.T, c *s3.Client, bucket *string, key, version string) string {
 	t.Helper()
 	in := &s3.GetObjectInput{Bucket: bucket, Key: &key}
@@ -90,7 +92,7 @@ func get(t *testing.T, c *s3.Client, bucket *string, key, version string) string
 	return string(data)
 }
 
-// code is what the gateway refused something with.
+// code returns the error code of a refusal by the gateway.
 func code(err error) string {
 	var refused smithy.APIError
 	if errors.As(err, &refused) {
@@ -99,7 +101,7 @@ func code(err error) string {
 	return fmt.Sprint(err)
 }
 
-// number is a count that `make test-long` raises.
+// number returns a count from an environment variable, or else the usual value. `make test-long` raises these counts.
 func number(t *testing.T, variable string, usual int) int {
 	t.Helper()
 	text := os.Getenv(variable)
@@ -111,7 +113,7 @@ func number(t *testing.T, variable string, usual int) int {
 	return n
 }
 
-// noise repeats itself for the same seed, and nowhere else.
+// noise returns pseudo-random data that repeats only for the same seed.
 func noise(seed uint64) io.Reader { return rand.NewChaCha8([32]byte{byte(seed), byte(seed >> 8)}) }
 
 func testMultipart(t *testing.T, b *bed) {
@@ -128,11 +130,15 @@ func testMultipart(t *testing.T, b *bed) {
 		must(t, err)
 		sent.Write(data)
 		n := int32(i + 1)
-		out, err := c.UploadPart(t.Context(), &s3.UploadPartInput{Bucket: bucket, Key: up.Key, UploadId: up.UploadId, PartNumber: &n, Body: bytes.NewReader(data)})
+		out, err := c.UploadPart(t.Context(), &s3.UploadPartInput{
+			Bucket: bucket, Key: up.Key, UploadId: up.UploadId, PartNumber: &n, Body: bytes.NewReader(data),
+		})
 		must(t, err)
 		done.Parts = append(done.Parts, types.CompletedPart{ETag: out.ETag, PartNumber: &n})
 	}
-	_, err = c.CompleteMultipartUpload(t.Context(), &s3.CompleteMultipartUploadInput{Bucket: bucket, Key: up.Key, UploadId: up.UploadId, MultipartUpload: &done})
+	_, err = c.CompleteMultipartUpload(t.Context(), &s3.CompleteMultipartUploadInput{
+		Bucket: bucket, Key: up.Key, UploadId: up.UploadId, MultipartUpload: &done,
+	})
 	must(t, err)
 	out, err := c.GetObject(t.Context(), &s3.GetObjectInput{Bucket: bucket, Key: up.Key})
 	must(t, err)
@@ -181,7 +187,8 @@ func testLocks(t *testing.T, b *bed) {
 func testPresigned(t *testing.T, b *bed) {
 	c, bucket := b.user.client(), b.bucket(t, "shared")
 	put(t, c, bucket, "사진 1.jpg", "a picture")
-	link, err := s3.NewPresignClient(c).PresignGetObject(t.Context(), &s3.GetObjectInput{Bucket: bucket, Key: aws.String("사진 1.jpg")}, s3.WithPresignExpires(time.Hour))
+	link, err := s3.NewPresignClient(c).PresignGetObject(t.Context(), &s3.GetObjectInput{Bucket: bucket, Key: aws.String("사진 1.jpg")},
+		s3.WithPresignExpires(time.Hour))
 	must(t, err)
 	fetch := func(url string) (int, string) {
 		response, err := http.Get(url) //nolint:noctx // a person's browser
@@ -200,11 +207,12 @@ func testPresigned(t *testing.T, b *bed) {
 	}
 }
 
-// testNames has the names that people and programs think of.
+// testNames uses the unusual object names that users and programs come up with.
 func testNames(t *testing.T, b *bed) {
 	c, bucket := b.user.client(), b.bucket(t, "names")
 	keys := map[string]bool{
-		"한국어/파일 이름.txt": true, "a b+c%20#?&=": true, "../..": true, "/": true, "//x//": true, " ": true, "emoji 😀": true, "é": true, "e\u0301": true,
+		"한국어/파일 이름.txt": true, "a b+c%20#?&=": true, "../..": true, "/": true, "//x//": true, " ": true, "emoji 😀": true, "é": true,
+		"e\u0301":       true,
 		"<xml>&amp;\"'": true, strings.Repeat("k", 1024): true, "back\\slash": true, "tab\tkey": true,
 	}
 	for i := range number(t, "HOLDFAST_S3_KEYS", 1500) {
@@ -269,7 +277,9 @@ func testQuota(t *testing.T, b *bed) {
 	other := b.newUser(t, "guest", "--quota-objects", "1")
 	b.must(t, "bucket", "create", "guests", "--user", "guest")
 	put(t, other.client(), aws.String("guests"), "first", "fits")
-	if _, err := other.client().PutObject(t.Context(), &s3.PutObjectInput{Bucket: aws.String("guests"), Key: aws.String("second"), Body: strings.NewReader("x")}); code(err) != "QuotaExceeded" {
+	if _, err := other.client().PutObject(t.Context(), &s3.PutObjectInput{
+		Bucket: aws.String("guests"), Key: aws.String("second"), Body: strings.NewReader("x"),
+	}); code(err) != "QuotaExceeded" {
 		t.Errorf("an object above the user's quota: %v", err)
 	}
 }
@@ -309,7 +319,7 @@ func testKeys(t *testing.T, b *bed) {
 	b.refused(t, "delete them first", "bucket", "user", "delete", b.user.Name)
 }
 
-// testPrograms runs the lines that `bucket user create` prints, and keeps a directory.
+// testPrograms runs the lines that `bucket user create` prints, and backs up a directory.
 func testPrograms(t *testing.T, b *bed) {
 	b.bucket(t, "backup")
 	out := b.must(t, "bucket", "user", "rotate", b.user.Name, "--keep-old")
@@ -351,7 +361,9 @@ func testPrograms(t *testing.T, b *bed) {
 		t.Errorf("what came back differs: %s", out)
 	}
 	shell(strings.Replace(lines["rclone"], "lsd :s3:", "sync "+dir+" :s3:backup/rclone", 1))
-	store, err := minio.New(strings.TrimPrefix(b.user.Endpoint, "http://"), &minio.Options{Creds: credentials.NewStaticV4(b.user.AccessKey, b.user.SecretKey, "")})
+	store, err := minio.New(strings.TrimPrefix(b.user.Endpoint, "http://"), &minio.Options{
+		Creds: credentials.NewStaticV4(b.user.AccessKey, b.user.SecretKey, ""),
+	})
 	must(t, err)
 	seen := 0
 	for o := range store.ListObjects(t.Context(), "backup", minio.ListObjectsOptions{Prefix: "rclone/", Recursive: true}) {

@@ -17,7 +17,7 @@ import (
 	"github.com/holdfast-storage/holdfast/tests/services"
 )
 
-// raw passes messages on without looking into them.
+// raw forwards messages without decoding them.
 type raw struct{}
 
 func (raw) Name() string { return "raw" }
@@ -31,7 +31,7 @@ func (raw) Unmarshal(data mem.BufferSlice, v any) error {
 
 var _ encoding.CodecV2 = raw{}
 
-// proxy stands before one driver's socket and restarts the services before each call.
+// proxy sits in front of one driver's socket and restarts the services before each call.
 type proxy struct {
 	socket string
 	calls  atomic.Int64

@@ -1,6 +1,6 @@
-// Package sanity runs the CSI project's conformance suite, csi-sanity, against both
-// drivers on the real Ceph cluster: once against a service that stays up, and the newest
-// suite once more with controller and node service killed and started anew before every single call.
+// Package sanity runs the CSI project's conformance suite, csi-sanity, against both drivers on the real Ceph cluster. Each version of the
+// suite runs once against services that stay up. The newest version runs a second time, with the controller and node service killed and
+// restarted before every call.
 package sanity
 
 import (
@@ -16,8 +16,8 @@ import (
 	"github.com/holdfast-storage/holdfast/tests/services"
 )
 
-// suites are where those of each version are built: the one for the spec that Kubernetes 1.36
-// speaks (v1.12.0), and the newest (spec v1.13.0).
+// suites maps each csi-sanity version to the directory where it is built. One version tests CSI spec v1.12.0, which Kubernetes 1.36 uses,
+// and the newest version tests spec v1.13.0.
 var suites = map[string]string{
 	"v5.4.0": "../kube/build",
 	"v5.6.0": newest,
@@ -25,7 +25,7 @@ var suites = map[string]string{
 
 const newest = "../sanity56"
 
-// build makes the program of a suite.
+// build compiles a suite's program.
 func build(t *testing.T, suite string) string {
 	t.Helper()
 	program := filepath.Join(t.TempDir(), "csi-sanity")
@@ -37,14 +37,15 @@ func build(t *testing.T, suite string) string {
 	return program
 }
 
-// notAnnounced matches name and message of the specs that csi-sanity skips because the
-// capability is not announced (docs/compatibility.md, csi-sanity). Any other skip fails.
-var notAnnounced = regexp.MustCompile(`(?i)modify ?volume|SNAPSHOT_ACCESSIBILITY|StorageHealth|VolumeHealth|readonly field not supported|testnodevolumeattachlimit not enabled`)
+// notAnnounced matches the names and messages of the specs that csi-sanity skips because the driver does not announce a capability
+// (docs/compatibility.md, csi-sanity). Any other skipped spec fails the test.
+var notAnnounced = regexp.MustCompile(
+	`(?i)modify ?volume|SNAPSHOT_ACCESSIBILITY|StorageHealth|VolumeHealth|readonly field not supported|testnodevolumeattachlimit not enabled`)
 
-// groupSpecs matches those of group snapshots, which need Ceph 19 or newer.
+// groupSpecs matches the specs for group snapshots, which need Ceph 19 or newer.
 var groupSpecs = regexp.MustCompile(`(?i)GroupController|GroupSnapshot`)
 
-// leastPassed is how many specs pass with the capabilities announced now.
+// leastPassed is the number of specs that pass with the capabilities that the drivers currently announce.
 const leastPassed = 76
 
 func TestDriversPassCSISanity(t *testing.T) {
@@ -80,7 +81,7 @@ func eachDriver(t *testing.T, test func(t *testing.T, driver string)) {
 	}
 }
 
-// start runs the services for a suite. The older one takes none that announce GET_SNAPSHOT.
+// start runs the services for a suite. The older suite rejects services that announce GET_SNAPSHOT.
 func start(t *testing.T, cluster realceph.Cluster, suite string) *services.Services {
 	t.Helper()
 	o := services.Options{Attach: true}
@@ -105,8 +106,8 @@ func runSuite(t *testing.T, cluster realceph.Cluster, program, driver, socket st
 	}
 }
 
-// lostRace is what csi-sanity says when it was connected before it looked: its utils.Connect asks for the connection's state and waits
-// for a change of it, which never comes if the state was READY already.
+// lostRace is csi-sanity's error when the connection is ready too early. Its utils.Connect reads the connection's state and waits for a
+// change, which never happens if the state is already READY.
 const lostRace = "Connection timed out"
 
 // runOnce runs a suite and returns the path of its report, and what it printed.
@@ -127,7 +128,7 @@ func runOnce(t *testing.T, cluster realceph.Cluster, program, driver, socket str
 	return report, out.String(), err
 }
 
-// checkReport fails on a skip that is not by a capability left out.
+// checkReport fails the test if a spec was skipped for any reason other than an unannounced capability.
 func checkReport(t *testing.T, path string) {
 	t.Helper()
 	suite := readReport(t, path)

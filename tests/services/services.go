@@ -1,5 +1,5 @@
-// Package services runs `holdfastd csi` for a test, with a `holdfastd attach` beside it
-// where asked for, and gives clients of their sockets. It can be killed and started anew.
+// Package services runs `holdfastd csi`, and optionally `holdfastd attach`, for a test and provides clients for their sockets. A test can
+// kill and restart the CSI services.
 package services
 
 import (
@@ -22,17 +22,17 @@ import (
 	"github.com/holdfast-storage/holdfast/tests/realceph"
 )
 
-// Options say what is started; the zero value is all services of both drivers.
+// Options select the services to start. The zero value starts all services of both drivers.
 type Options struct {
-	Services, Drivers string   // as the flags; "" is the default
-	Flags             []string // more of them
-	Env               []string // besides the test's own
-	Wrap              []string // a program and its arguments to run it under
-	Attach            bool     // with an attach daemon beside it
-	Quiet             bool     // its log is not shown when the test fails
+	Services, Drivers string   // values of the flags with these names; "" is the default
+	Flags             []string // additional flags
+	Env               []string // added to the test's environment
+	Wrap              []string // wrapper command to run the services under
+	Attach            bool     // also start an attach daemon
+	Quiet             bool     // do not print the log when the test fails
 }
 
-// Services is a `holdfastd csi` of the test's own.
+// Services is a `holdfastd csi` process that belongs to one test.
 type Services struct {
 	Dir string
 
@@ -50,7 +50,7 @@ type Services struct {
 // Start runs the services on cluster until the test ends.
 func Start(t testing.TB, cluster realceph.Cluster, o Options) *Services {
 	t.Helper()
-	// A short path: Unix sockets end at 107 bytes.
+	// Unix socket paths are limited to 107 bytes, so the directory must be short.
 	dir, err := os.MkdirTemp("/var/tmp", "hfs")
 	if err != nil {
 		t.Fatal(err)
@@ -65,7 +65,7 @@ func Start(t testing.TB, cluster realceph.Cluster, o Options) *Services {
 		"csi", "--config", cluster.Config, "--credentials-dir", filepath.Join(cluster.Dir, "csi", "credentials"),
 		"--rbd-endpoint", "unix://" + s.Socket("rbd"), "--cephfs-endpoint", "unix://" + s.Socket("cephfs"),
 		"--state-dir", filepath.Join(dir, "state"), "--attach-socket", filepath.Join(dir, "attach.sock"),
-		"--node-id", filepath.Base(dir), // it has a state of its own, so it is a node of its own
+		"--node-id", filepath.Base(dir), // each instance has its own state, so it is a separate node
 	}
 	s.config = append(s.config, o.Flags...)
 	if o.Services != "" {
@@ -89,7 +89,7 @@ func Start(t testing.TB, cluster realceph.Cluster, o Options) *Services {
 	return s
 }
 
-// Close stops what was started; the test's end does so, too.
+// Close stops the processes. It also runs automatically when the test finishes.
 func (s *Services) Close() {
 	if s.closed {
 		return
@@ -111,10 +111,10 @@ func (s *Services) Close() {
 	_ = os.RemoveAll(s.Dir)
 }
 
-// crash is how a C++ or Go program says that it comes to an end, and why.
+// crash matches the message that a C++ or Go program prints when it crashes.
 var crash = regexp.MustCompile(`(?m)FAILED ceph_assert|^terminate called|^SIG[A-Z]+: |^panic: |^fatal error: `)
 
-// tail is the end of a log, and before it what it says of the last crash.
+// tail returns the last n bytes of a log, preceded by the last crash message if that occurred earlier.
 func tail(text []byte, n int) []byte {
 	end := text[max(0, len(text)-n):]
 	all := crash.FindAllIndex(text, -1)
@@ -125,7 +125,7 @@ func tail(text []byte, n int) []byte {
 	return slices.Concat(text[from:min(len(text), from+n)], []byte("\n...\n"), end)
 }
 
-// Socket is where a driver ("rbd", "cephfs") listens.
+// Socket returns the socket path of a driver ("rbd", "cephfs").
 func (s *Services) Socket(driver string) string { return filepath.Join(s.Dir, driver+".sock") }
 
 // Controller returns a client of a driver's controller.
@@ -136,16 +136,16 @@ func (s *Services) Controller(driver string) csi.ControllerClient {
 // Node returns a client of a driver's node service.
 func (s *Services) Node(driver string) csi.NodeClient { return csi.NewNodeClient(s.conns[driver]) }
 
-// Process is the one that runs now, or that was killed.
+// Process returns the most recently started CSI process, even if it was killed.
 func (s *Services) Process() *os.Process { return s.csi.Process }
 
-// Dead reports whether the process has ended.
+// Dead reports whether the process has exited.
 func (s *Services) Dead() bool { return s.state() == "Z" || s.state() == "" }
 
-// Stopped reports whether the process stands still by a signal.
+// Stopped reports whether a signal has suspended the process.
 func (s *Services) Stopped() bool { return s.state() == "T" }
 
-// state is the letter that the kernel gives the process's state, "" when it is gone.
+// state returns the kernel's state letter for the process, or "" if the process no longer exists.
 func (s *Services) state() string {
 	status, err := os.ReadFile(fmt.Sprintf("/proc/%d/status", s.csi.Process.Pid))
 	_, state, found := strings.Cut(string(status), "\nState:\t")
@@ -155,7 +155,7 @@ func (s *Services) state() string {
 	return state[:1]
 }
 
-// Wait waits for the end of the process.
+// Wait waits for the process to exit.
 func (s *Services) Wait() { _ = s.csi.Wait() }
 
 func (s *Services) run(wrap, env []string) {
@@ -178,21 +178,20 @@ func (s *Services) start(wrap, env []string, args ...string) *exec.Cmd {
 	return cmd
 }
 
-// Kill ends the CSI services without warning.
+// Kill stops the CSI services with SIGKILL.
 func (s *Services) Kill() {
 	_ = s.csi.Process.Kill()
 	_ = s.csi.Wait()
 }
 
-// Restart kills the CSI services and starts them anew, without what the options ran
-// them under or told them by environment.
+// Restart kills the CSI services and starts them again, without Options.Wrap and Options.Env.
 func (s *Services) Restart() {
 	s.t.Helper()
 	s.Kill()
 	s.run(nil, nil)
 }
 
-// wait returns when somebody listens on the socket.
+// wait blocks until the socket accepts connections.
 func (s *Services) wait(socket string) {
 	s.t.Helper()
 	ctx, cancel := context.WithTimeout(s.t.Context(), 20*time.Second)

@@ -7,14 +7,15 @@ import (
 	"golang.org/x/sys/unix"
 
 	"github.com/holdfast-storage/holdfast/pkg/rpc/localapi"
+	"github.com/holdfast-storage/holdfast/tests/realceph"
 )
 
-// TestTheAgentBesideACluster has the supervisor look after the agent, too.
+// TestTheAgentBesideACluster checks the agent that the supervisor runs by default.
 func TestTheAgentBesideACluster(t *testing.T) {
 	c := newCluster(t)
-	c.must(append(small, "--agent")...)
+	c.must(small...)
 	st := requireHealthy(t, c)
-	if out := c.must("agent", "status"); !strings.Contains(out, "none runs") {
+	if out := c.must("agent", "status"); !strings.Contains(out, "none is running") {
 		t.Error(out)
 	}
 	if out := c.must("osd", "list", "-o", "json"); !strings.Contains(out, "[") {
@@ -33,12 +34,40 @@ func TestTheAgentBesideACluster(t *testing.T) {
 		return d.State == localapi.DaemonRunning && d.PID != pid
 	})
 	c.must("down")
-	c.must("up") // now with the agent before what needs its OSDs
+	c.must("up") // this time the agent starts before the services that need its OSDs
 	if st := requireHealthy(t, c); daemonNamed(st, "agent").State != localapi.DaemonRunning {
 		t.Errorf("the agent is %+v", daemonNamed(st, "agent"))
 	}
+	t.Run("an agent that the user starts replaces the default one", func(t *testing.T) {
+		own := c.command(realceph.Binary(t, "holdfastd"), "agent", "--data-dir", c.dir, "--metrics-listen", "127.0.0.1:0")
+		if err := own.Start(); err != nil {
+			t.Fatal(err)
+		}
+		defer func() { _ = own.Process.Kill(); _ = own.Wait() }()
+		c.await("the user's agent responds", func(st *localapi.Status) bool {
+			out, err := c.run("agent", "status", "-o", "json")
+			return err == nil && !strings.Contains(out, `"coordinated": true`) && daemonNamed(st, "agent").Name == ""
+		})
+		c.restartSupervisor()
+		if d := daemonNamed(requireHealthy(t, c), "agent"); d.Name != "" {
+			t.Errorf("up started a second agent: %+v", d)
+		}
+	})
+	t.Run("--agent=false is remembered", func(t *testing.T) {
+		c.restartSupervisor("--agent=false")
+		c.restartSupervisor()
+		c.refused([]string{"no agent responds"}, "agent", "status")
+	})
 	c.must("down", "--wipe", "--yes")
 	if left := c.left(); len(left) > 0 {
 		t.Fatalf("still running: %v", left)
 	}
+}
+
+// restartSupervisor kills the supervisor and runs `up`. The daemons continue.
+func (c *cluster) restartSupervisor(flags ...string) {
+	c.t.Helper()
+	c.kill(func(line string) bool { return strings.Contains(line, "holdfastd standalone") })
+	c.await("the supervisor is gone", func(st *localapi.Status) bool { return st.State == localapi.StateUnsupervised })
+	c.must(append([]string{"up"}, flags...)...)
 }

@@ -16,7 +16,7 @@ import (
 	"github.com/holdfast-storage/holdfast/tests/boards"
 )
 
-// testPrometheus has Prometheus read the cluster by the files of deploy/monitoring.
+// testPrometheus has Prometheus scrape the cluster, with the files in deploy/monitoring.
 func testPrometheus(t *testing.T, c *cluster) {
 	s := watch(t, c.status().MetricsURL)
 	t.Run("promtool accepts the page and the rules", func(t *testing.T) {
@@ -42,11 +42,12 @@ func page(t *testing.T, url string) string {
 	return string(text)
 }
 
-// threshold is a comparison that holds in trouble alone.
+// threshold matches a comparison that is true only when there is a problem.
 var threshold = regexp.MustCompile(`(<|>|==) [0-9.]+`)
 
-// testAlertsFind asks the queries of those alerts that are made of figures, without their thresholds. The others look for checks, which are
-// there in trouble alone: testOSDDown has one, and TestPrometheusFindsEveryTrouble in pkg/standalone has all.
+// testAlertsFind runs the queries of the numeric alerts without their thresholds. The other alerts query health checks, whose series exist
+// only when there is a problem. testOSDDown covers one of those alerts, and TestPrometheusFindsEveryTrouble in pkg/standalone covers all of
+// them.
 func testAlertsFind(t *testing.T, s *prometheus) {
 	figures := 0
 	for _, a := range alerts.All() {
@@ -71,7 +72,7 @@ func testAlertsFind(t *testing.T, s *prometheus) {
 	}
 }
 
-// testOSDDown takes an OSD's store away, as if its disk had died: the supervisor starts the OSD again and again in vain.
+// testOSDDown removes an OSD's store, as if its disk had died. The supervisor keeps restarting the OSD without success.
 func testOSDDown(t *testing.T, s *prometheus, c *cluster) {
 	store := filepath.Join(c.dir, "osd.1")
 	if err := os.Rename(store, store+".away"); err != nil {
@@ -86,7 +87,8 @@ func testOSDDown(t *testing.T, s *prometheus, c *cluster) {
 		return len(found) > 0
 	})
 	text, _ := codes.Explain(codes.OSDDown)
-	if a := found[0]; len(found) != 1 || a.Labels["severity"] != alerts.Warning || a.Annotations["summary"] != text.Meaning || a.Annotations["runbook_url"] != alerts.Runbook(codes.OSDDown) {
+	if a := found[0]; len(found) != 1 || a.Labels["severity"] != alerts.Warning || a.Annotations["summary"] != text.Meaning ||
+		a.Annotations["runbook_url"] != alerts.Runbook(codes.OSDDown) {
 		t.Errorf("alerts: %+v", found)
 	}
 	for _, q := range boards.Queries(t, monitoring, "10s") {

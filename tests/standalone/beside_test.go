@@ -11,7 +11,7 @@ import (
 )
 
 func TestTwoClustersSideBySide(t *testing.T) {
-	long.Only(t) // the parts of `make test` have their clusters beside each other anyway
+	long.Only(t) // the parts of `make test` already run their clusters side by side
 	one, two := newCluster(t), newCluster(t)
 	one.must("up", "--osds", "1", "--osd-size", "1GiB", "--no-csi")
 	two.must("up", "--osds", "1", "--osd-size", "1GiB", "--no-csi")
@@ -28,7 +28,7 @@ func TestTwoClustersSideBySide(t *testing.T) {
 	requireHealthy(t, two)
 }
 
-// TestCutOff kills the making of a cluster at many moments and lets the next `up` finish it.
+// TestCutOff kills the creation of a cluster at several moments and lets the next `up` finish it.
 func TestCutOff(t *testing.T) {
 	c := newCluster(t)
 	args := []string{"up", "--osds", "1", "--osd-size", "1GiB", "--no-csi"}
@@ -65,7 +65,8 @@ func TestVolumesInUseHoldDownBack(t *testing.T) {
 	if err != nil {
 		t.Fatal(err)
 	}
-	if strings.Contains(string(mounts), c.dir) || strings.Contains(string(mounts), points["held"]) || strings.Contains(string(mounts), points["shared"]) {
+	if strings.Contains(string(mounts), c.dir) || strings.Contains(string(mounts), points["held"]) ||
+		strings.Contains(string(mounts), points["shared"]) {
 		t.Errorf("mounts are left:\n%s", mounts)
 	}
 	if left := c.left(); len(left) > 0 {

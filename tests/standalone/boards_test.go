@@ -7,9 +7,9 @@ import (
 )
 
 func testBoardsFind(t *testing.T, s *prometheus, c *cluster) {
-	c.must("volume", "orphans") // the services count what they find
+	c.must("volume", "orphans") // makes the services count the orphans
 	for _, q := range boards.Queries(t, monitoring, "10s") {
-		if q.Staged() { // TestPrometheusFindsEveryTrouble in pkg/standalone asks it
+		if q.Staged() { // covered by TestPrometheusFindsEveryTrouble in pkg/standalone
 			continue
 		}
 		s.await(t, "a board finds series by "+q.Labelled(), func() bool { // a rate needs two values

@@ -5,7 +5,7 @@ import (
 	"testing"
 )
 
-// rights are the capabilities of the two CSI users.
+// rights returns the caps of the two CSI users.
 func (c *cluster) rights() string {
 	c.t.Helper()
 	var all strings.Builder
@@ -19,7 +19,7 @@ func (c *cluster) rights() string {
 	return all.String()
 }
 
-// testCaps tries what the two CSI users may do, with Ceph's own programs.
+// testCaps checks the permissions of the two CSI users with Ceph's own programs.
 func testCaps(t *testing.T, c *cluster) {
 	const provisioner, node = "hf-csi-provisioner", "hf-csi-node"
 	tries := []struct {
@@ -33,7 +33,8 @@ func testCaps(t *testing.T, c *cluster) {
 		{"the provisioner makes a subvolume", provisioner, true, "ceph fs subvolume create cephfs caps --group_name csi --size 1048576"},
 		{"the provisioner grows a subvolume", provisioner, true, "ceph fs subvolume resize cephfs caps 2097152 --group_name csi"},
 		{"the provisioner snapshots a subvolume", provisioner, true, "ceph fs subvolume snapshot create cephfs caps s --group_name csi"},
-		{"the provisioner cannot let others into a subvolume", provisioner, false, "ceph fs subvolume authorize cephfs caps other --group_name csi"},
+		{"the provisioner cannot let others into a subvolume", provisioner, false,
+			"ceph fs subvolume authorize cephfs caps other --group_name csi"},
 		{"the provisioner reads the capacity", provisioner, true, "ceph df"},
 		{"the provisioner lists file systems", provisioner, true, "ceph fs dump"},
 		{"the provisioner cannot read files' data", provisioner, false, "rados -p cephfs.data ls"},
@@ -70,7 +71,8 @@ func testCaps(t *testing.T, c *cluster) {
 			t.Errorf("%s: %v\n%s", try.what, err, out)
 		case !try.allowed && err == nil:
 			t.Errorf("%s: it could\n%s", try.what, out)
-		case !try.allowed && !strings.Contains(out, "EACCES") && !strings.Contains(out, "not permitted") && !strings.Contains(out, "ermission denied"):
+		case !try.allowed && !strings.Contains(out, "EACCES") && !strings.Contains(out, "not permitted") &&
+			!strings.Contains(out, "ermission denied"):
 			t.Errorf("%s: it failed for another reason\n%s", try.what, out)
 		}
 	}

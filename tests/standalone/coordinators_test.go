@@ -21,7 +21,7 @@ import (
 	"github.com/holdfast-storage/holdfast/pkg/rpc/unixhttp"
 )
 
-// socketPage reads the metrics that a process tells at a socket.
+// socketPage reads the metrics that a process serves on a socket.
 func socketPage(t *testing.T, socket string) string {
 	t.Helper()
 	response, err := unixhttp.NewClient(socket).Get("http://x/metrics")
@@ -36,7 +36,8 @@ func socketPage(t *testing.T, socket string) string {
 	return string(text)
 }
 
-// TestTheCoordinatorsOfACluster has the supervisor look after three coordinators, also of a cluster that was made before there were any.
+// TestTheCoordinatorsOfACluster checks that the supervisor manages three coordinators, even for a cluster that was created before
+// coordinators existed.
 func TestTheCoordinatorsOfACluster(t *testing.T) {
 	c := newCluster(t)
 	c.must(append(small, "--no-csi", "--agent", "--coordinators", "3")...)
@@ -55,7 +56,7 @@ func TestTheCoordinatorsOfACluster(t *testing.T) {
 		t.Error(err)
 	}
 	c.await("a coordinator knows the cluster", func(*localapi.Status) bool {
-		out, _ := c.run("coordinator", "rebalance") // with the certificate of the directory
+		out, _ := c.run("coordinator", "rebalance") // uses the certificate in the data directory
 		return strings.Contains(out, "as balanced as the rules allow")
 	})
 	c.await("the coordinator that leads tells how the cluster is, and no other does", func(*localapi.Status) bool {
@@ -71,7 +72,8 @@ func TestTheCoordinatorsOfACluster(t *testing.T) {
 		}
 		return leads != "" && leads == tells
 	})
-	if out := c.must("pool", "create", "vms", "--bytes", "1GB", "--failure-domain", "osd", "--yes", "--certs", admin); !strings.Contains(out, "completed") {
+	if out := c.must("pool", "create", "vms", "--bytes", "1GB", "--failure-domain", "osd", "--yes", "--certs", admin); !strings.Contains(out,
+		"completed") {
 		t.Errorf("the coordinators' user cannot make a pool: %s", out)
 	}
 	pid := daemonNamed(st, "coordinator.c2").PID
@@ -86,7 +88,7 @@ func TestTheCoordinatorsOfACluster(t *testing.T) {
 	if left := c.left(); len(left) > 0 {
 		t.Fatalf("still running: %v", left)
 	}
-	c.refused([]string{"--coordinators 1", "made with 3"}, "up", "--coordinators", "1")
+	c.refused([]string{"--coordinators 1", "created with 3"}, "up", "--coordinators", "1")
 	c.upWithoutCoordinators(t)
 	c.upgraded(t)
 	c.must("down", "--wipe", "--yes")
@@ -95,7 +97,7 @@ func TestTheCoordinatorsOfACluster(t *testing.T) {
 	}
 }
 
-// upWithoutCoordinators brings up a cluster whose CA cannot be read, and that of one of whose coordinators another program has the port.
+// upWithoutCoordinators starts a cluster whose CA is unreadable, while another program uses one coordinator's port.
 func (c *cluster) upWithoutCoordinators(t *testing.T) {
 	t.Helper()
 	address := net.JoinHostPort("127.0.0.1", fmt.Sprint(c.state(t).Coordinators[1].Port))
@@ -112,8 +114,9 @@ func (c *cluster) upWithoutCoordinators(t *testing.T) {
 	c.await("all OSDs are up without certificates", func(st *localapi.Status) bool {
 		return st.OSDs.Up == 3 && check(st, "HF-UP-INCOMPLETE")
 	})
-	// At once: where it finds none, the next attempt makes a CA.
-	if err := errors.Join(unix.Renameat2(unix.AT_FDCWD, ca, unix.AT_FDCWD, ca+".away", unix.RENAME_EXCHANGE), os.Remove(ca+".away")); err != nil {
+	// Restore the CA with an atomic swap. Otherwise the supervisor's next attempt could find no CA and create a new one.
+	if err := errors.Join(unix.Renameat2(unix.AT_FDCWD, ca, unix.AT_FDCWD, ca+".away", unix.RENAME_EXCHANGE),
+		os.Remove(ca+".away")); err != nil {
 		t.Fatal(err)
 	}
 	st := c.await("it is up, and says what is missing", func(st *localapi.Status) bool {
@@ -124,10 +127,10 @@ func (c *cluster) upWithoutCoordinators(t *testing.T) {
 	}
 }
 
-// upgraded makes of a running cluster what an earlier version left, which knew no coordinators, and takes that up.
+// upgraded converts a running cluster to the state of an earlier version without coordinators, and then upgrades it.
 func (c *cluster) upgraded(t *testing.T) {
 	t.Helper()
-	for _, role := range []string{"standalone", "coordinator", "agent"} { // the supervisor first: it would start the others again
+	for _, role := range []string{"standalone", "coordinator", "agent"} { // stop the supervisor first, or it would restart the others
 		c.kill(func(line string) bool { return strings.Contains(line, "holdfastd "+role) })
 	}
 	if err := os.RemoveAll(filepath.Join(c.dir, "coordinator")); err != nil {
@@ -160,22 +163,22 @@ func (c *cluster) upgraded(t *testing.T) {
 	}
 }
 
-// oldAgent starts an agent as the earlier version did, with its record.
+// oldAgent starts an agent as the earlier version did, and writes its process record.
 func (c *cluster) oldAgent(t *testing.T) int {
 	t.Helper()
 	cmd := exec.Command(filepath.Join(filepath.Dir(c.holdfast), "holdfastd"), "agent", "--data-dir", c.dir, "--metrics-listen", "127.0.0.1:0")
 	if err := cmd.Start(); err != nil {
 		t.Fatal(err)
 	}
-	ended := make(chan error, 1)
-	go func() { ended <- cmd.Wait() }()
-	t.Cleanup(func() { _ = cmd.Process.Kill(); <-ended })
+	done := make(chan error, 1)
+	go func() { done <- cmd.Wait() }()
+	t.Cleanup(func() { _ = cmd.Process.Kill(); <-done })
 	boot, err := os.ReadFile("/proc/sys/kernel/random/boot_id")
 	if err != nil {
 		t.Fatal(err)
 	}
 	for deadline := time.Now().Add(time.Minute); ; time.Sleep(50 * time.Millisecond) {
-		if out, err := c.run("agent", "status"); err == nil && strings.Contains(out, "none runs") {
+		if out, err := c.run("agent", "status"); err == nil && strings.Contains(out, "none is running") {
 			break
 		} else if time.Now().After(deadline) {
 			t.Fatalf("the old agent does not answer: %v %s", err, out)
@@ -190,7 +193,9 @@ func (c *cluster) oldAgent(t *testing.T) int {
 	if err != nil {
 		t.Fatal(err)
 	}
-	record, err := json.Marshal(map[string]any{"pid": cmd.Process.Pid, "boot": strings.TrimSpace(string(boot)), "start_ticks": start, "args": cmd.Args})
+	record, err := json.Marshal(map[string]any{
+		"pid": cmd.Process.Pid, "boot": strings.TrimSpace(string(boot)), "start_ticks": start, "args": cmd.Args,
+	})
 	if err == nil {
 		err = os.WriteFile(filepath.Join(c.dir, "run", "agent.pid"), record, 0o600)
 	}
@@ -200,7 +205,7 @@ func (c *cluster) oldAgent(t *testing.T) int {
 	return cmd.Process.Pid
 }
 
-// ports are what the state of a cluster has of them.
+// ports holds the port fields of a cluster's state.
 type ports struct {
 	PortHigh     int `json:"port_high"`
 	Coordinators []struct {
@@ -221,7 +226,7 @@ func (c *cluster) state(t *testing.T) ports {
 	return p
 }
 
-// rewrite takes the coordinators out of the state of a cluster, which then has all ports to one.
+// rewrite removes the coordinators from a cluster's state and extends its port range up to high.
 func (c *cluster) rewrite(t *testing.T, high int) {
 	t.Helper()
 	data, err := os.ReadFile(localapi.StateFile(c.dir))

@@ -3,6 +3,7 @@ package standalone
 import (
 	"encoding/json"
 	"errors"
+	"fmt"
 	"os"
 	"os/exec"
 	"path/filepath"
@@ -12,7 +13,7 @@ import (
 	"github.com/holdfast-storage/holdfast/pkg/rpc/localapi"
 )
 
-// loopDisk makes a disk of a file, with a by-id name as udev would give it.
+// loopDisk creates a loop device with a by-id name like udev's.
 func loopDisk(t *testing.T, name string) (link, dev string) {
 	t.Helper()
 	file := filepath.Join(t.TempDir(), name)
@@ -35,7 +36,7 @@ func loopDisk(t *testing.T, name string) (link, dev string) {
 	if err := os.MkdirAll("/dev/disk/by-id", 0o755); err != nil {
 		t.Fatal(err)
 	}
-	link = filepath.Join("/dev/disk/by-id", "holdfast-test-"+filepath.Base(t.TempDir())+name)
+	link = filepath.Join("/dev/disk/by-id", fmt.Sprintf("holdfast-test-%d-%s", os.Getpid(), filepath.Base(t.TempDir())+name))
 	_ = os.Remove(link)
 	if err := os.Symlink(dev, link); err != nil {
 		t.Fatal(err)
@@ -121,7 +122,7 @@ func TestRawDisks(t *testing.T) {
 	})
 }
 
-// half makes the cluster look as one whose first `up` was cut off while it made osd.0.
+// half makes the cluster look as if its first `up` had been interrupted while it created osd.0.
 func half(t *testing.T, c *cluster) {
 	t.Helper()
 	path := localapi.StateFile(c.dir)
@@ -132,7 +133,7 @@ func half(t *testing.T, c *cluster) {
 	}
 	state["formed"] = false
 	for _, osd := range state["osds"].([]any) { //nolint:forcetypeassert // the cluster's own record
-		delete(osd.(map[string]any), "disk_id") // earlier versions knew none of a loop device
+		delete(osd.(map[string]any), "disk_id") // earlier versions stored no id for a loop device
 	}
 	if err == nil {
 		data, err = json.Marshal(state)

@@ -17,7 +17,8 @@ import (
 	"github.com/holdfast-storage/holdfast/tests/realceph"
 )
 
-// TestSpaceIsFreedOnAFullCluster fills a cluster, kills the command that makes room after each of its steps, and frees the space at last.
+// TestSpaceIsFreedOnAFullCluster fills a cluster and runs the command that frees space. It kills the command after each step, and finally
+// lets it finish.
 func TestSpaceIsFreedOnAFullCluster(t *testing.T) {
 	c := newCluster(t)
 	c.must("up", "--osds", "1", "--osd-size", "2GiB")
@@ -34,7 +35,7 @@ func TestSpaceIsFreedOnAFullCluster(t *testing.T) {
 		t.Errorf("status says to do %q", next)
 	}
 	f.killAfter("config-key set")
-	f.killAfter("osd set-full-ratio") // of the new ratio: the old one is set first
+	f.killAfter("osd set-full-ratio") // the call that sets the new ratio; an earlier call sets the old one
 	if now := f.ratio(); now == f.old {
 		t.Error("the command was killed before the ratio was raised")
 	}
@@ -42,7 +43,7 @@ func TestSpaceIsFreedOnAFullCluster(t *testing.T) {
 		t.Fatal(err)
 	}
 	c.await("the supervisor is gone", func(st *localapi.Status) bool { return st.State == localapi.StateUnsupervised })
-	up := c.command(c.holdfast, "--data-dir", c.dir, "up") // ends when the cluster is healthy
+	up := c.command(c.holdfast, "--data-dir", c.dir, "up") // exits when the cluster is healthy
 	if err := up.Start(); err != nil {
 		t.Fatal(err)
 	}
@@ -55,17 +56,17 @@ func TestSpaceIsFreedOnAFullCluster(t *testing.T) {
 	}
 	var done volumeapi.Reclaimed
 	cmd := c.command(c.holdfast, "--data-dir", c.dir, "volume", "reclaim", "data", "--full", "-o", "json")
-	var said bytes.Buffer
-	cmd.Stderr = &said
+	var output bytes.Buffer
+	cmd.Stderr = &output
 	out, err := cmd.Output()
 	if err != nil || json.Unmarshal(out, &done) != nil || done.After > 200<<20 {
-		t.Errorf("reclaim: %v, %+v\n%s", err, done, said.String())
+		t.Errorf("reclaim: %v, %+v\n%s", err, done, output.String())
 	}
 	if err := remove.Wait(); err != nil {
 		t.Error(err)
 	}
 	if now := f.ratio(); now != f.old {
-		t.Errorf("afterwards the full ratio is %s, not %s\n%s", now, f.old, said.String())
+		t.Errorf("afterwards the full ratio is %s, not %s\n%s", now, f.old, output.String())
 	}
 	c.await("the cluster has room", func(st *localapi.Status) bool { return !f.isFull(st) })
 	if err := up.Wait(); err != nil {
@@ -83,8 +84,9 @@ type fullCluster struct {
 	old     string // the full ratio, as the monitors print it
 }
 
-// fill writes a file and lets the OSD count as full from a little less on: its database shrinks now and then, which must not
-// make room. To write up to 95 % overshoots on an OSD this small: the monitors hear of it seconds later.
+// fill writes a file and sets the full ratio a little below the OSD's usage. The margin is needed because the OSD's database occasionally
+// shrinks, and that must not clear the full condition. The test cannot simply write until the OSD is 95 % full: the monitors learn the
+// usage seconds later, so the writes would overshoot on an OSD this small.
 func (f *fullCluster) fill(path string) {
 	f.t.Helper()
 	if err := os.WriteFile(path, bytes.Repeat([]byte("full"), 128<<20), 0o600); err != nil {
@@ -127,7 +129,7 @@ func (f *fullCluster) ratio() string {
 	return ""
 }
 
-// killAfter starts the command with a `ceph` that never returns from one of its steps, and kills it there.
+// killAfter starts the command with a `ceph` program that hangs at the given step, and kills the command at that step.
 func (f *fullCluster) killAfter(step string) {
 	f.t.Helper()
 	real, err := exec.LookPath("ceph")

@@ -14,24 +14,26 @@ import (
 	"github.com/holdfast-storage/holdfast/pkg/rpc/localapi"
 )
 
-// TestLife goes through the life of one cluster. The order matters, so it is one test.
+// TestLife covers the life cycle of one cluster. The order matters, so it is one test.
 func TestLife(t *testing.T) {
 	c := newCluster(t)
 	started := time.Now()
-	said := c.must(small...)
+	output := c.must(small...)
 	t.Logf("up in %s", time.Since(started).Round(100*time.Millisecond))
 	st := requireHealthy(t, c)
 	if st.OSDs.Up != 3 || st.CephConf != filepath.Join(c.dir, "ceph.conf") || st.FSID == "" {
 		t.Fatalf("unexpected status: %+v", st)
 	}
-	if hint := "next:    holdfast --data-dir " + c.dir + " volume create --help"; !strings.Contains(said, hint) || strings.Contains(said, "\r") {
-		t.Errorf("up lacks %q, or is not plain lines:\n%q", hint, said)
+	if hint := "next:    holdfast --data-dir " + c.dir + " volume create --help"; !strings.Contains(output, hint) ||
+		strings.Contains(output, "\r") {
+		t.Errorf("up lacks %q, or is not plain lines:\n%q", hint, output)
 	}
 	c.put("kept", "first")
 
 	t.Run("status counts volumes and answers the four questions", func(t *testing.T) {
 		v := c.await("volumes are counted", func(st *localapi.Status) bool { return st.Volumes.RBD == 0 && st.Volumes.CephFS == 0 })
-		if !strings.HasPrefix(v.Verdict.Data, "safe") || v.Verdict.Writes != "work" || v.Verdict.Next != "" {
+		oneDisk := strings.HasPrefix(v.Verdict.Data, "not safe: all copies are on one disk") && strings.HasPrefix(v.Verdict.Spare, "none")
+		if !oneDisk || v.Verdict.Writes != "work" || v.Verdict.Next != "" {
 			t.Errorf("verdict: %+v", v.Verdict)
 		}
 	})
@@ -45,7 +47,7 @@ func TestLife(t *testing.T) {
 	t.Run("a killed supervisor finds its daemons again", func(t *testing.T) { testSupervisorKilled(t, c) })
 	t.Run("down stops everything and up brings the data and the users' rights back", func(t *testing.T) {
 		rights := c.rights()
-		for _, user := range []string{"client.hf-csi-provisioner", "client.hf-csi-node"} { // as an older version left them
+		for _, user := range []string{"client.hf-csi-provisioner", "client.hf-csi-node"} { // reset the users to how an older version left them
 			if out, err := c.as("admin", "ceph", "auth", "caps", user, "mon", "allow r"); err != nil {
 				t.Fatalf("%v\n%s", err, out)
 			}
@@ -81,14 +83,14 @@ func TestLife(t *testing.T) {
 	t.Run("keys are neither in a command line nor in a log", func(t *testing.T) { testNoSecrets(t, c) })
 	t.Run("options of a cluster cannot be changed", func(t *testing.T) {
 		c.must("down")
-		c.refused([]string{"--osds 5", "made with 3"}, "up", "--osds", "5")
+		c.refused([]string{"--osds 5", "created with 3"}, "up", "--osds", "5")
 	})
 	t.Run("a cluster that lost an OSD's store is not papered over", func(t *testing.T) {
 		osd := filepath.Join(c.dir, "osd.1")
 		if err := os.Rename(osd, osd+".away"); err != nil {
 			t.Fatal(err)
 		}
-		c.refused([]string{"parts of the cluster are gone", osd}, "up")
+		c.refused([]string{"parts of the cluster are missing", osd}, "up")
 		if err := os.Rename(osd+".away", osd); err != nil {
 			t.Fatal(err)
 		}
@@ -116,7 +118,10 @@ func testHTTP(t *testing.T, st *localapi.Status) {
 		return response.StatusCode, string(body)
 	}
 	_, body := get(st.MetricsURL)
-	for _, want := range []string{`holdfast_cluster_health{role="standalone",state="HEALTH_OK"} 1`, `holdfast_osd_up{osd="2",role="standalone"} 1`, `holdfast_daemon_restarts_total{daemon="mon.a",role="standalone"} 0`, `holdfast_csi_scrape_up{role="csi"} 1`} {
+	for _, want := range []string{
+		`holdfast_cluster_health{role="standalone",state="HEALTH_OK"} 1`, `holdfast_osd_up{osd="2",role="standalone"} 1`,
+		`holdfast_daemon_restarts_total{daemon="mon.a",role="standalone"} 0`, `holdfast_csi_scrape_up{role="csi"} 1`,
+	} {
 		if !strings.Contains(body, want) {
 			t.Errorf("metrics lack %s:\n%.2000s", want, body)
 		}

@@ -20,13 +20,13 @@ import (
 	"github.com/holdfast-storage/holdfast/tests/realceph"
 )
 
-// monitoring is the directory with what people load into Prometheus and Grafana.
+// monitoring is the directory with the files that users load into Prometheus and Grafana.
 var monitoring = filepath.Join("..", "..", "deploy", "monitoring")
 
-// prometheus is one that runs, from the Debian package.
+// prometheus is a running Prometheus from the Debian package.
 type prometheus struct{ url string }
 
-// soon shortens how long troubles must last, as nobody waits here for 15 minutes.
+// soon matches the alerts' `for` durations, which the test shortens so that it need not wait 15 minutes.
 var soon = regexp.MustCompile(`(?m)^( +for:) .*$`)
 
 const configuration = `global: {scrape_interval: 1s, evaluation_interval: 1s}
@@ -36,7 +36,7 @@ scrape_configs:
     static_configs: [{targets: [%q], labels: {cluster: home}}]
 `
 
-// watch runs Prometheus beside a cluster whose metrics are at an address, with the alerts of the project.
+// watch runs Prometheus with the project's alerts and has it scrape the cluster's metrics address.
 func watch(t *testing.T, metrics string) *prometheus {
 	t.Helper()
 	for _, program := range []string{"prometheus", "promtool"} {
@@ -53,7 +53,9 @@ func watch(t *testing.T, metrics string) *prometheus {
 	if err != nil {
 		t.Fatal(err)
 	}
-	for name, text := range map[string]string{"alerts.yaml": soon.ReplaceAllString(string(rules), "$1 2s"), "prometheus.yml": fmt.Sprintf(configuration, target.Host)} {
+	for name, text := range map[string]string{
+		"alerts.yaml": soon.ReplaceAllString(string(rules), "$1 2s"), "prometheus.yml": fmt.Sprintf(configuration, target.Host),
+	} {
 		if err := os.WriteFile(filepath.Join(dir, name), []byte(text), 0o600); err != nil {
 			t.Fatal(err)
 		}
@@ -68,7 +70,8 @@ func watch(t *testing.T, metrics string) *prometheus {
 	if err != nil {
 		t.Fatal(err)
 	}
-	cmd := exec.Command("prometheus", "--config.file", filepath.Join(dir, "prometheus.yml"), "--storage.tsdb.path", filepath.Join(dir, "data"), "--web.listen-address", address)
+	cmd := exec.Command("prometheus", "--config.file", filepath.Join(dir, "prometheus.yml"), "--storage.tsdb.path", filepath.Join(dir, "data"),
+		"--web.listen-address", address)
 	cmd.Stdout, cmd.Stderr = log, log
 	if err := cmd.Start(); err != nil {
 		t.Fatal(err)
@@ -90,7 +93,7 @@ func watch(t *testing.T, metrics string) *prometheus {
 	return s
 }
 
-// await asks until something is so.
+// await polls until a condition is true.
 func (s *prometheus) await(t *testing.T, what string, ok func() bool) {
 	t.Helper()
 	for deadline := time.Now().Add(90 * time.Second); !ok(); time.Sleep(300 * time.Millisecond) {
@@ -100,7 +103,7 @@ func (s *prometheus) await(t *testing.T, what string, ok func() bool) {
 	}
 }
 
-// ask asks Prometheus' API.
+// ask queries Prometheus' API.
 func (s *prometheus) ask(path string, data any) error {
 	ctx, cancel := context.WithTimeout(context.Background(), 10*time.Second)
 	defer cancel()
@@ -113,20 +116,20 @@ func (s *prometheus) ask(path string, data any) error {
 		return err
 	}
 	defer response.Body.Close()
-	answer := struct {
+	reply := struct {
 		Error string
 		Data  any
 	}{Data: data}
-	if err := json.NewDecoder(response.Body).Decode(&answer); err != nil {
+	if err := json.NewDecoder(response.Body).Decode(&reply); err != nil {
 		return fmt.Errorf("%s: %w", response.Status, err)
 	}
-	if answer.Error != "" {
-		return fmt.Errorf("%s: %s", path, answer.Error)
+	if reply.Error != "" {
+		return fmt.Errorf("%s: %s", path, reply.Error)
 	}
 	return nil
 }
 
-// series are the label sets that a query gives.
+// query returns the label sets of a query's result.
 func (s *prometheus) query(query string) ([]map[string]string, error) {
 	var data struct {
 		Result []struct{ Metric map[string]string }
@@ -139,13 +142,13 @@ func (s *prometheus) query(query string) ([]map[string]string, error) {
 	return list, err
 }
 
-// alert is one that Prometheus has.
+// alert is an alert as Prometheus reports it.
 type alert struct {
 	State               string
 	Labels, Annotations map[string]string
 }
 
-// firing are the alerts of a name and a code.
+// firing returns the firing alerts with the given name and code.
 func (s *prometheus) firing(t *testing.T, name, code string) (list []alert) {
 	t.Helper()
 	var data struct{ Alerts []alert }
@@ -160,7 +163,7 @@ func (s *prometheus) firing(t *testing.T, name, code string) (list []alert) {
 	return list
 }
 
-// promtool checks a text.
+// promtool runs promtool on input and fails the test on a finding.
 func promtool(t *testing.T, input string, args ...string) {
 	t.Helper()
 	cmd := exec.Command("promtool", args...)

@@ -20,15 +20,16 @@ func TestUpRefuses(t *testing.T) {
 	}{
 		{"a directory with something else in it", func(t *testing.T) {
 			write(t, filepath.Join(c.dir, "diary.txt"))
-		}, nil, []string{"is not empty", "diary.txt", "nothing was touched"}},
+		}, nil, []string{"is not empty", "diary.txt", "nothing was changed"}},
 		{"a cluster.json of another program", func(t *testing.T) {
 			write(t, filepath.Join(c.dir, "cluster.json"))
-		}, nil, []string{"not Holdfast's", "choose another"}},
-		{"a path that is too long for sockets", nil, []string{"--data-dir", "/var/tmp/" + strings.Repeat("x", 60)}, []string{"at most", "shorter"}},
+		}, nil, []string{"not a Holdfast state file", "choose another"}},
+		{"a path that is too long for sockets", nil, []string{"--data-dir", "/var/tmp/" + strings.Repeat("x", 60)},
+			[]string{"the limit is", "shorter"}},
 		{"an even number of monitors", nil, []string{"--mons", "2"}, []string{"--mons 2", "1, 3 or 5"}},
 		{"a listener without a host", nil, []string{"--listen", "9999"}, []string{"HOST:PORT"}},
 		{"an address of another machine", nil, []string{"--ceph-addr", "192.0.2.1"}, []string{"192.0.2.1", "not an address of this machine"}},
-		{"files and disks at once", nil, []string{"--osds", "3", "--disk", "/dev/disk/by-id/x"}, []string{"exclude each other"}},
+		{"files and disks at once", nil, []string{"--osds", "3", "--disk", "/dev/disk/by-id/x"}, []string{"are mutually exclusive"}},
 		{"a disk by a name that changes", nil, []string{"--disk", "/dev/sda"}, []string{"`holdfast disks list`"}},
 		{"a disk that is not there", nil, []string{"--disk", "/dev/disk/by-id/no-such"}, []string{"no such disk"}},
 		{"a tiny OSD", nil, []string{"--osd-size", "10MiB"}, []string{"at least 1 GiB"}},

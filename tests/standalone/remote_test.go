@@ -11,8 +11,7 @@ import (
 	"github.com/holdfast-storage/holdfast/tests/realceph"
 )
 
-// TestOtherMachinesReadMetricsByACertificate has an agent tell its metrics at an address of a network of its own, and reads them as the manual
-// says.
+// TestOtherMachinesReadMetricsByACertificate has an agent serve its metrics in its own network, and reads them as the manual describes.
 func TestOtherMachinesReadMetricsByACertificate(t *testing.T) {
 	need(t)
 	dir, network := realceph.Place(t, "r"), "hf-metrics"
@@ -38,7 +37,8 @@ func TestOtherMachinesReadMetricsByACertificate(t *testing.T) {
 	for _, who := range []string{"agent", "viewer"} {
 		must(holdfast, "coordinator", "certificate", filepath.Join(certs, who), "--ca", filepath.Join(certs, "ca"), "--role", who, "--name", "n1")
 	}
-	agent := exec.Command("ip", "netns", "exec", network, realceph.Binary(t, "holdfastd"), "agent", "--data-dir", dir, "--node-id", "n1", "--min-size", "1GiB",
+	agent := exec.Command("ip", "netns", "exec", network, realceph.Binary(t, "holdfastd"), "agent", "--data-dir", dir, "--node-id", "n1",
+		"--min-size", "1GiB",
 		"--certs", filepath.Join(certs, "agent"), "--metrics-listen", "10.97.0.1:9284")
 	log := &strings.Builder{}
 	agent.Stdout, agent.Stderr = log, log
@@ -54,7 +54,8 @@ func TestOtherMachinesReadMetricsByACertificate(t *testing.T) {
 	}()
 	read := func(more ...string) (string, error) {
 		return run(append([]string{
-			"ip", "netns", "exec", network, "curl", "--silent", "--show-error", "--fail", "--max-time", "10", "--cacert", filepath.Join(certs, "viewer", "ca.crt"),
+			"ip", "netns", "exec", network, "curl", "--silent", "--show-error", "--fail", "--max-time", "10", "--cacert",
+			filepath.Join(certs, "viewer", "ca.crt"),
 			"--resolve", "agent.holdfast:9284:10.97.0.1", "https://agent.holdfast:9284/metrics",
 		}, more...)...)
 	}

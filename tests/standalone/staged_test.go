@@ -13,8 +13,8 @@ import (
 	"golang.org/x/sys/unix"
 )
 
-// TestAForeignStagingPathHoldsDownBack stages a CephFS volume as kubelet does, at a path
-// of the caller's own: outside the cluster's directory, and published nowhere.
+// TestAForeignStagingPathHoldsDownBack stages a CephFS volume as kubelet does, at a path that the caller chooses outside the cluster's
+// directory, and does not publish it.
 func TestAForeignStagingPathHoldsDownBack(t *testing.T) {
 	c := newCluster(t)
 	c.must("up", "--osds", "1", "--osd-size", "1GiB")
@@ -39,7 +39,7 @@ func TestAForeignStagingPathHoldsDownBack(t *testing.T) {
 		AccessType: &csi.VolumeCapability_Mount{Mount: &csi.VolumeCapability_MountVolume{}},
 	}
 	controller, node := csi.NewControllerClient(conn), csi.NewNodeClient(conn)
-	made, err := controller.CreateVolume(t.Context(), &csi.CreateVolumeRequest{
+	created, err := controller.CreateVolume(t.Context(), &csi.CreateVolumeRequest{
 		Name: "foreign", Parameters: parameters, Secrets: secrets["CreateVolumeSecret"],
 		CapacityRange: &csi.CapacityRange{RequiredBytes: 64 << 20}, VolumeCapabilities: []*csi.VolumeCapability{capability},
 	})
@@ -50,17 +50,17 @@ func TestAForeignStagingPathHoldsDownBack(t *testing.T) {
 	if err != nil {
 		t.Fatal(err)
 	}
-	id, point := made.GetVolume().GetVolumeId(), t.TempDir()
+	id, point := created.GetVolume().GetVolumeId(), t.TempDir()
 	published, err := controller.ControllerPublishVolume(t.Context(), &csi.ControllerPublishVolumeRequest{
 		VolumeId: id, NodeId: info.GetNodeId(), VolumeCapability: capability,
-		VolumeContext: made.GetVolume().GetVolumeContext(), Secrets: secrets["ControllerPublishVolumeSecret"],
+		VolumeContext: created.GetVolume().GetVolumeContext(), Secrets: secrets["ControllerPublishVolumeSecret"],
 	})
 	if err != nil {
 		t.Fatal(err)
 	}
 	stage := &csi.NodeStageVolumeRequest{
 		VolumeId: id, StagingTargetPath: point, VolumeCapability: capability, PublishContext: published.GetPublishContext(),
-		VolumeContext: made.GetVolume().GetVolumeContext(), Secrets: secrets["NodeStageVolumeSecret"],
+		VolumeContext: created.GetVolume().GetVolumeContext(), Secrets: secrets["NodeStageVolumeSecret"],
 	}
 	if _, err := node.NodeStageVolume(t.Context(), stage); err != nil {
 		t.Fatal(err)

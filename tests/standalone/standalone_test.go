@@ -1,5 +1,4 @@
-// Package standalone runs `holdfast up` and its kin as a user does: the two programs,
-// real Ceph, directories of its own.
+// Package standalone runs `holdfast up` and related commands as a user does: with the two programs, real Ceph and its own directories.
 package standalone
 
 import (
@@ -22,14 +21,14 @@ import (
 	"github.com/holdfast-storage/holdfast/tests/realceph"
 )
 
-// cluster is a directory with the program that looks after it.
+// cluster is a data directory and the program that manages it.
 type cluster struct {
 	t        *testing.T
 	dir      string
 	holdfast string
 }
 
-// need skips (in CI: fails) where the suite cannot run.
+// need skips the test if the suite cannot run. In CI it fails the test instead.
 func need(t *testing.T) {
 	t.Helper()
 	if os.Geteuid() != 0 {
@@ -40,8 +39,7 @@ func need(t *testing.T) {
 	}
 }
 
-// newCluster returns a place for a cluster, under a path short enough for sockets, and
-// removes what the test leaves.
+// newCluster returns a cluster directory with a path short enough for sockets, and cleans up when the test ends.
 func newCluster(t *testing.T) *cluster {
 	t.Helper()
 	need(t)
@@ -63,14 +61,18 @@ func newCluster(t *testing.T) *cluster {
 
 func tail(data []byte, n int) []byte { return data[max(0, len(data)-n):] }
 
-// command bounds a program: what hangs fails the test instead of stopping it.
+// command runs a program with a timeout, so that a hang fails the test instead of blocking it.
 func (c *cluster) command(name string, args ...string) *exec.Cmd {
-	ctx, cancel := context.WithTimeout(context.Background(), 2*time.Minute)
+	return c.commandWithin(2*time.Minute, name, args...)
+}
+
+func (c *cluster) commandWithin(limit time.Duration, name string, args ...string) *exec.Cmd {
+	ctx, cancel := context.WithTimeout(context.Background(), limit)
 	c.t.Cleanup(cancel)
 	return exec.CommandContext(ctx, name, args...)
 }
 
-// run runs a verb; the text is stdout and stderr together.
+// run runs a holdfast subcommand and returns its combined stdout and stderr.
 func (c *cluster) run(args ...string) (string, error) {
 	cmd := c.command(c.holdfast, append(args, "--data-dir", c.dir)...)
 	out, err := cmd.CombinedOutput()
@@ -86,7 +88,7 @@ func (c *cluster) must(args ...string) string {
 	return out
 }
 
-// refused runs a verb that must fail with all of the texts in what it says.
+// refused runs a holdfast subcommand that must fail, and whose output must contain all the wanted texts.
 func (c *cluster) refused(want []string, args ...string) {
 	c.t.Helper()
 	out, err := c.run(args...)
@@ -115,10 +117,17 @@ func (c *cluster) status() *localapi.Status {
 	return &st
 }
 
-// await asks until the status is as wanted.
+// await polls until the status meets a condition.
 func (c *cluster) await(what string, ok func(*localapi.Status) bool) *localapi.Status {
 	c.t.Helper()
-	deadline := time.Now().Add(60 * time.Second)
+	return c.awaitWithin(what, awaitLimit, ok)
+}
+
+const awaitLimit = time.Minute
+
+func (c *cluster) awaitWithin(what string, limit time.Duration, ok func(*localapi.Status) bool) *localapi.Status {
+	c.t.Helper()
+	deadline := time.Now().Add(limit)
 	for {
 		st := c.status()
 		if ok(st) {
@@ -158,7 +167,7 @@ func (c *cluster) get(object string) string {
 	return out
 }
 
-// pids are the processes of the directory: every one whose command line names it.
+// pids returns the processes whose command line contains the directory.
 func (c *cluster) pids() map[int]string {
 	list := map[int]string{}
 	files, _ := filepath.Glob("/proc/[0-9]*/cmdline")
@@ -172,8 +181,8 @@ func (c *cluster) pids() map[int]string {
 	return list
 }
 
-// left are the processes that stay after `down`; the supervisor, which let go of the
-// directory, may take a moment to be gone.
+// left returns the processes that remain after `down`. It waits a little, because the supervisor exits shortly after it releases the
+// directory.
 func (c *cluster) left() map[int]string {
 	deadline := time.Now().Add(30 * time.Second)
 	for len(c.pids()) > 0 && time.Now().Before(deadline) {
@@ -182,11 +191,10 @@ func (c *cluster) left() map[int]string {
 	return c.pids()
 }
 
-// killAll kills until none is left: a process that is being started at that moment does not have its
-// command line yet.
+// killAll kills repeatedly until no process is left, because a process that is just starting has no command line yet.
 func (c *cluster) killAll() { c.kill(func(string) bool { return true }) }
 
-// kill does that to those whose command line is one of a kind.
+// kill is like killAll for the processes whose command line matches.
 func (c *cluster) kill(kind func(line string) bool) {
 	c.t.Helper()
 	pids := func() map[int]string {

@@ -2,15 +2,15 @@ package uml_test
 
 import "testing"
 
-// adoptScript loses all that a machine knows of its stack, takes the stack over from its disks and lets it grow; then disks come whose stack has the same name. The machine also
-// dies in the middle of a reshape.
+// adoptScript deletes a machine's record of its stack, adopts the stack from its disks and grows it. Then it adds disks whose stack has the
+// same name. The machine also crashes during a reshape.
 const adoptScript = scsiTools + `
 scsi 1 180 DISK-1; scsi 2 180 DISK-2; scsi 3 180 DISK-3
 data=a
 plan new media --disk DISK-1,DISK-2 --reserve 64MiB --mount /mnt/media --out "$DIR/new" > /dev/null
 carry "$DIR/new"
 echo a > /mnt/media/file
-plan adopt 2>&1 | grep 'no stack that it does not know'
+plan adopt 2>&1 | grep 'stacks to adopt were found'
 
 data=b                                                             # another machine
 boot media
@@ -30,9 +30,9 @@ pkill -9 -x holdfast; wait || true                                 # the machine
 boot media
 
 data=c
-plan adopt | grep 'media .* in the middle of plan'
+plan adopt | grep 'media .* has the unfinished plan'
 not plan adopt media --as other 2> "$DIR/middle"
-grep 'under its own name' "$DIR/middle"
+grep 'with its original name' "$DIR/middle"
 plan adopt --yes
 grep a /mnt/media/file
 plan run "$DIR/grow"                                               # which somebody has approved on the machine that died
@@ -55,9 +55,9 @@ test -e /dev/mapper/hf--media-data
 plan activate media
 grep d /mnt/media/file
 not plan adopt media 2> "$DIR/taken"
-grep 'another name by --as' "$DIR/taken"
+grep 'use --as' "$DIR/taken"
 not plan adopt media --as old 2> "$DIR/mounted"
-grep 'another directory by --mount' "$DIR/mounted"
+grep 'another directory with --mount' "$DIR/mounted"
 plan adopt media --as old --mount /mnt/old --yes
 grep a /mnt/old/file; grep d /mnt/media/file                       # both are up
 umount /mnt/old; vgchange -qq -an hf-old; boot media

@@ -14,7 +14,7 @@ import (
 	"github.com/holdfast-storage/holdfast/tests/uml/layoutrun"
 )
 
-// agentTools are what scripts with an agent have in common.
+// agentTools is the common part of the scripts that use an agent.
 const agentTools = `
 set -eu
 ip link set lo up
@@ -34,7 +34,7 @@ not() { if "$@"; then return 1; fi; }                                  # a failu
 id() { sed -n 's/^  "id": "\(.*\)",/\1/p' "$1"; }
 `
 
-// agentScript has the agent make and grow a stack: it is killed in the middle of a reshape, paused, and found again.
+// agentScript has the agent create and grow a stack. During a reshape the agent is killed and restarted, and the plan is paused.
 const agentScript = agentTools + `
 agent
 [ "$(stat -c %a "$DIR/data/run/agent.sock")" = 600 ]
@@ -76,7 +76,7 @@ plan list | grep "$grow.*pausing"
 plan resume "$grow"
 finished "$grow"
 not plan approve "$stale" --token serial.HF-0004 2> "$DIR/refused"
-grep 'is stale.*disk serial.HF-0003 is part of it' "$DIR/refused"
+grep 'is stale.*disk serial.HF-0003 is now part of the stack' "$DIR/refused"
 plan cancel "$stale"
 if plan list | grep "$stale"; then exit 1; fi
 [ "$(sha256sum < /mnt/media/file)" = "$sum" ]
@@ -88,7 +88,7 @@ umount /mnt/media
 echo SCRIPT-OK
 `
 
-// abandonScript loses a new disk for good in the middle of a reshape: the plan is given up, and another disk takes its place.
+// abandonScript permanently loses a new disk during a reshape. The plan is abandoned, and another disk replaces the lost one.
 const abandonScript = agentTools + `
 agent
 plan new media --disk HF-0001,HF-0002 --mount /mnt/media --reserve 64MiB -o json > "$DIR/new.json"
@@ -110,7 +110,7 @@ agent
 until hf agent status | grep HF-PLAN-STOPPED; do sleep 1; done
 until [ "$(cat /sys/block/md127/md/sync_action)" = idle ]; do sleep 0.2; done
 not plan grow media --step add:HF-0005 2> "$DIR/refused"
-grep 'has not come to its end' "$DIR/refused"
+grep 'is unfinished' "$DIR/refused"
 plan abandon "$grow" 2>&1 | grep 'serial.HF-0003,serial.HF-0004'
 plan abandon "$grow" --token serial.HF-0003,serial.HF-0004
 until plan list | grep 'bring to an end' | grep completed; do sleep 1; done
@@ -128,7 +128,7 @@ umount /mnt/media
 echo SCRIPT-OK
 `
 
-// crashScript has the machine die in the middle of a reshape.
+// crashScript crashes the machine during a reshape.
 const crashScript = agentTools + `
 agent
 plan new media --disk HF-0001,HF-0002 --mount /mnt/media --reserve 64MiB -o json > "$DIR/new.json"
@@ -145,7 +145,7 @@ touch "$DIR/die"
 sleep 1000
 `
 
-// afterScript is the boot after that: nobody does anything, and the plan comes to its end. Then parity goes bad, and a disk.
+// afterScript runs at the next boot, where the plan completes without intervention. The script then corrupts the parity and fails a disk.
 const afterScript = agentTools + `
 scrubs="--scrub-every 2s"
 agent
@@ -192,7 +192,7 @@ func TestAPlanWhoseDiskDiedIsGivenUp(t *testing.T) {
 }
 
 func TestTheAgentGrowsAStack(t *testing.T) {
-	long.Only(t) // TestTheAgentAfterACrash grows one, too; pkg/stack/live and pkg/agent show what a pause does
+	long.Only(t) // TestTheAgentAfterACrash also grows a stack; pkg/stack/live and pkg/agent cover pausing
 	b := newBench(t)
 	for range 4 {
 		b.disk(256)
@@ -206,7 +206,7 @@ func (b *bench) programsFor(ctx context.Context) {
 	run(b.t, ctx, "cp", "--update", realceph.Binary(b.t, "holdfast"), realceph.Binary(b.t, "holdfastd"), b.dir)
 }
 
-// dies ends the guest as a crash does if it asks for that.
+// dies crashes the guest if the guest has requested a crash, and reports whether it did so.
 func (b *bench) dies(ctx context.Context, g *uml.Guest, die string) bool {
 	ticker := time.NewTicker(5 * time.Millisecond)
 	defer ticker.Stop()
@@ -225,7 +225,7 @@ func (b *bench) dies(ctx context.Context, g *uml.Guest, die string) bool {
 	}
 }
 
-// capabilities are those that the agent's unit leaves it, as setpriv takes them.
+// capabilities returns the capability bounding set of the agent's unit, in setpriv's syntax.
 func (b *bench) capabilities() string {
 	b.t.Helper()
 	unit, err := os.ReadFile("../../deploy/node/holdfast-agent.service")
@@ -241,7 +241,7 @@ func (b *bench) capabilities() string {
 	return ""
 }
 
-// script runs a script with this repository's programs in a guest. It ends by saying SCRIPT-OK.
+// script runs a script with this repository's programs in a guest. The script must end by printing SCRIPT-OK.
 func (b *bench) script(text string) {
 	b.t.Helper()
 	ctx, cancel := context.WithTimeout(b.t.Context(), 10*time.Minute)
@@ -253,7 +253,9 @@ func (b *bench) script(text string) {
 	}
 	die := filepath.Join(b.dir, layoutrun.DieFile)
 	_ = os.Remove(die)
-	g, err := b.machine.Boot(ctx, "s", []string{"/bin/bash", script}, []string{"DIR=" + b.dir, "DM_DISABLE_UDEV=1", "CAPABILITIES=" + b.capabilities()})
+	g, err := b.machine.Boot(ctx, "s", []string{"/bin/bash", script}, []string{
+		"DIR=" + b.dir, "DM_DISABLE_UDEV=1", "CAPABILITIES=" + b.capabilities(),
+	})
 	if err != nil {
 		b.t.Fatal(err)
 	}

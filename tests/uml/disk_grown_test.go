@@ -2,8 +2,8 @@ package uml_test
 
 import "testing"
 
-// grownScript lets disks grow under a running node, as those of a virtual machine do: the agent notices by the kernel's event alone, and proposes what
-// takes the new space to the top. The disks are loop devices, whose files grow.
+// grownScript grows disks under a running node, as happens in a virtual machine. The agent must notice from the kernel event alone, and
+// propose a plan that extends every layer to the new space. The disks are loop devices whose files grow.
 const grownScript = agentTools + `
 mkdir /mnt/store
 mkfs.ext4 -q /dev/ubda

@@ -42,9 +42,13 @@ func TestDisks(t *testing.T) {
 	diskImages(t, ctx, dir)
 	machine := &uml.Machine{
 		Init: l.build("guest", "./tests/uml/guest", true), Memory: 1536, Dir: dir,
-		Modules: []string{"configfs", "sd_mod", "tcm_loop", "target_core_file", "target_core_iblock", "dm-mod", "dm-crypt", "md-mod", "raid1", "loop", "ext4", "zram", "brd"},
+		Modules: []string{
+			"configfs", "sd_mod", "tcm_loop", "target_core_file", "target_core_iblock", "dm-mod", "dm-crypt", "md-mod", "raid1", "loop", "ext4",
+			"zram", "brd",
+		},
 	}
-	g, err := machine.Boot(ctx, "disks", l.argv(l.buildSuite("disksuite", "./tests/uml/disks"), "^Test(NoOccupied|ADisk|Kernel|Health)"), []string{handover.Keep + "=" + dir})
+	g, err := machine.Boot(ctx, "disks", l.argv(l.buildSuite("disksuite", "./tests/uml/disks"), "^Test(NoOccupied|ADisk|Kernel|Health)"),
+		[]string{handover.Keep + "=" + dir})
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -76,12 +80,14 @@ func TestAnEncryptedOSD(t *testing.T) {
 	l.passes(t, ctx, g)
 }
 
-// missingForDisks returns what this machine lacks, "" if nothing.
+// missingForDisks describes the prerequisites that this machine lacks, or returns "" if it has them all.
 func missingForDisks() string {
 	var packages []string
 	for program, pkg := range map[string]string{
-		"linux.uml": "user-mode-linux", "modprobe": "kmod", "ceph-osd": "ceph-osd", "mkfs.xfs": "xfsprogs", "mkfs.ext4": "e2fsprogs", "mkfs.btrfs": "btrfs-progs",
-		"mkfs.vfat": "dosfstools", "mdadm": "mdadm", "lvm": "lvm2", "cryptsetup": "cryptsetup-bin", "sgdisk": "gdisk", "parted": "parted", "dmsetup": "dmsetup", "smartctl": "smartmontools",
+		"linux.uml": "user-mode-linux", "modprobe": "kmod", "ceph-osd": "ceph-osd", "mkfs.xfs": "xfsprogs", "mkfs.ext4": "e2fsprogs",
+		"mkfs.btrfs": "btrfs-progs",
+		"mkfs.vfat":  "dosfstools", "mdadm": "mdadm", "lvm": "lvm2", "cryptsetup": "cryptsetup-bin", "sgdisk": "gdisk", "parted": "parted",
+		"dmsetup": "dmsetup", "smartctl": "smartmontools",
 	} {
 		if _, err := exec.LookPath(program); err != nil {
 			packages = append(packages, pkg)
@@ -96,7 +102,7 @@ func missingForDisks() string {
 	return ""
 }
 
-// diskImages makes what needs no kernel of its own: partition tables, and OSDs of two clusters.
+// diskImages creates the images that need no guest kernel: partition tables, and OSDs of two clusters.
 func diskImages(t *testing.T, ctx context.Context, dir string) {
 	t.Helper()
 	for name, args := range map[string][]string{
@@ -106,14 +112,19 @@ func diskImages(t *testing.T, ctx context.Context, dir string) {
 		sparseFile(t, path, 64<<20)
 		run(t, ctx, append(append([]string{"sgdisk"}, args...), path)...)
 	}
-	for name, fsid := range map[string]string{"osd-own": "aaaaaaaa-8888-4777-8666-555555555555", "osd-foreign": "99999999-8888-4777-8666-555555555555", "osd-phantom": "99999999-8888-4777-8666-555555555555"} {
+	for name, fsid := range map[string]string{
+		"osd-own": "aaaaaaaa-8888-4777-8666-555555555555", "osd-foreign": "99999999-8888-4777-8666-555555555555",
+		"osd-phantom": "99999999-8888-4777-8666-555555555555",
+	} {
 		data := filepath.Join(dir, name)
 		if err := os.Mkdir(data, 0o755); err != nil {
 			t.Fatal(err)
 		}
 		sparseFile(t, filepath.Join(data, "block"), 1<<30)
-		run(t, ctx, "ceph-osd", "-i", "7", "--mkfs", "--osd-data", data, "--osd-objectstore", "bluestore", "--osd-uuid", "11111111-2222-4333-8444-555555555555",
-			"--fsid", fsid, "--no-mon-config", "--conf", "/dev/null", "--log-file", "/dev/null", "--mkkey", "--keyring", filepath.Join(data, "keyring"))
+		run(t, ctx, "ceph-osd", "-i", "7", "--mkfs", "--osd-data", data, "--osd-objectstore", "bluestore", "--osd-uuid",
+			"11111111-2222-4333-8444-555555555555",
+			"--fsid", fsid, "--no-mon-config", "--conf", "/dev/null", "--log-file", "/dev/null", "--mkkey", "--keyring", filepath.Join(data,
+				"keyring"))
 		image := filepath.Join(dir, name+".img")
 		if err := os.Rename(filepath.Join(data, "block"), image); err != nil {
 			t.Fatal(err)

@@ -19,8 +19,8 @@ import (
 	"github.com/holdfast-storage/holdfast/tests/uml"
 )
 
-// TestImages converts and grows whole disks, whose content a kernel then reads: each file has the checksum that it had, and the
-// file system the new size.
+// TestImages converts and grows whole disks and has a kernel read them. Each file must keep its checksum, and the file system must have the
+// new size.
 func TestImages(t *testing.T) {
 	if missing := missingForDisks(); missing != "" {
 		if os.Getenv("CI") == "true" {
@@ -49,7 +49,8 @@ func TestImages(t *testing.T) {
 	files := l.files()
 	disks := map[string]imageDisk{
 		"boot2docker": {
-			tree: files, script: "label: dos\nstart=2048, size=204800, type=82\nstart=206848, type=83, bootable\n", start: 101, size: 400, device: "/dev/ubda2",
+			tree: files, script: "label: dos\nstart=2048, size=204800, type=82\nstart=206848, type=83, bootable\n", start: 101, size: 400,
+			device: "/dev/ubda2",
 		},
 		"LVM": {
 			tree: files, script: "label: gpt\nsize=50M, type=uefi\nsize=349M, type=lvm\n", start: 51, size: 400, device: "/dev/vg0/root", lvm: true,
@@ -57,8 +58,9 @@ func TestImages(t *testing.T) {
 	}
 	if debian := l.debian(); debian != "" {
 		disks["a Debian root"] = imageDisk{
-			tree: debian, script: "label: gpt\nsize=1M, type=21686148-6449-6E6F-744E-656564454649\ntype=linux\n", start: 2, size: 900, device: "/dev/ubda2",
-			boots: "test -e /tmp/m/bin/sh && chroot /tmp/m /bin/sh -c 'dpkg --audit && dpkg-query -W dpkg && cat /etc/debian_version'",
+			tree: debian, script: "label: gpt\nsize=1M, type=21686148-6449-6E6F-744E-656564454649\ntype=linux\n", start: 2, size: 900,
+			device: "/dev/ubda2",
+			boots:  "test -e /tmp/m/bin/sh && chroot /tmp/m /bin/sh -c 'dpkg --audit && dpkg-query -W dpkg && cat /etc/debian_version'",
 		}
 	}
 	for name, d := range disks {
@@ -70,12 +72,14 @@ func TestImages(t *testing.T) {
 			l.run(holdfast, "image", "convert", source, vmdk, "--subformat", "streamOptimized")
 			out := l.run(holdfast, "image", "convert", vmdk, vdi, "--size", "2GiB", "--grow-partition", "last", "--grow-fs")
 			t.Log(out)
-			if !strings.Contains(out, "is as large as the partition") {
+			if !strings.Contains(out, "already fills the partition") {
 				t.Fatal("the file system did not grow")
 			}
 			l.run("qemu-img", "check", vdi)
 			l.run(holdfast, "image", "convert", vdi, grown)
-			machine := &uml.Machine{Init: guest, Memory: 512, Dir: dir, Modules: []string{"ext4", "dm-mod"}, Disks: []uml.Disk{{Path: grown, Serial: "grown"}}}
+			machine := &uml.Machine{
+				Init: guest, Memory: 512, Dir: dir, Modules: []string{"ext4", "dm-mod"}, Disks: []uml.Disk{{Path: grown, Serial: "grown"}},
+			}
 			g, err := machine.Boot(ctx, "image", []string{"/bin/sh", "-ec", l.script(d)}, nil)
 			if err != nil {
 				t.Fatal(err)
@@ -97,9 +101,9 @@ func TestImages(t *testing.T) {
 // imageDisk is a disk that is grown to 2 GiB. Sizes are MiB.
 type imageDisk struct {
 	tree, script, device string
-	start, size          int64 // of the partition that grows, of the disk
+	start, size          int64 // start of the partition that grows, size of the disk
 	lvm                  bool
-	boots                string // what more is run in the guest
+	boots                string // additional commands for the guest
 }
 
 type imageLab struct {
@@ -116,7 +120,7 @@ func (l *imageLab) run(argv ...string) string {
 	return string(out)
 }
 
-// files makes a tree of files of many sizes.
+// files creates a tree of files of many sizes.
 func (l *imageLab) files() string {
 	l.t.Helper()
 	tree := filepath.Join(l.dir, "tree")
@@ -135,17 +139,18 @@ func (l *imageLab) files() string {
 	return tree
 }
 
-// debian makes a root of a Debian system, "" where it cannot be had.
+// debian creates a Debian root directory, or returns "" if that is not possible.
 func (l *imageLab) debian() string {
-	if made := os.Getenv("HOLDFAST_DEBIAN_ROOT"); made != "" { // by mmdebstrap, for runs by hand
-		return made
+	if created := os.Getenv("HOLDFAST_DEBIAN_ROOT"); created != "" { // built with mmdebstrap, for manual runs
+		return created
 	}
 	if !long.Wanted() {
 		l.t.Log("no Debian root: it takes mmdebstrap minutes; `make test-long PARTS=uml` does, or set HOLDFAST_DEBIAN_ROOT=DIR")
 		return ""
 	}
 	tree := filepath.Join(l.dir, "debian")
-	command := `apt-get indextargets --format 'deb $(REPO_URI) $(RELEASE) $(COMPONENT)' 'Created-By: Packages' 'Origin: Debian' | mmdebstrap --variant=minbase bookworm "$0" -`
+	command := `apt-get indextargets --format 'deb $(REPO_URI) $(RELEASE) $(COMPONENT)' 'Created-By: Packages' 'Origin: ` +
+		`Debian' | mmdebstrap --variant=minbase bookworm "$0" -`
 	if out, err := exec.CommandContext(l.ctx, "sh", "-c", command, tree).CombinedOutput(); err != nil {
 		l.t.Logf("no Debian root: mmdebstrap: %v\n%.2000s", err, out)
 		return ""
@@ -175,12 +180,14 @@ func (l *imageLab) make(path string, d imageDisk) {
 	l.sums(d.tree)
 }
 
-// group makes LVM's group in a partition, with swap of 20 MiB and root of 200 MiB, and says where root is.
+// group creates an LVM volume group in a partition, with swap of 20 MiB and root of 200 MiB, and returns root's offset and length.
 func (l *imageLab) group(path string, start, size int64) (at, length int64) {
 	l.t.Helper()
-	device := strings.TrimSpace(l.run("losetup", "--find", "--show", "--offset", fmt.Sprint(start<<20), "--sizelimit", fmt.Sprint(size<<20), path))
+	device := strings.TrimSpace(l.run("losetup", "--find", "--show", "--offset", fmt.Sprint(start<<20), "--sizelimit",
+		fmt.Sprint(size<<20), path))
 	defer l.run("losetup", "--detach", device)
-	config := fmt.Sprintf(`devices{filter=["a|^%[1]s$|","r|.*|"] global_filter=["a|^%[1]s$|","r|.*|"] use_devicesfile=0} global{locking_dir=%[2]q} backup{backup=0 archive=0}`, device, l.dir)
+	config := fmt.Sprintf(`devices{filter=["a|^%[1]s$|","r|.*|"] global_filter=["a|^%[1]s$|","r|.*|"] use_devicesfile=0} `+
+		`global{locking_dir=%[2]q} backup{backup=0 archive=0}`, device, l.dir)
 	lvm := func(argv ...string) {
 		l.run(append([]string{"env", "LVM_SUPPRESS_FD_WARNINGS=1", "lvm", argv[0], "--driverloaded", "n", "--config", config}, argv[1:]...)...)
 	}
@@ -220,7 +227,7 @@ func (l *imageLab) sums(tree string) {
 	}
 }
 
-// script is what the guest runs.
+// script returns the script that the guest runs.
 func (l *imageLab) script(d imageDisk) string {
 	lines := []string{"exec 2>&1", "mkdir -p /tmp/m"}
 	if d.lvm {

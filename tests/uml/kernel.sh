@@ -1,7 +1,7 @@
 #!/usr/bin/env bash
-# Gets a newer kernel for the guests: from 6.16 on they need no ptrace and take half of the time. It is that of the next Debian, beside the C library
-# that it wants, and nothing else on this machine uses either. Where it is not to be had, the guests boot that of this Debian, and the next day it is
-# tried again.
+# Downloads a newer kernel for the guests: from 6.16 on, they need no ptrace and take half the time. The kernel comes from the next
+# Debian release, with the C library that it requires. Nothing else on this machine uses either. If the kernel is unavailable, the guests
+# boot the installed Debian's kernel, and the script retries after a day.
 set -euo pipefail
 suite=forky
 dir=${XDG_CACHE_HOME:-$HOME/.cache}/holdfast/uml
@@ -35,7 +35,7 @@ mkdir uml
 mv root/usr/lib/uml/modules uml/modules
 cp root/usr/lib/*/ld-linux-x86-64.so.2 uml/ld.so
 cp root/usr/lib/*/libc.so.6 uml/
-# The loader is named in the program, by a name of this length.
+# The loader's path is embedded in the binary, so the replacement is padded to the same length.
 perl -0777 -pe 's|/lib64/ld-linux-x86-64\.so\.2|"./ld.so" . "\0" x 20|e' root/usr/bin/linux.uml > uml/linux.uml
 cat > uml/kernel <<'END'
 #!/bin/sh

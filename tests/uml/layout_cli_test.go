@@ -6,7 +6,7 @@ import (
 	"github.com/holdfast-storage/holdfast/tests/long"
 )
 
-// planScript makes a stack by the commands that a person has, kills the program in the middle of a reshape and goes on.
+// planScript creates a stack with the user's commands, kills the program during a reshape and resumes.
 const planScript = `
 set -eu
 not() { if "$@"; then return 1; fi; }

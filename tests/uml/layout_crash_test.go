@@ -17,7 +17,8 @@ import (
 	"github.com/holdfast-storage/holdfast/tests/uml/layoutrun"
 )
 
-// seed is what a test draws by: HOLDFAST_LAYOUT_SEED, or another one each time. It is printed, so a run can be repeated.
+// seed returns a test's random source. The seed comes from HOLDFAST_LAYOUT_SEED if that is set, and otherwise differs on each run. It is
+// logged, so that a run can be repeated.
 func seed(t *testing.T) *rand.Rand {
 	t.Helper()
 	n := uint64(time.Now().UnixNano()) % 1e6
@@ -31,7 +32,7 @@ func seed(t *testing.T) *rand.Rand {
 	return rand.New(rand.NewPCG(n, 0))
 }
 
-// mirrorThenFour is a mirror of two disks that two more join: the plan with every kind of step but a replacement.
+// mirrorThenFour plans a mirror of two disks and adds two more. This covers every kind of step except a replacement.
 func mirrorThenFour(b *bench) {
 	b.create(layout.Policy{Tolerance: 1}, "ext4", b.disk(256), b.disk(256))
 	b.grow(layout.Change{Add: []layout.Disk{b.disk(320), b.disk(320)}})
@@ -55,17 +56,17 @@ func TestAReshapeIsCrashedAndGoesOn(t *testing.T) {
 	random := seed(t)
 	b := newBench(t)
 	mirrorThenFour(b)
-	b.job.Limit = 12 * storage.MiB // so that there is time to be killed in
+	b.job.Limit = 12 * storage.MiB // slow enough for the kills to hit the reshape
 	kill := b.step(1, string(stack.KindReshape))
 	const kills = 20
 	for n := range kills {
-		// Draws over what the draws before have left.
+		// Draw from the range that the earlier draws have left.
 		left := 1 - kill.Fraction
 		kill.Fraction += left * random.Float64() / float64(kills-n) * 1.5
 		if kill.Fraction >= 0.97 {
 			break
 		}
-		// md tells of its progress in sixteenths: the rest is drawn as time.
+		// md reports progress in sixteenths, so a random delay covers the points in between.
 		b.delay = time.Duration(random.IntN(700)) * time.Millisecond
 		if died := b.boot(kill); died != "" {
 			t.Logf("killed: %s and %s later (asked for %.3f)", died, b.delay, kill.Fraction)
@@ -87,8 +88,9 @@ func TestEveryJournalWriteMayBeTheLast(t *testing.T) {
 	mirrorThenFour(b)
 	kills, verified, stuck := 0, 0, 0
 	for {
-		// A boot that dies before its first write gets no further: it dies before the second, and after the first.
-		// Nor does one whose first write says again that a step begins, as while md syncs after the crash: such a boot may write more and more.
+		// Kill the guest either before its second journal write or after its first, because a boot that dies before its first write makes
+		// no progress. One write is not always enough: while md resyncs after the crash, the first write only records the start of the same
+		// step again. So the number of allowed writes grows with the number of consecutive boots without progress.
 		kill := layoutrun.Kill{Append: 1 + stuck/4}
 		if random.IntN(2) == 0 {
 			kill.Append, kill.Before = 2+stuck/4, true
@@ -110,7 +112,7 @@ func TestEveryJournalWriteMayBeTheLast(t *testing.T) {
 	t.Logf("%d kills", kills)
 }
 
-// verified is how many steps the journals say are done for good.
+// verified returns the number of verified steps in the journals.
 func (b *bench) verified() (n int) {
 	b.t.Helper()
 	entries, err := journal.List(filepath.Join(b.dir, "journals"))

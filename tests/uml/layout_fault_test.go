@@ -16,11 +16,11 @@ import (
 	"github.com/holdfast-storage/holdfast/tests/uml/layoutrun"
 )
 
-// cached turns the disks into files behind a cache in the guest's memory, which is lost when the guest is killed. All of them
-// lie on one disk of the kernel.
+// cached turns the disks into files behind a cache in the guest's memory, which is lost when the guest is killed. All the files are on one
+// kernel disk.
 func (b *bench) cached() {
 	b.t.Helper()
-	size := int64(256) << 20 // for the file system that they are files of
+	size := int64(256) << 20 // overhead of the file system that holds the files
 	for _, d := range b.job.Disks {
 		size += int64(d.Size)
 	}
@@ -35,8 +35,8 @@ func (b *bench) cached() {
 	b.job.Fabric, b.machine.Disks = "cached", []uml.Disk{{Path: path, Serial: "STORE"}}
 }
 
-// TestADiskIsPulledInAReshape pulls a disk while md reshapes: the data stay online, the plan stops and says why, and
-// goes on when the disk is back.
+// TestADiskIsPulledInAReshape pulls a disk while md reshapes. The data must stay online, and the plan must stop with a reason and resume
+// when the disk is back.
 func TestADiskIsPulledInAReshape(t *testing.T) {
 	long.Only(t)
 	b := newBench(t)
@@ -51,14 +51,15 @@ func TestADiskIsPulledInAReshape(t *testing.T) {
 	}
 }
 
-// TestADiskThatWasAwayGetsWhatItMissed pulls a disk of a mirror for a moment: by the bitmap it needs a part of its data. How large a
-// part the load decides: the bitmap has a bit for 64 MiB, and the file system writes in two to four of these seven places.
+// TestADiskThatWasAwayGetsWhatItMissed briefly pulls a disk of a mirror. Thanks to md's bitmap, only part of the disk needs a resync. The
+// amount depends on the load: the bitmap divides the array into seven regions of 64 MiB, and the file system writes to between two and four
+// of them.
 func TestADiskThatWasAwayGetsWhatItMissed(t *testing.T) {
 	long.Only(t)
 	b := newBench(t)
 	b.create(layout.Policy{Tolerance: 1}, "ext4", b.disk(512), b.disk(512))
 	b.cached()
-	b.job.Plans = append(b.job.Plans, b.job.Plans[0]) // completed by then: only the fault happens
+	b.job.Plans = append(b.job.Plans, b.job.Plans[0]) // already completed, so only the fault is injected
 	b.job.Faults = map[int][]layoutrun.Fault{1: {{Kind: "glitch", Disk: "HF-0002"}}}
 	b.boot(layoutrun.Kill{})
 	r, size := b.holds(), b.stack.Arrays[0].Size
@@ -80,8 +81,8 @@ func TestADiskThatFailsIsReplaced(t *testing.T) {
 	b.holds()
 }
 
-// TestSectorsThatRotAreMended makes sectors of a disk unreadable before it is reshaped: what they held comes from the other disks, they are
-// written again, and the disk stays. What the reshape does not read, the scrub does.
+// TestSectorsThatRotAreMended makes sectors of a disk unreadable before a reshape. Their data is recovered from the other disks and
+// rewritten, and the disk stays in the array. The scrub covers the sectors that the reshape does not read.
 func TestSectorsThatRotAreMended(t *testing.T) {
 	long.Only(t)
 	b := newBench(t)
@@ -96,8 +97,9 @@ func TestSectorsThatRotAreMended(t *testing.T) {
 	}
 }
 
-// TestASuccessorThatFilledAnotherPlaceCostsNobodyHis lets a disk fail when the new one is a spare already and not yet a copy, as
-// after a crash: md fills the wrong place with it, and the healthy disk that it was for stays.
+// TestASuccessorThatFilledAnotherPlaceCostsNobodyHis starts to replace a healthy disk. Another disk fails when the new disk is already a
+// spare but copying has not started, as after a crash. md then uses the spare for the failed disk's slot, so the healthy disk must stay in
+// the array.
 func TestASuccessorThatFilledAnotherPlaceCostsNobodyHis(t *testing.T) {
 	long.Only(t)
 	b := newBench(t)
@@ -105,15 +107,15 @@ func TestASuccessorThatFilledAnotherPlaceCostsNobodyHis(t *testing.T) {
 	b.job.Fabric = "breakable"
 	b.boot(layoutrun.Kill{})
 	b.grow(layout.Change{Replace: []layout.Replacement{{Old: "HF-0001", New: b.disk(256)}}})
-	b.boot(layoutrun.Kill{Append: 3*b.step(1, string(stack.KindReplace)).Step + 1}) // three writes a step
+	b.boot(layoutrun.Kill{Append: 3*b.step(1, string(stack.KindReplace)).Step + 1}) // three writes per step
 	b.job.Faults = map[int][]layoutrun.Fault{1: {{Kind: "spare", Disk: "HF-0004"}, {Kind: "break", Disk: "HF-0003"}}}
-	b.refused = "has taken the place of another member"
+	b.refused = "has replaced a different, failed member"
 	if got := b.boot(layoutrun.Kill{}); !strings.Contains(got, "[3/3] [UUU]") {
 		t.Errorf("the array lacks a member: %s", got)
 	}
 }
 
-// TestADiskThatIsGoneAfterABootIsReplaced boots without a disk: the stack comes up all the same.
+// TestADiskThatIsGoneAfterABootIsReplaced boots with a disk missing. The stack must still come up.
 func TestADiskThatIsGoneAfterABootIsReplaced(t *testing.T) {
 	long.Only(t)
 	b := newBench(t)
@@ -125,7 +127,7 @@ func TestADiskThatIsGoneAfterABootIsReplaced(t *testing.T) {
 	b.holds()
 }
 
-// TestTheOldHalfOfAMirrorDoesNotStart boots with one half of a mirror, then with the other, which lacks what was written.
+// TestTheOldHalfOfAMirrorDoesNotStart boots with one half of a mirror, then with the other half, which lacks the latest writes.
 func TestTheOldHalfOfAMirrorDoesNotStart(t *testing.T) {
 	long.Only(t)
 	b := newBench(t)
@@ -134,7 +136,7 @@ func TestTheOldHalfOfAMirrorDoesNotStart(t *testing.T) {
 	both := b.machine.Disks
 	b.machine.Disks = both[:1]
 	b.boot(layoutrun.Kill{})
-	b.machine.Disks, b.refused = both[1:], "they lack what was written without them"
+	b.machine.Disks, b.refused = both[1:], "they lack the newest data"
 	if got := b.boot(layoutrun.Kill{}); !strings.Contains(got, b.refused) {
 		t.Errorf("the old half was started: %q", got)
 	}
@@ -154,8 +156,8 @@ func TestTwoDisksThatFailAreReplaced(t *testing.T) {
 	b.holds()
 }
 
-// TestADiskThatServesIsCopiedBeforeAnotherThatFailedIsReplaced plans the replacement of a healthy disk before that of one
-// that then fails: the first new disk takes the place of the healthy one, not that of the failed one.
+// TestADiskThatServesIsCopiedBeforeAnotherThatFailedIsReplaced plans to replace two disks, and then fails the disk that is to be replaced
+// second. The first new disk must take the place of the healthy disk, not of the failed disk.
 func TestADiskThatServesIsCopiedBeforeAnotherThatFailedIsReplaced(t *testing.T) {
 	long.Only(t)
 	b := newBench(t)
@@ -167,7 +169,7 @@ func TestADiskThatServesIsCopiedBeforeAnotherThatFailedIsReplaced(t *testing.T) 
 	b.holds()
 }
 
-// TestAPowerCutLosesWhatWasNotFlushed shows that such disks have a cache that is lost, or TestPowerCuts would show nothing.
+// TestAPowerCutLosesWhatWasNotFlushed checks that the cached disks really lose their cache. Otherwise TestPowerCuts would prove nothing.
 func TestAPowerCutLosesWhatWasNotFlushed(t *testing.T) {
 	long.Only(t)
 	b := newBench(t)
@@ -185,7 +187,7 @@ func TestAPowerCutLosesWhatWasNotFlushed(t *testing.T) {
 	}
 }
 
-// TestPowerCuts kills the guest in a reshape and over the journal, with disks whose caches are lost.
+// TestPowerCuts kills the guest during a reshape and at journal writes, with disks that lose their caches.
 func TestPowerCuts(t *testing.T) {
 	long.Only(t)
 	random := seed(t)

@@ -24,7 +24,7 @@ func (b *bench) enlarge(mib int, disks ...int) []layout.Disk {
 	return list
 }
 
-// TestAnOnlyDiskThatGrewIsUsedToItsEnd widens partition, array, volume and file system, by less than one of ext4's groups.
+// TestAnOnlyDiskThatGrewIsUsedToItsEnd grows the partition, array, volume and file system by less than one ext4 block group.
 func TestAnOnlyDiskThatGrewIsUsedToItsEnd(t *testing.T) {
 	long.Only(t)
 	b := newBench(t)

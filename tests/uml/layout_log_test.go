@@ -20,9 +20,10 @@ import (
 	"github.com/holdfast-storage/holdfast/tests/uml/layoutrun"
 )
 
-// TestPowerCutsAtAnyWrite logs every write of a stack's growth under load (dm-log-writes; a plain write is in the log once a flush has followed it), and replays
-// the log up to points drawn over all that was flushed since the load began: by turns one where much was not flushed yet, and one that is drawn uniformly. Each time the guest boots with what a power cut there leaves, all acknowledged bytes must be there, and the
-// plans must come to their end.
+// TestPowerCutsAtAnyWrite uses dm-log-writes to log every write while a stack grows under load. A plain write enters the log at the next
+// flush. The test then replays the log up to random points after the start of the load, alternating between points with many unflushed
+// writes and uniformly drawn points. For each point, the guest boots from the state that a power cut would have left. All acknowledged
+// bytes must be present, and the plans must complete.
 func TestPowerCutsAtAnyWrite(t *testing.T) {
 	long.Only(t)
 	random := seed(t)
@@ -50,7 +51,7 @@ func TestPowerCutsAtAnyWrite(t *testing.T) {
 	b.keepAll()
 	for n := range cuts {
 		cut := first + 1 + random.IntN(len(log.Entries)-first)
-		for tries := 0; n%2 == 0 && log.Unflushed(cut) < 8 && tries < 1e5; tries++ { // every second one where much is lost
+		for tries := 0; n%2 == 0 && log.Unflushed(cut) < 8 && tries < 1e5; tries++ { // every second cut loses many writes
 			cut = first + 1 + random.IntN(len(log.Entries)-first)
 		}
 		b.cutAt(log, cut, random)
@@ -59,7 +60,7 @@ func TestPowerCutsAtAnyWrite(t *testing.T) {
 	}
 }
 
-// TestAReplayKeepsWhatWasFlushed replays a log that is known: what was flushed or written through is always there, all else only now and then.
+// TestAReplayKeepsWhatWasFlushed replays a known log. Flushed and write-through data must always survive; other data only sometimes.
 func TestAReplayKeepsWhatWasFlushed(t *testing.T) {
 	const flush, fua, discard, mark = 1, 2, 4, 8
 	log := make([]byte, 512)
@@ -132,13 +133,13 @@ func TestAReplayKeepsWhatWasFlushed(t *testing.T) {
 	}
 }
 
-// isMark reads a mark of a form.
+// isMark parses a mark with a format and reports whether it matches.
 func isMark(mark, form string, into ...any) bool {
 	n, err := fmt.Sscanf(mark, form, into...)
 	return err == nil && n == len(into)
 }
 
-// logged makes all disks parts of one whose writes are logged to another.
+// logged puts all disks on one device whose writes are logged to a second device.
 func (b *bench) logged() {
 	b.t.Helper()
 	var size int64
@@ -154,7 +155,7 @@ func (b *bench) logged() {
 	}
 }
 
-// sparse makes a file of zeros.
+// sparse creates a sparse file.
 func (b *bench) sparse(name string, size int64) {
 	b.t.Helper()
 	f, err := os.Create(filepath.Join(b.dir, name))
@@ -166,7 +167,7 @@ func (b *bench) sparse(name string, size int64) {
 	}
 }
 
-// keepAll puts aside what a boot has left outside of its disks.
+// keepAll saves the files that a boot has left outside its disks.
 func (b *bench) keepAll() {
 	b.t.Helper()
 	if err := os.MkdirAll(filepath.Join(b.dir, "kept"), 0o700); err != nil {
@@ -179,7 +180,7 @@ func (b *bench) keepAll() {
 	}
 }
 
-// cutAt makes disks, journals and acknowledgements what they were when the power went.
+// cutAt restores disks, journals and acknowledgements to their state at the power cut.
 func (b *bench) cutAt(log *layoutrun.WriteLog, cut int, random *rand.Rand) {
 	b.t.Helper()
 	var acked uint64
@@ -207,10 +208,12 @@ func (b *bench) cutAt(log *layoutrun.WriteLog, cut int, random *rand.Rand) {
 	if err != nil {
 		b.t.Fatal(err)
 	}
-	b.t.Logf("power cut at entry %d of %d: %d writes kept, %d lost, last acknowledged version %d, journals %v", cut, len(log.Entries), kept, lost, acked, records)
+	b.t.Logf("power cut at entry %d of %d: %d writes kept, %d lost, last acknowledged version %d, journals %v",
+		cut, len(log.Entries), kept, lost, acked, records)
 }
 
-// journalsUpTo restores the journals with as many records as they had. What was begun after the cut has none.
+// journalsUpTo restores each plan's journal, truncated to the given number of records. Plans that started after the power cut get no
+// journal.
 func (b *bench) journalsUpTo(records map[string]int) error {
 	dir := filepath.Join(b.dir, "journals")
 	if err := errors.Join(os.RemoveAll(dir), os.RemoveAll(filepath.Join(b.dir, "events")), os.Mkdir(dir, 0o700)); err != nil {
@@ -221,7 +224,7 @@ func (b *bench) journalsUpTo(records map[string]int) error {
 		if err != nil {
 			return err
 		}
-		lines := bytes.SplitAfter(data, []byte("\n")) // the plan, then a record a line
+		lines := bytes.SplitAfter(data, []byte("\n")) // the plan, then one record per line
 		if err := os.WriteFile(filepath.Join(dir, id+".journal"), bytes.Join(lines[:min(1+n, len(lines))], nil), 0o600); err != nil {
 			return err
 		}

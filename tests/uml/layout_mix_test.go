@@ -13,7 +13,7 @@ import (
 	"github.com/holdfast-storage/holdfast/tests/uml/layoutrun"
 )
 
-// TestMixesOfDisks makes stacks of random disks, grows them in random ways and reads their capacities back from md and LVM.
+// TestMixesOfDisks creates stacks of random disks, grows them in random ways and reads their capacities back from md and LVM.
 func TestMixesOfDisks(t *testing.T) {
 	long.Only(t)
 	random := seed(t)
@@ -29,10 +29,10 @@ func TestMixesOfDisks(t *testing.T) {
 	}
 }
 
-// most is how many disks a guest has.
+// most is the maximum number of disks in a guest.
 const most = 8
 
-// mix plans a stack and one or two changes, whatever the draws allow.
+// mix plans a random stack and one or two random changes, omitting any that are invalid.
 func (b *bench) mix(random *rand.Rand) {
 	b.t.Helper()
 	p := []layout.Policy{{Tolerance: 1}, {Tolerance: 1}, {Tolerance: 2}, {Tolerance: 2, ThreeWayMirror: true}}[random.IntN(4)]
@@ -40,7 +40,7 @@ func (b *bench) mix(random *rand.Rand) {
 		var list []layout.Disk
 		for range n {
 			d := b.disk(192 + 64*random.IntN(6))
-			d.Zeroed = random.IntN(3) > 0 // new files are
+			d.Zeroed = random.IntN(3) > 0 // new files contain only zeros
 			list = append(list, d)
 		}
 		return list
@@ -61,7 +61,7 @@ func (b *bench) mix(random *rand.Rand) {
 			old := b.stack.Layout.Disks[random.IntN(len(b.stack.Layout.Disks))]
 			change = layout.Change{Replace: []layout.Replacement{{Old: old.ID, New: change.Add[0]}}}
 		}
-		s, made, err := b.stack.Grow(change, rate)
+		s, created, err := b.stack.Grow(change, rate)
 		switch {
 		case errors.Is(err, fault.Precondition) || errors.Is(err, fault.Invalid):
 			b.t.Logf("refused: %v", err)
@@ -69,15 +69,15 @@ func (b *bench) mix(random *rand.Rand) {
 		case err != nil:
 			b.t.Fatal(err)
 		default:
-			b.take(s, made)
+			b.take(s, created)
 		}
 	}
-	for _, made := range b.plans {
-		b.t.Logf("%s: %d steps, %d passes", made.What, len(made.Steps), made.Passes)
+	for _, created := range b.plans {
+		b.t.Logf("%s: %d steps, %d passes", created.What, len(created.Steps), created.Passes)
 	}
 }
 
-// TestOneReshapeAgainstDiskByDisk says how long two disks take together and one after the other.
+// TestOneReshapeAgainstDiskByDisk compares how long it takes to add two disks at once with how long it takes to add them one at a time.
 func TestOneReshapeAgainstDiskByDisk(t *testing.T) {
 	long.Only(t)
 	took := func(changes ...int) float64 {
@@ -102,7 +102,7 @@ func TestOneReshapeAgainstDiskByDisk(t *testing.T) {
 	t.Logf("two disks in one reshape %.1f s, one after the other %.1f s: %.2f of the time", together, apart, together/apart)
 }
 
-// TestTwoDisksMayBeLost takes a stack for two losses from four disks to six, one of them larger.
+// TestTwoDisksMayBeLost grows a stack that tolerates two failures from four disks to six, and replaces one with a larger disk.
 func TestTwoDisksMayBeLost(t *testing.T) {
 	long.Only(t)
 	b := newBench(t)

@@ -19,7 +19,7 @@ import (
 	"github.com/holdfast-storage/holdfast/tests/uml"
 )
 
-// osdTools are what scripts with an OSD on a stack have in common. The guest is a node of a cluster whose other daemons run on the host.
+// osdTools is the common part of the scripts with an OSD on a stack. The guest is a node of a cluster whose other daemons run on the host.
 const osdTools = agentTools + `
 limit=1GiB/s
 export CEPH_CONF="$DIR/data/ceph.conf"
@@ -27,7 +27,7 @@ intact() { rados -p only get file /run/got; [ "$(sha256sum < /run/got)" = "$(cat
 up() { until hf osd list | grep '^3 .* up .*volume.hf--bulk-data'; do sleep 0.3; done; }
 `
 
-// osdScript makes a mirror that carries an OSD, has it hold the only copy of some data, and crashes while a third disk joins.
+// osdScript creates a mirror with an OSD, stores the only copy of some data on it, and crashes while a third disk is added.
 const osdScript = osdTools + `
 agent
 not plan new bulk --disk HF-0001 --osd --fs xfs 2> "$DIR/refused"
@@ -55,7 +55,7 @@ touch "$DIR/die"
 sleep 1000
 `
 
-// osdAfterScript is the boot after that: the OSD serves before the reshape is over, and in the end it has the new space.
+// osdAfterScript runs at the next boot. The OSD must serve I/O before the reshape finishes, and must have the new space in the end.
 const osdAfterScript = osdTools + `
 limit=1MiB/s
 agent
@@ -73,7 +73,8 @@ kill $pid; wait $pid
 echo SCRIPT-OK
 `
 
-// TestAnOSDOnAStack has a stack carry an OSD: it is made by the stack's plan, started after a crash, and grown by the plan that grows the stack.
+// TestAnOSDOnAStack puts an OSD on a stack. The stack's plan creates the OSD, the OSD restarts after a crash, and the plan that grows the
+// stack also grows the OSD.
 func TestAnOSDOnAStack(t *testing.T) {
 	long.Only(t)
 	if missing := uml.Missing(); missing != "" {
@@ -83,7 +84,7 @@ func TestAnOSDOnAStack(t *testing.T) {
 		t.Skip("needs " + missing)
 	}
 	b := newBench(t)
-	ctx, cancel := context.WithTimeout(t.Context(), 40*time.Minute) // each script has 15 of its own
+	ctx, cancel := context.WithTimeout(t.Context(), 40*time.Minute) // each script has its own, shorter limit
 	defer cancel()
 	l := newLab(t, ctx, release.Machine{})
 	b.machine.Network, b.machine.Address, b.machine.Memory = l.network, "10.99.0.2/24", 1536
@@ -97,7 +98,7 @@ func TestAnOSDOnAStack(t *testing.T) {
 	b.osdHas(ctx, l, b.planned("grow.json").After)
 }
 
-// nodeOf makes the guest's data directory that of a node of a cluster.
+// nodeOf sets up the guest's data directory as a node of a cluster.
 func (b *bench) nodeOf(l *lab, address string) {
 	b.t.Helper()
 	conf, err := os.ReadFile(filepath.Join(l.ceph(), "ceph.conf"))
@@ -110,21 +111,23 @@ func (b *bench) nodeOf(l *lab, address string) {
 		text += line + "\n"
 	}
 	text += fmt.Sprintf("public addr = %s\nkeyring = %s/keys/$name.keyring\nrun dir = /run\nlog file = %s/log/$name.log\n"+
-		"[osd]\nosd data = %s/$name\nosd objectstore = bluestore\ncrush location = root=default host=guest\nosd memory target = 939524096\nbluestore cache autotune = false\nbluestore cache size = 33554432\n",
+		"[osd]\nosd data = %s/$name\nosd objectstore = bluestore\ncrush location = root=default host=guest\nosd memory target = 939524096\n"+
+		"bluestore cache autotune = false\nbluestore cache size = 33554432\n",
 		address, dir, dir, dir)
 	key, err := os.ReadFile(filepath.Join(l.ceph(), "keys", "client.admin.keyring"))
 	if err == nil {
 		err = errors.Join(os.MkdirAll(filepath.Join(dir, "keys"), 0o755), os.MkdirAll(filepath.Join(dir, "log"), 0o755))
 	}
 	if err == nil {
-		err = errors.Join(os.WriteFile(filepath.Join(dir, "ceph.conf"), []byte(text), 0o600), os.WriteFile(filepath.Join(dir, "keys", "client.admin.keyring"), key, 0o600))
+		err = errors.Join(os.WriteFile(filepath.Join(dir, "ceph.conf"), []byte(text), 0o600),
+			os.WriteFile(filepath.Join(dir, "keys", "client.admin.keyring"), key, 0o600))
 	}
 	if err != nil {
 		b.t.Fatal(err)
 	}
 }
 
-// planned reads a plan that a script has kept.
+// planned reads a plan that a script has saved.
 func (b *bench) planned(name string) plan.Plan {
 	b.t.Helper()
 	data, err := os.ReadFile(filepath.Join(b.dir, name))
@@ -138,10 +141,11 @@ func (b *bench) planned(name string) plan.Plan {
 	return p
 }
 
-// ceph runs a command of the cluster on the host and reads its answer, if into is not nil.
+// ceph runs a Ceph command on the host and, if into is not nil, decodes its response.
 func (b *bench) ceph(ctx context.Context, l *lab, into any, args ...string) {
 	b.t.Helper()
-	out, err := l.network.Command(ctx, "ceph", append([]string{"--conf", filepath.Join(l.ceph(), "ceph.conf"), "--format", "json"}, args...)...).Output()
+	out, err := l.network.Command(ctx, "ceph",
+		append([]string{"--conf", filepath.Join(l.ceph(), "ceph.conf"), "--format", "json"}, args...)...).Output()
 	if err == nil && into != nil {
 		err = json.Unmarshal(out, into)
 	}
@@ -150,7 +154,7 @@ func (b *bench) ceph(ctx context.Context, l *lab, into any, args ...string) {
 	}
 }
 
-// osdHas compares what the cluster knows of the OSD with what its volume has.
+// osdHas checks the OSD's size and weight in the cluster against its volume's size.
 func (b *bench) osdHas(ctx context.Context, l *lab, want storage.Bytes) {
 	b.t.Helper()
 	var metadata struct {

@@ -21,11 +21,13 @@ import (
 	"github.com/holdfast-storage/holdfast/tests/uml/layoutrun"
 )
 
-// needLayouts skips, or fails in CI, without what guests with disks need.
+// needLayouts skips the test, or fails it in CI, if the prerequisites for guests with disks are missing.
 func needLayouts(t *testing.T) {
 	t.Helper()
 	var missing []string
-	for program, pkg := range map[string]string{"linux.uml": "user-mode-linux", "mdadm": "mdadm", "lvm": "lvm2", "sfdisk": "fdisk", "mkfs.ext4": "e2fsprogs", "mkfs.xfs": "xfsprogs"} {
+	for program, pkg := range map[string]string{
+		"linux.uml": "user-mode-linux", "mdadm": "mdadm", "lvm": "lvm2", "sfdisk": "fdisk", "mkfs.ext4": "e2fsprogs", "mkfs.xfs": "xfsprogs",
+	} {
 		if _, err := exec.LookPath(program); err != nil {
 			missing = append(missing, pkg)
 		}
@@ -52,15 +54,15 @@ type bench struct {
 	plans   []plan.Plan
 	job     layoutrun.Job
 	refused string        // part of the error that the guest may end with
-	delay   time.Duration // from a guest's wish to die to its death
+	delay   time.Duration // the time between a guest's request to be killed and the kill
 }
 
-// guestModules are what the kernel of a guest needs for stacks.
+// guestModules lists the kernel modules that a guest needs for stacks.
 func guestModules() []string {
 	return []string{"md-mod", "raid1", "raid456", "dm-mod", "ext4", "xfs"}
 }
 
-// newBench begins a test that runs beside others: a guest keeps one processor busy.
+// newBench starts a parallel test. Each guest keeps one processor busy.
 func newBench(t *testing.T) *bench {
 	t.Helper()
 	t.Parallel()
@@ -81,17 +83,17 @@ func loneBench(t *testing.T) *bench {
 	})
 	b := &bench{t: t, dir: dir, job: layoutrun.Job{Rate: 50}}
 	b.machine = &uml.Machine{Init: built(t, "guest"), Memory: 512, Dir: dir, Modules: guestModules()}
-	b.program = filepath.Join(dir, "layoutguest") // the guest sees nothing else of what can be written
+	b.program = filepath.Join(dir, "layoutguest") // this is the only writable directory that the guest sees
 	if err := os.Link(built(t, "layoutguest"), b.program); err != nil {
 		t.Fatal(err)
 	}
 	return b
 }
 
-// building lets one test at a time compile.
+// building ensures that only one test compiles at a time.
 var building sync.Mutex
 
-// built compiles one of the guest's programs, once a run of the tests.
+// built compiles one of the guest's programs, once per test run.
 func built(t *testing.T, name string) string {
 	t.Helper()
 	building.Lock()
@@ -108,7 +110,7 @@ func built(t *testing.T, name string) string {
 	return path
 }
 
-// programs is the directory of the guest's programs: one a process, removed by TestMain.
+// programs returns the directory of the guest's programs. Each test process has its own directory, which TestMain removes.
 func programs(t *testing.T) string {
 	t.Helper()
 	dir := programsDir()
@@ -118,7 +120,7 @@ func programs(t *testing.T) string {
 	return dir
 }
 
-// disk makes a disk of so many MiB and returns it as the planner sees it.
+// disk creates a disk of mib MiB and returns it as the planner sees it.
 func (b *bench) disk(mib int) layout.Disk {
 	b.t.Helper()
 	n := len(b.machine.Disks) + 1
@@ -140,26 +142,27 @@ func (b *bench) disk(mib int) layout.Disk {
 // rate is only for forecasts.
 const rate = 50 * storage.MiB
 
-// reserve is what is left out of each of the small disks: room for seven slices.
+// reserve is the space left unused on each of the small disks, enough for seven slices.
 const reserve = 7*stack.Head + 2*stack.Edge
 
 func (b *bench) create(p layout.Policy, fs string, disks ...layout.Disk) {
 	b.t.Helper()
 	p.Reserve = reserve
-	s, made, err := stack.New("t", "6a5f3c2e-0000-4000-8000-000000000001", disks, p, stack.Volume{FileSystem: fs, MountPoint: "/mnt/pool"}, rate)
+	s, created, err := stack.New("t", "6a5f3c2e-0000-4000-8000-000000000001", disks, p, stack.Volume{FileSystem: fs, MountPoint: "/mnt/pool"},
+		rate)
 	if err != nil {
 		b.t.Fatal(err)
 	}
-	b.take(s, made)
+	b.take(s, created)
 }
 
 func (b *bench) grow(c layout.Change) {
 	b.t.Helper()
-	s, made, err := b.stack.Grow(c, rate)
+	s, created, err := b.stack.Grow(c, rate)
 	if err != nil {
 		b.t.Fatal(err)
 	}
-	b.take(s, made)
+	b.take(s, created)
 }
 
 // take writes a plan where the guest finds it.
@@ -176,7 +179,8 @@ func (b *bench) take(s stack.Stack, p plan.Plan) {
 	b.stack, b.plans, b.job.Plans = s, append(b.plans, p), append(b.job.Plans, name)
 }
 
-// boot runs the guest until it ends or asks to be killed; died says why it did, or is its output if it was refused.
+// boot runs the guest until it exits or asks to be killed. If the guest was killed, boot returns the reason. If the guest exited with an
+// error that the test expects, boot returns the guest's output.
 func (b *bench) boot(kill layoutrun.Kill) (died string) {
 	b.t.Helper()
 	b.job.Kill = kill
@@ -224,7 +228,7 @@ func (b *bench) boot(kill layoutrun.Kill) (died string) {
 	return ""
 }
 
-// holds compares what the guest found with the plan.
+// holds compares the state that the guest reported with the plan.
 func (b *bench) holds() layoutrun.Report {
 	b.t.Helper()
 	data, err := os.ReadFile(filepath.Join(b.dir, layoutrun.ReportFile))
@@ -244,18 +248,19 @@ func (b *bench) holds() layoutrun.Report {
 		if got.Capacity != a.Capacity() || got.Disks != len(a.Members) || got.Degraded != 0 || got.Consistency != string(a.Consistency) {
 			b.t.Errorf("array %s: %+v; planned %s of %d, %d bytes, %s", a.Name, got, a.Level, len(a.Members), a.Capacity(), a.Consistency)
 		}
-		if got.Mismatches != 0 && a.Level != layout.RAID1 { // md counts what a mirror is still writing
+		if got.Mismatches != 0 && a.Level != layout.RAID1 { // md also counts a mirror's writes in flight as mismatches
 			b.t.Errorf("array %s: %d sectors of parity do not match", a.Name, got.Mismatches)
 		}
 	}
 	if b.job.Rate > 0 && r.Blocks == 0 {
 		b.t.Error("nothing was written")
 	}
-	b.t.Logf("volume %s, %d writes acknowledged in the last boot, %d blocks compared, %s", r.Volume, r.Written, r.Blocks, b.stack.Layout.Picture())
+	b.t.Logf("volume %s, %d writes acknowledged in the last boot, %d blocks compared, %s",
+		r.Volume, r.Written, r.Blocks, b.stack.Layout.Picture())
 	return r
 }
 
-// TestAnOwnersWholeLife takes a disk to four, as the owner of a bought NAS did over the years.
+// TestAnOwnersWholeLife grows a stack from one disk to four, as the owner of a commercial NAS did over the years.
 func TestAnOwnersWholeLife(t *testing.T) {
 	b := newBench(t)
 	first := b.disk(256)

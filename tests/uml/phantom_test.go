@@ -8,19 +8,18 @@ import (
 	"testing"
 )
 
-// The kernel takes a disk's first sector for a partition table of Acorn's PowerTec if the
-// last byte is the sum of the others and 0x2a (block/partitions/acorn.c, valid_ptec_sector).
-// One BlueStore label in 256 is one by chance: the time in it decides.
+// The kernel mistakes a disk's first sector for an Acorn PowerTec partition table if the last byte is the sum of the other bytes plus 0x2a
+// (block/partitions/acorn.c, valid_ptec_sector). One BlueStore label in 256 matches by chance, depending on its timestamp.
 const (
 	powerTecSeed = 0x2a
 	sectorSize   = 512
 )
 
-// labelTime is where a label of Ceph 16 names the time it was made, as text of 27 bytes.
+// labelTime is the byte sequence that precedes the creation time in a Ceph 16 label. The time itself is 27 bytes of text.
 var labelTime = []byte("created_at\x1b\x00\x00\x00")
 
-// setPowerTec changes the time in an image's BlueStore label, and the label's checksum with
-// it, so that the kernel takes the label for a partition table, or does not.
+// setPowerTec changes the time in an image's BlueStore label and updates the label's checksum. The boolean argument selects whether the
+// kernel will mistake the changed label for a partition table.
 func setPowerTec(t *testing.T, path string, table bool) {
 	t.Helper()
 	f, err := os.OpenFile(path, os.O_RDWR, 0)
@@ -63,8 +62,8 @@ func powerTec(sector []byte) byte {
 	return sum
 }
 
-// sealLabel writes a label's CRC-32C behind it (bluestore_bdev_label_t: 60 bytes of text,
-// two bytes of versions, the length of what follows, that, the checksum).
+// sealLabel writes a label's CRC-32C at the end of the label. The layout of bluestore_bdev_label_t is 60 bytes of text, two version bytes,
+// the payload length, the payload and the checksum.
 func sealLabel(label []byte) {
 	end := 66 + binary.LittleEndian.Uint32(label[62:])
 	sum := ^crc32.Checksum(label[:end], crc32.MakeTable(crc32.Castagnoli))

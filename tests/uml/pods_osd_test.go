@@ -12,7 +12,8 @@ import (
 	"github.com/holdfast-storage/holdfast/tests/uml"
 )
 
-// podTools are what both boots of the node have in common. The disks of a stack are the guest's, and the others are loop devices, because their files can grow.
+// podTools is the common part of both boots of the node. The stack uses the guest's disks; the other disks are loop devices, because their
+// files can grow.
 const podTools = `
 set -eu
 ip link set lo up
@@ -44,7 +45,7 @@ osd0; osd1; osd2
 losetup /dev/loop0 "$DIR/plain"
 `
 
-// podScript makes the OSDs and lets their disks grow.
+// podScript creates the OSDs and grows their disks.
 const podScript = podTools + `
 agent; serves
 up 0 loop0
@@ -92,8 +93,8 @@ hf osd list
 echo SCRIPT-OK
 `
 
-// TestOSDsOfANodeOfPods runs the agent and the OSDs in containers as on Kubernetes, with a kernel that has device-mapper and md. OSDs are made on a
-// disk, on an encrypted disk and on a stack of mixed disks. They grow with their disks, and come back after a boot.
+// TestOSDsOfANodeOfPods runs the agent and the OSDs in containers as on Kubernetes, with a kernel that has device-mapper and md. OSDs are
+// created on a disk, on an encrypted disk and on a stack of mixed disks. They must grow with their disks and restart after a reboot.
 func TestOSDsOfANodeOfPods(t *testing.T) {
 	long.Only(t)
 	if missing := uml.Missing() + missingForDisks(); missing != "" {
@@ -114,12 +115,13 @@ func TestOSDsOfANodeOfPods(t *testing.T) {
 		sparseFile(t, filepath.Join(n.dir, name), 6<<30)
 	}
 	n.ceph(ctx, nil, "config set osd bluestore_cache_autotune false", "config set osd bluestore_cache_size 33554432",
-		"osd crush rule create-replicated osds default osd", "config set global osd_pool_default_crush_rule 1", // the node has all copies
+		"osd crush rule create-replicated osds default osd", "config set global osd_pool_default_crush_rule 1", // all copies are on this one node
 		"config set global osd_pool_default_size 2", "config set global osd_pool_default_min_size 1", "osd pool create only 8 8 replicated osds")
 	devices := []string{"/dev/loop0", "/dev/loop1", "/dev/ubda", "/dev/ubdb", "/dev/ubdc"}
 	const match = "size=5GiB.."
 	containers := containerTools + "HOME_OF_OSDS='" + n.objects.HostDir + "/" + n.objects.FSID + "'\n" +
-		n.container("agent", "agent", n.agent(match, false, devices...)) + n.container("agent_encrypts", "agent", n.agent(match, true, devices...))
+		n.container("agent", "agent", n.agent(match, false, devices...)) + n.container("agent_encrypts", "agent",
+		n.agent(match, true, devices...))
 	for i, name := range []string{"osd0", "osd1", "osd2"} {
 		containers += n.container(name, name, n.osd(i))
 	}

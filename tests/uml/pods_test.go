@@ -27,7 +27,8 @@ import (
 	"github.com/holdfast-storage/holdfast/tests/uml"
 )
 
-// podNode is a guest that runs a node's containers as the operator describes them to Kubernetes. Monitor, manager and coordinator run on the host.
+// podNode is a guest that runs a node's containers from the pod specs that the operator generates. The monitor, manager and coordinator run
+// on the host.
 type podNode struct {
 	*bench
 	network  *uml.Network
@@ -42,12 +43,14 @@ const (
 	podName  = "n1" // of the node
 )
 
-// newPodNode makes a cluster without OSDs.
+// newPodNode creates a cluster without OSDs.
 func newPodNode(t *testing.T, ctx context.Context) *podNode {
 	t.Helper()
 	b := newBench(t)
 	n := &podNode{
-		bench: b, objects: pods.Cluster{Namespace: "holdfast-system", Name: "ceph", FSID: machine.FreshUUID(), HostDir: filepath.Join(b.dir, "n")},
+		bench: b, objects: pods.Cluster{
+			Namespace: "holdfast-system", Name: "ceph", FSID: machine.FreshUUID(), HostDir: filepath.Join(b.dir, "n"),
+		},
 		monitors: []cephd.Monitor{{ID: "a", Address: podHost, Node: "host"}},
 	}
 	n.programsFor(ctx)
@@ -75,20 +78,23 @@ func newPodNode(t *testing.T, ctx context.Context) *podNode {
 	n.write(filepath.Join(b.dir, "keyring"), keyring)
 	n.write(filepath.Join(b.dir, "client.conf"), []byte("[global]\nmon host = "+podHost+"\nkeyring = "+filepath.Join(b.dir, "keyring")+"\n"))
 	for _, name := range []string{"mon.a", "mgr.a"} {
-		n.daemon(name, "ceph", name, "--address", podHost, "--node", "host", "--dir", filepath.Join(b.dir, name), "--cluster", filepath.Join(b.dir, "cluster.json"), "--keyring", filepath.Join(b.dir, "keyring"))
+		n.daemon(name, "ceph", name, "--address", podHost, "--node", "host", "--dir", filepath.Join(b.dir, name), "--cluster",
+			filepath.Join(b.dir, "cluster.json"), "--keyring", filepath.Join(b.dir, "keyring"))
 	}
 	n.coordinate(cluster, keyring)
 	return n
 }
 
-// keys makes those of a cluster, and the agents' Secret. It returns the keyring of all entities.
+// keys creates a cluster's keys and the agents' Secret. It returns the keyring of all entities.
 func (n *podNode) keys(ctx context.Context) []byte {
 	n.t.Helper()
 	version, err := daemon.Installed(ctx, command.System{})
 	if err != nil {
 		n.t.Fatal(err)
 	}
-	entities := append(daemon.Entities([]daemon.Ref{{Kind: daemon.Mgr, ID: "a"}}), daemon.Entity{Name: daemon.Coordinator, Caps: daemon.CoordinatorCaps()}, daemon.Entity{Name: daemon.Agent, Caps: daemon.AgentCaps()})
+	entities := append(daemon.Entities([]daemon.Ref{{Kind: daemon.Mgr, ID: "a"}}), daemon.Entity{
+		Name: daemon.Coordinator, Caps: daemon.CoordinatorCaps(),
+	}, daemon.Entity{Name: daemon.Agent, Caps: daemon.AgentCaps()})
 	for i := range entities {
 		if entities[i].Key, err = daemon.NewKey(rand.Reader, time.Now(), entities[i].KeyType(version)); err != nil {
 			n.t.Fatal(err)
@@ -99,7 +105,7 @@ func (n *podNode) keys(ctx context.Context) []byte {
 	return daemon.EncodeKeyring(entities...)
 }
 
-// coordinate starts the coordinator, and gives it, the agent and a person their certificates.
+// coordinate starts the coordinator and issues certificates for it, the agent and an administrator.
 func (n *podNode) coordinate(cluster cephd.Cluster, keyring []byte) {
 	n.t.Helper()
 	ca, err := certs.NewCA(cluster.FSID, time.Now())
@@ -107,16 +113,18 @@ func (n *podNode) coordinate(cluster cephd.Cluster, keyring []byte) {
 		n.t.Fatal(err)
 	}
 	addresses := pods.CoordinatorAddresses(n.monitors)
-	for _, who := range []certs.Identity{{Role: certs.Coordinator, Name: "a"}, {Role: certs.Agent, Name: podName}, {Role: certs.Admin, Name: "kubernetes"}} {
-		pair, err := ca.Issue(who, time.Now())
+	for _, identity := range []certs.Identity{
+		{Role: certs.Coordinator, Name: "a"}, {Role: certs.Agent, Name: podName}, {Role: certs.Admin, Name: "kubernetes"},
+	} {
+		pair, err := ca.Issue(identity, time.Now())
 		if err != nil {
 			n.t.Fatal(err)
 		}
 		files := certs.Files(ca.Cert, pair)
 		files[coordinatorapi.EndpointsFile] = coordinatorapi.EncodeEndpoints(addresses)
-		n.files[n.objects.Certificate(who).Name] = files
+		n.files[n.objects.Certificate(identity).Name] = files
 		for name, data := range files {
-			n.write(filepath.Join(n.dir, string(who.Role), name), data)
+			n.write(filepath.Join(n.dir, string(identity.Role), name), data)
 		}
 	}
 	key, err := daemon.ParseKeyring(keyring, daemon.Coordinator)
@@ -125,7 +133,8 @@ func (n *podNode) coordinate(cluster cephd.Cluster, keyring []byte) {
 	}
 	dir := filepath.Join(n.dir, string(certs.Coordinator))
 	n.write(filepath.Join(dir, pods.CephKeyFile), []byte(key.Reveal()))
-	n.daemon("coordinator", "coordinator", "--dir", filepath.Join(dir, "log"), "--certs", dir, "--address", addresses[0], "--members", "a="+addresses[0],
+	n.daemon("coordinator", "coordinator", "--dir", filepath.Join(dir, "log"), "--certs", dir, "--address", addresses[0], "--members",
+		"a="+addresses[0],
 		"--ceph-monitors", strings.Join(cluster.Endpoints(), ","), "--ceph-key-file", filepath.Join(dir, pods.CephKeyFile))
 }
 
@@ -155,7 +164,7 @@ func (n *podNode) write(path string, data []byte) {
 	}
 }
 
-// ceph runs commands of the cluster on the host, a line each, and reads the answer to the last one, if into is not nil.
+// ceph runs Ceph commands on the host, one per line. If into is not nil, it decodes the last response.
 func (n *podNode) ceph(ctx context.Context, into any, commands ...string) {
 	n.t.Helper()
 	cmd := n.network.Command(ctx, "ceph", "--conf", filepath.Join(n.dir, "client.conf"), "--format", "json")
@@ -169,7 +178,7 @@ func (n *podNode) ceph(ctx context.Context, into any, commands ...string) {
 	}
 }
 
-// agent is the agent's pod with the disks of the guest.
+// agent returns the spec of the agent's pod, configured to use the guest's disks.
 func (n *podNode) agent(match string, encrypt bool, devices ...string) corev1.PodSpec {
 	c := n.objects
 	c.Encrypt = encrypt
@@ -178,8 +187,8 @@ func (n *podNode) agent(match string, encrypt bool, devices ...string) corev1.Po
 
 func (n *podNode) osd(id int) corev1.PodSpec { return n.objects.OSD(id, podName).Spec.Template.Spec }
 
-// containerTools run containers in a guest. A container has a root directory with the programs of this machine, a mount namespace and a control group of its own.
-// It also has process IDs of its own, unless its pod wants those of the node.
+// containerTools is a shell script fragment that runs containers in a guest. A container has a root directory with this machine's programs,
+// and its own mount namespace and control group. It also has its own PID namespace, unless its pod uses the node's PID namespace.
 const containerTools = `
 mount -t cgroup2 none /sys/fs/cgroup
 image() {
@@ -210,7 +219,8 @@ stop() { # as kubelet does: the first process is asked to end, and then all othe
 }
 `
 
-// container returns two shell functions: start begins the container of a pod, and in_NAME runs a program in it.
+// container returns two shell functions. The first, named by the `start` argument, starts a pod's container. The second, in_NAME, runs a
+// program in that container.
 func (n *podNode) container(start, name string, spec corev1.PodSpec) string {
 	n.t.Helper()
 	c := spec.Containers[0]

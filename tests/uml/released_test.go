@@ -9,7 +9,7 @@ import (
 	"github.com/holdfast-storage/holdfast/tests/long"
 )
 
-// releasedScript has the released programs make a stack, and pauses them while it grows. Another plan waits for approval.
+// releasedScript creates a stack with the released programs and pauses its growth. Another plan awaits approval.
 const releasedScript = agentTools + `
 agent
 plan new media --disk HF-0001,HF-0002 --mount /mnt/media --reserve 64MiB -o json > "$DIR/new.json"
@@ -31,7 +31,7 @@ sync
 echo SCRIPT-OK
 `
 
-// keptScript has the programs of today find the stack and both plans, end the one that was paused, and grow the stack by another disk.
+// keptScript has the current programs find the stack and both plans, finish the paused plan, and grow the stack by another disk.
 const keptScript = agentTools + `
 agent
 until [ "$(sha256sum < /mnt/media/file)" = "$(cat "$DIR/sum")" ]; do sleep 0.2; done 2> /dev/null # the agent mounts it
@@ -55,14 +55,53 @@ umount /mnt/media
 echo SCRIPT-OK
 `
 
-// TestAStackOfTheReleasedVersionGrows boots a machine with the released programs, and then with those of today.
+// TestAStackOfTheReleasedVersionGrows boots a machine with the released programs, and then with the current ones.
 func TestAStackOfTheReleasedVersionGrows(t *testing.T) {
 	long.Only(t)
+	for _, commit := range []string{released.Commit, released.Second} {
+		t.Run(commit[:7], func(t *testing.T) {
+			b := releasedBench(t, commit)
+			b.script(strings.ReplaceAll(releasedScript, "$DIR/holdfast", "$DIR/released/holdfast"))
+			b.script(keptScript)
+		})
+	}
+}
+
+func releasedBench(t *testing.T, commit string) *bench {
+	t.Helper()
 	b := newBench(t)
 	for range 5 {
 		b.disk(256)
 	}
-	run(t, t.Context(), "cp", "-r", released.Programs(t), filepath.Join(b.dir, "released"))
-	b.script(strings.ReplaceAll(releasedScript, "$DIR/holdfast", "$DIR/released/holdfast"))
-	b.script(keptScript)
+	run(t, t.Context(), "cp", "-r", released.ProgramsOf(t, commit), filepath.Join(b.dir, "released"))
+	return b
+}
+
+// describedScript creates a stack and deletes the machine's record of it, so that only the description on the disks is left.
+const describedScript = agentTools + `
+agent
+plan new media --disk HF-0001,HF-0002 --mount /mnt/media --reserve 64MiB -o json > "$DIR/new.json"
+plan approve "$(id "$DIR/new.json")" --token serial.HF-0001,serial.HF-0002
+finished "$(id "$DIR/new.json")"
+echo kept > /mnt/media/file
+kill $pid; wait $pid
+umount /mnt/media
+rm -r "$DIR/data"
+sync
+echo SCRIPT-OK
+`
+
+const adoptDescribedScript = agentTools + `
+plan adopt | grep 'media .* can be taken over'
+plan adopt media --yes
+grep kept /mnt/media/file
+umount /mnt/media
+echo SCRIPT-OK
+`
+
+func TestAStackIsAdoptedByTheDescriptionOfTheReleasedVersion(t *testing.T) {
+	long.Only(t)
+	b := releasedBench(t, released.Second)
+	b.script(strings.ReplaceAll(describedScript, "$DIR/holdfast", "$DIR/released/holdfast"))
+	b.script(adoptDescribedScript)
 }

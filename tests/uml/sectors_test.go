@@ -6,7 +6,8 @@ import (
 	"github.com/holdfast-storage/holdfast/tests/long"
 )
 
-// scsiTools make SCSI disks with WWN, serial number and a choice of sectors: LUNs of the kernel's own target, whose files lie on the first disk of the guest.
+// scsiTools is a shell script fragment that creates SCSI disks with a WWN, a serial number and a chosen sector size. The disks are LUNs of
+// the kernel's own target, backed by files on the guest's first disk.
 const scsiTools = `
 set -eu
 not() { if "$@"; then return 1; fi; }
@@ -34,7 +35,7 @@ carry() { plan run "$1" --token "$(token "$1")"; }
 boot() { umount "/mnt/$1"; vgchange -qq -an "hf-$1"; mdadm --quiet --stop --scan; }    # what a reboot does to a stack
 `
 
-// sectorsScript has disks with sectors of 512 and of 4096 bytes join each other.
+// sectorsScript combines disks with 512-byte and 4096-byte sectors.
 const sectorsScript = scsiTools + `
 scsi 1 420 OLD-1; scsi 2 420 OLD-2; scsi 3 420 NEW-3 4096
 plan new m --disk OLD-1,OLD-2 --fs xfs --reserve 64MiB --mount /mnt/m --out "$DIR/new" > /dev/null
@@ -44,7 +45,7 @@ umount /mnt/m                                                      # as an earli
 mkfs.xfs -q -f -s size=512 /dev/mapper/hf--m-data
 mount /dev/mapper/hf--m-data /mnt/m
 not plan grow m --step add:NEW-3 --out "$DIR/refused" 2> "$DIR/why"
-grep 'sectors of 4096 bytes.*made for at most 512.*make a new stack' "$DIR/why"
+grep '4096-byte sectors.*sectors of at most 512.*create a new stack' "$DIR/why"
 not test -e "$DIR/refused"
 
 umount /mnt/m
@@ -53,7 +54,7 @@ mount /dev/mapper/hf--m-data /mnt/m
 echo data > /mnt/m/file
 if test -e /sys/block/md127/md/logical_block_size; then            # this kernel keeps the sectors of a mirror that runs
   not plan grow m --step replace:OLD-2=NEW-3 --out "$DIR/mirror" 2> "$DIR/why"
-  grep 'takes only disks with at most 512 into the mirror' "$DIR/why"
+  grep 'can only add disks with sectors of at most 512 bytes to the running mirror' "$DIR/why"
 fi
 plan grow m --step add:NEW-3 --out "$DIR/grow" > /dev/null
 carry "$DIR/grow"

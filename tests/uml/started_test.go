@@ -2,11 +2,12 @@ package uml_test
 
 import "testing"
 
-// startedScript does what udev does at a boot: it starts the half of a mirror that missed the newest writes, since the other half is not there.
+// startedScript acts like udev at boot: it starts a mirror from the only half that is present. That half has missed the newest writes.
 const startedScript = `
 set -eu
 not() { if "$@"; then return 1; fi; }
 plan() { command=$1; shift; "$DIR/holdfast" --data-dir "$DIR/data" plan "$command" $devices "$@"; }
+refused() { not plan activate media 2> "$DIR/error"; cat "$DIR/error"; grep -q 'lack the newest data' "$DIR/error"; }
 down() { umount /mnt/media; vgchange -qq -an hf-media; mdadm --quiet --stop --scan; }
 devices='--device /dev/ubda --device /dev/ubdb'
 plan new media --disk HF-0001,HF-0002 --mount /mnt/media --reserve 64MiB --out "$DIR/new.json" > /dev/null
@@ -24,18 +25,15 @@ for week in 1 2; do
 done
 
 devices='--device /dev/ubdb'                                       # now it is alone, and udev has it
-mdadm --quiet --incremental /dev/ubdb1
-not plan activate media 2> "$DIR/unfinished"
-grep 'lack what was written' "$DIR/unfinished"
+mdadm --quiet --incremental /dev/ubdb1                             # may warn that it ignores an old link in /dev/md
+refused
 mdadm --quiet --assemble --run /dev/md/hf-media-1 /dev/ubdb1
 dmsetup resume stuck; dmsetup remove stuck
 vgchange -qq -ay hf-media
-not plan activate media 2> "$DIR/refused"
-grep 'lack what was written' "$DIR/refused"
+refused
 not mountpoint -q /mnt/media
 not grep active /proc/mdstat                                       # it waits for the disk that ran last
-not plan activate media 2> "$DIR/again"
-grep 'lack what was written' "$DIR/again"
+refused
 
 devices='--device /dev/ubda --device /dev/ubdb'
 plan activate media
@@ -49,4 +47,36 @@ func TestAnOldHalfThatUdevHasStartedIsNotMounted(t *testing.T) {
 		b.disk(256)
 	}
 	b.script(startedScript)
+}
+
+// nodesScript runs a plan under three kinds of interference. The kernel removes md devices in the background, an array loses its device
+// node, and a loop rereads the partition tables while holding the lock that udev uses.
+const nodesScript = `
+set -eu
+plan() { command=$1; shift; "$DIR/holdfast" --data-dir "$DIR/data" plan "$command" --device /dev/ubda --device /dev/ubdb "$@"; }
+plan new media --disk HF-0001,HF-0002 --mount /mnt/media --reserve 64MiB --out "$DIR/new.json" > /dev/null
+( set +e
+  until [ -e /tmp/end ]; do
+    echo md5 > /sys/module/md_mod/parameters/new_array; echo clear > /sys/block/md5/md/array_state
+    if [ -e /dev/ubdb1 ] && [ ! -e /sys/block/md127 ]; then
+      flock --nonblock /dev/ubdb sh -c 'partx --delete /dev/ubdb; sleep 0.3; partx --add /dev/ubdb'; sleep 0.6
+    fi
+  done 2> /dev/null ) &
+plan run "$DIR/new.json" --token serial.HF-0001,serial.HF-0002
+echo data > /mnt/media/file
+for round in 1 2 3 4 5 6; do plan activate media; done
+touch /tmp/end; wait
+
+umount /mnt/media; vgchange -qq -an hf-media
+rm /dev/md127
+plan activate media
+grep data /mnt/media/file
+echo SCRIPT-OK
+`
+
+func TestAPlanRunsWhileDeviceNodesComeAndGo(t *testing.T) {
+	b := newBench(t)
+	b.disk(256)
+	b.disk(256)
+	b.script(nodesScript)
 }

@@ -1,6 +1,5 @@
-// Package uml boots User Mode Linux guests for tests: a kernel with rbd and ceph on a
-// machine whose own kernel has neither. The guest's root is the host's own /,
-// read-only, so a program runs there as it is here. Root is needed.
+// Package uml boots User Mode Linux guests for tests. They provide a kernel with the rbd and ceph modules on a host whose kernel has
+// neither. The guest mounts the host's / read-only as its root, so the host's programs run unchanged. The package requires root.
 package uml
 
 import (
@@ -20,7 +19,7 @@ import (
 	"golang.org/x/sys/unix"
 )
 
-// Missing returns what this machine lacks, as a message with the way to get it; "" if nothing.
+// Missing returns a message that lists the missing prerequisites and how to install them, or "" if none is missing.
 func Missing() string {
 	var packages, rest []string
 	for program, pkg := range map[string]string{
@@ -46,13 +45,13 @@ func Missing() string {
 // Network is a private network namespace with a tap device for a guest.
 type Network struct {
 	Name string // of the namespace
-	Host string // the host's address in it
+	Host string // the host's address in the namespace
 }
 
-// tap is the device's name; the namespace is the network's own.
+// tap is the tap device's name. It can be constant because each network has its own namespace.
 const tap = "tap0"
 
-// NewNetwork makes the namespace. address is the host's, with its prefix ("10.99.0.1/24").
+// NewNetwork creates the namespace. address is the host's address with its prefix length ("10.99.0.1/24").
 func NewNetwork(ctx context.Context, name, address string) (*Network, error) {
 	host, _, _ := strings.Cut(address, "/")
 	n := &Network{Name: name, Host: host}
@@ -94,20 +93,20 @@ type Machine struct {
 	Init    string   // the built tests/uml/guest
 	Memory  int      // MiB
 	Network *Network // nil for none
-	Address string   // the guest's, with its prefix
-	Dir     string   // of the host; writable in the guest at the same path
+	Address string   // the guest's address, with its prefix length
+	Dir     string   // host directory, writable in the guest at the same path
 	Modules []string
 	Disks   []Disk
-	Older   bool // boots the kernel of this machine's Debian, whatever newer one there is
+	Older   bool // boot the host's Debian UML kernel even if a newer one is available
 }
 
-// Disk is a file of the host that the guest has as a disk: the first as /dev/ubda and so on, at most 8.
+// Disk is a host file that the guest sees as a disk, starting with /dev/ubda. A guest can have at most 8.
 type Disk struct {
 	Path   string
 	Serial string // as sysfs shows it
 }
 
-// disks are the kernel's arguments for them.
+// disks returns the kernel arguments for the disks.
 func (m *Machine) disks() []string {
 	var args []string
 	for i, d := range m.Disks {
@@ -126,7 +125,8 @@ func (m *Machine) kernel(ctx context.Context, args []string) *exec.Cmd {
 	return m.Network.Command(ctx, "taskset", append(args, "vec0:transport=tap,ifname="+tap+",depth=128,gro=1")...)
 }
 
-// program is the guest's kernel, and the directory of its modules: what kernel.sh has got, or that of this machine's Debian.
+// program returns the guest's kernel and its module directory. It uses the kernel that kernel.sh fetched, or else the kernel from the
+// host's Debian package.
 func (m *Machine) program() (program, modules string) {
 	if cache, err := os.UserCacheDir(); err == nil && !m.Older {
 		newer := filepath.Join(cache, "holdfast", "uml")
@@ -140,8 +140,8 @@ func (m *Machine) program() (program, modules string) {
 // booted counts guests.
 var booted atomic.Int64
 
-// processor is the one that the next guest has for itself, as taskset takes it. A guest's kernel and its processes are several of this machine's, and each of
-// their system calls changes hands several times: that takes half the time where all of them are on one processor.
+// processor returns the CPU to pin the next guest to, in taskset's format. A guest's kernel and processes are separate host processes, and
+// each guest system call switches between them several times. That takes half the time when they all run on one CPU.
 func processor() string {
 	var allowed unix.CPUSet
 	if err := unix.SchedGetaffinity(0, &allowed); err != nil || allowed.Count() == 0 {
@@ -168,7 +168,7 @@ type Guest struct {
 	ended   chan struct{}
 }
 
-// job is what tests/uml/guest reads.
+// job is the input of tests/uml/guest.
 type job struct {
 	Share, Address     string
 	ModulesDir         string
@@ -176,15 +176,19 @@ type job struct {
 	Output, ExitCode   string
 }
 
-// Boot starts the guest, which runs argv and powers off. Stop or Wait must follow.
+// Boot starts the guest, which runs argv and powers off. The caller must call Stop or Wait.
 func (m *Machine) Boot(ctx context.Context, name string, argv, env []string) (*Guest, error) {
 	ctl, err := os.MkdirTemp(m.Dir, name)
 	if err != nil {
 		return nil, err
 	}
-	g := &Guest{output: filepath.Join(ctl, "out"), code: filepath.Join(ctl, "code"), console: filepath.Join(ctl, "console"), ended: make(chan struct{})}
+	g := &Guest{
+		output: filepath.Join(ctl, "out"), code: filepath.Join(ctl, "code"), console: filepath.Join(ctl, "console"), ended: make(chan struct{}),
+	}
 	_, modules := m.program()
-	data, err := json.Marshal(job{Share: m.Dir, Address: m.Address, ModulesDir: modules, Modules: m.Modules, Argv: argv, Env: env, Output: g.output, ExitCode: g.code})
+	data, err := json.Marshal(job{
+		Share: m.Dir, Address: m.Address, ModulesDir: modules, Modules: m.Modules, Argv: argv, Env: env, Output: g.output, ExitCode: g.code,
+	})
 	if err != nil {
 		return nil, err
 	}
@@ -199,38 +203,37 @@ func (m *Machine) Boot(ctx context.Context, name string, argv, env []string) (*G
 	cmd := m.kernel(context.WithoutCancel(ctx), append(m.disks(),
 		"mem="+strconv.Itoa(m.Memory)+"M", "umid="+filepath.Base(ctl), "root=/dev/root", "rootfstype=hostfs", "rootflags=/", "ro",
 		"init="+m.Init, "guest="+filepath.Join(ctl, "job.json"), "con=null", "con0=null,fd:1", "ssl=null", "quiet", "panic=1",
-		"seccomp=auto")) // kernels before 6.16 do not know it, and need ptrace
+		"seccomp=auto")) // kernels before 6.16 lack this option and use ptrace
 	cmd.Stdout, cmd.Stderr = console, console
-	cmd.Env = append(os.Environ(), "TMPDIR=/dev/shm", "HOME="+ctl) // its memory file; its control socket
+	cmd.Env = append(os.Environ(), "TMPDIR=/dev/shm", "HOME="+ctl) // for its memory file and control socket
 	cmd.SysProcAttr = &syscall.SysProcAttr{Setsid: true}
 	if err := cmd.Start(); err != nil {
 		return nil, fmt.Errorf("start linux.uml: %w", err)
 	}
-	// The kernel and its processes take turns at every system call: behind others that are as important, they would wait each time. Without
-	// autogroups (sched(7)) they do.
+	// Raise the guest's priority, which requires autogroups (sched(7)). The guest's kernel and processes switch at every system call, and
+	// would otherwise wait behind other processes of equal priority at each switch.
 	_ = os.WriteFile(fmt.Sprintf("/proc/%d/autogroup", cmd.Process.Pid), []byte("-10"), 0)
 	g.group = cmd.Process.Pid
-	go func() { // ends with the guest; Stop and Wait wait for it
+	go func() { // exits with the guest; Stop and Wait wait for it
 		defer close(g.ended)
-		_ = cmd.Wait() // the exit code is the kernel's; the program's own is in a file
+		_ = cmd.Wait() // the kernel's exit code; the program's exit code is in a file
 	}()
 	return g, nil
 }
 
-// Stop is a crash: the guest ends at once, nothing is written back.
+// Stop simulates a crash: it kills the guest immediately, without writeback.
 func (g *Guest) Stop() {
 	g.killGroup()
 	<-g.ended
 }
 
-// killGroup ends every process of the guest. The main one may have moved to a group of
-// its own, which has its pid.
+// killGroup kills every process of the guest. The main process may have moved to its own process group, whose ID is its PID.
 func (g *Guest) killGroup() {
 	_ = syscall.Kill(-g.group, syscall.SIGKILL)
 	_ = syscall.Kill(g.group, syscall.SIGKILL)
 }
 
-// Wait waits for the guest's end and returns what its program printed and its exit code.
+// Wait waits for the guest to exit and returns its program's output and exit code.
 func (g *Guest) Wait(ctx context.Context) (output string, code int, err error) {
 	select {
 	case <-g.ended:
@@ -238,7 +241,7 @@ func (g *Guest) Wait(ctx context.Context) (output string, code int, err error) {
 		g.Stop()
 		return g.Output(), -1, fmt.Errorf("guest did not end: %w; console: %s", ctx.Err(), g.Console())
 	}
-	g.killGroup() // what the kernel left of its processes
+	g.killGroup() // processes that the kernel left behind
 	data, err := os.ReadFile(g.code)
 	if err != nil {
 		return g.Output(), -1, fmt.Errorf("guest ended without an exit code; console: %s", g.Console())
@@ -247,7 +250,7 @@ func (g *Guest) Wait(ctx context.Context) (output string, code int, err error) {
 	return g.Output(), code, err
 }
 
-// Ended is closed when the guest has ended.
+// Ended returns a channel that is closed when the guest has exited.
 func (g *Guest) Ended() <-chan struct{} { return g.ended }
 
 // Output returns what the program has printed so far.

@@ -36,7 +36,8 @@ func TestNodeThroughTheKernelsClients(t *testing.T) {
 	}
 	suite := l.buildSuite("suite", "./tests/uml/suite")
 
-	cases := "/(ext4|raw_block|grows|encrypted_volume|CephFS|shown|discarded|fenced|cut_the_node_off)" // where the kernel's clients differ from those on this host
+	// Select the cases in which the kernel clients behave differently from this host's clients.
+	cases := "/(ext4|raw_block|grows|encrypted_volume|CephFS|shown|discarded|fenced|cut_the_node_off)"
 	if long.Wanted() {
 		cases = ""
 	}
@@ -71,10 +72,10 @@ func TestNodeThroughTheKernelsClients(t *testing.T) {
 	})
 }
 
-// TestNodesWhoseKernelKnowsOlderKeysOnly has a kernel from before Linux 7.0, and client libraries of Ceph 16, use a new cluster of Ceph 20: its own
-// keys are of a type that neither knows.
+// TestNodesWhoseKernelKnowsOlderKeysOnly accesses a new Ceph 20 cluster from a node with a kernel older than Linux 7.0 and Ceph 16 client
+// libraries. Neither the kernel nor the libraries support the cluster's key type.
 func TestNodesWhoseKernelKnowsOlderKeysOnly(t *testing.T) {
-	long.Only(t) // as all clients of one release on a cluster of another
+	long.Only(t) // like all tests of one release's clients on another release's cluster
 	if missing := uml.Missing(); missing != "" {
 		realceph.Missing(t, "needs "+missing)
 	}
@@ -82,7 +83,7 @@ func TestNodesWhoseKernelKnowsOlderKeysOnly(t *testing.T) {
 	defer cancel()
 	tentacle := release.With(t, 20)
 	l := newLab(t, ctx, tentacle)
-	// What a person does for a client that is older than the cluster; the nodes' user needs nothing.
+	// These are the steps that an administrator takes for a client that is older than the cluster. The nodes' Ceph user needs no change.
 	conf, provisioner := filepath.Join(l.ceph(), "ceph.conf"), "client.hf-csi-provisioner"
 	for _, argv := range [][]string{
 		{"auth", "rotate", provisioner, "--key-type", "aes"},
@@ -97,7 +98,8 @@ func TestNodesWhoseKernelKnowsOlderKeysOnly(t *testing.T) {
 		Init: l.build("guest", "./tests/uml/guest", true), Memory: 1024, Network: l.network, Address: "10.99.0.2/24", Dir: l.dir,
 		Modules: []string{"loop", "ext4", "xfs"}, Older: true,
 	}
-	g, err := machine.Boot(ctx, "older", l.argv(l.buildSuite("suite", "./tests/uml/suite"), "^(TestTheKernelsClientsAreChosen|TestNodeSuite)$/(ext4|grows|CephFS)"), l.env())
+	g, err := machine.Boot(ctx, "older",
+		l.argv(l.buildSuite("suite", "./tests/uml/suite"), "^(TestTheKernelsClientsAreChosen|TestNodeSuite)$/(ext4|grows|CephFS)"), l.env())
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -110,10 +112,10 @@ type lab struct {
 	dir     string
 	root    string // of the repository
 	network *uml.Network
-	machine release.Machine // that runs the cluster
+	machine release.Machine // the machine that runs the cluster
 }
 
-// command runs a program beside the cluster: in its network, with its release of Ceph.
+// command runs a program in the cluster's network, with its Ceph release.
 func (l *lab) command(ctx context.Context, argv ...string) *exec.Cmd {
 	argv = l.machine.Argv(argv...)
 	return l.network.Command(ctx, argv[0], argv[1:]...)
@@ -191,7 +193,7 @@ func (l *lab) compile(static bool, argv ...string) {
 	}
 }
 
-// handOver writes what the guest must know of the cluster.
+// handOver writes the cluster details that the guest needs.
 func (l *lab) handOver() {
 	l.t.Helper()
 	conf, err := os.ReadFile(filepath.Join(l.ceph(), "ceph.conf"))
@@ -224,7 +226,7 @@ func (l *lab) handOver() {
 	}
 }
 
-// limit is for the tests of one guest. Who waits for it waits longer, and so sees what hangs.
+// limit is the timeout for one guest's tests. Callers wait longer, so that they see which test hangs.
 const limit = 12 * time.Minute
 
 func (l *lab) argv(suite, run string) []string {
@@ -235,7 +237,7 @@ func (l *lab) env() []string {
 	return []string{handover.Variable + "=" + filepath.Join(l.dir, "cluster.json"), handover.Keep + "=" + l.dir}
 }
 
-// passes waits for the guest and shows what its tests say.
+// passes waits for the guest, logs its test results and fails the test unless all passed.
 func (l *lab) passes(t *testing.T, ctx context.Context, g *uml.Guest) {
 	t.Helper()
 	output, code, err := g.Wait(ctx)

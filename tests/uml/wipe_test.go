@@ -2,7 +2,8 @@ package uml_test
 
 import "testing"
 
-// wipeScript has a disk as a Synology leaves it: a partition for its system, one for swap, and one with an array, on which lies a volume group with photos.
+// wipeScript uses a disk with the layout that a Synology NAS leaves behind: a system partition, a swap partition, and an array partition
+// that holds a volume group with photos.
 const wipeScript = scsiTools + `
 scsi 1 128 DISK-1
 disk=$(readlink -f /sys/block/sd*)
@@ -33,7 +34,7 @@ vgchange -qq -an vg1; mdadm --quiet --stop --scan
 grep '3 (102.4 MB): md "DiskStation:2", lvm2 "vg1", volume "syno_vg_reserved_area", volume "volume_1", ext4 "photos" with [23].* MB of data' "$DIR/said"
 grep '1 (10.5 MB): .*ext4 "1.42.6-25556"' "$DIR/said"
 grep "2 (4.2 MB): swap" "$DIR/said"
-grep "to destroy that:.*--token 'wipe DISK-1'" "$DIR/said"
+grep "to destroy this data:.*--token 'wipe DISK-1'" "$DIR/said"
 echo SCRIPT-OK
 `
 

@@ -1,5 +1,5 @@
-// Command vault is HashiCorp Vault for a test: its core and its API as they are, with the transit engine and logins by JWT,
-// in memory. It prints its address and its certificate in JSON, and ends with its standard input.
+// Command vault is an in-memory HashiCorp Vault for tests, with the unmodified core and API, the transit engine and JWT login. It prints
+// its address and certificate as JSON, and exits when its standard input is closed.
 package main
 
 import (

@@ -20,8 +20,8 @@ import (
 	"github.com/holdfast-storage/holdfast/pkg/rpc/volumeapi"
 )
 
-// legacy is a volume as ceph-csi v3 leaves it: what it writes to its journal, and in which order, is read from
-// its sources (internal/journal/voljournal.go, internal/rbd/rbd_journal.go, internal/cephfs/store/fsjournal.go).
+// legacy is a volume as ceph-csi v3 leaves it. The journal's content and write order follow ceph-csi's sources
+// (internal/journal/voljournal.go, internal/rbd/rbd_journal.go, internal/cephfs/store/fsjournal.go).
 type legacy struct {
 	bed             *bed
 	driver          string
@@ -128,13 +128,13 @@ func (v *legacy) reserve(t *testing.T, more map[string]string) {
 	})
 }
 
-// size is how large volumes are at first, in bytes: xfs wants 300 MiB.
+// size is the initial size of the volumes, in bytes. XFS needs at least 300 MiB.
 const size = 320 << 20
 
-// content is what the volume holds before Holdfast knows of it.
+// content is the volume's data from before its adoption.
 const content = "written before Holdfast came"
 
-// fill makes the image or subvolume with a file in it.
+// fill creates the image or subvolume with a file in it.
 func (v *legacy) fill(t *testing.T) {
 	t.Helper()
 	if v.driver == "cephfs" {
@@ -159,7 +159,7 @@ func (v *legacy) fill(t *testing.T) {
 	v.rados(t, "setomapval", "csi.volume."+v.uuid, "csi.imageid", info.ID)
 }
 
-// fillSubvolume has Ceph copy the files of another volume.
+// fillSubvolume fills the subvolume by making Ceph copy the files of another volume.
 func (v *legacy) fillSubvolume(t *testing.T) {
 	t.Helper()
 	from := v.bed.volume(t, "--type", "cephfs", "--size", "320MiB")
@@ -185,7 +185,7 @@ func (v *legacy) fillSubvolume(t *testing.T) {
 	})
 }
 
-// left is what is still there of it.
+// left describes the volume's remains in the cluster.
 func (v *legacy) left(t *testing.T) string {
 	t.Helper()
 	var found []string
@@ -229,7 +229,7 @@ func (v *legacy) kept(t *testing.T, at string) {
 	}
 }
 
-// available is how many bytes df shows as free.
+// available returns the free bytes that df shows.
 func available(t *testing.T, at string) uint64 {
 	t.Helper()
 	var fs unix.Statfs_t
@@ -286,10 +286,10 @@ func TestAVolumeOfCephCSIIsAdopted(t *testing.T) {
 	}
 }
 
-// snapshot takes one as ceph-csi does, and returns its handle.
+// snapshot takes a snapshot as ceph-csi does, and returns its handle.
 func (v *legacy) snapshot(t *testing.T) string {
 	t.Helper()
-	first := "5" // of a UUID like the volume's and not the same
+	first := "5" // the snapshot's UUID differs from the volume's only in this digit
 	if strings.HasPrefix(v.uuid, first) {
 		first = "6"
 	}
@@ -329,7 +329,7 @@ func TestASnapshotOfCephCSIOutlivesItsVolumeAndIsRestored(t *testing.T) {
 			v.kept(t, at)
 			b.run(t, "umount", restored.ID)
 			b.run(t, "delete", restored.ID, "--yes")
-			v.uuid, v.image = v.uuid[1:], v.image[1:] // that of the snapshot, too
+			v.uuid, v.image = v.uuid[1:], v.image[1:] // drop the first character, so that they also match the snapshot
 			if driver == "cephfs" {
 				v.image = v.uuid
 			}
@@ -365,7 +365,8 @@ func TestAVolumeThatCephCSIClonedIsDeletedWithoutHarmToTheClone(t *testing.T) {
 	clone.reserve(t, nil)
 	step := func(from, to, snapshot string) { // ceph-csi: createRBDClone
 		b.Tool(t, "rbd", "snap", "create", "--no-progress", "rbd/"+from+"@"+snapshot)
-		b.Tool(t, "rbd", "clone", "--rbd-default-clone-format", "2", "--image-feature", "layering,deep-flatten", "rbd/"+from+"@"+snapshot, "rbd/"+to)
+		b.Tool(t, "rbd", "clone", "--rbd-default-clone-format", "2", "--image-feature", "layering,deep-flatten",
+			"rbd/"+from+"@"+snapshot, "rbd/"+to)
 		b.Tool(t, "rbd", "snap", "rm", "--no-progress", "rbd/"+from+"@"+snapshot)
 	}
 	temporary := clone.image + "-temp"
@@ -398,7 +399,7 @@ func TestAVolumeThatCephCSIClonedIsDeletedWithoutHarmToTheClone(t *testing.T) {
 	}
 }
 
-// images lists those of the pool, and those in its trash.
+// images lists the images in the pool and in its trash.
 func images(t *testing.T, b *bed) []string {
 	t.Helper()
 	return strings.Fields(b.Tool(t, "rbd", "ls", "rbd") + b.Tool(t, "rbd", "trash", "ls", "--all", "rbd"))

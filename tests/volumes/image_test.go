@@ -13,7 +13,7 @@ import (
 	"github.com/holdfast-storage/holdfast/pkg/csiclient"
 )
 
-// vmdk makes an image of 64 MiB by QEMU, and returns what is in it.
+// vmdk creates a 64 MiB image with QEMU and returns its content.
 func vmdk(t *testing.T, path string) []byte {
 	t.Helper()
 	data := make([]byte, 64<<20)
@@ -24,7 +24,8 @@ func vmdk(t *testing.T, path string) []byte {
 	copy(data[len(data)-100:], "the end")
 	raw := path + ".raw"
 	write(t, raw, data)
-	if out, err := exec.Command("qemu-img", "convert", "-f", "raw", "-O", "vmdk", "-o", "subformat=streamOptimized", raw, path).CombinedOutput(); err != nil {
+	if out, err := exec.Command("qemu-img", "convert", "-f", "raw", "-O", "vmdk", "-o", "subformat=streamOptimized", raw, path).
+		CombinedOutput(); err != nil {
 		t.Fatalf("qemu-img: %v\n%s", err, out)
 	}
 	return data
@@ -51,10 +52,11 @@ func TestAVolumeIsFilledFromAnImage(t *testing.T) {
 			Used int64 `json:"used_size"`
 		} `json:"images"`
 	}
-	if err := json.Unmarshal([]byte(b.Tool(t, "rbd", "du", "--format", "json", "rbd/"+imageOf(t, b, v))), &used); err != nil || len(used.Images) != 1 || used.Images[0].Used > 24<<20 {
+	if err := json.Unmarshal([]byte(b.Tool(t, "rbd", "du", "--format", "json", "rbd/"+imageOf(t, b, v))), &used); err != nil ||
+		len(used.Images) != 1 || used.Images[0].Used > 24<<20 {
 		t.Errorf("not thin: %+v, %v", used, err)
 	}
-	b.refused(t, []string{"not written over"}, "create", "imported", "--from-image", path)
+	b.refused(t, []string{"not overwritten"}, "create", "imported", "--from-image", path)
 }
 
 // imageOf is the name of the image of a volume.

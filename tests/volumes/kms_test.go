@@ -17,7 +17,7 @@ import (
 	"github.com/holdfast-storage/holdfast/tests/services"
 )
 
-// withKMS is the cluster behind CSI services of the test's own, which have these KMS.
+// withKMS returns the cluster with the test's own CSI services, configured with these KMS entries.
 func withKMS(t *testing.T, config map[string]any) *bed {
 	t.Helper()
 	b := newBed(t)
@@ -43,8 +43,8 @@ func withKMS(t *testing.T, config map[string]any) *bed {
 	return b
 }
 
-// TestKeysAreWrappedOutsideOfTheCluster has a passphrase in a file, and a real Vault to which services log in
-// by a token of a file or by that of their service account.
+// TestKeysAreWrappedOutsideOfTheCluster uses a passphrase in a file, and a real Vault. The services log in to Vault either with a token
+// from a file or with their service account's token.
 func TestKeysAreWrappedOutsideOfTheCluster(t *testing.T) {
 	v := startVault(t)
 	passphrase := filepath.Join(t.TempDir(), "passphrase")
@@ -53,32 +53,35 @@ func TestKeysAreWrappedOutsideOfTheCluster(t *testing.T) {
 	b := withKMS(t, config)
 	for _, id := range slices.Sorted(maps.Keys(config)) {
 		t.Run(id, func(t *testing.T) {
-			made := b.volume(t, "--size", "320MiB", "--parameter", "encrypted=true", "--parameter", "encryptionKMSID="+id)
-			write(t, filepath.Join(b.mount(t, made), "kept"), []byte(id))
-			b.run(t, "umount", made.ID)
+			created := b.volume(t, "--size", "320MiB", "--parameter", "encrypted=true", "--parameter", "encryptionKMSID="+id)
+			write(t, filepath.Join(b.mount(t, created), "kept"), []byte(id))
+			b.run(t, "umount", created.ID)
 			if id == "file" {
 				write(t, passphrase+".old", []byte("ключ 🔑"))
 				write(t, passphrase, []byte("another"))
 			} else {
 				v.do(t, "transit/keys/holdfast/rotate", nil)
 			}
-			b.run(t, "rewrap", made.ID)
+			b.run(t, "rewrap", created.ID)
 			if id == "file" {
 				write(t, passphrase+".old", []byte("none"))
 			}
-			if data, err := os.ReadFile(filepath.Join(b.mount(t, made), "kept")); string(data) != id {
+			if data, err := os.ReadFile(filepath.Join(b.mount(t, created), "kept")); string(data) != id {
 				t.Errorf("read %q, %v", data, err)
 			}
-			b.run(t, "umount", made.ID)
+			b.run(t, "umount", created.ID)
 		})
 	}
-	b.refused(t, []string{"there is no KMS", "account, file, token, secret"}, "create", "none", "--size", "64MiB", "--parameter", "encrypted=true", "--parameter", "encryptionKMSID=vault")
+	b.refused(t, []string{"does not exist", "account, file, token, secret"}, "create", "none", "--size", "64MiB", "--parameter",
+		"encrypted=true", "--parameter", "encryptionKMSID=vault")
 }
 
-// TestWhatVaultRefusesIsExplained asks Vault with tokens that ended, with keys that it does not open any more, and sealed.
+// TestWhatVaultRefusesIsExplained covers tokens that are no longer valid, keys that Vault can no longer unwrap, and a sealed Vault.
 func TestWhatVaultRefusesIsExplained(t *testing.T) {
 	v := startVault(t)
-	data, err := json.Marshal(map[string]any{"vault": v.byAccount, "lost": with(v.byAccount, "key", "lost"), "stranger": with(v.byAccount, "role", "none")})
+	data, err := json.Marshal(map[string]any{
+		"vault": v.byAccount, "lost": with(v.byAccount, "key", "lost"), "stranger": with(v.byAccount, "role", "none"),
+	})
 	must(t, err)
 	config, err := kms.Parse(data)
 	must(t, err)
@@ -87,11 +90,11 @@ func TestWhatVaultRefusesIsExplained(t *testing.T) {
 	if err != nil || !strings.HasPrefix(wrapped.Key, "vault:v1:") {
 		t.Fatalf("%q, %v", wrapped.Key, err)
 	}
-	opens := func(what string, want error, says string) {
+	opens := func(what string, want error, message string) {
 		t.Helper()
 		key, err := keys.Unwrap(t.Context(), wrapped)
-		if !errors.Is(err, want) || !strings.Contains(fmt.Sprint(err), says) || err == nil && key.Reveal() != "a volume's key" {
-			t.Errorf("%s: %v, want %v and %q", what, err, want, says)
+		if !errors.Is(err, want) || !strings.Contains(fmt.Sprint(err), message) || err == nil && key.Reveal() != "a volume's key" {
+			t.Errorf("%s: %v, want %v and %q", what, err, want, message)
 		}
 	}
 	opens("as it is", nil, "")
@@ -102,19 +105,21 @@ func TestWhatVaultRefusesIsExplained(t *testing.T) {
 	opens("wrapped by a version that is not to be used", fault.Denied, "min_decryption_version")
 	v.do(t, "transit/keys/holdfast/config", map[string]any{"min_decryption_version": 1})
 	opens("with the version given back", nil, "")
-	if _, err := keys.Wrap(t.Context(), "lost", storage.NewSecret("k")); !errors.Is(err, fault.Precondition) || !strings.Contains(err.Error(), "transit/encrypt/lost") {
+	if _, err := keys.Wrap(t.Context(), "lost", storage.NewSecret("k")); !errors.Is(err, fault.Precondition) ||
+		!strings.Contains(err.Error(), "transit/encrypt/lost") {
 		t.Errorf("a key that the policy does not name: %v", err)
 	}
-	if _, err := keys.Unwrap(t.Context(), kms.Wrapped{KMS: "stranger", Key: wrapped.Key}); !errors.Is(err, fault.Precondition) || errors.Is(err, fault.Denied) {
-		t.Errorf("a role that there is not: %v", err) // whose volumes' keys are not lost
+	if _, err := keys.Unwrap(t.Context(), kms.Wrapped{KMS: "stranger", Key: wrapped.Key}); !errors.Is(err, fault.Precondition) ||
+		errors.Is(err, fault.Denied) {
+		t.Errorf("a role that there is not: %v", err) // the volumes' keys are not lost in this case
 	}
 	v.do(t, "sys/seal", nil)
 	opens("sealed", fault.Unavailable, "sealed")
 	v.stop()
-	opens("not there", fault.Unavailable, "ask Vault")
+	opens("not there", fault.Unavailable, "request to Vault")
 }
 
-// with returns the entry with another value.
+// with returns a copy of the entry with one field changed.
 func with(entry map[string]string, field, value string) map[string]string {
 	entry = maps.Clone(entry)
 	entry[field] = value

@@ -9,20 +9,24 @@ import (
 	"github.com/holdfast-storage/holdfast/tests/manual"
 )
 
-// TestTheFirstStepsOfTheManual types what README.md and docs/volumes.md tell a new user to type. Only the cluster and the place of the mounts are the test's.
+// TestTheFirstStepsOfTheManual runs the commands that README.md and docs/volumes.md give a new user. Only the cluster and the mount
+// directory are substituted.
 func TestTheFirstStepsOfTheManual(t *testing.T) {
 	b := newBed(t)
 	mounts := t.TempDir()
 	follow := func(t *testing.T, page, section, first string) {
 		t.Helper()
 		script := strings.ReplaceAll(manual.Script(t, page, section, first), "/mnt/", mounts+"/")
-		shell := exec.CommandContext(t.Context(), "bash", "-euxo", "pipefail", "-c", fmt.Sprintf("holdfast() { '%s' --data-dir '%s' \"$@\"; }\n%s", b.program, b.Dir, script))
+		shell := exec.CommandContext(t.Context(), "bash", "-euxo", "pipefail", "-c",
+			fmt.Sprintf("holdfast() { '%s' --data-dir '%s' \"$@\"; }\n%s", b.program, b.Dir, script))
 		if out, err := shell.CombinedOutput(); err != nil {
 			t.Fatalf("%s, section %q: %v\n%s", page, section, err, out)
 		}
 	}
-	clean := func() { // what is left if a command fails
-		for _, args := range []string{"umount data-old", "delete data-old --yes", "snapshot delete before-upgrade --yes", "umount data", "delete data --yes"} {
+	clean := func() { // removes the leftovers of a failed command
+		for _, args := range []string{
+			"umount data-old", "delete data-old --yes", "snapshot delete before-upgrade --yes", "umount data", "delete data --yes",
+		} {
 			_, _, _ = b.try(strings.Fields(args)...)
 		}
 	}

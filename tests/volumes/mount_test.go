@@ -9,7 +9,7 @@ import (
 	"golang.org/x/sys/unix"
 )
 
-// A mount takes nothing away that somebody else put there, and neither does its end.
+// Neither mounting nor unmounting hides or removes anything that another program put at the mount point.
 func TestMountsHideAndRemoveNothing(t *testing.T) {
 	b := newBed(t)
 	v := b.volume(t, "--size", "64MiB")
@@ -44,7 +44,7 @@ func TestMountsHideAndRemoveNothing(t *testing.T) {
 	}
 }
 
-// What a program wrote, and what it fsynced, is in a copy, whichever way that is mounted.
+// A clone contains recently written data, whether or not the data was fsynced, and whether the clone is mounted read-only or writable.
 func TestACopyHasWhatWasJustWritten(t *testing.T) {
 	for _, fs := range []string{"xfs", "ext4"} {
 		t.Run(fs, func(t *testing.T) {

@@ -7,7 +7,8 @@ import (
 	"testing"
 )
 
-// TestAVolumeIsMountedFromWhereItIsNow has Ceph give a subvolume another directory: one that is made again beside its own snapshots gets one.
+// TestAVolumeIsMountedFromWhereItIsNow makes Ceph give a subvolume a new directory, by recreating the subvolume while its snapshots are
+// retained.
 func TestAVolumeIsMountedFromWhereItIsNow(t *testing.T) {
 	b := newBed(t)
 	v := b.volume(t, "--type", "cephfs", "--size", "64MiB")

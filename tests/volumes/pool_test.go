@@ -8,13 +8,14 @@ import (
 	"github.com/holdfast-storage/holdfast/pkg/csiclient"
 )
 
-// The services are connected since before the pool was there, and then have no right to it.
+// The services connected before the pool existed, so their connections have no caps for it.
 func TestAPoolOfHoldfastsOwnCommandHoldsVolumes(t *testing.T) {
 	b := newBed(t)
 	kept := b.volume(t, "--size", "16MiB") // the controller has a connection
 	const pool = "made-for-volumes"
 	t.Cleanup(func() { b.dropPool(t, pool) })
-	if out, err := exec.Command(b.program, "--data-dir", b.Dir, "pool", "create", pool, "--bytes", "1GB", "--yes").CombinedOutput(); err != nil {
+	if out, err := exec.Command(b.program, "--data-dir", b.Dir, "pool", "create", pool, "--bytes", "1GB", "--yes").
+		CombinedOutput(); err != nil {
 		t.Fatalf("make a pool: %v\n%s", err, out)
 	}
 	v := b.volume(t, "--size", "16MiB", "--parameter", "pool="+pool)
@@ -26,7 +27,7 @@ func TestAPoolOfHoldfastsOwnCommandHoldsVolumes(t *testing.T) {
 	}
 }
 
-// A pool that a person made for something else is not Holdfast's to open to volumes.
+// Holdfast must not grant volumes access to a pool that an administrator created for another purpose.
 func TestAVolumeThatItsPoolRefusesLeavesNothing(t *testing.T) {
 	b := newBed(t)
 	const pool = "of-others"
@@ -43,5 +44,5 @@ func (b *bed) dropPool(t *testing.T, pool string) {
 	b.Tool(t, "ceph", "config", "set", "mon", "mon_allow_pool_delete", "true")
 	b.Tool(t, "ceph", "osd", "pool", "delete", pool, pool, "--yes-i-really-really-mean-it")
 	b.Tool(t, "ceph", "config", "rm", "mon", "mon_allow_pool_delete")
-	_, _ = b.TryTool("ceph", "osd", "crush", "rule", "rm", pool) // only a pool of Holdfast's has one
+	_, _ = b.TryTool("ceph", "osd", "crush", "rule", "rm", pool) // only a pool that Holdfast created has such a rule
 }

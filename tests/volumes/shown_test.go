@@ -16,8 +16,8 @@ import (
 	"google.golang.org/grpc/credentials/insecure"
 )
 
-// A volume that shows a snapshot (backingSnapshot) is read on a node after the snapshot's source was deleted, and
-// what was in it is purged: whether it was mounted before that, or made afterwards.
+// A snapshot-backed volume (backingSnapshot) stays readable on a node after the snapshot's source is deleted and purged. This applies both
+// to a volume that was mounted before the deletion and to a volume that is created afterwards.
 func TestAShownSnapshotIsReadWhenItsSourceIsDeleted(t *testing.T) {
 	b := newBed(t)
 	s := newSession(t, b)
@@ -31,19 +31,24 @@ func TestAShownSnapshotIsReadWhenItsSourceIsDeleted(t *testing.T) {
 	for _, name := range files {
 		write(t, filepath.Join(at, name), []byte(text))
 	}
-	snapshot, err := s.controller.CreateSnapshot(t.Context(), &csi.CreateSnapshotRequest{Name: s.name + "s", SourceVolumeId: source.GetVolumeId(), Secrets: s.provisioner})
+	snapshot, err := s.controller.CreateSnapshot(t.Context(), &csi.CreateSnapshotRequest{
+		Name: s.name + "s", SourceVolumeId: source.GetVolumeId(), Secrets: s.provisioner,
+	})
 	if err != nil {
 		t.Fatal(err)
 	}
 	id := snapshot.GetSnapshot().GetSnapshotId()
 	t.Cleanup(func() {
-		if _, err := s.controller.DeleteSnapshot(context.Background(), &csi.DeleteSnapshotRequest{SnapshotId: id, Secrets: s.provisioner}); err != nil {
+		if _, err := s.controller.DeleteSnapshot(context.Background(),
+			&csi.DeleteSnapshotRequest{SnapshotId: id, Secrets: s.provisioner}); err != nil {
 			t.Error(err)
 		}
 	})
 	s.unmount(t, source)
 	shown := map[string]string{"backingSnapshot": "true"}
-	content := &csi.VolumeContentSource{Type: &csi.VolumeContentSource_Snapshot{Snapshot: &csi.VolumeContentSource_SnapshotSource{SnapshotId: id}}}
+	content := &csi.VolumeContentSource{
+		Type: &csi.VolumeContentSource_Snapshot{Snapshot: &csi.VolumeContentSource_SnapshotSource{SnapshotId: id}},
+	}
 	before := s.mount(t, s.create(t, "before", shown, content), csi.VolumeCapability_AccessMode_MULTI_NODE_READER_ONLY)
 	s.delete(t, source)
 	s.purged(t)
@@ -60,10 +65,10 @@ func TestAShownSnapshotIsReadWhenItsSourceIsDeleted(t *testing.T) {
 	}
 }
 
-// session speaks to the CSI services of the cluster for CephFS.
+// session is a client of the cluster's CephFS CSI services.
 type session struct {
 	*bed
-	name              string // of all that it makes
+	name              string // part of the name of everything that the session creates
 	controller        csi.ControllerClient
 	node              csi.NodeClient
 	provisioner, user map[string]string
@@ -90,7 +95,7 @@ func capability(mode csi.VolumeCapability_AccessMode_Mode) *csi.VolumeCapability
 	}
 }
 
-// create makes a volume that goes with the test; a shown one is read only.
+// create creates a volume that is deleted when the test ends. A snapshot-backed volume is read-only.
 func (s *session) create(t *testing.T, name string, more map[string]string, content *csi.VolumeContentSource) *csi.Volume {
 	t.Helper()
 	mode := csi.VolumeCapability_AccessMode_SINGLE_NODE_WRITER
@@ -114,7 +119,9 @@ func (s *session) delete(t *testing.T, v *csi.Volume) {
 	t.Helper()
 	ctx, cancel := context.WithTimeout(context.WithoutCancel(t.Context()), time.Minute)
 	defer cancel()
-	_, err := s.controller.ControllerUnpublishVolume(ctx, &csi.ControllerUnpublishVolumeRequest{VolumeId: v.GetVolumeId(), Secrets: s.provisioner})
+	_, err := s.controller.ControllerUnpublishVolume(ctx, &csi.ControllerUnpublishVolumeRequest{
+		VolumeId: v.GetVolumeId(), Secrets: s.provisioner,
+	})
 	if err == nil {
 		_, err = s.controller.DeleteVolume(ctx, &csi.DeleteVolumeRequest{VolumeId: v.GetVolumeId(), Secrets: s.provisioner})
 	}
@@ -137,8 +144,9 @@ func (s *session) mount(t *testing.T, v *csi.Volume, mode csi.VolumeCapability_A
 		t.Fatal(err)
 	}
 	published, err := s.controller.ControllerPublishVolume(t.Context(), &csi.ControllerPublishVolumeRequest{
-		VolumeId: v.GetVolumeId(), NodeId: info.GetNodeId(), VolumeCapability: capability(mode), Secrets: s.provisioner, VolumeContext: v.GetVolumeContext(),
-		Readonly: v.GetContentSource() != nil,
+		VolumeId: v.GetVolumeId(), NodeId: info.GetNodeId(), VolumeCapability: capability(mode), Secrets: s.provisioner,
+		VolumeContext: v.GetVolumeContext(),
+		Readonly:      v.GetContentSource() != nil,
 	})
 	if err != nil {
 		t.Fatal(err)
@@ -151,7 +159,8 @@ func (s *session) mount(t *testing.T, v *csi.Volume, mode csi.VolumeCapability_A
 		t.Fatal(err)
 	}
 	if _, err := s.node.NodePublishVolume(t.Context(), &csi.NodePublishVolumeRequest{
-		VolumeId: v.GetVolumeId(), StagingTargetPath: staging, TargetPath: target, VolumeCapability: capability(mode), VolumeContext: v.GetVolumeContext(),
+		VolumeId: v.GetVolumeId(), StagingTargetPath: staging, TargetPath: target, VolumeCapability: capability(mode),
+		VolumeContext:  v.GetVolumeContext(),
 		PublishContext: published.GetPublishContext(), Readonly: v.GetContentSource() != nil,
 	}); err != nil {
 		t.Fatal(err)
@@ -179,7 +188,8 @@ func (s *session) unmount(t *testing.T, v *csi.Volume) {
 	}
 }
 
-// purged waits until the manager has removed the files of deleted subvolumes: it keeps a link to each that it has to.
+// purged waits until the manager has removed the files of deleted subvolumes. The manager keeps a link to each subvolume that awaits
+// purging.
 func (s *session) purged(t *testing.T) {
 	t.Helper()
 	var left int

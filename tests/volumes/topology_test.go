@@ -14,8 +14,8 @@ const zone = "topology.kubernetes.io/zone"
 
 func in(name string) *csi.Topology { return &csi.Topology{Segments: map[string]string{zone: name}} }
 
-// A volume goes to the pool of the zone that its pod is to run in, and the free space that is told of a
-// zone is that pool's.
+// A volume is created in the pool of the zone in which its pod will run. The free space reported for a zone is the free space of that
+// zone's pool.
 func TestAPoolIsChosenByTopology(t *testing.T) {
 	b := newBed(t)
 	const far = "rbd-far"
@@ -26,7 +26,7 @@ func TestAPoolIsChosenByTopology(t *testing.T) {
 		b.Tool(t, "ceph", "config", "rm", "mon", "mon_allow_pool_delete")
 	})
 	b.Tool(t, "ceph", "osd", "pool", "application", "enable", far, "rbd")
-	b.Tool(t, "ceph", "osd", "pool", "set", far, "size", "2") // of three, so there is more room
+	b.Tool(t, "ceph", "osd", "pool", "set", far, "size", "2") // two copies instead of three, so this pool has more free space
 	parameters := maps.Clone(b.Parameters(t, "rbd"))
 	delete(parameters, "pool")
 	parameters["topologyConstrainedPools"] = `[{"poolName":"rbd","domainSegments":[{"domainLabel":"zone","value":"near"}]},
@@ -37,12 +37,12 @@ func TestAPoolIsChosenByTopology(t *testing.T) {
 	free := map[string]int64{}
 	for _, name := range []string{"near", "far", "elsewhere"} {
 		until(t, nil, func() bool {
-			answer, err := controller.GetCapacity(t.Context(), &csi.GetCapacityRequest{Parameters: parameters, AccessibleTopology: in(name)})
+			response, err := controller.GetCapacity(t.Context(), &csi.GetCapacityRequest{Parameters: parameters, AccessibleTopology: in(name)})
 			if err != nil {
 				t.Fatal(err)
 			}
-			free[name] = answer.GetAvailableCapacity()
-			return free[name] > 0 || name == "elsewhere" // a new pool is without space until the manager has reported it
+			free[name] = response.GetAvailableCapacity()
+			return free[name] > 0 || name == "elsewhere" // a new pool shows no space until the manager has reported it
 		})
 	}
 	if free["elsewhere"] != 0 || free["near"] == 0 || free["far"] < free["near"]*5/4 {
@@ -55,13 +55,15 @@ func TestAPoolIsChosenByTopology(t *testing.T) {
 			AccessType: &csi.VolumeCapability_Mount{Mount: &csi.VolumeCapability_MountVolume{}},
 			AccessMode: &csi.VolumeCapability_AccessMode{Mode: csi.VolumeCapability_AccessMode_SINGLE_NODE_WRITER},
 		}},
-		AccessibilityRequirements: &csi.TopologyRequirement{Requisite: []*csi.Topology{in("far"), in("near")}, Preferred: []*csi.Topology{in("far"), in("near")}},
+		AccessibilityRequirements: &csi.TopologyRequirement{
+			Requisite: []*csi.Topology{in("far"), in("near")}, Preferred: []*csi.Topology{in("far"), in("near")},
+		},
 	}
-	made, err := controller.CreateVolume(t.Context(), request)
+	created, err := controller.CreateVolume(t.Context(), request)
 	if err != nil {
 		t.Fatal(err)
 	}
-	v := made.GetVolume()
+	v := created.GetVolume()
 	if where := v.GetAccessibleTopology(); len(where) != 1 || !maps.Equal(where[0].GetSegments(), in("far").GetSegments()) {
 		t.Errorf("it can be used in %v", where)
 	}

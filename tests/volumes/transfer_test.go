@@ -18,7 +18,7 @@ import (
 	"github.com/holdfast-storage/holdfast/pkg/rpc/volumeapi"
 )
 
-// bigDisk makes a raw disk of 1 GiB with more than 300 MiB in it, and a VMDK of it.
+// bigDisk creates a raw disk of 1 GiB with more than 300 MiB of data, and a VMDK of it.
 func bigDisk(t *testing.T) (raw, vmdk string) {
 	t.Helper()
 	folder := t.TempDir()
@@ -35,7 +35,7 @@ func bigDisk(t *testing.T) (raw, vmdk string) {
 			t.Fatal(err)
 		}
 	}
-	if _, err := file.WriteAt(make([]byte, 20<<20), 965<<20); err != nil { // zeros that are data
+	if _, err := file.WriteAt(make([]byte, 20<<20), 965<<20); err != nil { // allocated zeros
 		t.Fatal(err)
 	}
 	if err := file.Truncate(1<<30 + 512); err != nil {
@@ -63,16 +63,16 @@ func (b *bed) imageCommand(args ...string) *exec.Cmd {
 	return exec.Command(b.program, append([]string{"--data-dir", b.Dir, "image"}, args...)...)
 }
 
-// refusesImage runs what must fail, and say so.
-func (b *bed) refusesImage(t *testing.T, say string, args ...string) {
+// refusesImage runs a `holdfast image` command that must fail, and whose output must contain the text in `report`.
+func (b *bed) refusesImage(t *testing.T, report string, args ...string) {
 	t.Helper()
 	out, err := b.imageCommand(args...).CombinedOutput()
-	if err == nil || !strings.Contains(string(out), say) {
-		t.Errorf("holdfast image %v: %v, want %q\n%s", args, err, say, out)
+	if err == nil || !strings.Contains(string(out), report) {
+		t.Errorf("holdfast image %v: %v, want %q\n%s", args, err, report, out)
 	}
 }
 
-// imported is what an image's metadata tell of an import.
+// imported returns the import state from an image's metadata.
 func (b *bed) imported(image string) (state volumeapi.Import) {
 	out, err := exec.Command("rbd", "-c", filepath.Join(b.Dir, "ceph.conf"), "image-meta", "get", image, "holdfast.import").Output()
 	if err == nil {
@@ -81,7 +81,7 @@ func (b *bed) imported(image string) (state volumeapi.Import) {
 	return state
 }
 
-// services is the pid of the process that serves CSI.
+// services returns the pid of the process that serves CSI.
 func (b *bed) services(t *testing.T) int {
 	t.Helper()
 	found, err := filepath.Glob("/proc/[0-9]*/cmdline")
@@ -90,7 +90,8 @@ func (b *bed) services(t *testing.T) int {
 	}
 	for _, path := range found {
 		line, _ := os.ReadFile(path)
-		if args := strings.Split(string(line), "\x00"); len(args) > 1 && filepath.Base(args[0]) == "holdfastd" && args[1] == "csi" && strings.Contains(string(line), b.Dir+"/") {
+		if args := strings.Split(string(line), "\x00"); len(args) > 1 && filepath.Base(args[0]) == "holdfastd" && args[1] == "csi" &&
+			strings.Contains(string(line), b.Dir+"/") {
 			pid, err := strconv.Atoi(filepath.Base(filepath.Dir(path)))
 			if err != nil {
 				t.Fatal(err)
@@ -102,12 +103,12 @@ func (b *bed) services(t *testing.T) int {
 	return 0
 }
 
-// until waits for a condition while the command runs; false: the command ended first.
-func until(t *testing.T, ended <-chan error, fn func() bool) bool {
+// until waits for a condition while the command runs. It returns false if the command exits first.
+func until(t *testing.T, done <-chan error, fn func() bool) bool {
 	t.Helper()
 	for end := time.Now().Add(2 * time.Minute); time.Now().Before(end); time.Sleep(5 * time.Millisecond) {
 		select {
-		case <-ended:
+		case <-done:
 			return false
 		default:
 		}
@@ -119,18 +120,18 @@ func until(t *testing.T, ended <-chan error, fn func() bool) bool {
 	return false
 }
 
-// killedAt starts a command, kills it with SIGKILL when fn says so, and returns how it ended. The command stands still while it
-// is looked at.
-func killedAt(t *testing.T, cmd *exec.Cmd, fn func() bool) (said string, killed bool) {
+// killedAt starts a command, sends it SIGKILL once fn returns true, and returns its output and whether it was killed. The command is
+// suspended while fn runs.
+func killedAt(t *testing.T, cmd *exec.Cmd, fn func() bool) (output string, killed bool) {
 	t.Helper()
 	var out bytes.Buffer
 	cmd.Stdout, cmd.Stderr = &out, &out
 	if err := cmd.Start(); err != nil {
 		t.Fatal(err)
 	}
-	ended := make(chan error, 1)
-	go func() { ended <- cmd.Wait() }()
-	reached := until(t, ended, func() bool {
+	done := make(chan error, 1)
+	go func() { done <- cmd.Wait() }()
+	reached := until(t, done, func() bool {
 		_ = cmd.Process.Signal(syscall.SIGSTOP)
 		if fn() {
 			return true
@@ -145,21 +146,21 @@ func killedAt(t *testing.T, cmd *exec.Cmd, fn func() bool) (said string, killed 
 	if err := cmd.Process.Kill(); err != nil {
 		t.Fatal(err)
 	}
-	<-ended
+	<-done
 	return out.String(), true
 }
 
-// letGo waits until the services have ended what an import that was killed had begun. other imports another disk to the same place, which is
-// refused in any case.
+// letGo waits until the services have released the image of a killed import. It polls by running the command that the given function
+// returns. That command imports a different disk into the same image, so it is always refused.
 func letGo(t *testing.T, other func() *exec.Cmd) {
 	t.Helper()
 	until(t, nil, func() bool {
 		out, _ := other().CombinedOutput()
-		return !strings.Contains(string(out), "another import fills")
+		return !strings.Contains(string(out), "another import is writing")
 	})
 }
 
-// sameContent compares an image with a raw disk, behind whose end it holds zeros.
+// sameContent compares an image with a raw disk. Beyond the disk's end, the image must hold zeros.
 func sameContent(t *testing.T, b *bed, image, raw string) {
 	t.Helper()
 	path := filepath.Join(t.TempDir(), "exported")
@@ -183,12 +184,14 @@ func TestAnImportGoesOnAfterKills(t *testing.T) {
 	}
 	reached := int64(0)
 	for range 3 {
-		said, killed := killedAt(t, b.imageCommand("import", vmdk, "rbd:"+image), func() bool { return b.imported(image+".partial").Mark.UpTo > reached })
+		output, killed := killedAt(t, b.imageCommand("import", vmdk, "rbd:"+image), func() bool {
+			return b.imported(image+".partial").Mark.UpTo > reached
+		})
 		if !killed {
-			t.Fatalf("ended before it was killed:\n%s", said)
+			t.Fatalf("ended before it was killed:\n%s", output)
 		}
-		if reached > 0 && !strings.Contains(said, "goes on at") {
-			t.Errorf("began anew:\n%s", said)
+		if reached > 0 && !strings.Contains(output, "resuming at") {
+			t.Errorf("began anew:\n%s", output)
 		}
 		letGo(t, func() *exec.Cmd { return b.imageCommand("import", raw, "rbd:"+image) })
 		reached = b.imported(image + ".partial").Mark.UpTo
@@ -196,33 +199,34 @@ func TestAnImportGoesOnAfterKills(t *testing.T) {
 	if state := b.imported(image); state.Size != 0 {
 		t.Errorf("it has its name: %+v", state)
 	}
-	b.refusesImage(t, "another disk", "import", raw, "rbd:"+image)
+	b.refusesImage(t, "a different disk", "import", raw, "rbd:"+image)
 
-	// The services die under the program, which waits for the new ones.
+	// The services die while the program runs, and the program waits for their restart.
 	cmd := b.imageCommand("import", vmdk, "rbd:"+image, "-o", "json")
-	var out, said bytes.Buffer
-	cmd.Stdout, cmd.Stderr = &out, &said
+	var out, logged bytes.Buffer
+	cmd.Stdout, cmd.Stderr = &out, &logged
 	if err := cmd.Start(); err != nil {
 		t.Fatal(err)
 	}
-	ended := make(chan error, 1)
-	go func() { ended <- cmd.Wait() }()
-	if until(t, ended, func() bool { return b.imported(image+".partial").Mark.UpTo > reached }) {
+	done := make(chan error, 1)
+	go func() { done <- cmd.Wait() }()
+	if until(t, done, func() bool { return b.imported(image+".partial").Mark.UpTo > reached }) {
 		if err := syscall.Kill(b.services(t), syscall.SIGKILL); err != nil {
 			t.Fatal(err)
 		}
 	} else {
-		t.Fatalf("ended before the services did:\n%s", &said)
+		t.Fatalf("ended before the services did:\n%s", &logged)
 	}
-	if err := <-ended; err != nil {
-		t.Fatalf("%v\n%s", err, &said)
+	if err := <-done; err != nil {
+		t.Fatalf("%v\n%s", err, &logged)
 	}
 	var report struct {
 		Resumed int64  `json:"resumed_at_bytes"`
 		Digest  string `json:"sha256"`
 	}
-	if err := json.Unmarshal(out.Bytes(), &report); err != nil || report.Resumed == 0 || report.Digest == "" || !strings.Contains(said.String(), "services went away") {
-		t.Errorf("%+v, %v\n%s", report, err, &said)
+	if err := json.Unmarshal(out.Bytes(), &report); err != nil || report.Resumed == 0 || report.Digest == "" ||
+		!strings.Contains(logged.String(), "services are unavailable") {
+		t.Errorf("%+v, %v\n%s", report, err, &logged)
 	}
 	sameContent(t, b, image, raw)
 	var used struct {
@@ -230,7 +234,9 @@ func TestAnImportGoesOnAfterKills(t *testing.T) {
 			Used int64 `json:"used_size"`
 		} `json:"images"`
 	}
-	if err := json.Unmarshal([]byte(b.Tool(t, "rbd", "du", "--exact", "--format", "json", image)), &used); err != nil || len(used.Images) != 1 || used.Images[0].Used > 730<<20 { // by whole objects, up to the end of what is in them
+	// rbd du --exact counts each object up to the end of its data.
+	if err := json.Unmarshal([]byte(b.Tool(t, "rbd", "du", "--exact", "--format", "json", image)), &used); err != nil ||
+		len(used.Images) != 1 || used.Images[0].Used > 730<<20 {
 		t.Errorf("not thin: %+v, %v", used, err)
 	}
 	if state := b.imported(image); !state.Complete || state.Mark.Digest != report.Digest {
@@ -241,7 +247,7 @@ func TestAnImportGoesOnAfterKills(t *testing.T) {
 	exportAfterKills(t, b, image, raw)
 }
 
-// exportAfterKills reads the image out again.
+// exportAfterKills exports the image again, killing the export on the way.
 func exportAfterKills(t *testing.T, b *bed, image, raw string) {
 	t.Helper()
 	for _, name := range []string{"다시.img", "again.vmdk"} {
@@ -249,9 +255,9 @@ func exportAfterKills(t *testing.T, b *bed, image, raw string) {
 		note := filepath.Join(filepath.Dir(path), "."+name+".partial.json")
 		reached := int64(0)
 		for range 2 {
-			said, killed := killedAt(t, b.imageCommand("export", "rbd:"+image, path), func() bool { return noted(note) > reached })
+			output, killed := killedAt(t, b.imageCommand("export", "rbd:"+image, path), func() bool { return noted(note) > reached })
 			if !killed {
-				t.Fatalf("ended before it was killed:\n%s", said)
+				t.Fatalf("ended before it was killed:\n%s", output)
 			}
 			reached = noted(note)
 		}
@@ -271,11 +277,11 @@ func exportAfterKills(t *testing.T, b *bed, image, raw string) {
 		}
 		b.refusesImage(t, "--token", "export", "rbd:"+image, path)
 	}
-	b.refusesImage(t, "no image", "export", "rbd:"+image+"x", filepath.Join(t.TempDir(), "x.img"))
+	b.refusesImage(t, "does not exist", "export", "rbd:"+image+"x", filepath.Join(t.TempDir(), "x.img"))
 	b.refusesImage(t, "rbd:POOL/IMAGE", "export", image, filepath.Join(t.TempDir(), "x.img"))
 }
 
-// noted is how far an export is by its note.
+// noted returns an export's progress from its state file.
 func noted(path string) int64 {
 	var note struct {
 		Mark volumeapi.ImageMark `json:"mark"`
@@ -297,7 +303,7 @@ func TestAVolumeIsFilledFurtherAfterAKill(t *testing.T) {
 		_, _, _ = b.try("delete", "vm-disk", "--yes")
 	})
 	image := ""
-	said, killed := killedAt(t, create(), func() bool {
+	output, killed := killedAt(t, create(), func() bool {
 		if image == "" {
 			out, _, err := b.try("list", "-o", "json")
 			var list []csiclient.Volume
@@ -313,18 +319,18 @@ func TestAVolumeIsFilledFurtherAfterAKill(t *testing.T) {
 		return image != "" && b.imported(image).Mark.UpTo > 0
 	})
 	if !killed {
-		t.Fatalf("ended before it was killed:\n%s", said)
+		t.Fatalf("ended before it was killed:\n%s", output)
 	}
 	letGo(t, func() *exec.Cmd {
 		return exec.Command(b.program, "--data-dir", b.Dir, "volume", "create", "vm-disk", "--from-image", raw)
 	})
-	if _, said, err := b.try("create", "vm-disk", "--from-image", raw); err == nil || !strings.Contains(said, "another disk") {
-		t.Errorf("filled with another disk: %v\n%s", err, said)
+	if _, output, err := b.try("create", "vm-disk", "--from-image", raw); err == nil || !strings.Contains(output, "another disk") {
+		t.Errorf("filled with another disk: %v\n%s", err, output)
 	}
-	if _, said, err := b.try("create", "vm-disk", "--from-image", vmdk, "--dry-run"); err != nil || !strings.Contains(said, "go on with") {
-		t.Errorf("%v\n%s", err, said)
+	if _, output, err := b.try("create", "vm-disk", "--from-image", vmdk, "--dry-run"); err != nil || !strings.Contains(output, "resume") {
+		t.Errorf("%v\n%s", err, output)
 	}
-	if out, err := create().CombinedOutput(); err != nil || !strings.Contains(string(out), "goes on at") {
+	if out, err := create().CombinedOutput(); err != nil || !strings.Contains(string(out), "resuming at") {
 		t.Fatalf("%v\n%s", err, out)
 	}
 	sameContent(t, b, image, raw)
@@ -332,7 +338,7 @@ func TestAVolumeIsFilledFurtherAfterAKill(t *testing.T) {
 	if len(v.Nodes) > 0 {
 		t.Errorf("still on %v", v.Nodes)
 	}
-	b.refused(t, []string{"not written over"}, "create", "vm-disk", "--from-image", vmdk)
+	b.refused(t, []string{"not overwritten"}, "create", "vm-disk", "--from-image", vmdk)
 }
 
 func TestAnEmptyVolumeOfAClaimIsFilled(t *testing.T) {
@@ -349,5 +355,5 @@ func TestAnEmptyVolumeOfAClaimIsFilled(t *testing.T) {
 		t.Errorf("%d bytes, %v", len(got), err)
 	}
 	files := b.volume(t)
-	b.refused(t, []string{"not written over"}, "create", files.Name, "--from-image", path)
+	b.refused(t, []string{"not overwritten"}, "create", files.Name, "--from-image", path)
 }

@@ -18,12 +18,12 @@ import (
 	"github.com/hashicorp/vault/api"
 )
 
-// policy is what docs/kubernetes.md says that Holdfast needs.
+// policy is the Vault policy that docs/kubernetes.md specifies for Holdfast.
 const policy = `
 path "transit/encrypt/holdfast" { capabilities = ["update"] }
 path "transit/decrypt/holdfast" { capabilities = ["update"] }`
 
-// vault is a real server of the test's own (tests/vault), unsealed, with the transit key "holdfast".
+// vault is a real Vault server (tests/vault) that is dedicated to one test. It is unsealed and has the transit key "holdfast".
 type vault struct {
 	*api.Client
 	byToken, byAccount map[string]string // entries of a KMS config
@@ -80,14 +80,14 @@ func (v *vault) do(t *testing.T, path string, data map[string]any) *api.Secret {
 
 func (v *vault) unseal(t *testing.T) {
 	t.Helper()
-	made, err := v.Sys().InitWithContext(t.Context(), &api.InitRequest{SecretShares: 1, SecretThreshold: 1})
+	created, err := v.Sys().InitWithContext(t.Context(), &api.InitRequest{SecretShares: 1, SecretThreshold: 1})
 	must(t, err)
-	_, err = v.Sys().UnsealWithContext(t.Context(), made.Keys[0])
+	_, err = v.Sys().UnsealWithContext(t.Context(), created.Keys[0])
 	must(t, err)
-	v.SetToken(made.RootToken)
+	v.SetToken(created.RootToken)
 }
 
-// token writes one with the policy into a file.
+// token writes a token with the policy to a file.
 func (v *vault) token(t *testing.T, dir string) string {
 	t.Helper()
 	path := filepath.Join(dir, "token")
@@ -96,7 +96,7 @@ func (v *vault) token(t *testing.T, dir string) string {
 	return path
 }
 
-// account writes the token of a service account, for which there is a role.
+// account writes a service account token for which Vault has a role.
 func (v *vault) account(t *testing.T, dir string) string {
 	t.Helper()
 	key, err := ecdsa.GenerateKey(elliptic.P256(), rand.Reader)
@@ -104,14 +104,20 @@ func (v *vault) account(t *testing.T, dir string) string {
 	public, err := x509.MarshalPKIXPublicKey(key.Public())
 	must(t, err)
 	v.do(t, "sys/auth/jwt", map[string]any{"type": "jwt"})
-	v.do(t, "auth/jwt/config", map[string]any{"jwt_validation_pubkeys": string(pem.EncodeToMemory(&pem.Block{Type: "PUBLIC KEY", Bytes: public}))})
+	v.do(t, "auth/jwt/config", map[string]any{
+		"jwt_validation_pubkeys": string(pem.EncodeToMemory(&pem.Block{Type: "PUBLIC KEY", Bytes: public})),
+	})
 	const subject = "system:serviceaccount:holdfast-system:holdfast-csi-rbd"
 	v.do(t, "auth/jwt/role/csi", map[string]any{
-		"role_type": "jwt", "user_claim": "sub", "bound_subject": subject, "bound_audiences": []string{"vault"}, "token_policies": []string{"holdfast"},
+		"role_type": "jwt", "user_claim": "sub", "bound_subject": subject, "bound_audiences": []string{"vault"},
+		"token_policies": []string{"holdfast"},
 	})
 	signer, err := jose.NewSigner(jose.SigningKey{Algorithm: jose.ES256, Key: key}, nil)
 	must(t, err)
-	claims := jwt.Claims{Subject: subject, Audience: jwt.Audience{"vault"}, NotBefore: jwt.NewNumericDate(time.Now()), Expiry: jwt.NewNumericDate(time.Now().Add(time.Hour))}
+	claims := jwt.Claims{
+		Subject: subject, Audience: jwt.Audience{"vault"}, NotBefore: jwt.NewNumericDate(time.Now()),
+		Expiry: jwt.NewNumericDate(time.Now().Add(time.Hour)),
+	}
 	token, err := jwt.Signed(signer).Claims(claims).Serialize()
 	must(t, err)
 	path := filepath.Join(dir, "service-account")

@@ -1,4 +1,4 @@
-// Package volumes drives `holdfast volume` on a real cluster: what a person needs beside CSI.
+// Package volumes tests `holdfast volume`, the commands that users need in addition to CSI, on a real cluster.
 package volumes
 
 import (
@@ -37,8 +37,8 @@ func newBed(t *testing.T) *bed {
 	return &bed{realceph.Need(t), realceph.Binary(t, "holdfast")}
 }
 
-// try runs `holdfast volume`; stdout and stderr come back apart.
-func (b *bed) try(args ...string) (out, said string, err error) {
+// try runs `holdfast volume` and returns stdout and stderr separately.
+func (b *bed) try(args ...string) (out, output string, err error) {
 	cmd := exec.Command(b.program, append([]string{"--data-dir", b.Dir, "volume"}, args...)...)
 	var stdout, stderr bytes.Buffer
 	cmd.Stdout, cmd.Stderr = &stdout, &stderr
@@ -48,23 +48,23 @@ func (b *bed) try(args ...string) (out, said string, err error) {
 
 func (b *bed) run(t *testing.T, args ...string) string {
 	t.Helper()
-	out, said, err := b.try(args...)
+	out, output, err := b.try(args...)
 	if err != nil {
-		t.Fatalf("holdfast volume %v: %v\n%s%s", args, err, out, said)
+		t.Fatalf("holdfast volume %v: %v\n%s%s", args, err, out, output)
 	}
 	return out
 }
 
-// refused runs what must fail, and must say each of want.
+// refused runs a command that must fail, and whose error output must contain all the wanted texts.
 func (b *bed) refused(t *testing.T, want []string, args ...string) {
 	t.Helper()
-	out, said, err := b.try(args...)
+	out, output, err := b.try(args...)
 	if err == nil {
 		t.Fatalf("holdfast volume %v worked:\n%s", args, out)
 	}
 	for _, w := range want {
-		if !strings.Contains(said, w) {
-			t.Errorf("holdfast volume %v does not say %q:\n%s", args, w, said)
+		if !strings.Contains(output, w) {
+			t.Errorf("holdfast volume %v does not say %q:\n%s", args, w, output)
 		}
 	}
 }
@@ -72,15 +72,15 @@ func (b *bed) refused(t *testing.T, want []string, args ...string) {
 // read runs a verb with -o json.
 func read[A any](t *testing.T, b *bed, args ...string) A {
 	t.Helper()
-	var answer A
+	var response A
 	out := b.run(t, append(args, "-o", "json")...)
-	if err := json.Unmarshal([]byte(out), &answer); err != nil {
+	if err := json.Unmarshal([]byte(out), &response); err != nil {
 		t.Fatalf("holdfast volume %v: %v\n%s", args, err, out)
 	}
-	return answer
+	return response
 }
 
-// volume makes a volume that goes with the test.
+// volume creates a volume that is deleted when the test ends.
 func (b *bed) volume(t *testing.T, args ...string) csiclient.Volume {
 	t.Helper()
 	name := "v" + strings.ToLower(rand.Text()[:8])
@@ -158,7 +158,7 @@ func TestSnapshotsAndClones(t *testing.T) {
 	}
 }
 
-// The fourth clone in a row gets a copy of its own, also from a controller that is killed meanwhile.
+// The fourth clone in a chain is flattened, even if the controller is killed in the meantime.
 func TestAChainOfClonesEnds(t *testing.T) {
 	b := newBed(t)
 	v := b.volume(t, "--size", "16MiB")
@@ -181,12 +181,13 @@ func TestAChainOfClonesEnds(t *testing.T) {
 		t.Fatal(err)
 	}
 	until(t, nil, func() bool { return parent(v) == "" })
-	// The controller that was killed may have had it open. The cluster notices after half a minute, or, after a kill in the wrong moment,
-	// when the volume is deleted.
-	for end := time.Now().Add(time.Minute); time.Now().Before(end) && strings.Contains(b.Tool(t, "rbd", "status", "rbd/"+v.Context["image"]), "watcher="); {
+	// The killed controller may have had the image open. The cluster notices that the controller is gone after half a minute. If the
+	// controller was killed at a bad moment, the cluster only notices when the volume is deleted.
+	for end := time.Now().Add(time.Minute); time.Now().Before(end) && strings.Contains(b.Tool(t, "rbd", "status", "rbd/"+v.Context["image"]),
+		"watcher="); {
 		time.Sleep(100 * time.Millisecond)
 	}
-	until(t, nil, func() bool { _, _, err := b.try("list"); return err == nil }) // the services are there again
+	until(t, nil, func() bool { _, _, err := b.try("list"); return err == nil }) // the services are back
 }
 
 func TestOrphansAreFoundAndDeletedAndNothingElse(t *testing.T) {
@@ -200,7 +201,7 @@ func TestOrphansAreFoundAndDeletedAndNothingElse(t *testing.T) {
 	}
 	image, headless, subvolume, snapshot, foreign := stray(), stray(), stray(), stray(), "hf-"+strings.ToLower(rand.Text())
 	b.Tool(t, "rbd", "create", "rbd/"+image, "--size", "8M")
-	b.Tool(t, "rbd", "create", "rbd/"+foreign, "--size", "8M") // no name of ours
+	b.Tool(t, "rbd", "create", "rbd/"+foreign, "--size", "8M") // not a Holdfast name
 	t.Cleanup(func() { b.Tool(t, "rbd", "rm", "--no-progress", "rbd/"+foreign) })
 	b.Tool(t, "rbd", "create", "rbd/"+headless, "--size", "8M")
 	id := strings.TrimSpace(b.Tool(t, "rados", "-p", "rbd", "get", "rbd_id."+headless, "-"))
@@ -229,7 +230,7 @@ func TestOrphansAreFoundAndDeletedAndNothingElse(t *testing.T) {
 		t.Fatalf("found %v", found)
 	}
 	watch := exec.Command("rbd", "--conf", filepath.Join(b.Dir, "ceph.conf"), "watch", "rbd/"+image)
-	stdin, err := watch.StdinPipe() // it ends with its input
+	stdin, err := watch.StdinPipe() // the watch exits when its input is closed
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -239,7 +240,7 @@ func TestOrphansAreFoundAndDeletedAndNothingElse(t *testing.T) {
 		err = watch.Start()
 	}
 	if err == nil {
-		_, err = out.Read(make([]byte, 1)) // it says "press enter to exit" when it watches
+		_, err = out.Read(make([]byte, 1)) // it prints "press enter to exit" once it is watching
 	}
 	if err != nil {
 		t.Fatal(err)
@@ -253,21 +254,22 @@ func TestOrphansAreFoundAndDeletedAndNothingElse(t *testing.T) {
 	if o, ok := left[image]; len(left) != 1 || !ok || o.Kept == "" {
 		t.Fatalf("left %v, want the image that is watched", left)
 	}
-	// The watch of a client that died lasts for half a minute: it is taken away.
+	// A dead client's watch lasts for half a minute, so remove it by blocklisting.
 	for _, line := range strings.Split(b.Tool(t, "rbd", "status", "rbd/"+image), "\n") {
 		if _, address, ok := strings.Cut(strings.TrimSpace(line), "watcher="); ok {
 			address, _, _ = strings.Cut(address, " ")
 			b.Tool(t, "ceph", "osd", "blocklist", "add", address, "60")
 		}
 	}
-	until(t, nil, func() bool { // the monitors know of it before the OSDs do
+	until(t, nil, func() bool { // the monitors see the change before the OSDs do
 		return !strings.Contains(b.Tool(t, "rbd", "status", "rbd/"+image), "watcher=")
 	})
 	b.run(t, "orphans", "--delete", "--yes")
 	if left := find(); len(left) != 0 {
 		t.Errorf("left %v", left)
 	}
-	if names := b.Tool(t, "rbd", "ls", "rbd"); strings.Contains(names, image) || strings.Contains(names, headless) || !strings.Contains(names, foreign) {
+	if names := b.Tool(t, "rbd", "ls", "rbd"); strings.Contains(names, image) || strings.Contains(names, headless) ||
+		!strings.Contains(names, foreign) {
 		t.Errorf("images:\n%s", names)
 	}
 }
@@ -276,15 +278,17 @@ func TestWhyPending(t *testing.T) {
 	b := newBed(t)
 	name := "v" + strings.ToLower(rand.Text()[:8])
 	b.refused(t, []string{"nope"}, "create", name, "--parameter", "pool=nope", "--parameter", "csi.storage.k8s.io/pvc/name="+name+"-claim")
-	for _, asked := range []string{name, name + "-claim"} {
-		list := read[[]volumeapi.Pending](t, b, "why-pending", asked)
-		if len(list) != 1 || !strings.Contains(list[0].Reasons[0].What, `pool "nope" does not exist`) || !strings.Contains(list[0].Reasons[0].Next, "StorageClass") {
-			t.Errorf("%s: %+v", asked, list)
+	for _, requested := range []string{name, name + "-claim"} {
+		list := read[[]volumeapi.Pending](t, b, "why-pending", requested)
+		if len(list) != 1 || !strings.Contains(list[0].Reasons[0].What, `pool "nope" does not exist`) ||
+			!strings.Contains(list[0].Reasons[0].Next, "StorageClass") {
+			t.Errorf("%s: %+v", requested, list)
 		}
 	}
-	v := b.volume(t, "--size", "320MiB", "--parameter", "csi.storage.k8s.io/pvc/name=data", "--parameter", "csi.storage.k8s.io/pvc/namespace="+name)
+	v := b.volume(t, "--size", "320MiB", "--parameter", "csi.storage.k8s.io/pvc/name=data", "--parameter",
+		"csi.storage.k8s.io/pvc/namespace="+name)
 	b.mount(t, v)
-	if out := b.run(t, "why-pending", name+"/data"); !strings.Contains(out, "has it, as SINGLE_NODE_MULTI_WRITER") {
+	if out := b.run(t, "why-pending", name+"/data"); !strings.Contains(out, " as SINGLE_NODE_MULTI_WRITER") {
 		t.Error(out)
 	}
 	if out := b.run(t, "list"); !strings.Contains(out, name+"/data") {
@@ -296,7 +300,7 @@ func TestWhyPending(t *testing.T) {
 	}
 }
 
-// Ceph copies a CephFS snapshot at its leisure; meanwhile people can see what it is at.
+// Ceph copies a CephFS snapshot slowly. Users can see its progress in the meantime.
 func TestACopyTellsHowFarItIs(t *testing.T) {
 	b := newBed(t)
 	v := b.volume(t, "--type", "cephfs", "--size", "64MiB")
@@ -309,7 +313,7 @@ func TestACopyTellsHowFarItIs(t *testing.T) {
 		copied <- err
 	}()
 	if !until(t, copied, func() bool {
-		out, _, _ := b.try("why-pending", name) // at first there is none of that name
+		out, _, _ := b.try("why-pending", name) // at first no volume has that name
 		return strings.Contains(out, "the volume is being copied")
 	}) {
 		t.Fatal("the copy ended, and nothing was said of it")
@@ -347,8 +351,8 @@ func TestAKeyIsWrappedByANewPassphrase(t *testing.T) {
 	}
 	fresh := rand.Text()
 	rewrapTo(fresh, old)
-	// A node whose secret is stale says what is lost and what can be tried.
-	b.refused(t, []string{"another passphrase", "encryptionPassphraseOld"}, "mount", v.ID, filepath.Join(t.TempDir(), "at"))
+	// On a node with a stale secret, the error explains what is lost and what to try.
+	b.refused(t, []string{"a different passphrase", "encryptionPassphraseOld"}, "mount", v.ID, filepath.Join(t.TempDir(), "at"))
 	if err := os.WriteFile(path, bytes.ReplaceAll(original, []byte(old), []byte(fresh)), 0o600); err != nil {
 		t.Fatal(err)
 	}
@@ -369,8 +373,8 @@ func TestAKeyIsWrappedByANewPassphrase(t *testing.T) {
 	b.refused(t, []string{"not encrypted"}, "rewrap", plain.Name)
 }
 
-// A copy grows while it is mounted, and all of it can be written: also where the source's data ends, be that
-// the end of an object or not.
+// A copy is grown while it is mounted, and must then be writable everywhere. That includes the region where the source's data ends, whether
+// or not the data ends at an object boundary.
 func TestAnEncryptedCopyGrowsWhileItIsMounted(t *testing.T) {
 	b := newBed(t)
 	for _, size := range []string{"320MiB", "318MiB"} {
@@ -382,7 +386,7 @@ func TestAnEncryptedCopyGrowsWhileItIsMounted(t *testing.T) {
 		t.Cleanup(func() { b.drop(t, c.ID) })
 		at = b.mount(t, c)
 		b.run(t, "expand", c.ID, "480MiB")
-		if out, err := exec.Command("fstrim", at).CombinedOutput(); err != nil { // which may free what nothing is on
+		if out, err := exec.Command("fstrim", at).CombinedOutput(); err != nil { // may discard unused blocks
 			t.Fatalf("%v: %s", err, out)
 		}
 		free := available(t, at)
@@ -438,7 +442,7 @@ func TestUnusedSpaceIsReclaimed(t *testing.T) {
 	b.refused(t, []string{"nothing to reclaim"}, "reclaim", shared.Name)
 }
 
-// The kernel of a machine without dm-crypt leaves the encryption to librbd, which allocates what is discarded.
+// Without dm-crypt in the kernel, librbd does the encryption and allocates space for discarded ranges, so reclaiming must be refused.
 func TestReclaimingAnEncryptedVolumeTakesNoSpace(t *testing.T) {
 	b := newBed(t)
 	v := b.volume(t, "--size", "512MiB", "--parameter", "encrypted=true", "--parameter", "mounter=fuse-loop")

@@ -8,10 +8,10 @@ import (
 	"github.com/holdfast-storage/holdfast/pkg/obs/alerts"
 )
 
-// alertsHead begins both files of alerts.
-const alertsHead = "# `make generate` writes this file from pkg/obs/alerts. docs/monitoring.md says how to use it.\n"
+// alertsHead is the header of both alert files.
+const alertsHead = "# `make generate` writes this file from pkg/obs/alerts. docs/monitoring.md explains how to use it.\n"
 
-// alertFiles are the alerts as a rule file of Prometheus, and as the object that prometheus-operator makes one of.
+// alertFiles returns the alerts as a Prometheus rule file and as a PrometheusRule for prometheus-operator.
 func alertFiles() (files, error) {
 	object := map[string]any{
 		"apiVersion": "monitoring.coreos.com/v1", "kind": "PrometheusRule",

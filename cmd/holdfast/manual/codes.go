@@ -7,12 +7,14 @@ import (
 	"github.com/holdfast-storage/holdfast/pkg/obs/codes"
 )
 
-// healthCodes is the page of all health codes.
+// healthCodes returns the manual page that lists all health codes.
 func healthCodes() string {
 	var b strings.Builder
 	fmt.Fprint(&b, "<!-- `make generate` writes this file from pkg/obs/codes. -->\n\n# Health codes\n\n"+
 		"`holdfast status`, events, metrics and alerts all use these codes. `holdfast explain CODE` prints the same text without a cluster. "+
-		"DIR is the cluster's directory (`--data-dir`).\n\n| code | meaning |\n|---|---|\n")
+		"DIR is the cluster's directory (`--data-dir`).\n\n"+
+		"For `ceph`, `rbd` and `rados`, see [where to run Ceph's commands](troubleshooting.md#run-cephs-commands).\n\n"+
+		"| code | meaning |\n|---|---|\n")
 	for _, c := range codes.All() {
 		text, _ := codes.Explain(c)
 		fmt.Fprintf(&b, "| [%s](#%s) | %s |\n", c, strings.ToLower(string(c)), text.Meaning)
@@ -23,7 +25,7 @@ func healthCodes() string {
 		for _, line := range [][2]string{{"Impact", t.Impact}, {"Diagnose", t.Diagnose}, {"Fix", t.Fix}, {"Verify", t.Verify}} {
 			fmt.Fprintf(&b, "- **%s:** %s\n", line[0], line[1])
 		}
-		if names := codes.Checks(c); len(names) > 0 && c != codes.CephOther { // which has all others
+		if names := codes.Checks(c); len(names) > 0 && c != codes.CephOther { // the catch-all code has no fixed list
 			fmt.Fprintf(&b, "- **Ceph's health checks:** `%s`\n", strings.Join(names, "`, `"))
 		}
 	}

@@ -1,5 +1,5 @@
-// Command manual writes what is generated from the commands and the health codes of
-// holdfast: the pages in docs/, the alerts in deploy/monitoring/, and for packages the pages for man and the completion scripts.
+// Command manual generates files from holdfast's commands and health codes: the pages in docs/, the alerts in deploy/monitoring/, and the
+// man pages and completion scripts for packages.
 package main
 
 import (
@@ -18,16 +18,17 @@ import (
 func main() {
 	docs := flag.String("docs", "", "write commands.md and health-codes.md to this directory")
 	monitoring := flag.String("monitoring", "", "write the alerts for Prometheus to this directory")
-	man := flag.String("man", "", "write the pages for man to this directory")
+	man := flag.String("man", "", "write the man pages to this directory")
 	completion := flag.String("completion", "", "write the completion scripts to this directory")
 	flag.Parse()
-	if err := errors.Join(writeAll(*docs, pages), writeAll(*monitoring, alertFiles), writeAll(*man, manPages), writeAll(*completion, completions)); err != nil {
+	if err := errors.Join(writeAll(*docs, pages), writeAll(*monitoring, alertFiles), writeAll(*man, manPages),
+		writeAll(*completion, completions)); err != nil {
 		fmt.Fprintln(os.Stderr, "error:", err)
 		os.Exit(1)
 	}
 }
 
-// files are contents by names.
+// files maps file names to contents.
 type files map[string]string
 
 func writeAll(dir string, of func() (files, error)) error {
@@ -56,7 +57,7 @@ func pages() (files, error) {
 
 func manPages() (files, error) { return manual.Pages(cli.New(cli.Streams{}, ""), 1), nil }
 
-// completions are the scripts, by the names under which the shells look for them.
+// completions returns the completion scripts, under the file names that the shells expect.
 func completions() (files, error) {
 	list := files{}
 	for shell, name := range map[string]string{"bash": "holdfast", "zsh": "_holdfast", "fish": "holdfast.fish"} {

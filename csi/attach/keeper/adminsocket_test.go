@@ -11,17 +11,17 @@ import (
 	"github.com/holdfast-storage/holdfast/pkg/ceph/answertest"
 )
 
-// TestTheAddressOfCephFuseOfEachRelease asks a socket that answers as ceph-fuse did.
+// TestTheAddressOfCephFuseOfEachRelease queries a socket that replays ceph-fuse's recorded response.
 func TestTheAddressOfCephFuseOfEachRelease(t *testing.T) {
 	answertest.Each(t, "", func(t *testing.T, c answertest.Cluster) {
-		socket := filepath.Join(newKeeper(t).cfg.StateDir, "asok")
+		socket := filepath.Join(newServer(t).cfg.StateDir, "asok")
 		listener, err := net.Listen("unix", socket)
 		if err != nil {
 			t.Fatal(err)
 		}
 		defer listener.Close()
-		answer, served := c.Answer(t, "ceph-fuse status"), make(chan error, 1)
-		go func() { served <- answerOnce(listener, answer) }()
+		response, served := c.Answer(t, "ceph-fuse status"), make(chan error, 1)
+		go func() { served <- answerOnce(listener, response) }()
 		address, err := clientAddress(t.Context(), socket)
 		if err != nil || !regexp.MustCompile(`^127\.0\.0\.1:0/[1-9]\d*$`).MatchString(address) {
 			t.Errorf("got %q, %v", address, err)
@@ -32,8 +32,8 @@ func TestTheAddressOfCephFuseOfEachRelease(t *testing.T) {
 	})
 }
 
-// answerOnce gives the answer to one question: its length, and then the answer.
-func answerOnce(listener net.Listener, answer []byte) error {
+// answerOnce replies to one request with the length of response, followed by response itself.
+func answerOnce(listener net.Listener, response []byte) error {
 	conn, err := listener.Accept()
 	if err != nil {
 		return err
@@ -42,9 +42,9 @@ func answerOnce(listener net.Listener, answer []byte) error {
 	if _, err := bufio.NewReader(conn).ReadString(0); err != nil {
 		return err
 	}
-	if err := binary.Write(conn, binary.BigEndian, uint32(len(answer))); err != nil {
+	if err := binary.Write(conn, binary.BigEndian, uint32(len(response))); err != nil {
 		return err
 	}
-	_, err = conn.Write(answer)
+	_, err = conn.Write(response)
 	return err
 }

@@ -1,6 +1,8 @@
 package keeper
 
 import (
+	"bytes"
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
@@ -18,9 +20,9 @@ import (
 	"github.com/holdfast-storage/holdfast/pkg/poll"
 )
 
-// start attaches, or returns what is attached already. A dead attachment is cleaned up
-// and made anew. fault.Exists: the id is in use for something else.
-func (k *keeper) start(ctx context.Context, s Spec) (Status, error) {
+// start attaches a volume, or returns the existing attachment. It cleans up and recreates a dead attachment. The error is fault.Exists if
+// the ID is in use with other settings.
+func (k *server) start(ctx context.Context, s Spec) (Status, error) {
 	if err := s.validate(); err != nil {
 		return Status{}, err
 	}
@@ -36,9 +38,9 @@ func (k *keeper) start(ctx context.Context, s Spec) (Status, error) {
 		return Status{}, err
 	case k.healthy(old) == nil && k.mounted(old.Spec) && !old.Stopping:
 		if !old.Spec.same(s) {
-			return Status{}, fault.New(fault.Exists, "attachment %s of volume %s is there with other settings", s.ID, old.Spec.Volume)
+			return Status{}, fault.New(fault.Exists, "attachment %s of volume %s already exists with different settings", s.ID, old.Spec.Volume)
 		}
-		if old, err = k.note(ctx, old); err != nil {
+		if old, err = k.recordMount(ctx, old); err != nil {
 			return Status{}, fmt.Errorf("attach %s: %w", s.Volume, err)
 		}
 		return k.status(old), nil
@@ -52,7 +54,7 @@ func (k *keeper) start(ctx context.Context, s Spec) (Status, error) {
 		err = k.await(ctx, r)
 	}
 	if err == nil {
-		r, err = k.note(ctx, r)
+		r, err = k.recordMount(ctx, r)
 	}
 	if err != nil {
 		return Status{}, errors.Join(fmt.Errorf("attach %s: %w", s.Volume, err), k.abandon(ctx, r))
@@ -61,8 +63,9 @@ func (k *keeper) start(ctx context.Context, s Spec) (Status, error) {
 	return k.status(r), nil
 }
 
-// note keeps what a mounted ceph-fuse is known by later, when its mount is handed over.
-func (k *keeper) note(ctx context.Context, r record) (record, error) {
+// recordMount records the client address and the device number of a mounted ceph-fuse. These values identify the process after its mount is
+// handed over.
+func (k *server) recordMount(ctx context.Context, r record) (record, error) {
 	if r.Spec.Kind != KindCephFS || r.Device != "" {
 		return r, nil
 	}
@@ -72,14 +75,14 @@ func (k *keeper) note(ctx context.Context, r record) (record, error) {
 	}
 	var st unix.Stat_t
 	if err := unix.Stat(k.target(r.Spec), &st); err != nil {
-		return r, fmt.Errorf("look at the mount: %w", err)
+		return r, fmt.Errorf("check the mount: %w", err)
 	}
 	r.Client, r.Device = client, fmt.Sprintf("%d:%d", unix.Major(st.Dev), unix.Minor(st.Dev))
 	return r, k.save(r)
 }
 
 // launch prepares the attachment's directory and starts its helper.
-func (k *keeper) launch(s Spec) (record, error) {
+func (k *server) launch(s Spec) (record, error) {
 	r := record{Spec: s}
 	if err := os.MkdirAll(k.dir(s.ID), 0o700); err != nil {
 		return r, fmt.Errorf("make directory: %w", err)
@@ -103,15 +106,15 @@ func (k *keeper) launch(s Spec) (record, error) {
 		return r, fmt.Errorf("prepare directory: %w", err)
 	}
 	logPath := filepath.Join(k.dir(s.ID), "log")
-	_ = os.Remove(logPath) // an earlier helper's
+	_ = os.Remove(logPath) // the log of an earlier helper
 	if r.Process, err = launch(argv, secrets(s), logPath); err != nil {
 		return r, err
 	}
 	return r, k.save(r)
 }
 
-// await returns once the helper's mount stands.
-func (k *keeper) await(ctx context.Context, r record) error {
+// await waits until the helper has mounted its target.
+func (k *server) await(ctx context.Context, r record) error {
 	ctx, cancel := context.WithTimeout(ctx, 60*time.Second)
 	defer cancel()
 	err := poll.Until(ctx, 5*time.Millisecond, func() (bool, error) {
@@ -122,14 +125,14 @@ func (k *keeper) await(ctx context.Context, r record) error {
 		return k.mounted(r.Spec), nil
 	})
 	if errors.Is(err, context.DeadlineExceeded) {
-		return fault.As(fault.Unavailable, fmt.Errorf("%s does not come up, the cluster may be unreachable: %w: %s",
+		return fault.As(fault.Unavailable, fmt.Errorf("%s did not start; the cluster may be unreachable: %w: %s",
 			r.Process.Name, err, tail(filepath.Join(k.dir(r.Spec.ID), "log"))))
 	}
 	return err
 }
 
-// mounted reports whether the helper's FUSE mount stands on the target.
-func (k *keeper) mounted(s Spec) bool {
+// mounted reports whether the helper's FUSE mount is on the target.
+func (k *server) mounted(s Spec) bool {
 	var parent, self unix.Stat_t
 	if unix.Stat(k.dir(s.ID), &parent) != nil || unix.Stat(k.target(s), &self) != nil {
 		return false
@@ -137,17 +140,16 @@ func (k *keeper) mounted(s Spec) bool {
 	return parent.Dev != self.Dev
 }
 
-// abandon undoes a start that did not work; its ctx may have ended already.
-func (k *keeper) abandon(ctx context.Context, r record) error {
+// abandon cleans up after a failed start, even if ctx is done.
+func (k *server) abandon(ctx context.Context, r record) error {
 	ctx, cancel := context.WithTimeout(context.WithoutCancel(ctx), 10*time.Second)
 	defer cancel()
 	return k.clear(ctx, r, false)
 }
 
-// stop ends an attachment. One that is not there is stopped already. fault.Busy: it is
-// still in use (its mount is bound elsewhere, or does not end). dead: the caller knows
-// that its mount works for nobody any more, and it is ended whoever has it.
-func (k *keeper) stop(ctx context.Context, id string, dead bool) error {
+// stop removes an attachment. A missing one counts as stopped. The error is fault.Busy if the mount is still bound elsewhere or the helper
+// does not exit. If dead is set, the caller knows that the mount no longer works, and the helper is stopped even while the mount is in use.
+func (k *server) stop(ctx context.Context, id string, dead bool) error {
 	unlock, err := k.locks.Lock(ctx, id)
 	if err != nil {
 		return err
@@ -165,7 +167,7 @@ func (k *keeper) stop(ctx context.Context, id string, dead bool) error {
 		return err
 	}
 	if err := k.clear(ctx, r, dead); err != nil {
-		if r.Spec.Kind == KindCephFS && r.Process.alive() { // it serves on, and its death would be news
+		if r.Spec.Kind == KindCephFS && r.Process.alive() { // the helper keeps serving, so a later exit must be logged
 			r.Stopping = false
 			err = errors.Join(err, k.save(r))
 		}
@@ -175,49 +177,65 @@ func (k *keeper) stop(ctx context.Context, id string, dead bool) error {
 	return nil
 }
 
-// clear ends the helper, writes back what it has, and removes every trace. fault.Busy: a
-// ceph-fuse whose mount was handed over lives on, so somebody has that mount.
-func (k *keeper) clear(ctx context.Context, r record, dead bool) error {
+// clear stops the helper, which flushes its data, and removes all its files. The error is fault.Busy if a ceph-fuse keeps running after its
+// mount was handed over, which means that the mount is still in use.
+func (k *server) clear(ctx context.Context, r record, dead bool) error {
 	target := k.target(r.Spec)
 	if r.Process.alive() {
-		// ceph-fuse writes back and ends once its last mount is gone; qemu-storage-daemon
-		// flushes and unmounts on SIGTERM.
+		// ceph-fuse flushes and exits after its last unmount. qemu-storage-daemon flushes and unmounts on SIGTERM.
+		signal := syscall.SIGTERM
 		if r.Spec.Kind == KindCephFS {
 			if err := unmountAll(target); err != nil {
 				return err
 			}
-			short, cancel := context.WithTimeout(ctx, 15*time.Second)
+			short, cancel := context.WithTimeout(ctx, cmp.Or(k.exitTimeout, 15*time.Second))
 			var err error
 			if !dead {
 				err = r.Process.wait(short)
 			}
 			cancel()
-			if err != nil && r.Client != "" {
-				return fault.New(fault.Busy, "%s (pid %d) lives on, so its mount is still in use, or the cluster does not take what it has to write", r.Process.Name, r.Process.PID)
+			switch {
+			case err != nil && k.hangsWithoutData(r):
+				k.cfg.Log.Warn("killing a ceph-fuse process that is hanging after its read-only mount was removed", obs.KeyVolume, r.Spec.Volume)
+				signal = syscall.SIGKILL // ceph-fuse's SIGTERM handler only stops the FUSE loop
+			case err != nil && r.Client != "":
+				return fault.New(fault.Busy, "%s (pid %d) is still running: its mount is in use, or the cluster does not accept its pending writes",
+					r.Process.Name, r.Process.PID)
 			}
 		}
 		short, cancel := context.WithTimeout(ctx, 30*time.Second)
 		defer cancel()
-		if err := r.Process.stop(short, syscall.SIGTERM); err != nil {
+		if err := r.Process.stop(short, signal); err != nil {
 			return err
 		}
 	}
 	r.Process.reap()
-	if err := errors.Join(unmountAll(filepath.Join(k.dir(r.Spec.ID), "mnt")), unmountAll(filepath.Join(k.dir(r.Spec.ID), "image"))); err != nil {
+	if err := errors.Join(unmountAll(filepath.Join(k.dir(r.Spec.ID), "mnt")),
+		unmountAll(filepath.Join(k.dir(r.Spec.ID), "image"))); err != nil {
 		return err
 	}
 	return removeFiles(k.dir(r.Spec.ID))
 }
 
-// removeFiles removes an attachment's directory with what a keeper puts into it. Not RemoveAll: if something is still mounted there, its
-// files are a volume's.
+// hangsWithoutData reports whether a hung ceph-fuse can be killed safely. That is the case if the mount is read-only and the log shows that
+// the kernel has released it. ceph-fuse 16 sometimes hangs at that point, for example on a snapshot whose subvolume was deleted.
+func (k *server) hangsWithoutData(r record) bool {
+	log, err := os.ReadFile(filepath.Join(k.dir(r.Spec.ID), "log"))
+	return r.Spec.ReadOnly && err == nil && bytes.Contains(log, []byte("]: fuse finished with error"))
+}
+
+// removeFiles removes an attachment's directory and the daemon's own files in it. RemoveAll would delete a volume's files if something were
+// still mounted there.
 func removeFiles(dir string) error {
 	in := func(name string) string { return filepath.Join(dir, name) }
 	paths, err := durable.Leftovers(in("ceph.conf"), in("state.json"))
 	if err != nil {
 		return fmt.Errorf("clean up: %w", err)
 	}
-	for _, name := range []string{"mnt", "image", "qmp.sock", "asok", "ceph.conf", "log", "state.json.tmp", "ceph.conf.tmp", "state.json", "."} { // .tmp: by earlier versions
+	// earlier versions wrote .tmp
+	for _, name := range []string{
+		"mnt", "image", "qmp.sock", "asok", "ceph.conf", "log", "state.json.tmp", "ceph.conf.tmp", "state.json", ".",
+	} {
 		paths = append(paths, in(name))
 	}
 	for _, path := range paths {
@@ -228,20 +246,22 @@ func removeFiles(dir string) error {
 	return nil
 }
 
-// healthy says what is wrong with an attachment. The mount of a directory has been handed
-// over by then, and ceph-fuse ends with its last mount.
-func (k *keeper) healthy(r record) error {
+// healthy returns an error if an attachment does not work. For CephFS it checks only the process: the mount has been handed over, and
+// ceph-fuse exits after its last unmount.
+func (k *server) healthy(r record) error {
 	switch {
 	case !r.Process.alive():
-		return fault.New(fault.Unavailable, "the attacher process (%s, pid %d) is dead", r.Process.Name, r.Process.PID)
+		return fault.New(fault.Unavailable, "the attacher process (%s, pid %d) is no longer running", r.Process.Name, r.Process.PID)
 	case r.Spec.Kind == KindRBD && !k.mounted(r.Spec):
 		return fault.New(fault.Unavailable, "the FUSE mount at %s is gone", k.target(r.Spec))
 	}
 	return nil
 }
 
-func (k *keeper) status(r record) Status {
-	s := Status{Spec: r.Spec, PID: r.Process.PID, Path: k.target(r.Spec), Alive: true, Running: r.Process.alive(), Client: r.Client, Device: r.Device}
+func (k *server) status(r record) Status {
+	s := Status{
+		Spec: r.Spec, PID: r.Process.PID, Path: k.target(r.Spec), Alive: true, Running: r.Process.alive(), Client: r.Client, Device: r.Device,
+	}
 	s.Spec.Key, s.Spec.Passphrase = "", ""
 	if err := k.healthy(r); err != nil {
 		s.Alive, s.Message = false, err.Error()
@@ -249,7 +269,7 @@ func (k *keeper) status(r record) Status {
 	return s
 }
 
-func (k *keeper) describe(id string) (Status, error) {
+func (k *server) describe(id string) (Status, error) {
 	r, err := k.load(id)
 	if err != nil {
 		return Status{}, err
@@ -257,7 +277,7 @@ func (k *keeper) describe(id string) (Status, error) {
 	return k.status(r), nil
 }
 
-func (k *keeper) list() []Status {
+func (k *server) list() []Status {
 	list := []Status{}
 	for _, r := range k.records() {
 		list = append(list, k.status(r))
@@ -265,9 +285,9 @@ func (k *keeper) list() []Status {
 	return list
 }
 
-// resize makes an export show an image of size bytes, the header of an encrypted one
-// included. QEMU truncates the image itself to that size, so a smaller one than now is refused.
-func (k *keeper) resize(ctx context.Context, id string, size int64) (Status, error) {
+// resize sets an export's image to size bytes, including the header of an encrypted image. QEMU truncates the image to that size, so a
+// smaller size is refused.
+func (k *server) resize(ctx context.Context, id string, size int64) (Status, error) {
 	unlock, err := k.locks.Lock(ctx, id)
 	if err != nil {
 		return Status{}, err
@@ -281,7 +301,7 @@ func (k *keeper) resize(ctx context.Context, id string, size int64) (Status, err
 		return Status{}, err
 	}
 	if r.Spec.Kind != KindRBD {
-		return Status{}, fault.New(fault.Unsupported, "attachment %s is no block device", id)
+		return Status{}, fault.New(fault.Unsupported, "attachment %s is not a block device", id)
 	}
 	path := k.target(r.Spec)
 	now, err := knownSize(path)
@@ -309,9 +329,9 @@ func (k *keeper) resize(ctx context.Context, id string, size int64) (Status, err
 	return k.status(r), nil
 }
 
-// knownSize returns the size by which the kernel judges reads and writes of a file on FUSE.
-// stat(2) may be ahead of it: it shows an answer that the kernel has thrown away, as it does
-// with every one that I/O overtook. Both are up to a second old.
+// knownSize returns the size that the kernel uses for reads and writes of a FUSE file. stat(2) may report a newer size, because it always
+// returns the FUSE server's response. The kernel, however, ignores a response that races with concurrent I/O. Both sizes are up to a second
+// old.
 func knownSize(path string) (int64, error) {
 	file, err := os.Open(path)
 	if err != nil {

@@ -8,16 +8,17 @@ import (
 	"net"
 	"net/http"
 
+	"github.com/holdfast-storage/holdfast/pkg/command"
 	"github.com/holdfast-storage/holdfast/pkg/fault"
 )
 
-// Client talks to a keeper. The zero socket answers every call with fault.Unsupported.
+// Client calls the attach daemon. Without a socket, every call returns fault.Unsupported.
 type Client struct {
 	socket string
 	http   *http.Client
 }
 
-// NewClient returns a client of the keeper at the unix socket.
+// NewClient returns a client of the attach daemon at the unix socket.
 func NewClient(socket string) *Client {
 	transport := &http.Transport{
 		DialContext: func(ctx context.Context, _, _ string) (net.Conn, error) {
@@ -29,32 +30,31 @@ func NewClient(socket string) *Client {
 	return &Client{socket: socket, http: &http.Client{Transport: transport}}
 }
 
-// Start attaches (idempotent); see Spec.
+// Start attaches the volume that s describes. It is idempotent.
 func (c *Client) Start(ctx context.Context, s Spec) (Status, error) {
 	var out Status
 	err := c.call(ctx, "start", s, &out)
 	return out, err
 }
 
-// Stop detaches (idempotent). fault.Busy while the mount is in use.
+// Stop detaches a volume. It is idempotent, and returns fault.Busy while the mount is in use.
 func (c *Client) Stop(ctx context.Context, id string) error {
 	return c.call(ctx, "stop", idRequest{ID: id}, nil)
 }
 
-// Discard is Stop for an attachment whose mount is known to be dead: who still has it
-// has nothing of it.
+// Discard is like Stop, but for an attachment whose mount is known to be dead. It does not wait for the mount's users.
 func (c *Client) Discard(ctx context.Context, id string) error {
 	return c.call(ctx, "stop", idRequest{ID: id, Dead: true}, nil)
 }
 
-// Resize makes an exported image show size bytes; fault.Range if it is larger now.
+// Resize sets an exported image to size bytes. The error is fault.Range if the image is larger than that.
 func (c *Client) Resize(ctx context.Context, id string, size int64) (Status, error) {
 	var out Status
 	err := c.call(ctx, "resize", idRequest{ID: id, Size: size}, &out)
 	return out, err
 }
 
-// Describe returns an attachment's state, fault.NotFound without one.
+// Describe returns an attachment's state, or fault.NotFound if the attachment does not exist.
 func (c *Client) Describe(ctx context.Context, id string) (Status, error) {
 	var out Status
 	err := c.call(ctx, "describe", idRequest{ID: id}, &out)
@@ -68,7 +68,7 @@ func (c *Client) List(ctx context.Context) ([]Status, error) {
 	return out, err
 }
 
-// Ability says what the keeper's host can attach.
+// Ability returns which kinds of volumes the daemon's host can attach.
 func (c *Client) Ability(ctx context.Context) (Ability, error) {
 	var out Ability
 	err := c.call(ctx, "ability", struct{}{}, &out)
@@ -87,26 +87,27 @@ func (c *Client) call(ctx context.Context, verb string, in, out any) error {
 	if err != nil {
 		return fmt.Errorf("%s: %w", verb, err)
 	}
-	answer, err := c.http.Do(request)
+	response, err := c.http.Do(request)
 	if err != nil {
 		if ctx.Err() != nil {
 			return ctx.Err()
 		}
-		return fault.As(fault.Unavailable, fmt.Errorf("the attach daemon does not answer; is `holdfastd attach --socket %s` running? %w", c.socket, err))
+		return fault.As(fault.Unavailable, fmt.Errorf("the attach daemon does not respond; is `holdfastd attach --socket %s` running? %w",
+			command.Quote(c.socket), err))
 	}
-	defer answer.Body.Close()
-	if answer.StatusCode != http.StatusOK {
+	defer response.Body.Close()
+	if response.StatusCode != http.StatusOK {
 		var wire wireError
-		if err := json.NewDecoder(answer.Body).Decode(&wire); err != nil {
-			return fmt.Errorf("read error of attach daemon: %w", err)
+		if err := json.NewDecoder(response.Body).Decode(&wire); err != nil {
+			return fmt.Errorf("read the error response from the attach daemon: %w", err)
 		}
 		return wire.err()
 	}
 	if out == nil {
 		return nil
 	}
-	if err := json.NewDecoder(answer.Body).Decode(out); err != nil {
-		return fmt.Errorf("read answer of attach daemon: %w", err)
+	if err := json.NewDecoder(response.Body).Decode(out); err != nil {
+		return fmt.Errorf("read the response from the attach daemon: %w", err)
 	}
 	return nil
 }

@@ -18,8 +18,8 @@ const (
 	diskNode    = "disk"
 )
 
-// ability looks for the programs and for FUSE.
-func ability() Ability {
+// checkHelpers checks for the helper programs and for FUSE.
+func checkHelpers() Ability {
 	var a Ability
 	var missing []string
 	_, err := os.Stat("/dev/fuse")
@@ -41,7 +41,7 @@ func ability() Ability {
 	return a
 }
 
-// program returns the helper of a kind.
+// program returns the name of the helper program for a kind of attachment.
 func program(kind string) string {
 	if kind == KindCephFS {
 		return fuseProgram
@@ -49,8 +49,8 @@ func program(kind string) string {
 	return qemuProgram
 }
 
-// arguments returns a helper's command line. It holds no secret.
-func (k *keeper) arguments(s Spec) ([]string, error) {
+// arguments returns a helper's command line, which contains no secret.
+func (k *server) arguments(s Spec) ([]string, error) {
 	conf, dir := filepath.Join(k.dir(s.ID), "ceph.conf"), k.dir(s.ID)
 	if s.Kind == KindCephFS {
 		var options []string
@@ -60,12 +60,13 @@ func (k *keeper) arguments(s Spec) ([]string, error) {
 		if s.Options != "" {
 			options = append(options, s.Options)
 		}
-		options = append(options, "fsname="+Source(s.ID)) // last, so that it stands
+		options = append(options, "fsname="+Source(s.ID)) // last, so that it overrides the user's options
 		return []string{fuseProgram, "-f", "-c", conf, "--id", s.User, k.target(s), "-o", strings.Join(options, ",")}, nil
 	}
-	// JSON instead of key=value: a comma or a space in a name stays what it is.
-	// No cache in librbd: that of 16.2 now and then answers 0 to the flush after a write that a
-	// fence refused (7 of 40 runs), and the kernel has a page cache above it anyway.
+	// The options are passed as JSON because, unlike key=value, it preserves commas and spaces in names.
+	//
+	// librbd's cache is disabled. In 16.2 it sometimes reported a successful flush although a fence had blocked the write (7 of 40 runs),
+	// and the kernel's page cache already caches the data.
 	disk := map[string]any{
 		"driver": "rbd", "node-name": diskNode, "pool": s.Pool, "image": s.Image, "user": s.User,
 		"conf": conf, "discard": "unmap", "read-only": s.ReadOnly, "cache": map[string]any{"direct": true},
@@ -96,28 +97,28 @@ func (k *keeper) arguments(s Spec) ([]string, error) {
 	), nil
 }
 
-// config is the helper's ceph.conf: how the cluster is reached, where the key is (not
-// the key), and bounds on operations.
-func (k *keeper) config(s Spec) ([]byte, error) {
+// config returns the helper's ceph.conf: the monitors, the path of the key, and the timeouts.
+func (k *server) config(s Spec) ([]byte, error) {
 	for _, v := range append([]string{s.User, s.Filesystem, s.Directory}, s.Monitors...) {
 		if strings.ContainsAny(v, "\n\r\x00") {
-			return nil, fault.New(fault.Invalid, "attachment %s: a line break in %q", s.ID, v)
+			return nil, fault.New(fault.Invalid, "attachment %s: %q contains a line break", s.ID, v)
 		}
 	}
 	timeout := int(k.cfg.OpTimeout / time.Second)
 	var b strings.Builder
-	fmt.Fprintf(&b, "[global]\nmon host = %s\nkeyring = %s\nlog to stderr = true\nerr to stderr = true\nlog file =\nadmin socket =\n", strings.Join(s.Monitors, ","), keyPath)
+	fmt.Fprintf(&b, "[global]\nmon host = %s\nkeyring = %s\nlog to stderr = true\nerr to stderr = true\nlog file =\nadmin socket =\n",
+		strings.Join(s.Monitors, ","), keyPath)
 	if s.FSID != "" {
 		fmt.Fprintf(&b, "fsid = %s\n", s.FSID)
 	}
 	fmt.Fprintf(&b, "[client]\nrados osd op timeout = %d\nrados mon op timeout = 30\nrbd cache = false\nclient quota = true\n", timeout)
 	if s.Kind == KindCephFS {
 		fmt.Fprintf(&b, "admin socket = %s\n", quote(filepath.Join(k.dir(s.ID), "asok")))
-		// When the MDS wants dentries back ceph-fuse would remount the path that it was started
-		// on, which has been handed over by then, and abort when that fails. FUSE's own
-		// notification (Linux 3.18 on) needs no path.
-		b.WriteString("client try dentry invalidate = true\nclient die on failed dentry invalidate = false\nclient die on failed remount = false\n")
-		// A mount that cannot be made must fail within the caller's patience.
+		// When the MDS recalls dentries, ceph-fuse by default remounts its original path, and aborts if that fails. The mount has left that
+		// path by then, so use FUSE's own invalidation (since Linux 3.18), which needs no path.
+		b.WriteString(
+			"client try dentry invalidate = true\nclient die on failed dentry invalidate = false\nclient die on failed remount = false\n")
+		// A mount that cannot succeed must fail before the caller times out.
 		fmt.Fprintf(&b, "client mount timeout = 30\nclient mountpoint = %s\n", quote(s.Directory))
 		if s.Filesystem != "" {
 			fmt.Fprintf(&b, "client fs = %s\nclient mds namespace = %s\n", quote(s.Filesystem), quote(s.Filesystem))
@@ -126,13 +127,13 @@ func (k *keeper) config(s Spec) ([]byte, error) {
 	return []byte(b.String()), nil
 }
 
-// quote writes a value of ceph.conf such that ';' and '#' begin no comment.
+// quote quotes a value for ceph.conf, so that ';' and '#' do not start a comment.
 func quote(s string) string {
 	return `"` + strings.NewReplacer(`\`, `\\`, `"`, `\"`).Replace(s) + `"`
 }
 
-// secrets are what the helper reads from its inherited files: a keyring (keyPath) and, for
-// an encrypted image, its passphrase (unlockPath).
+// secrets returns the contents of the files that the helper inherits: a keyring (keyPath) and, for an encrypted image, the passphrase
+// (unlockPath).
 func secrets(s Spec) [][]byte {
 	list := [][]byte{fmt.Appendf(nil, "[client.%s]\nkey = %s\n", s.User, s.Key)}
 	if s.Header > 0 {

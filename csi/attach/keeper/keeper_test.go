@@ -22,14 +22,14 @@ import (
 
 const testID = "0123456789abcdef"
 
-func newKeeper(t *testing.T) *keeper {
+func newServer(t *testing.T) *server {
 	t.Helper()
-	dir, err := os.MkdirTemp("", "hfk") // short: unix sockets live below it
+	dir, err := os.MkdirTemp("", "hfk") // a short path, because unix sockets are created in it
 	if err != nil {
 		t.Fatal(err)
 	}
 	t.Cleanup(func() { _ = os.RemoveAll(dir) })
-	return &keeper{cfg: Config{StateDir: dir, OpTimeout: time.Minute, Log: slog.New(slog.DiscardHandler)}, locks: keylock.New()}
+	return &server{cfg: Config{StateDir: dir, OpTimeout: time.Minute, Log: slog.New(slog.DiscardHandler)}, locks: keylock.New()}
 }
 
 func rbdSpec() Spec {
@@ -91,8 +91,11 @@ func TestAMissingProgramIsUnsupported(t *testing.T) {
 }
 
 func TestNeitherArgumentsNorFilesHoldTheKey(t *testing.T) {
-	k := newKeeper(t)
-	directory := Spec{ID: testID, Kind: KindCephFS, Monitors: []string{"10.0.0.1"}, User: "node", Key: "SECRETKEY", Filesystem: "cephfs", Directory: "/volumes/csi/한 #1;"}
+	k := newServer(t)
+	directory := Spec{
+		ID: testID, Kind: KindCephFS, Monitors: []string{"10.0.0.1"}, User: "node", Key: "SECRETKEY", Filesystem: "cephfs",
+		Directory: "/volumes/csi/한 #1;",
+	}
 	for _, s := range []Spec{rbdSpec(), directory} {
 		argv, err := k.arguments(s)
 		if err != nil {
@@ -127,7 +130,7 @@ func TestNeitherArgumentsNorFilesHoldTheKey(t *testing.T) {
 }
 
 func TestATornStateFileIsSomethingToCleanUp(t *testing.T) {
-	k := newKeeper(t)
+	k := newServer(t)
 	if err := os.MkdirAll(k.dir(testID), 0o700); err != nil {
 		t.Fatal(err)
 	}
@@ -152,7 +155,7 @@ func TestATornStateFileIsSomethingToCleanUp(t *testing.T) {
 // serve runs a keeper on a socket.
 func serve(t *testing.T) (*Client, string) {
 	t.Helper()
-	k := newKeeper(t)
+	k := newServer(t)
 	cfg := Config{Socket: filepath.Join(k.cfg.StateDir, "s"), StateDir: filepath.Join(k.cfg.StateDir, "d"), Log: k.cfg.Log}
 	ctx, cancel := context.WithCancel(context.Background())
 	var wg sync.WaitGroup
@@ -195,13 +198,14 @@ func TestErrorsKeepTheirClassesOnTheWire(t *testing.T) {
 	if _, err := NewClient("").List(t.Context()); !errors.Is(err, fault.Unsupported) {
 		t.Errorf("no socket: got %v, want unsupported", err)
 	}
-	if err := Run(t.Context(), Config{Socket: socket, StateDir: filepath.Dir(socket), Log: slog.New(slog.DiscardHandler)}); !errors.Is(err, fault.Exists) {
+	if err := Run(t.Context(), Config{Socket: socket, StateDir: filepath.Dir(socket), Log: slog.New(slog.DiscardHandler)}); !errors.Is(err,
+		fault.Exists) {
 		t.Errorf("a second keeper on the socket: got %v, want exists", err)
 	}
 }
 
 func TestEventsBetweenCommandAndAnswerArePassedOver(t *testing.T) {
-	path := filepath.Join(newKeeper(t).cfg.StateDir, "qmp")
+	path := filepath.Join(newServer(t).cfg.StateDir, "qmp")
 	listener, err := net.Listen("unix", path)
 	if err != nil {
 		t.Fatal(err)
@@ -241,7 +245,7 @@ func TestEventsBetweenCommandAndAnswerArePassedOver(t *testing.T) {
 }
 
 func TestAHelperWhoseMountWasHandedOverIsNotEndedByAStart(t *testing.T) {
-	k := newKeeper(t)
+	k := newServer(t)
 	if err := os.MkdirAll(k.dir(testID), 0o700); err != nil {
 		t.Fatal(err)
 	}
@@ -269,5 +273,37 @@ func TestAHelperWhoseMountWasHandedOverIsNotEndedByAStart(t *testing.T) {
 	}
 	if err := k.stop(t.Context(), testID, true); err != nil || p.alive() {
 		t.Errorf("stop of a dead mount's helper: %v, alive: %t", err, p.alive())
+	}
+}
+
+func TestAHelperThatHangsAfterItsUnmountIsKilledOnlyIfItIsReadOnly(t *testing.T) {
+	const started, unmounted = "ceph-fuse[7]: starting fuse\n", "ceph-fuse[7]: fuse finished with error 0 and tester_r 0\n"
+	for name, c := range map[string]struct {
+		log              string
+		readOnly, killed bool
+	}{
+		"read-only and unmounted": {started + unmounted, true, true},
+		"read-only and in use":    {started, true, false},
+		"writable and unmounted":  {started + unmounted, false, false},
+	} {
+		t.Run(name, func(t *testing.T) {
+			k := newServer(t)
+			if err := os.MkdirAll(k.dir(testID), 0o700); err != nil {
+				t.Fatal(err)
+			}
+			p, err := launch([]string{"sleep", "60"}, nil, filepath.Join(t.TempDir(), "log"))
+			if err != nil {
+				t.Fatal(err)
+			}
+			t.Cleanup(func() { _ = p.stop(context.Background(), syscall.SIGKILL) })
+			r := record{Spec: Spec{ID: testID, Kind: KindCephFS, Volume: "v", ReadOnly: c.readOnly}, Process: p, Client: "10.0.0.1:0/1"}
+			if err := errors.Join(k.save(r), os.WriteFile(filepath.Join(k.dir(testID), "log"), []byte(c.log), 0o600)); err != nil {
+				t.Fatal(err)
+			}
+			k.exitTimeout = time.Millisecond
+			if err := k.stop(t.Context(), testID, false); (err == nil) != c.killed || p.alive() == c.killed {
+				t.Errorf("stop: %v; alive: %t", err, p.alive())
+			}
+		})
 	}
 }

@@ -19,8 +19,8 @@ import (
 	processes "github.com/holdfast-storage/holdfast/pkg/process"
 )
 
-// process identifies a running program beyond its pid, which the kernel gives out
-// again: start time (clock ticks since boot, proc(5) field 22) and the boot itself.
+// process identifies a running program. The kernel reuses PIDs, so the struct also holds the start time (clock ticks since boot, proc(5)
+// field 22) and the boot ID.
 type process struct {
 	PID   int    `json:"pid"`
 	Start uint64 `json:"start"`
@@ -28,9 +28,8 @@ type process struct {
 	Name  string `json:"name"` // argv[0]
 }
 
-// launch starts argv in a session of its own with the secrets inherited as file descriptors
-// from 3 on (keyPath, unlockPath), output appended to logPath. The child is nobody's to wait for: it outlives
-// this process, and reap collects it while it does not.
+// launch starts argv in a new session, and appends its output to logPath. The child inherits the secrets as file descriptors from 3 on
+// (keyPath, unlockPath). The child may outlive this process, so nothing waits for it; reap collects it if it exits first.
 func launch(argv []string, secrets [][]byte, logPath string) (process, error) {
 	var files []*os.File
 	for _, content := range secrets {
@@ -56,8 +55,7 @@ func launch(argv []string, secrets [][]byte, logPath string) (process, error) {
 	}
 	p := process{PID: child.Pid, Name: argv[0], Boot: bootID()}
 	p.Start, _, _ = processes.State(p.PID)
-	// Within execve(2) a process has no arguments for a moment, after Start has returned:
-	// it would be taken for another program.
+	// During execve(2) a process briefly has no arguments, even after Start has returned. It would then be mistaken for another program.
 	ctx, cancel := context.WithTimeout(context.Background(), time.Second)
 	defer cancel()
 	_ = poll.Until(ctx, time.Millisecond, func() (bool, error) {
@@ -67,7 +65,7 @@ func launch(argv []string, secrets [][]byte, logPath string) (process, error) {
 	return p, child.Release()
 }
 
-// keyPath is where a helper finds its keyring, unlockPath the passphrase of an encrypted image.
+// keyPath is the path from which a helper reads its keyring, and unlockPath is the path of an encrypted image's passphrase.
 const (
 	keyPath    = "/proc/self/fd/3"
 	unlockPath = "/proc/self/fd/4"
@@ -77,17 +75,17 @@ const (
 func memfd(content []byte) (*os.File, error) {
 	fd, err := unix.MemfdCreate("keyring", unix.MFD_CLOEXEC|unix.MFD_ALLOW_SEALING)
 	if err != nil {
-		return nil, fmt.Errorf("make a file in memory: %w", err)
+		return nil, fmt.Errorf("create an in-memory file: %w", err)
 	}
 	f := os.NewFile(uintptr(fd), "keyring")
 	if _, err := f.Write(content); err != nil {
 		f.Close()
-		return nil, fmt.Errorf("write a file in memory: %w", err)
+		return nil, fmt.Errorf("write an in-memory file: %w", err)
 	}
 	seals := unix.F_SEAL_WRITE | unix.F_SEAL_GROW | unix.F_SEAL_SHRINK | unix.F_SEAL_SEAL
 	if _, err := unix.FcntlInt(f.Fd(), unix.F_ADD_SEALS, seals); err != nil {
 		f.Close()
-		return nil, fmt.Errorf("seal a file in memory: %w", err)
+		return nil, fmt.Errorf("seal an in-memory file: %w", err)
 	}
 	return f, nil
 }
@@ -101,15 +99,15 @@ func (p process) alive() bool {
 	return err == nil && now.Boot == p.Boot && now.Start == p.Start && now.Args[0] == p.Name
 }
 
-// reap collects the process if it ended and is this process's child.
+// reap collects the process if it has exited and is a child of this process.
 func (p process) reap() {
 	start, state, err := processes.State(p.PID)
 	if err == nil && p.PID > 1 && start == p.Start && state == 'Z' {
-		_, _ = unix.Wait4(p.PID, nil, unix.WNOHANG, nil) // ECHILD: somebody else's child
+		_, _ = unix.Wait4(p.PID, nil, unix.WNOHANG, nil) // ECHILD if an earlier daemon started it
 	}
 }
 
-// wait returns when the process has ended or ctx has.
+// wait returns when the process has exited or ctx is done.
 func (p process) wait(ctx context.Context) error {
 	return poll.Until(ctx, 20*time.Millisecond, func() (bool, error) {
 		p.reap()
@@ -117,7 +115,7 @@ func (p process) wait(ctx context.Context) error {
 	})
 }
 
-// stop asks the process to end and waits; when ctx ends first it is left running.
+// stop signals the process and waits for its exit. If ctx is done first, the process keeps running.
 func (p process) stop(ctx context.Context, signal syscall.Signal) error {
 	if !p.alive() {
 		p.reap()
@@ -126,20 +124,20 @@ func (p process) stop(ctx context.Context, signal syscall.Signal) error {
 	if err := unix.Kill(p.PID, signal); err != nil && !errors.Is(err, unix.ESRCH) {
 		return fmt.Errorf("signal %s (pid %d): %w", p.Name, p.PID, err)
 	}
-	if err := p.wait(ctx); err != nil { // no %w: that the wait ran out is not the cluster's slowness
-		return fault.New(fault.Busy, "%s (pid %d) did not end: %v", p.Name, p.PID, err)
+	if err := p.wait(ctx); err != nil { // no %w: the timeout must not be mistaken for a slow cluster
+		return fault.New(fault.Busy, "%s (pid %d) did not exit: %v", p.Name, p.PID, err)
 	}
 	return nil
 }
 
-// bootID identifies the running boot, "" if the kernel does not say.
+// bootID identifies the current boot. It returns "" if the kernel has no boot ID.
 func bootID() string {
 	boot, _ := processes.Boot()
 	return boot
 }
 
-// find looks for the helper whose files are in dir by its command line: name as argv[0], and dir in an argument.
-// It covers the moment between the start of a helper and the note of its pid.
+// find searches for a helper by its command line: name is argv[0], and dir appears in an argument. This covers a crash after a helper
+// started and before its pid was recorded.
 func find(name, dir string) (process, bool) {
 	list, err := processes.All(dir, func(p processes.Process) bool {
 		return p.Args[0] == name && slices.ContainsFunc(p.Args, func(arg string) bool { return strings.Contains(arg, dir+"/") })

@@ -1,10 +1,9 @@
-// Package keeper is the home of user-space attachers: qemu-storage-daemon (an RBD image
-// as a file under FUSE) and ceph-fuse (a CephFS directory). It runs as a process of its
-// own (`holdfastd attach`), starts each helper in a session of its own and finds it
-// again after a restart, so neither its own end nor that of the node plugin ends a mount.
+// Package keeper is the attach daemon (`holdfastd attach`). It runs the user-space attachers: qemu-storage-daemon, which exports an RBD
+// image as a FUSE file, and ceph-fuse. Each helper runs in its own session and is found again after a restart, so mounts survive restarts
+// of this daemon and of the node plugin.
 //
-// Invariant: a Ceph key is never stored and never an argument; a helper reads it from
-// an anonymous file in memory that it inherits. It must not import a CSI service.
+// Invariant: a Ceph key is never stored and never an argument. A helper reads it from an inherited anonymous file in memory. The package
+// must not import a CSI service.
 package keeper
 
 import (
@@ -21,24 +20,23 @@ const (
 	KindCephFS = "cephfs" // Path is a mount point
 )
 
-// Spec says what to attach. ID is chosen by the caller, 8 to 32 hex digits.
+// Spec describes an attachment. The caller chooses the ID, 8 to 32 hex digits.
 type Spec struct {
 	ID       string   `json:"id"`
 	Kind     string   `json:"kind"`
-	Volume   string   `json:"volume,omitempty"` // for people
+	Volume   string   `json:"volume,omitempty"` // for messages
 	FSID     string   `json:"fsid,omitempty"`
 	Monitors []string `json:"monitors"`
 	User     string   `json:"user"`
-	Key      string   `json:"key,omitempty"` // in requests only, never in state files or answers
+	Key      string   `json:"key,omitempty"` // only in requests, never in state files or responses
 	ReadOnly bool     `json:"readOnly,omitempty"`
 
 	Pool      string `json:"pool,omitempty"`
 	Namespace string `json:"namespace,omitempty"`
 	Image     string `json:"image,omitempty"`
-	// Header is how many bytes of the image stand before its data: that of LUKS2, which Passphrase
-	// opens; 0 without encryption.
+	// Header is the size of the LUKS2 header that precedes the image's data, or 0 without encryption. Passphrase opens it.
 	Header     int64  `json:"header,omitempty"`
-	Passphrase string `json:"passphrase,omitempty"` // in requests only, as Key
+	Passphrase string `json:"passphrase,omitempty"` // only in requests, like Key
 
 	Filesystem string `json:"filesystem,omitempty"`
 	Directory  string `json:"directory,omitempty"`
@@ -52,27 +50,27 @@ func (s Spec) validate() error {
 	case !idPattern.MatchString(s.ID):
 		return fault.New(fault.Invalid, "attachment id %q: want 8 to 32 hex digits", s.ID)
 	case len(s.Monitors) == 0 || s.User == "" || s.Key == "":
-		return fault.New(fault.Invalid, "attachment %s: monitors, user and key are needed", s.ID)
+		return fault.New(fault.Invalid, "attachment %s: monitors, user and key are required", s.ID)
 	case s.Kind == KindRBD && (s.Pool == "" || s.Image == ""):
-		return fault.New(fault.Invalid, "attachment %s: pool and image are needed", s.ID)
+		return fault.New(fault.Invalid, "attachment %s: pool and image are required", s.ID)
 	case (s.Header > 0) != (s.Passphrase != ""):
-		return fault.New(fault.Invalid, "attachment %s: an encrypted image needs header and passphrase", s.ID)
+		return fault.New(fault.Invalid, "attachment %s: an encrypted image requires a header and a passphrase", s.ID)
 	case s.Kind == KindCephFS && s.Directory == "":
-		return fault.New(fault.Invalid, "attachment %s: the directory is needed", s.ID)
+		return fault.New(fault.Invalid, "attachment %s: a directory is required", s.ID)
 	case s.Kind != KindRBD && s.Kind != KindCephFS:
 		return fault.New(fault.Invalid, "attachment %s: kind %q is neither rbd nor cephfs", s.ID, s.Kind)
 	}
 	return nil
 }
 
-// same reports whether two specs want the same thing (monitors and keys may change).
+// same reports whether two specs describe the same attachment. Monitors and keys may differ.
 func (s Spec) same(o Spec) bool {
 	return s.Kind == o.Kind && s.Volume == o.Volume && s.Pool == o.Pool && s.Namespace == o.Namespace &&
 		s.Image == o.Image && s.Filesystem == o.Filesystem && s.Directory == o.Directory && s.ReadOnly == o.ReadOnly &&
 		s.Header == o.Header
 }
 
-// Source is what the mount table shows as the source of an attachment's ceph-fuse mount.
+// Source returns the source of an attachment's ceph-fuse mount in the mount table.
 func Source(id string) string { return "holdfast:" + id }
 
 // Status is the state of an attachment.
@@ -80,14 +78,14 @@ type Status struct {
 	Spec    Spec   `json:"spec"` // without the key
 	PID     int    `json:"pid"`
 	Alive   bool   `json:"alive"`
-	Running bool   `json:"running"` // the process runs, whatever became of its mount
+	Running bool   `json:"running"` // the process runs, even if its mount is gone
 	Path    string `json:"path"`
-	Message string `json:"message,omitempty"` // why it is not alive
+	Message string `json:"message,omitempty"` // why the attachment is not alive
 	Client  string `json:"client,omitempty"`  // ceph-fuse's address in the cluster: "10.0.0.1:0/123"
 	Device  string `json:"device,omitempty"`  // "major:minor" of ceph-fuse's mount
 }
 
-// Ability says what this host can attach, and why not.
+// Ability lists the kinds of volumes that this host can attach, and explains why any other kind is unavailable.
 type Ability struct {
 	RBD    bool   `json:"rbd"`
 	CephFS bool   `json:"cephfs"`
@@ -97,7 +95,7 @@ type Ability struct {
 type idRequest struct {
 	ID   string `json:"id"`
 	Size int64  `json:"size,omitempty"` // bytes
-	Dead bool   `json:"dead,omitempty"` // stop: the mount works for nobody any more
+	Dead bool   `json:"dead,omitempty"` // in stop requests: the mount no longer works
 }
 
 // wireError carries an error's class through HTTP.
@@ -128,5 +126,5 @@ func (w wireError) err() error {
 	return fmt.Errorf("attach daemon: %s", w.Message)
 }
 
-// Lives reports whether the helper's process runs; its mount may be gone even so.
+// Lives reports whether the helper's process is running, even if its mount is gone.
 func (s Status) Lives() bool { return s.PID != 0 && (s.Alive || s.Running) }

@@ -23,7 +23,7 @@ func qmp(ctx context.Context, socket, command string, arguments any) error {
 	if !ok {
 		deadline = time.Now().Add(time.Minute)
 	}
-	_ = conn.SetDeadline(deadline) // a unix socket takes deadlines
+	_ = conn.SetDeadline(deadline) // cannot fail on a unix socket
 	decoder, encoder := json.NewDecoder(conn), json.NewEncoder(conn)
 	var greeting json.RawMessage
 	if err := decoder.Decode(&greeting); err != nil {
@@ -44,10 +44,10 @@ func qmp(ctx context.Context, socket, command string, arguments any) error {
 	return nil
 }
 
-// qmpAnswer reads until the answer, passing over events.
+// qmpAnswer reads up to the command's response, and skips events.
 func qmpAnswer(decoder *json.Decoder, command string) error {
 	for {
-		var answer struct {
+		var response struct {
 			Return json.RawMessage `json:"return"`
 			Event  string          `json:"event"`
 			Error  *struct {
@@ -55,13 +55,13 @@ func qmpAnswer(decoder *json.Decoder, command string) error {
 				Desc  string `json:"desc"`
 			} `json:"error"`
 		}
-		if err := decoder.Decode(&answer); err != nil {
-			return fmt.Errorf("read answer to %s: %w", command, err)
+		if err := decoder.Decode(&response); err != nil {
+			return fmt.Errorf("read the response to %s: %w", command, err)
 		}
 		switch {
-		case answer.Error != nil:
-			return fmt.Errorf("%s: qemu-storage-daemon says: %s", command, answer.Error.Desc)
-		case answer.Event == "":
+		case response.Error != nil:
+			return fmt.Errorf("%s: qemu-storage-daemon says: %s", command, response.Error.Desc)
+		case response.Event == "":
 			return nil
 		}
 	}

@@ -8,9 +8,10 @@ import (
 	"github.com/holdfast-storage/holdfast/tests/kept/fields"
 )
 
-// TestAttachmentsOfTheReleasedVersionAreFound reads what the released version noted of its helpers, which outlive an upgrade. The files are never edited.
+// TestAttachmentsOfTheReleasedVersionAreFound reads the released version's records of its helper processes, which outlive an upgrade. Never
+// edit the files.
 func TestAttachmentsOfTheReleasedVersionAreFound(t *testing.T) {
-	k := &keeper{cfg: Config{StateDir: "testdata/released"}}
+	k := &server{cfg: Config{StateDir: "testdata/released"}}
 	list := k.records()
 	if len(list) != 2 {
 		t.Fatalf("%d attachments", len(list))

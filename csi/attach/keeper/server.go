@@ -20,64 +20,64 @@ import (
 	"github.com/holdfast-storage/holdfast/pkg/obs"
 )
 
-// Config wires the keeper.
+// Config configures the attach daemon.
 type Config struct {
-	Socket   string // unix socket to listen on; made with mode 0600
-	StateDir string // short (sockets live under it); in Kubernetes shared with the node plugin
-	// OpTimeout bounds a RADOS operation of a helper: beyond it the program that writes
-	// gets EIO instead of hanging for ever. It must be well above the time that Ceph takes
-	// to notice a dead OSD (20 s) and to peer. Zero: 2 minutes.
+	Socket   string // unix socket to listen on; created with mode 0600
+	StateDir string // must be short, because it contains sockets; on Kubernetes, shared with the node plugin
+	// OpTimeout is the timeout for a helper's RADOS operations. When it expires, the application gets EIO instead of hanging forever. It
+	// must be well above the time that Ceph needs to notice a dead OSD (20 s) and to peer. Zero means 2 minutes.
 	OpTimeout time.Duration
 	Log       *slog.Logger
 }
 
 const defaultOpTimeout = 2 * time.Minute
 
-// Run serves until ctx ends. Helpers stay.
+// Run serves until ctx is done. The helpers keep running.
 func Run(ctx context.Context, cfg Config) error {
 	if cfg.OpTimeout == 0 {
 		cfg.OpTimeout = defaultOpTimeout
 	}
 	if len(filepath.Join(cfg.StateDir, "0123456789abcdef", "qmp.sock")) > 107 {
-		return fault.New(fault.Invalid, "state directory %s: too long for the unix sockets below it: want at most 80 bytes", cfg.StateDir)
+		return fault.New(fault.Invalid, "state directory %s: the path is too long for the unix sockets in it; the limit is 80 bytes",
+			cfg.StateDir)
 	}
 	if err := os.MkdirAll(cfg.StateDir, 0o700); err != nil {
-		return fmt.Errorf("make state directory: %w", err)
+		return fmt.Errorf("create state directory: %w", err)
 	}
-	k := &keeper{cfg: cfg, locks: keylock.New()}
+	k := &server{cfg: cfg, locks: keylock.New()}
 	listener, err := listen(ctx, cfg.Socket)
 	if err != nil {
 		return err
 	}
 	k.report()
-	server := &http.Server{Handler: k.handler(), ReadHeaderTimeout: 10 * time.Second}
+	httpServer := &http.Server{Handler: k.handler(), ReadHeaderTimeout: 10 * time.Second}
 	served := make(chan error, 1)
-	go func() { served <- server.Serve(listener) }()
-	cfg.Log.Info("attach daemon serves", obs.KeyPath, cfg.Socket)
+	go func() { served <- httpServer.Serve(listener) }()
+	cfg.Log.Info("attach daemon is ready", obs.KeyPath, cfg.Socket)
 	k.sweep(ctx, served)
 	stop, cancel := context.WithTimeout(context.WithoutCancel(ctx), 5*time.Second)
 	defer cancel()
-	err = server.Shutdown(stop)
+	err = httpServer.Shutdown(stop)
 	if served := <-served; !errors.Is(served, http.ErrServerClosed) {
 		err = errors.Join(err, served)
 	}
 	return err
 }
 
-// listen makes the socket; one that nobody listens on any more is replaced.
+// listen creates the socket, and replaces a stale one.
 func listen(ctx context.Context, path string) (net.Listener, error) {
 	if err := os.MkdirAll(filepath.Dir(path), 0o700); err != nil {
-		return nil, fmt.Errorf("make socket directory: %w", err)
+		return nil, fmt.Errorf("create socket directory: %w", err)
 	}
 	var dialer net.Dialer
 	if conn, err := dialer.DialContext(ctx, "unix", path); err == nil {
 		conn.Close()
-		return nil, fault.New(fault.Exists, "another attach daemon serves %s", path)
+		return nil, fault.New(fault.Exists, "another attach daemon is already listening on %s", path)
 	}
 	if err := os.Remove(path); err != nil && !errors.Is(err, os.ErrNotExist) {
 		return nil, fmt.Errorf("remove stale socket: %w", err)
 	}
-	old := unix.Umask(0o177) // no moment in which others may connect
+	old := unix.Umask(0o177) // other users must not be able to connect even briefly
 	listener, err := new(net.ListenConfig).Listen(ctx, "unix", path)
 	unix.Umask(old)
 	if err != nil {
@@ -86,24 +86,27 @@ func listen(ctx context.Context, path string) (net.Listener, error) {
 	return listener, nil
 }
 
-type keeper struct {
+type server struct {
+	exitTimeout time.Duration // how long an unmounted ceph-fuse gets to exit; zero means 15 seconds
+
 	cfg   Config
 	locks *keylock.Locks
 }
 
-// report says at the start which helpers of an earlier keeper still run.
-func (k *keeper) report() {
+// report logs which helpers of an earlier daemon still run.
+func (k *server) report() {
 	for _, r := range k.records() {
 		if r.Process.alive() {
-			k.cfg.Log.Info("attachment found again", obs.KeyVolume, r.Spec.Volume, "pid", r.Process.PID, "kind", r.Spec.Kind)
+			k.cfg.Log.Info("found a running attachment of the previous attach daemon", obs.KeyVolume, r.Spec.Volume, "pid", r.Process.PID, "kind",
+				r.Spec.Kind)
 		} else {
 			k.cfg.Log.Warn("attachment is dead", obs.KeyVolume, r.Spec.Volume, "kind", r.Spec.Kind)
 		}
 	}
 }
 
-// sweep collects helpers that ended and logs each death once.
-func (k *keeper) sweep(ctx context.Context, served chan error) {
+// sweep reaps helpers that exited, and logs each unexpected exit once.
+func (k *server) sweep(ctx context.Context, served chan error) {
 	ticker := time.NewTicker(time.Second)
 	defer ticker.Stop()
 	dead := map[process]bool{}
@@ -127,7 +130,7 @@ func (k *keeper) sweep(ctx context.Context, served chan error) {
 	}
 }
 
-func (k *keeper) handler() http.Handler {
+func (k *server) handler() http.Handler {
 	mux := http.NewServeMux()
 	mux.HandleFunc("POST /v1/start", call(func(ctx context.Context, s Spec) (Status, error) { return k.start(ctx, s) }))
 	mux.HandleFunc("POST /v1/stop", call(func(ctx context.Context, r idRequest) (struct{}, error) {
@@ -138,7 +141,7 @@ func (k *keeper) handler() http.Handler {
 	}))
 	mux.HandleFunc("POST /v1/describe", call(func(_ context.Context, r idRequest) (Status, error) { return k.describe(r.ID) }))
 	mux.HandleFunc("POST /v1/list", call(func(context.Context, struct{}) ([]Status, error) { return k.list(), nil }))
-	mux.HandleFunc("POST /v1/ability", call(func(context.Context, struct{}) (Ability, error) { return ability(), nil }))
+	mux.HandleFunc("POST /v1/ability", call(func(context.Context, struct{}) (Ability, error) { return checkHelpers(), nil }))
 	return mux
 }
 
@@ -157,7 +160,7 @@ func call[In, Out any](f func(context.Context, In) (Out, error)) http.HandlerFun
 		w.Header().Set("Content-Type", "application/json")
 		if err != nil {
 			w.WriteHeader(http.StatusConflict)
-			_ = json.NewEncoder(w).Encode(toWire(err)) // the caller went away: nothing to tell it
+			_ = json.NewEncoder(w).Encode(toWire(err)) // fails only if the caller disconnected
 			return
 		}
 		_ = json.NewEncoder(w).Encode(out)

@@ -15,26 +15,26 @@ import (
 	"github.com/holdfast-storage/holdfast/pkg/fault"
 )
 
-// record is what StateDir/<id>/state.json holds. It has no key.
+// record is the content of StateDir/<id>/state.json. It contains no key.
 type record struct {
 	Spec     Spec    `json:"spec"`
 	Process  process `json:"process"`
-	Client   string  `json:"client,omitempty"` // ceph-fuse's address in the cluster; noted once its mount stands
-	Device   string  `json:"device,omitempty"` // "major:minor" of its mount, which is the same wherever it is bound
+	Client   string  `json:"client,omitempty"` // ceph-fuse's client address; recorded once it has mounted
+	Device   string  `json:"device,omitempty"` // "major:minor" of its mount, the same in every bind mount
 	Stopping bool    `json:"stopping,omitempty"`
 }
 
-func (k *keeper) dir(id string) string { return filepath.Join(k.cfg.StateDir, id) }
+func (k *server) dir(id string) string { return filepath.Join(k.cfg.StateDir, id) }
 
 // target is the file or directory that the helper mounts on.
-func (k *keeper) target(s Spec) string {
+func (k *server) target(s Spec) string {
 	if s.Kind == KindCephFS {
 		return filepath.Join(k.dir(s.ID), "mnt")
 	}
 	return filepath.Join(k.dir(s.ID), "image")
 }
 
-func (k *keeper) save(r record) error {
+func (k *server) save(r record) error {
 	r.Spec.Key, r.Spec.Passphrase = "", ""
 	data, err := json.Marshal(r)
 	if err != nil {
@@ -46,20 +46,20 @@ func (k *keeper) save(r record) error {
 	return nil
 }
 
-func (k *keeper) load(id string) (record, error) {
+func (k *server) load(id string) (record, error) {
 	if !idPattern.MatchString(id) {
 		return record{}, fault.New(fault.Invalid, "attachment id %q: want 8 to 32 hex digits", id)
 	}
 	data, err := os.ReadFile(filepath.Join(k.dir(id), "state.json"))
 	if errors.Is(err, fs.ErrNotExist) {
-		return record{}, fault.New(fault.NotFound, "there is no attachment %s", id)
+		return record{}, fault.New(fault.NotFound, "attachment %s does not exist", id)
 	}
 	if err != nil {
 		return record{}, fmt.Errorf("read state of %s: %w", id, err)
 	}
 	var r record
 	if err := json.Unmarshal(data, &r); err != nil || r.Spec.ID != id {
-		// Torn by a crash of the whole machine: nothing of it can still run.
+		// A machine crash left the file incomplete, so the helper cannot be running.
 		return record{Spec: Spec{ID: id}}, nil
 	}
 	if r.Process.PID == 0 {
@@ -70,8 +70,8 @@ func (k *keeper) load(id string) (record, error) {
 	return r, nil
 }
 
-// records returns all that can be read.
-func (k *keeper) records() []record {
+// records returns all readable records.
+func (k *server) records() []record {
 	entries, _ := os.ReadDir(k.cfg.StateDir)
 	var list []record
 	for _, e := range entries {
@@ -84,7 +84,7 @@ func (k *keeper) records() []record {
 	return list
 }
 
-// unmountAll takes every mount off path, also those of a dead FUSE process.
+// unmountAll removes every mount from path, including those of a dead FUSE process.
 func unmountAll(path string) error {
 	for range 16 {
 		err := unix.Unmount(path, unix.MNT_DETACH|unix.UMOUNT_NOFOLLOW)
@@ -95,7 +95,7 @@ func unmountAll(path string) error {
 			return fmt.Errorf("unmount %s: %w", path, err)
 		}
 	}
-	return fault.New(fault.Busy, "unmount %s: it stays mounted", path)
+	return fault.New(fault.Busy, "unmount %s: the path is still mounted", path)
 }
 
 // tail returns the end of a helper's log, for messages.

@@ -1,4 +1,4 @@
-// Package imageiotest serves images of a cluster to tests, behind a socket as the services do.
+// Package imageiotest serves a cluster's images to tests, on a socket like the real service.
 package imageiotest
 
 import (
@@ -24,11 +24,11 @@ func Serve(t testing.TB, dialer ceph.Dialer, socket string) {
 	if err != nil {
 		t.Fatal(err)
 	}
-	ended := make(chan error, 1)
-	go func() { ended <- s.Serve(ctx, listener) }()
+	done := make(chan error, 1)
+	go func() { done <- s.Serve(ctx, listener) }()
 	t.Cleanup(func() {
 		cancel()
-		if err := <-ended; err != nil {
+		if err := <-done; err != nil {
 			t.Error(err)
 		}
 	})
@@ -37,56 +37,59 @@ func Serve(t testing.TB, dialer ceph.Dialer, socket string) {
 // Clusters is a map of one cluster, c1.
 type Clusters struct{}
 
-// Cluster is one by any id.
+// Cluster returns the same cluster for any ID.
 func (Clusters) Cluster(id storage.ClusterID) (clustermap.Cluster, error) {
 	return clustermap.Cluster{ID: id, Monitors: []string{"m"}}, nil
 }
 
-// Clusters lists it.
+// Clusters returns the one cluster.
 func (c Clusters) Clusters() ([]clustermap.Cluster, error) {
 	one, err := c.Cluster("c1")
 	return []clustermap.Cluster{one}, err
 }
 
-// Credentials are those that fakes take.
+// Credentials returns credentials that the fakes accept.
 func (Clusters) Credentials(storage.ClusterID) (ceph.Credentials, error) {
 	return ceph.Credentials{User: "u", Key: storage.NewSecret("k")}, nil
 }
 
-// Extents tells what a stretch of an image holds, from one offset to another in bytes, in place of Diff. told calls fn for what Diff itself would tell.
+// Extents replaces Diff for a byte range of an image. Its third argument is a function that iterates over the extents that the real Diff
+// would report.
 type Extents func(from, to uint64, told func(fn func(ceph.Extent) error) error, fn func(ceph.Extent) error) error
 
-// Telling is a dialer whose clusters' images tell of extents in another way.
-func Telling(dialer ceph.Dialer, extents Extents) ceph.Dialer { return tellingDialer{dialer, extents} }
+// Telling returns a dialer whose images use the given Extents function to report their extents.
+func Telling(dialer ceph.Dialer, extents Extents) ceph.Dialer {
+	return reportingDialer{dialer, extents}
+}
 
-type tellingDialer struct {
+type reportingDialer struct {
 	ceph.Dialer
 
 	extents Extents
 }
 
-type tellingCluster struct {
+type reportingCluster struct {
 	ceph.Cluster
 
 	extents Extents
 }
 
-type tellingImages struct {
+type reportingImages struct {
 	ceph.Images
 
 	extents Extents
 }
 
-func (d tellingDialer) Dial(ctx context.Context, to ceph.Endpoint, as ceph.Credentials) (ceph.Cluster, error) {
+func (d reportingDialer) Dial(ctx context.Context, to ceph.Endpoint, as ceph.Credentials) (ceph.Cluster, error) {
 	cluster, err := d.Dialer.Dial(ctx, to, as)
-	return tellingCluster{cluster, d.extents}, err
+	return reportingCluster{cluster, d.extents}, err
 }
 
-func (c tellingCluster) Images(pool, namespace string) ceph.Images {
-	return tellingImages{c.Cluster.Images(pool, namespace), c.extents}
+func (c reportingCluster) Images(pool, namespace string) ceph.Images {
+	return reportingImages{c.Cluster.Images(pool, namespace), c.extents}
 }
 
-func (i tellingImages) Diff(ctx context.Context, name, since, snapshot string, from, to uint64, fn func(ceph.Extent) error) error {
+func (i reportingImages) Diff(ctx context.Context, name, since, snapshot string, from, to uint64, fn func(ceph.Extent) error) error {
 	told := func(f func(ceph.Extent) error) error {
 		return i.Images.Diff(ctx, name, since, snapshot, from, to, f)
 	}

@@ -14,7 +14,7 @@ import (
 	"github.com/holdfast-storage/holdfast/pkg/storage"
 )
 
-// published is a CephFS volume with a pod that has a file open.
+// published returns a published CephFS volume and a file that a pod holds open in it.
 func (b *bench) published() (v *volume, target string, file *os.File) {
 	b.t.Helper()
 	ctx := b.t.Context()
@@ -27,15 +27,15 @@ func (b *bench) published() (v *volume, target string, file *os.File) {
 	return v, target, f
 }
 
-// forget takes the node's records away; the service starts anew.
+// forget deletes the node's records and restarts the service.
 func (b *bench) forget() {
 	b.t.Helper()
 	b.must(os.RemoveAll(filepath.Join(b.Dir, "node-n1")))
 	b.rbd, b.cephfs = b.newNode("n1", storage.RBD), b.newNode("n1", storage.CephFS)
 }
 
-// worksOn says that the pod's open file and the staging path are the same living mount.
-func (b *bench) worksOn(v *volume, target string, f *os.File, pid int) {
+// checkMountWorks checks that the pod's open file and the staging path are on the same working mount.
+func (b *bench) checkMountWorks(v *volume, target string, f *os.File, pid int) {
 	b.t.Helper()
 	if _, err := f.WriteString("계속"); err != nil {
 		b.t.Fatalf("a pod's open file: %v", err)
@@ -53,8 +53,8 @@ func (b *bench) worksOn(v *volume, target string, f *os.File, pid int) {
 	b.must(os.WriteFile(filepath.Join(v.staging, "쓰기"), nil, 0o600))
 }
 
-// end takes the volume away; nothing may be left of it.
-func (b *bench) end(v *volume, f *os.File, targets ...string) {
+// tearDown unpublishes and unstages the volume.
+func (b *bench) tearDown(v *volume, f *os.File, targets ...string) {
 	b.t.Helper()
 	b.must(f.Close())
 	for _, target := range targets {
@@ -69,10 +69,10 @@ func lostRecordStage(t *testing.T, env Env) {
 	pid := b.helper().PID
 	b.forget()
 	b.must(v.stage(t.Context(), b.cephfs, mountCap("", rwx)))
-	b.worksOn(v, target, f, pid)
+	b.checkMountWorks(v, target, f, pid)
 	b.must(v.publish(t.Context(), b.cephfs, mountCap("", rwx), b.path("another pod"), false))
-	b.worksOn(v, b.path("another pod"), f, pid)
-	b.end(v, f, target, b.path("another pod"))
+	b.checkMountWorks(v, b.path("another pod"), f, pid)
+	b.tearDown(v, f, target, b.path("another pod"))
 }
 
 func lostStagingMount(t *testing.T, env Env) {
@@ -84,11 +84,11 @@ func lostStagingMount(t *testing.T, env Env) {
 	pid := b.helper().PID
 	b.must(unix.Unmount(v.staging, 0))
 	b.must(v.stage(ctx, b.cephfs, mountCap("", rwx)))
-	b.worksOn(v, target, f, pid)
+	b.checkMountWorks(v, target, f, pid)
 	if err := v.unstage(ctx, b.cephfs); !errors.Is(err, fault.Precondition) {
-		t.Errorf("unstage what is published since before: got %v, want a precondition", err)
+		t.Errorf("unstage a volume that is still published: got %v, want a precondition", err)
 	}
-	// The reader's mount alone is left to take it from.
+	// The staging mount can now be restored only from the reader's mount.
 	b.must(f.Close())
 	b.must(v.unpublish(ctx, b.cephfs, target))
 	b.must(unix.Unmount(v.staging, 0))
@@ -99,7 +99,7 @@ func lostStagingMount(t *testing.T, env Env) {
 	if err := os.WriteFile(filepath.Join(reader, "no"), nil, 0o600); !errors.Is(err, unix.EROFS) {
 		t.Errorf("write through the read-only target: got %v, want EROFS", err)
 	}
-	b.end(v, f, reader)
+	b.tearDown(v, f, reader)
 }
 
 func lostRecordUnstage(t *testing.T, env Env) {
@@ -111,8 +111,7 @@ func lostRecordUnstage(t *testing.T, env Env) {
 	if err := v.unstage(ctx, b.cephfs); !errors.Is(err, fault.Busy) {
 		t.Errorf("unstage while a pod has the volume: got %v, want busy", err)
 	}
-	// A pod that only its own mount namespace knows is not in the mount table: the helper's
-	// life tells.
+	// A mount in the pod's own namespace is not in the mount table. The running ceph-fuse shows that it exists.
 	b.must(unix.Unmount(target, unix.MNT_DETACH))
 	if err := v.unstage(ctx, b.cephfs); !errors.Is(err, fault.Busy) {
 		t.Errorf("unstage while a file is open: got %v, want busy", err)
@@ -120,10 +119,10 @@ func lostRecordUnstage(t *testing.T, env Env) {
 	if _, err := f.WriteString("계속"); err != nil || b.helper().PID != pid || !b.helper().Alive {
 		t.Errorf("the pod's open file: %v", err)
 	}
-	b.end(v, f, target)
+	b.tearDown(v, f, target)
 }
 
-// stageAgain stages a directory whose client was cut off: that one has to go first, which takes its time.
+// stageAgain stages a CephFS volume whose client was evicted. It retries while the old client exits.
 func (v *volume) stageAgain(ctx context.Context) {
 	v.b.t.Helper()
 	ctx, cancel := context.WithTimeout(ctx, 3*time.Minute)
@@ -137,8 +136,8 @@ func (v *volume) stageAgain(ctx context.Context) {
 	v.b.must(err)
 }
 
-// cutOff: the cluster no longer talks to a ceph-fuse that still runs.
-func cutOff(t *testing.T, env Env) {
+// blocklistedFuse blocklists a ceph-fuse that still runs.
+func blocklistedFuse(t *testing.T, env Env) {
 	b := newBench(t, env)
 	ctx, cancel := context.WithTimeout(t.Context(), 3*time.Minute)
 	defer cancel()

@@ -9,7 +9,7 @@ import (
 	"github.com/holdfast-storage/holdfast/pkg/storage"
 )
 
-// crashed is what the machine must know of a volume after its crash.
+// crashed is the data of a volume that the test needs after the machine's crash.
 type crashed struct {
 	ID, Image, Staging string
 	Context            map[string]string
@@ -38,7 +38,7 @@ func CrashRecover(t *testing.T, env Env) {
 	b.must(json.Unmarshal(data, &c))
 	v := &volume{b: b, id: c.ID, image: c.Image, staging: c.Staging, context: c.Context}
 	target := b.path("pod")
-	b.must(v.unpublish(t.Context(), b.rbd, target)) // what kubelet does with a pod that is gone
+	b.must(v.unpublish(t.Context(), b.rbd, target)) // as kubelet does for a deleted pod
 	b.must(v.stage(t.Context(), b.rbd, mountCap("xfs", multi)))
 	b.must(v.publish(t.Context(), b.rbd, mountCap("xfs", multi), target, false))
 	if data, err := os.ReadFile(filepath.Join(target, "지속 💾")); err != nil || string(data) != "살아남다" {

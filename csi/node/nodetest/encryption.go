@@ -37,7 +37,7 @@ func (b *bench) encryptedVolume(size storage.Bytes, passphrase string) *volume {
 	return v
 }
 
-// encryptedImage: the file system stands on plain data, the image holds none of it.
+// encryptedImage checks that the file system sees plaintext and the image contains none.
 func encryptedImage(t *testing.T, env Env) {
 	b := newBench(t, env)
 	ctx := t.Context()
@@ -67,7 +67,7 @@ func encryptedImage(t *testing.T, env Env) {
 	b.must(v.unpublish(ctx, b.rbd, target))
 	b.must(v.unstage(ctx, b.rbd))
 	b.unwatched(v)
-	b.sealed(v, secret[:64])
+	b.checkEncrypted(v, secret[:64])
 
 	b.must(v.stage(ctx, b.rbd, c))
 	b.must(v.publish(ctx, b.rbd, c, target, false))
@@ -79,7 +79,7 @@ func encryptedImage(t *testing.T, env Env) {
 	b.unwatched(v)
 }
 
-// encryptedBlock: a raw device shows plain data of the size that was asked for.
+// encryptedBlock checks that a raw device shows plaintext and has the requested size.
 func encryptedBlock(t *testing.T, env Env) {
 	b := newBench(t, env)
 	ctx := t.Context()
@@ -97,10 +97,10 @@ func encryptedBlock(t *testing.T, env Env) {
 	b.must(v.unpublish(ctx, b.rbd, target))
 	b.must(v.unstage(ctx, b.rbd))
 	b.unwatched(v)
-	b.sealed(v, content[:64])
+	b.checkEncrypted(v, content[:64])
 }
 
-// encryptedTrim: dm-crypt passes discards on, and librbd's own encryption allocates space for them.
+// encryptedTrim tests trimming an encrypted volume. dm-crypt passes discards on, whereas librbd's own encryption allocates space for them.
 func encryptedTrim(t *testing.T, env Env) {
 	b := newBench(t, env)
 	ctx := t.Context()
@@ -130,8 +130,8 @@ func encryptedTrim(t *testing.T, env Env) {
 	b.must(v.unstage(ctx, b.rbd))
 }
 
-// sealed fails if the image itself shows the text anywhere, or is no LUKS volume.
-func (b *bench) sealed(v *volume, text []byte) {
+// checkEncrypted fails if the image contains the text, or is not a LUKS volume.
+func (b *bench) checkEncrypted(v *volume, text []byte) {
 	b.t.Helper()
 	devices := attach.NewDevices(attach.Config{Socket: b.socket, Runner: command.System{}, Log: b.log})
 	defer devices.Close()
@@ -150,6 +150,6 @@ func (b *bench) sealed(v *volume, text []byte) {
 		b.t.Errorf("the image begins with %q, no LUKS header", raw[:8])
 	}
 	if bytes.Contains(raw, text) {
-		b.t.Error("the image shows what was written")
+		b.t.Error("the image contains the written plaintext")
 	}
 }

@@ -1,6 +1,5 @@
-// Package nodetest is the node suite: it runs the node service's RPCs against a real
-// Ceph cluster with whatever attachers the machine has. The same suite runs on a plain
-// host (FUSE), and in a User Mode Linux guest (krbd and the kernel's CephFS).
+// Package nodetest is the node test suite. It runs the node service's RPCs against a real Ceph cluster with the attachers that the machine
+// has: FUSE on a plain host, and krbd and the kernel's CephFS in a User Mode Linux guest.
 package nodetest
 
 import (
@@ -33,21 +32,21 @@ import (
 	"github.com/holdfast-storage/holdfast/pkg/storage"
 )
 
-// Env is what the suite runs on. Root is needed.
+// Env is the suite's environment. The suite needs root.
 type Env struct {
 	Dialer      ceph.Dialer
 	Entry       clustermap.Cluster
-	Credentials ceph.Credentials // a provisioner's: makes the volumes
-	Node        ceph.Credentials // a node's; the provisioner's if empty
-	Dir         string           // short, empty; everything is made below it
+	Credentials ceph.Credentials // the provisioner's credentials, used to create the volumes
+	Node        ceph.Credentials // the node's credentials; defaults to the provisioner's
+	Dir         string           // empty directory for all files; its path must be short
 	Pool        string           // of images
 	Filesystem  string
 	RBDMounter  string // attach.Krbd or attach.FuseLoop
 	FSMounter   string // attach.KernelFS or attach.UserFS
-	// GrowsExt4 says that this machine lets ext4 grow online.
+	// GrowsExt4 is true if this machine allows online expansion of ext4.
 	GrowsExt4 bool
-	// Session asks the MDS for the address of a client by its number ("client4242"), where the
-	// kernel does not tell it; may be nil.
+	// Session asks the MDS for the address of the client with the given number ("client4242"). It is for kernels that do not report the
+	// address, and may be nil.
 	Session func(t *testing.T, number string) ceph.ClientAddress
 }
 
@@ -59,7 +58,7 @@ type bench struct {
 	rbd     *node.Server
 	cephfs  *node.Server
 	socket  string
-	stop    func() // ends the attach daemon
+	stop    func() // stops the attach daemon
 	log     *slog.Logger
 }
 
@@ -77,14 +76,14 @@ func (c oneCluster) Credentials(storage.ClusterID) (ceph.Credentials, error) {
 	return c.creds, nil
 }
 
-// newBench starts a keeper and two node services below a directory of the test's own.
+// newBench starts an attach daemon and two node services in a new directory.
 func newBench(t *testing.T, env Env) *bench {
 	t.Helper()
 	env.Dir = filepath.Join(env.Dir, random(2))
 	return openBench(t, env)
 }
 
-// openBench is newBench on a directory that may have been used before.
+// openBench is like newBench, but the directory may have been used before.
 func openBench(t *testing.T, env Env) *bench {
 	t.Helper()
 	if env.Node.User == "" {
@@ -104,14 +103,16 @@ func openBench(t *testing.T, env Env) *bench {
 	return b
 }
 
-// startKeeper runs an attach daemon within the test; the returned function ends it.
+// startKeeper runs an attach daemon within the test. The returned function stops it.
 func (b *bench) startKeeper() func() {
 	ctx, cancel := context.WithCancel(context.Background())
 	var wg sync.WaitGroup
 	wg.Add(1)
 	go func() {
 		defer wg.Done()
-		if err := keeper.Run(ctx, keeper.Config{Socket: b.socket, StateDir: filepath.Join(b.Dir, "k"), OpTimeout: 15 * time.Second, Log: b.log}); err != nil {
+		if err := keeper.Run(ctx, keeper.Config{
+			Socket: b.socket, StateDir: filepath.Join(b.Dir, "k"), OpTimeout: 15 * time.Second, Log: b.log,
+		}); err != nil {
 			b.t.Errorf("attach daemon: %v", err)
 		}
 	}()
@@ -125,7 +126,7 @@ func (b *bench) startKeeper() func() {
 	return sync.OnceFunc(func() { cancel(); wg.Wait() })
 }
 
-// clean takes away what a test that failed has left: mounts, devices, helpers.
+// clean removes the mounts, devices and helper processes that a failed test has left.
 func (b *bench) clean() {
 	ctx, cancel := context.WithTimeout(context.Background(), time.Minute)
 	defer cancel()
@@ -147,7 +148,7 @@ func (b *bench) clean() {
 	}
 }
 
-// newNode returns a node service; again with the same name: the service restarted.
+// newNode returns a node service. A second call with the same name simulates a restart.
 func (b *bench) newNode(name string, driver storage.Driver) *node.Server {
 	b.t.Helper()
 	cfg := attach.Config{Socket: b.socket, Runner: command.System{}, Log: b.log}
@@ -214,7 +215,9 @@ func (b *bench) directoryVolume(size storage.Bytes) *volume {
 	if err != nil {
 		b.t.Fatal(err)
 	}
-	c := volumeid.Context{ClusterID: string(b.Entry.ID), Name: "시험 볼륨 📂", Filesystem: b.Filesystem, SubvolumePath: info.Path, Mounter: b.FSMounter}
+	c := volumeid.Context{
+		ClusterID: string(b.Entry.ID), Name: "시험 볼륨 📂", Filesystem: b.Filesystem, SubvolumePath: info.Path, Mounter: b.FSMounter,
+	}
 	return &volume{b: b, id: h.String(), context: c.Map(), staging: b.path("staging-" + h.Incarnation[:4]), size: size}
 }
 
@@ -231,16 +234,16 @@ func (v *volume) secrets() map[string]string {
 	return secrets
 }
 
-// stage, publish and the rest call the RPC with what the suite varies.
+// stage, publish and the other methods below each call one RPC. Their parameters are the fields that vary between tests.
 func (v *volume) stage(ctx context.Context, s *node.Server, c *csi.VolumeCapability) error {
-	if err := os.MkdirAll(v.staging, 0o750); err != nil && !errors.Is(err, os.ErrExist) { // a dead mount exists, too
+	if err := os.MkdirAll(v.staging, 0o750); err != nil && !errors.Is(err, os.ErrExist) { // MkdirAll returns ErrExist for a dead mount
 		v.b.t.Fatal(err)
 	}
 	for end := time.Now().Add(time.Minute); ; time.Sleep(time.Second) {
 		_, err := s.NodeStageVolume(ctx, &csi.NodeStageVolumeRequest{
 			VolumeId: v.id, StagingTargetPath: v.staging, VolumeCapability: c, VolumeContext: v.context, Secrets: v.secrets(),
 		})
-		// A busy machine's MDS tells the monitors late that it lives. Until it does, the kernel's client mounts nothing, and kubelet asks again.
+		// On a busy machine, the MDS's beacon can be late, and the kernel client cannot mount until it arrives. Retry, as kubelet would.
 		if !errors.Is(err, syscall.EHOSTUNREACH) || time.Now().After(end) {
 			return err
 		}
@@ -286,7 +289,9 @@ func mountCap(fs string, mode csi.VolumeCapability_AccessMode_Mode, flags ...str
 
 func blockCap(mode csi.VolumeCapability_AccessMode_Mode) *csi.VolumeCapability {
 	return &csi.VolumeCapability{
-		AccessMode: &csi.VolumeCapability_AccessMode{Mode: mode}, AccessType: &csi.VolumeCapability_Block{Block: &csi.VolumeCapability_BlockVolume{}},
+		AccessMode: &csi.VolumeCapability_AccessMode{Mode: mode}, AccessType: &csi.VolumeCapability_Block{
+			Block: &csi.VolumeCapability_BlockVolume{},
+		},
 	}
 }
 

@@ -25,15 +25,15 @@ import (
 	"github.com/holdfast-storage/holdfast/pkg/storage"
 )
 
-// The node suite with a controller, which takes volumes from nodes that still have them.
+// These tests add a controller, which fences volumes from nodes that still use them.
 
-// authority is a controller on the suite's cluster.
-type authority struct {
+// testController is a controller on the suite's cluster.
+type testController struct {
 	*controller.Server
 	b *bench
 }
 
-func (b *bench) authority(driver storage.Driver) *authority {
+func (b *bench) authority(driver storage.Driver) *testController {
 	b.t.Helper()
 	var backend controller.Backend = &rbd.Backend{}
 	if driver == storage.CephFS {
@@ -43,26 +43,26 @@ func (b *bench) authority(driver storage.Driver) *authority {
 		Backend: backend, Dialer: b.Dialer, Clusters: oneCluster{b.Entry, b.Credentials}, Owner: "suite", Log: b.log, Now: time.Now,
 	})
 	b.t.Cleanup(s.Close)
-	return &authority{s, b}
+	return &testController{s, b}
 }
 
-func (a *authority) secrets() map[string]string {
+func (a *testController) secrets() map[string]string {
 	return map[string]string{"userID": a.b.Credentials.User, "userKey": a.b.Credentials.Key.Reveal()}
 }
 
-// make makes a volume that goes with the test.
-func (a *authority) make(size storage.Bytes, c *csi.VolumeCapability) *volume {
+// make creates a volume that is deleted after the test.
+func (a *testController) make(size storage.Bytes, c *csi.VolumeCapability) *volume {
 	a.b.t.Helper()
 	parameters := map[string]string{"fsName": a.b.Filesystem, "mounter": a.b.FSMounter}
 	if a.Backend.Driver() == storage.RBD {
 		parameters = map[string]string{"pool": a.b.Pool, "mounter": a.b.RBDMounter}
 	}
-	made, err := a.CreateVolume(a.b.t.Context(), &csi.CreateVolumeRequest{
+	created, err := a.CreateVolume(a.b.t.Context(), &csi.CreateVolumeRequest{
 		Name: "펜스-" + random(8), CapacityRange: &csi.CapacityRange{RequiredBytes: int64(size)}, VolumeCapabilities: []*csi.VolumeCapability{c},
 		Parameters: parameters, Secrets: a.secrets(),
 	})
 	a.b.must(err)
-	v := made.GetVolume()
+	v := created.GetVolume()
 	a.b.t.Cleanup(func() {
 		ctx, cancel := context.WithTimeout(context.Background(), time.Minute)
 		defer cancel()
@@ -80,7 +80,7 @@ func (a *authority) make(size storage.Bytes, c *csi.VolumeCapability) *volume {
 	}
 }
 
-func (a *authority) publish(v *volume, to string, c *csi.VolumeCapability, readOnly bool) map[string]string {
+func (a *testController) publish(v *volume, to string, c *csi.VolumeCapability, readOnly bool) map[string]string {
 	a.b.t.Helper()
 	r, err := a.ControllerPublishVolume(a.b.t.Context(), &csi.ControllerPublishVolumeRequest{
 		VolumeId: v.id, NodeId: "hf1:" + to, VolumeCapability: c, Readonly: readOnly, Secrets: a.secrets(),
@@ -89,22 +89,24 @@ func (a *authority) publish(v *volume, to string, c *csi.VolumeCapability, readO
 	return r.GetPublishContext()
 }
 
-func (a *authority) unpublish(v *volume, from string) {
+func (a *testController) unpublish(v *volume, from string) {
 	a.b.t.Helper()
-	_, err := a.ControllerUnpublishVolume(a.b.t.Context(), &csi.ControllerUnpublishVolumeRequest{VolumeId: v.id, NodeId: "hf1:" + from, Secrets: a.secrets()})
+	_, err := a.ControllerUnpublishVolume(a.b.t.Context(), &csi.ControllerUnpublishVolumeRequest{
+		VolumeId: v.id, NodeId: "hf1:" + from, Secrets: a.secrets(),
+	})
 	a.b.must(err)
 }
 
-// condition returns what the controller says of the volume.
-func (a *authority) condition(v *volume) string {
+// condition returns the volume's condition from the controller.
+func (a *testController) condition(v *volume) string {
 	a.b.t.Helper()
 	r, err := a.ControllerGetVolume(a.b.t.Context(), &csi.ControllerGetVolumeRequest{VolumeId: v.id})
 	a.b.must(err)
 	return r.GetStatus().GetVolumeCondition().GetMessage()
 }
 
-// noted returns the clients that the node's note names.
-func (b *bench) noted(v *volume, of string) []fence.Client {
+// clientsInNote returns the clients in the node's fencing note.
+func (b *bench) clientsInNote(v *volume, of string) []fence.Client {
 	b.t.Helper()
 	note, err := fence.Notes(b.cluster).Read(b.t.Context(), fence.Name(storage.NodeID("hf1:"+of), v.id))
 	b.must(err)
@@ -114,12 +116,12 @@ func (b *bench) noted(v *volume, of string) []fence.Client {
 	return note.Value.Clients
 }
 
-// lifted sweeps, and checks that the volume is fenced from nobody any more.
-func (a *authority) lifted(v *volume, was []fence.Client) {
+// checkFencesLifted sweeps the fences, and checks that the volume has none left.
+func (a *testController) checkFencesLifted(v *volume, was []fence.Client) {
 	a.b.t.Helper()
 	a.b.must(a.SweepFences(a.b.t.Context()))
 	if c := a.condition(v); strings.Contains(c, "fenced") {
-		a.b.t.Errorf("the node has let go, and still: %s", c)
+		a.b.t.Errorf("the node has released the volume, but the condition is still: %s", c)
 	}
 	data, err := a.b.cluster.Mon(a.b.t.Context(), map[string]any{"prefix": "osd blocklist ls"}, nil)
 	a.b.must(err)
@@ -130,7 +132,7 @@ func (a *authority) lifted(v *volume, was []fence.Client) {
 	}
 }
 
-// content returns the beginning of an image of up to a MiB, as the OSDs have it.
+// content returns up to the first MiB of an image, read from the OSDs.
 func (b *bench) content(v *volume, size int) []byte {
 	b.t.Helper()
 	info, err := b.images().Info(b.t.Context(), v.image)
@@ -140,8 +142,7 @@ func (b *bench) content(v *volume, size int) []byte {
 	return data[:min(size, len(data))]
 }
 
-// fencedDevice: what a node writes after the volume was taken from it does not reach the image, and
-// its neighbour volume is written on.
+// fencedDevice checks that a node's writes after the fence do not reach the image, and that its other volume stays writable.
 func fencedDevice(t *testing.T, env Env) {
 	b := newBench(t, env)
 	ctx, a, c := t.Context(), b.authority(storage.RBD), blockCap(rwo)
@@ -154,22 +155,22 @@ func fencedDevice(t *testing.T, env Env) {
 		b.must(each.publish(ctx, b.rbd, c, devices[each], false))
 		b.must(writeDevice(devices[each], before))
 	}
-	clients := b.noted(v, "n1")
+	clients := b.clientsInNote(v, "n1")
 	if len(clients) != 1 {
 		t.Fatalf("the note names %v", clients)
 	}
 	late := make(chan error, 1)
 	stopped := b.helperOf(v)
-	if stopped != 0 { // the machine stands still, with a write on its way
+	if stopped != 0 { // the machine freezes with a write in flight
 		b.must(syscall.Kill(stopped, syscall.SIGSTOP))
 		go func() { late <- writeDevice(devices[v], after) }()
 	}
 	start := time.Now()
 	a.unpublish(v, "n1")
 	t.Logf("fenced in %v: %s", time.Since(start), a.condition(v))
-	a.publish(v, "n2", c, false) // now another may have it
+	a.publish(v, "n2", c, false) // another node may use it now
 	if c := a.condition(v); !strings.Contains(c, "fenced node hf1:n1") || !strings.Contains(c, string(clients[0].Address)) {
-		t.Errorf("the condition does not tell: %s", c)
+		t.Errorf("the condition does not report the fence: %s", c)
 	}
 	if stopped != 0 {
 		b.must(syscall.Kill(stopped, syscall.SIGCONT))
@@ -182,11 +183,11 @@ func fencedDevice(t *testing.T, env Env) {
 		t.Logf("the write of a fenced node: %v", err)
 	}
 	if got := b.content(v, len(before)); !bytes.Equal(got, before) {
-		t.Errorf("what a fenced node wrote reached the image: %.20q", got)
+		t.Errorf("a fenced node's write reached the image: %.20q", got)
 	}
 	b.must(writeDevice(devices[neighbour], after))
 	if got := b.content(neighbour, len(after)); !bytes.Equal(got, after) {
-		t.Errorf("the neighbour holds %.20q", got)
+		t.Errorf("the other volume contains %.20q", got)
 	}
 	r, err := v.stats(ctx, b.rbd, devices[v])
 	b.must(err)
@@ -198,17 +199,17 @@ func fencedDevice(t *testing.T, env Env) {
 		b.must(each.unpublish(ctx, b.rbd, devices[each]))
 		b.must(each.unstage(ctx, b.rbd))
 	}
-	if left := b.noted(v, "n1"); left != nil {
+	if left := b.clientsInNote(v, "n1"); left != nil {
 		t.Errorf("unstaged, and the note still names %v", left)
 	}
-	a.lifted(v, clients)
+	a.checkFencesLifted(v, clients)
 	a.unpublish(neighbour, "n1")
 	if c := a.condition(neighbour); strings.Contains(c, "fenced") {
-		t.Errorf("unstaged before it was unpublished, and: %s", c)
+		t.Errorf("unstaged before it was unpublished, but the condition is: %s", c)
 	}
 }
 
-// helperOf returns the process that has an image open, 0 when it is the kernel.
+// helperOf returns the PID of the helper that has an image open, or 0 if the kernel has it open.
 func (b *bench) helperOf(v *volume) int {
 	status, err := keeper.NewClient(b.socket).Describe(b.t.Context(), attach.ID(v.id))
 	if err != nil {
@@ -217,7 +218,7 @@ func (b *bench) helperOf(v *volume) int {
 	return status.PID
 }
 
-// fencedMount: a node that is back takes down what was fenced, or stages it anew over it.
+// fencedMount checks that a node that returns can unstage a fenced volume, or stage it again.
 func fencedMount(t *testing.T, env Env) {
 	b := newBench(t, env)
 	ctx, a, c := t.Context(), b.authority(storage.RBD), mountCap("xfs", rwo)
@@ -227,7 +228,7 @@ func fencedMount(t *testing.T, env Env) {
 		a.publish(v, "n1", c, false)
 		b.must(v.stage(ctx, b.rbd, c))
 		b.must(v.publish(ctx, b.rbd, c, target, false))
-		clients := b.noted(v, "n1")
+		clients := b.clientsInNote(v, "n1")
 		synced(b, filepath.Join(target, "a"))
 		a.unpublish(v, "n1")
 		f, err := os.Create(filepath.Join(target, "b"))
@@ -240,16 +241,16 @@ func fencedMount(t *testing.T, env Env) {
 		}
 		b.must(v.unpublish(ctx, b.rbd, target))
 		b.must(v.unstage(ctx, b.rbd))
-		a.lifted(v, clients)
+		a.checkFencesLifted(v, clients)
 	}
 	// Staged again without having been unstaged: kubelet lost its state.
 	a.publish(v, "n1", c, false)
 	b.must(v.stage(ctx, b.rbd, c))
-	clients := b.noted(v, "n1")
+	clients := b.clientsInNote(v, "n1")
 	a.unpublish(v, "n1")
 	a.publish(v, "n1", c, false)
 	b.must(v.stage(ctx, b.rbd, c))
-	a.lifted(v, clients)
+	a.checkFencesLifted(v, clients)
 	b.must(v.publish(ctx, b.rbd, c, target, false))
 	if data, err := os.ReadFile(filepath.Join(target, "a")); err != nil || string(data) != "synced" {
 		t.Errorf("after the fences: %q, %v", data, err)
@@ -259,13 +260,13 @@ func fencedMount(t *testing.T, env Env) {
 	b.unwatched(v)
 }
 
-// evictedDirectory cuts the node's client off as the MDS does after a long silence: nobody has taken the volume from the node.
+// evictedDirectory evicts the node's client, as the MDS does after a long silence. The volume is still published to the node.
 func evictedDirectory(t *testing.T, env Env) {
 	b := newBench(t, env)
 	ctx, c, v := t.Context(), mountCap("", rwx), b.directoryVolume(64*storage.MiB)
 	b.must(v.stage(ctx, b.cephfs, c))
 	b.nameKernelClient(v, "n1")
-	clients := b.noted(v, "n1")
+	clients := b.clientsInNote(v, "n1")
 	if len(clients) != 1 {
 		t.Fatalf("the note names %v", clients)
 	}
@@ -274,7 +275,7 @@ func evictedDirectory(t *testing.T, env Env) {
 	b.must(poll.Until(ctx, 100*time.Millisecond, func() (bool, error) {
 		_, err := os.ReadDir(v.staging)
 		if err != nil {
-			t.Logf("the mount says %v", err)
+			t.Logf("the mount returned %v", err)
 		}
 		return err != nil, nil
 	}))
@@ -283,7 +284,7 @@ func evictedDirectory(t *testing.T, env Env) {
 	b.must(v.unstage(ctx, b.cephfs))
 }
 
-// fencedDirectory: of two nodes that share a directory the fenced one alone cannot write.
+// fencedDirectory checks that, of two nodes that share a volume, only the fenced one cannot write.
 func fencedDirectory(t *testing.T, env Env) {
 	one := newBench(t, env)
 	two := newBench(t, env)
@@ -301,14 +302,14 @@ func fencedDirectory(t *testing.T, env Env) {
 	bring(v, one.cephfs, "n1", first)
 	bring(other, two.cephfs, "n2", second)
 	named := one.nameKernelClient(v, "n1") && two.nameKernelClient(other, "n2")
-	clients := one.noted(v, "n1")
-	if len(clients) != 1 || len(one.noted(v, "n2")) != 1 || clients[0] == one.noted(v, "n2")[0] {
-		t.Fatalf("the notes name %v and %v", clients, one.noted(v, "n2"))
+	clients := one.clientsInNote(v, "n1")
+	if len(clients) != 1 || len(one.clientsInNote(v, "n2")) != 1 || clients[0] == one.clientsInNote(v, "n2")[0] {
+		t.Fatalf("the notes name %v and %v", clients, one.clientsInNote(v, "n2"))
 	}
 	synced(one, filepath.Join(first, "a"))
 	a.unpublish(v, "n1")
 	start, late := time.Now(), make(chan error, 1)
-	go func() { // the MDS hears of the fence a moment later
+	go func() { // the MDS learns of the fence a moment later
 		var err error
 		for err == nil && time.Since(start) < 30*time.Second {
 			var f *os.File
@@ -335,14 +336,14 @@ func fencedDirectory(t *testing.T, env Env) {
 		}
 		t.Logf("the write of a fenced node, after %v: %v", time.Since(start), err)
 	case <-time.After(time.Minute):
-		t.Error("the write of a fenced node does not end")
+		t.Error("the write of a fenced node hangs")
 	}
 	one.must(v.unpublish(ctx, one.cephfs, first))
 	one.must(v.unstage(ctx, one.cephfs))
 	if named {
 		one.forgetNote(v, "n1")
 	}
-	a.lifted(v, clients)
+	a.checkFencesLifted(v, clients)
 	bring(v, one.cephfs, "n1", first) // it is back
 	synced(one, filepath.Join(first, "d"))
 	for _, n := range []struct {
@@ -358,12 +359,12 @@ func fencedDirectory(t *testing.T, env Env) {
 	}
 	a.unpublish(v, "")
 	if c := a.condition(v); strings.Contains(c, "fenced") {
-		t.Errorf("unstaged before it was unpublished, and: %s", c)
+		t.Errorf("unstaged before it was unpublished, but the condition is: %s", c)
 	}
 }
 
-// nameKernelClient writes into a node's note what a kernel with debugfs would have told; it reports
-// whether that was needed.
+// nameKernelClient writes the client's address into a node's note, as the node would if its kernel had debugfs. It reports whether that was
+// needed.
 func (b *bench) nameKernelClient(v *volume, of string) bool {
 	b.t.Helper()
 	id, notes, name := make([]byte, 64), fence.Notes(b.cluster), fence.Name(storage.NodeID("hf1:"+of), v.id)
@@ -381,7 +382,7 @@ func (b *bench) nameKernelClient(v *volume, of string) bool {
 	return true
 }
 
-// forgetNote takes a note away for a node that cannot tell what lives on.
+// forgetNote deletes the note of a node that cannot find out which of its clients still run.
 func (b *bench) forgetNote(v *volume, of string) {
 	b.t.Helper()
 	notes := fence.Notes(b.cluster)
@@ -392,7 +393,7 @@ func (b *bench) forgetNote(v *volume, of string) {
 	}
 }
 
-// givenReadOnly: the controller's word reaches the device.
+// givenReadOnly checks that the controller's read-only flag reaches the device.
 func givenReadOnly(t *testing.T, env Env) {
 	b := newBench(t, env)
 	ctx, a, c := t.Context(), b.authority(storage.RBD), mountCap("ext4", rwo)

@@ -15,8 +15,8 @@ import (
 	"github.com/holdfast-storage/holdfast/pkg/storage"
 )
 
-// heldDevice: somebody keeps a raw device open beyond its unstaging, which gives up. The
-// device must not vanish under the next pod when that somebody lets go.
+// heldDevice keeps a raw device open, so that unstaging fails. It then checks that closing the device does not take it away from the next
+// pod.
 func heldDevice(t *testing.T, env Env) {
 	for _, c := range []struct {
 		name    string
@@ -37,7 +37,7 @@ func heldDevice(t *testing.T, env Env) {
 			b.must(v.publish(ctx, b.rbd, raw, target, false))
 			var st unix.Stat_t
 			b.must(unix.Stat(target, &st))
-			held, err := os.Open(fmt.Sprintf("/dev/loop%d", unix.Minor(st.Rdev))) // as udev and its like do
+			held, err := os.Open(fmt.Sprintf("/dev/loop%d", unix.Minor(st.Rdev))) // as udev and similar programs do
 			b.must(err)
 			defer held.Close()
 			b.must(v.unpublish(ctx, b.rbd, target))
@@ -47,7 +47,7 @@ func heldDevice(t *testing.T, env Env) {
 				return how(short, v, held)
 			}
 			err = unstage(c.unstage)
-			for tries := 0; tries < 20 && errors.Is(err, fault.Unavailable); tries++ { // it was not done in that time
+			for tries := 0; tries < 20 && errors.Is(err, fault.Unavailable); tries++ { // it timed out
 				err = unstage(justUnstage)
 			}
 			if !errors.Is(err, fault.Busy) || errors.Is(err, context.DeadlineExceeded) {
@@ -65,7 +65,7 @@ func heldDevice(t *testing.T, env Env) {
 			f, err := os.Open(target)
 			b.must(err)
 			if _, err := f.ReadAt(got, 0); err != nil || !bytes.Equal(got, content) {
-				t.Errorf("the device after its old user let go: %v", err)
+				t.Errorf("the device after its previous user closed it: %v", err)
 			}
 			b.must(f.Close())
 			b.must(v.unpublish(ctx, b.rbd, target))
@@ -77,7 +77,7 @@ func heldDevice(t *testing.T, env Env) {
 
 func justUnstage(ctx context.Context, v *volume, _ *os.File) error { return v.unstage(ctx, v.b.rbd) }
 
-// crashInDetach leaves a loop device as an unstaging leaves it that was cut off.
+// crashInDetach leaves a loop device in the state of an interrupted unstage.
 func crashInDetach(ctx context.Context, v *volume, held *os.File) error {
 	own, err := os.Open(held.Name())
 	if err != nil {

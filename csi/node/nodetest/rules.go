@@ -37,7 +37,7 @@ func readerNeverFormats(t *testing.T, env Env) {
 	b.must(v.unstage(ctx, b.rbd))
 }
 
-// formatRule walks the states of mkfs.
+// formatRule tests each state of mkfs.
 func formatRule(t *testing.T, env Env) {
 	b := newBench(t, env)
 	ctx := t.Context()
@@ -61,7 +61,9 @@ func formatRule(t *testing.T, env Env) {
 	}
 	setState := func(v *volume, state string) {
 		t.Helper()
-		b.must(b.images().SetMetadata(ctx, v.image, map[string]string{"holdfast.mkfs.state": state, "holdfast.mkfs.fs": "ext4", "holdfast.mkfs.image": v.image}))
+		b.must(b.images().SetMetadata(ctx, v.image, map[string]string{
+			"holdfast.mkfs.state": state, "holdfast.mkfs.fs": "ext4", "holdfast.mkfs.image": v.image,
+		}))
 	}
 
 	v := b.imageVolume(64 * storage.MiB)
@@ -77,7 +79,7 @@ func formatRule(t *testing.T, env Env) {
 	b.unwatched(v)
 
 	v = b.imageVolume(64 * storage.MiB)
-	onDevice(v, "mkfs.ext4", "-qF") // as if killed before it said done
+	onDevice(v, "mkfs.ext4", "-qF") // as if killed before it recorded "done"
 	setState(v, "started")
 	b.must(v.stage(ctx, b.rbd, c))
 	if s := state(v); s != "done" {
@@ -92,12 +94,12 @@ func formatRule(t *testing.T, env Env) {
 	}
 	setState(v, "started")
 	if err := v.stage(ctx, b.rbd, c); !errors.Is(err, fault.Precondition) {
-		t.Errorf("stage it with an mkfs begun: got %v, want a precondition", err)
+		t.Errorf("stage it after an interrupted mkfs: got %v, want a precondition", err)
 	}
-	b.must(v.stage(ctx, b.rbd, raw)) // a person has it now
+	b.must(v.stage(ctx, b.rbd, raw)) // the user controls the content now
 	b.must(v.unstage(ctx, b.rbd))
 	if s := state(v); s != "none" {
-		t.Errorf("after the image was given out raw the state is %q, want none", s)
+		t.Errorf("after the image was published as a raw device the state is %q, want none", s)
 	}
 }
 

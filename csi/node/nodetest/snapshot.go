@@ -13,7 +13,7 @@ import (
 	"github.com/holdfast-storage/holdfast/pkg/storage"
 )
 
-// snapshotOf takes a snapshot of a directory's subvolume and returns the volume that shows it.
+// snapshotOf takes a snapshot of a CephFS volume's subvolume and returns a volume backed by that snapshot.
 func (b *bench) snapshotOf(v *volume, name string) *volume {
 	b.t.Helper()
 	of, err := volumeid.ParseContext(v.context)
@@ -32,8 +32,8 @@ func (b *bench) snapshotOf(v *volume, name string) *volume {
 	return &volume{b: b, id: h.String(), context: of.Map(), staging: b.path("staging-" + h.Incarnation[:4]), size: v.size}
 }
 
-// shownSnapshot mounts a snapshot itself: it has what the volume had, and cannot be written.
-func shownSnapshot(t *testing.T, env Env) {
+// mountedSnapshot mounts a snapshot directly, and checks that it has the old content and is read-only.
+func mountedSnapshot(t *testing.T, env Env) {
 	b := newBench(t, env)
 	ctx := t.Context()
 	v, c := b.directoryVolume(256*storage.MiB), mountCap("", rwx)
@@ -41,9 +41,9 @@ func shownSnapshot(t *testing.T, env Env) {
 	b.must(v.stage(ctx, b.cephfs, c))
 	b.must(v.publish(ctx, b.cephfs, c, target, false))
 	file := filepath.Join(target, "문서 📝.txt")
-	store(b, file, "before") // a snapshot has what was sent by then, and gets the rest later
+	store(b, file, "before") // unflushed data reaches a snapshot only later
 	shown := b.snapshotOf(v, "스냅샷 1")
-	_, err := os.ReadDir(filepath.Join(target, ".snap")) // the client hears of the snapshot before it has this answer
+	_, err := os.ReadDir(filepath.Join(target, ".snap")) // listing .snap makes the client learn of the snapshot
 	b.must(err)
 	b.must(os.WriteFile(file, []byte("after"), 0o600))
 

@@ -43,13 +43,13 @@ func Run(t *testing.T, env Env) {
 		{"an encrypted raw device has the size that was asked for", encryptedBlock},
 		{"an encrypted volume is trimmed only where that frees space", encryptedTrim},
 		{"a CephFS volume is shared by two nodes", sharedDirectory},
-		{"a snapshot of a directory is shown without a copy", shownSnapshot},
+		{"a snapshot of a directory is shown without a copy", mountedSnapshot},
 		{"discarded blocks go back to the pool", discard},
 		{"an image without a file system is never formatted for a reader", readerNeverFormats},
 		{"mkfs is done once, and never over anything", formatRule},
 		{"one target path is all that a single writer gets", accessModes},
 		{"a second node is refused while the first has the image", secondNode},
-		{"a controller that flattens an image keeps no node from it", workedOn},
+		{"a controller that flattens an image keeps no node from it", controllerWatch},
 		{"a node that keeps a device is fenced, and its neighbour volume is not", fencedDevice},
 		{"a node that was fenced is usable again", fencedMount},
 		{"of two nodes with a directory one is fenced", fencedDirectory},
@@ -102,7 +102,7 @@ func mountedImage(t *testing.T, env Env, fs string) {
 	if _, err := os.Lstat(one); !errors.Is(err, os.ErrNotExist) {
 		t.Errorf("the target path is still there: %v", err)
 	}
-	b.must(b.images().Resize(ctx, v.image, 768*storage.MiB)) // and nobody tells the node
+	b.must(b.images().Resize(ctx, v.image, 768*storage.MiB)) // without notifying the node
 	b.must(v.stage(ctx, b.rbd, c))
 	b.must(v.publish(ctx, b.rbd, c, one, false))
 	if after := b.total(v, one); after < before+350<<20 {
@@ -116,7 +116,7 @@ func mountedImage(t *testing.T, env Env, fs string) {
 	b.unwatched(v)
 }
 
-// grow expands image and file system; where ext4 may not grow online the error says why.
+// grow expands the image and the file system. If ext4 cannot grow online, the error must give the reason.
 func (b *bench) grow(v *volume, fs, path string, size storage.Bytes) {
 	b.t.Helper()
 	b.must(b.images().Resize(b.t.Context(), v.image, size))
@@ -131,7 +131,7 @@ func (b *bench) grow(v *volume, fs, path string, size storage.Bytes) {
 	b.must(v.expand(b.t.Context(), b.rbd, path, size)) // again
 }
 
-// total returns the bytes of the volume as NodeGetVolumeStats tells them.
+// total returns the volume's size from NodeGetVolumeStats.
 func (b *bench) total(v *volume, path string) int64 {
 	b.t.Helper()
 	r, err := v.stats(b.t.Context(), b.rbd, path)
@@ -175,16 +175,17 @@ func rawBlock(t *testing.T, env Env) {
 	}
 	b.must(v.unpublish(ctx, b.rbd, target))
 	b.must(v.publish(ctx, b.rbd, c, target, true))
-	if err := writeDevice(target, content); !errors.Is(err, syscall.EPERM) && !errors.Is(err, syscall.EACCES) && !errors.Is(err, syscall.EROFS) {
+	if err := writeDevice(target, content); !errors.Is(err, syscall.EPERM) && !errors.Is(err, syscall.EACCES) &&
+		!errors.Is(err, syscall.EROFS) {
 		t.Errorf("write to a device published read-only: got %v", err)
 	}
 	b.must(v.unpublish(ctx, b.rbd, target))
 	b.must(v.unstage(ctx, b.rbd))
-	// The next volume may get the device's number, and must not get its flag with it.
+	// The next volume may get the same device number, and must not inherit the device's read-only flag.
 	next := b.imageVolume(64 * storage.MiB)
 	b.must(next.stage(ctx, b.rbd, mountCap("ext4", rwo)))
 	b.must(next.unstage(ctx, b.rbd))
-	// Data that is no file system is a file system's end: mkfs refuses.
+	// mkfs must refuse a device that has data but no file system.
 	if err := v.stage(ctx, b.rbd, mountCap("ext4", rwo)); !errors.Is(err, fault.Precondition) {
 		t.Errorf("mount a raw device with data on it: got %v, want a precondition", err)
 	}
@@ -202,7 +203,7 @@ func rawBlock(t *testing.T, env Env) {
 	b.unwatched(v)
 }
 
-// growUnderLoad: a kernel that hears of I/O and of the new size at once must not keep the old one.
+// growUnderLoad checks that the kernel picks up the new size during I/O.
 func growUnderLoad(t *testing.T, env Env) {
 	const start, end, step = 16 * storage.MiB, 64 * storage.MiB, 4 * storage.MiB
 	b := newBench(t, env)
@@ -238,7 +239,7 @@ func growUnderLoad(t *testing.T, env Env) {
 	b.must(v.unstage(t.Context(), b.rbd))
 }
 
-// alignedPage returns memory that direct I/O takes.
+// alignedPage returns memory that is aligned for direct I/O.
 func alignedPage() []byte {
 	size := os.Getpagesize()
 	page := make([]byte, 2*size)
@@ -292,7 +293,7 @@ func sharedDirectory(t *testing.T, env Env) {
 	b.must(v.unstage(ctx, b.cephfs))
 }
 
-// discard counts the image's objects before and after its blocks are given back.
+// discard counts the image's objects before and after a discard.
 func discard(t *testing.T, env Env) {
 	b := newBench(t, env)
 	ctx := t.Context()
@@ -343,17 +344,17 @@ func secondNode(t *testing.T, env Env) {
 	if len(watchers) == 0 {
 		t.Fatal("a staged image has no watcher")
 	}
-	// The same machine with another identity cannot see the first one's device in this
-	// test, so the rule itself is asked.
-	if _, err := b.rbd.AwaitFree(ctx, b.images(), v.image, 2*time.Second); !errors.Is(err, fault.Precondition) || !strings.Contains(err.Error(), watchers[0].Address) {
+	// A second node on the same machine would see the first one's device, so the test calls the check directly.
+	if _, err := b.rbd.AwaitFree(ctx, b.images(), v.image, 2*time.Second); !errors.Is(err, fault.Precondition) ||
+		!strings.Contains(err.Error(), watchers[0].Address) {
 		t.Errorf("got %v, want a precondition that names %s", err, watchers[0].Address)
 	}
 	b.must(v.unstage(ctx, b.rbd))
 	b.unwatched(v)
 }
 
-// workedOn: the cluster shows a controller's watch under the address by which the controller knows itself.
-func workedOn(t *testing.T, env Env) {
+// controllerWatch checks that the cluster lists a controller's watch under the address that the controller reports for itself.
+func controllerWatch(t *testing.T, env Env) {
 	b := newBench(t, env)
 	ctx := t.Context()
 	v, c := b.imageVolume(64*storage.MiB), mountCap("ext4", rwo)
@@ -363,7 +364,7 @@ func workedOn(t *testing.T, env Env) {
 	controller, err := b.images().Open(ctx, v.image, "")
 	b.must(err)
 	err = v.stage(ctx, b.rbd, c)
-	clients := b.noted(v, "n1")
+	clients := b.clientsInNote(v, "n1")
 	b.must(errors.Join(err, controller.Close()))
 	if len(clients) != 1 || clients[0].Address == self {
 		t.Errorf("the note names %v, and the controller is %s", clients, self)

@@ -22,7 +22,7 @@ import (
 	"github.com/holdfast-storage/holdfast/pkg/storage"
 )
 
-// RunUserSpace runs what concerns user-space attachers alone.
+// RunUserSpace runs the tests that apply only to user-space attachers.
 func RunUserSpace(t *testing.T, env Env) {
 	env.RBDMounter, env.FSMounter = attach.FuseLoop, attach.UserFS
 	for _, c := range []struct {
@@ -38,14 +38,14 @@ func RunUserSpace(t *testing.T, env Env) {
 		{"a lost record does not end a ceph-fuse that pods have: staging", lostRecordStage},
 		{"a lost record does not end a ceph-fuse that pods have: unstaging", lostRecordUnstage},
 		{"a lost staging mount is shown again from a pod's", lostStagingMount},
-		{"a living ceph-fuse that was cut off is replaced", cutOff},
+		{"a living ceph-fuse that was cut off is replaced", blocklistedFuse},
 		{"a dead ceph-fuse is told, and staging again cures it", deadDirectoryHelper},
 	} {
 		t.Run(c.name, func(t *testing.T) { c.run(t, env) })
 	}
 }
 
-// helper returns the process of the only attachment.
+// helper returns the status of the only attachment's helper process.
 func (b *bench) helper() keeper.Status {
 	b.t.Helper()
 	list, err := keeper.NewClient(b.socket).List(b.t.Context())
@@ -56,7 +56,7 @@ func (b *bench) helper() keeper.Status {
 	return list[0]
 }
 
-// killHelper kills the only attachment's process and waits for its end.
+// killHelper kills the only attachment's process and waits until it has exited.
 func (b *bench) killHelper() {
 	b.t.Helper()
 	b.must(syscall.Kill(b.helper().PID, syscall.SIGKILL))
@@ -76,7 +76,7 @@ func restarts(t *testing.T, env Env) {
 	b.must(dir.stage(ctx, b.cephfs, dc))
 	b.must(dir.publish(ctx, b.cephfs, dc, dt, false))
 	b.stop()
-	for _, path := range []string{it, dt} { // nobody is there, the mounts are
+	for _, path := range []string{it, dt} { // the services are stopped, the mounts remain
 		b.must(os.WriteFile(filepath.Join(path, "a"), []byte("alone"), 0o600))
 	}
 	b.rbd, b.cephfs = b.newNode("n1", storage.RBD), b.newNode("n1", storage.CephFS)
@@ -109,24 +109,25 @@ func deadImageHelper(t *testing.T, env Env) {
 	b.must(v.publish(ctx, b.rbd, c, target, false))
 	synced(b, filepath.Join(target, "a"))
 	var st unix.Stat_t
-	b.must(unix.Stat(target, &st)) // of the file system: its device's number
+	b.must(unix.Stat(target, &st)) // get the file system's device number
 	b.killHelper()
-	time.Sleep(1100 * time.Millisecond) // for longer the kernel does not remember a dead FUSE's attributes
+	time.Sleep(1100 * time.Millisecond) // the kernel caches a dead FUSE's attributes for one second
 	r, err := v.stats(ctx, b.rbd, target)
 	b.must(err)
 	if !r.GetVolumeCondition().GetAbnormal() || !strings.Contains(r.GetVolumeCondition().GetMessage(), "staged again") {
 		t.Errorf("stats with a dead helper: %v", r)
 	}
-	// Its watch outlives it by 30 s; staging waits for that.
+	// The helper's watch outlives the helper by 30 s, and staging waits for it to expire.
 	b.must(v.stage(ctx, b.rbd, c))
 	b.must(v.publish(ctx, b.rbd, c, target, false)) // over the dead mount
 	if data, err := os.ReadFile(filepath.Join(target, "a")); err != nil || string(data) != "synced" {
-		t.Errorf("after the cure: %q, %v", data, err)
+		t.Errorf("after staging again: %q, %v", data, err)
 	}
 	b.must(v.unpublish(ctx, b.rbd, target))
 	b.must(v.unstage(ctx, b.rbd))
 	b.unwatched(v)
-	if backing, err := os.ReadFile(fmt.Sprintf("/sys/block/loop%d/loop/backing_file", unix.Minor(st.Dev))); err == nil && strings.HasPrefix(string(backing), "/\n") {
+	if backing, err := os.ReadFile(fmt.Sprintf("/sys/block/loop%d/loop/backing_file", unix.Minor(st.Dev))); err == nil &&
+		strings.HasPrefix(string(backing), "/\n") {
 		t.Errorf("the dead loop device %d is left", unix.Minor(st.Dev))
 	}
 }
@@ -143,7 +144,7 @@ func deadDirectoryHelper(t *testing.T, env Env) {
 	if !r.GetVolumeCondition().GetAbnormal() {
 		t.Errorf("stats with a dead helper: %v", r)
 	}
-	// What the dead client held may be in the way for a while: a caller tries again.
+	// The dead client's capabilities may block for a while, so the caller retries.
 	ctx, cancel := context.WithTimeout(ctx, 3*time.Minute)
 	defer cancel()
 	for err = v.stage(ctx, b.cephfs, c); errors.Is(err, fault.Unavailable); err = v.stage(ctx, b.cephfs, c) {
@@ -153,17 +154,16 @@ func deadDirectoryHelper(t *testing.T, env Env) {
 	b.must(err)
 	b.must(v.publish(ctx, b.cephfs, c, target, false))
 	if r, err = v.stats(ctx, b.cephfs, target); err != nil || r.GetVolumeCondition().GetAbnormal() {
-		t.Errorf("stats after the cure: %v, %v", r, err)
+		t.Errorf("stats after staging again: %v, %v", r, err)
 	}
 	b.must(v.unpublish(ctx, b.cephfs, target))
 	b.must(v.unstage(ctx, b.cephfs))
-	// The subvolume is removed now; what the dead client held would be in the way of that
-	// for a minute, had it not been fenced.
+	// The subvolume is removed now. Without the fence, the dead client's capabilities would block that for a minute.
 }
 
 func synced(b *bench, path string) { store(b, path, "synced") }
 
-// store writes a file of which the cluster has all.
+// store writes a file and syncs it to the cluster.
 func store(b *bench, path, text string) {
 	b.t.Helper()
 	f, err := os.Create(path)
@@ -182,7 +182,7 @@ func lostState(t *testing.T, env Env) {
 	b.must(dir.stage(ctx, b.cephfs, mountCap("", rwx)))
 	b.must(os.RemoveAll(filepath.Join(b.Dir, "node-n1")))
 	b.rbd, b.cephfs = b.newNode("n1", storage.RBD), b.newNode("n1", storage.CephFS)
-	b.must(image.stage(ctx, b.rbd, mountCap("ext4", rwo))) // adopts what is there
+	b.must(image.stage(ctx, b.rbd, mountCap("ext4", rwo))) // adopts the existing mount
 	b.must(os.RemoveAll(filepath.Join(b.Dir, "node-n1")))
 	b.rbd, b.cephfs = b.newNode("n1", storage.RBD), b.newNode("n1", storage.CephFS)
 	b.must(image.unstage(ctx, b.rbd))
@@ -224,7 +224,7 @@ func storm(t *testing.T, env Env) {
 	b.unwatched(v)
 }
 
-// noKeys looks for the key of the node's user wherever others could see it.
+// noKeys searches for the node user's key in every place that other users can read.
 func noKeys(t *testing.T, env Env) {
 	b := newBench(t, env)
 	ctx := t.Context()

@@ -1,5 +1,4 @@
-# A container registry of three replicas that share one CephFS volume: an image pushed through one
-# is there for all.
+# A container registry with three replicas that share one CephFS volume. An image pushed to one replica is available from all.
 #   kubectl apply -f deploy/csi/cephfs/kube-registry.yaml
 apiVersion: v1
 kind: Namespace
@@ -17,8 +16,8 @@ apiVersion: v1
 kind: Secret
 metadata: {name: kube-registry, namespace: kube-registry}
 stringData:
-  # Signs the state of uploads: the same for all replicas, since a push may reach any of them.
-  # Anybody can read this one; put your own in a registry that strangers reach.
+  # Signs upload state. All replicas need the same secret, because a push can reach any of them.
+  # This value is public: replace it if untrusted clients can reach the registry.
   http-secret: replace-me-where-strangers-reach-it
 ---
 apiVersion: v1
@@ -61,7 +60,7 @@ spec:
         - maxSkew: 1
           topologyKey: kubernetes.io/hostname
           whenUnsatisfiable: DoNotSchedule
-          nodeTaintsPolicy: Honor # nodes that the pods may not use do not count
+          nodeTaintsPolicy: Honor # ignore nodes with taints that the pods do not tolerate
           labelSelector: {matchLabels: {app.kubernetes.io/name: kube-registry}}
       containers:
         - name: registry

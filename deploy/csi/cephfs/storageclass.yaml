@@ -1,4 +1,4 @@
-# Many nodes at once. All parameters: docs/kubernetes.md.
+# Volumes that many nodes can mount at once. For all parameters, see docs/kubernetes.md.
 apiVersion: storage.k8s.io/v1
 kind: StorageClass
 metadata: {name: holdfast-cephfs}
@@ -18,6 +18,6 @@ parameters:
   csi.storage.k8s.io/node-expand-secret-namespace: holdfast-system
 reclaimPolicy: Delete
 allowVolumeExpansion: true
-# The scheduler asks for free space first. Immediate instead lets a claim be larger than what the
-# file system has free now (quotas are not reservations).
+# The scheduler checks free capacity first. With Immediate, a claim can exceed the file system's current free space
+# (quotas are not reservations).
 volumeBindingMode: WaitForFirstConsumer

@@ -1,5 +1,5 @@
-# Snapshots of several volumes at one moment (VolumeGroupSnapshot): RBD volumes on any cluster, CephFS volumes on Ceph 19 and newer.
-# Named under "components" in deploy/kustomization.yaml, after `kubectl apply -k deploy/group-snapshots`.
+# Point-in-time snapshots of several volumes (VolumeGroupSnapshot): RBD volumes on any cluster, CephFS volumes on Ceph 19 and newer.
+# To enable, run `kubectl apply -k deploy/group-snapshots`, then list this directory under "components" in deploy/kustomization.yaml.
 apiVersion: kustomize.config.k8s.io/v1alpha1
 kind: Component
 resources:

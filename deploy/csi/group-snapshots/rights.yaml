@@ -1,4 +1,4 @@
-# What the snapshotter beside each driver needs for group snapshots.
+# Permissions that each driver's snapshotter sidecar needs for group snapshots.
 apiVersion: rbac.authorization.k8s.io/v1
 kind: ClusterRole
 metadata: {name: holdfast-csi-group-snapshots}

@@ -1,5 +1,5 @@
-# The arguments of the controllers' snapshotter, and the last one. A list is only replaced whole, and the container's place in
-# its list depends on the other components.
+# Repeats the arguments of the controllers' snapshotter and adds the last one. A merge patch can only replace the whole list,
+# and the container's index depends on the other components.
 apiVersion: apps/v1
 kind: Deployment
 metadata: {name: controller}

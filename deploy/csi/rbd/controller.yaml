@@ -1,6 +1,5 @@
-# The controller of rbd.csi.holdfast.io with the sidecars that turn Kubernetes objects into its
-# calls. Two pods; the sidecars elect a leader, and the records' leases keep two controllers that
-# are alive at once from harm.
+# The controller of rbd.csi.holdfast.io, with the sidecars that translate Kubernetes objects into CSI calls. There are two pods.
+# The sidecars elect a leader, and leases on the records prevent conflicts if two controllers are active at once.
 apiVersion: apps/v1
 kind: Deployment
 metadata:
@@ -48,7 +47,7 @@ spec:
             exec: {command: [holdfastd, probe, --endpoint=unix:///csi/csi.sock]}
             initialDelaySeconds: 10
             periodSeconds: 15
-            timeoutSeconds: 15 # it starts a program, which takes seconds where all processors are busy
+            timeoutSeconds: 15 # the probe starts a process, which can take seconds when all CPUs are busy
             failureThreshold: 4
           readinessProbe:
             exec: {command: [holdfastd, probe, --endpoint=unix:///csi/csi.sock]}
@@ -65,11 +64,10 @@ spec:
             - {name: config, mountPath: /etc/holdfast/csi, readOnly: true}
             - {name: credentials, mountPath: /etc/holdfast/credentials, readOnly: true}
             - {name: certs, mountPath: /etc/holdfast/certs, readOnly: true}
-        # The sidecars' own default of 5 requests a second to the API server is what limits how
-        # fast volumes come, far below what Ceph makes (an RBD image in about 10 ms). A volume
-        # takes some ten requests, so 100 a second allows about ten volumes a second; the workers
-        # are as many calls as the driver then sees at once. What binds claims to volumes is
-        # kube-controller-manager, whose own default of 20 requests a second is some four claims.
+        # The sidecars' default of 5 API server requests per second limits provisioning to far below Ceph's speed (about 10 ms
+        # per RBD image). A volume takes about ten requests, so 100 per second allows about ten volumes per second. The worker
+        # count is the number of concurrent calls to the driver. kube-controller-manager binds claims to volumes, and its own
+        # default of 20 requests per second allows about four claims per second.
         - name: provisioner
           image: registry.k8s.io/sig-storage/csi-provisioner:v6.3.0
           imagePullPolicy: IfNotPresent
@@ -79,6 +77,7 @@ spec:
             - --leader-election-namespace=holdfast-system
             - --extra-create-metadata
             - --default-fstype=xfs
+            - --strict-topology # if the pool of the pod's zone is full, do not create the volume in another zone
             - --enable-capacity
             - --capacity-ownerref-level=2
             - --capacity-poll-interval=30s
@@ -117,7 +116,7 @@ spec:
             - --leader-election-namespace=holdfast-system
             - --timeout=60s
             - --retry-interval-max=30s
-            - --handle-volume-inuse-error=false # both drivers grow volumes in use
+            - --handle-volume-inuse-error=false # both drivers support online expansion
             - --workers=50
             - --kube-api-qps=100
             - --kube-api-burst=200
@@ -144,6 +143,6 @@ spec:
         - {name: socket, emptyDir: {}}
         - {name: tmp, emptyDir: {}}
         - {name: config, configMap: {name: holdfast-csi-config}}
-        # For calls that carry no secrets (list, capacity): one user a cluster.
+        # For calls that carry no secrets (list, capacity): one Ceph user per cluster.
         - {name: credentials, secret: {secretName: holdfast-csi-credentials, defaultMode: 0440}}
         - {name: certs, secret: {secretName: holdfast-csi-metrics, defaultMode: 0440, optional: true}}

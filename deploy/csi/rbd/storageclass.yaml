@@ -1,4 +1,4 @@
-# One node at a time, or a raw block device. All parameters: docs/kubernetes.md.
+# Volumes that one node mounts at a time, or raw block devices. For all parameters, see docs/kubernetes.md.
 apiVersion: storage.k8s.io/v1
 kind: StorageClass
 metadata: {name: holdfast-rbd}
@@ -6,7 +6,7 @@ provisioner: rbd.csi.holdfast.io
 parameters:
   # clusterID: names an entry of config.json; needed when it has more than one
   pool: rbd
-  csi.storage.k8s.io/fstype: xfs # grows online everywhere; ext4 does not where CAP_SYS_RESOURCE is missing
+  csi.storage.k8s.io/fstype: xfs # xfs always supports online expansion; ext4 needs CAP_SYS_RESOURCE for it
   csi.storage.k8s.io/provisioner-secret-name: holdfast-csi-rbd-provisioner
   csi.storage.k8s.io/provisioner-secret-namespace: holdfast-system
   csi.storage.k8s.io/controller-publish-secret-name: holdfast-csi-rbd-provisioner
@@ -19,6 +19,6 @@ parameters:
   csi.storage.k8s.io/node-expand-secret-namespace: holdfast-system
 reclaimPolicy: Delete
 allowVolumeExpansion: true
-# The scheduler asks for free space first. Immediate instead lets a claim be larger than what the
-# pool has free now (volumes are thin).
+# The scheduler checks free capacity first. With Immediate, a claim can exceed the pool's current free space
+# (volumes are thin-provisioned).
 volumeBindingMode: WaitForFirstConsumer

@@ -18,7 +18,7 @@ import (
 	"sigs.k8s.io/yaml"
 )
 
-// TestGrafanaReadsTheBoards decodes the committed files into Grafana's own types, and wants nothing that these do not know.
+// TestGrafanaReadsTheBoards decodes the committed files into Grafana's own types and rejects unknown fields.
 func TestGrafanaReadsTheBoards(t *testing.T) {
 	runtime := cog.NewRuntime()
 	runtime.RegisterPanelcfgVariant(stat.VariantConfig())
@@ -49,7 +49,7 @@ func TestGrafanaReadsTheBoards(t *testing.T) {
 	}
 }
 
-// strictly decodes. Grafana's types return an empty list of errors for no error, which is not nil.
+// strictly decodes text and rejects unknown fields. On success, Grafana's types return an empty error list, which is not nil.
 func strictly(text []byte, into interface{ UnmarshalJSONStrict([]byte) error }) error {
 	err := into.UnmarshalJSONStrict(text)
 	var list cog.BuildErrors
@@ -59,7 +59,8 @@ func strictly(text []byte, into interface{ UnmarshalJSONStrict([]byte) error }) 
 	return err
 }
 
-// panels are those of a board, which the board's own type loses by such an empty list.
+// panels returns a dashboard's panels. Grafana's dashboard type drops them when decoding, because of the non-nil empty error list (see
+// strictly).
 func panels(t *testing.T, text []byte) []dashboard.Panel {
 	t.Helper()
 	var raw struct{ Panels []json.RawMessage }
@@ -97,10 +98,11 @@ func overlaps(t *testing.T, file string, list []dashboard.Panel) {
 	}
 }
 
-// TestPrometheusOperatorReadsTheObjects wants no field that its types do not know.
+// TestPrometheusOperatorReadsTheObjects rejects fields that the operator's types do not know.
 func TestPrometheusOperatorReadsTheObjects(t *testing.T) {
 	for name, object := range map[string]any{
-		"podmonitor.yaml": &monitoring.PodMonitor{}, "podmonitor-agents.yaml": &monitoring.PodMonitor{}, "servicemonitor.yaml": &monitoring.ServiceMonitor{}, "prometheusrule.yaml": &monitoring.PrometheusRule{},
+		"podmonitor.yaml": &monitoring.PodMonitor{}, "podmonitor-agents.yaml": &monitoring.PodMonitor{},
+		"servicemonitor.yaml": &monitoring.ServiceMonitor{}, "prometheusrule.yaml": &monitoring.PrometheusRule{},
 	} {
 		text, err := os.ReadFile(filepath.Join("..", name))
 		if err == nil {

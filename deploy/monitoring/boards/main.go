@@ -1,5 +1,5 @@
-// Command boards writes the boards for Grafana, as JSON, to the directory of deploy/monitoring. `make generate` runs it. It is a module
-// of its own, so that Grafana's types weigh on nothing else.
+// Command boards writes the Grafana dashboards, as JSON, to deploy/monitoring. `make generate` runs it. It is a separate module, so that
+// the main module does not depend on Grafana's types.
 package main
 
 import (
@@ -53,19 +53,19 @@ const (
 	lines  = "lines"
 )
 
-// panel is one picture. Its width is of 24 columns.
+// panel is one graph or figure. A row has 24 columns.
 type panel struct {
 	title, about string
 	kind         string
-	unit         string // Grafana's name of it
+	unit         string // Grafana's name of the unit
 	width        uint32
 	queries      []query
 }
 
-// query is a query of Prometheus, and how its series are called.
+// query is a Prometheus query and the legend of its series.
 type query struct{ expr, legend string }
 
-// height is that of all panels of a row: numbers are low.
+// height returns the panel's height, which is smaller for panels that show a single value.
 func (p panel) height() uint32 {
 	if p.kind == number || p.kind == word {
 		return 4
@@ -73,14 +73,19 @@ func (p panel) height() uint32 {
 	return 8
 }
 
-// source is the data source that a person has chosen at the top of the board.
+// source is the data source that the user selects at the top of the dashboard.
 var source = common.DataSourceRef{Type: cog.ToPtr("prometheus"), Uid: cog.ToPtr("${datasource}")}
 
 func (b board) encode() ([]byte, error) {
-	all := dashboard.VariableOption{Text: dashboard.StringOrArrayOfString{String: cog.ToPtr("All")}, Value: dashboard.StringOrArrayOfString{String: cog.ToPtr("$__all")}}
-	d := dashboard.NewDashboardBuilder(b.title).Uid("holdfast-"+b.name).Description(b.about).Tags([]string{"holdfast"}).Time("now-6h", "now").Refresh("30s").
+	all := dashboard.VariableOption{
+		Text: dashboard.StringOrArrayOfString{String: cog.ToPtr("All")}, Value: dashboard.StringOrArrayOfString{String: cog.ToPtr("$__all")},
+	}
+	d := dashboard.NewDashboardBuilder(b.title).Uid("holdfast-"+b.name).Description(b.about).Tags([]string{"holdfast"}).Time("now-6h", "now").
+		Refresh("30s").
 		WithVariable(dashboard.NewDatasourceVariableBuilder("datasource").Label("Data source").Type("prometheus")).
-		WithVariable(dashboard.NewQueryVariableBuilder("cluster").Label("Cluster").Datasource(source).Query(dashboard.StringOrMap{String: cog.ToPtr("label_values(holdfast_cluster_info, cluster)")}).
+		WithVariable(dashboard.NewQueryVariableBuilder("cluster").Label("Cluster").Datasource(source).Query(dashboard.StringOrMap{
+			String: cog.ToPtr("label_values(holdfast_cluster_info, cluster)"),
+		}).
 			Refresh(dashboard.VariableRefreshOnTimeRangeChanged).IncludeAll(true).AllValue(".*").Current(all))
 	for _, p := range b.panels {
 		d.WithPanel(p.build())
@@ -111,14 +116,19 @@ func (p panel) build() cog.Builder[dashboard.Panel] {
 		if p.kind == word {
 			mode = common.BigValueTextModeName
 		}
-		return stat.NewPanelBuilder().Title(p.title).Description(p.about).Datasource(source).Unit(p.unit).Span(p.width).Height(p.height()).Targets(targets).
-			ReduceOptions(newest).Orientation(common.VizOrientationAuto).GraphMode(common.BigValueGraphModeNone).ColorMode(common.BigValueColorModeNone).TextMode(mode)
+		return stat.NewPanelBuilder().Title(p.title).Description(p.about).Datasource(source).Unit(p.unit).Span(p.width).Height(p.height()).
+			Targets(targets).
+			ReduceOptions(newest).Orientation(common.VizOrientationAuto).GraphMode(common.BigValueGraphModeNone).
+			ColorMode(common.BigValueColorModeNone).TextMode(mode)
 	case bars:
-		return bargauge.NewPanelBuilder().Title(p.title).Description(p.about).Datasource(source).Unit(p.unit).Span(p.width).Height(p.height()).Targets(targets).
+		return bargauge.NewPanelBuilder().Title(p.title).Description(p.about).Datasource(source).Unit(p.unit).Span(p.width).Height(p.height()).
+			Targets(targets).
 			ReduceOptions(newest).Orientation(common.VizOrientationHorizontal).DisplayMode(common.BarGaugeDisplayModeBasic).Min(0).Max(1)
 	default:
-		return timeseries.NewPanelBuilder().Title(p.title).Description(p.about).Datasource(source).Unit(p.unit).Span(p.width).Height(p.height()).Targets(targets).Min(0).
-			Legend(common.NewVizLegendOptionsBuilder().ShowLegend(true).DisplayMode(common.LegendDisplayModeList).Placement(common.LegendPlacementBottom)).
+		return timeseries.NewPanelBuilder().Title(p.title).Description(p.about).Datasource(source).Unit(p.unit).Span(p.width).Height(p.height()).
+			Targets(targets).Min(0).
+			Legend(common.NewVizLegendOptionsBuilder().ShowLegend(true).DisplayMode(common.LegendDisplayModeList).
+				Placement(common.LegendPlacementBottom)).
 			Tooltip(common.NewVizTooltipOptionsBuilder().Mode(common.TooltipDisplayModeMulti).Sort(common.SortOrderDescending))
 	}
 }

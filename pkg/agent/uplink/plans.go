@@ -29,19 +29,19 @@ const (
 	abandoned = "abandoned"
 )
 
-// hand hands what was proposed here over to the coordinators, who keep it from then on.
-func (u *Uplink) hand(ctx context.Context, local []agentapi.Plan) error {
+// forwardProposals passes local proposals to the coordinators, which store them from then on.
+func (u *Uplink) forwardProposals(ctx context.Context, local []agentapi.Plan) error {
 	maps.DeleteFunc(u.refused, func(id plan.ID, _ refusal) bool {
 		return !slices.ContainsFunc(local, func(p agentapi.Plan) bool { return p.Plan.ID == id })
 	})
 	for _, p := range local {
-		if p.Status.Phase != executor.Proposed || p.Error != "" || u.waits(p.Plan.ID) {
+		if p.Status.Phase != executor.Proposed || p.Error != "" || u.inBackoff(p.Plan.ID) {
 			continue
 		}
 		err := u.propose(ctx, p.Plan)
 		switch {
 		case err == nil:
-			u.Log.Info("proposal was handed over", obs.KeyPlan, p.Plan.ID, obs.KeyName, p.Plan.Subject)
+			u.Log.Info("proposal was sent to the coordinators", obs.KeyPlan, p.Plan.ID, obs.KeyName, p.Plan.Subject)
 			delete(u.refused, p.Plan.ID)
 			if err := u.Withdraw(p.Plan.ID); err != nil {
 				return err
@@ -49,14 +49,14 @@ func (u *Uplink) hand(ctx context.Context, local []agentapi.Plan) error {
 		case errors.Is(err, fault.Unavailable):
 			return err
 		case u.refuse(p.Plan.ID, err):
-			u.Log.Warn("the coordinators do not take a proposal", obs.KeyPlan, p.Plan.ID, obs.KeyError, err)
+			u.Log.Warn("the coordinators rejected a proposal", obs.KeyPlan, p.Plan.ID, obs.KeyError, err)
 		}
 	}
 	return nil
 }
 
-// refusal is why something of a plan was refused, by the coordinators or here. It is tried again after a pause that doubles each time, and
-// whenever the disks have changed.
+// refusal records why the coordinators or the agent refused an action on a plan. The action is retried after a pause that doubles each
+// time, and whenever the disks change.
 type refusal struct {
 	why        string
 	pause      time.Duration
@@ -64,28 +64,28 @@ type refusal struct {
 	generation uint64 // of the inventory
 }
 
-// The pauses before what was refused is tried again.
+// The pauses before a refused action is retried.
 const (
-	firstPause = time.Second
-	lastPause  = time.Minute
+	minBackoff = time.Second
+	maxBackoff = time.Minute
 )
 
-// waits reports whether what was refused of a plan is not to be tried yet.
-func (u *Uplink) waits(id plan.ID) bool {
+// inBackoff reports whether a refused action on a plan is not yet due for a retry.
+func (u *Uplink) inBackoff(id plan.ID) bool {
 	r, ok := u.refused[id]
 	return ok && time.Now().Before(r.until) && u.Inventory().Generation == r.generation
 }
 
-// refuse notes a refusal, and reports whether it is news.
+// refuse records a refusal, and reports whether its reason is new.
 func (u *Uplink) refuse(id plan.ID, err error) bool {
 	last := u.refused[id]
-	pause := min(max(firstPause, 2*last.pause), lastPause)
+	pause := min(max(minBackoff, 2*last.pause), maxBackoff)
 	u.refused[id] = refusal{err.Error(), pause, time.Now().Add(pause), u.Inventory().Generation}
 	return last.why != err.Error()
 }
 
 func (u *Uplink) propose(ctx context.Context, p plan.Plan) error {
-	if err := u.tellState(ctx, p); err != nil {
+	if err := u.reportState(ctx, p); err != nil {
 		return err
 	}
 	data, err := json.Marshal(p)
@@ -95,17 +95,17 @@ func (u *Uplink) propose(ctx context.Context, p plan.Plan) error {
 	_, err = call(ctx, u, func(ctx context.Context, api v1.CoordinatorClient, o ...coordinatorapi.CallOption) (*v1.Plan, error) {
 		return api.ProposePlan(ctx, &v1.ProposePlanRequest{Plan: data, Node: u.Node}, o...)
 	})
-	if err != nil { // perhaps they have forgotten the state
-		delete(u.told, u.subject(p))
+	if err != nil { // the coordinators may have lost the subject's state
+		delete(u.reportedHashes, u.subject(p))
 	}
 	return err
 }
 
-// subject is the name of a plan's subject among those of all nodes.
+// subject returns the cluster-wide name of a plan's subject.
 func (u *Uplink) subject(p plan.Plan) string { return p.Subject + " on " + u.Node }
 
-// tellState tells what the subject of a plan is like now.
-func (u *Uplink) tellState(ctx context.Context, p plan.Plan) error {
+// reportState reports the current state of a plan's subject to the coordinators.
+func (u *Uplink) reportState(ctx context.Context, p plan.Plan) error {
 	state, err := u.State(ctx, p)
 	if err != nil {
 		return err
@@ -115,22 +115,23 @@ func (u *Uplink) tellState(ctx context.Context, p plan.Plan) error {
 		return err
 	}
 	name := u.subject(p)
-	if u.told[name] == hash {
+	if u.reportedHashes[name] == hash {
 		return nil
 	}
 	_, err = call(ctx, u, func(ctx context.Context, api v1.CoordinatorClient, o ...coordinatorapi.CallOption) (*v1.SetSubjectResponse, error) {
 		return api.SetSubject(ctx, &v1.SetSubjectRequest{Subject: name, State: state}, o...)
 	})
 	if err == nil {
-		u.told[name] = hash
+		u.reportedHashes[name] = hash
 	}
 	return err
 }
 
-// look tells what the subjects of proposals are like, after each change of the disks: an approval is measured by that.
-func (u *Uplink) look(ctx context.Context) error {
+// reportSubjects reports the state of each proposal's subject whenever the disks change. The coordinators check an approval against that
+// state.
+func (u *Uplink) reportSubjects(ctx context.Context) error {
 	generation := u.Inventory().Generation
-	if generation == u.seen {
+	if generation == u.reportedGeneration {
 		return nil
 	}
 	for id, m := range u.plans {
@@ -139,20 +140,20 @@ func (u *Uplink) look(ctx context.Context) error {
 		}
 		p, err := u.body(ctx, id)
 		if err == nil {
-			err = u.tellState(ctx, p)
+			err = u.reportState(ctx, p)
 		}
 		if errors.Is(err, fault.Unavailable) {
 			return err
 		}
 		if err != nil {
-			u.Log.Debug("the state of a subject is not told", obs.KeyPlan, id, obs.KeyError, err)
+			u.Log.Debug("cannot report the state of a plan's subject to the coordinators", obs.KeyPlan, id, obs.KeyError, err)
 		}
 	}
-	u.seen = generation
+	u.reportedGeneration = generation
 	return nil
 }
 
-// withdraw takes proposals back that were handed over and are outdated by now.
+// withdraw cancels outdated proposals that were passed to the coordinators.
 func (u *Uplink) withdraw(ctx context.Context) error {
 	for _, id := range u.Agent.Outdated() {
 		if m := u.plans[id]; m.GetPhase() != proposed || m.GetProposedBy() != "agent/"+u.Node {
@@ -161,16 +162,16 @@ func (u *Uplink) withdraw(ctx context.Context) error {
 		_, err := call(ctx, u, func(ctx context.Context, api v1.CoordinatorClient, o ...coordinatorapi.CallOption) (*v1.Plan, error) {
 			return api.ChangePlan(ctx, &v1.ChangePlanRequest{Id: string(id), Verb: v1.ChangePlanRequest_VERB_CANCEL}, o...)
 		})
-		u.asked = time.Time{} // it has gone, or somebody was faster
+		u.listedAt = time.Time{} // list again: the plan is now cancelled, or was approved first
 		if err != nil {
 			return err
 		}
-		u.Log.Info("outdated proposal was taken back", obs.KeyPlan, id)
+		u.Log.Info("outdated proposal was withdrawn", obs.KeyPlan, id)
 	}
 	return nil
 }
 
-// body is the whole plan: it never changes.
+// body returns the full plan, which is cached because it never changes.
 func (u *Uplink) body(ctx context.Context, id plan.ID) (plan.Plan, error) {
 	if p, ok := u.bodies[id]; ok {
 		return p, nil
@@ -192,16 +193,17 @@ func (u *Uplink) get(ctx context.Context, id plan.ID) (*v1.Plan, error) {
 	})
 }
 
-// ask lists this node's plans that are not over, unless they were listed just now.
-func (u *Uplink) ask(ctx context.Context) error {
-	if time.Since(u.asked) < askEvery {
+// listPlans lists this node's unfinished plans, unless the last listing is recent.
+func (u *Uplink) listPlans(ctx context.Context) error {
+	if time.Since(u.listedAt) < listInterval {
 		return nil
 	}
 	plans := map[plan.ID]*v1.Plan{}
 	for token := ""; ; {
-		page, err := call(ctx, u, func(ctx context.Context, api v1.CoordinatorClient, o ...coordinatorapi.CallOption) (*v1.ListPlansResponse, error) {
-			return api.ListPlans(ctx, &v1.ListPlansRequest{PageToken: token}, o...)
-		})
+		page, err := call(ctx, u,
+			func(ctx context.Context, api v1.CoordinatorClient, o ...coordinatorapi.CallOption) (*v1.ListPlansResponse, error) {
+				return api.ListPlans(ctx, &v1.ListPlansRequest{PageToken: token}, o...)
+			})
 		if err != nil {
 			return err
 		}
@@ -218,15 +220,15 @@ func (u *Uplink) ask(ctx context.Context) error {
 		}
 	}
 	if len(plans) != len(u.plans) {
-		u.seen = 0 // look at the new ones
+		u.reportedGeneration = 0 // report the subjects of the new plans
 	}
-	u.plans, u.asked = plans, time.Now()
+	u.plans, u.listedAt = plans, time.Now()
 	return nil
 }
 
-// obey passes on what was decided of plans that were begun here: to pause, to end, to be given up. One that cannot be obeyed does not keep
-// the others from it.
-func (u *Uplink) obey(ctx context.Context, local []agentapi.Plan) error {
+// applyDecisions passes the coordinators' decisions on started plans to the agent: pause, cancel or abandon. One failure does not stop the
+// others.
+func (u *Uplink) applyDecisions(ctx context.Context, local []agentapi.Plan) error {
 	term, err := u.Agent.Term()
 	if err != nil || term == 0 { // no coordinator has ordered anything yet
 		return err
@@ -243,34 +245,35 @@ func (u *Uplink) obey(ctx context.Context, local []agentapi.Plan) error {
 			errs = append(errs, err)
 			continue
 		}
-		if u.plans[id] == nil && ended(m) {
+		if u.plans[id] == nil && isFinal(m) {
 			over[id] = m.GetPhase()
 		}
-		o := wanted(p, m)
-		if o.Do == "" || u.waits(id) {
+		o := orderFor(p, m)
+		if o.Do == "" || u.inBackoff(id) {
 			continue
 		}
 		o.Term, o.ID = term, id
-		err = u.take(ctx, o)
+		err = u.sendOrder(ctx, o)
 		switch {
 		case err == nil:
 			delete(u.refused, id)
 		case errors.Is(err, fault.Unavailable): // the agent is not ready
 			errs = append(errs, err)
 		case u.refuse(id, err):
-			u.Log.Warn("the agent does not do what was decided", "verb", o.Do, obs.KeyPlan, id, obs.KeyError, err)
+			u.Log.Warn("the agent rejected a command from the coordinators", "verb", o.Do, obs.KeyPlan, id, obs.KeyError, err)
 		}
 	}
-	u.over = over
+	u.finalPhases = over
 	return errors.Join(errs...)
 }
 
-// decided is what the coordinators say of a plan. What is over, or what they do not know as it is of the time before them, is asked for once.
+// decided returns a plan's state according to the coordinators. For a plan that is finished or predates the coordinators, it queries them
+// only once.
 func (u *Uplink) decided(ctx context.Context, id plan.ID) (*v1.Plan, error) {
 	if m := u.plans[id]; m != nil {
 		return m, nil
 	}
-	if phase, ok := u.over[id]; ok {
+	if phase, ok := u.finalPhases[id]; ok {
 		return &v1.Plan{Phase: phase}, nil
 	}
 	m, err := u.get(ctx, id)
@@ -280,8 +283,8 @@ func (u *Uplink) decided(ctx context.Context, id plan.ID) (*v1.Plan, error) {
 	return m, err
 }
 
-// ended reports whether nothing will be decided of a plan any more, unless it is listed again.
-func ended(m *v1.Plan) bool {
+// isFinal reports whether the coordinators' decision on a plan is final. It can change only if the plan appears in their list again.
+func isFinal(m *v1.Plan) bool {
 	switch m.GetPhase() {
 	case "", cancelled, completed, abandoned:
 		return true
@@ -290,16 +293,16 @@ func ended(m *v1.Plan) bool {
 	}
 }
 
-// take gives the agent an order. What hangs there, as disks do, must not keep other orders waiting.
-func (u *Uplink) take(ctx context.Context, o agent.Order) error {
-	ctx, cancel := context.WithTimeout(ctx, patience)
+// sendOrder gives the agent an order, with a timeout so that a hung disk cannot block other orders.
+func (u *Uplink) sendOrder(ctx context.Context, o agent.Order) error {
+	ctx, cancel := context.WithTimeout(ctx, callTimeout)
 	defer cancel()
 	_, err := u.Agent.Take(ctx, o)
 	return err
 }
 
-// wanted is what a plan that was begun here lacks of what was decided. It is pure.
-func wanted(p agentapi.Plan, m *v1.Plan) agent.Order {
+// orderFor returns the order that applies the coordinators' decision to a started plan, if one is needed. It is pure.
+func orderFor(p agentapi.Plan, m *v1.Plan) agent.Order {
 	moves := p.Status.Phase.Moves()
 	switch {
 	case m.GetPhase() == abandoned:
@@ -313,7 +316,8 @@ func wanted(p agentapi.Plan, m *v1.Plan) agent.Order {
 	}
 }
 
-// next is the plan whose next step is this node's: one that was begun before one that was not, the older approval first. It is pure.
+// next returns the plan that this node should work on next, among the plans whose next step runs on this node. Running plans come first,
+// then the oldest approval. It is a pure function.
 func next(plans map[plan.ID]*v1.Plan, node string) *v1.Plan {
 	var ready []*v1.Plan
 	for _, m := range plans {

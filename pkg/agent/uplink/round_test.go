@@ -26,21 +26,21 @@ import (
 	v1 "github.com/holdfast-storage/holdfast/pkg/rpc/coordinatorapi/coordinatorv1"
 )
 
-// coordinators lead, have some plans, and count what they are asked.
+// coordinators is a fake leader that has some plans and counts its calls.
 type coordinators struct {
 	v1.UnimplementedCoordinatorServer
 
 	mu       sync.Mutex
 	plans    map[plan.ID]*v1.Plan
 	calls    map[string]int
-	refuse   error // each proposal
+	refuse   error // returned for every proposal
 	work     *v1.Work
-	denied   error // the work
+	denied   error // returned for a request for work
 	orders   *v1.Orders
 	reported []executor.Record
 }
 
-// called counts a call, under the lock until the answer is made.
+// called counts a call and holds the lock until the returned function is called.
 func (c *coordinators) called(method string) func() {
 	c.mu.Lock()
 	c.calls[method]++
@@ -63,13 +63,13 @@ func (c *coordinators) GetPlan(_ context.Context, r *v1.GetPlanRequest) (*v1.Pla
 
 func (c *coordinators) ListPlans(context.Context, *v1.ListPlansRequest) (*v1.ListPlansResponse, error) {
 	defer c.called("ListPlans")()
-	answer := &v1.ListPlansResponse{}
+	response := &v1.ListPlansResponse{}
 	for _, m := range c.plans {
-		if !ended(m) {
-			answer.Plans = append(answer.Plans, m)
+		if !isFinal(m) {
+			response.Plans = append(response.Plans, m)
 		}
 	}
-	return answer, nil
+	return response, nil
 }
 
 func (c *coordinators) SetSubject(context.Context, *v1.SetSubjectRequest) (*v1.SetSubjectResponse, error) {
@@ -103,7 +103,7 @@ func (c *coordinators) ReportStep(_ context.Context, r *v1.ReportStepRequest) (*
 	return c.orders, nil
 }
 
-// machine is an agent that notes its orders, and has an answer for each plan.
+// machine is a fake agent that records its orders and has a response for each plan.
 type machine struct {
 	mu     sync.Mutex
 	plans  []agentapi.Plan
@@ -130,7 +130,7 @@ func (m *machine) Plans() ([]agentapi.Plan, error) { return m.plans, nil }
 func (m *machine) Outdated() []plan.ID             { return []plan.ID{"old", "taken", "mine"} }
 func (m *machine) Changed() <-chan struct{}        { return nil }
 
-// ordered are the verbs that were given for a plan.
+// ordered returns the verbs of the orders for a plan.
 func (m *machine) ordered(id plan.ID) (verbs []agentapi.Verb) {
 	m.mu.Lock()
 	defer m.mu.Unlock()
@@ -142,7 +142,7 @@ func (m *machine) ordered(id plan.ID) (verbs []agentapi.Verb) {
 	return verbs
 }
 
-// joined is an uplink of n1 between the two.
+// joined returns an uplink for node n1 that connects m to c.
 func joined(t *testing.T, c *coordinators, m *machine) *Uplink {
 	t.Helper()
 	c.calls = map[string]int{}
@@ -189,14 +189,14 @@ func TestOnePlanThatCannotBeGivenUpKeepsNothingFromTheOthers(t *testing.T) {
 	}
 	u := joined(t, c, m)
 	for range 20 {
-		if err := u.round(t.Context()); err != nil {
+		if err := u.reconcile(t.Context()); err != nil {
 			t.Fatal(err)
 		}
 	}
 	if b, c := m.ordered("b"), m.ordered("c"); len(b) != 20 || b[0] != agentapi.Cancel || len(c) != 20 || c[0] != agentapi.Pause {
 		t.Errorf("b is told %v, c %v", b, c)
 	}
-	if a := m.ordered("a"); len(a) == 0 || len(a) > 10 { // its run ends and begins anew each time
+	if a := m.ordered("a"); len(a) == 0 || len(a) > 10 { // each order stops and restarts the plan's run
 		t.Errorf("a is told %v", a)
 	}
 }
@@ -212,7 +212,7 @@ func TestADiskThatHangsKeepsNoOrderWaitingForEver(t *testing.T) {
 		}},
 	}
 	u := joined(t, &coordinators{plans: map[plan.ID]*v1.Plan{"a": {Id: "a", Phase: abandoned}}}, m)
-	if err := u.round(t.Context()); err != nil || !<-deadline {
+	if err := u.reconcile(t.Context()); err != nil || !<-deadline {
 		t.Errorf("the agent may take as long as it likes: %v", err)
 	}
 }
@@ -221,7 +221,7 @@ func TestAProposalThatIsRefusedIsNotSentInEveryRound(t *testing.T) {
 	c := &coordinators{refuse: fault.New(fault.Precondition, "too many plans wait")}
 	u := joined(t, c, &machine{plans: []agentapi.Plan{local("p", executor.Proposed)}})
 	for range 50 {
-		if err := u.round(t.Context()); err != nil {
+		if err := u.reconcile(t.Context()); err != nil {
 			t.Fatal(err)
 		}
 	}
@@ -230,11 +230,11 @@ func TestAProposalThatIsRefusedIsNotSentInEveryRound(t *testing.T) {
 	}
 	before := c.count("ProposePlan")
 	u.Inventory = func() disk.Inventory { return disk.Inventory{Generation: 2} }
-	if err := u.round(t.Context()); err != nil || c.count("ProposePlan") != before+1 {
+	if err := u.reconcile(t.Context()); err != nil || c.count("ProposePlan") != before+1 {
 		t.Errorf("with other disks it was not sent again: %v", err)
 	}
 	u.Agent = &machine{}
-	if err := u.round(t.Context()); err != nil || len(u.refused) != 0 {
+	if err := u.reconcile(t.Context()); err != nil || len(u.refused) != 0 {
 		t.Errorf("what has gone is remembered: %v, %v", u.refused, err)
 	}
 }
@@ -243,7 +243,7 @@ func TestWhatIsOverIsAskedForOnce(t *testing.T) {
 	c := &coordinators{plans: map[plan.ID]*v1.Plan{"done": {Id: "done", Phase: completed}}}
 	u := joined(t, c, &machine{plans: []agentapi.Plan{local("done", executor.Held), local("old", executor.Held)}})
 	for range 5 {
-		if err := u.round(t.Context()); err != nil {
+		if err := u.reconcile(t.Context()); err != nil {
 			t.Fatal(err)
 		}
 	}
@@ -254,16 +254,18 @@ func TestWhatIsOverIsAskedForOnce(t *testing.T) {
 
 func TestOutdatedProposalsAreTakenBack(t *testing.T) {
 	c := &coordinators{plans: map[plan.ID]*v1.Plan{
-		"old": {Id: "old", Phase: proposed, ProposedBy: "agent/n1"}, "taken": {Id: "taken", Phase: approved, ProposedBy: "agent/n1"}, "mine": {Id: "mine", Phase: proposed, ProposedBy: "admin/minji"},
+		"old": {Id: "old", Phase: proposed, ProposedBy: "agent/n1"}, "taken": {Id: "taken", Phase: approved, ProposedBy: "agent/n1"},
+		"mine": {Id: "mine", Phase: proposed, ProposedBy: "admin/minji"},
 	}}
 	u := joined(t, c, &machine{})
 	u.bodies = map[plan.ID]plan.Plan{"old": {Subject: "a"}, "mine": {Subject: "b"}}
 	for range 3 {
-		if err := u.round(t.Context()); err != nil {
+		if err := u.reconcile(t.Context()); err != nil {
 			t.Fatal(err)
 		}
 	}
-	if old, taken, mine := c.count("ChangePlan old"), c.count("ChangePlan taken"), c.count("ChangePlan mine"); old != 1 || taken != 0 || mine != 0 {
+	if old, taken, mine := c.count("ChangePlan old"), c.count("ChangePlan taken"), c.count("ChangePlan mine"); old != 1 || taken != 0 ||
+		mine != 0 {
 		t.Errorf("taken back: an old one %d times, one that was approved %d times, a person's %d times", old, taken, mine)
 	}
 }
@@ -286,7 +288,7 @@ func TestWorkIsTakenToldAndGivenBack(t *testing.T) {
 	}
 	m := &machine{}
 	u := joined(t, c, m)
-	if err := u.round(t.Context()); err != nil || u.work != nil || len(m.orders) != 0 {
+	if err := u.reconcile(t.Context()); err != nil || u.work != nil || len(m.orders) != 0 {
 		t.Fatalf("without a lease: %v, %v", m.orders, err)
 	}
 	c.denied, c.orders = nil, &v1.Orders{Lease: &v1.Lease{Holder: "n1", Term: 9}}
@@ -294,22 +296,27 @@ func TestWorkIsTakenToldAndGivenBack(t *testing.T) {
 	u.Records = func(plan.ID) ([]executor.Record, error) { return journal, nil }
 	running := local(p.ID, executor.Running)
 	m.plans = []agentapi.Plan{running}
-	if err := u.round(t.Context()); err != nil || u.work == nil || !slices.Equal(m.ordered(p.ID), []agentapi.Verb{agentapi.Approve}) || m.orders[0].Term != 9 {
+	if err := u.reconcile(t.Context()); err != nil || u.work == nil || !slices.Equal(m.ordered(p.ID), []agentapi.Verb{agentapi.Approve}) ||
+		m.orders[0].Term != 9 {
 		t.Fatalf("with a lease: %v, %v", m.orders, err)
 	}
 	journal = append(journal, executor.Record{Event: executor.StepVerified})
-	c.orders = &v1.Orders{Phase: cancelled} // the lease ends with what is told now
-	if err := u.round(t.Context()); err != nil || u.work != nil || len(c.reported) != 2 || c.reported[1].Event != executor.StepVerified {
+	c.orders = &v1.Orders{Phase: cancelled} // the lease ends with this report
+	if err := u.reconcile(t.Context()); err != nil || u.work != nil || len(c.reported) != 2 || c.reported[1].Event != executor.StepVerified {
 		t.Fatalf("after the last step: %v, %v", c.reported, err)
 	}
 	c.plans[p.ID] = &v1.Plan{Id: string(p.ID), Phase: cancelled}
-	if err := u.round(t.Context()); err != nil || !slices.Contains(m.ordered(p.ID), agentapi.Cancel) {
+	if err := u.reconcile(t.Context()); err != nil || !slices.Contains(m.ordered(p.ID), agentapi.Cancel) {
 		t.Errorf("what was cancelled meanwhile goes on: %v, %v", m.orders, err)
 	}
 }
 
 func TestWhatTheAgentRefusesStopsThePlan(t *testing.T) {
-	p, err := plan.Plan{Subject: "stack media", What: "grow", Parent: "0", State: []byte(`{}`), Steps: []plan.Step{{Kind: "a", What: "a", Executor: "node", Args: []byte(`{}`)}}}.Seal(1)
+	p, err := plan.Plan{
+		Subject: "stack media", What: "grow", Parent: "0", State: []byte(`{}`), Steps: []plan.Step{
+			{Kind: "a", What: "a", Executor: "node", Args: []byte(`{}`)},
+		},
+	}.Seal(1)
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -326,7 +333,7 @@ func TestWhatTheAgentRefusesStopsThePlan(t *testing.T) {
 		p.ID: func(context.Context) error { return errors.New("the stack has changed") },
 	}}
 	u := joined(t, c, m)
-	if err := u.round(t.Context()); err != nil || len(c.reported) != 1 || c.reported[0].Event != executor.Stopped || u.work != nil {
+	if err := u.reconcile(t.Context()); err != nil || len(c.reported) != 1 || c.reported[0].Event != executor.Stopped || u.work != nil {
 		t.Errorf("%v, %v", c.reported, err)
 	}
 }

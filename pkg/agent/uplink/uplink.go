@@ -1,11 +1,11 @@
-// Package uplink joins a node's agent to the coordinators: it tells them the inventory and what was proposed here, takes the work
-// that they give this node, and tells them how that goes.
+// Package uplink connects a node's agent to the coordinators. It sends them the inventory and local proposals, takes the work that they
+// assign to this node, and reports its progress.
 //
-// Invariant: nothing is ordered of the agent but under a lease of the coordinators, or by what a leader that a majority confirmed
-// has said of a plan; and no step is told to them to be begun or done that is not so in this node's journals. So it may end at any
-// point and begin anew.
+// Invariant: the uplink gives the agent an order in only two cases. Either it holds a lease from the coordinators, or it relays a decision
+// from a leader that a majority has confirmed. It reports a step as started or done only if this node's journal shows that. The uplink can
+// therefore be restarted at any point.
 //
-// It must not import what does the steps, nor the coordinators' own packages.
+// The package must not import the implementation of steps, nor the coordinators' own packages.
 package uplink
 
 import (
@@ -28,91 +28,94 @@ import (
 	v1 "github.com/holdfast-storage/holdfast/pkg/rpc/coordinatorapi/coordinatorv1"
 )
 
-// Agent is whom the orders are for.
+// Agent receives the orders.
 type Agent interface {
 	Take(ctx context.Context, o agent.Order) (agentapi.Plan, error)
-	// Term is the newest that the node has seen.
+	// Term returns the newest term that the node has seen.
 	Term() (uint64, error)
-	// Plans are all that the node has.
+	// Plans returns all plans of the node.
 	Plans() ([]agentapi.Plan, error)
-	// Outdated are proposals that it has taken back.
+	// Outdated returns the proposals that the agent has withdrawn.
 	Outdated() []plan.ID
-	// Changed is closed with the next change of anything.
+	// Changed returns a channel that is closed at the next change.
 	Changed() <-chan struct{}
 }
 
 var _ Agent = (*agent.Agent)(nil)
 
-// Config is what an uplink works with.
+// Config holds the dependencies of an uplink.
 type Config struct {
-	Node   string // as the certificate names it
+	Node   string // the node's name, as in its certificate
 	Client *coordinatorapi.Client
 	Agent  Agent
-	// Records is the journal of a plan that was approved here; nil if there is none.
+	// Records returns the journal of a plan that was approved on this node, or nil if there is none.
 	Records func(plan.ID) ([]executor.Record, error)
-	// Withdraw forgets a proposal.
+	// Withdraw removes a local proposal.
 	Withdraw func(plan.ID) error
-	// State is what the subject of a plan is like now: what the plan's parent is the hash of, if it is fresh.
+	// State returns the current state of a plan's subject. A plan is up to date if its parent is the hash of that state.
 	State func(context.Context, plan.Plan) (json.RawMessage, error)
-	// Inventory is the newest one; Generation 0 is none yet.
+	// Inventory returns the latest inventory. Generation 0 means that there is none yet.
 	Inventory func() disk.Inventory
 	Log       *slog.Logger
 }
 
-// Uplink is the joint.
+// Uplink is a node's connection to the coordinators.
 type Uplink struct {
 	Config
 
-	boot    string        // of the inventory's generations
-	news    chan struct{} // the coordinators have something to tell
-	plans   map[plan.ID]*v1.Plan
-	bodies  map[plan.ID]plan.Plan
-	over    map[plan.ID]string // phases of plans that are begun here and over there; "" for one that they do not know
-	told    map[string]string  // states of subjects, by their hashes
-	refused map[plan.ID]refusal
-	seen    uint64    // the generation of the inventory that subjects were looked at in
-	asked   time.Time // when plans were listed last
-	work    *work
+	boot         string        // identifies this series of inventory generations
+	plansChanged chan struct{} // the coordinators reported a change
+	plans        map[plan.ID]*v1.Plan
+	bodies       map[plan.ID]plan.Plan
+	// finalPhases caches the phase of each plan that started on this node and that the coordinators consider finished. The phase is "" if
+	// the coordinators do not know the plan.
+	finalPhases        map[plan.ID]string
+	reportedHashes     map[string]string // the hash of each subject's last reported state
+	refused            map[plan.ID]refusal
+	reportedGeneration uint64    // the inventory generation for which subjects were last reported
+	listedAt           time.Time // when plans were last listed
+	work               *work
 }
 
-// New makes an uplink; Run does its work.
+// New returns an uplink. Run starts it.
 func New(cfg Config) *Uplink {
 	return &Uplink{
-		Config: cfg, boot: rand.Text(), news: make(chan struct{}, 1),
-		bodies: map[plan.ID]plan.Plan{}, told: map[string]string{}, refused: map[plan.ID]refusal{},
+		Config: cfg, boot: rand.Text(), plansChanged: make(chan struct{}, 1),
+		bodies: map[plan.ID]plan.Plan{}, reportedHashes: map[string]string{}, refused: map[plan.ID]refusal{},
 	}
 }
 
 const (
-	askEvery   = 10 * time.Second // plans are listed without any news
-	aliveEvery = time.Minute      // the inventory is told without any change
-	patience   = 15 * time.Second // for one answer
-	pause      = 500 * time.Millisecond
+	listInterval      = 10 * time.Second // plans are listed even without a notification
+	heartbeatInterval = time.Minute      // the inventory is reported even without a change
+	callTimeout       = 15 * time.Second // for one response
+	pause             = 500 * time.Millisecond
 )
 
-// Run works until ctx ends. That no coordinator answers is no error: what was begun goes on.
+// Run keeps the agent in sync with the coordinators until ctx is done. If they are unreachable, Run keeps going, and started plans
+// continue.
 func (u *Uplink) Run(ctx context.Context) error {
 	all, ctx := errgroup.WithContext(ctx)
 	all.Go(func() error { return u.listen(ctx) })
-	all.Go(func() error { return u.alive(ctx) })
-	all.Go(func() error { return u.turn(ctx) })
+	all.Go(func() error { return u.heartbeatLoop(ctx) })
+	all.Go(func() error { return u.reconcileLoop(ctx) })
 	return all.Wait()
 }
 
-// turn looks at both sides again and again.
-func (u *Uplink) turn(ctx context.Context) error {
+// reconcileLoop repeatedly reconciles the agent with the coordinators.
+func (u *Uplink) reconcileLoop(ctx context.Context) error {
 	last := ""
 	for {
 		changed := u.Agent.Changed()
 		text := ""
-		if err := u.round(ctx); err != nil && ctx.Err() == nil {
+		if err := u.reconcile(ctx); err != nil && ctx.Err() == nil {
 			text = err.Error()
 			if text != last {
 				u.Log.Warn("coordinators", obs.KeyError, err)
 			}
 		}
 		if text == "" && last != "" {
-			u.Log.Info("coordinators answer again")
+			u.Log.Info("the coordinators are responding again")
 		}
 		last = text
 		if !wait(ctx, pause) { // changes come in bursts
@@ -122,9 +125,9 @@ func (u *Uplink) turn(ctx context.Context) error {
 		case <-ctx.Done():
 			return nil
 		case <-changed:
-		case <-u.news:
-			u.asked = time.Time{}
-		case <-time.After(askEvery / 2):
+		case <-u.plansChanged:
+			u.listedAt = time.Time{}
+		case <-time.After(listInterval / 2):
 		}
 	}
 }
@@ -138,37 +141,39 @@ func wait(ctx context.Context, d time.Duration) bool {
 	}
 }
 
-// round brings both sides closer to each other.
-func (u *Uplink) round(ctx context.Context) error {
+// reconcile reconciles once.
+func (u *Uplink) reconcile(ctx context.Context) error {
 	local, err := u.Agent.Plans()
 	if err != nil {
 		return err
 	}
-	errs := []error{u.hand(ctx, local), u.ask(ctx)}
+	errs := []error{u.forwardProposals(ctx, local), u.listPlans(ctx)}
 	if errs[1] == nil {
-		errs = append(errs, u.look(ctx), u.withdraw(ctx), u.obey(ctx, local), u.begin(ctx, local))
+		errs = append(errs, u.reportSubjects(ctx), u.withdraw(ctx), u.applyDecisions(ctx, local), u.leaseNext(ctx, local))
 	}
 	return errors.Join(append(errs, u.report(ctx))...)
 }
 
-// call asks the leader.
-func call[T any](ctx context.Context, u *Uplink, do func(context.Context, v1.CoordinatorClient, ...coordinatorapi.CallOption) (T, error)) (T, error) {
-	ctx, cancel := context.WithTimeout(ctx, patience)
+// call calls the leader.
+func call[T any](
+	ctx context.Context, u *Uplink, do func(context.Context, v1.CoordinatorClient, ...coordinatorapi.CallOption) (T, error),
+) (T, error) {
+	ctx, cancel := context.WithTimeout(ctx, callTimeout)
 	defer cancel()
 	return coordinatorapi.Call(ctx, u.Client, do)
 }
 
-// alive tells the inventory whenever it has changed, and now and then.
-func (u *Uplink) alive(ctx context.Context) error {
+// heartbeatLoop reports the inventory on each change, and periodically.
+func (u *Uplink) heartbeatLoop(ctx context.Context) error {
 	var generation uint64
 	var at time.Time
 	for {
 		changed := u.Agent.Changed()
-		if now := u.Inventory(); now.Generation > 0 && (now.Generation != generation || time.Since(at) >= aliveEvery) {
-			if err := u.tellInventory(ctx, now); err == nil {
+		if now := u.Inventory(); now.Generation > 0 && (now.Generation != generation || time.Since(at) >= heartbeatInterval) {
+			if err := u.reportInventory(ctx, now); err == nil {
 				generation, at = now.Generation, time.Now()
 			} else if ctx.Err() == nil {
-				u.Log.Debug("inventory is not told", obs.KeyError, err)
+				u.Log.Debug("cannot report the inventory", obs.KeyError, err)
 			}
 		}
 		if !wait(ctx, pause) {
@@ -178,12 +183,12 @@ func (u *Uplink) alive(ctx context.Context) error {
 		case <-ctx.Done():
 			return nil
 		case <-changed:
-		case <-time.After(askEvery):
+		case <-time.After(listInterval):
 		}
 	}
 }
 
-func (u *Uplink) tellInventory(ctx context.Context, i disk.Inventory) error {
+func (u *Uplink) reportInventory(ctx context.Context, i disk.Inventory) error {
 	data, err := json.Marshal(agentapi.Inventory{Generation: i.Generation, Scanned: i.Scanned, Disks: i.Disks})
 	if err != nil {
 		return err //nolint:wrapcheck // the program's own values
@@ -194,12 +199,12 @@ func (u *Uplink) tellInventory(ctx context.Context, i disk.Inventory) error {
 	return err
 }
 
-// listen hears from whichever member leads that plans have changed.
+// listen receives notifications of changed plans from the current leader.
 func (u *Uplink) listen(ctx context.Context) error {
 	for ctx.Err() == nil {
 		for _, address := range u.Client.Addresses(ctx) {
 			if err := u.listenAt(ctx, address); err != nil && ctx.Err() == nil {
-				u.Log.Debug("coordinator tells no news", "address", address, obs.KeyError, err)
+				u.Log.Debug("cannot watch the coordinator's plans", "address", address, obs.KeyError, err)
 			}
 		}
 		wait(ctx, pause)
@@ -218,7 +223,7 @@ func (u *Uplink) listenAt(ctx context.Context, address string) error {
 	for err == nil {
 		if _, err = stream.Recv(); err == nil {
 			select {
-			case u.news <- struct{}{}:
+			case u.plansChanged <- struct{}{}:
 			default:
 			}
 		}

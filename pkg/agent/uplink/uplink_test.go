@@ -27,14 +27,14 @@ func TestWhatWasDecidedIsPassedOnOnce(t *testing.T) {
 		{held, &v1.Plan{Phase: "running", PausedBy: "admin/minji"}, ""},
 		{moving, &v1.Plan{Phase: "running", Cancelling: true}, agentapi.Cancel},
 		{pausing, &v1.Plan{Phase: "running", PausedBy: "admin/minji", Cancelling: true}, agentapi.Cancel},
-		{moving, &v1.Plan{Phase: "cancelled"}, agentapi.Cancel}, // the node was cut off meanwhile
+		{moving, &v1.Plan{Phase: "cancelled"}, agentapi.Cancel}, // the node was disconnected in the meantime
 		{cancelling, &v1.Plan{Phase: "cancelled"}, ""},
 		{held, &v1.Plan{Phase: "cancelled"}, ""},
 		{moving, &v1.Plan{Phase: "abandoned"}, agentapi.Abandon},
 		{held, &v1.Plan{Phase: "abandoned"}, agentapi.Abandon},
 		{moving, &v1.Plan{Phase: "completed"}, ""},
 	} {
-		if got := wanted(c.local, c.remote); got.Do != c.want {
+		if got := orderFor(c.local, c.remote); got.Do != c.want {
 			t.Errorf("%+v, %v: %q, want %q", c.local.Status.Phase, c.remote, got.Do, c.want)
 		}
 	}
@@ -58,20 +58,22 @@ func TestWhatWasBegunIsNextAndThenTheOlderApproval(t *testing.T) {
 	}
 }
 
-// TestAJournalIsToldFromWhereTheCoordinatorsAre under a new lease: steps that they know are left out, and so is an end that was not the last word.
+// TestAJournalIsToldFromWhereTheCoordinatorsAre checks the report that is sent under a new lease. It must omit the steps that the
+// coordinators already know about, and any stop after which the plan continued.
 func TestAJournalIsToldFromWhereTheCoordinatorsAre(t *testing.T) {
 	journal := []executor.Record{
-		{Event: executor.StepBegun}, {Event: executor.StepVerified}, {Event: executor.StepBegun, Step: 1}, {Event: executor.Stopped, Step: 1}, {Event: executor.Again, Step: 1},
+		{Event: executor.StepBegun}, {Event: executor.StepVerified}, {Event: executor.StepBegun, Step: 1}, {Event: executor.Stopped, Step: 1},
+		{Event: executor.Again, Step: 1},
 		{Event: executor.StepBegun, Step: 1}, {Event: executor.Cancelled, Step: 1},
 	}
 	w := &work{step: 1}
-	var told []executor.Event
+	var events []executor.Event
 	for i, r := range journal {
-		if w.tells(r, i == len(journal)-1) {
-			told = append(told, r.Event)
+		if w.shouldSend(r, i == len(journal)-1) {
+			events = append(events, r.Event)
 		}
 	}
-	if len(told) != 3 || told[0] != executor.StepBegun || told[1] != executor.StepBegun || told[2] != executor.Cancelled {
-		t.Errorf("%v", told)
+	if len(events) != 3 || events[0] != executor.StepBegun || events[1] != executor.StepBegun || events[2] != executor.Cancelled {
+		t.Errorf("%v", events)
 	}
 }

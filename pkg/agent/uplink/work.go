@@ -21,25 +21,25 @@ import (
 )
 
 const (
-	leaseFor      = time.Minute
-	renewAfter    = leaseFor / 3
-	progressEvery = 5 * time.Second
+	leaseDuration    = time.Minute
+	renewAfter       = leaseDuration / 3
+	progressInterval = 5 * time.Second
 )
 
-// work is the lease that this node holds, and how much of the journal was told under it.
+// work holds this node's lease, and tracks how much of the journal was reported under that lease.
 type work struct {
-	id      plan.ID
-	subject string
-	term    uint64
-	step    int // the first that the coordinators do not know to be verified
-	records int // of the journal, that were told
-	last    *executor.Record
-	renewed time.Time
-	moved   time.Time // when progress was told
+	id         plan.ID
+	subject    string
+	term       uint64
+	step       int // the first step whose verification the coordinators have not seen
+	records    int // the number of journal records that were reported
+	last       *executor.Record
+	renewed    time.Time
+	progressAt time.Time // when progress was last reported
 }
 
-// begin takes the next work, unless some is at hand.
-func (u *Uplink) begin(ctx context.Context, local []agentapi.Plan) error {
+// leaseNext leases the next plan, unless the node already has a lease.
+func (u *Uplink) leaseNext(ctx context.Context, local []agentapi.Plan) error {
 	if u.work != nil {
 		return nil
 	}
@@ -50,12 +50,12 @@ func (u *Uplink) begin(ctx context.Context, local []agentapi.Plan) error {
 	return u.lease(ctx, plan.ID(m.GetId()), local)
 }
 
-// lease takes a plan's lease and has the agent run the plan under its term.
+// lease takes a plan's lease and orders the agent to run the plan under that lease's term.
 func (u *Uplink) lease(ctx context.Context, id plan.ID, local []agentapi.Plan) error {
 	w, err := call(ctx, u, func(ctx context.Context, api v1.CoordinatorClient, o ...coordinatorapi.CallOption) (*v1.Work, error) {
-		return api.TakeWork(ctx, &v1.TakeWorkRequest{Plan: string(id), For: durationpb.New(leaseFor)}, o...)
+		return api.TakeWork(ctx, &v1.TakeWorkRequest{Plan: string(id), For: durationpb.New(leaseDuration)}, o...)
 	})
-	u.asked = time.Time{} // it has changed by this, or was not as it seemed
+	u.listedAt = time.Time{} // the list of plans has changed or was outdated
 	if errors.Is(err, fault.Precondition) || errors.Is(err, fault.Denied) || errors.Is(err, fault.NotFound) {
 		u.Log.Debug("no work", obs.KeyPlan, id, obs.KeyError, err)
 		return nil
@@ -76,28 +76,28 @@ func (u *Uplink) lease(ctx context.Context, id plan.ID, local []agentapi.Plan) e
 	err = u.order(ctx, p, local)
 	if err == nil || errors.Is(err, fault.Unavailable) || ctx.Err() != nil {
 		if err != nil {
-			u.work = nil // the agent is not ready: later
+			u.work = nil // the agent is not ready: retry later
 		}
 		return err
 	}
-	u.Log.Warn("the agent refuses a plan", obs.KeyPlan, id, obs.KeyError, err)
+	u.Log.Warn("the agent rejected a plan", obs.KeyPlan, id, obs.KeyError, err)
 	return u.send(ctx, executor.Record{Event: executor.Stopped, Step: verified, Error: err.Error()})
 }
 
-// order has the agent run a plan, or go on with it.
+// order makes the agent start or resume a plan.
 func (u *Uplink) order(ctx context.Context, p plan.Plan, local []agentapi.Plan) error {
-	if err := u.take(ctx, agent.Order{Term: u.work.term, Do: agentapi.Approve, Plan: &p, Token: p.Token()}); err != nil {
+	if err := u.sendOrder(ctx, agent.Order{Term: u.work.term, Do: agentapi.Approve, Plan: &p, Token: p.Token()}); err != nil {
 		return err
 	}
 	at := slices.IndexFunc(local, func(l agentapi.Plan) bool { return l.Plan.ID == p.ID })
-	if at < 0 || !rests(local[at]) {
+	if at < 0 || !needsResume(local[at]) {
 		return nil
 	}
-	return u.take(ctx, agent.Order{Term: u.work.term, Do: agentapi.Resume, ID: p.ID})
+	return u.sendOrder(ctx, agent.Order{Term: u.work.term, Do: agentapi.Resume, ID: p.ID})
 }
 
-// rests reports whether a plan of this node needs a word to go on.
-func rests(p agentapi.Plan) bool {
+// needsResume reports whether a local plan needs a resume order to continue.
+func needsResume(p agentapi.Plan) bool {
 	switch p.Status.Phase {
 	case executor.Failed, executor.Ended, executor.Held:
 		return true
@@ -106,7 +106,7 @@ func rests(p agentapi.Plan) bool {
 	}
 }
 
-// report tells what the journal has that was not told, how far the step is, and at least that somebody is at work.
+// report sends the new journal records and the step's progress. If there is nothing to send, it renews the lease.
 func (u *Uplink) report(ctx context.Context) error {
 	w := u.work
 	if w == nil {
@@ -117,19 +117,19 @@ func (u *Uplink) report(ctx context.Context) error {
 		return err
 	}
 	for w.records < len(records) {
-		if r := records[w.records]; w.tells(r, w.records == len(records)-1) {
+		if r := records[w.records]; w.shouldSend(r, w.records == len(records)-1) {
 			if err := u.send(ctx, r); err != nil || u.work != w {
 				return err
 			}
 		}
 		w.records++
 	}
-	return u.tellProgress(ctx, w)
+	return u.reportProgress(ctx, w)
 }
 
-// tells reports whether a record is news. What the coordinators conclude themselves (that a plan is complete or rests) is not told, and
-// that it stopped or ended only as long as it has not gone on.
-func (w *work) tells(r executor.Record, newest bool) bool {
+// shouldSend reports whether a record must be sent. The coordinators deduce that a plan is complete or paused, so those records are not
+// sent. A record of a stop or a cancellation is sent only if it is the newest.
+func (w *work) shouldSend(r executor.Record, newest bool) bool {
 	switch r.Event {
 	case executor.StepBegun, executor.StepDone, executor.StepVerified:
 		return r.Step >= w.step
@@ -140,59 +140,61 @@ func (w *work) tells(r executor.Record, newest bool) bool {
 	}
 }
 
-// tellProgress tells of the step at work, from what the agent sees.
-func (u *Uplink) tellProgress(ctx context.Context, w *work) error {
+// reportProgress reports the agent's status of the running step.
+func (u *Uplink) reportProgress(ctx context.Context, w *work) error {
 	list, err := u.Agent.Plans()
 	if err != nil {
 		return err
 	}
 	at := slices.IndexFunc(list, func(p agentapi.Plan) bool { return p.Plan.ID == w.id })
 	if at < 0 {
-		return u.send(ctx, executor.Record{Event: executor.Stopped, Step: w.step, Error: "the plan has gone from the node"})
+		return u.send(ctx, executor.Record{Event: executor.Stopped, Step: w.step, Error: "the plan no longer exists on the node"})
 	}
 	s := list[at].Status
 	switch {
-	case s.Phase == executor.Failed: // it could not even be begun: no journal tells that
+	case s.Phase == executor.Failed: // the plan could not start, so it has no journal
 		return u.send(ctx, executor.Record{Event: executor.Stopped, Step: w.step, Error: s.Error})
 	case s.Phase == executor.Held:
-		u.work = nil // until it is resumed
+		u.work = nil // drop the lease until the plan is resumed
 		return nil
-	case s.Phase == executor.Running && s.Step == w.step && s.Progress.Total > 0 && time.Since(w.moved) >= progressEvery:
-		w.moved = time.Now()
+	case s.Phase == executor.Running && s.Step == w.step && s.Progress.Total > 0 && time.Since(w.progressAt) >= progressInterval:
+		w.progressAt = time.Now()
 		return u.send(ctx, executor.Record{Event: executor.StepProgress, Step: s.Step, Progress: &s.Progress})
 	case time.Since(w.renewed) < renewAfter:
 		return nil
 	case w.last != nil && w.last.Step == w.step:
 		return u.send(ctx, *w.last)
-	default: // it waits for another plan of this node
+	default: // the plan waits for another plan of this node
 		u.work = nil
 		return u.lease(ctx, w.id, list)
 	}
 }
 
-// send tells a record, and draws the consequences of the answer: the lease may have ended with it.
+// send reports a record and applies the response, which may release the lease.
 func (u *Uplink) send(ctx context.Context, r executor.Record) error {
 	w := u.work
 	if r.Event == executor.Abandoned {
-		r.Event, r.State, r.Error = executor.Stopped, nil, "it was given up at the node: abandon it here, too"
+		r.Event, r.State, r.Error = executor.Stopped, nil, "the plan was abandoned on the node: abandon it on the coordinators too"
 	}
 	data, err := json.Marshal(r)
 	if err != nil {
 		return fmt.Errorf("encode record: %w", err)
 	}
 	o, err := call(ctx, u, func(ctx context.Context, api v1.CoordinatorClient, o ...coordinatorapi.CallOption) (*v1.Orders, error) {
-		return api.ReportStep(ctx, &v1.ReportStepRequest{Plan: string(w.id), Term: w.term, Record: data, For: durationpb.New(leaseFor)}, o...)
+		return api.ReportStep(ctx, &v1.ReportStepRequest{
+			Plan: string(w.id), Term: w.term, Record: data, For: durationpb.New(leaseDuration),
+		}, o...)
 	})
 	switch {
 	case errors.Is(err, fault.Unavailable):
 		return err
-	case err != nil: // the work is not this lease's any more
-		u.work, u.asked = nil, time.Time{}
+	case err != nil: // the lease is no longer valid
+		u.work, u.listedAt = nil, time.Time{}
 		return fmt.Errorf("plan %s, term %d: %w", w.id, w.term, err)
 	case o.GetLease() == nil:
-		u.work, u.asked = nil, time.Time{}
-		delete(u.told, w.subject) // it is not what it was
-		u.seen = 0
+		u.work, u.listedAt = nil, time.Time{}
+		delete(u.reportedHashes, w.subject) // the subject has changed
+		u.reportedGeneration = 0
 	}
 	w.last, w.renewed = &r, time.Now()
 	if r.Event == executor.StepVerified {

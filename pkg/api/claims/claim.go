@@ -9,14 +9,14 @@ import (
 // Version is the group and the version of claims.
 var Version = schema.GroupVersion{Group: "objectbucket.io", Version: "v1alpha1"}
 
-// AddToScheme makes claims known to a client.
+// AddToScheme registers the types with a scheme.
 func AddToScheme(scheme *runtime.Scheme) error {
 	scheme.AddKnownTypes(Version, &ObjectBucketClaim{}, &ObjectBucketClaimList{})
 	metav1.AddToGroupVersion(scheme, Version)
 	return nil
 }
 
-// ObjectBucketClaim asks for a bucket. The Secret and the ConfigMap of its name say how to use it.
+// ObjectBucketClaim requests a bucket. A Secret and a ConfigMap with the claim's name contain its keys and its address.
 //
 // +kubebuilder:metadata:annotations="holdfast.io/holds=all claims of buckets"
 // +kubebuilder:object:root=true
@@ -45,24 +45,24 @@ type ObjectBucketClaimList struct {
 	Items []ObjectBucketClaim `json:"items"`
 }
 
-// ObjectBucketClaimSpec is what a person wants of a bucket.
+// ObjectBucketClaimSpec is the desired state of a bucket.
 type ObjectBucketClaimSpec struct {
-	// StorageClassName says who provides the bucket.
+	// StorageClassName selects the provider of the bucket.
 	//
 	// +optional
 	StorageClassName string `json:"storageClassName,omitempty"`
-	// BucketName is the bucket's, or else GenerateBucketName begins it.
+	// BucketName is the name of the bucket. If it is omitted, a name is generated with the prefix GenerateBucketName.
 	//
 	// +optional
 	BucketName string `json:"bucketName,omitempty"`
 	// +optional
 	GenerateBucketName string `json:"generateBucketName,omitempty"`
-	// AdditionalConfig is for the provider.
+	// AdditionalConfig is passed to the provider.
 	//
 	// +optional
 	// +nullable
 	AdditionalConfig map[string]string `json:"additionalConfig,omitempty"`
-	// ObjectBucketName is for providers that make an object of their own for each bucket.
+	// ObjectBucketName is for providers that create an ObjectBucket for each bucket.
 	//
 	// +optional
 	ObjectBucketName string `json:"objectBucketName,omitempty"`
@@ -74,7 +74,7 @@ const (
 	Bound   = "Bound"
 )
 
-// ObjectBucketClaimStatus is what there is of a bucket. Providers may have fields of their own.
+// ObjectBucketClaimStatus is the observed state of a bucket. Providers may add their own fields.
 //
 // +kubebuilder:pruning:PreserveUnknownFields
 type ObjectBucketClaimStatus struct {
@@ -82,13 +82,13 @@ type ObjectBucketClaimStatus struct {
 	Phase string `json:"phase,omitempty"`
 	// +optional
 	BucketName string `json:"bucketName,omitempty"`
-	// ObjectStore has the bucket, and ReclaimPolicy says what becomes of it when the claim is deleted.
+	// ObjectStore is the store that contains the bucket.
 	//
 	// +optional
 	ObjectStore string `json:"objectStore,omitempty"`
 	// +optional
 	ReclaimPolicy string `json:"reclaimPolicy,omitempty"`
-	// Written tells the Secret and the ConfigMap that were last written from others.
+	// Written identifies the version of the Secret and the ConfigMap that was last written.
 	//
 	// +optional
 	Written string `json:"written,omitempty"`
@@ -98,5 +98,5 @@ type ObjectBucketClaimStatus struct {
 	Conditions []metav1.Condition `json:"conditions,omitempty"`
 }
 
-// Conditions says what the claim waits for.
+// Conditions returns the claim's conditions.
 func (c *ObjectBucketClaim) Conditions() *[]metav1.Condition { return &c.Status.Conditions }

@@ -2,7 +2,7 @@ package v1alpha1
 
 import metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 
-// CephBlockPool is a pool for volumes, in the CephCluster of its namespace. The pool and its data outlive it.
+// CephBlockPool is a pool for RBD volumes in the CephCluster of its namespace. Deleting it does not delete the pool or its data.
 //
 // +kubebuilder:metadata:annotations="holdfast.io/holds=all objects of its kind, and the daemons that run for them"
 // +kubebuilder:object:root=true
@@ -19,8 +19,8 @@ type CephBlockPool struct {
 	metav1.ObjectMeta `json:"metadata,omitempty"`
 
 	// +kubebuilder:default={}
-	// +kubebuilder:validation:XValidation:rule="has(self.erasureCoded) == has(oldSelf.erasureCoded)",message="spec.erasureCoded: a pool cannot change between copies and an erasure code: make another pool, and move the data"
-	// +kubebuilder:validation:XValidation:rule="!has(self.erasureCoded) || !has(oldSelf.erasureCoded) || self.erasureCoded == oldSelf.erasureCoded",message="spec.erasureCoded: cannot be changed: make another pool, and move the data"
+	// +kubebuilder:validation:XValidation:rule="has(self.erasureCoded) == has(oldSelf.erasureCoded)",message="spec.erasureCoded: a pool cannot change between copies and an erasure code: create another pool, and move the data"
+	// +kubebuilder:validation:XValidation:rule="!has(self.erasureCoded) || !has(oldSelf.erasureCoded) || self.erasureCoded == oldSelf.erasureCoded",message="spec.erasureCoded: cannot be changed: create another pool, and move the data"
 	// +kubebuilder:validation:XValidation:rule="!has(self.policy) || !has(self.policy.profile) || self.policy.profile != 'cephfs'",message="spec.policy.profile: cephfs is for the pools of a CephFilesystem"
 	Spec   PoolSpec            `json:"spec,omitempty"`
 	Status CephBlockPoolStatus `json:"status,omitempty"`
@@ -36,7 +36,7 @@ type CephBlockPoolList struct {
 	Items []CephBlockPool `json:"items"`
 }
 
-// CephBlockPoolStatus is what there is of a pool.
+// CephBlockPoolStatus is the observed state of a pool.
 type CephBlockPoolStatus struct {
 	// +optional
 	Pool *PoolStatus `json:"pool,omitempty"`
@@ -46,5 +46,5 @@ type CephBlockPoolStatus struct {
 	Conditions []metav1.Condition `json:"conditions,omitempty"`
 }
 
-// Conditions says what the pool waits for.
+// Conditions returns the pool's conditions.
 func (p *CephBlockPool) Conditions() *[]metav1.Condition { return &p.Status.Conditions }

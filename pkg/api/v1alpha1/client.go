@@ -12,7 +12,7 @@ import metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 // +kubebuilder:printcolumn:name=Waits for,type=string,JSONPath=`.status.conditions[?(@.type=="Ready")].message`
 // +kubebuilder:printcolumn:name=Since,type=date,JSONPath=`.status.conditions[?(@.type=="Ready")].lastTransitionTime`
 // +kubebuilder:printcolumn:name=Age,type=date,JSONPath=`.metadata.creationTimestamp`
-// +kubebuilder:validation:XValidation:rule="self.metadata.name != 'admin' && !self.metadata.name.startsWith('hf-') && !self.metadata.name.startsWith('bootstrap-') && !self.metadata.name.startsWith('crash')",message="metadata.name: admin, hf-, bootstrap- and crash are of Ceph's and Holdfast's own users: want another name"
+// +kubebuilder:validation:XValidation:rule="self.metadata.name != 'admin' && !self.metadata.name.startsWith('hf-') && !self.metadata.name.startsWith('bootstrap-') && !self.metadata.name.startsWith('crash')",message="metadata.name: admin, hf-, bootstrap- and crash are reserved for Ceph's and Holdfast's own users: want another name"
 type CephClient struct {
 	metav1.TypeMeta   `json:",inline"`
 	metav1.ObjectMeta `json:"metadata,omitempty"`
@@ -31,7 +31,7 @@ type CephClientList struct {
 	Items []CephClient `json:"items"`
 }
 
-// CephClientSpec is what a person wants of a user.
+// CephClientSpec is the desired state of a Ceph user.
 type CephClientSpec struct {
 	// Caps are the user's capabilities, by the kind of daemon: "mon: profile rbd".
 	//
@@ -40,15 +40,15 @@ type CephClientSpec struct {
 	// +kubebuilder:validation:XValidation:rule="'mon' in self",message="spec.caps.mon: is missing, and without it the user cannot connect: want allow r, or profile rbd"
 	// +kubebuilder:validation:XValidation:rule="self.all(k, self[k] != '')",message="spec.caps: a capability is empty: leave it out"
 	Caps map[string]string `json:"caps"`
-	// SecretName is where the key is put; ceph-client-NAME, if it is left out.
+	// SecretName is the Secret that receives the key. The default is ceph-client-NAME.
 	//
 	// +optional
 	// +kubebuilder:validation:MaxLength=253
-	// +kubebuilder:validation:XValidation:rule="self.matches('^[a-z0-9]([a-z0-9.-]*[a-z0-9])?$')",message="spec.secretName: want the name of a Secret: small letters, digits, '-' or '.'"
+	// +kubebuilder:validation:XValidation:rule="self.matches('^[a-z0-9]([a-z0-9.-]*[a-z0-9])?$')",message="spec.secretName: want the name of a Secret: lowercase letters, digits, '-' or '.'"
 	SecretName string `json:"secretName,omitempty"`
 }
 
-// CephClientStatus is what there is of a user.
+// CephClientStatus is the observed state of a Ceph user.
 type CephClientStatus struct {
 	// +optional
 	SecretName string `json:"secretName,omitempty"`
@@ -58,5 +58,5 @@ type CephClientStatus struct {
 	Conditions []metav1.Condition `json:"conditions,omitempty"`
 }
 
-// Conditions says what the user waits for.
+// Conditions returns the user's conditions.
 func (c *CephClient) Conditions() *[]metav1.Condition { return &c.Status.Conditions }

@@ -18,10 +18,11 @@ import (
 // +kubebuilder:printcolumn:name=Used,type=string,JSONPath=`.status.used`
 // +kubebuilder:printcolumn:name=Ceph,type=string,JSONPath=`.status.ceph`,priority=1
 // +kubebuilder:printcolumn:name=Task,type=string,JSONPath=`.status.task`,priority=1
+// +kubebuilder:printcolumn:name=Problems,type=string,JSONPath=`.status.conditions[?(@.type=="Healthy")].message`
 // +kubebuilder:printcolumn:name=Waits for,type=string,JSONPath=`.status.conditions[?(@.type=="Ready")].message`
 // +kubebuilder:printcolumn:name=Since,type=date,JSONPath=`.status.conditions[?(@.type=="Ready")].lastTransitionTime`
 // +kubebuilder:printcolumn:name=Age,type=date,JSONPath=`.metadata.creationTimestamp`
-// +kubebuilder:validation:XValidation:rule="self.metadata.name.size() <= 40",message="metadata.name: at most 40 characters, because the names of the daemons' objects begin with it"
+// +kubebuilder:validation:XValidation:rule="self.metadata.name.size() <= 40",message="metadata.name: at most 40 characters, because the names of the daemons' objects start with it"
 type CephCluster struct {
 	metav1.TypeMeta   `json:",inline"`
 	metav1.ObjectMeta `json:"metadata,omitempty"`
@@ -41,20 +42,20 @@ type CephClusterList struct {
 	Items []CephCluster `json:"items"`
 }
 
-// CephClusterSpec is what a person wants of a cluster.
+// CephClusterSpec is the desired state of a cluster.
 //
 // +kubebuilder:validation:XValidation:rule="!has(self.mon) || !has(self.mon.allowMultiplePerNode) || !self.mon.allowMultiplePerNode || !has(self.network) || self.network.provider != 'host'",message="spec.mon.allowMultiplePerNode: with spec.network.provider host a node has one address, and so one monitor: leave it out"
 type CephClusterSpec struct {
 	// +optional
 	CephVersion CephVersion `json:"cephVersion,omitempty"`
-	// DataDirHostPath is where nodes keep the stores of monitors, below a directory with the cluster's ID.
+	// DataDirHostPath is the directory on the nodes for the monitors' stores, which are in a subdirectory with the cluster's ID.
 	//
 	// +kubebuilder:default="/var/lib/holdfast"
 	// +kubebuilder:validation:XValidation:rule="self.startsWith('/')",message="spec.dataDirHostPath: want an absolute path"
 	// +kubebuilder:validation:XValidation:rule="self == oldSelf",message="spec.dataDirHostPath: cannot be changed, because the monitors' stores are there"
 	// +kubebuilder:validation:MaxLength=200
 	DataDirHostPath string `json:"dataDirHostPath,omitempty"`
-	// Adopt is the ID of a Ceph cluster that the nodes have and Kubernetes has lost: it comes back with its data.
+	// Adopt is the ID of a Ceph cluster that is still on the nodes, but that Kubernetes has lost. The operator restores it with its data.
 	//
 	// +optional
 	// +kubebuilder:validation:MaxLength=36
@@ -66,97 +67,130 @@ type CephClusterSpec struct {
 	Mgr MgrSpec `json:"mgr,omitempty"`
 	// +optional
 	Storage StorageSpec `json:"storage,omitempty"`
-	// Policy holds for pools that say nothing themselves.
+	// Policy is the default for pools that have no policy of their own.
 	//
 	// +optional
 	Policy *PolicySpec `json:"policy,omitempty"`
 	// +kubebuilder:default={}
 	Network Network `json:"network,omitempty"`
-	// CephConfig are Ceph's own options, by who gets them: global, osd, mds.files-a.
+	// CephConfig sets Ceph options, by section: global, osd, mds.files-a.
 	//
 	// +optional
 	// +kubebuilder:validation:MaxProperties=100
 	CephConfig map[string]map[string]string `json:"cephConfig,omitempty"`
-	// Resources are what a daemon asks for and may have, by its kind: mon, mgr, mds, osd, rgw.
+	// Resources sets the requests and limits of daemons, by kind: mon, mgr, mds, osd, rgw.
 	//
 	// +optional
 	// +kubebuilder:validation:MaxProperties=10
 	// +kubebuilder:validation:XValidation:rule="self.all(kind, kind in ['mon', 'mgr', 'mds', 'osd', 'rgw'])",message="spec.resources: want mon, mgr, mds, osd or rgw"
 	Resources map[string]corev1.ResourceRequirements `json:"resources,omitempty"`
+	// Placement selects the nodes of daemons, by kind: all, mon, mgr, osd, mds, rgw. A kind's fields override those of all, and tolerations
+	// add up.
+	//
+	// +optional
+	// +kubebuilder:validation:MaxProperties=20
+	// +kubebuilder:validation:XValidation:rule="self.all(kind, kind in ['all', 'mon', 'mgr', 'osd', 'mds', 'rgw'])",message="spec.placement: Holdfast runs no other kinds of pods: want all, mon, mgr, osd, mds or rgw"
+	Placement map[string]Placement `json:"placement,omitempty"`
+	// PriorityClassNames sets the priority classes of pods, by kind: all, mon, mgr, osd, mds, rgw, agent. The default is system-node-critical
+	// for monitors, OSDs and agents, and system-cluster-critical for the others.
+	//
+	// +optional
+	// +kubebuilder:validation:MaxProperties=20
+	// +kubebuilder:validation:XValidation:rule="self.all(kind, kind in ['all', 'mon', 'mgr', 'osd', 'mds', 'rgw', 'agent'])",message="spec.priorityClassNames: Holdfast runs no other kinds of pods: want all, mon, mgr, osd, mds, rgw or agent"
+	PriorityClassNames map[string]string `json:"priorityClassNames,omitempty"`
+	// Labels adds labels to pods, by kind: all, mon, mgr, osd, mds, rgw, agent.
+	//
+	// +optional
+	// +kubebuilder:validation:MaxProperties=20
+	// +kubebuilder:validation:XValidation:rule="self.all(kind, kind in ['all', 'mon', 'mgr', 'osd', 'mds', 'rgw', 'agent'])",message="spec.labels: Holdfast runs no other kinds of pods: want all, mon, mgr, osd, mds, rgw or agent"
+	Labels map[string]PodLabels `json:"labels,omitempty"`
+	// Annotations adds annotations to pods, by kind: all, mon, mgr, osd, mds, rgw, agent.
+	//
+	// +optional
+	// +kubebuilder:validation:MaxProperties=20
+	// +kubebuilder:validation:XValidation:rule="self.all(kind, kind in ['all', 'mon', 'mgr', 'osd', 'mds', 'rgw', 'agent'])",message="spec.annotations: Holdfast runs no other kinds of pods: want all, mon, mgr, osd, mds, rgw or agent"
+	Annotations map[string]PodAnnotations `json:"annotations,omitempty"`
 
 	// +optional
 	DisruptionManagement DisruptionManagement `json:"disruptionManagement,omitempty"`
 	// +optional
 	HealthCheck HealthCheck `json:"healthCheck,omitempty"`
-	// RemoveOSDsIfOutAndSafeToRemove removes an OSD whose disk fails or is gone without a person's approval, once Ceph gives it no data any more and all data has
-	// its copies elsewhere.
+	// RemoveOSDsIfOutAndSafeToRemove removes the OSD of a failing or missing disk without an approval, once the OSD is out and all its data
+	// has been recovered elsewhere.
 	//
 	// +optional
 	RemoveOSDsIfOutAndSafeToRemove bool `json:"removeOSDsIfOutAndSafeToRemove,omitempty"`
 
-	RefusedOfCluster `json:",inline"`
+	RefusedOfCluster  `json:",inline"`
+	RookClusterFields `json:",inline"`
 }
 
-// HostNetwork is the provider of a cluster whose daemons are on the networks of their nodes.
+// HostNetwork is the network provider that puts the daemons on the networks of their nodes.
 const HostNetwork = "host"
 
-// Network is how daemons and clients reach each other.
+// Network configures how daemons and clients reach each other.
 type Network struct {
-	// Provider is left out for the network of all pods, or host for that of the nodes: it is faster, and goes on without the network of the pods.
+	// Provider is empty for the pod network, or host for the nodes' network. The nodes' network is faster, and works when the pod network
+	// does not.
 	//
 	// +kubebuilder:default=""
 	// +kubebuilder:validation:MaxLength=100
 	// +kubebuilder:validation:XValidation:rule="self in ['', 'host']",message="spec.network.provider: want host, or leave it out for the network of the pods"
-	// +kubebuilder:validation:XValidation:rule="self == oldSelf",message="spec.network.provider: cannot be changed after the cluster was made, because the monitors have their addresses there"
+	// +kubebuilder:validation:XValidation:rule="self == oldSelf",message="spec.network.provider: cannot be changed after the cluster was created, because the monitors have their addresses there"
 	Provider string `json:"provider,omitempty"`
 	// +kubebuilder:default={}
 	Connections Connections `json:"connections,omitempty"`
+
+	RookNetworkFields `json:",inline"`
 }
 
-// Connections say how data goes over the network.
+// Connections configures how data is sent over the network.
 type Connections struct {
 	// +kubebuilder:default={}
 	Encryption Encryption `json:"encryption,omitempty"`
 	// +optional
 	// +kubebuilder:validation:XValidation:rule="!has(self.enabled) || !self.enabled",message="spec.network.connections.compression.enabled: data is not compressed on the network: leave it out"
 	Compression *Off `json:"compression,omitempty"`
+
+	RookConnectionFields `json:",inline"`
 }
 
-// Encryption is that of all connections between daemons and with clients. Nodes need Linux 5.11 for it.
+// Encryption encrypts all connections between daemons and with clients. It needs Linux 5.11 on the nodes.
 type Encryption struct {
 	// +kubebuilder:default=false
-	// +kubebuilder:validation:XValidation:rule="self == oldSelf",message="spec.network.connections.encryption.enabled: cannot be changed after the cluster was made"
+	// +kubebuilder:validation:XValidation:rule="self == oldSelf",message="spec.network.connections.encryption.enabled: cannot be changed after the cluster was created"
 	Enabled bool `json:"enabled,omitempty"`
 }
 
-// StorageSpec says which disks become OSDs.
+// StorageSpec selects the disks that become OSDs.
 //
 // +kubebuilder:validation:XValidation:rule="!has(self.nodes) || self.nodes.size() == 0 || !has(self.useAllNodes) || !self.useAllNodes",message="spec.storage.useAllNodes: with spec.storage.nodes only the nodes in that list get OSDs: leave one of both out"
 // +kubebuilder:validation:XValidation:rule="!has(self.useAllNodes) || self.useAllNodes || has(self.nodes) && self.nodes.size() > 0",message="spec.storage.useAllNodes: false selects no node: list nodes in spec.storage.nodes, or leave it out"
 type StorageSpec struct {
-	// Match selects disks by what they are: size=100GB.., rotational=false, model=WDC*. Those that are blank become OSDs at once. A disk
-	// that had an OSD is left alone.
+	// Match selects disks by their properties: size=100GB.., rotational=false, model=WDC*. Blank disks that match become OSDs at once. A
+	// disk that once had an OSD is skipped.
 	//
 	// +optional
 	// +kubebuilder:validation:MaxLength=1000
 	// +kubebuilder:validation:XValidation:rule="!self.matches('(^|,) *(name|dev|device|path) *=')",message="spec.storage.match: names of devices such as sdb change between boots: want size=, model=, serial=, by-id=, bus= or rotational="
-	// +kubebuilder:validation:XValidation:rule="!self.matches('(^|,) *count *=')",message="spec.storage.match: count= is for plans: here every disk that matches is taken"
+	// +kubebuilder:validation:XValidation:rule="!self.matches('(^|,) *count *=')",message="spec.storage.match: count= is only for plans: here every matching disk is used"
 	Match string `json:"match,omitempty"`
-	// UseAllDevices also wants the other blank disks. They wait for one approval, because they may be volumes of another storage system.
+	// UseAllDevices also selects all other blank disks. They wait for one approval, because they may be volumes of another storage system.
 	//
 	// +optional
 	UseAllDevices bool `json:"useAllDevices,omitempty"`
-	// Devices are disks by their names below /dev/disk/by-id.
+	// Devices selects disks by their names in /dev/disk/by-id or /dev/disk/by-path. A disk with a kernel name, such as sdb, waits for an
+	// approval.
 	//
 	// +optional
 	// +listType=atomic
 	// +kubebuilder:validation:MaxItems=500
 	Devices []StorageDevice `json:"devices,omitempty"`
-	// UseAllNodes holds unless there are Nodes.
+	// UseAllNodes is the default unless Nodes is set.
 	//
 	// +optional
 	UseAllNodes *bool `json:"useAllNodes,omitempty"`
-	// Nodes get OSDs, and no others. What a node does not say itself is taken from above.
+	// Nodes restricts OSDs to the listed nodes. A node inherits the settings that it omits.
 	//
 	// +optional
 	// +listType=map
@@ -164,13 +198,14 @@ type StorageSpec struct {
 	// +kubebuilder:validation:MaxItems=500
 	Nodes []StorageNode `json:"nodes,omitempty"`
 
-	RefusedOfStorage `json:",inline"`
+	RefusedOfStorage  `json:",inline"`
+	RookStorageFields `json:",inline"`
 }
 
-// Encrypted reports whether OSDs that are made from now on are encrypted.
+// Encrypted reports whether new OSDs are encrypted.
 func (s StorageSpec) Encrypted() bool { return s.Config != nil && s.Config.EncryptedDevice == "true" }
 
-// StorageNode says which disks of a node become OSDs.
+// StorageNode selects the disks of one node that become OSDs.
 type StorageNode struct {
 	// +kubebuilder:validation:MinLength=1
 	// +kubebuilder:validation:MaxLength=253
@@ -187,80 +222,100 @@ type StorageNode struct {
 	Devices []StorageDevice `json:"devices,omitempty"`
 
 	RefusedOfStorageNode `json:",inline"`
+	RookNodeFields       `json:",inline"`
 }
 
-// StorageDevice is a disk by its name.
+// StorageDevice selects a disk by its name.
 type StorageDevice struct {
 	// +kubebuilder:validation:MaxLength=300
-	// +kubebuilder:validation:XValidation:rule="self.startsWith('/dev/disk/by-id/')",message="spec.storage devices: names such as sdb change between boots: want a name below /dev/disk/by-id, or select disks by spec.storage.match"
+	// +kubebuilder:validation:XValidation:rule="self.startsWith('/dev/disk/by-id/') || self.startsWith('/dev/disk/by-path/') || self.lastIndexOf('/') in [-1, 4]",message="spec.storage devices: want a whole disk: a name below /dev/disk/by-id or /dev/disk/by-path, or a kernel name such as sdb"
 	Name string `json:"name"`
 
-	RefusedOfDevice `json:",inline"`
+	RefusedOfDevice  `json:",inline"`
+	RookDeviceFields `json:",inline"`
 }
 
-// CephVersion says which Ceph runs.
+// CephVersion selects the version of Ceph.
 type CephVersion struct {
-	// Image holds Ceph and Holdfast; the operator's own, if it is left out.
+	// Image is a container image with Ceph and Holdfast. The default is the operator's own image.
 	//
 	// +optional
 	Image string `json:"image,omitempty"`
+
+	RookVersionFields `json:",inline"`
 }
 
-// MonSpec is what a person wants of the monitors.
+// MonSpec is the desired state of the monitors.
 type MonSpec struct {
 	// +kubebuilder:default=3
 	// +kubebuilder:validation:XValidation:rule="self in [1, 3, 5]",message="spec.mon.count: want 1, 3 or 5, so that a majority can decide"
 	Count int `json:"count,omitempty"`
-	// AllowMultiplePerNode is for tests: a node that dies takes all its monitors along.
+	// AllowMultiplePerNode is for tests: if a node fails, all its monitors fail with it.
 	//
 	// +optional
 	AllowMultiplePerNode bool `json:"allowMultiplePerNode,omitempty"`
+
+	RookMonFields `json:",inline"`
 }
 
-// MgrSpec is what a person wants of the managers.
+// MgrSpec is the desired state of the managers.
 type MgrSpec struct {
 	// +kubebuilder:default=2
 	// +kubebuilder:validation:XValidation:rule="self in [1, 2]",message="spec.mgr.count: want 1 or 2: one works, and one waits to take over"
 	Count int `json:"count,omitempty"`
+
+	RookMgrFields `json:",inline"`
 }
 
-// CephClusterStatus is what there is of a cluster.
+// CephClusterStatus is the observed state of a cluster.
 type CephClusterStatus struct {
 	// +optional
 	FSID string `json:"fsid,omitempty"`
+	// Health is the severity of the most severe check: HEALTH_OK, HEALTH_WARN or HEALTH_ERR, or HEALTH_UNKNOWN if the monitors do not
+	// respond.
+	//
 	// +optional
 	Health string `json:"health,omitempty"`
-	// Mons, and OSDs alike: those that work, of those that there are.
+	// Verdict reports whether the data is safe and writes work.
+	//
+	// +optional
+	Verdict *Verdict `json:"verdict,omitempty"`
+	// Checks are the health checks that determine Health, the most severe first.
+	//
+	// +optional
+	// +listType=atomic
+	Checks []StatusCheck `json:"checks,omitempty"`
+	// Mons shows the number of monitors in quorum and the total number. OSDs shows the same for OSDs that are up.
 	//
 	// +optional
 	Mons string `json:"mons,omitempty"`
 	// +optional
 	OSDs string `json:"osds,omitempty"`
-	// Ceph is the version that the daemons run; during an upgrade, both, with how many run each.
+	// Ceph is the version that the daemons run. During an upgrade it lists both versions, with the number of daemons.
 	//
 	// +optional
 	Ceph string `json:"ceph,omitempty"`
-	// Usable is how much the cluster holds with the copies that there are disks for, and Used how much of it is taken.
+	// Usable is the cluster's capacity after replication, and Used is the part of it that is in use.
 	//
 	// +optional
 	Usable string `json:"usable,omitempty"`
 	// +optional
 	Used string `json:"used,omitempty"`
-	// Task is what is under way: data that moves to new OSDs, say.
+	// Task is the work in progress, such as moving data to new OSDs.
 	//
 	// +optional
 	Task string `json:"task,omitempty"`
-	// DisksLeft are the nodes' disks that become no OSDs, each with the reason.
+	// DisksLeft lists the disks that do not become OSDs, each with the reason.
 	//
 	// +optional
 	// +listType=atomic
 	DisksLeft []DiskLeft `json:"disksLeft,omitempty"`
-	// DisksApproved are blank disks that nothing selects and a person has approved, each as NODE/DISK.
+	// DisksApproved lists the unselected blank disks that an administrator has approved, each as NODE/DISK.
 	//
 	// +optional
 	// +listType=atomic
 	DisksApproved []string `json:"disksApproved,omitempty"`
-	// Plans wait for a person's approval: to use what disks have grown by, say, or to replace one that fails.
+	// Plans lists the plans that wait for approval, for example to use a grown disk or to replace a failing one.
 	//
 	// +optional
 	// +listType=atomic
@@ -278,11 +333,11 @@ type ProposedPlan struct {
 	Node string `json:"node,omitempty"`
 	// +optional
 	Disks []string `json:"disks,omitempty"`
-	// Capacity is what there is before and after.
+	// Capacity is the capacity before and after the plan.
 	//
 	// +optional
 	Capacity string `json:"capacity,omitempty"`
-	// Lasts is how long it takes, roughly.
+	// Lasts is the estimated duration.
 	//
 	// +optional
 	Lasts string `json:"lasts,omitempty"`
@@ -290,10 +345,10 @@ type ProposedPlan struct {
 	PlanStatus `json:",inline"`
 }
 
-// Ready is the condition that says whether an object does what it is for, and what it waits for.
+// Ready is the condition that reports whether an object is usable. If it is false, its message gives the cause.
 const Ready = "Ready"
 
-// DiskLeft is a disk that becomes no OSD.
+// DiskLeft is a disk that does not become an OSD.
 type DiskLeft struct {
 	Node string `json:"node"`
 	Disk string `json:"disk"`

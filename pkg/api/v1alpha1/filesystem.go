@@ -1,9 +1,12 @@
 package v1alpha1
 
-import metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
+import (
+	corev1 "k8s.io/api/core/v1"
+	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
+)
 
-// CephFilesystem is a CephFS file system of the CephCluster in its namespace. Its pools, called
-// NAME-metadata and NAME-data0 or as dataPools has them, outlive it.
+// CephFilesystem is a CephFS file system in the CephCluster of its namespace. Its pools are called NAME-metadata and NAME-data0, unless
+// dataPools names them. Deleting it does not delete the pools.
 //
 // +kubebuilder:metadata:annotations="holdfast.io/holds=all objects of its kind, and the daemons that run for them"
 // +kubebuilder:object:root=true
@@ -13,8 +16,8 @@ import metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 // +kubebuilder:printcolumn:name=Waits for,type=string,JSONPath=`.status.conditions[?(@.type=="Ready")].message`
 // +kubebuilder:printcolumn:name=Since,type=date,JSONPath=`.status.conditions[?(@.type=="Ready")].lastTransitionTime`
 // +kubebuilder:printcolumn:name=Age,type=date,JSONPath=`.metadata.creationTimestamp`
-// +kubebuilder:validation:XValidation:rule="self.metadata.name.size() <= 40",message="metadata.name: at most 40 characters, because the names of the daemons' objects begin with it"
-// +kubebuilder:validation:XValidation:rule="!self.metadata.name.contains('.')",message="metadata.name: no dots, because the names of the daemons begin with it"
+// +kubebuilder:validation:XValidation:rule="self.metadata.name.size() <= 40",message="metadata.name: at most 40 characters, because the names of the daemons' objects start with it"
+// +kubebuilder:validation:XValidation:rule="!self.metadata.name.contains('.')",message="metadata.name: no dots, because the names of the daemons start with it"
 type CephFilesystem struct {
 	metav1.TypeMeta   `json:",inline"`
 	metav1.ObjectMeta `json:"metadata,omitempty"`
@@ -34,19 +37,19 @@ type CephFilesystemList struct {
 	Items []CephFilesystem `json:"items"`
 }
 
-// CephFilesystemSpec is what a person wants of a file system.
+// CephFilesystemSpec is the desired state of a file system.
 type CephFilesystemSpec struct {
 	// +kubebuilder:default={}
 	MetadataServer MetadataServerSpec `json:"metadataServer,omitempty"`
 	// +optional
-	// +kubebuilder:validation:XValidation:rule="!has(self.erasureCoded)",message="spec.metadataPool.erasureCoded: metadata needs copies: say replicated.size"
+	// +kubebuilder:validation:XValidation:rule="!has(self.erasureCoded)",message="spec.metadataPool.erasureCoded: metadata needs copies: set replicated.size"
 	// +kubebuilder:validation:XValidation:rule="!has(self.policy) || !has(self.policy.profile) || self.policy.profile == 'cephfs'",message="spec.metadataPool.policy.profile: is always cephfs: leave it out"
 	MetadataPool *PoolSpec `json:"metadataPool,omitempty"`
-	// DataPools are for files. New files go to the first, where no directory says another one.
+	// DataPools store the files. New files go to the first pool, unless a directory's layout names another.
 	//
 	// +optional
 	// +kubebuilder:validation:MaxItems=16
-	// +kubebuilder:validation:XValidation:rule="self.size() == 0 || !has(self[0].erasureCoded)",message="spec.dataPools[0].erasureCoded: the first data pool also has a mark of each file, and needs copies: put an erasure-coded one after it"
+	// +kubebuilder:validation:XValidation:rule="self.size() == 0 || !has(self[0].erasureCoded)",message="spec.dataPools[0].erasureCoded: the first data pool also stores a backtrace of each file, and needs copies: put an erasure-coded one after it"
 	// +kubebuilder:validation:XValidation:rule="self.all(p, !has(p.name) || self.exists_one(q, has(q.name) && q.name == p.name))",message="spec.dataPools: two pools have the same name"
 	// +kubebuilder:validation:XValidation:rule="self.size() > 0 || oldSelf.size() == 0",message="spec.dataPools: a file system keeps its data pools"
 	DataPools []DataPoolSpec `json:"dataPools,omitempty"`
@@ -54,11 +57,11 @@ type CephFilesystemSpec struct {
 	RefusedOfFilesystem `json:",inline"`
 }
 
-// DataPoolSpec is what a person wants of a pool for files.
+// DataPoolSpec is the desired state of a data pool.
 //
-// +kubebuilder:validation:XValidation:rule="!has(self.policy) || !has(self.policy.profile) || self.policy.profile == 'cephfs'",message="policy.profile: is always cephfs: leave it out, and say erasureCoded for one that takes less room"
+// +kubebuilder:validation:XValidation:rule="!has(self.policy) || !has(self.policy.profile) || self.policy.profile == 'cephfs'",message="policy.profile: is always cephfs: leave it out, and set erasureCoded to use less space"
 type DataPoolSpec struct {
-	// Name is the pool's, behind the file system's; data0, data1 and so on, if it is left out.
+	// Name is appended to the file system's name to form the pool's name. The defaults are data0, data1 and so on.
 	//
 	// +optional
 	// +kubebuilder:validation:MaxLength=60
@@ -69,20 +72,24 @@ type DataPoolSpec struct {
 	PoolSpec `json:",inline"`
 }
 
-// MetadataServerSpec is what a person wants of the metadata servers. There is always one more, which waits to take over.
+// MetadataServerSpec is the desired state of the metadata servers. There is always one additional standby.
 type MetadataServerSpec struct {
 	// +kubebuilder:default=1
 	// +kubebuilder:validation:XValidation:rule="self >= 1 && self <= 16",message="spec.metadataServer.activeCount: want 1 to 16"
 	ActiveCount int `json:"activeCount,omitempty"`
-	// ActiveStandby has those that wait follow the journals of those that work, so that they take over sooner.
+	// ActiveStandby makes the standbys follow the journals of the active servers, so that they take over faster.
 	//
 	// +optional
 	ActiveStandby bool `json:"activeStandby,omitempty"`
+	// +optional
+	Resources *corev1.ResourceRequirements `json:"resources,omitempty"`
+
+	PodSettings `json:",inline"`
 }
 
-// CephFilesystemStatus is what there is of a file system.
+// CephFilesystemStatus is the observed state of a file system.
 type CephFilesystemStatus struct {
-	// Active are the metadata servers that work, of those that are wanted.
+	// Active shows the number of active metadata servers and the desired number.
 	//
 	// +optional
 	Active string `json:"active,omitempty"`
@@ -94,5 +101,5 @@ type CephFilesystemStatus struct {
 	Conditions []metav1.Condition `json:"conditions,omitempty"`
 }
 
-// Conditions says what the file system waits for.
+// Conditions returns the file system's conditions.
 func (f *CephFilesystem) Conditions() *[]metav1.Condition { return &f.Status.Conditions }

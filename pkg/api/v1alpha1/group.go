@@ -6,12 +6,13 @@ import (
 	"k8s.io/apimachinery/pkg/runtime/schema"
 )
 
-// Version is the group and the version of all objects here.
+// Version is the API group and version of all objects in this package.
 var Version = schema.GroupVersion{Group: "holdfast.io", Version: "v1alpha1"}
 
-// AddToScheme makes the objects known to a client.
+// AddToScheme registers the types with a scheme.
 func AddToScheme(scheme *runtime.Scheme) error {
-	scheme.AddKnownTypes(Version, &CephCluster{}, &CephClusterList{}, &CephFilesystem{}, &CephFilesystemList{}, &CephBlockPool{}, &CephBlockPoolList{},
+	scheme.AddKnownTypes(Version, &CephCluster{}, &CephClusterList{}, &CephFilesystem{}, &CephFilesystemList{}, &CephBlockPool{},
+		&CephBlockPoolList{},
 		&CephFilesystemSubVolumeGroup{}, &CephFilesystemSubVolumeGroupList{}, &CephClient{}, &CephClientList{},
 		&CephObjectStore{}, &CephObjectStoreList{}, &CephObjectStoreUser{}, &CephObjectStoreUserList{})
 	metav1.AddToGroupVersion(scheme, Version)

@@ -2,42 +2,44 @@ package v1alpha1
 
 import "time"
 
-// Drain is the annotation on a Node by which a person lets it be drained whatever depends on its daemons: DrainAnyway.
+// Drain is an annotation on a Node. The value DrainAnyway allows a drain even if Ceph depends on the node's daemons.
 const (
 	Drain       = "holdfast.io/drain"
 	DrainAnyway = "anyway"
 )
 
-// Restore is the annotation on a CephCluster by which a person has monitors restored that have lost their quorum for good: RestoreMonitors.
+// Restore is an annotation on a CephCluster. The value RestoreMonitors restores monitors that have lost their quorum for good.
 const (
 	Restore         = "holdfast.io/restore"
 	RestoreMonitors = "monitors"
 )
 
-// maintenance is how long OSDs keep their data if nobody says so.
-const maintenance = 30
+// defaultMaintenanceMinutes is the default of OSDMaintenanceTimeout, in minutes.
+const defaultMaintenanceMinutes = 30
 
-// DisruptionManagement is what happens while nodes are drained.
+// DisruptionManagement configures what happens while nodes are drained or down.
 //
 // +kubebuilder:pruning:PreserveUnknownFields
 type DisruptionManagement struct {
 	// +optional
-	// +kubebuilder:validation:XValidation:rule="self",message="spec.disruptionManagement.managePodBudgets: drains are always kept from ending what data depends on: leave it out"
+	// +kubebuilder:validation:XValidation:rule="self",message="spec.disruptionManagement.managePodBudgets: drains are always prevented from stopping daemons that data depends on: leave it out"
 	ManagePodBudgets *bool `json:"managePodBudgets,omitempty"`
-	// OSDMaintenanceTimeout is how many minutes the OSDs of a drained node keep their data. Then Ceph copies the data elsewhere. Left out: 30.
+	// OSDMaintenanceTimeout is how many minutes the OSDs of a drained node stay in. Then Ceph copies their data elsewhere. The default is
+	// 30.
 	//
 	// +optional
 	// +kubebuilder:validation:Minimum=0
 	// +kubebuilder:validation:Maximum=10080
 	OSDMaintenanceTimeout int `json:"osdMaintenanceTimeout,omitempty"`
-	// OSDOutAfter is how long an OSD may be down until Ceph copies its data elsewhere. Left out: 10 minutes.
+	// OSDOutAfter is how long an OSD may be down before Ceph copies its data elsewhere. The default is 10 minutes.
 	//
 	// +optional
 	// +kubebuilder:validation:MaxLength=20
 	// +kubebuilder:validation:XValidation:rule="self.matches('^([0-9]+(s|m|h))+$') && duration(self) >= duration('1m')",message="spec.disruptionManagement.osdOutAfter: want at least 1m, such as 30m, because the data of a node that restarts must not move"
 	OSDOutAfter string `json:"osdOutAfter,omitempty"`
-	// TaintOutOfServiceAfter is how long a node must not have been ready until the operator gives it the taint node.kubernetes.io/out-of-service, by which its pods
-	// and volumes move to other nodes. The operator does so only if all volumes there are Holdfast's and can be fenced. Left out: never.
+	// TaintOutOfServiceAfter is how long a node must be not ready before the operator adds the taint node.kubernetes.io/out-of-service,
+	// which moves its pods and volumes to other nodes. The operator only does so if all volumes on the node are Holdfast's and can be
+	// fenced. The default is never.
 	//
 	// +optional
 	// +kubebuilder:validation:MaxLength=20
@@ -45,7 +47,8 @@ type DisruptionManagement struct {
 	TaintOutOfServiceAfter string `json:"taintOutOfServiceAfter,omitempty"`
 }
 
-// OutOfServiceAfter is how long a node must not have been ready until its volumes are taken from it; 0: they never are.
+// OutOfServiceAfter returns how long a node must be NotReady before it is tainted as out of service. Zero means that nodes are never
+// tainted.
 func (d DisruptionManagement) OutOfServiceAfter() time.Duration {
 	after, err := time.ParseDuration(d.TaintOutOfServiceAfter)
 	if err != nil || after < time.Minute {
@@ -54,15 +57,15 @@ func (d DisruptionManagement) OutOfServiceAfter() time.Duration {
 	return after
 }
 
-// Maintenance is how long the OSDs of a drained node keep their data.
+// Maintenance returns how long the OSDs of a drained node may be down before they are marked out.
 func (d DisruptionManagement) Maintenance() time.Duration {
 	if d.OSDMaintenanceTimeout == 0 {
-		return maintenance * time.Minute
+		return defaultMaintenanceMinutes * time.Minute
 	}
 	return time.Duration(d.OSDMaintenanceTimeout) * time.Minute
 }
 
-// HealthCheck has Rook's fields. Probes and intervals have no effect.
+// HealthCheck accepts the same fields as in Rook. Probes and intervals have no effect.
 //
 // +kubebuilder:pruning:PreserveUnknownFields
 type HealthCheck struct {
@@ -70,7 +73,7 @@ type HealthCheck struct {
 	DaemonHealth DaemonHealth `json:"daemonHealth,omitempty"`
 }
 
-// DaemonHealth says when daemons that do not work are replaced.
+// DaemonHealth configures when failed daemons are replaced.
 //
 // +kubebuilder:pruning:PreserveUnknownFields
 type DaemonHealth struct {
@@ -78,11 +81,11 @@ type DaemonHealth struct {
 	Mon MonHealth `json:"mon,omitempty"`
 }
 
-// MonHealth is that of monitors.
+// MonHealth configures when failed monitors are replaced.
 //
 // +kubebuilder:pruning:PreserveUnknownFields
 type MonHealth struct {
-	// Timeout is how long a monitor may be out of the quorum until another one takes its place. Left out: 10m.
+	// Timeout is how long a monitor may be out of quorum before it is replaced. The default is 10m.
 	//
 	// +optional
 	// +kubebuilder:validation:MaxLength=20
@@ -90,13 +93,13 @@ type MonHealth struct {
 	Timeout string `json:"timeout,omitempty"`
 }
 
-// lostAfter is how long a monitor may be out of the quorum if nobody says so.
-const lostAfter = 10 * time.Minute
+// defaultMonTimeout is the default of MonHealth.Timeout.
+const defaultMonTimeout = 10 * time.Minute
 
 // LostAfter is how long a monitor may be out of the quorum.
 func (m MonHealth) LostAfter() time.Duration {
 	if d, err := time.ParseDuration(m.Timeout); err == nil && d > 0 {
 		return d
 	}
-	return lostAfter
+	return defaultMonTimeout
 }

@@ -5,7 +5,7 @@ import (
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 )
 
-// CephObjectStore is an object store, which clients for S3 use through its gateways. Its pools, called NAME.rgw.*, outlive it.
+// CephObjectStore is an object store that S3 clients use through its gateways. Deleting it does not delete its pools, NAME.rgw.*.
 //
 // +kubebuilder:metadata:annotations="holdfast.io/holds=all objects of its kind, and the daemons that run for them"
 // +kubebuilder:object:root=true
@@ -18,9 +18,9 @@ import (
 // +kubebuilder:printcolumn:name=Garbage,type=integer,JSONPath=`.status.garbage`,priority=1
 // +kubebuilder:printcolumn:name=Waits for,type=string,JSONPath=`.status.conditions[?(@.type=="Ready")].message`
 // +kubebuilder:printcolumn:name=Age,type=date,JSONPath=`.metadata.creationTimestamp`
-// +kubebuilder:validation:XValidation:rule="self.metadata.name.size() <= 40",message="metadata.name: at most 40 characters, because the names of the daemons' objects begin with it"
+// +kubebuilder:validation:XValidation:rule="self.metadata.name.size() <= 40",message="metadata.name: at most 40 characters, because the names of the daemons' objects start with it"
 // +kubebuilder:validation:XValidation:rule="!self.metadata.name.contains('.')",message="metadata.name: no dots, because the gateways' host name has it"
-// +kubebuilder:validation:XValidation:rule="self.metadata.name != 'default'",message="metadata.name: Ceph makes a store called default by itself: want another name"
+// +kubebuilder:validation:XValidation:rule="self.metadata.name != 'default'",message="metadata.name: Ceph reserves the name default: want another name"
 type CephObjectStore struct {
 	metav1.TypeMeta   `json:",inline"`
 	metav1.ObjectMeta `json:"metadata,omitempty"`
@@ -40,14 +40,14 @@ type CephObjectStoreList struct {
 	Items []CephObjectStore `json:"items"`
 }
 
-// CephObjectStoreSpec is what a person wants of an object store.
+// CephObjectStoreSpec is the desired state of an object store.
 type CephObjectStoreSpec struct {
 	// +kubebuilder:default={}
 	Gateway GatewaySpec `json:"gateway,omitempty"`
-	// MetadataPool is for all that is not the objects' data: users, lists of what buckets hold.
+	// MetadataPool configures the pools for everything except object data, such as users and bucket indexes.
 	//
 	// +optional
-	// +kubebuilder:validation:XValidation:rule="!has(self.erasureCoded)",message="spec.metadataPool.erasureCoded: metadata needs copies: say replicated.size"
+	// +kubebuilder:validation:XValidation:rule="!has(self.erasureCoded)",message="spec.metadataPool.erasureCoded: metadata needs copies: set replicated.size"
 	MetadataPool *PoolSpec `json:"metadataPool,omitempty"`
 	// +optional
 	DataPool *PoolSpec `json:"dataPool,omitempty"`
@@ -55,11 +55,11 @@ type CephObjectStoreSpec struct {
 	RefusedOfObjectStore `json:",inline"`
 }
 
-// GatewaySpec is what a person wants of the gateways.
+// GatewaySpec is the desired state of the gateways.
 //
 // +kubebuilder:validation:XValidation:rule="!has(self.port) || self.port != self.securePort",message="spec.gateway.port: is securePort, too: want another one"
 type GatewaySpec struct {
-	// Port is the one without TLS; 80, if neither it nor SSLCertificateRef is given. 0: there is none.
+	// Port is the plain HTTP port, or 0 for none. The default is 80, unless SSLCertificateRef is set.
 	//
 	// +optional
 	// +kubebuilder:validation:XValidation:rule="self >= 0 && self <= 65535",message="spec.gateway.port: want 1 to 65535, or 0 for none"
@@ -67,7 +67,7 @@ type GatewaySpec struct {
 	// +kubebuilder:default=443
 	// +kubebuilder:validation:XValidation:rule="self >= 1 && self <= 65535",message="spec.gateway.securePort: want 1 to 65535"
 	SecurePort int32 `json:"securePort,omitempty"`
-	// SSLCertificateRef names a Secret of the type kubernetes.io/tls. Without one the cluster's CA issues the certificate.
+	// SSLCertificateRef names a Secret of type kubernetes.io/tls. If it is omitted, the cluster's CA issues the certificate.
 	//
 	// +optional
 	// +kubebuilder:validation:MaxLength=253
@@ -81,12 +81,14 @@ type GatewaySpec struct {
 	ExternalEndpoints []Refused `json:"externalRgwEndpoints,omitempty"`
 	// +optional
 	Resources *corev1.ResourceRequirements `json:"resources,omitempty"`
+
+	PodSettings `json:",inline"`
 }
 
-// DefaultPort is that of S3 without TLS.
+// DefaultPort is the default plain HTTP port.
 const DefaultPort = 80
 
-// Plain is the port without TLS; 0: there is none.
+// Plain returns the plain HTTP port, or 0 for none.
 func (g GatewaySpec) Plain() int32 {
 	switch {
 	case g.Port != nil:
@@ -97,9 +99,9 @@ func (g GatewaySpec) Plain() int32 {
 	return DefaultPort
 }
 
-// CephObjectStoreStatus is what there is of an object store.
+// CephObjectStoreStatus is the observed state of an object store.
 type CephObjectStoreStatus struct {
-	// Gateways are those that work, of those that are wanted.
+	// Gateways shows the number of working gateways and the desired number.
 	//
 	// +optional
 	Gateways string `json:"gateways,omitempty"`
@@ -107,7 +109,7 @@ type CephObjectStoreStatus struct {
 	//
 	// +optional
 	Endpoint string `json:"endpoint,omitempty"`
-	// SecureEndpoint is the one with TLS.
+	// SecureEndpoint is the store's HTTPS URL inside of Kubernetes.
 	//
 	// +optional
 	SecureEndpoint string `json:"secureEndpoint,omitempty"`
@@ -115,11 +117,12 @@ type CephObjectStoreStatus struct {
 	Buckets int `json:"buckets,omitempty"`
 	// +optional
 	Objects int64 `json:"objects,omitempty"`
-	// Used is how much all objects have together.
+	// Used is the total size of all objects.
 	//
 	// +optional
 	Used string `json:"used,omitempty"`
-	// Garbage is how many RADOS objects of deleted data, of up to 4 MiB each, the gateways have yet to remove. If gateways are missing, or the count has failed, it is left out.
+	// Garbage is the number of RADOS objects with deleted data that the gateways have yet to remove. Each is up to 4 MiB. The field is
+	// omitted if gateways are missing or counting failed.
 	//
 	// +optional
 	Garbage *int `json:"garbage,omitempty"`
@@ -131,5 +134,5 @@ type CephObjectStoreStatus struct {
 	Conditions []metav1.Condition `json:"conditions,omitempty"`
 }
 
-// Conditions says what the object store waits for.
+// Conditions returns the object store's conditions.
 func (s *CephObjectStore) Conditions() *[]metav1.Condition { return &s.Status.Conditions }

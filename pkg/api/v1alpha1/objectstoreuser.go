@@ -34,52 +34,52 @@ type CephObjectStoreUserList struct {
 	Items []CephObjectStoreUser `json:"items"`
 }
 
-// CephObjectStoreUserSpec is what a person wants of a user.
+// CephObjectStoreUserSpec is the desired state of an S3 user.
 type CephObjectStoreUserSpec struct {
-	// Store is the CephObjectStore that the user is of.
+	// Store is the CephObjectStore that the user belongs to.
 	//
 	// +kubebuilder:validation:MaxLength=253
 	// +kubebuilder:validation:XValidation:rule="self != ''",message="spec.store: want the name of a CephObjectStore"
-	// +kubebuilder:validation:XValidation:rule="self == oldSelf",message="spec.store: a user stays in its store: make another one"
+	// +kubebuilder:validation:XValidation:rule="self == oldSelf",message="spec.store: a user stays in its store: create another one"
 	Store string `json:"store"`
 	// +optional
 	// +kubebuilder:validation:MaxLength=253
 	DisplayName string `json:"displayName,omitempty"`
 	// +optional
 	Quotas *UserQuotaSpec `json:"quotas,omitempty"`
-	// Capabilities are rights to the gateway's own administration, by what they are for: "buckets: read". S3 needs none.
+	// Capabilities grant access to the gateway's admin API, by type: "buckets: read". S3 access needs none.
 	//
 	// +optional
 	// +kubebuilder:validation:MaxProperties=20
 	// +kubebuilder:validation:XValidation:rule="self.all(k, k in ['user', 'users', 'bucket', 'buckets', 'metadata', 'usage', 'zone', 'roles', 'info', 'user-policy', 'ratelimit', 'amz-cache', 'bilog', 'mdlog', 'datalog', 'oidc-provider'])",message="spec.capabilities: want users, buckets, metadata, usage, zone, roles, info, user-policy, ratelimit, amz-cache, bilog, mdlog, datalog or oidc-provider"
 	// +kubebuilder:validation:XValidation:rule="!('user' in self && 'users' in self) && !('bucket' in self && 'buckets' in self)",message="spec.capabilities: user and users are the same, and so are bucket and buckets: want one of them"
 	Capabilities map[string]Capability `json:"capabilities,omitempty"`
-	// Keys are keys of one's own, in place of one that is made up. Others that the user has end.
+	// Keys supplies the user's keys instead of a generated one. All other keys of the user are revoked.
 	//
 	// +optional
 	// +kubebuilder:validation:MaxItems=10
 	Keys []UserKeySpec `json:"keys,omitempty"`
 	// +optional
 	// +kubebuilder:validation:MaxLength=253
-	// +kubebuilder:validation:XValidation:rule="self == ''",message="spec.clusterNamespace: the user stands beside its store: leave it out"
+	// +kubebuilder:validation:XValidation:rule="self == ''",message="spec.clusterNamespace: a user must be in the namespace of its store: leave it out"
 	ClusterNamespace string `json:"clusterNamespace,omitempty"`
 }
 
-// Capability is what a user may do with one kind of thing.
+// Capability is the access that a user has to one part of the admin API.
 //
 // +kubebuilder:validation:MaxLength=20
 // +kubebuilder:validation:XValidation:rule="self in ['*', 'read', 'write', 'read, write']",message="spec.capabilities: want '*', read, write or 'read, write'"
 type Capability string
 
-// UserKeySpec names the Secrets, and the keys in them, that have the two parts of a key for S3.
+// UserKeySpec selects the Secret entries that contain the access key and the secret key.
 type UserKeySpec struct {
 	AccessKeyRef corev1.SecretKeySelector `json:"accessKeyRef"`
 	SecretKeyRef corev1.SecretKeySelector `json:"secretKeyRef"`
 }
 
-// UserQuotaSpec limits what a user has in all buckets together.
+// UserQuotaSpec limits a user's total usage across all buckets.
 type UserQuotaSpec struct {
-	// MaxBuckets is 1000, if it is left out.
+	// MaxBuckets defaults to 1000.
 	//
 	// +optional
 	// +kubebuilder:validation:XValidation:rule="self >= 1",message="spec.quotas.maxBuckets: want 1 or more"
@@ -93,7 +93,7 @@ type UserQuotaSpec struct {
 	MaxObjects int64 `json:"maxObjects,omitempty"`
 }
 
-// CephObjectStoreUserStatus is what there is of a user.
+// CephObjectStoreUserStatus is the observed state of an S3 user.
 type CephObjectStoreUserStatus struct {
 	// +optional
 	SecretName string `json:"secretName,omitempty"`
@@ -103,5 +103,5 @@ type CephObjectStoreUserStatus struct {
 	Conditions []metav1.Condition `json:"conditions,omitempty"`
 }
 
-// Conditions says what the user waits for.
+// Conditions returns the user's conditions.
 func (u *CephObjectStoreUser) Conditions() *[]metav1.Condition { return &u.Status.Conditions }

@@ -1,14 +1,14 @@
 package v1alpha1
 
-// PoolSpec is what a person wants of a pool. Where nothing is said of its copies, they follow the disks and hosts that there are.
+// PoolSpec is the desired state of a pool. If it sets no redundancy, the number of copies follows the available disks and hosts.
 //
 // +kubebuilder:validation:XValidation:rule="!has(self.replicated) || !has(self.erasureCoded)",message="erasureCoded: a pool has either copies (replicated) or an erasure code"
-// +kubebuilder:validation:XValidation:rule="!has(self.policy) || !has(self.policy.failures) || !has(self.replicated) && !has(self.erasureCoded)",message="policy.failures: replicated.size or erasureCoded says already what the pool survives"
-// +kubebuilder:validation:XValidation:rule="!has(self.policy) || !has(self.policy.failure_domain) || !has(self.failureDomain)",message="policy.failure_domain: failureDomain says it already"
-// +kubebuilder:validation:XValidation:rule="!has(self.policy) || !has(self.policy.device_class) || !has(self.deviceClass)",message="policy.device_class: deviceClass says it already"
+// +kubebuilder:validation:XValidation:rule="!has(self.policy) || !has(self.policy.failures) || !has(self.replicated) && !has(self.erasureCoded)",message="policy.failures: replicated.size or erasureCoded already determines what the pool survives"
+// +kubebuilder:validation:XValidation:rule="!has(self.policy) || !has(self.policy.failure_domain) || !has(self.failureDomain)",message="policy.failure_domain: failureDomain already sets it"
+// +kubebuilder:validation:XValidation:rule="!has(self.policy) || !has(self.policy.device_class) || !has(self.deviceClass)",message="policy.device_class: deviceClass already sets it"
 type PoolSpec struct {
-	// FailureDomain keeps copies apart: host (the default), osd, or another type of bucket in the CRUSH map. Where there are too few of it,
-	// the next lower one serves.
+	// FailureDomain keeps copies apart: host (the default), osd, or another bucket type of the CRUSH map. If there are too few buckets of
+	// that type, a new pool waits. If it is omitted, copies are spread as far as the hosts allow.
 	//
 	// +optional
 	// +kubebuilder:validation:MaxLength=60
@@ -22,13 +22,13 @@ type PoolSpec struct {
 	Replicated *ReplicatedSpec `json:"replicated,omitempty"`
 	// +optional
 	ErasureCoded *ErasureCodedSpec `json:"erasureCoded,omitempty"`
-	// Parameters are those of Ceph's for compression.
+	// Parameters sets Ceph's compression options for the pool.
 	//
 	// +optional
 	// +kubebuilder:validation:MaxProperties=20
 	// +kubebuilder:validation:XValidation:rule="!('pg_num' in self) && !('pgp_num' in self) && !('pg_num_min' in self) && !('pg_num_max' in self) && !('pg_autoscale_mode' in self) && !('bulk' in self) && !('target_size_ratio' in self) && !('target_size_bytes' in self)",message="parameters.pg_num, pg_autoscale_mode and others for PGs: PGs follow policy.bytes and the OSDs that there are: leave them out"
-	// +kubebuilder:validation:XValidation:rule="!('size' in self) && !('min_size' in self)",message="parameters.size, min_size: say replicated.size"
-	// +kubebuilder:validation:XValidation:rule="!('crush_rule' in self)",message="parameters.crush_rule: say failureDomain and deviceClass"
+	// +kubebuilder:validation:XValidation:rule="!('size' in self) && !('min_size' in self)",message="parameters.size, min_size: set replicated.size"
+	// +kubebuilder:validation:XValidation:rule="!('crush_rule' in self)",message="parameters.crush_rule: set failureDomain and deviceClass"
 	// +kubebuilder:validation:XValidation:rule="self.all(k, k in ['compression_mode', 'compression_algorithm', 'compression_required_ratio', 'compression_min_blob_size', 'compression_max_blob_size', 'pg_num', 'pgp_num', 'pg_num_min', 'pg_num_max', 'pg_autoscale_mode', 'bulk', 'target_size_ratio', 'target_size_bytes', 'size', 'min_size', 'crush_rule'])",message="parameters: can set compression_mode, compression_algorithm, compression_required_ratio, compression_min_blob_size and compression_max_blob_size, and nothing else"
 	// +kubebuilder:validation:XValidation:rule="!('compression_mode' in self) || self['compression_mode'] in ['none', 'passive', 'aggressive', 'force']",message="parameters.compression_mode: want none, passive, aggressive or force"
 	// +kubebuilder:validation:XValidation:rule="['compression_min_blob_size', 'compression_max_blob_size'].all(k, !(k in self) || self[k].matches('^[1-9][0-9]*$'))",message="parameters.compression_min_blob_size, compression_max_blob_size: want a number of bytes"
@@ -43,14 +43,14 @@ type PoolSpec struct {
 	RefusedOfPool `json:",inline"`
 }
 
-// Parameter is the value of one.
+// Parameter is the value of a pool option.
 //
 // +kubebuilder:validation:MaxLength=30
 type Parameter string
 
-// ReplicatedSpec says how many copies there are.
+// ReplicatedSpec sets the number of copies.
 //
-// +kubebuilder:validation:XValidation:rule="self.size != 1 || has(self.requireSafeReplicaSize) && !self.requireSafeReplicaSize",message="replicated.size: with 1 copy a disk that dies takes data along: want 2 or more, or say requireSafeReplicaSize: false, too"
+// +kubebuilder:validation:XValidation:rule="self.size != 1 || has(self.requireSafeReplicaSize) && !self.requireSafeReplicaSize",message="replicated.size: with 1 copy a disk failure loses data: want 2 or more, or set requireSafeReplicaSize: false, too"
 type ReplicatedSpec struct {
 	// +kubebuilder:validation:XValidation:rule="self >= 1 && self <= 10",message="replicated.size: want 1 to 10 copies"
 	Size int `json:"size"`
@@ -60,7 +60,7 @@ type ReplicatedSpec struct {
 	RefusedOfReplicated `json:",inline"`
 }
 
-// ErasureCodedSpec is an erasure code: any DataChunks of all chunks give the data.
+// ErasureCodedSpec configures an erasure code. The data stays readable as long as any DataChunks chunks are available.
 type ErasureCodedSpec struct {
 	// +kubebuilder:validation:XValidation:rule="self >= 2 && self <= 16",message="erasureCoded.dataChunks: want 2 to 16"
 	DataChunks int `json:"dataChunks"`
@@ -72,7 +72,7 @@ type ErasureCodedSpec struct {
 	Algorithm string `json:"algorithm,omitempty"`
 }
 
-// QuotaSpec limits what a pool takes.
+// QuotaSpec limits the size of a pool.
 type QuotaSpec struct {
 	// +optional
 	// +kubebuilder:validation:MaxLength=30
@@ -82,17 +82,17 @@ type QuotaSpec struct {
 	// +kubebuilder:validation:XValidation:rule="self >= 0",message="quotas.maxObjects: want 0 (no limit) or more"
 	MaxObjects int64 `json:"maxObjects,omitempty"`
 	// +optional
-	// +kubebuilder:validation:XValidation:rule="self == 0",message="quotas.maxBytes: say quotas.maxSize"
+	// +kubebuilder:validation:XValidation:rule="self == 0",message="quotas.maxBytes: set quotas.maxSize"
 	MaxBytes int64 `json:"maxBytes,omitempty"`
 }
 
-// PolicySpec is a policy of `holdfast policy`: what a pool is for, from which its settings follow.
+// PolicySpec is a policy as in `holdfast policy`. It describes the purpose of a pool, from which the operator derives its settings.
 type PolicySpec struct {
 	// +optional
 	// +kubebuilder:validation:MaxLength=30
 	// +kubebuilder:validation:XValidation:rule="self in ['rbd', 'cephfs', 'search', 'backup']",message="policy.profile: want rbd, cephfs, search or backup"
 	Profile string `json:"profile,omitempty"`
-	// Bytes are to be stored, before replication.
+	// Bytes is the expected amount of data, before replication.
 	//
 	// +optional
 	// +kubebuilder:validation:MaxLength=30
@@ -101,7 +101,7 @@ type PolicySpec struct {
 	// +optional
 	// +kubebuilder:validation:XValidation:rule="self >= 0",message="policy.objects: want a number of objects"
 	Objects int64 `json:"objects,omitempty"`
-	// Failures are to be survived at the same time.
+	// Failures is the number of simultaneous failures that the pool must survive.
 	//
 	// +optional
 	// +kubebuilder:validation:XValidation:rule="self >= 1 && self <= 4",message="policy.failures: a pool can survive 1 to 4 failures"
@@ -114,7 +114,7 @@ type PolicySpec struct {
 	// +kubebuilder:validation:MaxLength=60
 	// +kubebuilder:validation:XValidation:rule="self.matches('^[A-Za-z0-9_.-]+$')",message="policy.device_class: want hdd, ssd, nvme or another class of the CRUSH map"
 	DeviceClass string `json:"device_class,omitempty"`
-	// PGBytes is what a PG should hold at most.
+	// PGBytes is the maximum size of a PG.
 	//
 	// +optional
 	// +kubebuilder:validation:MaxLength=30
@@ -129,7 +129,7 @@ type PolicySpec struct {
 	OSDMemory string `json:"osd_memory,omitempty"`
 }
 
-// PoolStatus is what there is of a pool, and what would be done to make it as it is wanted.
+// PoolStatus is the observed state of a pool, and the plan that would bring it to the desired state.
 type PoolStatus struct {
 	Name string `json:"name"`
 	// +optional
@@ -144,11 +144,11 @@ type PoolStatus struct {
 	FailureDomain string `json:"failureDomain,omitempty"`
 	// +optional
 	DeviceClass string `json:"deviceClass,omitempty"`
-	// ObservedGeneration is that of the object when the pool was last as wanted, or a plan for it was made.
+	// ObservedGeneration is the object's generation when the pool last matched it or a plan was created for it.
 	//
 	// +optional
 	ObservedGeneration int64 `json:"observedGeneration,omitempty"`
-	// Reasons say why the pool has these settings.
+	// Reasons explain the pool's settings.
 	//
 	// +optional
 	Reasons []string `json:"reasons,omitempty"`
@@ -156,16 +156,16 @@ type PoolStatus struct {
 	Plan *PlanStatus `json:"plan,omitempty"`
 }
 
-// PlanStatus is a change that waits until a person approves it.
+// PlanStatus is a change that waits for approval.
 type PlanStatus struct {
 	What string `json:"what"`
-	// Copies is how much data Ceph copies for it.
+	// Copies is how much data Ceph must copy to make the change.
 	Copies string `json:"copies"`
-	// Token is what the annotation holdfast.io/approve has to say.
+	// Token is the value of the annotation holdfast.io/approve that approves the change.
 	Token string `json:"token"`
 	// +optional
 	Reasons []string `json:"reasons,omitempty"`
 }
 
-// Approve is the annotation by which a person approves plans: their tokens, with commas between.
+// Approve is the annotation that approves plans. Its value is a comma-separated list of their tokens.
 const Approve = "holdfast.io/approve"

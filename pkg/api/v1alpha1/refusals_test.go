@@ -23,17 +23,17 @@ import (
 	"github.com/holdfast-storage/holdfast/pkg/api/v1alpha1"
 )
 
-// mostOfACRD is what a client-side `kubectl apply` takes: it keeps a copy of the manifest in an annotation.
+// mostOfACRD is the size limit of a client-side `kubectl apply`, which stores a copy of the manifest in an annotation.
 const mostOfACRD = 256 << 10
 
-// server refuses objects of one kind by the API server's own code.
+// server validates objects of one kind with the API server's own code.
 type server struct {
 	schema *schema.Structural
 	values validation.SchemaValidator
 	rules  *cel.Validator
 }
 
-// servers are made of the CRDs in deploy, by kind.
+// servers builds a server for each CRD in deploy, by kind.
 func servers(t *testing.T) map[string]server {
 	t.Helper()
 	files, err := filepath.Glob("../../../deploy/crd/*.yaml")
@@ -87,18 +87,18 @@ func parse(t *testing.T, manifest string) map[string]any {
 		t.Fatalf("%s: %v", manifest, err)
 	}
 	var object map[string]any
-	if err := json.Unmarshal(text, &object); err != nil { // with whole numbers, as the API server has them
+	if err := json.Unmarshal(text, &object); err != nil { // keeps integers as integers, like the API server
 		t.Fatalf("%s: %v", manifest, err)
 	}
 	return object
 }
 
-// refuses returns what the API server says to a manifest, which changes old unless that is nil; "": it takes it.
+// refuses returns the API server's errors for a manifest, or "" if it is accepted. If old is not nil, the manifest is an update of old.
 func (s server) refuses(t *testing.T, object, old map[string]any) string {
 	t.Helper()
-	var says []string
+	var messages []string
 	for _, path := range pruning.PruneWithOptions(object, s.schema, true, schema.UnknownFieldPathOptions{TrackUnknownFieldPaths: true}) {
-		says = append(says, `unknown field "`+path+`"`)
+		messages = append(messages, `unknown field "`+path+`"`)
 	}
 	defaulting.Default(object, s.schema)
 	var errs field.ErrorList
@@ -116,9 +116,9 @@ func (s server) refuses(t *testing.T, object, old map[string]any) string {
 		errs, _ = s.rules.Validate(t.Context(), nil, s.schema, object, before, celconfig.RuntimeCELCostBudget)
 	}
 	for _, err := range errs {
-		says = append(says, err.Error())
+		messages = append(messages, err.Error())
 	}
-	return strings.Join(says, "; ")
+	return strings.Join(messages, "; ")
 }
 
 func manifest(kind, spec string) string {
@@ -130,12 +130,24 @@ const (
 	long  = "012345678901234567890123456789012345678901234567890123456789012345678901234567890123456789012345678901234567890"
 )
 
-// wrong are specs by kind, each with a part of what the API server says.
+// wrong lists invalid specs by kind, each with a part of the API server's error.
 var wrong = map[string][][2]string{
 	"CephCluster": {
 		{"mon: {count: 2}", "spec.mon.count: want 1, 3 or 5"},
 		{"mon: {count: three}", "spec.mon.count: Invalid value"},
 		{"mon: {number: 3}", `unknown field "spec.mon.number"`},
+		{"storage: {deviceFilter: '^sd[b'}", "spec.storage.deviceFilter: want a regular expression"},
+		{"storage: {nodes: [{name: n1, devicePathFilter: '*'}]}", "spec.storage.nodes.devicePathFilter: want a regular expression"},
+		{"storage: {devices: [{name: /dev/vg/lv}]}", "spec.storage devices: want a whole disk"},
+		{"placement: {prepareosd: {}}", "spec.placement: Holdfast runs no other kinds of pods"},
+		{"labels: {all: {holdfast.io/kind: x}}", "the operator finds its pods by"},
+		{"annotations: {mon: {holdfast.io/cluster-id: x}}", "is reserved for the operator"},
+		{"mon: {volumeClaimTemplate: {spec: {}}}", "spec.mon.volumeClaimTemplate: monitors keep their stores"},
+		{"mgr: {modules: [{name: rook, enabled: true}]}", "spec.mgr.modules: leave it out"},
+		{"monitoring: {enabled: true}", "spec.monitoring.enabled: the operator creates no ServiceMonitors"},
+		{"network: {ipFamily: IPv6}", "spec.network.ipFamily: only IPv4"},
+		{"storage: {fullRatio: 0.9}", "spec.storage.fullRatio: leave it out"},
+		{"csi: {readAffinity: {enabled: true}}", "spec.csi.readAffinity.enabled: clients read from the primary"},
 		{"mgr: {count: 3}", "spec.mgr.count: want 1 or 2"},
 		{"dataDirHostPath: stores", "spec.dataDirHostPath: want an absolute path"},
 		{"dataDirHostPath: /" + long + long, "spec.dataDirHostPath: Too long"},
@@ -146,25 +158,20 @@ var wrong = map[string][][2]string{
 		{"cleanupPolicy: {confirmation: yes-really-destroy-data}", "spec.cleanupPolicy.confirmation: disks are not erased"},
 		{"network: {provider: multus, selectors: {public: a/b}}", "spec.network.provider: want host"},
 		{"network: {provider: host}, mon: {allowMultiplePerNode: true}", "spec.mon.allowMultiplePerNode: with spec.network.provider host"},
-		{"disruptionManagement: {managePodBudgets: false}", "spec.disruptionManagement.managePodBudgets: drains are always kept"},
+		{"disruptionManagement: {managePodBudgets: false}", "spec.disruptionManagement.managePodBudgets: drains are always prevented"},
 		{"disruptionManagement: {osdMaintenanceTimeout: -1}", "spec.disruptionManagement.osdMaintenanceTimeout"},
 		{"disruptionManagement: {osdOutAfter: 59s}", "spec.disruptionManagement.osdOutAfter: want at least 1m"},
 		{"disruptionManagement: {taintOutOfServiceAfter: 59s}", "spec.disruptionManagement.taintOutOfServiceAfter: want at least 1m"},
 		{"disruptionManagement: {taintOutOfServiceAfter: soon}", "spec.disruptionManagement.taintOutOfServiceAfter: want at least 1m"},
 		{"healthCheck: {daemonHealth: {mon: {timeout: soon}}}", "spec.healthCheck.daemonHealth.mon.timeout"},
-		{"skipUpgradeChecks: true", "spec.skipUpgradeChecks: daemons are not ended"},
-		{"continueUpgradeAfterChecksEvenIfNotHealthy: true", "spec.continueUpgradeAfterChecksEvenIfNotHealthy: daemons are not ended"},
+		{"skipUpgradeChecks: true", "spec.skipUpgradeChecks: daemons are not stopped"},
+		{"continueUpgradeAfterChecksEvenIfNotHealthy: true", "spec.continueUpgradeAfterChecksEvenIfNotHealthy: daemons are not stopped"},
 		{"storage: {useAllNodes: false}", "spec.storage.useAllNodes: false selects no node"},
 		{"storage: {useAllNodes: true, nodes: [{name: n1}]}", "spec.storage.useAllNodes: with spec.storage.nodes only"},
-		{"storage: {deviceFilter: '^sd.'}", "spec.storage.deviceFilter: names such as sdb change"},
-		{"storage: {devicePathFilter: '^/dev/disk/by-path/pci-.*'}", "spec.storage.devicePathFilter: paths of devices change"},
-		{"storage: {devices: [{name: sdb}]}", "spec.storage devices: names such as sdb change"},
-		{"storage: {devices: [{name: /dev/disk/by-id/wwn-1, config: {osdsPerDevice: '2'}}]}", "spec.storage devices.config: OSDs are laid out alike"},
-		{"storage: {nodes: [{name: n1, devices: [{name: /dev/sdb}]}]}", "spec.storage devices: names such as sdb change"},
+		{"storage: {devices: [{name: /dev/disk/by-id/wwn-1, config: {osdsPerDevice: '2'}}]}",
+			"spec.storage devices.config: OSDs are laid out alike"},
 		{"storage: {nodes: [{devices: [{name: /dev/disk/by-id/wwn-1}]}]}", "spec.storage.nodes[0].name: Required"},
 		{"storage: {nodes: [{name: n1, match: 'count=2'}]}", "spec.storage.nodes.match: want size="},
-		{"storage: {nodes: [{name: n1, deviceFilter: '^sd.'}]}", "spec.storage.nodes.deviceFilter: names such as sdb change"},
-		{"storage: {nodes: [{name: n1, devicePathFilter: '^/dev/.*'}]}", "spec.storage.nodes.devicePathFilter: paths of devices change"},
 		{"storage: {nodes: [{name: n1, config: {deviceClass: ssd}}]}", "spec.storage.nodes.config: OSDs are laid out alike"},
 		{"storage: {storageClassDeviceSets: [{name: set1, count: 3}]}", "spec.storage.storageClassDeviceSets: OSDs are made of the nodes' disks"},
 		{"storage: {config: {metadataDevice: nvme0n1}}", "spec.storage.config.metadataDevice: an OSD has all its data on one disk"},
@@ -173,17 +180,17 @@ var wrong = map[string][][2]string{
 		{"storage: {config: {deviceClass: ssd}}", "spec.storage.config.deviceClass: OSDs get the class"},
 		{"storage: {config: {encryptedDevice: 'yes'}}", "spec.storage.config.encryptedDevice: want 'true' or 'false'"},
 		{"storage: {match: 'size=4TB.., name=sdb'}", "spec.storage.match: names of devices such as sdb change"},
-		{"storage: {match: 'count=3'}", "spec.storage.match: count= is for plans"},
+		{"storage: {match: 'count=3'}", "spec.storage.match: count= is only for plans"},
 		{"policy: {failures: 7}", "policy.failures: a pool can survive 1 to 4"},
 		{"policy: {bytes: much}", "policy.bytes: want a size such as 30TB"},
 		{"policy: {profile: fast}", "policy.profile: want rbd, cephfs, search or backup"},
 	},
 	"CephBlockPool": {
 		{"replicated: {size: 0}", "replicated.size: want 1 to 10"},
-		{"replicated: {size: 1}", "replicated.size: with 1 copy a disk that dies takes data along"},
+		{"replicated: {size: 1}", "replicated.size: with 1 copy a disk failure loses data"},
 		{"replicated: {size: 1, requireSafeReplicaSize: true}", "requireSafeReplicaSize: false"},
 		{"replicated: {}", "spec.replicated.size: Required"},
-		{"replicated: {size: 3, targetSizeRatio: 0.5}", "replicated.targetSizeRatio: say how much the pool will hold"},
+		{"replicated: {size: 3, targetSizeRatio: 0.5}", "replicated.targetSizeRatio: give the expected amount of data"},
 		{"replicated: {size: 4, replicasPerFailureDomain: 2}", "replicated.replicasPerFailureDomain: copies are spread"},
 		{"replicated: {size: 4, subFailureDomain: host}", "replicated.subFailureDomain: copies are spread"},
 		{"replicated: {size: 3, hybridStorage: {primaryDeviceClass: ssd}}", "replicated.hybridStorage: all copies are on disks of one class"},
@@ -195,25 +202,25 @@ var wrong = map[string][][2]string{
 		{"deviceClass: 'a/b'", "deviceClass: want hdd, ssd, nvme"},
 		{"parameters: {pg_num: '32'}", "parameters.pg_num, pg_autoscale_mode and others for PGs"},
 		{"parameters: {pg_autoscale_mode: 'on'}", "parameters.pg_num, pg_autoscale_mode and others for PGs"},
-		{"parameters: {min_size: '1'}", "parameters.size, min_size: say replicated.size"},
-		{"parameters: {crush_rule: mine}", "parameters.crush_rule: say failureDomain"},
+		{"parameters: {min_size: '1'}", "parameters.size, min_size: set replicated.size"},
+		{"parameters: {crush_rule: mine}", "parameters.crush_rule: set failureDomain"},
 		{"parameters: {hashpspool: 'true'}", "parameters: can set compression_mode"},
 		{"parameters: {compression_mode: always}", "parameters.compression_mode: want none, passive"},
 		{"parameters: {compression_min_blob_size: 64K}", "parameters.compression_min_blob_size"},
 		{"parameters: {compression_required_ratio: '2'}", "parameters.compression_required_ratio"},
 		{"parameters: {compression_algorithm: rar}", "parameters.compression_algorithm"},
 		{"policy: {profile: cephfs}", "spec.policy.profile: cephfs is for"},
-		{"compressionMode: aggressive", "compressionMode: say parameters.compression_mode"},
+		{"compressionMode: aggressive", "compressionMode: set parameters.compression_mode"},
 		{"quotas: {maxSize: big}", "quotas.maxSize: want a size such as 10Gi"},
 		{"quotas: {maxObjects: -1}", "quotas.maxObjects: want 0"},
-		{"quotas: {maxBytes: 1000}", "quotas.maxBytes: say quotas.maxSize"},
+		{"quotas: {maxBytes: 1000}", "quotas.maxBytes: set quotas.maxSize"},
 		{"mirroring: {enabled: true, mode: image}", "mirroring.enabled: pools are not mirrored"},
 		{"enableCrushUpdates: true", "enableCrushUpdates: changes of failureDomain"},
-		{"enableRBDStats: true", "enableRBDStats: there are no figures"},
+		{"enableRBDStats: true", "enableRBDStats: there are no metrics"},
 		{"crushRoot: mine", "crushRoot: pools are below the CRUSH root default"},
-		{"replicated: {size: 3}, policy: {failures: 2}", "policy.failures: replicated.size or erasureCoded says"},
-		{"failureDomain: host, policy: {failure_domain: osd}", "policy.failure_domain: failureDomain says it"},
-		{"deviceClass: ssd, policy: {device_class: hdd}", "policy.device_class: deviceClass says it"},
+		{"replicated: {size: 3}, policy: {failures: 2}", "policy.failures: replicated.size or erasureCoded already determines"},
+		{"failureDomain: host, policy: {failure_domain: osd}", "policy.failure_domain: failureDomain already sets it"},
+		{"deviceClass: ssd, policy: {device_class: hdd}", "policy.device_class: deviceClass already sets it"},
 		{"policy: {pg_bytes: 5 lumps}", "policy.pg_bytes: want a size"},
 		{"policy: {osd_memory: lots}", "policy.osd_memory: want a size"},
 		{"policy: {pgs_per_osd: 0}", "policy.pgs_per_osd: want 1 to 1000"},
@@ -262,7 +269,7 @@ var wrong = map[string][][2]string{
 		{"store: objects, capabilities: {everything: '*'}", "spec.capabilities: want users, buckets"},
 		{"store: objects, capabilities: {buckets: all}", "spec.capabilities: want '*', read, write"},
 		{"store: objects, quotas: {maxSize: much}", "spec.quotas.maxSize: want a size"},
-		{"store: objects, clusterNamespace: rook-ceph", "spec.clusterNamespace: the user stands beside its store"},
+		{"store: objects, clusterNamespace: rook-ceph", "spec.clusterNamespace: a user must be in the namespace of its store"},
 	},
 }
 
@@ -270,15 +277,15 @@ func TestWrongManifestsAreRefusedByTheFieldsName(t *testing.T) {
 	all := servers(t)
 	for kind, cases := range wrong {
 		for _, c := range cases {
-			if says := all[kind].refuses(t, parse(t, manifest(kind, c[0])), nil); !strings.Contains(says, c[1]) {
-				t.Errorf("%s {%s}: want %q, got %q", kind, c[0], c[1], says)
+			if message := all[kind].refuses(t, parse(t, manifest(kind, c[0])), nil); !strings.Contains(message, c[1]) {
+				t.Errorf("%s {%s}: want %q, got %q", kind, c[0], c[1], message)
 			}
 		}
 	}
 	for _, name := range []string{"admin", "hf-agent", "bootstrap-osd"} {
 		object := strings.Replace(manifest("CephClient", "caps: {mon: 'allow r'}"), "name: one", "name: "+name, 1)
-		if says := all["CephClient"].refuses(t, parse(t, object), nil); !strings.Contains(says, "metadata.name: ") {
-			t.Errorf("a user %s: %q", name, says)
+		if message := all["CephClient"].refuses(t, parse(t, object), nil); !strings.Contains(message, "metadata.name: ") {
+			t.Errorf("a user %s: %q", name, message)
 		}
 	}
 }
@@ -288,34 +295,51 @@ func TestRightManifestsAreTaken(t *testing.T) {
 	for kind, specs := range map[string][]string{
 		"CephCluster": {
 			"", "mon: {count: 1}, storage: {useAllNodes: true, match: 'size=100GB..,model=*name*'}, policy: {failures: 2, pg_bytes: 50GB}",
+			"storage: {deviceFilter: '^sd[b-d]$', devicePathFilter: by-id/nvme-.*, devices: [{name: sdb}, {name: /dev/disk/by-path/pci-1}]}",
+			"placement: {all: {tolerations: [{key: a, operator: Exists}]}}, priorityClassNames: {osd: high}, labels: {all: {a: b}}",
+			// the fields of Rook's example that change nothing
+			"cephVersion: {allowUnsupported: false}, waitTimeoutForHealthyOSDInMinutes: 10, upgradeOSDRequiresHealthyPGs: false",
+			"mgr: {allowMultiplePerNode: false}, crashCollector: {disable: false}, network: {connections: {requireMsgr2: false}}",
+			"monitoring: {enabled: false, metricsDisabled: false, exporter: {}}, csi: {readAffinity: {enabled: false}, cephfs: {}}",
+			"storage: {allowDeviceClassUpdate: false, allowOsdCrushWeightUpdate: false, scheduleAlways: false, onlyApplyOSDPlacement: false}",
 			"network: {provider: host}, storage: {useAllNodes: true, useAllDevices: true}",
-			"storage: {useAllNodes: false, devices: [{name: /dev/disk/by-id/wwn-0x5000}], nodes: [{name: n1, match: 'size=4TB..'}, {name: n2, useAllDevices: true}, {name: n3, devices: [{name: /dev/disk/by-id/ata-1}]}]}",
-			"dashboard: {enabled: false}, external: {enable: false}, cleanupPolicy: {confirmation: '', sanitizeDisks: {method: quick}}, network: {provider: ''}, storage: {config: {osdsPerDevice: '1', encryptedDevice: 'true'}}",
-			"removeOSDsIfOutAndSafeToRemove: true, disruptionManagement: {osdOutAfter: 30m, taintOutOfServiceAfter: 1h30m, managePodBudgets: true, osdMaintenanceTimeout: 60, pgHealthCheckTimeout: 0}, healthCheck: {daemonHealth: {mon: {timeout: 600s, interval: 45s}, osd: {disabled: false}}, livenessProbe: {mon: {disabled: false}}}",
+			"storage: {useAllNodes: false, devices: [{name: /dev/disk/by-id/wwn-0x5000}], nodes: [{name: n1, match: 'size=4TB..'}, {name: " +
+				"n2, useAllDevices: true}, {name: n3, devices: [{name: /dev/disk/by-id/ata-1}]}]}",
+			"dashboard: {enabled: false}, external: {enable: false}, cleanupPolicy: {confirmation: '', sanitizeDisks: {method: quick}}, network: " +
+				"{provider: ''}, storage: {config: {osdsPerDevice: '1', encryptedDevice: 'true'}}",
+			"removeOSDsIfOutAndSafeToRemove: true, disruptionManagement: {osdOutAfter: 30m, taintOutOfServiceAfter: 1h30m, managePodBudgets: " +
+				"true, osdMaintenanceTimeout: 60, pgHealthCheckTimeout: 0}, healthCheck: {daemonHealth: {mon: {timeout: 600s, interval: 45s}, osd: " +
+				"{disabled: false}}, livenessProbe: {mon: {disabled: false}}}",
 		},
 		"CephBlockPool": {
 			"", "failureDomain: host, replicated: {size: 3, requireSafeReplicaSize: true}", "replicated: {size: 1, requireSafeReplicaSize: false}",
-			"erasureCoded: {dataChunks: 2, codingChunks: 1}, deviceClass: hdd", "parameters: {compression_mode: aggressive}, quotas: {maxSize: 10Gi, maxObjects: 1000}",
+			"erasureCoded: {dataChunks: 2, codingChunks: 1}, deviceClass: hdd",
+			"parameters: {compression_mode: aggressive}, quotas: {maxSize: 10Gi, maxObjects: 1000}",
 			"mirroring: {enabled: false}, policy: {profile: backup, bytes: 1.5TB, failures: 2, failure_domain: rack}",
 		},
 		"CephFilesystem": {
-			"", "metadataPool: {replicated: {size: 3}}, dataPools: [{name: replicated, replicated: {size: 3}}, {name: ec, erasureCoded: {dataChunks: 2, codingChunks: 1}}], preserveFilesystemOnDelete: true",
+			"", "metadataPool: {replicated: {size: 3}}, dataPools: [{name: replicated, replicated: {size: 3}}, {name: ec, erasureCoded: " +
+				"{dataChunks: 2, codingChunks: 1}}], preserveFilesystemOnDelete: true",
+			"metadataServer: {priorityClassName: high, resources: {limits: {memory: 4Gi}}, placement: {tolerations: []}, labels: {a: b}}",
 			"metadataServer: {activeCount: 2, activeStandby: true}, dataPools: [{}, {}]",
 		},
-		group:        {"filesystemName: myfs", "filesystemName: myfs, name: csi, quota: 10Gi, dataPoolName: data0, pinning: {distributed: 1}", "filesystemName: myfs, pinning: {random: 0.1}"},
+		group: {"filesystemName: myfs", "filesystemName: myfs, name: csi, quota: 10Gi, dataPoolName: data0, pinning: {distributed: 1}",
+			"filesystemName: myfs, pinning: {random: 0.1}"},
 		"CephClient": {"caps: {mon: profile rbd, osd: 'profile rbd pool=a'}, secretName: my-secret"},
 		"CephObjectStore": {
-			"", "gateway: {port: 80, instances: 2, sslCertificateRef: ''}, metadataPool: {failureDomain: host, replicated: {size: 3}}, dataPool: {erasureCoded: {dataChunks: 2, codingChunks: 1}}, preservePoolsOnDelete: true",
+			"", "gateway: {port: 80, instances: 2, sslCertificateRef: ''}, metadataPool: {failureDomain: host, replicated: {size: 3}}, dataPool: " +
+				"{erasureCoded: {dataChunks: 2, codingChunks: 1}}, preservePoolsOnDelete: true",
 			"gateway: {port: 0, securePort: 8443, sslCertificateRef: s3-tls}, zone: {name: ''}",
 		},
 		"CephObjectStoreUser": {
-			"store: objects", "store: objects, displayName: Ann, quotas: {maxBuckets: 10, maxSize: 10G, maxObjects: 100}, capabilities: {user: '*', bucket: 'read, write'}",
+			"store: objects", "store: objects, displayName: Ann, quotas: {maxBuckets: 10, maxSize: 10G, maxObjects: 100}, capabilities: {user: " +
+				"'*', bucket: 'read, write'}",
 			"store: objects, keys: [{accessKeyRef: {name: mine, key: id}, secretKeyRef: {name: mine, key: secret}}]",
 		},
 	} {
 		for _, spec := range specs {
-			if says := all[kind].refuses(t, parse(t, manifest(kind, spec)), nil); says != "" {
-				t.Errorf("%s {%s}: %s", kind, spec, says)
+			if message := all[kind].refuses(t, parse(t, manifest(kind, spec)), nil); message != "" {
+				t.Errorf("%s {%s}: %s", kind, spec, message)
 			}
 		}
 	}
@@ -327,8 +351,10 @@ func TestWrongChangesAreRefused(t *testing.T) {
 		{"CephCluster", "", "dataDirHostPath: /elsewhere", "spec.dataDirHostPath: cannot be changed"},
 		{"CephCluster", "", "network: {provider: host}", "spec.network.provider: cannot be changed"},
 		{"CephCluster", "mon: {count: 3}", "mon: {count: 5}", ""},
-		{"CephBlockPool", "replicated: {size: 3}", "erasureCoded: {dataChunks: 2, codingChunks: 1}", "spec.erasureCoded: a pool cannot change between"},
-		{"CephBlockPool", "erasureCoded: {dataChunks: 2, codingChunks: 1}", "erasureCoded: {dataChunks: 4, codingChunks: 2}", "spec.erasureCoded: cannot be changed"},
+		{"CephBlockPool", "replicated: {size: 3}", "erasureCoded: {dataChunks: 2, codingChunks: 1}",
+			"spec.erasureCoded: a pool cannot change between"},
+		{"CephBlockPool", "erasureCoded: {dataChunks: 2, codingChunks: 1}", "erasureCoded: {dataChunks: 4, codingChunks: 2}",
+			"spec.erasureCoded: cannot be changed"},
 		{"CephBlockPool", "replicated: {size: 3}", "replicated: {size: 2}", ""},
 		{"CephFilesystem", "dataPools: [{name: a}]", "dataPools: []", "spec.dataPools: a file system keeps"},
 		{"CephFilesystem", "dataPools: [{name: a}]", "dataPools: [{name: a}, {name: b}]", ""},
@@ -337,17 +363,19 @@ func TestWrongChangesAreRefused(t *testing.T) {
 		{group, "filesystemName: a", "filesystemName: a, name: other", "spec.name: cannot be changed"},
 		{group, "filesystemName: a, clusterID: a", "filesystemName: a, clusterID: b", "spec.clusterID: cannot be changed"},
 	} {
-		says := all[c.kind].refuses(t, parse(t, manifest(c.kind, c.becomes)), parse(t, manifest(c.kind, c.was)))
-		if c.says == "" && says != "" || !strings.Contains(says, c.says) {
-			t.Errorf("%s {%s} -> {%s}: want %q, got %q", c.kind, c.was, c.becomes, c.says, says)
+		message := all[c.kind].refuses(t, parse(t, manifest(c.kind, c.becomes)), parse(t, manifest(c.kind, c.was)))
+		if c.says == "" && message != "" || !strings.Contains(message, c.says) {
+			t.Errorf("%s {%s} -> {%s}: want %q, got %q", c.kind, c.was, c.becomes, c.says, message)
 		}
 	}
 }
 
-// TestExamplesAreTaken has the API server look at the manifests of deploy and of the manual.
+// TestExamplesAreTaken validates the manifests in deploy and in the manual with the API server's code.
 func TestExamplesAreTaken(t *testing.T) {
 	all, seen := servers(t), 0
-	for _, file := range []string{"deploy/cluster.yaml", "deploy/filesystem.yaml", "deploy/objectstore.yaml", "docs/ceph-on-kubernetes.md", "docs/object-storage.md"} {
+	for _, file := range []string{
+		"deploy/cluster.yaml", "deploy/filesystem.yaml", "deploy/objectstore.yaml", "docs/ceph-on-kubernetes.md", "docs/object-storage.md",
+	} {
 		text, err := os.ReadFile("../../../" + file)
 		if err != nil {
 			t.Fatal(err)
@@ -358,8 +386,8 @@ func TestExamplesAreTaken(t *testing.T) {
 			}
 			object := parse(t, part)
 			kind, _ := object["kind"].(string)
-			if says := all[kind].refuses(t, object, nil); says != "" {
-				t.Errorf("%s: %s: %s", file, kind, says)
+			if message := all[kind].refuses(t, object, nil); message != "" {
+				t.Errorf("%s: %s: %s", file, kind, message)
 			}
 			seen++
 		}

@@ -2,12 +2,12 @@ package v1alpha1
 
 import "encoding/json"
 
-// Refused is a field of Rook's that the API server knows only to refuse it with the reason.
+// Refused is a Rook field that is only in the schema so that the API server can reject it with a reason.
 //
 // +kubebuilder:pruning:PreserveUnknownFields
 type Refused struct{}
 
-// Off is a field of Rook's for something that Holdfast does not have. It may say that this is not wanted.
+// Off is a Rook field for a feature that Holdfast does not have. It is accepted if it turns the feature off.
 //
 // +kubebuilder:pruning:PreserveUnknownFields
 type Off struct {
@@ -15,7 +15,7 @@ type Off struct {
 	Enabled bool `json:"enabled,omitempty"`
 }
 
-// RefusedOfCluster are fields of Rook's CephCluster for which there is another way, or none.
+// RefusedOfCluster contains the unsupported fields of Rook's CephCluster.
 type RefusedOfCluster struct {
 	// +optional
 	// +kubebuilder:validation:XValidation:rule="!has(self.enabled) || !self.enabled",message="spec.dashboard.enabled: there is no dashboard: leave it out"
@@ -28,23 +28,23 @@ type RefusedOfCluster struct {
 	// +optional
 	CleanupPolicy *CleanupPolicy `json:"cleanupPolicy,omitempty"`
 	// +optional
-	// +kubebuilder:validation:XValidation:rule="!self",message="spec.skipUpgradeChecks: daemons are not ended while data depends on them: leave it out"
+	// +kubebuilder:validation:XValidation:rule="!self",message="spec.skipUpgradeChecks: daemons are not stopped while data depends on them: leave it out"
 	SkipUpgradeChecks bool `json:"skipUpgradeChecks,omitempty"`
 	// +optional
-	// +kubebuilder:validation:XValidation:rule="!self",message="spec.continueUpgradeAfterChecksEvenIfNotHealthy: daemons are not ended while data depends on them: leave it out"
+	// +kubebuilder:validation:XValidation:rule="!self",message="spec.continueUpgradeAfterChecksEvenIfNotHealthy: daemons are not stopped while data depends on them: leave it out"
 	ContinueUpgrade bool `json:"continueUpgradeAfterChecksEvenIfNotHealthy,omitempty"`
 }
 
-// External is Rook's way to a Ceph cluster that exists.
+// External is Rook's field for connecting to an existing Ceph cluster.
 //
 // +kubebuilder:pruning:PreserveUnknownFields
 type External struct {
 	// +optional
-	// +kubebuilder:validation:XValidation:rule="!self",message="spec.external.enable: a Ceph cluster that exists needs no CephCluster: docs/kubernetes.md says how to join it"
+	// +kubebuilder:validation:XValidation:rule="!self",message="spec.external.enable: a Ceph cluster that exists needs no CephCluster: docs/kubernetes.md explains how to use it"
 	Enable bool `json:"enable,omitempty"`
 }
 
-// CleanupPolicy is Rook's way to erase disks.
+// CleanupPolicy is Rook's field for erasing disks.
 //
 // +kubebuilder:pruning:PreserveUnknownFields
 type CleanupPolicy struct {
@@ -54,15 +54,21 @@ type CleanupPolicy struct {
 	Confirmation string `json:"confirmation,omitempty"`
 }
 
-// RefusedOfStorage are fields by which Rook selects disks and lays out OSDs.
+// RefusedOfStorage contains Rook's fields for selecting disks and laying out OSDs. Despite the type's name, some of these fields are
+// supported.
 type RefusedOfStorage struct {
+	// DeviceFilter is a regular expression for the kernel's names of disks, such as ^sd[b-d]$. These disks wait for an approval.
+	//
 	// +optional
 	// +kubebuilder:validation:MaxLength=1000
-	// +kubebuilder:validation:XValidation:rule="self == ''",message="spec.storage.deviceFilter: names such as sdb change between boots: select disks by spec.storage.match"
+	// +kubebuilder:validation:XValidation:rule="''.matches(self) == ''.matches(self)",message="spec.storage.deviceFilter: want a regular expression"
 	DeviceFilter string `json:"deviceFilter,omitempty"`
+	// DevicePathFilter is a regular expression for the paths of disks. A disk that matches by a link in /dev/disk/by-id or /dev/disk/by-path
+	// becomes an OSD at once. One that matches only as /dev/NAME waits for an approval.
+	//
 	// +optional
 	// +kubebuilder:validation:MaxLength=1000
-	// +kubebuilder:validation:XValidation:rule="self == ''",message="spec.storage.devicePathFilter: paths of devices change between boots: select disks by spec.storage.match"
+	// +kubebuilder:validation:XValidation:rule="''.matches(self) == ''.matches(self)",message="spec.storage.devicePathFilter: want a regular expression"
 	DevicePathFilter string `json:"devicePathFilter,omitempty"`
 	// +optional
 	// +kubebuilder:validation:MaxItems=10000
@@ -72,37 +78,43 @@ type RefusedOfStorage struct {
 	Config *StorageConfig `json:"config,omitempty"`
 }
 
-// RefusedOfStorageNode are fields by which Rook selects disks of one node.
+// RefusedOfStorageNode contains Rook's fields for selecting the disks of one node. Despite the type's name, some of these fields are
+// supported.
 type RefusedOfStorageNode struct {
+	// DeviceFilter is a regular expression for the kernel's names of disks, such as ^sd[b-d]$. These disks wait for an approval.
+	//
 	// +optional
 	// +kubebuilder:validation:MaxLength=1000
-	// +kubebuilder:validation:XValidation:rule="self == ''",message="spec.storage.nodes.deviceFilter: names such as sdb change between boots: select disks by match"
+	// +kubebuilder:validation:XValidation:rule="''.matches(self) == ''.matches(self)",message="spec.storage.nodes.deviceFilter: want a regular expression"
 	DeviceFilter string `json:"deviceFilter,omitempty"`
+	// DevicePathFilter is a regular expression for the paths of disks. A disk that matches by a link in /dev/disk/by-id or /dev/disk/by-path
+	// becomes an OSD at once. One that matches only as /dev/NAME waits for an approval.
+	//
 	// +optional
 	// +kubebuilder:validation:MaxLength=1000
-	// +kubebuilder:validation:XValidation:rule="self == ''",message="spec.storage.nodes.devicePathFilter: paths of devices change between boots: select disks by match"
+	// +kubebuilder:validation:XValidation:rule="''.matches(self) == ''.matches(self)",message="spec.storage.nodes.devicePathFilter: want a regular expression"
 	DevicePathFilter string `json:"devicePathFilter,omitempty"`
 	// +optional
 	// +kubebuilder:validation:MaxProperties=10
-	// +kubebuilder:validation:XValidation:rule="self.size() == 0",message="spec.storage.nodes.config: OSDs are laid out alike on all nodes: say it in spec.storage.config"
+	// +kubebuilder:validation:XValidation:rule="self.size() == 0",message="spec.storage.nodes.config: OSDs are laid out alike on all nodes: set it in spec.storage.config"
 	Config map[string]string `json:"config,omitempty"`
 }
 
-// RefusedOfDevice are fields by which Rook lays out the OSD of one disk.
+// RefusedOfDevice contains Rook's unsupported fields for the OSD of one disk.
 type RefusedOfDevice struct {
 	// +optional
 	// +kubebuilder:validation:MaxProperties=10
-	// +kubebuilder:validation:XValidation:rule="self.size() == 0",message="spec.storage devices.config: OSDs are laid out alike on all disks: say it in spec.storage.config"
+	// +kubebuilder:validation:XValidation:rule="self.size() == 0",message="spec.storage devices.config: OSDs are laid out alike on all disks: set it in spec.storage.config"
 	Config map[string]string `json:"config,omitempty"`
 }
 
-// StorageConfig is Rook's way to lay out OSDs.
+// StorageConfig contains Rook's fields for laying out OSDs.
 //
 // +kubebuilder:pruning:PreserveUnknownFields
 // +kubebuilder:validation:XValidation:rule="!has(self.metadataDevice)",message="spec.storage.config.metadataDevice: an OSD has all its data on one disk: leave it out"
 // +kubebuilder:validation:XValidation:rule="!has(self.osdsPerDevice) || self.osdsPerDevice == '1'",message="spec.storage.config.osdsPerDevice: a disk becomes one OSD: leave it out"
 // +kubebuilder:validation:XValidation:rule="!has(self.databaseSizeMB) && !has(self.walSizeMB)",message="spec.storage.config.databaseSizeMB, walSizeMB: an OSD has all its data on one disk: leave them out"
-// +kubebuilder:validation:XValidation:rule="!has(self.deviceClass)",message="spec.storage.config.deviceClass: OSDs get the class that their disks are of: leave it out"
+// +kubebuilder:validation:XValidation:rule="!has(self.deviceClass)",message="spec.storage.config.deviceClass: OSDs get the class of their disks: leave it out"
 // +kubebuilder:validation:XValidation:rule="!has(self.encryptedDevice) || self.encryptedDevice in ['true', 'false']",message="spec.storage.config.encryptedDevice: want 'true' or 'false'"
 type StorageConfig struct {
 	// +optional
@@ -120,27 +132,27 @@ type StorageConfig struct {
 	// +optional
 	// +kubebuilder:validation:MaxLength=100
 	DeviceClass string `json:"deviceClass,omitempty"`
-	// EncryptedDevice "true" encrypts the OSDs that are made from then on.
+	// EncryptedDevice encrypts new OSDs if it is set to "true".
 	//
 	// +optional
 	// +kubebuilder:validation:MaxLength=100
 	EncryptedDevice string `json:"encryptedDevice,omitempty"`
 }
 
-// RefusedOfPool are fields of Rook's pools for which there is another way, or none.
+// RefusedOfPool contains the unsupported fields of Rook's pools.
 type RefusedOfPool struct {
 	// +optional
 	// +kubebuilder:validation:XValidation:rule="!has(self.enabled) || !self.enabled",message="mirroring.enabled: pools are not mirrored to another Ceph cluster: leave it out"
 	Mirroring *Off `json:"mirroring,omitempty"`
 	// +optional
-	// +kubebuilder:validation:XValidation:rule="!self",message="enableCrushUpdates: changes of failureDomain and deviceClass are always looked at: leave it out"
+	// +kubebuilder:validation:XValidation:rule="!self",message="enableCrushUpdates: changes of failureDomain and deviceClass are always applied: leave it out"
 	EnableCrushUpdates bool `json:"enableCrushUpdates,omitempty"`
 	// +optional
-	// +kubebuilder:validation:XValidation:rule="!self",message="enableRBDStats: there are no figures for single images: leave it out"
+	// +kubebuilder:validation:XValidation:rule="!self",message="enableRBDStats: there are no metrics for single images: leave it out"
 	EnableRBDStats bool `json:"enableRBDStats,omitempty"`
 	// +optional
 	// +kubebuilder:validation:MaxLength=100
-	// +kubebuilder:validation:XValidation:rule="self == ''",message="compressionMode: say parameters.compression_mode"
+	// +kubebuilder:validation:XValidation:rule="self == ''",message="compressionMode: set parameters.compression_mode"
 	CompressionMode string `json:"compressionMode,omitempty"`
 	// +optional
 	// +kubebuilder:validation:MaxLength=100
@@ -148,9 +160,9 @@ type RefusedOfPool struct {
 	CrushRoot string `json:"crushRoot,omitempty"`
 }
 
-// RefusedOfReplicated are fields of Rook's replicated pools for which there is another way, or none.
+// RefusedOfReplicated contains the unsupported fields of Rook's replicated pools.
 //
-// +kubebuilder:validation:XValidation:rule="!has(self.hybridStorage)",message="replicated.hybridStorage: all copies are on disks of one class: leave it out, and say deviceClass"
+// +kubebuilder:validation:XValidation:rule="!has(self.hybridStorage)",message="replicated.hybridStorage: all copies are on disks of one class: leave it out, and set deviceClass"
 type RefusedOfReplicated struct {
 	// +optional
 	// +kubebuilder:validation:XValidation:rule="self <= 1",message="replicated.replicasPerFailureDomain: copies are spread as far as there are hosts: leave it out"
@@ -162,13 +174,13 @@ type RefusedOfReplicated struct {
 	// +optional
 	// +kubebuilder:validation:Schemaless
 	// +kubebuilder:validation:Type=number
-	// +kubebuilder:validation:XValidation:rule="self == 0.0",message="replicated.targetSizeRatio: say how much the pool will hold, by policy.bytes"
+	// +kubebuilder:validation:XValidation:rule="self == 0.0",message="replicated.targetSizeRatio: give the expected amount of data in policy.bytes"
 	TargetSizeRatio json.Number `json:"targetSizeRatio,omitempty"`
 	// +optional
 	HybridStorage *Refused `json:"hybridStorage,omitempty"`
 }
 
-// RefusedOfFilesystem are fields of Rook's CephFilesystem for which there is another way, or none.
+// RefusedOfFilesystem contains the unsupported fields of Rook's CephFilesystem.
 type RefusedOfFilesystem struct {
 	// +optional
 	// +kubebuilder:validation:XValidation:rule="!has(self.enabled) || !self.enabled",message="spec.mirroring.enabled: file systems are not mirrored to another Ceph cluster: leave it out"
@@ -181,13 +193,13 @@ type RefusedOfFilesystem struct {
 	PreservePools *bool `json:"preservePoolsOnDelete,omitempty"`
 }
 
-// RefusedOfObjectStore are fields of Rook's CephObjectStore for which there is another way, or none.
+// RefusedOfObjectStore contains the unsupported fields of Rook's CephObjectStore.
 type RefusedOfObjectStore struct {
 	// +optional
 	// +kubebuilder:validation:XValidation:rule="!has(self.name) || self.name == ''",message="spec.zone: an object store has one site: leave it out"
 	Zone *ZoneRef `json:"zone,omitempty"`
 	// +optional
-	// +kubebuilder:validation:XValidation:rule="false",message="spec.sharedPools: each object store has its own pools: leave it out, and say metadataPool and dataPool"
+	// +kubebuilder:validation:XValidation:rule="false",message="spec.sharedPools: each object store has its own pools: leave it out, and set metadataPool and dataPool"
 	SharedPools *Refused `json:"sharedPools,omitempty"`
 	// +optional
 	// +kubebuilder:validation:XValidation:rule="self",message="spec.preservePoolsOnDelete: pools always outlive the object: leave it out"
@@ -200,15 +212,15 @@ type RefusedOfObjectStore struct {
 	Hosting *Refused `json:"hosting,omitempty"`
 	// +optional
 	// +kubebuilder:validation:MaxItems=1000
-	// +kubebuilder:validation:XValidation:rule="self.size() == 0",message="spec.allowUsersInNamespaces: users stand beside their store: leave it out. An ObjectBucketClaim may be in any namespace"
+	// +kubebuilder:validation:XValidation:rule="self.size() == 0",message="spec.allowUsersInNamespaces: users must be in the namespace of their store: leave it out. An ObjectBucketClaim may be in any namespace"
 	UserNamespaces []string `json:"allowUsersInNamespaces,omitempty"`
-	// HealthCheck is taken, and has no effect.
+	// HealthCheck is accepted and ignored.
 	//
 	// +optional
 	HealthCheck *Refused `json:"healthCheck,omitempty"`
 }
 
-// ZoneRef is Rook's way to spread a store over several Ceph clusters.
+// ZoneRef is Rook's field for multisite object stores.
 type ZoneRef struct {
 	// +optional
 	// +kubebuilder:validation:MaxLength=253

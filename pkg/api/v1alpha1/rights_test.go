@@ -36,12 +36,15 @@ func policyOf(t *testing.T, name string) admissionv1.ValidatingAdmissionPolicy {
 	return admissionv1.ValidatingAdmissionPolicy{}
 }
 
-// evaluator evaluates expressions of policies as the oldest Kubernetes does that is supported.
+// evaluator evaluates policy expressions as the oldest supported Kubernetes does.
 func evaluator(t *testing.T) func(expression string, input map[string]any) ref.Val {
 	t.Helper()
 	set, err := environment.MustBaseEnvSet(version.MajorMinor(1, 30)).Extend(environment.VersionedOptions{
 		IntroducedVersion: version.MajorMinor(1, 0),
-		EnvOptions:        []cel.EnvOption{cel.Variable("object", cel.DynType), cel.Variable("oldObject", cel.DynType), cel.Variable("variables", cel.DynType), cel.Variable("request", cel.DynType)},
+		EnvOptions: []cel.EnvOption{
+			cel.Variable("object", cel.DynType), cel.Variable("oldObject", cel.DynType), cel.Variable("variables", cel.DynType),
+			cel.Variable("request", cel.DynType),
+		},
 	})
 	if err != nil {
 		t.Fatal(err)
@@ -80,7 +83,11 @@ func TestTheOperatorMayChangeOneTaintOfANodeAndNothingElse(t *testing.T) {
 		{"an annotation comes", func(n *corev1.Node) { n.Annotations = map[string]string{"a": "b"} }, false},
 		{"it is cordoned", func(n *corev1.Node) { n.Spec.Unschedulable = true }, false},
 	} {
-		was := &corev1.Node{ObjectMeta: metav1.ObjectMeta{Name: "n1", Labels: map[string]string{"a": "b"}}, Spec: corev1.NodeSpec{Taints: []corev1.Taint{{Key: "mine", Effect: corev1.TaintEffectNoSchedule}}}}
+		was := &corev1.Node{
+			ObjectMeta: metav1.ObjectMeta{Name: "n1", Labels: map[string]string{"a": "b"}}, Spec: corev1.NodeSpec{
+				Taints: []corev1.Taint{{Key: "mine", Effect: corev1.TaintEffectNoSchedule}},
+			},
+		}
 		is := was.DeepCopy()
 		c.change(is)
 		for _, back := range []bool{false, true} {
@@ -119,11 +126,21 @@ func TestTheOperatorMakesAndDeletesWhatIsOfClaimsAlone(t *testing.T) {
 		object map[string]any
 		want   bool
 	}{
-		{"a claim's ConfigMap", map[string]any{"metadata": map[string]any{"name": "a", "ownerReferences": owned("ObjectBucketClaim", "a")}}, true},
-		{"a claim's Secret", map[string]any{"type": "Opaque", "metadata": map[string]any{"name": "a", "ownerReferences": owned("ObjectBucketClaim", "a")}}, true},
-		{"a token of an account", map[string]any{"type": "kubernetes.io/service-account-token", "metadata": map[string]any{"name": "a", "ownerReferences": owned("ObjectBucketClaim", "a")}}, false},
-		{"the Secret of another claim", map[string]any{"type": "Opaque", "metadata": map[string]any{"name": "a", "ownerReferences": owned("ObjectBucketClaim", "b")}}, false},
-		{"the Secret of something else", map[string]any{"type": "Opaque", "metadata": map[string]any{"name": "a", "ownerReferences": owned("Certificate", "a")}}, false},
+		{"a claim's ConfigMap", map[string]any{"metadata": map[string]any{"name": "a", "ownerReferences": owned("ObjectBucketClaim", "a")}},
+			true},
+		{"a claim's Secret", map[string]any{
+			"type": "Opaque", "metadata": map[string]any{"name": "a", "ownerReferences": owned("ObjectBucketClaim", "a")},
+		}, true},
+		{"a token of an account", map[string]any{
+			"type":     "kubernetes.io/service-account-token",
+			"metadata": map[string]any{"name": "a", "ownerReferences": owned("ObjectBucketClaim", "a")},
+		}, false},
+		{"the Secret of another claim", map[string]any{
+			"type": "Opaque", "metadata": map[string]any{"name": "a", "ownerReferences": owned("ObjectBucketClaim", "b")},
+		}, false},
+		{"the Secret of something else", map[string]any{
+			"type": "Opaque", "metadata": map[string]any{"name": "a", "ownerReferences": owned("Certificate", "a")},
+		}, false},
 		{"a person's Secret", map[string]any{"type": "Opaque", "metadata": map[string]any{"name": "a"}}, false},
 	} {
 		for _, operation := range []string{"CREATE", "DELETE"} {

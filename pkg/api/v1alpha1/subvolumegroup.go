@@ -6,8 +6,8 @@ import (
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 )
 
-// CephFilesystemSubVolumeGroup is a directory of a file system with volumes of its own: StorageClasses name it by its clusterID. The
-// directory and its volumes outlive it.
+// CephFilesystemSubVolumeGroup is a directory of a file system that contains a separate set of volumes. StorageClasses refer to it by its
+// clusterID. Deleting it does not delete the directory or its volumes.
 //
 // +kubebuilder:metadata:annotations="holdfast.io/holds=all objects of its kind, and the daemons that run for them"
 // +kubebuilder:object:root=true
@@ -36,38 +36,38 @@ type CephFilesystemSubVolumeGroupList struct {
 	Items []CephFilesystemSubVolumeGroup `json:"items"`
 }
 
-// SubVolumeGroupSpec is what a person wants of a group.
+// SubVolumeGroupSpec is the desired state of a subvolume group.
 //
-// +kubebuilder:validation:XValidation:rule="has(self.name) == has(oldSelf.name)",message="spec.name: cannot be changed, because volumes are in the group: make another object"
-// +kubebuilder:validation:XValidation:rule="has(self.clusterID) == has(oldSelf.clusterID)",message="spec.clusterID: cannot be changed, because volumes are known by it: make another object"
+// +kubebuilder:validation:XValidation:rule="has(self.name) == has(oldSelf.name)",message="spec.name: cannot be changed, because volumes are in the group: create another object"
+// +kubebuilder:validation:XValidation:rule="has(self.clusterID) == has(oldSelf.clusterID)",message="spec.clusterID: cannot be changed, because volumes are known by it: create another object"
 type SubVolumeGroupSpec struct {
-	// FilesystemName is that of a CephFilesystem.
+	// FilesystemName is the name of a CephFilesystem.
 	//
 	// +kubebuilder:validation:MaxLength=63
 	// +kubebuilder:validation:XValidation:rule="self.matches('^[A-Za-z0-9_-]+$')",message="spec.filesystemName: want the name of a CephFilesystem"
-	// +kubebuilder:validation:XValidation:rule="self == oldSelf",message="spec.filesystemName: cannot be changed, because volumes are in the group: make another object"
+	// +kubebuilder:validation:XValidation:rule="self == oldSelf",message="spec.filesystemName: cannot be changed, because volumes are in the group: create another object"
 	FilesystemName string `json:"filesystemName"`
-	// Name is the group's in Ceph; the object's, if it is left out.
+	// Name is the group's name in Ceph. The default is the object's name.
 	//
 	// +optional
 	// +kubebuilder:validation:MaxLength=63
 	// +kubebuilder:validation:XValidation:rule="self.matches('^[A-Za-z0-9][A-Za-z0-9_.-]*$')",message="spec.name: want letters, digits, '-', '_' or '.'"
-	// +kubebuilder:validation:XValidation:rule="self == oldSelf",message="spec.name: cannot be changed, because volumes are in the group: make another object"
+	// +kubebuilder:validation:XValidation:rule="self == oldSelf",message="spec.name: cannot be changed, because volumes are in the group: create another object"
 	Name string `json:"name,omitempty"`
-	// ClusterID is by what StorageClasses name the group; made up, if it is left out.
+	// ClusterID is the name by which StorageClasses refer to the group. By default it is generated.
 	//
 	// +optional
 	// +kubebuilder:validation:MaxLength=100
 	// +kubebuilder:validation:XValidation:rule="self.matches('^[A-Za-z0-9_-]{1,40}$')",message="spec.clusterID: want 1 to 40 letters, digits, '-' or '_'"
-	// +kubebuilder:validation:XValidation:rule="self == oldSelf",message="spec.clusterID: cannot be changed, because volumes are known by it: make another object"
+	// +kubebuilder:validation:XValidation:rule="self == oldSelf",message="spec.clusterID: cannot be changed, because volumes are known by it: create another object"
 	ClusterID string `json:"clusterID,omitempty"`
-	// Quota limits what all volumes of the group hold together.
+	// Quota limits the total size of the group's volumes.
 	//
 	// +optional
 	// +kubebuilder:validation:MaxLength=30
 	// +kubebuilder:validation:XValidation:rule="self.matches('^[0-9]+([.][0-9]+)?([kKMGTP]i?)?B?$')",message="spec.quota: want a size such as 10Gi or 500GB"
 	Quota string `json:"quota,omitempty"`
-	// DataPoolName is the data pool of new files, as the CephFilesystem calls it; the first one, if it is left out.
+	// DataPoolName is the data pool for new files, by its name in the CephFilesystem. The default is the first one.
 	//
 	// +optional
 	// +kubebuilder:validation:MaxLength=100
@@ -76,11 +76,11 @@ type SubVolumeGroupSpec struct {
 	Pinning *Pinning `json:"pinning,omitempty"`
 }
 
-// Pinning spreads the group over the active metadata servers. Where nothing is said, each volume stays with one of them (distributed: 1).
+// Pinning spreads the group over the active metadata servers. By default each volume is pinned to one of them (distributed: 1).
 //
 // +kubebuilder:validation:XValidation:rule="(has(self.export) ? 1 : 0) + (has(self.distributed) ? 1 : 0) + (has(self.random) ? 1 : 0) <= 1",message="spec.pinning: want one of export, distributed and random"
 type Pinning struct {
-	// Export gives the whole group to one metadata server, by its rank. -1 ends that.
+	// Export pins the whole group to the metadata server with this rank. -1 removes the pin.
 	//
 	// +optional
 	// +kubebuilder:validation:XValidation:rule="self >= -1 && self <= 255",message="spec.pinning.export: want the rank of a metadata server, or -1"
@@ -88,7 +88,7 @@ type Pinning struct {
 	// +optional
 	// +kubebuilder:validation:XValidation:rule="self in [0, 1]",message="spec.pinning.distributed: want 1 (each volume stays with one metadata server) or 0"
 	Distributed *int `json:"distributed,omitempty"`
-	// Random is the chance by which a new directory is given to another metadata server.
+	// Random is the probability that a new directory is pinned to a random metadata server.
 	//
 	// +optional
 	// +kubebuilder:validation:Schemaless
@@ -97,9 +97,9 @@ type Pinning struct {
 	Random json.Number `json:"random,omitempty"`
 }
 
-// SubVolumeGroupStatus is what there is of a group.
+// SubVolumeGroupStatus is the observed state of a subvolume group.
 type SubVolumeGroupStatus struct {
-	// ClusterID is what StorageClasses for volumes of this group have as clusterID.
+	// ClusterID is the value of clusterID for StorageClasses of this group.
 	//
 	// +optional
 	ClusterID string `json:"clusterID,omitempty"`
@@ -109,5 +109,5 @@ type SubVolumeGroupStatus struct {
 	Conditions []metav1.Condition `json:"conditions,omitempty"`
 }
 
-// Conditions says what the group waits for.
+// Conditions returns the group's conditions.
 func (g *CephFilesystemSubVolumeGroup) Conditions() *[]metav1.Condition { return &g.Status.Conditions }

@@ -1,16 +1,18 @@
-// Package answertest has what real clusters of several releases of Ceph answered, for the tests of those who read such answers.
-// tests/realceph/release/record recorded the answers, and records those of another release by one command.
+// Package answertest contains recorded responses of real clusters of several Ceph releases, for the tests of their decoders.
+// tests/realceph/release/record recorded them, and can record another release with one command.
 //
-// Each cluster had five OSDs on one host, and was asked in these states:
+// Each cluster had five OSDs on one host, and was queried in these states:
 //
 //	""         osd.4 is out and empty, all PGs are clean, one PG is placed by pg-upmap-items
 //	"busy"     clients write
-//	"waiting"  osd.4 is in again; its PGs wait, since the flags nobackfill and norecover are set. The warning about the flags is muted
+//	"waiting"  osd.4 is in again; its PGs wait because of nobackfill and norecover, whose warning is muted
 //	"moving"   the PGs move
 //	"copying"  a CephFS subvolume is being copied
 //	"retired"  a subvolume was removed, and its snapshots were kept
-//	"off"      the balancer is
+//	"off"      the balancer is off
 //	"full"     every OSD counts as full
+//	"limited"  a subvolume group has a quota of 1 GiB
+//	"stale"    every OSD is down, and PGs are stale
 package answertest
 
 import (
@@ -27,7 +29,7 @@ import (
 //go:embed answers
 var files embed.FS
 
-// Cluster answers commands by what was recorded. It does nothing else of what clusters do.
+// Cluster replays recorded responses to commands. It supports no other operation.
 type Cluster struct {
 	ceph.Cluster
 
@@ -35,7 +37,7 @@ type Cluster struct {
 	State   string
 }
 
-// Each runs a test with a cluster of every release, in that state.
+// Each runs a test once per Ceph release, with that release's cluster in the given state.
 func Each(t *testing.T, state string, check func(t *testing.T, c Cluster)) {
 	t.Helper()
 	releases, err := files.ReadDir("answers")
@@ -47,32 +49,34 @@ func Each(t *testing.T, state string, check func(t *testing.T, c Cluster)) {
 	}
 }
 
-// Answer returns the answer to a command, which is named without its arguments ("osd dump"), as in the state "" if none was recorded in this one.
+// Answer returns the recorded response to a command, which is named without its arguments ("osd dump"). If no response was recorded in this
+// state, it returns the response from the default state "".
 func (c Cluster) Answer(t testing.TB, command string) []byte {
 	t.Helper()
-	answer, err := c.find(command)
+	response, err := c.find(command)
 	if err != nil {
 		t.Fatal(err)
 	}
-	return answer
+	return response
 }
 
 func (c Cluster) find(command string) ([]byte, error) {
 	name := "answers/" + c.Release + "/" + strings.ReplaceAll(command, " ", "-")
 	for _, ending := range []string{"." + c.State + ".json", ".json", ".bin", ".txt"} {
-		if answer, err := files.ReadFile(name + ending); err == nil {
-			return answer, nil
+		if response, err := files.ReadFile(name + ending); err == nil {
+			return response, nil
 		}
 	}
-	return nil, fault.New(fault.Unsupported, "no answer of Ceph %s to %q was recorded: see tests/realceph/release/record", c.Release, command)
+	return nil, fault.New(fault.Unsupported, "no response of Ceph %s to %q was recorded: see tests/realceph/release/record",
+		c.Release, command)
 }
 
-// Mon answers a monitor command.
+// Mon replays a monitor command.
 func (c Cluster) Mon(_ context.Context, cmd map[string]any, _ []byte) ([]byte, error) {
 	return c.find(fmt.Sprint(cmd["prefix"]))
 }
 
-// Mgr answers a command for the manager.
+// Mgr replays a manager command.
 func (c Cluster) Mgr(ctx context.Context, cmd map[string]any, input []byte) ([]byte, error) {
 	return c.Mon(ctx, cmd, input)
 }

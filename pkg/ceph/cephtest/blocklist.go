@@ -18,7 +18,7 @@ func addressOf(client int64) ceph.ClientAddress {
 	return ceph.ClientAddress(fmt.Sprintf("127.0.0.1:0/%d", client))
 }
 
-// enter refuses a client that is on the blocklist, as the OSDs do: when the operation arrives.
+// enter refuses a blocklisted client. Like the OSDs, it checks when the operation arrives.
 func (c *connection) enter(ctx context.Context, op string) error {
 	if err := c.Fake.enter(ctx, op); err != nil {
 		return err
@@ -42,7 +42,7 @@ func (c *connection) Fence(ctx context.Context, client ceph.ClientAddress, lasti
 	}
 	defer c.mu.Unlock()
 	c.fenced[client] = c.now().Add(lasting)
-	for _, m := range c.images { // an OSD lets go of a fenced client's watches
+	for _, m := range c.images { // an OSD drops the watches of a fenced client
 		m.watchers = slices.DeleteFunc(m.watchers, func(w ceph.Watcher) bool {
 			address, err := ceph.ParseClient(w.Address)
 			return err == nil && address == client

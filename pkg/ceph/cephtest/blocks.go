@@ -8,19 +8,18 @@ import (
 )
 
 const (
-	fakeBlock  = 4 << 10 // what the fake tells apart within an image, in bytes
+	fakeBlock  = 4 << 10 // the granularity of the fake's images, in bytes
 	fakeObject = 4 << 20 // Ceph's default size of an image's objects
 )
 
-// blocks are the written blocks of an image, by number, each with the serial of the
-// write that made it what it is.
+// blocks maps the number of each written block of an image to the serial number of its last write.
 type blocks map[uint64]int64
 
 func (b blocks) truncate(size uint64) {
 	maps.DeleteFunc(b, func(n uint64, _ int64) bool { return n*fakeBlock >= size })
 }
 
-// diff returns what differs between two states, from and to in bytes, neighbours joined.
+// diff returns the merged extents that differ between two states, within the byte range [from, to).
 func diff(before, after blocks, from, to uint64) []ceph.Extent {
 	numbers := map[uint64]bool{}
 	for n, serial := range after {
@@ -48,8 +47,7 @@ func diff(before, after blocks, from, to uint64) []ceph.Extent {
 	return list
 }
 
-// Write marks a part of an image as written, as a client's write would; Discard as zeroed.
-// Both count whole blocks of 4 KiB.
+// Write marks part of an image as written, as a client's write would, and Discard marks it as zeroed. Both work in whole 4 KiB blocks.
 func (f *Fake) Write(pool, namespace, name string, offset, length uint64) {
 	f.mu.Lock()
 	defer f.mu.Unlock()

@@ -12,11 +12,11 @@ import (
 
 // subvolumeSnapshot is a snapshot of a subvolume.
 type subvolumeSnapshot struct {
-	info   ceph.SubvolumeInfo // of the subvolume when it was taken
-	copies int                // under way
+	info   ceph.SubvolumeInfo // the subvolume's info when the snapshot was taken
+	copies int                // in progress
 }
 
-// subvolumeCopy is how a clone came to be.
+// subvolumeCopy is the state of a clone's copy.
 type subvolumeCopy struct {
 	from   *subvolumeSnapshot
 	status ceph.CloneStatus
@@ -35,8 +35,7 @@ func (c *subvolumeCopy) end(as ceph.CloneState, reason string) {
 	c.status = ceph.CloneStatus{State: as, Percent: -1, Reason: reason}
 }
 
-// progress moves a copy on by one state, unless HoldClones is set: whoever asks how far
-// it is sees it pending, in progress and complete.
+// progress advances a copy by one state, unless HoldClones is set. Successive queries see pending, in progress and complete.
 func (s *fakeSubvolumes) progress(v *subvolume) {
 	if s.holdClones || !v.copy.running() {
 		return
@@ -48,14 +47,15 @@ func (s *fakeSubvolumes) progress(v *subvolume) {
 	v.copy.end(ceph.CloneComplete, "")
 }
 
-// HoldClones makes copies of subvolumes stay where they are, or go on.
+// HoldClones pauses or resumes all copies of subvolumes.
 func (f *Fake) HoldClones(hold bool) {
 	f.mu.Lock()
 	defer f.mu.Unlock()
 	f.holdClones = hold
 }
 
-// LateCopies makes Copies tell of copies that are complete, too, for the next n questions; it returns how many were left of an earlier call.
+// LateCopies makes the next n calls of Copies include copies that are already complete. It returns how many such calls were still left from
+// the previous LateCopies.
 func (f *Fake) LateCopies(n int) (left int) {
 	f.mu.Lock()
 	defer f.mu.Unlock()
@@ -63,7 +63,7 @@ func (f *Fake) LateCopies(n int) (left int) {
 	return left
 }
 
-// FailClone makes a copy under way fail.
+// FailClone makes a running copy fail.
 func (f *Fake) FailClone(filesystem, group, name, reason string) {
 	f.mu.Lock()
 	defer f.mu.Unlock()
@@ -149,12 +149,12 @@ func (s *fakeSubvolumes) Clone(ctx context.Context, name string, from ceph.Subvo
 	if dataPool == "" {
 		dataPool = snap.info.DataPool
 	}
-	made, err := s.place(name, ceph.SubvolumeSpec{Size: snap.info.Quota, DataPool: dataPool})
+	created, err := s.place(name, ceph.SubvolumeSpec{Size: snap.info.Quota, DataPool: dataPool})
 	if err != nil {
 		return err
 	}
 	snap.copies++
-	made.copy = &subvolumeCopy{from: snap, status: ceph.CloneStatus{State: ceph.ClonePending, Percent: -1}}
+	created.copy = &subvolumeCopy{from: snap, status: ceph.CloneStatus{State: ceph.ClonePending, Percent: -1}}
 	return nil
 }
 
@@ -177,7 +177,7 @@ func (s *fakeSubvolumes) CloneStatus(ctx context.Context, name string) (status c
 func (s *fakeSubvolumes) CancelClone(ctx context.Context, name string) error {
 	return s.with(ctx, "CancelClone", name, func(v *subvolume) error {
 		if !v.copy.running() {
-			return fault.New(fault.Precondition, "no copy into subvolume %s is under way", name)
+			return fault.New(fault.Precondition, "no copy into subvolume %s is in progress", name)
 		}
 		v.copy.end(ceph.CloneCanceled, "user interrupted clone operation")
 		return nil

@@ -61,7 +61,7 @@ func conformClones(t *testing.T, clients Clients) {
 	byItsName.Snapshot = info.Parent.Snapshot
 	want(t, "clone by Ceph's own name", images.Clone(ctx, clone+"2", byItsName, ceph.ImageSpec{}), fault.NotFound)
 	want(t, "removal by Ceph's own name", images.RemoveSnapshot(ctx, source, info.Parent.Snapshot), fault.NotFound)
-	want(t, "the name anew", images.CreateSnapshot(ctx, source, "s"), nil)
+	want(t, "reuse of the name", images.CreateSnapshot(ctx, source, "s"), nil)
 	want(t, "its removal", images.RemoveSnapshot(ctx, source, "s"), nil)
 	want(t, "removal of the source", images.Remove(ctx, source), fault.Busy)
 	want(t, "emptying of the source", images.Resize(ctx, source, 0), nil)

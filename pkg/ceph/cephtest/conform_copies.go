@@ -14,20 +14,20 @@ import (
 	"github.com/holdfast-storage/holdfast/pkg/storage"
 )
 
-// patience is how long the suite waits for what the cluster does on its own.
-const patience = 2 * time.Minute
+// waitTimeout is how long the suite waits for the cluster's background work.
+const waitTimeout = 2 * time.Minute
 
 func eventually(t *testing.T, what string, done func() bool) {
 	t.Helper()
-	for end := time.Now().Add(patience); !done(); time.Sleep(100 * time.Millisecond) {
+	for end := time.Now().Add(waitTimeout); !done(); time.Sleep(100 * time.Millisecond) {
 		if time.Now().After(end) {
-			t.Fatalf("%s: not within %v", what, patience)
+			t.Fatalf("%s: not within %v", what, waitTimeout)
 		}
 	}
 }
 
-// letGo waits until a snapshot that was copied is not held by any copy.
-func letGo(t *testing.T, group ceph.Subvolumes, name, snapshot string) {
+// waitForCopies waits until no copy holds a snapshot.
+func waitForCopies(t *testing.T, group ceph.Subvolumes, name, snapshot string) {
 	t.Helper()
 	eventually(t, "no copies", func() bool {
 		copies, err := group.Copies(t.Context(), name, snapshot)
@@ -36,7 +36,7 @@ func letGo(t *testing.T, group ceph.Subvolumes, name, snapshot string) {
 	})
 }
 
-// newSubvolume makes a subvolume of 1 GiB with a snapshot "s".
+// newSubvolume creates a subvolume of 1 GiB with a snapshot "s".
 func newSubvolume(t *testing.T, group ceph.Subvolumes) string {
 	t.Helper()
 	name := "hf-conformance-" + rand.Text()
@@ -74,11 +74,11 @@ func conformSubvolumeSnapshots(t *testing.T, clients Clients) {
 	want(t, "removal of the last snapshot", group.RemoveSnapshot(ctx, name, "t"), nil)
 	wantSubvolumeSnapshots(t, group, name)
 	status, err := group.CloneStatus(ctx, name)
-	want(t, "status of what is no clone", err, nil)
+	want(t, "clone status of a subvolume that is not a clone", err, nil)
 	if status.State != ceph.CloneComplete || status.Percent != -1 {
 		t.Fatalf("status %+v", status)
 	}
-	want(t, "cancel of what is no clone", group.CancelClone(ctx, name), fault.Precondition)
+	want(t, "cancel of a subvolume that is not a clone", group.CancelClone(ctx, name), fault.Precondition)
 	want(t, "retirement without snapshots", group.Retire(ctx, name), nil)
 	_, err = group.Info(ctx, name)
 	want(t, "info after it", err, fault.NotFound)
@@ -94,8 +94,10 @@ func conformSubvolumeClones(t *testing.T, clients Clients) {
 	_, err := group.CloneStatus(ctx, clone)
 	want(t, "status of an absent clone", err, fault.NotFound)
 	want(t, "cancel of an absent clone", group.CancelClone(ctx, clone), fault.NotFound)
-	want(t, "clone of an absent snapshot", group.Clone(ctx, clone, ceph.SubvolumeSnapshot{Subvolume: source, Snapshot: "t"}, ceph.SubvolumeSpec{}), fault.NotFound)
-	want(t, "clone of an absent subvolume", group.Clone(ctx, clone, ceph.SubvolumeSnapshot{Subvolume: clone + "x", Snapshot: "s"}, ceph.SubvolumeSpec{}), fault.NotFound)
+	want(t, "clone of an absent snapshot",
+		group.Clone(ctx, clone, ceph.SubvolumeSnapshot{Subvolume: source, Snapshot: "t"}, ceph.SubvolumeSpec{}), fault.NotFound)
+	want(t, "clone of an absent subvolume",
+		group.Clone(ctx, clone, ceph.SubvolumeSnapshot{Subvolume: clone + "x", Snapshot: "s"}, ceph.SubvolumeSpec{}), fault.NotFound)
 	want(t, "clone onto the source", group.Clone(ctx, source, from, ceph.SubvolumeSpec{}), fault.Exists)
 	want(t, "resize of the source", group.Resize(ctx, source, 2*storage.GiB), nil)
 
@@ -108,7 +110,7 @@ func conformSubvolumeClones(t *testing.T, clients Clients) {
 		t.Fatalf("status %+v", status)
 	}
 	info, err := group.Info(ctx, clone)
-	want(t, "info of a copy under way", err, nil)
+	want(t, "info of a copy in progress", err, nil)
 	if diff := cmp.Diff(ceph.SubvolumeInfo{State: string(status.State)}, info); diff != "" {
 		t.Fatal(diff)
 	}
@@ -116,8 +118,8 @@ func conformSubvolumeClones(t *testing.T, clients Clients) {
 		t.Fatalf("it is copied into %v, %v", copies, err)
 	}
 	want(t, "removal of a snapshot that is copied", group.RemoveSnapshot(ctx, source, "s"), fault.Busy)
-	want(t, "removal of a copy under way", group.Remove(ctx, clone), fault.Busy)
-	want(t, "retirement of a copy under way", group.Retire(ctx, clone), fault.Busy)
+	want(t, "removal of a copy in progress", group.Remove(ctx, clone), fault.Busy)
+	want(t, "retirement of a copy in progress", group.Retire(ctx, clone), fault.Busy)
 	want(t, "cancel", group.CancelClone(ctx, clone), nil)
 	resume()
 	eventually(t, "canceled", func() bool {
@@ -153,7 +155,7 @@ func conformSubvolumeClones(t *testing.T, clients Clients) {
 		t.Fatalf("clone %+v", info)
 	}
 	want(t, "cancel of a complete copy", group.CancelClone(ctx, clone), fault.Precondition)
-	letGo(t, group, source, "s")
+	waitForCopies(t, group, source, "s")
 	want(t, "removal of a clone", group.Remove(ctx, clone), nil)
 	want(t, "removal of the snapshot", group.RemoveSnapshot(ctx, source, "s"), nil)
 	_, err = group.Copies(ctx, source, "s")
@@ -184,15 +186,17 @@ func conformRetired(t *testing.T, clients Clients) {
 	want(t, "snapshot of a taken name", group.CreateSnapshot(ctx, name, "s"), fault.Exists)
 	want(t, "resize of a retired subvolume", group.Resize(ctx, name, 2*storage.GiB), fault.NotFound)
 	want(t, "removal of a retired subvolume", group.Remove(ctx, name), fault.Busy)
-	want(t, "clone onto it", group.Clone(ctx, name, ceph.SubvolumeSnapshot{Subvolume: name, Snapshot: "s"}, ceph.SubvolumeSpec{}), fault.Exists)
+	want(t, "clone onto it", group.Clone(ctx, name, ceph.SubvolumeSnapshot{Subvolume: name, Snapshot: "s"}, ceph.SubvolumeSpec{}),
+		fault.Exists)
 	wantSubvolumeSnapshots(t, group, name, "s", "t")
-	want(t, "clone of a snapshot of it", group.Clone(ctx, clone, ceph.SubvolumeSnapshot{Subvolume: name, Snapshot: "s"}, ceph.SubvolumeSpec{}), nil)
+	want(t, "clone of a snapshot of it", group.Clone(ctx, clone, ceph.SubvolumeSnapshot{Subvolume: name, Snapshot: "s"}, ceph.SubvolumeSpec{}),
+		nil)
 	eventually(t, "copied", func() bool {
 		status, err := group.CloneStatus(ctx, clone)
 		want(t, "status", err, nil)
 		return status.State == ceph.CloneComplete
 	})
-	letGo(t, group, name, "s")
+	waitForCopies(t, group, name, "s")
 	want(t, "snapshot of a clone", group.CreateSnapshot(ctx, clone, "s"), nil)
 	want(t, "retirement of a clone", group.Retire(ctx, clone), nil)
 	_, err = group.CloneStatus(ctx, clone)

@@ -57,7 +57,7 @@ func conformDiff(t *testing.T, clients Clients) {
 	want(t, "diff since an absent snapshot", images.Diff(ctx, name, "x", "u", 0, 0, none), fault.NotFound)
 	want(t, "diff backwards", images.Diff(ctx, name, "u", "t", 0, 0, none), fault.Invalid)
 	enough, calls := errors.New("enough"), 0
-	want(t, "diff that is ended", images.Diff(ctx, name, "t", "u", 0, 0, func(ceph.Extent) error { calls++; return enough }), enough)
+	want(t, "diff that is stopped early", images.Diff(ctx, name, "t", "u", 0, 0, func(ceph.Extent) error { calls++; return enough }), enough)
 	if calls != 1 {
 		t.Fatalf("%d calls after an error", calls)
 	}

@@ -9,7 +9,7 @@ import (
 	"github.com/holdfast-storage/holdfast/pkg/storage"
 )
 
-// DirectConformance has a client that has made no subvolume yet make some without the manager.
+// DirectConformance tests creating subvolumes without the manager. The client must not have created a subvolume yet.
 func DirectConformance(t *testing.T, client ceph.Cluster) {
 	ctx := t.Context()
 	group := client.Subvolumes("cephfs", "csi")
@@ -19,17 +19,17 @@ func DirectConformance(t *testing.T, client ceph.Cluster) {
 	_, err := group.CreateDirectly(ctx, name, spec)
 	want(t, "direct create before the manager's first", err, fault.Unsupported)
 	_, err = group.Info(ctx, name)
-	want(t, "info of what was not made", err, fault.NotFound)
+	want(t, "info of a subvolume that was not created", err, fault.NotFound)
 	want(t, "create", group.Create(ctx, name+"-first", spec), nil)
 	path, err := group.CreateDirectly(ctx, name, spec)
 	want(t, "direct create", err, nil)
 	info, err := group.Info(ctx, name)
 	want(t, "info", err, nil)
 	if info.Path != path || info.Quota != spec.Size || info.State != "complete" || info.DataPool != "cephfs.data" {
-		t.Fatalf("made at %s: info %+v", path, info)
+		t.Fatalf("created at %s: info %+v", path, info)
 	}
 	want(t, "resize", group.Resize(ctx, name, 2*storage.GiB), nil)
-	for _, made := range []string{name, name + "-first"} {
-		want(t, "remove "+made, group.Remove(ctx, made), nil)
+	for _, created := range []string{name, name + "-first"} {
+		want(t, "remove "+created, group.Remove(ctx, created), nil)
 	}
 }

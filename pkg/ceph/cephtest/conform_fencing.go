@@ -20,8 +20,8 @@ func conformNotes(t *testing.T, clients Clients) {
 	want(t, "removal of an absent note", a.Swap(ctx, name, one, nil), fault.Aborted)
 	want(t, "first note", a.Swap(ctx, name, nil, one), nil)
 	want(t, "first note again", b.Swap(ctx, name, nil, one), fault.Aborted)
-	want(t, "replacement of what it does not hold", b.Swap(ctx, name, two, one), fault.Aborted)
-	want(t, "removal of what it does not hold", b.Swap(ctx, name, two, nil), fault.Aborted)
+	want(t, "replacement with the wrong old content", b.Swap(ctx, name, two, one), fault.Aborted)
+	want(t, "removal with the wrong old content", b.Swap(ctx, name, two, nil), fault.Aborted)
 	want(t, "replacement", b.Swap(ctx, name, one, two), nil)
 	want(t, "late replacement", a.Swap(ctx, name, one, two), fault.Aborted)
 	data, err := a.Read(ctx, name)
@@ -43,8 +43,8 @@ func conformNotes(t *testing.T, clients Clients) {
 	want(t, "read after removal", err, fault.NotFound)
 }
 
-// forever is how long a test's fence lasts.
-const forever = 24 * time.Hour
+// fenceDuration is how long a test's fence lasts.
+const fenceDuration = 24 * time.Hour
 
 func conformFencing(t *testing.T, clients Clients) {
 	ctx := t.Context()
@@ -58,18 +58,18 @@ func conformFencing(t *testing.T, clients Clients) {
 	notes, name := clients.C.Notes(".holdfast", "conformance.notes"), "f-"+rand.Text()
 	want(t, "write before the fence", notes.Swap(ctx, name, nil, []byte("1")), nil)
 	for range 2 {
-		want(t, "fence", clients.A.Fence(ctx, self, forever), nil)
+		want(t, "fence", clients.A.Fence(ctx, self, fenceDuration), nil)
 	}
 	want(t, "barrier", clients.A.Barrier(ctx, ".holdfast"), nil)
 	want(t, "barrier in an absent pool", clients.A.Barrier(ctx, "no-such-pool"), fault.Precondition)
 	want(t, "write of a fenced client", notes.Swap(ctx, name, []byte("1"), []byte("2")), fault.Unavailable)
 	elsewhere := clients.B.Notes(".holdfast", "conformance.notes")
 	data, err := elsewhere.Read(ctx, name)
-	want(t, "read beside the fence", err, nil)
+	want(t, "read by a client that is not fenced", err, nil)
 	if string(data) != "1" {
 		t.Fatalf("a fenced client wrote %q", data)
 	}
-	want(t, "removal beside the fence", elsewhere.Swap(ctx, name, []byte("1"), nil), nil)
+	want(t, "removal by a client that is not fenced", elsewhere.Swap(ctx, name, []byte("1"), nil), nil)
 	for range 2 {
 		want(t, "unfence", clients.A.Unfence(ctx, self), nil)
 	}

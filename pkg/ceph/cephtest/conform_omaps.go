@@ -26,7 +26,7 @@ func conformOmaps(t *testing.T, clients Clients) {
 	want(t, "read in an absent pool", err, fault.Precondition)
 
 	all := map[string]string{"k": "값", "other": ""}
-	for i := range 1500 { // more than one answer of an OSD holds
+	for i := range 1500 { // more than fit into one response of an OSD
 		all[fmt.Sprintf("k.%04d", i)] = "v"
 	}
 	clients.Outside.SetOmap(t, pool, namespace, name, all)

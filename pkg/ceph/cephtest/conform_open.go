@@ -32,10 +32,10 @@ func conformOpen(t *testing.T, clients Clients) {
 	}
 	want(t, "writes at once", group.Wait(), nil)
 	want(t, "write over the end", image.WriteAt(ctx, make([]byte, 2), size-1), fault.Range)
-	want(t, "write far behind the end", image.WriteAt(ctx, make([]byte, 2), 1<<63), fault.Range)
+	want(t, "write far past the end", image.WriteAt(ctx, make([]byte, 2), 1<<63), fault.Range)
 	want(t, "snapshot", images.CreateSnapshot(ctx, name, "opened"), nil)
 	want(t, "write at the end", image.WriteAt(ctx, []byte{9}, size-1), nil)
-	want(t, "write over what is there", image.WriteAt(ctx, []byte{9}, 1), nil)
+	want(t, "write over existing data", image.WriteAt(ctx, []byte{9}, 1), nil)
 	same := func(what string, got []byte, expected ...byte) {
 		t.Helper()
 		if !bytes.Equal(got, expected) {
@@ -55,7 +55,7 @@ func conformOpen(t *testing.T, clients Clients) {
 	snapshot, err := images.Open(ctx, name, "opened")
 	want(t, "open the snapshot", err, nil)
 	want(t, "read the snapshot", snapshot.ReadAt(ctx, p, 0), nil)
-	same("the begin of the snapshot", p, 1, 1, 1, 1)
+	same("the start of the snapshot", p, 1, 1, 1, 1)
 	want(t, "write to the snapshot", snapshot.WriteAt(ctx, p, 0), fault.Unsupported)
 	want(t, "close the snapshot", snapshot.Close(), nil)
 	for _, s := range []string{"opened", "s"} {

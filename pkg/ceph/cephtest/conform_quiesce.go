@@ -9,7 +9,7 @@ import (
 	"github.com/holdfast-storage/holdfast/pkg/fault"
 )
 
-// conformQuiesce takes snapshots of two subvolumes while their clients are held back, once in time and once too late.
+// conformQuiesce quiesces two subvolumes and takes snapshots of them. It tests Resume both before and after the quiesce has expired.
 func conformQuiesce(t *testing.T, clients Clients) {
 	ctx := t.Context()
 	group := clients.A.Subvolumes("cephfs", "csi")
@@ -28,7 +28,7 @@ func conformQuiesce(t *testing.T, clients Clients) {
 	}
 	want(t, "quiesce", err, nil)
 	for _, name := range names {
-		want(t, "snapshot of a subvolume whose clients are held back", group.CreateSnapshot(ctx, name, "t"), nil)
+		want(t, "snapshot of a quiesced subvolume", group.CreateSnapshot(ctx, name, "t"), nil)
 	}
 	want(t, "resume", group.Resume(ctx, set), nil)
 	for _, name := range names {

@@ -11,7 +11,7 @@ import (
 	"github.com/holdfast-storage/holdfast/pkg/storage"
 )
 
-// newImage makes an image of 64 MiB with a snapshot "s".
+// newImage creates an image of 64 MiB with a snapshot "s".
 func newImage(t *testing.T, images ceph.Images) string {
 	t.Helper()
 	name := "hf-conformance-" + rand.Text()
@@ -62,7 +62,8 @@ func conformSnapshots(t *testing.T, clients Clients) {
 	want(t, "snapshot of a name that is taken", images.CreateSnapshot(ctx, name, "s"), fault.Exists)
 	want(t, "resize", images.Resize(ctx, name, 128*storage.MiB), nil)
 	want(t, "second snapshot", images.CreateSnapshot(ctx, name, "t"), nil)
-	wantSnapshots(t, images, name, ceph.ImageSnapshot{Name: "s", Size: 64 * storage.MiB}, ceph.ImageSnapshot{Name: "t", Size: 128 * storage.MiB})
+	wantSnapshots(t, images, name, ceph.ImageSnapshot{Name: "s", Size: 64 * storage.MiB},
+		ceph.ImageSnapshot{Name: "t", Size: 128 * storage.MiB})
 	want(t, "removal of an image with snapshots", images.Remove(ctx, name), fault.Busy)
 	want(t, "removal of an absent snapshot", images.RemoveSnapshot(ctx, name, "u"), fault.NotFound)
 	want(t, "removal of a snapshot", images.RemoveSnapshot(ctx, name, "s"), nil)
@@ -73,13 +74,13 @@ func conformSnapshots(t *testing.T, clients Clients) {
 		list, err := images.Snapshots(ctx, name)
 		want(t, "snapshots", err, nil)
 		if len(list) != 2 || !list[1].Removed || !list[1].Unneeded || list[0].Unneeded {
-			t.Fatalf("after a removal that was cut off: %+v", list)
+			t.Fatalf("after an interrupted removal: %+v", list)
 		}
 		cut := "u"
 		if byNewName {
 			cut = list[1].Name
 		}
-		want(t, "end of a removal that was cut off", images.RemoveSnapshot(ctx, name, cut), fault.NotFound)
+		want(t, "completion of an interrupted removal", images.RemoveSnapshot(ctx, name, cut), fault.NotFound)
 		wantSnapshots(t, images, name, ceph.ImageSnapshot{Name: "t", Size: 128 * storage.MiB})
 	}
 

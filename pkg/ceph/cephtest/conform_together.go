@@ -14,9 +14,9 @@ import (
 	"github.com/holdfast-storage/holdfast/pkg/fault"
 )
 
-// conformTogether writes a number to one image and then to another, on and on, and takes snapshots of both: in what they hold
-// the second can be behind by one, and never ahead.
-func conformTogether(t *testing.T, clients Clients) {
+// conformGroupSnapshots takes group snapshots while a counter is repeatedly written to two images, always in the same order. In each
+// snapshot, the second image's counter must equal the first image's, or be one less.
+func conformGroupSnapshots(t *testing.T, clients Clients) {
 	ctx := t.Context()
 	images, groups := clients.A.Images("rbd", ""), clients.B.ImageGroups("rbd", "")
 	group := "hf-conformance-" + rand.Text()
@@ -31,7 +31,7 @@ func conformTogether(t *testing.T, clients Clients) {
 	if err := groups.Supported(ctx); errors.Is(err, fault.Unsupported) {
 		_, err := groups.Snapshot(ctx, group, refs)
 		want(t, "snapshots together, with an old library", err, fault.Unsupported)
-		want(t, "removal of the group that was not made", groups.Remove(ctx, group), fault.NotFound)
+		want(t, "removal of the group that was not created", groups.Remove(ctx, group), fault.NotFound)
 		t.Log("Ceph's client library is older than release 19: images are not made from snapshots that a group takes")
 		return
 	}
@@ -52,7 +52,7 @@ func conformTogether(t *testing.T, clients Clients) {
 	stop()
 }
 
-// conformMembers does with a snapshot what is done with any other.
+// conformMembers checks that a member of a group snapshot supports the operations of an ordinary snapshot.
 func conformMembers(t *testing.T, clients Clients, groups ceph.ImageGroups, group, image, snapshot string, number uint64) {
 	t.Helper()
 	ctx, images := t.Context(), clients.A.Images("rbd", "")
@@ -65,7 +65,10 @@ func conformMembers(t *testing.T, clients Clients, groups ceph.ImageGroups, grou
 		t.Fatalf("after its snapshot was taken the image is in the group %v still", at)
 	}
 	changed := 0
-	want(t, "difference to an earlier snapshot", images.Diff(ctx, image, "s", snapshot, 0, 0, func(ceph.Extent) error { changed++; return nil }), nil)
+	want(t, "difference to an earlier snapshot", images.Diff(ctx, image, "s", snapshot, 0, 0, func(ceph.Extent) error {
+		changed++
+		return nil
+	}), nil)
 	if changed == 0 {
 		t.Fatal("nothing differs from the snapshot that was taken before the writes")
 	}
@@ -81,7 +84,7 @@ func conformMembers(t *testing.T, clients Clients, groups ceph.ImageGroups, grou
 	wantSnapshots(t, images, image, ceph.ImageSnapshot{Name: "s", Size: 64 << 20})
 }
 
-// count writes ascending numbers to both images, the first one first, until stop.
+// count writes ascending numbers to both images until stop is called. Each number goes to the first image before the second.
 func count(t *testing.T, images ceph.Images, first, second string) (written *atomic.Uint64, stop func()) {
 	t.Helper()
 	ctx, cancel := context.WithCancel(t.Context())

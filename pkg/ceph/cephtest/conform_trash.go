@@ -8,7 +8,7 @@ import (
 	"github.com/holdfast-storage/holdfast/pkg/storage"
 )
 
-// trashIDs returns the ids of the images of a name in the trash.
+// trashIDs returns the IDs of the trashed images with the given name.
 func trashIDs(t *testing.T, images ceph.Images, name string) []string {
 	t.Helper()
 	list, err := images.Trashed(t.Context())
@@ -139,7 +139,7 @@ func conformRename(t *testing.T, clients Clients) {
 	want(t, "rename back", images.Rename(ctx, to, name), nil)
 	clients.Outside.HalfRename(t, "rbd", name, to)
 	want(t, "rename to another name that is taken", images.Rename(ctx, name, other), fault.Exists)
-	want(t, "rename after one that was cut off", images.Rename(ctx, name, to), nil)
+	want(t, "rename after an interrupted rename", images.Rename(ctx, name, to), nil)
 	_, err = images.Info(ctx, name)
 	want(t, "info under the old name", err, fault.NotFound)
 	renamed, err := images.Info(ctx, to)
@@ -177,7 +177,8 @@ func conformUnlisted(t *testing.T, clients Clients) {
 		want(t, "info", err, nil)
 	}
 	lacks(name)
-	want(t, "clone", images.Clone(ctx, name+"-clone", ceph.ImageSnapshotRef{Pool: "rbd", Image: name, Snapshot: "s"}, ceph.ImageSpec{}), fault.NotFound)
+	want(t, "clone", images.Clone(ctx, name+"-clone", ceph.ImageSnapshotRef{Pool: "rbd", Image: name, Snapshot: "s"}, ceph.ImageSpec{}),
+		fault.NotFound)
 	want(t, "rename", images.Rename(ctx, name, to), nil)
 	_, err := images.Info(ctx, name)
 	want(t, "info under the old name", err, fault.NotFound)

@@ -17,30 +17,30 @@ import (
 	"github.com/holdfast-storage/holdfast/pkg/storage"
 )
 
-// Clients are two connections to one cluster, which need the pools "rbd" and
-// ".holdfast" and the file system "cephfs"; C is a third one, which is of no use afterwards.
+// Clients are connections to one cluster with the pools "rbd" and ".holdfast" and the file system "cephfs". C is fenced by the suite and
+// unusable afterwards.
 type Clients struct {
 	A, B, C ceph.Cluster
 	Outside Outside
 }
 
-// Outside is what the suite needs of the world beyond the contract.
+// Outside provides operations that the suite needs but that package ceph does not offer.
 type Outside interface {
-	// Open opens an image as a client of its own.
+	// Open opens an image as a separate client.
 	Open(t *testing.T, pool, namespace, image string) Device
-	// Namespace makes a RADOS namespace for images in a pool, for as long as t runs.
+	// Namespace creates a RADOS namespace for images in a pool, for the duration of t.
 	Namespace(t *testing.T, pool string) string
-	// Group puts an image into an RBD group of its own, until leave.
+	// Group puts an image into a new RBD group, until leave is called.
 	Group(t *testing.T, pool, image string) (leave func())
-	// HalfRename does to an image what a renaming does that is cut off: it has both names then.
+	// HalfRename simulates an interrupted rename, after which the image has both names.
 	HalfRename(t *testing.T, pool, image, to string)
-	// Unlist does to an image what a creation does that is cut off while it is taken back: the image opens, and List does not show it.
+	// Unlist simulates an interrupted rollback of a creation: the image opens, but List does not show it.
 	Unlist(t *testing.T, pool, image string)
-	// HalfRemoveSnapshot does to a snapshot what a removal does that is cut off: it is out of sight, and there.
+	// HalfRemoveSnapshot simulates an interrupted removal: the snapshot is hidden but still exists.
 	HalfRemoveSnapshot(t *testing.T, pool, image, snapshot string)
 	// DelayCopies makes copies of subvolumes stay pending for a few seconds, until resume.
 	DelayCopies(t *testing.T) (resume func())
-	// SetOmap puts pairs into the map of an object, which is made if need be.
+	// SetOmap sets omap entries of an object, which is created if necessary.
 	SetOmap(t *testing.T, pool, namespace, name string, pairs map[string]string)
 }
 
@@ -51,7 +51,7 @@ type Device interface {
 	Close(t *testing.T)
 }
 
-// Conformance runs the suite. What it makes has random names and is removed.
+// Conformance runs the suite. It creates objects with random names and removes them.
 func Conformance(t *testing.T, clients Clients) {
 	t.Run("objects", func(t *testing.T) { conformObjects(t, clients) })
 	t.Run("images", func(t *testing.T) { conformImages(t, clients) })
@@ -59,7 +59,7 @@ func Conformance(t *testing.T, clients Clients) {
 	t.Run("image snapshots", func(t *testing.T) { conformSnapshots(t, clients) })
 	t.Run("image clones", func(t *testing.T) { conformClones(t, clients) })
 	t.Run("image trash", func(t *testing.T) { conformTrash(t, clients) })
-	t.Run("images whose snapshots are taken together", func(t *testing.T) { conformTogether(t, clients) })
+	t.Run("images whose snapshots are taken together", func(t *testing.T) { conformGroupSnapshots(t, clients) })
 	t.Run("images in a group", func(t *testing.T) { conformGroup(t, clients) })
 	t.Run("image trash and back", func(t *testing.T) { conformRestore(t, clients) })
 	t.Run("image names", func(t *testing.T) { conformRename(t, clients) })
@@ -130,9 +130,9 @@ func conformObjects(t *testing.T, clients Clients) {
 	want(t, "lock for a second", a.Lock(ctx, name, short), nil)
 	time.Sleep(short.TTL + 500*time.Millisecond)
 	conformLeaseOn(t, b, name, false)
-	want(t, "renewal of a lease that ran out and nobody took", a.Renew(ctx, name, short), fault.Aborted)
+	want(t, "renewal of an expired lease that no other client took", a.Renew(ctx, name, short), fault.Aborted)
 	want(t, "lock after it ran out", b.Lock(ctx, name, lease("4")), nil)
-	want(t, "renewal of a lease that somebody took", a.Renew(ctx, name, short), fault.Aborted)
+	want(t, "renewal of a lease that another client took", a.Renew(ctx, name, short), fault.Aborted)
 	want(t, "write after the lease ran out", a.WriteLocked(ctx, name, []byte("x"), short), fault.Aborted)
 	want(t, "write and unlock without the lease", a.WriteUnlock(ctx, name, []byte("no"), lease("4")), fault.Aborted)
 	want(t, "write and unlock", b.WriteUnlock(ctx, name, []byte("last"), lease("4")), nil)
@@ -149,7 +149,8 @@ func conformObjects(t *testing.T, clients Clients) {
 	want(t, "unlock after removal", b.Unlock(ctx, name, lease("4")), fault.NotFound)
 }
 
-// conformLockAfter takes leases one after the other, on an object that B holds under "4" and has again afterwards.
+// conformLockAfter takes leases on an object one after the other. Client B holds the object's lease with cookie "4" before and after the
+// test.
 func conformLockAfter(t *testing.T, clients Clients, name string) {
 	t.Helper()
 	ctx := t.Context()
@@ -183,8 +184,8 @@ func conformLockAfter(t *testing.T, clients Clients, name string) {
 	want(t, "write", b.WriteLocked(ctx, name, []byte("last"), lease("4")), nil)
 }
 
-// conformTurns has two clients take the lease in turn, as fast as they can, on an object that B holds under "4" and has
-// again afterwards. Each lets go of it, so neither may seem to have lapsed.
+// conformTurns makes two clients take an object's lease alternately, as fast as they can. Both always release the lease, so it must never
+// be reported as expired. Client B holds the lease with cookie "4" before and after the test.
 func conformTurns(t *testing.T, clients Clients, name string) {
 	t.Helper()
 	ctx, objects := t.Context(), []ceph.Objects{clients.A.Objects(".holdfast", "conformance"), clients.B.Objects(".holdfast", "conformance")}
@@ -213,11 +214,11 @@ func conformTurns(t *testing.T, clients Clients, name string) {
 	want(t, "lock after that", objects[1].Lock(ctx, name, lease("4")), nil)
 }
 
-// conformLeaseOn looks at the lease on an object that was worked on a moment ago.
+// conformLeaseOn checks the lease on an object that was just changed.
 func conformLeaseOn(t *testing.T, objects ceph.Objects, name string, held bool) {
 	t.Helper()
 	state, err := objects.LeaseOn(t.Context(), name, lease("").Name)
-	want(t, "look at a lease", err, nil)
+	want(t, "read a lease", err, nil)
 	if age := time.Since(state.Changed); age < -time.Minute || age > time.Minute {
 		t.Errorf("the object was changed %s ago", age)
 	}
@@ -225,12 +226,12 @@ func conformLeaseOn(t *testing.T, objects ceph.Objects, name string, held bool) 
 		t.Errorf("lease %+v, want it held: %v", state, held)
 	}
 	other, err := objects.LeaseOn(t.Context(), name, "another")
-	want(t, "look at a lease that nobody took", err, nil)
+	want(t, "read a lease that was never taken", err, nil)
 	if other.Held {
 		t.Errorf("lease %+v, nobody took it", other)
 	}
 	_, err = objects.LeaseOn(t.Context(), name+"x", lease("").Name)
-	want(t, "look at a lease on an absent object", err, fault.NotFound)
+	want(t, "read a lease on an absent object", err, fault.NotFound)
 }
 
 func conformImages(t *testing.T, clients Clients) {
@@ -249,7 +250,7 @@ func conformImages(t *testing.T, clients Clients) {
 	want(t, "second create", images.Create(ctx, name, spec), fault.Exists)
 	want(t, "resize", images.Resize(ctx, name, 96*storage.MiB), nil)
 	want(t, "growth", images.Grow(ctx, name, 128*storage.MiB), nil)
-	want(t, "growth to less than there is", images.Grow(ctx, name, 64*storage.MiB), nil)
+	want(t, "growth to less than the current size", images.Grow(ctx, name, 64*storage.MiB), nil)
 	info, err := images.Info(ctx, name)
 	want(t, "info", err, nil)
 	if info.Size != 128*storage.MiB || info.ID == "" || info.DataPool <= 0 {
@@ -270,7 +271,7 @@ func conformImages(t *testing.T, clients Clients) {
 	}
 	header := clients.B.Objects("rbd", "")
 	want(t, "lease on the image", header.Lock(ctx, ceph.ImageObject(name), lease("1")), nil)
-	want(t, "end of it", header.Unlock(ctx, ceph.ImageObject(name), lease("1")), nil)
+	want(t, "release of the lease", header.Unlock(ctx, ceph.ImageObject(name), lease("1")), nil)
 	watchers, err := images.Watchers(ctx, name)
 	want(t, "watchers", err, nil)
 	if len(watchers) != 0 {
@@ -288,7 +289,7 @@ func conformImages(t *testing.T, clients Clients) {
 	want(t, "info after removal", err, fault.NotFound)
 }
 
-// conformMetadata gives an image more metadata than one question is answered with, and returns all it has.
+// conformMetadata sets more metadata on an image than fits into one response. It returns the image's complete metadata.
 func conformMetadata(t *testing.T, images ceph.Images, name string) map[string]string {
 	t.Helper()
 	ctx := t.Context()
@@ -318,7 +319,7 @@ func conformSubvolumes(t *testing.T, clients Clients) {
 	_, err := group.Info(ctx, name)
 	want(t, "info of an absent subvolume", err, fault.NotFound)
 	want(t, "removal of an absent subvolume", group.Remove(ctx, name), fault.NotFound)
-	// A user who may use one file system alone is not told that another is not there.
+	// A user with access to only one file system cannot learn that another does not exist.
 	if err := clients.A.Subvolumes("nofs", "csi").Create(ctx, name, spec); !errors.Is(err, fault.Denied) {
 		want(t, "create in an absent file system", err, fault.NotFound)
 	}

@@ -1,6 +1,6 @@
-// Package cephtest holds a fake Ceph cluster that models state (objects with leases,
-// images, snapshots, clones, the trash, subvolumes, pools) and the conformance suite that the fake and the real
-// cluster both pass. The fake is for speed; what counts is tested on real Ceph too.
+// Package cephtest has a fake Ceph cluster that models state (objects with leases, images, snapshots, clones, the trash, subvolumes,
+// pools), and a conformance suite that the fake and a real cluster both pass. The fake is for speed. Important behaviour is also tested on
+// real Ceph.
 package cephtest
 
 import (
@@ -23,20 +23,20 @@ import (
 // "cephfs.data" and the file system "cephfs". Safe for concurrent use.
 type Fake struct {
 	mu         sync.Mutex
-	client     int64 // of this connection; Connect gives others
+	client     int64 // this connection's client ID; Connect assigns new IDs
 	now        func() time.Time
 	pools      []ceph.PoolInfo
-	denied     map[string]bool // pools that nobody may use
-	permitted  []string        // of them: usable after the next Renew
+	denied     map[string]bool // pools that no client may use
+	permitted  []string        // denied pools that are usable after the next Renew
 	objects    map[string]*object
 	images     map[string]*image
-	contents   map[int64][]byte // of images' blocks, by the serial of the write
+	contents   map[int64][]byte // image block contents, by the write's serial number
 	trash      map[string]*trashed
 	subvolumes map[string]*subvolume
 	groups     map[string]*imageGroup
-	quiesced   map[string]time.Time // until when, by set
+	quiesced   map[string]time.Time // expiry of each quiesce set
 	holdClones bool
-	lateCopies int // questions for copies that tell of complete ones, too
+	lateCopies int // the number of calls of Copies that also report completed copies
 	serial     int64
 	hook       func(op string) error
 	hang       chan struct{}
@@ -58,7 +58,7 @@ type heldLock struct {
 	description string
 }
 
-// NewFake returns an empty cluster whose leases run by the real clock.
+// NewFake returns an empty cluster whose leases use the real clock.
 func NewFake() *Fake {
 	names := []string{".holdfast", "cephfs.data", "cephfs.meta", "rbd"}
 	f := &Fake{
@@ -84,29 +84,29 @@ func (f *Fake) AddPool(name string, applications ...string) {
 	f.pools = append(f.pools, newPool(len(f.pools)+1, name, applications))
 }
 
-// Deny refuses everybody a pool, which is listed all the same.
+// Deny refuses all access to a pool, which is still listed.
 func (f *Fake) Deny(pool string) {
 	f.mu.Lock()
 	defer f.mu.Unlock()
 	f.denied[pool] = true
 }
 
-// Permit gives the right to a denied pool, which a connection has after Renew.
+// Permit grants access to a denied pool. It takes effect at a connection's next Renew.
 func (f *Fake) Permit(pool string) {
 	f.mu.Lock()
 	defer f.mu.Unlock()
 	f.permitted = append(f.permitted, pool)
 }
 
-// Hook sets a function that is asked before each operation ("Images.Create hf-1");
-// an error of it fails the operation. nil removes it.
+// Hook sets a function that is called before each operation ("Images.Create hf-1"). If it returns an error, the operation fails. nil
+// removes the hook.
 func (f *Fake) Hook(hook func(op string) error) {
 	f.mu.Lock()
 	defer f.mu.Unlock()
 	f.hook = hook
 }
 
-// Hang makes every operation block until its context ends or resume is called.
+// Hang blocks every operation until its context is done or resume is called.
 func (f *Fake) Hang() (resume func()) {
 	f.mu.Lock()
 	defer f.mu.Unlock()
@@ -129,14 +129,14 @@ func (f *Fake) SetFull(full bool) {
 	}
 }
 
-// Watch adds a watcher to an image, as a client that opens it would be.
+// Watch adds a watcher to an image, as if a client had opened it.
 func (f *Fake) Watch(pool, namespace, name string, w ceph.Watcher) {
 	f.mu.Lock()
 	defer f.mu.Unlock()
 	f.images[path(pool, namespace, name)].watchers = append(f.images[path(pool, namespace, name)].watchers, w)
 }
 
-// enter runs before each operation and returns with the mutex held (call leave).
+// enter runs before each operation. On success it returns with the mutex held, and the caller must call leave.
 func (f *Fake) enter(ctx context.Context, op string) error {
 	f.mu.Lock()
 	gate, hook := f.hang, f.hook
@@ -163,7 +163,7 @@ func path(pool, namespace, name string) string { return pool + "/" + namespace +
 
 func (f *Fake) pool(name string) (*ceph.PoolInfo, error) {
 	if f.denied[name] {
-		return nil, fault.New(fault.Denied, "pool %s is none of this user's", name)
+		return nil, fault.New(fault.Denied, "this user has no access to pool %s", name)
 	}
 	for i := range f.pools {
 		if f.pools[i].Name == name {
@@ -176,14 +176,14 @@ func (f *Fake) pool(name string) (*ceph.PoolInfo, error) {
 // connection is one client's view of the cluster.
 type connection struct {
 	*Fake
-	client int64
-	wanted bool // subvolumes are to be made directly
-	shown  bool // and one that the manager made was seen since
+	client          int64
+	directRequested bool // direct creation of subvolumes was requested
+	templateSeen    bool // a manager-created subvolume was seen after that request
 }
 
 var _ ceph.Cluster = (*connection)(nil)
 
-// Connect returns a connection of its own: leases of one are foreign to another.
+// Connect returns a separate connection, which does not share leases with others.
 func (f *Fake) Connect() ceph.Cluster {
 	f.mu.Lock()
 	defer f.mu.Unlock()
@@ -191,7 +191,7 @@ func (f *Fake) Connect() ceph.Cluster {
 	return &connection{Fake: f, client: f.client}
 }
 
-// Renew gives the rights to the pools that Permit named.
+// Renew grants access to the pools that Permit named.
 func (c *connection) Renew() bool {
 	c.mu.Lock()
 	defer c.mu.Unlock()
@@ -203,7 +203,7 @@ func (c *connection) Renew() bool {
 	return news
 }
 
-// Dialer returns a ceph.Dialer whose every Dial gives the one same connection, a new one when that was fenced.
+// Dialer returns a ceph.Dialer that reuses one connection, and replaces it once it is fenced.
 func (f *Fake) Dialer() ceph.Dialer { return &dialer{fake: f, to: f.Connect()} }
 
 type dialer struct {
@@ -244,7 +244,7 @@ func (c *connection) Filesystems(ctx context.Context) ([]ceph.Filesystem, error)
 	return []ceph.Filesystem{{ID: 1, Name: "cephfs", MetadataPool: "cephfs.meta", DataPools: []string{"cephfs.data"}}}, nil
 }
 
-// Mon and Mgr are beyond the fake.
+// Mon and Mgr are not supported by the fake.
 func (c *connection) Mon(_ context.Context, cmd map[string]any, _ []byte) ([]byte, error) {
 	return nil, refuse(cmd)
 }
@@ -278,7 +278,7 @@ func under[V any](m map[string]V, prefix string) []string {
 	return names
 }
 
-// Advance moves the cluster's clock, by which leases run out.
+// Advance moves the clock by which the cluster's leases expire.
 func (f *Fake) Advance(by time.Duration) {
 	f.mu.Lock()
 	defer f.mu.Unlock()
@@ -286,7 +286,7 @@ func (f *Fake) Advance(by time.Duration) {
 	f.now = func() time.Time { return now().Add(by) }
 }
 
-// RenamePool gives a pool another name; what is in it stays.
+// RenamePool renames a pool and keeps its contents.
 func (f *Fake) RenamePool(from, to string) {
 	f.mu.Lock()
 	defer f.mu.Unlock()

@@ -23,7 +23,7 @@ func (c *connection) ImageGroups(pool, namespace string) ceph.ImageGroups {
 	return &fakeImageGroups{c, pool, namespace}
 }
 
-// Supported: the fake is as new as Ceph gets.
+// Supported always succeeds, as on the newest Ceph.
 func (g *fakeImageGroups) Supported(ctx context.Context) error {
 	if err := g.enter(ctx, "ImageGroups.Supported"); err != nil {
 		return err
@@ -32,7 +32,7 @@ func (g *fakeImageGroups) Supported(ctx context.Context) error {
 	return nil
 }
 
-// Snapshot is two steps, as in Ceph: cut off in between, it leaves members in a group without snapshots.
+// Snapshot takes two steps, as in Ceph. An interruption in between leaves members in a group without snapshots.
 func (g *fakeImageGroups) Snapshot(ctx context.Context, group string, members []ceph.ImageRef) (string, error) {
 	if err := g.form(ctx, group, members); err != nil {
 		return "", err
@@ -42,15 +42,15 @@ func (g *fakeImageGroups) Snapshot(ctx context.Context, group string, members []
 	}
 	defer g.mu.Unlock()
 	g.serial++
-	name, made := fmt.Sprintf(".group.1_%s_%x", group, g.serial), g.groups[path(g.pool, g.namespace, group)]
-	if made == nil { // removed since the first step
+	name, created := fmt.Sprintf(".group.1_%s_%x", group, g.serial), g.groups[path(g.pool, g.namespace, group)]
+	if created == nil { // removed since the first step
 		return "", fault.New(fault.NotFound, "group %s does not exist", group)
 	}
 	for _, m := range members {
 		of := g.images[path(m.Pool, g.namespace, m.Image)]
 		g.serial++
-		s := &snapshot{of: of, name: name, id: uint64(g.serial), size: of.info.Size, blocks: maps.Clone(of.blocks), together: true}
-		of.snapshots, made.snapshots = append(of.snapshots, s), append(made.snapshots, s)
+		s := &snapshot{of: of, name: name, id: uint64(g.serial), size: of.info.Size, blocks: maps.Clone(of.blocks), inGroup: true}
+		of.snapshots, created.snapshots = append(of.snapshots, s), append(created.snapshots, s)
 		of.group = ceph.GroupRef{}
 	}
 	return name, nil
@@ -128,7 +128,7 @@ func (i *fakeImages) Group(ctx context.Context, name string) (at ceph.GroupRef, 
 	return at, err
 }
 
-// CanQuiesce as Supported.
+// CanQuiesce always succeeds, as on the newest Ceph.
 func (s *fakeSubvolumes) CanQuiesce(ctx context.Context) error {
 	if err := s.begin(ctx, "CanQuiesce", ""); err != nil {
 		return err
@@ -137,7 +137,7 @@ func (s *fakeSubvolumes) CanQuiesce(ctx context.Context) error {
 	return nil
 }
 
-// Quiesce notes until when the clients are held back; the fake has none.
+// Quiesce records when the quiesce expires. The fake has no clients to pause.
 func (s *fakeSubvolumes) Quiesce(ctx context.Context, set string, names []string, limit time.Duration) error {
 	if err := s.begin(ctx, "Quiesce", set); err != nil {
 		return err
@@ -160,12 +160,12 @@ func (s *fakeSubvolumes) Resume(ctx context.Context, set string) error {
 	until, known := s.quiesced[set]
 	delete(s.quiesced, set)
 	if !known || !s.now().Before(until) {
-		return fault.New(fault.Aborted, "the clients of set %s were let go on before the time", set)
+		return fault.New(fault.Aborted, "the clients of set %s were resumed too early", set)
 	}
 	return nil
 }
 
-// Quiesced lists the sets of subvolumes whose clients are held back.
+// Quiesced lists the active quiesce sets.
 func (f *Fake) Quiesced() []string {
 	f.mu.Lock()
 	defer f.mu.Unlock()

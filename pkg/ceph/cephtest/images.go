@@ -12,7 +12,7 @@ import (
 	"github.com/holdfast-storage/holdfast/pkg/storage"
 )
 
-// image is an image, in sight or in the trash.
+// image is an image, visible or in the trash.
 type image struct {
 	info                  ceph.ImageInfo
 	pool, namespace, name string
@@ -22,7 +22,7 @@ type image struct {
 	snapshots             []*snapshot
 	parent                *snapshot
 	unlisted              bool          // until it is renamed or trashed
-	group                 ceph.GroupRef // that it is in
+	group                 ceph.GroupRef // the group that it belongs to
 }
 
 func (m *image) movePool(from, to string) {
@@ -31,7 +31,7 @@ func (m *image) movePool(from, to string) {
 	}
 }
 
-// idle refuses what cannot be done to an image that a client has open.
+// idle returns an error if a client has the image open.
 func (m *image) idle() error {
 	if len(m.watchers) > 0 {
 		return fault.New(fault.Busy, "image %s has watchers", m.name)
@@ -39,7 +39,7 @@ func (m *image) idle() error {
 	return nil
 }
 
-// ungrouped refuses what cannot be done to a member of an RBD group.
+// ungrouped returns an error if the image belongs to an RBD group.
 func (m *image) ungrouped() error {
 	if m.group != (ceph.GroupRef{}) {
 		return fault.New(fault.Precondition, "image %s is in the RBD group %s", m.name, m.group.Group)
@@ -47,7 +47,7 @@ func (m *image) ungrouped() error {
 	return nil
 }
 
-// free refuses while the image has snapshots, and lets go of the parent.
+// free detaches the image from its parent. It fails while the image has snapshots.
 func (m *image) free() error {
 	if err := m.ungrouped(); err != nil {
 		return err
@@ -67,7 +67,7 @@ type fakeImages struct {
 	poolName, namespace string
 }
 
-// begin enters and checks the pool; on success the mutex is held.
+// begin calls enter and checks the pool. On success, it returns with the mutex held.
 func (i *fakeImages) begin(ctx context.Context, op, name string) (*ceph.PoolInfo, error) {
 	if name != "" {
 		op += " " + name
@@ -84,7 +84,7 @@ func (i *fakeImages) begin(ctx context.Context, op, name string) (*ceph.PoolInfo
 
 func (i *fakeImages) key(name string) string { return path(i.poolName, i.namespace, name) }
 
-// idKey is the object that every image has by its name.
+// idKey returns the key of the image's rbd_id object, which is named after the image.
 func (i *fakeImages) idKey(name string) string { return i.key("rbd_id." + name) }
 
 func (i *fakeImages) get(name string) (*image, error) {
@@ -108,8 +108,8 @@ func (i *fakeImages) with(ctx context.Context, op, name string, fn func(*image) 
 	return fn(found)
 }
 
-// withRoom is with, for what a full pool refuses.
-func (i *fakeImages) withRoom(ctx context.Context, op, name string, fn func(*image) error) error {
+// withFreeSpace is a variant of the method named "with" for operations that fail in a full pool.
+func (i *fakeImages) withFreeSpace(ctx context.Context, op, name string, fn func(*image) error) error {
 	return i.with(ctx, op, name, func(m *image) error {
 		if pool, _ := i.pool(i.poolName); pool.Full {
 			return fault.New(fault.Exhausted, "pool %s is full", pool.Name)
@@ -138,19 +138,19 @@ func (i *fakeImages) place(pool *ceph.PoolInfo, name string, spec ceph.ImageSpec
 		spec.Features = []string{"layering", "exclusive-lock", "object-map", "fast-diff", "deep-flatten"}
 	}
 	i.serial++
-	made := &image{
+	created := &image{
 		pool: i.poolName, namespace: i.namespace, name: name, metadata: map[string]string{}, blocks: blocks{},
 		info: ceph.ImageInfo{
 			ID: fmt.Sprintf("%x", i.serial), Size: spec.Size, DataPool: dataPool, Features: spec.Features,
 			StripeUnit: cmp.Or(spec.StripeUnit, spec.ObjectSize, fakeObject),
 		},
 	}
-	i.images[i.key(name)] = made
+	i.images[i.key(name)] = created
 	i.objects[i.idKey(name)] = &object{locks: map[string]heldLock{}}
 	if directory := i.key(ceph.ImageDirectory); i.objects[directory] == nil {
 		i.objects[directory] = &object{locks: map[string]heldLock{}}
 	}
-	return made, nil
+	return created, nil
 }
 
 func (i *fakeImages) Create(ctx context.Context, name string, spec ceph.ImageSpec) error {
@@ -159,11 +159,11 @@ func (i *fakeImages) Create(ctx context.Context, name string, spec ceph.ImageSpe
 		return err
 	}
 	defer i.mu.Unlock()
-	made, err := i.place(pool, name, spec)
+	created, err := i.place(pool, name, spec)
 	if err != nil {
 		return err
 	}
-	maps.Copy(made.metadata, spec.Metadata)
+	maps.Copy(created.metadata, spec.Metadata)
 	return nil
 }
 
@@ -203,7 +203,7 @@ func (i *fakeImages) Grow(ctx context.Context, name string, size storage.Bytes) 
 }
 
 func (i *fakeImages) Write(ctx context.Context, name string, offset uint64, data []byte) error {
-	return i.withRoom(ctx, "Write", name, func(m *image) error {
+	return i.withFreeSpace(ctx, "Write", name, func(m *image) error {
 		if offset+uint64(len(data)) > uint64(m.info.Size) {
 			return fault.New(fault.Invalid, "write beyond the end of image %s", name)
 		}

@@ -21,15 +21,15 @@ func (n fakeNotes) Swap(ctx context.Context, name string, old, data []byte) erro
 	}
 	defer n.mu.Unlock()
 	key := path(n.poolName, n.namespace, name)
-	found, there := n.objects[key]
-	if there != (len(old) > 0) || there && !bytes.HasPrefix(found.data, old) {
-		return fault.New(fault.Aborted, "object %s was changed by another", name)
+	found, exists := n.objects[key]
+	if exists != (len(old) > 0) || exists && !bytes.HasPrefix(found.data, old) {
+		return fault.New(fault.Aborted, "object %s was changed by another client", name)
 	}
 	if len(data) == 0 {
 		delete(n.objects, key)
 		return nil
 	}
-	if pool, _ := n.pool(n.poolName); pool.Full && !there {
+	if pool, _ := n.pool(n.poolName); pool.Full && !exists {
 		return fault.New(fault.Exhausted, "pool %s is full", pool.Name)
 	}
 	n.objects[key] = &object{data: slices.Clone(data), locks: map[string]heldLock{}}

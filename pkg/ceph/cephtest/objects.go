@@ -13,7 +13,7 @@ type fakeObjects struct {
 	poolName, namespace string
 }
 
-// begin enters and checks the pool; on success the mutex is held.
+// begin calls enter and checks the pool. On success, it returns with the mutex held.
 func (o *fakeObjects) begin(ctx context.Context, op, name string) error {
 	if err := o.enter(ctx, "Objects."+op+" "+name); err != nil {
 		return err
@@ -33,7 +33,7 @@ func (o *fakeObjects) get(name string) (*object, error) {
 	return found, nil
 }
 
-// holds reports whether this connection holds lease, and whether anybody does.
+// holds reports whether this connection holds the lease, and whether any connection does.
 func (o *fakeObjects) holds(found *object, lease ceph.Lease) (own, held bool) {
 	lock, ok := found.locks[lease.Name]
 	if !ok || o.now().After(lock.until) {
@@ -58,9 +58,9 @@ func (o *fakeObjects) CreateLocked(ctx context.Context, name string, data []byte
 	if _, err := o.get(name); err == nil {
 		return fault.New(fault.Exists, "object %s exists", name)
 	}
-	made := &object{data: slices.Clone(data), locks: map[string]heldLock{}}
-	o.take(made, lease)
-	o.objects[path(o.poolName, o.namespace, name)] = made
+	created := &object{data: slices.Clone(data), locks: map[string]heldLock{}}
+	o.take(created, lease)
+	o.objects[path(o.poolName, o.namespace, name)] = created
 	return nil
 }
 

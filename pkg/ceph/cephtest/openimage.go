@@ -8,11 +8,11 @@ import (
 	"github.com/holdfast-storage/holdfast/pkg/storage"
 )
 
-// openImage is an image, or a snapshot of it, that somebody has open.
+// openImage is an open image or snapshot.
 type openImage struct {
 	images *fakeImages
 	of     *image
-	blocks blocks // of the snapshot; nil: the image's own
+	blocks blocks // the snapshot's blocks; nil if the image itself is open
 	name   string
 	size   uint64
 }
@@ -70,7 +70,7 @@ func (o *openImage) WriteAt(ctx context.Context, p []byte, offset uint64) error 
 		return err
 	}
 	if o.blocks != nil {
-		return fault.New(fault.Unsupported, "a snapshot is only read")
+		return fault.New(fault.Unsupported, "a snapshot is read-only")
 	}
 	if err := o.images.enter(ctx, "OpenImage.WriteAt "+o.name); err != nil {
 		return err
@@ -90,7 +90,8 @@ func (o *openImage) WriteAt(ctx context.Context, p []byte, offset uint64) error 
 	return nil
 }
 
-// eachBlock calls fn for each block that p touches: its number, where in it p's part begins, and the part.
+// eachBlock calls fn for each block that p touches. It passes the block's number, the offset within the block, and the corresponding part
+// of p.
 func (*openImage) eachBlock(p []byte, offset uint64, fn func(n uint64, inside int, part []byte)) {
 	for len(p) > 0 {
 		n, inside := offset/fakeBlock, int(offset%fakeBlock)

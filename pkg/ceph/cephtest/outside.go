@@ -10,7 +10,7 @@ import (
 
 var _ Outside = (*Fake)(nil)
 
-// fakeDevice is an image that a client of its own has open.
+// fakeDevice is an image that a separate client has open.
 type fakeDevice struct {
 	fake                  *Fake
 	pool, namespace, name string

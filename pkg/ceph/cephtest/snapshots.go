@@ -13,32 +13,32 @@ import (
 	"github.com/holdfast-storage/holdfast/pkg/storage"
 )
 
-// snapshot is a snapshot of an image. One that was removed stays for as long as it has clones.
+// snapshot is a snapshot of an image. A removed snapshot is kept for as long as it has clones.
 type snapshot struct {
-	of      *image
-	name    string
-	id      uint64
-	size    storage.Bytes
-	blocks  blocks
-	removed bool
-	was     string // its name before that
-	clones  int
+	of         *image
+	name       string
+	id         uint64
+	size       storage.Bytes
+	blocks     blocks
+	removed    bool
+	formerName string // its name before the removal
+	clones     int
 
-	together bool // a group took it, and removes it
+	inGroup bool // it belongs to a group snapshot
 }
 
 func (s *snapshot) ref() ceph.ImageSnapshotRef {
 	return ceph.ImageSnapshotRef{Pool: s.of.pool, Namespace: s.of.namespace, Image: s.of.name, Snapshot: s.name}
 }
 
-// reap forgets the snapshot if nobody needs it any more.
+// reap deletes a removed snapshot that has no clones.
 func (s *snapshot) reap() {
 	if s.removed && s.clones == 0 {
 		s.of.snapshots = slices.DeleteFunc(s.of.snapshots, func(other *snapshot) bool { return other == s })
 	}
 }
 
-// detach lets go of the image's parent.
+// detach removes the image's link to its parent.
 func (m *image) detach() {
 	if m.parent != nil {
 		m.parent.clones--
@@ -57,7 +57,7 @@ func (m *image) snapshot(name string) (*snapshot, error) {
 }
 
 func (i *fakeImages) CreateSnapshot(ctx context.Context, name, snap string) error {
-	return i.withRoom(ctx, "CreateSnapshot", name, func(m *image) error {
+	return i.withFreeSpace(ctx, "CreateSnapshot", name, func(m *image) error {
 		if _, err := m.snapshot(snap); err == nil {
 			return fault.New(fault.Exists, "image %s has a snapshot %s", name, snap)
 		}
@@ -70,12 +70,12 @@ func (i *fakeImages) CreateSnapshot(ctx context.Context, name, snap string) erro
 func (i *fakeImages) RemoveSnapshot(ctx context.Context, name, snap string) error {
 	return i.with(ctx, "RemoveSnapshot", name, func(m *image) error {
 		s, err := m.snapshot(snap)
-		if err == nil && s.together {
-			return fault.New(fault.NotFound, "snapshot %s is that of a group", snap)
+		if err == nil && s.inGroup {
+			return fault.New(fault.NotFound, "snapshot %s belongs to a group", snap)
 		}
 		if err != nil {
 			m.snapshots = slices.DeleteFunc(m.snapshots, func(s *snapshot) bool {
-				return s.removed && s.clones == 0 && (s.name == snap || s.was == snap)
+				return s.removed && s.clones == 0 && (s.name == snap || s.formerName == snap)
 			})
 			return err
 		}
@@ -85,10 +85,10 @@ func (i *fakeImages) RemoveSnapshot(ctx context.Context, name, snap string) erro
 	})
 }
 
-// retire takes a snapshot out of sight.
+// retire hides a snapshot.
 func (f *Fake) retire(s *snapshot) {
 	f.serial++
-	s.removed, s.was, s.name = true, s.name, fmt.Sprintf("removed-%d", f.serial)
+	s.removed, s.formerName, s.name = true, s.name, fmt.Sprintf("removed-%d", f.serial)
 }
 
 // HalfRemoveSnapshot implements Outside.
@@ -138,17 +138,17 @@ func (i *fakeImages) Clone(ctx context.Context, name string, from ceph.ImageSnap
 	if spec.Features == nil {
 		spec.Features = parent.info.Features
 	}
-	made, err := i.place(pool, name, spec)
+	created, err := i.place(pool, name, spec)
 	if err != nil {
 		return err
 	}
-	made.metadata, made.blocks, made.parent, made.info.Overlap = maps.Clone(parent.metadata), maps.Clone(s.blocks), s, s.size
+	created.metadata, created.blocks, created.parent, created.info.Overlap = maps.Clone(parent.metadata), maps.Clone(s.blocks), s, s.size
 	s.clones++
 	return nil
 }
 
 func (i *fakeImages) Flatten(ctx context.Context, name string, progress func(done, total uint64)) error {
-	return i.withRoom(ctx, "Flatten", name, func(m *image) error {
+	return i.withFreeSpace(ctx, "Flatten", name, func(m *image) error {
 		if m.parent == nil {
 			return nil
 		}

@@ -9,15 +9,15 @@ import (
 	"github.com/holdfast-storage/holdfast/pkg/storage"
 )
 
-// subvolume is a subvolume, or what is left of a retired one: its snapshots.
+// subvolume is a fake CephFS subvolume. After Retire, only its snapshots remain.
 type subvolume struct {
 	info      ceph.SubvolumeInfo
 	mode      uint32 // of its root
 	snapshots map[string]*subvolumeSnapshot
-	copy      *subvolumeCopy // nil unless it was made as a clone
+	copy      *subvolumeCopy // nil unless it is a clone
 }
 
-// ready refuses what takes a subvolume that is complete.
+// ready returns an error unless the subvolume is complete.
 func (v *subvolume) ready(name string) error {
 	switch {
 	case v.retired():
@@ -35,7 +35,7 @@ type fakeSubvolumes struct {
 	filesystem, group string
 }
 
-// begin enters and checks the file system; on success the mutex is held.
+// begin calls enter and checks the file system. On success, it returns with the mutex held.
 func (s *fakeSubvolumes) begin(ctx context.Context, op, name string) error {
 	if err := s.enter(ctx, "Subvolumes."+op+" "+name); err != nil {
 		return err
@@ -80,12 +80,12 @@ func (s *fakeSubvolumes) place(name string, spec ceph.SubvolumeSpec) (*subvolume
 		return nil, fault.New(fault.Invalid, "pool %s is not a data pool of %s", dataPool, s.filesystem)
 	}
 	s.serial++
-	made := &subvolume{snapshots: map[string]*subvolumeSnapshot{}, info: ceph.SubvolumeInfo{
+	created := &subvolume{snapshots: map[string]*subvolumeSnapshot{}, info: ceph.SubvolumeInfo{
 		Path:  fmt.Sprintf("/volumes/%s/%s/%08x", s.group, name, s.serial),
 		Quota: spec.Size, DataPool: dataPool, State: string(ceph.CloneComplete),
 	}}
-	s.subvolumes[s.key(name)] = made
-	return made, nil
+	s.subvolumes[s.key(name)] = created
+	return created, nil
 }
 
 func (s *fakeSubvolumes) Create(ctx context.Context, name string, spec ceph.SubvolumeSpec) error {
@@ -93,7 +93,7 @@ func (s *fakeSubvolumes) Create(ctx context.Context, name string, spec ceph.Subv
 		return err
 	}
 	defer s.mu.Unlock()
-	s.shown = s.wanted
+	s.templateSeen = s.directRequested
 	if found, err := s.get(name); err == nil {
 		if found.retired() {
 			return fault.New(fault.Exists, "subvolume %s is retired", name)
@@ -104,9 +104,9 @@ func (s *fakeSubvolumes) Create(ctx context.Context, name string, spec ceph.Subv
 		found.info.Quota, found.mode = spec.Size, spec.Mode
 		return nil
 	}
-	made, err := s.place(name, spec)
+	created, err := s.place(name, spec)
 	if err == nil {
-		made.mode = spec.Mode
+		created.mode = spec.Mode
 	}
 	return err
 }
@@ -116,19 +116,19 @@ func (s *fakeSubvolumes) CreateDirectly(ctx context.Context, name string, spec c
 		return "", err
 	}
 	defer s.mu.Unlock()
-	s.wanted = true
-	if !s.shown {
-		return "", fault.New(fault.Unsupported, "the manager has made no subvolume yet to go by")
+	s.directRequested = true
+	if !s.templateSeen {
+		return "", fault.New(fault.Unsupported, "the manager has not yet created a subvolume to use as a template")
 	}
-	made, err := s.place(name, spec)
+	created, err := s.place(name, spec)
 	if err != nil {
 		return "", err
 	}
-	made.mode = spec.Mode
-	return made.info.Path, nil
+	created.mode = spec.Mode
+	return created.info.Path, nil
 }
 
-// MoveSubvolumes puts the files of all subvolumes elsewhere, as a Ceph may do that lays them out anew.
+// MoveSubvolumes changes the paths of all subvolumes, as a Ceph upgrade with a new layout might.
 func (f *Fake) MoveSubvolumes() {
 	f.mu.Lock()
 	defer f.mu.Unlock()
@@ -137,14 +137,14 @@ func (f *Fake) MoveSubvolumes() {
 	}
 }
 
-// Mode is that of a subvolume's root directory; SetMode is what a pod does to it.
+// Mode returns the mode of a subvolume's root directory.
 func (f *Fake) Mode(filesystem, group, name string) uint32 {
 	f.mu.Lock()
 	defer f.mu.Unlock()
 	return f.subvolumes[path(filesystem, group, name)].mode
 }
 
-// SetMode changes what Mode tells.
+// SetMode changes the mode of a subvolume's root directory, as a pod can.
 func (f *Fake) SetMode(filesystem, group, name string, mode uint32) {
 	f.mu.Lock()
 	defer f.mu.Unlock()
@@ -163,7 +163,7 @@ func (s *fakeSubvolumes) Info(ctx context.Context, name string) (info ceph.Subvo
 	return info, err
 }
 
-// Resize looks and sets in two steps, as with the manager: another client may come between.
+// Resize reads the size and then sets it in a separate step, like the real implementation, so another client can change it in between.
 func (s *fakeSubvolumes) Resize(ctx context.Context, name string, size storage.Bytes) error {
 	err := s.with(ctx, "Resize", name, func(v *subvolume) error {
 		if err := v.ready(name); err != nil {

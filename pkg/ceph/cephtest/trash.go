@@ -10,7 +10,7 @@ import (
 	"github.com/holdfast-storage/holdfast/pkg/fault"
 )
 
-// trashed is an image in the trash, which is kept by its id.
+// trashed is an image in the trash, which is indexed by image ID.
 type trashed struct {
 	image *image
 	since time.Time

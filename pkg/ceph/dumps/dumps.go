@@ -1,4 +1,4 @@
-// Package dumps reads from a living cluster what placement is planned from.
+// Package dumps reads the inputs of package placement from a running cluster.
 package dumps
 
 import (
@@ -32,7 +32,7 @@ func Maps(ctx context.Context, c ceph.Cluster) (p placement.Cluster, err error) 
 	return p, err
 }
 
-// PGs adds to a cluster how large its PGs are, and how full its OSDs' disks.
+// PGs adds the sizes of the PGs and the usage of the OSDs' disks to a cluster.
 func PGs(ctx context.Context, c ceph.Cluster, p *placement.Cluster) error {
 	dump, err := c.Mgr(ctx, map[string]any{"prefix": "pg dump"}, nil)
 	if err != nil {

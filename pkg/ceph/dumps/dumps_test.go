@@ -14,7 +14,7 @@ import (
 	"github.com/holdfast-storage/holdfast/pkg/placement/osdmap"
 )
 
-// TestPGsAreWhereCephHasThem reads the maps of a cluster and works out where its PGs are: on the OSDs that the cluster names.
+// TestPGsAreWhereCephHasThem computes PG placement from a cluster's maps and compares it with the OSDs that the cluster reports.
 func TestPGsAreWhereCephHasThem(t *testing.T) {
 	answertest.Each(t, "", func(t *testing.T, c answertest.Cluster) {
 		p := mapsOf(t, c)
@@ -41,7 +41,7 @@ func TestPGsAreWhereCephHasThem(t *testing.T) {
 	})
 }
 
-// place is where a PG is, as Ceph tells.
+// place is a PG's placement as Ceph reports it.
 type place struct{ Up, Acting []crush.ItemID }
 
 func placesOf(t *testing.T, c answertest.Cluster) map[osdmap.PG]place {
@@ -93,7 +93,7 @@ func TestPoolsAndOSDsAreRead(t *testing.T) {
 	})
 }
 
-// TestTheCRUSHMapIsOneInBothForms reads the map as monitors give it, and as JSON.
+// TestTheCRUSHMapIsOneInBothForms reads the map in the monitors' binary form and as JSON.
 func TestTheCRUSHMapIsOneInBothForms(t *testing.T) {
 	answertest.Each(t, "", func(t *testing.T, c answertest.Cluster) {
 		want := textOf(t, c, "osd getcrushmap")

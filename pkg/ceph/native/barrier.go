@@ -14,11 +14,11 @@ import (
 	"github.com/holdfast-storage/holdfast/pkg/fault"
 )
 
-// barrierCalls bounds the questions under way.
+// barrierCalls limits the concurrent requests of a barrier.
 const barrierCalls = 16
 
-// Barrier asks the primary OSD of each placement group for an object that is not there, on the newest
-// OSD map: an OSD answers no question before it has the map that the asker has.
+// Barrier stats a nonexistent object in each placement group, using the newest OSD map. An OSD responds only after it has received the same
+// map as the client, so each response proves that the OSD knows the current blocklist.
 func (c *cluster) Barrier(ctx context.Context, pool string) error {
 	pools, err := c.Pools(ctx)
 	if err != nil {
@@ -31,16 +31,16 @@ func (c *cluster) Barrier(ctx context.Context, pool string) error {
 		}
 	}
 	if groups == 0 {
-		return fault.New(fault.Precondition, "pool %q does not exist on this cluster", pool)
+		return fault.New(fault.Precondition, "pool %q does not exist in this cluster", pool)
 	}
 	if err := do(ctx, c, "wait for the newest OSD map", c.conn.WaitForLatestOSDMap); err != nil {
 		return err
 	}
 	group, ctx := errgroup.WithContext(ctx)
 	group.SetLimit(barrierCalls)
-	for _, name := range oneForEach(groups) {
+	for _, name := range objectPerPG(groups) {
 		group.Go(func() error {
-			return do(ctx, c, "ask the OSDs of pool "+pool+" for the newest map", func() error {
+			return do(ctx, c, "query the OSDs of pool "+pool+" for the newest map", func() error {
 				return c.withPool(pool, "", func(ioctx *rados.IOContext) error {
 					if _, err := ioctx.Stat(name); err != nil && !errors.Is(err, rados.ErrNotFound) {
 						return fmt.Errorf("look for %s: %w", name, err)
@@ -53,8 +53,8 @@ func (c *cluster) Barrier(ctx context.Context, pool string) error {
 	return group.Wait()
 }
 
-// oneForEach returns an object's name for each of a pool's placement groups.
-func oneForEach(groups int) []string {
+// objectPerPG returns one object name for each of a pool's placement groups.
+func objectPerPG(groups int) []string {
 	names := make([]string, groups)
 	for i, missing := 0, groups; missing > 0; i++ {
 		name := "hf-barrier-" + strconv.Itoa(i)
@@ -87,7 +87,7 @@ func rjenkins(text string) uint32 {
 		a, b, c = mix(a, b, c)
 		rest = rest[12:]
 	}
-	// What is left, in the same order; the first byte of c is the length's.
+	// The remaining bytes, in the same order. The first byte of c is reserved for the length.
 	var last [12]byte
 	copy(last[:8], rest)
 	if len(rest) > 8 {

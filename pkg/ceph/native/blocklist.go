@@ -10,7 +10,7 @@ import (
 )
 
 func (c *cluster) Self(ctx context.Context) (ceph.ClientAddress, error) {
-	text, err := call(ctx, c, "get own address", c.conn.GetAddrs)
+	text, err := call(ctx, c, "get this client's address", c.conn.GetAddrs)
 	if err != nil {
 		return "", err
 	}
@@ -31,7 +31,7 @@ func (c *cluster) Fence(ctx context.Context, client ceph.ClientAddress, lasting 
 
 func (c *cluster) Unfence(ctx context.Context, client ceph.ClientAddress) error {
 	if _, err := c.Mon(ctx, ceph.BlocklistCommand(false, client, 0), nil); err != nil {
-		return fmt.Errorf("take client %s off the blocklist: %w", client, err)
+		return fmt.Errorf("remove client %s from the blocklist: %w", client, err)
 	}
 	return nil
 }

@@ -14,16 +14,15 @@ type outcome[T any] struct {
 	err   error
 }
 
-// call runs fn, a blocking call into Ceph, and returns its result or ctx.Err(),
-// whichever comes first. fn goes on alone after that; the Dialer waits for it.
-// what names the operation and its object, for the error.
+// call runs fn, a blocking call into Ceph, and returns its result. If ctx is done first, call returns ctx.Err() and fn continues in the
+// background, where the Dialer waits for it. The string argument describes the operation and its object for error messages.
 func call[T any](ctx context.Context, c *cluster, what string, fn func() (T, error)) (T, error) {
 	var zero T
 	if err := ctx.Err(); err != nil {
 		return zero, fmt.Errorf("%s: %w", what, err)
 	}
 	if !c.enter() {
-		return zero, fault.New(fault.Unavailable, "%s: this connection was cut off by the cluster; a new one is made for the next call", what)
+		return zero, fault.New(fault.Unavailable, "%s: the cluster has blocklisted this connection; the next call reconnects", what)
 	}
 	done := make(chan outcome[T], 1)
 	c.dialer.calls.Add(1)
@@ -54,8 +53,7 @@ func do(ctx context.Context, c *cluster, what string, fn func() error) error {
 	return err
 }
 
-// errno returns the error number in err's chain, 0 without one. go-ceph's errors
-// carry it (negative) behind ErrorCode.
+// errno returns the error number in err's chain, or 0. go-ceph's errors return it from ErrorCode, as a negative number.
 func errno(err error) syscall.Errno {
 	var coded interface{ ErrorCode() int }
 	if !errors.As(err, &coded) {
@@ -72,7 +70,7 @@ var classes = map[syscall.Errno]error{
 	syscall.ENOENT:       fault.NotFound,
 	syscall.EEXIST:       fault.Exists,
 	syscall.EBUSY:        fault.Busy,
-	syscall.EUCLEAN:      fault.Busy,         // an image that is on its way into the trash
+	syscall.EUCLEAN:      fault.Busy,         // the image is being moved to the trash
 	syscall.ENOTEMPTY:    fault.Busy,         // it has snapshots
 	syscall.EMLINK:       fault.Precondition, // it is in an RBD group
 	syscall.EINVAL:       fault.Invalid,
@@ -88,7 +86,7 @@ var classes = map[syscall.Errno]error{
 	syscall.EDQUOT:       fault.Exhausted,
 	syscall.ETIMEDOUT:    fault.Unavailable,
 	syscall.ENOTCONN:     fault.Unavailable,
-	syscall.ESHUTDOWN:    fault.Unavailable, // this client is blocklisted; a new connection is not
+	syscall.ESHUTDOWN:    fault.Unavailable, // this client is blocklisted; a new connection will work
 	syscall.EHOSTUNREACH: fault.Unavailable,
 	syscall.ECONNREFUSED: fault.Unavailable,
 	syscall.ECONNRESET:   fault.Unavailable,
@@ -103,7 +101,7 @@ var classes = map[syscall.Errno]error{
 	syscall.ENOSYS:       fault.Unsupported,
 }
 
-// classify gives err its class by its error number.
+// classify adds the error class that corresponds to err's error number.
 func classify(err error) error {
 	if class, ok := classes[errno(err)]; ok {
 		return fault.As(class, err)

@@ -9,13 +9,12 @@ import (
 	"github.com/holdfast-storage/holdfast/pkg/fault"
 )
 
-// CreateSnapshot asks first whether the snapshot is there: the manager answers a second
-// creation with success (mksnap in the volumes module's fs/operations/snapshot_util.py), so
-// it cannot tell. Two callers at once may both succeed.
+// CreateSnapshot first checks whether the snapshot exists, because the manager reports success for a second creation (mksnap in the volumes
+// module's fs/operations/snapshot_util.py). Two concurrent callers may both succeed.
 func (s *subvolumes) CreateSnapshot(ctx context.Context, name, snapshot string) error {
 	_, err := s.snapshot(ctx, "info", name, snapshot)
 	if err == nil {
-		return fault.New(fault.Exists, "subvolume %s/%s/%s has a snapshot %s", s.filesystem, s.group, name, snapshot)
+		return fault.New(fault.Exists, "subvolume %s/%s/%s already has a snapshot named %s", s.filesystem, s.group, name, snapshot)
 	}
 	if !errors.Is(err, fault.NotFound) {
 		return err
@@ -36,9 +35,9 @@ func (s *subvolumes) RemoveSnapshot(ctx context.Context, name, snapshot string) 
 		case copiesErr != nil:
 			return copiesErr
 		case len(copies) > 0:
-			return fault.New(fault.Busy, "it is being copied into %s; wait for that or cancel it: %v", strings.Join(copies, ", "), err)
+			return fault.New(fault.Busy, "the snapshot is being copied into %s; wait for the copy or cancel it: %v", strings.Join(copies, ", "), err)
 		}
-		_, err = s.snapshot(ctx, "rm", name, snapshot) // the last copy has just let go
+		_, err = s.snapshot(ctx, "rm", name, snapshot) // the last copy has just finished
 	}
 	if errors.Is(err, fault.NotFound) {
 		if finishErr := s.finishRetired(ctx, name); finishErr != nil {
@@ -56,8 +55,8 @@ func (s *subvolumes) Copies(ctx context.Context, name, snapshot string) ([]strin
 	return decodePendingClones(out)
 }
 
-// finishRetired removes a retired subvolume that has no snapshots left: a manager that dies
-// between the removal of the last snapshot and that of the subvolume leaves one.
+// finishRetired removes a retired subvolume that has no snapshots left. Such a subvolume remains if the manager dies after removing the
+// last snapshot but before removing the subvolume.
 func (s *subvolumes) finishRetired(ctx context.Context, name string) error {
 	info, err := s.Info(ctx, name)
 	if errors.Is(err, fault.NotFound) || err == nil && info.State != ceph.SubvolumeRetained {
@@ -81,10 +80,10 @@ func (s *subvolumes) Snapshots(ctx context.Context, name string) ([]string, erro
 	return decodeNames(out)
 }
 
-// Clone asks first whether the name is taken: the manager itself would put the copy
-// into a retired subvolume, beside the snapshots of another.
+// Clone first checks whether the name is taken. If a retired subvolume had that name, the manager would put the copy into it, next to its
+// old snapshots.
 func (s *subvolumes) Clone(ctx context.Context, name string, from ceph.SubvolumeSnapshot, spec ceph.SubvolumeSpec) error {
-	switch _, err := s.ask(ctx, name); {
+	switch _, err := s.queryInfo(ctx, name); {
 	case err == nil || isAgain(err):
 		return fault.New(fault.Exists, "subvolume %s/%s/%s exists", s.filesystem, s.group, name)
 	case !errors.Is(err, fault.NotFound):
@@ -99,19 +98,19 @@ func (s *subvolumes) Clone(ctx context.Context, name string, from ceph.Subvolume
 }
 
 func (s *subvolumes) CloneStatus(ctx context.Context, name string) (ceph.CloneStatus, error) {
-	status, err := s.askClone(ctx, name)
+	status, err := s.queryCloneStatus(ctx, name)
 	if !errors.Is(err, fault.Unsupported) {
 		return status, err
 	}
-	// It was made empty, or the manager cannot say: then it cannot say this either.
-	if _, err := s.ask(ctx, name); err != nil {
+	// Either the subvolume is not a clone, or the manager does not support the command. In the latter case, the info query fails too.
+	if _, err := s.queryInfo(ctx, name); err != nil {
 		return ceph.CloneStatus{}, err
 	}
 	return ceph.CloneStatus{State: ceph.CloneComplete, Percent: -1}, nil
 }
 
-// askClone fails with fault.Unsupported for a subvolume that is no clone.
-func (s *subvolumes) askClone(ctx context.Context, name string) (ceph.CloneStatus, error) {
+// queryCloneStatus returns fault.Unsupported for a subvolume that is not a clone.
+func (s *subvolumes) queryCloneStatus(ctx context.Context, name string) (ceph.CloneStatus, error) {
 	out, err := s.mgr(ctx, "fs clone status", "", map[string]any{"clone_name": name})
 	if err != nil {
 		return ceph.CloneStatus{}, err
@@ -119,8 +118,8 @@ func (s *subvolumes) askClone(ctx context.Context, name string) (ceph.CloneStatu
 	return decodeCloneStatus(out)
 }
 
-// CancelClone takes until the copy has noticed, which it looks for after each piece of a
-// file; no other command of the volumes module is answered meanwhile (16.2).
+// CancelClone blocks until the manager's copy job notices the cancellation. The job checks for it after each chunk of a file. In Ceph 16.2,
+// the volumes module serves no other command meanwhile.
 func (s *subvolumes) CancelClone(ctx context.Context, name string) error {
 	_, err := s.mgr(ctx, "fs clone cancel", "", map[string]any{"clone_name": name})
 	if !errors.Is(err, fault.Invalid) && !errors.Is(err, fault.Unsupported) {
@@ -131,7 +130,7 @@ func (s *subvolumes) CancelClone(ctx context.Context, name string) error {
 	case statusErr != nil:
 		return statusErr
 	case status.State.Running():
-		return fault.New(fault.Unavailable, "the copy goes on; try again: %v", err)
+		return fault.New(fault.Unavailable, "the copy is still running; try again: %v", err)
 	}
-	return fault.New(fault.Precondition, "no copy is under way: %v", err)
+	return fault.New(fault.Precondition, "no copy is in progress: %v", err)
 }

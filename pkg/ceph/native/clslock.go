@@ -6,9 +6,9 @@ import (
 	"github.com/holdfast-storage/holdfast/pkg/ceph"
 )
 
-// Arguments of the OSD class "lock", encoded as Ceph does (src/cls/lock/cls_lock_ops.h:
-// cls_lock_lock_op, cls_lock_unlock_op, cls_lock_assert_op, each version 1): a version
-// byte, a compat byte, a length, the fields; little-endian, strings with a u32 length.
+// This file encodes the arguments of the OSD class "lock" (src/cls/lock/cls_lock_ops.h: cls_lock_lock_op, cls_lock_unlock_op,
+// cls_lock_assert_op, each version 1). Each structure consists of a version byte, a compat byte, a length and the fields. Numbers are
+// little-endian, and strings are prefixed with a u32 length.
 
 const (
 	lockExclusive = 1 // ClsLockType::EXCLUSIVE
@@ -24,7 +24,7 @@ func (e *encoder) text(s string) {
 func (e *encoder) u8(v byte)    { e.body = append(e.body, v) }
 func (e *encoder) u32(v uint32) { e.body = binary.LittleEndian.AppendUint32(e.body, v) }
 
-// frame puts version 1, compat 1 and the length in front.
+// frame prepends the header: version 1, compat version 1 and the length.
 func (e *encoder) frame() []byte {
 	head := binary.LittleEndian.AppendUint32([]byte{1, 1}, uint32(len(e.body)))
 	return append(head, e.body...)

@@ -24,53 +24,53 @@ type cluster struct {
 	dialer      *Dialer
 	forget      func()
 	renew       func() bool
-	made        time.Time
+	createdAt   time.Time
 	manager     *manager
 	pools       *memo[[]ceph.PoolInfo]
 	filesystems *memo[[]ceph.Filesystem]
 
-	mu        sync.Mutex
-	active    int                       // calls under way
-	used      time.Time                 // when the last call ended
-	forgotten bool                      // no further call is made; with the end of the last one the connection ends
-	groups    map[[2]string]*groupMount // by file system and subvolume group
+	mu      sync.Mutex
+	active  int                       // calls in progress
+	used    time.Time                 // when the last call finished
+	retired bool                      // accepts no new calls, and closes after the last running call
+	groups  map[[2]string]*groupMount // by file system and subvolume group
 }
 
-// enter begins a call; false: the connection is of no use any more.
+// enter registers a call. It returns false if the connection is retired.
 func (c *cluster) enter() bool {
 	c.mu.Lock()
 	defer c.mu.Unlock()
-	if !c.forgotten {
+	if !c.retired {
 		c.active++
 	}
-	return !c.forgotten
+	return !c.retired
 }
 
-// leave ends a call, and the connection with the last one of it.
+// leave marks a call as finished. After the last call on a retired connection, leave closes the connection.
 func (c *cluster) leave() {
 	c.mu.Lock()
 	c.active--
 	c.used = time.Now()
-	last := c.forgotten && c.active == 0
+	last := c.retired && c.active == 0
 	c.mu.Unlock()
 	if last {
 		c.shutdown()
 	}
 }
 
-// retire refuses further calls; false if that was done before.
+// retire refuses further calls. It returns false if the connection was already retired.
 func (c *cluster) retire() bool {
 	c.mu.Lock()
 	defer c.mu.Unlock()
-	if c.forgotten {
+	if c.retired {
 		return false
 	}
-	c.forgotten = true
-	c.active++ // whoever retires it leaves it
+	c.retired = true
+	c.active++ // the caller must call leave
 	return true
 }
 
-// unused reports whether no call was under way for as long as d.
+// unused reports whether the connection has been idle for d.
 func (c *cluster) unused(d time.Duration) bool {
 	c.mu.Lock()
 	defer c.mu.Unlock()
@@ -118,17 +118,17 @@ func (c *cluster) Mgr(ctx context.Context, cmd map[string]any, input []byte) ([]
 	if err != nil {
 		return nil, err
 	}
-	bounded, cancel := c.manager.whileAnswering(ctx, c.dialer.timeouts.Mon)
+	bounded, cancel := c.manager.withIdleTimeout(ctx, c.dialer.timeouts.Mon)
 	defer cancel()
 	out, status, err := c.manager.command(bounded, line, input)
 	if err != nil {
-		err = patience(ctx, bounded, "manager (`ceph mgr fail` replaces it)", managerError(err, status))
+		err = timeoutError(ctx, bounded, "manager (run `ceph mgr fail` to fail over)", managerError(err, status))
 		return nil, fmt.Errorf("manager command %q: %w", cmd["prefix"], err)
 	}
 	return out, nil
 }
 
-// encodeCommand is cmd in JSON with "format": "json" added.
+// encodeCommand encodes cmd as JSON, with "format": "json" added.
 func encodeCommand(cmd map[string]any) ([]byte, error) {
 	full := map[string]any{"format": "json"}
 	for key, value := range cmd {
@@ -141,17 +141,17 @@ func encodeCommand(cmd map[string]any) ([]byte, error) {
 	return line, nil
 }
 
-// managerError classifies what the manager answered. For some time after its start it does not support the commands of its modules yet: that is
-// no answer to the question.
+// managerError classifies an error from the manager. For a while after it starts, the manager reports the commands of its modules as
+// unsupported, so that error is treated as temporary.
 func managerError(err error, status string) error {
 	err = withStatus(err, "manager", status)
 	if errno(err) == syscall.EOPNOTSUPP && strings.Contains(status, "is not enabled/loaded") {
-		return fault.New(fault.Unavailable, "%s", err.Error()) // without its number, which means something else
+		return fault.New(fault.Unavailable, "%s", err.Error()) // drop the errno, which would be classified as unsupported
 	}
 	return classify(err)
 }
 
-// withStatus adds the daemon's own words to an error.
+// withStatus adds the daemon's status message to an error.
 func withStatus(err error, daemon, status string) error {
 	if status = strings.TrimSpace(status); err != nil && status != "" {
 		return fmt.Errorf("%w (the %s says: %s)", err, daemon, status)
@@ -189,17 +189,17 @@ func (c *cluster) monJSON(ctx context.Context, prefix string, into any) error {
 		return err
 	}
 	if err := json.Unmarshal(out, into); err != nil {
-		return fmt.Errorf("decode answer to %q: %w", prefix, err)
+		return fmt.Errorf("decode the response to %q: %w", prefix, err)
 	}
 	return nil
 }
 
 func (c *cluster) Pools(ctx context.Context) ([]ceph.PoolInfo, error) {
-	pools, err := c.pools.get(ctx, c.askPools)
+	pools, err := c.pools.get(ctx, c.queryPools)
 	return slices.Clone(pools), err
 }
 
-func (c *cluster) askPools(ctx context.Context) ([]ceph.PoolInfo, error) {
+func (c *cluster) queryPools(ctx context.Context) ([]ceph.PoolInfo, error) {
 	var dump osdDump
 	if err := c.monJSON(ctx, "osd dump", &dump); err != nil {
 		return nil, err
@@ -211,7 +211,7 @@ func (c *cluster) askPools(ctx context.Context) ([]ceph.PoolInfo, error) {
 	return dump.withUsage(usage), nil
 }
 
-// withUsage lists the pools with what they hold.
+// withUsage lists the pools with their usage.
 func (dump osdDump) withUsage(usage df) []ceph.PoolInfo {
 	pools := make([]ceph.PoolInfo, 0, len(dump.Pools))
 	for _, p := range dump.Pools {
@@ -235,7 +235,7 @@ func (dump osdDump) withUsage(usage df) []ceph.PoolInfo {
 }
 
 func (c *cluster) Filesystems(ctx context.Context) ([]ceph.Filesystem, error) {
-	list, err := c.filesystems.get(ctx, c.askFilesystems)
+	list, err := c.filesystems.get(ctx, c.queryFilesystems)
 	return slices.Clone(list), err
 }
 
@@ -251,7 +251,7 @@ type fsDump struct {
 	} `json:"filesystems"`
 }
 
-func (c *cluster) askFilesystems(ctx context.Context) ([]ceph.Filesystem, error) {
+func (c *cluster) queryFilesystems(ctx context.Context) ([]ceph.Filesystem, error) {
 	var dump fsDump
 	if err := c.monJSON(ctx, "fs dump", &dump); err != nil {
 		return nil, err

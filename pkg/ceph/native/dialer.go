@@ -1,7 +1,7 @@
-// Package native implements package ceph on go-ceph, which it alone imports (and
-// with it cgo). Every call of Ceph's libraries and of the manager runs on a goroutine of its
-// own that the Dialer owns: a caller whose context ends is released at once, the
-// call itself ends by Ceph's operation timeouts (of libcephfs: when the MDS answers), and Close waits for all of them.
+// Package native implements package ceph with go-ceph. It is the only package that imports go-ceph, and therefore cgo. Every call into
+// Ceph's libraries runs on its own goroutine, which the Dialer owns. A caller whose context is done returns at once, while the call
+// continues until it finishes or Ceph times it out. A libcephfs call has no timeout, and runs until the MDS responds. Close waits for all
+// calls.
 package native
 
 import (
@@ -22,10 +22,10 @@ import (
 	"github.com/holdfast-storage/holdfast/pkg/fault"
 )
 
-// Timeouts bound what cannot be interrupted. A zero field takes the default.
+// Timeouts limit the calls that cannot be interrupted. A zero field means the default.
 type Timeouts struct {
 	Connect time.Duration // default 10 s
-	Mon     time.Duration // default 15 s; also how long the manager is waited for while it answers nobody
+	Mon     time.Duration // default 15 s; also how long to wait for an unresponsive manager
 	OSD     time.Duration // default 15 s
 }
 
@@ -41,18 +41,18 @@ func (t Timeouts) withDefaults() Timeouts {
 	return t
 }
 
-// Dialer keeps one connection for each endpoint and user.
+// Dialer shares one connection for each endpoint and user.
 type Dialer struct {
 	timeouts Timeouts
 
-	mu     sync.Mutex
-	slots  map[string]*slot
-	closed bool
-	ending chan struct{} // closed by Close
-	calls  sync.WaitGroup
+	mu      sync.Mutex
+	slots   map[string]*slot
+	closed  bool
+	closeCh chan struct{} // closed by Close
+	calls   sync.WaitGroup
 }
 
-// slot is a connection or the attempt at one; ready is closed when it is decided.
+// slot is a connection or a connection attempt. ready is closed when the attempt has finished.
 type slot struct {
 	ready   chan struct{}
 	cluster *cluster
@@ -61,19 +61,18 @@ type slot struct {
 
 var _ ceph.Dialer = (*Dialer)(nil)
 
-// NewDialer returns a Dialer with the default timeouts. Close it.
+// NewDialer returns a Dialer with the default timeouts. The caller must close it.
 func NewDialer() *Dialer { return NewDialerWith(Timeouts{}) }
 
-// NewDialerWith returns a Dialer with timeouts of the caller's choice. Close it.
+// NewDialerWith returns a Dialer with the given timeouts. The caller must close it.
 func NewDialerWith(timeouts Timeouts) *Dialer {
-	return &Dialer{timeouts: timeouts.withDefaults(), slots: map[string]*slot{}, ending: make(chan struct{})}
+	return &Dialer{timeouts: timeouts.withDefaults(), slots: map[string]*slot{}, closeCh: make(chan struct{})}
 }
 
-// Dial returns the shared connection, making it first where it is not there yet.
-// Callers that come while an attempt is under way wait for that attempt.
+// Dial returns the shared connection, and connects first if necessary. Concurrent callers wait for the same attempt.
 func (d *Dialer) Dial(ctx context.Context, to ceph.Endpoint, as ceph.Credentials) (ceph.Cluster, error) {
 	if len(to.Monitors) == 0 || as.User == "" || as.Key.Reveal() == "" {
-		return nil, fault.New(fault.Invalid, "connect to cluster %s: monitors, a user and its key are needed", to.ID)
+		return nil, fault.New(fault.Invalid, "connect to cluster %s: monitors, a user and its key are required", to.ID)
 	}
 	s, err := d.slotFor(to, as)
 	if err != nil {
@@ -118,8 +117,10 @@ func (d *Dialer) slotFor(to ceph.Endpoint, as ceph.Credentials) (*slot, error) {
 			delete(d.slots, key)
 		} else {
 			s.cluster = &cluster{
-				conn: conn, dialer: d, manager: newManager(func() (*rados.Conn, error) { return d.connect(to, as, 0) }), forget: func() { d.forget(key, s) },
-				renew: func() bool { return d.renew(key, s) }, made: time.Now(), used: time.Now(),
+				conn: conn, dialer: d, manager: newManager(func() (*rados.Conn, error) { return d.connect(to, as, 0) }), forget: func() {
+					d.forget(key, s)
+				},
+				renew: func() bool { return d.renew(key, s) }, createdAt: time.Now(), used: time.Now(),
 				pools: newMemo[[]ceph.PoolInfo](), filesystems: newMemo[[]ceph.Filesystem](),
 				groups: map[[2]string]*groupMount{},
 			}
@@ -129,17 +130,16 @@ func (d *Dialer) slotFor(to ceph.Endpoint, as ceph.Credentials) (*slot, error) {
 	return s, nil
 }
 
-// forget drops a connection that has become useless (its client is blocklisted), so
-// that the next Dial makes a new one. Its calls under way end by themselves, and it ends with them: a process
-// that is cut off now and then would keep the threads and buffers of each.
+// forget drops a connection whose client is blocklisted, so that the next Dial reconnects. The old connection closes when its running calls
+// have returned. Otherwise each blocklisting would leak its threads and buffers.
 func (d *Dialer) forget(key string, s *slot) {
 	d.mu.Lock()
 	if d.slots[key] == s {
 		delete(d.slots, key)
 	}
-	ending := !d.closed && s.cluster.retire() // Close ends it else
+	ending := !d.closed && s.cluster.retire() // if the Dialer is closed, Close closes the connection
 	if ending {
-		d.calls.Add(1) // under the lock: Close waits for all calls that there are then
+		d.calls.Add(1) // under the lock, so that Close waits for this call too
 	}
 	d.mu.Unlock()
 	if ending {
@@ -151,12 +151,12 @@ func (d *Dialer) forget(key string, s *slot) {
 }
 
 const (
-	renewAfter  = time.Second // a younger connection has the newest rights
-	fadeAfter   = time.Minute // without a call an old connection ends
-	fadingEvery = 10 * time.Second
+	renewAfter        = time.Second // a connection younger than this already has the current caps
+	idleCloseTimeout  = time.Minute // a replaced connection closes after this idle time
+	idleCheckInterval = 10 * time.Second
 )
 
-// renew has the next Dial make a new connection. The old one ends when nobody has used it for a while.
+// renew makes the next Dial reconnect. The old connection closes once it has been idle for a while.
 func (d *Dialer) renew(key string, s *slot) bool {
 	d.mu.Lock()
 	defer d.mu.Unlock()
@@ -165,25 +165,25 @@ func (d *Dialer) renew(key string, s *slot) bool {
 		return false
 	case d.slots[key] != s: // another call has renewed it
 		return true
-	case time.Since(s.cluster.made) < renewAfter:
+	case time.Since(s.cluster.createdAt) < renewAfter:
 		return false
 	}
 	delete(d.slots, key)
 	d.calls.Add(1)
 	go func() {
 		defer d.calls.Done()
-		d.fade(s.cluster)
+		d.closeWhenIdle(s.cluster)
 	}()
 	return true
 }
 
-// fade ends a connection that nobody gets any more, once it is not used any longer or the Dialer closes.
-func (d *Dialer) fade(c *cluster) {
-	ticker := time.NewTicker(fadingEvery)
+// closeWhenIdle closes a replaced connection once it is idle or the Dialer closes.
+func (d *Dialer) closeWhenIdle(c *cluster) {
+	ticker := time.NewTicker(idleCheckInterval)
 	defer ticker.Stop()
-	for closing := false; !closing && !c.unused(fadeAfter); {
+	for closing := false; !closing && !c.unused(idleCloseTimeout); {
 		select {
-		case <-d.ending:
+		case <-d.closeCh:
 			closing = true
 		case <-ticker.C:
 		}
@@ -193,9 +193,12 @@ func (d *Dialer) fade(c *cluster) {
 	}
 }
 
-// connect makes a connection. Monitor commands on it end after monTimeout (0: never).
+// connect opens a connection. Its monitor commands time out after monTimeout, or never if that is 0.
 func (d *Dialer) connect(to ceph.Endpoint, as ceph.Credentials, monTimeout time.Duration) (*rados.Conn, error) {
-	conn, err := rados.NewConnWithUser(as.User)
+	// A cluster name is required. Without one, librados postpones option changes until the monitors send their configuration. It may then
+	// resize its thread pool from one of that pool's own threads, and abort with "Resource deadlock avoided". The name is not "ceph", so
+	// that no file in /etc/ceph is read.
+	conn, err := rados.NewConnWithClusterAndUser("holdfast", "client."+as.User)
 	if err != nil {
 		return nil, classify(err)
 	}
@@ -207,17 +210,17 @@ func (d *Dialer) connect(to ceph.Endpoint, as ceph.Credentials, monTimeout time.
 		{"rados_mon_op_timeout", seconds(monTimeout)},
 		{"rados_osd_op_timeout", seconds(d.timeouts.OSD)},
 		{"log_to_stderr", "false"}, {"err_to_stderr", "false"}, {"log_file", ""}, {"admin_socket", ""},
-		// The image data of a controller is metadata only: no cache to keep coherent.
+		// A controller only touches metadata, so it needs no data cache.
 		{"rbd_cache", "false"},
-		// Nobody here freezes a file system for a snapshot (rbd-nbd's --quiesce alone can): not to
-		// ask saves four of the sixteen messages of one.
+		// Skip asking clients to quiesce before a snapshot, which saves 4 of its 16 messages. None of Holdfast's clients would freeze a
+		// file system in response; only rbd-nbd --quiesce does.
 		{"rbd_default_snapshot_quiesce_mode", "skip"},
-		// Objects that one flattening or removal of an image works on at once. Ceph's default of 10
-		// makes creations on three small OSDs three times as slow meanwhile; 5 and 2 do so much less.
+		// This is the number of objects that one flatten or removal processes concurrently. With Ceph's default of 10, creating images at
+		// the same time took three times as long on three small OSDs. Values of 5 and 2 slowed it down much less.
 		{"rbd_concurrent_management_ops", "4"},
-		// librbd locks an image once more after it has told that it is open (ImageState.cc,
-		// complete_action_unlock). On a second thread the parent of a clone could be closed and freed by
-		// then: the process crashed or stood still. One thread closes it only after that.
+		// A single thread avoids a race in librbd, which locks an image once more after reporting it as open (ImageState.cc,
+		// complete_action_unlock). A second thread could close and free a clone's parent before that lock is taken, which made the process
+		// crash or hang.
 		{"librados_thread_count", "1"},
 	}
 	for _, o := range options {
@@ -242,16 +245,16 @@ func (c *cluster) shutdown() {
 	c.conn.Shutdown()
 }
 
-// closeLimit is how long Close waits for calls under way. A call that hangs in librbd (two processes
-// that remove one image) never returns.
-const closeLimit = 30 * time.Second
+// closeTimeout is how long Close waits for running calls. A limit is needed because a librbd call can hang forever, for example when two
+// processes remove the same image.
+const closeTimeout = 30 * time.Second
 
-// Close ends all connections after the calls under way have returned. While one does not, the
-// connections stay until the process ends: to take them from under it would crash it.
+// Close closes all connections after the running calls have returned. If a call hangs, the connections stay open until the process exits,
+// because closing them would crash it.
 func (d *Dialer) Close() {
 	d.mu.Lock()
 	if !d.closed {
-		close(d.ending)
+		close(d.closeCh)
 	}
 	d.closed = true
 	slots := d.slots
@@ -264,7 +267,7 @@ func (d *Dialer) Close() {
 	}()
 	select {
 	case <-returned:
-	case <-time.After(closeLimit):
+	case <-time.After(closeTimeout):
 		return
 	}
 	for _, s := range slots {

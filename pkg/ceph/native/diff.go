@@ -8,15 +8,15 @@ import (
 	"github.com/holdfast-storage/holdfast/pkg/ceph"
 )
 
-// Diff runs librbd's iteration on its own goroutine and fn on the caller's, so that fn is
-// never called after Diff has returned.
+// Diff runs librbd's iteration in a separate goroutine and calls fn in the caller's goroutine, so that fn is never called after Diff has
+// returned.
 func (i *images) Diff(ctx context.Context, name, since, snapshot string, from, to uint64, fn func(ceph.Extent) error) error {
 	ctx, cancel := context.WithCancel(ctx)
 	defer cancel()
 	batches := make(chan []ceph.Extent)
-	ended := make(chan error, 1)
+	done := make(chan error, 1)
 	go func() {
-		ended <- i.openAt(ctx, "compare snapshots of", name, snapshot, func(image *rbd.Image) error {
+		done <- i.openAt(ctx, "compare snapshots of", name, snapshot, func(image *rbd.Image) error {
 			return compare(ctx, image, since, from, to, batches)
 		})
 	}()
@@ -26,11 +26,11 @@ func (i *images) Diff(ctx context.Context, name, since, snapshot string, from, t
 			for _, extent := range batch {
 				if err := fn(extent); err != nil {
 					cancel()
-					<-ended
+					<-done
 					return err
 				}
 			}
-		case err := <-ended:
+		case err := <-done:
 			return err
 		}
 	}
@@ -39,10 +39,9 @@ func (i *images) Diff(ctx context.Context, name, since, snapshot string, from, t
 // batchSize is how many extents go to the caller at once.
 const batchSize = 256
 
-// compare sends what differs between since and the snapshot that image is opened at. It
-// first asks which objects changed, which the object map answers without reading them where
-// the image has one (feature fast-diff, which works for whole objects alone), and then,
-// within those, which parts.
+// compare sends the extents that changed between the given earlier snapshot and the snapshot at which the image is open. It works in two
+// passes, because the fast-diff feature only handles whole objects. The first pass finds the changed objects, and needs no reads if the
+// image has an object map. The second pass finds the changed parts of those objects.
 func compare(ctx context.Context, image *rbd.Image, since string, from, to uint64, batches chan<- []ceph.Extent) error {
 	size, err := image.GetSize()
 	if err != nil {
@@ -75,7 +74,7 @@ func compare(ctx context.Context, image *rbd.Image, since string, from, to uint6
 	return ctx.Err()
 }
 
-// extents collects extents in order and joins neighbours. With send it passes them on.
+// extents collects extents in order and merges adjacent ones. If the send field is set, the extents are passed on to it.
 type extents struct {
 	list []ceph.Extent
 	send func([]ceph.Extent) bool
@@ -98,9 +97,9 @@ func (x *extents) iterate(ctx context.Context, image *rbd.Image, since string, f
 	return err
 }
 
-// iterate is DiffIterate, also from a snapshot that a group took.
+// iterate is like DiffIterate, but can also start from a snapshot that belongs to a group.
 func iterate(image *rbd.Image, config rbd.DiffIterateConfig) error {
-	if !takenTogether(config.SnapName) {
+	if !isGroupSnapshot(config.SnapName) {
 		return image.DiffIterate(config)
 	}
 	id, err := snapshotID(image, config.SnapName)
@@ -134,7 +133,7 @@ func (x *extents) flush() bool {
 	return len(batch) == 0 || x.send == nil || x.send(batch)
 }
 
-// joined returns the ranges that changed in whatever way, neighbours in one.
+// joined returns the changed ranges, with adjacent ones merged.
 func (x *extents) joined() []ceph.Extent {
 	var list []ceph.Extent
 	for _, e := range x.list {

@@ -12,16 +12,15 @@ import (
 	"github.com/holdfast-storage/holdfast/pkg/ceph"
 )
 
-// The pool's list of images, an omap with "name_NAME" -> id and "id_ID" -> name, both
-// values led by their length (Ceph: src/cls/rbd/cls_rbd.cc, dir_add_image).
+// The pool's list of images is an omap with "name_NAME" -> id and "id_ID" -> name. Both values have a length prefix (Ceph:
+// src/cls/rbd/cls_rbd.cc, dir_add_image).
 const (
 	directoryObject = ceph.ImageDirectory
 	directoryName   = "name_"
 )
 
-// remove removes an image, and a name without one. Two clients at work on one image, one
-// creating and one removing it, can leave a name in the directory alone: librbd finds no
-// image by it and leaves it there for ever.
+// remove removes an image, or a directory entry without an image. A concurrent creation and removal of one image can leave such an entry,
+// which librbd never removes.
 func remove(ioctx *rados.IOContext, name string) error {
 	err := rbd.RemoveImage(ioctx, name)
 	if !errors.Is(err, rbd.ErrNotFound) {
@@ -31,13 +30,13 @@ func remove(ioctx *rados.IOContext, name string) error {
 	if !found {
 		return err
 	}
-	if _, there := ioctx.Stat(ceph.ImageObject(name)); !errors.Is(there, rados.ErrNotFound) {
-		return err // in the making
+	if _, existing := ioctx.Stat(ceph.ImageObject(name)); !errors.Is(existing, rados.ErrNotFound) {
+		return err // the image is being created
 	}
 	return editDirectory(ioctx, "dir_remove_image", name, id)
 }
 
-// editDirectory has the OSD change the directory by a method of its class rbd (cls_rbd.cc), whose arguments are texts.
+// editDirectory changes the directory with a method of the object class rbd (cls_rbd.cc) that takes string arguments.
 func editDirectory(ioctx *rados.IOContext, method string, texts ...string) error {
 	var e encoder
 	for _, text := range texts {
@@ -59,7 +58,7 @@ func directoryEntry(ioctx *rados.IOContext, name string) (id string, found bool)
 	return decodeText(pairs[key])
 }
 
-// decodeText reads a text that is led by its length, and nothing else.
+// decodeText decodes a value that is exactly one length-prefixed string.
 func decodeText(value []byte) (text string, ok bool) {
 	if len(value) < 4 || uint64(len(value)) != 4+uint64(binary.LittleEndian.Uint32(value)) {
 		return "", false
@@ -67,9 +66,9 @@ func decodeText(value []byte) (text string, ok bool) {
 	return string(value[4:]), true
 }
 
-// finishRename finishes a renaming that was cut off: librbd (16.2, operation/RenameRequest.cc) writes the new name's
-// object, then the directory, and removes the old name's object last. From the first step on it refuses to
-// begin again. exists is returned where the new name is another image's.
+// finishRename finishes an interrupted rename. librbd (16.2, operation/RenameRequest.cc) renames in three steps: it writes the object for
+// the new name, updates the directory, and removes the object for the old name. Once the first step is done, librbd refuses a retry. If the
+// new name belongs to another image, finishRename returns the error that the caller passed in.
 func finishRename(ioctx *rados.IOContext, name, to string, exists error) error {
 	old, err := idObject(ioctx, name)
 	if err != nil {
@@ -85,7 +84,7 @@ func finishRename(ioctx *rados.IOContext, name, to string, exists error) error {
 	}
 	if listed, found := directoryEntry(ioctx, to); !found || listed != id {
 		if err := editDirectory(ioctx, "dir_rename_image", name, to, id); err != nil {
-			return fmt.Errorf("list it under its new name: %w", err)
+			return fmt.Errorf("add the image's new name to the RBD directory: %w", err)
 		}
 	}
 	op := rados.CreateWriteOp()
@@ -93,14 +92,14 @@ func finishRename(ioctx *rados.IOContext, name, to string, exists error) error {
 	op.CmpExt(old, 0)
 	op.Remove()
 	if err := op.Operate(ioctx, ceph.ImageObject(name), rados.OperationNoFlag); err != nil && !errors.Is(err, rados.ErrNotFound) {
-		return fmt.Errorf("remove its old name: %w", err)
+		return fmt.Errorf("remove the image's old name: %w", err)
 	}
 	return nil
 }
 
-// listed does something to an image for which librbd looks it up in the pool's list. A creation that was cut off while librbd took it
-// back leaves an image that opens and is not there: it is put there first.
-func listed(ioctx *rados.IOContext, name string, do func() error) error {
+// withDirectoryEntry runs an operation that requires the image to be listed in the pool's directory. It first adds the entry if it is
+// missing. An entry can be missing if the rollback of a creation was interrupted.
+func withDirectoryEntry(ioctx *rados.IOContext, name string, do func() error) error {
 	err := do()
 	if !errors.Is(err, rbd.ErrNotFound) {
 		return err
@@ -116,12 +115,12 @@ func listed(ioctx *rados.IOContext, name string, do func() error) error {
 	return do()
 }
 
-// idObject reads what leads from a name to an image.
+// idObject reads the object that maps an image's name to its ID.
 func idObject(ioctx *rados.IOContext, name string) ([]byte, error) {
 	data := make([]byte, 1024)
 	n, err := ioctx.Read(ceph.ImageObject(name), data, 0)
 	if err != nil {
-		return nil, fmt.Errorf("read the id behind %s: %w", name, err)
+		return nil, fmt.Errorf("read the ID of image %s: %w", name, err)
 	}
 	return data[:n], nil
 }

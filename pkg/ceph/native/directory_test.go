@@ -11,7 +11,7 @@ import (
 	"github.com/holdfast-storage/holdfast/tests/realceph"
 )
 
-// What is left when one client removed an image's objects while another was making it.
+// This state results when one client removes an image's objects while another client creates the image.
 func TestNameWithoutAnImageIsRemoved(t *testing.T) {
 	cluster := realceph.Need(t)
 	dialer := native.NewDialer()

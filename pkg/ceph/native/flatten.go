@@ -11,7 +11,7 @@ import (
 	"github.com/holdfast-storage/holdfast/pkg/fault"
 )
 
-// progressGate passes progress on until the caller has returned.
+// progressGate forwards progress reports until the caller has returned.
 type progressGate struct {
 	mu    sync.Mutex
 	to    func(done, total uint64)
@@ -32,10 +32,10 @@ func (p *progressGate) close() {
 	p.to = nil
 }
 
-// aborted is what a callback returns to end an operation of librbd: -ECANCELED.
+// aborted is the value (-ECANCELED) that a callback returns to abort a librbd operation.
 const aborted = -125
 
-// interruptible tells librbd to go on for as long as ctx lasts.
+// interruptible returns the callback result that lets librbd continue until ctx is done.
 func interruptible(ctx context.Context) int {
 	if ctx.Err() != nil {
 		return aborted
@@ -55,22 +55,23 @@ func (i *images) Flatten(ctx context.Context, name string, progress func(done, t
 			return interruptible(ctx)
 		}, nil)
 		if err == nil {
-			gate.report(gate.total, gate.total) // librbd tells the number begun, which ends one short
+			gate.report(gate.total, gate.total) // librbd counts started objects, so its count ends one short
 		}
 		return err
 	})
 }
 
-// sparseSize is the smallest run of zeros that is given back, in bytes; librbd takes no
-// less (librbd.h, rbd_sparsify).
+// sparseSize is the smallest run of zeros that is freed, in bytes. It is librbd's minimum (librbd.h, rbd_sparsify).
 const sparseSize = 4 << 10
 
 func (i *images) Sparsify(ctx context.Context, name string) error {
 	err := i.open(ctx, "sparsify", name, false, func(image *rbd.Image) error {
 		return image.SparsifyWithProgress(sparseSize, func(uint64, uint64, any) int { return interruptible(ctx) }, nil)
 	})
-	if errno(err) == syscall.EROFS { // librbd gave the exclusive lock away
-		return fault.New(fault.Aborted, "sparsify image %s: another client or call wanted the image; try again when nobody uses it", i.path(name))
+	if errno(err) == syscall.EROFS { // librbd handed the exclusive lock to another client
+		return fault.New(fault.Aborted,
+			"sparsify image %s: interrupted because another client or call needed the image; try again when it is not in use",
+			i.path(name))
 	}
 	return err
 }

@@ -11,69 +11,71 @@ import (
 )
 
 const (
-	// mountIdle is how long a file system stays mounted after its last use. The MDS lets nobody else have what a
-	// client holds that died, for a minute (session_timeout): so little is held, and not for long.
+	// mountIdle is how long a file system stays mounted after its last use. It is short because, if this client dies, its caps block other
+	// clients for a minute (session_timeout). The mount therefore holds few caps, and only briefly.
 	mountIdle = 2 * time.Second
-	// mountPause is how long a group is left to the manager after a failure.
+	// mountPause is how long a group is accessed only through the manager after a failure.
 	mountPause = time.Minute
 )
 
-// groupMount is the way to one subvolume group past the manager: its file system, mounted while somebody uses it. It is open from the
-// moment that somebody has looked at what the manager makes there (accept), and until a use of it fails.
+// groupMount gives direct access to one subvolume group, bypassing the manager. The file system is mounted while it is in use. Direct
+// access is enabled after a subvolume created by the manager has passed inspection (see accept). It is disabled again when an operation
+// fails.
 type groupMount struct {
-	mount func() (*cephfs.MountInfo, error)
-	turn  sync.Mutex // to mount, which takes as long as the MDS does
+	mount   func() (*cephfs.MountInfo, error)
+	mountMu sync.Mutex // serializes mounting, which waits for the MDS
 
-	mu       sync.Mutex // for a moment only
-	wanted   bool       // somebody asked for it
-	looking  bool       // somebody looks at what the manager makes
-	accepted bool
-	why      error     // it is not accepted
-	retry    time.Time // the end of the pause after a failure
-	now      *mounted  // nil while it is not mounted
-	idle     *time.Timer
+	mu         sync.Mutex // only held briefly
+	wanted     bool       // direct access was requested
+	inspecting bool       // an inspection is in progress
+	accepted   bool
+	refusal    error     // why direct access is not allowed
+	retry      time.Time // the end of the pause after a failure
+	current    *mounted  // nil while it is not mounted
+	idle       *time.Timer
 }
 
-// mounted is a file system with its users; the last one unmounts what has been given up.
+// mounted is a reference-counted mount. If it is no longer the current mount, its last user unmounts it.
 type mounted struct {
 	*cephfs.MountInfo
 	users   int
 	givenUp bool
 }
 
-// look reports whether the caller is to look at what the manager makes, and to say what it found by accept.
-func (g *groupMount) look() bool {
+// shouldInspect reports whether the caller should inspect a subvolume that the manager created. If so, the caller must then call accept.
+func (g *groupMount) shouldInspect() bool {
 	g.mu.Lock()
 	defer g.mu.Unlock()
-	if !g.wanted || g.accepted || g.looking || time.Now().Before(g.retry) {
+	if !g.wanted || g.accepted || g.inspecting || time.Now().Before(g.retry) {
 		return false
 	}
-	g.looking = true
+	g.inspecting = true
 	return true
 }
 
-// accept ends what look began; an error is why the group cannot be used.
+// accept records the result of an inspection. A nil error enables direct access, and any other error explains why direct access is
+// impossible.
 func (g *groupMount) accept(err error) {
 	if err != nil {
 		g.refuse(err)
 	}
 	g.mu.Lock()
 	defer g.mu.Unlock()
-	g.looking, g.accepted = false, err == nil
+	g.inspecting, g.accepted = false, err == nil
 }
 
-// refuse leaves the group to the manager for a while.
+// refuse disables direct access for a while, so that the manager handles the group.
 func (g *groupMount) refuse(err error) {
 	g.mu.Lock()
-	g.accepted, g.why, g.retry = false, err, time.Now().Add(mountPause)
+	g.accepted, g.refusal, g.retry = false, err, time.Now().Add(mountPause)
 	g.mu.Unlock()
 	g.close()
 }
 
-// enter returns the file system, mounted until leave; fault.Unsupported while the group is not accepted.
+// enter returns the file system, which stays mounted until leave. It returns fault.Unsupported unless the group is accepted.
 func (g *groupMount) enter() (*mounted, error) {
-	g.turn.Lock()
-	defer g.turn.Unlock()
+	g.mountMu.Lock()
+	defer g.mountMu.Unlock()
 	m, err := g.join(nil)
 	if m != nil || err != nil {
 		return m, err
@@ -81,7 +83,7 @@ func (g *groupMount) enter() (*mounted, error) {
 	fs, err := g.mount()
 	if err != nil {
 		g.refuse(err)
-		return nil, fault.New(fault.Unsupported, "subvolumes are left to the manager: %v", err)
+		return nil, fault.New(fault.Unsupported, "subvolumes must be created through the Ceph manager: %v", err)
 	}
 	m, err = g.join(fs)
 	if err != nil {
@@ -90,32 +92,34 @@ func (g *groupMount) enter() (*mounted, error) {
 	return m, err
 }
 
-// join adds a user to what is mounted, or to fresh; nil where there is neither.
+// join adds a user to the current mount. If there is no current mount, it uses the new mount that the caller passes. It returns nil if
+// neither exists.
 func (g *groupMount) join(fresh *cephfs.MountInfo) (*mounted, error) {
 	g.mu.Lock()
 	defer g.mu.Unlock()
 	g.wanted = true
 	if !g.accepted {
-		return nil, fault.New(fault.Unsupported, "subvolumes are left to the manager: %v", g.why)
+		return nil, fault.New(fault.Unsupported, "subvolumes must be created through the Ceph manager: %v", g.refusal)
 	}
 	if fresh != nil {
-		g.now = &mounted{MountInfo: fresh}
+		g.current = &mounted{MountInfo: fresh}
 	}
-	if g.now != nil {
-		g.now.users++
+	if g.current != nil {
+		g.current.users++
 	}
-	return g.now, nil
+	return g.current, nil
 }
 
-// leave ends a use.
+// leave releases the mount.
 func (g *groupMount) leave(m *mounted) {
-	if g.left(m) {
+	if g.wasLastUser(m) {
 		unmount(m.MountInfo)
 	}
 }
 
-// left reports whether that was the last use of what has been given up. What has not is closed after a while.
-func (g *groupMount) left(m *mounted) bool {
+// wasLastUser reports whether the caller was the last user of a mount that is no longer current. An unused current mount is closed after
+// mountIdle.
+func (g *groupMount) wasLastUser(m *mounted) bool {
 	g.mu.Lock()
 	defer g.mu.Unlock()
 	m.users--
@@ -131,18 +135,18 @@ func (g *groupMount) left(m *mounted) bool {
 
 func (g *groupMount) closeIdle() {
 	g.mu.Lock()
-	used := g.now != nil && g.now.users > 0
+	used := g.current != nil && g.current.users > 0
 	g.mu.Unlock()
 	if !used {
 		g.close()
 	}
 }
 
-// close gives up what is mounted; the next user mounts anew.
+// close drops the current mount. The next user mounts again.
 func (g *groupMount) close() {
 	g.mu.Lock()
-	m := g.now
-	g.now = nil
+	m := g.current
+	g.current = nil
 	unused := m != nil && m.users == 0
 	if m != nil {
 		m.givenUp = true
@@ -153,5 +157,5 @@ func (g *groupMount) close() {
 	}
 }
 
-// unmount ends a mount to which nothing is left to write.
+// unmount closes a mount that has no unwritten data.
 func unmount(fs *cephfs.MountInfo) { _ = errors.Join(fs.Unmount(), fs.Release()) }

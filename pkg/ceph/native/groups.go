@@ -23,7 +23,7 @@ type imageGroups struct {
 
 var _ ceph.ImageGroups = (*imageGroups)(nil)
 
-// groupSnapshot is the one snapshot that a group of ours has.
+// groupSnapshot is the name of the single snapshot that each of Holdfast's groups has.
 const groupSnapshot = "together"
 
 func (g *imageGroups) path(group string) string {
@@ -34,15 +34,15 @@ func (g *imageGroups) do(ctx context.Context, verb, group string, fn func(*rados
 	return do(ctx, g.cluster, verb+" RBD group "+g.path(group), func() error { return g.cluster.withPool(g.pool, g.namespace, fn) })
 }
 
-// Supported asks for a group that is not there: librbd finds none, or go-ceph does not find the function. librbd got it in
-// the same release as the one that makes images from such snapshots.
+// Supported checks whether librbd can clone from group snapshots. It detects this through another function that was added in the same
+// release: it calls that function for a nonexistent group, and checks whether go-ceph finds it in librbd.
 func (g *imageGroups) Supported(ctx context.Context) error {
 	err := g.do(ctx, "look for", groupSnapshot, func(ioctx *rados.IOContext) error {
 		_, err := rbd.GroupSnapGetInfo(ioctx, groupSnapshot, groupSnapshot)
 		return err
 	})
 	if errors.Is(err, rbd.ErrNotImplemented) {
-		return fault.New(fault.Unsupported, "Ceph's client library here is older than release 19, and makes no images from snapshots that are taken together")
+		return fault.New(fault.Unsupported, "Ceph's client library is older than release 19, and cannot clone the snapshots of a group")
 	}
 	if errors.Is(err, fault.NotFound) {
 		return nil
@@ -54,9 +54,9 @@ func (g *imageGroups) Snapshot(ctx context.Context, group string, members []ceph
 	if err := g.Supported(ctx); err != nil {
 		return "", err
 	}
-	err = g.do(ctx, "take snapshots by", group, func(ioctx *rados.IOContext) error {
+	err = g.do(ctx, "take snapshots of", group, func(ioctx *rados.IOContext) error {
 		if err := rbd.GroupCreate(ioctx, group); err != nil {
-			return fmt.Errorf("make the group: %w", err)
+			return fmt.Errorf("create the group: %w", err)
 		}
 		for _, m := range members {
 			if err := g.join(ioctx, group, m); err != nil {
@@ -68,7 +68,7 @@ func (g *imageGroups) Snapshot(ctx context.Context, group string, members []ceph
 		}
 		info, err := rbd.GroupSnapGetInfo(ioctx, group, groupSnapshot)
 		if err != nil {
-			return fmt.Errorf("look at the snapshots: %w", err)
+			return fmt.Errorf("list the snapshots: %w", err)
 		}
 		name = info.SnapName
 		for _, m := range members { // a member cannot be deleted, nor join another group
@@ -81,12 +81,14 @@ func (g *imageGroups) Snapshot(ctx context.Context, group string, members []ceph
 	return name, err
 }
 
-// join adds an image to the group. librbd says EEXIST of one that is in another.
+// join adds an image to the group. librbd returns EEXIST for an image that is in another group.
 func (g *imageGroups) join(ioctx *rados.IOContext, group string, m ceph.ImageRef) error {
 	return g.cluster.withPool(m.Pool, g.namespace, func(at *rados.IOContext) error {
 		err := rbd.GroupImageAdd(ioctx, group, at, m.Image)
 		if errno(err) == syscall.EEXIST {
-			return fault.New(fault.Precondition, "image %s/%s is in another RBD group; `rbd group image remove` takes it out: %v", m.Pool, m.Image, err)
+			return fault.New(fault.Precondition,
+				"image %s/%s belongs to another RBD group; remove it from that group with `rbd group image remove`: %v",
+				m.Pool, m.Image, err)
 		}
 		if err != nil {
 			return fmt.Errorf("add image %s/%s: %w", m.Pool, m.Image, err)
@@ -98,7 +100,7 @@ func (g *imageGroups) join(ioctx *rados.IOContext, group string, m ceph.ImageRef
 func (g *imageGroups) leave(ioctx *rados.IOContext, group string, m ceph.ImageRef) error {
 	err := g.cluster.withPool(m.Pool, g.namespace, func(at *rados.IOContext) error { return rbd.GroupImageRemove(ioctx, group, at, m.Image) })
 	if err != nil && errno(err) != syscall.ENOENT {
-		return fmt.Errorf("take image %s/%s out: %w", m.Pool, m.Image, err)
+		return fmt.Errorf("remove image %s/%s from the group: %w", m.Pool, m.Image, err)
 	}
 	return nil
 }
@@ -107,15 +109,15 @@ func (g *imageGroups) Leave(ctx context.Context, group string, m ceph.ImageRef) 
 	return g.do(ctx, "leave", group, func(ioctx *rados.IOContext) error { return g.leave(ioctx, group, m) })
 }
 
-// Remove removes the snapshots first: without its group nothing would lead to them.
+// Remove removes the snapshots first, because they are unreachable without their group.
 func (g *imageGroups) Remove(ctx context.Context, group string) error {
 	return g.do(ctx, "remove", group, func(ioctx *rados.IOContext) error {
-		there, err := rbd.GroupList(ioctx) // librbd finds and removes a group that is gone without a word
+		existing, err := rbd.GroupList(ioctx) // librbd silently succeeds for a group that does not exist
 		if err != nil {
 			return fmt.Errorf("list groups: %w", err)
 		}
-		if !slices.Contains(there, group) {
-			return fault.New(fault.NotFound, "there is no such group")
+		if !slices.Contains(existing, group) {
+			return fault.New(fault.NotFound, "the RBD group does not exist")
 		}
 		snapshots, err := rbd.GroupSnapList(ioctx, group)
 		if err != nil {
@@ -132,7 +134,7 @@ func (g *imageGroups) Remove(ctx context.Context, group string) error {
 
 func (i *images) Group(ctx context.Context, name string) (ceph.GroupRef, error) {
 	var at ceph.GroupRef
-	err := i.open(ctx, "look for the group of", name, true, func(image *rbd.Image) (err error) {
+	err := i.open(ctx, "find the group of", name, true, func(image *rbd.Image) (err error) {
 		at, err = i.groupOf(image)
 		return err
 	})
@@ -142,23 +144,23 @@ func (i *images) Group(ctx context.Context, name string) (ceph.GroupRef, error) 
 func (i *images) groupOf(image *rbd.Image) (ceph.GroupRef, error) {
 	group, err := image.GetGroup()
 	if err != nil {
-		return ceph.GroupRef{}, fmt.Errorf("look for its group: %w", err)
+		return ceph.GroupRef{}, fmt.Errorf("find its group: %w", err)
 	}
 	if group.Name == "" {
 		return ceph.GroupRef{}, nil
 	}
 	pool, err := i.cluster.conn.GetPoolByID(group.PoolID)
 	if err != nil {
-		return ceph.GroupRef{}, fmt.Errorf("look for the pool of its group %s: %w", group.Name, err)
+		return ceph.GroupRef{}, fmt.Errorf("find the pool of its group %s: %w", group.Name, err)
 	}
 	return ceph.GroupRef{Pool: pool, Group: group.Name}, nil
 }
 
-// takenTogether tells a snapshot that a group took: librbd names it, ".group.POOL_GROUP_SNAPSHOT" (src/librbd/api/Group.cc), and finds it by
-// its id alone.
-func takenTogether(snapshot string) bool { return strings.HasPrefix(snapshot, ".group.") }
+// isGroupSnapshot reports whether a snapshot belongs to a group. librbd names those ".group.POOL_GROUP_SNAPSHOT" (src/librbd/api/Group.cc),
+// and only finds them by ID.
+func isGroupSnapshot(snapshot string) bool { return strings.HasPrefix(snapshot, ".group.") }
 
-// snapshotID is the id of a snapshot that a group took: rbd.ErrNotFound without it.
+// snapshotID returns the ID of a group's snapshot, or rbd.ErrNotFound.
 func snapshotID(image *rbd.Image, snapshot string) (uint64, error) {
 	list, err := image.GetSnapshotNames()
 	if err != nil {
@@ -174,7 +176,7 @@ func snapshotID(image *rbd.Image, snapshot string) (uint64, error) {
 
 // openSnapshot opens an image at a snapshot, which a group may have taken.
 func openSnapshot(ioctx *rados.IOContext, name, snapshot string) (*rbd.Image, error) {
-	if !takenTogether(snapshot) {
+	if !isGroupSnapshot(snapshot) {
 		return rbd.OpenImageReadOnly(ioctx, name, snapshot)
 	}
 	image, err := rbd.OpenImageReadOnly(ioctx, name, rbd.NoSnapshot)
@@ -191,9 +193,9 @@ func openSnapshot(ioctx *rados.IOContext, name, snapshot string) (*rbd.Image, er
 	return image, nil
 }
 
-// cloneImage makes an image from a snapshot, which a group may have taken.
+// cloneImage creates an image from a snapshot, which may belong to a group.
 func cloneImage(source *rados.IOContext, from ceph.ImageSnapshotRef, to *rados.IOContext, name string, options *rbd.ImageOptions) error {
-	if !takenTogether(from.Snapshot) {
+	if !isGroupSnapshot(from.Snapshot) {
 		return rbd.CloneImage(source, from.Image, from.Snapshot, to, name, options)
 	}
 	parent, err := rbd.OpenImageReadOnly(source, from.Image, rbd.NoSnapshot)

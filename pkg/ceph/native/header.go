@@ -13,11 +13,10 @@ import (
 	"github.com/holdfast-storage/holdfast/pkg/storage"
 )
 
-// The OSD class "rbd" answers questions on an image's header "rbd_header.ID" (Ceph:
-// src/include/rbd_types.h, src/cls/rbd/cls_rbd.cc).
+// The object class "rbd" has methods on an image's header "rbd_header.ID" (Ceph: src/include/rbd_types.h, src/cls/rbd/cls_rbd.cc).
 const (
 	headerObject = "rbd_header."
-	// head is what the class calls the image as it is now, no snapshot of it (CEPH_NOSNAP).
+	// head is the snapshot ID that means the current image (CEPH_NOSNAP).
 	head = ^uint64(1)
 )
 
@@ -29,13 +28,13 @@ func header(ioctx *rados.IOContext, name string) (string, error) {
 	}
 	id, ok := decodeText(data)
 	if !ok {
-		return "", fmt.Errorf("object %s holds no image id", ceph.ImageObject(name))
+		return "", fmt.Errorf("object %s contains no image id", ceph.ImageObject(name))
 	}
 	return headerObject + id, nil
 }
 
-// askHeader calls a method of the class that only reads.
-func askHeader(ioctx *rados.IOContext, object, method string, in []byte) ([]byte, error) {
+// callHeader calls a read-only method of the class.
+func callHeader(ioctx *rados.IOContext, object, method string, in []byte) ([]byte, error) {
 	op := rados.CreateReadOp()
 	defer op.Release()
 	step := op.Exec("rbd", method, in)
@@ -45,46 +44,46 @@ func askHeader(ioctx *rados.IOContext, object, method string, in []byte) ([]byte
 	return step.Bytes()
 }
 
-// Size asks get_size (u64 snapshot -> u8 order, u64 bytes).
+// Size calls get_size (u64 snapshot -> u8 order, u64 bytes).
 func (i *images) Size(ctx context.Context, name string) (storage.Bytes, error) {
-	answer, err := i.ask(ctx, "size", name, "get_size", binary.LittleEndian.AppendUint64(nil, head), 9)
+	response, err := i.queryHeader(ctx, "size", name, "get_size", binary.LittleEndian.AppendUint64(nil, head), 9)
 	if err != nil {
 		return 0, err
 	}
-	return storage.Bytes(binary.LittleEndian.Uint64(answer[1:])), nil
+	return storage.Bytes(binary.LittleEndian.Uint64(response[1:])), nil
 }
 
-// SnapshotCount asks get_snapcontext (-> u64 the newest, u32 how many, their ids).
+// SnapshotCount calls get_snapcontext (-> u64 newest, u32 count, the IDs).
 func (i *images) SnapshotCount(ctx context.Context, name string) (int, error) {
-	answer, err := i.ask(ctx, "number of snapshots", name, "get_snapcontext", nil, 12)
+	response, err := i.queryHeader(ctx, "number of snapshots", name, "get_snapcontext", nil, 12)
 	if err != nil {
 		return 0, err
 	}
-	return int(binary.LittleEndian.Uint32(answer[8:])), nil
+	return int(binary.LittleEndian.Uint32(response[8:])), nil
 }
 
-// ask has the header of an image answer a question, in at least so many bytes.
-func (i *images) ask(ctx context.Context, what, name, method string, in []byte, least int) ([]byte, error) {
-	return call(ctx, i.cluster, "ask the "+what+" of image "+i.path(name), func() (answer []byte, err error) {
+// queryHeader calls a method on an image's header, and checks the minimum length of the response.
+func (i *images) queryHeader(ctx context.Context, what, name, method string, in []byte, least int) ([]byte, error) {
+	return call(ctx, i.cluster, "ask the "+what+" of image "+i.path(name), func() (response []byte, err error) {
 		err = i.cluster.withPool(i.pool, i.namespace, func(ioctx *rados.IOContext) error {
 			object, err := header(ioctx, name)
 			if err != nil {
 				return err
 			}
-			answer, err = askHeader(ioctx, object, method, in)
-			if err == nil && len(answer) < least {
-				err = fmt.Errorf("%s: the %s has %d bytes, not %d", object, what, len(answer), least)
+			response, err = callHeader(ioctx, object, method, in)
+			if err == nil && len(response) < least {
+				err = fmt.Errorf("%s: the %s has %d bytes, not %d", object, what, len(response), least)
 			}
 			return err
 		})
-		return answer, err
+		return response, err
 	})
 }
 
-// metadataPage is how many pairs are asked for at once; the class itself reads 64 at a time.
+// metadataPage is the number of pairs per request. The class itself reads 64 at a time.
 const metadataPage = 64
 
-// Metadata asks metadata_list (text last key, u64 how many -> pairs in the order of their keys).
+// Metadata calls metadata_list (string last key, u64 count -> pairs sorted by key).
 func (i *images) Metadata(ctx context.Context, name string) (map[string]string, error) {
 	return call(ctx, i.cluster, "read metadata of image "+i.path(name), func() (pairs map[string]string, err error) {
 		err = i.cluster.withPool(i.pool, i.namespace, func(ioctx *rados.IOContext) error {
@@ -97,13 +96,13 @@ func (i *images) Metadata(ctx context.Context, name string) (map[string]string, 
 				var in encoder
 				in.text(last)
 				in.body = binary.LittleEndian.AppendUint64(in.body, metadataPage)
-				answer, err := askHeader(ioctx, object, "metadata_list", in.body)
+				response, err := callHeader(ioctx, object, "metadata_list", in.body)
 				if err != nil {
 					return err
 				}
-				page, ok := decodePairs(answer)
+				page, ok := decodePairs(response)
 				if !ok {
-					return fmt.Errorf("%s: metadata that cannot be read", object)
+					return fmt.Errorf("%s: cannot decode the metadata", object)
 				}
 				for key, value := range page {
 					pairs[key], last = value, max(last, key)
@@ -117,9 +116,9 @@ func (i *images) Metadata(ctx context.Context, name string) (map[string]string, 
 	})
 }
 
-// SetMetadata calls metadata_set, which takes all pairs in one write. librbd, opening the image, would
-// write them one by one and tell all who have it open, of whom none cares: only keys that begin with
-// "conf_" are settings of librbd's own.
+// SetMetadata calls the class method metadata_set directly, which writes all pairs at once. Going through librbd would open the image,
+// write the pairs one by one and notify all watchers. The notification is unnecessary, because only keys that start with "conf_" affect
+// librbd.
 func (i *images) SetMetadata(ctx context.Context, name string, pairs map[string]string) error {
 	return i.do(ctx, "set metadata of", name, func(ioctx *rados.IOContext) error {
 		return setMetadata(ioctx, name, pairs)
@@ -141,8 +140,7 @@ func setMetadata(ioctx *rados.IOContext, name string, pairs map[string]string) e
 	return op.Operate(ioctx, object, rados.OperationNoFlag)
 }
 
-// encodePairs and decodePairs are Ceph's form of a map: a u32 count, then each key and each value
-// led by its length.
+// encodePairs and decodePairs use Ceph's encoding of a map: a u32 count, then each key and value with a length prefix.
 func encodePairs(pairs map[string]string) []byte {
 	var e encoder
 	e.u32(uint32(len(pairs)))

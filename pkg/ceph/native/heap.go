@@ -16,14 +16,15 @@ import (
 	"time"
 )
 
-// trimAfter is how long after a call memory is given back: once for all calls in that time, since it takes milliseconds.
+// trimAfter is the delay between a call and the release of free memory. A trim takes milliseconds, so all calls within the delay share a
+// single trim.
 const trimAfter = 10 * time.Second
 
-// trimming tells that it is about to happen.
+// trimming is true while a trim is scheduled.
 var trimming atomic.Bool
 
-// trimSoon gives the holes in C's heaps back to the system after a while. glibc keeps all of them but those at a heap's
-// end (malloc_trim(3)): after many calls at once, that is most of what the process has.
+// trimSoon schedules the release of free memory in the C heaps. On its own, glibc releases only the memory at the top of a heap
+// (malloc_trim(3)). After many concurrent calls, the free memory below the top makes up most of the process's memory.
 func trimSoon() {
 	if trimming.CompareAndSwap(false, true) {
 		time.AfterFunc(trimAfter, func() {

@@ -63,7 +63,7 @@ func (i *images) openAt(ctx context.Context, verb, name, snapshot string, fn fun
 	})
 }
 
-// thenClose closes the image and returns err, or else the error of closing.
+// thenClose closes the image. It returns err if that is not nil, and otherwise the error from closing.
 func thenClose(image *rbd.Image, err error) error {
 	if closeErr := image.Close(); err == nil {
 		err = closeErr
@@ -179,7 +179,7 @@ func (i *images) Grow(ctx context.Context, name string, size storage.Bytes) erro
 		if err != nil || now >= uint64(size) {
 			return err
 		}
-		// Not Resize: when this call gets its turn late, the image may be larger than size.
+		// Use Resize2 with shrinking disabled, because the image may already be larger than size if this call runs late.
 		err = image.Resize2(uint64(size), false, func(uint64, uint64, any) int { return 0 }, nil)
 		if errno(err) == syscall.EINVAL {
 			if now, sizeErr := image.GetSize(); sizeErr == nil && now >= uint64(size) {
@@ -200,9 +200,9 @@ func (i *images) Write(ctx context.Context, name string, offset uint64, data []b
 	})
 }
 
-// Remove also clears what a creation or a removal that was cut off left under the name:
-// a directory entry, an id object or both without a header, which List shows (but for the id
-// object alone) and nothing can open. For the id object alone the answer is NotFound, and it is gone.
+// Remove also removes the leftovers of an interrupted creation or removal: a directory entry, an id object, or both, without a header. Such
+// leftovers cannot be opened, and List shows them only if there is a directory entry. If only the id object is left, Remove removes it and
+// returns NotFound.
 func (i *images) Remove(ctx context.Context, name string) error {
 	return i.do(ctx, "remove", name, func(ioctx *rados.IOContext) error { return remove(ioctx, name) })
 }
@@ -216,7 +216,7 @@ func (i *images) Watchers(ctx context.Context, name string) ([]ceph.Watcher, err
 	return list, err
 }
 
-// watchers lists those of an open image other than this connection.
+// watchers lists the watchers of an open image, except this connection.
 func (i *images) watchers(image *rbd.Image) ([]ceph.Watcher, error) {
 	var list []ceph.Watcher
 	own := int64(i.cluster.conn.GetInstanceID())

@@ -15,10 +15,10 @@ import (
 	"github.com/holdfast-storage/holdfast/pkg/ceph"
 )
 
-// LeaseOn asks the class "lock", which leaves out holders whose time has run out, and the
-// object's time of change, which every operation of the class sets that changes something.
+// LeaseOn queries the OSD class "lock", which omits expired holders. It also reads the object's modification time, which is updated
+// whenever the lock changes.
 func (o *objects) LeaseOn(ctx context.Context, name, lease string) (ceph.LeaseState, error) {
-	return call(ctx, o.cluster, "look at the lease on "+o.path(name), func() (state ceph.LeaseState, err error) {
+	return call(ctx, o.cluster, "read the lease on "+o.path(name), func() (state ceph.LeaseState, err error) {
 		err = o.cluster.withPool(o.pool, o.namespace, func(ioctx *rados.IOContext) error {
 			stat, err := ioctx.Stat(name)
 			if err != nil {
@@ -27,17 +27,17 @@ func (o *objects) LeaseOn(ctx context.Context, name, lease string) (ceph.LeaseSt
 			op := rados.CreateReadOp()
 			defer op.Release()
 			op.AssertExists()
-			var question encoder
-			question.text(lease)
-			step := op.Exec("lock", "get_info", question.frame())
+			var request encoder
+			request.text(lease)
+			step := op.Exec("lock", "get_info", request.frame())
 			if err := op.Operate(ioctx, name, rados.OperationNoFlag); err != nil {
 				return err
 			}
-			answer, err := step.Bytes()
+			response, err := step.Bytes()
 			if err != nil {
 				return err
 			}
-			state, err = decodeLockInfo(answer)
+			state, err = decodeLockInfo(response)
 			state.Changed = stat.ModTime
 			return err
 		})
@@ -45,10 +45,10 @@ func (o *objects) LeaseOn(ctx context.Context, name, lease string) (ceph.LeaseSt
 	})
 }
 
-// errCut is for an answer that ends too soon.
-var errCut = errors.New("the answer of the class \"lock\" is cut off")
+// errTruncated is the error for a truncated response.
+var errTruncated = errors.New("the response of the object class \"lock\" is truncated")
 
-// decoder reads what Ceph encodes; after the first error everything is zero.
+// decoder decodes Ceph's binary encoding. After the first error, all reads return zero values.
 type decoder struct {
 	rest []byte
 	err  error
@@ -56,7 +56,7 @@ type decoder struct {
 
 func (d *decoder) take(n uint32) []byte {
 	if d.err != nil || uint64(n) > uint64(len(d.rest)) {
-		d.err = errCut
+		d.err = errTruncated
 		return make([]byte, min(n, 8))
 	}
 	out := d.rest[:n]
@@ -67,14 +67,14 @@ func (d *decoder) take(n uint32) []byte {
 func (d *decoder) u32() uint32  { return binary.LittleEndian.Uint32(d.take(4)) }
 func (d *decoder) text() string { return string(d.take(d.u32())) }
 
-// frame enters a versioned structure and returns it; what a newer Ceph has at its end is left.
+// frame returns a decoder for a versioned structure. Fields that a newer Ceph appends are ignored.
 func (d *decoder) frame() *decoder {
 	d.take(2) // version and compat
 	return &decoder{rest: d.take(d.u32()), err: d.err}
 }
 
-// address reads an entity_addr_t (src/msg/msg_types.h): with a leading 1 it is a versioned structure, with a
-// leading 0 the old form of 136 bytes, of which nothing is read. It is "" where there is none.
+// address decodes an entity_addr_t (src/msg/msg_types.h). A leading 1 marks a versioned structure. A leading 0 marks the old form of 136
+// bytes, which is skipped. The result is "" if there is no address.
 func (d *decoder) address() ceph.ClientAddress {
 	if marker := d.take(1); marker[0] != 1 {
 		d.take(135)
@@ -92,7 +92,7 @@ func (d *decoder) address() ceph.ClientAddress {
 		return ""
 	}
 	var ip netip.Addr
-	switch { // sockaddr_in and sockaddr_in6 behind their family: the port comes first
+	switch { // sockaddr_in and sockaddr_in6 after the family field: the port comes first
 	case family == unix.AF_INET && len(body) >= 6:
 		ip = netip.AddrFrom4([4]byte(body[2:6]))
 	case family == unix.AF_INET6 && len(body) >= 22:
@@ -107,8 +107,7 @@ func (d *decoder) address() ceph.ClientAddress {
 	return client
 }
 
-// decodeHolder reads the client out of a stored lock_info_t (cls_lock_types.h), which is laid out as the reply
-// that decodeLockInfo reads.
+// decodeHolder returns the client from a stored lock_info_t (cls_lock_types.h), which has the same layout as the reply in decodeLockInfo.
 func decodeHolder(data []byte) (ceph.ClientAddress, error) {
 	all := decoder{rest: data}
 	lock := all.frame()
@@ -117,7 +116,7 @@ func decodeHolder(data []byte) (ceph.ClientAddress, error) {
 	}
 	id := lock.frame()
 	info := lock.frame()
-	info.take(8) // its end
+	info.take(8) // the expiry time
 	holder := info.address()
 	if err := errors.Join(lock.err, id.err, info.err); err != nil {
 		return "", fmt.Errorf("decode the lock: %w", err)
@@ -125,8 +124,8 @@ func decodeHolder(data []byte) (ceph.ClientAddress, error) {
 	return holder, nil
 }
 
-// decodeLockInfo reads a cls_lock_get_info_reply (src/cls/lock/cls_lock_ops.h), whose holders are
-// a map from locker_id_t to locker_info_t (cls_lock_types.h). The lock is exclusive: one at most.
+// decodeLockInfo reads a cls_lock_get_info_reply (src/cls/lock/cls_lock_ops.h), whose holders are a map from locker_id_t to locker_info_t
+// (cls_lock_types.h). The lock is exclusive, so there is at most one holder.
 func decodeLockInfo(data []byte) (ceph.LeaseState, error) {
 	all := decoder{rest: data}
 	reply := all.frame()

@@ -12,18 +12,16 @@ import (
 	"github.com/holdfast-storage/holdfast/pkg/fault"
 )
 
-// managerCalls bounds the manager commands of one cluster under way, those included
-// that their callers have given up on.
+// managerCalls limits the running manager commands of one cluster, including those whose callers have given up.
 const managerCalls = 64
 
-// answerLimit is how long a manager command is waited for at most: its answer may be lost though others come.
-const answerLimit = 10 * time.Minute
+// managerTimeout is the maximum time to wait for a manager command. It applies even while the manager responds to other commands, because a
+// single response can get lost.
+const managerTimeout = 10 * time.Minute
 
-// manager is the connection for manager commands. It has no operation timeout:
-// librados 16.2 hands the manager's client pointers into the caller's frame, and when
-// rados_mon_op_timeout ends a command, the late answer is written into freed memory (the
-// process dies). So a command runs until the manager answers, and the caller's patience
-// is bounded here instead.
+// manager is a separate connection for manager commands. It must not have an operation timeout, because of a bug in librados 16.2: a
+// response that arrives after rados_mon_op_timeout is written to the caller's former stack frame, which crashes the process. A command
+// therefore runs until the manager responds, and only the caller's wait is limited.
 type manager struct {
 	dial  func() (*rados.Conn, error)
 	slots chan struct{}
@@ -33,19 +31,20 @@ type manager struct {
 	pending int
 	closed  bool
 
-	heard atomic.Pointer[time.Time] // when the last answer came; without mu, which is held while the connection is made
+	// lastResponse is the time of the last response. It is not guarded by mu, because mu is held while connecting.
+	lastResponse atomic.Pointer[time.Time]
 }
 
 func newManager(dial func() (*rados.Conn, error)) *manager {
 	return &manager{dial: dial, slots: make(chan struct{}, managerCalls)}
 }
 
-// open returns the connection, made by the first call.
+// open returns the connection, and connects on the first call.
 func (m *manager) open() (*rados.Conn, error) {
 	m.mu.Lock()
 	defer m.mu.Unlock()
 	if m.closed {
-		return nil, fault.New(fault.Unavailable, "the connection was closed; a new one is made for the next call")
+		return nil, fault.New(fault.Unavailable, "the connection was closed; the next call reconnects")
 	}
 	if m.conn == nil {
 		conn, err := m.dial()
@@ -60,21 +59,21 @@ func (m *manager) open() (*rados.Conn, error) {
 
 func (m *manager) done() {
 	now := time.Now()
-	m.heard.Store(&now)
+	m.lastResponse.Store(&now)
 	m.mu.Lock()
 	defer m.mu.Unlock()
 	m.pending--
 }
 
-// whileAnswering returns a context that ends when the manager has answered no command for as long as silence. The volumes module does one
-// thing at a time: who comes last of a hundred waits long for a manager that is well. To give up would help nobody, since the
-// manager does what it was asked for all the same, and the next try would stand behind that.
-func (m *manager) whileAnswering(ctx context.Context, silence time.Duration) (context.Context, context.CancelFunc) {
-	bounded, cancel := context.WithTimeout(ctx, answerLimit)
-	begun := time.Now()
+// withIdleTimeout returns a context that is cancelled once the manager has not responded to any command for the given duration. A fixed
+// timeout would not work: the volumes module runs one command at a time, so the last of a hundred callers waits a long time even if the
+// manager is healthy. If that caller gave up, the manager would still run its command, and the retry would queue behind it.
+func (m *manager) withIdleTimeout(ctx context.Context, silence time.Duration) (context.Context, context.CancelFunc) {
+	bounded, cancel := context.WithTimeout(ctx, managerTimeout)
+	start := time.Now()
 	go func() {
 		defer cancel()
-		for left := silence; left > 0; left = silence - m.silent(begun) {
+		for left := silence; left > 0; left = silence - m.silentFor(start) {
 			select {
 			case <-time.After(left):
 			case <-bounded.Done():
@@ -85,16 +84,16 @@ func (m *manager) whileAnswering(ctx context.Context, silence time.Duration) (co
 	return bounded, cancel
 }
 
-// silent is how long no answer has come, since begun at most.
-func (m *manager) silent(begun time.Time) time.Duration {
-	if heard := m.heard.Load(); heard != nil && heard.After(begun) {
-		begun = *heard
+// silentFor returns the time since the last response, or since start if that is later.
+func (m *manager) silentFor(start time.Time) time.Duration {
+	if heard := m.lastResponse.Load(); heard != nil && heard.After(start) {
+		start = *heard
 	}
-	return time.Since(begun)
+	return time.Since(start)
 }
 
-// close shuts the connection down if no command is under way. One that is has a frame
-// that the answer will be written to: then the connection is left to the process's end.
+// close shuts the connection down. If a command is still running, the connection instead stays open until the process exits, because the
+// response would be written to that command's stack frame.
 func (m *manager) close() {
 	m.mu.Lock()
 	defer m.mu.Unlock()
@@ -105,8 +104,7 @@ func (m *manager) close() {
 	}
 }
 
-// command sends a line and waits for the answer or for the end of ctx. The goroutine
-// that waits for a late answer has no other owner than the connection.
+// command sends a command and waits for the response or for ctx. The goroutine that waits for a late response is owned by the connection.
 func (m *manager) command(ctx context.Context, line, input []byte) ([]byte, string, error) {
 	type answer struct {
 		out    []byte
@@ -116,7 +114,7 @@ func (m *manager) command(ctx context.Context, line, input []byte) ([]byte, stri
 	select {
 	case m.slots <- struct{}{}:
 	case <-ctx.Done():
-		return nil, "", fmt.Errorf("%d commands wait for the manager already: %w", managerCalls, ctx.Err())
+		return nil, "", fmt.Errorf("%d commands are already waiting for the manager: %w", managerCalls, ctx.Err())
 	}
 	answered := make(chan answer, 1)
 	go func() {
@@ -138,10 +136,11 @@ func (m *manager) command(ctx context.Context, line, input []byte) ([]byte, stri
 	}
 }
 
-// patience turns the end of our own bound into Unavailable, with who did not answer; the caller's own stays.
-func patience(caller, bounded context.Context, who string, err error) error {
+// timeoutError converts this package's own timeout into fault.Unavailable, naming the daemon that did not respond. The caller's own context
+// error is unchanged.
+func timeoutError(caller, bounded context.Context, who string, err error) error {
 	if err != nil && caller.Err() == nil && bounded.Err() != nil {
-		return fault.New(fault.Unavailable, "the %s does not answer: %v", who, err)
+		return fault.New(fault.Unavailable, "the %s does not respond: %v", who, err)
 	}
 	return err
 }

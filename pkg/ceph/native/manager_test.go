@@ -4,18 +4,18 @@ import (
 	"errors"
 	"syscall"
 	"testing"
-	"testing/synctest"
 	"time"
 
 	"github.com/holdfast-storage/holdfast/pkg/fault"
+	"github.com/holdfast-storage/holdfast/tests/bubble"
 )
 
-// A manager that is at work on what others asked for is waited for, a dead one is not.
+// A call waits for a manager that is busy with other requests, but not for a dead one.
 func TestAManagerIsWaitedForWhileItAnswers(t *testing.T) {
-	synctest.Test(t, func(t *testing.T) {
+	bubble.Test(t, func(t *testing.T) {
 		const silence = 15 * time.Second
 		m := newManager(nil)
-		ctx, cancel := m.whileAnswering(t.Context(), silence)
+		ctx, cancel := m.withIdleTimeout(t.Context(), silence)
 		defer cancel()
 		for range 20 {
 			time.Sleep(silence - time.Second)
@@ -33,13 +33,13 @@ func TestAManagerIsWaitedForWhileItAnswers(t *testing.T) {
 }
 
 func TestAnAnswerThatIsLostIsNotWaitedForForEver(t *testing.T) {
-	synctest.Test(t, func(t *testing.T) {
+	bubble.Test(t, func(t *testing.T) {
 		m := newManager(nil)
-		ctx, cancel := m.whileAnswering(t.Context(), time.Minute)
+		ctx, cancel := m.withIdleTimeout(t.Context(), time.Minute)
 		defer cancel()
-		for begun := time.Now(); ctx.Err() == nil; time.Sleep(time.Second) {
+		for start := time.Now(); ctx.Err() == nil; time.Sleep(time.Second) {
 			m.done()
-			if time.Since(begun) > time.Hour {
+			if time.Since(start) > time.Hour {
 				t.Fatal("it is waited for still")
 			}
 		}

@@ -56,7 +56,7 @@ func TestDeadMonitorIsUnavailableWithinTheTimeout(t *testing.T) {
 	}
 }
 
-// A connection whose client was put on the blocklist is replaced, and nothing of it stays in the process.
+// A blocklisted connection is replaced and leaks nothing in the process.
 func TestAConnectionThatWasCutOffIsReplacedAndEnds(t *testing.T) {
 	cluster := realceph.Need(t)
 	dialer := native.NewDialer()
@@ -71,7 +71,7 @@ func TestAConnectionThatWasCutOffIsReplacedAndEnds(t *testing.T) {
 		}
 		return c
 	}
-	threads := func() int { // Ceph's, which have names of their own
+	threads := func() int { // Ceph's threads, which have their own names
 		own, err := os.ReadFile("/proc/self/comm")
 		if err != nil {
 			t.Fatal(err)
@@ -88,7 +88,7 @@ func TestAConnectionThatWasCutOffIsReplacedAndEnds(t *testing.T) {
 		if err == nil {
 			err = c.Barrier(t.Context(), "rbd")
 		}
-		if !errors.Is(err, fault.Unavailable) { // it cannot see to the barrier itself any more
+		if !errors.Is(err, fault.Unavailable) { // a blocklisted client cannot complete the barrier
 			t.Fatalf("a client that has cut itself off: %v", err)
 		}
 		for deadline := time.Now().Add(time.Minute); ; {
@@ -130,14 +130,14 @@ func threadsThat(t *testing.T, match func(name string) bool) (n int) {
 	return n
 }
 
-// With two, librbd used images that were freed.
+// With two threads, librbd used images after they were freed.
 func TestOneThreadOfAConnectionCompletesCalls(t *testing.T) {
 	cluster := realceph.Need(t)
 	callers := func() int {
 		return threadsThat(t, func(name string) bool { return strings.HasPrefix(name, "io_context_pool") })
 	}
 	before := callers()
-	for same := 0; same < 5; same++ { // those of the test before may be about to end
+	for same := 0; same < 5; same++ { // the previous test's threads may still be exiting
 		time.Sleep(100 * time.Millisecond)
 		if now := callers(); now != before {
 			before, same = now, 0

@@ -11,7 +11,7 @@ import (
 	"github.com/holdfast-storage/holdfast/pkg/fault"
 )
 
-// notes implements ceph.Notes by the OSD's own comparison of extents (rados_write_op_cmpext).
+// notes implements ceph.Notes with the OSD's compare-extent operation (rados_write_op_cmpext).
 type notes struct{ objects }
 
 var _ ceph.Notes = (*notes)(nil)
@@ -20,7 +20,7 @@ func (c *cluster) Notes(pool, namespace string) ceph.Notes {
 	return &notes{objects{cluster: c, pool: pool, namespace: namespace}}
 }
 
-// maxErrno: an extent that differs is told as -(this + the offset of the first difference).
+// maxErrno is used to decode a failed comparison. The OSD reports a mismatch with the code -(maxErrno + offset of the first difference).
 const maxErrno = 4095
 
 func (n *notes) Swap(ctx context.Context, name string, old, data []byte) error {
@@ -39,7 +39,7 @@ func (n *notes) Swap(ctx context.Context, name string, old, data []byte) error {
 	})
 	code := errno(err)
 	if errors.Is(err, fault.NotFound) || code == syscall.EEXIST || code >= maxErrno {
-		return fault.New(fault.Aborted, "object %s was changed by another: %v", n.path(name), err)
+		return fault.New(fault.Aborted, "object %s was changed by another client: %v", n.path(name), err)
 	}
 	return err
 }

@@ -14,8 +14,8 @@ import (
 	"github.com/holdfast-storage/holdfast/pkg/fault"
 )
 
-// objects implements ceph.Objects. Locks are those of the OSD class "lock"
-// (src/cls/lock in Ceph), called inside the same operation as the write they guard.
+// objects implements ceph.Objects. It uses the OSD class "lock" (src/cls/lock in Ceph), and checks a lock in the same operation as the
+// write that the lock guards.
 type objects struct {
 	cluster         *cluster
 	pool, namespace string
@@ -23,8 +23,8 @@ type objects struct {
 
 var _ ceph.Objects = (*objects)(nil)
 
-// withPool opens the pool for the time of fn. Writes to a full pool fail at once
-// with ENOSPC or EDQUOT (full-try) rather than wait for space; deletes pass.
+// withPool keeps the pool open while fn runs. Writes to a full pool fail at once with ENOSPC or EDQUOT (full-try) rather than wait for
+// space; deletes succeed.
 func (c *cluster) withPool(pool, namespace string, fn func(*rados.IOContext) error) error {
 	ioctx, err := c.openPool(pool, namespace)
 	if err != nil {
@@ -34,11 +34,11 @@ func (c *cluster) withPool(pool, namespace string, fn func(*rados.IOContext) err
 	return fn(ioctx)
 }
 
-// openPool is withPool without an end.
+// openPool is like withPool, but the caller must destroy the context.
 func (c *cluster) openPool(pool, namespace string) (*rados.IOContext, error) {
 	ioctx, err := c.conn.OpenIOContext(pool)
 	if errno(err) == syscall.ENOENT {
-		return nil, fault.New(fault.Precondition, "pool %q does not exist on this cluster", pool)
+		return nil, fault.New(fault.Precondition, "pool %q does not exist in this cluster", pool)
 	}
 	if err != nil {
 		return nil, fmt.Errorf("open pool %s: %w", pool, err)
@@ -58,7 +58,7 @@ func (o *objects) path(name string) string {
 	return o.pool + "/" + o.namespace + "/" + name
 }
 
-// errEmpty: go-ceph cannot write an object without bytes.
+// errEmpty is the error for empty data, which go-ceph cannot write.
 func errEmpty(name string) error {
 	return fault.New(fault.Invalid, "object %s: no data to write", name)
 }
@@ -92,8 +92,8 @@ func (o *objects) Lock(ctx context.Context, name string, lease ceph.Lease) error
 	})
 }
 
-// LockAfter reads the lock as it is stored (its xattr), where the holder whose time ran out stands until the
-// next one takes its place, and takes it only if the object has not changed since.
+// LockAfter reads the stored lock (its xattr), which still names an expired holder until the next client takes the lock. It only takes the
+// lock if the object has not changed since that read.
 func (o *objects) LockAfter(ctx context.Context, name string, lease ceph.Lease, fenced ceph.ClientAddress) (ceph.ClientAddress, error) {
 	have, err := o.stored(ctx, name, lease.Name)
 	if err != nil {
@@ -110,13 +110,14 @@ func (o *objects) LockAfter(ctx context.Context, name string, lease ceph.Lease, 
 		op.Exec("lock", "lock", encodeLock(lease, 0))
 	})
 	if code := errno(err); code == syscall.ERANGE || code == syscall.EOVERFLOW {
-		return "", fault.New(fault.Busy, "object %s changed while it was looked at: %v", o.path(name), err)
+		return "", fault.New(fault.Busy, "object %s changed while it was being read: %v", o.path(name), err)
 	}
 	return "", err
 }
 
-// lapsed returns the holder of a lock whose time ran out, fault.Busy for any other. The class tells that nobody has the
-// lock (its clock counts, not ours); that nobody had let go of it by then is told by what is stored, before and after.
+// lapsed returns the holder of an expired lock, or fault.Busy if the lock is still held or has just changed. It first queries the lock
+// class, which uses the OSD's clock to decide whether the lock is still held. If it is not held, lapsed checks that the stored lock is
+// unchanged. An unchanged lock must have expired, because a release would have modified it.
 func (o *objects) lapsed(ctx context.Context, name, lease string, before storedLock) (ceph.ClientAddress, error) {
 	state, err := o.LeaseOn(ctx, name, lease)
 	if err != nil {
@@ -130,13 +131,13 @@ func (o *objects) lapsed(ctx context.Context, name, lease string, before storedL
 		return "", err
 	}
 	if after.raw != before.raw {
-		return "", fault.New(fault.Busy, "the lock on object %s changed while it was looked at", o.path(name))
+		return "", fault.New(fault.Busy, "the lock on object %s changed while it was being read", o.path(name))
 	}
 	return before.holder, nil
 }
 
-// storedLock is a lock's xattr: the client that it names as the holder, whether its time has run out or not, and
-// the object's version; "" and 0 for a lock that was never taken.
+// storedLock is a lock as stored in its xattr: the holder, expired or not, and the object's version. For a lock that was never taken, the
+// holder is "" and the version is 0.
 type storedLock struct {
 	raw     string
 	holder  ceph.ClientAddress
@@ -145,7 +146,7 @@ type storedLock struct {
 
 // stored reads a lock as it is stored.
 func (o *objects) stored(ctx context.Context, name, lease string) (have storedLock, err error) {
-	err = do(ctx, o.cluster, "look at the lock on object "+o.path(name), func() error {
+	err = do(ctx, o.cluster, "read the lock on object "+o.path(name), func() error {
 		return o.cluster.withPool(o.pool, o.namespace, func(ioctx *rados.IOContext) error {
 			data := make([]byte, lockLimit)
 			n, err := ioctx.GetXattr(name, "lock."+lease, data)
@@ -184,8 +185,8 @@ func (o *objects) Unlock(ctx context.Context, name string, lease ceph.Lease) err
 	})
 }
 
-// lost turns the class's EBUSY (not held by this client with this cookie) into Aborted.
-func lost(err error) error {
+// leaseLostError converts the lock class's EBUSY into fault.Aborted. EBUSY means that this client does not hold the lock with this cookie.
+func leaseLostError(err error) error {
 	if errors.Is(err, fault.Busy) {
 		return fault.New(fault.Aborted, "the lease was lost: %v", err)
 	}
@@ -196,7 +197,7 @@ func (o *objects) WriteLocked(ctx context.Context, name string, data []byte, lea
 	if len(data) == 0 {
 		return errEmpty(name)
 	}
-	return lost(o.operate(ctx, "write", name, func(op *rados.WriteOp) {
+	return leaseLostError(o.operate(ctx, "write", name, func(op *rados.WriteOp) {
 		op.AssertExists()
 		op.Exec("lock", "assert_locked", encodeAssert(lease))
 		op.WriteFull(data)
@@ -207,7 +208,7 @@ func (o *objects) WriteUnlock(ctx context.Context, name string, data []byte, lea
 	if len(data) == 0 {
 		return errEmpty(name)
 	}
-	return lost(o.operate(ctx, "write", name, func(op *rados.WriteOp) {
+	return leaseLostError(o.operate(ctx, "write", name, func(op *rados.WriteOp) {
 		op.AssertExists()
 		op.Exec("lock", "assert_locked", encodeAssert(lease))
 		op.WriteFull(data)
@@ -216,17 +217,17 @@ func (o *objects) WriteUnlock(ctx context.Context, name string, data []byte, lea
 }
 
 func (o *objects) RemoveLocked(ctx context.Context, name string, lease ceph.Lease) error {
-	return lost(o.operate(ctx, "remove", name, func(op *rados.WriteOp) {
+	return leaseLostError(o.operate(ctx, "remove", name, func(op *rados.WriteOp) {
 		op.AssertExists()
 		op.Exec("lock", "assert_locked", encodeAssert(lease))
 		op.Remove()
 	}))
 }
 
-// lockLimit is what a stored lock with its one holder may weigh, in bytes.
+// lockLimit is the maximum size of a stored lock with one holder, in bytes.
 const lockLimit = 16 << 10
 
-// readLimit is what a record may weigh, in bytes; larger objects are not records.
+// readLimit is the maximum size of a record, in bytes.
 const readLimit = 1 << 20
 
 func (o *objects) Read(ctx context.Context, name string) ([]byte, error) {

@@ -23,11 +23,11 @@ func (c *cluster) Omaps(pool, namespace string) ceph.Omaps {
 const omapPage = 512
 
 func (o *omaps) Pairs(ctx context.Context, name, prefix string) (map[string]string, error) {
-	return call(ctx, o.cluster, "read the map of object "+o.path(name), func() (map[string]string, error) {
+	return call(ctx, o.cluster, "read the omap of object "+o.path(name), func() (map[string]string, error) {
 		pairs := map[string]string{}
 		err := o.cluster.withPool(o.pool, o.namespace, func(ioctx *rados.IOContext) error {
 			if _, err := ioctx.Stat(name); err != nil {
-				return err // an object that is not there has an empty map, as the OSD sees it
+				return err // the OSD would return an empty map for a missing object
 			}
 			after := ""
 			for {

@@ -15,7 +15,7 @@ import (
 	"github.com/holdfast-storage/holdfast/pkg/storage"
 )
 
-// openImage implements ceph.OpenImage. It counts as a call under way, so that the connection does not end before it.
+// openImage implements ceph.OpenImage. It counts as a running call, so that the connection stays open for it.
 type openImage struct {
 	cluster  *cluster
 	path     string
@@ -24,13 +24,13 @@ type openImage struct {
 	image    *rbd.Image
 	size     uint64
 
-	calls sync.WaitGroup // reads and writes under way, also those that nobody waits for any more
+	calls sync.WaitGroup // running reads and writes, including those whose callers have given up
 }
 
 var _ ceph.OpenImage = (*openImage)(nil)
 
 func (i *images) Open(ctx context.Context, name, snapshot string) (ceph.OpenImage, error) {
-	var decided atomic.Bool // whether it was opened before the caller gave up, or after
+	var decided atomic.Bool // set by whichever happens first: the open ends or the caller gives up
 	opened := make(chan *openImage, 1)
 	o, err := call(ctx, i.cluster, "open image "+i.path(name), func() (*openImage, error) {
 		o, err := i.openNow(name, snapshot)
@@ -75,9 +75,9 @@ func (i *images) openNow(name, snapshot string) (*openImage, error) {
 	if !i.cluster.enter() {
 		_ = o.image.Close()
 		o.ioctx.Destroy()
-		return nil, fault.New(fault.Unavailable, "this connection was cut off by the cluster; a new one is made for the next call")
+		return nil, fault.New(fault.Unavailable, "the cluster has blocklisted this connection; the next call reconnects")
 	}
-	i.cluster.dialer.calls.Add(1) // within call, whose own count is not back yet
+	i.cluster.dialer.calls.Add(1) // safe, because the enclosing call still counts
 	return o, nil
 }
 
@@ -89,21 +89,22 @@ func (o *openImage) ReadAt(ctx context.Context, p []byte, offset uint64) error {
 
 func (o *openImage) WriteAt(ctx context.Context, p []byte, offset uint64) error {
 	if o.snapshot != "" {
-		return fault.New(fault.Unsupported, "write image %s@%s: a snapshot is only read", o.path, o.snapshot)
+		return fault.New(fault.Unsupported, "write image %s@%s: a snapshot is read-only", o.path, o.snapshot)
 	}
 	return o.transfer(ctx, "write", p, offset, func() (int, error) { return o.image.WriteAt(p, int64(offset)) })
 }
 
 func (o *openImage) transfer(ctx context.Context, verb string, p []byte, offset uint64, fn func() (int, error)) error {
 	if offset > o.size || uint64(len(p)) > o.size-offset {
-		return fault.New(fault.Range, "%s image %s: %d bytes at offset %d are not within its %d", verb, o.path, len(p), offset, o.size)
+		return fault.New(fault.Range, "%s image %s: %d bytes at offset %d exceed the image size of %d bytes",
+			verb, o.path, len(p), offset, o.size)
 	}
 	what := verb + " image " + o.path
 	done := make(chan error, 1)
 	o.calls.Go(func() {
 		n, err := fn()
 		if err == nil && n < len(p) {
-			err = fault.New(fault.Unavailable, "%d of %d bytes at offset %d", n, len(p), offset)
+			err = fault.New(fault.Unavailable, "transferred only %d of %d bytes at offset %d", n, len(p), offset)
 		}
 		done <- err
 	})
@@ -115,7 +116,7 @@ func (o *openImage) transfer(ctx context.Context, verb string, p []byte, offset 
 	}
 }
 
-// explain classifies an error, and gives a connection up that the cluster cut off.
+// explain classifies an error, and drops a connection that was blocklisted.
 func (o *openImage) explain(what string, err error) error {
 	if err == nil {
 		return nil
@@ -127,7 +128,7 @@ func (o *openImage) explain(what string, err error) error {
 	return fmt.Errorf("%s: %w", what, err)
 }
 
-// Close waits for the calls under way, which end by Ceph's timeouts.
+// Close waits for the running calls, which Ceph's timeouts limit.
 func (o *openImage) Close() error {
 	o.calls.Wait()
 	err := o.image.Close()

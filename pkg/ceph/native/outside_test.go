@@ -15,8 +15,7 @@ import (
 	"github.com/holdfast-storage/holdfast/tests/realceph"
 )
 
-// outside does what the conformance suite needs beyond the contract by go-ceph and by
-// Ceph's own tools.
+// outside uses go-ceph and Ceph's own tools for the operations that the conformance suite needs beyond the interface.
 type outside struct{ cluster realceph.Cluster }
 
 func (o outside) Namespace(t *testing.T, pool string) string {
@@ -34,13 +33,13 @@ func (o outside) Group(t *testing.T, pool, image string) (leave func()) {
 	return func() { o.cluster.Tool(t, "rbd", "group", "rm", group) }
 }
 
-// HalfRename copies the object that leads from the name to the image, as librbd does first.
+// HalfRename copies the object that maps the name to the image, which is librbd's first step in a rename.
 func (o outside) HalfRename(t *testing.T, pool, image, to string) {
 	t.Helper()
 	o.cluster.Tool(t, "rados", "-p", pool, "cp", "rbd_id."+image, "rbd_id."+to)
 }
 
-// opened does something to an image behind librbd's back, by its id, while it is open to be read.
+// opened opens an image read-only and passes its ID to the callback, which changes the image without going through librbd.
 func (o outside) opened(t *testing.T, pool, name string, do func(ioctx *rados.IOContext, image *rbd.Image, id string)) {
 	t.Helper()
 	conn := o.connect(t)
@@ -64,7 +63,7 @@ func (o outside) Unlist(t *testing.T, pool, image string) {
 	})
 }
 
-// HalfRemoveSnapshot moves it into the trash namespace, as librbd does first.
+// HalfRemoveSnapshot moves the snapshot to the trash namespace, which is librbd's first step in a removal.
 func (o outside) HalfRemoveSnapshot(t *testing.T, pool, image, snapshot string) {
 	t.Helper()
 	o.opened(t, pool, image, func(ioctx *rados.IOContext, opened *rbd.Image, id string) {
@@ -81,9 +80,9 @@ func (o outside) HalfRemoveSnapshot(t *testing.T, pool, image, snapshot string) 
 func (o outside) DelayCopies(t *testing.T) (resume func()) {
 	const option = "mgr/volumes/snapshot_clone_delay"
 	o.cluster.Tool(t, "ceph", "config", "set", "mgr", option, "10")
-	time.Sleep(2 * time.Second) // the monitors know of it before the manager does
+	time.Sleep(2 * time.Second) // the monitors see the change before the manager does
 	resume = func() {
-		o.cluster.Tool(t, "ceph", "config", "set", "mgr", option, "0") // of a removal the module hears nothing
+		o.cluster.Tool(t, "ceph", "config", "set", "mgr", option, "0") // the module is not notified of a removal
 		o.cluster.Tool(t, "ceph", "config", "rm", "mgr", option)
 	}
 	t.Cleanup(resume)
@@ -116,7 +115,7 @@ func (o outside) SetOmap(t *testing.T, pool, namespace, name string, pairs map[s
 	fatal(t, ioctx.SetOmap(name, values))
 }
 
-// device is an image that a connection of its own has open.
+// device is an image opened on its own connection.
 type device struct {
 	conn  *rados.Conn
 	ioctx *rados.IOContext

@@ -12,7 +12,7 @@ import (
 	"github.com/holdfast-storage/holdfast/pkg/storage"
 )
 
-// read decodes an answer as cluster.monJSON does.
+// read decodes a response as cluster.monJSON does.
 func read[T any](t *testing.T, c answertest.Cluster, command string) (into T) {
 	t.Helper()
 	if err := json.Unmarshal(c.Answer(t, command), &into); err != nil {
@@ -35,8 +35,11 @@ func TestPoolsOfEachRelease(t *testing.T) {
 			t.Errorf("rbd stores %v", rbd.Stored)
 		}
 		rbd.Stored, rbd.MaxAvail, coded.MaxAvail = 0, 0, 0
-		same(t, "the replicated pool", ceph.PoolInfo{ID: rbd.ID, Name: "rbd", Size: 3, MinSize: 2, PGs: 16, Applications: []string{"rbd"}}, rbd, nil)
-		same(t, "the erasure-coded pool", ceph.PoolInfo{ID: coded.ID, Name: "coded", Size: 3, MinSize: 2, PGs: 8, Applications: []string{"rbd"}}, coded, nil)
+		same(t, "the replicated pool", ceph.PoolInfo{
+			ID: rbd.ID, Name: "rbd", Size: 3, MinSize: 2, PGs: 16, Applications: []string{"rbd"},
+		}, rbd, nil)
+		same(t, "the erasure-coded pool", ceph.PoolInfo{ID: coded.ID, Name: "coded", Size: 3, MinSize: 2, PGs: 8, Applications: []string{"rbd"}},
+			coded, nil)
 	})
 	answertest.Each(t, "full", func(t *testing.T, c answertest.Cluster) {
 		for _, p := range read[osdDump](t, c, "osd dump").withUsage(df{}) {
@@ -50,7 +53,9 @@ func TestPoolsOfEachRelease(t *testing.T) {
 func TestFilesystemsOfEachRelease(t *testing.T) {
 	answertest.Each(t, "", func(t *testing.T, c answertest.Cluster) {
 		got := read[fsDump](t, c, "fs dump").withPools(read[osdDump](t, c, "osd dump"))
-		same(t, "file systems", []ceph.Filesystem{{ID: 1, Name: "cephfs", MetadataPool: "cephfs.meta", DataPools: []string{"cephfs.data"}}}, got, nil)
+		same(t, "file systems", []ceph.Filesystem{
+			{ID: 1, Name: "cephfs", MetadataPool: "cephfs.meta", DataPools: []string{"cephfs.data"}},
+		}, got, nil)
 	})
 }
 
@@ -84,7 +89,7 @@ func TestCopiesOfEachRelease(t *testing.T) {
 		names, err := decodePendingClones(c.Answer(t, "fs subvolume snapshot info"))
 		same(t, "a snapshot that is copied", []string{"copy"}, names, err)
 		status, err := decodeCloneStatus(c.Answer(t, "fs clone status"))
-		tells := c.Release >= "19" // how far the copy is
+		tells := c.Release >= "19" // whether this release reports the copy's progress
 		if err != nil || status.State != ceph.CloneInProgress || tells != (status.Percent >= 0) {
 			t.Errorf("a copy under way is %+v, %v", status, err)
 		}

@@ -34,9 +34,9 @@ func (i *images) RemoveSnapshot(ctx context.Context, name, snapshot string) erro
 	})
 }
 
-// finishRemoval frees snapshots whose removal was cut off, by the name that they had or the one that they have now: librbd moves a
-// snapshot into the trash namespace first, whether it has clones or not
-// (src/librbd/operation/SnapshotRemoveRequest.cc), and nobody else takes it from there.
+// finishRemoval frees snapshots whose removal was interrupted. It matches them by their former or their current name. librbd first moves a
+// snapshot into the trash namespace, even without clones (src/librbd/operation/SnapshotRemoveRequest.cc), and nothing else removes it from
+// that namespace.
 func finishRemoval(image *rbd.Image, snapshot string) error {
 	found, err := image.GetSnapshotNames()
 	if err != nil {
@@ -49,16 +49,17 @@ func finishRemoval(image *rbd.Image, snapshot string) error {
 		if was, err := image.GetSnapTrashNamespace(s.Id); err != nil || was != snapshot && s.Name != snapshot {
 			continue
 		}
-		if err := image.RemoveSnapByID(s.Id); err != nil && !freedLater(err) && !errors.Is(err, rbd.ErrNotFound) {
+		if err := image.RemoveSnapByID(s.Id); err != nil && !isRemovalDeferred(err) && !errors.Is(err, rbd.ErrNotFound) {
 			return fmt.Errorf("finish its removal: %w", err)
 		}
 	}
 	return nil
 }
 
-// freedLater tells that a removed snapshot stays for now. EBUSY: clones need it, and the last of them frees it. EROFS: a client has mapped
-// the image exclusively, and librbd asks for the lock before it looks for clones; what is left then goes with the image.
-func freedLater(err error) bool {
+// isRemovalDeferred reports whether err means that a removed snapshot cannot be freed yet. EBUSY means that clones need the snapshot; it is
+// freed with the last clone. EROFS means that a client has mapped the image exclusively, which librbd notices before it checks for clones.
+// In that case, the snapshot is freed with the image.
+func isRemovalDeferred(err error) bool {
 	code := errno(err)
 	return code == syscall.EBUSY || code == syscall.EROFS
 }
@@ -89,23 +90,25 @@ func snapshotsOf(ioctx *rados.IOContext, image *rbd.Image) ([]ceph.ImageSnapshot
 		}
 		next := ceph.ImageSnapshot{Name: s.Name, ID: s.Id, Size: storage.Bytes(s.Size), Removed: kind == rbd.SnapNamespaceTypeTrash}
 		if next.Removed {
-			next.Unneeded = unneeded(ioctx, image, s.Id)
+			next.Unneeded = hasNoClones(ioctx, image, s.Id)
 		}
 		list = append(list, next)
 	}
 	return list, nil
 }
 
-// unneeded reports whether no clone needs a snapshot. The last clone frees a removed one as it goes, and librbd does not mind if that
-// fails (src/librbd/image/DetachChildRequest.cc). The class's snapshot_get (u64 snapshot -> cls::rbd::SnapshotInfo, version 1) ends with
-// the number of clones, a u32. What cannot be read is needed.
-func unneeded(ioctx *rados.IOContext, image *rbd.Image, snapshot uint64) bool {
+// hasNoClones reports whether a snapshot has no clones. It returns false on any error. Removing the last clone normally frees a removed
+// snapshot, but librbd ignores a failure in that step (src/librbd/image/DetachChildRequest.cc).
+//
+// The number of clones is the u32 at the end of the result of the class method snapshot_get (u64 snapshot -> cls::rbd::SnapshotInfo,
+// version 1).
+func hasNoClones(ioctx *rados.IOContext, image *rbd.Image, snapshot uint64) bool {
 	id, err := image.GetId()
 	if err != nil {
 		return false
 	}
-	answer, err := askHeader(ioctx, headerObject+id, "snapshot_get", binary.LittleEndian.AppendUint64(nil, snapshot))
-	return err == nil && len(answer) > 10 && answer[0] == 1 && binary.LittleEndian.Uint32(answer[len(answer)-4:]) == 0
+	response, err := callHeader(ioctx, headerObject+id, "snapshot_get", binary.LittleEndian.AppendUint64(nil, snapshot))
+	return err == nil && len(response) > 10 && response[0] == 1 && binary.LittleEndian.Uint32(response[len(response)-4:]) == 0
 }
 
 func (i *images) Clone(ctx context.Context, name string, from ceph.ImageSnapshotRef, spec ceph.ImageSpec) error {
@@ -126,7 +129,7 @@ func (i *images) Clone(ctx context.Context, name string, from ceph.ImageSnapshot
 	})
 }
 
-// parentOf returns the snapshot that an image is a clone of, zero if it is none.
+// parentOf returns the parent snapshot of a clone, or the zero value.
 func parentOf(image *rbd.Image) (ceph.ImageSnapshotRef, error) {
 	parent, err := image.GetParent()
 	if errors.Is(err, rbd.ErrNotFound) {

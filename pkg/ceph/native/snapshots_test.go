@@ -5,7 +5,7 @@ import (
 	"testing"
 )
 
-// number is an error as go-ceph has them.
+// number is an error in the style of go-ceph.
 type number syscall.Errno
 
 func (n number) Error() string  { return syscall.Errno(n).Error() }
@@ -13,7 +13,7 @@ func (n number) ErrorCode() int { return -int(n) }
 
 func TestARemovedSnapshotThatCannotBeFreedYetIsNoError(t *testing.T) {
 	for code, want := range map[syscall.Errno]bool{syscall.EBUSY: true, syscall.EROFS: true, syscall.EPERM: false, syscall.ETIMEDOUT: false} {
-		if got := freedLater(number(code)); got != want {
+		if got := isRemovalDeferred(number(code)); got != want {
 			t.Errorf("%v: %v", code, got)
 		}
 	}

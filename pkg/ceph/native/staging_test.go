@@ -8,7 +8,7 @@ import (
 	"github.com/holdfast-storage/holdfast/tests/realceph"
 )
 
-// What a maker that died left in the staging area goes, whatever there is of it; what may be in use stays.
+// Leftovers of a dead process in the staging area are removed, however incomplete. Entries that may be in use remain.
 func TestTheStagingAreaIsCleared(t *testing.T) {
 	cluster := realceph.Need(t).Directly(t)
 	dialer := NewDialer()

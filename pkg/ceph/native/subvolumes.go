@@ -12,7 +12,7 @@ import (
 	"github.com/holdfast-storage/holdfast/pkg/storage"
 )
 
-// subvolumes implements ceph.Subvolumes by the commands of the manager's volumes module.
+// subvolumes implements ceph.Subvolumes using the commands of the manager's volumes module.
 type subvolumes struct {
 	cluster           *cluster
 	filesystem, group string
@@ -38,7 +38,7 @@ func (s *subvolumes) mgr(ctx context.Context, prefix, name string, more map[stri
 func (s *subvolumes) Create(ctx context.Context, name string, spec ceph.SubvolumeSpec) error {
 	err := s.create(ctx, name, spec)
 	if err == nil {
-		s.learn(ctx, name)
+		s.checkTemplate(ctx, name)
 	}
 	return err
 }
@@ -52,7 +52,7 @@ func (s *subvolumes) create(ctx context.Context, name string, spec ceph.Subvolum
 	if !errors.Is(err, fault.NotFound) {
 		return err
 	}
-	// The group is missing (or the file system: then this fails and says so).
+	// The group is missing, so create it. This call fails if the file system is missing too.
 	if _, err := s.mgr(ctx, "fs subvolumegroup create", "", nil); err != nil {
 		return err
 	}
@@ -61,16 +61,16 @@ func (s *subvolumes) create(ctx context.Context, name string, spec ceph.Subvolum
 }
 
 func (s *subvolumes) Info(ctx context.Context, name string) (ceph.SubvolumeInfo, error) {
-	info, err := s.ask(ctx, name)
+	info, err := s.queryInfo(ctx, name)
 	if isAgain(err) { // a clone that is not complete
-		status, err := s.askClone(ctx, name)
+		status, err := s.queryCloneStatus(ctx, name)
 		return ceph.SubvolumeInfo{State: string(status.State)}, err
 	}
 	return info, err
 }
 
-// ask fails with EAGAIN for a clone that is not complete.
-func (s *subvolumes) ask(ctx context.Context, name string) (ceph.SubvolumeInfo, error) {
+// queryInfo fails with EAGAIN for a clone that is not complete.
+func (s *subvolumes) queryInfo(ctx context.Context, name string) (ceph.SubvolumeInfo, error) {
 	out, err := s.mgr(ctx, "fs subvolume info", name, nil)
 	if err != nil {
 		return ceph.SubvolumeInfo{}, err
@@ -84,7 +84,7 @@ func (s *subvolumes) Resize(ctx context.Context, name string, size storage.Bytes
 		return err
 	}
 	if size < info.Quota {
-		return fault.New(fault.Range, "resize subvolume %s to %d bytes: it has %d, and shrinking is refused", name, size, info.Quota)
+		return fault.New(fault.Range, "resize subvolume %s to %d bytes: it has %d bytes and cannot be shrunk", name, size, info.Quota)
 	}
 	_, err = s.mgr(ctx, "fs subvolume resize", name, map[string]any{"new_size": strconv.FormatInt(int64(size), 10), "no_shrink": true})
 	return err
@@ -98,25 +98,24 @@ func (s *subvolumes) Retire(ctx context.Context, name string) error {
 	return s.remove(ctx, name, map[string]any{"retain_snapshots": true})
 }
 
-// remove removes a clone whose copy failed or was canceled by force, as the manager wants it.
+// remove removes a subvolume. The manager requires force for a clone whose copy failed or was canceled.
 func (s *subvolumes) remove(ctx context.Context, name string, more map[string]any) error {
 	_, err := s.mgr(ctx, "fs subvolume rm", name, more)
 	if !isAgain(err) {
 		return err
 	}
-	status, statusErr := s.askClone(ctx, name)
+	status, statusErr := s.queryCloneStatus(ctx, name)
 	if statusErr != nil {
 		return statusErr
 	}
 	if status.State != ceph.CloneFailed && status.State != ceph.CloneCanceled {
-		return fault.New(fault.Busy, "the subvolume is being copied into; wait for the copy or cancel it: %v", err)
+		return fault.New(fault.Busy, "the subvolume is the target of a running copy; wait for the copy or cancel it: %v", err)
 	}
 	_, err = s.mgr(ctx, "fs subvolume rm", name, map[string]any{"force": true})
 	return err
 }
 
-// isAgain tells that the manager refuses for the time being: because a clone is not
-// complete, or because the module itself is not ready.
+// isAgain reports whether the manager refuses temporarily, because a clone is incomplete or the module is not ready.
 func isAgain(err error) bool { return errno(err) == syscall.EAGAIN }
 
 func (s *subvolumes) List(ctx context.Context) ([]string, error) {

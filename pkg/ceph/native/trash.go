@@ -14,7 +14,7 @@ import (
 
 func (i *images) Rename(ctx context.Context, name, to string) error {
 	return i.do(ctx, "rename", name, func(ioctx *rados.IOContext) error {
-		err := listed(ioctx, name, func() error { return rbd.GetImage(ioctx, name).Rename(to) })
+		err := withDirectoryEntry(ioctx, name, func() error { return rbd.GetImage(ioctx, name).Rename(to) })
 		if errors.Is(err, rbd.ErrExist) {
 			return finishRename(ioctx, name, to, err)
 		}
@@ -22,22 +22,22 @@ func (i *images) Rename(ctx context.Context, name, to string) error {
 	})
 }
 
-// Trash looks for watchers itself: librbd 16.2 asks a client that has the image open for
-// the exclusive lock, gets it if that client is idle, and moves the image away under it. A client
-// that comes between is found by RemoveTrashed, for which librbd does look.
+// Trash checks for watchers itself, because librbd 16.2 moves an image to the trash even if an idle client has it open. That client simply
+// hands over the exclusive lock on request. If a client opens the image after the check, RemoveTrashed detects it, because librbd does
+// check for watchers during removal.
 func (i *images) Trash(ctx context.Context, name string) error {
 	return i.do(ctx, "move to the trash", name, func(ioctx *rados.IOContext) error {
 		image, err := rbd.OpenImageReadOnly(ioctx, name, rbd.NoSnapshot)
 		switch {
-		case errors.Is(err, rbd.ErrNotFound): // cut off in its creation or removal: it has no clients
+		case errors.Is(err, rbd.ErrNotFound): // an interrupted creation or removal, so it has no clients
 		case err != nil:
 			return err
 		default:
-			if err := thenClose(image, i.unused(ctx, ioctx, image)); err != nil {
+			if err := thenClose(image, i.checkUnused(ctx, ioctx, image)); err != nil {
 				return err
 			}
 		}
-		return listed(ioctx, name, func() error { return rbd.GetImage(ioctx, name).Trash(0) })
+		return withDirectoryEntry(ioctx, name, func() error { return rbd.GetImage(ioctx, name).Trash(0) })
 	})
 }
 
@@ -53,20 +53,20 @@ func (i *images) Trashed(ctx context.Context) ([]ceph.TrashedImage, error) {
 	return list, err
 }
 
-// RemoveTrashed does not heed the time that an image is to stay in the trash: Trash sets
-// none, and the clock of whoever trashed it may be ahead.
+// RemoveTrashed ignores the deferment time. Trash sets none, and the clock of the client that trashed the image may be ahead.
 func (i *images) RemoveTrashed(ctx context.Context, id string) error {
 	return i.do(ctx, "remove trashed", id, func(ioctx *rados.IOContext) error {
 		err := rbd.TrashRemove(ioctx, id, true)
 		switch errno(err) {
 		case syscall.ENOTEMPTY:
-			visible, lookErr := snapshotInSight(ioctx, id)
+			visible, lookErr := hasVisibleSnapshot(ioctx, id)
 			if lookErr == nil && visible {
-				return fault.New(fault.Precondition, "it has snapshots: %v", err)
+				return fault.New(fault.Precondition, "the image has snapshots: %v", err)
 			}
 			return errors.Join(err, lookErr)
 		case syscall.EBUSY:
-			if image, openErr := rbd.OpenImageByIdReadOnly(ioctx, id, rbd.NoSnapshot); openErr == nil && thenClose(image, i.unwatched(ctx, ioctx, image)) == nil {
+			if image, openErr := rbd.OpenImageByIdReadOnly(ioctx, id, rbd.NoSnapshot); openErr == nil &&
+				thenClose(image, i.checkNoWatchers(ctx, ioctx, image)) == nil {
 				return rbd.TrashRemove(ioctx, id, true)
 			}
 			return err
@@ -76,9 +76,9 @@ func (i *images) RemoveTrashed(ctx context.Context, id string) error {
 	})
 }
 
-// snapshotInSight tells that an image in the trash has a snapshot beside those that only its clones need, for which
-// librbd's answer is the same.
-func snapshotInSight(ioctx *rados.IOContext, id string) (visible bool, err error) {
+// hasVisibleSnapshot reports whether an image in the trash has a visible snapshot. librbd returns the same error for visible snapshots as
+// for hidden snapshots that clones need.
+func hasVisibleSnapshot(ioctx *rados.IOContext, id string) (visible bool, err error) {
 	image, err := rbd.OpenImageByIdReadOnly(ioctx, id, rbd.NoSnapshot)
 	if err != nil {
 		return false, err

@@ -10,50 +10,53 @@ import (
 
 	"github.com/holdfast-storage/holdfast/pkg/ceph"
 	"github.com/holdfast-storage/holdfast/pkg/fault"
+	"github.com/holdfast-storage/holdfast/pkg/internal/shell"
 	"github.com/holdfast-storage/holdfast/pkg/poll"
 )
 
 func (i *images) Unused(ctx context.Context, name string) error {
-	return i.do(ctx, "look who uses", name, func(ioctx *rados.IOContext) error {
+	return i.do(ctx, "check for clients using", name, func(ioctx *rados.IOContext) error {
 		image, err := rbd.OpenImageReadOnly(ioctx, name, rbd.NoSnapshot)
 		if err != nil {
 			return err
 		}
-		return thenClose(image, i.unused(ctx, ioctx, image))
+		return thenClose(image, i.checkUnused(ctx, ioctx, image))
 	})
 }
 
-func (i *images) unused(ctx context.Context, ioctx *rados.IOContext, image *rbd.Image) error {
-	if err := i.ungrouped(image); err != nil {
+func (i *images) checkUnused(ctx context.Context, ioctx *rados.IOContext, image *rbd.Image) error {
+	if err := i.checkNotInGroup(image); err != nil {
 		return err
 	}
-	return i.unwatched(ctx, ioctx, image)
+	return i.checkNoWatchers(ctx, ioctx, image)
 }
 
-// ungrouped refuses a member of an RBD group. So does librbd of Ceph 20; an older one moves the image to the trash, and never removes it
-// from there. Holdfast does not take it out of the group: whoever made the group may want to go back to one of its snapshots, and Ceph
-// does that only for the members that the group had then.
-func (i *images) ungrouped(image *rbd.Image) error {
+// checkNotInGroup returns an error if the image belongs to an RBD group, as librbd does in Ceph 20. Older versions move such an image to
+// the trash and can then never remove it. Holdfast does not take the image out of the group, because that would break rollbacks. Ceph can
+// roll back to a group snapshot only while the group still has its original members.
+func (i *images) checkNotInGroup(image *rbd.Image) error {
 	at, err := i.groupOf(image)
 	if err != nil || at.Group == "" {
 		return err
 	}
 	in := &images{pool: at.Pool, namespace: i.namespace}
-	return fault.New(fault.Precondition, "it is in the RBD group %[1]s: if the group can do without it, `rbd group image remove %[1]s %[2]s`, and the deletion goes on", in.path(at.Group), i.path(image.GetName()))
+	return fault.New(fault.Precondition, "the image is in the RBD group %[1]s: if the group does not need it, "+
+		"run `rbd group image remove %[1]s %[2]s`, and the deletion continues", shell.Quote(in.path(at.Group)),
+		shell.Quote(i.path(image.GetName())))
 }
 
-// unwatched refuses an image that a client has open (fault.Busy), and has the OSD forget clients that are none.
+// checkNoWatchers returns fault.Busy if a client has the image open, and makes the OSD drop stale watches.
 //
-// An OSD of 16.2 writes a watch down although the client's connection has gone meanwhile, and then never times it out:
-// PrimaryLogPG::do_osd_op_effects returns early when the connection has no session. A client that is killed in that moment holds
-// the image until the OSD reads the object's state from disk again, which on an idle cluster may be never. It does so when its
-// PG peers anew, and the watch is gone a moment later.
-func (i *images) unwatched(ctx context.Context, ioctx *rados.IOContext, image *rbd.Image) error {
+// An OSD of 16.2 stores a watch even if the client's connection has closed meanwhile, and then never times it out:
+// PrimaryLogPG::do_osd_op_effects returns early when the connection has no session. A client that is killed at that moment blocks the image
+// until the OSD rereads the object's state from disk, which on an idle cluster may be never. Repeering the PG forces that, and the watch
+// disappears a moment later.
+func (i *images) checkNoWatchers(ctx context.Context, ioctx *rados.IOContext, image *rbd.Image) error {
 	watchers, err := i.watchers(image)
 	if err != nil || len(watchers) == 0 {
 		return err
 	}
-	busy := fault.New(fault.Busy, "client %s has it open", watchers[0].Address)
+	busy := fault.New(fault.Busy, "client %s has the image open", watchers[0].Address)
 	id, err := image.GetId()
 	if err != nil {
 		return busy
@@ -62,8 +65,9 @@ func (i *images) unwatched(ctx context.Context, ioctx *rados.IOContext, image *r
 	if alive(ioctx, header, watchers) {
 		return busy
 	}
-	if err := i.peerAnew(ctx, header); err != nil {
-		return fault.New(fault.Busy, "client %s is gone, and its OSD has not noticed; let the PG of %s peer anew: %w", watchers[0].Address, header, err)
+	if err := i.repeer(ctx, header); err != nil {
+		return fault.New(fault.Busy, "client %s is gone, but the OSD still lists it as a watcher; repeer the PG of %s: %w",
+			watchers[0].Address, header, err)
 	}
 	err = poll.Until(ctx, 100*time.Millisecond, func() (bool, error) {
 		watchers, err := i.watchers(image)
@@ -72,15 +76,15 @@ func (i *images) unwatched(ctx context.Context, ioctx *rados.IOContext, image *r
 	return fault.As(fault.Unavailable, err)
 }
 
-// watchPatience is how long a living watcher may take to answer. One that takes longer counts as living, too.
-const watchPatience = 3 * time.Second
+// watcherTimeout is how long a watcher may take to respond. A watcher that times out still counts as alive.
+const watcherTimeout = 3 * time.Second
 
-// alive reports whether the OSD has a connection, or the hope of one, to any of the watchers: it sends each a notification and waits
-// for the answer. An empty one is what librbd and krbd know as "read the header anew".
+// alive reports whether the OSD has or expects a connection to any of the watchers. It notifies them and waits for the responses. librbd
+// and krbd treat an empty notification as a request to reread the header.
 func alive(ioctx *rados.IOContext, header string, watchers []ceph.Watcher) bool {
-	acks, late, err := ioctx.NotifyWithTimeout(header, nil, watchPatience)
+	acks, late, err := ioctx.NotifyWithTimeout(header, nil, watcherTimeout)
 	if err != nil && len(late) == 0 {
-		return true // nothing is known
+		return true // unknown, so assume that it is alive
 	}
 	heard := map[int64]bool{}
 	for _, a := range acks {
@@ -97,8 +101,8 @@ func alive(ioctx *rados.IOContext, header string, watchers []ceph.Watcher) bool 
 	return false
 }
 
-// peerAnew has an object's PG peer anew.
-func (i *images) peerAnew(ctx context.Context, object string) error {
+// repeer repeers an object's PG.
+func (i *images) repeer(ctx context.Context, object string) error {
 	place := map[string]any{"prefix": "osd map", "pool": i.pool, "object": object, "format": "json"}
 	if i.namespace != "" {
 		place["nspace"] = i.namespace

@@ -1,30 +1,29 @@
-// Package survey looks at a living cluster as a whole: its health, OSDs, pools and space. The supervisor of `holdfast up` and
-// the leading coordinator tell their metrics from the same look.
+// Package survey reads a running cluster as a whole: its health, OSDs, pools and free space. Holdfast's own services use the
+// snapshots of pkg/internal/cluster, which build on this package.
 package survey
 
 import (
 	"context"
-	"encoding/json"
-	"fmt"
 	"maps"
 	"slices"
 	"time"
 
 	"github.com/holdfast-storage/holdfast/pkg/ceph"
 	"github.com/holdfast-storage/holdfast/pkg/health"
+	"github.com/holdfast-storage/holdfast/pkg/internal/cephadmin"
 	"github.com/holdfast-storage/holdfast/pkg/metrics"
 	"github.com/holdfast-storage/holdfast/pkg/obs/codes"
 )
 
-// Look is what one look found.
+// Look is one observation of a cluster.
 type Look struct {
 	Status Status
 	OSDs   OSDMap
 	Pools  []ceph.PoolInfo
-	Usage  map[int]Usage // by OSD; nil: the manager did not answer
+	Usage  map[int]Usage // by OSD; nil if the manager did not respond
 }
 
-// Status is what is read of the monitors' answer to "status".
+// Status is the decoded part of the monitors' response to "status".
 type Status struct {
 	Health struct {
 		Checks map[string]Check `json:"checks"`
@@ -58,8 +57,9 @@ type Check struct {
 	} `json:"summary"`
 }
 
-// Weight is the severity that Holdfast gives the check of a name. What a person has muted is told and changes no health. Old keys are no
-// trouble where a kernel needs them, and no error, which would hide others.
+// Weight returns the severity that Holdfast assigns to a check. A check that an administrator has muted is reported, but does not affect
+// the health. Ceph's checks about old key types are downgraded by one level, because older kernels need such keys. A warning becomes
+// informational, and an error becomes a warning so that it does not hide other errors.
 func (c Check) Weight(name string) health.Level {
 	old := codes.OfCeph(name) == codes.KeysOld
 	switch {
@@ -72,7 +72,7 @@ func (c Check) Weight(name string) health.Level {
 	}
 }
 
-// Level is the worst of Ceph's checks as Holdfast weighs them.
+// Level returns the highest severity among Ceph's checks, as rated by Weight.
 func (s *Status) Level() health.Level {
 	level := health.OK
 	for name, check := range s.Health.Checks {
@@ -81,7 +81,7 @@ func (s *Status) Level() health.Level {
 	return level
 }
 
-// OSDMap is what is read of the answer to "osd dump".
+// OSDMap is the decoded part of the response to "osd dump".
 type OSDMap struct {
 	Epoch int   `json:"epoch"`
 	OSDs  []OSD `json:"osds"`
@@ -103,7 +103,7 @@ type OSD struct {
 	Up     int    `json:"up"`
 	In     int    `json:"in"`
 	UpFrom int    `json:"up_from"`
-	// Address is where it listens, or did last: IP:PORT/NONCE.
+	// Address is the OSD's current or last address: IP:PORT/NONCE.
 	Address string `json:"public_addr"`
 }
 
@@ -114,58 +114,82 @@ type Usage struct {
 	Used int64 `json:"kb_used"`
 }
 
-// Of looks at a cluster.
-func Of(ctx context.Context, c ceph.Cluster) (l Look, err error) {
-	if err := ask(ctx, c, "status", &l.Status); err != nil {
-		return l, err
-	}
-	if err := ask(ctx, c, "osd dump", &l.OSDs); err != nil {
-		return l, err
-	}
-	if l.Pools, err = c.Pools(ctx); err != nil {
-		return l, err
-	}
-	if l.Status.MgrMap.Available {
-		l.Usage = UsageOf(ctx, c)
-	}
-	return l, nil
-}
-
-func ask(ctx context.Context, c ceph.Cluster, prefix string, into any) error {
-	out, err := c.Mon(ctx, map[string]any{"prefix": prefix}, nil)
+// Of queries a cluster and returns one observation of it.
+func Of(ctx context.Context, c ceph.Cluster) (Look, error) {
+	status, err := cephadmin.GetStatus(ctx, c)
 	if err != nil {
-		return err
+		return Look{}, err
 	}
-	if err := json.Unmarshal(out, into); err != nil {
-		return fmt.Errorf("decode the answer to %q: %w", prefix, err)
+	osds, err := cephadmin.OSDDump(ctx, c)
+	if err != nil {
+		return Look{}, err
 	}
-	return nil
+	pools, err := c.Pools(ctx)
+	if err != nil {
+		return Look{}, err
+	}
+	var usage map[int]Usage
+	if status.MgrMap.Available {
+		usage = UsageOf(ctx, c)
+	}
+	return LookOf(status, osds, pools, usage), nil
 }
 
-// UsageOf comes from the manager, which may be away for a moment: then nil.
+// LookOf copies Ceph's responses into the exported types of this package. It is for Holdfast's own packages.
+func LookOf(status cephadmin.Status, osds cephadmin.OSDMap, pools []ceph.PoolInfo, usage map[int]Usage) Look {
+	l := Look{Pools: pools, Usage: usage, OSDs: OSDMap{Epoch: osds.Epoch, Profiles: osds.Profiles}}
+	l.Status.MgrMap, l.Status.Health.Checks = status.MgrMap, map[string]Check{}
+	for name, check := range status.Health.Checks {
+		l.Status.Health.Checks[name] = Check(check)
+	}
+	pgs := &l.Status.PGMap
+	pgs.PGs, pgs.Used, pgs.Avail, pgs.Total = status.PGMap.PGs, status.PGMap.Used, status.PGMap.Avail, status.PGMap.Total
+	for _, from := range status.PGMap.ByState {
+		to := appendZero(&pgs.ByState)
+		to.Name, to.Count = string(from.State), from.Count
+	}
+	for _, from := range status.FSMap.ByRank {
+		appendZero(&l.Status.FSMap.ByRank).Status = from.Status
+	}
+	for _, o := range osds.OSDs {
+		l.OSDs.OSDs = append(l.OSDs.OSDs, OSD{ID: o.ID, UUID: o.UUID, Up: o.Up, In: o.In, UpFrom: o.UpFrom, Address: o.Address})
+	}
+	for _, from := range osds.Pools {
+		to := appendZero(&l.OSDs.Pools)
+		to.ID, to.Name, to.Type, to.Size, to.MinSize, to.Profile = from.ID, from.Name, from.Type, from.Size, from.MinSize, from.Profile
+	}
+	return l
+}
+
+// appendZero adds an element to a slice whose element type has no name.
+func appendZero[T any](list *[]T) *T {
+	*list = append(*list, *new(T))
+	return &(*list)[len(*list)-1]
+}
+
+// UsageOf returns the usage of the OSDs, or nil if the manager does not respond.
 func UsageOf(ctx context.Context, c ceph.Cluster) map[int]Usage {
 	ctx, cancel := context.WithTimeout(ctx, time.Second)
 	defer cancel()
-	out, err := c.Mgr(ctx, map[string]any{"prefix": "osd df"}, nil)
-	var answer struct {
-		Nodes []Usage `json:"nodes"`
-	}
-	if err != nil || json.Unmarshal(out, &answer) != nil {
+	osds, err := cephadmin.OSDDF(ctx, c)
+	if err != nil {
 		return nil
 	}
 	usage := map[int]Usage{}
-	for _, n := range answer.Nodes {
-		usage[n.ID] = n
+	for _, o := range osds {
+		usage[o.ID] = Usage{ID: o.ID, KB: o.KB, Used: o.UsedKB}
 	}
 	return usage
 }
 
-// Figures are what metrics tell of the look. Who knows more of the cluster than Ceph does adds it.
+// Figures returns the metrics of the observation. The caller can add its own checks.
 func (l *Look) Figures() metrics.Cluster {
 	pg := l.Status.PGMap
 	c := metrics.Cluster{Health: l.Status.Level(), Total: pg.Total, Used: pg.Used, Avail: pg.Avail}
 	for _, name := range slices.Sorted(maps.Keys(l.Status.Health.Checks)) {
-		c.Checks = append(c.Checks, metrics.Check{Code: string(codes.OfCeph(name)), Severity: string(l.Status.Health.Checks[name].Weight(name)), Ceph: name})
+		c.Checks = append(c.Checks, metrics.Check{
+			Code: string(codes.OfCeph(name)), Severity: string(l.Status.Health.Checks[name].Weight(name)), Ceph: name,
+		})
 	}
 	for _, osd := range l.OSDs.OSDs {
 		usage := l.Usage[osd.ID]

@@ -3,7 +3,6 @@ package survey_test
 import (
 	"context"
 	"testing"
-	"testing/synctest"
 	"time"
 
 	"github.com/holdfast-storage/holdfast/pkg/ceph"
@@ -11,9 +10,10 @@ import (
 	"github.com/holdfast-storage/holdfast/pkg/ceph/survey"
 	"github.com/holdfast-storage/holdfast/pkg/fault"
 	"github.com/holdfast-storage/holdfast/pkg/health"
+	"github.com/holdfast-storage/holdfast/tests/bubble"
 )
 
-// recorded answers what is not asked in the words of commands.
+// recorded adds the queries that are not Ceph commands.
 type recorded struct{ answertest.Cluster }
 
 func (recorded) FSID(context.Context) (string, error) { return "f", nil }
@@ -22,10 +22,10 @@ func (recorded) Pools(context.Context) ([]ceph.PoolInfo, error) {
 	return []ceph.PoolInfo{{Name: "rbd", Stored: 5, MaxAvail: 7}}, nil
 }
 
-// TestFiguresOfEachRelease asks clusters that were recorded, and then one that does not answer any more.
+// TestFiguresOfEachRelease queries recorded clusters, and then a cluster that has stopped responding.
 func TestFiguresOfEachRelease(t *testing.T) {
 	answertest.Each(t, "", func(t *testing.T, c answertest.Cluster) {
-		synctest.Test(t, func(t *testing.T) {
+		bubble.Test(t, func(t *testing.T) {
 			gone := false
 			w := survey.Watcher{Connected: func() (ceph.Cluster, error) {
 				if gone {
@@ -34,7 +34,8 @@ func TestFiguresOfEachRelease(t *testing.T) {
 				return recorded{c}, nil
 			}}
 			now := w.Figures(t.Context())
-			if now.Health != health.OK || now.FSID == "" || now.Age != 0 || now.Total != 16<<30 || len(now.OSDs) != 5 || len(now.Pools) != 1 || now.Pools[0].Available != 7 {
+			if now.Health != health.OK || now.FSID == "" || now.Age != 0 || now.Total != 16<<30 || len(now.OSDs) != 5 || len(now.Pools) != 1 ||
+				now.Pools[0].Available != 7 {
 				t.Errorf("the figures are %+v", now)
 			}
 			for _, osd := range now.OSDs {

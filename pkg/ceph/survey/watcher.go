@@ -10,29 +10,30 @@ import (
 	"github.com/holdfast-storage/holdfast/pkg/metrics"
 )
 
-// StaleAfter is how old a look may be until the health of the cluster counts as unknown.
+// StaleAfter is the age of an observation at which the cluster's health counts as unknown.
 const StaleAfter = 15 * time.Second
 
-// lookWithin is how long a cluster may take to answer. Prometheus waits for ten seconds.
-const lookWithin = 5 * time.Second
+// pollTimeout is how long a cluster may take to respond. Prometheus waits for ten seconds.
+const pollTimeout = 5 * time.Second
 
-// Watcher looks at a cluster whenever its figures are asked for, and keeps the last good look.
+// Watcher observes a cluster whenever its metrics are requested, and stores the last good observation.
 type Watcher struct {
 	Connected func() (ceph.Cluster, error)
 
-	mu   sync.Mutex
-	fsid string
-	last Look
-	at   time.Time // zero: never
+	mu    sync.Mutex
+	fsid  string
+	last  Look
+	space Space
+	at    time.Time // zero: never
 }
 
-// Figures are those of now, or the last ones with their age where the cluster does not answer.
+// Figures returns the current metrics. If the cluster does not respond, it returns the last known metrics and their age.
 func (w *Watcher) Figures(ctx context.Context) metrics.Cluster {
 	w.mu.Lock()
 	defer w.mu.Unlock()
-	ctx, cancel := context.WithTimeout(ctx, lookWithin)
+	ctx, cancel := context.WithTimeout(ctx, pollTimeout)
 	defer cancel()
-	_ = w.look(ctx) // the age says it
+	_ = w.poll(ctx) // a failure shows up as a growing age of the metrics
 	c := w.last.Figures()
 	c.FSID, c.Age = w.fsid, time.Since(w.at).Seconds()
 	if w.at.IsZero() {
@@ -44,7 +45,7 @@ func (w *Watcher) Figures(ctx context.Context) metrics.Cluster {
 	return c
 }
 
-func (w *Watcher) look(ctx context.Context) error {
+func (w *Watcher) poll(ctx context.Context) error {
 	cluster, err := w.Connected()
 	if err != nil {
 		return err
@@ -60,6 +61,9 @@ func (w *Watcher) look(ctx context.Context) error {
 	}
 	if now.Usage == nil {
 		now.Usage = w.last.Usage
+	}
+	if footprint, err := w.space.Footprint(ctx, cluster, now.OSDs.Epoch); err == nil { // on error, still report the other figures
+		SetAvailable(now.Pools, footprint, now.Usage)
 	}
 	w.last, w.at = now, time.Now()
 	return nil

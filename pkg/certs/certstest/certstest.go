@@ -19,7 +19,7 @@ func CA(t testing.TB) certs.Pair {
 	return ca
 }
 
-// Store opens a new certificate of the CA, in a directory that ends with the test.
+// Store opens a new certificate of the CA, in a temporary directory of the test.
 func Store(t testing.TB, ca certs.Pair, id certs.Identity) *certs.Store {
 	t.Helper()
 	pair, err := ca.Issue(id, time.Now())

@@ -47,5 +47,5 @@ spec:
   persistentVolumeReclaimPolicy: Retain
   storageClassName: rook-ceph-block
   volumeMode: Filesystem
-# pvc-encrypted: it is encrypted by ceph-csi, whose headers and keys Holdfast does not read: keep ceph-csi for it, or copy its files
-# by-hand: its handle some-directory is not one that ceph-csi gave out: a volume that was made by hand is not in its journal
+# pvc-encrypted: it is encrypted by ceph-csi, whose headers and keys Holdfast cannot read: keep ceph-csi for it, or copy its files
+# by-hand: its handle some-directory was not issued by ceph-csi: manually created volumes are not in ceph-csi's journal

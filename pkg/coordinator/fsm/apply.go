@@ -9,39 +9,41 @@ import (
 	"github.com/holdfast-storage/holdfast/pkg/fault"
 )
 
-// Bounds of what is remembered. They are part of the rules: another bound gives another state.
+// Limits on the stored state. They are part of the state machine: with a different limit, the same log would produce a different state.
 const (
-	keepHistory = 10_000 // events
-	keepAnswers = 4096   // answers by key
-	keepOver    = 1000   // plans that are over
-	keepWhole   = 20     // of those, with all that their steps needed
+	maxHistoryEvents  = 10_000 // events
+	maxCachedAnswers  = 4096   // results by request key
+	maxFinishedPlans  = 1000   // finished plans
+	maxUntrimmedPlans = 20     // finished plans that still have the arguments of their steps
 
-	mostProposals = 1000 // plans that wait for approval
-	maxBody       = 8 << 20
+	maxProposals = 1000 // plans that wait for approval
+	maxBody      = 8 << 20
 
-	// Of one node, since version 2: its agent must not take all there is.
-	mostNodeProposals = 100
-	mostNodeSubjects  = 1000
-	mostNodeStates    = 16 << 20 // bytes of the states of its subjects
+	// Limits for each node, since version 2, so that one agent cannot use up the limits above.
+	maxNodeProposals  = 100
+	maxNodeSubjects   = 1000
+	maxNodeStateBytes = 16 << 20 // total size of a node's subject states
 )
 
-// Answer is what a command gave: a value in JSON, or the class and text of its refusal.
+// Answer is the result of a command: a value in JSON, or the class and message of an error.
 type Answer struct {
 	Value   json.RawMessage `json:"value,omitempty"`
 	Class   string          `json:"class,omitempty"`
 	Message string          `json:"message,omitempty"`
 }
 
-// Answers are those to the last commands with keys.
+// Answers are the results of the most recent commands that had request keys.
 type Answers struct {
 	Of    map[string]Answer `json:"of"`
 	Order []string          `json:"order"` // the oldest first
 }
 
-// classes are those that a refusal can have.
-var classes = []error{fault.Invalid, fault.NotFound, fault.Exists, fault.Busy, fault.Precondition, fault.Denied, fault.Aborted, fault.Range, fault.Unsupported}
+// classes are the error classes that an Answer can have.
+var classes = []error{
+	fault.Invalid, fault.NotFound, fault.Exists, fault.Busy, fault.Precondition, fault.Denied, fault.Aborted, fault.Range, fault.Unsupported,
+}
 
-// Err is the refusal, nil for none.
+// Err returns the error of a refused command, or nil.
 func (a Answer) Err() error {
 	if a.Message == "" {
 		return nil
@@ -65,7 +67,7 @@ func (a Answer) Read(v any) error {
 	return nil
 }
 
-// Event is one thing that was done, and by whom.
+// Event is an entry of the history: an action and its author.
 type Event struct {
 	At   time.Time `json:"at"`
 	Who  string    `json:"who"`
@@ -73,7 +75,7 @@ type Event struct {
 	On   string    `json:"on"` // a plan, node, subject or policy
 }
 
-// Apply does one command. It never fails: a refusal is an answer.
+// Apply applies one command. It never fails: a refusal is returned as an Answer.
 func (s *State) Apply(c Command) Answer {
 	if c.At.After(s.Clock) {
 		s.Clock = c.At
@@ -85,7 +87,7 @@ func (s *State) Apply(c Command) Answer {
 	}
 	value, err := c.Body.apply(s, c)
 	a := answerOf(value, err)
-	s.remember(c.Key, a)
+	s.cacheAnswer(c.Key, a)
 	return a
 }
 
@@ -107,28 +109,28 @@ func answerOf(value any, err error) Answer {
 	return Answer{Value: data}
 }
 
-// remember keeps the answer for the command's second coming.
-func (s *State) remember(key string, a Answer) {
+// cacheAnswer stores the result for a retry of the command.
+func (s *State) cacheAnswer(key string, a Answer) {
 	if key == "" {
 		return
 	}
 	s.Answers.Of[key] = a
 	s.Answers.Order = append(s.Answers.Order, key)
-	if len(s.Answers.Order) > keepAnswers {
+	if len(s.Answers.Order) > maxCachedAnswers {
 		delete(s.Answers.Of, s.Answers.Order[0])
 		s.Answers.Order = s.Answers.Order[1:]
 	}
 }
 
-// note writes the history.
-func (s *State) note(c Command, on, format string, args ...any) {
+// recordEvent appends an event to the history.
+func (s *State) recordEvent(c Command, on, format string, args ...any) {
 	s.History = append(s.History, Event{At: c.At, Who: c.Who, What: fmt.Sprintf(format, args...), On: on})
-	if len(s.History) > keepHistory {
-		s.History = s.History[len(s.History)-keepHistory:]
+	if len(s.History) > maxHistoryEvents {
+		s.History = s.History[len(s.History)-maxHistoryEvents:]
 	}
 }
 
-// Encode writes the whole state, for a snapshot or a backup.
+// Encode serializes the whole state, for a snapshot or a backup.
 func (s *State) Encode() ([]byte, error) {
 	data, err := json.Marshal(s)
 	if err != nil {
@@ -137,7 +139,7 @@ func (s *State) Encode() ([]byte, error) {
 	return data, nil
 }
 
-// DecodeState reads what Encode wrote.
+// DecodeState decodes a state that Encode serialized.
 func DecodeState(data []byte) (*State, error) {
 	s := &State{}
 	if err := json.Unmarshal(data, s); err != nil {
@@ -146,14 +148,14 @@ func DecodeState(data []byte) (*State, error) {
 	if s.Version < 1 || s.Version > commandVersion {
 		return nil, fault.New(fault.Unsupported, "state of version %d: this program knows versions up to %d", s.Version, commandVersion)
 	}
-	if err := s.whole(); err != nil {
+	if err := s.validate(); err != nil {
 		return nil, err
 	}
 	return s, nil
 }
 
-// whole refuses a state that no commands can have led to, and would fall on.
-func (s *State) whole() error {
+// validate rejects a state that no sequence of commands can produce and on which Apply would panic.
+func (s *State) validate() error {
 	if s.Nodes == nil || s.Subjects == nil || s.Policies == nil || s.Plans == nil || s.Answers.Of == nil {
 		return fault.New(fault.Invalid, "read state: a part of it is null")
 	}

@@ -27,20 +27,20 @@ func TestOneNodeDoesNotTakeAllThereIs(t *testing.T) {
 	d.refused(fault.Precondition, "for node n1", propose("n1", 100))
 	d.must(propose("n2", 0))
 
-	tell := func(subject string, state []byte) {
+	report := func(subject string, state []byte) {
 		if err := d.s.Apply(fsm.NewCommand("agent/n1", "", d.now, &fsm.SetSubject{Subject: subject, State: state})).Err(); err != nil {
 			t.Fatal(err)
 		}
 	}
 	for i := range 1000 {
-		tell(fmt.Sprintf("osd %d on n1", i), []byte(state))
+		report(fmt.Sprintf("osd %d on n1", i), []byte(state))
 	}
-	if n := len(d.s.Subjects); n > 500 { // those that no plan is about were forgotten on the way
+	if n := len(d.s.Subjects); n > 500 { // subjects without a plan were evicted along the way
 		t.Errorf("%d subjects are known", n)
 	}
 	large, _ := json.Marshal(strings.Repeat("x", 6<<20))
 	for i := range 3 {
-		tell(fmt.Sprintf("disk %d on n1", i), large)
+		report(fmt.Sprintf("disk %d on n1", i), large)
 	}
 	number, size := 0, 0
 	for name, s := range d.s.Subjects {
@@ -78,7 +78,7 @@ func TestABackupRestoresNoJoinTokens(t *testing.T) {
 	}
 }
 
-// TestAProgramThatDoesNotKnowTheStateRefusesIt: the state says by which version of commands it was made.
+// TestAProgramThatDoesNotKnowTheStateRefusesIt checks that the state records the command version that produced it.
 func TestAProgramThatDoesNotKnowTheStateRefusesIt(t *testing.T) {
 	if s := newDriver(t).s; s.Version != 4 || fsm.New().Version != 1 {
 		t.Errorf("version %d after commands of version 4, %d before any", s.Version, fsm.New().Version)

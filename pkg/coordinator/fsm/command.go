@@ -10,35 +10,40 @@ import (
 	"github.com/holdfast-storage/holdfast/pkg/storage"
 )
 
-// Command is one entry of the log. Its encoding is for ever: a log that any version wrote is replayed by all later ones.
+// Command is one entry of the log. Its encoding never changes: every version replays the logs of all earlier versions.
 type Command struct {
 	Version int `json:"v"`
-	// Key names the request: a command that comes twice is done once, and answered twice alike. "" is not remembered.
+	// Key identifies the request. A command that arrives twice is applied once and gets the same result both times. An empty key disables
+	// this deduplication.
 	Key string `json:"key,omitempty"`
-	// Who asked, by the name in their certificate.
+	// Who is the name in the caller's certificate.
 	Who string `json:"who"`
-	// At is the leader's clock.
+	// At is the time according to the leader's clock.
 	At   time.Time `json:"at"`
 	Kind Kind      `json:"kind"`
 	Body Body      `json:"body"`
 }
 
-// Kind names what a command does.
+// Kind identifies the type of a command.
 type Kind string
 
-// Body is the part of a command that is its kind's own; one of the types below.
+// Body is the part of a command that depends on its kind. It is one of the types below.
 type Body interface {
 	kind() Kind
 	apply(s *State, c Command) (any, error)
 }
 
-// commandVersion is that of the encoding that this program writes; it reads all up to it. Version 2 has throttles of bytes and latency,
-// plans that are superseded, and what nodes report. Version 3 lets the coordinator end a cancelled step of its own, and a node exclude nothing;
-// it knows what the coordinator has ended, and how often it has begun a step. Version 4 lets the cluster's policy alone approve plans,
-// and has leases' terms begin at the Unix time.
+// commandVersion is the version of the commands that this program writes. The program reads all versions up to this one.
+//
+// Version 2 adds throttling by bytes and latency, superseded plans and node reports.
+//
+// Version 3 lets the coordinator clean up its own cancelled step, and forbids exclusions in a node's plans. It also records cleanups and
+// the number of attempts for each step.
+//
+// In version 4, only the cluster's policy can approve plans, and lease terms start at the current Unix time.
 const commandVersion = 4
 
-// bodies makes the body of each kind.
+// bodies maps each kind to a function that creates an empty body.
 var bodies = map[Kind]func() Body{
 	"report-node": func() Body { return &ReportNode{} },
 	"maintain":    func() Body { return &Maintain{} },
@@ -59,7 +64,7 @@ var bodies = map[Kind]func() Body{
 	"join":        func() Body { return &Join{} },
 }
 
-// ReportNode tells a node's inventory.
+// ReportNode reports a node's inventory.
 type ReportNode struct {
 	Node       storage.NodeID  `json:"node"`
 	Boot       string          `json:"boot"`
@@ -67,13 +72,13 @@ type ReportNode struct {
 	Inventory  json.RawMessage `json:"inventory"`
 }
 
-// Maintain keeps work from a node, or gives it back with Why "".
+// Maintain puts a node into maintenance, so that it gets no work. An empty Why stops the maintenance.
 type Maintain struct {
 	Node storage.NodeID `json:"node"`
 	Why  string         `json:"why"`
 }
 
-// SetSubject tells the state that a subject was found in.
+// SetSubject reports the observed state of a subject.
 type SetSubject struct {
 	Subject string          `json:"subject"`
 	State   json.RawMessage `json:"state"`
@@ -85,81 +90,82 @@ type SetPolicy struct {
 	Policy *Policy `json:"policy"`
 }
 
-// SetThrottle bounds what plans cost.
+// SetThrottle limits the load that plans put on the cluster.
 type SetThrottle struct {
 	Throttle Throttle `json:"throttle"`
 }
 
-// Propose takes a plan in. Node runs the steps whose executor is "node".
+// Propose submits a plan. Node runs the steps whose executor is "node".
 type Propose struct {
 	Plan plan.Plan      `json:"plan"`
 	Node storage.NodeID `json:"node,omitempty"`
-	// Subject is the plan's among those of all nodes; "" if its own name is that (since version 2).
+	// Subject is the cluster-wide name of the plan's subject. It is empty if that name is the same as Plan.Subject (since version 2).
 	Subject string `json:"subject,omitempty"`
 }
 
-// Approve allows a plan. Token is plan.Token: what a person must have read.
+// Approve approves a plan. Token must be the plan's token, which shows that a user has read the plan.
 type Approve struct {
 	Plan  plan.ID `json:"plan"`
 	Token string  `json:"token"`
 }
 
-// PausePlan keeps a plan from beginning another step.
+// PausePlan prevents a plan from starting another step.
 type PausePlan struct {
 	Plan plan.ID `json:"plan"`
 	Why  string  `json:"why"`
 }
 
-// Resume lets a plan go on that was paused, stopped by an error or cancelled in the middle.
+// Resume continues a plan that was paused, stopped by an error or cancelled partway.
 type Resume struct {
 	Plan plan.ID `json:"plan"`
-	// PausedBy lifts a pause of that one alone, and nothing else; it does nothing where somebody else has paused the plan since.
+	// PausedBy, if set, resumes the plan only if this author paused it. If another author has paused the plan since, the command does
+	// nothing.
 	PausedBy string `json:"paused_by,omitempty"`
 }
 
-// Cancel ends a plan before its next step. A step of the coordinator's is ended where it is, by the member that leads, which then says so
-// with this command (since version 3).
+// Cancel stops a plan before its next step. If the coordinator is running a step, the leader interrupts that step and then sends a second
+// Cancel as confirmation (since version 3).
 type Cancel struct {
 	Plan plan.ID `json:"plan"`
-	// Own takes a proposal of who asks back, and nothing else (since version 2).
+	// Own restricts the command to withdrawing the caller's own proposal (since version 2).
 	Own bool `json:"own,omitempty"`
 }
 
-// Abandon gives a plan up in the middle: its subject is free for other plans once its state was told anew.
+// Abandon gives up a partly executed plan. Other plans may use its subject once the subject's state has been reported again.
 type Abandon struct {
 	Plan plan.ID `json:"plan"`
 }
 
-// Supersede gives up a plan of the coordinator's whose subject has changed under it, and proposes another in its place: nil for none. It
-// is for the member that leads, once it has ended its own work on the plan.
+// Supersede abandons a coordinator plan whose subject has changed, and proposes a replacement unless By is nil. The leader sends it after
+// it has stopped its own work on the plan.
 type Supersede struct {
 	Plan  plan.ID         `json:"plan"`
 	Why   string          `json:"why"`
-	State json.RawMessage `json:"state"` // of the subject as it is
+	State json.RawMessage `json:"state"` // the current state of the subject
 	By    *plan.Plan      `json:"by,omitempty"`
 }
 
-// EndBegun tells that what a run has begun and must not be left so has been ended: what is set since is a person's. It
-// is for the member that leads (since version 3).
+// EndBegun records that the temporary settings of a run have been cleaned up. If the same settings appear later, a user must have set them,
+// so they are not cleaned up again. The leader sends this command (since version 3).
 type EndBegun struct {
 	Plan plan.ID `json:"plan"`
 }
 
-// TakeLease asks for the right to work on a plan's current step for a time. The answer is a Work.
+// TakeLease requests a lease on the current step of a plan. The result is a Work.
 type TakeLease struct {
 	Plan   plan.ID       `json:"plan"`
 	Holder string        `json:"holder"`
 	For    time.Duration `json:"for_ns"`
 }
 
-// Work is a lease with what its holder needs to go on.
+// Work is a lease with the data that its holder needs to continue the plan.
 type Work struct {
 	Lease   Lease             `json:"lease"`
 	Plan    plan.Plan         `json:"plan"`
 	Records []executor.Record `json:"records,omitempty"`
 }
 
-// ReportStep tells how a step goes, and renews the lease.
+// ReportStep reports the progress of a step and renews the lease.
 type ReportStep struct {
 	Plan   plan.ID         `json:"plan"`
 	Holder string          `json:"holder"`
@@ -184,12 +190,12 @@ func (*Supersede) kind() Kind   { return "supersede" }
 func (*EndBegun) kind() Kind    { return "end-begun" }
 func (*ReportStep) kind() Kind  { return "report-step" }
 
-// NewCommand makes a command of this version.
+// NewCommand creates a command of the current version.
 func NewCommand(who, key string, at time.Time, b Body) Command {
 	return Command{Version: commandVersion, Key: key, Who: who, At: at.UTC(), Kind: b.kind(), Body: b}
 }
 
-// Encode writes a command for the log.
+// Encode serializes a command for the log.
 func (c Command) Encode() ([]byte, error) {
 	data, err := json.Marshal(c)
 	if err != nil {
@@ -198,8 +204,8 @@ func (c Command) Encode() ([]byte, error) {
 	return data, nil
 }
 
-// Decode reads a command. fault.Unsupported: a later program wrote it, and this one must not go on without it;
-// fault.Invalid: it is no command at all.
+// Decode parses a command. It returns fault.Unsupported if a newer version wrote the command; such a command must not be skipped. It
+// returns fault.Invalid if the data is not a command.
 func Decode(data []byte) (Command, error) {
 	var raw struct {
 		Command
@@ -212,7 +218,8 @@ func Decode(data []byte) (Command, error) {
 	c := raw.Command
 	build, known := bodies[c.Kind]
 	if c.Version > commandVersion || c.Version == commandVersion && !known {
-		return Command{}, fault.New(fault.Unsupported, "command %q of version %d was written by a later program: upgrade this one", c.Kind, c.Version)
+		return Command{}, fault.New(fault.Unsupported, "command %q of version %d was written by a later program: upgrade this one",
+			c.Kind, c.Version)
 	}
 	if c.Version < 1 || !known {
 		return Command{}, fault.New(fault.Invalid, "command %q of version %d never was", c.Kind, c.Version)

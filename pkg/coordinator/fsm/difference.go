@@ -7,19 +7,19 @@ import (
 	"slices"
 )
 
-// mostLines is how many differences are told one by one.
-const mostLines = 10
+// maxDifferences is the maximum number of differences that are listed.
+const maxDifferences = 10
 
-// Difference tells in lines what of a JSON value has changed: "disks[1].size_bytes: 4 -> 8". Values that are no JSON,
-// or none at all, have no difference to tell.
+// Difference lists the changes between two JSON values, such as "disks[1].size_bytes: 4 -> 8". It returns nothing if a value is empty or
+// not JSON.
 func Difference(before, after []byte) []string {
 	var a, b any
 	if json.Unmarshal(before, &a) != nil || json.Unmarshal(after, &b) != nil {
 		return nil
 	}
 	lines := differences("", a, b)
-	if more := len(lines) - mostLines; more > 0 {
-		lines = append(lines[:mostLines:mostLines], fmt.Sprintf("and %d more", more))
+	if more := len(lines) - maxDifferences; more > 0 {
+		lines = append(lines[:maxDifferences:maxDifferences], fmt.Sprintf("and %d more", more))
 	}
 	return lines
 }
@@ -39,7 +39,7 @@ func differences(at string, a, b any) []string {
 			return lines
 		}
 	}
-	was, is := shown(a), shown(b)
+	was, is := formatValue(a), formatValue(b)
 	if was == is {
 		return nil
 	}
@@ -68,7 +68,7 @@ func keyDifferences(at string, a, b map[string]any) []string {
 	return lines
 }
 
-// absent stands for what is not there.
+// absent represents a missing key or element.
 type absent struct{}
 
 func item(list []any, i int) any {
@@ -78,8 +78,8 @@ func item(list []any, i int) any {
 	return absent{}
 }
 
-// shown writes a value in few characters.
-func shown(v any) string {
+// formatValue formats a value in at most 60 characters.
+func formatValue(v any) string {
 	if _, none := v.(absent); none {
 		return "none"
 	}

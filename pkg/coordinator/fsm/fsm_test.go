@@ -20,7 +20,7 @@ import (
 
 var start = time.Date(2026, 1, 2, 3, 4, 5, 0, time.UTC)
 
-// driver gives commands, through their encoding, with a clock of its own.
+// driver encodes and decodes each command before applying it, and uses its own clock.
 type driver struct {
 	t   testing.TB
 	s   *fsm.State
@@ -95,7 +95,7 @@ func (d *driver) step(id plan.ID, term uint64, step int, e executor.Event) fsm.O
 
 func (d *driver) phase(id plan.ID) fsm.Phase { return d.s.Plans[id].Phase }
 
-// sample is a plan of a step for the node and one for the coordinator, computed from the state of a subject.
+// sample returns a plan with one step for the node and one for the coordinator, computed from a subject's state.
 func sample(t testing.TB, subject, state string, disks ...string) plan.Plan {
 	t.Helper()
 	parent, err := plan.Hash(json.RawMessage(state))
@@ -129,11 +129,13 @@ func TestAPlanGoesFromHandToHandAndEndsInItsState(t *testing.T) {
 	d.refused(fault.Denied, "for n1", &fsm.TakeLease{Plan: p.ID, Holder: "n2", For: time.Minute})
 	w := d.lease(p.ID, "n1")
 	d.step(p.ID, w.Lease.Term, 0, executor.StepBegun)
-	again := d.lease(p.ID, "n1") // the agent came back
+	again := d.lease(p.ID, "n1") // the agent restarted
 	if len(again.Records) != 1 || again.Lease.Term <= w.Lease.Term {
 		t.Fatalf("%+v", again)
 	}
-	d.refused(fault.Aborted, "term", &fsm.ReportStep{Plan: p.ID, Holder: w.Lease.Holder, Term: w.Lease.Term, Record: executor.Record{Event: executor.StepVerified}})
+	d.refused(fault.Aborted, "term", &fsm.ReportStep{
+		Plan: p.ID, Holder: w.Lease.Holder, Term: w.Lease.Term, Record: executor.Record{Event: executor.StepVerified},
+	})
 	for range 50 {
 		d.step(p.ID, again.Lease.Term, 0, executor.StepProgress)
 	}
@@ -198,21 +200,23 @@ func TestPauseCancelAndAbandonHoldBetweenSteps(t *testing.T) {
 	}
 	other := sample(t, "stack 미디어", `{"disks":["A"]}`, "E")
 	d.must(&fsm.Propose{Plan: other, Node: "n1"})
-	d.refused(fault.Busy, "cancelled", &fsm.Approve{Plan: other.ID, Token: "E"}) // what is half done is still held
+	d.refused(fault.Busy, "cancelled", &fsm.Approve{Plan: other.ID, Token: "E"}) // a half-done plan keeps its locks
 	d.must(&fsm.Resume{Plan: p.ID})
 	c := d.lease(p.ID, fsm.Coordinator)
-	if err := d.must(&fsm.ReportStep{Plan: p.ID, Holder: c.Lease.Holder, Term: c.Lease.Term, Record: executor.Record{Step: 1, Event: executor.Stopped, Error: "no quorum"}}).Err(); err != nil {
+	if err := d.must(&fsm.ReportStep{
+		Plan: p.ID, Holder: c.Lease.Holder, Term: c.Lease.Term, Record: executor.Record{Step: 1, Event: executor.Stopped, Error: "no quorum"},
+	}).Err(); err != nil {
 		t.Fatal(err)
 	}
 	d.must(&fsm.Abandon{Plan: p.ID})
-	d.refused(fault.Precondition, "stale", &fsm.Approve{Plan: other.ID, Token: "E"}) // its state must be told anew
+	d.refused(fault.Precondition, "stale", &fsm.Approve{Plan: other.ID, Token: "E"}) // the subject's state must be reported again
 	d.must(&fsm.SetSubject{Subject: "stack 미디어", State: []byte(`{"disks":["A"]}`)})
 	d.must(&fsm.Approve{Plan: other.ID, Token: "E"})
 }
 
 func TestWhatTheCoordinatorHasBegunItEndsBeforeAPlanIsGivenUp(t *testing.T) {
 	d, p, _ := atWork(t)
-	d.now = d.now.Add(2 * time.Minute) // who led has died
+	d.now = d.now.Add(2 * time.Minute) // the leader has died
 	d.refused(fault.Busy, "cancel it", &fsm.Abandon{Plan: p.ID})
 	d.must(&fsm.Cancel{Plan: p.ID})
 	d.refused(fault.Precondition, "being cancelled", &fsm.TakeLease{Plan: p.ID, Holder: "n1", For: time.Minute})
@@ -228,7 +232,7 @@ func TestWhatTheCoordinatorHasBegunItEndsBeforeAPlanIsGivenUp(t *testing.T) {
 
 func TestAPlanThatNobodyCanEndMayBeAbandoned(t *testing.T) {
 	d, p, _ := atWork(t)
-	d.now = d.now.Add(time.Hour) // Ceph does not answer
+	d.now = d.now.Add(time.Hour) // Ceph does not respond
 	d.refused(fault.Busy, "cancel it", &fsm.Abandon{Plan: p.ID})
 	d.must(&fsm.Cancel{Plan: p.ID})
 	d.must(&fsm.Abandon{Plan: p.ID})
@@ -331,7 +335,8 @@ func TestWhatABackupSaysIsAtWorkWaitsForAPerson(t *testing.T) {
 	}
 }
 
-// TestCoordinatorsThatAreMadeAnewGiveLaterTerms than those before them: agents remember the newest.
+// TestCoordinatorsThatAreMadeAnewGiveLaterTerms checks that recreated coordinators issue higher terms than their predecessors, because
+// agents remember the highest term.
 func TestCoordinatorsThatAreMadeAnewGiveLaterTerms(t *testing.T) {
 	lease := func(d *driver) uint64 {
 		p := sample(t, "stack 미디어", `{"disks":["A"]}`, "B")
@@ -350,9 +355,9 @@ func TestCoordinatorsThatAreMadeAnewGiveLaterTerms(t *testing.T) {
 	}
 	old := newDriver(t)
 	seen := lease(old)
-	anew := newDriver(t)
-	anew.now = old.now
-	if term := lease(anew); term <= seen {
+	recreated := newDriver(t)
+	recreated.now = old.now
+	if term := lease(recreated); term <= seen {
 		t.Errorf("an agent has seen term %d, and hears of %d", seen, term)
 	}
 }
@@ -368,7 +373,7 @@ func TestAPolicyApprovesWhatTakesNoDisk(t *testing.T) {
 	}
 }
 
-// TestAPoolsPolicyApprovesNoPlans although a log of version 3 has left one that does.
+// TestAPoolsPolicyApprovesNoPlans also covers a pool's policy that was stored by version 3, in which such a policy could approve plans.
 func TestAPoolsPolicyApprovesNoPlans(t *testing.T) {
 	d := newDriver(t)
 	approves := &fsm.SetPolicy{Name: "pool vms", Policy: &fsm.Policy{Approves: []plan.Kind{"array-reshape", "crush-weight"}}}
@@ -412,8 +417,8 @@ func TestTheClockNeverGoesBackAndOldGenerationsAreRefused(t *testing.T) {
 	d.must(&fsm.ReportNode{Node: "n1", Boot: "c", Generation: 1})
 }
 
-// TestMembersAgreeWhateverTheyRestoredFrom gives random commands to a state that lives on and to one that is written and read
-// after each; they must be the same, byte for byte, and the rules must hold throughout.
+// TestMembersAgreeWhateverTheyRestoredFrom applies random commands to two states, one of which is encoded and decoded after each command.
+// The states must match byte for byte, and the invariants must always hold.
 func TestMembersAgreeWhateverTheyRestoredFrom(t *testing.T) {
 	for seed := range uint64(15) {
 		r := rand.New(rand.NewPCG(seed, 1))
@@ -443,7 +448,7 @@ func TestMembersAgreeWhateverTheyRestoredFrom(t *testing.T) {
 	}
 }
 
-// random is a command that may well be refused.
+// random returns a random command, which may be invalid.
 func random(t *testing.T, r *rand.Rand, s *fsm.State) fsm.Body {
 	subject := fmt.Sprintf("stack %d", r.IntN(3))
 	state := fmt.Sprintf(`{"disks":[%d]}`, r.IntN(2))
@@ -459,7 +464,9 @@ func random(t *testing.T, r *rand.Rand, s *fsm.State) fsm.Body {
 			term, holder = e.Lease.Term-r.Uint64N(2)*r.Uint64N(2), e.Lease.Holder
 		}
 	}
-	events := []executor.Event{executor.StepBegun, executor.StepDone, executor.StepVerified, executor.StepVerified, executor.Stopped, executor.Cancelled, "nonsense"}
+	events := []executor.Event{
+		executor.StepBegun, executor.StepDone, executor.StepVerified, executor.StepVerified, executor.Stopped, executor.Cancelled, "nonsense",
+	}
 	report := &fsm.ReportStep{Plan: id, Holder: holder, Term: term, Record: executor.Record{Step: at, Event: events[r.IntN(len(events))]}}
 	all := []fsm.Body{
 		&fsm.ReportNode{Node: "n1", Boot: "b", Generation: r.Uint64N(5)},
@@ -477,7 +484,7 @@ func random(t *testing.T, r *rand.Rand, s *fsm.State) fsm.Body {
 	return all[r.IntN(len(all))]
 }
 
-// holds checks what must be true after every command.
+// holds checks the invariants that must hold after every command.
 func holds(t *testing.T, s *fsm.State) {
 	t.Helper()
 	disks, subjects := map[plan.DiskID]plan.ID{}, map[string]plan.ID{}
@@ -522,11 +529,12 @@ func restored(t testing.TB, s *fsm.State) *fsm.State {
 	return again
 }
 
-// TestSubjectsOfNodesAreKeptApart: two nodes have a subject of one name each, and a plan that says no state afterwards leaves none.
+// TestSubjectsOfNodesAreKeptApart gives two nodes a subject with the same name. It also checks that a subject is removed when a plan
+// completes without a resulting state.
 func TestSubjectsOfNodesAreKeptApart(t *testing.T) {
 	d := newDriver(t)
 	d.must(&fsm.ReportNode{Node: "n2", Boot: "b", Generation: 1, Inventory: []byte(`{}`)})
-	before := `{"disks":["A","B"]}` // as sample says that it is afterwards
+	before := `{"disks":["A","B"]}` // the resulting state that sample declares
 	d.must(&fsm.SetSubject{Subject: "osd 3 on n1", State: []byte(before)})
 	d.must(&fsm.SetSubject{Subject: "osd 3 on n2", State: []byte(before)})
 	p, other := sample(t, "osd 3", before, "B"), sample(t, "osd 3", before, "C")
@@ -544,7 +552,8 @@ func TestSubjectsOfNodesAreKeptApart(t *testing.T) {
 	}
 }
 
-// TestTheLogKnowsHowOftenAStepWasBegun though it keeps one record of that: forecasts count steps that were cut off apart.
+// TestTheLogKnowsHowOftenAStepWasBegun checks that the log counts how often a step was started, although it stores only one start record.
+// Forecasts need the count to recognize interrupted steps.
 func TestTheLogKnowsHowOftenAStepWasBegun(t *testing.T) {
 	d, p, w := atWork(t) // in its first step
 	for try := 2; try <= 4; try++ {

@@ -22,7 +22,7 @@ func (b *ReportNode) apply(s *State, c Command) (any, error) {
 		return nil, fault.New(fault.Aborted, "node %s has told generation %d, and now tells %d", b.Node, n.Generation, b.Generation)
 	}
 	if !known {
-		s.note(c, string(b.Node), "the node's agent reported first")
+		s.recordEvent(c, string(b.Node), "the node's agent reported first")
 	}
 	n.Boot, n.Generation, n.Inventory, n.Reported = b.Boot, b.Generation, b.Inventory, c.At
 	s.Nodes[b.Node] = n
@@ -38,9 +38,9 @@ func (b *Maintain) apply(s *State, c Command) (any, error) {
 		n.Maintenance = b.Why
 		s.Nodes[b.Node] = n
 		if b.Why == "" {
-			s.note(c, string(b.Node), "maintenance ended")
+			s.recordEvent(c, string(b.Node), "maintenance ended")
 		} else {
-			s.note(c, string(b.Node), "maintenance: %s", b.Why)
+			s.recordEvent(c, string(b.Node), "maintenance: %s", b.Why)
 		}
 	}
 	return struct{}{}, nil
@@ -60,24 +60,24 @@ func (b *SetSubject) apply(s *State, c Command) (any, error) {
 	if known, ok := s.Subjects[b.Subject]; ok && known.Hash == hash {
 		return known, nil
 	}
-	for _, e := range s.Plans { // one at most is held
+	for _, e := range s.Plans { // at most one plan holds the subject
 		if e.Subject() == b.Subject && e.Held() && executor.Touched(e.Records) {
 			return nil, fault.New(fault.Busy, "plan %s is at work on %s: its state is told by that", e.Plan.ID, b.Subject)
 		}
 	}
 	if c.Version >= 2 {
-		if err := s.room(b); err != nil {
+		if err := s.freeSubjectSpace(b); err != nil {
 			return nil, err
 		}
 	}
 	s.Subjects[b.Subject] = Subject{State: bytes.Clone(b.State), Hash: hash}
-	s.note(c, b.Subject, "found in a new state")
+	s.recordEvent(c, b.Subject, "found in a new state")
 	return s.Subjects[b.Subject], nil
 }
 
-// room makes room for the state of a node's subject, "... on NODE", if it must: those are forgotten then that no plan is about which is not
-// over. They can be told anew.
-func (s *State) room(b *SetSubject) error {
+// freeSubjectSpace makes room for a new subject of a node ("... on NODE") if the node has reached its limit. It drops the node's subjects
+// that no unfinished plan refers to. The node can report their states again later.
+func (s *State) freeSubjectSpace(b *SetSubject) error {
 	at := strings.LastIndex(b.Subject, " on ")
 	if at < 0 {
 		return nil
@@ -91,7 +91,7 @@ func (s *State) room(b *SetSubject) error {
 				number, size = number+1, size+len(known.State)
 			}
 		}
-		return number > mostNodeSubjects || size > mostNodeStates
+		return number > maxNodeSubjects || size > maxNodeStateBytes
 	}
 	if !full(others) {
 		return nil
@@ -115,10 +115,10 @@ func (b *SetPolicy) apply(s *State, c Command) (any, error) {
 		return nil, fault.New(fault.Invalid, "policy %s must not approve plans: say that in the policy %s", b.Name, ClusterPolicy)
 	case b.Policy == nil:
 		delete(s.Policies, b.Name)
-		s.note(c, b.Name, "policy removed")
+		s.recordEvent(c, b.Name, "policy removed")
 	default:
 		s.Policies[b.Name] = *b.Policy
-		s.note(c, b.Name, "policy written")
+		s.recordEvent(c, b.Name, "policy written")
 	}
 	return struct{}{}, nil
 }
@@ -129,6 +129,6 @@ func (b *SetThrottle) apply(s *State, c Command) (any, error) {
 		return nil, fault.New(fault.Range, "a throttle below zero: 0 is no bound")
 	}
 	s.Throttle = t
-	s.note(c, "throttle", "%s", t)
+	s.recordEvent(c, "throttle", "%s", t)
 	return t, nil
 }

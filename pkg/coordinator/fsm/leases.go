@@ -9,10 +9,10 @@ import (
 	"github.com/holdfast-storage/holdfast/pkg/storage"
 )
 
-// The bounds of a lease's time.
+// The limits of a lease's duration.
 const (
-	shortestLease = time.Second
-	longestLease  = 10 * time.Minute
+	minLeaseDuration = time.Second
+	maxLeaseDuration = 10 * time.Minute
 )
 
 func (b *TakeLease) apply(s *State, c Command) (any, error) {
@@ -20,23 +20,24 @@ func (b *TakeLease) apply(s *State, c Command) (any, error) {
 	if err != nil {
 		return nil, err
 	}
-	if e.Cancel && !s.worked(e) && (c.Version < 3 || !e.unfinished()) { // whoever was to end it has died
-		s.end(c, e, Cancelled)
-		s.note(c, string(b.Plan), "cancelled; its worker is gone")
+	if e.Cancel && !s.hasActiveLease(e) && (c.Version < 3 || !e.isMidStep()) { // the worker that should have stopped the plan has died
+		s.finishPlan(c, e, Cancelled)
+		s.recordEvent(c, string(b.Plan), "cancelled; its worker is gone")
 	}
-	if err := s.workable(e, b.Holder); err != nil {
+	if err := s.checkWorkable(e, b.Holder); err != nil {
 		return nil, err
 	}
-	if b.For < shortestLease || b.For > longestLease {
-		return nil, fault.New(fault.Range, "a lease of %v: from %v to %v is possible", b.For, shortestLease, longestLease)
+	if b.For < minLeaseDuration || b.For > maxLeaseDuration {
+		return nil, fault.New(fault.Range, "a lease of %v: from %v to %v is possible", b.For, minLeaseDuration, maxLeaseDuration)
 	}
 	s.Term = s.nextTerm(c)
 	e.Lease = &Lease{Holder: b.Holder, Term: s.Term, Until: c.At.Add(b.For)}
 	return Work{Lease: *e.Lease, Plan: e.Plan, Records: e.Records}, nil
 }
 
-// nextTerm is larger than any before, and since version 4 at least the Unix time: nodes refuse terms that are older than the newest they have
-// seen, also that of coordinators which were made anew since, or restored from a backup.
+// nextTerm returns a term that is larger than all earlier terms. Since version 4, the term is also at least the current Unix time. Nodes
+// reject any term older than the newest they have seen, so a plain counter would lock out coordinators that were recreated or restored from
+// a backup.
 func (s *State) nextTerm(c Command) uint64 {
 	if c.Version < 4 {
 		return s.Term + 1
@@ -44,8 +45,8 @@ func (s *State) nextTerm(c Command) uint64 {
 	return max(s.Term+1, uint64(max(0, c.At.Unix())))
 }
 
-// workable is why nobody, or not holder, may work on the plan now.
-func (s *State) workable(e *Entry, holder string) error {
+// checkWorkable returns an error if holder may not work on the plan now.
+func (s *State) checkWorkable(e *Entry, holder string) error {
 	id := e.Plan.ID
 	switch {
 	case e.Phase != Approved && e.Phase != Running:
@@ -63,11 +64,11 @@ func (s *State) workable(e *Entry, holder string) error {
 	return nil
 }
 
-// Orders are what a holder hears when it reports.
+// Orders are the response to a lease holder's report.
 type Orders struct {
-	Lease *Lease `json:"lease,omitempty"` // nil: the right to work has ended with this report
+	Lease *Lease `json:"lease,omitempty"` // nil if this report released the lease
 	Phase Phase  `json:"phase"`
-	// Rest says why no further step may be begun, "" if one may.
+	// Rest is the reason why no further step may start. It is empty if the next step may start.
 	Rest string `json:"rest,omitempty"`
 }
 
@@ -77,31 +78,32 @@ func (b *ReportStep) apply(s *State, c Command) (any, error) {
 		return nil, err
 	}
 	if e.Lease == nil || e.Lease.Term != b.Term {
-		return nil, fault.New(fault.Aborted, "plan %s: the lease of term %d is not the one that counts: stop, and ask for the work anew", b.Plan, b.Term)
+		return nil, fault.New(fault.Aborted, "plan %s: the lease of term %d is not the one that counts: stop, and ask for the work anew",
+			b.Plan, b.Term)
 	}
 	if e.Lease.Holder != b.Holder {
 		return nil, fault.New(fault.Denied, "the work on plan %s is for %s", b.Plan, e.Lease.Holder)
 	}
-	if b.For < 0 || b.For > longestLease {
-		return nil, fault.New(fault.Range, "a lease of %v: up to %v is possible", b.For, longestLease)
+	if b.For < 0 || b.For > maxLeaseDuration {
+		return nil, fault.New(fault.Range, "a lease of %v: up to %v is possible", b.For, maxLeaseDuration)
 	}
 	r := b.Record
 	r.At = c.At
-	// A node's agent tells its last record again to keep its lease.
+	// An agent repeats its last record to renew its lease.
 	if before := e.tries(r.Step); c.Version >= 3 && b.Holder == Coordinator && r.Event == executor.StepBegun && before > 0 {
 		r.Tries = before + 1
 	}
-	if err := e.take(r); err != nil {
+	if err := e.addRecord(r); err != nil {
 		return nil, err
 	}
 	if b.For > 0 {
 		e.Lease.Until = c.At.Add(b.For)
 	}
-	s.follow(c, e, r)
+	s.updatePhase(c, e, r)
 	return e.orders(), nil
 }
 
-// tries is how often a step was begun.
+// tries returns how often a step was started.
 func (e *Entry) tries(step int) (n int) {
 	for _, r := range e.Records {
 		if r.Event == executor.StepBegun && r.Step == step {
@@ -111,12 +113,12 @@ func (e *Entry) tries(step int) (n int) {
 	return n
 }
 
-// take writes a record down: once, and in a step's order.
-func (e *Entry) take(r executor.Record) error {
+// addRecord stores a record. It ignores duplicates and enforces the order of steps.
+func (e *Entry) addRecord(r executor.Record) error {
 	at := e.Status().Step
 	switch {
 	case r.Step < at:
-		return nil // told again
+		return nil // a duplicate
 	case r.Step > at || r.Step >= len(e.Plan.Steps):
 		return fault.New(fault.Invalid, "plan %s is at step %d, and step %d is told of", e.Plan.ID, at+1, r.Step+1)
 	}
@@ -129,7 +131,8 @@ func (e *Entry) take(r executor.Record) error {
 	default:
 		return fault.New(fault.Invalid, "plan %s: %q is nothing that a step tells", e.Plan.ID, r.Event)
 	}
-	// One record of each event of a step is enough, however often it was tried; the plan's first stays for its time.
+	// Keep only one record for each kind of event in a step, however often the step was tried. Always keep the plan's first record, because
+	// it has the start time.
 	kept := e.Records[:min(1, len(e.Records))]
 	for _, o := range e.Records[len(kept):] {
 		if o.Step != r.Step || o.Event != r.Event {
@@ -142,45 +145,46 @@ func (e *Entry) take(r executor.Record) error {
 	return nil
 }
 
-// follow draws the consequences of a record that was just taken.
-func (s *State) follow(c Command, e *Entry, r executor.Record) {
+// updatePhase updates the plan's phase and lease after a new record.
+func (s *State) updatePhase(c Command, e *Entry, r executor.Record) {
 	at := e.Status().Step
-	_, begun := executor.Reached(e.Records)
+	_, started := executor.Reached(e.Records)
 	switch {
 	case r.Event == executor.Stopped:
 		e.Phase, e.Lease = Stopped, nil
-		s.note(c, string(e.Plan.ID), "stopped: %s", r.Error)
+		s.recordEvent(c, string(e.Plan.ID), "stopped: %s", r.Error)
 	case r.Event == executor.Cancelled:
-		s.end(c, e, Cancelled)
-		s.note(c, string(e.Plan.ID), "cancelled before step %d of %d", r.Step+1, len(e.Plan.Steps))
+		s.finishPlan(c, e, Cancelled)
+		s.recordEvent(c, string(e.Plan.ID), "cancelled before step %d of %d", r.Step+1, len(e.Plan.Steps))
 	case r.Event != executor.StepVerified:
 		e.Phase = Running
 	case at >= len(e.Plan.Steps):
 		s.complete(c, e)
-	case begun && c.Version >= 3: // a word of an earlier step that came late: its holder is in the middle of this one
+	case started && c.Version >= 3: // a late record of an earlier step; the current step is running
 	case e.Cancel:
-		s.end(c, e, Cancelled)
-		s.note(c, string(e.Plan.ID), "cancelled before step %d of %d", at+1, len(e.Plan.Steps))
+		s.finishPlan(c, e, Cancelled)
+		s.recordEvent(c, string(e.Plan.ID), "cancelled before step %d of %d", at+1, len(e.Plan.Steps))
 	case e.Pause != nil || e.workerOf(at) != e.Lease.Holder:
 		e.Lease = nil
 	}
 }
 
-// complete ends a plan whose steps are all verified: its subject is now as it said.
+// complete finishes a plan whose steps are all verified. The subject now has the state that the plan predicted.
 func (s *State) complete(c Command, e *Entry) {
-	s.end(c, e, Completed)
+	s.finishPlan(c, e, Completed)
 	e.Records = append(e.Records, executor.Record{Event: executor.Completed, Step: len(e.Plan.Steps), At: c.At})
 	state := e.Plan.State
 	hash, err := plan.Hash(state)
-	if err != nil { // it has been JSON since it was proposed
+	if err != nil { // the state was valid JSON when the plan was proposed
 		return
 	}
-	if e.On != "" && hash == e.Plan.Parent { // it says what there was before alone: what there is now must be told anew
+	// The plan contains only the subject's previous state, so the node must report the new state.
+	if e.On != "" && hash == e.Plan.Parent {
 		delete(s.Subjects, e.Subject())
 	} else {
 		s.Subjects[e.Subject()] = Subject{State: state, Hash: hash}
 	}
-	s.note(c, string(e.Plan.ID), "completed")
+	s.recordEvent(c, string(e.Plan.ID), "completed")
 }
 
 func (e *Entry) orders() Orders {

@@ -5,13 +5,13 @@ import "encoding/json"
 // ClusterPolicy is the name of the policy that all others inherit from.
 const ClusterPolicy = "cluster"
 
-// Limits are what the cluster's policy says of plans at work.
+// Limits are the cluster policy's limits for running plans.
 type Limits struct {
-	// Degraded is the part of all copies that may be missing while plans go on, from 0 to 1.
+	// Degraded is the fraction of all copies that may be missing while plans continue, from 0 to 1.
 	Degraded float64
 }
 
-// Limits reads the cluster's policy. What that does not say is the strictest.
+// Limits reads the cluster's policy. Missing values default to the strictest limit.
 func (s *State) Limits() Limits {
 	var spec struct {
 		Percent float64 `json:"max_degraded_percent"`

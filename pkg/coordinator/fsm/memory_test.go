@@ -12,7 +12,7 @@ import (
 	"github.com/holdfast-storage/holdfast/pkg/storage"
 )
 
-// large is the state of a placement of so many OSDs, with an upmap for each.
+// large returns a placement state with the given number of OSDs and an upmap for each.
 func large(t testing.TB, osds, turn int) json.RawMessage {
 	t.Helper()
 	in, upmaps := map[string]string{}, map[string][][2]int{}
@@ -27,14 +27,17 @@ func large(t testing.TB, osds, turn int) json.RawMessage {
 	return data
 }
 
-// rebalanced is a plan of so many waves from one state to another.
+// rebalanced returns a plan with the given number of waves from one state to another.
 func rebalanced(t testing.TB, number int, from, to json.RawMessage, steps, upmaps int) plan.Plan {
 	t.Helper()
 	parent, err := plan.Hash(from)
 	if err != nil {
 		t.Fatal(err)
 	}
-	p := plan.Plan{Parent: parent, Subject: "placement", What: fmt.Sprint("balance the pools over the OSDs, for time ", number), State: to, Disks: []plan.Disk{}}
+	p := plan.Plan{
+		Parent: parent, Subject: "placement", What: fmt.Sprint("balance the pools over the OSDs, for time ", number), State: to,
+		Disks: []plan.Disk{},
+	}
 	for i := range steps {
 		var wave []map[string]any
 		for j := range upmaps {
@@ -44,7 +47,9 @@ func rebalanced(t testing.TB, number int, from, to json.RawMessage, steps, upmap
 		if err != nil {
 			t.Fatal(err)
 		}
-		p.Steps = append(p.Steps, plan.Step{Kind: "upmap-wave", What: fmt.Sprintf("wave %d of %d", i+1, steps), Executor: fsm.Coordinator, Sync: 1 << 40, Args: args})
+		p.Steps = append(p.Steps, plan.Step{
+			Kind: "upmap-wave", What: fmt.Sprintf("wave %d of %d", i+1, steps), Executor: fsm.Coordinator, Sync: 1 << 40, Args: args,
+		})
 	}
 	if p, err = p.Seal(1); err != nil {
 		t.Fatal(err)
@@ -52,7 +57,7 @@ func rebalanced(t testing.TB, number int, from, to json.RawMessage, steps, upmap
 	return p
 }
 
-// through runs a plan to its end.
+// through runs a plan to completion.
 func (d *driver) through(p plan.Plan) {
 	d.t.Helper()
 	d.must(&fsm.Propose{Plan: p})
@@ -76,7 +81,8 @@ func TestPlansThatAreOverForLongAreTrimmed(t *testing.T) {
 		ids, from, to = append(ids, p.ID), to, from
 	}
 	first, last := d.s.Plans[ids[0]], d.s.Plans[ids[24]]
-	if !first.Trimmed || first.Plan.State != nil || first.Plan.Steps[0].Args != nil || first.Plan.Steps[0].What == "" || first.Status().Step != 1 {
+	if !first.Trimmed || first.Plan.State != nil || first.Plan.Steps[0].Args != nil || first.Plan.Steps[0].What == "" ||
+		first.Status().Step != 1 {
 		t.Errorf("the first plan is %+v", first)
 	}
 	if last.Trimmed || last.Plan.Check() != nil {
@@ -88,7 +94,7 @@ func TestPlansThatAreOverForLongAreTrimmed(t *testing.T) {
 	}
 }
 
-// BenchmarkMemory tells what the state of 10,000 OSDs on 400 nodes takes, with 1000 plans in its history.
+// BenchmarkMemory measures the memory used by the state of 10,000 OSDs on 400 nodes, with 1000 plans in its history.
 func BenchmarkMemory(b *testing.B) {
 	for b.Loop() {
 		runtime.GC()

@@ -24,11 +24,12 @@ func (s *State) entry(id plan.ID) (*Entry, error) {
 
 func (b *Propose) apply(s *State, c Command) (any, error) {
 	p := b.Plan
-	if err := s.proposable(b); err != nil {
+	if err := s.checkProposable(b); err != nil {
 		return nil, err
 	}
-	if c.Version >= 3 && b.Node != "" && len(p.Excludes) > 0 { // a node must not keep the cluster's plans back
-		return nil, fault.New(fault.Denied, "plan %s is for node %s, and must not exclude plans for %s", p.ID, b.Node, strings.Join(p.Excludes, ", "))
+	if c.Version >= 3 && b.Node != "" && len(p.Excludes) > 0 { // a node must not block the cluster's plans
+		return nil, fault.New(fault.Denied, "plan %s is for node %s, and must not exclude plans for %s",
+			p.ID, b.Node, strings.Join(p.Excludes, ", "))
 	}
 	if known, ok := s.Plans[p.ID]; ok && !known.Over() {
 		if c.Version >= 2 && known.Node != b.Node {
@@ -36,27 +37,28 @@ func (b *Propose) apply(s *State, c Command) (any, error) {
 		}
 		return known.changed(), nil
 	}
-	if s.proposals() >= mostProposals {
-		return nil, fault.New(fault.Precondition, "%d plans wait for approval: cancel those that nobody wants", mostProposals)
+	if s.proposals() >= maxProposals {
+		return nil, fault.New(fault.Precondition, "%d plans wait for approval: cancel those that nobody wants", maxProposals)
 	}
-	if c.Version >= 2 && b.Node != "" && s.proposalsOf(b.Node) >= mostNodeProposals {
-		return nil, fault.New(fault.Precondition, "%d plans for node %s wait for approval: cancel those that nobody wants", mostNodeProposals, b.Node)
+	if c.Version >= 2 && b.Node != "" && s.proposalsOf(b.Node) >= maxNodeProposals {
+		return nil, fault.New(fault.Precondition, "%d plans for node %s wait for approval: cancel those that nobody wants",
+			maxNodeProposals, b.Node)
 	}
 	e := &Entry{Plan: p, Node: b.Node, On: b.Subject, Phase: Proposed, By: c.Who, At: c.At}
 	e.Saw = s.Subjects[e.Subject()].State
-	if err := s.fresh(e); err != nil {
+	if err := s.checkNotStale(e); err != nil {
 		return nil, err
 	}
 	s.Plans[p.ID] = e
-	s.note(c, string(p.ID), "proposed: %s: %s", e.Subject(), p.What)
-	if name := s.allowing(c, p); name != "" && s.conflict(e) == nil {
+	s.recordEvent(c, string(p.ID), "proposed: %s: %s", e.Subject(), p.What)
+	if name := s.approvingPolicy(c, p); name != "" && s.checkConflicts(e) == nil {
 		e.Approval, e.Phase = &Approval{By: "policy " + name, At: c.At}, Approved
-		s.note(c, string(p.ID), "approved by policy %s", name)
+		s.recordEvent(c, string(p.ID), "approved by policy %s", name)
 	}
 	return e.changed(), nil
 }
 
-// Changed is the answer to what concerns a plan. The plan itself may be large, and answers are kept.
+// Changed is the result of a command on a plan. It omits the plan itself, because results are cached in the state and plans can be large.
 type Changed struct {
 	Plan  plan.ID `json:"plan"`
 	Phase Phase   `json:"phase"`
@@ -75,7 +77,7 @@ func (s *State) proposals() int {
 	return n
 }
 
-// proposalsOf counts those of them that are for a node.
+// proposalsOf counts the plans for a node that wait for approval.
 func (s *State) proposalsOf(node storage.NodeID) int {
 	n := 0
 	for _, e := range s.Plans {
@@ -86,8 +88,8 @@ func (s *State) proposalsOf(node storage.NodeID) int {
 	return n
 }
 
-// proposable refuses what can never run.
-func (s *State) proposable(b *Propose) error {
+// checkProposable rejects a plan that can never run.
+func (s *State) checkProposable(b *Propose) error {
 	if err := b.Plan.Check(); err != nil {
 		return err
 	}
@@ -99,7 +101,8 @@ func (s *State) proposable(b *Propose) error {
 			continue
 		}
 		if step.Executor != "node" {
-			return fault.New(fault.Invalid, "plan %s: step %q is for %q, which is neither node nor %s", b.Plan.ID, step.What, step.Executor, Coordinator)
+			return fault.New(fault.Invalid, "plan %s: step %q is for %q, which is neither node nor %s",
+				b.Plan.ID, step.What, step.Executor, Coordinator)
 		}
 		if _, ok := s.Nodes[b.Node]; !ok {
 			return fault.New(fault.NotFound, "plan %s: no agent of node %q has reported", b.Plan.ID, b.Node)
@@ -111,8 +114,8 @@ func (s *State) proposable(b *Propose) error {
 	return nil
 }
 
-// fresh refuses a plan whose subject is not as it was when the plan was made, with the difference.
-func (s *State) fresh(e *Entry) error {
+// checkNotStale rejects a plan whose subject has changed since the plan was computed. The error lists the changes.
+func (s *State) checkNotStale(e *Entry) error {
 	now := s.Subjects[e.Subject()]
 	if now.Hash == e.Plan.Parent {
 		return nil
@@ -121,16 +124,17 @@ func (s *State) fresh(e *Entry) error {
 	if lines := Difference(e.Saw, now.State); len(lines) > 0 {
 		text = strings.Join(lines, "; ")
 	}
-	return fault.New(fault.Precondition, "plan %s is stale: %s has changed since it was made (%s): make a new plan", e.Plan.ID, e.Subject(), text)
+	return fault.New(fault.Precondition, "plan %s is stale: %s has changed since it was made (%s): make a new plan",
+		e.Plan.ID, e.Subject(), text)
 }
 
-// allowing is the first policy by name that lets a plan run without a person, "" for none.
-func (s *State) allowing(c Command, p plan.Plan) string {
+// approvingPolicy returns the name of the first policy that approves the plan automatically, or "".
+func (s *State) approvingPolicy(c Command, p plan.Plan) string {
 	if len(p.Of(plan.Take))+len(p.Of(plan.Release)) > 0 {
 		return ""
 	}
 	for _, name := range slices.Sorted(maps.Keys(s.Policies)) {
-		if c.Version >= 4 && name != ClusterPolicy { // a class's or a pool's says nothing of plans for others
+		if c.Version >= 4 && name != ClusterPolicy { // the policy of a class or pool cannot approve other plans
 			continue
 		}
 		kinds := s.Policies[name].Approves
@@ -141,8 +145,8 @@ func (s *State) allowing(c Command, p plan.Plan) string {
 	return ""
 }
 
-// conflict is why a plan must not run beside those that are held.
-func (s *State) conflict(e *Entry) error {
+// checkConflicts returns an error if the plan conflicts with another plan that is approved or partly executed (see Entry.Held).
+func (s *State) checkConflicts(e *Entry) error {
 	for _, id := range slices.Sorted(maps.Keys(s.Plans)) {
 		other := s.Plans[id]
 		if other == e || !other.Held() {
@@ -152,7 +156,8 @@ func (s *State) conflict(e *Entry) error {
 			return fault.New(fault.Busy, "plan %s is %s for %s, too: let it end, or cancel it", id, other.Phase, e.Subject())
 		}
 		if slices.Contains(e.Plan.Excludes, other.Subject()) || slices.Contains(other.Plan.Excludes, e.Subject()) {
-			return fault.New(fault.Busy, "plan %s is %s for %s, beside which nothing for %s may run: let it end, or cancel it", id, other.Phase, other.Subject(), e.Subject())
+			return fault.New(fault.Busy, "plan %s is %s for %s, beside which nothing for %s may run: let it end, or cancel it",
+				id, other.Phase, other.Subject(), e.Subject())
 		}
 		for _, d := range e.Plan.Disks {
 			if slices.ContainsFunc(other.Plan.Disks, func(o plan.Disk) bool { return o.ID == d.ID }) {
@@ -177,14 +182,14 @@ func (b *Approve) apply(s *State, c Command) (any, error) {
 	if e.Phase != Proposed {
 		return nil, fault.New(fault.Precondition, "plan %s is %s: propose it anew", b.Plan, e.Phase)
 	}
-	if err := s.fresh(e); err != nil {
+	if err := s.checkNotStale(e); err != nil {
 		return nil, err
 	}
-	if err := s.conflict(e); err != nil {
+	if err := s.checkConflicts(e); err != nil {
 		return nil, err
 	}
 	e.Approval, e.Phase = &Approval{By: c.Who, At: c.At}, Approved
-	s.note(c, string(b.Plan), "approved")
+	s.recordEvent(c, string(b.Plan), "approved")
 	return e.changed(), nil
 }
 
@@ -197,9 +202,10 @@ func (b *PausePlan) apply(s *State, c Command) (any, error) {
 		return nil, fault.New(fault.Precondition, "plan %s is %s: there is nothing to pause", b.Plan, e.Phase)
 	}
 	own := e.Pause != nil && e.Pause.By == Coordinator
-	if e.Pause == nil || own && (c.Who != Coordinator || c.Version >= 2 && e.Pause.Why != b.Why) { // a person's pause stays until a person lifts it
+	// a pause set by a user can be lifted only by a user
+	if e.Pause == nil || own && (c.Who != Coordinator || c.Version >= 2 && e.Pause.Why != b.Why) {
 		e.Pause = &Pause{By: c.Who, Why: b.Why, At: c.At}
-		s.note(c, string(b.Plan), "paused: %s", b.Why)
+		s.recordEvent(c, string(b.Plan), "paused: %s", b.Why)
 	}
 	return e.changed(), nil
 }
@@ -215,7 +221,7 @@ func (b *Resume) apply(s *State, c Command) (any, error) {
 	if b.PausedBy != "" {
 		if e.Pause != nil && e.Pause.By == b.PausedBy {
 			e.Pause = nil
-			s.note(c, string(b.Plan), "goes on")
+			s.recordEvent(c, string(b.Plan), "goes on")
 		}
 		return e.changed(), nil
 	}
@@ -226,7 +232,7 @@ func (b *Resume) apply(s *State, c Command) (any, error) {
 	if e.Phase == Stopped || e.Phase == Cancelled {
 		e.Phase = Running
 	}
-	s.note(c, string(b.Plan), "resumed")
+	s.recordEvent(c, string(b.Plan), "resumed")
 	return e.changed(), nil
 }
 
@@ -235,7 +241,8 @@ func (b *Cancel) apply(s *State, c Command) (any, error) {
 	if err != nil {
 		return nil, err
 	}
-	own := c.Version >= 3 && c.Who == Coordinator // it does what a person wanted, once it has ended its own work
+	// The coordinator confirms a user's cancellation after it has stopped its own work.
+	own := c.Version >= 3 && c.Who == Coordinator
 	switch {
 	case b.Own && e.By != c.Who:
 		return nil, fault.New(fault.Denied, "plan %s is no proposal of %s", b.Plan, c.Who)
@@ -245,12 +252,12 @@ func (b *Cancel) apply(s *State, c Command) (any, error) {
 		return nil, fault.New(fault.Precondition, "plan %s is %s: there is nothing to cancel", b.Plan, e.Phase)
 	case own && !e.Cancel:
 		return nil, fault.New(fault.Precondition, "nobody wants plan %s cancelled any more", b.Plan)
-	case s.worked(e) && (!own || e.Lease.Holder != Coordinator), c.Version >= 3 && !own && e.unfinished():
+	case s.hasActiveLease(e) && (!own || e.Lease.Holder != Coordinator), c.Version >= 3 && !own && e.isMidStep():
 		e.Cancel = true
-		s.note(c, string(b.Plan), "to be cancelled before its next step")
+		s.recordEvent(c, string(b.Plan), "to be cancelled before its next step")
 	default:
-		s.end(c, e, Cancelled)
-		s.note(c, string(b.Plan), "cancelled")
+		s.finishPlan(c, e, Cancelled)
+		s.recordEvent(c, string(b.Plan), "cancelled")
 	}
 	return e.changed(), nil
 }
@@ -265,16 +272,17 @@ func (b *Abandon) apply(s *State, c Command) (any, error) {
 		return e.changed(), nil
 	case !e.Held():
 		return nil, fault.New(fault.Precondition, "plan %s is %s: there is nothing to abandon", b.Plan, e.Phase)
-	case s.worked(e):
+	case s.hasActiveLease(e):
 		return nil, fault.New(fault.Busy, "%s works on plan %s now: cancel it first, it ends before its next step", e.Lease.Holder, b.Plan)
-	case c.Version >= 3 && e.Phase != Cancelled && e.unfinished() && !s.overdue(e):
-		return nil, fault.New(fault.Busy, "plan %s is in the middle of a step that the coordinators end first: cancel it, and abandon it then; where Ceph does not answer them, %v later", b.Plan, longestLease)
+	case c.Version >= 3 && e.Phase != Cancelled && e.isMidStep() && !s.isCancelOverdue(e):
+		return nil, fault.New(fault.Busy, "plan %s is in the middle of a step that the coordinators end first: cancel it, and abandon it then; "+
+			"where Ceph does not answer them, %v later", b.Plan, maxLeaseDuration)
 	}
-	if executor.Touched(e.Records) { // what the subject is like now must be told anew
+	if executor.Touched(e.Records) { // the subject's state must be reported again
 		delete(s.Subjects, e.Subject())
 	}
-	s.end(c, e, Abandoned)
-	s.note(c, string(b.Plan), "abandoned at step %d of %d", e.Status().Step+1, len(e.Plan.Steps))
+	s.finishPlan(c, e, Abandoned)
+	s.recordEvent(c, string(b.Plan), "abandoned at step %d of %d", e.Status().Step+1, len(e.Plan.Steps))
 	return e.changed(), nil
 }
 
@@ -287,22 +295,23 @@ func (b *EndBegun) apply(s *State, _ Command) (any, error) {
 	return e.changed(), nil
 }
 
-// unfinished reports whether the last word is of a run in the middle of a step of the coordinator's: what that has begun must not be left so.
-func (e *Entry) unfinished() bool {
-	at, begun := executor.Reached(e.Records)
-	return begun && e.Plan.Steps[at].Executor == Coordinator && e.Records[len(e.Records)-1].Event != executor.Stopped
+// isMidStep reports whether the last record shows an unfinished coordinator step, whose temporary changes still need to be cleaned up.
+func (e *Entry) isMidStep() bool {
+	at, started := executor.Reached(e.Records)
+	return started && e.Plan.Steps[at].Executor == Coordinator && e.Records[len(e.Records)-1].Event != executor.Stopped
 }
 
-// overdue reports whether a plan that is to be cancelled has not been for so long that nobody will.
-func (s *State) overdue(e *Entry) bool {
-	return e.Cancel && (e.Lease == nil || s.Clock.Sub(e.Lease.Until) > longestLease)
+// isCancelOverdue reports whether a cancellation has been pending for so long that no worker will complete it.
+func (s *State) isCancelOverdue(e *Entry) bool {
+	return e.Cancel && (e.Lease == nil || s.Clock.Sub(e.Lease.Until) > maxLeaseDuration)
 }
 
-// worked reports whether somebody may be at work on the plan.
-func (s *State) worked(e *Entry) bool { return e.Lease != nil && e.Lease.Until.After(s.Clock) }
+// hasActiveLease reports whether the plan has an unexpired lease.
+func (s *State) hasActiveLease(e *Entry) bool { return e.Lease != nil && e.Lease.Until.After(s.Clock) }
 
-// end closes a plan, and forgets the oldest of those that are over: of those beyond the last few what their steps needed, then all.
-func (s *State) end(c Command, e *Entry, phase Phase) {
+// finishPlan finishes a plan and prunes older finished plans. Old plans first lose the arguments of their steps, and are later removed
+// entirely.
+func (s *State) finishPlan(c Command, e *Entry, phase Phase) {
 	e.Phase, e.Ended, e.Lease, e.Pause, e.Cancel = phase, s.Clock, nil, nil, false
 	var over []*Entry
 	for _, o := range s.Plans {
@@ -310,23 +319,23 @@ func (s *State) end(c Command, e *Entry, phase Phase) {
 			over = append(over, o)
 		}
 	}
-	if len(over) <= keepWhole {
+	if len(over) <= maxUntrimmedPlans {
 		return
 	}
 	slices.SortFunc(over, func(a, b *Entry) int {
 		return cmp.Or(a.Ended.Compare(b.Ended), cmp.Compare(a.Plan.ID, b.Plan.ID))
 	})
 	if c.Version >= 2 {
-		for _, o := range over[:len(over)-keepWhole] {
+		for _, o := range over[:len(over)-maxUntrimmedPlans] {
 			o.trim()
 		}
 	}
-	for _, o := range over[:max(0, len(over)-keepOver)] {
+	for _, o := range over[:max(0, len(over)-maxFinishedPlans)] {
 		delete(s.Plans, o.Plan.ID)
 	}
 }
 
-// trim leaves of a plan what history tells: what it was to do, not how.
+// trim drops the data that was only needed to run the plan. The description stays for the history.
 func (e *Entry) trim() {
 	if e.Trimmed {
 		return

@@ -6,9 +6,9 @@ import (
 	"time"
 )
 
-// Restored makes a backup's state fit to go on from: what was at work when it was taken may have been done, cancelled or
-// abandoned since, so every plan that is held waits for a person, and no lease of then is good; a join token may have been used since, so none
-// is good either. Terms go on from after.
+// Restored prepares a state that was read from a backup for use. Plans that were running at the time of the backup may have been completed,
+// cancelled or abandoned since. So every approved or partly executed plan is paused until a user resumes it, and all leases are revoked.
+// Join tokens may have been used since, so they are revoked too. New leases get terms larger than the given term.
 func (s *State) Restored(at time.Time, who string, after uint64) {
 	s.Term, s.Tokens = max(s.Term, after), nil
 	if at.After(s.Clock) {
@@ -21,5 +21,5 @@ func (s *State) Restored(at time.Time, who string, after uint64) {
 			e.Pause = &Pause{By: who, Why: "restored from a backup: look at what it has done since, then resume or abandon it", At: s.Clock}
 		}
 	}
-	s.note(Command{Who: who, At: s.Clock}, "coordinators", "restored from a backup")
+	s.recordEvent(Command{Who: who, At: s.Clock}, "coordinators", "restored from a backup")
 }

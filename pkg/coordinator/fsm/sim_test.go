@@ -17,8 +17,8 @@ import (
 	"github.com/holdfast-storage/holdfast/pkg/plan"
 )
 
-// The simulation: one state, a node's agent, an operator, and a network that loses, doubles, delays and reorders what they say, all
-// drawn from a seed. What the log says was verified must have been done.
+// The simulation has one state, a node's agent, an operator, and a network that drops, duplicates, delays and reorders their messages. A
+// seed determines everything. Every step that the log records as verified must have been done.
 
 // incarnation is one approval of a plan: the same plan may be proposed again after it was abandoned.
 type incarnation struct {
@@ -26,22 +26,22 @@ type incarnation struct {
 	n  int
 }
 
-// simAgent is the agent of node n1: a machine of few states that forgets all when it crashes.
+// simAgent is the agent of node n1: a small state machine that loses all its state when it crashes.
 type simAgent struct {
-	boot    int // a new one with every crash: answers to an older one are for nobody
+	boot    int // increases with every crash; responses for an older boot are dropped
 	plan    plan.ID
 	inc     incarnation
 	term    uint64
 	step    int
-	begun   bool // its StepBegun was taken
-	waiting bool // for an answer
+	begun   bool // its StepBegun was accepted
+	waiting bool // for a response
 }
 
 type simMessage struct {
 	from  int // the agent's boot, -1 for the operator
 	body  fsm.Body
 	reply *fsm.Answer // nil: a request
-	until int         // the turn before which it does not arrive
+	until int         // the earliest turn at which it arrives
 }
 
 type simulation struct {
@@ -51,19 +51,21 @@ type simulation struct {
 	turns   int
 	agent   simAgent
 	network []simMessage
-	done    map[incarnation]int // how many steps the world has of it
+	done    map[incarnation]int // the number of steps actually performed
 	current map[plan.ID]int     // the incarnation that was approved last
 	plans   []plan.Plan
 	faults  map[string]int
 	log     []string
-	// forget is the planted bug: reports count whatever their term is.
+	// forget enables the planted bug: reports are accepted regardless of their term.
 	forget bool
 	wrong  string // the first violation
 }
 
 func newSimulation(t *testing.T, seed uint64) *simulation {
 	d := newDriver(t)
-	sim := &simulation{r: rand.New(rand.NewPCG(seed, 7)), s: d.s, now: d.now, done: map[incarnation]int{}, current: map[plan.ID]int{}, faults: map[string]int{}}
+	sim := &simulation{
+		r: rand.New(rand.NewPCG(seed, 7)), s: d.s, now: d.now, done: map[incarnation]int{}, current: map[plan.ID]int{}, faults: map[string]int{},
+	}
 	for _, disk := range []string{"B", "C"} {
 		p := sample(t, "stack 미디어", `{"disks":["A"]}`, disk)
 		p.Steps = append(p.Steps[:1:1], p.Steps[0], p.Steps[0])
@@ -80,7 +82,7 @@ func (sim *simulation) note(format string, args ...any) {
 	sim.log = append(sim.log, fmt.Sprintf(format, args...))
 }
 
-// turn lets one thing happen.
+// turn simulates one event.
 func (sim *simulation) turn(faulty bool) {
 	sim.now = sim.now.Add(time.Duration(sim.r.IntN(3000)) * time.Millisecond)
 	sim.turns++
@@ -120,23 +122,24 @@ func must[T any](v T, err error) T {
 	return v
 }
 
-// operate is what a person may do at any time.
+// operate sends a random command that a user could send at any time.
 func (sim *simulation) operate(faulty bool) {
 	p, found := sim.plans[sim.r.IntN(len(sim.plans))], &fsm.SetSubject{Subject: "stack 미디어", State: []byte(`{"disks":["A"]}`)}
 	propose, approve, resume := &fsm.Propose{Plan: p, Node: "n1"}, &fsm.Approve{Plan: p.ID, Token: p.Token()}, &fsm.Resume{Plan: p.ID}
 	all := []fsm.Body{propose, propose, propose, approve, approve, approve, resume, resume}
 	if faulty {
-		all = append(all, &fsm.PausePlan{Plan: p.ID, Why: "x"}, &fsm.Cancel{Plan: p.ID}, &fsm.Abandon{Plan: p.ID}, &fsm.Abandon{Plan: p.ID}, found, found)
+		all = append(all, &fsm.PausePlan{Plan: p.ID, Why: "x"}, &fsm.Cancel{Plan: p.ID}, &fsm.Abandon{Plan: p.ID}, &fsm.Abandon{Plan: p.ID},
+			found, found)
 	}
 	sim.send(-1, all[sim.r.IntN(len(all))])
 }
 
-// work is the agent's next move.
+// work performs the agent's next action.
 func (sim *simulation) work(faulty bool) {
 	a := &sim.agent
 	switch {
 	case a.waiting:
-		if sim.r.IntN(12) == 0 { // the call's deadline has come: it begins anew
+		if sim.r.IntN(12) == 0 { // the call timed out: start over
 			*a = simAgent{boot: a.boot}
 		}
 	case a.plan == "":
@@ -149,7 +152,7 @@ func (sim *simulation) work(faulty bool) {
 		a.waiting = true
 		sim.report(executor.Stopped)
 	default:
-		if sim.done[a.inc] == a.step { // Do is idempotent, and in order
+		if sim.done[a.inc] == a.step { // steps are idempotent and run in order
 			sim.done[a.inc] = a.step + 1
 		}
 		a.waiting = true
@@ -159,14 +162,16 @@ func (sim *simulation) work(faulty bool) {
 
 func (sim *simulation) report(e executor.Event) {
 	a := sim.agent
-	sim.send(a.boot, &fsm.ReportStep{Plan: a.plan, Holder: "n1", Term: a.term, Record: executor.Record{Step: a.step, Event: e}, For: 30 * time.Second})
+	sim.send(a.boot, &fsm.ReportStep{
+		Plan: a.plan, Holder: "n1", Term: a.term, Record: executor.Record{Step: a.step, Event: e}, For: 30 * time.Second,
+	})
 }
 
 func (sim *simulation) send(from int, b fsm.Body) {
 	sim.network = append(sim.network, simMessage{from: from, body: b})
 }
 
-// deliver brings one message that is under way to where it is for.
+// deliver delivers one message in flight, possibly with a fault.
 func (sim *simulation) deliver(faulty bool) {
 	if len(sim.network) == 0 {
 		return
@@ -194,7 +199,7 @@ func (sim *simulation) deliver(faulty bool) {
 	sim.arrive(i, fate == 2)
 }
 
-// arrive takes a message out of the network, and loses it or brings it to where it is for.
+// arrive removes a message from the network and drops or delivers it.
 func (sim *simulation) arrive(i int, lost bool) {
 	m := sim.network[i]
 	sim.network = slices.Delete(sim.network, i, i+1)
@@ -208,7 +213,7 @@ func (sim *simulation) arrive(i int, lost bool) {
 	}
 }
 
-// apply commits a request and checks what it says against the world.
+// apply commits a request and checks the result against the steps actually performed.
 func (sim *simulation) apply(m simMessage) {
 	b := m.body
 	report, isReport := b.(*fsm.ReportStep)
@@ -226,10 +231,12 @@ func (sim *simulation) apply(m simMessage) {
 	}
 	a := sim.s.Apply(must(fsm.Decode(must(fsm.NewCommand("x", "", sim.now, b).Encode()))))
 	sim.note("%s: %s", said(b), cmp.Or(a.Message, "done"))
-	if approve, ok := b.(*fsm.Approve); ok && a.Err() == nil && len(sim.s.Plans[approve.Plan].Records) == 0 && sim.s.Plans[approve.Plan].Phase == fsm.Approved {
+	if approve, ok := b.(*fsm.Approve); ok && a.Err() == nil && len(sim.s.Plans[approve.Plan].Records) == 0 &&
+		sim.s.Plans[approve.Plan].Phase == fsm.Approved {
 		sim.approved(approve.Plan)
 	}
-	if isReport && a.Err() == nil && report.Record.Event == executor.StepVerified && before == report.Record.Step && sim.done[held] <= before && sim.wrong == "" {
+	if isReport && a.Err() == nil && report.Record.Event == executor.StepVerified && before == report.Record.Step &&
+		sim.done[held] <= before && sim.wrong == "" {
 		sim.wrong = fmt.Sprintf("step %d of %s counts as verified, and the world has %d steps of it", before, report.Plan, sim.done[held])
 	}
 	if m.from >= 0 {
@@ -237,7 +244,7 @@ func (sim *simulation) apply(m simMessage) {
 	}
 }
 
-// said is a request in few words.
+// said returns a short description of a request.
 func said(b fsm.Body) string {
 	switch b := b.(type) {
 	case *fsm.ReportStep:
@@ -249,7 +256,7 @@ func said(b fsm.Body) string {
 	}
 }
 
-// approved begins a new incarnation, unless this approval was counted already.
+// approved starts a new incarnation, unless this approval was already counted.
 func (sim *simulation) approved(id plan.ID) {
 	e := sim.s.Plans[id]
 	key := e.At.UnixNano()
@@ -261,7 +268,7 @@ func (sim *simulation) approved(id plan.ID) {
 	sim.current[plan.ID(fmt.Sprint(id, key))] = sim.current[id]
 }
 
-// hear brings an answer to the agent that asked, if it is still that one.
+// hear delivers a response to the agent, unless the agent has crashed since the request.
 func (sim *simulation) hear(m simMessage) {
 	a := &sim.agent
 	if m.from != a.boot || !a.waiting {
@@ -294,7 +301,7 @@ func (sim *simulation) hear(m simMessage) {
 	}
 }
 
-// run lets a seed happen: faults first, then peace, in which some plan must come to its end.
+// run simulates one seed: first with faults, then without. In the second phase some plan must complete.
 func (sim *simulation) run() string {
 	for range 2500 {
 		if sim.turn(true); sim.wrong != "" {
@@ -321,7 +328,7 @@ func (sim *simulation) run() string {
 	return "no plan came to its end in peace"
 }
 
-// TestSimulatedFaultsNeverMakeTheLogLie runs HOLDFAST_SIM_SEEDS seeds (100).
+// TestSimulatedFaultsNeverMakeTheLogLie runs HOLDFAST_SIM_SEEDS seeds (default 100).
 func TestSimulatedFaultsNeverMakeTheLogLie(t *testing.T) {
 	seeds := uint64(100)
 	if text := os.Getenv("HOLDFAST_SIM_SEEDS"); text != "" {
@@ -344,7 +351,7 @@ func TestSimulatedFaultsNeverMakeTheLogLie(t *testing.T) {
 	t.Logf("%d seeds, faults: %v", seeds, faults)
 }
 
-// TestASimulationFindsStaleTerms plants the bug that reports count whatever their term is.
+// TestASimulationFindsStaleTerms plants a bug that accepts reports regardless of their term.
 func TestASimulationFindsStaleTerms(t *testing.T) {
 	for seed := range uint64(400) {
 		sim := newSimulation(t, seed)

@@ -1,8 +1,8 @@
-// Package fsm is what the coordinators agree on and the rules by which it changes: a State, Commands, and Apply.
+// Package fsm is the coordinators' replicated state machine: State, Command and Apply.
 //
-// Invariant: Apply is pure. The same commands in the same order give the same state, byte for byte, on every member
-// and after every restart; time, names and chance come in with the command. A refused command changes nothing but
-// the clock, the version and the history of answers.
+// Invariant: Apply is pure. The same commands in the same order give the same state, byte for byte, on every member and after every
+// restart. Time, names and random values are part of the command. A refused command changes only the clock, the version and the stored
+// results.
 //
 // It must not import raft, files, the network or the clock.
 package fsm
@@ -18,16 +18,17 @@ import (
 	"github.com/holdfast-storage/holdfast/pkg/storage"
 )
 
-// State is what the coordinators agree on. The zero value is not ready: see New.
+// State is the replicated state. The zero value is not usable: call New.
 type State struct {
-	// Version is the newest of the commands that led here: a program that does not know it would lose a part of the state.
+	// Version is the highest version of any applied command. A program that does not support this version must not load the state, because
+	// it would drop the parts that it does not know.
 	Version int `json:"version"`
-	// Clock is the latest time that any command told. It never goes back, whatever a leader's clock does.
+	// Clock is the latest time of any command. It never goes back, even if a leader's clock does.
 	Clock time.Time `json:"clock"`
-	// Term numbers leases over all plans: a larger one was given later.
+	// Term numbers the leases of all plans. A later lease has a larger term.
 	Term     uint64                  `json:"term"`
 	Nodes    map[storage.NodeID]Node `json:"nodes"`
-	Subjects map[string]Subject      `json:"subjects"` // what plans change, such as "stack media on n1"
+	Subjects map[string]Subject      `json:"subjects"` // the objects that plans change, such as "stack media on n1"
 	Policies map[string]Policy       `json:"policies"`
 	Plans    map[plan.ID]*Entry      `json:"plans"`
 	Throttle Throttle                `json:"throttle"`
@@ -36,7 +37,7 @@ type State struct {
 	Answers  Answers                 `json:"answers"`
 }
 
-// New is the state before the first command.
+// New returns the state before the first command.
 func New() *State {
 	return &State{
 		Version: 1, Nodes: map[storage.NodeID]Node{}, Subjects: map[string]Subject{}, Policies: map[string]Policy{},
@@ -44,40 +45,41 @@ func New() *State {
 	}
 }
 
-// Node is what a node's agent told of it last.
+// Node is the last report of a node's agent.
 type Node struct {
-	// Generation grows with each change of the inventory; it begins anew with each Boot.
+	// Generation increases with each change of the inventory. It restarts whenever Boot changes.
 	Generation  uint64          `json:"generation"`
 	Boot        string          `json:"boot"`
 	Inventory   json.RawMessage `json:"inventory,omitempty"`
 	Reported    time.Time       `json:"reported"`
-	Maintenance string          `json:"maintenance,omitempty"` // why no work is given to it; "" for none
+	Maintenance string          `json:"maintenance,omitempty"` // why the node gets no work; empty if it is not in maintenance
 }
 
-// Subject is one thing that plans change, one plan at a time.
+// Subject is an object that plans change, one plan at a time.
 type Subject struct {
 	State json.RawMessage `json:"state,omitempty"`
-	Hash  string          `json:"hash"` // plan.Hash of State: the parent of plans for it
+	Hash  string          `json:"hash"` // plan.Hash of State; plans for this subject use it as their Parent
 }
 
-// Policy is what people want, by name. Spec is read by whoever plans; Approves by the rules here.
+// Policy is a named set of user settings. The planners read Spec, and this package reads Approves.
 type Policy struct {
 	Spec json.RawMessage `json:"spec,omitempty"`
-	// Approves are the kinds of steps that need no person: a plan of such steps alone, which takes and releases no
-	// disk, is approved as it comes. Only the cluster's policy has them (since version 4).
+	// Approves lists the kinds of steps that need no approval by a user. A plan is approved automatically if it has only such steps and
+	// neither takes nor releases a disk. Only the cluster's policy may set this (since version 4).
 	Approves []plan.Kind `json:"approves,omitempty"`
 }
 
-// Throttle bounds what plans may cost the cluster's clients.
+// Throttle limits the impact of plans on the cluster's clients.
 type Throttle struct {
-	// Backfills is how many shards move to or from one OSD at a time, and in a wave of plans that are made from now on; 0: the planner's own.
+	// Backfills limits how many shards move to or from one OSD at a time. For new plans, it is also the limit per OSD in one wave. 0 means
+	// the planner's default.
 	Backfills int `json:"backfills_per_osd,omitempty"`
-	// Bytes is how much is let move in a second, and Latency how long the OSDs' commits may take while more is; 0: any.
+	// Bytes limits the data that moves per second. Latency is the OSD commit latency above which no more data is moved. 0 means no limit.
 	Bytes   storage.Bytes `json:"bytes_per_second,omitempty"`
 	Latency time.Duration `json:"commit_latency_ns,omitempty"`
 }
 
-// String says it to a person.
+// String describes the throttle for users.
 func (t Throttle) String() string {
 	text := fmt.Sprintf("at most %d backfills an OSD in a wave (0: the planner's own)", t.Backfills)
 	if t.Bytes > 0 {
@@ -89,80 +91,81 @@ func (t Throttle) String() string {
 	return text
 }
 
-// Phase is where a plan is.
+// Phase is the state of a plan.
 type Phase string
 
-// The phases. Held plans are those that stand between their subject and another plan.
+// These are the phases of a plan. An approved or partly executed plan blocks other plans for its subject (see Entry.Held).
 const (
 	Proposed  Phase = "proposed"
-	Approved  Phase = "approved" // nobody works on it yet
-	Running   Phase = "running"  // somebody did, and may do now: see its lease
-	Stopped   Phase = "stopped"  // by an error; it goes on when it is resumed
+	Approved  Phase = "approved" // not started yet
+	Running   Phase = "running"  // started; the lease shows whether a worker is active
+	Stopped   Phase = "stopped"  // failed; continues when it is resumed
 	Cancelled Phase = "cancelled"
 	Completed Phase = "completed"
-	Abandoned Phase = "abandoned" // given up in the middle: its subject is as it is
+	Abandoned Phase = "abandoned" // given up partway; its changes are not undone
 )
 
-// Entry is a plan and how far it is.
+// Entry is a plan and its progress.
 type Entry struct {
 	Plan plan.Plan `json:"plan"`
 	// Node runs the steps whose executor is "node".
 	Node storage.NodeID `json:"node,omitempty"`
-	// On is the plan's subject among those of all nodes; "" if its own name is that.
+	// On is the cluster-wide name of the plan's subject, or "" if that name is the same as Plan.Subject. Use the Subject method to read it.
 	On string `json:"on,omitempty"`
-	// Saw is the subject's state that it was computed from, for the difference when that has changed.
+	// Saw is the subject's state from which the plan was computed. It is used to show how the subject has changed since.
 	Saw      json.RawMessage `json:"saw,omitempty"`
 	Phase    Phase           `json:"phase"`
 	By       string          `json:"by"` // who proposed it
 	At       time.Time       `json:"at"`
 	Approval *Approval       `json:"approval,omitempty"`
-	Pause    *Pause          `json:"pause,omitempty"` // no further step is begun
+	Pause    *Pause          `json:"pause,omitempty"` // no further step starts
 	Cancel   bool            `json:"cancel,omitempty"`
 	Lease    *Lease          `json:"lease,omitempty"`
-	// Records are those of its run, with no progress but the last.
+	// Records are the journal of the run. Only the last progress record is stored.
 	Records []executor.Record `json:"records,omitempty"`
-	// Tidy: what its run has begun was ended, and nothing has been begun since.
+	// Tidy means that the temporary changes of the run were cleaned up, and no step has started since.
 	Tidy  bool      `json:"tidy,omitempty"`
 	Ended time.Time `json:"ended,omitzero"`
-	// Superseded is why an abandoned plan has made way for another.
+	// Superseded is set if the plan was abandoned in favour of another.
 	Superseded *Superseded `json:"superseded,omitempty"`
-	// Trimmed: the plan is over for long, and what its steps needed is forgotten. Its ID is still that of the whole.
+	// Trimmed means that the plan finished long ago and the arguments of its steps were dropped. Its ID is still the hash of the complete
+	// plan.
 	Trimmed bool `json:"trimmed,omitempty"`
 }
 
-// Approval is who allowed a plan.
+// Approval records who approved a plan.
 type Approval struct {
-	By string    `json:"by"` // a person, or "policy NAME"
+	By string    `json:"by"` // a user, or "policy NAME"
 	At time.Time `json:"at"`
 }
 
-// Pause is why a plan waits.
+// Pause records who paused a plan, and why.
 type Pause struct {
 	By  string    `json:"by"`
 	Why string    `json:"why"`
 	At  time.Time `json:"at"`
 }
 
-// Superseded is the plan that came in the place of another, "" where nothing was left to do, and why.
+// Superseded records which plan replaced this one, and why. The By field is empty if no work was left for a replacement.
 type Superseded struct {
 	By  plan.ID `json:"by,omitempty"`
 	Why string  `json:"why"`
 }
 
-// Lease is the right to work on a plan's current step. Who reports under an older term is refused.
+// Lease is the permission to work on a plan's current step. Reports with an older term are refused.
 type Lease struct {
 	Holder string    `json:"holder"`
 	Term   uint64    `json:"term"`
 	Until  time.Time `json:"until"`
 }
 
-// Subject is what the plan changes, by its name among those of all nodes.
+// Subject returns the cluster-wide name of the object that the plan changes.
 func (e *Entry) Subject() string { return cmp.Or(e.On, e.Plan.Subject) }
 
-// Status is how far the plan has come.
+// Status returns the plan's progress.
 func (e *Entry) Status() executor.Status { return executor.StatusOf(e.Plan, e.Records) }
 
-// Held reports whether the plan stands between its subject and other plans: it is allowed, or something of it is done.
+// Held reports whether the plan blocks other plans for its subject, because it is approved or partly executed.
 func (e *Entry) Held() bool {
 	switch e.Phase {
 	case Approved, Running, Stopped:
@@ -174,15 +177,18 @@ func (e *Entry) Held() bool {
 	}
 }
 
-// Over reports whether nothing can happen to the plan any more.
+// Over reports whether the plan has reached a final state.
 func (e *Entry) Over() bool {
 	return e.Phase == Completed || e.Phase == Abandoned || e.Phase == Cancelled && !executor.Touched(e.Records)
 }
 
-// Coordinator is the holder of the steps that a coordinator does itself.
+// Coordinator is the lease holder for the steps that a coordinator runs itself.
 const Coordinator = "coordinator"
 
-// Worker is who does the plan's current step: a node's name, or Coordinator; "" at its end.
+// Adviser is the author of the plans that the leading coordinator proposes automatically.
+const Adviser = "adviser"
+
+// Worker returns who runs the plan's current step: a node's name or Coordinator. It returns "" after the last step.
 func (e *Entry) Worker() string {
 	at := e.Status().Step
 	if at >= len(e.Plan.Steps) {

@@ -16,8 +16,8 @@ import (
 	"github.com/holdfast-storage/holdfast/pkg/plan"
 )
 
-// TestAStoredLogOfAnOlderVersionStillGivesItsState replays logs that earlier versions wrote. They are never written anew:
-// a change of what they give would split the members of a cluster that is being upgraded.
+// TestAStoredLogOfAnOlderVersionStillGivesItsState replays logs written by earlier versions. Never regenerate them: a change in the
+// resulting state would make the members of a cluster diverge during an upgrade.
 func TestAStoredLogOfAnOlderVersionStillGivesItsState(t *testing.T) {
 	logs, err := filepath.Glob("testdata/log-*.jsonl")
 	if err != nil || len(logs) == 0 {
@@ -46,7 +46,7 @@ func TestAStoredLogOfAnOlderVersionStillGivesItsState(t *testing.T) {
 	}
 }
 
-// TestWriteALogOfThisVersion writes a log with every kind of command, when asked to: for a new version's test data.
+// TestWriteALogOfThisVersion generates test data for a new version: a log with every kind of command. It runs only on request.
 func TestWriteALogOfThisVersion(t *testing.T) {
 	dir := os.Getenv("HOLDFAST_WRITE_LOG")
 	if dir == "" {
@@ -142,7 +142,7 @@ func TestWhatALaterProgramWroteIsNotSkipped(t *testing.T) {
 	}
 }
 
-// FuzzCommand: whatever comes from the log or the network, Apply answers, and the state can be written and read.
+// FuzzCommand checks that Apply handles any input from the log or the network, and that the state can still be encoded and decoded.
 func FuzzCommand(f *testing.F) {
 	logs, _ := filepath.Glob("testdata/log-*.jsonl")
 	for _, path := range logs {

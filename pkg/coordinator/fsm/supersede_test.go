@@ -10,7 +10,7 @@ import (
 	"github.com/holdfast-storage/holdfast/pkg/plan"
 )
 
-// waves is a plan of two steps of the coordinator's, made from a state.
+// waves returns a plan with two coordinator steps, computed from state.
 func waves(t testing.TB, state, what string) plan.Plan {
 	t.Helper()
 	parent, err := plan.Hash(json.RawMessage(state))
@@ -30,7 +30,7 @@ func waves(t testing.TB, state, what string) plan.Plan {
 	return p
 }
 
-// atWork is a plan whose first step was begun.
+// atWork returns a plan whose first step has started.
 func atWork(t *testing.T) (*driver, plan.Plan, fsm.Work) {
 	t.Helper()
 	d := newDriver(t)
@@ -53,7 +53,9 @@ func TestASupersededPlanMakesWayForOneOfTheNewState(t *testing.T) {
 	if by := d.s.Plans[old.ID].Superseded; by == nil || *by != (fsm.Superseded{By: next.ID, Why: "osd.3 is out"}) {
 		t.Errorf("superseded: %+v", by)
 	}
-	d.refused(fault.Aborted, "stop", &fsm.ReportStep{Plan: old.ID, Holder: fsm.Coordinator, Term: w.Lease.Term, Record: executor.Record{Event: executor.StepDone}})
+	d.refused(fault.Aborted, "stop", &fsm.ReportStep{
+		Plan: old.ID, Holder: fsm.Coordinator, Term: w.Lease.Term, Record: executor.Record{Event: executor.StepDone},
+	})
 	d.must(&fsm.Approve{Plan: next.ID, Token: next.Token()})
 	d.lease(next.ID, fsm.Coordinator)
 }

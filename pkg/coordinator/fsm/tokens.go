@@ -6,22 +6,23 @@ import (
 	"github.com/holdfast-storage/holdfast/pkg/fault"
 )
 
-// Token is what is remembered of a join token: whom it lets in, until when, and who has come with it. Its secret is not known here.
+// Token is the stored part of a join token: the identity that it grants, its expiry and the key that used it. The secret is not stored.
 type Token struct {
 	Role    string    `json:"role"`
 	Name    string    `json:"name"`
 	Expires time.Time `json:"expires"`
-	// Key is the hash of the public key that came with it, "" as long as nobody has.
+	// Key is the hash of the public key that used the token. It is empty while the token is unused.
 	Key string `json:"key,omitempty"`
 }
 
-// Admit remembers a token by the hash of its secret.
+// Admit stores a token under the hash of its secret.
 type Admit struct {
 	Hash  string `json:"hash"`
 	Token Token  `json:"token"`
 }
 
-// Join uses a token for a public key, by its hash. The same key may come again: an answer may be lost.
+// Join redeems a token for a public key, which is identified by its hash. The same key may redeem the token again, because a response can
+// be lost.
 type Join struct {
 	Hash string `json:"hash"`
 	Role string `json:"role"`
@@ -29,16 +30,16 @@ type Join struct {
 	Key  string `json:"key"`
 }
 
-// longestToken is how long a token may be good.
-const longestToken = 7 * 24 * time.Hour
+// maxTokenLifetime is the maximum lifetime of a token.
+const maxTokenLifetime = 7 * 24 * time.Hour
 
 func (b *Admit) apply(s *State, c Command) (any, error) {
 	t := b.Token
 	if b.Hash == "" || t.Role == "" || t.Name == "" || t.Key != "" {
 		return nil, fault.New(fault.Invalid, "a token without a role, a name or a secret, or with a key")
 	}
-	if !t.Expires.After(c.At) || t.Expires.After(c.At.Add(longestToken)) {
-		return nil, fault.New(fault.Range, "a token is good for up to %s", longestToken)
+	if !t.Expires.After(c.At) || t.Expires.After(c.At.Add(maxTokenLifetime)) {
+		return nil, fault.New(fault.Range, "a token is good for up to %s", maxTokenLifetime)
 	}
 	for hash, old := range s.Tokens {
 		if !old.Expires.After(c.At) {
@@ -49,7 +50,7 @@ func (b *Admit) apply(s *State, c Command) (any, error) {
 		s.Tokens = map[string]Token{}
 	}
 	s.Tokens[b.Hash] = t
-	s.note(c, t.Role+"/"+t.Name, "join token, good until %s", t.Expires.UTC().Format(time.RFC3339))
+	s.recordEvent(c, t.Role+"/"+t.Name, "join token, good until %s", t.Expires.UTC().Format(time.RFC3339))
 	return struct{}{}, nil
 }
 
@@ -68,7 +69,7 @@ func (b *Join) apply(s *State, c Command) (any, error) {
 	if t.Key == "" {
 		t.Key = b.Key
 		s.Tokens[b.Hash] = t
-		s.note(c, b.Role+"/"+b.Name, "joined with a token")
+		s.recordEvent(c, b.Role+"/"+b.Name, "joined with a token")
 	}
 	return struct{}{}, nil
 }

@@ -19,7 +19,7 @@ func TestATokenIsForOneKeyAndExpires(t *testing.T) {
 	d.refused(fault.Denied, "not for", &fsm.Join{Hash: "x", Role: "agent", Name: "n7", Key: "k"})
 	d.refused(fault.Denied, "not for", &fsm.Join{Hash: "h", Role: "coordinator", Name: "n7", Key: "k"})
 	d.must(&fsm.Join{Hash: "h", Role: "agent", Name: "n7", Key: "k"})
-	d.must(&fsm.Join{Hash: "h", Role: "agent", Name: "n7", Key: "k"}) // its answer was lost
+	d.must(&fsm.Join{Hash: "h", Role: "agent", Name: "n7", Key: "k"}) // a retry after a lost response
 	d.refused(fault.Denied, "already", &fsm.Join{Hash: "h", Role: "agent", Name: "n7", Key: "another"})
 	d.now = d.now.Add(time.Hour)
 	d.refused(fault.Denied, "expired", &fsm.Join{Hash: "h", Role: "agent", Name: "n7", Key: "k"})

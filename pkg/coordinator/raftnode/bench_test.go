@@ -16,7 +16,7 @@ import (
 	"github.com/holdfast-storage/holdfast/pkg/coordinator/fsm"
 )
 
-// bare is hashicorp/raft with the same store and timeouts, plain TCP and a machine that does nothing.
+// bare is hashicorp/raft with the same store and timeouts, plain TCP and a no-op state machine.
 type bare struct{ nodes []*raft.Raft }
 
 type nothing struct{}
@@ -45,7 +45,8 @@ func newBare(b *testing.B, size int) *bare {
 			b.Fatal(err)
 		}
 		cfg := raft.DefaultConfig()
-		cfg.LocalID, cfg.Logger, cfg.NoLegacyTelemetry, cfg.BatchApplyCh, cfg.CommitTimeout = servers[i].ID, hclog.NewNullLogger(), true, true, 20*time.Millisecond
+		cfg.LocalID, cfg.Logger, cfg.NoLegacyTelemetry, cfg.BatchApplyCh, cfg.CommitTimeout = servers[i].ID, hclog.NewNullLogger(), true, true,
+			20*time.Millisecond
 		snapshots := raft.NewInmemSnapshotStore()
 		if err := raft.BootstrapCluster(cfg, store, store, snapshots, wire, raft.Configuration{Servers: servers}); err != nil {
 			b.Fatal(err)
@@ -78,7 +79,7 @@ func (c *bare) leader(b *testing.B) *raft.Raft {
 	return nil
 }
 
-// rate commits for a while with so many in flight and returns commits a second and the median time of one.
+// rate commits commands for a while with the given concurrency. It returns the commits per second and the median latency.
 func rate(b *testing.B, flight int, commit func() error) (perSecond float64, median time.Duration) {
 	b.Helper()
 	var mu sync.Mutex
@@ -104,7 +105,8 @@ func rate(b *testing.B, flight int, commit func() error) (perSecond float64, med
 	return float64(len(took)) / time.Since(start).Seconds(), took[len(took)/2]
 }
 
-// BenchmarkCommits measures commits in turn with bare hashicorp/raft on the same store: three members in one process, over loopback.
+// BenchmarkCommits measures commits, alternating with bare hashicorp/raft on the same store. Three members run in one process, over
+// loopback.
 func BenchmarkCommits(b *testing.B) {
 	ours, theirs := newCluster(b, 3), newBare(b, 3)
 	node, peer := ours.leader(), theirs.leader(b)

@@ -14,21 +14,21 @@ import (
 	"github.com/holdfast-storage/holdfast/pkg/fault"
 )
 
-// layer carries raft's connections over mutual TLS between coordinators, and can be cut.
+// layer carries raft's connections between coordinators over mutual TLS. It can close all of them at once.
 type layer struct {
 	net.Listener
 
 	certs   *certs.Store
 	address address
 
-	mu    sync.Mutex
-	gone  bool
-	conns map[net.Conn]struct{}
+	mu           sync.Mutex
+	disconnected bool
+	conns        map[net.Conn]struct{}
 }
 
 var _ raft.StreamLayer = (*layer)(nil)
 
-// address is the one that the others know, whatever is listened on.
+// address is the advertised address, which may differ from the listening address.
 type address string
 
 func (address) Network() string  { return "tcp" }
@@ -38,36 +38,36 @@ func newLayer(cfg Config) *layer {
 	return &layer{Listener: cfg.Listener, certs: cfg.Certs, address: address(cfg.Address), conns: map[net.Conn]struct{}{}}
 }
 
-// Addr is where the others reach this member.
+// Addr returns the advertised address.
 func (l *layer) Addr() net.Addr { return l.address }
 
-// Accept takes a connection.
+// Accept accepts a connection.
 func (l *layer) Accept() (net.Conn, error) {
 	c, err := l.Listener.Accept()
 	if err != nil {
 		return nil, err //nolint:wrapcheck // raft looks at it
 	}
-	return l.keep(c)
+	return l.track(c)
 }
 
-// Dial makes a connection to another member.
+// Dial connects to another member.
 func (l *layer) Dial(to raft.ServerAddress, timeout time.Duration) (net.Conn, error) {
 	ctx, cancel := context.WithTimeout(context.Background(), timeout)
 	defer cancel()
 	c, err := (&tls.Dialer{Config: l.certs.Client(certs.Raft, certs.Coordinator, "")}).DialContext(ctx, "tcp", string(to))
 	if err != nil {
-		return nil, fmt.Errorf("reach coordinator at %s: %w", to, err)
+		return nil, fmt.Errorf("connect to the coordinator at %s: %w", to, err)
 	}
-	return l.keep(c)
+	return l.track(c)
 }
 
-// answerIn is how long a member may take to show who it is. A client gives a call three seconds, and the removal of a dead member has to
-// be through by then.
-const answerIn = time.Second
+// handshakeTimeout is the timeout for a member's TLS handshake. It is short because removing a dead member waits for it, and the client's
+// call times out after three seconds.
+const handshakeTimeout = time.Second
 
-// answers checks that a member is at its address, under its name.
-func (l *layer) answers(ctx context.Context, m Member) error {
-	ctx, cancel := context.WithTimeout(ctx, answerIn)
+// probe checks that a member responds at its address and presents the expected name.
+func (l *layer) probe(ctx context.Context, m Member) error {
+	ctx, cancel := context.WithTimeout(ctx, handshakeTimeout)
 	defer cancel()
 	c, err := (&tls.Dialer{Config: l.certs.Client(certs.Raft, certs.Coordinator, m.Name)}).DialContext(ctx, "tcp", m.Address)
 	if err != nil {
@@ -77,40 +77,40 @@ func (l *layer) answers(ctx context.Context, m Member) error {
 	return nil
 }
 
-// kept is a connection that the layer can close.
-type kept struct {
+// trackedConn is a connection that the layer can close.
+type trackedConn struct {
 	net.Conn
 
 	layer *layer
 }
 
-// Close ends it.
-func (k *kept) Close() error {
+// Close closes the connection.
+func (k *trackedConn) Close() error {
 	k.layer.mu.Lock()
 	delete(k.layer.conns, k.Conn)
 	k.layer.mu.Unlock()
 	return k.Conn.Close() //nolint:wrapcheck // a net.Conn's own
 }
 
-func (l *layer) keep(c net.Conn) (net.Conn, error) {
+func (l *layer) track(c net.Conn) (net.Conn, error) {
 	l.mu.Lock()
 	defer l.mu.Unlock()
-	if l.gone {
+	if l.disconnected {
 		_ = c.Close()
-		return nil, fault.New(fault.Unavailable, "this coordinator takes no part any more")
+		return nil, fault.New(fault.Unavailable, "this coordinator has stopped participating in the quorum")
 	}
 	l.conns[c] = struct{}{}
-	return &kept{c, l}, nil
+	return &trackedConn{c, l}, nil
 }
 
-// cut ends all connections and lets none be made again.
-func (l *layer) cut() {
+// disconnectAll closes all connections and refuses new ones.
+func (l *layer) disconnectAll() {
 	l.mu.Lock()
 	defer l.mu.Unlock()
-	l.gone = true
+	l.disconnected = true
 	_ = l.Listener.Close()
 	for c := range l.conns {
-		if t, ok := c.(*tls.Conn); ok { // its own Close may wait for a write that stands still
+		if t, ok := c.(*tls.Conn); ok { // tls.Conn.Close may wait for a blocked write
 			_ = t.NetConn().Close()
 		}
 	}

@@ -8,7 +8,7 @@ import (
 	"github.com/hashicorp/go-hclog"
 )
 
-// sink hands raft's messages on.
+// sink forwards raft's log messages to slog.
 type sink struct{ log *slog.Logger }
 
 func logger(to *slog.Logger) hclog.Logger {
@@ -17,9 +17,12 @@ func logger(to *slog.Logger) hclog.Logger {
 	return l
 }
 
-var levels = map[hclog.Level]slog.Level{hclog.Trace: slog.LevelDebug, hclog.Debug: slog.LevelDebug, hclog.Info: slog.LevelDebug, hclog.Warn: slog.LevelInfo, hclog.Error: slog.LevelWarn}
+var levels = map[hclog.Level]slog.Level{
+	hclog.Trace: slog.LevelDebug, hclog.Debug: slog.LevelDebug, hclog.Info: slog.LevelDebug, hclog.Warn: slog.LevelInfo,
+	hclog.Error: slog.LevelWarn,
+}
 
-// Accept takes a message. What raft calls info is of use to those who look for a fault alone.
+// Accept logs a message one level lower than raft's own level, because raft's info messages are only useful for debugging.
 func (s sink) Accept(_ string, level hclog.Level, msg string, args ...any) {
 	s.log.With("component", "raft").Log(context.Background(), levels[level], msg, args...) //nolint:sloglint // raft's own words
 }

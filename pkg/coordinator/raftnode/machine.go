@@ -10,7 +10,7 @@ import (
 	"github.com/holdfast-storage/holdfast/pkg/coordinator/fsm"
 )
 
-// machine is the state behind the log.
+// machine adapts package fsm to raft.FSM.
 type machine struct {
 	mu      sync.RWMutex
 	state   *fsm.State
@@ -21,15 +21,15 @@ var _ raft.FSM = (*machine)(nil)
 
 func newMachine() *machine { return &machine{state: fsm.New(), changed: make(chan struct{})} }
 
-// next is closed when the state changes.
+// next returns a channel that is closed when the state changes.
 func (m *machine) next() <-chan struct{} {
 	m.mu.RLock()
 	defer m.mu.RUnlock()
 	return m.changed
 }
 
-// tell lets those know who wait for a change; mu is held.
-func (m *machine) tell() {
+// notify wakes the goroutines that wait for a change. The caller holds mu.
+func (m *machine) notify() {
 	close(m.changed)
 	m.changed = make(chan struct{})
 }
@@ -40,8 +40,8 @@ func (m *machine) view(f func(*fsm.State)) {
 	f(m.state)
 }
 
-// Apply does a committed command. One that cannot be read ends the process: a member that left it out would be of
-// another state than the rest, and nobody would see it.
+// Apply applies a committed command. An undecodable command stops the process: a member that skipped it would silently diverge from the
+// others.
 func (m *machine) Apply(l *raft.Log) any {
 	m.mu.Lock()
 	defer m.mu.Unlock()
@@ -52,14 +52,14 @@ func (m *machine) Apply(l *raft.Log) any {
 	if err != nil {
 		panic(fmt.Sprintf("entry %d of the coordinators' log: %v", l.Index, err))
 	}
-	defer m.tell()
+	defer m.notify()
 	return m.state.Apply(c)
 }
 
 // snapshot is the state at one index.
 type snapshot []byte
 
-// Snapshot encodes the state: the commands wait meanwhile.
+// Snapshot encodes the state. Commands are blocked meanwhile.
 func (m *machine) Snapshot() (raft.FSMSnapshot, error) {
 	m.mu.RLock()
 	defer m.mu.RUnlock()
@@ -67,7 +67,7 @@ func (m *machine) Snapshot() (raft.FSMSnapshot, error) {
 	return snapshot(data), err
 }
 
-// Persist writes it.
+// Persist writes the snapshot.
 func (s snapshot) Persist(sink raft.SnapshotSink) error {
 	if _, err := sink.Write(s); err != nil {
 		_ = sink.Cancel()
@@ -79,10 +79,10 @@ func (s snapshot) Persist(sink raft.SnapshotSink) error {
 	return nil
 }
 
-// Release has nothing to let go of.
+// Release does nothing: a snapshot holds no resources.
 func (snapshot) Release() {}
 
-// Restore replaces the state by a snapshot's.
+// Restore replaces the state with the state in a snapshot.
 func (m *machine) Restore(r io.ReadCloser) error {
 	defer r.Close()
 	data, err := io.ReadAll(r)
@@ -96,6 +96,6 @@ func (m *machine) Restore(r io.ReadCloser) error {
 	m.mu.Lock()
 	defer m.mu.Unlock()
 	m.state = s
-	m.tell()
+	m.notify()
 	return nil
 }

@@ -19,7 +19,7 @@ import (
 	"github.com/holdfast-storage/holdfast/pkg/fault"
 )
 
-// Members lists the members of the configuration that counts.
+// Members lists the members of the current raft configuration.
 func (n *Node) Members() ([]Member, error) {
 	f := n.raft.GetConfiguration()
 	if err := f.Error(); err != nil {
@@ -32,26 +32,26 @@ func (n *Node) Members() ([]Member, error) {
 	return list, nil
 }
 
-// Add makes a process a member, or gives a member its new address. It copies what it needs from the leader.
+// Add adds a member or changes its address. The member copies the log from the leader.
 func (n *Node) Add(ctx context.Context, m Member) error {
 	if m.Name == "" || m.Address == "" {
 		return fault.New(fault.Invalid, "a coordinator needs a name and an address: got %q, %q", m.Name, m.Address)
 	}
-	if err := n.there(ctx, m); err != nil { // it would count for the majority all the same
+	if err := n.checkReachable(ctx, m); err != nil { // a dead member would still count towards the majority
 		return err
 	}
-	return n.wait(ctx, n.raft.AddVoter(raft.ServerID(m.Name), raft.ServerAddress(m.Address), 0, patience(ctx)))
+	return n.wait(ctx, n.raft.AddVoter(raft.ServerID(m.Name), raft.ServerAddress(m.Address), 0, enqueueTimeout(ctx)))
 }
 
-// there fails with fault.Precondition for a member that does not answer.
-func (n *Node) there(ctx context.Context, m Member) error {
-	if err := n.layer.answers(ctx, m); err != nil {
-		return fault.New(fault.Precondition, "coordinator %s does not answer at %s: start it there first: %w", m.Name, m.Address, err)
+// checkReachable returns fault.Precondition if a member does not respond.
+func (n *Node) checkReachable(ctx context.Context, m Member) error {
+	if err := n.layer.probe(ctx, m); err != nil {
+		return fault.New(fault.Precondition, "coordinator %s does not respond at %s: start it there first: %w", m.Name, m.Address, err)
 	}
 	return nil
 }
 
-// Remove takes a member out. fault.Precondition: the rest could not decide anything any more.
+// Remove removes a member. It returns fault.Precondition if the remaining members would have no quorum.
 func (n *Node) Remove(ctx context.Context, name string) error {
 	members, err := n.Members()
 	if err != nil {
@@ -64,17 +64,18 @@ func (n *Node) Remove(ctx context.Context, name string) error {
 	case 0:
 		return fault.New(fault.Precondition, "%s is the only coordinator", name)
 	}
-	if up := n.up(ctx, rest); up <= len(rest)/2 {
-		return fault.New(fault.Precondition, "without %s %d of %d coordinators answer, and nothing could be decided any more: bring the others up first", name, up, len(rest))
+	if up := n.countReachable(ctx, rest); up <= len(rest)/2 {
+		return fault.New(fault.Precondition, "without %s, only %d of %d coordinators respond, which is not a quorum: start the others first",
+			name, up, len(rest))
 	}
-	return n.wait(ctx, n.raft.RemoveServer(raft.ServerID(name), 0, patience(ctx)))
+	return n.wait(ctx, n.raft.RemoveServer(raft.ServerID(name), 0, enqueueTimeout(ctx)))
 }
 
-// up counts the members that answer. They are asked side by side: several may be dead, and each of those takes all of its time.
-func (n *Node) up(ctx context.Context, members []Member) int {
+// countReachable counts the members that respond. It checks them concurrently, because each dead member takes the full timeout.
+func (n *Node) countReachable(ctx context.Context, members []Member) int {
 	answers := make(chan bool, len(members))
 	for _, m := range members {
-		go func() { answers <- m.Name == n.cfg.Name || n.layer.answers(ctx, m) == nil }()
+		go func() { answers <- m.Name == n.cfg.Name || n.layer.probe(ctx, m) == nil }()
 	}
 	up := 0
 	for range members {
@@ -85,9 +86,10 @@ func (n *Node) up(ctx context.Context, members []Member) int {
 	return up
 }
 
-// Transfer hands leadership to a member, or with "" to the one that is furthest. It is done when this one leads already.
+// Transfer transfers leadership to the named member, or to the most up-to-date member if name is empty. A transfer to the current leader
+// does nothing.
 func (n *Node) Transfer(ctx context.Context, name string) error {
-	if name == n.cfg.Name { // raft refuses this with an error of no class, whoever leads
+	if name == n.cfg.Name { // raft would refuse with an untyped error, even on a follower
 		if n.raft.State() == raft.Leader {
 			return nil
 		}
@@ -104,21 +106,22 @@ func (n *Node) Transfer(ctx context.Context, name string) error {
 		if m.Name != name {
 			continue
 		}
-		if err := n.there(ctx, m); err != nil { // the leader takes no writes while it waits for it
+		if err := n.checkReachable(ctx, m); err != nil { // the leader accepts no writes while it waits for the target
 			return err
 		}
 		err := n.wait(ctx, n.raft.LeadershipTransferToServer(raft.ServerID(m.Name), raft.ServerAddress(m.Address)))
 		if err != nil && !errors.Is(err, fault.Unavailable) {
-			// Raft allows it the time of an election, which a busy disk may take alone, and has no value for the error that says so.
-			return fault.As(fault.Unavailable, fmt.Errorf("leadership was not handed over: ask again: %w", err))
+			// Raft waits only one election timeout for the transfer, and a busy disk can take longer than that. Raft has no sentinel error
+			// for this case.
+			return fault.As(fault.Unavailable, fmt.Errorf("leadership was not transferred; try again: %w", err))
 		}
 		return err
 	}
 	return fault.New(fault.NotFound, "there is no coordinator %q", name)
 }
 
-// Restore replaces the state of all members by a backup's, in which what was at work waits for a person. Only the leader can.
-// fault.Invalid: it is no backup.
+// Restore replaces the state of all members by a backup. Plans that were running stay paused until a user resumes them. It only works on
+// the leader, and returns fault.Invalid if the data is not a backup.
 func (n *Node) Restore(ctx context.Context, backup []byte, who string) error {
 	state, err := fsm.DecodeState(backup)
 	if err != nil {
@@ -132,14 +135,15 @@ func (n *Node) Restore(ctx context.Context, backup []byte, who string) error {
 		return err
 	}
 	meta := &raft.SnapshotMeta{Version: raft.SnapshotVersionMax, Size: int64(len(data))}
-	return n.explain(n.raft.Restore(meta, bytes.NewReader(data), patience(ctx)))
+	return n.classifyError(n.raft.Restore(meta, bytes.NewReader(data), enqueueTimeout(ctx)))
 }
 
-// Recover makes the members named the whole cluster, in the store of one that is down: the way back when a majority
-// is lost for ever. What only the lost members had is lost. It is run on one member; the others join it anew, empty.
+// Recover rewrites the store of a stopped member so that the given members form the whole cluster. Use it when a majority of the members is
+// permanently lost. Log entries that were stored only on those members cannot be recovered. Run it on one member, and let the others rejoin
+// with empty directories.
 func Recover(cfg Config, members []Member) error {
 	cfg.defaults()
-	if err := own(cfg.Dir, cfg.Name); err != nil {
+	if err := claimDir(cfg.Dir, cfg.Name); err != nil {
 		return err
 	}
 	bolt, err := raftboltdb.NewBoltStore(filepath.Join(cfg.Dir, storeFile))
@@ -147,12 +151,12 @@ func Recover(cfg Config, members []Member) error {
 		return fmt.Errorf("open raft store: %w", err)
 	}
 	log := logger(cfg.Log)
-	snapshots, err := raft.NewFileSnapshotStoreWithLogger(filepath.Join(cfg.Dir, snapshotDir), retained, log)
+	snapshots, err := raft.NewFileSnapshotStoreWithLogger(filepath.Join(cfg.Dir, snapshotDir), retainedSnapshots, log)
 	if err != nil {
 		return errors.Join(fmt.Errorf("open snapshots: %w", err), bolt.Close())
 	}
 	if has, err := raft.HasExistingState(bolt, bolt, snapshots); err != nil || !has {
-		return errors.Join(cmp.Or(err, fault.New(fault.NotFound, "%s has no data of a coordinator", cfg.Dir)), bolt.Close())
+		return errors.Join(cmp.Or(err, fault.New(fault.NotFound, "%s contains no coordinator data", cfg.Dir)), bolt.Close())
 	}
 	_, nowhere := raft.NewInmemTransport(raft.ServerAddress(cfg.Address))
 	rc := cfg.raft()
@@ -164,10 +168,10 @@ func Recover(cfg Config, members []Member) error {
 	return errors.Join(err, bolt.Close())
 }
 
-// recoveredFile names the last restore by which a member became the whole cluster.
+// recoveredFile stores the name of the last restore that RecoverOnce has applied.
 const recoveredFile = "restored"
 
-// RecoverOnce is Recover once for each restore, by its name. A member that has nothing yet stays so.
+// RecoverOnce runs Recover, unless it has already run for a restore with this name. It does not recover a member that has no data.
 func RecoverOnce(cfg Config, members []Member, restore string) error {
 	mark := filepath.Join(cfg.Dir, recoveredFile)
 	if done, err := os.ReadFile(mark); err == nil && string(done) == restore {

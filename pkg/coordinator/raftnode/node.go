@@ -1,10 +1,10 @@
-// Package raftnode keeps a coordinator's state in a raft log: hashicorp/raft over mutual TLS, on a bbolt store, with
-// snapshots, and a watchdog for disks that hang.
+// Package raftnode stores a coordinator's state in a raft log: hashicorp/raft over mutual TLS, on a bbolt store, with snapshots and a
+// watchdog for hung disks.
 //
-// Invariant: what Apply has answered without an error is in the logs of a majority, fsynced, and every later leader
-// has it. An error of fault.Unavailable says nothing about whether the command was done: give it again with its key.
+// Invariant: when Apply returns without an error, a majority has fsynced the command, and every later leader has it. After
+// fault.Unavailable the command may or may not have been applied: retry it with the same key.
 //
-// It is the sole importer of hashicorp/raft, and knows nothing of what commands mean.
+// It is the only importer of hashicorp/raft, and does not know what commands mean.
 package raftnode
 
 import (
@@ -35,64 +35,64 @@ type Member struct {
 	Address string `json:"address"` // host:port of its raft listener
 }
 
-// DefaultHeartbeat lets the next write be committed within two seconds of a leader's death: the first of the others stands after
-// one or two heartbeats, and raft needs another one when two of them stand at once.
+// DefaultHeartbeat is short enough that commits resume within two seconds after a leader dies. A follower starts an election after one or
+// two heartbeats, and a split vote takes one more heartbeat.
 const DefaultHeartbeat = 500 * time.Millisecond
 
-// Config is what a member needs.
+// Config is the configuration of a member.
 type Config struct {
 	Name    string
-	Dir     string // its own; made with mode 0700
-	Address string // host:port that the others reach it at
-	// Listener gives raft's connections, from coordinators alone. The node closes it.
+	Dir     string // the member's own directory; created with mode 0700
+	Address string // the advertised host:port
+	// Listener accepts raft's connections, only from coordinators. The node closes it.
 	Listener net.Listener
 	Certs    *certs.Store
-	// Members make a new cluster, if Dir holds nothing yet. A member that joins an existing cluster has none.
+	// Members bootstraps a new cluster if Dir is empty. Leave it empty for a member that joins an existing cluster.
 	Members []Member
-	// Discover finds the Members of a new cluster when they are not given; it must give the same to each of them. Nil: nobody does.
+	// Discover finds the members of a new cluster if Members is empty. It must return the same list on each member. It may be nil.
 	Discover func() ([]Member, error)
-	// Vet hears of the members of a new cluster before it is made, and may refuse that. Nil: nobody does.
+	// Vet, if set, is called with the members of a new cluster before the bootstrap. It can prevent the bootstrap by returning an error.
 	Vet func([]Member) error
-	// Heartbeat is how long a member waits for its leader before it stands itself; 0: DefaultHeartbeat.
+	// Heartbeat is how long a member waits for its leader before it starts an election. 0 means DefaultHeartbeat.
 	Heartbeat time.Duration
-	// Stall is how long a write of the store may take before the disk counts as hung; 0: three seconds.
+	// Stall is how long a write to the store may take before the disk counts as hung. 0 means three seconds.
 	Stall time.Duration
-	// SnapshotEvery is how many entries the log grows by before a snapshot takes their place; 0: 16384.
+	// SnapshotEvery is the number of log entries after which a snapshot replaces them. 0 means 16384.
 	SnapshotEvery uint64
-	// Stalled hears that the disk hangs. This member has no connections any more then; the process should end: a new
-	// one is the only way back, since calls into the store may never return.
+	// Stalled is called when the disk hangs, after all connections have been closed. The process should then exit. Only a restart helps,
+	// because calls into the store may never return.
 	Stalled func(error)
 	Log     *slog.Logger
 }
 
 // Node is a running member.
 type Node struct {
-	cfg     Config
-	raft    *raft.Raft
-	machine *machine
-	store   *watched
-	bolt    *raftboltdb.BoltStore
-	layer   *layer
-	wire    *raft.NetworkTransport
-	reads   reads
-	ready   atomic.Uint64 // the term in which this member, as leader, has everything that was committed before
-	stop    context.CancelFunc
-	done    chan struct{}
+	cfg       Config
+	raft      *raft.Raft
+	machine   *machine
+	store     *timedStore
+	bolt      *raftboltdb.BoltStore
+	layer     *layer
+	transport *raft.NetworkTransport
+	reads     readBatcher
+	ready     atomic.Uint64 // the term in which this leader has applied all earlier commits
+	stop      context.CancelFunc
+	done      chan struct{}
 }
 
-// The names in a member's directory.
+// The file names in a member's directory.
 const (
 	storeFile   = "raft.db"
 	snapshotDir = "."
 )
 
-// retained is how many snapshots are kept.
-const retained = 3
+// retainedSnapshots is the number of snapshots to store.
+const retainedSnapshots = 3
 
-// Start brings a member up. fault.Invalid: Dir is another member's.
+// Start starts a member. It returns fault.Invalid if Dir belongs to another member.
 func Start(cfg Config) (*Node, error) {
 	cfg.defaults()
-	if err := own(cfg.Dir, cfg.Name); err != nil {
+	if err := claimDir(cfg.Dir, cfg.Name); err != nil {
 		return nil, err
 	}
 	n := &Node{cfg: cfg, machine: newMachine(), done: make(chan struct{})}
@@ -100,13 +100,13 @@ func Start(cfg Config) (*Node, error) {
 	if n.bolt, err = raftboltdb.NewBoltStore(filepath.Join(cfg.Dir, storeFile)); err != nil {
 		return nil, fmt.Errorf("open raft store: %w", err)
 	}
-	n.store = watch(n.bolt)
-	if err := n.join(); err != nil {
+	n.store = newTimedStore(n.bolt)
+	if err := n.startRaft(); err != nil {
 		return nil, errors.Join(err, n.bolt.Close())
 	}
 	ctx, cancel := context.WithCancel(context.Background())
 	n.stop = cancel
-	go n.attend(ctx)
+	go n.monitor(ctx)
 	return n, nil
 }
 
@@ -128,17 +128,17 @@ func (c *Config) defaults() {
 	}
 }
 
-// own makes a member's directory, or refuses that of another member.
-func own(dir, name string) error {
+// claimDir creates a member's directory, and refuses the directory of another member.
+func claimDir(dir, name string) error {
 	if err := os.MkdirAll(dir, 0o700); err != nil {
-		return fmt.Errorf("make directory of coordinator: %w", err)
+		return fmt.Errorf("create directory of coordinator: %w", err)
 	}
 	path := filepath.Join(dir, "name")
 	data, err := os.ReadFile(path)
 	switch {
 	case errors.Is(err, fs.ErrNotExist):
 		if err := durable.WriteFile(path, []byte(name), 0o600); err != nil {
-			return fmt.Errorf("name of coordinator: %w", err)
+			return fmt.Errorf("store the coordinator's name: %w", err)
 		}
 		return nil
 	case err != nil:
@@ -149,42 +149,42 @@ func own(dir, name string) error {
 	return nil
 }
 
-// join starts raft on the open store.
-func (n *Node) join() error {
+// startRaft starts raft on the open store.
+func (n *Node) startRaft() error {
 	log := logger(n.cfg.Log)
-	snapshots, err := raft.NewFileSnapshotStoreWithLogger(filepath.Join(n.cfg.Dir, snapshotDir), retained, log)
+	snapshots, err := raft.NewFileSnapshotStoreWithLogger(filepath.Join(n.cfg.Dir, snapshotDir), retainedSnapshots, log)
 	if err != nil {
 		return fmt.Errorf("open snapshots: %w", err)
 	}
 	n.layer = newLayer(n.cfg)
-	n.wire = raft.NewNetworkTransportWithConfig(&raft.NetworkTransportConfig{
+	n.transport = raft.NewNetworkTransportWithConfig(&raft.NetworkTransportConfig{
 		Stream: n.layer, MaxPool: 3, Timeout: 20 * n.cfg.Heartbeat, Logger: log,
 	})
 	rc := n.cfg.raft()
 	rc.Logger = log
 	if err := n.bootstrap(rc, snapshots); err != nil {
-		return errors.Join(err, n.wire.Close())
+		return errors.Join(err, n.transport.Close())
 	}
-	if n.raft, err = raft.NewRaft(rc, n.machine, n.store, n.store, snapshots, n.wire); err != nil {
-		return errors.Join(fmt.Errorf("start raft: %w", err), n.wire.Close())
+	if n.raft, err = raft.NewRaft(rc, n.machine, n.store, n.store, snapshots, n.transport); err != nil {
+		return errors.Join(fmt.Errorf("start raft: %w", err), n.transport.Close())
 	}
 	return nil
 }
 
-// raft is the library's configuration.
+// raft returns the library's configuration.
 func (c Config) raft() *raft.Config {
 	rc := raft.DefaultConfig()
 	rc.LocalID = raft.ServerID(c.Name)
 	rc.HeartbeatTimeout, rc.ElectionTimeout, rc.LeaderLeaseTimeout = c.Heartbeat, c.Heartbeat, c.Heartbeat
 	rc.CommitTimeout = 20 * time.Millisecond
 	rc.SnapshotThreshold, rc.TrailingLogs = c.SnapshotEvery, c.SnapshotEvery/4
-	rc.SnapshotInterval = 10 * time.Second // how often the log is looked at
+	rc.SnapshotInterval = 10 * time.Second // how often raft checks whether a snapshot is due
 	rc.NoLegacyTelemetry = true
 	rc.BatchApplyCh = true
 	return rc
 }
 
-// bootstrap writes the first configuration into a store that holds nothing.
+// bootstrap writes the first configuration into an empty store.
 func (n *Node) bootstrap(rc *raft.Config, snapshots raft.SnapshotStore) error {
 	if len(n.cfg.Members) == 0 && n.cfg.Discover == nil {
 		return nil
@@ -193,8 +193,8 @@ func (n *Node) bootstrap(rc *raft.Config, snapshots raft.SnapshotStore) error {
 	if err != nil {
 		return err
 	}
-	if has { // it may have been cut off in the middle
-		return n.beginLate()
+	if has { // an earlier bootstrap may have been interrupted
+		return n.setInitialTerm()
 	}
 	if len(n.cfg.Members) == 0 {
 		if n.cfg.Members, err = n.cfg.Discover(); err != nil {
@@ -206,26 +206,26 @@ func (n *Node) bootstrap(rc *raft.Config, snapshots raft.SnapshotStore) error {
 			return err
 		}
 	}
-	if err := raft.BootstrapCluster(rc, n.store, n.store, snapshots, n.wire, configuration(n.cfg.Members)); err != nil {
-		return fmt.Errorf("make a new cluster: %w", err)
+	if err := raft.BootstrapCluster(rc, n.store, n.store, snapshots, n.transport, configuration(n.cfg.Members)); err != nil {
+		return fmt.Errorf("bootstrap a new cluster: %w", err)
 	}
-	return n.beginLate()
+	return n.setInitialTerm()
 }
 
 const (
-	termKey   = "CurrentTerm" // where raft keeps the term
-	firstTerm = 1             // that of a set which has not had an election
+	termKey   = "CurrentTerm" // the key under which raft stores the term
+	firstTerm = 1             // the term of a cluster that has not had an election
 )
 
-// beginLate gives a new set of coordinators the time as its first term. Agents take no orders of an older term than the newest that they know, and that may be one
-// of an earlier set, which is lost.
-func (n *Node) beginLate() error {
+// setInitialTerm sets the first term of a new cluster to the current Unix time, so that it exceeds the terms of any earlier, lost set of
+// coordinators. Agents remember those terms, and reject orders with a lower one.
+func (n *Node) setInitialTerm() error {
 	term, err := n.store.GetUint64([]byte(termKey))
 	if err == nil && term == firstTerm {
 		err = n.store.SetUint64([]byte(termKey), uint64(time.Now().Unix()))
 	}
 	if err != nil {
-		return fmt.Errorf("begin with a new term: %w", err)
+		return fmt.Errorf("set the initial Raft term: %w", err)
 	}
 	return nil
 }
@@ -238,8 +238,8 @@ func configuration(members []Member) raft.Configuration {
 	return c
 }
 
-// attend watches the disk and waits for leadership.
-func (n *Node) attend(ctx context.Context) {
+// monitor watches the disk and waits for leadership.
+func (n *Node) monitor(ctx context.Context) {
 	defer close(n.done)
 	ticker := time.NewTicker(n.cfg.Stall / 12)
 	defer ticker.Stop()
@@ -249,58 +249,59 @@ func (n *Node) attend(ctx context.Context) {
 			return
 		case lead := <-n.raft.LeaderCh():
 			if lead {
-				n.settle()
+				n.markReady()
 			}
 		case <-ticker.C:
-			if took := n.store.stalled(); took > n.cfg.Stall {
-				n.layer.cut()
-				n.wire.CloseStreams()
-				n.cfg.Stalled(fault.New(fault.Unavailable, "the disk of coordinator %s hangs: a write has taken %v: it takes no part any more", n.cfg.Name, took.Round(time.Millisecond)))
+			if took := n.store.oldestWriteAge(); took > n.cfg.Stall {
+				n.layer.disconnectAll()
+				n.transport.CloseStreams()
+				n.cfg.Stalled(fault.New(fault.Unavailable,
+					"the disk of coordinator %s is not responding: a write has taken %v, so the coordinator stops participating in the quorum",
+					n.cfg.Name, took.Round(time.Millisecond)))
 				return
 			}
 		}
 	}
 }
 
-// settle marks the term in which everything committed before is applied here.
-func (n *Node) settle() {
+// markReady records that this leader is ready for the current term, once it has applied all commands that were committed earlier.
+func (n *Node) markReady() {
 	term := n.raft.CurrentTerm()
 	barrier := n.raft.Barrier(0)
-	go func() { // ends with raft: every future is answered when it shuts down
+	go func() { // exits when raft shuts down, which completes every future
 		if barrier.Error() == nil {
 			n.ready.Store(term)
 		}
 	}()
 }
 
-// Close takes the member down. With a disk that hangs it may not return in time: see Config.Stalled.
+// Close stops the member. With a hung disk it may block: see Config.Stalled.
 func (n *Node) Close() error {
 	n.stop()
 	<-n.done
 	err := n.raft.Shutdown().Error()
-	return errors.Join(err, n.wire.Close(), n.bolt.Close())
+	return errors.Join(err, n.transport.Close(), n.bolt.Close())
 }
 
-// Name is this member's.
+// Name returns this member's name.
 func (n *Node) Name() string { return n.cfg.Name }
 
-// View shows the state as this member has it: a member that is cut off shows the past. f must not keep or change
-// anything of it.
+// View passes this member's state to f. The state of a partitioned member is outdated. f must not retain or change any part of it.
 func (n *Node) View(f func(*fsm.State)) { n.machine.view(f) }
 
 // Changed returns a channel that is closed with the next change of the state.
 func (n *Node) Changed() <-chan struct{} { return n.machine.next() }
 
-// CommitIndex is the newest entry of the log that a majority has, as this member knows.
+// CommitIndex returns the newest log entry that this member knows to be committed.
 func (n *Node) CommitIndex() uint64 { return n.raft.CommitIndex() }
 
-// AppliedIndex is the newest entry of the log that View shows.
+// AppliedIndex returns the newest log entry that View reflects.
 func (n *Node) AppliedIndex() uint64 { return n.raft.AppliedIndex() }
 
-// State is leader, candidate, follower or shutdown.
+// State returns "leader", "candidate", "follower" or "shutdown".
 func (n *Node) State() string { return strings.ToLower(n.raft.State().String()) }
 
-// LastContact is when this member heard of its leader; now, for the leader itself.
+// LastContact returns the time of the last contact with the leader. On the leader it is the current time.
 func (n *Node) LastContact() time.Time {
 	if n.raft.State() == raft.Leader {
 		return time.Now()

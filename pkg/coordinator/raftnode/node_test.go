@@ -19,7 +19,7 @@ import (
 	"github.com/holdfast-storage/holdfast/tests/port"
 )
 
-// cluster is coordinators in one process, over loopback.
+// cluster is a set of coordinators in one process, connected over loopback.
 type cluster struct {
 	t       testing.TB
 	ca      certs.Pair
@@ -50,7 +50,7 @@ func newCluster(t testing.TB, size int) *cluster {
 	return c
 }
 
-// member is a name with an address of its own.
+// member returns a member with the given name and a free address.
 func (c *cluster) member(name string) raftnode.Member {
 	c.t.Helper()
 	return raftnode.Member{Name: name, Address: port.Free(c.t)}
@@ -72,7 +72,7 @@ func (c *cluster) config(m raftnode.Member, members []raftnode.Member) raftnode.
 	}
 	return raftnode.Config{
 		Name: m.Name, Dir: dir, Address: m.Address, Certs: store, Members: members,
-		Stall: time.Minute, Heartbeat: 2 * time.Second, // a busy machine's disk is not what these tests are of
+		Stall: time.Minute, Heartbeat: 2 * time.Second, // generous, so that a busy machine's slow disk does not fail the tests
 		SnapshotEvery: 200, Log: slog.New(slog.NewTextHandler(c.t.Output(), &slog.HandlerOptions{Level: slog.LevelInfo})),
 	}
 }
@@ -103,7 +103,7 @@ func (c *cluster) end(name string) {
 	delete(c.nodes, name)
 }
 
-// leader waits for a member that leads and knows all.
+// leader waits for a leader that is up to date.
 func (c *cluster) leader() *raftnode.Node {
 	c.t.Helper()
 	for range 6000 {
@@ -118,7 +118,7 @@ func (c *cluster) leader() *raftnode.Node {
 	return nil
 }
 
-// write commits a command through whoever leads, with a key, until it is answered.
+// write commits a command with an idempotency key through the current leader, and retries until it gets a response.
 func (c *cluster) write(name string) {
 	c.t.Helper()
 	command := fsm.NewCommand("test", "write "+name, time.Now(), &fsm.SetPolicy{Name: name, Policy: &fsm.Policy{}})
@@ -137,7 +137,7 @@ func (c *cluster) write(name string) {
 	c.t.Fatalf("%s was not written", name)
 }
 
-// knows waits until a member's own view has a policy.
+// knows waits until a member's local state has the named policy.
 func (c *cluster) knows(n *raftnode.Node, name string) {
 	c.t.Helper()
 	for range 3000 {
@@ -164,7 +164,7 @@ func TestWhatWasAnsweredSurvivesTheLeaderAndARestartOfAll(t *testing.T) {
 	c.all("하나")
 	was := c.leader().Name()
 	c.end(was)
-	c.write("둘") // two of three go on
+	c.write("둘") // two of three still form a quorum
 	if c.leader().Name() == was {
 		t.Fatal("the leader is gone and leads")
 	}
@@ -183,7 +183,7 @@ func TestWhatWasAnsweredSurvivesTheLeaderAndARestartOfAll(t *testing.T) {
 func TestAMemberThatDoesNotLeadSaysWhoDoes(t *testing.T) {
 	c := newCluster(t, 3)
 	c.write("a")
-	c.all("a") // and so they have heard from the leader
+	c.all("a") // so all members have heard from the leader
 	leader := c.leader()
 	for _, n := range c.nodes {
 		err := n.Current(t.Context())
@@ -242,7 +242,8 @@ func TestMembersComeAndGo(t *testing.T) {
 	}
 }
 
-// TestTwoDeadMembersOfFiveAreRemoved in the time that a client gives a call. Their machines take connections and say nothing.
+// TestTwoDeadMembersOfFiveAreRemoved requires the removal to finish within a client's timeout. The dead members' machines accept
+// connections but never respond.
 func TestTwoDeadMembersOfFiveAreRemoved(t *testing.T) {
 	c := newCluster(t, 5)
 	c.write("a")
@@ -267,7 +268,7 @@ func TestTwoDeadMembersOfFiveAreRemoved(t *testing.T) {
 		}
 		err := remove()
 		for tries := 0; tries < 5 && errors.Is(err, fault.Precondition); tries++ {
-			err = remove() // on a busy machine one that lives may have answered too late
+			err = remove() // on a busy machine a live member may have responded too late
 		}
 		if err != nil {
 			t.Errorf("%s: %v", m.Name, err)
@@ -286,7 +287,8 @@ func TestWithoutAMajorityNothingIsAnsweredAndARecoveryKeepsWhatWasThere(t *testi
 	c.end("c3")
 	ctx, cancel := context.WithTimeout(t.Context(), 3*time.Second)
 	defer cancel()
-	if _, err := c.nodes["c1"].Apply(ctx, fsm.NewCommand("t", "", time.Now(), &fsm.SetPolicy{Name: "b", Policy: &fsm.Policy{}})); !errors.Is(err, fault.Unavailable) {
+	if _, err := c.nodes["c1"].Apply(ctx,
+		fsm.NewCommand("t", "", time.Now(), &fsm.SetPolicy{Name: "b", Policy: &fsm.Policy{}})); !errors.Is(err, fault.Unavailable) {
 		t.Errorf("one of three decided: %v", err)
 	}
 	c.end("c1")
@@ -335,7 +337,7 @@ func TestASnapshotTakesThePlaceOfTheLog(t *testing.T) {
 	}
 	c.write("last")
 	snapshots := filepath.Join(c.dir, "*", "snapshots", "*", "state.bin")
-	for found := 0; found < 2; time.Sleep(50 * time.Millisecond) { // one of each member that is up
+	for found := 0; found < 2; time.Sleep(50 * time.Millisecond) { // one for each running member
 		list, err := filepath.Glob(snapshots)
 		if err != nil {
 			t.Fatal(err)
@@ -346,13 +348,14 @@ func TestASnapshotTakesThePlaceOfTheLog(t *testing.T) {
 	c.knows(c.nodes[late.Name], "last")
 }
 
-// many commits commands side by side.
+// many commits a number of commands concurrently.
 func (c *cluster) many(round, count int) {
 	c.t.Helper()
 	leader, failed := c.leader(), make(chan error, count)
 	for i := range count {
-		go func() { // what is lost with a leader is of no matter here
-			_, err := leader.Apply(c.t.Context(), fsm.NewCommand("t", "", time.Now(), &fsm.ReportNode{Node: storage.NodeID(fmt.Sprint("n", i)), Boot: "b", Generation: uint64(round)}))
+		go func() { // commands lost in a leader change do not matter here
+			_, err := leader.Apply(c.t.Context(),
+				fsm.NewCommand("t", "", time.Now(), &fsm.ReportNode{Node: storage.NodeID(fmt.Sprint("n", i)), Boot: "b", Generation: uint64(round)}))
 			failed <- err
 		}()
 	}

@@ -2,22 +2,22 @@ package raftnode
 
 import "sync"
 
-// reads lets many readers share one barrier: an entry of the log that, once committed, proves that this member leads
-// and has applied all before it. A reader's barrier always begins after the reader came.
-type reads struct {
+// readBatcher lets many readers share one barrier. A barrier is a log entry whose commit proves that this member is the leader and has
+// applied all earlier entries. A reader's barrier always starts after the reader has arrived.
+type readBatcher struct {
 	mu      sync.Mutex
 	waiting *round
 	running bool
 }
 
-// round is one barrier, for all who came while the one before it was under way.
+// round is one barrier, shared by the readers that arrived while the previous barrier was running.
 type round struct {
 	done chan struct{}
 	err  error
 }
 
-// join takes part in the next barrier.
-func (r *reads) join(barrier func() error) *round {
+// join adds the caller to the next barrier.
+func (r *readBatcher) join(barrier func() error) *round {
 	r.mu.Lock()
 	defer r.mu.Unlock()
 	if r.waiting == nil {
@@ -25,12 +25,12 @@ func (r *reads) join(barrier func() error) *round {
 	}
 	if !r.running {
 		r.running = true
-		go r.run(barrier) // ends when nobody waits; a barrier is answered when raft shuts down, at the latest
+		go r.run(barrier) // exits when no reader waits; raft completes every barrier at shutdown
 	}
 	return r.waiting
 }
 
-func (r *reads) run(barrier func() error) {
+func (r *readBatcher) run(barrier func() error) {
 	for {
 		r.mu.Lock()
 		now := r.waiting

@@ -14,8 +14,8 @@ import (
 	"github.com/holdfast-storage/holdfast/pkg/coordinator/fsm"
 )
 
-// TestTheLogOfTheReleasedVersionIsGoneOnWith starts a member on what one of the released version left: a snapshot, and a log that goes on behind it.
-// Its commands were those of fsm/testdata/log-v4.jsonl. The files are never edited.
+// TestTheLogOfTheReleasedVersionIsGoneOnWith starts a member on files from the released version: a snapshot and the log that follows it.
+// The commands were those of fsm/testdata/log-v4.jsonl. Never edit the files.
 func TestTheLogOfTheReleasedVersionIsGoneOnWith(t *testing.T) {
 	c := newCluster(t, 0)
 	m := c.member("c1")

@@ -17,10 +17,11 @@ type Machine struct {
 	next int
 }
 
-// New makes a machine without disks.
+// New creates a machine without disks.
 func New(t testing.TB) *Machine {
 	m := &Machine{Root: t.TempDir(), t: t}
-	m.Write("proc/devices", "Character devices:\n  1 mem\n\nBlock devices:\n  7 loop\n  8 sd\n  9 md\n 11 sr\n 43 nbd\n253 device-mapper\n254 virtblk\n259 blkext\n")
+	m.Write("proc/devices",
+		"Character devices:\n  1 mem\n\nBlock devices:\n  7 loop\n  8 sd\n  9 md\n 11 sr\n 43 nbd\n253 device-mapper\n254 virtblk\n259 blkext\n")
 	m.Write("proc/self/mountinfo", "22 1 0:20 / / rw - rootfs none rw\n")
 	m.Write("proc/swaps", "Filename\tType\tSize\tUsed\tPriority\n")
 	m.mkdir("sys/block")
@@ -28,7 +29,7 @@ func New(t testing.TB) *Machine {
 	return m
 }
 
-// Disk is what a simulated disk is like; what is left out is as on a blank SATA disk.
+// Disk describes a simulated disk. The defaults are those of a blank SATA disk.
 type Disk struct {
 	Name, Device       string
 	Size               int64 // bytes
@@ -39,15 +40,15 @@ type Disk struct {
 	Removable          bool
 	Holders, Slaves    []string
 	Partitions         []string
-	Attributes         map[string]string // further files, below its directory in sysfs
-	Missing            []string          // files that are not there
+	Attributes         map[string]string // additional files in the disk's sysfs directory
+	Missing            []string          // files to omit
 	Link               string            // name below /dev/disk/by-id
-	Place              string            // in sysfs, below devices/
-	Head               []byte            // what it begins with
-	NoDevice           bool              // without a node below /dev
+	Place              string            // the disk's path in sysfs, relative to devices/
+	Head               []byte            // its first bytes
+	NoDevice           bool              // if true, the disk gets no device node in /dev
 }
 
-// Add adds a disk and returns the path of the file that holds its bytes.
+// Add adds a disk and returns the path of its backing file.
 func (m *Machine) Add(d Disk) string {
 	m.t.Helper()
 	m.next++
@@ -123,7 +124,7 @@ func (d Disk) files() map[string]string {
 	return files
 }
 
-// image makes the file that holds the disk's bytes.
+// image creates the disk's backing file.
 func (m *Machine) image(d Disk) string {
 	path := filepath.Join(m.Root, "dev", d.Name)
 	if d.NoDevice {

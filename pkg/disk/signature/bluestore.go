@@ -10,17 +10,17 @@ import (
 	"github.com/holdfast-storage/holdfast/pkg/storage"
 )
 
-// LabelSize is what a BlueStore label takes, in bytes.
+// LabelSize is the size of a BlueStore label, in bytes.
 const LabelSize = 4096
 
 // The label of a BlueStore device (os/bluestore/bluestore_types.cc, bluestore_bdev_label_t):
 // a line of text, the OSD's UUID as a line of text, and the encoded label with its CRC-32C.
 const (
 	blueStoreMagic = "bluestore block device\n"
-	labelHead      = int64(len(blueStoreMagic)) + 36 + 1 // where the encoding begins
+	labelHead      = int64(len(blueStoreMagic)) + 36 + 1 // where the encoded label starts
 )
 
-// spareLabels are where Ceph 19.2 and newer keep copies of the label.
+// spareLabels are the offsets at which Ceph 19.2 and newer store copies of the label.
 var spareLabels = [...]int64{1 << 30, 10 << 30, 100 << 30, 1000 << 30}
 
 func (p *prober) blueStore(at int64) {
@@ -30,12 +30,12 @@ func (p *prober) blueStore(at int64) {
 	}
 }
 
-// SparePlaces are the places, far from the ends of a disk, where copies may lie.
+// SparePlaces returns the offsets of backup copies that are far from the ends of a disk.
 func SparePlaces() []int64 { return append([]int64{firstPartition, btrfsSpare}, spareLabels[:]...) }
 
-// spares looks for copies far from the ends, which outlive what wipes those alone: those of
-// BlueStore's label, and the second superblock of btrfs.
-func (p *prober) spares() {
+// findBackupCopies searches for the copies of BlueStore's label and for the second btrfs superblock. These survive when both ends of a disk
+// are wiped.
+func (p *prober) findBackupCopies() {
 	for _, at := range spareLabels {
 		if len(p.found) == 0 && at+LabelSize <= p.size {
 			p.blueStore(at)
@@ -46,7 +46,7 @@ func (p *prober) spares() {
 	}
 }
 
-// ParseLabel reads the first LabelSize bytes of a BlueStore device; ok is false if they are no label.
+// ParseLabel parses the first LabelSize bytes of a BlueStore device. ok is false if they are not a label.
 func ParseLabel(data []byte) (label storage.Content, ok bool) {
 	if !bytes.HasPrefix(data, []byte(blueStoreMagic)) {
 		return storage.Content{}, false
@@ -67,7 +67,7 @@ func ParseLabel(data []byte) (label storage.Content, ok bool) {
 	return c, true
 }
 
-// crc32c is Ceph's: it starts from -1 and does not invert the result.
+// crc32c computes Ceph's variant of CRC-32C, which starts from -1 and does not invert the result.
 func crc32c(data []byte) uint32 {
 	return ^crc32.Checksum(data, crc32.MakeTable(crc32.Castagnoli))
 }
@@ -81,7 +81,7 @@ type decoder struct {
 func (d *decoder) take(n uint32) []byte {
 	if d.failed || uint64(n) > uint64(len(d.data)) {
 		d.failed = true
-		return make([]byte, min(n, 16)) // as long as the longest field of a fixed size
+		return make([]byte, min(n, 16)) // large enough for the longest fixed-size field
 	}
 	field := d.data[:n]
 	d.data = d.data[n:]
@@ -91,8 +91,7 @@ func (d *decoder) take(n uint32) []byte {
 func (d *decoder) u32() uint32    { return binary.LittleEndian.Uint32(d.take(4)) }
 func (d *decoder) string() string { return string(d.take(d.u32())) }
 
-// label reads the encoded label into osd and returns its key-value pairs, with its
-// description beside them.
+// label decodes the label into osd, and returns its key-value pairs plus its description.
 func (d *decoder) label(osd *storage.OSD) map[string]string {
 	meta := map[string]string{}
 	d.take(2) // version and compatible version
@@ -104,7 +103,7 @@ func (d *decoder) label(osd *storage.OSD) map[string]string {
 	rest := d.data[length:]
 	osd.UUID = uuid(d.take(16))
 	osd.Size = storage.Bytes(binary.LittleEndian.Uint64(d.take(8)))
-	d.take(8) // time of birth
+	d.take(8) // creation time
 	meta["description"] = d.string()
 	for range d.u32() {
 		key := d.string()
@@ -114,16 +113,16 @@ func (d *decoder) label(osd *storage.OSD) map[string]string {
 		}
 	}
 	osd.FSID, osd.ID, osd.Ready = meta["ceph_fsid"], meta["whoami"], meta["ready"] == "ready"
-	// Ceph 16.2 leaves the label's own size as it was when the device is expanded, and updates
-	// that of the free list beside it (BlueStore::expand_devices).
+	// When the device is expanded, Ceph 16.2 leaves the size in the label unchanged and only updates the free list's size
+	// (BlueStore::expand_devices).
 	if size, err := strconv.ParseInt(meta["bfm_size"], 10, 64); err == nil && size > 0 {
 		osd.Size = storage.Bytes(size)
 	}
-	d.data = rest // what later versions append is skipped
+	d.data = rest // skip any fields that later versions append
 	return meta
 }
 
-// DescribeOSD says which OSD a content is, for a person.
+// DescribeOSD describes an OSD for users.
 func DescribeOSD(osd storage.OSD) string {
 	name := "an OSD"
 	if osd.ID != "" {

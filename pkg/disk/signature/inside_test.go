@@ -14,7 +14,7 @@ import (
 	"github.com/holdfast-storage/holdfast/pkg/storage"
 )
 
-// group is a physical volume of LVM 2.03.16 with two volumes, of which the second one holds an ext4 with a file of 3 MB.
+// group returns a physical volume from LVM 2.03.16 with two logical volumes. The second holds an ext4 file system with a 3 MB file.
 func group(t testing.TB) []byte {
 	t.Helper()
 	f, err := os.Open("testdata/volume-group.img.gz")
@@ -33,7 +33,7 @@ func group(t testing.TB) []byte {
 	return data
 }
 
-// member is that as the data of an md array's member (linux/raid/md_p.h, struct mdp_superblock_1), as a NAS has it.
+// member wraps data as an md array member (linux/raid/md_p.h, struct mdp_superblock_1), as found in a NAS.
 func member(level uint32, data []byte) []byte {
 	const head = 1 << 20
 	disk := make([]byte, head, head+len(data))

@@ -7,8 +7,8 @@ import (
 	"github.com/holdfast-storage/holdfast/pkg/storage"
 )
 
-// LVM's metadata (lib/format_text/layout.h of LVM2): a label in one of the first four
-// sectors, behind it the PV's header with areas, whose metadata header says where the text is.
+// LVM's metadata (lib/format_text/layout.h of LVM2): a label in one of the first four sectors, followed by the PV's header with its areas.
+// The header of a metadata area points to the text.
 var (
 	vgName   = regexp.MustCompile(`(?m)^([A-Za-z0-9+_.-]+) \{`)
 	cephFSID = regexp.MustCompile(`"ceph\.cluster_fsid=([0-9a-f-]{36})"`)
@@ -17,11 +17,11 @@ var (
 )
 
 const (
-	mdaMagic    = " LVM2 x[5A%r0N*>"
-	largestText = 1 << 20
+	mdaMagic        = " LVM2 x[5A%r0N*>"
+	maxMetadataSize = 1 << 20
 )
 
-// lvm looks for a physical volume's label in the first four sectors from base on.
+// lvm looks for a physical volume's label in the four sectors that start at offset base.
 func (p *prober) lvm(base int64) {
 	for at := base; at < base+4*512; at += 512 {
 		sector := p.at(at, 512)
@@ -40,8 +40,8 @@ func (p *prober) lvm(base int64) {
 	}
 }
 
-// metadataText returns the newest text of the first metadata area. areas are the lists of
-// data areas and of metadata areas, each with an entry of zeros at its end.
+// metadataText returns the newest text in the first metadata area. The areas parameter holds the list of data areas and the list of
+// metadata areas, each terminated by an all-zero entry.
 func (p *prober) metadataText(base int64, areas []byte) []byte {
 	le := binary.LittleEndian
 	for len(areas) >= 32 && (le.Uint64(areas) != 0 || le.Uint64(areas[8:]) != 0) {
@@ -56,13 +56,13 @@ func (p *prober) metadataText(base int64, areas []byte) []byte {
 		return nil
 	}
 	offset, size := le.Uint64(header[40:]), le.Uint64(header[48:])
-	if size > largestText || offset > largestText {
+	if size > maxMetadataSize || offset > maxMetadataSize {
 		return nil
 	}
 	return p.at(base+area+int64(offset), int64(size))
 }
 
-// readVolumeGroup takes the group's name, and what ceph-volume tagged, from the text.
+// readVolumeGroup extracts the group's name and ceph-volume's tags from the metadata text.
 func readVolumeGroup(c *storage.Content, metadata []byte) {
 	if m := vgName.FindSubmatch(metadata); m != nil {
 		c.Label = string(m[1])

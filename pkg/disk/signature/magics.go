@@ -16,10 +16,10 @@ type magic struct {
 	kind   string
 	offset int64
 	bytes  string
-	detail func(c *storage.Content, block []byte) // may be nil; gets the first detailSize bytes from base
+	detail func(c *storage.Content, block []byte) // optional; receives detailSize bytes, starting at base
 }
 
-// detailSize is what the functions below may look at.
+// detailSize is the maximum number of bytes that the functions below may read.
 const detailSize = 72 << 10
 
 const (
@@ -42,11 +42,11 @@ var magicTable = []magic{
 	{"dm-verity", 0, "verity\x00\x00", nil},
 	{"dm-snapshot", 0, "SnAp", nil},
 	{"oracle-asm", 32, "ORCLDISK", nil},
-	{"vmfs_member", 0, "\x0d\xd0\x01\xc0", nil}, // where a first partition begins
+	{"vmfs_member", 0, "\x0d\xd0\x01\xc0", nil}, // at the start of a first partition
 	{"xfs", 0, "XFSB", xfs},
 	{"ext2", 0x438, "\x53\xef", ext},
 	{"btrfs", 0x10040, btrfsMagic, func(c *storage.Content, b []byte) {
-		c.UUID, c.Label, c.Used = uuid(b[0x10020:]), text(b[0x1012b:0x1022b]), blocks(binary.LittleEndian.Uint64(b[0x10078:]), 0, 1)
+		c.UUID, c.Label, c.Used = uuid(b[0x10020:]), text(b[0x1012b:0x1022b]), usedBytes(binary.LittleEndian.Uint64(b[0x10078:]), 0, 1)
 	}},
 	{"f2fs", 1024, "\x10\x20\xf5\xf2", nil},
 	{"nilfs2", 1024, "\x02\x00\x00\x00\x00\x00\x34\x34", nil},
@@ -87,7 +87,7 @@ var magicTable = []magic{
 	{"bsd", 512, "\x57\x45\x56\x82", nil},
 }
 
-// magics adds every entry of the table that is found from base on, a kind once.
+// magics records every signature in the table that matches relative to offset base. Each kind is recorded only once.
 func (p *prober) magics(base int64) {
 	seen := map[string]bool{}
 	for _, m := range magicTable {
@@ -103,7 +103,7 @@ func (p *prober) magics(base int64) {
 	}
 }
 
-// ext tells ext2, ext3 and ext4 apart by their features (Documentation/filesystems/ext4).
+// ext distinguishes ext2, ext3 and ext4 by their features (Documentation/filesystems/ext4).
 func ext(c *storage.Content, b []byte) {
 	sb := b[1024:2048]
 	compatible, incompatible := binary.LittleEndian.Uint32(sb[92:]), binary.LittleEndian.Uint32(sb[96:])
@@ -120,25 +120,25 @@ func ext(c *storage.Content, b []byte) {
 	if incompatible&0x80 != 0 {
 		all, free = all|uint64(binary.LittleEndian.Uint32(sb[0x150:]))<<32, free|uint64(binary.LittleEndian.Uint32(sb[0x158:]))<<32
 	}
-	c.Used = blocks(all, free, 1024<<min(binary.LittleEndian.Uint32(sb[24:]), 6))
+	c.Used = usedBytes(all, free, 1024<<min(binary.LittleEndian.Uint32(sb[24:]), 6))
 }
 
 // xfs reads the first superblock (xfs_format.h, struct xfs_dsb).
 func xfs(c *storage.Content, b []byte) {
 	c.UUID, c.Label = uuid(b[32:]), text(b[108:120])
-	c.Used = blocks(binary.BigEndian.Uint64(b[8:]), binary.BigEndian.Uint64(b[144:]), uint64(binary.BigEndian.Uint32(b[4:])))
+	c.Used = usedBytes(binary.BigEndian.Uint64(b[8:]), binary.BigEndian.Uint64(b[144:]), uint64(binary.BigEndian.Uint32(b[4:])))
 }
 
-// blocks is what is in use of a file system, in bytes; 0 for what makes no sense.
-func blocks(all, free, size uint64) storage.Bytes {
+// usedBytes returns the used bytes of a file system, or 0 for invalid figures.
+func usedBytes(all, free, size uint64) storage.Bytes {
 	if free > all || size == 0 || all > 1<<62/size {
 		return 0
 	}
 	return storage.Bytes((all - free) * size)
 }
 
-// What the LUKS2 header of an encrypted OSD says: which OSD in its label (Holdfast's), of
-// which cluster in its subsystem (Holdfast's and Rook's).
+// The LUKS2 header of an encrypted OSD names the OSD in its label field (set by Holdfast) and the cluster in its subsystem field (set by
+// Holdfast and Rook).
 const (
 	LabelOfOSD     = "hf-osd-"
 	SubsystemOfOSD = "ceph_fsid="
@@ -146,7 +146,7 @@ const (
 
 var fsidInSubsystem = regexp.MustCompile(SubsystemOfOSD + `([0-9a-f]{8}(?:-[0-9a-f]{4}){3}-[0-9a-f]{12})`)
 
-// luks reads label and subsystem of LUKS2.
+// luks reads the label and subsystem fields of a LUKS2 header.
 func luks(c *storage.Content, b []byte) {
 	version := binary.BigEndian.Uint16(b[6:])
 	c.UUID, c.Detail = text(b[168:208]), "version "+strconv.Itoa(int(version))

@@ -8,8 +8,8 @@ import (
 	"github.com/holdfast-storage/holdfast/pkg/storage"
 )
 
-// md's superblocks (linux/raid/md_p.h): version 0.90 lies in the last 64 KiB that begin at a
-// multiple of 64 KiB, 1.0 in the last 8 to 12 KiB, 1.1 at the start, 1.2 at 4 KiB.
+// md's superblocks (linux/raid/md_p.h): version 0.90 is in the last aligned 64 KiB, 1.0 in the last 8 to 12 KiB, 1.1 at the start, and 1.2
+// at 4 KiB.
 const mdMagic = 0xa92b4efc
 
 func (p *prober) raid() {
@@ -37,7 +37,10 @@ func (p *prober) md090(at int64) {
 	for _, word := range []int{5, 13, 14, 15} {
 		id = binary.BigEndian.AppendUint32(id, order.Uint32(sb[4*word:]))
 	}
-	p.add(storage.Content{Kind: "md", Offset: at, UUID: uuid(id), Detail: fmt.Sprintf("version 0.90, level %d, %d disks", int32(order.Uint32(sb[4*7:])), order.Uint32(sb[4*10:]))})
+	p.add(storage.Content{
+		Kind: "md", Offset: at, UUID: uuid(id), Detail: fmt.Sprintf("version 0.90, level %d, %d disks",
+			int32(order.Uint32(sb[4*7:])), order.Uint32(sb[4*10:])),
+	})
 }
 
 func (p *prober) md1(at int64, version string) {
@@ -47,12 +50,12 @@ func (p *prober) md1(at int64, version string) {
 	}
 	p.add(storage.Content{
 		Kind: "md", Offset: at, UUID: uuid(sb[16:32]), Label: text(sb[32:64]),
-		Detail: fmt.Sprintf("version %s, level %d, %d disks", version, int32(binary.LittleEndian.Uint32(sb[72:])), binary.LittleEndian.Uint32(sb[92:])),
+		Detail: fmt.Sprintf("version %s, level %d, %d disks",
+			version, int32(binary.LittleEndian.Uint32(sb[72:])), binary.LittleEndian.Uint32(sb[92:])),
 	})
 }
 
-// firmwareRAID looks for what RAID of mainboards and controllers leaves at the end of a disk
-// (the offsets are libblkid's and dmraid's).
+// firmwareRAID searches the end of a disk for the metadata of mainboard and controller RAID. The offsets are libblkid's and dmraid's.
 func (p *prober) firmwareRAID() {
 	for _, m := range []struct {
 		kind  string

@@ -1,8 +1,6 @@
-// Package signature recognises what is on a disk by the bytes themselves: file systems,
-// LVM, md and firmware RAID, encryption, BlueStore, partition tables; at the start and at
-// the end of the disk, at the places of spare copies, and where a first partition usually
-// begins. What nothing recognises and is not zero is reported as data: a disk counts as
-// blank only when all that was read is zero.
+// Package signature recognises the contents of a disk from its bytes: file systems, LVM, md and firmware RAID, encryption, BlueStore and
+// partition tables. It reads both ends of the disk, the locations of backup copies, and the usual start of a first partition. Unrecognised
+// non-zero bytes are reported as data, so a disk only counts as blank if everything that was read is zero.
 //
 // It is pure: it reads from an io.ReaderAt and writes nothing.
 package signature
@@ -16,32 +14,29 @@ import (
 	"github.com/holdfast-storage/holdfast/pkg/storage"
 )
 
-// What is looked at of either end of the disk, in bytes. The head covers MBR, GPT, LVM, md's
-// newer superblocks, both headers of LUKS and the first superblocks of file systems; the tail
-// the backup GPT, md's older superblocks and the metadata of firmware RAID.
+// How many bytes are read at each end of the disk. The head covers MBR, GPT, LVM, md's newer superblocks, both LUKS headers and the first
+// superblocks of file systems. The tail covers the backup GPT, md's older superblocks and firmware RAID.
 const (
 	Head = 136 << 10
 	Tail = 128 << 10
 )
 
-// firstPartition is where partitioning programs have let the first partition begin since 2009.
+// firstPartition is the offset at which partitioning tools have started the first partition since 2009.
 const firstPartition = 1 << 20
 
-// Kinds that are no magic of the table.
+// Kinds that are not in the table of magics.
 const (
 	BlueStore = "bluestore"
-	Data      = "data" // not zero, and nothing that is known
+	Data      = "data" // non-zero bytes that match no known signature
 	GPT       = "gpt"
 	DOS       = "dos"
 )
 
-// Prober probes one disk after the other with the same buffers. Its zero value is ready; it
-// serves one caller at a time.
+// Prober probes disks one after another and reuses its buffers. The zero value is ready to use. It is not safe for concurrent use.
 type Prober struct{ head, tail, former []byte }
 
-// Probe looks at a disk of size bytes. It returns what it found, the most telling first, and
-// every place that could not be read as an error beside it: then nothing may be concluded
-// from what is missing.
+// Probe inspects a disk of size bytes. It returns its findings, the most informative first, and an error for every unreadable range. After
+// an error, the absence of a finding proves nothing.
 func (b *Prober) Probe(r io.ReaderAt, size int64) ([]storage.Content, error) {
 	p := &prober{reader: r, size: size}
 	p.head = p.readInto(&b.head, 0, min(size, Head))
@@ -57,10 +52,10 @@ func (b *Prober) Probe(r io.ReaderAt, size int64) ([]storage.Content, error) {
 		p.formerPartition(&b.former)
 	}
 	if len(p.found) == 0 {
-		p.spares()
+		p.findBackupCopies()
 	}
 	if len(p.found) == 0 {
-		p.unknown()
+		p.reportUnknownData()
 	}
 	return p.found, errors.Join(p.errs...)
 }
@@ -73,12 +68,12 @@ type prober struct {
 	reader     io.ReaderAt
 	size       int64
 	head, tail []byte // less than Head and Tail on a small disk
-	former     []byte // where a first partition may have been, once it was read
+	former     []byte // the start of a possible former first partition, once read
 	found      []storage.Content
 	errs       []error
 }
 
-// read reads n bytes; a place that cannot be read becomes an error and nil.
+// read reads n bytes. If that fails, it records the error and returns nil.
 func (p *prober) read(at, n int64) []byte { return p.readInto(new([]byte), at, n) }
 
 func (p *prober) readInto(buffer *[]byte, at, n int64) []byte {
@@ -96,13 +91,13 @@ func (p *prober) readInto(buffer *[]byte, at, n int64) []byte {
 	return buf
 }
 
-// at returns n bytes of the disk, nil beyond it and where it cannot be read.
+// at returns n bytes at offset, or nil if they are beyond the end of the disk or unreadable.
 func (p *prober) at(offset, n int64) []byte {
 	switch last := p.size - int64(len(p.tail)); {
 	case offset < 0 || n < 0 || offset > p.size-n:
 		return nil
 	case offset+n <= Head:
-		if p.head == nil { // unreadable, and said so
+		if p.head == nil { // unreadable, and already reported
 			return nil
 		}
 		return p.head[offset : offset+n]
@@ -117,7 +112,7 @@ func (p *prober) at(offset, n int64) []byte {
 	}
 }
 
-// ReadAt serves readers that want an io.ReaderAt, from memory where it can.
+// ReadAt implements io.ReaderAt. It uses the data in memory where possible.
 func (p *prober) ReadAt(buf []byte, offset int64) (int, error) {
 	data := p.at(offset, int64(len(buf)))
 	if data == nil {
@@ -128,7 +123,7 @@ func (p *prober) ReadAt(buf []byte, offset int64) (int, error) {
 
 func (p *prober) add(c storage.Content) { p.found = append(p.found, c) }
 
-// formerPartition looks for what is left of a first partition when the table is gone.
+// formerPartition looks for the remains of a first partition whose partition table has been removed.
 func (p *prober) formerPartition(buffer *[]byte) {
 	if p.size < firstPartition+detailSize {
 		return
@@ -138,8 +133,8 @@ func (p *prober) formerPartition(buffer *[]byte) {
 	p.lvm(firstPartition)
 }
 
-// unknown reports the first byte of what was read that is not zero.
-func (p *prober) unknown() {
+// reportUnknownData reports the first non-zero byte in the ranges that were read.
+func (p *prober) reportUnknownData() {
 	for _, end := range []struct {
 		data  []byte
 		start int64
@@ -153,7 +148,7 @@ func (p *prober) unknown() {
 
 var zeros [max(Head, Tail, detailSize)]byte
 
-// FirstNonZero returns the index of the first byte that is not zero, -1 without one.
+// FirstNonZero returns the index of the first non-zero byte, or -1 if there is none.
 func FirstNonZero(data []byte) int {
 	if len(data) <= len(zeros) && bytes.Equal(data, zeros[:len(data)]) {
 		return -1
@@ -161,13 +156,13 @@ func FirstNonZero(data []byte) int {
 	return bytes.IndexFunc(data, func(r rune) bool { return r != 0 })
 }
 
-// text is a field that ends with NUL or with the field.
+// text returns a field up to its first NUL.
 func text(field []byte) string {
 	before, _, _ := bytes.Cut(field, []byte{0})
 	return string(bytes.ToValidUTF8(bytes.TrimSpace(before), []byte("?")))
 }
 
-// uuid prints 16 bytes as a UUID, "" for zeros.
+// uuid formats 16 bytes as a UUID. It returns "" if they are all zero.
 func uuid(b []byte) string {
 	if len(b) < 16 || FirstNonZero(b[:16]) < 0 {
 		return ""

@@ -51,12 +51,18 @@ func TestMagicsAreFoundWhereTheyLie(t *testing.T) {
 		offset int64
 		bytes  string
 	}{
-		{"xfs", 0, "XFSB"}, {"btrfs", 65600, "_BHRfS_M"}, {"btrfs", 64<<20 + 64, "_BHRfS_M"}, {"ext2", 1080, "\x53\xef"}, {"crypto_LUKS", 0x4000, "SKUL\xba\xbe"},
-		{"ext2", 1<<20 + 1080, "\x53\xef"}, {"lvm2", 1<<20 + 512, "LABELONE"}, {"imsm", size - 1024, "Intel Raid ISM Cfg Sig. "}, {"ddf", size - 512, "\xde\x11\xde\x11"},
-		{"md", size - 128<<10 + 64<<10, "\xfc\x4e\x2b\xa9\x00\x00\x00\x00"}, {"md", size - 8192, "\xfc\x4e\x2b\xa9\x01\x00\x00\x00"}, {"md", 4096, "\xfc\x4e\x2b\xa9\x01\x00\x00\x00"},
-		{"drbd", size - 4096 + 60, "\x83\x74\x02\x6d"}, {"zfs_member", size - 256<<10 + 16<<10, "\x01\x01\x00\x00\x00\x00\x00\x00\x00\x00\x00\x01"},
-		{"bluestore", 1 << 30, "bluestore block device\n"}, {"gpt", size - 512, "EFI PART"}, {"gpt", size - 4096, "EFI PART"}, {"gpt", 4096, "EFI PART"},
-		{"data", 130_000, "x"}, {"data", size - 1, "\x01"}, {"data", 1<<20 + 5, "?"}, {"dos", 510, "\x55\xaa"}, {"vmfs_member", 1 << 20, "\x0d\xd0\x01\xc0"},
+		{"xfs", 0, "XFSB"}, {"btrfs", 65600, "_BHRfS_M"}, {"btrfs", 64<<20 + 64, "_BHRfS_M"}, {"ext2", 1080, "\x53\xef"},
+		{"crypto_LUKS", 0x4000, "SKUL\xba\xbe"},
+		{"ext2", 1<<20 + 1080, "\x53\xef"}, {"lvm2", 1<<20 + 512, "LABELONE"}, {"imsm", size - 1024, "Intel Raid ISM Cfg Sig. "},
+		{"ddf", size - 512, "\xde\x11\xde\x11"},
+		{"md", size - 128<<10 + 64<<10, "\xfc\x4e\x2b\xa9\x00\x00\x00\x00"}, {"md", size - 8192, "\xfc\x4e\x2b\xa9\x01\x00\x00\x00"},
+		{"md", 4096, "\xfc\x4e\x2b\xa9\x01\x00\x00\x00"},
+		{"drbd", size - 4096 + 60, "\x83\x74\x02\x6d"},
+		{"zfs_member", size - 256<<10 + 16<<10, "\x01\x01\x00\x00\x00\x00\x00\x00\x00\x00\x00\x01"},
+		{"bluestore", 1 << 30, "bluestore block device\n"}, {"gpt", size - 512, "EFI PART"}, {"gpt", size - 4096, "EFI PART"},
+		{"gpt", 4096, "EFI PART"},
+		{"data", 130_000, "x"}, {"data", size - 1, "\x01"}, {"data", 1<<20 + 5, "?"}, {"dos", 510, "\x55\xaa"},
+		{"vmfs_member", 1 << 20, "\x0d\xd0\x01\xc0"},
 	} {
 		found, err := signature.Probe(sparse{size: size, pieces: map[int64][]byte{c.offset: []byte(c.bytes)}}, size)
 		if err != nil || len(found) == 0 || found[0].Kind != c.kind {
@@ -74,14 +80,16 @@ func TestWhatCannotBeReadIsAnError(t *testing.T) {
 	}
 }
 
-// The label is the first 4 KiB of what ceph-osd 16.2 --mkfs made.
+// The label is the first 4 KiB written by ceph-osd 16.2 --mkfs.
 func TestABlueStoreLabelTellsTheClusterAndTheOSD(t *testing.T) {
 	label, err := os.ReadFile("testdata/bluestore-16.2.label")
 	if err != nil {
 		t.Fatal(err)
 	}
 	found, err := signature.Probe(sparse{size: size, pieces: map[int64][]byte{0: label}}, size)
-	want := storage.OSD{FSID: "99999999-8888-4777-8666-555555555555", ID: "7", UUID: "11111111-2222-4333-8444-555555555555", Size: 1 << 30, Ready: true}
+	want := storage.OSD{
+		FSID: "99999999-8888-4777-8666-555555555555", ID: "7", UUID: "11111111-2222-4333-8444-555555555555", Size: 1 << 30, Ready: true,
+	}
 	if err != nil || len(found) != 1 || *found[0].OSD != want || found[0].Detail != "" {
 		t.Errorf("got %+v, %v", found, err)
 	}

@@ -10,7 +10,7 @@ import (
 // table reports partition tables: both copies of a GPT, and an MBR.
 func (p *prober) table() {
 	if p.head == nil || p.tail == nil {
-		return // the error is there
+		return // the read error was already reported
 	}
 	t, err := partition.Read(p, p.size)
 	if err != nil {
@@ -23,7 +23,7 @@ func (p *prober) table() {
 	}
 	switch {
 	case t.MBR.Protective:
-		p.add(storage.Content{Kind: DOS, Detail: "it protects a GPT, and there is none (any more)"})
+		p.add(storage.Content{Kind: DOS, Detail: "protective MBR of a GPT that no longer exists"})
 	case t.MBR.Used > 0:
 		p.add(storage.Content{Kind: DOS, Detail: fmt.Sprintf("%d primary or extended partitions", t.MBR.Used)})
 	}
@@ -50,8 +50,7 @@ func describeGPT(t partition.Table) string {
 	}
 }
 
-// bootSector reports a sector 0 that ends as boot sectors do and is neither a table nor a
-// file system that is known.
+// bootSector reports a sector 0 with a boot signature that is neither a partition table nor a known file system.
 func (p *prober) bootSector() {
 	sector := p.at(0, 512)
 	if len(p.found) == 0 && sector != nil && sector[510] == 0x55 && sector[511] == 0xaa {

@@ -7,9 +7,8 @@ import (
 	"github.com/holdfast-storage/holdfast/pkg/storage"
 )
 
-// ZFS keeps four labels of 256 KiB, two at each end; the name-value list of each begins at
-// 16 KiB (ZFS On-Disk Specification, 1.2). In front of it stands XDR's header: encoding 1,
-// byte order, version 0, flag 1. The first and the last label are looked at.
+// ZFS has four labels of 256 KiB, two at each end. The name-value list of each starts at 16 KiB (ZFS On-Disk Specification, 1.2), after an
+// XDR header: encoding 1, byte order, version 0, flag 1. The first and the last label are checked.
 const (
 	zfsLabel = 256 << 10
 	zfsPairs = 16 << 10
@@ -27,14 +26,14 @@ func (p *prober) zfs() {
 	}
 }
 
-// zfsName finds the pool's name in XDR's pairs: sizes, name, type, number, value.
+// zfsName finds the pool's name in the XDR-encoded name-value pairs. Each pair consists of sizes, name, type, count and value.
 func zfsName(pairs []byte) string {
 	for len(pairs) >= 12 {
 		size, nameLength := binary.BigEndian.Uint32(pairs), binary.BigEndian.Uint32(pairs[8:])
 		if size < 12 || uint64(size) > uint64(len(pairs)) || nameLength > size-12 {
 			return ""
 		}
-		value := 12 + (int(nameLength)+3)&^3 + 8 // behind type and number
+		value := 12 + (int(nameLength)+3)&^3 + 8 // the value follows the type and the count
 		if string(pairs[12:12+nameLength]) == "name" && value+4 <= int(size) {
 			length := int(binary.BigEndian.Uint32(pairs[value:]))
 			if length >= 0 && length <= int(size)-value-4 {

@@ -1,10 +1,10 @@
-// Package journal keeps what the executor does on disk: one file a plan, which holds the plan itself and then a line
-// for everything that happened to it.
+// Package journal stores the executor's journals on disk. Each plan has one file, with the plan in the first line and one record in each
+// further line.
 //
-// Invariant: a record is on stable storage when Append returns. A torn tail, as a power cut leaves it, is cut off
-// when the file is opened; damage before the last record is an error.
+// Invariant: a record is on stable storage when Append returns. A torn tail after a power cut is truncated when the file is opened. Damage
+// before the last record is an error.
 //
-// It must not import what a step does.
+// It must not import the implementations of steps.
 package journal
 
 import (
@@ -29,7 +29,7 @@ import (
 	"github.com/holdfast-storage/holdfast/pkg/plan"
 )
 
-// Suffix is that of journals in their directory.
+// Suffix is the file name suffix of journals.
 const Suffix = ".journal"
 
 // Each line is the CRC-32C of the rest in eight hexadecimal digits, a space, and a JSON object: first the plan, then records.
@@ -43,7 +43,7 @@ func frame(v any) ([]byte, error) {
 	return fmt.Appendf(nil, "%08x %s\n", crc32.Checksum(data, castagnoli), data), nil
 }
 
-// unframe returns a line's JSON; false if the line is not whole.
+// unframe returns a line's JSON, or false if the line is damaged.
 func unframe(line []byte) ([]byte, bool) {
 	if len(line) < 10 || line[8] != ' ' {
 		return nil, false
@@ -55,14 +55,14 @@ func unframe(line []byte) ([]byte, bool) {
 	return data, true
 }
 
-// content is what a journal's bytes say; whole is how many of them are good.
+// content is a parsed journal, together with the length of its valid part in bytes.
 type content struct {
-	plan    plan.Plan
-	records []executor.Record
-	whole   int
+	plan        plan.Plan
+	records     []executor.Record
+	validLength int
 }
 
-// parse reads a journal. What is behind the last whole line is a torn tail if no whole line follows it.
+// parse reads a journal. Damaged data counts as a torn tail only if no valid line follows it.
 func parse(data []byte) (content, error) {
 	var c content
 	first, torn := true, false
@@ -77,32 +77,32 @@ func parse(data []byte) (content, error) {
 		case !ok:
 			torn = true
 		case torn:
-			return c, fault.New(fault.Invalid, "damaged before byte %d: whole records follow", at)
+			return c, fault.New(fault.Invalid, "the journal is damaged before byte %d, and valid records follow the damage", at)
 		case first:
 			p, err := plan.Parse(object)
 			if err != nil {
 				return c, err
 			}
-			c.plan, c.whole, first = p, end, false
+			c.plan, c.validLength, first = p, end, false
 		default:
 			var r executor.Record
 			if err := json.Unmarshal(object, &r); err != nil {
 				return c, fault.New(fault.Invalid, "record at byte %d: %w", at, err)
 			}
 			if r.Step < 0 || r.Step > len(c.plan.Steps) || r.Event == executor.StepProgress && r.Progress == nil {
-				return c, fault.New(fault.Invalid, "record at byte %d speaks of step %d of %d", at, r.Step, len(c.plan.Steps))
+				return c, fault.New(fault.Invalid, "record at byte %d refers to step %d of %d", at, r.Step, len(c.plan.Steps))
 			}
-			c.records, c.whole = append(c.records, r), end
+			c.records, c.validLength = append(c.records, r), end
 		}
 		at = end
 	}
 	if first {
-		return c, fault.New(fault.Invalid, "it does not begin with a plan")
+		return c, fault.New(fault.Invalid, "the journal does not start with a plan")
 	}
 	return c, nil
 }
 
-// Journal is an open journal; one process has it at a time.
+// Journal is an open journal. Only one process can open it at a time.
 type Journal struct {
 	mu      sync.Mutex
 	file    *os.File
@@ -115,7 +115,7 @@ var _ executor.Journal = (*Journal)(nil)
 
 func path(dir string, id plan.ID) string { return filepath.Join(dir, string(id)+Suffix) }
 
-// Create begins the journal of an approved plan. fault.Exists if there is one.
+// Create creates the journal of an approved plan. It returns fault.Exists if the journal exists.
 func Create(dir string, p plan.Plan) (*Journal, error) {
 	if err := os.MkdirAll(dir, 0o700); err != nil {
 		return nil, fmt.Errorf("create journal: %w", err)
@@ -125,9 +125,9 @@ func Create(dir string, p plan.Plan) (*Journal, error) {
 		return nil, fmt.Errorf("encode plan %s: %w", p.ID, err)
 	}
 	if _, err := os.Stat(path(dir, p.ID)); err == nil {
-		return nil, fault.New(fault.Exists, "plan %s has been begun already", p.ID)
+		return nil, fault.New(fault.Exists, "plan %s was already started", p.ID)
 	}
-	// The plan is whole before the journal has its name: a power cut leaves none or one that can be read.
+	// The file gets its name only after the plan is written, so a power cut leaves either no journal or a valid one.
 	if err := durable.WriteFile(path(dir, p.ID), line, 0o600); err != nil {
 		return nil, fmt.Errorf("create journal: %w", err)
 	}
@@ -142,7 +142,7 @@ func Save(name, text string) error {
 	return durable.WriteFile(name, []byte(text), 0o600)
 }
 
-// Open opens a plan's journal to go on. fault.NotFound if there is none; fault.Busy if another process has it.
+// Open opens a plan's journal for appending. It returns fault.NotFound if there is none, and fault.Busy if another process has it open.
 func Open(dir string, id plan.ID) (*Journal, error) {
 	f, err := os.OpenFile(path(dir, id), os.O_RDWR, 0)
 	if errors.Is(err, fs.ErrNotExist) {
@@ -161,7 +161,7 @@ func Open(dir string, id plan.ID) (*Journal, error) {
 
 func open(f *os.File) (*Journal, error) {
 	if err := unix.Flock(int(f.Fd()), unix.LOCK_EX|unix.LOCK_NB); err != nil {
-		return nil, fault.New(fault.Busy, "another process runs this plan: %w", err)
+		return nil, fault.New(fault.Busy, "another process is running this plan: %w", err)
 	}
 	data, err := os.ReadFile(f.Name())
 	if err != nil {
@@ -171,18 +171,18 @@ func open(f *os.File) (*Journal, error) {
 	if err != nil {
 		return nil, err
 	}
-	if c.whole < len(data) {
-		if err := errors.Join(f.Truncate(int64(c.whole)), f.Sync()); err != nil {
-			return nil, fmt.Errorf("cut the torn tail off: %w", err)
+	if c.validLength < len(data) {
+		if err := errors.Join(f.Truncate(int64(c.validLength)), f.Sync()); err != nil {
+			return nil, fmt.Errorf("truncate the incomplete last record: %w", err)
 		}
 	}
-	if _, err := f.Seek(int64(c.whole), 0); err != nil {
+	if _, err := f.Seek(int64(c.validLength), 0); err != nil {
 		return nil, err
 	}
 	return &Journal{file: f, records: c.records, plan: c.plan}, nil
 }
 
-// Plan is what is run.
+// Plan returns the journal's plan.
 func (j *Journal) Plan() plan.Plan { return j.plan }
 
 // Records implements executor.Journal.
@@ -192,8 +192,7 @@ func (j *Journal) Records() []executor.Record {
 	return slices.Clone(j.records)
 }
 
-// Append implements executor.Journal. After an error nothing more is appended: what the file ends with is not known
-// before it is opened again.
+// Append implements executor.Journal. After an error it appends nothing more, because the end of the file is unknown until it is reopened.
 func (j *Journal) Append(r executor.Record) error {
 	j.mu.Lock()
 	defer j.mu.Unlock()
@@ -215,8 +214,8 @@ func (j *Journal) Append(r executor.Record) error {
 	return nil
 }
 
-// PutAside keeps the journal of a plan that is over as history, under a name that no plan has, and takes all wishes back: the same plan may be
-// begun anew. fault.Busy if another process has it.
+// PutAside archives the journal of a finished plan under another name and clears all requests, so that the same plan can start again. It
+// returns fault.Busy if another process has the journal open.
 func PutAside(dir string, id plan.ID) error {
 	j, err := Open(dir, id)
 	if err != nil {
@@ -229,24 +228,24 @@ func PutAside(dir string, id plan.ID) error {
 			continue
 		}
 		if err := os.Rename(path(dir, id), aside); err != nil {
-			return fmt.Errorf("put journal aside: %w", err)
+			return fmt.Errorf("archive journal: %w", err)
 		}
 		return Resume(dir, id)
 	}
 }
 
-// Close lets the journal go.
+// Close closes the journal and releases its lock.
 func (j *Journal) Close() error { return j.file.Close() }
 
-// Entry is a journal as it is read beside a run.
+// Entry is a journal that was read without a lock.
 type Entry struct {
 	Plan    plan.Plan
 	Records []executor.Record
-	Err     error // why it cannot be read
+	Err     error // why the journal cannot be read
 	Path    string
 }
 
-// Read reads a plan's journal without taking it.
+// Read reads a plan's journal without locking it.
 func Read(dir string, id plan.ID) (Entry, error) {
 	e := Entry{Path: path(dir, id)}
 	data, err := os.ReadFile(e.Path)
@@ -264,7 +263,7 @@ func Read(dir string, id plan.ID) (Entry, error) {
 	return e, nil
 }
 
-// List reads all journals of a directory, the oldest first. One that cannot be read is in the list with its error.
+// List reads all journals of a directory, the oldest first. An unreadable journal is listed with its error.
 func List(dir string) ([]Entry, error) {
 	names, err := filepath.Glob(filepath.Join(dir, "*"+Suffix))
 	if err != nil {
@@ -276,14 +275,14 @@ func List(dir string) ([]Entry, error) {
 		e.Err = err
 		list = append(list, e)
 	}
-	slices.SortStableFunc(list, func(x, y Entry) int { return x.begun().Compare(y.begun()) })
+	slices.SortStableFunc(list, func(x, y Entry) int { return x.startTime().Compare(y.startTime()) })
 	return list, nil
 }
 
-// proposalSuffix is that of plans that nobody has approved yet.
+// proposalSuffix is the file name suffix of plans that wait for approval.
 const proposalSuffix = ".plan"
 
-// Propose keeps a plan until it is approved or withdrawn.
+// Propose stores a plan until it is approved or withdrawn.
 func Propose(dir string, p plan.Plan) error {
 	line, err := frame(p)
 	if err != nil {
@@ -292,7 +291,7 @@ func Propose(dir string, p plan.Plan) error {
 	return Save(filepath.Join(dir, string(p.ID)+proposalSuffix), string(line))
 }
 
-// Withdraw forgets a plan that was proposed; none is no error.
+// Withdraw removes a proposal. It is idempotent.
 func Withdraw(dir string, id plan.ID) error {
 	if err := os.Remove(filepath.Join(dir, string(id)+proposalSuffix)); err != nil && !errors.Is(err, fs.ErrNotExist) {
 		return fmt.Errorf("withdraw plan %s: %w", id, err)
@@ -300,7 +299,7 @@ func Withdraw(dir string, id plan.ID) error {
 	return nil
 }
 
-// Proposals are the plans that nobody has approved, by their IDs. One that cannot be read is in the list with its error.
+// Proposals returns the plans that wait for approval, sorted by ID. An unreadable proposal is listed with its error.
 func Proposals(dir string) ([]Entry, error) {
 	names, err := filepath.Glob(filepath.Join(dir, "*"+proposalSuffix))
 	if err != nil {
@@ -320,31 +319,31 @@ func Proposals(dir string) ([]Entry, error) {
 		}
 		if err != nil {
 			e.Plan.ID = plan.ID(strings.TrimSuffix(filepath.Base(name), proposalSuffix))
-			e.Err = fmt.Errorf("read proposal %s (nobody has approved it: it may be removed): %w", name, err)
+			e.Err = fmt.Errorf("read proposal %s (it has not been approved, so it is safe to remove): %w", name, err)
 		}
 		list = append(list, e)
 	}
 	return list, nil
 }
 
-// begun is when the plan was first run; the zero time if it was not.
-func (e Entry) begun() time.Time {
+// startTime returns when the plan first ran, or the zero time.
+func (e Entry) startTime() time.Time {
 	if len(e.Records) == 0 {
 		return time.Time{}
 	}
 	return e.Records[0].At
 }
 
-// Wish is what another process than the one that runs a plan asks of it: a file beside the journal.
+// Wish is a request to the process that runs a plan. It is stored as a file next to the journal.
 type Wish string
 
-// The wishes.
+// The requests.
 const (
-	WishCancel Wish = ".cancel" // to end between two steps
-	WishPause  Wish = ".pause"  // to copy no more, and to end between two steps
+	WishCancel Wish = ".cancel" // stop before the next step
+	WishPause  Wish = ".pause"  // stop copying, and stop before the next step
 )
 
-// Ask leaves a wish for whoever runs the plan.
+// Ask stores a request for the process that runs the plan.
 func Ask(dir string, id plan.ID, w Wish) error {
 	if err := durable.WriteFile(filepath.Join(dir, string(id)+string(w)), nil, 0o600); err != nil {
 		return fmt.Errorf("ask plan %s: %w", id, err)
@@ -352,7 +351,7 @@ func Ask(dir string, id plan.ID, w Wish) error {
 	return nil
 }
 
-// Resume takes all wishes back.
+// Resume clears all requests.
 func Resume(dir string, id plan.ID) error {
 	for _, w := range []Wish{WishCancel, WishPause} {
 		if err := os.Remove(filepath.Join(dir, string(id)+string(w))); err != nil && !errors.Is(err, fs.ErrNotExist) {
@@ -362,14 +361,14 @@ func Resume(dir string, id plan.ID) error {
 	return durable.SyncDir(dir)
 }
 
-// Asked reports whether there is a wish.
+// Asked reports whether a request is pending.
 func Asked(dir string, id plan.ID, w Wish) bool {
 	_, err := os.Stat(filepath.Join(dir, string(id)+string(w)))
 	return err == nil
 }
 
-// Lock keeps other processes from running plans of this directory: plans of one machine may have disks in common.
-// fault.Busy while one does.
+// Lock prevents other processes from running the plans of this directory, because the plans of one machine may share disks. It returns
+// fault.Busy if another process holds the lock.
 func Lock(dir string) (unlock func(), err error) {
 	if err := os.MkdirAll(dir, 0o700); err != nil {
 		return nil, fmt.Errorf("lock plans: %w", err)
@@ -380,7 +379,7 @@ func Lock(dir string) (unlock func(), err error) {
 	}
 	if err := unix.Flock(int(f.Fd()), unix.LOCK_EX|unix.LOCK_NB); err != nil {
 		f.Close()
-		return nil, fault.New(fault.Busy, "another process runs plans (`holdfast agent status`, `holdfast plan list`): %w", err)
+		return nil, fault.New(fault.Busy, "another process is running plans (`holdfast agent status`, `holdfast plan list`): %w", err)
 	}
 	return func() { _ = f.Close() }, nil
 }

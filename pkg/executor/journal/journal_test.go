@@ -15,7 +15,9 @@ import (
 
 func made(t testing.TB) plan.Plan {
 	t.Helper()
-	p, err := plan.Plan{Subject: "stack 미디어", Steps: []plan.Step{{Kind: "a", Args: []byte(`{"x":"<&>"}`)}, {Kind: "b", Args: []byte(`{}`)}}}.Seal(1)
+	p, err := plan.Plan{
+		Subject: "stack 미디어", Steps: []plan.Step{{Kind: "a", Args: []byte(`{"x":"<&>"}`)}, {Kind: "b", Args: []byte(`{}`)}},
+	}.Seal(1)
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -172,7 +174,8 @@ func TestAProposalThatCannotBeReadHidesNoOther(t *testing.T) {
 		t.Fatal(err)
 	}
 	list, err := Proposals(dir)
-	if err != nil || len(list) != 2 || list[0].Plan.ID != "0bad" || !errors.Is(list[0].Err, fault.Invalid) || list[1].Plan.ID != p.ID || list[1].Err != nil {
+	if err != nil || len(list) != 2 || list[0].Plan.ID != "0bad" || !errors.Is(list[0].Err, fault.Invalid) || list[1].Plan.ID != p.ID ||
+		list[1].Err != nil {
 		t.Fatal(list, err)
 	}
 }
@@ -192,8 +195,8 @@ func FuzzParse(f *testing.F) {
 		if err != nil {
 			return
 		}
-		again, err := parse(data[:c.whole])
-		if err != nil || again.whole != c.whole || len(again.records) != len(c.records) {
+		again, err := parse(data[:c.validLength])
+		if err != nil || again.validLength != c.validLength || len(again.records) != len(c.records) {
 			t.Fatalf("what is whole reads otherwise: %v", err)
 		}
 		executor.StatusOf(c.plan, c.records)

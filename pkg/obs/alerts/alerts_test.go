@@ -55,13 +55,14 @@ func TestTheManualListsTheAlerts(t *testing.T) {
 		for _, c := range a.Codes {
 			names = append(names, string(c))
 		}
-		if row := fmt.Sprintf("| %s | %s | %s | %s |", a.Name, a.Severity, a.For, strings.Join(names, ", ")); !strings.Contains(string(page), row) {
+		if row := fmt.Sprintf("| %s | %s | %s | %s |",
+			a.Name, a.Severity, a.For, strings.Join(names, ", ")); !strings.Contains(string(page), row) {
 			t.Errorf("docs/monitoring.md lacks the row\n%s", row)
 		}
 	}
 }
 
-// TestRunbooksAreThoseThatTheirPageNames compares with the table at the top of the runbooks.
+// TestRunbooksAreThoseThatTheirPageNames compares the runbook links with the table at the top of the runbooks page.
 func TestRunbooksAreThoseThatTheirPageNames(t *testing.T) {
 	data, err := os.ReadFile("../../../docs/runbooks.md")
 	if err != nil {

@@ -27,17 +27,17 @@ type Rule struct {
 	Annotations map[string]string `json:"annotations"`
 }
 
-// Rules returns all alerts as Prometheus reads them. Their annotations are templates of Prometheus.
+// Rules returns all alerts in Prometheus's rule format. Their annotations are Prometheus templates.
 func Rules() Groups {
 	group := Group{Name: "holdfast"}
 	for _, a := range All() {
 		group.Rules = append(group.Rules, Rule{
 			Alert: a.Name, Expr: a.Query(), For: a.For, Labels: map[string]string{"severity": a.Severity},
 			Annotations: map[string]string{
-				"summary":     a.say(func(c codes.Code) string { return text(c).Meaning }),
-				"impact":      a.say(func(c codes.Code) string { return text(c).Impact }),
-				"fix":         a.say(func(c codes.Code) string { return text(c).Fix }),
-				"runbook_url": a.say(Runbook),
+				"summary":     a.textTemplate(func(c codes.Code) string { return text(c).Meaning }),
+				"impact":      a.textTemplate(func(c codes.Code) string { return text(c).Impact }),
+				"fix":         a.textTemplate(func(c codes.Code) string { return text(c).Fix }),
+				"runbook_url": a.textTemplate(Runbook),
 			},
 		})
 	}
@@ -49,8 +49,8 @@ func text(c codes.Code) codes.Text {
 	return t
 }
 
-// say returns what is said of the code that an alert has.
-func (a Alert) say(of func(codes.Code) string) string {
+// textTemplate returns a template that selects the text for the alert's code.
+func (a Alert) textTemplate(of func(codes.Code) string) string {
 	if !slices.ContainsFunc(a.Codes, func(c codes.Code) bool { return of(c) != of(a.Codes[0]) }) {
 		return of(a.Codes[0])
 	}
@@ -62,23 +62,23 @@ func (a Alert) say(of func(codes.Code) string) string {
 	return b.String() + "{{ end }}"
 }
 
-// manual is where people read the manual who have no copy of the repository.
+// manual is the URL of the manual.
 const manual = "https://github.com/holdfast-storage/holdfast/blob/main/docs/"
 
-// Runbook returns the address of the page that says what to do about a code: a section of the runbooks, or the code's own text.
+// Runbook returns the URL of the instructions for a code: a section of the runbooks, or the code's own text.
 func Runbook(c codes.Code) string {
 	var section string
 	switch c {
-	case codes.OSDDown, codes.DiskFailing, codes.DiskGone, codes.ArrayDegraded:
+	case codes.OSDDown, codes.OSDDiskDead, codes.DiskFailing, codes.DiskGone, codes.ArrayDegraded:
 		section = "a-disk-dies"
 	case codes.PoolNearFull, codes.PoolFull, codes.HostNearFull, codes.HostFull:
 		section = "the-cluster-is-full"
 	case codes.CoordinatorNoLeader, codes.MonUnreachable:
 		section = "the-quorum-is-lost"
 	case codes.CertificateExpires:
-		section = "a-certificate-ends"
+		section = "a-certificate-expires"
 	case codes.PlanStopped, codes.PlanWaits:
-		section = "a-plan-does-not-go-on"
+		section = "a-plan-is-stuck"
 	default:
 		return manual + "health-codes.md#" + strings.ToLower(string(c))
 	}

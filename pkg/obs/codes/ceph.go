@@ -6,8 +6,7 @@ import (
 	"strings"
 )
 
-// OfCeph returns Holdfast's code for a health check of Ceph. It is CephOther where
-// Holdfast has no code of its own for the check.
+// OfCeph returns Holdfast's code for a Ceph health check, or CephOther if Holdfast has no specific code for the check.
 func OfCeph(code string) Code {
 	switch code {
 	case "OSD_DOWN", "OSD_HOST_DOWN", "OSD_ROOT_DOWN":
@@ -34,7 +33,8 @@ func OfCeph(code string) Code {
 		return HostNearFull
 	case "RECENT_CRASH":
 		return DaemonCrashed
-	case "AUTH_INSECURE_SERVICE_KEY_TYPE", "AUTH_INSECURE_SERVICE_TICKETS", "AUTH_INSECURE_CLIENT_KEY_TYPE", "AUTH_INSECURE_ROTATING_SERVICE_KEY_TYPE",
+	case "AUTH_INSECURE_SERVICE_KEY_TYPE", "AUTH_INSECURE_SERVICE_TICKETS", "AUTH_INSECURE_CLIENT_KEY_TYPE",
+		"AUTH_INSECURE_ROTATING_SERVICE_KEY_TYPE",
 		"AUTH_INSECURE_KEYS_ALLOWED", "AUTH_INSECURE_KEYS_CREATABLE", "AUTH_EMERGENCY_CIPHERS_SET":
 		return KeysOld
 	default:
@@ -59,12 +59,12 @@ func Checks(c Code) []string {
 	return names
 }
 
-// families are checks whose names depend on the cluster: on the types of its CRUSH map
-// (OSD_RACK_DOWN), and on the modules of its manager that deploy daemons.
+// families matches the checks whose names vary between clusters. Their names depend on the bucket types in the CRUSH map (OSD_RACK_DOWN),
+// or on the manager modules that deploy daemons.
 var families = regexp.MustCompile(`^(OSD_[A-Z0-9]+_DOWN|(CEPHADM|UPGRADE)_[A-Z0-9_]+)$`)
 
-// cephChecks are the health checks of Ceph 16, 18 and 20: those of Ceph's page "Health
-// checks", and those in the programs and the manager's modules of these releases.
+// cephChecks lists the health checks of Ceph 16, 18 and 20. They are taken from Ceph's "Health checks" page, and from the programs and
+// manager modules of these releases.
 const cephChecks = `
 AUTH_BAD_CAPS AUTH_EMERGENCY_CIPHERS_SET AUTH_INSECURE_CLIENT_KEY_TYPE AUTH_INSECURE_GLOBAL_ID_RECLAIM
 AUTH_INSECURE_GLOBAL_ID_RECLAIM_ALLOWED AUTH_INSECURE_KEYS_ALLOWED AUTH_INSECURE_KEYS_CREATABLE AUTH_INSECURE_ROTATING_SERVICE_KEY_TYPE

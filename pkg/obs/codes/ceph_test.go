@@ -23,8 +23,8 @@ func TestEveryCheckOfCephHasACode(t *testing.T) {
 	}
 }
 
-// A person may write the name of a check with hyphens, and a code without "HF-". Where
-// both exist they must mean the same.
+// Users may write a check's name with hyphens, and a code without "HF-". If a name matches both a check and a code, the two must mean the
+// same.
 func TestACodeAndACheckOfOneNameMeanTheSame(t *testing.T) {
 	for _, code := range All() {
 		name := strings.ReplaceAll(strings.TrimPrefix(string(code), "HF-"), "-", "_")

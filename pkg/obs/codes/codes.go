@@ -33,6 +33,7 @@ const (
 	NoRedundancy    Code = "HF-NO-REDUNDANCY"
 	CopiesFew       Code = "HF-COPIES-FEW"
 	VolumeOrphans   Code = "HF-VOLUME-ORPHANS"
+	KeysNotExported Code = "HF-KEYS-NOT-EXPORTED"
 	KeysOld         Code = "HF-KEYS-OLD"
 	CephOther       Code = "HF-CEPH-OTHER"
 	DiskFailing     Code = "HF-DISK-FAILING"
@@ -43,6 +44,10 @@ const (
 	ArrayMismatch   Code = "HF-ARRAY-MISMATCH"
 	PlanStopped     Code = "HF-PLAN-STOPPED"
 	StackDown       Code = "HF-STACK-DOWN"
+	WritesStalled   Code = "HF-WRITES-STALLED"
+	DataUnknown     Code = "HF-DATA-UNKNOWN"
+	OSDDiskDead     Code = "HF-OSD-DISK-DEAD"
+	VolumeDown      Code = "HF-VOLUME-DOWN"
 
 	CoordinatorNoLeader Code = "HF-COORDINATOR-NO-LEADER"
 	CoordinatorDown     Code = "HF-COORDINATOR-DOWN"
@@ -52,7 +57,7 @@ const (
 	MetricsSilent       Code = "HF-METRICS-SILENT"
 )
 
-// Text explains a code to a person.
+// Text explains a code to users.
 type Text struct {
 	Meaning  string // which fault it is
 	Impact   string // what the fault does to data and users

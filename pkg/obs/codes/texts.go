@@ -3,16 +3,16 @@ package codes
 func texts() map[Code]Text {
 	return map[Code]Text{
 		ClusterDown: {
-			Meaning:  "No daemon of the cluster in this directory runs.",
+			Meaning:  "No daemon of the cluster in this directory is running.",
 			Impact:   "Volumes cannot be used. The data is on disk and stays untouched.",
-			Diagnose: "`holdfast status`. The end of DIR/log/holdfastd.log shows when and why the cluster ended.",
+			Diagnose: "`holdfast status`. The end of DIR/log/holdfastd.log shows when and why the cluster stopped.",
 			Fix:      "`holdfast up --data-dir DIR`",
 			Verify:   "`holdfast status` shows HEALTH_OK.",
 		},
 		SupervisorDown: {
 			Meaning:  "Ceph's daemons run, but the supervisor that restarts them does not.",
 			Impact:   "Volumes work. If a daemon dies now, nothing restarts it, and `holdfast status` shows old values.",
-			Diagnose: "The end of DIR/log/holdfastd.log shows how the supervisor ended.",
+			Diagnose: "The end of DIR/log/holdfastd.log shows how the supervisor exited.",
 			Fix:      "`holdfast up --data-dir DIR` starts a new supervisor. It takes over the running daemons and interrupts nothing.",
 			Verify:   "`holdfast status` shows the state up.",
 		},
@@ -20,64 +20,107 @@ func texts() map[Code]Text {
 			Meaning:  "The supervisor runs, but one step of starting the cluster fails. The supervisor repeats the step every 15 s.",
 			Impact:   "Everything that comes after this step is missing, often the CSI services.",
 			Diagnose: "The message names the step and the log to read.",
-			Fix:      "Remove the cause that the message names. If this does not help, run `holdfast down` and then `holdfast up`.",
+			Fix:      "Fix the cause that the message names. If this does not help, run `holdfast down` and then `holdfast up`.",
 			Verify:   "`holdfast status` shows the state up and no HF-UP-INCOMPLETE.",
 		},
 		MonUnreachable: {
-			Meaning:  "The monitors do not answer. Either none runs, or too few run for a majority, or the machine is overloaded.",
-			Impact:   "The state of the cluster is unknown, and `holdfast status` shows old values. New volumes cannot be made. Mounted volumes may work for a while.",
+			Meaning: "The monitors do not respond. Either none is running, or too few are running for a quorum, or the machine is overloaded.",
+			Impact: "The state of the cluster is unknown, and `holdfast status` shows old values. New volumes cannot be created. " +
+				"Mounted volumes may work for a while.",
 			Diagnose: "`holdfast status` lists the daemons. DIR/log/mon.a.log is the log of the first monitor.",
-			Fix:      "If a restart is under way, wait for it. If a monitor keeps ending, its log names the reason, which is often a full disk.",
+			Fix:      "If a restart is in progress, wait for it. If a monitor keeps exiting, its log names the reason, which is often a full disk.",
 			Verify:   "The age that `holdfast status` shows stays below ten seconds.",
 		},
 		MetricsSilent: {
-			Meaning:  "Prometheus gets no metrics from a process of Holdfast. Only Prometheus can notice this, so `holdfast status` never shows this code.",
-			Impact:   "Nobody is told of other trouble there. If the machine or the cluster is down, its volumes cannot be used.",
-			Diagnose: "The alert's label `instance` names the address. On that machine run `holdfast status`. Prometheus' page of targets shows the error of the last attempt.",
-			Fix:      "If the machine is down, start it. If the cluster is down, run `holdfast up`. If both are up, check the address and the certificate in Prometheus' configuration.",
-			Verify:   "Prometheus' page of targets shows the process as up.",
+			Meaning: "Prometheus gets no metrics from a process of Holdfast. Only Prometheus can notice this, so `holdfast status` never " +
+				"shows this code.",
+			Impact: "No other problem on that machine raises an alert. If the machine or the cluster is down, its volumes cannot be used.",
+			Diagnose: "The alert's label `instance` names the address. On that machine run `holdfast status`. " +
+				"The Targets page of Prometheus shows the error of the last attempt.",
+			Fix: "If the machine is down, start it. If the cluster is down, run `holdfast up`. If both are up, check the address and the " +
+				"certificate in Prometheus' configuration.",
+			Verify: "The Targets page of Prometheus shows the process as up.",
 		},
 		MonDown: {
 			Meaning:  "One monitor is missing. The others still have a majority.",
 			Impact:   "None now. If one more monitor fails, the cluster stops.",
 			Diagnose: "`holdfast status`; DIR/log/mon.X.log.",
-			Fix:      "The supervisor restarts the monitor. If the monitor keeps ending, its log names the reason.",
+			Fix:      "The supervisor restarts the monitor. If the monitor keeps exiting, its log names the reason.",
 			Verify:   "`holdfast status` shows no HF-MON-DOWN.",
 		},
 		MgrDown: {
 			Meaning:  "No manager daemon is active.",
-			Impact:   "Reads and writes work. CephFS volumes cannot be made or deleted, and statistics do not change.",
+			Impact:   "Reads and writes work. CephFS volumes cannot be created or deleted, and statistics do not change.",
 			Diagnose: "`holdfast status`; DIR/log/mgr.x.log.",
-			Fix:      "The supervisor restarts the manager within seconds. If the manager keeps ending, its log names the reason.",
+			Fix:      "The supervisor restarts the manager within seconds. If the manager keeps exiting, its log names the reason.",
 			Verify:   "`holdfast status` shows no HF-MGR-DOWN.",
 		},
 		MDSDown: {
 			Meaning:  "The metadata server of CephFS is not active, or the file system is damaged.",
 			Impact:   "CephFS volumes hang until the server is active again. RBD volumes work.",
 			Diagnose: "`ceph fs status`; DIR/log/mds.a.log.",
-			Fix:      "A restart takes a few seconds. If the file system is damaged, run `ceph tell mds.a damage ls`, and read Ceph's page on disaster recovery before you repair anything.",
-			Verify:   "`holdfast status` shows no HF-MDS-DOWN.",
+			Fix: "A restart takes a few seconds. If the file system is damaged, run `ceph tell mds.a damage ls`, and read Ceph's page on " +
+				"disaster recovery before you repair anything.",
+			Verify: "`holdfast status` shows no HF-MDS-DOWN.",
 		},
 		OSDDown: {
-			Meaning:  "At least one OSD does not run, or does not answer the other OSDs.",
-			Impact:   "The copies on this OSD are missing, so the data has less redundancy. Writes stop for data that has fewer copies left than min_size.",
+			Meaning: "At least one OSD is not running, or does not respond to the other OSDs.",
+			Impact: "The copies on this OSD are missing, so the data has less redundancy. Writes stop for data that has fewer copies left " +
+				"than min_size.",
 			Diagnose: "`holdfast status` lists the OSDs and their restarts. Also see DIR/log/osd.N.log, and `dmesg` for disk errors.",
-			Fix:      "The supervisor restarts the OSD. If the OSD keeps ending, check the free space on the host's file system and the health of the disk. If the disk is dead, run `holdfast disks list` and `holdfast osd prepare NEWDISK --yes`. When Ceph has copied the data, run `holdfast osd remove ID --yes` for the dead OSD.",
-			Verify:   "`holdfast status -w` shows all OSDs up and the data redundant.",
+			Fix: "The supervisor restarts the OSD. If the OSD keeps exiting, check the free space on the host's file system and the health " +
+				"of the disk. If the disk is dead, run `holdfast disks list` and `holdfast osd prepare NEWDISK --yes`. " +
+				"When Ceph has copied the data, run `holdfast osd remove ID --yes` for the dead OSD.",
+			Verify: "`holdfast status -w` shows all OSDs up and the data redundant.",
+		},
+		OSDDiskDead: {
+			Meaning:  "The disk of an OSD is missing from this machine, or cannot be read.",
+			Impact:   "The copies on this disk are missing. Ceph can replace them only if the cluster has another OSD for each of them.",
+			Diagnose: "`holdfast status` names the disk by its serial number. See `dmesg`, and check the disk's cable, power and slot.",
+			Fix: "If the disk was unplugged, plug it in again. Otherwise put a new disk in, find it with `holdfast disks list`, " +
+				"and run `holdfast osd prepare NEWDISK --yes`. When Ceph has copied the data, run `holdfast osd remove ID --yes` for the dead OSD.",
+			Verify: "`holdfast status -w` shows all OSDs up and the data safe.",
+		},
+		WritesStalled: {
+			Meaning: "A small test write has not completed for 15 seconds, although Ceph reports no cause. " +
+				"Ceph cannot notice that all its OSDs hang, because it relies on OSDs to report each other's failures.",
+			Impact: "Programs that use volumes or buckets wait, or get I/O errors.",
+			Diagnose: "`ps -o pid,stat,cmd -C ceph-osd` shows stopped (T) and blocked (D) OSDs. `dmesg` shows disks that hang. " +
+				"`ceph osd dump` shows the flag pausewr.",
+			Fix: "Repair the disk or controller that hangs. Resume stopped OSDs with `kill -CONT PID`, or use `kill -9 PID`: " +
+				"killed OSDs are restarted automatically. If the cluster is paused, run `ceph osd unpause`.",
+			Verify: "`holdfast status` reports that writes work.",
+		},
+		DataUnknown: {
+			Meaning: "There is no current report on some placement groups, so Holdfast cannot tell whether their data is safe.",
+			Impact: "None if it lasts a few seconds after a start or after a pool was created. If it lasts longer, the data of these placement " +
+				"groups is probably unavailable.",
+			Diagnose: "`holdfast status` shows which daemons run. `ceph pg dump_stuck stale` lists the placement groups and their last OSDs.",
+			Fix:      "Bring the manager and the OSDs of these placement groups back.",
+			Verify:   "`holdfast status` no longer reports the data as unknown.",
+		},
+		VolumeDown: {
+			Meaning:  "A volume that `holdfast volume mount` mounted on this machine is not mounted, or its mount does not work.",
+			Impact:   "Programs get errors at the mount point. The data that the volume had stored is unchanged.",
+			Diagnose: "`holdfast status` gives the cause. `fuser -vm PATH` lists the processes that use a stale mount. Also see DIR/log/csi.out.",
+			Fix: "Stop the processes that use the mount point: the volume is then reattached automatically. " +
+				"Otherwise run `holdfast volume mount NAME PATH`. If you no longer need the mount, run `holdfast volume umount NAME`.",
+			Verify: "`holdfast volume list` shows the mount point and no fault.",
 		},
 		DaemonDown: {
-			Meaning:  "A daemon has ended. The supervisor is about to restart it.",
-			Impact:   "The daemon's work stops for some seconds.",
-			Diagnose: "`holdfast status` shows how the daemon ended. Also see DIR/log/NAME.out and DIR/log/NAME.log.",
+			Meaning:  "A daemon has exited. The supervisor is about to restart it.",
+			Impact:   "The daemon is unavailable for a few seconds.",
+			Diagnose: "`holdfast status` shows how the daemon exited. Also see DIR/log/NAME.out and DIR/log/NAME.log.",
 			Fix:      "Nothing at first: the supervisor restarts the daemon.",
 			Verify:   "`holdfast status` shows the daemon running.",
 		},
 		DaemonCrashloop: {
-			Meaning:  "A daemon has ended three times or more within ten minutes.",
+			Meaning:  "A daemon has exited three times or more within ten minutes.",
 			Impact:   "You cannot rely on this daemon. The supervisor waits longer before each restart, up to 30 s.",
 			Diagnose: "The last lines of DIR/log/NAME.out and DIR/log/NAME.log.",
-			Fix:      "Remove the cause that the log names: no disk space, no memory (`dmesg | grep -i oom`), a port that is in use, or a wrong option.",
-			Verify:   "The code disappears when the daemon has run for ten minutes.",
+			Fix: "Fix the cause that the log names: no disk space, no memory (`dmesg | grep -i oom`), a port that is in use, " +
+				"or a wrong option.",
+			Verify: "The code disappears when the daemon has run for ten minutes.",
 		},
 		DaemonCrashed: {
 			Meaning:  "A Ceph daemon crashed within the last two weeks and left a report.",
@@ -87,98 +130,125 @@ func texts() map[Code]Text {
 			Verify:   "`ceph crash ls-new` prints nothing.",
 		},
 		CSIDown: {
-			Meaning:  "A CSI service should run, but its socket does not answer.",
-			Impact:   "Volumes cannot be made, mounted or unmounted. Mounted volumes work.",
+			Meaning:  "A CSI service should run, but its socket does not respond.",
+			Impact:   "Volumes cannot be created, mounted or unmounted. Mounted volumes work.",
 			Diagnose: "DIR/log/csi.out.",
-			Fix:      "The supervisor restarts the service. If the service keeps ending, the log names the reason.",
-			Verify:   "`holdfast volume list` answers.",
+			Fix:      "The supervisor restarts the service. If the service keeps exiting, the log names the reason.",
+			Verify:   "`holdfast volume list` works.",
 		},
 		DataUnavailable: {
 			Meaning:  "Some placement groups are not active, because too few of their copies are available.",
-			Impact:   "Reads and writes of this data wait. Waiting loses no data.",
+			Impact:   "Reads and writes of this data block until the placement groups are active. Blocking does not lose data.",
 			Diagnose: "`ceph health detail`; `ceph pg dump_stuck inactive`.",
 			Fix:      "Bring the missing OSDs back (see HF-OSD-DOWN). Do not mark an OSD as lost while it may still come back.",
 			Verify:   "`holdfast status` shows that writes work.",
 		},
 		DataDegraded: {
-			Meaning:  "Some objects have fewer copies than their pool wants, or have copies that still have to move.",
+			Meaning:  "Some objects have fewer copies than their pool requires, or have copies that still have to move.",
 			Impact:   "All data can be read and written. If an OSD fails now, fewer copies are left.",
 			Diagnose: "`ceph -s` shows how much data still has to be copied.",
-			Fix:      "Ceph copies the data by itself when the OSDs are up and have enough space.",
+			Fix:      "Ceph copies the data automatically when the OSDs are up and have enough space.",
 			Verify:   "`holdfast status -w` shows all PGs active+clean.",
 		},
 		DataDamaged: {
 			Meaning:  "A scrub found copies that differ, or objects without any copy.",
 			Impact:   "Some data may be unreadable. The other copies are normally good.",
 			Diagnose: "`ceph health detail`; `rados list-inconsistent-obj PGID`.",
-			Fix:      "For copies that differ, run `ceph pg repair PGID`. For objects without a copy, first bring all OSDs back. Then find the disk that caused the damage.",
-			Verify:   "Run `ceph pg deep-scrub PGID`. Afterwards `holdfast status` shows no HF-DATA-DAMAGED.",
+			Fix: "For copies that differ, run `ceph pg repair PGID`. For objects without a copy, first bring all OSDs back. " +
+				"Then find the disk that caused the damage.",
+			Verify: "Run `ceph pg deep-scrub PGID`. Afterwards `holdfast status` shows no HF-DATA-DAMAGED.",
 		},
 		OpsSlow: {
 			Meaning:  "Some requests take longer than 30 s.",
 			Impact:   "Volumes seem to hang.",
 			Diagnose: "`ceph health detail` names the daemons. `iostat -x` and `top` show whether a disk or the CPU is overloaded.",
-			Fix:      "Reduce the load on the disk or the CPU. After an overload, the code disappears by itself. If always the same OSD is slow, its disk is failing.",
-			Verify:   "`holdfast status` shows no HF-OPS-SLOW.",
+			Fix: "Reduce the load on the disk or the CPU. After an overload, the code disappears automatically. " +
+				"If the same OSD is always slow, its disk is failing.",
+			Verify: "`holdfast status` shows no HF-OPS-SLOW.",
 		},
 		PoolNearFull: {
-			Meaning:  "An OSD is more than 85 % full. This concerns every pool that has data on the OSD.",
+			Meaning:  "An OSD is more than 85 % full. This affects every pool that has data on the OSD.",
 			Impact:   "Writes still work. At 95 %, they stop for all pools.",
 			Diagnose: "`holdfast status -o wide`; `ceph osd df`.",
-			Fix:      "1. Delete volumes and snapshots that nobody needs: `holdfast volume delete NAME`. 2. Delete files on RBD volumes, and return their space: `holdfast volume reclaim NAME`. 3. If that is not enough, add a disk: `holdfast osd prepare DISK --yes`. Do this before the cluster is full: then even the deletion of a file waits.",
-			Verify:   "The fullest OSD is less than 85 % full.",
+			Fix: "1. Delete unneeded volumes and snapshots: `holdfast volume delete NAME`. 2. Delete files on RBD volumes, and return their " +
+				"space: `holdfast volume reclaim NAME`. 3. If that is not enough, add a disk: `holdfast osd prepare DISK --yes`. " +
+				"Do this before the cluster is full: on a full cluster, even deleting a file blocks.",
+			Verify: "The fullest OSD is less than 85 % full.",
 		},
 		PoolFull: {
-			Meaning:  "A pool or an OSD is full.",
-			Impact:   "Writes fail or wait. Reads work, and volumes can be deleted. To delete a file or to trim a file system is a write, so both wait, too.",
-			Diagnose: "`ceph df`; `ceph osd df`. If `ceph health detail` says that a pool has run out of quota, raise the quota: `ceph osd pool set-quota`.",
-			Fix:      "1. Delete volumes and snapshots that nobody needs: `holdfast volume delete NAME`. 2. If you need all volumes, delete files on an RBD volume; `rm` waits. 3. In another terminal run `holdfast volume reclaim NAME --full`. It lets clients write for a while, so that `rm` ends, returns the space, and sets the full ratio back. 4. If an OSD is too full for that, or nothing can be deleted, add a disk: `holdfast osd prepare DISK --yes`.",
-			Verify:   "`holdfast status` shows that writes work.",
+			Meaning: "A pool or an OSD is full.",
+			Impact: "Writes fail or block. Reads work, and volumes can be deleted. Deleting a file and trimming a file system are writes, " +
+				"so they block too.",
+			Diagnose: "`ceph df`; `ceph osd df`. If `ceph health detail` reports that a pool has run out of quota, raise the quota: " +
+				"`ceph osd pool set-quota`.",
+			Fix: "1. Delete unneeded volumes and snapshots: `holdfast volume delete NAME`. 2. If you need all volumes, delete files on an " +
+				"RBD volume; `rm` blocks. 3. In another terminal run `holdfast volume reclaim NAME --full`. It lets clients write for a while, " +
+				"so that `rm` finishes. It then reclaims the space and restores the full ratio. 4. If an OSD is too full for that, or nothing can be " +
+				"deleted, add a disk: `holdfast osd prepare DISK --yes`.",
+			Verify: "`holdfast status` shows that writes work.",
 		},
 		HostNearFull: {
-			Meaning:  "The file system that holds the cluster's directory has little free space. The files of the OSDs and the logs on it still grow.",
+			Meaning: "The file system that holds the cluster's directory has little free space. The files of the OSDs and the logs on " +
+				"it still grow.",
 			Impact:   "None yet. When no space is left, the OSDs stop.",
 			Diagnose: "`df -h DIR`; `du -sh DIR/*`.",
-			Fix:      "Free some space on this file system. Other data than the cluster's counts too.",
+			Fix:      "Free some space on this file system. Files that do not belong to the cluster also use this space.",
 			Verify:   "`holdfast status` shows no HF-HOST-NEARFULL.",
 		},
 		HostFull: {
 			Meaning:  "The file system that holds the cluster's directory has almost no free space.",
 			Impact:   "OSDs and monitors stop before they lose data. Stored data is intact.",
 			Diagnose: "`df -h DIR`; `du -sh DIR/*`.",
-			Fix:      "Free some space on this file system now. If daemons have ended, run `holdfast up` afterwards.",
+			Fix:      "Free some space on this file system now. If daemons have exited, run `holdfast up` afterwards.",
 			Verify:   "`holdfast status` shows HEALTH_OK.",
 		},
 		NoRedundancy: {
-			Meaning:  "Some or all data has one copy.",
+			Meaning:  "Some or all data has one copy, or all its copies are on one physical disk.",
 			Impact:   "If the disk with this copy fails, the data is lost.",
 			Diagnose: "`holdfast status`; `holdfast pool list` shows the size of each pool.",
-			Fix:      "Give the cluster more disks (`holdfast osd prepare DISK --yes`), then run `holdfast pool raise --yes`. Without more disks, keep a copy of important data elsewhere.",
-			Verify:   "`holdfast status` calls the data safe.",
+			Fix: "Give the cluster more disks (`holdfast osd prepare DISK --yes`), then run `holdfast pool raise --yes`. If OSDs are files " +
+				"on one disk, remove them afterwards (`holdfast osd remove ID --yes`). Without more disks, keep a copy of important data elsewhere.",
+			Verify: "`holdfast status` reports the data as safe.",
 		},
 		CopiesFew: {
-			Meaning:  "There are more disks or hosts than when the pools got their copies, so the data could have more copies, or copies on different hosts.",
+			Meaning: "Disks or hosts were added since the pools' number of copies was set, so the data could have more copies, " +
+				"or copies on different hosts.",
 			Impact:   "None now. The data survives fewer failures than it could.",
 			Diagnose: "`holdfast pool raise` shows the plan, and how much data Ceph copies for it.",
-			Fix:      "`holdfast pool raise --yes`. If the pools are to stay as they are, set their flag: `ceph osd pool set POOL nosizechange true`.",
+			Fix:      "`holdfast pool raise --yes`. To leave the pools as they are, set their flag: `ceph osd pool set POOL nosizechange true`.",
 			Verify:   "`holdfast status` shows no HF-COPIES-FEW.",
 		},
 		VolumeOrphans: {
-			Meaning:  "The last search found images, subvolumes, snapshots or records that no volume needs, or that are unfinished and that nobody works on.",
-			Impact:   "Orphans take space. If the volume of a claim is among the unfinished ones, the claim waits.",
-			Diagnose: "`holdfast volume orphans` lists each orphan, the reason, and the effect of deleting it. `holdfast volume why-pending NAME` explains why a claim waits.",
-			Fix:      "`holdfast volume orphans --delete --dry-run` prints the token that deletes them. Holdfast checks each orphan again before it deletes the orphan. An orphan that a client has open stays; stop the client first.",
-			Verify:   "`holdfast volume orphans` lists nothing.",
+			Meaning: "The last search found images, subvolumes, snapshots or records that no volume needs, or whose creation or deletion was " +
+				"never finished.",
+			Impact: "Orphans take space. If the volume of a claim is among the unfinished ones, the claim waits.",
+			Diagnose: "`holdfast volume orphans` lists each orphan, the reason, and the effect of deleting it. " +
+				"`holdfast volume why-pending NAME` explains why a claim waits.",
+			Fix: "`holdfast volume orphans --delete --dry-run` prints the token that deletes them. Holdfast checks each orphan again before " +
+				"it deletes the orphan. An orphan that a client has open stays; stop the client first.",
+			Verify: "`holdfast volume orphans` lists nothing.",
+		},
+		KeysNotExported: {
+			Meaning: "The cluster has encrypted volumes or encrypted OSDs whose keys are not in the last export. This is a reminder, not a fault.",
+			Impact: "The keys are in the data directory only. If the system disk dies, this data cannot be decrypted, " +
+				"although its disks are intact.",
+			Diagnose: "The message counts the volumes and OSDs. A changed passphrase and a new encrypted OSD each need a new export.",
+			Fix:      "Run `holdfast keys export FILE`, and store the file on another machine. `holdfast rescue --keys FILE` reads it.",
+			Verify:   "`holdfast status` shows no HF-KEYS-NOT-EXPORTED.",
 		},
 		DiskFailing: {
-			Meaning:  "A disk reports that it is failing (SMART), cannot read some of its data, or was removed from its array after errors.",
-			Impact:   "The data on this disk is in danger. A stack or a cluster with other copies keeps working, but survives fewer further failures.",
+			Meaning: "A disk reports that it is failing (SMART), cannot read some of its data, or was removed from its array after errors.",
+			Impact: "The data on this disk is in danger. A stack or a cluster with other copies keeps working, but survives fewer " +
+				"further failures.",
 			Diagnose: "`holdfast disks list --health`; `smartctl --all DEVICE`; `dmesg`.",
-			Fix:      "Replace the disk while it still works, and leave it connected meanwhile: `holdfast plan grow STACK --step replace:OLD=NEW`, or `holdfast osd replace ID DISK`. Holdfast has already proposed a plan if the disk carries an OSD, or if it belongs to a stack and a free disk is large enough: `holdfast plan list`.",
-			Verify:   "`holdfast agent status` shows no HF-DISK-FAILING.",
+			Fix: "Replace the disk while it still works, and leave it connected meanwhile: " +
+				"`holdfast plan grow STACK --step replace:OLD=NEW`, or `holdfast osd replace ID DISK`. Holdfast has already proposed a plan if the " +
+				"disk carries an OSD, or if it belongs to a stack and a free disk is large enough: `holdfast plan list`.",
+			Verify: "`holdfast agent status` shows no HF-DISK-FAILING.",
 		},
 		DiskWorn: {
-			Meaning:  "A disk works but shows signs of wear: it has replaced bad sectors, is near the end of its rated life, or once had a bad SMART value.",
+			Meaning: "A disk works but shows signs of wear: it has replaced bad sectors, is near the end of its rated life, " +
+				"or once had a bad SMART value.",
 			Impact:   "None yet. Such disks fail more often than others.",
 			Diagnose: "`holdfast disks list --health`; `smartctl --all DEVICE`.",
 			Fix:      "Keep a spare disk of at least the same size ready. If the number of replaced sectors grows, replace the disk.",
@@ -188,11 +258,12 @@ func texts() map[Code]Text {
 			Meaning:  "A disk of a storage stack is no longer in this machine.",
 			Impact:   "If the disk's arrays can survive the loss, they keep running with less protection.",
 			Diagnose: "`holdfast disks list`; `dmesg`; the disk's cable, power and slot.",
-			Fix:      "Put the disk back; its arrays then copy the missing data to it. If the disk is lost, run `holdfast plan grow STACK --step replace:OLD=NEW`.",
-			Verify:   "`holdfast agent status` shows neither HF-DISK-GONE nor HF-ARRAY-DEGRADED.",
+			Fix: "Put the disk back; its arrays then copy the missing data to it. " +
+				"If the disk is lost, run `holdfast plan grow STACK --step replace:OLD=NEW`.",
+			Verify: "`holdfast agent status` shows neither HF-DISK-GONE nor HF-ARRAY-DEGRADED.",
 		},
 		ArrayDown: {
-			Meaning:  "An array of a storage stack does not run, or the agent could not read the state of the arrays.",
+			Meaning:  "An array of a storage stack is not running, or the agent could not read the state of the arrays.",
 			Impact:   "If one array is missing, the stack's volume cannot be used. The data is on the disks and stays untouched.",
 			Diagnose: "`cat /proc/mdstat`. `holdfast disks list` shows which disks are present.",
 			Fix:      "Put the missing disks back, then run `holdfast plan activate STACK`.",
@@ -200,59 +271,77 @@ func texts() map[Code]Text {
 		},
 		ArrayDegraded: {
 			Meaning:  "An array lacks a disk, or is copying data to a disk that was missing.",
-			Impact:   "All data is available. Fewer further disks may fail; the message says how many.",
+			Impact:   "All data is available. The array tolerates fewer disk failures; the message shows how many.",
 			Diagnose: "`holdfast agent status`; `cat /proc/mdstat`.",
-			Fix:      "If the array is copying data, wait. Otherwise put the disk back or replace it: `holdfast plan grow STACK --step replace:OLD=NEW`.",
-			Verify:   "`holdfast agent status` shows no HF-ARRAY-DEGRADED.",
+			Fix: "If the array is copying data, wait. Otherwise put the disk back or replace it: " +
+				"`holdfast plan grow STACK --step replace:OLD=NEW`.",
+			Verify: "`holdfast agent status` shows no HF-ARRAY-DEGRADED.",
 		},
 		ArrayMismatch: {
-			Meaning:  "The last scrub of an array found parity that does not match the data.",
-			Impact:   "All data reads as before. If a disk fails, the affected blocks may be rebuilt with wrong data. md cannot tell which disk is wrong.",
-			Diagnose: "`smartctl --all` for the array's disks, and `dmesg` for errors of disks, cables and memory. A power failure during a reshape also has this effect.",
-			Fix:      "First find and remove the cause. Then compare your files with a backup, and let md write the parity again: `echo repair > /sys/block/mdN/md/sync_action`.",
-			Verify:   "Run `echo check > /sys/block/mdN/md/sync_action`. When the scrub is done, `holdfast agent status` shows no HF-ARRAY-MISMATCH.",
+			Meaning: "The last scrub of an array found parity that does not match the data.",
+			Impact: "All data reads as before. If a disk fails, the affected blocks may be rebuilt with wrong data. " +
+				"md cannot tell which disk is wrong.",
+			Diagnose: "`smartctl --all` for the array's disks, and `dmesg` for errors of disks, cables and memory. " +
+				"A power failure during a reshape also has this effect.",
+			Fix: "First find and remove the cause. Then compare your files with a backup, and let md write the parity again: " +
+				"`echo repair > /sys/block/mdN/md/sync_action`.",
+			Verify: "Run `echo check > /sys/block/mdN/md/sync_action`. When the scrub is done, `holdfast agent status` shows no " +
+				"HF-ARRAY-MISMATCH.",
 		},
 		PlanStopped: {
-			Meaning:  "An approved plan has stopped at a step, because a program failed or the disks are not in the state that the step needs.",
-			Impact:   "The data is as safe as the plan says for this step. The stack or OSD is between its old and its planned state, and you cannot make another plan for it.",
+			Meaning: "An approved plan has stopped at a step, because a program failed or the disks are not in the state that the step needs.",
+			Impact: "The data is as safe as the plan states for this step. The stack or OSD is between its old and its planned state, " +
+				"and you cannot create another plan for it.",
 			Diagnose: "`holdfast plan list`. The message names the step and the reason. `holdfast disks list` shows the disks.",
-			Fix:      "Remove the cause that the message names, then run `holdfast plan resume ID`. If the plan can never finish, for example because the new disk has died, run `holdfast plan abandon ID` and make a new plan.",
-			Verify:   "`holdfast plan watch ID` shows the plan completed or abandoned.",
+			Fix: "Fix the cause that the message names, then run `holdfast plan resume ID`. If the plan can never finish, " +
+				"for example because the new disk has died, run `holdfast plan abandon ID` and create a new plan.",
+			Verify: "`holdfast plan watch ID` shows the plan completed or abandoned.",
 		},
 		CoordinatorNoLeader: {
-			Meaning:  "The coordinator that reports this knows no leader. Most coordinators are down or unreachable, or an election is under way.",
+			Meaning:  "The reporting coordinator has no known leader. Most coordinators are down or unreachable, or an election is in progress.",
 			Impact:   "No plan can be approved, and no further step starts. The data stays untouched, and Ceph finishes what it has started.",
-			Diagnose: "`holdfast coordinator status` shows which coordinators answer. The log of each coordinator shows the reason.",
-			Fix:      "Start the coordinators that are down, and repair the network between them. If most of them are lost for good, follow docs/coordinators.md.",
-			Verify:   "`holdfast coordinator status` names a leader.",
+			Diagnose: "`holdfast coordinator status` shows which coordinators respond. The log of each coordinator shows the reason.",
+			Fix: "Start the coordinators that are down, and repair the network between them. If most of them are permanently lost, " +
+				"follow docs/coordinators.md.",
+			Verify: "`holdfast coordinator status` names a leader.",
 		},
 		CoordinatorDown: {
-			Meaning:  "One coordinator does not answer. The others still have a majority.",
-			Impact:   "None now. If one more coordinator of three fails, or two more of five, nothing can be decided.",
-			Diagnose: "`holdfast coordinator status` names the coordinator and the reason. The coordinator's log shows how it ended. The exit status 3 means that its disk did not answer.",
-			Fix:      "Start the coordinator again. If its machine is lost, run `holdfast coordinator remove NAME --yes` and add another coordinator.",
-			Verify:   "`holdfast coordinator status` shows the coordinator as follower or leader.",
+			Meaning: "One coordinator does not respond. The others still have a majority.",
+			Impact:  "None now. If one more coordinator of three fails, or two more of five, the coordinators lose their quorum.",
+			Diagnose: "`holdfast coordinator status` names the coordinator and the reason. The coordinator's log shows how it exited. " +
+				"The exit status 3 means that its disk did not respond.",
+			Fix: "Start the coordinator again. If its machine is lost, run `holdfast coordinator remove NAME --yes` and add " +
+				"another coordinator.",
+			Verify: "`holdfast coordinator status` shows the coordinator as follower or leader.",
 		},
 		CertificateExpires: {
-			Meaning:  "The certificate of a coordinator or of a node's agent expires soon.",
-			Impact:   "When a coordinator's certificate has expired, nobody can talk to this coordinator. When an agent's certificate has expired, the agent gets no orders and cannot report.",
+			Meaning: "The certificate of a coordinator or of a node's agent expires soon.",
+			Impact: "When a coordinator's certificate has expired, no client can connect to that coordinator. " +
+				"When an agent's certificate has expired, the agent cannot receive work or report its state.",
 			Diagnose: "`holdfast coordinator status` shows when each coordinator's certificate expires. On a node, use `holdfast agent status`.",
-			Fix:      "Run `holdfast coordinator certificate DIR --ca ... --role ROLE --name NAME` with the role coordinator or agent. The running process uses the new certificate without a restart. If the certificate has expired, you can also start the process with --join and a new token.",
-			Verify:   "`holdfast coordinator status` shows a later date, and the code disappears.",
+			Fix: "Run `holdfast coordinator certificate DIR --ca ... --role ROLE --name NAME` with the role coordinator or agent. " +
+				"The running process uses the new certificate without a restart. If the certificate has expired, you can also start the process with " +
+				"--join and a new token.",
+			Verify: "`holdfast coordinator status` shows a later date, and the code disappears.",
 		},
 		BalancerOn: {
-			Meaning:  "The balancer of Ceph's manager is on, although the coordinators balance the data.",
-			Impact:   "Both move placement groups and undo each other's work. Plans stop, because the balancer changes the upmaps that the plans start from.",
+			Meaning: "The balancer of Ceph's manager is on, although the coordinators balance the data.",
+			Impact: "Both move placement groups and undo each other's work. Plans stop, because the balancer changes the upmaps that the " +
+				"plans start from.",
 			Diagnose: "`ceph balancer status`. The log of the coordinators shows why they could not switch the balancer off.",
-			Fix:      "Run `ceph balancer off`. If the coordinators' Ceph user lacks the right to do this, add the capability (docs/coordinators.md).",
-			Verify:   "`holdfast coordinator status` shows that the balancer is off.",
+			Fix: "Run `ceph balancer off`. If the coordinators' Ceph user lacks permission to do this, add the capability " +
+				"(docs/coordinators.md).",
+			Verify: "`holdfast coordinator status` shows that the balancer is off.",
 		},
 		PlanWaits: {
-			Meaning:  "The coordinators have paused a plan. Either the cluster's health is HEALTH_ERR, or an OSD is nearly full, or more copies are missing than the policy allows.",
-			Impact:   "No further data moves. The plan continues by itself when the reason is gone.",
+			Meaning: "The coordinators have paused a plan. Either the cluster's health is HEALTH_ERR, or an OSD is nearly full, " +
+				"or more copies are missing than the policy allows.",
+			Impact:   "No further data moves. The plan continues automatically when the cause is resolved.",
 			Diagnose: "`holdfast plan list` names the reason. `holdfast status` and `ceph health detail` show more.",
-			Fix:      "Remove the reason: start OSDs that are down, or free some space. The cluster's policy sets how many copies may be missing (max_degraded_percent). If the plan itself gives space to a nearly full cluster, mute the checks, and the plan continues: `ceph health mute OSD_NEARFULL 1d --sticky` and `ceph health mute POOL_NEARFULL 1d --sticky`.",
-			Verify:   "`holdfast plan watch ID` shows the plan running.",
+			Fix: "Fix the cause: start OSDs that are down, or free some space. The cluster's policy sets how many copies may be missing " +
+				"(max_degraded_percent). If the plan itself adds capacity to a nearly full cluster, mute the checks, and the plan continues: " +
+				"`ceph health mute OSD_NEARFULL 1d --sticky` and `ceph health mute POOL_NEARFULL 1d --sticky`.",
+			Verify: "`holdfast plan watch ID` shows the plan running.",
 		},
 		StackDown: {
 			Meaning:  "A storage stack of this machine did not start. Too many of its disks are missing, or the present disks lack the newest data.",
@@ -262,11 +351,15 @@ func texts() map[Code]Text {
 			Verify:   "`holdfast agent status` shows no HF-STACK-DOWN, and the file system is mounted.",
 		},
 		KeysOld: {
-			Meaning:  "The cluster uses or allows keys of the older type (aes). A client with such a key can forge rights (CVE-2025-30156), so Ceph 19.2.6 and 20.2.4 warn of these keys. Kernels before Linux 7.0 support no other type.",
+			Meaning: "The cluster uses or allows keys of the older type (aes). A client with such a key can forge caps (CVE-2025-30156), " +
+				"so Ceph 19.2.6 and 20.2.4 warn of these keys. Kernels before Linux 7.0 support no other type.",
 			Impact:   "None for the data. A new cluster has one such key on purpose: nodes mount volumes with the key of client.hf-csi-node.",
 			Diagnose: "`ceph health detail` names the keys. `uname -r` shows the kernel of a node.",
-			Fix:      "To renew the keys of the daemons, run `holdfast down` and then `holdfast up`. To renew the key of a user, run `ceph auth rotate --key-type aes256k client.NAME`, then `holdfast down` and `holdfast up`, and put the new key into the Secrets that hold the old one. Renew the key of client.hf-csi-node only when all nodes run Linux 7.0 or newer.",
-			Verify:   "`ceph health detail` shows no AUTH_INSECURE_SERVICE_KEY_TYPE.",
+			Fix: "To renew the keys of the daemons, run `holdfast down` and then `holdfast up`. To renew the key of a user, " +
+				"run `ceph auth rotate --key-type aes256k client.NAME`, then `holdfast down` and `holdfast up`, and put the new key into the Secrets " +
+				"that hold the old one. Renew the key of client.hf-csi-node only when all nodes run Linux 7.0 or newer. " +
+				"The operator does not renew existing keys.",
+			Verify: "`ceph health detail` shows no AUTH_INSECURE_SERVICE_KEY_TYPE.",
 		},
 		CephOther: {
 			Meaning:  "Ceph reports a condition for which Holdfast has no code of its own. The message contains Ceph's name and text for it.",

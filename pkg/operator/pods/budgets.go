@@ -11,25 +11,26 @@ import (
 
 // Annotations of the budgets of hosts.
 const (
-	// AnnotationSince is when the host's daemons might last be evicted.
+	// AnnotationSince is when eviction of the host's daemons was last allowed.
 	AnnotationSince = "holdfast.io/drained-since"
-	// AnnotationStopped is since when OSDs of the host are down because of a drain.
+	// AnnotationStopped is when a drain stopped the host's OSDs.
 	AnnotationStopped = "holdfast.io/stopped-since"
 )
 
-// HostBudget is the name of the budget for the daemons that have their data on a node.
-func HostBudget(cluster, node string) string { return cluster + "-host-" + node }
+// HostBudget returns the name of the budget for the daemons that store data on a node.
+func HostBudget(cluster, node string) string { return cluster + "-host-" + NodeKey(node) }
 
-// Disruption says what may be evicted of a host.
+// Disruption is the eviction state of a host.
 type Disruption struct {
 	Open           bool
 	Since, Stopped time.Time // as in fleet.Host
 }
 
-// Host lets the API server evict the daemons of a host, named "osd.1", all at once or not at all. Their pods are the same in both cases.
+// Host returns the budget that allows evicting either all or none of a host's daemons (such as "osd.1"). The budget selects the same pods
+// in both cases.
 func (c Cluster) Host(node string, daemons []string, d Disruption) *policyv1.PodDisruptionBudget {
 	b := c.budget(HostBudget(c.Name, node), daemons, *Most(d.Open))
-	// One that is not ready may still be needed: it may be the probe that is late, or a quorum that is lost for seconds.
+	// A pod that is not ready may still be needed: its probe may be late, or the quorum lost for a few seconds.
 	b.Spec.UnhealthyPodEvictionPolicy = new(policyv1.IfHealthyBudget)
 	b.Annotations = map[string]string{AnnotationNode: node}
 	for name, at := range map[string]time.Time{AnnotationSince: d.Since, AnnotationStopped: d.Stopped} {
@@ -40,7 +41,7 @@ func (c Cluster) Host(node string, daemons []string, d Disruption) *policyv1.Pod
 	return b
 }
 
-// Most is how many daemons of a host may be evicted at once: all or none.
+// Most returns how many of a host's daemons may be evicted at once: all if open is true, and otherwise none.
 func Most(open bool) *intstr.IntOrString {
 	if open {
 		return new(intstr.FromString("100%"))
@@ -50,14 +51,14 @@ func Most(open bool) *intstr.IntOrString {
 
 // HostDisruption reads the budget of a host.
 func HostDisruption(b *policyv1.PodDisruptionBudget) Disruption {
-	since, _ := time.Parse(time.RFC3339, b.Annotations[AnnotationSince]) // what cannot be read has not been
+	since, _ := time.Parse(time.RFC3339, b.Annotations[AnnotationSince]) // an unparsable time counts as unset
 	stopped, _ := time.Parse(time.RFC3339, b.Annotations[AnnotationStopped])
 	return Disruption{
 		Open: b.Spec.MaxUnavailable != nil && *b.Spec.MaxUnavailable != intstr.FromInt32(0), Since: since, Stopped: stopped,
 	}
 }
 
-// OneByOne lets the API server evict one of several daemons that can run on any node, and the next one when the first works again.
+// OneByOne returns a budget for daemons that can run on any node. It allows one eviction at a time.
 func (c Cluster) OneByOne(name string, daemons []string) *policyv1.PodDisruptionBudget {
 	return c.budget(c.Name+"-"+name, daemons, intstr.FromInt32(1))
 }

@@ -13,29 +13,30 @@ import (
 	"github.com/holdfast-storage/holdfast/pkg/certs"
 )
 
-// Where the coordinators listen, and where they tell their metrics.
+// The ports of the coordinators' API and metrics.
 const (
 	coordinatorPort = 7480
 	metricsPort     = 9285
 )
 
-// metricsName is the name of that port, by which monitors of prometheus-operator find it.
+// metricsName is the port name by which prometheus-operator finds the metrics.
 const metricsName = "metrics"
 
-// Prometheus is the name of the viewer whose certificate Prometheus shows.
+// Prometheus is the name in Prometheus's viewer certificate.
 const Prometheus = "prometheus"
 
-// CephKeyFile is the file with the coordinators' Ceph key, beside their certificate.
+// CephKeyFile is the file with the coordinators' Ceph key, in the directory of their certificate.
 const CephKeyFile = "ceph.key"
 
 // Paths in a coordinator's container.
 const (
 	coordinatorDir   = "/coordinator"
 	coordinatorCerts = "/etc/holdfast/certs"
-	adminCerts       = "/etc/holdfast/admin" // for people who run `holdfast` there
+	adminCerts       = "/etc/holdfast/admin" // for users who run `holdfast` in the container
 )
 
-// CoordinatorAddresses are those of the coordinators beside monitors. One whose monitor has yet to join does not decide with the others.
+// CoordinatorAddresses returns the addresses of the monitors' coordinators. It omits monitors that have not joined yet, whose coordinators
+// do not vote.
 func CoordinatorAddresses(monitors []cephd.Monitor) (list []string) {
 	for _, m := range monitors {
 		if !m.Joins {
@@ -45,11 +46,11 @@ func CoordinatorAddresses(monitors []cephd.Monitor) (list []string) {
 	return list
 }
 
-// firstCoordinators are the members of a set of coordinators, as one is told of them that has lost its directory or never had one: it needs the votes of the
-// others.
-func firstCoordinators(where cephd.Cluster) string {
+// firstCoordinators returns the --members value for a coordinator that has lost its data directory or never had one. Such a coordinator
+// needs the votes of these members.
+func firstCoordinators(described cephd.Cluster) string {
 	var members []string
-	for _, m := range where.Monitors {
+	for _, m := range described.Monitors {
 		if !m.Joins {
 			members = append(members, m.ID+"="+CoordinatorAt(m))
 		}
@@ -57,51 +58,62 @@ func firstCoordinators(where cephd.Cluster) string {
 	return strings.Join(members, ",")
 }
 
-// CoordinatorAt is the address of the coordinator beside a monitor.
+// CoordinatorAt returns the address of the coordinator in a monitor's pod.
 func CoordinatorAt(m cephd.Monitor) string {
 	return net.JoinHostPort(m.Address, strconv.Itoa(coordinatorPort))
 }
 
-// Certificate is the Secret with the certificate of a coordinator or a person, still without data.
-func (c Cluster) Certificate(who certs.Identity) *corev1.Secret {
+// Certificate returns an empty Secret for the certificate of a coordinator or a user.
+func (c Cluster) Certificate(identity certs.Identity) *corev1.Secret {
 	return &corev1.Secret{
 		TypeMeta:   metav1.TypeMeta{APIVersion: "v1", Kind: "Secret"},
-		ObjectMeta: c.meta(c.certificateName(who), map[string]string{LabelCluster: c.Name}),
+		ObjectMeta: c.meta(c.certificateName(identity), map[string]string{LabelCluster: c.Name}),
 	}
 }
 
 // csiCertificate is the Secret that the files in deploy/csi mount.
 const csiCertificate = "holdfast-csi-metrics"
 
-func (c Cluster) certificateName(who certs.Identity) string {
-	switch who.Role {
+func (c Cluster) certificateName(identity certs.Identity) string {
+	switch identity.Role {
 	case certs.Admin:
 		return c.Name + "-admin"
 	case certs.CSI:
 		return csiCertificate
 	}
-	return c.Name + "-" + string(who.Role) + "-" + who.Name
+	return c.Name + "-" + string(identity.Role) + "-" + NodeKey(identity.Name)
 }
 
-func (c Cluster) certificateFiles(volume string, who certs.Identity) corev1.Volume {
-	return corev1.Volume{Name: volume, VolumeSource: corev1.VolumeSource{Secret: &corev1.SecretVolumeSource{SecretName: c.certificateName(who), DefaultMode: new(int32(0o440))}}}
+func (c Cluster) certificateFiles(volume string, identity certs.Identity) corev1.Volume {
+	return corev1.Volume{
+		Name: volume, VolumeSource: corev1.VolumeSource{
+			Secret: &corev1.SecretVolumeSource{SecretName: c.certificateName(identity), DefaultMode: new(int32(0o440))},
+		},
+	}
 }
 
-// addCoordinator runs a coordinator in a monitor's pod: both decide by majorities, need their
-// nodes' disks, and are reached by one address.
+// addCoordinator adds a coordinator to a monitor's pod. They run together because both need a majority and local storage. The coordinator
+// shares the monitor's address.
 func (c Cluster) addCoordinator(spec *corev1.PodSpec, m cephd.Monitor) {
 	told := func(name, key string) corev1.EnvVar {
-		return corev1.EnvVar{Name: name, ValueFrom: &corev1.EnvVarSource{ConfigMapKeyRef: &corev1.ConfigMapKeySelector{LocalObjectReference: corev1.LocalObjectReference{Name: MapName(c.Name)}, Key: key}}}
+		return corev1.EnvVar{
+			Name: name, ValueFrom: &corev1.EnvVarSource{
+				ConfigMapKeyRef: &corev1.ConfigMapKeySelector{LocalObjectReference: corev1.LocalObjectReference{Name: MapName(c.Name)}, Key: key},
+			},
+		}
 	}
 	args := []string{
-		"--dir=" + coordinatorDir, "--certs=" + coordinatorCerts, "--address=" + CoordinatorAt(m), "--listen=$(POD_IP):" + strconv.Itoa(coordinatorPort),
-		"--metrics-listen=$(POD_IP):" + strconv.Itoa(metricsPort), "--ceph-monitors=$(CEPH_MONITORS)", "--ceph-key-file=" + coordinatorCerts + "/" + CephKeyFile, "--log-format=json",
+		"--dir=" + coordinatorDir, "--certs=" + coordinatorCerts, "--address=" + CoordinatorAt(m),
+		"--listen=$(POD_IP):" + strconv.Itoa(coordinatorPort),
+		"--metrics-listen=$(POD_IP):" + strconv.Itoa(metricsPort), "--ceph-monitors=$(CEPH_MONITORS)",
+		"--ceph-key-file=" + coordinatorCerts + "/" + CephKeyFile, "--log-format=json",
 	}
-	env := append(slices.Clone(spec.Containers[0].Env), corev1.EnvVar{Name: "HOLDFAST_CERTS", Value: adminCerts}, told("CEPH_MONITORS", endpointsKey))
-	if !m.Later { // the others are taken in by those that there are
+	env := append(slices.Clone(spec.Containers[0].Env), corev1.EnvVar{Name: "HOLDFAST_CERTS", Value: adminCerts},
+		told("CEPH_MONITORS", endpointsKey))
+	if !m.Later { // later coordinators are added by the existing members
 		args, env = append(args, "--members=$(COORDINATORS)"), append(env, told("COORDINATORS", coordinatorsKey))
 	}
-	if m.Restored != "" { // the others are lost
+	if m.Restored != "" { // the other coordinators are lost
 		args = append(args, "--restored="+m.Restored)
 	}
 	spec.Containers = append(spec.Containers, corev1.Container{
@@ -109,13 +121,15 @@ func (c Cluster) addCoordinator(spec *corev1.PodSpec, m cephd.Monitor) {
 		Args: args, Env: env,
 		Ports: []corev1.ContainerPort{{Name: metricsName, ContainerPort: metricsPort, Protocol: corev1.ProtocolTCP}},
 		SecurityContext: &corev1.SecurityContext{
-			AllowPrivilegeEscalation: new(false), ReadOnlyRootFilesystem: new(true), Capabilities: &corev1.Capabilities{Drop: []corev1.Capability{"ALL"}},
+			AllowPrivilegeEscalation: new(false), ReadOnlyRootFilesystem: new(true),
+			Capabilities: &corev1.Capabilities{Drop: []corev1.Capability{"ALL"}},
 		},
 		VolumeMounts: []corev1.VolumeMount{
 			{Name: "coordinator", MountPath: coordinatorDir}, {Name: "tmp", MountPath: "/tmp"},
 			{Name: "certs", MountPath: coordinatorCerts, ReadOnly: true}, {Name: "admin", MountPath: adminCerts, ReadOnly: true},
 		},
 	})
-	spec.Volumes = append(spec.Volumes, hostPath("coordinator", c.home()+"/coordinator."+m.ID),
-		c.certificateFiles("certs", certs.Identity{Role: certs.Coordinator, Name: m.ID}), c.certificateFiles("admin", certs.Identity{Role: certs.Admin}))
+	spec.Volumes = append(spec.Volumes, hostPath("coordinator", c.hostDir()+"/coordinator."+m.ID),
+		c.certificateFiles("certs", certs.Identity{Role: certs.Coordinator, Name: m.ID}), c.certificateFiles("admin",
+			certs.Identity{Role: certs.Admin}))
 }

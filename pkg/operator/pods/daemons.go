@@ -22,14 +22,16 @@ const (
 	identityDir = "/etc/holdfast/identity"
 )
 
-// Monitor runs a monitor on the node that has its store, and a coordinator beside it.
+// Monitor runs a monitor and a coordinator on the node that has the monitor's store.
 func (c Cluster) Monitor(m cephd.Monitor) *appsv1.Deployment {
 	r := daemon.Ref{Kind: daemon.Mon, ID: m.ID}
 	d := c.daemon(r, IdentityName(c.Name))
 	spec := &d.Spec.Template.Spec
 	spec.Affinity = onNode(m.Node)
-	spec.Volumes = append(spec.Volumes, hostPath("store", c.home()+"/"+r.Name()))
-	spec.Containers[0].VolumeMounts = append(spec.Containers[0].VolumeMounts, corev1.VolumeMount{Name: "store", MountPath: daemon.Paths{Dir: dir}.Data(r)})
+	spec.Volumes = append(spec.Volumes, hostPath("store", c.hostDir()+"/"+r.Name()))
+	spec.Containers[0].VolumeMounts = append(spec.Containers[0].VolumeMounts, corev1.VolumeMount{
+		Name: "store", MountPath: daemon.Paths{Dir: dir}.Data(r),
+	})
 	if m.Restored != "" {
 		spec.Containers[0].Args = append(spec.Containers[0].Args, "--restored="+m.Restored)
 	}
@@ -45,50 +47,68 @@ func (c Cluster) Monitor(m cephd.Monitor) *appsv1.Deployment {
 		items, keep = append(items, corev1.KeyToPath{Key: name, Path: name}), append(keep, identityDir+"/"+name)
 	}
 	spec.InitContainers = []corev1.Container{{
-		Name: "directory", Image: c.Image, ImagePullPolicy: corev1.PullIfNotPresent, Command: []string{"chown", "ceph:ceph", "/store", coordinatorDir},
+		Name: "directory", Image: c.Image, ImagePullPolicy: corev1.PullIfNotPresent,
+		// Kubelet creates both directories with mode 0755. That is too open, because the monitor's store contains all keys, including the
+		// keys of encrypted disks.
+		Command:         []string{"sh", "-ec", `chown ceph:ceph "$@"; chmod 0700 "$@"`, "sh", "/store", coordinatorDir},
 		VolumeMounts:    []corev1.VolumeMount{{Name: "store", MountPath: "/store"}, {Name: "coordinator", MountPath: coordinatorDir}},
-		SecurityContext: asRoot("CHOWN"),
-	}, { // what the operator needs if Kubernetes is lost
+		SecurityContext: asRoot("CHOWN", "FOWNER"),
+	}, { // saves the data that the operator needs if Kubernetes is lost
 		Name: "identity", Image: c.Image, ImagePullPolicy: corev1.PullIfNotPresent, Command: keep,
 		VolumeMounts:    []corev1.VolumeMount{{Name: "identity", MountPath: identityDir, ReadOnly: true}, {Name: "kept", MountPath: "/kept"}},
 		SecurityContext: asRoot(),
 	}}
-	spec.Volumes = append(spec.Volumes, hostPath("kept", c.home()+"/"+rescue.IdentityDir), corev1.Volume{Name: "identity", VolumeSource: corev1.VolumeSource{Secret: &corev1.SecretVolumeSource{
-		SecretName: IdentityName(c.Name), DefaultMode: new(int32(0o400)), Items: items,
-	}}})
-	spec.Tolerations = stays()
+	spec.Volumes = append(spec.Volumes, hostPath("kept", c.hostDir()+"/"+rescue.IdentityDir), corev1.Volume{
+		Name: "identity", VolumeSource: corev1.VolumeSource{Secret: &corev1.SecretVolumeSource{
+			SecretName: IdentityName(c.Name), DefaultMode: new(int32(0o400)), Items: items,
+		}},
+	})
+	spec.Tolerations = tolerateUnreachable()
 	c.addCoordinator(spec, m)
+	// These variables make `kubectl exec ... -- ceph -s` work. This container has the administrator's key anyway, unlike the coordinator's
+	// container.
+	for _, v := range daemon.PodAdminEnvironment() {
+		spec.Containers[0].Env = append(spec.Containers[0].Env, corev1.EnvVar{Name: v[0], Value: v[1]})
+	}
+	// SELinux forbids an ordinary container to write to a hostPath volume.
+	spec.SecurityContext.SELinuxOptions = &corev1.SELinuxOptions{Type: "spc_t"}
+	c.customize(&d.Spec.Template, string(r.Kind))
 	return d
 }
 
 // Manager runs a manager.
 func (c Cluster) Manager(id string) *appsv1.Deployment {
-	return c.anywhere(daemon.Ref{Kind: daemon.Mgr, ID: id})
+	return c.scheduleAnywhere(daemon.Ref{Kind: daemon.Mgr, ID: id})
 }
 
 // MetadataServer runs a metadata server.
 func (c Cluster) MetadataServer(id string) *appsv1.Deployment {
-	return c.anywhere(daemon.Ref{Kind: daemon.MDS, ID: id})
+	d := c.scheduleAnywhere(daemon.Ref{Kind: daemon.MDS, ID: id})
+	container := &d.Spec.Template.Spec.Containers[0]
+	container.Env = append(container.Env, memoryLimit(cephd.MemoryLimitVariable))
+	return d
 }
 
-// anywhere runs a daemon without a store on any node, but not two of a kind on one if that can be.
-func (c Cluster) anywhere(r daemon.Ref) *appsv1.Deployment {
+// scheduleAnywhere runs a stateless daemon on any node, preferably apart from others of its kind.
+func (c Cluster) scheduleAnywhere(r daemon.Ref) *appsv1.Deployment {
 	d := c.daemon(r, c.ObjectName(r))
 	if c.Rebuilt != "" {
 		d.Spec.Template.Annotations[AnnotationRebuilt] = c.Rebuilt
 	}
-	d.Spec.Template.Spec.Tolerations = leavesSoon()
 	d.Spec.Template.Spec.Affinity = &corev1.Affinity{PodAntiAffinity: &corev1.PodAntiAffinity{
 		PreferredDuringSchedulingIgnoredDuringExecution: []corev1.WeightedPodAffinityTerm{{Weight: 100, PodAffinityTerm: corev1.PodAffinityTerm{
 			TopologyKey:   corev1.LabelHostname,
 			LabelSelector: &metav1.LabelSelector{MatchLabels: map[string]string{LabelCluster: c.Name, LabelKind: string(r.Kind)}},
 		}}},
 	}}
+	c.customize(&d.Spec.Template, string(r.Kind))
+	c.place(&d.Spec.Template.Spec, string(r.Kind))
+	// The first toleration that matches a taint applies, so append the default tolerations after the user's.
+	d.Spec.Template.Spec.Tolerations = append(d.Spec.Template.Spec.Tolerations, rescheduleQuickly()...)
 	return d
 }
 
-// daemon is what all daemons' Deployments have in common. Each runs one pod, and never a second
-// one beside it.
+// daemon returns the common part of all daemons' Deployments. Each runs exactly one pod, even during an update.
 func (c Cluster) daemon(r daemon.Ref, keys string) *appsv1.Deployment {
 	labels := c.labels(r)
 	probe := func(live bool, every, failures, timeout int32) *corev1.Probe {
@@ -102,18 +122,22 @@ func (c Cluster) daemon(r daemon.Ref, keys string) *appsv1.Deployment {
 		}
 	}
 	field := func(name, path string) corev1.EnvVar {
-		return corev1.EnvVar{Name: name, ValueFrom: &corev1.EnvVarSource{FieldRef: &corev1.ObjectFieldSelector{APIVersion: "v1", FieldPath: path}}}
+		return corev1.EnvVar{
+			Name: name, ValueFrom: &corev1.EnvVarSource{FieldRef: &corev1.ObjectFieldSelector{APIVersion: "v1", FieldPath: path}},
+		}
 	}
 	container := corev1.Container{
 		Name: string(r.Kind), Image: c.Image, ImagePullPolicy: corev1.PullIfNotPresent,
 		Command: []string{"holdfastd", "ceph", r.Name()}, Args: []string{"--address=$(POD_IP)", "--node=$(NODE_NAME)"},
 		Resources: c.Resources[string(r.Kind)],
 		Env:       []corev1.EnvVar{field("POD_IP", "status.podIP"), field("NODE_NAME", "spec.nodeName"), field("POD_NAME", "metadata.name")},
-		// A store may be checked for a long time before its daemon answers. A daemon that dies begins anew without a probe: only one that hangs needs it. On a busy
-		// node all daemons answer late, and to end them then would make it busier.
+		// A daemon may check its store for a long time before it first responds. The probes can be lenient: a daemon that exits is
+		// restarted anyway, so they only have to catch a daemon that hangs. On a busy node all daemons respond slowly, and restarting them
+		// would only add load.
 		StartupProbe: probe(true, 2, 900, 10), ReadinessProbe: probe(false, 10, 3, 10), LivenessProbe: probe(true, 60, 10, 30),
 		SecurityContext: &corev1.SecurityContext{
-			AllowPrivilegeEscalation: new(false), ReadOnlyRootFilesystem: new(true), Capabilities: &corev1.Capabilities{Drop: []corev1.Capability{"ALL"}},
+			AllowPrivilegeEscalation: new(false), ReadOnlyRootFilesystem: new(true),
+			Capabilities: &corev1.Capabilities{Drop: []corev1.Capability{"ALL"}},
 		},
 		VolumeMounts: []corev1.VolumeMount{
 			{Name: "run", MountPath: dir}, {Name: "tmp", MountPath: "/tmp"},
@@ -124,13 +148,14 @@ func (c Cluster) daemon(r daemon.Ref, keys string) *appsv1.Deployment {
 	if c.HostNetwork {
 		resolver = corev1.DNSClusterFirstWithHostNet
 	}
-	inMemory := &corev1.EmptyDirVolumeSource{Medium: corev1.StorageMediumMemory} // keys are in it
+	inMemory := &corev1.EmptyDirVolumeSource{Medium: corev1.StorageMediumMemory} // it contains keys
 	return &appsv1.Deployment{
 		TypeMeta:   metav1.TypeMeta{APIVersion: "apps/v1", Kind: "Deployment"},
 		ObjectMeta: c.meta(c.ObjectName(r), labels),
 		Spec: appsv1.DeploymentSpec{
-			Replicas: new(int32(1)), Strategy: appsv1.DeploymentStrategy{Type: appsv1.RecreateDeploymentStrategyType}, RevisionHistoryLimit: new(int32(2)),
-			Selector: &metav1.LabelSelector{MatchLabels: map[string]string{LabelCluster: c.Name, LabelDaemon: r.Name()}},
+			Replicas: new(int32(1)), Strategy: appsv1.DeploymentStrategy{Type: appsv1.RecreateDeploymentStrategyType},
+			RevisionHistoryLimit: new(int32(2)),
+			Selector:             &metav1.LabelSelector{MatchLabels: map[string]string{LabelCluster: c.Name, LabelDaemon: r.Name()}},
 			Template: corev1.PodTemplateSpec{
 				ObjectMeta: metav1.ObjectMeta{Labels: labels, Annotations: map[string]string{AnnotationID: c.FSID}},
 				Spec: corev1.PodSpec{
@@ -145,7 +170,9 @@ func (c Cluster) daemon(r daemon.Ref, keys string) *appsv1.Deployment {
 					Volumes: []corev1.Volume{
 						{Name: "run", VolumeSource: corev1.VolumeSource{EmptyDir: inMemory}},
 						{Name: "tmp", VolumeSource: corev1.VolumeSource{EmptyDir: &corev1.EmptyDirVolumeSource{}}},
-						{Name: "cluster", VolumeSource: corev1.VolumeSource{ConfigMap: &corev1.ConfigMapVolumeSource{LocalObjectReference: corev1.LocalObjectReference{Name: MapName(c.Name)}}}},
+						{Name: "cluster", VolumeSource: corev1.VolumeSource{
+							ConfigMap: &corev1.ConfigMapVolumeSource{LocalObjectReference: corev1.LocalObjectReference{Name: MapName(c.Name)}},
+						}},
 						{Name: "keys", VolumeSource: corev1.VolumeSource{Secret: &corev1.SecretVolumeSource{
 							SecretName: keys, DefaultMode: new(int32(0o440)), Items: []corev1.KeyToPath{{Key: keyringFile, Path: keyringFile}},
 						}}},
@@ -156,24 +183,25 @@ func (c Cluster) daemon(r daemon.Ref, keys string) *appsv1.Deployment {
 	}
 }
 
-// stays keeps a pod on a node that does not answer: nothing else has its store, and the daemon may be at work.
-func stays() []corev1.Toleration {
+// tolerateUnreachable keeps a pod on an unreachable node, because no other node has its store and the daemon may still be working.
+func tolerateUnreachable() []corev1.Toleration {
 	return []corev1.Toleration{
 		{Key: corev1.TaintNodeNotReady, Operator: corev1.TolerationOpExists, Effect: corev1.TaintEffectNoExecute},
 		{Key: corev1.TaintNodeUnreachable, Operator: corev1.TolerationOpExists, Effect: corev1.TaintEffectNoExecute},
 	}
 }
 
-// leavesSoon has a pod begin anew elsewhere when its node does not answer. Kubernetes waits for five minutes otherwise, and after a drain all managers may be on one node.
-func leavesSoon() []corev1.Toleration {
-	list := stays()
+// rescheduleQuickly returns tolerations that make Kubernetes reschedule a pod soon after its node becomes unreachable. The default of five
+// minutes is too long, because a drain may have left all managers on one node.
+func rescheduleQuickly() []corev1.Toleration {
+	list := tolerateUnreachable()
 	for i := range list {
 		list[i].TolerationSeconds = new(int64(20))
 	}
 	return list
 }
 
-// priorityOf keeps what data depends on longest: daemons with a store cannot go elsewhere.
+// priorityOf gives the highest priority to daemons with a store, which cannot move to another node.
 func priorityOf(kind daemon.Kind) string {
 	if kind == daemon.Mon || kind == daemon.OSD {
 		return "system-node-critical"

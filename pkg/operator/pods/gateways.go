@@ -13,21 +13,21 @@ import (
 	"github.com/holdfast-storage/holdfast/pkg/daemon"
 )
 
-// Gateways serve an object store. All are alike: clients reach any of them by one address.
+// Gateways are the identical gateways of an object store, behind one address.
 type Gateways struct {
 	Store     string
 	Instances int32
-	// Ports by which clients reach them; Plain 0: with TLS alone.
+	// The ports of the Service. If Plain is 0, only TLS is served.
 	Plain, TLS int32
-	// Certificate and Key are those for TLS, as PEM.
+	// Certificate and Key are the TLS certificate and private key, in PEM format.
 	Certificate, Key []byte
 	Keyring          []byte
 }
 
-// Ref is the daemon that all instances are.
+// Ref returns the daemon name that all instances share.
 func (g Gateways) Ref() daemon.Ref { return daemon.Ref{Kind: daemon.RGW, ID: g.Store} }
 
-// Ports in the gateways' containers, where only root could have the usual ones.
+// Ports in the gateways' containers. The standard ones would need root.
 const (
 	plainPort = 8080
 	tlsPort   = 8443
@@ -35,7 +35,8 @@ const (
 
 const gatewayDir = "/etc/holdfast/s3"
 
-// annotationFiles is on gateways' pods: they read their certificate and their key when they start.
+// annotationFiles holds a hash of the gateways' certificate, key and options. A changed hash restarts the gateways, which only read these
+// at startup.
 const annotationFiles = "holdfast.io/files"
 
 // GatewayHost is the host name by which pods reach the gateways of a store.
@@ -43,7 +44,7 @@ func (c Cluster) GatewayHost(store string) string {
 	return fmt.Sprintf("%s.%s.svc", c.ObjectName(Gateways{Store: store}.Ref()), c.Namespace)
 }
 
-// GatewaySecret has what gateways need to know.
+// GatewaySecret returns the Secret with the gateways' keyring and certificate.
 func (c Cluster) GatewaySecret(g Gateways) *corev1.Secret {
 	secret := c.Keyring(g.Ref(), g.Keyring)
 	secret.Data[corev1.TLSCertKey], secret.Data[corev1.TLSPrivateKeyKey] = g.Certificate, g.Key
@@ -54,7 +55,9 @@ func (c Cluster) GatewaySecret(g Gateways) *corev1.Secret {
 func (c Cluster) GatewayService(g Gateways) *corev1.Service {
 	ports := []corev1.ServicePort{{Name: "https", Port: g.TLS, TargetPort: intstr.FromInt32(tlsPort), Protocol: corev1.ProtocolTCP}}
 	if g.Plain != 0 {
-		ports = append(ports, corev1.ServicePort{Name: "http", Port: g.Plain, TargetPort: intstr.FromInt32(plainPort), Protocol: corev1.ProtocolTCP})
+		ports = append(ports, corev1.ServicePort{
+			Name: "http", Port: g.Plain, TargetPort: intstr.FromInt32(plainPort), Protocol: corev1.ProtocolTCP,
+		})
 	}
 	r := g.Ref()
 	return &corev1.Service{
@@ -64,21 +67,25 @@ func (c Cluster) GatewayService(g Gateways) *corev1.Service {
 	}
 }
 
-// Gateways runs them. A change begins a new one before it ends an old one.
+// Gateways returns the gateways' Deployment. An update starts a new pod before it stops an old one.
 func (c Cluster) Gateways(g Gateways) *appsv1.Deployment {
-	c.HostNetwork = false // clients reach them by their Service, and two may share a node
+	c.HostNetwork = false // clients use the Service, and two gateways may share a node
 	r := g.Ref()
-	d := c.anywhere(r)
+	d := c.scheduleAnywhere(r)
 	d.Spec.Replicas = new(g.Instances)
-	d.Spec.Strategy = appsv1.DeploymentStrategy{Type: appsv1.RollingUpdateDeploymentStrategyType, RollingUpdate: &appsv1.RollingUpdateDeployment{
-		MaxUnavailable: new(intstr.FromInt32(0)), MaxSurge: new(intstr.FromInt32(1)),
-	}}
-	sum := sha256.Sum256(slices.Concat(g.Certificate, g.Keyring))
+	d.Spec.Strategy = appsv1.DeploymentStrategy{
+		Type: appsv1.RollingUpdateDeploymentStrategyType, RollingUpdate: &appsv1.RollingUpdateDeployment{
+			MaxUnavailable: new(intstr.FromInt32(0)), MaxSurge: new(intstr.FromInt32(1)),
+		},
+	}
+	sum := sha256.Sum256(slices.Concat(g.Certificate, g.Keyring, fmt.Append(nil, daemon.GatewayOptions())))
 	d.Spec.Template.Annotations[annotationFiles] = hex.EncodeToString(sum[:8])
 	spec := &d.Spec.Template.Spec
 	spec.Volumes = append(spec.Volumes, corev1.Volume{Name: "s3", VolumeSource: corev1.VolumeSource{Secret: &corev1.SecretVolumeSource{
 		SecretName: c.ObjectName(r), DefaultMode: new(int32(0o440)),
-		Items: []corev1.KeyToPath{{Key: corev1.TLSCertKey, Path: corev1.TLSCertKey}, {Key: corev1.TLSPrivateKeyKey, Path: corev1.TLSPrivateKeyKey}},
+		Items: []corev1.KeyToPath{
+			{Key: corev1.TLSCertKey, Path: corev1.TLSCertKey}, {Key: corev1.TLSPrivateKeyKey, Path: corev1.TLSPrivateKeyKey},
+		},
 	}}})
 	container := &spec.Containers[0]
 	container.VolumeMounts = append(container.VolumeMounts, corev1.VolumeMount{Name: "s3", MountPath: gatewayDir, ReadOnly: true})
@@ -88,6 +95,8 @@ func (c Cluster) Gateways(g Gateways) *appsv1.Deployment {
 		container.Args = append(container.Args, fmt.Sprint("--s3-port=", plainPort))
 		container.Ports = append(container.Ports, corev1.ContainerPort{Name: "http", ContainerPort: plainPort, Protocol: corev1.ProtocolTCP})
 	}
-	container.ReadinessProbe.ProbeHandler = corev1.ProbeHandler{HTTPGet: &corev1.HTTPGetAction{Path: "/", Port: intstr.FromInt32(tlsPort), Scheme: corev1.URISchemeHTTPS}}
+	container.ReadinessProbe.ProbeHandler = corev1.ProbeHandler{
+		HTTPGet: &corev1.HTTPGetAction{Path: "/", Port: intstr.FromInt32(tlsPort), Scheme: corev1.URISchemeHTTPS},
+	}
 	return d
 }

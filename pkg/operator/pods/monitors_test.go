@@ -18,7 +18,7 @@ import (
 	"github.com/holdfast-storage/holdfast/pkg/certs"
 )
 
-// endpoint is what PodMonitors and ServiceMonitors say of a port.
+// endpoint is a port's entry in a PodMonitor or ServiceMonitor.
 type endpoint struct {
 	Port      string
 	TLSConfig struct {
@@ -31,7 +31,7 @@ type endpoint struct {
 
 type relabeling struct{ TargetLabel, Replacement string }
 
-// TestMonitorsOfPrometheusFindWhatTheOperatorMakes compares the files in deploy/monitoring with the objects that the operator makes.
+// TestMonitorsOfPrometheusFindWhatTheOperatorMakes compares the files in deploy/monitoring with the objects that the operator creates.
 func TestMonitorsOfPrometheusFindWhatTheOperatorMakes(t *testing.T) {
 	c := Cluster{Namespace: "holdfast-system", Name: "ceph"}
 	mon := cephd.Monitor{ID: "a", Address: "10.0.0.1"}
@@ -107,7 +107,7 @@ func TestMonitorsOfPrometheusFindWhatTheOperatorMakes(t *testing.T) {
 	}
 }
 
-// csiService is the pod of a CSI service, which has its certificate from a Secret.
+// csiService returns the pod template of a CSI service and checks that it mounts its certificate from a Secret.
 func csiService(t *testing.T, file, secret string) corev1.PodTemplateSpec {
 	t.Helper()
 	text, err := deploy.CSI.ReadFile(file)

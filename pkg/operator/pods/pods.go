@@ -1,59 +1,65 @@
-// Package pods describes to Kubernetes what a Ceph cluster is made of there: a Deployment for
-// each daemon, and what it needs to start. It has no state: the same cluster gives the same
-// objects.
+// Package pods builds the Kubernetes objects of a Ceph cluster: a Deployment for each daemon, and the other objects that the daemon needs
+// to start. It is stateless, so the same cluster always yields the same objects.
 package pods
 
 import (
+	"crypto/sha256"
 	"encoding/json"
+	"fmt"
 	"strings"
 
 	corev1 "k8s.io/api/core/v1"
+	"k8s.io/apimachinery/pkg/api/validate/content"
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 
 	"github.com/holdfast-storage/holdfast/pkg/cephd"
 	"github.com/holdfast-storage/holdfast/pkg/daemon"
 )
 
-// Labels and annotations of what belongs to a cluster.
+// Labels and annotations of a cluster's objects.
 const (
 	LabelCluster = "holdfast.io/cluster"
 	LabelDaemon  = "holdfast.io/daemon" // "mon.a"
 	LabelKind    = "holdfast.io/kind"   // "mon"
-	// AnnotationNode is on a monitor's Service: the node that gets the monitor's store.
+	// AnnotationNode is set on a monitor's Service. It names the node that holds the monitor's store.
 	AnnotationNode = "holdfast.io/node"
-	// AnnotationFSID is there, too: the Ceph cluster whose clients look for a monitor at the Service's address.
+	// AnnotationFSID is set on a monitor's Service. It identifies the Ceph cluster whose clients expect a monitor at the Service's address.
 	AnnotationFSID = "holdfast.io/fsid"
-	// AnnotationID is on pods: those of a file system outlive their cluster, and begin anew with another one.
+	// AnnotationID is set on pods. A file system's pods outlive their cluster, and this annotation restarts them when a new cluster is
+	// created.
 	AnnotationID = "holdfast.io/cluster-id"
-	// AnnotationRebuilt is on pods, too: they begin anew when the monitors were made anew of what OSDs know.
+	// AnnotationRebuilt is on pods. It restarts them after the monitors were rebuilt from the OSDs.
 	AnnotationRebuilt = "holdfast.io/rebuilt"
-	// AnnotationHolds says what would be lost with an object: the API server refuses to delete it.
+	// AnnotationHolds describes what would be lost if an object were deleted. The API server refuses to delete an object with this
+	// annotation.
 	AnnotationHolds = "holdfast.io/holds"
-	// FinalizerHolds keeps what cannot be made again, also where its namespace is deleted.
+	// FinalizerHolds keeps irreplaceable objects, even if their namespace is deleted.
 	FinalizerHolds = "holdfast.io/holds"
 )
 
-// Cluster is what the objects of one Ceph cluster have in common.
+// Cluster has the common settings of one Ceph cluster's objects.
 type Cluster struct {
 	Namespace, Name string
 	FSID            string
 	Image           string
-	HostDir         string // where nodes keep stores
+	HostDir         string // the directory on each node that holds the stores
 	HostNetwork     bool   // daemons are on their nodes' networks
-	Encrypt         bool   // the OSDs that agents make of selected disks
+	Encrypt         bool   // encrypt the OSDs that agents create on selected disks
 	Rebuilt         string // see cephd.Cluster
 	Owner           metav1.OwnerReference
 	Resources       map[string]corev1.ResourceRequirements // of the daemons, by their kinds
+	Settings        map[string]Settings                    // see SettingsOf
+	PullSecrets     []corev1.LocalObjectReference
 }
 
-// home has all that a node keeps of the cluster: another one that is made on the same nodes finds nothing of it there.
-func (c Cluster) home() string { return c.HostDir + "/" + c.FSID }
+// hostDir is the cluster's directory on a node. It includes the FSID, so a new cluster on the same nodes starts empty.
+func (c Cluster) hostDir() string { return c.HostDir + "/" + c.FSID }
 
 // Keys of the ConfigMap and of the Secrets.
 const (
 	clusterFile = "cluster.json"
 	keyringFile = "keyring"
-	// What coordinators begin with. It is not in their pods' descriptions, which would be others with every monitor that comes or goes.
+	// The coordinators' initial settings. They are not in the pod spec, which would otherwise change with every added or removed monitor.
 	coordinatorsKey = "coordinators"
 	endpointsKey    = "endpoints"
 )
@@ -74,24 +80,31 @@ func (c Cluster) meta(name string, labels map[string]string) metav1.ObjectMeta {
 	return metav1.ObjectMeta{Namespace: c.Namespace, Name: name, Labels: labels, OwnerReferences: []metav1.OwnerReference{c.Owner}}
 }
 
-// IdentityName is the name of the Secret that a cluster cannot be without: its ID, and the keys
-// of its monitors and of its administrator. It outlives the cluster's own object, so that one
-// that was deleted by mistake comes back with its data.
+// NodeKey identifies a node in labels and in the names of objects. It is the node's name, unless that is too long for a label.
+func NodeKey(node string) string {
+	if len(node) <= content.LabelValueMaxLength {
+		return node
+	}
+	suffix := fmt.Sprintf("-%x", sha256.Sum256([]byte(node)))[:11]
+	return strings.TrimRight(node[:content.LabelValueMaxLength-len(suffix)], ".-") + suffix
+}
+
+// IdentityName returns the name of the Secret with a cluster's FSID and the keys of its monitors and administrator. It outlives the
+// CephCluster, so a cluster that was deleted by mistake comes back with its data.
 func IdentityName(cluster string) string { return cluster + "-identity" }
 
-// MapName is the name of the ConfigMap that says where the monitors are.
+// MapName returns the name of the ConfigMap with the monitor list.
 func MapName(cluster string) string { return cluster + "-monitors" }
 
-// ParseMap reads that ConfigMap.
+// ParseMap parses the ConfigMap with the monitor list.
 func ParseMap(m *corev1.ConfigMap) (cephd.Cluster, error) {
 	return cephd.ParseCluster([]byte(m.Data[clusterFile]))
 }
 
-// Map says where the monitors are: daemons read it when they start. Like the identity it
-// outlives the cluster's own object, because the monitors' stores do: a monitor elsewhere, or
-// under another address, would not be the same.
-func (c Cluster) Map(where cephd.Cluster) (*corev1.ConfigMap, error) {
-	text, err := json.Marshal(where)
+// Map returns the ConfigMap with the monitor list, which daemons read at startup. Like the identity it outlives the CephCluster, because
+// the monitors' stores are bound to their nodes and addresses.
+func (c Cluster) Map(described cephd.Cluster) (*corev1.ConfigMap, error) {
+	text, err := json.Marshal(described)
 	if err != nil {
 		return nil, err
 	}
@@ -101,15 +114,16 @@ func (c Cluster) Map(where cephd.Cluster) (*corev1.ConfigMap, error) {
 			Namespace: c.Namespace, Name: MapName(c.Name), Labels: map[string]string{LabelCluster: c.Name}, Finalizers: []string{FinalizerHolds},
 			Annotations: map[string]string{AnnotationHolds: "where the monitors of the Ceph cluster " + c.Name + " have their stores"},
 		},
-		Data: map[string]string{clusterFile: string(text), coordinatorsKey: firstCoordinators(where), endpointsKey: strings.Join(where.Endpoints(), ",")},
+		Data: map[string]string{
+			clusterFile: string(text), coordinatorsKey: firstCoordinators(described), endpointsKey: strings.Join(described.Endpoints(), ","),
+		},
 	}, nil
 }
 
 var serviceType = metav1.TypeMeta{APIVersion: "v1", Kind: "Service"}
 
-// MonitorService gives a monitor an address that stays when its pod is another one. Nobody is
-// ready before there is a quorum, so it also leads to monitors that are not. A Service that was
-// lost gets its address back.
+// MonitorService gives a monitor an address that is stable across pods. It also routes to unready pods, because no monitor is ready before
+// there is a quorum. A recreated Service gets its old address.
 func (c Cluster) MonitorService(m cephd.Monitor) *corev1.Service {
 	r := daemon.Ref{Kind: daemon.Mon, ID: m.ID}
 	meta := c.meta(c.ObjectName(r), c.labels(r))

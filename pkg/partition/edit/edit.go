@@ -1,6 +1,8 @@
-// Package edit reads whole partition tables and makes partitions larger: GPT by a library, whose traps it guards, and MBR
-// with its logical partitions. What is changed is written to where the caller says: a device, or an
-// overlay of an image. It knows nothing of what is in a partition.
+// Package edit reads whole partition tables and makes partitions larger: GPT, and MBR with its logical partitions. It writes to a
+// device or to an overlay of an image.
+//
+// Invariant: an edit changes only fields of the table, at the places that the table names. It is checked before the first write and
+// verified after the last.
 package edit
 
 import (
@@ -11,7 +13,7 @@ import (
 	"github.com/holdfast-storage/holdfast/pkg/fault"
 )
 
-// Kind is a form of partition tables.
+// Kind is a partition table format.
 type Kind string
 
 // Kinds of tables.
@@ -22,28 +24,30 @@ const (
 
 // Partition is a partition; Start and Size are bytes.
 type Partition struct {
-	Number   int    `json:"number"` // as Linux counts: logical ones from 5 on
+	Number   int    `json:"number"` // as in Linux: logical partitions start at 5
 	Start    int64  `json:"start_bytes"`
 	Size     int64  `json:"size_bytes"`
 	Type     string `json:"type"` // GPT: a UUID; MBR: two hexadecimal digits
 	Name     string `json:"name,omitempty"`
 	UUID     string `json:"uuid,omitempty"`
 	Boot     bool   `json:"boot,omitempty"`
-	Extended bool   `json:"extended,omitempty"` // holds the logical ones
+	Extended bool   `json:"extended,omitempty"` // contains the logical partitions
 	Logical  bool   `json:"logical,omitempty"`
 
-	begins int64 // where what belongs to it begins, in bytes: of a logical one, its record, which may lie well before Start
+	// firstByte is the first byte that belongs to the partition. For a logical partition, that is the start of its boot record, which may
+	// be well before Start.
+	firstByte int64
 }
 
-// first is the first byte that another partition must leave alone.
+// first is the first byte that no other partition may use.
 func (p Partition) first() int64 {
 	if p.Logical {
-		return min(p.begins, p.Start)
+		return min(p.firstByte, p.Start)
 	}
 	return p.Start
 }
 
-// End is the first byte behind it.
+// End is the first byte after the partition.
 func (p Partition) End() int64 { return p.Start + p.Size }
 
 // Table is a disk's partition table. Partitions are in the order of their places on the disk.
@@ -51,16 +55,17 @@ type Table struct {
 	Kind       Kind        `json:"kind"`
 	SectorSize int64       `json:"sector_size_bytes"`
 	DiskSize   int64       `json:"disk_size_bytes"`
-	Usable     int64       `json:"usable_end_bytes"` // partitions end here at the latest
+	Usable     int64       `json:"usable_end_bytes"` // no partition may extend beyond this offset
 	Partitions []Partition `json:"-"`
-	// Trouble is what is wrong with the table and is mended when it is written: a backup that is not at the end of the disk.
+	// Trouble lists the table's faults that the next write repairs, such as a backup that is not at the end of the disk.
 	Trouble []string `json:"trouble,omitempty"`
 }
 
-// alignment is what begins and ends of partitions are rounded to, in bytes.
+// alignment is the unit to which the start and end of partitions are rounded, in bytes.
 const alignment = 1 << 20
 
-// Read reads the table of a disk of size bytes: fault.NotFound without one, fault.Invalid if it is damaged.
+// Read reads the partition table of a disk of size bytes. It returns fault.NotFound if there is no table, and fault.Invalid if the table is
+// damaged. As in Linux, a GPT counts only if sector 0 has a protective entry; otherwise it is a leftover from an earlier use of the disk.
 func Read(disk io.ReaderAt, size int64) (*Table, error) {
 	sector := make([]byte, mbrSize)
 	if size < 2*alignment {
@@ -69,22 +74,16 @@ func Read(disk io.ReaderAt, size int64) (*Table, error) {
 	if _, err := disk.ReadAt(sector, 0); err != nil {
 		return nil, fmt.Errorf("read sector 0: %w", err)
 	}
-	gptSector, err := findGPT(disk, size)
 	switch {
-	case err != nil:
-		return nil, err
-	case gptSector > 0:
-		return readGPT(disk, size, gptSector)
-	case !hasMBR(sector):
+	case hasMBR(sector) && isProtective(sector):
+		return readGPT(disk, size)
+	case !hasMBR(sector) || !hasBootFlags(sector):
 		return nil, fault.New(fault.NotFound, "the disk has no partition table")
-	case protective(sector):
-		// A library that took this for an MBR would see one partition over the whole disk.
-		return nil, fault.New(fault.Invalid, "sector 0 says that there is a GPT, and neither copy of it is whole: mend it with `gdisk` first")
 	}
 	return readMBR(disk, size, sector)
 }
 
-// Find returns the partition with a number; 0 is the last one on the disk that is no container.
+// Find returns the partition with the given number. Number 0 selects the last partition on the disk that is not an extended partition.
 func (t *Table) Find(number int) (Partition, error) {
 	for _, p := range slices.Backward(t.Partitions) {
 		if number == p.Number || number == 0 && !p.Extended {
@@ -97,12 +96,15 @@ func (t *Table) Find(number int) (Partition, error) {
 	return Partition{}, fault.New(fault.NotFound, "there is no partition %d", number)
 }
 
-// room is where a partition can end at most, in bytes: at the next one, or at the end of the disk.
-func (t *Table) room(p Partition) (int64, error) {
+// maxEnd returns the byte offset up to which a partition can grow: the start of the next partition, or the end of the disk.
+func (t *Table) maxEnd(p Partition) (int64, error) {
 	end := t.Usable
 	for _, other := range t.Partitions {
 		if other.Number == p.Number || other.Extended && p.Logical {
 			continue
+		}
+		if other.Start < p.End() && other.End() > p.End() {
+			return 0, fault.New(fault.Invalid, "partition %d overlaps partition %d: repair the table first", p.Number, other.Number)
 		}
 		if other.Start >= p.End() {
 			end = min(end, other.first())
@@ -112,7 +114,8 @@ func (t *Table) room(p Partition) (int64, error) {
 	if end <= p.End() {
 		for _, other := range t.Partitions {
 			if other.Start >= p.End() && other.first()-p.End() < alignment {
-				return 0, fault.New(fault.Precondition, "partition %d has no room to grow: partition %d begins where it ends", p.Number, other.Number)
+				return 0, fault.New(fault.Precondition, "partition %d has no free space to grow into: partition %d follows it directly",
+					p.Number, other.Number)
 			}
 		}
 		return p.End(), nil
@@ -120,24 +123,63 @@ func (t *Table) room(p Partition) (int64, error) {
 	return end, nil
 }
 
-// Device is what a table is read from and written to.
+// Device is the disk or image that has the table.
 type Device interface {
 	io.ReaderAt
 	io.WriterAt
 }
 
-// Mend writes both copies of a GPT of which one is damaged or at another place than the disk's end, on a disk of size bytes. It is to be
-// done before a disk gets larger: the only good copy may be the one at its end.
+// Mend rewrites both copies of a GPT, on a disk of size bytes, if one copy is damaged or the backup is not at the end. Call it before
+// enlarging the disk, because the only good copy may be the backup at the current end.
 func Mend(disk Device, size int64) error {
 	t, err := Read(disk, size)
 	if err != nil || t.Kind != GPT || len(t.Trouble) == 0 {
 		return err
 	}
-	return growGPT(disk, t, Partition{}, 0)
+	return t.resize(disk, Partition{}, 0)
 }
 
-// Grow writes a table in which the partition with a number ends as late as it can on a disk of size bytes, and returns
-// it. An MBR's container grows with the last logical partition. With nothing to change nothing is written.
+// MendPrimary restores a damaged primary GPT from the backup at the end of the disk, whose size is given in bytes. If the primary GPT is
+// intact, it changes nothing. Call it before enlarging the disk. Grow repairs all other faults.
+func MendPrimary(disk Device, size int64) error {
+	t, err := Read(disk, size)
+	if err != nil || t.Kind != GPT {
+		return err
+	}
+	if g, err := findGPT(disk, size); err != nil || g.primary.intact() {
+		return err
+	}
+	return t.resize(disk, Partition{}, 0)
+}
+
+// resize writes the table so that partition p ends at the byte offset end. It then reads the table back and verifies that nothing else has
+// changed.
+func (t *Table) resize(disk Device, p Partition, end int64) error {
+	ch, stage := &change{disk: disk}, growMBR
+	if t.Kind == GPT {
+		stage = growGPT
+	}
+	if err := stage(ch, t, p, end); err != nil {
+		return err
+	}
+	want := slices.Clone(t.Partitions)
+	for i, other := range want {
+		if other.Number == p.Number || other.Extended && p.Logical && other.Start <= p.Start && other.End() >= p.End() {
+			want[i].Size = max(other.Size, end-other.Start)
+		}
+	}
+	if err := ch.apply(t.DiskSize, want); err != nil {
+		return err
+	}
+	after, err := Read(disk, t.DiskSize)
+	if err == nil && (!slices.Equal(after.Partitions, want) || len(after.Trouble) > 0) {
+		return fault.New(fault.Aborted, "the partition table reads back as %+v %q instead of %+v", after.Partitions, after.Trouble, want)
+	}
+	return err
+}
+
+// Grow makes the partition with the given number as large as possible on a disk of size bytes, and returns the new table. An MBR's extended
+// partition grows with its last logical partition. Grow writes nothing if nothing changes.
 func Grow(disk Device, size int64, number int) (*Table, error) {
 	t, err := Read(disk, size)
 	if err != nil {
@@ -148,23 +190,19 @@ func Grow(disk Device, size int64, number int) (*Table, error) {
 		return nil, err
 	}
 	if p.Extended {
-		return nil, fault.New(fault.Invalid, "partition %d is the container of the logical ones: name one of those, and it grows with it", p.Number)
+		return nil, fault.New(fault.Invalid, "partition %d is the extended partition: specify one of its logical partitions to grow both",
+			p.Number)
 	}
-	end, err := t.room(p)
+	end, err := t.maxEnd(p)
 	if err != nil {
 		return nil, err
 	}
-	if t.Kind == GPT {
-		err = growGPT(disk, t, p, end)
-	} else {
-		err = growMBR(disk, t, p, end)
-	}
-	if err != nil {
+	if err := t.resize(disk, p, end); err != nil {
 		return nil, err
 	}
 	return Read(disk, size)
 }
 
-func sortByPlace(list []Partition) {
+func sortByOffset(list []Partition) {
 	slices.SortStableFunc(list, func(a, b Partition) int { return int(max(-1, min(1, a.Start-b.Start))) })
 }

@@ -17,7 +17,7 @@ import (
 
 const mib = 1 << 20
 
-// disk makes a file of size bytes with a table by sfdisk's script.
+// disk creates a file of size bytes and partitions it with an sfdisk script.
 func disk(t testing.TB, size int64, script string) string {
 	t.Helper()
 	path := filepath.Join(t.TempDir(), "disk.img")
@@ -77,7 +77,7 @@ func grow(t testing.TB, path string, size int64, number int) (*edit.Table, error
 	return edit.Grow(file, size, number)
 }
 
-// boot2docker's disk: a swap partition of 1000 MiB first, and behind it the one that holds all.
+// boot2docker's disk: a swap partition of 1000 MiB, followed by the data partition.
 const boot2docker = "label: dos\nstart=2048, size=204800, type=82\nstart=206848, type=83, bootable\n"
 
 func TestAPartitionGrowsToTheEndOfTheDisk(t *testing.T) {
@@ -148,9 +148,10 @@ func TestWhatCannotGrowIsRefused(t *testing.T) {
 		class  error
 		say    string
 	}{
-		"another is behind":       {"label: dos\nsize=20M, type=83\ntype=82\n", 400 * mib, 1, fault.Precondition, "partition 2 begins where it ends"},
+		"another is behind": {"label: dos\nsize=20M, type=83\ntype=82\n", 400 * mib, 1, fault.Precondition,
+			"partition 2 follows it directly"},
 		"no such partition":       {"label: gpt\n,\n", 400 * mib, 7, fault.NotFound, "no partition 7"},
-		"the container":           {"label: dos\ntype=5\n5: size=10M\n", 400 * mib, 1, fault.Invalid, "container"},
+		"the container":           {"label: dos\ntype=5\n5: size=10M\n", 400 * mib, 1, fault.Invalid, "extended partition"},
 		"beyond 2 TiB of an MBR":  {"label: dos\ntype=83\n", 3 << 40, 1, nil, ""}, // up to 2 TiB
 		"no partitions in a GPT":  {"label: gpt\n", 400 * mib, 0, fault.NotFound, "no partitions"},
 		"not a number of a table": {"label: dos\n", 400 * mib, 0, fault.NotFound, "no partitions"},
@@ -170,8 +171,7 @@ func TestWhatCannotGrowIsRefused(t *testing.T) {
 	}
 }
 
-// One copy that is damaged is made anew from the other; with both damaged nothing is written, and what is left of them is
-// not taken for an MBR.
+// One damaged copy is rebuilt from the other. If both are damaged, nothing is written, and the remains are not mistaken for an MBR.
 func TestADamagedGPT(t *testing.T) {
 	spoil := func(path string, at int64) {
 		file, err := os.OpenFile(path, os.O_RDWR, 0)
@@ -188,7 +188,7 @@ func TestADamagedGPT(t *testing.T) {
 		"the first":                        {true, false, size, true},
 		"the backup":                       {false, true, 300 * mib, true},
 		"both":                             {true, true, size, false},
-		"the first, and the disk is grown": {true, false, 300 * mib, false}, // the backup is not where it is looked for
+		"the first, and the disk is grown": {true, false, 300 * mib, false}, // the backup is no longer at the end of the disk
 	} {
 		t.Run(name, func(t *testing.T) {
 			path := disk(t, size, "label: gpt\nsize=50M\n")
@@ -257,7 +257,7 @@ func FuzzRead(f *testing.F) {
 	})
 }
 
-// fdisk puts a logical partition's record right before it, 1 MiB aligned: what is before the record is where another may end.
+// fdisk puts a logical partition's record just before it, aligned to 1 MiB. The preceding partition must end before that record.
 func TestALogicalPartitionLeavesTheNextOnesRecordAlone(t *testing.T) {
 	path := disk(t, 200*mib, "label: dos\nsize=20M, type=83\ntype=5\nstart=45056, size=81920, type=83\nstart=149504, type=82\n")
 	before := sfdisk(t, path)

@@ -27,7 +27,7 @@ func ExampleGrow() {
 	entry := disk[446:462]
 	entry[4] = 0x83
 	binary.LittleEndian.PutUint32(entry[8:], 2048)        // its first sector
-	binary.LittleEndian.PutUint32(entry[12:], 16<<20/512) // how many it has
+	binary.LittleEndian.PutUint32(entry[12:], 16<<20/512) // its number of sectors
 	disk[510], disk[511] = 0x55, 0xaa
 	table, err := edit.Grow(disk, int64(len(disk)), 0)
 	if err != nil {

@@ -1,7 +1,6 @@
 package edit
 
 import (
-	"encoding/binary"
 	"fmt"
 	"io"
 	"math"
@@ -9,26 +8,38 @@ import (
 	"github.com/holdfast-storage/holdfast/pkg/fault"
 )
 
-// An MBR has four entries; one may be a container, which begins with a record of two entries: a logical
-// partition, counted from the record, and the next record, counted from the container's begin.
+// An MBR has four entries. One of them may be an extended partition (a container), which starts with a boot record that has two entries.
+// The first describes a logical partition, relative to the record. The second points to the next record, relative to the container's start.
 const (
-	mbrSize    = 512
-	atEntries  = 446
-	entrySize  = 16
-	atBoot     = 0
-	atType     = 4
-	atStart    = 8
-	atSectors  = 12
-	atMark     = 510
-	typeGPT    = 0xee
-	mostLogic  = 128 // a longer chain is damaged
-	firstLogic = 5
+	mbrSize      = 512
+	atEntries    = 446
+	entrySize    = 16
+	atBoot       = 0
+	atType       = 4
+	atEndCHS     = 5
+	atStart      = 8
+	atSectors    = 12
+	atMark       = 510
+	typeGPT      = 0xee
+	maxLogical   = 128 // a longer chain is damaged
+	firstLogical = 5
 )
 
 func hasMBR(sector []byte) bool { return sector[atMark] == 0x55 && sector[atMark+1] == 0xaa }
 
-// protective reports whether an entry says that there is a GPT.
-func protective(sector []byte) bool {
+// hasBootFlags reports whether all entries start with a valid boot flag. The boot sectors of FAT and NTFS have the MBR signature too, but
+// contain code where the entries would be. Linux tells them apart in the same way (block/partitions/msdos.c).
+func hasBootFlags(sector []byte) bool {
+	for n := range 4 {
+		if slotAt(sector, n).boot&0x7f != 0 {
+			return false
+		}
+	}
+	return true
+}
+
+// isProtective reports whether the MBR has a protective entry for a GPT.
+func isProtective(sector []byte) bool {
 	for n := range 4 {
 		if sector[atEntries+n*entrySize+atType] == typeGPT {
 			return true
@@ -37,10 +48,10 @@ func protective(sector []byte) bool {
 	return false
 }
 
-// container reports whether a type is that of one that holds logical partitions: DOS, LBA and Linux.
-func container(kind byte) bool { return kind == 0x05 || kind == 0x0f || kind == 0x85 }
+// isExtendedType reports whether a type is that of an extended partition: DOS, LBA or Linux.
+func isExtendedType(kind byte) bool { return kind == 0x05 || kind == 0x0f || kind == 0x85 }
 
-// slot is an entry of a record: sectors.
+// slot is an entry of a record, in sectors.
 type slot struct {
 	kind, boot     byte
 	start, sectors int64
@@ -48,61 +59,59 @@ type slot struct {
 
 func slotAt(sector []byte, n int) slot {
 	e := sector[atEntries+n*entrySize:]
-	return slot{e[atType], e[atBoot], int64(binary.LittleEndian.Uint32(e[atStart:])), int64(binary.LittleEndian.Uint32(e[atSectors:]))}
+	return slot{e[atType], e[atBoot], int64(le.Uint32(e[atStart:])), int64(le.Uint32(e[atSectors:]))}
 }
 
-// setSectors changes the length of an entry. The end as cylinder, head and sector becomes the value that says that it is
-// too large for that (UEFI 2.10, section 5.2.1).
-func setSectors(sector []byte, n int, sectors int64) {
-	e := sector[atEntries+n*entrySize:]
-	copy(e[5:8], []byte{0xfe, 0xff, 0xff})
-	binary.LittleEndian.PutUint32(e[atSectors:], uint32(sectors))
-}
-
-func (s slot) partition(number int, base int64) Partition {
+func (s slot) partition(number int, base, unit int64) Partition {
 	return Partition{
-		Number: number, Start: (base + s.start) * mbrSize, Size: s.sectors * mbrSize, Type: fmt.Sprintf("%02x", s.kind),
-		Boot: s.boot == 0x80, Extended: container(s.kind),
+		Number: number, Start: (base + s.start) * unit, Size: s.sectors * unit, Type: fmt.Sprintf("%02x", s.kind),
+		Boot: s.boot == 0x80, Extended: isExtendedType(s.kind),
 	}
 }
 
-// readMBR reads the table in sector and its logical partitions. Sectors have 512 bytes: on others an MBR is not in use.
+// readMBR reads the table in sector and its logical partitions.
 func readMBR(disk io.ReaderAt, size int64, sector []byte) (*Table, error) {
-	t := &Table{Kind: MBR, SectorSize: mbrSize, DiskSize: size, Usable: min(size/mbrSize, math.MaxUint32) * mbrSize}
+	unit, err := mbrSectorSize(disk, size, sector)
+	if err != nil {
+		return nil, err
+	}
+	t := &Table{Kind: MBR, SectorSize: unit, DiskSize: size, Usable: min(size/unit, math.MaxUint32) * unit}
 	for n := range 4 {
 		s := slotAt(sector, n)
 		if s.kind == 0 || s.sectors == 0 {
 			continue
 		}
-		p := s.partition(n+1, 0)
+		p := s.partition(n+1, 0, unit)
 		if p.End() > size {
-			return nil, fault.New(fault.Invalid, "entry %d of the partition table ends at byte %d, and the disk has %d: the disk was cut off, or has sectors of another size", n+1, p.End(), size)
+			return nil, fault.New(fault.Invalid, "entry %d of the partition table ends at byte %d, but the disk has only %d bytes: "+
+				"the disk is truncated, or has a different sector size", n+1, p.End(), size)
 		}
 		t.Partitions = append(t.Partitions, p)
 		if p.Extended {
-			logical, err := readLogical(disk, s)
+			logical, err := readLogical(disk, s, unit)
 			if err != nil {
 				return nil, err
 			}
 			t.Partitions = append(t.Partitions, logical...)
 		}
 	}
-	sortByPlace(t.Partitions)
+	sortByOffset(t.Partitions)
 	return t, nil
 }
 
 // readLogical follows the chain of records in a container.
-func readLogical(disk io.ReaderAt, in slot) (list []Partition, err error) {
+func readLogical(disk io.ReaderAt, in slot, unit int64) (list []Partition, err error) {
 	for at := in.start; ; {
-		record, err := readRecord(disk, at)
+		record, err := readRecord(disk, at, unit)
 		if err != nil {
 			return nil, err
 		}
 		if s := slotAt(record, 0); s.kind != 0 && s.sectors > 0 {
-			p := s.partition(firstLogic+len(list), at)
-			p.Logical, p.begins = true, at*mbrSize
-			if p.End() > (in.start+in.sectors)*mbrSize {
-				return nil, fault.New(fault.Invalid, "logical partition %d (record at sector %d) ends behind its container", p.Number, at)
+			p := s.partition(firstLogical+len(list), at, unit)
+			p.Logical, p.firstByte = true, at*unit
+			if p.End() > (in.start+in.sectors)*unit {
+				return nil, fault.New(fault.Invalid, "logical partition %d (extended boot record at sector %d) extends beyond the extended partition",
+					p.Number, at)
 			}
 			list = append(list, p)
 		}
@@ -110,82 +119,65 @@ func readLogical(disk io.ReaderAt, in slot) (list []Partition, err error) {
 		if next.kind == 0 || next.sectors == 0 {
 			return list, nil
 		}
-		if next.start == 0 || next.start >= in.sectors || len(list) > mostLogic || in.start+next.start <= at {
-			return nil, fault.New(fault.Invalid, "the record of logical partitions at sector %d leads to sector %d, which is before it or not in the container", at, in.start+next.start)
+		if next.start == 0 || next.start >= in.sectors || len(list) > maxLogical || in.start+next.start <= at {
+			return nil, fault.New(fault.Invalid,
+				"the extended boot record at sector %d points to sector %d, which is before the record or outside the extended partition",
+				at, in.start+next.start)
 		}
 		at = in.start + next.start
 	}
 }
 
-func readRecord(disk io.ReaderAt, at int64) ([]byte, error) {
+func readRecord(disk io.ReaderAt, at, unit int64) ([]byte, error) {
 	record := make([]byte, mbrSize)
-	if _, err := disk.ReadAt(record, at*mbrSize); err != nil {
-		return nil, fmt.Errorf("read the record of logical partitions at sector %d: %w", at, err)
+	if _, err := disk.ReadAt(record, at*unit); err != nil {
+		return nil, fmt.Errorf("read the extended boot record at sector %d: %w", at, err)
 	}
 	if !hasMBR(record) {
-		return nil, fault.New(fault.Invalid, "sector %d should be a record of logical partitions, and has no mark (55 aa) at its end", at)
+		return nil, fault.New(fault.Invalid, "sector %d should be an extended boot record, but does not end with the signature 55 aa", at)
 	}
 	return record, nil
 }
 
-// growMBR makes a partition end at a byte: a primary one, or a logical one with what holds it.
-func growMBR(disk Device, t *Table, p Partition, end int64) error {
+// growMBR stages the writes that make a partition end at the byte offset end. For a logical partition, the container grows too.
+func growMBR(ch *change, t *Table, p Partition, end int64) error {
 	if end == p.End() {
 		return nil
 	}
-	sectors := (end - p.Start) / mbrSize
-	if sectors > math.MaxUint32 || end/mbrSize > math.MaxUint32 {
-		return fault.New(fault.Range, "partition %d would end behind 2 TiB, which an MBR cannot say", p.Number)
-	}
 	if p.Logical {
-		return growLogical(disk, t, p, end)
+		return growLogical(ch, t, p, end)
 	}
-	return changeRecord(disk, 0, p.Number-1, sectors)
-}
-
-// changeRecord gives entry n of the record at a sector another length.
-func changeRecord(disk Device, at int64, n int, sectors int64) error {
-	record, err := readRecord(disk, at)
-	if err != nil {
-		return err
-	}
-	setSectors(record, n, sectors)
-	if _, err := disk.WriteAt(record, at*mbrSize); err != nil {
-		return fmt.Errorf("write the partition table at sector %d: %w", at, err)
-	}
+	ch.setSectors(0, p.Number-1, (end-p.Start)/t.SectorSize)
 	return nil
 }
 
-// growLogical makes the container larger first, then what leads to the partition's record, then the partition: cut off, each
-// stays within what holds it.
-func growLogical(disk Device, t *Table, p Partition, end int64) error {
+// growLogical grows the container first, then the link to the partition's record, then the partition. After an interruption, each of them
+// therefore still fits inside its parent.
+func growLogical(ch *change, t *Table, p Partition, end int64) error {
 	for _, outer := range t.Partitions {
 		if !outer.Extended || outer.Start > p.Start || outer.End() < p.End() {
 			continue
 		}
 		if end > outer.End() {
-			if err := changeRecord(disk, 0, outer.Number-1, (end-outer.Start)/mbrSize); err != nil {
-				return err
-			}
+			ch.setSectors(0, outer.Number-1, (end-outer.Start)/t.SectorSize)
 		}
-		return growInChain(disk, outer.Start/mbrSize, p, end)
+		return growInChain(ch, outer.Start/t.SectorSize, t.SectorSize, p, end)
 	}
-	return fault.New(fault.Invalid, "partition %d is in no container", p.Number)
+	return fault.New(fault.Invalid, "partition %d is not inside an extended partition", p.Number)
 }
 
-func growInChain(disk Device, first int64, p Partition, end int64) error {
+func growInChain(ch *change, first, unit int64, p Partition, end int64) error {
 	for at, before := first, int64(-1); ; {
-		record, err := readRecord(disk, at)
+		record, err := readRecord(ch.disk, at, unit)
 		if err != nil {
 			return err
 		}
-		if s := slotAt(record, 0); (at+s.start)*mbrSize == p.Start && s.sectors > 0 {
+		if s := slotAt(record, 0); (at+s.start)*unit == p.Start && s.sectors > 0 {
 			if before >= 0 {
-				if err := changeRecord(disk, before, 1, end/mbrSize-at); err != nil {
-					return err
-				}
+				ch.setSectors(before*unit, 1, end/unit-at)
 			}
-			return changeRecord(disk, at, 0, (end-p.Start)/mbrSize)
+			ch.setSectors(at*unit, 0, (end-p.Start)/unit)
+			return nil
 		}
 		before, at = at, first+slotAt(record, 1).start
 		if at <= before {

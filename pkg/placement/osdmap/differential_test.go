@@ -15,8 +15,7 @@ import (
 	"github.com/holdfast-storage/holdfast/pkg/placement/placementtest"
 )
 
-// crushText is a map of hosts with OSDs of random weights and two rules, one of them for
-// erasure coding; with msr both retry all of their steps.
+// crushText returns a map of hosts with OSDs of random weights and two rules, one of them for erasure coding. With msr, both are MSR rules.
 func crushText(random *rand.Rand, hosts, perHost int, msr bool) string {
 	var s strings.Builder
 	s.WriteString("tunable choose_local_tries 0\ntunable choose_local_fallback_tries 0\ntunable choose_total_tries 50\n" +
@@ -39,13 +38,15 @@ func crushText(random *rand.Rand, hosts, perHost int, msr bool) string {
 	s.WriteString("}\n")
 	if msr {
 		for i, kind := range []string{"msr_firstn", "msr_indep"} {
-			fmt.Fprintf(&s, "rule r%d {\n\tid %d\n\ttype %s\n\tstep take default\n\tstep choosemsr %d type host\n\tstep choosemsr %d type osd\n\tstep emit\n}\n",
+			fmt.Fprintf(&s,
+				"rule r%d {\n\tid %d\n\ttype %s\n\tstep take default\n\tstep choosemsr %d type host\n\tstep choosemsr %d type osd\n\tstep emit\n}\n",
 				i, i, kind, 1+random.IntN(4), 1+random.IntN(3))
 		}
 		return s.String()
 	}
 	for i, kind := range []string{"replicated", "erasure"} {
-		fmt.Fprintf(&s, "rule r%d {\n\tid %d\n\ttype %s\n\tmin_size 1\n\tmax_size 10\n\tstep take default\n\tstep chooseleaf %s 0 type host\n\tstep emit\n}\n",
+		fmt.Fprintf(&s,
+			"rule r%d {\n\tid %d\n\ttype %s\n\tmin_size 1\n\tmax_size 10\n\tstep take default\n\tstep chooseleaf %s 0 type host\n\tstep emit\n}\n",
 			i, i, kind, []string{"firstn", "indep"}[i])
 	}
 	return s.String()
@@ -88,7 +89,7 @@ func randomImage(t *testing.T, release placementtest.Release, seed uint64) *plac
 	return im
 }
 
-// override gives some PGs upmaps, also senseless ones, and temporary places.
+// override gives some PGs upmaps, including invalid ones, and temporary mappings.
 func override(random *rand.Rand, im *placementtest.Image, pool placementtest.Pool, osds int) {
 	some := func() crush.ItemID { return crush.ItemID(random.IntN(osds)) }
 	list := func() []crush.ItemID {
@@ -160,7 +161,7 @@ func compareMaps(t *testing.T, release placementtest.Release) {
 	t.Logf("%d mappings are the same", count)
 }
 
-// same compares all but Target, which osdmaptool does not tell.
+// same compares all fields except Target, which osdmaptool does not report.
 func same(a, b osdmap.Mapping) bool {
 	return slices.Equal(a.Raw, b.Raw) && slices.Equal(a.Up, b.Up) && slices.Equal(a.Acting, b.Acting) &&
 		a.RawPrimary == b.RawPrimary && a.UpPrimary == b.UpPrimary && a.ActingPrimary == b.ActingPrimary

@@ -11,11 +11,10 @@ import (
 	"github.com/holdfast-storage/holdfast/pkg/fault"
 )
 
-// Forms says for people what Parse reads.
+// Forms describes the input of Parse, for help texts.
 const Forms = "the OSD map in JSON: `ceph osd dump -f json` or `osdmaptool FILE --dump json`"
 
-// The largest numbers that are taken: far beyond any cluster, and small enough to
-// allocate by.
+// Input limits: far beyond any real cluster, and small enough for allocations.
 const (
 	maxOSDs = 1 << 20
 	maxPGs  = 1 << 24
@@ -45,7 +44,7 @@ type jsonMap struct {
 		PGPs    uint32  `json:"pg_placement_num"`
 		Pending *uint32 `json:"pg_num_pending"`
 		Profile string  `json:"erasure_code_profile"`
-		// Applications have keys and values each, by name.
+		// Applications has the metadata of each application.
 		Applications map[string]map[string]string `json:"application_metadata"`
 	}
 	OSDs []struct {
@@ -70,8 +69,7 @@ type jsonMap struct {
 	Profiles    map[string]map[string]string `json:"erasure_code_profiles"`
 }
 
-// Parse reads a map. What `osdmaptool` or a shell printed before the JSON is skipped.
-// Errors name the field.
+// Parse parses an OSD map. It skips any output of `osdmaptool` or a shell before the JSON. Errors name the field.
 func Parse(data []byte) (*Map, error) {
 	for i, c := range data {
 		if c == '{' {
@@ -81,15 +79,16 @@ func Parse(data []byte) (*Map, error) {
 	}
 	var j jsonMap
 	if err := json.Unmarshal(data, &j); err != nil {
-		return nil, fault.New(fault.Invalid, "the JSON of an OSD map: %w", err)
+		return nil, fault.New(fault.Invalid, "parse the OSD map's JSON: %w", err)
 	}
 	if j.MaxOSD == nil || *j.MaxOSD < 0 || *j.MaxOSD > maxOSDs {
-		return nil, fault.New(fault.Invalid, "max_osd: an OSD map in JSON has it, 0 to %d", maxOSDs)
+		return nil, fault.New(fault.Invalid, "the OSD map's JSON must have a max_osd from 0 to %d", maxOSDs)
 	}
 	m := &Map{
-		Epoch: j.Epoch, CrushEpoch: j.CrushEpoch, Flags: j.Flags, OSDs: make([]OSD, *j.MaxOSD), Profiles: j.Profiles, MinCompatClient: j.MinCompat,
-		Ratios: Ratios{NearFull: j.NearFull, BackfillFull: j.BackfillFull, Full: j.Full},
-		Upmap:  map[PG][]crush.ItemID{}, UpmapItems: map[PG][]Pair{}, Temp: map[PG][]crush.ItemID{}, PrimaryTemp: map[PG]crush.ItemID{},
+		Epoch: j.Epoch, CrushEpoch: j.CrushEpoch, Flags: j.Flags, OSDs: make([]OSD, *j.MaxOSD), Profiles: j.Profiles,
+		MinCompatClient: j.MinCompat,
+		Ratios:          Ratios{NearFull: j.NearFull, BackfillFull: j.BackfillFull, Full: j.Full},
+		Upmap:           map[PG][]crush.ItemID{}, UpmapItems: map[PG][]Pair{}, Temp: map[PG][]crush.ItemID{}, PrimaryTemp: map[PG]crush.ItemID{},
 	}
 	for _, step := range []func(*Map) error{j.pools, j.osds, j.overrides} {
 		if err := step(m); err != nil {
@@ -105,30 +104,30 @@ func (j *jsonMap) pools(m *Map) error {
 		case p.Type != crush.Replicated && p.Type != crush.Erasure:
 			return fault.New(fault.Invalid, "pools[%d]: type %d is neither replicated (1) nor erasure (3)", i, p.Type)
 		case p.Size < 1 || p.Size > maxSize:
-			return fault.New(fault.Invalid, "pools[%d]: size %d: 1 to %d are possible", i, p.Size, maxSize)
+			return fault.New(fault.Invalid, "pools[%d]: size %d must be from 1 to %d", i, p.Size, maxSize)
 		case p.PGs < 1 || p.PGs > maxPGs || p.PGPs < 1 || p.PGPs > p.PGs:
 			return fault.New(fault.Invalid, "pools[%d]: pg_num %d, pg_placement_num %d", i, p.PGs, p.PGPs)
 		case m.Pool(p.ID) != nil || p.ID < 0:
-			return fault.New(fault.Invalid, "pools[%d]: the id %d is taken or negative", i, p.ID)
+			return fault.New(fault.Invalid, "pools[%d]: id %d is a duplicate or negative", i, p.ID)
 		}
 		pending := p.PGs
 		if p.Pending != nil {
 			pending = min(pending, max(1, *p.Pending))
 		}
-		application, copies := noted(p.Applications)
+		application, copies := applicationAndCopies(p.Applications)
 		m.Pools = append(m.Pools, Pool{
 			Application: application, Copies: copies,
 			ID: p.ID, Name: p.Name, Type: p.Type, Size: p.Size, MinSize: p.MinSize, Rule: p.Rule,
 			PGs: p.PGs, PGPs: p.PGPs, Pending: pending, Flags: p.Flags, Profile: p.Profile,
-			RuleByID: j.Release >= "quincy", // 17; the names of releases rise by the alphabet
+			RuleByID: j.Release >= "quincy", // Ceph 17; release names are in alphabetical order
 		})
 	}
 	slices.SortFunc(m.Pools, func(a, b Pool) int { return cmp.Compare(a.ID, b.ID) })
 	return nil
 }
 
-// noted finds a pool's first application, and the copies that any of them names.
-func noted(applications map[string]map[string]string) (application, copies string) {
+// applicationAndCopies returns a pool's first application, and the copies recorded in any application's metadata.
+func applicationAndCopies(applications map[string]map[string]string) (application, copies string) {
 	for _, name := range slices.Sorted(maps.Keys(applications)) {
 		application = cmp.Or(application, name)
 		copies = cmp.Or(copies, applications[name][CopiesKey])
@@ -139,17 +138,17 @@ func noted(applications map[string]map[string]string) (application, copies strin
 func (j *jsonMap) osds(m *Map) error {
 	for i, o := range j.OSDs {
 		if o.OSD < 0 || o.OSD >= len(m.OSDs) {
-			return fault.New(fault.Invalid, "osds[%d]: osd %d is not below max_osd", i, o.OSD)
+			return fault.New(fault.Invalid, "osds[%d]: osd %d must be less than max_osd", i, o.OSD)
 		}
 		if !(o.Weight >= 0 && o.Weight <= 1) {
-			return fault.New(fault.Invalid, "osds[%d]: weight %g is not from 0 to 1", i, o.Weight)
+			return fault.New(fault.Invalid, "osds[%d]: weight %g must be from 0 to 1", i, o.Weight)
 		}
 		affinity := 1.0
 		if o.Affinity != nil {
 			affinity = *o.Affinity
 		}
 		if !(affinity >= 0 && affinity <= 1) {
-			return fault.New(fault.Invalid, "osds[%d]: primary_affinity %g is not from 0 to 1", i, affinity)
+			return fault.New(fault.Invalid, "osds[%d]: primary_affinity %g must be from 0 to 1", i, affinity)
 		}
 		m.OSDs[o.OSD] = OSD{
 			Exists: true, Up: o.Up != 0, Weight: crush.Weight(math.Round(o.Weight * float64(crush.One))),
@@ -184,8 +183,8 @@ func (j *jsonMap) overrides(m *Map) error {
 	return j.primaryTemp(m)
 }
 
-// primaryTemp reads a list that OSDMap::dump writes without braces: PG and OSD in turn.
-// A release that mends it would write objects, as for the other overrides.
+// primaryTemp parses the primary_temp list. OSDMap::dump omits the braces around its entries, so PGs and OSDs simply alternate. A list of
+// objects is accepted too, in case a future release fixes the format.
 func (j *jsonMap) primaryTemp(m *Map) error {
 	var entry struct {
 		PG  string `json:"pgid"`

@@ -8,25 +8,23 @@ import (
 	"github.com/holdfast-storage/holdfast/pkg/fault"
 )
 
-// Mapper maps PGs. It serves one goroutine at a time: Fork makes one for another.
+// Mapper maps PGs to OSDs. It is not safe for concurrent use: call Fork for each goroutine.
 type Mapper struct {
 	m     *Map
 	crush map[int64]*crush.Mapper // by index of choose_args
-	rules map[int64]int           // by pool: the rule that serves it, or -1
+	rules map[int64]int           // by pool: its rule, or -1
 	args  map[int64]int64         // by pool: the index of choose_args
 }
 
-// Mapping is where a PG belongs. Raw is what CRUSH says, without OSDs that do not exist;
-// Target is Raw with upmaps applied, whether the OSDs are up or not; Up are those of them
-// that are up; Acting is what serves now: Up, or pg_temp. Erasure-coded PGs keep None in
-// the places that have no OSD; replicated ones close up.
+// Mapping is the placement of a PG. Raw is CRUSH's result without nonexistent OSDs. Target is Raw with upmaps applied, including OSDs that
+// are down. Up lists the OSDs in Target that are up. Acting is the set that serves the PG now: pg_temp, or else Up. Erasure-coded PGs have
+// None in empty positions; replicated PGs omit empty positions.
 type Mapping struct {
 	Raw, Target, Up, Acting              []crush.ItemID
 	RawPrimary, UpPrimary, ActingPrimary crush.ItemID
 }
 
-// NewMapper prepares the two maps. A pool whose rule is not there maps to nothing, as in
-// Ceph.
+// NewMapper creates a mapper. As in Ceph, a pool whose rule is missing maps to no OSDs.
 func NewMapper(m *Map, c *crush.Map) (*Mapper, error) {
 	mapper := &Mapper{m: m, crush: map[int64]*crush.Mapper{}, rules: map[int64]int{}, args: map[int64]int64{}}
 	for i := range m.Pools {
@@ -56,9 +54,9 @@ func NewMapper(m *Map, c *crush.Map) (*Mapper, error) {
 	return mapper, nil
 }
 
-// RuleOf returns the id of the rule that serves a pool, or -1. Ceph 17 and later take the rule whose id the pool names
-// (OSDMap::_pg_to_raw_osds). Older releases look for a rule with the pool's number and type, and with a range of sizes that has the
-// pool's (crush_find_rule in mapper.c).
+// RuleOf returns the ID of a pool's rule, or -1. Ceph 17 and later use the rule with the ID that the pool names (OSDMap::_pg_to_raw_osds).
+// Older releases search for a rule with the pool's ruleset and type, whose size range includes the pool's size (crush_find_rule in
+// mapper.c).
 func RuleOf(c *crush.Map, pool *Pool) int {
 	if pool.RuleByID {
 		if pool.Rule < 0 || pool.Rule >= len(c.Rules) || c.Rules[pool.Rule] == nil {
@@ -67,12 +65,13 @@ func RuleOf(c *crush.Map, pool *Pool) int {
 		return pool.Rule
 	}
 	return slices.IndexFunc(c.Rules, func(r *crush.Rule) bool {
-		return r != nil && int(r.Ruleset) == pool.Rule && serves(r.Type, pool.Type) && int(r.MinSize) <= pool.Size && pool.Size <= int(r.MaxSize)
+		return r != nil && int(r.Ruleset) == pool.Rule && ruleFitsPool(r.Type, pool.Type) && int(r.MinSize) <= pool.Size &&
+			pool.Size <= int(r.MaxSize)
 	})
 }
 
-// serves reports whether rules of a type are for pools of a type (CrushWrapper::rule_valid_for_pool_type).
-func serves(rule, pool uint8) bool {
+// ruleFitsPool reports whether a rule type is valid for a pool type (CrushWrapper::rule_valid_for_pool_type).
+func ruleFitsPool(rule, pool uint8) bool {
 	return rule == pool || rule == crush.MSRFirstN && pool == crush.Replicated || rule == crush.MSRIndep && pool == crush.Erasure
 }
 
@@ -103,7 +102,7 @@ func (p *Pool) placementSeed(seed uint32) uint32 {
 	return folded + uint32(p.ID)
 }
 
-// Raw appends to out what CRUSH says (OSDMap::_pg_to_raw_osds).
+// Raw appends CRUSH's result to out (OSDMap::_pg_to_raw_osds).
 func (mp *Mapper) Raw(out []crush.ItemID, pool *Pool, seed uint32) ([]crush.ItemID, error) {
 	rule := mp.rules[pool.ID]
 	if rule < 0 {
@@ -114,11 +113,11 @@ func (mp *Mapper) Raw(out []crush.ItemID, pool *Pool, seed uint32) ([]crush.Item
 	if err != nil {
 		return out, err
 	}
-	return mp.keep(out, start, pool, func(o OSD) bool { return o.Exists }), nil
+	return mp.filterOSDs(out, start, pool, func(o OSD) bool { return o.Exists }), nil
 }
 
-// keep removes from out[start:] the OSDs that are not wanted, or empties their places.
-func (mp *Mapper) keep(out []crush.ItemID, start int, pool *Pool, wanted func(OSD) bool) []crush.ItemID {
+// filterOSDs removes unwanted OSDs from out[start:]. For erasure-coded pools it empties their positions instead.
+func (mp *Mapper) filterOSDs(out []crush.ItemID, start int, pool *Pool, wanted func(OSD) bool) []crush.ItemID {
 	to := start
 	for _, id := range out[start:] {
 		switch {
@@ -134,31 +133,30 @@ func (mp *Mapper) keep(out []crush.ItemID, start int, pool *Pool, wanted func(OS
 	return out[:to]
 }
 
-// out says whether an upmap to the OSD is ignored: it is out (weight 0). What is no OSD
-// at all is not.
-func (mp *Mapper) out(id crush.ItemID) bool {
+// isOut reports whether an OSD is out (weight 0), so that an upmap to it is ignored. It is false for invalid IDs.
+func (mp *Mapper) isOut(id crush.ItemID) bool {
 	return id != None && id >= 0 && int(id) < len(mp.m.OSDs) && mp.m.OSDs[id].Weight == 0
 }
 
-// Base replaces a raw mapping by the PG's pg_upmap: what pg_upmap_items start from. One
-// that names an OSD which is out is ignored, and pg_upmap_items with it: then it is false.
+// Base applies the PG's pg_upmap to a raw mapping. The result is the mapping that pg_upmap_items is then applied to. If the pg_upmap names
+// an OSD that is out, Ceph ignores both the pg_upmap and the pg_upmap_items, and Base returns false.
 func (mp *Mapper) Base(raw []crush.ItemID, pg PG) ([]crush.ItemID, bool) {
 	full, ok := mp.m.Upmap[pg]
 	if !ok {
 		return raw, true
 	}
-	if slices.ContainsFunc(full, mp.out) {
+	if slices.ContainsFunc(full, mp.isOut) {
 		return raw, false
 	}
 	return append(raw[:0], full...), true
 }
 
-// ApplyPairs replaces in place, pair by pair: a pair whose To is there already, or is out,
-// does nothing (OSDMap::_apply_upmap). So no two OSDs can be swapped.
+// ApplyPairs applies upmap pairs in place and in order. A pair whose To is already present, or is out, is ignored (OSDMap::_apply_upmap).
+// Two OSDs can therefore never be swapped.
 func (mp *Mapper) ApplyPairs(osds []crush.ItemID, pairs []Pair) {
 	for _, pair := range pairs {
 		at := slices.Index(osds, pair.From)
-		if at < 0 || mp.out(pair.To) || slices.Contains(osds, pair.To) {
+		if at < 0 || mp.isOut(pair.To) || slices.Contains(osds, pair.To) {
 			continue
 		}
 		osds[at] = pair.To
@@ -181,13 +179,13 @@ func (mp *Mapper) Map(pg PG) (Mapping, error) {
 	if r.Target, open = mp.Base(slices.Clone(raw), pg); open {
 		mp.ApplyPairs(r.Target, mp.m.UpmapItems[pg])
 	}
-	r.Up = mp.keep(slices.Clone(r.Target), 0, pool, func(o OSD) bool { return o.Exists && o.Up })
+	r.Up = mp.filterOSDs(slices.Clone(r.Target), 0, pool, func(o OSD) bool { return o.Exists && o.Up })
 	r.UpPrimary = mp.primary(r.Up, pool, pg.Seed)
 	r.Acting, r.ActingPrimary = mp.acting(pg, pool, r.Up, r.UpPrimary)
 	return r, nil
 }
 
-// first is the first place that has an OSD (OSDMap::_pick_primary).
+// first returns the first OSD of a mapping (OSDMap::_pick_primary).
 func first(osds []crush.ItemID) crush.ItemID {
 	for _, id := range osds {
 		if id != None {
@@ -211,7 +209,7 @@ func (mp *Mapper) primary(up []crush.ItemID, pool *Pool, pgSeed uint32) crush.It
 		affinity := mp.m.OSDs[id].Affinity
 		if affinity < FullAffinity && crush.Hash2(seed, uint32(id))>>16 >= affinity {
 			if at < 0 {
-				at = i // the fallback, if nobody wants
+				at = i // the fallback if every OSD is rejected
 			}
 			continue
 		}
@@ -229,10 +227,9 @@ func (mp *Mapper) primary(up []crush.ItemID, pool *Pool, pgSeed uint32) crush.It
 	return chosen
 }
 
-// acting is what serves the PG: pg_temp and primary_temp, or what is up
-// (OSDMap::_get_temp_osds).
+// acting returns the acting set and primary: pg_temp and primary_temp, or else the up set (OSDMap::_get_temp_osds).
 func (mp *Mapper) acting(pg PG, pool *Pool, up []crush.ItemID, upPrimary crush.ItemID) ([]crush.ItemID, crush.ItemID) {
-	acting := mp.keep(slices.Clone(mp.m.Temp[pg]), 0, pool, func(o OSD) bool { return o.Exists && o.Up })
+	acting := mp.filterOSDs(slices.Clone(mp.m.Temp[pg]), 0, pool, func(o OSD) bool { return o.Exists && o.Up })
 	primary, ok := mp.m.PrimaryTemp[pg]
 	if !ok {
 		primary = first(acting)

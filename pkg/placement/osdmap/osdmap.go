@@ -1,8 +1,6 @@
-// Package osdmap knows what Ceph's OSD map adds to CRUSH: which pools there are, which
-// OSDs exist, are up and are in, and what overrides CRUSH (upmap, primary affinity,
-// pg_temp). It reads the map from the JSON of `ceph osd dump` and of `osdmaptool --dump
-// json`, and maps placement groups as every client and daemon does (src/osd/OSDMap.cc).
-// It is pure: it must not import os, net or any source of time or chance.
+// Package osdmap models what Ceph's OSD map adds to CRUSH: the pools, which OSDs exist and are up and in, and the overrides (upmap, primary
+// affinity, pg_temp). It parses the JSON of `ceph osd dump` and `osdmaptool --dump json`, and maps placement groups exactly as clients and
+// daemons do (src/osd/OSDMap.cc). It is pure: it must not import os, net or any source of time or randomness.
 package osdmap
 
 import (
@@ -15,7 +13,7 @@ import (
 	"github.com/holdfast-storage/holdfast/pkg/fault"
 )
 
-// None is an empty place of an erasure-coded PG, and NoPrimary a PG without a primary.
+// None marks an empty position of an erasure-coded PG, and NoPrimary a PG without a primary.
 const (
 	None      = crush.None
 	NoPrimary = crush.ItemID(-1)
@@ -39,7 +37,7 @@ func ParsePG(text string) (PG, error) {
 			return PG{Pool: id, Seed: uint32(n)}, nil
 		}
 	}
-	return PG{}, fault.New(fault.Invalid, "%q is no placement group: want POOL.SEED, such as 1.1f", text)
+	return PG{}, fault.New(fault.Invalid, "%q is not a placement group: want POOL.SEED, such as 1.1f", text)
 }
 
 // Compare orders PGs by pool, then by seed.
@@ -53,11 +51,10 @@ func (p PG) Compare(q PG) int {
 	return int(int64(p.Seed) - int64(q.Seed))
 }
 
-// flagHashPSPool spreads the PGs of pools with the same number of PGs differently
-// (pg_pool_t::FLAG_HASHPSPOOL); all pools of this decade have it.
+// flagHashPSPool makes pools with the same number of PGs map differently (pg_pool_t::FLAG_HASHPSPOOL). Every current pool has it.
 const flagHashPSPool = 1
 
-// Pool is what the map says of a pool.
+// Pool is a pool in the OSD map.
 type Pool struct {
 	ID            int64
 	Name          string
@@ -65,26 +62,27 @@ type Pool struct {
 	Size, MinSize int
 	Rule          int
 	PGs, PGPs     uint32 // pg_num and pgp_num
-	Pending       uint32 // pg_num_pending: below PGs while PGs are to be merged
+	Pending       uint32 // pg_num_pending: less than PGs while a merge is pending
 	Flags         uint64
-	Profile       string // of erasure coding
-	// RuleByID is set for clusters of Ceph 17 and later: Rule is the rule's id, and the rule serves pools of all sizes. See RuleOf.
+	Profile       string // the erasure-code profile
+	// RuleByID is set for Ceph 17 and later, where Rule is the rule's ID and rules apply to pools of any size. See RuleOf.
 	RuleByID bool
-	// Application is what the pool is for, the first by name where there are several, and Copies what is noted there under the key CopiesKey.
+	// Application is the pool's application, or the first by name if there are several. Copies is the value of CopiesKey in the application
+	// metadata.
 	Application, Copies string
 }
 
-// CopiesKey is the key in a pool's application metadata under which Holdfast notes the copies that it gave the pool.
+// CopiesKey is the key in a pool's application metadata under which Holdfast records the copies that it set.
 const CopiesKey = "holdfast_copies"
 
-// FlagNoSizeChange is set on pools whose size monitors do not change (pg_pool_t::FLAG_NOSIZECHANGE).
+// FlagNoSizeChange makes the monitors refuse to change a pool's size (pg_pool_t::FLAG_NOSIZECHANGE).
 const FlagNoSizeChange = 1 << 6
 
-// Erasure says whether the places of the pool's PGs have meanings of their own.
+// Erasure reports whether the pool is erasure-coded, so that the order of a PG's OSDs matters.
 func (p *Pool) Erasure() bool { return p.Type == crush.Erasure }
 
-// Merging says whether a PG is about to be merged into another, or another into it:
-// monitors cancel its upmaps (pg_t::is_merge_source, is_merge_target).
+// Merging reports whether a PG is the source or target of a pending merge. Monitors cancel the upmaps of such PGs (pg_t::is_merge_source,
+// is_merge_target).
 func (p *Pool) Merging(seed uint32) bool {
 	if p.Pending >= p.PGs {
 		return false
@@ -100,43 +98,42 @@ func (p *Pool) Merging(seed uint32) bool {
 	return false
 }
 
-// OSD is what the map says of an OSD. The zero value does not exist.
+// OSD is an OSD in the map. The zero value is a nonexistent OSD.
 type OSD struct {
 	Exists, Up bool
 	Weight     crush.Weight // reweight: 1.0 in, 0 out
-	Affinity   uint32       // primary affinity, of FullAffinity
+	Affinity   uint32       // primary affinity, 0 to FullAffinity
 }
 
-// FullAffinity is the primary affinity of an OSD that is as good as others
-// (CEPH_OSD_MAX_PRIMARY_AFFINITY).
+// FullAffinity is the default primary affinity (CEPH_OSD_MAX_PRIMARY_AFFINITY).
 const FullAffinity = 0x10000
 
-// Pair is one exception of pg_upmap_items: To instead of From.
+// Pair is one entry of pg_upmap_items. It replaces the OSD From with the OSD To.
 type Pair struct{ From, To crush.ItemID }
 
-// Ratios are the parts of an OSD above which Ceph warns, takes no backfill and no writes.
+// Ratios are the utilizations of an OSD above which Ceph warns, refuses backfill, and refuses writes.
 type Ratios struct{ NearFull, BackfillFull, Full float64 }
 
 // Map is an OSD map without its CRUSH map.
 type Map struct {
 	Epoch       int64
-	CrushEpoch  int64    // how often the CRUSH map was changed
-	Flags       []string // that are set, such as norebalance
-	Pools       []Pool   // by rising id
-	OSDs        []OSD    // by id; as long as max_osd says
+	CrushEpoch  int64    // crush_version, which counts changes of the CRUSH map
+	Flags       []string // the flags that are set, such as norebalance
+	Pools       []Pool   // sorted by ID
+	OSDs        []OSD    // indexed by ID; its length is max_osd
 	Upmap       map[PG][]crush.ItemID
 	UpmapItems  map[PG][]Pair
 	Temp        map[PG][]crush.ItemID
 	PrimaryTemp map[PG]crush.ItemID
 	Ratios      Ratios
-	// Profiles are those of erasure coding, by name: k, m, plugin and so on.
+	// Profiles are the erasure-code profiles by name: k, m, plugin and so on.
 	Profiles map[string]map[string]string
 	// MinCompatClient is the oldest release that clients may have; see TakesUpmaps.
 	MinCompatClient string
 }
 
-// TakesUpmaps reports whether all clients have to know pg_upmap_items: luminous was the first release that did. The names of releases
-// rise by the alphabet; a map that names none says nothing of its clients.
+// TakesUpmaps reports whether all clients are required to support pg_upmap_items, which was introduced in luminous. Release names are in
+// alphabetical order. It is also true if the map names no release.
 func (m *Map) TakesUpmaps() bool { return m.MinCompatClient == "" || m.MinCompatClient >= "luminous" }
 
 // Pool returns the pool with that id, or nil.
@@ -149,11 +146,11 @@ func (m *Map) Pool(id int64) *Pool {
 	return nil
 }
 
-// DataShards is the function DataShards for a pool of the map.
+// DataShards returns the result of the package-level DataShards function for one of the map's pools.
 func (m *Map) DataShards(p *Pool) int { return DataShards(p.Type, p.Size, m.Profiles[p.Profile]) }
 
-// DataShards says over how many shards a PG's bytes are spread: k of an erasure-coded
-// pool, 1 of a replicated one. An unknown profile counts as size - 1 data shards.
+// DataShards returns the number of shards that a PG's data is split into: k for an erasure-coded pool, 1 for a replicated one. An unknown
+// profile counts as size - 1.
 func DataShards(kind uint8, size int, profile map[string]string) int {
 	if kind != crush.Erasure {
 		return 1
@@ -175,8 +172,7 @@ func (m *Map) Existing() int {
 	return n
 }
 
-// AllDown says whether OSDs exist and none of them is up, as in the map of monitors that
-// run without any OSD.
+// AllDown reports whether OSDs exist and none is up, as in the map of monitors that run without any OSD.
 func (m *Map) AllDown() bool {
 	return m.Existing() > 0 && !slices.ContainsFunc(m.OSDs, func(o OSD) bool { return o.Exists && o.Up })
 }

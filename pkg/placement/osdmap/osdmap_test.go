@@ -15,7 +15,8 @@ func TestParseReadsOverridesAndSkipsChatter(t *testing.T) {
 	if err != nil {
 		t.Fatal(err)
 	}
-	if m.PrimaryTemp[osdmap.PG{Pool: 1, Seed: 4}] != 0 || m.PrimaryTemp[osdmap.PG{Pool: 1, Seed: 3}] != 1 || len(m.Upmap) != 1 || len(m.UpmapItems) != 1 {
+	if m.PrimaryTemp[osdmap.PG{Pool: 1, Seed: 4}] != 0 || m.PrimaryTemp[osdmap.PG{Pool: 1, Seed: 3}] != 1 || len(m.Upmap) != 1 ||
+		len(m.UpmapItems) != 1 {
 		t.Fatalf("%+v", m)
 	}
 	if !m.OSDs[0].Exists || m.OSDs[1].Exists || m.OSDs[0].Affinity != osdmap.FullAffinity/2 || m.Existing() != 1 {
@@ -25,7 +26,8 @@ func TestParseReadsOverridesAndSkipsChatter(t *testing.T) {
 
 func FuzzParse(f *testing.F) {
 	f.Add([]byte(small))
-	f.Add([]byte(`{"max_osd":1,"pools":[{"pool":1,"type":3,"size":1,"pg_num":1,"pg_placement_num":1}],"primary_temp":[{"pgid":"1.0","osd":0}]}`))
+	f.Add(
+		[]byte(`{"max_osd":1,"pools":[{"pool":1,"type":3,"size":1,"pg_num":1,"pg_placement_num":1}],"primary_temp":[{"pgid":"1.0","osd":0}]}`))
 	f.Fuzz(func(t *testing.T, data []byte) {
 		m, err := osdmap.Parse(data)
 		if err != nil {

@@ -12,7 +12,7 @@ const ruleText = "device 0 osd.0\ntype 0 osd\ntype 1 root\nroot r {\nalg straw2\
 	"rule narrow {\nid 0\ntype replicated\nmin_size 3\nmax_size 4\nstep take r\nstep choose firstn 0 type osd\nstep emit\n}\n" +
 	"rule any {\nid 2\ntype replicated\nstep take r\nstep choose firstn 0 type osd\nstep emit\n}\n"
 
-// TestReleasesChooseAPoolsRuleInTheirOwnWay has a pool of size 2, which the rule 0 of Ceph 16 does not serve.
+// TestReleasesChooseAPoolsRuleInTheirOwnWay uses a pool of size 2, to which rule 0 does not apply in Ceph 16.
 func TestReleasesChooseAPoolsRuleInTheirOwnWay(t *testing.T) {
 	c, err := crush.Parse([]byte(ruleText))
 	if err != nil {

@@ -7,19 +7,18 @@ import (
 	"github.com/holdfast-storage/holdfast/pkg/crush"
 )
 
-// Table is what CRUSH says of all PGs of a map, pool by pool. It is made by all cores, and read
-// only after that.
+// Table has CRUSH's result for every PG of a map. It is built in parallel, and is read-only afterwards.
 type Table struct {
 	m      *Map
 	mapper *Mapper
 	pgs    []tablePG
-	first  []int // by pool, in the map's order: its first PG
+	first  []int // the index of each pool's first PG, in the map's pool order
 	parts  []tablePart
-	// Mapped is how many PGs CRUSH was asked for: all, or those that a change can touch.
+	// Mapped is the number of PGs for which CRUSH was run. After a change, that only includes the PGs that the change can affect.
 	Mapped int
 }
 
-// tablePG is a PG's part of the arenas of its part.
+// tablePG locates a PG's data in the slices of its tablePart.
 type tablePG struct {
 	part, pool    int32
 	seed          uint32
@@ -27,7 +26,7 @@ type tablePG struct {
 	places, draws int32
 }
 
-// tablePart is what one goroutine maps.
+// tablePart is the range of PGs that one goroutine maps.
 type tablePart struct {
 	from, end int
 	raw       []crush.ItemID
@@ -36,27 +35,26 @@ type tablePart struct {
 	err       error
 }
 
-// NewTable maps all PGs. With traced it keeps how each mapping came about, some 100 bytes a PG,
-// which After needs.
+// NewTable maps all PGs. If traced is true, it also records the draws of each mapping, which the After method needs. That takes about 100
+// bytes per PG.
 func NewTable(m *Map, c *crush.Map, traced bool) (*Table, error) {
 	return newTable(m, c, nil, traced)
 }
 
-// After maps all PGs of a map that was changed: anew those that the change can touch, and as
-// they were the others. The table must have been traced, and is so again.
+// After maps all PGs of a changed map. It recomputes only the PGs that the change can affect. The table must be traced, and the result is
+// traced too.
 func (t *Table) After(m *Map, c *crush.Map) (*Table, error) { return newTable(m, c, t, true) }
 
-// Mapper maps the table's PGs one by one, with what the map adds to CRUSH.
+// Mapper returns a mapper for single PGs that also applies the map's overrides.
 func (t *Table) Mapper() *Mapper { return t.mapper }
 
-// Raw appends what CRUSH says of a PG, by the number of its pool in the map's order and its
-// seed, without OSDs that do not exist. It is what Mapper.Raw says, and safe to call from
-// several goroutines.
+// Raw appends CRUSH's result for a PG, without nonexistent OSDs. pool is an index into the map's pools. The result equals that of
+// Mapper.Raw, but this method is safe for concurrent use.
 func (t *Table) Raw(out []crush.ItemID, pool int, seed uint32) []crush.ItemID {
 	p := &t.pgs[t.first[pool]+int(seed)]
 	start := len(out)
 	out = append(out, t.osds(p)...)
-	return t.mapper.keep(out, start, &t.m.Pools[pool], func(o OSD) bool { return o.Exists })
+	return t.mapper.filterOSDs(out, start, &t.m.Pools[pool], func(o OSD) bool { return o.Exists })
 }
 
 func (t *Table) osds(p *tablePG) []crush.ItemID {
@@ -102,8 +100,8 @@ func newTable(m *Map, c *crush.Map, before *Table, traced bool) (*Table, error) 
 	return t, nil
 }
 
-// deltas are the differences between what the table's mapper draws with and what another one
-// does, by index of choose_args.
+// deltas compares the CRUSH inputs of the table's mapper with those of another mapper. It returns the differences, keyed by choose_args
+// index.
 func (t *Table) deltas(after *Mapper) map[int64]*crush.Delta {
 	deltas := map[int64]*crush.Delta{}
 	for index, a := range t.mapper.crush {
@@ -129,15 +127,15 @@ func (w *tableWorker) run() {
 	for i := part.from; i < part.end && part.err == nil; i++ {
 		p := &w.pgs[i]
 		p.part, p.raw, p.trace = w.part, int32(len(part.raw)), int32(len(part.trace))
-		if !w.keep(part, p) {
-			part.err = w.ask(part, p)
+		if !w.reuseMapping(part, p) {
+			part.err = w.runCRUSH(part, p)
 		}
 		p.places, p.draws = int32(len(part.raw)-int(p.raw)), int32(len(part.trace)-int(p.trace))
 	}
 }
 
-// ask asks CRUSH for a PG.
-func (w *tableWorker) ask(part *tablePart, p *tablePG) (err error) {
+// runCRUSH runs CRUSH for a PG.
+func (w *tableWorker) runCRUSH(part *tablePart, p *tablePG) (err error) {
 	pool := &w.m.Pools[p.pool]
 	rule := w.mapper.rules[pool.ID]
 	if rule < 0 {
@@ -153,8 +151,8 @@ func (w *tableWorker) ask(part *tablePart, p *tablePG) (err error) {
 	return err
 }
 
-// keep takes a PG's mapping from before the change, if that cannot have touched it.
-func (w *tableWorker) keep(part *tablePart, p *tablePG) bool {
+// reuseMapping reuses a PG's mapping from before the change, if the change cannot have affected it.
+func (w *tableWorker) reuseMapping(part *tablePart, p *tablePG) bool {
 	if w.before == nil || int(p.pool) >= len(w.before.m.Pools) {
 		return false
 	}

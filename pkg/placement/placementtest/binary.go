@@ -1,7 +1,5 @@
-// Package placementtest makes OSD maps as Ceph itself keeps them, for tests: osdmaptool
-// writes an empty one, this package puts pools, OSDs and upmaps into its bytes, and
-// osdmaptool says what follows from it. So what is compared with never went through the
-// code under test.
+// Package placementtest builds OSD maps in Ceph's binary format for tests. osdmaptool writes an empty map, this package inserts pools, OSDs
+// and upmaps, and osdmaptool computes the mappings. The expected results therefore never pass through the code under test.
 package placementtest
 
 import (
@@ -14,7 +12,7 @@ import (
 	"github.com/holdfast-storage/holdfast/pkg/placement/osdmap"
 )
 
-// Image is what a binary OSD map says, as far as tests set it. See OSDMap::encode.
+// Image has the parts of a binary OSD map that tests set. See OSDMap::encode.
 type Image struct {
 	Pools    []Pool
 	OSDs     []osdmap.OSD
@@ -26,7 +24,7 @@ type Image struct {
 	template []byte
 }
 
-// Pool is one of them.
+// Pool is a pool of an Image.
 type Pool struct {
 	ID        int64
 	Type      uint8 // crush.Replicated or crush.Erasure
@@ -51,7 +49,7 @@ func (r *reader) section() int { r.take(2); return int(r.u32()) }
 func u32(b []byte, v uint32) []byte { return binary.LittleEndian.AppendUint32(b, v) }
 func u64(b []byte, v uint64) []byte { return binary.LittleEndian.AppendUint64(b, v) }
 
-// pgid is pg_t: version, pool, seed, and what once was "preferred".
+// pgid appends a pg_t: version, pool, seed, and the obsolete field "preferred".
 func pgid(b []byte, pg osdmap.PG) []byte {
 	b = append(b, 1)
 	b = u64(b, uint64(pg.Pool))
@@ -59,8 +57,7 @@ func pgid(b []byte, pg osdmap.PG) []byte {
 	return u32(b, 0xffffffff)
 }
 
-// Encode writes the map: everything that Image does not know is the template's, which
-// has one pool and no override.
+// Encode encodes the map. Fields that Image lacks come from the template, which has one pool and no overrides.
 func (im *Image) Encode() ([]byte, error) {
 	r := &reader{data: im.template}
 	r.section()
@@ -157,8 +154,8 @@ func (im *Image) appendPools(out, template []byte) []byte {
 		out = u64(out, uint64(p.ID))
 		body := bytes.Clone(template)
 		body[6], body[7], body[8] = p.Type, p.Size, p.Rule
-		// pg_num_target, pgp_num_target and pg_num_pending stand side by side further on; a
-		// pending number below pg_num would mean that PGs are to be merged.
+		// The fields pg_num_target, pgp_num_target and pg_num_pending come later, next to each other. A pg_num_pending below pg_num would
+		// indicate a pending merge.
 		was := body[10:14]
 		if at := 18 + bytes.Index(body[18:], bytes.Repeat(was, 3)); at > 18 {
 			copy(body[at:], u32(u32(u32(nil, p.PGs), p.PGPs), p.PGs))

@@ -10,14 +10,13 @@ import (
 	"github.com/holdfast-storage/holdfast/pkg/placement/osdmap"
 )
 
-// Host is a host and the weights of its OSDs, in TB or whatever; rack is its rack's
-// number where the tree has racks.
+// Host has the weights of a host's OSDs, in any unit, and its rack number if the tree has racks.
 type Host struct {
 	Disks []int
 	Rack  int
 }
 
-// Hosts makes n hosts of that many OSDs with sizes drawn from those given.
+// Hosts creates n hosts, each with the given number of disks. The disk sizes are drawn at random from sizes.
 func Hosts(seed uint64, n, disks int, sizes ...int) []Host {
 	random := rand.New(rand.NewPCG(seed, 3)) //nolint:gosec // made-up disks, the same at each run
 	hosts := make([]Host, n)
@@ -29,7 +28,7 @@ func Hosts(seed uint64, n, disks int, sizes ...int) []Host {
 	return hosts
 }
 
-// Sizes of disks from 4 to 20, as sold.
+// Sizes are common disk sizes in TB.
 var Sizes = []int{4, 6, 8, 10, 12, 14, 16, 18, 20}
 
 // Text is a CRUSH map of the hosts with two rules: 0 replicated over hosts, 1 erasure-coded
@@ -75,13 +74,14 @@ func Text(hosts []Host, racks int) string {
 	}
 	s.WriteString("}\n")
 	for i, kind := range []string{"replicated", "erasure"} {
-		fmt.Fprintf(&s, "rule r%d {\n\tid %d\n\ttype %s\n\tmin_size 1\n\tmax_size 10\n\tstep take default\n\tstep chooseleaf %s 0 type host\n\tstep emit\n}\n",
+		fmt.Fprintf(&s,
+			"rule r%d {\n\tid %d\n\ttype %s\n\tmin_size 1\n\tmax_size 10\n\tstep take default\n\tstep chooseleaf %s 0 type host\n\tstep emit\n}\n",
 			i, i, kind, []string{"firstn", "indep"}[i])
 	}
 	return s.String()
 }
 
-// Case is a cluster of the kind that balancers are compared on.
+// Case is a cluster for comparing balancers.
 type Case struct {
 	Name  string
 	Hosts []Host
@@ -104,8 +104,8 @@ func replicated(pgs uint32) Pool {
 	return Pool{ID: 1, Type: crush.Replicated, Size: 3, Rule: 0, PGs: pgs, PGPs: pgs}
 }
 
-// Cases are the small ones: A has equal hosts of two sizes of disks, A3 a host with half of
-// all space, B twenty hosts of mixed disks, BE the same with one erasure-coded pool.
+// Cases returns the small cases. Case A has equal hosts with two disk sizes. A3 has one host with half of all space. B has twenty hosts
+// with mixed disks, and BE is B with an erasure-coded pool.
 func Cases() []Case {
 	equal := []Host{{Disks: []int{4, 4, 8, 8}}, {Disks: []int{4, 4, 8, 8}}, {Disks: []int{4, 4, 8, 8}}}
 	odd := []Host{{Disks: []int{4, 4, 4, 4}}, {Disks: []int{4, 4, 4, 4}}, {Disks: []int{8, 8, 8, 8}}, {Disks: []int{16, 16, 16, 16}}}
@@ -118,8 +118,8 @@ func Cases() []Case {
 	}
 }
 
-// LargeCases are C, 2400 OSDs, and D, 10,000 OSDs. Weights of D are in units of 2 TB: a root
-// of 65,536 and more overflows.
+// LargeCases returns case C, with 2400 OSDs, and case D, with 10,000 OSDs. The weights of case D are in units of 2 TB, because a root
+// weight of 65,536 or more overflows.
 func LargeCases() []Case {
 	return []Case{
 		{"C", Hosts(2, 100, 24, Sizes...), []Pool{replicated(65536)}},
@@ -127,9 +127,8 @@ func LargeCases() []Case {
 	}
 }
 
-// Twelve is eleven replicated pools and an erasure-coded one, 4+2, on B's hosts, with PGs
-// that differ between pools and, by up to a tenth, within one. It returns the bytes of the
-// PGs, before replication.
+// Twelve returns a case with eleven replicated pools and one 4+2 erasure-coded pool on the hosts of case B. It also returns the PG sizes
+// before replication. Sizes differ between pools, and by up to 10 % within a pool.
 func Twelve(seed uint64) (Case, map[osdmap.PG]int64) {
 	random := rand.New(rand.NewPCG(seed, 5)) //nolint:gosec // made-up pools, the same at each run
 	c := Case{Name: "12 pools", Hosts: Hosts(1, 20, 12, Sizes...)}

@@ -10,8 +10,7 @@ import (
 	"github.com/holdfast-storage/holdfast/pkg/placement/osdmap"
 )
 
-// Random is a made-up cluster of its own kind: racks or none, one or two device classes,
-// odd sizes, several pools.
+// Random is a generated cluster: with or without racks, one or two device classes, odd sizes, several pools.
 type Random struct {
 	OSDs  []RandomOSD
 	Racks int
@@ -19,17 +18,17 @@ type Random struct {
 	Bytes map[osdmap.PG]int64 // nil: shards count the same
 }
 
-// RandomOSD is one of its OSDs.
+// RandomOSD is an OSD of a generated cluster.
 type RandomOSD struct {
 	Host, Rack int
 	Class      string
 	Milli      int // weight in thousandths
 }
 
-// Domain is what a pool spreads its places over.
+// Domain is the failure domain of a pool.
 type Domain int
 
-// The domains. TwoRacks is two hosts in each of two racks.
+// The failure domains. TwoRacks means two hosts in each of two racks.
 const (
 	OverHosts Domain = iota
 	OverRacks
@@ -37,14 +36,14 @@ const (
 	TwoRacks
 )
 
-// RandomPool is one of its pools; Class may be "".
+// RandomPool is a pool of a generated cluster. Its Class may be "".
 type RandomPool struct {
 	Pool
 	Domain Domain
 	Class  string
 }
 
-// NewRandom makes one.
+// NewRandom generates a cluster from a seed.
 func NewRandom(seed uint64) *Random {
 	random := rand.New(rand.NewPCG(seed, 11)) //nolint:gosec // made-up clusters, the same at each run
 	r := &Random{}
@@ -98,7 +97,7 @@ func (r *Random) pool(random *rand.Rand, id int64, rule uint8, classes []string)
 	return p
 }
 
-// Text is its CRUSH map.
+// Text returns the cluster's CRUSH map as text.
 func (r *Random) Text() string {
 	var s strings.Builder
 	s.WriteString("tunable choose_local_tries 0\ntunable choose_local_fallback_tries 0\ntunable choose_total_tries 50\n" +
@@ -160,7 +159,7 @@ func (p RandomPool) rule(s *strings.Builder, id int) {
 	s.WriteString("\tstep emit\n}\n")
 }
 
-// Image makes its map.
+// Image builds the cluster's OSD map.
 func (r *Random) Image(t testing.TB) *Image {
 	t.Helper()
 	im := New(t, len(r.OSDs), Compile(t, r.Text()))

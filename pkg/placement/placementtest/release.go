@@ -16,12 +16,12 @@ import (
 // Release runs the tools of one release of Ceph.
 type Release struct {
 	Root     string // the root directory that it is installed in; "" for this machine's own
-	Sizeless bool   // CRUSH rules serve pools of all sizes: Ceph 17 and later
-	MSR      bool   // there are CRUSH rules that retry all of their steps: 19 and later
+	Sizeless bool   // CRUSH rules have no size range: Ceph 17 and later
+	MSR      bool   // MSR rules are supported: Ceph 19 and later
 }
 
-// Releases are this machine's Ceph, and the ones in the root directories that HOLDFAST_CEPH_ROOTS lists (with colons in between; chroot
-// needs root).
+// Releases returns the installed Ceph release, and the releases in the root directories listed in HOLDFAST_CEPH_ROOTS (separated by colons;
+// chroot needs root).
 func Releases(t testing.TB) []Release {
 	t.Helper()
 	all := []Release{{}}
@@ -29,21 +29,21 @@ func Releases(t testing.TB) []Release {
 		all = append(all, Release{Root: root})
 	}
 	for i := range all {
-		all[i].Sizeless = all[i].knows(t, "replicated", "choose firstn")
-		all[i].MSR = all[i].knows(t, "msr_indep", "choosemsr")
+		all[i].Sizeless = all[i].acceptsRule(t, "replicated", "choose firstn")
+		all[i].MSR = all[i].acceptsRule(t, "msr_indep", "choosemsr")
 	}
 	return all
 }
 
-// knows reports whether crushtool takes a rule of that type, with that step and no sizes.
-func (r Release) knows(t testing.TB, kind, step string) bool {
+// acceptsRule reports whether crushtool accepts a rule of that type, with that step and no size range.
+func (r Release) acceptsRule(t testing.TB, kind, step string) bool {
 	t.Helper()
 	text := fmt.Sprintf("device 0 osd.0\ntype 0 osd\ntype 1 root\nroot r {\nalg straw2\nitem osd.0\n}\n"+
 		"rule x {\nid 0\ntype %s\nstep take r\nstep %s 0 type osd\nstep emit\n}\n", kind, step)
 	return r.Command(t.Context(), "crushtool", "-c", r.put(t, "text", []byte(text)), "-o", "/dev/null").Run() == nil
 }
 
-// Name is that of the root directory.
+// Name returns the name of the release's root directory.
 func (r Release) Name() string {
 	if r.Root == "" {
 		return "installed"
@@ -51,7 +51,7 @@ func (r Release) Name() string {
 	return filepath.Base(r.Root)
 }
 
-// Command is a run of one of the release's tools. Some maps make them crash: no reports of that are kept.
+// Command returns a command for one of the release's tools. Crash reports are disabled, because some maps make the tools crash.
 func (r Release) Command(ctx context.Context, name string, args ...string) *exec.Cmd {
 	if r.Root != "" {
 		name, args = "chroot", append([]string{r.Root, name}, args...)
@@ -72,7 +72,7 @@ func (r Release) Dir(t testing.TB) string {
 	return filepath.Join("/tmp", filepath.Base(dir))
 }
 
-// File is the path by which tests know a file of the release's tools.
+// File translates a path in the release's root directory to a path for the test.
 func (r Release) File(path string) string { return filepath.Join(r.Root, path) }
 
 func (r Release) put(t testing.TB, name string, data []byte) string {
@@ -98,8 +98,7 @@ func (r Release) run(t testing.TB, name string, args ...string) []byte {
 	return output(t, r.Command(t.Context(), name, args...))
 }
 
-// Compile turns a text CRUSH map into a binary one with crushtool. Weights of OSDs above
-// 100 make it stop.
+// Compile compiles a text CRUSH map with crushtool, which rejects OSD weights above 100.
 func (r Release) Compile(t testing.TB, text string) []byte {
 	t.Helper()
 	from := r.put(t, "text", []byte(text))
@@ -107,8 +106,8 @@ func (r Release) Compile(t testing.TB, text string) []byte {
 	return r.get(t, from+".bin")
 }
 
-// Read is the map as the release's clusters have it. Its osdmaptool dumps it with erasure-coded pools alone: from Ceph 18 on it also rates how evenly
-// the PGs of replicated ones are read, and crashes on odd maps there.
+// Read returns the map as the release's osdmaptool dumps it. All pools are marked as erasure-coded for the dump, because Ceph 18 and later
+// compute a read balance score for replicated pools, and crash on unusual maps.
 func (r Release) Read(t testing.TB, im *Image) *osdmap.Map {
 	t.Helper()
 	unrated, types := *im, map[int64]uint8{}
@@ -126,13 +125,13 @@ func (r Release) Read(t testing.TB, im *Image) *osdmap.Map {
 	return m
 }
 
-// Mappings asks osdmaptool where all PGs belong: what `--test-map-pgs-dump-all` prints.
+// Mappings returns all PG mappings, from `osdmaptool --test-map-pgs-dump-all`.
 func (r Release) Mappings(t testing.TB, im *Image) map[osdmap.PG]osdmap.Mapping {
 	t.Helper()
 	return parseMappings(r.run(t, "osdmaptool", r.write(t, im), "--test-map-pgs-dump-all"))
 }
 
-// Cleanup asks osdmaptool which upmaps it would cancel, as monitors do: the commands.
+// Cleanup returns the commands with which osdmaptool, like the monitors, would cancel invalid upmaps.
 func (r Release) Cleanup(t testing.TB, im *Image) []string {
 	t.Helper()
 	file := r.write(t, im)

@@ -33,7 +33,7 @@ func NeedTools(t testing.TB) {
 	}
 }
 
-// output is what a program printed; it must succeed.
+// output runs a program, which must succeed, and returns its output.
 func output(t testing.TB, cmd *exec.Cmd) []byte {
 	t.Helper()
 	var out, err bytes.Buffer
@@ -44,13 +44,13 @@ func output(t testing.TB, cmd *exec.Cmd) []byte {
 	return out.Bytes()
 }
 
-// Compile is Release.Compile by this machine's crushtool.
+// Compile is Release.Compile with the installed crushtool.
 func Compile(t testing.TB, text string) []byte {
 	t.Helper()
 	return Release{}.Compile(t, text)
 }
 
-// New makes a map of that many OSDs, all up and in, with a binary CRUSH map.
+// New creates an OSD map with the given binary CRUSH map and number of OSDs, all up and in.
 func New(t testing.TB, osds int, crushMap []byte) *Image {
 	t.Helper()
 	file := filepath.Join(t.TempDir(), "template")
@@ -69,7 +69,7 @@ func New(t testing.TB, osds int, crushMap []byte) *Image {
 	return im
 }
 
-// Write puts the map into a file of the test's own.
+// Write writes the map to a temporary file of the test.
 func (im *Image) Write(t testing.TB) string {
 	t.Helper()
 	data, err := im.Encode()
@@ -89,7 +89,7 @@ func Dump(t testing.TB, file string) []byte {
 	return Release{}.run(t, "osdmaptool", file, "--dump", "json")
 }
 
-// Mappings asks osdmaptool where all PGs belong: what `--test-map-pgs-dump-all` prints.
+// Mappings returns all PG mappings, from `osdmaptool --test-map-pgs-dump-all`.
 func Mappings(t testing.TB, file string) map[osdmap.PG]osdmap.Mapping {
 	t.Helper()
 	return parseMappings(Release{}.run(t, "osdmaptool", file, "--test-map-pgs-dump-all"))
@@ -144,7 +144,7 @@ func parseMapping(line string) (m osdmap.Mapping, pg osdmap.PG, err error) {
 	return m, pg, nil
 }
 
-// Cleanup asks osdmaptool which upmaps it would cancel, as monitors do: the commands.
+// Cleanup returns the commands with which osdmaptool, like the monitors, would cancel invalid upmaps.
 func Cleanup(t testing.TB, file string) []string {
 	t.Helper()
 	to := filepath.Join(t.TempDir(), "commands")
@@ -156,13 +156,12 @@ func Cleanup(t testing.TB, file string) []string {
 	return lines(data)
 }
 
-// lines are those that are not empty.
+// lines returns the non-empty lines.
 func lines(data []byte) []string {
 	return slices.DeleteFunc(strings.Split(string(data), "\n"), func(line string) bool { return strings.TrimSpace(line) == "" })
 }
 
-// Balance lets osdmaptool plan upmaps to a deviation of one PG, and returns what it would
-// run and the CPU time that took, in seconds.
+// Balance runs osdmaptool's balancer to a deviation of one PG. It returns the commands and the CPU time in seconds.
 func Balance(t testing.TB, file string) (commands []string, seconds float64) {
 	t.Helper()
 	to := filepath.Join(t.TempDir(), "commands")
@@ -178,7 +177,7 @@ func Balance(t testing.TB, file string) (commands []string, seconds float64) {
 	return strings.Split(strings.TrimSpace(string(data)), "\n"), (state.UserTime() + state.SystemTime()).Seconds()
 }
 
-// Carry puts the pairs of commands into a map.
+// Carry returns a copy of the map with the upmap commands applied.
 func (im *Image) Carry(t testing.TB, commands []string) *Image {
 	t.Helper()
 	after := *im

@@ -1,6 +1,5 @@
-// Package agentapi is the contract between the agent of a node and whoever asks it: JSON over HTTP on a unix socket that
-// only its own user can open. It holds the values that go over the socket and a client. It is pure Go, so that the CLI can
-// import it.
+// Package agentapi is the API of a node's agent: JSON over HTTP on a unix socket that only the agent's user can open. It contains the
+// message types and a client. It is pure Go, so that the CLI can import it.
 package agentapi
 
 import (
@@ -13,94 +12,96 @@ import (
 	"github.com/holdfast-storage/holdfast/pkg/storage"
 )
 
-// ErrNoCluster is where OSDs are asked for and the machine has no cluster.
-var ErrNoCluster = errors.New("there is no cluster")
+// ErrNoCluster is returned for a request about OSDs on a machine without a cluster.
+var ErrNoCluster = errors.New("no cluster exists")
 
-// Socket returns the path of the API of the agent whose data lies in dir.
+// Socket returns the path of the API socket of the agent with the data directory dir.
 func Socket(dir string) string { return filepath.Join(dir, "run", "agent.sock") }
 
-// Paths of the API. What is done to a plan is at PathPlans/ID/VERB.
+// Paths of the API. Operations on a plan are at PathPlans/ID/VERB.
 const (
 	PathStatus    = "/v1/status"    // GET: Status
 	PathInventory = "/v1/inventory" // GET: Inventory
-	PathPlans     = "/v1/plans"     // GET: []Plan; POST plan.Plan: Plan, proposed
-	PathWatch     = "watch"         // GET PathPlans/ID/watch: executor.Status, one a line, until the plan goes on no more
+	PathPlans     = "/v1/plans"     // GET returns []Plan; POST proposes a plan.Plan, returns Plan
+	PathWatch     = "watch"         // GET PathPlans/ID/watch: one executor.Status per line, until the plan stops
 )
 
 // Paths of the API for OSDs.
 const (
-	PathOSDs     = "/v1/osds"          // GET: []OSD
-	PathOSDPlan  = "/v1/osds/plan"     // POST OSDRequest: Plan, proposed unless it is a dry run
+	PathOSDs = "/v1/osds" // GET: []OSD
+	// A POST of an OSDRequest to PathOSDPlan returns a Plan. Unless the request is a dry run, the plan is also stored for approval.
+	PathOSDPlan  = "/v1/osds/plan"
 	PathActivate = "/v1/osds/activate" // POST: []int, the OSDs that were started
 )
 
-// OSDRequest says what is to be planned for OSDs.
+// OSDRequest requests a plan for an OSD.
 type OSDRequest struct {
 	Do      string `json:"do"`                // prepare, adopt, grow, remove, replace
-	Disk    string `json:"disk,omitempty"`    // of prepare and adopt, and the new one of replace: its identity, WWN or serial number
-	ID      int    `json:"id"`                // of grow, remove and replace
+	Disk    string `json:"disk,omitempty"`    // for prepare, adopt and replace (the new disk): its ID, WWN or serial number
+	ID      int    `json:"id"`                // for grow, remove and replace
 	Class   string `json:"class,omitempty"`   // device class of a new OSD; "" lets Ceph choose
-	Encrypt bool   `json:"encrypt,omitempty"` // a new OSD
-	Wipe    string `json:"wipe,omitempty"`    // token by which the disk that leaves is wiped
-	Why     string `json:"why,omitempty"`     // of remove and replace: what is wrong with the OSD, for the person who approves the plan
-	DryRun  bool   `json:"dry_run,omitempty"` // the plan is not kept
+	Encrypt bool   `json:"encrypt,omitempty"` // for a new OSD
+	Wipe    string `json:"wipe,omitempty"`    // the token that allows wiping the old disk
+	Why     string `json:"why,omitempty"`     // for remove and replace: the OSD's problem, shown to the approver
+	DryRun  bool   `json:"dry_run,omitempty"` // do not store the plan
 }
 
-// OSD is an OSD of this node's disks, or one of another cluster that was found on one.
+// OSD is an OSD on one of this node's disks. It may belong to another cluster.
 type OSD struct {
-	ID        int            `json:"id"` // -1 if the label does not say and the cluster knows none
-	UUID      string         `json:"uuid,omitempty"`
-	Disk      storage.DiskID `json:"disk,omitempty"`
-	Device    string         `json:"device,omitempty"` // the kernel's name, now
-	Size      storage.Bytes  `json:"size_bytes"`
-	Used      storage.Bytes  `json:"used_bytes,omitempty"` // of the disk, by the OSD; less than all after it has grown; 0 if the label does not say
-	Class     string         `json:"device_class,omitempty"`
-	Encrypted bool           `json:"encrypted,omitempty"`
-	State     string         `json:"state"` // up, down, removed (the cluster has gone on without it), foreign
-	In        bool           `json:"in"`
-	Running   bool           `json:"running"`
-	FSID      string         `json:"fsid"`
-	Keeper    string         `json:"keeper,omitempty"` // who starts it
+	ID     int            `json:"id"` // -1 if neither the label nor the cluster provides the ID
+	UUID   string         `json:"uuid,omitempty"`
+	Disk   storage.DiskID `json:"disk,omitempty"`
+	Device string         `json:"device,omitempty"` // the current kernel name
+	Size   storage.Bytes  `json:"size_bytes"`
+	// the part of the disk that the OSD uses; less than Size after the disk has grown; 0 if unknown
+	Used      storage.Bytes `json:"used_bytes,omitempty"`
+	Class     string        `json:"device_class,omitempty"`
+	Encrypted bool          `json:"encrypted,omitempty"`
+	State     string        `json:"state"` // up, down, removed (no longer in the cluster), foreign
+	In        bool          `json:"in"`
+	Running   bool          `json:"running"`
+	FSID      string        `json:"fsid"`
+	Keeper    string        `json:"keeper,omitempty"` // the process that starts it
 }
 
-// Who starts an OSD.
+// The processes that start OSDs.
 const (
 	KeeperAgent      = "agent"
 	KeeperSupervisor = "supervisor"
 )
 
-// Verb is what is done to a plan.
+// Verb is an operation on a plan.
 type Verb string
 
 // The verbs.
 const (
 	Propose Verb = "propose"
 	Approve Verb = "approve"
-	Pause   Verb = "pause"   // copying all but stops, and no further step begins
-	Resume  Verb = "resume"  // what was paused, cancelled or stopped goes on
-	Cancel  Verb = "cancel"  // it ends between two steps; a proposal is forgotten
-	Abandon Verb = "abandon" // it never goes on; what it left becomes the state that the next plan starts from
+	Pause   Verb = "pause"   // slow copying to a minimum, and start no further step
+	Resume  Verb = "resume"  // continue a paused, cancelled or failed plan
+	Cancel  Verb = "cancel"  // stop before the next step; remove a proposal
+	Abandon Verb = "abandon" // give up for good; the next plan starts from the state that this one left
 )
 
-// Order is the body of a verb.
+// Order is the request body of a verb.
 type Order struct {
-	// Token names what is at stake (approve, abandon).
+	// Token is the plan's approval token, for approve and abandon.
 	Token string `json:"token,omitempty"`
 }
 
-// Plan is a plan and what has become of it.
+// Plan is a plan and its status.
 type Plan struct {
 	Plan       plan.Plan       `json:"plan"`
 	Status     executor.Status `json:"status"`
-	Pausing    bool            `json:"pausing,omitempty"`    // it is to pause and has not come to it yet
-	Cancelling bool            `json:"cancelling,omitempty"` // it is to end between two steps
+	Pausing    bool            `json:"pausing,omitempty"`    // a pause was requested
+	Cancelling bool            `json:"cancelling,omitempty"` // a cancellation was requested
 	Error      string          `json:"error,omitempty"`      // why it cannot be read or run
 }
 
 // Inventory is the node's disks.
 type Inventory struct {
 	Generation uint64         `json:"generation"` // grows with every change of Disks
-	Scanned    time.Time      `json:"scanned"`    // when the last full scan ended
+	Scanned    time.Time      `json:"scanned"`    // when the last full scan finished
 	Disks      []storage.Disk `json:"disks"`
 }
 
@@ -109,11 +110,11 @@ type Status struct {
 	Version string `json:"version"`
 	Node    string `json:"node"`
 	DataDir string `json:"data_dir"`
-	// Term is the highest of those who gave orders; 0 as long as only this machine has.
+	// Term is the highest term seen in any order from a coordinator. It is 0 if there have only been local orders.
 	Term uint64 `json:"term"`
-	// Coordinated: coordinators give the orders, and the socket takes none.
+	// Coordinated means that coordinators control the node, and the socket accepts no orders.
 	Coordinated bool `json:"coordinated,omitempty"`
-	// Waiting is why no plan runs though one might, "" if nothing is in the way.
+	// Waiting is the reason why the agent cannot run plans now, or "".
 	Waiting    string    `json:"waiting,omitempty"`
 	Running    plan.ID   `json:"running,omitempty"`
 	Generation uint64    `json:"generation"` // of the inventory
@@ -122,21 +123,21 @@ type Status struct {
 	Free       int       `json:"free"`
 	MetricsURL string    `json:"metrics_url,omitempty"`
 	Checks     []Check   `json:"checks"`
-	// Proposed are the plans that wait for somebody's approval.
+	// Proposed are the plans that wait for approval.
 	Proposed []Proposal `json:"proposed,omitempty"`
 }
 
-// Proposal is a plan that nobody has approved yet.
+// Proposal is a plan that waits for approval.
 type Proposal struct {
 	ID      plan.ID `json:"id"`
 	Subject string  `json:"subject"`
 	What    string  `json:"what"`
 }
 
-// Check is one thing that is wrong.
+// Check is a failing health check.
 type Check struct {
 	Code     string `json:"code"`     // HF-...
-	Severity string `json:"severity"` // as of package localapi
+	Severity string `json:"severity"` // see package localapi
 	Message  string `json:"message"`
 	Action   string `json:"action,omitempty"`
 }

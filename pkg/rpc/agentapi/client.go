@@ -24,88 +24,88 @@ type Client struct {
 	http   *http.Client
 }
 
-// NewClient returns a client of the agent whose data lies in dir.
+// NewClient returns a client of the agent with the data directory dir.
 func NewClient(dir string) *Client {
 	return &Client{Socket(dir), unixhttp.NewClient(Socket(dir))}
 }
 
-// Status asks what the agent does. fault.Unavailable: no agent runs.
+// Status returns the agent's status, or fault.Unavailable if no agent runs.
 func (c *Client) Status(ctx context.Context) (Status, error) {
-	return ask[Status](ctx, c, http.MethodGet, PathStatus, nil)
+	return callJSON[Status](ctx, c, http.MethodGet, PathStatus, nil)
 }
 
-// Inventory asks for the node's disks.
+// Inventory returns the node's disks.
 func (c *Client) Inventory(ctx context.Context) (Inventory, error) {
-	return ask[Inventory](ctx, c, http.MethodGet, PathInventory, nil)
+	return callJSON[Inventory](ctx, c, http.MethodGet, PathInventory, nil)
 }
 
-// Plans lists all plans: those that were approved, the oldest first, then the proposals.
+// Plans lists the approved plans, the oldest first, and then the proposals.
 func (c *Client) Plans(ctx context.Context) ([]Plan, error) {
-	return ask[[]Plan](ctx, c, http.MethodGet, PathPlans, nil)
+	return callJSON[[]Plan](ctx, c, http.MethodGet, PathPlans, nil)
 }
 
-// Propose hands a plan over for approval. fault.Precondition if it was made from another state than the one that there is.
+// Propose submits a plan for approval. It returns fault.Precondition if the plan is stale.
 func (c *Client) Propose(ctx context.Context, p plan.Plan) (Plan, error) {
-	return ask[Plan](ctx, c, http.MethodPost, PathPlans, p)
+	return callJSON[Plan](ctx, c, http.MethodPost, PathPlans, p)
 }
 
-// Do does one of the verbs to a plan. token names what is at stake where the verb asks for it.
+// Do applies a verb to a plan. token is the approval token, for the verbs that need one.
 func (c *Client) Do(ctx context.Context, id plan.ID, v Verb, token string) (Plan, error) {
-	return ask[Plan](ctx, c, http.MethodPost, PathPlans+"/"+string(id)+"/"+string(v), Order{token})
+	return callJSON[Plan](ctx, c, http.MethodPost, PathPlans+"/"+string(id)+"/"+string(v), Order{token})
 }
 
 // OSDs lists the OSDs on this node's disks.
 func (c *Client) OSDs(ctx context.Context) ([]OSD, error) {
-	return ask[[]OSD](ctx, c, http.MethodGet, PathOSDs, nil)
+	return callJSON[[]OSD](ctx, c, http.MethodGet, PathOSDs, nil)
 }
 
-// PlanOSD plans something for an OSD, and keeps the plan for approval unless it is a dry run.
+// PlanOSD computes a plan for an OSD, and stores it for approval unless the request is a dry run.
 func (c *Client) PlanOSD(ctx context.Context, r OSDRequest) (Plan, error) {
-	return ask[Plan](ctx, c, http.MethodPost, PathOSDPlan, r)
+	return callJSON[Plan](ctx, c, http.MethodPost, PathOSDPlan, r)
 }
 
-// Activate starts the OSDs that are not running, and returns them.
+// Activate starts the OSDs that are not running, and returns their IDs.
 func (c *Client) Activate(ctx context.Context) ([]int, error) {
-	return ask[[]int](ctx, c, http.MethodPost, PathActivate, nil)
+	return callJSON[[]int](ctx, c, http.MethodPost, PathActivate, nil)
 }
 
-// Watch passes on how far a plan is, until it goes on no more; the last status is returned. fault.Unavailable: the agent ended
-// meanwhile.
-func (c *Client) Watch(ctx context.Context, id plan.ID, tell func(executor.Status)) (executor.Status, error) {
+// Watch passes each status of a plan to the report function until the plan stops, and returns the last status. It returns fault.Unavailable
+// if the agent exits meanwhile.
+func (c *Client) Watch(ctx context.Context, id plan.ID, report func(executor.Status)) (executor.Status, error) {
 	var last executor.Status
 	response, err := c.send(ctx, http.MethodGet, PathPlans+"/"+string(id)+"/"+PathWatch, nil)
 	if err != nil {
 		return last, err
 	}
 	defer response.Body.Close()
-	for decoder := json.NewDecoder(response.Body); ; tell(last) {
+	for decoder := json.NewDecoder(response.Body); ; report(last) {
 		err := decoder.Decode(&last)
 		switch {
 		case errors.Is(err, io.EOF) && !last.Phase.Moves():
 			return last, nil
 		case err != nil && ctx.Err() == nil:
-			return last, fault.New(fault.Unavailable, "the agent ended: %w", err)
+			return last, fault.New(fault.Unavailable, "the agent stopped: %w", err)
 		case err != nil:
 			return last, ctx.Err()
 		}
 	}
 }
 
-func ask[A any](ctx context.Context, c *Client, method, path string, question any) (A, error) {
-	var answer A
-	response, err := c.send(ctx, method, path, question)
+func callJSON[A any](ctx context.Context, c *Client, method, path string, request any) (A, error) {
+	var reply A
+	response, err := c.send(ctx, method, path, request)
 	if err != nil {
-		return answer, err
+		return reply, err
 	}
 	defer response.Body.Close()
-	if err := json.NewDecoder(response.Body).Decode(&answer); err != nil {
-		return answer, fmt.Errorf("decode the agent's answer: %w", err)
+	if err := json.NewDecoder(response.Body).Decode(&reply); err != nil {
+		return reply, fmt.Errorf("decode the agent's response: %w", err)
 	}
-	return answer, nil
+	return reply, nil
 }
 
-func (c *Client) send(ctx context.Context, method, path string, question any) (*http.Response, error) {
-	body, err := json.Marshal(question)
+func (c *Client) send(ctx context.Context, method, path string, query any) (*http.Response, error) {
+	body, err := json.Marshal(query)
 	if err != nil {
 		return nil, fmt.Errorf("encode request: %w", err)
 	}
@@ -116,18 +116,18 @@ func (c *Client) send(ctx context.Context, method, path string, question any) (*
 	response, err := c.http.Do(request)
 	switch {
 	case errors.Is(err, fs.ErrNotExist), errors.Is(err, syscall.ECONNREFUSED), errors.Is(err, io.EOF), errors.Is(err, syscall.ECONNRESET):
-		return nil, fault.New(fault.Unavailable, "no agent answers on %s", c.socket)
+		return nil, fault.New(fault.Unavailable, "no agent responds on %s", c.socket)
 	case errors.Is(err, fs.ErrPermission):
-		return nil, fault.New(fault.Denied, "only root may ask the agent: %w", err)
+		return nil, fault.New(fault.Denied, "only root may connect to the agent: %w", err)
 	case err != nil:
-		return nil, fmt.Errorf("ask the agent: %w", err)
+		return nil, fmt.Errorf("call the agent: %w", err)
 	case response.StatusCode == http.StatusOK:
 		return response, nil
 	}
 	defer response.Body.Close()
 	var f volumeapi.Failure
 	if err := json.NewDecoder(response.Body).Decode(&f); err != nil {
-		return nil, fmt.Errorf("ask the agent: %s", response.Status)
+		return nil, fmt.Errorf("call the agent: %s", response.Status)
 	}
 	return nil, f.Err()
 }

@@ -1,5 +1,5 @@
-// Package coordinatorapi is the way to the coordinators: a client that finds the leader among the addresses it knows.
-// It is pure Go, so that the CLI can import it.
+// Package coordinatorapi is the client of the coordinators. It finds the leader among the addresses that it knows. It is pure Go, so that
+// the CLI can import it.
 package coordinatorapi
 
 import (
@@ -28,13 +28,13 @@ import (
 	"github.com/holdfast-storage/holdfast/pkg/rpc/coordinatorapi/coordinatorv1"
 )
 
-// EndpointsFile is the name of the file that holds the coordinators' addresses, a line each, beside the certificate of who calls them.
+// EndpointsFile is the name of the file with the coordinators' addresses, one per line. It is in the directory of the client's certificate.
 const EndpointsFile = "endpoints"
 
-// EncodeEndpoints is what that file holds.
+// EncodeEndpoints returns the contents of an EndpointsFile with the given addresses.
 func EncodeEndpoints(addresses []string) []byte { return []byte(strings.Join(addresses, "\n") + "\n") }
 
-// Endpoints reads the file in a directory. fault.NotFound: there is none, or no address in it.
+// Endpoints reads the EndpointsFile in a directory. It returns fault.NotFound if the file is missing or empty.
 func Endpoints(dir string) ([]string, error) {
 	return readEndpoints(filepath.Join(dir, EndpointsFile))
 }
@@ -49,42 +49,43 @@ func readEndpoints(file string) ([]string, error) {
 	}
 	list := strings.Fields(string(data))
 	if len(list) == 0 {
-		return nil, fault.New(fault.NotFound, "%s names no coordinator", file)
+		return nil, fault.New(fault.NotFound, "%s contains no coordinator address", file)
 	}
 	return list, nil
 }
 
-// FilePrefix is before the name of such a file that changes with the coordinators, where an address is asked for.
+// FilePrefix marks an address that is the path of an endpoints file. The client rereads the file, so it notices when the coordinators
+// change.
 const FilePrefix = "file:"
 
-// LeaderTrailer is the trailer in which a member that does not lead tells the leader's address.
+// LeaderTrailer is the gRPC trailer in which a follower returns the leader's address.
 const LeaderTrailer = "holdfast-leader"
 
-// Ping is how often a client whose call is under way makes sure that the member is there: a watcher would wait for a dead one for ever.
+// Ping is the keepalive interval during a call. Without it, a watcher would wait forever for a dead member.
 const Ping = 20 * time.Second
 
-const pingPatience = 5 * time.Second
+const pingTimeout = 5 * time.Second
 
-// CallOption is gRPC's, for the functions that Call is given.
+// CallOption is gRPC's type, for the functions that are passed to Call.
 type CallOption = grpc.CallOption
 
 // Client talks to the coordinators.
 type Client struct {
 	certs *certs.Store
 
-	// Resolver looks up names behind DNSPrefix; New sets the system's.
+	// Resolver looks up the addresses that start with DNSPrefix. New sets it to the system's resolver.
 	Resolver *net.Resolver
 	named    []string
 	files    []string
 
-	mu        sync.Mutex
-	addresses []string // the last that answered first
-	looked    time.Time
-	unnamed   error // why DNS and files named none
-	conns     map[string]*grpc.ClientConn
+	mu         sync.Mutex
+	addresses  []string // the one that responded last comes first
+	resolvedAt time.Time
+	resolveErr error // why DNS and the files gave no address
+	conns      map[string]*grpc.ClientConn
 }
 
-// New makes a client for members at addresses: host:port each, DNSPrefix with a name, or FilePrefix with that of a file.
+// New creates a client. Each address has one of three forms: host:port, DNSPrefix followed by a DNS name, or FilePrefix followed by a path.
 func New(store *certs.Store, addresses []string) *Client {
 	c := &Client{certs: store, Resolver: net.DefaultResolver, conns: map[string]*grpc.ClientConn{}}
 	for _, a := range addresses {
@@ -99,25 +100,27 @@ func New(store *certs.Store, addresses []string) *Client {
 	return c
 }
 
-// Close ends its connections.
+// Close closes the client's connections.
 func (c *Client) Close() {
 	c.mu.Lock()
 	defer c.mu.Unlock()
 	for _, conn := range c.conns {
-		_ = conn.Close() // it says no more than that it was closed before
+		_ = conn.Close() // fails only if it was already closed
 	}
 	clear(c.conns)
 }
 
-// At is the API of the member at one address, whether it leads or not.
+// At returns the API of the member at one address, whether or not it is the leader.
 func (c *Client) At(address string) (coordinatorv1.CoordinatorClient, error) {
 	c.mu.Lock()
 	defer c.mu.Unlock()
 	conn, ok := c.conns[address]
 	if !ok {
 		var err error
-		conn, err = grpc.NewClient("passthrough:///"+address, grpc.WithTransportCredentials(credentials.NewTLS(c.certs.Client(certs.GRPC, certs.Coordinator, ""))),
-			grpc.WithKeepaliveParams(keepalive.ClientParameters{Time: Ping, Timeout: pingPatience}), grpc.WithDefaultCallOptions(grpc.MaxCallRecvMsgSize(16<<20), grpc.MaxCallSendMsgSize(16<<20)))
+		conn, err = grpc.NewClient("passthrough:///"+address,
+			grpc.WithTransportCredentials(credentials.NewTLS(c.certs.Client(certs.GRPC, certs.Coordinator, ""))),
+			grpc.WithKeepaliveParams(keepalive.ClientParameters{Time: Ping, Timeout: pingTimeout}),
+			grpc.WithDefaultCallOptions(grpc.MaxCallRecvMsgSize(16<<20), grpc.MaxCallSendMsgSize(16<<20)))
 		if err != nil {
 			return nil, fault.New(fault.Invalid, "coordinator at %q: %w", address, err)
 		}
@@ -126,18 +129,18 @@ func (c *Client) At(address string) (coordinatorv1.CoordinatorClient, error) {
 	return coordinatorv1.NewCoordinatorClient(conn), nil
 }
 
-// lookAgain is how long what DNS said holds.
-const lookAgain = 30 * time.Second
+// addressCacheTTL is how long addresses from DNS and files are cached.
+const addressCacheTTL = 30 * time.Second
 
-// Addresses are those that are known, the last that answered first, with those that DNS and files name.
+// Addresses returns all known addresses, including those from DNS and files. The address that responded most recently comes first.
 func (c *Client) Addresses(ctx context.Context) []string {
 	c.mu.Lock()
-	known, fresh := slices.Clone(c.addresses), len(c.addresses) > 0 && time.Since(c.looked) < lookAgain
+	known, fresh := slices.Clone(c.addresses), len(c.addresses) > 0 && time.Since(c.resolvedAt) < addressCacheTTL
 	c.mu.Unlock()
 	if len(c.named)+len(c.files) == 0 || fresh {
 		return known
 	}
-	ctx, cancel := context.WithTimeout(ctx, attempt)
+	ctx, cancel := context.WithTimeout(ctx, attemptTimeout)
 	defer cancel()
 	var found []Named
 	var failed error
@@ -154,7 +157,7 @@ func (c *Client) Addresses(ctx context.Context) []string {
 	}
 	c.mu.Lock()
 	defer c.mu.Unlock()
-	c.looked, c.unnamed = time.Now(), failed
+	c.resolvedAt, c.resolveErr = time.Now(), failed
 	for _, f := range found {
 		if !slices.Contains(c.addresses, f.Address) {
 			c.addresses = append(c.addresses, f.Address)
@@ -163,55 +166,60 @@ func (c *Client) Addresses(ctx context.Context) []string {
 	return slices.Clone(c.addresses)
 }
 
-// missing is why there are no addresses; nil if there are.
-func (c *Client) missing() error {
+// noAddressError returns why there are no addresses, or nil if there are some.
+func (c *Client) noAddressError() error {
 	c.mu.Lock()
 	defer c.mu.Unlock()
 	if len(c.addresses) > 0 {
 		return nil
 	}
-	return c.unnamed
+	return c.resolveErr
 }
 
-// first puts an address in front.
-func (c *Client) first(address string) {
+// moveToFront moves an address to the front.
+func (c *Client) moveToFront(address string) {
 	c.mu.Lock()
 	defer c.mu.Unlock()
 	c.addresses = slices.DeleteFunc(c.addresses, func(a string) bool { return a == address })
 	c.addresses = slices.Insert(c.addresses, 0, address)
 }
 
-// between is the pause between two rounds over all members.
-const between = 200 * time.Millisecond
+// retryInterval is the pause between two rounds over all members.
+const retryInterval = 200 * time.Millisecond
 
-// Call calls the leader, wherever it is: it goes over the members again until one answers or ctx ends. call may be done more
-// than once: what must not be done twice needs a key.
-func Call[T any](ctx context.Context, c *Client, call func(context.Context, coordinatorv1.CoordinatorClient, ...CallOption) (T, error)) (T, error) {
+// Call calls the leader. It tries the members in turn until one responds or ctx is done. The given function may therefore run more than
+// once, so a request that must not be repeated needs an idempotency key.
+func Call[T any](
+	ctx context.Context, c *Client, call func(context.Context, coordinatorv1.CoordinatorClient, ...CallOption) (T, error),
+) (T, error) {
 	var none T
 	var last error
 	for {
 		for _, address := range c.Addresses(ctx) {
-			answer, hint, err := try(ctx, c, address, call)
+			response, hint, err := try(ctx, c, address, call)
 			if hint != "" && hint != address {
-				answer, _, err = try(ctx, c, hint, call)
+				response, _, err = try(ctx, c, hint, call)
 				address = hint
 			}
-			if err == nil || !again(err) {
-				c.first(address)
-				return answer, fault.FromStatus(err)
+			if err == nil || !isRetryable(err) {
+				c.moveToFront(address)
+				return response, fault.FromStatus(err)
 			}
 			last = err
 		}
 		select {
 		case <-ctx.Done():
-			return none, fault.New(fault.Unavailable, "no coordinator answers as the leader (%s): %w", describe(cmp.Or(last, c.missing())), ctx.Err())
-		case <-time.After(between):
+			return none, fault.New(fault.Unavailable, "no coordinator responds as the leader (%s): %w",
+				describe(cmp.Or(last, c.noAddressError())), ctx.Err())
+		case <-time.After(retryInterval):
 		}
 	}
 }
 
-// Once calls the leader once, with all of the caller's time: for what takes long, or must not be done twice.
-func Once[T any](ctx context.Context, c *Client, call func(context.Context, coordinatorv1.CoordinatorClient, ...CallOption) (T, error)) (T, error) {
+// Once calls the leader exactly once, with the caller's full deadline. Use it for calls that take long or must not be repeated.
+func Once[T any](
+	ctx context.Context, c *Client, call func(context.Context, coordinatorv1.CoordinatorClient, ...CallOption) (T, error),
+) (T, error) {
 	var none T
 	s, err := Call(ctx, c, func(ctx context.Context, api coordinatorv1.CoordinatorClient, o ...CallOption) (*coordinatorv1.Status, error) {
 		s, err := api.GetStatus(ctx, &coordinatorv1.GetStatusRequest{}, o...)
@@ -227,37 +235,39 @@ func Once[T any](ctx context.Context, c *Client, call func(context.Context, coor
 	if err != nil {
 		return none, err
 	}
-	answer, err := call(ctx, api)
-	return answer, fault.FromStatus(err)
+	response, err := call(ctx, api)
+	return response, fault.FromStatus(err)
 }
 
-// attempt is how long one member may take, so that a dead one does not use up the caller's time.
-const attempt = 3 * time.Second
+// attemptTimeout is the timeout for one member, so that a dead one does not use up the caller's time.
+const attemptTimeout = 3 * time.Second
 
-func try[T any](ctx context.Context, c *Client, address string, call func(context.Context, coordinatorv1.CoordinatorClient, ...CallOption) (T, error)) (answer T, hint string, err error) {
+func try[T any](
+	ctx context.Context, c *Client, address string, call func(context.Context, coordinatorv1.CoordinatorClient, ...CallOption) (T, error),
+) (response T, hint string, err error) {
 	api, err := c.At(address)
 	if err != nil {
-		return answer, "", err
+		return response, "", err
 	}
-	ctx, cancel := context.WithTimeout(ctx, attempt)
+	ctx, cancel := context.WithTimeout(ctx, attemptTimeout)
 	defer cancel()
 	var trailer metadata.MD
-	answer, err = call(ctx, api, grpc.Trailer(&trailer))
+	response, err = call(ctx, api, grpc.Trailer(&trailer))
 	if values := trailer.Get(LeaderTrailer); err != nil && len(values) == 1 {
 		hint = values[0]
 	}
-	return answer, hint, err
+	return response, hint, err
 }
 
-// again reports whether another member, or a later moment, may give an answer.
-func again(err error) bool {
+// isRetryable reports whether a retry or another member may succeed.
+func isRetryable(err error) bool {
 	code := status.Code(err)
 	return code == codes.Unavailable || code == codes.DeadlineExceeded
 }
 
 func describe(err error) string {
 	if err == nil {
-		return "none was asked"
+		return "no coordinator was contacted"
 	}
 	return fmt.Sprint(status.Convert(err).Message())
 }

@@ -19,7 +19,7 @@ import (
 	v1 "github.com/holdfast-storage/holdfast/pkg/rpc/coordinatorapi/coordinatorv1"
 )
 
-// silent is a member whose watches tell nothing.
+// silent is a member whose watches send nothing.
 type silent struct {
 	v1.UnimplementedCoordinatorServer
 }
@@ -32,7 +32,7 @@ func (silent) WatchPlans(_ *v1.WatchPlansRequest, s v1.Coordinator_WatchPlansSer
 	return s.Context().Err()
 }
 
-// dead is a network on which everything is lost from some moment on, without a word.
+// dead is a network that, from some moment on, silently drops everything.
 type dead struct {
 	net.Listener
 
@@ -66,7 +66,8 @@ func TestAWatchOfAMemberThatDiedEnds(t *testing.T) {
 		t.Fatal(err)
 	}
 	var died atomic.Bool
-	server := grpc.NewServer(grpc.Creds(credentials.NewTLS(certstest.Store(t, ca, certs.Identity{Role: certs.Coordinator, Name: "c1"}).Server(map[certs.Protocol][]certs.Role{certs.GRPC: {certs.Agent}}))))
+	server := grpc.NewServer(grpc.Creds(credentials.NewTLS(certstest.Store(t, ca, certs.Identity{Role: certs.Coordinator, Name: "c1"}).
+		Server(map[certs.Protocol][]certs.Role{certs.GRPC: {certs.Agent}}))))
 	v1.RegisterCoordinatorServer(server, silent{})
 	done := make(chan error)
 	go func() { done <- server.Serve(dead{l, &died}) }()

@@ -10,21 +10,20 @@ import (
 	"github.com/holdfast-storage/holdfast/pkg/fault"
 )
 
-// DNSPrefix marks an address that is no host and port, but a name whose SRV records are the coordinators:
-// "srv:_coordinator._tcp.holdfast.example.org".
+// DNSPrefix marks an address that is a DNS name whose SRV records list the coordinators: "srv:_coordinator._tcp.holdfast.example.org".
 const DNSPrefix = "srv:"
 
-// Named is a coordinator as DNS knows it.
+// Named is a coordinator from an SRV record.
 type Named struct {
 	Name    string // the first label of the record's target, as in a StatefulSet
 	Address string // host:port
 }
 
-// Lookup reads the SRV records of a name, by the coordinators' names. fault.Unavailable: DNS does not answer, or knows none.
+// Lookup returns the SRV records of a name, sorted by coordinator. It returns fault.Unavailable if DNS does not respond or has no records.
 func Lookup(ctx context.Context, resolver *net.Resolver, name string) ([]Named, error) {
 	_, records, err := resolver.LookupSRV(ctx, "", "", name)
 	if err != nil {
-		return nil, fault.New(fault.Unavailable, "look coordinators up: %w", err)
+		return nil, fault.New(fault.Unavailable, "look up coordinators: %w", err)
 	}
 	var list []Named
 	for _, r := range records {

@@ -18,7 +18,7 @@ type zone struct {
 	targets []string
 }
 
-// serve answers until the test ends, and gives a resolver that asks it.
+// serve responds to queries until the test ends, and returns a resolver that uses it.
 func (z zone) serve(t *testing.T) *net.Resolver {
 	t.Helper()
 	conn, err := (&net.ListenConfig{}).ListenPacket(t.Context(), "udp", "127.0.0.1:0")
@@ -33,8 +33,8 @@ func (z zone) serve(t *testing.T) *net.Resolver {
 			if err != nil {
 				return
 			}
-			if answer, err := z.answer(buf[:n]); err == nil {
-				_, _ = conn.WriteTo(answer, from)
+			if response, err := z.answer(buf[:n]); err == nil {
+				_, _ = conn.WriteTo(response, from)
 			}
 		}
 	}()
@@ -43,9 +43,9 @@ func (z zone) serve(t *testing.T) *net.Resolver {
 	}}
 }
 
-func (z zone) answer(question []byte) ([]byte, error) {
+func (z zone) answer(request []byte) ([]byte, error) {
 	var m dnsmessage.Message
-	if err := m.Unpack(question); err != nil {
+	if err := m.Unpack(request); err != nil {
 		return nil, err
 	}
 	m.Response, m.Authoritative, m.Additionals = true, true, nil
@@ -80,7 +80,7 @@ func TestCoordinatorsThatDNSNames(t *testing.T) {
 	}
 	c = New(nil, []string{DNSPrefix + "other.test."})
 	c.Resolver = resolver
-	if got := c.Addresses(t.Context()); len(got) != 0 || c.missing() == nil {
-		t.Errorf("addresses %v, because of %v", got, c.missing())
+	if got := c.Addresses(t.Context()); len(got) != 0 || c.noAddressError() == nil {
+		t.Errorf("addresses %v, because of %v", got, c.noAddressError())
 	}
 }

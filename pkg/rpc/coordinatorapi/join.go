@@ -16,10 +16,11 @@ import (
 	"github.com/holdfast-storage/holdfast/pkg/fault"
 )
 
-// JoinPath is where those who have a token and no certificate ask for one: JSON over HTTP on a connection of certs.Join.
+// JoinPath is where a client with a join token requests its certificate. The request is JSON over HTTP, on a connection that uses
+// certs.Join.
 const JoinPath = "/v1/join"
 
-// JoinRequest asks for a certificate.
+// JoinRequest requests a certificate.
 type JoinRequest struct {
 	Role    string `json:"role"`
 	Name    string `json:"name"`
@@ -27,20 +28,20 @@ type JoinRequest struct {
 	Request []byte `json:"request"` // PKCS #10, DER
 }
 
-// JoinAnswer is the certificate, or why there is none.
+// JoinAnswer contains the certificate or an error.
 type JoinAnswer struct {
 	Certificate []byte `json:"certificate,omitempty"` // PEM
-	CA          []byte `json:"ca,omitempty"`          // PEM, all that are trusted
-	Leader      string `json:"leader,omitempty"`      // host:port of the member to ask instead
+	CA          []byte `json:"ca,omitempty"`          // PEM, all trusted CAs
+	Leader      string `json:"leader,omitempty"`      // host:port of the member to retry with
 	Error       string `json:"error,omitempty"`
 }
 
-// Join gets the certificate of id for a token and writes it to a directory, as certs.Open reads it, with the coordinators' addresses, as
-// Endpoints does. The private key is made there and goes nowhere; it may be interrupted at any point and called again. fault.Denied: the token
-// is another's, or not good any more.
+// Join exchanges a token for a certificate for the given identity. It writes the certificate and the coordinators' addresses to dir, in the
+// formats that certs.Open and Endpoints read. The private key is generated locally and never sent. Join can be interrupted at any point and
+// repeated. It returns fault.Denied if the token is for another identity or is no longer valid.
 func Join(ctx context.Context, token certs.Token, id certs.Identity, dir string) error {
 	if token.For != id {
-		return fault.New(fault.Denied, "the join token is for %s, and this is %s", token.For, id)
+		return fault.New(fault.Denied, "the join token was issued for %s, not for %s", token.For, id)
 	}
 	key, request, err := certs.Request(dir)
 	if err != nil {
@@ -48,39 +49,39 @@ func Join(ctx context.Context, token certs.Token, id certs.Identity, dir string)
 	}
 	body, err := json.Marshal(JoinRequest{string(token.For.Role), token.For.Name, token.Secret.Reveal(), request}) //nolint:gosec // the secret is what is asked with
 	if err != nil {
-		return fmt.Errorf("encode request to join: %w", err)
+		return fmt.Errorf("encode the join request: %w", err)
 	}
 	addresses := slices.Clone(token.Addresses)
 	var last error
 	for {
 		for _, address := range addresses {
-			answer, code, err := askToJoin(ctx, token, address, body)
+			response, code, err := requestJoin(ctx, token, address, body)
 			switch {
 			case err != nil:
 				last = err
 			case code == http.StatusOK:
-				return joined(dir, addresses, answer, key)
+				return saveJoinResponse(dir, addresses, response, key)
 			case code == http.StatusForbidden:
-				return fault.New(fault.Denied, "join as %s: %s", token.For, answer.Error)
+				return fault.New(fault.Denied, "join as %s: %s", token.For, response.Error)
 			default:
-				last = fault.New(fault.Unavailable, "%s", answer.Error)
-				if answer.Leader != "" && !slices.Contains(addresses, answer.Leader) {
-					addresses = append(addresses, answer.Leader)
+				last = fault.New(fault.Unavailable, "%s", response.Error)
+				if response.Leader != "" && !slices.Contains(addresses, response.Leader) {
+					addresses = append(addresses, response.Leader)
 				}
 			}
 		}
 		select {
 		case <-ctx.Done():
-			return fault.New(fault.Unavailable, "no coordinator lets %s join (%w): %w", token.For, last, ctx.Err())
-		case <-time.After(between):
+			return fault.New(fault.Unavailable, "no coordinator accepted the join request of %s (%w): %w", token.For, last, ctx.Err())
+		case <-time.After(retryInterval):
 		}
 	}
 }
 
-// joined keeps an answer: the certificate last, for with that who asked has joined.
-func joined(dir string, addresses []string, a JoinAnswer, key []byte) error {
+// saveJoinResponse stores a response. The certificate is written last, because its presence means that the join is complete.
+func saveJoinResponse(dir string, addresses []string, a JoinAnswer, key []byte) error {
 	if err := certs.WriteSecret(filepath.Join(dir, EndpointsFile), EncodeEndpoints(addresses)); err != nil {
-		return fmt.Errorf("keep the coordinators' addresses: %w", err)
+		return fmt.Errorf("store the coordinators' addresses: %w", err)
 	}
 	trusted, err := certs.Trust(dir, a.CA)
 	if err != nil {
@@ -89,12 +90,12 @@ func joined(dir string, addresses []string, a JoinAnswer, key []byte) error {
 	return certs.Write(dir, trusted, certs.Pair{Cert: a.Certificate, Key: key})
 }
 
-func askToJoin(ctx context.Context, token certs.Token, address string, body []byte) (answer JoinAnswer, code int, err error) {
-	ctx, cancel := context.WithTimeout(ctx, attempt)
+func requestJoin(ctx context.Context, token certs.Token, address string, body []byte) (reply JoinAnswer, code int, err error) {
+	ctx, cancel := context.WithTimeout(ctx, attemptTimeout)
 	defer cancel()
 	config, err := token.Client()
 	if err != nil {
-		return answer, 0, err
+		return reply, 0, err
 	}
 	transport := &http.Transport{DialTLSContext: func(ctx context.Context, network, _ string) (net.Conn, error) {
 		return (&tls.Dialer{Config: config}).DialContext(ctx, network, address)
@@ -102,15 +103,15 @@ func askToJoin(ctx context.Context, token certs.Token, address string, body []by
 	defer transport.CloseIdleConnections()
 	r, err := http.NewRequestWithContext(ctx, http.MethodPost, "https://"+address+JoinPath, bytes.NewReader(body))
 	if err != nil {
-		return answer, 0, fmt.Errorf("coordinator at %q: %w", address, err)
+		return reply, 0, fmt.Errorf("coordinator at %q: %w", address, err)
 	}
 	response, err := (&http.Client{Transport: transport}).Do(r)
 	if err != nil {
-		return answer, 0, fmt.Errorf("ask to join: %w", err)
+		return reply, 0, fmt.Errorf("send the join request: %w", err)
 	}
 	defer response.Body.Close()
-	if err := json.NewDecoder(response.Body).Decode(&answer); err != nil {
-		return answer, 0, fmt.Errorf("read answer of coordinator at %s: %w", address, err)
+	if err := json.NewDecoder(response.Body).Decode(&reply); err != nil {
+		return reply, 0, fmt.Errorf("read the response from the coordinator at %s: %w", address, err)
 	}
-	return answer, response.StatusCode, nil
+	return reply, response.StatusCode, nil
 }

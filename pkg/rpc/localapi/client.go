@@ -17,17 +17,18 @@ import (
 	"time"
 
 	"github.com/holdfast-storage/holdfast/pkg/fault"
+	"github.com/holdfast-storage/holdfast/pkg/internal/shell"
 	"github.com/holdfast-storage/holdfast/pkg/rpc/unixhttp"
 )
 
 // Socket returns the path of the API of the cluster in dir.
 func Socket(dir string) string { return filepath.Join(dir, "run", "api.sock") }
 
-// StateFile returns the path of the cluster's own record in dir.
+// StateFile returns the path of cluster.json in dir.
 func StateFile(dir string) string { return filepath.Join(dir, "cluster.json") }
 
-// Identity is what cluster.json begins with: enough to know whose directory it is, also
-// for a version of Holdfast that cannot read the rest.
+// Identity is the part of cluster.json that identifies the directory's cluster. Any version of Holdfast can read it, even if that version
+// cannot parse the rest of the file.
 type Identity struct {
 	Kind    string `json:"kind"`
 	Version int    `json:"version"`
@@ -36,34 +37,35 @@ type Identity struct {
 	CSI     bool   `json:"csi"`
 }
 
-// CoordinatorDir is the directory of the coordinators of the cluster in dir; AdminDir holds a person's certificate below it.
+// CoordinatorDir returns the coordinators' directory for the cluster in dir. AdminDir is a subdirectory of it.
 func CoordinatorDir(dir string) string { return filepath.Join(dir, "coordinator") }
 
-// AdminDir is the name of the directory with a person's certificate.
+// AdminDir is the name of the directory with the administrator's certificate.
 const AdminDir = "admin"
 
 // IdentityKind marks a cluster.json as Holdfast's.
 const IdentityKind = "holdfast-standalone"
 
-// ReadIdentity returns whose directory dir is: fault.NotFound when it holds no cluster,
-// fault.Invalid when its cluster.json is not Holdfast's.
+// ReadIdentity returns the identity of the cluster in dir. It returns fault.NotFound if there is no cluster, and fault.Invalid if
+// cluster.json is not Holdfast's.
 func ReadIdentity(dir string) (Identity, error) {
 	var id Identity
 	data, err := os.ReadFile(StateFile(dir))
 	if errors.Is(err, fs.ErrNotExist) {
-		return id, fault.New(fault.NotFound, "there is no cluster in %s: `holdfast up --data-dir %s` makes one", dir, dir)
+		return id, fault.New(fault.NotFound, "there is no cluster in %s: `holdfast up --data-dir %s` creates one. "+
+			"If the directory was lost, run `holdfast rescue --data-dir %[2]s` instead", dir, shell.Quote(dir))
 	}
 	if err != nil {
 		return id, fmt.Errorf("read the cluster's record: %w", err)
 	}
 	if err := json.Unmarshal(data, &id); err != nil || id.Kind != IdentityKind {
-		return id, fault.New(fault.Invalid, "%s is not Holdfast's", StateFile(dir))
+		return id, fault.New(fault.Invalid, "%s is not a Holdfast state file", StateFile(dir))
 	}
 	return id, nil
 }
 
-// OwnOSDs are the ids of the OSDs that the supervisor of the cluster in dir looks after, without those that it has handed
-// over; none where there is no supervisor.
+// OwnOSDs returns the IDs of the OSDs that are run by the supervisor of the cluster in dir. It excludes OSDs that the supervisor has handed
+// over to the agent. Without a supervisor the list is empty.
 func OwnOSDs(dir string) ([]int, error) {
 	data, err := os.ReadFile(StateFile(dir))
 	if errors.Is(err, fs.ErrNotExist) {
@@ -101,7 +103,7 @@ func NewClient(dir string) *Client {
 	return &Client{dir: dir, http: unixhttp.NewClient(Socket(dir))}
 }
 
-// Status asks for the status. fault.Unavailable: no supervisor runs.
+// Status returns the cluster's status, or fault.Unavailable if no supervisor runs.
 func (c *Client) Status(ctx context.Context) (*Status, error) {
 	response, err := c.do(ctx, http.MethodGet, "/v1/status", nil)
 	if err != nil {
@@ -115,8 +117,8 @@ func (c *Client) Status(ctx context.Context) (*Status, error) {
 	return &status, nil
 }
 
-// Down asks the supervisor to stop everything, and passes on its progress until it
-// ends. The last event was EventReady when the error is nil.
+// Down tells the supervisor to stop everything, and passes its progress events to the callback until the supervisor exits. If Down returns
+// nil, the last event was EventReady.
 func (c *Client) Down(ctx context.Context, request DownRequest, progress func(Event)) error {
 	body, err := json.Marshal(request)
 	if err != nil {
@@ -133,11 +135,11 @@ func (c *Client) Down(ctx context.Context, request DownRequest, progress func(Ev
 	return AwaitEnd(ctx, c.dir)
 }
 
-// HandOverPath is where the supervisor is asked to hand an OSD over.
+// HandOverPath is the path of the request to hand an OSD over to the agent.
 func HandOverPath(id string) string { return "/v1/osds/" + id + "/hand-over" }
 
-// HandOver has the supervisor end one of its OSDs and never start it again: from then on it is the agent's. An OSD that is
-// not the supervisor's is left alone. fault.Unavailable: no supervisor runs.
+// HandOver makes the supervisor stop one of its OSDs and never restart it. From then on the agent runs the OSD. Other OSDs are not
+// affected. It returns fault.Unavailable if no supervisor runs.
 func (c *Client) HandOver(ctx context.Context, id int) error {
 	response, err := c.do(ctx, http.MethodPost, HandOverPath(strconv.Itoa(id)), nil)
 	if err != nil {
@@ -146,10 +148,23 @@ func (c *Client) HandOver(ctx context.Context, id int) error {
 	return response.Body.Close()
 }
 
-// PathGateway is where the gateway for S3 is started, changed or ended.
+// PathYieldAgent is the path of the request to stop the supervisor's default agent.
+const PathYieldAgent = "/v1/agent/yield"
+
+// YieldAgent asks the supervisor to stop the agent that `holdfast up` started by default. It returns once that agent has exited, so that
+// the caller can run its own agent for the directory.
+func (c *Client) YieldAgent(ctx context.Context) error {
+	response, err := c.do(ctx, http.MethodPost, PathYieldAgent, nil)
+	if err != nil {
+		return err
+	}
+	return response.Body.Close()
+}
+
+// PathGateway is the path of the request to start, change or stop the S3 gateway.
 const PathGateway = "/v1/s3"
 
-// Gateway is what a person asks of the gateway for S3. Fields that are left out stay as they are.
+// Gateway is a change of the S3 gateway. Empty fields are left unchanged.
 type Gateway struct {
 	On          bool   `json:"on,omitempty"`
 	Off         bool   `json:"off,omitempty"`
@@ -157,10 +172,10 @@ type Gateway struct {
 	Certificate string `json:"certificate,omitempty"` // a PEM file with certificate and key, or NoCertificate
 }
 
-// NoCertificate has a gateway do without the certificate that a person gave it earlier.
+// NoCertificate removes a certificate that the user supplied earlier.
 const NoCertificate = "none"
 
-// SetGateway returns when the gateway is as asked for.
+// SetGateway returns once the change has been applied.
 func (c *Client) SetGateway(ctx context.Context, g Gateway) error {
 	body, err := json.Marshal(g)
 	if err != nil {
@@ -173,11 +188,11 @@ func (c *Client) SetGateway(ctx context.Context, g Gateway) error {
 	return response.Body.Close()
 }
 
-// PathAdmitPools is where the supervisor is asked for the rights to new pools.
+// PathAdmitPools is the path of the request to grant caps for new pools.
 const PathAdmitPools = "/v1/admit-pools"
 
-// AdmitPools has the supervisor give the CSI users the right to pools that `holdfast pool create` made. It does so by
-// itself a moment later. fault.Unavailable: no supervisor runs.
+// AdmitPools makes the supervisor give the CSI users caps for the pools created by `holdfast pool create`. Without this call, the
+// supervisor would do so automatically a moment later. It returns fault.Unavailable if no supervisor runs.
 func (c *Client) AdmitPools(ctx context.Context) error {
 	response, err := c.do(ctx, http.MethodPost, PathAdmitPools, nil)
 	if err != nil {
@@ -186,8 +201,20 @@ func (c *Client) AdmitPools(ctx context.Context) error {
 	return response.Body.Close()
 }
 
-// AwaitEnd waits until the supervisor of dir, which has done its work, is gone: its lock
-// on DIR/run/lock is free, or went away with the directory.
+// PathCSIFiles is the path of the request to rewrite the files of CSI clients.
+const PathCSIFiles = "/v1/csi-files"
+
+// WriteCSIFiles makes the supervisor rewrite DIR/csi from DIR/keys. It returns fault.Unavailable if no supervisor runs.
+func (c *Client) WriteCSIFiles(ctx context.Context) error {
+	response, err := c.do(ctx, http.MethodPost, PathCSIFiles, nil)
+	if err != nil {
+		return err
+	}
+	return response.Body.Close()
+}
+
+// AwaitEnd waits until the supervisor of dir has exited. It detects the exit when the lock on DIR/run/lock is released, or when the lock
+// file is removed together with the directory.
 func AwaitEnd(ctx context.Context, dir string) error {
 	lock, err := os.Open(filepath.Join(dir, "run", "lock"))
 	if errors.Is(err, fs.ErrNotExist) {
@@ -205,7 +232,7 @@ func AwaitEnd(ctx context.Context, dir string) error {
 			return nil
 		}
 		if !errors.Is(err, syscall.EWOULDBLOCK) {
-			return fmt.Errorf("look at the directory's lock: %w", err)
+			return fmt.Errorf("check the directory's lock: %w", err)
 		}
 		select {
 		case <-ctx.Done():
@@ -215,7 +242,7 @@ func AwaitEnd(ctx context.Context, dir string) error {
 	}
 }
 
-// Follow passes on the progress of the bring-up under way until it ends.
+// Follow passes on the progress of the current bring-up until it finishes.
 func (c *Client) Follow(ctx context.Context, progress func(Event)) error {
 	response, err := c.do(ctx, http.MethodGet, "/v1/up", nil)
 	if err != nil {
@@ -233,20 +260,20 @@ func (c *Client) do(ctx context.Context, method, path string, body []byte) (*htt
 	response, err := c.http.Do(request)
 	switch {
 	case errors.Is(err, fs.ErrNotExist), errors.Is(err, syscall.ECONNREFUSED),
-		errors.Is(err, io.EOF), errors.Is(err, syscall.ECONNRESET), errors.Is(err, syscall.EPIPE): // it ended meanwhile
-		return nil, fault.New(fault.Unavailable, "no supervisor runs in %s", c.dir)
+		errors.Is(err, io.EOF), errors.Is(err, syscall.ECONNRESET), errors.Is(err, syscall.EPIPE): // it exited meanwhile
+		return nil, fault.New(fault.Unavailable, "no supervisor is running in %s", c.dir)
 	case err != nil:
-		return nil, fmt.Errorf("ask the supervisor of %s: %w", c.dir, err)
+		return nil, fmt.Errorf("call the supervisor of %s: %w", c.dir, err)
 	case response.StatusCode != http.StatusOK:
 		text, _ := io.ReadAll(io.LimitReader(response.Body, 4096))
 		response.Body.Close()
-		return nil, fmt.Errorf("ask the supervisor of %s: %s: %s", c.dir, response.Status, bytes.TrimSpace(text))
+		return nil, fmt.Errorf("call the supervisor of %s: %s: %s", c.dir, response.Status, bytes.TrimSpace(text))
 	}
 	return response, nil
 }
 
-// ReadEvents reads progress, a JSON value a line, until EventReady (nil) or EventFail
-// (its text as the error). An end before either is an error too.
+// ReadEvents reads one JSON event per line. It returns nil at EventReady, and an error with the event's text at EventFail. It also returns
+// an error if the input ends before either event.
 func ReadEvents(r io.Reader, progress func(Event)) error {
 	scanner := bufio.NewScanner(r)
 	for scanner.Scan() {
@@ -265,5 +292,5 @@ func ReadEvents(r io.Reader, progress func(Event)) error {
 	if err := scanner.Err(); err != nil {
 		return fmt.Errorf("read progress: %w", err)
 	}
-	return fault.New(fault.Unavailable, "the supervisor ended without saying why")
+	return fault.New(fault.Unavailable, "the supervisor exited without an error message")
 }

@@ -9,13 +9,14 @@ import (
 	"time"
 
 	"github.com/holdfast-storage/holdfast/pkg/health"
+	"github.com/holdfast-storage/holdfast/pkg/internal/shell"
 	"github.com/holdfast-storage/holdfast/pkg/obs/codes"
 	"github.com/holdfast-storage/holdfast/pkg/process"
 	"github.com/holdfast-storage/holdfast/pkg/rpc/unixhttp"
 )
 
-// Offline tells, from the directory and the process table alone, how a cluster is that
-// has no supervisor. fault.NotFound: the directory holds no cluster.
+// Offline derives the status of a cluster without a supervisor from its directory and the process table. It returns fault.NotFound if the
+// directory contains no cluster.
 func Offline(dir string) (*Status, error) {
 	id, err := ReadIdentity(dir)
 	if err != nil {
@@ -24,19 +25,21 @@ func Offline(dir string) (*Status, error) {
 	s := &Status{
 		Health: HealthUnknown, State: StateDown, FSID: id.FSID, DataDir: dir,
 		CephConf: filepath.Join(dir, "ceph.conf"),
-		CSI:      CSI{RBDSocket: filepath.Join(dir, "csi", "rbd.sock"), CephFSSocket: filepath.Join(dir, "csi", "cephfs.sock"), Dir: filepath.Join(dir, "csi")},
-		Pools:    []Pool{}, OSDs: OSDs{List: []OSD{}}, Daemons: []Daemon{},
+		CSI: CSI{
+			RBDSocket: filepath.Join(dir, "csi", "rbd.sock"), CephFSSocket: filepath.Join(dir, "csi", "cephfs.sock"), Dir: filepath.Join(dir, "csi"),
+		},
+		Pools: []Pool{}, OSDs: OSDs{List: []OSD{}}, Daemons: []Daemon{},
 		Volumes: Volumes{RBD: -1, CephFS: -1}, ObservedAt: time.Now(), AgeSeconds: -1,
 	}
 	if _, _, err := net.SplitHostPort(id.Listen); err == nil {
 		s.MetricsURL = MetricsURL(id.Listen)
 	}
-	up := "holdfast up --data-dir " + dir
-	if n := running(dir); n > 0 {
+	up := "holdfast up --data-dir " + shell.Quote(dir)
+	if n := countRunningDaemons(dir); n > 0 {
 		s.State = StateUnsupervised
 		s.Checks = []Check{{
 			Code: string(codes.SupervisorDown), Severity: HealthWarn, Action: up,
-			Message: strconv.Itoa(n) + " daemons run without a supervisor: nobody restarts them, and their state is not known",
+			Message: strconv.Itoa(n) + " daemons are running without a supervisor: they are not restarted, and their state is unknown",
 		}}
 		s.Verdict = VerdictOf(health.Unwatched(), up)
 		return s, nil
@@ -46,7 +49,7 @@ func Offline(dir string) (*Status, error) {
 	return s, nil
 }
 
-// MetricsURL is where the metrics are that are served at an address: those that other machines can reach need a certificate.
+// MetricsURL returns the URL of the metrics at a listening address. Addresses that other machines can reach use HTTPS.
 func MetricsURL(listen string) string {
 	if unixhttp.IsLocal(listen) {
 		return "http://" + listen + "/metrics"
@@ -54,8 +57,8 @@ func MetricsURL(listen string) string {
 	return "https://" + listen + "/metrics"
 }
 
-// running counts the Ceph daemons that use the cluster's ceph.conf.
-func running(dir string) int {
+// countRunningDaemons counts the Ceph daemons that use the cluster's ceph.conf.
+func countRunningDaemons(dir string) int {
 	conf := filepath.Join(dir, "ceph.conf")
 	list, _ := process.All(dir, func(p process.Process) bool {
 		program := filepath.Base(p.Args[0])

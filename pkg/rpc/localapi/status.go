@@ -1,7 +1,5 @@
-// Package localapi is the contract between the supervisor of a single-machine cluster
-// and whoever asks it: JSON over HTTP on a unix socket in the cluster's directory. It
-// holds the values that go over the socket, a client, and the places in the directory
-// that both sides know. It is pure Go, so that the CLI can import it.
+// Package localapi is the API of the supervisor of a single-machine cluster: JSON over HTTP on a unix socket in the cluster's directory. It
+// contains the message types, a client, and the paths that both sides use. It is pure Go, so that the CLI can import it.
 package localapi
 
 import (
@@ -10,8 +8,7 @@ import (
 	"github.com/holdfast-storage/holdfast/pkg/health"
 )
 
-// Health of a cluster: Ceph's three words, raised by what Holdfast itself finds wrong,
-// and a fourth one: nobody knows.
+// The health levels of a cluster are Ceph's three levels, plus unknown. Holdfast's own checks can make the level worse than Ceph reports.
 const (
 	HealthOK      = string(health.OK)
 	HealthWarn    = string(health.Warn)
@@ -21,15 +18,15 @@ const (
 
 // States of a cluster.
 const (
-	StateAbsent       = "absent"       // the directory holds no cluster
+	StateAbsent       = "absent"       // the directory contains no cluster
 	StateDown         = "down"         // nothing runs
-	StateStarting     = "starting"     // `up` is at work
+	StateStarting     = "starting"     // `up` is in progress
 	StateUp           = "up"           // everything was started
-	StateStopping     = "stopping"     // `down` is at work
+	StateStopping     = "stopping"     // `down` is in progress
 	StateUnsupervised = "unsupervised" // daemons run, the supervisor does not
 )
 
-// Status is everything that `holdfast status` tells.
+// Status is the output of `holdfast status`.
 type Status struct {
 	Health     string    `json:"health"`
 	State      string    `json:"state"`
@@ -44,44 +41,45 @@ type Status struct {
 	Pools      []Pool    `json:"pools"`
 	Capacity   Capacity  `json:"capacity"`
 	Volumes    Volumes   `json:"volumes"`
-	S3         *S3       `json:"s3,omitempty"` // without a gateway: nothing
+	S3         *S3       `json:"s3,omitempty"` // nil without a gateway
 	Daemons    []Daemon  `json:"daemons"`
 	ObservedAt time.Time `json:"observed_at"`
-	AgeSeconds float64   `json:"age_seconds"` // of what Ceph said, when it was sent
+	AgeSeconds float64   `json:"age_seconds"` // the age of Ceph's data when the status was sent
 }
 
-// CSI says where the CSI services are.
+// CSI has the sockets of the CSI services.
 type CSI struct {
 	RBDSocket    string `json:"rbd_socket"`
 	CephFSSocket string `json:"cephfs_socket"`
 	Dir          string `json:"dir"` // parameters and secrets for any CSI client
 }
 
-// Verdict answers the four questions of a person at night, each in a short sentence.
+// Verdict sums the cluster up in four short sentences.
 type Verdict struct {
 	Data   string `json:"data"`   // is the data safe
 	Writes string `json:"writes"` // do writes work
 	Spare  string `json:"spare"`  // how many more failures can it take
-	Next   string `json:"next"`   // what to do now; empty: nothing
-	// Findings have keys and arguments beside the sentences, for programs, and more copies where there could be some.
+	Next   string `json:"next"`   // the next step; empty if there is none
+	// Findings holds the verdict in machine-readable form, with stable keys and arguments. It also reports when the pools could have more
+	// copies.
 	Findings []health.Finding `json:"findings"`
 }
 
-// VerdictOf puts a verdict into this form.
+// VerdictOf converts a verdict to its API form.
 func VerdictOf(v health.Verdict, next string) Verdict {
 	return Verdict{Data: v.Data.Text, Writes: v.Writes.Text, Spare: v.Spare.Text, Next: next, Findings: v.Findings()}
 }
 
-// Check is one thing that is wrong.
+// Check is a failing health check.
 type Check struct {
 	Code     string `json:"code"`     // HF-..., or Ceph's own
-	Severity string `json:"severity"` // HEALTH_WARN or HEALTH_ERR; "info" changes no health
+	Severity string `json:"severity"` // HEALTH_WARN or HEALTH_ERR; "info" does not affect the health
 	Message  string `json:"message"`
 	Action   string `json:"action,omitempty"`
-	Ceph     string `json:"ceph,omitempty"` // Ceph's code behind it
+	Ceph     string `json:"ceph,omitempty"` // the name of Ceph's health check
 }
 
-// SeverityInfo marks a check that is worth knowing and no trouble.
+// SeverityInfo marks a check that is only informational.
 const SeverityInfo = string(health.Info)
 
 // OSDs counts the OSDs and lists them.
@@ -97,7 +95,7 @@ type OSD struct {
 	ID    int    `json:"id"`
 	Up    bool   `json:"up"`
 	In    bool   `json:"in"`
-	Store string `json:"store"` // the file or disk that it keeps its data on
+	Store string `json:"store"` // the file or disk that stores its data
 	Used  int64  `json:"used_bytes"`
 	Size  int64  `json:"size_bytes"`
 }
@@ -114,12 +112,12 @@ type Pool struct {
 	Applications []string `json:"applications"`
 }
 
-// Capacity is the cluster's, raw, and the free space of the file system that holds it.
+// Capacity is the cluster's raw capacity, and the free space of the file system that contains its directory.
 type Capacity struct {
 	Total    int64 `json:"total_bytes"`
 	Used     int64 `json:"used_bytes"`
 	Avail    int64 `json:"avail_bytes"`
-	HostFree int64 `json:"host_free_bytes"` // under the data directory
+	HostFree int64 `json:"host_free_bytes"` // free space in the data directory's file system
 }
 
 // Volumes counts the volumes of each driver; -1: not known.
@@ -128,14 +126,14 @@ type Volumes struct {
 	CephFS int `json:"cephfs"`
 }
 
-// S3 is the gateway for S3, and what its buckets hold.
+// S3 is the status of the S3 gateway and its buckets.
 type S3 struct {
 	URL     string `json:"url"`
-	CA      string `json:"ca,omitempty"` // the file of the CA by which clients trust it
+	CA      string `json:"ca,omitempty"` // the CA file that clients need
 	Buckets int    `json:"buckets"`      // -1: not known
 	Objects int64  `json:"objects"`
 	Bytes   int64  `json:"bytes"`
-	Garbage int    `json:"garbage"` // RADOS objects of what was deleted that are not removed yet; -1: not known
+	Garbage int    `json:"garbage"` // RADOS objects that wait for garbage collection; -1 if unknown
 	Error   string `json:"error,omitempty"`
 }
 
@@ -160,7 +158,7 @@ const (
 // Event is a line of progress.
 type Event struct {
 	Step  string  `json:"step,omitempty"`
-	State string  `json:"state"` // one of the below
+	State string  `json:"state"` // one of the Event states below
 	Text  string  `json:"text,omitempty"`
 	Took  float64 `json:"took_seconds,omitempty"`
 }
@@ -171,12 +169,12 @@ const (
 	EventDone  = "done"
 	EventSkip  = "skip" // there was nothing to do
 	EventNote  = "note"
-	EventReady = "ready" // the last one: it worked
-	EventFail  = "fail"  // the last one: it did not; Text says why and what to do
+	EventReady = "ready" // the final event after a success
+	EventFail  = "fail"  // the final event after a failure; Text has the cause and the next step
 )
 
-// DownRequest asks the supervisor to stop everything and end.
+// DownRequest makes the supervisor stop everything and exit.
 type DownRequest struct {
-	Force bool `json:"force"` // also under mounted volumes
-	Wipe  bool `json:"wipe"`  // and remove the directory with all data
+	Force bool `json:"force"` // even while volumes are mounted
+	Wipe  bool `json:"wipe"`  // also remove the directory with all data
 }

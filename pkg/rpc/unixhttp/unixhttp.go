@@ -1,5 +1,4 @@
-// Package unixhttp is what the APIs on unix sockets share: HTTP over a socket, from both ends. It knows nothing of what
-// is said. It imports nothing of this module.
+// Package unixhttp provides the HTTP client and server that the APIs on unix sockets share. It imports nothing of this module.
 package unixhttp
 
 import (
@@ -10,7 +9,7 @@ import (
 	"time"
 )
 
-// NewClient returns a client of a socket that has a connection of its own for each request.
+// NewClient returns a client that opens a new connection to the socket for each request.
 func NewClient(socket string) *http.Client {
 	transport := Transport(socket)
 	transport.DisableKeepAlives = true
@@ -24,17 +23,17 @@ func Transport(socket string) *http.Transport {
 	}}
 }
 
-// IsLocal reports whether HOST:PORT is an address of which others on the network see nothing.
+// IsLocal reports whether HOST:PORT is a loopback address.
 func IsLocal(address string) bool {
 	host, _, err := net.SplitHostPort(address)
 	ip := net.ParseIP(host)
 	return err == nil && (host == "localhost" || ip != nil && ip.IsLoopback())
 }
 
-// grace is how long a client may take to send its headers, and calls under way to come to their end.
+// grace is how long a client may take to send its headers, and how long running calls may take at shutdown.
 const grace = 5 * time.Second
 
-// Serve answers on listener until ctx ends and the calls under way are through. Their contexts end with ctx.
+// Serve serves on listener until ctx is done and the running calls have finished. Their contexts are cancelled with ctx.
 func Serve(ctx context.Context, listener net.Listener, handler http.Handler) error {
 	server := &http.Server{Handler: handler, ReadHeaderTimeout: grace, BaseContext: func(net.Listener) context.Context { return ctx }}
 	stopped := make(chan struct{})

@@ -15,13 +15,13 @@ import (
 	"github.com/holdfast-storage/holdfast/pkg/rpc/unixhttp"
 )
 
-// classes are those that a Failure can carry.
+// classes are the error classes that a Failure can carry.
 var classes = []error{
 	fault.Invalid, fault.NotFound, fault.Exists, fault.Busy, fault.Precondition, fault.Exhausted, fault.Range,
 	fault.Unavailable, fault.Unsupported, fault.Denied, fault.Aborted, fault.Token,
 }
 
-// FailureOf returns what is sent of an error.
+// FailureOf converts an error to its wire form.
 func FailureOf(err error) Failure {
 	for _, class := range classes {
 		if errors.Is(err, class) {
@@ -31,7 +31,7 @@ func FailureOf(err error) Failure {
 	return Failure{Message: err.Error()}
 }
 
-// Err is the error that was sent.
+// Err converts the Failure back to an error.
 func (f Failure) Err() error {
 	for _, class := range classes {
 		if class.Error() == f.Class {
@@ -54,73 +54,79 @@ func NewClient(socket string) *Client {
 
 // Records returns every record.
 func (c *Client) Records(ctx context.Context) (Inventory, error) {
-	return ask[Inventory](ctx, c, http.MethodGet, PathRecords, nil)
+	return callJSON[Inventory](ctx, c, http.MethodGet, PathRecords, nil)
 }
 
-// Adoptable lists what ceph-csi made.
+// Adoptable lists the volumes that ceph-csi created.
 func (c *Client) Adoptable(ctx context.Context) (Adoptables, error) {
-	return ask[Adoptables](ctx, c, http.MethodGet, PathAdoptable, nil)
+	return callJSON[Adoptables](ctx, c, http.MethodGet, PathAdoptable, nil)
 }
 
-// Orphans looks for orphans, which takes the longer the more images there are.
+// Orphans searches for orphans. Its duration grows with the number of images.
 func (c *Client) Orphans(ctx context.Context) (Orphans, error) {
-	return ask[Orphans](ctx, c, http.MethodGet, PathOrphans, nil)
+	return callJSON[Orphans](ctx, c, http.MethodGet, PathOrphans, nil)
 }
 
-// Summary tells what the last search found.
+// Summary returns the result of the last search.
 func (c *Client) Summary(ctx context.Context) (Summary, error) {
-	return ask[Summary](ctx, c, http.MethodGet, PathSummary, nil)
+	return callJSON[Summary](ctx, c, http.MethodGet, PathSummary, nil)
 }
 
-// DeleteOrphans deletes those that are orphans still.
+// DeleteOrphans deletes the listed items that are still orphans.
 func (c *Client) DeleteOrphans(ctx context.Context, ids []string) ([]Deletion, error) {
-	return ask[[]Deletion](ctx, c, http.MethodPost, PathDeleteOrphans, DeleteRequest{ids})
+	return callJSON[[]Deletion](ctx, c, http.MethodPost, PathDeleteOrphans, DeleteRequest{ids})
 }
 
-// Pending says why a volume is not there, for each that the name may mean.
+// Pending explains why a volume is unavailable, for each volume that matches the name.
 func (c *Client) Pending(ctx context.Context, name string) ([]Pending, error) {
-	return ask[[]Pending](ctx, c, http.MethodGet, PathPending+"?name="+url.QueryEscape(name), nil)
+	return callJSON[[]Pending](ctx, c, http.MethodGet, PathPending+"?name="+url.QueryEscape(name), nil)
 }
 
-// Rewrap wraps a volume's key anew.
+// Rewrap wraps a volume's key with the current secret.
 func (c *Client) Rewrap(ctx context.Context, request RewrapRequest) (Rewrapped, error) {
-	return ask[Rewrapped](ctx, c, http.MethodPost, PathRewrap, request)
+	return callJSON[Rewrapped](ctx, c, http.MethodPost, PathRewrap, request)
 }
 
-// Sparsify gives the zeros of a volume that no node has back to the pool.
-func (c *Client) Sparsify(ctx context.Context, id string) (Reclaimed, error) {
-	return ask[Reclaimed](ctx, c, http.MethodPost, PathSparsify, VolumeRequest{id})
-}
-
-// Trim gives back what the file system of a volume that is staged on this node does not use.
-func (c *Client) Trim(ctx context.Context, id string) (Reclaimed, error) {
-	return ask[Reclaimed](ctx, c, http.MethodPost, PathTrim, VolumeRequest{id})
-}
-
-// Unpublish takes a volume from a node, which is cut off if it still has it.
-func (c *Client) Unpublish(ctx context.Context, request UnpublishRequest) error {
-	_, err := ask[struct{}](ctx, c, http.MethodPost, PathUnpublish, request)
+// CheckKey checks that the request's secrets open the volume, and returns fault.Denied if they do not. It changes nothing.
+func (c *Client) CheckKey(ctx context.Context, request RewrapRequest) error {
+	_, err := callJSON[struct{}](ctx, c, http.MethodPost, PathCheckKey, request)
 	return err
 }
 
-func ask[A any](ctx context.Context, c *Client, method, path string, question any) (A, error) {
-	var answer A
-	body, err := json.Marshal(question)
+// Sparsify frees the zero-filled space of a volume that no node uses.
+func (c *Client) Sparsify(ctx context.Context, id string) (Reclaimed, error) {
+	return callJSON[Reclaimed](ctx, c, http.MethodPost, PathSparsify, VolumeRequest{id})
+}
+
+// Trim frees the unused space in the file system of a volume that is staged on this node.
+func (c *Client) Trim(ctx context.Context, id string) (Reclaimed, error) {
+	return callJSON[Reclaimed](ctx, c, http.MethodPost, PathTrim, VolumeRequest{id})
+}
+
+// Unpublish detaches a volume from a node, and fences the node if it still has the volume attached.
+func (c *Client) Unpublish(ctx context.Context, request UnpublishRequest) error {
+	_, err := callJSON[struct{}](ctx, c, http.MethodPost, PathUnpublish, request)
+	return err
+}
+
+func callJSON[A any](ctx context.Context, c *Client, method, path string, request any) (A, error) {
+	var reply A
+	body, err := json.Marshal(request)
 	if err != nil {
-		return answer, fmt.Errorf("encode request: %w", err)
+		return reply, fmt.Errorf("encode request: %w", err)
 	}
 	response, err := c.send(ctx, method, path, body, "")
 	if err != nil {
-		return answer, err
+		return reply, err
 	}
 	defer response.Body.Close()
-	if err := json.NewDecoder(response.Body).Decode(&answer); err != nil {
-		return answer, fault.New(fault.Unavailable, "decode the answer of the CSI services: %w", err)
+	if err := json.NewDecoder(response.Body).Decode(&reply); err != nil {
+		return reply, fault.New(fault.Unavailable, "decode the response of the CSI services: %w", err)
 	}
-	return answer, nil
+	return reply, nil
 }
 
-// send returns an answer that is no failure; its body is the caller's to close. sum, unless "", is the body's.
+// send returns a successful response, whose body the caller must close. sum is the checksum of body, or "".
 func (c *Client) send(ctx context.Context, method, path string, body []byte, sum string) (*http.Response, error) {
 	request, err := http.NewRequestWithContext(ctx, method, "http://holdfast"+path, bytes.NewReader(body))
 	if err != nil {
@@ -132,18 +138,18 @@ func (c *Client) send(ctx context.Context, method, path string, body []byte, sum
 	response, err := c.http.Do(request)
 	switch {
 	case errors.Is(err, fs.ErrNotExist), errors.Is(err, syscall.ECONNREFUSED):
-		return nil, fault.New(fault.Unavailable, "the CSI services do not answer on %s: `holdfast status` says what runs", c.socket)
+		return nil, fault.New(fault.Unavailable, "the CSI services do not respond on %s: `holdfast status` shows what is running", c.socket)
 	case err != nil && ctx.Err() == nil: // they died meanwhile
-		return nil, fault.New(fault.Unavailable, "ask the CSI services: %w", err)
+		return nil, fault.New(fault.Unavailable, "call the CSI services: %w", err)
 	case err != nil:
-		return nil, fmt.Errorf("ask the CSI services: %w", err)
+		return nil, fmt.Errorf("call the CSI services: %w", err)
 	case response.StatusCode == http.StatusOK:
 		return response, nil
 	}
 	defer response.Body.Close()
 	var f Failure
 	if err := json.NewDecoder(response.Body).Decode(&f); err != nil {
-		return nil, fmt.Errorf("ask the CSI services: %s", response.Status)
+		return nil, fmt.Errorf("call the CSI services: %s", response.Status)
 	}
 	return nil, f.Err()
 }

@@ -2,12 +2,12 @@ package volumeapi
 
 import "github.com/holdfast-storage/holdfast/pkg/storage"
 
-// Paths of the transfer of disks into RBD images and out of them. The answer to PathImport and PathExport begins with one line, and
-// ends with the session: when the caller closes it, or dies.
+// Paths for importing and exporting RBD images. For PathImport and PathExport, the server sends one line and then keeps the response open
+// for the duration of the session. The session lasts until the caller closes the response or dies.
 const (
 	PathImageLook   = "/v1/images/look"    // POST ImageName: ImageLook
-	PathImport      = "/v1/images/import"  // POST ImportRequest: a line of ImportSession, and then nothing
-	PathExport      = "/v1/images/export"  // POST ExportRequest: a line of ExportSession, and then nothing
+	PathImport      = "/v1/images/import"  // POST ImportRequest: responds with one ImportSession line
+	PathExport      = "/v1/images/export"  // POST ExportRequest: responds with one ExportSession line
 	PathImageData   = "/v1/images/data"    // PUT or GET ?session=&offset=&length=: bytes, with HeaderSum
 	PathImageKeep   = "/v1/images/keep"    // POST KeepRequest
 	PathCompare     = "/v1/images/compare" // POST CompareRequest
@@ -18,23 +18,23 @@ const (
 // HeaderSum carries the SHA-256 of the bytes that go over the socket, in hex.
 const HeaderSum = "X-Holdfast-Sum"
 
-// ImageChunkLimit is the most that goes over the socket at once, in bytes.
+// ImageChunkLimit is the maximum size of one transfer over the socket, in bytes.
 const ImageChunkLimit = 4 << 20
 
-// ImageExtentsLimit is of how much of an image is told at once what it holds, in bytes.
+// ImageExtentsLimit is the maximum range of one request for extents, in bytes.
 const ImageExtentsLimit = 1 << 30
 
-// ImageName names an RBD image: by its place, or as that of a volume.
+// ImageName names an RBD image, by its location or by its volume.
 type ImageName struct {
-	Cluster   storage.ClusterID `json:"cluster,omitempty"` // "": the only one
+	Cluster   storage.ClusterID `json:"cluster,omitempty"` // empty if there is only one
 	Pool      string            `json:"pool,omitempty"`
 	Namespace string            `json:"namespace,omitempty"`
 	Image     string            `json:"image,omitempty"`
 	Snapshot  string            `json:"snapshot,omitempty"`
-	Volume    string            `json:"volume,omitempty"` // id of the volume, in place of all others
+	Volume    string            `json:"volume,omitempty"` // a volume ID, instead of all other fields
 }
 
-// String is as people write it.
+// String returns the name as users write it.
 func (n ImageName) String() string {
 	if n.Volume != "" {
 		return "volume " + n.Volume
@@ -50,67 +50,70 @@ func (n ImageName) String() string {
 	return text
 }
 
-// ImageMark says how far a transfer came (package transfer).
+// ImageMark is the progress of a transfer (see package transfer).
 type ImageMark struct {
 	UpTo   int64  `json:"up_to"`
 	Digest string `json:"digest"`
 }
 
-// Import is what an image tells of a transfer into it. It is kept in the image's metadata.
+// Import is the record of a transfer into an image. It is stored in the image's metadata.
 type Import struct {
-	Source   string    `json:"source"` // names the files that are read, their sizes and times
-	Size     int64     `json:"size"`   // of the disk in them, in bytes
+	Source   string    `json:"source"` // identifies the source files by name, size and time
+	Size     int64     `json:"size"`   // the size of the source disk, in bytes
 	Mark     ImageMark `json:"mark"`
 	Complete bool      `json:"complete,omitempty"`
 }
 
-// ImageLook is what there is under a name.
+// ImageLook is the result of looking up an image by name. The image may not exist.
 type ImageLook struct {
 	Exists  bool          `json:"exists"`
 	Bytes   storage.Bytes `json:"bytes,omitempty"`
 	Used    bool          `json:"used,omitempty"`    // a client has it open
-	Import  *Import       `json:"import,omitempty"`  // that made it, or is under way (of a volume)
-	Partial *Import       `json:"partial,omitempty"` // that was cut off, beside it
-	Empty   bool          `json:"empty,omitempty"`   // of a volume's: nothing was ever written to it
+	Import  *Import       `json:"import,omitempty"`  // the import that created the image, or is filling a volume
+	Partial *Import       `json:"partial,omitempty"` // an interrupted import into the partial image
+	Empty   bool          `json:"empty,omitempty"`   // for a volume: nothing was ever written to it
 }
 
-// ImportRequest asks for a session that fills an image.
+// ImportRequest opens a session that fills an image.
 type ImportRequest struct {
 	Name      ImageName     `json:"name"`
 	Source    string        `json:"source"`
-	Disk      storage.Bytes `json:"disk"`                // what is read, in bytes
-	Bytes     storage.Bytes `json:"bytes"`               // of the image: at least as much
-	DataPool  string        `json:"data_pool,omitempty"` // of a new image
-	Overwrite bool          `json:"overwrite,omitempty"` // an image that is there goes to the trash in the end
-	Restart   bool          `json:"restart,omitempty"`   // throw away what an earlier import left
-	Finishing bool          `json:"finishing,omitempty"` // an earlier session was told to finish, and its answer was lost: fault.Exists if it did
+	Disk      storage.Bytes `json:"disk"`                // the size of the source, in bytes
+	Bytes     storage.Bytes `json:"bytes"`               // the size of the image; at least Disk
+	DataPool  string        `json:"data_pool,omitempty"` // for a new image
+	Overwrite bool          `json:"overwrite,omitempty"` // move an existing image to the trash at the end
+	Restart   bool          `json:"restart,omitempty"`   // discard the data of an earlier import
+	// Finishing is true if the response to an earlier Finish call was lost. If the server then returns fault.Exists, that earlier call
+	// succeeded.
+	Finishing bool `json:"finishing,omitempty"`
 }
 
-// ImportSession is how far the image is.
+// ImportSession identifies a session and its progress.
 type ImportSession struct {
 	Session string    `json:"session"`
 	Mark    ImageMark `json:"mark"`
-	Failure *Failure  `json:"failure,omitempty"` // in place of a session
+	Failure *Failure  `json:"failure,omitempty"` // set instead of Session
 }
 
-// SnapshotPrefix begins the names of the snapshots that exports take.
+// SnapshotPrefix is the name prefix of the snapshots that exports take.
 const SnapshotPrefix = "holdfast-export-"
 
-// ExportRequest asks for a session that reads an image. Without a snapshot in the name one is taken, and removed when the
-// session is finished.
+// ExportRequest opens a session that reads an image. If the name does not specify a snapshot, the server takes a snapshot and removes it
+// when the session is finished.
 type ExportRequest struct {
 	Name ImageName `json:"name"`
-	Take string    `json:"take,omitempty"` // name of the snapshot: SnapshotPrefix and what tells it from others
-	// Taken: an earlier session has read from that snapshot; it must be there.
+	Take string    `json:"take,omitempty"` // the snapshot's name: SnapshotPrefix and a unique suffix
+	// Taken is true if an earlier session has already read from the snapshot that the Take field names. In that case, the snapshot must
+	// still exist.
 	Taken bool `json:"taken,omitempty"`
 }
 
-// ExportSession is what is read.
+// ExportSession identifies a session and the image that it reads.
 type ExportSession struct {
 	Session string        `json:"session"`
 	Bytes   storage.Bytes `json:"bytes"`
-	Of      string        `json:"of,omitempty"`      // tells the image and the snapshot from others that had or get their names
-	Failure *Failure      `json:"failure,omitempty"` // in place of a session
+	Of      string        `json:"of,omitempty"`      // distinguishes the image and the snapshot from others that reuse their names
+	Failure *Failure      `json:"failure,omitempty"` // set instead of Session
 }
 
 // SessionRequest names a session.
@@ -118,20 +121,20 @@ type SessionRequest struct {
 	Session string `json:"session"`
 }
 
-// KeepRequest remembers how far a session is.
+// KeepRequest stores the progress of a session.
 type KeepRequest struct {
 	Session string    `json:"session"`
 	Mark    ImageMark `json:"mark"`
 }
 
-// ImageChunk is a stretch of an image, and the SHA-256 of what is in it, in hex.
+// ImageChunk is a range of an image and the SHA-256 of its data, in hex.
 type ImageChunk struct {
 	Offset int64  `json:"offset"`
 	Length int    `json:"length"`
 	Sum    string `json:"sum"`
 }
 
-// CompareRequest has a stretch of an image read back: the chunks, and zeros elsewhere.
+// CompareRequest verifies a range of an image. The range must contain the given chunks, and zeros everywhere else.
 type CompareRequest struct {
 	Session string       `json:"session"`
 	From    int64        `json:"from"`
@@ -139,13 +142,13 @@ type CompareRequest struct {
 	Chunks  []ImageChunk `json:"chunks"`
 }
 
-// ImageFinished is what became of an import.
+// ImageFinished is the result of an import.
 type ImageFinished struct {
 	Name    string `json:"name"`              // of the image
-	Trashed string `json:"trashed,omitempty"` // the one whose place it took
+	Trashed string `json:"trashed,omitempty"` // the image that it replaced
 }
 
-// ImageExtent is a stretch of an image that holds data, in bytes.
+// ImageExtent is a range of an image that contains data, in bytes.
 type ImageExtent struct {
 	Offset int64 `json:"offset"`
 	Length int64 `json:"length"`

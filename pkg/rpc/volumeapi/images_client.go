@@ -15,22 +15,22 @@ import (
 	"github.com/holdfast-storage/holdfast/pkg/rpc/unixhttp"
 )
 
-// idleImages is how many connections a transfer keeps.
+// idleImages is how many idle connections a transfer reuses.
 const idleImages = 16
 
-// NewImagesClient returns a client that keeps its connections, for transfers. Close its sessions.
+// NewImagesClient returns a client that reuses its connections, for transfers. The caller must close its sessions.
 func NewImagesClient(socket string) *Client {
 	transport := unixhttp.Transport(socket)
 	transport.MaxIdleConnsPerHost, transport.WriteBufferSize, transport.ReadBufferSize = idleImages, 64<<10, 64<<10
 	return &Client{socket, &http.Client{Transport: transport}}
 }
 
-// Look tells what there is under a name.
+// Look looks up an image by name and describes it.
 func (c *Client) Look(ctx context.Context, name ImageName) (ImageLook, error) {
-	return ask[ImageLook](ctx, c, http.MethodPost, PathImageLook, name)
+	return callJSON[ImageLook](ctx, c, http.MethodPost, PathImageLook, name)
 }
 
-// Session is an image that the services have open for the caller.
+// Session represents an image that the CSI services hold open for the caller.
 type Session struct {
 	client *Client
 	id     string
@@ -38,37 +38,37 @@ type Session struct {
 	body   io.Closer
 }
 
-// Import begins to fill an image. Close the session.
+// Import opens a session that fills an image. The caller must close it.
 func (c *Client) Import(ctx context.Context, r ImportRequest) (*Session, ImageMark, error) {
-	var answer ImportSession
-	s, err := c.begin(ctx, PathImport, r, &answer)
+	var response ImportSession
+	s, err := c.startSession(ctx, PathImport, r, &response)
 	if err != nil {
 		return nil, ImageMark{}, err
 	}
-	if answer.Failure != nil {
-		return nil, ImageMark{}, errors.Join(answer.Failure.Err(), s.Close())
+	if response.Failure != nil {
+		return nil, ImageMark{}, errors.Join(response.Failure.Err(), s.Close())
 	}
-	s.id = answer.Session
-	return s, answer.Mark, nil
+	s.id = response.Session
+	return s, response.Mark, nil
 }
 
-// Export begins to read an image; the answer says of how many bytes, and which. Close the session.
+// Export opens a session that reads an image, and returns the image's size and identity. The caller must close the session.
 func (c *Client) Export(ctx context.Context, r ExportRequest) (*Session, ExportSession, error) {
-	var answer ExportSession
-	s, err := c.begin(ctx, PathExport, r, &answer)
+	var response ExportSession
+	s, err := c.startSession(ctx, PathExport, r, &response)
 	if err != nil {
-		return nil, answer, err
+		return nil, response, err
 	}
-	if answer.Failure != nil {
-		return nil, answer, errors.Join(answer.Failure.Err(), s.Close())
+	if response.Failure != nil {
+		return nil, response, errors.Join(response.Failure.Err(), s.Close())
 	}
-	s.id = answer.Session
-	return s, answer, nil
+	s.id = response.Session
+	return s, response, nil
 }
 
-// begin reads the first line of a session, whose connection stays.
-func (c *Client) begin(ctx context.Context, path string, question, answer any) (*Session, error) {
-	body, err := json.Marshal(question)
+// startSession reads the first line of a session's response, and leaves the connection open.
+func (c *Client) startSession(ctx context.Context, path string, request, reply any) (*Session, error) {
+	body, err := json.Marshal(request)
 	if err != nil {
 		return nil, fmt.Errorf("encode request: %w", err)
 	}
@@ -81,15 +81,15 @@ func (c *Client) begin(ctx context.Context, path string, question, answer any) (
 	s := &Session{client: c, cancel: cancel, body: response.Body}
 	line, err := bufio.NewReader(response.Body).ReadBytes('\n')
 	if err == nil {
-		err = json.Unmarshal(line, answer)
+		err = json.Unmarshal(line, reply)
 	}
 	if err != nil {
-		return nil, errors.Join(fault.New(fault.Unavailable, "the CSI services begin no session: %w", err), s.Close())
+		return nil, errors.Join(fault.New(fault.Unavailable, "the CSI services cannot start a session: %w", err), s.Close())
 	}
 	return s, nil
 }
 
-// Close ends the session: what is not finished stays as it is.
+// Close closes the session. An unfinished transfer is left as it is.
 func (s *Session) Close() error {
 	s.cancel()
 	err := s.body.Close()
@@ -110,11 +110,11 @@ func (s *Session) Write(ctx context.Context, offset int64, data []byte, sum [sha
 	if err != nil {
 		return err
 	}
-	_, err = io.Copy(io.Discard, response.Body) // so that the connection is of use again
+	_, err = io.Copy(io.Discard, response.Body) // so that the connection can be reused
 	return errors.Join(err, response.Body.Close())
 }
 
-// Read fills p from the image. What comes with another checksum than it left with is fault.Aborted.
+// Read fills p from the image. A checksum mismatch returns fault.Aborted.
 func (s *Session) Read(ctx context.Context, p []byte, offset int64) error {
 	response, err := s.client.send(ctx, http.MethodGet, s.data(offset, len(p)), nil, "")
 	if err != nil {
@@ -125,29 +125,30 @@ func (s *Session) Read(ctx context.Context, p []byte, offset int64) error {
 		return fault.New(fault.Unavailable, "read the image: %w", err)
 	}
 	if sum := sha256.Sum256(p); hex.EncodeToString(sum[:]) != response.Header.Get(HeaderSum) {
-		return fault.New(fault.Aborted, "what came over the socket from offset %d has another checksum than it should", offset)
+		return fault.New(fault.Aborted, "the data that was received for offset %d has the wrong checksum", offset)
 	}
 	return nil
 }
 
-// Extents lists what a stretch of the image holds, in order.
+// Extents lists the allocated extents in a range of the image, in order.
 func (s *Session) Extents(ctx context.Context, offset, length int64) ([]ImageExtent, error) {
-	return ask[[]ImageExtent](ctx, s.client, http.MethodGet, fmt.Sprintf("%s?session=%s&offset=%d&length=%d", PathExtents, s.id, offset, length), nil)
+	return callJSON[[]ImageExtent](ctx, s.client, http.MethodGet, fmt.Sprintf("%s?session=%s&offset=%d&length=%d",
+		PathExtents, s.id, offset, length), nil)
 }
 
-// Keep remembers how far the session is.
+// Keep stores the progress of the session.
 func (s *Session) Keep(ctx context.Context, m ImageMark) error {
-	_, err := ask[struct{}](ctx, s.client, http.MethodPost, PathImageKeep, KeepRequest{s.id, m})
+	_, err := callJSON[struct{}](ctx, s.client, http.MethodPost, PathImageKeep, KeepRequest{s.id, m})
 	return err
 }
 
-// Compare has a stretch of the image read back.
+// Compare reads a range of the image back and verifies it.
 func (s *Session) Compare(ctx context.Context, from, to int64, chunks []ImageChunk) error {
-	_, err := ask[struct{}](ctx, s.client, http.MethodPost, PathCompare, CompareRequest{s.id, from, to, chunks})
+	_, err := callJSON[struct{}](ctx, s.client, http.MethodPost, PathCompare, CompareRequest{s.id, from, to, chunks})
 	return err
 }
 
-// Finish gives an image that is whole its name, and removes the snapshot that an export took.
+// Finish renames a completely imported image, or removes the snapshot that an export took.
 func (s *Session) Finish(ctx context.Context) (ImageFinished, error) {
-	return ask[ImageFinished](ctx, s.client, http.MethodPost, PathImageFinish, SessionRequest{s.id})
+	return callJSON[ImageFinished](ctx, s.client, http.MethodPost, PathImageFinish, SessionRequest{s.id})
 }

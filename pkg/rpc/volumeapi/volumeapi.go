@@ -1,7 +1,5 @@
-// Package volumeapi is the contract between the CSI controller process and a person's
-// tools: JSON over HTTP on a private unix socket, for what CSI has no calls for. It holds
-// the values that go over the socket, a client, and nothing of the services. It is pure Go,
-// so that the CLI can import it.
+// Package volumeapi is the administrative API of the CSI controller process, for operations that CSI has no calls for: JSON over HTTP on a
+// private unix socket. It contains the message types and a client. It is pure Go, so that the CLI can import it.
 package volumeapi
 
 import (
@@ -22,19 +20,20 @@ const (
 	PathSummary       = "/v1/summary"        // GET: Summary of both drivers
 	PathPending       = "/v1/pending"        // GET ?name=: []Pending
 	PathRewrap        = "/v1/rewrap"         // POST RewrapRequest: Rewrapped
+	PathCheckKey      = "/v1/check-key"      // POST RewrapRequest: {}
 	PathSparsify      = "/v1/sparsify"       // POST VolumeRequest: Reclaimed
 	PathTrim          = "/v1/trim"           // POST VolumeRequest: Reclaimed
 	PathAdoptable     = "/v1/adoptable"      // GET: Adoptables
 	PathUnpublish     = "/v1/unpublish"      // POST UnpublishRequest: {}
 )
 
-// Inventory is every record that the controller keeps.
+// Inventory lists all records of the controller.
 type Inventory struct {
 	Records  []Record `json:"records"`
-	Problems []string `json:"problems,omitempty"` // what could not be looked at
+	Problems []string `json:"problems,omitempty"` // errors that made the list incomplete
 }
 
-// Record is a volume or a snapshot, also one that is still being made or deleted.
+// Record is a volume or a snapshot, including one that is being created or deleted.
 type Record struct {
 	Kind       string            `json:"kind"` // "volume" or "snapshot"
 	Driver     storage.Driver    `json:"driver"`
@@ -45,37 +44,37 @@ type Record struct {
 	Bytes      storage.Bytes     `json:"bytes"`
 	Block      bool              `json:"block,omitempty"`
 	Claim      *Claim            `json:"claim,omitempty"`
-	Origin     *Origin           `json:"origin,omitempty"` // what a volume was made from, a snapshot taken of
+	Origin     *Origin           `json:"origin,omitempty"` // the source of the volume or snapshot
 	Nodes      []Node            `json:"nodes,omitempty"`
 	Fences     []Fence           `json:"fences,omitempty"`
 	Encryption string            `json:"encryption,omitempty"` // id of the KMS; "": not encrypted
 	Created    time.Time         `json:"created"`
 	Backend    string            `json:"backend"`           // the image, subvolume or snapshot as Ceph knows it
-	Adopted    bool              `json:"adopted,omitempty"` // ceph-csi made it
-	Context    map[string]string `json:"context,omitempty"` // of a volume: by what nodes find it, as its PersistentVolume has it
+	Adopted    bool              `json:"adopted,omitempty"` // ceph-csi created it
+	Context    map[string]string `json:"context,omitempty"` // a volume's context, as in its PersistentVolume
 	Work       *Work             `json:"work,omitempty"`
 }
 
-// Adoptables are the volumes of which ceph-csi's journals tell.
+// Adoptables are the volumes in ceph-csi's journals.
 type Adoptables struct {
 	Volumes  []Adoptable `json:"volumes"`
-	Problems []string    `json:"problems,omitempty"` // what could not be looked at
+	Problems []string    `json:"problems,omitempty"` // errors that made the list incomplete
 }
 
-// Adoptable is a volume that ceph-csi made.
+// Adoptable is a volume that ceph-csi created.
 type Adoptable struct {
 	Driver  storage.Driver    `json:"driver"`
 	Cluster storage.ClusterID `json:"cluster"`
-	ID      string            `json:"id"` // ceph-csi's handle; its cluster id may be another name of the cluster
+	ID      string            `json:"id"` // ceph-csi's handle; its cluster ID may be an alias of the cluster
 	Name    string            `json:"name,omitempty"`
 	Bytes   storage.Bytes     `json:"bytes,omitempty"`
 	Where   string            `json:"where,omitempty"`   // pool, or file system and group
 	Backend string            `json:"backend,omitempty"` // the image or subvolume
 	Adopted bool              `json:"adopted"`           // it has been used through Holdfast
-	Refused string            `json:"refused,omitempty"` // why it cannot be adopted; "": it can
+	Refused string            `json:"refused,omitempty"` // why it cannot be adopted; empty if it can be
 }
 
-// Claim is what Kubernetes calls the volume or snapshot.
+// Claim holds the Kubernetes names of a volume or snapshot.
 type Claim struct {
 	Namespace string `json:"namespace,omitempty"`
 	Name      string `json:"name,omitempty"`   // of the PersistentVolumeClaim or VolumeSnapshot
@@ -93,7 +92,7 @@ func (c *Claim) String() string {
 	return c.Namespace + "/" + c.Name
 }
 
-// Called reports whether name is that of the claim, as NAMESPACE/NAME, or of its volume.
+// Called reports whether name matches either the claim's NAMESPACE/NAME or the name of its volume.
 func (c *Claim) Called(name string) bool {
 	return c != nil && (name == c.String() || name == c.Volume)
 }
@@ -105,13 +104,13 @@ type Origin struct {
 	Name string `json:"name,omitempty"` // "" when it is gone
 }
 
-// String names the source for people.
+// String describes the source for users.
 func (o *Origin) String() string {
 	switch {
 	case o == nil:
 		return ""
 	case o.Name == "":
-		return o.Kind + " that is gone"
+		return o.Kind + " that no longer exists"
 	}
 	return o.Kind + " " + o.Name
 }
@@ -124,7 +123,7 @@ type Node struct {
 	Since    time.Time `json:"since"`
 }
 
-// Fence is a node that was cut off from the volume.
+// Fence is a node that was fenced from the volume.
 type Fence struct {
 	Node    string    `json:"node"`
 	Clients []string  `json:"clients"`
@@ -132,11 +131,11 @@ type Fence struct {
 	By      string    `json:"by"`
 }
 
-// Work is what is under way, and who does it.
+// Work is an operation in progress.
 type Work struct {
 	What    string    `json:"what"`              // "being made", "being copied: in-progress, 40 % done", ...
-	Holder  string    `json:"holder,omitempty"`  // of the record's lease; "": nobody works on it now
-	Touched time.Time `json:"touched,omitempty"` // when somebody last did
+	Holder  string    `json:"holder,omitempty"`  // the holder of the record's lease; empty if no controller is working on it
+	Touched time.Time `json:"touched,omitempty"` // when a controller last worked on it
 }
 
 // Kinds of orphans.
@@ -146,21 +145,21 @@ const (
 	OrphanSubvolume = "subvolume" // a subvolume without a record
 	OrphanSnapshot  = "snapshot"  // a snapshot without a record
 	OrphanTrash     = "trash"     // an image in the trash that is not freed
-	OrphanRecord    = "record"    // a record of something that is gone, or that nobody finishes
+	OrphanRecord    = "record"    // a record whose image is gone, or whose operation was never finished
 )
 
-// OrphanKinds are all of them.
+// OrphanKinds returns all kinds of orphans.
 func OrphanKinds() []string {
 	return []string{OrphanImage, OrphanName, OrphanSubvolume, OrphanSnapshot, OrphanTrash, OrphanRecord}
 }
 
-// Summary is what the last search for orphans found, which may be hours ago.
+// Summary is the result of the last search for orphans, which may be hours old.
 type Summary struct {
-	At      time.Time      `json:"at"`      // zero: nobody has searched yet
+	At      time.Time      `json:"at"`      // zero before the first search
 	Orphans map[string]int `json:"orphans"` // by kind
 }
 
-// Total is how many there are.
+// Total returns the number of orphans.
 func (s Summary) Total() int {
 	total := 0
 	for _, n := range s.Orphans {
@@ -169,15 +168,15 @@ func (s Summary) Total() int {
 	return total
 }
 
-// Orphans are what no volume or snapshot has a use for.
+// Orphans are the items that no volume or snapshot needs.
 type Orphans struct {
 	Orphans  []Orphan `json:"orphans"`
-	Problems []string `json:"problems,omitempty"` // what could not be looked at
+	Problems []string `json:"problems,omitempty"` // errors that made the search incomplete
 }
 
-// Orphan is one of them.
+// Orphan is an item that no volume or snapshot needs.
 type Orphan struct {
-	ID      string            `json:"id"` // by which it is deleted; the same as long as it is there
+	ID      string            `json:"id"` // a stable ID, for DeleteRequest
 	Kind    string            `json:"kind"`
 	Driver  storage.Driver    `json:"driver"`
 	Cluster storage.ClusterID `json:"cluster"`
@@ -186,7 +185,7 @@ type Orphan struct {
 	Bytes   storage.Bytes     `json:"bytes,omitempty"`
 	Why     string            `json:"why"`               // why it is an orphan
 	Effect  string            `json:"effect"`            // what deleting it does
-	Kept    string            `json:"kept,omitempty"`    // why it cannot be deleted; "": it can
+	Kept    string            `json:"kept,omitempty"`    // why it cannot be deleted; empty if it can be
 	Claim   *Claim            `json:"claim,omitempty"`   // of a record
 	Touched time.Time         `json:"touched,omitempty"` // when it was last worked on, where that is known
 }
@@ -199,21 +198,21 @@ type DeleteRequest struct {
 // Deletion is the outcome for one orphan.
 type Deletion struct {
 	ID    string `json:"id"`
-	Error string `json:"error,omitempty"` // why it is still there
+	Error string `json:"error,omitempty"` // why it was not deleted
 }
 
-// Pending says why a volume is not there, or not to be had.
+// Pending explains why a volume does not exist or cannot be used.
 type Pending struct {
 	Name    string            `json:"name"`
 	Driver  storage.Driver    `json:"driver,omitempty"`
 	Cluster storage.ClusterID `json:"cluster,omitempty"`
 	Kind    string            `json:"kind,omitempty"`
-	State   string            `json:"state"` // of the record; "unknown" without one
+	State   string            `json:"state"` // the record's state; "unknown" if there is no record
 	Claim   *Claim            `json:"claim,omitempty"`
 	Reasons []Reason          `json:"reasons"`
 }
 
-// Reason is one thing that holds a volume up, and what to do about it.
+// Reason describes one reason why a volume is pending, and what to do about it.
 type Reason struct {
 	What string `json:"what"`
 	Next string `json:"next,omitempty"`
@@ -224,39 +223,42 @@ type VolumeRequest struct {
 	ID string `json:"id"`
 }
 
-// UnpublishRequest names a volume and the node that is to lose it.
+// UnpublishRequest names a volume and the node to detach it from.
 type UnpublishRequest struct {
 	ID     string         `json:"id"`
 	Driver storage.Driver `json:"driver"`
 	Node   storage.NodeID `json:"node"`
 }
 
-// RewrapRequest names an encrypted volume or snapshot, with the secrets that open it and
-// those that are to open it.
+// RewrapRequest names an encrypted volume or snapshot, with its old and new secrets.
 type RewrapRequest struct {
 	ID      string            `json:"id"`
 	Secrets map[string]string `json:"secrets"`
 }
 
-// Rewrapped is what a rewrap did.
+// Rewrapped is the result of a rewrap.
 type Rewrapped struct {
 	Name string `json:"name"`
 	Kind string `json:"kind"`
 	KMS  string `json:"kms"`
 }
 
-// Reclaimed is what was given back.
+// Reclaimed is the result of a trim or sparsify.
 type Reclaimed struct {
 	Name   string        `json:"name,omitempty"`
 	How    string        `json:"how"`              // "trim" or "sparsify"
-	Before storage.Bytes `json:"before,omitempty"` // allocated in the image, what it shares with its source included
+	Before storage.Bytes `json:"before,omitempty"` // allocated in the image, including data shared with its parent
 	After  storage.Bytes `json:"after,omitempty"`
-	// Trimmed is what the file system told its device to give back; it may hold none of it any more.
+	// Trimmed is the space that the file system discarded. Some of it may have been free already.
 	Trimmed storage.Bytes `json:"trimmed,omitempty"`
 }
 
-// Failure is the body of an answer that is not 200.
+// Failure is the body of a response whose status is not 200.
 type Failure struct {
-	Class   string `json:"class"` // the text of a class of package fault
+	Class   string `json:"class"` // the name of an error class in package fault
 	Message string `json:"message"`
 }
+
+// TrailerLost is the gRPC trailer that NodeGetVolumeStats sets to report that restaging will repair an abnormal volume. It is needed
+// because CSI's VolumeCondition gives the cause only as free text.
+const TrailerLost = "holdfast-attachment-lost"

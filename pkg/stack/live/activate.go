@@ -11,8 +11,8 @@ import (
 	"github.com/holdfast-storage/holdfast/pkg/stack"
 )
 
-// Activate brings a stack up after a boot, as far as it is there: arrays, also in the middle of a reshape, then the
-// volume, then the mount. It makes nothing. A stack whose plan did not come to its volume is not an error.
+// Activate starts the existing parts of a stack after a boot: the arrays, even during a reshape, then the volume, then the mount. It
+// creates nothing. It is no error if the stack's first plan has not created the volume yet.
 func (m *Machine) Activate(ctx context.Context, s stack.Stack) error {
 	m = m.Of(s)
 	for _, a := range s.Arrays {
@@ -34,7 +34,7 @@ func (m *Machine) Activate(ctx context.Context, s stack.Stack) error {
 	if err != nil || len(list) == 0 {
 		return err
 	}
-	if err := m.giveWay(ctx, s.Volume); err != nil {
+	if err := m.deactivateForeign(ctx, s.Volume); err != nil {
 		return err
 	}
 	if err := volumes.Activate(ctx, s.Volume.Group); err != nil {
@@ -44,15 +44,15 @@ func (m *Machine) Activate(ctx context.Context, s stack.Stack) error {
 		return err
 	}
 	for _, a := range s.Arrays {
-		if err := m.rememberOne(a.UUID); err != nil {
+		if err := m.saveEventCount(a.UUID); err != nil {
 			return err
 		}
 	}
 	return nil
 }
 
-// rememberOne keeps how far an array has come, if it runs.
-func (m *Machine) rememberOne(uuid string) error {
+// saveEventCount saves an array's event count, if the array is running.
+func (m *Machine) saveEventCount(uuid string) error {
 	a, err := m.MD.Find(uuid)
 	if errors.Is(err, fault.NotFound) {
 		return nil
@@ -63,16 +63,19 @@ func (m *Machine) rememberOne(uuid string) error {
 	return m.Remember(a)
 }
 
-// start assembles an array of all partitions whose superblock names it. It may have members that the plan takes out, and lack those
-// that it brings in.
+// start assembles an array from all partitions whose superblocks name that array. The array may still have members that the plan removes,
+// and may lack members that the plan adds.
 func (m *Machine) start(ctx context.Context, want stack.Array, disks []stack.Disk) error {
 	a, err := m.MD.Find(want.UUID)
 	if errors.Is(err, fault.NotFound) {
-		devices, found := m.marked(ctx, want.UUID, disks)
-		if found != nil || len(devices) == 0 {
-			return found
-		}
-		if err := m.assemble(ctx, want, devices); err != nil {
+		var devices []string
+		err = m.withNodes(ctx, want.Members, func() (err error) {
+			if devices, err = m.memberPartitions(ctx, want.UUID, disks); err != nil || len(devices) == 0 {
+				return err
+			}
+			return m.assemble(ctx, want, devices)
+		})
+		if err != nil || len(devices) == 0 {
 			return err
 		}
 		a, err = m.MD.Find(want.UUID)
@@ -80,19 +83,20 @@ func (m *Machine) start(ctx context.Context, want stack.Array, disks []stack.Dis
 	if err != nil {
 		return err
 	}
-	// Before a reshape goes on; and the limit that an earlier run left may be a pause that is over.
+	// Apply the current speed limit before a reshape resumes. This also replaces any limit that an earlier run set for a pause that has
+	// since ended.
 	if err := m.throttle(a); err != nil {
 		return err
 	}
-	// An array that was in a reshape waits for the first write; nothing would go on without one.
+	// An array that was interrupted in a reshape stays read-only until the first write, and would not resume.
 	if slices.Contains([]string{"read-auto", "readonly"}, a.State) {
 		return m.MD.Writable(ctx, a)
 	}
 	return nil
 }
 
-// marked lists the partitions on the disks whose superblock names an array.
-func (m *Machine) marked(ctx context.Context, uuid string, disks []stack.Disk) ([]string, error) {
+// memberPartitions lists the partitions on the disks whose superblock names an array.
+func (m *Machine) memberPartitions(ctx context.Context, uuid string, disks []stack.Disk) ([]string, error) {
 	var list []string
 	for _, d := range disks {
 		_, t, err := m.table(ctx, d.ID)
@@ -103,7 +107,7 @@ func (m *Machine) marked(ctx context.Context, uuid string, disks []stack.Disk) (
 			return nil, err
 		}
 		for _, p := range t.Partitions {
-			// A member that cannot be read is as good as gone.
+			// An unreadable member counts as missing.
 			if found, err := m.MD.MemberOf(p.Device); err == nil && found == uuid {
 				list = append(list, p.Device)
 			}
@@ -117,8 +121,8 @@ func (m *Machine) mount(v stack.Volume) error {
 		return nil
 	}
 	device := lvm.Path(v.Group, v.Name)
-	there, err := filesystem.MountedFrom(device, v.MountPoint)
-	if err != nil || there {
+	exists, err := filesystem.MountedFrom(device, v.MountPoint)
+	if err != nil || exists {
 		return err
 	}
 	info, err := filesystem.Probe(device)

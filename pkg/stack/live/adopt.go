@@ -7,7 +7,7 @@ import (
 	"github.com/holdfast-storage/holdfast/pkg/stack"
 )
 
-// Adopt brings up a stack that another machine has made, under the name that it is to have here. It may be repeated after any crash.
+// Adopt activates a stack from another machine under its new name. It is safe to repeat after a crash.
 func (m *Machine) Adopt(ctx context.Context, args stack.AdoptArgs) error {
 	s := args.Stack
 	m = m.Of(s)
@@ -32,15 +32,15 @@ func (m *Machine) renameGroup(ctx context.Context, old string, v stack.Volume) e
 	if err != nil {
 		return err
 	}
-	there, err := volumes.LVs(ctx, v.Group)
-	if err != nil || len(there) > 0 {
+	existing, err := volumes.LVs(ctx, v.Group)
+	if err != nil || len(existing) > 0 {
 		return err
 	}
-	if there, err = volumes.LVs(ctx, old); err != nil {
+	if existing, err = volumes.LVs(ctx, old); err != nil {
 		return err
 	}
-	if len(there) == 0 {
-		return fault.New(fault.Precondition, "the arrays of the stack hold no volume group %s", old)
+	if len(existing) == 0 {
+		return fault.New(fault.Precondition, "the arrays of the stack contain no volume group %s", old)
 	}
 	return volumes.RenameGroup(ctx, old, v.Group)
 }

@@ -17,14 +17,14 @@ import (
 	"github.com/holdfast-storage/holdfast/pkg/stack"
 )
 
-// array is what all steps on arrays share.
+// array is the common part of all steps on arrays.
 type array struct {
 	*Machine
 	args   stack.ArrayArgs
 	report report
 }
 
-// level is md's name of a level: a single is a mirror of one.
+// level returns md's name for a level. The single-disk level is a RAID1 with one member.
 func level(l layout.Level) string {
 	if l == layout.Single {
 		return string(layout.RAID1)
@@ -32,10 +32,10 @@ func level(l layout.Level) string {
 	return string(l)
 }
 
-// find returns the array as it runs.
+// find returns the running array.
 func (s *array) find() (md.Array, error) { return s.MD.Find(s.args.After.UUID) }
 
-// devices finds the kernel names of members, "" for those that are not there.
+// devices returns the device paths of members; "" for missing ones.
 func (m *Machine) devices(ctx context.Context, members []stack.Partition) ([]string, error) {
 	list := make([]string, len(members))
 	for i, p := range members {
@@ -53,31 +53,32 @@ func (m *Machine) devices(ctx context.Context, members []stack.Partition) ([]str
 
 func base(path string) string { return filepath.Base(path) }
 
-// shaped reports whether the array has the level and the number of members that it is to have.
-func shaped(a md.Array, want stack.Array) bool {
+// hasShape reports whether the array has the wanted level and number of members.
+func hasShape(a md.Array, want stack.Array) bool {
 	return a.Level == level(want.Level) && a.Disks == len(want.Members)
 }
 
-// complete says why the array does not have all members that it is to have, in sync and nobody else; nil if it has.
-func (s *array) complete(ctx context.Context, a md.Array, want stack.Array) error {
-	there, err := s.present(ctx, a, want, nil)
+// checkComplete returns an error unless the array has exactly the wanted members, all in sync.
+func (s *array) checkComplete(ctx context.Context, a md.Array, want stack.Array) error {
+	existing, err := s.countInSync(ctx, a, want, nil)
 	if err != nil {
 		return err
 	}
-	if !shaped(a, want) || len(a.Members) != there {
-		return fault.New(fault.Precondition, "array %s is %s of %d with %d devices, the plan says %s of %d", want.Name, a.Level, a.Disks, len(a.Members), level(want.Level), len(want.Members))
+	if !hasShape(a, want) || len(a.Members) != existing {
+		return fault.New(fault.Precondition, "array %s is %s with %d slots and %d devices, but the plan expects %s with %d slots",
+			want.Name, a.Level, a.Disks, len(a.Members), level(want.Level), len(want.Members))
 	}
 	return nil
 }
 
-// present counts the members that an array has in sync, and says which it should have and has not. Those that it may lack are
-// not asked for.
-func (s *array) present(ctx context.Context, a md.Array, want stack.Array, mayLack []string) (int, error) {
+// countInSync counts the wanted members that are in sync. It returns an error for the first member that is not in sync, unless that member
+// is listed in mayLack.
+func (s *array) countInSync(ctx context.Context, a md.Array, want stack.Array, mayLack []string) (int, error) {
 	devices, err := s.devices(ctx, want.Members)
 	if err != nil {
 		return 0, err
 	}
-	there := 0
+	existing := 0
 	for i, path := range devices {
 		p := want.Members[i]
 		m, in := a.Member(base(path))
@@ -85,55 +86,56 @@ func (s *array) present(ctx context.Context, a md.Array, want stack.Array, mayLa
 		case slices.Contains(mayLack, p.UUID):
 			continue
 		case path == "":
-			return there, fault.New(fault.Precondition, "array %s: disk %s is not there", want.Name, p.Disk)
+			return existing, fault.New(fault.Precondition, "array %s: disk %s is missing", want.Name, p.Disk)
 		case !in:
-			return there, fault.New(fault.Precondition, "array %s: disk %s (%s) is not a member", want.Name, p.Disk, path)
+			return existing, fault.New(fault.Precondition, "array %s: disk %s (%s) is not a member", want.Name, p.Disk, path)
 		case m.Faulty:
-			return there, fault.New(fault.Precondition, "array %s: disk %s (%s) has failed: replace it", want.Name, p.Disk, path)
+			return existing, fault.New(fault.Precondition, "array %s: disk %s (%s) has failed: replace it", want.Name, p.Disk, path)
 		case !m.InSync || m.Replacing || m.Slot < 0:
-			return there, fault.New(fault.Precondition, "array %s: disk %s (%s) is not in sync", want.Name, p.Disk, path)
+			return existing, fault.New(fault.Precondition, "array %s: disk %s (%s) is not in sync", want.Name, p.Disk, path)
 		}
-		there++
+		existing++
 	}
-	return there, nil
+	return existing, nil
 }
 
-// Verify holds the array against the plan: members, level, sizes, consistency.
+// Verify compares the array with the plan: members, level, sizes and consistency policy.
 func (s *array) Verify(ctx context.Context) error {
 	a, err := s.find()
 	if err != nil {
 		return err
 	}
-	return s.planned(ctx, a)
+	return s.checkAsPlanned(ctx, a)
 }
 
-func (s *array) planned(ctx context.Context, a md.Array) error {
+func (s *array) checkAsPlanned(ctx context.Context, a md.Array) error {
 	want := s.args.After
-	if err := s.complete(ctx, a, want); err != nil {
+	if err := s.checkComplete(ctx, a, want); err != nil {
 		return err
 	}
 	if a.Component != want.Size || a.Capacity != want.Capacity() {
-		return fault.New(fault.Precondition, "array %s holds %d bytes of %d a member, the plan says %d of %d", want.Name, a.Capacity, a.Component, want.Capacity(), want.Size)
+		return fault.New(fault.Precondition, "array %s has a capacity of %d bytes (%d per member), but the plan expects %d bytes (%d per member)",
+			want.Name, a.Capacity, a.Component, want.Capacity(), want.Size)
 	}
 	return nil
 }
 
-// before refuses an array that is neither as it was planned from nor on its way.
-func (s *array) before(ctx context.Context) error {
+// checkInitialState returns an error unless the array is in the step's initial state.
+func (s *array) checkInitialState(ctx context.Context) error {
 	a, err := s.find()
 	if err != nil {
 		return err
 	}
-	return s.complete(ctx, a, s.args.Before)
+	return s.checkComplete(ctx, a, s.args.Before)
 }
 
-// patience is how many looks md may be idle before it is told that it should not be: a recovery begins a moment
-// after a member is added.
-const patience = 20
+// maxIdlePolls is the number of polls for which md may stay idle before this counts as an error. A recovery starts shortly after a member
+// is added.
+const maxIdlePolls = 20
 
-// settle waits until done says so and md has nothing to do, reports progress and keeps to the limit, which is lifted in
-// the end, however that comes. A scrub gives way if it is in the way.
-func (s *array) settle(ctx context.Context, done func(md.Array) error) error {
+// awaitDone waits until the given function returns nil and md is idle. While waiting, it reports progress, applies the speed limit, and
+// stops any scrub that blocks the work. It always removes the speed limit before it returns.
+func (s *array) awaitDone(ctx context.Context, done func(md.Array) error) error {
 	idle := 0
 	err := poll.Until(ctx, s.Interval, func() (bool, error) {
 		a, err := s.find()
@@ -142,53 +144,62 @@ func (s *array) settle(ctx context.Context, done func(md.Array) error) error {
 		}
 		if a.Syncing() {
 			idle = 0
-			s.say(a)
+			s.reportProgress(a)
 			return false, s.throttle(a)
 		}
-		why := done(a)
-		if why == nil {
+		cause := done(a)
+		if cause == nil {
 			return true, nil
 		}
 		if a.Scrubbing() {
 			return false, s.MD.Idle(a)
 		}
-		if idle++; idle < patience {
+		if idle++; idle < maxIdlePolls {
 			return false, nil
 		}
-		return false, fmt.Errorf("md has stopped before the end: %w", why)
+		return false, fmt.Errorf("md stopped before it finished: %w", cause)
 	})
-	if err := errors.Join(err, s.lift(s.args.After.UUID)); err != nil {
+	if err := errors.Join(err, s.liftSpeedLimit(s.args.After.UUID)); err != nil {
 		return fmt.Errorf("wait for array %s: %w", s.args.After.Name, err)
 	}
 	return nil
 }
 
-// rest waits until md does nothing at all, not even a scrub: it refuses a reshape during any of it.
-func (s *array) rest(ctx context.Context) error {
-	return s.settle(ctx, func(a md.Array) error {
+// awaitIdle waits until md is completely idle, because it refuses a reshape even during a scrub.
+func (s *array) awaitIdle(ctx context.Context) error {
+	return s.awaitDone(ctx, func(a md.Array) error {
 		if a.Busy() {
-			return fault.New(fault.Busy, "array %s: %s goes on", s.args.After.Name, a.Action)
+			return fault.New(fault.Busy, "array %s: %s is still running", s.args.After.Name, a.Action)
 		}
 		return nil
 	})
 }
 
-func (s *array) say(a md.Array) {
+func (s *array) reportProgress(a md.Array) {
 	if s.report != nil && a.Total > 0 {
 		s.report(executor.Progress{Done: a.Done, Total: a.Total, Rate: a.Speed})
 	}
 }
 
-// whole waits for the array as it is to be in the end. The kernel says that a reshape is over a moment before the array has its new size.
-func (s *array) whole(ctx context.Context) error {
-	return s.settle(ctx, func(a md.Array) error { return s.planned(ctx, a) })
+// awaitTargetState waits until the array is in its target state. The kernel reports the end of a reshape shortly before the array has its
+// new size.
+func (s *array) awaitTargetState(ctx context.Context) error {
+	return s.awaitDone(ctx, func(a md.Array) error { return s.checkAsPlanned(ctx, a) })
 }
 
-// create makes an array and waits for its first sync.
+// create creates an array and waits for its initial sync.
 type create struct{ array }
 
-// Check refuses members that hold anything that this step did not put there.
-func (s *create) Check(ctx context.Context) (executor.State, error) {
+// Check fails if a member contains anything that this step did not write.
+func (s *create) Check(ctx context.Context) (state executor.State, err error) {
+	err = s.withNodes(ctx, s.args.After.Members, func() (err error) {
+		state, err = s.check(ctx)
+		return err
+	})
+	return state, err
+}
+
+func (s *create) check(ctx context.Context) (executor.State, error) {
 	a, err := s.find()
 	if err == nil {
 		if s.Verify(ctx) == nil && !a.Syncing() {
@@ -212,23 +223,23 @@ func (s *create) Check(ctx context.Context) (executor.State, error) {
 			return executor.Todo, err
 		}
 		if len(found) > 0 {
-			return executor.Todo, fault.New(fault.Precondition, "partition %s of disk %s holds %s", path, p.Disk, strings.Join(found, ", "))
+			return executor.Todo, fault.New(fault.Precondition, "partition %s of disk %s contains %s", path, p.Disk, strings.Join(found, ", "))
 		}
 	}
 	return executor.Todo, nil
 }
 
-// Do goes on with an array that runs or has all its superblocks; one that was begun and has not all of them holds
-// nothing yet, since the step was never verified, and is made again.
+// Do reuses an array that is already running or has all its superblocks. A partly created array is created again, which is safe because the
+// step was never verified and so the array holds no data.
 func (s *create) Do(ctx context.Context) error {
 	if _, err := s.find(); errors.Is(err, fault.NotFound) {
-		if err := s.make(ctx); err != nil {
+		if err := s.withNodes(ctx, s.args.After.Members, func() error { return s.make(ctx) }); err != nil {
 			return err
 		}
 	} else if err != nil {
 		return err
 	}
-	return s.whole(ctx)
+	return s.awaitTargetState(ctx)
 }
 
 func (s *create) make(ctx context.Context) error {
@@ -256,7 +267,7 @@ func (s *create) make(ctx context.Context) error {
 	})
 }
 
-// reshape takes members in, by a recovery or by a reshape: md tells them apart by level and number.
+// reshape adds members. Depending on the RAID level and the number of members, md runs a recovery or a reshape.
 type reshape struct{ array }
 
 func (s *reshape) Check(ctx context.Context) (executor.State, error) {
@@ -267,10 +278,10 @@ func (s *reshape) Check(ctx context.Context) (executor.State, error) {
 	if !a.Syncing() && s.Verify(ctx) == nil {
 		return executor.Done, nil
 	}
-	if a.Syncing() || shaped(a, s.args.After) || s.joined(ctx, a) {
+	if a.Syncing() || hasShape(a, s.args.After) || s.joined(ctx, a) {
 		return executor.Begun, nil
 	}
-	return executor.Todo, s.before(ctx)
+	return executor.Todo, s.checkInitialState(ctx)
 }
 
 // joined reports whether a new member is in the array already.
@@ -289,57 +300,61 @@ func (s *reshape) joined(ctx context.Context, a md.Array) bool {
 
 func (s *reshape) Do(ctx context.Context) error {
 	// md refuses a reshape during a resync, such as the one after a crash.
-	if err := s.rest(ctx); err != nil {
+	if err := s.awaitIdle(ctx); err != nil {
 		return err
 	}
-	if err := s.untouched(ctx); err != nil {
+	if err := s.recheckIfUnchanged(ctx); err != nil {
 		return err
 	}
 	if err := s.join(ctx); err != nil {
 		return err
 	}
-	if err := s.shape(ctx); err != nil {
-		return errors.Join(err, s.lift(s.args.After.UUID))
+	if err := s.startReshape(ctx); err != nil {
+		return errors.Join(err, s.liftSpeedLimit(s.args.After.UUID))
 	}
-	return s.whole(ctx)
+	return s.awaitTargetState(ctx)
 }
 
-// untouched repeats, for an array on which nothing was begun, what Check asks for: it may have been syncing then.
-func (s *reshape) untouched(ctx context.Context) error {
+// recheckIfUnchanged repeats the test that Check performs, unless the step has already changed the array. Repeating it is necessary because
+// the array may have been syncing when Check ran.
+func (s *reshape) recheckIfUnchanged(ctx context.Context) error {
 	a, err := s.find()
-	if err != nil || shaped(a, s.args.After) || s.joined(ctx, a) {
+	if err != nil || hasShape(a, s.args.After) || s.joined(ctx, a) {
 		return err
 	}
-	return s.complete(ctx, a, s.args.Before)
+	return s.checkComplete(ctx, a, s.args.Before)
 }
 
-// shape starts the reshape unless it has begun.
-func (s *reshape) shape(ctx context.Context) error {
+// startReshape starts the reshape unless it has begun.
+func (s *reshape) startReshape(ctx context.Context) error {
 	a, err := s.find()
 	want := s.args.After
-	if err != nil || shaped(a, want) {
+	if err != nil || hasShape(a, want) {
 		return err
 	}
-	if err := s.throttle(a); err != nil { // or its first seconds would go unbounded
+	if err := s.throttle(a); err != nil { // otherwise its first seconds would run without a limit
 		return err
 	}
 	return s.MD.Reshape(ctx, a, level(want.Level), len(want.Members))
 }
 
-// join adds the members of the array to be that are not in the array.
+// join adds the missing members of the target array.
 func (s *array) join(ctx context.Context) error { return s.Machine.join(ctx, s.args.After) }
 
-// join adds the members that an array is to have and has not. What is left of devices that are gone
-// is taken out first. One that was there before comes back with what it holds: md fills in what it missed, by the
-// bitmap if there is one (mdadm(8), --add). All of them must be there.
+// join adds an array's missing members, which must all be attached. It first removes members whose devices are gone. A former member is
+// re-added with its data, and md copies the writes that the member missed, using the bitmap if there is one (mdadm(8), --add).
 func (m *Machine) join(ctx context.Context, want stack.Array) error {
-	a, devices, err := m.places(ctx, want)
+	return m.withNodes(ctx, want.Members, func() error { return m.addMissing(ctx, want) })
+}
+
+func (m *Machine) addMissing(ctx context.Context, want stack.Array) error {
+	a, devices, err := m.resolveMembers(ctx, want)
 	if err != nil {
 		return err
 	}
 	for i, path := range devices {
 		if path == "" {
-			return fault.New(fault.Precondition, "array %s: disk %s is not there", want.Name, want.Members[i].Disk)
+			return fault.New(fault.Precondition, "array %s: disk %s is missing", want.Name, want.Members[i].Disk)
 		}
 		if _, in := a.Member(base(path)); in {
 			continue
@@ -351,12 +366,12 @@ func (m *Machine) join(ctx context.Context, want stack.Array) error {
 	return nil
 }
 
-// places takes out of an array what is left of devices that are gone, and returns it with the devices that it is to have, "" for one that is
-// not there.
-func (m *Machine) places(ctx context.Context, want stack.Array) (md.Array, []string, error) {
+// resolveMembers removes members whose devices are gone. It returns the array and the paths of its wanted members, with "" for each missing
+// member.
+func (m *Machine) resolveMembers(ctx context.Context, want stack.Array) (md.Array, []string, error) {
 	devices, err := m.devices(ctx, want.Members)
 	if err == nil {
-		err = m.forgetGone(ctx, want.UUID)
+		err = m.removeDetached(ctx, want.UUID)
 	}
 	if err != nil {
 		return md.Array{}, nil, err
@@ -365,8 +380,8 @@ func (m *Machine) places(ctx context.Context, want stack.Array) (md.Array, []str
 	return a, devices, err
 }
 
-// forgetGone takes members out whose devices no longer exist.
-func (m *Machine) forgetGone(ctx context.Context, uuid string) error {
+// removeDetached removes members whose devices no longer exist.
+func (m *Machine) removeDetached(ctx context.Context, uuid string) error {
 	a, err := m.MD.Find(uuid)
 	if err != nil {
 		return err
@@ -379,7 +394,7 @@ func (m *Machine) forgetGone(ctx context.Context, uuid string) error {
 	return nil
 }
 
-// replace copies a member to its successor while it serves.
+// replace copies a member to its replacement while the array is in use.
 type replace struct{ array }
 
 func (s *replace) Check(ctx context.Context) (executor.State, error) {
@@ -399,20 +414,20 @@ func (s *replace) Check(ctx context.Context) (executor.State, error) {
 			return executor.Begun, nil
 		}
 	}
-	_, err = s.present(ctx, a, s.args.Before, s.args.MayLack)
+	_, err = s.countInSync(ctx, a, s.args.Before, s.args.MayLack)
 	return executor.Todo, err
 }
 
-// Verify asks for all members but those that the plan replaces after this one, and that the old one is out.
+// Verify checks that the old member is gone, and that all others are present, except those that the plan replaces later.
 func (s *replace) Verify(ctx context.Context) error {
 	a, err := s.find()
 	if err != nil {
 		return err
 	}
-	if _, err := s.present(ctx, a, s.args.After, s.args.MayLack); err != nil {
+	if _, err := s.countInSync(ctx, a, s.args.After, s.args.MayLack); err != nil {
 		return err
 	}
-	path, err := s.leaving(ctx)
+	path, err := s.oldMemberDevice(ctx)
 	if _, in := a.Member(base(path)); err == nil && in && path != "" {
 		err = fault.New(fault.Precondition, "array %s: disk %s is still a member", s.args.After.Name, s.args.Leaves.Disk)
 	}
@@ -420,31 +435,31 @@ func (s *replace) Verify(ctx context.Context) error {
 }
 
 func (s *replace) Do(ctx context.Context) error {
-	if err := s.rest(ctx); err != nil {
+	if err := s.awaitIdle(ctx); err != nil {
 		return err
 	}
-	old, err := s.leaving(ctx)
+	old, err := s.oldMemberDevice(ctx)
 	if err != nil {
 		return err
 	}
-	if err := s.begin(ctx, old); err != nil {
+	if err := s.startCopy(ctx, old); err != nil {
 		return err
 	}
-	if err := s.settle(ctx, func(a md.Array) error { return s.copied(ctx, a, old) }); err != nil {
+	if err := s.awaitDone(ctx, func(a md.Array) error { return s.checkCopied(ctx, a, old) }); err != nil {
 		return err
 	}
-	return s.leave(ctx)
+	return s.removeOldMember(ctx)
 }
 
-// begin adds the successor and starts the copy. Meanwhile md is frozen, or it would fill the place of another member that is
-// missing with the successor of one that serves.
-func (s *replace) begin(ctx context.Context, old string) error {
+// startCopy adds the replacement and starts the copy. It freezes the array in the meantime, because md would otherwise use the new disk to
+// rebuild a different, missing member.
+func (s *replace) startCopy(ctx context.Context, old string) error {
 	a, err := s.find()
 	if err != nil {
 		return err
 	}
 	m, in := a.Member(base(old))
-	copies := in && serves(m)
+	copies := in && isActiveMember(m)
 	if copies {
 		if err := s.MD.Freeze(a); err != nil {
 			return err
@@ -457,7 +472,7 @@ func (s *replace) begin(ctx context.Context, old string) error {
 	return errors.Join(err, s.thaw())
 }
 
-// thaw ends what begin froze, or an earlier run that was ended in the middle of it.
+// thaw unfreezes the array at the end of startCopy, or after an earlier run was interrupted in startCopy.
 func (s *array) thaw() error {
 	a, err := s.find()
 	if err == nil && a.Action == "frozen" {
@@ -466,14 +481,14 @@ func (s *array) thaw() error {
 	return err
 }
 
-// joinNew adds the successor alone: others that are missing are replaced by steps of their own.
+// joinNew adds only the replacement. Other missing members have their own steps.
 func (s *replace) joinNew(ctx context.Context) error {
 	want := s.args.After
 	want.Members = s.args.Joins()
 	return s.Machine.join(ctx, want)
 }
 
-// copyTo starts the copy to the successor unless that has a place already.
+// copyTo starts the copy, unless the replacement already has a slot.
 func (s *replace) copyTo(ctx context.Context, old string) error {
 	a, err := s.find()
 	if err != nil {
@@ -483,23 +498,23 @@ func (s *replace) copyTo(ctx context.Context, old string) error {
 	if err != nil {
 		return err
 	}
-	if n, _ := a.Member(base(fresh)); serves(n) {
+	if n, _ := a.Member(base(fresh)); isActiveMember(n) {
 		return nil
 	}
 	return s.MD.Replace(ctx, a, old, fresh)
 }
 
-// copied says why the new member has not taken over.
-func (s *replace) copied(ctx context.Context, a md.Array, old string) error {
+// checkCopied returns an error unless the new member has taken over.
+func (s *replace) checkCopied(ctx context.Context, a md.Array, old string) error {
 	path, err := s.member(ctx, s.args.Joins()[0])
 	if err != nil {
 		return err
 	}
-	return succeeded(a, base(old), base(path))
+	return checkReplaced(a, base(old), base(path))
 }
 
-// leaving is the device of the member that leaves, "" if it is not there.
-func (s *array) leaving(ctx context.Context) (string, error) {
+// oldMemberDevice returns the device of the old member, or "" if it is missing.
+func (s *array) oldMemberDevice(ctx context.Context) (string, error) {
 	path, err := s.member(ctx, *s.args.Leaves)
 	if errors.Is(err, fault.NotFound) {
 		return "", nil
@@ -507,13 +522,14 @@ func (s *array) leaving(ctx context.Context) (string, error) {
 	return path, err
 }
 
-// leave takes the old member out: md marks it as faulty once the copy is whole, and it is marked here where there was none.
-func (s *array) leave(ctx context.Context) error {
+// removeOldMember removes the old member. md marks that member as faulty when the copy is complete. If there was no copy, removeOldMember
+// marks it as faulty itself.
+func (s *array) removeOldMember(ctx context.Context) error {
 	a, err := s.find()
 	if err != nil {
 		return err
 	}
-	path, err := s.leaving(ctx)
+	path, err := s.oldMemberDevice(ctx)
 	if err != nil {
 		return err
 	}
@@ -524,8 +540,8 @@ func (s *array) leave(ctx context.Context) error {
 	if !in {
 		return nil
 	}
-	if serves(m) {
-		if err := mayGo(a, base(path)); err != nil {
+	if isActiveMember(m) {
+		if err := checkRemovable(a, base(path)); err != nil {
 			return err
 		}
 		if err := s.MD.Fail(ctx, a, path); err != nil {
@@ -535,10 +551,11 @@ func (s *array) leave(ctx context.Context) error {
 	return s.MD.Remove(ctx, a, path)
 }
 
-// drop takes a member out before its successor is there.
+// drop removes a member before its replacement is attached.
 type drop struct{ array }
 
-// Check refuses a member that serves while another one is missing: without it the data would be lost, or nearly.
+// Check refuses to remove an active member while another member is missing, because the array would lose either its data or its remaining
+// redundancy.
 func (s *drop) Check(ctx context.Context) (executor.State, error) {
 	if s.Verify(ctx) == nil {
 		return executor.Done, nil
@@ -548,38 +565,38 @@ func (s *drop) Check(ctx context.Context) (executor.State, error) {
 		return executor.Todo, err
 	}
 	if a.Syncing() {
-		return executor.Begun, nil // Do looks again once md is at rest
+		return executor.Begun, nil // Do checks again when md is idle
 	}
 	return executor.Todo, s.mayDrop(ctx)
 }
 
 func (s *drop) Do(ctx context.Context) error {
-	if err := s.rest(ctx); err != nil {
+	if err := s.awaitIdle(ctx); err != nil {
 		return err
 	}
 	if err := s.mayDrop(ctx); err != nil {
 		return err
 	}
-	return s.leave(ctx)
+	return s.removeOldMember(ctx)
 }
 
-// mayDrop says why the member must not leave: it serves, and not all others are there in sync.
+// mayDrop returns an error if the member is active and not all others are in sync.
 func (s *drop) mayDrop(ctx context.Context) error {
 	a, err := s.find()
 	if err != nil {
 		return err
 	}
-	path, err := s.leaving(ctx)
+	path, err := s.oldMemberDevice(ctx)
 	if err != nil {
 		return err
 	}
-	if m, in := a.Member(base(path)); !in || !serves(m) {
+	if m, in := a.Member(base(path)); !in || !isActiveMember(m) {
 		return nil
 	}
-	if err := s.complete(ctx, a, s.args.Before); err != nil {
+	if err := s.checkComplete(ctx, a, s.args.Before); err != nil {
 		return err
 	}
-	return mayGo(a, base(path))
+	return checkRemovable(a, base(path))
 }
 
 // Verify confirms that the member is out and no other is missing.
@@ -588,24 +605,25 @@ func (s *drop) Verify(ctx context.Context) error {
 	if err != nil {
 		return err
 	}
-	path, err := s.leaving(ctx)
+	path, err := s.oldMemberDevice(ctx)
 	if err != nil {
 		return err
 	}
 	if _, in := a.Member(base(path)); in && path != "" || len(a.Members) != len(s.args.After.Members)-1 {
-		return fault.New(fault.Precondition, "array %s: disk %s is still a member, or another one is not", s.args.After.Name, s.args.Leaves.Disk)
+		return fault.New(fault.Precondition, "array %s: disk %s is still a member, or another member is missing",
+			s.args.After.Name, s.args.Leaves.Disk)
 	}
 	return nil
 }
 
-// widen gives an array of one member all of its partition.
+// widen grows a single-member array to the size of its partition.
 type widen struct{ array }
 
 func (s *widen) Check(ctx context.Context) (executor.State, error) {
 	if s.Verify(ctx) == nil {
 		return executor.Done, nil
 	}
-	return executor.Todo, s.before(ctx)
+	return executor.Todo, s.checkInitialState(ctx)
 }
 
 func (s *widen) Do(ctx context.Context) error {
@@ -616,21 +634,21 @@ func (s *widen) Do(ctx context.Context) error {
 	if err := s.MD.Widen(ctx, a, s.args.After.Size); err != nil {
 		return err
 	}
-	return s.whole(ctx)
+	return s.awaitTargetState(ctx)
 }
 
-// protect changes an array's consistency policy.
-type protect struct{ array }
+// setConsistency changes an array's consistency policy.
+type setConsistency struct{ array }
 
-func (s *protect) Check(ctx context.Context) (executor.State, error) {
+func (s *setConsistency) Check(ctx context.Context) (executor.State, error) {
 	if s.Verify(ctx) == nil {
 		return executor.Done, nil
 	}
 	return executor.Begun, s.array.Verify(ctx)
 }
 
-func (s *protect) Do(ctx context.Context) error {
-	if err := s.rest(ctx); err != nil {
+func (s *setConsistency) Do(ctx context.Context) error {
+	if err := s.awaitIdle(ctx); err != nil {
 		return err
 	}
 	a, err := s.find()
@@ -640,14 +658,15 @@ func (s *protect) Do(ctx context.Context) error {
 	return s.MD.Protect(ctx, a, string(s.args.After.Consistency))
 }
 
-// Verify holds the policy against the plan, too.
-func (s *protect) Verify(ctx context.Context) error {
+// Verify also compares the consistency policy with the plan.
+func (s *setConsistency) Verify(ctx context.Context) error {
 	if err := s.array.Verify(ctx); err != nil {
 		return err
 	}
 	a, err := s.find()
 	if err == nil && a.Consistency != string(s.args.After.Consistency) {
-		return fault.New(fault.Precondition, "array %s has consistency policy %s, the plan says %s", s.args.After.Name, a.Consistency, s.args.After.Consistency)
+		return fault.New(fault.Precondition, "array %s has consistency policy %s, but the plan expects %s",
+			s.args.After.Name, a.Consistency, s.args.After.Consistency)
 	}
 	return err
 }

@@ -15,25 +15,25 @@ import (
 	"github.com/holdfast-storage/holdfast/pkg/storage"
 )
 
-// place is one of the two where a disk may have a description.
-type place struct {
-	at   storage.Bytes
-	free bool // it holds nothing, or a description that may be replaced
-	said stack.Description
-	err  error // why said is none
+// descriptionSlot is one of a disk's two slots for a description.
+type descriptionSlot struct {
+	at          storage.Bytes
+	free        bool // it is empty, or has a description that may be overwritten
+	description stack.Description
+	err         error // why it has no valid description
 }
 
-// page is what a disk has between its partition table and its first partition.
+// page is the gap between a disk's partition table and its first partition.
 type page struct {
-	id     string // of the disk, for a person
-	path   string
-	table  string // its GUID
-	first  string // the first partition's name
-	places [2]place
+	id    string // the disk's ID, for messages
+	path  string
+	table string // the GUID of the partition table
+	first string // the first partition's name
+	slots [2]descriptionSlot
 }
 
-// readPage reads both places. fault.NotFound for a disk without a partition table; fault.Precondition for one whose first partition, or whose table, reaches into
-// them.
+// readPage reads both slots. It returns fault.NotFound for a disk without a partition table, and fault.Precondition if the table or the
+// first partition overlaps the slots.
 func readPage(r io.ReaderAt) (page, error) {
 	gap, err := gpt.ReadGap(r)
 	if err != nil {
@@ -41,7 +41,8 @@ func readPage(r io.ReaderAt) (page, error) {
 	}
 	p := page{table: gap.GUID, first: gap.Name}
 	if gap.From > stack.DescriptionAt || gap.To < stack.DescriptionAt+2*stack.DescriptionRoom {
-		return p, fault.New(fault.Precondition, "between its partition table and its first partition lie bytes %d to %d, and the description of a stack needs %d to %d",
+		return p, fault.New(fault.Precondition,
+			"the gap between its partition table and its first partition is bytes %d to %d, but the stack description needs bytes %d to %d",
 			gap.From, gap.To, stack.DescriptionAt, stack.DescriptionAt+2*stack.DescriptionRoom)
 	}
 	buf := make([]byte, stack.DescriptionRoom)
@@ -49,38 +50,38 @@ func readPage(r io.ReaderAt) (page, error) {
 		if _, err := r.ReadAt(buf, int64(at)); err != nil {
 			return p, fmt.Errorf("read the description of a stack: %w", err)
 		}
-		said, err := stack.ParseDescription(buf)
+		description, err := stack.ParseDescription(buf)
 		blank := errors.Is(err, fault.NotFound) && signature.FirstNonZero(buf) < 0
-		p.places[i] = place{at: at, free: err == nil || blank || errors.Is(err, fault.Invalid), said: said, err: err}
+		p.slots[i] = descriptionSlot{at: at, free: err == nil || blank || errors.Is(err, fault.Invalid), description: description, err: err}
 	}
 	return p, nil
 }
 
-// newest is the description that counts; false if there is none.
-func (p page) newest() (place, bool) {
-	a, b := p.places[0], p.places[1]
-	if a.err != nil || b.err == nil && b.said.Serial > a.said.Serial {
+// newest returns the slot with the current description, or false if there is none.
+func (p page) newest() (descriptionSlot, bool) {
+	a, b := p.slots[0], p.slots[1]
+	if a.err != nil || b.err == nil && b.description.Serial > a.description.Serial {
 		a = b
 	}
 	return a, a.err == nil
 }
 
-// next is the place for a newer description: not that of the newest, which stays until the other is whole.
-func (p page) next() (place, error) {
-	now, there := p.newest()
-	for _, one := range p.places {
+// next returns the slot for a new description. The current one is kept until the new one is completely written.
+func (p page) next() (descriptionSlot, error) {
+	now, exists := p.newest()
+	for _, one := range p.slots {
 		if errors.Is(one.err, fault.Unsupported) {
 			return one, one.err
 		}
-		if one.free && (!there || one.at != now.at) {
+		if one.free && (!exists || one.at != now.at) {
 			return one, nil
 		}
 	}
-	return place{}, fault.New(fault.Precondition, "somebody else's data lie between its partition table and its first partition")
+	return descriptionSlot{}, fault.New(fault.Precondition, "there is unrecognized data between its partition table and its first partition")
 }
 
-// Described reads what a disk says of the stack that it is of, and the GUID of its partition table. fault.NotFound if it says nothing; fault.Precondition if it
-// says nothing although it is of one.
+// Described reads the stack description on a disk, and the GUID of the disk's partition table. If the disk has no description, it returns
+// fault.Precondition for a disk that belongs to a stack, and fault.NotFound for any other disk.
 func Described(path string) (stack.Description, string, error) {
 	f, err := os.Open(path)
 	if err != nil {
@@ -94,42 +95,44 @@ func Described(path string) (stack.Description, string, error) {
 	if err != nil {
 		return stack.Description{}, p.table, err
 	}
-	now, there := p.newest()
-	if there {
-		return now.said, p.table, nil
+	now, exists := p.newest()
+	if exists {
+		return now.description, p.table, nil
 	}
-	for _, one := range p.places {
+	for _, one := range p.slots {
 		if !errors.Is(one.err, fault.NotFound) {
 			return stack.Description{}, p.table, one.err
 		}
 	}
 	if strings.HasPrefix(p.first, stack.NamePrefix) {
-		return stack.Description{}, p.table, fault.New(fault.Precondition, "it is of a stack (its first partition is called %s) and does not say of which: the version of Holdfast that made the stack did not write that. "+
-			"The data are there: `mdadm --assemble --scan`, then `vgchange --activate y`, and mount the volume", p.first)
+		return stack.Description{}, p.table, fault.New(fault.Precondition,
+			"it belongs to a stack (its first partition is called %s), but the version of Holdfast that created the stack did not write a stack "+
+				"description to it. The data is intact: run `mdadm --assemble --scan` and `vgchange --activate y`, then mount the volume", p.first)
 	}
 	return stack.Description{}, p.table, now.err
 }
 
-// Describe has the disks of a stack say what it is, as far as they are there and have their partition tables. The serial number is found here: one that says the same
-// already is left alone. Disks without room are left out; the error names them, and does not mean that others were.
+// Describe writes a description to each of a stack's disks that is attached and partitioned. It assigns the serial, and skips disks that
+// already have the same content. If a disk has no space for the description, the error names that disk, and the other disks are still
+// written.
 func (m *Machine) Describe(ctx context.Context, d stack.Description, disks []stack.Disk) error {
 	var pages []page
 	var left []error
 	for _, disk := range disks {
 		p, err := m.page(ctx, disk)
 		if errors.Is(err, fault.NotFound) {
-			continue // it is away, or not yet the stack's, or no longer
+			continue // it is missing, or not yet or no longer part of the stack
 		}
 		if err != nil {
-			left = append(left, fmt.Errorf("disk %s does not say which stack it is of: %w", disk.ID, err))
+			left = append(left, fmt.Errorf("cannot write the stack's description to disk %s: %w", disk.ID, err))
 			continue
 		}
 		pages = append(pages, p)
 	}
 	var newest stack.Description
 	for _, p := range pages {
-		if now, there := p.newest(); there && now.said.UUID() == d.UUID() && now.said.Serial > newest.Serial {
-			newest = now.said
+		if now, exists := p.newest(); exists && now.description.UUID() == d.UUID() && now.description.Serial > newest.Serial {
+			newest = now.description
 		}
 	}
 	d.Serial = newest.Serial
@@ -141,17 +144,18 @@ func (m *Machine) Describe(ctx context.Context, d stack.Description, disks []sta
 		return errors.Join(append(left, err)...)
 	}
 	for _, p := range pages {
-		if now, there := p.newest(); there && now.said.Serial == d.Serial && now.said.Same(d) {
+		if now, exists := p.newest(); exists && now.description.Serial == d.Serial && now.description.Same(d) {
 			continue
 		}
 		if err := p.write(data); err != nil {
-			left = append(left, fmt.Errorf("disk %s does not say which stack it is of: %w", p.id, err))
+			left = append(left, fmt.Errorf("cannot write the stack's description to disk %s: %w", p.id, err))
 		}
 	}
 	return errors.Join(left...)
 }
 
-// page reads that of a stack's disk. fault.NotFound if the disk has no partition table of the stack.
+// page reads the gap after the partition table on one of a stack's disks. It returns fault.NotFound if the disk does not have the stack's
+// partition table.
 func (m *Machine) page(ctx context.Context, disk stack.Disk) (page, error) {
 	found, err := m.Devices.Find(ctx, disk.ID)
 	if err != nil {
@@ -167,13 +171,13 @@ func (m *Machine) page(ctx context.Context, disk stack.Disk) (page, error) {
 		return p, err
 	}
 	if p.table != disk.GUID {
-		return p, fault.New(fault.NotFound, "disk %s has another partition table", disk.ID)
+		return p, fault.New(fault.NotFound, "disk %s has a different partition table than expected", disk.ID)
 	}
 	p.id, p.path = string(disk.ID), found.Path
 	return p, err
 }
 
-// write writes a description. The device's name may be another disk's by now, so what is written to is looked at again.
+// write writes a description. It first checks the opened device again, because the device name may now refer to a different disk.
 func (p page) write(data []byte) error {
 	f, err := os.OpenFile(p.path, os.O_RDWR, 0)
 	if err != nil {
@@ -181,9 +185,9 @@ func (p page) write(data []byte) error {
 	}
 	now, err := readPage(f)
 	if err == nil && now.table != p.table {
-		err = fault.New(fault.NotFound, "%s is another disk now", p.path)
+		err = fault.New(fault.NotFound, "%s now refers to a different disk", p.path)
 	}
-	var to place
+	var to descriptionSlot
 	if err == nil {
 		to, err = now.next()
 	}

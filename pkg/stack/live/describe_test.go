@@ -16,18 +16,18 @@ import (
 	"github.com/holdfast-storage/holdfast/pkg/storage"
 )
 
-// images are files in the disks' places.
+// images are files that stand in for disks.
 type images map[plan.DiskID]string
 
 func (i images) Find(_ context.Context, id plan.DiskID) (Device, error) {
-	path, there := i[id]
-	if !there {
+	path, exists := i[id]
+	if !exists {
 		return Device{}, fault.New(fault.NotFound, "disk %s is not there", id)
 	}
 	return Device{Path: path, Size: 64 << 20}, nil
 }
 
-// labelled are disks of a stack, and the stack.
+// labelled returns a stack and its labelled disks.
 func labelled(t *testing.T, ids ...plan.DiskID) (*Machine, images, stack.Stack) {
 	t.Helper()
 	disks := images{}
@@ -69,7 +69,8 @@ func TestDisksSayWhichStackTheyAreOf(t *testing.T) {
 	away := disks["D2"]
 	delete(disks, "D2")
 	s.Generation = 9
-	if err := m.Describe(t.Context(), stack.Description{Stack: s}, s.Disks); err != nil || says(t, disks["D1"]).Serial != 4 || says(t, away).Serial != 3 {
+	if err := m.Describe(t.Context(), stack.Description{Stack: s}, s.Disks); err != nil || says(t, disks["D1"]).Serial != 4 ||
+		says(t, away).Serial != 3 {
 		t.Errorf("a disk is away: %v", err)
 	}
 	disks["D2"] = away
@@ -87,7 +88,7 @@ func TestDisksSayWhichStackTheyAreOf(t *testing.T) {
 	}
 }
 
-// A write that a crash cuts off leaves what was there before.
+// A write interrupted by a crash leaves the previous description intact.
 func TestADescriptionThatIsTornLeavesTheOneBefore(t *testing.T) {
 	m, disks, s := labelled(t, "D1")
 	for generation := range 5 {
@@ -118,15 +119,15 @@ func TestADescriptionThatIsTornLeavesTheOneBefore(t *testing.T) {
 func TestNothingButTheGapIsWrittenTo(t *testing.T) {
 	for name, c := range map[string]struct {
 		first string // sector of the first partition
-		data  string // that somebody has there
+		data  string // foreign data on the disk
 		at    int64
 		says  string
 	}{
-		"there is room": {"2048", "", 0, ""},
-		"a partition begins where fdisk allows it":  {"64", "", 0, "between its partition table and its first partition lie bytes 17408 to 32768"},
-		"a partition begins a little too early":     {"1912", "", 0, "lie bytes"},
-		"somebody's data lie at the start of it":    {"2048", "stage 1.5 of a boot loader", 64 << 10, "somebody else's data"},
-		"somebody's data lie at the end of a place": {"2048", "x", 512<<10 - 1, ""}, // the other one is free
+		"are available": {"2048", "", 0, ""},
+		"a partition begins where fdisk allows it":  {"64", "", 0, "between its partition table and its first partition is bytes 17408 to 32768"},
+		"a partition begins a little too early":     {"1912", "", 0, "is bytes"},
+		"somebody's data lie at the start of it":    {"2048", "stage 1.5 of a boot loader", 64 << 10, "unrecognized data"},
+		"somebody's data lie at the end of a place": {"2048", "x", 512<<10 - 1, ""}, // the other slot is free
 	} {
 		m, disks, s := labelled(t, "D1")
 		path := disks["D1"]
@@ -153,7 +154,8 @@ func TestNothingButTheGapIsWrittenTo(t *testing.T) {
 			t.Fatal(err)
 		}
 		err = m.Describe(t.Context(), stack.Description{Stack: s}, s.Disks)
-		if (err == nil) != (c.says == "") || err != nil && (!strings.Contains(err.Error(), c.says) || !strings.Contains(err.Error(), "disk D1 does not say")) {
+		if (err == nil) != (c.says == "") ||
+			err != nil && (!strings.Contains(err.Error(), c.says) || !strings.Contains(err.Error(), "description to disk D1")) {
 			t.Errorf("%s: %v", name, err)
 		}
 		after, err := os.ReadFile(path)
@@ -161,7 +163,8 @@ func TestNothingButTheGapIsWrittenTo(t *testing.T) {
 			t.Fatal(err)
 		}
 		from, to := int(stack.DescriptionAt), int(stack.DescriptionAt+2*stack.DescriptionRoom)
-		if !bytes.Equal(before[:from], after[:from]) || !bytes.Equal(before[to:], after[to:]) || c.says != "" && !bytes.Equal(before, after) || storage.Bytes(to) > stack.Edge {
+		if !bytes.Equal(before[:from], after[:from]) || !bytes.Equal(before[to:], after[to:]) || c.says != "" && !bytes.Equal(before, after) ||
+			storage.Bytes(to) > stack.Edge {
 			t.Errorf("%s: something else was written to", name)
 		}
 		if c.data != "" && !bytes.Contains(after, []byte(c.data)) {

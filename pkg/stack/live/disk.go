@@ -26,14 +26,14 @@ type label struct {
 	disk stack.Disk
 }
 
-// Check refuses a disk of another size, one in use, and one that holds anything.
+// Check fails if the disk's size differs from the plan, or if the disk is in use or not blank.
 func (l *label) Check(ctx context.Context) (executor.State, error) {
 	d, err := l.Devices.Find(ctx, l.disk.ID)
 	if err != nil {
 		return executor.Todo, err
 	}
 	if d.Size != l.disk.Size {
-		return executor.Todo, fault.New(fault.Precondition, "disk %s has %d bytes, the plan was made for %d", l.disk.ID, d.Size, l.disk.Size)
+		return executor.Todo, fault.New(fault.Precondition, "disk %s has %d bytes, but the plan expects %d", l.disk.ID, d.Size, l.disk.Size)
 	}
 	t, err := l.GPT.Read(ctx, d.Path)
 	if err == nil && t.GUID == l.disk.GUID {
@@ -44,18 +44,19 @@ func (l *label) Check(ctx context.Context) (executor.State, error) {
 		return executor.Todo, err
 	}
 	if len(found) > 0 {
-		return executor.Todo, fault.New(fault.Precondition, "disk %s holds %s: it is not blank, and nothing is wiped without being asked to", l.disk.ID, strings.Join(found, ", "))
+		return executor.Todo, fault.New(fault.Precondition, "disk %s contains %s: disks that are not blank are never wiped automatically",
+			l.disk.ID, strings.Join(found, ", "))
 	}
-	if err := blank(d); err != nil {
+	if err := checkBlank(d); err != nil {
 		return executor.Todo, fmt.Errorf("disk %s: %w", l.disk.ID, err)
 	}
-	return executor.Todo, exclusive(d.Path)
+	return executor.Todo, checkNotInUse(d.Path)
 }
 
-// blank refuses a disk that holds what wipefs does not know: OSDs, spare copies of what was there, the other half of a
-// table, and bytes that nobody knows, as a raw database or plain dm-crypt has them. A place that cannot be read refuses
-// it, too. A label that was cut off while it was written is no such data: each sector of it is recognised.
-func blank(d Device) error {
+// checkBlank detects contents that wipefs does not know: OSDs, backup superblocks, half of a partition table, and unidentified data such as
+// a raw database or plain dm-crypt. A read error also fails the check. A partition table whose writing was interrupted does not count as
+// data, because each of its sectors is recognized.
+func checkBlank(d Device) error {
 	file, err := os.Open(d.Path)
 	if err != nil {
 		return err
@@ -63,19 +64,21 @@ func blank(d Device) error {
 	defer file.Close()
 	found, err := signature.Probe(file, int64(d.Size))
 	if err != nil {
-		return fault.New(fault.Precondition, "it cannot be told whether it is blank: %w", err)
+		return fault.New(fault.Precondition, "cannot check whether the disk is blank: %w", err)
 	}
 	if len(found) > 0 {
-		return fault.New(fault.Precondition, "it holds %s at byte %d: it is not blank, and nothing is wiped without being asked to (see `holdfast disks wipe`)", found[0].Kind, found[0].Offset)
+		return fault.New(fault.Precondition,
+			"it contains %s at byte %d: disks that are not blank are never wiped automatically (see `holdfast disks wipe`)",
+			found[0].Kind, found[0].Offset)
 	}
 	return nil
 }
 
-// exclusive reports whether nobody has the device: the kernel gives O_EXCL to one holder alone (open(2)).
-func exclusive(path string) error {
+// checkNotInUse returns an error if the device is in use. The kernel grants O_EXCL to only one holder (open(2)).
+func checkNotInUse(path string) error {
 	fd, err := unix.Open(path, unix.O_RDONLY|unix.O_EXCL|unix.O_CLOEXEC, 0)
 	if err != nil {
-		return fault.New(fault.Busy, "open %s for nobody else: %w", path, err)
+		return fault.New(fault.Busy, "open %s exclusively: %w", path, err)
 	}
 	return unix.Close(fd)
 }
@@ -91,12 +94,12 @@ func (l *label) Do(ctx context.Context) error {
 func (l *label) Verify(ctx context.Context) error {
 	_, t, err := l.table(ctx, l.disk.ID)
 	if err == nil && t.GUID != l.disk.GUID {
-		return fault.New(fault.Precondition, "disk %s has table %s, not %s", l.disk.ID, t.GUID, l.disk.GUID)
+		return fault.New(fault.Precondition, "disk %s has partition table %s, but the plan expects %s", l.disk.ID, t.GUID, l.disk.GUID)
 	}
 	return err
 }
 
-// diskGrow moves the backup of a table to the disk's new end.
+// diskGrow moves the backup partition table to the disk's new end.
 type diskGrow struct {
 	*Machine
 	disk stack.Disk
@@ -108,11 +111,12 @@ func (g *diskGrow) Check(ctx context.Context) (executor.State, error) {
 	case err != nil:
 		return executor.Todo, err
 	case t.GUID != g.disk.GUID:
-		return executor.Todo, fault.New(fault.Precondition, "disk %s has table %s, not %s", g.disk.ID, t.GUID, g.disk.GUID)
+		return executor.Todo, fault.New(fault.Precondition, "disk %s has partition table %s, but the plan expects %s",
+			g.disk.ID, t.GUID, g.disk.GUID)
 	case d.Size != g.disk.Size:
-		return executor.Todo, fault.New(fault.Precondition, "disk %s has %d bytes, the plan was made for %d", g.disk.ID, d.Size, g.disk.Size)
+		return executor.Todo, fault.New(fault.Precondition, "disk %s has %d bytes, but the plan expects %d", g.disk.ID, d.Size, g.disk.Size)
 	}
-	return executor.Begun, nil // to move it again does no harm
+	return executor.Begun, nil // moving it again is harmless
 }
 
 func (g *diskGrow) Do(ctx context.Context) error {
@@ -128,14 +132,14 @@ func (g *diskGrow) Verify(ctx context.Context) error {
 	return err
 }
 
-// release wipes the labels of a disk that has left. One that is gone, or has another table by now, is left alone.
+// release wipes the labels of a removed disk. It skips a disk that is missing or now has another partition table.
 type release struct {
 	*Machine
 	disk stack.Disk
 }
 
-// ours is the disk with its table while that is the stack's.
-func (r *release) ours(ctx context.Context) (Device, gpt.Table, bool, error) {
+// readOwnTable returns the disk and its partition table, and reports whether the table still belongs to the stack.
+func (r *release) readOwnTable(ctx context.Context) (Device, gpt.Table, bool, error) {
 	d, t, err := r.table(ctx, r.disk.ID)
 	if errors.Is(err, fault.NotFound) || errors.Is(err, fault.Unsupported) {
 		return d, t, false, nil
@@ -144,7 +148,7 @@ func (r *release) ours(ctx context.Context) (Device, gpt.Table, bool, error) {
 }
 
 func (r *release) Check(ctx context.Context) (executor.State, error) {
-	_, _, ours, err := r.ours(ctx)
+	_, _, ours, err := r.readOwnTable(ctx)
 	if err != nil || ours {
 		return executor.Todo, err
 	}
@@ -152,7 +156,7 @@ func (r *release) Check(ctx context.Context) (executor.State, error) {
 }
 
 func (r *release) Do(ctx context.Context) error {
-	d, t, ours, err := r.ours(ctx)
+	d, t, ours, err := r.readOwnTable(ctx)
 	if err != nil || !ours {
 		return err
 	}
@@ -164,16 +168,17 @@ func (r *release) Do(ctx context.Context) error {
 	if err := r.GPT.Clear(ctx, d.Path); err != nil {
 		return err
 	}
-	return r.blank(ctx, d.Path)
+	return r.eraseLeftovers(ctx, d.Path)
 }
 
-// lookers is how long a disk that was wiped may stay busy: udev looks at each device that was written to.
-const lookers = 10 * time.Second
+// udevBusyTimeout is how long a wiped disk may stay busy, because udev probes every device after a write.
+const udevBusyTimeout = 10 * time.Second
 
-// blank takes away what wipefs leaves, such as the entries of the table: a disk with data that nobody knows is not free.
-func (r *release) blank(ctx context.Context, path string) error {
+// eraseLeftovers erases the data that wipefs leaves behind, such as the partition table's entries. Otherwise that unidentified data would
+// prevent the disk from counting as free.
+func (r *release) eraseLeftovers(ctx context.Context, path string) error {
 	var err error
-	ctx, cancel := context.WithTimeout(ctx, lookers)
+	ctx, cancel := context.WithTimeout(ctx, udevBusyTimeout)
 	defer cancel()
 	ended := poll.Until(ctx, r.Interval, func() (bool, error) {
 		err = disk.Blank(path)
@@ -183,9 +188,9 @@ func (r *release) blank(ctx context.Context, path string) error {
 }
 
 func (r *release) Verify(ctx context.Context) error {
-	_, _, ours, err := r.ours(ctx)
+	_, _, ours, err := r.readOwnTable(ctx)
 	if err == nil && ours {
-		return fault.New(fault.Precondition, "disk %s still has its table", r.disk.ID)
+		return fault.New(fault.Precondition, "disk %s still has its partition table", r.disk.ID)
 	}
 	return err
 }
@@ -196,24 +201,24 @@ type partition struct {
 	args stack.PartitionArgs
 }
 
-// mine is the disk with its table; fault.Precondition if that is another one.
-func (p *partition) mine(ctx context.Context) (Device, gpt.Table, error) {
+// expectedTable returns the disk and its partition table, or fault.Precondition if the table is not the expected one.
+func (p *partition) expectedTable(ctx context.Context) (Device, gpt.Table, error) {
 	d, t, err := p.table(ctx, p.args.Partition.Disk)
 	if err == nil && t.GUID != p.args.GUID {
-		err = fault.New(fault.Precondition, "disk %s has table %s, not %s", p.args.Partition.Disk, t.GUID, p.args.GUID)
+		err = fault.New(fault.Precondition, "disk %s has partition table %s, but the plan expects %s", p.args.Partition.Disk, t.GUID, p.args.GUID)
 	}
 	return d, t, err
 }
 
 // find looks for the partition in its table.
 func (p *partition) find(ctx context.Context) (Device, gpt.Partition, bool, error) {
-	d, t, err := p.mine(ctx)
+	d, t, err := p.expectedTable(ctx)
 	found, ok := t.Partition(p.args.Partition.UUID)
 	return d, found, ok, err
 }
 
-// strays are the partitions where this one is to be: a plan that was given up had added them, and nothing came into them.
-// fault.Precondition if something did, or if they are somebody else's; fault.Busy if one is in use.
+// strays returns the unused partitions that an abandoned plan left where this partition is to be created. It returns fault.Precondition if
+// such a partition contains data or was not created by Holdfast, and fault.Busy if it is in use.
 func (p *partition) strays(t gpt.Table) (list []gpt.Partition, err error) {
 	want := p.args.Partition
 	for _, x := range t.Partitions {
@@ -221,10 +226,12 @@ func (p *partition) strays(t gpt.Table) (list []gpt.Partition, err error) {
 			continue
 		}
 		if !strings.HasPrefix(x.Name, stack.NamePrefix) {
-			return nil, fault.New(fault.Precondition, "partition %s (%q) is where partition %d of disk %s is to be, and no plan has made it: delete it if nobody needs it", x.Device, x.Name, want.Number, want.Disk)
+			return nil, fault.New(fault.Precondition,
+				"partition %s (%q) occupies the space for partition %d of disk %s, and was not created by a plan: delete it if it is not needed",
+				x.Device, x.Name, want.Number, want.Disk)
 		}
-		if err := errors.Join(exclusive(x.Device), blank(Device{Path: x.Device, Size: x.Size})); err != nil {
-			return nil, fmt.Errorf("partition %s is where partition %d of disk %s is to be: %w", x.Device, want.Number, want.Disk, err)
+		if err := errors.Join(checkNotInUse(x.Device), checkBlank(Device{Path: x.Device, Size: x.Size})); err != nil {
+			return nil, fmt.Errorf("partition %s occupies the space for partition %d of disk %s: %w", x.Device, want.Number, want.Disk, err)
 		}
 		list = append(list, x)
 	}
@@ -232,30 +239,32 @@ func (p *partition) strays(t gpt.Table) (list []gpt.Partition, err error) {
 }
 
 func (p *partition) Check(ctx context.Context) (executor.State, error) {
-	d, t, err := p.mine(ctx)
+	d, t, err := p.expectedTable(ctx)
 	if err != nil {
 		return executor.Todo, err
 	}
 	want := p.args.Partition
-	found, there := t.Partition(want.UUID)
-	if !there {
+	found, exists := t.Partition(want.UUID)
+	if !exists {
 		_, err := p.strays(t)
 		return executor.Todo, err
 	}
 	if found.Start != want.Start || found.Size != want.Size {
-		return executor.Todo, fault.New(fault.Precondition, "partition %s of disk %s begins at %d and has %d bytes, the plan says %d and %d", want.UUID, want.Disk, found.Start, found.Size, want.Start, want.Size)
+		return executor.Todo, fault.New(fault.Precondition,
+			"partition %s of disk %s starts at %d and has %d bytes, but the plan expects %d and %d",
+			want.UUID, want.Disk, found.Start, found.Size, want.Start, want.Size)
 	}
-	// The kernel may not have heard of it before a crash.
+	// A crash may have happened before the kernel was notified.
 	return executor.Done, p.GPT.Tell(ctx, d.Path)
 }
 
 func (p *partition) Do(ctx context.Context) error {
-	d, t, err := p.mine(ctx)
+	d, t, err := p.expectedTable(ctx)
 	if err != nil {
 		return err
 	}
 	want := p.args.Partition
-	if _, there := t.Partition(want.UUID); there {
+	if _, exists := t.Partition(want.UUID); exists {
 		return nil
 	}
 	strays, err := p.strays(t)
@@ -271,22 +280,26 @@ func (p *partition) Do(ctx context.Context) error {
 }
 
 func (p *partition) Verify(ctx context.Context) error {
+	return p.withNodes(ctx, []stack.Partition{p.args.Partition}, func() error { return p.verify(ctx) })
+}
+
+func (p *partition) verify(ctx context.Context) error {
 	want := p.args.Partition
-	_, found, there, err := p.find(ctx)
+	_, found, exists, err := p.find(ctx)
 	switch {
 	case err != nil:
 		return err
-	case !there || found.Start != want.Start || found.Size != want.Size:
-		return fault.New(fault.Precondition, "partition %s of disk %s is not as planned: %+v", want.UUID, want.Disk, found)
+	case !exists || found.Start != want.Start || found.Size != want.Size:
+		return fault.New(fault.Precondition, "partition %s of disk %s does not match the plan: %+v", want.UUID, want.Disk, found)
 	}
-	return p.known(found)
+	return p.checkKernelSize(found)
 }
 
-// known confirms that the kernel has the partition's size from the table.
-func (p *partition) known(found gpt.Partition) error {
+// checkKernelSize checks that the kernel's size of the partition matches the table.
+func (p *partition) checkKernelSize(found gpt.Partition) error {
 	path := strings.Replace(found.Device, "/dev/", "/sys/class/block/", 1) + "/size"
 	if size := readSectors(path); size != found.Size {
-		return fmt.Errorf("the kernel gives %s %d bytes, its table %d", found.Device, size, found.Size)
+		return fmt.Errorf("%s has %d bytes according to the kernel, but %d in the partition table", found.Device, size, found.Size)
 	}
 	return nil
 }
@@ -295,13 +308,14 @@ func (p *partition) known(found gpt.Partition) error {
 type partitionGrow struct{ partition }
 
 func (p *partitionGrow) Check(ctx context.Context) (executor.State, error) {
-	d, found, there, err := p.find(ctx)
+	d, found, exists, err := p.find(ctx)
 	want := p.args.Partition
 	switch {
 	case err != nil:
 		return executor.Todo, err
-	case !there || found.Start != want.Start || found.Size > want.Size:
-		return executor.Todo, fault.New(fault.Precondition, "partition %s of disk %s cannot be grown to %d bytes: %+v", want.UUID, want.Disk, want.Size, found)
+	case !exists || found.Start != want.Start || found.Size > want.Size:
+		return executor.Todo, fault.New(fault.Precondition, "partition %s of disk %s cannot be grown to %d bytes: %+v",
+			want.UUID, want.Disk, want.Size, found)
 	case found.Size == want.Size:
 		return executor.Done, p.GPT.Tell(ctx, d.Path)
 	}
@@ -309,8 +323,8 @@ func (p *partitionGrow) Check(ctx context.Context) (executor.State, error) {
 }
 
 func (p *partitionGrow) Do(ctx context.Context) error {
-	d, _, there, err := p.find(ctx)
-	if err != nil || !there {
+	d, _, exists, err := p.find(ctx)
+	if err != nil || !exists {
 		return err
 	}
 	return p.GPT.Resize(ctx, d.Path, p.args.Partition.Number, p.args.Partition.Size)

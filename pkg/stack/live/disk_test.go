@@ -18,14 +18,14 @@ import (
 
 const table = "d12beaa8-e416-8343-9ccf-cf3c9b29b56b"
 
-// image is a file in a disk's place.
+// image is a file that stands in for a disk.
 type image string
 
 func (i image) Find(context.Context, plan.DiskID) (Device, error) {
 	return Device{Path: string(i), Size: 64 << 20}, nil
 }
 
-// tools are the programs of this machine, but for the one that takes no file for a disk.
+// tools runs this machine's real programs, except for a program that does not accept a file as a disk.
 type tools struct{ command.System }
 
 func (t tools) Run(ctx context.Context, cmd command.Cmd) (command.Result, error) {
@@ -35,7 +35,7 @@ func (t tools) Run(ctx context.Context, cmd command.Cmd) (command.Result, error)
 	return t.System.Run(ctx, cmd)
 }
 
-// newImage is a machine with one disk, which begins with some bytes.
+// newImage returns a machine with one disk that starts with head.
 func newImage(t *testing.T, head string) (*Machine, string) {
 	t.Helper()
 	for _, program := range []string{"sfdisk", "wipefs", "partx"} {
@@ -57,16 +57,17 @@ func newImage(t *testing.T, head string) (*Machine, string) {
 func partitioned(t *testing.T, path string) {
 	t.Helper()
 	relabel(t, path, "2048")
-	if err := os.WriteFile(path+"1", make([]byte, 10<<20), 0o600); err != nil { // where sfdisk says that the partition is
+	if err := os.WriteFile(path+"1", make([]byte, 10<<20), 0o600); err != nil { // the partition's path according to sfdisk
 		t.Fatal(err)
 	}
 }
 
-// relabel writes a table whose partition begins at a sector.
+// relabel writes a table whose partition starts at the given sector.
 func relabel(t *testing.T, path, first string) {
 	t.Helper()
 	cmd := exec.Command("sfdisk", "--quiet", path)
-	cmd.Stdin = strings.NewReader("label: gpt\nlabel-id: " + table + "\nfirst-lba: " + first + "\nstart=" + first + ", size=20480, name=\"hf-x-1\"\n")
+	cmd.Stdin = strings.NewReader("label: gpt\nlabel-id: " + table + "\nfirst-lba: " + first + "\nstart=" + first +
+		", size=20480, name=\"hf-x-1\"\n")
 	if out, err := cmd.CombinedOutput(); err != nil {
 		t.Fatalf("%v: %s", err, out)
 	}
@@ -79,7 +80,8 @@ func TestOnlyABlankDiskIsLabelled(t *testing.T) {
 		t.Errorf("a blank disk: %v, %v", state, err)
 	}
 	m, _ = newImage(t, "rows of a database that has the whole disk")
-	if _, err := (&label{m, own}).Check(t.Context()); !errors.Is(err, fault.Precondition) || !strings.Contains(err.Error(), "holdfast disks wipe") {
+	if _, err := (&label{m, own}).Check(t.Context()); !errors.Is(err, fault.Precondition) ||
+		!strings.Contains(err.Error(), "holdfast disks wipe") {
 		t.Errorf("data that nobody knows: %v", err)
 	}
 	m, path := newImage(t, "")
@@ -89,7 +91,7 @@ func TestOnlyABlankDiskIsLabelled(t *testing.T) {
 	}
 }
 
-// wipefs takes the magic numbers of a table from a disk, and nothing from a file: either way the rest is for the step to blank.
+// wipefs erases a partition table's magic numbers from a disk, but erases nothing from a file. In both cases the step must blank the rest.
 func TestADiskThatLeftIsBlank(t *testing.T) {
 	m, path := newImage(t, "")
 	partitioned(t, path)
@@ -106,7 +108,9 @@ func TestADiskThatLeftIsBlank(t *testing.T) {
 func TestAPartitionThatAnAbandonedPlanLeftIsReplaced(t *testing.T) {
 	m, path := newImage(t, "")
 	partitioned(t, path)
-	want := stack.Partition{Disk: "D1", UUID: "7a3b3a3e-3c1f-4f3a-9d6a-0b5f6f1c2d3e", Name: "hf-x-1", Number: 1, Start: 1 << 20, Size: 16 << 20}
+	want := stack.Partition{
+		Disk: "D1", UUID: "7a3b3a3e-3c1f-4f3a-9d6a-0b5f6f1c2d3e", Name: "hf-x-1", Number: 1, Start: 1 << 20, Size: 16 << 20,
+	}
 	step := &partition{m, stack.PartitionArgs{Partition: want, GUID: table}}
 	if err := os.WriteFile(path+"1", append([]byte("rows of a database"), make([]byte, 10<<20)...), 0o600); err != nil {
 		t.Fatal(err)
@@ -123,7 +127,8 @@ func TestAPartitionThatAnAbandonedPlanLeftIsReplaced(t *testing.T) {
 	if err := step.Do(t.Context()); err != nil {
 		t.Fatal(err)
 	}
-	if found, err := m.GPT.Read(t.Context(), path); err != nil || len(found.Partitions) != 1 || found.Partitions[0].UUID != want.UUID || found.Partitions[0].Size != want.Size {
+	if found, err := m.GPT.Read(t.Context(), path); err != nil || len(found.Partitions) != 1 || found.Partitions[0].UUID != want.UUID ||
+		found.Partitions[0].Size != want.Size {
 		t.Errorf("the table is %+v, %v", found, err)
 	}
 }

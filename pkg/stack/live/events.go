@@ -14,20 +14,22 @@ import (
 
 	"github.com/holdfast-storage/holdfast/pkg/executor/journal"
 	"github.com/holdfast-storage/holdfast/pkg/fault"
+	"github.com/holdfast-storage/holdfast/pkg/internal/shell"
 	"github.com/holdfast-storage/holdfast/pkg/md"
 	"github.com/holdfast-storage/holdfast/pkg/poll"
 	"github.com/holdfast-storage/holdfast/pkg/stack"
 )
 
-// A half of a mirror cannot know that the other half ran without it. So how far an array had come is kept outside of it, at
-// each activation and while it runs without members: where only members are there that are behind that, starting them would bring
-// old data back. udev starts arrays without asking (mdadm's rule for members, and its timer for those that are missing), so an array that
-// runs already is held against the same count.
+// A member of a mirror cannot tell that the other member has kept running without it. The array's event count is therefore saved outside
+// the array, at each activation and while the array is degraded. If all available members have a lower count than the saved one, starting
+// the array from them would bring back old data. An array that is already running is checked against the saved count too, because udev
+// starts arrays on its own (mdadm's udev rule, and its timer for missing members).
 
-// assemble starts an array, without members that are missing if those that are there are not stale. That is asked first: members that somebody
-// has started alone before no longer tell md that others are missing.
+// assemble starts an array, degraded if necessary, unless the available members are stale. It must check for stale members first, because
+// md cannot always detect them. If the available members once ran on their own, their superblocks no longer list the other members, so md
+// does not notice that any member is missing.
 func (m *Machine) assemble(ctx context.Context, want stack.Array, devices []string) error {
-	if stale := m.stale(want, devices); stale != nil {
+	if stale := m.checkNotStale(want, devices); stale != nil {
 		return stale
 	}
 	err := m.MD.Assemble(ctx, want.Name, want.UUID, devices)
@@ -40,9 +42,9 @@ func (m *Machine) assemble(ctx context.Context, want stack.Array, devices []stri
 	return nil
 }
 
-// stale says why members must not be started alone.
-func (m *Machine) stale(want stack.Array, devices []string) error {
-	known, err := m.known(want.UUID)
+// checkNotStale returns an error if the devices lack the newest writes.
+func (m *Machine) checkNotStale(want stack.Array, devices []string) error {
+	known, err := m.savedEventCount(want.UUID)
 	if err != nil {
 		return err
 	}
@@ -50,16 +52,17 @@ func (m *Machine) stale(want stack.Array, devices []string) error {
 	if err != nil {
 		return err
 	}
-	// A crash may leave members one apart, and md itself takes one back now and then.
+	// Allow a difference of one, because a crash can leave members one event apart, and md itself sometimes decrements the count.
 	if newest+1 < known {
-		return fault.New(fault.Precondition, "array %s had come to event %d, the disks that are there only to %d: they lack what was written without them. Put back the disks that ran last; if those are lost for good, remove %s to go on with old data",
+		return fault.New(fault.Precondition, "array %s had reached event count %d, but the attached disks are only at %d: they lack the newest "+
+			"data. Reconnect the disks that were last in use; if they are permanently lost, remove %s to continue with outdated data",
 			want.Name, known, newest, m.eventsFile(want.UUID))
 	}
 	return nil
 }
 
-// stopStale stops an array that somebody else has started from members that lack the newest writes, before anything is written to it. What has come
-// up on it goes down first. An array that is in use goes on, and the error says so.
+// stopStale stops an array that another program has started from stale members, so that nothing gets written to the array. It deactivates
+// the array's volumes first. If the array is in use, it cannot be stopped, and the returned error says so.
 func (m *Machine) stopStale(ctx context.Context, want stack.Array, group string) error {
 	a, err := m.MD.Find(want.UUID)
 	if errors.Is(err, fault.NotFound) {
@@ -68,42 +71,44 @@ func (m *Machine) stopStale(ctx context.Context, want stack.Array, group string)
 	if err != nil {
 		return err
 	}
-	devices := readable(m.MD, serving(a))
+	devices := readable(m.MD, inSyncDevices(a))
 	if len(devices) == 0 {
-		return nil // md itself says what has become of them
+		return nil // md itself reports the state of unreadable members
 	}
-	stale := m.stale(want, devices)
+	stale := m.checkNotStale(want, devices)
 	if stale == nil {
 		return nil
 	}
-	// A group that is not there, or has volumes in use, shows when the array is stopped.
+	// If the volume group is missing or in use, the attempt to stop the array below reports the problem.
 	if volumes, err := m.volumes(); err == nil {
 		_ = volumes.Deactivate(ctx, group)
 	}
 	if err := m.MD.Stop(ctx, a); err != nil {
-		return errors.Join(fault.New(fault.Precondition, "%s runs with old data: end what uses it, then `mdadm --stop %s`", a.Path(), a.Path()), stale, err)
+		return errors.Join(fault.New(fault.Precondition,
+			"%s is running with outdated data: stop the programs that use it, then run `mdadm --stop %s`", a.Path(), shell.Quote(a.Path())),
+			stale, err)
 	}
 	return nil
 }
 
-// late is how long members that are missing may still come: udev, too, starts an array without them after 30 s (mdadm-last-resort@.timer).
-const late = 40 * time.Second
+// missingMemberTimeout is how long to wait for missing members. udev starts a degraded array after 30 s (mdadm-last-resort@.timer).
+const missingMemberTimeout = 40 * time.Second
 
-// stopUnfinished frees members that udev has put into an array which it has not started, since others are missing: nobody else could start them. The others may be
-// on their way, and an array that runs without them would have to be filled again.
+// stopUnfinished stops any inactive, incomplete array in which udev has placed some of the members, because those members cannot be
+// assembled until they are released. It first waits for the missing members, because starting the array without them would cause a rebuild.
 func (m *Machine) stopUnfinished(ctx context.Context, want stack.Array, disks []stack.Disk) error {
 	held, devices, err := m.unfinished(ctx, want, disks)
 	if err != nil || len(held) == 0 {
 		return err
 	}
 	if len(devices) < len(want.Members) {
-		patience, cancel := context.WithTimeout(ctx, late)
+		timeout, cancel := context.WithTimeout(ctx, missingMemberTimeout)
 		defer cancel()
-		err := poll.Until(patience, m.Interval, func() (bool, error) {
+		err := poll.Until(timeout, m.Interval, func() (bool, error) {
 			held, devices, err = m.unfinished(ctx, want, disks)
 			return len(held) == 0 || len(devices) >= len(want.Members), err
 		})
-		if err != nil && (ctx.Err() != nil || patience.Err() == nil) {
+		if err != nil && (ctx.Err() != nil || timeout.Err() == nil) {
 			return err
 		}
 	}
@@ -115,7 +120,7 @@ func (m *Machine) stopUnfinished(ctx context.Context, want stack.Array, disks []
 	return nil
 }
 
-// unfinished are the arrays that hold members of one which does not run, and all members that are there.
+// unfinished returns the inactive arrays that hold members of the wanted array, and all available members of the wanted array.
 func (m *Machine) unfinished(ctx context.Context, want stack.Array, disks []stack.Disk) (held []md.Array, devices []string, err error) {
 	if _, err := m.MD.Find(want.UUID); !errors.Is(err, fault.NotFound) {
 		return nil, nil, err
@@ -128,21 +133,21 @@ func (m *Machine) unfinished(ctx context.Context, want stack.Array, disks []stac
 	if len(all) == 0 {
 		return nil, nil, nil
 	}
-	devices, err = m.marked(ctx, want.UUID, disks)
+	devices, err = m.memberPartitions(ctx, want.UUID, disks)
 	return slices.DeleteFunc(all, func(a md.Array) bool {
 		return !slices.ContainsFunc(devices, func(path string) bool { _, in := a.Member(base(path)); return in })
 	}), devices, err
 }
 
-// readable leaves out members that do not answer: one that was pulled belongs to its array until md writes to it.
+// readable drops members that do not respond. A pulled disk stays in its array until md writes to it.
 func readable(tool md.Tool, devices []string) []string {
 	return slices.DeleteFunc(devices, func(d string) bool { _, err := tool.Events([]string{d}); return err != nil })
 }
 
 func (m *Machine) eventsFile(uuid string) string { return filepath.Join(m.Events, uuid+".events") }
 
-// known is how far an array had come when it was last looked at; 0 if it never was.
-func (m *Machine) known(uuid string) (uint64, error) {
+// savedEventCount returns the saved event count of an array, or 0.
+func (m *Machine) savedEventCount(uuid string) (uint64, error) {
 	if m.Events == "" {
 		return 0, nil
 	}
@@ -151,7 +156,7 @@ func (m *Machine) known(uuid string) (uint64, error) {
 		return 0, nil
 	}
 	if err != nil {
-		return 0, fmt.Errorf("read how far an array had come: %w", err)
+		return 0, fmt.Errorf("read the array's saved event count: %w", err)
 	}
 	n, err := strconv.ParseUint(strings.TrimSpace(string(data)), 10, 64)
 	if err != nil {
@@ -160,27 +165,28 @@ func (m *Machine) known(uuid string) (uint64, error) {
 	return n, nil
 }
 
-// serving are the devices of an array that hold all that belongs in their places.
-func serving(a md.Array) []string {
+// inSyncDevices returns the devices of an array that are in sync.
+func inSyncDevices(a md.Array) []string {
 	var devices []string
 	for _, member := range a.Members {
-		if filled(member) {
+		if isInSync(member) {
 			devices = append(devices, "/dev/"+member.Device)
 		}
 	}
 	return devices
 }
 
-// Remember keeps how far an array that runs has come. What is known never goes back: it may be the old half that somebody else has started.
+// Remember saves the event count of a running array. It never lowers the saved count, because the array may have been started from the
+// stale half of a mirror.
 func (m *Machine) Remember(a md.Array) error {
 	if m.Events == "" {
 		return nil
 	}
-	n, err := m.MD.Events(serving(a))
+	n, err := m.MD.Events(inSyncDevices(a))
 	if err != nil {
 		return err
 	}
-	if before, err := m.known(a.UUID); err == nil && before >= n {
+	if before, err := m.savedEventCount(a.UUID); err == nil && before >= n {
 		return nil
 	}
 	return journal.Save(m.eventsFile(a.UUID), strconv.FormatUint(n, 10)+"\n")

@@ -17,7 +17,7 @@ import (
 	"github.com/holdfast-storage/holdfast/pkg/stack"
 )
 
-// halved is an mdadm that starts an array only when it is told to do so without members.
+// halved is a fake mdadm that starts an array only when told to start it with members missing.
 type halved struct{ started bool }
 
 func (h *halved) Run(_ context.Context, c command.Cmd) (command.Result, error) {
@@ -28,7 +28,7 @@ func (h *halved) Run(_ context.Context, c command.Cmd) (command.Result, error) {
 	return command.Result{}, nil
 }
 
-// half is a member whose superblock (linux/raid/md_p.h) counts so many events.
+// half creates a member whose superblock (linux/raid/md_p.h) has the given event count.
 func half(t *testing.T, events uint64) string {
 	t.Helper()
 	buf := make([]byte, 8192)
@@ -66,7 +66,7 @@ func TestMembersThatMissedWritesAreNotStartedAlone(t *testing.T) {
 	}
 }
 
-// running is an array with one member, which lies at path.
+// running returns an array with one member at path.
 func running(path string) md.Array {
 	return md.Array{UUID: uuid, Degraded: 1, Members: []md.Member{{Device: "../" + path, InSync: true}}}
 }

@@ -15,10 +15,11 @@ import (
 	"github.com/holdfast-storage/holdfast/pkg/stack"
 )
 
-// The disks of a dead machine may hold a stack of the same name as one of this machine. Their volume groups then have one name, too, and LVM takes neither. So
-// LVM is shown the arrays of one stack at a time; and a volume that udev has brought up under the name of this stack's goes down.
+// The disks of a dead machine may hold a stack with the same name as a local stack. The two volume groups then have the same name too, and
+// LVM refuses to use either of them. To avoid this, LVM is only shown the arrays of one stack at a time. If udev has activated the other
+// stack's volume under this stack's name, that volume is deactivated.
 
-// Of is the machine with a stack: LVM sees its arrays alone.
+// Of returns a copy of the machine whose LVM commands see only the stack's arrays.
 func (m *Machine) Of(s stack.Stack) *Machine {
 	one := *m
 	one.Arrays = make([]string, 0, len(s.Arrays))
@@ -28,7 +29,7 @@ func (m *Machine) Of(s stack.Stack) *Machine {
 	return &one
 }
 
-// volumes is LVM with those arrays that it is to see.
+// volumes returns the LVM tool, restricted to m.Arrays.
 func (m *Machine) volumes() (lvm.Tool, error) {
 	if m.Arrays == nil {
 		return m.LVM, nil
@@ -46,9 +47,9 @@ func (m *Machine) volumes() (lvm.Tool, error) {
 	return m.LVM.On(devices), nil
 }
 
-// strangers are the arrays below a volume that is up, if they are none of the stack's.
-func (m *Machine) strangers(v stack.Volume) ([]md.Array, error) {
-	major, minor, up := number(lvm.Path(v.Group, v.Name))
+// foreignArrays returns the arrays below an active volume that do not belong to the stack.
+func (m *Machine) foreignArrays(v stack.Volume) ([]md.Array, error) {
+	major, minor, up := deviceNumber(lvm.Path(v.Group, v.Name))
 	if !up || m.Arrays == nil {
 		return nil, nil
 	}
@@ -68,9 +69,9 @@ func (m *Machine) strangers(v stack.Volume) ([]md.Array, error) {
 	}), nil
 }
 
-// giveWay takes a volume down that has the name of the stack's and is another's. One that is in use stays up: fault.Busy.
-func (m *Machine) giveWay(ctx context.Context, v stack.Volume) error {
-	others, err := m.strangers(v)
+// deactivateForeign deactivates a foreign volume that has the same name as the stack's. It returns fault.Busy if that volume is in use.
+func (m *Machine) deactivateForeign(ctx context.Context, v stack.Volume) error {
+	others, err := m.foreignArrays(v)
 	if err != nil || len(others) == 0 {
 		return err
 	}
@@ -79,7 +80,8 @@ func (m *Machine) giveWay(ctx context.Context, v stack.Volume) error {
 		devices = append(devices, a.Path())
 	}
 	if err := m.LVM.On(devices).Deactivate(ctx, v.Group); err != nil {
-		return fault.New(fault.Busy, "volume %s of another stack of this name is up, on %s: end what uses it, or take that stack over under another name by `holdfast plan adopt`: %w",
+		return fault.New(fault.Busy, "volume %s of another stack with this name is active on %s: stop the programs that use it, "+
+			"or adopt that stack under another name with `holdfast plan adopt`: %w",
 			lvm.Path(v.Group, v.Name), strings.Join(devices, ", "), err)
 	}
 	return nil

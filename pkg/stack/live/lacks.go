@@ -9,8 +9,8 @@ import (
 	"github.com/holdfast-storage/holdfast/pkg/stack"
 )
 
-// Lacks says which arrays of a stack do not run, or that its volume is not there, and which disks are missing: fault.Precondition. It is for a stack
-// whose plan has come to its end; Activate takes what there is.
+// Lacks returns a fault.Precondition error that lists the missing parts of a stack: its stopped arrays or missing volume, and its missing
+// disks. It is meant for finished stacks, whereas Activate also accepts incomplete stacks.
 func (m *Machine) Lacks(ctx context.Context, s stack.Stack) error {
 	var down []string
 	for _, a := range s.Arrays {
@@ -32,18 +32,20 @@ func (m *Machine) Lacks(ctx context.Context, s stack.Stack) error {
 		}
 		down = append(down, "volume "+s.Volume.Group+"/"+s.Volume.Name)
 	}
-	gone, err := m.gone(ctx, s.Disks)
+	gone, err := m.missingDisks(ctx, s.Disks)
 	if err != nil {
 		return err
 	}
 	if len(gone) == 0 {
-		return fault.New(fault.Precondition, "stack %s lacks %s, and all its disks are there: see what /proc/mdstat and dmesg say of them", s.Name, strings.Join(down, ", "))
+		return fault.New(fault.Precondition, "stack %s is missing %s, although all its disks are present: check /proc/mdstat and dmesg",
+			s.Name, strings.Join(down, ", "))
 	}
-	return fault.New(fault.Precondition, "stack %s lacks %s: put disk %s back", s.Name, strings.Join(down, ", "), strings.Join(gone, ", "))
+	return fault.New(fault.Precondition, "stack %s is missing %s: reconnect disk %s",
+		s.Name, strings.Join(down, ", "), strings.Join(gone, ", "))
 }
 
-// gone are the disks that are not in the machine.
-func (m *Machine) gone(ctx context.Context, disks []stack.Disk) ([]string, error) {
+// missingDisks lists the disks that are not attached.
+func (m *Machine) missingDisks(ctx context.Context, disks []stack.Disk) ([]string, error) {
 	var list []string
 	for _, d := range disks {
 		_, err := m.Devices.Find(ctx, d.ID)

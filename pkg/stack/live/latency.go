@@ -11,7 +11,7 @@ import (
 	"github.com/holdfast-storage/holdfast/pkg/stack"
 )
 
-// Latency tells how long a volume's clients wait. It is not for use by several goroutines.
+// Latency measures the I/O latency of a volume. It is not safe for concurrent use.
 type Latency struct {
 	// Device is the volume's device.
 	Device string
@@ -20,16 +20,16 @@ type Latency struct {
 	requests, waited int64
 }
 
-// LatencyOf looks at a stack's volume.
+// LatencyOf returns a Latency for a stack's volume.
 func LatencyOf(v stack.Volume) *Latency {
 	return &Latency{Device: lvm.Path(v.Group, v.Name), Sys: "/sys"}
 }
 
-// Measure is the mean time that requests took since the last call; 0 where there were none, or no volume yet.
+// Measure returns the mean latency since the last call, or 0 if there were no requests or the volume does not exist yet.
 func (l *Latency) Measure() time.Duration {
 	name := l.Device
 	if target, err := filepath.EvalSymlinks(l.Device); err == nil {
-		name = target // /dev/mapper holds links to /dev/dm-N, or nodes where no udevd runs
+		name = target // /dev/mapper has links to /dev/dm-N, or device nodes if udevd is not running
 	}
 	requests, waited := l.read(l.stat(name))
 	before := *l
@@ -40,13 +40,13 @@ func (l *Latency) Measure() time.Duration {
 	return 0
 }
 
-// stat finds the statistics of a device: by its name, else by the number of its node.
+// stat returns the path of a device's statistics, by name or else by device number.
 func (l *Latency) stat(name string) string {
 	path := filepath.Join(l.Sys, "class", "block", filepath.Base(name), "stat")
 	if _, err := os.Stat(path); err == nil {
 		return path
 	}
-	major, minor, ok := number(name)
+	major, minor, ok := deviceNumber(name)
 	if !ok {
 		return ""
 	}

@@ -9,20 +9,21 @@ import (
 	"github.com/holdfast-storage/holdfast/pkg/storage"
 )
 
-// Standstill is a limit in bytes a second by which md all but stops. It is what a pause asks for: interrupting a reshape is
-// not safe in all its moments, and slowing one down is.
+// Standstill is a speed limit, in bytes per second, at which md practically stops. Pausing a plan applies this limit, because slowing a
+// reshape down is always safe, whereas interrupting it is not.
 const Standstill = storage.KiB
 
-// Lift lifts the limits of all arrays of a stack that run, but for what a pause holds; also after one failed.
+// Lift removes the speed limits of a stack's running arrays, unless the plan is paused. If that fails for one array, it still processes the
+// others.
 func (m *Machine) Lift(s stack.Stack) error {
 	var errs []error
 	for _, want := range s.Arrays {
-		errs = append(errs, m.ifRuns(want.UUID, m.release))
+		errs = append(errs, m.ifRunning(want.UUID, m.release))
 	}
 	return errors.Join(errs...)
 }
 
-func (m *Machine) ifRuns(uuid string, do func(md.Array) error) error {
+func (m *Machine) ifRunning(uuid string, do func(md.Array) error) error {
 	a, err := m.MD.Find(uuid)
 	if errors.Is(err, fault.NotFound) {
 		return nil
@@ -40,15 +41,15 @@ func (m *Machine) throttle(a md.Array) error {
 	return m.MD.Throttle(a, m.Limit())
 }
 
-// lift lifts an array's limit: nobody asks for it any more, and md would keep it until the array stops. An array that is gone has none.
-func (m *Machine) lift(uuid string) error {
+// liftSpeedLimit removes an array's speed limit, which md would otherwise keep until the array stops.
+func (m *Machine) liftSpeedLimit(uuid string) error {
 	if m.Limit == nil {
 		return nil
 	}
-	return m.ifRuns(uuid, m.release)
+	return m.ifRunning(uuid, m.release)
 }
 
-// release lifts the limit. A pause stays in force while nobody looks after it, as long as there is something to slow.
+// release removes the speed limit, unless a sync is paused. A paused sync keeps its limit even when no process is supervising it.
 func (m *Machine) release(a md.Array) error {
 	if a.Syncing() && m.paused() {
 		return nil

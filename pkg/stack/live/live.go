@@ -1,10 +1,9 @@
-// Package live makes what package stack plans real: partitions by gpt, arrays by md, volumes by lvm, file systems by
+// Package live executes the plans of package stack: partitions with gpt, arrays with md, volumes with lvm, and file systems with
 // filesystem. Each kind of step is a small type with Check, Do and Verify.
 //
-// Invariant: a disk is found by its identity at every call, never by a name that was true before; nothing
-// is written where something unknown lies.
+// Invariant: a disk is looked up by its ID in every call, never by a remembered device name, and unknown data is never overwritten.
 //
-// It must not import the packages that plan a layout, nor decide anything that is not in a step.
+// It must not import the packages that plan a layout, or decide anything that is not in a step.
 package live
 
 import (
@@ -26,15 +25,14 @@ import (
 	"github.com/holdfast-storage/holdfast/pkg/storage"
 )
 
-// Device is where a disk is now.
+// Device is a disk's current path and size.
 type Device struct {
 	Path   string
 	Size   storage.Bytes
 	Sector storage.Bytes // logical; 0 if it is not known
 }
 
-// Devices finds disks by their identity. Find returns fault.NotFound for a disk that is not there, and
-// fault.Precondition where two devices have one identity.
+// Devices finds disks by ID. Find returns fault.NotFound for a missing disk, and fault.Precondition if two devices have the same ID.
 type Devices interface {
 	Find(ctx context.Context, id plan.DiskID) (Device, error)
 }
@@ -46,26 +44,28 @@ type Machine struct {
 	LVM     lvm.Tool
 	GPT     gpt.Tool
 	FS      filesystem.Tool
-	// Limit is how fast md may sync now, in bytes a second; 0 for as fast as it can. It is asked again all the time.
+	// Limit returns md's current speed limit in bytes per second; 0 for unlimited. It is called repeatedly.
 	Limit func() storage.Bytes
-	// Arrays are those of the stack at work, by their UUIDs: LVM sees no other, such as those of another stack of the same name. nil for all.
+	// Arrays lists the UUIDs of the current stack's arrays; nil means all arrays. LVM does not see any other arrays, such as those of
+	// another stack with the same name.
 	Arrays []string
-	// Events is the directory, outside of all stacks, that keeps how far each array had come; "" for none.
+	// Events is the directory that stores each array's event count. It is outside all stacks. If it is empty, no counts are stored.
 	Events string
-	// Interval is how often md is looked at while it works.
+	// Interval is the polling interval while md is working.
 	Interval time.Duration
 }
 
-// New is a Machine with the machine's own tools.
+// New returns a Machine that uses the installed tools.
 func New(devices Devices, run command.Runner, limit func() storage.Bytes) *Machine {
 	_, err := os.Stat("/run/udev/control")
 	return &Machine{
 		Devices: devices, Limit: limit, Interval: 500 * time.Millisecond,
-		MD: md.Tool{Run: run, Sys: "/sys"}, LVM: lvm.Tool{Run: run, NoUdev: errors.Is(err, os.ErrNotExist)}, GPT: gpt.Tool{Run: run}, FS: filesystem.Tool{Run: run},
+		MD: md.Tool{Run: run, Sys: "/sys"}, LVM: lvm.Tool{Run: run, NoUdev: errors.Is(err, os.ErrNotExist)}, GPT: gpt.Tool{Run: run},
+		FS: filesystem.Tool{Run: run},
 	}
 }
 
-// Registry binds the kinds of package stack to their behaviour on the machine.
+// Registry returns the implementations of package stack's step kinds.
 func (m *Machine) Registry() executor.Registry {
 	return executor.Registry{
 		stack.KindLabel:         bind(func(a stack.DiskArgs, _ report) executor.Step { return &label{m, a.Disk} }),
@@ -79,7 +79,7 @@ func (m *Machine) Registry() executor.Registry {
 		stack.KindReplace:       bind(func(a stack.ArrayArgs, r report) executor.Step { return &replace{array{m, a, r}} }),
 		stack.KindDrop:          bind(func(a stack.ArrayArgs, r report) executor.Step { return &drop{array{m, a, r}} }),
 		stack.KindWiden:         bind(func(a stack.ArrayArgs, r report) executor.Step { return &widen{array{m, a, r}} }),
-		stack.KindProtect:       bind(func(a stack.ArrayArgs, r report) executor.Step { return &protect{array{m, a, r}} }),
+		stack.KindProtect:       bind(func(a stack.ArrayArgs, r report) executor.Step { return &setConsistency{array{m, a, r}} }),
 		stack.KindPVCreate:      bind(func(a stack.PVArgs, _ report) executor.Step { return &pvCreate{pv{m, a}} }),
 		stack.KindPVGrow:        bind(func(a stack.PVArgs, _ report) executor.Step { return &pvGrow{pv{m, a}} }),
 		stack.KindVolumeCreate:  bind(func(a stack.VolumeArgs, _ report) executor.Step { return &volumeCreate{volume{m, a}} }),
@@ -92,12 +92,12 @@ func (m *Machine) Registry() executor.Registry {
 
 type report = func(executor.Progress)
 
-// bind reads a step's arguments for its behaviour.
+// bind decodes a step's arguments and creates its implementation.
 func bind[A any](build func(A, report) executor.Step) executor.Make {
 	return func(s plan.Step, r func(executor.Progress)) (executor.Step, error) {
 		var args A
 		if err := json.Unmarshal(s.Args, &args); err != nil {
-			return nil, fault.New(fault.Invalid, "arguments of step %s: %w", s.Kind, err)
+			return nil, fault.New(fault.Invalid, "decode arguments of step %s: %w", s.Kind, err)
 		}
 		return build(args, r), nil
 	}
@@ -113,9 +113,9 @@ func (m *Machine) table(ctx context.Context, id plan.DiskID) (Device, gpt.Table,
 	return d, t, err
 }
 
-// member finds the device of a partition by its UUID in the table of the disk that it belongs to.
+// member finds a partition's device by looking up the partition's UUID in its disk's partition table.
 func (m *Machine) member(ctx context.Context, p stack.Partition) (string, error) {
-	_, t, err := m.table(ctx, p.Disk)
+	d, t, err := m.table(ctx, p.Disk)
 	if err != nil {
 		return "", err
 	}
@@ -123,8 +123,8 @@ func (m *Machine) member(ctx context.Context, p stack.Partition) (string, error)
 	if !ok {
 		return "", fault.New(fault.NotFound, "disk %s has no partition %s", p.Disk, p.UUID)
 	}
-	// A disk that came back has its nodes only after its table was read again.
-	if _, err := os.Stat(found.Device); err != nil {
+	// A reattached disk gets its partition nodes only after its table was read again.
+	if err := m.statNode(ctx, d.Path, found.Device); err != nil {
 		return "", fault.New(fault.NotFound, "partition %s of disk %s: %w", p.UUID, p.Disk, err)
 	}
 	return found.Device, nil

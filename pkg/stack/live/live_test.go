@@ -16,8 +16,10 @@ import (
 func TestEveryKindOfAStackHasItsBehaviour(t *testing.T) {
 	registry := live.New(nil, nil, nil).Registry()
 	for _, kind := range []plan.Kind{
-		stack.KindLabel, stack.KindDiskGrow, stack.KindRelease, stack.KindPartition, stack.KindPartitionGrow, stack.KindCreate, stack.KindRecover, stack.KindReshape,
-		stack.KindReplace, stack.KindDrop, stack.KindWiden, stack.KindProtect, stack.KindPVCreate, stack.KindPVGrow, stack.KindVolumeCreate, stack.KindVolumeGrow,
+		stack.KindLabel, stack.KindDiskGrow, stack.KindRelease, stack.KindPartition, stack.KindPartitionGrow, stack.KindCreate, stack.KindRecover,
+		stack.KindReshape,
+		stack.KindReplace, stack.KindDrop, stack.KindWiden, stack.KindProtect, stack.KindPVCreate, stack.KindPVGrow, stack.KindVolumeCreate,
+		stack.KindVolumeGrow,
 		stack.KindMakeFS, stack.KindMount, stack.KindGrowFS,
 	} {
 		build, ok := registry[kind]
@@ -45,7 +47,8 @@ func TestLatencyIsThatOfTheRequestsSinceTheLastLook(t *testing.T) {
 		stat string
 		want time.Duration
 	}{
-		{"", 0}, {"10 0 0 100 10 0 0 300 0 0 0", 0}, {"10 0 0 100 10 0 0 300 0 0 0", 0}, {"15 0 0 150 15 0 0 450 0 0 0", 20 * time.Millisecond}, {"broken", 0},
+		{"", 0}, {"10 0 0 100 10 0 0 300 0 0 0", 0}, {"10 0 0 100 10 0 0 300 0 0 0", 0}, {"15 0 0 150 15 0 0 450 0 0 0", 20 * time.Millisecond},
+		{"broken", 0},
 	} {
 		if err := os.WriteFile(path, []byte(c.stat), 0o600); err != nil {
 			t.Fatal(err)

@@ -10,7 +10,7 @@ import (
 	"github.com/holdfast-storage/holdfast/pkg/storage"
 )
 
-// readText reads an attribute of sysfs, "" where there is none.
+// readText reads a sysfs attribute, or returns "" if it does not exist.
 func readText(path string) string {
 	data, err := os.ReadFile(path)
 	if err != nil {
@@ -19,7 +19,7 @@ func readText(path string) string {
 	return strings.TrimSpace(string(data))
 }
 
-// readSectors reads a size in the kernel's sectors, which are of 512 bytes on every disk.
+// readSectors reads a size that is given in kernel sectors, which are 512 bytes on every disk.
 func readSectors(path string) storage.Bytes {
 	n, err := strconv.ParseInt(readText(path), 10, 64)
 	if err != nil {
@@ -28,8 +28,8 @@ func readSectors(path string) storage.Bytes {
 	return storage.Bytes(n) * 512
 }
 
-// number is a device node's major and minor number; false for what is none.
-func number(path string) (major, minor int, ok bool) {
+// deviceNumber returns a block device's major and minor number, or false if path is not one.
+func deviceNumber(path string) (major, minor int, ok bool) {
 	var s unix.Stat_t
 	if err := unix.Stat(path, &s); err != nil || s.Mode&unix.S_IFMT != unix.S_IFBLK {
 		return 0, 0, false

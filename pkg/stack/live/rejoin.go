@@ -6,11 +6,12 @@ import (
 	"strings"
 
 	"github.com/holdfast-storage/holdfast/pkg/fault"
+	"github.com/holdfast-storage/holdfast/pkg/internal/shell"
 	"github.com/holdfast-storage/holdfast/pkg/stack"
 )
 
-// Rejoin takes members back that were away for a while, and returns their devices. A member that has failed and is still
-// there stays out: it is to be replaced. One that must not come back does not keep the others from it.
+// Rejoin re-adds members that were temporarily missing, and returns their devices. A failed member that is still attached is not re-added,
+// because it must be replaced. If one member is not allowed to rejoin, the others are still re-added.
 func (m *Machine) Rejoin(ctx context.Context, s stack.Stack) ([]string, error) {
 	var added []string
 	var errs []error
@@ -21,7 +22,7 @@ func (m *Machine) Rejoin(ctx context.Context, s stack.Stack) ([]string, error) {
 	return added, errors.Join(errs...)
 }
 
-// rejoin does it for one array, if that runs and lacks members.
+// rejoin is Rejoin for one array. It does nothing unless the array is running and degraded.
 func (m *Machine) rejoin(ctx context.Context, want stack.Array) ([]string, error) {
 	a, err := m.MD.Find(want.UUID)
 	if errors.Is(err, fault.NotFound) || err == nil && a.Degraded == 0 {
@@ -30,7 +31,7 @@ func (m *Machine) rejoin(ctx context.Context, want stack.Array) ([]string, error
 	if err != nil {
 		return nil, err
 	}
-	a, devices, err := m.places(ctx, want)
+	a, devices, err := m.resolveMembers(ctx, want)
 	if err != nil {
 		return nil, err
 	}
@@ -40,7 +41,7 @@ func (m *Machine) rejoin(ctx context.Context, want stack.Array) ([]string, error
 		if _, in := a.Member(base(path)); in || path == "" {
 			continue
 		}
-		err := m.mayReturn(ctx, want, serving(a), want.Members[i], path)
+		err := m.checkMayRejoin(ctx, want, inSyncDevices(a), want.Members[i], path)
 		if err == nil {
 			err = m.MD.Add(ctx, a, path)
 		}
@@ -52,39 +53,42 @@ func (m *Machine) rejoin(ctx context.Context, want stack.Array) ([]string, error
 	return added, errors.Join(errs...)
 }
 
-// mayReturn says why a member must not be filled from those that the array runs on: it has been in use elsewhere, or it may be the half with the
-// newer data. A blank one may.
-func (m *Machine) mayReturn(ctx context.Context, want stack.Array, others []string, p stack.Partition, path string) error {
+// checkMayRejoin returns an error if a member was used elsewhere or may have newer data than the active members, because rejoining would
+// overwrite that member's data. A blank member may rejoin.
+func (m *Machine) checkMayRejoin(ctx context.Context, want stack.Array, others []string, p stack.Partition, path string) error {
 	uuid, err := m.MD.MemberOf(path)
 	if err != nil {
 		return err
 	}
 	if uuid == want.UUID {
-		return m.apart(want, others, p, path)
+		return m.checkNotDiverged(want, others, p, path)
 	}
 	held, err := m.GPT.Signatures(ctx, path)
 	if err == nil && len(held) > 0 {
-		err = fault.New(fault.Precondition, "disk %s does not come back into array %s: %s holds %s. Save what you need of it, then `wipefs --all %s` has it filled from the array",
-			p.Disk, want.Name, path, strings.Join(held, ", "), path)
+		err = fault.New(fault.Precondition, "disk %s cannot rejoin array %s: %s contains %s. Save the data that you need, "+
+			"then run `wipefs --all %s`, and the array will resync the disk",
+			p.Disk, want.Name, path, strings.Join(held, ", "), shell.Quote(path))
 	}
 	return err
 }
 
-// apart refuses a member that ran without all the others. Its count of events may be the lower one all the same: md would fill in only what they
-// have written since, and leave what it has written itself.
-func (m *Machine) apart(want stack.Array, others []string, p stack.Partition, path string) error {
+// checkNotDiverged rejects a member that has run on its own, without any of the other members. Comparing event counts is not enough,
+// because such a member may still have the lower count. md would then copy only the other members' changes to it, and leave its own
+// divergent writes in place.
+func (m *Machine) checkNotDiverged(want stack.Array, others []string, p stack.Partition, path string) error {
 	here, err := m.MD.Events(others)
 	if err != nil {
 		return err
 	}
-	there, err := m.MD.Events([]string{path})
+	existing, err := m.MD.Events([]string{path})
 	if err != nil {
 		return err
 	}
 	knows, err := m.MD.Knows(path, others)
-	if err != nil || knows && there <= here {
+	if err != nil || knows && existing <= here {
 		return err
 	}
-	return fault.New(fault.Precondition, "disk %s stays out of array %s: it has run without the disks that are in it, and may hold newer data. Save what you need of it, then `mdadm --zero-superblock %s` has it filled from the array",
-		p.Disk, want.Name, path)
+	return fault.New(fault.Precondition, "disk %s was not added back to array %s: it has run without the array's other disks, "+
+		"and may have newer data. Save the data that you need, then run `mdadm --zero-superblock %s`, and the array will resync the disk",
+		p.Disk, want.Name, shell.Quote(path))
 }

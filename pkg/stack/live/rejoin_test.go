@@ -17,7 +17,7 @@ import (
 	"github.com/holdfast-storage/holdfast/pkg/stack"
 )
 
-// ofMirror is a member of a mirror of two whose superblock (linux/raid/md_p.h) has these places: 0xffff is none.
+// ofMirror creates a member of a two-way mirror whose superblock (linux/raid/md_p.h) lists the given roles. 0xffff means no role.
 func ofMirror(t *testing.T, array string, number uint32, events uint64, places ...uint16) string {
 	t.Helper()
 	buf := make([]byte, 8192)
@@ -44,7 +44,7 @@ func file(t *testing.T, data []byte) string {
 	return path
 }
 
-// signed is a wipefs that finds this.
+// signed is a fake wipefs that finds this signature.
 type signed string
 
 func (s signed) Run(context.Context, command.Cmd) (command.Result, error) {
@@ -64,12 +64,14 @@ func TestAMemberReturnsUnlessItHasDataOfItsOwn(t *testing.T) {
 		"it is newer":                               {ofMirror(t, uuid, 1, 50, 0, 1), "", false},
 		"its superblock was wiped, and it is blank": {file(t, make([]byte, 8192)), "", true},
 		"somebody has made a file system on it":     {file(t, make([]byte, 8192)), `{"signatures":[{"type":"ext4"}]}`, false},
-		"it is of another array":                    {ofMirror(t, "99999999-2222-3333-4444-555555555555", 1, 10, 0, 1), `{"signatures":[{"type":"linux_raid_member"}]}`, false},
+		"it is of another array": {ofMirror(t, "99999999-2222-3333-4444-555555555555", 1, 10, 0, 1),
+			`{"signatures":[{"type":"linux_raid_member"}]}`, false},
 	} {
 		m := &Machine{MD: md.Tool{}, GPT: gpt.Tool{Run: c.found}}
 		runs := ofMirror(t, uuid, 0, 30, 0, gone)
-		err := m.mayReturn(t.Context(), stack.Array{Name: "hf-media-1", UUID: uuid}, []string{runs}, stack.Partition{Disk: "D2"}, c.path)
-		if (err == nil) != c.returns || err != nil && (!errors.Is(err, fault.Precondition) || !strings.Contains(err.Error(), "has it filled from the array")) {
+		err := m.checkMayRejoin(t.Context(), stack.Array{Name: "hf-media-1", UUID: uuid}, []string{runs}, stack.Partition{Disk: "D2"}, c.path)
+		if (err == nil) != c.returns ||
+			err != nil && (!errors.Is(err, fault.Precondition) || !strings.Contains(err.Error(), "the array will resync")) {
 			t.Errorf("%s: %v", name, err)
 		}
 	}

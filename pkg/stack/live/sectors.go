@@ -15,20 +15,21 @@ import (
 	"github.com/holdfast-storage/holdfast/pkg/storage"
 )
 
-// Sector is the largest logical sector that a disk may have which takes the place of another one in a stack. One disk with larger ones gives them to the whole volume, and the
-// kernel no longer mounts a file system that was made for smaller ones. fault.Precondition if the volume is not there to be asked.
+// Sector returns the largest logical sector size allowed for a replacement disk. A single disk with larger sectors raises the sector size
+// of the whole volume, and the kernel then refuses to mount a file system made for smaller ones. It returns fault.Precondition if the
+// volume is not active.
 func (m *Machine) Sector(s stack.Stack) (storage.Bytes, error) {
 	most, err := sectorOf(s.Volume, lvm.Path(s.Volume.Group, s.Volume.Name))
 	for _, a := range s.Arrays {
-		if fixed := m.fixed(a); fixed > 0 {
+		if fixed := m.maxSectorSize(a); fixed > 0 {
 			most = min(most, fixed)
 		}
 	}
 	return most, err
 }
 
-// fixed is the sector that no member of an array may exceed which joins it while it runs; 0 for none.
-func (m *Machine) fixed(want stack.Array) storage.Bytes {
+// maxSectorSize returns the largest sector size of a member that can join the running array; 0 for no limit.
+func (m *Machine) maxSectorSize(want stack.Array) storage.Bytes {
 	a, err := m.MD.Find(want.UUID)
 	if err != nil || want.Level != layout.RAID1 && want.Level != layout.Single {
 		return 0
@@ -38,23 +39,25 @@ func (m *Machine) fixed(want stack.Array) storage.Bytes {
 
 func sectorOf(v stack.Volume, device string) (storage.Bytes, error) {
 	if v.OSD != nil {
-		return filesystem.Sector, nil // BlueStore's blocks are as large
+		return filesystem.Sector, nil // BlueStore's blocks have this size
 	}
 	info, err := filesystem.Probe(device)
 	switch {
 	case errors.Is(err, os.ErrNotExist) && v.FileSystem != "":
-		return 0, fault.New(fault.Precondition, "volume %s is not there, so it cannot be told which disks its %s can be on: start it by `holdfast plan activate` first", device, v.FileSystem)
+		return 0, fault.New(fault.Precondition,
+			"volume %s is not active, so the sector size of its %s is unknown: start it with `holdfast plan activate` first", device, v.FileSystem)
 	case errors.Is(err, os.ErrNotExist):
 		return filesystem.Sector, nil
 	case err != nil:
 		return 0, err
 	case info.Type == "" || info.Sector == 0:
-		return filesystem.Sector, nil // nothing that is known to depend on it
+		return filesystem.Sector, nil // no known dependency on the sector size
 	}
 	return info.Sector, nil
 }
 
-// Fits refuses a stack's plan whose disks have sectors that are too large for what lies on its volume, or for the arrays that they are to join: fault.Precondition.
+// Fits returns fault.Precondition if a plan's new disks have sectors that are too large for the volume's contents, or for the arrays that
+// they would join.
 func (m *Machine) Fits(ctx context.Context, p plan.Plan) error {
 	s, err := stack.Parse(p.State)
 	if err != nil {
@@ -63,7 +66,7 @@ func (m *Machine) Fits(ctx context.Context, p plan.Plan) error {
 	large := map[plan.DiskID]storage.Bytes{}
 	for _, id := range p.Of(plan.Take) {
 		d, err := m.Devices.Find(ctx, id)
-		if err != nil && !errors.Is(err, fault.NotFound) { // the step that needs it says that it is not there
+		if err != nil && !errors.Is(err, fault.NotFound) { // a missing disk is reported by the step that needs it
 			return err
 		}
 		if d.Sector > 512 {
@@ -71,7 +74,7 @@ func (m *Machine) Fits(ctx context.Context, p plan.Plan) error {
 		}
 	}
 	if len(large) == 0 {
-		return nil // every file system can be on them
+		return nil // 512-byte sectors work with every file system
 	}
 	device := lvm.Path(s.Volume.Group, s.Volume.Name)
 	most, err := sectorOf(s.Volume, device)
@@ -80,27 +83,30 @@ func (m *Machine) Fits(ctx context.Context, p plan.Plan) error {
 	}
 	for id, sector := range large {
 		if sector > most {
-			return fault.New(fault.Precondition, "disk %s has sectors of %d bytes, and the file system on %s was made for at most %d: with this disk it could not be mounted after the next boot. "+
-				"Take a disk with sectors of %d bytes, or make a new stack with this one and copy the data there", id, sector, device, most, most)
+			return fault.New(fault.Precondition,
+				"disk %s has %d-byte sectors, but the file system on %s supports sectors of at most %d bytes and could not be mounted after the next "+
+					"boot. Use a disk with %d-byte sectors, or create a new stack on this disk and copy the data there", id, sector, device,
+				most, most)
 		}
 	}
-	return m.joinable(p, large)
+	return m.checkJoinable(p, large)
 }
 
-// joinable refuses disks that the kernel does not take into a mirror while it runs.
-func (m *Machine) joinable(p plan.Plan, large map[plan.DiskID]storage.Bytes) error {
+// checkJoinable rejects disks that the kernel would not add to a running mirror.
+func (m *Machine) checkJoinable(p plan.Plan, large map[plan.DiskID]storage.Bytes) error {
 	for _, step := range p.Steps {
 		var a stack.ArrayArgs
 		if step.Kind != stack.KindRecover && step.Kind != stack.KindReplace && step.Kind != stack.KindReshape {
 			continue
 		}
 		if err := json.Unmarshal(step.Args, &a); err != nil {
-			return fault.New(fault.Invalid, "arguments of step %s: %w", step.Kind, err)
+			return fault.New(fault.Invalid, "decode arguments of step %s: %w", step.Kind, err)
 		}
-		fixed := m.fixed(a.After)
+		fixed := m.maxSectorSize(a.After)
 		for _, member := range a.Joins() {
 			if sector := large[member.Disk]; fixed > 0 && sector > fixed {
-				return fault.New(fault.Precondition, "disk %s has sectors of %d bytes, and this kernel takes only disks with at most %d into the mirror %s while it runs. Take such a disk, or make a new stack with this one and copy the data there",
+				return fault.New(fault.Precondition, "disk %s has sectors of %d bytes, but this kernel can only add disks with sectors of at most %d "+
+					"bytes to the running mirror %s. Use such a disk, or create a new stack with this one and copy the data there",
 					member.Disk, sector, fixed, a.After.Name)
 			}
 		}

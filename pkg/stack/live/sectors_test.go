@@ -50,7 +50,7 @@ func TestWhatLiesOnAVolumeSaysWhichDisksMayJoin(t *testing.T) {
 	}
 }
 
-// arrayIn is a sysfs with one array, whose kernel lets the sectors of arrays be chosen or not.
+// arrayIn creates a sysfs tree with one array. If chosen is true, the kernel allows the array's sector size to be set.
 func arrayIn(t *testing.T, uuid string, chosen bool) string {
 	t.Helper()
 	sys := t.TempDir()
@@ -69,7 +69,8 @@ func arrayIn(t *testing.T, uuid string, chosen bool) string {
 
 func TestAMirrorThatRunsKeepsItsSectorsOnNewerKernels(t *testing.T) {
 	disk := func(id string) layout.Disk { return layout.Disk{ID: id, Size: 8 * storage.GiB} }
-	s, _, err := stack.New("media", "6a5f3c2e-0000-4000-8000-000000000001", []layout.Disk{disk("D1"), disk("D2")}, layout.Policy{Tolerance: 1, Reserve: storage.GiB}, stack.Volume{}, storage.MiB)
+	s, _, err := stack.New("media", "6a5f3c2e-0000-4000-8000-000000000001", []layout.Disk{disk("D1"), disk("D2")},
+		layout.Policy{Tolerance: 1, Reserve: storage.GiB}, stack.Volume{}, storage.MiB)
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -87,10 +88,11 @@ func TestAMirrorThatRunsKeepsItsSectorsOnNewerKernels(t *testing.T) {
 			t.Fatal(err)
 		}
 		m := &Machine{MD: md.Tool{Sys: arrayIn(t, s.Arrays[0].UUID, c.chosen)}}
-		if err := m.joinable(p, map[plan.DiskID]storage.Bytes{"D3": 4096}); (err != nil) != c.refused || err != nil && !errors.Is(err, fault.Precondition) {
+		if err := m.checkJoinable(p, map[plan.DiskID]storage.Bytes{"D3": 4096}); (err != nil) != c.refused ||
+			err != nil && !errors.Is(err, fault.Precondition) {
 			t.Errorf("%s: %v", name, err)
 		}
-		if err := m.joinable(p, map[plan.DiskID]storage.Bytes{"D9": 4096}); err != nil {
+		if err := m.checkJoinable(p, map[plan.DiskID]storage.Bytes{"D9": 4096}); err != nil {
 			t.Errorf("%s, a disk with the same sectors: %v", name, err)
 		}
 	}

@@ -17,8 +17,8 @@ import (
 
 const uuid = "11111111-2222-3333-4444-555555555555"
 
-// fakeArray is a step on an array of a fake /sys that does what action says, with a limit of 10 MiB/s, and reads an
-// attribute of that array.
+// fakeArray creates an array in a fake /sys, with the given sync action and a limit of 10 MiB/s. It returns a step on that array and a
+// function that reads the array's attributes.
 func fakeArray(t *testing.T, action string) (*array, func(name string) string) {
 	t.Helper()
 	sys := t.TempDir()
@@ -26,7 +26,9 @@ func fakeArray(t *testing.T, action string) (*array, func(name string) string) {
 	if err := os.MkdirAll(dir, 0o755); err != nil {
 		t.Fatal(err)
 	}
-	for name, text := range map[string]string{"uuid": uuid, "level": "raid5", "sync_action": action, "sync_speed_min": "1", "sync_speed_max": "10240"} {
+	for name, text := range map[string]string{
+		"uuid": uuid, "level": "raid5", "sync_action": action, "sync_speed_min": "1", "sync_speed_max": "10240",
+	} {
 		if err := os.WriteFile(filepath.Join(dir, name), []byte(text), 0o600); err != nil {
 			t.Fatal(err)
 		}
@@ -57,7 +59,7 @@ func TestTheLimitEndsWithTheWait(t *testing.T) {
 		"it does not come":      {t.Context(), "idle", never, never},
 	} {
 		s, read := fakeArray(t, c.action)
-		if err := s.settle(c.ctx, func(md.Array) error { return c.done }); !errors.Is(err, c.want) {
+		if err := s.awaitDone(c.ctx, func(md.Array) error { return c.done }); !errors.Is(err, c.want) {
 			t.Errorf("%s: %v", name, err)
 		}
 		if low, high := read("sync_speed_min"), read("sync_speed_max"); low != "system" || high != "system" {
@@ -68,15 +70,15 @@ func TestTheLimitEndsWithTheWait(t *testing.T) {
 
 func TestAScrubGivesWayToAStepAndToNothingElse(t *testing.T) {
 	s, read := fakeArray(t, "check")
-	if err := s.settle(t.Context(), func(md.Array) error { return nil }); err != nil || read("sync_action") != "check" {
+	if err := s.awaitDone(t.Context(), func(md.Array) error { return nil }); err != nil || read("sync_action") != "check" {
 		t.Errorf("%v, %s", err, read("sync_action"))
 	}
-	if err := s.rest(t.Context()); err != nil || read("sync_action") != "idle" {
+	if err := s.awaitIdle(t.Context()); err != nil || read("sync_action") != "idle" {
 		t.Errorf("%v, %s", err, read("sync_action"))
 	}
 }
 
-// start brings a stack's arrays up, as a run does first of all.
+// start brings up a stack's arrays, which is the first thing that a run does.
 func start(t *testing.T, s *array, all stack.Stack) (err error) {
 	t.Helper()
 	for _, a := range all.Arrays {
@@ -106,7 +108,9 @@ func TestAPauseHoldsWhatMovesAndNothingElse(t *testing.T) {
 func TestAStepThatEndsUnderAPauseLeavesNoLimit(t *testing.T) {
 	s, read := fakeArray(t, "idle")
 	s.Limit = func() storage.Bytes { return Standstill }
-	if err := errors.Join(start(t, s, stack.Stack{Arrays: []stack.Array{s.args.After}}), s.settle(t.Context(), func(md.Array) error { return nil })); err != nil || read("sync_speed_max") != "system" {
+	if err := errors.Join(start(t, s, stack.Stack{Arrays: []stack.Array{s.args.After}}), s.awaitDone(t.Context(), func(md.Array) error {
+		return nil
+	})); err != nil || read("sync_speed_max") != "system" {
 		t.Errorf("%v, %s", err, read("sync_speed_max"))
 	}
 }

@@ -9,36 +9,39 @@ import (
 	"github.com/holdfast-storage/holdfast/pkg/stack"
 )
 
-// Reached reports whether an array is as it is after a step that was begun, be it without a member that has failed since; else it is as before.
-// fault.Busy while md works at it: it goes on by itself, also degraded. fault.NotFound if the array does not run.
+// Reached reports whether an array has reached the target state of an interrupted step, even if a member has failed since. It returns
+// fault.NotFound if the array is not running. It returns fault.Busy while md is working on the array; md continues that work automatically,
+// even when the array is degraded.
 func (m *Machine) Reached(ctx context.Context, args stack.ArrayArgs) (bool, error) {
 	a, err := m.MD.Find(args.After.UUID)
 	if errors.Is(err, fault.NotFound) && args.Before.UUID == "" {
-		return false, nil // it was never made
+		return false, nil // it was never created
 	}
 	if err != nil {
 		return false, err
 	}
 	if a.Syncing() && m.paused() {
-		return false, fault.New(fault.Busy, "md is still at work on array %s (%s), and slowed by a pause: resume the plan first, then wait until it is done", args.After.Name, a.Action)
+		return false, fault.New(fault.Busy,
+			"md is still working on array %s (%s), and is throttled because the plan is paused: resume the plan first, then wait until it is done",
+			args.After.Name, a.Action)
 	}
 	if a.Syncing() {
-		return false, fault.New(fault.Busy, "md is still at work on array %s (%s): wait until it is done", args.After.Name, a.Action)
+		return false, fault.New(fault.Busy, "md is still working on array %s (%s): wait until it is done", args.After.Name, a.Action)
 	}
 	switch {
 	case args.Leaves != nil:
-		return m.succeeded(ctx, a, args)
+		return m.isReplaced(ctx, a, args)
 	case args.Before.UUID != "" && args.Before.Size != args.After.Size:
 		return a.Component == args.After.Size, nil
 	case args.Before.UUID != "" && len(args.Before.Members) == len(args.After.Members):
 		return a.Consistency == string(args.After.Consistency), nil
 	default:
-		return shaped(a, args.After), nil
+		return hasShape(a, args.After), nil
 	}
 }
 
-// succeeded reports whether the member that was to leave has left, and its successor serves. Where neither serves, the place is still its.
-func (m *Machine) succeeded(ctx context.Context, a md.Array, args stack.ArrayArgs) (bool, error) {
+// isReplaced reports whether the replacement is active and in sync. If neither member is active, the slot still belongs to the old one.
+func (m *Machine) isReplaced(ctx context.Context, a md.Array, args stack.ArrayArgs) (bool, error) {
 	devices, err := m.devices(ctx, args.Joins())
 	if err != nil {
 		return false, err
@@ -54,5 +57,5 @@ func (m *Machine) succeeded(ctx context.Context, a md.Array, args stack.ArrayArg
 // Whole reports whether an array has all its members.
 func (m *Machine) Whole(want stack.Array) bool {
 	a, err := m.MD.Find(want.UUID)
-	return err == nil && a.Degraded == 0 && shaped(a, want)
+	return err == nil && a.Degraded == 0 && hasShape(a, want)
 }

@@ -5,36 +5,39 @@ import (
 	"github.com/holdfast-storage/holdfast/pkg/md"
 )
 
-// serves reports whether a member holds a place in the array and has not failed.
-func serves(m md.Member) bool { return !m.Faulty && m.Slot >= 0 }
+// isActiveMember reports whether a member has a slot in the array and has not failed.
+func isActiveMember(m md.Member) bool { return !m.Faulty && m.Slot >= 0 }
 
-// filled reports whether a member holds all that belongs in its place.
-func filled(m md.Member) bool { return serves(m) && m.InSync && !m.Replacing }
+// isInSync reports whether a member is active and in sync.
+func isInSync(m md.Member) bool { return isActiveMember(m) && m.InSync && !m.Replacing }
 
-// mayGo says why a member must not be taken out. One that has failed or holds no place always may; one that serves only
-// from an array that is at rest and lacks nobody.
-func mayGo(a md.Array, old string) error {
+// checkRemovable returns an error if a member must not be removed. A failed or spare member may always be removed. An active member may
+// only be removed from an idle, complete array.
+func checkRemovable(a md.Array, old string) error {
 	m, in := a.Member(old)
 	switch {
-	case !in || !serves(m):
+	case !in || !isActiveMember(m):
 		return nil
 	case a.Busy():
-		return fault.New(fault.Precondition, "%s serves array %s, which is busy (%s)", old, a.Device, a.Action)
+		return fault.New(fault.Precondition, "%s is an active member of array %s, which is busy (%s)", old, a.Device, a.Action)
 	case a.Degraded != 0:
-		return fault.New(fault.Precondition, "%s serves array %s, which lacks %d members: replace those first", old, a.Device, a.Degraded)
+		return fault.New(fault.Precondition, "%s is an active member of array %s, which is missing %d members: replace those first",
+			old, a.Device, a.Degraded)
 	}
 	return nil
 }
 
-// succeeded says why a member has not taken over from another: it has once it is filled and the other serves no more, or holds the
-// same place. A new member that md took for the place of a third one, which failed meanwhile, has not.
-func succeeded(a md.Array, old, fresh string) error {
+// checkReplaced returns an error unless the new member has replaced the old member. The new member must be in sync, and the old member must
+// be either inactive or in the same slot as the new member. The check therefore fails if a third member failed in the meantime and md used
+// the new member to fill that slot instead.
+func checkReplaced(a md.Array, old, fresh string) error {
 	n, in := a.Member(fresh)
-	if !in || !filled(n) {
+	if !in || !isInSync(n) {
 		return fault.New(fault.Precondition, "%s is not in sync in array %s (%+v)", fresh, a.Device, n)
 	}
-	if m, in := a.Member(old); in && serves(m) && m.Slot != n.Slot {
-		return fault.New(fault.Precondition, "%s has taken the place of another member of array %s, which failed; %s still serves and stays", fresh, a.Device, old)
+	if m, in := a.Member(old); in && isActiveMember(m) && m.Slot != n.Slot {
+		return fault.New(fault.Precondition, "%s has replaced a different, failed member of array %s; %s is still active and is not removed",
+			fresh, a.Device, old)
 	}
 	return nil
 }

@@ -12,7 +12,7 @@ import (
 	"github.com/holdfast-storage/holdfast/pkg/stack"
 )
 
-// pv is what the steps on physical volumes share.
+// pv is the common part of the steps on physical volumes.
 type pv struct {
 	*Machine
 	args stack.PVArgs
@@ -46,7 +46,8 @@ func (s *pv) Verify(ctx context.Context) error {
 		return err
 	}
 	if found.Group != s.args.Group || found.Size != s.args.Bytes {
-		return fault.New(fault.Precondition, "array %s gives %d bytes to group %q, the plan says %d to %q", device, found.Size, found.Group, s.args.Bytes, s.args.Group)
+		return fault.New(fault.Precondition, "array %s provides %d bytes to volume group %q, but the plan expects %d to %q",
+			device, found.Size, found.Group, s.args.Bytes, s.args.Group)
 	}
 	return nil
 }
@@ -62,7 +63,7 @@ func (s *pvCreate) Check(ctx context.Context) (executor.State, error) {
 	case found.Group == s.args.Group:
 		return executor.Done, nil
 	case found.Group != "":
-		return executor.Todo, fault.New(fault.Precondition, "array %s is in volume group %s", device, found.Group)
+		return executor.Todo, fault.New(fault.Precondition, "array %s already belongs to volume group %s", device, found.Group)
 	case found.Device != "":
 		return executor.Begun, nil
 	}
@@ -102,7 +103,8 @@ func (s *pvGrow) Check(ctx context.Context) (executor.State, error) {
 	case err != nil:
 		return executor.Todo, err
 	case found.Group != s.args.Group:
-		return executor.Todo, fault.New(fault.Precondition, "array %s is in volume group %q, the plan says %q", device, found.Group, s.args.Group)
+		return executor.Todo, fault.New(fault.Precondition, "array %s is in volume group %q, but the plan expects %q",
+			device, found.Group, s.args.Group)
 	case found.Size == s.args.Bytes:
 		return executor.Done, nil
 	}
@@ -121,7 +123,7 @@ func (s *pvGrow) Do(ctx context.Context) error {
 	return volumes.ResizePV(ctx, device)
 }
 
-// volume is what the steps on the logical volume share.
+// volume is the common part of the steps on the logical volume.
 type volume struct {
 	*Machine
 	args stack.VolumeArgs
@@ -150,7 +152,7 @@ func (s *volume) find(ctx context.Context) (lvm.LV, bool, error) {
 func (s *volume) Verify(ctx context.Context) error {
 	v, _, err := s.find(ctx)
 	if err == nil && v.Size != s.args.Bytes {
-		return fault.New(fault.Precondition, "volume %s has %d bytes, the plan says %d", s.device(), v.Size, s.args.Bytes)
+		return fault.New(fault.Precondition, "volume %s has %d bytes, but the plan expects %d", s.device(), v.Size, s.args.Bytes)
 	}
 	return err
 }
@@ -158,9 +160,9 @@ func (s *volume) Verify(ctx context.Context) error {
 type volumeCreate struct{ volume }
 
 func (s *volumeCreate) Check(ctx context.Context) (executor.State, error) {
-	v, there, err := s.find(ctx)
+	v, exists, err := s.find(ctx)
 	switch {
-	case err != nil || !there:
+	case err != nil || !exists:
 		return executor.Todo, err
 	case v.New:
 		return executor.Begun, nil
@@ -168,21 +170,22 @@ func (s *volumeCreate) Check(ctx context.Context) (executor.State, error) {
 	return executor.Done, nil
 }
 
-// Do wipes what an earlier volume left at the same place: its file system would be taken for the new one.
+// Do also wipes any remains of an earlier volume at the same location. Otherwise the old volume's file system would be mistaken for the new
+// file system.
 func (s *volumeCreate) Do(ctx context.Context) error {
 	v := s.args.Volume
-	_, there, err := s.find(ctx)
+	_, exists, err := s.find(ctx)
 	if err != nil {
 		return err
 	}
 	volumes, err := s.volumes()
 	if err == nil {
-		err = s.giveWay(ctx, v)
+		err = s.deactivateForeign(ctx, v)
 	}
 	if err != nil {
 		return err
 	}
-	if !there {
+	if !exists {
 		err = volumes.CreateVolume(ctx, v.Group, v.Name, s.args.Bytes)
 	} else {
 		err = s.GPT.Wipe(ctx, s.device())
@@ -199,12 +202,13 @@ func (s *volumeCreate) Do(ctx context.Context) error {
 type volumeGrow struct{ volume }
 
 func (s *volumeGrow) Check(ctx context.Context) (executor.State, error) {
-	v, there, err := s.find(ctx)
+	v, exists, err := s.find(ctx)
 	switch {
 	case err != nil:
 		return executor.Todo, err
-	case !there || v.Size > s.args.Bytes:
-		return executor.Todo, fault.New(fault.Precondition, "volume %s has %d bytes, the plan grows it to %d", s.device(), v.Size, s.args.Bytes)
+	case !exists || v.Size > s.args.Bytes:
+		return executor.Todo, fault.New(fault.Precondition, "volume %s has %d bytes, but the plan grows it to %d",
+			s.device(), v.Size, s.args.Bytes)
 	case v.Size == s.args.Bytes:
 		return executor.Done, nil
 	}
@@ -219,7 +223,7 @@ func (s *volumeGrow) Do(ctx context.Context) error {
 	return volumes.ExtendVolume(ctx, s.args.Volume.Group, s.args.Volume.Name, s.args.Bytes)
 }
 
-// makeFS makes the file system. Both kinds write the mark by which they are known last, so what has it is whole.
+// makeFS creates the file system. ext4 and xfs both write their signature last, so a file system with a signature is complete.
 type makeFS struct{ volume }
 
 func (s *makeFS) Check(ctx context.Context) (executor.State, error) {
@@ -246,7 +250,7 @@ func (s *makeFS) Do(ctx context.Context) error {
 func (s *makeFS) Verify(context.Context) error {
 	info, err := filesystem.Probe(s.device())
 	if err == nil && info.Type != s.args.Volume.FileSystem {
-		return fault.New(fault.Precondition, "volume %s holds %q, not %s", s.device(), info.Type, s.args.Volume.FileSystem)
+		return fault.New(fault.Precondition, "volume %s contains %q, not %s", s.device(), info.Type, s.args.Volume.FileSystem)
 	}
 	return err
 }
@@ -254,8 +258,8 @@ func (s *makeFS) Verify(context.Context) error {
 type mount struct{ volume }
 
 func (s *mount) Check(context.Context) (executor.State, error) {
-	there, err := filesystem.MountedFrom(s.device(), s.args.Volume.MountPoint)
-	if err != nil || !there {
+	exists, err := filesystem.MountedFrom(s.device(), s.args.Volume.MountPoint)
+	if err != nil || !exists {
 		return executor.Todo, err
 	}
 	return executor.Done, nil
@@ -266,8 +270,8 @@ func (s *mount) Do(context.Context) error {
 }
 
 func (s *mount) Verify(context.Context) error {
-	there, err := filesystem.MountedFrom(s.device(), s.args.Volume.MountPoint)
-	if err == nil && !there {
+	exists, err := filesystem.MountedFrom(s.device(), s.args.Volume.MountPoint)
+	if err == nil && !exists {
 		return fault.New(fault.Precondition, "nothing is mounted at %s", s.args.Volume.MountPoint)
 	}
 	return err
@@ -278,14 +282,15 @@ type growFS struct{ volume }
 
 func (s *growFS) Check(context.Context) (executor.State, error) {
 	v := s.args.Volume
-	there, err := filesystem.MountedFrom(s.device(), v.MountPoint)
+	exists, err := filesystem.MountedFrom(s.device(), v.MountPoint)
 	switch {
 	case err != nil:
 		return executor.Todo, err
-	case !there:
-		return executor.Todo, fault.New(fault.Precondition, "%s is not mounted at %s: it grows while it is", v.FileSystem, v.MountPoint)
+	case !exists:
+		return executor.Todo, fault.New(fault.Precondition, "%s is not mounted at %s: it can only grow while it is mounted",
+			v.FileSystem, v.MountPoint)
 	}
-	// What Verify allows for may be what is to be grown by, so only the exact size says that nothing is left to do.
+	// Compare the exact size. Verify's tolerance cannot be used here, because the planned growth may be smaller than that tolerance.
 	size, err := filesystem.MountedSize(v.FileSystem, s.device(), v.MountPoint)
 	if err != nil || size != s.args.Bytes {
 		return executor.Todo, err
@@ -297,7 +302,8 @@ func (s *growFS) Do(ctx context.Context) error {
 	return s.FS.Grow(ctx, s.args.Volume.FileSystem, s.device(), s.args.Volume.MountPoint)
 }
 
-// Verify allows for an eighth of ext4's last group of blocks, which it leaves out where that is too short for its own tables.
+// Verify checks that the file system fills its volume. An ext4 file system may fall short by less than an eighth of a block group, because
+// ext4 omits a last group that is too small for its own tables.
 func (s *growFS) Verify(context.Context) error {
 	v := s.args.Volume
 	info, err := filesystem.Probe(s.device())
@@ -306,7 +312,7 @@ func (s *growFS) Verify(context.Context) error {
 	}
 	size, err := filesystem.MountedSize(v.FileSystem, s.device(), v.MountPoint)
 	if err == nil && size < s.args.Bytes && size+info.Group/8 <= s.args.Bytes {
-		return fault.New(fault.Precondition, "%s at %s has %d bytes, its volume %d", v.FileSystem, v.MountPoint, size, s.args.Bytes)
+		return fault.New(fault.Precondition, "%s at %s has %d bytes, but its volume has %d", v.FileSystem, v.MountPoint, size, s.args.Bytes)
 	}
 	return err
 }

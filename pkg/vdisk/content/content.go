@@ -1,5 +1,5 @@
-// Package content is what a virtual disk holds, whatever file it is kept in: the one interface that readers of all
-// formats give and that conversion, import and comparison take. It knows no format and opens no file.
+// Package content defines the interface to a virtual disk's contents, independent of the file format. The readers of all formats implement
+// it, and conversion, import and comparison use it. It opens no files.
 package content
 
 import (
@@ -8,14 +8,14 @@ import (
 	"io"
 )
 
-// Kind is what a span of a disk holds.
+// Kind is the allocation state of a span.
 type Kind uint8
 
 // Kinds of spans.
 const (
-	Data Kind = iota // was written; it may hold zeros all the same
-	Zero             // was said to be zeros, and hides what a parent has there
-	Hole             // was never written: zeros, or what the parent has there
+	Data Kind = iota // was written, possibly with zeros
+	Zero             // is marked as zeros, and hides the parent's data
+	Hole             // was never written: zeros, or the parent's data
 )
 
 // String names the kind as `holdfast image map` prints it.
@@ -31,34 +31,34 @@ func (k Kind) String() string {
 	return fmt.Sprintf("kind %d", uint8(k))
 }
 
-// Span is a stretch of a disk of one kind: Offset and Length are bytes.
+// Span is a range of a disk with one Kind. Offset and Length are in bytes.
 type Span struct {
 	Offset, Length int64
 	Kind           Kind
 }
 
-// End is the first byte behind the span.
+// End returns the offset just past the span.
 func (s Span) End() int64 { return s.Offset + s.Length }
 
-// Disk is the content of a virtual disk. ReadAt is safe for concurrent use, reads zeros where nothing was written,
-// and returns io.EOF with what it read when it meets the end.
+// Disk is the content of a virtual disk. ReadAt is safe for concurrent use and returns zeros for unwritten ranges. At the end of the disk
+// it returns the bytes read and io.EOF.
 type Disk interface {
 	io.ReaderAt
 	io.Closer
 	// Size is in bytes.
 	Size() int64
-	// Span returns the stretch of one kind that begins at off, 0 <= off < Size. It may end before the kind
-	// changes, never after, and never behind Size.
+	// Span returns a range of a single kind that starts at off, where 0 <= off < Size. The range may end before the kind changes, but never
+	// after that point, and never past Size.
 	Span(off int64) (Span, error)
 }
 
-// Clip bounds a span that begins before limit.
+// Clip shortens a span so that it ends at limit. The span must start before limit.
 func Clip(s Span, limit int64) Span {
 	s.Length = min(s.Length, limit-s.Offset)
 	return s
 }
 
-// Each calls fn for all of a disk in ascending order, neighbours of one kind as one span.
+// Each calls fn for each span of a disk in ascending order, merging adjacent spans of the same kind.
 func Each(d Disk, fn func(Span) error) error {
 	var run Span
 	for off := int64(0); off < d.Size(); {
@@ -67,7 +67,7 @@ func Each(d Disk, fn func(Span) error) error {
 			return err
 		}
 		if s.Length <= 0 || s.Offset != off {
-			return fmt.Errorf("span at offset %d is said to be %d bytes at %d", off, s.Length, s.Offset)
+			return fmt.Errorf("invalid span at offset %d: it reports %d bytes at offset %d", off, s.Length, s.Offset)
 		}
 		off = s.End()
 		switch {
@@ -88,16 +88,16 @@ func Each(d Disk, fn func(Span) error) error {
 	return fn(run)
 }
 
-// Pieces is how a format finds what it holds: the piece that covers off. From (when Kind is Data) reads it.
+// Pieces is implemented by formats to locate their data.
 type Pieces interface {
 	io.ReaderAt
 	Size() int64
-	// Piece returns the span of one kind around off, cut to begin at off, and for Data what reads p at
-	// that offset of the disk: not the disk of pieces itself.
+	// Piece returns a span of a single kind that starts at off. For a Data span, it also returns a reader that is addressed by disk
+	// offsets. An implementation must not return itself as that reader.
 	Piece(off int64) (Span, io.ReaderAt, error)
 }
 
-// ReadAt implements Disk.ReadAt on pieces. A piece's reader is asked by offsets of the disk.
+// ReadAt implements Disk.ReadAt for a Pieces.
 func ReadAt(d Pieces, p []byte, off int64) (int, error) {
 	if off < 0 {
 		return 0, fmt.Errorf("offset %d is negative", off)
@@ -123,8 +123,8 @@ func ReadAt(d Pieces, p []byte, off int64) (int, error) {
 	return n, nil
 }
 
-// Locate follows pieces down to what reads the data at off, itself no disk of pieces: at which of its offsets, and for how
-// many bytes at least. nil: it is no data.
+// Locate resolves off through nested Pieces. It returns the underlying reader, the offset in that reader, and the number of bytes that are
+// contiguous from that offset. The reader is nil if there is no data at off.
 func Locate(d Pieces, off int64) (from io.ReaderAt, at, length int64, err error) {
 	from, at, length = d, off, d.Size()-off
 	for {
@@ -150,7 +150,7 @@ func unexpected(err error) error {
 	return err
 }
 
-// Shifted reads a file whose byte At+x is byte x of the disk; At may be negative.
+// Shifted reads a disk that is stored at an offset in a file: byte x of the disk is byte At+x of the file. At may be negative.
 type Shifted struct {
 	File io.ReaderAt
 	At   int64

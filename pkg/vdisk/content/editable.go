@@ -2,8 +2,8 @@ package content
 
 import "io"
 
-// Editable is a file that is changed in place. What was written before Sync returned is there after a crash;
-// what was written after it may be there or not, write by write, and a sector (512 bytes) is never half written.
+// Editable is a file that is modified in place. Writes before a completed Sync survive a crash. Each later write may or may not survive,
+// but a sector (512 bytes) is never torn.
 type Editable interface {
 	io.ReaderAt
 	io.WriterAt

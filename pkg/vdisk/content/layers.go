@@ -5,8 +5,8 @@ import (
 	"io"
 )
 
-// Over is a disk whose holes show its parent: a snapshot or a differencing image. It closes both. The parent may be
-// shorter; what lies behind its end is zeros.
+// Over layers child over parent, as in a snapshot or differencing image: holes in the child read as the parent's data. Closing the result
+// closes both disks. A shorter parent reads as zeros past its end.
 func Over(child, parent Disk) Disk { return &layers{child, parent} }
 
 type layers struct{ child, parent Disk }
@@ -35,7 +35,7 @@ func (l *layers) Piece(off int64) (Span, io.ReaderAt, error) {
 	return Clip(below, s.End()), l.parent, err
 }
 
-// Resized is a disk of another size: longer by a hole, or cut off. What is read is d's.
+// Resized returns d truncated, or extended with a hole.
 func Resized(d Disk, size int64) Disk {
 	if size == d.Size() {
 		return d

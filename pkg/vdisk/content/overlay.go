@@ -9,14 +9,14 @@ import (
 	"github.com/holdfast-storage/holdfast/pkg/fault"
 )
 
-// overlayPage is what an overlay keeps at a time, in bytes.
+// overlayPage is the granularity of an overlay, in bytes.
 const overlayPage = 4096
 
-// maxOverlay bounds what it keeps, in bytes.
+// maxOverlay limits the size of an overlay, in bytes.
 const maxOverlay = 32 << 20
 
-// Overlay is a disk with changes that are kept in memory: those of a partition table, say. The disk below is only
-// read. Safe for concurrent use.
+// Overlay is a disk with changes that are kept in memory, such as to a partition table. The underlying disk is only read. It is safe for
+// concurrent use.
 type Overlay struct {
 	Disk
 
@@ -24,13 +24,13 @@ type Overlay struct {
 	pages map[int64][]byte // by number; the last one may be short
 }
 
-// NewOverlay lays changes over a disk.
+// NewOverlay creates an empty overlay on a disk.
 func NewOverlay(below Disk) *Overlay { return &Overlay{Disk: below, pages: map[int64][]byte{}} }
 
-// WriteAt implements io.WriterAt within the disk. fault.Exhausted when more is changed than is kept.
+// WriteAt implements io.WriterAt within the disk. It returns fault.Exhausted if the changes exceed maxOverlay.
 func (o *Overlay) WriteAt(p []byte, off int64) (int, error) {
 	if off < 0 || off+int64(len(p)) > o.Size() {
-		return 0, fault.New(fault.Range, "%d bytes at offset %d are not within the disk's %d", len(p), off, o.Size())
+		return 0, fault.New(fault.Range, "%d bytes at offset %d are outside the disk of %d bytes", len(p), off, o.Size())
 	}
 	o.mu.Lock()
 	defer o.mu.Unlock()
@@ -46,17 +46,17 @@ func (o *Overlay) WriteAt(p []byte, off int64) (int, error) {
 	return n, nil
 }
 
-// page returns one that can be written to.
+// page returns a writable page.
 func (o *Overlay) page(number int64) ([]byte, error) {
 	if page, ok := o.pages[number]; ok {
 		return page, nil
 	}
 	if int64(len(o.pages)) >= maxOverlay/overlayPage {
-		return nil, fault.New(fault.Exhausted, "more than %d bytes of the disk are changed", maxOverlay)
+		return nil, fault.New(fault.Exhausted, "the changes to the disk exceed the limit of %d bytes", maxOverlay)
 	}
 	page := make([]byte, min(overlayPage, o.Size()-number*overlayPage))
 	if n, err := o.Disk.ReadAt(page, number*overlayPage); n < len(page) {
-		return nil, fmt.Errorf("read what is at offset %d: %w", number*overlayPage, err)
+		return nil, fmt.Errorf("read the data at offset %d: %w", number*overlayPage, err)
 	}
 	o.pages[number] = page
 	return page, nil
@@ -82,7 +82,7 @@ func (o *Overlay) ReadAt(p []byte, off int64) (int, error) {
 	return n, err
 }
 
-// Span implements Disk: what was changed is data.
+// Span implements Disk. Changed pages are Data.
 func (o *Overlay) Span(off int64) (Span, error) {
 	s, _, err := o.Piece(off)
 	return s, err
@@ -100,7 +100,7 @@ func (o *Overlay) Piece(off int64) (Span, io.ReaderAt, error) {
 	return Clip(s, o.next(number)*overlayPage), o.Disk, err
 }
 
-// next is the first changed page behind one.
+// next returns the first changed page after number.
 func (o *Overlay) next(number int64) int64 {
 	next := o.Size()/overlayPage + 1
 	for n := range o.pages {
@@ -111,7 +111,7 @@ func (o *Overlay) next(number int64) int64 {
 	return next
 }
 
-// Changed lists the stretches that were changed, in order.
+// Changed lists the changed ranges in order.
 func (o *Overlay) Changed() []Span {
 	o.mu.RLock()
 	defer o.mu.RUnlock()

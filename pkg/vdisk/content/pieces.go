@@ -2,14 +2,13 @@ package content
 
 import "io"
 
-// Piece is what a writer keeps of a chunk: Data belongs at byte At of it. A writer may have changed the form of Data
-// (compressed it).
+// Piece is a part of a chunk that a writer stores. Data belongs at offset At of the chunk, and may be compressed.
 type Piece struct {
 	At   int
 	Data []byte
 }
 
-// Pack appends the runs of blocks of a chunk that hold more than zeros. Data is the chunk's own memory.
+// Pack appends the runs of non-zero blocks of a chunk. Their Data points into the chunk.
 func Pack(chunk []byte, block int, pieces []Piece) []Piece {
 	begin := -1
 	for at := 0; at < len(chunk); at += block {
@@ -26,13 +25,14 @@ func Pack(chunk []byte, block int, pieces []Piece) []Piece {
 	return pieces
 }
 
-// Sharer is a file that may take data of the disk that it is made of without a copy.
+// Sharer is an output file that can share blocks with the source disk instead of copying them.
 type Sharer interface {
-	// Share makes length bytes at at those of the disk at off; false: they are to be written, whatever is there now.
+	// Share maps length bytes, starting at offset `off` of the disk, to offset `at` of the file. If it returns false, the caller must write
+	// the whole range.
 	Share(off, at, length int64) bool
 }
 
-// Write puts the data as they are on the disk, in the chunk at byte chunk, to byte at of a file.
+// Write writes the piece to a file at the offset `at`. Data must be uncompressed. The chunk argument is the chunk's offset on the disk.
 func (p Piece) Write(out io.WriterAt, chunk, at int64) error {
 	if s, ok := out.(Sharer); ok && s.Share(chunk+int64(p.At), at, int64(len(p.Data))) {
 		return nil

@@ -2,7 +2,7 @@ package content
 
 import "io"
 
-// Section is length bytes of a disk from byte from on: a partition. Closing it closes nothing.
+// Section returns a range of a disk, such as a partition. Closing it does not close d.
 func Section(d Disk, from, length int64) Disk { return &section{d, from, length} }
 
 type section struct {
@@ -24,8 +24,8 @@ func (s *section) Span(off int64) (Span, error) {
 	return Clip(span, s.length), err
 }
 
-// Spliced is a disk in which another one takes the place of what is at byte at. It must fit. Closing it closes
-// the first.
+// Spliced returns d with a range replaced by the inner disk. The range starts at the offset `at` and must fit inside d. Closing the result
+// closes d.
 func Spliced(d Disk, at int64, inner Disk) Disk { return &spliced{d, at, inner} }
 
 type spliced struct {

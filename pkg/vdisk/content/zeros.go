@@ -2,7 +2,7 @@ package content
 
 import "bytes"
 
-// zeros is what a block is compared with; bytes.Equal uses the processor's vector instructions.
+// zeros is the buffer that blocks are compared with. This is fast, because bytes.Equal uses the processor's vector instructions.
 var zeros [64 << 10]byte
 
 // IsZero reports whether all of p is zero.

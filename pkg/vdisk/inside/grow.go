@@ -11,14 +11,15 @@ import (
 
 	"github.com/holdfast-storage/holdfast/pkg/command"
 	"github.com/holdfast-storage/holdfast/pkg/fault"
+	"github.com/holdfast-storage/holdfast/pkg/internal/shell"
 	"github.com/holdfast-storage/holdfast/pkg/partition/edit"
 	"github.com/holdfast-storage/holdfast/pkg/vdisk/content"
 )
 
-// GrowPartition makes a partition (0: the last) end as late as it can, in an overlay of the disk. was is the disk's size before it
-// got larger, in bytes: the one good copy of a GPT may be there.
+// GrowPartition extends a partition as far as possible, in an overlay. Number 0 selects the last partition. The caller also passes the
+// disk's previous size in bytes, because the only good copy of a GPT may be at the old end of the disk.
 func GrowPartition(disk *content.Overlay, was int64, number int) (*Layout, error) {
-	if err := edit.Mend(disk, was); err != nil {
+	if err := edit.MendPrimary(disk, was); err != nil {
 		return nil, err
 	}
 	if _, err := edit.Grow(disk, disk.Size(), number); err != nil {
@@ -33,116 +34,122 @@ type Way string
 // Ways.
 const (
 	InFile  Way = "in the file"     // by its own tools, without a mount
-	Mounted Way = "on a loop"       // mounted, or by LVM's tools, if this machine can
-	AtBoot  Way = "at next boot"    // by the command that is told
-	Never   Way = "does not grow"   // swap, and what is not known
+	Mounted Way = "on a loop"       // while mounted, or with LVM's tools, if this machine is able to
+	AtBoot  Way = "at next boot"    // by a command that the user runs
+	Never   Way = "does not grow"   // swap and unknown contents
 	Nothing Way = "nothing to grow" // there is no file system
 )
 
-// Here reports whether this machine is the one to try it.
+// Here reports whether the growth is attempted on this machine.
 func (w Way) Here() bool { return w == InFile || w == Mounted }
 
-// WayOf says how what is in a partition grows, and the command to be run in the machine itself where this one cannot; device is
-// the partition's name there.
+// WayOf returns how a partition's content grows, and the command to run in the virtual machine if this machine cannot grow it. The device
+// argument is the partition's name inside the virtual machine.
 func WayOf(kind, device string) (way Way, atBoot string) {
 	switch kind {
 	case "ext2", "ext3", "ext4":
-		return InFile, "resize2fs " + device
+		return InFile, "resize2fs " + shell.Quote(device)
 	case "xfs":
-		return Mounted, "xfs_growfs /the/mount/point of " + device
+		return Mounted, "xfs_growfs /the/mount/point of " + shell.Quote(device)
 	case "btrfs":
-		return Mounted, "btrfs filesystem resize max /the/mount/point of " + device
+		return Mounted, "btrfs filesystem resize max /the/mount/point of " + shell.Quote(device)
 	case "lvm2":
-		return Mounted, "pvresize " + device + " && lvextend --resizefs --extents +100%FREE VG/LV"
+		return Mounted, "pvresize " + shell.Quote(device) + " && lvextend --resizefs --extents +100%FREE VG/LV"
 	case "":
 		return Nothing, ""
 	}
 	return Never, ""
 }
 
-// Growth is what became of a file system. AtBoot is the command that is left to do in the machine, if any.
+// Growth is the result of growing a file system. AtBoot is the command that remains to be run in the virtual machine, if any.
 type Growth struct {
 	Kind   string `json:"kind"`
 	Way    Way    `json:"way"`
 	Done   bool   `json:"done"`
 	AtBoot string `json:"at_boot,omitempty"`
-	Why    string `json:"why,omitempty"` // what kept it from being done here
+	Why    string `json:"why,omitempty"` // why it could not be done on this machine
 }
 
-// Tool grows file systems by their own tools.
+// Tool grows file systems with their own tools.
 type Tool struct {
 	Run command.Runner
-	// Volume is the logical volume that grows, VOLUME or GROUP/VOLUME; "": the only one with a file system that can.
+	// Volume is the logical volume to grow, as VOLUME or GROUP/VOLUME; "" selects the only one that can grow.
 	Volume string
 }
 
-// GrowFileSystem makes what is in a partition as large as that, in a raw file of the partition alone. What cannot be done
-// on this machine is no error: Growth says what is left to do.
+// GrowFileSystem grows a partition's content to the partition's size. The file argument is a raw file that contains only that partition. If
+// this machine cannot grow the content, GrowFileSystem returns no error, and Growth lists the remaining steps.
 func (t Tool) GrowFileSystem(ctx context.Context, file string, p Part) (Growth, error) {
 	way, atBoot := WayOf(p.Content, fmt.Sprintf("/dev/sdX%d", p.Number))
 	g := Growth{Kind: p.Content, Way: way, AtBoot: atBoot}
-	var err error
+	before, err := os.Stat(file)
+	if err != nil && way.Here() {
+		return g, err
+	}
 	switch {
 	case p.Content == "lvm2":
 		var kind, left string
-		if kind, left, err = t.volume(ctx, file, t.Volume); kind != "" {
+		if kind, left, err = t.growLVM(ctx, file, t.Volume); kind != "" {
 			g.Kind = kind + " in lvm2"
 		}
 		if left != "" {
 			g.AtBoot = left
 		}
 	case way.Here():
-		err = t.fileSystem(ctx, file, p.Content)
+		err = t.growFileSystem(ctx, file, p.Content)
 	case way == Never:
-		return g, fault.New(fault.Unsupported, "partition %d holds %s, which does not grow", p.Number, p.Content)
+		return g, fault.New(fault.Unsupported, "partition %d contains %s, which cannot be grown", p.Number, p.Content)
 	default:
 		return g, nil
 	}
-	if errors.Is(err, errCannotMount) || errors.Is(err, errNoTool) || errors.Is(err, errLeft) {
+	if errors.Is(err, errCannotMount) || errors.Is(err, errNoTool) || errors.Is(err, errGrowInGuest) {
 		g.Why = err.Error()
 		return g, nil
 	}
 	if err != nil {
 		return g, fmt.Errorf("grow %s in partition %d: %w", p.Content, p.Number, err)
 	}
+	if after, err := os.Stat(file); err != nil || after.Size() > before.Size() { // a longer file would overwrite the next partition
+		return g, errors.Join(fault.New(fault.Aborted, "%s does not fit into partition %d after growing", p.Content, p.Number), err)
+	}
 	g.Done, g.AtBoot = true, ""
 	return g, nil
 }
 
-// fileSystem grows what fills a raw file.
-func (t Tool) fileSystem(ctx context.Context, file, kind string) error {
+// growFileSystem grows the file system in a raw file.
+func (t Tool) growFileSystem(ctx context.Context, file, kind string) error {
 	if way, _ := WayOf(kind, ""); way == InFile {
-		return t.ext(ctx, file)
+		return t.growExt(ctx, file)
 	}
-	return t.mounted(ctx, file, kind)
+	return t.growMounted(ctx, file, kind)
 }
 
-// ext grows ext2, ext3 and ext4. resize2fs wants a check first. It cuts a file off behind the file system, wherever in the
-// file that begins (e2fsprogs 1.47, resize/main.c): so the file must be the partition's own.
-func (t Tool) ext(ctx context.Context, file string) error {
+// growExt grows ext2, ext3 and ext4. resize2fs requires a check first. It truncates a file to the size of the file system, ignoring any
+// offset (e2fsprogs 1.47, resize/main.c), so the file must contain only the partition.
+func (t Tool) growExt(ctx context.Context, file string) error {
 	_, err := t.Run.Run(ctx, command.Cmd{Name: "e2fsck", Args: []string{"-f", "-p", file}})
 	var exit *command.ExitError
 	switch {
-	case errors.As(err, &exit) && exit.Code == 1: // it mended something
+	case errors.As(err, &exit) && exit.Code == 1: // it repaired something
 		err = nil
 	case err != nil && command.ExitCode(err) < 0 && ctx.Err() == nil:
 		return fmt.Errorf("%w: %w", errNoTool, err)
 	}
 	if err != nil {
-		return fault.New(fault.Precondition, "the file system is not sound: check it in its machine with e2fsck first: %w", err)
+		return fault.New(fault.Precondition, "the file system has errors: first run e2fsck on it inside the virtual machine: %w", err)
 	}
 	_, err = t.Run.Run(ctx, command.Cmd{Name: "resize2fs", Args: []string{file}})
 	return err
 }
 
-var errNoTool = errors.New("its tools are not on this machine")
+var errNoTool = errors.New("the required tools are not installed on this machine")
 
 var errCannotMount = errors.New("this machine cannot mount it")
 
-// mounted grows xfs and btrfs, which only grow while mounted: on a loop device.
-func (t Tool) mounted(ctx context.Context, file, kind string) (err error) {
+// growMounted grows xfs and btrfs on a loop device, because they only grow while mounted.
+func (t Tool) growMounted(ctx context.Context, file, kind string) (err error) {
 	if os.Geteuid() != 0 {
-		return fmt.Errorf("%w without being root", errCannotMount)
+		return fmt.Errorf("%w without root privileges", errCannotMount)
 	}
 	return t.onLoop(ctx, file, func(device string) error {
 		at, err := os.MkdirTemp("", "holdfast-image-*")
@@ -153,7 +160,7 @@ func (t Tool) mounted(ctx context.Context, file, kind string) (err error) {
 	})
 }
 
-// onLoop makes a loop device of a file for as long as fn runs.
+// onLoop attaches a file to a loop device while fn runs.
 func (t Tool) onLoop(ctx context.Context, file string, fn func(device string) error) error {
 	loop, err := t.Run.Run(ctx, command.Cmd{Name: "losetup", Args: []string{"--find", "--show", file}})
 	if err != nil {

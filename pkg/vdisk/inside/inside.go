@@ -1,5 +1,5 @@
-// Package inside looks at what a virtual disk holds, its partitions and what is in them, and makes partitions and file systems
-// larger. Partitions are changed in an overlay of the disk; file systems by their own tools, in a raw file.
+// Package inside inspects the partitions of a virtual disk and their contents, and grows partitions and file systems. Partitions are
+// changed in an overlay of the disk. File systems are grown by their own tools, in a raw file.
 package inside
 
 import (
@@ -17,22 +17,22 @@ import (
 	"github.com/holdfast-storage/holdfast/pkg/vdisk/content"
 )
 
-// Part is a partition and what is in it.
+// Part is a partition and its content.
 type Part struct {
 	edit.Partition
 	Content string `json:"content,omitempty"` // "ext4", "xfs", "swap", "lvm2", ...; "" is empty or not known
 	Label   string `json:"label,omitempty"`
-	Group   *Group `json:"group,omitempty"` // of lvm2, where its metadata can be read
+	Group   *Group `json:"group,omitempty"` // for lvm2, if its metadata can be read
 }
 
-// Layout is what a disk holds. Without a partition table, Whole is what the disk itself is.
+// Layout describes the contents of a disk. Without a partition table, Whole is the content type of the disk itself.
 type Layout struct {
 	Table edit.Table `json:"table"`
 	Parts []Part     `json:"partitions"`
 	Whole string     `json:"whole,omitempty"`
 }
 
-// Look reads the partition table and looks into each partition.
+// Look reads the partition table and probes each partition.
 func Look(disk content.Disk) (*Layout, error) {
 	table, err := edit.Read(disk, disk.Size())
 	if errors.Is(err, fault.NotFound) {
@@ -47,10 +47,10 @@ func Look(disk content.Disk) (*Layout, error) {
 		part := Part{Partition: p}
 		if !p.Extended {
 			if part.Content, part.Label, err = probe(disk, p.Start, p.Size); err != nil {
-				return nil, fmt.Errorf("look into partition %d: %w", p.Number, err)
+				return nil, fmt.Errorf("inspect partition %d: %w", p.Number, err)
 			}
 			if part.Content == "lvm2" {
-				part.Group, _ = ReadGroup(content.Section(disk, p.Start, p.Size)) // else it is not shown
+				part.Group, _ = ReadGroup(content.Section(disk, p.Start, p.Size)) // on error the group is not shown
 			}
 		}
 		l.Parts = append(l.Parts, part)
@@ -58,7 +58,7 @@ func Look(disk content.Disk) (*Layout, error) {
 	return l, nil
 }
 
-// probe names what is in a stretch of the disk.
+// probe identifies the content of a range of the disk.
 func probe(disk io.ReaderAt, start, size int64) (kind, label string, err error) {
 	found, err := signature.Probe(io.NewSectionReader(disk, start, size), size)
 	if len(found) == 0 || found[0].Kind == signature.Data {
@@ -67,7 +67,7 @@ func probe(disk io.ReaderAt, start, size int64) (kind, label string, err error) 
 	return found[0].Kind, found[0].Label, err
 }
 
-// Find returns the part with a partition's number; 0 is the last one that is no container.
+// Find returns the partition with the given number. Number 0 selects the last partition that is not an extended partition.
 func (l *Layout) Find(number int) (Part, error) {
 	p, err := l.Table.Find(number)
 	if err != nil {
@@ -78,10 +78,10 @@ func (l *Layout) Find(number int) (Part, error) {
 			return part, nil
 		}
 	}
-	return Part{}, fault.New(fault.NotFound, "there is no partition %d", number)
+	return Part{}, fault.New(fault.NotFound, "partition %d does not exist", number)
 }
 
-// pictureWidth is how many cells the bar of a disk has.
+// pictureWidth is the width of the bar that Picture draws, in cells.
 const pictureWidth = 72
 
 // Picture draws the disk as a bar that is scaled to size bytes, and a line for each partition.
@@ -91,7 +91,7 @@ func (l *Layout) Picture(size int64) string {
 	at := 0
 	for _, p := range l.Parts {
 		if p.Logical {
-			continue // within its container
+			continue // inside its extended partition
 		}
 		begin, end := cells(p.Start), max(cells(p.End()), cells(p.Start)+2)
 		if begin > at {
@@ -117,7 +117,7 @@ func (l *Layout) Picture(size int64) string {
 		}
 	}
 	if len(l.Parts) == 0 {
-		fmt.Fprintf(&b, "     no partitions%s\n", map[bool]string{true: ": " + l.Whole + " from end to end"}[l.Whole != ""])
+		fmt.Fprintf(&b, "     no partitions%s\n", map[bool]string{true: ": " + l.Whole + " on the whole disk"}[l.Whole != ""])
 	}
 	return b.String()
 }

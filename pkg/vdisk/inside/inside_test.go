@@ -37,7 +37,7 @@ func run(t testing.TB, stdin string, argv ...string) string {
 	return string(out)
 }
 
-// file is one that is in the file systems, larger than a group of blocks is short.
+// file creates the test file that goes into the file systems, and returns its content of a little over 3 MiB.
 func file(t testing.TB, folder string) []byte {
 	t.Helper()
 	data := make([]byte, 3*mib+123)
@@ -46,7 +46,8 @@ func file(t testing.TB, folder string) []byte {
 	return data
 }
 
-// disk is a raw file with the partitions of sfdisk's script, and ext4 of size bytes with a file at byte start.
+// disk creates a raw file and partitions it with an sfdisk script. It creates a file system of `length` bytes at offset `start`, and fills
+// the file system from a folder.
 func disk(t testing.TB, size int64, script string, start, length int64, make string, from string) string {
 	t.Helper()
 	path := filepath.Join(t.TempDir(), "disk.img")
@@ -66,7 +67,7 @@ func open(t testing.TB, path string) *vdisk.Image {
 	return i
 }
 
-// Each is grown on its way from one format to another, and the file system is checked and read by e2fsprogs.
+// Each disk is grown during a format conversion, and e2fsprogs then checks and reads the file system.
 func TestAnExt4GrowsWithItsPartition(t *testing.T) {
 	const size, larger = 200 * mib, 700 * mib
 	for name, c := range map[string]struct {
@@ -75,9 +76,10 @@ func TestAnExt4GrowsWithItsPartition(t *testing.T) {
 		number        int
 		kind          string
 	}{
-		"boot2docker: a swap partition first": {"label: dos\nstart=2048, size=102400, type=82\nstart=104448, type=83, bootable\n", 51 * mib, 149 * mib, 0, "ext4"},
-		"GPT":                                 {"label: gpt\nsize=20M, type=uefi\ntype=linux\n", 21 * mib, 170 * mib, 2, "ext4"},
-		"a logical partition":                 {"label: dos\nsize=20M, type=82\ntype=5\n,\n", 22 * mib, 170 * mib, 5, "ext3"},
+		"boot2docker: a swap partition first": {"label: dos\nstart=2048, size=102400, type=82\nstart=104448, type=83, bootable\n", 51 * mib,
+			149 * mib, 0, "ext4"},
+		"GPT":                 {"label: gpt\nsize=20M, type=uefi\ntype=linux\n", 21 * mib, 170 * mib, 2, "ext4"},
+		"a logical partition": {"label: dos\nsize=20M, type=82\ntype=5\n,\n", 22 * mib, 170 * mib, 5, "ext3"},
 	} {
 		t.Run(name, func(t *testing.T) {
 			folder := t.TempDir()
@@ -97,7 +99,8 @@ func TestAnExt4GrowsWithItsPartition(t *testing.T) {
 			if must(t, err); !growth.Done || growth.AtBoot != "" {
 				t.Errorf("%+v", growth)
 			}
-			must(t, vdisk.Convert(t.Context(), content.Spliced(overlay, part.Start, open(t, work)), vdisk.Target{Path: grown, Format: vdisk.Raw}, nil))
+			must(t,
+				vdisk.Convert(t.Context(), content.Spliced(overlay, part.Start, open(t, work)), vdisk.Target{Path: grown, Format: vdisk.Raw}, nil))
 			where := fmt.Sprintf("%s?offset=%d", grown, part.Start)
 			run(t, "", "e2fsck", "-f", "-n", where)
 			at := filepath.Join(t.TempDir(), "out")
@@ -106,7 +109,8 @@ func TestAnExt4GrowsWithItsPartition(t *testing.T) {
 			if must(t, err); !bytes.Equal(got, want) {
 				t.Error("the file in it has changed")
 			}
-			if out := run(t, "", "debugfs", "-R", "stats -h", where); !strings.Contains(out, fmt.Sprintf("Block count:              %d", part.Size/1024)) &&
+			if out := run(t, "", "debugfs", "-R", "stats -h", where); !strings.Contains(out, fmt.Sprintf("Block count:              %d",
+				part.Size/1024)) &&
 				!strings.Contains(out, fmt.Sprintf("Block count:              %d", part.Size/4096)) {
 				t.Errorf("the file system does not fill %d bytes:\n%s", part.Size, out)
 			}
@@ -118,7 +122,9 @@ func TestAnExt4GrowsWithItsPartition(t *testing.T) {
 }
 
 func TestWhatDoesNotGrowHereIsSaid(t *testing.T) {
-	for kind, want := range map[string]inside.Way{"ext4": inside.InFile, "xfs": inside.Mounted, "btrfs": inside.Mounted, "lvm2": inside.Mounted, "swap": inside.Never, "": inside.Nothing} {
+	for kind, want := range map[string]inside.Way{
+		"ext4": inside.InFile, "xfs": inside.Mounted, "btrfs": inside.Mounted, "lvm2": inside.Mounted, "swap": inside.Never, "": inside.Nothing,
+	} {
 		way, atBoot := inside.WayOf(kind, "/dev/sda3")
 		if way != want || (atBoot == "") != (want == inside.Never || want == inside.Nothing) {
 			t.Errorf("%s: %s, %q", kind, way, atBoot)
@@ -126,9 +132,10 @@ func TestWhatDoesNotGrowHereIsSaid(t *testing.T) {
 	}
 }
 
-// The picture is what a person decides by.
+// Users base their decision on the picture.
 func TestThePictureShowsBothEnds(t *testing.T) {
-	path := disk(t, 200*mib, "label: dos\nstart=2048, size=102400, type=82\nstart=104448, type=83, bootable\n", 51*mib, 149*mib, "ext4", t.TempDir())
+	path := disk(t, 200*mib, "label: dos\nstart=2048, size=102400, type=82\nstart=104448, type=83, bootable\n", 51*mib, 149*mib, "ext4",
+		t.TempDir())
 	before, err := inside.Look(open(t, path))
 	must(t, err)
 	want := `[1               ][2 ext4                                              ]  200 MiB
@@ -149,13 +156,15 @@ func (missing) Run(context.Context, command.Cmd) (command.Result, error) {
 func TestWithoutItsToolsAFileSystemIsLeftToItsMachine(t *testing.T) {
 	part := inside.Part{Content: "ext4"}
 	part.Number = 2
-	growth, err := inside.Tool{Run: missing{}}.GrowFileSystem(t.Context(), "x", part)
+	file := filepath.Join(t.TempDir(), "partition")
+	must(t, os.WriteFile(file, nil, 0o600))
+	growth, err := inside.Tool{Run: missing{}}.GrowFileSystem(t.Context(), file, part)
 	if err != nil || growth.Done || growth.Why == "" || growth.AtBoot != "resize2fs /dev/sdX2" {
 		t.Errorf("%+v, %v", growth, err)
 	}
 }
 
-// The primary GPT is damaged, and its backup at the end of the disk as it was.
+// The primary GPT is damaged, and the backup is at the disk's original end.
 func TestADamagedGPTIsMendedBeforeTheDiskGrows(t *testing.T) {
 	path := disk(t, 200*mib, "label: gpt\nsize=20M, type=uefi\ntype=linux\n", 21*mib, 170*mib, "ext4", t.TempDir())
 	file, err := os.OpenFile(path, os.O_RDWR, 0)

@@ -16,35 +16,35 @@ import (
 // sector is LVM's unit of sizes, in bytes.
 const sector = 512
 
-// maxLVMText bounds the metadata of a group, in bytes; a group of thousands of volumes has one MiB.
+// maxLVMText limits a group's metadata, in bytes. Thousands of volumes need about one MiB.
 const maxLVMText = 16 << 20
 
-// Group is a volume group that lies in one partition as a whole.
+// Group is an LVM volume group in one partition.
 type Group struct {
 	Name    string    `json:"name"`
 	Volumes []Logical `json:"volumes"`
-	Free    int64     `json:"free_bytes"` // of what the physical volume has now
+	Free    int64     `json:"free_bytes"` // within the physical volume's current size
 	Others  int       `json:"other_physical_volumes,omitempty"`
 
-	start, extent, extents int64 // where extent 0 begins, and how long one is, in bytes; how many there are
+	start, extent, extents int64 // the offset of extent 0 and the extent size in bytes, and the number of extents
 }
 
 // Logical is a logical volume. Sizes are bytes.
 type Logical struct {
 	Name    string `json:"name"`
 	Size    int64  `json:"size"`
-	Content string `json:"content,omitempty"` // "ext4", "xfs", ...; "": empty, not known, or not to be read here
-	Linear  bool   `json:"linear"`            // it lies in this partition, stretch after stretch
+	Content string `json:"content,omitempty"` // "ext4", "xfs", ...; "": empty, unknown or unreadable
+	Linear  bool   `json:"linear"`            // it consists of linear segments in this partition
 
-	segments []segment
-	hidden   bool   // a part of another, which LVM does not show
-	fixed    string // why its size stays what it is, whatever is in it
+	segments       []segment
+	hidden         bool   // an internal volume, which LVM does not show
+	whyNotGrowable string // why it cannot grow, regardless of its content
 }
 
-// segment is a stretch of a volume: bytes of the volume and of the partition.
+// segment maps a byte range of a volume to the partition.
 type segment struct{ at, length, from int64 }
 
-// ReadGroup reads the group of which a partition is the physical volume, by the metadata at its begin.
+// ReadGroup reads the volume group from the metadata at the start of a physical volume.
 func ReadGroup(disk content.Disk) (*Group, error) {
 	text, id, err := lvmMetadata(disk)
 	if err != nil {
@@ -59,11 +59,11 @@ func ReadGroup(disk content.Disk) (*Group, error) {
 			return newGroup(disk, name, vg, id)
 		}
 	}
-	return nil, fault.New(fault.NotFound, "the physical volume belongs to no group")
+	return nil, fault.New(fault.NotFound, "the physical volume does not belong to a volume group")
 }
 
-// lvmMetadata finds the text (lvm2, lib/label/label.h, lib/format_text/layout.h): a label in one of the first four sectors, which tells
-// where areas of metadata are, whose head tells where in the ring behind it the text is.
+// lvmMetadata reads the metadata text (lvm2, lib/label/label.h, lib/format_text/layout.h). A label in one of the first four sectors points
+// to the metadata areas. An area's header points to the text in its ring buffer.
 func lvmMetadata(disk content.Disk) (text, id string, err error) {
 	head := make([]byte, 4*sector)
 	if n, err := disk.ReadAt(head, 0); n < len(head) {
@@ -76,19 +76,19 @@ func lvmMetadata(disk content.Disk) (text, id string, err error) {
 		}
 		header := int(binary.LittleEndian.Uint32(label[20:]))
 		if header < 32 || header > sector-48 {
-			return "", "", fault.New(fault.Invalid, "LVM's label at offset %d: its header at %d", at, header)
+			return "", "", fault.New(fault.Invalid, "the LVM label at offset %d has an invalid header offset %d", at, header)
 		}
 		area, err := metadataArea(label[header+40:])
 		if err != nil {
 			return "", "", err
 		}
-		text, err = ring(disk, area)
+		text, err = readRing(disk, area)
 		return text, string(label[header : header+32]), err
 	}
-	return "", "", fault.New(fault.NotFound, "there is no label of LVM")
+	return "", "", fault.New(fault.NotFound, "no LVM label found")
 }
 
-// metadataArea is where the first area is: behind the list of data areas, which ends with zeros.
+// metadataArea returns the offset of the first metadata area. Its entry follows the zero-terminated list of data areas.
 func metadataArea(list []byte) (int64, error) {
 	data := true
 	for ; len(list) >= 16; list = list[16:] {
@@ -100,30 +100,31 @@ func metadataArea(list []byte) (int64, error) {
 			data = false
 		case !data:
 			if at > math.MaxInt64/2 {
-				return 0, fault.New(fault.Invalid, "LVM's metadata at offset %d", at)
+				return 0, fault.New(fault.Invalid, "the LVM metadata offset %d is out of range", at)
 			}
 			return int64(at), nil
 		}
 	}
-	return 0, fault.New(fault.Invalid, "LVM's label names no metadata")
+	return 0, fault.New(fault.Invalid, "the LVM label does not list a metadata area")
 }
 
-// ring reads the text out of an area.
-func ring(disk content.Disk, area int64) (string, error) {
+// readRing reads the text from an area's ring buffer.
+func readRing(disk content.Disk, area int64) (string, error) {
 	head := make([]byte, sector)
 	if n, err := disk.ReadAt(head, area); n < len(head) {
 		return "", fmt.Errorf("read LVM's metadata at offset %d: %w", area, err)
 	}
 	if string(head[4:20]) != " LVM2 x[5A%r0N*>" {
-		return "", fault.New(fault.Invalid, "LVM's metadata at offset %d has another signature", area)
+		return "", fault.New(fault.Invalid, "the LVM metadata at offset %d has the wrong signature", area)
 	}
 	size := binary.LittleEndian.Uint64(head[32:])
 	at, length := binary.LittleEndian.Uint64(head[40:]), binary.LittleEndian.Uint64(head[48:])
 	if length == 0 {
-		return "", fault.New(fault.NotFound, "the physical volume belongs to no group")
+		return "", fault.New(fault.NotFound, "the physical volume does not belong to a volume group")
 	}
 	if length > maxLVMText || size > math.MaxInt64/2 || size <= sector || length > size-sector || at < sector || at >= size {
-		return "", fault.New(fault.Invalid, "LVM's metadata at offset %d: %d bytes at %d of %d", area, length, at, size)
+		return "", fault.New(fault.Invalid, "the LVM metadata at offset %d has an invalid location: %d bytes at offset %d in an area of %d bytes",
+			area, length, at, size)
 	}
 	text := make([]byte, length)
 	first := text[:min(length, size-at)]
@@ -141,7 +142,7 @@ func newGroup(disk content.Disk, name string, vg section, id string) (*Group, er
 	g := &Group{Name: name, Volumes: []Logical{}}
 	sectors, ok := vg.number("extent_size")
 	if !ok || sectors <= 0 || sectors > 1<<32 {
-		return nil, fault.New(fault.Invalid, "LVM's group %s: extent_size", name)
+		return nil, fault.New(fault.Invalid, "LVM volume group %s: extent_size is missing or out of range", name)
 	}
 	g.extent = sectors * sector
 	own := ""
@@ -154,12 +155,12 @@ func newGroup(disk content.Disk, name string, vg section, id string) (*Group, er
 		start, hasStart := pv.number("pe_start")
 		count, hasCount := pv.number("pe_count")
 		if !hasStart || !hasCount || start < 0 || start > 1<<40 || count < 0 || count > (1<<62)/g.extent {
-			return nil, fault.New(fault.Invalid, "LVM's group %s: pe_start or pe_count", name)
+			return nil, fault.New(fault.Invalid, "LVM volume group %s: pe_start or pe_count is missing or out of range", name)
 		}
 		own, g.start, g.extents = key, start*sector, count
 	}
 	if own == "" {
-		return nil, fault.New(fault.Invalid, "LVM's group %s does not have this physical volume", name)
+		return nil, fault.New(fault.Invalid, "LVM volume group %s does not contain this physical volume", name)
 	}
 	used := int64(0)
 	for key := range vg.sub("logical_volumes") {
@@ -175,13 +176,13 @@ func newGroup(disk content.Disk, name string, vg section, id string) (*Group, er
 		}
 		g.Volumes = append(g.Volumes, v)
 	}
-	g.fixSnapshots(vg.sub("logical_volumes"))
+	g.markSnapshots(vg.sub("logical_volumes"))
 	sort.Slice(g.Volumes, func(i, j int) bool { return g.Volumes[i].Name < g.Volumes[j].Name })
 	g.Free = g.extents*g.extent - used
 	return g, nil
 }
 
-// volume reads a logical volume. One that is not linear, or not all of which is here, is named and not read.
+// volume parses a logical volume. A volume that is not linear, or not entirely in this partition, is listed but not read.
 func (g *Group) volume(name string, lv section, own string) Logical {
 	v := Logical{Name: name, Linear: true, hidden: !slices.Contains(lv.list("status"), any("VISIBLE"))}
 	for key := range lv {
@@ -218,32 +219,32 @@ func (g *Group) volume(name string, lv section, own string) Logical {
 	return v
 }
 
-// fixSnapshots marks the volumes that have a snapshot and those that hold what it keeps: their file systems do not grow apart.
-func (g *Group) fixSnapshots(all section) {
+// markSnapshots marks snapshots and their origins as not growable.
+func (g *Group) markSnapshots(all section) {
 	for key := range all {
 		for name := range all.sub(key) {
 			if s := all.sub(key).sub(name); s.text("type") == "snapshot" {
-				g.fix(s.text("origin"), "it has the snapshot "+s.text("cow_store")+": remove that first, in the machine")
-				g.fix(s.text("cow_store"), "it is a snapshot of "+s.text("origin"))
+				g.markNotGrowable(s.text("origin"), "it has the snapshot "+s.text("cow_store")+": remove the snapshot inside the virtual machine first")
+				g.markNotGrowable(s.text("cow_store"), "it is a snapshot of "+s.text("origin"))
 			}
 		}
 	}
 }
 
-func (g *Group) fix(name, why string) {
+func (g *Group) markNotGrowable(name, reason string) {
 	for i := range g.Volumes {
 		if g.Volumes[i].Name == name {
-			g.Volumes[i].fixed = why
+			g.Volumes[i].whyNotGrowable = reason
 		}
 	}
 }
 
-// Disk is a linear volume as a disk, in the partition that holds its group.
+// Disk returns a linear volume as a disk.
 func (*Group) Disk(partition content.Disk, v Logical) content.Disk {
 	return &linear{Disk: partition, size: v.Size, segments: v.segments}
 }
 
-// Pick returns the volume that grows: the one named, or the only one with a file system that can.
+// Pick returns the volume to grow: the volume with the given name or, if name is empty, the only volume with a growable file system.
 func (g *Group) Pick(name string) (Logical, error) {
 	var fit []Logical
 	var names []string
@@ -256,28 +257,29 @@ func (g *Group) Pick(name string) (Logical, error) {
 		way, _ := WayOf(v.Content, "")
 		grows := v.Linear && way.Here()
 		switch {
-		case v.fixed != "" && (named || grows):
-			fixed = fault.New(fault.Unsupported, "%s/%s does not grow here: %s", g.Name, v.Name, v.fixed)
-		case v.fixed == "" && grows:
+		case v.whyNotGrowable != "" && (named || grows):
+			fixed = fault.New(fault.Unsupported, "%s/%s cannot be grown by Holdfast: %s", g.Name, v.Name, v.whyNotGrowable)
+		case v.whyNotGrowable == "" && grows:
 			fit, names = append(fit, v), append(names, v.Name)
 		}
 	}
 	switch {
 	case g.Others > 0:
-		return Logical{}, fault.New(fault.Unsupported, "the group %s has physical volumes on other disks, too", g.Name)
+		return Logical{}, fault.New(fault.Unsupported, "volume group %s also has physical volumes on other disks", g.Name)
 	case len(fit) == 1:
 		return fit[0], nil
 	case len(fit) == 0 && fixed != nil:
 		return Logical{}, fixed
 	case name != "":
-		return Logical{}, fault.New(fault.NotFound, "the group %s has no volume %s with a file system that grows", g.Name, name)
+		return Logical{}, fault.New(fault.NotFound, "volume group %s has no volume %s with a file system that can be grown", g.Name, name)
 	case len(fit) == 0:
-		return Logical{}, fault.New(fault.Unsupported, "the group %s has no volume with a file system that grows", g.Name)
+		return Logical{}, fault.New(fault.Unsupported, "volume group %s has no volume with a file system that can be grown", g.Name)
 	}
-	return Logical{}, fault.New(fault.Invalid, "the group %s has several volumes that could grow (%s): say which with --grow-volume", g.Name, strings.Join(names, ", "))
+	return Logical{}, fault.New(fault.Invalid, "volume group %s has several volumes that could grow (%s): choose one with --grow-volume",
+		g.Name, strings.Join(names, ", "))
 }
 
-// Extend shows what the group will be when its physical volume has size bytes, and the volume all that is free. Nothing is written.
+// Extend updates the group as if its physical volume had size bytes and the named volume took all free space. It writes nothing.
 func (g *Group) Extend(name string, size int64) {
 	more := max(0, (size-g.start)/g.extent-g.extents)*g.extent + g.Free
 	for i := range g.Volumes {

@@ -19,7 +19,7 @@ import (
 	"github.com/holdfast-storage/holdfast/pkg/vdisk/inside"
 )
 
-// loop makes a loop device for as long as the test runs, or until detach.
+// loop attaches a loop device until the test ends or detach is called.
 func loop(t testing.TB, path string) (device string, detach func()) {
 	t.Helper()
 	device = strings.TrimSpace(run(t, "", "losetup", "--find", "--show", path))
@@ -27,7 +27,8 @@ func loop(t testing.TB, path string) (device string, detach func()) {
 	detach = func() {
 		if !done {
 			done = true
-			if out, err := exec.Command("losetup", "--detach", device).CombinedOutput(); err != nil { // also when the test's context has ended
+			// must also run after the test's context is done
+			if out, err := exec.Command("losetup", "--detach", device).CombinedOutput(); err != nil {
 				t.Errorf("%v\n%s", err, out)
 			}
 		}
@@ -39,8 +40,11 @@ func loop(t testing.TB, path string) (device string, detach func()) {
 // lvm runs LVM's tools on one device, without device-mapper.
 func lvm(t testing.TB, device string, argv ...string) string {
 	t.Helper()
-	config := fmt.Sprintf(`devices{filter=["a|^%[1]s$|","r|.*|"] global_filter=["a|^%[1]s$|","r|.*|"] use_devicesfile=0} global{locking_dir=%[2]q} backup{backup=0 archive=0}`, device, t.TempDir())
-	return run(t, "", append([]string{"env", "LVM_SUPPRESS_FD_WARNINGS=1", "lvm", argv[0], "--driverloaded", "n", "--config", config}, argv[1:]...)...)
+	config := fmt.Sprintf(`devices{filter=["a|^%[1]s$|","r|.*|"] global_filter=["a|^%[1]s$|","r|.*|"] use_devicesfile=0} `+
+		`global{locking_dir=%[2]q} backup{backup=0 archive=0}`, device, t.TempDir())
+	return run(t, "", append([]string{
+		"env", "LVM_SUPPRESS_FD_WARNINGS=1", "lvm", argv[0], "--driverloaded", "n", "--config", config,
+	}, argv[1:]...)...)
 }
 
 func needsLVM(t *testing.T) {
@@ -53,8 +57,8 @@ func needsLVM(t *testing.T) {
 	}
 }
 
-// volumes makes a physical volume of so many bytes in a file: swap of 20 MiB, root of 160 MiB with what is in from, and a third
-// volume behind it, so that root cannot grow in one piece.
+// volumes creates a physical volume of size bytes in a file. It holds swap (20 MiB), root (160 MiB, filled from the folder from), and a
+// third volume after root, so that root cannot grow contiguously.
 func volumes(t testing.TB, path string, size int64, kind, from string) {
 	t.Helper()
 	must(t, os.WriteFile(path, nil, 0o600))
@@ -88,7 +92,7 @@ func sum(t testing.TB, path string) [32]byte {
 	return [32]byte(h.Sum(nil))
 }
 
-// A group of the same name is on a device of this machine, and stays as it is.
+// A volume group with the same name exists on a device of this machine and must not change.
 func TestAVolumeOfLVMGrowsWithItsPartition(t *testing.T) {
 	needsLVM(t)
 	folder := t.TempDir()
@@ -144,7 +148,8 @@ func TestAVolumeOfLVMGrowsWithItsPartition(t *testing.T) {
 	if must(t, err); !bytes.Equal(got, want) {
 		t.Error("the file in it has changed")
 	}
-	if out := run(t, "", "dumpe2fs", "-h", fs); !strings.Contains(out, fmt.Sprintf("Block count:              %d", root.Size/4096)) && !strings.Contains(out, fmt.Sprintf("Block count:              %d", root.Size/1024)) {
+	if out := run(t, "", "dumpe2fs", "-h", fs); !strings.Contains(out, fmt.Sprintf("Block count:              %d", root.Size/4096)) &&
+		!strings.Contains(out, fmt.Sprintf("Block count:              %d", root.Size/1024)) {
 		t.Errorf("the file system does not fill the volume:\n%s", out)
 	}
 	device, _ := loop(t, work)
@@ -154,7 +159,7 @@ func TestAVolumeOfLVMGrowsWithItsPartition(t *testing.T) {
 	}
 }
 
-// noLoop is a machine that has no loop devices.
+// noLoop simulates a machine that has no loop devices.
 type noLoop struct{ command.Runner }
 
 func (n noLoop) Run(ctx context.Context, c command.Cmd) (command.Result, error) {
@@ -214,7 +219,7 @@ func FuzzReadGroup(f *testing.F) {
 	})
 }
 
-// memory is a disk that is all data.
+// memory is an in-memory disk without holes.
 type memory []byte
 
 func (m memory) Size() int64                             { return int64(len(m)) }
@@ -225,7 +230,8 @@ func (m memory) Span(off int64) (content.Span, error) {
 	return content.Span{Offset: off, Length: m.Size() - off}, nil
 }
 
-// groupOf is a physical volume whose group has these logical volumes, by LVM's text, and an empty ext4 at its begin.
+// groupOf returns a physical volume with an empty ext4 file system at the start of its data area. The volumes argument describes the
+// logical volumes of its group, in LVM's metadata syntax.
 func groupOf(volumes string) memory {
 	disk := make(memory, 4*mib)
 	id := strings.Repeat("i", 32)
@@ -233,7 +239,7 @@ func groupOf(volumes string) memory {
 	copy(label, "LABELONE")
 	binary.LittleEndian.PutUint32(label[20:], 32)
 	copy(label[24:], "LVM2 001"+id)
-	for i, at := range []uint64{mib, 0, 0, 0, 4096, mib - 4096} { // data, the list's end, metadata
+	for i, at := range []uint64{mib, 0, 0, 0, 4096, mib - 4096} { // one data area, the end of that list, one metadata area
 		binary.LittleEndian.PutUint64(label[72+8*i:], at)
 	}
 	text := `vg0 {
@@ -255,30 +261,34 @@ logical_volumes { ` + volumes + ` }
 }
 
 func logical(name, status string, from int) string {
-	return fmt.Sprintf(`%s { status = [%s] segment_count = 1 segment1 { start_extent = 0 extent_count = 1 type = "striped" stripe_count = 1 stripes = [ "pv0", %d ] } } `, name, status, from)
+	return fmt.Sprintf(`%s { status = [%s] segment_count = 1 segment1 { start_extent = 0 extent_count = 1 type = "striped" stripe_count = `+
+		`1 stripes = [ "pv0", %d ] } } `, name, status, from)
 }
 
 func TestVolumesThatAreNotOnesOwnDoNotGrow(t *testing.T) {
 	const visible, hidden = `"READ", "WRITE", "VISIBLE"`, `"READ", "WRITE"`
-	snapshot := `snapshot0 { status = [` + hidden + `] segment1 { start_extent = 0 extent_count = 1 type = "snapshot" chunk_size = 8 origin = "root" cow_store = "snap" } } `
+	snapshot := `snapshot0 { status = [` + hidden +
+		`] segment1 { start_extent = 0 extent_count = 1 type = "snapshot" chunk_size = 8 origin = "root" cow_store = "snap" } } `
 	for _, c := range []struct{ volumes, name, say string }{
 		{logical("root", visible, 0), "", ""},
 		{logical("root_rimage_0", hidden, 0), "", "no volume"},
 		{logical("root_rimage_0", hidden, 0), "root_rimage_0", "no volume root_rimage_0"},
-		{logical("root", visible, 0) + logical("snap", visible, 1) + snapshot, "", "vg0/root does not grow here: it has the snapshot snap"},
+		{logical("root", visible, 0) + logical("snap", visible, 1) + snapshot, "",
+			"vg0/root cannot be grown by Holdfast: it has the snapshot snap"},
 		{logical("root", visible, 0) + logical("snap", visible, 1) + snapshot, "vg0/root", "it has the snapshot snap"},
 		{logical("root", visible, 0) + logical("snap", visible, 1) + snapshot, "snap", "it is a snapshot of root"},
 	} {
 		group, err := inside.ReadGroup(groupOf(c.volumes))
 		must(t, err)
 		v, err := group.Pick(c.name)
-		if c.say == "" && (err != nil || v.Name != "root" || v.Content != "ext4") || c.say != "" && (err == nil || !strings.Contains(err.Error(), c.say)) {
+		if c.say == "" && (err != nil || v.Name != "root" || v.Content != "ext4") ||
+			c.say != "" && (err == nil || !strings.Contains(err.Error(), c.say)) {
 			t.Errorf("pick %q of %s: %+v, %v; want %q", c.name, c.volumes, v, err, c.say)
 		}
 	}
 }
 
-// noTool is a machine without one of the tools.
+// noTool simulates a machine on which one of the tools is missing.
 type noTool struct {
 	command.Runner
 	name string

@@ -13,18 +13,18 @@ import (
 	"github.com/holdfast-storage/holdfast/pkg/vdisk/raw"
 )
 
-// volume grows a physical volume, a logical one in it, and its file system, in a raw file of the partition. LVM's tools change the
-// metadata alone, and see only the loop device of the file: nothing is activated, so that a group of the same name of this machine's
-// own is as it was. The file system is grown in a file of the volume alone, and what has changed is put back.
-// left is the command for what is left to do in the machine once the volume itself is larger.
-func (t Tool) volume(ctx context.Context, file, name string) (kind, left string, err error) {
+// growLVM grows a physical volume, one of its logical volumes and that volume's file system, in a raw file that contains the partition.
+// LVM's tools only change the metadata and only see the file's loop device. Nothing is activated, so a local group with the same name is
+// not affected. The file system is grown in a separate file, and the changes are copied back. The second result is the command that must
+// still be run in the virtual machine.
+func (t Tool) growLVM(ctx context.Context, file, name string) (kind, left string, err error) {
 	before, err := readGroupFile(file)
 	if err != nil {
 		return "", "", err
 	}
 	grows, err := before.Pick(name)
 	if err != nil {
-		return "", "", fmt.Errorf("%w: %w", errLeft, err)
+		return "", "", fmt.Errorf("%w: %w", errGrowInGuest, err)
 	}
 	kind = grows.Content
 	if err := t.growVolume(ctx, file, before.Name+"/"+grows.Name); err != nil {
@@ -43,13 +43,13 @@ func (t Tool) volume(ctx context.Context, file, name string) (kind, left string,
 	if err := extract(file, work, after, grows); err != nil {
 		return kind, left, err
 	}
-	if err := t.fileSystem(ctx, work, kind); err != nil {
+	if err := t.growFileSystem(ctx, work, kind); err != nil {
 		return kind, left, err
 	}
-	return kind, left, putBack(file, work, grows)
+	return kind, left, writeBack(file, work, grows)
 }
 
-var errLeft = errors.New("it is left to the machine")
+var errGrowInGuest = errors.New("it must be grown inside the virtual machine")
 
 func readGroupFile(path string) (*Group, error) {
 	file, err := os.Open(path)
@@ -64,10 +64,10 @@ func readGroupFile(path string) (*Group, error) {
 	return g, errors.Join(err, disk.Close())
 }
 
-// growVolume has LVM take what the partition has more.
+// growVolume extends the physical volume to the partition, and the logical volume to all free space.
 func (t Tool) growVolume(ctx context.Context, file, volume string) error {
 	if os.Geteuid() != 0 {
-		return fmt.Errorf("%w: LVM's tools want root", errCannotMount)
+		return fmt.Errorf("%w: LVM's tools need root", errCannotMount)
 	}
 	own, err := os.MkdirTemp("", "holdfast-lvm-*")
 	if err != nil {
@@ -76,8 +76,8 @@ func (t Tool) growVolume(ctx context.Context, file, volume string) error {
 	defer func() { _ = os.RemoveAll(own) }()
 	return t.onLoop(ctx, file, func(device string) error {
 		only := fmt.Sprintf(`["a|^%s$|","r|.*|"]`, device)
-		config := fmt.Sprintf("devices{filter=%[1]s global_filter=%[1]s use_devicesfile=0 obtain_device_list_from_udev=0} global{locking_dir=%[2]q} "+
-			"backup{backup=0 archive=0} activation{monitoring=0 udev_sync=0 udev_rules=0}", only, own)
+		config := fmt.Sprintf("devices{filter=%[1]s global_filter=%[1]s use_devicesfile=0 obtain_device_list_from_udev=0} "+
+			"global{locking_dir=%[2]q} backup{backup=0 archive=0} activation{monitoring=0 udev_sync=0 udev_rules=0}", only, own)
 		lvm := func(args ...string) error {
 			_, err := t.Run.Run(ctx, command.Cmd{
 				Name: "lvm", Args: append([]string{args[0], "--driverloaded", "n", "--config", config}, args[1:]...),
@@ -98,7 +98,7 @@ func (t Tool) growVolume(ctx context.Context, file, volume string) error {
 	})
 }
 
-// extract copies a volume to a file of its own, with holes.
+// extract copies a volume to a sparse file.
 func extract(file, work string, g *Group, v Logical) (err error) {
 	in, err := os.Open(file)
 	if err != nil {
@@ -127,8 +127,8 @@ func extract(file, work string, g *Group, v Logical) (err error) {
 	})
 }
 
-// putBack writes what differs into the partition's file.
-func putBack(file, work string, v Logical) (err error) {
+// writeBack copies the changed blocks back into the partition's file.
+func writeBack(file, work string, v Logical) (err error) {
 	in, err := os.Open(filepath.Clean(work))
 	if err != nil {
 		return err
@@ -165,17 +165,17 @@ func putBack(file, work string, v Logical) (err error) {
 	return out.Sync()
 }
 
-// copyStep is what is copied at a time, in bytes.
+// copyStep is the number of bytes copied at a time.
 const copyStep = 1 << 20
 
-// eachData reads what a disk says is data.
+// eachData calls fn for the Data spans of a disk, in chunks.
 func eachData(d content.Disk, fn func(p []byte, off int64) error) error {
 	buffer := make([]byte, copyStep)
 	return content.Each(d, func(s content.Span) error {
 		for off := s.Offset; s.Kind == content.Data && off < s.End(); off += copyStep {
 			p := buffer[:min(copyStep, s.End()-off)]
 			if n, err := d.ReadAt(p, off); n < len(p) {
-				return fault.New(fault.Unavailable, "read what is at offset %d: %w", off, err)
+				return fault.New(fault.Unavailable, "read the data at offset %d: %w", off, err)
 			}
 			if err := fn(p, off); err != nil {
 				return err

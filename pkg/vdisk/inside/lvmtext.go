@@ -7,11 +7,11 @@ import (
 	"github.com/holdfast-storage/holdfast/pkg/fault"
 )
 
-// section is a part of LVM's metadata: names of int64, string, []any and sections (lvm2, lib/format_text/layout.h and
+// section is a block of LVM's metadata. Its values are int64, string, []any or section (lvm2, lib/format_text/layout.h and
 // libdm/libdm-config.c).
 type section map[string]any
 
-// maxNesting is how deep sections may lie within each other; LVM has four levels.
+// maxNesting limits the depth of sections. LVM uses four levels.
 const maxNesting = 8
 
 // parseLVM reads the text of a volume group.
@@ -19,19 +19,19 @@ func parseLVM(text string) (section, error) {
 	p := &lvmText{rest: text}
 	s, err := p.section(0)
 	if err == nil && p.next() != "" {
-		err = p.bad("a closing brace too many")
+		err = p.bad("an unmatched closing brace")
 	}
 	return s, err
 }
 
-// lvmText is what is left to read.
+// lvmText is the unparsed rest of the input.
 type lvmText struct{ rest string }
 
 func (p *lvmText) bad(what string) error {
-	return fault.New(fault.Invalid, "LVM's metadata: %s before %.40q", what, p.rest)
+	return fault.New(fault.Invalid, "invalid LVM metadata: %s before %.40q", what, p.rest)
 }
 
-// next returns the next word, text in quotes or sign; "" at the end.
+// next returns the next token: a word, a quoted string or punctuation; "" at the end.
 func (p *lvmText) next() string {
 	for {
 		p.rest = strings.TrimLeft(p.rest, " \t\r\n\x00")
@@ -64,10 +64,10 @@ func (p *lvmText) next() string {
 	return word
 }
 
-// section reads up to the brace that ends it, or to the end of the text.
+// section parses up to the closing brace, or to the end of the text.
 func (p *lvmText) section(depth int) (section, error) {
 	if depth > maxNesting {
-		return nil, p.bad("too many sections within each other")
+		return nil, p.bad("too many nested sections")
 	}
 	s := section{}
 	for {
@@ -128,7 +128,7 @@ func (p *lvmText) scalar(word string) (any, error) {
 	return n, nil
 }
 
-// number, text, list and sub read an entry; false: it is not there, or of another kind.
+// number, text, list and sub each read an entry. The number method returns false if the entry is missing or has another type.
 func (s section) number(name string) (int64, bool) {
 	n, ok := s[name].(int64)
 	return n, ok

@@ -13,10 +13,10 @@ import (
 	"github.com/holdfast-storage/holdfast/pkg/vdisk/inside"
 )
 
-// Where this kernel can mount them they are as large as the partition; else the command is told, and nothing has changed.
+// If this kernel can mount the file system, it grows to fill the partition. Otherwise the command to run is reported, and nothing changes.
 func TestWhatGrowsOnlyWhileMounted(t *testing.T) {
 	for kind, c := range map[string]struct {
-		size   []string // prints how large the file system is
+		size   []string // prints the file system's size
 		number string
 		unit   int64
 		check  []string

@@ -54,3 +54,12 @@ func TestAClusterBehindTheEndIsFound(t *testing.T) {
 		}
 	}
 }
+
+func TestOpenFindsTheLengthThatItIsNotGiven(t *testing.T) {
+	for _, length := range []int{5 * 512, 3*512 + 1, 2 * 512} {
+		d, err := Open(file{bytes.NewReader(small()[:length])})
+		if err != nil || d.length != int64(length) {
+			t.Errorf("a file of %d bytes: %+v, %v", length, d, err)
+		}
+	}
+}

@@ -1,9 +1,10 @@
-// Package qcow2 reads QEMU's images by a library; nothing is written in this format.
+// Package qcow2 reads QEMU's images with a library. It cannot write them.
 package qcow2
 
 import (
 	"bytes"
 	"encoding/binary"
+	"errors"
 	"fmt"
 	"io"
 
@@ -22,13 +23,13 @@ func Is(head []byte) bool { return bytes.HasPrefix(head, []byte("QFI\xfb")) }
 type Disk struct {
 	image  image.Image
 	file   File
-	length int64 // of the file, in bytes
+	length int64 // the file's length, in bytes
 	layout layout
 }
 
 var _ content.Disk = (*Disk)(nil)
 
-// File is what an image is kept in.
+// File is the file of an image.
 type File interface {
 	io.ReaderAt
 	io.Closer
@@ -43,28 +44,34 @@ const (
 	headerSize = 72
 )
 
-// maxL1 bounds the first table, in entries: 16 MiB of memory.
+// maxL1 limits the number of entries in the L1 table, so that the table takes at most 16 MiB of memory.
 const maxL1 = 2 << 20
 
-// Open reads the header of a file of length bytes. An image with a backing file is fault.Unsupported: the library would open whatever file of
-// this machine the image names.
-func Open(file File, length int64) (*Disk, error) {
+// Open reads the header of an image. The optional length is the file's size in bytes; if it is omitted, Open finds the size by reading.
+// Open returns fault.Unsupported for an image with a backing file, because the library would open any local file that the image names.
+func Open(file File, length ...int64) (*Disk, error) {
+	size, err := fileSize(file, length)
+	if err != nil {
+		return nil, err
+	}
 	head := make([]byte, headerSize)
 	if _, err := file.ReadAt(head, 0); err != nil {
 		return nil, fault.New(fault.Invalid, "read the header: %v", err)
 	}
 	be := binary.BigEndian
 	if be.Uint64(head[atBacking:]) != 0 {
-		return nil, fault.New(fault.Unsupported, "the image has a backing file (offset of its name at byte %d is not 0): make one image of both with `qemu-img convert` first", atBacking)
+		return nil, fault.New(fault.Unsupported,
+			"the image has a backing file (the backing file offset at byte %d is not 0): first merge the two into one image with `qemu-img convert`",
+			atBacking)
 	}
 	if bits := be.Uint32(head[atClusters:]); bits < 9 || bits > 21 {
 		return nil, fault.New(fault.Invalid, "cluster size at byte %d is 2^%d: it must be from 2^9 to 2^21", atClusters, bits)
 	}
 	if l1 := be.Uint32(head[atL1Size:]); l1 > maxL1 {
-		return nil, fault.New(fault.Invalid, "size of the L1 table at byte %d is %d entries: at most %d are known", atL1Size, l1, maxL1)
+		return nil, fault.New(fault.Invalid, "size of the L1 table at byte %d is %d entries: at most %d are supported", atL1Size, l1, maxL1)
 	}
-	if size := be.Uint64(head[atSize:]); size == 0 || size > 1<<60 || size%512 != 0 {
-		return nil, fault.New(fault.Invalid, "disk size at byte %d is %d: it must be a multiple of 512 above 0", atSize, size)
+	if disk := be.Uint64(head[atSize:]); disk == 0 || disk > 1<<60 || disk%512 != 0 {
+		return nil, fault.New(fault.Invalid, "disk size at byte %d is %d: it must be a positive multiple of 512", atSize, disk)
 	}
 	tables, err := readLayout(file, head)
 	if err != nil {
@@ -77,7 +84,30 @@ func Open(file File, length int64) (*Disk, error) {
 	if err != nil {
 		return nil, fault.New(fault.Unsupported, "read the image: %v", err)
 	}
-	return &Disk{image: opened, file: file, length: length, layout: tables}, nil
+	return &Disk{image: opened, file: file, length: size, layout: tables}, nil
+}
+
+// fileSize returns the size that the caller gave, or else the offset of the first byte that cannot be read.
+func fileSize(file File, given []int64) (int64, error) {
+	switch {
+	case len(given) > 1:
+		return 0, fault.New(fault.Invalid, "%d lengths were given for one file", len(given))
+	case len(given) == 1:
+		return given[0], nil
+	}
+	low, high := int64(0), int64(1)<<62
+	for low < high {
+		middle := low + (high-low)/2
+		switch n, err := file.ReadAt(make([]byte, 1), middle); {
+		case n == 1:
+			low = middle + 1
+		case errors.Is(err, io.EOF):
+			high = middle
+		default:
+			return 0, fmt.Errorf("find the size of the file: %w", err)
+		}
+	}
+	return low, nil
 }
 
 // Size implements content.Disk.

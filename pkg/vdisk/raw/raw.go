@@ -1,4 +1,4 @@
-// Package raw reads disks that are kept as they are: files, with their holes, and block devices.
+// Package raw reads raw disks: sparse files and block devices.
 package raw
 
 import (
@@ -13,40 +13,42 @@ import (
 	"github.com/holdfast-storage/holdfast/pkg/vdisk/content"
 )
 
-// SectorSize is what sizes of disks are multiples of, in bytes.
+// SectorSize is the unit of disk sizes, in bytes.
 const SectorSize = 512
 
-// Disk is a file or block device, or a stretch of a file.
+// Disk is a file, a block device, or a range of a file.
 type Disk struct {
 	file       *os.File
 	from, size int64
-	shared     bool // the file is closed by somebody else
+	shared     bool // Close leaves the file open; its owner closes it
 }
 
 var _ content.Disk = (*Disk)(nil)
 
-// New is all of a file or block device, which it owns from now on. A last sector that is cut off is fault.Invalid.
+// New returns a whole file or block device as a disk, and takes ownership of it. It returns fault.Invalid if the last sector is incomplete.
 func New(file *os.File) (*Disk, error) {
-	size, err := file.Seek(0, io.SeekEnd) // of a block device, too
+	size, err := file.Seek(0, io.SeekEnd) // also works for a block device
 	if err != nil {
 		return nil, fmt.Errorf("find the size of %s: %w", file.Name(), err)
 	}
 	if size%SectorSize != 0 {
-		return nil, fault.New(fault.Invalid, "%s has %d bytes, which is no whole number of sectors of %d: it was cut off, or is no disk", file.Name(), size, SectorSize)
+		return nil, fault.New(fault.Invalid, "%s has %d bytes, which is not a multiple of the sector size %d: it is truncated, or is not a disk",
+			file.Name(), size, SectorSize)
 	}
 	return &Disk{file: file, size: size}, nil
 }
 
-// Section is size bytes of a file from byte from on.
+// Section returns a disk made of `size` bytes of a file, starting at the offset `from`.
 func Section(file *os.File, from, size int64) *Disk { return &Disk{file: file, from: from, size: size} }
 
-// Shared is a Section whose Close leaves the file open.
+// Shared is like Section, but closing the disk leaves the file open.
 func Shared(file *os.File, from, size int64) *Disk {
 	return &Disk{file: file, from: from, size: size, shared: true}
 }
 
-// Clone makes out, an empty file, share the whole of the disk's file with it, which takes no time and no space; false: the file
-// system cannot (ioctl_ficlone(2): Btrfs and XFS can), the disk is a part of a file, or the files are on two file systems.
+// Clone makes an empty output file share all blocks of the disk's file, which takes no time or space (ioctl_ficlone(2), on Btrfs and XFS).
+// It returns false if the file system does not support cloning, the disk is only part of a file, or the files are on different file
+// systems.
 func (d *Disk) Clone(out *os.File) bool {
 	info, err := d.file.Stat()
 	if err != nil || !info.Mode().IsRegular() || d.from != 0 || info.Size() != d.size {
@@ -57,6 +59,15 @@ func (d *Disk) Clone(out *os.File) bool {
 
 // Size implements content.Disk.
 func (d *Disk) Size() int64 { return d.size }
+
+// SectorSize is the logical sector size of a block device in bytes, and 0 for a file.
+func (d *Disk) SectorSize() int64 {
+	size, err := unix.IoctlGetUint32(int(d.file.Fd()), unix.BLKSSZGET)
+	if err != nil {
+		return 0
+	}
+	return int64(size)
+}
 
 // Close implements content.Disk.
 func (d *Disk) Close() error {
@@ -88,27 +99,26 @@ func (d *Disk) Piece(off int64) (content.Span, io.ReaderAt, error) {
 	return s, content.Shifted{File: d.file, At: d.from}, err
 }
 
-// Span implements content.Disk by the holes that the file system knows of (lseek(2), SEEK_DATA and SEEK_HOLE). What
-// knows of none is data.
+// Span implements content.Disk with SEEK_DATA and SEEK_HOLE (lseek(2)). Without support for them, everything is data.
 func (d *Disk) Span(off int64) (content.Span, error) {
 	s := content.Span{Offset: off, Length: d.size - off}
 	fd := int(d.file.Fd())
 	data, err := unix.Seek(fd, d.from+off, unix.SEEK_DATA)
 	switch {
 	case errors.Is(err, unix.ENXIO):
-		s.Kind = content.Hole // up to the end
+		s.Kind = content.Hole // the hole extends to the end
 		return s, nil
 	case errors.Is(err, unix.EINVAL), errors.Is(err, unix.EOPNOTSUPP): // a block device
 		return s, nil
 	case err != nil:
-		return s, fmt.Errorf("look for data in %s from byte %d: %w", d.file.Name(), d.from+off, err)
+		return s, fmt.Errorf("search for data in %s from byte %d: %w", d.file.Name(), d.from+off, err)
 	case data > d.from+off:
 		s.Kind = content.Hole
 		return content.Clip(s, min(data-d.from, d.size)), nil
 	}
 	hole, err := unix.Seek(fd, d.from+off, unix.SEEK_HOLE)
 	if err != nil {
-		return s, fmt.Errorf("look for a hole in %s from byte %d: %w", d.file.Name(), d.from+off, err)
+		return s, fmt.Errorf("search for a hole in %s from byte %d: %w", d.file.Name(), d.from+off, err)
 	}
 	return content.Clip(s, min(hole-d.from, d.size)), nil
 }

@@ -7,7 +7,8 @@ import (
 	"golang.org/x/sync/errgroup"
 )
 
-// each calls do for the numbers from begin to end, several at once, and then passed for each in order, one at a time.
+// each calls the `do` function concurrently for the numbers from begin to end. It calls the `passed` function for each finished number, in
+// order and one at a time.
 func (c *Copier) each(ctx context.Context, begin, end int, do func(context.Context, int) error, passed func(int) error) error {
 	workers := c.Workers
 	if workers <= 0 {
@@ -16,7 +17,7 @@ func (c *Copier) each(ctx context.Context, begin, end int, do func(context.Conte
 	group, ctx := errgroup.WithContext(ctx)
 	var next atomic.Int64
 	next.Store(int64(begin))
-	waiting := map[int]bool{} // done, and one before them is not
+	waiting := map[int]bool{} // numbers that finished while an earlier one is still running
 	at := begin
 	for range min(workers, end-begin) {
 		group.Go(func() error {
@@ -40,7 +41,7 @@ func (c *Copier) each(ctx context.Context, begin, end int, do func(context.Conte
 	return group.Wait()
 }
 
-// pass notes that i is done, and calls passed for all that have their turn.
+// pass records that i has finished, and calls the `passed` function for every finished number that has no unfinished predecessor.
 func (c *Copier) pass(waiting map[int]bool, at *int, i int, passed func(int) error) error {
 	c.mu.Lock()
 	defer c.mu.Unlock()

@@ -1,6 +1,6 @@
-// Package transfer copies a disk to a place that remembers how far the copy came, so that one that was cut off goes on. Several
-// chunks are under way at once; each has a checksum from where it is read to where it is compared in the end. Holes and
-// zeros are not copied. It opens nothing itself, and knows neither formats nor networks.
+// Package transfer copies a disk to a destination that records the progress, so an interrupted copy can be resumed. Several chunks are in
+// flight at once, and each is checksummed from the read to the final comparison. Holes and zeros are not copied. It opens nothing itself,
+// and knows neither formats nor networks.
 package transfer
 
 import (
@@ -17,79 +17,78 @@ import (
 	"github.com/holdfast-storage/holdfast/pkg/vdisk/content"
 )
 
-// ChunkSize is what is copied, summed and compared at a time, in bytes: an object of an RBD image, as Ceph makes them.
+// ChunkSize is the number of bytes that are copied, checksummed and compared at a time. It is the default object size of an RBD image.
 const ChunkSize = 4 << 20
 
 const (
-	// keepEvery is how many chunks are written between two marks.
-	keepEvery = 16
+	// chunksPerMark is how many chunks are written between two marks.
+	chunksPerMark = 16
 	// window is how many chunks are compared by one call.
 	window = 16
-	// defaultWorkers is how many chunks are under way at once.
+	// defaultWorkers is the number of chunks in flight.
 	defaultWorkers = 6
 )
 
 // Sum is a chunk's SHA-256.
 type Sum [sha256.Size]byte
 
-// Chunk is a stretch of the disk that holds more than zeros. It begins at a multiple of ChunkSize, and is as long but for
-// the disk's last one.
+// Chunk is a non-zero range of the disk. It is aligned to ChunkSize and has that length, except at the end of the disk.
 type Chunk struct {
 	Offset int64
 	Length int
 	Sum    Sum
 }
 
-// Mark says how far a copy came: the place has all that lies before UpTo, and Digest is that of its chunks. The zero Mark is
-// that of a place that has nothing yet.
+// Mark is a checkpoint: the destination has all data before UpTo, and Digest covers those chunks. The zero Mark means that nothing was
+// copied.
 type Mark struct {
 	UpTo   int64  `json:"up_to"`
 	Digest string `json:"digest"`
 }
 
-// Place is what a disk is copied to. It reads as zeros where nothing was written. Write and Compare are called by several at
-// once. What an error leaves half written is written again before a Mark counts it.
+// Place is the destination of a copy. It must read as zeros where nothing was written. Write and Compare are called concurrently. A failed
+// write is repeated before a Mark includes it.
 type Place interface {
-	// Write puts a chunk where it belongs. data is the caller's again when it returns without an error.
+	// Write stores a chunk. After a successful return, the caller may reuse data.
 	Write(ctx context.Context, c Chunk, data []byte) error
-	// Keep makes what was written last, and then remembers the mark. Every chunk before it is written.
+	// Keep makes the written data durable, and then stores the mark. All chunks before the mark have been written.
 	Keep(ctx context.Context, m Mark) error
-	// Compare reads back what is between two offsets: the chunks, in order, and zeros elsewhere.
+	// Compare reads back a range, and checks that it has the given chunks and zeros elsewhere.
 	Compare(ctx context.Context, from, to int64, chunks []Chunk) error
 }
 
-// Room is what a place knows of how much more it can take.
+// Room checks whether a destination has enough free space.
 type Room interface {
-	// Add tells of a stretch of data of the disk. They come in order, and again when a list of them was cut off.
+	// Add reports a range of data. Ranges come in order, and are repeated if listing them was interrupted.
 	Add(s content.Span)
-	// Check is called before anything is written, when all were told.
+	// Check is called after all ranges were added, before anything is written.
 	Check() error
 }
 
-// Progress is told how far a copy is: done and total are bytes that are read, written and compared.
+// Progress receives the progress of a copy, in bytes read, written and compared.
 type Progress func(done, total int64)
 
-// Copier copies a disk. It keeps the sums of what it has read, so that another Run does not read that again. One Run at a time.
+// Copier copies a disk. It remembers the checksums of chunks, so a later Run does not read them again. Run must not be called concurrently.
 type Copier struct {
 	From     content.Disk
-	Workers  int      // chunks under way at once; 0: six
-	Progress Progress // may be nil; called by one at a time
-	Room     Room     // nil: there is room
-	// Again, unless nil, is read in place of From for what lies before the mark: the place itself, where that is
-	// nearer than a source that never changes.
+	Workers  int      // chunks in flight; 0: six
+	Progress Progress // may be nil; never called concurrently
+	Room     Room     // nil: no check
+	// Again is an optional reader that replaces From for rereading the data before the mark. It can be the destination itself, if the
+	// destination is faster to read and the source never changes.
 	Again io.ReaderAt
 
-	offsets []int64 // of the chunks that may hold something
-	sums    []*Sum  // of each; nil: not known
-	zero    []bool  // of those that turned out to be zeros
+	offsets []int64 // offsets of the chunks that may contain data
+	sums    []*Sum  // each chunk's checksum; nil if not known yet
+	zero    []bool  // whether each chunk turned out to be all zeros
 
 	mu    sync.Mutex
 	done  int64
 	spare sync.Pool
 }
 
-// Run goes on from a mark, and ends when all was compared. fault.Precondition: what lies before the mark is not what the
-// disk holds. The mark that it returns is of the whole disk.
+// Run resumes from a mark, and returns the mark for the whole disk after comparing everything. It returns fault.Precondition if the data
+// before the mark differs from the source.
 func (c *Copier) Run(ctx context.Context, to Place, since Mark) (Mark, error) {
 	if err := c.list(); err != nil {
 		return Mark{}, err
@@ -101,7 +100,7 @@ func (c *Copier) Run(ctx context.Context, to Place, since Mark) (Mark, error) {
 	}
 	first, _ := slices.BinarySearch(c.offsets, since.UpTo)
 	c.done = 0
-	digest, err := c.again(ctx, first, since)
+	digest, err := c.checksumCopied(ctx, first, since)
 	if err != nil {
 		return Mark{}, err
 	}
@@ -110,12 +109,12 @@ func (c *Copier) Run(ctx context.Context, to Place, since Mark) (Mark, error) {
 	}
 	whole := Mark{UpTo: c.From.Size(), Digest: digest.String()}
 	if err := to.Keep(ctx, whole); err != nil {
-		return Mark{}, fmt.Errorf("remember how far the copy came: %w", err)
+		return Mark{}, fmt.Errorf("save the progress of the copy: %w", err)
 	}
 	return whole, c.compare(ctx, to)
 }
 
-// list finds the chunks, once.
+// list finds the chunks. Later calls do nothing.
 func (c *Copier) list() error {
 	if c.sums != nil {
 		return nil
@@ -146,7 +145,7 @@ func (c *Copier) length(i int) int { return int(min(ChunkSize, c.From.Size()-c.o
 
 func (c *Copier) chunk(i int) Chunk { return Chunk{c.offsets[i], c.length(i), *c.sums[i]} }
 
-// read returns a chunk's data, for give when nobody uses it any more, and notes its sum.
+// read returns a chunk's data and records its checksum. The caller should pass the buffer to releaseBuffer when it is done with the data.
 func (c *Copier) read(from io.ReaderAt, i int) ([]byte, error) {
 	p, ok := c.spare.Get().([]byte)
 	if !ok {
@@ -154,17 +153,17 @@ func (c *Copier) read(from io.ReaderAt, i int) ([]byte, error) {
 	}
 	p = p[:c.length(i)]
 	if n, err := from.ReadAt(p, c.offsets[i]); n < len(p) {
-		return nil, fmt.Errorf("read what is at offset %d: %w", c.offsets[i], err)
+		return nil, fmt.Errorf("read the data at offset %d: %w", c.offsets[i], err)
 	}
 	sum := Sum(sha256.Sum256(p))
 	c.sums[i], c.zero[i] = &sum, content.IsZero(p)
 	return p, nil
 }
 
-func (c *Copier) give(p []byte) { c.spare.Put(p[:ChunkSize]) } //nolint:staticcheck // SA6002: 24 bytes for each 4 MiB
+func (c *Copier) releaseBuffer(p []byte) { c.spare.Put(p[:ChunkSize]) } //nolint:staticcheck // SA6002: 24 bytes for each 4 MiB
 
-// again sums what was copied before, and returns its digest.
-func (c *Copier) again(ctx context.Context, first int, since Mark) (digest, error) {
+// checksumCopied checksums the data that was copied earlier, and returns its digest.
+func (c *Copier) checksumCopied(ctx context.Context, first int, since Mark) (digest, error) {
 	var d digest
 	from := c.Again
 	if from == nil {
@@ -176,21 +175,22 @@ func (c *Copier) again(ctx context.Context, first int, since Mark) (digest, erro
 		}
 		p, err := c.read(from, i)
 		if err == nil {
-			c.give(p)
+			c.releaseBuffer(p)
 		}
 		return err
 	}, func(i int) error {
 		d.add(c, i)
-		c.told(i, 2)
+		c.reportProgress(i, 2)
 		return nil
 	})
 	if err == nil && since.UpTo > 0 && d.String() != since.Digest {
-		err = fault.New(fault.Precondition, "the first %d bytes are not what was copied before: the source has changed since, or what was kept of it has", since.UpTo)
+		err = fault.New(fault.Precondition, "the first %d bytes differ from the earlier copy: the source or the partial copy has changed",
+			since.UpTo)
 	}
 	return d, err
 }
 
-// write copies the chunks from first on.
+// write copies the chunks, starting at the index `first`.
 func (c *Copier) write(ctx context.Context, to Place, first int, d *digest) error {
 	return c.each(ctx, first, len(c.offsets), func(ctx context.Context, i int) error {
 		p, err := c.read(c.From, i)
@@ -199,25 +199,25 @@ func (c *Copier) write(ctx context.Context, to Place, first int, d *digest) erro
 		}
 		if !c.zero[i] {
 			if err := to.Write(ctx, c.chunk(i), p); err != nil {
-				return fmt.Errorf("write what is at offset %d: %w", c.offsets[i], err)
+				return fmt.Errorf("write the data at offset %d: %w", c.offsets[i], err)
 			}
 		}
-		c.give(p)
+		c.releaseBuffer(p)
 		return nil
 	}, func(i int) error {
 		d.add(c, i)
-		c.told(i, 2)
-		if (i+1)%keepEvery != 0 {
+		c.reportProgress(i, 2)
+		if (i+1)%chunksPerMark != 0 {
 			return nil
 		}
 		if err := to.Keep(ctx, Mark{UpTo: c.offsets[i] + int64(c.length(i)), Digest: d.String()}); err != nil {
-			return fmt.Errorf("remember how far the copy came: %w", err)
+			return fmt.Errorf("save the progress of the copy: %w", err)
 		}
 		return nil
 	})
 }
 
-// compare has the place read back all of the disk.
+// compare makes the destination read back the whole disk.
 func (c *Copier) compare(ctx context.Context, to Place) error {
 	windows := max(1, (len(c.offsets)+window-1)/window)
 	return c.each(ctx, 0, windows, func(ctx context.Context, w int) error {
@@ -236,19 +236,19 @@ func (c *Copier) compare(ctx context.Context, to Place) error {
 			}
 		}
 		if err := to.Compare(ctx, from, upTo, chunks); err != nil {
-			return fmt.Errorf("compare what was written: %w", err)
+			return fmt.Errorf("verify the written data: %w", err)
 		}
 		return nil
 	}, func(w int) error {
 		for i := w * window; i < min((w+1)*window, len(c.offsets)); i++ {
-			c.told(i, 1)
+			c.reportProgress(i, 1)
 		}
 		return nil
 	})
 }
 
-// told counts a chunk: writing one is two thirds of the work.
-func (c *Copier) told(i int, parts int64) {
+// reportProgress adds a chunk to the progress. Writing counts as two thirds of the work.
+func (c *Copier) reportProgress(i int, parts int64) {
 	c.done += parts * int64(c.length(i))
 	if c.Progress == nil {
 		return
@@ -260,7 +260,7 @@ func (c *Copier) told(i int, parts int64) {
 	c.Progress(c.done, total)
 }
 
-// digest is that of chunks in the order of the disk: each sum over the one before.
+// digest is a hash chain over the chunks, in disk order.
 type digest struct{ state Sum }
 
 func (d *digest) add(c *Copier, i int) {
@@ -269,7 +269,7 @@ func (d *digest) add(c *Copier, i int) {
 	}
 	h := sha256.New()
 	h.Write(d.state[:])
-	_ = binary.Write(h, binary.BigEndian, c.offsets[i]) // a hash takes all
+	_ = binary.Write(h, binary.BigEndian, c.offsets[i]) // writing to a hash never fails
 	h.Write(c.sums[i][:])
 	d.state = Sum(h.Sum(nil))
 }

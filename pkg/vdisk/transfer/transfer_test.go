@@ -15,11 +15,11 @@ import (
 	"github.com/holdfast-storage/holdfast/pkg/vdisk/transfer"
 )
 
-// memory is a disk and a place. It breaks at the operation with the number that is left, leaving a write half done.
+// memory is both a source disk and a destination. It fails after the number of operations in its `left` field, leaving a write half done.
 type memory struct {
 	mu     sync.Mutex
 	data   []byte
-	hole   int64 // where the disk has a hole, of 5 MiB
+	hole   int64 // offset of the disk's 5 MiB hole
 	mark   transfer.Mark
 	left   int
 	writes int
@@ -132,7 +132,7 @@ func TestACopyThatBreaksAnywhereGoesOn(t *testing.T) {
 func TestACopyOfAnotherDiskDoesNotGoOn(t *testing.T) {
 	from := disk()
 	to := &memory{data: make([]byte, len(from.data)), left: 30}
-	c := &transfer.Copier{From: from, Workers: 1} // several might break before the first mark
+	c := &transfer.Copier{From: from, Workers: 1} // with several workers it might fail before the first mark
 	if _, err := c.Run(t.Context(), to, transfer.Mark{}); !errors.Is(err, errBroken) || to.mark.UpTo == 0 {
 		t.Fatal(err, to.mark)
 	}
@@ -146,7 +146,8 @@ func TestACopyOfAnotherDiskDoesNotGoOn(t *testing.T) {
 func TestACopyFindsWhatWasNotKept(t *testing.T) {
 	from := disk()
 	to := &memory{data: make([]byte, len(from.data)), left: 30}
-	if _, err := (&transfer.Copier{From: from, Workers: 1}).Run(t.Context(), to, transfer.Mark{}); !errors.Is(err, errBroken) || to.mark.UpTo == 0 {
+	if _, err := (&transfer.Copier{From: from, Workers: 1}).Run(t.Context(), to, transfer.Mark{}); !errors.Is(err, errBroken) ||
+		to.mark.UpTo == 0 {
 		t.Fatal(err, to.mark)
 	}
 	to.data[10]++
@@ -164,7 +165,7 @@ func TestAnEmptyDiskIsCopied(t *testing.T) {
 	}
 }
 
-// small is a room that is told of a disk, and refuses it.
+// small is a space check that adds up the size of a disk's data and then refuses the copy.
 type small struct{ told int64 }
 
 var errSmall = errors.New("no room")

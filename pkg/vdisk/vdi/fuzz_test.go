@@ -13,7 +13,7 @@ func (memory) Close() error { return nil }
 
 // tiny is an image of four blocks of 512 bytes, of which the file has two.
 func tiny() []byte {
-	h := fresh(4*512, UUID{1}, UUID{2})
+	h := newHeader(4*512, UUID{1}, UUID{2})
 	h.BlockSize, h.Blocks, h.MapOffset, h.DataOffset, h.Allocated = 512, 4, 512, 1024, 2
 	image := append(h.sector(), encode([]uint32{1, free, zeroed, 0})...)
 	image = append(image, make([]byte, 1024-len(image))...)

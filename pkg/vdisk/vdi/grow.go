@@ -10,15 +10,14 @@ import (
 	"github.com/holdfast-storage/holdfast/pkg/vdisk/content"
 )
 
-// Grow makes the disk in an image of length bytes larger, in place: size is in bytes. Whenever it is cut off, the image is
-// the old one or the new one, and growing it again finishes the work. Extra space in the file: the blocks that the
-// larger map takes the place of, one for each 256 GiB of disk.
+// Grow enlarges the disk in an image file to size bytes, in place. The length argument is the file's length in bytes. After an interruption
+// the image is valid and has either the old or the new size, and growing it again finishes the work. The file needs one extra block per 256
+// GiB of disk, for the larger map.
 //
-// Where the map has room before the data, only that and the header are written. Where it has not, the file's first blocks
-// are copied behind its last one and the old map is told, entry by entry, which is no change
-// of the content; then the new map is written where those blocks were, and one write of the header's sector
-// switches to it. Of an image all of whose blocks are allocated the old map names blocks behind the header's count
-// meanwhile: readers read the same, and a strict checker finds fault with it.
+// If there is room for the larger map before the data, only the map and the header are written. Otherwise the file's first blocks are
+// copied to the end of the file and the old map is updated entry by entry, which does not change the content. The new map is then written
+// where those blocks were, and one write of the header sector switches to it. In a fully allocated image, the old map temporarily refers to
+// blocks beyond the header's count. Readers are not affected, but a strict checker reports the mismatch.
 func Grow(file content.Editable, length, size int64) error {
 	h, err := readHeader(file, length)
 	if err != nil {
@@ -35,22 +34,22 @@ func Grow(file content.Editable, length, size int64) error {
 	}
 	err = g.clearTail()
 	if err == nil && to.Type == Fixed {
-		err = g.cutBehind()
+		err = g.truncateUnused()
 	}
 	if err == nil && to.mapEnd() > int64(h.DataOffset) {
-		err = g.makeRoom(to)
+		err = g.freeMapSpace(to)
 	}
 	if err == nil {
-		err = g.turn(to)
+		err = g.switchMap(to)
 	}
 	return err
 }
 
-// clearTail makes zeros of what the last block holds behind the end of the old disk.
+// clearTail zeroes the part of the last block that is past the end of the old disk.
 func (g *growth) clearTail() error {
 	inside := int64(g.h.Size) % int64(g.h.BlockSize)
 	entry := g.blocks[len(g.blocks)-1]
-	if inside == 0 || entry >= firstNo {
+	if inside == 0 || entry >= firstSpecialEntry {
 		return nil
 	}
 	if _, err := g.file.WriteAt(make([]byte, int64(g.h.BlockSize)-inside), g.h.blockAt(entry)+inside); err != nil {
@@ -60,15 +59,15 @@ func (g *growth) clearTail() error {
 	return nil
 }
 
-// cutBehind takes away what is behind the last block in use: the new blocks of a fixed image come there, and read what
-// the file has.
-func (g *growth) cutBehind() error {
+// truncateUnused truncates the file after the last used block. This is needed because the new blocks of a fixed image start at that point
+// and must read as zeros.
+func (g *growth) truncateUnused() error {
 	end := g.h.blockAt(g.next())
 	if g.length <= end {
 		return nil
 	}
 	if err := g.file.Truncate(end); err != nil {
-		return fmt.Errorf("cut off what is behind the last block: %w", err)
+		return fmt.Errorf("truncate the file after the last block: %w", err)
 	}
 	g.length = end
 	return g.sync()
@@ -81,53 +80,55 @@ type growth struct {
 	blocks []uint32
 }
 
-// target is the header of the grown image, nil if it has the size already.
+// target returns the header of the grown image, or nil if it already has that size.
 func (g *growth) target(size int64) (*Header, error) {
 	h := g.h
 	switch {
 	case h.Type != Dynamic && h.Type != Fixed:
-		return nil, fault.New(fault.Unsupported, "a differencing image does not grow by itself: convert it to an image of its own with --size")
+		return nil, fault.New(fault.Unsupported, "a differencing image cannot grow in place: convert it to a standalone image with --size")
 	case size%512 != 0:
-		return nil, fault.New(fault.Invalid, "%d bytes are no whole number of sectors of 512", size)
+		return nil, fault.New(fault.Invalid, "%d bytes is not a multiple of the sector size 512", size)
 	case size < int64(h.Size):
-		return nil, fault.New(fault.Range, "the disk has %d bytes: it only grows, and %d are fewer", h.Size, size)
+		return nil, fault.New(fault.Range, "the disk has %d bytes and cannot shrink to %d", h.Size, size)
 	case size == int64(h.Size):
 		return nil, nil
 	}
 	if h.DataOffset%512 != 0 {
-		return nil, fault.New(fault.Unsupported, "offset of the data at byte %#x is %d, no whole number of sectors of 512: use `holdfast image convert` with --size", atData, h.DataOffset)
+		return nil, fault.New(fault.Unsupported,
+			"offset of the data at byte %#x is %d, not a multiple of 512: use `holdfast image convert` with --size", atData, h.DataOffset)
 	}
 	if damage, _ := (&Image{Header: *h, length: g.length, blocks: g.blocks}).Check(1); len(damage) > 0 {
 		return nil, fault.New(fault.Precondition, "the image is damaged, and growing it might make that worse: %s", damage[0])
 	}
 	blocks := (size + int64(h.BlockSize) - 1) / int64(h.BlockSize)
 	if 4*blocks > maxMap {
-		return nil, fault.New(fault.Range, "%d bytes are %d blocks of %d: at most %d are known", size, blocks, h.BlockSize, maxMap/4)
+		return nil, fault.New(fault.Range, "%d bytes need %d blocks of %d bytes: at most %d blocks are supported",
+			size, blocks, h.BlockSize, maxMap/4)
 	}
 	to := *h
 	to.Size, to.Blocks, to.Allocated = uint64(size), uint32(blocks), g.next()
 	return &to, nil
 }
 
-// next is the number of the first block of the file that nothing uses, nor anything behind it.
+// next returns the number of the block that follows the file's last used block.
 func (g *growth) next() uint32 {
 	next := uint32(0)
 	for _, entry := range g.blocks {
-		if entry < firstNo {
+		if entry < firstSpecialEntry {
 			next = max(next, entry+1)
 		}
 	}
 	return next
 }
 
-// makeRoom frees the file's first blocks for the new map, and says in to where that and the data are then. The image
-// is as good as before after each write.
-func (g *growth) makeRoom(to *Header) error {
+// freeMapSpace frees the file's first blocks for the new map, and sets the new offsets in the header `to`. The image is valid after each
+// write.
+func (g *growth) freeMapSpace(to *Header) error {
 	size := int64(g.h.BlockSize)
 	count := (4*int64(to.Blocks) + size - 1) / size
 	begin := int64(g.h.DataOffset) + count*size
 	if begin > math.MaxUint32 {
-		return fault.New(fault.Range, "the map of %d blocks ends at byte %d: the data must begin before 4 GiB", to.Blocks, begin)
+		return fault.New(fault.Range, "a map of %d blocks would end at byte %d, but the data must start within the first 4 GiB", to.Blocks, begin)
 	}
 	next, err := g.moveFirst(uint32(count))
 	if err != nil {
@@ -135,15 +136,14 @@ func (g *growth) makeRoom(to *Header) error {
 	}
 	to.MapOffset, to.DataOffset, to.Allocated = g.h.DataOffset, uint32(begin), next-uint32(count)
 	for n, entry := range g.blocks {
-		if entry < firstNo {
+		if entry < firstSpecialEntry {
 			g.blocks[n] = entry - uint32(count)
 		}
 	}
 	return nil
 }
 
-// moveFirst gives those of the file's first blocks that are in use a place behind the last one, and returns the
-// number behind that.
+// moveFirst moves the used blocks among the first `count` blocks to the end of the file, and returns the next free block number.
 func (g *growth) moveFirst(count uint32) (next uint32, err error) {
 	next = max(g.next(), count)
 	buffer := make([]byte, min(g.h.BlockSize, 1<<20))
@@ -165,10 +165,10 @@ func (g *growth) moveFirst(count uint32) (next uint32, err error) {
 	if len(moved) == 0 {
 		return next, nil
 	}
-	return next, g.tell(moved, next)
+	return next, g.recordMoves(moved, next)
 }
 
-// copyBlock copies a block of the file; one that is cut off at the end of the disk is cut off there, too.
+// copyBlock copies a block within the file. The block at the end of the disk may be incomplete.
 func (g *growth) copyBlock(from, to uint32, buffer []byte) error {
 	for done := int64(0); done < int64(g.h.BlockSize); done += int64(len(buffer)) {
 		n, err := g.file.ReadAt(buffer, g.h.blockAt(from)+done)
@@ -182,11 +182,11 @@ func (g *growth) copyBlock(from, to uint32, buffer []byte) error {
 	return nil
 }
 
-// extend makes the file at least length bytes long, and what is in it so far last.
+// extend makes the file at least length bytes long, and syncs it.
 func (g *growth) extend(length int64) error {
 	if length > g.length {
 		if err := g.file.Truncate(length); err != nil {
-			return fmt.Errorf("make the file %d bytes long: %w", length, err)
+			return fmt.Errorf("extend the file to %d bytes: %w", length, err)
 		}
 		g.length = length
 	}
@@ -200,9 +200,9 @@ func (g *growth) sync() error {
 	return nil
 }
 
-// tell writes into the header how many blocks the file has now, and into the old map where those moved are.
-func (g *growth) tell(moved []int, next uint32) error {
-	g.h.Allocated = min(next, g.h.Blocks) // more is refused by readers
+// recordMoves writes the new block count to the header, and the positions of the moved blocks to the old map.
+func (g *growth) recordMoves(moved []int, next uint32) error {
+	g.h.Allocated = min(next, g.h.Blocks) // readers reject a higher count
 	if err := g.writeHeader(g.h); err != nil {
 		return err
 	}
@@ -221,16 +221,16 @@ func (g *growth) writeHeader(h *Header) error {
 	return g.sync()
 }
 
-// writeMap writes entries from a number up to another to where h has the map.
+// writeMap writes the entries [from, to) to the map of h.
 func (g *growth) writeMap(h *Header, from, to int) error {
 	if _, err := g.file.WriteAt(encode(g.blocks[from:to]), int64(h.MapOffset)+4*int64(from)); err != nil {
-		return fmt.Errorf("write the map: %w", err)
+		return fmt.Errorf("write the block map: %w", err)
 	}
 	return nil
 }
 
-// turn writes the new map, or what is new of it, and then the header.
-func (g *growth) turn(to *Header) error {
+// switchMap writes the new map, or its new entries, and then the header.
+func (g *growth) switchMap(to *Header) error {
 	from := len(g.blocks)
 	if to.MapOffset != g.h.MapOffset {
 		from = 0

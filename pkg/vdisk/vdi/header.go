@@ -1,6 +1,5 @@
-// Package vdi reads, writes, checks and grows VirtualBox's disk images, VDI 1.1 (VirtualBox:
-// src/VBox/Storage/VDICore.h). An image is a header, a map and blocks: entry n of the map says which of the blocks in
-// the file holds block n of the disk. A number in the file is little-endian.
+// Package vdi reads, writes, checks and grows VirtualBox's disk images, VDI 1.1 (VirtualBox: src/VBox/Storage/VDICore.h). An image has a
+// header, a map and blocks. For each block of the disk, the map records which block of the file holds its data. Numbers are little-endian.
 package vdi
 
 import (
@@ -16,7 +15,7 @@ import (
 	"github.com/holdfast-storage/holdfast/pkg/fault"
 )
 
-// Signature is what an image has at byte SignatureOffset.
+// Signature is the magic number at byte SignatureOffset.
 const (
 	Signature       = 0xbeda107f
 	SignatureOffset = 64
@@ -25,26 +24,26 @@ const (
 // Types of images.
 const (
 	Dynamic      = 1 // grows as it is written to
-	Fixed        = 2 // all blocks are there
+	Fixed        = 2 // all blocks are allocated
 	undo         = 3 // never in use
-	Differencing = 4 // its holes show a parent
+	Differencing = 4 // unallocated blocks read from a parent image
 )
 
-// Entries of the map that name no block.
+// Map entries that refer to no block.
 const (
-	free    = 0xffffffff // never written, or the parent's
-	zeroed  = 0xfffffffe // zeros
-	firstNo = zeroed     // entries from here on name no block
+	free              = 0xffffffff // never written, or stored in the parent
+	zeroed            = 0xfffffffe // zeros
+	firstSpecialEntry = zeroed     // entries of this value or higher refer to no block
 )
 
 const (
 	version11  = 0x00010001
-	headerSize = 512 // what is read and written: the header and its reserve, one sector
-	// ownSize is what the field for the header's size says in version 1.1.
+	headerSize = 512 // the bytes that are read and written: the header with its padding, one sector
+	// ownSize is the value of the header's size field in version 1.1.
 	ownSize = 400
 )
 
-// maxMap bounds the map, in bytes: 16 TiB of disk by blocks of 1 MiB.
+// maxMap limits the map, in bytes. That allows 16 TiB of disk with blocks of 1 MiB.
 const maxMap = 64 << 20
 
 // Offsets of the header's fields in the file.
@@ -64,10 +63,10 @@ const (
 	atParentMod = 0x1b8
 )
 
-// UUID is an image's, in the byte order of the file.
+// UUID is an image's UUID, in the byte order of the file.
 type UUID [16]byte
 
-// IsZero reports whether there is none.
+// IsZero reports whether the UUID is unset.
 func (u UUID) IsZero() bool { return u == UUID{} }
 
 // String is the UUID as VirtualBox writes it: the first three groups are little-endian numbers.
@@ -81,7 +80,7 @@ func ParseUUID(text string) (UUID, error) {
 	var u UUID
 	digits, err := hex.DecodeString(strings.ReplaceAll(strings.Trim(strings.TrimSpace(text), "{}"), "-", ""))
 	if err != nil || len(digits) != len(u) {
-		return u, fault.New(fault.Invalid, "%q is no UUID", text)
+		return u, fault.New(fault.Invalid, "%q is not a UUID", text)
 	}
 	copy(u[:], digits)
 	slices.Reverse(u[0:4])
@@ -90,24 +89,24 @@ func ParseUUID(text string) (UUID, error) {
 	return u, nil
 }
 
-// Header is what the first sector says. Offsets and sizes are bytes.
+// Header is the parsed first sector. Offsets and sizes are in bytes.
 type Header struct {
 	Version, Type, Flags   uint32
 	MapOffset, DataOffset  uint32
 	Size                   uint64 // of the disk
-	BlockSize, Extra       uint32 // Extra: bytes before each block
+	BlockSize, Extra       uint32 // Extra is the number of bytes before each block
 	Blocks, Allocated      uint32
 	UUID, Modified, Parent UUID
-	ParentModified         UUID // the parent's Modified when the image was made
+	ParentModified         UUID // the parent's Modified UUID when this image was created
 
-	raw [headerSize]byte // as it was read: what is not understood is kept
+	raw [headerSize]byte // the original bytes, which preserve unknown fields
 }
 
-// parse reads the first sector of a file of length bytes. Every field that could lead a reader astray is
-// looked at; errors are fault.Invalid or fault.Unsupported, and name the field and its offset.
+// parse parses and validates the first sector of a file of length bytes. Errors are fault.Invalid or fault.Unsupported, and name the field
+// and its offset.
 func parse(sector []byte, length int64) (*Header, error) {
 	if len(sector) < headerSize {
-		return nil, fault.New(fault.Invalid, "the file has %d bytes: a VDI's header has %d", len(sector), headerSize)
+		return nil, fault.New(fault.Invalid, "the file has only %d bytes, but a VDI header needs %d", len(sector), headerSize)
 	}
 	le := binary.LittleEndian
 	if got := le.Uint32(sector[SignatureOffset:]); got != Signature {
@@ -125,46 +124,51 @@ func parse(sector []byte, length int64) (*Header, error) {
 	return h, h.check(length)
 }
 
-// check refuses what cannot be, and what this package does not do.
+// check rejects invalid and unsupported headers.
 func (h *Header) check(length int64) error {
 	invalid := func(field string, at int, format string, args ...any) error {
 		return fault.New(fault.Invalid, "%s at byte %#x %s", field, at, fmt.Sprintf(format, args...))
 	}
 	switch {
 	case h.Version>>16 != 1 || h.Version == 0x00010000:
-		return fault.New(fault.Unsupported, "version at byte 0x44 is %d.%d: only 1.1 is known", h.Version>>16, h.Version&0xffff)
+		return fault.New(fault.Unsupported, "version at byte 0x44 is %d.%d: only 1.1 is supported", h.Version>>16, h.Version&0xffff)
 	case h.Type != Dynamic && h.Type != Fixed && h.Type != Differencing:
-		return fault.New(fault.Unsupported, "type at byte %#x is %d: only dynamic (%d), fixed (%d) and differencing (%d) images are known", atType, h.Type, Dynamic, Fixed, Differencing)
+		return fault.New(fault.Unsupported, "type at byte %#x is %d: only dynamic (%d), fixed (%d) and differencing (%d) images are supported",
+			atType, h.Type, Dynamic, Fixed, Differencing)
 	case h.BlockSize < 512 || h.BlockSize > 256<<20 || h.BlockSize&(h.BlockSize-1) != 0:
 		return invalid("block size", atBlockSize, "is %d: it must be a power of two from 512 to 256 MiB", h.BlockSize)
 	case h.Extra != 0:
-		return fault.New(fault.Unsupported, "extra data of blocks at byte %#x is %d bytes: only 0 is known", atExtra, h.Extra)
+		return fault.New(fault.Unsupported, "the extra data size per block (at byte %#x) is %d bytes: only 0 is supported", atExtra, h.Extra)
 	case h.Size == 0 || h.Size%512 != 0 || h.Size > 1<<62:
-		return invalid("disk size", atSize, "is %d: it must be a multiple of 512 above 0", h.Size)
+		return invalid("disk size", atSize, "is %d: it must be a positive multiple of 512", h.Size)
 	case uint64(h.Blocks) != (h.Size+uint64(h.BlockSize)-1)/uint64(h.BlockSize):
-		return invalid("number of blocks", atBlocks, "is %d: %d bytes are %d blocks of %d", h.Blocks, h.Size, (h.Size+uint64(h.BlockSize)-1)/uint64(h.BlockSize), h.BlockSize)
+		return invalid("number of blocks", atBlocks, "is %d, but %d bytes need %d blocks of %d bytes",
+			h.Blocks, h.Size, (h.Size+uint64(h.BlockSize)-1)/uint64(h.BlockSize), h.BlockSize)
 	case h.Allocated > h.Blocks:
 		return invalid("number of allocated blocks", atAllocated, "is %d, of %d", h.Allocated, h.Blocks)
 	case h.MapOffset < headerSize || h.MapOffset%4 != 0:
-		return invalid("offset of the map", atMap, "is %d: it must be behind the header", h.MapOffset)
+		return invalid("offset of the map", atMap, "is %d: it must be after the header", h.MapOffset)
 	case h.mapEnd() > int64(h.DataOffset):
-		return invalid("offset of the data", atData, "is %d, in the map of %d blocks at %d", h.DataOffset, h.Blocks, h.MapOffset)
+		return invalid("offset of the data", atData, "is %d, which overlaps the map of %d blocks at offset %d",
+			h.DataOffset, h.Blocks, h.MapOffset)
 	case 4*int64(h.Blocks) > maxMap:
-		return fault.New(fault.Unsupported, "number of blocks at byte %#x is %d: at most %d are known", atBlocks, h.Blocks, maxMap/4)
+		return fault.New(fault.Unsupported, "number of blocks at byte %#x is %d: at most %d are supported", atBlocks, h.Blocks, maxMap/4)
 	case h.mapEnd() > length:
-		return fault.New(fault.Invalid, "the file ends at byte %d, in the map, which ends at %d (number of blocks at byte %#x is %d): it was cut off", length, h.mapEnd(), atBlocks, h.Blocks)
+		return fault.New(fault.Invalid,
+			"the file is truncated: it ends at byte %d, but the block map extends to byte %d (the block count at byte %#x is %d)",
+			length, h.mapEnd(), atBlocks, h.Blocks)
 	}
 	return nil
 }
 
 func (h *Header) mapEnd() int64 { return int64(h.MapOffset) + 4*int64(h.Blocks) }
 
-// blockAt is where in the file the block with a number in the file begins.
+// blockAt returns the file offset of a block of the file.
 func (h *Header) blockAt(number uint32) int64 {
 	return int64(h.DataOffset) + int64(number)*int64(h.BlockSize)
 }
 
-// sector is the header as it is written.
+// sector encodes the header.
 func (h *Header) sector() []byte {
 	b := bytes.Clone(h.raw[:])
 	le := binary.LittleEndian
@@ -180,8 +184,8 @@ func (h *Header) sector() []byte {
 	return b
 }
 
-// fresh is the header of a new image of size bytes.
-func fresh(size int64, id, modified UUID) *Header {
+// newHeader is the header of a new image of size bytes.
+func newHeader(size int64, id, modified UUID) *Header {
 	h := &Header{Version: version11, Type: Dynamic, Size: uint64(size), BlockSize: BlockSize, UUID: id, Modified: modified}
 	h.Blocks = uint32((size + BlockSize - 1) / BlockSize)
 	h.MapOffset = align

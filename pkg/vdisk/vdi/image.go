@@ -10,13 +10,13 @@ import (
 	"github.com/holdfast-storage/holdfast/pkg/vdisk/content"
 )
 
-// File is what an image is kept in.
+// File is the file of an image.
 type File interface {
 	io.ReaderAt
 	io.Closer
 }
 
-// Image reads an image. That of a differencing one has holes where the parent shows through (content.Over).
+// Image reads a VDI image. A differencing image has holes wherever the data comes from its parent (see content.Over).
 type Image struct {
 	Header
 	file   File
@@ -26,8 +26,8 @@ type Image struct {
 
 var _ content.Disk = (*Image)(nil)
 
-// Open reads header and map of a file of length bytes, which the image owns if there is no error. Memory: 4 bytes a
-// block, at most 64 MiB. Entries of the map are looked at when they are read, and by Check.
+// Open reads the header and map of a file of length bytes. On success the image owns the file. It uses 4 bytes of memory per block, at most
+// 64 MiB. Map entries are validated when they are used, and by Check.
 func Open(file File, length int64) (*Image, error) {
 	h, err := readHeader(file, length)
 	if err != nil {
@@ -41,7 +41,7 @@ func Open(file File, length int64) (*Image, error) {
 func readMap(file io.ReaderAt, h *Header) ([]uint32, error) {
 	raw := make([]byte, 4*int64(h.Blocks))
 	if _, err := file.ReadAt(raw, int64(h.MapOffset)); err != nil {
-		return nil, fmt.Errorf("read the map at byte %d: %w", h.MapOffset, err)
+		return nil, fmt.Errorf("read the block map at byte %d: %w", h.MapOffset, err)
 	}
 	blocks := make([]uint32, h.Blocks)
 	for n := range blocks {
@@ -65,16 +65,16 @@ func (i *Image) Span(off int64) (content.Span, error) {
 	return s, err
 }
 
-// longest bounds a piece, in blocks: each is looked for from its beginning.
-const longest = 1024
+// maxPieceBlocks limits the blocks in a piece, because every lookup scans the piece.
+const maxPieceBlocks = 1024
 
-// Piece implements content.Pieces: blocks that follow each other in the file are one piece.
+// Piece implements content.Pieces. Blocks that are contiguous in the file form one piece.
 func (i *Image) Piece(off int64) (content.Span, io.ReaderAt, error) {
 	size := int64(i.BlockSize)
 	first := off / size
 	entry := i.blocks[first]
 	run := first + 1
-	for run < min(int64(len(i.blocks)), first+longest) && follows(entry, i.blocks[run], run-first) {
+	for run < min(int64(len(i.blocks)), first+maxPieceBlocks) && follows(entry, i.blocks[run], run-first) {
 		run++
 	}
 	s := content.Clip(content.Span{Offset: off, Length: run*size - off, Kind: kindOf(entry)}, i.Size())
@@ -84,7 +84,8 @@ func (i *Image) Piece(off int64) (content.Span, io.ReaderAt, error) {
 	at := i.blockAt(entry)
 	last := i.blocks[run-1]
 	if end := at + s.End() - first*size; end > i.length {
-		return s, nil, fault.New(fault.Invalid, "the map at byte %d says that block %d is the file's block %d, which ends at byte %d: the file has %d: it was cut off, or the map is damaged",
+		return s, nil, fault.New(fault.Invalid, "the map at byte %d places block %d at the file's block %d, which ends at byte %d, "+
+			"but the file has only %d bytes: it is truncated, or the map is damaged",
 			int64(i.MapOffset)+4*(run-1), run-1, last, i.blockAt(last)+size, i.length)
 	}
 	return s, content.Shifted{File: i.file, At: at - first*size}, nil
@@ -100,12 +101,12 @@ func kindOf(entry uint32) content.Kind {
 	return content.Data
 }
 
-// follows reports whether an entry that is n blocks behind first goes on with its piece.
+// follows reports whether the map entry that comes n blocks after the entry `first` belongs to the same piece.
 func follows(first, entry uint32, n int64) bool {
-	if first >= firstNo {
+	if first >= firstSpecialEntry {
 		return entry == first
 	}
-	return entry < firstNo && int64(entry) == int64(first)+n
+	return entry < firstSpecialEntry && int64(entry) == int64(first)+n
 }
 
 // Is reports whether a file begins like an image.
@@ -113,7 +114,7 @@ func Is(head []byte) bool {
 	return len(head) >= SignatureOffset+4 && binary.LittleEndian.Uint32(head[SignatureOffset:]) == Signature
 }
 
-// ID reads the UUIDs of the image at path: its own, and that which changes when it is written to.
+// ID reads the UUID and the modification UUID of the image at path.
 func ID(path string) (id, modified UUID, err error) {
 	file, err := os.Open(path)
 	if err != nil {
@@ -129,4 +130,12 @@ func ID(path string) (id, modified UUID, err error) {
 		return id, modified, err
 	}
 	return h.UUID, h.Modified, nil
+}
+
+// Lineage returns the UUIDs of an image and of its parent from the file's first sector, whether or not the image is intact.
+func Lineage(sector []byte) (id, parent UUID) {
+	if len(sector) < atParentMod {
+		return id, parent
+	}
+	return UUID(sector[atUUID:]), UUID(sector[atParent:])
 }

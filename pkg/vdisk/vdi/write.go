@@ -11,27 +11,29 @@ import (
 )
 
 const (
-	// BlockSize of new images, in bytes, as VirtualBox makes them.
+	// BlockSize is the block size of new images, in bytes. VirtualBox uses the same size.
 	BlockSize = 1 << 20
-	// align is where map and data of new images begin: VirtualBox puts them at whole MiB, too.
+	// align is the alignment of the map and the data in new images, as in VirtualBox.
 	align = 1 << 20
-	// page is the length of zeros within a block that is worth a hole in the file, in bytes.
+	// page is the smallest run of zeros in a block that becomes a hole in the file, in bytes.
 	page = 32 << 10
 )
 
-// Writer writes a dynamic image: blocks in the order of the disk, the map and the header at the end.
+// Writer writes a dynamic image. It writes the blocks in disk order, and the map and the header last.
 type Writer struct {
 	out    io.WriterAt
 	h      *Header
 	blocks []uint32
 }
 
-// NewWriter begins an image of size bytes in a new file of zeros.
+// NewWriter starts an image of size bytes in a new, empty file.
 func NewWriter(out io.WriterAt, size int64, id, modified UUID) (*Writer, error) {
 	if size > maxMap/4*BlockSize {
-		return nil, fault.New(fault.Range, "a VDI of %d bytes would have a map of more than %d: at most %d bytes are known", size, maxMap, int64(maxMap/4*BlockSize))
+		return nil, fault.New(fault.Range,
+			"a VDI of %d bytes would need a block map of more than %d bytes: the largest supported disk is %d bytes",
+			size, maxMap, int64(maxMap/4*BlockSize))
 	}
-	w := &Writer{out: out, h: fresh(size, id, modified)}
+	w := &Writer{out: out, h: newHeader(size, id, modified)}
 	w.blocks = slices.Repeat([]uint32{free}, int(w.h.Blocks))
 	return w, nil
 }
@@ -41,7 +43,7 @@ func (w *Writer) Pack(chunk []byte, pieces []content.Piece) []content.Piece {
 	return content.Pack(chunk, page, pieces)
 }
 
-// Put implements the writer of a conversion: a chunk is a block.
+// Put implements the writer interface that conversions use. Each chunk corresponds to one block.
 func (w *Writer) Put(off int64, pieces []content.Piece) error {
 	if len(pieces) == 0 {
 		return nil
@@ -57,7 +59,7 @@ func (w *Writer) Put(off int64, pieces []content.Piece) error {
 	return nil
 }
 
-// encode is entries of the map as they are in the file.
+// encode returns map entries in their on-disk form.
 func encode(entries []uint32) []byte {
 	b := make([]byte, 0, 4*len(entries))
 	for _, entry := range entries {
@@ -66,10 +68,10 @@ func encode(entries []uint32) []byte {
 	return b
 }
 
-// Finish writes map and header, and returns how long the file is to be, in bytes.
+// Finish writes the map and the header, and returns the final file length.
 func (w *Writer) Finish() (int64, error) {
 	if _, err := w.out.WriteAt(encode(w.blocks), int64(w.h.MapOffset)); err != nil {
-		return 0, fmt.Errorf("write the map: %w", err)
+		return 0, fmt.Errorf("write the block map: %w", err)
 	}
 	if _, err := w.out.WriteAt(w.h.sector(), 0); err != nil {
 		return 0, fmt.Errorf("write the header: %w", err)

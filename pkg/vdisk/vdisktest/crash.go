@@ -1,4 +1,4 @@
-// Package vdisktest has a file that crashes: for tests of what changes images in place.
+// Package vdisktest simulates crashes for tests of in-place changes to images.
 package vdisktest
 
 import (
@@ -8,10 +8,10 @@ import (
 	"math/rand/v2"
 )
 
-// Crash is the error of every operation from the crash on.
+// Crash is the error that every operation returns once the file has crashed.
 var Crash = errors.New("crash")
 
-// File is a file in memory. It counts writes, truncations and syncs, and crashes at the one with a number.
+// File is an in-memory file. It counts writes, truncations and syncs, and crashes at operation number CrashAt.
 type File struct {
 	synced  []byte
 	pending []func([]byte) []byte
@@ -20,19 +20,19 @@ type File struct {
 	CrashAt int // 0: never
 }
 
-// New is a file with content, synced.
+// New returns a file with the given content, which counts as synced.
 func New(content []byte) *File {
 	return &File{synced: bytes.Clone(content), now: bytes.Clone(content)}
 }
 
-// Bytes is what the file holds now.
+// Bytes returns the file's current content.
 func (f *File) Bytes() []byte { return f.now }
 
-// After is what a crash leaves: what was synced, and of what came after it some writes, as chance has it.
-func (f *File) After(chance *rand.Rand) []byte {
+// After returns the content after a crash: the synced data, plus a random subset of the later writes.
+func (f *File) After(random *rand.Rand) []byte {
 	left := bytes.Clone(f.synced)
 	for _, apply := range f.pending {
-		if chance != nil && chance.IntN(2) == 0 {
+		if random != nil && random.IntN(2) == 0 {
 			left = apply(left)
 		}
 	}
@@ -59,7 +59,7 @@ func (f *File) ReadAt(p []byte, off int64) (int, error) {
 	return n, nil
 }
 
-// WriteAt implements io.WriterAt. A crash in it may leave any of its sectors.
+// WriteAt implements io.WriterAt. After a crash during it, any subset of its sectors may be written.
 func (f *File) WriteAt(p []byte, off int64) (int, error) {
 	err := f.step()
 	const sector = 512
@@ -101,7 +101,7 @@ func resize(b []byte, size int64) []byte {
 	return append(b, make([]byte, size-int64(len(b)))...)
 }
 
-// Sync makes all that was written so far last.
+// Sync makes all writes so far durable.
 func (f *File) Sync() error {
 	if err := f.step(); err != nil {
 		return err

@@ -6,7 +6,7 @@ import (
 	"github.com/holdfast-storage/holdfast/pkg/vdisk/content"
 )
 
-// Walk reads the beginning of each of a disk's first hundred spans, for what makes a reader crash or hang.
+// Walk reads the start of each of a disk's first hundred spans, to find inputs that crash or hang a reader.
 func Walk(d content.Disk) {
 	buffer := make([]byte, 8<<10)
 	count := 0

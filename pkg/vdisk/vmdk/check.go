@@ -5,8 +5,7 @@ import (
 	"slices"
 )
 
-// Check looks at the structure of all sparse extents and returns what is wrong, at most limit findings, each with the
-// offset of the field.
+// Check validates the structure of all sparse extents and returns at most limit findings, each with the offset of the field.
 func (d *Disk) Check(limit int) []string {
 	var found []string
 	for n, e := range d.extents {
@@ -30,7 +29,7 @@ type checker struct {
 	s     *sparse
 	limit int
 	found []string
-	taken []uint64 // a bit a grain's length of the file: a grain begins there
+	taken []uint64 // one bit per grain-sized range of the file, set if a grain starts there
 }
 
 func (c *checker) report(format string, args ...any) {
@@ -64,7 +63,7 @@ func (c *checker) run() {
 	}
 }
 
-// copies compares a table with the one of the redundant directory.
+// copies compares a table with its copy in the redundant directory.
 func (c *checker) copies(n int, sector uint32, table []uint32) {
 	if n >= len(c.s.redundant) || c.s.redundant[n] == sector || c.s.redundant[n] == 0 {
 		return
@@ -89,12 +88,12 @@ func (c *checker) entry(number int64, entry uint32, field, unit int64) {
 		end = at + markerSize
 	}
 	if at < c.s.metadata || end > c.s.length {
-		c.report("the grain table entry at byte %d says that grain %d is at byte %d, and the file has %d", field, number, at, c.s.length)
+		c.report("the grain table entry at byte %d places grain %d at byte %d, but the file has only %d bytes", field, number, at, c.s.length)
 		return
 	}
 	slot := at / unit
 	if c.taken[slot/64]&(1<<(slot%64)) != 0 {
-		c.report("the grain table entry at byte %d says that grain %d is at byte %d, where another is, too", field, number, at)
+		c.report("the grain table entry at byte %d places grain %d at byte %d, which another grain also uses", field, number, at)
 	}
 	c.taken[slot/64] |= 1 << (slot % 64)
 	if c.s.deflated {

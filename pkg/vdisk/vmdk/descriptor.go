@@ -13,50 +13,54 @@ import (
 	"github.com/holdfast-storage/holdfast/pkg/fault"
 )
 
-// maxDescriptor bounds the text, in bytes. Real ones have less than a thousand.
+// maxDescriptor limits the size of a descriptor, in bytes. Real descriptors are shorter than a thousand bytes.
 const maxDescriptor = 1 << 20
 
-// noParent is parentCID of a disk without one.
+// byteOrderMark is added by editors on Windows.
+const byteOrderMark = "\ufeff"
+
+// noParent is the parentCID of a disk that has no parent.
 const noParent = 0xffffffff
 
-// Extent is a line of the descriptor: a stretch of the disk and the file that holds it.
+// Extent is a line of the descriptor: a range of the disk and the file that holds it.
 type Extent struct {
 	Access  string `json:"access"` // RW, RDONLY, NOACCESS
 	Sectors int64  `json:"sectors"`
 	Type    string `json:"type"`             // FLAT, SPARSE, ZERO, VMFS, VMFSSPARSE
-	File    string `json:"file,omitempty"`   // name as it is on this machine
-	Offset  int64  `json:"offset,omitempty"` // sectors into the file, of FLAT
+	File    string `json:"file,omitempty"`   // the file name, converted to UTF-8
+	Offset  int64  `json:"offset,omitempty"` // for FLAT: the offset into the file, in sectors
 }
 
 // Descriptor is the text that describes a disk (VMware: Virtual Disk Format 5.0, "The Descriptor File").
 type Descriptor struct {
 	CID, ParentCID uint32
 	CreateType     string
-	ParentHint     string // where the parent was when the disk was made
+	ParentHint     string // the parent's path when this disk was created
 	Extents        []Extent
 	Settings       map[string]string // ddb.*
 
 	text []byte
 }
 
-// HasParent reports whether the disk's holes show another disk.
+// HasParent reports whether the disk has a parent, which supplies the data for the disk's holes.
 func (d *Descriptor) HasParent() bool { return d.ParentCID != noParent }
 
-// extentLine is: access, size in sectors, type, and of what has one a file in quotes and an offset. A name may
-// hold blanks.
+// extentLine matches the access mode, the size in sectors and the type, then optionally a quoted file name and an offset. The name may
+// contain spaces.
 var extentLine = regexp.MustCompile(`^(RW|RDONLY|NOACCESS)\s+(\d+)\s+([A-Z0-9]+)(?:\s+"([^"]*)"(?:\s+(\d+))?)?(?:\s.*)?$`)
 
-// parseDescriptor reads the text, which zeros may follow. Errors name the line.
+// parseDescriptor parses the text, which may be padded with zeros. Errors name the line.
 func parseDescriptor(text []byte) (*Descriptor, error) {
 	if end := bytes.IndexByte(text, 0); end >= 0 {
 		text = text[:end]
 	}
 	if len(text) > maxDescriptor {
-		return nil, fault.New(fault.Invalid, "the descriptor has %d bytes, and at most %d are known", len(text), maxDescriptor)
+		return nil, fault.New(fault.Invalid, "the descriptor has %d bytes, and at most %d are supported", len(text), maxDescriptor)
 	}
+	text = withLineFeeds(text)
 	d := &Descriptor{ParentCID: noParent, Settings: map[string]string{}, text: bytes.Clone(text)}
 	charset := ""
-	lines := bufio.NewScanner(bytes.NewReader(text))
+	lines := bufio.NewScanner(bytes.NewReader(bytes.TrimPrefix(text, []byte(byteOrderMark))))
 	lines.Buffer(nil, maxDescriptor)
 	for number := 1; lines.Scan(); number++ {
 		line := strings.TrimSpace(lines.Text())
@@ -71,9 +75,17 @@ func parseDescriptor(text []byte) (*Descriptor, error) {
 		return nil, fault.New(fault.Invalid, "read the descriptor: %v", err)
 	}
 	if d.CreateType == "" || len(d.Extents) == 0 {
-		return nil, fault.New(fault.Invalid, "the descriptor has no createType or no extent: it was cut off, or is none")
+		return nil, fault.New(fault.Invalid, "the descriptor has no createType or no extent: it is truncated, or is not a descriptor")
 	}
 	return d, d.decode(charset)
+}
+
+// withLineFeeds converts line endings to line feeds if all lines of the text end with a bare carriage return.
+func withLineFeeds(text []byte) []byte {
+	if bytes.IndexByte(text, '\n') >= 0 {
+		return text
+	}
+	return bytes.ReplaceAll(text, []byte("\r"), []byte("\n"))
 }
 
 func (d *Descriptor) line(line string, charset *string) error {
@@ -99,7 +111,7 @@ func (d *Descriptor) line(line string, charset *string) error {
 		*charset = value
 	case strings.EqualFold(key, "version"):
 		if value != "1" && value != "2" && value != "3" && value != "4" {
-			err = fault.New(fault.Unsupported, "version %q is not known", value)
+			err = fault.New(fault.Unsupported, "unknown version %q", value)
 		}
 	case strings.HasPrefix(strings.ToLower(key), "ddb."):
 		d.Settings[key] = value
@@ -110,7 +122,7 @@ func (d *Descriptor) line(line string, charset *string) error {
 func parseCID(value string) (uint32, error) {
 	n, err := strconv.ParseUint(value, 16, 32)
 	if err != nil {
-		return 0, fault.New(fault.Invalid, "content id %q is not a hexadecimal number of 32 bits", value)
+		return 0, fault.New(fault.Invalid, "content id %q is not a 32-bit hexadecimal number", value)
 	}
 	return uint32(n), nil
 }
@@ -130,7 +142,7 @@ func (d *Descriptor) extent(match []string) error {
 		}
 	}
 	if e.Type != "ZERO" && e.File == "" {
-		return fault.New(fault.Invalid, "the extent of type %s names no file", e.Type)
+		return fault.New(fault.Invalid, "the extent of type %s has no file name", e.Type)
 	}
 	if len(d.Extents) >= maxExtents {
 		return fault.New(fault.Invalid, "there are more than %d extents", maxExtents)
@@ -139,22 +151,22 @@ func (d *Descriptor) extent(match []string) error {
 	return nil
 }
 
-// maxExtents bounds the files that are opened: 2 TiB by 2 GiB, twice.
+// maxExtents limits the number of open files. It is twice the number of 2 GiB extents in a 2 TiB disk.
 const maxExtents = 2048
 
-// maxSectors keeps all byte offsets in 63 bits, and sums of extents, too.
+// maxSectors ensures that all byte offsets, and the sums of extent sizes, fit in 63 bits.
 const maxSectors = 1 << 50
 
 func sectors(text string) (int64, error) {
 	n, err := strconv.ParseInt(text, 10, 64)
 	if err != nil || n > maxSectors {
-		return 0, fault.New(fault.Invalid, "%s sectors are more than %d", text, int64(maxSectors))
+		return 0, fault.New(fault.Invalid, "sector count %s is invalid or greater than %d", text, int64(maxSectors))
 	}
 	return n, nil
 }
 
-// decode brings file names to UTF-8: VMware writes them in the character set of the machine, which it names (of a
-// Korean Windows "x-windows-949").
+// decode converts file names to UTF-8. VMware writes them in the host's character set and names that character set in the descriptor, such
+// as "x-windows-949" on a Korean Windows.
 func (d *Descriptor) decode(charset string) error {
 	if charset == "" || strings.EqualFold(charset, "utf-8") {
 		return nil
@@ -175,19 +187,20 @@ func (d *Descriptor) decode(charset string) error {
 	return nil
 }
 
-// describe is the descriptor of a new disk of one extent. The geometry is the one that VMware gives to disks of more
-// than a few GiB: 255 heads and 63 sectors.
+// describe returns the descriptor for a new disk with one extent. It uses the geometry that VMware gives to disks of more than a few GiB:
+// 255 heads and 63 sectors.
 func describe(createType, extentType, file string, size int64, cid uint32) []byte {
 	var b bytes.Buffer
 	total := size / SectorSize
 	fmt.Fprintf(&b, "# Disk DescriptorFile\nversion=1\nencoding=\"UTF-8\"\nCID=%08x\nparentCID=ffffffff\ncreateType=%q\n\n", cid, createType)
 	fmt.Fprintf(&b, "# Extent description\nRW %d %s \"%s\"\n\n", total, extentType, file)
-	fmt.Fprintf(&b, "# The Disk Data Base\n#DDB\n\nddb.virtualHWVersion = \"4\"\nddb.geometry.cylinders = \"%d\"\nddb.geometry.heads = \"255\"\n"+
-		"ddb.geometry.sectors = \"63\"\nddb.adapterType = \"lsilogic\"\n", min(max(total/(255*63), 1), 65535))
+	fmt.Fprintf(&b,
+		"# The Disk Data Base\n#DDB\n\nddb.virtualHWVersion = \"4\"\nddb.geometry.cylinders = \"%d\"\nddb.geometry.heads = \"255\"\n"+
+			"ddb.geometry.sectors = \"63\"\nddb.adapterType = \"lsilogic\"\n", min(max(total/(255*63), 1), 65535))
 	return b.Bytes()
 }
 
-// Resized is the text with another size, in bytes, of its only extent.
+// Resized returns the descriptor's text with a new size, in bytes, for its only extent.
 func (d *Descriptor) Resized(size int64) []byte {
 	lines := strings.Split(string(d.text), "\n")
 	for n, line := range lines {

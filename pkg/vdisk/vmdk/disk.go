@@ -13,20 +13,21 @@ import (
 	"github.com/holdfast-storage/holdfast/pkg/vdisk/raw"
 )
 
-// Beside opens a file by the name that a descriptor gives to it. Who implements it decides which names are followed:
-// an image that comes from somewhere else may name any file of the machine.
+// Beside opens a file that a descriptor names. The implementation decides which names are allowed, because an untrusted image may name any
+// local file.
 type Beside func(name string) (*os.File, error)
 
-// Disk is a disk without its parents: its holes are theirs (Descriptor.HasParent, content.Over).
+// Disk is a single VMDK disk, without its parents. If the disk has a parent, the caller must fill the disk's holes from that parent (see
+// Descriptor.HasParent and content.Over).
 type Disk struct {
 	Descriptor
-	extents []placed
+	extents []placedExtent
 	size    int64
-	flats   map[string]flatFile // by the names that extents have for them
+	flats   map[string]flatFile // keyed by the file name that the extents use
 }
 
-// placed is an extent and where on the disk it begins.
-type placed struct {
+// placedExtent is an extent with its offset on the disk.
+type placedExtent struct {
 	content.Disk
 	from int64
 	kind string
@@ -34,7 +35,7 @@ type placed struct {
 
 var _ content.Disk = (*Disk)(nil)
 
-// IsDescriptor reports whether a file begins like a descriptor by itself.
+// IsDescriptor reports whether a file starts like a standalone descriptor.
 func IsDescriptor(head []byte) bool {
 	return bytes.HasPrefix(bytes.ToLower(bytes.TrimLeft(head, "\ufeff \t\r\n")), []byte("# disk descriptorfile"))
 }
@@ -44,8 +45,8 @@ func IsSparse(head []byte) bool {
 	return bytes.HasPrefix(head, []byte("KDMV")) || bytes.HasPrefix(head, []byte("COWD"))
 }
 
-// Open reads a disk whose descriptor is file, or in it, of length bytes. The disk owns file and the extents if there is no
-// error; with one, the extents are closed.
+// Open reads a disk from a file that is either a standalone descriptor or has an embedded descriptor. The length argument is the file's
+// size in bytes. On success the disk owns the file and the extents. On error the extents are closed.
 func Open(file File, length int64, beside Beside) (*Disk, error) {
 	head := make([]byte, 512)
 	n, err := file.ReadAt(head, 0)
@@ -56,21 +57,21 @@ func Open(file File, length int64, beside Beside) (*Disk, error) {
 	case bytes.HasPrefix(head, []byte("KDMV")):
 		return openHosted(file, length)
 	case bytes.HasPrefix(head, []byte("COWD")):
-		return nil, fault.New(fault.Invalid, "this is one extent of a disk: give the descriptor, the small file of text that names it")
+		return nil, fault.New(fault.Invalid, "this is one extent of a disk: use the descriptor, the small text file that refers to it")
 	case !IsDescriptor(head):
-		return nil, fault.New(fault.Invalid, "this is no VMDK: it begins neither with the signature KDMV nor with %q", "# Disk DescriptorFile")
+		return nil, fault.New(fault.Invalid, "this is not a VMDK: it does not start with the signature KDMV or with %q", "# Disk DescriptorFile")
 	}
 	return openDescribed(file, length, beside)
 }
 
-// openHosted reads an extent that has the descriptor in it.
+// openHosted reads an extent with an embedded descriptor.
 func openHosted(file File, length int64) (*Disk, error) {
 	s, h, err := openSparse(file, length)
 	if err != nil {
 		return nil, err
 	}
 	if h.Descriptor == 0 || h.DescriptorSize == 0 {
-		return nil, fault.New(fault.Invalid, "this is one extent of a disk: give the descriptor, the small file of text that names it")
+		return nil, fault.New(fault.Invalid, "this is one extent of a disk: use the descriptor, the small text file that refers to it")
 	}
 	if h.Capacity == 0 {
 		return nil, fault.New(fault.Invalid, "capacity at byte %d is 0", atCapacity)
@@ -84,7 +85,7 @@ func openHosted(file File, length int64) (*Disk, error) {
 		return nil, err
 	}
 	if len(d.Extents) != 1 {
-		return nil, fault.New(fault.Unsupported, "the descriptor in a sparse file names %d extents: one is known", len(d.Extents))
+		return nil, fault.New(fault.Unsupported, "the descriptor in a sparse file lists %d extents: only one is supported", len(d.Extents))
 	}
 	if h.Redundant != 0 && h.Flags&flagRedundant != 0 && h.Redundant != directoryEnd {
 		s.redundant, err = readDirectory(file, length, h, h.Redundant, "the redundant grain directory (its sector is at byte 48 of the header)")
@@ -92,12 +93,12 @@ func openHosted(file File, length int64) (*Disk, error) {
 			return nil, err
 		}
 	}
-	return &Disk{Descriptor: *d, extents: []placed{{s, 0, "SPARSE"}}, size: s.capacity}, nil
+	return &Disk{Descriptor: *d, extents: []placedExtent{{s, 0, "SPARSE"}}, size: s.capacity}, nil
 }
 
 func openDescribed(file File, length int64, beside Beside) (*Disk, error) {
 	if length > maxDescriptor {
-		return nil, fault.New(fault.Invalid, "a descriptor has at most %d bytes, and this file %d", maxDescriptor, length)
+		return nil, fault.New(fault.Invalid, "a descriptor may have at most %d bytes, but this file has %d", maxDescriptor, length)
 	}
 	text, err := readAll(file, 0, length, "the descriptor")
 	if err != nil {
@@ -117,7 +118,7 @@ func openDescribed(file File, length int64, beside Beside) (*Disk, error) {
 	return d, file.Close()
 }
 
-// add opens an extent and puts it behind those that are there.
+// add opens an extent and appends it to the disk.
 func (d *Disk) add(e Extent, beside Beside) error {
 	size := e.Sectors * SectorSize
 	if e.Sectors > maxSectors-d.size/SectorSize {
@@ -127,7 +128,7 @@ func (d *Disk) add(e Extent, beside Beside) error {
 	if err != nil {
 		return err
 	}
-	d.extents = append(d.extents, placed{opened, d.size, e.Type})
+	d.extents = append(d.extents, placedExtent{opened, d.size, e.Type})
 	d.size += size
 	return nil
 }
@@ -135,13 +136,13 @@ func (d *Disk) add(e Extent, beside Beside) error {
 func (d *Disk) openExtent(e Extent, size int64, beside Beside) (content.Disk, error) {
 	switch {
 	case e.Access == "NOACCESS":
-		return nil, fault.New(fault.Unsupported, "its access is NOACCESS: it cannot be read")
+		return nil, fault.New(fault.Unsupported, "the extent's access mode is NOACCESS: it cannot be read")
 	case e.Type == "ZERO":
-		return nothing(size), nil
+		return zeroExtent(size), nil
 	case e.Type == "FLAT" || e.Type == "VMFS":
 		return d.openFlat(e, size, beside)
 	case e.Type != "SPARSE" && e.Type != "VMFSSPARSE":
-		return nil, fault.New(fault.Unsupported, "extents of type %s are not known: FLAT, SPARSE, ZERO, VMFS and VMFSSPARSE are", e.Type)
+		return nil, fault.New(fault.Unsupported, "extents of type %s are not supported: want FLAT, SPARSE, ZERO, VMFS or VMFSSPARSE", e.Type)
 	}
 	file, length, err := openBeside(e, beside)
 	if err != nil {
@@ -154,7 +155,7 @@ func (d *Disk) openExtent(e Extent, size int64, beside Beside) (content.Disk, er
 	return opened, err
 }
 
-// openBeside opens an extent's file, of so many bytes.
+// openBeside opens an extent's file and returns its size.
 func openBeside(e Extent, beside Beside) (*os.File, int64, error) {
 	file, err := beside(e.File)
 	if err != nil {
@@ -162,7 +163,7 @@ func openBeside(e Extent, beside Beside) (*os.File, int64, error) {
 	}
 	info, err := file.Stat()
 	if err == nil && !info.Mode().IsRegular() {
-		err = fault.New(fault.Unsupported, "%s is not a file: extents on devices are not followed", file.Name())
+		err = fault.New(fault.Unsupported, "%s is not a regular file: extents on devices are not supported", file.Name())
 	}
 	if err != nil {
 		return nil, 0, errors.Join(err, file.Close())
@@ -170,7 +171,7 @@ func openBeside(e Extent, beside Beside) (*os.File, int64, error) {
 	return file, info.Size(), nil
 }
 
-// flatFile is one that several extents may be in; it is open once.
+// flatFile is a file that several extents may share. It is opened once.
 type flatFile struct {
 	*os.File
 	length int64
@@ -190,7 +191,8 @@ func (d *Disk) openFlat(e Extent, size int64, beside Beside) (content.Disk, erro
 		d.flats[e.File] = found
 	}
 	if end := e.Offset*SectorSize + size; end > found.length {
-		return nil, fault.New(fault.Invalid, "the descriptor says that it ends at byte %d, and the file has %d: it was cut off", end, found.length)
+		return nil, fault.New(fault.Invalid,
+			"according to the descriptor, the extent ends at byte %d, but the file has only %d bytes: it is truncated", end, found.length)
 	}
 	return raw.Shared(found.File, e.Offset*SectorSize, size), nil
 }
@@ -207,7 +209,7 @@ func openMember(e Extent, file *os.File, length, size int64) (content.Disk, erro
 		return nil, err
 	}
 	if s.capacity < size {
-		return nil, fault.New(fault.Invalid, "the descriptor says %d bytes, and the file's capacity is %d", size, s.capacity)
+		return nil, fault.New(fault.Invalid, "the descriptor specifies %d bytes, but the file's capacity is %d", size, s.capacity)
 	}
 	return content.Resized(s, size), nil
 }
@@ -240,7 +242,7 @@ func (d *Disk) Span(off int64) (content.Span, error) {
 
 // Piece implements content.Pieces.
 func (d *Disk) Piece(off int64) (content.Span, io.ReaderAt, error) {
-	n, exact := slices.BinarySearchFunc(d.extents, off, func(e placed, off int64) int { return int(max(-1, min(1, e.from-off))) })
+	n, exact := slices.BinarySearchFunc(d.extents, off, func(e placedExtent, off int64) int { return int(max(-1, min(1, e.from-off))) })
 	if !exact {
 		n--
 	}
@@ -250,21 +252,21 @@ func (d *Disk) Piece(off int64) (content.Span, io.ReaderAt, error) {
 	return s, content.Shifted{File: e.Disk, At: -e.from}, err
 }
 
-// nothing is an extent of type ZERO.
-type nothing int64
+// zeroExtent is an extent of type ZERO.
+type zeroExtent int64
 
-func (n nothing) Size() int64 { return int64(n) }
+func (n zeroExtent) Size() int64 { return int64(n) }
 
-func (nothing) Close() error { return nil }
+func (zeroExtent) Close() error { return nil }
 
-func (n nothing) ReadAt(p []byte, off int64) (int, error) { return content.ReadAt(n, p, off) }
+func (n zeroExtent) ReadAt(p []byte, off int64) (int, error) { return content.ReadAt(n, p, off) }
 
-func (n nothing) Span(off int64) (content.Span, error) {
+func (n zeroExtent) Span(off int64) (content.Span, error) {
 	return content.Span{Offset: off, Length: int64(n) - off, Kind: content.Zero}, nil
 }
 
 // Piece implements content.Pieces.
-func (n nothing) Piece(off int64) (content.Span, io.ReaderAt, error) {
+func (n zeroExtent) Piece(off int64) (content.Span, io.ReaderAt, error) {
 	s, err := n.Span(off)
 	return s, nil, err
 }

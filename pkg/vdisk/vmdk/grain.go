@@ -13,8 +13,8 @@ import (
 	"github.com/holdfast-storage/holdfast/pkg/fault"
 )
 
-// A marker before a compressed grain is its number as a sector of the disk (8 bytes) and the length of
-// what follows (4 bytes). Other markers have the length 0 and say after it what they are.
+// The marker before a compressed grain contains the grain's sector on the disk (8 bytes) and its compressed length (4 bytes). Other markers
+// have the length 0, followed by their type.
 const (
 	markerSize   = 12
 	markerEnd    = 0
@@ -30,7 +30,7 @@ type grain struct {
 	at     int64 // the marker's offset in the file
 }
 
-// inflaters keep what is costly to make.
+// inflaters pools decompressors, which are expensive to create.
 var inflaters = sync.Pool{New: func() any { return new(inflater) }}
 
 type inflater struct {
@@ -38,15 +38,15 @@ type inflater struct {
 	reader        io.ReadCloser
 }
 
-// room is a buffer of length bytes.
-func (i *inflater) room(length int64) []byte {
+// buffer returns a buffer of length bytes.
+func (i *inflater) buffer(length int64) []byte {
 	if int64(cap(i.plain)) < length {
 		i.plain = make([]byte, length)
 	}
 	return i.plain[:length]
 }
 
-// ReadAt implements io.ReaderAt by offsets of the disk.
+// ReadAt implements io.ReaderAt with disk offsets.
 func (g *grain) ReadAt(p []byte, off int64) (int, error) {
 	i := inflaters.Get().(*inflater)
 	defer inflaters.Put(i)
@@ -58,7 +58,7 @@ func (g *grain) ReadAt(p []byte, off int64) (int, error) {
 		}
 		return len(p), nil
 	}
-	plain := i.room(length)
+	plain := i.buffer(length)
 	if err := g.inflate(i, plain); err != nil {
 		return 0, err
 	}
@@ -76,11 +76,13 @@ func (g *grain) inflate(i *inflater, plain []byte) error {
 	}
 	le := binary.LittleEndian
 	if got, want := le.Uint64(marker[:]), uint64(g.number*g.of.grain/SectorSize); got != want {
-		return fault.New(fault.Invalid, "the marker at byte %d is of sector %d of the disk, not %d: the table that leads to it is damaged", g.at, got, want)
+		return fault.New(fault.Invalid, "the marker at byte %d is for sector %d of the disk, not %d: the table that points to it is damaged",
+			g.at, got, want)
 	}
 	size := int64(le.Uint32(marker[8:]))
 	if most := 2*g.of.grain + SectorSize; size == 0 || size > most || g.at+markerSize+size > g.of.length {
-		return fault.New(fault.Invalid, "the marker at byte %d says that %d bytes follow: a grain has 1 to %d, and the file ends at byte %d", g.at, size, most, g.of.length)
+		return fault.New(fault.Invalid, "the marker at byte %d specifies %d bytes: a grain must have 1 to %d bytes, and the file ends at byte %d",
+			g.at, size, most, g.of.length)
 	}
 	if int64(cap(i.packed)) < size {
 		i.packed = make([]byte, 2*g.of.grain+SectorSize)
@@ -95,8 +97,8 @@ func (g *grain) inflate(i *inflater, plain []byte) error {
 	return nil
 }
 
-// expand fills plain, and sees that the checksum is right when that is all there is. The last grain of a disk may be
-// followed by zeros that the disk does not have.
+// expand decompresses into plain, and verifies the checksum if the stream ends there. The last grain may be padded with zeros past the end
+// of the disk.
 func (i *inflater) expand(packed, plain []byte) error {
 	source := bytes.NewReader(packed)
 	var err error
@@ -119,9 +121,9 @@ func (i *inflater) expand(packed, plain []byte) error {
 	return nil
 }
 
-// verify decompresses the grain for its checksum alone.
+// verify decompresses the grain only to check its checksum.
 func (g *grain) verify() error {
 	i := inflaters.Get().(*inflater)
 	defer inflaters.Put(i)
-	return g.inflate(i, i.room(min(g.of.grain, g.of.capacity-g.number*g.of.grain)))
+	return g.inflate(i, i.buffer(min(g.of.grain, g.of.capacity-g.number*g.of.grain)))
 }

@@ -9,12 +9,12 @@ import (
 	"github.com/holdfast-storage/holdfast/pkg/vdisk/content"
 )
 
-// Grow makes a monolithicSparse disk in a file of length bytes larger, in place: size is in bytes. Whenever it is cut
-// off, the disk is the old one or the new one. Extra space: the larger directories and their new tables, 4 KiB for each 32 MiB, which
-// are holes until they are used.
+// Grow enlarges a monolithicSparse disk to size bytes, in place. The length argument is the file's length in bytes. After an interruption
+// the disk is valid and has either the old or the new size. The larger directories and their new tables take 4 KiB per 32 MiB, and are
+// holes until used.
 //
-// The new metadata and the new descriptor go behind the end of the file, and one write of the header's sector switches
-// to them. The descriptor then goes to where it was, and its copy away: some readers look for it at one place only.
+// The new metadata and descriptor are appended to the file, and one write of the header sector switches to them. The descriptor is then
+// copied back to its usual place, because some readers only look there.
 func Grow(file content.Editable, length, size int64) error {
 	g, err := newGrowth(file, length)
 	if err != nil {
@@ -22,11 +22,11 @@ func Grow(file content.Editable, length, size int64) error {
 	}
 	switch {
 	case size%SectorSize != 0:
-		return fault.New(fault.Invalid, "%d bytes are no whole number of sectors of %d", size, SectorSize)
+		return fault.New(fault.Invalid, "%d bytes is not a multiple of the sector size %d", size, SectorSize)
 	case size < g.s.capacity:
-		return fault.New(fault.Range, "the disk has %d bytes: it only grows, and %d are fewer", g.s.capacity, size)
+		return fault.New(fault.Range, "the disk has %d bytes and cannot shrink to %d", g.s.capacity, size)
 	}
-	away, err := g.away()
+	away, err := g.isDescriptorMoved()
 	if err != nil || size == g.s.capacity && !away {
 		return err
 	}
@@ -34,7 +34,7 @@ func Grow(file content.Editable, length, size int64) error {
 		return err
 	}
 	if away {
-		if err := g.settle(); err != nil || size == g.s.capacity {
+		if err := g.restoreDescriptor(); err != nil || size == g.s.capacity {
 			return err
 		}
 		if g, err = newGrowth(file, g.end); err != nil {
@@ -44,36 +44,36 @@ func Grow(file content.Editable, length, size int64) error {
 	return g.run(size)
 }
 
-// home is the sector where a descriptor is looked for.
-const home = 1
+// descriptorHome is the descriptor's usual sector.
+const descriptorHome = 1
 
-// away reports whether the descriptor is behind the disk, where a growth that was cut off left it: the one from before is
-// still where it was.
-func (g *growth) away() (bool, error) {
-	if g.h.Descriptor <= home {
+// isDescriptorMoved reports whether an interrupted Grow left the descriptor at the end of the file, with the old one still in its usual
+// place.
+func (g *growth) isDescriptorMoved() (bool, error) {
+	if g.h.Descriptor <= descriptorHome {
 		return false, nil
 	}
 	old := make([]byte, SectorSize)
-	if _, err := g.file.ReadAt(old, home*SectorSize); err != nil {
-		return false, fmt.Errorf("read the sector behind the header: %w", err)
+	if _, err := g.file.ReadAt(old, descriptorHome*SectorSize); err != nil {
+		return false, fmt.Errorf("read the sector after the header: %w", err)
 	}
 	return IsDescriptor(old), nil
 }
 
-// settle brings the descriptor back.
-func (g *growth) settle() error {
+// restoreDescriptor moves the descriptor back to its usual place.
+func (g *growth) restoreDescriptor() error {
 	text := make([]byte, g.h.DescriptorSize*SectorSize)
 	copy(text, g.d.Resized(g.s.capacity))
 	to := *g.h
 	copied := to.Descriptor
-	if err := g.bringHome(&to, home, text); err != nil {
+	if err := g.bringHome(&to, descriptorHome, text); err != nil {
 		return err
 	}
 	if (copied+g.h.DescriptorSize)*SectorSize != g.end {
 		return nil
 	}
 	g.end = copied * SectorSize
-	return g.cut(copied)
+	return g.truncate(copied)
 }
 
 type growth struct {
@@ -81,7 +81,7 @@ type growth struct {
 	d    *Disk
 	s    *sparse
 	h    *header
-	end  int64 // of what is written so far, in bytes
+	end  int64 // the end of the written data, in bytes
 }
 
 type unclosed struct{ io.ReaderAt }
@@ -102,15 +102,16 @@ func newGrowth(file content.Editable, length int64) (*growth, error) {
 
 func (g *growth) check() error {
 	if g.s.deflated || g.h.Flags&flagMarkers != 0 {
-		return fault.New(fault.Unsupported, "a %s disk is written once and does not grow in place: use `holdfast image convert` with --size", g.d.CreateType)
+		return fault.New(fault.Unsupported, "a %s disk is write-once and cannot be grown in place: use `holdfast image convert` with --size",
+			g.d.CreateType)
 	}
 	if g.d.HasParent() {
-		return fault.New(fault.Unsupported, "a snapshot does not grow by itself: convert the disk to one of its own with --size")
+		return fault.New(fault.Unsupported, "a snapshot cannot grow in place: convert it to a standalone disk with --size")
 	}
-	if err := g.beyond(); err != nil {
+	if err := g.checkLastTable(); err != nil {
 		return err
 	}
-	if err := g.apart(); err != nil {
+	if err := g.checkNoOverlap(); err != nil {
 		return err
 	}
 	if found := g.d.Check(1); len(found) > 0 {
@@ -119,8 +120,8 @@ func (g *growth) check() error {
 	return nil
 }
 
-// beyond refuses a last table that has grains behind the end of the disk: they would come to light.
-func (g *growth) beyond() error {
+// checkLastTable returns an error if the last table has grains past the end of the disk, because growing the disk would make them visible.
+func (g *growth) checkLastTable() error {
 	entries := int64(g.h.Entries)
 	grains := (g.s.capacity + g.s.grain - 1) / g.s.grain
 	last := len(g.s.directory) - 1
@@ -133,20 +134,22 @@ func (g *growth) beyond() error {
 	}
 	for n := grains % entries; n < entries; n++ {
 		if table[n] != 0 {
-			return fault.New(fault.Precondition, "the grain table entry at byte %d has a grain behind the end of the disk", int64(g.s.directory[last])*SectorSize+4*n)
+			return fault.New(fault.Precondition, "the grain table entry at byte %d refers to a grain beyond the end of the disk",
+				int64(g.s.directory[last])*SectorSize+4*n)
 		}
 	}
 	return nil
 }
 
-// apart refuses a disk whose directories or tables lie where its descriptor is written.
-func (g *growth) apart() error {
+// checkNoOverlap rejects a disk whose directories or tables overlap the descriptor.
+func (g *growth) checkNoOverlap() error {
 	tables := (int64(g.h.Entries)*4 + SectorSize - 1) / SectorSize
 	directory := (int64(len(g.s.directory))*4 + SectorSize - 1) / SectorSize
 	hits := func(sector, length int64) error {
-		for _, at := range []int64{home, g.h.Descriptor} {
+		for _, at := range []int64{descriptorHome, g.h.Descriptor} {
 			if sector != 0 && sector < at+g.h.DescriptorSize && sector+length > at {
-				return fault.New(fault.Precondition, "the descriptor, at byte %d, and the metadata at byte %d lie over each other", at*SectorSize, sector*SectorSize)
+				return fault.New(fault.Precondition, "the descriptor, at byte %d, and the metadata at byte %d overlap",
+					at*SectorSize, sector*SectorSize)
 			}
 		}
 		return nil
@@ -176,14 +179,14 @@ func (g *growth) run(size int64) error {
 	to := *g.h
 	to.Capacity = size / SectorSize
 	if to.tables()*4 > maxDirectory {
-		return fault.New(fault.Range, "%d bytes need a directory of more than %d", size, maxDirectory)
+		return fault.New(fault.Range, "a disk of %d bytes needs a grain directory of more than %d bytes", size, maxDirectory)
 	}
 	if err := g.directories(&to); err != nil {
 		return err
 	}
 	text := g.d.Resized(size)
 	if int64(len(text)) > g.h.DescriptorSize*SectorSize {
-		return fault.New(fault.Unsupported, "the descriptor has no room for a larger number")
+		return fault.New(fault.Unsupported, "the descriptor has no space left to record the larger size")
 	}
 	padded := make([]byte, g.h.DescriptorSize*SectorSize)
 	copy(padded, text)
@@ -198,11 +201,10 @@ func (g *growth) run(size int64) error {
 	if err := g.switchTo(&to); err != nil {
 		return err
 	}
-	return g.bringBack(&to, padded)
+	return g.moveDescriptorBack(&to, padded)
 }
 
-// clearTail makes zeros of what a last grain holds behind the end of the old disk, and finds the file's end behind
-// all of that grain.
+// clearTail zeroes the part of the last grain that is past the end of the old disk, and moves g.end past that grain.
 func (g *growth) clearTail() error {
 	inside := g.s.capacity % g.s.grain
 	g.end = (g.end + g.s.grain - 1) / g.s.grain * g.s.grain
@@ -229,7 +231,7 @@ func (g *growth) clearTail() error {
 	return nil
 }
 
-// directories writes the larger ones and new tables behind the end, and says in to where they are.
+// directories appends the larger directories and the new tables, and sets their positions in the header `to`.
 func (g *growth) directories(to *header) error {
 	var err error
 	if to.Directory, err = g.directory(g.s.directory, to.tables()); err != nil {
@@ -247,10 +249,10 @@ func (g *growth) directory(old []uint32, count int64) (uint64, error) {
 	added := count - int64(len(old))
 	g.end += (added*size + SectorSize - 1) / SectorSize * SectorSize
 	if g.end/SectorSize > 1<<32-1 {
-		return 0, fault.New(fault.Range, "the file would have more than 2 TiB")
+		return 0, fault.New(fault.Range, "the file would exceed 2 TiB")
 	}
 	if err := g.file.Truncate(g.end); err != nil {
-		return 0, fmt.Errorf("make the file %d bytes long: %w", g.end, err)
+		return 0, fmt.Errorf("extend the file to %d bytes: %w", g.end, err)
 	}
 	b := make([]byte, (4*count+SectorSize-1)/SectorSize*SectorSize)
 	for n := range count {
@@ -264,7 +266,7 @@ func (g *growth) directory(old []uint32, count int64) (uint64, error) {
 	return uint64(at), err
 }
 
-// append writes whole sectors behind the end and returns the sector where they begin.
+// append appends whole sectors and returns the first one's number.
 func (g *growth) append(p []byte) (int64, error) {
 	at := g.end
 	if _, err := g.file.WriteAt(p, at); err != nil {
@@ -288,13 +290,13 @@ func (g *growth) switchTo(h *header) error {
 	return g.sync()
 }
 
-// bringBack writes the descriptor to where it was, and cuts its copy off the file.
-func (g *growth) bringBack(to *header, text []byte) error {
+// moveDescriptorBack writes the descriptor to its usual place, and truncates the file to remove the temporary copy.
+func (g *growth) moveDescriptorBack(to *header, text []byte) error {
 	copied := to.Descriptor
 	if err := g.bringHome(to, g.h.Descriptor, text); err != nil {
 		return err
 	}
-	return g.cut(copied)
+	return g.truncate(copied)
 }
 
 func (g *growth) bringHome(to *header, sector int64, text []byte) error {
@@ -308,9 +310,9 @@ func (g *growth) bringHome(to *header, sector int64, text []byte) error {
 	return g.switchTo(to)
 }
 
-func (g *growth) cut(sector int64) error {
+func (g *growth) truncate(sector int64) error {
 	if err := g.file.Truncate(sector * SectorSize); err != nil {
-		return fmt.Errorf("cut the copy of the descriptor off: %w", err)
+		return fmt.Errorf("truncate the file to remove the copy of the descriptor: %w", err)
 	}
 	return g.sync()
 }

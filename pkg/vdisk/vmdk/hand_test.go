@@ -47,18 +47,18 @@ func TestZeroedGrainsAreZerosAndNoHoles(t *testing.T) {
 		t.Errorf("kinds %s", kinds(t, d))
 	}
 
-	// Without the flag, entry 1 is a grain in the descriptor.
+	// Without the flag for zeroed grains, the entry value 1 is a sector number, and points into the descriptor.
 	binary.LittleEndian.PutUint32(image[atFlags:], flagNewline)
 	d, err = Open(unclosed{bytes.NewReader(image)}, int64(len(image)), none)
 	if err != nil {
 		t.Fatal(err)
 	}
-	if found := d.Check(3); len(found) != 1 || !strings.Contains(found[0], "grain 2 is at byte 512") {
+	if found := d.Check(3); len(found) != 1 || !strings.Contains(found[0], "grain 2 at byte 512") {
 		t.Errorf("%q", found)
 	}
 }
 
-// A directory may lead nowhere: all that its table would have is a hole.
+// A directory entry may be zero. Its table's whole range is then a hole.
 func TestATableThatIsNotThereIsAHole(t *testing.T) {
 	image := tiny()
 	binary.LittleEndian.PutUint32(image[4*SectorSize:], 0)
@@ -92,8 +92,11 @@ func TestAnExtentOfAnESXServerIsRead(t *testing.T) {
 	if err := os.WriteFile(filepath.Join(folder, "s-delta.vmdk"), image, 0o600); err != nil {
 		t.Fatal(err)
 	}
-	text := []byte("# Disk DescriptorFile\nversion=1\nCID=fffffffe\nparentCID=ffffffff\ncreateType=\"vmfsSparse\"\nRW 5000 VMFSSPARSE \"s-delta.vmdk\"\n")
-	d, err := Open(unclosed{bytes.NewReader(text)}, int64(len(text)), func(name string) (*os.File, error) { return os.Open(filepath.Join(folder, name)) })
+	text := []byte("# Disk DescriptorFile\nversion=1\nCID=fffffffe\nparentCID=ffffffff\ncreateType=\"vmfsSparse\"\n" +
+		"RW 5000 VMFSSPARSE \"s-delta.vmdk\"\n")
+	d, err := Open(unclosed{bytes.NewReader(text)}, int64(len(text)), func(name string) (*os.File, error) {
+		return os.Open(filepath.Join(folder, name))
+	})
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -106,9 +109,10 @@ func TestAnExtentOfAnESXServerIsRead(t *testing.T) {
 	}
 }
 
-// A Korean Windows writes names in its own character set, and says which.
+// Korean Windows writes names in its own character set, which the descriptor declares.
 func TestNamesAreReadInTheirCharacterSet(t *testing.T) {
-	text := append([]byte("# Disk DescriptorFile\nversion=1\nencoding=\"x-windows-949\"\nCID=1\nparentCID=ffffffff\ncreateType=\"monolithicFlat\"\nRW 8 FLAT \""), 0xb5, 0xf0, 0xbd, 0xba, 0xc5, 0xa9)
+	text := append([]byte("# Disk DescriptorFile\nversion=1\nencoding=\"x-windows-949\"\nCID=1\nparentCID=ffffffff\n"+
+		"createType=\"monolithicFlat\"\nRW 8 FLAT \""), 0xb5, 0xf0, 0xbd, 0xba, 0xc5, 0xa9)
 	text = append(text, "-flat.vmdk\" 0\n"...)
 	d, err := parseDescriptor(text)
 	if err != nil || d.Extents[0].File != "디스크-flat.vmdk" {

@@ -1,7 +1,6 @@
-// Package vmdk reads, writes, checks and grows VMware's virtual disks (VMware: Virtual Disk Format 5.0). A disk is a
-// descriptor, which is text, and extents, which are flat files or sparse ones. A sparse extent has grains, tables of
-// 512 grains, and a directory of the tables. All offsets in its metadata are sectors of 512 bytes, and numbers are
-// little-endian.
+// Package vmdk reads, writes, checks and grows VMware's virtual disks (VMware: Virtual Disk Format 5.0). A disk consists of a text
+// descriptor and extents, which are flat or sparse files. A sparse extent contains grains, tables of 512 grains, and a directory of the
+// tables. All offsets in its metadata count sectors of 512 bytes, and numbers are little-endian.
 package vmdk
 
 import (
@@ -24,15 +23,15 @@ const (
 
 // Flags of a header.
 const (
-	flagNewline   = 1 << 0  // the four bytes that show a broken transfer are there
+	flagNewline   = 1 << 0  // the header has the four bytes that detect newline conversion
 	flagRedundant = 1 << 1  // there is a second directory
-	flagZeroed    = 1 << 2  // entry 1 of a table is a grain of zeros
+	flagZeroed    = 1 << 2  // a table entry of 1 means a grain of zeros
 	flagDeflated  = 1 << 16 // grains are compressed
-	flagMarkers   = 1 << 17 // and have markers before them
+	flagMarkers   = 1 << 17 // each grain is preceded by a marker
 )
 
 const (
-	tableEntries = 512                // of a hosted sparse extent
+	tableEntries = 512                // entries per table in a hosted sparse extent
 	directoryEnd = 0xffffffffffffffff // the directory's offset is in the footer
 	deflate      = 1
 	atNewlines   = 73
@@ -54,7 +53,7 @@ const (
 	atCompress   = 77
 )
 
-// header is that of a hosted sparse extent. All but Version, Flags and Entries are in sectors.
+// header is the header of a hosted sparse extent. All fields but Version, Flags and Entries are in sectors.
 type header struct {
 	Version, Flags             uint32
 	Capacity, Grain            int64
@@ -77,13 +76,13 @@ func (h *header) tables() int64 {
 	return (h.Capacity + covered - 1) / covered
 }
 
-// maxDirectory bounds the directory, in bytes: 2^24 tables, 512 TiB by grains of 64 KiB.
+// maxDirectory limits the directory, in bytes: 2^24 tables, or 512 TiB with grains of 64 KiB.
 const maxDirectory = 64 << 20
 
-// parseHeader reads the sector and refuses what could lead a reader astray. Errors name the field and its offset.
+// parseHeader parses and validates the header sector. Errors name the field and its offset.
 func parseHeader(sector []byte) (*header, error) {
 	if len(sector) < SectorSize {
-		return nil, fault.New(fault.Invalid, "the file has %d bytes: a VMDK's header has %d", len(sector), SectorSize)
+		return nil, fault.New(fault.Invalid, "the file has only %d bytes, but a VMDK header needs %d", len(sector), SectorSize)
 	}
 	le := binary.LittleEndian
 	if got := le.Uint32(sector); got != magicSparse {
@@ -105,26 +104,28 @@ func (h *header) check() error {
 	}
 	switch {
 	case h.Version < 1 || h.Version > 3:
-		return fault.New(fault.Unsupported, "version at byte %d is %d: 1 to 3 are known", atVersion, h.Version)
+		return fault.New(fault.Unsupported, "version at byte %d is %d: 1 to 3 are supported", atVersion, h.Version)
 	case h.Flags&flagNewline != 0 && string(h.raw[atNewlines:atNewlines+4]) != "\n \r\n":
-		return invalid("line ends", atNewlines, "are %q: the file was changed by a transfer as text", h.raw[atNewlines:atNewlines+4])
+		return invalid("line ends", atNewlines, "are %q: the file was corrupted by a text-mode transfer", h.raw[atNewlines:atNewlines+4])
 	case h.Grain < 8 || h.Grain > 2048 || h.Grain&(h.Grain-1) != 0:
 		return invalid("grain size", atGrain, "is %d sectors: it must be a power of two from 8 to 2048", h.Grain)
 	case h.Capacity < 0 || h.Capacity > maxSectors:
-		return invalid("capacity", atCapacity, "is %d sectors: at most %d are known", uint64(h.Capacity), int64(maxSectors))
+		return invalid("capacity", atCapacity, "is %d sectors: at most %d are supported", uint64(h.Capacity), int64(maxSectors))
 	case h.Entries < 1 || h.Entries > 4096:
-		return invalid("entries of a table", atEntries, "are %d: they must be from 1 to 4096", h.Entries)
+		return invalid("entries per grain table", atEntries, "are %d: they must be from 1 to 4096", h.Entries)
 	case h.DescriptorSize < 0 || h.DescriptorSize > maxDescriptor/SectorSize || h.Descriptor < 0 || h.Descriptor > maxSectors:
-		return invalid("descriptor", atDescriptor, "is %d sectors at sector %d: at most %d are known", uint64(h.DescriptorSize), uint64(h.Descriptor), maxDescriptor/SectorSize)
+		return invalid("descriptor", atDescriptor, "is %d sectors at sector %d: at most %d are supported",
+			uint64(h.DescriptorSize), uint64(h.Descriptor), maxDescriptor/SectorSize)
 	case h.deflated() && h.Compression != deflate:
-		return fault.New(fault.Unsupported, "compression at byte %d is %d: only 1 (deflate) is known", atCompress, h.Compression)
+		return fault.New(fault.Unsupported, "compression at byte %d is %d: only 1 (deflate) is supported", atCompress, h.Compression)
 	case h.tables()*4 > maxDirectory:
-		return fault.New(fault.Unsupported, "capacity at byte %d is %d sectors: a directory of %d tables is too large", atCapacity, h.Capacity, h.tables())
+		return fault.New(fault.Unsupported, "capacity at byte %d is %d sectors, which needs too many grain tables (%d)",
+			atCapacity, h.Capacity, h.tables())
 	}
 	return nil
 }
 
-// sector is the header as it is written.
+// sector encodes the header.
 func (h *header) sector() []byte {
 	b := h.raw
 	le := binary.LittleEndian
@@ -137,7 +138,7 @@ func (h *header) sector() []byte {
 	return b[:]
 }
 
-// freshHeader is that of a new extent with grains of 64 KiB.
+// freshHeader returns the header of a new extent with grains of 64 KiB.
 func freshHeader(version, flags uint32, capacity int64) *header {
 	h := &header{
 		Version: version, Flags: flags | flagNewline, Capacity: capacity, Grain: grainSectors, Entries: tableEntries,
@@ -156,12 +157,13 @@ func freshHeader(version, flags uint32, capacity int64) *header {
 	return h
 }
 
-// readAll reads n bytes at off of a file, or says that field leads behind its end.
+// readAll reads n bytes at off. If the range extends past the end of the file, the error names the given field.
 func readAll(file io.ReaderAt, off, n int64, field string) ([]byte, error) {
 	b := make([]byte, n)
 	if got, err := file.ReadAt(b, off); int64(got) < n {
 		if err == nil || errors.Is(err, io.EOF) {
-			return nil, fault.New(fault.Invalid, "%s is %d bytes at byte %d, and the file ends before: it was cut off, or is damaged", field, n, off)
+			return nil, fault.New(fault.Invalid, "%s (%d bytes at offset %d) extends beyond the end of the file: the file is truncated or damaged",
+				field, n, off)
 		}
 		return nil, fmt.Errorf("read %s at byte %d: %w", field, off, err)
 	}

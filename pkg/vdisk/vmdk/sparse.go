@@ -8,20 +8,21 @@ import (
 	"github.com/holdfast-storage/holdfast/pkg/vdisk/content"
 )
 
-// File is what an extent is kept in.
+// File is the file of an extent.
 type File interface {
 	io.ReaderAt
 	io.Closer
 }
 
-// sparse reads a sparse extent: hosted (monolithicSparse, twoGbMaxExtentSparse, streamOptimized) or an ESX server's.
+// sparse reads a sparse extent, either in a hosted format (monolithicSparse, twoGbMaxExtentSparse, streamOptimized) or in the format of an
+// ESX server.
 type sparse struct {
 	file      File
-	length    int64 // of the file, in bytes
+	length    int64 // the file's length, in bytes
 	capacity  int64 // bytes
 	grain     int64 // bytes
 	metadata  int64 // bytes at the beginning of the file that hold no grain
-	zeroed    bool  // entry 1 is a grain of zeros
+	zeroed    bool  // a table entry of 1 means a grain of zeros
 	deflated  bool
 	directory []uint32
 	tables    tables
@@ -41,10 +42,11 @@ func openSparse(file File, length int64) (*sparse, *header, error) {
 		zeroed: h.Flags&flagZeroed != 0, deflated: h.deflated(),
 		metadata: SectorSize, tables: tables{file: file, entries: int(h.Entries)},
 	}
-	if h.Descriptor == 1 { // where it is but for a growth that was cut off
+	if h.Descriptor == 1 { // the descriptor's usual place, except after an interrupted Grow
 		s.metadata += h.DescriptorSize * SectorSize
 	}
-	if s.directory, err = readDirectory(file, length, h, h.Directory, "the grain directory (its sector is at byte 56 of the header)"); err != nil {
+	if s.directory, err = readDirectory(file, length, h, h.Directory,
+		"the grain directory (its sector is at byte 56 of the header)"); err != nil {
 		return nil, nil, err
 	}
 	return s, h, nil
@@ -52,12 +54,13 @@ func openSparse(file File, length int64) (*sparse, *header, error) {
 
 func readDirectory(file io.ReaderAt, length int64, h *header, sector uint64, what string) ([]uint32, error) {
 	if sector == 0 || sector > uint64(length)/SectorSize {
-		return nil, fault.New(fault.Invalid, "%s is at sector %d, and the file has %d: it was cut off, or is damaged", what, sector, length/SectorSize)
+		return nil, fault.New(fault.Invalid, "%s is at sector %d, but the file has only %d sectors: it is truncated or damaged",
+			what, sector, length/SectorSize)
 	}
 	return readTable(file, int64(sector)*SectorSize, int(h.tables()), what)
 }
 
-// hostedHeader reads the header, of a stream the one at its end.
+// hostedHeader reads the header of a hosted extent. For a stream, it reads the header in the footer.
 func hostedHeader(file io.ReaderAt, length int64) (*header, error) {
 	sector, err := readAll(file, 0, min(SectorSize, length), "the header")
 	if err != nil {
@@ -70,11 +73,11 @@ func hostedHeader(file io.ReaderAt, length int64) (*header, error) {
 	return footer(file, length, h)
 }
 
-// footer reads the header at the end of a stream: a marker, the header, and a marker of the end, a sector each.
+// footer reads the header at the end of a stream. A stream ends with three sectors: a marker, the header, and an end marker.
 func footer(file io.ReaderAt, length int64, first *header) (*header, error) {
 	const tail = 3 * SectorSize
 	if length < tail+SectorSize {
-		return nil, fault.New(fault.Invalid, "the file has %d bytes and should end with a footer: it was cut off", length)
+		return nil, fault.New(fault.Invalid, "the file has %d bytes and should end with a footer: it is truncated", length)
 	}
 	at := length - tail
 	raw, err := readAll(file, at, tail, "the footer")
@@ -83,7 +86,7 @@ func footer(file io.ReaderAt, length int64, first *header) (*header, error) {
 	}
 	le := binary.LittleEndian
 	if le.Uint32(raw[8:]) != 0 || le.Uint32(raw[12:]) != markerFooter {
-		return nil, fault.New(fault.Invalid, "no marker of a footer at byte %d: the file was cut off, or something was added to it", at)
+		return nil, fault.New(fault.Invalid, "no footer marker at byte %d: the file is truncated, or data was appended to it", at)
 	}
 	h, err := parseHeader(raw[SectorSize : 2*SectorSize])
 	if err != nil {
@@ -93,7 +96,7 @@ func footer(file io.ReaderAt, length int64, first *header) (*header, error) {
 		return nil, fault.New(fault.Invalid, "the footer at byte %d has no directory", at+SectorSize)
 	}
 	if h.Capacity != first.Capacity || h.Grain != first.Grain || h.Entries != first.Entries {
-		return nil, fault.New(fault.Invalid, "footer at byte %d: capacity, grain size or table size are not the header's", at+SectorSize)
+		return nil, fault.New(fault.Invalid, "footer at byte %d: capacity, grain size or table size differs from the header", at+SectorSize)
 	}
 	return h, nil
 }
@@ -113,8 +116,8 @@ func (s *sparse) Span(off int64) (content.Span, error) {
 	return span, err
 }
 
-// Piece implements content.Pieces. Grains that follow each other in the file are one piece, up to the end of their
-// table; a compressed grain is one by itself.
+// Piece implements content.Pieces. Grains that are contiguous in the file form one piece, up to the end of their table. A compressed grain
+// is always its own piece.
 func (s *sparse) Piece(off int64) (content.Span, io.ReaderAt, error) {
 	number := off / s.grain
 	entries := int64(s.tables.entries)
@@ -143,7 +146,9 @@ func (s *sparse) Piece(off int64) (content.Span, io.ReaderAt, error) {
 		end = at + markerSize
 	}
 	if at < s.metadata || end > s.length {
-		return span, nil, fault.New(fault.Invalid, "the grain table entry at byte %d says that grain %d is at byte %d, and the file has %d: it was cut off, or is damaged", field, number, at, s.length)
+		return span, nil, fault.New(fault.Invalid,
+			"the grain table entry at byte %d places grain %d at byte %d, but the file has only %d bytes: it is truncated or damaged",
+			field, number, at, s.length)
 	}
 	if s.deflated {
 		return span, &grain{s, number, at}, nil
@@ -161,7 +166,7 @@ func (s *sparse) kindOf(entry uint32) content.Kind {
 	return content.Data
 }
 
-// follows reports whether entry n goes on with the piece that begins with entry first.
+// follows reports whether entry n continues the piece that starts at entry first.
 func (s *sparse) follows(table []uint32, first, n int64) bool {
 	if kind := s.kindOf(table[first]); kind != content.Data {
 		return s.kindOf(table[n]) == kind

@@ -12,8 +12,8 @@ import (
 	"github.com/holdfast-storage/holdfast/pkg/vdisk/content"
 )
 
-// Stream writes a streamOptimized disk, the form of OVA files: compressed grains, each table behind its grains, and at
-// the end the directory and a footer.
+// Stream writes a streamOptimized disk, as used in OVA files: compressed grains, each table after its grains, and finally the directory and
+// a footer.
 type Stream struct {
 	out       io.WriterAt
 	h         *header
@@ -23,17 +23,19 @@ type Stream struct {
 	buffer    []byte
 }
 
-// streamBuffer is how much is gathered before it is written, in bytes.
+// streamBuffer is the size of the write buffer, in bytes.
 const streamBuffer = 1 << 20
 
-// NewStream begins a disk of size bytes; name is what the file will be called.
+// NewStream starts a disk of size bytes. name is the final file name.
 func NewStream(out io.WriterAt, size int64, name string, cid uint32) (*Stream, error) {
 	h := freshHeader(3, flagDeflated|flagMarkers, size/SectorSize)
 	h.Directory, h.Overhead = directoryEnd, grainSectors
 	if h.tables()*4 > maxDirectory {
-		return nil, fault.New(fault.Range, "a disk of %d bytes needs a directory of more than %d", size, maxDirectory)
+		return nil, fault.New(fault.Range, "a disk of %d bytes needs a grain directory of more than %d bytes", size, maxDirectory)
 	}
-	w := &Stream{out: out, h: h, directory: make([]uint32, h.tables()), table: table{number: -1}, buffer: make([]byte, 0, streamBuffer+2*grainBytes)}
+	w := &Stream{
+		out: out, h: h, directory: make([]uint32, h.tables()), table: table{number: -1}, buffer: make([]byte, 0, streamBuffer+2*grainBytes),
+	}
 	text := describe("streamOptimized", "SPARSE", name, size, cid)
 	if len(text) > descriptorSectors*SectorSize {
 		return nil, fault.New(fault.Invalid, "the name %q is too long for the descriptor", name)
@@ -44,7 +46,7 @@ func NewStream(out io.WriterAt, size int64, name string, cid uint32) (*Stream, e
 	return w, w.append(head)
 }
 
-// append writes whole sectors behind what is there.
+// append appends p, padded to whole sectors.
 func (w *Stream) append(p []byte) error {
 	w.buffer = append(w.buffer, p...)
 	if rest := len(w.buffer) % SectorSize; rest != 0 {
@@ -63,8 +65,8 @@ func (w *Stream) flush() error {
 	return err
 }
 
-// here is the sector that is written next.
-func (w *Stream) here() int64 { return (w.at + int64(len(w.buffer))) / SectorSize }
+// nextSector is the sector that is written next.
+func (w *Stream) nextSector() int64 { return (w.at + int64(len(w.buffer))) / SectorSize }
 
 type deflater struct {
 	packed bytes.Buffer
@@ -73,13 +75,13 @@ type deflater struct {
 
 var deflaters = sync.Pool{New: func() any {
 	d := &deflater{}
-	// Level 1: images are large and links are fast; VMware's own tools take it, too. It is in range.
+	// The error is ignored because level 1 is valid. That level is used because speed matters more than size; VMware's own tools use it
+	// too.
 	d.writer, _ = zlib.NewWriterLevel(&d.packed, zlib.BestSpeed)
 	return d
 }}
 
-// Pack implements the writer of a conversion: each grain that is not zero is compressed, with its marker before it but for
-// the sector.
+// Pack implements the writer of a conversion. It compresses each non-zero grain and prepends its marker. Put fills in the marker's sector.
 func (w *Stream) Pack(chunk []byte, pieces []content.Piece) []content.Piece {
 	d := deflaters.Get().(*deflater)
 	defer deflaters.Put(d)
@@ -93,7 +95,8 @@ func (w *Stream) Pack(chunk []byte, pieces []content.Piece) []content.Piece {
 	return pieces
 }
 
-// grain compresses one; a short one is filled up, since readers expect whole grains. Writing to memory does not fail.
+// grain compresses one grain. A short grain is padded, because readers expect whole grains. Errors are ignored, because writing to memory
+// cannot fail.
 func (d *deflater) grain(plain []byte) []byte {
 	d.packed.Reset()
 	d.packed.Write(make([]byte, markerSize))
@@ -112,14 +115,14 @@ func (d *deflater) grain(plain []byte) []byte {
 func (w *Stream) Put(off int64, pieces []content.Piece) error {
 	for _, p := range pieces {
 		number := (off + int64(p.At)) / grainBytes
-		if err := w.turn(number / tableEntries); err != nil {
+		if err := w.switchTable(number / tableEntries); err != nil {
 			return err
 		}
-		if w.here() >= 1<<32-streamBuffer/SectorSize {
-			return fault.New(fault.Range, "the disk holds more than fits into a sparse VMDK of 2 TiB")
+		if w.nextSector() >= 1<<32-streamBuffer/SectorSize {
+			return fault.New(fault.Range, "the disk contains too much data for a sparse VMDK, which is limited to 2 TiB")
 		}
 		binary.LittleEndian.PutUint64(p.Data, uint64(number*grainSectors))
-		w.table.entries[number%tableEntries], w.table.used = uint32(w.here()), true
+		w.table.entries[number%tableEntries], w.table.used = uint32(w.nextSector()), true
 		if err := w.append(p.Data); err != nil {
 			return err
 		}
@@ -127,8 +130,8 @@ func (w *Stream) Put(off int64, pieces []content.Piece) error {
 	return nil
 }
 
-// turn writes the table that is being filled, unless it is the one wanted.
-func (w *Stream) turn(number int64) error {
+// switchTable switches to another table, and writes the current one.
+func (w *Stream) switchTable(number int64) error {
 	if w.table.number == number {
 		return nil
 	}
@@ -136,7 +139,7 @@ func (w *Stream) turn(number int64) error {
 		if err := w.append(marker(tableSectors, markerTable)); err != nil {
 			return err
 		}
-		w.directory[w.table.number] = uint32(w.here())
+		w.directory[w.table.number] = uint32(w.nextSector())
 		if err := w.append(w.table.bytes()); err != nil {
 			return err
 		}
@@ -152,9 +155,9 @@ func marker(sectors int64, kind uint32) []byte {
 	return b
 }
 
-// Finish writes directory, footer and end, and returns how long the file is, in bytes.
+// Finish writes the directory, footer and end marker, and returns the file length.
 func (w *Stream) Finish() (int64, error) {
-	if err := w.turn(-1); err != nil {
+	if err := w.switchTable(-1); err != nil {
 		return 0, err
 	}
 	b := make([]byte, 4*len(w.directory))
@@ -164,7 +167,7 @@ func (w *Stream) Finish() (int64, error) {
 	if err := w.append(marker((int64(len(b))+SectorSize-1)/SectorSize, markerDir)); err != nil {
 		return 0, err
 	}
-	w.h.Directory = uint64(w.here())
+	w.h.Directory = uint64(w.nextSector())
 	for _, p := range [][]byte{b, marker(1, markerFooter), w.h.sector(), marker(0, markerEnd)} {
 		if err := w.append(p); err != nil {
 			return 0, err

@@ -6,23 +6,23 @@ import (
 	"sync"
 )
 
-// tables reads grain tables as they are asked for, and keeps some: all of those of a disk of 2 TiB are 128 MiB.
-// Safe for concurrent use.
+// tables reads grain tables on demand and caches only some of them, because all tables of a 2 TiB disk would take 128 MiB. It is safe for
+// concurrent use.
 type tables struct {
 	file    io.ReaderAt
 	entries int // of a table
 
-	mu   sync.Mutex
-	kept map[uint32][]uint32 // by sector
+	mu    sync.Mutex
+	cache map[uint32][]uint32 // by sector
 }
 
-// keptTables is how many tables are kept: with 512 entries each, half a MiB.
-const keptTables = 256
+// maxCachedTables is how many tables are kept: with 512 entries each, half a MiB.
+const maxCachedTables = 256
 
 // at returns the table that begins at a sector of the file.
 func (t *tables) at(sector uint32) ([]uint32, error) {
 	t.mu.Lock()
-	table, ok := t.kept[sector]
+	table, ok := t.cache[sector]
 	t.mu.Unlock()
 	if ok {
 		return table, nil
@@ -33,10 +33,10 @@ func (t *tables) at(sector uint32) ([]uint32, error) {
 	}
 	t.mu.Lock()
 	defer t.mu.Unlock()
-	if len(t.kept) >= keptTables || t.kept == nil {
-		t.kept = make(map[uint32][]uint32, keptTables) // readers go from the front to the end: the old ones are done with
+	if len(t.cache) >= maxCachedTables || t.cache == nil {
+		t.cache = make(map[uint32][]uint32, maxCachedTables) // reads are mostly sequential, so old tables are not needed again
 	}
-	t.kept[sector] = table
+	t.cache[sector] = table
 	return table, nil
 }
 

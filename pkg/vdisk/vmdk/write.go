@@ -15,11 +15,11 @@ const (
 	// descriptorSectors is how much room VMware leaves for the descriptor.
 	descriptorSectors = 20
 	tableSectors      = tableEntries * 4 / SectorSize
-	// maxSparse keeps grains' offsets, sectors in 32 bits, within what can be written: 2 TiB of file.
+	// maxSparse is the largest file, 2 TiB, because grain offsets are 32-bit sector numbers.
 	maxSparse = (1<<32 - 1) * SectorSize
 )
 
-// table is the grain table that is being filled: disks are written from the front to the end.
+// table is the grain table that is being filled. Disks are written sequentially.
 type table struct {
 	number  int64 // -1: none
 	entries [tableEntries]uint32
@@ -34,16 +34,16 @@ func (t *table) bytes() []byte {
 	return b
 }
 
-// Sparse writes a monolithicSparse disk. Tables and directories are before the grains, twice, as VMware makes them.
+// Sparse writes a monolithicSparse disk. As in VMware's files, two copies of the tables and the directory precede the grains.
 type Sparse struct {
 	out         io.WriterAt
 	h           *header
-	first, copy int64 // sectors of the tables and of their copies
-	next        int64 // where the next grain goes, a sector
+	first, copy int64 // the starting sectors of the tables and of their copies
+	next        int64 // the sector where the next grain goes
 	table       table
 }
 
-// NewSparse begins a disk of size bytes in a new file of zeros; name is what the file will be called.
+// NewSparse starts a disk of size bytes in a new, empty file. name is the final file name.
 func NewSparse(out io.WriterAt, size int64, name string, cid uint32) (*Sparse, error) {
 	h := freshHeader(1, flagRedundant, size/SectorSize)
 	count := h.tables()
@@ -56,7 +56,7 @@ func NewSparse(out io.WriterAt, size int64, name string, cid uint32) (*Sparse, e
 	h.Overhead = (w.first + count*tableSectors + grainSectors - 1) / grainSectors * grainSectors
 	w.next = h.Overhead
 	if (w.next+grainSectors)*SectorSize > maxSparse {
-		return nil, fault.New(fault.Range, "a VMDK of %d bytes would have more metadata than fits into 2 TiB", size)
+		return nil, fault.New(fault.Range, "a VMDK of %d bytes is too large: its metadata would exceed the 2 TiB file size limit", size)
 	}
 	text := describe("monolithicSparse", "SPARSE", name, size, cid)
 	if len(text) > descriptorSectors*SectorSize {
@@ -73,7 +73,7 @@ func NewSparse(out io.WriterAt, size int64, name string, cid uint32) (*Sparse, e
 	return w, nil
 }
 
-// directory writes one whose tables follow each other.
+// directory writes a directory of consecutive tables.
 func (w *Sparse) directory(at, tables, count int64) error {
 	b := make([]byte, 4*count)
 	for n := range count {
@@ -83,7 +83,7 @@ func (w *Sparse) directory(at, tables, count int64) error {
 	return err
 }
 
-// Pack implements the writer of a conversion: of a chunk it keeps the grains that are not zero.
+// Pack implements the writer of a conversion. It keeps only the chunk's non-zero grains.
 func (w *Sparse) Pack(chunk []byte, pieces []content.Piece) []content.Piece {
 	return content.Pack(chunk, grainBytes, pieces)
 }
@@ -94,13 +94,13 @@ func (w *Sparse) Put(off int64, pieces []content.Piece) error {
 		first := (off + int64(p.At)) / grainBytes
 		grains := int64(len(p.Data)+grainBytes-1) / grainBytes
 		if (w.next+grains*grainSectors)*SectorSize > maxSparse {
-			return fault.New(fault.Range, "the disk holds more than fits into a sparse VMDK of 2 TiB")
+			return fault.New(fault.Range, "the disk contains too much data for a sparse VMDK, which is limited to 2 TiB")
 		}
 		if err := p.Write(w.out, off, w.next*SectorSize); err != nil {
 			return err
 		}
 		for n := first; n < first+grains; n++ {
-			if err := w.turn(n / tableEntries); err != nil {
+			if err := w.switchTable(n / tableEntries); err != nil {
 				return err
 			}
 			w.table.entries[n%tableEntries], w.table.used = uint32(w.next), true
@@ -110,8 +110,8 @@ func (w *Sparse) Put(off int64, pieces []content.Piece) error {
 	return nil
 }
 
-// turn writes the table that is being filled, unless it is the one wanted.
-func (w *Sparse) turn(number int64) error {
+// switchTable switches to another table, and writes the current one.
+func (w *Sparse) switchTable(number int64) error {
 	if w.table.number == number {
 		return nil
 	}
@@ -127,9 +127,9 @@ func (w *Sparse) turn(number int64) error {
 	return nil
 }
 
-// Finish writes what is left, the header last, and returns how long the file is to be, in bytes.
+// Finish writes the last table and then the header, and returns the final file length.
 func (w *Sparse) Finish() (int64, error) {
-	if err := w.turn(-1); err != nil {
+	if err := w.switchTable(-1); err != nil {
 		return 0, err
 	}
 	_, err := w.out.WriteAt(w.h.sector(), 0)

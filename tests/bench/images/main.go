@@ -1,6 +1,5 @@
-// Command images times conversions of virtual disks as whole processes: holdfast beside qemu-img and `cp
-// --sparse=always` of the same data, in turns, each with its sync. It prints medians and their ratios, and the largest
-// resident set of holdfast.
+// Command images times virtual disk conversions as whole processes. It alternates between holdfast, qemu-img and `cp --sparse=always` on
+// the same data, and includes the final sync in each time. It prints medians, their ratios, and holdfast's peak resident set size.
 package main
 
 import (
@@ -45,21 +44,22 @@ func main() {
 	}
 }
 
-// race is a conversion and what it is compared with. IN and OUT stand for the files.
+// race is a conversion and the commands that it is compared with. IN and OUT are placeholders for the files.
 type race struct {
 	name   string
-	source string // made from the raw disk by qemu-img with these options
+	source string // qemu-img options that create the source from the raw disk
 	out    string
 	ours   []string
 	qemu   []string
-	like   string // what is copied by cp: the source unless it is compressed
+	like   string // the file that cp copies: the source, unless that is compressed
 }
 
 var races = []race{
 	{"monolithicSparse -> VDI", "vmdk", "vdi", []string{}, []string{"-O", "vdi"}, ""},
 	{"streamOptimized -> VDI", "vmdk,subformat=streamOptimized", "vdi", []string{}, []string{"-O", "vdi", "-W", "-m", "16"}, "raw"},
 	{"flat -> VDI", "vmdk,subformat=monolithicFlat", "vdi", []string{}, []string{"-O", "vdi"}, "raw"},
-	{"raw -> streamOptimized", "raw", "vmdk", []string{"--subformat", "streamOptimized"}, []string{"-O", "vmdk", "-o", "subformat=streamOptimized"}, ""},
+	{"raw -> streamOptimized", "raw", "vmdk", []string{"--subformat", "streamOptimized"},
+		[]string{"-O", "vmdk", "-o", "subformat=streamOptimized"}, ""},
 	{"raw -> raw", "raw", "img", []string{}, []string{"-O", "raw"}, ""},
 }
 
@@ -84,7 +84,7 @@ func (b *bench) run(ctx context.Context) (err error) {
 	return table.Flush()
 }
 
-// makeDisk writes a disk with stretches of data, which compresses to about a half, and of holes.
+// makeDisk writes a disk of alternating data and holes. The data compresses to about half its size.
 func (b *bench) makeDisk(path string) error {
 	file, err := os.Create(path)
 	if err != nil {
@@ -154,7 +154,8 @@ func (b *bench) race(ctx context.Context, r race, raw string, table *tabwriter.W
 		}
 	}
 	cp, qemu, ours := median(times["cp"]), median(times["qemu"]), median(times["holdfast"])
-	fmt.Fprintf(table, "%s\t%.2f s\t%.2f s\t%.2f s\t%.2f\t%.2f\t%.2f\t%d MiB\n", r.name, cp, qemu, ours, ours/cp, qemu/cp, qemu/ours, resident>>10)
+	fmt.Fprintf(table, "%s\t%.2f s\t%.2f s\t%.2f s\t%.2f\t%.2f\t%.2f\t%d MiB\n",
+		r.name, cp, qemu, ours, ours/cp, qemu/cp, qemu/ours, resident>>10)
 	left, err := filepath.Glob(filepath.Join(b.folder, "source*"))
 	if err != nil {
 		return err
@@ -167,10 +168,10 @@ func (b *bench) race(ctx context.Context, r race, raw string, table *tabwriter.W
 	return nil
 }
 
-// timed runs a program and syncs what it wrote; rss is in KiB.
+// timed runs a program and syncs its output file; rss is in KiB.
 func timed(ctx context.Context, argv []string, out string) (took time.Duration, rss int64, err error) {
-	unix.Sync() // what the one before left is not to be paid by this one
-	begun := time.Now()
+	unix.Sync() // do not charge this program for the previous one's dirty pages
+	start := time.Now()
 	cmd := exec.CommandContext(ctx, argv[0], argv[1:]...)
 	if text, err := cmd.CombinedOutput(); err != nil {
 		return 0, 0, fmt.Errorf("%s: %w\n%s", strings.Join(argv, " "), err, text)
@@ -180,7 +181,7 @@ func timed(ctx context.Context, argv []string, out string) (took time.Duration, 
 			return 0, 0, err
 		}
 	}
-	took = time.Since(begun)
+	took = time.Since(start)
 	if usage, ok := cmd.ProcessState.SysUsage().(*syscall.Rusage); ok {
 		rss = usage.Maxrss
 	}

@@ -21,13 +21,14 @@ import (
 	"github.com/holdfast-storage/holdfast/pkg/rpc/coordinatorapi"
 )
 
-// monitorAddress is where the operator takes the monitor's pod to be. Its coordinator is reached there; the monitor has ports of its own.
+// monitorAddress is the address that the operator sees for the monitor's pod. The coordinator is reachable at this address, but the monitor
+// listens on its own ports.
 const (
 	monitorAddress  = "127.77.0.1"
 	coordinatorPort = 7480
 )
 
-// cephCluster is one of `holdfast up`, which the operator takes for its own.
+// cephCluster is a cluster from `holdfast up` that the operator treats as its own.
 type cephCluster struct {
 	fsid, monitor string
 	to            ceph.Endpoint
@@ -37,7 +38,7 @@ type cephCluster struct {
 	forwarding    sync.WaitGroup
 }
 
-// entry returns where the cluster of a data directory is, and its administrator.
+// entry returns the endpoint and administrator credentials of the cluster in a data directory.
 func entry(dir string) (ceph.Endpoint, ceph.Credentials, error) {
 	clusters, err := clustermap.Open(filepath.Join(dir, "csi", "config.json"), "")
 	if err != nil {
@@ -69,8 +70,9 @@ func openCeph(ctx context.Context, dir string) (c *cephCluster, err error) {
 	if c.fsid, err = connection.FSID(ctx); err != nil {
 		return nil, err
 	}
-	// No agent tells of disks, and the operator would wait for one.
-	if _, err := connection.Mon(ctx, map[string]any{"prefix": "config-key set", "key": osd.LeftPrefix + nodeName, "val": "[]"}, nil); err != nil {
+	// No agent reports disks in this benchmark, and the operator would otherwise wait for one.
+	if _, err := connection.Mon(ctx, map[string]any{"prefix": "config-key set", "key": osd.LeftPrefix + nodeName, "val": "[]"},
+		nil); err != nil {
 		return nil, err
 	}
 	c.monitor = "a"
@@ -89,7 +91,7 @@ func openCeph(ctx context.Context, dir string) (c *cephCluster, err error) {
 	return c, nil
 }
 
-// pass hands connections to the cluster's coordinator.
+// pass forwards connections to the cluster's coordinator.
 func (c *cephCluster) pass(ctx context.Context, to string) {
 	for {
 		from, err := c.forward.Accept()
@@ -98,16 +100,16 @@ func (c *cephCluster) pass(ctx context.Context, to string) {
 		}
 		c.forwarding.Go(func() {
 			defer from.Close()
-			there, err := (&net.Dialer{}).DialContext(ctx, "tcp", to)
+			existing, err := (&net.Dialer{}).DialContext(ctx, "tcp", to)
 			if err != nil {
 				return
 			}
 			c.forwarding.Go(func() {
-				_, _ = io.Copy(from, there)
+				_, _ = io.Copy(from, existing)
 				_ = from.Close()
 			})
-			_, _ = io.Copy(there, from)
-			_ = there.Close()
+			_, _ = io.Copy(existing, from)
+			_ = existing.Close()
 		})
 	}
 }
@@ -117,9 +119,10 @@ func (c *cephCluster) close() {
 	c.forwarding.Wait()
 }
 
-// keyring has the administrator's key of the cluster, and made-up ones for daemons that will not run.
+// keyring returns the cluster's administrator key, and dummy keys for daemons that will not run.
 func (c *cephCluster) keyring() ([]byte, error) {
-	entities := append(daemon.Entities([]daemon.Ref{{Kind: daemon.Mgr, ID: "a"}, {Kind: daemon.Mgr, ID: "b"}}), daemon.Entity{Name: daemon.Agent}, daemon.Entity{Name: daemon.Coordinator})
+	entities := append(daemon.Entities([]daemon.Ref{{Kind: daemon.Mgr, ID: "a"}, {Kind: daemon.Mgr, ID: "b"}}),
+		daemon.Entity{Name: daemon.Agent}, daemon.Entity{Name: daemon.Coordinator})
 	for i := range entities {
 		key, err := daemon.NewKey(rand.Reader, time.Now(), entities[i].KeyType(daemon.Version{}))
 		if err != nil {

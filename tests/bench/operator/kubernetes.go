@@ -24,7 +24,7 @@ import (
 	"github.com/holdfast-storage/holdfast/tests/kube/cluster"
 )
 
-// api is an API server with its etcd. Nothing else of Kubernetes runs.
+// api is an API server with its etcd. No other Kubernetes component runs.
 type api struct {
 	client.Client
 	dir, kubeconfig string
@@ -32,7 +32,7 @@ type api struct {
 	etcd, server    *exec.Cmd
 }
 
-// startAPI builds the programs if they are not there, which takes minutes.
+// startAPI starts etcd and the API server. It builds them first if necessary, which takes minutes.
 func startAPI(ctx context.Context, dir string, log *slog.Logger) (a *api, err error) {
 	kubernetes, err := cluster.Open(cluster.Config{Dir: filepath.Join(dir, "kube"), Log: log})
 	if err == nil {
@@ -52,7 +52,8 @@ func startAPI(ctx context.Context, dir string, log *slog.Logger) (a *api, err er
 		return nil, err
 	}
 	store, peer := "http://"+ports[0], "http://"+ports[1]
-	if a.etcd, err = a.start(ctx, "etcd", "--data-dir="+filepath.Join(dir, "etcd"), "--unsafe-no-fsync", "--listen-client-urls="+store, "--advertise-client-urls="+store,
+	if a.etcd, err = a.start(ctx, "etcd", "--data-dir="+filepath.Join(dir, "etcd"), "--unsafe-no-fsync", "--listen-client-urls="+store,
+		"--advertise-client-urls="+store,
 		"--listen-peer-urls="+peer, "--initial-advertise-peer-urls="+peer, "--initial-cluster=default="+peer); err != nil {
 		return nil, err
 	}
@@ -61,13 +62,17 @@ func startAPI(ctx context.Context, dir string, log *slog.Logger) (a *api, err er
 		return nil, err
 	}
 	_, port, _ := net.SplitHostPort(ports[2])
-	if a.server, err = a.start(ctx, "kube-apiserver", "--etcd-servers="+store, "--bind-address=127.0.0.1", "--secure-port="+port, "--cert-dir="+filepath.Join(dir, "certs"),
+	if a.server, err = a.start(ctx, "kube-apiserver", "--etcd-servers="+store, "--bind-address=127.0.0.1", "--secure-port="+port,
+		"--cert-dir="+filepath.Join(dir, "certs"),
 		"--token-auth-file="+tokens, "--authorization-mode=RBAC", "--service-cluster-ip-range=10.96.0.0/16", "--allow-privileged=true",
-		"--service-account-issuer=https://kubernetes.default.svc", "--service-account-key-file="+accounts, "--service-account-signing-key-file="+accounts); err != nil {
+		"--service-account-issuer=https://kubernetes.default.svc", "--service-account-key-file="+accounts, "--service-account-signing-key-file="+
+			accounts); err != nil {
 		return nil, err
 	}
 	config := clientcmdapi.NewConfig()
-	config.Clusters["bench"] = &clientcmdapi.Cluster{Server: "https://" + ports[2], CertificateAuthority: filepath.Join(dir, "certs", "apiserver.crt")}
+	config.Clusters["bench"] = &clientcmdapi.Cluster{
+		Server: "https://" + ports[2], CertificateAuthority: filepath.Join(dir, "certs", "apiserver.crt"),
+	}
 	config.AuthInfos["bench"] = &clientcmdapi.AuthInfo{Token: token}
 	config.Contexts["bench"] = &clientcmdapi.Context{Cluster: "bench", AuthInfo: "bench"}
 	config.CurrentContext = "bench"
@@ -76,7 +81,9 @@ func startAPI(ctx context.Context, dir string, log *slog.Logger) (a *api, err er
 	}
 	ready, cancel := context.WithTimeout(ctx, 3*time.Minute)
 	defer cancel()
-	if err := poll.Until(ready, time.Second, func() (bool, error) { return a.kubectl(ready, "get", "--raw", "/readyz") == nil, nil }); err != nil {
+	if err := poll.Until(ready, time.Second, func() (bool, error) {
+		return a.kubectl(ready, "get", "--raw", "/readyz") == nil, nil
+	}); err != nil {
 		return nil, fmt.Errorf("the API server does not answer: %w\n%s", err, a.log("kube-apiserver"))
 	}
 	return a, nil
@@ -108,14 +115,15 @@ func (a *api) stop() {
 }
 
 func (a *api) kubectl(ctx context.Context, arguments ...string) error {
-	out, err := exec.CommandContext(ctx, filepath.Join(a.programs, "kubectl"), append([]string{"--kubeconfig", a.kubeconfig}, arguments...)...).CombinedOutput()
+	out, err := exec.CommandContext(ctx, filepath.Join(a.programs, "kubectl"),
+		append([]string{"--kubeconfig", a.kubeconfig}, arguments...)...).CombinedOutput()
 	if err != nil {
 		return fmt.Errorf("kubectl %v: %w: %s", arguments, err, out)
 	}
 	return nil
 }
 
-// freePorts returns addresses of this machine on which nobody listens.
+// freePorts returns n loopback addresses with unused ports.
 func freePorts(ctx context.Context, n int) (list []string, err error) {
 	for range n {
 		l, err := (&net.ListenConfig{}).Listen(ctx, "tcp", "127.0.0.1:0")
@@ -128,7 +136,7 @@ func freePorts(ctx context.Context, n int) (list []string, err error) {
 	return list, nil
 }
 
-// writeKey makes the key by which the API server signs tokens of accounts.
+// writeKey creates the key with which the API server signs service account tokens.
 func writeKey(path string) error {
 	key, err := rsa.GenerateKey(rand.Reader, 2048)
 	if err != nil {

@@ -1,6 +1,6 @@
-// Command operator measures what the operator costs beside the API server: with one object that describes something inside a Ceph cluster, and with 200, each
-// at rest and while all are changed. The API server and Ceph are real; there are no nodes, so no daemon of a pod runs. It prints CPU time and memory, and judges
-// nothing.
+// Command operator measures the operator's resource use alongside that of the API server. It runs with one and with 200 custom resources,
+// both idle and while all of them change. The API server and Ceph are real, but there are no nodes, so no pods run. It prints CPU time and
+// memory, and applies no thresholds.
 package main
 
 import (
@@ -36,7 +36,7 @@ func main() {
 	}
 }
 
-// measure starts all that there is to be beside the operator, and then an operator for each number of objects.
+// measure sets up the API server and Ceph, and then runs one operator for each object count.
 func measure(ctx context.Context, dir string, many int, rest time.Duration) error {
 	scratch, err := os.MkdirTemp("", "holdfast-bench-")
 	if err != nil {
@@ -68,7 +68,8 @@ func measure(ctx context.Context, dir string, many int, rest time.Duration) erro
 		if err != nil {
 			return fmt.Errorf("with %d objects: %w", n, err)
 		}
-		fmt.Fprintf(table, "%d\t%.2f %%\t%.2f %%\t%.1f\t%.2f\t%.2f\t%d MiB\n", n, row.restOperator*100, row.restAPI*100, row.took.Seconds(), row.changeOperator, row.changeAPI, row.memory>>20)
+		fmt.Fprintf(table, "%d\t%.2f %%\t%.2f %%\t%.1f\t%.2f\t%.2f\t%d MiB\n",
+			n, row.restOperator*100, row.restAPI*100, row.took.Seconds(), row.changeOperator, row.changeAPI, row.memory>>20)
 	}
 	return table.Flush()
 }

@@ -14,15 +14,16 @@ import (
 	"github.com/holdfast-storage/holdfast/pkg/storage"
 )
 
-// row is what an operator has cost. Times are those of processors, in seconds; at rest, the part of one processor.
+// row is an operator's resource use. changeOperator and changeAPI are CPU seconds. restOperator and restAPI are fractions of one CPU,
+// measured while idle.
 type row struct {
 	restOperator, restAPI     float64
 	changeOperator, changeAPI float64
-	took                      time.Duration // until all were Ready again
-	memory                    storage.Bytes // anonymous, after all changes
+	took                      time.Duration // time until all objects were Ready again
+	memory                    storage.Bytes // anonymous memory after all changes
 }
 
-// run starts an operator, waits until all objects are as they should be, lets it rest, and changes them all.
+// run starts an operator, waits until all objects are Ready, lets it idle, and then changes all objects.
 func (a *api) run(ctx context.Context, dir, log string, rest time.Duration) (r row, err error) {
 	own, err := os.Executable()
 	if err != nil {
@@ -59,20 +60,21 @@ func (a *api) run(ctx context.Context, dir, log string, rest time.Duration) (r r
 	}
 	o2, s2 := used()
 	r.restOperator, r.restAPI = (o2-o)/rest.Seconds(), (s2-s)/rest.Seconds()
-	begun := time.Now()
+	start := time.Now()
 	if err := errors.Join(a.change(ctx), a.settled(ctx)); err != nil {
 		return r, err
 	}
 	o3, s3 := used()
-	r.took, r.changeOperator, r.changeAPI = time.Since(begun), o3-o2, s3-s2
+	r.took, r.changeOperator, r.changeAPI = time.Since(start), o3-o2, s3-s2
 	r.memory, err = anonymous(operator.Process.Pid)
 	return r, err
 }
 
-// ticks are clock ticks of CPU time a second (USER_HZ).
+// ticks is the number of clock ticks per second (USER_HZ).
 const ticks = 100
 
-// cpuTime is what a process has used, in seconds: utime and stime of proc(5). The second field, the program's name in parentheses, may hold spaces.
+// cpuTime returns a process's CPU time in seconds: utime plus stime in proc(5). The second field, the program's name in parentheses, may
+// contain spaces.
 func cpuTime(pid int) float64 {
 	stat, err := os.ReadFile(fmt.Sprintf("/proc/%d/stat", pid))
 	if err != nil {
@@ -84,7 +86,7 @@ func cpuTime(pid int) float64 {
 	return (user + system) / ticks
 }
 
-// anonymous is the memory of a process that no file backs.
+// anonymous returns a process's anonymous memory.
 func anonymous(pid int) (storage.Bytes, error) {
 	text, err := os.ReadFile(fmt.Sprintf("/proc/%d/smaps_rollup", pid))
 	if err != nil {

@@ -28,7 +28,7 @@ const (
 	nodeName  = "bench"
 )
 
-// describe makes what the operator would have made of the Ceph cluster.
+// describe creates the objects that the operator would have created for the Ceph cluster.
 func (a *api) describe(ctx context.Context, ceph *cephCluster) error {
 	if err := a.kubectl(ctx, "apply", "--server-side", "--filename", filepath.Join("deploy", "common.yaml")); err != nil {
 		return err
@@ -61,7 +61,9 @@ func (a *api) describe(ctx context.Context, ceph *cephCluster) error {
 		return err
 	}
 	where, err := pods.Cluster{Namespace: namespace, Name: "ceph"}.Map(cephd.Cluster{
-		FSID: ceph.fsid, HostDir: "/var/lib/holdfast", HostNetwork: true, Monitors: []cephd.Monitor{{ID: ceph.monitor, Address: monitorAddress, Node: nodeName}},
+		FSID: ceph.fsid, HostDir: "/var/lib/holdfast", HostNetwork: true, Monitors: []cephd.Monitor{
+			{ID: ceph.monitor, Address: monitorAddress, Node: nodeName},
+		},
 	})
 	if err != nil {
 		return err
@@ -70,7 +72,9 @@ func (a *api) describe(ctx context.Context, ceph *cephCluster) error {
 	cluster.Spec.Mon.Count, cluster.Spec.Mgr.Count, cluster.Spec.Network.Provider = 1, 1, v1alpha1.HostNetwork
 	for _, object := range []client.Object{where, cluster, &corev1.Secret{
 		ObjectMeta: metav1.ObjectMeta{Namespace: namespace, Name: pods.IdentityName("ceph")},
-		Data:       map[string][]byte{"fsid": []byte(ceph.fsid), "keyring": keyring, kms.Passphrase: []byte("bench"), "ca.crt": ceph.ca.Cert, "ca.key": ceph.ca.Key},
+		Data: map[string][]byte{
+			"fsid": []byte(ceph.fsid), "keyring": keyring, kms.Passphrase: []byte("bench"), "ca.crt": ceph.ca.Cert, "ca.key": ceph.ca.Key,
+		},
 	}} {
 		if err := a.Create(ctx, object); err != nil {
 			return err
@@ -79,7 +83,8 @@ func (a *api) describe(ctx context.Context, ceph *cephCluster) error {
 	return nil
 }
 
-// object is the i'th one: of ten there are one pool, four groups of CephFS volumes and five users. File systems would need servers that run.
+// object returns the i'th object. Each group of ten objects consists of one pool, four subvolume groups and five users. File systems are
+// left out, because they would need running metadata servers.
 func object(i int) client.Object {
 	at := metav1.ObjectMeta{Namespace: namespace, Name: fmt.Sprintf("bench-%d", i)}
 	switch {
@@ -94,7 +99,7 @@ func object(i int) client.Object {
 	}
 }
 
-// create makes objects until there are n.
+// create creates objects until there are n.
 func (a *api) create(ctx context.Context, n int) error {
 	for i := range n {
 		if err := a.Create(ctx, object(i)); err != nil && client.IgnoreAlreadyExists(err) != nil {
@@ -104,9 +109,11 @@ func (a *api) create(ctx context.Context, n int) error {
 	return nil
 }
 
-// each calls do with every object that there is.
+// each calls do for every existing object.
 func (a *api) each(ctx context.Context, do func(client.Object) error) error {
-	for _, list := range []client.ObjectList{&v1alpha1.CephBlockPoolList{}, &v1alpha1.CephFilesystemSubVolumeGroupList{}, &v1alpha1.CephClientList{}} {
+	for _, list := range []client.ObjectList{
+		&v1alpha1.CephBlockPoolList{}, &v1alpha1.CephFilesystemSubVolumeGroupList{}, &v1alpha1.CephClientList{},
+	} {
 		if err := a.List(ctx, list, client.InNamespace(namespace)); err != nil {
 			return err
 		}
@@ -117,7 +124,7 @@ func (a *api) each(ctx context.Context, do func(client.Object) error) error {
 	return nil
 }
 
-// change gives each object another limit or right.
+// change modifies a quota or cap of each object.
 func (a *api) change(ctx context.Context) error {
 	return a.each(ctx, func(object client.Object) error {
 		switch o := object.(type) {
@@ -132,7 +139,7 @@ func (a *api) change(ctx context.Context) error {
 	})
 }
 
-// settled waits until every object is as it should be.
+// settled waits until every object is reconciled and Ready.
 func (a *api) settled(ctx context.Context) error {
 	ctx, cancel := context.WithTimeout(ctx, 15*time.Minute)
 	defer cancel()

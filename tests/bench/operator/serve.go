@@ -15,7 +15,7 @@ import (
 	"github.com/holdfast-storage/holdfast/pkg/operator"
 )
 
-// operate is the operator as it runs in a pod, but for the addresses of the monitors.
+// operate runs the operator as it would run in a pod, except that it connects to the monitors at different addresses.
 func operate(ctx context.Context, dir, kubeconfig string) error {
 	api, err := clientcmd.BuildConfigFromFlags("", kubeconfig)
 	if err != nil {
@@ -37,7 +37,7 @@ func operate(ctx context.Context, dir, kubeconfig string) error {
 	})
 }
 
-// elsewhere reaches a cluster whose monitors have other ports than in pods.
+// elsewhere dials a cluster whose monitors use different ports than they would in pods.
 type elsewhere struct {
 	ceph.Dialer
 	to ceph.Endpoint

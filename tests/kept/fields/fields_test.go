@@ -11,9 +11,12 @@ func TestOnlyAddedFieldsAreNoChange(t *testing.T) {
 	for is, want := range map[string][]string{
 		was: nil,
 		`{"name":"a","disks":[{"id":1,"size":2,"class":"ssd"}],"since":4,"new":true}`: nil,
-		`{"name":"b","disks":[{"id":1}],"since":3}`:                                   {".disks[0].size is missing; it was 2", ".name is b; it was a"},
-		`{"name":"a","disks":[],"since":3}`:                                           {".disks is []; it was [map[id:1 size:2]]"},
-		`[]`:                                                                          {" is []; it was map[disks:[map[id:1 size:2]] name:a since:3]"},
+		`{"name":"b","disks":[{"id":1}],"since":3}`: {".disks[0].size is missing; it was 2",
+			".name is b; it was a"},
+		`{"name":"a","disks":[],"since":3}`: {".disks is []; it was [map[id:1 size:2]]"},
+		`[]`: {
+			" is []; it was map[disks:[map[id:1 size:2]] name:a since:3]",
+		},
 	} {
 		var before, after any
 		if err := json.Unmarshal([]byte(was), &before); err != nil {

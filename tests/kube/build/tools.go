@@ -1,7 +1,7 @@
 //go:build tools
 
-// Package tools pins what the Kubernetes of the tests is built from: the versions are in go.mod,
-// the programs and their flags in ../cluster/build.go.
+// Package tools pins the sources of the test cluster's Kubernetes. The versions are in go.mod, the programs and their flags in
+// ../cluster/build.go.
 package tools
 
 import (

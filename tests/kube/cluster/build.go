@@ -14,7 +14,7 @@ import (
 	"github.com/holdfast-storage/holdfast/pkg/command"
 )
 
-// Versions of what the cluster runs; the modules under tests/kube pin them.
+// Versions of the cluster's components; the modules under tests/kube pin them.
 const (
 	kubernetesVersion  = "1.36.3"
 	provisionerVersion = "v6.3.0"
@@ -28,8 +28,8 @@ const (
 // program returns the path of a built program.
 func (c *Cluster) program(name string) string { return filepath.Join(c.programDir(), name) }
 
-// programDir is named by what the programs are built from, so that a change builds anew and an
-// older tree still finds its own.
+// programDir is named after a hash of the programs' sources, so that a change causes a rebuild and an older checkout still finds its own
+// build.
 func (c *Cluster) programDir() string {
 	digest := sha256.New()
 	for _, source := range []string{"build/go.sum", "build/tools.go", "registry/go.sum", "snapshotmetadata/go.sum"} {
@@ -42,8 +42,8 @@ func (c *Cluster) programDir() string {
 	return filepath.Join(c.Cache, "kube-"+kubernetesVersion+"-"+hex.EncodeToString(digest.Sum(nil)[:6]))
 }
 
-// build makes the Kubernetes programs once (ten minutes on two cores with a cold build cache), and
-// the tests' own helper and backup client every time.
+// build builds the Kubernetes programs once (ten minutes on two cores with a cold build cache), and the tests' helper and backup client
+// every time.
 func (c *Cluster) build(ctx context.Context) error {
 	for _, dir := range []string{c.programDir(), c.Dir} {
 		if err := os.MkdirAll(dir, 0o755); err != nil {
@@ -56,7 +56,8 @@ func (c *Cluster) build(ctx context.Context) error {
 	if err := c.goBuild(ctx, "", "-o", c.program("hfkube"), "./tests/kube/hfkube"); err != nil {
 		return err
 	}
-	if err := c.goBuild(ctx, "tests/kube/snapshotmetadata", "-ldflags", "-s -w", "-o", c.program("changed-blocks"), "./changed-blocks"); err != nil {
+	if err := c.goBuild(ctx, "tests/kube/snapshotmetadata", "-ldflags", "-s -w", "-o", c.program("changed-blocks"),
+		"./changed-blocks"); err != nil {
 		return err
 	}
 	stamp := c.program("complete")
@@ -75,7 +76,7 @@ func (c *Cluster) build(ctx context.Context) error {
 	return nil
 }
 
-// linkPrograms makes Dir/bin lead to the programs.
+// linkPrograms points the symlink Dir/bin at the programs.
 func (c *Cluster) linkPrograms() error {
 	link := filepath.Join(c.Dir, "bin")
 	if err := os.Remove(link); err != nil && !errors.Is(err, fs.ErrNotExist) {
@@ -87,15 +88,16 @@ func (c *Cluster) linkPrograms() error {
 	return nil
 }
 
-// Build makes the programs without starting anything; Dir/bin leads to them.
+// Build builds the programs without starting anything, and links Dir/bin to them.
 func (c *Cluster) Build(ctx context.Context) error { return c.build(ctx) }
 
-// kubernetesFlags are what the linker puts into programs of Kubernetes: the version that they say they have.
+// kubernetesFlags returns the linker flags that set the version that the Kubernetes programs report.
 func kubernetesFlags() string {
 	const version = "k8s.io/component-base/version"
 	major, rest, _ := strings.Cut(kubernetesVersion, ".")
 	minor, _, _ := strings.Cut(rest, ".")
-	return fmt.Sprintf("-s -w -X %[1]s.gitVersion=v%[2]s -X %[1]s.gitMajor=%[3]s -X %[1]s.gitMinor=%[4]s -X %[1]s.gitTreeState=clean", version, kubernetesVersion, major, minor)
+	return fmt.Sprintf("-s -w -X %[1]s.gitVersion=v%[2]s -X %[1]s.gitMajor=%[3]s -X %[1]s.gitMinor=%[4]s -X %[1]s.gitTreeState=clean",
+		version, kubernetesVersion, major, minor)
 }
 
 func (c *Cluster) buildKubernetes(ctx context.Context) error {
@@ -121,7 +123,8 @@ func (c *Cluster) buildKubernetes(ctx context.Context) error {
 		"github.com/kubernetes-csi/external-snapshot-metadata/cmd/csi-snapshot-metadata"); err != nil {
 		return err
 	}
-	return c.goBuild(ctx, "tests/kube/registry", "-ldflags", "-s -w", "-o", c.program("registry"), "github.com/distribution/distribution/v3/cmd/registry")
+	return c.goBuild(ctx, "tests/kube/registry", "-ldflags", "-s -w", "-o", c.program("registry"),
+		"github.com/distribution/distribution/v3/cmd/registry")
 }
 
 func (c *Cluster) goBuild(ctx context.Context, dir string, arguments ...string) error {

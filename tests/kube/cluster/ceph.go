@@ -12,8 +12,7 @@ import (
 	"github.com/holdfast-storage/holdfast/pkg/command"
 )
 
-// startCeph brings Ceph up beside the control plane with `holdfast up`, without its CSI services:
-// those run in Kubernetes here.
+// startCeph starts Ceph on the control host with `holdfast up`. It omits the CSI services, which run in Kubernetes here.
 func (c *Cluster) startCeph(ctx context.Context) error {
 	if err := c.state.update(func(s *stateData) { s.Ceph = true }); err != nil {
 		return err
@@ -25,13 +24,13 @@ func (c *Cluster) startCeph(ctx context.Context) error {
 	return nil
 }
 
-// stopCeph takes Ceph down and its data away.
+// stopCeph stops Ceph and deletes its data.
 func (c *Cluster) stopCeph(ctx context.Context) error {
 	if !c.state.snapshot().Ceph {
 		return nil
 	}
 	if _, err := os.Stat(filepath.Join(c.cephDir(), "cluster.json")); errors.Is(err, fs.ErrNotExist) {
-		return c.state.update(func(s *stateData) { s.Ceph = false }) // it never came so far
+		return c.state.update(func(s *stateData) { s.Ceph = false }) // the cluster was never created
 	}
 	if _, err := c.Runner.Run(ctx, command.Cmd{
 		Name: filepath.Join(c.Bin, "holdfast"), Args: []string{"down", "--wipe", "--yes", "--data-dir", c.cephDir()},
@@ -41,21 +40,20 @@ func (c *Cluster) stopCeph(ctx context.Context) error {
 	return c.state.update(func(s *stateData) { s.Ceph = false })
 }
 
-// Holdfast runs the CLI beside Ceph.
+// Holdfast runs the CLI in Ceph's network namespace.
 func (c *Cluster) Holdfast(ctx context.Context, arguments ...string) ([]byte, error) {
 	result, err := c.inNamespace(ctx, control.namespace, append([]string{filepath.Join(c.Bin, "holdfast")}, arguments...)...)
 	return result.Stdout, err
 }
 
-// Ceph asks the cluster itself, past Holdfast: a program of ceph-common (ceph, rados, rbd) as
-// client.admin.
+// Ceph runs a ceph-common program (ceph, rados, rbd) as client.admin, bypassing Holdfast.
 func (c *Cluster) Ceph(ctx context.Context, program string, arguments ...string) ([]byte, error) {
 	argv := append([]string{program, "--conf", filepath.Join(c.cephDir(), "ceph.conf")}, arguments...)
 	result, err := c.inNamespace(ctx, control.namespace, argv...)
 	return result.Stdout, err
 }
 
-// CephJSON is Ceph with the answer decoded.
+// CephJSON is like Ceph but decodes the JSON response.
 func (c *Cluster) CephJSON(ctx context.Context, into any, program string, arguments ...string) error {
 	out, err := c.Ceph(ctx, program, append(arguments, "--format", "json")...)
 	if err != nil {

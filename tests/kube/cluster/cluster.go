@@ -1,10 +1,9 @@
-// Package cluster runs a real Kubernetes of two or three nodes with a real Ceph beside it on one machine,
-// for the demonstration and for the tests: etcd, API server, controller manager and scheduler as
-// processes, kubelet, kube-proxy and containerd in the private namespaces of each node.
+// Package cluster runs a real Kubernetes cluster of two or three nodes and a real Ceph cluster on one machine, for the demo and the tests.
+// etcd, the API server, the controller manager and the scheduler run as processes. kubelet, kube-proxy and containerd run in each node's
+// private namespaces.
 //
-// Everything listens inside network namespaces named hfk-*, which nothing leaves. All state is
-// below one directory and every process is recorded there before it counts as started, so that
-// Down, and Up after a crash, clean by what is recorded and by nothing else.
+// Everything listens inside isolated network namespaces named hfk-*. All state is below one directory, and every process is recorded there
+// before it counts as started. Down, and Up after a crash, clean up only the recorded resources.
 package cluster
 
 import (
@@ -21,28 +20,30 @@ import (
 	"github.com/holdfast-storage/holdfast/pkg/command"
 )
 
-// Addresses that all hosts share; hosts.go has their own.
+// Cluster-wide addresses; those of individual hosts are in hosts.go.
 const (
 	apiPort   = 6443
-	serviceIP = "10.96.0.1" // of the API server's Service
+	serviceIP = "10.96.0.1" // the IP address of the API server's Service
 	services  = "10.96.0.0/16"
 	pods      = "10.244.0.0/16"
 )
 
-// Config says where a cluster lives.
+// Config specifies a cluster's directories and options.
 type Config struct {
-	Dir    string // state; short, since Unix socket paths are below it
+	Dir    string // state directory; must be short, as it holds Unix sockets
 	Repo   string // the source tree, with deploy/
 	Bin    string // holdfast and holdfastd
 	Cache  string // built programs and image layers, kept between runs
 	Log    *slog.Logger
 	Runner command.Runner
-	// NoCeph leaves out the Ceph beside Kubernetes.
+	// NoCeph omits the external Ceph cluster.
 	NoCeph bool
-	// Release is that of Ceph in Holdfast's image; 0: the one that images have.
+	// Release is the Ceph release in Holdfast's image; 0 for the image's default.
 	Release int
-	// Nodes is how many nodes Up starts: 2, or 3 for what must live on when one dies.
+	// Nodes is the number of nodes that Up starts: 2, or 3 for workloads that must survive a node failure.
 	Nodes int
+	// Unlike makes the nodes differ: NodeA is tainted, NodeB has a read-only root, and the third node is LongNode instead of NodeC.
+	Unlike bool
 }
 
 // Cluster is a running or a stopped cluster.
@@ -51,8 +52,8 @@ type Cluster struct {
 	state *state
 }
 
-// Defaults fills what is empty: HOLDFAST_KUBE_DIR or /var/tmp/hf/kube, the user's cache
-// directory, the source tree above the working directory, HOLDFAST_BIN or bin/ in it, two nodes.
+// Defaults fills in empty fields. Dir is HOLDFAST_KUBE_DIR or /var/tmp/hf/kube, Cache is in the user's cache directory, Repo is the source
+// tree above the working directory, Bin is HOLDFAST_BIN or Repo/bin, and Nodes is 2.
 func (c Config) Defaults() (Config, error) {
 	if c.Dir == "" {
 		c.Dir = os.Getenv("HOLDFAST_KUBE_DIR")
@@ -92,7 +93,7 @@ func (c Config) Defaults() (Config, error) {
 	return c, nil
 }
 
-// Open returns the cluster of a directory, with what is recorded of it.
+// Open returns the cluster in a directory, with its recorded state.
 func Open(config Config) (*Cluster, error) {
 	config, err := config.Defaults()
 	if err != nil {
@@ -105,8 +106,7 @@ func Open(config Config) (*Cluster, error) {
 	return &Cluster{Config: config, state: state}, nil
 }
 
-// Up starts everything, after cleaning what an earlier run left. It returns when all nodes are
-// Ready and Ceph is healthy.
+// Up cleans up after any earlier run and starts everything. It returns when all nodes are Ready and Ceph is healthy.
 func (c *Cluster) Up(ctx context.Context) error {
 	if c.Nodes < fewestNodes || c.Nodes > len(allNodes) {
 		return fmt.Errorf("the test cluster has %d to %d nodes, not %d", fewestNodes, len(allNodes), c.Nodes)
@@ -128,7 +128,7 @@ func (c *Cluster) Up(ctx context.Context) error {
 			return fmt.Errorf("create state directory: %w", err)
 		}
 	}
-	if err := c.state.update(func(s *stateData) { s.Nodes = c.Nodes }); err != nil {
+	if err := c.state.update(func(s *stateData) { s.Nodes, s.Unlike = c.Nodes, c.Unlike }); err != nil {
 		return err
 	}
 	if err := c.networkUp(ctx); err != nil {
@@ -155,7 +155,7 @@ func (c *Cluster) Up(ctx context.Context) error {
 	return together(ctx, starts...)
 }
 
-// Preflight says what this machine lacks.
+// Preflight returns an error that lists the prerequisites this machine lacks.
 func (c *Cluster) Preflight() error {
 	if os.Geteuid() != 0 {
 		return errors.New("the test cluster makes namespaces and mounts: run as root")
@@ -181,10 +181,9 @@ func (c *Cluster) logDir() string          { return filepath.Join(c.Dir, "log") 
 func (c *Cluster) imageDir() string        { return filepath.Join(c.Dir, "images") }
 func (c *Cluster) pkiDir() string          { return filepath.Join(c.Dir, "pki") }
 func (c *Cluster) cephDir() string         { return filepath.Join(c.Dir, "ceph") }
-func (c *Cluster) nodeDir(n string) string { return filepath.Join(c.Dir, n) }
+func (c *Cluster) nodeDir(n string) string { return filepath.Join(c.Dir, host{name: n}.shortName()) }
 
-// together runs the functions at once, waits for all and returns the first failure, which ends
-// the context of the others.
+// together runs the functions concurrently and waits for all. It returns the first error, which also cancels the others' context.
 func together(ctx context.Context, functions ...func(context.Context) error) error {
 	limited, cancel := context.WithCancelCause(ctx)
 	defer cancel(nil)
@@ -192,7 +191,7 @@ func together(ctx context.Context, functions ...func(context.Context) error) err
 	for _, function := range functions {
 		group.Go(func() {
 			if err := function(limited); err != nil {
-				cancel(err) // the first counts: the others fail because of it
+				cancel(err) // only the first error counts; it causes the others
 			}
 		})
 	}
@@ -200,8 +199,7 @@ func together(ctx context.Context, functions ...func(context.Context) error) err
 	return context.Cause(limited)
 }
 
-// poll calls done every interval until it says true, fails, or ctx ends; it then says what was
-// waited for.
+// poll calls done every interval until done returns true or an error, or ctx is done. The error names the awaited condition.
 func poll(ctx context.Context, what string, interval time.Duration, done func(context.Context) (bool, error)) error {
 	ticker := time.NewTicker(interval)
 	defer ticker.Stop()

@@ -10,8 +10,8 @@ import (
 	"github.com/holdfast-storage/holdfast/pkg/command"
 )
 
-// withComponents does what an owner does who wants group snapshots and the service that compares snapshots: it
-// makes and installs the certificate of the latter, names the components, and returns the directory to apply.
+// withComponents enables group snapshots and the snapshot metadata service as an administrator would. It creates and installs the service's
+// certificate, writes a kustomization with both components, and returns the directory to apply.
 func (c *Cluster) withComponents(ctx context.Context) (string, error) {
 	dir := c.manifestDir()
 	if err := os.MkdirAll(dir, 0o755); err != nil {
@@ -25,7 +25,7 @@ func (c *Cluster) withComponents(ctx context.Context) (string, error) {
 	if _, err := c.KubectlInput(ctx, bytes.NewReader(objects.Stdout), "apply", "--filename", "-"); err != nil {
 		return "", fmt.Errorf("install the certificate of the service that compares snapshots: %w", err)
 	}
-	base, err := filepath.Rel(dir, filepath.Join(c.Repo, "deploy")) // kustomize takes no absolute paths
+	base, err := filepath.Rel(dir, filepath.Join(c.Repo, "deploy")) // kustomize rejects absolute paths
 	if err != nil {
 		return "", fmt.Errorf("name deploy/ from %s: %w", dir, err)
 	}

@@ -18,15 +18,14 @@ import (
 	"github.com/holdfast-storage/holdfast/tests/kube/node"
 )
 
-// Conformance says which of Kubernetes' own storage specs (k8s.io/kubernetes test/e2e, "External
-// Storage") to run against both drivers.
+// Conformance selects which of Kubernetes' own storage specs (k8s.io/kubernetes test/e2e, "External Storage") to run against both drivers.
 type Conformance struct {
-	Focus []string // regular expressions over a spec's full text, any of which must match; none: all
-	Procs int      // specs at a time
+	Focus []string // regular expressions, one of which must match a spec's full text; empty selects all
+	Procs int      // specs to run in parallel
 }
 
-// notHere are the specs that cannot be run on this cluster, each with the reason. What a driver
-// does not claim (tests/kube/conformance/*.yaml) the specs skip by themselves.
+// notHere lists the specs that cannot run on this cluster, with the reasons. Specs skip themselves if a driver does not declare the
+// capability (tests/kube/conformance/*.yaml).
 var notHere = []struct{ specs, why string }{
 	{`\[Feature:Windows\]`, "there are no Windows nodes"},
 	{`\[Disruptive\]`, "they stop kubelet through SSH and systemd, which these nodes have none of (tests/kube stops it by itself)"},
@@ -36,19 +35,18 @@ var notHere = []struct{ specs, why string }{
 	{`\[Feature:snapshotmetadata\]`, "their pods fetch and compile a program from the network, which these nodes have none of"},
 }
 
-// SpecResult is what became of one spec.
+// SpecResult is the outcome of one spec.
 type SpecResult struct {
 	Name    string
-	State   string // passed, skipped, failed, or one of ginkgo's other words for failed
+	State   string // passed, skipped, failed, or another of ginkgo's failure states
 	Message string // why it was skipped or failed
 	Took    time.Duration
 }
 
-// Failed says whether the spec ran and did not pass.
+// Failed reports whether the spec ran and did not pass.
 func (s SpecResult) Failed() bool { return s.State != "passed" && s.State != "skipped" }
 
-// Conformance runs the specs to their end and returns what became of each that was selected. Their
-// output goes to log/conformance.log.
+// Conformance runs the selected specs and returns the outcome of each. Their output goes to log/conformance.log.
 func (c *Cluster) Conformance(ctx context.Context, run Conformance) ([]SpecResult, error) {
 	if err := c.BuildConformance(ctx); err != nil {
 		return nil, err
@@ -71,7 +69,7 @@ func (c *Cluster) Conformance(ctx context.Context, run Conformance) ([]SpecResul
 	return results, nil
 }
 
-// conformanceCommand is ginkgo with the compiled specs, in node-a's network.
+// conformanceCommand returns the ginkgo command that runs the compiled specs in node-a's network.
 func (c *Cluster) conformanceCommand(run Conformance) []string {
 	argv := []string{
 		"nsenter", "--net=/run/netns/" + allNodes[0].namespace, "--", c.conformanceProgram("ginkgo"), "--no-color", "--silence-skips",
@@ -93,8 +91,8 @@ func (c *Cluster) conformanceCommand(run Conformance) []string {
 	return argv
 }
 
-// runGinkgo runs it with its output in a file. When ctx ends, ginkgo is asked to stop, so that its
-// specs clean up; it returns when all of them have ended.
+// runGinkgo runs ginkgo with its output in a file. When ctx is done, it sends SIGTERM so that the specs clean up, and waits for them to
+// finish.
 func (c *Cluster) runGinkgo(ctx context.Context, argv []string) error {
 	path := filepath.Join(c.logDir(), "conformance.log")
 	log, err := os.Create(path)
@@ -112,7 +110,7 @@ func (c *Cluster) runGinkgo(ctx context.Context, argv []string) error {
 	return nil
 }
 
-// readReport reads ginkgo's JSON report: the specs that were selected.
+// readReport returns the selected specs from ginkgo's JSON report.
 func readReport(path string) ([]SpecResult, error) {
 	data, err := os.ReadFile(path)
 	if err != nil {
@@ -136,13 +134,15 @@ func readReport(path string) ([]SpecResult, error) {
 	for _, report := range reports {
 		for _, spec := range report.SpecReports {
 			if spec.State == "skipped" && spec.Failure.Message == "" {
-				continue // by focus or skip: it did not begin
+				continue // excluded by focus or skip, so it never started
 			}
 			if spec.LeafNodeType != "It" && spec.State == "passed" {
-				continue // of the suite as a whole
+				continue // a suite-level node
 			}
 			name := strings.Join(append(spec.ContainerHierarchyTexts, spec.LeafNodeText), " ")
-			results = append(results, SpecResult{Name: strings.TrimSpace(name), State: spec.State, Message: spec.Failure.Message, Took: spec.RunTime})
+			results = append(results, SpecResult{
+				Name: strings.TrimSpace(name), State: spec.State, Message: spec.Failure.Message, Took: spec.RunTime,
+			})
 		}
 	}
 	return results, nil

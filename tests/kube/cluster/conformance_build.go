@@ -16,8 +16,8 @@ import (
 	"github.com/holdfast-storage/holdfast/pkg/command"
 )
 
-// The images that Kubernetes' storage specs name (k8s.io/kubernetes test/utils/image/manifest.go,
-// release 1.36), made here of what is at hand: the specs use shells and small tools of theirs.
+// The images that Kubernetes' storage specs use (k8s.io/kubernetes test/utils/image/manifest.go, release 1.36). They are built from local
+// programs, since the specs need only their shells and small tools.
 const (
 	specBusyboxImage = "registry.k8s.io/e2e-test-images/busybox:1.37.0-1"
 	specAgnhostImage = "registry.k8s.io/e2e-test-images/agnhost:2.63.0"
@@ -30,7 +30,7 @@ func (c *Cluster) conformanceProgram(name string) string {
 	return filepath.Join(c.conformanceDir(), name)
 }
 
-// conformanceDir is named by what the programs are built from, as programDir is.
+// conformanceDir is named after a hash of the programs' sources, like programDir.
 func (c *Cluster) conformanceDir() string {
 	data, err := os.ReadFile(filepath.Join(c.Repo, "tests/kube/build/go.sum"))
 	if err != nil {
@@ -40,8 +40,8 @@ func (c *Cluster) conformanceDir() string {
 	return filepath.Join(c.Cache, "conformance-"+kubernetesVersion+"-"+hex.EncodeToString(digest[:6]))
 }
 
-// BuildConformance makes Kubernetes' end-to-end tests and what they need, once (five minutes on
-// two cores when the Kubernetes programs are built already).
+// BuildConformance builds Kubernetes' end-to-end tests and their dependencies once. That takes five minutes on two cores if the Kubernetes
+// programs are already built.
 func (c *Cluster) BuildConformance(ctx context.Context) error {
 	stamp := c.conformanceProgram("complete")
 	if _, err := os.Stat(stamp); err == nil {
@@ -59,7 +59,9 @@ func (c *Cluster) BuildConformance(ctx context.Context) error {
 		return err
 	}
 	if _, err := c.Runner.Run(ctx, command.Cmd{
-		Name: "go", Args: []string{"test", "-c", "-vet=off", "-trimpath", "-ldflags", flags, "-o", c.conformanceProgram("e2e.test"), "k8s.io/kubernetes/test/e2e"},
+		Name: "go", Args: []string{
+			"test", "-c", "-vet=off", "-trimpath", "-ldflags", flags, "-o", c.conformanceProgram("e2e.test"), "k8s.io/kubernetes/test/e2e",
+		},
 		Dir: filepath.Join(c.Repo, "tests/kube/build"), Env: []string{"CGO_ENABLED=0", "GOFLAGS=-buildvcs=false"},
 	}); err != nil {
 		return fmt.Errorf("build Kubernetes' end-to-end tests: %w", err)
@@ -75,7 +77,10 @@ func (c *Cluster) BuildConformance(ctx context.Context) error {
 
 // conformanceImages are the archives that makeConformanceImages writes.
 func (c *Cluster) conformanceImages() []string {
-	return []string{c.conformanceProgram("busybox.tar"), c.conformanceProgram("glibc.tar"), c.conformanceProgram("nginx.tar"), c.conformanceProgram("agnhost.tar")}
+	return []string{
+		c.conformanceProgram("busybox.tar"), c.conformanceProgram("glibc.tar"), c.conformanceProgram("nginx.tar"),
+		c.conformanceProgram("agnhost.tar"),
+	}
 }
 
 func (c *Cluster) makeConformanceImages(ctx context.Context) error {
@@ -91,9 +96,10 @@ func (c *Cluster) makeConformanceImages(ctx context.Context) error {
 	}{
 		{"busybox", archive.Image{Name: specBusyboxImage, Cmd: []string{"sh"}}, base},
 		{"glibc", archive.Image{Name: specGlibcImage, Cmd: []string{"sh"}}, base},
-		// Specs that name nginx bring a command of their own, for its shell.
+		// Specs that use nginx supply their own command and need only its shell.
 		{"nginx", archive.Image{Name: specNginxImage, Cmd: []string{"sh"}}, base},
-		{"agnhost", archive.Image{Name: specAgnhostImage, Entrypoint: []string{"/agnhost"}, Cmd: []string{"pause"}}, append(base[:len(base):len(base)], agnhost)},
+		{"agnhost", archive.Image{Name: specAgnhostImage, Entrypoint: []string{"/agnhost"}, Cmd: []string{"pause"}},
+			append(base[:len(base):len(base)], agnhost)},
 	} {
 		if err := c.makeConformanceImage(image.file, image.spec, image.files, links); err != nil {
 			return err
@@ -102,15 +108,14 @@ func (c *Cluster) makeConformanceImages(ctx context.Context) error {
 	return nil
 }
 
-// conformanceBase is what all images of the specs have: busybox, and beside it GNU's dd, since the
-// specs use flags of it that Debian's busybox does not know, and a shell that does not run
-// busybox's dd of itself.
+// conformanceBase returns the files common to all spec images: busybox, GNU dd and bash. GNU dd is needed because the specs use flags that
+// Debian's busybox lacks. Bash is needed because busybox's shell would run its built-in dd instead of GNU dd.
 func (c *Cluster) conformanceBase(ctx context.Context) ([]archive.File, []archive.Link, error) {
 	files := []archive.File{
 		{Target: "/bin/busybox", Source: "/bin/busybox", Mode: 0o755},
 		{Target: "/bin/sh", Source: "/bin/bash", Mode: 0o755},
 		{Target: "/bin/dd", Source: "/bin/dd", Mode: 0o755},
-		// The specs know these users by name.
+		// The specs refer to these users by name.
 		{Target: "/etc/passwd", Data: []byte("root:x:0:0:root:/root:/bin/sh\nnobody:x:65534:65534:nobody:/:/bin/false\n"), Mode: 0o644},
 		{Target: "/etc/group", Data: []byte("root:x:0:\nnobody:x:65534:\n"), Mode: 0o644},
 	}
@@ -152,7 +157,7 @@ func (c *Cluster) makeConformanceImage(file string, image archive.Image, files [
 	return nil
 }
 
-// importConformanceImages gives all nodes the images of the specs.
+// importConformanceImages imports the spec images into all nodes.
 func (c *Cluster) importConformanceImages(ctx context.Context) error {
 	for _, name := range c.NodeNames() {
 		for _, image := range c.conformanceImages() {

@@ -7,13 +7,14 @@ import (
 	"time"
 )
 
-// startControlPlane starts etcd, the API server, the controller manager and the scheduler inside
-// a network namespace of their own, and waits until pods can be made.
+// startControlPlane starts etcd, the API server, the controller manager and the scheduler in a separate network namespace, and waits until
+// pods can be created.
 func (c *Cluster) startControlPlane(ctx context.Context) error {
 	const etcd = "http://127.0.0.1:2379"
 	if err := c.startControl("etcd", "--name=etcd", "--data-dir="+filepath.Join(c.Dir, "etcd"),
 		"--listen-client-urls="+etcd, "--advertise-client-urls="+etcd, "--unsafe-no-fsync",
-		"--listen-peer-urls=http://127.0.0.1:2380", "--initial-advertise-peer-urls=http://127.0.0.1:2380", "--initial-cluster=etcd=http://127.0.0.1:2380"); err != nil {
+		"--listen-peer-urls=http://127.0.0.1:2380", "--initial-advertise-peer-urls=http://127.0.0.1:2380",
+		"--initial-cluster=etcd=http://127.0.0.1:2380"); err != nil {
 		return err
 	}
 	if err := c.startControl("kube-apiserver", "--etcd-servers="+etcd,
@@ -39,9 +40,9 @@ func (c *Cluster) startControlPlane(ctx context.Context) error {
 		"--authentication-kubeconfig="+manager, "--authorization-kubeconfig="+manager,
 		"--bind-address=127.0.0.1", "--leader-elect=false", "--use-service-account-credentials=true",
 		"--service-account-private-key-file="+c.pki("sa.key"), "--root-ca-file="+c.pki("ca.crt"),
-		// Its own default of 20 requests a second binds some four claims a second, whatever the driver does.
+		// The default of 20 requests per second limits binding to about four claims per second, regardless of the driver.
 		"--kube-api-qps=200", "--kube-api-burst=400",
-		// A pod is moved quickly off a node that is gone, and storage follows.
+		// Move volumes quickly after a pod leaves a dead node.
 		"--attach-detach-reconcile-sync-period=10s"); err != nil {
 		return err
 	}
@@ -68,7 +69,7 @@ func (c *Cluster) startControl(name string, arguments ...string) error {
 	return err
 }
 
-// mustLive fails when one of the named processes has ended: nothing is worth waiting for then.
+// mustLive returns an error if one of the named processes has exited, so that callers stop waiting.
 func (c *Cluster) mustLive(names ...string) error {
 	running := map[string]bool{}
 	for _, p := range c.state.snapshot().Processes {

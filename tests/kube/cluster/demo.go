@@ -12,22 +12,22 @@ import (
 	"github.com/holdfast-storage/holdfast/tests/kube/registryapi"
 )
 
-// Demo brings Kubernetes up and follows the tutorial: a Ceph cluster of the nodes' disks, a shared
-// file system, and a registry of three replicas on it. It says how to go on and how to take it down.
+// Demo starts Kubernetes and follows the tutorial: a Ceph cluster on the nodes' disks, a shared file system, and a registry with three
+// replicas on it. It prints the next steps and how to tear it down.
 func (c *Cluster) Demo(ctx context.Context, out io.Writer) error {
 	start := time.Now()
-	say := func(format string, arguments ...any) {
+	report := func(format string, arguments ...any) {
 		fmt.Fprintf(out, "%6.1fs  %s\n", time.Since(start).Seconds(), fmt.Sprintf(format, arguments...))
 	}
 	c.NoCeph, c.Nodes = true, len(allNodes)
-	say("starting a Kubernetes control plane and %d nodes", c.Nodes)
+	report("starting a Kubernetes control plane and %d nodes", c.Nodes)
 	if err := c.Up(ctx); err != nil {
 		return err
 	}
-	if err := c.Tutorial(ctx, c.NodeNames(), say); err != nil {
+	if err := c.Tutorial(ctx, c.NodeNames(), report); err != nil {
 		return err
 	}
-	if err := c.demoRegistry(ctx, say); err != nil {
+	if err := c.demoRegistry(ctx, report); err != nil {
 		return err
 	}
 	state, err := c.Kubectl(ctx, "--namespace", SystemNamespace, "get", "cephclusters,cephfilesystems")
@@ -51,7 +51,8 @@ func (c *Cluster) RegistryAddresses(ctx context.Context) ([]registryapi.Registry
 	if _, err := c.Kubectl(ctx, "apply", "--filename", filepath.Join(c.Repo, "deploy/csi/cephfs/kube-registry.yaml")); err != nil {
 		return nil, fmt.Errorf("install kube-registry: %w", err)
 	}
-	if _, err := c.Kubectl(ctx, "--namespace", "kube-registry", "rollout", "status", "--timeout="+tutorialWait.String(), "deployment/kube-registry"); err != nil {
+	if _, err := c.Kubectl(ctx, "--namespace", "kube-registry", "rollout", "status", "--timeout="+tutorialWait.String(),
+		"deployment/kube-registry"); err != nil {
 		return nil, fmt.Errorf("wait for kube-registry: %w", err)
 	}
 	addresses, err := c.Kubectl(ctx, "--namespace", "kube-registry", "get", "pods", "--output", "jsonpath={.items[*].status.podIP}")
@@ -65,8 +66,8 @@ func (c *Cluster) RegistryAddresses(ctx context.Context) ([]registryapi.Registry
 	return replicas, nil
 }
 
-func (c *Cluster) demoRegistry(ctx context.Context, say func(string, ...any)) error {
-	say("three registries start on one CephFS volume")
+func (c *Cluster) demoRegistry(ctx context.Context, report func(string, ...any)) error {
+	report("three registries start on one CephFS volume")
 	replicas, err := c.RegistryAddresses(ctx)
 	if err != nil {
 		return err
@@ -75,7 +76,7 @@ func (c *Cluster) demoRegistry(ctx context.Context, say func(string, ...any)) er
 	if err != nil {
 		return err
 	}
-	say("pushed demo/hello:1 through %s", replicas[0].Base)
+	report("pushed demo/hello:1 through %s", replicas[0].Base)
 	for _, replica := range replicas[1:] {
 		pulled, _, err := replica.Pull(ctx, "demo/hello", "1")
 		if err != nil {
@@ -84,7 +85,7 @@ func (c *Cluster) demoRegistry(ctx context.Context, say func(string, ...any)) er
 		if pulled != digest {
 			return fmt.Errorf("pulled %s through %s, pushed %s", pulled, replica.Base, digest)
 		}
-		say("pulled it through %s", replica.Base)
+		report("pulled it through %s", replica.Base)
 	}
 	return nil
 }

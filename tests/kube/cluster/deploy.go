@@ -10,8 +10,8 @@ import (
 // SystemNamespace is where deploy/ puts Holdfast.
 const SystemNamespace = "holdfast-system"
 
-// Deploy installs Kubernetes' part of snapshots, then Holdfast: the namespace, what `holdfast up`
-// wrote for this Ceph (cluster map and keys), and all of deploy/ with its optional components. It returns when every pod is ready.
+// Deploy installs Kubernetes' snapshot components and then Holdfast: the namespace, the cluster map and keys that `holdfast up` wrote, and
+// all of deploy/ with its optional components. It returns when every pod is ready.
 func (c *Cluster) Deploy(ctx context.Context) error {
 	if err := c.install(ctx, [][]string{
 		{"apply", "--kustomize", filepath.Join(c.Repo, "deploy", "group-snapshots")},
@@ -32,7 +32,7 @@ func (c *Cluster) Deploy(ctx context.Context) error {
 	return c.AwaitCSI(ctx)
 }
 
-// DeployOther installs the CSI services by the files of another version, from a directory that has its deploy/, and with an image of the tag.
+// DeployOther installs the CSI services of another version. dir contains that version's deploy/, and tag selects its image.
 func (c *Cluster) DeployOther(ctx context.Context, dir, tag string) error {
 	text := fmt.Sprintf("resources: [deploy]\nimages: [{name: holdfast, newTag: %s}]\n", tag)
 	if err := os.WriteFile(filepath.Join(dir, "kustomization.yaml"), []byte(text), 0o644); err != nil {
@@ -50,16 +50,19 @@ func (c *Cluster) DeployOther(ctx context.Context, dir, tag string) error {
 	return c.AwaitCSI(ctx)
 }
 
-// AwaitCSI waits until every pod of the CSI services, and of the snapshot controller, is what its manifest says.
+// AwaitCSI waits until the CSI services and the snapshot controller are rolled out.
 func (c *Cluster) AwaitCSI(ctx context.Context) error {
 	steps := [][]string{
-		// kubectl has no rollout status for updates on deletion.
-		{"--namespace", SystemNamespace, "wait", "daemonset/holdfast-csi-attach", fmt.Sprintf("--for=jsonpath={.status.numberReady}=%d", len(c.nodes())), "--timeout=" + tutorialWait.String()},
+		// kubectl has no rollout status for the OnDelete update strategy.
+		{"--namespace", SystemNamespace, "wait", "daemonset/holdfast-csi-attach", fmt.Sprintf("--for=jsonpath={.status.numberReady}=%d",
+			len(c.nodes())), "--timeout=" + tutorialWait.String()},
 	}
 	for _, workload := range []string{"daemonset/holdfast-csi-node", "deployment/holdfast-csi-rbd", "deployment/holdfast-csi-cephfs"} {
 		steps = append(steps, []string{"--namespace", SystemNamespace, "rollout", "status", "--timeout=" + tutorialWait.String(), workload})
 	}
-	steps = append(steps, []string{"--namespace", "kube-system", "rollout", "status", "--timeout=" + tutorialWait.String(), "deployment/snapshot-controller"})
+	steps = append(steps, []string{
+		"--namespace", "kube-system", "rollout", "status", "--timeout=" + tutorialWait.String(), "deployment/snapshot-controller",
+	})
 	if err := c.install(ctx, steps); err != nil {
 		return err
 	}

@@ -12,14 +12,13 @@ import (
 	"golang.org/x/sys/unix"
 )
 
-// HTTPClient speaks HTTP inside node-a's network: pods and Services are reached as from a node.
+// HTTPClient returns a client that connects from node-a's network, so it can reach pods and Services.
 func (c *Cluster) HTTPClient() *http.Client {
 	return &http.Client{Timeout: time.Minute, Transport: &http.Transport{DialContext: dialInside, DisableKeepAlives: true}}
 }
 
-// dialInside connects from node-a's network namespace. A socket belongs for good to the namespace
-// of the thread that made it, so one thread goes there for the dial alone; address must be an IP
-// with a port, for a name would be looked up on other threads.
+// dialInside connects from node-a's network namespace. A socket permanently belongs to the namespace of the thread that created it, so one
+// thread enters the namespace just to dial. address must be an IP address and port, because a name would be resolved on other threads.
 func dialInside(ctx context.Context, network, address string) (net.Conn, error) {
 	type answer struct {
 		conn net.Conn
@@ -27,7 +26,7 @@ func dialInside(ctx context.Context, network, address string) (net.Conn, error) 
 	}
 	answers := make(chan answer, 1)
 	go func() {
-		// Never unlocked: the thread ends with the goroutine, and its namespace goes with it.
+		// Never unlock, so that the thread exits with the goroutine and is not reused in the wrong namespace.
 		runtime.LockOSThread()
 		conn, err := dialFrom(ctx, "/run/netns/"+allNodes[0].namespace, network, address)
 		answers <- answer{conn, err}

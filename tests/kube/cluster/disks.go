@@ -21,7 +21,7 @@ type nodeDisk struct {
 	File   string `json:"file"`
 }
 
-// AddDisk puts a blank disk into a node. All nodes see the devices of one machine, so the operator is told which are whose: DisksFlag.
+// AddDisk adds a blank disk to a node. All nodes see all of the host's devices, so the operator needs DisksFlag to assign them to nodes.
 func (c *Cluster) AddDisk(ctx context.Context, node string, size storage.Bytes) error {
 	disk := nodeDisk{Node: node, File: filepath.Join(c.diskDir(), fmt.Sprintf("%s-%d", node, len(c.state.snapshot().Disks)))}
 	if err := os.MkdirAll(c.diskDir(), 0o700); err != nil {
@@ -39,7 +39,7 @@ func (c *Cluster) AddDisk(ctx context.Context, node string, size storage.Bytes) 
 	return c.attachDisk(ctx, disk.File)
 }
 
-// attachDisk gives a disk the next free name, as a machine does when it starts.
+// attachDisk attaches a disk under the next free device name, as a machine does at boot.
 func (c *Cluster) attachDisk(ctx context.Context, file string) error {
 	result, err := c.Runner.Run(ctx, command.Cmd{Name: "losetup", Args: []string{"--find", "--show", file}})
 	if err != nil {
@@ -54,7 +54,7 @@ func (c *Cluster) attachDisk(ctx context.Context, file string) error {
 	})
 }
 
-// GrowDisk makes the first disk of a node larger while it is in use, as a virtual one is.
+// GrowDisk enlarges a node's first disk while it is in use, as a hypervisor can.
 func (c *Cluster) GrowDisk(ctx context.Context, node string, size storage.Bytes) error {
 	for _, d := range c.state.snapshot().Disks {
 		if d.Node != node {
@@ -71,13 +71,13 @@ func (c *Cluster) GrowDisk(ctx context.Context, node string, size storage.Bytes)
 	return fault.New(fault.NotFound, "node %s has no disk", node)
 }
 
-// RenameDisks gives the disks of a node that has no power other names, as its next start may. One of them gets the name that another one had.
+// RenameDisks changes the device names of a powered-off node's disks, as a reboot may. One disk gets the former name of another.
 func (c *Cluster) RenameDisks(ctx context.Context, node string) error {
 	for _, d := range c.state.snapshot().Disks {
 		if d.Node != node {
 			continue
 		}
-		if err := c.attachDisk(ctx, d.File); err != nil { // while it has its old name, which is then not the next free one
+		if err := c.attachDisk(ctx, d.File); err != nil { // attach before detaching, so that the old name is not reused
 			return err
 		}
 		if _, err := c.Runner.Run(ctx, command.Cmd{Name: "losetup", Args: []string{"--detach", d.Device}}); err != nil {
@@ -87,7 +87,7 @@ func (c *Cluster) RenameDisks(ctx context.Context, node string) error {
 	return nil
 }
 
-// LoseDisk takes the first disk out of a node that has no power, for good.
+// LoseDisk permanently removes the first disk of a powered-off node.
 func (c *Cluster) LoseDisk(ctx context.Context, node string) error {
 	disks := c.state.snapshot().Disks
 	i := slices.IndexFunc(disks, func(d nodeDisk) bool { return d.Node == node })
@@ -105,7 +105,7 @@ func (c *Cluster) LoseDisk(ctx context.Context, node string) error {
 	})
 }
 
-// DisksFlag is the operator's flag that says which devices are the disks of which node.
+// DisksFlag returns the operator flag that assigns devices to nodes.
 func (c *Cluster) DisksFlag() string {
 	var list []string
 	for _, d := range c.state.snapshot().Disks {
@@ -114,7 +114,7 @@ func (c *Cluster) DisksFlag() string {
 	return "--devices=" + strings.Join(list, ",")
 }
 
-// removeDisks detaches the disks, by their files: a device may be another one's by now.
+// removeDisks detaches the disks. It finds them by backing file, because a device name may have been reused.
 func (c *Cluster) removeDisks(ctx context.Context) error {
 	var failures []error
 	for _, d := range c.state.snapshot().Disks {

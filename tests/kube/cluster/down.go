@@ -12,12 +12,11 @@ import (
 	"github.com/holdfast-storage/holdfast/tests/kube/node"
 )
 
-// Down takes away everything that is recorded: nodes first, while Ceph still answers, then the
-// control plane, Ceph, cgroups and networks, then the state. It may be called at any time, any
-// number of times, also after a crash. Logs stay until the next Up.
+// Down removes all recorded resources: first the nodes, while Ceph still responds, then the control plane, Ceph, cgroups and networks, and
+// finally the state. It is idempotent and safe at any time, even after a crash. Logs are kept until the next Up.
 func (c *Cluster) Down(ctx context.Context) error {
 	processes := c.state.snapshot().Processes
-	slices.Reverse(processes) // the last started goes first: nodes before the API server
+	slices.Reverse(processes) // stop in reverse order: nodes before the API server
 	var failures []error
 	for _, p := range processes {
 		if err := p.stop(ctx, 30*time.Second); err != nil {
@@ -26,7 +25,7 @@ func (c *Cluster) Down(ctx context.Context) error {
 		}
 		failures = append(failures, c.forget(p))
 	}
-	// A node that was killed could not detach its own.
+	// A killed node could not detach its loop devices.
 	for _, n := range allNodes {
 		failures = append(failures, node.DetachRecorded(node.RecordFile(c.nodeDir(n.name))))
 	}
@@ -37,7 +36,7 @@ func (c *Cluster) Down(ctx context.Context) error {
 	return c.removeState()
 }
 
-// removeState removes what Up made in the state directory, all but the logs.
+// removeState removes the files that Up created in the state directory, except the logs.
 func (c *Cluster) removeState() error {
 	paths := []string{c.imageDir(), c.pkiDir(), c.cephDir(), c.manifestDir(), filepath.Join(c.Dir, "etcd"), c.state.path}
 	for _, n := range allNodes {

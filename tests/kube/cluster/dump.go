@@ -7,8 +7,8 @@ import (
 	"strings"
 )
 
-// Dump writes what a person needs after a failure into the log directory: every object, every
-// event, the logs of Holdfast's pods. It does what it can and reports no errors.
+// Dump writes diagnostics to the log directory after a failure: all objects, all events and the logs of Holdfast's pods. It is best effort
+// and reports no errors.
 func (c *Cluster) Dump(ctx context.Context) {
 	dir := filepath.Join(c.logDir(), "dump")
 	if err := os.MkdirAll(dir, 0o755); err != nil {
@@ -24,7 +24,8 @@ func (c *Cluster) Dump(ctx context.Context) {
 	}
 	save("pods.txt", "get", "pods", "--all-namespaces", "--output", "wide")
 	save("nodes.txt", "describe", "nodes")
-	save("volumes.txt", "get", "persistentvolumeclaims,persistentvolumes,volumeattachments,csistoragecapacities,csinodes", "--all-namespaces", "--output", "yaml")
+	save("volumes.txt", "get", "persistentvolumeclaims,persistentvolumes,volumeattachments,csistoragecapacities,csinodes", "--all-namespaces",
+		"--output", "yaml")
 	save("ceph.txt", "--namespace", SystemNamespace, "get", "cephclusters,cephfilesystems,configmaps", "--output", "yaml")
 	save("events.txt", "get", "events", "--all-namespaces", "--sort-by=.metadata.creationTimestamp")
 	pods := save("names.txt", "--namespace", SystemNamespace, "get", "pods", "--output", "name")

@@ -3,14 +3,16 @@ package cluster
 import (
 	"fmt"
 	"slices"
+	"strings"
 )
 
 // host is one machine of the cluster's network.
 type host struct {
-	name      string
-	namespace string // its network namespace
-	address   string
-	pods      string // the network of its pods
+	name              string
+	namespace         string // its network namespace
+	address           string
+	pods              string // the network of its pods
+	tainted, readOnly bool
 }
 
 // Names of the nodes. A cluster of two has no NodeC.
@@ -18,12 +20,14 @@ const (
 	NodeA = "node-a"
 	NodeB = "node-b"
 	NodeC = "node-c"
+	// LongNode does not fit a label.
+	LongNode = NodeC + ".storage.production.frankfurt.datacenter.holdfast.example.internal"
 )
 
-// control has the control plane, Ceph, and the bridge that joins all hosts. It is no node, so that each node may die.
+// control runs the control plane, Ceph, and the bridge that connects all hosts. It is not a node, so that tests can kill any node.
 var control = host{name: "control", namespace: "hfk-control", address: "10.199.0.254"}
 
-// allNodes are those that a cluster can have; one of two takes the first two.
+// allNodes lists the possible nodes. A two-node cluster uses the first two.
 var allNodes = []host{
 	{name: NodeA, namespace: "hfk-a", address: "10.199.0.1", pods: "10.244.1.0/24"},
 	{name: NodeB, namespace: "hfk-b", address: "10.199.0.2", pods: "10.244.2.0/24"},
@@ -32,8 +36,16 @@ var allNodes = []host{
 
 const fewestNodes = 2
 
-// nodes are those of this cluster.
-func (c *Cluster) nodes() []host { return allNodes[:c.state.snapshot().Nodes] }
+// taintKey is the key of a tainted node's NoSchedule taint.
+const taintKey = "dedicated"
+
+func (c *Cluster) nodes() []host {
+	state, nodes := c.state.snapshot(), slices.Clone(allNodes)
+	if state.Unlike {
+		nodes[0].tainted, nodes[1].readOnly, nodes[2].name = true, true, LongNode
+	}
+	return nodes[:state.Nodes]
+}
 
 // NodeNames returns the names of the nodes that the cluster was started with.
 func (c *Cluster) NodeNames() []string {
@@ -51,4 +63,10 @@ func (c *Cluster) node(name string) (host, error) {
 		return host{}, fmt.Errorf("the cluster has no node %q; it has %v", name, c.NodeNames())
 	}
 	return nodes[i], nil
+}
+
+// shortName is the first part of the host's name, which fits a host name, a label and the name of a network interface.
+func (h host) shortName() string {
+	short, _, _ := strings.Cut(h.name, ".")
+	return short
 }

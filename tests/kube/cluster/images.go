@@ -13,9 +13,9 @@ import (
 
 const (
 	pauseImage = "registry.k8s.io/pause:3.10.2"
-	// BusyboxImage is the tests' own: busybox, a shell, and changed-blocks, a backup tool's client.
+	// BusyboxImage is the image for test pods. It contains busybox, a shell, and the backup client changed-blocks.
 	BusyboxImage = "docker.io/library/busybox:1.36"
-	// HoldfastImage is the name in deploy/.
+	// HoldfastImage is the image name that the manifests in deploy/ use.
 	HoldfastImage = "docker.io/library/holdfast:dev"
 )
 
@@ -37,12 +37,16 @@ func (c *Cluster) makeImages(ctx context.Context) error {
 	}{
 		{name: pauseImage, program: c.program("pause"), entry: "/pause"},
 		{name: BusyboxImage, program: "/bin/busybox", entry: "/bin/busybox", beside: backup, links: busybox},
-		{name: "registry.k8s.io/sig-storage/csi-provisioner:" + provisionerVersion, program: c.program("csi-provisioner"), entry: "/csi-provisioner"},
+		{name: "registry.k8s.io/sig-storage/csi-provisioner:" +
+			provisionerVersion, program: c.program("csi-provisioner"), entry: "/csi-provisioner"},
 		{name: "registry.k8s.io/sig-storage/csi-attacher:" + attacherVersion, program: c.program("csi-attacher"), entry: "/csi-attacher"},
 		{name: "registry.k8s.io/sig-storage/csi-resizer:" + resizerVersion, program: c.program("csi-resizer"), entry: "/csi-resizer"},
-		{name: "registry.k8s.io/sig-storage/csi-snapshotter:" + snapshotterVersion, program: c.program("csi-snapshotter"), entry: "/csi-snapshotter"},
-		{name: "registry.k8s.io/sig-storage/snapshot-controller:" + snapshotterVersion, program: c.program("snapshot-controller"), entry: "/snapshot-controller"},
-		{name: "registry.k8s.io/sig-storage/csi-snapshot-metadata:" + metadataVersion, program: c.program("csi-snapshot-metadata"), entry: "/csi-snapshot-metadata"},
+		{name: "registry.k8s.io/sig-storage/csi-snapshotter:" +
+			snapshotterVersion, program: c.program("csi-snapshotter"), entry: "/csi-snapshotter"},
+		{name: "registry.k8s.io/sig-storage/snapshot-controller:" +
+			snapshotterVersion, program: c.program("snapshot-controller"), entry: "/snapshot-controller"},
+		{name: "registry.k8s.io/sig-storage/csi-snapshot-metadata:" +
+			metadataVersion, program: c.program("csi-snapshot-metadata"), entry: "/csi-snapshot-metadata"},
 		{name: "docker.io/library/registry:" + registryVersion, program: c.program("registry"), entry: "/bin/registry"},
 	}
 	for _, image := range small {
@@ -55,7 +59,7 @@ func (c *Cluster) makeImages(ctx context.Context) error {
 		out := filepath.Join(c.imageDir(), filepath.Base(image.entry)+".tar")
 		spec := archive.Image{Name: image.name, Layers: []archive.Layer{layer}, Entrypoint: []string{image.entry}}
 		if image.links != nil {
-			spec.Entrypoint = nil // so that a pod names its own applet
+			spec.Entrypoint = nil // so that a pod can choose the applet
 		}
 		if err := archive.WriteFile(out, spec); err != nil {
 			return err
@@ -76,12 +80,12 @@ func (c *Cluster) makeOwnImage(ctx context.Context) error {
 	return nil
 }
 
-// AddImage gives all nodes an image of Holdfast with another release of Ceph, and returns its name.
+// AddImage imports a Holdfast image with another Ceph release into all nodes, and returns its name.
 func (c *Cluster) AddImage(ctx context.Context, release int) (string, error) {
 	return c.addImage(ctx, fmt.Sprintf("ceph-%d", release), release, c.Bin)
 }
 
-// AddImageOf gives all nodes an image with the programs in a directory, under a tag.
+// AddImageOf builds an image from the programs in bin and imports it into all nodes under tag.
 func (c *Cluster) AddImageOf(ctx context.Context, tag, bin string) error {
 	_, err := c.addImage(ctx, tag, c.Release, bin)
 	return err
@@ -100,7 +104,7 @@ func (c *Cluster) addImage(ctx context.Context, tag string, release int, bin str
 	return name, os.Remove(file)
 }
 
-// buildImage makes an image of the programs in bin with a release of Ceph; 0: the one that images have.
+// buildImage builds an image from the programs in bin and a Ceph release; 0 selects the default release.
 func (c *Cluster) buildImage(ctx context.Context, name string, release int, bin, file string) error {
 	arguments := []string{"run", "./images/build", "--name", name, "--bin", bin, "--cache", filepath.Join(c.Cache, "image"), "--out", file}
 	if release != 0 {

@@ -17,7 +17,8 @@ func (c *Cluster) KubectlCommand(arguments ...string) []string {
 	}, arguments...)
 }
 
-// PluginCommand runs a plug-in of kubectl from a directory. kubectl takes no flags before the plug-in's name, so the environment names the cluster.
+// PluginCommand returns a command that runs a kubectl plug-in from dir. kubectl accepts no flags before the plug-in's name, so the
+// environment selects the cluster.
 func (c *Cluster) PluginCommand(dir string, arguments ...string) command.Cmd {
 	return command.Cmd{
 		Name: "/usr/bin/nsenter", Args: append([]string{"--net=/run/netns/" + control.namespace, "--", "kubectl"}, arguments...),
@@ -30,14 +31,14 @@ func (c *Cluster) Kubectl(ctx context.Context, arguments ...string) ([]byte, err
 	return c.KubectlInput(ctx, nil, arguments...)
 }
 
-// KubectlInput is Kubectl with something to read.
+// KubectlInput is Kubectl with standard input.
 func (c *Cluster) KubectlInput(ctx context.Context, stdin io.Reader, arguments ...string) ([]byte, error) {
 	argv := c.KubectlCommand(arguments...)
 	result, err := c.Runner.Run(ctx, command.Cmd{Name: argv[0], Args: argv[1:], Stdin: stdin})
 	return result.Stdout, err
 }
 
-// KubectlJSON runs kubectl and decodes what it prints as JSON.
+// KubectlJSON runs kubectl and decodes its JSON output.
 func (c *Cluster) KubectlJSON(ctx context.Context, into any, arguments ...string) error {
 	out, err := c.Kubectl(ctx, append(arguments, "--output", "json")...)
 	if err != nil {

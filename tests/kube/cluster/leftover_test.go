@@ -12,8 +12,8 @@ import (
 	"github.com/holdfast-storage/holdfast/pkg/command"
 )
 
-// TestNamespacesThatAreLeft shows that a namespace goes when nobody lives in it, whether it is
-// still mounted or a restart left its name alone, and stays when a process does.
+// TestNamespacesThatAreLeft checks that a namespace without processes is removed, whether it is still mounted or only its name survived a
+// reboot, and that a namespace with a process is kept.
 func TestNamespacesThatAreLeft(t *testing.T) {
 	if os.Geteuid() != 0 {
 		t.Skip("network namespaces need root")
@@ -52,7 +52,7 @@ func TestNamespacesThatAreLeft(t *testing.T) {
 	if _, err := hold.Write([]byte("x")); err != nil {
 		t.Fatal(err)
 	}
-	if _, err := echo.Read(make([]byte, 1)); err != nil { // it is inside now
+	if _, err := echo.Read(make([]byte, 1)); err != nil { // the process is now inside the namespace
 		t.Fatal(err)
 	}
 	err = c.clearNamespaces(context.Background())

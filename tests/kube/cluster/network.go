@@ -11,10 +11,10 @@ import (
 	"github.com/holdfast-storage/holdfast/pkg/command"
 )
 
-// bridge joins the hosts; it is in control's namespace.
+// bridge connects the hosts; it is in control's namespace.
 const bridge = "hosts"
 
-// networkUp makes a network namespace for each host and joins them.
+// networkUp creates a network namespace for each host and connects them.
 func (c *Cluster) networkUp(ctx context.Context) error {
 	if err := c.clearNamespaces(ctx); err != nil {
 		return err
@@ -36,21 +36,21 @@ func (c *Cluster) networkUp(ctx context.Context) error {
 	return nil
 }
 
-// connect makes a node's network namespace and its cable to the bridge.
+// connect creates a node's network namespace and its veth link to the bridge.
 func (c *Cluster) connect(ctx context.Context, n host) error {
 	if err := c.addNamespace(ctx, n); err != nil {
 		return err
 	}
 	if err := c.ip(ctx, control,
-		"link add "+n.name+" type veth peer name eth0 address "+hardwareAddress(n)+" netns "+n.namespace,
-		"link set "+n.name+" master "+bridge+" up",
+		"link add "+n.shortName()+" type veth peer name eth0 address "+hardwareAddress(n)+" netns "+n.namespace,
+		"link set "+n.shortName()+" master "+bridge+" up",
 		"route replace "+n.pods+" via "+n.address); err != nil {
 		return err
 	}
 	steps := []string{
 		"address add " + n.address + "/24 dev eth0",
 		"link set eth0 up",
-		// A route must exist before the address of a Service is translated; it leads nowhere else.
+		// A route must exist before a Service address can be translated. This route serves no other purpose.
 		"route add default dev eth0",
 	}
 	for _, other := range c.nodes() {
@@ -67,15 +67,15 @@ func (c *Cluster) connect(ctx context.Context, n host) error {
 	return nil
 }
 
-// disconnect takes a node's cable and its network namespace away.
+// disconnect removes a node's veth link and network namespace.
 func (c *Cluster) disconnect(ctx context.Context, n host) error {
-	if err := c.ip(ctx, control, "link delete "+n.name); err != nil {
+	if err := c.ip(ctx, control, "link delete "+n.shortName()); err != nil {
 		return err
 	}
 	return c.removeNamespace(ctx, n.namespace)
 }
 
-// hardwareAddress is the same whenever a node comes back: its neighbours remember it.
+// hardwareAddress returns a MAC address that is stable across restarts, because the node's neighbours cache it.
 func hardwareAddress(n host) string {
 	a := netip.MustParseAddr(n.address).As4()
 	return fmt.Sprintf("02:00:%02x:%02x:%02x:%02x", a[0], a[1], a[2], a[3])
@@ -101,7 +101,7 @@ func (c *Cluster) addNamespace(ctx context.Context, of host) error {
 	return c.ip(ctx, of, "link set lo up")
 }
 
-// networkDown removes the recorded namespaces, and with them their cables.
+// networkDown removes the recorded namespaces, and with them their links.
 func (c *Cluster) networkDown(ctx context.Context) error {
 	for _, namespace := range c.state.snapshot().Namespaces {
 		if err := c.removeNamespace(ctx, namespace); err != nil {
@@ -122,8 +122,7 @@ func (c *Cluster) removeNamespace(ctx context.Context, namespace string) error {
 	})
 }
 
-// inNamespace runs a program inside a network namespace and nothing but it: `ip netns exec`
-// would give it a mount namespace too, which then pins mounts.
+// inNamespace runs a program in a network namespace. It avoids `ip netns exec`, which also creates a mount namespace that would pin mounts.
 func (c *Cluster) inNamespace(ctx context.Context, namespace string, argv ...string) (command.Result, error) {
 	return c.Runner.Run(ctx, command.Cmd{Name: "nsenter", Args: append([]string{"--net=/run/netns/" + namespace, "--"}, argv...)})
 }

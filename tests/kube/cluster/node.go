@@ -16,7 +16,7 @@ import (
 	"github.com/holdfast-storage/holdfast/tests/kube/node"
 )
 
-// startNode starts a node in namespaces of its own, has it import the images, and waits until Kubernetes calls it Ready.
+// startNode starts a node in new namespaces, has it import the images, and waits until it is Ready.
 func (c *Cluster) startNode(ctx context.Context, n host, images []string) error {
 	name, dir := n.name, c.nodeDir(n.name)
 	if err := os.MkdirAll(dir, 0o755); err != nil {
@@ -29,15 +29,20 @@ func (c *Cluster) startNode(ctx context.Context, n host, images []string) error 
 	if err := c.writeNodeFiles(ctx, n); err != nil {
 		return err
 	}
+	short := n.shortName()
 	config := node.Config{
-		Name: name, Boot: uuid.NewString(), Dir: dir, LogDir: c.logDir(), Network: "/run/netns/" + n.namespace, Cgroups: cgroups, Images: images,
+		ReadOnly: n.readOnly, Name: short, Boot: uuid.NewString(), Dir: dir, LogDir: c.logDir(), Network: "/run/netns/" + n.namespace,
+		Cgroups: cgroups, Images: images,
 		Containerd: []string{"containerd", "--config", filepath.Join(dir, "containerd.toml")},
 		Kubelet: []string{
 			c.program("kubelet"), "--config=" + filepath.Join(dir, "kubelet.yaml"), "--kubeconfig=" + c.pki(name+".kubeconfig"),
 			"--hostname-override=" + name, "--node-ip=" + n.address, "--cert-dir=" + filepath.Join(dir, "kubelet-pki"), "--v=2",
-			"--node-labels=topology.kubernetes.io/zone=" + strings.TrimPrefix(name, "node-"),
+			"--node-labels=topology.kubernetes.io/zone=" + strings.TrimPrefix(short, "node-") + ",kubernetes.io/hostname=" + short,
 		},
 		Proxy: []string{c.program("kube-proxy"), "--config=" + filepath.Join(dir, "proxy.yaml"), "--hostname-override=" + name},
+	}
+	if n.tainted {
+		config.Kubelet = append(config.Kubelet, "--register-with-taints="+taintKey+"=storage:NoSchedule")
 	}
 	encoded, err := json.MarshalIndent(config, "", "  ")
 	if err != nil {
@@ -54,12 +59,14 @@ func (c *Cluster) startNode(ctx context.Context, n host, images []string) error 
 	return c.waitNode(ctx, name, config.Boot)
 }
 
-// waitNode waits until the node is Ready in the given boot: Kubernetes calls a killed node Ready for a while.
+// waitNode waits until the node is Ready with the given boot ID. The boot ID matters because Kubernetes reports a killed node as Ready for
+// a while.
 func (c *Cluster) waitNode(ctx context.Context, name, boot string) error {
-	ctx, cancel := context.WithTimeout(ctx, 10*time.Minute) // a busy machine unpacks images for long
+	ctx, cancel := context.WithTimeout(ctx, 10*time.Minute) // unpacking images is slow on a busy machine
 	defer cancel()
 	ready := func(ctx context.Context) (bool, error) {
-		result, err := c.Kubectl(ctx, "get", "node", name, "-o", `jsonpath={.status.nodeInfo.bootID} {.status.conditions[?(@.type=="Ready")].status}`)
+		result, err := c.Kubectl(ctx, "get", "node", name, "-o",
+			`jsonpath={.status.nodeInfo.bootID} {.status.conditions[?(@.type=="Ready")].status}`)
 		return err == nil && string(result) == boot+" True", c.mustLive(name)
 	}
 	if err := poll(ctx, name+" to be Ready", 300*time.Millisecond, ready); err != nil {
@@ -69,7 +76,7 @@ func (c *Cluster) waitNode(ctx context.Context, name, boot string) error {
 	return nil
 }
 
-// NodeProcess returns the pid of a node's first process, to look into its namespaces.
+// NodeProcess returns the PID of a node's init process, for entering its namespaces.
 func (c *Cluster) NodeProcess(name string) (int, error) {
 	first, err := c.firstProcess(name)
 	return first.PID, err
@@ -84,14 +91,14 @@ func (c *Cluster) firstProcess(name string) (process, error) {
 	return process{}, fmt.Errorf("%s does not run", name)
 }
 
-// makeCgroups makes the node's cgroup in every hierarchy, below the cgroup of this process, and
-// records it. On version 1 a new cpuset is empty until it is told its processors.
+// makeCgroups creates and records the node's cgroup in every hierarchy, below this process's cgroup. With cgroup v1, a new cpuset has no
+// CPUs until they are assigned explicitly.
 func (c *Cluster) makeCgroups(name string) ([]string, error) {
 	data, err := os.ReadFile("/proc/self/cgroup")
 	if err != nil {
 		return nil, fmt.Errorf("read own cgroups: %w", err)
 	}
-	var made []string
+	var created []string
 	for line := range strings.Lines(string(data)) {
 		fields := strings.SplitN(strings.TrimSpace(line), ":", 3)
 		if len(fields) != 3 {
@@ -100,10 +107,11 @@ func (c *Cluster) makeCgroups(name string) ([]string, error) {
 		controllers, own := strings.TrimPrefix(fields[1], "name="), fields[2]
 		parent := filepath.Join("/sys/fs/cgroup", controllers, own)
 		if controllers == "" {
-			// Version 2: beside, not below, since a cgroup with processes hands nothing down.
+			// With cgroup v2, create the node's cgroup under the root, because a cgroup that contains processes cannot delegate
+			// controllers.
 			parent = "/sys/fs/cgroup"
 			if _, err := os.Stat(filepath.Join(parent, "cgroup.controllers")); err != nil {
-				continue // version 1 alone is mounted
+				continue // only version 1 is mounted
 			}
 		}
 		cgroup := filepath.Join(parent, cgroupOf(name))
@@ -128,20 +136,21 @@ func (c *Cluster) makeCgroups(name string) ([]string, error) {
 				}
 			}
 		}
-		made = append(made, cgroup)
+		created = append(created, cgroup)
 	}
-	return made, nil
+	return created, nil
 }
 
 func cgroupOf(node string) string { return "holdfast-" + node }
 
-// removeCgroups removes recorded cgroups of a node, or of all for "", with what containers left below them.
+// removeCgroups removes the recorded cgroups of a node, including child cgroups that containers left behind. If node is empty, it does so
+// for all nodes.
 func (c *Cluster) removeCgroups(ctx context.Context, node string) error {
 	for _, cgroup := range c.state.snapshot().Cgroups {
 		if node != "" && filepath.Base(cgroup) != cgroupOf(node) {
 			continue
 		}
-		// The kernel lets a cgroup go some time after its last process.
+		// A cgroup stays busy for a while after its last process exits.
 		limited, cancel := context.WithTimeout(ctx, 10*time.Second)
 		err := poll(limited, "cgroup "+cgroup+" to empty", 100*time.Millisecond, func(context.Context) (bool, error) {
 			return removeTree(cgroup), nil
@@ -159,7 +168,7 @@ func (c *Cluster) removeCgroups(ctx context.Context, node string) error {
 	return nil
 }
 
-// removeTree removes a cgroup and those below it, deepest first; false: some are still in use.
+// removeTree removes a cgroup and its descendants, deepest first. It returns false if some are still in use.
 func removeTree(cgroup string) bool {
 	entries, err := os.ReadDir(cgroup)
 	if os.IsNotExist(err) {

@@ -25,8 +25,9 @@ func (c *Cluster) writeNodeFiles(ctx context.Context, n host) error {
 	files := map[string]string{
 		filepath.Join(dir, "containerd.toml"): fmt.Sprintf(containerdFile, node.Socket, pauseImage, containers, filepath.Dir(network)),
 		network:                               fmt.Sprintf(networkFile, n.pods),
-		filepath.Join(dir, "kubelet.yaml"):    fmt.Sprintf(kubeletFile, n.address, c.pki("ca.crt"), c.pki(n.name+".crt"), c.pki(n.name+".key"), node.Socket),
-		filepath.Join(dir, "proxy.yaml"):      fmt.Sprintf(proxyFile, c.pki("proxy.kubeconfig"), pods),
+		filepath.Join(dir, "kubelet.yaml"): fmt.Sprintf(kubeletFile, n.address, c.pki("ca.crt"), c.pki(n.name+".crt"), c.pki(n.name+".key"),
+			node.Socket),
+		filepath.Join(dir, "proxy.yaml"): fmt.Sprintf(proxyFile, c.pki("proxy.kubeconfig"), pods),
 	}
 	for path, text := range files {
 		if err := os.WriteFile(path, []byte(text), 0o644); err != nil {
@@ -36,8 +37,8 @@ func (c *Cluster) writeNodeFiles(ctx context.Context, n host) error {
 	return nil
 }
 
-// writeContainerSpec writes what all containers have: containerd's own defaults, and the node's boot ID in place of the
-// machine's, since Holdfast tells by it that a node was off.
+// writeContainerSpec writes the base spec for all containers: containerd's defaults, plus the node's boot ID in place of the host's.
+// Holdfast uses the boot ID to detect that a node was powered off.
 func (c *Cluster) writeContainerSpec(ctx context.Context, path string) error {
 	defaults, err := c.Runner.Run(ctx, command.Cmd{Name: "ctr", Args: []string{"oci", "spec"}})
 	if err != nil {
@@ -47,7 +48,8 @@ func (c *Cluster) writeContainerSpec(ctx context.Context, path string) error {
 	if err := json.Unmarshal(defaults.Stdout, &spec); err != nil {
 		return fmt.Errorf("decode containerd's defaults: %w", err)
 	}
-	// runc takes no such mount itself. It runs the hook in the container's root, where the node's is still to be seen.
+	// Use a hook, because runc rejects a spec that mounts a file over the boot ID. runc runs the hook in the container's root directory,
+	// while the node's root is still visible.
 	spec["hooks"] = map[string]any{"createContainer": []any{map[string]any{
 		"path": "/bin/mount", "args": []string{"mount", "--bind", node.BootID, "." + node.KernelBootID},
 	}}}
@@ -61,7 +63,7 @@ func (c *Cluster) writeContainerSpec(ctx context.Context, path string) error {
 	return nil
 }
 
-// restrict_oom_score_adj: a machine without CAP_SYS_RESOURCE cannot lower a score.
+// restrict_oom_score_adj is set because a machine without CAP_SYS_RESOURCE cannot lower an OOM score.
 const containerdFile = `version = 2
 root = "/var/lib/containerd"
 state = "/run/containerd"
@@ -88,8 +90,8 @@ const networkFile = `{"cniVersion": "1.0.0", "name": "pods", "plugins": [
    "ipam": {"type": "host-local", "ranges": [[{"subnet": "%s"}]], "routes": [{"dst": "0.0.0.0/0"}], "dataDir": "/var/lib/cni"}}]}
 `
 
-// Works with cgroup version 1 and 2. Nothing is evicted: the tests share the disk with others.
-// syncFrequency: how soon kubelet notices that a mounted volume has grown, among others.
+// kubeletFile is kubelet's configuration, which works with both cgroup v1 and v2. Eviction is disabled because the tests share the disk
+// with other work. syncFrequency determines, among other things, how soon kubelet notices that a mounted volume has grown.
 const kubeletFile = `apiVersion: kubelet.config.k8s.io/v1beta1
 kind: KubeletConfiguration
 address: %[1]s
@@ -115,9 +117,8 @@ serializeImagePulls: false
 syncFrequency: 5s
 `
 
-// masqueradeAll: without br_netfilter the answer of a pod behind a Service would go straight to a
-// client on the same bridge, past the translation. conntrack's limits belong to the machine, not
-// to a namespace: zero leaves them alone.
+// masqueradeAll is set because, without br_netfilter, the reply from a pod behind a Service would go straight to a client on the same
+// bridge and bypass NAT. The conntrack limits are global to the host, not per namespace; zero leaves them unchanged.
 const proxyFile = `apiVersion: kubeproxy.config.k8s.io/v1alpha1
 kind: KubeProxyConfiguration
 mode: nftables

@@ -10,7 +10,7 @@ import (
 	"time"
 )
 
-// TestThreeNodes has nodes and pods reach the pods of all nodes through a Service, before and after each node has lost its power.
+// TestThreeNodes checks that nodes and pods reach the pods of all nodes through a Service, before and after each node loses power.
 func TestThreeNodes(t *testing.T) {
 	if os.Getenv("HOLDFAST_THREE_NODES") == "" {
 		t.Skip("a third node costs minutes: `make test-long PARTS=nodes` runs it")
@@ -81,18 +81,18 @@ spec:
 	assertAllReach(t, c, kubectl("get", "service", "web", "--output", "jsonpath={.spec.clusterIP}"))
 }
 
-// assertAllReach asks the Service from each node and from its pod until the pods of all nodes have answered.
+// assertAllReach queries the Service from each node and from its pod until the pods of all nodes have responded.
 func assertAllReach(t *testing.T, c *Cluster, service string) {
 	t.Helper()
 	for _, n := range c.nodes() {
-		ask := []string{"busybox", "wget", "-qO-", "http://" + service}
+		query := []string{"busybox", "wget", "-qO-", "http://" + service}
 		for from, get := range map[string]func(context.Context) ([]byte, error){
 			n.name: func(ctx context.Context) ([]byte, error) {
-				result, err := c.inNamespace(ctx, n.namespace, ask...)
+				result, err := c.inNamespace(ctx, n.namespace, query...)
 				return result.Stdout, err
 			},
 			"the pod on " + n.name: func(ctx context.Context) ([]byte, error) {
-				return c.Kubectl(ctx, append([]string{"exec", n.name, "--"}, ask...)...)
+				return c.Kubectl(ctx, append([]string{"exec", n.name, "--"}, query...)...)
 			},
 		} {
 			answered := map[string]bool{}

@@ -24,7 +24,7 @@ type identity struct {
 	addresses         []string
 }
 
-// identities are those of the control plane and of the nodes.
+// identities returns the identities of the control plane and the nodes.
 func identities(nodes []host) []identity {
 	all := []identity{
 		{
@@ -38,13 +38,15 @@ func identities(nodes []host) []identity {
 		{file: "proxy", user: "system:kube-proxy"},
 	}
 	for _, n := range nodes {
-		all = append(all, identity{file: n.name, user: "system:node:" + n.name, group: "system:nodes", addresses: []string{n.address}, names: []string{n.name}})
+		all = append(all, identity{
+			file: n.name, user: "system:node:" + n.name, group: "system:nodes", addresses: []string{n.address}, names: []string{n.name},
+		})
 	}
 	return all
 }
 
-// writePKI makes a certificate authority, a certificate and a kubeconfig for each identity, and
-// the key that signs service accounts. All live as long as the state directory.
+// writePKI creates a certificate authority, a certificate and a kubeconfig for each identity, and the key that signs service account
+// tokens. They last as long as the state directory.
 func (c *Cluster) writePKI() error {
 	if err := os.MkdirAll(c.pkiDir(), 0o700); err != nil {
 		return fmt.Errorf("create certificate directory: %w", err)

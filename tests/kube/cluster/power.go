@@ -11,8 +11,8 @@ import (
 	"github.com/holdfast-storage/holdfast/tests/kube/node"
 )
 
-// KillNode takes a node's power away. Nobody hears its connections close, and all of its processes end at once; its
-// /run, its network and what its kernel knew of volumes go with them. Its disk stays.
+// KillNode simulates a power failure of a node. All its processes die at once, and peers do not see its connections close. The node loses
+// its /run, its network and the kernel state of its volumes. Its disk is preserved.
 func (c *Cluster) KillNode(ctx context.Context, name string) error {
 	n, err := c.node(name)
 	if err != nil {
@@ -25,14 +25,14 @@ func (c *Cluster) KillNode(ctx context.Context, name string) error {
 	if err := c.disconnect(ctx, n); err != nil {
 		return err
 	}
-	// The kernel ends a PID namespace with its first process.
+	// The kernel kills all processes of a PID namespace when the first one exits.
 	if err := first.kill(ctx); err != nil {
 		return err
 	}
 	if err := c.forget(first); err != nil {
 		return err
 	}
-	if err := c.removeCgroups(ctx, name); err != nil { // they are in use until the last process has ended
+	if err := c.removeCgroups(ctx, name); err != nil { // the cgroups are busy until the last process has exited
 		return err
 	}
 	if err := node.DetachRecorded(node.RecordFile(c.nodeDir(name))); err != nil {
@@ -42,7 +42,7 @@ func (c *Cluster) KillNode(ctx context.Context, name string) error {
 	return nil
 }
 
-// StartNode starts a node that was killed, with what its disk holds, and waits until it is Ready.
+// StartNode starts a killed node from its existing disk and waits until it is Ready.
 func (c *Cluster) StartNode(ctx context.Context, name string) error {
 	n, err := c.node(name)
 	if err != nil {
@@ -57,7 +57,8 @@ func (c *Cluster) StartNode(ctx context.Context, name string) error {
 	return c.startNode(ctx, n, nil)
 }
 
-// ReplaceKubernetes takes the power of all nodes away and forgets all that Kubernetes knew. The nodes come to a new one, with what their disks hold.
+// ReplaceKubernetes powers off all nodes and deletes all Kubernetes state. The nodes then join a new control plane with their existing
+// disks.
 func (c *Cluster) ReplaceKubernetes(ctx context.Context) error {
 	for _, name := range c.NodeNames() {
 		if err := c.KillNode(ctx, name); err != nil {

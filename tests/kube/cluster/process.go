@@ -14,15 +14,15 @@ import (
 	"time"
 )
 
-// process names one process for good: a pid with the time it began, since pids come again.
+// process identifies a process by PID and start time, since PIDs are reused.
 type process struct {
 	Name  string `json:"name"`
 	PID   int    `json:"pid"`
 	Start string `json:"start"` // field 22 of /proc/PID/stat, clock ticks since boot (proc(5))
 }
 
-// spawn starts a program of the cluster in a session of its own, with its output in
-// log/NAME.log, and records it. The program outlives this process.
+// spawn starts a program of the cluster in a new session, with its output in log/NAME.log, and records it. The program outlives this
+// process.
 func (c *Cluster) spawn(name string, attributes *syscall.SysProcAttr, argv ...string) (process, error) {
 	log, err := os.OpenFile(filepath.Join(c.logDir(), name+".log"), os.O_CREATE|os.O_WRONLY|os.O_APPEND, 0o644)
 	if err != nil {
@@ -46,13 +46,13 @@ func (c *Cluster) spawn(name string, attributes *syscall.SysProcAttr, argv ...st
 	return p, c.state.update(func(s *stateData) { s.Processes = append(s.Processes, p) })
 }
 
-// alive says whether that very process runs; one that has ended and was not waited for does not.
+// alive reports whether the process is still running. A zombie does not count.
 func (p process) alive() bool {
 	fields := statFields(p.PID)
 	return len(fields) > 19 && fields[0] != "Z" && fields[0] != "X" && fields[19] == p.Start
 }
 
-// stop ends the process: SIGTERM, then SIGKILL after the grace.
+// stop sends SIGTERM, and SIGKILL after the grace period.
 func (p process) stop(ctx context.Context, grace time.Duration) error {
 	if !p.alive() {
 		return nil
@@ -68,7 +68,7 @@ func (p process) stop(ctx context.Context, grace time.Duration) error {
 	return p.kill(ctx)
 }
 
-// kill ends the process with SIGKILL.
+// kill sends SIGKILL and waits for the process to exit.
 func (p process) kill(ctx context.Context) error {
 	if err := syscall.Kill(p.PID, syscall.SIGKILL); err != nil && !errors.Is(err, syscall.ESRCH) {
 		return fmt.Errorf("kill %s: %w", p.Name, err)
@@ -82,7 +82,7 @@ func (p process) awaitEnd(ctx context.Context) error {
 	return poll(ctx, "the end of "+p.Name, 20*time.Millisecond, func(context.Context) (bool, error) { return !p.alive(), nil })
 }
 
-// forget takes the process out of the record.
+// forget removes the process from the recorded state.
 func (c *Cluster) forget(p process) error {
 	return c.state.update(func(s *stateData) {
 		s.Processes = slices.DeleteFunc(s.Processes, func(other process) bool { return other == p })
@@ -96,8 +96,8 @@ func startTime(pid int) string {
 	return ""
 }
 
-// statFields returns the fields of /proc/PID/stat behind the program's name, which may hold
-// spaces; the first is the state, the twentieth the start time.
+// statFields returns the fields of /proc/PID/stat that follow the program's name, which may contain spaces. The first field returned is the
+// state, and the twentieth is the start time.
 func statFields(pid int) []string {
 	data, err := os.ReadFile("/proc/" + strconv.Itoa(pid) + "/stat")
 	if err != nil {

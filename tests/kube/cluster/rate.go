@@ -15,12 +15,12 @@ import (
 	"time"
 )
 
-// Rate is what MeasureClaims saw.
+// Rate is the result of MeasureClaims.
 type Rate struct {
 	Class  string
 	Claims int
-	All    time.Duration // from the first claim made until the last is Bound
-	Median time.Duration // of one claim, from when the API server took it until it was Bound
+	All    time.Duration // from creating the first claim until the last is Bound
+	Median time.Duration // per claim, from acceptance by the API server until Bound
 	Last   time.Duration // the slowest claim
 }
 
@@ -31,9 +31,8 @@ func (r Rate) String() string {
 
 const rateNamespace = "claim-rate"
 
-// MeasureClaims makes claims of 512 MiB of a StorageClass all at once, waits until all are Bound,
-// deletes them and waits until their volumes are gone. The class is copied with Immediate binding: a scheduler and
-// pods would be what is measured otherwise.
+// MeasureClaims concurrently creates 512 MiB claims of a StorageClass, waits until all are Bound, deletes them and waits until their
+// volumes are gone. It uses a copy of the class with Immediate binding, so that it does not measure the scheduler and pods.
 func (c *Cluster) MeasureClaims(ctx context.Context, class string, claims int) (rate Rate, err error) {
 	api, err := c.apiClient()
 	if err != nil {
@@ -49,7 +48,8 @@ func (c *Cluster) MeasureClaims(ctx context.Context, class string, claims int) (
 	defer func() {
 		_, deleted := c.Kubectl(ctx, "delete", "namespace", rateNamespace, "--timeout=10m")
 		gone := poll(ctx, "the end of the volumes", time.Second, func(ctx context.Context) (bool, error) {
-			left, err := c.Kubectl(ctx, "get", "persistentvolumes", "--output", `jsonpath={.items[?(@.spec.storageClassName=="`+immediate+`")].metadata.name}`)
+			left, err := c.Kubectl(ctx, "get", "persistentvolumes", "--output",
+				`jsonpath={.items[?(@.spec.storageClassName=="`+immediate+`")].metadata.name}`)
 			return len(left) == 0, err
 		})
 		_, class := c.Kubectl(ctx, "delete", "storageclass", immediate)
@@ -63,19 +63,19 @@ func (c *Cluster) MeasureClaims(ctx context.Context, class string, claims int) (
 func measureClaims(ctx context.Context, api apiClient, class string, claims int) (Rate, error) {
 	const path = "/api/v1/namespaces/" + rateNamespace + "/persistentvolumeclaims"
 	start := time.Now()
-	made := make([]time.Duration, claims)
-	creators := make([]func(context.Context) error, 20) // claims asked for at a time
+	created := make([]time.Duration, claims)
+	creators := make([]func(context.Context) error, 20) // concurrent requests
 	for worker := range creators {
 		creators[worker] = func(ctx context.Context) error {
 			for i := worker; i < claims; i += len(creators) {
 				body := fmt.Sprintf(`{"apiVersion":"v1","kind":"PersistentVolumeClaim","metadata":{"name":"claim-%d"},"spec":{"storageClassName":%q,
 "accessModes":["ReadWriteOnce"],"resources":{"requests":{"storage":"512Mi"}}}}`, i, class)
-				answer, err := api.do(ctx, http.MethodPost, path, []byte(body))
+				response, err := api.do(ctx, http.MethodPost, path, []byte(body))
 				if err != nil {
 					return err
 				}
-				made[i] = time.Since(start)
-				answer.Close()
+				created[i] = time.Since(start)
+				response.Close()
 			}
 			return nil
 		}
@@ -87,14 +87,14 @@ func measureClaims(ctx context.Context, api apiClient, class string, claims int)
 	}
 	each := make([]time.Duration, claims)
 	for i := range each {
-		each[i] = bound[i] - made[i]
+		each[i] = bound[i] - created[i]
 	}
 	slices.Sort(each)
 	return Rate{Class: class, Claims: claims, All: slices.Max(bound), Median: each[claims/2], Last: each[claims-1]}, nil
 }
 
-// watchBound notes when each claim is Bound and returns when all are. A watch may end at any time; a
-// new one begins with what there is.
+// watchBound records when each claim becomes Bound and returns when all are. A watch may close at any time; a new watch starts with the
+// current state.
 func watchBound(ctx context.Context, api apiClient, path string, start time.Time, bound []time.Duration) error {
 	for left := len(bound); left > 0; {
 		events, err := api.do(ctx, http.MethodGet, path+"?watch=1", nil)
@@ -132,7 +132,7 @@ func watchBound(ctx context.Context, api apiClient, path string, start time.Time
 	return nil
 }
 
-// copyClass makes a StorageClass that is another one with Immediate binding.
+// copyClass creates a copy of a StorageClass with Immediate binding.
 func (c *Cluster) copyClass(ctx context.Context, api apiClient, from, to string) error {
 	var object map[string]any
 	if err := c.KubectlJSON(ctx, &object, "get", "storageclass", from); err != nil {
@@ -144,14 +144,14 @@ func (c *Cluster) copyClass(ctx context.Context, api apiClient, from, to string)
 	if err != nil {
 		return fmt.Errorf("encode StorageClass: %w", err)
 	}
-	answer, err := api.do(ctx, http.MethodPost, "/apis/storage.k8s.io/v1/storageclasses", encoded)
+	response, err := api.do(ctx, http.MethodPost, "/apis/storage.k8s.io/v1/storageclasses", encoded)
 	if err != nil {
 		return err
 	}
-	return answer.Close()
+	return response.Close()
 }
 
-// apiClient speaks to the API server as the administrator, without kubectl's own cost a call.
+// apiClient calls the API server as the administrator, without the overhead of running kubectl for each call.
 type apiClient struct{ http *http.Client }
 
 func (c *Cluster) apiClient() (apiClient, error) {
@@ -166,13 +166,16 @@ func (c *Cluster) apiClient() (apiClient, error) {
 	roots := x509.NewCertPool()
 	roots.AppendCertsFromPEM(authority)
 	return apiClient{&http.Client{Transport: &http.Transport{
-		DialContext: dialInside, MaxIdleConnsPerHost: 32, TLSClientConfig: &tls.Config{Certificates: []tls.Certificate{pair}, RootCAs: roots, MinVersion: tls.VersionTLS13},
+		DialContext: dialInside, MaxIdleConnsPerHost: 32, TLSClientConfig: &tls.Config{
+			Certificates: []tls.Certificate{pair}, RootCAs: roots, MinVersion: tls.VersionTLS13,
+		},
 	}}}, nil
 }
 
-// do returns the answer's body, which the caller closes.
+// do returns the response body, which the caller must close.
 func (a apiClient) do(ctx context.Context, method, path string, body []byte) (io.ReadCloser, error) {
-	request, err := http.NewRequestWithContext(ctx, method, fmt.Sprintf("https://%s:%d%s", control.address, apiPort, path), bytes.NewReader(body))
+	request, err := http.NewRequestWithContext(ctx, method, fmt.Sprintf("https://%s:%d%s", control.address, apiPort, path),
+		bytes.NewReader(body))
 	if err != nil {
 		return nil, fmt.Errorf("ask the API server: %w", err)
 	}
@@ -182,7 +185,7 @@ func (a apiClient) do(ctx context.Context, method, path string, body []byte) (io
 		return nil, fmt.Errorf("ask the API server: %w", err)
 	}
 	if response.StatusCode >= http.StatusBadRequest {
-		text, _ := io.ReadAll(response.Body) // the status says enough
+		text, _ := io.ReadAll(response.Body) // the status suffices if this fails
 		response.Body.Close()
 		return nil, fmt.Errorf("%s %s: %s: %s", method, path, response.Status, text)
 	}

@@ -11,8 +11,8 @@ import (
 	"sync"
 )
 
-// state is what has been made outside the state directory and must be taken away again. It is on
-// disk before the thing counts as made.
+// state lists the resources outside the state directory that must be cleaned up. A resource counts as created only once it is recorded on
+// disk.
 type state struct {
 	mu   sync.Mutex
 	path string
@@ -20,7 +20,8 @@ type state struct {
 }
 
 type stateData struct {
-	Nodes      int        `json:"nodes,omitempty"` // how many there are
+	Nodes      int        `json:"nodes,omitempty"` // number of nodes
+	Unlike     bool       `json:"unlike,omitempty"`
 	Namespaces []string   `json:"namespaces,omitempty"`
 	Ceph       bool       `json:"ceph,omitempty"`
 	Processes  []process  `json:"processes,omitempty"`
@@ -43,7 +44,7 @@ func loadState(path string) (*state, error) {
 	return s, nil
 }
 
-// update changes the state and writes it in one step.
+// update changes the state and writes it atomically.
 func (s *state) update(change func(*stateData)) error {
 	s.mu.Lock()
 	defer s.mu.Unlock()

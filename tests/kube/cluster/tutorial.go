@@ -10,38 +10,57 @@ import (
 )
 
 const (
-	tutorialDisk = 100 * storage.GiB // as deploy/cluster.yaml selects them; the files are sparse
-	tutorialWait = 10 * time.Minute  // far longer than on a machine whose disk does not stop for a minute
+	tutorialDisk = 100 * storage.GiB // matches the selector in deploy/cluster.yaml; the files are sparse
+	tutorialWait = 10 * time.Minute  // generous, because the host's disk may stall for a minute
 )
 
-// Tutorial makes a Ceph cluster of the nodes' disks, with a shared file system, by the files of
-// deploy/ as a person applies them. Each of the nodes named has a disk.
-func (c *Cluster) Tutorial(ctx context.Context, nodes []string, say func(string, ...any)) error {
+// Tutorial creates a Ceph cluster with a shared file system by applying the files in deploy/ as a user would. It gives each named node a
+// disk.
+func (c *Cluster) Tutorial(ctx context.Context, nodes []string, report func(string, ...any)) error {
 	if err := c.AddDisks(ctx, nodes); err != nil {
 		return err
 	}
 	if err := c.StartOperator(ctx); err != nil {
 		return err
 	}
-	say("a Ceph cluster of the nodes' disks starts")
+	report("a Ceph cluster of the nodes' disks starts")
 	if err := c.ApplyFile(ctx, "cluster.yaml"); err != nil {
+		return err
+	}
+	if err := c.tolerateTaint(ctx); err != nil {
 		return err
 	}
 	if err := c.AwaitOSDs(ctx, len(nodes)); err != nil {
 		return err
 	}
-	say("every disk has its OSD; a file system starts")
+	report("every disk has its OSD; a file system starts")
 	if err := c.ApplyFile(ctx, "filesystem.yaml"); err != nil {
 		return err
 	}
 	if err := c.await(ctx, "cephfilesystem/cephfs", "condition=Ready"); err != nil {
 		return err
 	}
-	say("a metadata server is active")
+	report("a metadata server is active")
 	return c.ApplyFile(ctx, "csi/cephfs/storageclass.yaml")
 }
 
-// AddDisks puts a disk into each of the nodes named, as deploy/cluster.yaml selects them.
+// tolerateTaint waits until the cluster reports that a taint prevents a monitor from being placed, and then adds a toleration as a user
+// would. It does nothing if the first node is not tainted.
+func (c *Cluster) tolerateTaint(ctx context.Context) error {
+	if !c.nodes()[0].tainted {
+		return nil
+	}
+	if err := c.await(ctx, "cephcluster/ceph", `jsonpath={.status.conditions[?(@.type=="Ready")].reason}=MonitorsNotPlaced`); err != nil {
+		return err
+	}
+	patch := `{"spec": {"placement": {"all": {"tolerations": [{"key": "` + taintKey + `", "operator": "Exists"}]}}}}`
+	if _, err := c.Kubectl(ctx, "--namespace", SystemNamespace, "patch", "cephcluster/ceph", "--type=merge", "--patch", patch); err != nil {
+		return fmt.Errorf("tolerate the taint: %w", err)
+	}
+	return nil
+}
+
+// AddDisks gives each named node a disk that matches the selector in deploy/cluster.yaml.
 func (c *Cluster) AddDisks(ctx context.Context, nodes []string) error {
 	for _, node := range nodes {
 		if err := c.AddDisk(ctx, node, tutorialDisk); err != nil {
@@ -59,7 +78,7 @@ func (c *Cluster) ApplyFile(ctx context.Context, name string) error {
 	return nil
 }
 
-// StartOperator installs the operator, and tells it which disks are whose.
+// StartOperator installs the operator and configures which disks belong to which node.
 func (c *Cluster) StartOperator(ctx context.Context) error {
 	for _, name := range []string{"common.yaml", "operator.yaml"} {
 		if err := c.ApplyFile(ctx, name); err != nil {
@@ -69,16 +88,17 @@ func (c *Cluster) StartOperator(ctx context.Context) error {
 	return c.TellDisks(ctx)
 }
 
-// TellDisks tells the operator which disks are whose, after they have changed.
+// TellDisks updates the operator's mapping of disks to nodes. Call it after the disks change.
 func (c *Cluster) TellDisks(ctx context.Context) error {
-	patch := fmt.Sprintf(`{"spec": {"template": {"spec": {"containers": [{"name": "operator", "args": ["--namespace=$(POD_NAMESPACE)", "--pod=$(POD_NAME)", "--log-format=json", %q]}]}}}}`, c.DisksFlag())
+	patch := fmt.Sprintf(`{"spec": {"template": {"spec": {"containers": [{"name": "operator", "args": ["--namespace=$(POD_NAMESPACE)", `+
+		`"--pod=$(POD_NAME)", "--log-format=json", %q]}]}}}}`, c.DisksFlag())
 	if _, err := c.Kubectl(ctx, "--namespace", SystemNamespace, "patch", "deployment", "holdfast-operator", "--patch", patch); err != nil {
 		return fmt.Errorf("tell the operator of the disks: %w", err)
 	}
 	return nil
 }
 
-// AwaitOSDs waits until so many OSDs are up, and nothing else is waited for.
+// AwaitOSDs waits until n OSDs are up and the CephCluster is Ready.
 func (c *Cluster) AwaitOSDs(ctx context.Context, n int) error {
 	if err := c.await(ctx, "cephcluster/ceph", fmt.Sprintf("jsonpath={.status.osds}=%d/%d", n, n)); err != nil {
 		return err
@@ -87,7 +107,8 @@ func (c *Cluster) AwaitOSDs(ctx context.Context, n int) error {
 }
 
 func (c *Cluster) await(ctx context.Context, object, state string) error {
-	if _, err := c.Kubectl(ctx, "--namespace", SystemNamespace, "wait", object, "--for="+state, "--timeout="+tutorialWait.String()); err != nil {
+	if _, err := c.Kubectl(ctx, "--namespace", SystemNamespace, "wait", object, "--for="+state,
+		"--timeout="+tutorialWait.String()); err != nil {
 		return fmt.Errorf("wait for %s: %w", object, err)
 	}
 	return nil

@@ -1,5 +1,5 @@
-# What Kubernetes' storage specs may ask of cephfs.csi.holdfast.io (e2e.test --storage.testdriver).
-# Not claimed: block, which CephFS has none of, and what rbd.yaml names.
+# The capabilities of cephfs.csi.holdfast.io for Kubernetes' storage e2e tests (e2e.test --storage.testdriver).
+# Not claimed: block, which CephFS does not support, and those listed in rbd.yaml.
 StorageClass: {FromExistingClassName: holdfast-cephfs}
 SnapshotClass: {FromExistingClassName: holdfast-cephfs}
 DriverInfo:

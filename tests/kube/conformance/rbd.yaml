@@ -1,9 +1,9 @@
-# What Kubernetes' storage specs may ask of rbd.csi.holdfast.io (e2e.test --storage.testdriver).
+# The capabilities of rbd.csi.holdfast.io for Kubernetes' storage e2e tests (e2e.test --storage.testdriver).
 # Not claimed:
-#   RWX                 of a file system is CephFS's; of a raw device our own tests show it
-#   topology            volumes are to be had on every node; the driver's topology is by choice
+#   RWX                 for file systems, use CephFS; for raw block devices, our own tests cover it
+#   topology            volumes are accessible from every node; the driver's topology support is optional
 #   volumeLimits        the driver sets none
-#   singleNodeVolume    volumes move
+#   singleNodeVolume    volumes can move between nodes
 #   volumeMountGroup    fsGroupPolicy is File: kubelet changes the owner
 #   groupSnapshot, VolumeAttributesClass, seLinuxMount, snapshotMetadata: not announced or not installed here
 #   PerformanceTestOptions: a timed assertion
@@ -11,7 +11,7 @@ StorageClass: {FromExistingClassName: holdfast-rbd}
 SnapshotClass: {FromExistingClassName: holdfast-rbd}
 DriverInfo:
   Name: rbd.csi.holdfast.io
-  # xfs takes 300 MiB at the least.
+  # xfs requires at least 300 MiB.
   SupportedSizeRange: {Min: 512Mi, Max: 4Gi}
   SupportedFsType: {"": {}, ext4: {}, xfs: {}}
   Capabilities:

@@ -1,5 +1,5 @@
-// Command hfkube runs the test cluster by hand: `hfkube up`, `deploy`, `demo`, `kubectl ...`,
-// `down`. It is also the first process of each node (`hfkube node`, not for people).
+// Command hfkube runs the test cluster manually: `hfkube up`, `deploy`, `demo`, `kubectl ...`, `down`. It is also the init process of each
+// node (`hfkube node`, for internal use).
 package main
 
 import (
@@ -123,7 +123,7 @@ func rate(ctx context.Context, c *cluster.Cluster, arguments []string) error {
 	return nil
 }
 
-// inside is the first process of a node, before and after it has joined its network.
+// inside runs a node's init process, both before and after it joins the node's network.
 func inside(ctx context.Context, log *slog.Logger, verb string, arguments []string) error {
 	if len(arguments) != 1 {
 		return fmt.Errorf("%s takes the node's configuration file", verb)

@@ -13,21 +13,21 @@ import (
 	"golang.org/x/sys/unix"
 )
 
-// backends are the processes that serve mounted volumes: they live until nothing is mounted.
+// backends are the processes that serve mounted volumes. They must run until everything is unmounted.
 var backends = map[string]bool{"qemu-storage-daemon": true, "qemu-storage-da": true, "ceph-fuse": true, "holdfastd": true}
 
-// volumePaths are where files behind loop devices are.
+// volumePaths are the directories that contain the backing files of loop devices.
 var volumePaths = []string{"/var/lib/kubelet/", "/run/holdfast/"}
 
-// takeDown ends the node's processes, unmounts its volumes while their backends still answer,
-// and detaches its loop devices. What is left ends with the pid namespace.
+// takeDown kills the node's processes, unmounts its volumes while their backends still respond, and detaches its loop devices. The
+// remaining processes die with the PID namespace.
 func takeDown(ctx context.Context, log *slog.Logger) {
 	killExcept(backends)
 	wait(ctx, 200*time.Millisecond)
-	killExcept(backends) // what a shim had just started
+	killExcept(backends) // again, for processes that a shim had just started
 	for range 10 {
-		// Devices before mounts, since their files are told by paths that unmounting takes away;
-		// one that is mounted goes when its mount does.
+		// Detach devices first: their backing files are identified by paths that disappear on unmount. A mounted device is freed when it is
+		// unmounted.
 		clean := detachLoops(volumePaths...)
 		if unmountBelow("/var/lib/kubelet/", log) == 0 && clean || !wait(ctx, 100*time.Millisecond) {
 			break
@@ -37,7 +37,7 @@ func takeDown(ctx context.Context, log *slog.Logger) {
 	log.Info("node is down")
 }
 
-// killExcept kills every other process of this pid namespace but those named.
+// killExcept kills all other processes in this PID namespace, except those named in spared.
 func killExcept(spared map[string]bool) {
 	entries, err := os.ReadDir("/proc")
 	if err != nil {
@@ -52,13 +52,12 @@ func killExcept(spared map[string]bool) {
 		if err != nil || spared[strings.TrimSpace(string(name))] {
 			continue
 		}
-		// It may have ended in between; then there is nothing to do.
+		// The process may have exited already.
 		_ = syscall.Kill(pid, syscall.SIGKILL)
 	}
 }
 
-// unmountBelow unmounts everything below prefix, deepest first, and returns how many mounts were
-// there.
+// unmountBelow unmounts everything below prefix, deepest first, and returns the number of mounts it found.
 func unmountBelow(prefix string, log *slog.Logger) int {
 	targets := mountsBelow(prefix)
 	for _, target := range slices.Backward(targets) {
@@ -69,7 +68,7 @@ func unmountBelow(prefix string, log *slog.Logger) int {
 	return len(targets)
 }
 
-// mountsBelow lists mount points in the order in which they were made.
+// mountsBelow lists the mount points below prefix in mount order.
 func mountsBelow(prefix string) []string {
 	data, err := os.ReadFile("/proc/self/mountinfo")
 	if err != nil {
@@ -77,7 +76,7 @@ func mountsBelow(prefix string) []string {
 	}
 	var targets []string
 	for line := range strings.Lines(string(data)) {
-		// proc(5): the fifth field is the mount point, with spaces and the like in octal.
+		// proc(5): the fifth field is the mount point, with whitespace escaped in octal.
 		fields := strings.Fields(line)
 		if len(fields) > 4 && strings.HasPrefix(fields[4], prefix) {
 			targets = append(targets, unescape(fields[4]))
@@ -90,7 +89,7 @@ var mountEscapes = strings.NewReplacer(`\040`, " ", `\011`, "\t", `\012`, "\n", 
 
 func unescape(path string) string { return mountEscapes.Replace(path) }
 
-// wait waits for d; it says false when ctx ended first.
+// wait sleeps for d. It returns false if ctx is done first.
 func wait(ctx context.Context, d time.Duration) bool {
 	timer := time.NewTimer(d)
 	defer timer.Stop()

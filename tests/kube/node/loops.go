@@ -15,9 +15,9 @@ import (
 	"golang.org/x/sys/unix"
 )
 
-// detachLoops detaches the loop devices whose backing file is below one of the prefixes in this
-// node, and says whether none is left. Loop devices are the whole machine's, and another node may
-// have the same paths: a device is this node's when the file at its path is that very file.
+// detachLoops detaches this node's loop devices whose backing file is below one of the prefixes, and reports whether all of them are gone.
+// Loop devices are global to the host, and other nodes may use the same paths. A device therefore belongs to this node only if its backing
+// file has the same inode as this node's file at that path.
 func detachLoops(prefixes ...string) bool {
 	clean := true
 	eachLoop(func(fd int, _, path string, info *unix.LoopInfo64) {
@@ -28,8 +28,8 @@ func detachLoops(prefixes ...string) bool {
 	return clean
 }
 
-// ownLoops returns this node's loop devices, each with its sequence number: a device's name comes
-// again, the number never (kernel: Documentation/ABI/stable/sysfs-block, diskseq).
+// ownLoops returns this node's loop devices with their sequence numbers. Device names are reused, but sequence numbers are not (kernel:
+// Documentation/ABI/stable/sysfs-block, diskseq).
 func ownLoops(prefixes ...string) map[string]string {
 	own := map[string]string{}
 	eachLoop(func(fd int, device, path string, info *unix.LoopInfo64) {
@@ -40,8 +40,8 @@ func ownLoops(prefixes ...string) map[string]string {
 	return own
 }
 
-// keepRecord writes the node's loop devices to file whenever they change, until ctx ends: for
-// DetachRecorded, should this process be killed.
+// keepRecord writes the node's loop devices to file whenever they change, until ctx is done. DetachRecorded uses the file if this process
+// is killed.
 func keepRecord(ctx context.Context, file string, prefixes ...string) error {
 	var last map[string]string
 	for wait(ctx, 500*time.Millisecond) {
@@ -61,11 +61,11 @@ func keepRecord(ctx context.Context, file string, prefixes ...string) error {
 	return nil
 }
 
-// RecordFile is where a node of the given state directory records its loop devices.
+// RecordFile returns the file in which the node with state directory dir records its loop devices.
 func RecordFile(dir string) string { return filepath.Join(dir, "loops.json") }
 
-// DetachRecorded detaches what a node that was killed has left. A loop device over a dead FUSE
-// mount tells nothing of itself any more, but its sequence number does.
+// DetachRecorded detaches the loop devices that a killed node left behind. It identifies them by sequence number, because a loop device on
+// a dead FUSE mount no longer reports its status.
 func DetachRecorded(file string) error {
 	data, err := os.ReadFile(file)
 	if errors.Is(err, fs.ErrNotExist) {
@@ -78,7 +78,7 @@ func DetachRecorded(file string) error {
 	if err := json.Unmarshal(data, &recorded); err != nil {
 		return fmt.Errorf("read loop devices %s: %w", file, err)
 	}
-	// Twice: kubelet holds a raw block device by a loop device on top of it.
+	// Two passes, because kubelet keeps a raw block device open through a second loop device on top of it.
 	for range 2 {
 		for device, number := range recorded {
 			if number == "" || sequence(device) != number {
@@ -101,13 +101,13 @@ func sequence(device string) string {
 	return strings.TrimSpace(string(data))
 }
 
-// mine says whether the device's file is below one of the prefixes in this node.
+// mine reports whether the device's backing file is below one of the prefixes in this node.
 func mine(path string, info *unix.LoopInfo64, prefixes []string) bool {
 	var stat unix.Stat_t
 	return hasPrefix(path, prefixes) && unix.Stat(path, &stat) == nil && stat.Dev == info.Device && stat.Ino == info.Inode
 }
 
-// eachLoop calls do for every loop device in use; path is what the kernel says of its file.
+// eachLoop calls do for every loop device in use. path is the backing file as the kernel reports it.
 func eachLoop(do func(fd int, device, path string, info *unix.LoopInfo64)) {
 	attributes, err := filepath.Glob("/sys/block/loop*/loop/backing_file")
 	if err != nil {
@@ -116,7 +116,7 @@ func eachLoop(do func(fd int, device, path string, info *unix.LoopInfo64)) {
 	for _, attribute := range attributes {
 		path, err := os.ReadFile(attribute)
 		if err != nil {
-			continue // it went in between
+			continue // detached in the meantime
 		}
 		device := "/dev/" + filepath.Base(filepath.Dir(filepath.Dir(attribute)))
 		fd, err := unix.Open(device, unix.O_RDWR|unix.O_CLOEXEC, 0)
@@ -130,7 +130,7 @@ func eachLoop(do func(fd int, device, path string, info *unix.LoopInfo64)) {
 	}
 }
 
-// detach says whether the device is free now; one still in use frees itself at its last close.
+// detach detaches a device and reports whether it is now free. A device that is still in use is freed on its last close.
 func detach(fd int) bool {
 	if err := unix.IoctlSetInt(fd, unix.LOOP_CLR_FD, 0); err != nil {
 		return false

@@ -15,8 +15,8 @@ type mount struct {
 	data                 string
 }
 
-// mountAll makes the mount namespace look like a machine of its own. The root is shared, so that
-// mounts made in a pod with bidirectional propagation reach the node and other pods.
+// mountAll makes the mount namespace look like a separate machine. The root is shared, so that mounts from a pod with bidirectional
+// propagation reach the node and other pods.
 func mountAll(config Config) error {
 	if err := unix.Sethostname([]byte(config.Name)); err != nil {
 		return fmt.Errorf("set host name: %w", err)
@@ -28,20 +28,28 @@ func mountAll(config Config) error {
 		}
 	}
 	steps := []mount{
-		// Private first, so that nothing below is done to the whole machine.
+		// Make the root private first, so that the following mounts do not propagate to the host.
 		{target: "/", flags: unix.MS_REC | unix.MS_PRIVATE},
 		{target: "/", flags: unix.MS_REC | unix.MS_SHARED},
 		{source: "proc", target: "/proc", kind: "proc"},
-		// Over the old /sys: one that shows this network namespace.
+		// Cover the old /sys with one that shows this network namespace.
 		{source: "sysfs", target: "/sys", kind: "sysfs"},
 		{source: "tmpfs", target: "/run", kind: "tmpfs", data: "mode=755"},
-		{source: "tmpfs", target: "/mnt", kind: "tmpfs", data: "mode=755"}, // of the node alone
+		{source: "tmpfs", target: "/mnt", kind: "tmpfs", data: "mode=755"}, // private to the node
 		{source: lib, target: "/var/lib", flags: unix.MS_BIND},
 		{source: log, target: "/var/log", flags: unix.MS_BIND},
-		// Out of the peer group of the directory behind it: a volume mounted below would show
-		// there too, and kubelet would hold it for in use.
+		// Remove the mount from the source directory's peer group. Otherwise a volume mounted below /var/lib would also appear in the
+		// source directory, and kubelet would consider the volume in use.
 		{target: "/var/lib", flags: unix.MS_PRIVATE},
 		{target: "/var/lib", flags: unix.MS_SHARED},
+	}
+	if config.ReadOnly {
+		const readOnly = unix.MS_REMOUNT | unix.MS_BIND | unix.MS_RDONLY // affects only this namespace's mount
+		steps = append(steps,
+			mount{source: "/tmp", target: "/tmp", flags: unix.MS_BIND},
+			mount{source: config.Dir, target: config.Dir, flags: unix.MS_BIND},
+			mount{source: config.LogDir, target: config.LogDir, flags: unix.MS_BIND},
+			mount{target: "/mnt", flags: readOnly}, mount{target: "/", flags: readOnly})
 	}
 	for _, step := range steps {
 		if err := unix.Mount(step.source, step.target, step.kind, step.flags, step.data); err != nil {
@@ -57,8 +65,8 @@ func mountAll(config Config) error {
 	return mountCgroups()
 }
 
-// mountCgroups mounts the node's cgroups, seen from its cgroup namespace: each of the hierarchies
-// of version 1, or the one of version 2.
+// mountCgroups mounts the node's cgroups as seen from its cgroup namespace. It mounts either every version 1 hierarchy or the single
+// version 2 hierarchy.
 func mountCgroups() error {
 	data, err := os.ReadFile("/proc/self/cgroup")
 	if err != nil {
@@ -87,9 +95,8 @@ func mountCgroups() error {
 	return nil
 }
 
-// mountUnified mounts cgroup version 2 and moves this process into a leaf, since a cgroup with
-// processes cannot hand controllers down (kernel: Documentation/admin-guide/cgroup-v2.rst, "No
-// Internal Process Constraint").
+// mountUnified mounts cgroup version 2 and moves this process into a leaf, since a cgroup with processes cannot delegate controllers
+// (kernel: Documentation/admin-guide/cgroup-v2.rst, "No Internal Process Constraint").
 func mountUnified(target string) error {
 	if err := unix.Mount("cgroup2", target, "cgroup2", 0, ""); err != nil {
 		return fmt.Errorf("mount cgroup version 2: %w", err)
@@ -113,8 +120,8 @@ func mountUnified(target string) error {
 	return nil
 }
 
-// versionOne returns the hierarchies of version 1 in the form of /proc/PID/cgroup (cgroups(7)):
-// "ID:CONTROLLERS:PATH", where version 2 has ID 0 and no controllers.
+// versionOne returns the version 1 hierarchies listed in the text of /proc/PID/cgroup (cgroups(7)). Each line is "ID:CONTROLLERS:PATH";
+// version 2 has ID 0 and no controllers.
 func versionOne(text string) []string {
 	var found []string
 	for line := range strings.Lines(text) {

@@ -1,10 +1,9 @@
-// Package node is the inside of one node of the test cluster: the first process of its
-// namespaces. It mounts what a machine has (proc, sys, cgroups, its own /var/lib, /var/log and
-// /run), runs containerd, kubelet and kube-proxy, reaps orphans, and on SIGTERM takes the node
-// down in the order that leaves no mount and no loop device behind.
+// Package node implements the init process of a node of the test cluster. It mounts a machine's file systems (proc, sys, cgroups, and its
+// own /var/lib, /var/log and /run), runs containerd, kubelet and kube-proxy, and reaps orphans. On SIGTERM it shuts the node down in an
+// order that leaves no mount or loop device behind.
 //
-// It starts in new pid, mount, uts and ipc namespaces (Enter), joins its network and cgroups, and
-// executes itself again (Run), since a process of many threads cannot change those for all.
+// The process starts in new pid, mount, uts and ipc namespaces (Enter), joins its network and cgroups, and re-executes itself (Run), since
+// a multithreaded process cannot change those for all its threads.
 package node
 
 import (
@@ -26,30 +25,32 @@ import (
 	"google.golang.org/protobuf/types/known/emptypb"
 )
 
-// Config is what the harness tells a node, as a JSON file.
+// Config is the configuration that the harness passes to a node in a JSON file.
 type Config struct {
 	Name       string   `json:"name"`
-	Boot       string   `json:"boot"`       // its boot ID, another one at each start
+	Boot       string   `json:"boot"`       // boot ID, different at each start
 	Dir        string   `json:"dir"`        // the node's own state; log/ and lib/ in it become /var/log and /var/lib
-	LogDir     string   `json:"logDir"`     // where the output of its services goes
+	LogDir     string   `json:"logDir"`     // directory for the output of the node's services
 	Network    string   `json:"network"`    // path of the network namespace
-	Cgroups    []string `json:"cgroups"`    // the node's own cgroup, one a hierarchy
+	Cgroups    []string `json:"cgroups"`    // the node's cgroups, one per hierarchy
 	Images     []string `json:"images"`     // docker archives to import
 	Containerd []string `json:"containerd"` // command lines
 	Kubelet    []string `json:"kubelet"`
 	Proxy      []string `json:"proxy"`
+	ReadOnly   bool     `json:"readOnly"` // only /var/lib, /var/log, /run, /tmp, Dir and LogDir can be written, much as on Talos
 }
 
-// Socket is containerd's, inside the node.
+// Socket is the path of containerd's socket inside the node.
 const Socket = "/run/containerd/containerd.sock"
 
-// BootID is the file of the node's boot ID, inside the node; KernelBootID is where programs look for it (random(4)).
+// BootID is the file that holds the node's boot ID, inside the node. KernelBootID is the path from which programs read the boot ID
+// (random(4)).
 const (
 	BootID       = "/run/boot_id"
 	KernelBootID = "/proc/sys/kernel/random/boot_id"
 )
 
-// ReadConfig reads the harness's file.
+// ReadConfig reads the configuration file that the harness wrote.
 func ReadConfig(path string) (Config, error) {
 	var config Config
 	data, err := os.ReadFile(path)
@@ -62,11 +63,11 @@ func ReadConfig(path string) (Config, error) {
 	return config, nil
 }
 
-// Enter joins the node's cgroups and network and executes `argv` in them. It returns only errors.
+// Enter joins the node's cgroups and network and executes `argv` in them. It returns only on error.
 func Enter(config Config, argv []string) error {
-	runtime.LockOSThread() // what follows is the thread's own until exec makes it the process's
+	runtime.LockOSThread() // the following changes apply only to this thread until exec
 	for _, cgroup := range config.Cgroups {
-		// "0" is the writer itself, whatever pid namespace it is in.
+		// "0" means the writing process, in any PID namespace.
 		if err := os.WriteFile(filepath.Join(cgroup, "cgroup.procs"), []byte("0"), 0); err != nil {
 			return fmt.Errorf("join cgroup: %w", err)
 		}
@@ -88,8 +89,7 @@ func Enter(config Config, argv []string) error {
 	return nil
 }
 
-// Run is the life of the node's first process: it returns after SIGTERM, or when a service of
-// the node has ended on its own.
+// Run is the main function of the node's init process. It returns after SIGTERM, or when one of the node's services exits.
 func Run(ctx context.Context, log *slog.Logger, config Config) error {
 	ctx, stop := signal.NotifyContext(ctx, syscall.SIGTERM, os.Interrupt)
 	defer stop()
@@ -126,7 +126,7 @@ func Run(ctx context.Context, log *slog.Logger, config Config) error {
 	case name := <-ended:
 		err = fmt.Errorf("%s of %s has ended", name, config.Name)
 	}
-	// The node goes down in good order whatever the reason; ctx has ended, so it gets its own.
+	// Always shut down cleanly. ctx may already be done, so use a separate context.
 	down, cancel := context.WithTimeout(context.WithoutCancel(ctx), 20*time.Second)
 	defer cancel()
 	stop()
@@ -151,7 +151,7 @@ func waitForSocket(ctx context.Context, path string) error {
 	}
 }
 
-// waitForRuntime waits until containerd answers kubelets, which is later than its socket: a kubelet that comes too early ends.
+// waitForRuntime waits until containerd serves CRI requests, which happens after its socket appears. A kubelet that starts too early exits.
 func waitForRuntime(ctx context.Context) error {
 	ctx, cancel := context.WithTimeout(ctx, time.Minute)
 	defer cancel()
@@ -161,7 +161,7 @@ func waitForRuntime(ctx context.Context) error {
 	}
 	defer conn.Close()
 	for {
-		// Of the answer nothing is read, so it needs no type.
+		// The response is not read, so its type does not matter.
 		err := conn.Invoke(ctx, "/runtime.v1.RuntimeService/Version", &emptypb.Empty{}, &emptypb.Empty{})
 		if err == nil {
 			return nil

@@ -11,10 +11,10 @@ import (
 	"syscall"
 )
 
-// reaper starts the node's services and waits for every child of the first process, its own and
-// the orphans that fall to it. Nothing else in this process may wait for a child.
+// reaper starts the node's services and waits for all children of the init process, including adopted orphans. No other code in this
+// process may wait for a child.
 type reaper struct {
-	mu      sync.Mutex // held while a child is started, so that its end cannot come unseen
+	mu      sync.Mutex // held while a child starts, so that its exit cannot be missed
 	ends    map[int]func(syscall.WaitStatus)
 	signals chan os.Signal
 	done    chan struct{}
@@ -57,14 +57,13 @@ func (r *reaper) reap() {
 	}
 }
 
-// start starts a service with its output in LogDir/NODE-NAME.log; its name is sent to ended
-// when it ends.
+// start starts a service with its output in LogDir/NODE-NAME.log. When the service exits, its name is sent to ended.
 func (r *reaper) start(config Config, name string, argv []string, ended chan<- string) error {
 	_, err := r.spawn(config, name, argv, func(syscall.WaitStatus) { ended <- name })
 	return err
 }
 
-// run runs a program to its end.
+// run runs a program and waits for it to exit.
 func (r *reaper) run(ctx context.Context, config Config, name string, argv []string) error {
 	status := make(chan syscall.WaitStatus, 1)
 	pid, err := r.spawn(config, name, argv, func(s syscall.WaitStatus) { status <- s })

@@ -13,8 +13,8 @@ import (
 	"github.com/holdfast-storage/holdfast/tests/long"
 )
 
-// shop is an application that has a bucket: it begins as soon as the claim's Secret and ConfigMap are there. The nodes have no DNS, so it is told the gateways'
-// address.
+// shop is an application with a bucket. It starts as soon as the claim's Secret and ConfigMap exist. The nodes have no DNS, so it is given
+// the gateways' address.
 const shop = `apiVersion: objectbucket.io/v1alpha1
 kind: ObjectBucketClaim
 metadata: {name: shop, namespace: NAMESPACE}
@@ -49,7 +49,7 @@ spec:
   volumes: [{name: rclone, hostPath: {path: /usr/bin/rclone, type: File}}]
 `
 
-// openShop has an application claim a bucket, and waits for its first order.
+// openShop deploys the shop application, which claims a bucket, and waits until it has stored and read its first object.
 func (b bed) openShop(t *testing.T, namespace string) {
 	t.Helper()
 	address := ""
@@ -63,18 +63,19 @@ func (b bed) openShop(t *testing.T, namespace string) {
 	b.shopSells(t, namespace, 1)
 }
 
-// shopSells waits until the application has stored and read this many objects more.
+// shopSells waits until the application has stored and read the given number of additional objects.
 func (b bed) shopSells(t *testing.T, namespace string, more int) {
 	t.Helper()
 	first := -1
 	eventually(t, fmt.Sprint(more, " orders more in the bucket"), func() (bool, string) {
 		out, err := b.Kubectl(t.Context(), "--namespace", namespace, "logs", "shop")
-		n := strings.Count(string(out), "sold ") // the log also has what rclone says
+		n := strings.Count(string(out), "sold ") // the log also contains rclone's output
 		if first < 0 && err == nil {
 			first = n
 		}
 		state, _ := b.Kubectl(t.Context(), "--namespace", namespace, "get", "pod/shop", "obc/shop", "--no-headers")
-		return err == nil && n >= first+more, fmt.Sprint(string(out[max(0, len(out)-500):]), string(state), err, b.kubectl(t, "get", "cephobjectstore", "--no-headers"))
+		return err == nil && n >= first+more, fmt.Sprint(string(out[max(0, len(out)-500):]), string(state), err,
+			b.kubectl(t, "get", "cephobjectstore", "--no-headers"))
 	})
 }
 
@@ -86,7 +87,7 @@ func testBuckets(t *testing.T, b bed) {
 	b.awaitGarbage(t, "0")
 }
 
-// awaitGarbage waits until the store's status has this count of RADOS objects that are yet to be removed.
+// awaitGarbage waits until the store's status shows the given number of RADOS objects awaiting removal.
 func (b bed) awaitGarbage(t *testing.T, want string) {
 	t.Helper()
 	eventually(t, "garbage of "+want+" RADOS objects", func() (bool, string) {
@@ -95,7 +96,7 @@ func (b bed) awaitGarbage(t *testing.T, want string) {
 	})
 }
 
-// TestBuckets tells the life of an object store.
+// TestBuckets covers the life cycle of an object store.
 func TestBuckets(t *testing.T) {
 	long.Only(t)
 	b := newBed(t)
@@ -108,9 +109,10 @@ func TestBuckets(t *testing.T) {
 			b.kubectl(t, "wait", "cephobjectstore/objects", "--for=jsonpath={.status.gateways}=2/2", "--timeout=110s")
 		}},
 		{"the status says how much of a deleted object is yet to be removed", func(t *testing.T, b bed) {
-			b.kubectl(t, "exec", "--namespace=trade", "shop", "--", "sh", "-ec", `large=":s3,provider=Ceph,env_auth=true,endpoint='$AWS_ENDPOINT_URL':$BUCKET_NAME/large"
+			b.kubectl(t, "exec", "--namespace=trade", "shop", "--", "sh", "-ec",
+				`large=":s3,provider=Ceph,env_auth=true,endpoint='$AWS_ENDPOINT_URL':$BUCKET_NAME/large"
 				head -c 12M /dev/zero > /tmp/large; rclone copyto /tmp/large "$large"; rclone deletefile "$large"`)
-			b.awaitGarbage(t, "2") // the first 4 MiB go at once
+			b.awaitGarbage(t, "2") // the first 4 MiB are freed at once
 		}},
 		{"gateways are killed under load", func(t *testing.T, b bed) {
 			for n := range 4 {
@@ -156,7 +158,7 @@ func TestBuckets(t *testing.T) {
 			must(t, b.ApplyFile(t.Context(), "objectstore.yaml"))
 			b.kubectl(t, "create", "namespace", "trade")
 			b.openShop(t, "trade")
-			if key() == before { // a user that still has a key gets no new one
+			if key() == before { // the key stays the same unless it was revoked
 				t.Error("the key of the deleted claim works again")
 			}
 		}},
@@ -170,15 +172,18 @@ func testOwnCertificate(t *testing.T, b bed) {
 	pair, err := ca.IssueServer([]string{"s3.holdfast.test"}, nil, time.Now())
 	must(t, err)
 	secret, err := json.Marshal(map[string]any{
-		"apiVersion": "v1", "kind": "Secret", "type": "kubernetes.io/tls", "metadata": map[string]string{"name": "own", "namespace": cluster.SystemNamespace},
+		"apiVersion": "v1", "kind": "Secret", "type": "kubernetes.io/tls", "metadata": map[string]string{
+			"name": "own", "namespace": cluster.SystemNamespace,
+		},
 		"data": map[string][]byte{"tls.crt": pair.Cert, "tls.key": pair.Key},
 	})
 	must(t, err)
 	_, err = b.KubectlInput(t.Context(), bytes.NewReader(secret), "create", "--filename=-")
 	must(t, err)
 	b.kubectl(t, "delete", "--namespace=trade", "pod", "shop")
-	b.kubectl(t, "patch", "cephobjectstore", "objects", "--type=merge", "--patch", `{"spec": {"gateway": {"sslCertificateRef": "own", "port": null}}}`)
-	eventually(t, "the new address in the claim's ConfigMap", func() (bool, string) { // the operator has spoken to a gateway by that name
+	b.kubectl(t, "patch", "cephobjectstore", "objects", "--type=merge", "--patch",
+		`{"spec": {"gateway": {"sslCertificateRef": "own", "port": null}}}`)
+	eventually(t, "the new address in the claim's ConfigMap", func() (bool, string) { // the operator has reached a gateway under that name
 		url := b.kubectl(t, "get", "--namespace=trade", "configmap", "shop", "--ignore-not-found", "--output=jsonpath={.data.AWS_ENDPOINT_URL}")
 		return url == "https://s3.holdfast.test", url + "\n" + b.kubectl(t, "get", "cephobjectstore")
 	})

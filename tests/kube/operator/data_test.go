@@ -11,13 +11,13 @@ import (
 	"github.com/holdfast-storage/holdfast/tests/kube/cluster"
 )
 
-// chapter is a case that goes on with what the one before it left.
+// chapter is a test case that continues from the state that the previous one left.
 type chapter struct {
 	name string
 	run  func(*testing.T, bed)
 }
 
-// tell ends with the first chapter that fails.
+// tell runs the chapters in order and stops at the first failure.
 func (b bed) tell(t *testing.T, story []chapter) {
 	t.Helper()
 	for _, c := range story {
@@ -27,7 +27,7 @@ func (b bed) tell(t *testing.T, story []chapter) {
 	}
 }
 
-// osdStarts says since when the container of each OSD runs, by its pod.
+// osdStarts returns the start time of each OSD's container, by pod.
 func (b bed) osdStarts(t *testing.T) map[string]string {
 	t.Helper()
 	out := b.kubectl(t, "get", "pods", "--selector", "holdfast.io/cluster=ceph,holdfast.io/kind=osd", "--output",
@@ -40,12 +40,12 @@ func (b bed) osdStarts(t *testing.T) map[string]string {
 	return starts
 }
 
-// content is an image of some MiB: the same for the same name.
+// content returns a few MiB of image content derived from name.
 func content(name string) []byte {
 	return []byte(strings.Repeat(name+" ", int(8*storage.MiB)/(len(name)+1)))
 }
 
-// push gives the registry an image.
+// push pushes an image to the registry.
 func (b bed) push(t *testing.T, name string) {
 	t.Helper()
 	replicas, err := b.RegistryAddresses(t.Context())
@@ -54,19 +54,21 @@ func (b bed) push(t *testing.T, name string) {
 	must(t, err)
 }
 
-// pull asks each replica for an image.
+// pull pulls an image from each replica and checks its content.
 func (b bed) pull(t *testing.T, name string) {
 	t.Helper()
 	replicas, err := b.RegistryAddresses(t.Context())
 	must(t, err)
 	for _, r := range replicas {
-		if _, layers, err := r.Pull(t.Context(), "life/"+name, "1"); err != nil || len(layers) != 1 || string(layers[0]) != string(content(name)) {
+		if _, layers, err := r.Pull(t.Context(), "life/"+name, "1"); err != nil || len(layers) != 1 ||
+			string(layers[0]) != string(content(name)) {
 			t.Errorf("image %s through %s: %d layers, %v", name, r.Base, len(layers), err)
 		}
 	}
 }
 
-// writers count, one on each node, into files of a shared volume. A number is said when it has been synced.
+// writers is the manifest of one writer pod per node. The writers append increasing numbers to files in a shared volume, and log each
+// number after it has been synced.
 const writers = `apiVersion: v1
 kind: PersistentVolumeClaim
 metadata: {name: numbers}
@@ -108,7 +110,7 @@ func (b bed) startWriters(t *testing.T) {
 	b.writesGoOn(t, b.NodeNames()...)
 }
 
-// writersByNode returns the writers' pods, and how often each has begun again.
+// writersByNode returns the writers' pods and restart counts, by node.
 func (b bed) writersByNode(t *testing.T) (pods map[string]string, restarts map[string]int) {
 	t.Helper()
 	out := b.kubectl(t, "get", "pods", "--namespace=default", "--selector=app=writer", "--output",
@@ -129,7 +131,8 @@ func (b bed) writerRestarts(t *testing.T) map[string]int {
 	return restarts
 }
 
-// said returns the last number that a writer has said, with its file; "" if it cannot be asked.
+// said returns the last number that a writer logged, and the file that it wrote the number to. The file name is "" if the log cannot be
+// read.
 func (b bed) said(ctx context.Context, pod string, more ...string) (file string, number int) {
 	out, err := b.Kubectl(ctx, append([]string{"logs", pod, "--tail=1"}, more...)...)
 	if err != nil {
@@ -156,7 +159,7 @@ func (b bed) writesGoOn(t *testing.T, nodes ...string) {
 	}
 }
 
-// synced is the last number in each file that a writer knows to be on disk.
+// synced returns, for each file, the last number that a writer has synced.
 func (b bed) synced(t *testing.T) map[string]int {
 	t.Helper()
 	all := map[string]int{}
@@ -173,7 +176,8 @@ func (b bed) synced(t *testing.T) map[string]int {
 	return all
 }
 
-// nothingIsLost reads all files on each node: each has the numbers from one on, up to the last that was synced before and since.
+// nothingIsLost reads all files on each node. Each file must contain the numbers from 1 up to the last synced number. That number is taken
+// from the given map or from the writer's current report, whichever is higher.
 func (b bed) nothingIsLost(t *testing.T, before map[string]int) {
 	t.Helper()
 	wanted := b.synced(t)
@@ -191,12 +195,13 @@ func (b bed) nothingIsLost(t *testing.T, before map[string]int) {
 	t.Logf("whole up to the last numbers that were synced: %v", wanted)
 }
 
-// countOn returns up to which number a file counts that has wanted ones, and what comes then. While another node appends to a file, ceph-fuse may return a piece
-// of it in a wrong place: what is really lost is missing each time.
+// countOn returns the last number of the gapless sequence in a file, and the text that follows it. It rereads the file if that number is
+// lower than expected, because ceph-fuse may return data at the wrong offset while another node appends to the file. Data that is really
+// lost is missing on every read.
 func (b bed) countOn(t *testing.T, pod, file string, wanted int) (last int, then string) {
 	t.Helper()
 	for range 5 {
-		// Not cat: it uses sendfile, and of a file that another node has open that tells an old end.
+		// Use dd instead of cat, because cat uses sendfile, which sees a stale size for a file that another node has open.
 		text, err := b.Kubectl(t.Context(), "exec", pod, "--", "dd", "status=none", "bs=64k", "if=/numbers/"+file)
 		must(t, err)
 		if last, then = countUp(string(text)); last >= wanted {
@@ -206,7 +211,7 @@ func (b bed) countOn(t *testing.T, pod, file string, wanted int) (last int, then
 	return last, then
 }
 
-// countUp returns up to which number a text counts, and what comes then.
+// countUp returns the last number of the gapless sequence in a text, and the text that follows it.
 func countUp(text string) (last int, then string) {
 	for {
 		line, rest, whole := strings.Cut(text, "\n")

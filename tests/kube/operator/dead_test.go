@@ -12,7 +12,7 @@ import (
 	"github.com/holdfast-storage/holdfast/tests/long"
 )
 
-// TestLosses tells one story, like TestCephOnKubernetes: a node dies, and comes back with a disk less.
+// TestLosses runs dependent cases, like TestCephOnKubernetes: a node dies and returns with one disk missing.
 func TestLosses(t *testing.T) {
 	long.Only(t)
 	b := newBed(t)
@@ -25,7 +25,7 @@ func TestLosses(t *testing.T) {
 	})
 }
 
-// keeper is a pod with a volume of its own, which begins on node-a.
+// keeper is a pod with its own volume that starts on node-a.
 const keeper = `apiVersion: apps/v1
 kind: StatefulSet
 metadata: {name: keeper}
@@ -50,7 +50,7 @@ spec:
       spec: {accessModes: [ReadWriteOnce], storageClassName: holdfast-cephfs, resources: {requests: {storage: 100Mi}}}
 `
 
-// outOfService is the value of a node's taint; "" without one.
+// outOfService returns the value of a node's out-of-service taint, or "" if the node has no such taint.
 func (b bed) outOfService(t *testing.T, node string) string {
 	t.Helper()
 	return b.kubectl(t, "get", "node", node, "--output", `jsonpath={.spec.taints[?(@.key=="node.kubernetes.io/out-of-service")].value}`)
@@ -62,14 +62,16 @@ func testOutOfService(t *testing.T, b bed) {
 	runsOn := func(want func(node string) bool) {
 		t.Helper()
 		eventually(t, "the pod with a volume of its own", func() (bool, string) {
-			out, err := b.Kubectl(t.Context(), "get", "pods", "--selector=app=keeper", "--output", `jsonpath={range .items[*]}{.spec.nodeName} {.status.conditions[?(@.type=="Ready")].status}{end}`)
+			out, err := b.Kubectl(t.Context(), "get", "pods", "--selector=app=keeper", "--output",
+				`jsonpath={range .items[*]}{.spec.nodeName} {.status.conditions[?(@.type=="Ready")].status}{end}`)
 			must(t, err)
 			node, ready, _ := strings.Cut(string(out), " ")
 			return ready == "True" && want(node), string(out) + "; " + b.status(t, "task")
 		})
 	}
 	runsOn(func(node string) bool { return node == cluster.NodeA })
-	b.kubectl(t, "patch", "cephcluster", "ceph", "--type=merge", "--patch", `{"spec": {"disruptionManagement": {"taintOutOfServiceAfter": "1m"}}}`)
+	b.kubectl(t, "patch", "cephcluster", "ceph", "--type=merge", "--patch",
+		`{"spec": {"disruptionManagement": {"taintOutOfServiceAfter": "1m"}}}`)
 	must(t, b.KillNode(t.Context(), cluster.NodeA))
 	runsOn(func(node string) bool { return node != cluster.NodeA })
 	if value := b.outOfService(t, cluster.NodeA); value != "holdfast" {

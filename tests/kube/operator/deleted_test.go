@@ -13,7 +13,7 @@ import (
 	"github.com/holdfast-storage/holdfast/tests/long"
 )
 
-// mayDie selects the pods that may be away at any time without harm to data.
+// mayDie selects the pods that can be deleted at any time without harming data.
 const mayDie = "app.kubernetes.io/name in (holdfast-operator, holdfast-agent, ceph-mon)"
 
 // TestDeletedPods follows the tutorial and adds a disk, while pods are deleted at random.
@@ -33,8 +33,14 @@ func TestDeletedPods(t *testing.T) {
 	must(t, b.AwaitOSDs(t.Context(), len(b.NodeNames())+1))
 	eventually(t, "the end of the plan that moves data to the new disk", func() (bool, string) {
 		task := b.status(t, "task")
-		return task == "" && b.usable(t) > usable, task
+		// Monitors are being deleted, so the command may fail.
+		pgs, err := b.Kubectl(t.Context(), "--namespace", cluster.SystemNamespace, "exec", "deployment/ceph-mon-a", "--container=mon", "--",
+			"ceph", "--conf=/ceph/ceph.conf", "--name=mon.", "--keyring=/ceph/keys/mon.a.keyring", "--connect-timeout=10", "pg", "ls-by-osd", "3")
+		return task == "" && err == nil && strings.Contains(string(pgs), "active+clean"), task
 	})
+	if now := b.usable(t); now > usable*11/10 { // each node has one of the three copies
+		t.Errorf("a disk on one node alone has raised the usable space from %s to %s", usable, now)
+	}
 	stop()
 	must(t, b.AwaitOSDs(t.Context(), len(b.NodeNames())+1))
 	b.pull(t, "before")
@@ -51,7 +57,7 @@ func TestDeletedPods(t *testing.T) {
 	}
 }
 
-// deletePods deletes one pod after another, every second time without letting it end in order. The function that it returns ends that.
+// deletePods deletes one pod after another until the returned function is called. Every other deletion has no grace period.
 func (b bed) deletePods(t *testing.T, every time.Duration) (stop func()) {
 	t.Helper()
 	ctx, cancel := context.WithCancel(t.Context())
@@ -68,14 +74,14 @@ func (b bed) deletePods(t *testing.T, every time.Duration) (stop func()) {
 			out, err := b.Kubectl(ctx, "--namespace", cluster.SystemNamespace, "get", "pods", "--selector", mayDie, "--output=name")
 			pods := strings.Fields(string(out))
 			if err != nil || len(pods) == 0 {
-				continue // not yet
+				continue // no pods yet
 			}
 			arguments := []string{"--namespace", cluster.SystemNamespace, "delete", pods[rand.IntN(len(pods))], "--wait=false"}
 			if i%2 == 1 {
 				arguments = append(arguments, "--grace-period=0", "--force")
 			}
 			t.Logf("%s: %s", time.Now().Format(time.TimeOnly), strings.Join(arguments[2:], " "))
-			_, _ = b.Kubectl(ctx, arguments...) // it may have gone by itself
+			_, _ = b.Kubectl(ctx, arguments...) // the pod may already be gone
 		}
 	})
 	return func() { cancel(); group.Wait() }

@@ -26,12 +26,16 @@ func TestEncrypted(t *testing.T) {
 	b.push(t, "secret")
 	b.pull(t, "secret")
 	testBuckets(t, b)
-	ceph := []string{"exec", "deployment/ceph-mon-a", "--container=mon", "--", "ceph", "--conf=/ceph/ceph.conf", "--name=mon.", "--keyring=/ceph/keys/mon.a.keyring"}
+	ceph := []string{
+		"exec", "deployment/ceph-mon-a", "--container=mon", "--", "ceph", "--conf=/ceph/ceph.conf", "--name=mon.",
+		"--keyring=/ceph/keys/mon.a.keyring",
+	}
 	if monitors := b.kubectl(t, append(ceph, "mon", "dump")...); strings.Contains(monitors, "v1:") || !strings.Contains(monitors, "v2:") {
 		t.Errorf("monitors speak the older protocol: %s", monitors)
 	}
 	for _, option := range []string{"ms_cluster_mode", "ms_service_mode"} {
-		if mode := b.kubectl(t, append(ceph, "config", "show", "osd.0", option)...); !strings.Contains(mode, "secure") || strings.Contains(mode, "crc") {
+		if mode := b.kubectl(t, append(ceph, "config", "show", "osd.0", option)...); !strings.Contains(mode, "secure") ||
+			strings.Contains(mode, "crc") {
 			t.Errorf("%s is %s", option, mode)
 		}
 	}

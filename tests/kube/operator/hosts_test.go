@@ -11,7 +11,7 @@ import (
 	"github.com/holdfast-storage/holdfast/tests/long"
 )
 
-// ofTwoNodes is a cluster on the network of its nodes, which wants all blank disks of two of them.
+// ofTwoNodes is a cluster on the host network that selects all blank disks of two nodes.
 const ofTwoNodes = `
 apiVersion: holdfast.io/v1alpha1
 kind: CephCluster
@@ -21,7 +21,7 @@ spec:
   storage: {useAllDevices: true, nodes: [{name: ` + cluster.NodeA + `}, {name: ` + cluster.NodeB + `}]}
 `
 
-// TestOnTheHostsNetwork tells of a cluster whose disks a person approves.
+// TestOnTheHostsNetwork tests a cluster whose disks an administrator approves.
 func TestOnTheHostsNetwork(t *testing.T) {
 	long.Only(t)
 	b := newBed(t)
@@ -36,10 +36,10 @@ func TestOnTheHostsNetwork(t *testing.T) {
 	})
 }
 
-// approvals are the commands by which the status asks for an approval.
-var approvals = regexp.MustCompile(`kubectl (-n \S+ annotate --overwrite cephcluster ceph \S+=\w+)`)
+// approvals matches the approval command that the status shows.
+var approvals = regexp.MustCompile(`kubectl (-n \S+ annotate --overwrite cephclusters.holdfast.io ceph \S+=\w+)`)
 
-// approve does what the cluster's status says, once it begins so.
+// approve waits until the cluster's status shows a task that starts with the given text, and runs the task's approval command.
 func (b bed) approve(t *testing.T, begins string) {
 	t.Helper()
 	var command []string
@@ -55,7 +55,7 @@ func (b bed) approve(t *testing.T, begins string) {
 }
 
 func testApproval(t *testing.T, b bed) {
-	b.approve(t, "2 blank disks wait for your approval")
+	b.approve(t, "2 blank disks are waiting for your approval")
 	must(t, b.AwaitOSDs(t.Context(), 2))
 	if osds := b.osdStarts(t); len(osds) != 2 {
 		t.Errorf("there are OSDs of more than two nodes: %v", osds)
@@ -69,7 +69,8 @@ func testHostAddresses(t *testing.T, b bed) {
 	b.push(t, "hosts")
 	b.pull(t, "hosts")
 	nodes := strings.Fields(b.kubectl(t, "get", "nodes", "--output", `jsonpath={.items[*].status.addresses[?(@.type=="InternalIP")].address}`))
-	for _, pod := range strings.Fields(b.kubectl(t, "get", "pods", "--selector=holdfast.io/cluster=ceph", "--output", "jsonpath={.items[*].status.podIP}")) {
+	for _, pod := range strings.Fields(b.kubectl(t, "get", "pods", "--selector=holdfast.io/cluster=ceph", "--output",
+		"jsonpath={.items[*].status.podIP}")) {
 		if !strings.Contains(" "+strings.Join(nodes, " ")+" ", " "+pod+" ") {
 			t.Errorf("a pod has the address %s, and the nodes have %v", pod, nodes)
 		}

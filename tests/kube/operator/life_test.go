@@ -22,7 +22,7 @@ func TestDrains(t *testing.T) {
 	testDrains(t, b)
 }
 
-// TestLostNode tells one story, like TestCephOnKubernetes: a node dies.
+// TestLostNode runs dependent cases, like TestCephOnKubernetes: a node dies.
 func TestLostNode(t *testing.T) {
 	long.Only(t)
 	b := newBed(t)
@@ -38,9 +38,9 @@ func TestLostNode(t *testing.T) {
 	})
 }
 
-// drain runs `kubectl drain` as people do.
-func (b bed) drain(ctx context.Context, node string, patience time.Duration) error {
-	_, err := b.Kubectl(ctx, "drain", node, "--ignore-daemonsets", "--delete-emptydir-data", "--timeout="+patience.String())
+// drain runs `kubectl drain` with the usual flags.
+func (b bed) drain(ctx context.Context, node string, timeout time.Duration) error {
+	_, err := b.Kubectl(ctx, "drain", node, "--ignore-daemonsets", "--delete-emptydir-data", "--timeout="+timeout.String())
 	return err
 }
 
@@ -48,14 +48,16 @@ func (b bed) drain(ctx context.Context, node string, patience time.Duration) err
 func (b bed) ceph(t *testing.T, monitor string, arguments ...string) string {
 	t.Helper()
 	return b.kubectl(t, append([]string{
-		"exec", "deployment/ceph-mon-" + monitor, "--container=mon", "--", "ceph", "--conf=/ceph/ceph.conf", "--name=mon.", "--keyring=/ceph/keys/mon." + monitor + ".keyring",
+		"exec", "deployment/ceph-mon-" + monitor, "--container=mon", "--", "ceph", "--conf=/ceph/ceph.conf", "--name=mon.",
+		"--keyring=/ceph/keys/mon." + monitor + ".keyring",
 	}, arguments...)...)
 }
 
 // monitorOn names the monitor of a node.
 func (b bed) monitorOn(t *testing.T, node string) string {
 	t.Helper()
-	out := b.kubectl(t, "get", "services", "--selector=holdfast.io/kind=mon", "--output", `jsonpath={range .items[*]}{.metadata.annotations.holdfast\.io/node} {.metadata.labels.holdfast\.io/daemon}{"\n"}{end}`)
+	out := b.kubectl(t, "get", "services", "--selector=holdfast.io/kind=mon", "--output",
+		`jsonpath={range .items[*]}{.metadata.annotations.holdfast\.io/node} {.metadata.labels.holdfast\.io/daemon}{"\n"}{end}`)
 	for line := range strings.Lines(out) {
 		if at, name, _ := strings.Cut(strings.TrimSpace(line), " "); at == node {
 			return strings.TrimPrefix(name, "mon.")
@@ -66,12 +68,13 @@ func (b bed) monitorOn(t *testing.T, node string) string {
 }
 
 // awaitEvent waits for an event on a node.
-func (b bed) awaitEvent(t *testing.T, node, reason, says string) {
+func (b bed) awaitEvent(t *testing.T, node, reason, message string) {
 	t.Helper()
 	eventually(t, reason+" on "+node, func() (bool, string) {
-		out, err := b.Kubectl(t.Context(), "get", "events", "--namespace=default", "--field-selector=involvedObject.kind=Node,involvedObject.name="+node+",reason="+reason, "--output=jsonpath={.items[*].message}")
+		out, err := b.Kubectl(t.Context(), "get", "events", "--namespace=default",
+			"--field-selector=involvedObject.kind=Node,involvedObject.name="+node+",reason="+reason, "--output=jsonpath={.items[*].message}")
 		must(t, err)
-		return strings.Contains(string(out), says), string(out)
+		return strings.Contains(string(out), message), string(out)
 	})
 }
 
@@ -87,7 +90,7 @@ func testDrains(t *testing.T, b bed) {
 	b.awaitEvent(t, cluster.NodeB, "DrainWaits", cluster.NodeA)
 	eventually(t, "a word on the second drain in the cluster's status", func() (bool, string) {
 		task := b.status(t, "task")
-		return strings.Contains(task, "the drain of "+cluster.NodeB+" waits"), task
+		return strings.Contains(task, "the drain of "+cluster.NodeB+" is blocked"), task
 	})
 	select {
 	case err := <-second:
@@ -105,14 +108,16 @@ func testDrains(t *testing.T, b bed) {
 	must(t, err)
 	must(t, b.AwaitOSDs(t.Context(), 3))
 	eventually(t, "the end of all budgets for drains, and of noout", func() (bool, string) {
-		open := b.kubectl(t, "get", "poddisruptionbudgets", "--selector=holdfast.io/cluster=ceph", "--output", `jsonpath={range .items[*]}{.metadata.name}={.spec.maxUnavailable} {end}`)
+		open := b.kubectl(t, "get", "poddisruptionbudgets", "--selector=holdfast.io/cluster=ceph", "--output",
+			`jsonpath={range .items[*]}{.metadata.name}={.spec.maxUnavailable} {end}`)
 		flags := strings.Contains(b.ceph(t, stays, "osd", "dump", "--format=json"), `"noout"`)
 		return !strings.Contains(open, "100%") && !flags, open
 	})
 }
 
 func testFailover(t *testing.T, b bed) {
-	b.kubectl(t, "patch", "cephcluster", "ceph", "--type=merge", "--patch", `{"spec": {"mon": {"allowMultiplePerNode": true}, "healthCheck": {"daemonHealth": {"mon": {"timeout": "20s"}}}}}`)
+	b.kubectl(t, "patch", "cephcluster", "ceph", "--type=merge", "--patch",
+		`{"spec": {"mon": {"allowMultiplePerNode": true}, "healthCheck": {"daemonHealth": {"mon": {"timeout": "20s"}}}}}`)
 	dead := b.monitorOn(t, cluster.NodeC)
 	stays, gone := b.monitorOn(t, cluster.NodeA), b.kubectl(t, "get", "service", "ceph-mon-"+dead, "--output=jsonpath={.spec.clusterIP}")
 	must(t, b.KillNode(t.Context(), cluster.NodeC))
@@ -137,8 +142,8 @@ func testFailover(t *testing.T, b bed) {
 	must(t, b.AwaitOSDs(t.Context(), 3))
 }
 
-// quorum returns the monitors of the monitor map, and those at work.
-func (b bed) quorum(t *testing.T, asked string) (names, quorum []string) {
+// quorum returns the monitors in the monitor map, and those in the quorum.
+func (b bed) quorum(t *testing.T, requested string) (names, quorum []string) {
 	t.Helper()
 	var status struct {
 		Quorum []string `json:"quorum_names"`
@@ -148,15 +153,16 @@ func (b bed) quorum(t *testing.T, asked string) (names, quorum []string) {
 			} `json:"mons"`
 		} `json:"monmap"`
 	}
-	must(t, json.Unmarshal([]byte(b.ceph(t, asked, "quorum_status", "--format=json")), &status))
+	must(t, json.Unmarshal([]byte(b.ceph(t, requested, "quorum_status", "--format=json")), &status))
 	for _, m := range status.Map.Monitors {
 		names = append(names, m.Name)
 	}
 	return names, status.Quorum
 }
 
-// follows waits until all that knows addresses of monitors has those of today, and no more the one that is gone; and until the coordinators are those beside the monitors.
-func (b bed) follows(t *testing.T, asked, gone string) {
+// follows waits until every stored list of monitor addresses contains the current addresses and no longer contains the removed monitor's
+// address. It also waits until the coordinators match the monitors.
+func (b bed) follows(t *testing.T, requested, gone string) {
 	t.Helper()
 	for what, read := range map[string]func() string{
 		"the cluster's ConfigMap": func() string { return b.kubectl(t, "get", "configmap", "ceph-monitors", "--output=jsonpath={.data}") },
@@ -164,7 +170,7 @@ func (b bed) follows(t *testing.T, asked, gone string) {
 			return b.kubectl(t, "get", "configmap", "holdfast-csi-config", "--output=jsonpath={.data}")
 		},
 		"the configuration beside a monitor": func() string {
-			return b.kubectl(t, "exec", "deployment/ceph-mon-"+asked, "--container=mon", "--", "cat", "/ceph/ceph.conf")
+			return b.kubectl(t, "exec", "deployment/ceph-mon-"+requested, "--container=mon", "--", "cat", "/ceph/ceph.conf")
 		},
 		"the configuration of a node's OSDs": func() string {
 			return b.kubectl(t, "exec", "daemonset/ceph-agent-"+cluster.NodeA, "--", "sh", "-c", "cat /var/lib/holdfast/*/ceph.conf")
@@ -175,13 +181,13 @@ func (b bed) follows(t *testing.T, asked, gone string) {
 			return text != "" && !strings.Contains(text, gone+":") && !strings.Contains(text, `"`+gone+`"`), text
 		})
 	}
-	b.coordinatorsFollow(t, asked)
+	b.coordinatorsFollow(t, requested)
 }
 
-// coordinatorsFollow waits until those coordinators decide that are beside monitors.
-func (b bed) coordinatorsFollow(t *testing.T, asked string) {
+// coordinatorsFollow waits until the coordinators' member list contains exactly the coordinators that run alongside the monitors.
+func (b bed) coordinatorsFollow(t *testing.T, requested string) {
 	t.Helper()
-	names, _ := b.quorum(t, asked)
+	names, _ := b.quorum(t, requested)
 	slices.Sort(names)
 	eventually(t, "the coordinators beside the monitors "+strings.Join(names, " "), func() (bool, string) {
 		var status struct {
@@ -189,7 +195,8 @@ func (b bed) coordinatorsFollow(t *testing.T, asked string) {
 				Name string `json:"name"`
 			} `json:"members"`
 		}
-		out := b.kubectl(t, "exec", "deployment/ceph-mon-"+asked, "--container=coordinator", "--", "holdfast", "coordinator", "status", "--output=json")
+		out := b.kubectl(t, "exec", "deployment/ceph-mon-"+requested, "--container=coordinator", "--", "holdfast", "coordinator", "status",
+			"--output=json")
 		must(t, json.Unmarshal([]byte(out), &status))
 		var members []string
 		for _, m := range status.Members {
@@ -211,7 +218,9 @@ func testMonitorCount(t *testing.T, b bed) {
 		})
 		b.coordinatorsFollow(t, stays)
 	}
-	if now, _ := b.quorum(t, stays); len(now) != 3 || slices.ContainsFunc(now, func(name string) bool { return name != stays && slices.Contains(had, name) }) {
+	if now, _ := b.quorum(t, stays); len(now) != 3 || slices.ContainsFunc(now, func(name string) bool {
+		return name != stays && slices.Contains(had, name)
+	}) {
 		t.Errorf("the names %v come again: %v", had, now)
 	}
 }

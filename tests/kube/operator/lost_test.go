@@ -11,7 +11,7 @@ import (
 	"github.com/holdfast-storage/holdfast/tests/long"
 )
 
-// TestLostMonitors takes the stores of monitors away, and has the operator bring them back by one command.
+// TestLostMonitors deletes monitor stores and has the operator restore them with one command.
 func TestLostMonitors(t *testing.T) {
 	long.Only(t)
 	b := newBed(t)
@@ -24,14 +24,14 @@ func TestLostMonitors(t *testing.T) {
 		{"two of three monitors lose their stores", func(t *testing.T, b bed) {
 			before := b.synced(t)
 			b.loseStores(t, cluster.NodeA, cluster.NodeC)
-			b.restoreMonitors(t, "goes on alone")
+			b.restoreMonitors(t, "continues as the only monitor")
 			b.isBack(t)
 			b.nothingIsLost(t, before)
 		}},
 		{"all monitors lose their stores", func(t *testing.T, b bed) {
 			before := b.synced(t)
 			b.loseStores(t, b.NodeNames()...)
-			b.restoreMonitors(t, "made anew of what the OSDs")
+			b.restoreMonitors(t, "rebuilt from the OSDs")
 			b.mountAnew(t)
 			b.isBack(t)
 			b.nothingIsLost(t, before)
@@ -39,7 +39,8 @@ func TestLostMonitors(t *testing.T) {
 	})
 }
 
-// TestLostKubernetes brings the nodes to a new Kubernetes that knows nothing of them: first with what the old one has left in their directories, then without.
+// TestLostKubernetes moves the nodes to a new, empty Kubernetes twice: first with the files that the old Kubernetes cluster left in the
+// nodes' directories, then without those files.
 func TestLostKubernetes(t *testing.T) {
 	long.Only(t)
 	b := newBed(t)
@@ -63,21 +64,23 @@ func TestLostKubernetes(t *testing.T) {
 				b.kubectl(t, "exec", "daemonset/ceph-agent-"+node, "--", "sh", "-c", "rm -rf /var/lib/holdfast/"+fsid)
 			}
 			must(t, b.ReplaceKubernetes(t.Context()))
-			b.adopt(t, fsid, "made anew of what the OSDs")
+			b.adopt(t, fsid, "rebuilt from the OSDs")
 			b.volumesAreBack(t, before)
 		}},
 	})
 }
 
-// adopt installs Holdfast as the first time, but for the cluster's ID. says is in what it asks for, if it asks.
-func (b bed) adopt(t *testing.T, fsid string, says ...string) {
+// adopt repeats the first installation of Holdfast, but sets spec.adopt to the given fsid. The messages are the texts expected in the
+// approval requests, if any.
+func (b bed) adopt(t *testing.T, fsid string, messages ...string) {
 	t.Helper()
 	must(t, b.StartOperator(t.Context()))
 	file, err := os.ReadFile(filepath.Join(b.Repo, "deploy", "cluster.yaml"))
 	must(t, err)
-	_, err = b.KubectlInput(t.Context(), strings.NewReader(strings.Replace(string(file), "\nspec:\n", "\nspec:\n  adopt: "+fsid+"\n", 1)), "apply", "--filename=-")
+	_, err = b.KubectlInput(t.Context(), strings.NewReader(strings.Replace(string(file), "\nspec:\n", "\nspec:\n  adopt: "+fsid+"\n", 1)),
+		"apply", "--filename=-")
 	must(t, err)
-	for _, part := range says {
+	for _, part := range messages {
 		b.consent(t, part)
 	}
 	must(t, b.AwaitOSDs(t.Context(), len(b.NodeNames())))
@@ -86,14 +89,15 @@ func (b bed) adopt(t *testing.T, fsid string, says ...string) {
 	}
 }
 
-// volumesAreBack tells Kubernetes of the volumes, and looks at what is in them.
+// volumesAreBack registers the volumes with Kubernetes and checks their content.
 func (b bed) volumesAreBack(t *testing.T, before map[string]int) {
 	t.Helper()
 	must(t, b.ApplyFile(t.Context(), "filesystem.yaml"))
 	b.kubectl(t, "wait", "cephfilesystem/cephfs", "--for=condition=Ready", "--timeout=10m")
 	must(t, b.ApplyFile(t.Context(), "csi/cephfs/storageclass.yaml"))
 	b.kubectl(t, "rollout", "status", "deployment/holdfast-csi-cephfs", "--timeout=110s")
-	manifest := b.kubectl(t, "exec", "deployment/holdfast-csi-cephfs", "--container=csi", "--", "holdfast", "volume", "manifest", "--admin-socket=/csi/admin.sock")
+	manifest := b.kubectl(t, "exec", "deployment/holdfast-csi-cephfs", "--container=csi", "--", "holdfast", "volume", "manifest",
+		"--admin-socket=/csi/admin.sock")
 	_, err := b.KubectlInput(t.Context(), strings.NewReader(manifest), "apply", "--filename=-")
 	must(t, err)
 	b.pull(t, "before")
@@ -101,11 +105,12 @@ func (b bed) volumesAreBack(t *testing.T, before map[string]int) {
 	b.nothingIsLost(t, before)
 }
 
-// loseStores removes the directories of the monitors on some nodes, and has their pods begin anew.
+// loseStores removes the monitor directories on some nodes and restarts the monitor pods.
 func (b bed) loseStores(t *testing.T, nodes ...string) {
 	t.Helper()
 	for _, node := range nodes {
-		b.kubectl(t, "exec", "daemonset/ceph-agent-"+node, "--", "sh", "-c", "rm -r /var/lib/holdfast/*/mon.*/store.db /var/lib/holdfast/*/mon.*/holdfast-made")
+		b.kubectl(t, "exec", "daemonset/ceph-agent-"+node, "--", "sh", "-c",
+			"rm -r /var/lib/holdfast/*/mon.*/store.db /var/lib/holdfast/*/mon.*/holdfast-made")
 	}
 	b.kubectl(t, "delete", "pod", "--selector=holdfast.io/kind=mon", "--grace-period=1")
 	eventually(t, "the loss of the quorum", func() (bool, string) {
@@ -114,30 +119,30 @@ func (b bed) loseStores(t *testing.T, nodes ...string) {
 	})
 }
 
-// waits is what the cluster waits for.
+// waits returns the message of the cluster's Ready condition.
 func (b bed) waits(t *testing.T) string {
 	t.Helper()
 	return b.kubectl(t, "get", "cephcluster", "ceph", "--output", `jsonpath={.status.conditions[?(@.type=="Ready")].message}`)
 }
 
-// restoreMonitors has the monitors restored as the cluster's status says.
-func (b bed) restoreMonitors(t *testing.T, says string) {
+// restoreMonitors restores the monitors as the cluster's status instructs.
+func (b bed) restoreMonitors(t *testing.T, message string) {
 	t.Helper()
 	b.kubectl(t, "annotate", "cephcluster", "ceph", "holdfast.io/restore=monitors")
-	b.consent(t, says)
+	b.consent(t, message)
 }
 
-// consent runs the command that the cluster's status shows, and kills the operator around that.
-func (b bed) consent(t *testing.T, says string) {
+// consent kills the operator and runs the approval command that the cluster's status shows.
+func (b bed) consent(t *testing.T, message string) {
 	t.Helper()
 	var command string
 	eventually(t, "a question", func() (bool, string) {
 		waits := b.waits(t)
-		_, after, asked := strings.Cut(waits, "your approval: ")
+		_, after, requested := strings.Cut(waits, "your approval: ")
 		if i := strings.Index(after, "kubectl "); i >= 0 {
 			command = after[i:]
 		}
-		return asked && strings.Contains(after, says), waits
+		return requested && strings.Contains(after, message), waits
 	})
 	t.Log(b.waits(t))
 	b.kubectl(t, "delete", "pod", "--selector=app.kubernetes.io/name=holdfast-operator", "--grace-period=0", "--force")
@@ -154,7 +159,7 @@ func (b bed) hasMonitors(t *testing.T) {
 	must(t, b.AwaitOSDs(t.Context(), len(b.NodeNames())))
 }
 
-// mountAnew ends all pods with volumes and lets them begin again, as the manual says for monitors that were made anew.
+// mountAnew restarts all pods with volumes, as the manual requires after the monitors were rebuilt.
 func (b bed) mountAnew(t *testing.T) {
 	t.Helper()
 	b.hasMonitors(t)
@@ -169,14 +174,15 @@ func (b bed) mountAnew(t *testing.T) {
 	b.startWriters(t)
 }
 
-// isBack waits until all monitors and OSDs work, and looks at the data.
+// isBack waits until all monitors and OSDs are running, and checks the data.
 func (b bed) isBack(t *testing.T) {
 	t.Helper()
 	b.hasMonitors(t)
 	if left := b.kubectl(t, "get", "deployments,secrets", "--selector=holdfast.io/kind=rescue", "--output=name"); left != "" {
 		t.Errorf("what looked for stores is still there: %s", left)
 	}
-	if left := b.kubectl(t, "get", "cephcluster", "ceph", "--output", "jsonpath={.metadata.annotations}"); strings.Contains(left, "holdfast.io/restore") {
+	if left := b.kubectl(t, "get", "cephcluster", "ceph", "--output", "jsonpath={.metadata.annotations}"); strings.Contains(left,
+		"holdfast.io/restore") {
 		t.Errorf("the wish is still there: %s", left)
 	}
 	b.pull(t, "before")

@@ -1,9 +1,9 @@
-// Package operator makes a Ceph cluster by the files of deploy/, on a real Kubernetes of three
+// Package operator creates a Ceph cluster from the files in deploy/, on a real Kubernetes of three
 // nodes with disks of their own. It needs root, and the packages that cluster.Preflight names.
 //
 //	go test -timeout 30m ./tests/kube/operator
 //
-// HOLDFAST_KUBE_KEEP=1 leaves the cluster running afterwards, to look into.
+// HOLDFAST_KUBE_KEEP=1 leaves the cluster running afterwards, for inspection.
 package operator
 
 import (
@@ -17,14 +17,14 @@ import (
 	"github.com/holdfast-storage/holdfast/tests/kube/cluster"
 )
 
-// Times that are long enough on a slow machine.
+// Timeouts that suffice on a slow machine.
 const (
 	bringUp  = 20 * time.Minute // the first time, Kubernetes is built from source
 	takeDown = 3 * time.Minute
 	patience = 12 * time.Minute
 )
 
-// bed is a Kubernetes without a Ceph.
+// bed is a Kubernetes cluster without Ceph.
 type bed struct{ *cluster.Cluster }
 
 func newBed(t *testing.T) bed {
@@ -32,7 +32,7 @@ func newBed(t *testing.T) bed {
 	return newBedOf(t, 0)
 }
 
-// newBedOf has a release of Ceph in the image; 0: the one that images have.
+// newBedOf uses the given Ceph release in the image; 0 selects the default.
 func newBedOf(t *testing.T, release int) bed {
 	t.Helper()
 	return start(t, cluster.Config{NoCeph: true, Nodes: 3, Release: release})
@@ -93,7 +93,7 @@ func (b bed) status(t *testing.T, field string) string {
 	return b.kubectl(t, "get", "cephcluster", "ceph", "--output", "jsonpath={.status."+field+"}")
 }
 
-// eventually waits until done says true.
+// eventually waits until done returns true.
 func eventually(t *testing.T, what string, done func() (bool, string)) {
 	t.Helper()
 	ctx, cancel := context.WithTimeout(t.Context(), patience)

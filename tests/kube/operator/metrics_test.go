@@ -13,7 +13,8 @@ import (
 	"github.com/holdfast-storage/holdfast/pkg/certs"
 )
 
-// testMetrics reads what coordinators, agents and CSI services tell as Prometheus does by the PodMonitors, with its certificate.
+// testMetrics scrapes the coordinators, agents and CSI services as Prometheus does through the PodMonitors. It authenticates with
+// Prometheus' certificate.
 func testMetrics(t *testing.T, b bed) {
 	var secret corev1.Secret
 	must(t, json.Unmarshal([]byte(b.kubectl(t, "get", "secret", "ceph-viewer-prometheus", "--output=json")), &secret))
@@ -23,11 +24,12 @@ func testMetrics(t *testing.T, b bed) {
 		selector, port string
 		role           certs.Role
 		tells          string
-		once           bool // of all pods together
+		once           bool // exactly one of the pods reports it
 	}{
 		{"holdfast.io/cluster=ceph,holdfast.io/kind=mon", "9285", certs.Coordinator, "holdfast_cluster_health{", true},
 		{"holdfast.io/cluster=ceph,holdfast.io/kind=agent", "9284", certs.Agent, "holdfast_agent_info{", false},
-		{"app.kubernetes.io/name in (holdfast-csi-rbd, holdfast-csi-cephfs, holdfast-csi-node)", "9287", certs.CSI, "holdfast_csi_cluster_map_stale 0", false},
+		{"app.kubernetes.io/name in (holdfast-csi-rbd, holdfast-csi-cephfs, holdfast-csi-node)", "9287", certs.CSI,
+			"holdfast_csi_cluster_map_stale 0", false},
 	} {
 		pods := strings.Fields(b.kubectl(t, "get", "pods", "--selector="+c.selector, "--output", "jsonpath={.items[*].status.podIP}"))
 		client := b.HTTPClient()

@@ -16,20 +16,22 @@ import (
 	"github.com/holdfast-storage/holdfast/tests/kube/cluster"
 )
 
-// TestCephOnKubernetes tells one story: each case goes on with what the one before it left.
+// TestCephOnKubernetes runs dependent cases: each continues from the state that the previous one left.
 func TestCephOnKubernetes(t *testing.T) {
-	b := newBed(t)
+	b := newUnlikeBed(t)
 	for _, c := range []struct {
 		name string
 		run  func(*testing.T, bed)
 	}{
 		{"the tutorial ends with a shared registry", testTutorial},
+		{"a tainted node, a read-only node and a node with a long name run their daemons", testUnlikeNodes},
 		{"a pod writes into a bucket that it claims", testBuckets},
 		{"Prometheus reads coordinators, agents and CSI services", testMetrics},
+		{"kubectl holdfast shows the status, runs ceph and writes an archive without secrets", testPlugin},
 		{"what holds data is not deleted", testGuard},
 		{"approvals need a right of their own", testApprovers},
 		{"network policies let Ceph's ports through alone", testNetworkPolicies},
-		{"OSDs go on without operator and agents", testAlone},
+		{"OSDs go on without operator and agents, and the status stays true", testAlone},
 		{"data moves to new disks, and to the disks of a new node", testGrowth},
 		{"a cluster that was deleted comes back with its data", testBack},
 	} {
@@ -55,34 +57,38 @@ func testTutorial(t *testing.T, b bed) {
 	}
 }
 
-// testGuard tries to delete what holds the registry's volume, and the keys.
+// testGuard checks that the API server refuses to delete the objects that hold the registry's volume or the cluster's keys.
 func testGuard(t *testing.T, b bed) {
 	eventually(t, "a note that the file system has a volume", func() (bool, string) {
 		text := b.kubectl(t, "get", "cephcluster,cephfilesystem", "--output", `jsonpath={.items[*].metadata.annotations.holdfast\.io/holds}`)
 		return strings.Count(text, "kube-registry/kube-registry") == 2, text
 	})
-	for object, says := range map[string]string{
+	for object, message := range map[string]string{
 		"cephfilesystem/cephfs": "the volume of kube-registry/kube-registry", "cephcluster/ceph": "the volume of kube-registry/kube-registry",
-		"namespace/" + cluster.SystemNamespace: "the keys of the Ceph cluster ceph", "secret/ceph-identity": "the keys", "configmap/ceph-monitors": "where the monitors",
+		"namespace/" + cluster.SystemNamespace: "the keys of the Ceph cluster ceph", "secret/ceph-identity": "the keys",
+		"configmap/ceph-monitors": "where the monitors",
 	} {
 		_, err := b.Kubectl(t.Context(), "--namespace", cluster.SystemNamespace, "delete", object, "--wait=false")
-		if err == nil || !strings.Contains(err.Error(), says) {
-			t.Errorf("delete %s: want %q, got %v", object, says, err)
+		if err == nil || !strings.Contains(err.Error(), message) {
+			t.Errorf("delete %s: want %q, got %v", object, message, err)
 		}
 	}
 }
 
-// testNetworkPolicies shows that every daemon has its policy. The test's network plug-in enforces none.
+// testNetworkPolicies checks that every daemon has its NetworkPolicy. The test cluster's network plug-in does not enforce the policies.
 func testNetworkPolicies(t *testing.T, b bed) {
 	must(t, b.ApplyFile(t.Context(), "network-policies.yaml"))
-	for policy, kinds := range map[string][]string{"monitors": {"mon"}, "daemons": {"mgr", "mds", "osd"}, "gateways": {"rgw"}, "others": {""}} {
+	for policy, kinds := range map[string][]string{
+		"monitors": {"mon"}, "daemons": {"mgr", "mds", "osd"}, "gateways": {"rgw"}, "others": {""},
+	} {
 		var applied struct {
 			Spec struct {
 				PodSelector metav1.LabelSelector `json:"podSelector"`
 			} `json:"spec"`
 		}
 		must(t, json.Unmarshal([]byte(b.kubectl(t, "get", "networkpolicy", "holdfast-"+policy, "--output=json")), &applied))
-		selected := b.kubectl(t, "get", "pods", "--selector", metav1.FormatLabelSelector(&applied.Spec.PodSelector), "--output", `jsonpath={range .items[*]}[{.metadata.labels.holdfast\.io/kind}]{end}`)
+		selected := b.kubectl(t, "get", "pods", "--selector", metav1.FormatLabelSelector(&applied.Spec.PodSelector), "--output",
+			`jsonpath={range .items[*]}[{.metadata.labels.holdfast\.io/kind}]{end}`)
 		for _, kind := range kinds {
 			if !strings.Contains(selected, "["+kind+"]") {
 				t.Errorf("the policy for %s selects no %q, but %s", policy, kind, selected)
@@ -95,9 +101,9 @@ func testNetworkPolicies(t *testing.T, b bed) {
 	}
 }
 
-// testAlone takes the operator and the agents away and lets them come back.
+// testAlone stops the operator and deletes the agents' pods, and checks that the OSDs keep running. It then starts the operator again.
 func testAlone(t *testing.T, b bed) {
-	before := b.osdStarts(t)
+	before, starting := b.osdStarts(t), b.events(t, "MonitorsStarting")
 	b.kubectl(t, "scale", "deployment", "holdfast-operator", "--replicas=0", "--timeout=60s")
 	b.kubectl(t, "delete", "pod", "--selector=holdfast.io/cluster=ceph,holdfast.io/kind=agent", "--timeout=110s")
 	b.kubectl(t, "wait", "pod", "--for=condition=Ready", "--selector=holdfast.io/cluster=ceph,holdfast.io/kind=agent", "--timeout=110s")
@@ -105,13 +111,18 @@ func testAlone(t *testing.T, b bed) {
 		t.Errorf("an OSD ended with its agent or the operator: %q, then %q", before, now)
 	}
 	b.kubectl(t, "scale", "deployment", "holdfast-operator", "--replicas=2", "--timeout=60s")
+	testVerdict(t, b) // only the new operator can report this
+	if now := b.events(t, "MonitorsStarting"); len(now) > len(starting) {
+		t.Errorf("the operator's restart made the cluster not ready: Events %q, then %q", starting, now)
+	}
 }
 
-// testGrowth adds a disk to a node, and a node that had none. The leader of the coordinators dies while data moves.
+// testGrowth adds a disk to a node that already has a disk, and another to a node that has none. The leading coordinator dies while data
+// moves.
 func testGrowth(t *testing.T, b bed) {
 	b.write(t, 100*storage.MiB)
 	before := b.usable(t)
-	must(t, b.AddDisks(t.Context(), []string{cluster.NodeA, cluster.NodeC}))
+	must(t, b.AddDisks(t.Context(), []string{cluster.NodeA, cluster.LongNode}))
 	must(t, b.TellDisks(t.Context()))
 	must(t, b.AwaitOSDs(t.Context(), 4))
 	eventually(t, "a plan for the new OSDs", func() (bool, string) {
@@ -136,8 +147,9 @@ func (b bed) leader(t *testing.T) string {
 	var status struct {
 		Leader string `json:"leader"`
 	}
-	eventually(t, "a coordinator that says who leads", func() (bool, string) { // one that has just begun anew cannot be asked
-		out, err := b.Kubectl(t.Context(), "--namespace", cluster.SystemNamespace, "exec", "deployment/ceph-mon-a", "--container=coordinator", "--", "holdfast", "coordinator", "status", "--output=json")
+	eventually(t, "a coordinator that says who leads", func() (bool, string) { // a coordinator that has just restarted does not respond
+		out, err := b.Kubectl(t.Context(), "--namespace", cluster.SystemNamespace, "exec", "deployment/ceph-mon-a", "--container=coordinator",
+			"--", "holdfast", "coordinator", "status", "--output=json")
 		if err == nil {
 			err = json.Unmarshal(out, &status)
 		}
@@ -166,7 +178,7 @@ func (b bed) write(t *testing.T, size storage.Bytes) {
 	must(t, err)
 }
 
-// testBack deletes the cluster although it has a volume, and applies it again.
+// testBack deletes the cluster while it still has a volume, and then applies the cluster's manifest again.
 func testBack(t *testing.T, b bed) {
 	fsid := b.status(t, "fsid")
 	var up, osds int

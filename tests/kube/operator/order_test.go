@@ -11,7 +11,9 @@ func TestWrongOrder(t *testing.T) {
 	long.Only(t)
 	b := newBed(t)
 	must(t, b.AddDisks(t.Context(), b.NodeNames()))
-	for _, name := range []string{"common.yaml", "csi/cephfs/kube-registry.yaml", "csi/cephfs/storageclass.yaml", "filesystem.yaml", "cluster.yaml", "operator.yaml"} {
+	for _, name := range []string{
+		"common.yaml", "csi/cephfs/kube-registry.yaml", "csi/cephfs/storageclass.yaml", "filesystem.yaml", "cluster.yaml", "operator.yaml",
+	} {
 		for range 2 {
 			must(t, b.ApplyFile(t.Context(), name))
 		}

@@ -10,7 +10,7 @@ import (
 	"github.com/holdfast-storage/holdfast/tests/long"
 )
 
-// TestPower tells one story, like TestCephOnKubernetes: nodes lose their power while pods write.
+// TestPower runs dependent cases, like TestCephOnKubernetes: nodes lose power while pods write.
 func TestPower(t *testing.T) {
 	long.Only(t)
 	b := newBed(t)

@@ -13,10 +13,10 @@ import (
 	"github.com/holdfast-storage/holdfast/tests/long"
 )
 
-// kept is what a cluster cannot be without, beside its disks and the directories of its monitors.
+// kept lists the objects that a cluster needs in addition to its disks and monitor directories.
 var kept = []string{"secret/ceph-identity", "configmap/ceph-monitors"}
 
-// TestReinstall makes a cluster on nodes that had one, and then goes back to the first.
+// TestReinstall creates a cluster on nodes that already had one, and then returns to the first cluster.
 func TestReinstall(t *testing.T) {
 	long.Only(t)
 	b := newBed(t)
@@ -86,13 +86,13 @@ func TestReinstall(t *testing.T) {
 			b.kubectl(t, "delete", "secret/ceph-identity", "--wait=false")
 			eventually(t, "a warning", func() (bool, string) {
 				task := b.status(t, "task")
-				return strings.Contains(task, "stays only as long as this CephCluster"), task
+				return strings.Contains(task, "will be deleted together with this CephCluster"), task
 			})
 		}},
 	})
 }
 
-// forget deletes a cluster and all that Kubernetes knows of it.
+// forget deletes a cluster and all of its Kubernetes objects.
 func (b bed) forget(t *testing.T) {
 	t.Helper()
 	for _, name := range append([]string{"cephcluster/ceph"}, kept...) {

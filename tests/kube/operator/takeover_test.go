@@ -12,7 +12,8 @@ import (
 	"github.com/holdfast-storage/holdfast/tests/long"
 )
 
-// both are claims of both kinds, and a pod that writes to them as long as nothing fails. NAME is the pod's name, and CLASS an RBD volume's StorageClass.
+// both is a manifest with an RBD claim, a CephFS claim, and a pod that writes to them as long as nothing fails. NAME stands for the pod's
+// name, and CLASS for the RBD volume's StorageClass.
 const both = `
 apiVersion: v1
 kind: PersistentVolumeClaim
@@ -57,8 +58,8 @@ spec:
     - {name: cephfs, persistentVolumeClaim: {claimName: NAME-cephfs}}
 `
 
-// TestTakeover installs the CSI services of the released version, by its files and with its programs, for a Ceph cluster outside of Kubernetes. The operator takes
-// them over while a pod writes.
+// TestTakeover installs the released CSI services, with that version's files and programs, for a Ceph cluster outside Kubernetes. The
+// operator then takes over these services while a pod writes.
 func TestTakeover(t *testing.T) {
 	long.Only(t)
 	b := start(t, cluster.Config{Nodes: 2})
@@ -73,8 +74,11 @@ func TestTakeover(t *testing.T) {
 
 func testReleased(t *testing.T, b bed) {
 	dir, bin := t.TempDir(), t.TempDir()
-	released.Files(t, dir, "deploy")
-	for program, from := range map[string]string{"holdfast": released.Programs(t), "holdfastd": released.Programs(t), "holdfast-operator": b.Bin} { // it had no operator
+	released.Files(t, released.Commit, dir, "deploy")
+	// The released version had no operator.
+	for program, from := range map[string]string{
+		"holdfast": released.Programs(t), "holdfastd": released.Programs(t), "holdfast-operator": b.Bin,
+	} {
 		must(t, os.Symlink(filepath.Join(from, program), filepath.Join(bin, program)))
 	}
 	must(t, b.AddImageOf(t.Context(), "released", bin))
@@ -93,14 +97,14 @@ func (b bed) apply(t *testing.T, objects string) {
 	must(t, err)
 }
 
-// use makes claims and a pod that writes to them, and waits until it has. class is the StorageClass of its RBD volume.
+// use creates claims and a pod that writes to them, and waits until the pod has written. class is the StorageClass of its RBD volume.
 func (b bed) use(t *testing.T, pod, class string) {
 	t.Helper()
 	b.apply(t, strings.NewReplacer("NAME", pod, "CLASS", class).Replace(both))
 	b.stillWrites(t, pod)
 }
 
-// stillWrites fails if a pod has had an error or other mounts than at first, and waits until it has written once more.
+// stillWrites fails the test if a pod has had an error or its mounts have changed, and waits for its next write.
 func (b bed) stillWrites(t *testing.T, pod string) {
 	t.Helper()
 	first := ""
@@ -120,14 +124,15 @@ func (b bed) stillWrites(t *testing.T, pod string) {
 	})
 }
 
-// testAppliedOver asks the API server whether it would take today's objects for those that there are.
+// testAppliedOver checks with a server-side dry run that the current manifests can be applied over the existing objects.
 func testAppliedOver(t *testing.T, b bed) {
 	b.kubectl(t, "apply", "--dry-run=server", "--kustomize", filepath.Join(b.Repo, "deploy"))
 }
 
 func testTakenOver(t *testing.T, b bed) {
 	attachers := func() string {
-		return b.kubectl(t, "get", "pods", "--selector=app.kubernetes.io/name=holdfast-csi-attach", "--output", `jsonpath={range .items[*]}{.metadata.uid} {.status.containerStatuses[0].restartCount} {end}`)
+		return b.kubectl(t, "get", "pods", "--selector=app.kubernetes.io/name=holdfast-csi-attach", "--output",
+			`jsonpath={range .items[*]}{.metadata.uid} {.status.containerStatuses[0].restartCount} {end}`)
 	}
 	before := attachers()
 	for _, name := range []string{"common.yaml", "operator.yaml"} {
@@ -138,8 +143,9 @@ func testTakenOver(t *testing.T, b bed) {
 		return len(strings.Fields(all)) == 4, all
 	})
 	must(t, b.AwaitCSI(t.Context()))
-	eventually(t, "services of today alone", func() (bool, string) { // those that were replaced may still end
-		images := b.kubectl(t, "get", "pods", "--selector=app.kubernetes.io/name in (holdfast-csi-node, holdfast-csi-rbd, holdfast-csi-cephfs)", "--output", `jsonpath={.items[*].spec.containers[?(@.name=="csi")].image}`)
+	eventually(t, "services of today alone", func() (bool, string) { // the replaced pods may still be terminating
+		images := b.kubectl(t, "get", "pods", "--selector=app.kubernetes.io/name in (holdfast-csi-node, holdfast-csi-rbd, holdfast-csi-cephfs)",
+			"--output", `jsonpath={.items[*].spec.containers[?(@.name=="csi")].image}`)
 		return strings.Contains(images, "holdfast:dev") && !strings.Contains(images, "released"), images
 	})
 	b.stillWrites(t, "writer")
@@ -160,7 +166,8 @@ func testBeside(t *testing.T, b bed) {
 	}
 	file("cluster.yaml", "count: 3", "count: 1")
 	must(t, b.AwaitOSDs(t.Context(), len(b.NodeNames())))
-	if agents := b.kubectl(t, "get", "daemonsets", "--selector=app.kubernetes.io/name=holdfast-agent", "--output=name"); slices.Contains(strings.Fields(agents), "daemonset.apps/holdfast-agent") {
+	if agents := b.kubectl(t, "get", "daemonsets", "--selector=app.kubernetes.io/name=holdfast-agent",
+		"--output=name"); slices.Contains(strings.Fields(agents), "daemonset.apps/holdfast-agent") {
 		t.Errorf("a node has two agents: %s", agents)
 	}
 	file("blockpool.yaml")
@@ -175,7 +182,8 @@ func testBeside(t *testing.T, b bed) {
 
 func testAfterwards(t *testing.T, b bed) {
 	for _, pod := range []string{"writer", "another", "beside", "last"} {
-		b.kubectl(t, "delete", "--namespace=default", "--timeout=110s", "pod/"+pod, "persistentvolumeclaim/"+pod+"-rbd", "persistentvolumeclaim/"+pod+"-cephfs")
+		b.kubectl(t, "delete", "--namespace=default", "--timeout=110s", "pod/"+pod, "persistentvolumeclaim/"+pod+"-rbd",
+			"persistentvolumeclaim/"+pod+"-cephfs")
 	}
 	eventually(t, "the end of all volumes", func() (bool, string) {
 		left := b.kubectl(t, "get", "persistentvolumes,volumeattachments", "--output=name")

@@ -45,7 +45,7 @@ func TestUpgrade(t *testing.T) {
 	b.writesGoOn(t, b.NodeNames()...)
 	b.nothingIsLost(t, before)
 	b.pull(t, "before")
-	b.shopSells(t, "default", 5) // it ends at its first error
+	b.shopSells(t, "default", 5) // the shop exits at its first error
 	if restarts := b.writerRestarts(t); len(restarts) != len(b.NodeNames()) {
 		t.Errorf("writers: %v", restarts)
 	} else {
@@ -56,14 +56,15 @@ func TestUpgrade(t *testing.T) {
 		}
 	}
 	eventually(t, "the release that the cluster counts on", func() (bool, string) {
-		dump := b.kubectl(t, "exec", "deployment/ceph-mon-a", "--container=mon", "--", "ceph", "--conf=/ceph/ceph.conf", "--name=mon.", "--keyring=/ceph/keys/mon.a.keyring", "osd", "dump")
+		dump := b.kubectl(t, "exec", "deployment/ceph-mon-a", "--container=mon", "--", "ceph", "--conf=/ceph/ceph.conf", "--name=mon.",
+			"--keyring=/ceph/keys/mon.a.keyring", "osd", "dump")
 		_, rest, _ := strings.Cut(dump, "require_osd_release ")
 		release, _, _ := strings.Cut(rest, "\n")
 		return release == "tentacle", release
 	})
 }
 
-// beganTogether looks whether the OSDs of a node were all down at one time.
+// beganTogether checks that a node's OSDs were all down at the same time.
 func (b bed) beganTogether(t *testing.T, node string) {
 	t.Helper()
 	var dump struct {
@@ -74,7 +75,8 @@ func (b bed) beganTogether(t *testing.T, node string) {
 		} `json:"osds"`
 	}
 	must(t, json.Unmarshal([]byte(b.ceph(t, "a", "osd", "dump", "--format=json")), &dump))
-	here := strings.Fields(b.kubectl(t, "get", "pods", "--selector=holdfast.io/cluster=ceph,holdfast.io/kind=osd", "--field-selector=spec.nodeName="+node, "--output", `jsonpath={.items[*].metadata.labels.holdfast\.io/daemon}`))
+	here := strings.Fields(b.kubectl(t, "get", "pods", "--selector=holdfast.io/cluster=ceph,holdfast.io/kind=osd",
+		"--field-selector=spec.nodeName="+node, "--output", `jsonpath={.items[*].metadata.labels.holdfast\.io/daemon}`))
 	lastDown, firstUp := 0, math.MaxInt
 	for _, o := range dump.OSDs {
 		if slices.Contains(here, fmt.Sprintf("osd.%d", o.ID)) {

@@ -1,5 +1,5 @@
-// Package registryapi pushes and pulls images by the registry's HTTP API (OCI distribution
-// specification 1.1), just enough to show that a registry works. Standard library only.
+// Package registryapi pushes and pulls images through the registry's HTTP API (OCI distribution specification 1.1). It implements just
+// enough to show that a registry works, and uses only the standard library.
 package registryapi
 
 import (

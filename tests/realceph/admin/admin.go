@@ -1,5 +1,5 @@
-// Package admin asks a real cluster as its administrator does, within the process of the test: the program `ceph` takes half a processor's second
-// for a question, and tests that wait for something ask many times.
+// Package admin queries a real cluster as its administrator from within the test process. The `ceph` program uses half a second of CPU time
+// per query, which is too much for tests that poll.
 package admin
 
 import (
@@ -17,16 +17,17 @@ import (
 	"github.com/holdfast-storage/holdfast/tests/realceph"
 )
 
-// Admin is a connection with all rights.
+// Admin is a connection with full caps.
 type Admin struct{ ceph.Cluster }
 
-// connected are the clusters that tests ask now, by their ids.
+// connected contains the open connections by cluster ID.
 var (
 	connecting sync.Mutex
 	connected  = map[storage.ClusterID]Admin{}
 )
 
-// Of returns the connection to a cluster, which ends with the test that asked first: tests that run side by side have clusters of their own.
+// Of returns the shared connection to a cluster. The connection closes when the first test that requested it finishes, which is safe
+// because parallel tests have separate clusters.
 func Of(t testing.TB, c realceph.Cluster) Admin {
 	t.Helper()
 	connecting.Lock()
@@ -58,11 +59,11 @@ func Of(t testing.TB, c realceph.Cluster) Admin {
 	return connected[c.Entry.ID]
 }
 
-// Ask reads the answer to a command without arguments, as in "osd dump".
+// Ask decodes the response to a command without arguments, such as "osd dump".
 func (a Admin) Ask(t testing.TB, into any, command string) {
 	t.Helper()
 	send := a.Mon
-	if strings.HasPrefix(command, "pg ") || command == "osd perf" { // what the manager knows
+	if strings.HasPrefix(command, "pg ") || command == "osd perf" { // the manager serves these
 		send = a.Mgr
 	}
 	out, err := send(t.Context(), map[string]any{"prefix": command}, nil)
@@ -74,7 +75,7 @@ func (a Admin) Ask(t testing.TB, into any, command string) {
 	}
 }
 
-// Settle waits until all PGs are active, clean, and where CRUSH has them.
+// Settle waits until all PGs are active, clean and not remapped.
 func (a Admin) Settle(t testing.TB) {
 	t.Helper()
 	for deadline := time.Now().Add(3 * time.Minute); ; time.Sleep(500 * time.Millisecond) {
@@ -88,7 +89,7 @@ func (a Admin) Settle(t testing.TB) {
 	}
 }
 
-// busy tells of PGs that are not.
+// busy lists the states of the PGs that have not settled.
 func (a Admin) busy(t testing.TB) string {
 	t.Helper()
 	var stat struct {

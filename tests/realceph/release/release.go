@@ -1,4 +1,4 @@
-// Package release has this machine run other releases of Ceph than the one that is installed: each in a root directory of its own (root.sh).
+// Package release runs Ceph releases other than the installed one, each in its own root directory (root.sh).
 package release
 
 import (
@@ -19,13 +19,13 @@ import (
 	"github.com/holdfast-storage/holdfast/tests/realceph"
 )
 
-// Machine is this one with a release of Ceph.
+// Machine is an environment on this host with one Ceph release.
 type Machine struct {
 	Ceph   daemon.Version
-	within []string // what enters it; nothing for the release that is installed
+	within []string // command prefix that enters the root; empty for the installed release
 }
 
-// With returns the machine with a release, until the test ends.
+// With returns an environment with the given release, valid until the test finishes.
 func With(t testing.TB, release int) Machine {
 	t.Helper()
 	if os.Geteuid() != 0 {
@@ -41,7 +41,7 @@ func With(t testing.TB, release int) Machine {
 	if out, err := exec.CommandContext(t.Context(), script, "make", strconv.Itoa(release)).CombinedOutput(); err != nil {
 		t.Fatalf("fetch Ceph %d: %v\n%s", release, err, out)
 	}
-	// The mounts of a root are those of a process, which waits there for the test's end.
+	// The root's mounts last only as long as a process uses them, so keep one running until the test finishes.
 	waits := exec.Command(script, "enter", strconv.Itoa(release), "sleep", "infinity")
 	if err := waits.Start(); err != nil {
 		t.Fatal(err)
@@ -69,12 +69,12 @@ func With(t testing.TB, release int) Machine {
 	return m
 }
 
-// Argv is what runs a program there.
+// Argv returns the command line that runs a program in the environment.
 func (m Machine) Argv(argv ...string) []string {
 	return append(append([]string{}, m.within...), argv...)
 }
 
-// Run runs a program there and returns all that it says.
+// Run runs a program in the environment and returns its combined output.
 func (m Machine) Run(ctx context.Context, argv ...string) (string, error) {
 	ctx, cancel := context.WithTimeout(ctx, 5*time.Minute)
 	defer cancel()
@@ -83,7 +83,7 @@ func (m Machine) Run(ctx context.Context, argv ...string) (string, error) {
 	return string(out), err
 }
 
-// Must is Run of what may not fail.
+// Must is like Run but fails the test on error.
 func (m Machine) Must(t testing.TB, argv ...string) string {
 	t.Helper()
 	out, err := m.Run(t.Context(), argv...)

@@ -1,8 +1,8 @@
 #!/usr/bin/env bash
-# Other releases of Ceph on this machine: each is a directory with the packages of the Debian that has it, and runs there as if it were installed.
-#   root.sh make RELEASE               fetches 16, 18 or 20 (700 MB, some minutes), unless it is there
-#   root.sh enter RELEASE CMD [ARG..]  runs a program there. Its files are this machine's, but for /usr, /etc and /var/lib
-# Examples, the second with all tests on a newer Debian:
+# Runs other Ceph releases on this machine as if installed. Each is a directory with the packages of the Debian release that ships it.
+#   root.sh make RELEASE               downloads 16, 18 or 20 (700 MB, a few minutes), unless it is already cached
+#   root.sh enter RELEASE CMD [ARG..]  runs a command in that release. It sees the host's files, except for /usr, /etc and /var/lib
+# Examples (the second runs all tests on a newer Debian):
 #   root.sh make 20 && root.sh enter 20 "$PWD/bin/holdfast" --data-dir /var/tmp/c up
 #   root.sh make 18 && root.sh enter 18 make test
 set -euo pipefail
@@ -21,10 +21,10 @@ make_root() {
   [ ! -e "$root/made" ] || return 0
   local work
   work=$(mktemp -d "$root.XXXXXX")
-  # shellcheck disable=SC2064 # its name as it is now
+  # expand $work now
   trap "rm -rf '$work'" EXIT
-  (cd "$here" && go run ./images/build -ceph "$release" -unpack "$work/root") # what the container image has, too
-  for file in hosts resolv.conf; do rm -f "$work/root/etc/$file"; touch "$work/root/etc/$file"; done # places for this machine's
+  (cd "$here" && go run ./images/build -ceph "$release" -unpack "$work/root") # the same contents as the container image
+  for file in hosts resolv.conf; do rm -f "$work/root/etc/$file"; touch "$work/root/etc/$file"; done # mount points for the host's files
   touch "$work/root/made"
   rm -rf "$root"
   mv "$work/root" "$root"
@@ -34,7 +34,7 @@ enter() {
   [ -e "$root/made" ] || { echo "error: Ceph $release is not here yet: run $0 make $release" >&2; exit 1; }
   local go
   go=$(go env GOROOT 2> /dev/null || true) # tests build programs
-  # shellcheck disable=SC2016 # the inner shell's words
+  # the inner shell expands the variables
   exec unshare --mount bash -euc '
     root=$1 here=$2 go=$3 from=$PWD; shift 3
     mount --make-rprivate /
@@ -45,7 +45,7 @@ enter() {
       mount --rbind "$dir" "$root$dir"
     done
     for file in /etc/hosts /etc/resolv.conf; do mount --bind "$file" "$root$file"; done
-    # Not chroot: a program there may make mount namespaces of its own.
+    # Use pivot_root instead of chroot, so that programs inside can create their own mount namespaces.
     cd "$root"
     mkdir -p .outside
     pivot_root . .outside

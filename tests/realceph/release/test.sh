@@ -1,10 +1,10 @@
 #!/usr/bin/env bash
-# test.sh RELEASE PROGRAM [ARG..]: runs a compiled test, as `go test -exec` asks for, with that release of Ceph installed and beside a cluster of its own.
+# test.sh RELEASE PROGRAM [ARG..]: a `go test -exec` wrapper. Runs a test binary with that Ceph release installed and a dedicated cluster.
 set -euo pipefail
 here=$(realpath "${BASH_SOURCE%/*}")
 release=$1; shift
 "$here/root.sh" make "$release"
-# shellcheck disable=SC2016 # the inner shell's words
+# the inner shell expands the variables
 exec "$here/root.sh" enter "$release" bash -euc '
   holdfast=$1; shift
   mkdir -p /var/tmp/hf-test

@@ -17,10 +17,10 @@ import (
 // configfs is where the kernel's SCSI target is set up.
 const configfs = "/sys/kernel/config/target"
 
-// lab makes SCSI disks with identities of their own: LUNs of a loopback target.
+// lab creates SCSI disks with their own identities, as LUNs of a loopback target.
 type lab struct {
 	t      *testing.T
-	number int // tells the labs of one guest apart
+	number int // distinguishes the labs of one guest
 	dir    string
 	next   int
 	luns   int
@@ -37,15 +37,15 @@ func newLab(t *testing.T, number int) *lab {
 	return l
 }
 
-// spec says how a disk is made.
+// spec describes a disk to create.
 type spec struct {
-	size    int64  // bytes; 0: that of the image, or 64 MiB
-	image   string // of the host, becomes the disk's content
+	size    int64  // in bytes; 0 means the image's size, or 64 MiB without an image
+	image   string // a file on the host that becomes the disk's content
 	device  string // a block device in place of a file
 	sectors int    // 0: 512
 }
 
-// drive is a disk that was made.
+// drive is a disk that the lab created.
 type drive struct {
 	serial  string
 	name    string // "sdc"
@@ -56,7 +56,7 @@ type drive struct {
 
 func (d drive) path() string { return "/dev/" + d.name }
 
-// add makes a disk and waits until the kernel has it.
+// add creates a disk and waits until the kernel sees it.
 func (l *lab) add(s spec) drive {
 	l.t.Helper()
 	l.next++
@@ -71,7 +71,7 @@ func (l *lab) add(s spec) drive {
 	return d
 }
 
-// back makes the file that holds the disk.
+// back creates the disk's backing file.
 func (l *lab) back(path string, s spec) {
 	l.t.Helper()
 	if s.image != "" {
@@ -93,7 +93,7 @@ func (l *lab) back(path string, s spec) {
 	}
 }
 
-// store makes the target's backing store.
+// store creates the target's backing store.
 func (l *lab) store(d drive, s spec) string {
 	l.t.Helper()
 	kind, control := "iblock_0", "udev_path="+s.device
@@ -115,7 +115,7 @@ func (l *lab) store(d drive, s spec) string {
 	return dir
 }
 
-// expose gives a store to this machine as a LUN of one of the lab's targets.
+// expose attaches a backing store to this machine as a LUN on one of the lab's targets.
 func (l *lab) expose(store string, path int) string {
 	l.t.Helper()
 	target := fmt.Sprintf("naa.500140500000%02d%02d", l.number, path)
@@ -133,7 +133,7 @@ func (l *lab) expose(store string, path int) string {
 	return lun
 }
 
-// withdraw takes the LUN away again: the disk is pulled.
+// withdraw removes the LUN, as if the disk were pulled.
 func (l *lab) withdraw(d drive) {
 	l.t.Helper()
 	if err := os.Remove(d.lun + "/store"); err != nil {
@@ -152,7 +152,7 @@ func (l *lab) withdraw(d drive) {
 	}
 }
 
-// waitFor returns the name of the disk with this serial number that is not among the known.
+// waitFor waits for a disk that has this serial number and is not in the `known` list, and returns its name.
 func (l *lab) waitFor(serial string, known []string) string {
 	l.t.Helper()
 	for deadline := time.Now().Add(20 * time.Second); time.Now().Before(deadline); time.Sleep(2 * time.Millisecond) {
@@ -160,7 +160,8 @@ func (l *lab) waitFor(serial string, known []string) string {
 		for _, page := range pages {
 			data, err := os.ReadFile(page)
 			name := strings.Split(page, "/")[3]
-			if err != nil || !strings.HasSuffix(strings.TrimRight(string(data), "\x00 "), serial) || strings.Contains(strings.Join(known, " ")+" ", name+" ") {
+			if err != nil || !strings.HasSuffix(strings.TrimRight(string(data), "\x00 "), serial) ||
+				strings.Contains(strings.Join(known, " ")+" ", name+" ") {
 				continue
 			}
 			if _, err := os.Stat("/dev/" + name); err == nil {
@@ -184,7 +185,7 @@ func (l *lab) run(argv ...string) string {
 	return string(out)
 }
 
-// poke writes bytes onto a disk and out of the page cache.
+// poke writes bytes to a disk and syncs them.
 func (l *lab) poke(d drive, at int64, data []byte) {
 	l.t.Helper()
 	f, err := os.OpenFile(d.path(), os.O_WRONLY, 0)

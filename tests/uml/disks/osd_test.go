@@ -21,7 +21,7 @@ import (
 	"github.com/holdfast-storage/holdfast/tests/uml/handover"
 )
 
-// guestNode is a node of the host's cluster: this guest.
+// guestNode returns this guest as a node of the host's cluster.
 func guestNode(t *testing.T, loop string) *osd.Node {
 	t.Helper()
 	var h handover.Cluster
@@ -41,8 +41,10 @@ func guestNode(t *testing.T, loop string) *osd.Node {
 		t.Fatal(err)
 	}
 	paths := daemon.Paths{Dir: "/run/hf"}
-	conf := fmt.Sprintf("[global]\nfsid = %s\nmon host = %s\npublic addr = 10.99.0.2\nkeyring = /run/hf/keys/$name.keyring\nrun dir = /run/hf\nlog file = /run/hf/log/$name.log\n"+
-		"[osd]\nosd data = /run/hf/$name\nosd objectstore = bluestore\ncrush location = root=default host=guest\nosd memory target = 939524096\nbluestore cache autotune = false\nbluestore cache size = 33554432\n",
+	conf := fmt.Sprintf("[global]\nfsid = %s\nmon host = %s\npublic addr = 10.99.0.2\nkeyring = /run/hf/keys/$name.keyring\n"+
+		"run dir = /run/hf\nlog file = /run/hf/log/$name.log\n"+
+		"[osd]\nosd data = /run/hf/$name\nosd objectstore = bluestore\ncrush location = root=default host=guest\n"+
+		"osd memory target = 939524096\nbluestore cache autotune = false\nbluestore cache size = 33554432\n",
 		h.FSID, strings.Join(h.Monitors, ","))
 	for _, dir := range []string{paths.Keys(), paths.Log()} {
 		if err := os.MkdirAll(dir, 0o755); err != nil {
@@ -59,10 +61,13 @@ func guestNode(t *testing.T, loop string) *osd.Node {
 		t.Fatal(err)
 	}
 	scanner := disk.NewScanner(disk.Config{MinSize: 1 << 30, FSID: h.FSID, Asked: []string{loop}})
-	return &osd.Node{Cluster: cluster, Daemons: osd.Processes{Paths: paths}, Run: command.System{}, Disks: scanner, FSID: h.FSID, Paths: paths, Wait: 2 * time.Minute, Settle: 4 * time.Second}
+	return &osd.Node{
+		Cluster: cluster, Daemons: osd.Processes{Paths: paths}, Run: command.System{}, Disks: scanner, FSID: h.FSID, Paths: paths,
+		Wait: 2 * time.Minute, Settle: 4 * time.Second,
+	}
 }
 
-// TestAnEncryptedOSD makes one, starts it again as after a reboot, grows it and removes it.
+// TestAnEncryptedOSD creates an encrypted OSD, restarts it as after a reboot, grows it and removes it.
 func TestAnEncryptedOSD(t *testing.T) {
 	l := &lab{t: t, dir: "/tmp/osd"}
 	l.mkdir(l.dir)
@@ -86,7 +91,7 @@ func TestAnEncryptedOSD(t *testing.T) {
 	request := osd.Request{UUID: "00000000-0000-4000-8000-000000000001", Disk: id, Encrypt: true}
 	do(n.Prepare(request))
 	d, err := n.Disks.Find(t.Context(), id)
-	if err != nil || !strings.Contains(d.Why(), "of Ceph cluster "+n.FSID+" (version 2, ceph_fsid="+n.FSID+"), which is this one") {
+	if err != nil || !strings.Contains(d.Why(), "of Ceph cluster "+n.FSID+" (version 2, ceph_fsid="+n.FSID+"), which is this cluster") {
 		t.Errorf("the disk is %s, %v", d.Why(), err)
 	}
 	if head := l.run("head", "-c", "20M", loop); strings.Contains(head, "bluestore block device") {

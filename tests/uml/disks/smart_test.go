@@ -9,7 +9,7 @@ import (
 	"github.com/holdfast-storage/holdfast/pkg/smart"
 )
 
-// TestHealthOfARealSCSIDevice asks the real smartctl about a LUN, which says no more than that all is well.
+// TestHealthOfARealSCSIDevice runs the real smartctl on a LUN, which only reports that it is healthy.
 func TestHealthOfARealSCSIDevice(t *testing.T) {
 	l := newLab(t, 4)
 	d := l.add(spec{})

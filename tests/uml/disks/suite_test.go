@@ -1,7 +1,7 @@
 //go:build umlguest
 
-// Package disks is what runs inside the guest: real block devices, each in a state that
-// somebody has lost data by. Package uml builds and starts it.
+// Package disks runs inside the guest and tests real block devices, each in a state that has caused data loss for someone. Package uml
+// builds and starts it.
 package disks
 
 import (
@@ -41,7 +41,7 @@ func inventory(t *testing.T) map[string]storage.Disk {
 	return disks
 }
 
-// TestNoOccupiedDiskIsOffered makes all traps, and blank disks between them, and scans once.
+// TestNoOccupiedDiskIsOffered creates all traps, with blank disks between them, and scans once.
 func TestNoOccupiedDiskIsOffered(t *testing.T) {
 	l := newLab(t, 1)
 	var traps []trap
@@ -84,20 +84,22 @@ func TestNoOccupiedDiskIsOffered(t *testing.T) {
 	t.Run("wipes", func(t *testing.T) { wipes(t, traps, drives, disks) })
 }
 
-// wiped are the traps that are taken apart: what lies at the start, at the end, and far from both.
+// wiped lists the traps that the test wipes. Their signatures are at the start, at the end, and far from both.
 var wiped = []string{
-	"ext4 on the whole disk", "btrfs whose first superblock is gone", "LUKS2 whose first header is gone", "ZFS, by its last label", "a byte near the end",
-	"a damaged primary GPT, an intact backup", "md 1.0, left over", "LVM, left over", "BlueStore that the kernel takes for a partition table", "BlueStore with nothing left but a spare label",
+	"ext4 on the whole disk", "btrfs whose first superblock is gone", "LUKS2 whose first header is gone", "ZFS, by its last label",
+	"a byte near the end",
+	"a damaged primary GPT, an intact backup", "md 1.0, left over", "LVM, left over", "BlueStore that the kernel takes for a partition table",
+	"BlueStore with nothing left but a spare label",
 }
 
-// wipes: a disk is blank after a wipe by its own token, and by no other; one that somebody
-// uses is refused, whatever is said.
+// wipes checks that a disk can be wiped only with its own token, and that a disk in use is refused with any token.
 func wipes(t *testing.T, traps []trap, drives [][]drive, disks map[string]storage.Disk) {
 	scanner := disk.NewScanner(disk.Config{MinSize: 16 << 20, FSID: ownFSID})
 	unused, refused := map[string]bool{}, map[string]bool{} // by the disk's name
 	for i, trap := range traps {
 		d := disks[drives[i][0].name]
-		inUse := slices.ContainsFunc([]storage.ReasonCode{storage.ReasonMounted, storage.ReasonHeld, storage.ReasonSwap, storage.ReasonReadOnly, storage.ReasonUnknown,
+		inUse := slices.ContainsFunc([]storage.ReasonCode{storage.ReasonMounted, storage.ReasonHeld, storage.ReasonSwap, storage.ReasonReadOnly,
+			storage.ReasonUnknown,
 			storage.ReasonMultipath, storage.ReasonRemovable, storage.ReasonBusy}, d.Because)
 		switch {
 		case inUse:
@@ -135,7 +137,7 @@ func wipes(t *testing.T, traps []trap, drives [][]drive, disks map[string]storag
 	}
 }
 
-// nonDisks: loop, md, dm, zram and ram devices are there and are never offered.
+// nonDisks checks that loop, md, dm, zram and ram devices are listed but never offered.
 func nonDisks(t *testing.T, disks map[string]storage.Disk) {
 	for _, kind := range []string{"loop", "md", "dm-", "zram", "ram"} {
 		n := 0
@@ -153,8 +155,8 @@ func nonDisks(t *testing.T, disks map[string]storage.Disk) {
 	}
 }
 
-// TestADiskKeepsItsIdentityUnderAnotherName pulls two disks and plugs them in the other way
-// round: the names are swapped, the identities are not.
+// TestADiskKeepsItsIdentityUnderAnotherName unplugs two disks and reconnects them in reverse order. The disks swap device names but keep
+// their identities.
 func TestADiskKeepsItsIdentityUnderAnotherName(t *testing.T) {
 	l := newLab(t, 2)
 	a, b := l.add(spec{}), l.add(spec{})
@@ -182,7 +184,8 @@ func TestADiskKeepsItsIdentityUnderAnotherName(t *testing.T) {
 	}
 }
 
-// TestADiskThatGrewSilentlyIsAsked lets a SCSI disk grow that does not say so: nobody hears of it before the disk is asked, which full scans do.
+// TestADiskThatGrewSilentlyIsAsked grows a SCSI disk that sends no notification. The new size is only seen when the disk is queried, which
+// a full scan does.
 func TestADiskThatGrewSilentlyIsAsked(t *testing.T) {
 	l := newLab(t, 4)
 	file := l.dir + "/grows"
@@ -200,13 +203,15 @@ func TestADiskThatGrewSilentlyIsAsked(t *testing.T) {
 		t.Fatal(err)
 	}
 	defer events.Close()
-	w := disk.NewWatcher(disk.NewScanner(disk.Config{MinSize: 16 << 20}), disk.WatcherConfig{Every: 500 * time.Millisecond, Changed: func(i disk.Inventory) {
-		for _, one := range i.Disks {
-			if one.Name == d.name {
-				grown <- one.Size
+	w := disk.NewWatcher(disk.NewScanner(disk.Config{MinSize: 16 << 20}), disk.WatcherConfig{
+		Every: 500 * time.Millisecond, Changed: func(i disk.Inventory) {
+			for _, one := range i.Disks {
+				if one.Name == d.name {
+					grown <- one.Size
+				}
 			}
-		}
-	}})
+		},
+	})
 	ctx, cancel := context.WithCancel(t.Context())
 	ended := make(chan error, 1)
 	go func() { ended <- w.Run(ctx, events) }()
@@ -223,7 +228,7 @@ func TestADiskThatGrewSilentlyIsAsked(t *testing.T) {
 	}
 }
 
-// TestADiskThatHangsHidesNoOther: a disk that gives no answer is told as such, in time, and is asked again when it has come back.
+// TestADiskThatHangsHidesNoOther checks that an unresponsive disk is reported as such in time, and is read again once it recovers.
 func TestADiskThatHangsHidesNoOther(t *testing.T) {
 	l := newLab(t, 5)
 	file := l.dir + "/hangs"
@@ -249,7 +254,8 @@ func TestADiskThatHangsHidesNoOther(t *testing.T) {
 	}
 	l.run("dmsetup", "suspend", "--noflush", "--nolockfs", "--noudevsync", "hangs")
 	for range 3 {
-		if seen, beside := look(); !seen.Because(storage.ReasonUnknown) || !strings.Contains(seen.Why(), "has said nothing") || !beside.Free() {
+		if seen, beside := look(); !seen.Because(storage.ReasonUnknown) || !strings.Contains(seen.Why(), "has not finished after") ||
+			!beside.Free() {
 			t.Errorf("the one that hangs: %s; the other one: %s", seen.Why(), beside.Why())
 		}
 	}
@@ -271,8 +277,8 @@ func TestADiskThatHangsHidesNoOther(t *testing.T) {
 	}
 }
 
-// TestKernelEventsAreFollowed plugs a disk in, puts device-mapper on it, and pulls it, while
-// a watcher without a scan in sight hears of it from the kernel alone.
+// TestKernelEventsAreFollowed plugs in a disk, puts device-mapper on it, and pulls it. No scan is due, so the watcher must rely on kernel
+// events.
 func TestKernelEventsAreFollowed(t *testing.T) {
 	l := newLab(t, 3)
 	events, err := disk.OpenUevents()
@@ -281,7 +287,9 @@ func TestKernelEventsAreFollowed(t *testing.T) {
 	}
 	defer events.Close()
 	generations := make(chan disk.Inventory, 64)
-	w := disk.NewWatcher(disk.NewScanner(disk.Config{MinSize: 16 << 20}), disk.WatcherConfig{Every: time.Hour, Changed: func(i disk.Inventory) { generations <- i }})
+	w := disk.NewWatcher(disk.NewScanner(disk.Config{MinSize: 16 << 20}), disk.WatcherConfig{
+		Every: time.Hour, Changed: func(i disk.Inventory) { generations <- i },
+	})
 	ctx, cancel := context.WithCancel(t.Context())
 	ended := make(chan error, 1)
 	go func() { ended <- w.Run(ctx, events) }()
@@ -324,7 +332,7 @@ func TestKernelEventsAreFollowed(t *testing.T) {
 	}
 }
 
-// addPartition tells the kernel of a partition as its parsers would (BLKPG, linux/blkpg.h).
+// addPartition registers a partition with the kernel as its table parsers would (BLKPG, linux/blkpg.h).
 func (l *lab) addPartition(d drive, number int32, start, length int64) {
 	l.t.Helper()
 	partition := struct {

@@ -22,12 +22,12 @@ type trap struct {
 	name string
 	make func(l *lab) []drive
 	want storage.ReasonCode // the first reason
-	says string             // a part of all reasons, as told
+	says string             // a substring of the printed reasons
 }
 
 func one(d drive) []drive { return []drive{d} }
 
-// written is a disk that a program made something on; PATH stands for the disk.
+// written creates a disk and runs programs on it. PATH stands for the disk.
 func written(s spec, argvs ...[]string) func(l *lab) []drive {
 	return func(l *lab) []drive {
 		d := l.add(s)
@@ -43,7 +43,7 @@ func written(s spec, argvs ...[]string) func(l *lab) []drive {
 	}
 }
 
-// poked is a disk with bytes at places, negative ones from its end.
+// poked creates a disk with bytes at the given offsets. Negative offsets count from the end.
 func poked(places map[int64]string) func(l *lab) []drive {
 	return func(l *lab) []drive {
 		d := l.add(spec{})
@@ -54,22 +54,24 @@ func poked(places map[int64]string) func(l *lab) []drive {
 	}
 }
 
-const big = 400 << 20 // what xfs and btrfs want at least
+const big = 400 << 20 // the minimum size for xfs and btrfs
 
 var (
 	osdOwn, osdForeign, osdPhantom = image("osd-own"), image("osd-foreign"), image("osd-phantom")
 
-	lvmConfig = `backup{backup=0 archive=0} devices{use_devicesfile=0 scan=["/dev"]} activation{udev_sync=0 udev_rules=0} global{event_activation=0}`
+	lvmConfig = `backup{backup=0 archive=0} devices{use_devicesfile=0 scan=["/dev"]} activation{udev_sync=0 udev_rules=0} ` +
+		`global{event_activation=0}`
 )
 
 func image(name string) string { return filepath.Join(os.Getenv("HOLDFAST_UML_KEEP"), name+".img") }
 
-// contents are traps that lie in the bytes alone.
+// contents returns the traps in which a disk is unsafe to use only because of the data on it.
 func contents() []trap {
 	return []trap{
 		{"ext4 on the whole disk", written(spec{}, []string{"mkfs.ext4", "-q", "-L", "daten", "PATH"}), storage.ReasonContent, `ext4 "daten"`},
 		{"ext2", written(spec{}, []string{"mkfs.ext2", "-q", "PATH"}), storage.ReasonContent, "ext2"},
-		{"xfs on the whole disk", written(spec{size: big}, []string{"mkfs.xfs", "-q", "-K", "-L", "한국", "PATH"}), storage.ReasonContent, `xfs "한국"`},
+		{"xfs on the whole disk", written(spec{size: big}, []string{"mkfs.xfs", "-q", "-K", "-L", "한국", "PATH"}), storage.ReasonContent,
+			`xfs "한국"`},
 		{"a btrfs member", written(spec{size: big}, []string{"mkfs.btrfs", "-q", "-L", "pool", "PATH"}), storage.ReasonContent, `btrfs "pool"`},
 		{"btrfs whose first superblock is gone", func(l *lab) []drive {
 			d := written(spec{size: big}, []string{"mkfs.btrfs", "-q", "PATH"})(l)
@@ -79,14 +81,16 @@ func contents() []trap {
 		{"FAT32", written(spec{}, []string{"mkfs.vfat", "-F", "32", "--mbr=n", "PATH"}), storage.ReasonContent, "vfat"},
 		{"swap space, not in use", written(spec{}, []string{"mkswap", "PATH"}), storage.ReasonContent, "swap"},
 		{"LUKS1", written(spec{}, luksFormat("luks1")), storage.ReasonContent, "crypto_LUKS (version 1"},
-		{"LUKS2 with the tags of a foreign OSD", written(spec{}, append(luksFormat("luks2"), "--subsystem", "ceph_fsid="+foreignFSID)), storage.ReasonCeph, "which is a foreign one"},
+		{"LUKS2 with the tags of a foreign OSD", written(spec{}, append(luksFormat("luks2"), "--subsystem", "ceph_fsid="+foreignFSID)),
+			storage.ReasonCeph, "which is a different cluster"},
 		{"LUKS2 whose first header is gone", func(l *lab) []drive {
 			d := written(spec{}, luksFormat("luks2"))(l)
 			l.poke(d[0], 0, make([]byte, 4096))
 			return d
 		}, storage.ReasonContent, "crypto_LUKS"},
 		{"ZFS, by its last label", poked(map[int64]string{-256<<10 + 16<<10: zfsPairs}), storage.ReasonContent, `zfs_member "tank"`},
-		{"bcache", poked(map[int64]string{4096 + 24: "\xc6\x85\x73\xf6\x4e\x1a\x45\xca\x82\x65\xf7\xf5\x7f\x48\xba\x6d"}), storage.ReasonContent, "bcache"},
+		{"bcache", poked(map[int64]string{4096 + 24: "\xc6\x85\x73\xf6\x4e\x1a\x45\xca\x82\x65\xf7\xf5\x7f\x48\xba\x6d"}),
+			storage.ReasonContent, "bcache"},
 		{"DRBD's metadata at the end", poked(map[int64]string{-4096 + 60: "\x83\x74\x02\x6d"}), storage.ReasonContent, "drbd"},
 		{"an ISO image", poked(map[int64]string{32769: "CD001"}), storage.ReasonContent, "iso9660"},
 		{"random bytes, such as plain dm-crypt leaves", func(l *lab) []drive {
@@ -106,15 +110,18 @@ func contents() []trap {
 }
 
 func luksFormat(kind string) []string {
-	return []string{"sh", "-c", `printf key | cryptsetup luksFormat --batch-mode --pbkdf pbkdf2 --pbkdf-force-iterations 1000 --key-file - "$@"`, "sh", "--type", kind, "PATH"}
+	return []string{
+		"sh", "-c", `printf key | cryptsetup luksFormat --batch-mode --pbkdf pbkdf2 --pbkdf-force-iterations 1000 --key-file - "$@"`, "sh",
+		"--type", kind, "PATH",
+	}
 }
 
-// zfsPairs is the beginning of a pool's name-value list: version, and the name "tank".
+// zfsPairs is the beginning of a ZFS pool's name-value list. It contains the pool's version and its name, "tank".
 var zfsPairs = "\x01\x01\x00\x00\x00\x00\x00\x00\x00\x00\x00\x01" +
 	"\x00\x00\x00\x24\x00\x00\x00\x20\x00\x00\x00\x07version\x00\x00\x00\x00\x08\x00\x00\x00\x01\x00\x00\x00\x00\x00\x00\x13\x88" +
 	"\x00\x00\x00\x20\x00\x00\x00\x20\x00\x00\x00\x04name\x00\x00\x00\x09\x00\x00\x00\x01\x00\x00\x00\x04tank"
 
-// tables are traps of partition tables.
+// tables returns the traps that involve partition tables.
 func tables() []trap {
 	partitioned := spec{image: image("gpt")}
 	return []trap{
@@ -130,7 +137,9 @@ func tables() []trap {
 			l.poke(d, 0, make([]byte, 64<<10))
 			return one(d)
 		}, storage.ReasonTable, "2 partitions in the backup; the primary is absent"},
-		{"a GPT on a disk that grew", func(l *lab) []drive { return one(l.add(spec{image: image("gpt"), size: 96 << 20})) }, storage.ReasonTable, "the backup is absent"},
+		{"a GPT on a disk that grew", func(l *lab) []drive {
+			return one(l.add(spec{image: image("gpt"), size: 96 << 20}))
+		}, storage.ReasonTable, "the backup is absent"},
 		{"a damaged primary GPT on a disk that grew", func(l *lab) []drive {
 			d := l.add(spec{image: image("gpt"), size: 96 << 20})
 			l.poke(d, 600, []byte{0xff})
@@ -142,7 +151,7 @@ func tables() []trap {
 			l.poke(d, 512, make([]byte, 64<<10))
 			l.poke(d, -64<<10, make([]byte, 64<<10))
 			return one(d)
-		}, storage.ReasonTable, "it protects a GPT, and there is none"},
+		}, storage.ReasonTable, "protective MBR of a GPT that no longer exists"},
 		{"a GPT of 4Kn sectors", func(l *lab) []drive {
 			d := l.add(spec{sectors: 4096})
 			l.run("parted", "-s", d.path(), "mklabel", "gpt", "mkpart", "x", "1MiB", "8MiB")
@@ -151,13 +160,14 @@ func tables() []trap {
 	}
 }
 
-// arrays are traps of md and LVM.
+// arrays returns the traps that involve md and LVM.
 func arrays() []trap {
 	md := func(metadata string) func(l *lab) []drive {
 		return func(l *lab) []drive {
 			a, b := l.add(spec{}), l.add(spec{})
 			device := fmt.Sprintf("/dev/md%d", 100+l.next)
-			l.run("mdadm", "--create", device, "--run", "--level=1", "--raid-devices=2", "--assume-clean", "--bitmap=none", "--homehost=any", "--metadata="+metadata, a.path(), b.path())
+			l.run("mdadm", "--create", device, "--run", "--level=1", "--raid-devices=2", "--assume-clean", "--bitmap=none", "--homehost=any",
+				"--metadata="+metadata, a.path(), b.path())
 			l.run("mdadm", "--stop", device)
 			return []drive{a, b}
 		}
@@ -175,7 +185,8 @@ func arrays() []trap {
 		}, storage.ReasonContent, "ddf"},
 		{"members of a running array", func(l *lab) []drive {
 			a, b := l.add(spec{}), l.add(spec{})
-			l.run("mdadm", "--create", "/dev/md10", "--run", "--level=1", "--raid-devices=2", "--assume-clean", "--bitmap=none", "--homehost=any", a.path(), b.path())
+			l.run("mdadm", "--create", "/dev/md10", "--run", "--level=1", "--raid-devices=2", "--assume-clean", "--bitmap=none", "--homehost=any",
+				a.path(), b.path())
 			return []drive{a, b}
 		}, storage.ReasonContent, "used by md10 (raid1)"},
 		{"an LVM physical volume without a group", written(spec{}, lvm("pvcreate", "-q", "PATH")), storage.ReasonContent, "lvm2"},
@@ -194,9 +205,10 @@ func arrays() []trap {
 			d := l.add(spec{})
 			l.run(lvm("vgcreate", "ceph-1", d.path())...)
 			l.run(lvm("lvcreate", "-q", "-an", "-Wn", "-Zn", "-n", "osd-block-1", "-L", "16M", "ceph-1",
-				"--addtag", "ceph.cluster_fsid="+foreignFSID, "--addtag", "ceph.osd_id=12", "--addtag", "ceph.osd_fsid=22222222-2222-4333-8444-555555555555")...)
+				"--addtag", "ceph.cluster_fsid="+
+					foreignFSID, "--addtag", "ceph.osd_id=12", "--addtag", "ceph.osd_fsid=22222222-2222-4333-8444-555555555555")...)
 			return one(d)
-		}, storage.ReasonCeph, "OSD 12 of Ceph cluster " + foreignFSID + ", which is a foreign one"},
+		}, storage.ReasonCeph, "OSD 12 of Ceph cluster " + foreignFSID + ", which is a different cluster"},
 	}
 }
 
@@ -204,12 +216,18 @@ func lvm(args ...string) []string {
 	return append([]string{"lvm", args[0], "--config", lvmConfig}, args[1:]...)
 }
 
-// stores are traps of BlueStore.
+// stores returns the traps that involve BlueStore.
 func stores() []trap {
 	return []trap{
-		{"an OSD of this cluster", func(l *lab) []drive { return one(l.add(spec{image: osdOwn})) }, storage.ReasonCeph, "OSD 7 of Ceph cluster " + ownFSID + ", which is this one"},
-		{"an OSD of a foreign cluster", func(l *lab) []drive { return one(l.add(spec{image: osdForeign})) }, storage.ReasonCeph, "OSD 7 of Ceph cluster " + foreignFSID + ", which is a foreign one"},
-		{"BlueStore that the kernel takes for a partition table", func(l *lab) []drive { return one(l.add(spec{image: osdPhantom})) }, storage.ReasonCeph, "that no table explains: it took BlueStore's data for one"},
+		{"an OSD of this cluster", func(l *lab) []drive {
+			return one(l.add(spec{image: osdOwn}))
+		}, storage.ReasonCeph, "OSD 7 of Ceph cluster " + ownFSID + ", which is this cluster"},
+		{"an OSD of a foreign cluster", func(l *lab) []drive {
+			return one(l.add(spec{image: osdForeign}))
+		}, storage.ReasonCeph, "OSD 7 of Ceph cluster " + foreignFSID + ", which is a different cluster"},
+		{"BlueStore that the kernel takes for a partition table", func(l *lab) []drive {
+			return one(l.add(spec{image: osdPhantom}))
+		}, storage.ReasonCeph, "that are not in any partition table: it mistook BlueStore's data for a partition table"},
 		{"BlueStore with nothing left but a spare label", func(l *lab) []drive {
 			d := l.add(spec{size: 2 << 30})
 			label := make([]byte, 4096)
@@ -232,7 +250,7 @@ func stores() []trap {
 	}
 }
 
-// uses are blank disks that the kernel or a program uses.
+// uses returns the traps in which a disk is blank but is in use by the kernel or a program.
 func uses() []trap {
 	return []trap{
 		{"mounted", func(l *lab) []drive {
@@ -296,7 +314,7 @@ func uses() []trap {
 	}
 }
 
-// natures are disks that are not fit by themselves.
+// natures returns the disks that are inherently unsuitable.
 func natures() []trap {
 	return []trap{
 		{"read-only", func(l *lab) []drive {
@@ -304,19 +322,25 @@ func natures() []trap {
 			l.run("blockdev", "--setro", d.path())
 			return one(d)
 		}, storage.ReasonReadOnly, "read-only"},
-		{"too small", func(l *lab) []drive { return one(l.add(spec{size: 8 << 20})) }, storage.ReasonSize, "it has 8 MiB: at least 16 MiB are wanted"},
+		{"too small", func(l *lab) []drive {
+			return one(l.add(spec{size: 8 << 20}))
+		}, storage.ReasonSize, "its size is 8 MiB: the minimum is 16 MiB"},
 		{"two paths to one disk", func(l *lab) []drive {
 			a := l.add(spec{})
 			l.expose(a.store, 2)
 			return []drive{a, {serial: a.serial, name: l.waitFor(a.serial, []string{a.name})}}
 		}, storage.ReasonMultipath, "paths to one disk"},
-		{"a sector at the start that cannot be read", func(l *lab) []drive { return one(l.broken(0)) }, storage.ReasonUnknown, "no answer: read 136 KiB at byte 0: input/output error"},
-		{"a sector at the end that cannot be read", func(l *lab) []drive { return one(l.broken(131064)) }, storage.ReasonUnknown, "input/output error"},
+		{"a sector at the start that cannot be read", func(l *lab) []drive {
+			return one(l.broken(0))
+		}, storage.ReasonUnknown, "no answer: read 136 KiB at byte 0: input/output error"},
+		{"a sector at the end that cannot be read", func(l *lab) []drive {
+			return one(l.broken(131064))
+		}, storage.ReasonUnknown, "input/output error"},
 		{"removable", func(l *lab) []drive { return one(drive{name: l.debugDisk()}) }, storage.ReasonRemovable, "removable"},
 	}
 }
 
-// broken is a disk with eight sectors from bad on that cannot be read.
+// broken creates a disk with eight unreadable sectors, starting at the sector `bad`.
 func (l *lab) broken(bad int) drive {
 	l.t.Helper()
 	const sectors = 131072
@@ -336,7 +360,7 @@ func (l *lab) broken(bad int) drive {
 	return l.add(spec{device: "/dev/mapper/" + name})
 }
 
-// debugDisk is a removable disk of scsi_debug's.
+// debugDisk creates a removable disk with scsi_debug.
 func (l *lab) debugDisk() string {
 	l.t.Helper()
 	before, _ := filepath.Glob("/sys/block/sd*")

@@ -1,8 +1,7 @@
-// Command guest is the init of a User Mode Linux guest whose root is the host's own /,
-// read-only: it makes the machine usable, runs one program, writes what it printed and
-// its exit code to the shared directory, and powers off.
+// Command guest is the init process of a User Mode Linux guest that mounts the host's / read-only as its root. It sets up the machine, runs
+// one program, writes the program's output and exit code to the shared directory, and powers off.
 //
-// Everything it needs stands in the file named by the kernel argument guest=FILE.
+//	It reads its configuration from the file named by the kernel argument guest=FILE.
 package main
 
 import (
@@ -17,11 +16,11 @@ import (
 	"golang.org/x/sys/unix"
 )
 
-// Job is what the host wants done. The host writes it, see tests/uml.
+// Job describes the program to run and its environment. The host writes it; see tests/uml.
 type Job struct {
-	Share      string   // directory of the host, writable at the same path
+	Share      string   // host directory, writable at the same path
 	Address    string   // IP address with prefix for vec0; "" for no network
-	ModulesDir string   // with a directory for each release of the kernel
+	ModulesDir string   // contains one directory per kernel release
 	Modules    []string // kernel modules to load
 	Argv       []string
 	Env        []string
@@ -69,7 +68,7 @@ func run() (int, error) {
 	return code, os.WriteFile(job.ExitCode, []byte(strconv.Itoa(code)), 0o644)
 }
 
-// mounts makes what is writable, and the kernel's own file systems.
+// mounts mounts the writable directories and the kernel's pseudo file systems.
 func mounts() error {
 	for _, m := range [][3]string{
 		{"proc", "/proc", "proc"}, {"sysfs", "/sys", "sysfs"}, {"tmpfs", "/run", "tmpfs"}, {"tmpfs", "/tmp", "tmpfs"},
@@ -96,7 +95,7 @@ func readJob() (Job, error) {
 		if !ok {
 			continue
 		}
-		// The root is the host's, but what is writable there is hidden under tmpfs now.
+		// The root is the host's, but tmpfs mounts now hide its writable directories.
 		dir := filepath.Dir(path)
 		if err := os.MkdirAll(dir, 0o755); err != nil {
 			return job, err
@@ -113,9 +112,9 @@ func readJob() (Job, error) {
 	return job, fmt.Errorf("no guest=FILE on the kernel's command line")
 }
 
-// prepare sets PATH, modules and the network up.
+// prepare sets up PATH, the kernel modules and the network.
 func prepare(job Job) error {
-	// The modules lie elsewhere than modprobe looks: a wrapper, in front of PATH.
+	// The modules are outside modprobe's search path, so put a wrapper first in PATH.
 	var uts unix.Utsname
 	if err := unix.Uname(&uts); err != nil {
 		return err
@@ -137,7 +136,9 @@ func prepare(job Job) error {
 	if err := os.WriteFile("/proc/sys/kernel/modprobe", []byte("/run/bin/modprobe"), 0o644); err != nil {
 		return err
 	}
-	for key, value := range map[string]string{"PATH": "/run/bin:/usr/sbin:/usr/bin:/sbin:/bin", "HOME": "/root", "TMPDIR": "/tmp", "LC_ALL": "C.UTF-8"} {
+	for key, value := range map[string]string{
+		"PATH": "/run/bin:/usr/sbin:/usr/bin:/sbin:/bin", "HOME": "/root", "TMPDIR": "/tmp", "LC_ALL": "C.UTF-8",
+	} {
 		if err := os.Setenv(key, value); err != nil {
 			return err
 		}

@@ -1,13 +1,13 @@
-// Package handover is what the host tells the suite in the guest.
+// Package handover defines the data that the host passes to the test suite in the guest.
 package handover
 
 const (
-	Variable = "HOLDFAST_UML_CLUSTER" // environment: path of a Cluster as JSON
-	Keep     = "HOLDFAST_UML_KEEP"    // environment: a directory that outlives the guest
+	Variable = "HOLDFAST_UML_CLUSTER" // environment variable: path of a Cluster in JSON
+	Keep     = "HOLDFAST_UML_KEEP"    // environment variable: a directory that outlives the guest
 	Ready    = "ready to be killed"   // printed by TestPrepareCrash
 )
 
-// Cluster is how the guest reaches Ceph.
+// Cluster contains the addresses and credentials with which the guest connects to Ceph.
 type Cluster struct {
 	FSID        string
 	Monitors    []string

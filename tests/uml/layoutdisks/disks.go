@@ -1,5 +1,5 @@
-// Package layoutdisks gives a guest SCSI disks with serial numbers out of files or other disks, by the kernel's target and its
-// loopback fabric: disks that can be pulled and put back, that break, and whose cache is lost in a power cut.
+// Package layoutdisks gives a guest SCSI disks with serial numbers, backed by files or other disks. It uses the kernel's SCSI target and
+// its loopback fabric. The disks can be pulled and reinserted, can fail, and lose their cache in a power cut.
 package layoutdisks
 
 import (
@@ -24,7 +24,7 @@ import (
 
 const target = "/sys/kernel/config/target"
 
-// Disks are the disks of a guest, by the identity that plans have for them.
+// Disks are the disks of a guest, identified by the disk IDs that plans use.
 type Disks struct {
 	list []*disk
 }
@@ -33,15 +33,16 @@ type disk struct {
 	id     plan.DiskID
 	number int
 	size   storage.Bytes
-	device string // that it is a part of, if it is
+	device string // backing device, if any
 }
 
 var _ live.Devices = (*Disks)(nil)
 
-// Setup loads the target.
+// Setup loads the kernel's SCSI target.
 func Setup() error {
 	for _, argv := range [][]string{
-		{"modprobe", "-a", "sd_mod", "tcm_loop", "target_core_file", "target_core_iblock"}, {"mount", "-t", "configfs", "none", "/sys/kernel/config"},
+		{"modprobe", "-a", "sd_mod", "tcm_loop", "target_core_file", "target_core_iblock"},
+		{"mount", "-t", "configfs", "none", "/sys/kernel/config"},
 	} {
 		if out, err := exec.Command(argv[0], argv[1:]...).CombinedOutput(); err != nil {
 			return fmt.Errorf("%v: %w: %s", argv, err, out)
@@ -50,11 +51,12 @@ func Setup() error {
 	return nil
 }
 
-// store is where the files of cached disks are.
+// store is the directory of the backing files of cached disks.
 const store = "/mnt/store"
 
-// OpenStore mounts the file system that cached disks are files of, making it on a device that has none. What is written there
-// and not flushed is in the guest's memory alone. (A file of the host would not do: hostfs passes every write on.)
+// OpenStore mounts the file system for the backing files of cached disks, and formats the device first if necessary. Unflushed writes to
+// this file system exist only in the guest's memory. Backing files on the host would not behave that way, because hostfs passes every write
+// through to the host.
 func OpenStore(device string) error {
 	if err := os.MkdirAll(store, 0o755); err != nil {
 		return err
@@ -70,7 +72,8 @@ func OpenStore(device string) error {
 	return nil
 }
 
-// AddCached makes a disk of a file in the store. Its cache is the guest's memory: what was not flushed is lost with the guest.
+// AddCached creates a disk backed by a file in the store. The disk's cache is the guest's memory, so unflushed writes are lost when the
+// guest dies.
 func (d *Disks) AddCached(id plan.DiskID, size storage.Bytes) error {
 	path := filepath.Join(store, string(id))
 	f, err := os.OpenFile(path, os.O_CREATE|os.O_RDWR, 0o600)
@@ -86,7 +89,7 @@ func (d *Disks) AddCached(id plan.DiskID, size storage.Bytes) error {
 	return d.caches(id)
 }
 
-// caches confirms that a disk says that it has a cache. Without one nobody would flush it, and a power cut would prove nothing.
+// caches verifies that a disk reports a write-back cache. Otherwise nothing would flush the disk, and a power cut would prove nothing.
 func (d *Disks) caches(id plan.DiskID) error {
 	found, err := d.Find(context.Background(), id)
 	if err != nil {
@@ -99,12 +102,12 @@ func (d *Disks) caches(id plan.DiskID) error {
 	return nil
 }
 
-// AddBreakable makes a disk of a device by way of a device-mapper table, which Break changes.
+// AddBreakable creates a disk that is mapped onto a device by a device-mapper table. Break later replaces that table.
 func (d *Disks) AddBreakable(id plan.DiskID, device string, size storage.Bytes) error {
 	return d.addPart(id, device, 0, size)
 }
 
-// addPart makes a disk of a part of a device.
+// addPart creates a disk backed by a range of a device.
 func (d *Disks) addPart(id plan.DiskID, device string, start, size storage.Bytes) error {
 	if err := dmsetup("create", under(id), "--table", fmt.Sprintf("0 %d linear %s %d", size/512, device, start/512)); err != nil {
 		return err
@@ -121,7 +124,7 @@ func dmsetup(args ...string) error {
 	return err
 }
 
-// ask runs dmsetup and returns what it says.
+// ask runs dmsetup and returns its output.
 func ask(args ...string) (string, error) {
 	out, err := exec.Command("dmsetup", args...).CombinedOutput()
 	if err != nil {
@@ -130,16 +133,18 @@ func ask(args ...string) (string, error) {
 	return string(out), nil
 }
 
-// under is what device-mapper calls what lies under a disk.
+// under returns the name of the device-mapper device that backs a disk.
 func under(id plan.DiskID) string { return "under-" + string(id) }
 
-// swap puts another table under a disk.
+// swap replaces the device-mapper table that backs a disk.
 func (d *Disks) swap(id plan.DiskID, table func(*disk) string) error {
 	for _, one := range d.list {
 		if one.id != id {
 			continue
 		}
-		for _, args := range [][]string{{"suspend", "--nolockfs", "--noflush", under(id)}, {"load", under(id), "--table", table(one)}, {"resume", under(id)}} {
+		for _, args := range [][]string{
+			{"suspend", "--nolockfs", "--noflush", under(id)}, {"load", under(id), "--table", table(one)}, {"resume", under(id)},
+		} {
 			if err := dmsetup(args...); err != nil {
 				return err
 			}
@@ -148,12 +153,12 @@ func (d *Disks) swap(id plan.DiskID, table func(*disk) string) error {
 	return nil
 }
 
-// Break lets every request to the disk fail from now on.
+// Break makes all further requests to the disk fail.
 func (d *Disks) Break(id plan.DiskID) error {
 	return d.swap(id, func(one *disk) string { return fmt.Sprintf("0 %d error", one.size/512) })
 }
 
-// Rot makes sectors of a disk unreadable until they are written again, as a disk does that remaps them (dm-dust).
+// Rot makes sectors of a disk unreadable until they are rewritten, like a disk that remaps bad sectors (dm-dust).
 func (d *Disks) Rot(id plan.DiskID, at []storage.Bytes) error {
 	err := d.swap(id, func(one *disk) string { return fmt.Sprintf("0 %d dust %s 0 512", one.size/512, one.device) })
 	for _, place := range at {
@@ -167,7 +172,7 @@ func (d *Disks) Rot(id plan.DiskID, at []storage.Bytes) error {
 	return dmsetup("message", under(id), "0", "enable")
 }
 
-// Rotten is how many sectors of a disk are unreadable.
+// Rotten returns the number of unreadable sectors of a disk.
 func (d *Disks) Rotten(id plan.DiskID) (n int, err error) {
 	out, err := ask("message", under(id), "0", "countbadblocks")
 	if err == nil {
@@ -219,7 +224,7 @@ func (d *Disks) add(id plan.DiskID, kind, control string, size storage.Bytes) er
 	return d.await(id)
 }
 
-// serial reads what a SCSI disk says of itself (page 0x80: four bytes of header).
+// serial reads a SCSI disk's serial number from VPD page 0x80, which has a four-byte header.
 func serial(block string) string {
 	data, err := os.ReadFile(filepath.Join(block, "device", "vpd_pg80"))
 	if err != nil || len(data) < 4 {
@@ -240,7 +245,7 @@ func (d *Disks) Find(_ context.Context, id plan.DiskID) (live.Device, error) {
 		}
 		state, _ := os.ReadFile(filepath.Join(block, "device", "state"))
 		if strings.TrimSpace(string(state)) != "running" {
-			continue // it was pulled, and something still holds it
+			continue // the disk was pulled but is still open
 		}
 		for _, one := range d.list {
 			if one.id == id {
@@ -251,7 +256,7 @@ func (d *Disks) Find(_ context.Context, id plan.DiskID) (live.Device, error) {
 	return live.Device{}, notThere(id)
 }
 
-// await waits until a disk is there.
+// await waits until a disk appears.
 func (d *Disks) await(id plan.DiskID) error {
 	ctx, cancel := context.WithTimeout(context.Background(), 20*time.Second)
 	defer cancel()
@@ -269,7 +274,7 @@ func (d *Disks) await(id plan.DiskID) error {
 	return nil
 }
 
-// Pull takes a disk away while it is in use.
+// Pull removes a disk while it is in use.
 func (d *Disks) Pull(id plan.DiskID) error {
 	found, err := d.Find(context.Background(), id)
 	if err != nil {
@@ -278,7 +283,7 @@ func (d *Disks) Pull(id plan.DiskID) error {
 	return write(filepath.Join("/sys/block", filepath.Base(found.Path), "device", "delete"), "1")
 }
 
-// PutBack puts a disk that was pulled into its bay again.
+// PutBack reinserts a pulled disk.
 func (d *Disks) PutBack(id plan.DiskID) error {
 	hosts, err := filepath.Glob("/sys/class/scsi_host/host*/scan")
 	if err != nil {
@@ -292,7 +297,7 @@ func (d *Disks) PutBack(id plan.DiskID) error {
 	return d.await(id)
 }
 
-// Written is how much was written to a disk since it came, in bytes.
+// Written returns the number of bytes written to a disk since it was attached.
 func (d *Disks) Written(id plan.DiskID) (storage.Bytes, error) {
 	found, err := d.Find(context.Background(), id)
 	if err != nil {
@@ -302,7 +307,7 @@ func (d *Disks) Written(id plan.DiskID) (storage.Bytes, error) {
 	if err != nil {
 		return 0, err
 	}
-	fields := strings.Fields(string(data)) // Documentation/block/stat.rst: the seventh is sectors written
+	fields := strings.Fields(string(data)) // Documentation/block/stat.rst: field 7 is sectors written
 	var sectors storage.Bytes
 	if len(fields) > 6 {
 		_, err = fmt.Sscan(fields[6], &sectors)

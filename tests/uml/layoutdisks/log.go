@@ -17,13 +17,14 @@ import (
 // logged is the device whose writes are logged.
 const logged = "logged"
 
-// OpenLog has all writes to a device go to a log on another, in the order in which they came to be stable (dm-log-writes), and returns the device to
-// write to.
+// OpenLog uses dm-log-writes to record all writes to `device` on a second device, `log`, in the order in which they became durable. It
+// returns the device that the caller should write to.
 func OpenLog(device, log string, size storage.Bytes) (string, error) {
 	return "/dev/mapper/" + logged, dmsetup("create", logged, "--table", fmt.Sprintf("0 %d log-writes %s %s", size/512, device, log))
 }
 
-// AddSlice makes a disk of a part of a device. All disks of one log are parts of one device: so the log has one order.
+// AddSlice creates a disk backed by the next range of a device. All disks of one log share one device, so that their writes have a single
+// order.
 func (d *Disks) AddSlice(id plan.DiskID, device string, size storage.Bytes) error {
 	var start storage.Bytes
 	for _, one := range d.list {
@@ -42,8 +43,8 @@ const (
 	dmName      = 48
 )
 
-// Mark writes a mark to the log: whatever is in the log before it had been flushed when Mark was called. A program of its own for each would take longer
-// than what is marked.
+// Mark writes a mark to the log. All entries before the mark had been flushed when Mark was called. Mark uses the ioctl directly, because
+// running dmsetup would take longer than the operation being marked.
 func Mark(text string) error {
 	control, err := os.OpenFile("/dev/mapper/control", os.O_RDWR, 0)
 	if err != nil {
@@ -51,7 +52,7 @@ func Mark(text string) error {
 	}
 	message := append([]byte("mark "+text), 0)
 	request := make([]byte, dmHeader+8+len(message))
-	for i, n := range []uint32{4, 0, 0, uint32(len(request)), dmHeader} { // version, size, where the data start
+	for i, n := range []uint32{4, 0, 0, uint32(len(request)), dmHeader} { // version, size, data offset
 		binary.LittleEndian.PutUint32(request[4*i:], n)
 	}
 	copy(request[dmName:], logged)

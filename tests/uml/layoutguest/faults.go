@@ -21,14 +21,14 @@ import (
 	"github.com/holdfast-storage/holdfast/tests/uml/layoutrun"
 )
 
-// fabric makes the guest's disks what the job wants them to be.
+// fabric sets up the guest's disks as the job specifies.
 func (g *guest) fabric() (live.Devices, error) {
 	if g.job.Fabric == "" {
-		var asked []string
+		var requests []string
 		for _, d := range g.job.Disks {
-			asked = append(asked, d.Path)
+			requests = append(requests, d.Path)
 		}
-		return machine.NewDisks(disk.Config{Asked: asked}), nil
+		return machine.NewDisks(disk.Config{Asked: requests}), nil
 	}
 	g.disks = &layoutdisks.Disks{}
 	if err := layoutdisks.Setup(); err != nil {
@@ -67,7 +67,7 @@ func (g *guest) fabric() (live.Devices, error) {
 	return g.disks, nil
 }
 
-// faultTakes is how long md may take to notice and to get over it.
+// faultTakes is the time limit for md to detect a fault and recover from it.
 const faultTakes = 2 * time.Minute
 
 func (g *guest) fault(ctx context.Context, f layoutrun.Fault) error {
@@ -95,7 +95,7 @@ func (g *guest) fault(ctx context.Context, f layoutrun.Fault) error {
 	return nil
 }
 
-// await waits until an array of the stack is as it should be.
+// await waits until an array satisfies ok.
 func (g *guest) await(ctx context.Context, ok func(md.Array) bool) error {
 	return poll.Until(ctx, 100*time.Millisecond, func() (bool, error) {
 		list, err := g.machine.MD.Arrays()
@@ -155,13 +155,13 @@ func (g *guest) spare(ctx context.Context, f layoutrun.Fault) error {
 	return g.machine.MD.Add(ctx, a, t.Partitions[0].Device)
 }
 
-// last is the stack as the last plan left it.
+// last returns the stack that results from the last plan.
 func (g *guest) last() (stack.Stack, error) {
 	e, err := g.newest()
 	return layoutrun.State(e.Plan), err
 }
 
-// unflushed writes to a disk, which says that it has it, and dies before the disk's cache is flushed.
+// unflushed writes to a disk and, after the disk acknowledges the write, crashes the guest before the disk's cache is flushed.
 func (g *guest) unflushed(ctx context.Context, f layoutrun.Fault) error {
 	d, err := g.disks.Find(ctx, f.Disk)
 	if err != nil {
@@ -171,7 +171,7 @@ func (g *guest) unflushed(ctx context.Context, f layoutrun.Fault) error {
 	if err != nil {
 		return err
 	}
-	buf, err := unix.Mmap(-1, 0, layoutrun.Unflushed, unix.PROT_READ|unix.PROT_WRITE, unix.MAP_ANON|unix.MAP_PRIVATE) // aligned, as O_DIRECT wants it
+	buf, err := unix.Mmap(-1, 0, layoutrun.Unflushed, unix.PROT_READ|unix.PROT_WRITE, unix.MAP_ANON|unix.MAP_PRIVATE) // aligned for O_DIRECT
 	if err != nil {
 		return err
 	}
@@ -186,7 +186,7 @@ func (g *guest) unflushed(ctx context.Context, f layoutrun.Fault) error {
 	return ctx.Err()
 }
 
-// kept says how much is there of what "unflushed" wrote, and dies.
+// kept reports how many bytes of the "unflushed" write survived, and crashes the guest.
 func (g *guest) kept(ctx context.Context, f layoutrun.Fault) error {
 	d, err := g.disks.Find(ctx, f.Disk)
 	if err != nil {

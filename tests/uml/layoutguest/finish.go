@@ -16,14 +16,14 @@ import (
 	"github.com/holdfast-storage/holdfast/tests/uml/layoutrun"
 )
 
-// finish reads back what there is: what the load wrote, parity, sizes.
+// finish reads back the final state: the load's data, parity and sizes.
 func (g *guest) finish(ctx context.Context) error {
 	entries, err := journal.List(filepath.Join(g.dir, "journals"))
 	if err != nil || len(entries) == 0 {
 		return fmt.Errorf("journals: %d, %w", len(entries), err)
 	}
 	s := layoutrun.State(entries[len(entries)-1].Plan)
-	// What is read must come from the disks.
+	// Remount, so that reads come from the disks and not from the cache.
 	if s.Volume.MountPoint != "" {
 		if err := filesystem.Unmount(s.Volume.MountPoint); err != nil {
 			return err
@@ -50,7 +50,8 @@ func (g *guest) finish(ctx context.Context) error {
 		return fmt.Errorf("volumes: %v, %w", volumes, err)
 	}
 	g.report.Volume = volumes[0].Size
-	if g.report.FileSystem, err = filesystem.MountedSize(s.Volume.FileSystem, lvm.Path(s.Volume.Group, s.Volume.Name), s.Volume.MountPoint); err != nil {
+	if g.report.FileSystem, err = filesystem.MountedSize(s.Volume.FileSystem, lvm.Path(s.Volume.Group, s.Volume.Name),
+		s.Volume.MountPoint); err != nil {
 		return err
 	}
 	if err := filesystem.Unmount(s.Volume.MountPoint); err != nil {
@@ -63,7 +64,7 @@ func (g *guest) finish(ctx context.Context) error {
 	return os.WriteFile(filepath.Join(g.dir, layoutrun.ReportFile), data, 0o600)
 }
 
-// array scrubs an array and reads its shape back.
+// array scrubs an array and reports its geometry.
 func (g *guest) array(ctx context.Context, want stack.Array) error {
 	a, err := g.machine.MD.Find(want.UUID)
 	if err != nil {
@@ -80,7 +81,8 @@ func (g *guest) array(ctx context.Context, want stack.Array) error {
 		return err
 	}
 	g.report.Arrays = append(g.report.Arrays, layoutrun.Array{
-		Name: want.Name, Level: a.Level, Disks: a.Disks, Capacity: a.Capacity, Degraded: a.Degraded, Mismatches: a.Mismatches, Consistency: a.Consistency,
+		Name: want.Name, Level: a.Level, Disks: a.Disks, Capacity: a.Capacity, Degraded: a.Degraded, Mismatches: a.Mismatches,
+		Consistency: a.Consistency,
 	})
 	return nil
 }

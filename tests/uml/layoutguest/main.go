@@ -1,5 +1,5 @@
-// Command layoutguest runs plans for stacks in a guest, under a load of writes, and says what it finds afterwards. It is given
-// nothing but plans; what came before is in their journals.
+// Command layoutguest runs stack plans in a guest under a write load and reports the resulting state. Its only input is the plans; it
+// learns about earlier boots from their journals.
 package main
 
 import (
@@ -42,7 +42,7 @@ func main() {
 	}
 }
 
-// guest is one boot.
+// guest is the state of one boot.
 type guest struct {
 	dir     string
 	job     layoutrun.Job
@@ -92,7 +92,7 @@ func run(dir string) error {
 	return g.finish(ctx)
 }
 
-// newest is the journal of the plan that was begun last; one without a plan if there is none.
+// newest returns the journal of the most recently started plan, or an empty entry if no plan has started.
 func (g *guest) newest() (journal.Entry, error) {
 	entries, err := journal.List(filepath.Join(g.dir, "journals"))
 	for _, e := range slices.Backward(entries) {
@@ -103,7 +103,7 @@ func (g *guest) newest() (journal.Entry, error) {
 	return journal.Entry{}, err
 }
 
-// activate brings up what was there before the boot: what the last plan that was begun is about.
+// activate activates the stack that existed before this boot, which is the stack of the most recently started plan.
 func (g *guest) activate(ctx context.Context) error {
 	e, err := g.newest()
 	if err != nil || len(e.Records) == 0 {
@@ -116,7 +116,7 @@ func (g *guest) activate(ctx context.Context) error {
 	return nil
 }
 
-// plan runs one plan, or what is left of it.
+// plan runs or resumes one plan.
 func (g *guest) plan(ctx context.Context, name string) error {
 	data, err := os.ReadFile(filepath.Join(g.dir, name))
 	if err != nil {
@@ -152,11 +152,11 @@ func (g *guest) plan(ctx context.Context, name string) error {
 	return err
 }
 
-// begin starts the load once there is something to write to.
+// begin starts the load once the file system is mounted.
 func (g *guest) begin(ctx context.Context, p plan.Plan) {
 	s := layoutrun.State(p)
-	there, err := os.ReadFile("/proc/mounts")
-	if g.load != nil || g.job.Rate == 0 || err != nil || !layoutrun.Contains(string(there), s.Volume.MountPoint) {
+	existing, err := os.ReadFile("/proc/mounts")
+	if g.load != nil || g.job.Rate == 0 || err != nil || !layoutrun.Contains(string(existing), s.Volume.MountPoint) {
 		return
 	}
 	g.load = layoutload.Start(ctx, g.loader(s))
@@ -183,7 +183,8 @@ func (g *guest) stop() error {
 	return nil
 }
 
-// watch ends the guest in the middle of a step, if that is what the job asks for. The load and md go on until the host has seen it.
+// watch asks the host to kill the guest in the middle of a step, if the job specifies such a point. The write load and md keep running
+// until the host sees the request.
 func (g *guest) watch(s executor.Status) {
 	if reached(s, g.job.Pull) && !g.pulled {
 		g.pulled = true
@@ -196,18 +197,19 @@ func (g *guest) watch(s executor.Status) {
 	}
 }
 
-// reached reports whether a step has come to the point.
+// reached reports whether a step has progressed to the point k.
 func reached(s executor.Status, k layoutrun.Kill) bool {
-	return k.Fraction > 0 && s.Step == k.Step && string(s.Plan) == k.Plan && s.Progress.Total > 0 && float64(s.Progress.Done) >= k.Fraction*float64(s.Progress.Total)
+	return k.Fraction > 0 && s.Step == k.Step && string(s.Plan) == k.Plan && s.Progress.Total > 0 &&
+		float64(s.Progress.Done) >= k.Fraction*float64(s.Progress.Total)
 }
 
-// counted is a journal that stops the world at one of its writes.
+// counted is a journal that crashes the guest at a given write.
 type counted struct {
 	*journal.Journal
 	guest *guest
 }
 
-// Append dies before or after the write that the job names.
+// Append crashes the guest before or after the write that the job specifies.
 func (c *counted) Append(r executor.Record) error {
 	k, n := c.guest.job.Kill, c.guest.appends
 	c.guest.appends++

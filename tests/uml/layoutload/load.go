@@ -1,5 +1,5 @@
-// Package layoutload writes while disks are reshaped and says afterwards whether all that a fsync acknowledged is
-// there. Acknowledgements lie outside of the guest, so they survive what the guest does not.
+// Package layoutload writes while disks are reshaped, and then verifies that every write acknowledged by fsync is intact. The
+// acknowledgements are stored outside the guest, so they survive a guest crash.
 package layoutload
 
 import (
@@ -16,20 +16,19 @@ import (
 	"time"
 )
 
-// Sizes of what is written, in bytes.
+// Write sizes, in bytes.
 const (
 	sector = 512
 	block  = 4096
 	ring   = 1024 // blocks that are overwritten at random
 )
 
-// Load is what writes to a file system: blocks of a ring, overwritten at random, and new blocks, as long as
-// half of the space is free.
+// Load writes to a file system. It overwrites random blocks of a ring, and appends new blocks as long as half of the space is free.
 type Load struct {
 	Dir  string // in the file system under test
-	Acks string // directory outside of the guest
-	Rate int    // blocks a second
-	// Acked hears of each version that was acknowledged, before anything else is written; nil for nobody.
+	Acks string // directory outside the guest
+	Rate int    // blocks per second
+	// Acked, if not nil, is called with each acknowledged version before the next write.
 	Acked func(version uint64) error
 }
 
@@ -44,7 +43,7 @@ const ackSize = 12
 func (l Load) data() string { return filepath.Join(l.Dir, "load") }
 func (l Load) log() string  { return filepath.Join(l.Acks, "acks") }
 
-// fill makes a block's bytes: each sector says which block and version it is of, the rest follows from that.
+// fill generates a block's content. Each sector contains the block number and version, from which its other bytes are derived.
 func fill(b uint32, version uint64) []byte {
 	buf := make([]byte, block)
 	for at := 0; at < block; at += sector {
@@ -62,7 +61,7 @@ func fillSector(buf []byte, b uint32, version uint64, n int) {
 	}
 }
 
-// Run writes until ctx ends. Each write is synced, then acknowledged, before the next.
+// Run writes until ctx is done. Each write is synced and acknowledged before the next starts.
 func (l Load) Run(ctx context.Context) (written int, err error) {
 	last, err := l.read()
 	if err != nil {
@@ -110,7 +109,7 @@ func (l Load) Run(ctx context.Context) (written int, err error) {
 	}
 }
 
-// Forget drops the acknowledgements of all versions after one, as if the world had ended then.
+// Forget drops the acknowledgements of all versions later than the given version, as if the guest had crashed at that point.
 func (l Load) Forget(after uint64) error {
 	data, err := os.ReadFile(l.log())
 	if err != nil {
@@ -143,7 +142,7 @@ func write(data, log *os.File, b uint32, version uint64) error {
 	if _, err := log.Write(record[:]); err != nil {
 		return fmt.Errorf("acknowledge: %w", err)
 	}
-	return log.Sync() // or the acknowledgement would die with the guest
+	return log.Sync() // otherwise a guest crash would lose the acknowledgement
 }
 
 // read returns the last acknowledged version of each block.
@@ -160,8 +159,8 @@ func (l Load) read() (map[uint32]uint64, error) {
 	return last, nil
 }
 
-// Verify compares every acknowledged block byte by byte. A sector may be of a later version, whose write was not
-// acknowledged before a crash.
+// Verify compares every acknowledged block byte by byte. A sector may have a later version, whose write was not acknowledged before a
+// crash.
 func (l Load) Verify() (blocks int, err error) {
 	last, err := l.read()
 	if err != nil {
@@ -208,7 +207,7 @@ func check(buf []byte, b uint32, version uint64) error {
 	return nil
 }
 
-// Background is a load that runs beside something else.
+// Background is a load that runs in its own goroutine.
 type Background struct {
 	cancel  context.CancelFunc
 	group   sync.WaitGroup
@@ -216,7 +215,7 @@ type Background struct {
 	err     error
 }
 
-// Start begins.
+// Start runs l in the background.
 func Start(ctx context.Context, l Load) *Background {
 	ctx, cancel := context.WithCancel(ctx)
 	b := &Background{cancel: cancel}
@@ -224,7 +223,7 @@ func Start(ctx context.Context, l Load) *Background {
 	return b
 }
 
-// Stop ends it and says how much was written.
+// Stop stops the load and returns the number of writes.
 func (b *Background) Stop() (written int, err error) {
 	b.cancel()
 	b.group.Wait()

@@ -1,4 +1,4 @@
-// Package layoutrun is what host and guest say to each other when layouts are tried on real md and LVM.
+// Package layoutrun defines the messages between host and guest in the tests of layouts on real md and LVM.
 package layoutrun
 
 import (
@@ -11,39 +11,39 @@ import (
 	"github.com/holdfast-storage/holdfast/pkg/storage"
 )
 
-// Files in the directory that both have.
+// Files in the shared directory.
 const (
 	JobFile    = "job.json"
 	ReportFile = "report.json"
 	DieFile    = "die"
 )
 
-// Job is what the guest is to do in one boot.
+// Job is the guest's work for one boot.
 type Job struct {
 	Plans []string      // files, in order
-	Rate  int           // writes a second
-	Limit storage.Bytes // of md, in bytes a second; 0 for none
+	Rate  int           // writes per second
+	Limit storage.Bytes // md's speed limit in bytes per second; 0 for none
 	Kill  Kill
-	// Fabric is what the disks are: "" as the kernel has them, "cached" files of the host behind a cache that a crash
-	// empties, "breakable" disks of the kernel that a table of device-mapper lies under, "sliced" parts of the kernel's first disk, or
-	// "logged" the same with every write to them in a log on its second disk (dm-log-writes).
+	// Fabric selects the kind of disks. "" uses the kernel's disks directly. "cached" uses files behind a cache that a crash empties.
+	// "breakable" puts a device-mapper table between each disk and the kernel's disk. "sliced" uses ranges of the kernel's first disk.
+	// "logged" is like "sliced" and logs every write on the kernel's second disk (dm-log-writes).
 	Fabric string
 	Disks  []Disk
-	// Pull is the point at which a disk is pulled; it is put back when the plan has stopped.
+	// Pull is the point at which a disk is pulled. The disk is reinserted after the plan has stopped.
 	Pull     Kill
 	PullDisk plan.DiskID
-	// Faults happen before the plan of an index is run.
+	// Faults maps the index of a plan to the faults that are injected before it runs.
 	Faults map[int][]Fault
 }
 
 // Disk is a disk of a fabric.
 type Disk struct {
 	ID   plan.DiskID
-	Path string // of the file, or the device in the guest
+	Path string // the path of the file, or of the device in the guest
 	Size storage.Bytes
 }
 
-// RottenAt are the places of sectors that the fault "rot" makes unreadable, in bytes: all of them in the first slice of small disks.
+// RottenAt returns the byte offsets of the sectors that the fault "rot" makes unreadable. All are in the first slice of small disks.
 func RottenAt() []storage.Bytes {
 	var list []storage.Bytes
 	for at := 20 * storage.MiB; at < 140*storage.MiB; at += 16 * storage.MiB {
@@ -52,32 +52,34 @@ func RottenAt() []storage.Bytes {
 	return list
 }
 
-// Marks in the log of a "logged" fabric: "ack:VERSION" after a write was acknowledged, "journal:RECORDS:PLAN" after a journal was written.
+// Marks in the log of a "logged" fabric. "ack:VERSION" is added after a write was acknowledged, and "journal:RECORDS:PLAN" after a journal
+// was written.
 const (
 	MarkAck     = "ack:%d"
 	MarkJournal = "journal:%d:%s"
 )
 
-// Unflushed is how much the fault "unflushed" writes, in bytes.
+// Unflushed is the number of bytes that the fault "unflushed" writes.
 const Unflushed = 4 << 20
 
-// Fault is what happens to a disk: "glitch" pulls it and puts it back, "break" lets all its requests fail, "rot" makes some of its sectors
-// unreadable until they are written, "spare" adds it to an array, "unflushed" writes to it and asks to die before its cache is flushed.
+// Fault is a fault to inject into a disk. "glitch" pulls and reinserts the disk. "break" fails all its requests. "rot" makes some sectors
+// unreadable until they are rewritten. "spare" adds the disk to an array. "unflushed" writes to the disk and crashes the guest before the
+// cache is flushed.
 type Fault struct {
 	Kind string
 	Disk plan.DiskID
 }
 
-// Kill is a point at which the host is to end the guest: a write to the journal, or a fraction of a step.
+// Kill is a point at which the host should kill the guest: a write to the journal, or a fraction of a step.
 type Kill struct {
-	Append   int // from 1; 0 for none
+	Append   int // the number of the journal write, from 1; 0 for none
 	Before   bool
 	Plan     string
 	Step     int
 	Fraction float64
 }
 
-// Array is an array as it was found in the end.
+// Array is the final state of an array.
 type Array struct {
 	Name, Level, Consistency string
 	Disks, Degraded          int
@@ -85,21 +87,21 @@ type Array struct {
 	Mismatches               int64
 }
 
-// Report is what the guest found in the end.
+// Report is the final state that the guest observed.
 type Report struct {
-	Written, Blocks    int // of the load: writes, and blocks that were compared
+	Written, Blocks    int // the load's writes, and the blocks verified
 	Arrays             []Array
 	Volume, FileSystem storage.Bytes
-	Took               []float64 // seconds, a plan
-	// Refilled is what a disk that came back was written, in bytes.
+	Took               []float64 // seconds per plan
+	// Refilled is the number of bytes written to a reinserted disk.
 	Refilled storage.Bytes
-	// Rotten is how many sectors that a fault has made unreadable are so in the end.
+	// Rotten is the number of sectors that remain unreadable after the fault "rot".
 	Rotten int
-	// Stopped is why a plan stopped when its disk was pulled.
+	// Stopped is the error with which a plan stopped when its disk was pulled.
 	Stopped string
 }
 
-// State is what may be there while a plan runs.
+// State returns a description of the plan's stack that includes every component that may exist at some point while the plan runs.
 func State(p plan.Plan) stack.Stack {
 	s, err := stack.During(p)
 	if err != nil {
@@ -108,23 +110,23 @@ func State(p plan.Plan) stack.Stack {
 	return s
 }
 
-// Contains reports whether a line of /proc/mounts is of a mount point.
+// Contains reports whether mounts, the text of /proc/mounts, lists a mount point.
 func Contains(mounts, point string) bool {
 	return point != "" && strings.Contains(mounts, " "+point+" ")
 }
 
-// AskToDie asks the host to end the guest, and says why.
-func AskToDie(dir, why string) {
+// AskToDie asks the host to kill the guest, and passes the reason.
+func AskToDie(dir, reason string) {
 	path := filepath.Join(dir, DieFile)
 	if _, err := os.Stat(path); err == nil {
-		return // it was asked already
+		return // already requested
 	}
 	f, err := os.Create(path + ".new")
 	if err != nil {
 		return
 	}
-	_, _ = f.WriteString(why)
+	_, _ = f.WriteString(reason)
 	_ = f.Sync()
 	_ = f.Close()
-	_ = os.Rename(path+".new", path) // whole, or not there
+	_ = os.Rename(path+".new", path) // the file appears atomically
 }

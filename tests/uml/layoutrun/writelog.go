@@ -10,8 +10,8 @@ import (
 	"os"
 )
 
-// WriteLog is a log of dm-log-writes (Documentation/admin-guide/device-mapper/log-writes.rst; drivers/md/dm-log-writes.c): all writes to a device in
-// the order in which they came to be stable, with its flushes and with marks.
+// WriteLog is a log of dm-log-writes (Documentation/admin-guide/device-mapper/log-writes.rst; drivers/md/dm-log-writes.c). It contains all
+// writes to a device in the order in which they became durable, along with flushes and marks.
 type WriteLog struct {
 	file    *os.File
 	sector  int64
@@ -22,7 +22,7 @@ type WriteLog struct {
 type LogEntry struct {
 	sector, sectors int64
 	flags           uint64
-	data            int64 // where in the file
+	data            int64 // offset of the data in the log file
 	Mark            string
 }
 
@@ -36,7 +36,7 @@ const (
 
 const logMagic = 0x6a736677736872
 
-// OpenLog reads which entries a log has.
+// OpenLog opens a log and reads its list of entries.
 func OpenLog(path string) (*WriteLog, error) {
 	file, err := os.Open(path)
 	if err != nil {
@@ -71,8 +71,8 @@ func OpenLog(path string) (*WriteLog, error) {
 // Close closes the log's file.
 func (l *WriteLog) Close() error { return l.file.Close() }
 
-// Replay writes to a file what a power cut before the entry of an index leaves on the device: all that was flushed by then, and of what was written
-// later whatever the random numbers say, since a disk may write its cache back in any order.
+// Replay writes to a file the content that the device would have after a power cut just before the entry with index `cut`. That content
+// consists of all flushed writes and a random subset of the later writes, since a disk may write back its cache in any order.
 func (l *WriteLog) Replay(to string, cut int, random *rand.Rand) (kept, lost int, err error) {
 	out, err := os.OpenFile(to, os.O_WRONLY, 0)
 	if err != nil {
@@ -92,7 +92,7 @@ func (l *WriteLog) Replay(to string, cut int, random *rand.Rand) (kept, lost int
 	return kept, lost, out.Close()
 }
 
-// flushed is the index of the last flush before an entry.
+// flushed returns the index of the last flush before the entry with index `cut`.
 func (l *WriteLog) flushed(cut int) int {
 	for i := cut - 1; i > 0; i-- {
 		if l.Entries[i].flags&logFlush != 0 {
@@ -102,7 +102,7 @@ func (l *WriteLog) flushed(cut int) int {
 	return 0
 }
 
-// Unflushed is how many writes before an entry a power cut there may lose.
+// Unflushed returns the number of writes that may be lost in a power cut just before the entry with index `cut`.
 func (l *WriteLog) Unflushed(cut int) (n int) {
 	for _, e := range l.Entries[l.flushed(cut):cut] {
 		if e.flags == 0 && e.sectors > 0 {
@@ -114,7 +114,7 @@ func (l *WriteLog) Unflushed(cut int) (n int) {
 
 func (l *WriteLog) write(out *os.File, e LogEntry) error {
 	size := e.sectors * l.sector
-	if size == 0 || e.flags&(logMark|logDiscard) != 0 { // what was discarded may be there still
+	if size == 0 || e.flags&(logMark|logDiscard) != 0 { // discarded data may still be readable
 		return nil
 	}
 	_, err := io.Copy(io.NewOffsetWriter(out, e.sector*l.sector), io.NewSectionReader(l.file, e.data, size))

@@ -1,6 +1,6 @@
 //go:build umlguest
 
-// Package suite is what runs inside the guest; package uml builds and starts it.
+// Package suite runs inside the guest. Package uml builds and starts it.
 package suite
 
 import (
@@ -45,7 +45,8 @@ func env(t *testing.T, dir string) nodetest.Env {
 	}
 }
 
-// session asks the MDS for a client's address: this kernel is built without debugfs, where others tell it.
+// session queries the MDS for a client's address. Other kernels expose the address in debugfs, but the guest's kernel is built without that
+// support.
 func session(t *testing.T, number string) ceph.ClientAddress {
 	t.Helper()
 	conf := filepath.Join(os.Getenv(handover.Keep), "c", "ceph.conf")
@@ -76,7 +77,7 @@ func TestTheKernelsClientsAreChosen(t *testing.T) {
 
 func TestNodeSuite(t *testing.T) { nodetest.Run(t, env(t, "/run/hf")) }
 
-// TestPrepareCrash ends with the guest: the host kills it when the mark is printed.
+// TestPrepareCrash never returns: the host kills the guest when the mark is printed.
 func TestPrepareCrash(t *testing.T) {
 	nodetest.CrashPrepare(t, env(t, filepath.Join(os.Getenv(handover.Keep), "crash")))
 	fmt.Println(handover.Ready)

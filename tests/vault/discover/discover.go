@@ -1,4 +1,4 @@
-// Package discover stands for the one by which Vault finds other servers. Alone, it needs none.
+// Package discover is a stub for the package with which Vault finds other servers. A single server does not need it.
 package discover
 
 import (
@@ -6,25 +6,25 @@ import (
 	"log"
 )
 
-// Provider is a cloud.
+// Provider is a cloud provider.
 type Provider interface{}
 
-// Providers are none.
+// Providers is empty.
 var Providers = map[string]Provider{}
 
-// Discover finds nobody.
+// Discover is a stub that finds no servers.
 type Discover struct{}
 
-// Option is passed over.
+// Option is ignored.
 type Option func(*Discover) error
 
-// New returns one.
+// New returns a Discover.
 func New(...Option) (*Discover, error) { return &Discover{}, nil }
 
-// WithProviders is passed over.
+// WithProviders has no effect.
 func WithProviders(map[string]Provider) Option { return nil }
 
-// Addrs fails: it is asked for servers in a cloud alone.
+// Addrs always fails. Vault calls it only to find servers in a cloud.
 func (*Discover) Addrs(string, *log.Logger) ([]string, error) {
 	return nil, errors.New("no clouds here")
 }

@@ -1,9 +1,9 @@
 #!/bin/sh
-# Makes the certificate of the service that answers backup tools, and prints the objects that carry it: the
-# sidecar's Secret, and the SnapshotMetadataService with the authority that tools are to trust.
+# Creates the certificate of the snapshot metadata service for backup tools. Prints the sidecar's Secret, and the
+# SnapshotMetadataService with the CA certificate that the tools must trust.
 #   certificate.sh DIR | kubectl apply -f -
-# DIR keeps the authority: ca.key, which nobody else may read, and ca.crt, both for ten years. A certificate is
-# for one year; run it again with the same DIR in time. Needs openssl.
+# DIR stores the CA: ca.key, which must stay private, and ca.crt, both valid for ten years. The service's certificate is
+# valid for one year: rerun the script with the same DIR before it expires. Requires openssl.
 set -eu
 cd "${1:?usage: certificate.sh DIR}"
 umask 077

@@ -1,5 +1,5 @@
-# What a backup tool needs, to be bound to its service account. Of the cluster: which service to ask,
-# and a snapshot's handle, which the next copy starts from.
+# Roles to bind to a backup tool's service account. This one is cluster-wide: it lets the tool discover the service,
+# and read the snapshot handle that the next incremental backup starts from.
 apiVersion: rbac.authorization.k8s.io/v1
 kind: ClusterRole
 metadata: {name: holdfast-snapshot-metadata-client}
@@ -11,7 +11,7 @@ rules:
     resources: [volumesnapshotcontents]
     verbs: [get]
 ---
-# Of the namespaces that it backs up, or of all: the snapshots. The sidecar answers nobody without.
+# Read access to snapshots. Bind it in the namespaces to back up, or cluster-wide. The sidecar rejects callers that lack it.
 apiVersion: rbac.authorization.k8s.io/v1
 kind: ClusterRole
 metadata: {name: holdfast-snapshot-metadata-reader}

@@ -1,6 +1,5 @@
-# Answers backup tools which blocks of an RBD snapshot to copy: the sidecar beside the controller, its
-# Service, and rights. Named under "components" in deploy/kustomization.yaml; what must be there before is
-# in docs/kubernetes.md, Changed blocks.
+# Reports to backup tools which blocks of an RBD snapshot to copy. Adds a controller sidecar, its Service and RBAC rules.
+# To enable, list this directory under "components" in deploy/kustomization.yaml. Prerequisites: docs/kubernetes.md, Changed blocks.
 apiVersion: kustomize.config.k8s.io/v1alpha1
 kind: Component
 resources:

@@ -1,6 +1,5 @@
-# What the sidecar needs beside the controller's rights (it reads snapshots, their classes and the
-# provisioner's Ceph key): to ask whose a token is, whether that account may read the namespace's
-# snapshots, and for which audience tokens of this driver are.
+# The sidecar reads snapshots, their classes and the provisioner's Ceph key with the controller's permissions. It also needs to
+# authenticate a token, check that the account may read the namespace's snapshots, and look up this driver's token audience.
 apiVersion: rbac.authorization.k8s.io/v1
 kind: ClusterRole
 metadata: {name: holdfast-csi-rbd-snapshot-metadata}

@@ -1,4 +1,4 @@
-# Where the SnapshotMetadataService rbd.csi.holdfast.io sends backup tools.
+# The endpoint that the SnapshotMetadataService rbd.csi.holdfast.io advertises to backup tools.
 apiVersion: v1
 kind: Service
 metadata:

@@ -1,4 +1,4 @@
-# The sidecar in both pods of the controller: each answers, none is the leader.
+# The sidecar runs in both controller pods. Both serve requests, without leader election.
 apiVersion: apps/v1
 kind: Deployment
 metadata: {name: holdfast-csi-rbd, namespace: holdfast-system}
@@ -12,10 +12,10 @@ spec:
           args:
             - --csi-address=/csi/csi.sock
             - --port=50051 # TLS
-            - --tls-cert=/etc/holdfast/snapshot-metadata/tls.crt # a new one is taken up without a restart
+            - --tls-cert=/etc/holdfast/snapshot-metadata/tls.crt # a renewed certificate is reloaded without a restart
             - --tls-key=/etc/holdfast/snapshot-metadata/tls.key
-            - --http-endpoint=127.0.0.1:9810 # health and metrics, without TLS: not beyond the pod
-            - --max-streaming-duration-min=60 # an image without an object map is asked object by object
+            - --http-endpoint=127.0.0.1:9810 # health and metrics have no TLS, so they listen only inside the pod
+            - --max-streaming-duration-min=60 # an image without an object map is queried object by object
           ports: [{name: metadata, containerPort: 50051}]
           readinessProbe: {tcpSocket: {port: metadata}, periodSeconds: 10}
           securityContext:

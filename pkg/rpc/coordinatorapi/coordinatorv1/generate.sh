@@ -1,5 +1,5 @@
 #!/usr/bin/env bash
-# Generates the Go code of the API with Debian's protoc and the plug-ins of go.mod's protobuf and of a pinned grpc.
+# Generates the API's Go code with Debian's protoc, the protobuf plugin at go.mod's version, and a pinned gRPC plugin.
 set -euo pipefail
 cd "$(dirname "$0")"
 bin=$(git rev-parse --show-toplevel)/.work/bin

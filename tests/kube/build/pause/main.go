@@ -1,5 +1,5 @@
-// Command pause is the first process of every pod of the test cluster: it holds the pod's
-// namespaces, reaps orphans and ends on a signal. It stands in for registry.k8s.io/pause.
+// Command pause is the init process of every pod of the test cluster. It keeps the pod's namespaces alive, reaps orphans and exits on a
+// signal. It replaces registry.k8s.io/pause.
 package main
 
 import (
@@ -19,7 +19,7 @@ func main() {
 	}
 }
 
-// reap collects every child that has ended; one SIGCHLD may stand for several.
+// reap collects every child that has exited; one SIGCHLD may cover several.
 func reap() {
 	for {
 		if pid, err := syscall.Wait4(-1, nil, syscall.WNOHANG, nil); pid <= 0 && err != syscall.EINTR {

@@ -1,9 +1,8 @@
-// Command changed-blocks asks, as a backup tool in a pod does, which blocks of a VolumeSnapshot to
-// copy, by the client that comes with the sidecar. It prints the sidecar's records as JSON, or the
-// gRPC code and the message of a refusal.
+// Command changed-blocks queries which blocks of a VolumeSnapshot to copy, as a backup tool in a pod would, using the sidecar's client
+// library. It prints the sidecar's records as JSON, or the gRPC code and message of an error.
 //
-// By default it does as it should: trusts the authority that the driver's SnapshotMetadataService
-// names, and shows a token for that object's audience. -ca and -audience let it do otherwise.
+// By default it trusts the CA in the driver's SnapshotMetadataService and presents a token for that object's audience. -ca and -audience
+// override these.
 package main
 
 import (
@@ -51,7 +50,7 @@ func run(ctx context.Context, args iterator.Args, audience, ca string) error {
 	return iterator.GetSnapshotMetadata(ctx, args)
 }
 
-// deviate shows the client another SnapshotMetadataService than there is.
+// deviate gives the client a modified copy of the SnapshotMetadataService.
 func deviate(ctx context.Context, args *iterator.Args, audience, ca string) error {
 	if audience == "" && ca == "" {
 		return nil

@@ -14,15 +14,15 @@ import (
 	"github.com/holdfast-storage/holdfast/pkg/poll"
 )
 
-// cluster is the one that is asked. After its first error it does nothing more.
+// cluster is the cluster whose responses are recorded. After the first error its methods do nothing.
 type cluster struct {
-	ctx context.Context // of the whole recording
-	dir string          // for all files of the recording
-	to  string          // where the answers go
+	ctx context.Context // the context of the whole recording
+	dir string          // the directory for all files of the recording
+	to  string          // output directory for the responses
 	err error
 }
 
-// run runs a program of Ceph or Holdfast and returns what it prints.
+// run runs a Ceph or Holdfast program and returns its output.
 func (c *cluster) run(line string, more ...string) []byte {
 	if c.err != nil {
 		return nil
@@ -51,8 +51,8 @@ func (c *cluster) try(ctx context.Context, argv []string) ([]byte, error) {
 	return stdout.Bytes(), nil
 }
 
-// until asks again and again until the answer matches, and returns that one.
-func (c *cluster) until(question, expression string) []byte {
+// until repeats a query until the response matches expression, and returns that response.
+func (c *cluster) until(request, expression string) []byte {
 	if c.err != nil {
 		return nil
 	}
@@ -60,14 +60,14 @@ func (c *cluster) until(question, expression string) []byte {
 	defer cancel()
 	want, last := regexp.MustCompile(expression), []byte(nil)
 	err := poll.Until(ctx, 100*time.Millisecond, func() (bool, error) {
-		answer, err := c.try(ctx, append(strings.Fields("ceph "+question), "-f", "json"))
+		response, err := c.try(ctx, append(strings.Fields("ceph "+request), "-f", "json"))
 		if err == nil {
-			last = answer
+			last = response
 		}
-		return want.Match(answer), err
+		return want.Match(response), err
 	})
 	if err != nil {
-		c.err = fmt.Errorf("wait until %q answers %s: %w\n%.2000s", question, expression, err, last)
+		c.err = fmt.Errorf("wait until %q answers %s: %w\n%.2000s", request, expression, err, last)
 	}
 	return last
 }
@@ -77,7 +77,7 @@ func (c *cluster) settle() {
 	c.until("pg stat", `"num_pg_by_state":\[\{"name":"active\+clean","num":\d+\}\]`)
 }
 
-// remove takes the cluster down, whatever came before.
+// remove deletes the cluster, even after an error.
 func (c *cluster) remove() error {
 	ctx := context.WithoutCancel(c.ctx)
 	_, _ = c.try(ctx, []string{"umount", c.mount()}) // it may not be mounted yet
@@ -88,8 +88,8 @@ func (c *cluster) remove() error {
 	return os.RemoveAll(c.dir)
 }
 
-// data is the cluster's own directory.
+// data returns the cluster's data directory.
 func (c *cluster) data() string { return filepath.Join(c.dir, "c") }
 
-// mount is where the file system is mounted.
+// mount returns the file system's mount point.
 func (c *cluster) mount() string { return filepath.Join(c.dir, "mnt") }

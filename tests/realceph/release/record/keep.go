@@ -12,49 +12,51 @@ import (
 	"strings"
 )
 
-// ask keeps the answer to a question, under the command's name without its arguments.
-func (c *cluster) ask(question string) {
-	c.keep(file(question, ""), c.answer(question))
+// ask runs a query and saves the response in a file that is named after the command, without the command's arguments.
+func (c *cluster) ask(request string) {
+	c.keep(file(request, ""), c.answer(request))
 }
 
-func (c *cluster) answer(question string) []byte {
-	return c.run("ceph " + question + " -f json")
+func (c *cluster) answer(request string) []byte {
+	return c.run("ceph " + request + " -f json")
 }
 
-func (c *cluster) read(into any, question string) {
-	if answer := c.answer(question); c.err == nil {
-		c.err = json.Unmarshal(answer, into)
+func (c *cluster) read(into any, request string) {
+	if response := c.answer(request); c.err == nil {
+		c.err = json.Unmarshal(response, into)
 	}
 }
 
-// commands are the questions' beginnings that have arguments.
+// commands lists the commands that take arguments.
 var commands = []string{
-	"auth get", "auth get-or-create-key", "auth rotate", "fs clone status", "fs subvolume info", "fs subvolume ls", "fs subvolume snapshot info",
+	"auth get", "auth get-or-create-key", "auth rotate", "fs clone status", "fs subvolume info", "fs subvolume ls",
+	"fs subvolume snapshot info",
 	"fs subvolume snapshot ls", "osd map", "osd ok-to-stop", "osd safe-to-destroy", "pg ls-by-pool",
+	"auth get-key", "config-key dump", "fs subvolumegroup info", "osd metadata",
 }
 
-// file is the name under which an answer is kept: "osd-dump.json", or "osd-dump.full.json" for the state "full".
-func file(question, state string) string {
-	if i := slices.IndexFunc(commands, func(command string) bool { return strings.HasPrefix(question, command+" ") }); i >= 0 {
-		question = commands[i]
+// file returns the file name for a response: "osd-dump.json", or "osd-dump.full.json" for the state "full".
+func file(request, state string) string {
+	if i := slices.IndexFunc(commands, func(command string) bool { return strings.HasPrefix(request, command+" ") }); i >= 0 {
+		request = commands[i]
 	}
 	if state != "" {
 		state = "." + state
 	}
-	return strings.ReplaceAll(question, " ", "-") + state + ".json"
+	return strings.ReplaceAll(request, " ", "-") + state + ".json"
 }
 
-// keep writes an answer without secrets and without what makes it long.
-func (c *cluster) keep(name string, answer []byte) {
+// keep writes a response with secrets and bulky fields removed.
+func (c *cluster) keep(name string, response []byte) {
 	if c.err != nil {
 		return
 	}
-	answer = bytes.ReplaceAll(bytes.TrimSpace(answer), []byte(c.dir), []byte("/srv"))
-	answer = secret.ReplaceAllFunc(answer, blank)
-	if strings.HasPrefix(name, "pg-") && bytes.Contains(answer, []byte(`"pg_stats"`)) || name == "mgr-dump.json" {
-		answer, c.err = shorten(answer)
+	response = bytes.ReplaceAll(bytes.TrimSpace(response), []byte(c.dir), []byte("/srv"))
+	response = secret.ReplaceAllFunc(response, blank)
+	if strings.HasPrefix(name, "pg-") && bytes.Contains(response, []byte(`"pg_stats"`)) || name == "mgr-dump.json" {
+		response, c.err = shorten(response)
 	}
-	c.write(name, append(answer, '\n'))
+	c.write(name, append(response, '\n'))
 }
 
 func (c *cluster) write(name string, data []byte) {
@@ -65,7 +67,7 @@ func (c *cluster) write(name string, data []byte) {
 
 var secret = regexp.MustCompile(`"key": ?"[^"]+"`)
 
-// blank makes the secret of a cephx key zeros. Its first 12 bytes, which tell its type and length, stay.
+// blank zeroes the secret of a cephx key. It preserves the first 12 bytes, which include the key's type and length.
 func blank(field []byte) []byte {
 	parts := strings.Split(string(field), `"`)
 	raw, err := base64.StdEncoding.DecodeString(parts[3])
@@ -76,18 +78,18 @@ func blank(field []byte) []byte {
 	return []byte(`"key":"` + base64.StdEncoding.EncodeToString(raw) + `"`)
 }
 
-// ofPG are the fields of a PG that are kept.
+// ofPG lists the PG fields that the recording keeps.
 var ofPG = []string{
 	"pgid", "state", "up", "acting", "stat_sum", "num_bytes", "num_objects", "num_objects_degraded", "num_objects_misplaced",
 }
 
-// sums are what `pg dump` tells beside the PGs and the OSDs.
+// sums are the totals that `pg dump` reports in addition to the PGs and OSDs.
 var sums = []string{"pg_stats_delta", "pg_stats_sum", "pool_statfs", "pool_stats"}
 
-// shorten leaves out most of what is told of each PG, and what the manager's modules could be set to.
-func shorten(answer []byte) ([]byte, error) {
-	decoder := json.NewDecoder(bytes.NewReader(answer))
-	decoder.UseNumber() // as they stand
+// shorten removes most fields of each PG, and the option descriptions of the manager's modules.
+func shorten(response []byte) ([]byte, error) {
+	decoder := json.NewDecoder(bytes.NewReader(response))
+	decoder.UseNumber() // preserve numbers exactly
 	var all map[string]any
 	if err := decoder.Decode(&all); err != nil {
 		return nil, err
@@ -102,7 +104,7 @@ func shorten(answer []byte) ([]byte, error) {
 	return json.Marshal(all)
 }
 
-// only removes all other fields, at any depth.
+// only recursively removes all fields that are not listed in fields.
 func only(value any, fields []string) {
 	switch v := value.(type) {
 	case []any:

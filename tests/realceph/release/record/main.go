@@ -1,8 +1,10 @@
-// Command record keeps what a cluster of one release of Ceph answers. The tests of Holdfast's decoders read the answers: see pkg/ceph/answertest.
+// Command record saves the responses of a cluster that runs one Ceph release. The tests of Holdfast's decoders read these responses; see
+// pkg/ceph/answertest.
 //
 //	make build && go run ./tests/realceph/release/record 18
 //
-// It needs root. It makes a cluster of its own in a new directory, and removes the cluster at the end.
+// It needs root. The recording has two parts, "states" and "administration". Each part creates a cluster in a new directory and removes it
+// at the end. To record only one part and leave the other responses unchanged, pass the part's name after the release.
 package main
 
 import (
@@ -23,7 +25,7 @@ import (
 const (
 	rootScript = "tests/realceph/release/root.sh"
 	answers    = "pkg/ceph/answertest/answers" // a directory for each release
-	machine    = "node1"                       // the host's name in the answers
+	machine    = "node1"                       // the host name in the responses
 )
 
 func main() {
@@ -37,36 +39,40 @@ func run(args []string) error {
 	ctx, stop := signal.NotifyContext(context.Background(), os.Interrupt, syscall.SIGTERM)
 	defer stop()
 	switch {
+	case len(args) == 3 && args[0] == "inside" && parts[args[2]] != nil:
+		return inside(ctx, args[1], parts[args[2]])
+	case len(args) == 2 && parts[args[1]] != nil:
+		return enter(ctx, args[0], args[1])
 	case len(args) == 1:
-		return enter(ctx, args[0])
-	case len(args) == 2 && args[0] == "inside":
-		return inside(ctx, args[1])
+		return errors.Join(enter(ctx, args[0], "states"), enter(ctx, args[0], "administration"))
 	default:
-		return errors.New("usage, in the repository's root: go run ./tests/realceph/release/record RELEASE, for example 18")
+		return errors.New("usage, in the repository's root: go run ./tests/realceph/release/record RELEASE [states|administration]")
 	}
 }
 
-// enter runs this program again where the release is installed, with a host name of its own.
-func enter(ctx context.Context, release string) error {
+var parts = map[string]func(*cluster){"states": (*cluster).tell, "administration": (*cluster).administration}
+
+// enter re-runs this program in the root directory where the release is installed, with its own host name.
+func enter(ctx context.Context, release, part string) error {
 	self, err := os.Executable()
 	if err != nil {
 		return err
 	}
-	argv := []string{self, "inside", release}
+	argv := []string{self, "inside", release, part}
 	if here, err := daemon.Installed(ctx, command.System{}); err != nil || strconv.Itoa(here.Major) != release {
 		if out, err := exec.CommandContext(ctx, rootScript, "make", release).CombinedOutput(); err != nil {
 			return fmt.Errorf("fetch Ceph %s: %w\n%s", release, err, out)
 		}
 		argv = append([]string{rootScript, "enter", release}, argv...)
 	}
-	cmd := exec.Command(argv[0], argv[1:]...) // it hears of an interrupt itself, and takes its cluster down
+	cmd := exec.Command(argv[0], argv[1:]...) // the child gets the interrupt directly and removes its cluster
 	cmd.Stdout, cmd.Stderr = os.Stdout, os.Stderr
 	cmd.SysProcAttr = &syscall.SysProcAttr{Cloneflags: syscall.CLONE_NEWUTS}
 	return cmd.Run()
 }
 
-// inside makes the cluster, asks it, and writes the answers.
-func inside(ctx context.Context, release string) error {
+// inside creates the cluster, queries it and writes the responses.
+func inside(ctx context.Context, release string, record func(*cluster)) error {
 	if err := syscall.Sethostname([]byte(machine)); err != nil {
 		return fmt.Errorf("set the host's name: %w", err)
 	}
@@ -75,10 +81,10 @@ func inside(ctx context.Context, release string) error {
 		return err
 	}
 	to := filepath.Join(answers, release)
-	if err := errors.Join(os.RemoveAll(to), os.MkdirAll(to, 0o755)); err != nil {
+	if err := os.MkdirAll(to, 0o755); err != nil {
 		return err
 	}
 	c := &cluster{ctx: ctx, dir: dir, to: to}
-	c.tell()
+	record(c)
 	return errors.Join(c.err, c.remove())
 }

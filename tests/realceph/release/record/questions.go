@@ -7,7 +7,7 @@ import (
 	"strings"
 )
 
-// tell brings the cluster into the states that decoders must know, and asks in each.
+// tell puts the cluster into each state that the decoders must handle, and records its responses.
 func (c *cluster) tell() {
 	c.run("holdfast up --osds 5")
 	c.keep("version.txt", c.run("ceph-mon --version"))
@@ -19,12 +19,12 @@ func (c *cluster) tell() {
 	c.keys()
 }
 
-// fill makes volumes and pools, marks osd.4 out, and places one PG by hand.
+// fill creates volumes and pools, marks osd.4 out, and remaps one PG manually.
 func (c *cluster) fill() {
 	c.run("ceph balancer on")
 	c.ask("balancer status")
 	for _, option := range []string{"osd_min_pg_log_entries", "osd_max_pg_log_entries", "osd_pg_log_trim_min"} {
-		c.run("ceph config set osd " + option + " 10") // with a longer log nothing would have to be backfilled later
+		c.run("ceph config set osd " + option + " 10") // a longer log would avoid the backfill needed later
 	}
 	for _, line := range []string{
 		"ceph balancer off",
@@ -46,7 +46,7 @@ func (c *cluster) fill() {
 	c.settle()
 }
 
-// placeByHand moves the first PG of the pool rbd from its last OSD to the one that has none of it.
+// placeByHand moves the first PG of the pool rbd from its last OSD to the OSD that has no copy of it.
 func (c *cluster) placeByHand() {
 	var list struct {
 		PGs []struct {
@@ -66,12 +66,12 @@ func (c *cluster) placeByHand() {
 }
 
 func (c *cluster) atRest() {
-	for _, question := range []string{
+	for _, request := range []string{
 		"df", "fs dump", "health", "mgr dump", "mon dump", "osd crush dump", "osd df", "osd dump", "osd map rbd an-object", "osd ok-to-stop 0",
 		"osd safe-to-destroy 4", "osd tree", "pg dump", "pg ls-by-pool rbd", "pg stat", "status",
 		"fs subvolume ls cephfs --group_name csi",
 	} {
-		c.ask(question)
+		c.ask(request)
 	}
 	c.keep("balancer-status.off.json", c.answer("balancer status"))
 	crush := filepath.Join(c.dir, "crush")
@@ -79,7 +79,7 @@ func (c *cluster) atRest() {
 	c.write("osd-getcrushmap.bin", c.run("cat", crush))
 }
 
-// copying has the manager copy a subvolume, and mounts the file system to fill it.
+// copying mounts the file system, fills a subvolume, and makes the manager clone it.
 func (c *cluster) copying() {
 	const group = " --group_name csi"
 	if c.err == nil {
@@ -104,7 +104,7 @@ func (c *cluster) copying() {
 	c.keep("fs-subvolume-info.retired.json", c.answer("fs subvolume info cephfs source"+group))
 }
 
-// moving has PGs that are to move and may not, and then some that do.
+// moving records remapped PGs, first with backfill blocked and then with backfill running.
 func (c *cluster) moving() {
 	flags := []string{"nobackfill", "norecover"}
 	for _, flag := range flags {
@@ -113,30 +113,32 @@ func (c *cluster) moving() {
 	c.run("ceph osd in 4")
 	c.until("pg stat", `remapped`)
 	c.run("ceph health mute OSDMAP_FLAGS 1h")
-	for _, question := range []string{"health", "osd dump", "pg ls-by-pool rbd", "pg stat", "status"} {
-		c.keep(file(question, "waiting"), c.answer(question))
+	for _, request := range []string{"health", "osd dump", "pg ls-by-pool rbd", "pg stat", "status"} {
+		c.keep(file(request, "waiting"), c.answer(request))
 	}
 	for _, flag := range flags {
 		c.run("ceph osd unset", flag)
 	}
-	for _, question := range []string{"pg stat", "status"} {
-		c.keep(file(question, "moving"), c.until(question, `recovering_objects_per_sec`))
+	for _, request := range []string{"pg stat", "status"} {
+		c.keep(file(request, "moving"), c.until(request, `recovering_objects_per_sec`))
 	}
 	c.settle()
 }
 
-// full has the monitors call every OSD full.
+// full lowers the ratios until the monitors mark every OSD full.
 func (c *cluster) full() {
-	for _, line := range []string{"ceph osd set-nearfull-ratio 0.001", "ceph osd set-backfillfull-ratio 0.002", "ceph osd set-full-ratio 0.003"} {
+	for _, line := range []string{
+		"ceph osd set-nearfull-ratio 0.001", "ceph osd set-backfillfull-ratio 0.002", "ceph osd set-full-ratio 0.003",
+	} {
 		c.run(line)
 	}
 	c.until("health", `"POOL_FULL"`)
-	for _, question := range []string{"health", "osd dump", "status"} {
-		c.keep(file(question, "full"), c.answer(question))
+	for _, request := range []string{"health", "osd dump", "status"} {
+		c.keep(file(request, "full"), c.answer(request))
 	}
 }
 
-// keys asks for users, and renews a key where the monitors can.
+// keys queries users, and rotates a key if the monitors support that.
 func (c *cluster) keys() {
 	c.ask("auth get client.hf-csi-node")
 	c.ask("auth ls")

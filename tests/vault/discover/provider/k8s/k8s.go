@@ -1,5 +1,5 @@
-// Package k8s stands for Vault's way to find other servers in Kubernetes.
+// Package k8s is a stub for the package with which Vault finds other servers in Kubernetes.
 package k8s
 
-// Provider finds nobody.
+// Provider is a stub that finds no servers.
 type Provider struct{}

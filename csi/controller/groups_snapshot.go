@@ -1,0 +1,304 @@
+package controller
+
+import (
+	"context"
+	"errors"
+	"maps"
+	"slices"
+
+	"github.com/holdfast-storage/holdfast/csi/clustermap"
+	"github.com/holdfast-storage/holdfast/csi/record"
+	"github.com/holdfast-storage/holdfast/csi/volumeid"
+	"github.com/holdfast-storage/holdfast/pkg/fault"
+)
+
+// The record of a group snapshot lists the handles of its members, and each member has its own snapshot record. The group's record is
+// created before the members' records and removed after them. An interrupted group snapshot is removed and taken again, because its
+// snapshots may be from different times.
+//
+// Leases are taken first on the group, then on the snapshots, and then on the volumes in the order of their record keys. This prevents a
+// deadlock between two groups that share volumes.
+
+// takeGroup leases the record and brings the group to Ready.
+func (s *Server) takeGroup(ctx context.Context, site clustermap.Site, key string, fresh *record.Record) (groupRecords, error) {
+	work, held, existing, err := createRecord(ctx, s.groups(site), key, fresh, func() error { return s.describeGroup(ctx, site, fresh) })
+	if err != nil {
+		return groupRecords{}, err
+	}
+	if existing == nil {
+		defer held.Release(ctx)
+		existing = held.Record
+	}
+	if err := sameVolumes(existing, fresh); err != nil {
+		return groupRecords{}, err
+	}
+	if existing.State == record.Ready {
+		members, err := s.members(ctx, site, existing)
+		return groupRecords{existing, members}, err
+	}
+	if existing.Resumed {
+		if err := s.dropGroup(work, site, held); err != nil {
+			return groupRecords{}, held.Outcome(err)
+		}
+		fresh.Incarnation = newIncarnation() // see create
+		return s.takeGroup(ctx, site, key, fresh)
+	}
+	members, err := s.finishGroup(work, site, held)
+	if err != nil {
+		s.recheckGroup(ctx, site, key, held, members)
+		return groupRecords{}, held.Outcome(err)
+	}
+	s.log(held.Record).Info("group snapshot taken", "snapshots", len(members))
+	return groupRecords{held.Record, members}, nil
+}
+
+// sameVolumes returns fault.Exists if the existing group and the requested group have different volumes.
+func sameVolumes(have, want *record.Record) error {
+	if !slices.EqualFunc(have.Members, want.Members, func(a, b record.Member) bool { return a.Volume == b.Volume }) {
+		return fault.New(fault.Exists, "group snapshot %q already exists with %d volumes, but the request lists a different set of %d volumes",
+			want.Name, len(have.Members), len(want.Members))
+	}
+	return nil
+}
+
+// describeGroup completes a group's record from its volumes' records. It assigns the snapshots' handles in advance, so that the snapshots
+// can always be found from the group's record.
+func (s *Server) describeGroup(ctx context.Context, site clustermap.Site, fresh *record.Record) error {
+	if err := s.Backend.CanSnapshotTogether(ctx, site); err != nil {
+		return err
+	}
+	for i := range fresh.Members {
+		m, err := s.freshMember(ctx, site, fresh, i)
+		if err != nil {
+			return err
+		}
+		m.Incarnation = newIncarnation()
+		fresh.Members[i].Snapshot = m.Handle(site.Entry.ID).String()
+		if i == 0 {
+			fresh.Context = maps.Clone(m.Context)
+		}
+	}
+	return nil
+}
+
+// freshMember builds the record for one of the group's snapshots before that snapshot is taken. The snapshot's name includes the group's
+// incarnation, so that a controller that lost the group's lease cannot occupy a name that the next incarnation needs.
+func (s *Server) freshMember(ctx context.Context, site clustermap.Site, group *record.Record, i int) (*record.Record, error) {
+	volume := group.Members[i].Volume
+	source, err := s.handle(volume)
+	if err != nil {
+		return nil, err
+	}
+	named, err := s.readRecord(ctx, site, record.KindVolume, source)
+	if err != nil {
+		return nil, err
+	}
+	m := &record.Record{
+		Version: 1, Kind: record.KindSnapshot, Driver: group.Driver, Name: group.Name + "/" + named.Name + "@" + group.Incarnation[:8],
+		State:  record.Creating,
+		PoolID: source.Pool, Parameters: group.Parameters, Owner: group.Owner, Created: group.Created,
+		Origin: &record.Origin{Kind: record.KindVolume, Handle: volume, Volume: volume}, GroupSnapshot: group.Handle(site.Entry.ID).String(),
+	}
+	return m, s.describeSnapshot(ctx, site, m, source)
+}
+
+// finishGroup takes the group's snapshots, and removes them again after an error. It returns the snapshots that were started.
+func (s *Server) finishGroup(ctx context.Context, site clustermap.Site, held *record.Held) ([]*record.Record, error) {
+	members, err := s.takeMembers(ctx, site, held.Record)
+	if err == nil {
+		held.Record.State = record.Ready
+		return members, held.Finish(ctx)
+	}
+	if errors.Is(err, context.Canceled) || errors.Is(err, context.DeadlineExceeded) {
+		return members, err // librados may still be working, so leave the cleanup to the next call
+	}
+	if undo := s.dropGroup(ctx, site, held); undo != nil {
+		return members, fault.New(fault.Unavailable, "%v; rollback: %v", err, undo)
+	}
+	return members, err
+}
+
+// recheckGroup is like recheckCreation, but for a group and its snapshots. A late call may have taken the snapshots after their records
+// were removed.
+func (s *Server) recheckGroup(ctx context.Context, site clustermap.Site, key string, held *record.Held, members []*record.Record) {
+	if held.Ended() {
+		return
+	}
+	s.recheckCreation(ctx, site, key, held)
+	for _, m := range members {
+		s.janitor.addLateCreate(site, creation{key: m.Handle(site.Entry.ID).NameHash, record: *m, entry: site.Entry})
+	}
+}
+
+// takeMembers creates the snapshots' records, and takes the snapshots while holding the volumes' leases. On error, it returns the snapshots
+// that it had started.
+func (s *Server) takeMembers(ctx context.Context, site clustermap.Site, group *record.Record) (members []*record.Record, err error) {
+	work := ctx
+	var all []*record.Held
+	defer func() {
+		for _, m := range all {
+			m.Release(ctx)
+		}
+	}()
+	for i, m := range group.Members {
+		h, err := volumeid.Parse(m.Snapshot)
+		if err != nil {
+			return members, err
+		}
+		fresh, err := s.freshMember(work, site, group, i)
+		if err != nil {
+			return members, err
+		}
+		fresh.Incarnation = h.Incarnation
+		var held *record.Held
+		if work, held, err = s.snapshots(site).Create(work, h.NameHash, fresh); err != nil {
+			return members, err
+		}
+		all, members = append(all, held), append(members, held.Record)
+	}
+	err = s.withVolumeLeases(work, site, group.Members, func(ctx context.Context) error {
+		return s.Backend.SnapshotTogether(ctx, site, group, members)
+	})
+	for _, m := range all {
+		if err != nil {
+			return members, m.Outcome(err)
+		}
+		m.Record.State = record.Ready
+		err = m.Finish(work)
+	}
+	return members, err
+}
+
+// withVolumeLeases runs work under the leases of all the members' volumes.
+func (s *Server) withVolumeLeases(
+	ctx context.Context, site clustermap.Site, members []record.Member, work func(context.Context) error,
+) error {
+	if len(members) == 0 {
+		return work(ctx)
+	}
+	h, err := s.handle(members[0].Volume)
+	if err != nil {
+		return err
+	}
+	inner, volume, err := s.leaseRecord(ctx, site, record.KindVolume, h, false)
+	if err != nil {
+		return err
+	}
+	defer volume.Release(ctx)
+	return volume.Outcome(s.withVolumeLeases(inner, site, members[1:], work))
+}
+
+// members reads the records of a group's snapshots.
+func (s *Server) members(ctx context.Context, site clustermap.Site, group *record.Record) ([]*record.Record, error) {
+	var list []*record.Record
+	for _, m := range group.Members {
+		h, err := s.handle(m.Snapshot)
+		if err != nil {
+			return nil, err
+		}
+		r, err := s.readRecord(ctx, site, record.KindSnapshot, h)
+		if err != nil {
+			return nil, err
+		}
+		list = append(list, r)
+	}
+	return list, nil
+}
+
+// dropGroup removes a group, whatever its state, and then removes its record.
+func (s *Server) dropGroup(ctx context.Context, site clustermap.Site, held *record.Held) error {
+	if err := s.dropMembers(ctx, site, held.Record, held); err != nil {
+		return err
+	}
+	return held.Remove(ctx)
+}
+
+// dropMembers removes a group's snapshots and their records. The last argument is the group's leased record. The caller omits it if that
+// record is gone.
+func (s *Server) dropMembers(ctx context.Context, site clustermap.Site, group *record.Record, own ...*record.Held) error {
+	members, release, err := s.leaseMembers(ctx, site, group)
+	defer release()
+	if err != nil {
+		return err
+	}
+	var records []*record.Record
+	for _, m := range members {
+		if n := len(m.Record.Users); n > 0 {
+			return fault.New(fault.Precondition, "snapshot %q is used by %d read-only volumes: delete them first", m.Record.Name, n)
+		}
+		records = append(records, m.Record)
+	}
+	for _, r := range slices.Concat(members, own) { // mark them first, so that no new clone starts
+		if r.Record.State == record.Deleting {
+			continue
+		}
+		r.Record.State = record.Deleting
+		if err := r.Save(ctx); err != nil {
+			return err
+		}
+	}
+	if err := s.Backend.DeleteTogether(ctx, site, group, records); err != nil {
+		return err
+	}
+	for _, m := range members {
+		if err := m.Remove(ctx); err != nil {
+			return err
+		}
+	}
+	s.janitor.wake(site)
+	return nil
+}
+
+// dropLost removes a snapshot whose group has no record, and the remains of that group. Such a snapshot comes from a controller that lost
+// the group's lease and then died.
+func (s *Server) dropLost(ctx context.Context, site clustermap.Site, held *record.Held) error {
+	r := held.Record
+	h, err := volumeid.Parse(r.GroupSnapshot)
+	if err != nil {
+		return err
+	}
+	if r.State != record.Deleting {
+		r.State = record.Deleting
+		if err := held.Save(ctx); err != nil {
+			return err
+		}
+	}
+	group := &record.Record{
+		Version: 1, Kind: record.KindGroup, Driver: r.Driver, Incarnation: h.Incarnation, PoolID: h.Pool, Context: r.Context,
+	}
+	if err := s.Backend.DeleteTogether(ctx, site, group, []*record.Record{r}); err != nil {
+		return err
+	}
+	s.janitor.wake(site)
+	return held.Remove(ctx)
+}
+
+// leaseMembers leases the group's existing snapshots, until release is called.
+func (s *Server) leaseMembers(
+	ctx context.Context, site clustermap.Site, group *record.Record,
+) (members []*record.Held, release func(), err error) {
+	release = func() {
+		for _, m := range members {
+			m.Release(ctx)
+		}
+	}
+	for _, m := range group.Members {
+		h, err := volumeid.Parse(m.Snapshot)
+		if err != nil {
+			return members, release, err
+		}
+		_, held, err := s.snapshots(site).Hold(ctx, h.NameHash)
+		if errors.Is(err, fault.NotFound) {
+			continue
+		}
+		if err != nil {
+			return members, release, err
+		}
+		if checkHandle(held.Record, h) != nil { // the name belongs to a different snapshot
+			held.Release(ctx)
+			continue
+		}
+		members = append(members, held)
+	}
+	return members, release, nil
+}

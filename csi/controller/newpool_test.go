@@ -1,0 +1,31 @@
+package controller
+
+import (
+	"context"
+	"testing"
+
+	"github.com/holdfast-storage/holdfast/csi/clustermap"
+	"github.com/holdfast-storage/holdfast/csi/record"
+	"github.com/holdfast-storage/holdfast/pkg/ceph"
+	"github.com/holdfast-storage/holdfast/pkg/fault"
+)
+
+// behind is a backend whose cached pool list lacks the newest pool.
+type behind struct{ Backend }
+
+func (behind) Plan(ctx context.Context, _ clustermap.Site, r *record.Record) error {
+	if !ceph.WantsFresh(ctx) {
+		return fault.New(fault.Invalid, "the pool does not exist")
+	}
+	r.PoolID = 7
+	return nil
+}
+
+func TestAPoolThatWasJustMadeIsNotRefused(t *testing.T) {
+	var s Server
+	var r record.Record
+	s.Backend = behind{}
+	if err := s.planPlace(t.Context(), clustermap.Site{}, &r); err != nil || r.PoolID != 7 {
+		t.Errorf("pool %d, %v", r.PoolID, err)
+	}
+}

@@ -1,0 +1,20 @@
+# For OpenShift: allows Holdfast's pods to run. Apply it before the CephCluster. It has not been run on OpenShift (docs/compatibility.md).
+#   oc apply -f deploy/openshift.yaml
+apiVersion: security.openshift.io/v1
+kind: SecurityContextConstraints
+metadata: {name: holdfast}
+allowPrivilegedContainer: true # agents, OSDs and the CSI node services
+allowHostDirVolumePlugin: true
+allowHostNetwork: true
+allowHostPorts: true
+allowHostPID: true
+allowHostIPC: false
+allowedCapabilities: [CHOWN, FOWNER] # the init container of monitors
+readOnlyRootFilesystem: false
+runAsUser: {type: RunAsAny} # the stores on the nodes belong to the image's user ceph
+seLinuxContext: {type: RunAsAny} # monitors write to a hostPath volume as spc_t
+fsGroup: {type: RunAsAny}
+supplementalGroups: {type: RunAsAny}
+seccompProfiles: [runtime/default, unconfined]
+volumes: [configMap, downwardAPI, emptyDir, hostPath, projected, secret]
+groups: ["system:serviceaccounts:holdfast-system"]

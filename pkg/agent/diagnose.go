@@ -1,0 +1,81 @@
+package agent
+
+import (
+	"cmp"
+	"fmt"
+	"strings"
+
+	"github.com/holdfast-storage/holdfast/pkg/internal/shell"
+	"github.com/holdfast-storage/holdfast/pkg/layout"
+	"github.com/holdfast-storage/holdfast/pkg/obs/codes"
+	"github.com/holdfast-storage/holdfast/pkg/rpc/agentapi"
+	"github.com/holdfast-storage/holdfast/pkg/rpc/localapi"
+	"github.com/holdfast-storage/holdfast/pkg/smart"
+	"github.com/holdfast-storage/holdfast/pkg/storage"
+)
+
+// Checks derives the problems from an observation. It is a pure function.
+func (s Sight) Checks() []agentapi.Check {
+	var all []agentapi.Check
+	add := func(code codes.Code, severity, action, format string, args ...any) {
+		all = append(all, agentapi.Check{Code: string(code), Severity: severity, Message: fmt.Sprintf(format, args...), Action: action})
+	}
+	for _, d := range s.Inventory.Disks {
+		switch h := s.Health[d.ID]; h.Known() {
+		case smart.Failing:
+			add(codes.DiskFailing, localapi.HealthErr, "replace the disk while it still works", "disk %s (%s) fails: %s",
+				d.ID, d.Name, strings.Join(h.Concerns, ", "))
+		case smart.Worn:
+			add(codes.DiskWorn, localapi.HealthWarn, "have a replacement disk ready", "disk %s (%s): %s",
+				d.ID, d.Name, strings.Join(h.Concerns, ", "))
+		}
+	}
+	for _, m := range s.Missing {
+		add(codes.DiskGone, localapi.HealthErr, "reconnect the disk; if it is lost: "+replaceBy(m.Stack, m.Disk),
+			"disk %s of stack %s is missing from this machine", m.Disk, m.Stack)
+	}
+	for _, a := range s.Arrays {
+		for _, d := range a.Failed {
+			add(codes.DiskFailing, localapi.HealthErr, replaceBy(a.Stack, d), "disk %s has failed in array %s of stack %s", d, a.Name, a.Stack)
+		}
+		switch {
+		case !a.Runs:
+			add(codes.ArrayDown, localapi.HealthErr, "holdfast plan activate "+shell.Quote(a.Stack), "array %s of stack %s is not running",
+				a.Name, a.Stack)
+		case a.Array.Degraded > 0:
+			add(codes.ArrayDegraded, localapi.HealthWarn, "", "array %s of stack %s is missing %d of %d members: %s",
+				a.Name, a.Stack, a.Array.Degraded, a.Array.Disks, describeRedundancy(a))
+		}
+		if a.Runs && a.Array.Mismatches > 0 && !a.Array.Busy() && a.Want.Level != layout.RAID1 { // on a mirror, md also counts writes in flight
+			add(codes.ArrayMismatch, localapi.HealthWarn, "holdfast explain "+string(codes.ArrayMismatch),
+				"array %s of stack %s: its last scrub found %d sectors whose parity does not match", a.Name, a.Stack, a.Array.Mismatches)
+		}
+	}
+	if s.Err != "" {
+		add(codes.ArrayDown, localapi.HealthUnknown, "", "cannot read the state of the arrays: %s", s.Err)
+	}
+	return all
+}
+
+// Against returns the symptoms of a failing disk, or "" if it is not failing.
+func (s Sight) Against(id storage.DiskID) string {
+	h := s.Health[id]
+	if h.Known() != smart.Failing {
+		return ""
+	}
+	return cmp.Or(strings.Join(h.Concerns, ", "), "the disk's own health check reports a failure")
+}
+
+func replaceBy(stack string, d storage.DiskID) string {
+	return fmt.Sprintf("holdfast plan grow %s --step replace:%s=NEW", shell.Quote(stack), shell.Quote(string(d)))
+}
+
+// describeRedundancy describes how many more members a degraded array can lose, and the progress of its recovery.
+func describeRedundancy(a ArraySight) string {
+	left := a.Want.Level.Survives(len(a.Want.Members)) - a.Array.Degraded
+	text := fmt.Sprintf("the array can survive the loss of %d more", max(left, 0))
+	if a.Array.Syncing() && a.Array.Total > 0 {
+		text += fmt.Sprintf("; %s %.0f %%", a.Array.Action, 100*float64(a.Array.Done)/float64(a.Array.Total))
+	}
+	return text
+}

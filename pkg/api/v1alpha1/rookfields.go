@@ -1,0 +1,196 @@
+package v1alpha1
+
+import "encoding/json"
+
+// The types in this file have the fields of Rook's CephCluster that Holdfast ignores, or refuses with a reason. Lists are pointers so that
+// the types that embed them stay comparable.
+
+// RookClusterFields has Rook's unsupported fields of spec.
+type RookClusterFields struct {
+	// WaitTimeoutForHealthyOSDInMinutes is ignored: an upgrade waits for as long as the data needs it.
+	//
+	// +optional
+	WaitTimeoutForHealthyOSDInMinutes int `json:"waitTimeoutForHealthyOSDInMinutes,omitempty"`
+	// UpgradeOSDRequiresHealthyPGs is ignored: OSDs are never restarted while data is degraded.
+	//
+	// +optional
+	UpgradeOSDRequiresHealthyPGs bool `json:"upgradeOSDRequiresHealthyPGs,omitempty"`
+	// CrashCollector is ignored: crashes are in the pods' logs.
+	//
+	// +optional
+	CrashCollector *Refused `json:"crashCollector,omitempty"`
+	// +optional
+	// +kubebuilder:validation:XValidation:rule="!has(self.enabled) || !self.enabled",message="spec.monitoring.enabled: the operator creates no ServiceMonitors: leave it out, and apply deploy/monitoring (docs/monitoring.md)"
+	Monitoring *Off `json:"monitoring,omitempty"`
+	// +optional
+	// +kubebuilder:validation:XValidation:rule="false",message="spec.security: the monitors store the keys of encrypted OSDs, and keys are not rotated: leave it out"
+	Security *Refused `json:"security,omitempty"`
+	// +optional
+	CSI *RookCSI `json:"csi,omitempty"`
+	// +optional
+	// +kubebuilder:validation:XValidation:rule="false",message="spec.cephConfigFromSecret: options are not read from Secrets: use spec.cephConfig"
+	CephConfigFromSecret *Refused `json:"cephConfigFromSecret,omitempty"`
+}
+
+// RookVersionFields has Rook's unsupported fields of spec.cephVersion.
+type RookVersionFields struct {
+	// +optional
+	// +kubebuilder:validation:XValidation:rule="!self",message="spec.cephVersion.allowUnsupported: only the supported releases of Ceph are started (docs/compatibility.md): leave it out"
+	AllowUnsupported bool `json:"allowUnsupported,omitempty"`
+	// +optional
+	// +kubebuilder:validation:MaxLength=1000
+	// +kubebuilder:validation:XValidation:rule="self in ['', 'IfNotPresent']",message="spec.cephVersion.imagePullPolicy: an image must not change under its name: use a new tag, and leave it out"
+	ImagePullPolicy string `json:"imagePullPolicy,omitempty"`
+}
+
+// RookMonFields has Rook's unsupported fields of spec.mon.
+type RookMonFields struct {
+	// +optional
+	// +kubebuilder:validation:XValidation:rule="false",message="spec.mon.volumeClaimTemplate: monitors keep their stores in spec.dataDirHostPath: leave it out"
+	VolumeClaimTemplate *Refused `json:"volumeClaimTemplate,omitempty"`
+	// +optional
+	// +kubebuilder:validation:XValidation:rule="false",message="spec.mon.stretchCluster: stretch mode is not supported: leave it out"
+	StretchCluster *Refused `json:"stretchCluster,omitempty"`
+	// +optional
+	// +kubebuilder:validation:MaxLength=1000
+	// +kubebuilder:validation:XValidation:rule="self in ['', 'topology.kubernetes.io/zone']",message="spec.mon.failureDomainLabel: monitors are spread by topology.kubernetes.io/zone: leave it out"
+	FailureDomainLabel string `json:"failureDomainLabel,omitempty"`
+	// +optional
+	// +kubebuilder:validation:XValidation:rule="self.size() == 0",message="spec.mon.zones: monitors are spread over all zones: leave it out, and restrict them by spec.placement.mon"
+	Zones *[]Refused `json:"zones,omitempty"`
+	// +optional
+	// +kubebuilder:validation:XValidation:rule="self.size() == 0",message="spec.mon.externalMonIDs: all monitors run in pods: leave it out"
+	ExternalMonIDs *[]string `json:"externalMonIDs,omitempty"`
+}
+
+// RookMgrFields has Rook's unsupported fields of spec.mgr.
+type RookMgrFields struct {
+	// AllowMultiplePerNode is ignored: managers share a node only if the scheduler finds no other.
+	//
+	// +optional
+	AllowMultiplePerNode bool `json:"allowMultiplePerNode,omitempty"`
+	// +optional
+	// +kubebuilder:validation:XValidation:rule="false",message="spec.mgr.hostNetwork: managers use the network of spec.network.provider: leave it out"
+	HostNetwork *bool `json:"hostNetwork,omitempty"`
+	// +optional
+	// +kubebuilder:validation:XValidation:rule="self.size() == 0",message="spec.mgr.modules: leave it out, and enable a module by `kubectl holdfast ceph -- mgr module enable NAME`; rook and pg_autoscaler are not needed"
+	Modules *[]Refused `json:"modules,omitempty"`
+}
+
+// RookNetworkFields has Rook's unsupported fields of spec.network.
+type RookNetworkFields struct {
+	// +optional
+	// +kubebuilder:validation:XValidation:rule="!self",message="spec.network.hostNetwork: set spec.network.provider to host"
+	HostNetwork bool `json:"hostNetwork,omitempty"`
+	// +optional
+	// +kubebuilder:validation:XValidation:rule="false",message="spec.network.selectors: Multus is not supported: leave it out"
+	Selectors *Refused `json:"selectors,omitempty"`
+	// +optional
+	// +kubebuilder:validation:XValidation:rule="false",message="spec.network.addressRanges: daemons use the pod's or the node's primary address: leave it out"
+	AddressRanges *Refused `json:"addressRanges,omitempty"`
+	// +optional
+	// +kubebuilder:validation:MaxLength=1000
+	// +kubebuilder:validation:XValidation:rule="self in ['', 'IPv4']",message="spec.network.ipFamily: only IPv4 is supported"
+	IPFamily string `json:"ipFamily,omitempty"`
+	// +optional
+	// +kubebuilder:validation:XValidation:rule="!self",message="spec.network.dualStack: only IPv4 is supported: leave it out"
+	DualStack bool `json:"dualStack,omitempty"`
+	// +optional
+	// +kubebuilder:validation:XValidation:rule="!has(self.enabled) || !self.enabled",message="spec.network.multiClusterService.enabled: daemons are not exported to other Kubernetes clusters: leave it out"
+	MultiClusterService *Off `json:"multiClusterService,omitempty"`
+}
+
+// RookConnectionFields has Rook's unsupported fields of spec.network.connections.
+type RookConnectionFields struct {
+	// +optional
+	// +kubebuilder:validation:XValidation:rule="!self",message="spec.network.connections.requireMsgr2: port 6789 stays open unless spec.network.connections.encryption is enabled: leave it out"
+	RequireMsgr2 bool `json:"requireMsgr2,omitempty"`
+}
+
+// RookStorageFields has Rook's unsupported fields of spec.storage.
+type RookStorageFields struct {
+	// +optional
+	// +kubebuilder:validation:XValidation:rule="!self",message="spec.storage.allowDeviceClassUpdate: an OSD keeps its device class: leave it out"
+	AllowDeviceClassUpdate bool `json:"allowDeviceClassUpdate,omitempty"`
+	// +optional
+	// +kubebuilder:validation:XValidation:rule="!self",message="spec.storage.allowOsdCrushWeightUpdate: when a disk has grown, a plan in status.plans changes the weight: leave it out"
+	AllowOsdCrushWeightUpdate bool `json:"allowOsdCrushWeightUpdate,omitempty"`
+	// +optional
+	// +kubebuilder:validation:XValidation:rule="!self",message="spec.storage.scheduleAlways: cordoned nodes get no new OSDs: leave it out"
+	ScheduleAlways bool `json:"scheduleAlways,omitempty"`
+	// +optional
+	// +kubebuilder:validation:XValidation:rule="!self",message="spec.storage.onlyApplyOSDPlacement: the fields of spec.placement.osd override those of all anyway: leave it out"
+	OnlyApplyOSDPlacement bool `json:"onlyApplyOSDPlacement,omitempty"`
+	// +optional
+	// +kubebuilder:validation:XValidation:rule="self == 0",message="spec.storage.flappingRestartIntervalHours: an OSD that exits is restarted without this delay: leave it out"
+	FlappingRestartIntervalHours int `json:"flappingRestartIntervalHours,omitempty"`
+	// +optional
+	// +kubebuilder:validation:XValidation:rule="self == 0",message="spec.storage.osdMaxUpdatesInParallel: the OSDs of one node restart together, if Ceph allows it: leave it out"
+	OSDMaxUpdatesInParallel int `json:"osdMaxUpdatesInParallel,omitempty"`
+	// +optional
+	// +kubebuilder:validation:Schemaless
+	// +kubebuilder:validation:Type=number
+	// +kubebuilder:validation:XValidation:rule="self == 0.0",message="spec.storage.fullRatio: leave it out, and run `kubectl holdfast ceph -- osd set-full-ratio RATIO`"
+	FullRatio json.Number `json:"fullRatio,omitempty"`
+	// +optional
+	// +kubebuilder:validation:Schemaless
+	// +kubebuilder:validation:Type=number
+	// +kubebuilder:validation:XValidation:rule="self == 0.0",message="spec.storage.backfillFullRatio: leave it out, and run `kubectl holdfast ceph -- osd set-backfillfull-ratio RATIO`"
+	BackfillFullRatio json.Number `json:"backfillFullRatio,omitempty"`
+	// +optional
+	// +kubebuilder:validation:Schemaless
+	// +kubebuilder:validation:Type=number
+	// +kubebuilder:validation:XValidation:rule="self == 0.0",message="spec.storage.nearFullRatio: leave it out, and run `kubectl holdfast ceph -- osd set-nearfull-ratio RATIO`"
+	NearFullRatio json.Number `json:"nearFullRatio,omitempty"`
+	// +optional
+	// +kubebuilder:validation:XValidation:rule="false",message="spec.storage.store: all OSDs use BlueStore: leave it out"
+	Store *Refused `json:"store,omitempty"`
+	// +optional
+	// +kubebuilder:validation:XValidation:rule="false",message="spec.storage.migration: existing OSDs are not rebuilt: leave it out"
+	Migration *Refused `json:"migration,omitempty"`
+	// +optional
+	// +kubebuilder:validation:XValidation:rule="self.size() == 0",message="spec.storage.volumeClaimTemplates: OSDs use the nodes' disks, not volumes: leave it out"
+	VolumeClaimTemplates *[]Refused `json:"volumeClaimTemplates,omitempty"`
+}
+
+// RookNodeFields has Rook's unsupported fields of spec.storage.nodes.
+type RookNodeFields struct {
+	// +optional
+	// +kubebuilder:validation:XValidation:rule="false",message="spec.storage.nodes.resources: all OSDs have the same resources: set spec.resources.osd"
+	Resources *Refused `json:"resources,omitempty"`
+	// +optional
+	// +kubebuilder:validation:XValidation:rule="self.size() == 0",message="spec.storage.nodes.volumeClaimTemplates: OSDs use the nodes' disks, not volumes: leave it out"
+	VolumeClaimTemplates *[]Refused `json:"volumeClaimTemplates,omitempty"`
+}
+
+// RookDeviceFields has Rook's unsupported fields of spec.storage.devices.
+type RookDeviceFields struct {
+	// +optional
+	// +kubebuilder:validation:MaxLength=1000
+	// +kubebuilder:validation:XValidation:rule="self == ''",message="spec.storage devices.fullpath: put the path into name"
+	Fullpath string `json:"fullpath,omitempty"`
+}
+
+// RookCSI has Rook's unsupported fields of spec.csi.
+type RookCSI struct {
+	// +optional
+	// +kubebuilder:validation:XValidation:rule="!has(self.enabled) || !self.enabled",message="spec.csi.readAffinity.enabled: clients read from the primary OSD: leave it out"
+	ReadAffinity *Off `json:"readAffinity,omitempty"`
+	// +optional
+	Cephfs *RookCephFS `json:"cephfs,omitempty"`
+	// +optional
+	// +kubebuilder:validation:XValidation:rule="!self",message="spec.csi.skipUserCreation: the operator creates the users of its CSI services: leave it out"
+	SkipUserCreation bool `json:"skipUserCreation,omitempty"`
+}
+
+// RookCephFS has Rook's unsupported fields of spec.csi.cephfs.
+type RookCephFS struct {
+	// +optional
+	// +kubebuilder:validation:MaxLength=1000
+	// +kubebuilder:validation:XValidation:rule="self == ''",message="spec.csi.cephfs.kernelMountOptions: set the parameter kernelMountOptions of the StorageClass"
+	KernelMountOptions string `json:"kernelMountOptions,omitempty"`
+	// +optional
+	// +kubebuilder:validation:MaxLength=1000
+	// +kubebuilder:validation:XValidation:rule="self == ''",message="spec.csi.cephfs.fuseMountOptions: set the parameter fuseMountOptions of the StorageClass"
+	FuseMountOptions string `json:"fuseMountOptions,omitempty"`
+}

@@ -1,0 +1,124 @@
+package native
+
+import (
+	"bytes"
+	"encoding/json"
+	"fmt"
+	"slices"
+	"strconv"
+	"strings"
+
+	"github.com/holdfast-storage/holdfast/pkg/ceph"
+	"github.com/holdfast-storage/holdfast/pkg/storage"
+)
+
+// decodeSubvolumeInfo decodes the response to `fs subvolume info`.
+func decodeSubvolumeInfo(out []byte) (ceph.SubvolumeInfo, error) {
+	var response struct {
+		Path     string          `json:"path"`
+		Quota    json.RawMessage `json:"bytes_quota"` // a number, or "infinite"
+		Used     int64           `json:"bytes_used"`
+		DataPool string          `json:"data_pool"`
+		State    string          `json:"state"`
+	}
+	if err := json.Unmarshal(out, &response); err != nil {
+		return ceph.SubvolumeInfo{}, fmt.Errorf("decode subvolume info: %w", err)
+	}
+	quota, err := strconv.ParseInt(string(response.Quota), 10, 64)
+	if err != nil {
+		quota = 0
+	}
+	return ceph.SubvolumeInfo{
+		Path: response.Path, Quota: storage.Bytes(max(quota, 0)), Used: storage.Bytes(max(response.Used, 0)),
+		DataPool: response.DataPool, State: response.State,
+	}, nil
+}
+
+// decodeCloneStatus decodes the response to `fs clone status`. Squid adds a progress report whose percentage is a string such as "12.34%"
+// (Ceph's doc/cephfs/fs-volumes.rst).
+func decodeCloneStatus(out []byte) (ceph.CloneStatus, error) {
+	var response struct {
+		Status struct {
+			State   string `json:"state"`
+			Failure struct {
+				Reason json.RawMessage `json:"error_msg"`
+				Errno  json.RawMessage `json:"errno"`
+			} `json:"failure"`
+			Progress struct {
+				Percent json.RawMessage `json:"percentage cloned"`
+			} `json:"progress_report"`
+		} `json:"status"`
+	}
+	if err := json.Unmarshal(out, &response); err != nil {
+		return ceph.CloneStatus{}, fmt.Errorf("decode clone status: %w", err)
+	}
+	state := ceph.CloneState(response.Status.State)
+	if state == "" {
+		return ceph.CloneStatus{}, fmt.Errorf("decode clone status: no state in %q", out)
+	}
+	return ceph.CloneStatus{
+		State: state, Percent: percent(response.Status.Progress.Percent), Reason: plain(response.Status.Failure.Reason),
+	}, nil
+}
+
+// plain returns a JSON string without its quotes, and any other JSON value unchanged.
+func plain(raw json.RawMessage) string {
+	var text string
+	if json.Unmarshal(raw, &text) == nil {
+		return text
+	}
+	return string(bytes.TrimSpace(raw))
+}
+
+// percent parses 12, 12.34 or "12.34%". It returns -1 for anything else.
+func percent(raw json.RawMessage) int {
+	f, err := strconv.ParseFloat(strings.TrimSuffix(strings.TrimSpace(plain(raw)), "%"), 64)
+	if err != nil || !(f >= 0 && f <= 100) {
+		return -1
+	}
+	return int(f)
+}
+
+// decodePendingClones returns the pending clones from the response to `fs subvolume snapshot info`.
+func decodePendingClones(out []byte) ([]string, error) {
+	var response struct {
+		Clones []struct {
+			Name string `json:"name"`
+		} `json:"pending_clones"`
+	}
+	if err := json.Unmarshal(out, &response); err != nil {
+		return nil, fmt.Errorf("decode snapshot info: %w", err)
+	}
+	names := make([]string, 0, len(response.Clones))
+	for _, c := range response.Clones {
+		names = append(names, c.Name)
+	}
+	return names, nil
+}
+
+// decodeNames decodes [{"name": "a"}, ...] and returns the names in sorted order.
+func decodeNames(out []byte) ([]string, error) {
+	var entries []struct {
+		Name string `json:"name"`
+	}
+	if err := json.Unmarshal(out, &entries); err != nil {
+		return nil, fmt.Errorf("decode list of names: %w", err)
+	}
+	names := make([]string, 0, len(entries))
+	for _, e := range entries {
+		names = append(names, e.Name)
+	}
+	slices.Sort(names)
+	return names, nil
+}
+
+// decodePG returns the object's PG from the response to `osd map`.
+func decodePG(out []byte) (string, error) {
+	var at struct {
+		PG string `json:"pgid"`
+	}
+	if err := json.Unmarshal(out, &at); err != nil || at.PG == "" {
+		return "", fmt.Errorf("decode the object's location from %.200q: %w", out, err)
+	}
+	return at.PG, nil
+}

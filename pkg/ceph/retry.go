@@ -1,0 +1,51 @@
+package ceph
+
+import (
+	"context"
+	"errors"
+	"time"
+
+	"github.com/holdfast-storage/holdfast/pkg/fault"
+	"github.com/holdfast-storage/holdfast/pkg/poll"
+)
+
+// electionTimeout is how long a cluster may take for an election.
+const electionTimeout = 2 * time.Minute
+
+// retryInterval is the pause before another try.
+const retryInterval = time.Second
+
+// Passing reports whether an error may be temporary, as during a monitor election or a manager failover.
+func Passing(err error) bool { return errors.Is(err, fault.Unavailable) }
+
+// Order sends a command to the monitors and waits for the response, even if ctx is cancelled meanwhile. Otherwise the command could take
+// effect after the next run has started.
+func Order(ctx context.Context, c Cluster, command map[string]any, data []byte) error {
+	if err := ctx.Err(); err != nil {
+		return err //nolint:wrapcheck // the caller's own
+	}
+	_, err := c.Mon(context.WithoutCancel(ctx), command, data)
+	return err
+}
+
+// Patiently calls try, and retries it after temporary errors for up to two minutes. After each temporary error, it calls the other
+// callback. It returns the last error, or the context's error.
+func Patiently(ctx context.Context, failed func(), try func() error) error {
+	limited, cancel := context.WithTimeout(ctx, electionTimeout)
+	defer cancel()
+	var last error
+	err := poll.Until(limited, retryInterval, func() (bool, error) {
+		if last = try(); last == nil {
+			return true, nil
+		}
+		if !Passing(last) {
+			return false, last
+		}
+		failed()
+		return false, nil
+	})
+	if err != nil && ctx.Err() == nil && last != nil {
+		return last
+	}
+	return err
+}

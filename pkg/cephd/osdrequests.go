@@ -1,0 +1,183 @@
+package cephd
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"os"
+	"path/filepath"
+	"time"
+
+	"golang.org/x/sys/unix"
+
+	"github.com/holdfast-storage/holdfast/pkg/command"
+	"github.com/holdfast-storage/holdfast/pkg/daemon"
+	"github.com/holdfast-storage/holdfast/pkg/durable"
+	"github.com/holdfast-storage/holdfast/pkg/fault"
+	"github.com/holdfast-storage/holdfast/pkg/poll"
+)
+
+// Wishes is a directory through which a node's agent starts and stops OSDs that run in their own containers. The file `osd.3` exists while
+// osd.3 should run, and the process that runs the OSD holds a lock on `osd.3.lock`. So the agent needs no permission to manage containers,
+// and OSDs keep running while the agent is down. The directory is empty after a boot, so no OSD starts before the agent has found its disk.
+type Wishes struct{ Dir string }
+
+const (
+	requestPollInterval = 200 * time.Millisecond
+	stopGracePeriod     = 30 * time.Second // the grace period after SIGTERM
+)
+
+func (w Wishes) requestFile(r daemon.Ref) string { return filepath.Join(w.Dir, r.Name()) }
+func (w Wishes) lock(r daemon.Ref) string        { return w.requestFile(r) + ".lock" }
+
+// Start requests that an OSD run. It does not wait for the OSD to start, because its container may not exist yet.
+func (w Wishes) Start(_ context.Context, id int) error {
+	if err := os.MkdirAll(w.Dir, 0o755); err != nil {
+		return fmt.Errorf("request the start of osd.%d: %w", id, err)
+	}
+	return durable.WriteFile(w.requestFile(daemon.OSDRef(id)), nil, 0o644)
+}
+
+// Stop withdraws the request and waits until the OSD has stopped.
+func (w Wishes) Stop(ctx context.Context, id int) error {
+	r := daemon.OSDRef(id)
+	if err := os.Remove(w.requestFile(r)); err != nil && !errors.Is(err, os.ErrNotExist) {
+		return fmt.Errorf("have %s stopped: %w", r.Name(), err)
+	}
+	err := poll.Until(ctx, requestPollInterval, func() (bool, error) {
+		running, err := w.Running(id)
+		return !running, err
+	})
+	if err != nil {
+		return fmt.Errorf("wait for %s to stop: %w", r.Name(), err)
+	}
+	return nil
+}
+
+// Hold stops an OSD and keeps it stopped until release is called, regardless of the agent's requests.
+func (w Wishes) Hold(ctx context.Context, id int) (release func(), err error) {
+	r := daemon.OSDRef(id)
+	if err := os.MkdirAll(w.Dir, 0o755); err != nil {
+		return nil, fmt.Errorf("hold %s: %w", r.Name(), err)
+	}
+	lock, err := os.OpenFile(w.lock(r), os.O_CREATE|os.O_RDWR, 0o644)
+	if err != nil {
+		return nil, fmt.Errorf("hold %s: %w", r.Name(), err)
+	}
+	err = poll.Until(ctx, requestPollInterval, func() (bool, error) {
+		if err := os.Remove(w.requestFile(r)); err != nil && !errors.Is(err, os.ErrNotExist) { // the agent may request it again at any time
+			return false, err
+		}
+		err := unix.Flock(int(lock.Fd()), unix.LOCK_EX|unix.LOCK_NB)
+		if errors.Is(err, unix.EWOULDBLOCK) {
+			return false, nil
+		}
+		return err == nil, err
+	})
+	if err != nil {
+		return nil, errors.Join(fmt.Errorf("wait for %s to stop: %w", r.Name(), err), lock.Close())
+	}
+	return func() { _ = lock.Close() }, nil
+}
+
+// Running reports whether an OSD runs.
+func (w Wishes) Running(id int) (bool, error) {
+	file, err := os.Open(w.lock(daemon.OSDRef(id)))
+	if errors.Is(err, os.ErrNotExist) {
+		return false, nil
+	}
+	if err != nil {
+		return false, err
+	}
+	defer file.Close()
+	err = unix.Flock(int(file.Fd()), unix.LOCK_SH|unix.LOCK_NB)
+	if errors.Is(err, unix.EWOULDBLOCK) {
+		return true, nil
+	}
+	return false, err
+}
+
+// OSD returns the command that starts an OSD in its own container. The agent has written its configuration and store to the data directory,
+// which the container mounts at the same path.
+func OSD(p daemon.Paths, r daemon.Ref, address string) command.Cmd {
+	cmd := daemon.Config{Paths: p}.Command(r)
+	cmd.Env = append(cmd.Env, fmt.Sprintf("CEPH_ARGS=--public-addr=%[1]s --cluster-addr=%[1]s", address))
+	return cmd
+}
+
+// Keep runs a daemon whenever the agent requests it, until ctx is done. While the daemon is not running, Keep passes the reason to the
+// callback. If the daemon exits on its own, Keep returns, so that the container restarts.
+func (w Wishes) Keep(ctx context.Context, r daemon.Ref, cmd command.Cmd, waits func(string)) error {
+	reported := false
+	err := poll.Until(ctx, requestPollInterval, func() (bool, error) {
+		ended, err := w.once(ctx, r, cmd)
+		if !ended && err == nil && !reported {
+			waits("the agent of this node has not requested a start of " + r.Name() +
+				" yet: the agent is searching for the disk, or a plan is using the disk")
+			reported = true
+		}
+		return ended, err
+	})
+	if ctx.Err() != nil {
+		return nil
+	}
+	return err
+}
+
+// once runs the daemon if it is requested, until the request is withdrawn.
+func (w Wishes) once(ctx context.Context, r daemon.Ref, cmd command.Cmd) (ended bool, err error) {
+	if !w.isRequested(r) {
+		return false, nil
+	}
+	lock, err := os.OpenFile(w.lock(r), os.O_CREATE|os.O_RDWR, 0o644)
+	if err != nil {
+		return false, fmt.Errorf("lock %s: %w", r.Name(), err)
+	}
+	defer lock.Close()
+	// Another container that is shutting down may still run it.
+	err = unix.Flock(int(lock.Fd()), unix.LOCK_EX|unix.LOCK_NB)
+	if errors.Is(err, unix.EWOULDBLOCK) {
+		return false, nil
+	}
+	if err != nil {
+		return false, fmt.Errorf("lock %s: %w", r.Name(), err)
+	}
+	if !w.isRequested(r) { // withdrawn before the lock was taken, so Stop did not wait
+		return false, nil
+	}
+	process, err := command.Start(cmd, os.Stderr, lock) // the daemon inherits the lock, which is released when both processes have exited
+	if err != nil {
+		return false, err
+	}
+	exit := make(chan error, 1)
+	go func() {
+		state, err := process.Wait()
+		if err == nil && !state.Success() {
+			err = fault.New(fault.Unavailable, "%s has ended: %s", r.Name(), state)
+		}
+		exit <- err
+	}()
+	ticker := time.NewTicker(requestPollInterval)
+	defer ticker.Stop()
+	for ctx.Err() == nil && w.isRequested(r) {
+		select {
+		case err := <-exit:
+			return true, err
+		case <-ticker.C:
+		case <-ctx.Done():
+		}
+	}
+	_ = process.Signal(unix.SIGTERM)
+	select {
+	case <-exit:
+	case <-time.After(stopGracePeriod):
+		_ = process.Kill()
+		<-exit
+	}
+	return false, nil
+}
+
+func (w Wishes) isRequested(r daemon.Ref) bool {
+	_, err := os.Stat(w.requestFile(r))
+	return err == nil
+}

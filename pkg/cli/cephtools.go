@@ -1,0 +1,119 @@
+package cli
+
+import (
+	"fmt"
+	"os"
+	"regexp"
+	"slices"
+
+	"github.com/spf13/cobra"
+	"golang.org/x/term"
+
+	"github.com/holdfast-storage/holdfast/pkg/command"
+	"github.com/holdfast-storage/holdfast/pkg/daemon"
+	"github.com/holdfast-storage/holdfast/pkg/fault"
+	"github.com/holdfast-storage/holdfast/pkg/internal/kubectl"
+	"github.com/holdfast-storage/holdfast/pkg/internal/shell"
+	"github.com/holdfast-storage/holdfast/pkg/rpc/localapi"
+)
+
+// cephToolCommands run Ceph's own programs as the cluster's administrator.
+func cephToolCommands() (list []*cobra.Command) {
+	for _, tool := range [][2]string{{"ceph", "-s"}, {"rbd", "ls --long"}, {"rados", "df"}} {
+		name, example := tool[0], tool[1]
+		cmd := &cobra.Command{
+			Use: name + " -- ARGUMENT...", Short: "Run Ceph's program " + name + " as the cluster's administrator",
+			Long: "The arguments after `--`, the standard input and output, and the exit status pass through unchanged. Holdfast does not check " +
+				"what the command does.\n\n" +
+				"On Kubernetes the program runs in a monitor's pod, and you need permission to `exec` there. File names then refer to files in that " +
+				"pod: use `-` for the standard input or output.",
+			Example: fmt.Sprintf("  %[1]s %[2]s -- %[3]s\n  %[4]s %[1]s %[2]s -- %[3]s", "holdfast", name, example, "kubectl"),
+			Args:    cobra.MinimumNArgs(1), RunE: runCephToolHere,
+		}
+		cmd.SetFlagErrorFunc(func(_ *cobra.Command, err error) error {
+			return fault.New(fault.Invalid, "%w: put `--` before the arguments for %s", err, name)
+		})
+		list = append(list, withKubernetes(cmd, runCephToolInPod))
+	}
+	return list
+}
+
+func runCephToolHere(cmd *cobra.Command, args []string) error {
+	dir, err := dataDir(cmd)
+	if err != nil {
+		return err
+	}
+	status, err := localapi.Offline(dir)
+	if err != nil {
+		return err
+	}
+	paths := daemon.Paths{Dir: dir}
+	keyring, err := os.Open(paths.Keyring(daemon.Admin))
+	if err != nil {
+		return fmt.Errorf("read the administrator's key: %w", err)
+	}
+	_ = keyring.Close()                     // it was opened only to check access
+	if status.State == localapi.StateDown { // the program would wait for five minutes
+		return fault.New(fault.Unavailable, "the cluster in %s is not running: start it with `%s up`", dir, self(cmd))
+	}
+	return passThrough(cmd, command.Cmd{Name: cmd.Name(), Args: args, Env: paths.AdminEnvironment()})
+}
+
+func runCephToolInPod(cmd *cobra.Command, client kubectl.Client, args []string) error {
+	pod, ready, err := client.MonitorPod(cmd.Context(), kubectl.MonContainer)
+	if err != nil {
+		return err
+	}
+	if !ready {
+		fmt.Fprintf(cmd.ErrOrStderr(), "warning: no monitor pod is ready, so Ceph may not respond: see `%s`\n", pluginCommand(client, "status"))
+	}
+	flags := []string{"--stdin"}
+	if allTerminals(cmd.InOrStdin(), cmd.OutOrStdout(), cmd.ErrOrStderr()) {
+		flags = append(flags, "--tty") // so that Ctrl-C reaches the program
+	}
+	return passThrough(cmd, client.Exec(pod, kubectl.MonContainer, kubectl.CephTool(append([]string{cmd.Name()}, args...)...), flags...))
+}
+
+func allTerminals(streams ...any) bool {
+	return !slices.ContainsFunc(streams, func(stream any) bool {
+		file, ok := stream.(*os.File)
+		return !ok || !term.IsTerminal(int(file.Fd()))
+	})
+}
+
+// passThrough runs a program on the command's streams, and returns its exit status as an ExitCode.
+func passThrough(cmd *cobra.Command, program command.Cmd) error {
+	program.Stdin, program.Stdout, program.Stderr = cmd.InOrStdin(), cmd.OutOrStdout(), cmd.ErrOrStderr()
+	_, err := command.System{}.Run(cmd.Context(), program)
+	if code := command.ExitCode(err); code > 0 {
+		return &ExitCode{Code: code, Err: fmt.Errorf("%s exited with status %d", cmd.Name(), code)}
+	}
+	return err
+}
+
+// cephToolCall matches a ceph, rbd or rados command in a hint.
+var cephToolCall = regexp.MustCompile("`(ceph|rbd|rados) ")
+
+// cephToolIn returns the first Ceph program that the hints suggest running, or "".
+func cephToolIn(hints ...string) string {
+	for _, hint := range hints {
+		if match := cephToolCall.FindStringSubmatch(hint); match != nil {
+			return match[1]
+		}
+	}
+	return ""
+}
+
+// cephToolHint explains where to run one of Ceph's programs.
+func cephToolHint(tool string) string {
+	return fmt.Sprintf("Run `%[1]s ...` as `holdfast %[1]s -- ...` on one machine, and as `kubectl holdfast %[1]s -- ...` on Kubernetes.",
+		shell.Quote(tool))
+}
+
+// WithCephHint extends an error that suggests a ceph, rbd or rados command with a hint on where to run that command.
+func WithCephHint(err error) error {
+	if tool := cephToolIn(err.Error()); tool != "" {
+		return fmt.Errorf("%w\n%s", err, cephToolHint(tool))
+	}
+	return err
+}

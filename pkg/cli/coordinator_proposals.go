@@ -1,0 +1,49 @@
+package cli
+
+import (
+	"context"
+	"fmt"
+	"io"
+	"path/filepath"
+	"time"
+
+	"github.com/holdfast-storage/holdfast/pkg/certs"
+	"github.com/holdfast-storage/holdfast/pkg/coordinator/fsm"
+	"github.com/holdfast-storage/holdfast/pkg/internal/shell"
+	"github.com/holdfast-storage/holdfast/pkg/rpc/coordinatorapi"
+	v1 "github.com/holdfast-storage/holdfast/pkg/rpc/coordinatorapi/coordinatorv1"
+	"github.com/holdfast-storage/holdfast/pkg/rpc/localapi"
+)
+
+// proposalsTimeout limits how long `holdfast status` waits for the coordinator.
+const proposalsTimeout = time.Second
+
+// printProposals lists the plans that the local coordinator has proposed on its own. It prints nothing if the coordinator is unreachable,
+// which the status already reports.
+func printProposals(ctx context.Context, w io.Writer, status *localapi.Status) {
+	if status.State != localapi.StateUp {
+		return
+	}
+	dir := filepath.Join(localapi.CoordinatorDir(status.DataDir), localapi.AdminDir)
+	store, err := certs.Open(dir)
+	if err != nil {
+		return
+	}
+	addresses, err := coordinatorapi.Endpoints(dir)
+	if err != nil {
+		return
+	}
+	client := coordinatorapi.New(store, addresses)
+	defer client.Close()
+	ctx, cancel := context.WithTimeout(ctx, proposalsTimeout)
+	defer cancel()
+	list, _ := coordinatorapi.Once(ctx, client,
+		func(ctx context.Context, api v1.CoordinatorClient, o ...coordinatorapi.CallOption) (*v1.ListPlansResponse, error) {
+			return api.ListPlans(ctx, &v1.ListPlansRequest{}, o...)
+		})
+	for _, p := range list.GetPlans() {
+		if p.GetProposedBy() == fsm.Adviser && p.GetPhase() == string(fsm.Proposed) {
+			fmt.Fprintf(w, "\nnote: a proposed plan makes more space usable (%s): `holdfast plan show %s`\n", p.GetWhat(), shell.Quote(p.GetId()))
+		}
+	}
+}

@@ -1,0 +1,78 @@
+package cli
+
+import (
+	"errors"
+	"fmt"
+	"os"
+
+	"github.com/spf13/cobra"
+
+	"github.com/holdfast-storage/holdfast/pkg/command"
+	"github.com/holdfast-storage/holdfast/pkg/fault"
+	"github.com/holdfast-storage/holdfast/pkg/internal/kubectl"
+	"github.com/holdfast-storage/holdfast/pkg/internal/shell"
+)
+
+// pluginAnnotation marks the root command of `kubectl holdfast`.
+const pluginAnnotation = "kubectl-plugin"
+
+// NewPlugin builds the command tree of `kubectl holdfast`. It is the same tree that New builds, except that status, support, ceph, rbd and
+// rados work on Kubernetes unless the user names a data directory.
+func NewPlugin(streams Streams, version string) *cobra.Command {
+	root := New(streams, version)
+	root.Annotations = map[string]string{pluginAnnotation: "true"}
+	return root
+}
+
+// withKubernetes adds the --namespace flag to a command, and a second implementation that works on a cluster managed by the operator.
+func withKubernetes(cmd *cobra.Command, run func(*cobra.Command, kubectl.Client, []string) error) *cobra.Command {
+	namespace := cmd.Flags().StringP("namespace", "n", "",
+		"work on the CephCluster in this namespace of Kubernetes; for \"kubectl holdfast\" the default is "+kubectl.DefaultNamespace)
+	local := cmd.RunE
+	cmd.RunE = func(cmd *cobra.Command, args []string) error {
+		if !cmd.Flags().Changed("namespace") {
+			if cmd.Root().Annotations[pluginAnnotation] == "" || cmd.Flags().Changed("data-dir") || os.Getenv(dataDirVariable) != "" {
+				return withPodHint(cmd, local(cmd, args))
+			}
+			*namespace = kubectl.DefaultNamespace
+		}
+		client, err := kubectlIn(cmd, *namespace)
+		if err != nil {
+			return err
+		}
+		return run(cmd, client, args)
+	}
+	return cmd
+}
+
+// withPodHint replaces an error's advice to run `holdfast up` when the command runs in a pod of an operator-managed cluster, where that
+// advice is wrong.
+func withPodHint(cmd *cobra.Command, err error) error {
+	if !errors.Is(err, fault.NotFound) || os.Getenv("KUBERNETES_SERVICE_HOST") == "" {
+		return err
+	}
+	return fmt.Errorf("%w\nThis is a pod: for the operator's cluster, run `kubectl holdfast %s` on your own machine",
+		err, shell.Quote(cmd.Name()))
+}
+
+// kubectlIn returns the client for a namespace. It refuses flags that name another cluster.
+func kubectlIn(cmd *cobra.Command, namespace string) (kubectl.Client, error) {
+	if namespace == "" {
+		return kubectl.Client{}, fault.New(fault.Invalid,
+			"--namespace is empty: want the namespace of the CephCluster, such as %s", kubectl.DefaultNamespace)
+	}
+	for _, local := range []string{"certs", "endpoints", "data-dir", "root"} {
+		if cmd.Flags().Changed(local) {
+			return kubectl.Client{}, fault.New(fault.Invalid, "--namespace and --%s refer to different clusters: use only one of them", local)
+		}
+	}
+	return kubectl.Client{Namespace: namespace, Runner: command.System{}}, nil
+}
+
+// pluginCommand returns a `kubectl holdfast` command line that runs the given verb on the same CephCluster. It is used in hints.
+func pluginCommand(client kubectl.Client, verb string) string {
+	if client.Namespace == kubectl.DefaultNamespace {
+		return "kubectl holdfast " + shell.Quote(verb)
+	}
+	return "kubectl holdfast " + shell.Join(verb, "-n", client.Namespace)
+}

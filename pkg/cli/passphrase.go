@@ -1,0 +1,178 @@
+package cli
+
+import (
+	"context"
+	"fmt"
+	"io"
+	"os"
+	"path/filepath"
+	"strings"
+
+	"github.com/spf13/cobra"
+	"golang.org/x/term"
+
+	"github.com/holdfast-storage/holdfast/csi/kms"
+	"github.com/holdfast-storage/holdfast/pkg/csiclient"
+	"github.com/holdfast-storage/holdfast/pkg/fault"
+	"github.com/holdfast-storage/holdfast/pkg/internal/passphrase"
+	"github.com/holdfast-storage/holdfast/pkg/internal/plural"
+	"github.com/holdfast-storage/holdfast/pkg/internal/shell"
+	"github.com/holdfast-storage/holdfast/pkg/storage"
+)
+
+func volumeChangePassphrase() *cobra.Command {
+	var file string
+	var dryRun bool
+	cmd := &cobra.Command{
+		Use: "change-passphrase", Short: "Change the passphrase of encrypted volumes, and check that each can be unlocked",
+		Long: "The command asks for the new passphrase, or reads it from --passphrase-file or standard input. Every byte is significant, " +
+			"including a final line break. It stores the passphrase in DIR/keys/encryption.passphrase, wraps the key of every volume and snapshot " +
+			"with it, and checks that each opens without the old passphrase. Volumes stay mounted, and their data does not change.\n\n" +
+			"The previous passphrase moves to DIR/keys/encryption.passphrase.old, so all volumes still open if the command is " +
+			"interrupted. In that case, repeat the command. Volumes of another KMS are not affected.",
+		Example: "  holdfast volume change-passphrase\n  holdfast volume change-passphrase --passphrase-file /root/new-passphrase",
+		Args:    cobra.NoArgs, ValidArgsFunction: cobra.NoFileCompletions,
+		RunE: func(cmd *cobra.Command, _ []string) error {
+			dir, err := dataDir(cmd)
+			if err != nil {
+				return err
+			}
+			return withClient(cmd, func(_ context.Context, c *csiclient.Client, _ storage.Driver) error {
+				return changePassphrase(cmd, &wrappedVolumes{client: c, dir: dir, progress: cmd.ErrOrStderr()}, file, dryRun)
+			})
+		},
+	}
+	cmd.Flags().StringVar(&file, "passphrase-file", "", "read the new passphrase from this `FILE`, byte for byte; - is standard input")
+	cmd.Flags().BoolVar(&dryRun, "dry-run", false, "only check that all volumes can be unlocked with the stored passphrases")
+	addOutputFlag(cmd)
+	return cmd
+}
+
+// passphraseOutcome lists the volumes and snapshots that were opened.
+type passphraseOutcome struct {
+	DryRun bool            `json:"dry_run,omitempty"`
+	Opened []rewrapOutcome `json:"opened"`
+}
+
+func changePassphrase(cmd *cobra.Command, volumes *wrappedVolumes, file string, dryRun bool) error {
+	stored, err := volumes.stored()
+	if err != nil {
+		return err
+	}
+	var next storage.Secret
+	if !dryRun || file != "" {
+		if next, err = readNewPassphrase(cmd, file); err != nil {
+			return err
+		}
+	}
+	ctx, cancel := context.WithTimeout(cmd.Context(), searchTimeout)
+	defer cancel()
+	var ids []string
+	if dryRun {
+		ids, err = volumes.checkAll(ctx, stored)
+	} else {
+		ids, err = passphrase.Change(ctx, volumes.dir, next, volumes)
+	}
+	if err != nil {
+		return err
+	}
+	out := passphraseOutcome{DryRun: dryRun, Opened: []rewrapOutcome{}}
+	table := &Table{Header: []string{"NAME", "KIND", "OUTCOME"}}
+	for _, id := range ids {
+		r := volumes.records[id]
+		out.Opened = append(out.Opened, rewrapOutcome{Name: r.Name, Kind: r.Kind, KMS: r.Encryption})
+		table.Rows = append(table.Rows, []string{r.Name, r.Kind, "opens"})
+	}
+	if dryRun {
+		fmt.Fprintln(cmd.ErrOrStderr(), "dry run: nothing was changed")
+		return emit(cmd, out, table, nil)
+	}
+	fmt.Fprint(cmd.ErrOrStderr(), passphraseChangeText(volumes.dir, len(ids)))
+	return emit(cmd, out, table, nil)
+}
+
+// passphraseChangeText describes the result of a passphrase change and the next steps. Kubernetes may hold the old passphrase even if it
+// has no volumes yet.
+func passphraseChangeText(dir string, keys int) string {
+	return fmt.Sprintf("The new passphrase is active and unlocks %s.\nnext: save %s on another machine\n"+
+		"next: kubectl apply -f %s # if Kubernetes uses this cluster; until you do, Kubernetes has only the old passphrase\n",
+		plural.Count(keys, "key"), shell.Quote(passphrase.Path(dir)), shell.Quote(filepath.Join(dir, "csi", "kubernetes.yaml")))
+}
+
+// rewrapHint explains how to activate the passphrase that the keys were just wrapped with. It returns "" if that passphrase is already
+// active.
+func rewrapHint(dir string, effective, used map[string]string) string {
+	if used[kms.Passphrase] == effective[kms.Passphrase] {
+		return ""
+	}
+	warning := "warning: the new passphrase is not active on this machine, so the rewrapped volumes will fail at their next mount.\n"
+	if _, err := os.Stat(passphrase.Path(dir)); err != nil { // the cluster was not created by `holdfast up`
+		return warning + fmt.Sprintf("next: in %s, set %s to the new passphrase and %s to the old one\n",
+			shell.Quote(filepath.Join(dir, "csi", "secrets.yaml")), kms.Passphrase, kms.OldPassphrase)
+	}
+	// The hint stores the new passphrase in the file for the old one. change-passphrase first unwraps every key with the two stored
+	// passphrases, and the active one must stay because some keys may still be wrapped with it.
+	return warning + fmt.Sprintf("next: (umask 077; printf %%s 'NEW' > %s) # NEW is the new passphrase\n"+
+		"next: holdfast volume change-passphrase --data-dir %s # enter the new passphrase\n",
+		shell.Quote(passphrase.OldPath(dir)), shell.Quote(dir))
+}
+
+// readNewPassphrase reads a file or standard input, or prompts on a terminal.
+func readNewPassphrase(cmd *cobra.Command, file string) (storage.Secret, error) {
+	in := cmd.InOrStdin()
+	if file != "" && file != "-" {
+		opened, err := os.Open(file)
+		if err != nil {
+			return storage.Secret{}, fmt.Errorf("--passphrase-file: %w", err)
+		}
+		defer opened.Close()
+		in = opened
+	}
+	type result struct {
+		data []byte
+		err  error
+	}
+	read := func() ([]byte, error) { return io.ReadAll(io.LimitReader(in, passphrase.MaxLength+1)) }
+	if terminal, ok := in.(*os.File); ok && term.IsTerminal(int(terminal.Fd())) {
+		if state, err := term.GetState(int(terminal.Fd())); err == nil {
+			defer func() { _ = term.Restore(int(terminal.Fd()), state) }() // echo is off when a signal interrupts the prompt
+		}
+		read = func() ([]byte, error) { return promptTwice(cmd.ErrOrStderr(), int(terminal.Fd())) }
+	}
+	done := make(chan result, 1)
+	go func() { // a blocked read cannot be cancelled; it stops with the process
+		data, err := read()
+		done <- result{data, err}
+	}()
+	var got result
+	select {
+	case got = <-done:
+	case <-cmd.Context().Done():
+		got.err = cmd.Context().Err()
+	}
+	if got.err != nil {
+		return storage.Secret{}, fmt.Errorf("read the new passphrase: %w", got.err)
+	}
+	if strings.HasSuffix(string(got.data), "\n") {
+		fmt.Fprintln(cmd.ErrOrStderr(), "note: the trailing newline is part of the new passphrase; use printf instead of echo to avoid one")
+	}
+	next := storage.NewSecret(string(got.data))
+	return next, passphrase.Validate(next)
+}
+
+func promptTwice(out io.Writer, terminal int) ([]byte, error) {
+	var typed [2][]byte
+	for i, prompt := range []string{"New passphrase: ", "Repeat it: "} {
+		fmt.Fprint(out, prompt)
+		line, err := term.ReadPassword(terminal)
+		fmt.Fprintln(out)
+		if err != nil {
+			return nil, err
+		}
+		typed[i] = line
+	}
+	if string(typed[0]) != string(typed[1]) {
+		return nil, fault.New(fault.Invalid, "the passphrases do not match; nothing was changed")
+	}
+	return typed[0], nil
+}

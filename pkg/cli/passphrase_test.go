@@ -1,0 +1,71 @@
+package cli
+
+import (
+	"context"
+	"errors"
+	"maps"
+	"os"
+	"path/filepath"
+	"slices"
+	"strings"
+	"testing"
+
+	"github.com/holdfast-storage/holdfast/csi/kms"
+	"github.com/holdfast-storage/holdfast/pkg/fault"
+	"github.com/holdfast-storage/holdfast/pkg/internal/passphrase"
+	"github.com/holdfast-storage/holdfast/pkg/storage"
+)
+
+func TestAChangeNamesTheKubernetesSecretAlsoWithoutVolumes(t *testing.T) {
+	if message := passphraseChangeText("/d", 0); !strings.Contains(message, "kubectl apply -f /d/csi/kubernetes.yaml # if Kubernetes uses") {
+		t.Error(message)
+	}
+}
+
+// wrappedBy is the passphrase of each volume.
+type wrappedBy map[string]string
+
+func (w wrappedBy) List(context.Context) ([]string, error) { return slices.Sorted(maps.Keys(w)), nil }
+func (w wrappedBy) Publish(context.Context) error          { return nil }
+
+func (w wrappedBy) Check(_ context.Context, id string, with passphrase.Pair) error {
+	if w[id] != with.Current.Reveal() && w[id] != with.Old.Reveal() {
+		return fault.New(fault.Denied, "another passphrase")
+	}
+	return nil
+}
+
+func (w wrappedBy) Rewrap(ctx context.Context, id string, with passphrase.Pair) error {
+	err := w.Check(ctx, id, with)
+	if err == nil {
+		w[id] = with.Current.Reveal()
+	}
+	return err
+}
+
+func TestTheStepsAfterARewrapPutThePassphraseInForce(t *testing.T) {
+	dir, old, fresh := t.TempDir(), map[string]string{kms.Passphrase: "previous"}, map[string]string{kms.Passphrase: "fresh"}
+	if message := rewrapHint(dir, old, fresh); !strings.Contains(message, "csi/secrets.yaml") {
+		t.Errorf("without a stored passphrase: %q", message)
+	}
+	path := passphrase.Path(dir)
+	if err := errors.Join(os.Mkdir(filepath.Dir(path), 0o700), os.WriteFile(path, []byte("previous"), 0o600)); err != nil {
+		t.Fatal(err)
+	}
+	if message := rewrapHint(dir, old, old); message != "" {
+		t.Errorf("with the passphrase in force: %q", message)
+	}
+	message := rewrapHint(dir, old, fresh)
+	_, rest, _ := strings.Cut(message, "printf %s 'NEW' > ")
+	file, _, _ := strings.Cut(rest, ")")
+	if err := os.WriteFile(file, []byte("fresh"), 0o600); err != nil || !strings.Contains(message, "change-passphrase --data-dir "+dir) {
+		t.Fatalf("%q: %v", message, err)
+	}
+	volumes := wrappedBy{"rewrapped": "fresh", "other": "previous"}
+	_, changeErr := passphrase.Change(t.Context(), dir, storage.NewSecret("fresh"), volumes)
+	stored, err := passphrase.Read(dir)
+	if err := errors.Join(changeErr, err); err != nil || stored.Current.Reveal() != "fresh" ||
+		volumes["other"] != "fresh" || volumes["rewrapped"] != "fresh" {
+		t.Errorf("%v, %v", volumes, err)
+	}
+}

@@ -1,0 +1,61 @@
+package csiclient
+
+import (
+	"fmt"
+	"path/filepath"
+
+	"github.com/moby/sys/mountinfo"
+)
+
+// mountTable is the kernel's mount table: the topmost mount on each path. Reading it touches no mounted file system.
+type mountTable map[string]*mountinfo.Info
+
+func readMountTable() (mountTable, error) {
+	list, err := mountinfo.GetMounts(nil)
+	if err != nil {
+		return nil, fmt.Errorf("read the mount table: %w", err)
+	}
+	table := mountTable{}
+	for _, m := range list {
+		table[m.Mountpoint] = m
+	}
+	return table, nil
+}
+
+// at returns the mount on a path, or nil.
+func (t mountTable) at(path string) *mountinfo.Info { return t[resolvePath(path)] }
+
+// resolvePath returns a path as the table shows it. Only the parent directory is resolved, because the path may be a dead mount.
+func resolvePath(path string) string {
+	if parent, err := filepath.EvalSymlinks(filepath.Dir(path)); err == nil {
+		return filepath.Join(parent, filepath.Base(path))
+	}
+	return path
+}
+
+// split divides the recorded targets of a volume into those where the kernel has the volume mounted, and the rest.
+func (t mountTable) split(m mountRecord, staging string) (present, missing []string) {
+	if len(m.Targets) == 0 {
+		return nil, nil
+	}
+	staged := t.at(staging)
+	for _, target := range m.Targets {
+		if isVolume(t.at(target), m.Block, staged) {
+			present = append(present, target)
+		} else {
+			missing = append(missing, target)
+		}
+	}
+	return present, missing
+}
+
+// isVolume reports whether a mount belongs to the volume, given the volume's staging mount.
+func isVolume(at *mountinfo.Info, block bool, staged *mountinfo.Info) bool {
+	switch {
+	case at == nil:
+		return false
+	case block:
+		return at.Root != "/" // a device is a bind mount of one file
+	}
+	return staged != nil && at.Major == staged.Major && at.Minor == staged.Minor
+}

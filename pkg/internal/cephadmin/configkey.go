@@ -1,0 +1,23 @@
+package cephadmin
+
+import "context"
+
+// ConfigKeyGet returns a value from the monitors' key-value store, or fault.NotFound if the key does not exist.
+func ConfigKeyGet(ctx context.Context, c Conn, key string) ([]byte, error) {
+	return c.Mon(ctx, command("config-key get", args{"key": key}), nil)
+}
+
+// ConfigKeyDump returns the keys that start with the prefix, with their values.
+func ConfigKeyDump(ctx context.Context, c Conn, prefix string) (map[string]string, error) {
+	return monJSON[map[string]string](ctx, c, "config-key dump", args{"key": prefix})
+}
+
+// ConfigKeySet stores a value.
+func ConfigKeySet(ctx context.Context, c Conn, key, value string) error {
+	return mon(ctx, c, "config-key set", args{"key": key, "val": value})
+}
+
+// ConfigKeyRemove removes a key. A missing key is no error.
+func ConfigKeyRemove(ctx context.Context, c Conn, key string) error {
+	return mon(ctx, c, "config-key rm", args{"key": key})
+}

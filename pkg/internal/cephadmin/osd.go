@@ -1,0 +1,158 @@
+package cephadmin
+
+import (
+	"context"
+	"slices"
+	"strconv"
+
+	"github.com/holdfast-storage/holdfast/pkg/storage"
+)
+
+// OSDUsage is one OSD in the response to "osd df".
+type OSDUsage struct {
+	ID          int     `json:"id"`
+	Name        string  `json:"name"`
+	KB          int64   `json:"kb"`
+	UsedKB      int64   `json:"kb_used"`
+	Utilization float64 `json:"utilization"` // percent
+}
+
+// OSDDF returns how full each OSD is, according to the manager.
+func OSDDF(ctx context.Context, c Conn) ([]OSDUsage, error) {
+	usage, err := mgrJSON[struct {
+		Nodes []OSDUsage `json:"nodes"`
+	}](ctx, c, "osd df", nil)
+	return usage.Nodes, err
+}
+
+// Tree is the response to "osd tree".
+type Tree struct {
+	Nodes []TreeNode `json:"nodes"`
+	// Stray are the OSDs that are in no bucket.
+	Stray []TreeNode `json:"stray"`
+}
+
+// TreeNode is an OSD or a bucket of the CRUSH map.
+type TreeNode struct {
+	ID     int     `json:"id"` // negative for a bucket
+	Type   string  `json:"type"`
+	Status string  `json:"status"` // for OSDs only: up, down or destroyed
+	Class  string  `json:"device_class"`
+	Weight float64 `json:"crush_weight"` // TiB
+}
+
+// OSDTree returns the CRUSH hierarchy.
+func OSDTree(ctx context.Context, c Conn) (Tree, error) {
+	return monJSON[Tree](ctx, c, "osd tree", nil)
+}
+
+// Rule is one CRUSH rule.
+type Rule struct {
+	ID   int    `json:"rule_id"`
+	Name string `json:"rule_name"`
+}
+
+// CrushRules returns the rules of the CRUSH map.
+func CrushRules(ctx context.Context, c Conn) ([]Rule, error) {
+	return monJSON[[]Rule](ctx, c, "osd crush rule dump", nil)
+}
+
+// OSDKey returns an OSD's cephx key.
+func OSDKey(ctx context.Context, c Conn, id int) (storage.Secret, error) {
+	user, err := monJSON[struct {
+		Key string `json:"key"`
+	}](ctx, c, "auth get-key", args{"entity": "osd." + strconv.Itoa(id)})
+	return storage.NewSecret(user.Key), err
+}
+
+// OSDStat is one OSD in the response to "pg dump osds".
+type OSDStat struct {
+	ID       int   `json:"osd"`
+	DataKB   int64 `json:"kb_used_data"`
+	Repaired int   `json:"num_shards_repaired"`
+}
+
+// OSDStats returns the statistics that the OSDs last sent to the manager.
+func OSDStats(ctx context.Context, c Conn) ([]OSDStat, error) {
+	stats, err := mgrJSON[struct {
+		OSDs []OSDStat `json:"osd_stats"`
+	}](ctx, c, "pg dump", args{"dumpcontents": []string{"osds"}})
+	return stats.OSDs, err
+}
+
+// OSDHostname returns the host name that an OSD reported when it last started.
+func OSDHostname(ctx context.Context, c Conn, id int) (string, error) {
+	metadata, err := monJSON[struct {
+		Host string `json:"hostname"`
+	}](ctx, c, "osd metadata", args{"id": id})
+	return metadata.Host, err
+}
+
+// OSDsOKToStop reports whether all data stays available without the given OSDs. If Ceph refuses, the error contains its reason. The error
+// is fault.Busy, or fault.Unavailable while the manager has no statistics.
+func OSDsOKToStop(ctx context.Context, c Conn, ids []string) (bool, error) {
+	report, err := mgrJSON[struct {
+		OK bool `json:"ok_to_stop"`
+	}](ctx, c, "osd ok-to-stop", args{"ids": ids})
+	return report.OK, err
+}
+
+// OSDSafeToDestroy reports whether every PG has all its copies on other OSDs. It returns the same errors as OSDsOKToStop.
+func OSDSafeToDestroy(ctx context.Context, c Conn, id int) (bool, error) {
+	report, err := mgrJSON[struct {
+		Safe []int `json:"safe_to_destroy"`
+	}](ctx, c, "osd safe-to-destroy", oneOSD(id))
+	return slices.Contains(report.Safe, id), err
+}
+
+func oneOSD(id int) args { return args{"ids": []string{strconv.Itoa(id)}} }
+
+// OSDIn marks an OSD in.
+func OSDIn(ctx context.Context, c Conn, id int) error { return mon(ctx, c, "osd in", oneOSD(id)) }
+
+// OSDOut marks an OSD out.
+func OSDOut(ctx context.Context, c Conn, id int) error { return mon(ctx, c, "osd out", oneOSD(id)) }
+
+// OSDPurge removes an OSD from the cluster. It goes through the manager, which checks again that this is safe.
+func OSDPurge(ctx context.Context, c Conn, id int) error {
+	return mgr(ctx, c, "osd purge", args{"id": id, "yes_i_really_mean_it": true})
+}
+
+// OSDDestroy is like OSDPurge, but leaves the OSD's ID and its place in the CRUSH map for a replacement.
+func OSDDestroy(ctx context.Context, c Conn, id int) error {
+	return mgr(ctx, c, "osd destroy", args{"id": id, "yes_i_really_mean_it": true})
+}
+
+// OSDCreateWithKeys adds an OSD to the map. The keys parameter is the JSON input for "osd new". If replace is not nil, it is the ID of the
+// destroyed OSD to replace.
+func OSDCreateWithKeys(ctx context.Context, c Conn, uuid string, replace *int, keys []byte) error {
+	a := args{"uuid": uuid}
+	if replace != nil {
+		a["id"] = *replace
+	}
+	_, err := c.Mon(ctx, command("osd new", a), keys)
+	return err
+}
+
+// OSDSetWeight sets an OSD's CRUSH weight, in TiB.
+func OSDSetWeight(ctx context.Context, c Conn, id int, weight float64) error {
+	return mon(ctx, c, "osd crush reweight", args{"name": "osd." + strconv.Itoa(id), "weight": weight})
+}
+
+// OSDSetClass replaces an OSD's device class. Ceph refuses to set a class while the OSD has another one.
+func OSDSetClass(ctx context.Context, c Conn, id int, class string) error {
+	ids := []string{"osd." + strconv.Itoa(id)}
+	if err := mon(ctx, c, "osd crush rm-device-class", args{"ids": ids}); err != nil {
+		return err
+	}
+	return mon(ctx, c, "osd crush set-device-class", args{"class": class, "ids": ids})
+}
+
+// SetNoOut sets or clears the flag noout for the OSDs of a CRUSH bucket, such as a host.
+func SetNoOut(ctx context.Context, c Conn, bucket string, on bool) error {
+	prefix := "osd unset-group"
+	if on {
+		prefix = "osd set-group"
+	}
+	return mon(ctx, c, prefix, args{"flags": "noout", "who": []string{bucket}})
+}

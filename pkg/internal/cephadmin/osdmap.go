@@ -1,0 +1,77 @@
+package cephadmin
+
+import (
+	"context"
+	"slices"
+)
+
+// OSDMap is the response to "osd dump".
+type OSDMap struct {
+	Epoch             int                          `json:"epoch"`
+	Flags             []string                     `json:"flags_set"`
+	FullRatio         float64                      `json:"full_ratio"`
+	RequireOSDRelease string                       `json:"require_osd_release"`
+	OSDs              []OSD                        `json:"osds"`
+	Pools             []Pool                       `json:"pools"`
+	Profiles          map[string]map[string]string `json:"erasure_code_profiles"`
+	// NodeFlags are the flags of CRUSH buckets, such as a host's noout, by the bucket's name.
+	NodeFlags map[string][]string `json:"crush_node_flags"`
+}
+
+// OSD is one OSD of the OSD map.
+type OSD struct {
+	ID     int      `json:"osd"`
+	UUID   string   `json:"uuid"`
+	Up     int      `json:"up"` // 0 or 1
+	In     int      `json:"in"` // 0 or 1
+	UpFrom int      `json:"up_from"`
+	State  []string `json:"state"`
+	// Address is where the OSD listens, or last listened: IP:PORT/NONCE.
+	Address   string    `json:"public_addr"`
+	Addresses Addresses `json:"public_addrs"`
+}
+
+// Destroyed reports whether only the OSD's ID is left, for a replacement.
+func (o OSD) Destroyed() bool { return slices.Contains(o.State, "destroyed") }
+
+// Pool is one pool of the OSD map.
+type Pool struct {
+	ID         int64  `json:"pool"`
+	Name       string `json:"pool_name"`
+	Type       uint8  `json:"type"`
+	Flags      string `json:"flags_names"` // separated by commas
+	Size       int    `json:"size"`
+	MinSize    int    `json:"min_size"`
+	PGs        int    `json:"pg_num"`
+	Rule       int    `json:"crush_rule"`
+	Profile    string `json:"erasure_code_profile"`
+	MaxBytes   int64  `json:"quota_max_bytes"`
+	MaxObjects int64  `json:"quota_max_objects"`
+	// Options are the pool's settings that differ from the default, such as compression_mode.
+	Options map[string]any `json:"options"`
+	// Applications has the keys and values of each application that is enabled on the pool.
+	Applications map[string]map[string]string `json:"application_metadata"`
+}
+
+// OSDDump returns the current OSD map.
+func OSDDump(ctx context.Context, c Conn) (OSDMap, error) {
+	return monJSON[OSDMap](ctx, c, "osd dump", nil)
+}
+
+// Pool returns the pool with the name.
+func (m OSDMap) Pool(name string) (Pool, bool) {
+	i := slices.IndexFunc(m.Pools, func(p Pool) bool { return p.Name == name })
+	if i < 0 {
+		return Pool{}, false
+	}
+	return m.Pools[i], true
+}
+
+// OSD returns the OSD with the ID.
+func (m OSDMap) OSD(id int) (OSD, bool) {
+	i := slices.IndexFunc(m.OSDs, func(o OSD) bool { return o.ID == id })
+	if i < 0 {
+		return OSD{}, false
+	}
+	return m.OSDs[i], true
+}

@@ -1,0 +1,110 @@
+package cephadmin
+
+import (
+	"context"
+	"slices"
+
+	"github.com/holdfast-storage/holdfast/pkg/internal/pgstate"
+)
+
+// Status is the response to "status".
+type Status struct {
+	Health struct {
+		Checks map[string]Check `json:"checks"`
+	} `json:"health"`
+	// Quorum has the IDs of the monitors in the quorum.
+	Quorum []string  `json:"quorum_names"`
+	PGMap  PGSummary `json:"pgmap"`
+	FSMap  struct {
+		ByRank []Rank `json:"by_rank"`
+	} `json:"fsmap"`
+	MgrMap struct {
+		Available bool `json:"available"`
+	} `json:"mgrmap"`
+}
+
+// Check is one of Ceph's health checks.
+type Check struct {
+	Severity string `json:"severity"`
+	Muted    bool   `json:"muted"`
+	Summary  struct {
+		Message string `json:"message"`
+	} `json:"summary"`
+}
+
+// PGSummary is the manager's last report to the monitors. It is outdated while no manager is active.
+type PGSummary struct {
+	ByState []PGCount `json:"pgs_by_state"`
+	PGs     int       `json:"num_pgs"`
+	Used    int64     `json:"bytes_used"`
+	Avail   int64     `json:"bytes_avail"`
+	Total   int64     `json:"bytes_total"`
+	// The rates of recovery, per second.
+	RecoveringObjects float64 `json:"recovering_objects_per_sec"`
+	RecoveringBytes   float64 `json:"recovering_bytes_per_sec"`
+}
+
+// PGCount is the number of PGs in one state.
+type PGCount struct {
+	State pgstate.State `json:"state_name"`
+	Count int           `json:"count"`
+}
+
+// Rank is a metadata server that holds or follows a rank of a file system.
+type Rank struct {
+	Status string `json:"status"` // such as "up:active"
+}
+
+// GetStatus returns the summary that `ceph status` prints.
+func GetStatus(ctx context.Context, c Conn) (Status, error) {
+	return monJSON[Status](ctx, c, "status", nil)
+}
+
+// Count returns the number of PGs whose state satisfies a predicate, such as pgstate.State.Clean.
+func (s PGSummary) Count(is func(pgstate.State) bool) (n int) {
+	for _, p := range s.ByState {
+		if is(p.State) {
+			n += p.Count
+		}
+	}
+	return n
+}
+
+// All reports whether the state of every reported PG satisfies the predicate.
+func (s PGSummary) All(is func(pgstate.State) bool) bool {
+	return !slices.ContainsFunc(s.ByState, func(p PGCount) bool { return !is(p.State) })
+}
+
+// HasActiveMDS reports whether some file system has an active metadata server.
+func (s Status) HasActiveMDS() bool { return slices.Contains(s.FSMap.ByRank, Rank{"up:active"}) }
+
+// RanksServe reports whether all ranks of all file systems are stable, meaning that none is starting, recovering or stopping.
+func (s Status) RanksServe() bool {
+	return !slices.ContainsFunc(s.FSMap.ByRank, func(r Rank) bool { return r.Status != "up:active" && r.Status != "up:standby-replay" })
+}
+
+// PG is one placement group in the response to "pg ls-by-pool".
+type PG struct {
+	State pgstate.State `json:"state"`
+	Sum   struct {
+		Degraded int64 `json:"num_objects_degraded"`
+	} `json:"stat_sum"`
+}
+
+// PoolPGs returns the PGs of a pool that the manager knows.
+func PoolPGs(ctx context.Context, c Conn, pool string) ([]PG, error) {
+	list, err := mgrJSON[struct {
+		PGs []PG `json:"pg_stats"`
+	}](ctx, c, "pg ls-by-pool", args{"poolstr": pool})
+	return list.PGs, err
+}
+
+// RecoveryRate returns the number of objects that the cluster recovers per second, according to the manager.
+func RecoveryRate(ctx context.Context, c Conn) (int64, error) {
+	stat, err := mgrJSON[struct {
+		Summary struct {
+			Objects int64 `json:"recovering_objects_per_sec"`
+		} `json:"pg_summary"`
+	}](ctx, c, "pg stat", nil)
+	return stat.Summary.Objects, err
+}

@@ -1,0 +1,80 @@
+package cephadmin_test
+
+import (
+	"slices"
+	"testing"
+
+	"github.com/holdfast-storage/holdfast/pkg/ceph/answertest"
+	"github.com/holdfast-storage/holdfast/pkg/internal/cephadmin"
+	"github.com/holdfast-storage/holdfast/pkg/internal/pgstate"
+)
+
+func TestStatusOfEachRelease(t *testing.T) {
+	answertest.Each(t, "", func(t *testing.T, c answertest.Cluster) {
+		s, err := cephadmin.GetStatus(t.Context(), c)
+		if err != nil || !slices.Equal(s.Quorum, []string{"a"}) || !s.MgrMap.Available || !s.HasActiveMDS() || !s.RanksServe() ||
+			s.PGMap.Count(pgstate.State.Clean) != s.PGMap.PGs || s.PGMap.PGs == 0 || s.PGMap.Used+s.PGMap.Avail != s.PGMap.Total {
+			t.Errorf("%+v, %v", s, err)
+		}
+	})
+	answertest.Each(t, "waiting", func(t *testing.T, c answertest.Cluster) {
+		s, err := cephadmin.GetStatus(t.Context(), c)
+		if flags := s.Health.Checks["OSDMAP_FLAGS"]; err != nil || s.PGMap.All(pgstate.State.Clean) || !flags.Muted ||
+			flags.Summary.Message == "" {
+			t.Errorf("%+v, %v", s, err)
+		}
+		pgs, err := cephadmin.PoolPGs(t.Context(), c, "rbd")
+		if err != nil || !slices.ContainsFunc(pgs, func(pg cephadmin.PG) bool { return pg.State.Queued() }) {
+			t.Errorf("%+v, %v", pgs, err)
+		}
+	})
+	answertest.Each(t, "moving", func(t *testing.T, c answertest.Cluster) {
+		s, err := cephadmin.GetStatus(t.Context(), c)
+		if err != nil || s.PGMap.RecoveringObjects+s.PGMap.RecoveringBytes == 0 {
+			t.Errorf("%+v, %v", s.PGMap, err)
+		}
+		if rate, err := cephadmin.RecoveryRate(t.Context(), c); err != nil || rate == 0 {
+			t.Errorf("%d objects a second, %v", rate, err)
+		}
+	})
+}
+
+func TestOSDsOfEachRelease(t *testing.T) {
+	answertest.Each(t, "", func(t *testing.T, c answertest.Cluster) {
+		m, err := cephadmin.OSDDump(t.Context(), c)
+		out, _ := m.OSD(4)
+		rbd, _ := m.Pool("rbd")
+		if err != nil || len(m.OSDs) != 5 || out.Up != 1 || out.In != 0 || out.Destroyed() || out.Addresses.IP() != "127.0.0.1" ||
+			rbd.Size != 3 || rbd.Applications["rbd"] == nil || m.FullRatio < 0.9 || m.RequireOSDRelease == "" {
+			t.Errorf("%+v, %v", m, err)
+		}
+		usage, err := cephadmin.OSDDF(t.Context(), c)
+		if err != nil || len(usage) != 5 || !slices.ContainsFunc(usage, func(u cephadmin.OSDUsage) bool {
+			return u.Name == "osd.0" && u.KB == 4<<20 && u.UsedKB > 0 && u.Utilization > 0
+		}) {
+			t.Errorf("%+v, %v", usage, err)
+		}
+		tree, err := cephadmin.OSDTree(t.Context(), c)
+		if err != nil || !slices.ContainsFunc(tree.Nodes, func(n cephadmin.TreeNode) bool {
+			return n.ID == 0 && n.Type == "osd" && n.Status == "up" && n.Class != "" && n.Weight > 0
+		}) {
+			t.Errorf("%+v, %v", tree, err)
+		}
+		if ok, err := cephadmin.OSDsOKToStop(t.Context(), c, []string{"4"}); err != nil || !ok {
+			t.Errorf("osd.4 may not stop: %v", err)
+		}
+		if safe, err := cephadmin.OSDSafeToDestroy(t.Context(), c, 4); err != nil || !safe {
+			t.Errorf("osd.4 is not safe to destroy: %v", err)
+		}
+	})
+}
+
+func TestQuorumOfEachRelease(t *testing.T) {
+	answertest.Each(t, "", func(t *testing.T, c answertest.Cluster) {
+		q, err := cephadmin.QuorumStatus(t.Context(), c)
+		if err != nil || !slices.Equal(q.Members, []string{"a"}) || len(q.Map.Monitors) != 1 ||
+			q.Map.Monitors[0].ID != "a" || q.Map.Monitors[0].Addresses.IP() != "127.0.0.1" {
+			t.Errorf("%+v, %v", q, err)
+		}
+	})
+}

@@ -1,0 +1,208 @@
+package cluster
+
+import (
+	"cmp"
+	"fmt"
+	"maps"
+	"slices"
+	"time"
+
+	"github.com/holdfast-storage/holdfast/pkg/ceph/survey"
+	"github.com/holdfast-storage/holdfast/pkg/health"
+	"github.com/holdfast-storage/holdfast/pkg/internal/cephadmin"
+	"github.com/holdfast-storage/holdfast/pkg/internal/shell"
+	"github.com/holdfast-storage/holdfast/pkg/metrics"
+	"github.com/holdfast-storage/holdfast/pkg/obs/codes"
+	"github.com/holdfast-storage/holdfast/pkg/placement"
+	"github.com/holdfast-storage/holdfast/pkg/placement/osdmap"
+	"github.com/holdfast-storage/holdfast/pkg/rpc/localapi"
+)
+
+// Evidence is everything that a service knows about a cluster's health.
+type Evidence struct {
+	// Snapshot is the last successful snapshot. Err is the error from the last attempt to take a snapshot.
+	Snapshot Snapshot
+	Err      error
+	Probe    health.Probe
+	// Starting is set while the service starts or stops the OSDs. Stalled writes are then a warning, not an error.
+	Starting bool
+	// Causes and Effects are the service's own health checks. Causes, such as a dead disk, can explain Ceph's checks. Effects, such as a
+	// volume that is down, can be explained by Ceph's checks. If several checks are equally severe, the first one determines the suggested
+	// next step.
+	Causes, Effects []localapi.Check
+	// Action returns the suggested next step for a code, if that step depends on how the daemons are run. It returns "" to use the general
+	// advice. Action may be nil.
+	Action func(codes.Code) string
+}
+
+// Report is the health of a cluster as every status shows it.
+type Report struct {
+	Health  health.Level
+	Checks  []localapi.Check
+	Verdict localapi.Verdict
+}
+
+// Report evaluates the cluster's health. The overall health is never better than the worst check, and never HEALTH_OK while the verdict is
+// unknown.
+func (e Evidence) Report() Report {
+	checks := slices.Concat(e.staleChecks(), e.Causes, e.cephChecks())
+	verdict := health.Of(e.facts(checks))
+	r := Report{
+		Health: health.OK, Checks: append([]localapi.Check{}, slices.Concat(checks, e.verdictChecks(verdict), e.Effects, infoChecks(verdict))...),
+	}
+	next, worst := "", health.OK
+	if verdict.Raise != nil {
+		next = verdict.Raise.Command
+	}
+	for _, c := range r.Checks {
+		level := health.Level(c.Severity)
+		r.Health = health.Worse(r.Health, level)
+		if c.Action != "" && health.Worse(worst, level) != worst {
+			next, worst = c.Action, level
+		}
+	}
+	r.Verdict = localapi.VerdictOf(verdict, next)
+	return r
+}
+
+func (e Evidence) staleChecks() []localapi.Check {
+	if !e.Snapshot.Stale() {
+		return nil
+	}
+	message := "the monitors do not respond"
+	if e.Err != nil {
+		message += ": " + e.Err.Error()
+	}
+	return []localapi.Check{{
+		Code: string(codes.MonUnreachable), Severity: string(health.Unknown), Message: message, Action: e.action(codes.MonUnreachable),
+	}}
+}
+
+// cephChecks gives Ceph's checks their Holdfast codes, and keeps Ceph's text.
+func (e Evidence) cephChecks() (list []localapi.Check) {
+	checks := e.Snapshot.Status.Health.Checks
+	for _, name := range slices.Sorted(maps.Keys(checks)) {
+		code := codes.OfCeph(name)
+		list = append(list, localapi.Check{
+			Code: string(code), Ceph: name, Severity: string(survey.Check(checks[name]).Weight(name)),
+			Message: checks[name].Summary.Message, Action: e.action(code),
+		})
+	}
+	return list
+}
+
+func (e Evidence) action(code codes.Code) string {
+	own, general := "", "holdfast explain "+shell.Quote(string(code))
+	if e.Action != nil {
+		own = e.Action(code)
+	}
+	switch code {
+	case codes.DataDegraded:
+		own = cmp.Or(e.Snapshot.whyNoRecovery(), own)
+	case codes.DataUnavailable:
+		general = "restart the OSDs that are down"
+	case codes.PoolNearFull:
+		general = "delete unneeded data, or add capacity"
+	case codes.WritesStalled:
+		general = "look for OSDs or disks that hang: `" + general + "`"
+	default:
+	}
+	return cmp.Or(own, general)
+}
+
+// whyNoRecovery returns an explanation if there are too few OSDs to recover the missing copies, and "" otherwise.
+func (s Snapshot) whyNoRecovery() string {
+	needed := 0
+	for _, p := range s.OSDMap.Pools {
+		needed = max(needed, p.Size)
+	}
+	if s.UpOSDs() >= needed {
+		return ""
+	}
+	return fmt.Sprintf(
+		"Ceph cannot restore the missing copies: %d copies need %d OSDs, but only %d are up; bring the missing OSD back up or add a disk",
+		needed, needed, s.UpOSDs())
+}
+
+// verdictChecks keep the health from being better than the verdict.
+func (e Evidence) verdictChecks(v health.Verdict) []localapi.Check {
+	switch {
+	case e.Snapshot.Stale():
+	case v.Writes.Key == health.WritesStalled:
+		severity := health.Err
+		if e.Starting {
+			severity = health.Warn
+		}
+		return []localapi.Check{{
+			Code: string(codes.WritesStalled), Severity: string(severity), Action: e.action(codes.WritesStalled),
+			Message: "a test write does not complete, and Ceph reports no cause",
+		}}
+	case v.Data.Key == health.DataUnknown:
+		return []localapi.Check{
+			{Code: string(codes.DataUnknown), Severity: string(health.Warn), Message: "the state of the data is " + v.Data.Text},
+		}
+	}
+	return nil
+}
+
+// infoChecks are the checks that do not change the health.
+func infoChecks(v health.Verdict) (list []localapi.Check) {
+	if v.Data.Key == health.DataOneCopy {
+		message := "the data is " + v.Data.Text
+		if len(v.Data.Args.Disks) > 0 {
+			message += "; to move the cluster to dedicated disks, see `holdfast explain " + string(codes.NoRedundancy) + "`"
+		}
+		list = append(list, localapi.Check{Code: string(codes.NoRedundancy), Severity: localapi.SeverityInfo, Message: message})
+	}
+	if v.Raise != nil {
+		list = append(list, localapi.Check{
+			Code: string(codes.CopiesFew), Severity: localapi.SeverityInfo, Message: v.Raise.Text, Action: v.Raise.Command,
+		})
+	}
+	return list
+}
+
+func (e Evidence) facts(checks []localapi.Check) health.Facts {
+	f := e.Snapshot.Facts(e.Probe)
+	for _, c := range checks {
+		f.Codes = append(f.Codes, codes.Code(c.Code))
+	}
+	return f
+}
+
+// Facts returns the input for package health. It does not fill in the Codes field.
+func (s Snapshot) Facts(probe health.Probe) health.Facts {
+	f := health.Facts{Known: !s.Stale(), Raises: s.Copies.Raises, Probe: probe, NoManager: !s.Status.MgrMap.Available}
+	for _, osd := range s.OSDMap.OSDs {
+		f.OSDs = append(f.OSDs, health.OSD{ID: osd.ID, Host: s.Copies.Hosts[osd.ID], Up: osd.Up == 1, In: osd.In == 1, Disk: s.Disks[osd.ID]})
+	}
+	if len(s.OSDMap.Pools) > 0 && !slices.ContainsFunc(s.OSDMap.Pools, isUserPool) {
+		return f // a new cluster: the manager's own pool holds no user data
+	}
+	for _, p := range s.OSDMap.Pools {
+		f.Pools = append(f.Pools, health.Pool{
+			Name: p.Name, Size: p.Size, MinSize: p.MinSize, Data: osdmap.DataShards(p.Type, p.Size, s.OSDMap.Profiles[p.Profile]),
+			OnHost: s.Copies.OnHost[p.ID], OnDisk: s.maxCopiesOnDisk(p.ID, p.Size),
+		})
+	}
+	for _, p := range s.Status.PGMap.ByState {
+		f.PGs = append(f.PGs, health.PGs{State: string(p.State), Count: p.Count})
+	}
+	return f
+}
+
+func isUserPool(p cephadmin.Pool) bool { return !placement.OfManager(p.Name) }
+
+// Figures returns the metrics for the snapshot and its report. The caller adds the cluster's names.
+func (s Snapshot) Figures(r Report) metrics.Cluster {
+	look := survey.LookOf(s.Status, s.OSDMap, s.Pools, s.Usage)
+	c := look.Figures()
+	c.Health, c.Age, c.Checks = r.Health, time.Since(s.At).Seconds(), nil
+	if s.At.IsZero() {
+		c.Age = -1
+	}
+	for _, check := range r.Checks {
+		c.Checks = append(c.Checks, metrics.Check{Code: check.Code, Severity: check.Severity, Ceph: check.Ceph})
+	}
+	return c
+}

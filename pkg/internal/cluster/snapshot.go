@@ -1,0 +1,121 @@
+package cluster
+
+import (
+	"context"
+	"sync"
+	"time"
+
+	"github.com/holdfast-storage/holdfast/pkg/ceph"
+	"github.com/holdfast-storage/holdfast/pkg/ceph/survey"
+	"github.com/holdfast-storage/holdfast/pkg/fleet"
+	"github.com/holdfast-storage/holdfast/pkg/health"
+	"github.com/holdfast-storage/holdfast/pkg/internal/cephadmin"
+	"github.com/holdfast-storage/holdfast/pkg/internal/pgstate"
+	"github.com/holdfast-storage/holdfast/pkg/placement"
+)
+
+// StaleAfter is the age at which a snapshot or a test write is too old to be trusted.
+const StaleAfter = survey.StaleAfter
+
+// Snapshot is the state of a cluster at one time. The verdict, the metrics and the decisions of package fleet all derive from it.
+// Snapshots share their slices and maps, so callers must not change them.
+type Snapshot struct {
+	At     time.Time // zero if the cluster was never observed
+	Status cephadmin.Status
+	OSDMap cephadmin.OSDMap
+	// Pools lists the pools. Each pool's free space is computed from its actual placement, and not taken from Ceph's MAX AVAIL.
+	Pools []ceph.PoolInfo
+	// Usage is keyed by OSD ID. While no manager responds, it is copied from an earlier snapshot, or is nil.
+	Usage map[int]survey.Usage
+	// Disks maps an OSD to its physical disk. It only contains OSDs that share their disk with another OSD.
+	Disks  map[int]string
+	Copies Copies
+}
+
+// Observer takes snapshots of one cluster, and reuses costly results while the OSD map stays the same. The zero value is ready to use.
+type Observer struct {
+	// SharedDisks returns Snapshot.Disks. If it is nil, every OSD counts as a disk of its own.
+	SharedDisks func(osds []cephadmin.OSD) map[int]string
+	// Propose selects the pools for which the verdict proposes more copies. If Propose is nil, the verdict proposes none.
+	Propose func(ctx context.Context, possible []placement.Raise) []placement.Raise
+
+	mu   sync.Mutex
+	last Snapshot
+}
+
+// Observe takes a snapshot. It fails only if the monitors do not respond; see Snapshot.Usage and Copies.Err for partial results.
+func (o *Observer) Observe(ctx context.Context, c ceph.Cluster) (s Snapshot, err error) {
+	o.mu.Lock()
+	defer o.mu.Unlock()
+	if s.Status, err = cephadmin.GetStatus(ctx, c); err != nil {
+		return Snapshot{}, err
+	}
+	if s.OSDMap, err = cephadmin.OSDDump(ctx, c); err != nil {
+		return Snapshot{}, err
+	}
+	if s.Pools, err = c.Pools(ctx); err != nil {
+		return Snapshot{}, err
+	}
+	if s.Status.MgrMap.Available {
+		s.Usage = survey.UsageOf(ctx, c)
+	}
+	if s.Usage == nil {
+		s.Usage = o.last.Usage
+	}
+	if o.SharedDisks != nil {
+		s.Disks = o.SharedDisks(s.OSDMap.OSDs)
+	}
+	s.Copies = o.copies(ctx, c, s)
+	survey.SetAvailable(s.Pools, s.Copies.Footprint, s.Usage)
+	s.At = time.Now()
+	o.last = s
+	return s, nil
+}
+
+// Stale reports whether the snapshot is missing or too old to prove anything.
+func (s Snapshot) Stale() bool { return s.At.IsZero() || time.Since(s.At) > StaleAfter }
+
+// UpOSDs is the number of OSDs that are up.
+func (s Snapshot) UpOSDs() (n int) {
+	for _, osd := range s.OSDMap.OSDs {
+		n += osd.Up
+	}
+	return n
+}
+
+// DownOSDs returns the IDs of the OSDs that are not up.
+func (s Snapshot) DownOSDs() (ids []int) {
+	for _, osd := range s.OSDMap.OSDs {
+		if osd.Up == 0 {
+			ids = append(ids, osd.ID)
+		}
+	}
+	return ids
+}
+
+// State is the input for the decisions of package fleet. Without a snapshot, nothing counts as safe.
+func (s Snapshot) State() fleet.State {
+	if s.At.IsZero() {
+		return fleet.State{}
+	}
+	pgs := s.Status.PGMap
+	state := fleet.State{
+		Quorum: len(s.Status.Quorum), Manager: s.Status.MgrMap.Available, Serving: s.Status.RanksServe(),
+		Safe: pgs.All(pgstate.State.Safe), Damaged: pgs.Count(pgstate.State.Damaged) > 0, Unknown: pgs.Count(pgstate.State.Unknown) > 0,
+	}
+	for _, osd := range s.OSDMap.OSDs {
+		if osd.Up == 0 && osd.In == 1 {
+			state.Down++
+		}
+	}
+	return state
+}
+
+// Level is the severity of Ceph's worst health check, as Holdfast weighs it.
+func Level(status cephadmin.Status) health.Level {
+	level := health.OK
+	for name, check := range status.Health.Checks {
+		level = health.Worse(level, survey.Check(check).Weight(name))
+	}
+	return level
+}

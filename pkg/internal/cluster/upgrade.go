@@ -1,0 +1,119 @@
+package cluster
+
+import (
+	"cmp"
+	"context"
+	"fmt"
+	"maps"
+	"slices"
+	"strings"
+
+	"github.com/holdfast-storage/holdfast/pkg/daemon"
+	"github.com/holdfast-storage/holdfast/pkg/internal/cephadmin"
+)
+
+// Versions counts the running daemons by their kind ("mon", "osd", ..., and "overall") and then by the text of their version.
+type Versions map[string]map[string]int
+
+// RunningVersions returns the versions of the daemons that run, on any machine.
+func RunningVersions(ctx context.Context, c cephadmin.Conn) (Versions, error) {
+	v, err := cephadmin.Versions(ctx, c)
+	if err != nil {
+		return nil, fmt.Errorf("read the daemon versions: %w", err)
+	}
+	return v, nil
+}
+
+// Only returns the counts of some kinds of daemons.
+func (v Versions) Only(kinds ...string) Versions {
+	part := Versions{"overall": {}}
+	for _, kind := range kinds {
+		part[kind] = v[kind]
+		for text, n := range v[kind] {
+			part["overall"][text] += n
+		}
+	}
+	return part
+}
+
+// counts returns how many daemons run each version. A text that is not a version counts as 0.0.0.
+func (v Versions) counts() map[daemon.Version]int {
+	all := map[daemon.Version]int{}
+	for text, n := range v["overall"] {
+		version, err := daemon.ParseVersion(text)
+		if err != nil {
+			version = daemon.Version{}
+		}
+		all[version] += n
+	}
+	return all
+}
+
+// String is "20.2.4", or "18.2.7 (3), 20.2.4 (5)" while a cluster is being upgraded.
+func (v Versions) String() string {
+	all := v.counts()
+	var list []string
+	for _, version := range slices.SortedFunc(maps.Keys(all), func(a, b daemon.Version) int {
+		return cmp.Or(cmp.Compare(a.Major, b.Major), cmp.Compare(a.Minor, b.Minor), cmp.Compare(a.Patch, b.Patch))
+	}) {
+		text := version.String()
+		if len(all) > 1 {
+			text += fmt.Sprintf(" (%d)", all[version])
+		}
+		list = append(list, text)
+	}
+	return strings.Join(list, ", ")
+}
+
+// Release returns the release that all daemons run. It returns 0 if they differ, or if no OSD runs.
+func (v Versions) Release() (release int) {
+	releases := map[int]bool{}
+	for version := range v.counts() {
+		release = version.Major
+		releases[release] = true
+	}
+	if len(releases) > 1 || len(v["osd"]) == 0 {
+		return 0
+	}
+	return release
+}
+
+// requiredRelease returns the oldest release that an OSD may run, or 0 if Holdfast does not know that release.
+func requiredRelease(ctx context.Context, c cephadmin.Conn) (int, error) {
+	m, err := cephadmin.OSDDump(ctx, c)
+	if err != nil {
+		return 0, fmt.Errorf("read the minimum Ceph release required for OSDs: %w", err)
+	}
+	return daemon.ReleaseNumber(m.RequireOSDRelease), nil
+}
+
+func requireRelease(ctx context.Context, c cephadmin.Conn, release int, force bool) error {
+	if err := cephadmin.RequireOSDRelease(ctx, c, daemon.Release(release), force); err != nil {
+		return fmt.Errorf("require Ceph %d for all OSDs: %w", release, err)
+	}
+	return nil
+}
+
+// RaiseRelease sets the minimum OSD release to the release that all daemons run. Otherwise OSDs could not join the cluster after a later
+// upgrade. The change cannot be undone. RaiseRelease returns the previously required release, or 0 if it changed nothing.
+func RaiseRelease(ctx context.Context, c cephadmin.Conn, running Versions) (previous int, err error) {
+	release := running.Release()
+	required, err := requiredRelease(ctx, c)
+	if err != nil || required == 0 || release <= required || daemon.Release(release) == "" {
+		return 0, err
+	}
+	if err := requireRelease(ctx, c, release, false); err != nil {
+		return 0, err
+	}
+	return required, nil
+}
+
+// AdmitRelease lets OSDs of the given release join a cluster that still requires a much older release. That happens if the upgrade to the
+// intermediate release stopped before RaiseRelease. No OSD needs to be up.
+func AdmitRelease(ctx context.Context, c cephadmin.Conn, release int) error {
+	required, err := requiredRelease(ctx, c)
+	if err != nil || required == 0 || release-required <= daemon.UpgradeReach {
+		return err
+	}
+	return requireRelease(ctx, c, release-daemon.UpgradeReach, true)
+}

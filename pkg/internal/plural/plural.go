@@ -1,0 +1,23 @@
+// Package plural formats a number with an English noun.
+//
+// Invariant: its output never changes, because the IDs of plans are hashes of texts that contain it.
+//
+// It imports only the standard library.
+package plural
+
+import (
+	"strconv"
+	"strings"
+)
+
+// Count returns "1 disk", "2 disks" or "2 passes". noun is in the singular and must have a regular plural.
+func Count(n int, noun string) string {
+	switch {
+	case n == 1:
+	case strings.HasSuffix(noun, "s"):
+		noun += "es"
+	default:
+		noun += "s"
+	}
+	return strconv.Itoa(n) + " " + noun
+}

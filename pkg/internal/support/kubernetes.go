@@ -1,0 +1,139 @@
+package support
+
+import (
+	"context"
+	"fmt"
+	"io"
+	"maps"
+	"slices"
+	"strings"
+
+	"github.com/holdfast-storage/holdfast/pkg/daemon"
+	"github.com/holdfast-storage/holdfast/pkg/fault"
+	"github.com/holdfast-storage/holdfast/pkg/internal/kubectl"
+)
+
+// logLines is the number of lines collected from the end of each container's log.
+const logLines = 3000
+
+type pod struct {
+	Metadata struct {
+		Name   string            `json:"name"`
+		Labels map[string]string `json:"labels"`
+	} `json:"metadata"`
+	Spec struct {
+		Node string `json:"nodeName"`
+	} `json:"spec"`
+	Status struct {
+		Init       []container `json:"initContainerStatuses"`
+		Containers []container `json:"containerStatuses"`
+	} `json:"status"`
+}
+
+type container struct {
+	Name     string `json:"name"`
+	Restarts int    `json:"restartCount"`
+}
+
+// Kubernetes returns the items to collect from the operator's cluster. Only the API server needs to be reachable.
+func Kubernetes(ctx context.Context, client kubectl.Client) (Source, error) {
+	var pods struct {
+		Items []pod `json:"items"`
+	}
+	if err := client.Get(ctx, &pods, "pods"); err != nil {
+		return Source{}, fmt.Errorf("list the pods of the namespace %s: %w", client.Namespace, err)
+	}
+	if len(pods.Items) == 0 {
+		var namespace struct {
+			Kind string `json:"kind"`
+		}
+		if err := client.Get(ctx, &namespace, "namespace", client.Namespace); err == nil && namespace.Kind == "" {
+			return Source{}, fault.New(fault.NotFound, "the namespace %s does not exist: specify the operator's namespace with -n", client.Namespace)
+		}
+	}
+	k := cluster{client}
+	groups := []Group{
+		k.objectItems(),
+		cephItems(k.inMonitorPod(kubectl.MonContainer, kubectl.CephTool("timeout", "40", "ceph"))), // killing kubectl would not stop ceph
+		coordinatorItems(k.inMonitorPod(kubectl.CoordinatorContainer, []string{"holdfast"})),
+	}
+	// Use one group per node, so that a dead node causes only one timeout. Collect the logs first, because a hanging disk can block the
+	// inventory.
+	logs, programs := map[string]Group{}, map[string]Group{}
+	for _, p := range pods.Items {
+		logs[p.Spec.Node] = append(logs[p.Spec.Node], k.logItems(p)...)
+		programs[p.Spec.Node] = append(programs[p.Spec.Node], k.programItems(p)...)
+	}
+	for _, node := range slices.Sorted(maps.Keys(logs)) {
+		groups = append(groups, slices.Concat(logs[node], programs[node]))
+	}
+	return Source{Groups: groups}, nil
+}
+
+type cluster struct{ client kubectl.Client }
+
+func (k cluster) kubectl(ctx context.Context, w io.Writer, args ...string) error {
+	return run(ctx, k.client.Runner, k.client.Command(args...), w)
+}
+
+// objectItems collects Kubernetes objects. Objects outside the namespace are only listed as tables, because their details can belong to
+// other storage systems.
+func (k cluster) objectItems() Group {
+	p := program(k.kubectl)
+	return Group{
+		p.item("versions/kubernetes.json", "version --output=json"),
+		p.item("kubernetes/cephclusters.json", "get cephclusters.holdfast.io --output=json"),
+		p.item("kubernetes/ceph-objects.json", "get --output=json cephblockpools.holdfast.io,cephfilesystems.holdfast.io,"+
+			"cephfilesystemsubvolumegroups.holdfast.io,cephclients.holdfast.io,cephobjectstores.holdfast.io,cephobjectstoreusers.holdfast.io"),
+		p.item("kubernetes/pods.json", "get pods --output=json"),
+		p.item("kubernetes/workloads.txt", "get pods,deployments,daemonsets,services,poddisruptionbudgets,leases --output=wide"),
+		p.item("kubernetes/monitors.json", "get configmaps --selector=holdfast.io/cluster --output=json"),
+		p.item("kubernetes/events.json", "get events --output=json"),
+		p.item("kubernetes/nodes.txt", "get nodes --output=wide"),
+		p.item("kubernetes/volumes.txt", "get storageclasses,persistentvolumes,volumeattachments"),
+	}
+}
+
+func (k cluster) inPod(name, container string, argv ...string) program {
+	return func(ctx context.Context, w io.Writer, args ...string) error {
+		return run(ctx, k.client.Runner, k.client.Exec(name, container, slices.Concat(argv, args)), w)
+	}
+}
+
+// inMonitorPod returns a program that runs in a monitor pod, which it chooses on its first call. The program must not be shared between
+// groups.
+func (k cluster) inMonitorPod(container string, argv []string) program {
+	name := ""
+	return func(ctx context.Context, w io.Writer, args ...string) (err error) {
+		if name == "" {
+			if name, _, err = k.client.MonitorPod(ctx, container); err != nil {
+				return err
+			}
+		}
+		return k.inPod(name, container, argv...)(ctx, w, args...)
+	}
+}
+
+func (k cluster) logItems(p pod) (group Group) {
+	for _, c := range slices.Concat(p.Status.Init, p.Status.Containers) {
+		name := "logs/" + p.Metadata.Name + "/" + c.Name
+		args := fmt.Sprintf("logs %s --container=%s --tail=%d", p.Metadata.Name, c.Name, logLines)
+		group = append(group, program(k.kubectl).item(name+".log", args))
+		if c.Restarts > 0 {
+			group = append(group, program(k.kubectl).item(name+".previous.log", args+" --previous"))
+		}
+	}
+	return group
+}
+
+// programItems collects an agent's inventory, and a monitor's own view of the cluster, which is available even without a quorum.
+func (k cluster) programItems(p pod) Group {
+	switch name := p.Metadata.Labels["holdfast.io/daemon"]; p.Metadata.Labels["holdfast.io/kind"] {
+	case "agent":
+		return inventoryItems(k.inPod(p.Metadata.Name, "agent", "holdfast"), "inventory/"+p.Spec.Node, "/host")
+	case string(daemon.Mon):
+		socket := daemon.Paths{Dir: daemon.PodDir}.AdminSocket(daemon.Ref{Kind: daemon.Mon, ID: strings.TrimPrefix(name, "mon.")})
+		return Group{k.inPod(p.Metadata.Name, kubectl.MonContainer, "ceph", "daemon", socket).item("ceph/"+name+"-status.json", "mon_status")}
+	}
+	return nil
+}

@@ -1,0 +1,125 @@
+package support
+
+import (
+	"bytes"
+	"context"
+	"errors"
+	"fmt"
+	"io"
+	"io/fs"
+	"os"
+	"path/filepath"
+	"slices"
+	"strings"
+
+	"github.com/holdfast-storage/holdfast/pkg/command"
+	"github.com/holdfast-storage/holdfast/pkg/daemon"
+	"github.com/holdfast-storage/holdfast/pkg/executor/journal"
+	"github.com/holdfast-storage/holdfast/pkg/fault"
+	"github.com/holdfast-storage/holdfast/pkg/internal/passphrase"
+	"github.com/holdfast-storage/holdfast/pkg/ledger"
+	"github.com/holdfast-storage/holdfast/pkg/rpc/localapi"
+	"github.com/holdfast-storage/holdfast/pkg/storage"
+)
+
+// logBytes is the number of bytes collected from the end of each log file.
+const logBytes = 1 << 20
+
+// Machine is the cluster of `holdfast up`.
+type Machine struct {
+	Dir      string // the data directory
+	Holdfast string // the path of the program
+	Runner   command.Runner
+}
+
+// Source returns the items to collect from the machine. The cluster may be down or damaged, but its directory must exist and be readable.
+func (m Machine) Source() (Source, error) {
+	if _, err := os.ReadDir(m.Dir); errors.Is(err, fs.ErrNotExist) {
+		return Source{}, fault.New(fault.NotFound,
+			"%s does not exist: specify the cluster's directory with --data-dir, or for Kubernetes run `kubectl holdfast support`", m.Dir)
+	} else if err != nil {
+		return Source{}, fmt.Errorf("read the data directory: %w", err)
+	}
+	var source Source
+	for _, path := range []string{passphrase.Path(m.Dir), passphrase.OldPath(m.Dir)} { // a user's passphrase matches no recognisable pattern
+		data, err := os.ReadFile(path)
+		if errors.Is(err, fs.ErrPermission) {
+			return Source{}, fmt.Errorf("read the passphrase, to keep it out of the archive: %w", err)
+		}
+		source.Secrets = append(source.Secrets, storage.NewSecret(string(data)))
+	}
+	paths := daemon.Paths{Dir: m.Dir}
+	holdfast, ceph := m.program(m.Holdfast, "--data-dir="+m.Dir), m.program("ceph")
+	source.Groups = []Group{
+		{
+			fileItem("cluster.json", localapi.StateFile(m.Dir)), fileItem("ceph/ceph.conf", paths.Conf()),
+			fileItem("versions/kernel.txt", "/proc/version"), fileItem("versions/os-release.txt", "/etc/os-release"),
+			ceph.item("versions/ceph.txt", "--version"),
+		},
+		directoryItems("logs", paths.Log(), ".log", ".out"),
+		directoryItems("plans", ledger.Of(m.Dir).Dir, journal.Suffix, ".plan"),
+		{holdfast.item("status.txt", "status --output=wide"), holdfast.item("status.json", "status --output=json")},
+		cephItems(m.whileRunning(ceph)),
+		coordinatorItems(m.whileRunning(holdfast)),
+		inventoryItems(holdfast, "inventory", "/"),
+		{m.whileRunning(holdfast).item("volumes.json", "volume list --output=json")},
+	}
+	sockets, _ := filepath.Glob(filepath.Join(paths.Run(), "mon.*.asok")) // a directory name that is a bad pattern matches nothing
+	for _, socket := range sockets {                                      // these respond without a quorum
+		name := "ceph/" + strings.TrimSuffix(filepath.Base(socket), ".asok") + "-status.json"
+		source.Groups = append(source.Groups, Group{m.program("ceph", "daemon", socket).item(name, "mon_status")})
+	}
+	return source, nil
+}
+
+func (m Machine) program(name string, first ...string) program {
+	return func(ctx context.Context, w io.Writer, args ...string) error {
+		return run(ctx, m.Runner, command.Cmd{
+			Name: name, Args: slices.Concat(first, args), Env: daemon.Paths{Dir: m.Dir}.AdminEnvironment(),
+		}, w)
+	}
+}
+
+// whileRunning returns p, or a program that fails at once if the cluster is down, so that nothing waits for stopped daemons.
+func (m Machine) whileRunning(p program) program {
+	if status, err := localapi.Offline(m.Dir); err == nil && status.State == localapi.StateDown {
+		return func(context.Context, io.Writer, ...string) error { return errors.New("the cluster is not running") }
+	}
+	return p
+}
+
+// directoryItems archives the files of a directory that have one of the extensions. The directory need not exist.
+func directoryItems(name, dir string, extensions ...string) (group Group) {
+	entries, err := os.ReadDir(dir)
+	if err != nil && !errors.Is(err, fs.ErrNotExist) {
+		return Group{{Name: name, Get: func(context.Context, io.Writer) error { return err }}}
+	}
+	for _, entry := range entries {
+		if entry.Type().IsRegular() && slices.Contains(extensions, filepath.Ext(entry.Name())) {
+			group = append(group, fileItem(name+"/"+entry.Name(), filepath.Join(dir, entry.Name())))
+		}
+	}
+	return group
+}
+
+// fileItem archives the complete lines within the last logBytes bytes of a file.
+func fileItem(name, path string) Item {
+	return Item{Name: name, Get: func(_ context.Context, w io.Writer) error {
+		file, err := os.Open(path)
+		if err != nil {
+			return err
+		}
+		defer file.Close()
+		info, err := file.Stat()
+		if err != nil {
+			return err
+		}
+		start := max(0, info.Size()-logBytes)
+		data, err := io.ReadAll(io.NewSectionReader(file, start, logBytes))
+		if start > 0 {
+			_, data, _ = bytes.Cut(data, []byte("\n"))
+		}
+		_, writeErr := w.Write(data)
+		return errors.Join(err, writeErr)
+	}}
+}

@@ -1,0 +1,47 @@
+package machine
+
+import (
+	"context"
+	"errors"
+	"os"
+	"path/filepath"
+	"testing"
+
+	"github.com/holdfast-storage/holdfast/pkg/daemon"
+	"github.com/holdfast-storage/holdfast/pkg/osd"
+)
+
+// oneDaemon reports the same state for every OSD.
+type oneDaemon struct {
+	Daemons
+	running bool
+}
+
+func (d *oneDaemon) Running(int) (bool, error) { return d.running, nil }
+
+func TestActivateRestsUntilAnOSDExitsOrADiskChanges(t *testing.T) {
+	generation, daemons := uint64(1), &oneDaemon{running: true}
+	o := &OSDs{
+		Paths: daemon.Paths{Dir: t.TempDir()}, Runs: daemons, Generation: func() uint64 { return generation },
+		Dial: func(context.Context) (osd.Cluster, error) { return nil, errors.New("no cluster") },
+	}
+	if err := os.Mkdir(filepath.Join(o.Paths.Dir, "osd.3"), 0o700); err != nil {
+		t.Fatal(err)
+	}
+	for name, test := range map[string]struct {
+		change func()
+		works  bool
+	}{
+		"nothing changes": {func() {}, false},
+		"a disk changes":  {func() { generation++ }, true},
+		"an OSD exits":    {func() { daemons.running = false }, true},
+	} {
+		daemons.running = true
+		quiet := o.fingerprint()
+		o.idleFingerprint.Store(&quiet)
+		test.change()
+		if _, err := o.Activate(t.Context(), nil); (err != nil) != test.works { // any work fails, because there is no cluster
+			t.Errorf("%s: %v", name, err)
+		}
+	}
+}

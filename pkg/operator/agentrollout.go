@@ -1,0 +1,57 @@
+package operator
+
+import (
+	"context"
+	"fmt"
+	"slices"
+
+	appsv1 "k8s.io/api/apps/v1"
+	"sigs.k8s.io/controller-runtime/pkg/client"
+
+	"github.com/holdfast-storage/holdfast/pkg/fleet"
+	"github.com/holdfast-storage/holdfast/pkg/operator/pods"
+)
+
+// agentRollout rolls out a change that affects all agents. It tries the change on one node first, so that a wrong setting cannot stop every
+// agent. Once that agent is running, the others restart together. This is safe because OSDs keep running without their agent.
+type agentRollout struct {
+	hash    string          // of the parts of the pod that all agents share
+	waiting map[string]bool // working agents that keep their old pod, by name
+}
+
+// newAgentRollout decides which of the nodes' agents must wait.
+func (c *clusterReconciler) newAgentRollout(ctx context.Context, objects pods.Cluster, nodes []fleet.Node) (r agentRollout, err error) {
+	if r.hash, err = templateHash(&objects.Agent("", pods.Selection{}, nil).Spec.Template); err != nil {
+		return r, err
+	}
+	var list appsv1.DaemonSetList
+	if err := c.List(ctx, &list, client.InNamespace(objects.Namespace), client.MatchingLabels{pods.LabelCluster: objects.Name}); err != nil {
+		return r, fmt.Errorf("list the agents: %w", err)
+	}
+	var outdated []string
+	trying := false
+	for _, d := range list.Items {
+		switch s := d.Status; {
+		case d.Annotations[annotationTemplate] != r.hash:
+			if s.NumberAvailable > 0 {
+				outdated = append(outdated, d.Name)
+			}
+		case s.ObservedGeneration >= d.Generation && s.UpdatedNumberScheduled > 0 && s.NumberAvailable > 0:
+			return r, nil
+		default: // an agent on a node that is down proves nothing, and must not block the others
+			node := pods.NodeOfPod(&d.Spec.Template)
+			trying = trying || slices.ContainsFunc(nodes, func(n fleet.Node) bool { return n.Name == node && n.Ready })
+		}
+	}
+	slices.Sort(outdated)
+	for i, name := range outdated {
+		r.waiting = withEntry(r.waiting, name, trying || i > 0)
+	}
+	return r, nil
+}
+
+// admit reports whether an agent's DaemonSet may be applied now, and marks it as part of this rollout.
+func (r agentRollout) admit(agent *appsv1.DaemonSet) bool {
+	agent.Annotations = withEntry(agent.Annotations, annotationTemplate, r.hash)
+	return !r.waiting[agent.Name]
+}

@@ -1,0 +1,87 @@
+package operator
+
+import (
+	"context"
+	"fmt"
+
+	appsv1 "k8s.io/api/apps/v1"
+	corev1 "k8s.io/api/core/v1"
+	apierrors "k8s.io/apimachinery/pkg/api/errors"
+	"sigs.k8s.io/controller-runtime/pkg/client"
+
+	"github.com/holdfast-storage/holdfast/pkg/daemon"
+	"github.com/holdfast-storage/holdfast/pkg/fault"
+	"github.com/holdfast-storage/holdfast/pkg/operator/pods"
+)
+
+// cephVersion returns the Ceph version in objects.Image. If that is not the operator's own image, it starts a probe pod, and returns
+// fault.Precondition until the pod has reported.
+func (c *clusterReconciler) cephVersion(ctx context.Context, objects pods.Cluster) (daemon.Version, error) {
+	if objects.Image == c.Image {
+		return c.Ceph, nil
+	}
+	known, _ := c.versions.Load(objects.Image)
+	if version, ok := known.(daemon.Version); ok {
+		return version, nil
+	}
+	probe := objects.VersionProbe()
+	var list corev1.PodList
+	if err := c.List(ctx, &list, client.InNamespace(probe.Namespace), client.MatchingLabels(probe.Spec.Selector.MatchLabels)); err != nil {
+		return daemon.Version{}, fmt.Errorf("list the pods of %s: %w", probe.Name, err)
+	}
+	report := versionReport(list.Items, objects.Image)
+	if version, err := daemon.ParseVersion(report); err == nil {
+		c.versions.Store(objects.Image, version)
+		return version, c.removeProbe(ctx, objects)
+	}
+	hash, err := templateHash(&probe.Spec.Template)
+	if err != nil {
+		return daemon.Version{}, err
+	}
+	probe.Annotations = withEntry(probe.Annotations, annotationTemplate, hash)
+	var running appsv1.Deployment
+	err = c.Get(ctx, client.ObjectKeyFromObject(probe), &running)
+	switch {
+	case apierrors.IsNotFound(err):
+		err = client.IgnoreAlreadyExists(c.Create(ctx, probe, fieldOwner))
+	case err == nil && running.Annotations[annotationTemplate] != hash: // another image, or corrected tolerations or pull secrets
+		err = c.removeProbe(ctx, objects) // the deletion triggers the next reconcile
+	}
+	if err != nil {
+		return daemon.Version{}, fmt.Errorf("start %s: %w", probe.Name, err)
+	}
+	return daemon.Version{}, fault.New(fault.Precondition,
+		"the image %s is not rolled out until the pod of %s has reported its Ceph version: %.300s", objects.Image, probe.Name, report)
+}
+
+// versionReport returns the output of an image's version probe, or the reason why there is no output.
+func versionReport(list []corev1.Pod, image string) string {
+	for _, pod := range list {
+		if pod.Annotations[pods.AnnotationImage] != image {
+			continue
+		}
+		for _, status := range pod.Status.InitContainerStatuses {
+			switch state := status.State; {
+			case state.Terminated != nil:
+				return state.Terminated.Message
+			case status.LastTerminationState.Terminated != nil: // it has failed, and waits for its next start
+				return status.LastTerminationState.Terminated.Message
+			case state.Waiting != nil && state.Waiting.Message != "":
+				return state.Waiting.Reason + ": " + state.Waiting.Message
+			}
+		}
+	}
+	return "it is starting"
+}
+
+func (c *clusterReconciler) removeProbe(ctx context.Context, objects pods.Cluster) error {
+	probe := objects.VersionProbe()
+	err := c.Get(ctx, client.ObjectKeyFromObject(probe), probe) // from the cache
+	if err == nil {
+		err = c.Delete(ctx, probe)
+	}
+	if client.IgnoreNotFound(err) != nil {
+		return fmt.Errorf("remove %s: %w", probe.Name, err)
+	}
+	return nil
+}

@@ -1,0 +1,98 @@
+package operator
+
+import (
+	"context"
+	"fmt"
+	"maps"
+	"slices"
+	"testing"
+
+	"sigs.k8s.io/controller-runtime/pkg/event"
+
+	"github.com/holdfast-storage/holdfast/pkg/api/v1alpha1"
+	"github.com/holdfast-storage/holdfast/pkg/ceph"
+)
+
+// cannedMonitors return fixed responses and record all other commands. Each record is the command prefix followed by the argument values,
+// sorted by argument name.
+type cannedMonitors struct {
+	ceph.Cluster
+
+	responses map[string]string
+	sent      []string
+}
+
+func (m *cannedMonitors) Dial(context.Context, ceph.Endpoint, ceph.Credentials) (ceph.Cluster, error) {
+	return m, nil
+}
+
+func (m *cannedMonitors) Mon(_ context.Context, cmd map[string]any, _ []byte) ([]byte, error) {
+	line := fmt.Sprint(cmd["prefix"])
+	if response, ok := m.responses[line]; ok {
+		return []byte(response), nil
+	}
+	for _, name := range slices.Sorted(maps.Keys(cmd)) {
+		if name != "prefix" {
+			line += fmt.Sprint(" ", cmd[name])
+		}
+	}
+	m.sent = append(m.sent, line)
+	return nil, nil
+}
+
+// maintenanceOf returns the mutating commands of one maintenance run. Responses default to empty.
+func maintenanceOf(t *testing.T, seen observation, responses map[string]string) []string {
+	t.Helper()
+	m := &cannedMonitors{responses: map[string]string{"versions": "{}", "osd dump": "{}", "mon dump": "{}", "config-key dump": "{}"}}
+	maps.Copy(m.responses, responses)
+	c := bed(t)
+	c.Dialer, c.observer.changes = m, make(chan event.TypedGenericEvent[*v1alpha1.CephCluster], 2)
+	for range 2 { // the second call returns the result of the first
+		if err := c.maintain(theCluster(t, c), ceph.Endpoint{}, ceph.Credentials{}, seen); err != nil {
+			t.Error(err)
+		}
+		c.jobs.running.Wait()
+	}
+	return m.sent
+}
+
+func TestTheFullRatioIsRestoredAfterAKilledReclaim(t *testing.T) {
+	for until, want := range map[string][]string{
+		"2000-01-01T00:00:00Z": {"osd set-full-ratio 0.95", "config-key rm holdfast/full-ratio"},
+		"2999-01-01T00:00:00Z": nil, // the command still runs
+	} {
+		stored := fmt.Sprintf(`{"holdfast/full-ratio": %q}`, `{"ratio": 0.95, "until": "`+until+`"}`)
+		if sent := maintenanceOf(t, observed("a").withOSDs(""), map[string]string{"config-key dump": stored}); !slices.Equal(sent, want) {
+			t.Errorf("raised until %s: sent %q, want %q", until, sent, want)
+		}
+	}
+}
+
+func TestTheNewerKeyTypeIsUsedAfterAnUpgrade(t *testing.T) {
+	const before, after = `"ceph version 20.2.1 (a) tentacle (stable)": 1`, `"ceph version 20.2.4 (b) tentacle (stable)": 7`
+	both := []string{"mon set auth_preferred_cipher aes256k", "mon set auth_service_cipher aes256k"}
+	up := observed("a").withOSDs("", "")
+	up.Versions = "20.2.4"
+	for what, c := range map[string]struct {
+		running            string
+		seen               observation
+		service, preferred int
+		want               []string
+	}{
+		"all daemons are upgraded":                  {after, up, 1, 1, both},
+		"the operator stopped half way":             {after, up, 1, 2, both[1:]},
+		"one daemon is not upgraded":                {before + "," + after, up, 1, 1, nil},
+		"an OSD is down, so its version is unknown": {after, up.withDown(1), 1, 1, nil},
+		"an administrator prefers the older type":   {after, up, 2, 1, nil},
+		"an old daemon appears later":               {before + "," + after, up, 2, 2, nil},
+	} {
+		sent := maintenanceOf(t, c.seen, map[string]string{
+			"versions": `{"osd": {` + after + `}, "overall": {` + c.running + `}}`,
+			"mon dump": fmt.Sprintf(`{"auth_service_cipher": {"value": %d}, "auth_preferred_cipher": {"value": %d},
+				"auth_allowed_ciphers": [{"value": 1}, {"value": 2}]}`, c.service, c.preferred),
+		})
+		if !slices.Equal(sent, c.want) {
+			t.Errorf("%s: sent %q, want %q", what, sent, c.want)
+		}
+	}
+}

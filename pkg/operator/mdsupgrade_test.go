@@ -1,0 +1,113 @@
+package operator
+
+import (
+	"context"
+	"os"
+	"os/exec"
+	"path/filepath"
+	"strings"
+	"testing"
+	"time"
+
+	appsv1 "k8s.io/api/apps/v1"
+	"sigs.k8s.io/controller-runtime/pkg/client"
+
+	"github.com/holdfast-storage/holdfast/pkg/api/v1alpha1"
+	"github.com/holdfast-storage/holdfast/pkg/fleet"
+	"github.com/holdfast-storage/holdfast/pkg/internal/cephadmin"
+	cephcluster "github.com/holdfast-storage/holdfast/pkg/internal/cluster"
+	"github.com/holdfast-storage/holdfast/pkg/internal/pgstate"
+	"github.com/holdfast-storage/holdfast/pkg/operator/pods"
+	"github.com/holdfast-storage/holdfast/pkg/poll"
+)
+
+// testMDSUpgrade changes the image of a file system with two ranks and standby-replay. Real servers run in place of the pods.
+func (b *realBed) testMDSUpgrade(t *testing.T) {
+	b.ceph.Commands(t, "fs flag set enable_multiple true --yes-i-really-mean-it", "config rm mgr mgr/volumes/max_concurrent_clones")
+	defer b.ceph.Commands(t, "fs fail ranks", "fs rm ranks --yes-i-really-mean-it",
+		"config set mon mon_allow_pool_delete true", // leftover pools would reduce other pools' PGs
+		"osd pool rm ranks-data ranks-data --yes-i-really-really-mean-it",
+		"osd pool rm ranks-metadata ranks-metadata --yes-i-really-really-mean-it",
+		"config rm mon mon_allow_pool_delete")
+	fs := &v1alpha1.CephFilesystem{ObjectMeta: metaOf("ranks")}
+	fs.UID, fs.Spec.DataPools = "u-ranks", []v1alpha1.DataPoolSpec{{Name: "data"}}
+	fs.Spec.MetadataServer.ActiveCount, fs.Spec.MetadataServer.ActiveStandby = 2, true
+	s := *b.site
+	b.observer.clusters[name] = &watchedCluster{last: observed("a"), stop: func() {}}
+	defer b.observer.forget(name)
+	images := map[string]string{} // by server
+	for _, image := range []string{"old", "new"} {
+		s.objects.Image = image
+		ctx, cancel := context.WithTimeout(t.Context(), 5*time.Minute)
+		var waits error
+		err := poll.Until(ctx, 500*time.Millisecond, func() (bool, error) {
+			before, err := cephcluster.FindFilesystem(ctx, s, fs.Name)
+			if err != nil {
+				return false, err
+			}
+			waits = b.ensureFilesystem(ctx, &s, fs)
+			done := b.runMetadataServers(t, images, image, before)
+			status := b.ceph.Tool(t, "ceph", "status", "--format=json")
+			return done && waits == nil && before.Active() == 2 && strings.Contains(status, "up:standby-replay"), nil
+		})
+		cancel()
+		if err != nil {
+			t.Fatalf("two ranks and standby-replay with the %s image: %v; %v; %v", image, err, waits, images)
+		}
+		if seen, err := observe(t.Context(), b.site, &cephcluster.Observer{}); err != nil || !seen.State().Serving {
+			t.Error("a server in standby-replay keeps all daemons from restarting")
+		}
+	}
+	if got := strings.TrimSpace(b.ceph.Tool(t, "ceph", "config", "get", "mgr", "mgr/volumes/max_concurrent_clones")); got != "1" {
+		t.Errorf("the manager clones %s subvolumes at a time", got)
+	}
+}
+
+// runMetadataServers starts a server for each new Deployment and reports whether all servers have the wanted image. The Deployments never
+// become available, so no restart rule delays their changes. The caller passes the file system's state from before the Deployments were
+// last applied.
+func (b *realBed) runMetadataServers(t *testing.T, images map[string]string, wanted string, now *cephadmin.Filesystem) bool {
+	t.Helper()
+	var list appsv1.DeploymentList
+	if err := b.List(t.Context(), &list, client.MatchingLabels{pods.LabelKind: "mds"}); err != nil {
+		t.Fatal(err)
+	}
+	all := len(list.Items) > 0
+	for _, d := range list.Items {
+		server := d.Labels[pods.LabelDaemon]
+		switch had := images[server]; {
+		case had == "":
+			keyring := filepath.Join(t.TempDir(), "keyring")
+			if err := os.WriteFile(keyring, []byte(b.ceph.Tool(t, "ceph", "auth", "get-or-create", server)), 0o600); err != nil {
+				t.Fatal(err)
+			}
+			conf := filepath.Join(b.ceph.Dir, "ceph.conf")
+			cmd := exec.CommandContext(t.Context(), "ceph-mds", "-f", "-c", conf, "-n", server, "-k", keyring)
+			if err := cmd.Start(); err != nil {
+				t.Fatal(err)
+			}
+			t.Cleanup(func() { _ = cmd.Wait() })
+		case had != imageOf(&d) && (now.MDSMap.Max != 1 || len(now.MDSMap.Info) != 1):
+			t.Errorf("%s gets the image %s while the file system is %+v", server, imageOf(&d), now.MDSMap)
+		}
+		images[server], all = imageOf(&d), all && imageOf(&d) == wanted
+		d.Status.ObservedGeneration, d.Status.UpdatedReplicas = d.Generation, 1
+		if err := b.Status().Update(t.Context(), &d); err != nil {
+			t.Fatal(err)
+		}
+	}
+	return all
+}
+
+func TestRestartsWaitForDamagedAndStalePGs(t *testing.T) {
+	for state, want := range map[pgstate.State]string{
+		"active+clean": "", "active+remapped+backfilling": "", "active+undersized": "is degraded",
+		"active+clean+inconsistent": "damaged", "stale+active+clean": "unknown",
+	} {
+		seen := observed("a").withPGs(state)
+		reason := fleet.WhyNotRestart(fleet.Daemon{Kind: fleet.OSD}, "", nil, seen.State())
+		if !strings.Contains(reason, want) || (reason == "") != (want == "") {
+			t.Errorf("%s: an OSD waits because of %q, want %q", state, reason, want)
+		}
+	}
+}

@@ -1,0 +1,131 @@
+package operator
+
+import (
+	"context"
+	"fmt"
+	"maps"
+	"slices"
+	"strings"
+
+	"github.com/go-logr/logr"
+	corev1 "k8s.io/api/core/v1"
+	"k8s.io/apimachinery/pkg/api/equality"
+	scheduling "k8s.io/component-helpers/scheduling/corev1"
+	"k8s.io/component-helpers/scheduling/corev1/nodeaffinity"
+	"sigs.k8s.io/controller-runtime/pkg/event"
+
+	"github.com/holdfast-storage/holdfast/pkg/api/v1alpha1"
+	"github.com/holdfast-storage/holdfast/pkg/daemon"
+	"github.com/holdfast-storage/holdfast/pkg/fleet"
+	"github.com/holdfast-storage/holdfast/pkg/operator/pods"
+)
+
+// nodes returns all nodes, regardless of any placement.
+func (c *clusterReconciler) nodes(ctx context.Context) ([]fleet.Node, error) {
+	return c.nodesFor(ctx, v1alpha1.CephClusterSpec{}, daemon.OSD)
+}
+
+// nodesFor returns all nodes, each with the reason why it cannot get a new daemon of this kind. The operator chooses the nodes of monitors
+// and OSDs, so it evaluates taints and node affinity in place of the scheduler.
+func (c *clusterReconciler) nodesFor(ctx context.Context, spec v1alpha1.CephClusterSpec, kind daemon.Kind) ([]fleet.Node, error) {
+	var list corev1.NodeList
+	if err := c.List(ctx, &list); err != nil {
+		return nil, fmt.Errorf("list the nodes: %w", err)
+	}
+	placement := pods.SettingsOf(spec)[string(kind)].Placement
+	nodes := make([]fleet.Node, 0, len(list.Items))
+	for i := range list.Items {
+		nodes = append(nodes, nodeOf(&list.Items[i], placement))
+	}
+	slices.SortFunc(nodes, func(a, b fleet.Node) int { return strings.Compare(a.Name, b.Name) }) // the cache has no order
+	return nodes, nil
+}
+
+// nodeChanged reports whether a node update matters to clusters. Kubelets update their nodes constantly.
+func nodeChanged(e event.UpdateEvent) bool {
+	before, is := e.ObjectOld.(*corev1.Node)
+	now, too := e.ObjectNew.(*corev1.Node)
+	return !is || !too || nodeOf(before, v1alpha1.Placement{}) != nodeOf(now, v1alpha1.Placement{}) ||
+		!maps.Equal(before.Labels, now.Labels) || !equality.Semantic.DeepEqual(before.Spec.Taints, now.Spec.Taints)
+}
+
+func nodeOf(n *corev1.Node, placement v1alpha1.Placement) fleet.Node {
+	node := fleet.Node{
+		Name: n.Name, Zone: n.Labels[corev1.LabelTopologyZone], Not: whyUnschedulable(n, placement.Tolerations), Cordoned: n.Spec.Unschedulable,
+		Anyway: n.Annotations[v1alpha1.Drain] == v1alpha1.DrainAnyway,
+	}
+	if i := slices.IndexFunc(n.Status.Addresses, func(a corev1.NodeAddress) bool { return a.Type == corev1.NodeInternalIP }); i >= 0 {
+		node.Address = n.Status.Addresses[i].Address
+	}
+	if i := slices.IndexFunc(n.Status.Conditions, func(c corev1.NodeCondition) bool { return c.Type == corev1.NodeReady }); i >= 0 {
+		node.Ready, node.Since = n.Status.Conditions[i].Status == corev1.ConditionTrue, n.Status.Conditions[i].LastTransitionTime.Time
+	}
+	matches, score, err := matchAffinity(n, placement.NodeAffinity)
+	node.Preference = score
+	node.Reserved = !matches || slices.ContainsFunc(n.Spec.Taints, func(taint corev1.Taint) bool {
+		return blocks(taint, placement.Tolerations) && !isLifecycleTaint(taint)
+	})
+	switch {
+	case err != nil: // not Excluded: a typing error must not move a monitor
+		node.Not = "cannot be checked against the nodeAffinity of spec.placement: " + err.Error()
+	case !matches:
+		node.Not, node.Excluded = "does not match the nodeAffinity of spec.placement", true
+	}
+	return node
+}
+
+// matchAffinity reports whether a node meets the required terms, and sums the weights of the preferred terms that it meets.
+func matchAffinity(n *corev1.Node, affinity *corev1.NodeAffinity) (matches bool, score int64, err error) {
+	if affinity == nil {
+		return true, 0, nil
+	}
+	preferred, err := nodeaffinity.NewPreferredSchedulingTerms(affinity.PreferredDuringSchedulingIgnoredDuringExecution)
+	if err != nil {
+		return false, 0, err
+	}
+	if affinity.RequiredDuringSchedulingIgnoredDuringExecution == nil {
+		return true, preferred.Score(n), nil
+	}
+	required, err := nodeaffinity.NewNodeSelector(affinity.RequiredDuringSchedulingIgnoredDuringExecution)
+	if err != nil {
+		return false, 0, err
+	}
+	return required.Match(n), preferred.Score(n), nil
+}
+
+// whyUnschedulable returns why a node cannot run new daemons, or "".
+func whyUnschedulable(n *corev1.Node, tolerations []corev1.Toleration) string {
+	if n.Spec.Unschedulable {
+		return "is cordoned"
+	}
+	for _, taint := range n.Spec.Taints {
+		if !blocks(taint, tolerations) {
+			continue
+		}
+		if isLifecycleTaint(taint) {
+			return "has the taint " + taint.Key
+		}
+		return "has the taint " + taint.Key + ", which spec.placement does not tolerate"
+	}
+	for _, condition := range n.Status.Conditions {
+		if condition.Type == corev1.NodeReady && condition.Status == corev1.ConditionTrue {
+			return ""
+		}
+	}
+	return "is not ready"
+}
+
+func blocks(taint corev1.Taint, tolerations []corev1.Toleration) bool {
+	return taint.Effect != corev1.TaintEffectPreferNoSchedule && !tolerates(tolerations, taint)
+}
+
+func tolerates(tolerations []corev1.Toleration, taint corev1.Taint) bool {
+	return scheduling.TolerationsTolerateTaint(logr.Discard(), tolerations, &taint, true)
+}
+
+// isLifecycleTaint reports whether Kubernetes or an autoscaler sets a taint, because the node is unhealthy or about to be drained.
+func isLifecycleTaint(taint corev1.Taint) bool {
+	return slices.ContainsFunc([]string{
+		"node.kubernetes.io/", "node.cloudprovider.kubernetes.io/", "ToBeDeletedByClusterAutoscaler", "karpenter.sh/",
+	}, func(prefix string) bool { return strings.HasPrefix(taint.Key, prefix) })
+}

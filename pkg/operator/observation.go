@@ -1,0 +1,121 @@
+package operator
+
+import (
+	"context"
+	"encoding/json"
+	"fmt"
+	"maps"
+	"reflect"
+	"slices"
+	"strconv"
+	"strings"
+
+	"github.com/holdfast-storage/holdfast/pkg/api/v1alpha1"
+	"github.com/holdfast-storage/holdfast/pkg/ceph"
+	"github.com/holdfast-storage/holdfast/pkg/health"
+	"github.com/holdfast-storage/holdfast/pkg/internal/cephadmin"
+	cephcluster "github.com/holdfast-storage/holdfast/pkg/internal/cluster"
+	"github.com/holdfast-storage/holdfast/pkg/osd"
+	"github.com/holdfast-storage/holdfast/pkg/storage"
+)
+
+// observation is the result of the last attempt to observe a cluster. The zero value means that no attempt has finished yet.
+type observation struct {
+	cephcluster.Snapshot
+
+	Err      error // why all other fields are empty
+	Probe    health.Probe
+	Nodes    map[int]string // by OSD, as the agents reported it
+	Agents   agentReports
+	Versions string // the Ceph versions that the daemons run
+	// Usable is how much data the cluster can hold, and Used is how much it holds, both before replication. Zero means unknown.
+	Usable, Used storage.Bytes
+}
+
+// agentReports holds the reports that the agents stored in the monitors about disks that are not OSDs.
+type agentReports struct {
+	Nodes      int // that have reported
+	Preparing  int // the disks that are becoming OSDs
+	Left       []v1alpha1.DiskLeft
+	Unselected []blankDisk // blank disks that the agents do not take without an approval
+}
+
+// attempted reports whether an attempt to observe the cluster has finished.
+func (o observation) attempted() bool { return o.Err != nil || !o.At.IsZero() }
+
+func (o observation) hasQuorum() bool { return len(o.Status.Quorum) > 0 }
+
+func (o observation) totalOSDs() int { return len(o.OSDMap.OSDs) }
+
+// differs reports whether the two observations differ in a way that could change the status or a decision. Counters that affect neither are
+// ignored.
+func (o observation) differs(other observation) bool {
+	relevant := func(o observation) []any {
+		return []any{
+			fmt.Sprint(o.Err), o.Status.Quorum, o.State(), o.totalOSDs(), o.DownOSDs(), o.Nodes, o.Agents, o.Versions,
+			o.Usable.String(), o.Used.String(), cephcluster.Evidence{Snapshot: o.Snapshot, Probe: o.Probe}.Report(),
+		}
+	}
+	return !reflect.DeepEqual(relevant(o), relevant(other))
+}
+
+// agentsPrefix is the common start of the agents' keys in the monitors' store: osd.HostsPrefix and osd.LeftPrefix.
+const agentsPrefix = "holdfast/"
+
+// observe takes a snapshot of a cluster, and adds the agents' reports, the versions and the capacity.
+func observe(ctx context.Context, c ceph.Cluster, snapshots *cephcluster.Observer) (o observation, err error) {
+	if o.Snapshot, err = snapshots.Observe(ctx, c); err != nil {
+		return observation{}, err
+	}
+	stored, err := cephadmin.ConfigKeyDump(ctx, c, agentsPrefix)
+	if err != nil {
+		return observation{}, err
+	}
+	running, err := cephcluster.RunningVersions(ctx, c)
+	if err != nil {
+		return observation{}, err
+	}
+	o.Nodes, o.Agents, o.Versions = map[int]string{}, parseAgentReports(stored), running.String()
+	for _, one := range o.OSDMap.OSDs {
+		if node := stored[osd.HostsPrefix+strconv.Itoa(one.ID)]; node != "" {
+			o.Nodes[one.ID] = node
+		}
+	}
+	if o.Copies.Footprint != nil {
+		o.Usable, o.Used = capacity(o.Copies.Footprint, slices.Clone(o.Pools), o.Usage, o.Nodes)
+	}
+	return o, nil
+}
+
+// maxDisksLeft limits the disks in a cluster's status.
+const maxDisksLeft = 100
+
+func parseAgentReports(stored map[string]string) (r agentReports) {
+	var mounted []v1alpha1.DiskLeft
+	for _, key := range slices.Sorted(maps.Keys(stored)) {
+		node, ok := strings.CutPrefix(key, osd.LeftPrefix)
+		var disks []osd.Left
+		if !ok || json.Unmarshal([]byte(stored[key]), &disks) != nil {
+			continue
+		}
+		r.Nodes++
+		for _, d := range disks {
+			if d.Pending {
+				r.Preparing++
+				continue
+			}
+			if d.Unselected {
+				r.Unselected = append(r.Unselected, blankDisk{node: node, id: d.ID, name: d.Disk, matches: d.NeedsApproval})
+			}
+			into := &r.Left
+			// Sort mounted disks last, because the first disk is shown as the reason why there are no OSDs.
+			if d.Mounted {
+				into = &mounted
+			}
+			*into = append(*into, v1alpha1.DiskLeft{Node: node, Disk: d.Disk, Size: d.Size, Serial: d.Serial, Why: d.Why})
+		}
+	}
+	r.Left = append(r.Left, mounted...)
+	r.Left = r.Left[:min(len(r.Left), maxDisksLeft)]
+	return r
+}

@@ -1,0 +1,146 @@
+package operator
+
+import (
+	"cmp"
+	"context"
+	"errors"
+	"fmt"
+	"maps"
+	"os"
+	"regexp"
+	"slices"
+	"strings"
+	"testing"
+
+	corev1 "k8s.io/api/core/v1"
+	"sigs.k8s.io/controller-runtime/pkg/client"
+
+	"github.com/holdfast-storage/holdfast/pkg/api/v1alpha1"
+	"github.com/holdfast-storage/holdfast/pkg/ceph"
+	"github.com/holdfast-storage/holdfast/pkg/cephd"
+	"github.com/holdfast-storage/holdfast/pkg/command"
+	"github.com/holdfast-storage/holdfast/pkg/daemon"
+	"github.com/holdfast-storage/holdfast/pkg/internal/cephadmin"
+	"github.com/holdfast-storage/holdfast/pkg/operator/pods"
+	"github.com/holdfast-storage/holdfast/pkg/placement"
+	"github.com/holdfast-storage/holdfast/tests/long"
+	"github.com/holdfast-storage/holdfast/tests/realceph"
+	"github.com/holdfast-storage/holdfast/tests/realceph/admin"
+)
+
+// intendedDifferences lists the allowed differences between a cluster created by the operator and a cluster created by `holdfast up`, each
+// with its reason.
+var intendedDifferences = map[string]string{
+	"operator: option osd osd_crush_initial_weight=0": "on several machines, only plans move data to a new OSD",
+	"operator: option mds mds_join_fs=cephfs":         "the operator runs several file systems, each with its own servers",
+	"operator: user " + daemon.Agent:                  "on one machine, the agent uses the administrator's key",
+	"operator: pool default.rgw.otp: rgw":             "holdfast up offers no multi-factor authentication",
+}
+
+// TestUpAndTheOperatorConfigureCephAlike compares options, caps and pool applications. The operator's cluster starts empty.
+func TestUpAndTheOperatorConfigureCephAlike(t *testing.T) {
+	long.Only(t)
+	up := settingsOf(t, admin.Of(t, realceph.Own(t, realceph.Place(t, "alike"), "--no-csi", "--s3")))
+	operator := settingsOf(t, operatorCluster(t))
+	unused := maps.Clone(intendedDifferences)
+	for side, pair := range map[string][2]map[string]string{"up": {up, operator}, "operator": {operator, up}} {
+		for name, value := range pair[0] {
+			other, both := pair[1][name]
+			_, intended := intendedDifferences[side+": "+name]
+			switch {
+			case both && value != other:
+				t.Errorf("%s: %s has %s", side, name, value)
+			case !both && intended:
+				delete(unused, side+": "+name)
+			case !both:
+				t.Errorf("only %s: %s %s", side, name, value)
+			}
+		}
+	}
+	for difference := range unused {
+		t.Errorf("this difference is gone, so remove it from the list: %s", difference)
+	}
+}
+
+var (
+	daemonName = regexp.MustCompile(`^(mgr|mds|osd|client\.rgw)\..*`)
+	// poolNames maps the operator's pool names to the names that `holdfast up` uses.
+	poolNames = map[string]string{"cephfs-metadata": daemon.PoolMeta, "cephfs-data": daemon.PoolData}
+)
+
+// settingsOf describes a cluster's options, pool applications and users. The values are the users' caps. Daemons are named by their kind.
+func settingsOf(t *testing.T, c ceph.Cluster) map[string]string {
+	t.Helper()
+	options, errOptions := cephadmin.ConfigDump(t.Context(), c)
+	users, errUsers := cephadmin.AuthList(t.Context(), c)
+	m, errMap := cephadmin.OSDDump(t.Context(), c)
+	if err := errors.Join(errOptions, errUsers, errMap); err != nil {
+		t.Fatal(err)
+	}
+	settings := map[string]string{}
+	for _, o := range options {
+		if !strings.HasPrefix(o.Name, "osd_mclock_max_capacity") { // an OSD stores the result of its own benchmark
+			value := strings.TrimSuffix(o.Value, ".000000")
+			settings[fmt.Sprintf("option %s %s=%s", daemonName.ReplaceAllString(o.Section, "$1"), o.Name, value)] = ""
+		}
+	}
+	for _, u := range users {
+		settings["user "+daemonName.ReplaceAllString(u.Name, "$1")] = fmt.Sprint(u.Caps)
+	}
+	for _, p := range m.Pools {
+		if !placement.OfManager(p.Name) { // the manager creates this pool at an unpredictable time
+			settings["pool "+cmp.Or(poolNames[p.Name], p.Name)+": "+strings.Join(slices.Sorted(maps.Keys(p.Applications)), ",")] = ""
+		}
+	}
+	return settings
+}
+
+// operatorCluster uses the operator's code to create a block pool, a file system and an object store in an empty cluster.
+func operatorCluster(t *testing.T) ceph.Cluster {
+	t.Helper()
+	c := bed(t)
+	version, err := daemon.Installed(t.Context(), command.System{})
+	if err != nil {
+		t.Fatal(err)
+	}
+	id, err := ensureIdentity(t.Context(), c.Client, name, version, "")
+	if err != nil {
+		t.Fatal(err)
+	}
+	dir := realceph.Place(t, "bare") // short enough for sockets
+	t.Cleanup(func() { _ = os.RemoveAll(dir) })
+	pod := bareCluster{t: t, dir: dir, where: cephd.Cluster{FSID: id.fsid, Monitors: []cephd.Monitor{{ID: "a", Address: bareAddress}}}}
+	s := &cephConnection{
+		Cluster: pod.start(id), objects: pods.Cluster{Namespace: name.Namespace, Name: name.Name},
+		observed: observed("a").withOSDs("", "", ""), id: id,
+		placementStatus: func(context.Context) (string, error) { return "", nil },
+	}
+	c.observer.clusters[name] = &watchedCluster{last: s.observed, stop: func() {}}
+	pod.await("the block pool", func() error {
+		return c.ensureBlockPool(t.Context(), s, &v1alpha1.CephBlockPool{ObjectMeta: metaOf(daemon.PoolRBD)})
+	})
+
+	fs := &v1alpha1.CephFilesystem{ObjectMeta: metaOf(daemon.Filesystem)}
+	fs.Spec.MetadataServer.ActiveCount, fs.Spec.DataPools = 1, []v1alpha1.DataPoolSpec{{Name: "data"}}
+	pod.await("the file system", func() error { return waitsFor(c.ensureFilesystem(t.Context(), s, fs), "0 of 1 metadata servers") })
+	server := daemon.Ref{Kind: daemon.MDS, ID: "cephfs-a"}
+	var secret corev1.Secret
+	if err := c.Get(t.Context(), client.ObjectKeyFromObject(s.objects.Keyring(server, nil)), &secret); err != nil {
+		t.Fatal(err)
+	}
+	pod.run(pod.prepare(server, secret.Data["keyring"]))
+	pod.await("the metadata server", func() error { return c.ensureFilesystem(t.Context(), s, fs) })
+
+	store := &v1alpha1.CephObjectStore{ObjectMeta: metaOf("default")}
+	store.Spec.Gateway = v1alpha1.GatewaySpec{SecurePort: 443, Instances: 1}
+	pod.await("the object store", func() error { return waitsFor(c.ensureObjectStore(t.Context(), s, store), "no gateway is running yet") })
+	return s
+}
+
+// waitsFor returns nil if the reconciler got as far as waiting for a daemon.
+func waitsFor(err error, text string) error {
+	if strings.Contains(fmt.Sprint(err), text) {
+		return nil
+	}
+	return fmt.Errorf("want %q: %w", text, err)
+}

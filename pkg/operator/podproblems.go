@@ -1,0 +1,239 @@
+package operator
+
+import (
+	"cmp"
+	"context"
+	"fmt"
+	"slices"
+	"strings"
+	"sync"
+	"time"
+
+	appsv1 "k8s.io/api/apps/v1"
+	corev1 "k8s.io/api/core/v1"
+	"k8s.io/apimachinery/pkg/api/meta"
+	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
+	"k8s.io/apimachinery/pkg/apis/meta/v1/unstructured"
+	"k8s.io/apimachinery/pkg/runtime"
+	"sigs.k8s.io/controller-runtime/pkg/client"
+
+	"github.com/holdfast-storage/holdfast/pkg/api/v1alpha1"
+	"github.com/holdfast-storage/holdfast/pkg/internal/plural"
+	"github.com/holdfast-storage/holdfast/pkg/operator/pods"
+)
+
+// podProblem is Kubernetes' reason why a pod is not created, scheduled, pulled or started.
+type podProblem struct {
+	object string // "pod NAME", or the workload whose pod is missing
+	daemon string // the label pods.LabelDaemon; "" for the CSI services
+	reason string
+}
+
+// podProblems caches the last search. Pods and Events are not watched, so each search costs requests to the API server.
+type podProblems struct {
+	mu   sync.Mutex
+	at   time.Time
+	list []podProblem
+	// affected names the workloads that lack a pod, as well as the objects that have a problem. changedAt is when this set of names last
+	// changed.
+	affected  []string
+	changedAt time.Time
+}
+
+const (
+	podSearchInterval = 4 * time.Second  // while problems are new; otherwise resyncInterval
+	podSettleTime     = 2 * time.Minute  // how long problems count as new
+	mountGracePeriod  = 30 * time.Second // kubelet reports failed mounts while a new pod's Secrets arrive
+)
+
+// partOfHoldfast selects all of Holdfast's workloads and pods.
+var partOfHoldfast = client.MatchingLabels{"app.kubernetes.io/part-of": "holdfast"}
+
+// findPodProblems returns the problems of Holdfast's pods, and reports whether a problem may appear or disappear soon. If the search fails,
+// it returns the last known problems along with the error.
+func (c *clusterReconciler) findPodProblems(ctx context.Context) (list []podProblem, unsettled bool, err error) {
+	p := &c.problems
+	p.mu.Lock()
+	defer p.mu.Unlock()
+	affected, err := c.incompleteWorkloads(ctx)
+	if err != nil {
+		return p.list, true, err
+	}
+	for _, problem := range p.list {
+		affected = append(affected, problem.object)
+	}
+	if slices.Sort(affected); !slices.Equal(affected, p.affected) {
+		p.affected, p.changedAt = affected, time.Now()
+	}
+	unsettled = len(affected) > 0 && time.Since(p.changedAt) < podSettleTime
+	if age := time.Since(p.at); age < podSearchInterval || !unsettled && age < resyncInterval {
+		return p.list, unsettled, nil
+	}
+	if list, err = c.searchPodProblems(ctx); err != nil {
+		return p.list, true, err
+	}
+	unsettled = unsettled || len(list) != len(p.list)
+	p.at, p.list = time.Now(), list
+	return list, unsettled, nil
+}
+
+// incompleteWorkloads names the cached workloads that lack an available pod.
+func (c *clusterReconciler) incompleteWorkloads(ctx context.Context) (names []string, err error) {
+	var deployments appsv1.DeploymentList
+	var daemonSets appsv1.DaemonSetList
+	if err := cmp.Or(c.List(ctx, &deployments, partOfHoldfast), c.List(ctx, &daemonSets, partOfHoldfast)); err != nil {
+		return nil, fmt.Errorf("list the daemons: %w", err)
+	}
+	for _, d := range deployments.Items {
+		if d.Status.UnavailableReplicas > 0 {
+			names = append(names, d.Name)
+		}
+	}
+	for _, d := range daemonSets.Items {
+		if d.Status.NumberUnavailable > 0 {
+			names = append(names, d.Name)
+		}
+	}
+	return names, nil
+}
+
+// listUncached lists Holdfast's workloads of one kind from the API server, because the cache lacks the CSI services.
+func (c *clusterReconciler) listUncached(ctx context.Context, kind string, into client.ObjectList) error {
+	var list unstructured.UnstructuredList
+	list.SetGroupVersionKind(appsv1.SchemeGroupVersion.WithKind(kind + "List"))
+	if err := c.List(ctx, &list, client.InNamespace(c.Namespace), partOfHoldfast); err != nil {
+		return err
+	}
+	return runtime.DefaultUnstructuredConverter.FromUnstructured(list.UnstructuredContent(), into)
+}
+
+func (c *clusterReconciler) searchPodProblems(ctx context.Context) (list []podProblem, err error) {
+	var deployments appsv1.DeploymentList
+	var daemonSets appsv1.DaemonSetList
+	var running corev1.PodList
+	if err := cmp.Or(c.listUncached(ctx, "Deployment", &deployments), c.listUncached(ctx, "DaemonSet", &daemonSets),
+		c.List(ctx, &running, client.InNamespace(c.Namespace), partOfHoldfast)); err != nil {
+		return nil, fmt.Errorf("list the workloads and their pods: %w", err)
+	}
+	warnings := sync.OnceValue(func() []corev1.Event { return c.warningEvents(ctx) })
+	add := func(kind string, object client.Object, reason string) {
+		if reason != "" && object.GetDeletionTimestamp().IsZero() {
+			list = append(list, podProblem{kind + " " + object.GetName(), object.GetLabels()[pods.LabelDaemon], reason})
+		}
+	}
+	for i := range deployments.Items {
+		add("deployment", &deployments.Items[i], whyNoReplica(&deployments.Items[i]))
+	}
+	for i := range daemonSets.Items {
+		if d := &daemonSets.Items[i]; d.Status.CurrentNumberScheduled < d.Status.DesiredNumberScheduled { // it has no condition for this
+			add("daemonset", d, lastWarning(warnings(), d))
+		}
+	}
+	for i := range running.Items {
+		add("pod", &running.Items[i], whyPodDoesNotRun(&running.Items[i], warnings))
+	}
+	slices.SortFunc(list, func(a, b podProblem) int { return strings.Compare(a.object, b.object) })
+	return list, nil
+}
+
+func whyNoReplica(d *appsv1.Deployment) string {
+	for _, condition := range d.Status.Conditions {
+		if condition.Type == appsv1.DeploymentReplicaFailure && condition.Status == corev1.ConditionTrue {
+			return condition.Reason + ": " + condition.Message
+		}
+	}
+	return ""
+}
+
+func whyPodDoesNotRun(pod *corev1.Pod, warnings func() []corev1.Event) string {
+	if pod.Status.Phase != corev1.PodPending && pod.Status.Phase != corev1.PodRunning { // an evicted pod has a successor
+		return ""
+	}
+	for _, condition := range pod.Status.Conditions {
+		if condition.Type == corev1.PodScheduled && condition.Status == corev1.ConditionFalse {
+			reason, _, _ := strings.Cut(condition.Message, " preemption: ")
+			return condition.Reason + ": " + reason
+		}
+	}
+	for _, status := range slices.Concat(pod.Status.InitContainerStatuses, pod.Status.ContainerStatuses) {
+		waiting, last := status.State.Waiting, cmp.Or(status.State.Terminated, status.LastTerminationState.Terminated)
+		switch {
+		case status.State.Running != nil, status.State.Terminated != nil && last.ExitCode == 0:
+		case last != nil && status.RestartCount > 0 && (waiting == nil || waiting.Reason == "CrashLoopBackOff"):
+			return fmt.Sprintf("CrashLoopBackOff: container %s exited with code %d (%s)", status.Name, last.ExitCode, last.Reason)
+		case waiting != nil && waiting.Reason != "ContainerCreating" && waiting.Reason != "PodInitializing":
+			return waiting.Reason + ": " + waiting.Message
+		}
+	}
+	if pod.Status.Phase == corev1.PodPending && time.Since(pod.CreationTimestamp.Time) > mountGracePeriod {
+		return lastWarning(warnings(), pod) // only Events report failed mounts and a failed pod network
+	}
+	return ""
+}
+
+// warningEvents returns the warnings in the operator's namespace, or none if they cannot be read.
+func (c *clusterReconciler) warningEvents(ctx context.Context) []corev1.Event {
+	var list corev1.EventList
+	if err := c.List(ctx, &list, client.InNamespace(c.Namespace), client.MatchingFields{"type": corev1.EventTypeWarning}); err != nil {
+		c.Log.Warn("cannot list Events", "error", err)
+	}
+	return list.Items
+}
+
+// unrelatedWarnings are reasons of Events that do not explain why a pod is stuck. The scheduler's may be outdated.
+var unrelatedWarnings = []string{"FailedScheduling", "MissingClusterDNS", "DNSConfigForming"}
+
+// lastWarning returns the latest warning that explains why an object is stuck, or "".
+func lastWarning(events []corev1.Event, object client.Object) (text string) {
+	var at time.Time
+	for _, e := range events {
+		if e.InvolvedObject.UID == object.GetUID() && !slices.Contains(unrelatedWarnings, e.Reason) && !e.LastTimestamp.Time.Before(at) {
+			at, text = e.LastTimestamp.Time, e.Reason+": "+e.Message
+		}
+	}
+	return text
+}
+
+// podProblemsIntro starts the part of a message that describes pods.
+const podProblemsIntro = "Kubernetes reports for "
+
+// describePodProblems describes the first problem and counts the others. It returns "" if there is none.
+func describePodProblems(list []podProblem) string {
+	if len(list) == 0 {
+		return ""
+	}
+	text := fmt.Sprintf("%s%s: %.400s", podProblemsIntro, list[0].object, list[0].reason)
+	if len(list) > 1 {
+		text += " (and " + plural.Count(len(list)-1, "more problem") + ")"
+	}
+	return text
+}
+
+// explainDaemons describes the problems of the pods whose daemon name starts with prefix. The result is meant to be appended to a message.
+func (c *clusterReconciler) explainDaemons(ctx context.Context, prefix string) string {
+	list, _, _ := c.findPodProblems(ctx) // the cluster's reconcile logs an error
+	list = slices.DeleteFunc(slices.Clone(list), func(p podProblem) bool { return !strings.HasPrefix(p.daemon, prefix) })
+	if len(list) == 0 {
+		return ""
+	}
+	return "; " + describePodProblems(list)
+}
+
+// showPodProblems writes the problems to the Ready condition, replacing any problems shown earlier. A cluster that works without the
+// affected pods stays Ready.
+func showPodProblems(conditions *[]metav1.Condition, list []podProblem) {
+	ready := meta.FindStatusCondition(*conditions, v1alpha1.Ready)
+	if ready == nil {
+		return
+	}
+	text := describePodProblems(list)
+	switch {
+	case ready.Status != metav1.ConditionTrue:
+		own, _, _ := strings.Cut(ready.Message, "; "+podProblemsIntro)
+		ready.Message = joinTasks(own, text)
+	case text != "":
+		ready.Reason, ready.Message = v1alpha1.ReasonPodsNotRunning, text
+	case ready.Reason == v1alpha1.ReasonPodsNotRunning:
+		setReady(conditions, ready.ObservedGeneration, readiness{})
+	}
+}

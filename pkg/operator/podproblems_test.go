@@ -1,0 +1,90 @@
+package operator
+
+import (
+	"strings"
+	"testing"
+
+	appsv1 "k8s.io/api/apps/v1"
+	corev1 "k8s.io/api/core/v1"
+	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
+	"sigs.k8s.io/controller-runtime/pkg/client"
+
+	"github.com/holdfast-storage/holdfast/pkg/api/v1alpha1"
+	"github.com/holdfast-storage/holdfast/pkg/operator/pods"
+)
+
+func TestTheStatusGivesKubernetesReasonForAPod(t *testing.T) {
+	own := metav1.ObjectMeta{
+		Namespace: name.Namespace, Name: "x", UID: "x",
+		Labels: map[string]string{"app.kubernetes.io/part-of": "holdfast", pods.LabelDaemon: "mds.files-a"},
+	}
+	warning := func(reason, message string) *corev1.Event {
+		return &corev1.Event{
+			ObjectMeta: metav1.ObjectMeta{Namespace: name.Namespace, Name: "e"}, InvolvedObject: corev1.ObjectReference{UID: "x"},
+			Type: corev1.EventTypeWarning, Reason: reason, Message: message,
+		}
+	}
+	pod := func(phase corev1.PodPhase, state, last corev1.ContainerState) *corev1.Pod {
+		status := corev1.ContainerStatus{Name: "mds", State: state, LastTerminationState: last}
+		if last.Terminated != nil {
+			status.RestartCount = 1
+		}
+		return &corev1.Pod{ObjectMeta: own, Status: corev1.PodStatus{Phase: phase, ContainerStatuses: []corev1.ContainerStatus{status}}}
+	}
+	waiting := func(reason, message string) corev1.ContainerState {
+		return corev1.ContainerState{Waiting: &corev1.ContainerStateWaiting{Reason: reason, Message: message}}
+	}
+	var none corev1.ContainerState
+	killed := corev1.ContainerState{Terminated: &corev1.ContainerStateTerminated{ExitCode: 137, Reason: "OOMKilled"}}
+	for want, objects := range map[string][]client.Object{
+		"deployment x: FailedCreate: failed quota": {&appsv1.Deployment{ObjectMeta: own, Status: appsv1.DeploymentStatus{
+			Conditions: []appsv1.DeploymentCondition{
+				{Type: appsv1.DeploymentReplicaFailure, Status: corev1.ConditionTrue, Reason: "FailedCreate", Message: "failed quota"},
+			},
+		}}},
+		"daemonset x: FailedCreate: violates PodSecurity": {
+			&appsv1.DaemonSet{ObjectMeta: own, Status: appsv1.DaemonSetStatus{DesiredNumberScheduled: 1}},
+			warning("FailedCreate", "violates PodSecurity"),
+		},
+		"pod x: Unschedulable: 1 Insufficient cpu.": {&corev1.Pod{ObjectMeta: own, Status: corev1.PodStatus{
+			Phase: corev1.PodPending, Conditions: []corev1.PodCondition{
+				{Type: corev1.PodScheduled, Status: corev1.ConditionFalse, Reason: "Unschedulable", Message: "1 Insufficient cpu. preemption: no"},
+			},
+		}}},
+		"pod x: ErrImagePull: unauthorized": {pod(corev1.PodPending, waiting("ErrImagePull", "unauthorized"), none)},
+		"pod x: FailedMount: read-only": {pod(corev1.PodPending, waiting("ContainerCreating", ""), none),
+			warning("FailedMount", "read-only")},
+		"pod x: CrashLoopBackOff: container mds exited with code 137 (OOMKilled)": {
+			pod(corev1.PodRunning, waiting("CrashLoopBackOff", "back-off 10s"), killed),
+		},
+		"": {pod(corev1.PodRunning, corev1.ContainerState{Running: &corev1.ContainerStateRunning{}}, killed), warning("BackOff", "earlier")},
+	} {
+		c := bed(t, objects...)
+		list, _, err := c.findPodProblems(t.Context())
+		if got := strings.TrimPrefix(describePodProblems(list), podProblemsIntro); err != nil || got != want {
+			t.Errorf("got %q, %v; want %q", got, err, want)
+		}
+		if own, other := c.explainDaemons(t.Context(), "mds.files-"), c.explainDaemons(t.Context(), "rgw."); !strings.HasSuffix(own, want) ||
+			other != "" {
+			t.Errorf("the file system says %q, and an object store %q", own, other)
+		}
+	}
+}
+
+func TestPodProblemsReplaceEarlierOnesInTheReadyCondition(t *testing.T) {
+	first, second := []podProblem{{object: "pod a", reason: "first"}}, []podProblem{{object: "pod b", reason: "second"}, {}}
+	for _, start := range []readiness{{}, {v1alpha1.ReasonOSDsDown, "1 of 2 OSDs are up"}} {
+		var conditions []metav1.Condition
+		setReady(&conditions, 1, start)
+		before := conditions[0]
+		showPodProblems(&conditions, first)
+		showPodProblems(&conditions, second)
+		want := joinTasks(start.message, "Kubernetes reports for pod b: second (and 1 more problem)")
+		if now := conditions[0]; now.Message != want || now.Status != before.Status || now.Reason == v1alpha1.ReasonWorks {
+			t.Errorf("with problems: %+v", now)
+		}
+		if showPodProblems(&conditions, nil); conditions[0] != before {
+			t.Errorf("afterwards: %+v, want %+v", conditions[0], before)
+		}
+	}
+}

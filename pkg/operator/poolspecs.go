@@ -1,0 +1,436 @@
+package operator
+
+import (
+	"cmp"
+	"context"
+	"encoding/json"
+	"errors"
+	"fmt"
+	"slices"
+	"strings"
+	"time"
+
+	"sigs.k8s.io/controller-runtime/pkg/client"
+
+	"github.com/holdfast-storage/holdfast/pkg/api/v1alpha1"
+	"github.com/holdfast-storage/holdfast/pkg/ceph"
+	"github.com/holdfast-storage/holdfast/pkg/fault"
+	cephcluster "github.com/holdfast-storage/holdfast/pkg/internal/cluster"
+	"github.com/holdfast-storage/holdfast/pkg/placement"
+	"github.com/holdfast-storage/holdfast/pkg/plan"
+	"github.com/holdfast-storage/holdfast/pkg/pools"
+	"github.com/holdfast-storage/holdfast/pkg/rpc/coordinatorapi/coordinatorv1"
+	"github.com/holdfast-storage/holdfast/pkg/storage"
+)
+
+// poolSpec is a pool as a resource describes it.
+type poolSpec struct {
+	name     string
+	spec     *v1alpha1.PoolSpec
+	profile  placement.Profile
+	share    int      // the pool's share of the capacity, used if its size is not specified
+	approved []string // the tokens of approved plans
+	last     *v1alpha1.PoolStatus
+	// generation is the resource's generation.
+	generation int64
+}
+
+// poolSpecsOf completes the pool specs of a resource with several pools. The caller passes the pools' last recorded status.
+func poolSpecsOf(object client.Object, has []v1alpha1.PoolStatus, list []poolSpec) []poolSpec {
+	for i := range list {
+		w := &list[i]
+		// the profile sets no application
+		w.profile, w.approved, w.generation = placement.CephFS, approvedBy(object.GetAnnotations()), object.GetGeneration()
+		if at := slices.IndexFunc(has, func(p v1alpha1.PoolStatus) bool { return p.Name == w.name }); at >= 0 {
+			w.last = &has[at]
+		}
+	}
+	return list
+}
+
+// copyLimit returns how much data Ceph may copy for the pool without approval. A small amount is allowed if the user has changed the
+// resource, and none if the change results from added or removed disks.
+func (w poolSpec) copyLimit() storage.Bytes {
+	if w.last != nil && w.last.ObservedGeneration == w.generation {
+		return 0
+	}
+	return maxUnapprovedCopy
+}
+
+// approvedBy returns the approval tokens in a resource's annotations.
+func approvedBy(annotations map[string]string) []string {
+	return strings.FieldsFunc(annotations[v1alpha1.Approve], func(r rune) bool { return r == ',' || r == ' ' })
+}
+
+// tokenOf returns the approval token for a value.
+func tokenOf(what any) (string, error) {
+	hash, err := plan.Hash(what)
+	if err != nil {
+		return "", err
+	}
+	return hash[:16], nil
+}
+
+const (
+	// maxUnapprovedCopy is an amount that is harmless to copy without approval.
+	maxUnapprovedCopy = storage.GiB
+	// poolChangeTimeout limits how long one attempt waits for copies. The next attempt continues.
+	poolChangeTimeout = 20 * time.Second
+)
+
+// pendingChange is a change to a pool that cannot be applied yet. If it has a token, it is waiting for approval. Otherwise it is waiting
+// for more failure domains. The pool keeps working in the meantime.
+type pendingChange struct{ change v1alpha1.PlanStatus }
+
+func (p *pendingChange) Error() string {
+	if p.change.Token == "" {
+		return p.change.What
+	}
+	return fmt.Sprintf("your approval (set the annotation %s=%s): %s", v1alpha1.Approve, p.change.Token, p.change.What)
+}
+
+// reconcilePool creates or changes a pool to match its spec, and returns the pool's status. A change that copies a lot of data, or that
+// lowers min_size to 1, is planned but waits for approval.
+func (s *cephConnection) reconcilePool(ctx context.Context, w poolSpec) (*v1alpha1.PoolStatus, error) {
+	reasons, change, err := s.changePool(ctx, w)
+	var refused error
+	if errors.Is(err, pools.ErrTooFewDomains) {
+		refused, err = err, nil
+	}
+	if err == nil {
+		err = s.ensureLimits(ctx, w)
+	}
+	now, seenErr := s.statusOf(ctx, w.name)
+	if now == nil {
+		return w.last, errors.Join(refused, err, seenErr)
+	}
+	now.Plan, now.Reasons, now.ObservedGeneration = change, reasons, w.generation
+	if last := w.last; last != nil {
+		if len(reasons) == 0 || change != nil {
+			now.Reasons = last.Reasons
+		}
+		if err != nil {
+			now.ObservedGeneration = last.ObservedGeneration
+		}
+	} else if err != nil {
+		now.ObservedGeneration = 0
+	}
+	if err == nil {
+		err = s.pendingChangeOf(w, now, refused)
+	}
+	return now, errors.Join(err, seenErr)
+}
+
+// pendingChangeOf returns the change that a working pool is waiting for, as a *pendingChange, or nil. The caller passes the reason why the
+// change is not possible yet.
+func (s *cephConnection) pendingChangeOf(w poolSpec, now *v1alpha1.PoolStatus, refused error) error {
+	if refused != nil {
+		return &pendingChange{v1alpha1.PlanStatus{What: refused.Error()}}
+	}
+	if now.Plan != nil {
+		return &pendingChange{*now.Plan}
+	}
+	if named := s.namedDomain(w); named != "" && named != "osd" && !spansDomain(now.FailureDomain, named) {
+		return &pendingChange{v1alpha1.PlanStatus{
+			What: fmt.Sprintf("warning: pool %[1]s should use the failure domain %[2]s but uses %[3]s, so one %[2]s can contain several copies of "+
+				"the same data; %[4]s",
+				w.name, named, now.FailureDomain, remedy(now, named)),
+		}}
+	}
+	return nil
+}
+
+// spansDomain reports whether copies in different buckets of the actual type are also in different buckets of the wanted type.
+func spansDomain(actual, wanted string) bool {
+	widening := []string{"osd", "host", "chassis", "rack", "row", "pdu", "pod", "room", "datacenter", "zone", "region"} // Ceph's default types
+	i := slices.Index(widening, wanted)
+	return actual == wanted || i >= 0 && slices.Index(widening, actual) > i
+}
+
+func remedy(pool *v1alpha1.PoolStatus, domain string) string {
+	if pool.Type == "erasure" {
+		return "the CRUSH rule of an erasure-coded pool cannot be changed: create another pool and move the data"
+	}
+	return fmt.Sprintf("a plan will be created when the CRUSH map has %d %ss with OSDs", pool.Size, domain)
+}
+
+// namedDomain returns the failure domain that the pool's resource or the CephCluster specifies, or "".
+func (s *cephConnection) namedDomain(w poolSpec) string {
+	own, _ := policyOf(w.spec) // policies has already returned these errors
+	cluster, _ := readPolicy(s.clusterPolicy)
+	return cmp.Or(own.Domain, cluster.Domain)
+}
+
+// reconcilePools reconciles several pools. If a change needs approval, it returns that change separately from any error.
+func (s *cephConnection) reconcilePools(
+	ctx context.Context, desired []poolSpec,
+) (states []v1alpha1.PoolStatus, waits *pendingChange, err error) {
+	for _, w := range desired {
+		state, err := s.reconcilePool(ctx, w)
+		if state != nil {
+			states = append(states, *state)
+		}
+		if err != nil && !errors.As(err, &waits) {
+			return nil, nil, fmt.Errorf("pool %s: %w", w.name, err)
+		}
+	}
+	return states, waits, nil
+}
+
+// changePool creates or changes a pool. It returns the reasons for the pool's settings, or the change that needs approval. A new pool is
+// planned twice, because the cluster may have room for more copies than the pool was created with.
+func (s *cephConnection) changePool(ctx context.Context, w poolSpec) (reasons []string, waits *v1alpha1.PlanStatus, err error) {
+	for fresh := true; fresh && waits == nil; {
+		var p *plan.Plan
+		if p, fresh, err = s.planPool(ctx, w); err != nil || p == nil {
+			return reasons, nil, err
+		}
+		if err = s.allowOneCopy(ctx, *p); err != nil {
+			return reasons, nil, err
+		}
+		if waits, err = s.runOrAwaitApproval(ctx, w, *p, fresh); err != nil {
+			return reasons, nil, err
+		}
+		reasons = append(reasons, p.Notes...)
+	}
+	return reasons, waits, nil
+}
+
+// allowOneCopy lets the monitors accept a plan for a single-copy pool. Either the user asked for that, or there is only one disk.
+func (s *cephConnection) allowOneCopy(ctx context.Context, p plan.Plan) error {
+	var args struct {
+		Advice *placement.Advice `json:"advice"`
+	}
+	if err := json.Unmarshal(p.Steps[0].Args, &args); err != nil {
+		return fmt.Errorf("read the plan: %w", err)
+	}
+	if args.Advice == nil || args.Advice.Size != 1 {
+		return nil
+	}
+	return cephcluster.AllowSingleCopy(ctx, s)
+}
+
+// errChangeInProgress reports a change of a pool that takes longer than one attempt. The next attempt continues it.
+var errChangeInProgress = errors.New("the change is in progress")
+
+// runOrAwaitApproval runs a plan, or returns it if it needs approval first.
+func (s *cephConnection) runOrAwaitApproval(ctx context.Context, w poolSpec, p plan.Plan, fresh bool) (*v1alpha1.PlanStatus, error) {
+	if fresh {
+		return nil, cephcluster.RunPoolPlan(ctx, s, p)
+	}
+	var to struct { // the token covers the target state, so it stays valid after a partial run
+		Name string      `json:"name"`
+		To   pools.State `json:"to"`
+	}
+	if err := json.Unmarshal(p.Steps[0].Args, &to); err != nil {
+		return nil, fmt.Errorf("read the plan for pool %s: %w", w.name, err)
+	}
+	token, err := tokenOf(to)
+	if err != nil {
+		return nil, err
+	}
+	risky := p.Steps[0].Kind == pools.KindMinSizeOne
+	if (risky || p.Sync > w.copyLimit()) && !slices.Contains(w.approved, token) {
+		return &v1alpha1.PlanStatus{What: p.Steps[0].What, Copies: p.Sync.String(), Token: token, Reasons: p.Notes}, nil
+	}
+	if under, err := s.placementStatus(ctx); err != nil || under != "" {
+		return nil, cmp.Or(err, fault.New(fault.Precondition, "%s is postponed until data movement has finished: %s", p.Steps[0].What, under))
+	}
+	limited, cancel := context.WithTimeout(ctx, poolChangeTimeout)
+	defer cancel()
+	err = cephcluster.RunPoolPlan(limited, s, p)
+	if limited.Err() != nil && ctx.Err() == nil {
+		return nil, fault.New(fault.Precondition, "%w: %s", errChangeInProgress, p.Steps[0].What)
+	}
+	return nil, err
+}
+
+// planPool plans the next change to a pool, or returns nil if none is needed. fresh is true if the pool does not exist yet.
+func (s *cephConnection) planPool(ctx context.Context, w poolSpec) (p *plan.Plan, fresh bool, err error) {
+	own, above, err := s.policies(ctx, w)
+	if err != nil {
+		return nil, false, err
+	}
+	wanted, err := json.Marshal(own)
+	if err != nil {
+		return nil, false, fmt.Errorf("encode the policy of pool %s: %w", w.name, err)
+	}
+	keeper := pools.Keeper{Connected: func() (ceph.Cluster, error) { return s, nil }}
+	request := &coordinatorv1.PlanPoolRequest{Name: w.name, Policy: wanted}
+	policies := func(name string) []byte { return above[name] }
+	created, _, err := keeper.Plan(ctx, request, policies)
+	if !errors.Is(err, fault.Exists) {
+		return &created, true, err
+	}
+	named, err := pools.Named(w.name, own.Class, policies)
+	if err != nil {
+		return nil, false, err
+	}
+	domain := s.namedDomain(w)
+	follows := !named && !own.NamesCopies() && (domain == "" || domain == "host" || domain == "osd" && own.Domain == "")
+	if follows {
+		created, _, err = keeper.Plan(ctx, &coordinatorv1.PlanPoolRequest{Name: w.name, Raise: true}, policies)
+		enough := errors.Is(err, fault.Precondition) // it already has the copies that the disks allow
+		if !enough && (err != nil || domain != "host" || !losesHostSpread(created)) {
+			return &created, false, err
+		}
+		now, err := s.statusOf(ctx, w.name)
+		if err != nil || now == nil {
+			return nil, false, err
+		}
+		own.Size, own.Domain = now.Size, now.FailureDomain // only the PGs remain to be checked
+		if request.Policy, err = json.Marshal(own); err != nil {
+			return nil, false, fmt.Errorf("encode the policy of pool %s: %w", w.name, err)
+		}
+	}
+	request.Set = true
+	created, _, err = keeper.Plan(ctx, request, policies)
+	if errors.Is(err, pools.ErrAsWanted) || err == nil && (onlyReducesPGs(created) || follows && !changesOnlyPGs(created)) {
+		return nil, false, nil
+	}
+	return &created, false, err
+}
+
+// losesHostSpread reports whether a plan would put two copies on one host, for a pool whose copies are on different hosts now.
+func losesHostSpread(p plan.Plan) bool {
+	var r pools.Raise
+	if err := json.Unmarshal(p.Steps[0].Args, &r); err != nil {
+		return false
+	}
+	return r.From.Size > 1 && r.Copies.From.Spread == placement.OverHosts && r.Copies.To.Spread != placement.OverHosts
+}
+
+// changesOnlyPGs reports whether a plan changes nothing but pg_num. A change to min_size does not qualify, because an administrator may
+// have set the current value.
+func changesOnlyPGs(p plan.Plan) bool {
+	var s pools.Set
+	if err := json.Unmarshal(p.Steps[0].Args, &s); err != nil {
+		return false
+	}
+	s.To.PGs = s.From.PGs
+	return s.To == s.From
+}
+
+// onlyReducesPGs reports whether a plan does nothing but reduce pg_num. Such a plan may result from disks that are only missing
+// temporarily.
+func onlyReducesPGs(p plan.Plan) bool {
+	var s pools.Set
+	if err := json.Unmarshal(p.Steps[0].Args, &s); err != nil {
+		return false
+	}
+	fewer := s.To.PGs <= s.From.PGs
+	s.To.PGs = s.From.PGs
+	return fewer && s.To == s.From
+}
+
+// policies returns the pool's own policy, and its inherited policies keyed by name. The number of failures to tolerate is set in an
+// inherited policy and not in the pool's own, because an inherited policy never removes copies while hosts are missing.
+func (s *cephConnection) policies(ctx context.Context, w poolSpec) (own placement.Policy, above map[string][]byte, err error) {
+	own, err = policyOf(w.spec)
+	if err != nil {
+		return own, nil, err
+	}
+	cluster, err := readPolicy(s.clusterPolicy)
+	if err != nil {
+		return own, nil, fmt.Errorf("the CephCluster's spec.%w", err)
+	}
+	if own.Profile == "" {
+		own.Profile = w.profile
+	}
+	room, err := cephcluster.DefaultPolicy(ctx, s, own.Profile, w.share)
+	if err != nil {
+		return own, nil, err
+	}
+	if own.Bytes == 0 && (cluster.Bytes == 0 || w.share > 1) {
+		own.Bytes = room.Bytes
+	}
+	if own.PGsPerOSD == 0 && cluster.PGsPerOSD == 0 {
+		if own.PGsPerOSD, err = s.pgBudget(ctx, w.name); err != nil {
+			return own, nil, err
+		}
+	}
+	failures := placement.Policy{Failures: own.Failures}
+	own.Failures, above = 0, map[string][]byte{}
+	for name, policy := range map[string]placement.Policy{"cluster": cluster, "pool " + w.name: failures} {
+		if above[name], err = json.Marshal(policy); err != nil {
+			return own, nil, fmt.Errorf("encode a policy: %w", err)
+		}
+	}
+	return own, above, nil
+}
+
+// Monitors reject a pool that would give an OSD more than 250 PGs (mon_max_pg_per_osd). Each pool may use half of what remains of
+// totalPGBudget after the other pools' PGs are subtracted.
+const (
+	totalPGBudget   = 200
+	minPoolPGBudget = 10
+)
+
+// pgBudget is how many PGs a pool may have on each OSD.
+func (s *cephConnection) pgBudget(ctx context.Context, name string) (int, error) {
+	list, err := s.Pools(ctx)
+	if err != nil {
+		return 0, fmt.Errorf("list the pools: %w", err)
+	}
+	taken := 0
+	for _, p := range list {
+		if p.Name != name {
+			taken += p.PGs * p.Size
+		}
+	}
+	return max(minPoolPGBudget, (totalPGBudget-taken/max(1, s.observed.UpOSDs()))/2), nil
+}
+
+// statusOf returns a pool's status, or nil if it does not exist.
+func (s *cephConnection) statusOf(ctx context.Context, name string) (*v1alpha1.PoolStatus, error) {
+	list, err := (&pools.Keeper{Connected: func() (ceph.Cluster, error) { return s, nil }}).Settings(ctx)
+	for _, p := range list {
+		if p.GetName() == name {
+			return &v1alpha1.PoolStatus{
+				Name: name, Type: p.GetType(), Size: int(p.GetSize()), MinSize: int(p.GetMinSize()), PGs: int(p.GetPgNum()),
+				FailureDomain: p.GetFailureDomain(), DeviceClass: p.GetDeviceClass(),
+			}, nil
+		}
+	}
+	return nil, err
+}
+
+// policyOf converts a pool's spec to a policy.
+func policyOf(spec *v1alpha1.PoolSpec) (placement.Policy, error) {
+	p, err := readPolicy(spec.Policy)
+	if spec.FailureDomain != "" {
+		p.Domain = spec.FailureDomain
+	}
+	if spec.DeviceClass != "" {
+		p.Class = spec.DeviceClass
+	}
+	if spec.Replicated != nil {
+		p.Size = spec.Replicated.Size
+	}
+	if spec.ErasureCoded != nil {
+		p.DataChunks, p.CodingChunks = spec.ErasureCoded.DataChunks, spec.ErasureCoded.CodingChunks
+	}
+	return p, err
+}
+
+func readPolicy(spec *v1alpha1.PolicySpec) (p placement.Policy, err error) {
+	if spec == nil {
+		return p, nil
+	}
+	p = placement.Policy{
+		Profile: placement.Profile(spec.Profile), Objects: spec.Objects, Failures: spec.Failures, Domain: spec.FailureDomain,
+		Class: spec.DeviceClass, PGsPerOSD: spec.PGsPerOSD,
+	}
+	for _, size := range []struct {
+		field, text string
+		to          *storage.Bytes
+	}{{"bytes", spec.Bytes, &p.Bytes}, {"pg_bytes", spec.PGBytes, &p.PGBytes}, {"osd_memory", spec.OSDMemory, &p.OSDMemory}} {
+		if size.text == "" {
+			continue
+		}
+		if *size.to, err = storage.ParseBytes(size.text); err != nil {
+			return p, fault.New(fault.Invalid, "policy.%s: %w", size.field, err)
+		}
+	}
+	return p, nil
+}

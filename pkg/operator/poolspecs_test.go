@@ -1,0 +1,147 @@
+package operator
+
+import (
+	"context"
+	"encoding/json"
+	"strings"
+	"testing"
+	"time"
+
+	"k8s.io/apimachinery/pkg/api/meta"
+	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
+	"sigs.k8s.io/controller-runtime/pkg/client"
+
+	"github.com/holdfast-storage/holdfast/pkg/api/v1alpha1"
+	"github.com/holdfast-storage/holdfast/pkg/ceph/cephtest"
+	"github.com/holdfast-storage/holdfast/pkg/cephd"
+	"github.com/holdfast-storage/holdfast/pkg/operator/pods"
+	"github.com/holdfast-storage/holdfast/pkg/placement"
+	"github.com/holdfast-storage/holdfast/pkg/plan"
+	"github.com/holdfast-storage/holdfast/pkg/pools"
+	"github.com/holdfast-storage/holdfast/pkg/storage"
+)
+
+// changing returns a plan that copies some data. from is the pool's current size.
+func changing(t *testing.T, from int, bytes storage.Bytes) plan.Plan {
+	t.Helper()
+	args, err := json.Marshal(pools.Set{Name: "vms", From: pools.State{Size: from}, To: pools.State{Size: 3}})
+	if err != nil {
+		t.Fatal(err)
+	}
+	return plan.Plan{Sync: bytes, Steps: []plan.Step{{Kind: pools.KindSet, What: "pool vms: size 2 -> 3", Args: args}}}
+}
+
+func TestMuchDataMovesOnlyWhenAPersonApproves(t *testing.T) {
+	s := &cephConnection{Cluster: cephtest.NewFake().Connect(), placementStatus: func(context.Context) (string, error) { return "", nil }}
+	waits, err := s.runOrAwaitApproval(t.Context(), poolSpec{name: "vms"}, changing(t, 1, 5*storage.TiB), false)
+	if err != nil || waits == nil || waits.Copies != "5 TiB" {
+		t.Fatalf("%+v, %v", waits, err)
+	}
+	for name, c := range map[string]struct {
+		approve string
+		plan    plan.Plan
+		done    bool
+	}{
+		"another token":                 {"0123456789abcdef", changing(t, 1, 5*storage.TiB), false},
+		"its token, among others":       {"0123456789abcdef, " + waits.Token, changing(t, 1, 5*storage.TiB), true},
+		"its token, and a part is done": {waits.Token, changing(t, 2, 2*storage.TiB), true},
+		"little data":                   {"", changing(t, 1, storage.MiB), true},
+	} {
+		approved := approvedBy(map[string]string{v1alpha1.Approve: c.approve})
+		waits, err := s.runOrAwaitApproval(t.Context(), poolSpec{name: "vms", approved: approved}, c.plan, false)
+		if started := err != nil; started != c.done || (waits != nil) == c.done { // the fake has no monitors, so a started plan fails
+			t.Errorf("%s: %+v, %v", name, waits, err)
+		}
+	}
+}
+
+func TestMinSizeOneNeedsApprovalAlsoWithoutData(t *testing.T) {
+	s := &cephConnection{Cluster: cephtest.NewFake().Connect(), placementStatus: func(context.Context) (string, error) { return "", nil }}
+	p := changing(t, 4, 0)
+	p.Steps[0].Kind = pools.KindMinSizeOne
+	if waits, err := s.runOrAwaitApproval(t.Context(), poolSpec{name: "vms"}, p, false); err != nil || waits == nil || waits.Token == "" {
+		t.Errorf("%+v, %v", waits, err)
+	}
+}
+
+func TestNewDisksChangeNoPoolUnasked(t *testing.T) {
+	s := &cephConnection{
+		Cluster: cephtest.NewFake().Connect(), placementStatus: func(context.Context) (string, error) { return "plan 1 is running", nil },
+	}
+	w := poolSpec{name: "vms", generation: 2, last: &v1alpha1.PoolStatus{ObservedGeneration: 2}}
+	waits, err := s.runOrAwaitApproval(t.Context(), w, changing(t, 2, storage.MiB), false)
+	if err != nil || waits == nil {
+		t.Fatalf("%+v, %v", waits, err)
+	}
+	w.approved = []string{waits.Token}
+	if _, err := s.runOrAwaitApproval(t.Context(), w, changing(t, 2, storage.MiB), false); err == nil ||
+		!strings.Contains(err.Error(), "is postponed until data movement has finished: plan 1 is running") {
+		t.Errorf("beside another plan: %v", err)
+	}
+}
+
+func TestDisksThatAreAwayTakeNoPGs(t *testing.T) {
+	for name, c := range map[string]struct {
+		from, to pools.State
+		want     bool
+	}{
+		"fewer PGs":             {pools.State{Size: 3, PGs: 64}, pools.State{Size: 3, PGs: 32}, true},
+		"more PGs":              {pools.State{Size: 3, PGs: 32}, pools.State{Size: 3, PGs: 64}, false},
+		"more copies, less PGs": {pools.State{Size: 2, PGs: 64}, pools.State{Size: 3, PGs: 32}, false},
+	} {
+		args, err := json.Marshal(pools.Set{From: c.from, To: c.to})
+		if err != nil {
+			t.Fatal(err)
+		}
+		if got := onlyReducesPGs(plan.Plan{Steps: []plan.Step{{Args: args}}}); got != c.want {
+			t.Errorf("%s: %v", name, got)
+		}
+	}
+}
+
+func TestAPoolsFieldsArePolicies(t *testing.T) {
+	got, err := policyOf(&v1alpha1.PoolSpec{
+		FailureDomain: "rack", DeviceClass: "ssd", Replicated: &v1alpha1.ReplicatedSpec{Size: 3},
+		Policy: &v1alpha1.PolicySpec{Bytes: "2TB", PGBytes: "50GB", PGsPerOSD: 40},
+	})
+	if want := (placement.Policy{Domain: "rack", Class: "ssd", Size: 3, Bytes: 2e12, PGBytes: 50e9, PGsPerOSD: 40}); err != nil ||
+		got != want {
+		t.Errorf("%+v, %v, want %+v", got, err, want)
+	}
+}
+
+// TestAPlanDoesNotMakeAPoolUnready checks that the status names the plan to approve while the pool stays ready.
+func TestAPlanDoesNotMakeAPoolUnready(t *testing.T) {
+	where, err := pods.Cluster{Namespace: name.Namespace, Name: name.Name}.Map(cephd.Cluster{
+		FSID: "f", Monitors: []cephd.Monitor{{ID: "a", Address: "10.0.0.1", Node: "n1"}}, HostDir: "/d",
+	})
+	if err != nil {
+		t.Fatal(err)
+	}
+	pool := &v1alpha1.CephBlockPool{ObjectMeta: metav1.ObjectMeta{Namespace: name.Namespace, Name: "vms"}}
+	c := bed(t, where, pool)
+	if _, err := ensureIdentity(t.Context(), c.Client, name, c.Ceph, ""); err != nil {
+		t.Fatal(err)
+	}
+	c.Dialer = c.observer.dialer
+	c.observer.clusters[name] = &watchedCluster{
+		last: observed("a").withOSDs("", "", ""), osdsChangedAt: time.Now().Add(-time.Minute), stop: func() {},
+	}
+	kind := blockPools(c)
+	kind.ensure = func(_ context.Context, _ *cephConnection, p *v1alpha1.CephBlockPool) error {
+		p.Status.Pool = &v1alpha1.PoolStatus{Name: "vms", Size: 2}
+		return &pendingChange{v1alpha1.PlanStatus{Token: "0123", What: "pool vms: copies 2 -> 3"}}
+	}
+	if err := kind.ensureAndReport(t.Context(), pool); err != nil {
+		t.Fatal(err)
+	}
+	var now v1alpha1.CephBlockPool
+	if err := c.Get(t.Context(), client.ObjectKeyFromObject(pool), &now); err != nil {
+		t.Fatal(err)
+	}
+	ready := meta.FindStatusCondition(now.Status.Conditions, v1alpha1.Ready)
+	if ready == nil || ready.Status != metav1.ConditionTrue ||
+		!strings.Contains(ready.Message, "holdfast.io/approve=0123): pool vms: copies 2 -> 3") || now.Status.Pool.Size != 2 {
+		t.Errorf("%+v", now.Status)
+	}
+}

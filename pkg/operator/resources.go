@@ -1,0 +1,288 @@
+package operator
+
+import (
+	"cmp"
+	"context"
+	"errors"
+	"fmt"
+	"slices"
+	"sync"
+	"time"
+
+	"k8s.io/apimachinery/pkg/api/equality"
+	"k8s.io/apimachinery/pkg/api/meta"
+	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
+	"k8s.io/apimachinery/pkg/runtime"
+	ctrl "sigs.k8s.io/controller-runtime"
+	"sigs.k8s.io/controller-runtime/pkg/builder"
+	"sigs.k8s.io/controller-runtime/pkg/client"
+	"sigs.k8s.io/controller-runtime/pkg/controller/controllerutil"
+	"sigs.k8s.io/controller-runtime/pkg/handler"
+	"sigs.k8s.io/controller-runtime/pkg/predicate"
+
+	"github.com/holdfast-storage/holdfast/pkg/api/v1alpha1"
+	"github.com/holdfast-storage/holdfast/pkg/ceph"
+	"github.com/holdfast-storage/holdfast/pkg/fault"
+	"github.com/holdfast-storage/holdfast/pkg/operator/pods"
+)
+
+// ensureTimeout limits one attempt to reconcile a resource.
+const ensureTimeout = 5 * time.Minute
+
+// cephResource is a resource that describes something inside a Ceph cluster.
+type cephResource interface {
+	client.Object
+	Conditions() *[]metav1.Condition
+}
+
+// resourceReconciler reconciles resources that describe something inside a Ceph cluster, such as a file system. The work is idempotent and
+// repeated periodically.
+type resourceReconciler[T cephResource] struct {
+	*clusterReconciler
+
+	kind      string
+	newObject func() T
+	newList   func() client.ObjectList
+	// ensure applies the resource and sets its status. If the resource has to wait for something, ensure returns an error that describes
+	// it.
+	ensure func(ctx context.Context, s *cephConnection, object T) error
+	// cleanUp removes everything that belongs to a deleted resource. It may be nil.
+	cleanUp func(ctx context.Context, s *cephConnection, object T) error
+	// isOurs reports whether this operator handles a resource, or returns fault.NotFound if that is not known yet. If isOurs is nil, the
+	// operator handles all resources.
+	isOurs func(ctx context.Context, object T) (bool, error)
+	// allNamespaces is true if the resources may be in any namespace.
+	allNamespaces bool
+	// cleanupStarted has the time of this operator's first cleanup attempt, by UID.
+	cleanupStarted sync.Map
+}
+
+// cephConnection is a connection to a Ceph cluster that is ready for pools.
+type cephConnection struct {
+	ceph.Cluster
+
+	objects       pods.Cluster
+	observed      observation
+	clusterPolicy *v1alpha1.PolicySpec // the CephCluster's default for pools
+	// approved has the approval tokens on the CephCluster.
+	approved []string
+	// removesOSDs is true if the CephCluster allows removing OSDs that are out and safe to destroy.
+	removesOSDs bool
+
+	id       identity
+	monitors []string
+	// placementStatus describes the active placement plan, or returns "". Pools are not changed while one runs.
+	placementStatus func(ctx context.Context) (string, error)
+}
+
+func (i *resourceReconciler[T]) setUp(manager ctrl.Manager) error {
+	err := ctrl.NewControllerManagedBy(manager).For(i.newObject(), builder.WithPredicates(predicate.GenerationChangedPredicate{})).
+		Watches(&v1alpha1.CephCluster{}, handler.EnqueueRequestsFromMapFunc(i.requestAll)).Complete(i)
+	if err != nil {
+		return fmt.Errorf("watch %ss: %w", i.kind, err)
+	}
+	return nil
+}
+
+// requestAll requests a reconcile of every resource, after the cluster's state has changed.
+func (i *resourceReconciler[T]) requestAll(ctx context.Context, _ client.Object) []ctrl.Request {
+	list, namespace := i.newList(), i.Namespace
+	if i.allNamespaces {
+		namespace = metav1.NamespaceAll
+	}
+	if err := i.List(ctx, list, client.InNamespace(namespace)); err != nil {
+		i.Log.Error("cannot list resources", "kind", i.kind, "error", err)
+	}
+	return requestsFor(list)
+}
+
+// Reconcile starts the work, unless it is running or not due yet.
+func (i *resourceReconciler[T]) Reconcile(ctx context.Context, request ctrl.Request) (ctrl.Result, error) {
+	object, key := i.newObject(), i.kind+" "+request.String()
+	err := i.Get(ctx, request.NamespacedName, object)
+	ends := err == nil && !object.GetDeletionTimestamp().IsZero()
+	if err != nil || ends && !controllerutil.ContainsFinalizer(object, cleanupFinalizer) {
+		i.jobs.forget(key)
+		return ctrl.Result{}, client.IgnoreNotFound(err)
+	}
+	if ends {
+		_ = i.jobs.do(i.lifetime, key, "ends", func(ctx context.Context) error { return i.finalize(ctx, object) }, func() {})
+		return ctrl.Result{RequeueAfter: retryInterval}, nil
+	}
+	if i.isOurs != nil {
+		ours, err := i.isOurs(ctx, object)
+		if errors.Is(err, fault.NotFound) {
+			return ctrl.Result{RequeueAfter: resyncInterval}, nil
+		}
+		if err != nil || !ours {
+			return ctrl.Result{}, err
+		}
+	}
+	version := fmt.Sprint(object.GetUID(), object.GetGeneration(), object.GetAnnotations()[v1alpha1.Approve])
+	_ = i.jobs.do(i.lifetime, key, version, func(ctx context.Context) error { return i.ensureAndReport(ctx, object) }, func() {})
+	return ctrl.Result{RequeueAfter: retryInterval}, nil
+}
+
+// ensureAndReport applies a resource, and writes the result to its status.
+func (i *resourceReconciler[T]) ensureAndReport(ctx context.Context, object T) error {
+	ctx, cancel := context.WithTimeout(ctx, ensureTimeout)
+	defer cancel()
+	if i.cleanUp != nil {
+		if err := i.addFinalizer(ctx, object); err != nil {
+			return err
+		}
+	}
+	before, _ := object.DeepCopyObject().(client.Object)
+	s, err := i.connect(ctx, i.Namespace)
+	if err = withReason(v1alpha1.ReasonClusterNotReady, err); err == nil {
+		err = i.ensure(ctx, s, object)
+	}
+	if errors.Is(err, errNotObserved) && isCurrent(*object.Conditions(), object.GetGeneration()) {
+		return err // the operator has restarted, which does not affect the resource
+	}
+	ready, conditions := readinessOf(err), slices.Clone(*object.Conditions())
+	var plan *pendingChange
+	if errors.As(err, &plan) {
+		ready, err = readiness{v1alpha1.ReasonChangePending, plan.Error()}, nil
+	}
+	if err != nil {
+		i.Log.Info("waits", "kind", i.kind, "name", object.GetName(), "for", err.Error())
+	}
+	setReady(object.Conditions(), object.GetGeneration(), ready)
+	if equality.Semantic.DeepEqual(before, object) {
+		return err
+	}
+	if told := i.Status().Patch(ctx, object, client.MergeFrom(before), fieldOwner); client.IgnoreNotFound(told) != nil {
+		return fmt.Errorf("update the status of %s %s: %w", i.kind, object.GetName(), told)
+	}
+	i.emit(ctx, i.kind, object, readinessChanges(conditions, *object.Conditions()))
+	return err
+}
+
+const (
+	// cleanupFinalizer keeps a deleted resource until its cleanup is done.
+	cleanupFinalizer = "holdfast.io/ends"
+	// finalizeTimeout is how long a cleanup is retried. After that the resource is released anyway.
+	finalizeTimeout = time.Hour
+)
+
+// addFinalizer adds cleanupFinalizer to a resource.
+func (i *resourceReconciler[T]) addFinalizer(ctx context.Context, object T) error {
+	before, _ := object.DeepCopyObject().(client.Object)
+	if !controllerutil.AddFinalizer(object, cleanupFinalizer) {
+		return nil
+	}
+	if err := i.Patch(ctx, object, client.MergeFrom(before), fieldOwner); err != nil {
+		return fmt.Errorf("add the finalizer to %s %s: %w", i.kind, object.GetName(), err)
+	}
+	return nil
+}
+
+// finalize cleans up after a deleted resource and removes its finalizer. After finalizeTimeout, it removes the finalizer even if the
+// cleanup has failed.
+func (i *resourceReconciler[T]) finalize(ctx context.Context, object T) error {
+	ctx, cancel := context.WithTimeout(ctx, ensureTimeout)
+	defer cancel()
+	_, without := i.clusterOf(ctx, i.Namespace)
+	s, err := i.connect(ctx, i.Namespace)
+	if err == nil {
+		err = i.cleanUp(ctx, s, object)
+	}
+	if err != nil && !errors.Is(err, fault.NotFound) && !errors.Is(without, fault.Precondition) {
+		i.Log.Error("the cleanup of a deleted object is not finished", "kind", i.kind, "name", object.GetName(), "namespace",
+			object.GetNamespace(), "error", err)
+		since, _ := i.cleanupStarted.LoadOrStore(object.GetUID(), time.Now())
+		if start, ok := since.(time.Time); ok && time.Since(start) < finalizeTimeout {
+			before, _ := object.DeepCopyObject().(client.Object)
+			setReady(object.Conditions(), object.GetGeneration(), readiness{
+				v1alpha1.ReasonDeleting, "the object will be deleted when its cleanup is finished: " + err.Error(),
+			})
+			return errors.Join(err, client.IgnoreNotFound(i.Status().Patch(ctx, object, client.MergeFrom(before), fieldOwner)))
+		}
+	}
+	i.cleanupStarted.Delete(object.GetUID())
+	return i.removeFinalizer(ctx, object, cleanupFinalizer)
+}
+
+// errNotObserved is returned for every cluster briefly after the operator starts, until the first observation has finished.
+var errNotObserved = errors.New("the operator has not queried the monitors yet")
+
+// connect connects to the Ceph cluster of a namespace, once it is ready for pools.
+func (c *clusterReconciler) connect(ctx context.Context, namespace string) (*cephConnection, error) {
+	cluster, err := c.clusterOf(ctx, namespace)
+	if err != nil {
+		return nil, err
+	}
+	name := client.ObjectKeyFromObject(cluster)
+	known, err := c.readMonitorList(ctx, name)
+	if err != nil {
+		return nil, err
+	}
+	agents, err := c.countAgentNodes(ctx, cluster.Spec)
+	if err != nil {
+		return nil, err
+	}
+	seen, steady := c.observer.last(name)
+	switch {
+	case known.FSID == "":
+		return nil, fault.New(fault.Precondition, "the monitors of CephCluster %s are starting", name.Name)
+	case !seen.attempted():
+		return nil, fault.New(fault.Precondition, "check the monitors of CephCluster %s: %w", name.Name, errNotObserved)
+	case seen.Err != nil:
+		return nil, fault.New(fault.Precondition, "CephCluster %s: %v", name.Name, seen.Err)
+	case seen.UpOSDs() == 0:
+		return nil, fault.New(fault.Precondition, "no OSD of CephCluster %s is up", name.Name)
+	case steady < nodeReportTimeout && seen.Agents.Nodes < agents:
+		return nil, fault.New(fault.Precondition, "%d of %d nodes have reported their disks to CephCluster %s",
+			seen.Agents.Nodes, agents, name.Name)
+	case steady < osdStartTimeout && seen.Agents.Preparing > 0:
+		return nil, fault.New(fault.Precondition, "OSDs of CephCluster %s are still being created", name.Name)
+	case steady < osdStartTimeout && seen.UpOSDs() < seen.totalOSDs():
+		return nil, fault.New(fault.Precondition, "%d of %d OSDs of CephCluster %s are up", seen.UpOSDs(), seen.totalOSDs(), name.Name)
+	}
+	id, err := ensureIdentity(ctx, c.Client, name, c.Ceph, known.FSID)
+	if err != nil {
+		return nil, err
+	}
+	to, as, err := id.admin(known.Endpoints())
+	if err != nil {
+		return nil, err
+	}
+	s := &cephConnection{
+		objects: c.objects(cluster, id.fsid), observed: seen, clusterPolicy: cluster.Spec.Policy, approved: approvedBy(cluster.Annotations),
+		id: id, monitors: known.Endpoints(), removesOSDs: cluster.Spec.RemoveOSDsIfOutAndSafeToRemove,
+	}
+	s.objects.Rebuilt, s.objects.Image = known.Rebuilt, cmp.Or(known.Images.Name, s.objects.Image)
+	s.placementStatus = func(ctx context.Context) (string, error) {
+		api, err := dialCoordinators(id, known.Monitors)
+		if err != nil {
+			return "", err
+		}
+		defer api.Close()
+		list, err := listPlans(ctx, api)
+		if err != nil {
+			return "", err
+		}
+		return placementProgress(ctx, api, list)
+	}
+	s.Cluster, err = c.Dialer.Dial(ctx, to, as)
+	return s, err
+}
+
+// Pools are only created while no OSD is being created, because their copies and PGs depend on the number of OSDs.
+const (
+	// nodeReportTimeout is how long to wait for a node that has not reported its disks, counted from the creation of the last OSD. The node
+	// may still be pulling the image.
+	nodeReportTimeout = 3 * time.Minute
+	osdStartTimeout   = time.Minute // how long to wait for an OSD that does not come up
+)
+
+func requestsFor(list client.ObjectList) (requests []ctrl.Request) {
+	_ = meta.EachListItem(list, func(item runtime.Object) error {
+		if object, ok := item.(client.Object); ok {
+			requests = append(requests, ctrl.Request{NamespacedName: client.ObjectKeyFromObject(object)})
+		}
+		return nil
+	})
+	return requests
+}

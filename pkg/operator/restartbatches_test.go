@@ -1,0 +1,181 @@
+package operator
+
+import (
+	"context"
+	"fmt"
+	"maps"
+	"slices"
+	"strings"
+	"testing"
+	"time"
+
+	appsv1 "k8s.io/api/apps/v1"
+	"sigs.k8s.io/controller-runtime/pkg/client"
+
+	"github.com/holdfast-storage/holdfast/pkg/ceph"
+	"github.com/holdfast-storage/holdfast/pkg/fault"
+	"github.com/holdfast-storage/holdfast/pkg/operator/pods"
+)
+
+// stoppable is a fake Ceph cluster in which certain sets of OSDs are ok to stop.
+type stoppable struct {
+	ceph.Cluster
+
+	without []string // e.g. "0 1"
+	asked   chan string
+}
+
+func (s *stoppable) Dial(context.Context, ceph.Endpoint, ceph.Credentials) (ceph.Cluster, error) {
+	return s, nil
+}
+
+func (s *stoppable) Mgr(_ context.Context, command map[string]any, _ []byte) ([]byte, error) {
+	ids, _ := command["ids"].([]string)
+	text := strings.Join(ids, " ")
+	s.asked <- fmt.Sprint(command["prefix"], " ", text)
+	if slices.Contains(s.without, text) {
+		return []byte(`{"ok_to_stop": true}`), nil
+	}
+	return nil, fault.New(fault.Busy, "data needs them")
+}
+
+// TestTheOSDsOfAHostBeginAnewTogetherWhereCephLetsThem changes the image of two OSDs on each of two nodes.
+func TestTheOSDsOfAHostBeginAnewTogetherWhereCephLetsThem(t *testing.T) {
+	for _, k := range []struct {
+		name    string
+		without []string
+		steps   []string // the OSDs with the new image after each reconcile of a healthy cluster
+	}{
+		{"all at once", []string{"0 2", "1 3"}, []string{"0 2", "0 1 2 3"}},
+		{"those of one host alone", []string{"0 2"}, []string{"0 2", "0 1 2", "0 1 2 3"}},
+		{"never two", nil, []string{"0", "0 2", "0 1 2", "0 1 2 3"}},
+	} {
+		t.Run(k.name, func(t *testing.T) {
+			s := &stoppable{without: k.without, asked: make(chan string, 100)}
+			r := newRoll(t, s)
+			r.look(t, "one")
+			for i, want := range k.steps {
+				r.clusterReconciler.applied.restartedAt = time.Time{}
+				for range 2 { // the first call queries Ceph, the second uses the response
+					r.look(t, "two")
+					r.clusterReconciler.jobs.running.Wait()
+				}
+				if got := r.have(t, "two"); got != want {
+					t.Fatalf("after look %d these have the new image: %q, want %q; %s", i+1, got, want, r.says(t))
+				}
+				if message := r.says(t); (message == "") != (want == "0 1 2 3") ||
+					!strings.HasPrefix(message, fmt.Sprintf("%d of 4 daemons run with their new settings", len(strings.Fields(want)))) && message != "" {
+					t.Errorf("after look %d: %s", i+1, message)
+				}
+				r.work(t)
+			}
+		})
+	}
+}
+
+func TestAnOSDWithABrokenImageDoesNotWaitForTheTurnOfItsHost(t *testing.T) {
+	r := newRoll(t, &stoppable{asked: make(chan string, 100)})
+	r.look(t, "one")
+	r.seen = r.seen.withDown(3).withPGs("active+undersized")
+	r.look(t, "two")
+	if got := r.have(t, "two"); got != "3" {
+		t.Errorf("these have the new image: %q", got)
+	}
+	if message := r.says(t); !strings.HasPrefix(message,
+		"1 of 4 daemons run with their new settings: ceph-osd-1 is waiting, because an OSD is down") {
+		t.Error(message)
+	}
+}
+
+// roll updates the OSDs of a healthy cluster.
+type roll struct {
+	*clusterReconciler
+
+	seen    observation
+	objects pods.Cluster
+}
+
+func newRoll(t *testing.T, s *stoppable) *roll {
+	t.Helper()
+	r := &roll{clusterReconciler: bed(t), seen: observed("a").withOSDs("n1", "n2", "n1", "n2")}
+	r.Dialer = s
+	go func() { // drains the change notifications
+		for {
+			select {
+			case <-r.observer.changes:
+			case <-t.Context().Done():
+				return
+			}
+		}
+	}()
+	r.objects = pods.Cluster{Namespace: name.Namespace, Name: name.Name, FSID: "f", HostDir: "/d"}
+	return r
+}
+
+// look applies all OSDs as a reconcile does.
+func (r *roll) look(t *testing.T, image string) {
+	t.Helper()
+	r.observer.clusters[name] = &watchedCluster{last: r.seen}
+	r.objects.Image = image
+	nodes := r.seen.Nodes
+	var osds []*appsv1.Deployment
+	for _, osd := range slices.Sorted(maps.Keys(nodes)) {
+		osds = append(osds, r.objects.OSD(osd, nodes[osd]))
+	}
+	if err := r.chooseRestartBatch(t.Context(), theCluster(t, r.clusterReconciler), ceph.Endpoint{}, ceph.Credentials{}, r.seen,
+		osds); err != nil {
+		t.Fatal(err)
+	}
+	for _, osd := range osds {
+		if err := r.apply(t.Context(), osd); err != nil {
+			t.Fatal(err)
+		}
+	}
+	if image == "one" {
+		r.work(t)
+	}
+}
+
+// work marks all pods as ready.
+func (r *roll) work(t *testing.T) {
+	t.Helper()
+	r.each(t, func(d *appsv1.Deployment) {
+		d.Status.AvailableReplicas, d.Status.ObservedGeneration = 1, d.Generation
+		if err := r.Status().Update(t.Context(), d); err != nil {
+			t.Fatal(err)
+		}
+	})
+}
+
+func (r *roll) each(t *testing.T, do func(*appsv1.Deployment)) {
+	t.Helper()
+	var list appsv1.DeploymentList
+	if err := r.List(t.Context(), &list, client.InNamespace(name.Namespace)); err != nil {
+		t.Fatal(err)
+	}
+	for i := range list.Items {
+		do(&list.Items[i])
+	}
+}
+
+// have lists the OSDs that have the given image.
+func (r *roll) have(t *testing.T, image string) string {
+	t.Helper()
+	var ids []string
+	r.each(t, func(d *appsv1.Deployment) {
+		if imageOf(d) == image {
+			ids = append(ids, strings.TrimPrefix(d.Name, "ceph-osd-"))
+		}
+	})
+	slices.Sort(ids)
+	return strings.Join(ids, " ")
+}
+
+func (r *roll) says(t *testing.T) string {
+	t.Helper()
+	all, _, err := r.daemons(t.Context(), name, r.seen)
+	if err != nil {
+		t.Fatal(err)
+	}
+	return r.applied.progress(all)
+}

@@ -1,0 +1,239 @@
+package operator
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"slices"
+	"strings"
+	"testing"
+	"time"
+
+	"github.com/google/go-cmp/cmp"
+	corev1 "k8s.io/api/core/v1"
+	eventsv1 "k8s.io/api/events/v1"
+	"k8s.io/apimachinery/pkg/api/meta"
+	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
+	"k8s.io/apimachinery/pkg/types"
+	ctrl "sigs.k8s.io/controller-runtime"
+	"sigs.k8s.io/controller-runtime/pkg/client"
+
+	"github.com/holdfast-storage/holdfast/pkg/api/v1alpha1"
+	"github.com/holdfast-storage/holdfast/pkg/cephd"
+	"github.com/holdfast-storage/holdfast/pkg/fault"
+	"github.com/holdfast-storage/holdfast/pkg/health"
+	"github.com/holdfast-storage/holdfast/pkg/operator/pods"
+)
+
+func working() observation {
+	return observed("a", "b", "c").withOSDs("n1", "n2", "n3").withPGs("active+clean")
+}
+
+// withOldKeys adds the warnings of a new cluster on Ceph 20.
+func (o observation) withOldKeys() observation {
+	return o.withCheck("AUTH_INSECURE_CLIENT_KEY_TYPE", health.Warn, "keys").withCheck("AUTH_INSECURE_KEYS_ALLOWED", health.Warn, "keys")
+}
+
+func conditionText(conditions []metav1.Condition, kind string) string {
+	if c := meta.FindStatusCondition(conditions, kind); c != nil {
+		return fmt.Sprintf("%s %s: %s", c.Status, c.Reason, c.Message)
+	}
+	return "missing"
+}
+
+func TestTheStatusNamesTheCauseOfTheHealth(t *testing.T) {
+	stalled, old, noManager := working(), working(), working()
+	stalled.Probe, old.At, noManager.Status.MgrMap.Available = health.ProbeFailed, time.Now().Add(-time.Minute), false
+	noPools := observed("a", "b", "c").withOSDs("n1")
+	noPools.Probe = health.ProbeMissing
+	const works = "True Works: nothing"
+	for name, test := range map[string]struct {
+		seen                               observation
+		health, data, ready, healthy, next string // prefixes
+	}{
+		"healthy":           {working(), "HEALTH_OK", "safe", works, "True HealthOK: none", ""},
+		"no pools yet":      {noPools, "HEALTH_OK", "no data is stored yet", works, "True HealthOK: none", ""},
+		"expected warnings": {working().withOldKeys(), "HEALTH_OK", "safe", works, "True HealthOK: none", ""},
+		"a real warning among expected ones": {
+			working().withOldKeys().withCheck("MON_CLOCK_SKEW", health.Warn, "skew"),
+			"HEALTH_WARN", "safe", works, "False CephOther: MON_CLOCK_SKEW", "holdfast explain",
+		},
+		"damaged data": {
+			working().withPGs("active+clean+inconsistent").withCheck("MON_DISK_LOW", health.Warn, "low").withCheck("PG_DAMAGED", health.Err, "1 pg"),
+			"HEALTH_ERR", "damaged", "False DataDamaged: HF-DATA-DAMAGED: 1 pg", "False DataDamaged: HF-DATA-DAMAGED,HF-HOST-NEARFULL",
+			"holdfast explain HF-DATA-DAMAGED",
+		},
+		"an OSD is down": {
+			working().withDown(1).withPGs("active+undersized").withCheck("OSD_DOWN", health.Warn, "1").withCheck("OSD_HOST_DOWN", health.Warn, "1"),
+			"HEALTH_WARN", "present", "False OSDsDown: 2 of 3", "False OSDDown: HF-OSD-DOWN",
+			"check node n2 and the disk of osd.1; its log: `kubectl -n holdfast-system logs deploy/ceph-osd-1`",
+		},
+		"all OSDs hang": {stalled, "HEALTH_ERR", "unknown", "False WritesStalled", "False WritesStalled", "look for OSDs"},
+		"stale PGs":     {working().withPGs("stale+active+clean"), "HEALTH_WARN", "unknown", works, "False DataUnknown", ""},
+		"no manager":    {noManager, "HEALTH_WARN", "unknown", "False ManagerDown", "False DataUnknown", ""},
+		"an old result": {old, "HEALTH_UNKNOWN", "unknown", "False MonUnreachable", "Unknown MonUnreachable", "find the pods"},
+		"no quorum": {
+			observation{Err: errors.New("no monitor answers")},
+			"HEALTH_UNKNOWN", "unknown", "False MonitorsUnreachable", "Unknown MonUnreachable", "find the pods",
+		},
+	} {
+		cluster, status := &v1alpha1.CephCluster{ObjectMeta: metaOf("ceph")}, &v1alpha1.CephClusterStatus{}
+		setDaemonStatus(status, cluster, 3, test.seen, nil, "")
+		setHealthStatus(status, cluster, test.seen)
+		for _, pair := range [][2]string{
+			{status.Health, test.health}, {status.Verdict.Data, test.data}, {status.Verdict.Next, test.next},
+			{conditionText(status.Conditions, v1alpha1.Ready), test.ready}, {conditionText(status.Conditions, v1alpha1.Healthy), test.healthy},
+		} {
+			if !strings.HasPrefix(pair[0], pair[1]) || pair[1] == "" && pair[0] != "" {
+				t.Errorf("%s: got %q, want %q", name, pair[0], pair[1])
+			}
+		}
+	}
+}
+
+// runningBed returns an operator with a cluster of three monitors. The show function reconciles the cluster after an observation, and
+// returns its status and the new Events.
+func runningBed(t *testing.T) (c *clusterReconciler, show func(observation) (v1alpha1.CephClusterStatus, []string)) {
+	t.Helper()
+	c = bed(t, node("n1"), node("n2"), node("n3"), &corev1.Namespace{ObjectMeta: metav1.ObjectMeta{Name: name.Namespace}})
+	id, err := ensureIdentity(t.Context(), c.Client, name, c.Ceph, "")
+	if err != nil {
+		t.Fatal(err)
+	}
+	known := cephd.Cluster{FSID: id.fsid, Formed: true}
+	for i, m := range []string{"a", "b", "c"} {
+		known.Monitors = append(known.Monitors, cephd.Monitor{ID: m, Address: fmt.Sprint("10.0.0.", i+1), Node: fmt.Sprint("n", i+1)})
+	}
+	where, err := pods.Cluster{Namespace: name.Namespace, Name: name.Name, FSID: id.fsid}.Map(known)
+	if err == nil {
+		err = c.Create(t.Context(), where)
+	}
+	if err != nil {
+		t.Fatal(err)
+	}
+	c.lifetime = stopped() // no background job starts
+	return c, func(seen observation) (v1alpha1.CephClusterStatus, []string) {
+		t.Helper()
+		c.observer.clusters[name] = &watchedCluster{last: seen, stop: func() {}}
+		if _, err := c.Reconcile(t.Context(), ctrl.Request{NamespacedName: name}); err != nil {
+			t.Fatal(err)
+		}
+		return theCluster(t, c).Status, takeEvents(t, c)
+	}
+}
+
+func takeEvents(t *testing.T, c *clusterReconciler) (texts []string) {
+	t.Helper()
+	var list eventsv1.EventList
+	if err := c.List(t.Context(), &list); err != nil {
+		t.Fatal(err)
+	}
+	for _, e := range list.Items {
+		texts = append(texts, e.Regarding.Kind+" "+e.Type+" "+e.Reason)
+		if err := c.Delete(t.Context(), &e); err != nil {
+			t.Fatal(err)
+		}
+	}
+	slices.Sort(texts)
+	return texts
+}
+
+func TestChangesOfTheHealthEmitEvents(t *testing.T) {
+	_, show := runningBed(t)
+	down := func(message string) observation {
+		return working().withDown(0).withCheck("OSD_DOWN", health.Warn, message)
+	}
+	for _, step := range []struct {
+		name string
+		seen observation
+		want []string
+	}{
+		{"ready", working().withOldKeys(), []string{"CephCluster Normal Works"}},
+		{"no change", working(), nil},
+		{"an OSD stops", down("1 osds down"), []string{"CephCluster Warning OSDDown", "CephCluster Warning OSDsDown"}},
+		{"another message", down("still down"), nil},
+		{"no quorum", observation{Err: errors.New("timeout")},
+			[]string{"CephCluster Warning MonUnreachable", "CephCluster Warning MonitorsUnreachable"}},
+		{"all is back", working(), []string{"CephCluster Normal ProblemCleared", "CephCluster Normal Works"}},
+	} {
+		if _, events := show(step.seen); !slices.Equal(events, step.want) {
+			t.Errorf("%s: %q, want %q", step.name, events, step.want)
+		}
+	}
+}
+
+func TestARestartOfTheOperatorChangesNoStatus(t *testing.T) {
+	c, show := runningBed(t)
+	before, _ := show(working())
+	if before.Mons != "3/3" || !meta.IsStatusConditionTrue(before.Conditions, v1alpha1.Ready) {
+		t.Fatalf("the cluster is not ready: %+v", before)
+	}
+	after, events := show(observation{})
+	if diff := cmp.Diff(before, after); diff != "" || len(events) > 0 {
+		t.Errorf("Events %q, and the status changed:\n%s", events, diff)
+	}
+
+	pool := &v1alpha1.CephBlockPool{ObjectMeta: metav1.ObjectMeta{Namespace: name.Namespace, Name: "vms"}}
+	if err := c.Create(t.Context(), pool); err != nil {
+		t.Fatal(err)
+	}
+	setReady(pool.Conditions(), pool.Generation, readiness{})
+	if err := c.Status().Update(t.Context(), pool); err != nil {
+		t.Fatal(err)
+	}
+	for _, step := range []struct {
+		seen observation
+		want string
+	}{{observation{}, "True Works"}, {observation{Err: errors.New("timeout")}, "False ClusterNotReady"}} {
+		c.observer.clusters[name].last = step.seen
+		if err := blockPools(c).ensureAndReport(t.Context(), pool); !errors.Is(err, fault.Precondition) {
+			t.Fatalf("the pool is not retried: %v", err)
+		}
+		if err := c.Get(t.Context(), client.ObjectKeyFromObject(pool), pool); err != nil {
+			t.Fatal(err)
+		}
+		if got := conditionText(pool.Status.Conditions, v1alpha1.Ready); !strings.HasPrefix(got, step.want) {
+			t.Errorf("the pool is %q, want %q", got, step.want)
+		}
+	}
+	if events := takeEvents(t, c); !slices.Equal(events, []string{"CephBlockPool Warning ClusterNotReady"}) {
+		t.Errorf("Events: %q", events)
+	}
+}
+
+func TestAnOldVerdictDoesNotOutliveAFailedReconcile(t *testing.T) {
+	c, show := runningBed(t)
+	show(working())
+	c.observer.forget(name) // the operator restarts, and the cluster's keys are gone
+	keys := &corev1.Secret{ObjectMeta: metav1.ObjectMeta{Namespace: name.Namespace, Name: "ceph-identity"}}
+	noError(t, c.Patch(t.Context(), keys, client.RawPatch(types.MergePatchType, []byte(`{"metadata": {"finalizers": null}}`))))
+	noError(t, c.Delete(t.Context(), keys))
+	c.waits(t)
+	status := theCluster(t, c).Status
+	ready := conditionText(status.Conditions, v1alpha1.Ready)
+	if status.Health != string(health.Unknown) || status.Verdict.Data != "unknown" || !strings.HasPrefix(ready, "False IdentityUnavailable") {
+		t.Errorf("%s, %+v, %s", status.Health, status.Verdict, ready)
+	}
+}
+
+func stopped() context.Context {
+	ctx, cancel := context.WithCancel(context.Background())
+	cancel()
+	return ctx
+}
+
+func TestAnUnhealthyClusterKeepsItsTransitionTime(t *testing.T) {
+	c, show := runningBed(t)
+	stalled := working()
+	stalled.Probe = health.ProbeFailed
+	show(stalled)
+	cluster, since := theCluster(t, c), metav1.NewTime(time.Now().Add(-time.Hour).Truncate(time.Second))
+	meta.FindStatusCondition(cluster.Status.Conditions, v1alpha1.Ready).LastTransitionTime = since
+	if err := c.Status().Update(t.Context(), cluster); err != nil {
+		t.Fatal(err)
+	}
+	status, _ := show(stalled)
+	if ready := meta.FindStatusCondition(status.Conditions, v1alpha1.Ready); !ready.LastTransitionTime.Equal(&since) {
+		t.Errorf("Ready is %s since %s, want since %s", ready.Status, ready.LastTransitionTime, since)
+	}
+}

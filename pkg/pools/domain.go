@@ -1,0 +1,47 @@
+package pools
+
+import (
+	"errors"
+	"fmt"
+
+	"github.com/holdfast-storage/holdfast/pkg/fault"
+	"github.com/holdfast-storage/holdfast/pkg/placement"
+	"github.com/holdfast-storage/holdfast/pkg/placement/osdmap"
+)
+
+// ErrTooFewDomains is the cause of an error if the CRUSH map has too few hosts, racks or zones for a pool's copies.
+var ErrTooFewDomains = errors.New("too few failure domains")
+
+// tooFewDomainsError returns the error for a pool that needs more failure domains than exist. The message suggests the given alternative to
+// adding more failure domains.
+func tooFewDomainsError(pool, domain string, a *placement.Advice, instead string) error {
+	what, have := "copies", a.Inventory.Count(domain)
+	if a.Type == "erasure" {
+		what = "shards"
+	}
+	add := fmt.Sprintf("add %ss with OSDs", domain)
+	if have == 0 {
+		add = fmt.Sprintf("move the hosts into buckets of type %s (`ceph osd crush add-bucket`, `ceph osd crush move`)", domain)
+	}
+	return fault.New(fault.Precondition, "%w for pool %s: %d %s need %d %ss, but the CRUSH map has %d: %s, or %s",
+		ErrTooFewDomains, pool, a.Size, what, a.Size, domain, have, add, instead)
+}
+
+// checkNewDomain rejects a new pool if its policies name a failure domain that cannot be satisfied. The caller passes that domain, or "" if
+// the policies name none.
+func checkNewDomain(pool, named string, a *placement.Advice) error {
+	if named == "" || named == a.Domain {
+		return nil
+	}
+	return tooFewDomainsError(pool, named, a, fmt.Sprintf("request the failure domain %s, with which the loss of one %s can lose data",
+		a.Domain, named))
+}
+
+// checkMoreCopies refuses more copies than a pool's rule can place.
+func (w world) checkMoreCopies(p *osdmap.Pool, a *placement.Advice) error {
+	domain, _ := w.spread(w.rule(p))
+	if have := a.Inventory.Count(domain); !p.Erasure() && a.Size > p.Size && have < a.Size {
+		return tooFewDomainsError(p.Name, domain, a, fmt.Sprintf("keep %d copies; the pool is unchanged", p.Size))
+	}
+	return nil
+}

@@ -1,0 +1,70 @@
+package rebalance
+
+import (
+	"context"
+	"encoding/json"
+	"errors"
+	"fmt"
+	"slices"
+	"strings"
+
+	"github.com/holdfast-storage/holdfast/pkg/ceph/dumps"
+	"github.com/holdfast-storage/holdfast/pkg/daemon"
+	"github.com/holdfast-storage/holdfast/pkg/placement"
+	"github.com/holdfast-storage/holdfast/pkg/placement/osdmap"
+	"github.com/holdfast-storage/holdfast/pkg/plan"
+)
+
+// Suggest returns a plan that balances the cluster if existing upmaps waste much of a pool's capacity, and otherwise a plan without steps.
+// Both have Subject and Parent set. The second result is the state that the plan is based on.
+func (p *Planner) Suggest(ctx context.Context, backfills int) (plan.Plan, json.RawMessage, error) {
+	cluster, err := p.Cluster()
+	if err != nil {
+		return plan.Plan{}, nil, err
+	}
+	now, err := dumps.Maps(ctx, cluster)
+	if err != nil {
+		return plan.Plan{}, nil, err
+	}
+	state, err := stateOf(now)
+	if err != nil {
+		return plan.Plan{}, nil, err
+	}
+	nothing := plan.Plan{Subject: Subject}
+	if nothing.Parent, err = plan.Hash(state); err != nil || len(state.Upmaps) == 0 || !isStable(now.OSDs) {
+		return nothing, nil, err
+	}
+	if err := dumps.PGs(ctx, cluster, &now); err != nil || now.UnknownPGs() > 0 {
+		return nothing, nil, err
+	}
+	balance, err := placement.PlanBalance(now, placement.BalanceOptions{})
+	if err != nil {
+		return nothing, nil, err
+	}
+	pinned := slices.DeleteFunc(balance.Pinned, func(pool string) bool { return placement.OfManager(pool) || pool == daemon.PoolRecords })
+	if len(pinned) == 0 { // the manager's pool and the records pool stay small
+		return nothing, nil, nil
+	}
+	o := How{}.options(backfills)
+	o.why = "upmaps keep these pools from using their OSDs evenly: " + strings.Join(pinned, ", ")
+	created, err := Plan(now, state, o)
+	if errors.Is(err, ErrNothing) {
+		return nothing, nil, nil
+	}
+	if err != nil {
+		return nothing, nil, err
+	}
+	data, err := json.Marshal(state)
+	if err != nil {
+		return nothing, nil, fmt.Errorf("encode state: %w", err)
+	}
+	return created, data, nil
+}
+
+// isStable reports whether the cluster is stable enough to plan: data may move, no OSD is down but in, and no pool is splitting or merging
+// PGs.
+func isStable(m *osdmap.Map) bool {
+	return !hasNorebalance(m) &&
+		!slices.ContainsFunc(m.OSDs, func(o osdmap.OSD) bool { return o.Exists && !o.Up && o.Weight > 0 }) &&
+		!slices.ContainsFunc(m.Pools, func(p osdmap.Pool) bool { return p.PGPs != p.PGs || p.Pending != p.PGs })
+}

@@ -1,0 +1,85 @@
+package rescue
+
+import (
+	"context"
+	"encoding/json"
+	"errors"
+	"fmt"
+	"os"
+	"path/filepath"
+
+	"github.com/holdfast-storage/holdfast/pkg/command"
+	"github.com/holdfast-storage/holdfast/pkg/daemon"
+	"github.com/holdfast-storage/holdfast/pkg/fault"
+)
+
+// The methods in this file are for a caller on the node itself, because a single-machine cluster has no operator.
+
+// Gather collects the monitors' database from the given OSDs, and returns the database's directory. It also returns one error per OSD,
+// which is nil if that OSD was read successfully.
+func (n *Node) Gather(ctx context.Context, list []OSD) (database string, failed []error, err error) {
+	n.mu.Lock()
+	defer n.mu.Unlock()
+	if err := n.clearScratch(); err != nil {
+		return "", nil, err
+	}
+	failed = make([]error, len(list))
+	var read []OSD
+	for i, o := range list {
+		if _, failed[i] = n.add(ctx, o); failed[i] == nil {
+			read = append(read, o)
+		}
+	}
+	// After reading only one OSD, the tool wrongly records that the database starts at epoch 1. A second run corrects that, so read the OSD
+	// again (update_osdmap in src/tools/rebuild_mondb.cc).
+	if len(read) == 1 {
+		_, err = n.add(ctx, read[0])
+	}
+	return n.scratch(databaseDir), failed, errors.Join(err, ctx.Err())
+}
+
+// WhyNotOpen returns why the installed release of Ceph must not open an OSD's store, or "".
+func (n *Node) WhyNotOpen(ctx context.Context, o OSD, installed daemon.Version) string {
+	required := n.requiredRelease(ctx, o)
+	return installed.WhyNotAfter(required, required)
+}
+
+// Prime creates an OSD's data directory from the label of its device, and links it to o.Device.
+func (n *Node) Prime(ctx context.Context, o OSD, dir string) error {
+	if err := os.MkdirAll(dir, 0o750); err != nil {
+		return fmt.Errorf("create the directory of an OSD: %w", err)
+	}
+	if _, err := n.prime(ctx, o, dir); err != nil {
+		return fmt.Errorf("read the label of %s: %w", o.Disk, err)
+	}
+	return linkDevice(dir, o.Device)
+}
+
+func linkDevice(dir, device string) error {
+	link := filepath.Join(dir, "block")
+	if info, err := os.Lstat(link); err == nil && info.Mode().IsRegular() {
+		return fault.New(fault.Precondition, "%s contains the data of an OSD", link)
+	}
+	return errors.Join(os.RemoveAll(link), os.Symlink(device, link))
+}
+
+// NewestEpoch returns the epoch of the newest OSD map that a stopped OSD has.
+func (n *Node) NewestEpoch(ctx context.Context, o OSD) (uint64, error) {
+	dir, err := os.MkdirTemp(n.Paths.Dir, "osd-")
+	if err != nil {
+		return 0, fmt.Errorf("create the directory of an OSD: %w", err)
+	}
+	defer os.RemoveAll(dir)
+	if err := n.Prime(ctx, o, dir); err != nil {
+		return 0, err
+	}
+	tool := command.Cmd{Name: "ceph-objectstore-tool", Args: []string{"--data-path", dir, "--no-mon-config", "--op", "dump-super"}}
+	result, err := n.Runner.Run(ctx, tool) // the tool's exit status is arbitrary, even on success
+	var super struct {
+		Epoch uint64 `json:"current_epoch"`
+	}
+	if json.Unmarshal(result.Stdout, &super) != nil {
+		return 0, fault.New(fault.Invalid, "read the superblock of %s: %s exited with status %d", o.Disk, tool.Name, command.ExitCode(err))
+	}
+	return super.Epoch, nil
+}

@@ -1,0 +1,89 @@
+package rescue
+
+import (
+	"cmp"
+	"context"
+	"encoding/json"
+	"errors"
+	"fmt"
+	"strconv"
+
+	"github.com/holdfast-storage/holdfast/pkg/cephd"
+	"github.com/holdfast-storage/holdfast/pkg/command"
+	"github.com/holdfast-storage/holdfast/pkg/daemon"
+)
+
+// errRelease aborts a collection if the installed Ceph release must not open an OSD's store. Skipping that OSD would be wrong, because an
+// image with the right release can read it.
+var errRelease = errors.New("set spec.cephVersion.image to an image with the cluster's Ceph release")
+
+// examineStores adds the monitors' stores to report. Ceph's tools write to any store that they open, so examineStores never opens a store
+// with the wrong release.
+func (n *Node) examineStores(ctx context.Context, monitors []daemon.Ref, report *Report) error {
+	installed, err := daemon.Installed(ctx, n.Runner)
+	if err != nil {
+		return err
+	}
+	newest, err := cephd.NewestRelease(n.Paths)
+	if err != nil {
+		return err
+	}
+	if report.NewerRelease = installed.WhyNotAfter(0, newest); report.NewerRelease != "" {
+		return nil
+	}
+	if n.storeCache == nil {
+		n.storeCache = map[string]cephd.Store{}
+	}
+	for _, r := range monitors {
+		agreed, _, err := cephd.Releases(n.Paths, r)
+		if err != nil {
+			return err
+		}
+		store, known := n.storeCache[r.ID]
+		if reason := installed.WhyNotAfter(agreed, 0); reason != "" {
+			store = cephd.Store{ID: r.ID, Wrong: "it was not opened: " + reason}
+			report.OlderRelease = fmt.Sprintf("the store of %s is from Ceph %d, which cannot be upgraded directly to Ceph %s",
+				r.Name(), agreed, installed)
+		} else if !known {
+			if store, err = cephd.Examine(ctx, n.Runner, n.Paths, r); err != nil {
+				return err
+			}
+			n.storeCache[r.ID] = store
+		}
+		report.Stores = append(report.Stores, store)
+	}
+	return nil
+}
+
+// checkOSDRelease returns errRelease if the installed Ceph must not open an OSD's store. Otherwise it records the installed release for
+// that store.
+func (n *Node) checkOSDRelease(ctx context.Context, o OSD, id int) error {
+	installed, err := daemon.Installed(ctx, n.Runner)
+	if err != nil {
+		return err
+	}
+	r := daemon.OSDRef(id)
+	_, recorded, err := cephd.Releases(n.Paths, r)
+	if err != nil {
+		return err
+	}
+	required := n.requiredRelease(ctx, o)
+	if reason := installed.WhyNotAfter(cmp.Or(required, recorded), max(required, recorded)); reason != "" {
+		return fmt.Errorf("%w. The store of %s was not opened: %s", errRelease, r.Name(), reason)
+	}
+	return cephd.AdmitRelease(ctx, n.Runner, n.Paths, r)
+}
+
+// requiredRelease reads require_osd_release from a disk's label, which survives the loss of the node's directories. It returns 0 if the
+// release is unknown.
+func (n *Node) requiredRelease(ctx context.Context, o OSD) (release int) {
+	var labels map[string]struct {
+		Release string `json:"require_osd_release"`
+	}
+	// The output contains the OSD's key, so it must never be included in an error.
+	result, err := n.Runner.Run(ctx, command.Cmd{Name: "ceph-bluestore-tool", Args: []string{"show-label", "--dev", o.Device}})
+	if err == nil && json.Unmarshal(result.Stdout, &labels) == nil {
+		release, _ = strconv.Atoi(labels[o.Device].Release) // an OSD that has never run has no recorded release
+	}
+	return release
+}

@@ -1,0 +1,85 @@
+package rescue
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"os"
+	"path/filepath"
+	"slices"
+	"strings"
+	"testing"
+
+	"github.com/holdfast-storage/holdfast/pkg/cephd"
+	"github.com/holdfast-storage/holdfast/pkg/command"
+	"github.com/holdfast-storage/holdfast/pkg/daemon"
+)
+
+// tools stands in for the programs of a release, on a node with osd.0.
+type tools struct {
+	release int
+	label   string
+	opened  bool
+}
+
+func (c *tools) Run(_ context.Context, cmd command.Cmd) (command.Result, error) {
+	switch cmd.Args[0] {
+	case "--version":
+		return command.Result{Stdout: fmt.Appendf(nil, "ceph version %d.2.1", c.release)}, nil
+	case "show-label":
+		return command.Result{Stdout: fmt.Appendf(nil, `{"disk": {"require_osd_release": %q}}`, c.label)}, nil
+	case "prime-osd-dir":
+		return command.Result{}, os.WriteFile(filepath.Join(cmd.Args[slices.Index(cmd.Args, "--path")+1], "whoami"), []byte("0"), 0o600)
+	}
+	c.opened = true
+	return command.Result{}, nil
+}
+
+func nodeWith(t *testing.T, ceph *tools, file, content string) *Node {
+	t.Helper()
+	dir := t.TempDir()
+	path := filepath.Join(dir, file)
+	if err := errors.Join(os.MkdirAll(filepath.Dir(path), 0o700), os.WriteFile(path, []byte(content), 0o600)); err != nil {
+		t.Fatal(err)
+	}
+	return &Node{
+		Paths: daemon.Paths{Dir: dir}, Runner: ceph, Wishes: cephd.Wishes{Dir: t.TempDir()},
+		OSDs: func(context.Context) ([]OSD, error) { return []OSD{{Disk: "disk", Device: "disk"}}, nil },
+	}
+}
+
+func TestANodeReportsStoresOfAWrongRelease(t *testing.T) {
+	for _, test := range []struct {
+		release       int
+		file, content string
+		newer, older  bool
+	}{
+		{18, "mon.a/min_mon_release", "reef", false, false}, {20, "mon.a/min_mon_release", "reef", false, false},
+		{18, "mon.a/min_mon_release", "tentacle", true, false}, {18, "mon.a/holdfast-release", "20", true, false},
+		{18, "release-of-osd.0", "20", true, false}, {20, "mon.a/min_mon_release", "pacific", false, true},
+	} {
+		report, err := nodeWith(t, &tools{release: test.release}, test.file, test.content).buildReport(t.Context())
+		examined := len(report.Stores) == 1 && strings.Contains(report.Stores[0].Wrong, "its directory contains no store")
+		if err != nil || (report.NewerRelease != "") != test.newer || (report.OlderRelease != "") != test.older ||
+			examined == (test.newer || test.older) {
+			t.Errorf("%+v: %+v, %v", test, report, err)
+		}
+	}
+}
+
+func TestAWrongReleaseOpensNoOSD(t *testing.T) {
+	for _, test := range []struct {
+		release         int
+		label, recorded string
+		want            error
+	}{
+		{18, "18", "18", nil}, {20, "18", "", nil}, {20, "", "", nil},
+		{18, "20", "", errRelease}, {18, "18", "20", errRelease}, {20, "16", "", errRelease}, {20, "", "16", errRelease},
+	} {
+		ceph := &tools{release: test.release, label: test.label}
+		done, err := nodeWith(t, ceph, "release-of-osd.0", test.recorded).collect(t.Context(), Collection{Name: "c"})
+		if !errors.Is(err, test.want) || ceph.opened != (test.want == nil) {
+			t.Errorf("%+v: opened %v, %+v, %v", test, ceph.opened, done, err)
+		}
+	}
+}

@@ -1,0 +1,95 @@
+package standalone
+
+import (
+	"context"
+	"fmt"
+	"os"
+	"strings"
+	"sync"
+	"time"
+
+	"github.com/holdfast-storage/holdfast/csi/kms"
+	"github.com/holdfast-storage/holdfast/pkg/obs"
+	"github.com/holdfast-storage/holdfast/pkg/obs/codes"
+	"github.com/holdfast-storage/holdfast/pkg/rpc/localapi"
+	"github.com/holdfast-storage/holdfast/pkg/rpc/volumeapi"
+)
+
+// unexported counts the encrypted volumes and OSDs whose keys are not in the last export.
+type unexported struct{ volumes, osds int }
+
+// exportWatch caches the number of unexported keys. Counting reads every volume's record, so the result is reused for at least 20 times as
+// long as the count took.
+type exportWatch struct {
+	mu    sync.Mutex
+	count unexported
+	until time.Time
+}
+
+func (w *exportWatch) expire() {
+	w.mu.Lock()
+	defer w.mu.Unlock()
+	w.until = time.Time{}
+}
+
+// unexportedKeys counts the keys that have not been exported. If the cluster does not respond, it returns the last count.
+func (s *Supervisor) unexportedKeys(ctx context.Context, responds bool) unexported {
+	w := &s.exports
+	w.mu.Lock()
+	defer w.mu.Unlock()
+	started := time.Now()
+	if !responds || started.Before(w.until) {
+		return w.count
+	}
+	ctx, cancel := context.WithTimeout(ctx, statusPollTimeout)
+	defer cancel()
+	if count, err := s.countUnexported(ctx); err != nil {
+		s.tools.Log.Debug("could not check whether the keys have been exported", obs.KeyError, err)
+	} else {
+		w.count = count
+	}
+	w.until = time.Now().Add(max(maxObservationAge, 20*time.Since(started)))
+	return w.count
+}
+
+func (s *Supervisor) countUnexported(ctx context.Context) (count unexported, err error) {
+	keys, err := s.currentKeys(ctx)
+	if err != nil {
+		return count, err
+	}
+	record, _ := os.ReadFile(exportedPath(s.dir)) // without this file, nothing counts as exported
+	exported := func(secret []byte) bool { return strings.Contains(string(record), fingerprint(secret)) }
+	for _, key := range keys.OSDs {
+		if !exported([]byte(key)) {
+			count.osds++
+		}
+	}
+	if !s.state.CSI || exported(keys.Passphrase) && exported(keys.KMS) {
+		return count, nil
+	}
+	inventory, err := volumeapi.NewClient(volumeapi.Socket(s.dir)).Records(ctx)
+	for _, r := range inventory.Records {
+		needs := keys.KMS
+		if r.Encryption == kms.Default {
+			needs = keys.Passphrase
+		}
+		if r.Encryption != "" && !exported(needs) {
+			count.volumes++
+		}
+	}
+	return count, err
+}
+
+// exportChecks returns a reminder to export the keys. The reminder does not change the cluster's health.
+func (f facts) exportChecks() []localapi.Check {
+	if f.unexported == (unexported{}) {
+		return nil
+	}
+	return []localapi.Check{{
+		Code: string(codes.KeysNotExported), Severity: localapi.SeverityInfo,
+		Message: fmt.Sprintf("encrypted data will be lost if the data directory is lost, because its keys have not been exported (volumes and "+
+			"snapshots: %d, OSDs: %d)",
+			f.unexported.volumes, f.unexported.osds),
+		Action: fmt.Sprintf("run `%s`, and store the file on another machine", f.command("keys", "export", "FILE")),
+	}}
+}

@@ -1,0 +1,160 @@
+package standalone
+
+import (
+	"bytes"
+	"context"
+	"crypto/sha256"
+	"encoding/json"
+	"errors"
+	"fmt"
+	"io"
+	"io/fs"
+	"maps"
+	"net/http"
+	"os"
+	"path/filepath"
+	"slices"
+	"strings"
+
+	"github.com/holdfast-storage/holdfast/pkg/daemon"
+	"github.com/holdfast-storage/holdfast/pkg/durable"
+	"github.com/holdfast-storage/holdfast/pkg/fault"
+	"github.com/holdfast-storage/holdfast/pkg/internal/cephadmin"
+	"github.com/holdfast-storage/holdfast/pkg/internal/passphrase"
+	"github.com/holdfast-storage/holdfast/pkg/osd"
+)
+
+// keyFile is the format of the file that `holdfast keys export` writes. It holds the secrets that are not stored on the OSDs' disks. Later
+// versions must be able to read it.
+type keyFile struct {
+	Kind    string `json:"kind"`
+	Version int    `json:"version"`
+	FSID    string `json:"fsid"`
+	// Passphrases are bytes, because they need not be UTF-8.
+	Passphrase    []byte            `json:"passphrase,omitempty"`
+	OldPassphrase []byte            `json:"old_passphrase,omitempty"`
+	KMS           []byte            `json:"kms,omitempty"`  // csi/kms.json
+	OSDs          map[string]string `json:"osds,omitempty"` // LUKS keys by the OSD's UUID
+}
+
+const (
+	keyFileKind    = "holdfast-keys"
+	keyFileVersion = 1
+	maxKeyFile     = 1 << 20
+)
+
+func kmsPath(dir string) string { return filepath.Join(dir, "csi", "kms.json") }
+
+// exportedPath returns the path of the file that lists the fingerprints of the secrets in the last export.
+func exportedPath(dir string) string { return filepath.Join(daemon.Paths{Dir: dir}.Keys(), "exported") }
+
+// parseKeyFile parses a key file. Its errors never quote the file's content.
+func parseKeyFile(r io.Reader) (k keyFile, err error) {
+	data, err := io.ReadAll(io.LimitReader(r, maxKeyFile))
+	switch {
+	case err != nil:
+		return k, err
+	case json.Unmarshal(data, &k) != nil || k.Kind != keyFileKind || k.FSID == "":
+		return keyFile{}, fault.New(fault.Invalid, "the file is not a complete export from `holdfast keys export`")
+	case k.Version > keyFileVersion:
+		return keyFile{}, fault.New(fault.Invalid, "the file was written by a newer version of holdfast: use that version")
+	}
+	return k, nil
+}
+
+func readKeyFile(path string) (keyFile, error) {
+	file, err := os.Open(path)
+	if err != nil {
+		return keyFile{}, err
+	}
+	defer file.Close()
+	k, err := parseKeyFile(file)
+	if err != nil {
+		return k, fmt.Errorf("%s: %w", path, err)
+	}
+	return k, nil
+}
+
+// storedKeys returns the secrets that are stored in a data directory's files. It omits the OSDs' keys, which the monitors store.
+func storedKeys(dir, fsid string) (keyFile, error) {
+	k := keyFile{Kind: keyFileKind, Version: keyFileVersion, FSID: fsid, OSDs: map[string]string{}}
+	pair, err := passphrase.Read(dir)
+	if err != nil && !errors.Is(err, fault.NotFound) {
+		return k, err
+	}
+	k.Passphrase, k.OldPassphrase = []byte(pair.Current.Reveal()), []byte(pair.Old.Reveal())
+	if k.KMS, err = os.ReadFile(kmsPath(dir)); err != nil && !errors.Is(err, fs.ErrNotExist) {
+		return k, fmt.Errorf("read the KMS configuration: %w", err)
+	}
+	return k, nil
+}
+
+func fingerprint(secret []byte) string { return fmt.Sprintf("%x", sha256.Sum256(secret)) }
+
+func (k keyFile) fingerprints() []byte {
+	lines := []string{fingerprint(k.Passphrase), fingerprint(k.KMS)}
+	for _, uuid := range slices.Sorted(maps.Keys(k.OSDs)) {
+		lines = append(lines, fingerprint([]byte(k.OSDs[uuid])))
+	}
+	return []byte(strings.Join(lines, "\n") + "\n")
+}
+
+// recordExport remembers which secrets the user has saved.
+func (k keyFile) recordExport(dir string) error {
+	return durable.WriteFile(exportedPath(dir), k.fingerprints(), 0o600)
+}
+
+func (k keyFile) isRecorded(dir string) bool {
+	record, err := os.ReadFile(exportedPath(dir))
+	return err == nil && bytes.Equal(record, k.fingerprints())
+}
+
+// currentKeys returns everything that an export contains.
+func (s *Supervisor) currentKeys(ctx context.Context) (keyFile, error) {
+	k, err := storedKeys(s.dir, s.state.FSID)
+	if err != nil {
+		return k, err
+	}
+	cluster, err := s.connect(ctx)
+	if err != nil {
+		return k, err
+	}
+	stored, err := cephadmin.ConfigKeyDump(ctx, cluster, osd.EncryptionKeyPrefix)
+	if err != nil {
+		return k, fmt.Errorf("read the keys of encrypted OSDs: %w", err)
+	}
+	for name, key := range stored {
+		if uuid, _, _ := strings.Cut(strings.TrimPrefix(name, osd.EncryptionKeyPrefix), "/"); name == osd.EncryptionKeyName(uuid) {
+			k.OSDs[uuid] = strings.TrimSpace(key)
+		}
+	}
+	return k, nil
+}
+
+func (s *Supervisor) handleKeys(w http.ResponseWriter, r *http.Request) {
+	if !s.isUp() {
+		http.Error(w, "the cluster is not up yet: `holdfast up` shows its progress", http.StatusServiceUnavailable)
+		return
+	}
+	ctx, cancel := context.WithTimeout(r.Context(), monTimeout)
+	defer cancel()
+	k, err := s.currentKeys(ctx)
+	if err != nil {
+		http.Error(w, err.Error(), http.StatusServiceUnavailable)
+		return
+	}
+	encoder := json.NewEncoder(w)
+	encoder.SetIndent("", "  ")
+	_ = encoder.Encode(k) // fails only if the client disconnects
+}
+
+func (s *Supervisor) handleKeysExported(w http.ResponseWriter, r *http.Request) {
+	k, err := parseKeyFile(r.Body)
+	if err == nil {
+		err = k.recordExport(s.dir)
+	}
+	if err != nil {
+		http.Error(w, err.Error(), http.StatusInternalServerError)
+	}
+	s.exports.expire()
+}

@@ -1,0 +1,72 @@
+package standalone
+
+import (
+	"compress/gzip"
+	"context"
+	"errors"
+	"fmt"
+	"io"
+	"os"
+	"path/filepath"
+	"time"
+
+	"github.com/holdfast-storage/holdfast/pkg/obs"
+)
+
+// Each log has a current file of about maxLog bytes at most, and oldLogs compressed predecessors.
+const (
+	maxLog         = 16 << 20
+	oldLogs        = 4
+	rotateInterval = 30 * time.Second
+)
+
+// runLogRotation rotates the logs until ctx ends.
+func (s *Supervisor) runLogRotation(ctx context.Context) {
+	for {
+		logs := filepath.Join(s.paths.Log(), "*")
+		if err := rotateLogs(maxLog, logs+".log", logs+".out", filepath.Join(s.attachDir(), "*", "log")); err != nil {
+			s.tools.Log.Warn("could not rotate a log", obs.KeyError, err)
+		}
+		if !sleep(ctx, rotateInterval) {
+			return
+		}
+	}
+}
+
+// rotateLogs rotates the files that match one of the patterns and are larger than limit.
+func rotateLogs(limit int64, patterns ...string) error {
+	var errs []error
+	for _, pattern := range patterns {
+		paths, err := filepath.Glob(pattern)
+		errs = append(errs, err)
+		for _, path := range paths {
+			if info, err := os.Lstat(path); err == nil && info.Mode().IsRegular() && info.Size() > limit {
+				errs = append(errs, rotate(path, info, limit))
+			}
+		}
+	}
+	return errors.Join(errs...)
+}
+
+// rotate compresses the tail of a log to NAME.1.gz and empties the log. The process that writes the log has opened it with O_APPEND and
+// needs no signal. The log is emptied even if the copy fails, because a full disk is the likely cause.
+func rotate(path string, info os.FileInfo, limit int64) error {
+	old := func(n int) string { return fmt.Sprintf("%s.%d.gz", path, n) }
+	for n := oldLogs - 1; n > 0; n-- {
+		if err := os.Rename(old(n), old(n+1)); err != nil && !errors.Is(err, os.ErrNotExist) {
+			return err
+		}
+	}
+	log, err := os.OpenFile(path, os.O_RDWR, 0)
+	if err != nil {
+		return err
+	}
+	defer log.Close()
+	out, err := os.OpenFile(old(1), os.O_CREATE|os.O_TRUNC|os.O_WRONLY, info.Mode().Perm())
+	if err != nil {
+		return errors.Join(err, log.Truncate(0))
+	}
+	compressed := gzip.NewWriter(out)
+	_, err = io.Copy(compressed, io.NewSectionReader(log, max(0, info.Size()-2*limit), 3*limit))
+	return errors.Join(err, log.Truncate(0), compressed.Close(), out.Close())
+}

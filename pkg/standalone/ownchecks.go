@@ -1,0 +1,76 @@
+package standalone
+
+import (
+	"fmt"
+	"slices"
+
+	"github.com/holdfast-storage/holdfast/pkg/csiclient"
+	"github.com/holdfast-storage/holdfast/pkg/daemon"
+	"github.com/holdfast-storage/holdfast/pkg/internal/shell"
+	"github.com/holdfast-storage/holdfast/pkg/obs/codes"
+	"github.com/holdfast-storage/holdfast/pkg/rpc/localapi"
+)
+
+// The checks in this file report faults that Ceph cannot see or cannot explain.
+
+// command returns a CLI command line that addresses this cluster.
+func (f facts) command(words ...string) string {
+	if f.dir == "" || f.dir == "/var/lib/holdfast" {
+		return "holdfast " + shell.Join(words...)
+	}
+	return "holdfast " + shell.Join(append([]string{"--data-dir", f.dir}, words...)...)
+}
+
+func (f facts) hasDeadDisk(name string) bool {
+	return slices.ContainsFunc(f.observed.dead, func(d deadDisk) bool { return daemon.OSDRef(d.osd).Name() == name })
+}
+
+func (f facts) deadDiskChecks() (list []localapi.Check) {
+	for _, d := range f.observed.dead {
+		list = append(list, localapi.Check{
+			Code: string(codes.OSDDiskDead), Severity: localapi.HealthWarn, Message: fmt.Sprintf("osd.%d is down: %s %s", d.osd, d.label, d.why),
+			Action: fmt.Sprintf("replace %s: install a new disk and run `%s`; when the data is safe, run `%s`",
+				d.label, f.command("osd", "prepare", "NEWDISK", "--yes"), f.command("osd", "remove", fmt.Sprint(d.osd), "--yes")),
+		})
+	}
+	return list
+}
+
+func (f facts) mountChecks() (list []localapi.Check) {
+	for _, m := range f.mounts {
+		check := localapi.Check{Code: string(codes.VolumeDown), Severity: localapi.HealthErr, Message: m.message()}
+		switch {
+		case m.State == csiclient.MountWorks:
+			continue
+		case m.State == csiclient.MountUnknown || m.State == csiclient.MountFaulty || len(m.Targets) == 0:
+			check.Severity, check.Action = localapi.HealthWarn, f.command("volume", "list")
+		default:
+			target := slices.Concat(m.Volume.Missing, m.Targets)[0]
+			mount := slices.Concat([]string{"volume", "mount", m.Volume.Name, target}, m.Flags)
+			check.Action = fmt.Sprintf("fix the cause if one is shown, then run `%s`; to remove the mount instead, run `%s`",
+				f.command(mount...), f.command("volume", "umount", m.Volume.Name))
+		}
+		list = append(list, check)
+	}
+	return list
+}
+
+// osdDownAction returns the advice for an OSD that is down, which depends on who restarts the OSD.
+func (f facts) osdDownAction() string {
+	switch {
+	case len(f.observed.dead) > 0:
+		return "see " + string(codes.OSDDiskDead)
+	case f.noAgent:
+		return fmt.Sprintf("OSDs that were added later need the agent, but no agent is running: run `%s`, then `%s`",
+			f.command("down"), f.command("up", "--agent"))
+	}
+	name := "osd.ID"
+	if i := slices.IndexFunc(f.observed.OSDMap.OSDs, func(osd osdEntry) bool { return !isUp(osd) }); i >= 0 {
+		name = daemon.OSDRef(f.observed.OSDMap.OSDs[i].ID).Name()
+	}
+	if i := slices.IndexFunc(f.daemons, func(d localapi.Daemon) bool { return d.Name == name && d.PID > 0 }); i >= 0 {
+		return fmt.Sprintf("%s is running, but is still starting or is hung: %s; if it is hung, `kill -9 %d` restarts it",
+			name, f.logHint(name+".log"), f.daemons[i].PID)
+	}
+	return fmt.Sprintf("%s will be restarted automatically; if it stays down, %s", name, f.logHint(name+".log"))
+}

@@ -1,0 +1,138 @@
+package standalone
+
+import (
+	"fmt"
+	"os"
+	"path/filepath"
+	"slices"
+	"strings"
+
+	"github.com/moby/sys/mountinfo"
+	"golang.org/x/sys/unix"
+)
+
+// sysfs is the directory of the kernel's sysfs.
+type sysfs string
+
+// disksOfStore returns the kernel's names of the physical disks below an OSD's file or device.
+func (sys sysfs) disksOfStore(path string) []string { return sys.disksOfPath(path, 0) }
+
+// maxLoopDepth bounds the descent through loop devices whose files are on loop devices.
+const maxLoopDepth = 8
+
+func (sys sysfs) disksOfPath(path string, depth int) []string {
+	var st unix.Stat_t
+	if depth > maxLoopDepth || unix.Stat(path, &st) != nil {
+		return nil
+	}
+	number := st.Dev
+	if st.Mode&unix.S_IFMT == unix.S_IFBLK {
+		number = st.Rdev
+	}
+	dir := sys.deviceDir(number)
+	if dir == "" {
+		return sys.disksOfFilesystem(path, depth)
+	}
+	var disks []string
+	for _, device := range lowestDevices(dir) {
+		below := []string(nil)
+		if file, err := os.ReadFile(filepath.Join(device, "loop", "backing_file")); err == nil {
+			below = sys.disksOfPath(strings.TrimSpace(string(file)), depth+1)
+		}
+		if len(below) == 0 {
+			below = []string{filepath.Base(device)}
+		}
+		disks = append(disks, below...)
+	}
+	slices.Sort(disks)
+	return slices.Compact(disks)
+}
+
+// disksOfFilesystem is for file systems without a device number of their own, such as btrfs, ZFS and overlayfs.
+func (sys sysfs) disksOfFilesystem(path string, depth int) []string {
+	path, err := filepath.EvalSymlinks(path)
+	if err != nil {
+		return nil
+	}
+	mounts, err := mountinfo.GetMounts(mountinfo.ParentsFilter(path))
+	if err != nil || len(mounts) == 0 {
+		return nil
+	}
+	slices.Reverse(mounts) // of several mounts on one path, the last one is visible
+	m := slices.MaxFunc(mounts, func(a, b *mountinfo.Info) int { return len(a.Mountpoint) - len(b.Mountpoint) })
+	if strings.HasPrefix(m.Source, "/dev/") {
+		if disks := sys.disksOfPath(m.Source, depth+1); len(disks) > 0 {
+			return disks
+		}
+	}
+	return []string{fmt.Sprintf("the %s file system at %s", m.FSType, m.Mountpoint)}
+}
+
+// deviceDir returns the sysfs directory of a block device, or "" if no block device has that number.
+func (sys sysfs) deviceDir(number uint64) string {
+	dir, err := filepath.EvalSymlinks(fmt.Sprintf("%s/dev/block/%d:%d", sys, unix.Major(number), unix.Minor(number)))
+	if err != nil {
+		return ""
+	}
+	return dir
+}
+
+// lowestDevices follows partitions and device-mapper devices down to whole devices. An md array counts as one device, because the array may
+// survive the failure of one member.
+func lowestDevices(dir string) []string {
+	if _, err := os.Stat(filepath.Join(dir, "partition")); err == nil {
+		dir = filepath.Dir(dir)
+	}
+	level, _ := os.ReadFile(filepath.Join(dir, "md", "level"))
+	slaves, _ := filepath.Glob(filepath.Join(dir, "slaves", "*")) // fails only for a bad pattern
+	if len(slaves) == 0 || len(level) > 0 && !slices.Contains([]string{"raid0", "linear"}, strings.TrimSpace(string(level))) {
+		return []string{dir}
+	}
+	var lowest []string
+	for _, slave := range slaves {
+		if resolved, err := filepath.EvalSymlinks(slave); err == nil {
+			lowest = append(lowest, lowestDevices(resolved)...)
+		}
+	}
+	slices.Sort(lowest)
+	return slices.Compact(lowest)
+}
+
+// sharedDisks groups the OSDs that have disks in common. It maps each OSD in such a group to the names of all the group's disks.
+func sharedDisks(disks map[int][]string) map[int]string {
+	type group struct {
+		osds  []int
+		disks []string
+	}
+	var groups []group
+	for osd, own := range disks {
+		joined := group{[]int{osd}, slices.Clone(own)}
+		groups = slices.DeleteFunc(groups, func(g group) bool {
+			if !slices.ContainsFunc(g.disks, func(d string) bool { return slices.Contains(own, d) }) {
+				return false
+			}
+			joined = group{append(joined.osds, g.osds...), append(joined.disks, g.disks...)}
+			return true
+		})
+		groups = append(groups, joined)
+	}
+	shared := map[int]string{}
+	for _, g := range groups {
+		slices.Sort(g.disks)
+		for _, osd := range g.osds {
+			if len(g.osds) > 1 {
+				shared[osd] = strings.Join(slices.Compact(slices.Clone(g.disks)), "+")
+			}
+		}
+	}
+	return shared
+}
+
+// sharedDisks names the physical disk of each OSD that shares its disk with another OSD.
+func (s *Supervisor) sharedDisks(osds []osdEntry) map[int]string {
+	disks := map[int][]string{}
+	for _, osd := range osds {
+		disks[osd.ID] = sysfs("/sys").disksOfStore(s.storeOf(osd.ID))
+	}
+	return sharedDisks(disks)
+}

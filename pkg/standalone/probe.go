@@ -1,0 +1,62 @@
+package standalone
+
+import (
+	"context"
+	"time"
+
+	"github.com/holdfast-storage/holdfast/pkg/fault"
+	"github.com/holdfast-storage/holdfast/pkg/health"
+)
+
+const (
+	probeInterval = 3 * time.Second
+	// probeTimeout is the timeout of the write probe during bring-up. The supervisor's OSD map may predate the OSDs' start, and librados
+	// requests a newer map only for an operation that has waited for 10 to 15 seconds (objecter_timeout).
+	probeTimeout = 30 * time.Second
+)
+
+// probeWrites probes until ctx ends. Errors show in the status.
+func (s *Supervisor) probeWrites(ctx context.Context) {
+	for sleep(ctx, probeInterval) {
+		if s.probeOnce(ctx) != nil && s.isUp() {
+			s.watch.refreshObservation(ctx) // the cluster may have become full
+		}
+	}
+}
+
+// probeOnce runs a write probe now. If a probe is already running, it first waits for that probe to finish.
+func (s *Supervisor) probeOnce(ctx context.Context) error {
+	release, err := s.probing.Lock(ctx, "probe")
+	if err != nil {
+		return err
+	}
+	defer release()
+	seen, _, _ := s.watch.snapshot()
+	if seen.At.IsZero() {
+		return fault.New(fault.Unavailable, "the cluster has not been observed yet")
+	}
+	c, err := s.connect(ctx)
+	if err != nil {
+		return err
+	}
+	return s.probe.Try(ctx, c, seen.Snapshot)
+}
+
+func (s *Supervisor) probeResult() health.Probe {
+	seen, _, _ := s.watch.snapshot()
+	return s.probe.Result(seen.Snapshot)
+}
+
+// awaitProbe probes until a write succeeds or the time limit expires. It does nothing if a recent probe has succeeded. A failure shows in
+// the status.
+func (s *Supervisor) awaitProbe(ctx context.Context, limit time.Duration) {
+	if s.probeResult() == health.ProbeWritten {
+		return
+	}
+	ctx, cancel := context.WithTimeout(ctx, limit)
+	defer cancel()
+	_ = poll(ctx, time.Second, func(ctx context.Context) (bool, error) {
+		err := s.probeOnce(ctx)
+		return err == nil, err
+	})
+}

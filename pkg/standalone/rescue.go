@@ -1,0 +1,251 @@
+package standalone
+
+import (
+	"cmp"
+	"context"
+	"errors"
+	"fmt"
+	"maps"
+	"os"
+	"path/filepath"
+	"slices"
+	"strings"
+
+	"github.com/holdfast-storage/holdfast/pkg/cephd"
+	"github.com/holdfast-storage/holdfast/pkg/daemon"
+	"github.com/holdfast-storage/holdfast/pkg/fault"
+	"github.com/holdfast-storage/holdfast/pkg/internal/cephadmin"
+	"github.com/holdfast-storage/holdfast/pkg/preflight"
+	"github.com/holdfast-storage/holdfast/pkg/rescue"
+	"github.com/holdfast-storage/holdfast/pkg/rpc/localapi"
+)
+
+// A rescue restores a data directory from the OSDs, so that `up` can start the cluster. The code in this file determines what can be
+// recovered, and writes only below DIR/run. It opens the OSDs' stores as their daemons would, and changes no object in them.
+
+// RescueOptions are the options of `holdfast rescue`.
+type RescueOptions struct {
+	DataDir string
+	// Disks are the cluster's disks. They are required if the machine has several clusters, and for loop devices.
+	Disks    []string
+	KeyFile  string // a file written by `holdfast keys export`
+	CephAddr string // default: the cluster's last address, if this machine has it
+	PortBase int    // for an empty data directory
+	Token    string
+	DryRun   bool
+}
+
+// rescuer is one run of a rescue.
+type rescuer struct {
+	RescueOptions
+
+	tools   Tools
+	ceph    daemon.Version
+	old     *State // the data directory's state; nil if the directory is empty
+	fsid    string
+	node    *rescue.Node // its directory is temporary
+	osds    []foundOSD
+	given   keyFile // the user's
+	stored  keyFile // the data directory's
+	cleanup []func()
+
+	database string // collected from the OSDs
+	osdMap   cephadmin.OSDMap
+	tree     []byte
+	reason   string // why the cluster needs a rescue; "" if it does not
+	rebuild  bool   // the monitors are unusable
+	state    *State // the new one
+
+	newestMonitorDir string // the directory of the monitor with the newest readable store
+	// The monitors that get a copy of the newest store, unless all monitors are rebuilt.
+	damaged []daemon.Ref
+}
+
+// Rescue reports what can be recovered of a cluster from the OSDs on this machine. If the options contain the report's token and DryRun is
+// false, it also restores the data directory. It can be killed at any point and repeated. It returns fault.Busy if the cluster is running.
+func Rescue(ctx context.Context, o RescueOptions, tools Tools, notify func(localapi.Event)) (localapi.Rescue, error) {
+	o.DataDir = filepath.Clean(o.DataDir)
+	r := &rescuer{RescueOptions: o, tools: tools}
+	defer func() {
+		for _, undo := range slices.Backward(r.cleanup) {
+			undo()
+		}
+	}()
+	if err := r.checkMachine(ctx); err != nil {
+		return localapi.Rescue{}, err
+	}
+	if isResponding(ctx, localapi.Socket(o.DataDir)) {
+		if r.old, _ = loadState(o.DataDir); r.restored() {
+			return r.restoredReport(), nil
+		}
+		return localapi.Rescue{}, fault.New(fault.Busy,
+			"the cluster in %s is running, so nothing was changed. If it needs a rescue, run `%s` first",
+			o.DataDir, r.command("down"))
+	}
+	err := runSteps(ctx, []step{{name: "find OSDs", check: neverDone, do: r.find}, {name: "read OSDs", check: neverDone, do: r.read}}, notify)
+	switch {
+	// fault.Busy: the cluster's daemons outlived the supervisor
+	case (err == nil && r.reason == "" || errors.Is(err, fault.Busy)) && r.restored():
+		return r.restoredReport(), nil
+	case err != nil:
+		return localapi.Rescue{}, err
+	case r.reason == "":
+		return localapi.Rescue{}, fault.New(fault.Precondition, "the cluster in %s does not need a rescue: `%s` starts it", o.DataDir,
+			r.command("up"))
+	}
+	if r.state, err = r.newState(); err != nil {
+		return localapi.Rescue{}, err
+	}
+	if err := cmp.Or(r.checkMovable(), r.checkPassphrases()); err != nil {
+		return localapi.Rescue{}, err
+	}
+	report := r.report()
+	switch {
+	case o.DryRun:
+		return report, nil
+	case o.Token != report.Token:
+		return report, fault.New(fault.Denied, "%q is not the token for the current disks and keys: run the command "+
+			"again with --dry-run", o.Token)
+	}
+	r.state.Rescue.Token = report.Token
+	return report, runSteps(ctx, r.restoreSteps(), notify)
+}
+
+func (r *rescuer) command(words ...string) string { return facts{dir: r.DataDir}.command(words...) }
+
+// restored reports whether an earlier run of this rescue has restored the data directory.
+func (r *rescuer) restored() bool {
+	if r.old == nil || r.KeyFile != "" && !r.given.isRecorded(r.DataDir) {
+		return false
+	}
+	last := r.old.Rescue
+	return last.Stage == rescueStarting || last.Stage == rescueDone && last.Token == r.Token
+}
+
+func (r *rescuer) checkMachine(ctx context.Context) (err error) {
+	if err := cmp.Or(checkRoot(), checkDir(r.DataDir), preflight.CheckPackages(false)); err != nil {
+		return err
+	}
+	if r.KeyFile != "" {
+		if r.given, err = readKeyFile(r.KeyFile); err != nil {
+			return fmt.Errorf("--keys: %w", err)
+		}
+	}
+	r.ceph, err = runnableCeph(ctx, r.tools.Runner)
+	return err
+}
+
+// lock claims the data directory. If lock had to create the directory and nothing is restored, the directory is removed again.
+func (r *rescuer) lock(ctx context.Context) error {
+	_, absent := os.Stat(r.DataDir)
+	lock, err := claim(ctx, r.DataDir)
+	if errors.Is(err, errRunning) {
+		return fault.New(fault.Busy, "another rescue or a supervisor is running in %s: wait for it to finish, then repeat the command", r.DataDir)
+	}
+	if err != nil {
+		return err
+	}
+	r.cleanup = append(r.cleanup, func() {
+		if _, err := loadState(r.DataDir); absent != nil && errors.Is(err, fault.NotFound) {
+			paths := daemon.Paths{Dir: r.DataDir}
+			_ = errors.Join(os.Remove(lock.Name()), os.Remove(paths.Run()), os.Remove(paths.Log()), os.Remove(r.DataDir))
+		}
+		lock.Close()
+	})
+	scratch, err := newScratch(r.DataDir)
+	if err != nil {
+		return err
+	}
+	r.cleanup = append(r.cleanup, func() { _ = os.RemoveAll(scratch) })
+	r.node = &rescue.Node{Paths: daemon.Paths{Dir: scratch}, Runner: r.tools.Runner,
+		Wishes: cephd.Wishes{Dir: filepath.Join(scratch, "wishes")}}
+	if r.old, err = loadState(r.DataDir); errors.Is(err, fault.NotFound) {
+		return nil
+	}
+	if err == nil && r.old.Wiping {
+		return fault.New(fault.Precondition, "the cluster in %s is being removed: run `%s` to finish the removal", r.DataDir, r.command("down",
+			"--wipe"))
+	}
+	return err
+}
+
+// find chooses the cluster and lists its OSDs.
+func (r *rescuer) find(ctx context.Context) error {
+	if err := r.lock(ctx); err != nil {
+		return err
+	}
+	old := cmp.Or(r.old, &State{})
+	named, err := resolve(ctx, r.Disks, old.OSDs)
+	if err != nil {
+		return err
+	}
+	all, err := findDiskOSDs(ctx, r.DataDir, slices.Concat(old.disks(), named))
+	if err != nil {
+		return err
+	}
+	if r.fsid, err = r.chooseCluster(all, named); err != nil {
+		return err
+	}
+	// File-backed OSDs come last, because files restored from a backup are older than the disks.
+	for _, o := range append(all, findFileOSDs(r.DataDir)...) {
+		twin := slices.IndexFunc(r.osds, func(other foundOSD) bool { return other.UUID == o.UUID })
+		switch {
+		case o.FSID != r.fsid:
+		case twin >= 0:
+			return fault.New(fault.Precondition, "%s and %s contain the same OSD: disconnect the older copy", r.osds[twin].path, o.path)
+		default:
+			r.osds = append(r.osds, o)
+		}
+	}
+	if len(r.osds) == 0 {
+		return fault.New(fault.NotFound, "no disk of this machine has an OSD of the cluster %s in %s. %s", r.fsid, r.DataDir, missingOSDsHint)
+	}
+	if r.KeyFile != "" && r.given.FSID != r.fsid {
+		return fault.New(fault.Invalid, "--keys: %s is for the cluster %s, but the disks belong to %s", r.KeyFile, r.given.FSID, r.fsid)
+	}
+	return checkStopped(ctx, r.fsid, r.osds)
+}
+
+const missingOSDsHint = "Connect the disks, and check them with `holdfast disks list`. " +
+	"For OSDs on a storage stack, run `holdfast plan adopt` first. OSDs in files were in the data directory and are lost with it"
+
+func (r *rescuer) chooseCluster(all []foundOSD, named []string) (string, error) {
+	candidates := all
+	if len(named) > 0 {
+		candidates = nil
+	}
+	for _, name := range named {
+		i := slices.IndexFunc(all, func(o foundOSD) bool { return leadsTo(name, o.path) })
+		if i < 0 {
+			return "", fault.New(fault.NotFound, "--disk %s is not connected or has no OSD: `holdfast disks list` shows the disks", name)
+		}
+		candidates = append(candidates, all[i])
+	}
+	clusters := map[string][]string{}
+	for _, o := range candidates {
+		clusters[o.FSID] = append(clusters[o.FSID], o.name())
+	}
+	ids := slices.Sorted(maps.Keys(clusters))
+	switch {
+	case r.old != nil && len(named) == 0 && (len(ids) == 0 || clusters[r.old.FSID] != nil):
+		return r.old.FSID, nil
+	case r.old != nil && !slices.Equal(ids, []string{r.old.FSID}):
+		if len(named) == 0 && r.isIncomplete() { // this cluster's own OSDs may be file-backed
+			return r.old.FSID, nil
+		}
+		return "", fault.New(fault.Precondition, "%s contains the cluster %s, but the disks belong to a different cluster (%s): choose an empty "+
+			"--data-dir",
+			r.DataDir, r.old.FSID, strings.Join(ids, ", "))
+	case len(ids) == 0:
+		return "", fault.New(fault.NotFound, "no disk of this machine has an OSD. %s", missingOSDsHint)
+	case len(ids) > 1:
+		for i, id := range ids {
+			ids[i] = id + " on " + strings.Join(clusters[id], ", ")
+		}
+		return "", fault.New(fault.Precondition, "the disks belong to several clusters: use --disk to select the disks of one cluster. %s",
+			strings.Join(ids, "; "))
+	}
+	return ids[0], nil
+}
+
+func (r *rescuer) isIncomplete() bool { return len(r.old.missingParts(r.DataDir)) > 0 }

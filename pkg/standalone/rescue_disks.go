@@ -1,0 +1,199 @@
+package standalone
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"io"
+	"os"
+	"path/filepath"
+	"slices"
+	"strings"
+
+	"golang.org/x/sys/unix"
+
+	"github.com/holdfast-storage/holdfast/pkg/command"
+	"github.com/holdfast-storage/holdfast/pkg/daemon"
+	inventory "github.com/holdfast-storage/holdfast/pkg/disk"
+	"github.com/holdfast-storage/holdfast/pkg/disk/signature"
+	"github.com/holdfast-storage/holdfast/pkg/fault"
+	"github.com/holdfast-storage/holdfast/pkg/internal/shell"
+	"github.com/holdfast-storage/holdfast/pkg/ledger"
+	"github.com/holdfast-storage/holdfast/pkg/machine"
+	"github.com/holdfast-storage/holdfast/pkg/osd"
+	"github.com/holdfast-storage/holdfast/pkg/process"
+	"github.com/holdfast-storage/holdfast/pkg/rescue"
+	"github.com/holdfast-storage/holdfast/pkg/storage"
+)
+
+// foundOSD is the store of an OSD on this machine: on a disk, on a stack's volume, or in a file of the data directory.
+type foundOSD struct {
+	storage.OSD // the label
+
+	disk   storage.Disk // the zero value for a file
+	path   string       // the path of the device or the file
+	stable string       // the disk's name below /dev/disk; "" if it has none
+	state  string       // localapi.OSDFound, ...; "" until the store has been read
+	why    string
+}
+
+func (o foundOSD) isFile() bool { return o.disk.Name == "" }
+
+func (o foundOSD) name() string {
+	switch {
+	case o.stable != "":
+		return o.stable
+	case o.disk.ID != "":
+		return string(o.disk.ID)
+	}
+	return o.path
+}
+
+// device returns the path of the device or file that holds BlueStore's data.
+func (o foundOSD) device() string {
+	if o.Encrypted {
+		return osd.DecryptedDevice(o.UUID)
+	}
+	return o.path
+}
+
+func (o foundOSD) store() rescue.OSD { return rescue.OSD{Disk: o.name(), Device: o.device()} }
+
+// findDiskOSDs lists the OSDs of all clusters on this machine's disks. The names argument holds paths below /dev/disk, which count as disks
+// even if they are loop devices. If several names lead to the same OSD, the first name is used.
+func findDiskOSDs(ctx context.Context, dir string, names []string) (list []foundOSD, err error) {
+	volumes, err := machine.VolumesOf(ledger.Of(dir))
+	if err != nil {
+		return nil, err
+	}
+	scanner := inventory.NewScanner(inventory.Config{MinSize: MinOSDSize, Asked: slices.Concat(names, storePaths(dir)), Volumes: volumes})
+	all, err := scanner.Scan(ctx)
+	if err != nil {
+		return nil, fmt.Errorf("search the disks for OSDs: %w", err)
+	}
+	for _, d := range all.Disks {
+		i := slices.IndexFunc(d.Contents, func(c storage.Content) bool { return c.OSD != nil && c.OSD.FSID != "" })
+		if i < 0 {
+			continue
+		}
+		o := foundOSD{OSD: *d.Contents[i].OSD, disk: d, path: scanner.Path(d)}
+		if j := slices.IndexFunc(names, func(name string) bool { return leadsTo(name, o.path) }); j >= 0 {
+			o.stable = names[j]
+		} else if len(d.ByID) > 0 && !d.ID.OfVolume() {
+			o.stable = inventory.ByID + d.ByID[0]
+		}
+		list = append(list, o)
+	}
+	return list, nil
+}
+
+func leadsTo(link, device string) bool {
+	target, err := filepath.EvalSymlinks(link)
+	return err == nil && target == device
+}
+
+// storePaths returns the backing file or the device link of each OSD that has a directory.
+func storePaths(dir string) (paths []string) {
+	entries, _ := os.ReadDir(dir) // a missing directory contains no OSDs
+	for _, entry := range entries {
+		if strings.HasPrefix(entry.Name(), string(daemon.OSD)+".") && entry.IsDir() {
+			paths = append(paths, filepath.Join(dir, entry.Name(), "block"))
+		}
+	}
+	return paths
+}
+
+func isRegular(path string) bool {
+	info, err := os.Lstat(path)
+	return err == nil && info.Mode().IsRegular()
+}
+
+// findFileOSDs lists the OSDs whose data is in the data directory.
+func findFileOSDs(dir string) (list []foundOSD) {
+	for _, path := range slices.DeleteFunc(storePaths(dir), func(path string) bool { return !isRegular(path) }) {
+		file, err := os.Open(path)
+		if err != nil {
+			continue // the OSD is reported as missing
+		}
+		head, _ := io.ReadAll(io.LimitReader(file, signature.LabelSize))
+		file.Close()
+		if label, ok := signature.ParseLabel(head); ok {
+			list = append(list, foundOSD{OSD: *label.OSD, path: path})
+		}
+	}
+	return list
+}
+
+// disks are the names of the disks that the supervisor's OSDs are on.
+func (s *State) disks() (names []string) {
+	for _, o := range s.OSDs {
+		if o.Disk != "" {
+			names = append(names, o.Disk)
+		}
+	}
+	return names
+}
+
+// inUse reports whether a process has the store open. BlueStore opens a device exclusively, and locks a device or a file by fcntl or flock.
+func (o foundOSD) inUse() bool {
+	path, flags := o.device(), os.O_RDONLY
+	if _, err := os.Stat(path); err != nil {
+		path = o.path
+	}
+	if !o.isFile() {
+		flags |= unix.O_EXCL
+	}
+	file, err := os.OpenFile(path, flags, 0)
+	if err != nil {
+		return errors.Is(err, unix.EBUSY)
+	}
+	defer file.Close()
+	lock := unix.Flock_t{Type: unix.F_RDLCK}
+	if unix.FcntlFlock(file.Fd(), unix.F_OFD_GETLK, &lock) == nil && lock.Type != unix.F_UNLCK {
+		return true
+	}
+	return errors.Is(unix.Flock(int(file.Fd()), unix.LOCK_SH|unix.LOCK_NB), unix.EWOULDBLOCK)
+}
+
+// checkStopped returns an error if the cluster is running, even if it runs from another data directory.
+func checkStopped(ctx context.Context, fsid string, osds []foundOSD) error {
+	processes, err := process.List("/")
+	if err != nil {
+		return err
+	}
+	for _, p := range processes {
+		conf := process.Flag(p.Args, "--conf")
+		isDaemon := slices.Contains([]string{"ceph-mon", "ceph-osd", "ceph-mgr", "ceph-mds"}, p.Program())
+		if !isDaemon || !slices.Contains(p.Args, "--foreground") {
+			continue
+		}
+		if text, err := os.ReadFile(conf); err == nil && strings.Contains(string(text), fsid) {
+			return fault.New(fault.Busy, "the cluster %s is running (%s, pid %d), so nothing was changed. If it needs a rescue, run `%s` first",
+				fsid, p.Program(), p.PID, facts{dir: filepath.Dir(conf)}.command("down"))
+		}
+	}
+	limited, cancel := context.WithTimeout(ctx, lockTimeout) // a tool started by a killed rescue may still be running
+	defer cancel()
+	var busy int
+	if poll(limited, pollInterval, func(context.Context) (bool, error) {
+		busy = slices.IndexFunc(osds, foundOSD.inUse)
+		return busy < 0, nil
+	}) == nil || ctx.Err() != nil {
+		return ctx.Err()
+	}
+	return fault.New(fault.Busy, "%s is in use, so nothing was changed: the cluster %s may be running. Stop the processes that "+
+		"`fuser -v %s` lists",
+		osds[busy].name(), fsid, shell.Quote(osds[busy].device()))
+}
+
+// unlock opens an encrypted OSD. The returned function closes it again, unless it was open before.
+func (o foundOSD) unlock(ctx context.Context, runner command.Runner, key string) (lock func(), err error) {
+	if _, err := os.Stat(o.device()); err == nil {
+		return func() {}, nil
+	}
+	if err := osd.OpenEncryption(ctx, runner, o.path, o.UUID, storage.NewSecret(key)); err != nil {
+		return nil, err
+	}
+	// harmless if it fails: the agent can use an open device
+	return func() { _ = osd.CloseEncryption(context.WithoutCancel(ctx), runner, o.UUID) }, nil
+}

@@ -1,0 +1,178 @@
+package standalone
+
+import (
+	"bytes"
+	"cmp"
+	"context"
+	"encoding/json"
+	"errors"
+	"fmt"
+	"io/fs"
+	"maps"
+	"os"
+	"path/filepath"
+	"slices"
+
+	"github.com/holdfast-storage/holdfast/pkg/daemon"
+	"github.com/holdfast-storage/holdfast/pkg/fault"
+	"github.com/holdfast-storage/holdfast/pkg/internal/cephadmin"
+	"github.com/holdfast-storage/holdfast/pkg/internal/passphrase"
+	"github.com/holdfast-storage/holdfast/pkg/osd"
+	"github.com/holdfast-storage/holdfast/pkg/storage"
+)
+
+// pendingKeysPath returns the path of the file that holds the keys of encrypted OSDs until the monitors are running and store them.
+func pendingKeysPath(dir string) string {
+	return filepath.Join(daemon.Paths{Dir: dir}.Keys(), "rescued-osds")
+}
+
+// exportedKMSPath returns the path where the export's kms.json is saved if it differs from the data directory's kms.json.
+func exportedKMSPath(dir string) string { return kmsPath(dir) + ".exported" }
+
+// readOSDKey looks for the key of an encrypted OSD in the data directory. It searches only once for each OSD and caches the result.
+func (r *rescuer) readOSDKey(ctx context.Context, uuid string) {
+	if _, done := r.stored.OSDs[uuid]; done || r.old == nil {
+		return
+	}
+	dirs := r.old.monitorDirs(r.DataDir)
+	if r.old.Rescue.interrupted() && r.old.Rescue.SetAside != "" { // the interrupted run may have moved the monitors' stores
+		dirs = append(dirs, r.old.monitorDirs(filepath.Join(r.DataDir, r.old.Rescue.SetAside))...)
+	}
+	var key []byte
+	for _, dir := range dirs {
+		if store, epoch := newestStore(ctx, r.tools.Runner, []string{dir}, r.node.Paths.Dir); epoch > 0 {
+			if key, _ = store.ConfigKey(ctx, osd.EncryptionKeyName(uuid)); len(key) > 0 { // the OSD may be newer than the store
+				break
+			}
+		}
+	}
+	pending, _ := readKeyFile(pendingKeysPath(r.DataDir)) // only an interrupted run leaves this file
+	r.stored.OSDs[uuid] = cmp.Or(string(bytes.TrimSpace(key)), pending.OSDs[uuid])
+}
+
+// readOSDKeys reads the keys of the OSDs whose disks are not connected, because rebuilding the monitors would otherwise lose those keys.
+func (r *rescuer) readOSDKeys(ctx context.Context) {
+	for _, m := range r.members() {
+		if _, found := r.readable(m); !found {
+			r.readOSDKey(ctx, m.UUID)
+		}
+	}
+}
+
+// providesKeys reports whether the user's key file can unlock something that the keys in the data directory cannot.
+func (r *rescuer) providesKeys() bool {
+	kept, _ := os.ReadFile(exportedKMSPath(r.DataDir)) // most clusters do not have this file
+	return r.providesPassphrase() ||
+		len(r.given.KMS) > 0 && !bytes.Equal(r.given.KMS, r.stored.KMS) && !bytes.Equal(r.given.KMS, kept) ||
+		slices.ContainsFunc(r.members(), func(m cephadmin.OSD) bool { return r.given.OSDs[m.UUID] != "" && r.stored.OSDs[m.UUID] == "" })
+}
+
+func (r *rescuer) providesPassphrase() bool {
+	pass := r.given.Passphrase
+	return len(pass) > 0 && !bytes.Equal(pass, r.stored.Passphrase) && !bytes.Equal(pass, r.stored.OldPassphrase)
+}
+
+// checkPassphrases returns an error if the rescue would drop a passphrase from an up-to-date data directory. The directory can store only
+// two passphrases, and volumes may need either of them.
+func (r *rescuer) checkPassphrases() error {
+	if r.rebuild || !r.providesPassphrase() || len(r.stored.OldPassphrase) == 0 {
+		return nil
+	}
+	return fault.New(fault.Precondition, "the cluster already stores two passphrases, and %s contains a third; nothing was changed. "+
+		"If your encrypted volumes can be opened, the export is outdated: omit --keys. Otherwise move %s to a safe place, and repeat the command",
+		r.KeyFile, passphrase.OldPath(r.DataDir))
+}
+
+// restoreKeys writes the keys of encrypted data, and creates the cephx keys that are missing.
+func (r *rescuer) restoreKeys(context.Context) error {
+	paths := r.config().Paths
+	if err := errors.Join(os.MkdirAll(paths.Keys(), 0o700), os.MkdirAll(filepath.Dir(kmsPath(r.DataDir)), 0o755)); err != nil {
+		return fmt.Errorf("create the directories for keys: %w", err)
+	}
+	pending := keyFile{Kind: keyFileKind, Version: keyFileVersion, FSID: r.fsid, OSDs: map[string]string{}}
+	maps.DeleteFunc(r.stored.OSDs, func(_, key string) bool { return key == "" })
+	maps.Copy(pending.OSDs, r.given.OSDs)
+	maps.Copy(pending.OSDs, r.stored.OSDs)
+	maps.DeleteFunc(pending.OSDs, func(uuid, _ string) bool {
+		return !slices.ContainsFunc(r.members(), func(m cephadmin.OSD) bool { return m.UUID == uuid })
+	})
+	data, err := json.Marshal(pending)
+	if err != nil {
+		return fmt.Errorf("encode the keys of encrypted OSDs: %w", err)
+	}
+	current, old := mergePassphrases(r.given, r.stored, !r.rebuild)
+	kms := kmsPath(r.DataDir)
+	if len(r.stored.KMS) > 0 && !bytes.Equal(r.stored.KMS, r.given.KMS) {
+		kms = exportedKMSPath(r.DataDir)
+	}
+	for _, file := range []struct {
+		path string
+		data []byte
+	}{
+		{pendingKeysPath(r.DataDir), data},
+		{passphrase.OldPath(r.DataDir), old}, // write this first: it may be the current passphrase
+		{passphrase.Path(r.DataDir), current},
+		{kms, r.given.KMS},
+	} {
+		if len(file.data) > 0 {
+			if err := writeIfChanged(file.path, file.data, 0o600); err != nil {
+				return err
+			}
+		}
+	}
+	if r.KeyFile != "" {
+		if err := r.given.recordExport(r.DataDir); err != nil {
+			return err
+		}
+	}
+	if !r.rebuild {
+		return nil
+	}
+	// Every OSD of the map gets a key, so that a disk which is connected later can join.
+	daemons := r.state.daemons()
+	for _, m := range r.members() {
+		if !slices.Contains(daemons, daemon.OSDRef(m.ID)) {
+			daemons = append(daemons, daemon.OSDRef(m.ID))
+		}
+	}
+	return writeKeys(r.config(), daemons)
+}
+
+// mergePassphrases keeps both the export's current passphrase and the data directory's, because either may be the newer one. If the
+// directory is up to date, the directory's passphrase remains the current one, unless the export's passphrase is known to have replaced it.
+func mergePassphrases(given, stored keyFile, upToDate bool) (current, old []byte) {
+	givenIsOlder := bytes.Equal(given.Passphrase, stored.OldPassphrase) && !bytes.Equal(given.OldPassphrase, stored.Passphrase)
+	switch {
+	case len(given.Passphrase) == 0 || givenIsOlder:
+		return stored.Passphrase, stored.OldPassphrase
+	case len(stored.Passphrase) > 0 && !bytes.Equal(given.Passphrase, stored.Passphrase):
+		if upToDate && !bytes.Equal(given.OldPassphrase, stored.Passphrase) {
+			return stored.Passphrase, given.Passphrase
+		}
+		return given.Passphrase, stored.Passphrase
+	case len(stored.OldPassphrase) > 0:
+		return given.Passphrase, stored.OldPassphrase
+	}
+	return given.Passphrase, given.OldPassphrase
+}
+
+// storeRescuedKeys gives the monitors the keys of encrypted OSDs after a rescue.
+func (s *Supervisor) storeRescuedKeys(ctx context.Context) error {
+	pending, err := readKeyFile(pendingKeysPath(s.dir))
+	if errors.Is(err, fs.ErrNotExist) {
+		return nil
+	}
+	if err != nil {
+		return err
+	}
+	cluster, err := s.connect(ctx)
+	if err != nil {
+		return err
+	}
+	for uuid, key := range pending.OSDs {
+		if err := cephadmin.ConfigKeySetSecret(ctx, cluster, osd.EncryptionKeyName(uuid), storage.NewSecret(key)); err != nil {
+			return fmt.Errorf("store the key of the encrypted OSD %s: %w", uuid, err)
+		}
+	}
+	return os.Remove(pendingKeysPath(s.dir))
+}

@@ -1,0 +1,107 @@
+package standalone
+
+import (
+	"cmp"
+	"context"
+	"encoding/json"
+	"fmt"
+	"slices"
+	"strings"
+
+	"github.com/holdfast-storage/holdfast/pkg/cephd"
+	"github.com/holdfast-storage/holdfast/pkg/daemon"
+	"github.com/holdfast-storage/holdfast/pkg/fault"
+	"github.com/holdfast-storage/holdfast/pkg/internal/cephadmin"
+	"github.com/holdfast-storage/holdfast/pkg/rescue"
+	"github.com/holdfast-storage/holdfast/pkg/rpc/localapi"
+)
+
+// read collects the monitors' database from the OSDs, and compares it with the data directory.
+func (r *rescuer) read(ctx context.Context) (err error) {
+	if r.stored, err = storedKeys(r.DataDir, r.fsid); err != nil {
+		return err
+	}
+	if r.old != nil {
+		if err := r.checkRelease(); err != nil {
+			return err
+		}
+	}
+	var stores []rescue.OSD
+	var open []*foundOSD
+	for i := range r.osds {
+		o := &r.osds[i]
+		if o.Encrypted && !r.unlock(ctx, o) {
+			continue
+		}
+		if reason := r.node.WhyNotOpen(ctx, o.store(), r.ceph); reason != "" {
+			reason, _, _ = strings.Cut(reason, ": use an image")
+			return fault.New(fault.Precondition, "%s was not opened: %s. Install the Ceph release that the cluster ran", o.name(), reason)
+		}
+		stores, open = append(stores, o.store()), append(open, o)
+	}
+	var failed []error
+	if r.database, failed, err = r.node.Gather(ctx, stores); err != nil {
+		return err
+	}
+	for i, o := range open {
+		if o.state = localapi.OSDFound; failed[i] != nil {
+			o.state, o.why = localapi.OSDUnreadable, failed[i].Error()
+		}
+	}
+	if !slices.Contains(failed, nil) {
+		var reasons []string
+		for _, o := range r.osds {
+			reasons = append(reasons, o.name()+": "+o.why)
+		}
+		return fault.New(fault.Precondition, "no OSD of the cluster %s can be read: %s", r.fsid, strings.Join(reasons, "; "))
+	}
+	if err := r.readMap(ctx, r.database); err != nil {
+		return err
+	}
+	if _, ok := r.osdMap.Pool(daemon.PoolMeta); !ok {
+		return fault.New(fault.Precondition,
+			"the cluster %s was not created by `holdfast up` (it has no pool %s). On Kubernetes, set spec.adopt in a CephCluster instead",
+			r.fsid, daemon.PoolMeta)
+	}
+	return r.diagnose(ctx)
+}
+
+// checkRelease returns an error if the installed Ceph release must not open the monitors' stores.
+func (r *rescuer) checkRelease() error {
+	s := Supervisor{dir: r.DataDir, paths: daemon.Paths{Dir: r.DataDir}, config: r.old.config(r.DataDir)}
+	s.config.Ceph = r.ceph
+	last, err := s.lastRelease()
+	if err == nil && last > r.ceph.Major {
+		err = checkReleaseGap(r.ceph, last, r.DataDir)
+	}
+	return err
+}
+
+// unlock opens an encrypted OSD with the user's key, or with the key in the outdated monitors.
+func (r *rescuer) unlock(ctx context.Context, o *foundOSD) bool {
+	r.readOSDKey(ctx, o.UUID)
+	key := cmp.Or(r.stored.OSDs[o.UUID], r.given.OSDs[o.UUID])
+	if key == "" {
+		o.state, o.why = localapi.OSDLocked, "it is encrypted: pass the file from `holdfast keys export` with --keys"
+		return false
+	}
+	lock, err := o.unlock(ctx, r.tools.Runner, key)
+	if err != nil {
+		o.state, o.why = localapi.OSDUnreadable, err.Error()
+		return false
+	}
+	r.cleanup = append(r.cleanup, lock)
+	return true
+}
+
+func (r *rescuer) readMap(ctx context.Context, dir string) error {
+	dump, tree, err := cephd.OfflineStore{Runner: r.tools.Runner, Dir: dir, Scratch: r.node.Paths.Dir}.OSDMap(ctx)
+	if err != nil {
+		return err
+	}
+	r.osdMap, r.tree = cephadmin.OSDMap{}, tree
+	if err := json.Unmarshal(dump, &r.osdMap); err != nil {
+		return fmt.Errorf("decode the OSD map: %w", err)
+	}
+	return nil
+}

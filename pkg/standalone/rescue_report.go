@@ -1,0 +1,144 @@
+package standalone
+
+import (
+	"bytes"
+	"cmp"
+	"fmt"
+	"path/filepath"
+	"slices"
+	"strconv"
+	"strings"
+
+	"github.com/holdfast-storage/holdfast/pkg/daemon"
+	"github.com/holdfast-storage/holdfast/pkg/internal/cephadmin"
+	"github.com/holdfast-storage/holdfast/pkg/rpc/localapi"
+)
+
+func (r *rescuer) emptyReport(s *State) localapi.Rescue {
+	report := localapi.Rescue{
+		FSID: s.FSID, DataDir: r.DataDir, Token: s.Rescue.Token,
+		OSDs: []localapi.RescuedOSD{}, Pools: []string{}, Warnings: []string{}, Lost: []string{},
+	}
+	if s.Rescue.SetAside != "" {
+		report.SetAside = filepath.Join(r.DataDir, s.Rescue.SetAside)
+	}
+	return report
+}
+
+func (r *rescuer) restoredReport() localapi.Rescue {
+	report := r.emptyReport(r.old)
+	report.Restored, report.Reason = true, "an earlier run has restored the data directory"
+	return report
+}
+
+// report builds the rescue report. The report's token depends on which OSDs can be read, and a repeated run gets the same token.
+func (r *rescuer) report() localapi.Rescue {
+	report := r.emptyReport(r.state)
+	report.Reason, report.RebuildsMonitors, report.OSDs = r.reason, r.rebuild, r.listOSDs()
+	for _, p := range r.osdMap.Pools {
+		report.Pools = append(report.Pools, p.Name)
+	}
+	report.Warnings = append(report.Warnings, r.warnings(report.OSDs)...)
+	report.Lost = append(report.Lost, r.losses()...)
+	approved := []string{r.fsid, strconv.Itoa(r.osdMap.Epoch), strconv.FormatBool(r.rebuild)}
+	for _, o := range report.OSDs {
+		approved = append(approved, o.UUID, o.State)
+	}
+	report.Token = fingerprint([]byte(strings.Join(approved, " ")))[:12]
+	return report
+}
+
+func (r *rescuer) listOSDs() (list []localapi.RescuedOSD) {
+	members := r.members()
+	for _, m := range members {
+		entry := localapi.RescuedOSD{ID: m.ID, UUID: m.UUID, State: localapi.OSDMissing}
+		if i := slices.IndexFunc(r.osds, func(o foundOSD) bool { return o.UUID == m.UUID }); i >= 0 {
+			entry.Disk, entry.State, entry.Why = r.osds[i].name(), r.osds[i].state, r.osds[i].why
+		}
+		list = append(list, entry)
+	}
+	for _, o := range r.osds {
+		if slices.ContainsFunc(members, func(m cephadmin.OSD) bool { return m.UUID == o.UUID }) {
+			continue
+		}
+		id, err := strconv.Atoi(o.ID)
+		if err != nil {
+			id = -1
+		}
+		list = append(list, localapi.RescuedOSD{
+			ID: id, UUID: o.UUID, Disk: o.name(), State: localapi.OSDRemoved,
+			Why: "this OSD is no longer part of the cluster, so it is not changed",
+		})
+	}
+	return list
+}
+
+// warnings returns warnings about data that may stay unreadable.
+func (r *rescuer) warnings(osds []localapi.RescuedOSD) (list []string) {
+	var absent, pools []string
+	for _, o := range osds {
+		if member, _ := r.osdMap.OSD(o.ID); o.State != localapi.OSDFound && o.State != localapi.OSDRemoved && member.In == 1 {
+			absent = append(absent, "osd."+strconv.Itoa(o.ID))
+		}
+	}
+	for _, p := range r.osdMap.Pools {
+		if len(absent) > p.Size-p.MinSize {
+			pools = append(pools, p.Name)
+		}
+	}
+	switch names := strings.Join(absent, ", "); {
+	case len(pools) > 0:
+		list = append(list, fmt.Sprintf("without %s, data in these pools can be unavailable or lost, and the cluster may not start: %s. "+
+			"Connect or unlock the disks first, if you can", names, strings.Join(pools, ", ")))
+	case len(absent) > 0:
+		list = append(list, fmt.Sprintf("without %s, the data has fewer copies. Connect or unlock the disks first, if you can", names))
+	}
+	switch {
+	case len(r.given.Passphrase) > 0:
+	case len(r.stored.Passphrase) == 0:
+		list = append(list, "encrypted volumes, if there are any, stay unreadable: pass the file from `holdfast keys export` with "+
+			"--keys, now or later")
+	case r.rebuild:
+		list = append(list,
+			"if the passphrase of encrypted volumes was changed after this copy of the data directory was made, pass a newer export with --keys")
+	}
+	if len(r.given.KMS) > 0 && len(r.stored.KMS) > 0 && !bytes.Equal(r.given.KMS, r.stored.KMS) {
+		list = append(list,
+			fmt.Sprintf("%s is left unchanged, but differs from the exported version, which is saved as %s: "+
+				"copy over the entries that your volumes need", kmsPath(r.DataDir), exportedKMSPath(r.DataDir)))
+	}
+	return list
+}
+
+// losses lists the settings that are lost because only the monitors or the data directory stored them.
+func (r *rescuer) losses() (list []string) {
+	if !r.rebuild {
+		return nil
+	}
+	list = []string{
+		"settings made with `ceph config` and `ceph fs set`, values in `ceph config-key`, and manager modules that you enabled",
+		"Ceph users that you created, and capabilities that you added",
+		"the coordinators' plans, policies and history; `holdfast coordinator restore` reads a backup of them",
+	}
+	if slices.ContainsFunc(r.osdMap.Pools, func(p cephadmin.Pool) bool {
+		return p.Applications["cephfs"]["metadata"] != "" && p.Name != daemon.PoolMeta
+	}) {
+		list = append(list, "file systems that you created with `ceph fs new`: their pools are intact, and `ceph fs new --force "+
+			"--recover` adds them again")
+	}
+	s3 := cmp.Or(r.state.S3, &GatewayState{Off: true})
+	if r.state.Rescue.SetAside != "" {
+		return append(list, "changes to mounts, keys and the flags of `holdfast up` since this copy of the data directory was made")
+	}
+	list = append(list,
+		"the keys of Ceph users and the CA: give Kubernetes and other clients the new csi/kubernetes.yaml, ceph.conf and certificates",
+		"the mount points of volumes: run `holdfast volume mount` again",
+		fmt.Sprintf("the flags of `holdfast up`: the cluster gets one monitor, at %s", r.state.config(r.DataDir).MonitorAddresses()[0]))
+	if !s3.Off {
+		list = append(list, fmt.Sprintf("the address and certificate of the S3 gateway: it listens on %s until you run `holdfast up "+
+			"--s3-listen`", s3.Listen))
+	} else if _, had := r.osdMap.Pool(gatewayPools[0].Name); had {
+		list = append(list, "the S3 gateway, but not its buckets: install radosgw, then run `holdfast up --s3`")
+	}
+	return list
+}

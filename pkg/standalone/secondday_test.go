@@ -1,0 +1,108 @@
+package standalone
+
+import (
+	"bytes"
+	"compress/gzip"
+	"errors"
+	"fmt"
+	"io"
+	"os"
+	"path/filepath"
+	"strings"
+	"testing"
+
+	"github.com/google/go-cmp/cmp"
+
+	"github.com/holdfast-storage/holdfast/pkg/health"
+	"github.com/holdfast-storage/holdfast/pkg/rpc/localapi"
+)
+
+func TestTheHealthIsNotOKWithoutProof(t *testing.T) {
+	for _, probe := range []health.Probe{health.ProbeMissing, health.ProbeFailed, health.ProbeRead} {
+		for _, state := range []string{localapi.StateStarting, localapi.StateUp} {
+			f := facts{observed: look(t, 3, `{}`, map[string]int{"active+clean": 8}), probe: probe, state: state}
+			if got := string(f.report().Health); got == localapi.HealthOK {
+				t.Errorf("%s with the probe %s while the cluster is %s", got, probe, state)
+			}
+		}
+	}
+}
+
+func TestRecoveryIsPromisedOnlyWithADiskToRecoverTo(t *testing.T) {
+	degraded := `{"checks":{"PG_DEGRADED":{"severity":"HEALTH_WARN"}}}`
+	for up, want := range map[int]string{2: "Ceph cannot restore", 3: "Ceph restores"} {
+		f := facts{observed: look(t, up, degraded, map[string]int{"active+undersized+degraded": 8})}
+		if next := f.report().Verdict.Next; !strings.HasPrefix(next, want) {
+			t.Errorf("%d OSDs are up: %s", up, next)
+		}
+	}
+}
+
+func TestDevicesAreFollowedToTheirDisks(t *testing.T) {
+	sys := t.TempDir()
+	for file, content := range map[string]string{
+		"sda/sda1/partition": "1", "sda/sda2/partition": "2", "sdb/size": "1", "md0/md/level": "raid1\n", "md1/md/level": "raid0\n",
+		"dm-0/slaves/sda1": "->sda/sda1", "dm-0/slaves/sda2": "->sda/sda2", "dm-1/slaves/dm-0": "->dm-0", "dm-1/slaves/sdb": "->sdb",
+		"md0/slaves/sda1": "->sda/sda1", "md0/slaves/sdb": "->sdb", "md1/slaves/sda2": "->sda/sda2", "md1/slaves/sdb": "->sdb",
+	} {
+		path := filepath.Join(sys, file)
+		err := os.MkdirAll(filepath.Dir(path), 0o700)
+		if target, link := strings.CutPrefix(content, "->"); link {
+			err = errors.Join(err, os.Symlink(filepath.Join(sys, target), path))
+		} else {
+			err = errors.Join(err, os.WriteFile(path, []byte(content), 0o600))
+		}
+		if err != nil {
+			t.Fatal(err)
+		}
+	}
+	for device, want := range map[string]string{
+		"sda/sda1": "sda", "sdb": "sdb", "dm-0": "sda", "dm-1": "sda sdb", "md0": "md0", "md1": "sda sdb",
+	} {
+		if got := strings.ReplaceAll(strings.Join(lowestDevices(filepath.Join(sys, device)), " "), sys+"/", ""); got != want {
+			t.Errorf("%s is on %s, want %s", device, got, want)
+		}
+	}
+}
+
+func TestOSDsWithADiskInCommonFormOneGroup(t *testing.T) {
+	got := sharedDisks(map[int][]string{0: {"sda"}, 1: {"sda", "sdb"}, 2: {"sdb"}, 3: {"sdc"}, 4: nil, 5: nil})
+	if diff := cmp.Diff(map[int]string{0: "sda+sdb", 1: "sda+sdb", 2: "sda+sdb"}, got); diff != "" {
+		t.Error(diff)
+	}
+}
+
+func TestLogsHaveABound(t *testing.T) {
+	const limit = 1000
+	dir := t.TempDir()
+	path := filepath.Join(dir, "osd.0.log")
+	writer, err := os.OpenFile(path, os.O_CREATE|os.O_APPEND|os.O_WRONLY, 0o600)
+	if err != nil {
+		t.Fatal(err)
+	}
+	defer writer.Close()
+	for round := range 10 {
+		fmt.Fprintf(writer, "%sround %d\n", bytes.Repeat([]byte("x"), 50*limit), round)
+		if err := rotateLogs(limit, filepath.Join(dir, "*.log")); err != nil {
+			t.Fatal(err)
+		}
+	}
+	fmt.Fprint(writer, "after")
+	if now, _ := os.ReadFile(path); string(now) != "after" {
+		t.Errorf("the log has %d bytes", len(now))
+	}
+	if files, _ := os.ReadDir(dir); len(files) != 1+oldLogs {
+		t.Errorf("files: %v", files)
+	}
+	data, _ := os.ReadFile(path + ".1.gz")
+	old, err := gzip.NewReader(bytes.NewReader(data))
+	if err != nil {
+		t.Fatal(err)
+	}
+	if text, err := io.ReadAll(old); err != nil || len(text) != 2*limit || !bytes.HasSuffix(text, []byte("round 9\n")) {
+		t.Errorf("the newest old log has %d bytes, %v", len(text), err)
+	}
+	if info, _ := os.Stat(path + ".1.gz"); info.Mode().Perm() != 0o600 {
+		t.Errorf("its mode is %v", info.Mode())
+	}
+}

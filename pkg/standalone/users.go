@@ -1,0 +1,52 @@
+package standalone
+
+import (
+	"context"
+	"slices"
+
+	"github.com/holdfast-storage/holdfast/pkg/daemon"
+	"github.com/holdfast-storage/holdfast/pkg/internal/cluster"
+	"github.com/holdfast-storage/holdfast/pkg/storage"
+)
+
+// ensureUsers gives the daemons and the built-in users the caps that this version of Holdfast needs.
+func (s *Supervisor) ensureUsers(ctx context.Context) error {
+	c, err := s.connect(ctx)
+	if err != nil {
+		return err
+	}
+	isCSI := func(e daemon.Entity) bool { return e.Name == daemon.Provisioner || e.Name == daemon.Node }
+	changed, err := cluster.EnsureCaps(ctx, c, slices.DeleteFunc(daemon.Entities(s.daemons()), isCSI)...)
+	s.logCaps(changed)
+	if err != nil {
+		return err
+	}
+	return s.grantPoolAccess(ctx)
+}
+
+// grantPoolAccess gives the CSI users access to the pools for images, including those that were created since the cluster came up.
+func (s *Supervisor) grantPoolAccess(ctx context.Context) error {
+	c, err := s.connect(ctx)
+	if err != nil {
+		return err
+	}
+	changed, err := cluster.EnsureCSIUsers(ctx, c, cluster.CSIUsers{})
+	s.logCaps(changed)
+	return err
+}
+
+func (s *Supervisor) logCaps(changed []string) {
+	for _, name := range changed {
+		s.tools.Log.Info("updated capabilities", "name", name)
+	}
+}
+
+// ensureUser creates a user with these caps unless it exists, and returns its key.
+func (s *Supervisor) ensureUser(ctx context.Context, name string, caps daemon.Caps) (storage.Secret, error) {
+	c, err := s.connect(ctx)
+	if err != nil {
+		return storage.Secret{}, err
+	}
+	user, err := cluster.EnsureUser(ctx, c, daemon.Entity{Name: name, Caps: caps})
+	return user.Key, err
+}

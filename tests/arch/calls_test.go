@@ -1,0 +1,81 @@
+package arch
+
+import (
+	"go/ast"
+	"go/parser"
+	"go/token"
+	"io/fs"
+	"path/filepath"
+	"strings"
+	"testing"
+)
+
+// eachFile visits the module's Go files. The path passed to the `wanted` function is relative to the module's root.
+func eachFile(t *testing.T, wanted func(path string) bool, visit func(*token.FileSet, *ast.File)) {
+	t.Helper()
+	root, files := filepath.Join("..", ".."), token.NewFileSet()
+	err := filepath.WalkDir(root, func(path string, entry fs.DirEntry, err error) error {
+		if err != nil {
+			return err
+		}
+		if entry.IsDir() && path != root && strings.HasPrefix(entry.Name(), ".") {
+			return filepath.SkipDir
+		}
+		if !strings.HasSuffix(path, ".go") || !wanted(strings.TrimPrefix(path, root+"/")) {
+			return nil
+		}
+		file, err := parser.ParseFile(files, path, nil, parser.SkipObjectResolution|parser.ParseComments)
+		if err == nil {
+			visit(files, file)
+		}
+		return err
+	})
+	if err != nil {
+		t.Fatal(err)
+	}
+}
+
+// eachSelector visits every expression x.Name in those files.
+func eachSelector(t *testing.T, wanted func(path string) bool, visit func(at token.Position, x ast.Expr, name string, called bool)) {
+	t.Helper()
+	eachFile(t, wanted, func(files *token.FileSet, file *ast.File) {
+		called := map[ast.Expr]bool{}
+		for node := range ast.Preorder(file) {
+			switch n := node.(type) {
+			case *ast.CallExpr:
+				called[n.Fun] = true
+			case *ast.SelectorExpr:
+				visit(files.Position(n.Pos()), n.X, n.Sel.Name, called[n])
+			}
+		}
+	})
+}
+
+func TestSimulatedClocksRunOnOneProcessor(t *testing.T) {
+	tests := func(path string) bool { return strings.HasSuffix(path, "_test.go") }
+	eachSelector(t, tests, func(at token.Position, x ast.Expr, name string, _ bool) {
+		if id, ok := x.(*ast.Ident); ok && id.Name == "synctest" && name == "Test" {
+			t.Errorf("%s: synctest.Test can crash with the race detector: call bubble.Test", at)
+		}
+	})
+}
+
+// TestServicesSendNoRawCommands keeps the rules for administering Ceph in one place.
+func TestServicesSendNoRawCommands(t *testing.T) {
+	const serviceLayer = 1
+	services := func(path string) bool {
+		layer := layerOf(filepath.Dir(path))
+		return layer >= 0 && layer <= serviceLayer && !strings.HasSuffix(path, "_test.go")
+	}
+	visited := 0
+	eachSelector(t, services, func(at token.Position, x ast.Expr, name string, called bool) {
+		visited++
+		id, _ := x.(*ast.Ident)
+		if (name == "Mon" || name == "Mgr") && called || id != nil && id.Name == "ceph" && name == "Order" {
+			t.Errorf("%s: a service calls %s: add a typed function to pkg/internal/cephadmin", at, name)
+		}
+	})
+	if visited == 0 {
+		t.Error("no file of a service was read")
+	}
+}

@@ -1,0 +1,69 @@
+package arch
+
+import (
+	"path/filepath"
+	"regexp"
+	"slices"
+	"strings"
+	"testing"
+)
+
+// layerNames are the names that the documents give to the layers.
+var layerNames = []string{"programs", "services", "drivers", "adapters", "pure", "domain"}
+
+// expand turns "`csi/{rbd,cephfs}`, `deploy`" into three names.
+func expand(cell string) (names []string) {
+	for _, quoted := range code.FindAllString(cell, -1) {
+		prefix, list, _ := strings.Cut(strings.Trim(quoted, "`}"), "{")
+		for name := range strings.SplitSeq(list, ",") {
+			names = append(names, prefix+name)
+		}
+	}
+	return names
+}
+
+func TestTheMapListsEveryPackageInItsLayer(t *testing.T) {
+	_, table, _ := strings.Cut(pages(t, filepath.Join("..", ".."))["CONTRIBUTING.md"], "| layer | packages | job |\n|---|---|---|\n")
+	table, _, _ = strings.Cut(table, "\n\n")
+	all, layer := packages(t), -1
+	for row := range strings.Lines(table) {
+		cells := strings.Split(row, "|")
+		if name := strings.TrimSpace(cells[1]); name != "" {
+			layer = slices.Index(layerNames, name)
+		}
+		for _, name := range expand(cells[2]) {
+			if _, ok := all[name]; !ok || layerOf(name) != layer {
+				t.Errorf("the map in CONTRIBUTING.md lists %s twice or in the wrong layer, or the package does not exist", name)
+			}
+			delete(all, name)
+		}
+	}
+	for name := range all {
+		t.Errorf("the map in CONTRIBUTING.md omits %s", name)
+	}
+}
+
+var sourcePath = regexp.MustCompile("`((?:pkg|csi|cmd)/[\\w/.]+)`")
+
+func TestTheArchitectureNamesFilesThatExist(t *testing.T) {
+	root := filepath.Join("..", "..")
+	for _, match := range sourcePath.FindAllStringSubmatch(pages(t, root)["docs/architecture.md"], -1) {
+		if found, _ := filepath.Glob(filepath.Join(root, match[1])); len(found) == 0 {
+			t.Errorf("docs/architecture.md names %s, which does not exist", match[1])
+		}
+	}
+}
+
+var cephCommand = regexp.MustCompile("(?m)(^ *|`|\\$\\()(ceph|rbd|rados) [a-z-]")
+
+// docs/commands.md is excluded: its Ceph commands produce input for the calculators and work on any cluster.
+func TestPagesWithCephCommandsSayWhereToRunThem(t *testing.T) {
+	for page, text := range pages(t, filepath.Join("..", "..")) {
+		if !strings.HasPrefix(page, "docs/") || page == "docs/troubleshooting.md" || page == "docs/commands.md" {
+			continue
+		}
+		if cephCommand.MatchString(text) && !strings.Contains(text, "(troubleshooting.md#run-cephs-commands)") {
+			t.Errorf("%s has a command of Ceph, and no link to troubleshooting.md#run-cephs-commands", page)
+		}
+	}
+}

@@ -1,0 +1,58 @@
+package operator
+
+import (
+	"bytes"
+	"os"
+	"path/filepath"
+	"strings"
+	"testing"
+
+	"github.com/holdfast-storage/holdfast/tests/kept/released"
+	"github.com/holdfast-storage/holdfast/tests/long"
+)
+
+// TestReleasedOperator creates a cluster with the manifests and programs of 58dc6d2. Today's operator takes it over while pods write.
+func TestReleasedOperator(t *testing.T) {
+	long.Only(t)
+	b := newBed(t)
+	must(t, b.AddImageOf(t.Context(), "released", released.ProgramsOf(t, released.Second)))
+	old := t.TempDir()
+	released.Files(t, released.Second, old, "deploy")
+	manifest := filepath.Join(old, "deploy", "operator.yaml")
+	text, err := os.ReadFile(manifest)
+	must(t, err)
+	must(t, os.WriteFile(manifest, bytes.ReplaceAll(text, []byte("holdfast:dev"), []byte("holdfast:released")), 0o600))
+	today := b.Repo
+	// The harness locates Kubernetes' programs through files in the tests directory.
+	must(t, os.Symlink(filepath.Join(today, "tests"), filepath.Join(old, "tests")))
+	b.Repo = old
+	must(t, b.Tutorial(t.Context(), b.NodeNames(), t.Logf))
+	must(t, b.ApplyFile(t.Context(), "objectstore.yaml"))
+	b.Repo = today
+	b.push(t, "before")
+	b.startWriters(t)
+	b.openShop(t, "default")
+	identity := func() string { return b.kubectl(t, "get", "secret", "ceph-identity", "--output=jsonpath={.data}") }
+	keys, before := identity(), b.synced(t)
+
+	must(t, b.StartOperator(t.Context()))
+	eventually(t, "today's image in all pods of the cluster", func() (bool, string) {
+		images := b.kubectl(t, "get", "pods", "--selector=holdfast.io/cluster=ceph", "--output=jsonpath={.items[*].spec.containers[*].image}")
+		task := b.status(t, "task")
+		return !strings.Contains(images, "released") && task == "", task + ": " + images
+	})
+	must(t, b.AwaitOSDs(t.Context(), len(b.NodeNames())))
+	if identity() != keys {
+		t.Error("the cluster has other keys")
+	}
+	b.writesGoOn(t, b.NodeNames()...)
+	b.nothingIsLost(t, before)
+	b.pull(t, "before")
+	b.shopSells(t, "default", 5)
+	if mode := b.kubectl(t, "exec", "deployment/ceph-mon-a", "--container=mon", "--", "stat", "--format=%a", "/ceph/mon.a"); mode != "700" {
+		t.Errorf("the monitor's store has mode %s", mode)
+	}
+	if got := b.ceph(t, "a", "config", "get", "mgr", "mgr/volumes/max_concurrent_clones"); got != "1" {
+		t.Errorf("the manager clones %s subvolumes at a time", got)
+	}
+}

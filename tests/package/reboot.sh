@@ -1,0 +1,47 @@
+#!/bin/bash
+# Runs at each of three boots of a Debian system with Holdfast's package. /disk contains the name of a blank loop device.
+set -euo pipefail
+fail() { echo "error: $*" >&2; holdfast status >&2 || true; journalctl --no-pager -u holdfast -n 40 >&2; exit 1; }
+echo >> /boots
+boot=$(wc -l < /boots)
+
+if [ "$boot" = 1 ]; then
+  echo "== first use, from a session"
+  holdfast up --osds 1 --osd-size 2GiB
+  holdfast volume create data --size 320MiB
+  holdfast volume mount data /mnt/data
+  # The agent treats a loop device as a disk only with --device. On the next boot, `up` starts the agent.
+  systemd-run --scope --quiet --property=Before=holdfast.service holdfastd agent --device "$(cat /disk)" --metrics-listen 127.0.0.1:0 & agent=$!
+  serial=$(cat "/sys/block/$(basename "$(cat /disk)")/loop/backing_file")
+  for _ in $(seq 120); do holdfast osd prepare "serial.$serial" > /dev/null 2>&1 && break; sleep 0.5; done
+  holdfast osd prepare "serial.$serial" --yes
+  kill "$agent"
+  cat > /etc/systemd/system/user.service << 'UNIT'
+[Unit]
+After=holdfast.service
+[Service]
+Type=oneshot
+ExecStart=/bin/cp /mnt/data/file /run/seen
+[Install]
+WantedBy=multi-user.target
+UNIT
+  systemctl enable --quiet user.service
+  systemctl is-active --quiet holdfast || fail "systemd would not stop the cluster at shutdown"
+  echo "written before boot 2" > /mnt/data/file # not synced: the shutdown must flush it
+  exit
+fi
+
+echo "== boot $boot"
+grep -qx "written before boot $boot" /run/seen || fail "a unit that follows holdfast.service did not find the volume's file"
+holdfast status -o json | grep -q '"up": 2' || fail "the OSD of the added disk does not run"
+! journalctl --no-pager -u holdfast | grep "not all OSDs came up" || fail "up waited for an OSD in vain"
+holdfast volume list | grep -q /mnt/data || fail "the list does not show the mount"
+if [ "$boot" = 2 ]; then
+  grep -q 'stopped daemon.*mon.a' /var/lib/holdfast/log/holdfastd.log || fail "the shutdown did not stop the cluster in order"
+  echo "written before boot 3" > /mnt/data/file
+  sync /mnt/data/file
+  findmnt --noheadings --output SOURCE /mnt/data > /cut
+else
+  holdfast down --wipe --force --yes
+  rmdir /mnt/data || fail "the mount point of the removed cluster is still guarded"
+fi

@@ -1,0 +1,87 @@
+package releases
+
+import (
+	"context"
+	"log/slog"
+	"os"
+	"path/filepath"
+	"testing"
+
+	"github.com/holdfast-storage/holdfast/pkg/ceph/native"
+	"github.com/holdfast-storage/holdfast/pkg/command"
+	"github.com/holdfast-storage/holdfast/pkg/rpc/localapi"
+	"github.com/holdfast-storage/holdfast/pkg/standalone"
+	"github.com/holdfast-storage/holdfast/tests/long"
+	"github.com/holdfast-storage/holdfast/tests/realceph"
+	"github.com/holdfast-storage/holdfast/tests/realceph/release"
+	"github.com/holdfast-storage/holdfast/tests/realceph/transcript"
+)
+
+// The test re-executes itself in an environment where a given Ceph release is installed, and passes the data directory and the golden file
+// in these variables.
+const (
+	envDir    = "HOLDFAST_RECORD_DIR"
+	envGolden = "HOLDFAST_RECORD_GOLDEN"
+)
+
+// TestUpSendsTheRecordedCommands records the Ceph commands that are sent during a first `up`, a second `up` and an upgrade, and compares
+// them with golden files.
+func TestUpSendsTheRecordedCommands(t *testing.T) {
+	if dir := os.Getenv(envDir); dir != "" {
+		transcript.Compare(t, os.Getenv(envGolden), recordUp(t, dir))
+		return
+	}
+	long.Only(t)
+	reef, tentacle := release.With(t, 18), release.With(t, 20)
+	self, err := os.Executable()
+	if err != nil {
+		t.Fatal(err)
+	}
+	c := newCluster(t)
+	for _, run := range []struct {
+		name string
+		on   release.Machine
+	}{{"first-up", reef}, {"second-up", reef}, {"upgrade", tentacle}} {
+		golden, err := filepath.Abs(filepath.Join("testdata", run.name+".golden"))
+		if err != nil {
+			t.Fatal(err)
+		}
+		c.last = &run.on
+		if out, err := run.on.Run(t.Context(), "env", envDir+"="+c.dir, envGolden+"="+golden, self, "-test.run=^"+t.Name()+"$"); err != nil {
+			t.Errorf("%s: %v\n%s", run.name, err, out)
+		}
+		c.holdfast(run.on, "down")
+	}
+}
+
+// recordUp runs a supervisor until the cluster is up, and leaves the daemons running.
+func recordUp(t *testing.T, dir string) []string {
+	t.Helper()
+	var recorder transcript.Recorder
+	dialer := native.NewDialer()
+	defer dialer.Close()
+	options := standalone.Options{DataDir: dir, CSI: new(false), Agent: new(false), S3: localapi.Gateway{On: true}}
+	s, err := standalone.Open(t.Context(), options, standalone.Tools{
+		Dialer: recorder.Dialer(dialer), Runner: command.System{}, Log: slog.New(slog.DiscardHandler),
+		Executable: realceph.Binary(t, "holdfastd"),
+	})
+	if err != nil {
+		t.Fatal(err)
+	}
+	defer s.Close()
+	ctx, stop := context.WithCancel(t.Context())
+	defer stop()
+	err = s.Run(ctx, func(e localapi.Event) error {
+		if e.State == localapi.EventFail {
+			t.Error(e.Text)
+		}
+		if e.State == localapi.EventFail || e.State == localapi.EventReady {
+			stop()
+		}
+		return nil
+	})
+	if err != nil {
+		t.Fatal(err)
+	}
+	return recorder.Take()
+}
