@@ -8,6 +8,7 @@ import (
 	"os"
 	"os/exec"
 	"path/filepath"
+	"runtime"
 	"slices"
 	"strconv"
 	"strings"
@@ -75,6 +76,9 @@ func (b *bench) say(p part, what string, printed []byte) {
 
 // commands runs a part's commands, with a cluster if the part needs one.
 func (b *bench) commands(ctx context.Context, p part, sh *shell) (failed error) {
+	if err := isolateMounts(); err != nil {
+		return err
+	}
 	if p.cluster {
 		c, err := b.clusterOf(ctx, p, sh)
 		defer c.down(sh)
@@ -92,6 +96,17 @@ func (b *bench) commands(ctx context.Context, p part, sh *shell) (failed error) 
 		if err := sh.start(ctx, command.argv); err != nil {
 			return err
 		}
+	}
+	return nil
+}
+
+// isolateMounts gives the calling goroutine, and the processes that it starts, a mount namespace of their own. Some parts start containers,
+// and a container gets a copy of every mount in its parent's namespace. A copy of another part's volume would keep that volume busy after
+// its unmount. The goroutine's thread stays locked, so that it ends with the goroutine.
+func isolateMounts() error {
+	runtime.LockOSThread()
+	if err := unix.Unshare(unix.CLONE_NEWNS); err != nil {
+		return fmt.Errorf("create a mount namespace: %w", err)
 	}
 	return nil
 }
