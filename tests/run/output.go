@@ -51,8 +51,3 @@ func digest(printed []byte) (short []byte, tests []timed) {
 	}
 	return short, tests
 }
-
-var failure = regexp.MustCompile(`(?m)^( *--- FAIL: |FAIL\t|panic: |fatal error: ).*\n`)
-
-// failedLines returns the first lines that name a failed test or package, or a crash.
-func failedLines(printed []byte) []byte { return bytes.Join(failure.FindAll(printed, 10), nil) }
