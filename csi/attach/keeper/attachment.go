@@ -14,6 +14,7 @@ import (
 
 	"golang.org/x/sys/unix"
 
+	"github.com/holdfast-storage/holdfast/pkg/command"
 	"github.com/holdfast-storage/holdfast/pkg/durable"
 	"github.com/holdfast-storage/holdfast/pkg/fault"
 	"github.com/holdfast-storage/holdfast/pkg/obs"
@@ -199,8 +200,9 @@ func (k *server) clear(ctx context.Context, r record, dead bool) error {
 				k.cfg.Log.Warn("killing a ceph-fuse process that is hanging after its read-only mount was removed", obs.KeyVolume, r.Spec.Volume)
 				signal = syscall.SIGKILL // ceph-fuse's SIGTERM handler only stops the FUSE loop
 			case err != nil && r.Client != "":
-				return fault.New(fault.Busy, "%s (pid %d) is still running: its mount is in use, or the cluster does not accept its pending writes",
-					r.Process.Name, r.Process.PID)
+				return fault.New(fault.Busy, "%s (pid %d) is still running: its mount is in use, or the cluster does not accept its pending writes. "+
+					"A container may have a copy of the mount: `grep -l %s /proc/*/mountinfo` lists such processes",
+					r.Process.Name, r.Process.PID, command.Quote(Source(r.Spec.ID)))
 			}
 		}
 		short, cancel := context.WithTimeout(ctx, 30*time.Second)
