@@ -16,9 +16,9 @@ type bucketWatch struct {
 	mu        sync.Mutex
 	last      localapi.S3
 	counted   time.Time
-	swept     time.Time // when the garbage was last counted
-	took      time.Duration
-	requested bool // a status was requested since then
+	swept     time.Time     // when the garbage was last counted
+	pause     time.Duration // the minimum time from then until the next count
+	requested bool          // a status was requested since then
 }
 
 // idleSweepInterval is how often deleted objects are counted while no status is requested.
@@ -36,7 +36,7 @@ func (b *bucketWatch) run(ctx context.Context, s *Supervisor) {
 // refresh counts again if the last count is old.
 func (b *bucketWatch) refresh(ctx context.Context, s *Supervisor) {
 	b.mu.Lock()
-	last, due, sweep := b.last, time.Since(b.counted) > countInterval, time.Since(b.swept) > 20*b.took
+	last, due, sweep := b.last, time.Since(b.counted) > countInterval, time.Since(b.swept) > b.pause
 	sweep = sweep && (b.requested || time.Since(b.swept) > idleSweepInterval)
 	b.mu.Unlock()
 	if s.gateway() == nil || !due {
@@ -60,7 +60,7 @@ func (b *bucketWatch) refresh(ctx context.Context, s *Supervisor) {
 	defer b.mu.Unlock()
 	b.last, b.counted = now, time.Now()
 	if took > 0 {
-		b.swept, b.took, b.requested = b.counted, took, false
+		b.swept, b.pause, b.requested = b.counted, recountPause(now.Garbage, took), false
 	}
 }
 

@@ -18,8 +18,7 @@ import (
 // unexported counts the encrypted volumes and OSDs whose keys are not in the last export.
 type unexported struct{ volumes, osds int }
 
-// exportWatch caches the number of unexported keys. Counting reads every volume's record, so the result is reused for at least 20 times as
-// long as the count took.
+// exportWatch caches the number of unexported keys. Counting reads every volume's record, so the result is reused (see recountPause).
 type exportWatch struct {
 	mu    sync.Mutex
 	count unexported
@@ -43,19 +42,22 @@ func (s *Supervisor) unexportedKeys(ctx context.Context, responds bool) unexport
 	}
 	ctx, cancel := context.WithTimeout(ctx, statusPollTimeout)
 	defer cancel()
-	if count, err := s.countUnexported(ctx); err != nil {
+	count, read, err := s.countUnexported(ctx)
+	if err != nil {
+		read = -1
 		s.tools.Log.Debug("could not check whether the keys have been exported", obs.KeyError, err)
 	} else {
 		w.count = count
 	}
-	w.until = time.Now().Add(max(maxObservationAge, 20*time.Since(started)))
+	w.until = time.Now().Add(max(maxObservationAge, recountPause(read, time.Since(started))))
 	return w.count
 }
 
-func (s *Supervisor) countUnexported(ctx context.Context) (count unexported, err error) {
+// countUnexported also returns the number of volume records that it read.
+func (s *Supervisor) countUnexported(ctx context.Context) (count unexported, read int, err error) {
 	keys, err := s.currentKeys(ctx)
 	if err != nil {
-		return count, err
+		return count, 0, err
 	}
 	record, _ := os.ReadFile(exportedPath(s.dir)) // without this file, nothing counts as exported
 	exported := func(secret []byte) bool { return strings.Contains(string(record), fingerprint(secret)) }
@@ -65,7 +67,7 @@ func (s *Supervisor) countUnexported(ctx context.Context) (count unexported, err
 		}
 	}
 	if !s.state.CSI || exported(keys.Passphrase) && exported(keys.KMS) {
-		return count, nil
+		return count, 0, nil
 	}
 	inventory, err := volumeapi.NewClient(volumeapi.Socket(s.dir)).Records(ctx)
 	for _, r := range inventory.Records {
@@ -77,7 +79,7 @@ func (s *Supervisor) countUnexported(ctx context.Context) (count unexported, err
 			count.volumes++
 		}
 	}
-	return count, err
+	return count, len(inventory.Records), err
 }
 
 // exportChecks returns a reminder to export the keys. The reminder does not change the cluster's health.

@@ -47,13 +47,13 @@ type observer struct {
 
 	pollMu sync.Mutex // one poll at a time
 
-	mu        sync.Mutex
-	last      observation
-	err       error // the error of the last poll
-	volumes   localapi.Volumes
-	orphans   int
-	counted   time.Time
-	countTook time.Duration
+	mu         sync.Mutex
+	last       observation
+	err        error // the error of the last poll
+	volumes    localapi.Volumes
+	orphans    int
+	counted    time.Time
+	countPause time.Duration
 }
 
 func newObserver(s *Supervisor) *observer {
@@ -161,14 +161,14 @@ func (o *observer) collect(ctx context.Context) (seen observation, err error) {
 	return seen, err
 }
 
-// countDue reports whether it is time to count the volumes again. Counting reads every record, so the pause between counts is at least 20
-// times as long as the last count took. While no status is requested, the pause is countInterval instead.
+// countDue reports whether it is time to count the volumes again. Counting reads every record, so it follows recountPause. While no status
+// is requested, the pause is countInterval instead.
 func (o *observer) countDue(requested bool) bool {
 	o.mu.Lock()
 	defer o.mu.Unlock()
 	wait := countInterval
 	if requested || o.volumes.RBD < 0 || o.volumes.CephFS < 0 {
-		wait = max(maxObservationAge, 20*o.countTook)
+		wait = max(maxObservationAge, o.countPause)
 	}
 	return time.Since(o.counted) > wait
 }
@@ -190,7 +190,11 @@ func (o *observer) count(ctx context.Context) {
 	o.mu.Lock()
 	defer o.mu.Unlock()
 	o.orphans = summary.Total()
-	o.counted, o.countTook = time.Now(), time.Since(started)
+	total := rbd + cephfs + o.orphans
+	if rbd < 0 || cephfs < 0 {
+		total = -1
+	}
+	o.counted, o.countPause = time.Now(), recountPause(total, time.Since(started))
 	o.volumes = localapi.Volumes{RBD: rbd, CephFS: cephfs}
 }
 
