@@ -147,12 +147,16 @@ func testDelete(t *testing.T, b *bed) {
 	b.refused(t, "there is no such bucket", "bucket", "show", "large")
 	b.bucket(t, "empty")
 	b.must(t, "bucket", "delete", "empty")
-	eventually(t, "a word on what was deleted and is still there", func() (bool, string) {
+	eventually(t, "a status that reports garbage", func() (bool, string) {
 		now := b.status(t)
 		return now.Garbage > 0, fmt.Sprintf("%+v", now)
 	})
-	b.ceph(t, "radosgw-admin", "gc", "process", "--include-all")
-	eventually(t, "its end", func() (bool, string) {
+	eventually(t, "an empty garbage list", func() (bool, string) {
+		b.ceph(t, "radosgw-admin", "gc", "process", "--include-all") // skips the shards that the gateway is working on
+		out := b.ceph(t, "radosgw-admin", "gc", "list", "--include-all")
+		return strings.TrimSpace(out) == "[]", out
+	})
+	eventually(t, "a status that reports no garbage", func() (bool, string) {
 		now := b.status(t)
 		return now.Garbage == 0, fmt.Sprintf("%+v", now)
 	})

@@ -169,7 +169,7 @@ func within(t *testing.T, patience time.Duration, what string, done func() (bool
 			return
 		}
 		if time.Now().After(deadline) {
-			t.Fatalf("%s has not come; last seen: %s", what, last)
+			t.Fatalf("timed out waiting for %s; last seen: %s", what, last)
 		}
 		time.Sleep(patience / 600)
 	}

@@ -50,9 +50,10 @@ func TestS3(t *testing.T) {
 		{"a quota holds", testQuota},
 		{"keys end, and wrong ones are refused", testKeys},
 		{"s3cmd and rclone keep a directory", testPrograms},
+		// Before the kills: a killed gateway can leave a garbage collection shard locked for an hour (rgw_gc_processor_max_time).
+		{"a bucket with objects is deleted by its token alone", testDelete},
 		{"no object is lost while gateways are killed", testKills},
 		{"writes to a full pool wait", testFull},
-		{"a bucket with objects is deleted by its token alone", testDelete},
 		{"the status counts buckets, objects and bytes", testCounts},
 		{"other machines speak TLS", testTLS},
 		{"a certificate of a person's own", testOwnCertificate},
