@@ -50,9 +50,9 @@ func WayOf(kind, device string) (way Way, atBoot string) {
 	case "ext2", "ext3", "ext4":
 		return InFile, "resize2fs " + shell.Quote(device)
 	case "xfs":
-		return Mounted, "xfs_growfs /the/mount/point of " + shell.Quote(device)
+		return Mounted, `xfs_growfs "$(findmnt -nfo TARGET ` + shell.Quote(device) + `)"`
 	case "btrfs":
-		return Mounted, "btrfs filesystem resize max /the/mount/point of " + shell.Quote(device)
+		return Mounted, `btrfs filesystem resize max "$(findmnt -nfo TARGET ` + shell.Quote(device) + `)"`
 	case "lvm2":
 		return Mounted, "pvresize " + shell.Quote(device) + " && lvextend --resizefs --extents +100%FREE VG/LV"
 	case "":
