@@ -116,16 +116,7 @@ func (m *Map) Remove(item ItemID) error {
 	if holder == nil {
 		return fault.New(fault.NotFound, "item %d is not in any bucket", item)
 	}
-	i := slices.Index(holder.Items, item)
-	holder.Items, holder.Weights, holder.derived = slices.Delete(holder.Items, i, i+1), slices.Delete(holder.Weights, i, i+1), nil
-	m.eachArg(holder.ID, func(arg *ChooseArg) {
-		for j := range arg.WeightSet {
-			arg.WeightSet[j] = slices.Delete(arg.WeightSet[j], i, i+1)
-		}
-		if len(arg.IDs) > 0 {
-			arg.IDs = slices.Delete(arg.IDs, i, i+1)
-		}
-	})
+	m.unlink(holder, item)
 	if b := m.Bucket(item); b != nil {
 		for _, below := range slices.Clone(b.Items) {
 			if err := m.Remove(below); err != nil {
@@ -136,6 +127,32 @@ func (m *Map) Remove(item ItemID) error {
 		return nil
 	}
 	m.Devices = slices.DeleteFunc(m.Devices, func(d Device) bool { return d.ID == item })
+	return nil
+}
+
+// unlink takes an item out of a bucket and out of the bucket's choose_args.
+func (m *Map) unlink(holder *Bucket, item ItemID) {
+	i := slices.Index(holder.Items, item)
+	holder.Items, holder.Weights, holder.derived = slices.Delete(holder.Items, i, i+1), slices.Delete(holder.Weights, i, i+1), nil
+	m.eachArg(holder.ID, func(arg *ChooseArg) {
+		for j := range arg.WeightSet {
+			arg.WeightSet[j] = slices.Delete(arg.WeightSet[j], i, i+1)
+		}
+		if len(arg.IDs) > 0 {
+			arg.IDs = slices.Delete(arg.IDs, i, i+1)
+		}
+	})
+}
+
+// MoveBucket puts a bucket, with its contents, into another bucket of a wider type. Call Rebuild afterwards.
+func (m *Map) MoveBucket(b, into *Bucket) error {
+	if into.Type <= b.Type || b.Class != "" || into.Class != "" {
+		return fault.New(fault.Invalid, "%s cannot contain %s: want a bucket of a wider type, such as a zone for a host", into.Name, b.Name)
+	}
+	if holder := m.Holder(b.ID); holder != nil {
+		m.unlink(holder, b.ID)
+	}
+	m.insert(into, b.ID, b.Weight)
 	return nil
 }
 

@@ -76,21 +76,32 @@ func (w *world) hints(moves bool) (list []Hint) {
 	return list
 }
 
-// shortageHint returns a hint if there are too few buckets or OSDs with weight for a pool's rule.
+// shortageHint returns a hint if there are too few buckets or OSDs with weight for a pool's rule, or OSDs outside of these buckets.
 func (w *world) shortageHint(p *pool) (Hint, bool) {
 	for i := range p.rule.blocks {
 		b := &p.rule.blocks[i]
 		places, need := b.to-b.from, 1
 		for _, l := range b.levels {
 			need *= max(1, l.most)
-			existing := map[int32]bool{}
+			existing, outside := map[int32]bool{}, -1
 			for o, in := range b.in {
-				if in && w.osds[o].weight > 0 && l.parent[o] != noParent {
+				if !in || w.osds[o].weight == 0 {
+					continue
+				}
+				if l.parent[o] == noParent {
+					outside = o
+				} else {
 					existing[l.parent[o]] = true
 				}
 			}
 			if n := min(need, places); len(existing) < n {
 				return w.newShortageHint(p, w.typeName(l.kind), n, len(existing)), true
+			}
+			if outside >= 0 { // CRUSH drops a copy that it draws from there, and does not retry
+				return Hint{
+					Key: PoolShort, Command: "ceph osd crush move HOST TYPE=NAME",
+					Text: fmt.Sprintf("pool %s: osd.%d is in no %s, so some PGs get too few copies", p.Name, outside, w.typeName(l.kind)),
+				}, true
 			}
 		}
 		osds := 0

@@ -121,6 +121,23 @@ func (e *Editor) Release(item crush.ItemID) error {
 	return e.crush.Remove(item)
 }
 
+// MoveBucket moves a bucket, such as a host, into another existing bucket. The change is applied last (see Path), so that copies which
+// would then share a failure domain move apart first. A bucket that is already there is ignored.
+func (e *Editor) MoveBucket(item crush.ItemID, parent string) error {
+	b, into := e.crush.Bucket(item), e.crush.BucketNamed(parent)
+	if b == nil || into == nil {
+		return fault.New(fault.NotFound, "the CRUSH map has no bucket with the ID %d, or no bucket %s", item, parent)
+	}
+	if e.crush.Holder(item) == into {
+		return nil
+	}
+	if err := e.saveIntermediate(); err != nil {
+		return err
+	}
+	e.last = append(e.last, "move "+b.Name+" into "+parent)
+	return e.crush.MoveBucket(b, into)
+}
+
 func (e *Editor) exists(osd crush.ItemID) error {
 	if osd < 0 || int(osd) >= len(e.osds.OSDs) || !e.osds.OSDs[osd].Exists {
 		return fault.New(fault.NotFound, "osd.%d does not exist", osd)

@@ -19,12 +19,13 @@ func tooFewDomainsError(pool, domain string, a *placement.Advice, instead string
 	if a.Type == "erasure" {
 		what = "shards"
 	}
-	add := fmt.Sprintf("add %ss with OSDs", domain)
+	problem := fmt.Sprintf("the CRUSH map has %d: add %ss with OSDs", have, domain)
 	if have == 0 {
-		add = fmt.Sprintf("move the hosts into buckets of type %s (`ceph osd crush add-bucket`, `ceph osd crush move`)", domain)
+		problem = fmt.Sprintf("not every host is in a %s: move them there (by node labels with the operator, otherwise by "+
+			"`ceph osd crush add-bucket` and `ceph osd crush move`)", domain)
 	}
-	return fault.New(fault.Precondition, "%w for pool %s: %d %s need %d %ss, but the CRUSH map has %d: %s, or %s",
-		ErrTooFewDomains, pool, a.Size, what, a.Size, domain, have, add, instead)
+	return fault.New(fault.Precondition, "%w for pool %s: %d %s need %d %ss, but %s, or %s",
+		ErrTooFewDomains, pool, a.Size, what, a.Size, domain, problem, instead)
 }
 
 // checkNewDomain rejects a new pool if its policies name a failure domain that cannot be satisfied. The caller passes that domain, or "" if

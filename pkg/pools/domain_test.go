@@ -76,7 +76,7 @@ func TestAFailureDomainIsNeverWeakenedSilently(t *testing.T) {
 		refused bool
 		says    string
 	}{
-		"new, without zones":      {3, "new", placement.Policy{Domain: "zone", Size: 3}, true, "3 copies need 3 zones, but the CRUSH map has 0"},
+		"new, without zones":      {3, "new", placement.Policy{Domain: "zone", Size: 3}, true, "3 zones, but not every host is in a zone"},
 		"new, too few hosts":      {3, "new", placement.Policy{Domain: "host", Size: 4}, true, "4 copies need 4 hosts, but the CRUSH map has 3"},
 		"new, on one host":        {1, "new", placement.Policy{Domain: "host"}, true, "2 copies need 2 hosts"},
 		"new, erasure-coded":      {3, "new", placement.Policy{Domain: "host", DataChunks: 4, CodingChunks: 2}, true, "6 shards need 6 hosts"},
@@ -159,5 +159,16 @@ func TestMoreCopiesDoNotWaitForPGsToMerge(t *testing.T) {
 	f.pools[0]["pg_num"], f.pools[0]["pg_placement_num"] = 512, 512
 	if p, err := planFor(t, f, "vms", placement.Policy{Size: 4}); err != nil || !strings.Contains(p.What, "PGs 512 -> 512") {
 		t.Errorf("%q, %v", p.What, err)
+	}
+}
+
+func TestNoPoolUsesZonesWhileAHostIsOutsideOfThem(t *testing.T) {
+	f := hostsOfTwo(t, 4, true)
+	host := f.crush.Holder(0)
+	if err := errors.Join(f.crush.MoveBucket(host, f.crush.BucketNamed("default")), f.crush.Rebuild()); err != nil {
+		t.Fatal(err)
+	}
+	if _, err := planFor(t, f, "new", placement.Policy{Domain: "zone", Size: 3}); !errors.Is(err, ErrTooFewDomains) {
+		t.Errorf("three zones and a host in none: %v", err)
 	}
 }

@@ -130,28 +130,33 @@ func (w world) root(pool, class string) *crush.Bucket {
 	return w.crush.BucketNamed("default" + class)
 }
 
-// inventory counts the buckets and OSDs with weight below root, from the widest type down.
+// inventory counts the buckets and OSDs with weight below root, from the widest type down. It omits a type above the host unless
+// such buckets contain all the OSDs, because a rule for that type would drop the copies that it draws from the other hosts.
 func (w world) inventory(root *crush.Bucket) placement.Inventory {
-	count, osds := map[int]int{}, map[crush.ItemID]bool{}
-	for open := []*crush.Bucket{root}; len(open) > 0; open = open[1:] {
-		b := open[0]
+	count, inside, osds := map[int]int{}, map[int]int{}, map[crush.ItemID]bool{} // by type: its buckets, and the OSDs in them
+	var visit func(b *crush.Bucket) int
+	visit = func(b *crush.Bucket) (n int) {
 		for i, item := range b.Items {
 			switch {
 			case b.Weights[i] == 0:
 			case item >= 0:
-				osds[item] = true
+				osds[item], n = true, n+1
 			default:
 				below := w.crush.Bucket(item)
+				found := visit(below)
 				count[below.Type]++
-				open = append(open, below)
+				inside[below.Type] += found
+				n += found
 			}
 		}
+		return n
 	}
+	all := visit(root)
 	types := slices.Clone(w.crush.Types)
 	slices.SortFunc(types, func(a, b crush.Type) int { return b.ID - a.ID })
 	var v placement.Inventory
 	for _, t := range types {
-		if n := count[t.ID]; n > 0 {
+		if n := count[t.ID]; n > 0 && (t.Name == "host" || inside[t.ID] >= all) {
 			v.Levels = append(v.Levels, placement.Level{Type: t.Name, Count: n})
 		}
 	}

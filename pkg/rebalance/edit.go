@@ -19,11 +19,12 @@ import (
 // Edit is one change to the CRUSH map. Edits are idempotent.
 type Edit struct {
 	Do EditKind `json:"do"`
-	// Item is an OSD. For a Release edit, it may also be a bucket.
+	// Item is an OSD. For a Release edit, it may also be a bucket; for a Move edit, it is one.
 	Item crush.ItemID `json:"item"`
 	Host string       `json:"host,omitempty"` // for Place; "" keeps the current host
 	// Weight is in 1/65536 of a TiB.
 	Weight crush.Weight `json:"weight,omitempty"`
+	Parent string       `json:"parent,omitempty"` // for Move
 }
 
 // EditKind is the type of an edit.
@@ -33,6 +34,7 @@ type EditKind string
 const (
 	Place   EditKind = "place"   // set an OSD's host and weight
 	Release EditKind = "release" // remove the item from the map
+	Move    EditKind = "move"    // put a bucket into another bucket
 )
 
 func (e Edit) apply(to *placement.Editor) error {
@@ -41,6 +43,8 @@ func (e Edit) apply(to *placement.Editor) error {
 		return to.Place(e.Item, e.Host, e.Weight)
 	case Release:
 		return to.Release(e.Item)
+	case Move:
+		return to.MoveBucket(e.Item, e.Parent)
 	default:
 		return fault.New(fault.Invalid, "unknown CRUSH map change %q", e.Do)
 	}
@@ -61,7 +65,7 @@ func applyEdits(c placement.Cluster, edits []Edit) (placement.Path, error) {
 // afterwards.
 func split(c placement.Cluster, edits []Edit) (first, last []Edit) {
 	for _, e := range edits {
-		if e.Do == Release || e.Weight < weightOf(c.Crush, e.Item) {
+		if e.Do != Place || e.Weight < weightOf(c.Crush, e.Item) {
 			last = append(last, e)
 		} else {
 			first = append(first, e)
@@ -179,6 +183,14 @@ func weightedChooseArgs(arg crush.ChooseArg, b *crush.Bucket) crush.ChooseArg {
 // editsOf translates requested changes of OSDs and hosts into edits.
 func editsOf(c placement.Cluster, changes []*coordinatorv1.OSDChange) (list []Edit, err error) {
 	for _, change := range changes {
+		if change.GetVerb() == coordinatorv1.OSDChange_VERB_MOVE {
+			b := c.Crush.BucketNamed(change.GetHost())
+			if b == nil {
+				return nil, fault.New(fault.NotFound, "bucket %q is not in the CRUSH map", change.GetHost())
+			}
+			list = append(list, Edit{Do: Move, Item: b.ID, Parent: change.GetParent()})
+			continue
+		}
 		osds, err := osdsOf(c, change)
 		if err != nil {
 			return nil, err
@@ -207,10 +219,10 @@ func editsOf(c placement.Cluster, changes []*coordinatorv1.OSDChange) (list []Ed
 	return list, nil
 }
 
-// order ranks edits: adding space first, then reducing it, then removals.
+// order ranks edits: adding space first, then reducing it, then removals and moves.
 func order(c placement.Cluster, e Edit) int {
 	switch {
-	case e.Do == Release:
+	case e.Do != Place:
 		return 2
 	case e.Weight < weightOf(c.Crush, e.Item):
 		return 1
@@ -227,10 +239,10 @@ func osdsOf(c placement.Cluster, change *coordinatorv1.OSDChange) ([]crush.ItemI
 			return nil, fault.New(fault.Invalid, "no OSD was given for host %s", change.GetHost())
 		}
 	case coordinatorv1.OSDChange_VERB_DRAIN, coordinatorv1.OSDChange_VERB_REMOVE:
-	case coordinatorv1.OSDChange_VERB_UNSPECIFIED:
+	case coordinatorv1.OSDChange_VERB_UNSPECIFIED, coordinatorv1.OSDChange_VERB_MOVE:
 		fallthrough
 	default:
-		return nil, fault.New(fault.Invalid, "unknown change %v: want place, drain or remove", change.GetVerb())
+		return nil, fault.New(fault.Invalid, "unknown change %v: want place, drain, remove or move", change.GetVerb())
 	}
 	if change.Osd != nil {
 		return []crush.ItemID{crush.ItemID(change.GetOsd())}, nil

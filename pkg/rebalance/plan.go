@@ -73,6 +73,9 @@ func Plan(now placement.Cluster, state State, o Options) (plan.Plan, error) {
 	if err != nil {
 		return plan.Plan{}, err
 	}
+	if short := change.Short(); len(short) > 0 && slices.ContainsFunc(o.Edits, func(e Edit) bool { return e.Do == Move }) {
+		return plan.Plan{}, fault.New(fault.Precondition, "too few failure domains would remain after the move: %s", short[0])
+	}
 	waves, err := placement.PlanWaves(path, change, o.Waves)
 	if err != nil {
 		return plan.Plan{}, err

@@ -34,6 +34,7 @@ const (
 	OSDChange_VERB_PLACE       OSDChange_Verb = 1 // put the OSD below the host in the CRUSH map, and set its weight
 	OSDChange_VERB_DRAIN       OSDChange_Verb = 2 // move all data off the OSD
 	OSDChange_VERB_REMOVE      OSDChange_Verb = 3 // drain the OSD and remove it from the CRUSH map
+	OSDChange_VERB_MOVE        OSDChange_Verb = 4 // move the bucket named by host, which may also be a rack or a zone, into the bucket parent
 )
 
 // Enum value maps for OSDChange_Verb.
@@ -43,12 +44,14 @@ var (
 		1: "VERB_PLACE",
 		2: "VERB_DRAIN",
 		3: "VERB_REMOVE",
+		4: "VERB_MOVE",
 	}
 	OSDChange_Verb_value = map[string]int32{
 		"VERB_UNSPECIFIED": 0,
 		"VERB_PLACE":       1,
 		"VERB_DRAIN":       2,
 		"VERB_REMOVE":      3,
+		"VERB_MOVE":        4,
 	}
 )
 
@@ -945,6 +948,7 @@ type OSDChange struct {
 	Osd           *int32                 `protobuf:"varint,2,opt,name=osd,proto3,oneof" json:"osd,omitempty"` // unset: all OSDs of host
 	Host          string                 `protobuf:"bytes,3,opt,name=host,proto3" json:"host,omitempty"`      // if empty and osd is set: the OSD's current host
 	Bytes         uint64                 `protobuf:"varint,4,opt,name=bytes,proto3" json:"bytes,omitempty"`   // the size from which the CRUSH weight is computed; 0: the disk's size
+	Parent        string                 `protobuf:"bytes,5,opt,name=parent,proto3" json:"parent,omitempty"`  // for VERB_MOVE: an existing bucket
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -1005,6 +1009,13 @@ func (x *OSDChange) GetBytes() uint64 {
 		return x.Bytes
 	}
 	return 0
+}
+
+func (x *OSDChange) GetParent() string {
+	if x != nil {
+		return x.Parent
+	}
+	return ""
 }
 
 type PlanPoolRequest struct {
@@ -3140,19 +3151,21 @@ const file_coordinator_proto_rawDesc = "" +
 	"\n" +
 	"wave_bytes\x18\x03 \x01(\x04R\twaveBytes\x12<\n" +
 	"\achanges\x18\x04 \x03(\v2\".holdfast.coordinator.v1.OSDChangeR\achanges\x12\x17\n" +
-	"\adry_run\x18\x05 \x01(\bR\x06dryRun\"\xe0\x01\n" +
+	"\adry_run\x18\x05 \x01(\bR\x06dryRun\"\x87\x02\n" +
 	"\tOSDChange\x12;\n" +
 	"\x04verb\x18\x01 \x01(\x0e2'.holdfast.coordinator.v1.OSDChange.VerbR\x04verb\x12\x15\n" +
 	"\x03osd\x18\x02 \x01(\x05H\x00R\x03osd\x88\x01\x01\x12\x12\n" +
 	"\x04host\x18\x03 \x01(\tR\x04host\x12\x14\n" +
-	"\x05bytes\x18\x04 \x01(\x04R\x05bytes\"M\n" +
+	"\x05bytes\x18\x04 \x01(\x04R\x05bytes\x12\x16\n" +
+	"\x06parent\x18\x05 \x01(\tR\x06parent\"\\\n" +
 	"\x04Verb\x12\x14\n" +
 	"\x10VERB_UNSPECIFIED\x10\x00\x12\x0e\n" +
 	"\n" +
 	"VERB_PLACE\x10\x01\x12\x0e\n" +
 	"\n" +
 	"VERB_DRAIN\x10\x02\x12\x0f\n" +
-	"\vVERB_REMOVE\x10\x03B\x06\n" +
+	"\vVERB_REMOVE\x10\x03\x12\r\n" +
+	"\tVERB_MOVE\x10\x04B\x06\n" +
 	"\x04_osd\"~\n" +
 	"\x0fPlanPoolRequest\x12\x12\n" +
 	"\x04name\x18\x01 \x01(\tR\x04name\x12\x16\n" +
