@@ -66,6 +66,8 @@ func (s freeSinceTimes) save(file string) error {
 // Selection defines which free disks become OSDs automatically.
 type Selection struct {
 	disk.Wanted
+	// Classes are the device classes of the new OSDs.
+	Classes osd.Classes
 	// After is how long a hot-plugged disk must stay free first.
 	After time.Duration
 	// Memory is the path of a file that lasts until the next boot. It tells a restarted agent which disks were hot-plugged. If Memory is
@@ -135,7 +137,7 @@ func (a *Agent) takeSelected(ctx context.Context, s *selectionState) error {
 			if err := read(); err != nil {
 				return err
 			}
-			errs = append(errs, a.takeOrLeave(ctx, d.ID, plans, &one))
+			errs = append(errs, a.takeOrLeave(ctx, d, plans, &one))
 		}
 		if one.Why != "" && !d.Because(storage.ReasonKind) && !d.HasOSDOf(a.FSID) {
 			left = append(left, one)
@@ -153,14 +155,14 @@ func (a *Agent) takeSelected(ctx context.Context, s *selectionState) error {
 
 // takeOrLeave creates an OSD on a disk, or records why it does not. The decision is based on the disk's last plan, because the inventory
 // may be outdated.
-func (a *Agent) takeOrLeave(ctx context.Context, id storage.DiskID, plans []ledger.Entry, one *osd.Left) error {
+func (a *Agent) takeOrLeave(ctx context.Context, d storage.Disk, plans []ledger.Entry, one *osd.Left) error {
 	const becomes = "an OSD is being created on it"
-	last := lastOf(plans, plan.DiskID(id))
+	last := lastOf(plans, plan.DiskID(d.ID))
 	switch {
 	case last == nil:
-		if err := a.takeDisk(ctx, id); err != nil {
+		if err := a.takeDisk(ctx, d); err != nil {
 			one.Why = err.Error()
-			return fmt.Errorf("create an OSD on the selected disk %s: %w", id, err)
+			return fmt.Errorf("create an OSD on the selected disk %s: %w", d.ID, err)
 		}
 		one.Why, one.Pending = becomes, true
 	case last.Status.Phase.Moves():
@@ -227,8 +229,8 @@ func lastOf(plans []ledger.Entry, id plan.DiskID) *ledger.Entry {
 
 // takeDisk approves the plan that creates an OSD on a selected disk, because selecting the disk already counts as approval. It does so even
 // on a coordinated node. It does not propose the plan first, because a proposal would be forwarded to the coordinators.
-func (a *Agent) takeDisk(ctx context.Context, id storage.DiskID) error {
-	p, err := a.OSDs.Plan(ctx, agentapi.OSDRequest{Do: "prepare", Disk: string(id), Encrypt: a.Encrypt})
+func (a *Agent) takeDisk(ctx context.Context, d storage.Disk) error {
+	p, err := a.OSDs.Plan(ctx, agentapi.OSDRequest{Do: "prepare", Disk: string(d.ID), Class: a.Selected.Classes.Of(d), Encrypt: a.Encrypt})
 	if err != nil {
 		return err
 	}
@@ -238,6 +240,6 @@ func (a *Agent) takeDisk(ctx context.Context, id storage.DiskID) error {
 		return err
 	}
 	a.set(func() {})
-	a.Log.Info("creating an OSD on a selected disk", obs.KeyDisk, id, obs.KeyPlan, p.ID)
+	a.Log.Info("creating an OSD on a selected disk", obs.KeyDisk, d.ID, obs.KeyPlan, p.ID)
 	return nil
 }

@@ -72,10 +72,15 @@ func (r Request) validate() error {
 		return fault.New(fault.Invalid, "%q is not a UUID", r.UUID)
 	case r.Disk == "":
 		return fault.New(fault.Invalid, "specify the disk by its ID")
-	case r.Class != "" && !classPattern.MatchString(r.Class):
-		return fault.New(fault.Invalid, "device class %q: want letters, digits, '-', '_' and '.'", r.Class)
 	case r.Replace != nil && *r.Replace < 0:
 		return fault.New(fault.Invalid, "osd.%d is not a valid OSD", *r.Replace)
+	}
+	return checkClass(r.Class)
+}
+
+func checkClass(class string) error {
+	if class != "" && !classPattern.MatchString(class) {
+		return fault.New(fault.Invalid, "device class %q: want letters, digits, '-', '_' and '.'", class)
 	}
 	return nil
 }

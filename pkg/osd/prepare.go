@@ -126,6 +126,8 @@ type secrets struct {
 	Cephx   string `json:"cephx_secret"`
 	Lockbox string `json:"cephx_lockbox_secret,omitempty"`
 	DMCrypt string `json:"dmcrypt_key,omitempty"`
+	// Class is set here, so that the OSD never gets data under the class that Ceph would choose.
+	Class string `json:"crush_device_class,omitempty"`
 }
 
 func (n *Node) register(ctx context.Context, r Request) error {
@@ -154,7 +156,7 @@ func (n *Node) newOSD(ctx context.Context, r Request) error {
 	if err != nil {
 		return err
 	}
-	var s secrets
+	s := secrets{Class: r.Class}
 	key, err := daemon.NewKey(rand.Reader, time.Now(), keyType)
 	if err != nil {
 		return err
