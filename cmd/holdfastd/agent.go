@@ -33,6 +33,7 @@ import (
 	"github.com/holdfast-storage/holdfast/pkg/manual"
 	"github.com/holdfast-storage/holdfast/pkg/md"
 	"github.com/holdfast-storage/holdfast/pkg/obs"
+	"github.com/holdfast-storage/holdfast/pkg/osd"
 	"github.com/holdfast-storage/holdfast/pkg/plan"
 	"github.com/holdfast-storage/holdfast/pkg/rpc/agentapi"
 	"github.com/holdfast-storage/holdfast/pkg/rpc/coordinatorapi"
@@ -56,7 +57,7 @@ type agentFlags struct {
 	certs, join                                         string
 	coordinators                                        []string
 	ceph, osdRequestDir                                 string
-	take, takeDisks, takePaths                          []string
+	take, takeDisks, takePaths, takeClasses             []string
 	takeAfter                                           time.Duration
 	encrypt                                             bool
 }
@@ -111,6 +112,8 @@ func agentCommand() *cobra.Command {
 		"/dev/disk/by-id or /dev/disk/by-path, as soon as it is free; in other respects the same as --take")
 	flags.StringArrayVar(&f.takePaths, "take-path", nil, "like --take, for the disks with a link in /dev/disk/by-id or /dev/disk/by-path "+
 		"whose full path matches this regular expression")
+	flags.StringArrayVar(&f.takeClasses, "take-class", nil, "CRUSH device class of the OSDs on selected disks, as `[DISK=]CLASS` "+
+		"(default: hdd for rotational disks, otherwise ssd). Repeat the flag for more disks")
 	flags.BoolVar(&f.encrypt, "encrypt", false, "with --take and --take-disk: encrypt the disks (LUKS2); the monitors store the keys")
 	flags.StringVar(&f.disks.Root, "root", "/",
 		"root directory of the machine; in a container, the directory where the host's root is mounted")
@@ -267,14 +270,19 @@ func (f *agentFlags) diskSelection(monitor *agent.Monitor) (*agent.Selection, er
 	if wanted, err = wanted.WithPaths(f.takePaths); err != nil {
 		return nil, fmt.Errorf("--take-path: %w", err)
 	}
+	classes, err := osd.ParseClasses(f.takeClasses)
+	if err != nil {
+		return nil, fmt.Errorf("--take-class: %w", err)
+	}
 	memory := ""
 	if f.osdRequestDir != "" { // emptied at boot
 		memory = filepath.Join(f.osdRequestDir, "free-disks.json")
 	}
-	return &agent.Selection{Wanted: wanted, After: f.takeAfter, Memory: memory, Failing: func(id storage.DiskID) (failing, known bool) {
+	failing := func(id storage.DiskID) (failing, known bool) {
 		health, requested := monitor.Sight().Health[id]
 		return health.Known() == smart.Failing, requested || f.healthEvery == 0
-	}}, nil
+	}
+	return &agent.Selection{Wanted: wanted, Classes: classes, After: f.takeAfter, Memory: memory, Failing: failing}, nil
 }
 
 // readyTimeout is the maximum time that services wait for this machine's file systems. The wait is limited because a disk may be

@@ -23,6 +23,7 @@ const cephProbeTimeout = 8 * time.Second
 type cephOptions struct {
 	dir, cluster, keyring, address, node, osdRequestDir, restored string
 	gateway                                                       cephd.Gateway
+	publicNetwork, clusterNetwork                                 []string
 }
 
 func cephCommand() *cobra.Command {
@@ -41,6 +42,9 @@ func cephCommand() *cobra.Command {
 			r, err := parseDaemonName(args[0])
 			if err != nil {
 				return err
+			}
+			if o.address, err = localAddress(o.publicNetwork, o.address); err != nil {
+				return fmt.Errorf("public network: %w", err)
 			}
 			if r.Kind == daemon.OSD {
 				return o.osd(cmd, r)
@@ -62,6 +66,8 @@ func cephCommand() *cobra.Command {
 	f.StringVar(&o.cluster, "cluster", "/etc/holdfast/ceph/cluster.json", "file with the cluster's ID and the addresses of its monitors")
 	f.StringVar(&o.keyring, "keyring", daemon.PodKeyring, "keyring of the daemon; for a monitor, the keyring of the whole new cluster")
 	f.StringVar(&o.address, "address", "", "IP address of this container")
+	f.StringSliceVar(&o.publicNetwork, "public-network", nil, "listen on this machine's address in these `CIDRS` instead of --address")
+	f.StringSliceVar(&o.clusterNetwork, "cluster-network", nil, "for an OSD: replicate through this machine's address in these `CIDRS`")
 	f.StringVar(&o.node, "node", "", "node that the daemon runs on")
 	f.StringVar(&o.restored, "restored", "",
 		"for a monitor that was restored without the others: the name of the restore, as in the --cluster file")
@@ -86,11 +92,24 @@ func (o cephOptions) osd(cmd *cobra.Command, r daemon.Ref) error {
 	if err := cephd.AdmitRelease(cmd.Context(), command.System{}, daemon.Paths{Dir: o.dir}, r); err != nil {
 		return err
 	}
-	program := cephd.OSD(daemon.Paths{Dir: o.dir}, r, o.address)
+	replication, err := localAddress(o.clusterNetwork, o.address)
+	if err != nil {
+		return fmt.Errorf("cluster network: %w", err)
+	}
+	program := cephd.OSDOnNetworks(daemon.Paths{Dir: o.dir}, r, o.address, replication)
 	program.Args = append(program.Args, cephd.MemoryArguments(r.Kind, os.Getenv(cephd.MemoryLimitVariable))...)
 	return cephd.Wishes{Dir: o.osdRequestDir}.Keep(cmd.Context(), r, program, func(reason string) {
 		log.Info("the OSD is not running", "why", reason)
 	})
+}
+
+// localAddress returns this machine's address in the CIDRs, or fallback if there are no CIDRs.
+func localAddress(cidrs []string, fallback string) (string, error) {
+	ranges, err := cephd.ParseRanges(cidrs)
+	if err != nil {
+		return "", err
+	}
+	return ranges.Local(fallback)
 }
 
 func (o cephOptions) container(ref daemon.Ref) (cephd.Container, error) {

@@ -41,6 +41,10 @@ spec:
       name: Task
       priority: 1
       type: string
+    - jsonPath: .status.warnings
+      name: Warnings
+      priority: 1
+      type: string
     - jsonPath: .status.conditions[?(@.type=="Healthy")].message
       name: Problems
       type: string
@@ -211,17 +215,13 @@ spec:
                       rule: '!self'
                 type: object
               dashboard:
-                description: Off is a Rook field for a feature that Holdfast does
-                  not have. It is accepted if it turns the feature off.
+                description: Dashboard is accepted, but no dashboard is served. If
+                  it is enabled, status.warnings says so.
                 properties:
                   enabled:
                     type: boolean
                 type: object
                 x-kubernetes-preserve-unknown-fields: true
-                x-kubernetes-validations:
-                - message: 'spec.dashboard.enabled: there is no dashboard: leave it
-                    out'
-                  rule: '!has(self.enabled) || !self.enabled'
               dataDirHostPath:
                 default: /var/lib/holdfast
                 description: DataDirHostPath is the directory on the nodes for the
@@ -370,17 +370,42 @@ spec:
                         spec.network.provider: leave it out'
                       rule: "false"
                   modules:
+                    description: Modules enables or disables modules of the manager.
+                      A module that is not listed keeps its state.
                     items:
-                      description: Refused is a Rook field that is only in the schema
-                        so that the API server can reject it with a reason.
+                      description: MgrModule is the desired state of a manager module.
+                      properties:
+                        enabled:
+                          type: boolean
+                        name:
+                          maxLength: 100
+                          pattern: ^[a-z][a-z0-9_]*$
+                          type: string
+                        settings:
+                          description: Refused is a Rook field that is only in the
+                            schema so that the API server can reject it with a reason.
+                          type: object
+                          x-kubernetes-preserve-unknown-fields: true
+                          x-kubernetes-validations:
+                          - message: 'spec.mgr.modules.settings: Ceph''s balancer
+                              stays off, because plans balance the data: leave it
+                              out'
+                            rule: "false"
+                      required:
+                      - name
                       type: object
-                      x-kubernetes-preserve-unknown-fields: true
+                      x-kubernetes-validations:
+                      - message: 'spec.mgr.modules: the module rook only works with
+                          Rook''s operator: leave it out'
+                        rule: self.name != 'rook' || !has(self.enabled) || !self.enabled
+                      - message: 'spec.mgr.modules: Ceph''s dashboard is not offered,
+                          because its changes would bypass plans: leave it out'
+                        rule: self.name != 'dashboard' || !has(self.enabled) || !self.enabled
+                    maxItems: 100
                     type: array
-                    x-kubernetes-validations:
-                    - message: 'spec.mgr.modules: leave it out, and enable a module
-                        by `kubectl holdfast ceph -- mgr module enable NAME`; rook
-                        and pg_autoscaler are not needed'
-                      rule: self.size() == 0
+                    x-kubernetes-list-map-keys:
+                    - name
+                    x-kubernetes-list-type: map
                 type: object
               mon:
                 default: {}
@@ -460,14 +485,36 @@ spec:
                   other.
                 properties:
                   addressRanges:
-                    description: Refused is a Rook field that is only in the schema
-                      so that the API server can reject it with a reason.
+                    description: AddressRanges select the networks of daemons on nodes
+                      with several addresses.
+                    properties:
+                      cluster:
+                        description: Cluster has the CIDRs in which OSDs replicate
+                          and recover data. The default is the public address.
+                        items:
+                          maxLength: 43
+                          type: string
+                        maxItems: 32
+                        type: array
+                        x-kubernetes-list-type: atomic
+                        x-kubernetes-validations:
+                        - message: 'spec.network.addressRanges.cluster: want IPv4
+                            CIDRs, such as 10.2.0.0/24'
+                          rule: self.all(r, r.matches('^[0-9]{1,3}([.][0-9]{1,3}){3}/[0-9]{1,2}$'))
+                      public:
+                        description: Public has the CIDRs in which clients reach the
+                          daemons. The default is each node's primary address.
+                        items:
+                          maxLength: 43
+                          type: string
+                        maxItems: 32
+                        type: array
+                        x-kubernetes-list-type: atomic
+                        x-kubernetes-validations:
+                        - message: 'spec.network.addressRanges.public: want IPv4 CIDRs,
+                            such as 10.1.0.0/24'
+                          rule: self.all(r, r.matches('^[0-9]{1,3}([.][0-9]{1,3}){3}/[0-9]{1,2}$'))
                     type: object
-                    x-kubernetes-preserve-unknown-fields: true
-                    x-kubernetes-validations:
-                    - message: 'spec.network.addressRanges: daemons use the pod''s
-                        or the node''s primary address: leave it out'
-                      rule: "false"
                   connections:
                     default: {}
                     description: Connections configures how data is sent over the
@@ -499,12 +546,16 @@ spec:
                               rule: self == oldSelf
                         type: object
                       requireMsgr2:
+                        default: false
+                        description: RequireMsgr2 turns off the v1 protocol and its
+                          port 6789. Kernel mounts then need Linux 5.11. Encryption
+                          implies it.
                         type: boolean
                         x-kubernetes-validations:
-                        - message: 'spec.network.connections.requireMsgr2: port 6789
-                            stays open unless spec.network.connections.encryption
-                            is enabled: leave it out'
-                          rule: '!self'
+                        - message: 'spec.network.connections.requireMsgr2: cannot
+                            be changed after the cluster was created, because mounted
+                            volumes may use the v1 protocol'
+                          rule: self == oldSelf
                     type: object
                   dualStack:
                     type: boolean
@@ -561,6 +612,10 @@ spec:
                         it out'
                       rule: "false"
                 type: object
+                x-kubernetes-validations:
+                - message: 'spec.network.addressRanges: pods have only one address:
+                    set spec.network.provider to host, or leave it out'
+                  rule: '!has(self.addressRanges) || self.provider == ''host'''
               placement:
                 additionalProperties:
                   description: |-
@@ -1899,6 +1954,9 @@ spec:
                         maxLength: 100
                         type: string
                       deviceClass:
+                        description: DeviceClass is the CRUSH device class of new
+                          OSDs. The default is hdd for rotational disks, and otherwise
+                          ssd.
                         maxLength: 100
                         type: string
                       encryptedDevice:
@@ -1927,9 +1985,6 @@ spec:
                     - message: 'spec.storage.config.databaseSizeMB, walSizeMB: an
                         OSD has all its data on one disk: leave them out'
                       rule: '!has(self.databaseSizeMB) && !has(self.walSizeMB)'
-                    - message: 'spec.storage.config.deviceClass: OSDs get the class
-                        of their disks: leave it out'
-                      rule: '!has(self.deviceClass)'
                     - message: 'spec.storage.config.encryptedDevice: want ''true''
                         or ''false'''
                       rule: '!has(self.encryptedDevice) || self.encryptedDevice in
@@ -1961,12 +2016,14 @@ spec:
                         config:
                           additionalProperties:
                             type: string
+                          description: Config may have deviceClass, the CRUSH device
+                            class of the disk's new OSD.
                           maxProperties: 10
                           type: object
                           x-kubernetes-validations:
-                          - message: 'spec.storage devices.config: OSDs are laid out
-                              alike on all disks: set it in spec.storage.config'
-                            rule: self.size() == 0
+                          - message: 'spec.storage devices.config: only deviceClass
+                              can differ between disks: set the others in spec.storage.config'
+                            rule: 'self.size() == (''deviceClass'' in self ? 1 : 0)'
                         fullpath:
                           maxLength: 1000
                           type: string
@@ -2040,12 +2097,14 @@ spec:
                         config:
                           additionalProperties:
                             type: string
+                          description: Config may have deviceClass, the CRUSH device
+                            class of the node's new OSDs.
                           maxProperties: 10
                           type: object
                           x-kubernetes-validations:
-                          - message: 'spec.storage.nodes.config: OSDs are laid out
-                              alike on all nodes: set it in spec.storage.config'
-                            rule: self.size() == 0
+                          - message: 'spec.storage.nodes.config: only deviceClass
+                              can differ between nodes: set the others in spec.storage.config'
+                            rule: 'self.size() == (''deviceClass'' in self ? 1 : 0)'
                         deviceFilter:
                           description: DeviceFilter is a regular expression for the
                             kernel's names of disks, such as ^sd[b-d]$. These disks
@@ -2073,12 +2132,15 @@ spec:
                               config:
                                 additionalProperties:
                                   type: string
+                                description: Config may have deviceClass, the CRUSH
+                                  device class of the disk's new OSD.
                                 maxProperties: 10
                                 type: object
                                 x-kubernetes-validations:
-                                - message: 'spec.storage devices.config: OSDs are
-                                    laid out alike on all disks: set it in spec.storage.config'
-                                  rule: self.size() == 0
+                                - message: 'spec.storage devices.config: only deviceClass
+                                    can differ between disks: set the others in spec.storage.config'
+                                  rule: 'self.size() == (''deviceClass'' in self ?
+                                    1 : 0)'
                               fullpath:
                                 maxLength: 1000
                                 type: string
@@ -2212,6 +2274,13 @@ spec:
                     nodes in spec.storage.nodes, or leave it out'
                   rule: '!has(self.useAllNodes) || self.useAllNodes || has(self.nodes)
                     && self.nodes.size() > 0'
+              toolbox:
+                description: Toolbox is a Deployment with Ceph's command-line tools
+                  and the administrator's key.
+                properties:
+                  enabled:
+                    type: boolean
+                type: object
               upgradeOSDRequiresHealthyPGs:
                 description: 'UpgradeOSDRequiresHealthyPGs is ignored: OSDs are never
                   restarted while data is degraded.'
@@ -2461,6 +2530,14 @@ spec:
                 - spare
                 - writes
                 type: object
+              warnings:
+                description: |-
+                  Warnings lists the parts of the spec, and the node labels, that are not in effect, each with the next step. The cluster works
+                  without them.
+                items:
+                  type: string
+                type: array
+                x-kubernetes-list-type: atomic
             type: object
         type: object
         x-kubernetes-validations:

@@ -36,6 +36,8 @@ type Cluster struct {
 	Rebuilt string `json:"rebuilt,omitempty"`
 	// Encrypted is true if all connections are encrypted.
 	Encrypted bool `json:"encrypted,omitempty"`
+	// Msgr2Only is true if daemons do not offer the v1 protocol.
+	Msgr2Only bool `json:"msgr2_only,omitempty"`
 	// HostNetwork is true if daemons use the addresses of their nodes.
 	HostNetwork bool   `json:"host_network,omitempty"`
 	Images      Images `json:"images,omitzero"`
@@ -60,7 +62,7 @@ func (c Cluster) Endpoints() (list []string) {
 		if m.Joins {
 			continue
 		}
-		list = append(list, daemon.Config{Encrypted: c.Encrypted}.Addresses(m.daemon()))
+		list = append(list, daemon.Config{Encrypted: c.Encrypted, Msgr2Only: c.Msgr2Only}.Addresses(m.daemon()))
 	}
 	return list
 }
@@ -189,7 +191,7 @@ func (c Container) config(ctx context.Context) (daemon.Config, error) {
 // config returns the configuration that all daemons share.
 func (c Cluster) config(ctx context.Context, runner command.Runner) (daemon.Config, error) {
 	version, err := daemon.Installed(ctx, runner)
-	config := daemon.Config{Ceph: version, FSID: c.FSID, Encrypted: c.Encrypted}
+	config := daemon.Config{Ceph: version, FSID: c.FSID, Encrypted: c.Encrypted, Msgr2Only: c.Msgr2Only}
 	for _, m := range c.Monitors {
 		config.Monitors = append(config.Monitors, m.daemon())
 	}

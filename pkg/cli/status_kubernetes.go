@@ -35,6 +35,7 @@ type cephClusterStatus struct {
 	Used   string `json:"used,omitempty"`
 	Task   string `json:"task,omitempty"`
 
+	Warnings   []string `json:"warnings,omitempty"`
 	Conditions []struct {
 		Type    string `json:"type"`
 		Status  string `json:"status"`
@@ -127,6 +128,9 @@ func (s *kubernetesStatus) print(w io.Writer, client kubectl.Client) {
 	rows := [][2]string{{"monitors", s.Mons}, {"OSDs", s.OSDs}, {"version", s.Ceph}, {"task", s.Task}}
 	if s.Usable != "" {
 		rows = slices.Insert(rows, 0, [2]string{"capacity", s.Used + " of " + s.Usable + " used"})
+	}
+	for _, text := range s.Warnings {
+		rows = append(rows, [2]string{"warning", text})
 	}
 	for _, c := range s.Conditions {
 		if c.Type == "Ready" && c.Status != "True" {

@@ -25,6 +25,8 @@ type Config struct {
 	NodeName string        // the host in CRUSH
 	// Encrypted makes daemons in containers accept only encrypted connections.
 	Encrypted bool
+	// Msgr2Only turns off the v1 protocol of daemons in containers. Encrypted implies it.
+	Msgr2Only bool
 	Gateway   Ref // the S3 gateway; zero for none
 }
 
@@ -38,7 +40,7 @@ type Monitor struct {
 // Addresses returns the monitor's addresses as ceph.conf and monmaptool write them.
 func (c Config) Addresses(m Monitor) string {
 	address := cmp.Or(m.Address, c.Address)
-	if c.Encrypted { // v1 does not support encryption
+	if c.Msgr2Only || c.Encrypted { // v1 does not support encryption
 		return fmt.Sprintf("[v2:%s]", hostPort(address, m.V2))
 	}
 	return fmt.Sprintf("[v2:%s,v1:%s]", hostPort(address, m.V2), hostPort(address, m.V1))

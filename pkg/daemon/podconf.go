@@ -29,8 +29,11 @@ func (c Config) PodConf() string {
 		ids = append(ids, m.Ref.ID)
 	}
 	secure := ""
+	if c.Msgr2Only || c.Encrypted {
+		secure = "ms bind msgr1 = false\n"
+	}
 	if c.Encrypted {
-		secure = secureModeConf
+		secure += secureModeConf
 	}
 	gateway := ""
 	if g := c.Gateway; g != (Ref{}) {
@@ -58,8 +61,7 @@ debug rgw = 0/0
 `
 
 // secureModeConf makes daemons and their clients refuse unencrypted connections.
-const secureModeConf = `ms bind msgr1 = false
-ms cluster mode = secure
+const secureModeConf = `ms cluster mode = secure
 ms service mode = secure
 ms client mode = secure
 ms mon cluster mode = secure

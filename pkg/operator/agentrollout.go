@@ -19,9 +19,16 @@ type agentRollout struct {
 	waiting map[string]bool // working agents that keep their old pod, by name
 }
 
-// newAgentRollout decides which of the nodes' agents must wait.
-func (c *clusterReconciler) newAgentRollout(ctx context.Context, objects pods.Cluster, nodes []fleet.Node) (r agentRollout, err error) {
-	if r.hash, err = templateHash(&objects.Agent("", pods.Selection{}, nil).Spec.Template); err != nil {
+// newAgentRollout decides which of the nodes' agents must wait. The first use of device classes affects all agents, because an older
+// image does not know the flag.
+func (c *clusterReconciler) newAgentRollout(
+	ctx context.Context, objects pods.Cluster, nodes []fleet.Node, classes bool,
+) (r agentRollout, err error) {
+	var shared pods.Selection
+	if classes {
+		shared.Classes = []string{""}
+	}
+	if r.hash, err = templateHash(&objects.Agent("", shared, nil).Spec.Template); err != nil {
 		return r, err
 	}
 	var list appsv1.DaemonSetList

@@ -10,7 +10,6 @@ import (
 
 	"github.com/holdfast-storage/holdfast/pkg/api/v1alpha1"
 	"github.com/holdfast-storage/holdfast/pkg/fault"
-	cephcluster "github.com/holdfast-storage/holdfast/pkg/internal/cluster"
 	"github.com/holdfast-storage/holdfast/pkg/placement"
 	"github.com/holdfast-storage/holdfast/pkg/pools"
 )
@@ -28,7 +27,7 @@ func blockPools(c *clusterReconciler) *resourceReconciler[*v1alpha1.CephBlockPoo
 // ensureBlockPool creates a pool and gives the CSI users access to it. `rbd pool init` is not needed, because creating the first image has
 // the same effect.
 func (c *clusterReconciler) ensureBlockPool(ctx context.Context, s *cephConnection, pool *v1alpha1.CephBlockPool) (err error) {
-	if err := cephcluster.EnsureRecordsPool(ctx, s); err != nil {
+	if err := c.prepareForPools(ctx, s); err != nil {
 		return err
 	}
 	known, err := s.Pools(ctx)

@@ -41,16 +41,18 @@ type clusterReconciler struct {
 	waiting  proposals
 	applied  applyCache
 	// capsMu serializes updates of the CSI users' capabilities, which depend on all file systems and pools.
-	capsMu       sync.Mutex
-	clusterMapMu sync.Mutex      // serializes changes to the cluster map
-	revokeMu     sync.Mutex      // limits the tool's memory use when many users are deleted at once
-	lifetime     context.Context //nolint:containedctx // of the operator, for what goes on between reconciles
-	requests     requestLedger
-	problems     podProblems
-	pullSecrets  []corev1.LocalObjectReference // of the operator's pod; every pod that it creates gets them
-	drains       drainHistory
-	absences     quorumAbsences
-	versions     sync.Map // Ceph versions, by image
+	capsMu         sync.Mutex
+	clusterMapMu   sync.Mutex      // serializes changes to the cluster map
+	revokeMu       sync.Mutex      // limits the tool's memory use when many users are deleted at once
+	lifetime       context.Context //nolint:containedctx // of the operator, for what goes on between reconciles
+	requests       requestLedger
+	problems       podProblems
+	pullSecrets    []corev1.LocalObjectReference // of the operator's pod; every pod that it creates gets them
+	drains         drainHistory
+	absences       quorumAbsences
+	topology       topologyState
+	moduleWarnings latestWarnings
+	versions       sync.Map // Ceph versions, by image
 	// imageByFlag is true if Image was set by a flag, and so might differ from the operator's own image. In that case, the Ceph field might
 	// not match the Ceph version in Image.
 	imageByFlag bool
@@ -125,10 +127,11 @@ func (c *clusterReconciler) Reconcile(ctx context.Context, request ctrl.Request)
 	if err != nil {
 		c.Log.Error("cannot check the pods", "error", err)
 	}
+	status.Warnings = withPodSearchFailure(status.Warnings, err)
 	showPodProblems(&status.Conditions, problems)
 	keepTransitionTimes(cluster.Status.Conditions, status.Conditions)
 	again := ctrl.Result{RequeueAfter: resyncInterval}
-	if status.Task != c.requests.warning() || unsettled { // the warning about requests alone needs no early retry
+	if status.Task != "" || unsettled {
 		again.RequeueAfter = retryInterval
 	}
 	if !equality.Semantic.DeepEqual(&cluster.Status, status) {
@@ -151,6 +154,9 @@ func (c *clusterReconciler) reconcileCluster(ctx context.Context, cluster *v1alp
 	status := cluster.Status.DeepCopy()
 	if err := c.checkOnlyCluster(ctx, cluster); err != nil {
 		return status, withReason(v1alpha1.ReasonDuplicateCluster, err)
+	}
+	if err := checkRanges(cluster.Spec.Network.Ranges()); err != nil {
+		return status, err
 	}
 	name := client.ObjectKeyFromObject(cluster)
 	known, err := c.readMonitorList(ctx, name)
@@ -222,21 +228,22 @@ func (c *clusterReconciler) reconcileCluster(ctx context.Context, cluster *v1alp
 	status.Task = nodes
 	wrong := c.reconcileConfig(cluster, to, as, seen)                         // an error here must not block the OSDs
 	storage := c.reconcileStorage(ctx, cluster, objects, id, described, seen) // one node's error must not block the rest
+	c.reconcileModules(cluster, to, as, seen)
 	if err := c.guardCluster(ctx, cluster, id.fsid); err != nil {
 		return status, err
 	}
-	under, err := c.reconcileGrowth(ctx, cluster, id, monitors, seen)
+	under, err := c.reconcileGrowth(ctx, cluster, monitors, seen)
 	if err != nil {
 		return status, err
 	}
-	status.Plans = c.waiting.of(name)
+	status.Plans, status.Warnings = c.waiting.of(name), c.warnings(cluster, monitors, seen)
 	// repairs are listed before changes
 	status.Task = joinTasks(refused, nodes, cmp.Or(approval, approvalRequest(cluster, status.Plans)), under, image.holdReason,
-		id.deletionWarning(),
-		c.requests.warning())
+		id.deletionWarning())
 	return status, cmp.Or(started, storage, withReason(v1alpha1.ReasonConfigNotApplied, wrong),
 		withReason(v1alpha1.ReasonImageRefused, image.refusalErr),
-		c.maintain(cluster, to, as, seen), c.reconcileCSI(ctx, cluster, id, described))
+		c.maintain(cluster, to, as, seen), c.reconcileCSI(ctx, cluster, id, described),
+		c.reconcileToolbox(ctx, cluster, objects, id, described))
 }
 
 // identifyWithImage returns the cluster's identity and the image of its daemons. A new cluster gets keys that the Ceph version in that
@@ -282,33 +289,6 @@ func (c *clusterReconciler) clusterOf(ctx context.Context, namespace string) (*v
 	return &oldest, nil
 }
 
-// reconcileGrowth places new OSDs, and describes the work in progress.
-func (c *clusterReconciler) reconcileGrowth(
-	ctx context.Context, cluster *v1alpha1.CephCluster, id identity, monitors []cephd.Monitor, seen observation,
-) (string, error) {
-	name := client.ObjectKeyFromObject(cluster)
-	all, _, err := c.daemons(ctx, name, seen)
-	if err != nil {
-		return "", err
-	}
-	changes := c.applied.progress(all)
-	if seen.UpOSDs() == 0 {
-		return changes, nil
-	}
-	err = c.jobs.do(c.lifetime, "growth of "+name.Name, fmt.Sprint(seen.Nodes, approvedBy(cluster.Annotations)),
-		func(ctx context.Context) error {
-			s, err := c.connect(ctx, name.Namespace)
-			if err != nil {
-				return err
-			}
-			return c.placeNewOSDs(ctx, s, id, monitors)
-		}, func() { c.observer.notify(c.lifetime, name) })
-	if err != nil {
-		return joinTasks(changes, err.Error()), nil
-	}
-	return changes, nil
-}
-
 // joinTasks joins the non-empty descriptions of work in progress.
 func joinTasks(tasks ...string) string {
 	return strings.Join(slices.DeleteFunc(tasks, func(task string) bool { return task == "" }), "; ")
@@ -321,6 +301,7 @@ func (c *clusterReconciler) objects(cluster *v1alpha1.CephCluster, fsid string) 
 		Image: cmp.Or(cluster.Spec.CephVersion.Image, c.Image), HostNetwork: cluster.Spec.Network.Provider == v1alpha1.HostNetwork,
 		Owner: *metav1.NewControllerRef(cluster, v1alpha1.Version.WithKind("CephCluster")), Resources: cluster.Spec.Resources,
 		Encrypt: cluster.Spec.Storage.Encrypted(), Settings: pods.SettingsOf(cluster.Spec), PullSecrets: c.pullSecrets,
+		Ranges: cluster.Spec.Network.Ranges(),
 	}
 }
 

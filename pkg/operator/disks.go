@@ -79,6 +79,7 @@ func selectorsOf(spec v1alpha1.StorageSpec, node string) (n v1alpha1.StorageNode
 func diskSelectionOf(spec v1alpha1.StorageSpec, node string, approved []string) diskSelection {
 	n := selectorsOf(spec, node)
 	w := diskSelection{rest: n.UseAllDevices != nil && *n.UseAllDevices}
+	w.Classes = classRules(spec, node, n.Devices)
 	if n.Match != "" {
 		w.Matches = []string{n.Match}
 	}
@@ -101,6 +102,27 @@ func diskSelectionOf(spec v1alpha1.StorageSpec, node string, approved []string) 
 		}
 	}
 	return w
+}
+
+// classRules returns the device classes of a node's new OSDs. A device's class overrides its node's, which overrides the cluster's.
+func classRules(spec v1alpha1.StorageSpec, node string, devices []v1alpha1.StorageDevice) (rules []string) {
+	const key = "deviceClass"
+	others := ""
+	if spec.Config != nil {
+		others = spec.Config.DeviceClass
+	}
+	if i := slices.IndexFunc(spec.Nodes, func(n v1alpha1.StorageNode) bool { return n.Name == node }); i >= 0 {
+		others = cmp.Or(spec.Nodes[i].Config[key], others)
+	}
+	if others != "" {
+		rules = append(rules, others)
+	}
+	for _, d := range devices {
+		if class := d.Config[key]; class != "" {
+			rules = append(rules, d.Name+"="+class)
+		}
+	}
+	return rules
 }
 
 // approveDisks returns the approved blank disks, and a message about those that wait for approval. One token approves all of them.

@@ -1,6 +1,7 @@
 package operator
 
 import (
+	"cmp"
 	"context"
 	"fmt"
 	"maps"
@@ -280,6 +281,10 @@ func (k *monitorReconciler) ensureAddress(ctx context.Context, m *cephd.Monitor)
 		i := slices.IndexFunc(k.nodes, func(n fleet.Node) bool {
 			return n.Address != "" && (n.Name == m.Node || m.Node == "" && n.Address == k.addresses[m.ID])
 		})
+		if own := slices.IndexFunc(k.nodes, func(n fleet.Node) bool { return n.Name == m.Node }); i < 0 && own >= 0 {
+			return fault.New(fault.Precondition, "mon.%s has no address, because node %s %s", m.ID, m.Node,
+				cmp.Or(k.nodes[own].Not, "has no internal IP address"))
+		}
 		if i < 0 {
 			return fault.New(fault.Precondition, "no node has the monitor's address. If the monitor is permanently lost, run: ceph mon remove %s",
 				shell.Quote(m.ID))

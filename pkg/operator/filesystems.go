@@ -30,7 +30,7 @@ func filesystems(c *clusterReconciler) *resourceReconciler[*v1alpha1.CephFilesys
 
 // ensureFilesystem creates a file system's pools, the file system, its metadata servers and the subvolume group for volumes.
 func (c *clusterReconciler) ensureFilesystem(ctx context.Context, s *cephConnection, fs *v1alpha1.CephFilesystem) error {
-	if err := cephcluster.EnsureRecordsPool(ctx, s); err != nil {
+	if err := c.prepareForPools(ctx, s); err != nil {
 		return err
 	}
 	now, err := cephcluster.FindFilesystem(ctx, s, fs.Name)

@@ -12,7 +12,9 @@ import (
 	"time"
 
 	"k8s.io/apimachinery/pkg/types"
+	"sigs.k8s.io/controller-runtime/pkg/client"
 
+	"github.com/holdfast-storage/holdfast/pkg/api/v1alpha1"
 	"github.com/holdfast-storage/holdfast/pkg/cephd"
 	"github.com/holdfast-storage/holdfast/pkg/certs"
 	"github.com/holdfast-storage/holdfast/pkg/coordinator/fsm"
@@ -29,13 +31,59 @@ import (
 // planningTimeout is the timeout for the coordinators to create a plan.
 const planningTimeout = 5 * time.Minute
 
+// reconcileGrowth places new OSDs, and describes the work in progress.
+func (c *clusterReconciler) reconcileGrowth(
+	ctx context.Context, cluster *v1alpha1.CephCluster, monitors []cephd.Monitor, seen observation,
+) (string, error) {
+	name := client.ObjectKeyFromObject(cluster)
+	all, _, err := c.daemons(ctx, name, seen)
+	if err != nil {
+		return "", err
+	}
+	changes := c.applied.progress(all)
+	if seen.UpOSDs() == 0 {
+		return changes, nil
+	}
+	locations, err := c.locations(ctx, seen)
+	if err != nil {
+		return "", err
+	}
+	cluster = cluster.DeepCopy() // the job outlives this reconcile
+	err = c.jobs.do(c.lifetime, "growth of "+name.Name, fmt.Sprint(seen.Nodes, approvedBy(cluster.Annotations), locations),
+		func(ctx context.Context) error {
+			s, err := c.connect(ctx, name.Namespace)
+			if err != nil {
+				return err
+			}
+			return c.placeNewOSDs(ctx, cluster, s, monitors)
+		}, func() { c.observer.notify(c.lifetime, name) })
+	if err != nil {
+		return joinTasks(changes, err.Error()), nil
+	}
+	return changes, nil
+}
+
 // placeNewOSDs asks the coordinators to move data to OSDs that were added after the pools were created. Such OSDs start without weight
-// (cluster.EnsureRecordsPool), so no data moves without a plan. While a plan is in progress, placeNewOSDs returns fault.Busy.
-func (c *clusterReconciler) placeNewOSDs(ctx context.Context, s *cephConnection, id identity, monitors []cephd.Monitor) error {
+// (cluster.EnsureRecordsPool), so no data moves without a plan. It also moves hosts whose topology labels have changed. While a plan is in
+// progress, placeNewOSDs returns fault.Busy.
+func (c *clusterReconciler) placeNewOSDs(
+	ctx context.Context, cluster *v1alpha1.CephCluster, s *cephConnection, monitors []cephd.Monitor,
+) error {
 	ctx, cancel := context.WithTimeout(ctx, planningTimeout)
 	defer cancel()
 	fresh, err := cephcluster.NewOSDs(ctx, s)
 	if err != nil {
+		return err
+	}
+	hosts, err := c.placeHosts(ctx, s) // before their new OSDs get a weight
+	if err != nil {
+		return err
+	}
+	ready, held, err := cephcluster.PlaceableOSDs(ctx, s, fresh)
+	if err != nil {
+		return err
+	}
+	if err := c.topology.report(hosts, held); err != nil {
 		return err
 	}
 	nodes := maps.Clone(s.observed.Nodes)                                                       // other goroutines read the observation
@@ -43,7 +91,7 @@ func (c *clusterReconciler) placeNewOSDs(ctx context.Context, s *cephConnection,
 	if err := cephcluster.FitManagerPools(ctx, s, nodes); err != nil {
 		return err
 	}
-	api, err := dialCoordinators(id, monitors)
+	api, err := dialCoordinators(s.id, monitors)
 	if err != nil {
 		return err
 	}
@@ -63,25 +111,42 @@ func (c *clusterReconciler) placeNewOSDs(ctx context.Context, s *cephConnection,
 	if under, err := placementProgress(ctx, api, list); err != nil || under != "" {
 		return errors.Join(err, busyError(under))
 	}
-	if len(fresh) == 0 {
-		return cephcluster.RaiseInternalPools(ctx, s, maxUnapprovedCopy)
+	if len(ready) == 0 {
+		if err := cephcluster.RaiseInternalPools(ctx, s, maxUnapprovedCopy); err != nil {
+			return err
+		}
+		if err := cephcluster.SpreadInternalPools(ctx, s, maxUnapprovedCopy); err != nil {
+			return err
+		}
+		return c.moveHosts(ctx, cluster, api, hosts)
 	}
 	request := &coordinatorv1.PlanRebalanceRequest{}
-	for _, osd := range fresh {
+	for _, osd := range ready {
 		request.Changes = append(request.Changes, &coordinatorv1.OSDChange{Verb: coordinatorv1.OSDChange_VERB_PLACE, Osd: new(int32(osd))})
 	}
-	created, err := coordinatorapi.Once(ctx, api,
-		func(ctx context.Context, api coordinatorv1.CoordinatorClient, o ...coordinatorapi.CallOption) (*coordinatorv1.Plan, error) {
-			return api.PlanRebalance(ctx, request, o...)
-		})
+	return c.startPlacement(ctx, api, request, "new OSDs") // selecting the disks implies the approval
+}
+
+// startPlacement creates and approves a placement plan. If that succeeds, it returns fault.Busy with the plan's description.
+func (c *clusterReconciler) startPlacement(
+	ctx context.Context, api *coordinatorapi.Client, request *coordinatorv1.PlanRebalanceRequest, purpose string,
+) error {
+	created, err := planRebalance(ctx, api, request)
 	if err != nil {
-		return fmt.Errorf("plan the data movement to new OSDs: %w", err)
+		return fmt.Errorf("plan the data movement for %s: %w", purpose, err)
 	}
-	if err := approvePlan(ctx, api, created); err != nil { // selecting the disks implies the approval
+	if err := approvePlan(ctx, api, created); err != nil {
 		return err
 	}
-	c.Log.Info("moving data to new OSDs", "osds", fresh, "plan", created.GetId())
+	c.Log.Info("moving data", "for", purpose, "changes", fmt.Sprint(request.GetChanges()), "plan", created.GetId())
 	return busyError(created.GetWhat())
+}
+
+func planRebalance(ctx context.Context, api *coordinatorapi.Client, r *coordinatorv1.PlanRebalanceRequest) (*coordinatorv1.Plan, error) {
+	return coordinatorapi.Once(ctx, api,
+		func(ctx context.Context, api coordinatorv1.CoordinatorClient, o ...coordinatorapi.CallOption) (*coordinatorv1.Plan, error) {
+			return api.PlanRebalance(ctx, r, o...)
+		})
 }
 
 func busyError(what string) error {
@@ -190,11 +255,13 @@ func placementProgress(ctx context.Context, api *coordinatorapi.Client, list []*
 		if err != nil {
 			return "", err
 		}
-		whole := describePlan(p, body)
-		text += fmt.Sprintf(" (total: %s to copy; time: %s; capacity: %s)", whole.Copies, whole.Lasts, cmp.Or(whole.Capacity, "stays"))
-		return text + planHint(p), nil
+		return text + " (" + describeCost(describePlan(p, body)) + ")" + planHint(p), nil
 	}
 	return "", nil
+}
+
+func describeCost(p v1alpha1.ProposedPlan) string {
+	return fmt.Sprintf("total: %s to copy; time: %s; capacity: %s", p.Copies, p.Lasts, cmp.Or(p.Capacity, "stays"))
 }
 
 // planHint describes what the user must do for a plan to continue.

@@ -50,14 +50,10 @@ func (c *clusterReconciler) ensureMonitorList(
 		return known, fault.New(fault.Precondition,
 			"spec.dataDirHostPath: the monitors' stores are in %s on their nodes, not in %s: restore the previous value",
 			known.HostDir, objects.HostDir)
-	case known.Encrypted != cluster.Spec.Network.Connections.Encryption.Enabled:
-		return known, fault.New(fault.Precondition,
-			"spec.network.connections.encryption.enabled: the cluster was created with %v, which cannot be changed: restore the previous value",
-			known.Encrypted)
-	case known.HostNetwork != (cluster.Spec.Network.Provider == v1alpha1.HostNetwork):
-		return known, fault.New(fault.Precondition, "spec.network.provider: the monitors' addresses are on a different network, "+
-			"and the network cannot be changed: restore the previous value")
 	default:
+		if err := checkSameNetwork(known, cluster.Spec.Network); err != nil {
+			return known, err
+		}
 		return known, id.markFormed(ctx, c.Client)
 	}
 	placed, err := c.placeMonitors(ctx, cluster, id.fsid)
@@ -80,10 +76,8 @@ func (c *clusterReconciler) ensureMonitorList(
 	if missing {
 		return known, nil // the Services' addresses trigger the next reconcile
 	}
-	described := cephd.Cluster{
-		FSID: id.fsid, Monitors: placed, HostDir: objects.HostDir, Encrypted: cluster.Spec.Network.Connections.Encryption.Enabled,
-		HostNetwork: objects.HostNetwork,
-	}
+	described := newMonitorList(objects, cluster.Spec.Network)
+	described.Monitors = placed
 	object, err := objects.Map(described)
 	if err != nil {
 		return known, fmt.Errorf("write the monitors' addresses: %w", err)

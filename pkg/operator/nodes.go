@@ -15,6 +15,7 @@ import (
 	"sigs.k8s.io/controller-runtime/pkg/event"
 
 	"github.com/holdfast-storage/holdfast/pkg/api/v1alpha1"
+	"github.com/holdfast-storage/holdfast/pkg/cephd"
 	"github.com/holdfast-storage/holdfast/pkg/daemon"
 	"github.com/holdfast-storage/holdfast/pkg/fleet"
 	"github.com/holdfast-storage/holdfast/pkg/operator/pods"
@@ -34,8 +35,16 @@ func (c *clusterReconciler) nodesFor(ctx context.Context, spec v1alpha1.CephClus
 	}
 	placement := pods.SettingsOf(spec)[string(kind)].Placement
 	nodes := make([]fleet.Node, 0, len(list.Items))
+	public, err := cephd.ParseRanges(spec.Network.Ranges().Public)
+	if err != nil {
+		return nil, fmt.Errorf("spec.network.addressRanges.public: %w", err)
+	}
 	for i := range list.Items {
-		nodes = append(nodes, nodeOf(&list.Items[i], placement))
+		node := nodeOf(&list.Items[i], placement)
+		if kind == daemon.Mon && len(public) > 0 {
+			node = withMonitorAddress(node, &list.Items[i], public)
+		}
+		nodes = append(nodes, node)
 	}
 	slices.SortFunc(nodes, func(a, b fleet.Node) int { return strings.Compare(a.Name, b.Name) }) // the cache has no order
 	return nodes, nil
@@ -46,7 +55,8 @@ func nodeChanged(e event.UpdateEvent) bool {
 	before, is := e.ObjectOld.(*corev1.Node)
 	now, too := e.ObjectNew.(*corev1.Node)
 	return !is || !too || nodeOf(before, v1alpha1.Placement{}) != nodeOf(now, v1alpha1.Placement{}) ||
-		!maps.Equal(before.Labels, now.Labels) || !equality.Semantic.DeepEqual(before.Spec.Taints, now.Spec.Taints)
+		!maps.Equal(before.Labels, now.Labels) || !equality.Semantic.DeepEqual(before.Spec.Taints, now.Spec.Taints) ||
+		!slices.Equal(addressesOf(before), addressesOf(now))
 }
 
 func nodeOf(n *corev1.Node, placement v1alpha1.Placement) fleet.Node {

@@ -195,7 +195,7 @@ func TestOneAgentTriesAChangeBeforeTheOthers(t *testing.T) {
 		{"the first one's node is down", "n1 n2", true, false, appsv1.DaemonSetStatus{}},
 	} {
 		nodes := []fleet.Node{{Name: "n1", Ready: k.ready}, {Name: "n2", Ready: true}, {Name: "n3", Ready: true}}
-		fresh, _ := bed(t).newAgentRollout(t.Context(), objects, nodes)
+		fresh, _ := bed(t).newAgentRollout(t.Context(), objects, nodes, false)
 		var existing []client.Object
 		for _, n := range nodes {
 			agent := objects.Agent(n.Name, pods.Selection{}, nil)
@@ -205,7 +205,7 @@ func TestOneAgentTriesAChangeBeforeTheOthers(t *testing.T) {
 			}
 			existing = append(existing, agent)
 		}
-		rollout, err := bed(t, existing...).newAgentRollout(t.Context(), objects, nodes)
+		rollout, err := bed(t, existing...).newAgentRollout(t.Context(), objects, nodes, false)
 		admitted := slices.DeleteFunc(nodes, func(n fleet.Node) bool { return !rollout.admit(objects.Agent(n.Name, pods.Selection{}, nil)) })
 		if err != nil || namesOf(admitted) != k.want {
 			t.Errorf("%s: applied on %q, %v; want %q", k.name, namesOf(admitted), err, k.want)

@@ -40,7 +40,7 @@ func objectStores(c *clusterReconciler) *resourceReconciler[*v1alpha1.CephObject
 // ensureObjectStore creates an object store's pools and gateways. The first gateway creates the store itself.
 func (c *clusterReconciler) ensureObjectStore(ctx context.Context, s *cephConnection, store *v1alpha1.CephObjectStore) error {
 	store.Status.Garbage = nil
-	if err := cephcluster.EnsureRecordsPool(ctx, s); err != nil {
+	if err := c.prepareForPools(ctx, s); err != nil {
 		return err
 	}
 	waits := ensureStorePools(ctx, s, store)

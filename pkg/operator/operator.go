@@ -11,6 +11,7 @@ import (
 	"errors"
 	"fmt"
 	"log/slog"
+	"maps"
 
 	"github.com/go-logr/logr"
 	appsv1 "k8s.io/api/apps/v1"
@@ -139,11 +140,8 @@ func ownPod(ctx context.Context, api client.Reader, c Config) (corev1.PodSpec, e
 // slimNode reduces a Node, before it is cached, to the fields that determine whether daemons may run on it.
 func slimNode(object any) (any, error) {
 	if n, ok := object.(*corev1.Node); ok {
-		drain, has := n.Annotations[v1alpha1.Drain]
-		n.ManagedFields, n.Status.Images, n.Annotations = nil, nil, nil
-		if has {
-			n.Annotations = map[string]string{v1alpha1.Drain: drain}
-		}
+		n.ManagedFields, n.Status.Images = nil, nil
+		maps.DeleteFunc(n.Annotations, func(key, _ string) bool { return key != v1alpha1.Drain && key != v1alpha1.MonitorIP })
 	}
 	return object, nil
 }

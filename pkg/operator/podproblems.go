@@ -160,7 +160,9 @@ func whyPodDoesNotRun(pod *corev1.Pod, warnings func() []corev1.Event) string {
 		switch {
 		case status.State.Running != nil, status.State.Terminated != nil && last.ExitCode == 0:
 		case last != nil && status.RestartCount > 0 && (waiting == nil || waiting.Reason == "CrashLoopBackOff"):
-			return fmt.Sprintf("CrashLoopBackOff: container %s exited with code %d (%s)", status.Name, last.ExitCode, last.Reason)
+			message := strings.TrimSpace(last.Message)
+			return fmt.Sprintf("CrashLoopBackOff: container %s exited with code %d (%s)", status.Name, last.ExitCode,
+				cmp.Or(message[strings.LastIndexByte(message, '\n')+1:], last.Reason))
 		case waiting != nil && waiting.Reason != "ContainerCreating" && waiting.Reason != "PodInitializing":
 			return waiting.Reason + ": " + waiting.Message
 		}
@@ -236,4 +238,14 @@ func showPodProblems(conditions *[]metav1.Condition, list []podProblem) {
 	case ready.Reason == v1alpha1.ReasonPodsNotRunning:
 		setReady(conditions, ready.ObservedGeneration, readiness{})
 	}
+}
+
+// withPodSearchFailure adds the failure of the search for pod problems to a cluster's warnings, or removes it if err is nil.
+func withPodSearchFailure(warnings []string, err error) []string {
+	const unknown = "it is unknown whether all pods run: "
+	warnings = slices.DeleteFunc(warnings, func(text string) bool { return strings.HasPrefix(text, unknown) })
+	if err != nil {
+		warnings = append(warnings, unknown+err.Error())
+	}
+	return warnings
 }

@@ -130,7 +130,8 @@ func (s *cephConnection) pendingChangeOf(w poolSpec, now *v1alpha1.PoolStatus, r
 	if now.Plan != nil {
 		return &pendingChange{*now.Plan}
 	}
-	if named := s.namedDomain(w); named != "" && named != "osd" && !spansDomain(now.FailureDomain, named) {
+	named := s.namedDomain(w)
+	if named != "" && named != "osd" && named != now.FailureDomain && !cephcluster.Wider(now.FailureDomain, named) {
 		return &pendingChange{v1alpha1.PlanStatus{
 			What: fmt.Sprintf("warning: pool %[1]s should use the failure domain %[2]s but uses %[3]s, so one %[2]s can contain several copies of "+
 				"the same data; %[4]s",
@@ -138,13 +139,6 @@ func (s *cephConnection) pendingChangeOf(w poolSpec, now *v1alpha1.PoolStatus, r
 		}}
 	}
 	return nil
-}
-
-// spansDomain reports whether copies in different buckets of the actual type are also in different buckets of the wanted type.
-func spansDomain(actual, wanted string) bool {
-	widening := []string{"osd", "host", "chassis", "rack", "row", "pdu", "pod", "room", "datacenter", "zone", "region"} // Ceph's default types
-	i := slices.Index(widening, wanted)
-	return actual == wanted || i >= 0 && slices.Index(widening, actual) > i
 }
 
 func remedy(pool *v1alpha1.PoolStatus, domain string) string {

@@ -240,10 +240,7 @@ func (r *rescuer) publishMonitor(ctx context.Context, from fleet.Store, found fo
 		_, err := k.updateMonitorList(ctx, alone)
 		return err
 	}
-	described := cephd.Cluster{
-		FSID: r.objects.FSID, HostDir: r.objects.HostDir, Encrypted: r.cluster.Spec.Network.Connections.Encryption.Enabled,
-		HostNetwork: r.objects.HostNetwork,
-	}
+	described := newMonitorList(r.objects, r.cluster.Spec.Network)
 	alone(&described)
 	object, err := r.objects.Map(described)
 	if err != nil {

@@ -19,6 +19,7 @@ import (
 	"github.com/holdfast-storage/holdfast/pkg/fleet"
 	"github.com/holdfast-storage/holdfast/pkg/internal/cephadmin"
 	"github.com/holdfast-storage/holdfast/pkg/operator/pods"
+	"github.com/holdfast-storage/holdfast/pkg/osd"
 	"github.com/holdfast-storage/holdfast/pkg/rpc/coordinatorapi"
 )
 
@@ -29,8 +30,8 @@ func (c *clusterReconciler) reconcileStorage(
 ) error {
 	nodes := seen.Nodes
 	var osds []*appsv1.Deployment
-	for _, osd := range slices.Sorted(maps.Keys(nodes)) {
-		osds = append(osds, objects.OSD(osd, nodes[osd]))
+	for _, number := range slices.Sorted(maps.Keys(nodes)) {
+		osds = append(osds, objects.OSD(number, nodes[number]))
 	}
 	to, as, err := id.admin(described.Endpoints())
 	if err == nil {
@@ -40,8 +41,8 @@ func (c *clusterReconciler) reconcileStorage(
 		return err
 	}
 	var failed error // the first one; the other nodes still get their daemons
-	for _, osd := range osds {
-		failed = cmp.Or(failed, c.apply(ctx, osd))
+	for _, d := range osds {
+		failed = cmp.Or(failed, c.apply(ctx, d))
 	}
 	failed = cmp.Or(failed, c.removeOSDDeployments(ctx, objects, seen))
 	if !seen.hasQuorum() {
@@ -74,7 +75,10 @@ func (c *clusterReconciler) reconcileAgents(
 		return err
 	}
 	more := map[string][]byte{coordinatorapi.EndpointsFile: coordinatorapi.EncodeEndpoints(pods.CoordinatorAddresses(described.Monitors))}
-	rollout, failed := c.newAgentRollout(ctx, objects, agents)
+	classes := slices.ContainsFunc(agents, func(n fleet.Node) bool {
+		return diskSelectionOf(cluster.Spec.Storage, n.Name, nil).Classes != nil
+	})
+	rollout, failed := c.newAgentRollout(ctx, objects, agents, classes)
 	if failed != nil {
 		return failed
 	}
@@ -83,7 +87,13 @@ func (c *clusterReconciler) reconcileAgents(
 		if !n.Reserved {
 			disks = diskSelectionOf(cluster.Spec.Storage, node, cluster.Status.DisksApproved).Selection
 		}
+		if classes && disks.Classes == nil { // so that any agent can try the flag first
+			disks.Classes = []string{""}
+		}
 		if _, err := disk.ParseWanted(disks.Matches, disks.Disks); err != nil {
+			return fmt.Errorf("spec.storage: %w", err)
+		}
+		if _, err := osd.ParseClasses(disks.Classes); err != nil {
 			return fmt.Errorf("spec.storage: %w", err)
 		}
 		err := c.ensureCertificate(ctx, objects, id, certs.Identity{Role: certs.Agent, Name: node}, more)

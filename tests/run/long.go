@@ -165,6 +165,7 @@ func longer() []part {
 				"drains, a node that is lost, Ceph 18 and its upgrade to 20, encrypted connections, the network of the nodes",
 			run: []command{
 				test("-timeout 2h -skip TestCephOnKubernetes$|TestReleasedOperator$|TestPodsUnderAdministratorsRules$|"+
+					"TestZonesClassesAndNetworks$|"+
 					"TestPower$|TestLosses$|TestLostMonitors$|TestLostKubernetes$|TestTakeover$", "./tests/kube/operator"),
 			},
 		},
@@ -172,6 +173,11 @@ func longer() []part {
 			name: "operator-pods", minutes: 10, cores: 1, holds: "kubernetes",
 			shows: "Ceph on three unlike nodes of Kubernetes: quotas, LimitRanges, taints, a deleted node, a wrong image, pull secrets",
 			run:   []command{test("-timeout 1h -run TestPodsUnderAdministratorsRules$", "./tests/kube/operator")},
+		},
+		{
+			name: "operator-zones", minutes: 12, cores: 1, holds: "kubernetes",
+			shows: "Ceph on Kubernetes with zones, device classes, public and cluster networks, manager modules and the toolbox",
+			run:   []command{test("-timeout 1h -run TestZonesClassesAndNetworks$", "./tests/kube/operator")},
 		},
 		{
 			name: "kube", shows: "two nodes of Kubernetes, with the cases that other tests of `make test` show, too", minutes: 14, cores: 0.9,

@@ -18,6 +18,7 @@ import (
 // +kubebuilder:printcolumn:name=Used,type=string,JSONPath=`.status.used`
 // +kubebuilder:printcolumn:name=Ceph,type=string,JSONPath=`.status.ceph`,priority=1
 // +kubebuilder:printcolumn:name=Task,type=string,JSONPath=`.status.task`,priority=1
+// +kubebuilder:printcolumn:name=Warnings,type=string,JSONPath=`.status.warnings`,priority=1
 // +kubebuilder:printcolumn:name=Problems,type=string,JSONPath=`.status.conditions[?(@.type=="Healthy")].message`
 // +kubebuilder:printcolumn:name=Waits for,type=string,JSONPath=`.status.conditions[?(@.type=="Ready")].message`
 // +kubebuilder:printcolumn:name=Since,type=date,JSONPath=`.status.conditions[?(@.type=="Ready")].lastTransitionTime`
@@ -120,45 +121,16 @@ type CephClusterSpec struct {
 	//
 	// +optional
 	RemoveOSDsIfOutAndSafeToRemove bool `json:"removeOSDsIfOutAndSafeToRemove,omitempty"`
+	// +optional
+	Toolbox Toolbox `json:"toolbox,omitzero"`
 
 	RefusedOfCluster  `json:",inline"`
 	RookClusterFields `json:",inline"`
 }
 
-// HostNetwork is the network provider that puts the daemons on the networks of their nodes.
-const HostNetwork = "host"
-
-// Network configures how daemons and clients reach each other.
-type Network struct {
-	// Provider is empty for the pod network, or host for the nodes' network. The nodes' network is faster, and works when the pod network
-	// does not.
-	//
-	// +kubebuilder:default=""
-	// +kubebuilder:validation:MaxLength=100
-	// +kubebuilder:validation:XValidation:rule="self in ['', 'host']",message="spec.network.provider: want host, or leave it out for the network of the pods"
-	// +kubebuilder:validation:XValidation:rule="self == oldSelf",message="spec.network.provider: cannot be changed after the cluster was created, because the monitors have their addresses there"
-	Provider string `json:"provider,omitempty"`
-	// +kubebuilder:default={}
-	Connections Connections `json:"connections,omitempty"`
-
-	RookNetworkFields `json:",inline"`
-}
-
-// Connections configures how data is sent over the network.
-type Connections struct {
-	// +kubebuilder:default={}
-	Encryption Encryption `json:"encryption,omitempty"`
+// Toolbox is a Deployment with Ceph's command-line tools and the administrator's key.
+type Toolbox struct {
 	// +optional
-	// +kubebuilder:validation:XValidation:rule="!has(self.enabled) || !self.enabled",message="spec.network.connections.compression.enabled: data is not compressed on the network: leave it out"
-	Compression *Off `json:"compression,omitempty"`
-
-	RookConnectionFields `json:",inline"`
-}
-
-// Encryption encrypts all connections between daemons and with clients. It needs Linux 5.11 on the nodes.
-type Encryption struct {
-	// +kubebuilder:default=false
-	// +kubebuilder:validation:XValidation:rule="self == oldSelf",message="spec.network.connections.encryption.enabled: cannot be changed after the cluster was created"
 	Enabled bool `json:"enabled,omitempty"`
 }
 
@@ -263,8 +235,30 @@ type MgrSpec struct {
 	// +kubebuilder:default=2
 	// +kubebuilder:validation:XValidation:rule="self in [1, 2]",message="spec.mgr.count: want 1 or 2: one works, and one waits to take over"
 	Count int `json:"count,omitempty"`
+	// Modules enables or disables modules of the manager. A module that is not listed keeps its state.
+	//
+	// +optional
+	// +listType=map
+	// +listMapKey=name
+	// +kubebuilder:validation:MaxItems=100
+	Modules *[]MgrModule `json:"modules,omitempty"`
 
 	RookMgrFields `json:",inline"`
+}
+
+// MgrModule is the desired state of a manager module.
+//
+// +kubebuilder:validation:XValidation:rule="self.name != 'rook' || !has(self.enabled) || !self.enabled",message="spec.mgr.modules: the module rook only works with Rook's operator: leave it out"
+// +kubebuilder:validation:XValidation:rule="self.name != 'dashboard' || !has(self.enabled) || !self.enabled",message="spec.mgr.modules: Ceph's dashboard is not offered, because its changes would bypass plans: leave it out"
+type MgrModule struct {
+	// +kubebuilder:validation:MaxLength=100
+	// +kubebuilder:validation:Pattern=`^[a-z][a-z0-9_]*$`
+	Name string `json:"name"`
+	// +optional
+	Enabled bool `json:"enabled,omitempty"`
+	// +optional
+	// +kubebuilder:validation:XValidation:rule="false",message="spec.mgr.modules.settings: Ceph's balancer stays off, because plans balance the data: leave it out"
+	Settings *Refused `json:"settings,omitempty"`
 }
 
 // CephClusterStatus is the observed state of a cluster.
@@ -305,6 +299,12 @@ type CephClusterStatus struct {
 	//
 	// +optional
 	Task string `json:"task,omitempty"`
+	// Warnings lists the parts of the spec, and the node labels, that are not in effect, each with the next step. The cluster works
+	// without them.
+	//
+	// +optional
+	// +listType=atomic
+	Warnings []string `json:"warnings,omitempty"`
 	// DisksLeft lists the disks that do not become OSDs, each with the reason.
 	//
 	// +optional

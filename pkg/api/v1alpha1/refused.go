@@ -17,8 +17,9 @@ type Off struct {
 
 // RefusedOfCluster contains the unsupported fields of Rook's CephCluster.
 type RefusedOfCluster struct {
+	// Dashboard is accepted, but no dashboard is served. If it is enabled, status.warnings says so.
+	//
 	// +optional
-	// +kubebuilder:validation:XValidation:rule="!has(self.enabled) || !self.enabled",message="spec.dashboard.enabled: there is no dashboard: leave it out"
 	Dashboard *Off `json:"dashboard,omitempty"`
 	// +optional
 	// +kubebuilder:validation:XValidation:rule="!has(self.enabled) || !self.enabled",message="spec.logCollector.enabled: there are no log files to collect, because daemons log to stdout: leave it out"
@@ -94,17 +95,21 @@ type RefusedOfStorageNode struct {
 	// +kubebuilder:validation:MaxLength=1000
 	// +kubebuilder:validation:XValidation:rule="''.matches(self) == ''.matches(self)",message="spec.storage.nodes.devicePathFilter: want a regular expression"
 	DevicePathFilter string `json:"devicePathFilter,omitempty"`
+	// Config may have deviceClass, the CRUSH device class of the node's new OSDs.
+	//
 	// +optional
 	// +kubebuilder:validation:MaxProperties=10
-	// +kubebuilder:validation:XValidation:rule="self.size() == 0",message="spec.storage.nodes.config: OSDs are laid out alike on all nodes: set it in spec.storage.config"
+	// +kubebuilder:validation:XValidation:rule="self.size() == ('deviceClass' in self ? 1 : 0)",message="spec.storage.nodes.config: only deviceClass can differ between nodes: set the others in spec.storage.config"
 	Config map[string]string `json:"config,omitempty"`
 }
 
-// RefusedOfDevice contains Rook's unsupported fields for the OSD of one disk.
+// RefusedOfDevice contains Rook's fields for the OSD of one disk. Despite the type's name, some of these fields are supported.
 type RefusedOfDevice struct {
+	// Config may have deviceClass, the CRUSH device class of the disk's new OSD.
+	//
 	// +optional
 	// +kubebuilder:validation:MaxProperties=10
-	// +kubebuilder:validation:XValidation:rule="self.size() == 0",message="spec.storage devices.config: OSDs are laid out alike on all disks: set it in spec.storage.config"
+	// +kubebuilder:validation:XValidation:rule="self.size() == ('deviceClass' in self ? 1 : 0)",message="spec.storage devices.config: only deviceClass can differ between disks: set the others in spec.storage.config"
 	Config map[string]string `json:"config,omitempty"`
 }
 
@@ -114,7 +119,6 @@ type RefusedOfDevice struct {
 // +kubebuilder:validation:XValidation:rule="!has(self.metadataDevice)",message="spec.storage.config.metadataDevice: an OSD has all its data on one disk: leave it out"
 // +kubebuilder:validation:XValidation:rule="!has(self.osdsPerDevice) || self.osdsPerDevice == '1'",message="spec.storage.config.osdsPerDevice: a disk becomes one OSD: leave it out"
 // +kubebuilder:validation:XValidation:rule="!has(self.databaseSizeMB) && !has(self.walSizeMB)",message="spec.storage.config.databaseSizeMB, walSizeMB: an OSD has all its data on one disk: leave them out"
-// +kubebuilder:validation:XValidation:rule="!has(self.deviceClass)",message="spec.storage.config.deviceClass: OSDs get the class of their disks: leave it out"
 // +kubebuilder:validation:XValidation:rule="!has(self.encryptedDevice) || self.encryptedDevice in ['true', 'false']",message="spec.storage.config.encryptedDevice: want 'true' or 'false'"
 type StorageConfig struct {
 	// +optional
@@ -129,6 +133,8 @@ type StorageConfig struct {
 	// +optional
 	// +kubebuilder:validation:MaxLength=100
 	WALSizeMB string `json:"walSizeMB,omitempty"`
+	// DeviceClass is the CRUSH device class of new OSDs. The default is hdd for rotational disks, and otherwise ssd.
+	//
 	// +optional
 	// +kubebuilder:validation:MaxLength=100
 	DeviceClass string `json:"deviceClass,omitempty"`

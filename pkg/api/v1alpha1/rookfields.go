@@ -72,9 +72,6 @@ type RookMgrFields struct {
 	// +optional
 	// +kubebuilder:validation:XValidation:rule="false",message="spec.mgr.hostNetwork: managers use the network of spec.network.provider: leave it out"
 	HostNetwork *bool `json:"hostNetwork,omitempty"`
-	// +optional
-	// +kubebuilder:validation:XValidation:rule="self.size() == 0",message="spec.mgr.modules: leave it out, and enable a module by `kubectl holdfast ceph -- mgr module enable NAME`; rook and pg_autoscaler are not needed"
-	Modules *[]Refused `json:"modules,omitempty"`
 }
 
 // RookNetworkFields has Rook's unsupported fields of spec.network.
@@ -86,9 +83,6 @@ type RookNetworkFields struct {
 	// +kubebuilder:validation:XValidation:rule="false",message="spec.network.selectors: Multus is not supported: leave it out"
 	Selectors *Refused `json:"selectors,omitempty"`
 	// +optional
-	// +kubebuilder:validation:XValidation:rule="false",message="spec.network.addressRanges: daemons use the pod's or the node's primary address: leave it out"
-	AddressRanges *Refused `json:"addressRanges,omitempty"`
-	// +optional
 	// +kubebuilder:validation:MaxLength=1000
 	// +kubebuilder:validation:XValidation:rule="self in ['', 'IPv4']",message="spec.network.ipFamily: only IPv4 is supported"
 	IPFamily string `json:"ipFamily,omitempty"`
@@ -98,13 +92,6 @@ type RookNetworkFields struct {
 	// +optional
 	// +kubebuilder:validation:XValidation:rule="!has(self.enabled) || !self.enabled",message="spec.network.multiClusterService.enabled: daemons are not exported to other Kubernetes clusters: leave it out"
 	MultiClusterService *Off `json:"multiClusterService,omitempty"`
-}
-
-// RookConnectionFields has Rook's unsupported fields of spec.network.connections.
-type RookConnectionFields struct {
-	// +optional
-	// +kubebuilder:validation:XValidation:rule="!self",message="spec.network.connections.requireMsgr2: port 6789 stays open unless spec.network.connections.encryption is enabled: leave it out"
-	RequireMsgr2 bool `json:"requireMsgr2,omitempty"`
 }
 
 // RookStorageFields has Rook's unsupported fields of spec.storage.

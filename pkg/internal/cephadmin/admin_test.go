@@ -72,6 +72,10 @@ func TestDaemonsOfEachRelease(t *testing.T) {
 		if m, err := cephadmin.MgrDump(t.Context(), c); err != nil || !m.Available || m.ActiveGID == 0 {
 			t.Errorf("%+v, %v", m, err)
 		}
+		if m, err := cephadmin.MgrModules(t.Context(), c); err != nil || !slices.Contains(m.AlwaysOn["pacific"], "volumes") ||
+			!slices.Equal(m.Enabled, []string{"iostat"}) { // the recordings omit the available modules
+			t.Errorf("%+v, %v", m, err)
+		}
 		q, err := cephadmin.QuorumStatus(t.Context(), c)
 		if err != nil || !slices.Equal(q.Members, []string{"a"}) || len(q.Map.Monitors) != 1 || q.Map.Monitors[0].Addresses.IP() != "127.0.0.1" {
 			t.Errorf("%+v, %v", q, err)

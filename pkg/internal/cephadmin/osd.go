@@ -38,12 +38,25 @@ type TreeNode struct {
 	Type   string  `json:"type"`
 	Status string  `json:"status"` // for OSDs only: up, down or destroyed
 	Class  string  `json:"device_class"`
-	Weight float64 `json:"crush_weight"` // TiB
+	Weight float64 `json:"crush_weight"` // TiB; for OSDs only
+
+	Name     string `json:"name"`
+	Children []int  `json:"children"`
 }
 
 // OSDTree returns the CRUSH hierarchy.
 func OSDTree(ctx context.Context, c Conn) (Tree, error) {
 	return monJSON[Tree](ctx, c, "osd tree", nil)
+}
+
+// AddBucket creates an empty CRUSH bucket in an existing one.
+func AddBucket(ctx context.Context, c Conn, kind, name, parentKind, parent string) error {
+	return mon(ctx, c, "osd crush add-bucket", args{"name": name, "type": kind, "args": []string{parentKind + "=" + parent}})
+}
+
+// MoveBucket moves a CRUSH bucket into an existing one. Ceph starts to move the bucket's data at once.
+func MoveBucket(ctx context.Context, c Conn, name, parentKind, parent string) error {
+	return mon(ctx, c, "osd crush move", args{"name": name, "args": []string{parentKind + "=" + parent}})
 }
 
 // Rule is one CRUSH rule.

@@ -60,6 +60,9 @@ func TestOSDsOfEachRelease(t *testing.T) {
 		}) {
 			t.Errorf("%+v, %v", tree, err)
 		}
+		if root := tree.Nodes[0]; root.Name != "default" || len(root.Children) == 0 {
+			t.Errorf("the root is %+v", root)
+		}
 		if ok, err := cephadmin.OSDsOKToStop(t.Context(), c, []string{"4"}); err != nil || !ok {
 			t.Errorf("osd.4 may not stop: %v", err)
 		}

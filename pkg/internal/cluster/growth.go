@@ -8,7 +8,6 @@ import (
 	"slices"
 
 	"github.com/holdfast-storage/holdfast/pkg/ceph"
-	"github.com/holdfast-storage/holdfast/pkg/daemon"
 	"github.com/holdfast-storage/holdfast/pkg/fault"
 	"github.com/holdfast-storage/holdfast/pkg/internal/cephadmin"
 	"github.com/holdfast-storage/holdfast/pkg/placement"
@@ -50,12 +49,8 @@ func NewOSDs(ctx context.Context, c cephadmin.Conn) (ids []int, err error) {
 	return ids, storeJSON(ctx, c, placedKey, placed)
 }
 
-const (
-	// ruleOverOSDs is the CRUSH rule that puts copies on different OSDs.
-	ruleOverOSDs = "holdfast-osds"
-	// defaultRule is the rule of a pool that was created without one.
-	defaultRule = "replicated_rule"
-)
+// defaultRule is the rule of a pool that was created without one.
+const defaultRule = "replicated_rule"
 
 // FitManagerPools adapts the manager's pools to a cluster with few hosts. Ceph creates these pools with three copies on three hosts, and
 // plans would wait for the missing copies. The hosts parameter maps each OSD that accepts data to its host.
@@ -82,10 +77,7 @@ func FitManagerPools(ctx context.Context, c ceph.Cluster, hosts map[int]string) 
 }
 
 func spreadOverOSDs(ctx context.Context, c cephadmin.Conn, pool string, size, limit int) error {
-	if err := cephadmin.CreateReplicatedRule(ctx, c, ruleOverOSDs, "osd"); err != nil {
-		return err
-	}
-	if err := cephadmin.PoolSet(ctx, c, pool, "crush_rule", ruleOverOSDs); err != nil {
+	if err := spreadOver(ctx, c, pool, "osd"); err != nil {
 		return err
 	}
 	if limit == 1 {
@@ -107,7 +99,7 @@ func RaiseInternalPools(ctx context.Context, c ceph.Cluster, maxStored storage.B
 		return fmt.Errorf("list the pools: %w", err)
 	}
 	for _, pool := range known {
-		if pool.Name != daemon.PoolRecords && !placement.OfManager(pool.Name) || pool.Stored > maxStored {
+		if !isInternal(pool.Name) || pool.Stored > maxStored {
 			continue
 		}
 		p, err := planPool(ctx, c, &coordinatorv1.PlanPoolRequest{Name: pool.Name, Raise: true})

@@ -104,7 +104,7 @@ func (c Cluster) addCoordinator(spec *corev1.PodSpec, m cephd.Monitor) {
 	}
 	args := []string{
 		"--dir=" + coordinatorDir, "--certs=" + coordinatorCerts, "--address=" + CoordinatorAt(m),
-		"--listen=$(POD_IP):" + strconv.Itoa(coordinatorPort),
+		"--listen=" + c.listenAddress(m) + ":" + strconv.Itoa(coordinatorPort),
 		"--metrics-listen=$(POD_IP):" + strconv.Itoa(metricsPort), "--ceph-monitors=$(CEPH_MONITORS)",
 		"--ceph-key-file=" + coordinatorCerts + "/" + CephKeyFile, "--log-format=json",
 	}

@@ -1,6 +1,8 @@
 package pods
 
 import (
+	"strings"
+
 	appsv1 "k8s.io/api/apps/v1"
 	corev1 "k8s.io/api/core/v1"
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
@@ -28,6 +30,7 @@ func (c Cluster) Monitor(m cephd.Monitor) *appsv1.Deployment {
 	d := c.daemon(r, IdentityName(c.Name))
 	spec := &d.Spec.Template.Spec
 	spec.Affinity = onNode(m.Node)
+	spec.Containers[0].Args[0] = "--address=" + c.listenAddress(m)
 	spec.Volumes = append(spec.Volumes, hostPath("store", c.hostDir()+"/"+r.Name()))
 	spec.Containers[0].VolumeMounts = append(spec.Containers[0].VolumeMounts, corev1.VolumeMount{
 		Name: "store", MountPath: daemon.Paths{Dir: dir}.Data(r),
@@ -74,6 +77,29 @@ func (c Cluster) Monitor(m cephd.Monitor) *appsv1.Deployment {
 	spec.SecurityContext.SELinuxOptions = &corev1.SELinuxOptions{Type: "spc_t"}
 	c.customize(&d.Spec.Template, string(r.Kind))
 	return d
+}
+
+// listenAddress returns the address on which a monitor and its coordinator listen. On the host network, it need not be the node's primary
+// address.
+func (c Cluster) listenAddress(m cephd.Monitor) string {
+	if c.HostNetwork {
+		return m.Address
+	}
+	return "$(POD_IP)"
+}
+
+// useRanges makes a daemon choose its addresses from the address ranges. A monitor has a fixed address, and a gateway is only a client.
+func (c Cluster) useRanges(container *corev1.Container, kind daemon.Kind) {
+	var args []string
+	if len(c.Ranges.Public) > 0 && kind != daemon.Mon && kind != daemon.RGW {
+		args = append(args, "--public-network="+strings.Join(c.Ranges.Public, ","))
+	}
+	if len(c.Ranges.Cluster) > 0 && kind == daemon.OSD {
+		args = append(args, "--cluster-network="+strings.Join(c.Ranges.Cluster, ","))
+	}
+	if args != nil { // the termination message tells the operator that a node has no such address
+		container.Args, container.TerminationMessagePolicy = append(container.Args, args...), corev1.TerminationMessageFallbackToLogsOnError
+	}
 }
 
 // Manager runs a manager.
@@ -144,6 +170,7 @@ func (c Cluster) daemon(r daemon.Ref, keys string) *appsv1.Deployment {
 			{Name: "cluster", MountPath: configDir, ReadOnly: true}, {Name: "keys", MountPath: keysDir, ReadOnly: true},
 		},
 	}
+	c.useRanges(&container, r.Kind)
 	var resolver corev1.DNSPolicy // the default
 	if c.HostNetwork {
 		resolver = corev1.DNSClusterFirstWithHostNet

@@ -12,6 +12,7 @@ import (
 	"k8s.io/apimachinery/pkg/api/validate/content"
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 
+	"github.com/holdfast-storage/holdfast/pkg/api/v1alpha1"
 	"github.com/holdfast-storage/holdfast/pkg/cephd"
 	"github.com/holdfast-storage/holdfast/pkg/daemon"
 )
@@ -50,6 +51,7 @@ type Cluster struct {
 	Resources       map[string]corev1.ResourceRequirements // of the daemons, by their kinds
 	Settings        map[string]Settings                    // see SettingsOf
 	PullSecrets     []corev1.LocalObjectReference
+	Ranges          v1alpha1.AddressRanges // only with HostNetwork
 }
 
 // hostDir is the cluster's directory on a node. It includes the FSID, so a new cluster on the same nodes starts empty.

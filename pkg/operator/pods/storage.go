@@ -51,6 +51,7 @@ type Selection struct {
 	Matches []string // by properties, such as size=4TB..
 	Disks   []string // their identities, or names below /dev/disk/by-id or /dev/disk/by-path
 	Paths   []string // regular expressions for those names
+	Classes []string // the device classes of the OSDs, as osd.ParseClasses reads them
 }
 
 // arguments returns the agent's flags for the selection. The list is never empty, because an agent only reports unselected disks if it has
@@ -67,6 +68,9 @@ func (s Selection) arguments() (list []string) {
 	}
 	if list == nil {
 		list = []string{"--take="}
+	}
+	for _, rule := range s.Classes {
+		list = append(list, "--take-class="+rule)
 	}
 	return list
 }

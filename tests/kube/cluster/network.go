@@ -67,6 +67,30 @@ func (c *Cluster) connect(ctx context.Context, n host) error {
 	return nil
 }
 
+// AddNetwork connects a node to a further bridge, which it creates if necessary. The node's address is the prefix, such as "10.198.0.",
+// and the last byte of its primary address. The link is lost when the node is killed.
+func (c *Cluster) AddNetwork(ctx context.Context, node, name, prefix string) (address string, err error) {
+	n, err := c.node(node)
+	if err != nil {
+		return "", err
+	}
+	address = prefix + n.address[strings.LastIndexByte(n.address, '.')+1:]
+	link := name + "-" + strings.TrimPrefix(n.shortName(), "node-")
+	if c.ip(ctx, control, "link show "+name) != nil {
+		err = c.ip(ctx, control, "link add "+name+" up type bridge")
+	}
+	if err != nil {
+		return "", err
+	}
+	_ = c.ip(ctx, control, "link delete "+link) // the kernel removes the link of a killed node only after a while
+	if err := c.ip(ctx, control,
+		"link add "+link+" type veth peer name "+name+" address "+hardwareAddress(n)+" netns "+n.namespace,
+		"link set "+link+" master "+name+" up"); err != nil {
+		return "", err
+	}
+	return address, c.ip(ctx, n, "address add "+address+"/24 dev "+name, "link set "+name+" up")
+}
+
 // disconnect removes a node's veth link and network namespace.
 func (c *Cluster) disconnect(ctx context.Context, n host) error {
 	if err := c.ip(ctx, control, "link delete "+n.shortName()); err != nil {

@@ -1,0 +1,191 @@
+package cluster
+
+import (
+	"context"
+	"fmt"
+	"maps"
+	"slices"
+
+	"github.com/holdfast-storage/holdfast/pkg/internal/cephadmin"
+)
+
+// Bucket identifies a bucket of the CRUSH map.
+type Bucket struct{ Type, Name string }
+
+func (b Bucket) String() string { return b.Type + " " + b.Name }
+
+var defaultRoot = Bucket{"root", "default"}
+
+// Locations maps the name of a host to the buckets that should contain it, from the narrowest: a rack, then a zone.
+type Locations map[string][]Bucket
+
+// Move puts a bucket into another one.
+type Move struct{ Bucket, Parent Bucket }
+
+// Topology is the part of the wanted locations that EnsureTopology has not applied.
+type Topology struct {
+	// Moves would move data, so they need a plan. Their buckets exist.
+	Moves []Move
+	// Conflicts explain which locations contradict each other or the CRUSH map.
+	Conflicts []string
+}
+
+// EnsureTopology creates the buckets of the locations, and moves buckets without weight into place, which moves no data. If the cluster
+// is still empty, the caller may set all to move the other buckets too.
+//
+// It ignores hosts that are not below the root "default". It keeps the levels that an administrator has added between two wanted buckets.
+func EnsureTopology(ctx context.Context, c cephadmin.Conn, wanted Locations, all bool) (left Topology, err error) {
+	if len(wanted) == 0 {
+		return left, nil
+	}
+	dump, err := cephadmin.OSDTree(ctx, c)
+	if err != nil {
+		return left, fmt.Errorf("read the CRUSH hierarchy: %w", err)
+	}
+	tree := hierarchyOf(dump)
+	var moves []Move
+	moves, left.Conflicts = tree.links(wanted)
+	for _, m := range moves {
+		now, exists := tree[m.Bucket.Name]
+		switch {
+		case !exists:
+			err = cephadmin.AddBucket(ctx, c, m.Bucket.Type, m.Bucket.Name, m.Parent.Type, m.Parent.Name)
+		case tree.isBelow(m.Bucket.Name, m.Parent.Name):
+			continue
+		case now.weighted && !all:
+			left.Moves = append(left.Moves, m)
+			continue
+		default:
+			err = cephadmin.MoveBucket(ctx, c, m.Bucket.Name, m.Parent.Type, m.Parent.Name)
+		}
+		if err != nil {
+			return left, fmt.Errorf("put %s into %s of the CRUSH map: %w", m.Bucket, m.Parent, err)
+		}
+		tree[m.Bucket.Name] = treeBucket{kind: m.Bucket.Type, parent: m.Parent.Name, weighted: now.weighted}
+	}
+	return left, nil
+}
+
+// hierarchy has the buckets of a CRUSH map, by name.
+type hierarchy map[string]treeBucket
+
+type treeBucket struct {
+	kind, parent string
+	weighted     bool // it contains an OSD with a weight
+}
+
+func hierarchyOf(dump cephadmin.Tree) hierarchy {
+	parents, tree := map[int]string{}, hierarchy{}
+	for _, n := range dump.Nodes {
+		for _, child := range n.Children {
+			parents[child] = n.Name
+		}
+	}
+	for _, n := range dump.Nodes {
+		if n.ID < 0 {
+			tree[n.Name] = treeBucket{kind: n.Type, parent: parents[n.ID]}
+		}
+	}
+	for _, n := range dump.Nodes {
+		for name := parents[n.ID]; name != "" && n.Weight > 0; name = tree[name].parent {
+			b := tree[name]
+			b.weighted = true
+			tree[name] = b
+		}
+	}
+	return tree
+}
+
+func (h hierarchy) isBelow(name, ancestor string) bool {
+	for name != "" {
+		if name = h[name].parent; name == ancestor {
+			return true
+		}
+	}
+	return false
+}
+
+// ancestor returns the name of the bucket of a type that contains the named one, or "".
+func (h hierarchy) ancestor(name, kind string) string {
+	for name = h[name].parent; name != "" && h[name].kind != kind; {
+		name = h[name].parent
+	}
+	return name
+}
+
+// links returns each wanted bucket with its parent, parents first. It leaves out all links of a host whose location has a conflict.
+func (h hierarchy) links(wanted Locations) (links []Move, conflicts []string) {
+	chains, uses := map[string][]Move{}, map[string][]Move{}
+	for _, host := range slices.Sorted(maps.Keys(wanted)) {
+		if h[host].kind != "host" || !h.isBelow(host, defaultRoot.Name) {
+			continue
+		}
+		parent := defaultRoot
+		for _, b := range slices.Backward(slices.Concat([]Bucket{{"host", host}}, wanted[host])) {
+			m := Move{b, parent}
+			chains[host], parent = append(chains[host], m), b
+			if !slices.Contains(uses[b.Name], m) {
+				uses[b.Name] = append(uses[b.Name], m)
+			}
+		}
+	}
+	for _, host := range slices.Sorted(maps.Keys(chains)) {
+		if conflict := h.conflictIn(chains[host], uses); conflict != "" {
+			conflicts = append(conflicts, fmt.Sprintf("host %s is not moved, because %s", host, conflict))
+			continue
+		}
+		for _, m := range chains[host] {
+			if !slices.Contains(links, m) {
+				links = append(links, m)
+			}
+		}
+	}
+	return links, conflicts
+}
+
+// conflictIn returns why the links of one host cannot be applied, or "". The uses parameter has the links of all hosts, by bucket name.
+func (h hierarchy) conflictIn(chain []Move, uses map[string][]Move) string {
+	const unique = "names must be unique in the CRUSH map"
+	for _, m := range chain {
+		now, exists := h[m.Bucket.Name]
+		switch same := uses[m.Bucket.Name]; {
+		case exists && now.kind != m.Bucket.Type:
+			return fmt.Sprintf("%s has the name of a %s, and %s", m.Bucket, now.kind, unique)
+		case exists && !h.isBelow(m.Bucket.Name, defaultRoot.Name):
+			return fmt.Sprintf("%s is not below %s", m.Bucket, defaultRoot)
+		case len(same) > 1:
+			return fmt.Sprintf("labels ask for both %s in %s and %s in %s, and %s",
+				same[0].Bucket, same[0].Parent, same[1].Bucket, same[1].Parent, unique)
+		case exists && !h.isBelow(m.Bucket.Name, m.Parent.Name):
+			if left, found := h.unlabelledAncestor(m.Bucket.Name, chain); found {
+				return fmt.Sprintf("it would leave %s, and no label names its %s: add that label, or use `ceph osd crush move`", left, left.Type)
+			}
+		}
+	}
+	return ""
+}
+
+// unlabelledAncestor finds a bucket above the named one whose type is not in the chain. An administrator may have created it.
+func (h hierarchy) unlabelledAncestor(name string, chain []Move) (Bucket, bool) {
+	for name = h[name].parent; name != ""; name = h[name].parent {
+		if kind := h[name].kind; !slices.ContainsFunc(chain, func(m Move) bool { return m.Parent.Type == kind }) {
+			return Bucket{kind, name}, true
+		}
+	}
+	return Bucket{}, false
+}
+
+// usable returns the number of buckets of a type that have weight and are below the root "default". It is 0 if a host with weight is
+// outside of them, because CRUSH drops the copies that it draws from such a host.
+func (h hierarchy) usable(kind string) (n int) {
+	for name, b := range h {
+		switch {
+		case !b.weighted || !h.isBelow(name, defaultRoot.Name):
+		case b.kind == kind:
+			n++
+		case b.kind == "host" && h.ancestor(name, kind) == "":
+			return 0
+		}
+	}
+	return n
+}

@@ -1,0 +1,42 @@
+package operator
+
+import (
+	"context"
+	"fmt"
+
+	"sigs.k8s.io/controller-runtime/pkg/client"
+
+	"github.com/holdfast-storage/holdfast/pkg/api/v1alpha1"
+	"github.com/holdfast-storage/holdfast/pkg/ceph"
+	cephcluster "github.com/holdfast-storage/holdfast/pkg/internal/cluster"
+)
+
+// reconcileModules applies spec.mgr.modules in the background. Its failures are warnings, because the cluster works without these modules.
+func (c *clusterReconciler) reconcileModules(cluster *v1alpha1.CephCluster, to ceph.Endpoint, as ceph.Credentials, seen observation) {
+	const field = "spec.mgr.modules: "
+	if cluster.Spec.Mgr.Modules == nil {
+		c.moduleWarnings.set(field, nil)
+		return
+	}
+	if !seen.hasQuorum() || !seen.Status.MgrMap.Available {
+		return
+	}
+	name, enabled := client.ObjectKeyFromObject(cluster), map[string]bool{}
+	for _, m := range *cluster.Spec.Mgr.Modules {
+		enabled[m.Name] = m.Enabled
+	}
+	_ = c.jobs.do(c.lifetime, "modules of "+name.Name, fmt.Sprint(cluster.UID, enabled), func(ctx context.Context) error {
+		ctx, cancel := context.WithTimeout(ctx, cephTimeout)
+		defer cancel()
+		var problems []string
+		reached, err := c.Dialer.Dial(ctx, to, as)
+		if err == nil {
+			problems, err = cephcluster.EnsureModules(ctx, reached, enabled)
+		}
+		if err != nil {
+			problems = append(problems, err.Error())
+		}
+		c.moduleWarnings.set(field, problems)
+		return err
+	}, func() { c.observer.notify(c.lifetime, name) })
+}

@@ -1,0 +1,79 @@
+package operator
+
+import (
+	"cmp"
+	"fmt"
+
+	corev1 "k8s.io/api/core/v1"
+
+	"github.com/holdfast-storage/holdfast/pkg/api/v1alpha1"
+	"github.com/holdfast-storage/holdfast/pkg/cephd"
+	"github.com/holdfast-storage/holdfast/pkg/fault"
+	"github.com/holdfast-storage/holdfast/pkg/fleet"
+	"github.com/holdfast-storage/holdfast/pkg/internal/shell"
+	"github.com/holdfast-storage/holdfast/pkg/operator/pods"
+)
+
+// newMonitorList returns the settings that a cluster keeps from its creation, without monitors.
+func newMonitorList(objects pods.Cluster, network v1alpha1.Network) cephd.Cluster {
+	return cephd.Cluster{
+		FSID: objects.FSID, HostDir: objects.HostDir, HostNetwork: objects.HostNetwork,
+		Encrypted: network.Connections.Encryption.Enabled, Msgr2Only: network.Connections.RequireMsgr2,
+	}
+}
+
+// checkSameNetwork refuses network settings that differ from those of the existing cluster. The API server cannot check that if the
+// CephCluster was deleted and created again.
+func checkSameNetwork(known cephd.Cluster, network v1alpha1.Network) error {
+	const fixed = "spec.network.connections.%s: the cluster was created with %v, which cannot be changed: restore the previous value"
+	switch {
+	case known.Encrypted != network.Connections.Encryption.Enabled:
+		return fault.New(fault.Precondition, fixed, "encryption.enabled", known.Encrypted)
+	case known.Msgr2Only != network.Connections.RequireMsgr2 && !known.Encrypted:
+		return fault.New(fault.Precondition, fixed, "requireMsgr2", known.Msgr2Only)
+	case known.HostNetwork != (network.Provider == v1alpha1.HostNetwork):
+		return fault.New(fault.Precondition, "spec.network.provider: the monitors' addresses are on a different network, "+
+			"and the network cannot be changed: restore the previous value")
+	}
+	return nil
+}
+
+// checkRanges refuses an invalid address range before a daemon is restarted with it.
+func checkRanges(ranges v1alpha1.AddressRanges) error {
+	_, public := cephd.ParseRanges(ranges.Public)
+	_, cluster := cephd.ParseRanges(ranges.Cluster)
+	if err := cmp.Or(public, cluster); err != nil {
+		return fmt.Errorf("spec.network.addressRanges: %w", err)
+	}
+	return nil
+}
+
+// addressesOf returns the addresses that a monitor could have on a node. Kubernetes knows only the node's primary addresses.
+func addressesOf(n *corev1.Node) []string {
+	list := []string{n.Annotations[v1alpha1.MonitorIP]}
+	for _, a := range n.Status.Addresses {
+		list = append(list, a.Address)
+	}
+	return list
+}
+
+// withMonitorAddress gives a node its address in the public network, or the reason why it cannot get a new monitor.
+func withMonitorAddress(node fleet.Node, n *corev1.Node, public cephd.Ranges) fleet.Node {
+	if node.Address = public.Pick(addressesOf(n)...); node.Address == "" {
+		node.Not = cmp.Or(node.Not, fmt.Sprintf("has no known address in %s (set it with `kubectl annotate node %s %s=ADDRESS`)",
+			public, shell.Quote(n.Name), v1alpha1.MonitorIP))
+	}
+	return node
+}
+
+// monitorsOutsideRanges warns of the monitors that were created before the public network was set.
+func monitorsOutsideRanges(ranges v1alpha1.AddressRanges, monitors []cephd.Monitor) (warnings []string) {
+	public, _ := cephd.ParseRanges(ranges.Public) // checkRanges reports the error
+	for _, m := range monitors {
+		if len(public) > 0 && public.Pick(m.Address) == "" {
+			warnings = append(warnings, fmt.Sprintf("spec.network.addressRanges.public: mon.%s keeps its address %s until it is replaced, "+
+				"so clients must also reach that address", m.ID, m.Address))
+		}
+	}
+	return warnings
+}

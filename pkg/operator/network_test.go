@@ -1,0 +1,48 @@
+package operator
+
+import (
+	"strings"
+	"testing"
+
+	corev1 "k8s.io/api/core/v1"
+
+	"github.com/holdfast-storage/holdfast/pkg/api/v1alpha1"
+	"github.com/holdfast-storage/holdfast/pkg/cephd"
+	"github.com/holdfast-storage/holdfast/pkg/daemon"
+)
+
+func TestAMonitorGetsAnAddressInThePublicRange(t *testing.T) {
+	annotated, listed, outside := node("n1"), node("n2"), node("n3")
+	annotated.Annotations = map[string]string{v1alpha1.MonitorIP: "10.1.0.1"}
+	outside.Annotations = map[string]string{v1alpha1.MonitorIP: "10.9.0.3"}
+	listed.Status.Addresses = []corev1.NodeAddress{
+		{Type: corev1.NodeInternalIP, Address: "192.168.0.2"}, {Type: corev1.NodeInternalIP, Address: "10.1.0.2"},
+	}
+	if _, err := slimNode(annotated); err != nil { // as the cache does
+		t.Fatal(err)
+	}
+	ranges := v1alpha1.AddressRanges{Public: []string{"10.1.0.0/24"}}
+	spec := v1alpha1.CephClusterSpec{Network: v1alpha1.Network{AddressRanges: &ranges}}
+	nodes, err := bed(t, annotated, listed, outside).nodesFor(t.Context(), spec, daemon.Mon)
+	if err != nil || nodes[0].Address != "10.1.0.1" || nodes[1].Address != "10.1.0.2" || nodes[0].Not+nodes[1].Not != "" ||
+		!strings.Contains(nodes[2].Not, "kubectl annotate node n3") || nodes[2].Excluded {
+		t.Errorf("%+v, %v", nodes, err)
+	}
+	warnings := monitorsOutsideRanges(ranges, []cephd.Monitor{{ID: "a", Address: "10.1.0.1"}, {ID: "b", Address: "192.168.0.2"}})
+	if len(warnings) != 1 || !strings.Contains(warnings[0], "mon.b keeps its address") {
+		t.Errorf("%q", warnings)
+	}
+	if err := checkRanges(v1alpha1.AddressRanges{Cluster: []string{"10.300.0.0/24"}}); err == nil {
+		t.Error("an invalid range is accepted")
+	}
+}
+
+func TestARecreatedCephClusterKeepsItsProtocol(t *testing.T) {
+	required := v1alpha1.Network{Connections: v1alpha1.Connections{RequireMsgr2: true}}
+	if checkSameNetwork(cephd.Cluster{}, required) == nil || checkSameNetwork(cephd.Cluster{Msgr2Only: true}, v1alpha1.Network{}) == nil {
+		t.Error("a change of requireMsgr2 is accepted")
+	}
+	if err := checkSameNetwork(cephd.Cluster{Msgr2Only: true}, required); err != nil {
+		t.Error(err)
+	}
+}

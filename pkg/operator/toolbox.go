@@ -1,0 +1,46 @@
+package operator
+
+import (
+	"context"
+	"fmt"
+
+	appsv1 "k8s.io/api/apps/v1"
+	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
+	"sigs.k8s.io/controller-runtime/pkg/client"
+
+	"github.com/holdfast-storage/holdfast/pkg/api/v1alpha1"
+	"github.com/holdfast-storage/holdfast/pkg/cephd"
+	"github.com/holdfast-storage/holdfast/pkg/daemon"
+	"github.com/holdfast-storage/holdfast/pkg/operator/pods"
+)
+
+// reconcileToolbox runs or removes the toolbox.
+func (c *clusterReconciler) reconcileToolbox(
+	ctx context.Context, cluster *v1alpha1.CephCluster, objects pods.Cluster, id identity, described cephd.Cluster,
+) error {
+	toolbox, enabled := objects.Toolbox(), cluster.Spec.Toolbox.Enabled
+	if enabled {
+		if err := c.apply(ctx, toolbox); err != nil {
+			return err
+		}
+	}
+	var now appsv1.Deployment
+	if err := c.Get(ctx, client.ObjectKeyFromObject(toolbox), &now); client.IgnoreNotFound(err) != nil {
+		return fmt.Errorf("read the toolbox: %w", err)
+	}
+	if !metav1.IsControlledBy(&now, cluster) { // there is none; a new one triggers another reconcile when it reaches the cache
+		return nil
+	}
+	if !enabled {
+		if err := c.Delete(ctx, &now); client.IgnoreNotFound(err) != nil {
+			return fmt.Errorf("remove the toolbox: %w", err)
+		}
+		return nil
+	}
+	key, err := daemon.ParseKeyring(id.keyring, daemon.Admin)
+	if err != nil {
+		return fmt.Errorf("read the administrator's key: %w", err)
+	}
+	keyring := daemon.EncodeKeyring(daemon.Entity{Name: daemon.Admin, Key: key})
+	return c.apply(ctx, objects.ToolboxSecret(&now, described.Endpoints(), keyring))
+}

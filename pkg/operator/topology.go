@@ -1,0 +1,211 @@
+package operator
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"maps"
+	"slices"
+	"sync"
+	"time"
+
+	corev1 "k8s.io/api/core/v1"
+
+	"github.com/holdfast-storage/holdfast/pkg/api/v1alpha1"
+	"github.com/holdfast-storage/holdfast/pkg/ceph"
+	"github.com/holdfast-storage/holdfast/pkg/daemon"
+	"github.com/holdfast-storage/holdfast/pkg/fault"
+	cephcluster "github.com/holdfast-storage/holdfast/pkg/internal/cluster"
+	"github.com/holdfast-storage/holdfast/pkg/internal/plural"
+	"github.com/holdfast-storage/holdfast/pkg/plan"
+	"github.com/holdfast-storage/holdfast/pkg/rpc/coordinatorapi"
+	"github.com/holdfast-storage/holdfast/pkg/rpc/coordinatorapi/coordinatorv1"
+)
+
+// topologyState is the state of copying node labels to the CRUSH map.
+type topologyState struct {
+	mu       sync.Mutex // serializes changes of the CRUSH hierarchy
+	warnings latestWarnings
+	moves    latestWarnings // the request for approval
+	estimate moveEstimate   // only the growth job uses it
+}
+
+// moveEstimate is the result of a dry run of the moves that wait for approval.
+type moveEstimate struct {
+	token, text string
+	refused     bool
+	expires     time.Time
+}
+
+// estimateTTL is how long a successful dry run stays valid. Planning takes minutes in a large cluster.
+const estimateTTL = time.Hour
+
+// labelOf returns the node label for a CRUSH type. The labels are the same as in Rook.
+func labelOf(kind string) string {
+	if kind == "zone" || kind == "region" {
+		return "topology.kubernetes.io/" + kind
+	}
+	return "topology.rook.io/" + kind
+}
+
+// locationOf returns the CRUSH buckets that a node's labels name, from the narrowest.
+func locationOf(n *corev1.Node) (location []cephcluster.Bucket) {
+	for _, kind := range cephcluster.FailureDomains() {
+		if name := n.Labels[labelOf(kind)]; name != "" && cephcluster.Wider(kind, "host") {
+			location = append(location, cephcluster.Bucket{Type: kind, Name: name})
+		}
+	}
+	return location
+}
+
+// locations returns the locations of the nodes that have OSDs and topology labels.
+func (c *clusterReconciler) locations(ctx context.Context, seen observation) (cephcluster.Locations, error) {
+	var list corev1.NodeList
+	if err := c.List(ctx, &list); err != nil {
+		return nil, fmt.Errorf("list the nodes: %w", err)
+	}
+	hasOSD, wanted := map[string]bool{}, cephcluster.Locations{}
+	for _, node := range seen.Nodes {
+		hasOSD[node] = true
+	}
+	for i := range list.Items {
+		if location := locationOf(&list.Items[i]); location != nil && hasOSD[list.Items[i].Name] {
+			wanted[list.Items[i].Name] = location
+		}
+	}
+	return wanted, nil
+}
+
+// placeHosts puts the hosts into the buckets that their labels name, as far as that needs no plan. A host with a weight is moved only
+// before the cluster has its first pool.
+func (c *clusterReconciler) placeHosts(ctx context.Context, s *cephConnection) (cephcluster.Topology, error) {
+	wanted, err := c.locations(ctx, s.observed)
+	if err != nil || len(wanted) == 0 {
+		return cephcluster.Topology{}, err
+	}
+	c.topology.mu.Lock()
+	defer c.topology.mu.Unlock()
+	pools, err := s.Pools(ctx)
+	if err != nil {
+		return cephcluster.Topology{}, fmt.Errorf("list the pools: %w", err)
+	}
+	inUse := slices.ContainsFunc(pools, func(p ceph.PoolInfo) bool { return p.Name == daemon.PoolRecords || p.Stored > maxUnapprovedCopy })
+	left, err := cephcluster.EnsureTopology(ctx, s, wanted, !inUse)
+	left.Conflicts = append(left.Conflicts, missingLabels(wanted, slices.Collect(maps.Values(s.observed.Nodes)))...)
+	return left, err
+}
+
+// missingLabels names the hosts that lack a label which other hosts have.
+func missingLabels(wanted cephcluster.Locations, hosts []string) (warnings []string) {
+	hosts = slices.Compact(slices.Sorted(slices.Values(hosts)))
+	for _, kind := range cephcluster.FailureDomains() {
+		without := slices.DeleteFunc(slices.Clone(hosts), func(host string) bool {
+			return slices.ContainsFunc(wanted[host], func(b cephcluster.Bucket) bool { return b.Type == kind })
+		})
+		if len(without) > 0 && len(without) < len(hosts) {
+			warnings = append(warnings, fmt.Sprintf("the label %s is missing on %s with OSDs, such as %s: a pool can have the failure domain %s "+
+				"only if every host is in one", labelOf(kind), plural.Count(len(without), "node"), without[0], kind))
+		}
+	}
+	return warnings
+}
+
+// prepareForPools does what must precede the first pool.
+func (c *clusterReconciler) prepareForPools(ctx context.Context, s *cephConnection) error {
+	if _, err := c.placeHosts(ctx, s); err != nil {
+		return err
+	}
+	return cephcluster.EnsureRecordsPool(ctx, s)
+}
+
+// topologyWarning starts the warnings about node labels.
+const topologyWarning = "topology labels: "
+
+// report publishes the problems of the topology. It withdraws the request for approval if the moves have changed.
+func (t *topologyState) report(left cephcluster.Topology, held []string) error {
+	t.warnings.set(topologyWarning, slices.Concat(held, left.Conflicts))
+	token, err := tokenOf(left.Moves)
+	switch {
+	case len(left.Moves) == 0:
+		t.estimate = moveEstimate{}
+		t.moves.set(topologyWarning, nil)
+	case token != t.estimate.token:
+		t.moves.set(topologyWarning, []string{describeMoves(left.Moves)})
+	}
+	return err
+}
+
+// moveHosts starts a plan for the moves if the user has approved them, and otherwise asks for the approval. The plan is not proposed
+// before the approval, because a proposed plan blocks pool changes and new OSDs.
+func (c *clusterReconciler) moveHosts(
+	ctx context.Context, cluster *v1alpha1.CephCluster, api *coordinatorapi.Client, left cephcluster.Topology,
+) error {
+	if len(left.Moves) == 0 {
+		return nil
+	}
+	token, err := tokenOf(left.Moves)
+	if err != nil {
+		return err
+	}
+	request := &coordinatorv1.PlanRebalanceRequest{}
+	for _, m := range left.Moves {
+		request.Changes = append(request.Changes,
+			&coordinatorv1.OSDChange{Verb: coordinatorv1.OSDChange_VERB_MOVE, Host: m.Bucket.Name, Parent: m.Parent.Name})
+	}
+	e := &c.topology.estimate
+	if e.token != token || time.Now().After(e.expires) {
+		if *e, err = estimateMoves(ctx, api, request, token); err != nil {
+			return err
+		}
+	}
+	text := describeMoves(left.Moves)
+	switch {
+	case e.refused:
+		text += ", which is not possible now: " + e.text
+	case !slices.Contains(approvedBy(cluster.Annotations), token):
+		text += fmt.Sprintf(" (%s). To approve: %s", e.text, approvalCommand(cluster, token))
+	default:
+		*e = moveEstimate{} // if planning fails, the next dry run finds the reason
+		c.topology.moves.set(topologyWarning, []string{text})
+		return c.startPlacement(ctx, api, request, "changed topology labels")
+	}
+	c.topology.moves.set(topologyWarning, []string{text})
+	return nil
+}
+
+func estimateMoves(
+	ctx context.Context, api *coordinatorapi.Client, request *coordinatorv1.PlanRebalanceRequest, token string,
+) (moveEstimate, error) {
+	started := time.Now()
+	e := moveEstimate{token: token, expires: started.Add(estimateTTL)}
+	dry, err := planRebalance(ctx, api, &coordinatorv1.PlanRebalanceRequest{Changes: request.GetChanges(), DryRun: true})
+	if errors.Is(err, fault.Precondition) || errors.Is(err, fault.Invalid) { // coordinators of an older image do not know the change
+		e.text, e.refused, e.expires = err.Error(), true, time.Now().Add(20*time.Since(started))
+		return e, nil
+	}
+	if err != nil {
+		return moveEstimate{}, fmt.Errorf("plan the move of hosts in the CRUSH map: %w", err)
+	}
+	body, err := plan.Parse(dry.GetPlan())
+	if err != nil {
+		return moveEstimate{}, fmt.Errorf("read the plan for the move of hosts: %w", err)
+	}
+	e.text = describeCost(describePlan(dry, body))
+	return e, nil
+}
+
+// describeMoves names the first moves, and counts the others.
+func describeMoves(moves []cephcluster.Move) string {
+	const most = 3
+	text := "the CRUSH map is outdated until a plan moves"
+	for i, m := range moves[:min(len(moves), most)] {
+		if i > 0 {
+			text += ","
+		}
+		text += fmt.Sprintf(" %s into %s", m.Bucket, m.Parent)
+	}
+	if len(moves) > most {
+		text += " and " + plural.Count(len(moves)-most, "more bucket")
+	}
+	return text
+}

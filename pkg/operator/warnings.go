@@ -1,0 +1,56 @@
+package operator
+
+import (
+	"fmt"
+	"slices"
+	"sync"
+
+	"github.com/holdfast-storage/holdfast/pkg/api/v1alpha1"
+	"github.com/holdfast-storage/holdfast/pkg/cephd"
+	"github.com/holdfast-storage/holdfast/pkg/internal/cephadmin"
+)
+
+// latestWarnings holds the warnings of a background job's last run.
+type latestWarnings struct {
+	mu   sync.Mutex
+	list []string
+}
+
+func (w *latestWarnings) get() []string {
+	w.mu.Lock()
+	defer w.mu.Unlock()
+	return w.list
+}
+
+// maxWarningsPerJob keeps the status small if many nodes have the same problem.
+const maxWarningsPerJob = 10
+
+// set stores the warnings, each with a prefix that names the setting.
+func (w *latestWarnings) set(prefix string, list []string) {
+	w.mu.Lock()
+	defer w.mu.Unlock()
+	w.list = nil
+	for _, text := range list[:min(len(list), maxWarningsPerJob)] {
+		w.list = append(w.list, prefix+text)
+	}
+	if more := len(list) - maxWarningsPerJob; more > 0 {
+		w.list = append(w.list, fmt.Sprintf("%sand %d more", prefix, more))
+	}
+}
+
+// warnings lists the settings that are not in effect. Unlike a task, a warning causes no early retry.
+func (c *clusterReconciler) warnings(cluster *v1alpha1.CephCluster, monitors []cephd.Monitor, seen observation) []string {
+	list := slices.Concat(c.topology.moves.get(), c.topology.warnings.get(), c.moduleWarnings.get(),
+		monitorsOutsideRanges(cluster.Spec.Network.Ranges(), monitors))
+	speaksV1 := func(o cephadmin.OSD) bool { return o.Up == 1 && len(o.Addresses.List) > 1 }
+	if cluster.Spec.Network.Connections.RequireMsgr2 && slices.ContainsFunc(seen.OSDMap.OSDs, speaksV1) {
+		list = append(list, "spec.network.connections.requireMsgr2: OSDs still offer the v1 protocol: set a newer spec.cephVersion.image")
+	}
+	if text := c.requests.warning(); text != "" {
+		list = append(list, text)
+	}
+	if d := cluster.Spec.Dashboard; d != nil && d.Enabled {
+		list = append(list, "spec.dashboard.enabled: this version serves no dashboard: use `kubectl holdfast status`, or Grafana")
+	}
+	return list
+}
