@@ -3,6 +3,7 @@ package operator
 import (
 	"context"
 	"fmt"
+	"log/slog"
 	"sync"
 	"time"
 
@@ -26,6 +27,7 @@ const (
 // reconcile.
 type observer struct {
 	dialer  ceph.Dialer
+	log     *slog.Logger
 	changes chan event.TypedGenericEvent[*v1alpha1.CephCluster]
 
 	mu       sync.Mutex
@@ -55,7 +57,7 @@ func (o *observer) watch(ctx context.Context, name types.NamespacedName, to ceph
 }
 
 func (o *observer) run(ctx context.Context, name types.NamespacedName, as ceph.Credentials) {
-	var src observationSource
+	src := observationSource{log: o.log}
 	defer src.probes.Wait()
 	for ctx.Err() == nil {
 		results := make(chan observation, 1)
@@ -76,8 +78,10 @@ func (o *observer) run(ctx context.Context, name types.NamespacedName, as ceph.C
 
 // observationSource takes the observations of one cluster.
 type observationSource struct {
+	log       *slog.Logger
 	snapshots cephcluster.Observer
 	probe     cephcluster.WriteProbe
+	laggy     cephcluster.LaggyRepair
 	probes    sync.WaitGroup
 	probed    chan struct{} // closed when the last probe has finished; nil before the first
 }
@@ -92,6 +96,11 @@ func (s *observationSource) next(ctx context.Context, dialer ceph.Dialer, to cep
 	seen, err := observe(limited, c, &s.snapshots)
 	if err != nil {
 		return observation{Err: fmt.Errorf("the monitors do not answer: %w", err)}
+	}
+	if pgs, err := s.laggy.Run(limited, c, seen.Snapshot); err != nil {
+		s.log.Warn("could not release laggy PGs; will retry", "error", err)
+	} else if len(pgs) > 0 {
+		s.log.Info("made laggy PGs peer again", "pgs", pgs)
 	}
 	seen.Probe = s.testWrites(ctx, c, seen.Snapshot)
 	return seen

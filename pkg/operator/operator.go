@@ -103,6 +103,7 @@ func Run(ctx context.Context, c Config) error {
 		c.Image = own.Containers[0].Image
 	}
 	o := &observer{
+		log:    c.Log,
 		dialer: c.Dialer, clusters: map[types.NamespacedName]*watchedCluster{},
 		changes: make(chan event.TypedGenericEvent[*v1alpha1.CephCluster]),
 	}

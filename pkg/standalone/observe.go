@@ -5,6 +5,7 @@ import (
 	"errors"
 	"slices"
 	"sync"
+	"sync/atomic"
 	"time"
 
 	"github.com/holdfast-storage/holdfast/pkg/internal/cluster"
@@ -45,6 +46,9 @@ type observer struct {
 
 	ratioCheckedAt time.Time // when the full ratio was last checked; used only by run()
 
+	laggy   cluster.LaggyRepair // used only by run()
+	stalled atomic.Int64        // when a test write was last slow, in Unix seconds
+
 	pollMu sync.Mutex // one poll at a time
 
 	mu         sync.Mutex
@@ -65,10 +69,13 @@ func newObserver(s *Supervisor) *observer {
 // run polls until ctx ends.
 func (o *observer) run(ctx context.Context) {
 	for sleep(ctx, observeInterval) {
-		if last, _, err := o.snapshot(); err != nil || !o.s.isUp() || time.Since(last.At) > idleObserveInterval {
+		if last, _, err := o.snapshot(); err != nil || !o.idle() || time.Since(last.At) > idleObserveInterval {
 			if err := o.pollOnce(ctx, observeTimeout); err != nil && ctx.Err() == nil {
 				o.s.tools.Log.Debug("could not observe the cluster", obs.KeyError, err)
 			}
+		}
+		if err := o.repairLaggy(ctx); err != nil && ctx.Err() == nil {
+			o.s.tools.Log.Warn("could not release laggy PGs; will retry", obs.KeyError, err)
 		}
 		if err := o.grantPoolAccess(ctx); err != nil && ctx.Err() == nil {
 			o.s.tools.Log.Warn("could not grant the CSI users access to new pools; will retry", obs.KeyError, err)
@@ -83,6 +90,30 @@ func (o *observer) run(ctx context.Context) {
 			o.count(ctx)
 		}
 	}
+}
+
+// idle reports whether the cluster needs no attention. After a slow test write it does for a while, because the stall may have left PGs
+// laggy.
+func (o *observer) idle() bool {
+	return o.s.isUp() && !o.laggy.Waiting() && time.Since(time.Unix(o.stalled.Load(), 0)) > staleAfter
+}
+
+func (o *observer) repairLaggy(ctx context.Context) error {
+	last, _, failed := o.snapshot()
+	if failed != nil || last.At.IsZero() {
+		return nil //nolint:nilerr // the status reports a failed poll
+	}
+	ctx, cancel := context.WithTimeout(ctx, observeTimeout)
+	defer cancel()
+	c, err := o.s.connect(ctx)
+	if err != nil {
+		return err
+	}
+	pgs, err := o.laggy.Run(ctx, c, last.Snapshot)
+	if len(pgs) > 0 {
+		o.s.tools.Log.Info("made laggy PGs peer again", "pgs", pgs)
+	}
+	return err
 }
 
 // grantPoolAccess gives the CSI users access to new pools.

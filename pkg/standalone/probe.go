@@ -17,8 +17,12 @@ const (
 
 // probeWrites probes until ctx ends. Errors show in the status.
 func (s *Supervisor) probeWrites(ctx context.Context) {
-	for sleep(ctx, probeInterval) {
-		if s.probeOnce(ctx) != nil && s.isUp() {
+	for last := time.Now(); sleep(ctx, probeInterval); last = time.Now() {
+		err := s.probeOnce(ctx)
+		if time.Since(last) > probeInterval+time.Second { // includes the sleep, in case the whole machine was paused
+			s.watch.stalled.Store(time.Now().Unix())
+		}
+		if err != nil && s.isUp() {
 			s.watch.refreshObservation(ctx) // the cluster may have become full
 		}
 	}

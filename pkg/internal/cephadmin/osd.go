@@ -126,6 +126,9 @@ func OSDIn(ctx context.Context, c Conn, id int) error { return mon(ctx, c, "osd 
 // OSDOut marks an OSD out.
 func OSDOut(ctx context.Context, c Conn, id int) error { return mon(ctx, c, "osd out", oneOSD(id)) }
 
+// OSDDown marks an OSD down. An OSD that is running marks itself up again, and all its PGs peer.
+func OSDDown(ctx context.Context, c Conn, id int) error { return mon(ctx, c, "osd down", oneOSD(id)) }
+
 // OSDPurge removes an OSD from the cluster. It goes through the manager, which checks again that this is safe.
 func OSDPurge(ctx context.Context, c Conn, id int) error {
 	return mgr(ctx, c, "osd purge", args{"id": id, "yes_i_really_mean_it": true})

@@ -83,20 +83,36 @@ func (s Status) RanksServe() bool {
 	return !slices.ContainsFunc(s.FSMap.ByRank, func(r Rank) bool { return r.Status != "up:active" && r.Status != "up:standby-replay" })
 }
 
-// PG is one placement group in the response to "pg ls-by-pool".
+// PG is one placement group in the responses to "pg ls" and "pg ls-by-pool".
 type PG struct {
-	State pgstate.State `json:"state"`
-	Sum   struct {
+	ID     string        `json:"pgid"`
+	State  pgstate.State `json:"state"`
+	Acting []int         `json:"acting"`
+	Sum    struct {
 		Degraded int64 `json:"num_objects_degraded"`
 	} `json:"stat_sum"`
 }
 
 // PoolPGs returns the PGs of a pool that the manager knows.
 func PoolPGs(ctx context.Context, c Conn, pool string) ([]PG, error) {
+	return listPGs(ctx, c, "pg ls-by-pool", args{"poolstr": pool})
+}
+
+// LaggyPGs returns the PGs whose read lease has expired.
+func LaggyPGs(ctx context.Context, c Conn) ([]PG, error) {
+	return listPGs(ctx, c, "pg ls", args{"states": []string{"laggy"}})
+}
+
+func listPGs(ctx context.Context, c Conn, prefix string, a args) ([]PG, error) {
 	list, err := mgrJSON[struct {
 		PGs []PG `json:"pg_stats"`
-	}](ctx, c, "pg ls-by-pool", args{"poolstr": pool})
+	}](ctx, c, prefix, a)
 	return list.PGs, err
+}
+
+// RepeerPG makes a PG peer again. Ceph refuses that while only one OSD is up.
+func RepeerPG(ctx context.Context, c Conn, id string) error {
+	return mon(ctx, c, "pg repeer", args{"pgid": id})
 }
 
 // RecoveryRate returns the number of objects that the cluster recovers per second, according to the manager.

@@ -24,7 +24,7 @@ func TestStatusOfEachRelease(t *testing.T) {
 			t.Errorf("%+v, %v", s, err)
 		}
 		pgs, err := cephadmin.PoolPGs(t.Context(), c, "rbd")
-		if err != nil || !slices.ContainsFunc(pgs, func(pg cephadmin.PG) bool { return pg.State.Queued() }) {
+		if err != nil || !slices.ContainsFunc(pgs, func(pg cephadmin.PG) bool { return pg.State.Queued() && pg.ID != "" && len(pg.Acting) > 0 }) {
 			t.Errorf("%+v, %v", pgs, err)
 		}
 	})

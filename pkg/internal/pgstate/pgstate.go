@@ -34,6 +34,9 @@ func (s State) Damaged() bool {
 // Down reports whether the PG waits for an OSD that has the only copy of some writes.
 func (s State) Down() bool { return s.has("down") }
 
+// Laggy reports whether the PG's read lease has expired. Its requests wait until the lease is renewed.
+func (s State) Laggy() bool { return !s.Unknown() && s.has("laggy") }
+
 // Complete reports whether the PG is serving and lacks no copy. The copies may be on their way to other OSDs.
 func (s State) Complete() bool { return s.Serving() && !s.has("degraded", "undersized") }
 
