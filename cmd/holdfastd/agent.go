@@ -58,6 +58,7 @@ type agentFlags struct {
 	coordinators                                        []string
 	ceph, osdRequestDir                                 string
 	take, takeDisks, takePaths, takeClasses             []string
+	takeDB, takeDBSize                                  string
 	takeAfter                                           time.Duration
 	encrypt                                             bool
 }
@@ -109,11 +110,14 @@ func agentCommand() *cobra.Command {
 	flags.DurationVar(&f.takeAfter, "take-after", agent.Settled,
 		"with --take: how long a hot-plugged disk must stay free before it is used, in case it was attached for another purpose")
 	flags.StringArrayVar(&f.takeDisks, "take-disk", nil, "create an OSD on this disk, named by its identity, serial number or a name below "+
-		"/dev/disk/by-id or /dev/disk/by-path, as soon as it is free; in other respects the same as --take")
+		"/dev/disk/by-id or /dev/disk/by-path, or on this partition or logical volume, as soon as it is free; in other respects the same as "+
+		"--take")
 	flags.StringArrayVar(&f.takePaths, "take-path", nil, "like --take, for the disks with a link in /dev/disk/by-id or /dev/disk/by-path "+
 		"whose full path matches this regular expression")
 	flags.StringArrayVar(&f.takeClasses, "take-class", nil, "CRUSH device class of the OSDs on selected disks, as `[DISK=]CLASS` "+
 		"(default: hdd for rotational disks, otherwise ssd). Repeat the flag for more disks")
+	flags.StringVar(&f.takeDB, "take-db", "", "put the DBs of the OSDs on selected disks on this `DEVICE`, as with \"holdfast osd prepare --db\"")
+	flags.StringVar(&f.takeDBSize, "take-db-size", "", "with --take-db: the size of each DB (default: 2% of the OSD's disk)")
 	flags.BoolVar(&f.encrypt, "encrypt", false, "with --take and --take-disk: encrypt the disks (LUKS2); the monitors store the keys")
 	flags.StringVar(&f.disks.Root, "root", "/",
 		"root directory of the machine; in a container, the directory where the host's root is mounted")
@@ -170,7 +174,7 @@ func (f *agentFlags) run(cmd *cobra.Command) error {
 			return err
 		}
 	}
-	f.disks.FSID = paths.FSID()
+	f.disks.FSID, f.disks.Parts = paths.FSID(), f.takeDisks
 	if f.osdRequestDir == "" {
 		f.disks.Asked = append(f.disks.Asked, loopsOfOSDs(f.dataDir)...)
 	}
@@ -274,15 +278,23 @@ func (f *agentFlags) diskSelection(monitor *agent.Monitor) (*agent.Selection, er
 	if err != nil {
 		return nil, fmt.Errorf("--take-class: %w", err)
 	}
+	var dbSize storage.Bytes
+	if f.takeDBSize != "" {
+		if dbSize, err = storage.ParseBytes(f.takeDBSize); err != nil {
+			return nil, fmt.Errorf("--take-db-size: %w", err)
+		}
+	}
 	memory := ""
 	if f.osdRequestDir != "" { // emptied at boot
 		memory = filepath.Join(f.osdRequestDir, "free-disks.json")
 	}
 	failing := func(id storage.DiskID) (failing, known bool) {
-		health, requested := monitor.Sight().Health[id]
+		health, requested := monitor.Sight().HealthOf(id)
 		return health.Known() == smart.Failing, requested || f.healthEvery == 0
 	}
-	return &agent.Selection{Wanted: wanted, Classes: classes, After: f.takeAfter, Memory: memory, Failing: failing}, nil
+	return &agent.Selection{
+		Wanted: wanted, Classes: classes, After: f.takeAfter, Memory: memory, Failing: failing, DB: f.takeDB, DBSize: dbSize,
+	}, nil
 }
 
 // readyTimeout is the maximum time that services wait for this machine's file systems. The wait is limited because a disk may be

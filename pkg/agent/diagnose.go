@@ -59,7 +59,7 @@ func (s Sight) Checks() []agentapi.Check {
 
 // Against returns the symptoms of a failing disk, or "" if it is not failing.
 func (s Sight) Against(id storage.DiskID) string {
-	h := s.Health[id]
+	h, _ := s.HealthOf(id)
 	if h.Known() != smart.Failing {
 		return ""
 	}

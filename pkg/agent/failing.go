@@ -39,6 +39,9 @@ type trouble string
 const (
 	fails trouble = "fails"
 	gone  trouble = "gone"
+	// replaceable means that the disk is gone, and another disk has arrived before Ceph marked the OSD out.
+	replaceable trouble = "replaceable"
+	dbGone      trouble = "db-gone"
 )
 
 // osdDisk is the last known disk of an OSD. It is stored because a disk cannot be identified after it has disappeared.
@@ -167,6 +170,12 @@ func (a *Agent) proposeRemovals(ctx context.Context) (unplanned []osd.Left, err 
 	for _, s := range standings {
 		p := known[s.UUID]
 		what, how := troubleOf(s, present[s.UUID], a.Failing(p.Disk))
+		switch down := !s.Up && s.Here; {
+		case down && s.In && !present[s.UUID] && a.successor(p.Size, replaceable).ID != "":
+			what, how = replaceable, "is not in the node any more"
+		case down && !s.In && slices.ContainsFunc(list, func(o agentapi.OSD) bool { return o.UUID == s.UUID && o.DBMissing }):
+			what, how = dbGone, "has lost its DB device"
+		}
 		asked, err := a.proposeRemoval(ctx, s.ID, p, what, how)
 		p.Asked = asked
 		known[s.UUID] = p
@@ -221,8 +230,13 @@ func (a *Agent) proposeRemoval(ctx context.Context, id int, p osdDisk, what trou
 		return asked, nil // an approved plan already handles it
 	}
 	request := agentapi.OSDRequest{Do: "remove", ID: id, Why: "its disk " + p.describe() + " " + how}
-	if next := a.successor(p.Size); what == fails && next != "" { // a missing disk has no data to move
-		request.Do, request.Disk, request.Encrypt = "replace", string(next), p.Encrypt
+	if next := a.successor(p.Size, what); next.ID != "" {
+		request.Do, request.Disk, request.Encrypt = "replace", string(next.ID), p.Encrypt
+		if a.Selected != nil {
+			request.Class = a.Selected.Classes.Of(next)
+		}
+	} else if what == dbGone { // all OSDs of that device get the same plan
+		request = agentapi.OSDRequest{Do: agentapi.RemoveWithoutDB}
 	}
 	planned, err := a.OSDs.Plan(ctx, request)
 	if err != nil {
@@ -241,19 +255,20 @@ func (a *Agent) proposeRemoval(ctx context.Context, id int, p osdDisk, what trou
 	return asked, nil
 }
 
-// successor returns the smallest free disk that can replace a disk of the given size. It returns "" if there is none, or if blank disks
-// become OSDs automatically.
-func (a *Agent) successor(size storage.Bytes) storage.DiskID {
-	if a.Selected != nil {
-		return ""
+// successor returns the smallest free disk that can replace a disk of the given size, or the zero value. An OSD that is out needs none,
+// because its data has moved already. If blank disks become OSDs automatically, only a selected disk that is still waiting is proposed, and
+// only for a dead disk.
+func (a *Agent) successor(size storage.Bytes, what trouble) (best storage.Disk) {
+	if what != replaceable && (what != fails || a.Selected != nil) {
+		return best
 	}
-	var best storage.Disk
 	for _, d := range a.Inventory().Disks {
-		if d.Free() && d.Size >= size && (best.ID == "" || d.Size < best.Size) && a.Failing(d.ID) == "" {
+		if d.Free() && d.Size >= size && (best.ID == "" || d.Size < best.Size) && a.Failing(d.ID) == "" &&
+			(a.Selected == nil || a.Selected.Fits(d) && !a.Selected.isForDBs(d)) {
 			best = d
 		}
 	}
-	return best.ID
+	return best
 }
 
 // withdrawObsolete withdraws an obsolete proposal locally, and lists it for the uplink to withdraw from the coordinators.

@@ -218,7 +218,26 @@ func (m *Monitor) queryHealth(ctx context.Context, i disk.Inventory, due func(st
 }
 
 // supportsHealth reports whether the monitor queries the health of this kind of device.
-func supportsHealth(d storage.Disk) bool { return d.ID != "" && !d.Because(storage.ReasonKind) }
+func supportsHealth(d storage.Disk) bool {
+	return d.ID != "" && !d.ID.OfPart() && !d.Because(storage.ReasonKind)
+}
+
+// HealthOf returns a disk's health, and whether it has been queried. A partition has the health of its disk. A logical volume has none.
+func (s Sight) HealthOf(id storage.DiskID) (smart.Health, bool) {
+	if !id.OfPart() {
+		h, queried := s.Health[id]
+		return h, queried
+	}
+	disks := s.Inventory.Disks
+	part := slices.IndexFunc(disks, func(d storage.Disk) bool { return d.ID == id })
+	if part < 0 {
+		return smart.Health{}, false
+	}
+	if i := slices.IndexFunc(disks, func(d storage.Disk) bool { return d.Name == disks[part].Parent && supportsHealth(d) }); i >= 0 {
+		return s.HealthOf(disks[i].ID)
+	}
+	return smart.Health{}, true
+}
 
 // arrays finds the arrays and disks of all stacks.
 func (m *Monitor) arrays(s *Sight) error {

@@ -57,7 +57,7 @@ func Replacement(s stack.Stack, disk storage.DiskID, disks []storage.Disk) (plan
 	}
 	var best *storage.Disk
 	for i, d := range disks {
-		if d.Free() && d.Size >= s.Layout.Least(string(id)) && (best == nil || closer(d.Size, best.Size, size)) {
+		if d.Free() && !d.ID.OfPart() && d.Size >= s.Layout.Least(string(id)) && (best == nil || closer(d.Size, best.Size, size)) {
 			best = &disks[i]
 		}
 	}

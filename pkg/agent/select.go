@@ -68,6 +68,9 @@ type Selection struct {
 	disk.Wanted
 	// Classes are the device classes of the new OSDs.
 	Classes osd.Classes
+	// DB names the device for the DBs of the new OSDs, or is "". That device never becomes an OSD itself. See osd.DB for DBSize.
+	DB     string
+	DBSize storage.Bytes
 	// After is how long a hot-plugged disk must stay free first.
 	After time.Duration
 	// Memory is the path of a file that lasts until the next boot. It tells a restarted agent which disks were hot-plugged. If Memory is
@@ -75,6 +78,12 @@ type Selection struct {
 	Memory string
 	// Failing reports whether a disk is failing. Its second result is false if the disk's health has not been queried yet.
 	Failing func(storage.DiskID) (failing, known bool)
+}
+
+// isForDBs reports whether a disk is the device for DBs.
+func (s *Selection) isForDBs(d storage.Disk) bool {
+	_, err := disk.Named([]storage.Disk{d}, s.DB)
+	return err == nil
 }
 
 // whyNot returns the reason why a free disk does not become an OSD, or "" if it does. Its second result is true if the disk is healthy and
@@ -89,6 +98,8 @@ func (s *Selection) whyNot(d storage.Disk, named bool) (reason string, unselecte
 	case !named && s.NeedsApproval(d) && disk.IsByPlace(d.ID):
 		return "the disk is blank and matches, but has no WWN or serial number: approve it, select it by its name in /dev/disk/by-path, " +
 			"or give it a serial number in the virtual machine's settings", true
+	case !named && s.NeedsApproval(d) && d.ID.OfPart():
+		return "the device is blank and selected, but is not a whole disk: approve it, or name it as /dev/disk/by-partuuid/UUID or /dev/VG/LV", true
 	case !named && s.NeedsApproval(d):
 		return "the disk is blank and matches, but is on a storage network, where it may be another system's volume: approve it", true
 	case !named && !s.Fits(d):
@@ -129,6 +140,9 @@ func (a *Agent) takeSelected(ctx context.Context, s *selectionState) error {
 	named, err := a.Selected.Named(inventory.Disks)
 	errs := []error{err, a.retryFailedPlans(&s.tries, inventory, named, now)}
 	for _, d := range inventory.Disks {
+		if a.Selected.isForDBs(d) || a.hasOSDPartition(d, inventory.Disks) {
+			continue
+		}
 		one := osd.Left{Disk: d.Name, Size: d.Size.Decimal(), Serial: d.Serial, Mounted: d.Because(storage.ReasonMounted)}
 		if one.Why, one.Unselected = s.whyNot(d, a.Selected, named[d.ID], now); one.Unselected {
 			one.ID, one.NeedsApproval = d.ID, a.Selected.NeedsApproval(d)
@@ -151,6 +165,11 @@ func (a *Agent) takeSelected(ctx context.Context, s *selectionState) error {
 		s.reported, s.reportedAt = left, now
 	}
 	return errors.Join(errs...)
+}
+
+// hasOSDPartition reports whether a partition of a disk has an OSD or a DB of this cluster.
+func (a *Agent) hasOSDPartition(d storage.Disk, all []storage.Disk) bool {
+	return slices.ContainsFunc(all, func(part storage.Disk) bool { return part.Parent == d.Name && part.HasOSDOf(a.FSID) })
 }
 
 // takeOrLeave creates an OSD on a disk, or records why it does not. The decision is based on the disk's last plan, because the inventory
@@ -217,9 +236,13 @@ func (s *selectionState) whyNot(d storage.Disk, selected *Selection, named bool,
 	return "", false
 }
 
-// lastOf returns the last plan that involved a disk, whatever its outcome, or nil.
+// lastOf returns the last plan that involved a disk, whatever its outcome, or nil. It ignores a replacement of an OSD that nobody has
+// approved, because waiting for that approval would delay the recovery.
 func lastOf(plans []ledger.Entry, id plan.DiskID) *ledger.Entry {
 	for i, e := range slices.Backward(plans) {
+		if osd.Replaces(e.Plan) && !e.Touched && !e.Status.Phase.Moves() {
+			continue
+		}
 		if slices.ContainsFunc(e.Plan.Disks, func(d plan.Disk) bool { return d.ID == id }) {
 			return &plans[i]
 		}
@@ -230,7 +253,9 @@ func lastOf(plans []ledger.Entry, id plan.DiskID) *ledger.Entry {
 // takeDisk approves the plan that creates an OSD on a selected disk, because selecting the disk already counts as approval. It does so even
 // on a coordinated node. It does not propose the plan first, because a proposal would be forwarded to the coordinators.
 func (a *Agent) takeDisk(ctx context.Context, d storage.Disk) error {
-	p, err := a.OSDs.Plan(ctx, agentapi.OSDRequest{Do: "prepare", Disk: string(d.ID), Class: a.Selected.Classes.Of(d), Encrypt: a.Encrypt})
+	p, err := a.OSDs.Plan(ctx, agentapi.OSDRequest{
+		Do: "prepare", Disk: string(d.ID), Class: a.Selected.Classes.Of(d), Encrypt: a.Encrypt, DB: a.Selected.DB, DBSize: a.Selected.DBSize,
+	})
 	if err != nil {
 		return err
 	}

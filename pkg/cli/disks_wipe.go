@@ -38,11 +38,7 @@ func disksWipe() *cobra.Command {
 }
 
 func wipeDisk(ctx context.Context, cmd *cobra.Command, scanner *disk.Scanner, name, fsid, token string) error {
-	all, err := scanner.Identify(ctx)
-	if err != nil {
-		return err
-	}
-	named, err := disk.Named(all, name)
+	named, err := scanner.Lookup(ctx, name)
 	if err != nil {
 		return err
 	}

@@ -12,7 +12,9 @@ import (
 
 	"github.com/holdfast-storage/holdfast/pkg/fault"
 	"github.com/holdfast-storage/holdfast/pkg/internal/shell"
+	"github.com/holdfast-storage/holdfast/pkg/osd"
 	"github.com/holdfast-storage/holdfast/pkg/rpc/agentapi"
+	"github.com/holdfast-storage/holdfast/pkg/storage"
 )
 
 func osdCommand() *cobra.Command {
@@ -59,15 +61,19 @@ func osdList() *cobra.Command {
 			if err != nil {
 				return err
 			}
-			table := &Table{Header: []string{"OSD", "STATE", "IN", "CLASS", "SIZE", "DISK", "NAME", "STARTED BY", "CLUSTER", "UUID"}, Wide: 2}
+			table := &Table{Header: []string{"OSD", "STATE", "IN", "CLASS", "SIZE", "DISK", "NAME", "STARTED BY", "CLUSTER", "UUID", "DB"}, Wide: 3}
 			for _, o := range list {
 				id := "?"
 				if o.ID >= 0 {
 					id = strconv.Itoa(o.ID)
 				}
+				db := orDash(string(o.DB))
+				if o.DBMissing {
+					db = "missing"
+				}
 				table.Rows = append(table.Rows, []string{
 					id, o.State, yesNo(o.In), orDash(o.Class), o.Size.Decimal(), string(o.Disk), o.Device, orDash(o.Keeper), orDash(o.FSID),
-					orDash(o.UUID),
+					orDash(o.UUID), db,
 				})
 			}
 			return emit(cmd, list, table, nil)
@@ -119,11 +125,25 @@ func withID(r *agentapi.OSDRequest, text string) (err error) {
 	return nil
 }
 
+func withDBSize(r *agentapi.OSDRequest, text string) (err error) {
+	if text == "" {
+		return nil
+	}
+	if r.DB == "" {
+		return fault.New(fault.Invalid, "--db-size needs --db")
+	}
+	if r.DBSize, err = storage.ParseBytes(text); err != nil {
+		return fault.New(fault.Invalid, "--db-size: %w", err)
+	}
+	return nil
+}
+
 var osdVerbs = []osdVerb{
 	{use: "prepare DISK", short: "Create an OSD on a free disk", args: 1, class: true,
-		long: "DISK is an ID from `holdfast disks list`, a WWN, a serial number or a name in /dev/disk/by-id. If the disk is not free, " +
+		long: "DISK is an ID from `holdfast disks list`, a WWN, a serial number or a name in /dev/disk/by-id. It may also be a partition " +
+			"(/dev/disk/by-partlabel/NAME, /dev/disk/by-partuuid/UUID) or a logical volume (/dev/VG/LV). If the disk is not free, " +
 			"the command refuses it and shows all reasons.",
-		example: "holdfast osd prepare WD-1234\nholdfast osd prepare WD-1234 --yes",
+		example: "holdfast osd prepare WD-1234\nholdfast osd prepare WD-1234 --yes\nholdfast osd prepare WD-1234 --db S4EWNX0R --yes",
 		fill:    func(r *agentapi.OSDRequest, args []string) error { r.Disk = args[0]; return nil }},
 	{use: "adopt DISK", short: "Start the OSD on a disk that was moved from another machine", args: 1,
 		long: "The disk must come from a machine of the same cluster. The command refuses an OSD of another cluster, and an OSD that this " +
@@ -134,7 +154,8 @@ var osdVerbs = []osdVerb{
 		fill: func(r *agentapi.OSDRequest, args []string) error { return withID(r, args[0]) }},
 	{use: "replace ID DISK", short: "Move an OSD to another disk; the OSD keeps its number", args: 2, class: true, wipe: true,
 		long: "The data is moved to other OSDs first, so redundancy is never reduced. If the other OSDs do not have enough free space, " +
-			"use `holdfast osd prepare` for the new disk and then `holdfast osd remove` for the old OSD; the new OSD then gets a different number.",
+			"use `holdfast osd prepare` for the new disk and then `holdfast osd remove` for the old OSD; the new OSD then gets a different number. " +
+			"If the old disk is dead and Ceph has not marked its OSD out yet, the data is copied only once, directly to the new disk.",
 		example: "holdfast osd replace 3 WD-5678 --yes",
 		fill:    func(r *agentapi.OSDRequest, args []string) error { r.Disk = args[1]; return withID(r, args[0]) }},
 	{use: "remove ID", short: "Move all data off an OSD, then remove the OSD", args: 1, wipe: true,
@@ -145,12 +166,15 @@ var osdVerbs = []osdVerb{
 func osdChange(v osdVerb) *cobra.Command {
 	var r agentapi.OSDRequest
 	var yes bool
-	var token string
+	var token, dbSize string
 	cmd := &cobra.Command{
 		Use: v.use, Short: v.short, Long: v.long, Example: "  " + strings.ReplaceAll(v.example, "\n", "\n  "), Args: cobra.ExactArgs(v.args),
 		RunE: func(cmd *cobra.Command, args []string) error {
 			r.Do, _, _ = strings.Cut(v.use, " ")
 			if err := v.fill(&r, args); err != nil {
+				return err
+			}
+			if err := withDBSize(&r, dbSize); err != nil {
 				return err
 			}
 			if token != "" {
@@ -164,6 +188,11 @@ func osdChange(v osdVerb) *cobra.Command {
 			created, err := client.PlanOSD(cmd.Context(), r)
 			if err != nil {
 				return err
+			}
+			for _, planned := range osd.Prepared(created.Plan) {
+				if r.DB != "" && planned.DB == nil {
+					return fault.New(fault.Unsupported, "the running agent is too old for --db: restart it, and repeat the command")
+				}
 			}
 			if err := emit(cmd, created.Plan, nil, func(out io.Writer) { printPlan(out, created.Plan) }); err != nil {
 				return err
@@ -179,6 +208,9 @@ func osdChange(v osdVerb) *cobra.Command {
 	if v.class {
 		cmd.Flags().StringVar(&r.Class, "class", "", "device class (default: Ceph's choice)")
 		cmd.Flags().BoolVar(&r.Encrypt, "encrypt", false, "encrypt the disk (LUKS2); the monitors store the key")
+		cmd.Flags().StringVar(&r.DB, "db", "", "put the OSD's DB and WAL on this faster `DEVICE`: a blank disk, on which each OSD gets a "+
+			"partition, or a partition or logical volume for this OSD alone")
+		cmd.Flags().StringVar(&dbSize, "db-size", "", "size of the DB's partition, such as 60GiB (default: 2% of the OSD's disk, at least 1GiB)")
 	}
 	if v.wipe {
 		cmd.Flags().StringVar(&token, "token", "",

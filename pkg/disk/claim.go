@@ -22,8 +22,12 @@ import (
 const claimSpan = 4 << 20
 
 // Find probes the disk with this ID, and reads no other disk. It returns fault.NotFound if there is none, and fault.Precondition if several
-// disks have the ID. It waits for a hung disk, and returns fault.Unavailable if ctx is done first.
+// disks have the ID. It waits for a hung disk, and returns fault.Unavailable if ctx is done first. To find a partition or a
+// logical volume, it reads the others too.
 func (s *Scanner) Find(ctx context.Context, id storage.DiskID) (storage.Disk, error) {
+	if id.OfPart() {
+		return s.findPart(ctx, string(id))
+	}
 	k, all, err := s.identify(ctx)
 	if err != nil {
 		return storage.Disk{}, err
@@ -44,14 +48,14 @@ func (s *Scanner) Find(ctx context.Context, id storage.DiskID) (storage.Disk, er
 	}
 }
 
-// Identify lists the disks without reading them, so Contents and Reasons are empty.
+// Identify lists the disks without reading them, so Contents and Reasons are empty. It lists no partitions or logical volumes.
 func (s *Scanner) Identify(ctx context.Context) ([]storage.Disk, error) {
 	_, all, err := s.identify(ctx)
 	return all, err
 }
 
 func (s *Scanner) identify(ctx context.Context) (kernel, []storage.Disk, error) {
-	k, err := readKernel(s.cfg.Root)
+	k, err := s.readKernel()
 	if err != nil {
 		return k, nil, err
 	}

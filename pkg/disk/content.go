@@ -48,15 +48,21 @@ func (s *Scanner) openFor(f *facts, flags int) (*os.File, error) {
 	return file, nil
 }
 
+// openDirect opens a device for reads that bypass the page cache, if its driver supports that.
+func (s *Scanner) openDirect(f *facts) (*os.File, error) {
+	file, err := s.open(f, unix.O_DIRECT)
+	if errors.Is(err, unix.EINVAL) {
+		return s.open(f, 0)
+	}
+	return file, err
+}
+
 // read probes the contents of the device. It only reads devices that may be disks, because a CD drive or a dead network device may hang.
 func (s *Scanner) read(e *scanBuffers, f *facts) {
 	if f.driver == "" || f.hidden || f.Size == 0 {
 		return
 	}
-	file, err := s.open(f, unix.O_DIRECT)
-	if errors.Is(err, unix.EINVAL) { // the driver does not support direct reads
-		file, err = s.open(f, 0)
-	}
+	file, err := s.openDirect(f)
 	if err != nil {
 		f.failedChecks = append(f.failedChecks, fmt.Sprintf("open it: %v", err))
 		return

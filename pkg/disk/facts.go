@@ -24,6 +24,9 @@ type facts struct {
 	swaps             []string
 	busy              string   // the exclusive user, as far as it is known
 	failedChecks      []string // checks that failed
+
+	logical *logicalVolume // set if the device may count as a part
+	parts   []storage.Disk // its partitions that count as parts
 }
 
 // allowedDrivers maps the drivers of real disks to the patterns of their device names.
@@ -51,6 +54,9 @@ func (s *Scanner) readFacts(k kernel, name string) facts {
 	f.classify(k, requested != "")
 	if len(s.cfg.Volumes) > 0 {
 		f.classifyVolume(s.cfg.Volumes, f.readOptional(d, "dm/name"))
+	}
+	if f.driver == "" && strings.HasPrefix(name, "dm-") {
+		f.logical = s.readLogicalVolume(k, d, name)
 	}
 	// The size is always in 512-byte sectors (Documentation/ABI/stable/sysfs-block).
 	f.Size = storage.Bytes(f.mustNumber(d, "size") * 512)

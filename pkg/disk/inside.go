@@ -2,12 +2,9 @@ package disk
 
 import (
 	"context"
-	"errors"
 	"fmt"
 	"io"
 	"strings"
-
-	"golang.org/x/sys/unix"
 
 	"github.com/holdfast-storage/holdfast/pkg/disk/signature"
 	"github.com/holdfast-storage/holdfast/pkg/storage"
@@ -48,10 +45,7 @@ func (s *Scanner) Inside(ctx context.Context, d storage.Disk) ([]Inside, error) 
 	if len(d.Partitions) == 0 {
 		return nil, nil
 	}
-	file, err := s.open(&facts{Disk: d}, unix.O_DIRECT)
-	if errors.Is(err, unix.EINVAL) {
-		file, err = s.open(&facts{Disk: d}, 0)
-	}
+	file, err := s.openDirect(&facts{Disk: d})
 	if err != nil {
 		return nil, fmt.Errorf("inspect the partitions of disk %s: %w", d.ID, err)
 	}

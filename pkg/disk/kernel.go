@@ -23,6 +23,13 @@ type kernel struct {
 	swaps   map[string]bool
 	links   map[string][]string // names below /dev/disk/by-id; empty without udev
 	ports   map[string][]string // the same for /dev/disk/by-path
+	parts   []string            // the names of the parts that this scan lists even if they have no OSD
+}
+
+func (s *Scanner) readKernel() (kernel, error) {
+	k, err := readKernel(s.cfg.Root)
+	k.parts = s.cfg.Parts
+	return k, err
 }
 
 func readKernel(root string) (kernel, error) {

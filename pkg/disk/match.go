@@ -123,9 +123,10 @@ func (m Match) explicit() bool {
 	})
 }
 
-// Fits reports whether the disk matches, whether or not it is free. A disk on a storage network only matches an explicit selection.
+// Fits reports whether the disk matches, whether or not it is free. A disk on a storage network only matches an explicit selection. A
+// partition or a logical volume never matches.
 func (m Match) Fits(d storage.Disk) bool {
-	if slices.Contains(networkBuses, d.Bus) && !m.explicit() {
+	if d.ID.OfPart() || slices.Contains(networkBuses, d.Bus) && !m.explicit() {
 		return false
 	}
 	if m.largest > 0 && (d.Size < m.smallest || d.Size > m.largest) || m.rotational != nil && d.Rotational != *m.rotational {

@@ -46,7 +46,7 @@ func Named(disks []storage.Disk, name string) (storage.Disk, error) {
 
 // hasAlias reports whether name is one of the disk's names other than its ID.
 func hasAlias(d storage.Disk, name string) bool {
-	if d.WWN == name || d.Serial == name || slices.Contains(d.ByID, strings.TrimPrefix(name, ByID)) {
+	if d.WWN == name || d.Serial == name || slices.Contains(d.Aliases, name) || slices.Contains(d.ByID, strings.TrimPrefix(name, ByID)) {
 		return true
 	}
 	if port, is := strings.CutPrefix(name, ByPath); is {

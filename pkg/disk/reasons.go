@@ -34,7 +34,10 @@ func reasons(f facts, minSize storage.Bytes, fsid string) []storage.Reason {
 	if len(f.heldBy) > 0 {
 		add(storage.ReasonHeld, "used by %s", strings.Join(f.heldBy, ", "))
 	}
-	if len(f.Slaves) > 0 && f.driver != "" && f.volume == "" {
+	if used := partsOfCluster(f.parts, fsid); len(used) > 0 {
+		add(storage.ReasonHeld, "OSDs of this cluster use %s", strings.Join(used, ", "))
+	}
+	if len(f.Slaves) > 0 && f.driver != "" && f.volume == "" && f.logical == nil {
 		add(storage.ReasonKind, "it is a virtual device built on %s", strings.Join(f.Slaves, ", "))
 	}
 	if len(f.Partitions) > 0 {
@@ -81,6 +84,8 @@ func describe(c storage.Content, fsid string) (storage.ReasonCode, string) {
 		text += " (" + c.Detail + ")"
 	}
 	switch {
+	case c.OSD != nil && c.OSD.DBOf != "" && c.OSD.DBOf == fsid: // only the OSD's removal may wipe it
+		return storage.ReasonHeld, "the DB of an OSD of this cluster"
 	case c.OSD != nil:
 		return storage.ReasonCeph, describeOSD(c, fsid)
 	case c.Kind == signature.GPT || c.Kind == signature.DOS:

@@ -26,6 +26,7 @@ type Config struct {
 	// therefore identified by their path.
 	Asked   []string
 	Volumes []string // names of device-mapper volumes that count as disks, because they carry or will carry an OSD
+	Parts   []string // stable names of partitions and logical volumes that count as disks; those with an OSD always do
 	Images  bool     // Root/dev may contain files instead of devices, as on a simulated machine
 	// Patience is the timeout for reading a disk. A disk that does not respond in time is reported as not free, and its contents are
 	// omitted. 0 means DefaultPatience.
@@ -81,7 +82,7 @@ func (s *Scanner) Scan(ctx context.Context) (Inventory, error) {
 
 // scan inspects each device separately.
 func (s *Scanner) scan(ctx context.Context) ([]storage.Disk, error) {
-	k, err := readKernel(s.cfg.Root)
+	k, err := s.readKernel()
 	if err != nil {
 		return nil, err
 	}
@@ -98,7 +99,7 @@ func (s *Scanner) scan(ctx context.Context) ([]storage.Disk, error) {
 	}
 	disks := make([]storage.Disk, 0, len(names))
 	for _, g := range glances {
-		disks = append(disks, s.disk(ctx, g))
+		disks = append(disks, s.disks(ctx, g)...)
 	}
 	return disks, ctx.Err()
 }
@@ -136,8 +137,12 @@ func (s *Scanner) names() ([]string, error) {
 }
 
 // probeDisk probes the device and derives its reasons.
-func (s *Scanner) probeDisk(e *scanBuffers, f *facts) {
+func (s *Scanner) probeDisk(e *scanBuffers, k kernel, f *facts) {
+	if f.logical != nil {
+		s.admitLogicalVolume(k, f)
+	}
 	s.read(e, f)
+	s.probePartitions(e, k, f)
 	f.Reasons = reasons(*f, s.cfg.MinSize, s.cfg.FSID)
 	if f.Free() {
 		s.probeExclusive(f)

@@ -73,22 +73,23 @@ func (s *Scanner) startScan(ctx context.Context, k kernel, name string) *deviceS
 	g := &deviceScan{kernelFacts: f, probedFacts: f}
 	g.probedFacts.failedChecks = slices.Clone(f.failedChecks)
 	used := s.eye
-	g.deviceRead, g.requested = startRead(s.path(name), s.cfg.Patience, func() { s.probeDisk(used, &g.probedFacts) })
+	g.deviceRead, g.requested = startRead(s.path(name), s.cfg.Patience, func() { s.probeDisk(used, k, &g.probedFacts) })
 	if g.requested && !g.waitFor(ctx, scanStaggerDelay) {
 		s.eye = new(scanBuffers) // the slow read is still using the old buffers
 	}
 	return g
 }
 
-// disk waits for the result of the scan. After a timeout it returns only the kernel's data, and marks the disk as not free.
-func (s *Scanner) disk(ctx context.Context, g *deviceScan) storage.Disk {
+// disks waits for the result of the scan: the device, and its partitions that count as parts. After a timeout it returns only the kernel's
+// data, and marks the disk as not free.
+func (s *Scanner) disks(ctx context.Context, g *deviceScan) []storage.Disk {
 	if g.requested && g.waitFor(ctx, s.cfg.Patience) {
-		return g.probedFacts.Disk
+		return append([]storage.Disk{g.probedFacts.Disk}, g.probedFacts.parts...)
 	}
 	f := g.kernelFacts
 	f.failedChecks = append(f.failedChecks, fmt.Sprintf("reading its contents has not finished after %s", s.cfg.Patience))
 	f.Reasons = reasons(f, s.cfg.MinSize, s.cfg.FSID)
-	return f.Disk
+	return []storage.Disk{f.Disk}
 }
 
 // await waits for the device until ctx is done. A caller that acts on a disk must not mistake an unresponsive one for a blank one.

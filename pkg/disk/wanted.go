@@ -34,7 +34,7 @@ func ParseWanted(matches, names []string) (Wanted, error) {
 		w.matches = append(w.matches, match)
 	}
 	for _, name := range names {
-		if strings.HasPrefix(name, "/dev/") && !strings.HasPrefix(name, ByID) && !strings.HasPrefix(name, ByPath) {
+		if strings.HasPrefix(name, "/dev/") && !strings.HasPrefix(name, ByID) && !strings.HasPrefix(name, ByPath) && !IsPartPath(name) {
 			return w, fault.New(fault.Invalid, "%s may belong to another disk after the next boot: want a name below %s or %s", name, ByID, ByPath)
 		}
 	}
@@ -49,15 +49,17 @@ func (w Wanted) Named(disks []storage.Disk) (map[storage.DiskID]bool, error) {
 	for _, name := range w.names {
 		d, err := Named(disks, name)
 		if err == nil {
-			// For compatibility with earlier versions, the by-id name of a disk without an identity is accepted but does not select the
-			// disk.
-			ids[d.ID] = ids[d.ID] || !IsByPlace(d.ID) || !strings.HasPrefix(name, ByID)
+			ids[d.ID] = ids[d.ID] || !ignoredEarlier(d) || !strings.HasPrefix(name, ByID)
 		} else if !errors.Is(err, fault.NotFound) {
 			errs = append(errs, err)
 		}
 	}
 	return ids, errors.Join(errs...)
 }
+
+// ignoredEarlier reports whether earlier versions accepted a disk's name in /dev/disk/by-id without selecting the disk. Such a name alone
+// still does not select it, so that an upgrade never overwrites a disk that the older version left alone.
+func ignoredEarlier(d storage.Disk) bool { return IsByPlace(d.ID) || d.ID.OfPart() }
 
 // WithPaths also selects the disks that have a link in /dev/disk/by-id or /dev/disk/by-path whose full path matches one of the regular
 // expressions. The expressions are not anchored.
@@ -83,7 +85,7 @@ func (w Wanted) Fits(d storage.Disk) bool {
 
 // NeedsApproval reports whether a disk matches the selection but may only be used once the user also names it by its ID or its port.
 func (w Wanted) NeedsApproval(d storage.Disk) bool {
-	namedByID := IsByPlace(d.ID) && slices.ContainsFunc(d.ByID, func(link string) bool { return slices.Contains(w.names, ByID+link) })
+	namedByID := ignoredEarlier(d) && slices.ContainsFunc(d.ByID, func(link string) bool { return slices.Contains(w.names, ByID+link) })
 	return !w.Fits(d) && (w.matchesProperties(d) || w.matchesPath(d) || namedByID)
 }
 
@@ -92,7 +94,7 @@ func (w Wanted) matchesProperties(d storage.Disk) bool {
 }
 
 func (w Wanted) matchesPath(d storage.Disk) bool {
-	return slices.ContainsFunc(w.paths, func(pattern *regexp.Regexp) bool {
+	return !d.ID.OfPart() && slices.ContainsFunc(w.paths, func(pattern *regexp.Regexp) bool {
 		return slices.ContainsFunc(d.ByID, func(link string) bool { return pattern.MatchString(ByID + link) }) ||
 			slices.ContainsFunc(d.ByPath, func(link string) bool { return pattern.MatchString(ByPath + link) })
 	})

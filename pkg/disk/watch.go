@@ -1,6 +1,7 @@
 package disk
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
@@ -155,7 +156,7 @@ func (w *Watcher) rescan(ctx context.Context) error {
 // scanDisks scans the named disks and the disks related to them. Adding or removing a device-mapper, md or loop device changes its
 // underlying disks, which generate no event of their own.
 func (w *Watcher) scanDisks(ctx context.Context, names []string) error {
-	k, err := readKernel(w.scanner.cfg.Root)
+	k, err := w.scanner.readKernel()
 	if err != nil {
 		return err
 	}
@@ -164,10 +165,11 @@ func (w *Watcher) scanDisks(ctx context.Context, names []string) error {
 		return err
 	}
 	for _, name := range w.related(k, names) {
+		maps.DeleteFunc(w.scanned, func(_ string, d storage.Disk) bool { return d.Name == name || d.Parent == name })
 		if slices.Contains(existing, name) {
-			w.scanned[name] = w.scanner.disk(ctx, w.scanner.startScan(ctx, k, name))
-		} else {
-			delete(w.scanned, name)
+			for _, d := range w.scanner.disks(ctx, w.scanner.startScan(ctx, k, name)) {
+				w.scanned[d.Name] = d
+			}
 		}
 	}
 	if err := ctx.Err(); err != nil { // the results of a cancelled scan are incomplete
@@ -188,7 +190,7 @@ func (w *Watcher) related(k kernel, names []string) []string {
 		}
 		for other, d := range w.scanned {
 			if slices.Contains(d.Holders, name) || slices.Contains(k.loops[d.Device], name) || slices.Contains(k.loops[other], name) {
-				all[other] = true
+				all[cmp.Or(d.Parent, other)] = true
 			}
 		}
 	}

@@ -172,11 +172,19 @@ func (t Tool) sectorSize(ctx context.Context, disk string) (storage.Bytes, error
 // Add adds a partition of type Linux RAID. Sizes must be multiples of the disk's sector size. They are passed to sfdisk in sectors, because
 // sfdisk rounds sizes that have a unit to the optimal I/O size.
 func (t Tool) Add(ctx context.Context, disk string, p Partition) error {
+	return t.AddOfType(ctx, disk, p, TypeRAID)
+}
+
+// TypeCephDB is the partition type for the DB of a Ceph OSD (block.db).
+const TypeCephDB = "30CD0809-C2B2-499C-8879-2D6B78529876"
+
+// AddOfType is like Add, for a partition of the given type.
+func (t Tool) AddOfType(ctx context.Context, disk string, p Partition, kind string) error {
 	sector, err := t.sectorSize(ctx, disk)
 	if err != nil {
 		return err
 	}
-	script := fmt.Sprintf("start=%d, size=%d, type=%s, uuid=%s, name=\"%s\"\n", p.Start/sector, p.Size/sector, TypeRAID, p.UUID, p.Name)
+	script := fmt.Sprintf("start=%d, size=%d, type=%s, uuid=%s, name=\"%s\"\n", p.Start/sector, p.Size/sector, kind, p.UUID, p.Name)
 	added := func(x Partition) bool { return strings.EqualFold(x.UUID, p.UUID) }
 	if err := t.editAndVerify(ctx, disk, added, func() error { return t.sfdisk(ctx, script, "--append", "--force", disk) }); err != nil {
 		return fmt.Errorf("add partition %s to %s: %w", p.Name, disk, err)

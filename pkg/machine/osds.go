@@ -195,12 +195,21 @@ func (o *OSDs) Plan(ctx context.Context, r agentapi.OSDRequest) (plan.Plan, erro
 	}
 	var named storage.Disk
 	if r.Disk != "" {
-		if named, err = (&Disks{scanner: n.Disks}).Named(ctx, r.Disk); err != nil {
+		if named, err = n.Disks.Lookup(ctx, r.Disk); err != nil {
 			return plan.Plan{}, err
 		}
 	}
 	request := osd.Request{UUID: FreshUUID(), Disk: named.ID, Class: r.Class, Encrypt: r.Encrypt}
+	if r.DB != "" {
+		db, err := n.Disks.Lookup(ctx, r.DB)
+		if err != nil {
+			return plan.Plan{}, fmt.Errorf("the DB device: %w", err)
+		}
+		request.DB = &osd.DB{Disk: db.ID, Size: r.DBSize}
+	}
 	switch r.Do {
+	case agentapi.RemoveWithoutDB:
+		return n.LostDBPlan(ctx)
 	case "prepare":
 		return n.NewPlan(ctx, request)
 	case "adopt":
@@ -246,7 +255,7 @@ func (o *OSDs) List(ctx context.Context) ([]agentapi.OSD, error) {
 	for _, p := range placed {
 		one := agentapi.OSD{
 			ID: p.ID, UUID: p.Label.UUID, Disk: p.Disk.ID, Device: p.Disk.Name, Size: p.Disk.Size, Used: p.Label.Size, Class: p.Class,
-			Encrypted: p.Label.Encrypted, In: p.In, FSID: p.Label.FSID,
+			Encrypted: p.Label.Encrypted, In: p.In, FSID: p.Label.FSID, DB: p.DB, DBMissing: p.LacksDB(),
 			State: state(p, n.FSID), Keeper: managerOf(p, n.FSID, own),
 		}
 		if one.Keeper != "" {
@@ -369,9 +378,17 @@ func mayRunElsewhere(p osd.Placed, addresses []net.Addr) bool {
 }
 
 // start starts an OSD, but only if it has run on this machine before. The mere presence of its disk does not prove that the OSD should run
-// on this machine.
-func (o *OSDs) start(ctx context.Context, n *osd.Node, p osd.Placed) error {
-	if _, err := os.Stat(filepath.Join(o.Paths.Data(daemon.OSDRef(p.ID)), "ready")); errors.Is(err, os.ErrNotExist) {
+// on this machine. A Kubernetes node that was installed again has lost the OSD's directory, so there the cluster's record counts too: node
+// names are unique, unlike host names.
+func (o *OSDs) start(ctx context.Context, n *osd.Node, p osd.Placed) (err error) {
+	_, missing := os.Stat(filepath.Join(o.Paths.Data(daemon.OSDRef(p.ID)), "ready"))
+	ranHere := !errors.Is(missing, os.ErrNotExist)
+	if !ranHere && o.Host != "" {
+		if ranHere, err = n.RanHere(ctx, p.ID); err != nil {
+			return err
+		}
+	}
+	if !ranHere {
 		return fault.New(fault.Precondition,
 			"the OSD has never run on this machine: if it is not running on another machine, use `holdfast osd adopt` to move it here")
 	}

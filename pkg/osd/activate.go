@@ -141,7 +141,10 @@ func (n *Node) prepareStore(ctx context.Context, uuid string, id storage.DiskID)
 	if err := n.recordHost(ctx, number); err != nil { // the disk may have come from another node
 		return number, err
 	}
-	return number, n.primeStore(ctx, number, device)
+	if err := n.primeStore(ctx, number, device); err != nil || !label.SeparateDB {
+		return number, err
+	}
+	return number, n.linkDB(ctx, number, uuid)
 }
 
 // isPrimed reports whether a data directory contains the files that the daemon reads before it opens the device. If mkfs is repeated after

@@ -151,9 +151,14 @@ func (n *Node) awaitDrained(ctx context.Context, id int) error {
 
 // stablySafe returns a condition that is true once the OSD has been safe to destroy at every poll for a while.
 func (n *Node) stablySafe(id int) func(context.Context) (bool, error) {
+	return n.continuously(func(ctx context.Context) (bool, error) { return n.safeToDestroy(ctx, id) })
+}
+
+// continuously returns a condition that is true once the given condition has been true at every poll for a while.
+func (n *Node) continuously(isSafe func(context.Context) (bool, error)) func(context.Context) (bool, error) {
 	var since time.Time
 	return func(ctx context.Context) (bool, error) {
-		safe, err := n.safeToDestroy(ctx, id)
+		safe, err := isSafe(ctx)
 		if err != nil || !safe {
 			since = time.Time{}
 			return false, err
@@ -205,7 +210,12 @@ type Placed struct {
 	Class string
 	// Address is the OSD's last address in the OSD map. It is zero if the OSD has never run.
 	Address netip.Addr
+	// DB is the partition or logical volume with the OSD's DB. It is "" if the DB is on the OSD's disk, or is missing.
+	DB storage.DiskID
 }
+
+// LacksDB reports whether the OSD has a separate DB device that is not on this node.
+func (p Placed) LacksDB() bool { return p.Label.SeparateDB && p.DB == "" }
 
 // Own reports whether the OSD belongs to the cluster fsid.
 func (p Placed) Own(fsid string) bool { return p.Label.FSID == fsid }
@@ -224,6 +234,9 @@ func (n *Node) List(ctx context.Context, disks []storage.Disk) ([]Placed, error)
 		}
 		p := Placed{Disk: d, Label: *label, ID: -1}
 		p.Label.Size = usedBytes(*label)
+		if db, found := dbOf(disks, label.UUID); found {
+			p.DB = db.ID
+		}
 		if id, err := idOf(*label); err == nil {
 			p.ID = id
 		}

@@ -1,4 +1,4 @@
-// Package osd creates OSDs on whole disks and manages them: prepare, activate after a reboot, grow, drain, replace, remove, adopt. Each
+// Package osd creates OSDs on disks and manages them: prepare, activate after a reboot, grow, drain, replace, remove, adopt. Each
 // operation is a list of steps that are checked, done and verified, and can be repeated after a crash at any point. DESIGN.md explains
 // their order.
 //
@@ -59,6 +59,7 @@ type Request struct {
 	Class   string         `json:"class,omitempty"` // device class; "" lets Ceph choose
 	Encrypt bool           `json:"encrypt,omitempty"`
 	Replace *int           `json:"replace,omitempty"` // keep the id of this destroyed OSD
+	DB      *DB            `json:"db,omitempty"`      // nil keeps the DB on the OSD's disk
 }
 
 var (
@@ -74,6 +75,13 @@ func (r Request) validate() error {
 		return fault.New(fault.Invalid, "specify the disk by its ID")
 	case r.Replace != nil && *r.Replace < 0:
 		return fault.New(fault.Invalid, "osd.%d is not a valid OSD", *r.Replace)
+	case r.DB == nil:
+	case r.DB.Disk == "" || r.DB.Disk == r.Disk:
+		return fault.New(fault.Invalid, "the DB needs a device other than the OSD's disk")
+	case !r.DB.Disk.OfPart() && (r.DB.Size < minDBSize || r.DB.Size%dbAlignment != 0):
+		return fault.New(fault.Invalid, "a DB of %s is not possible: want at least %s, in whole MiB", r.DB.Size, minDBSize)
+	case r.Encrypt:
+		return fault.New(fault.Unsupported, "an encrypted OSD cannot have a separate DB device, because the DB would not be encrypted")
 	}
 	return checkClass(r.Class)
 }
@@ -102,7 +110,7 @@ func (n *Node) settleTime() time.Duration {
 // findOSDOnDisk returns the OSD on a disk, by its label or through its open encryption.
 func findOSDOnDisk(d storage.Disk) *storage.OSD {
 	i := slices.IndexFunc(d.Contents, func(c storage.Content) bool { return c.OSD != nil })
-	if i < 0 {
+	if i < 0 || dbLabel(d) != nil {
 		return nil
 	}
 	return d.Contents[i].OSD

@@ -5,8 +5,6 @@ import (
 	"encoding/json"
 	"errors"
 	"fmt"
-	"os"
-	"path/filepath"
 	"slices"
 	"time"
 
@@ -82,6 +80,9 @@ func (n *Node) NewPlan(ctx context.Context, r Request) (plan.Plan, error) {
 		p.osds = append(p.osds, *r.Replace)
 		p.What += ", which takes the id of " + name(*r.Replace)
 	}
+	if err := p.planDB(ctx, &r, d, nil); err != nil {
+		return plan.Plan{}, err
+	}
 	p.add(Args{Prepare: &r}, d.ID)
 	return p.seal(ctx)
 }
@@ -136,13 +137,8 @@ func (n *Node) RemovePlan(ctx context.Context, id int, token string, successor *
 	if err != nil {
 		return plan.Plan{}, err
 	}
-	another := "DISK"
-	if successor != nil {
-		another = string(successor.Disk)
-	}
-	m, err := cephadmin.OSDDump(ctx, n.Cluster)
-	if err == nil {
-		err = checkRemovable(m, id, another)
+	if r.Lost, err = n.isLost(ctx, r); err == nil && !r.Lost {
+		err = n.checkRoomElsewhere(ctx, id, successor)
 	}
 	if err != nil {
 		return plan.Plan{}, err
@@ -152,26 +148,60 @@ func (n *Node) RemovePlan(ctx context.Context, id int, token string, successor *
 		return plan.Plan{}, err
 	}
 	p.add(Args{Remove: &r}, slices.DeleteFunc([]storage.DiskID{r.Disk}, func(d storage.DiskID) bool { return d == "" })...)
-	if err := p.forecast(ctx, id); err != nil {
+	if r.DB != "" {
+		p.Notes = append(p.Notes, fmt.Sprintf("its DB on %s is erased afterwards, so that another OSD can use the space", r.DB))
+	}
+	if r.Lost {
+		p.Notes = append(p.Notes, lostNote)
+	} else if err := p.forecast(ctx, id); err != nil {
 		return plan.Plan{}, err
 	}
 	if successor != nil {
-		d, err := n.Disks.Find(ctx, successor.Disk)
-		if err != nil {
+		if err := p.addSuccessor(ctx, r, successor); err != nil {
 			return plan.Plan{}, err
 		}
-		if !d.Free() {
-			return plan.Plan{}, fault.New(fault.Precondition, "disk %s (%s) is not free: %s", d.ID, d.Name, d.Why())
-		}
-		successor.Replace = &id
-		p.What, p.After = fmt.Sprintf("replace the disk of %s by %s", name(id), d.ID), d.Size
-		p.use(d, plan.Take)
-		p.add(Args{Prepare: successor}, d.ID)
 	}
 	if reason != "" {
 		p.What += ": " + reason
 	}
 	return p.seal(ctx)
+}
+
+// checkRoomElsewhere returns an error if too few OSDs would remain for an OSD's data.
+func (n *Node) checkRoomElsewhere(ctx context.Context, id int, successor *Request) error {
+	m, err := cephadmin.OSDDump(ctx, n.Cluster)
+	if err != nil {
+		return err
+	}
+	if successor != nil {
+		return checkRemovable(m, id, string(successor.Disk))
+	}
+	return checkRemovable(m, id, "DISK")
+}
+
+// addSuccessor appends the steps that create a removed OSD's replacement. By default, its DB is where the old DB was.
+func (d *draft) addSuccessor(ctx context.Context, old Removal, successor *Request) error {
+	found, err := d.node.Disks.Find(ctx, successor.Disk)
+	if err != nil {
+		return err
+	}
+	if !found.Free() {
+		return fault.New(fault.Precondition, "disk %s (%s) is not free: %s", found.ID, found.Name, found.Why())
+	}
+	successor.Replace = &old.ID
+	d.What, d.After = fmt.Sprintf("replace the disk of %s by %s", name(old.ID), found.ID), found.Size
+	d.use(found, plan.Take)
+	var freed *DB
+	if old.DB != "" {
+		if freed, err = d.node.dbRequestFor(ctx, old); err != nil {
+			return err
+		}
+	}
+	if err := d.planDB(ctx, successor, found, freed); err != nil {
+		return err
+	}
+	d.add(Args{Prepare: successor}, found.ID)
+	return nil
 }
 
 // forecastTimeout is the timeout for asking the manager how much data an OSD has.
@@ -204,7 +234,7 @@ func (d *draft) forecast(ctx context.Context, id int) error {
 func (d *draft) recordOldDisk(ctx context.Context, r *Removal, token, want string) error {
 	if r.Disk == "" {
 		note := "no disk of this machine that answers carries it: nothing is wiped"
-		if file, err := os.Lstat(filepath.Join(d.node.store(r.ID), "block")); err == nil && file.Mode().IsRegular() {
+		if d.node.isInFile(r.ID) {
 			note = "the file that it was in is removed in the end"
 		}
 		d.Notes = append(d.Notes, note)

@@ -8,6 +8,7 @@ import (
 	"errors"
 	"fmt"
 	"os"
+	"slices"
 	"time"
 
 	"github.com/holdfast-storage/holdfast/pkg/command"
@@ -15,6 +16,7 @@ import (
 	"github.com/holdfast-storage/holdfast/pkg/durable"
 	"github.com/holdfast-storage/holdfast/pkg/fault"
 	"github.com/holdfast-storage/holdfast/pkg/internal/cephadmin"
+	"github.com/holdfast-storage/holdfast/pkg/storage"
 )
 
 // Prepare returns the steps that create a new OSD on a free disk.
@@ -52,9 +54,12 @@ func (n *Node) creationSteps(r Request) ([]Step, error) {
 		{Kind: "osd-claim", What: "make sure that the disk is free", check: func(ctx context.Context) (State, error) {
 			return n.checkClaimed(ctx, r)
 		},
-			do: func(ctx context.Context) error { return n.claim(ctx, r) }, verify: noop},
+			do: func(ctx context.Context) error { return n.claim(ctx, r.Disk) }, verify: noop},
 		{Kind: "osd-register", What: "register the OSD", check: func(ctx context.Context) (State, error) { return n.checkRegistered(ctx, r) },
 			do: func(ctx context.Context) error { return n.register(ctx, r) }},
+	}
+	if r.DB != nil { // before the registration, so that a full DB disk leaves nothing in the cluster
+		steps = slices.Insert(steps, 1, n.dbStep(r))
 	}
 	if r.Encrypt {
 		steps = append(steps, Step{Kind: "osd-encrypt", What: "encrypt the disk", check: func(ctx context.Context) (State, error) {
@@ -87,8 +92,8 @@ func (n *Node) checkClaimed(ctx context.Context, r Request) (State, error) {
 
 // claim locks the disk and checks it more thoroughly than a scan does. It releases the lock immediately, because cryptsetup and ceph-osd
 // take their own locks.
-func (n *Node) claim(ctx context.Context, r Request) error {
-	_, file, err := n.Disks.Claim(ctx, r.Disk)
+func (n *Node) claim(ctx context.Context, id storage.DiskID) error {
+	_, file, err := n.Disks.Claim(ctx, id)
 	if err != nil {
 		return err
 	}
@@ -205,7 +210,7 @@ func (n *Node) checkMkfs(ctx context.Context, r Request) (State, error) {
 	case label.UUID != r.UUID || label.FSID != "" && label.FSID != n.FSID:
 		return Todo, fault.New(fault.Precondition, "disk %s contains %s of cluster %s: the disk was not changed",
 			d.ID, osdName(label), label.FSID)
-	case !label.Ready:
+	case !label.Ready || r.DB != nil && !label.SeparateDB:
 		return Begun, nil
 	default:
 		return Done, nil
@@ -219,7 +224,7 @@ func (n *Node) mkfs(ctx context.Context, r Request) error {
 		return err
 	}
 	if state == Todo && !r.Encrypt {
-		if err := n.claim(ctx, r); err != nil {
+		if err := n.claim(ctx, r.Disk); err != nil {
 			return err
 		}
 	}
@@ -238,10 +243,19 @@ func (n *Node) mkfs(ctx context.Context, r Request) error {
 	if err := n.freshStore(e.ID, device); err != nil {
 		return err
 	}
+	var db string
+	if r.DB != nil {
+		if db, err = n.attachNewDB(ctx, e.ID, r); err != nil {
+			return err
+		}
+	}
 	_, err = n.Run.Run(ctx, command.Cmd{Name: "ceph-osd", Args: []string{
 		"--mkfs", "--conf", n.Paths.Conf(), "--id", fmt.Sprint(e.ID), "--osd-uuid", r.UUID, "--osd-data", n.store(e.ID),
 	}})
-	return err
+	if err != nil || r.DB == nil {
+		return err
+	}
+	return n.labelDB(ctx, device, db)
 }
 
 // freshStore creates an empty data directory with a link to the device. It is never called for an OSD that has a daemon.
@@ -257,8 +271,9 @@ func (n *Node) freshStore(id int, device string) error {
 }
 
 // linkDevice points the store's link at the device's current path.
-func linkDevice(dir, device string) error {
-	link := dir + "/block"
+func linkDevice(dir, device string) error { return setLink(dir+"/block", device) }
+
+func setLink(link, device string) error {
 	if now, err := os.Readlink(link); err == nil && now == device {
 		return nil
 	}

@@ -44,7 +44,7 @@ func Registry(connect Connect) executor.Registry {
 	for _, kind := range []plan.Kind{
 		"osd-claim", "osd-register", "osd-encrypt", kindMkfs, "osd-activate", "osd-in", "osd-class", "osd-expand", "osd-weight", "osd-out",
 		kindDrain, "osd-stop", kindPurge,
-		"osd-forget", "osd-wipe",
+		"osd-forget", "osd-wipe", kindDB, kindReleaseDB,
 	} {
 		registry[kind] = func(s plan.Step, _ func(executor.Progress)) (executor.Step, error) {
 			var a Args
@@ -116,11 +116,19 @@ const (
 	kindMkfs  = "osd-mkfs"
 	kindDrain = "osd-drain"
 	kindPurge = "osd-purge"
+
+	kindDB        = "osd-db"
+	kindReleaseDB = "osd-release-db"
 )
 
 // Makes reports whether a plan makes an OSD.
 func Makes(p plan.Plan) bool {
 	return slices.ContainsFunc(p.Steps, func(s plan.Step) bool { return s.Kind == kindMkfs })
+}
+
+// Replaces reports whether a plan replaces an OSD with a new one.
+func Replaces(p plan.Plan) bool {
+	return Makes(p) && slices.ContainsFunc(p.Steps, func(s plan.Step) bool { return s.Kind == kindPurge })
 }
 
 // Prepared returns the OSDs that a plan makes, by their UUIDs.
@@ -135,14 +143,15 @@ func Prepared(p plan.Plan) map[string]Request {
 	return requests
 }
 
-// Removes returns the OSD that a plan removes. It returns false if the plan removes no OSD, or replaces the OSD with a new one.
+// Removes returns the OSD that a plan removes. It returns false if the plan removes no OSD, replaces the OSD with a new one, or
+// removes it without a drain.
 func Removes(p plan.Plan) (id int, only bool) {
 	i := slices.IndexFunc(p.Steps, func(s plan.Step) bool { return s.Kind == kindPurge })
 	if i < 0 || Makes(p) {
 		return 0, false
 	}
 	var a Args
-	if err := json.Unmarshal(p.Steps[i].Args, &a); err != nil || a.Remove == nil {
+	if err := json.Unmarshal(p.Steps[i].Args, &a); err != nil || a.Remove == nil || a.Remove.Lost {
 		return 0, false
 	}
 	return a.Remove.ID, true

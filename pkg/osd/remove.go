@@ -5,6 +5,7 @@ import (
 	"errors"
 	"fmt"
 	"os"
+	"slices"
 
 	"github.com/holdfast-storage/holdfast/pkg/disk"
 	"github.com/holdfast-storage/holdfast/pkg/durable"
@@ -21,6 +22,8 @@ type Removal struct {
 	Disk  storage.DiskID `json:"disk,omitempty"` // "" if the disk is missing, and there is nothing to wipe
 	Keep  bool           `json:"keep"`           // keep the id, for a replacement
 	Token string         `json:"token"`          // the token for wiping the disk; "" leaves the disk as it is
+	DB    storage.DiskID `json:"db,omitempty"`   // the partition or logical volume with its DB, if there is one
+	Lost  bool           `json:"lost,omitempty"` // its disk or DB device is dead, so it is removed without a drain
 }
 
 // PlanRemoval returns the Removal for an OSD, and the token for wiping its disk.
@@ -30,6 +33,9 @@ func (n *Node) PlanRemoval(ctx context.Context, id int, keep bool) (r Removal, w
 		return r, "", err
 	}
 	r = Removal{ID: id, UUID: e.UUID, Keep: keep}
+	if db, err := n.findDB(ctx, e.UUID); err == nil {
+		r.DB = db.ID
+	}
 	d, err := n.diskOf(ctx, id)
 	if errors.Is(err, fault.NotFound) {
 		return r, "", nil
@@ -42,7 +48,8 @@ func (n *Node) PlanRemoval(ctx context.Context, id int, keep bool) (r Removal, w
 }
 
 // Remove returns the steps that remove an OSD: mark it out, wait until every PG has its copies elsewhere, stop it, purge it (or destroy it,
-// which keeps the ID), and wipe the disk. Data is never at risk, because the OSD keeps its copies until other OSDs have them.
+// which keeps the ID), and wipe the disk. Data is never at risk, because the OSD keeps its copies until other OSDs have them. A
+// lost OSD has no copies to keep, so its steps start with the purge.
 func (n *Node) Remove(r Removal) []Step {
 	steps := []Step{
 		{Kind: "osd-out", What: fmt.Sprintf("let data move off %s",
@@ -71,6 +78,12 @@ func (n *Node) Remove(r Removal) []Step {
 			return n.checkForgotten(ctx, r)
 		},
 			do: func(ctx context.Context) error { return n.forget(ctx, r) }},
+	}
+	if r.Lost {
+		steps = slices.DeleteFunc(steps, func(s Step) bool { return s.Kind != kindPurge && s.Kind != "osd-forget" })
+	}
+	if r.DB != "" {
+		steps = append(steps, n.releaseDBStep(r))
 	}
 	if r.Token != "" && r.Disk != "" {
 		steps = append(steps, Step{Kind: "osd-wipe", What: fmt.Sprintf("wipe disk %s", r.Disk), check: func(ctx context.Context) (State, error) {
@@ -109,6 +122,9 @@ func (n *Node) stop(ctx context.Context, id int) error {
 
 // purge sends its command through the manager, which checks once more that removing the OSD is safe.
 func (n *Node) purge(ctx context.Context, r Removal) error {
+	if r.Lost {
+		return n.giveUp(ctx, r)
+	}
 	if err := n.awaitSafe(ctx, r.ID); err != nil {
 		return fmt.Errorf("%w; the OSD is stopped: if the removal does not finish, start the OSD again", err)
 	}
@@ -175,13 +191,21 @@ func (n *Node) Zap(ctx context.Context, id storage.DiskID, token string) error {
 		return err
 	}
 	if osd := findOSDOnDisk(d); osd != nil && osd.FSID == n.FSID {
-		e, err := n.byUUID(ctx, osd.UUID)
-		if err == nil && !e.Destroyed() {
-			return fault.New(fault.Precondition, "disk %s contains %s, which is still part of the cluster: remove the OSD first", id, name(e.ID))
-		}
-		if err != nil && !errors.Is(err, fault.NotFound) {
+		if err := n.checkRemoved(ctx, osd.UUID, id); err != nil {
 			return err
 		}
 	}
 	return n.Disks.Wipe(ctx, id, token)
+}
+
+// checkRemoved returns an error unless the cluster has removed the OSD whose data is on the given disk.
+func (n *Node) checkRemoved(ctx context.Context, uuid string, id storage.DiskID) error {
+	e, err := n.byUUID(ctx, uuid)
+	if errors.Is(err, fault.NotFound) {
+		return nil
+	}
+	if err == nil && !e.Destroyed() {
+		return fault.New(fault.Precondition, "disk %s contains %s, which is still part of the cluster: remove the OSD first", id, name(e.ID))
+	}
+	return err
 }

@@ -55,7 +55,7 @@ func (n *Node) Standings(ctx context.Context, uuids []string) ([]Standing, error
 		of := statOf(stats, e.ID)
 		s := Standing{ID: e.ID, UUID: e.UUID, Up: e.Up == 1, In: e.In == 1, Data: storage.Bytes(of.DataKB) * storage.KiB, Repaired: of.Repaired}
 		if !s.Up {
-			if s.Here, err = n.ranHere(ctx, e.ID); err != nil {
+			if s.Here, err = n.RanHere(ctx, e.ID); err != nil {
 				return nil, err
 			}
 		}
@@ -64,8 +64,8 @@ func (n *Node) Standings(ctx context.Context, uuids []string) ([]Standing, error
 	return list, nil
 }
 
-// ranHere reports whether an OSD reported this node's name at its last start.
-func (n *Node) ranHere(ctx context.Context, id int) (bool, error) {
+// RanHere reports whether an OSD reported this node's name at its last start.
+func (n *Node) RanHere(ctx context.Context, id int) (bool, error) {
 	host, err := cephadmin.OSDHostname(ctx, n.Cluster, id)
 	if errors.Is(err, fault.NotFound) { // rebuilt monitors do not know it until the OSD starts
 		return false, nil

@@ -108,8 +108,8 @@ func parseMBR(sector []byte) MBR {
 func readBestCopy(r io.ReaderAt, size int64, place func(sector int64) int64) (Copy, error) {
 	best := Copy{State: Absent}
 	for _, sector := range []int64{sectorSmall, sectorLarge} {
-		c, err := readCopy(r, size, place(sector), sector)
-		if err != nil {
+		c := Copy{State: Absent}
+		if _, err := c.read(r, size, place(sector), sector); err != nil {
 			return best, err
 		}
 		if best.State == Absent || c.State == Intact {
@@ -119,29 +119,30 @@ func readBestCopy(r io.ReaderAt, size int64, place func(sector int64) int64) (Co
 	return best, nil
 }
 
-func readCopy(r io.ReaderAt, size, at, sector int64) (Copy, error) {
-	c := Copy{State: Absent, Offset: at}
+// read examines the copy whose header is at the given offset. If the copy is intact, read returns the entries that are in use.
+func (c *Copy) read(r io.ReaderAt, size, at, sector int64) (used [][]byte, err error) {
+	c.Offset = at
 	if at < sector || at+sector > size {
-		return c, nil
+		return nil, nil
 	}
 	header := make([]byte, sectorSmall)
 	if err := readFull(r, header, at); err != nil {
-		return c, err
+		return nil, err
 	}
 	if !bytes.Equal(header[:8], signature) {
-		return c, nil
+		return nil, nil
 	}
 	c.State = Damaged
-	var err error
-	c.Why, err = c.check(r, header, size, sector)
+	c.Why, err = c.check(r, header, size, sector, func(entry []byte) { used = append(used, entry) })
 	if err == nil && c.Why == "" {
-		c.State = Intact
+		c.State, c.Used = Intact, len(used)
 	}
-	return c, err
+	return used, err
 }
 
-// check returns a description of the problem with the header or its entries, or "" if they are valid.
-func (c *Copy) check(r io.ReaderAt, header []byte, size, sector int64) (string, error) {
+// check returns a description of the problem with the header or its entries, or "" if they are valid. In that case, it
+// passes each entry that is in use to the given function.
+func (c *Copy) check(r io.ReaderAt, header []byte, size, sector int64, use func(entry []byte)) (string, error) {
 	le := binary.LittleEndian
 	length := le.Uint32(header[12:])
 	if length < headerSize || int64(length) > int64(len(header)) {
@@ -172,7 +173,7 @@ func (c *Copy) check(r io.ReaderAt, header []byte, size, sector int64) (string, 
 	}
 	for i := range int(number) {
 		if len(bytes.Trim(entries[i*int(width):][:16], "\x00")) > 0 {
-			c.Used++
+			use(entries[i*int(width):][:width])
 		}
 	}
 	return "", nil

@@ -84,5 +84,8 @@ func FuzzRead(f *testing.F) {
 		if table, err := partition.Read(bytes.NewReader(data), int64(len(data))); err != nil {
 			t.Fatalf("got %+v, %v", table, err)
 		}
+		if found, err := partition.Identities(bytes.NewReader(data), int64(len(data)), 512); err != nil && len(data) >= 512 {
+			t.Fatalf("got %+v, %v", found, err)
+		}
 	})
 }

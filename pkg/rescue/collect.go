@@ -193,7 +193,7 @@ func (n *Node) add(ctx context.Context, o OSD) (id int, err error) {
 	if err != nil {
 		return id, err
 	}
-	if err := errors.Join(os.WriteFile(filepath.Join(dir, "keyring"), keyring, 0o600), linkDevice(dir, o.Device)); err != nil {
+	if err := errors.Join(os.WriteFile(filepath.Join(dir, "keyring"), keyring, 0o600), linkDevices(dir, o)); err != nil {
 		return id, fmt.Errorf("create the directory of osd.%d: %w", id, err)
 	}
 	tool := command.Cmd{

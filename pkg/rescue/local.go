@@ -52,15 +52,23 @@ func (n *Node) Prime(ctx context.Context, o OSD, dir string) error {
 	if _, err := n.prime(ctx, o, dir); err != nil {
 		return fmt.Errorf("read the label of %s: %w", o.Disk, err)
 	}
-	return linkDevice(dir, o.Device)
+	return linkDevices(dir, o)
 }
 
-func linkDevice(dir, device string) error {
-	link := filepath.Join(dir, "block")
-	if info, err := os.Lstat(link); err == nil && info.Mode().IsRegular() {
-		return fault.New(fault.Precondition, "%s contains the data of an OSD", link)
+func linkDevices(dir string, o OSD) error {
+	for name, device := range map[string]string{"block": o.Device, "block.db": o.DB} {
+		link := filepath.Join(dir, name)
+		if info, err := os.Lstat(link); err == nil && info.Mode().IsRegular() {
+			return fault.New(fault.Precondition, "%s contains the data of an OSD", link)
+		}
+		if device == "" {
+			continue
+		}
+		if err := errors.Join(os.RemoveAll(link), os.Symlink(device, link)); err != nil {
+			return err
+		}
 	}
-	return errors.Join(os.RemoveAll(link), os.Symlink(device, link))
+	return nil
 }
 
 // NewestEpoch returns the epoch of the newest OSD map that a stopped OSD has.

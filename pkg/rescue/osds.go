@@ -7,6 +7,7 @@ import (
 
 	"github.com/holdfast-storage/holdfast/pkg/disk"
 	"github.com/holdfast-storage/holdfast/pkg/disk/signature"
+	"github.com/holdfast-storage/holdfast/pkg/osd"
 )
 
 // OSD is a disk of this node with an OSD of the cluster.
@@ -14,6 +15,8 @@ type OSD struct {
 	Disk string // for messages
 	// Device is the device that holds the OSD's data. It is "" if the OSD is encrypted and has not been opened since the node started.
 	Device string
+	// DB is the device with the OSD's DB. It is "" if the DB is not separate, or is missing.
+	DB string
 }
 
 // OSDs finds the disks with OSDs of a cluster.
@@ -28,7 +31,7 @@ func OSDs(scanner *disk.Scanner, fsid string) func(context.Context) ([]OSD, erro
 				if c.OSD == nil || c.OSD.FSID != fsid {
 					continue
 				}
-				one := OSD{Disk: string(d.ID), Device: scanner.Path(d)}
+				one := OSD{Disk: string(d.ID), Device: scanner.Path(d), DB: osd.DBDevice(scanner, inventory.Disks, c.OSD.UUID)}
 				if c.OSD.Encrypted {
 					one.Device = "/dev/mapper/" + signature.LabelOfOSD + c.OSD.UUID
 					if _, err := os.Stat(one.Device); err != nil {

@@ -32,6 +32,7 @@ type foundOSD struct {
 
 	disk   storage.Disk // the zero value for a file
 	path   string       // the path of the device or the file
+	db     string       // the path of its separate DB device; "" if there is none
 	stable string       // the disk's name below /dev/disk; "" if it has none
 	state  string       // localapi.OSDFound, ...; "" until the store has been read
 	why    string
@@ -57,7 +58,7 @@ func (o foundOSD) device() string {
 	return o.path
 }
 
-func (o foundOSD) store() rescue.OSD { return rescue.OSD{Disk: o.name(), Device: o.device()} }
+func (o foundOSD) store() rescue.OSD { return rescue.OSD{Disk: o.name(), Device: o.device(), DB: o.db} }
 
 // findDiskOSDs lists the OSDs of all clusters on this machine's disks. The names argument holds paths below /dev/disk, which count as disks
 // even if they are loop devices. If several names lead to the same OSD, the first name is used.
@@ -77,6 +78,7 @@ func findDiskOSDs(ctx context.Context, dir string, names []string) (list []found
 			continue
 		}
 		o := foundOSD{OSD: *d.Contents[i].OSD, disk: d, path: scanner.Path(d)}
+		o.db = osd.DBDevice(scanner, all.Disks, o.UUID)
 		if j := slices.IndexFunc(names, func(name string) bool { return leadsTo(name, o.path) }); j >= 0 {
 			o.stable = names[j]
 		} else if len(d.ByID) > 0 && !d.ID.OfVolume() {

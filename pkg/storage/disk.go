@@ -19,6 +19,22 @@ const volumePrefix = "volume."
 // OfVolume reports whether the ID belongs to a device-mapper volume.
 func (id DiskID) OfVolume() bool { return strings.HasPrefix(string(id), volumePrefix) }
 
+// PartitionDisk returns the ID of a partition that is used as a disk. It is based on the partition's UUID (PARTUUID).
+func PartitionDisk(uuid string) DiskID { return DiskID(partitionPrefix + strings.ToLower(uuid)) }
+
+// LogicalVolumeDisk returns the ID of an administrator's logical volume that is used as a disk. It is based on the volume's UUID.
+func LogicalVolumeDisk(uuid string) DiskID { return DiskID(logicalPrefix + uuid) }
+
+const (
+	partitionPrefix = "partuuid."
+	logicalPrefix   = "lv."
+)
+
+// OfPart reports whether the ID belongs to a partition, or to a logical volume outside Holdfast's stacks.
+func (id DiskID) OfPart() bool {
+	return strings.HasPrefix(string(id), partitionPrefix) || strings.HasPrefix(string(id), logicalPrefix)
+}
+
 // Disk is a block device of a node, as of the last scan.
 type Disk struct {
 	ID             DiskID      `json:"id"`     // "" if the disk has no identifier
@@ -43,6 +59,9 @@ type Disk struct {
 	Mounts         []string    `json:"mounts,omitempty"`     // mount points of the disk or its partitions
 	Contents       []Content   `json:"contents,omitempty"`
 	Reasons        []Reason    `json:"reasons,omitempty"`
+
+	Parent  string   `json:"parent,omitempty"`  // of a partition: its disk's current kernel name
+	Aliases []string `json:"aliases,omitempty"` // of a partition or logical volume: other stable paths, such as /dev/VG/LV
 }
 
 // Free reports whether the disk is available for use.
@@ -99,6 +118,9 @@ type OSD struct {
 
 	Ready     bool `json:"ready"`               // its creation was completed
 	Encrypted bool `json:"encrypted,omitempty"` // this is the encryption layer's label, which has fewer fields
+
+	SeparateDB bool   `json:"separate_db,omitempty"` // the OSD cannot start without its DB device
+	DBOf       string `json:"db_of,omitempty"`       // set if this is the label of such a DB device: the cluster's fsid
 }
 
 // ReasonCode is a machine-readable reason why a disk is not free.

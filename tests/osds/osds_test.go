@@ -94,7 +94,7 @@ func (b *bench) disk(name string, size int64) storage.DiskID {
 
 func (b *bench) attach(file string) {
 	b.t.Helper()
-	b.loops[file] = strings.TrimSpace(b.run("losetup", "--find", "--show", file))
+	b.loops[file] = strings.TrimSpace(b.run("losetup", "--find", "--show", "--partscan", file))
 }
 
 func (b *bench) run(argv ...string) string {

@@ -20,6 +20,18 @@ const (
 	labelHead      = int64(len(blueStoreMagic)) + 36 + 1 // where the encoded label starts
 )
 
+// The keys that Holdfast adds to the labels of an OSD that has a separate DB device. Ceph's own labels name neither the DB device on the
+// main device, nor the cluster on the DB device.
+const (
+	KeySeparateDB = "holdfast_separate_db"
+	KeyDBOf       = "holdfast_db_of"
+)
+
+// HasOSDLabel reports whether the first LabelSize bytes of a device are a BlueStore label, or the LUKS header of an encrypted OSD.
+func HasOSDLabel(head []byte) bool {
+	return bytes.HasPrefix(head, []byte(blueStoreMagic)) || bytes.HasPrefix(head, []byte("LUKS")) && fsidInSubsystem.Match(head)
+}
+
 // spareLabels are the offsets at which Ceph 19.2 and newer store copies of the label.
 var spareLabels = [...]int64{1 << 30, 10 << 30, 100 << 30, 1000 << 30}
 
@@ -113,6 +125,7 @@ func (d *decoder) label(osd *storage.OSD) map[string]string {
 		}
 	}
 	osd.FSID, osd.ID, osd.Ready = meta["ceph_fsid"], meta["whoami"], meta["ready"] == "ready"
+	osd.SeparateDB, osd.DBOf = meta[KeySeparateDB] != "", meta[KeyDBOf]
 	// When the device is expanded, Ceph 16.2 leaves the size in the label unchanged and only updates the free list's size
 	// (BlueStore::expand_devices).
 	if size, err := strconv.ParseInt(meta["bfm_size"], 10, 64); err == nil && size > 0 {
@@ -127,6 +140,9 @@ func DescribeOSD(osd storage.OSD) string {
 	name := "an OSD"
 	if osd.ID != "" {
 		name = "OSD " + osd.ID
+	}
+	if osd.DBOf != "" {
+		return "the DB of an OSD of Ceph cluster " + osd.DBOf
 	}
 	if osd.FSID == "" {
 		return name + " of an unknown Ceph cluster"

@@ -101,6 +101,18 @@ func OSDHostname(ctx context.Context, c Conn, id int) (string, error) {
 	return metadata.Host, err
 }
 
+// OSDDevices is the hardware that an OSD reported when it last started.
+type OSDDevices struct {
+	ID      int    `json:"id"`
+	Host    string `json:"hostname"`
+	Devices string `json:"devices"` // the kernel's names of the whole disks below its data and its DB, separated by commas
+}
+
+// AllOSDDevices returns the hardware of all OSDs.
+func AllOSDDevices(ctx context.Context, c Conn) ([]OSDDevices, error) {
+	return monJSON[[]OSDDevices](ctx, c, "osd metadata", nil)
+}
+
 // OSDsOKToStop reports whether all data stays available without the given OSDs. If Ceph refuses, the error contains its reason. The error
 // is fault.Busy, or fault.Unavailable while the manager has no statistics.
 func OSDsOKToStop(ctx context.Context, c Conn, ids []string) (bool, error) {
@@ -137,6 +149,16 @@ func OSDPurge(ctx context.Context, c Conn, id int) error {
 // OSDDestroy is like OSDPurge, but leaves the OSD's ID and its place in the CRUSH map for a replacement.
 func OSDDestroy(ctx context.Context, c Conn, id int) error {
 	return mgr(ctx, c, "osd destroy", args{"id": id, "yes_i_really_mean_it": true})
+}
+
+// OSDGiveUp is like OSDDestroy if keepID is set, and otherwise like OSDPurge. It skips the manager's check, which fails while any PG lacks
+// the OSD's copy. The monitors still refuse an OSD that is up.
+func OSDGiveUp(ctx context.Context, c Conn, id int, keepID bool) error {
+	prefix := "osd purge"
+	if keepID {
+		prefix = "osd destroy"
+	}
+	return mgr(ctx, c, prefix, args{"id": id, "force": true})
 }
 
 // OSDCreateWithKeys adds an OSD to the map. The keys parameter is the JSON input for "osd new". If replace is not nil, it is the ID of the

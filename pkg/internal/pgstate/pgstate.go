@@ -50,6 +50,11 @@ func (s State) Copying() bool {
 	})
 }
 
+// SelfSufficient reports whether the PG is serving and its current OSDs have all its objects, so that it needs no OSD that is down.
+func (s State) SelfSufficient() bool {
+	return s.Serving() && !s.Damaged() && !s.has("recovering", "recovery_wait", "recovery_toofull")
+}
+
 // Queued reports whether recovery or backfill is running or waiting for its turn. Waiting for space or for missing objects does not count,
 // because that needs an administrator.
 func (s State) Queued() bool {

@@ -34,9 +34,12 @@ const (
 	PathActivate = "/v1/osds/activate" // POST: []int, the OSDs that were started
 )
 
+// RemoveWithoutDB is the operation that removes all OSDs of the node whose DB device is missing.
+const RemoveWithoutDB = "remove-without-db"
+
 // OSDRequest requests a plan for an OSD.
 type OSDRequest struct {
-	Do      string `json:"do"`                // prepare, adopt, grow, remove, replace
+	Do      string `json:"do"`                // prepare, adopt, grow, remove, replace, or RemoveWithoutDB
 	Disk    string `json:"disk,omitempty"`    // for prepare, adopt and replace (the new disk): its ID, WWN or serial number
 	ID      int    `json:"id"`                // for grow, remove and replace
 	Class   string `json:"class,omitempty"`   // device class of a new OSD; "" lets Ceph choose
@@ -44,6 +47,9 @@ type OSDRequest struct {
 	Wipe    string `json:"wipe,omitempty"`    // the token that allows wiping the old disk
 	Why     string `json:"why,omitempty"`     // for remove and replace: the OSD's problem, shown to the approver
 	DryRun  bool   `json:"dry_run,omitempty"` // do not store the plan
+
+	DB     string        `json:"db,omitempty"`            // for a new OSD: the device for its DB, named like Disk
+	DBSize storage.Bytes `json:"db_size_bytes,omitempty"` // the DB's size on a whole disk; 0 means the default
 }
 
 // OSD is an OSD on one of this node's disks. It may belong to another cluster.
@@ -62,6 +68,9 @@ type OSD struct {
 	Running   bool          `json:"running"`
 	FSID      string        `json:"fsid"`
 	Keeper    string        `json:"keeper,omitempty"` // the process that starts it
+
+	DB        storage.DiskID `json:"db,omitempty"`         // the partition or logical volume with its DB, if that is separate
+	DBMissing bool           `json:"db_missing,omitempty"` // it has a separate DB device, which is not on this node
 }
 
 // The processes that start OSDs.

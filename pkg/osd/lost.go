@@ -1,0 +1,115 @@
+package osd
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"os"
+	"path/filepath"
+	"strconv"
+	"strings"
+
+	"github.com/holdfast-storage/holdfast/pkg/disk"
+	"github.com/holdfast-storage/holdfast/pkg/fault"
+	"github.com/holdfast-storage/holdfast/pkg/internal/cephadmin"
+	"github.com/holdfast-storage/holdfast/pkg/internal/pgstate"
+	"github.com/holdfast-storage/holdfast/pkg/plan"
+)
+
+// An OSD is lost if its disk or its DB device is dead. It has no data to move, so a plan may remove it before its copies exist elsewhere:
+// a replacement then receives them directly, and a cluster with as many hosts as copies can recover at all. That requires that no PG needs
+// the OSD.
+
+// isLost reports whether a removal may skip the drain. An OSD whose disk is dead only qualifies if it is replaced before Ceph marks it out.
+func (n *Node) isLost(ctx context.Context, r Removal) (bool, error) {
+	e, err := n.byID(ctx, r.ID)
+	if err != nil || e.Up == 1 || e.Destroyed() {
+		return false, err
+	}
+	if r.Disk != "" {
+		d, err := n.Disks.Find(ctx, r.Disk)
+		label := findOSDOnDisk(d)
+		return label != nil && label.SeparateDB && r.DB == "", err
+	}
+	if !r.Keep || e.In == 0 || n.isInFile(r.ID) {
+		return false, nil
+	}
+	if here, err := n.RanHere(ctx, r.ID); err != nil || !here {
+		return false, err
+	}
+	return n.noPGNeedsDownOSDs(ctx)
+}
+
+// isInFile reports whether an OSD's data is in a file of its directory.
+func (n *Node) isInFile(id int) bool {
+	file, err := os.Lstat(filepath.Join(n.store(id), "block"))
+	return err == nil && file.Mode().IsRegular()
+}
+
+// noPGNeedsDownOSDs reports whether all data is available on the OSDs that are up.
+func (n *Node) noPGNeedsDownOSDs(ctx context.Context) (bool, error) {
+	status, err := cephadmin.GetStatus(ctx, n.Cluster)
+	if isNotSafeYet(err) {
+		return false, nil
+	}
+	return err == nil && status.MgrMap.Available && status.PGMap.Count(pgstate.State.SelfSufficient) == status.PGMap.PGs, err
+}
+
+// giveUp removes a lost OSD from the cluster.
+func (n *Node) giveUp(ctx context.Context, r Removal) error {
+	err := n.await(ctx, "all data to be available without "+name(r.ID)+"; if its device still works, connect it again",
+		n.continuously(func(ctx context.Context) (bool, error) {
+			e, err := n.byID(ctx, r.ID)
+			if err == nil && e.Up == 1 {
+				err = fault.New(fault.Precondition, "%s is up again, so it was not removed: cancel this plan", name(r.ID))
+			}
+			if err != nil {
+				return false, err
+			}
+			return n.noPGNeedsDownOSDs(ctx)
+		}))
+	if err != nil {
+		return err
+	}
+	if err := n.Daemons.Stop(ctx, r.ID); err != nil {
+		return err
+	}
+	return cephadmin.OSDGiveUp(ctx, n.Cluster, r.ID, r.Keep)
+}
+
+const lostNote = "no data is moved first: a lost OSD is removed as soon as all data is available on other OSDs, and cannot return afterwards"
+
+// LostDBPlan plans the removal of all OSDs on this node that are down because their DB device is missing. It also wipes their disks, whose
+// data cannot be read without the DB. It returns fault.NotFound if there is no such OSD.
+func (n *Node) LostDBPlan(ctx context.Context) (plan.Plan, error) {
+	inventory, err := n.Disks.Scan(ctx)
+	if err != nil {
+		return plan.Plan{}, err
+	}
+	placed, err := n.List(ctx, inventory.Disks)
+	if err != nil {
+		return plan.Plan{}, err
+	}
+	p := &draft{node: n}
+	var numbers, names []string
+	for _, o := range placed {
+		if !o.Known || o.Up || !o.LacksDB() {
+			continue
+		}
+		p.osds, numbers, names = append(p.osds, o.ID), append(numbers, strconv.Itoa(o.ID)), append(names, name(o.ID))
+		p.Before += o.Disk.Size
+		p.use(o.Disk, plan.Release)
+		p.add(Args{Remove: &Removal{ID: o.ID, UUID: o.Label.UUID, Disk: o.Disk.ID, Token: disk.Token(o.Disk), Lost: true}}, o.Disk.ID)
+	}
+	if len(names) == 0 {
+		return plan.Plan{}, fault.New(fault.NotFound, "no OSD of this node lacks its DB device")
+	}
+	if available, err := n.noPGNeedsDownOSDs(ctx); err != nil || !available {
+		return plan.Plan{}, errors.Join(err, fault.New(fault.Precondition,
+			"not all data is available without %s: connect the DB device again if it still works", strings.Join(names, ", ")))
+	}
+	p.Subject = Subject + " " + strings.Join(numbers, ",")
+	p.What = fmt.Sprintf("remove %s and wipe the disks: the DB device is missing", strings.Join(names, ", "))
+	p.Notes = append(p.Notes, lostNote, "afterwards, create new OSDs on the disks with `holdfast osd prepare`")
+	return p.seal(ctx)
+}

@@ -1,0 +1,60 @@
+package partition
+
+import (
+	"encoding/binary"
+	"fmt"
+	"io"
+	"slices"
+	"unicode/utf16"
+)
+
+// Identity has the stable names of a partition.
+type Identity struct {
+	UUID string // the kernel's PARTUUID, in lower case
+	Name string // PARTLABEL; "" in an MBR
+}
+
+// Identities returns the partitions of a disk by their start, in bytes. It reads an intact primary GPT, or the primary partitions of an
+// MBR that has a disk signature. The sector parameter is the disk's logical sector size.
+func Identities(r io.ReaderAt, size, sector int64) (map[int64]Identity, error) {
+	if sector < sectorSmall {
+		return nil, fmt.Errorf("sectors of %d bytes are not supported", sector)
+	}
+	first := make([]byte, mbrSize)
+	if err := readFull(r, first, 0); err != nil {
+		return nil, err
+	}
+	if mbr := parseMBR(first); mbr.Used > 0 && !mbr.Protective {
+		return mbrIdentities(first, sector), nil
+	}
+	found := map[int64]Identity{}
+	c := Copy{State: Absent}
+	entries, err := c.read(r, size, sector, sector)
+	for _, entry := range entries {
+		le, id, name := binary.LittleEndian, entry[16:32], []uint16{}
+		for unit := range slices.Chunk(entry[56:entrySize], 2) {
+			if le.Uint16(unit) == 0 {
+				break
+			}
+			name = append(name, le.Uint16(unit))
+		}
+		if start := le.Uint64(entry[32:]); start < uint64(size/sector) {
+			found[int64(start)*sector] = Identity{
+				UUID: fmt.Sprintf("%08x-%04x-%04x-%x-%x", le.Uint32(id), le.Uint16(id[4:]), le.Uint16(id[6:]), id[8:10], id[10:]),
+				Name: string(utf16.Decode(name)),
+			}
+		}
+	}
+	return found, err
+}
+
+func mbrIdentities(first []byte, sector int64) map[int64]Identity {
+	found, signature := map[int64]Identity{}, binary.LittleEndian.Uint32(first[440:])
+	for i := range 4 {
+		entry := first[446+16*i:][:16]
+		if signature != 0 && !slices.Contains([]byte{0, 0x05, 0x0f, 0x85}, entry[4]) { // neither unused nor extended
+			found[int64(binary.LittleEndian.Uint32(entry[8:]))*sector] = Identity{UUID: fmt.Sprintf("%08x-%02x", signature, i+1)}
+		}
+	}
+	return found
+}
