@@ -957,7 +957,7 @@ spec:
                 type: object
                 x-kubernetes-preserve-unknown-fields: true
               csi:
-                description: RookCSI has Rook's unsupported fields of spec.csi.
+                description: RookCSI has Rook's fields of spec.csi.
                 properties:
                   cephfs:
                     description: RookCephFS has Rook's unsupported fields of spec.csi.cephfs.
@@ -978,17 +978,13 @@ spec:
                           rule: self == ''
                     type: object
                   readAffinity:
-                    description: Off is a Rook field for a feature that Holdfast does
-                      not have. It is accepted if it turns the feature off.
+                    description: ReadAffinity lets kernel mounts read from the nearest
+                      copy, by the host and the topology labels of their node.
                     properties:
                       enabled:
                         type: boolean
                     type: object
                     x-kubernetes-preserve-unknown-fields: true
-                    x-kubernetes-validations:
-                    - message: 'spec.csi.readAffinity.enabled: clients read from the
-                        primary OSD: leave it out'
-                      rule: '!has(self.enabled) || !self.enabled'
                   skipUserCreation:
                     type: boolean
                     x-kubernetes-validations:
@@ -1280,9 +1276,9 @@ spec:
                         type: array
                         x-kubernetes-list-type: atomic
                         x-kubernetes-validations:
-                        - message: 'spec.network.addressRanges.cluster: want IPv4
-                            CIDRs, such as 10.2.0.0/24'
-                          rule: self.all(r, r.matches('^[0-9]{1,3}([.][0-9]{1,3}){3}/[0-9]{1,2}$'))
+                        - message: 'spec.network.addressRanges.cluster: want CIDRs,
+                            such as 10.2.0.0/24 or fd00:2::/64'
+                          rule: self.all(r, r.matches('^([0-9]{1,3}([.][0-9]{1,3}){3}|[0-9a-fA-F]*:[0-9a-fA-F:]*)/[0-9]{1,3}$'))
                       public:
                         description: Public has the CIDRs in which clients reach the
                           daemons. The default is each node's primary address.
@@ -1293,9 +1289,9 @@ spec:
                         type: array
                         x-kubernetes-list-type: atomic
                         x-kubernetes-validations:
-                        - message: 'spec.network.addressRanges.public: want IPv4 CIDRs,
-                            such as 10.1.0.0/24'
-                          rule: self.all(r, r.matches('^[0-9]{1,3}([.][0-9]{1,3}){3}/[0-9]{1,2}$'))
+                        - message: 'spec.network.addressRanges.public: want CIDRs,
+                            such as 10.1.0.0/24 or fd00:1::/64'
+                          rule: self.all(r, r.matches('^([0-9]{1,3}([.][0-9]{1,3}){3}|[0-9a-fA-F]*:[0-9a-fA-F:]*)/[0-9]{1,3}$'))
                     type: object
                   connections:
                     default: {}
@@ -1342,8 +1338,8 @@ spec:
                   dualStack:
                     type: boolean
                     x-kubernetes-validations:
-                    - message: 'spec.network.dualStack: only IPv4 is supported: leave
-                        it out'
+                    - message: 'spec.network.dualStack: daemons have addresses of
+                        one family: leave it out'
                       rule: '!self'
                   hostNetwork:
                     type: boolean
@@ -1352,11 +1348,14 @@ spec:
                         to host'
                       rule: '!self'
                   ipFamily:
+                    description: 'IPFamily is IPv4 or IPv6. It is only checked: daemons
+                      use the family of the public address range, or else Kubernetes''
+                      primary family.'
                     maxLength: 1000
                     type: string
                     x-kubernetes-validations:
-                    - message: 'spec.network.ipFamily: only IPv4 is supported'
-                      rule: self in ['', 'IPv4']
+                    - message: 'spec.network.ipFamily: want IPv4 or IPv6'
+                      rule: self in ['', 'IPv4', 'IPv6']
                   multiClusterService:
                     description: Off is a Rook field for a feature that Holdfast does
                       not have. It is accepted if it turns the feature off.
@@ -2733,6 +2732,8 @@ spec:
                       OSDs.
                     properties:
                       databaseSizeMB:
+                        description: DatabaseSizeMB is the size of each DB on the
+                          metadataDevice, in MiB. The default is 2% of the OSD's disk.
                         maxLength: 100
                         type: string
                       deviceClass:
@@ -2747,6 +2748,8 @@ spec:
                         maxLength: 100
                         type: string
                       metadataDevice:
+                        description: 'MetadataDevice is a fast disk for the DBs of
+                          a node''s new OSDs: its serial number, or a name below /dev/disk.'
                         maxLength: 1000
                         type: string
                       osdsPerDevice:
@@ -2758,15 +2761,12 @@ spec:
                     type: object
                     x-kubernetes-preserve-unknown-fields: true
                     x-kubernetes-validations:
-                    - message: 'spec.storage.config.metadataDevice: an OSD has all
-                        its data on one disk: leave it out'
-                      rule: '!has(self.metadataDevice)'
                     - message: 'spec.storage.config.osdsPerDevice: a disk becomes
                         one OSD: leave it out'
                       rule: '!has(self.osdsPerDevice) || self.osdsPerDevice == ''1'''
-                    - message: 'spec.storage.config.databaseSizeMB, walSizeMB: an
-                        OSD has all its data on one disk: leave them out'
-                      rule: '!has(self.databaseSizeMB) && !has(self.walSizeMB)'
+                    - message: 'spec.storage.config.walSizeMB: the WAL is part of
+                        the DB: leave it out, and set databaseSizeMB'
+                      rule: '!has(self.walSizeMB)'
                     - message: 'spec.storage.config.encryptedDevice: want ''true''
                         or ''false'''
                       rule: '!has(self.encryptedDevice) || self.encryptedDevice in
@@ -2793,7 +2793,8 @@ spec:
                       Devices selects disks by their names in /dev/disk/by-id or /dev/disk/by-path. A disk with a kernel name, such as sdb, waits for an
                       approval.
                     items:
-                      description: StorageDevice selects a disk by its name.
+                      description: StorageDevice selects a disk, a partition or a
+                        logical volume by its name.
                       properties:
                         config:
                           additionalProperties:
@@ -2804,7 +2805,8 @@ spec:
                           type: object
                           x-kubernetes-validations:
                           - message: 'spec.storage devices.config: only deviceClass
-                              can differ between disks: set the others in spec.storage.config'
+                              can differ between disks: set the others in the config
+                              of the node or of spec.storage'
                             rule: 'self.size() == (''deviceClass'' in self ? 1 : 0)'
                         fullpath:
                           maxLength: 1000
@@ -2817,11 +2819,12 @@ spec:
                           maxLength: 300
                           type: string
                           x-kubernetes-validations:
-                          - message: 'spec.storage devices: want a whole disk: a name
-                              below /dev/disk/by-id or /dev/disk/by-path, or a kernel
-                              name such as sdb'
+                          - message: 'spec.storage devices: want a name below /dev/disk/by-id,
+                              by-path, by-partlabel or by-partuuid, a logical volume
+                              as /dev/VG/LV, or a kernel name such as sdb'
                             rule: self.startsWith('/dev/disk/by-id/') || self.startsWith('/dev/disk/by-path/')
-                              || self.lastIndexOf('/') in [-1, 4]
+                              || self.startsWith('/dev/disk/by-part') || self.startsWith('/dev/')
+                              && !self.startsWith('/dev/disk/') || !self.contains('/')
                       required:
                       - name
                       type: object
@@ -2879,14 +2882,17 @@ spec:
                         config:
                           additionalProperties:
                             type: string
-                          description: Config may have deviceClass, the CRUSH device
-                            class of the node's new OSDs.
+                          description: Config may have deviceClass, metadataDevice
+                            and databaseSizeMB. They override those of spec.storage.config
+                            for the node's new OSDs.
                           maxProperties: 10
                           type: object
                           x-kubernetes-validations:
-                          - message: 'spec.storage.nodes.config: only deviceClass
-                              can differ between nodes: set the others in spec.storage.config'
-                            rule: 'self.size() == (''deviceClass'' in self ? 1 : 0)'
+                          - message: 'spec.storage.nodes.config: only deviceClass,
+                              metadataDevice and databaseSizeMB can differ between
+                              nodes: set the others in spec.storage.config'
+                            rule: self.size() == ['deviceClass', 'metadataDevice',
+                              'databaseSizeMB'].filter(key, key in self).size()
                         deviceFilter:
                           description: DeviceFilter is a regular expression for the
                             kernel's names of disks, such as ^sd[b-d]$. These disks
@@ -2909,7 +2915,8 @@ spec:
                             rule: '''''.matches(self) == ''''.matches(self)'
                         devices:
                           items:
-                            description: StorageDevice selects a disk by its name.
+                            description: StorageDevice selects a disk, a partition
+                              or a logical volume by its name.
                             properties:
                               config:
                                 additionalProperties:
@@ -2920,7 +2927,8 @@ spec:
                                 type: object
                                 x-kubernetes-validations:
                                 - message: 'spec.storage devices.config: only deviceClass
-                                    can differ between disks: set the others in spec.storage.config'
+                                    can differ between disks: set the others in the
+                                    config of the node or of spec.storage'
                                   rule: 'self.size() == (''deviceClass'' in self ?
                                     1 : 0)'
                               fullpath:
@@ -2934,11 +2942,13 @@ spec:
                                 maxLength: 300
                                 type: string
                                 x-kubernetes-validations:
-                                - message: 'spec.storage devices: want a whole disk:
-                                    a name below /dev/disk/by-id or /dev/disk/by-path,
-                                    or a kernel name such as sdb'
+                                - message: 'spec.storage devices: want a name below
+                                    /dev/disk/by-id, by-path, by-partlabel or by-partuuid,
+                                    a logical volume as /dev/VG/LV, or a kernel name
+                                    such as sdb'
                                   rule: self.startsWith('/dev/disk/by-id/') || self.startsWith('/dev/disk/by-path/')
-                                    || self.lastIndexOf('/') in [-1, 4]
+                                    || self.startsWith('/dev/disk/by-part') || self.startsWith('/dev/')
+                                    && !self.startsWith('/dev/disk/') || !self.contains('/')
                             required:
                             - name
                             type: object

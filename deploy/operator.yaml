@@ -131,6 +131,7 @@ spec:
       labels: {app.kubernetes.io/name: holdfast-operator, app.kubernetes.io/part-of: holdfast}
     spec:
       serviceAccountName: holdfast-operator
+      nodeSelector: {kubernetes.io/os: linux}
       priorityClassName: system-cluster-critical
       securityContext: {runAsNonRoot: true, runAsUser: 65534, runAsGroup: 65534, seccompProfile: {type: RuntimeDefault}}
       # After a drain, both pods may be on one node. If that node fails, reschedule them after 20 seconds instead of five minutes.

@@ -45,6 +45,7 @@ type Image struct {
 	Mounter     string         // Krbd, FuseLoop or Auto ("" is Auto)
 	MapOptions  string         // krbd's, comma separated
 	UnmapOption string
+	Location    string // the node's CRUSH location, if krbd should read from the nearest copy
 }
 
 // Device is an attached image. It contains no secrets, and is stored in the node's state.
@@ -113,6 +114,7 @@ type Directory struct {
 	KernelOptions string // comma separated
 	FuseOptions   string
 	Options       []string // mount flags of the volume capability
+	Location      string   // the node's CRUSH location, if the kernel should read from the nearest copy
 }
 
 // Mount is a mounted directory. It contains no secrets, and is stored in the node's state.

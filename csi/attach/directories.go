@@ -123,7 +123,7 @@ func (d *Directories) mountKernel(ctx context.Context, dir Directory, target str
 			return fault.New(fault.Invalid, "kernelMountOptions: option %q is not allowed, because Holdfast sets it", key)
 		}
 	}
-	addrs, options, err := kernelMonitors(dir.Endpoint.Monitors, options)
+	addrs, options, err := kernelMonitors(dir.Endpoint.Monitors, withReadAffinity(options, dir.Location))
 	if err != nil {
 		return err
 	}

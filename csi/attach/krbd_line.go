@@ -18,7 +18,7 @@ func krbdLine(ctx context.Context, img Image) (string, error) {
 	if err != nil {
 		return "", err
 	}
-	addrs, options, err := kernelMonitors(img.Endpoint.Monitors, options)
+	addrs, options, err := kernelMonitors(img.Endpoint.Monitors, withReadAffinity(options, img.Location))
 	if err != nil {
 		return "", err
 	}

@@ -143,3 +143,15 @@ func resolve(ctx context.Context, addrs []string) ([]string, error) {
 	}
 	return out, nil
 }
+
+// withReadAffinity adds the options with which a kernel client reads from the copy that is nearest to a CRUSH location. The user's own
+// choice of a read policy takes precedence.
+func withReadAffinity(options []string, location string) []string {
+	if location == "" || strings.ContainsAny(location, ", \t\n") || hasOption(options, "read_from_replica") {
+		return options
+	}
+	if !hasOption(options, "crush_location") {
+		options = append(options, "crush_location="+location)
+	}
+	return append(options, "read_from_replica=localize")
+}

@@ -38,6 +38,8 @@ type Cluster struct {
 	CreateDirectly bool   // create CephFS subvolumes without the manager, if the user's caps allow it
 	CephCSI        CephCSI
 	WhenNamed      bool // never the default: parameters must name this cluster
+	// ReadLocations has the CRUSH locations of the nodes that read from the nearest copy, in the kernel's form: "host:n1|zone:a".
+	ReadLocations map[string]string
 }
 
 // CephCSI holds ceph-csi's settings for the cluster, which are needed for the volumes that ceph-csi created.
@@ -68,10 +70,11 @@ type Site struct {
 }
 
 type entry struct {
-	ClusterID string   `json:"clusterID"`
-	Monitors  []string `json:"monitors"`
-	WhenNamed bool     `json:"whenNamed"` // a Holdfast extension
-	RBD       struct {
+	ClusterID     string            `json:"clusterID"`
+	Monitors      []string          `json:"monitors"`
+	WhenNamed     bool              `json:"whenNamed"`     // a Holdfast extension
+	ReadLocations map[string]string `json:"readLocations"` // a Holdfast extension
+	RBD           struct {
 		RadosNamespace string `json:"radosNamespace"`
 	} `json:"rbd"`
 	CephFS struct {
@@ -107,7 +110,7 @@ func Parse(data []byte) ([]Cluster, error) {
 		c := Cluster{
 			ID: storage.ClusterID(e.ClusterID), Monitors: e.Monitors,
 			RadosNamespace: e.RBD.RadosNamespace, SubvolumeGroup: e.CephFS.SubvolumeGroup,
-			CreateDirectly: e.CephFS.CreateDirectly, WhenNamed: e.WhenNamed,
+			CreateDirectly: e.CephFS.CreateDirectly, WhenNamed: e.WhenNamed, ReadLocations: e.ReadLocations,
 			CephCSI: CephCSI{
 				Aliases:   e.CephCSI.ClusterIDs,
 				Instance:  cmp.Or(e.CephCSI.InstanceID, journal.DefaultInstance),

@@ -5,6 +5,7 @@ import (
 	"errors"
 	"fmt"
 	"os"
+	"slices"
 	"time"
 
 	"github.com/container-storage-interface/spec/lib/go/csi"
@@ -264,6 +265,7 @@ func (s *Server) stageDirectory(ctx context.Context, st *staging, v *staged) err
 		Cluster: st.conn, Volume: st.volume, FSID: st.fsid, Endpoint: st.site.Endpoint(), Credentials: st.creds,
 		Filesystem: st.context.Filesystem, Path: st.context.SubvolumePath, ReadOnly: st.cap.readOnly(), Mounter: st.context.Mounter,
 		KernelOptions: st.context.KernelMountOptions, FuseOptions: st.context.FuseMountOptions, Options: st.cap.flags,
+		Location: s.readLocation(st),
 	}, st.target)
 	s.cfg.Observer.Attached(s.cfg.Driver, m.Mounter, time.Since(start), err)
 	v.Mount = &m
@@ -312,4 +314,12 @@ func (s *Server) mountDirectory(ctx context.Context, dir attach.Directory, targe
 		return m, err
 	}
 	return s.cfg.Directories.Mount(ctx, dir, target)
+}
+
+// readLocation returns this node's CRUSH location if its mounts should read from the nearest copy. Older kernels refuse those options.
+func (s *Server) readLocation(st *staging) string {
+	if running := kernelVersion(); slices.Compare(running[:], []int{5, 8}) < 0 {
+		return ""
+	}
+	return st.site.ReadLocations[s.cfg.NodeID]
 }

@@ -42,7 +42,7 @@ func (s *Server) attachImage(ctx context.Context, st *staging, v *staged) error 
 	img := attach.Image{
 		Volume: st.volume, FSID: st.fsid, Endpoint: st.site.Endpoint(), Credentials: st.creds,
 		Pool: c.Pool, Namespace: c.RadosNamespace, Name: c.Image, Features: info.Features, ReadOnly: st.cap.readOnly(),
-		Mounter: c.Mounter, MapOptions: c.MapOptions, UnmapOption: c.UnmapOptions,
+		Mounter: c.Mounter, MapOptions: c.MapOptions, UnmapOption: c.UnmapOptions, Location: s.readLocation(st),
 	}
 	if c.Encrypted == "true" {
 		if img.Passphrase, err = s.volumeKey(ctx, st); err != nil {

@@ -15,6 +15,7 @@ spec:
     spec:
       serviceAccountName: holdfast-csi-node
       automountServiceAccountToken: false
+      nodeSelector: {kubernetes.io/os: linux}
       priorityClassName: system-node-critical
       hostNetwork: true # a kernel mount stays bound to the network namespace that it was created in
       dnsPolicy: ClusterFirstWithHostNet

@@ -35,6 +35,9 @@ func (c Config) PodConf() string {
 	if c.Encrypted {
 		secure += secureModeConf
 	}
+	if len(c.Monitors) > 0 && strings.Contains(c.Monitors[0].Address, ":") {
+		secure += "ms bind ipv6 = true\nms bind ipv4 = false\n" // otherwise Ceph binds to IPv4 even if it is given an IPv6 address
+	}
 	gateway := ""
 	if g := c.Gateway; g != (Ref{}) {
 		gateway = strings.NewReplacer("{entity}", g.Entity(), "{name}", g.Name()).Replace(podGateway)

@@ -26,6 +26,13 @@ type Host struct {
 	Since time.Time
 	// Stopped is when a drain stopped the host's OSDs. It is zero if no OSD is down.
 	Stopped time.Time
+	// Domain names the failure domain that it shares with other hosts, such as "zone a". The cordoned hosts of a domain are drained together,
+	// so the caller leaves it empty if Ceph cannot lose all of them.
+	Domain string
+}
+
+func (h Host) sharesDomain(other Host) bool {
+	return h.Name == other.Name || h.Domain != "" && h.Domain == other.Domain
 }
 
 // Drains lists the hosts that may be drained now, and the reasons why the other hosts must wait.
@@ -41,13 +48,14 @@ const idleCordonTimeout = 5 * time.Minute
 // server has just admitted time to become visible.
 const drainSwitchDelay = 30 * time.Second
 
-// NextDrains allows the daemons of one cordoned host at a time to stop, and only while Ceph does not need them. If no daemon stops on that
-// host for a while, the next host gets its turn. A forced drain blocks all other drains. The caller passes the time at which it last
-// withdrew a host's permission to evict.
+// NextDrains allows the daemons of the cordoned hosts in one failure domain at a time to stop, and only while Ceph does not need them. If
+// no daemon stops there for a while, the next domain gets its turn. A forced drain blocks all other drains. The caller passes the time at
+// which it last withdrew a host's permission to evict.
 func NextDrains(hosts []Host, closed, now time.Time) Drains {
 	next := Drains{Waits: map[string]string{}}
 	var queue []Host
-	open, forced := "", ""
+	var open []Host
+	forced := ""
 	for _, h := range hosts {
 		switch {
 		case !h.Cordoned:
@@ -67,7 +75,7 @@ func NextDrains(hosts []Host, closed, now time.Time) Drains {
 			queue = append(queue, h)
 		}
 		if h.Open && !h.Anyway {
-			open = h.Name
+			open = append(open, h)
 		}
 	}
 	slices.SortFunc(queue, func(a, b Host) int { return cmp.Or(a.Since.Compare(b.Since), cmp.Compare(a.Name, b.Name)) })
@@ -86,29 +94,36 @@ func NextDrains(hosts []Host, closed, now time.Time) Drains {
 	if len(ready) == 0 {
 		return next
 	}
-	turn := ready[0]
-	if i := slices.IndexFunc(ready, func(h Host) bool {
-		return h.Open
-	}); i >= 0 && (len(ready) == 1 || ready[i].Down != "" || now.Sub(ready[i].Since) < idleCordonTimeout) {
-		turn = ready[i]
-	}
+	turn := nextTurn(ready, now)
+	openElsewhere := slices.ContainsFunc(open, func(h Host) bool { return !h.sharesDomain(turn) })
 	for _, h := range ready {
-		if h.Name != turn.Name {
+		switch {
+		case !h.sharesDomain(turn):
 			next.Waits[h.Name] = fmt.Sprintf("%s is being drained first: uncordon it when it is back", turn.Name)
+		case !h.Open && (openElsewhere || now.Sub(closed) < drainSwitchDelay):
+			next.Waits[h.Name] = "the drain of another node has only just finished"
+		default:
+			next.Open = append(next.Open, h.Name)
 		}
 	}
-	if open != turn.Name && (open != "" || now.Sub(closed) < drainSwitchDelay) {
-		next.Waits[turn.Name] = "the drain of another node has only just finished"
-		return next
-	}
-	next.Open = append(next.Open, turn.Name)
 	return next
+}
+
+// nextTurn returns a host of the failure domain that may be drained. An open domain keeps its turn unless it is idle and others wait.
+func nextTurn(ready []Host, now time.Time) Host {
+	for _, h := range ready {
+		alone := !slices.ContainsFunc(ready, func(other Host) bool { return !other.sharesDomain(h) })
+		if h.Open && (alone || h.Down != "" || now.Sub(h.Since) < idleCordonTimeout) {
+			return h
+		}
+	}
+	return ready[0]
 }
 
 // drainBlocker returns why a host must not be drained now, regardless of other pending drains.
 func drainBlocker(h Host, hosts []Host) string {
 	for _, other := range hosts {
-		if other.Name == h.Name || other.Down == "" {
+		if other.sharesDomain(h) || other.Down == "" {
 			continue
 		}
 		if other.Cordoned {

@@ -30,7 +30,12 @@ type Daemon struct {
 	Ready bool   // its pod is ready
 	// Missed is true if Ceph already considers it down.
 	Missed bool
+	// Domain names the failure domain that its host shares with other hosts, such as "zone a". It is "" if each host is a domain of its own.
+	Domain string
 }
+
+// Place returns the daemon's failure domain: Domain, or else Host.
+func (d Daemon) Place() string { return cmp.Or(d.Domain, d.Host) }
 
 // State is the cluster's state as reported by Ceph.
 type State struct {
@@ -84,12 +89,12 @@ func WhyNotRestart(d Daemon, image string, all []Daemon, s State) string {
 	return ""
 }
 
-// NextOSDs returns the pending OSDs to restart next. It picks all pending OSDs of one host, because Ceph tolerates losing them together. A
-// partly restarted host comes first, then the other hosts by name.
+// NextOSDs returns the pending OSDs to restart next. It picks all pending OSDs of one failure domain, because Ceph tolerates losing them
+// together. A partly restarted domain comes first, then the other domains by name.
 func NextOSDs(pending, all []Daemon) []Daemon {
 	left := map[string][]Daemon{}
 	for _, d := range pending {
-		left[d.Host] = append(left[d.Host], d)
+		left[d.Place()] = append(left[d.Place()], d)
 	}
 	if len(left) == 0 {
 		return nil
@@ -97,7 +102,7 @@ func NextOSDs(pending, all []Daemon) []Daemon {
 	have := map[string]int{}
 	for _, d := range all {
 		if d.Kind == OSD {
-			have[d.Host]++
+			have[d.Place()]++
 		}
 	}
 	begun := func(host string) int {

@@ -39,6 +39,27 @@ func MapGroup(old []byte, id string, monitors []string, group string) ([]byte, e
 	})
 }
 
+// WithReadLocations sets the CRUSH locations of the nodes that read from the nearest copy, for a cluster and its subvolume groups. An empty
+// map turns that off.
+func WithReadLocations(old []byte, fsid string, locations map[string]string) ([]byte, error) {
+	const key = "readLocations"
+	var entries []map[string]any
+	if err := json.Unmarshal(old, &entries); err != nil {
+		return nil, fault.New(fault.Invalid, "%s is not a list of clusters: %w", MapFile, err)
+	}
+	at := slices.IndexFunc(entries, func(e map[string]any) bool { return e["clusterID"] == fsid })
+	for _, e := range entries {
+		switch {
+		case at < 0 || !reflect.DeepEqual(e["monitors"], entries[at]["monitors"]):
+		case len(locations) == 0:
+			delete(e, key)
+		default:
+			e[key] = locations
+		}
+	}
+	return encodeMap(entries)
+}
+
 // upsertEntry adds or updates an entry. It first calls the check function with that entry and all other entries. At that point, a new entry
 // has no monitors yet.
 func upsertEntry(
@@ -65,6 +86,10 @@ func upsertEntry(
 		}
 	}
 	entries[at]["monitors"] = monitors
+	return encodeMap(entries)
+}
+
+func encodeMap(entries []map[string]any) ([]byte, error) {
 	data, err := json.MarshalIndent(entries, "", "  ")
 	if err != nil {
 		return nil, fmt.Errorf("encode the cluster map: %w", err)

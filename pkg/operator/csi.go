@@ -23,8 +23,14 @@ import (
 
 // reconcileCSI gives the CSI services the cluster's addresses and keys, and runs the services. Like the volumes, the services and their
 // configuration outlive the CephCluster.
-func (c *clusterReconciler) reconcileCSI(ctx context.Context, cluster *v1alpha1.CephCluster, id identity, described cephd.Cluster) error {
-	if err := c.addToClusterMap(ctx, cluster, id.fsid, described.Endpoints()); err != nil {
+func (c *clusterReconciler) reconcileCSI(
+	ctx context.Context, cluster *v1alpha1.CephCluster, id identity, described cephd.Cluster, seen observation,
+) error {
+	locations, err := c.readLocations(ctx, cluster.Spec, seen)
+	if err != nil {
+		return err
+	}
+	if err := c.addToClusterMap(ctx, cluster, id.fsid, described.Endpoints(), locations); err != nil {
 		return err
 	}
 	users, err := id.csi()
@@ -40,7 +46,9 @@ func (c *clusterReconciler) reconcileCSI(ctx context.Context, cluster *v1alpha1.
 }
 
 // addToClusterMap adds the cluster to the CSI cluster map, which may list others.
-func (c *clusterReconciler) addToClusterMap(ctx context.Context, cluster *v1alpha1.CephCluster, fsid string, monitors []string) error {
+func (c *clusterReconciler) addToClusterMap(
+	ctx context.Context, cluster *v1alpha1.CephCluster, fsid string, monitors []string, locations map[string]string,
+) error {
 	return c.editClusterMap(ctx, cluster.Namespace, func(config *corev1.ConfigMap) ([]byte, error) {
 		gone, kept, err := c.earlierFSIDs(ctx, config, cluster.Name, fsid)
 		if err != nil {
@@ -51,7 +59,11 @@ func (c *clusterReconciler) addToClusterMap(ctx context.Context, cluster *v1alph
 		if err != nil {
 			return nil, err
 		}
-		return kubejoin.Map(rest, fsid, monitors)
+		data, err := kubejoin.Map(rest, fsid, monitors)
+		if err != nil || locations == nil {
+			return data, err
+		}
+		return kubejoin.WithReadLocations(data, fsid, locations)
 	})
 }
 

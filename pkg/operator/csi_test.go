@@ -36,7 +36,7 @@ func TestTheClusterMapKeepsEarlierClustersThatHaveVolumes(t *testing.T) {
 		{newest, []string{used, newest}},
 		{used, []string{used}}, // as when a saved identity is restored
 	} {
-		if err := c.addToClusterMap(t.Context(), &cluster, step.fsid, []string{"10.0.0.1:6789"}); err != nil {
+		if err := c.addToClusterMap(t.Context(), &cluster, step.fsid, []string{"10.0.0.1:6789"}, nil); err != nil {
 			t.Fatal(err)
 		}
 		var config corev1.ConfigMap
@@ -80,7 +80,7 @@ func TestVolumesOfAnotherCephClusterKeepTheirKeys(t *testing.T) {
 	}
 	for range 2 {
 		if err := c.reconcileCSI(t.Context(), &cluster, id,
-			cephd.Cluster{Monitors: []cephd.Monitor{{ID: "a", Address: "10.0.0.1"}}}); err != nil {
+			cephd.Cluster{Monitors: []cephd.Monitor{{ID: "a", Address: "10.0.0.1"}}}, observation{}); err != nil {
 			t.Fatal(err)
 		}
 	}

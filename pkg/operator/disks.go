@@ -5,10 +5,12 @@ import (
 	"fmt"
 	"regexp"
 	"slices"
+	"strconv"
 	"strings"
 
 	"github.com/holdfast-storage/holdfast/pkg/api/v1alpha1"
 	"github.com/holdfast-storage/holdfast/pkg/disk"
+	"github.com/holdfast-storage/holdfast/pkg/fault"
 	"github.com/holdfast-storage/holdfast/pkg/operator/pods"
 	"github.com/holdfast-storage/holdfast/pkg/storage"
 )
@@ -33,7 +35,8 @@ func (w diskSelection) approvesAny() bool { return w.rest || len(w.devices)+len(
 // keepsApproval reports whether a disk's approval still applies. An approval expires once the selection has no field left that could
 // require it.
 func (w diskSelection) keepsApproval(id string) bool {
-	return w.approvesAny() || len(w.Paths) > 0 || len(w.Matches)+len(w.Disks) > 0 && disk.IsByPlace(storage.DiskID(id))
+	return w.approvesAny() || len(w.Paths) > 0 || len(w.Matches)+len(w.Disks) > 0 && disk.IsByPlace(storage.DiskID(id)) ||
+		len(w.Disks) > 0 && storage.DiskID(id).OfPart()
 }
 
 // blankDisk is a blank disk that an agent does not take without an approval.
@@ -90,7 +93,7 @@ func diskSelectionOf(spec v1alpha1.StorageSpec, node string, approved []string) 
 		w.Paths, w.devices = []string{n.DevicePathFilter}, []string{n.DevicePathFilter}
 	}
 	for _, d := range n.Devices {
-		if strings.HasPrefix(d.Name, "/dev/disk/") {
+		if strings.HasPrefix(d.Name, "/dev/disk/") || disk.IsPartPath(d.Name) {
 			w.Disks = append(w.Disks, d.Name)
 		} else {
 			w.names = append(w.names, "^"+regexp.QuoteMeta(strings.TrimPrefix(d.Name, "/dev/"))+"$")
@@ -104,21 +107,47 @@ func diskSelectionOf(spec v1alpha1.StorageSpec, node string, approved []string) 
 	return w
 }
 
-// classRules returns the device classes of a node's new OSDs. A device's class overrides its node's, which overrides the cluster's.
-func classRules(spec v1alpha1.StorageSpec, node string, devices []v1alpha1.StorageDevice) (rules []string) {
-	const key = "deviceClass"
-	others := ""
+// nodeConfig returns the settings for a node's new OSDs. The node's values override the cluster's.
+func nodeConfig(spec v1alpha1.StorageSpec, node string) (c v1alpha1.StorageConfig) {
 	if spec.Config != nil {
-		others = spec.Config.DeviceClass
+		c = *spec.Config
 	}
 	if i := slices.IndexFunc(spec.Nodes, func(n v1alpha1.StorageNode) bool { return n.Name == node }); i >= 0 {
-		others = cmp.Or(spec.Nodes[i].Config[key], others)
+		own := spec.Nodes[i].Config
+		c.DeviceClass, c.MetadataDevice = cmp.Or(own["deviceClass"], c.DeviceClass), cmp.Or(own["metadataDevice"], c.MetadataDevice)
+		c.DatabaseSizeMB = cmp.Or(own["databaseSizeMB"], c.DatabaseSizeMB)
 	}
-	if others != "" {
+	return c
+}
+
+// kernelName matches the names that the kernel gives to disks.
+var kernelName = regexp.MustCompile(`^(/dev/[^/]+|(sd|vd|xvd|nvme[0-9]|mmcblk|md|dm-)[a-z0-9]*)$`)
+
+// dbDeviceOf returns the device for the DBs of a node's new OSDs, and the size of each DB.
+func dbDeviceOf(spec v1alpha1.StorageSpec, node string) (device string, size storage.Bytes, err error) {
+	c := nodeConfig(spec, node)
+	mib, invalid := strconv.ParseUint(cmp.Or(c.DatabaseSizeMB, "0"), 10, 32)
+	switch {
+	case c.MetadataDevice == "":
+		return "", 0, nil
+	case kernelName.MatchString(c.MetadataDevice):
+		return "", 0, fault.New(fault.Invalid, "metadataDevice of node %s: %s may be another disk after the next boot: "+
+			"use its serial number, or its name in /dev/disk/by-id or /dev/disk/by-path", node, c.MetadataDevice)
+	case spec.Encrypted():
+		return "", 0, fault.New(fault.Invalid, "metadataDevice cannot be combined with encryption, because the DB would not be encrypted")
+	case invalid != nil || mib > 0 && mib < 1024:
+		return "", 0, fault.New(fault.Invalid, "databaseSizeMB of node %s: want a number of at least 1024, not %q", node, c.DatabaseSizeMB)
+	}
+	return c.MetadataDevice, storage.Bytes(mib) * storage.MiB, nil //nolint:gosec // it has at most 32 bits
+}
+
+// classRules returns the device classes of a node's new OSDs. A device's class overrides its node's.
+func classRules(spec v1alpha1.StorageSpec, node string, devices []v1alpha1.StorageDevice) (rules []string) {
+	if others := nodeConfig(spec, node).DeviceClass; others != "" {
 		rules = append(rules, others)
 	}
 	for _, d := range devices {
-		if class := d.Config[key]; class != "" {
+		if class := d.Config["deviceClass"]; class != "" {
 			rules = append(rules, d.Name+"="+class)
 		}
 	}

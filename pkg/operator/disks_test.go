@@ -122,3 +122,19 @@ func TestOneApprovalIsForTheDisksThatWaitedThen(t *testing.T) {
 		t.Errorf("later: %q, %q, %v", approved, waits, err)
 	}
 }
+
+func TestTheDBDeviceNeedsAStableName(t *testing.T) {
+	for config, want := range map[v1alpha1.StorageConfig]string{
+		{MetadataDevice: "S4EWNX0R", DatabaseSizeMB: "2048"}:  "",
+		{MetadataDevice: "/dev/vg/db"}:                        "",
+		{MetadataDevice: "nvme0n1"}:                           "after the next boot",
+		{MetadataDevice: "/dev/sdb"}:                          "after the next boot",
+		{MetadataDevice: "S4EWNX0R", DatabaseSizeMB: "60G"}:   "want a number",
+		{MetadataDevice: "S4EWNX0R", EncryptedDevice: "true"}: "encryption",
+	} {
+		_, _, err := dbDeviceOf(v1alpha1.StorageSpec{RefusedOfStorage: v1alpha1.RefusedOfStorage{Config: &config}}, "n1")
+		if (err == nil) != (want == "") || err != nil && !strings.Contains(err.Error(), want) {
+			t.Errorf("%+v: %v", config, err)
+		}
+	}
+}

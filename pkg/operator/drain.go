@@ -68,7 +68,7 @@ func (c *clusterReconciler) reconcileDrains(
 	if err != nil {
 		return "", err
 	}
-	version := fmt.Sprint(cluster.Generation, nodes, seen.Nodes, seen.DownOSDs(), seen.Status.Quorum, described.Monitors)
+	version := fmt.Sprint(cluster.Generation, nodes, seen.Nodes, seen.DownOSDs(), seen.Status.Quorum, described.Monitors, seen.Copies.Domains)
 	name := client.ObjectKeyFromObject(cluster)
 	err = c.jobs.do(c.lifetime, "drains of "+name.Name, version, func(ctx context.Context) error {
 		ctx, cancel := context.WithTimeout(ctx, cephTimeout)
@@ -294,7 +294,33 @@ func (d *drainReconciler) hosts(ctx context.Context, budgets map[string]*policyv
 		}
 		list = append(list, h)
 	}
+	d.setDomains(ctx, list, up, quorum)
 	return list, nil
+}
+
+// setDomains lets the hosts of a failure domain be drained together, unless Ceph needs some of the daemons on its cordoned hosts. That
+// happens if two of them have monitors, or while data moves.
+func (d *drainReconciler) setDomains(ctx context.Context, hosts []*host, up, quorum map[string][]string) {
+	members := map[string][]*host{}
+	for _, h := range hosts {
+		if domain := d.observed.Copies.Domains[h.Name]; domain != "" {
+			members[domain] = append(members[domain], h)
+		}
+	}
+	for domain, list := range members {
+		var osds, monitors []string
+		for _, h := range list {
+			if h.Cordoned {
+				osds, monitors = append(osds, up[h.Name]...), append(monitors, quorum[h.Name]...)
+			}
+		}
+		if d.whyNeeded(ctx, osds, monitors) != "" {
+			continue
+		}
+		for _, h := range list {
+			h.Domain = domain
+		}
+	}
 }
 
 // whyNeeded returns why the OSDs and monitors must not stop, or "" if they may.

@@ -1,6 +1,7 @@
 package operator
 
 import (
+	"cmp"
 	"context"
 	"fmt"
 	"maps"
@@ -36,6 +37,10 @@ func (c *clusterReconciler) readMonitorList(ctx context.Context, cluster client.
 func (c *clusterReconciler) ensureMonitorList(
 	ctx context.Context, cluster *v1alpha1.CephCluster, objects pods.Cluster, id identity, known cephd.Cluster,
 ) (cephd.Cluster, error) {
+	nodes, err := c.nodes(ctx)
+	if err := cmp.Or(err, checkFamily(cluster.Spec.Network, known.Monitors, nodes)); err != nil {
+		return known, err
+	}
 	switch {
 	case known.FSID == "" && id.formed():
 		return known, fault.New(fault.Precondition,

@@ -3,6 +3,8 @@ package operator
 import (
 	"cmp"
 	"fmt"
+	"slices"
+	"strings"
 
 	corev1 "k8s.io/api/core/v1"
 
@@ -44,6 +46,39 @@ func checkRanges(ranges v1alpha1.AddressRanges) error {
 	_, cluster := cephd.ParseRanges(ranges.Cluster)
 	if err := cmp.Or(public, cluster); err != nil {
 		return fmt.Errorf("spec.network.addressRanges: %w", err)
+	}
+	return nil
+}
+
+// familyOf returns the IP family of an address or a CIDR.
+func familyOf(address string) string {
+	if strings.Contains(address, ":") {
+		return "IPv6"
+	}
+	return "IPv4"
+}
+
+// checkFamily refuses settings that contradict the IP family of the daemons. That is the family of the monitors. In a new cluster, it is
+// the family of the public range, or else of the nodes' primary addresses, which pods and Services share.
+func checkFamily(network v1alpha1.Network, monitors []cephd.Monitor, nodes []fleet.Node) error {
+	ranges, family, source := network.Ranges(), "", ""
+	switch i := slices.IndexFunc(nodes, func(n fleet.Node) bool { return n.Address != "" }); {
+	case len(monitors) > 0:
+		family, source = familyOf(monitors[0].Address), "the monitors' addresses, which cannot be changed"
+	case len(ranges.Public) > 0:
+		family, source = familyOf(ranges.Public[0]), "addressRanges.public"
+	case i >= 0:
+		family, source = familyOf(nodes[i].Address), "the nodes' primary addresses (for the other family, set provider: host and addressRanges)"
+	default:
+		return nil
+	}
+	if network.IPFamily != "" && network.IPFamily != family {
+		return fault.New(fault.Precondition, "spec.network.ipFamily is %s, but the daemons use %s, like %s", network.IPFamily, family, source)
+	}
+	for _, cidr := range slices.Concat(ranges.Public, ranges.Cluster) {
+		if familyOf(cidr) != family {
+			return fault.New(fault.Precondition, "spec.network.addressRanges has %s, but the daemons use %s, like %s", cidr, family, source)
+		}
 	}
 	return nil
 }

@@ -9,6 +9,7 @@ import (
 	"github.com/holdfast-storage/holdfast/pkg/api/v1alpha1"
 	"github.com/holdfast-storage/holdfast/pkg/cephd"
 	"github.com/holdfast-storage/holdfast/pkg/daemon"
+	"github.com/holdfast-storage/holdfast/pkg/fleet"
 )
 
 func TestAMonitorGetsAnAddressInThePublicRange(t *testing.T) {
@@ -44,5 +45,35 @@ func TestARecreatedCephClusterKeepsItsProtocol(t *testing.T) {
 	}
 	if err := checkSameNetwork(cephd.Cluster{Msgr2Only: true}, required); err != nil {
 		t.Error(err)
+	}
+}
+
+func TestSettingsMustFitTheIPFamily(t *testing.T) {
+	v4, v6 := []fleet.Node{{}, {Address: "10.0.0.1"}}, &v1alpha1.AddressRanges{Public: []string{"fd00::/64"}}
+	wants6 := v1alpha1.RookNetworkFields{IPFamily: "IPv6"}
+	for i, c := range []struct {
+		network  v1alpha1.Network
+		monitors []cephd.Monitor
+		ok       bool
+	}{
+		{ok: true},
+		{network: v1alpha1.Network{RookNetworkFields: wants6}},
+		{network: v1alpha1.Network{RookNetworkFields: wants6, AddressRanges: v6}, ok: true},
+		{network: v1alpha1.Network{AddressRanges: v6}, monitors: []cephd.Monitor{{Address: "10.0.0.1"}}},
+		{network: v1alpha1.Network{AddressRanges: &v1alpha1.AddressRanges{Cluster: v6.Public}}},
+	} {
+		if err := checkFamily(c.network, c.monitors, v4); (err == nil) != c.ok {
+			t.Errorf("case %d: %v", i, err)
+		}
+	}
+}
+
+func TestReadAffinityIsOffOnTheVersionThatLosesData(t *testing.T) {
+	spec := v1alpha1.CephClusterSpec{}
+	spec.CSI = &v1alpha1.RookCSI{ReadAffinity: &v1alpha1.Off{Enabled: true}}
+	for versions, off := range map[string]bool{"18.2.7, 20.2.0": true, "20.2.4": false} {
+		if warnings := readAffinityWarnings(spec, observation{Versions: versions}); (warnings != nil) != off {
+			t.Errorf("%s: %q", versions, warnings)
+		}
 	}
 }

@@ -1,6 +1,7 @@
 package operator
 
 import (
+	"cmp"
 	"context"
 	"fmt"
 	"maps"
@@ -78,6 +79,8 @@ func nodeOf(n *corev1.Node, placement v1alpha1.Placement) fleet.Node {
 	switch {
 	case err != nil: // not Excluded: a typing error must not move a monitor
 		node.Not = "cannot be checked against the nodeAffinity of spec.placement: " + err.Error()
+	case cmp.Or(n.Labels[corev1.LabelOSStable], "linux") != "linux":
+		node.Not, node.Excluded = "does not run Linux", true
 	case !matches:
 		node.Not, node.Excluded = "does not match the nodeAffinity of spec.placement", true
 	}

@@ -19,9 +19,10 @@ import (
 	"github.com/holdfast-storage/holdfast/pkg/operator/pods"
 )
 
-// restartBatch is the set of OSDs that may restart now for a change to their pods. They are all on one host. The zero value means no batch.
+// restartBatch is the set of OSDs that may restart now for a change to their pods. They are all in one failure domain. The zero value
+// means no batch.
 type restartBatch struct {
-	host string
+	host string   // or a wider failure domain
 	osds []string // the names of their Deployments
 	// together is true if all OSDs of the batch may stop at once. Otherwise they restart one by one.
 	together bool
@@ -92,7 +93,7 @@ func (c *clusterReconciler) chooseRestartBatch(
 			return err
 		}
 		batch := fleet.NextOSDs(pending, all)
-		next.host = batch[0].Host
+		next.host = batch[0].Place()
 		for _, d := range batch {
 			next.osds = append(next.osds, d.Name)
 		}

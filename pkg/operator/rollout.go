@@ -172,6 +172,7 @@ func daemonOf(seen observation, d *appsv1.Deployment) fleet.Daemon {
 	return fleet.Daemon{
 		Kind: fleet.Kind(d.Labels[pods.LabelKind]), Name: d.Name, Image: imageOf(d), Host: pods.NodeOf(d),
 		Ready: d.Status.AvailableReplicas > 0 && d.Status.ObservedGeneration >= d.Generation, Missed: isDown(seen, d),
+		Domain: seen.Copies.Domains[pods.NodeOf(d)],
 	}
 }
 

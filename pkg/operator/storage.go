@@ -90,6 +90,9 @@ func (c *clusterReconciler) reconcileAgents(
 		if classes && disks.Classes == nil { // so that any agent can try the flag first
 			disks.Classes = []string{""}
 		}
+		if disks.DB, disks.DBSize, err = dbDeviceOf(cluster.Spec.Storage, node); err != nil {
+			return fmt.Errorf("spec.storage: %w", err)
+		}
 		if _, err := disk.ParseWanted(disks.Matches, disks.Disks); err != nil {
 			return fmt.Errorf("spec.storage: %w", err)
 		}
@@ -145,7 +148,7 @@ func (c *clusterReconciler) removeOSDDeployments(ctx context.Context, objects po
 			continue
 		}
 		if err := c.Delete(ctx, d); client.IgnoreNotFound(err) != nil {
-			return fmt.Errorf("end %s: %w", d.Name, err)
+			return fmt.Errorf("delete Deployment %s: %w", d.Name, err)
 		}
 	}
 	return nil

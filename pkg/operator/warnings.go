@@ -41,7 +41,7 @@ func (w *latestWarnings) set(prefix string, list []string) {
 // warnings lists the settings that are not in effect. Unlike a task, a warning causes no early retry.
 func (c *clusterReconciler) warnings(cluster *v1alpha1.CephCluster, monitors []cephd.Monitor, seen observation) []string {
 	list := slices.Concat(c.topology.moves.get(), c.topology.warnings.get(), c.moduleWarnings.get(),
-		monitorsOutsideRanges(cluster.Spec.Network.Ranges(), monitors))
+		monitorsOutsideRanges(cluster.Spec.Network.Ranges(), monitors), readAffinityWarnings(cluster.Spec, seen))
 	speaksV1 := func(o cephadmin.OSD) bool { return o.Up == 1 && len(o.Addresses.List) > 1 }
 	if cluster.Spec.Network.Connections.RequireMsgr2 && slices.ContainsFunc(seen.OSDMap.OSDs, speaksV1) {
 		list = append(list, "spec.network.connections.requireMsgr2: OSDs still offer the v1 protocol: set a newer spec.cephVersion.image")

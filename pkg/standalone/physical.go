@@ -9,6 +9,8 @@ import (
 
 	"github.com/moby/sys/mountinfo"
 	"golang.org/x/sys/unix"
+
+	"github.com/holdfast-storage/holdfast/pkg/internal/cluster"
 )
 
 // sysfs is the directory of the kernel's sysfs.
@@ -98,41 +100,12 @@ func lowestDevices(dir string) []string {
 	return slices.Compact(lowest)
 }
 
-// sharedDisks groups the OSDs that have disks in common. It maps each OSD in such a group to the names of all the group's disks.
-func sharedDisks(disks map[int][]string) map[int]string {
-	type group struct {
-		osds  []int
-		disks []string
-	}
-	var groups []group
-	for osd, own := range disks {
-		joined := group{[]int{osd}, slices.Clone(own)}
-		groups = slices.DeleteFunc(groups, func(g group) bool {
-			if !slices.ContainsFunc(g.disks, func(d string) bool { return slices.Contains(own, d) }) {
-				return false
-			}
-			joined = group{append(joined.osds, g.osds...), append(joined.disks, g.disks...)}
-			return true
-		})
-		groups = append(groups, joined)
-	}
-	shared := map[int]string{}
-	for _, g := range groups {
-		slices.Sort(g.disks)
-		for _, osd := range g.osds {
-			if len(g.osds) > 1 {
-				shared[osd] = strings.Join(slices.Compact(slices.Clone(g.disks)), "+")
-			}
-		}
-	}
-	return shared
-}
-
 // sharedDisks names the physical disk of each OSD that shares its disk with another OSD.
 func (s *Supervisor) sharedDisks(osds []osdEntry) map[int]string {
 	disks := map[int][]string{}
 	for _, osd := range osds {
-		disks[osd.ID] = sysfs("/sys").disksOfStore(s.storeOf(osd.ID))
+		store := s.storeOf(osd.ID)
+		disks[osd.ID] = append(sysfs("/sys").disksOfStore(store), sysfs("/sys").disksOfStore(store+".db")...)
 	}
-	return sharedDisks(disks)
+	return cluster.GroupByDisks(disks)
 }

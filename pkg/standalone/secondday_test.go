@@ -14,6 +14,7 @@ import (
 	"github.com/google/go-cmp/cmp"
 
 	"github.com/holdfast-storage/holdfast/pkg/health"
+	"github.com/holdfast-storage/holdfast/pkg/internal/cluster"
 	"github.com/holdfast-storage/holdfast/pkg/rpc/localapi"
 )
 
@@ -66,7 +67,7 @@ func TestDevicesAreFollowedToTheirDisks(t *testing.T) {
 }
 
 func TestOSDsWithADiskInCommonFormOneGroup(t *testing.T) {
-	got := sharedDisks(map[int][]string{0: {"sda"}, 1: {"sda", "sdb"}, 2: {"sdb"}, 3: {"sdc"}, 4: nil, 5: nil})
+	got := cluster.GroupByDisks(map[int][]string{0: {"sda"}, 1: {"sda", "sdb"}, 2: {"sdb"}, 3: {"sdc"}, 4: nil, 5: nil})
 	if diff := cmp.Diff(map[int]string{0: "sda+sdb", 1: "sda+sdb", 2: "sda+sdb"}, got); diff != "" {
 		t.Error(diff)
 	}

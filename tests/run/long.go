@@ -109,7 +109,7 @@ func longer() []part {
 			run: []command{test("-timeout 2h", "./tests/coordinator")},
 		},
 		{
-			name: "osds", shows: "OSDs on disks, also made by a run that is cut off after each step", minutes: 11, cores: 0.4,
+			name: "osds", shows: "OSDs on disks, partitions and DB devices; also with a run that is killed after each step", minutes: 16, cores: 0.4,
 			run: []command{test("-timeout 1h", "./tests/osds")},
 		},
 		{
@@ -178,6 +178,11 @@ func longer() []part {
 			name: "operator-zones", minutes: 12, cores: 1, holds: "kubernetes",
 			shows: "Ceph on Kubernetes with zones, device classes, public and cluster networks, manager modules and the toolbox",
 			run:   []command{test("-timeout 1h -run TestZonesClassesAndNetworks$", "./tests/kube/operator")},
+		},
+		{
+			name: "operator-ipv6", minutes: 14, cores: 1, holds: "kubernetes",
+			shows: "Ceph on four IPv6 nodes, from a private registry: a DB device, drains and restarts by zone, a reinstalled node",
+			run:   []command{test("-timeout 1h -run TestIPv6OnFourNodes$", "./tests/kube/operator")},
 		},
 		{
 			name: "kube", shows: "two nodes of Kubernetes, with the cases that other tests of `make test` show, too", minutes: 14, cores: 0.9,

@@ -14,6 +14,7 @@ spec:
       labels: {app.kubernetes.io/name: holdfast-csi-rbd, app.kubernetes.io/part-of: holdfast}
     spec:
       serviceAccountName: holdfast-csi-rbd
+      nodeSelector: {kubernetes.io/os: linux}
       priorityClassName: system-cluster-critical
       securityContext:
         runAsNonRoot: true

@@ -197,10 +197,10 @@ type StorageNode struct {
 	RookNodeFields       `json:",inline"`
 }
 
-// StorageDevice selects a disk by its name.
+// StorageDevice selects a disk, a partition or a logical volume by its name.
 type StorageDevice struct {
 	// +kubebuilder:validation:MaxLength=300
-	// +kubebuilder:validation:XValidation:rule="self.startsWith('/dev/disk/by-id/') || self.startsWith('/dev/disk/by-path/') || self.lastIndexOf('/') in [-1, 4]",message="spec.storage devices: want a whole disk: a name below /dev/disk/by-id or /dev/disk/by-path, or a kernel name such as sdb"
+	// +kubebuilder:validation:XValidation:rule="self.startsWith('/dev/disk/by-id/') || self.startsWith('/dev/disk/by-path/') || self.startsWith('/dev/disk/by-part') || self.startsWith('/dev/') && !self.startsWith('/dev/disk/') || !self.contains('/')",message="spec.storage devices: want a name below /dev/disk/by-id, by-path, by-partlabel or by-partuuid, a logical volume as /dev/VG/LV, or a kernel name such as sdb"
 	Name string `json:"name"`
 
 	RefusedOfDevice  `json:",inline"`

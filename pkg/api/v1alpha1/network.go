@@ -43,7 +43,7 @@ type AddressRanges struct {
 	// +listType=atomic
 	// +kubebuilder:validation:MaxItems=32
 	// +kubebuilder:validation:items:MaxLength=43
-	// +kubebuilder:validation:XValidation:rule="self.all(r, r.matches('^[0-9]{1,3}([.][0-9]{1,3}){3}/[0-9]{1,2}$'))",message="spec.network.addressRanges.public: want IPv4 CIDRs, such as 10.1.0.0/24"
+	// +kubebuilder:validation:XValidation:rule="self.all(r, r.matches('^([0-9]{1,3}([.][0-9]{1,3}){3}|[0-9a-fA-F]*:[0-9a-fA-F:]*)/[0-9]{1,3}$'))",message="spec.network.addressRanges.public: want CIDRs, such as 10.1.0.0/24 or fd00:1::/64"
 	Public []string `json:"public,omitempty"`
 	// Cluster has the CIDRs in which OSDs replicate and recover data. The default is the public address.
 	//
@@ -51,7 +51,7 @@ type AddressRanges struct {
 	// +listType=atomic
 	// +kubebuilder:validation:MaxItems=32
 	// +kubebuilder:validation:items:MaxLength=43
-	// +kubebuilder:validation:XValidation:rule="self.all(r, r.matches('^[0-9]{1,3}([.][0-9]{1,3}){3}/[0-9]{1,2}$'))",message="spec.network.addressRanges.cluster: want IPv4 CIDRs, such as 10.2.0.0/24"
+	// +kubebuilder:validation:XValidation:rule="self.all(r, r.matches('^([0-9]{1,3}([.][0-9]{1,3}){3}|[0-9a-fA-F]*:[0-9a-fA-F:]*)/[0-9]{1,3}$'))",message="spec.network.addressRanges.cluster: want CIDRs, such as 10.2.0.0/24 or fd00:2::/64"
 	Cluster []string `json:"cluster,omitempty"`
 }
 

@@ -95,11 +95,11 @@ type RefusedOfStorageNode struct {
 	// +kubebuilder:validation:MaxLength=1000
 	// +kubebuilder:validation:XValidation:rule="''.matches(self) == ''.matches(self)",message="spec.storage.nodes.devicePathFilter: want a regular expression"
 	DevicePathFilter string `json:"devicePathFilter,omitempty"`
-	// Config may have deviceClass, the CRUSH device class of the node's new OSDs.
+	// Config may have deviceClass, metadataDevice and databaseSizeMB. They override those of spec.storage.config for the node's new OSDs.
 	//
 	// +optional
 	// +kubebuilder:validation:MaxProperties=10
-	// +kubebuilder:validation:XValidation:rule="self.size() == ('deviceClass' in self ? 1 : 0)",message="spec.storage.nodes.config: only deviceClass can differ between nodes: set the others in spec.storage.config"
+	// +kubebuilder:validation:XValidation:rule="self.size() == ['deviceClass', 'metadataDevice', 'databaseSizeMB'].filter(key, key in self).size()",message="spec.storage.nodes.config: only deviceClass, metadataDevice and databaseSizeMB can differ between nodes: set the others in spec.storage.config"
 	Config map[string]string `json:"config,omitempty"`
 }
 
@@ -109,24 +109,27 @@ type RefusedOfDevice struct {
 	//
 	// +optional
 	// +kubebuilder:validation:MaxProperties=10
-	// +kubebuilder:validation:XValidation:rule="self.size() == ('deviceClass' in self ? 1 : 0)",message="spec.storage devices.config: only deviceClass can differ between disks: set the others in spec.storage.config"
+	// +kubebuilder:validation:XValidation:rule="self.size() == ('deviceClass' in self ? 1 : 0)",message="spec.storage devices.config: only deviceClass can differ between disks: set the others in the config of the node or of spec.storage"
 	Config map[string]string `json:"config,omitempty"`
 }
 
 // StorageConfig contains Rook's fields for laying out OSDs.
 //
 // +kubebuilder:pruning:PreserveUnknownFields
-// +kubebuilder:validation:XValidation:rule="!has(self.metadataDevice)",message="spec.storage.config.metadataDevice: an OSD has all its data on one disk: leave it out"
 // +kubebuilder:validation:XValidation:rule="!has(self.osdsPerDevice) || self.osdsPerDevice == '1'",message="spec.storage.config.osdsPerDevice: a disk becomes one OSD: leave it out"
-// +kubebuilder:validation:XValidation:rule="!has(self.databaseSizeMB) && !has(self.walSizeMB)",message="spec.storage.config.databaseSizeMB, walSizeMB: an OSD has all its data on one disk: leave them out"
+// +kubebuilder:validation:XValidation:rule="!has(self.walSizeMB)",message="spec.storage.config.walSizeMB: the WAL is part of the DB: leave it out, and set databaseSizeMB"
 // +kubebuilder:validation:XValidation:rule="!has(self.encryptedDevice) || self.encryptedDevice in ['true', 'false']",message="spec.storage.config.encryptedDevice: want 'true' or 'false'"
 type StorageConfig struct {
+	// MetadataDevice is a fast disk for the DBs of a node's new OSDs: its serial number, or a name below /dev/disk.
+	//
 	// +optional
 	// +kubebuilder:validation:MaxLength=1000
 	MetadataDevice string `json:"metadataDevice,omitempty"`
 	// +optional
 	// +kubebuilder:validation:MaxLength=100
 	OSDsPerDevice string `json:"osdsPerDevice,omitempty"`
+	// DatabaseSizeMB is the size of each DB on the metadataDevice, in MiB. The default is 2% of the OSD's disk.
+	//
 	// +optional
 	// +kubebuilder:validation:MaxLength=100
 	DatabaseSizeMB string `json:"databaseSizeMB,omitempty"`

@@ -82,12 +82,14 @@ type RookNetworkFields struct {
 	// +optional
 	// +kubebuilder:validation:XValidation:rule="false",message="spec.network.selectors: Multus is not supported: leave it out"
 	Selectors *Refused `json:"selectors,omitempty"`
+	// IPFamily is IPv4 or IPv6. It is only checked: daemons use the family of the public address range, or else Kubernetes' primary family.
+	//
 	// +optional
 	// +kubebuilder:validation:MaxLength=1000
-	// +kubebuilder:validation:XValidation:rule="self in ['', 'IPv4']",message="spec.network.ipFamily: only IPv4 is supported"
+	// +kubebuilder:validation:XValidation:rule="self in ['', 'IPv4', 'IPv6']",message="spec.network.ipFamily: want IPv4 or IPv6"
 	IPFamily string `json:"ipFamily,omitempty"`
 	// +optional
-	// +kubebuilder:validation:XValidation:rule="!self",message="spec.network.dualStack: only IPv4 is supported: leave it out"
+	// +kubebuilder:validation:XValidation:rule="!self",message="spec.network.dualStack: daemons have addresses of one family: leave it out"
 	DualStack bool `json:"dualStack,omitempty"`
 	// +optional
 	// +kubebuilder:validation:XValidation:rule="!has(self.enabled) || !self.enabled",message="spec.network.multiClusterService.enabled: daemons are not exported to other Kubernetes clusters: leave it out"
@@ -158,10 +160,11 @@ type RookDeviceFields struct {
 	Fullpath string `json:"fullpath,omitempty"`
 }
 
-// RookCSI has Rook's unsupported fields of spec.csi.
+// RookCSI has Rook's fields of spec.csi.
 type RookCSI struct {
+	// ReadAffinity lets kernel mounts read from the nearest copy, by the host and the topology labels of their node.
+	//
 	// +optional
-	// +kubebuilder:validation:XValidation:rule="!has(self.enabled) || !self.enabled",message="spec.csi.readAffinity.enabled: clients read from the primary OSD: leave it out"
 	ReadAffinity *Off `json:"readAffinity,omitempty"`
 	// +optional
 	Cephfs *RookCephFS `json:"cephfs,omitempty"`

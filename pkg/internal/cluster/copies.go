@@ -2,6 +2,7 @@ package cluster
 
 import (
 	"context"
+	"reflect"
 	"time"
 
 	"github.com/holdfast-storage/holdfast/pkg/ceph"
@@ -25,6 +26,8 @@ type Copies struct {
 	Footprint *placement.Footprint
 	OnHost    map[int64]int // by pool: the highest number of a PG's copies on one host
 	OnDisk    map[int64]int // by pool: the highest number of a PG's copies on one physical disk
+	// Domains maps a host to the widest bucket, such as "zone a", that has at most one copy of any PG. It omits hosts that are alone in it.
+	Domains map[string]string
 
 	at    time.Time
 	epoch int
@@ -33,7 +36,7 @@ type Copies struct {
 // copies computes the placement of every PG, unless the cached result is still valid.
 func (o *Observer) copies(ctx context.Context, c ceph.Cluster, s Snapshot) Copies {
 	last := o.last.Copies
-	constant := o.Propose == nil && o.SharedDisks == nil && last.Err == nil
+	constant := o.Propose == nil && o.SharedDisks == nil && last.Err == nil && reflect.DeepEqual(s.Disks, o.last.Disks)
 	if !last.at.IsZero() && last.epoch == s.OSDMap.Epoch && (constant || time.Since(last.at) < proposalCacheTTL) {
 		return last
 	}
@@ -57,6 +60,9 @@ func (o *Observer) copies(ctx context.Context, c ceph.Cluster, s Snapshot) Copie
 	}
 	if found.Err == nil && len(s.Disks) > 0 {
 		found.OnDisk, found.Err = maps.MostTogether(func(osd int) string { return s.Disks[osd] })
+	}
+	if found.Err == nil {
+		found.Domains, found.Err = sharedDomains(maps, found.Hosts)
 	}
 	if found.Err == nil {
 		found.Footprint, found.Err = maps.Footprint()

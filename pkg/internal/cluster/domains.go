@@ -3,6 +3,7 @@ package cluster
 import (
 	"context"
 	"fmt"
+	"maps"
 	"slices"
 
 	"github.com/holdfast-storage/holdfast/pkg/ceph"
@@ -123,4 +124,37 @@ func spreadOver(ctx context.Context, c cephadmin.Conn, pool, domain string) erro
 		return err
 	}
 	return cephadmin.PoolSet(ctx, c, pool, "crush_rule", rule)
+}
+
+// sharedDomains returns Copies.Domains. It uses the actual placement instead of the pools' rules, so it is also right for rules that an
+// administrator wrote.
+func sharedDomains(c placement.Cluster, hosts map[int]string) (map[string]string, error) {
+	for _, kind := range slices.Backward(c.Crush.Types) {
+		if !Wider(kind.Name, "host") {
+			continue
+		}
+		domains, members := map[string]string{}, map[string]int{}
+		for _, host := range hosts {
+			b := c.Crush.BucketNamed(host)
+			for b != nil && b.Type != kind.ID {
+				b = c.Crush.Holder(b.ID)
+			}
+			if b != nil && domains[host] == "" {
+				domains[host] = kind.Name + " " + b.Name
+				members[domains[host]]++
+			}
+		}
+		maps.DeleteFunc(domains, func(_, domain string) bool { return members[domain] == 1 })
+		if len(domains) == 0 {
+			continue
+		}
+		most, err := c.MostTogether(func(osd int) string { return domains[hosts[osd]] })
+		if err != nil {
+			return nil, err
+		}
+		if !slices.ContainsFunc(slices.Collect(maps.Values(most)), func(copies int) bool { return copies > 1 }) {
+			return domains, nil
+		}
+	}
+	return map[string]string{}, nil
 }

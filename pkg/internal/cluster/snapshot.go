@@ -34,13 +34,14 @@ type Snapshot struct {
 
 // Observer takes snapshots of one cluster, and reuses costly results while the OSD map stays the same. The zero value is ready to use.
 type Observer struct {
-	// SharedDisks returns Snapshot.Disks. If it is nil, every OSD counts as a disk of its own.
+	// SharedDisks returns Snapshot.Disks. If it is nil, the disks are those that the OSDs report.
 	SharedDisks func(osds []cephadmin.OSD) map[int]string
 	// Propose selects the pools for which the verdict proposes more copies. If Propose is nil, the verdict proposes none.
 	Propose func(ctx context.Context, possible []placement.Raise) []placement.Raise
 
-	mu   sync.Mutex
-	last Snapshot
+	mu       sync.Mutex
+	last     Snapshot
+	reported reportedDisks
 }
 
 // Observe takes a snapshot. It fails only if the monitors do not respond; see Snapshot.Usage and Copies.Err for partial results.
@@ -64,6 +65,8 @@ func (o *Observer) Observe(ctx context.Context, c ceph.Cluster) (s Snapshot, err
 	}
 	if o.SharedDisks != nil {
 		s.Disks = o.SharedDisks(s.OSDMap.OSDs)
+	} else if s.Disks, err = o.reported.get(ctx, c, s.OSDMap.OSDs); err != nil {
+		return Snapshot{}, err
 	}
 	s.Copies = o.copies(ctx, c, s)
 	survey.SetAvailable(s.Pools, s.Copies.Footprint, s.Usage)

@@ -102,10 +102,10 @@ func (c Cluster) addCoordinator(spec *corev1.PodSpec, m cephd.Monitor) {
 			},
 		}
 	}
-	args := []string{
+	args := []string{ // IPv6 addresses need the brackets, and IPv4 addresses may have them
 		"--dir=" + coordinatorDir, "--certs=" + coordinatorCerts, "--address=" + CoordinatorAt(m),
-		"--listen=" + c.listenAddress(m) + ":" + strconv.Itoa(coordinatorPort),
-		"--metrics-listen=$(POD_IP):" + strconv.Itoa(metricsPort), "--ceph-monitors=$(CEPH_MONITORS)",
+		"--listen=[" + c.listenAddress(m) + "]:" + strconv.Itoa(coordinatorPort),
+		"--metrics-listen=[$(POD_IP)]:" + strconv.Itoa(metricsPort), "--ceph-monitors=$(CEPH_MONITORS)",
 		"--ceph-key-file=" + coordinatorCerts + "/" + CephKeyFile, "--log-format=json",
 	}
 	env := append(slices.Clone(spec.Containers[0].Env), corev1.EnvVar{Name: "HOLDFAST_CERTS", Value: adminCerts},

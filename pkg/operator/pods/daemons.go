@@ -121,6 +121,7 @@ func (c Cluster) scheduleAnywhere(r daemon.Ref) *appsv1.Deployment {
 	if c.Rebuilt != "" {
 		d.Spec.Template.Annotations[AnnotationRebuilt] = c.Rebuilt
 	}
+	d.Spec.Template.Spec.NodeSelector = map[string]string{corev1.LabelOSStable: "linux"}
 	d.Spec.Template.Spec.Affinity = &corev1.Affinity{PodAntiAffinity: &corev1.PodAntiAffinity{
 		PreferredDuringSchedulingIgnoredDuringExecution: []corev1.WeightedPodAffinityTerm{{Weight: 100, PodAffinityTerm: corev1.PodAffinityTerm{
 			TopologyKey:   corev1.LabelHostname,

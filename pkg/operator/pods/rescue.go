@@ -27,7 +27,7 @@ func (c Cluster) Rescue(node string, devices []string) *appsv1.Deployment {
 		LabelDaemon: RescueKind,
 	}
 	args := []string{
-		"--fsid=" + c.FSID, "--dir=" + c.hostDir(), "--listen=$(POD_IP):" + strconv.Itoa(RescuePort), "--certs=" + rescueCerts, "--root=/host",
+		"--fsid=" + c.FSID, "--dir=" + c.hostDir(), "--listen=[$(POD_IP)]:" + strconv.Itoa(RescuePort), "--certs=" + rescueCerts, "--root=/host",
 		"--osd-wishes=" + c.desiredOSDsDir(),
 	}
 	for _, d := range devices {

@@ -16,6 +16,7 @@ import (
 	"github.com/holdfast-storage/holdfast/pkg/daemon"
 	"github.com/holdfast-storage/holdfast/pkg/disk"
 	"github.com/holdfast-storage/holdfast/pkg/rpc/coordinatorapi"
+	"github.com/holdfast-storage/holdfast/pkg/storage"
 )
 
 // agentMetricsPort is the port of the agents' metrics. No container declares it, because Kubernetes would then schedule only one cluster's
@@ -52,6 +53,9 @@ type Selection struct {
 	Disks   []string // their identities, or names below /dev/disk/by-id or /dev/disk/by-path
 	Paths   []string // regular expressions for those names
 	Classes []string // the device classes of the OSDs, as osd.ParseClasses reads them
+	// DB names the device for the OSDs' DBs, or is "". DBSize is the size of each DB; 0 means the default.
+	DB     string
+	DBSize storage.Bytes
 }
 
 // arguments returns the agent's flags for the selection. The list is never empty, because an agent only reports unselected disks if it has
@@ -72,6 +76,12 @@ func (s Selection) arguments() (list []string) {
 	for _, rule := range s.Classes {
 		list = append(list, "--take-class="+rule)
 	}
+	if s.DB != "" {
+		list = append(list, "--take-db="+s.DB)
+	}
+	if s.DB != "" && s.DBSize > 0 {
+		list = append(list, "--take-db-size="+strconv.FormatInt(int64(s.DBSize), 10))
+	}
 	return list
 }
 
@@ -86,7 +96,7 @@ func (c Cluster) Agent(node string, disks Selection, devices []string) *appsv1.D
 	args := []string{
 		"--data-dir=" + c.hostDir(), "--root=/host", "--node-id=" + node, "--ceph=" + configDir, "--osd-wishes=" + c.desiredOSDsDir(),
 		"--coordinators=" + coordinatorapi.FilePrefix + agentCerts + "/" + coordinatorapi.EndpointsFile, "--certs=" + agentCerts,
-		"--metrics-listen=$(HOST_IP):" + strconv.Itoa(agentMetricsPort), "--log-format=json",
+		"--metrics-listen=[$(HOST_IP)]:" + strconv.Itoa(agentMetricsPort), "--log-format=json",
 	}
 	args = append(args, disks.arguments()...)
 	if c.Encrypt {

@@ -40,10 +40,12 @@ type Config struct {
 	NoCeph bool
 	// Release is the Ceph release in Holdfast's image; 0 for the image's default.
 	Release int
-	// Nodes is the number of nodes that Up starts: 2, or 3 for workloads that must survive a node failure.
+	// Nodes is the number of nodes that Up starts: 2, or up to 4 for workloads that must survive a node failure.
 	Nodes int
 	// Unlike makes the nodes differ: NodeA is tainted, NodeB has a read-only root, and the third node is LongNode instead of NodeC.
 	Unlike bool
+	// IPv6 gives nodes, pods and Services only IPv6 addresses. It needs NoCeph.
+	IPv6 bool
 }
 
 // Cluster is a running or a stopped cluster.
@@ -128,7 +130,7 @@ func (c *Cluster) Up(ctx context.Context) error {
 			return fmt.Errorf("create state directory: %w", err)
 		}
 	}
-	if err := c.state.update(func(s *stateData) { s.Nodes, s.Unlike = c.Nodes, c.Unlike }); err != nil {
+	if err := c.state.update(func(s *stateData) { s.Nodes, s.Unlike, s.IPv6 = c.Nodes, c.Unlike, c.IPv6 }); err != nil {
 		return err
 	}
 	if err := c.networkUp(ctx); err != nil {

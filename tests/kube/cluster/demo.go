@@ -19,7 +19,7 @@ func (c *Cluster) Demo(ctx context.Context, out io.Writer) error {
 	report := func(format string, arguments ...any) {
 		fmt.Fprintf(out, "%6.1fs  %s\n", time.Since(start).Seconds(), fmt.Sprintf(format, arguments...))
 	}
-	c.NoCeph, c.Nodes = true, len(allNodes)
+	c.NoCeph, c.Nodes = true, 3
 	report("starting a Kubernetes control plane and %d nodes", c.Nodes)
 	if err := c.Up(ctx); err != nil {
 		return err

@@ -41,7 +41,7 @@ func (c *Cluster) AddDisk(ctx context.Context, node string, size storage.Bytes) 
 
 // attachDisk attaches a disk under the next free device name, as a machine does at boot.
 func (c *Cluster) attachDisk(ctx context.Context, file string) error {
-	result, err := c.Runner.Run(ctx, command.Cmd{Name: "losetup", Args: []string{"--find", "--show", file}})
+	result, err := c.Runner.Run(ctx, command.Cmd{Name: "losetup", Args: []string{"--find", "--show", "--partscan", file}})
 	if err != nil {
 		return fmt.Errorf("attach a disk: %w", err)
 	}

@@ -24,7 +24,7 @@ func (c *Cluster) networkUp(ctx context.Context) error {
 	}
 	if err := c.ip(ctx, control,
 		"link add "+bridge+" type bridge",
-		"address add "+control.address+"/24 dev "+bridge,
+		addAddress(c.inFamily(control.address), bridge),
 		"link set "+bridge+" up"); err != nil {
 		return err
 	}
@@ -48,10 +48,10 @@ func (c *Cluster) connect(ctx context.Context, n host) error {
 		return err
 	}
 	steps := []string{
-		"address add " + n.address + "/24 dev eth0",
+		addAddress(n.address, "eth0"),
 		"link set eth0 up",
 		// A route must exist before a Service address can be translated. This route serves no other purpose.
-		"route add default dev eth0",
+		"route add " + c.anywhere() + " dev eth0",
 	}
 	for _, other := range c.nodes() {
 		if other != n {
@@ -61,10 +61,22 @@ func (c *Cluster) connect(ctx context.Context, n host) error {
 	if err := c.ip(ctx, n, steps...); err != nil {
 		return err
 	}
-	if _, err := c.inNamespace(ctx, n.namespace, "sysctl", "-qw", "net.ipv4.ip_forward=1"); err != nil {
+	forward := "net.ipv4.ip_forward=1"
+	if c.state.snapshot().IPv6 {
+		forward = "net.ipv6.conf.all.forwarding=1"
+	}
+	if _, err := c.inNamespace(ctx, n.namespace, "sysctl", "-qw", forward); err != nil {
 		return fmt.Errorf("forward packets in %s: %w", n.namespace, err)
 	}
 	return nil
+}
+
+// addAddress returns the command of ip(8) that gives a link a host's address.
+func addAddress(address, link string) string {
+	if strings.Contains(address, ":") {
+		return "address add " + address + "/112 dev " + link + " nodad"
+	}
+	return "address add " + address + "/24 dev " + link
 }
 
 // AddNetwork connects a node to a further bridge, which it creates if necessary. The node's address is the prefix, such as "10.198.0.",
@@ -101,8 +113,8 @@ func (c *Cluster) disconnect(ctx context.Context, n host) error {
 
 // hardwareAddress returns a MAC address that is stable across restarts, because the node's neighbours cache it.
 func hardwareAddress(n host) string {
-	a := netip.MustParseAddr(n.address).As4()
-	return fmt.Sprintf("02:00:%02x:%02x:%02x:%02x", a[0], a[1], a[2], a[3])
+	a := netip.MustParseAddr(n.address).As16()
+	return fmt.Sprintf("02:00:%02x:%02x:%02x:%02x", a[12], a[13], a[14], a[15])
 }
 
 // ip runs commands of ip(8) in a host's network.

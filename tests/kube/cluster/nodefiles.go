@@ -4,6 +4,7 @@ import (
 	"context"
 	"encoding/json"
 	"fmt"
+	"net"
 	"os"
 	"path/filepath"
 
@@ -23,11 +24,12 @@ func (c *Cluster) writeNodeFiles(ctx context.Context, n host) error {
 		return err
 	}
 	files := map[string]string{
-		filepath.Join(dir, "containerd.toml"): fmt.Sprintf(containerdFile, node.Socket, pauseImage, containers, filepath.Dir(network)),
-		network:                               fmt.Sprintf(networkFile, n.pods),
+		filepath.Join(dir, "containerd.toml"): fmt.Sprintf(containerdFile, node.Socket, pauseImage, containers, filepath.Dir(network),
+			net.JoinHostPort(c.inFamily(control.address), registryPort)),
+		network: fmt.Sprintf(networkFile, n.pods, c.anywhere()),
 		filepath.Join(dir, "kubelet.yaml"): fmt.Sprintf(kubeletFile, n.address, c.pki("ca.crt"), c.pki(n.name+".crt"), c.pki(n.name+".key"),
 			node.Socket),
-		filepath.Join(dir, "proxy.yaml"): fmt.Sprintf(proxyFile, c.pki("proxy.kubeconfig"), pods),
+		filepath.Join(dir, "proxy.yaml"): fmt.Sprintf(proxyFile, c.pki("proxy.kubeconfig"), c.inFamily(pods)),
 	}
 	for path, text := range files {
 		if err := os.WriteFile(path, []byte(text), 0o644); err != nil {
@@ -83,18 +85,20 @@ state = "/run/containerd"
   [plugins."io.containerd.grpc.v1.cri".cni]
     bin_dir = "/usr/lib/cni"
     conf_dir = "%s"
+  [plugins."io.containerd.grpc.v1.cri".registry.mirrors."` + PrivateRegistry + `"]
+    endpoint = ["http://%s"]
 `
 
 const networkFile = `{"cniVersion": "1.0.0", "name": "pods", "plugins": [
   {"type": "bridge", "bridge": "cni0", "isGateway": true, "ipMasq": false, "hairpinMode": true,
-   "ipam": {"type": "host-local", "ranges": [[{"subnet": "%s"}]], "routes": [{"dst": "0.0.0.0/0"}], "dataDir": "/var/lib/cni"}}]}
+   "ipam": {"type": "host-local", "ranges": [[{"subnet": "%s"}]], "routes": [{"dst": "%s"}], "dataDir": "/var/lib/cni"}}]}
 `
 
 // kubeletFile is kubelet's configuration, which works with both cgroup v1 and v2. Eviction is disabled because the tests share the disk
 // with other work. syncFrequency determines, among other things, how soon kubelet notices that a mounted volume has grown.
 const kubeletFile = `apiVersion: kubelet.config.k8s.io/v1beta1
 kind: KubeletConfiguration
-address: %[1]s
+address: "%[1]s"
 healthzBindAddress: 127.0.0.1
 authentication:
   anonymous: {enabled: false}

@@ -13,6 +13,7 @@ import (
 	"net"
 	"os"
 	"path/filepath"
+	"strconv"
 	"time"
 )
 
@@ -25,10 +26,10 @@ type identity struct {
 }
 
 // identities returns the identities of the control plane and the nodes.
-func identities(nodes []host) []identity {
+func (c *Cluster) identities() []identity {
 	all := []identity{
 		{
-			file: "apiserver", user: "kube-apiserver", addresses: []string{"127.0.0.1", control.address, serviceIP},
+			file: "apiserver", user: "kube-apiserver", addresses: []string{"127.0.0.1", c.inFamily(control.address), c.inFamily(serviceIP)},
 			names: []string{"localhost", "kubernetes", "kubernetes.default", "kubernetes.default.svc", "kubernetes.default.svc.cluster.local"},
 		},
 		{file: "kubelet-client", user: "kube-apiserver-kubelet-client", group: "system:masters"},
@@ -37,7 +38,7 @@ func identities(nodes []host) []identity {
 		{file: "scheduler", user: "system:kube-scheduler"},
 		{file: "proxy", user: "system:kube-proxy"},
 	}
-	for _, n := range nodes {
+	for _, n := range c.nodes() {
 		all = append(all, identity{
 			file: n.name, user: "system:node:" + n.name, group: "system:nodes", addresses: []string{n.address}, names: []string{n.name},
 		})
@@ -60,7 +61,7 @@ func (c *Cluster) writePKI() error {
 	if err := c.writeCertificate("ca", ca, ca, caKey, caKey); err != nil {
 		return err
 	}
-	for i, id := range identities(c.nodes()) {
+	for i, id := range c.identities() {
 		key, err := ecdsa.GenerateKey(elliptic.P256(), rand.Reader)
 		if err != nil {
 			return fmt.Errorf("make key of %s: %w", id.file, err)
@@ -125,9 +126,9 @@ func (c *Cluster) writeKubeconfig(name string) error {
 kind: Config
 current-context: holdfast-test
 contexts: [{name: holdfast-test, context: {cluster: holdfast-test, user: %[2]s}}]
-clusters: [{name: holdfast-test, cluster: {server: "https://%[3]s:%[4]d", certificate-authority: %[1]s/ca.crt}}]
+clusters: [{name: holdfast-test, cluster: {server: "https://%[3]s", certificate-authority: %[1]s/ca.crt}}]
 users: [{name: %[2]s, user: {client-certificate: %[1]s/%[2]s.crt, client-key: %[1]s/%[2]s.key}}]
-`, c.pkiDir(), name, control.address, apiPort)
+`, c.pkiDir(), name, net.JoinHostPort(c.inFamily(control.address), strconv.Itoa(apiPort)))
 	if err := os.WriteFile(c.pki(name+".kubeconfig"), []byte(text), 0o600); err != nil {
 		return fmt.Errorf("write kubeconfig of %s: %w", name, err)
 	}

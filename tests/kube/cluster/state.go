@@ -22,6 +22,7 @@ type state struct {
 type stateData struct {
 	Nodes      int        `json:"nodes,omitempty"` // number of nodes
 	Unlike     bool       `json:"unlike,omitempty"`
+	IPv6       bool       `json:"ipv6,omitempty"`
 	Namespaces []string   `json:"namespaces,omitempty"`
 	Ceph       bool       `json:"ceph,omitempty"`
 	Processes  []process  `json:"processes,omitempty"`

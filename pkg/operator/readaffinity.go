@@ -1,0 +1,50 @@
+package operator
+
+import (
+	"context"
+	"fmt"
+	"regexp"
+
+	corev1 "k8s.io/api/core/v1"
+
+	"github.com/holdfast-storage/holdfast/pkg/api/v1alpha1"
+)
+
+// losesDataWithReadAffinity matches the Ceph version in which reads from replicas can lose data (https://tracker.ceph.com/issues/73997).
+var losesDataWithReadAffinity = regexp.MustCompile(`\b20\.2\.0\b`)
+
+func wantsReadAffinity(spec v1alpha1.CephClusterSpec) bool {
+	return spec.CSI != nil && spec.CSI.ReadAffinity != nil && spec.CSI.ReadAffinity.Enabled
+}
+
+// readAffinityWarnings returns why the requested read affinity is off.
+func readAffinityWarnings(spec v1alpha1.CephClusterSpec, seen observation) []string {
+	if !wantsReadAffinity(spec) || !losesDataWithReadAffinity.MatchString(seen.Versions) {
+		return nil
+	}
+	return []string{"spec.csi.readAffinity: off for new mounts, because Ceph 20.2.0 can lose data with it: set a newer spec.cephVersion.image"}
+}
+
+// readLocations returns the CRUSH locations of the nodes that should read from the nearest copy. They go into the CSI cluster map, so the
+// node services need no permission to read their Node. The result is nil while Ceph's version is unknown, which leaves the map unchanged.
+func (c *clusterReconciler) readLocations(ctx context.Context, spec v1alpha1.CephClusterSpec, seen observation) (map[string]string, error) {
+	var locations map[string]string
+	switch {
+	case !wantsReadAffinity(spec) || readAffinityWarnings(spec, seen) != nil:
+		locations = map[string]string{}
+	case seen.Versions != "":
+		locations = map[string]string{}
+		var nodes corev1.NodeList
+		if err := c.List(ctx, &nodes); err != nil {
+			return nil, fmt.Errorf("list the nodes: %w", err)
+		}
+		for i := range nodes.Items {
+			n := &nodes.Items[i]
+			locations[n.Name] = "host:" + n.Name
+			for _, b := range locationOf(n) {
+				locations[n.Name] += "|" + b.Type + ":" + b.Name
+			}
+		}
+	}
+	return locations, nil
+}
