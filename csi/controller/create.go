@@ -265,6 +265,17 @@ func abortIfRolledBack(fresh *record.Record, err error) error {
 	return err
 }
 
+// finalIfExhausted gives an error of the class fault.Exhausted the code FAILED_PRECONDITION. Kubernetes' resizer and snapshotter take
+// RESOURCE_EXHAUSTED to mean that the operation may still be in progress (external-resizer: IsFinalError; external-snapshotter:
+// isCSIFinalError). The user could then neither reduce the claim's size again nor delete the refused snapshot. The sidecars do not clean up
+// after a final error, so the failed call must have left nothing behind.
+func finalIfExhausted(err error) error {
+	if errors.Is(err, fault.Exhausted) && !isTransient(err) {
+		return fault.As(fault.Precondition, err)
+	}
+	return err
+}
+
 // finishCreate creates the record's volume. After a permanent error it removes the partial result, because the caller will not retry.
 func (s *Server) finishCreate(ctx context.Context, site clustermap.Site, held *record.Held) error {
 	var err error

@@ -38,6 +38,7 @@ func (s *Server) ControllerExpandVolume(
 				size = max(wanted, r.Size)
 			}
 			onNode, err := s.Backend.Expand(ctx, site, r, size)
+			err = finalIfExhausted(err)
 			if err == nil && size != r.Size {
 				r.Size = size
 				if err = held.Finish(ctx); err == nil {

@@ -23,7 +23,7 @@ import (
 func (s *Server) takeGroup(ctx context.Context, site clustermap.Site, key string, fresh *record.Record) (groupRecords, error) {
 	work, held, existing, err := createRecord(ctx, s.groups(site), key, fresh, func() error { return s.describeGroup(ctx, site, fresh) })
 	if err != nil {
-		return groupRecords{}, err
+		return groupRecords{}, finalIfExhausted(err)
 	}
 	if existing == nil {
 		defer held.Release(ctx)
@@ -115,7 +115,7 @@ func (s *Server) finishGroup(ctx context.Context, site clustermap.Site, held *re
 	if undo := s.dropGroup(ctx, site, held); undo != nil {
 		return members, fault.New(fault.Unavailable, "%v; rollback: %v", err, undo)
 	}
-	return members, err
+	return members, finalIfExhausted(err)
 }
 
 // recheckGroup is like recheckCreation, but for a group and its snapshots. A late call may have taken the snapshots after their records

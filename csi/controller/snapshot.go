@@ -88,7 +88,7 @@ func (s *Server) takeSnapshot(
 		return s.describeSnapshot(ctx, site, fresh, source)
 	})
 	if err != nil {
-		return nil, err
+		return nil, finalIfExhausted(err)
 	}
 	if existing != nil {
 		return existing, sameSnapshot(existing, fresh)
@@ -168,7 +168,7 @@ func (s *Server) finishSnapshot(ctx context.Context, site clustermap.Site, held 
 	if undo := s.dropSnapshot(ctx, site, held); undo != nil {
 		return fault.New(fault.Unavailable, "%v; rollback: %v", err, undo)
 	}
-	return err
+	return finalIfExhausted(err)
 }
 
 // withVolumeLease runs work while holding the lease on the source volume of a snapshot or clone. Without that lease, a concurrent deletion
