@@ -8,6 +8,7 @@ VERSION ?= $(shell git describe --tags --always --dirty 2>/dev/null || echo dev)
 LDFLAGS := -s -w -X main.version=$(VERSION)
 # A release uses its version unchanged. Other builds use the commit time, so that a newer package is an upgrade.
 DEB_VERSION ?= $(or $(patsubst v%,%,$(filter v0% v1% v2% v3%,$(VERSION))),0~git$(shell TZ=UTC git log -1 --date=format-local:%Y%m%d%H%M%S --format=%cd.%h 2>/dev/null))
+BIN     := bin
 TOOLS   := $(CURDIR)/.work/bin
 # The lint cache is next to Go's cache, so that a fresh checkout at the same path lints only what changed.
 # Cached findings contain file paths, so each checkout path has its own cache.
@@ -17,7 +18,7 @@ GOLANGCI_LINT := github.com/golangci/golangci-lint/v2/cmd/golangci-lint@v2.12.0
 ACTIONLINT    := github.com/rhysd/actionlint/cmd/actionlint@v1.7.12
 GOVULNCHECK   := golang.org/x/vuln/cmd/govulncheck@v1.1.4
 
-.PHONY: help deps build deb generate lint vuln test-unit test test-long test-again bench demo demo-kube image clean
+.PHONY: help deps build deb generate lint vuln test-unit test test-long test-again bench demo demo-kube image image-index clean
 
 ##@ Use
 demo: build ## bring a cluster up on this machine, make volumes, use them
@@ -34,9 +35,9 @@ deps: ## install all Debian packages that building, running and testing need
 
 build: ## build bin/holdfast (static), bin/holdfastd and bin/holdfast-operator
 	@tests/deps.sh build
-	CGO_ENABLED=0 go build -trimpath -ldflags '$(LDFLAGS)' -o bin/holdfast ./cmd/holdfast
-	go build -trimpath -ldflags '$(LDFLAGS)' -o bin/holdfastd ./cmd/holdfastd
-	go build -trimpath -ldflags '$(LDFLAGS)' -o bin/holdfast-operator ./cmd/holdfast-operator
+	CGO_ENABLED=0 go build -trimpath -ldflags '$(LDFLAGS)' -o $(BIN)/holdfast ./cmd/holdfast
+	go build -trimpath -ldflags '$(LDFLAGS)' -o $(BIN)/holdfastd ./cmd/holdfastd
+	go build -trimpath -ldflags '$(LDFLAGS)' -o $(BIN)/holdfast-operator ./cmd/holdfast-operator
 
 deb: build ## write a Debian package of both programs here; built on Debian 12, it is for 12 and 13
 	@tests/deps.sh deb
@@ -45,9 +46,16 @@ deb: build ## write a Debian package of both programs here; built on Debian 12, 
 generate: ## make generated files anew (the test run fails on a difference)
 	go generate ./...
 
+# SNAPSHOT=20260131T000000Z installs the packages that Debian had at that time.
+IMAGE_FLAGS = -bin $(BIN) -version $(VERSION) -max-age 24h $(if $(CEPH),-ceph $(CEPH)) $(if $(SNAPSHOT),-snapshot $(SNAPSHOT))
+
 image: build ## write the container image of the three programs to .work/holdfast-image.tar, with Ceph 20 (CEPH=16, 18 or 20 chooses)
 	@tests/deps.sh test
-	go run ./images/build -max-age 24h $(if $(CEPH),-ceph $(CEPH)) -out .work/holdfast-image.tar
+	go run ./images/build $(IMAGE_FLAGS) -out .work/holdfast-image.tar
+
+image-index: build ## write that image for amd64 and arm64, with one index, to .work/holdfast-index.tar
+	@tests/deps.sh cross
+	go run ./images/build $(IMAGE_FLAGS) -index -out .work/holdfast-index.tar
 
 ##@ Check
 lint: $(TOOLS)/golangci-lint $(TOOLS)/actionlint ## run actionlint and golangci-lint, and look for known vulnerabilities
@@ -106,4 +114,4 @@ $(TOOLS)/govulncheck: Makefile
 
 help: ## show this list
 	@awk 'BEGIN {FS = ":.*##"} /^##@/ {printf "\n%s\n", substr($$0, 5)} \
-	  /^[a-z-]+:.*##/ {printf "  make %-10s %s\n", $$1, $$2}' $(MAKEFILE_LIST)
+	  /^[a-z-]+:.*##/ {printf "  make %-11s %s\n", $$1, $$2}' $(MAKEFILE_LIST)

@@ -5,10 +5,13 @@
 # The Debian release selects the Ceph version: bookworm has 16, trixie 18, forky 20.
 ARG DEBIAN=forky
 FROM debian:${DEBIAN} AS base
-COPY images/packages.txt /tmp/packages.txt
+COPY images/packages.txt images/unused.txt /tmp/
 RUN apt-get update \
- && sed 's/#.*//' /tmp/packages.txt | xargs apt-get install -y --no-install-recommends \
- && rm -rf /var/lib/apt/lists/* /tmp/packages.txt
+ && sed -e 's/#.*//' -e "s/ \[$(dpkg --print-architecture)\]//" -e '/\[/d' /tmp/packages.txt \
+  | xargs apt-get install -y --no-install-recommends \
+ && mkdir /usr/share/holdfast \
+ && dpkg-query --show --showformat '${Package} ${Version}\n' | LC_ALL=C sort > /usr/share/holdfast/packages.txt \
+ && cd / && rm -rf $(sed 's/#.*//' /tmp/unused.txt) /var/lib/apt/lists/* /tmp/packages.txt /tmp/unused.txt
 
 FROM golang:1.26-bookworm AS build
 RUN apt-get update && apt-get install -y --no-install-recommends librados-dev librbd-dev libcephfs-dev

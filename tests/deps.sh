@@ -1,7 +1,8 @@
 #!/usr/bin/env bash
 # Installs missing Debian packages. `deps.sh build` installs the build dependencies, `deps.sh deb` also those of `make deb`,
 # `deps.sh run` also those of a single-machine cluster, `deps.sh unit` all of them,
-# and `deps.sh test` also a kernel for the test guests.
+# and `deps.sh test` also a kernel for the test guests. `deps.sh cross` installs the tools of `make image-index`, and
+# registers qemu-user with the kernel for the other architecture.
 # If everything is installed, it does nothing.
 set -euo pipefail
 
@@ -11,13 +12,16 @@ run=(ceph-common ceph-fuse ceph-mds ceph-mgr ceph-mon ceph-osd cryptsetup-bin e2
 test=(7zip btrfs-progs busybox-static conntrack containerd containernetworking-plugins curl dmsetup dosfstools
       ethtool fdisk fuse3 gdisk iproute2 iptables kmod libvmdk-utils lvm2 mdadm mmdebstrap nftables openssl parted procps
       prometheus radosgw rclone runc s3cmd smartmontools socat udev uml-utilities user-mode-linux)
+if [ "$(uname -m)" = aarch64 ]; then other=amd64 processor=x86_64; else other=arm64 processor=aarch64; fi
+cross=(arch-test binfmt-support "gcc-${processor/_/-}-linux-gnu" "libc6-dev-$other-cross" mmdebstrap qemu-user-static skopeo)
 
 case "${1:-test}" in
   build) want=("${build[@]}") ;;
   deb) want=("${build[@]}" dpkg-dev) ;;
+  cross) want=("${build[@]}" "${cross[@]}") ;;
   run) want=("${build[@]}" "${run[@]}") ;;
   unit | test) want=("${build[@]}" "${run[@]}" "${test[@]}" dpkg-dev) ;;
-  *) echo "usage: deps.sh build|deb|run|unit|test" >&2; exit 2 ;;
+  *) echo "usage: deps.sh build|deb|cross|run|unit|test" >&2; exit 2 ;;
 esac
 
 missing=()
@@ -25,8 +29,13 @@ for package in "${want[@]}"; do
   state=$(dpkg-query -W -f='${db:Status-Abbrev}' "$package" 2>/dev/null || true)
   [ "${state:0:2}" = ii ] || missing+=("$package")
 done
-kernel() { [ "${1:-test}" != test ] || "${BASH_SOURCE%/*}/uml/kernel.sh"; } # for the test guests
-if [ ${#missing[@]} = 0 ]; then kernel "$@"; exit; fi
+finish() {
+  case "${1:-test}" in
+    test) "${BASH_SOURCE%/*}/uml/kernel.sh" ;; # for the test guests
+    cross) arch-test "$other" > /dev/null || update-binfmts --enable "qemu-$processor" ;; # systemd registers it, if it runs
+  esac
+}
+if [ ${#missing[@]} = 0 ]; then finish "$@"; exit; fi
 
 install=(apt-get --option Acquire::Retries=5 install --yes --quiet --no-install-recommends "${missing[@]}")
 if [ "$(id -u)" != 0 ]; then
@@ -44,4 +53,4 @@ if [ ! -e "$policy" ]; then
 fi
 apt-get --option Acquire::Retries=5 update --quiet
 "${install[@]}"
-kernel "$@"
+finish "$@"

@@ -1,15 +1,18 @@
 // Package archive writes container images as docker-archive tar files, the form that
-// `ctr images import`, `docker load` and `podman load` read. It needs no container engine.
+// `ctr images import`, `docker load` and `podman load` read, and indexes of several architectures
+// as OCI archives. It needs no container engine.
 //
 // The same input gives the same bytes: entries are sorted, times are the epoch. It imports the
 // standard library only.
 //
-// Format: the "combined image JSON + layer tars" of the image specification v1.2
-// (github.com/moby/moby: image/spec/v1.2.md).
+// Formats: the "combined image JSON + layer tars" of the image specification v1.2
+// (github.com/moby/moby: image/spec/v1.2.md), and the OCI image layout
+// (github.com/opencontainers/image-spec: image-layout.md).
 package archive
 
 import (
 	"archive/tar"
+	"cmp"
 	"crypto/sha256"
 	"encoding/hex"
 	"encoding/json"
@@ -23,12 +26,14 @@ import (
 
 // Image is the content of one archive.
 type Image struct {
-	Name       string // image reference with its tag, as used in manifests
-	Layers     []Layer
-	Entrypoint []string
-	Cmd        []string
-	Env        []string // NAME=value; PATH is set when it is not given
-	Labels     map[string]string
+	Name         string   // image reference with its tag, as used in manifests
+	Aliases      []string // further references to the same image
+	Architecture string   // as GOARCH; empty for that of this machine
+	Layers       []Layer
+	Entrypoint   []string
+	Cmd          []string
+	Env          []string // NAME=value; PATH is set when it is not given
+	Labels       map[string]string
 }
 
 type imageConfig struct {
@@ -64,7 +69,12 @@ type manifestEntry struct {
 }
 
 // WriteFile writes the image to path, replacing it only when the whole archive is written.
-func WriteFile(path string, image Image) (err error) {
+func WriteFile(path string, image Image) error {
+	return replaceFile(path, func(w io.Writer) error { return Write(w, image) })
+}
+
+// replaceFile replaces path with the output of write, unless write fails.
+func replaceFile(path string, write func(io.Writer) error) (err error) {
 	out, err := os.CreateTemp(filepath.Dir(path), "."+filepath.Base(path)+"-*")
 	if err != nil {
 		return fmt.Errorf("create image archive %s: %w", path, err)
@@ -74,7 +84,7 @@ func WriteFile(path string, image Image) (err error) {
 			os.Remove(out.Name())
 		}
 	}()
-	if err := Write(out, image); err != nil {
+	if err := write(out); err != nil {
 		out.Close()
 		return err
 	}
@@ -95,7 +105,7 @@ func Write(w io.Writer, image Image) error {
 	}
 	sum := sha256.Sum256(config)
 	configName := hex.EncodeToString(sum[:]) + ".json"
-	manifest := manifestEntry{Config: configName, RepoTags: []string{image.Name}}
+	manifest := manifestEntry{Config: configName, RepoTags: append([]string{image.Name}, image.Aliases...)}
 	for _, layer := range image.Layers {
 		manifest.Layers = append(manifest.Layers, layer.Digest+".tar")
 	}
@@ -124,7 +134,7 @@ func Write(w io.Writer, image Image) error {
 func configOf(image Image) imageConfig {
 	epoch := time.Unix(0, 0).UTC()
 	config := imageConfig{
-		Architecture: runtime.GOARCH, OS: "linux", Created: epoch,
+		Architecture: cmp.Or(image.Architecture, runtime.GOARCH), OS: "linux", Created: epoch,
 		Config: containerConfig{
 			Env:        append([]string{"PATH=/usr/local/sbin:/usr/local/bin:/usr/sbin:/usr/bin:/sbin:/bin"}, image.Env...),
 			Entrypoint: image.Entrypoint, Cmd: image.Cmd, Labels: image.Labels,

@@ -14,7 +14,6 @@ import (
 	"path"
 	"path/filepath"
 	"regexp"
-	"runtime"
 	"slices"
 	"strings"
 	"time"
@@ -50,6 +49,8 @@ type baseBuilder struct {
 	host     string // this machine's Debian release
 	release  int    // of Ceph
 	suite    string // the Debian release that ships that Ceph release
+	arch     string // amd64 or arm64; Go and Debian use the same names
+	snapshot string // a time of Debian's snapshot archive; empty for the current packages of this machine's mirrors
 	packages []string
 }
 
@@ -62,7 +63,8 @@ type base struct {
 	ceph daemon.Version
 }
 
-// layer returns the cached layer for the package list. It builds the layer if it is missing or older than maxAge (0: no limit).
+// layer returns the cached layer for the package list. It builds the layer if it is missing or older than maxAge (0: no limit). The
+// packages of a snapshot never change, so its layer does not expire.
 func (b baseBuilder) layer(ctx context.Context, maxAge time.Duration) (base, error) {
 	if err := os.MkdirAll(b.cache, 0o755); err != nil {
 		return base{}, fmt.Errorf("create image cache: %w", err)
@@ -74,7 +76,7 @@ func (b baseBuilder) layer(ctx context.Context, maxAge time.Duration) (base, err
 	}
 	defer unlock()
 	digestPath := strings.TrimSuffix(file, ".tar") + ".sha256"
-	if created, err := os.Stat(file); err == nil && (maxAge == 0 || time.Since(created.ModTime()) < maxAge) {
+	if created, err := os.Stat(file); err == nil && (maxAge == 0 || b.snapshot != "" || time.Since(created.ModTime()) < maxAge) {
 		recorded, err := os.ReadFile(digestPath)
 		if err == nil {
 			digest, version, _ := strings.Cut(string(recorded), "\n")
@@ -90,7 +92,10 @@ func (b baseBuilder) layer(ctx context.Context, maxAge time.Duration) (base, err
 		return base{}, fmt.Errorf("create directory of the base system: %w", err)
 	}
 	defer os.RemoveAll(root)
-	if err := b.bootstrap(ctx, root); err != nil {
+	if err := b.checkEmulation(ctx); err != nil {
+		return base{}, err
+	}
+	if err := b.bootstrap(ctx, root, "minbase"); err != nil {
 		return base{}, err
 	}
 	version, err := b.runner.Run(ctx, command.Cmd{Name: "chroot", Args: []string{root, "ceph-mon", "--version"}})
@@ -132,8 +137,8 @@ func lock(path string) (unlock func(), err error) {
 	return func() { file.Close() }, nil
 }
 
-// bootstrap installs the packages under root from this machine's apt mirrors, including security updates.
-func (b baseBuilder) bootstrap(ctx context.Context, root string) error {
+// bootstrap installs the packages under root, including security updates. The variant is mmdebstrap's.
+func (b baseBuilder) bootstrap(ctx context.Context, root, variant string) error {
 	if os.Geteuid() != 0 {
 		return errors.New("the base layer of the image is built by mmdebstrap, which needs root: run as root")
 	}
@@ -146,10 +151,15 @@ func (b baseBuilder) bootstrap(ctx context.Context, root string) error {
 		return err
 	}
 	defer os.Remove(options)
-	b.log.Info("building the base layer", "suite", b.suite, "packages", len(b.packages))
-	_, err = b.runner.Run(ctx, command.Cmd{Name: "mmdebstrap", Stdin: strings.NewReader(sources), Args: []string{
-		"--quiet", "--variant=minbase", "--aptopt=" + options, "--include=" + strings.Join(b.packages, ","), b.suite, root, "-",
+	b.log.Info("installing packages", "suite", b.suite, "architecture", b.arch, "packages", len(b.selected()))
+	_, err = b.runner.Run(ctx, command.Cmd{Name: "mmdebstrap", Env: b.emulation(), Stdin: strings.NewReader(sources), Args: []string{
+		"--verbose", "--variant=" + variant, "--architectures=" + b.arch, "--aptopt=" + options, "--include=" + strings.Join(b.selected(), ","),
+		b.suite, root, "-",
 	}})
+	if exit, ok := errors.AsType[*command.ExitError](err); ok { // only the verbose output has apt's reason, near its end
+		lines := strings.Split(exit.Stderr, "\n")
+		exit.Stderr = strings.Join(lines[max(0, len(lines)-20):], "\n")
+	}
 	if err != nil {
 		return fmt.Errorf("build the base system (apt-get install mmdebstrap, if it is missing): %w", err)
 	}
@@ -173,8 +183,22 @@ func (b baseBuilder) options(ctx context.Context) (path string, err error) {
 	return file.Name(), errors.Join(err, file.Close())
 }
 
-// sources returns a sources.list for the suite, its updates and its security updates, with this machine's mirrors.
+// snapshotSources returns a sources.list for the packages that Debian had at a time. The Release files of a snapshot have expired, but
+// apt still verifies their signatures.
+func snapshotSources(suite, at string) (string, error) {
+	if _, err := time.Parse("20060102T150405Z", at); err != nil {
+		return "", fmt.Errorf("snapshot %q is not a time in UTC such as 20260131T000000Z", at)
+	}
+	const line = "deb [signed-by=" + keyring + " check-valid-until=no] http://snapshot.debian.org/archive/%s/%s/ %s main\n"
+	return fmt.Sprintf(line, "debian", at, suite) + fmt.Sprintf(line, "debian", at, suite+"-updates") +
+		fmt.Sprintf(line, "debian-security", at, suite+"-security"), nil
+}
+
+// sources returns a sources.list for the suite, its updates and its security updates, from the snapshot or this machine's mirrors.
 func (b baseBuilder) sources(ctx context.Context) (string, error) {
+	if b.snapshot != "" {
+		return snapshotSources(b.suite, b.snapshot)
+	}
 	result, err := b.runner.Run(ctx, command.Cmd{Name: "apt-get", Args: []string{
 		"indextargets", "--format", "$(RELEASE)|$(COMPONENT)|$(REPO_URI)", "Created-By: Packages", "Origin: Debian",
 	}})
@@ -197,29 +221,40 @@ func (b baseBuilder) sources(ctx context.Context) (string, error) {
 	return list.String(), nil
 }
 
+// selected returns the names of the packages for the architecture. An entry "NAME [ARCH]" applies only to ARCH.
+func (b baseBuilder) selected() []string {
+	var names []string
+	for _, entry := range b.packages {
+		if name, only, restricted := strings.Cut(entry, " ["); !restricted || only == b.arch+"]" {
+			names = append(names, name)
+		}
+	}
+	return names
+}
+
 func (b baseBuilder) key() string {
-	sum := sha256.Sum256([]byte(createdBy + runtime.GOARCH + "\n" + b.suite + "\n" + strings.Join(b.packages, "\n") + fmt.Sprint(omittedPaths,
-		emptiedDirs)))
+	sum := sha256.Sum256([]byte(createdBy + b.arch + "\n" + b.suite + b.snapshot + "\n" + strings.Join(b.selected(), "\n") +
+		fmt.Sprint(omittedPaths, emptiedDirs)))
 	return hex.EncodeToString(sum[:8])
 }
 
-// readPackages reads one package per line; "#" starts a comment.
-func readPackages(path string) ([]string, error) {
+// readList reads one entry per line; "#" starts a comment.
+func readList(path string) ([]string, error) {
 	data, err := os.ReadFile(path)
 	if err != nil {
-		return nil, fmt.Errorf("read package list: %w", err)
+		return nil, fmt.Errorf("read list: %w", err)
 	}
-	var packages []string
+	var entries []string
 	for line := range strings.Lines(string(data)) {
 		line, _, _ = strings.Cut(line, "#")
 		if name := strings.TrimSpace(line); name != "" {
-			packages = append(packages, name)
+			entries = append(entries, name)
 		}
 	}
-	if len(packages) == 0 {
-		return nil, fmt.Errorf("package list %s is empty", path)
+	if len(entries) == 0 {
+		return nil, fmt.Errorf("list %s is empty", path)
 	}
-	return packages, nil
+	return entries, nil
 }
 
 // suites maps each Ceph release to the Debian release that ships it.

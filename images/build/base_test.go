@@ -23,7 +23,7 @@ func TestThePackageListHasNoCommentsAndNoBlanks(t *testing.T) {
 	if err := os.WriteFile(path, []byte("# head\n\nxfsprogs\nkmod # why\n"), 0o644); err != nil {
 		t.Fatal(err)
 	}
-	got, err := readPackages(path)
+	got, err := readList(path)
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -62,11 +62,42 @@ func TestProgramsGoToNoOlderDebian(t *testing.T) {
 	}
 }
 
-func TestAnotherPackageListIsAnotherLayer(t *testing.T) {
-	one := baseBuilder{suite: "bookworm", packages: []string{"a", "b"}}
-	other := baseBuilder{suite: "bookworm", packages: []string{"a", "c"}}
-	if one.key() == other.key() {
-		t.Error("both have the same key")
+func TestOtherPackagesAreAnotherLayer(t *testing.T) {
+	one := baseBuilder{suite: "bookworm", arch: "amd64", packages: []string{"a", "b"}}
+	for _, other := range []baseBuilder{
+		{suite: "bookworm", arch: "amd64", packages: []string{"a", "c"}},
+		{suite: "bookworm", arch: "arm64", packages: []string{"a", "b"}},
+		{suite: "bookworm", arch: "amd64", packages: []string{"a", "b"}, snapshot: "20260131T000000Z"},
+	} {
+		if one.key() == other.key() {
+			t.Errorf("%+v has the same key", other)
+		}
+	}
+}
+
+func TestAPackageOfOneArchitectureIsLeftOutOfTheOther(t *testing.T) {
+	for arch, want := range map[string][]string{"amd64": {"a", "b"}, "arm64": {"a"}} {
+		if diff := cmp.Diff(want, baseBuilder{arch: arch, packages: []string{"a", "b [amd64]"}}.selected()); diff != "" {
+			t.Error(arch, diff)
+		}
+	}
+}
+
+func TestASnapshotReplacesThisMachinesMirrors(t *testing.T) {
+	builder := baseBuilder{runner: aptOnly("bookworm|main|http://one/\n"), host: "bookworm", suite: "forky", snapshot: "20260131T000000Z"}
+	got, err := builder.sources(t.Context())
+	if err != nil {
+		t.Fatal(err)
+	}
+	const start = "deb [signed-by=" + keyring + " check-valid-until=no] http://snapshot.debian.org/archive/"
+	want := start + "debian/20260131T000000Z/ forky main\n" + start + "debian/20260131T000000Z/ forky-updates main\n" +
+		start + "debian-security/20260131T000000Z/ forky-security main\n"
+	if diff := cmp.Diff(want, got); diff != "" {
+		t.Error(diff)
+	}
+	builder.snapshot = "2026-01-31"
+	if got, err := builder.sources(t.Context()); err == nil {
+		t.Errorf("a time in another format: %q", got)
 	}
 }
 

@@ -1,9 +1,11 @@
 // Command build builds Holdfast's container image, which contains all programs, without a container engine. It creates a Debian base layer
-// with mmdebstrap, adds the programs on top, and writes a docker-archive tar file.
+// with mmdebstrap, adds the programs on top, and writes a docker-archive tar file. With --index it builds an image for amd64 and one for
+// arm64, and writes an OCI archive with an index of both.
 //
 //	go run ./images/build --bin bin --out image.tar
 //
-// The base layer is cached by the hash of its package list, so a second run needs no network.
+// The base layer is cached by the hash of its package list, so a second run needs no network. Images get a copy of it without the files of
+// images/unused.txt. --unpack extracts the complete layer, in which further packages can be installed.
 package main
 
 import (
@@ -14,10 +16,10 @@ import (
 	"os"
 	"os/signal"
 	"path/filepath"
+	"runtime"
 	"syscall"
 	"time"
 
-	"github.com/holdfast-storage/holdfast/images/archive"
 	"github.com/holdfast-storage/holdfast/pkg/command"
 )
 
@@ -26,6 +28,8 @@ const newest = 20
 
 type options struct {
 	name, bin, out, cache, packages, unpack string
+	version, snapshot, unused               string
+	index                                   bool
 	ceph                                    int
 	maxAge                                  time.Duration
 }
@@ -43,6 +47,10 @@ func program() int {
 	flag.StringVar(&o.out, "out", "holdfast-image.tar", "archive to write")
 	flag.StringVar(&o.cache, "cache", filepath.Join(cacheRoot, "holdfast", "image"), "directory of cached base layers")
 	flag.StringVar(&o.packages, "packages", "images/packages.txt", "list of Debian packages")
+	flag.StringVar(&o.unused, "unused", "images/unused.txt", "list of the packages' files that the image leaves out")
+	flag.StringVar(&o.version, "version", "", "version of the programs, which becomes a second tag")
+	flag.StringVar(&o.snapshot, "snapshot", "", "install the packages that Debian had at this time, such as 20260131T000000Z")
+	flag.BoolVar(&o.index, "index", false, "write an index for amd64 and arm64; the programs of the other architecture are cross-compiled")
 	flag.IntVar(&o.ceph, "ceph", newest, "release of Ceph in the image: 16, 18 or 20")
 	flag.StringVar(&o.unpack, "unpack", "", "unpack the base layer into this new directory instead of building an image")
 	flag.DurationVar(&o.maxAge, "max-age", 0, "rebuild a base layer that is older than this, with current packages (0: reuse one of any age)")
@@ -57,7 +65,7 @@ func program() int {
 }
 
 func run(ctx context.Context, log *slog.Logger, o options) error {
-	packages, err := readPackages(o.packages)
+	packages, err := readList(o.packages)
 	if err != nil {
 		return err
 	}
@@ -73,39 +81,18 @@ func run(ctx context.Context, log *slog.Logger, o options) error {
 	if err != nil {
 		return err
 	}
-	builder := baseBuilder{runner: command.System{}, log: log, cache: o.cache, host: host, release: o.ceph, suite: suite, packages: packages}
+	builder := baseBuilder{
+		runner: command.System{}, log: log, cache: o.cache, host: host, release: o.ceph, suite: suite, arch: runtime.GOARCH,
+		snapshot: o.snapshot, packages: packages,
+	}
+	if o.unpack == "" {
+		return write(ctx, builder, o)
+	}
 	base, err := builder.layer(ctx, o.maxAge)
 	if err != nil {
 		return err
 	}
-	if o.unpack != "" {
-		return unpack(ctx, builder.runner, base, o.unpack)
-	}
-	if err := os.MkdirAll(filepath.Dir(o.out), 0o755); err != nil {
-		return fmt.Errorf("create directory of the image: %w", err)
-	}
-	programs, err := archive.LayerFromFiles(o.out+".programs", []archive.File{
-		{Target: "/usr/local/bin/holdfast", Source: filepath.Join(o.bin, "holdfast"), Mode: 0o755},
-		{Target: "/usr/local/bin/holdfastd", Source: filepath.Join(o.bin, "holdfastd"), Mode: 0o755},
-		{Target: "/usr/local/bin/holdfast-operator", Source: filepath.Join(o.bin, "holdfast-operator"), Mode: 0o755},
-	}, []archive.Link{{Target: "/usr/local/bin/kubectl-holdfast", To: "holdfast"}})
-	if err != nil {
-		return err
-	}
-	defer os.Remove(programs.Path)
-	programs.CreatedBy = "holdfast and holdfastd"
-	image := archive.Image{
-		Name: o.name, Layers: []archive.Layer{base.Layer, programs}, Entrypoint: []string{"/usr/local/bin/holdfastd"},
-		Labels: map[string]string{
-			"org.opencontainers.image.title": "holdfast", "org.opencontainers.image.licenses": "Apache-2.0",
-			"io.holdfast.ceph-version": base.ceph.String(),
-		},
-	}
-	if err := archive.WriteFile(o.out, image); err != nil {
-		return err
-	}
-	log.Info("image written", "name", o.name, "path", o.out, "ceph", base.ceph.String())
-	return nil
+	return unpack(ctx, builder.runner, base, o.unpack)
 }
 
 // unpack extracts the layer into a new directory.
