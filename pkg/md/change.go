@@ -177,7 +177,7 @@ func (t Tool) AssembleWithout(ctx context.Context, name, uuid string, devices []
 
 func (t Tool) assemble(ctx context.Context, name, uuid string, devices []string, options ...string) error {
 	args := append([]string{"--assemble", t.node(name, uuid), "--uuid=" + uuid}, devices...)
-	return t.mdadm(ctx, append(args, options...)...)
+	return t.explainRefusal(t.mdadm(ctx, append(args, options...)...), devices)
 }
 
 // Writable takes an array out of the auto-read-only state. In that state, md would not start syncing until the first write.

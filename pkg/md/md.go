@@ -24,6 +24,8 @@ type Tool struct {
 	Run command.Runner
 	// Sys is where sysfs is mounted: "/sys", except in tests.
 	Sys string
+	// Kernel is the kernel's release, as uname prints it. It is empty, except in tests.
+	Kernel string
 }
 
 // Member is one of an array's devices.
@@ -97,7 +99,8 @@ func (t Tool) Arrays() ([]Array, error) {
 	return list, nil
 }
 
-// Find returns the array with the given UUID, or fault.NotFound if the kernel has no such array.
+// Find returns the array with the given UUID, or fault.NotFound if the kernel has no such array. It returns ErrOldKernel if the kernel
+// does not show the UUIDs of its arrays.
 func (t Tool) Find(uuid string) (Array, error) {
 	list, err := t.Arrays()
 	if err != nil {
@@ -108,6 +111,9 @@ func (t Tool) Find(uuid string) (Array, error) {
 			t.ensureNode(a)
 			return a, nil
 		}
+	}
+	if err := t.checkUUIDsVisible(); err != nil {
+		return Array{}, err
 	}
 	return Array{}, fault.New(fault.NotFound, "array %s is not running", uuid)
 }

@@ -20,6 +20,7 @@ const (
 	numberAt        = 160 // the device's number in the array
 	eventsAt        = 200
 	devicesAt       = 220    // how many roles follow
+	blockSizeAt     = 224    // the logical block size; zero before Linux 6.19
 	rolesAt         = 256    // the roles, 2 bytes per device number
 	maxSlotRole     = 0xff00 // higher roles are not slots: a spare, a journal, a faulty device
 )

@@ -1,6 +1,10 @@
 package uml_test
 
-import "testing"
+import (
+	"os"
+	"path/filepath"
+	"testing"
+)
 
 // startedScript acts like udev at boot: it starts a mirror from the only half that is present. That half has missed the newest writes.
 const startedScript = `
@@ -79,4 +83,44 @@ func TestAPlanRunsWhileDeviceNodesComeAndGo(t *testing.T) {
 	b.disk(256)
 	b.disk(256)
 	b.script(nodesScript)
+}
+
+// inactiveScript activates a mirror after udev has put one of its members into an inactive array.
+const inactiveScript = `
+set -eu
+plan() { command=$1; shift; "$DIR/holdfast" --data-dir "$DIR/data" plan "$command" --device /dev/ubda --device /dev/ubdb "$@"; }
+down() { umount /mnt/media; vgchange -qq -an hf-media; mdadm --quiet --stop --scan; }
+plan new media --disk HF-0001,HF-0002 --mount /mnt/media --reserve 64MiB --out "$DIR/new.json" > /dev/null
+plan run "$DIR/new.json" --token serial.HF-0001,serial.HF-0002
+down
+mdadm --quiet --incremental /dev/ubda1
+grep 'inactive ubda1' /proc/mdstat
+plan activate media
+grep -F '[UU]' /proc/mdstat
+down
+[ ! -e /sys/module/md_mod/parameters/check_new_feature ] || touch "$DIR/new-format"
+echo SCRIPT-OK
+`
+
+// olderKernelScript tries to activate that mirror under a kernel that does not know its format.
+const olderKernelScript = `
+set -eu
+if "$DIR/holdfast" --data-dir "$DIR/data" plan activate --device /dev/ubda --device /dev/ubdb media 2> "$DIR/error"; then exit 1; fi
+cat "$DIR/error"
+grep -qF "Linux $(uname -r) refuses; boot Linux 6.19" "$DIR/error"
+if grep -q 'are missing' "$DIR/error"; then exit 1; fi
+echo SCRIPT-OK
+`
+
+func TestAnInactiveArrayIsStoppedAndAnOlderKernelIsNamed(t *testing.T) {
+	b := newBench(t)
+	b.disk(256)
+	b.disk(256)
+	b.script(inactiveScript)
+	if _, err := os.Stat(filepath.Join(b.dir, "new-format")); err != nil {
+		t.Log("the guests' kernel is older than Linux 6.19, so Debian's kernel knows the format of its arrays")
+		return
+	}
+	b.machine.Older = true
+	b.script(olderKernelScript)
 }

@@ -36,10 +36,11 @@ func (m *Machine) assemble(ctx context.Context, want stack.Array, devices []stri
 	if !errors.Is(err, md.ErrMissing) {
 		return err
 	}
-	if degraded := m.MD.AssembleWithout(ctx, want.Name, want.UUID, devices); degraded != nil {
-		return errors.Join(err, degraded)
+	degraded := m.MD.AssembleWithout(ctx, want.Name, want.UUID, devices)
+	if degraded == nil || errors.Is(degraded, md.ErrOldKernel) { // mdadm has one exit status for refused members and for missing ones
+		return degraded
 	}
-	return nil
+	return errors.Join(err, degraded)
 }
 
 // checkNotStale returns an error if the devices lack the newest writes.
