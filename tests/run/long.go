@@ -66,6 +66,11 @@ func longer() []part {
 			run: []command{test("-timeout 2h", "./tests/package")},
 		},
 		{
+			name: "image", minutes: 30, cores: 1.5,
+			shows: "the index for amd64 and arm64: each image's programs start, one under qemu-user; a cluster in this machine's image",
+			run:   []command{tool("tests/deps.sh cross"), test("-timeout 2h", "./tests/image")},
+		},
+		{
 			name: "sanity", shows: "both csi-sanity suites, also with the services killed before every call", minutes: 5, cores: 1, cluster: true,
 			run: []command{test("-timeout 1h", "./tests/sanity")},
 		},

@@ -122,7 +122,7 @@ var computing = []string{
 	"./pkg/internal/cephadmin", "./pkg/internal/cluster", "./pkg/internal/kubectl", "./pkg/internal/passphrase", "./pkg/internal/pgstate",
 	"./pkg/internal/plural", "./pkg/internal/shell", "./pkg/kubejoin", "./pkg/layout", "./pkg/manual", "./pkg/obs/...", "./pkg/operator/...",
 	"./pkg/partition/...", "./pkg/placement/...", "./pkg/plan", "./pkg/preflight", "./pkg/stack", "./pkg/storage",
-	"./pkg/vdisk/...", "./tests/arch", "./tests/kept/...", "./tests/run",
+	"./pkg/vdisk/...", "./tests/arch", "./tests/image", "./tests/kept/...", "./tests/run",
 }
 
 // buildVault builds Vault into Go's cache for the tests. The program exits immediately.
