@@ -66,7 +66,7 @@ func longer() []part {
 			run: []command{test("-timeout 2h", "./tests/package")},
 		},
 		{
-			name: "image", minutes: 30, cores: 1.5,
+			name: "image", minutes: 35, cores: 1.2,
 			shows: "the index for amd64 and arm64: each image's programs start, one under qemu-user; a cluster in this machine's image",
 			run:   []command{tool("tests/deps.sh cross"), test("-timeout 2h", "./tests/image")},
 		},
