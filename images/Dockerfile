@@ -5,9 +5,10 @@
 # The Debian release selects the Ceph version: bookworm has 16, trixie 18, forky 20.
 ARG DEBIAN=forky
 FROM debian:${DEBIAN} AS base
+ARG DEBIAN
 COPY images/packages.txt images/unused.txt /tmp/
 RUN apt-get update \
- && sed -e 's/#.*//' -e "s/ \[$(dpkg --print-architecture)\]//" -e '/\[/d' /tmp/packages.txt \
+ && sed -e 's/#.*//' -e "s/ \[$(dpkg --print-architecture)\]//" -e "s/ \[${DEBIAN}\]//" -e '/\[/d' /tmp/packages.txt \
   | xargs apt-get install -y --no-install-recommends \
  && mkdir /usr/share/holdfast \
  && dpkg-query --show --showformat '${Package} ${Version}\n' | LC_ALL=C sort > /usr/share/holdfast/packages.txt \

@@ -221,12 +221,13 @@ func (b baseBuilder) sources(ctx context.Context) (string, error) {
 	return list.String(), nil
 }
 
-// selected returns the names of the packages for the architecture. An entry "NAME [ARCH]" applies only to ARCH.
+// selected returns the names of the packages to install. "[ARCH]" and "[SUITE]" after a name limit it to that architecture and suite.
 func (b baseBuilder) selected() []string {
 	var names []string
 	for _, entry := range b.packages {
-		if name, only, restricted := strings.Cut(entry, " ["); !restricted || only == b.arch+"]" {
-			names = append(names, name)
+		fields := strings.Fields(entry)
+		if !slices.ContainsFunc(fields[1:], func(limit string) bool { return limit != "["+b.arch+"]" && limit != "["+b.suite+"]" }) {
+			names = append(names, fields[0])
 		}
 	}
 	return names

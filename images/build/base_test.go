@@ -75,9 +75,10 @@ func TestOtherPackagesAreAnotherLayer(t *testing.T) {
 	}
 }
 
-func TestAPackageOfOneArchitectureIsLeftOutOfTheOther(t *testing.T) {
-	for arch, want := range map[string][]string{"amd64": {"a", "b"}, "arm64": {"a"}} {
-		if diff := cmp.Diff(want, baseBuilder{arch: arch, packages: []string{"a", "b [amd64]"}}.selected()); diff != "" {
+func TestAPackageCanBeLimitedToAnArchitectureAndASuite(t *testing.T) {
+	packages := []string{"a", "b [amd64]", "c [amd64] [forky]", "d [amd64] [trixie]"}
+	for arch, want := range map[string][]string{"amd64": {"a", "b", "c"}, "arm64": {"a"}} {
+		if diff := cmp.Diff(want, baseBuilder{arch: arch, suite: "forky", packages: packages}.selected()); diff != "" {
 			t.Error(arch, diff)
 		}
 	}

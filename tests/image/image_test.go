@@ -10,7 +10,6 @@ import (
 	"os/exec"
 	"path/filepath"
 	"runtime"
-	"slices"
 	"strings"
 	"testing"
 	"time"
@@ -98,10 +97,8 @@ func checkFiles(t *testing.T, root string, machine elf.Machine) {
 	if err != nil || neededBy["librados.so.2"] == "" {
 		t.Fatalf("found no program that links librados: %v", err)
 	}
-	// Debian's packages of Ceph 20 do not depend on the libraries for Intel QuickAssist, which two plug-ins for amd64 link.
-	notInstalled := []string{"libqat.so.4", "libqatzip.so.3", "libusdm.so.0"}
 	for library, path := range neededBy {
-		if !present[library] && !slices.Contains(notInstalled, library) {
+		if !present[library] {
 			t.Errorf("%s needs %s, which the image lacks", path, library)
 		}
 	}
