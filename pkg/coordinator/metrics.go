@@ -19,7 +19,7 @@ import (
 var (
 	descInfo    = metrics.Describe("holdfast_coordinator_info", "The running coordinator.", "member")
 	descState   = metrics.Describe("holdfast_raft_state", "1 for this member's current Raft state.", "state")
-	descTerm    = metrics.Describe("holdfast_raft_term", "The newest term that this member knows.")
+	descTerm    = metrics.Describe("holdfast_raft_term", "The latest Raft term that this member has seen.")
 	descCommit  = metrics.Describe("holdfast_raft_commit_index", "The newest log entry that this member knows to be committed.")
 	descLag     = metrics.Describe("holdfast_raft_apply_lag_entries", "Committed entries that this member has not applied yet.")
 	descContact = metrics.Describe("holdfast_raft_leader_contact_seconds", "The time since this member's last contact with its leader.")

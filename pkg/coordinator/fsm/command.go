@@ -218,11 +218,11 @@ func Decode(data []byte) (Command, error) {
 	c := raw.Command
 	build, known := bodies[c.Kind]
 	if c.Version > commandVersion || c.Version == commandVersion && !known {
-		return Command{}, fault.New(fault.Unsupported, "command %q of version %d was written by a later program: upgrade this one",
+		return Command{}, fault.New(fault.Unsupported, "command %q of version %d was written by a newer Holdfast: upgrade this coordinator",
 			c.Kind, c.Version)
 	}
 	if c.Version < 1 || !known {
-		return Command{}, fault.New(fault.Invalid, "command %q of version %d never was", c.Kind, c.Version)
+		return Command{}, fault.New(fault.Invalid, "command %q does not exist in version %d", c.Kind, c.Version)
 	}
 	c.Body = build()
 	if err := json.Unmarshal(raw.Body, c.Body); err != nil {

@@ -126,7 +126,7 @@ func TestAPlanGoesFromHandToHandAndEndsInItsState(t *testing.T) {
 	d.refused(fault.Denied, `"B"`, &fsm.Approve{Plan: p.ID, Token: "yes"})
 	d.refused(fault.Precondition, "proposed", &fsm.TakeLease{Plan: p.ID, Holder: "n1", For: time.Minute})
 	d.must(&fsm.Approve{Plan: p.ID, Token: "B"})
-	d.refused(fault.Denied, "for n1", &fsm.TakeLease{Plan: p.ID, Holder: "n2", For: time.Minute})
+	d.refused(fault.Denied, "run by n1", &fsm.TakeLease{Plan: p.ID, Holder: "n2", For: time.Minute})
 	w := d.lease(p.ID, "n1")
 	d.step(p.ID, w.Lease.Term, 0, executor.StepBegun)
 	again := d.lease(p.ID, "n1") // the agent restarted

@@ -12,14 +12,15 @@ import (
 
 func (b *ReportNode) apply(s *State, c Command) (any, error) {
 	if b.Node == "" || b.Boot == "" || string(b.Node) == Coordinator {
-		return nil, fault.New(fault.Invalid, "a report of node %q and boot %q", b.Node, b.Boot)
+		return nil, fault.New(fault.Invalid, "the node report has an invalid node name %q or boot ID %q", b.Node, b.Boot)
 	}
 	if len(b.Inventory) > maxBody {
-		return nil, fault.New(fault.Range, "the inventory of node %s has %d bytes: %d are possible", b.Node, len(b.Inventory), maxBody)
+		return nil, fault.New(fault.Range, "the inventory of node %s has %d bytes, but the limit is %d", b.Node, len(b.Inventory), maxBody)
 	}
 	n, known := s.Nodes[b.Node]
 	if known && n.Boot == b.Boot && b.Generation < n.Generation {
-		return nil, fault.New(fault.Aborted, "node %s has told generation %d, and now tells %d", b.Node, n.Generation, b.Generation)
+		return nil, fault.New(fault.Aborted, "node %s already sent inventory generation %d, which is newer than %d",
+			b.Node, n.Generation, b.Generation)
 	}
 	if !known {
 		s.recordEvent(c, string(b.Node), "the node's agent reported first")
@@ -48,10 +49,10 @@ func (b *Maintain) apply(s *State, c Command) (any, error) {
 
 func (b *SetSubject) apply(s *State, c Command) (any, error) {
 	if b.Subject == "" {
-		return nil, fault.New(fault.Invalid, "the state of a subject without a name")
+		return nil, fault.New(fault.Invalid, "the state report does not name its subject")
 	}
 	if len(b.State) > maxBody {
-		return nil, fault.New(fault.Range, "the state of %s has %d bytes: %d are possible", b.Subject, len(b.State), maxBody)
+		return nil, fault.New(fault.Range, "the state of %s has %d bytes, but the limit is %d", b.Subject, len(b.State), maxBody)
 	}
 	hash, err := plan.Hash(b.State)
 	if err != nil {
@@ -62,7 +63,7 @@ func (b *SetSubject) apply(s *State, c Command) (any, error) {
 	}
 	for _, e := range s.Plans { // at most one plan holds the subject
 		if e.Subject() == b.Subject && e.Held() && executor.Touched(e.Records) {
-			return nil, fault.New(fault.Busy, "plan %s is at work on %s: its state is told by that", e.Plan.ID, b.Subject)
+			return nil, fault.New(fault.Busy, "plan %s is changing %s: its state cannot be updated until the plan finishes", e.Plan.ID, b.Subject)
 		}
 	}
 	if c.Version >= 2 {
@@ -101,7 +102,7 @@ func (s *State) freeSubjectSpace(b *SetSubject) error {
 		live[e.Subject()] = live[e.Subject()] || !e.Over()
 	}
 	if full(func(name string) bool { return live[name] }) {
-		return fault.New(fault.Precondition, "the states of what is%s are too many: cancel plans that nobody wants", node)
+		return fault.New(fault.Precondition, "too much state is stored for the plans%s: cancel unneeded plans", node)
 	}
 	maps.DeleteFunc(s.Subjects, func(name string, _ Subject) bool { return others(name) && !live[name] })
 	return nil
@@ -126,7 +127,7 @@ func (b *SetPolicy) apply(s *State, c Command) (any, error) {
 func (b *SetThrottle) apply(s *State, c Command) (any, error) {
 	t := b.Throttle
 	if t.Backfills < 0 || t.Bytes < 0 || t.Latency < 0 {
-		return nil, fault.New(fault.Range, "a throttle below zero: 0 is no bound")
+		return nil, fault.New(fault.Range, "throttle limits cannot be negative; 0 means no limit")
 	}
 	s.Throttle = t
 	s.recordEvent(c, "throttle", "%s", t)

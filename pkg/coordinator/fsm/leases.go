@@ -28,7 +28,7 @@ func (b *TakeLease) apply(s *State, c Command) (any, error) {
 		return nil, err
 	}
 	if b.For < minLeaseDuration || b.For > maxLeaseDuration {
-		return nil, fault.New(fault.Range, "a lease of %v: from %v to %v is possible", b.For, minLeaseDuration, maxLeaseDuration)
+		return nil, fault.New(fault.Range, "lease duration %v: want %v to %v", b.For, minLeaseDuration, maxLeaseDuration)
 	}
 	s.Term = s.nextTerm(c)
 	e.Lease = &Lease{Holder: b.Holder, Term: s.Term, Until: c.At.Add(b.For)}
@@ -56,7 +56,7 @@ func (s *State) checkWorkable(e *Entry, holder string) error {
 	case e.Cancel:
 		return fault.New(fault.Precondition, "plan %s is being cancelled", id)
 	case e.Worker() != holder:
-		return fault.New(fault.Denied, "the next step of plan %s is for %s, not for %s", id, e.Worker(), holder)
+		return fault.New(fault.Denied, "the next step of plan %s must be run by %s, not by %s", id, e.Worker(), holder)
 	}
 	if n := s.Nodes[storage.NodeID(holder)]; n.Maintenance != "" {
 		return fault.New(fault.Precondition, "node %s is in maintenance: %s", holder, n.Maintenance)
@@ -78,14 +78,14 @@ func (b *ReportStep) apply(s *State, c Command) (any, error) {
 		return nil, err
 	}
 	if e.Lease == nil || e.Lease.Term != b.Term {
-		return nil, fault.New(fault.Aborted, "plan %s: the lease of term %d is not the one that counts: stop, and ask for the work anew",
+		return nil, fault.New(fault.Aborted, "plan %s: the lease of term %d is no longer valid: stop, and request a new lease",
 			b.Plan, b.Term)
 	}
 	if e.Lease.Holder != b.Holder {
-		return nil, fault.New(fault.Denied, "the work on plan %s is for %s", b.Plan, e.Lease.Holder)
+		return nil, fault.New(fault.Denied, "the lease on plan %s is held by %s", b.Plan, e.Lease.Holder)
 	}
 	if b.For < 0 || b.For > maxLeaseDuration {
-		return nil, fault.New(fault.Range, "a lease of %v: up to %v is possible", b.For, maxLeaseDuration)
+		return nil, fault.New(fault.Range, "lease duration %v: want at most %v", b.For, maxLeaseDuration)
 	}
 	r := b.Record
 	r.At = c.At
@@ -120,16 +120,16 @@ func (e *Entry) addRecord(r executor.Record) error {
 	case r.Step < at:
 		return nil // a duplicate
 	case r.Step > at || r.Step >= len(e.Plan.Steps):
-		return fault.New(fault.Invalid, "plan %s is at step %d, and step %d is told of", e.Plan.ID, at+1, r.Step+1)
+		return fault.New(fault.Invalid, "plan %s is at step %d, but the report is for step %d", e.Plan.ID, at+1, r.Step+1)
 	}
 	switch r.Event {
 	case executor.StepBegun, executor.StepDone, executor.StepVerified, executor.Stopped, executor.Cancelled:
 	case executor.StepProgress:
 		if r.Progress == nil {
-			return fault.New(fault.Invalid, "plan %s: progress without figures", e.Plan.ID)
+			return fault.New(fault.Invalid, "plan %s: the progress report contains no values", e.Plan.ID)
 		}
 	default:
-		return fault.New(fault.Invalid, "plan %s: %q is nothing that a step tells", e.Plan.ID, r.Event)
+		return fault.New(fault.Invalid, "plan %s: %q is not a valid event for a step", e.Plan.ID, r.Event)
 	}
 	// Keep only one record for each kind of event in a step, however often the step was tried. Always keep the plan's first record, because
 	// it has the start time.

@@ -251,7 +251,7 @@ func (b *Cancel) apply(s *State, c Command) (any, error) {
 	case e.Over(), b.Own && e.Phase != Proposed:
 		return nil, fault.New(fault.Precondition, "plan %s is %s: there is nothing to cancel", b.Plan, e.Phase)
 	case own && !e.Cancel:
-		return nil, fault.New(fault.Precondition, "nobody wants plan %s cancelled any more", b.Plan)
+		return nil, fault.New(fault.Precondition, "the cancellation of plan %s was withdrawn", b.Plan)
 	case s.hasActiveLease(e) && (!own || e.Lease.Holder != Coordinator), c.Version >= 3 && !own && e.isMidStep():
 		e.Cancel = true
 		s.recordEvent(c, string(b.Plan), "to be cancelled before its next step")

@@ -130,8 +130,8 @@ func TestWhatALaterProgramWroteIsNotSkipped(t *testing.T) {
 	for line, text := range map[string]string{
 		`{"v":5,"kind":"approve","body":{}}`:           "upgrade",
 		`{"v":4,"kind":"launch","body":{}}`:            "upgrade",
-		`{"v":1,"kind":"launch","body":{}}`:            "never was",
-		`{"v":0,"kind":"approve","body":{}}`:           "never was",
+		`{"v":1,"kind":"launch","body":{}}`:            "does not exist",
+		`{"v":0,"kind":"approve","body":{}}`:           "does not exist",
 		`{"v":1,"kind":"approve","body":[]}`:           "approve",
 		`{"v":1,`:                                      "read command",
 		`{"v":1,"kind":"approve","body":{"plan":1.5}}`: "approve",

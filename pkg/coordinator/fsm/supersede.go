@@ -38,21 +38,21 @@ func (s *State) checkReplaceable(e *Entry, b *Supersede, hash string) error {
 	case !e.Held() || e.Phase == Cancelled:
 		return fault.New(fault.Precondition, "plan %s is %s: there is nothing to supersede", id, e.Phase)
 	case e.Cancel:
-		return fault.New(fault.Precondition, "plan %s is to be cancelled: what it was to do is not wanted any more", id)
+		return fault.New(fault.Precondition, "plan %s is being cancelled, so it cannot be superseded", id)
 	case e.Pause != nil && e.Pause.By != Coordinator:
 		return fault.New(fault.Precondition, "plan %s is paused by %s: %s", id, e.Pause.By, e.Pause.Why)
 	case e.Worker() != Coordinator:
-		return fault.New(fault.Busy, "%s works on plan %s", e.Worker(), id)
+		return fault.New(fault.Busy, "%s is responsible for the current step of plan %s", e.Worker(), id)
 	case b.By == nil:
 		return nil
 	case b.By.Subject != e.Plan.Subject || b.By.Parent != hash || b.By.ID == id:
-		return fault.New(fault.Invalid, "plan %s is none in the place of plan %s: another subject, or another state", b.By.ID, id)
+		return fault.New(fault.Invalid, "plan %s cannot supersede plan %s: want a new plan for the same subject's current state", b.By.ID, id)
 	case s.proposals() >= maxProposals:
 		return fault.New(fault.Precondition, "%d plans wait for approval: cancel those that nobody wants", maxProposals)
 	}
 	for _, step := range b.By.Steps {
 		if step.Executor != Coordinator {
-			return fault.New(fault.Invalid, "plan %s has steps for a node", b.By.ID)
+			return fault.New(fault.Invalid, "plan %s has steps for a node, so it cannot supersede another plan", b.By.ID)
 		}
 	}
 	return s.checkProposable(&Propose{Plan: *b.By})

@@ -81,7 +81,7 @@ func TestAPlanWithNothingLeftIsGivenUp(t *testing.T) {
 func TestWhatMustNotBeSuperseded(t *testing.T) {
 	d, old, _ := atWork(t)
 	next, stale := waves(t, `{"a":2}`, "new"), waves(t, `{"a":3}`, "of another state")
-	d.refused(fault.Invalid, "another state", &fsm.Supersede{Plan: old.ID, State: []byte(`{"a":2}`), By: &stale})
+	d.refused(fault.Invalid, "cannot supersede", &fsm.Supersede{Plan: old.ID, State: []byte(`{"a":2}`), By: &stale})
 	d.refused(fault.NotFound, "no plan", &fsm.Supersede{Plan: "none", State: []byte(`{"a":2}`), By: &next})
 	d.must(&fsm.PausePlan{Plan: old.ID, Why: "let me look"})
 	d.refused(fault.Precondition, "paused by minji", &fsm.Supersede{Plan: old.ID, State: []byte(`{"a":2}`), By: &next})
@@ -90,8 +90,8 @@ func TestWhatMustNotBeSuperseded(t *testing.T) {
 	if d.phase(old.ID) != fsm.Running {
 		t.Fatal(d.phase(old.ID))
 	}
-	d.refused(fault.Precondition, "to be cancelled", &fsm.Supersede{Plan: old.ID, State: []byte(`{"a":2}`), By: &next})
-	d.refused(fault.Precondition, "to be cancelled", &fsm.Supersede{Plan: old.ID, State: []byte(`{"a":2}`)})
+	d.refused(fault.Precondition, "being cancelled", &fsm.Supersede{Plan: old.ID, State: []byte(`{"a":2}`), By: &next})
+	d.refused(fault.Precondition, "being cancelled", &fsm.Supersede{Plan: old.ID, State: []byte(`{"a":2}`)})
 }
 
 func TestPlansThatExcludeAnotherSubjectWaitForIt(t *testing.T) {

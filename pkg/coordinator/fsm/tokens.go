@@ -36,10 +36,10 @@ const maxTokenLifetime = 7 * 24 * time.Hour
 func (b *Admit) apply(s *State, c Command) (any, error) {
 	t := b.Token
 	if b.Hash == "" || t.Role == "" || t.Name == "" || t.Key != "" {
-		return nil, fault.New(fault.Invalid, "a token without a role, a name or a secret, or with a key")
+		return nil, fault.New(fault.Invalid, "a new join token needs a role, a name and a secret, and must be unused")
 	}
 	if !t.Expires.After(c.At) || t.Expires.After(c.At.Add(maxTokenLifetime)) {
-		return nil, fault.New(fault.Range, "a token is good for up to %s", maxTokenLifetime)
+		return nil, fault.New(fault.Range, "a join token must expire in the future, and can be valid for up to %s", maxTokenLifetime)
 	}
 	for hash, old := range s.Tokens {
 		if !old.Expires.After(c.At) {
@@ -58,13 +58,13 @@ func (b *Join) apply(s *State, c Command) (any, error) {
 	t, ok := s.Tokens[b.Hash]
 	switch {
 	case !ok || t.Role != b.Role || t.Name != b.Name:
-		return nil, fault.New(fault.Denied, "the join token is not for %s/%s, or has expired: make a new one", b.Role, b.Name)
+		return nil, fault.New(fault.Denied, "the join token is not for %s/%s, or has expired: create a new one", b.Role, b.Name)
 	case !t.Expires.After(c.At):
-		return nil, fault.New(fault.Denied, "the join token expired at %s: make a new one", t.Expires.UTC().Format(time.RFC3339))
+		return nil, fault.New(fault.Denied, "the join token expired at %s: create a new one", t.Expires.UTC().Format(time.RFC3339))
 	case b.Key == "":
-		return nil, fault.New(fault.Invalid, "somebody joins without a key")
+		return nil, fault.New(fault.Invalid, "the join request has no public key")
 	case t.Key != "" && t.Key != b.Key:
-		return nil, fault.New(fault.Denied, "somebody has joined with this token already: make a new one")
+		return nil, fault.New(fault.Denied, "another process has joined with this token already: create a new one")
 	}
 	if t.Key == "" {
 		t.Key = b.Key
