@@ -25,8 +25,8 @@ import (
 
 func coordinatorCommand() *cobra.Command {
 	cmd := &cobra.Command{Use: "coordinator", Short: "Manage the coordinators, which store and schedule plans",
-		Long: "A cluster has one, three or five coordinators (`holdfastd coordinator`). Together they keep its plans, its policies and the " +
-			"list of its nodes. One of them leads.",
+		Long: "A cluster has one, three or five coordinators (`holdfastd coordinator`). Together they store its plans, its policies and the " +
+			"list of its nodes. One of them is the leader.",
 	}
 	addCoordinatorFlags(cmd)
 	cmd.AddCommand(

@@ -15,7 +15,7 @@ import (
 func layoutCommand() *cobra.Command {
 	cmd := &cobra.Command{
 		Use: "layout", Short: "Calculate the capacity of disks of mixed sizes",
-		Long: "Holdfast cuts disks of mixed sizes into slices of equal height and makes an md array of each slice: a mirror of two disks, " +
+		Long: "Holdfast cuts disks of mixed sizes into slices of equal height and creates an md array from each slice: a mirror of two disks, " +
 			"RAID5 of three or more, or RAID6 to tolerate two disk failures. These commands only calculate. " +
 			"They read no disk and change nothing.\n\n" +
 			"Sizes can be decimal, as disks are sold (4TB = 4,000,000,000,000 bytes), or binary (4TiB).",

@@ -108,7 +108,7 @@ func placementBalance() *cobra.Command {
 	var o placement.BalanceOptions
 	cmd := &cobra.Command{
 		Use: "balance --osdmap DUMP --crush FILE", Short: "Calculate upmaps that fill the OSDs evenly", Args: cobra.NoArgs,
-		Long: "The command calculates pg_upmap_items that make the fullest OSD as empty as the rules of the pools allow. It prints this best " +
+		Long: "The command calculates pg_upmap_items that minimize the fullest OSD's usage within the pools' rules. It prints this best " +
 			"possible result (the optimum), the least data that has to move for it, and the reason why no better result is possible.\n\n" +
 			"With `-o commands`, it prints the commands to run. Upmaps need clients of Ceph 12 (luminous) or newer: " +
 			"`ceph osd set-require-min-compat-client luminous`.",

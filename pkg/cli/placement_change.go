@@ -191,7 +191,7 @@ func placementSimulate() *cobra.Command {
 // printChange prints the effect of a change as text.
 func printChange(out io.Writer, c *placement.Change) {
 	fmt.Fprintf(out, "raw      %s -> %s\n", storage.Bytes(c.RawBefore), storage.Bytes(c.RawAfter))
-	fmt.Fprintf(out, "usable   %s of it, %s -> %s, %s (CRUSH alone: %s; the optimum is %s)\n",
+	fmt.Fprintf(out, "usable   %s of raw, %s -> %s, %s (CRUSH alone: %s; the optimum is %s)\n",
 		percent(c.UsableBefore), scaled(c.RawBefore, c.UsableBefore), percent(c.UsableAfter), scaled(c.RawAfter, c.UsableAfter),
 		percent(c.UsableCrush), percent(c.Bound))
 	fmt.Fprintf(out, "to move  %s, %s of all (CRUSH alone: %d); at least %d must move to reach the optimum\n",

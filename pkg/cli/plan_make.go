@@ -98,7 +98,7 @@ func planNew() *cobra.Command {
 	cmd := &cobra.Command{
 		Use: "new NAME --disk SERIAL,...", Short: "Plan a storage stack (partitions, md, LVM, file system) on free disks",
 		Args: cobra.ExactArgs(1),
-		Long: "The stack's volume carries a file system or, with --osd, an OSD of the cluster in --data-dir. The agent starts the OSD after a " +
+		Long: "The stack's volume contains a file system or, with --osd, an OSD of the cluster in --data-dir. The agent starts the OSD after a " +
 			"boot, and the OSD grows with the stack.\n" +
 			"\nThe command only creates the plan. `holdfast plan approve` or `holdfast plan run` carries it out.",
 		Example: "  holdfast plan new media --disk WD-1234,WD-5678 --mount /srv/media --out media.json\n" +

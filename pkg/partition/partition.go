@@ -146,7 +146,7 @@ func (c *Copy) check(r io.ReaderAt, header []byte, size, sector int64, use func(
 	le := binary.LittleEndian
 	length := le.Uint32(header[12:])
 	if length < headerSize || int64(length) > int64(len(header)) {
-		return fmt.Sprintf("its header claims %d bytes", length), nil
+		return fmt.Sprintf("its header specifies an invalid size of %d bytes", length), nil
 	}
 	sum := le.Uint32(header[16:])
 	clear(header[16:20])
@@ -158,7 +158,7 @@ func (c *Copy) check(r io.ReaderAt, header []byte, size, sector int64, use func(
 	}
 	number, width := le.Uint32(header[80:]), le.Uint32(header[84:])
 	if width < entrySize || width > sectorLarge || number > maxEntries {
-		return fmt.Sprintf("it claims %d entries of %d bytes", number, width), nil
+		return fmt.Sprintf("it specifies an invalid table of %d entries of %d bytes", number, width), nil
 	}
 	start := le.Uint64(header[72:])
 	entries := make([]byte, int(number)*int(width))

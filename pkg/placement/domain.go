@@ -68,7 +68,7 @@ func (e *Editor) spreadOver(p *osdmap.Pool, domain crush.Type) (*crush.Rule, err
 	}
 	if e.crush.Rules[id].MSR() {
 		return nil, fault.New(fault.Precondition,
-			"rule %s of pool %s retries all of its steps (MSR): add the desired rule to the CRUSH map manually, and simulate with that map",
+			"rule %s of pool %s is a multi-step retry (MSR) rule: add the desired rule to the CRUSH map manually, and simulate with that map",
 			e.crush.Rules[id].Name, p.Name)
 	}
 	rule := *e.crush.Rules[id]

@@ -81,16 +81,16 @@ func ExplainPool(c Cluster, id int64) (*Explanation, error) {
 		}
 	}
 	if short > 0 {
-		e.decide("crush", "short", "%d PGs have fewer OSDs than the pool's size: too few buckets of the failure domain, or too few tries", short)
+		e.decide("crush", "short", "%d PGs have fewer OSDs than the pool's size: too few failure domains, or too few CRUSH retries", short)
 	} else {
-		e.decide("crush", "complete", "all PGs have all their places")
+		e.decide("crush", "complete", "every PG has as many OSDs as the pool's size")
 	}
 	e.decide("pg_upmap_items", "moves", "%d PGs are not where CRUSH places them", upmapped)
 	if p.rule.pinReason != "" {
 		e.decide("balance", "cannot move", "any PG: the rule %s", p.rule.pinReason)
 	} else if frozen > 0 {
 		e.decide("balance", "cannot move",
-			"%d PGs: their OSDs violate the rule, CRUSH leaves one of an erasure-coded PG empty, or they are about to be merged", frozen)
+			"%d PGs: they violate the rule, CRUSH finds no OSD for one of their erasure-coded shards, or they are about to be merged", frozen)
 	}
 	w.explainBalance(e, p)
 	return e, nil
@@ -115,11 +115,12 @@ func (g *group) explain(e *Explanation) {
 	tight := g.describeTightBucket(b, lowest)
 	switch {
 	case tight != "":
-		e.LimitedBy, e.Lift = tight, "more space in the other buckets of that type, as much as it has, or a smaller size or failure domain"
+		e.LimitedBy, e.Lift = tight, "growing the other buckets of that type to the same capacity, or a smaller pool size or failure domain"
 	case e.Bound > 0.9999:
-		e.LimitedBy, e.Lift = "nothing but the gap, which a balance plan closes", "nothing has to"
+		e.LimitedBy, e.Lift = "only the current imbalance, which a balance plan removes", "no other change is needed"
 	default:
-		e.LimitedBy, e.Lift = "placement groups are placed whole", fmt.Sprintf("twice the PGs: %d now for %d OSDs", g.pgCount(), len(g.ids))
+		e.LimitedBy, e.Lift = "a placement group cannot be divided between OSDs",
+			fmt.Sprintf("doubling the number of PGs (now %d for %d OSDs)", g.pgCount(), len(g.ids))
 	}
 }
 

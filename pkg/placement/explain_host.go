@@ -113,7 +113,7 @@ func (h *host) decideOSDs(e *Explanation) {
 			taking++
 		}
 	}
-	e.decide("weight", "takes data", "%d of its %s do, each a part by its weight", taking, plural.Count(len(h.osds), "OSD"))
+	e.decide("weight", "takes data", "%d of its %s, each in proportion to its weight", taking, plural.Count(len(h.osds), "OSD"))
 }
 
 // decideDomain compares two numbers of shards per PG: how many a pool's rule allows in the bucket, and how many the bucket should hold
@@ -129,12 +129,12 @@ func (h *host) decideDomain(e *Explanation, p *pool) {
 		}
 	}
 	if below == 0 {
-		e.decide("rule", "no data", "pool %s takes another root or device class", p.Name)
+		e.decide("rule", "no data", "pool %s uses another CRUSH root or device class", p.Name)
 		return
 	}
 	most := h.maxShardsPerPG(p)
 	asks := float64(p.Size) * below / all
-	text := fmt.Sprintf("at most %d of %d places of every PG of pool %s; its share by weight is %.2f, and it has %.2f on average",
+	text := fmt.Sprintf("at most %d of %d shards of every PG of pool %s; its share by weight is %.2f, and it has %.2f on average",
 		most, p.Size, p.Name, asks, h.average(p))
 	if asks > float64(most) {
 		e.decide("failure_domain", "caps", "%s", text)
@@ -190,11 +190,12 @@ func (h *host) decideLoss(e *Explanation) {
 	}
 	switch {
 	case lost > 0:
-		e.decide("redundancy", "not safe", "without it %d PGs would lose data, %d more could not be written", lost, inactive)
+		e.decide("redundancy", "not safe", "if it fails, %d PGs would lose data, and %d more could not be written", lost, inactive)
 	case inactive > 0:
-		e.decide("redundancy", "writes stop", "without it %d PGs would be below min_size until they are rebuilt; no data would be lost", inactive)
+		e.decide("redundancy",
+			"writes stop", "if it fails, %d PGs would be below min_size until they are rebuilt; no data would be lost", inactive)
 	default:
-		e.decide("redundancy", "survives", "without it %d PGs would have one copy less, and all would stay writable", degraded)
+		e.decide("redundancy", "survives", "if it fails, %d PGs would have one copy less, and all would stay writable", degraded)
 	}
 }
 
@@ -213,16 +214,16 @@ func (h *host) decideFill(e *Explanation, g *group) {
 	}
 	fill := percent(float64(load) / weight / g.mean())
 	if over > 0 {
-		e.decide("balance", "uneven", "%s of the mean: %s must move off some of its OSDs to reach the optimum; others could take %s",
+		e.decide("balance", "uneven", "%s of the mean usage: %s must move off some of its OSDs to reach the optimum; others could take %s",
 			fill, g.amount(over), g.amount(space))
 		return
 	}
-	e.decide("balance", "has room", "%s of the mean: its OSDs could take %s more at the optimum", fill, g.amount(space))
+	e.decide("balance", "has room", "%s of the mean usage: its OSDs could take %s more at the optimum", fill, g.amount(space))
 }
 
 // explainWorstGroup considers the groups for which chosen returns true, and adds the balance of the group with the least usable space.
 func (w *world) explainWorstGroup(e *Explanation, chosen func(*group) bool) {
-	e.Usable, e.Bound, e.LimitedBy, e.Lift = 1, 1, "no pool reaches it", "a pool whose rule takes the root or the device class that it is in"
+	e.Usable, e.Bound, e.LimitedBy, e.Lift = 1, 1, "no pool stores data on it", "a pool whose rule selects its CRUSH root or its device class"
 	first := true
 	for _, g := range w.groups() {
 		if !chosen(g) {

@@ -37,7 +37,7 @@ func ExplainOSD(c Cluster, id crush.ItemID) (*Explanation, error) {
 	case o.weight == 0:
 		e.decide("weight", "no data", "its CRUSH weight is 0, or it is in no bucket")
 	default:
-		e.decide("weight", "takes data", "CRUSH gives it a part by its weight, by chance a little more or less")
+		e.decide("weight", "takes data", "in proportion to its CRUSH weight, with some random variation")
 	}
 	e.decide("pg_upmap_items", "moves", "%d shards to it, %d away from it", came, left)
 	for _, g := range w.groups() {
@@ -56,11 +56,13 @@ func (g *group) decideFill(e *Explanation, o int32) {
 	most := int64(lowest * g.osds[o].weight)
 	switch {
 	case fill == 0:
-		e.decide("balance", "empty", "it holds nothing")
+		e.decide("balance", "empty", "it stores no data")
 	case g.osds[o].load > most:
-		e.decide("balance", "too full", "%s of the mean: %s must move off it to reach the optimum", percent(fill), g.amount(g.osds[o].load-most))
+		e.decide("balance",
+			"too full", "%s of the mean usage: %s must move off it to reach the optimum", percent(fill), g.amount(g.osds[o].load-most))
 	default:
-		e.decide("balance", "has room", "%s of the mean: it could take %s more at the optimum", percent(fill), g.amount(most-g.osds[o].load))
+		e.decide("balance",
+			"has room", "%s of the mean usage: it could take %s more at the optimum", percent(fill), g.amount(most-g.osds[o].load))
 	}
 }
 

@@ -33,7 +33,7 @@ func ExplainPG(c Cluster, id osdmap.PG) (*Explanation, error) {
 	w.decideUp(e, m)
 	w.decidePrimary(e, m)
 	if !slices.Equal(m.Acting, m.Up) || m.ActingPrimary != m.UpPrimary {
-		e.decide("pg_temp", "instead", "%s serve meanwhile; the PG moves back to %s when they have the data", w.list(m.Acting), w.list(m.Up))
+		e.decide("pg_temp", "instead", "%s serve the PG temporarily, until %s have its data", w.list(m.Acting), w.list(m.Up))
 	}
 	q := &w.pgs[p.first+int(id.Seed)]
 	e.Candidates = w.candidates(q)
@@ -71,7 +71,7 @@ func (w *world) decideUpmap(e *Explanation, id osdmap.PG, m osdmap.Mapping) {
 		}
 	}
 	if len(w.OSDs.UpmapItems[id]) == 0 && len(w.OSDs.Upmap[id]) == 0 {
-		e.decide("pg_upmap_items", "nothing", "no exception is set")
+		e.decide("pg_upmap_items", "nothing", "the PG has no upmap")
 	}
 }
 
@@ -95,7 +95,7 @@ func (w *world) decidePrimary(e *Explanation, m osdmap.Mapping) {
 			return
 		}
 	}
-	e.decide("primary", "first", "%s, the first that is up", w.name(int32(m.UpPrimary)))
+	e.decide("primary", "first", "%s, the first OSD that is up", w.name(int32(m.UpPrimary)))
 }
 
 // candidates reports, for each other OSD that has weight, whether a shard of the PG could move there, and if not, which decider rejects it.
@@ -117,14 +117,14 @@ func (w *world) candidate(p *pg, o int32) Candidate {
 		return Candidate{o, false, "rule", "the rule " + rule.pinReason}
 	}
 	if !slices.ContainsFunc(rule.blocks, func(b block) bool { return b.in[o] }) {
-		return Candidate{o, false, "rule", "is not below what the rule takes: another root or device class"}
+		return Candidate{o, false, "rule", "is not in the CRUSH root or device class that the rule selects"}
 	}
 	if !w.osds[o].acceptsShards {
 		return Candidate{o, false, "up", "is down"}
 	}
 	if p.frozen {
 		return Candidate{
-			o, false, "pg", "the PG's OSDs violate the rule, CRUSH leaves one of an erasure-coded PG empty, or it is about to be merged: " +
+			o, false, "pg", "the PG violates the rule, CRUSH finds no OSD for one of its erasure-coded shards, or it is about to be merged: " +
 				"upmaps would be cancelled",
 		}
 	}
@@ -142,7 +142,7 @@ func (w *world) whyDomain(p *pg, o int32) string {
 	for _, b := range p.pool.rule.blocks {
 		for _, l := range b.levels {
 			if l.parent[o] == noParent {
-				return "is below no bucket of the type that the rule chooses"
+				return "is not in a bucket of the rule's failure domain"
 			}
 			n := 0
 			for _, other := range w.places(p) {
@@ -151,9 +151,9 @@ func (w *world) whyDomain(p *pg, o int32) string {
 				}
 			}
 			if n >= l.each {
-				return fmt.Sprintf("%s has %d of the PG's places already, as many as the rule lets it", w.name(l.parent[o]), n)
+				return fmt.Sprintf("%s already has %d of the PG's shards, the most that the rule allows", w.name(l.parent[o]), n)
 			}
 		}
 	}
-	return "the rule chooses no more buckets than the PG is in"
+	return "the PG already uses as many buckets as the rule allows"
 }

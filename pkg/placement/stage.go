@@ -62,7 +62,7 @@ func (s *staging) finish(path Path) error {
 	}
 	if n := s.countForcedMoves(w); n > 0 {
 		s.HeldBack = n
-		s.Why = append(s.Why, fmt.Sprintf("%s would move all at once, whatever room there is", plural.Count(n, "PG")))
+		s.Why = append(s.Why, fmt.Sprintf("%s would move all at once, regardless of free space", plural.Count(n, "PG")))
 	}
 	s.Why = append(s.Why, s.tooFull(w)...)
 	if len(s.Why) > 0 {

@@ -279,7 +279,7 @@ func loadAtRatio(disk Disk, ratio float64, held int64) int64 {
 func (s Step) String() string {
 	text := fmt.Sprintf("%s: %s to move", s.Kind, plural.Count(int(s.Moves), "shard"))
 	if s.Fullest > 0 {
-		text += fmt.Sprintf(", the fullest OSD %s full meanwhile", percent(s.Fullest))
+		text += fmt.Sprintf(", the fullest OSD is %s full during this step", percent(s.Fullest))
 	}
 	return text
 }

@@ -34,7 +34,7 @@ func checkNewDomain(pool, named string, a *placement.Advice) error {
 	if named == "" || named == a.Domain {
 		return nil
 	}
-	return tooFewDomainsError(pool, named, a, fmt.Sprintf("request the failure domain %s, with which the loss of one %s can lose data",
+	return tooFewDomainsError(pool, named, a, fmt.Sprintf("request the failure domain %s, in which case the loss of one %s can lose data",
 		a.Domain, named))
 }
 

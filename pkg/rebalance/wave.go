@@ -367,7 +367,7 @@ func (w *wave) arrived(ctx context.Context) (bool, error) {
 		if osd.Exists && !osd.Up && osd.Weight > 0 && slices.ContainsFunc(w.Upmaps, func(u Upmap) bool {
 			return slices.Contains(touched(u), int32(id))
 		}) {
-			w.down = fmt.Sprintf("osd.%d is down, and may come back to its data: start it, or `ceph osd out %d`", id, id)
+			w.down = fmt.Sprintf("osd.%d is down, but Ceph still expects it to return: start it, or run `ceph osd out %d`", id, id)
 		}
 	}
 	if waited {

@@ -64,7 +64,7 @@ func (i *images) SnapshotCount(ctx context.Context, name string) (int, error) {
 
 // queryHeader calls a method on an image's header, and checks the minimum length of the response.
 func (i *images) queryHeader(ctx context.Context, what, name, method string, in []byte, least int) ([]byte, error) {
-	return call(ctx, i.cluster, "ask the "+what+" of image "+i.path(name), func() (response []byte, err error) {
+	return call(ctx, i.cluster, "query the "+what+" of image "+i.path(name), func() (response []byte, err error) {
 		err = i.cluster.withPool(i.pool, i.namespace, func(ioctx *rados.IOContext) error {
 			object, err := header(ioctx, name)
 			if err != nil {

@@ -154,7 +154,7 @@ func (h hierarchy) conflictIn(chain []Move, uses map[string][]Move) string {
 		case exists && !h.isBelow(m.Bucket.Name, defaultRoot.Name):
 			return fmt.Sprintf("%s is not below %s", m.Bucket, defaultRoot)
 		case len(same) > 1:
-			return fmt.Sprintf("labels ask for both %s in %s and %s in %s, and %s",
+			return fmt.Sprintf("the node labels specify both %s in %s and %s in %s, and %s",
 				same[0].Bucket, same[0].Parent, same[1].Bucket, same[1].Parent, unique)
 		case exists && !h.isBelow(m.Bucket.Name, m.Parent.Name):
 			if left, found := h.unlabelledAncestor(m.Bucket.Name, chain); found {

@@ -18,7 +18,7 @@ func texts() map[Code]Text {
 		},
 		UpIncomplete: {
 			Meaning:  "The supervisor runs, but one step of starting the cluster fails. The supervisor repeats the step every 15 s.",
-			Impact:   "Everything that comes after this step is missing, often the CSI services.",
+			Impact:   "The later steps have not run, so often the CSI services are not running.",
 			Diagnose: "The message names the step and the log to read.",
 			Fix:      "Fix the cause that the message names. If this does not help, run `holdfast down` and then `holdfast up`.",
 			Verify:   "`holdfast status` shows the state up and no HF-UP-INCOMPLETE.",
@@ -111,7 +111,7 @@ func texts() map[Code]Text {
 			Meaning:  "A daemon has exited. The supervisor is about to restart it.",
 			Impact:   "The daemon is unavailable for a few seconds.",
 			Diagnose: "`holdfast status` shows how the daemon exited. Also see DIR/log/NAME.out and DIR/log/NAME.log.",
-			Fix:      "Nothing at first: the supervisor restarts the daemon.",
+			Fix:      "No action is needed at first: the supervisor restarts the daemon.",
 			Verify:   "`holdfast status` shows the daemon running.",
 		},
 		DaemonCrashloop: {
@@ -221,9 +221,9 @@ func texts() map[Code]Text {
 		VolumeOrphans: {
 			Meaning: "The last search found images, subvolumes, snapshots or records that no volume needs, or whose creation or deletion was " +
 				"never finished.",
-			Impact: "Orphans take space. If the volume of a claim is among the unfinished ones, the claim waits.",
+			Impact: "Orphans use space. If the creation of a claim's volume is unfinished, the claim stays pending.",
 			Diagnose: "`holdfast volume orphans` lists each orphan, the reason, and the effect of deleting it. " +
-				"`holdfast volume why-pending NAME` explains why a claim waits.",
+				"`holdfast volume why-pending NAME` explains why a claim is pending.",
 			Fix: "`holdfast volume orphans --delete --dry-run` prints the token that deletes them. Holdfast checks each orphan again before " +
 				"it deletes the orphan. An orphan that a client has open stays; stop the client first.",
 			Verify: "`holdfast volume orphans` lists nothing.",
@@ -232,7 +232,7 @@ func texts() map[Code]Text {
 			Meaning: "The cluster has encrypted volumes or encrypted OSDs whose keys are not in the last export. This is a reminder, not a fault.",
 			Impact: "The keys are in the data directory only. If the system disk dies, this data cannot be decrypted, " +
 				"although its disks are intact.",
-			Diagnose: "The message counts the volumes and OSDs. A changed passphrase and a new encrypted OSD each need a new export.",
+			Diagnose: "The message shows the number of volumes and OSDs. A changed passphrase and a new encrypted OSD each need a new export.",
 			Fix:      "Run `holdfast keys export FILE`, and store the file on another machine. `holdfast rescue --keys FILE` reads it.",
 			Verify:   "`holdfast status` shows no HF-KEYS-NOT-EXPORTED.",
 		},

@@ -42,7 +42,7 @@ func readPage(r io.ReaderAt) (page, error) {
 	p := page{table: gap.GUID, first: gap.Name}
 	if gap.From > stack.DescriptionAt || gap.To < stack.DescriptionAt+2*stack.DescriptionRoom {
 		return p, fault.New(fault.Precondition,
-			"the gap between its partition table and its first partition is bytes %d to %d, but the stack description needs bytes %d to %d",
+			"the gap between its partition table and its first partition spans bytes %d to %d, but the stack description needs bytes %d to %d",
 			gap.From, gap.To, stack.DescriptionAt, stack.DescriptionAt+2*stack.DescriptionRoom)
 	}
 	buf := make([]byte, stack.DescriptionRoom)
