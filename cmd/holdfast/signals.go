@@ -50,7 +50,7 @@ func runInterruptible(signals <-chan os.Signal, stderr io.Writer, command func(c
 	}
 	cancel()
 	number, _ := received.(syscall.Signal)
-	status := 128 + int(number) // as a shell reports it
+	status := 128 + int(number) // the exit status that shells use for a signal
 	notice, limit := time.After(time.Second), time.After(cleanupTimeout)
 	for ctx.watched.Load() {
 		select {

@@ -148,7 +148,7 @@ func (f *agentFlags) run(cmd *cobra.Command) error {
 	if err != nil {
 		return err
 	}
-	shown := store // the certificate for the metrics
+	shown := store // the certificate for serving metrics
 	metrics, err := listenMetrics(cmd.Context(), f.metricsListen, func() (*certs.Store, error) {
 		if shown == nil {
 			shown, err = identify(cmd.Context(), f.certs, "", certs.Identity{Role: certs.Agent, Name: f.node}, log)
@@ -285,7 +285,7 @@ func (f *agentFlags) diskSelection(monitor *agent.Monitor) (*agent.Selection, er
 		}
 	}
 	memory := ""
-	if f.osdRequestDir != "" { // emptied at boot
+	if f.osdRequestDir != "" { // this directory is emptied at boot
 		memory = filepath.Join(f.osdRequestDir, "free-disks.json")
 	}
 	failing := func(id storage.DiskID) (failing, known bool) {

@@ -46,7 +46,7 @@ func checkOtherMembers(ctx context.Context, client *coordinatorapi.Client, m raf
 	}
 	s, err := api.GetStatus(ctx, &coordinatorv1.GetStatusRequest{})
 	if err != nil {
-		return nil //nolint:nilerr // as on the first start of all
+		return nil //nolint:nilerr // no member responds when all of them start for the first time
 	}
 	return checkMemberStatus(s, name)
 }

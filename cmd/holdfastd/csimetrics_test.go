@@ -72,7 +72,7 @@ func TestTheCSIServicesTellOtherMachinesOnceThereIsACertificate(t *testing.T) {
 	if err := <-done; err != nil {
 		t.Error(err)
 	}
-	// Errors are retried only for a remote address. Any other address that is unusable fails at once.
+	// Errors are retried only for an address that other machines can reach. For any other address, an error is returned at once.
 	if err := p.serveMetrics(t.Context(), "nonsense", time.Hour); err == nil {
 		t.Error("an address without a port is taken")
 	}

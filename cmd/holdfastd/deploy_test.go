@@ -28,7 +28,7 @@ func read(t *testing.T, name string) string {
 	return string(data)
 }
 
-// knows fails the test if the agent does not know one of the flags.
+// knows fails the test if the agent does not accept one of the flags.
 func knows(t *testing.T, args []string) {
 	t.Helper()
 	cmd := agentCommand()

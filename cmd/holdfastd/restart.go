@@ -97,7 +97,7 @@ func (r restarter) cluster(ctx context.Context, supervisor replaced.Process, old
 			return false, err
 		}
 		status, err := client.Status(ctx)
-		return err == nil && status.State == localapi.StateUp, nil //nolint:nilerr // it is about to answer
+		return err == nil && status.State == localapi.StateUp, nil //nolint:nilerr // the supervisor is still restarting, so keep polling
 	})
 }
 

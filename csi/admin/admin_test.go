@@ -17,7 +17,7 @@ import (
 	"github.com/holdfast-storage/holdfast/pkg/storage"
 )
 
-// driver is a fake controller and node service with a single volume.
+// driver is a fake that serves as both controller and node service, with a single volume.
 type driver struct{ secrets map[string]string }
 
 const volume = "hf1.r.c1.1.00000000000000000000000000000000.11111111111111111111111111111111"

@@ -79,7 +79,7 @@ func (s *Server) session(
 		ctx := r.Context()
 		r.Body = http.MaxBytesReader(w, r.Body, bodyLimit)
 		response, id, err := begin(ctx, r)
-		_, _ = io.Copy(io.Discard, r.Body) // the server notices a disconnect only after the body is read
+		_, _ = io.Copy(io.Discard, r.Body) // the server notices a disconnect only after the body has been read
 		if err != nil {
 			s.log.Warn("admin call failed", "method", r.URL.Path, obs.KeyError, err)
 			failure := volumeapi.FailureOf(err)
@@ -145,7 +145,7 @@ func (s *Server) readImage(w http.ResponseWriter, r *http.Request) {
 	w.Header().Set(volumeapi.HeaderSum, sum)
 	w.Header().Set("Content-Length", strconv.Itoa(len(data)))
 	w.Header().Set("Content-Type", "application/octet-stream")
-	if _, err := w.Write(data); err != nil { //nolint:gosec // G705: bytes of a disk, for a program on a private socket
+	if _, err := w.Write(data); err != nil { //nolint:gosec // G705: raw disk data, sent to a program over a private socket
 		s.log.Debug("admin call was cancelled", "method", r.URL.Path, obs.KeyError, err)
 	}
 }

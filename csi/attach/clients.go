@@ -33,7 +33,7 @@ func (d *Devices) Client(_ context.Context, dev Device) (ceph.ClientAddress, err
 	return ceph.ParseClient(strings.TrimSpace(string(data)))
 }
 
-// Living reports whether a former client of this machine may still write to the volume.
+// Living reports whether an earlier Ceph client on this machine may still write to the volume.
 func (d *Devices) Living(ctx context.Context, volume, mounter string, client ceph.ClientAddress) (bool, error) {
 	if mounter != Krbd {
 		return isHelperAlive(d.keeper.Describe(ctx, ID(volume)))
@@ -72,7 +72,7 @@ func (d *Directories) Client(ctx context.Context, m Mount) (ceph.ClientAddress, 
 	id := make([]byte, 64)
 	n, err := unix.Getxattr(m.Target, "ceph.client_id", id) // "client4242"; since Linux 5.11
 	if err != nil {
-		return "", nil //nolint:nilerr // an older kernel
+		return "", nil //nolint:nilerr // older kernels do not expose the address
 	}
 	list, err := kernelClients()
 	if errors.Is(err, fault.Unsupported) {
@@ -81,7 +81,7 @@ func (d *Directories) Client(ctx context.Context, m Mount) (ceph.ClientAddress, 
 	return list[strings.TrimPrefix(string(id[:n]), "client")], err
 }
 
-// Living reports whether a former client of this machine may still write to the volume.
+// Living reports whether an earlier Ceph client on this machine may still write to the volume.
 func (d *Directories) Living(ctx context.Context, volume, mounter string, client ceph.ClientAddress) (bool, error) {
 	if mounter != KernelFS {
 		status, err := d.keeper.Describe(ctx, ID(volume))

@@ -259,7 +259,7 @@ func (d *Devices) free(ctx context.Context, s loopStatus, alive bool) error {
 			return nil
 		}
 		keepErr := loopCancelAutoclear(s.path, s.tag)
-		if errors.Is(keepErr, ErrLost) { // it was freed after all
+		if errors.Is(keepErr, ErrLost) { // the device was freed after all
 			return nil
 		}
 		return errors.Join(err, keepErr)
@@ -302,7 +302,7 @@ func (d *Devices) Detach(ctx context.Context, dev Device) error {
 	return d.keeper.Stop(ctx, id)
 }
 
-// lock closes the dm-crypt device of an encrypted image, if there is one. It waits for the device's last user.
+// lock closes the dm-crypt device of an encrypted image, if there is one. It waits until the device's last user has closed it.
 func (d *Devices) lock(ctx context.Context, id string) error {
 	var last error
 	err := poll.Until(ctx, pollInterval, func() (bool, error) {

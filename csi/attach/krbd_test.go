@@ -182,7 +182,7 @@ func TestFeaturesThatTheKernelLacksAreNamed(t *testing.T) {
 
 func TestAMapThatWasGivenUpOnLeavesNoSecondMapping(t *testing.T) {
 	k := fakeSys(t)
-	put, busy := k.put, sync.Map{} // an abandoned write may still read busy
+	put, busy := k.put, sync.Map{} // an abandoned write may still access the map busy
 	again := func(id string) {
 		t.Helper()
 		if err := os.CopyFS(k.bus("devices", id), os.DirFS(k.bus("devices", "3"))); err != nil {

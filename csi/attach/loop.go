@@ -164,7 +164,7 @@ func loopCancelAutoclear(path, tag string) error {
 	}
 	defer device.Close()
 	fd := int(device.Fd())
-	for range 2 { // the second pass verifies the first
+	for range 2 { // the second pass verifies that the first one took effect
 		info, err := unix.IoctlLoopGetStatus64(fd)
 		if err != nil {
 			return Lost("%s is free: %v", path, err)

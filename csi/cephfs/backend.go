@@ -163,7 +163,7 @@ func listSubvolumes(ctx context.Context, site clustermap.Site, r *record.Record)
 func snapshotPresent(ctx context.Context, site clustermap.Site, r *record.Record) (bool, error) {
 	from, name, err := source(ctx, site, r)
 	if err != nil {
-		return false, err // even if the file system is gone: an administrator must decide
+		return false, err // fail even if the file system is gone: an administrator must decide
 	}
 	list, err := from.Snapshots(ctx, name)
 	if errors.Is(err, fault.NotFound) {

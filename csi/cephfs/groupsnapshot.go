@@ -44,7 +44,7 @@ func (b *Backend) SnapshotTogether(ctx context.Context, site clustermap.Site, gr
 		subvolumes, set := site.Cluster.Subvolumes(at.filesystem, at.group), fmt.Sprintf("%s-%d", group.BackendName(), len(resume))
 		resume = append(resume, func(ctx context.Context) error { return subvolumes.Resume(ctx, set) })
 		if err := subvolumes.Quiesce(ctx, set, list, limit); err != nil {
-			_ = releaseQuiesce(ctx, resume) // release this set too: only the command's response may have been lost
+			_ = releaseQuiesce(ctx, resume) // release this quiesce set too: the command may have succeeded although its response was lost
 			return err
 		}
 	}

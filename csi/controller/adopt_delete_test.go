@@ -22,7 +22,7 @@ func (b *bench) failing(op string, with error) {
 	})
 }
 
-// used publishes and unpublishes the volume, which creates a record for it.
+// used marks a volume as used by publishing and unpublishing it, which creates a record for it.
 func (b *bench) used(t *testing.T, id string) {
 	t.Helper()
 	b.must(t, b.publishTo(t, id, "hf1:n1"))
@@ -116,7 +116,7 @@ func TestASnapshotThatAForeignVolumeShowsIsNotDeleted(t *testing.T) {
 		wantClass(t, b.dropSnapshot(t, deleted), fault.Unavailable)
 		b.fake.Hook(nil)
 	}
-	b.mustCreate(t, b.copyRequest("r", storage.GiB, id, "")) // it is as usable as before
+	b.mustCreate(t, b.copyRequest("r", storage.GiB, id, "")) // the snapshot can still be restored
 	// After the last volume is deleted, only the snapshot itself remains in the reference count.
 	b.must(t, maps.RemoveKey(t.Context(), "rt-backingsnapshot-"+id, "csi-vol-showing"))
 	b.must(t, b.dropSnapshot(t, id))

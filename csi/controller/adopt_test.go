@@ -64,7 +64,7 @@ func (b *bench) journal(t *testing.T, v legacy) (found []string) {
 	return found
 }
 
-// things lists the leftovers other than ceph-csi's directory object.
+// things lists the objects that are left in the cluster, except ceph-csi's directory object.
 func (b *bench) things(t *testing.T) []string {
 	return slices.DeleteFunc(b.left(t), func(object string) bool { return strings.Contains(object, "csi.volumes.default") })
 }
@@ -164,7 +164,7 @@ func TestWhatTheJournalDoesNotSayIsNotDeleted(t *testing.T) {
 			if err := b.remove(t, v.id); err == nil || !strings.Contains(err.Error(), "mismatch with ceph-csi's journal") {
 				t.Errorf("%s: got %v", name, err)
 			}
-			b.must(t, b.publishTo(t, v.id, "hf1:n1")) // it is as usable as before
+			b.must(t, b.publishTo(t, v.id, "hf1:n1")) // the volume is still usable
 			b.must(t, b.unpublishFrom(t, v.id, "hf1:n1"))
 			b.fake.SetOmap(t, v.pool, v.namespace, change[0], map[string]string{change[1]: pairs[change[1]]})
 		}
@@ -224,7 +224,7 @@ func TestASnapshotOfCephCSIIsRestoredAndDeleted(t *testing.T) {
 			e[0].GetSnapshot().GetSizeBytes() != int64(storage.GiB) {
 			t.Fatalf("listed %v", list)
 		}
-		b.must(t, b.remove(t, v.id)) // it outlives its volume
+		b.must(t, b.remove(t, v.id)) // the snapshot outlives its volume
 		b.mustCreate(t, b.copyRequest("r", storage.GiB, id, ""))
 		b.must(t, b.dropSnapshot(t, id))
 		b.must(t, b.dropSnapshot(t, id))
@@ -342,7 +342,7 @@ func TestAMirroredImageIsNeitherAdoptedNorDeleted(t *testing.T) {
 	if err := b.remove(t, v.id); !errors.Is(err, fault.Precondition) || !strings.Contains(err.Error(), "is mirrored") {
 		t.Errorf("got %v", err)
 	}
-	b.used(t, v.id) // it is as usable as before
+	b.used(t, v.id) // the volume is still usable
 	fresh := newBench(t, storage.RBD, cephtest.NewFake())
 	v = fresh.legacy(t, nil)
 	fresh.fake.SetOmap(t, "rbd", "", "rbd_mirroring", map[string]string{"image_" + info.ID: "\x02"})

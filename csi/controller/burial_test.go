@@ -94,7 +94,7 @@ func TestAVolumeDeletedWhileItIsClonedDoesNotLoseTheClonesSnapshot(t *testing.T)
 				go func() { deleted <- other.remove(t, source) }()
 				select {
 				case <-atTrash:
-				case <-time.After(500 * time.Millisecond): // it waits for the clone
+				case <-time.After(500 * time.Millisecond): // the deletion is waiting for the clone
 				}
 			})
 		case strings.HasPrefix(op, "Images.Clone "):

@@ -14,7 +14,7 @@ import (
 	"github.com/holdfast-storage/holdfast/pkg/storage"
 )
 
-// told collects the messages sent to a stream.
+// told collects the messages that the server sends on a stream.
 type told[R any] struct {
 	grpc.ServerStream
 	ctx      context.Context

@@ -244,7 +244,7 @@ func createRecord(
 		return nil, nil, nil, abortIfRolledBack(fresh, unread)
 	case errors.Is(unread, fault.NotFound):
 		return nil, nil, nil, err
-	case unread != nil: // a record may exist, so the error from plan could be misleading
+	case unread != nil: // a record may already exist, so the error from plan could be misleading
 		return nil, nil, nil, unread
 	case current.State == record.Ready:
 		return nil, nil, current, nil

@@ -107,7 +107,7 @@ func (b *bench) clear(t *testing.T) {
 	for name, request := range b.asked.volumes {
 		response, err := b.CreateVolume(t.Context(), request)
 		if errors.Is(err, fault.NotFound) && request.GetVolumeContentSource() != nil {
-			continue // its source was already deleted
+			continue // the volume's source was already deleted
 		}
 		if err != nil {
 			t.Fatalf("ask for volume %s again: %v", name, err)

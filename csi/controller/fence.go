@@ -121,7 +121,7 @@ func (s *Server) barrier(ctx context.Context, site clustermap.Site, r *record.Re
 	wanted := []string{names[r.PoolID]}
 	info, err := site.Cluster.Images(wanted[0], r.Context["radosNamespace"]).Info(ctx, r.BackendName())
 	if errors.Is(err, fault.NotFound) || wanted[0] == "" {
-		return nil // removed manually, so nothing can be written
+		return nil // the pool was removed manually, so no client can write to it
 	}
 	if err != nil {
 		return err

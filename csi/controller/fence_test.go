@@ -37,7 +37,7 @@ func (b *bench) unpublishFrom(t *testing.T, id, node string) error {
 	return err
 }
 
-// note writes a node's fence note. A note without clients means that the node is attaching.
+// note writes a node's fence note. A note without clients means that the node is still attaching the volume.
 func (b *bench) note(t *testing.T, id, node string, clients ...ceph.ClientAddress) {
 	t.Helper()
 	notes, name := fence.Notes(b.fake.Connect()), fence.Name(storage.NodeID(node), id)
@@ -54,7 +54,7 @@ func (b *bench) note(t *testing.T, id, node string, clients ...ceph.ClientAddres
 	}
 }
 
-// letGo acts as a node that has lost the volume and whose clients are gone.
+// letGo simulates a node that has lost the volume and confirms that its clients are gone.
 func (b *bench) letGo(t *testing.T, id, node string) {
 	t.Helper()
 	notes, name := fence.Notes(b.fake.Connect()), fence.Name(storage.NodeID(node), id)
@@ -66,7 +66,7 @@ func (b *bench) letGo(t *testing.T, id, node string) {
 	must(t, err)
 }
 
-// forget acts as a node that has unstaged the volume.
+// forget simulates a node that has unstaged the volume.
 func (b *bench) forget(t *testing.T, id, node string) {
 	t.Helper()
 	notes := fence.Notes(b.fake.Connect())
@@ -124,7 +124,7 @@ func TestANodeThatLetGoIsNotFenced(t *testing.T) {
 		id := b.make(t, "v").GetVolumeId()
 		must(t, b.publishTo(t, id, "hf1:a"))
 		b.note(t, id, "hf1:a", "10.0.0.1:0/7")
-		if b.driver == storage.RBD { // its watch lingers, and an administrator inspects the image
+		if b.driver == storage.RBD { // the node's watch has not expired, and an administrator has the image open
 			r := mustList(t, b.fake.Connect().Images("rbd", "").List)
 			b.fake.Watch("rbd", "", r[0], ceph.Watcher{Address: "10.0.0.1:0/7", Client: 1})
 			b.fake.Watch("rbd", "", r[0], ceph.Watcher{Address: "10.0.0.1:0/9", Client: 2})
@@ -269,7 +269,7 @@ func TestAFencedNodeGetsTheVolumeAgain(t *testing.T) {
 		if len(b.fake.Fenced()) != 1 {
 			t.Error("let back before it had answered")
 		}
-		b.note(t, id, "hf1:a", "10.0.0.1:0/8") // it reattached
+		b.note(t, id, "hf1:a", "10.0.0.1:0/8") // the node has reattached the volume
 		must(t, b.SweepFences(t.Context()))
 		if c := b.condition(t, id); len(b.fake.Fenced()) != 0 || strings.Contains(c, "fenced") {
 			t.Errorf("on the blocklist: %v, condition %s", b.fake.Fenced(), c)

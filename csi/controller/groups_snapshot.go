@@ -228,7 +228,7 @@ func (s *Server) dropMembers(ctx context.Context, site clustermap.Site, group *r
 		}
 		records = append(records, m.Record)
 	}
-	for _, r := range slices.Concat(members, own) { // mark them first, so that no new clone starts
+	for _, r := range slices.Concat(members, own) { // mark the snapshots as being deleted first, so that no new clone starts
 		if r.Record.State == record.Deleting {
 			continue
 		}

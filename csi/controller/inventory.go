@@ -61,7 +61,7 @@ func (s *Server) read(ctx context.Context, site clustermap.Site) (recordSet, err
 			if r != nil {
 				all.list = append(all.list, storedRecord{site, store, keys[i], r})
 				all.involved[r.Incarnation] = true
-				for _, old := range r.Abandoned { // the call that resumes the record removes their remains
+				for _, old := range r.Abandoned { // the call that resumes the record removes the leftovers of these incarnations
 					all.involved[old] = true
 				}
 			}
@@ -174,9 +174,9 @@ func (s *Server) work(ctx context.Context, k storedRecord) (*volumeapi.Work, err
 		if done, total := s.flattener.progress(k.key); total > 0 {
 			w.What = fmt.Sprintf("being flattened: %d %% done", done*100/total)
 		}
-		return &w, nil // flattening holds no lease
+		return &w, nil // a flatten operation holds no lease
 	default:
-		return nil, nil //nolint:nilnil // nothing is under way
+		return nil, nil //nolint:nilnil // no operation is in progress
 	}
 	lease, err := k.store.Lease(ctx, k.key)
 	if errors.Is(err, fault.NotFound) { // finished meanwhile

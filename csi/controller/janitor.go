@@ -47,12 +47,12 @@ func (j *janitor) takeUnknownTrash(id storage.ClusterID) map[string]bool {
 	return known
 }
 
-// chores are the pending work on one cluster.
+// chores lists the pending background work for one cluster.
 type chores struct {
 	site    clustermap.Site
 	reap    bool
 	deleted map[string]bool // incarnations that this process deleted
-	recheck bool            // something must be checked again
+	recheck bool            // some work must be checked again later
 	failed  bool            // an earlier run failed, perhaps because its connection was blocklisted (record.Evict)
 	relieve []string        // handles of volumes that have too many snapshots because of their clones
 

@@ -14,7 +14,7 @@ import (
 	"github.com/holdfast-storage/holdfast/tests/bubble"
 )
 
-// A flattening may take an hour, and there may be many.
+// Flattening a clone may take an hour, and many clones may be queued, so it must not delay freeing deleted volumes.
 func TestDeletedVolumesAreFreedWhileACloneIsFlattened(t *testing.T) {
 	bubble.Test(t, func(t *testing.T) {
 		b := newBench(t, storage.RBD, cephtest.NewFake())

@@ -40,7 +40,7 @@ const batch = 256
 type pager[E any] struct {
 	server    *Server
 	store     func(clustermap.Site) *record.Store
-	convert   func(context.Context, clustermap.Site, []*record.Record) []E // not every record has an entry
+	convert   func(context.Context, clustermap.Site, []*record.Record) []E // some records produce no entry
 	remaining int
 	entries   []E
 	next      string

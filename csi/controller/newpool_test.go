@@ -10,7 +10,7 @@ import (
 	"github.com/holdfast-storage/holdfast/pkg/fault"
 )
 
-// behind is a backend whose cached pool list lacks the newest pool.
+// behind is a backend whose cached pool list does not include the newest pool yet.
 type behind struct{ Backend }
 
 func (behind) Plan(ctx context.Context, _ clustermap.Site, r *record.Record) error {

@@ -101,7 +101,7 @@ func (s *Server) recount(list []orphan, done []volumeapi.Deletion) {
 	s.count(left)
 }
 
-// order sorts snapshots before their volumes.
+// order returns the sort rank of an orphan, so that snapshots come before their volumes.
 func order(o orphan) int {
 	if o.Kind == volumeapi.OrphanSnapshot {
 		return 0
@@ -132,7 +132,7 @@ func (s *Server) search(ctx context.Context) (list []orphan, problems []string, 
 	if err != nil {
 		return nil, nil, err
 	}
-	for _, v := range surveys { // only after all holdings are listed; see the top of this file
+	for _, v := range surveys { // read the records only after listing all holdings; see the top of this file
 		if v.records, err = s.read(ctx, v.site); err != nil {
 			return nil, nil, err
 		}
@@ -186,7 +186,7 @@ func (s *Server) unrecordedOrphans(ctx context.Context, v *survey, surveys []*su
 			continue // the janitor frees a tombstone together with its last snapshot
 		}
 		if h.Kind == record.HoldingTrash && s.Now().Sub(h.Since) < orphanMinAge {
-			continue // it is being freed
+			continue // the object is being freed
 		}
 		if err := s.Backend.Look(ctx, v.site, h); err != nil {
 			return nil, err

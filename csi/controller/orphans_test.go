@@ -18,10 +18,10 @@ import (
 	"github.com/holdfast-storage/holdfast/pkg/storage"
 )
 
-// stray is a name that does not belong to any record.
+// stray is an object name that belongs to no record.
 var stray = volumeid.BackendName(strings.Repeat("5", 32))
 
-// drop puts a stray image or subvolume onto the cluster.
+// drop creates an image or subvolume that has no record.
 func (b *bench) drop(t *testing.T) {
 	t.Helper()
 	if b.driver == storage.RBD {
@@ -31,7 +31,7 @@ func (b *bench) drop(t *testing.T) {
 	}
 }
 
-// patient returns a controller whose clock is an hour ahead.
+// patient returns a controller whose clock is an hour ahead, so that all records are old enough to count as orphans.
 func (b *bench) patient(t *testing.T) *bench {
 	other := b.another(t)
 	other.Now = func() time.Time { return time.Now().Add(time.Hour) }

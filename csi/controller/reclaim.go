@@ -73,7 +73,7 @@ func (s *Server) SparsifyEvery(ctx context.Context, every time.Duration) error {
 	if every <= 0 || s.Backend.Driver() != storage.RBD {
 		return nil
 	}
-	timer := time.NewTimer(rand.N(every)) //nolint:gosec // spreads load, hides nothing
+	timer := time.NewTimer(rand.N(every)) //nolint:gosec // jitter needs no cryptographic randomness
 	defer timer.Stop()
 	for {
 		select {

@@ -33,7 +33,7 @@ const cluster = "c1"
 
 var secrets = map[string]string{"userID": "admin", "userKey": "key"}
 
-// bench is a controller on a fake cluster.
+// bench is the test fixture: a controller on a fake cluster.
 type bench struct {
 	*controller.Server
 	fake   *cephtest.Fake
@@ -42,7 +42,7 @@ type bench struct {
 	asked  *asked
 }
 
-// asked holds the state that a caller of the controller keeps: requests by name, and responses.
+// asked records the requests that the test has sent, by name, and their responses, as a caller of the controller would.
 type asked struct {
 	volumes          map[string]*csi.CreateVolumeRequest
 	ids              map[string]string
@@ -105,7 +105,7 @@ func write(t *testing.T, path, text string) {
 	}
 }
 
-// both runs a test for each driver.
+// both runs a test once for each of the two drivers.
 func both(t *testing.T, test func(*testing.T, *bench)) {
 	for _, driver := range []storage.Driver{storage.RBD, storage.CephFS} {
 		t.Run(string(driver), func(t *testing.T) { test(t, newBench(t, driver, cephtest.NewFake())) })
@@ -219,7 +219,7 @@ func (b *bench) left(t *testing.T) (all []string) {
 	return all
 }
 
-// there lists Holdfast's current objects in the cluster.
+// there lists the Holdfast objects that are currently in the cluster.
 func (b *bench) there(t *testing.T) []string {
 	t.Helper()
 	c := b.fake.Connect()

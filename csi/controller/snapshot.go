@@ -285,7 +285,7 @@ func (s *Server) findSnapshot(ctx context.Context, h volumeid.Handle, secrets ma
 	return r, checkHandle(r, h)
 }
 
-// snapshotOf converts a snapshot to CSI's type. Ceph's snapshots are ready to use immediately.
+// snapshotOf converts a snapshot record to CSI's type. Ceph's snapshots are ready to use immediately.
 func snapshotOf(r *record.Record, cluster storage.ClusterID) *csi.Snapshot {
 	return &csi.Snapshot{
 		SnapshotId: r.Handle(cluster).String(), SourceVolumeId: r.Origin.Handle, SizeBytes: int64(r.Size),

@@ -193,7 +193,7 @@ func TestDeepChainsOfClonesAreFlattenedInTheBackground(t *testing.T) {
 	}
 }
 
-// standing counts the images that have a parent.
+// standing counts the images that still have a parent.
 func (b *bench) standing(t *testing.T) int {
 	t.Helper()
 	images := b.fake.Connect().Images("rbd", "")

@@ -18,7 +18,7 @@ func zone(name string) *csi.Topology {
 	return &csi.Topology{Segments: map[string]string{zoneKey: name, "topology.csi.holdfast.io/network": "default"}}
 }
 
-// zoned returns a request for a volume of a class with one pool in each of the zones a and b.
+// zoned returns a volume request whose StorageClass has one pool in zone a and one in zone b.
 func (b *bench) zoned(name string, preferred, requisite []*csi.Topology) *csi.CreateVolumeRequest {
 	r := b.request(name, storage.GiB)
 	delete(r.Parameters, "pool")

@@ -23,7 +23,7 @@ const (
 	firstOrphanScanDelay = 10 * time.Minute
 )
 
-// census is the result of the last search.
+// census is the result of the last orphan search.
 type census struct {
 	mu   sync.Mutex
 	last volumeapi.Summary
@@ -38,7 +38,7 @@ func (s *Server) Summary() volumeapi.Summary {
 
 // WatchOrphans searches periodically until ctx is done. It deletes nothing.
 func (s *Server) WatchOrphans(ctx context.Context) error {
-	timer := time.NewTimer(rand.N(firstOrphanScanDelay)) //nolint:gosec // spreads load, hides nothing
+	timer := time.NewTimer(rand.N(firstOrphanScanDelay)) //nolint:gosec // jitter needs no cryptographic randomness
 	defer timer.Stop()
 	for {
 		select {

@@ -19,15 +19,15 @@ import (
 
 // The snapshot of an interrupted export grows with every write to its image, so it must expire.
 const (
-	resumableTTL = 7 * 24 * time.Hour // the user has this long to repeat the command
-	transientTTL = 24 * time.Hour     // another controller may still be reading it
+	resumableTTL = 7 * 24 * time.Hour // how long the user has to repeat the command and resume the export
+	transientTTL = 24 * time.Hour     // another controller may still be reading the snapshot
 
 	firstSweep     = 10 * time.Minute // short, so that a machine that is switched off every night sweeps too
 	sweepInterval  = 24 * time.Hour
-	removalTimeout = time.Minute // for a removal that no caller waits for
+	removalTimeout = time.Minute // the timeout of a removal that no caller waits for
 )
 
-// Run removes the expired snapshots of exports until ctx ends.
+// Run removes the expired snapshots of exports until ctx is done.
 func (s *Server) Run(ctx context.Context, log *slog.Logger) {
 	for wait := firstSweep; ; wait = sweepInterval {
 		select {
@@ -127,7 +127,7 @@ func (s *Server) dropTransient(n *session) error {
 	if export, _ := volumeapi.ParseExportSnapshot(n.snapshot); !n.taken || !export.Transient {
 		return nil
 	}
-	ctx, cancel := context.WithTimeout(context.Background(), removalTimeout) // the caller may be gone
+	ctx, cancel := context.WithTimeout(context.Background(), removalTimeout) // the caller may have disconnected
 	defer cancel()
 	return s.removeSnapshot(ctx, n.images, n.name, n.snapshot)
 }

@@ -55,7 +55,7 @@ func (p place) String() string {
 	return volumeapi.ImageName{Pool: p.pool, Namespace: p.namespace, Image: p.name}.String()
 }
 
-// partial returns the image's name during an import.
+// partial returns the temporary name that the image has during an import.
 func (p place) partial() string {
 	if p.volume {
 		return p.name
@@ -132,7 +132,7 @@ type session struct {
 	place
 	id       string
 	opened   string           // the image that is open
-	state    volumeapi.Import // of an import
+	state    volumeapi.Import // only set for an import
 	request  volumeapi.ImportRequest
 	snapshot string // the snapshot that an export reads
 	taken    bool   // this export created the snapshot
@@ -214,7 +214,7 @@ func (s *Server) End(id string) error {
 	return err
 }
 
-// with runs fn on a session.
+// with looks up a session and runs fn on it.
 func (s *Server) with(id string, fn func(*session) error) error {
 	s.mu.Lock()
 	found, ok := s.sessions[id]

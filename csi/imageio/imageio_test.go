@@ -16,7 +16,7 @@ import (
 	"github.com/holdfast-storage/holdfast/pkg/rpc/volumeapi"
 )
 
-// bed is a server behind a socket, with the fake cluster.
+// bed is the test fixture: a server on a socket, backed by the fake cluster.
 type bed struct {
 	fake   *cephtest.Fake
 	images ceph.Images

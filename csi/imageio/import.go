@@ -14,8 +14,7 @@ import (
 	"github.com/holdfast-storage/holdfast/pkg/vdisk/content"
 )
 
-// hole is the minimum number of consecutive zero bytes that are skipped when a chunk is written. It equals BlueStore's largest allocation
-// unit.
+// hole is the minimum length of a run of zeros that is skipped when a chunk is written. It equals BlueStore's largest allocation unit.
 const hole = 64 << 10
 
 // Import starts a session that fills an image, or resumes a partly filled one. The caller must call End.

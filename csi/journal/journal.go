@@ -47,7 +47,7 @@ const (
 
 // Entry is the journal's entry of a volume or snapshot.
 type Entry struct {
-	Handle  string `json:"handle"` // its CSI ID
+	Handle  string `json:"handle"` // the CSI ID of the volume or snapshot
 	UUID    string `json:"uuid"`
 	Name    string `json:"name"`              // the requested name
 	Image   string `json:"image"`             // the image or subvolume; for a CephFS snapshot, the snapshot

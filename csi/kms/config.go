@@ -68,7 +68,7 @@ func parseEntry(id string, entry []byte) (source, error) {
 	return parse(entry)
 }
 
-// broken is an entry that cannot be used.
+// broken is a KMS entry that is invalid and cannot be used.
 type broken struct{ err error }
 
 func (b broken) backends() ([]Backend, error) { return nil, b.err }

@@ -121,7 +121,7 @@ func TestConfigsThatSayNothingClearAreRefused(t *testing.T) {
 func FuzzUnwrap(f *testing.F) {
 	f.Add("AQ==")
 	f.Fuzz(func(t *testing.T, text string) {
-		if len(text) > 40 { // each longer input costs a key derivation
+		if len(text) > 40 { // every longer input would cost a key derivation
 			t.Skip()
 		}
 		if _, err := (Config{}).Keyring(map[string]string{Passphrase: "p"}).Unwrap(t.Context(), Wrapped{Default, text}); err == nil {

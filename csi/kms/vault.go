@@ -36,7 +36,7 @@ type vaultEntry struct {
 	Type      string `json:"type"`
 	Address   string `json:"address"`
 	CAFile    string `json:"caFile"`    // certificates to trust; empty means the system's
-	Namespace string `json:"namespace"` // of Vault Enterprise
+	Namespace string `json:"namespace"` // only for Vault Enterprise
 	Mount     string `json:"mount"`     // mount path of the transit engine; defaults to "transit"
 	Key       string `json:"key"`       // name of the key in the transit engine
 	TokenFile string `json:"tokenFile"` // token file, read on each call; an alternative to Role
@@ -46,7 +46,7 @@ type vaultEntry struct {
 }
 
 const (
-	serviceAccountToken = "/var/run/secrets/kubernetes.io/serviceaccount/token" //nolint:gosec // a path
+	serviceAccountToken = "/var/run/secrets/kubernetes.io/serviceaccount/token" //nolint:gosec // a path, not a credential
 	// vaultTimeout covers one request, including its retries. CSI calls allow at least 30 s.
 	vaultTimeout = 10 * time.Second
 )
@@ -77,7 +77,7 @@ func parseVault(entry []byte) (source, error) {
 
 // connect returns a client for the entry's address. It ignores the address and the certificates in VAULT_* environment variables.
 func (e vaultEntry) connect() (*api.Client, error) {
-	transport := http.DefaultTransport.(*http.Transport).Clone() //nolint:forcetypeassert // net/http's own
+	transport := http.DefaultTransport.(*http.Transport).Clone() //nolint:forcetypeassert // DefaultTransport always has this type
 	transport.TLSClientConfig = &tls.Config{MinVersion: tls.VersionTLS12}
 	if e.CAFile != "" {
 		data, err := os.ReadFile(e.CAFile)

@@ -96,7 +96,7 @@ func Grow(ctx context.Context, run command.Runner, id string) error {
 
 // Exit codes of cryptsetup(8), "RETURN CODES".
 const (
-	notLUKS      = 1 // or wrong arguments
+	notLUKS      = 1 // also returned for invalid arguments
 	noPermission = 2 // a wrong passphrase
 	busy         = 5
 )

@@ -21,7 +21,7 @@ func TestACallThatHangsInTheKernelIsAnsweredAndOthersWait(t *testing.T) {
 			defer cancel()
 			return s.exclusive(ctx, volume, work)
 		}
-		for _, what := range []string{"ceph status", "another call"} { // the call that hangs, then the next call
+		for _, what := range []string{"ceph status", "another call"} { // the call that hangs, followed by the next call
 			err := call("v", func() error { <-kernel; return nil })
 			if !errors.Is(err, fault.Unavailable) || !strings.Contains(err.Error(), what) {
 				t.Errorf("want Unavailable with %q, got %v", what, err)

@@ -274,7 +274,7 @@ func (fakeClusters) Credentials(storage.ClusterID) (ceph.Credentials, error) {
 	return ceph.Credentials{User: "node", Key: storage.NewSecret("k")}, nil
 }
 
-// rig is a node service on a fake machine and a fake cluster, with one image.
+// rig is the test fixture: a node service on a fake machine and a fake cluster, with one image.
 type rig struct {
 	*Server
 	t        *testing.T

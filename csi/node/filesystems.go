@@ -255,7 +255,7 @@ func mayGrowOnline() bool {
 	header := unix.CapUserHeader{Version: unix.LINUX_CAPABILITY_VERSION_3}
 	var data [2]unix.CapUserData
 	if unix.Capget(&header, &data[0]) != nil {
-		return true // unknown: keep the kernel's own error
+		return true // the capability is unknown, so keep the kernel's own error
 	}
 	return data[0].Effective&(1<<unix.CAP_SYS_RESOURCE) != 0
 }

@@ -108,7 +108,7 @@ func (f *formatting) fits(fs string) (string, error) {
 
 // decide creates the file system if that is safe. It runs under the image's lease.
 func (f *formatting) decide(ctx context.Context, images ceph.Images, meta map[string]string) (string, error) {
-	if stateOf(meta, f.image) == stateDone { // the previous holder of the lease finished mkfs
+	if stateOf(meta, f.image) == stateDone { // the previous holder of the lease has finished mkfs
 		return f.existing(ctx, meta)
 	}
 	found, err := f.s.fs.probe(ctx, f.device)

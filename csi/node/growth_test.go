@@ -11,7 +11,7 @@ import (
 	"github.com/holdfast-storage/holdfast/pkg/storage"
 )
 
-// runner is a command.Runner.
+// runner adapts a function to command.Runner.
 type runner func(ctx context.Context, c command.Cmd) (command.Result, error)
 
 func (r runner) Run(ctx context.Context, c command.Cmd) (command.Result, error) { return r(ctx, c) }

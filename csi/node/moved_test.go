@@ -19,7 +19,7 @@ func TestAVolumeIsMountedFromWhereTheControllerFoundIt(t *testing.T) {
 		VolumeContext: map[string]string{"clusterID": "c", "fsName": "cephfs", "subvolumePath": "/made/here"},
 	}
 	for path, told := range map[string]map[string]string{
-		"/made/here":  {volumeid.PublishID: "1"}, // it was not moved, or no move was reported
+		"/made/here":  {volumeid.PublishID: "1"}, // the volume was not moved, or the move was not reported
 		"/moved/here": {volumeid.PublishID: "1", volumeid.PublishPath: "/moved/here"},
 	} {
 		request.PublishContext = told

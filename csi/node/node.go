@@ -114,7 +114,7 @@ type Server struct {
 	mounts mounts
 	state  *store
 	locks  *keylock.Locks
-	work   sync.WaitGroup // of exclusive
+	work   sync.WaitGroup // the goroutines that the exclusive method starts
 	boot   string
 	probes sync.Map // path -> *probe: the statfs calls in progress
 

@@ -68,7 +68,7 @@ func TestManyCallsOnOneVolumeWaitForEachOther(t *testing.T) {
 func TestWhatADeviceCarriesDecidesAboutMkfs(t *testing.T) {
 	for _, c := range []struct {
 		name    string
-		content string // on the device
+		content string // the device's content
 		state   string // in the metadata; the file system is ext4
 		ask     *csi.VolumeCapability
 		class   error // nil: staged
@@ -301,7 +301,7 @@ func TestAReadOnlyTargetThatACrashLeftWritableIsShownAgain(t *testing.T) {
 	}
 	r.must(r.stageAs(mounted("", many)))
 	publish()
-	r.must(r.machine.Bind(r.staging, target, false)) // the crash came before the remount
+	r.must(r.machine.Bind(r.staging, target, false)) // simulate a crash between the bind and the remount
 	r.restart()
 	publish()
 	if at := r.machine.table[target]; at == nil || !strings.HasPrefix(at.Options, "ro") {

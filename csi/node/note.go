@@ -81,7 +81,7 @@ func (s *Server) claim(ctx context.Context, st *staging, mounter string, client 
 	}
 	for _, c := range st.note.Value.Clients {
 		if c.Address == client || c.Mounter == mounter && (mounter == attach.FuseLoop || mounter == attach.UserFS) {
-			continue // there is one helper at a time
+			continue // an attachment has only one helper at a time
 		}
 		if lives, err := s.isClientAlive(ctx, st.volume, c); err != nil || lives {
 			note.Clients = append(note.Clients, c) // an earlier mount that pods still use
@@ -111,7 +111,7 @@ func (s *Server) imageClient(
 		return client, err // a read-only client sets no watch, and cannot write
 	}
 	if i := slices.IndexFunc(st.note.Value.Clients, func(c fence.Client) bool { return c.Mounter == dev.Mounter }); found && i >= 0 {
-		return st.note.Value.Clients[i].Address, nil // the running helper is the one in the note
+		return st.note.Value.Clients[i].Address, nil // the running helper is the client that the note lists
 	}
 	if found {
 		before = nil
@@ -198,7 +198,7 @@ func (s *Server) connectNoSecrets(ctx context.Context, id storage.ClusterID) (ce
 	}
 	creds, err := s.cfg.Clusters.Credentials(id)
 	if known, ok := s.users.Load(id); err != nil && ok {
-		creds, err = known.(ceph.Credentials), nil //nolint:forcetypeassert // nothing else is stored
+		creds, err = known.(ceph.Credentials), nil //nolint:forcetypeassert // only credentials are stored
 	}
 	if err != nil {
 		return nil, err
@@ -315,7 +315,7 @@ func (s *Server) sweepNote(ctx context.Context, note *fence.Note) error {
 	defer unlock()
 	v, err := s.current(note.Volume)
 	if err != nil || v != nil {
-		return err // it is staged
+		return err // the volume is staged
 	}
 	// During a rolling restart, the earlier process may still be attaching.
 	if note.Attaching != "" && note.Boot == s.boot && time.Since(note.Since) < attachTimeout {

@@ -297,7 +297,7 @@ func TestAnImageIsStagedWhileAControllerWorksOnIt(t *testing.T) {
 		if !staged {
 			t.Errorf("%s: nothing was staged meanwhile", op)
 		}
-		// An image that the controller opens later, as for an import, is not available to nodes.
+		// If the controller opens the image later for another purpose, such as an import, nodes must not use the image.
 		if _, err := r.AwaitFree(t.Context(), r.images, r.image, 0); !errors.Is(err, fault.Precondition) ||
 			!strings.Contains(err.Error(), controller.Address) {
 			t.Errorf("%s is over: %v", op, err)

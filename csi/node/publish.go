@@ -170,7 +170,7 @@ func makeTarget(target string, block bool) error {
 		return nil
 	}
 	if info, err := os.Lstat(target); err == nil && info.IsDir() {
-		_ = os.Remove(target) // some callers create a directory; OpenFile fails if it was not empty
+		_ = os.Remove(target) // some callers create a directory here; if it was not empty, OpenFile fails
 	}
 	f, err := os.OpenFile(target, os.O_CREATE|os.O_RDONLY, 0o600)
 	if err != nil {

@@ -39,7 +39,7 @@ func (s *Server) stageImage(ctx context.Context, st *staging, v *staged) error {
 		if ctx.Err() != nil {
 			return err
 		}
-		if err != nil { // e.g. on a full cluster; reading most of the data beats reading none
+		if err != nil { // for example on a full cluster; reading most of the data is better than reading none
 			s.cfg.Log.Warn("mounting a volume without replaying its file system's journal: the most recent changes will be missing", obs.KeyVolume,
 				st.volume, obs.KeyName, st.context.Name, obs.KeyError, err)
 			v.withoutLog = true

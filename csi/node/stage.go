@@ -131,7 +131,7 @@ func (s *Server) stage(ctx context.Context, st *staging) (*staged, error) {
 		Mode: st.cap.mode.String(), ReadOnly: st.cap.readOnly(), Published: map[string]published{},
 	}
 	if old != nil {
-		v.Published = old.Published // the pods' targets outlive a broken staging mount
+		v.Published = old.Published // the pods' target mounts remain after the staging mount has broken
 	}
 	if err := os.MkdirAll(st.target, 0o750); err != nil && !dead(st.target) {
 		return nil, fmt.Errorf("create staging path: %w", err)

@@ -149,7 +149,7 @@ func (s *Server) markRawDevice(ctx context.Context, images ceph.Images, st *stag
 // mountImage mounts the device on the staging path.
 func (s *Server) mountImage(v *staged, flags []string) error {
 	options := slices.Clone(flags)
-	if !v.Device.DiscardFrees() { // the StorageClass may request discards, and each would allocate space
+	if !v.Device.DiscardFrees() { // the StorageClass may request discards, but each discard would allocate space here
 		options = append(options, "nodiscard")
 	}
 	if v.FS == "xfs" {

@@ -124,7 +124,7 @@ type probe struct {
 func (s *Server) statfs(ctx context.Context, path string) (unix.Statfs_t, error) {
 	p := &probe{startedAt: time.Now(), done: make(chan struct{})}
 	if other, requested := s.probes.LoadOrStore(path, p); requested {
-		p = other.(*probe) //nolint:forcetypeassert // nothing else is stored
+		p = other.(*probe) //nolint:forcetypeassert // only probes are stored
 	} else {
 		go p.runStatfs(path, func() { s.probes.Delete(path) })
 	}

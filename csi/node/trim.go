@@ -109,7 +109,7 @@ func fitrim(path string, start, length storage.Bytes) (storage.Bytes, error) {
 	}
 	defer dir.Close()
 	part := struct{ start, length, least uint64 }{uint64(start), uint64(length), 0}
-	_, _, errno := unix.Syscall(unix.SYS_IOCTL, dir.Fd(), ioctlFITRIM, uintptr(unsafe.Pointer(&part))) //nolint:gosec // the ioctl's own argument
+	_, _, errno := unix.Syscall(unix.SYS_IOCTL, dir.Fd(), ioctlFITRIM, uintptr(unsafe.Pointer(&part))) //nolint:gosec // the ioctl needs a pointer
 	switch errno {
 	case 0:
 		return storage.Bytes(part.length), nil
@@ -163,7 +163,7 @@ func (s *Server) TrimDue(ctx context.Context, now time.Time, every time.Duration
 		at, known := last[volume]
 		switch {
 		case !known:
-			at = now.Add(-rand.N(every)) //nolint:gosec // spreads load, hides nothing
+			at = now.Add(-rand.N(every)) //nolint:gosec // jitter needs no cryptographic randomness
 		case now.Sub(at) >= every && ctx.Err() == nil:
 			trimmed, err := s.Trim(ctx, volume)
 			switch {

@@ -64,7 +64,7 @@ func removeFrom(ctx context.Context, images ceph.Images, r *record.Record) error
 		}
 	}
 	switch {
-	case errors.Is(err, fault.NotFound): // Remove clears a leftover name that has no image
+	case errors.Is(err, fault.NotFound): // Remove clears a leftover name that no longer has an image
 		err = images.Remove(ctx, name)
 	case err != nil:
 		return err
@@ -72,7 +72,7 @@ func removeFrom(ctx context.Context, images ceph.Images, r *record.Record) error
 		err = renameToTombstone(ctx, images, r)
 	default:
 		err = images.Trash(ctx, name)
-		if errors.Is(err, fault.Exhausted) { // the trash's list cannot grow in a full pool
+		if errors.Is(err, fault.Exhausted) { // in a full pool, the trash cannot get another entry
 			err = images.Remove(ctx, name)
 		}
 	}
@@ -192,7 +192,7 @@ func emptyTrash(
 		return false, false, err
 	}
 	var some, open atomic.Bool
-	var group errgroup.Group // no context: librbd would finish the other removals anyway
+	var group errgroup.Group // the group has no context, because librbd would finish the other removals anyway
 	group.SetLimit(removals)
 	for _, t := range list {
 		name := ownNamePattern.FindStringSubmatch(t.Name)

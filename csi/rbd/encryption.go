@@ -123,7 +123,7 @@ func growSeam(ctx context.Context, images ceph.Images, name string, size storage
 	end := min(size, info.Overlap+luks.HeaderSize)
 	for at := info.Overlap; at < end; at = (at/info.StripeUnit + 1) * info.StripeUnit {
 		if info.Size > at+luks.BlockSize {
-			continue // created during an earlier expansion
+			continue // the object was created during an earlier expansion
 		}
 		if err := images.Grow(ctx, name, at+luks.BlockSize); err != nil {
 			return err

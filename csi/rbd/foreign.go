@@ -78,7 +78,7 @@ func (b *Backend) Adopt(ctx context.Context, site clustermap.Site, kind string, 
 		return nil, err
 	}
 	if !exists {
-		r.State = record.Deleting // ceph-csi removes the image first, and was interrupted
+		r.State = record.Deleting // ceph-csi removes the image before the journal entry, and was interrupted in between
 		return r, nil
 	}
 	if err := checkAdoptable(ctx, site, r, pool, info); err != nil {

@@ -22,7 +22,7 @@ const evictionDuration = 24 * time.Hour
 // operations can do.
 func Evict(ctx context.Context, c ceph.Cluster, client ceph.ClientAddress) error {
 	self, err := c.Self(ctx)
-	if err != nil || self == client { // never evict itself, even if it did not renew its lease in time
+	if err != nil || self == client { // a controller never evicts itself, even if it did not renew its lease in time
 		return err
 	}
 	err = c.Fence(ctx, client, evictionDuration)

@@ -13,7 +13,7 @@ import (
 	"github.com/holdfast-storage/holdfast/pkg/storage"
 )
 
-// work returns an exclusive task for a connection, on a pool that has had an image.
+// work returns an exclusive task for a connection. It first creates an image in the pool, so that the task's object exists.
 func work(t *testing.T, c ceph.Cluster) record.Work {
 	t.Helper()
 	if err := c.Images("rbd", "").Create(t.Context(), "first", ceph.ImageSpec{Size: storage.MiB}); err != nil &&

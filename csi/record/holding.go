@@ -13,7 +13,7 @@ type Holding struct {
 	Incarnation string // of the volume or snapshot; parsed from the object's name
 	Of          string // for a snapshot, the name of its image or subvolume
 	Location    Location
-	ID          string    // in the trash
+	ID          string    // the image's ID in the trash
 	Since       time.Time // when it was moved to the trash
 	// Looked is set once Backend.Look has filled in the following fields.
 	Looked  bool
@@ -49,6 +49,6 @@ func (p Location) String() string {
 // Holdings is the result of listing a cluster.
 type Holdings struct {
 	List      []Holding
-	Locations []Location // that were searched
+	Locations []Location // the locations that were searched
 	Refused   []string   // pools and file systems that this user may not read
 }

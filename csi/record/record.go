@@ -55,9 +55,9 @@ type Record struct {
 	PoolID     int64             `json:"poolID"` // the handle's pool (RBD) or file system (CephFS) ID
 	Size       storage.Bytes     `json:"size"`
 	Block      bool              `json:"block"`            // raw block, not a file system
-	FsType     string            `json:"fsType,omitempty"` // as requested; RBD
+	FsType     string            `json:"fsType,omitempty"` // the requested file system type; RBD only
 	Group      string            `json:"group,omitempty"`  // the subvolume group (CephFS only)
-	Parameters map[string]string `json:"parameters"`       // of the StorageClass
+	Parameters map[string]string `json:"parameters"`       // the StorageClass's parameters
 	Context    map[string]string `json:"context"`          // a volumeid.Context, which the backend completes before Ready
 	Owner      map[string]string `json:"owner,omitempty"`
 	Created    time.Time         `json:"created"`
@@ -104,7 +104,7 @@ type Member struct {
 // Origin names the source of a volume or snapshot, which may be gone by now.
 type Origin struct {
 	Kind   string `json:"kind"`   // KindVolume or KindSnapshot
-	Handle string `json:"handle"` // of the source
+	Handle string `json:"handle"` // the source's handle
 	Volume string `json:"volume"` // handle of the volume that the data comes from; for a snapshot, its volume
 	// Path locates the snapshot's files, relative to the file system's root. CephFS only.
 	Path string `json:"path,omitempty"`

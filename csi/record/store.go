@@ -82,7 +82,7 @@ func (s *Store) Acquire(ctx context.Context, key string, fresh *Record) (work co
 			return work, held, err == nil, err
 		}
 		work, held, err = s.Hold(ctx, key)
-		if !errors.Is(err, fault.NotFound) { // NotFound: removed in between, so create it again
+		if !errors.Is(err, fault.NotFound) { // NotFound: the record was removed in the meantime, so create it again
 			return work, held, false, err
 		}
 	}

@@ -98,7 +98,7 @@ func TestRecordOfANewerVersionIsRefused(t *testing.T) {
 	}
 }
 
-// slow delays the response to a lease-releasing write until a renewal has noticed that the lease is gone.
+// slow is an object store that delays the response to a write that releases a lease, until a renewal has noticed that the lease is gone.
 type slow struct{ ceph.Objects }
 
 func (s slow) WriteUnlock(ctx context.Context, name string, data []byte, lease ceph.Lease) error {
@@ -133,7 +133,7 @@ func TestARenewalThatMeetsTheEndOfItsLeaseIsNoLoss(t *testing.T) {
 	}
 }
 
-// unheard releases leases, but its responses are lost.
+// unheard is an object store that releases leases, but then returns an error as if the response had been lost.
 type unheard struct{ slow }
 
 func (u unheard) WriteUnlock(ctx context.Context, name string, data []byte, lease ceph.Lease) error {

@@ -25,7 +25,7 @@ import (
 	"github.com/holdfast-storage/holdfast/pkg/rpc/unixhttp"
 )
 
-// slow is a controller whose calls either fail or hang until their context is done.
+// slow is a fake controller whose calls either fail or hang until their context is done.
 type slow struct {
 	csi.UnimplementedControllerServer
 }

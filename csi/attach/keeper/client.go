@@ -68,7 +68,7 @@ func (c *Client) List(ctx context.Context) ([]Status, error) {
 	return out, err
 }
 
-// Ability returns which kinds of volumes the daemon's host can attach.
+// Ability returns the kinds of volumes that the daemon's host can attach.
 func (c *Client) Ability(ctx context.Context) (Ability, error) {
 	var out Ability
 	err := c.call(ctx, "ability", struct{}{}, &out)

@@ -136,7 +136,7 @@ func bootID() string {
 	return boot
 }
 
-// find searches for a helper by its command line: name is argv[0], and dir appears in an argument. This covers a crash after a helper
+// find searches for a helper by its command line: name is argv[0], and dir appears in an argument. This handles a crash after a helper
 // started and before its pid was recorded.
 func find(name, dir string) (process, bool) {
 	list, err := processes.All(dir, func(p processes.Process) bool {

@@ -14,7 +14,7 @@ import (
 	"github.com/holdfast-storage/holdfast/pkg/storage"
 )
 
-// published returns a published CephFS volume and a file that a pod holds open in it.
+// published returns a published CephFS volume, and a file in that volume that a pod keeps open.
 func (b *bench) published() (v *volume, target string, file *os.File) {
 	b.t.Helper()
 	ctx := b.t.Context()
@@ -136,7 +136,7 @@ func (v *volume) stageAgain(ctx context.Context) {
 	v.b.must(err)
 }
 
-// blocklistedFuse blocklists a ceph-fuse that still runs.
+// blocklistedFuse tests a ceph-fuse that is blocklisted while it is still running.
 func blocklistedFuse(t *testing.T, env Env) {
 	b := newBench(t, env)
 	ctx, cancel := context.WithTimeout(t.Context(), 3*time.Minute)

@@ -9,14 +9,13 @@ import (
 	"github.com/holdfast-storage/holdfast/pkg/storage"
 )
 
-// crashed is the data of a volume that the test needs after the machine's crash.
+// crashed holds the details of a volume that the test needs again after the machine has crashed.
 type crashed struct {
 	ID, Image, Staging string
 	Context            map[string]string
 }
 
-// CrashPrepare stages and publishes a volume and writes to it. The caller crashes the
-// machine then; env.Dir must survive that.
+// CrashPrepare stages and publishes a volume and writes to it. The caller then crashes the machine; env.Dir must survive the crash.
 func CrashPrepare(t *testing.T, env Env) {
 	b := openBench(t, env)
 	v := b.imageVolume(384 * storage.MiB)
@@ -29,7 +28,7 @@ func CrashPrepare(t *testing.T, env Env) {
 	b.must(os.WriteFile(filepath.Join(env.Dir, "crashed.json"), data, 0o600))
 }
 
-// CrashRecover stages the volume of CrashPrepare again, on the machine after its crash.
+// CrashRecover stages the volume from CrashPrepare again, after the machine has crashed and rebooted.
 func CrashRecover(t *testing.T, env Env) {
 	b := openBench(t, env)
 	data, err := os.ReadFile(filepath.Join(env.Dir, "crashed.json"))

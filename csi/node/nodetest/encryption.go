@@ -20,7 +20,7 @@ import (
 	"github.com/holdfast-storage/holdfast/pkg/storage"
 )
 
-// encryptedVolume makes an encrypted image for size bytes of data.
+// encryptedVolume creates an encrypted image for size bytes of data.
 func (b *bench) encryptedVolume(size storage.Bytes, passphrase string) *volume {
 	b.t.Helper()
 	v := b.imageVolume(size + luks.HeaderSize)

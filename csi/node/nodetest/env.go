@@ -39,7 +39,7 @@ type Env struct {
 	Credentials ceph.Credentials // the provisioner's credentials, used to create the volumes
 	Node        ceph.Credentials // the node's credentials; defaults to the provisioner's
 	Dir         string           // empty directory for all files; its path must be short
-	Pool        string           // of images
+	Pool        string           // the pool for images
 	Filesystem  string
 	RBDMounter  string // attach.Krbd or attach.FuseLoop
 	FSMounter   string // attach.KernelFS or attach.UserFS
@@ -50,7 +50,7 @@ type Env struct {
 	Session func(t *testing.T, number string) ceph.ClientAddress
 }
 
-// bench is one test's node with its connection to the cluster.
+// bench is the fixture of one test: a node and its connection to the cluster.
 type bench struct {
 	Env
 	t       *testing.T
@@ -62,7 +62,7 @@ type bench struct {
 	log     *slog.Logger
 }
 
-// oneCluster is a cluster map of one entry.
+// oneCluster is a cluster map with a single entry.
 type oneCluster struct {
 	entry clustermap.Cluster
 	creds ceph.Credentials
@@ -175,7 +175,7 @@ type volume struct {
 	passphrase string
 }
 
-// imageVolume makes an RBD image and the handle that a controller would give out.
+// imageVolume creates an RBD image, and the handle that a controller would return for it.
 func (b *bench) imageVolume(size storage.Bytes) *volume {
 	b.t.Helper()
 	h := volumeid.Handle{Driver: storage.RBD, Cluster: b.Entry.ID, Pool: 1, NameHash: random(16), Incarnation: random(16)}
@@ -196,7 +196,7 @@ func (b *bench) imageVolume(size storage.Bytes) *volume {
 	return &volume{b: b, id: h.String(), context: c.Map(), image: image, staging: b.path("staging-" + h.Incarnation[:4]), size: size}
 }
 
-// directoryVolume makes a CephFS subvolume.
+// directoryVolume creates a CephFS subvolume.
 func (b *bench) directoryVolume(size storage.Bytes) *volume {
 	b.t.Helper()
 	h := volumeid.Handle{Driver: storage.CephFS, Cluster: b.Entry.ID, Pool: 1, NameHash: random(16), Incarnation: random(16)}
@@ -234,7 +234,7 @@ func (v *volume) secrets() map[string]string {
 	return secrets
 }
 
-// stage, publish and the other methods below each call one RPC. Their parameters are the fields that vary between tests.
+// stage, publish and the other methods below each call one RPC. Their parameters are the request fields that vary between tests.
 func (v *volume) stage(ctx context.Context, s *node.Server, c *csi.VolumeCapability) error {
 	if err := os.MkdirAll(v.staging, 0o750); err != nil && !errors.Is(err, os.ErrExist) { // MkdirAll returns ErrExist for a dead mount
 		v.b.t.Fatal(err)

@@ -243,7 +243,7 @@ func fencedMount(t *testing.T, env Env) {
 		b.must(v.unstage(ctx, b.rbd))
 		a.checkFencesLifted(v, clients)
 	}
-	// Staged again without having been unstaged: kubelet lost its state.
+	// Stage again without unstaging first, as kubelet does after it has lost its state.
 	a.publish(v, "n1", c, false)
 	b.must(v.stage(ctx, b.rbd, c))
 	clients := b.clientsInNote(v, "n1")
@@ -344,7 +344,7 @@ func fencedDirectory(t *testing.T, env Env) {
 		one.forgetNote(v, "n1")
 	}
 	a.checkFencesLifted(v, clients)
-	bring(v, one.cephfs, "n1", first) // it is back
+	bring(v, one.cephfs, "n1", first) // node n1 stages the volume again
 	synced(one, filepath.Join(first, "d"))
 	for _, n := range []struct {
 		v      *volume
@@ -382,7 +382,7 @@ func (b *bench) nameKernelClient(v *volume, of string) bool {
 	return true
 }
 
-// forgetNote deletes the note of a node that cannot find out which of its clients still run.
+// forgetNote deletes the note of a node that cannot determine which of its clients are still running.
 func (b *bench) forgetNote(v *volume, of string) {
 	b.t.Helper()
 	notes := fence.Notes(b.cluster)

@@ -15,8 +15,8 @@ import (
 	"github.com/holdfast-storage/holdfast/pkg/storage"
 )
 
-// heldDevice keeps a raw device open, so that unstaging fails. It then checks that closing the device does not take it away from the next
-// pod.
+// heldDevice keeps a raw device open, so that unstaging fails. It then checks that closing the device does not detach it while the next pod
+// uses it.
 func heldDevice(t *testing.T, env Env) {
 	for _, c := range []struct {
 		name    string
@@ -47,7 +47,7 @@ func heldDevice(t *testing.T, env Env) {
 				return how(short, v, held)
 			}
 			err = unstage(c.unstage)
-			for tries := 0; tries < 20 && errors.Is(err, fault.Unavailable); tries++ { // it timed out
+			for tries := 0; tries < 20 && errors.Is(err, fault.Unavailable); tries++ { // retry after a timeout
 				err = unstage(justUnstage)
 			}
 			if !errors.Is(err, fault.Busy) || errors.Is(err, context.DeadlineExceeded) {

@@ -37,7 +37,7 @@ func readerNeverFormats(t *testing.T, env Env) {
 	b.must(v.unstage(ctx, b.rbd))
 }
 
-// formatRule tests each state of mkfs.
+// formatRule tests whether an image is formatted, for each recorded state of mkfs.
 func formatRule(t *testing.T, env Env) {
 	b := newBench(t, env)
 	ctx := t.Context()
@@ -96,7 +96,7 @@ func formatRule(t *testing.T, env Env) {
 	if err := v.stage(ctx, b.rbd, c); !errors.Is(err, fault.Precondition) {
 		t.Errorf("stage it after an interrupted mkfs: got %v, want a precondition", err)
 	}
-	b.must(v.stage(ctx, b.rbd, raw)) // the user controls the content now
+	b.must(v.stage(ctx, b.rbd, raw)) // after a raw publication, the content is the user's
 	b.must(v.unstage(ctx, b.rbd))
 	if s := state(v); s != "none" {
 		t.Errorf("after the image was published as a raw device the state is %q, want none", s)

@@ -60,13 +60,13 @@ func Run(t *testing.T, env Env) {
 	}
 }
 
-// mountedImage takes an image with a file system through every RPC.
+// mountedImage runs every RPC on an image with a file system.
 func mountedImage(t *testing.T, env Env, fs string) {
 	b := newBench(t, env)
 	ctx := t.Context()
 	v, c := b.imageVolume(384*storage.MiB), mountCap(fs, multi, "noatime")
 	one, two := b.path("pod one"), b.path("pod two")
-	for range 2 { // every call twice
+	for range 2 { // repeat every call, to test idempotency
 		b.must(v.stage(ctx, b.rbd, c))
 		b.must(v.publish(ctx, b.rbd, c, one, false))
 		b.must(v.publish(ctx, b.rbd, c, two, true))
@@ -102,7 +102,7 @@ func mountedImage(t *testing.T, env Env, fs string) {
 	if _, err := os.Lstat(one); !errors.Is(err, os.ErrNotExist) {
 		t.Errorf("the target path is still there: %v", err)
 	}
-	b.must(b.images().Resize(ctx, v.image, 768*storage.MiB)) // without notifying the node
+	b.must(b.images().Resize(ctx, v.image, 768*storage.MiB)) // the node is not told of the new size
 	b.must(v.stage(ctx, b.rbd, c))
 	b.must(v.publish(ctx, b.rbd, c, one, false))
 	if after := b.total(v, one); after < before+350<<20 {
@@ -142,7 +142,7 @@ func (b *bench) total(v *volume, path string) int64 {
 	return r.GetUsage()[0].GetTotal()
 }
 
-// unwatched fails if a client still has the image open.
+// unwatched fails the test if a client still has the image open.
 func (b *bench) unwatched(v *volume) {
 	b.t.Helper()
 	watchers, err := b.images().Watchers(b.t.Context(), v.image)

@@ -119,7 +119,7 @@ func deadImageHelper(t *testing.T, env Env) {
 	}
 	// The helper's watch outlives the helper by 30 s, and staging waits for it to expire.
 	b.must(v.stage(ctx, b.rbd, c))
-	b.must(v.publish(ctx, b.rbd, c, target, false)) // over the dead mount
+	b.must(v.publish(ctx, b.rbd, c, target, false)) // stage on top of the dead mount
 	if data, err := os.ReadFile(filepath.Join(target, "a")); err != nil || string(data) != "synced" {
 		t.Errorf("after staging again: %q, %v", data, err)
 	}
@@ -195,7 +195,7 @@ func lostState(t *testing.T, env Env) {
 	}
 }
 
-// storm runs every call many times at once.
+// storm runs many copies of every call concurrently.
 func storm(t *testing.T, env Env) {
 	b := newBench(t, env)
 	v, c := b.imageVolume(64*storage.MiB), mountCap("ext4", multi)
