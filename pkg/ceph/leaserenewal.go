@@ -112,5 +112,5 @@ func (k *Keeper) Release(ctx context.Context, gone bool) {
 	}
 	ending, cancel := context.WithTimeout(context.WithoutCancel(ctx), releaseTimeout)
 	defer cancel()
-	_ = k.objects.Unlock(ending, k.name, k.lease) // on an error the lease expires
+	_ = k.objects.Unlock(ending, k.name, k.lease) // if the release fails, the lease expires
 }

@@ -54,5 +54,5 @@ func LookAtPGs(ctx context.Context, c Cluster) (PGs, error) {
 	}, nil
 }
 
-// Settled reports whether nothing moves.
+// Settled reports whether no PG is moving data.
 func (p PGs) Settled() bool { return p.Restless == "" }

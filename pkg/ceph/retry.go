@@ -12,7 +12,7 @@ import (
 // electionTimeout is how long a cluster may take for an election.
 const electionTimeout = 2 * time.Minute
 
-// retryInterval is the pause before another try.
+// retryInterval is the pause between two attempts.
 const retryInterval = time.Second
 
 // Passing reports whether an error may be temporary, as during a monitor election or a manager failover.
@@ -22,13 +22,13 @@ func Passing(err error) bool { return errors.Is(err, fault.Unavailable) }
 // effect after the next run has started.
 func Order(ctx context.Context, c Cluster, command map[string]any, data []byte) error {
 	if err := ctx.Err(); err != nil {
-		return err //nolint:wrapcheck // the caller's own
+		return err //nolint:wrapcheck // the error of the caller's context
 	}
 	_, err := c.Mon(context.WithoutCancel(ctx), command, data)
 	return err
 }
 
-// Patiently calls try, and retries it after temporary errors for up to two minutes. After each temporary error, it calls the other
+// Patiently calls try, and retries it after temporary errors for up to two minutes. After each temporary error, it calls its second
 // callback. It returns the last error, or the context's error.
 func Patiently(ctx context.Context, failed func(), try func() error) error {
 	limited, cancel := context.WithTimeout(ctx, electionTimeout)

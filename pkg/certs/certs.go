@@ -59,7 +59,7 @@ func (i Identity) check() error {
 	default:
 		return fault.New(fault.Invalid, "unknown role %q", i.Role)
 	}
-	if i.Role == Agent && i.Name == string(Coordinator) { // it would be confused with the coordinators
+	if i.Role == Agent && i.Name == string(Coordinator) { // such an agent would be confused with the coordinators
 		return fault.New(fault.Invalid, "the name %q is reserved and cannot be used for a node", i.Name)
 	}
 	if i.Name == "" || len(i.Name) > 253 || strings.ContainsAny(i.Name, "/?#%\x00\n") {
@@ -95,7 +95,7 @@ type Pair struct {
 	Key  []byte
 }
 
-// NewCA makes a cluster's CA.
+// NewCA creates a cluster's CA.
 func NewCA(cluster string, now time.Time) (Pair, error) {
 	serial, err := newSerial()
 	if err != nil {

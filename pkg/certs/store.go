@@ -94,7 +94,7 @@ func storeKey(path string) (*ecdsa.PrivateKey, []byte, error) {
 		return nil, nil, err
 	}
 	if err := os.MkdirAll(filepath.Dir(path), 0o700); err != nil {
-		return nil, nil, err //nolint:wrapcheck // the caller says what for
+		return nil, nil, err //nolint:wrapcheck // the caller adds context
 	}
 	return private, key, WriteSecret(path, key)
 }
@@ -115,7 +115,7 @@ const (
 	caKeyFile  = "ca.key"
 )
 
-// WriteCA puts a CA into a directory of its own.
+// WriteCA writes a CA to its own directory.
 func WriteCA(dir string, ca Pair) error {
 	if err := os.MkdirAll(dir, 0o700); err != nil {
 		return fmt.Errorf("create directory of the CA: %w", err)
@@ -244,10 +244,10 @@ func (s *Store) setCertificate(ca []byte, p Pair) error {
 	return nil
 }
 
-// Follow reloads the directory when a file changes, until ctx ends. It calls failed if a reload fails.
+// Follow reloads the directory when a file changes, until ctx is done. It calls failed if a reload fails.
 func (s *Store) Follow(ctx context.Context, every time.Duration, failed func(error)) {
 	var seen []byte
-	_ = poll.Until(ctx, every, func() (bool, error) { // returns only when ctx ends
+	_ = poll.Until(ctx, every, func() (bool, error) { // returns only when ctx is done
 		var now []byte
 		for _, name := range []string{caFile, certFile, keyFile} {
 			data, _ := os.ReadFile(filepath.Join(s.dir, name))
@@ -298,7 +298,7 @@ func (t Token) Client() (*tls.Config, error) {
 	}
 	return &tls.Config{
 		MinVersion: tls.VersionTLS13, NextProtos: []string{string(Join)},
-		InsecureSkipVerify: true, //nolint:gosec // only the check of host names: VerifyConnection does the rest
+		InsecureSkipVerify: true, //nolint:gosec // VerifyConnection verifies the chain; only the host name check is skipped
 		VerifyConnection:   func(c tls.ConnectionState) error { return verify(c, roots, Coordinator, "") },
 	}, nil
 }
@@ -331,7 +331,7 @@ func (s *Store) Client(p Protocol, role Role, name string) *tls.Config {
 			cert := s.cert
 			return &cert, nil
 		},
-		InsecureSkipVerify: true, //nolint:gosec // only the check of host names: VerifyConnection does the rest
+		InsecureSkipVerify: true, //nolint:gosec // VerifyConnection verifies the chain; only the host name check is skipped
 		VerifyConnection: func(c tls.ConnectionState) error {
 			s.mu.RLock()
 			roots := s.roots

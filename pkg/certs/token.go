@@ -25,7 +25,7 @@ type Token struct {
 // tokenPrefix starts every token, so that a token in the wrong place can be recognised.
 const tokenPrefix = "holdfast-join-1."
 
-// NewToken makes a token for an identity.
+// NewToken creates a token for an identity.
 func NewToken(addresses []string, ca []byte, id Identity) (Token, error) {
 	if err := id.check(); err != nil {
 		return Token{}, err
@@ -51,7 +51,7 @@ type wire struct {
 
 // Reveal encodes the token with its secret, for the process that joins.
 func (t Token) Reveal() (string, error) {
-	data, err := json.Marshal(wire{t, t.Secret.Reveal()}) //nolint:gosec // the one place that writes a token
+	data, err := json.Marshal(wire{t, t.Secret.Reveal()}) //nolint:gosec // the token must contain its secret
 	if err != nil {
 		return "", fmt.Errorf("write join token: %w", err)
 	}

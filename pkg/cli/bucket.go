@@ -131,7 +131,7 @@ func bucketCreate() *cobra.Command {
 					err = store.SetBucketQuota(ctx, b, bounds)
 					b.Quota = bounds
 				}
-				if err != nil { // undo, so that the command can be repeated
+				if err != nil { // undo the creation, so that the command can be repeated
 					return errors.Join(err, store.DeleteBucket(ctx, b.Name, false))
 				}
 				return emit(cmd, bucketOutputOf(store, b), nil, func(w io.Writer) {

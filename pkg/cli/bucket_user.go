@@ -72,7 +72,7 @@ func bucketUserCreate() *cobra.Command {
 				}
 				if bounds != (objectstore.Quota{}) {
 					if err := store.SetUserQuota(ctx, u.Name, bounds); err != nil {
-						return errors.Join(err, printKey(cmd, store, u.Name, u.Keys[0])) // the key will never be shown again
+						return errors.Join(err, printKey(cmd, store, u.Name, u.Keys[0])) // this is the only time that the key is shown
 					}
 				}
 				return printKey(cmd, store, u.Name, u.Keys[0])

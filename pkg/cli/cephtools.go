@@ -53,7 +53,7 @@ func runCephToolHere(cmd *cobra.Command, args []string) error {
 		return fmt.Errorf("read the administrator's key: %w", err)
 	}
 	_ = keyring.Close()                     // it was opened only to check access
-	if status.State == localapi.StateDown { // the program would wait for five minutes
+	if status.State == localapi.StateDown { // without this check, the program would wait for five minutes
 		return fault.New(fault.Unavailable, "the cluster in %s is not running: start it with `%s up`", dir, self(cmd))
 	}
 	return passThrough(cmd, command.Cmd{Name: cmd.Name(), Args: args, Env: paths.AdminEnvironment()})

@@ -108,7 +108,7 @@ func (r *overwriteConsent) addFlags(cmd *cobra.Command, overwrite *bool) {
 func (r *overwriteConsent) confirm(path string) error {
 	info, err := os.Stat(path)
 	if err != nil || *r.overwrite {
-		return nil //nolint:nilerr // whoever writes the file says what is wrong
+		return nil //nolint:nilerr // writing the file will report the error
 	}
 	token := tokenOf([]string{info.Name(), info.ModTime().String(), strconv.FormatInt(info.Size(), 10)})
 	switch r.token {

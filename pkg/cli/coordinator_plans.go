@@ -168,7 +168,7 @@ func showPlan(cmd *cobra.Command, m *v1.Plan) error {
 			return
 		}
 		fmt.Fprintln(out, v.progress())
-		if yes, _ := cmd.Flags().GetBool("yes"); v.Phase == "proposed" && !yes { // with --yes, the command approves it itself
+		if yes, _ := cmd.Flags().GetBool("yes"); v.Phase == "proposed" && !yes { // with --yes, this command approves the plan itself
 			fmt.Fprintf(out, "next: %s plan approve %s %s\n", self(cmd), shell.Quote(v.ID), quotedConsent(v.ID, v.Token))
 		}
 	})

@@ -28,7 +28,7 @@ func findReadyRecord(ctx context.Context, c *csiclient.Client, kind string, driv
 			return r, nil
 		}
 	}
-	return nil, nil //nolint:nilnil // none is no error
+	return nil, nil //nolint:nilnil // a missing record is not an error
 }
 
 // volumeSpec holds the requested properties of a new volume. Zero values mean no preference.

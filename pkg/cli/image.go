@@ -72,7 +72,7 @@ type imageReport struct {
 	FileBytes int64    `json:"file_bytes"`
 	Files     []string `json:"files"`
 	Parents   []string `json:"parents"`
-	Snapshots []string `json:"newer_snapshots,omitempty"` // older ones first
+	Snapshots []string `json:"newer_snapshots,omitempty"` // oldest first
 	Notes     []string `json:"notes,omitempty"`
 
 	Inside  *inside.Layout `json:"inside,omitempty"`         // only for `image info`

@@ -78,7 +78,7 @@ func (b exportBed) export(t *testing.T, argv ...string) (output string, err erro
 	return runLine(t, strings.Join(append([]string{"image", "export", "--data-dir", b.dir}, argv...), " "))
 }
 
-// left checks the folder's content and that the image has no snapshot.
+// left checks the export folder's content, and that the image has no snapshot left.
 func (b exportBed) left(t *testing.T, image string, want ...string) {
 	t.Helper()
 	entries, err := os.ReadDir(b.folder)
@@ -131,7 +131,7 @@ func TestAnImageIsExported(t *testing.T) {
 	b.left(t, "i", "i.img", "i.vdi", "i.vmdk")
 }
 
-// full reports an image as fully allocated.
+// full is an Extents function that reports an image as fully allocated.
 func full(from, to uint64, _ func(func(ceph.Extent) error) error, fn func(ceph.Extent) error) error {
 	return fn(ceph.Extent{Offset: from, Length: to - from})
 }

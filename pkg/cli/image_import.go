@@ -86,7 +86,7 @@ func (o *rbdImport) run(cmd *cobra.Command, i *vdisk.Image, to string) error {
 			return fmt.Errorf("import %s: %w", i.Path, err)
 		}
 		report.Digest, report.Trashed = digest, done.Trashed
-		if look.Exists { // the old image was trashed, even if the response saying so was lost
+		if look.Exists { // the old image was moved to the trash, even if that response was lost
 			report.Trashed = request.Name.Image
 		}
 	}

@@ -153,7 +153,7 @@ func copyToRBD(
 		if err != nil {
 			return err
 		}
-		request.Restart = false // from now on, the partial image is this run's own
+		request.Restart = false // from now on, the partial image belongs to this run
 		defer func() { err = errors.Join(err, session.Close()) }()
 		if mark.UpTo > 0 {
 			fmt.Fprintf(output, "resuming at %s\n", storage.Bytes(mark.UpTo))

@@ -67,7 +67,7 @@ func (d *rbdDisk) Span(off int64) (content.Span, error) {
 	at, _ := slices.BinarySearchFunc(d.known, off, func(e volumeapi.ImageExtent, off int64) int {
 		return cmp.Compare(e.Offset+e.Length, off+1)
 	})
-	if at == len(d.known) { // no extent reaches past off
+	if at == len(d.known) { // no extent extends past off
 		return s, nil
 	}
 	e := d.known[at]

@@ -77,7 +77,7 @@ func runKilled(t *testing.T, cmd *exec.Cmd, step int) (killed bool) {
 			}
 			continue
 		}
-		_ = unix.PtraceSyscall(thread, signal) // it may be gone
+		_ = unix.PtraceSyscall(thread, signal) // the thread may have exited
 	}
 }
 

@@ -22,7 +22,7 @@ func TestAChangeNamesTheKubernetesSecretAlsoWithoutVolumes(t *testing.T) {
 	}
 }
 
-// wrappedBy is the passphrase of each volume.
+// wrappedBy maps each volume to the passphrase that wraps its key.
 type wrappedBy map[string]string
 
 func (w wrappedBy) List(context.Context) ([]string, error) { return slices.Sorted(maps.Keys(w)), nil }

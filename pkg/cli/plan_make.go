@@ -252,7 +252,7 @@ func newDiskLookup(disks *machine.Disks, s stack.Stack) func(context.Context, st
 
 // parseStackChange parses a step for a stack of real disks.
 func parseStackChange(cmd *cobra.Command, s stack.Stack, text string) (layout.Change, error) {
-	c := layout.Change{Connected: true} // the new disk must be attached to be found
+	c := layout.Change{Connected: true} // the new disk must be attached, or it cannot be looked up
 	kind, list, ok := strings.Cut(text, ":")
 	if !ok || list == "" {
 		return c, errors.New("want add:SERIAL,..., replace:SERIAL=SERIAL or grow:SERIAL")

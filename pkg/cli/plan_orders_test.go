@@ -76,7 +76,7 @@ func TestOrdersWithoutAnAgent(t *testing.T) {
 	fails(t, "agent status"+" --data-dir "+dir, "holdfastd agent")
 }
 
-// Once coordinators manage a node, local orders are refused even while the agent is stopped. Otherwise the agent would carry them out at
+// Once coordinators manage a node, local plan commands are refused even while the agent is stopped. Otherwise the agent would run them at
 // its next start.
 func TestNobodyOrdersHereOnceCoordinatorsDo(t *testing.T) {
 	root, dir := fakeDisks(t, 8, 8), t.TempDir()

@@ -127,7 +127,7 @@ func surveyRescue(cmd *cobra.Command, args []string) (found localapi.Rescue, err
 func confirmRescue(cmd *cobra.Command, given, token string) error {
 	if in, ok := cmd.InOrStdin().(*os.File); given == "" && ok && term.IsTerminal(int(in.Fd())) {
 		fmt.Fprintf(cmd.ErrOrStderr(), "Type %s to continue: ", token)
-		line, _ := readLine(cmd.Context(), in) // an error counts as no input
+		line, _ := readLine(cmd.Context(), in) // treat a read error as empty input
 		given = strings.TrimSpace(line)
 	}
 	switch given {

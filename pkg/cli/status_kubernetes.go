@@ -89,10 +89,10 @@ func readKubernetesStatus(ctx context.Context, client kubectl.Client) (*kubernet
 	cluster := slices.MinFunc(list.Items, func(a, b object) int { return a.Metadata.Created.Compare(b.Metadata.Created) })
 	s := &kubernetesStatus{Namespace: client.Namespace, Name: cluster.Metadata.Name, cephClusterStatus: cluster.Status}
 	s.Health = cmp.Or(s.Health, localapi.HealthUnknown)
-	if s.Verdict.Data == "" { // a new cluster, or an older operator
+	if s.Verdict.Data == "" { // the cluster is new, or the operator is older
 		s.Verdict = unknownVerdict("the operator has not reported the cluster's health", "`"+pluginCommand(client, "ceph")+" -- health detail`")
 	}
-	s.Checks = append([]localapi.Check{}, s.Checks...) // a list in JSON, never null
+	s.Checks = append([]localapi.Check{}, s.Checks...) // encode as an empty JSON list, never as null
 
 	next := "check the operator's pods: `kubectl -n " + shell.Quote(client.Namespace) +
 		" get pods -l app.kubernetes.io/name=holdfast-operator`"

@@ -71,7 +71,7 @@ func writeSupport(cmd *cobra.Command, args []string, source support.Source) erro
 		return fault.New(fault.Invalid, "--timeout is %s: want a time such as 2m", limit)
 	}
 	if format, _ := cmd.Flags().GetString("output"); format != "json" && format != "yaml" {
-		if err := emit(cmd, nil, nil, func(io.Writer) {}); err != nil { // refuses an unknown format before the work
+		if err := emit(cmd, nil, nil, func(io.Writer) {}); err != nil { // reject an unknown output format before collecting
 			return err
 		}
 	}

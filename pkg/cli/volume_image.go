@@ -125,7 +125,7 @@ func (m *volumeFromImage) find() (v csiclient.Volume, exists bool, err error) {
 	switch {
 	case err != nil:
 		return v, false, errors.Join(refused, err)
-	case look.Empty && len(v.Nodes) == 0 && m.isReusable(v): // just created, or created by a claim
+	case look.Empty && len(v.Nodes) == 0 && m.isReusable(v): // the volume was just created, or was created for a claim
 		return v, true, nil
 	case look.Import == nil || look.Import.Complete:
 		return v, false, refused

@@ -47,7 +47,7 @@ type Runner interface {
 type ExitError struct {
 	Cmd    string
 	Code   int  // -1 if a signal killed it
-	Killed bool // the signal was SIGKILL, so the program's input is not the cause
+	Killed bool // the program was killed by SIGKILL, so its input is not the cause
 	Stderr string
 }
 
@@ -76,7 +76,7 @@ type System struct{}
 
 var _ Runner = System{}
 
-// Run starts the program, waits for it and kills it when ctx ends.
+// Run starts the program and waits for it. It kills the program when ctx is done.
 func (System) Run(ctx context.Context, c Cmd) (Result, error) { return run(ctx, c, nil) }
 
 // Steady runs programs that must not be interrupted. They run to completion even if ctx is done, and a terminal's Ctrl-C does not reach

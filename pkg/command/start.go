@@ -19,7 +19,7 @@ import (
 // The environment is this process's plus c.Env. Inherited CEPH_* variables are removed, because a user's CEPH_CONF or CEPH_ARGS would point
 // a daemon at the wrong configuration.
 func Start(c Cmd, output *os.File, files ...*os.File) (*os.Process, error) {
-	cmd := exec.Command(c.Name, c.Args...) //nolint:noctx // it outlives every context
+	cmd := exec.Command(c.Name, c.Args...) //nolint:noctx // the program must outlive the context
 	cmd.Dir = cmp.Or(c.Dir, "/")
 	cmd.Env = append(withoutCeph(os.Environ()), c.Env...)
 	if output != nil {
@@ -69,7 +69,7 @@ func Become(c Cmd) error {
 	var limit syscall.Rlimit
 	if err := syscall.Getrlimit(syscall.RLIMIT_NOFILE, &limit); err == nil {
 		limit.Cur = min(limit.Max, openFiles)
-		_ = syscall.Setrlimit(syscall.RLIMIT_NOFILE, &limit) // not above the hard limit
+		_ = syscall.Setrlimit(syscall.RLIMIT_NOFILE, &limit) // never above the hard limit
 	}
 	argv := append([]string{c.Name}, c.Args...)
 	return fmt.Errorf("start %s: %w", c, syscall.Exec(path, argv, append(withoutCeph(os.Environ()), c.Env...)))

@@ -54,7 +54,7 @@ func (a *Adviser) Run(ctx context.Context) {
 	}
 }
 
-// advise checks once, unless a plan is changing the cluster.
+// advise runs one check for plans to propose, unless a plan is changing the cluster.
 func (a *Adviser) advise(ctx context.Context) error {
 	ctx, cancel := context.WithTimeout(ctx, maxAdviseDuration)
 	defer cancel()

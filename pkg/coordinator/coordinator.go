@@ -96,7 +96,7 @@ func New(log Log, members Members, store *certs.Store, planner Planner, pools Po
 
 // commit commits a command on behalf of the caller, and decodes the result into v unless v is nil.
 func (s *Server) commit(ctx context.Context, key string, b fsm.Body, v any) error {
-	if key != "" { // the same key from two callers means two requests
+	if key != "" { // the same key from two different callers identifies two requests
 		key = caller(ctx).String() + " " + key
 	}
 	response, err := s.log.Apply(ctx, fsm.NewCommand(caller(ctx).String(), key, s.now(), b))

@@ -113,7 +113,7 @@ type plain struct{ net.Listener }
 // Accept takes the next connection.
 func (p plain) Accept() (net.Conn, error) {
 	c, err := p.Listener.Accept()
-	return struct{ net.Conn }{c}, err //nolint:wrapcheck // net/http looks at it
+	return struct{ net.Conn }{c}, err //nolint:wrapcheck // net/http inspects the error
 }
 
 // join redeems a token and signs a certificate. A request without a valid secret adds nothing to the raft log, not even a barrier.

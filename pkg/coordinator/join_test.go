@@ -20,7 +20,7 @@ import (
 	"github.com/holdfast-storage/holdfast/pkg/storage"
 )
 
-// counted counts the entries appended to the Raft log.
+// counted is a log that counts the entries appended to it.
 type counted struct {
 	*memory
 
@@ -37,7 +37,7 @@ func (c *counted) Current(ctx context.Context) error {
 	return c.memory.Current(ctx)
 }
 
-// door serves join requests and creates a token for agent/n7.
+// door starts a server for join requests, and creates a token for agent/n7.
 func door(t *testing.T) (*Server, *counted, certs.Token) {
 	t.Helper()
 	log := &counted{memory: newMemory()}

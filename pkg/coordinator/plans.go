@@ -106,7 +106,7 @@ func (s *Server) change(ctx context.Context, key string, b fsm.Body) (*coordinat
 	}
 	var m *coordinatorv1.Plan
 	err := fault.New(fault.NotFound, "plan %s no longer exists", done.Plan)
-	s.log.View(func(state *fsm.State) { // this member was the leader, so it has applied the command
+	s.log.View(func(state *fsm.State) { // this member was the leader, so it has already applied the command
 		if e, ok := state.Plans[done.Plan]; ok {
 			m, err = planMessage(e, true)
 		}

@@ -141,7 +141,7 @@ func (w *Worker) isStale(ctx context.Context, p plan.Plan) bool {
 	}
 	was, _ := executor.Reached(records)
 	now, _ := executor.Reached(w.records(p.ID))
-	return err == nil && reason != "" && now == was // if the journal changed, the plan itself changed the cluster
+	return err == nil && reason != "" && now == was // if the journal has changed, the plan itself caused the change in the cluster
 }
 
 // records returns the journal of a plan.

@@ -12,14 +12,14 @@ import (
 	"github.com/holdfast-storage/holdfast/tests/bubble"
 )
 
-// ended returns the number of cleanups after a started plan.
+// ended returns how often a started plan was cleaned up.
 func (o *other) ended() int {
 	o.mu.Lock()
 	defer o.mu.Unlock()
 	return o.finished
 }
 
-// patient is a step that waits forever and reports that it is waiting.
+// patient is a step that never finishes, and keeps reporting that it is waiting.
 type patient struct {
 	slow
 

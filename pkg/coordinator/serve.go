@@ -142,7 +142,7 @@ func (s *Server) unary(ctx context.Context, request any, info *grpc.UnaryServerI
 type callerStream struct {
 	grpc.ServerStream
 
-	ctx context.Context //nolint:containedctx // grpc.ServerStream has it so
+	ctx context.Context //nolint:containedctx // grpc.ServerStream must return a context
 }
 
 // Context returns the call's context.

@@ -34,7 +34,7 @@ import (
 	"github.com/holdfast-storage/holdfast/pkg/storage"
 )
 
-// alone is a cluster of one member.
+// alone is a coordinator cluster with a single member.
 type alone struct{ leader string }
 
 func (alone) Name() string { return "c1" }

@@ -103,7 +103,7 @@ func (w *Worker) checkAndRun(ctx context.Context, term uint64, e fsm.Entry) erro
 	}
 	goes := err == nil && !now.stuck && isRunnable(&e)
 	if now.due = time.Now().Add(staleCheckInterval); goes {
-		now = planCheck{} // a run invalidates the check
+		now = planCheck{} // running the plan invalidates the result of the check
 	}
 	w.mu.Lock()
 	if w.term == term {

@@ -277,7 +277,7 @@ func TestWhoLeadsNoMoreWorksNoMore(t *testing.T) {
 	})
 }
 
-// other is a Replanner that produces a new plan once the test declares the plans stale.
+// other is a fake Replanner that returns a new plan once the test has marked the plans as stale.
 type other struct {
 	mu   sync.Mutex
 	why  string
@@ -470,7 +470,7 @@ func TestWorkEndsWithItsLease(t *testing.T) {
 	})
 }
 
-// waits is a step that reports nothing and returns when its context is done.
+// waits is a step that reports no progress and returns when its context is done.
 type waits struct {
 	slow
 

@@ -8,7 +8,7 @@ import (
 	"github.com/holdfast-storage/holdfast/pkg/crush"
 )
 
-// flat returns a map with the given number of hosts, optionally in racks, and OSDs of several weights.
+// flat returns a CRUSH map with the given number of hosts, optionally in racks, and OSDs of several weights.
 func flat(hosts, perHost, racks int) string {
 	var s strings.Builder
 	s.WriteString("tunable choose_local_tries 0\ntunable choose_local_fallback_tries 0\ntunable choose_total_tries 50\n" +

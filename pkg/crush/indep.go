@@ -70,7 +70,7 @@ func (c *choice) oneIndep(start, rep, position, end int, parentR int32, failed u
 	}
 }
 
-// giveUp leaves a position empty for good.
+// giveUp leaves a position permanently empty.
 func (c *choice) giveUp(rep int) bool {
 	c.out[rep] = None
 	if c.leaves != nil {

@@ -152,8 +152,8 @@ const DefaultChooseArgs int64 = -1
 // Map is a CRUSH map. Entries of Buckets and Rules are nil for unused IDs.
 type Map struct {
 	Tunables   Tunables
-	Devices    []Device  // by rising id
-	Types      []Type    // by rising id
+	Devices    []Device  // sorted by ID
+	Types      []Type    // sorted by ID
 	Classes    []string  // by class id; "" where an id is not in use
 	Buckets    []*Bucket // Buckets[i] has the id -1-i
 	Rules      []*Rule   // by id

@@ -33,7 +33,7 @@ type compiled struct {
 	largest    int // length of the longest list of IDs
 }
 
-// bucket is a Bucket made ready for drawing.
+// bucket is a Bucket with the precomputed data for its draws.
 type bucket struct {
 	id        ItemID
 	kind      int

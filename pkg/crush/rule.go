@@ -7,7 +7,7 @@ type run struct {
 	working  []ItemID // the items that the previous step chose
 	output   []ItemID // the items that this step chooses
 	leaves   []ItemID // the OSDs below those items, for chooseleaf
-	size     int      // of working
+	size     int      // the number of items in working
 
 	tries, leafTries    uint32
 	localRetries        uint32
@@ -159,7 +159,7 @@ const (
 	accepted verdict = iota
 	rejected
 	collided
-	unplaceable // a bucket contains an invalid item, so this replica is given up
+	unplaceable // a bucket contains an invalid item, so this replica is skipped
 )
 
 // oneFirstN searches for one replica, with retries.

@@ -29,7 +29,7 @@ func WriteFile(path string, data []byte, mode fs.FileMode) error {
 		}
 	}
 	if err != nil {
-		_ = errors.Join(f.Close(), os.Remove(f.Name())) // the first error is the cause
+		_ = errors.Join(f.Close(), os.Remove(f.Name())) // report the first error, which is the cause
 		return fmt.Errorf("write %s: %w", path, stripTempName(err))
 	}
 	return SyncDir(filepath.Dir(path))

@@ -27,7 +27,7 @@ const (
 	Todo State = iota // the precondition holds and nothing of the step is done
 	// Begun means that an interrupted run, or a process that it started, has done part of the step. Do continues from that point.
 	Begun
-	Done // the step's result is in place
+	Done // the step has already taken effect
 )
 
 // Step implements a step of a plan.
@@ -80,7 +80,7 @@ const (
 	Paused       Event = "paused" // between two steps
 	Again        Event = "again"  // resumed after a failure, a pause or a cancellation
 	Completed    Event = "completed"
-	Abandoned    Event = "abandoned" // given up for good; State is the state that the plan left
+	Abandoned    Event = "abandoned" // permanently abandoned; State is the state that the plan left behind
 )
 
 // Record is one entry of a journal.
@@ -153,7 +153,7 @@ func (e *Executor) Run(ctx context.Context, p plan.Plan, j Journal) error {
 		r := &run{Executor: e, plan: p, journal: j, index: i}
 		if err := r.step(ctx); err != nil {
 			if ctx.Err() != nil {
-				return ctx.Err() // the caller has stopped; the plan has not failed
+				return ctx.Err() // the caller has stopped the run; the plan has not failed
 			}
 			err = fmt.Errorf("step %d of %d, %s: %w", i+1, len(p.Steps), p.Steps[i].What, err)
 			return errors.Join(err, e.append(j, Record{Event: Stopped, Step: i, Error: err.Error()}))

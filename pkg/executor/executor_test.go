@@ -18,7 +18,7 @@ import (
 // errKilled stops a run as a crash would: nothing is written after it.
 var errKilled = errors.New("killed")
 
-// world is the state that the fake steps change. Each step has two halves, which run in sequence.
+// world is the state that the fake steps change. Each step consists of two halves, which run in sequence.
 type world struct {
 	halves  []int // how many halves of each step are done: 0 to 2
 	did     []int // how often a half of the step was done
@@ -26,7 +26,7 @@ type world struct {
 	endless bool
 }
 
-// act is a point at which the run may be killed.
+// act counts one action. The run may be killed at any action.
 func (w *world) act() error {
 	if w.endless {
 		return nil

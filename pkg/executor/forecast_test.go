@@ -11,7 +11,7 @@ import (
 	"github.com/holdfast-storage/holdfast/pkg/storage"
 )
 
-// ran returns a plan with steps of the given sizes, and records for the first steps with the given durations.
+// ran returns a plan with steps of the given sizes, and journal records that show its first steps finishing in the given durations.
 func ran(bytes []storage.Bytes, seconds ...int) (p plan.Plan, records []executor.Record) {
 	for _, n := range bytes {
 		p.Steps = append(p.Steps, plan.Step{What: "wave", Sync: n})

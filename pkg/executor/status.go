@@ -52,7 +52,7 @@ const (
 	Ended     Phase = "cancelled" // between two steps
 	Held      Phase = "paused"    // between two steps
 	Succeeded Phase = "completed"
-	GivenUp   Phase = "abandoned" // given up before it reached its target state
+	GivenUp   Phase = "abandoned" // abandoned before it reached its target state
 )
 
 // Moves reports whether the plan continues without a user's action.

@@ -62,7 +62,7 @@ func FromStatus(err error) error {
 		return err
 	}
 	for _, m := range classCodes {
-		if m.code == s.Code() && m.class != Busy && m.class != Token { //nolint:errorlint // classes, not errors in a chain
+		if m.code == s.Code() && m.class != Busy && m.class != Token { //nolint:errorlint // compares error classes, which are never wrapped
 			return New(m.class, "%s", s.Message())
 		}
 	}

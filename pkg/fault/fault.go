@@ -10,16 +10,16 @@ import (
 
 // The classes. Each is a sentinel that errors.Is finds in a chain.
 var (
-	Invalid      = errors.New("invalid")       // the request can never succeed as it is
+	Invalid      = errors.New("invalid")       // the request can never succeed unchanged
 	NotFound     = errors.New("not found")     // the named object does not exist
-	Exists       = errors.New("exists")        // it exists, and differs from the request
+	Exists       = errors.New("exists")        // the object exists, but differs from the request
 	Busy         = errors.New("busy")          // in use; succeeds after it is released
 	Precondition = errors.New("precondition")  // the current state forbids it; the user or another call must change that
 	Exhausted    = errors.New("exhausted")     // no space or no quota left
-	Range        = errors.New("out of range")  // a size or an offset outside what is possible
+	Range        = errors.New("out of range")  // a size or an offset is out of range
 	Unavailable  = errors.New("unavailable")   // the cluster does not respond in time; try again
-	Unsupported  = errors.New("unsupported")   // this cluster, kernel or driver cannot do it
-	Denied       = errors.New("denied")        // credentials are missing, wrong or too weak
+	Unsupported  = errors.New("unsupported")   // this cluster, kernel or driver does not support the request
+	Denied       = errors.New("denied")        // credentials are missing or wrong, or lack permission
 	Aborted      = errors.New("aborted")       // lost a race (a lease expired, or there is a newer writer); try again
 	Token        = errors.New("invalid token") // a pagination token that this service did not issue
 )

@@ -178,7 +178,7 @@ const geometry = 2<<30 | 112<<16 | 'X'<<8 | 100
 // MountedSize returns the kernel's current size of the file system on device, which is mounted at path.
 func MountedSize(kind, device, path string) (storage.Bytes, error) {
 	if kind != XFS {
-		info, err := Probe(device) // ext4 changes its superblock in the device's cache
+		info, err := Probe(device) // ext4 updates its superblock in the device's page cache
 		return info.Size, err
 	}
 	f, err := os.Open(path)
@@ -187,7 +187,7 @@ func MountedSize(kind, device, path string) (storage.Bytes, error) {
 	}
 	defer f.Close()
 	var buf [112]byte
-	if _, _, errno := unix.Syscall(unix.SYS_IOCTL, f.Fd(), geometry, uintptr(unsafe.Pointer(&buf[0]))); errno != 0 { //nolint:gosec // the form that ioctl(2) has, as package unix documents it
+	if _, _, errno := unix.Syscall(unix.SYS_IOCTL, f.Fd(), geometry, uintptr(unsafe.Pointer(&buf[0]))); errno != 0 { //nolint:gosec // the ioctl needs a pointer; package unix documents this pattern
 		return 0, fmt.Errorf("read size of xfs at %s: %w", path, errno)
 	}
 	return infoFromBlocks(XFS, binary.NativeEndian.Uint64(buf[32:]), uint64(binary.NativeEndian.Uint32(buf[:]))).Size, nil

@@ -13,7 +13,7 @@ import (
 	"github.com/holdfast-storage/holdfast/pkg/storage"
 )
 
-// tabled returns a disk with a partition table written by sfdisk.
+// tabled returns the bytes of a disk that sfdisk has partitioned with the given script.
 func tabled(t testing.TB, script string) []byte {
 	t.Helper()
 	if _, err := exec.LookPath("sfdisk"); err != nil {

@@ -14,7 +14,7 @@ import (
 )
 
 const (
-	bootCodeSize = 440              // of sector 0
+	bootCodeSize = 440              // the boot code's size in sector 0
 	maxGapSize   = 16 * storage.MiB // only this much of a gap is compared
 )
 
@@ -32,7 +32,7 @@ func (t Tool) editAndVerify(ctx context.Context, disk string, edited func(Partit
 		return err
 	}
 	gap, err := ReadGap(file)
-	if err != nil && !errors.Is(err, fault.NotFound) { // only the backup is intact: no gap is known
+	if err != nil && !errors.Is(err, fault.NotFound) { // only the backup table is intact, so the gap is unknown
 		return err
 	}
 	gap.To = max(gap.From, min(gap.To, gap.From+maxGapSize))

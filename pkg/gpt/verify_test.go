@@ -12,7 +12,8 @@ import (
 	"github.com/holdfast-storage/holdfast/pkg/storage"
 )
 
-// onFile runs the real programs on a file, although blockdev does not support files. It calls its callback once sfdisk has read a script.
+// onFile runs the real programs on a file, and works around blockdev, which does not support files. It calls its callback after sfdisk has
+// read a script.
 type onFile struct{ after func() }
 
 func (r onFile) Run(ctx context.Context, cmd command.Cmd) (command.Result, error) {

@@ -70,7 +70,7 @@ type Fullness struct {
 	Ratio   float64 // Ceph's full ratio
 	Full    bool    // writes are blocked
 	Fullest float64 // the used fraction of the fullest OSD
-	OSD     string  // its name
+	OSD     string  // the name of the fullest OSD
 }
 
 // Look returns how full the cluster is.

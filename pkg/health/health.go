@@ -41,7 +41,7 @@ type Facts struct {
 	OSDs  []OSD
 	Pools []Pool
 	PGs   []PGs
-	Codes []codes.Code // that are raised
+	Codes []codes.Code // the codes of the failing health checks
 	// Raises are the pools that could have more copies.
 	Raises []placement.Raise
 	// Probe is the result of a recent small read and write. It is needed because the PG states alone prove nothing: if no OSD is left to
@@ -97,9 +97,9 @@ type PGs struct {
 
 // Verdict summarizes the cluster's health, such as whether data is safe and writes work.
 type Verdict struct {
-	Data   Finding // is the data safe
-	Writes Finding // do writes work
-	Spare  Finding // how many more failures can the cluster take
+	Data   Finding // whether the data is safe
+	Writes Finding // whether writes work
+	Spare  Finding // how many more failures the cluster can survive
 	// Raise proposes more copies. It is nil if the pools already have as many copies as the disks allow.
 	Raise *Finding
 }
@@ -133,12 +133,12 @@ const (
 	// DataOneCopy means that the failure of one disk loses data. Its arguments are pools, osds, disks (shared by several OSDs), pgs and
 	// of_pgs.
 	DataOneCopy  Key = "data-one-copy"
-	DataDegraded Key = "data-degraded" // pgs (that have all their copies), of_pgs
-	DataSafe     Key = "data-safe"     // copies: 0 if pools have different numbers
+	DataDegraded Key = "data-degraded" // arguments: pgs (the number that have all their copies), of_pgs
+	DataSafe     Key = "data-safe"     // arguments: copies (0 if the pools differ)
 
 	WritesUnknown Key = "writes-unknown"
 	WritesRefused Key = "writes-refused" // there is no space
-	WritesWait    Key = "writes-wait"    // pgs (that are not active), of_pgs
+	WritesWait    Key = "writes-wait"    // arguments: pgs (the number that are not active), of_pgs
 	WritesStalled Key = "writes-stalled" // Ceph reports no cause, but a test write does not complete
 	WritesRBDOnly Key = "writes-rbd-only"
 	WritesWork    Key = "writes-work"
@@ -149,7 +149,7 @@ const (
 	// redundancy.
 	SpareOSDs Key = "spare-osds"
 
-	RaiseCopies Key = "raise-copies" // pools, osds, hosts, copies (that they have), wanted, bytes
+	RaiseCopies Key = "raise-copies" // arguments: pools, osds, hosts, copies (the current number), wanted, bytes
 )
 
 // Args are the arguments of findings. Zero values, and arguments that do not apply to the finding's key, are omitted.

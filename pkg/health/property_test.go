@@ -10,7 +10,7 @@ import (
 	"github.com/holdfast-storage/holdfast/pkg/obs/codes"
 )
 
-// flaw is a problem and the positive findings that it rules out.
+// flaw is a problem of a cluster, with the positive findings that must not be reported while it exists.
 type flaw struct {
 	name  string
 	apply func(*health.Facts)

@@ -60,7 +60,7 @@ func (f Facts) whyUnreliable() string {
 		return fmt.Sprintf("the OSDs have not reported the state of %d of %d placement groups", unknown, all)
 	case all == 0 && len(f.Pools) > 0:
 		return "Ceph has not reported on the placement groups yet"
-	case serving < all: // Ceph knows of the fault, which explains a failed probe
+	case serving < all: // Ceph already reports the fault, which explains a failed probe
 		return ""
 	case f.Probe == ProbeFailed:
 		return "the OSDs do not respond"

@@ -7,7 +7,7 @@ import (
 	"sync"
 )
 
-// Locks are locks by key. Make them with New.
+// Locks is a set of locks, one for each key. Create it with New.
 type Locks struct {
 	mu    sync.Mutex
 	locks map[string]*lockEntry

@@ -12,8 +12,8 @@ func TestASecondClusterLeavesStorageClassesWithTheFirst(t *testing.T) {
 	const theirs = `[{"clusterID": "other", "monitors": ["10.9.9.9:6789"]}]`
 	var data []byte
 	for _, step := range []struct{ old, want string }{
-		{theirs, "other"}, {"", "other"}, // again, on the previous output
-		{`[{"clusterID": "ceph", "monitors": ["10.0.0.1:3300"], "whenNamed": true}]`, "ceph"}, // the other one is gone
+		{theirs, "other"}, {"", "other"}, // repeat with the previous step's output
+		{`[{"clusterID": "ceph", "monitors": ["10.0.0.1:3300"], "whenNamed": true}]`, "ceph"}, // the other cluster was removed
 		// a user has since added the other cluster, and must specify which cluster each class uses
 		{`[{"clusterID": "ceph", "monitors": ["10.0.0.1:3300"]}, ` + theirs[1:], "ceph other"},
 		// an earlier cluster that still has volumes

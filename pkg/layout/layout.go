@@ -100,7 +100,7 @@ type Disk struct {
 
 // Slice is an md array of equally sized parts of several disks.
 type Slice struct {
-	Size    storage.Bytes `json:"size_bytes"` // of each member
+	Size    storage.Bytes `json:"size_bytes"` // the size of each member
 	Level   Level         `json:"level"`
 	Members []string      `json:"members"` // disks, in the order in which they joined
 }

@@ -335,7 +335,7 @@ func TestAReplacementMayBeSlightlySmaller(t *testing.T) {
 		if err != nil || step.After != step.Before || after.Unused() != 0 || after.Free(after.Disks[0]) != 0 {
 			t.Fatalf("%d disks: %+v, %v", n, step, err)
 		}
-		// The smaller disk does not reduce the usable size of disks added later.
+		// A slightly smaller disk in the pool must not reduce the usable size of disks that are added later.
 		more, _, err := after.Grow(Change{Add: []Disk{{ID: "more", Size: size}}}, 1e8)
 		want := fresh(t, have.Policy, disks([]int{40, 40, 40, 40}[:n+1]...))
 		if err != nil || more.Capacity() != want.Capacity() || more.Unused() != 0 {

@@ -9,7 +9,7 @@ import (
 	"github.com/spf13/cobra"
 )
 
-// tree is a small program.
+// tree returns the command tree of a small example program.
 func tree() *cobra.Command {
 	root := &cobra.Command{Use: "tool", Short: "Do things", SilenceErrors: true, SilenceUsage: true}
 	root.PersistentFlags().BoolP("help", "h", false, "show what the command does")

@@ -35,7 +35,7 @@ var cluster = metrics.Cluster{
 
 func role(name string) map[string]string { return map[string]string{"role": name} }
 
-// page joins sources and returns the text, which Prometheus' own rules must accept.
+// page merges the sources' metrics and returns the page's text, which must pass Prometheus' own checks.
 func page(t *testing.T, sources ...metrics.Source) (string, error) {
 	t.Helper()
 	joined, err := metrics.Join(t.Context(), sources)
@@ -92,8 +92,8 @@ func TestAPageHasEveryProcessByItsRoleAndTheClusterOnce(t *testing.T) {
 	}
 }
 
-// TestMonitorsKnowWhatTheLeaderAloneTells checks that relabeling drops the leader pod's labels from the cluster-wide series, and only from
-// those.
+// TestMonitorsKnowWhatTheLeaderAloneTells checks that Prometheus' relabeling drops the leader pod's labels from the cluster-wide series,
+// and only from those.
 func TestMonitorsKnowWhatTheLeaderAloneTells(t *testing.T) {
 	told, err := metrics.Own(func(_ context.Context, v metrics.Values) { cluster.Tell(v) })(t.Context())
 	if err != nil || len(told) == 0 {

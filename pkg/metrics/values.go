@@ -10,7 +10,7 @@ var PlanForecast = Describe("holdfast_plan_forecast_seconds",
 	"Estimated remaining time of a running plan; the bound label is low, likely or high.",
 	"plan", "bound")
 
-// Describe makes the description of a metric.
+// Describe creates the description of a metric.
 func Describe(name, help string, labels ...string) *prometheus.Desc {
 	return prometheus.NewDesc(name, help, labels, nil)
 }

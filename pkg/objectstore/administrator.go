@@ -23,7 +23,7 @@ func (t Tool) MakeAdministrator(ctx context.Context) (Key, error) {
 	if err != nil {
 		out, err = t.Run(ctx, "user", "create", "--uid", Administrator, "--display-name", "Holdfast", "--caps", administratorCaps)
 	}
-	if err != nil { // another gateway of the store may have been faster
+	if err != nil { // another gateway of the store may have created the user first
 		if created, again := look(); again == nil {
 			out, err = created, nil
 		}
@@ -45,7 +45,7 @@ type storedKey struct {
 
 func (k storedKey) key() Key { return Key{k.ID, storage.NewSecret(k.Secret)} }
 
-// RootPool has the gateways' configuration. Read access to it gives access to every user's keys.
+// RootPool is the pool that stores the gateways' configuration. Read access to it gives access to every user's keys.
 const RootPool = ".rgw.root"
 
 // Namespace is Holdfast's RADOS namespace in RootPool. Gateways do not use it. It contains one object per store, named by AdministratorIn,
@@ -57,7 +57,7 @@ func AdministratorIn(store string) string { return "administrator." + store }
 
 // Encode returns the key in the format that is stored in the object named by AdministratorIn.
 func (k Key) Encode() ([]byte, error) {
-	text, err := json.Marshal(storedKey{k.ID, k.Secret.Reveal()}) //nolint:gosec // for a place where all keys are
+	text, err := json.Marshal(storedKey{k.ID, k.Secret.Reveal()}) //nolint:gosec // the key is stored next to all other keys
 	if err != nil {
 		return nil, fmt.Errorf("encode the administrator's key: %w", err)
 	}

@@ -20,7 +20,7 @@ import (
 	"github.com/holdfast-storage/holdfast/pkg/storage"
 )
 
-// Bucket holds objects.
+// Bucket is an S3 bucket.
 type Bucket struct {
 	Name    string
 	ID      string // unique: a later bucket of the same name has another ID
@@ -144,11 +144,11 @@ type s3ErrorBody struct {
 	Message string
 }
 
-// put sends a request for S3, signed with a user's key.
+// put sends an S3 PUT request, signed with a user's key.
 func (s *Store) put(ctx context.Context, key Key, path string, header http.Header, body []byte) error {
 	request, err := http.NewRequestWithContext(ctx, http.MethodPut, s.access.Endpoint+path, bytes.NewReader(body))
 	if err != nil {
-		return err //nolint:wrapcheck // the caller says what for
+		return err //nolint:wrapcheck // the caller adds context
 	}
 	for name, values := range header {
 		request.Header[name] = values
@@ -158,12 +158,12 @@ func (s *Store) put(ctx context.Context, key Key, path string, header http.Heade
 	}
 	response, err := s.http.Do(request)
 	if err != nil {
-		return err //nolint:wrapcheck // the caller says what for
+		return err //nolint:wrapcheck // the caller adds context
 	}
 	defer response.Body.Close()
 	reply, err := io.ReadAll(io.LimitReader(response.Body, 1<<16))
 	if err != nil || response.StatusCode < http.StatusMultipleChoices {
-		return err //nolint:wrapcheck // the caller says what for
+		return err //nolint:wrapcheck // the caller adds context
 	}
 	var said s3ErrorBody
 	_ = xml.Unmarshal(reply, &said) // without a body, the status is the message

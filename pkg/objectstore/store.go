@@ -56,7 +56,7 @@ func (k Key) Sign(request *http.Request, body [sha256.Size]byte) error {
 	sum := hex.EncodeToString(body[:])
 	request.Header.Set("X-Amz-Content-Sha256", sum)
 	as := aws.Credentials{AccessKeyID: k.ID, SecretAccessKey: k.Secret.Reveal()}
-	return v4.NewSigner().SignHTTP(request.Context(), as, request, sum, "s3", "us-east-1", time.Now()) //nolint:wrapcheck // the caller says what for
+	return v4.NewSigner().SignHTTP(request.Context(), as, request, sum, "s3", "us-east-1", time.Now()) //nolint:wrapcheck // the caller adds context
 }
 
 // accessFile returns the path of the file that stores the Access of the gateway's admin user.
@@ -169,7 +169,7 @@ func (s *Store) wrapError(doing string, err error) error {
 		return fault.New(fault.Unavailable, "%s: cannot parse the response of the gateway %s", doing, s.access.Endpoint)
 	}
 	for _, r := range gatewayErrors {
-		if errors.Is(err, r.reason) { // its text has only a request ID, which does not help the user
+		if errors.Is(err, r.reason) { // the error's text has only a request ID, which does not help the user
 			return fault.New(r.class, "%s: %s", doing, r.text)
 		}
 	}

@@ -19,7 +19,7 @@ type State string
 const (
 	Absent  State = "absent"  // no signature
 	Intact  State = "intact"  // header and entries have the right checksums
-	Damaged State = "damaged" // the signature is there and a checksum or a field is wrong
+	Damaged State = "damaged" // the signature is present, but a checksum or a field is wrong
 )
 
 // Copy is the primary or the backup GPT.
@@ -34,7 +34,7 @@ type Copy struct {
 type MBR struct {
 	Signature  bool // 55 AA at byte 510
 	Used       int  // entries that have a type and a size
-	Protective bool // an entry of type EE: a GPT is or was there
+	Protective bool // there is an entry of type EE: the disk has or had a GPT
 	Code       bool // boot code or anything else in the first 440 bytes
 }
 

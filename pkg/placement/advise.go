@@ -340,7 +340,7 @@ func (a *Advice) computeTolerance() {
 		}
 		s := Survival{l.Type, spare}
 		if !below {
-			s.Failures = spare / min(a.Size, domains-l.Count+1) // each of the other buckets has at least one
+			s.Failures = spare / min(a.Size, domains-l.Count+1) // each of the other buckets holds at least one failure domain
 		}
 		if s.Failures == 0 {
 			a.addReason("beware: one %s may hold more copies or shards of the same data than can be lost, so its death can lose data", l.Type)

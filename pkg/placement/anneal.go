@@ -27,7 +27,7 @@ var heats = []float64{0.2, 0.05, 0.5}
 
 type attempt struct {
 	hot, cold, budget float64
-	durationFactor    int // the duration, as a multiple of the shortest
+	durationFactor    int // the search's duration, as a multiple of the shortest search
 }
 
 // tuneTarget describes the plan that tune aims for. The plan's fill level should be close to the target level. Its moves, counted from the
@@ -36,7 +36,7 @@ type tuneTarget struct {
 	start   *savedPlacement
 	level   float64
 	least   int64
-	bundled bool // some shards move together
+	bundled bool // the rule makes some shards move together
 }
 
 // tune improves a plan by simulated annealing. Moves are counted from start.
@@ -47,7 +47,7 @@ func (g *group) tune(start *savedPlacement, lowest float64, least int64) {
 		if g.anneal(bundledTries, a); !g.isNearTarget(a) {
 			g.approach(a)
 		}
-	case !g.even: // with equal shards, chains of moves have already found the optimum
+	case !g.even: // with equally sized shards, the solver has already found the optimum
 		g.anneal(annealAttempts, a)
 	}
 	g.squeeze(a)

@@ -126,7 +126,7 @@ func (w *world) balanceGroup(g *group, o BalanceOptions, left int64) groupResult
 	if g.isWorthMoving(from, res) {
 		return res
 	}
-	if o.MaxMoves > 0 { // the first few of many moves may gain nothing on their own
+	if o.MaxMoves > 0 { // the first few of many moves may bring no gain until the rest follow
 		some := g.save()
 		g.load(from)
 		if all := g.balance(start, false, 0); g.isWorthMoving(from, all) {
@@ -182,7 +182,7 @@ type groupResult struct {
 }
 
 // levelFactors are the levels to try in order, as multiples of the lowest level. If shards differ in size, the lowest level is rarely
-// reachable, and the last thousandths cost the most moves.
+// reachable, and the last tenths of a percent cost the most moves.
 var levelFactors = []float64{
 	1, 1.0005, 1.001, 1.0015, 1.002, 1.0025, 1.003, 1.0035, 1.004, 1.0045, 1.005, 1.006, 1.008, 1.01, 1.015, 1.02, 1.03, 1.05, 1.1,
 }
@@ -370,7 +370,7 @@ func (g *group) describeTightBucket(b *bound, lowest float64) string {
 	}
 	for _, in := range b.inner {
 		if b.arcs[in.arc^1].left < b.full[in.arc] {
-			continue // it holds less than the rule allows
+			continue // the bucket holds less than the rule allows
 		}
 		var below, held float64
 		for i, o := range g.ids {

@@ -26,7 +26,7 @@ type bound struct {
 	work         int // the remaining work budget for linear programs
 }
 
-// inner is an arc into a failure domain.
+// inner is an arc of the flow network that leads into a failure domain.
 type inner struct {
 	arc    int32
 	pool   *pool

@@ -110,7 +110,7 @@ func (w *world) shares(p *pool, places []int32) []float64 {
 	for i := p.first; i < p.end; i++ {
 		q := &w.pgs[i]
 		part := 1 / float64(hashes) / float64(w.OSDs.DataShards(p.Pool))
-		if q.seed < hashes/2 && q.seed+hashes/2 >= p.PGs { // pg_num is no power of two, and this PG has not been split (ceph_stable_mod)
+		if q.seed < hashes/2 && q.seed+hashes/2 >= p.PGs { // pg_num is not a power of two, and this PG has not been split (ceph_stable_mod)
 			part *= 2
 		}
 		for _, o := range places[q.at : int(q.at)+int(q.n)] {

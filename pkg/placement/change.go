@@ -93,7 +93,7 @@ func PlanChange(before, after Cluster, prefer Prefer) (*Change, error) {
 	for i := range w.pgs {
 		c.ShardsTotal += int64(w.pgs[i].n)
 	}
-	if w.countsShards { // the bounds above are in shards
+	if w.countsShards { // the bounds above count shards, not bytes
 		_, c.BytesLowerBound = w.leastForSparse()
 	}
 	return c, nil

@@ -12,7 +12,7 @@ import (
 	"github.com/holdfast-storage/holdfast/pkg/storage"
 )
 
-// balanced is case B with its upmaps in place.
+// balanced returns case B with its upmaps applied.
 func balanced(t testing.TB) (*placementtest.Image, placement.Cluster) {
 	t.Helper()
 	im := placementtest.Cases()[2].Image(t)
@@ -37,7 +37,7 @@ func after(t testing.TB, im *placementtest.Image, c placement.Cluster) *placemen
 	return next
 }
 
-// changesOfB are changes of case B.
+// changesOfB lists the changes that the tests apply to case B.
 var changesOfB = map[string]func(*placement.Editor) error{
 	"one more host": func(e *placement.Editor) error {
 		var sizes []storage.Bytes
@@ -148,7 +148,7 @@ func TestChangesOfUnseenClusters(t *testing.T) {
 	}
 }
 
-// spared counts the plans that minimize bytes, and how many of them are good.
+// spared counts the plans that minimize moved bytes, and how many of those are good.
 type spared struct{ all, good int }
 
 // count evaluates one plan against the lower bound that the plan itself reports. The plan that minimizes upmap pairs serves as a

@@ -73,8 +73,8 @@ func carriedOut(c placement.Cluster, plan *placement.Balance) placement.Cluster 
 	return c
 }
 
-// TestAPoolWithoutClassHidesNoImbalance spreads the manager's small pool over all OSDs and each other pool over one class. A large pool on
-// all OSDs must not hide an imbalance either.
+// TestAPoolWithoutClassHidesNoImbalance spreads the manager's small pool over all OSDs, and each other pool over one device class. The pool
+// that uses all OSDs must not hide an imbalance within a class, even if that pool is large.
 func TestAPoolWithoutClassHidesNoImbalance(t *testing.T) {
 	for _, bytes := range []int64{18 << 20, 300 << 30} {
 		if !thorough() && bytes > 1<<30 {
@@ -142,7 +142,7 @@ func TestAPoolWithFewPGsGetsAHint(t *testing.T) {
 	}
 }
 
-// TestACRUSHMapIsOneInAllForms includes text from a release that omits the sizes of rules.
+// TestACRUSHMapIsOneInAllForms checks that all formats of a map decode alike, including text from a release that omits the sizes of rules.
 func TestACRUSHMapIsOneInAllForms(t *testing.T) {
 	want := evened(t, dumped(t, "four-hosts", "osd.json", "crush.bin"), placement.BalanceOptions{})
 	for _, form := range []string{"crush17.txt", "crush17.json"} {
@@ -176,7 +176,7 @@ func TestCopiesThatDoNotFitAnyMoreAreNamed(t *testing.T) {
 	}
 }
 
-// TestUsableSpaceGoesByTheSizesOfDisks uses CRUSH weights that disagree with the disk sizes.
+// TestUsableSpaceGoesByTheSizesOfDisks checks that usable space is computed from disk sizes when the CRUSH weights disagree with them.
 func TestUsableSpaceGoesByTheSizesOfDisks(t *testing.T) {
 	c := dumped(t, "three-hosts", "osd.json", "crush.bin")
 	right := evened(t, c, placement.BalanceOptions{})
@@ -197,7 +197,7 @@ func TestUsableSpaceGoesByTheSizesOfDisks(t *testing.T) {
 
 func TestReweightsThatWereLeftAreNamed(t *testing.T) {
 	c := dumped(t, "three-hosts", "osd.json", "crush.bin")
-	c.OSDs.OSDs[3].Weight, c.OSDs.OSDs[7].Weight = crush.One*85/100, 0 // the second is out
+	c.OSDs.OSDs[3].Weight, c.OSDs.OSDs[7].Weight = crush.One*85/100, 0 // osd.7 is out
 	if h := hint(evened(t, c, placement.BalanceOptions{}).Hints, placement.Reweighted); h.Command != "ceph osd reweight 3 1" {
 		t.Errorf("%+v", h)
 	}

@@ -111,7 +111,7 @@ func (c Cluster) RaiseOf(p *osdmap.Pool) (*Raise, error) {
 	hosts := c.osdsByHost(root)
 	now, to := Copies{p.Size, p.MinSize, spread}, CopiesFor(hosts)
 	to.Size, to.MinSize = max(to.Size, now.Size), max(to.MinSize, now.MinSize)
-	crowded := to.Size > now.Size && now.Spread == OverHosts && countFull(hosts) < to.Size // more copies than hosts
+	crowded := to.Size > now.Size && now.Spread == OverHosts && countFull(hosts) < to.Size // the pool has more copies than there are hosts
 	if !to.Spread.wider(now.Spread) && !crowded || to.Spread == OverHosts && countFull(hosts) < to.Size {
 		to.Spread = now.Spread // with three hosts, a four-copy pool stays spread over OSDs
 	}

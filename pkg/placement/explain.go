@@ -96,7 +96,7 @@ func ExplainPool(c Cluster, id int64) (*Explanation, error) {
 	return e, nil
 }
 
-// explainBalance adds how balanced the OSDs of a pool are.
+// explainBalance adds the balance of a pool's OSDs to the explanation.
 func (w *world) explainBalance(e *Explanation, p *pool) {
 	for _, g := range w.groups() {
 		if slices.Contains(g.members, p) {

@@ -97,7 +97,7 @@ func (w *world) shortageHint(p *pool) (Hint, bool) {
 			if n := min(need, places); len(existing) < n {
 				return w.newShortageHint(p, w.typeName(l.kind), n, len(existing)), true
 			}
-			if outside >= 0 { // CRUSH drops a copy that it draws from there, and does not retry
+			if outside >= 0 { // CRUSH drops a copy that it would place on this OSD, and does not retry
 				return Hint{
 					Key: PoolShort, Command: "ceph osd crush move HOST TYPE=NAME",
 					Text: fmt.Sprintf("pool %s: osd.%d is in no %s, so some PGs get too few copies", p.Name, outside, w.typeName(l.kind)),

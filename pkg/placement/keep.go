@@ -107,7 +107,7 @@ func (w *world) fillEmptiest(p *pg, want int) {
 		}
 		if best != none {
 			places[place] = best
-			w.osds[best].load += p.size // spreads the following shards; loads are recomputed afterwards
+			w.osds[best].load += p.size // this spreads the following shards; the loads are recomputed afterwards
 		}
 	}
 }
@@ -215,7 +215,7 @@ func (g *group) evictShard(p *pg, place int) {
 	g.sum()
 }
 
-// index is the number of a PG.
+// index returns a PG's index in world.pgs.
 func (w *world) index(p *pg) int32 {
 	return int32(p.pool.first) + int32(p.seed)
 }

@@ -145,7 +145,7 @@ func set(m *osdmap.Map, upmaps []placement.Upmap) {
 func TestChangesKeepPoolsOfMSRRulesInTheirDomains(t *testing.T) {
 	for _, prefer := range []placement.Prefer{placement.PreferBytes, placement.PreferPairs} {
 		if !thorough() && prefer == placement.PreferBytes {
-			continue // it takes ten times as long
+			continue // this case takes ten times as long
 		}
 		before, after := msrCluster(t), msrCluster(t)
 		if err := after.Crush.SetItemWeight(9, 8*crush.One); err != nil {

@@ -26,11 +26,11 @@ type shardArc struct {
 	places int
 }
 
-// cut is a set of arcs that all data has to pass.
+// cut is a set of arcs through which all data must flow.
 type cut struct {
 	fixed int64     // the capacity of its constant arcs
 	sinks []int     // the indexes of the OSDs whose arcs it contains
-	outer []float64 // the shards per PG that it contains, by outer bucket
+	outer []float64 // by outer bucket: the shards per PG that the cut's arcs carry
 }
 
 const (

@@ -19,7 +19,7 @@ import (
 // one augmenting path at a time.
 type oracle struct {
 	*placementtest.Random
-	pools  []placementtest.RandomPool // of one group
+	pools  []placementtest.RandomPool // the pools of one group
 	osds   []int
 	demand map[int64]float64 // by pool: the load of its placed shards
 }
@@ -60,7 +60,8 @@ func (o oracle) size(p placementtest.RandomPool, pg uint32) float64 {
 	return float64(bytes)
 }
 
-// edges lists a pool's OSDs, the two buckets above each OSD that constrain a PG, and how many of the PG's shards an outer bucket may hold.
+// edges returns a pool's OSDs, the two buckets above each OSD that constrain a PG, and the maximum number of a PG's shards in an outer
+// bucket.
 func (o oracle) edges(p placementtest.RandomPool) (osds []int, outer, inner []int, each int) {
 	each = 1
 	for _, i := range o.osds {
@@ -163,8 +164,8 @@ func (o oracle) sizes(osd int) (sizes []float64) {
 	return sizes
 }
 
-// whole bounds how much of an OSD's free space whole shards can fill. It counts how many of the smallest shards fit, and allows at most the
-// sum of that many of the largest.
+// whole returns an upper bound on how much of an OSD's free space can be filled with whole shards. It counts how many of the smallest
+// shards fit, and returns at most the sum of the same number of the largest shards.
 func (o oracle) whole(osd int, space float64) float64 {
 	if o.Bytes == nil {
 		return math.Floor(space)
@@ -293,7 +294,7 @@ func (o oracle) work(before map[osdmap.PG]osdmap.Mapping) result {
 		}
 	}
 	r := result{usable: mean / high}
-	if o.Bytes == nil { // whole shards: try the levels at which some OSD takes one more
+	if o.Bytes == nil { // with whole shards, try the levels at which some OSD gets one more shard
 		var levels []float64
 		for _, i := range o.osds {
 			w := float64(o.OSDs[i].Milli) / 1000
@@ -418,7 +419,7 @@ func thorough() bool { return os.Getenv("HOLDFAST_PLACEMENT_CLUSTERS") != "" }
 func TestUnseenClusters(t *testing.T) {
 	placementtest.NeedTools(t)
 	var sum tally
-	for _, seed := range clusters(t, 1, 4) { // pools of all kinds, and plans that take a second
+	for _, seed := range clusters(t, 1, 4) { // these seeds cover all kinds of pools and plan quickly
 		sum.try(t, seed)
 	}
 	t.Logf("of one size: %d of %d groups at the bound; of several sizes: %d of %d within 0.2 %% of it and 3 %% of the least bytes; "+
@@ -432,7 +433,7 @@ func TestUnseenClusters(t *testing.T) {
 	}
 }
 
-// try plans for one cluster.
+// try computes and checks the plans for one cluster.
 func (sum *tally) try(t *testing.T, seed uint64) {
 	t.Helper()
 	r := placementtest.NewRandom(seed)

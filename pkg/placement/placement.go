@@ -61,7 +61,7 @@ type pool struct {
 	*osdmap.Pool
 	rule       *rule
 	number     int // the pool's index in the OSD map
-	first, end int // its PGs
+	first, end int // the index range of the pool's PGs
 	positional bool
 	// A sparse pool is nearly empty, and is balanced by shard count instead of bytes: see findSparse.
 	sparse bool
@@ -77,7 +77,7 @@ type pg struct {
 	// A frozen PG must not move, because it violates the rule, or because Ceph ignores or cancels its upmaps.
 	frozen bool
 	size   int64 // the load of one shard: its size in bytes, or 1, or 0
-	bytes  int64 // of one shard
+	bytes  int64 // the size of one shard
 }
 
 type osd struct {

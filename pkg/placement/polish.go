@@ -20,7 +20,7 @@ type swap struct {
 	to        int32
 	level     float64 // the level of the fuller of the two OSDs afterwards
 	cost      int64   // the change in the plan's moved bytes
-	thrifty   bool    // accept only swaps that move no more than they relieve
+	thrifty   bool    // accept only swaps that move no more bytes than they take off the OSD
 }
 
 // polish improves the balance when shards differ in size. The fullest OSD repeatedly swaps a larger shard for a smaller one, choosing the

@@ -48,7 +48,7 @@ func TestTwelvePoolsOfUnequalPGsAreEvenInBytes(t *testing.T) {
 	}
 }
 
-// TestAnEmptyPoolIsSpreadByWeight places the empty pool next to a pool with PGs of equal or of varied sizes.
+// TestAnEmptyPoolIsSpreadByWeight checks the placement of an empty pool in a cluster whose other pool has PGs of equal or of varied sizes.
 func TestAnEmptyPoolIsSpreadByWeight(t *testing.T) {
 	placementtest.NeedTools(t)
 	for _, varied := range []int64{0, 1} {

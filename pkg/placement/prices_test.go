@@ -9,7 +9,8 @@ import (
 	"github.com/holdfast-storage/holdfast/pkg/placement/placementtest"
 )
 
-// TestNoPlanIsCheaperThanTheCheapestPlaces uses generated clusters with all kinds of rules, including erasure-coded pools.
+// TestNoPlanIsCheaperThanTheCheapestPlaces checks the lower bound on moves, on generated clusters with all kinds of rules, including
+// erasure-coded pools.
 func TestNoPlanIsCheaperThanTheCheapestPlaces(t *testing.T) {
 	placementtest.NeedTools(t)
 	looked := 0

@@ -167,7 +167,7 @@ func (c *costs) shortest() (dist, before []int, last int) {
 	return dist, before, last
 }
 
-// prices returns prices per OSD at which no step pays off. A move costs 1.
+// prices returns a price for each OSD, such that no step lowers the total cost. A move costs 1.
 func (c *costs) prices() []float64 {
 	dist, _, _ := c.shortest()
 	list := make([]float64, c.n-1)

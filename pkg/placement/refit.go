@@ -79,7 +79,7 @@ func (g *group) refitCosts(o int32, sizes []int64, space, quantum, step int64) [
 	top := int(beyond / quantum)
 	sums := make([]uint64, top/64+2)
 	sums[0] = 1
-	var rounding, smallest int64 // a sum may have lost a quantum for each of its shards
+	var rounding, smallest int64 // rounding may have reduced a sum by one quantum for each of its shards
 	for _, s := range sizes {
 		shiftIn(sums, int(s/quantum), top)
 		if smallest += s / quantum; smallest <= int64(top) {

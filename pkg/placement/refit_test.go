@@ -129,7 +129,7 @@ func merge(a, b spans, grain float64) (all spans) {
 	return all
 }
 
-// takes returns the possible sums of the shards that an OSD may receive.
+// takes returns the possible total sizes of the shards that an OSD may receive.
 func (o oracle) takes(osd int) (all spans) {
 	sizes := o.sizes(osd)
 	var x span

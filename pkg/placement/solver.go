@@ -107,7 +107,7 @@ func (s *solver) at(x shard) int32 { return s.cur[int(s.pgs[x.pg].at)+int(x.plac
 
 func (s *solver) size(x shard) int64 { return s.pgs[x.pg].size }
 
-// slack returns an OSD's room below its cap.
+// slack returns how much load an OSD can still take before it reaches its cap.
 func (s *solver) slack(o int32) int64 { return s.cap[o] - s.osds[o].load }
 
 // allowed reports whether a shard may move to an OSD: the rule must allow it, and upmap pairs must be able to express it.
@@ -208,7 +208,7 @@ func (s *solver) undoUpmaps() {
 		for _, x := range s.own[o] {
 			p := &s.pgs[x.pg]
 			if s.slack(o) >= 0 || !s.isUpmapped(p, int(x.place)) {
-				break // upmapped ones are first
+				break // upmapped shards come first in the list
 			}
 			for i, home := range s.basePlaces(p) {
 				if p.pool.positional && i != int(x.place) || !s.isOSD(home) {
@@ -362,7 +362,7 @@ func (s *solver) movable(o int32) []shard {
 func (s *solver) pick(shards []shard, to int32, hops []hop, from, start int32) (shard, bool) {
 	for _, x := range shards {
 		if s.sender[to] && !s.wide && s.old[int(s.pgs[x.pg].at)+int(x.place)] != to {
-			continue // senders only take back their own shards
+			continue // a sender may only receive shards that it originally had
 		}
 		if s.allowed(x, to) && !onChain(hops, from, start, x.pg) {
 			return x, true

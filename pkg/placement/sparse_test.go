@@ -95,7 +95,7 @@ func TestEmptyPoolsUseNewDisks(t *testing.T) {
 	}
 }
 
-// TestAFullHostDoesNotHideTheOthers adds disks to one host. The disks of the other two hosts always hold all PGs.
+// TestAFullHostDoesNotHideTheOthers adds disks to only one of three hosts. Each of the other two hosts must still hold a copy of every PG.
 func TestAFullHostDoesNotHideTheOthers(t *testing.T) {
 	got := shardsOf(t, last(expanded(t, threeHosts(t, 0), "n0", "n0")), 2)
 	if slices.Sort(got); !slices.Equal(got, []int{10, 11, 11, 32, 32}) {
@@ -168,7 +168,7 @@ func TestAPoolIsNotEmptyIfItIsUnknownOrHasManyObjects(t *testing.T) {
 	}
 }
 
-// TestEmptyPoolsAreAsEvenAsTheSolverCanMakeThem compares with the bound for shards of one size, on hosts of random sizes.
+// TestEmptyPoolsAreAsEvenAsTheSolverCanMakeThem compares the plan with the bound for equally sized shards, on hosts of random sizes.
 func TestEmptyPoolsAreAsEvenAsTheSolverCanMakeThem(t *testing.T) {
 	for seed := range uint64(20) {
 		random := rand.New(rand.NewPCG(seed, 0))
@@ -232,7 +232,7 @@ func TestAvailableSpaceFollowsThePlacesOfPGs(t *testing.T) {
 	for name, test := range map[string]struct {
 		cluster placement.Cluster
 		pool    int64
-		used    storage.Bytes // of osd.1
+		used    storage.Bytes // the used space of osd.1
 		want    storage.Bytes
 	}{
 		"hosts of 300, 100 and 100": {last(expanded(t, threeHosts(t, 0), "n0", "n0")), 2, 0, 95 * storage.GiB},

@@ -21,7 +21,7 @@ func (s *staging) within(c Cluster) (*world, error) {
 	for i := range w.pgs {
 		p := &w.pgs[i]
 		desired := [][]int32{s.at, s.target}
-		if w.isEmpty(p) { // an empty PG need not be held in place, and every upmap costs the monitors a commit
+		if w.isEmpty(p) { // an empty PG needs no upmap to keep it in place, and every upmap costs the monitors a commit
 			slices.Reverse(desired)
 		}
 		for _, wish := range desired {
@@ -76,7 +76,7 @@ func (s *staging) finish(path Path) error {
 	return nil
 }
 
-// describeSkipped describes skipped changes in words, so that nobody mistakes them for commands to run.
+// describeSkipped describes skipped changes in words, so that users do not mistake them for commands to run.
 func describeSkipped(change []string) (list []string) {
 	for _, line := range change {
 		var osd int

@@ -11,7 +11,7 @@ import (
 	"github.com/holdfast-storage/holdfast/pkg/placement/osdmap"
 )
 
-// pinned returns a cluster of two hosts and a pool whose rule takes one host by name, or that host's OSDs of one class.
+// pinned returns a cluster of two hosts, with a pool whose rule selects one host by name, or that host's OSDs of one class.
 func pinned(t *testing.T, take string) placement.Cluster {
 	t.Helper()
 	m, err := crush.ParseText([]byte(`

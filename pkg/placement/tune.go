@@ -78,7 +78,7 @@ func (t *tuner) addShard(s, o int32) {
 	}
 }
 
-// removeShard undoes hold.
+// removeShard undoes addShard.
 func (t *tuner) removeShard(s, o int32) {
 	list := t.held[o]
 	last := list[len(list)-1]
@@ -103,7 +103,7 @@ func (t *tuner) next() uint64 {
 	return t.state * 0x2545f4914f6cdd1d
 }
 
-// randomBelow is a number from 0 to n-1.
+// randomBelow returns a pseudo-random number from 0 to n-1.
 func (t *tuner) randomBelow(n int) int { return int((t.next() >> 33) * uint64(n) >> 31) }
 
 // search makes proposals until the energy is 0 or the limit is reached, and returns the best state.

@@ -16,7 +16,7 @@ type Upmap struct {
 	Pairs []osdmap.Pair
 }
 
-// Command is the command that makes the change.
+// Command returns the Ceph command that applies the upmap.
 func (u Upmap) Command() string {
 	if len(u.Pairs) == 0 {
 		return "ceph osd rm-pg-upmap-items " + shell.Quote(u.PG.String())

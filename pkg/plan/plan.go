@@ -28,7 +28,7 @@ type DiskID string
 // Use is what a plan does with a disk.
 type Use string
 
-// The uses.
+// The ways in which a plan can use a disk.
 const (
 	Take    Use = "take"    // a free disk joins the subject, and its contents are destroyed
 	Keep    Use = "keep"    // the disk stays part of the subject

@@ -12,7 +12,7 @@ import (
 	"github.com/holdfast-storage/holdfast/pkg/storage"
 )
 
-// spreads maps failure domains to spreads, where the names differ.
+// spreads maps failure domains to placement.Spread values, where the names differ.
 var spreads = map[string]placement.Spread{"osd": placement.OverOSDs, "host": placement.OverHosts}
 
 // respread returns the change that spreads a pool's copies as advised, or nil. A pool that already uses the requested failure domain keeps

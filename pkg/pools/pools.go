@@ -39,7 +39,7 @@ type State struct {
 type world struct {
 	osds  *osdmap.Map
 	crush *crush.Map
-	pgs   map[osdmap.PG]placement.PGStat // only set where sizes matter
+	pgs   map[osdmap.PG]placement.PGStat // only set if the plan depends on PG sizes
 }
 
 func read(ctx context.Context, c ceph.Cluster) (world, error) {
@@ -112,12 +112,12 @@ func (w world) typeName(id int) string {
 	return fmt.Sprint("type ", id)
 }
 
-// root returns the bucket that a pool's rule takes, or nil if there is none. For a new pool, it uses the rule that the pool will get
+// root returns the root bucket of a pool's rule, or nil if there is none. For a new pool, it uses the rule that the pool will get
 // (placement.Advice.Rule).
 func (w world) root(pool, class string) *crush.Bucket {
 	if p := w.pool(pool); p != nil {
 		if r := w.rule(p); r != nil {
-			for _, s := range slices.Backward(r.Steps) { // the last take, as in spread
+			for _, s := range slices.Backward(r.Steps) { // use the last take step, as the spread method does
 				if s.Op == crush.OpTake {
 					return w.crush.Bucket(crush.ItemID(s.Arg1))
 				}
@@ -130,8 +130,8 @@ func (w world) root(pool, class string) *crush.Bucket {
 	return w.crush.BucketNamed("default" + class)
 }
 
-// inventory counts the buckets and OSDs with weight below root, from the widest type down. It omits a type above the host unless
-// such buckets contain all the OSDs, because a rule for that type would drop the copies that it draws from the other hosts.
+// inventory counts the buckets and OSDs with weight below root, from the widest type down. It omits a type above the host unless such
+// buckets contain all the OSDs, because a rule for that type would drop any copies that it places on the other hosts.
 func (w world) inventory(root *crush.Bucket) placement.Inventory {
 	count, inside, osds := map[int]int{}, map[int]int{}, map[crush.ItemID]bool{} // by type: its buckets, and the OSDs in them
 	var visit func(b *crush.Bucket) int

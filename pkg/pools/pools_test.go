@@ -64,7 +64,7 @@ func mapOf(t *testing.T, weights []string) *crush.Map {
 
 // fakeCeph models pools: their fields, and the commands that set them.
 type fakeCeph struct {
-	ceph.Cluster // for the methods that are never called
+	ceph.Cluster // embedded to satisfy the interface; its methods are never called
 
 	crush *crush.Map
 	pools []map[string]any

@@ -215,7 +215,7 @@ func changes(r *placement.Raise, s Set) string {
 	return strings.Join(parts, ", ")
 }
 
-// raise gives a pool more copies.
+// raise is the step that gives a pool more copies.
 type raise struct {
 	*set
 

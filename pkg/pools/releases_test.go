@@ -34,7 +34,7 @@ func TestPoolsOfEachRelease(t *testing.T) {
 		}
 	})
 	answertest.Each(t, "waiting", func(t *testing.T, c answertest.Cluster) {
-		// in some releases the waiting PGs have all their copies
+		// in some releases, PGs that wait for backfill have all their copies
 		want := len(regexp.MustCompile(`"state":"[^"]*(degraded|undersized)`).FindAll(c.Answer(t, "pg ls-by-pool"), -1))
 		if lacks, err := queryDegraded(t.Context(), c, "rbd"); err != nil || lacks.pgs != want || lacks.queued != (want > 0) ||
 			lacks.objects > 0 != (want > 0) {

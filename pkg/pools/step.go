@@ -57,7 +57,7 @@ func Steps(c ceph.Cluster) executor.Registry {
 	return steps
 }
 
-// create makes a pool.
+// create is the step that creates a pool.
 type create struct {
 	Create
 
@@ -67,7 +67,7 @@ type create struct {
 
 var _ executor.Step = (*create)(nil)
 
-// Check fails if the pool exists with another rule or a larger size, because somebody else must have created it.
+// Check fails if the pool exists with another rule or a larger size, because another client must have created it.
 func (s *create) Check(ctx context.Context) (executor.State, error) {
 	w, err := readWithRetry(ctx, s.cluster, s.heartbeat)
 	if err != nil || w.pool(s.Name) == nil {
@@ -108,7 +108,7 @@ func (s *create) Do(ctx context.Context) error {
 	commands = append(commands, pool)
 	if a.Type == "erasure" {
 		commands = append(commands, option(s.Name, "allow_ec_overwrites", "true"))
-	} else if a.Size > 1 { // it was created with at least one copy
+	} else if a.Size > 1 { // the pool already has at least one copy
 		commands = append(commands, option(s.Name, "size", strconv.Itoa(a.Size)))
 	}
 	commands = append(commands, option(s.Name, "min_size", strconv.Itoa(a.MinSize)))
@@ -165,7 +165,7 @@ func (s *create) Verify(ctx context.Context) error {
 	return nil
 }
 
-// set changes a pool.
+// set is the step that changes a pool.
 type set struct {
 	Set
 

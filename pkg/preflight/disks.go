@@ -13,7 +13,7 @@ import (
 // inUse lists the reason codes that indicate that a disk is currently in use.
 var inUse = []storage.ReasonCode{storage.ReasonMounted, storage.ReasonSwap, storage.ReasonHeld, storage.ReasonBusy}
 
-// wipeableReasons are the reasons that a wipe removes.
+// wipeableReasons lists the reasons for a disk not being free that a wipe removes.
 var wipeableReasons = []storage.ReasonCode{
 	storage.ReasonCeph, storage.ReasonContent, storage.ReasonTable, storage.ReasonPartitions, storage.ReasonData,
 }

@@ -7,7 +7,7 @@ import (
 	"strings"
 )
 
-// linux is a release of the kernel.
+// linux is a kernel version.
 type linux struct{ major, minor int }
 
 func (l linux) before(major, minor int) bool {
@@ -37,7 +37,7 @@ func judgeKernel(release string) Finding {
 	return Finding{check, OK, found, ""}
 }
 
-// clients are the available ways to mount volumes.
+// clients lists the ways in which this machine can mount volumes.
 type clients struct {
 	rbd, ceph  bool // the kernel's modules, loaded or loadable
 	fuse, loop bool

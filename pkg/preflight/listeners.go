@@ -19,7 +19,7 @@ type Listener struct {
 	// PID is 0 if the process is not visible: when not running as root, for a process in another PID namespace, or for a socket that the
 	// kernel owns.
 	PID  int
-	Name string // of the process
+	Name string // the name of the process
 }
 
 // String names the process, "" if it cannot be seen.

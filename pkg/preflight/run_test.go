@@ -13,7 +13,7 @@ import (
 	"github.com/holdfast-storage/holdfast/pkg/disk/disktest"
 )
 
-// reef is a fake ceph-mon that prints its version.
+// reef is a fake ceph-mon that only prints its version.
 type reef struct{}
 
 func (reef) Run(context.Context, command.Cmd) (command.Result, error) {

@@ -75,7 +75,7 @@ rule data {
 // fakeCeph models the parts of a cluster that this package uses: maps, upmaps, flags and health. Data starts moving at once and takes a set
 // number of polls.
 type fakeCeph struct {
-	ceph.Cluster // for the methods that are never called
+	ceph.Cluster // embedded to satisfy the interface; its methods are never called
 
 	mu       turns
 	crush    *crush.Map
@@ -115,7 +115,7 @@ const (
 	fakeBytes = 1 << 20
 )
 
-// turns is a mutex on which a synctest goroutine can block durably.
+// turns is a mutex built so that synctest counts a goroutine that waits for it as durably blocked.
 type turns chan struct{}
 
 func (t turns) Lock()   { t <- struct{}{} }

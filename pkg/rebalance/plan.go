@@ -20,7 +20,7 @@ const KindWave plan.Kind = "upmap-wave"
 // Wave holds the arguments of a KindWave step.
 type Wave struct {
 	Upmaps []Upmap `json:"upmaps"`
-	Moves  int64   `json:"moves"` // of shards
+	Moves  int64   `json:"moves"` // the number of shards that move
 	// Places is the placesHash of the CRUSH map. It is "" in a step that changes the map, which has its own hashes.
 	Places string `json:"places,omitempty"`
 	How    How    `json:"how"`

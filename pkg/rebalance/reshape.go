@@ -55,7 +55,7 @@ func (r *reshape) Check(ctx context.Context) (executor.State, error) {
 		return executor.Todo, err
 	}
 	if !created {
-		if now.norebalance { // set by somebody else, because earlier runs of this step were cleaned up
+		if now.norebalance { // another client set the flag, because earlier runs of this step were cleaned up
 			return executor.Todo, norebalanceError()
 		}
 		_, err := r.countSet(now)
@@ -153,7 +153,7 @@ const (
 // markOf returns the mark of the step's last run, or "".
 func markOf(records []executor.Record) string {
 	for _, r := range slices.Backward(records) {
-		switch r.Event { //nolint:exhaustive // the others say nothing of it
+		switch r.Event { //nolint:exhaustive // other events do not affect the mark
 		case executor.StepBegun:
 			return ""
 		case executor.StepProgress:
@@ -191,7 +191,7 @@ func (r *reshape) cleanUpAfter(ctx context.Context, failed error) error {
 // returns Ceph's error if an upmap is rejected. The plan must not be running.
 //
 // Finish changes nothing unless a KindReshape step was started and left unfinished. A failed run normally unsets the flag itself. So if the
-// flag is set after a failed run and no upmaps are missing, an administrator has set it, and Finish leaves it alone.
+// flag is set after a failed run and no upmaps are missing, an administrator has set it, and Finish leaves it set.
 func (p *Planner) Finish(ctx context.Context, created plan.Plan, records []executor.Record) error {
 	at, started := executor.Reached(records)
 	if !started || at >= len(created.Steps) || created.Steps[at].Kind != KindReshape || markOf(records) == markReleased {
@@ -206,7 +206,7 @@ func (p *Planner) Finish(ctx context.Context, created plan.Plan, records []execu
 		return err
 	}
 	tidy := records[len(records)-1].Event == executor.Stopped && markOf(records) != markHeld
-	return step.(*reshape).finish(ctx, tidy) //nolint:forcetypeassert // the kind's
+	return step.(*reshape).finish(ctx, tidy) //nolint:forcetypeassert // KindReshape always yields this type
 }
 
 // errTakenOver means that another leader or client has continued the step.
@@ -230,7 +230,7 @@ func (r *reshape) finish(ctx context.Context, tidy bool) error {
 	r.upmapsCheckedAt = r.now()
 	for _, u := range r.Upmaps {
 		if places != r.After || !slices.Equal(orEmpty(now.upmaps[u.PG]), orEmpty(u.From)) {
-			continue // already set, or changed by somebody else
+			continue // already set, or changed by another client
 		}
 		// A deleted OSD or pool must not block all other PGs.
 		if err := r.put(ctx, u, same); err != nil && !errors.Is(err, fault.NotFound) && !errors.Is(err, fault.Invalid) {

@@ -95,7 +95,8 @@ func TestAPlanIsStaleWhereTheMapIsNotAsItsNextStepExpects(t *testing.T) {
 	})
 }
 
-// TestWhoFinishesAfterHavingStoodStillChangesNothing lets another leader change the map while a stalled leader cleans up after a run.
+// TestWhoFinishesAfterHavingStoodStillChangesNothing stalls a leader while it cleans up after a run, and lets another leader change the map
+// meanwhile.
 func TestWhoFinishesAfterHavingStoodStillChangesNothing(t *testing.T) {
 	for _, at := range []string{"osd pg-upmap-items", "osd unset"} {
 		bubble.Test(t, func(t *testing.T) {
@@ -138,7 +139,7 @@ func TestWhoFinishesAfterHavingStoodStillChangesNothing(t *testing.T) {
 	}
 }
 
-// TestAPersonsFlagIsLeftAlone sets the flag before a map change, and while data moves after the change.
+// TestAPersonsFlagIsLeftAlone has an administrator set norebalance, once before a map change and once while data moves after the change.
 func TestAPersonsFlagIsLeftAlone(t *testing.T) {
 	for _, at := range []string{"osd dump", "pg stat"} {
 		bubble.Test(t, func(t *testing.T) {
@@ -161,7 +162,8 @@ func TestAPersonsFlagIsLeftAlone(t *testing.T) {
 	}
 }
 
-// TestAFlagThatIsSetBeforeACancelIsLeftAlone covers an administrator who wants all data movement to stop.
+// TestAFlagThatIsSetBeforeACancelIsLeftAlone covers an administrator who sets norebalance and then cancels the plan, to stop all data
+// movement.
 func TestAFlagThatIsSetBeforeACancelIsLeftAlone(t *testing.T) {
 	bubble.Test(t, func(t *testing.T) {
 		f, j := newFake(t), &journal{}
@@ -239,7 +241,7 @@ func TestACommandIsDecidedBeforeARunEnds(t *testing.T) {
 	}
 }
 
-// cut is a cluster whose calls return early when their context is done. The commands still take effect afterwards.
+// cut is a cluster whose calls return early when their context is done, although the commands still take effect afterwards.
 type cut struct{ *fakeCeph }
 
 func (c cut) Mon(ctx context.Context, cmd map[string]any, input []byte) ([]byte, error) {
@@ -301,7 +303,8 @@ func TestOSDsWithoutWeightPlaceNothing(t *testing.T) {
 	}
 }
 
-// TestAFlagThatAPersonSetsWhileDataMovesStays checks that the flag also survives when the leader dies and the next one continues.
+// TestAFlagThatAPersonSetsWhileDataMovesStays checks that an administrator's norebalance flag stays set, even if the leader dies and the
+// next leader continues the plan.
 func TestAFlagThatAPersonSetsWhileDataMovesStays(t *testing.T) {
 	bubble.Test(t, func(t *testing.T) {
 		f, j := newFake(t), &journal{}

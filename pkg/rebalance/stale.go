@@ -142,7 +142,7 @@ func (p *Planner) Guard(ctx context.Context, leads func() bool) {
 			if leads() {
 				p.measureBalance(ctx, cluster)
 			} else {
-				p.balance.Store(nil) // the new leader measures it
+				p.balance.Store(nil) // the new leader measures the balance
 			}
 		}
 		select {

@@ -48,7 +48,7 @@ func (g *gate) pass(ctx context.Context, u Upmap) error {
 	return nil
 }
 
-// take counts a PG as moving.
+// take records that a PG has started to move.
 func (g *gate) take(u Upmap) {
 	for _, osd := range touched(u) {
 		g.moving[osd]++

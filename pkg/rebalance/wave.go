@@ -111,7 +111,7 @@ func (w *wave) Check(ctx context.Context) (executor.State, error) {
 	return w.reached(ctx)
 }
 
-// reached is called when the step's maps are in effect. It returns Done if the data has arrived too, and otherwise Begun.
+// reached is called when the step's maps are in effect. It returns Done if the data has also finished moving, and otherwise Begun.
 func (w *wave) reached(ctx context.Context) (executor.State, error) {
 	now, err := ceph.LookAtPGs(ctx, w.cluster)
 	if err != nil || !now.Settled() {
@@ -157,7 +157,7 @@ func (w *wave) Do(ctx context.Context) error {
 			left = append(left, u)
 			continue
 		}
-		w.gate.take(u) // it may still be moving
+		w.gate.take(u) // the PG may still be moving
 		w.before, w.sent = w.before+u.Bytes, w.sent+u.Bytes
 	}
 	for _, u := range left {
@@ -204,7 +204,7 @@ func (w *wave) put(ctx context.Context, u Upmap, unchanged func() error) error {
 	return nil
 }
 
-// touched returns the OSDs in a PG's changed pairs.
+// touched returns the OSDs that occur in a PG's changed upmap pairs.
 func touched(u Upmap) (osds []int32) {
 	for _, pair := range slices.Concat(u.From, u.To) {
 		if slices.Contains(u.From, pair) != slices.Contains(u.To, pair) {

@@ -120,7 +120,7 @@ func TestStepsReportWhileTheyWork(t *testing.T) {
 			case prefix == "osd pg-upmap-items" && len(f.upmaps) == 5 && start.IsZero():
 				start = time.Now()
 			case prefix == "osd pg-upmap-items":
-				time.Sleep(5 * time.Second) // paxos is slow
+				time.Sleep(5 * time.Second) // the monitors commit slowly
 			}
 			if !start.IsZero() && time.Since(start) < 90*time.Second {
 				return fault.New(fault.Unavailable, "an election")
@@ -158,7 +158,7 @@ func TestAWaveEndsWhereSomebodyElseChangedTheWeights(t *testing.T) {
 		if reason, err := planner(f).Stale(t.Context(), p, nil); reason != "" || err != nil {
 			t.Errorf("an OSD without weight: %q, %v", reason, err)
 		}
-		delete(f.weight, 7) // it is in no bucket
+		delete(f.weight, 7) // osd.7 is in no bucket
 		if reason, err := planner(f).Stale(t.Context(), p, nil); reason != "" || err != nil {
 			t.Errorf("an OSD that was released is purged: %q, %v", reason, err)
 		}

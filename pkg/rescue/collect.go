@@ -158,7 +158,7 @@ func (n *Node) markAllOSDsReady(ctx context.Context) error {
 		if err := os.RemoveAll(dir); err != nil {
 			return fmt.Errorf("remove the directory of an OSD: %w", err)
 		}
-		if unread != nil { // the user adopts it with the command that the agent suggests
+		if unread != nil { // the user adopts this OSD with the command that the agent suggests
 			continue
 		}
 		if err := n.markOSDReady(id); err != nil {

@@ -15,7 +15,7 @@ import (
 	"github.com/holdfast-storage/holdfast/pkg/daemon"
 )
 
-// tools stands in for the programs of a release, on a node with osd.0.
+// tools fakes the programs of one Ceph release, on a node with osd.0.
 type tools struct {
 	release int
 	label   string

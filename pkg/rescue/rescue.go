@@ -40,7 +40,7 @@ type Report struct {
 
 // Node is the node to inspect.
 type Node struct {
-	FSID   string       // of the cluster
+	FSID   string       // the cluster's ID
 	Paths  daemon.Paths // the cluster's paths on this node
 	Runner command.Runner
 	Certs  *certs.Store // authenticates this node to other nodes

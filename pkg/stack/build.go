@@ -215,7 +215,7 @@ func (b *builder) create(index int, s layout.Slice, zeroed bool) {
 		Level: s.Level, Size: s.Size, Consistency: consistency(s.Level),
 	}
 	if a.Consistency == PPL {
-		a.Consistency = Resync // until it is in sync
+		a.Consistency = Resync // until the array is in sync
 	}
 	b.Arrays = append(b.Arrays, a)
 	at := len(b.Arrays) - 1

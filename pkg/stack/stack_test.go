@@ -119,7 +119,7 @@ func TestAnOwnersWholeLife(t *testing.T) {
 	if p.Passes != 2 {
 		t.Errorf("%d passes", p.Passes)
 	}
-	// A RAID5 drops its log for a reshape once the new disk is ready, and gets it back afterwards.
+	// A RAID5 drops its partial parity log for a reshape once the new disk is ready, and gets the log back afterwards.
 	_, p = grow(t, s, layout.Change{Add: []layout.Disk{disk("F", 4)}})
 	want = []string{"disk-label", "partition-add", "array-protect", "array-reshape", "array-protect", "pv-grow", "volume-grow", "fs-grow"}
 	if diff := cmp.Diff(want, kinds(p)); diff != "" {

@@ -39,7 +39,7 @@ type DiskArgs struct {
 // PartitionArgs are the arguments of steps on partitions, with the target state.
 type PartitionArgs struct {
 	Partition Partition `json:"partition"`
-	GUID      string    `json:"guid"` // of its partition table
+	GUID      string    `json:"guid"` // the GUID of the disk's partition table
 }
 
 // ArrayArgs are the arguments of steps on arrays.

@@ -112,7 +112,7 @@ func (s *Supervisor) localHandler() http.Handler {
 	return mux
 }
 
-// sender writes events to a client as they come.
+// sender streams events to a client as they occur.
 func sender(w http.ResponseWriter) func(localapi.Event) error {
 	w.Header().Set("Content-Type", "application/x-ndjson")
 	encoder, control := json.NewEncoder(w), http.NewResponseController(w)

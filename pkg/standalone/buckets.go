@@ -18,7 +18,7 @@ type bucketWatch struct {
 	counted   time.Time
 	swept     time.Time     // when the garbage was last counted
 	pause     time.Duration // the minimum time from then until the next count
-	requested bool          // a status was requested since then
+	requested bool          // a status was requested since the last count
 }
 
 // idleSweepInterval is how often deleted objects are counted while no status is requested.

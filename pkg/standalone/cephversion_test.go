@@ -13,7 +13,7 @@ import (
 	"github.com/holdfast-storage/holdfast/pkg/fault"
 )
 
-// says is a fake program that prints this string.
+// says is a fake program that prints the given string.
 type says string
 
 func (s says) Run(context.Context, command.Cmd) (command.Result, error) {

@@ -29,7 +29,7 @@ var secretNames = map[string][]string{
 // passphraseSections are the sections that need the passphrase of encrypted volumes.
 var passphraseSections = []string{"CreateVolumeSecret", "NodeStageVolumeSecret"}
 
-// writeCSIFiles writes what a CSI client needs: the cluster map, parameters, secrets.
+// writeCSIFiles writes the files that a CSI client needs: the cluster map, parameters and secrets.
 func (s *Supervisor) writeCSIFiles(context.Context) error {
 	provisioner, err := s.readKey(daemon.Provisioner)
 	if err != nil {
@@ -63,7 +63,7 @@ func (s *Supervisor) writeCSIFiles(context.Context) error {
 
 // handleCSIFiles rewrites the CSI files after the passphrase has changed.
 func (s *Supervisor) handleCSIFiles(w http.ResponseWriter, r *http.Request) {
-	s.gatewayMu.Lock() // a killed command's request must not overtake a later request
+	s.gatewayMu.Lock() // the request of a killed command must not take effect after a later request
 	defer s.gatewayMu.Unlock()
 	if !s.isUp() {
 		http.Error(w, "the cluster is not up yet: `holdfast up` shows its progress", http.StatusServiceUnavailable)

@@ -106,7 +106,7 @@ func (s *Supervisor) stopOrder() [][]*child {
 		return newChild(s.paths, name, cmd, s.tools.Log)
 	}
 	order := [][]*child{
-		{get(childAgent, s.agentCommand())}, // it starts OSDs
+		{get(childAgent, s.agentCommand())}, // stop the agent first, because it starts OSDs
 		s.coordinatorChildren(get),
 		{get(childCSI, s.csiCommand())},
 		{get(childAttach, s.attachCommand())},

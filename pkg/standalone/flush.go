@@ -17,7 +17,7 @@ func flush(mounts []string) {
 		work.Go(func() {
 			fd, err := unix.Open(m, unix.O_RDONLY|unix.O_NONBLOCK|unix.O_CLOEXEC, 0)
 			if err != nil {
-				return // then nothing can be written to it either
+				return // a mount that cannot be opened cannot be flushed either
 			}
 			_ = unix.Syncfs(fd)
 			_ = unix.Close(fd)

@@ -20,7 +20,7 @@ const (
 	rotateInterval = 30 * time.Second
 )
 
-// runLogRotation rotates the logs until ctx ends.
+// runLogRotation rotates the logs until ctx is done.
 func (s *Supervisor) runLogRotation(ctx context.Context) {
 	for {
 		logs := filepath.Join(s.paths.Log(), "*")

@@ -106,7 +106,7 @@ func deviceNumber(dev string) string {
 	return strings.TrimSpace(string(data))
 }
 
-// loopsBelow lists the loop devices whose file lies below a directory.
+// loopsBelow lists the loop devices whose backing file is below a directory.
 func loopsBelow(dir string) []string {
 	var list []string
 	files, _ := filepath.Glob("/sys/block/loop*/loop/backing_file")

@@ -66,7 +66,7 @@ func newObserver(s *Supervisor) *observer {
 	}
 }
 
-// run polls until ctx ends.
+// run polls until ctx is done.
 func (o *observer) run(ctx context.Context) {
 	for sleep(ctx, observeInterval) {
 		if last, _, err := o.snapshot(); err != nil || !o.idle() || time.Since(last.At) > idleObserveInterval {
@@ -92,8 +92,8 @@ func (o *observer) run(ctx context.Context) {
 	}
 }
 
-// idle reports whether the cluster needs no attention. After a slow test write it does for a while, because the stall may have left PGs
-// laggy.
+// idle reports whether the cluster needs no close observation. It returns false for a while after a slow test write, because the stall may
+// have left PGs laggy.
 func (o *observer) idle() bool {
 	return o.s.isUp() && !o.laggy.Waiting() && time.Since(time.Unix(o.stalled.Load(), 0)) > staleAfter
 }

@@ -31,7 +31,7 @@ func (s *Supervisor) osdsCreated(context.Context) (bool, error) {
 func (s *Supervisor) agentOSDs() []daemon.Ref {
 	entries, err := os.ReadDir(s.dir)
 	if err != nil {
-		return nil // then there are none
+		return nil // an unreadable directory counts as having no OSDs
 	}
 	var list []daemon.Ref
 	own := s.ownOSDs()

@@ -15,7 +15,7 @@ const (
 	probeTimeout = 30 * time.Second
 )
 
-// probeWrites probes until ctx ends. Errors show in the status.
+// probeWrites runs write probes until ctx is done. Errors appear in the status.
 func (s *Supervisor) probeWrites(ctx context.Context) {
 	for last := time.Now(); sleep(ctx, probeInterval); last = time.Now() {
 		err := s.probeOnce(ctx)

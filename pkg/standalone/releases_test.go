@@ -16,14 +16,14 @@ import (
 	"github.com/holdfast-storage/holdfast/pkg/storage"
 )
 
-// recorded connects to a cluster that was recorded.
+// recorded connects to a replay of a recorded cluster.
 type recorded struct{ answertest.Cluster }
 
 func (r recorded) Dial(context.Context, ceph.Endpoint, ceph.Credentials) (ceph.Cluster, error) {
 	return r.Cluster, nil
 }
 
-// over returns a supervisor for a recorded cluster, with the administrator's key.
+// over returns a supervisor that manages a recorded cluster, with the administrator's key.
 func over(t *testing.T, c answertest.Cluster) *Supervisor {
 	t.Helper()
 	s := supervisorOf(t.TempDir())

@@ -46,7 +46,7 @@ func (w *mountWatch) snapshot() []mountStatus {
 	return slices.Clone(w.last)
 }
 
-// watchMounts reattaches dead volumes until ctx ends. A mount point that the administrator has unmounted by hand stays unmounted.
+// watchMounts reattaches dead volumes until ctx is done. A mount point that the administrator has unmounted by hand stays unmounted.
 func (s *Supervisor) watchMounts(ctx context.Context) {
 	for sleep(ctx, mountCheckInterval) {
 		if !s.state.CSI || !s.isUp() {
@@ -151,7 +151,7 @@ func (s *Supervisor) checkMountsOf(ctx context.Context, client *csiclient.Client
 		work.Go(func() {
 			check, err := client.CheckMounts(ctx, v)
 			switch {
-			case errors.Is(err, fault.Busy): // a command is changing it
+			case errors.Is(err, fault.Busy): // a command is changing the volume's mounts
 			case err != nil:
 				list[i].MountCheck = csiclient.MountCheck{Volume: v, State: csiclient.MountUnknown, Reason: err.Error()}
 			case check.State == csiclient.MountWorks:

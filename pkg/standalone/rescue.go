@@ -43,18 +43,18 @@ type rescuer struct {
 	ceph    daemon.Version
 	old     *State // the data directory's state; nil if the directory is empty
 	fsid    string
-	node    *rescue.Node // its directory is temporary
+	node    *rescue.Node // the node's directory is temporary
 	osds    []foundOSD
-	given   keyFile // the user's
-	stored  keyFile // the data directory's
+	given   keyFile // the keys from the user's key file
+	stored  keyFile // the keys from the data directory
 	cleanup []func()
 
-	database string // collected from the OSDs
+	database string // the database that was collected from the OSDs
 	osdMap   cephadmin.OSDMap
 	tree     []byte
 	reason   string // why the cluster needs a rescue; "" if it does not
 	rebuild  bool   // the monitors are unusable
-	state    *State // the new one
+	state    *State // the state after the rescue
 
 	newestMonitorDir string // the directory of the monitor with the newest readable store
 	// The monitors that get a copy of the newest store, unless all monitors are rebuilt.

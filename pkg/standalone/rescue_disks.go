@@ -126,7 +126,7 @@ func findFileOSDs(dir string) (list []foundOSD) {
 	return list
 }
 
-// disks are the names of the disks that the supervisor's OSDs are on.
+// disks returns the names of the disks that hold the supervisor's OSDs.
 func (s *State) disks() (names []string) {
 	for _, o := range s.OSDs {
 		if o.Disk != "" {

@@ -110,7 +110,7 @@ func (r *rescuer) restoreKeys(context.Context) error {
 		data []byte
 	}{
 		{pendingKeysPath(r.DataDir), data},
-		{passphrase.OldPath(r.DataDir), old}, // write this first: it may be the current passphrase
+		{passphrase.OldPath(r.DataDir), old}, // write this file first: it may hold the current passphrase
 		{passphrase.Path(r.DataDir), current},
 		{kms, r.given.KMS},
 	} {

@@ -78,7 +78,7 @@ func (r *rescuer) monitorFault(ctx context.Context) (string, error) {
 	}
 	config := r.old.config(r.DataDir)
 	if _, err := os.Stat(config.Paths.BootKeyring()); err != nil {
-		return "the keys of the monitors are missing", nil //nolint:nilerr // that is the result
+		return "the keys of the monitors are missing", nil //nolint:nilerr // a missing keyring is a finding, not an error
 	}
 	var newest uint64
 	var wrong string
@@ -131,7 +131,7 @@ func (r *rescuer) members() []cephadmin.OSD {
 	return slices.DeleteFunc(slices.Clone(r.osdMap.OSDs), cephadmin.OSD.Destroyed)
 }
 
-// readable returns the store of a member, if it was found and read.
+// readable returns the store of one of the cluster's OSDs, if it was found and read.
 func (r *rescuer) readable(member cephadmin.OSD) (foundOSD, bool) {
 	i := slices.IndexFunc(r.osds, func(o foundOSD) bool { return o.UUID == member.UUID && o.state == localapi.OSDFound })
 	if i < 0 {
@@ -210,7 +210,7 @@ func hostOf(tree []byte, id int) string {
 			Children   []int
 		}
 	}
-	_ = json.NewDecoder(bytes.NewReader(tree)).Decode(&crush) // then the host is unknown
+	_ = json.NewDecoder(bytes.NewReader(tree)).Decode(&crush) // on error, the host is unknown
 	for _, n := range crush.Nodes {
 		if n.Type == "host" && slices.Contains(n.Children, id) {
 			return n.Name

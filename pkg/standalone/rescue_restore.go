@@ -89,7 +89,7 @@ func (r *rescuer) setAside(context.Context) error {
 func (r *rescuer) copySettings(aside string) error {
 	keys := daemon.Paths{Dir: r.DataDir}.Keys()
 	files := []string{localapi.StateFile(r.DataDir)}
-	entries, _ := os.ReadDir(keys) // the keys may be lost
+	entries, _ := os.ReadDir(keys) // the key directory may be missing
 	for _, entry := range entries {
 		if entry.Type().IsRegular() {
 			files = append(files, filepath.Join(keys, entry.Name()))

@@ -66,7 +66,7 @@ func TestARescueKeepsTheCurrentPassphrasesOfTheExportAndTheDirectory(t *testing.
 	}
 	// The data directory is up to date.
 	for _, c := range []struct{ given, stored, want string }{
-		{"a/", "new/", "new/a"}, // the export turns up after a rescue
+		{"a/", "new/", "new/a"}, // the user finds the export only after a rescue
 		{"a/", "new/a", "new/a"},
 		{"b/a", "a/", "b/a"},
 		{"a/", "c/b", "refused"},

@@ -46,7 +46,7 @@ type scene struct {
 	t      *testing.T
 	s      *Supervisor
 	seen   observation   // never replaced, because the supervisor has no key to poll with
-	age    time.Duration // of seen
+	age    time.Duration // the age of seen
 	agent  *agent.Agent
 	sight  agent.Sight
 	member *member
@@ -170,7 +170,7 @@ func (c *scene) page() string {
 	return ""
 }
 
-// cephSays raises one of Ceph's health checks.
+// cephSays makes Ceph report one of its health checks.
 func cephSays(check string) func(*scene) {
 	return func(c *scene) {
 		c.must(json.Unmarshal(fmt.Appendf(nil, `{"status": "HEALTH_WARN", "checks": {%q: {"severity": "HEALTH_WARN"}}}`,

@@ -61,7 +61,7 @@ func (s step) run(ctx context.Context) (did bool, err error) {
 	return !done, nil
 }
 
-// poll calls fn until it returns true or ctx ends. A timeout includes fn's last error.
+// poll calls fn until it returns true or ctx is done. The error for a timeout includes fn's last error.
 func poll(ctx context.Context, every time.Duration, fn func(context.Context) (bool, error)) error {
 	timer := time.NewTimer(0)
 	defer timer.Stop()

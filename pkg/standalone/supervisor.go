@@ -41,7 +41,7 @@ type Supervisor struct {
 
 	upgradeWaits atomic.Bool // some OSD runs an older Ceph than the installed one
 
-	superviseCtx    context.Context // when it ends, the children are no longer supervised
+	superviseCtx    context.Context // when this context is done, the children are no longer supervised
 	stopSupervising context.CancelFunc
 	supervised      sync.WaitGroup
 

@@ -16,7 +16,7 @@ import (
 type facts struct {
 	observed            observation
 	err                 error // the error of the last poll
-	startupErr          error // of bring-up
+	startupErr          error // the error of the last bring-up
 	state               string
 	dir                 string
 	daemons             []localapi.Daemon
@@ -36,7 +36,7 @@ const (
 	hostFull     = 512 * storage.MiB
 )
 
-// report judges the cluster by Ceph's checks and the supervisor's own.
+// report evaluates the cluster's health from Ceph's checks and the supervisor's own.
 func (f facts) report() cluster.Report {
 	return cluster.Evidence{
 		Snapshot: f.observed.Snapshot, Err: f.err, Probe: f.probe, Starting: f.state != localapi.StateUp,

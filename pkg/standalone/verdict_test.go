@@ -15,7 +15,7 @@ import (
 	"github.com/holdfast-storage/holdfast/pkg/storage"
 )
 
-// look builds an observation of three OSDs, some up, from pairs of PG state and count.
+// look builds an observation of three OSDs, of which some are up, from pairs of a PG state and a count.
 func look(t *testing.T, up int, health string, pgs map[string]int) observation {
 	t.Helper()
 	seen := observation{Snapshot: cluster.Snapshot{At: time.Now()}, hostFree: 100 * storage.GiB}

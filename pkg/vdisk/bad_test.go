@@ -27,7 +27,7 @@ func change(at int64, value any) func(t *testing.T, path string) {
 	}
 }
 
-// shorter cuts bytes off the end.
+// shorter truncates a file by some bytes.
 func shorter(by int64) func(t *testing.T, path string) {
 	return func(t *testing.T, path string) {
 		t.Helper()

@@ -29,7 +29,7 @@ type neighbour struct {
 	uuid    vdi.UUID
 	cid     uint32
 	parent  parentRef
-	backing string   // of qcow2
+	backing string   // the backing file of a qcow2 image
 	extents []string // the extent paths in a VMDK's descriptor
 }
 
@@ -55,7 +55,7 @@ func readNeighbour(path string) (neighbour, error) {
 	default:
 		d := vmdk.Peek(file)
 		n.cid = d.CID
-		n.uuid, _ = vdi.ParseUUID(d.Settings["ddb.uuid.image"]) // zero without one
+		n.uuid, _ = vdi.ParseUUID(d.Settings["ddb.uuid.image"]) // zero if the descriptor has no UUID
 		if n.parent.hint, n.parent.cid = d.ParentHint, d.ParentCID; !d.HasParent() {
 			n.parent.uuid, _ = vdi.ParseUUID(d.Settings["ddb.uuid.parent"])
 		}

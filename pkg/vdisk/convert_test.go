@@ -183,7 +183,7 @@ func TestADiskIsReadAtAnyOffset(t *testing.T) {
 			off := random.Int64N(i.Size())
 			p := make([]byte, 1+random.Int64N(200<<10))
 			n, err := i.ReadAt(p, off)
-			if rest := i.Size() - off; int64(n) != min(int64(len(p)), rest) || (int64(n) < int64(len(p))) != (err == io.EOF) || n == len(p) && err != nil { //nolint:errorlint // io.ReaderAt returns it bare
+			if rest := i.Size() - off; int64(n) != min(int64(len(p)), rest) || (int64(n) < int64(len(p))) != (err == io.EOF) || n == len(p) && err != nil { //nolint:errorlint // io.ReaderAt returns io.EOF unwrapped
 				t.Fatalf("%s: read %d of %d bytes at %d: %v", name, n, len(p), off, err)
 			}
 			if !bytes.Equal(p[:n], want[off:off+int64(n)]) {

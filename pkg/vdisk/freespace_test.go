@@ -69,7 +69,7 @@ func TestWhatAnExportNeeds(t *testing.T) {
 	}
 }
 
-// Data before the mark has already been copied, so it needs no additional space, regardless of how much space the copy occupies.
+// Data before the mark has already been copied, so it needs no additional space, however much space the copy occupies.
 func TestWhatWasCopiedIsNotNeededAgain(t *testing.T) {
 	r := roomOf(t, Target{Format: Raw})
 	r.partial.state.Mark.UpTo = 2 * gib

@@ -47,7 +47,7 @@ type Image struct {
 	Member    string // in an OVA
 	Format    Format
 	Subformat string   // the vendor's name for it: "monolithicSparse", "dynamic"
-	Parents   []string // the nearest first
+	Parents   []string // the nearest parent comes first
 	Files     []string // all files of the disk, excluding parents
 	FileBytes int64    // their total length
 

@@ -12,7 +12,7 @@ import (
 	"github.com/holdfast-storage/holdfast/pkg/vdisk/vmdk"
 )
 
-// opener follows parents.
+// opener opens the chain of an image's parents.
 type opener struct {
 	options Options
 	seen    []os.FileInfo

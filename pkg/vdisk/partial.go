@@ -24,13 +24,13 @@ import (
 // progress. Both remain after an interruption, so that the copy can be resumed.
 type Partial struct {
 	file      *os.File
-	path      string // of the target
+	path      string // the target's path
 	statePath string
 	state     partialState
 	dataLost  bool // the file lacks the data that the note records
 }
 
-// Made is the outcome of a copy.
+// Made is the outcome of a copy: whether it has become its target file.
 type Made int
 
 // NotMade means that the copy has not become the target yet. MadeWhole means that the copy is the target and is unmodified. MadeChanged

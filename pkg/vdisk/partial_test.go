@@ -92,7 +92,7 @@ func TestAPartialGoesOnAndBecomesTheFile(t *testing.T) {
 	only(t, filepath.Dir(path), 1)
 }
 
-// A copy that is interrupted after recording the rename, but before the rename itself, is not complete and can be resumed.
+// If a copy is interrupted after it has recorded the rename but before the rename itself, it is not complete and can be resumed.
 func TestAPartialThatIsCutOffBeforeItHasItsName(t *testing.T) {
 	path := filepath.Join(t.TempDir(), "disk.img")
 	p := collected(t, path)
@@ -133,7 +133,7 @@ func TestAPartialThatIsCutOffBehindItsName(t *testing.T) {
 		if vdisk.WasMade("rbd:p/i", vdisk.Target{Path: path, Format: vdisk.VMDK}) != vdisk.MadeGone {
 			t.Errorf("%s: it is taken for a VMDK", format)
 		}
-		must(t, os.Truncate(path, partialSize*2)) // its user may change it
+		must(t, os.Truncate(path, partialSize*2)) // the user may modify the file
 		if vdisk.WasMade("rbd:p/i", requested) != vdisk.MadeChanged {
 			t.Errorf("%s: it is not seen that the file was changed", format)
 		}

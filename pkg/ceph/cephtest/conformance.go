@@ -149,8 +149,8 @@ func conformObjects(t *testing.T, clients Clients) {
 	want(t, "unlock after removal", b.Unlock(ctx, name, lease("4")), fault.NotFound)
 }
 
-// conformLockAfter takes leases on an object one after the other. Client B holds the object's lease with cookie "4" before and after the
-// test.
+// conformLockAfter tests LockAfter by taking successive leases on an object. Client B holds the object's lease with cookie "4" before and
+// after the test.
 func conformLockAfter(t *testing.T, clients Clients, name string) {
 	t.Helper()
 	ctx := t.Context()
@@ -319,7 +319,7 @@ func conformSubvolumes(t *testing.T, clients Clients) {
 	_, err := group.Info(ctx, name)
 	want(t, "info of an absent subvolume", err, fault.NotFound)
 	want(t, "removal of an absent subvolume", group.Remove(ctx, name), fault.NotFound)
-	// A user with access to only one file system cannot learn that another does not exist.
+	// A user with access to only one file system cannot tell whether another file system exists.
 	if err := clients.A.Subvolumes("nofs", "csi").Create(ctx, name, spec); !errors.Is(err, fault.Denied) {
 		want(t, "create in an absent file system", err, fault.NotFound)
 	}

@@ -40,7 +40,7 @@ type Fake struct {
 	serial     int64
 	hook       func(op string) error
 	hang       chan struct{}
-	fenced     map[ceph.ClientAddress]time.Time // until when
+	fenced     map[ceph.ClientAddress]time.Time // when each fence expires
 }
 
 type object struct {
@@ -216,7 +216,7 @@ func (d *dialer) Dial(context.Context, ceph.Endpoint, ceph.Credentials) (ceph.Cl
 	d.mu.Lock()
 	defer d.mu.Unlock()
 	d.fake.mu.Lock()
-	fenced := d.to.(*connection).isFenced() //nolint:forcetypeassert // Connect made it
+	fenced := d.to.(*connection).isFenced() //nolint:forcetypeassert // Connect always returns this type
 	d.fake.mu.Unlock()
 	if fenced {
 		d.to = d.fake.Connect()

@@ -21,7 +21,7 @@ type image struct {
 	blocks                blocks
 	snapshots             []*snapshot
 	parent                *snapshot
-	unlisted              bool          // until it is renamed or trashed
+	unlisted              bool          // hidden from List until the image is renamed or trashed
 	group                 ceph.GroupRef // the group that it belongs to
 }
 
@@ -108,7 +108,7 @@ func (i *fakeImages) with(ctx context.Context, op, name string, fn func(*image) 
 	return fn(found)
 }
 
-// withFreeSpace is a variant of the method named "with" for operations that fail in a full pool.
+// withFreeSpace is like the method "with", but fails if the pool is full.
 func (i *fakeImages) withFreeSpace(ctx context.Context, op, name string, fn func(*image) error) error {
 	return i.with(ctx, op, name, func(m *image) error {
 		if pool, _ := i.pool(i.poolName); pool.Full {
@@ -118,7 +118,7 @@ func (i *fakeImages) withFreeSpace(ctx context.Context, op, name string, fn func
 	})
 }
 
-// place puts a new image under a free name.
+// place stores a new image under its name, which must be free.
 func (i *fakeImages) place(pool *ceph.PoolInfo, name string, spec ceph.ImageSpec) (*image, error) {
 	if pool.Full {
 		return nil, fault.New(fault.Exhausted, "pool %s is full", pool.Name)

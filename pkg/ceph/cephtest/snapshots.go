@@ -85,7 +85,7 @@ func (i *fakeImages) RemoveSnapshot(ctx context.Context, name, snap string) erro
 	})
 }
 
-// retire hides a snapshot.
+// retire hides a removed snapshot.
 func (f *Fake) retire(s *snapshot) {
 	f.serial++
 	s.removed, s.formerName, s.name = true, s.name, fmt.Sprintf("removed-%d", f.serial)

@@ -12,7 +12,7 @@ import (
 // subvolume is a fake CephFS subvolume. After Retire, only its snapshots remain.
 type subvolume struct {
 	info      ceph.SubvolumeInfo
-	mode      uint32 // of its root
+	mode      uint32 // the mode of the root directory
 	snapshots map[string]*subvolumeSnapshot
 	copy      *subvolumeCopy // nil unless it is a clone
 }
@@ -70,7 +70,7 @@ func (s *fakeSubvolumes) with(ctx context.Context, op, name string, fn func(*sub
 	return fn(found)
 }
 
-// place puts a subvolume under a free name.
+// place stores a subvolume under its name, which must be free.
 func (s *fakeSubvolumes) place(name string, spec ceph.SubvolumeSpec) (*subvolume, error) {
 	dataPool := spec.DataPool
 	if dataPool == "" {

@@ -93,7 +93,7 @@ func TestPoolsAndOSDsAreRead(t *testing.T) {
 	})
 }
 
-// TestTheCRUSHMapIsOneInBothForms reads the map in the monitors' binary form and as JSON.
+// TestTheCRUSHMapIsOneInBothForms checks that the monitors' binary form and the JSON form decode to the same map.
 func TestTheCRUSHMapIsOneInBothForms(t *testing.T) {
 	answertest.Each(t, "", func(t *testing.T, c answertest.Cluster) {
 		want := textOf(t, c, "osd getcrushmap")

@@ -71,12 +71,12 @@ var classes = map[syscall.Errno]error{
 	syscall.EEXIST:       fault.Exists,
 	syscall.EBUSY:        fault.Busy,
 	syscall.EUCLEAN:      fault.Busy,         // the image is being moved to the trash
-	syscall.ENOTEMPTY:    fault.Busy,         // it has snapshots
-	syscall.EMLINK:       fault.Precondition, // it is in an RBD group
+	syscall.ENOTEMPTY:    fault.Busy,         // the image has snapshots
+	syscall.EMLINK:       fault.Precondition, // the image is in an RBD group
 	syscall.EINVAL:       fault.Invalid,
 	syscall.EDOM:         fault.Invalid,
 	syscall.ENAMETOOLONG: fault.Invalid,
-	syscall.EROFS:        fault.Busy, // the owner of the image's lock does not give it up
+	syscall.EROFS:        fault.Busy, // the holder of the image's lock does not release it
 	syscall.EINPROGRESS:  fault.Busy,
 	syscall.ERANGE:       fault.Range,
 	syscall.EFBIG:        fault.Range,

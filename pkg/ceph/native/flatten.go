@@ -55,7 +55,7 @@ func (i *images) Flatten(ctx context.Context, name string, progress func(done, t
 			return interruptible(ctx)
 		}, nil)
 		if err == nil {
-			gate.report(gate.total, gate.total) // librbd counts started objects, so its count ends one short
+			gate.report(gate.total, gate.total) // librbd counts the objects that it has started, so its last count is one short
 		}
 		return err
 	})

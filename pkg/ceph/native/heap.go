@@ -3,10 +3,9 @@ package native
 /*
 #include <malloc.h>
 
-// glibc makes up to eight heaps for each processor (mallopt(3), M_ARENA_MAX). librados and librbd free
-// on other threads than they allocate on, so each of them stays filled with holes, and the process grows
-// with the calls that were ever under way at once. The number is settled when a second thread first
-// asks for memory, which is before any of Go's code runs.
+// glibc creates up to eight heaps per processor (mallopt(3), M_ARENA_MAX). librados and librbd allocate memory on one thread and free it on
+// another, so every heap becomes fragmented, and the process keeps the size that its peak number of concurrent calls needed. The limit must
+// be set in a C constructor: glibc fixes it when a second thread first allocates, which is before any Go code runs.
 __attribute__((constructor)) static void limit_arenas(void) { mallopt(M_ARENA_MAX, 2); }
 */
 import "C"

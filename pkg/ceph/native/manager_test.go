@@ -10,7 +10,7 @@ import (
 	"github.com/holdfast-storage/holdfast/tests/bubble"
 )
 
-// A call waits for a manager that is busy with other requests, but not for a dead one.
+// A call keeps waiting for a manager that responds to other requests, but gives up on a manager that is silent.
 func TestAManagerIsWaitedForWhileItAnswers(t *testing.T) {
 	bubble.Test(t, func(t *testing.T) {
 		const silence = 15 * time.Second

@@ -115,7 +115,7 @@ func TestAConnectionThatWasCutOffIsReplacedAndEnds(t *testing.T) {
 	}
 }
 
-// threadsThat counts the process's threads by their names.
+// threadsThat counts the process's threads, selected by name.
 func threadsThat(t *testing.T, match func(name string) bool) (n int) {
 	t.Helper()
 	list, err := filepath.Glob("/proc/self/task/*/comm")
@@ -130,7 +130,7 @@ func threadsThat(t *testing.T, match func(name string) bool) (n int) {
 	return n
 }
 
-// With two threads, librbd used images after they were freed.
+// With two threads, librbd accessed images after they had been freed.
 func TestOneThreadOfAConnectionCompletesCalls(t *testing.T) {
 	cluster := realceph.Need(t)
 	callers := func() int {

@@ -77,7 +77,7 @@ func (i *images) openNow(name, snapshot string) (*openImage, error) {
 		o.ioctx.Destroy()
 		return nil, fault.New(fault.Unavailable, "the cluster has blocklisted this connection; the next call reconnects")
 	}
-	i.cluster.dialer.calls.Add(1) // safe, because the enclosing call still counts
+	i.cluster.dialer.calls.Add(1) // this is safe, because the enclosing call is still registered
 	return o, nil
 }
 

@@ -5,7 +5,7 @@ import (
 	"testing"
 )
 
-// number is an error in the style of go-ceph.
+// number is an errno that implements ErrorCode, like go-ceph's errors.
 type number syscall.Errno
 
 func (n number) Error() string  { return syscall.Errno(n).Error() }

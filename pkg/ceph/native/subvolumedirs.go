@@ -137,7 +137,7 @@ func (s *subvolumes) CreateDirectly(ctx context.Context, name string, spec ceph.
 		return created, err
 	})
 	if err = timeoutError(ctx, bounded, "MDS", err); err != nil && !errors.Is(err, fault.Unsupported) {
-		group.refuse(err) // including a timeout
+		group.refuse(err) // every error pauses direct access, including a timeout
 	}
 	return created, err
 }

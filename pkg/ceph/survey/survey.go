@@ -161,7 +161,7 @@ func LookOf(status cephadmin.Status, osds cephadmin.OSDMap, pools []ceph.PoolInf
 	return l
 }
 
-// appendZero adds an element to a slice whose element type has no name.
+// appendZero appends a zero element to a slice. It is needed for element types that have no name.
 func appendZero[T any](list *[]T) *T {
 	*list = append(*list, *new(T))
 	return &(*list)[len(*list)-1]

@@ -13,7 +13,7 @@ import (
 	"github.com/holdfast-storage/holdfast/tests/bubble"
 )
 
-// recorded adds the queries that are not Ceph commands.
+// recorded wraps a recorded cluster, and adds the queries that are not Ceph commands.
 type recorded struct{ answertest.Cluster }
 
 func (recorded) FSID(context.Context) (string, error) { return "f", nil }

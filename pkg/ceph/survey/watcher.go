@@ -33,7 +33,7 @@ func (w *Watcher) Figures(ctx context.Context) metrics.Cluster {
 	defer w.mu.Unlock()
 	ctx, cancel := context.WithTimeout(ctx, pollTimeout)
 	defer cancel()
-	_ = w.poll(ctx) // a failure shows up as a growing age of the metrics
+	_ = w.poll(ctx) // a failure is visible as the growing age of the metrics
 	c := w.last.Figures()
 	c.FSID, c.Age = w.fsid, time.Since(w.at).Seconds()
 	if w.at.IsZero() {

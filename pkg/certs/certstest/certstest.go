@@ -1,4 +1,4 @@
-// Package certstest makes certificates for tests.
+// Package certstest creates certificates for tests.
 package certstest
 
 import (
@@ -9,7 +9,7 @@ import (
 	"github.com/holdfast-storage/holdfast/pkg/certs"
 )
 
-// CA makes a CA.
+// CA creates a CA.
 func CA(t testing.TB) certs.Pair {
 	t.Helper()
 	ca, err := certs.NewCA("test", time.Now())
@@ -19,7 +19,7 @@ func CA(t testing.TB) certs.Pair {
 	return ca
 }
 
-// Store opens a new certificate of the CA, in a temporary directory of the test.
+// Store issues a certificate from the CA into a temporary directory of the test, and opens it.
 func Store(t testing.TB, ca certs.Pair, id certs.Identity) *certs.Store {
 	t.Helper()
 	pair, err := ca.Issue(id, time.Now())

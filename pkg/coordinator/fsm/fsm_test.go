@@ -20,7 +20,7 @@ import (
 
 var start = time.Date(2026, 1, 2, 3, 4, 5, 0, time.UTC)
 
-// driver encodes and decodes each command before applying it, and uses its own clock.
+// driver applies commands to a state for a test. It encodes and decodes each command first, and has its own clock.
 type driver struct {
 	t   testing.TB
 	s   *fsm.State

@@ -61,7 +61,7 @@ func (b *SetSubject) apply(s *State, c Command) (any, error) {
 	if known, ok := s.Subjects[b.Subject]; ok && known.Hash == hash {
 		return known, nil
 	}
-	for _, e := range s.Plans { // at most one plan holds the subject
+	for _, e := range s.Plans { // at most one plan can block the subject
 		if e.Subject() == b.Subject && e.Held() && executor.Touched(e.Records) {
 			return nil, fault.New(fault.Busy, "plan %s is changing %s: its state cannot be updated until the plan finishes", e.Plan.ID, b.Subject)
 		}
@@ -76,7 +76,7 @@ func (b *SetSubject) apply(s *State, c Command) (any, error) {
 	return s.Subjects[b.Subject], nil
 }
 
-// freeSubjectSpace makes room for a new subject of a node ("... on NODE") if the node has reached its limit. It drops the node's subjects
+// freeSubjectSpace frees space for a new subject of a node ("... on NODE") if the node has reached its limit. It drops the node's subjects
 // that no unfinished plan refers to. The node can report their states again later.
 func (s *State) freeSubjectSpace(b *SetSubject) error {
 	at := strings.LastIndex(b.Subject, " on ")

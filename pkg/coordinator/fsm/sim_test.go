@@ -20,7 +20,7 @@ import (
 // The simulation has one state, a node's agent, an operator, and a network that drops, duplicates, delays and reorders their messages. A
 // seed determines everything. Every step that the log records as verified must have been done.
 
-// incarnation is one approval of a plan: the same plan may be proposed again after it was abandoned.
+// incarnation is one approval of a plan. A plan can have several, because it may be proposed again after it was abandoned.
 type incarnation struct {
 	id plan.ID
 	n  int
@@ -33,8 +33,8 @@ type simAgent struct {
 	inc     incarnation
 	term    uint64
 	step    int
-	begun   bool // its StepBegun was accepted
-	waiting bool // for a response
+	begun   bool // the coordinators accepted its StepBegun record
+	waiting bool // the agent is waiting for a response
 }
 
 type simMessage struct {
@@ -244,7 +244,7 @@ func (sim *simulation) apply(m simMessage) {
 	}
 }
 
-// said returns a short description of a request.
+// said describes a request briefly.
 func said(b fsm.Body) string {
 	switch b := b.(type) {
 	case *fsm.ReportStep:

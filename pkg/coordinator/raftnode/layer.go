@@ -45,7 +45,7 @@ func (l *layer) Addr() net.Addr { return l.address }
 func (l *layer) Accept() (net.Conn, error) {
 	c, err := l.Listener.Accept()
 	if err != nil {
-		return nil, err //nolint:wrapcheck // raft looks at it
+		return nil, err //nolint:wrapcheck // raft inspects the error
 	}
 	return l.track(c)
 }
@@ -89,7 +89,7 @@ func (k *trackedConn) Close() error {
 	k.layer.mu.Lock()
 	delete(k.layer.conns, k.Conn)
 	k.layer.mu.Unlock()
-	return k.Conn.Close() //nolint:wrapcheck // a net.Conn's own
+	return k.Conn.Close() //nolint:wrapcheck // implements net.Conn, so the error is passed on unchanged
 }
 
 func (l *layer) track(c net.Conn) (net.Conn, error) {

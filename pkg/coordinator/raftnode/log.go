@@ -24,5 +24,5 @@ var levels = map[hclog.Level]slog.Level{
 
 // Accept logs a message one level lower than raft's own level, because raft's info messages are only useful for debugging.
 func (s sink) Accept(_ string, level hclog.Level, msg string, args ...any) {
-	s.log.With("component", "raft").Log(context.Background(), levels[level], msg, args...) //nolint:sloglint // raft's own words
+	s.log.With("component", "raft").Log(context.Background(), levels[level], msg, args...) //nolint:sloglint // the message comes from raft
 }

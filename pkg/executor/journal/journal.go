@@ -221,7 +221,7 @@ func PutAside(dir string, id plan.ID) error {
 	if err != nil {
 		return err
 	}
-	defer func() { _ = j.Close() }() // nothing is written
+	defer func() { _ = j.Close() }() // nothing was written, so Close cannot lose data
 	for n := 1; ; n++ {
 		aside := fmt.Sprintf("%s.%d", path(dir, id), n)
 		if _, err := os.Lstat(aside); err == nil {

@@ -26,7 +26,7 @@ func made(t testing.TB) plan.Plan {
 
 func at(n int64) time.Time { return time.Unix(n, 0).UTC() }
 
-// filled is a journal with three records.
+// filled creates a journal with three records in dir, and returns its plan.
 func filled(t testing.TB, dir string) plan.Plan {
 	t.Helper()
 	p := made(t)

@@ -70,7 +70,7 @@ func AuthRotate(ctx context.Context, c Conn, name, keyType string) (storage.Secr
 // Ciphers are the key types in the response to "mon dump". Monitors that support only one key type omit these fields.
 type Ciphers struct {
 	Service   Cipher   `json:"auth_service_cipher"`   // the type of the tickets that clients present to daemons
-	Preferred Cipher   `json:"auth_preferred_cipher"` // of new keys
+	Preferred Cipher   `json:"auth_preferred_cipher"` // the type of new keys
 	Allowed   []Cipher `json:"auth_allowed_ciphers"`
 }
 

@@ -17,7 +17,7 @@ func ConfigKeySet(ctx context.Context, c Conn, key, value string) error {
 	return mon(ctx, c, "config-key set", args{"key": key, "val": value})
 }
 
-// ConfigKeyRemove removes a key. A missing key is no error.
+// ConfigKeyRemove removes a key. A missing key is not an error.
 func ConfigKeyRemove(ctx context.Context, c Conn, key string) error {
 	return mon(ctx, c, "config-key rm", args{"key": key})
 }

@@ -22,7 +22,7 @@ func RawCapacity(ctx context.Context, c Conn) (storage.Bytes, error) {
 func PoolCreate(ctx context.Context, c Conn, pool string, pgs int) error {
 	return mon(ctx, c, "osd pool create", args{
 		"pool": pool, "pool_type": "replicated", "pg_num": pgs, "pgp_num": pgs,
-		"yes_i_really_mean_it": strings.HasPrefix(pool, "."), // Ceph reserves these names
+		"yes_i_really_mean_it": strings.HasPrefix(pool, "."), // Ceph reserves these pool names for internal use
 	})
 }
 

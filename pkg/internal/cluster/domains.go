@@ -28,8 +28,9 @@ func Wider(a, b string) bool {
 func isInternal(pool string) bool { return pool == daemon.PoolRecords || placement.OfManager(pool) }
 
 // SpreadInternalPools gives the records pool and the manager's pools the widest failure domain of the other pools, if there are enough
-// buckets of that type. Otherwise the loss of a zone could stop volumes whose own pools survive it. They return to a narrower domain when
-// no other pool uses theirs. It skips a pool that stores more than maxStored, and a pool with a rule that an administrator has chosen.
+// buckets of that type. Otherwise the loss of a zone could stop volumes whose own pools survive it. These internal pools return to a
+// narrower domain when no other pool uses the wider one. The function skips a pool that stores more than maxStored, and a pool with a rule
+// that an administrator has chosen.
 func SpreadInternalPools(ctx context.Context, c ceph.Cluster, maxStored storage.Bytes) error {
 	keeper := keeperOf(c)
 	known, err := keeper.Settings(ctx)
@@ -53,7 +54,7 @@ func SpreadInternalPools(ctx context.Context, c ceph.Cluster, maxStored storage.
 		}
 		now := p.GetFailureDomain()
 		i := slices.IndexFunc(domains, func(d string) bool { return d == now || tree.usable(d) >= int(p.GetSize()) })
-		if i < 0 || domains[i] == now || !Wider(now, "host") && domains[i] == "host" { // RaiseInternalPools spreads them up to hosts
+		if i < 0 || domains[i] == now || !Wider(now, "host") && domains[i] == "host" { // up to the host level, RaiseInternalPools does this
 			continue
 		}
 		if err := spreadOver(ctx, c, p.GetName(), domains[i]); err != nil {

@@ -103,7 +103,7 @@ func RaiseInternalPools(ctx context.Context, c ceph.Cluster, maxStored storage.B
 			continue
 		}
 		p, err := planPool(ctx, c, &coordinatorv1.PlanPoolRequest{Name: pool.Name, Raise: true})
-		if errors.Is(err, fault.Precondition) { // it has all the copies that fit
+		if errors.Is(err, fault.Precondition) { // the pool already has as many copies as possible
 			continue
 		}
 		if err == nil {

@@ -11,8 +11,8 @@ import (
 )
 
 const (
-	laggyGrace = 3 * time.Second  // for Ceph to renew the lease itself
-	laggyPause = 15 * time.Second // after a repair, until the manager's statistics show its result
+	laggyGrace = 3 * time.Second  // how long to wait for Ceph to renew the lease itself
+	laggyPause = 15 * time.Second // how long to wait after a repair, until the manager's statistics show its result
 )
 
 // LaggyRepair releases PGs that are stuck in the state "laggy". A PG gets that state if a request arrives after its read lease has expired,
@@ -25,7 +25,8 @@ type LaggyRepair struct {
 // Waiting reports whether the last snapshot had laggy PGs. The caller should then keep observing the cluster.
 func (r *LaggyRepair) Waiting() bool { return !r.due.IsZero() }
 
-// Run makes the stuck PGs peer again, and returns their IDs. It leaves PGs with replicas alone, because they wait for a slow replica.
+// Run makes the stuck PGs peer again, and returns their IDs. It skips PGs that have replicas, because such a PG is only waiting for a slow
+// replica.
 func (r *LaggyRepair) Run(ctx context.Context, c cephadmin.Conn, s Snapshot) (ids []string, err error) {
 	switch {
 	case s.Status.PGMap.Count(pgstate.State.Laggy) == 0 || !s.Status.MgrMap.Available || s.UpOSDs() == 0:

@@ -9,7 +9,7 @@ import (
 	"github.com/holdfast-storage/holdfast/pkg/internal/cephadmin"
 )
 
-// withManager sends the manager's commands to the same fake.
+// withManager wraps the fake, so that it also receives the manager's commands.
 type withManager struct{ *monitors }
 
 func (m withManager) Mgr(ctx context.Context, cmd map[string]any, input []byte) ([]byte, error) {

@@ -9,8 +9,8 @@ import (
 	"github.com/holdfast-storage/holdfast/pkg/internal/cephadmin"
 )
 
-// EnsureModules enables or disables the listed modules of the manager, and leaves the others alone. It returns one message for each module
-// that could not be changed. A manager must be active, because the monitors learn from it which modules exist.
+// EnsureModules enables or disables the listed modules of the manager, and does not change other modules. It returns one message for each
+// module that could not be changed. A manager must be active, because the monitors learn from it which modules exist.
 func EnsureModules(ctx context.Context, c cephadmin.Conn, enabled map[string]bool) (problems []string, err error) {
 	now, err := cephadmin.MgrModules(ctx, c)
 	if err != nil {

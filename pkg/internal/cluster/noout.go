@@ -16,7 +16,7 @@ const noOutPrefix = "holdfast/noout/"
 // NoOut is the state of one host's noout flag.
 type NoOut struct {
 	Flagged bool // the host has the flag, whoever set it
-	Marked  bool // Holdfast set it, or was about to
+	Marked  bool // Holdfast has set the flag, or was about to set it
 }
 
 // NoOuts returns the hosts that have the noout flag, or that are marked under noOutPrefix.

@@ -104,7 +104,7 @@ func EnsureRecordsPool(ctx context.Context, c ceph.Cluster) error {
 	if err := cephadmin.ConfigSet(ctx, c, "osd", "osd_crush_initial_weight", "0"); err != nil {
 		return fmt.Errorf("set the initial CRUSH weight of new OSDs to 0: %w", err)
 	}
-	policy, err := DefaultPolicy(ctx, c, placement.CephFS, RecordsShare) // this profile sets no application
+	policy, err := DefaultPolicy(ctx, c, placement.CephFS, RecordsShare) // this profile does not set an application on the pool
 	if err == nil {
 		err = ensurePlannedPool(ctx, c, daemon.PoolRecords, policy)
 	}

@@ -22,10 +22,10 @@ const (
 	probeTimeout   = 10 * time.Second
 )
 
-// WriteProbe proves that the OSDs read and write. Its zero value has no result yet.
+// WriteProbe tests whether the OSDs can read and write. Its zero value has no result yet.
 type WriteProbe struct {
 	mu                  sync.Mutex
-	lastRead, lastWrite time.Time // the last successes
+	lastRead, lastWrite time.Time // the times of the last successes
 	pendingSince        time.Time // when the first probe after the last success started, or zero
 }
 

@@ -124,7 +124,7 @@ func (s Snapshot) whyNoRecovery() string {
 		needed, needed, s.UpOSDs())
 }
 
-// verdictChecks keep the health from being better than the verdict.
+// verdictChecks returns the checks that prevent the health level from being better than the verdict.
 func (e Evidence) verdictChecks(v health.Verdict) []localapi.Check {
 	switch {
 	case e.Snapshot.Stale():

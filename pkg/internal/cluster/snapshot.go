@@ -75,7 +75,7 @@ func (o *Observer) Observe(ctx context.Context, c ceph.Cluster) (s Snapshot, err
 	return s, nil
 }
 
-// Stale reports whether the snapshot is missing or too old to prove anything.
+// Stale reports whether the snapshot is missing or too old to be trusted.
 func (s Snapshot) Stale() bool { return s.At.IsZero() || time.Since(s.At) > StaleAfter }
 
 // UpOSDs is the number of OSDs that are up.
@@ -96,7 +96,7 @@ func (s Snapshot) DownOSDs() (ids []int) {
 	return ids
 }
 
-// State is the input for the decisions of package fleet. Without a snapshot, nothing counts as safe.
+// State returns the input for the decisions of package fleet. Without a snapshot, nothing counts as safe.
 func (s Snapshot) State() fleet.State {
 	if s.At.IsZero() {
 		return fleet.State{}
@@ -114,7 +114,7 @@ func (s Snapshot) State() fleet.State {
 	return state
 }
 
-// Level is the severity of Ceph's worst health check, as Holdfast weighs it.
+// Level returns the severity of Ceph's worst health check, as Holdfast rates it.
 func Level(status cephadmin.Status) health.Level {
 	level := health.OK
 	for name, check := range status.Health.Checks {

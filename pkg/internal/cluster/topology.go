@@ -22,16 +22,16 @@ type Locations map[string][]Bucket
 // Move puts a bucket into another one.
 type Move struct{ Bucket, Parent Bucket }
 
-// Topology is the part of the wanted locations that EnsureTopology has not applied.
+// Topology is the part of the wanted locations that EnsureTopology could not apply.
 type Topology struct {
-	// Moves would move data, so they need a plan. Their buckets exist.
+	// Moves lists the bucket moves that would move data, and so need a plan. The buckets involved already exist.
 	Moves []Move
 	// Conflicts explain which locations contradict each other or the CRUSH map.
 	Conflicts []string
 }
 
-// EnsureTopology creates the buckets of the locations, and moves buckets without weight into place, which moves no data. If the cluster
-// is still empty, the caller may set all to move the other buckets too.
+// EnsureTopology creates the buckets of the locations, and moves buckets without weight into place, which moves no data. If the cluster is
+// still empty, the caller may set the parameter "all" to move the other buckets too.
 //
 // It ignores hosts that are not below the root "default". It keeps the levels that an administrator has added between two wanted buckets.
 func EnsureTopology(ctx context.Context, c cephadmin.Conn, wanted Locations, all bool) (left Topology, err error) {
@@ -66,7 +66,7 @@ func EnsureTopology(ctx context.Context, c cephadmin.Conn, wanted Locations, all
 	return left, nil
 }
 
-// hierarchy has the buckets of a CRUSH map, by name.
+// hierarchy maps the names of a CRUSH map's buckets to the buckets.
 type hierarchy map[string]treeBucket
 
 type treeBucket struct {
@@ -175,8 +175,8 @@ func (h hierarchy) unlabelledAncestor(name string, chain []Move) (Bucket, bool) 
 	return Bucket{}, false
 }
 
-// usable returns the number of buckets of a type that have weight and are below the root "default". It is 0 if a host with weight is
-// outside of them, because CRUSH drops the copies that it draws from such a host.
+// usable returns how many buckets of a type have weight and are below the root "default". It returns 0 if a host with weight is not in such
+// a bucket, because CRUSH drops any copy that it would place on that host.
 func (h hierarchy) usable(kind string) (n int) {
 	for name, b := range h {
 		switch {

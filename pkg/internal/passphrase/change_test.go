@@ -19,7 +19,7 @@ var errKilled = errors.New("killed")
 // cluster models volumes by the passphrases that wrap the two copies of each key. It stops after a number of changes.
 type cluster struct {
 	dir       string
-	keys      map[string][2]string // in the image, and in the record
+	keys      map[string][2]string // the key's copies in the image and in the record
 	published Pair
 	steps     int
 }

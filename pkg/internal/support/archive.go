@@ -30,7 +30,7 @@ import (
 const (
 	itemTimeout    = 30 * time.Second
 	maxItemBytes   = 64 << 20
-	parallelGroups = 4 // the cluster may be overloaded already
+	parallelGroups = 4 // keep this low, because the cluster may already be overloaded
 	topDirectory   = "holdfast-support/"
 )
 
@@ -49,7 +49,7 @@ type Group []Item
 
 // Source describes the content of an archive.
 type Source struct {
-	Version string // of this program
+	Version string // this program's version
 	Groups  []Group
 	// Secrets lists values to remove in addition to the secrets that the redactor recognises.
 	Secrets []storage.Secret
@@ -134,7 +134,7 @@ func (a *archive) fill(ctx context.Context, source Source, limit time.Duration) 
 func (a *archive) collect(ctx context.Context, group Group, mayPostpone bool) (Group, error) {
 	skip := ""
 	for i, item := range group {
-		if ctx.Err() != nil && (mayPostpone || i > 0) { // the item that hung is reported as such
+		if ctx.Err() != nil && (mayPostpone || i > 0) { // an item that hung is reported as timed out, not as skipped
 			skip = "skipped, because --timeout expired"
 		}
 		if skip != "" {
@@ -177,7 +177,7 @@ func fetch(ctx context.Context, item Item) ([]byte, error) {
 		if out.full {
 			err = fmt.Errorf("only the first %s were collected", storage.Bytes(maxItemBytes))
 		}
-		if err != nil { // the redactor would not recognise half a key
+		if err != nil { // the redactor would not recognise a truncated key
 			data = data[:bytes.LastIndexByte(data, '\n')+1]
 		}
 		return data, err

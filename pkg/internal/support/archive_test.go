@@ -31,7 +31,7 @@ func TestFailuresAndHangsAreListedAndTheRestIsCollected(t *testing.T) {
 		release := make(chan struct{})
 		defer close(release)
 		hangs := func(name string) Item {
-			return Item{Name: name, Get: func(context.Context, io.Writer) error { <-release; return nil }} // as a read from a dead disk
+			return Item{Name: name, Get: func(context.Context, io.Writer) error { <-release; return nil }} // hangs like a read from a dead disk
 		}
 		slow := Item{Name: "d1", Get: func(context.Context, io.Writer) error { <-time.After(itemTimeout - time.Second); return nil }}
 		result, err := Write(t.Context(), path, Source{Groups: []Group{

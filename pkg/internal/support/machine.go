@@ -65,7 +65,7 @@ func (m Machine) Source() (Source, error) {
 		{m.whileRunning(holdfast).item("volumes.json", "volume list --output=json")},
 	}
 	sockets, _ := filepath.Glob(filepath.Join(paths.Run(), "mon.*.asok")) // a directory name that is a bad pattern matches nothing
-	for _, socket := range sockets {                                      // these respond without a quorum
+	for _, socket := range sockets {                                      // these commands work without a quorum
 		name := "ceph/" + strings.TrimSuffix(filepath.Base(socket), ".asok") + "-status.json"
 		source.Groups = append(source.Groups, Group{m.program("ceph", "daemon", socket).item(name, "mon_status")})
 	}

@@ -72,7 +72,7 @@ func All() []Alert {
 // Quiet returns the codes that raise no alert. `holdfast status` shows them.
 func Quiet() []codes.Code {
 	return []codes.Code{
-		codes.ClusterDown, codes.SupervisorDown, // no process is left to report them: see MetricsSilent
+		codes.ClusterDown, codes.SupervisorDown, // no process is left to report these codes: see MetricsSilent
 		codes.UpIncomplete, codes.DaemonDown, codes.DaemonCrashed, codes.DataUnknown, // they clear automatically, or another code follows
 		codes.OpsSlow, codes.CephOther, codes.DiskWorn, codes.ArrayMismatch, codes.KeysOld,
 		codes.NoRedundancy, codes.CopiesFew, codes.VolumeOrphans, codes.KeysNotExported,

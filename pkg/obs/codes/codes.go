@@ -59,7 +59,7 @@ const (
 
 // Text explains a code to users.
 type Text struct {
-	Meaning  string // which fault it is
+	Meaning  string // what the fault is
 	Impact   string // what the fault does to data and users
 	Diagnose string // where to look for the cause
 	Fix      string // how to remove the fault

@@ -13,7 +13,7 @@ import (
 	"testing"
 )
 
-// constants reads the codes from the source, so that none can be forgotten here.
+// constants reads the health codes from the source code, so that the test cannot miss one.
 func constants(t *testing.T) []Code {
 	t.Helper()
 	file, err := parser.ParseFile(token.NewFileSet(), "codes.go", nil, 0)

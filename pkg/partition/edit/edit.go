@@ -50,7 +50,7 @@ func (p Partition) first() int64 {
 // End is the first byte after the partition.
 func (p Partition) End() int64 { return p.Start + p.Size }
 
-// Table is a disk's partition table. Partitions are in the order of their places on the disk.
+// Table is a disk's partition table. Partitions are sorted by their offset on the disk.
 type Table struct {
 	Kind       Kind        `json:"kind"`
 	SectorSize int64       `json:"sector_size_bytes"`

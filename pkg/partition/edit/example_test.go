@@ -9,7 +9,7 @@ import (
 	"github.com/holdfast-storage/holdfast/pkg/partition/edit"
 )
 
-// inMemory is a disk.
+// inMemory is a disk in memory.
 type inMemory []byte
 
 func (m inMemory) ReadAt(p []byte, off int64) (int, error) { return bytes.NewReader(m).ReadAt(p, off) }
@@ -21,7 +21,7 @@ func (m inMemory) WriteAt(p []byte, off int64) (int, error) {
 	return len(p), nil
 }
 
-// The only partition of an MBR ends at the end of a disk that has become larger.
+// The disk has grown, and the example extends the only partition of its MBR to the new end.
 func ExampleGrow() {
 	disk := make(inMemory, 64<<20)
 	entry := disk[446:462]

@@ -53,7 +53,7 @@ func TestTheBootLoaderOfABoardSurvives(t *testing.T) {
 			size := int64(32 * mib)
 			if damage >= 0 {
 				poke(t, path, damage, []byte("damage"))
-				size = 16 * mib // where the backup is
+				size = 16 * mib // the location of the backup GPT
 			}
 			before := contents(t, path)
 			table, err := grow(t, path, size, 0)

@@ -18,7 +18,7 @@ type Host struct {
 
 // Hosts creates n hosts, each with the given number of disks. The disk sizes are drawn at random from sizes.
 func Hosts(seed uint64, n, disks int, sizes ...int) []Host {
-	random := rand.New(rand.NewPCG(seed, 3)) //nolint:gosec // made-up disks, the same at each run
+	random := rand.New(rand.NewPCG(seed, 3)) //nolint:gosec // reproducible test data
 	hosts := make([]Host, n)
 	for h := range hosts {
 		for range disks {
@@ -130,7 +130,7 @@ func LargeCases() []Case {
 // Twelve returns a case with eleven replicated pools and one 4+2 erasure-coded pool on the hosts of case B. It also returns the PG sizes
 // before replication. Sizes differ between pools, and by up to 10 % within a pool.
 func Twelve(seed uint64) (Case, map[osdmap.PG]int64) {
-	random := rand.New(rand.NewPCG(seed, 5)) //nolint:gosec // made-up pools, the same at each run
+	random := rand.New(rand.NewPCG(seed, 5)) //nolint:gosec // reproducible test data
 	c := Case{Name: "12 pools", Hosts: Hosts(1, 20, 12, Sizes...)}
 	bytes := map[osdmap.PG]int64{}
 	for id := range int64(12) {

@@ -45,7 +45,7 @@ type RandomPool struct {
 
 // NewRandom generates a cluster from a seed.
 func NewRandom(seed uint64) *Random {
-	random := rand.New(rand.NewPCG(seed, 11)) //nolint:gosec // made-up clusters, the same at each run
+	random := rand.New(rand.NewPCG(seed, 11)) //nolint:gosec // reproducible test data
 	r := &Random{}
 	if random.IntN(2) == 0 {
 		r.Racks = 3 + random.IntN(3)

@@ -89,7 +89,7 @@ const (
 	Pause   Verb = "pause"   // slow copying to a minimum, and start no further step
 	Resume  Verb = "resume"  // continue a paused, cancelled or failed plan
 	Cancel  Verb = "cancel"  // stop before the next step; remove a proposal
-	Abandon Verb = "abandon" // give up for good; the next plan starts from the state that this one left
+	Abandon Verb = "abandon" // abandon permanently; the next plan starts from the state that this one left
 )
 
 // Order is the request body of a verb.
@@ -126,7 +126,7 @@ type Status struct {
 	// Waiting is the reason why the agent cannot run plans now, or "".
 	Waiting    string    `json:"waiting,omitempty"`
 	Running    plan.ID   `json:"running,omitempty"`
-	Generation uint64    `json:"generation"` // of the inventory
+	Generation uint64    `json:"generation"` // the inventory's generation
 	Scanned    time.Time `json:"scanned"`
 	Disks      int       `json:"disks"`
 	Free       int       `json:"free"`

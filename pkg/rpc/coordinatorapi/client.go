@@ -79,9 +79,9 @@ type Client struct {
 	files    []string
 
 	mu         sync.Mutex
-	addresses  []string // the one that responded last comes first
+	addresses  []string // the address that responded last comes first
 	resolvedAt time.Time
-	resolveErr error // why DNS and the files gave no address
+	resolveErr error // why DNS and the files returned no address
 	conns      map[string]*grpc.ClientConn
 }
 

@@ -19,7 +19,7 @@ import (
 	v1 "github.com/holdfast-storage/holdfast/pkg/rpc/coordinatorapi/coordinatorv1"
 )
 
-// silent is a member whose watches send nothing.
+// silent is a coordinator whose watches never send anything.
 type silent struct {
 	v1.UnimplementedCoordinatorServer
 }
@@ -32,7 +32,7 @@ func (silent) WatchPlans(_ *v1.WatchPlansRequest, s v1.Coordinator_WatchPlansSer
 	return s.Context().Err()
 }
 
-// dead is a network that, from some moment on, silently drops everything.
+// dead is a network that silently drops all traffic from a given moment on.
 type dead struct {
 	net.Listener
 
@@ -57,7 +57,7 @@ func (l lost) Write(p []byte) (int, error) {
 	return l.Conn.Write(p)
 }
 
-// TestAWatchOfAMemberThatDiedEnds waits half a minute for the pings.
+// TestAWatchOfAMemberThatDiedEnds takes half a minute, because it waits for the keepalive pings to time out.
 func TestAWatchOfAMemberThatDiedEnds(t *testing.T) {
 	t.Parallel()
 	ca := certstest.CA(t)

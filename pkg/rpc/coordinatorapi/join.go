@@ -47,7 +47,7 @@ func Join(ctx context.Context, token certs.Token, id certs.Identity, dir string)
 	if err != nil {
 		return err
 	}
-	body, err := json.Marshal(JoinRequest{string(token.For.Role), token.For.Name, token.Secret.Reveal(), request}) //nolint:gosec // the secret is what is asked with
+	body, err := json.Marshal(JoinRequest{string(token.For.Role), token.For.Name, token.Secret.Reveal(), request}) //nolint:gosec // the secret authenticates the request
 	if err != nil {
 		return fmt.Errorf("encode the join request: %w", err)
 	}

@@ -260,7 +260,7 @@ func (c *Client) do(ctx context.Context, method, path string, body []byte) (*htt
 	response, err := c.http.Do(request)
 	switch {
 	case errors.Is(err, fs.ErrNotExist), errors.Is(err, syscall.ECONNREFUSED),
-		errors.Is(err, io.EOF), errors.Is(err, syscall.ECONNRESET), errors.Is(err, syscall.EPIPE): // it exited meanwhile
+		errors.Is(err, io.EOF), errors.Is(err, syscall.ECONNRESET), errors.Is(err, syscall.EPIPE): // the supervisor exited meanwhile
 		return nil, fault.New(fault.Unavailable, "no supervisor is running in %s", c.dir)
 	case err != nil:
 		return nil, fmt.Errorf("call the supervisor of %s: %w", c.dir, err)

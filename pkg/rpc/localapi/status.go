@@ -54,11 +54,11 @@ type CSI struct {
 	Dir          string `json:"dir"` // parameters and secrets for any CSI client
 }
 
-// Verdict sums the cluster up in four short sentences.
+// Verdict summarizes the cluster's health in four short sentences.
 type Verdict struct {
-	Data   string `json:"data"`   // is the data safe
-	Writes string `json:"writes"` // do writes work
-	Spare  string `json:"spare"`  // how many more failures can it take
+	Data   string `json:"data"`   // whether the data is safe
+	Writes string `json:"writes"` // whether writes work
+	Spare  string `json:"spare"`  // how many more failures the cluster can survive
 	Next   string `json:"next"`   // the next step; empty if there is none
 	// Findings holds the verdict in machine-readable form, with stable keys and arguments. It also reports when the pools could have more
 	// copies.

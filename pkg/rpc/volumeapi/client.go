@@ -139,7 +139,7 @@ func (c *Client) send(ctx context.Context, method, path string, body []byte, sum
 	switch {
 	case errors.Is(err, fs.ErrNotExist), errors.Is(err, syscall.ECONNREFUSED):
 		return nil, fault.New(fault.Unavailable, "the CSI services do not respond on %s: `holdfast status` shows what is running", c.socket)
-	case err != nil && ctx.Err() == nil: // they died meanwhile
+	case err != nil && ctx.Err() == nil: // the CSI services exited during the call
 		return nil, fault.New(fault.Unavailable, "call the CSI services: %w", err)
 	case err != nil:
 		return nil, fmt.Errorf("call the CSI services: %w", err)

@@ -144,7 +144,7 @@ type CompareRequest struct {
 
 // ImageFinished is the result of an import.
 type ImageFinished struct {
-	Name    string `json:"name"`              // of the image
+	Name    string `json:"name"`              // the image's name
 	Trashed string `json:"trashed,omitempty"` // the image that it replaced
 }
 

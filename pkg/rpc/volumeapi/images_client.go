@@ -15,7 +15,7 @@ import (
 	"github.com/holdfast-storage/holdfast/pkg/rpc/unixhttp"
 )
 
-// idleImages is how many idle connections a transfer reuses.
+// idleImages is the number of idle connections that a transfer keeps for reuse.
 const idleImages = 16
 
 // NewImagesClient returns a client that reuses its connections, for transfers. The caller must close its sessions.

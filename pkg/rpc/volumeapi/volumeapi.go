@@ -77,8 +77,8 @@ type Adoptable struct {
 // Claim holds the Kubernetes names of a volume or snapshot.
 type Claim struct {
 	Namespace string `json:"namespace,omitempty"`
-	Name      string `json:"name,omitempty"`   // of the PersistentVolumeClaim or VolumeSnapshot
-	Volume    string `json:"volume,omitempty"` // of the PersistentVolume or VolumeSnapshotContent
+	Name      string `json:"name,omitempty"`   // the name of the PersistentVolumeClaim or VolumeSnapshot
+	Volume    string `json:"volume,omitempty"` // the name of the PersistentVolume or VolumeSnapshotContent
 }
 
 // String is NAMESPACE/NAME.
@@ -115,7 +115,7 @@ func (o *Origin) String() string {
 	return o.Kind + " " + o.Name
 }
 
-// Node is a node that has the volume.
+// Node is a node to which the volume is published.
 type Node struct {
 	ID       string    `json:"id"`
 	Mode     string    `json:"mode"`
@@ -186,7 +186,7 @@ type Orphan struct {
 	Why     string            `json:"why"`               // why it is an orphan
 	Effect  string            `json:"effect"`            // what deleting it does
 	Kept    string            `json:"kept,omitempty"`    // why it cannot be deleted; empty if it can be
-	Claim   *Claim            `json:"claim,omitempty"`   // of a record
+	Claim   *Claim            `json:"claim,omitempty"`   // only set for an orphaned record
 	Touched time.Time         `json:"touched,omitempty"` // when it was last worked on, where that is known
 }
 

@@ -12,7 +12,7 @@ import (
 )
 
 // Activate starts the existing parts of a stack after a boot: the arrays, even during a reshape, then the volume, then the mount. It
-// creates nothing. It is no error if the stack's first plan has not created the volume yet.
+// creates nothing. It is not an error if the stack's first plan has not created the volume yet.
 func (m *Machine) Activate(ctx context.Context, s stack.Stack) error {
 	m = m.Of(s)
 	for _, a := range s.Arrays {

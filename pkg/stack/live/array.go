@@ -332,7 +332,7 @@ func (s *reshape) startReshape(ctx context.Context) error {
 	if err != nil || hasShape(a, want) {
 		return err
 	}
-	if err := s.throttle(a); err != nil { // otherwise its first seconds would run without a limit
+	if err := s.throttle(a); err != nil { // otherwise the reshape's first seconds would run without a limit
 		return err
 	}
 	return s.MD.Reshape(ctx, a, level(want.Level), len(want.Members))
@@ -565,7 +565,7 @@ func (s *drop) Check(ctx context.Context) (executor.State, error) {
 		return executor.Todo, err
 	}
 	if a.Syncing() {
-		return executor.Begun, nil // Do checks again when md is idle
+		return executor.Begun, nil // Do repeats this check when md is idle
 	}
 	return executor.Todo, s.mayDrop(ctx)
 }
@@ -599,7 +599,7 @@ func (s *drop) mayDrop(ctx context.Context) error {
 	return checkRemovable(a, base(path))
 }
 
-// Verify confirms that the member is out and no other is missing.
+// Verify checks that the member has been removed and that no other member is missing.
 func (s *drop) Verify(ctx context.Context) error {
 	a, err := s.find()
 	if err != nil {

@@ -116,7 +116,7 @@ func (g *diskGrow) Check(ctx context.Context) (executor.State, error) {
 	case d.Size != g.disk.Size:
 		return executor.Todo, fault.New(fault.Precondition, "disk %s has %d bytes, but the plan expects %d", g.disk.ID, d.Size, g.disk.Size)
 	}
-	return executor.Begun, nil // moving it again is harmless
+	return executor.Begun, nil // moving the backup table again is harmless
 }
 
 func (g *diskGrow) Do(ctx context.Context) error {

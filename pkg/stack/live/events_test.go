@@ -17,7 +17,7 @@ import (
 	"github.com/holdfast-storage/holdfast/pkg/stack"
 )
 
-// halved is a fake mdadm that starts an array only when told to start it with members missing.
+// halved is a fake mdadm that starts an array only if it is told to accept missing members.
 type halved struct{ started bool }
 
 func (h *halved) Run(_ context.Context, c command.Cmd) (command.Result, error) {
@@ -28,7 +28,7 @@ func (h *halved) Run(_ context.Context, c command.Cmd) (command.Result, error) {
 	return command.Result{}, nil
 }
 
-// half creates a member whose superblock (linux/raid/md_p.h) has the given event count.
+// half creates a mirror member whose superblock (linux/raid/md_p.h) has the given event count.
 func half(t *testing.T, events uint64) string {
 	t.Helper()
 	buf := make([]byte, 8192)

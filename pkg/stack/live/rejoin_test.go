@@ -44,7 +44,7 @@ func file(t *testing.T, data []byte) string {
 	return path
 }
 
-// signed is a fake wipefs that finds this signature.
+// signed is a fake wipefs that reports the given signature.
 type signed string
 
 func (s signed) Run(context.Context, command.Cmd) (command.Result, error) {

@@ -15,7 +15,7 @@ import (
 func (m *Machine) Reached(ctx context.Context, args stack.ArrayArgs) (bool, error) {
 	a, err := m.MD.Find(args.After.UUID)
 	if errors.Is(err, fault.NotFound) && args.Before.UUID == "" {
-		return false, nil // it was never created
+		return false, nil // the array was never created
 	}
 	if err != nil {
 		return false, err

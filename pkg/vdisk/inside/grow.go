@@ -28,13 +28,13 @@ func GrowPartition(disk *content.Overlay, was int64, number int) (*Layout, error
 	return Look(disk)
 }
 
-// Way is how a file system grows.
+// Way is the method by which a file system is grown.
 type Way string
 
 // Ways.
 const (
-	InFile  Way = "in the file"     // by its own tools, without a mount
-	Mounted Way = "on a loop"       // while mounted, or with LVM's tools, if this machine is able to
+	InFile  Way = "in the file"     // by the file system's own tools, without mounting it
+	Mounted Way = "on a loop"       // while mounted, or with LVM's tools, if this machine supports that
 	AtBoot  Way = "at next boot"    // by a command that the user runs
 	Never   Way = "does not grow"   // swap and unknown contents
 	Nothing Way = "nothing to grow" // there is no file system
@@ -130,7 +130,7 @@ func (t Tool) growExt(ctx context.Context, file string) error {
 	_, err := t.Run.Run(ctx, command.Cmd{Name: "e2fsck", Args: []string{"-f", "-p", file}})
 	var exit *command.ExitError
 	switch {
-	case errors.As(err, &exit) && exit.Code == 1: // it repaired something
+	case errors.As(err, &exit) && exit.Code == 1: // e2fsck repaired something
 		err = nil
 	case err != nil && command.ExitCode(err) < 0 && ctx.Err() == nil:
 		return fmt.Errorf("%w: %w", errNoTool, err)

@@ -132,7 +132,7 @@ func TestWhatDoesNotGrowHereIsSaid(t *testing.T) {
 	}
 }
 
-// Users base their decision on the picture.
+// The picture must be right, because users decide from it which partition to grow.
 func TestThePictureShowsBothEnds(t *testing.T) {
 	path := disk(t, 200*mib, "label: dos\nstart=2048, size=102400, type=82\nstart=104448, type=83, bootable\n", 51*mib, 149*mib, "ext4",
 		t.TempDir())

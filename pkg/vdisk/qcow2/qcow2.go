@@ -16,10 +16,10 @@ import (
 	"github.com/holdfast-storage/holdfast/pkg/vdisk/content"
 )
 
-// Is reports whether a file begins like an image.
+// Is reports whether a file starts with the qcow2 signature.
 func Is(head []byte) bool { return bytes.HasPrefix(head, []byte("QFI\xfb")) }
 
-// Disk is an image.
+// Disk is a qcow2 image.
 type Disk struct {
 	image  image.Image
 	file   File

@@ -160,7 +160,7 @@ func (c *Copier) read(from io.ReaderAt, i int) ([]byte, error) {
 	return p, nil
 }
 
-func (c *Copier) releaseBuffer(p []byte) { c.spare.Put(p[:ChunkSize]) } //nolint:staticcheck // SA6002: 24 bytes for each 4 MiB
+func (c *Copier) releaseBuffer(p []byte) { c.spare.Put(p[:ChunkSize]) } //nolint:staticcheck // SA6002: allocating 24 bytes per 4 MiB is negligible
 
 // checksumCopied checksums the data that was copied earlier, and returns its digest.
 func (c *Copier) checksumCopied(ctx context.Context, first int, since Mark) (digest, error) {

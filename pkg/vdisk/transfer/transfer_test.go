@@ -165,7 +165,7 @@ func TestAnEmptyDiskIsCopied(t *testing.T) {
 	}
 }
 
-// small is a space check that adds up the size of a disk's data and then refuses the copy.
+// small is a fake space check that adds up the size of a disk's data and then refuses the copy.
 type small struct{ told int64 }
 
 var errSmall = errors.New("no room")

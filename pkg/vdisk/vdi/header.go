@@ -93,7 +93,7 @@ func ParseUUID(text string) (UUID, error) {
 type Header struct {
 	Version, Type, Flags   uint32
 	MapOffset, DataOffset  uint32
-	Size                   uint64 // of the disk
+	Size                   uint64 // the size of the disk
 	BlockSize, Extra       uint32 // Extra is the number of bytes before each block
 	Blocks, Allocated      uint32
 	UUID, Modified, Parent UUID

@@ -109,7 +109,7 @@ func follows(first, entry uint32, n int64) bool {
 	return entry < firstSpecialEntry && int64(entry) == int64(first)+n
 }
 
-// Is reports whether a file begins like an image.
+// Is reports whether a file starts with a VDI header.
 func Is(head []byte) bool {
 	return len(head) >= SignatureOffset+4 && binary.LittleEndian.Uint32(head[SignatureOffset:]) == Signature
 }

@@ -38,7 +38,7 @@ func NewWriter(out io.WriterAt, size int64, id, modified UUID) (*Writer, error) 
 	return w, nil
 }
 
-// Pack implements the writer of a conversion.
+// Pack implements the writer interface that conversions use.
 func (w *Writer) Pack(chunk []byte, pieces []content.Piece) []content.Piece {
 	return content.Pack(chunk, page, pieces)
 }

@@ -173,7 +173,7 @@ func (d *Descriptor) decode(charset string) error {
 	}
 	known, err := htmlindex.Get(strings.TrimPrefix(strings.ToLower(charset), "x-"))
 	if err != nil {
-		return nil //nolint:nilerr // names of plain letters are the same in all of them
+		return nil //nolint:nilerr // ASCII names are the same in all character sets
 	}
 	decoder := known.NewDecoder()
 	for n := range d.Extents {

@@ -40,7 +40,7 @@ func IsDescriptor(head []byte) bool {
 	return bytes.HasPrefix(bytes.ToLower(bytes.TrimLeft(head, "\ufeff \t\r\n")), []byte("# disk descriptorfile"))
 }
 
-// IsSparse reports whether a file begins like a sparse extent.
+// IsSparse reports whether a file starts with the signature of a sparse extent.
 func IsSparse(head []byte) bool {
 	return bytes.HasPrefix(head, []byte("KDMV")) || bytes.HasPrefix(head, []byte("COWD"))
 }

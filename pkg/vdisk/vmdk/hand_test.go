@@ -32,7 +32,7 @@ func kinds(t *testing.T, d content.Disk) string {
 	return strings.Join(list, " ")
 }
 
-// Grains: data, hole, zeros, data, and holes to the end.
+// The image's grains are, in order: data, a hole, zeros, data, and then only holes.
 func TestZeroedGrainsAreZerosAndNoHoles(t *testing.T) {
 	image := tiny()
 	d, err := Open(unclosed{bytes.NewReader(image)}, int64(len(image)), none)
@@ -109,7 +109,7 @@ func TestAnExtentOfAnESXServerIsRead(t *testing.T) {
 	}
 }
 
-// Korean Windows writes names in its own character set, which the descriptor declares.
+// Windows in Korean writes file names in its own character set, which the descriptor declares.
 func TestNamesAreReadInTheirCharacterSet(t *testing.T) {
 	text := append([]byte("# Disk DescriptorFile\nversion=1\nencoding=\"x-windows-949\"\nCID=1\nparentCID=ffffffff\n"+
 		"createType=\"monolithicFlat\"\nRW 8 FLAT \""), 0xb5, 0xf0, 0xbd, 0xba, 0xc5, 0xa9)

@@ -70,7 +70,7 @@ func (h *header) deflated() bool { return h.Flags&flagDeflated != 0 }
 
 func (h *header) grainBytes() int64 { return h.Grain * SectorSize }
 
-// tables is how many tables the directory has.
+// tables returns the number of tables in the directory.
 func (h *header) tables() int64 {
 	covered := h.Grain * int64(h.Entries)
 	return (h.Capacity + covered - 1) / covered

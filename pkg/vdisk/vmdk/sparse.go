@@ -122,7 +122,7 @@ func (s *sparse) Piece(off int64) (content.Span, io.ReaderAt, error) {
 	number := off / s.grain
 	entries := int64(s.tables.entries)
 	index := number % entries
-	base := (number - index) * s.grain // of the table
+	base := (number - index) * s.grain // the disk offset of the table's first grain
 	span := content.Span{Offset: off, Length: base + entries*s.grain - off, Kind: content.Hole}
 	sector := s.directory[number/entries]
 	if sector == 0 {

@@ -81,7 +81,8 @@ var deflaters = sync.Pool{New: func() any {
 	return d
 }}
 
-// Pack implements the writer of a conversion. It compresses each non-zero grain and prepends its marker. Put fills in the marker's sector.
+// Pack implements the writer interface that conversions use. It compresses each non-zero grain and prepends its marker. Put fills in the
+// marker's sector.
 func (w *Stream) Pack(chunk []byte, pieces []content.Piece) []content.Piece {
 	d := deflaters.Get().(*deflater)
 	defer deflaters.Put(d)
@@ -111,7 +112,7 @@ func (d *deflater) grain(plain []byte) []byte {
 	return b
 }
 
-// Put implements the writer of a conversion.
+// Put implements the writer interface that conversions use.
 func (w *Stream) Put(off int64, pieces []content.Piece) error {
 	for _, p := range pieces {
 		number := (off + int64(p.At)) / grainBytes

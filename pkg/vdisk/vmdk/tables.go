@@ -10,7 +10,7 @@ import (
 // concurrent use.
 type tables struct {
 	file    io.ReaderAt
-	entries int // of a table
+	entries int // the number of entries in a table
 
 	mu    sync.Mutex
 	cache map[uint32][]uint32 // by sector

@@ -10,9 +10,9 @@ import (
 )
 
 const (
-	grainSectors = 128                       // grains of 64 KiB, as VMware makes them
+	grainSectors = 128                       // grains of 64 KiB, as in VMware's own files
 	grainBytes   = grainSectors * SectorSize //
-	// descriptorSectors is how much room VMware leaves for the descriptor.
+	// descriptorSectors is the space that VMware reserves for the descriptor, in sectors.
 	descriptorSectors = 20
 	tableSectors      = tableEntries * 4 / SectorSize
 	// maxSparse is the largest file, 2 TiB, because grain offsets are 32-bit sector numbers.
@@ -83,12 +83,12 @@ func (w *Sparse) directory(at, tables, count int64) error {
 	return err
 }
 
-// Pack implements the writer of a conversion. It keeps only the chunk's non-zero grains.
+// Pack implements the writer interface that conversions use. It keeps only the chunk's non-zero grains.
 func (w *Sparse) Pack(chunk []byte, pieces []content.Piece) []content.Piece {
 	return content.Pack(chunk, grainBytes, pieces)
 }
 
-// Put implements the writer of a conversion.
+// Put implements the writer interface that conversions use.
 func (w *Sparse) Put(off int64, pieces []content.Piece) error {
 	for _, p := range pieces {
 		first := (off + int64(p.At)) / grainBytes
