@@ -32,7 +32,7 @@ var (
 	// adds to a command.
 	printedCommand = regexp.MustCompile("`(?:" + programs + "|" + program + ") [^`]*`?" +
 		`|(?:^|[\s(])(?:` + commandStarts + `)(?:[^\n;,()` + "`" + `:]|:\S)*|--token ` + value)
-	// safePackages yield quoted words, or constants.
+	// safePackages lists the packages whose functions and constants are safe to insert into a shell command.
 	safePackages = []string{"shell", "codes", "v1alpha1"}
 	// constants matches the names of other constants whose values are known to need no quoting.
 	constants  = regexp.MustCompile(`^(AES|AES256K|Checksum(Variable|Value))$`)

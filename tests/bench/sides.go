@@ -13,7 +13,7 @@ import (
 	"github.com/holdfast-storage/holdfast/pkg/storage"
 )
 
-// known stores the results of calls by volume name.
+// known stores the results of earlier calls, by volume name.
 type known[T any] struct {
 	mu sync.Mutex
 	of map[string]T

@@ -24,7 +24,7 @@ import (
 	"github.com/holdfast-storage/holdfast/tests/realceph"
 )
 
-// node is a machine with disks and an agent that takes orders from coordinators.
+// node is a machine with disks, and an agent that is controlled by coordinators.
 type node struct {
 	*cluster
 
@@ -40,7 +40,7 @@ func newNode(t *testing.T, coordinators int) *node {
 	if _, err := exec.LookPath("losetup"); err != nil {
 		realceph.Missing(t, "needs losetup: apt-get install mount")
 	}
-	dir, err := os.MkdirTemp("/var/tmp", "hfa") // short: Unix sockets
+	dir, err := os.MkdirTemp("/var/tmp", "hfa") // the path must be short, for Unix sockets
 	if err != nil {
 		t.Fatal(err)
 	}

@@ -37,7 +37,7 @@ func BenchmarkRecovery(b *testing.B) {
 			took = append(took, float64(time.Since(since).Milliseconds()))
 			c.run(leader)
 			c.leader(admin)
-			time.Sleep(3 * time.Second) // it catches up
+			time.Sleep(3 * time.Second) // let the member catch up
 		}
 		slices.Sort(took)
 		b.ReportMetric(took[len(took)/2], "ms-median")
@@ -109,7 +109,7 @@ func watchOnce(
 	heard <- time.Now()
 }
 
-// waiting proposes a plan for the agent's node that waits for approval.
+// waiting proposes a plan for the agent's node, and leaves it unapproved.
 func waiting(b *testing.B, admin, agent who) plan.ID {
 	b.Helper()
 	p, data := reshape(b, `{"disks":["A"]}`)

@@ -178,7 +178,8 @@ func (c grownCluster) proposal(t *testing.T, what string) (id string) {
 	return id
 }
 
-// TestPoolsThatLagBehindTheirDisksGetProposedPlans covers a pool that upmaps pin to its original disks, and pools with too few PGs.
+// TestPoolsThatLagBehindTheirDisksGetProposedPlans checks that the coordinator proposes plans for a pool that upmaps pin to its original
+// disks, and for pools with too few PGs.
 func TestPoolsThatLagBehindTheirDisksGetProposedPlans(t *testing.T) {
 	long.Only(t)
 	c := startSmall(t, "proposals")

@@ -197,7 +197,7 @@ func (c *cluster) logs() string {
 	return text.String()
 }
 
-// set writes a policy whose spec is a number.
+// set writes a policy whose spec is a number, which the tests use as a register.
 func set(ctx context.Context, client *coordinatorapi.Client, name string, value int) error {
 	key := fmt.Sprintf("%s=%d", name, value)
 	_, err := coordinatorapi.Call(ctx, client,

@@ -39,7 +39,7 @@ func partition[K cmp.Ordered](history []porcupine.Operation, about func(input an
 	return list
 }
 
-// explained checks a history against a model. On failure it reports the shortest partition that is definitely illegal.
+// explained checks that a history is linearizable under a model. On failure, it reports the shortest partition that is definitely illegal.
 func (h *history) explained(t *testing.T, model porcupine.Model) bool {
 	t.Helper()
 	since := time.Now()

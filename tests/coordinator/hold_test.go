@@ -37,7 +37,7 @@ func (c *cluster) goesOnAfter(t *testing.T, client *coordinatorapi.Client, ceph 
 			strings.Contains(m.GetPausedWhy(), "OSD_OUT_OF_ORDER_FULL")
 	})
 	t.Log(c.planOf(client, p.ID).GetPausedWhy())
-	before := upmapsOf(t, ceph) // only movement from now on counts against the health check
+	before := upmapsOf(t, ceph) // from here on, no data may move while the health is an error
 	c.asAdmin("coordinator", "throttle", "--latency", "0")
 	nothingMoves(t, ceph, "the cluster's health is an error", before)
 	ceph.Tool(t, "ceph", "osd", "set-nearfull-ratio", "0.85")

@@ -31,10 +31,11 @@ func once[T any](
 	return response, call, err
 }
 
-// leaseOfALife outlasts the test, so that lease expiry never affects the outcome.
+// leaseOfALife is a lease duration that outlasts the test, so that lease expiry never affects the outcome.
 const leaseOfALife = 10 * time.Minute
 
-// take requests a plan's work from the coordinators. It returns the term and the step to resume at; term 0 means that there is no work.
+// take requests the lease on a plan from the coordinators. It returns the term and the step to resume at; term 0 means that no lease was
+// granted.
 func (s *someone) take(ctx context.Context, n int) (term uint64, step int) {
 	w, call, err := once(ctx, s, func(ctx context.Context, api v1.CoordinatorClient) (*v1.Work, error) {
 		return api.TakeWork(ctx, &v1.TakeWorkRequest{Plan: string(s.plans[n]), For: durationpb.New(leaseOfALife)})
@@ -53,7 +54,7 @@ func (s *someone) take(ctx context.Context, n int) (term uint64, step int) {
 	return o.term, now.Step
 }
 
-// reached returns the progress of work that was taken.
+// reached returns the progress of a plan whose lease the agent has just taken.
 func reached(w *v1.Work) (executor.Status, error) {
 	p, err := plan.Parse(w.GetPlan())
 	if err != nil {
@@ -97,7 +98,7 @@ func (s *someone) carryOut(ctx context.Context, n int, a act) {
 	}
 }
 
-// tell sends a report and, like an agent, retries if there is no response. It returns whether the agent still holds the work.
+// tell sends a report and, like an agent, retries if there is no response. It reports whether the agent still holds the lease.
 func (s *someone) tell(ctx context.Context, n int, a act) bool {
 	data, err := json.Marshal(recordOf(a))
 	for err == nil {

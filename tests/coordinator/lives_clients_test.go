@@ -23,7 +23,7 @@ import (
 	v1 "github.com/holdfast-storage/holdfast/pkg/rpc/coordinatorapi/coordinatorv1"
 )
 
-// course is a sequence of plans for one node, each with its own subject, that users and agents work through in order.
+// course is a sequence of plans for one node, each with its own subject. Users and agents work through the plans in order.
 type course struct {
 	node  string
 	plans []plan.ID
@@ -76,8 +76,8 @@ func (c *course) pick(r *rand.Rand) int {
 	return min(max(at, 0), len(c.plans)-1)
 }
 
-// mostDealings is the number of requests after which a plan is left unfinished, because the cost of checking a history grows quickly with
-// its length.
+// mostDealings is the number of requests after which the clients move on from an unfinished plan, because the cost of checking a history
+// grows quickly with its length.
 const mostDealings = 300
 
 // seen advances to the next plan when a plan is completed or has had enough requests.
@@ -87,7 +87,7 @@ func (c *course) seen(plan int, phase fsm.Phase) {
 	}
 }
 
-// someone is a client whose operations on a course's plans are recorded.
+// someone is a client whose operations on the plans of a course are recorded in the history.
 type someone struct {
 	*history
 	*course
@@ -156,7 +156,7 @@ func callAt[T any](
 	return response, fault.FromStatus(err)
 }
 
-// dealers are all clients that operate on the plans.
+// dealers lists all clients that operate on the plans.
 type dealers []*someone
 
 // dealers returns two users and two agents for each of two nodes. Each agent assumes that the other is dead.
@@ -179,7 +179,7 @@ func (c *cluster) dealers(t *testing.T, h *history, seed uint64) (all dealers) {
 	return all
 }
 
-// lookBack reads all plans at the end.
+// lookBack reads all plans at the end of the test.
 func (all dealers) lookBack(t *testing.T) {
 	t.Helper()
 	seen := map[*course]bool{}

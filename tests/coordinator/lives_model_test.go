@@ -15,7 +15,7 @@ import (
 // said returns an operation for a sequential history.
 func said(a act, o outcome) porcupine.Operation { return porcupine.Operation{Input: a, Output: o} }
 
-// TestTheModelOfAPlanExplainsNoFault gives the model histories that coordinators must never produce.
+// TestTheModelOfAPlanExplainsNoFault checks that the model rejects histories that coordinators must never produce.
 func TestTheModelOfAPlanExplainsNoFault(t *testing.T) {
 	read := act{verb: reads}
 	proposed := sight{phase: fsm.Proposed, by: "p", run: executor.Waiting}

@@ -13,7 +13,7 @@ import (
 	"github.com/holdfast-storage/holdfast/pkg/plan"
 )
 
-// sight is a reader's view of a plan. The zero value means that the plan does not exist.
+// sight is a plan's state as a reader sees it. The zero value means that the plan does not exist.
 type sight struct {
 	phase                    fsm.Phase
 	by, approvedBy, pausedBy string
@@ -31,7 +31,7 @@ func (s sight) String() string {
 		s.phase, s.by, s.approvedBy, s.pausedBy, s.cancelling, s.step, s.run, s.done)
 }
 
-// life models one plan for a node: its visible state, and who may work on it. Leases never expire in the model.
+// life models the lifecycle of one plan for a node: its visible state, and who may work on it. Leases never expire in the model.
 type life struct {
 	sight
 
@@ -41,7 +41,7 @@ type life struct {
 	newest  uint64 // the highest term returned to any client
 }
 
-// unheard stands for the unknown term of a lease that was granted, but whose response never reached the agent.
+// unheard is the placeholder term of a lease that was granted, but whose response never reached the agent.
 const unheard = math.MaxUint64
 
 // stepsOfALife is the number of steps in each plan.
@@ -60,7 +60,7 @@ const (
 	reads    verb = "reads"
 )
 
-// act is a client's request about a plan.
+// act is a client's request concerning a plan.
 type act struct {
 	who  string
 	verb verb
@@ -138,7 +138,7 @@ func (l life) explains(a act, o outcome) (bool, life) {
 	case o.unanswered:
 		return true, next
 	case o.refused != nil || refusal != nil:
-		return o.refused == refusal, next //nolint:errorlint // both are classes
+		return o.refused == refusal, next //nolint:errorlint // both are unwrapped error classes
 	case a.verb == takes:
 		next.lease, next.newest = o.term, o.term
 		return o.term > l.newest && o.saw == sight{step: l.step, run: l.run, done: l.done}, next
@@ -238,7 +238,7 @@ func (l life) ended(phase fsm.Phase) life {
 	return l
 }
 
-// taken grants the work to any caller and invalidates the previous lease.
+// taken applies a lease request: it grants the lease to any caller, and invalidates the previous lease.
 func (l life) taken() (life, error) {
 	if l.cancelling && l.lease == 0 {
 		l = l.ended(fsm.Cancelled)
@@ -250,7 +250,7 @@ func (l life) taken() (life, error) {
 	return l, nil
 }
 
-// told applies a report. A report about an already verified step does not change that step.
+// told applies a step report to the model. A report about an already verified step does not change that step.
 func (l life) told(a act) (life, error) {
 	switch {
 	case l.lease != a.term:

@@ -59,14 +59,14 @@ func (m *member) begin() error {
 	return nil
 }
 
-// life returns the current process.
+// life returns the member's current process.
 func (m *member) life() *process {
 	m.mu.Lock()
 	defer m.mu.Unlock()
 	return m.now
 }
 
-// leave disables restarts.
+// leave stops restarting the member.
 func (m *member) leave() {
 	m.mu.Lock()
 	defer m.mu.Unlock()

@@ -81,14 +81,14 @@ func (n *network) in(t testing.TB, space string, args ...string) {
 	run(t, "ip", append([]string{"netns", "exec", space}, args...)...)
 }
 
-// part silently drops everything that one member sends to another.
+// part partitions two members in one direction: it silently drops everything that one sends to the other.
 func (n *network) part(t testing.TB, from, to int) {
 	t.Helper()
 	n.in(t, n.space(fmt.Sprint("c", from+1)), "ip", "neigh", "replace", n.host(to), "lladdr", "02:00:00:00:00:99", "dev", "eth0", "nud",
 		"permanent")
 }
 
-// join undoes part.
+// join restores the link that part has cut.
 func (n *network) join(t testing.TB, from, to int) {
 	t.Helper()
 	n.in(t, n.space(fmt.Sprint("c", from+1)), "ip", "neigh", "del", n.host(to), "dev", "eth0")

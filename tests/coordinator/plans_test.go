@@ -18,7 +18,7 @@ import (
 	v1 "github.com/holdfast-storage/holdfast/pkg/rpc/coordinatorapi/coordinatorv1"
 )
 
-// who is an API client with a timeout that is long enough for a leader election.
+// who is an API client whose timeout is long enough for a leader election.
 type who struct {
 	t      testing.TB
 	client *coordinatorapi.Client

@@ -29,7 +29,7 @@ import (
 // domain maps the drivers' short names to the drivers.
 var domain = map[string]storage.Driver{"rbd": storage.RBD, "cephfs": storage.CephFS}
 
-// bed is a cluster with a healthy controller, and the test's own connection for inspecting the cluster.
+// bed is the test fixture: a cluster with a healthy controller, and the test's own connection for inspecting the cluster.
 type bed struct {
 	t       *testing.T
 	cluster realceph.Cluster
@@ -70,7 +70,7 @@ func newBed(t *testing.T) *bed {
 	return b
 }
 
-// directly returns the bed for controllers that create CephFS volumes without the manager.
+// directly returns the fixture for controllers that create CephFS volumes without the manager.
 func (b *bed) directly() *bed {
 	other := *b
 	other.cluster = b.cluster.Directly(b.t)
@@ -101,7 +101,7 @@ func (b *bed) evict(pid int) error {
 	return nil
 }
 
-// subject is a named volume and the test's knowledge of it.
+// subject is a named volume under test, with its expected properties.
 type subject struct {
 	driver, name, id string
 	features         string // the image's features, if not the default
@@ -211,7 +211,7 @@ func (b *bed) adopt(ctx context.Context, s *subject) (exists bool, err error) {
 
 func isNotFound(err error) bool { return err != nil && fault.Code(err) == codes.NotFound }
 
-// whole checks that a volume exists and is as its owner expects.
+// whole checks that a volume exists and has the expected properties.
 func (b *bed) whole(ctx context.Context, s *subject) error {
 	r, err := b.record(ctx, s)
 	if err != nil {
@@ -255,7 +255,7 @@ func (b *bed) away(ctx context.Context, c csi.ControllerClient, s *subject) erro
 	if err != nil || !exists {
 		return err
 	}
-	// from all nodes
+	// unpublish from all nodes
 	if _, err := c.ControllerUnpublishVolume(ctx, &csi.ControllerUnpublishVolumeRequest{VolumeId: s.id, Secrets: b.secrets}); err != nil {
 		return err
 	}
@@ -307,7 +307,7 @@ func (b *bed) dropSnapshot(ctx context.Context, c csi.ControllerClient, driver, 
 	return err
 }
 
-// snapped checks that a volume's snapshot exists exactly once, in the record and in Ceph.
+// snapped checks that a volume's snapshot exists exactly once, both in the records and in Ceph.
 func (b *bed) snapped(ctx context.Context, s *subject) error {
 	r, err := b.recordOf(ctx, s.driver, record.KindSnapshot, s.name)
 	if err != nil {

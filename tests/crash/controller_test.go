@@ -206,7 +206,7 @@ func (r *run) count() {
 	}
 }
 
-// under starts a controller under the shim and calls do once the controller is connected to the cluster.
+// under starts a controller with the shim loaded, and calls do once the controller is connected to the cluster.
 func (r *run) under(do func(c csi.ControllerClient, pid int, p *page)) {
 	page, env, free := r.shim.newPage(r.t)
 	defer free()
@@ -225,7 +225,7 @@ func (r *run) under(do func(c csi.ControllerClient, pid int, p *page)) {
 	do(c, s.Process().Pid, page)
 }
 
-// comeBack reports whether an error asks the caller to retry, as for a copy in progress.
+// comeBack reports whether an error tells the caller to retry, as for a copy in progress.
 func comeBack(err error) bool {
 	return status.Code(err) == codes.Aborted || status.Code(err) == codes.Unavailable
 }
@@ -239,7 +239,7 @@ func (a *attempt) setUp() {
 	})
 }
 
-// strike calls the RPC on a controller that dies at the attempt's point.
+// strike calls the RPC on a controller that is killed at the attempt's crash point.
 func (a *attempt) strike() {
 	if a.err != nil {
 		return
@@ -264,7 +264,7 @@ func (a *attempt) strike() {
 	})
 }
 
-// heal uses a healthy controller to either repeat the call or delete the volume.
+// heal recovers from the kill: it uses a healthy controller to either repeat the call or delete the volume.
 func (a *attempt) heal() {
 	if a.err != nil {
 		return

@@ -19,7 +19,7 @@ import (
 )
 
 const (
-	// onNode is a volume's size. The test uses XFS, which can grow online on every machine and needs at least 300 MiB.
+	// onNode is the size of the test's volumes. The test uses XFS, which can grow online on every machine and needs at least 300 MiB.
 	onNode      = 320 << 20
 	onNodeGrown = 384 << 20
 	// nodesAtOnce is the number of nodes that run concurrently.
@@ -75,10 +75,10 @@ type nodeRun struct {
 	shim   *shim
 	driver string
 	step   int
-	at     int // 0: only count
+	at     int // 0 means that the crash points are only counted
 	undo   bool
 	dead   bool
-	points []string // of the step
+	points []string // the crash points of the step
 	err    error
 
 	subject subject

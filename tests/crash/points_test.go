@@ -80,7 +80,7 @@ func buildShim(t *testing.T) *shim {
 	return s
 }
 
-// seenMost is the number of points that a page records.
+// seenMost is the maximum number of crash points that a page records.
 const seenMost = 2000
 
 // page is the memory that a process under the shim shares with the test. Its fields match those in points.c.

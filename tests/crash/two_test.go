@@ -77,7 +77,7 @@ func TestTwoControllersAliveOnTheSameNames(t *testing.T) {
 	}
 }
 
-// rivals are two controllers that work on the same name.
+// rivals are two controllers that compete for the same volume name.
 type rivals struct {
 	*bed
 	subject
@@ -145,7 +145,7 @@ func (r *rivals) begin() {
 	r.say("the first controller stopped %v at %s", r.stopped, r.shim.name(r.page, r.kind, r.at))
 }
 
-// overtake lets the second controller work.
+// overtake lets the second controller work while the first is suspended.
 func (r *rivals) overtake() {
 	if r.err != nil {
 		return

@@ -30,7 +30,7 @@ import (
 	"github.com/holdfast-storage/holdfast/tests/realceph"
 )
 
-// bed is a dedicated cluster that the test may break.
+// bed is the test fixture: a dedicated cluster that the test may break.
 type bed struct {
 	dir      string
 	holdfast string
@@ -198,9 +198,9 @@ func (b *bed) signal(t *testing.T, pids []int, s syscall.Signal) {
 	}
 }
 
-// isFull reports whether the cluster refuses writes for want of space.
+// isFull reports whether the cluster refuses writes because it is full.
 func (b *bed) isFull(t *testing.T) bool {
-	health := b.ceph(t, "health", "detail") // OSD_NEARFULL and OSD_BACKFILLFULL refuse nothing
+	health := b.ceph(t, "health", "detail") // OSD_NEARFULL and OSD_BACKFILLFULL do not block writes
 	return strings.Contains(health, "OSD_FULL") || strings.Contains(health, "POOL_FULL")
 }
 

@@ -73,7 +73,7 @@ func (c *cluster) remove() {
 // limit is the timeout for operations that take a minute or two, so that a test can report which one hangs.
 const limit = 10 * time.Minute
 
-// try runs a version's holdfast and returns stdout and stderr separately.
+// try runs the given version's holdfast, and returns stdout and stderr separately.
 func (c *cluster) try(v version, args ...string) (out, output string, err error) {
 	ctx, cancel := context.WithTimeout(context.Background(), limit)
 	defer cancel()
@@ -112,7 +112,7 @@ func (c *cluster) up(v version, args ...string) {
 	}
 }
 
-// read runs a verb with -o json.
+// read runs a subcommand with -o json, and decodes the output.
 func read[A any](c *cluster, v version, args ...string) (response A) {
 	c.t.Helper()
 	out := c.holdfast(v, append(args, "-o", "json")...)

@@ -50,7 +50,7 @@ func (c *cluster) said(v version) map[string]string {
 	return all
 }
 
-// saysStill fails the test if a version omits or changes anything in the earlier output.
+// saysStill fails the test if the given version omits or changes anything that the earlier output contained.
 func (c *cluster) saysStill(v version, before map[string]string, when string) {
 	c.t.Helper()
 	now := c.said(v)

@@ -38,7 +38,7 @@ func (c *cluster) plan(v version) plans {
 	c.holdfast(v, "policy", "apply", file)
 	c.holdfast(v, "pool", "create", "vms", "--yes")
 	waits := read[planned](c, v, "pool", "create", "later", "--bytes", "1GB")
-	c.holdfast(v, "coordinator", "throttle", "--backfills", "1", "--rate", "4MiB/s") // slow enough to be paused
+	c.holdfast(v, "coordinator", "throttle", "--backfills", "1", "--rate", "4MiB/s") // throttle the plan, so that there is time to pause it
 	drain := read[planned](c, v, "coordinator", "rebalance", "--drain-osd", "3", "--wave-backfills", "8")
 	c.holdfast(v, "plan", "approve", string(drain.ID), "--token", drain.Token)
 	c.await(v, drain.ID, "has done a step", func(p planned) bool { return p.Status.Step > 0 })
@@ -64,7 +64,7 @@ func (c *cluster) await(v version, id plan.ID, what string, is func(planned) boo
 	}
 }
 
-// goesOn uses one version to run the plans that another version created.
+// goesOn uses one version to finish the plans that another version created.
 func (c *cluster) goesOn(v version, p plans) {
 	c.t.Helper()
 	if paused := read[planned](c, v, "plan", "show", string(p.paused)); paused.PausedBy == "" || paused.Status.Step == 0 {

@@ -14,10 +14,10 @@ type volume struct {
 	name  string
 	make  []string // the arguments that create it
 	block bool     // it is mounted as a device
-	holds string   // names its content
+	holds string   // the name from which its content is derived
 }
 
-// kinds are volumes of each kind.
+// kinds lists one volume of each kind.
 func kinds() []volume {
 	return []volume{
 		{name: "disk", make: []string{"create", "disk", "--size", "64MiB"}, holds: "disk"},

@@ -22,7 +22,7 @@ import (
 	"github.com/holdfast-storage/holdfast/tests/realceph/admin"
 )
 
-// weights of the six OSDs.
+// weights are the CRUSH weights of the six OSDs.
 var weights = []string{"1", "1", "2", "2", "3", "4"}
 
 // cluster returns a cluster of six OSDs. It uses HOLDFAST_TEST_CLUSTER if that cluster has six OSDs, and creates a new cluster if the

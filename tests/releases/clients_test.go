@@ -34,7 +34,7 @@ func TestClientsOfOtherReleases(t *testing.T) {
 	}
 }
 
-// serves has a client exercise each kind of operation on the cluster.
+// serves checks that a client can perform each kind of operation on the cluster.
 func (c *cluster) serves(t *testing.T, server, client release.Machine, program string) {
 	work := func() (string, error) {
 		return client.Run(t.Context(), "env", "HOLDFAST_TEST_CLUSTER="+c.dir, program, "-test.run",

@@ -11,7 +11,7 @@ import (
 	"github.com/holdfast-storage/holdfast/tests/realceph/release"
 )
 
-// cluster is a data directory, which any machine can bring up.
+// cluster is a data directory that can be started with any of the test's machines.
 type cluster struct {
 	t    *testing.T
 	dir  string
@@ -53,7 +53,7 @@ func (c *cluster) up(m release.Machine) string {
 	return c.holdfast(m, "up")
 }
 
-// holdfast runs a verb on the cluster, on that machine.
+// holdfast runs a subcommand against the cluster, on the given machine.
 func (c *cluster) holdfast(m release.Machine, args ...string) string {
 	c.t.Helper()
 	return m.Must(c.t, c.argv(args...)...)

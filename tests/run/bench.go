@@ -154,7 +154,7 @@ func (c *cluster) down(sh *shell) {
 	}
 }
 
-// putAside detaches a mount from this namespace if its server is dead.
+// putAside detaches a mount from this namespace if the mount's server is dead.
 func putAside(mount string) {
 	ctx, cancel := context.WithTimeout(context.Background(), 5*time.Second)
 	defer cancel()

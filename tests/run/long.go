@@ -7,14 +7,14 @@ import (
 	"strconv"
 )
 
-// concerned lists the packages whose tests depend most on Ceph's behavior.
+// concerned lists the packages whose tests depend most on the behavior of Ceph's releases.
 var concerned = []string{"./pkg/ceph/native", "./tests/sanity", "./tests/volumes"}
 
 // withCeph returns a part that tests against a Ceph release other than the installed one. Each package gets its own cluster, and CRUSH is
 // compared with that release's crushtool.
 func withCeph(release int, shows string) part {
 	number := strconv.Itoa(release)
-	scripts, _ := filepath.Abs("tests/realceph/release") // fails only if the working directory is gone, which fails everything
+	scripts, _ := filepath.Abs("tests/realceph/release") // fails only if the working directory is gone
 	cache, _ := os.UserCacheDir()                        // the same directory that root.sh uses
 	p := part{
 		name: "ceph-" + number, shows: shows, minutes: 20, cores: 1, env: []string{

@@ -116,7 +116,8 @@ var concurrent = []string{
 	"./pkg/smart", "./pkg/stack/live", "./pkg/standalone",
 }
 
-// computing lists the remaining packages. The race detector would slow them tenfold, so only `make test-long PARTS=race` runs them with it.
+// computing lists the remaining, CPU-bound packages. The race detector would slow them tenfold, so only `make test-long PARTS=race` uses it
+// for them.
 var computing = []string{
 	"./pkg/api/...", "./pkg/cli", "./pkg/coordinator/fsm", "./pkg/crush/...", "./pkg/fault", "./pkg/fleet", "./pkg/health",
 	"./pkg/internal/cephadmin", "./pkg/internal/cluster", "./pkg/internal/kubectl", "./pkg/internal/passphrase", "./pkg/internal/pgstate",

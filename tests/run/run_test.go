@@ -12,11 +12,11 @@ import (
 	"github.com/holdfast-storage/holdfast/tests/bubble"
 )
 
-// TestTheRunGetsNoLonger adds up the declared durations of the parts of `make test`. A new part must be paid for by saving time elsewhere.
+// TestTheRunGetsNoLonger limits the sum of the declared durations of the parts of `make test`. To add a part, save the same time elsewhere.
 func TestTheRunGetsNoLonger(t *testing.T) {
 	const (
 		processors = 2
-		packed     = 0.9 // parts do not fit together without gaps
+		packed     = 0.9 // the CPUs are never fully used, because scheduling leaves gaps
 	)
 	work := 0.0
 	for _, p := range quick() {

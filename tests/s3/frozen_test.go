@@ -31,7 +31,7 @@ func TestACopyKeepsItsDataWhileAnOSDIsFrozen(t *testing.T) {
 	b := newBed(t, "--osds", "4", "--s3")
 	b.user = b.newUser(t, "photos")
 	c, bucket := b.user.client(), b.bucket(t, "frozen")
-	content := strings.Repeat("x", 5<<20) // a head, and one tail object that copies share
+	content := strings.Repeat("x", 5<<20) // the object has a head, and one tail object that its copies share
 	victim := -1
 	for victim < 0 {
 		put(t, c, bucket, "source", content)

@@ -93,7 +93,7 @@ func testFull(t *testing.T, b *bed) {
 		return strings.Contains(out, "HF-POOL-FULL"), out
 	})
 	content := func(i int) string { return strings.Repeat("x", 1+5<<20/(1+i*i)) }
-	written := make([]error, 100) // each occupies a thread of the gateway
+	written := make([]error, 100) // each blocked write occupies a thread of the gateway
 	var writes sync.WaitGroup
 	for i := range written {
 		writes.Go(func() {
@@ -165,7 +165,7 @@ func testDelete(t *testing.T, b *bed) {
 // testGarbage waits for the gateway's own garbage collector, with the same settings that users get. With Ceph's defaults it would wait two
 // hours.
 func testGarbage(t *testing.T, b *bed) {
-	if os.Getenv("HOLDFAST_TEST_LONG") == "" { // tests/long is in another module
+	if os.Getenv("HOLDFAST_TEST_LONG") == "" { // package tests/long cannot be used here: it is in another module
 		t.Skip("it takes 35 minutes: `make test-long` runs it")
 	}
 	c, bucket := b.user.client(), b.bucket(t, "garbage")

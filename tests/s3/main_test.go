@@ -28,7 +28,7 @@ func missing(t *testing.T, why string) {
 	t.Skip(why)
 }
 
-// bed is a cluster with a gateway and a user.
+// bed is the test fixture: a cluster with a gateway and an S3 user.
 type bed struct {
 	dir, holdfast string
 	user          user

@@ -50,7 +50,8 @@ func TestS3(t *testing.T) {
 		{"a quota holds", testQuota},
 		{"keys end, and wrong ones are refused", testKeys},
 		{"s3cmd and rclone keep a directory", testPrograms},
-		// Before the kills: a killed gateway can leave a garbage collection shard locked for an hour (rgw_gc_processor_max_time).
+		// Run this before the tests that kill the gateway, because a killed gateway can leave a garbage collection shard locked for an hour
+		// (rgw_gc_processor_max_time).
 		{"a bucket with objects is deleted by its token alone", testDelete},
 		{"no object is lost while gateways are killed", testKills},
 		{"writes to a full pool wait", testFull},
@@ -192,7 +193,7 @@ func testPresigned(t *testing.T, b *bed) {
 		s3.WithPresignExpires(time.Hour))
 	must(t, err)
 	fetch := func(url string) (int, string) {
-		response, err := http.Get(url) //nolint:noctx // a person's browser
+		response, err := http.Get(url) //nolint:noctx // simulates a browser
 		must(t, err)
 		defer response.Body.Close()
 		text, err := io.ReadAll(response.Body)

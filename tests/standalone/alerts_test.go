@@ -59,7 +59,7 @@ func testAlertsFind(t *testing.T, s *prometheus) {
 		}
 		figures++
 		query := threshold.ReplaceAllString(a.Query(), ">= -Inf")
-		s.await(t, a.Name+" finds series by "+query, func() bool { // a forecast needs two values
+		s.await(t, a.Name+" finds series by "+query, func() bool { // the forecast needs two samples
 			list, err := s.query(query)
 			if err != nil {
 				t.Fatal(err)

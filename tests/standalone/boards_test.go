@@ -12,7 +12,7 @@ func testBoardsFind(t *testing.T, s *prometheus, c *cluster) {
 		if q.Staged() { // covered by TestPrometheusFindsEveryTrouble in pkg/standalone
 			continue
 		}
-		s.await(t, "a board finds series by "+q.Labelled(), func() bool { // a rate needs two values
+		s.await(t, "a board finds series by "+q.Labelled(), func() bool { // a rate needs two samples
 			list, err := s.query(q.Labelled())
 			if err != nil {
 				t.Fatal(err)

@@ -122,7 +122,7 @@ func TestRawDisks(t *testing.T) {
 	})
 }
 
-// half makes the cluster look as if its first `up` had been interrupted while it created osd.0.
+// half changes the cluster's state as if its first `up` had been interrupted while it created osd.0.
 func half(t *testing.T, c *cluster) {
 	t.Helper()
 	path := localapi.StateFile(c.dir)
@@ -132,7 +132,7 @@ func half(t *testing.T, c *cluster) {
 		err = json.Unmarshal(data, &state)
 	}
 	state["formed"] = false
-	for _, osd := range state["osds"].([]any) { //nolint:forcetypeassert // the cluster's own record
+	for _, osd := range state["osds"].([]any) { //nolint:forcetypeassert // the cluster wrote this file
 		delete(osd.(map[string]any), "disk_id") // earlier versions stored no id for a loop device
 	}
 	if err == nil {

@@ -18,7 +18,7 @@ import (
 	"github.com/holdfast-storage/holdfast/tests/long"
 )
 
-// onDisks is a cluster whose data outlives its data directory.
+// onDisks is a cluster with OSDs on disks, so that its data outlives its data directory.
 type onDisks struct {
 	*cluster
 	links   []string
@@ -66,7 +66,7 @@ func (c *onDisks) requireContent() {
 	}
 }
 
-// decode runs a verb with -o json.
+// decode runs a subcommand with -o json, and decodes the output.
 func (c *onDisks) decode(into any, args ...string) {
 	c.t.Helper()
 	cmd := c.command(c.holdfast, slices.Concat(args, []string{"-o", "json", "--data-dir", c.dir})...)
@@ -268,7 +268,7 @@ func (c *onDisks) killAtEachStep(token string, flags ...string) {
 		}
 	}
 	c.rescue(token, flags...)
-	c.rescue(token, flags...) // again, as if the user had not seen it finish
+	c.rescue(token, flags...) // run it again, as if the user had not seen it finish
 	c.await("the cluster is healthy", healthy)
 }
 
@@ -304,7 +304,7 @@ func TestRescueWithoutADiskAndKeys(t *testing.T) {
 	c.requireContent()
 }
 
-// TestRescueOfOSDsInFiles loses only the monitor.
+// TestRescueOfOSDsInFiles rescues a cluster with file-backed OSDs that has lost only its monitor.
 func TestRescueOfOSDsInFiles(t *testing.T) {
 	long.Only(t)
 	c := newOnDisks(t, 0)

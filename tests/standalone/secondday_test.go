@@ -19,7 +19,7 @@ import (
 	"github.com/holdfast-storage/holdfast/tests/long"
 )
 
-// mounted is a cluster with an RBD volume "data" and a CephFS volume "inner" that is mounted inside it.
+// mounted is a cluster with a mounted RBD volume "data", and a CephFS volume "inner" that is mounted inside "data".
 type mounted struct {
 	*cluster
 	data, inner string

@@ -28,7 +28,7 @@ type legacy struct {
 	uuid, name      string
 	image           string
 	id              string // the handle
-	pool, namespace string // of the journal
+	pool, namespace string // the journal's location
 }
 
 func newLegacy(t *testing.T, b *bed, driver string) *legacy {
@@ -185,7 +185,7 @@ func (v *legacy) fillSubvolume(t *testing.T) {
 	})
 }
 
-// left describes the volume's remains in the cluster.
+// left describes the volume's leftovers in the cluster.
 func (v *legacy) left(t *testing.T) string {
 	t.Helper()
 	var found []string

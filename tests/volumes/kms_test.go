@@ -111,7 +111,7 @@ func TestWhatVaultRefusesIsExplained(t *testing.T) {
 	}
 	if _, err := keys.Unwrap(t.Context(), kms.Wrapped{KMS: "stranger", Key: wrapped.Key}); !errors.Is(err, fault.Precondition) ||
 		errors.Is(err, fault.Denied) {
-		t.Errorf("a role that there is not: %v", err) // the volumes' keys are not lost in this case
+		t.Errorf("a role that there is not: %v", err) // an unknown role must not be reported as a lost key
 	}
 	v.do(t, "sys/seal", nil)
 	opens("sealed", fault.Unavailable, "sealed")

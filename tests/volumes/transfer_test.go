@@ -281,7 +281,7 @@ func exportAfterKills(t *testing.T, b *bed, image, raw string) {
 	b.refusesImage(t, "rbd:POOL/IMAGE", "export", image, filepath.Join(t.TempDir(), "x.img"))
 }
 
-// noted returns an export's progress from its state file.
+// noted returns an export's progress, from its state file.
 func noted(path string) int64 {
 	var note struct {
 		Mark volumeapi.ImageMark `json:"mark"`

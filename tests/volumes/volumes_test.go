@@ -24,7 +24,7 @@ import (
 	"github.com/holdfast-storage/holdfast/tests/realceph"
 )
 
-// bed is the cluster and the program.
+// bed is the test fixture: the cluster and the holdfast program.
 type bed struct {
 	realceph.Cluster
 	program string
@@ -69,7 +69,7 @@ func (b *bed) refused(t *testing.T, want []string, args ...string) {
 	}
 }
 
-// read runs a verb with -o json.
+// read runs a subcommand with -o json, and decodes the output.
 func read[A any](t *testing.T, b *bed, args ...string) A {
 	t.Helper()
 	var response A
@@ -201,7 +201,7 @@ func TestOrphansAreFoundAndDeletedAndNothingElse(t *testing.T) {
 	}
 	image, headless, subvolume, snapshot, foreign := stray(), stray(), stray(), stray(), "hf-"+strings.ToLower(rand.Text())
 	b.Tool(t, "rbd", "create", "rbd/"+image, "--size", "8M")
-	b.Tool(t, "rbd", "create", "rbd/"+foreign, "--size", "8M") // not a Holdfast name
+	b.Tool(t, "rbd", "create", "rbd/"+foreign, "--size", "8M") // this name does not follow Holdfast's naming scheme
 	t.Cleanup(func() { b.Tool(t, "rbd", "rm", "--no-progress", "rbd/"+foreign) })
 	b.Tool(t, "rbd", "create", "rbd/"+headless, "--size", "8M")
 	id := strings.TrimSpace(b.Tool(t, "rados", "-p", "rbd", "get", "rbd_id."+headless, "-"))
@@ -313,7 +313,7 @@ func TestACopyTellsHowFarItIs(t *testing.T) {
 		copied <- err
 	}()
 	if !until(t, copied, func() bool {
-		out, _, _ := b.try("why-pending", name) // at first no volume has that name
+		out, _, _ := b.try("why-pending", name) // fails until the volume's record exists
 		return strings.Contains(out, "the volume is being copied")
 	}) {
 		t.Fatal("the copy ended, and nothing was said of it")

@@ -44,7 +44,7 @@ func main() {
 	}
 }
 
-// race is a conversion and the commands that it is compared with. IN and OUT are placeholders for the files.
+// race is one benchmark case: a conversion and the commands that it is compared with. IN and OUT are placeholders for the files.
 type race struct {
 	name   string
 	source string // qemu-img options that create the source from the raw disk

@@ -37,7 +37,7 @@ func operate(ctx context.Context, dir, kubeconfig string) error {
 	})
 }
 
-// elsewhere dials a cluster whose monitors use different ports than they would in pods.
+// elsewhere is a dialer for a cluster whose monitors use other ports than they would in pods.
 type elsewhere struct {
 	ceph.Dialer
 	to ceph.Endpoint

@@ -54,7 +54,7 @@ func changes(place string, was, is any, but []string) []string {
 				list = append(list, fmt.Sprintf("%s.%s is missing; it was %v", place, name, before[name]))
 				continue
 			}
-			if text, _ := now.(string); name == "condition" && text != "" { // a sentence, which may be reworded
+			if text, _ := now.(string); name == "condition" && text != "" { // human-readable text, which may be reworded
 				continue
 			}
 			list = append(list, changes(place+"."+name, before[name], now, but)...)

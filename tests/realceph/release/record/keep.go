@@ -78,7 +78,7 @@ func blank(field []byte) []byte {
 	return []byte(`"key":"` + base64.StdEncoding.EncodeToString(raw) + `"`)
 }
 
-// ofPG lists the PG fields that the recording keeps.
+// ofPG lists the PG fields that are kept in the recording.
 var ofPG = []string{
 	"pgid", "state", "up", "acting", "stat_sum", "num_bytes", "num_objects", "num_objects_degraded", "num_objects_misplaced",
 }

@@ -71,7 +71,7 @@ func enter(ctx context.Context, release, part string) error {
 	return cmd.Run()
 }
 
-// inside creates the cluster, queries it and writes the responses.
+// inside runs within the release's root directory. It creates the cluster, queries it and writes the responses.
 func inside(ctx context.Context, release string, record func(*cluster)) error {
 	if err := syscall.Sethostname([]byte(machine)); err != nil {
 		return fmt.Errorf("set the host's name: %w", err)
