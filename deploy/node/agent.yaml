@@ -64,10 +64,12 @@ spec:
             - {name: host, mountPath: /host, readOnly: true, mountPropagation: HostToContainer}
             - {name: data, mountPath: /var/lib/holdfast, mountPropagation: HostToContainer}
             - {name: stacks, mountPath: /var/lib/holdfast/mounts, mountPropagation: Bidirectional}
+            - {name: mdadm, mountPath: /run/mdadm} # shares the lock of the node's mdadm
             - {name: mnt, mountPath: /mnt, mountPropagation: Bidirectional}
       volumes:
         - {name: dev, hostPath: {path: /dev}}
         - {name: host, hostPath: {path: /}}
         - {name: data, hostPath: {path: /var/lib/holdfast, type: DirectoryOrCreate}}
         - {name: stacks, hostPath: {path: /var/lib/holdfast/mounts, type: DirectoryOrCreate}}
+        - {name: mdadm, hostPath: {path: /run/mdadm, type: DirectoryOrCreate}}
         - {name: mnt, hostPath: {path: /mnt}}

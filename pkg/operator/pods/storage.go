@@ -23,6 +23,9 @@ import (
 // agent on a node.
 const agentMetricsPort = 9284
 
+// mdadmDir has the lock that keeps the node's udev from assembling an array while the agent creates it.
+const mdadmDir = "/run/mdadm"
+
 // agentKind is the kind of the agents' pods in labels.
 const agentKind = "agent"
 
@@ -158,7 +161,7 @@ func (c Cluster) agentVolumes(node string) ([]corev1.Volume, []corev1.VolumeMoun
 	}
 	volumes := []corev1.Volume{
 		existingHostPath("dev", "/dev"), existingHostPath("host", "/"), existingHostPath("mnt", "/mnt"),
-		hostPath("data", c.HostDir), hostPath("stacks", stacks), hostPath("run", c.desiredOSDsDir()),
+		hostPath("data", c.HostDir), hostPath("stacks", stacks), hostPath("run", c.desiredOSDsDir()), hostPath("mdadm", mdadmDir),
 		c.certificateFiles("certs", certs.Identity{Role: certs.Agent, Name: node}),
 		{Name: "ceph", VolumeSource: corev1.VolumeSource{
 			Projected: &corev1.ProjectedVolumeSource{DefaultMode: new(int32(0o400)), Sources: cephFiles},
@@ -167,7 +170,7 @@ func (c Cluster) agentVolumes(node string) ([]corev1.Volume, []corev1.VolumeMoun
 	mounts := []corev1.VolumeMount{
 		{Name: "dev", MountPath: "/dev"}, {Name: "host", MountPath: "/host", ReadOnly: true, MountPropagation: fromHost},
 		{Name: "mnt", MountPath: "/mnt", MountPropagation: both}, c.dataMount(), {Name: "stacks", MountPath: stacks, MountPropagation: both},
-		{Name: "run", MountPath: c.desiredOSDsDir()},
+		{Name: "run", MountPath: c.desiredOSDsDir()}, {Name: "mdadm", MountPath: mdadmDir},
 		{Name: "ceph", MountPath: configDir, ReadOnly: true}, {Name: "certs", MountPath: agentCerts, ReadOnly: true},
 	}
 	// Drop any mount below /mnt, because it would propagate to the node again each time the pod starts. The directory is still accessible

@@ -98,6 +98,7 @@ metadata: {name: cephfs, namespace: holdfast-system}
 spec:
   metadataPool: {failureDomain: zone, replicated: {size: 3}}
   dataPools: [{failureDomain: zone, replicated: {size: 3}}]
+  metadataServer: {activeCount: 1}
 `)
 	must(t, b.ApplyFile(t.Context(), "csi/cephfs/storageclass.yaml"))
 	_, class, _ := strings.Cut(rooksClass, "---")
