@@ -116,7 +116,7 @@ func agentCommand() *cobra.Command {
 		"whose full path matches this regular expression")
 	flags.StringArrayVar(&f.takeClasses, "take-class", nil, "CRUSH device class of the OSDs on selected disks, as `[DISK=]CLASS` "+
 		"(default: hdd for rotational disks, otherwise ssd). Repeat the flag for more disks")
-	flags.StringVar(&f.takeDB, "take-db", "", "put the DBs of the OSDs on selected disks on this `DEVICE`, as with \"holdfast osd prepare --db\"")
+	flags.StringVar(&f.takeDB, "take-db", "", "put the DBs of those OSDs on this `DEVICE`, as with \"holdfast osd prepare --db\"")
 	flags.StringVar(&f.takeDBSize, "take-db-size", "", "with --take-db: the size of each DB (default: 2% of the OSD's disk)")
 	flags.BoolVar(&f.encrypt, "encrypt", false, "with --take and --take-disk: encrypt the disks (LUKS2); the monitors store the keys")
 	flags.StringVar(&f.disks.Root, "root", "/",

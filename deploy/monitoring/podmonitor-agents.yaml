@@ -15,5 +15,6 @@ spec:
         serverName: agent.holdfast
       relabelings:
         - {sourceLabels: [__meta_kubernetes_pod_ip], targetLabel: __address__, replacement: '$1:9284'}
+        - {sourceLabels: [__meta_kubernetes_pod_ip], regex: '(.*:.*)', targetLabel: __address__, replacement: '[$1]:9284'} # IPv6
         - {sourceLabels: [__meta_kubernetes_pod_node_name], targetLabel: instance}
         - {sourceLabels: [__meta_kubernetes_pod_label_holdfast_io_cluster], targetLabel: cluster}

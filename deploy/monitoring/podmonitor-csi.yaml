@@ -17,4 +17,5 @@ spec:
       relabelings:
         - {sourceLabels: [__meta_kubernetes_pod_container_name], regex: csi, action: keep} # skip the pod's other containers
         - {sourceLabels: [__meta_kubernetes_pod_ip], targetLabel: __address__, replacement: '$1:9287'}
+        - {sourceLabels: [__meta_kubernetes_pod_ip], regex: '(.*:.*)', targetLabel: __address__, replacement: '[$1]:9287'} # IPv6
         - {targetLabel: cluster, replacement: ceph}

@@ -13,6 +13,7 @@
 #   /var/lib/holdfast   plans and journals, which must survive pod restarts and node reboots
 #   /mnt                the node and other pods see stacks that are mounted at /mnt/holdfast/NAME or, if the node's root is read-only,
 #                       at /var/lib/holdfast/mounts/NAME
+#   /run/mdadm          the lock that keeps udev from assembling an array while the agent creates it
 # The agent has no RBAC permissions and no service account token.
 # Run OSDs only on nodes where the agent is a system service: here they would stop with the pod. Do not put a cluster configuration in
 # /var/lib/holdfast. Without one, the agent starts no OSDs. With one, it starts this node's OSDs inside the pod.

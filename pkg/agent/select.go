@@ -99,7 +99,7 @@ func (s *Selection) whyNot(d storage.Disk, named bool) (reason string, unselecte
 		return "the disk is blank and matches, but has no WWN or serial number: approve it, select it by its name in /dev/disk/by-path, " +
 			"or give it a serial number in the virtual machine's settings", true
 	case !named && s.NeedsApproval(d) && d.ID.OfPart():
-		return "the device is blank and selected, but is not a whole disk: approve it, or name it as /dev/disk/by-partuuid/UUID or /dev/VG/LV", true
+		return "it is blank and selected, but is not a whole disk: approve it, or name it as /dev/disk/by-partuuid/UUID or /dev/VG/LV", true
 	case !named && s.NeedsApproval(d):
 		return "the disk is blank and matches, but is on a storage network, where it may be another system's volume: approve it", true
 	case !named && !s.Fits(d):

@@ -154,7 +154,7 @@ var osdVerbs = []osdVerb{
 		fill: func(r *agentapi.OSDRequest, args []string) error { return withID(r, args[0]) }},
 	{use: "replace ID DISK", short: "Move an OSD to another disk; the OSD keeps its number", args: 2, class: true, wipe: true,
 		long: "The data is moved to other OSDs first, so redundancy is never reduced. If the other OSDs do not have enough free space, " +
-			"use `holdfast osd prepare` for the new disk and then `holdfast osd remove` for the old OSD; the new OSD then gets a different number. " +
+			"use `holdfast osd prepare` for the new disk and then `holdfast osd remove` for the old OSD; the new OSD then gets a new number. " +
 			"If the old disk is dead and Ceph has not marked its OSD out yet, the data is copied only once, directly to the new disk.",
 		example: "holdfast osd replace 3 WD-5678 --yes",
 		fill:    func(r *agentapi.OSDRequest, args []string) error { r.Disk = args[1]; return withID(r, args[0]) }},
@@ -210,7 +210,7 @@ func osdChange(v osdVerb) *cobra.Command {
 		cmd.Flags().BoolVar(&r.Encrypt, "encrypt", false, "encrypt the disk (LUKS2); the monitors store the key")
 		cmd.Flags().StringVar(&r.DB, "db", "", "put the OSD's DB and WAL on this faster `DEVICE`: a blank disk, on which each OSD gets a "+
 			"partition, or a partition or logical volume for this OSD alone")
-		cmd.Flags().StringVar(&dbSize, "db-size", "", "size of the DB's partition, such as 60GiB (default: 2% of the OSD's disk, at least 1GiB)")
+		cmd.Flags().StringVar(&dbSize, "db-size", "", "size of the DB's partition, such as 60GiB (default: 2% of the disk, at least 1GiB)")
 	}
 	if v.wipe {
 		cmd.Flags().StringVar(&token, "token", "",

@@ -114,11 +114,11 @@ func (s *Scanner) probePartitions(e *scanBuffers, k kernel, f *facts) {
 	if len(labelled)+len(k.parts) == 0 {
 		return
 	}
-	// A partition whose start differs from the table's has no identity: the table was changed, and the kernel has not reread it.
+	// The table may have changed since the kernel read it. A partition that has moved or shrunk there has no identity.
 	identities, _ := partition.Identities(r, int64(f.Size), int64(f.LogicalSector))
 	for _, p := range f.Partitions {
 		id, known := identities[int64(p.Start)]
-		if !known {
+		if !known || id.Size < int64(p.Size) {
 			continue
 		}
 		if part := s.partitionFacts(k, f, p, id); labelled[p.Name] || k.wantsPart(part.Disk) {

@@ -49,7 +49,7 @@ func (w Wanted) Named(disks []storage.Disk) (map[storage.DiskID]bool, error) {
 	for _, name := range w.names {
 		d, err := Named(disks, name)
 		if err == nil {
-			ids[d.ID] = ids[d.ID] || !ignoredEarlier(d) || !strings.HasPrefix(name, ByID)
+			ids[d.ID] = ids[d.ID] || !ignoredEarlier(d, name)
 		} else if !errors.Is(err, fault.NotFound) {
 			errs = append(errs, err)
 		}
@@ -57,9 +57,15 @@ func (w Wanted) Named(disks []storage.Disk) (map[storage.DiskID]bool, error) {
 	return ids, errors.Join(errs...)
 }
 
-// ignoredEarlier reports whether earlier versions accepted a disk's name in /dev/disk/by-id without selecting the disk. Such a name alone
-// still does not select it, so that an upgrade never overwrites a disk that the older version left alone.
-func ignoredEarlier(d storage.Disk) bool { return IsByPlace(d.ID) || d.ID.OfPart() }
+// ignoredEarlier reports whether earlier versions accepted this name of a disk without selecting the disk. Such a name alone still does not
+// select it, so that an upgrade never overwrites a disk that the older version left alone.
+func ignoredEarlier(d storage.Disk, name string) bool {
+	if d.ID.OfPart() {
+		return hasAlias(d, name) && !slices.Contains(d.Aliases, name)
+	}
+	link, isLink := strings.CutPrefix(name, ByID)
+	return IsByPlace(d.ID) && isLink && slices.Contains(d.ByID, link)
+}
 
 // WithPaths also selects the disks that have a link in /dev/disk/by-id or /dev/disk/by-path whose full path matches one of the regular
 // expressions. The expressions are not anchored.
@@ -85,8 +91,8 @@ func (w Wanted) Fits(d storage.Disk) bool {
 
 // NeedsApproval reports whether a disk matches the selection but may only be used once the user also names it by its ID or its port.
 func (w Wanted) NeedsApproval(d storage.Disk) bool {
-	namedByID := ignoredEarlier(d) && slices.ContainsFunc(d.ByID, func(link string) bool { return slices.Contains(w.names, ByID+link) })
-	return !w.Fits(d) && (w.matchesProperties(d) || w.matchesPath(d) || namedByID)
+	ignored := slices.ContainsFunc(w.names, func(name string) bool { return ignoredEarlier(d, name) })
+	return !w.Fits(d) && (w.matchesProperties(d) || w.matchesPath(d) || ignored)
 }
 
 func (w Wanted) matchesProperties(d storage.Disk) bool {

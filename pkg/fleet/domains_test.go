@@ -19,10 +19,10 @@ func TestTheHostsOfAFailureDomainAreDrainedTogether(t *testing.T) {
 		closed time.Time
 		want   []string
 	}{
-		"at once":             {hosts: []fleet.Host{host("a1", "zone a"), host("b1", "zone b"), host("a2", "zone a")}, want: []string{"a1", "a2"}},
-		"one is down already": {hosts: []fleet.Host{drained, host("a2", "zone a"), host("b1", "zone b")}, want: []string{"a1", "a2"}},
-		"without a domain":    {hosts: []fleet.Host{host("a1", ""), host("a2", "")}, want: []string{"a1"}},
-		"just after a drain":  {hosts: []fleet.Host{drained, host("a2", "zone a")}, closed: now, want: []string{"a1"}},
+		"at once":          {hosts: []fleet.Host{host("a1", "zone a"), host("b1", "zone b"), host("a2", "zone a")}, want: []string{"a1", "a2"}},
+		"one is down":      {hosts: []fleet.Host{drained, host("a2", "zone a"), host("b1", "zone b")}, want: []string{"a1", "a2"}},
+		"without a domain": {hosts: []fleet.Host{host("a1", ""), host("a2", "")}, want: []string{"a1"}},
+		"after a drain":    {hosts: []fleet.Host{drained, host("a2", "zone a")}, closed: now, want: []string{"a1"}},
 		"Ceph needs one": {
 			hosts: []fleet.Host{drained, {Name: "a2", Domain: "zone a", Cordoned: true, Runs: true, Needed: "quorum"}}, want: []string{"a1"},
 		},

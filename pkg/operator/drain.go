@@ -310,7 +310,7 @@ func (d *drainReconciler) setDomains(ctx context.Context, hosts []*host, up, quo
 	for domain, list := range members {
 		var osds, monitors []string
 		for _, h := range list {
-			if h.Cordoned {
+			if h.Cordoned || h.Open { // an eviction may just have been admitted
 				osds, monitors = append(osds, up[h.Name]...), append(monitors, quorum[h.Name]...)
 			}
 		}

@@ -37,10 +37,6 @@ func (c *clusterReconciler) readMonitorList(ctx context.Context, cluster client.
 func (c *clusterReconciler) ensureMonitorList(
 	ctx context.Context, cluster *v1alpha1.CephCluster, objects pods.Cluster, id identity, known cephd.Cluster,
 ) (cephd.Cluster, error) {
-	nodes, err := c.nodes(ctx)
-	if err := cmp.Or(err, checkFamily(cluster.Spec.Network, known.Monitors, nodes)); err != nil {
-		return known, err
-	}
 	switch {
 	case known.FSID == "" && id.formed():
 		return known, fault.New(fault.Precondition,
@@ -60,6 +56,10 @@ func (c *clusterReconciler) ensureMonitorList(
 			return known, err
 		}
 		return known, id.markFormed(ctx, c.Client)
+	}
+	nodes, err := c.nodes(ctx)
+	if err := cmp.Or(err, checkFamily(cluster.Spec.Network, nil, nodes)); err != nil { // an existing cluster gets a warning instead
+		return known, err
 	}
 	placed, err := c.placeMonitors(ctx, cluster, id.fsid)
 	if err != nil {

@@ -42,6 +42,9 @@ func (w *latestWarnings) set(prefix string, list []string) {
 func (c *clusterReconciler) warnings(cluster *v1alpha1.CephCluster, monitors []cephd.Monitor, seen observation) []string {
 	list := slices.Concat(c.topology.moves.get(), c.topology.warnings.get(), c.moduleWarnings.get(),
 		monitorsOutsideRanges(cluster.Spec.Network.Ranges(), monitors), readAffinityWarnings(cluster.Spec, seen))
+	if err := checkFamily(cluster.Spec.Network, monitors, nil); err != nil {
+		list = append(list, err.Error())
+	}
 	speaksV1 := func(o cephadmin.OSD) bool { return o.Up == 1 && len(o.Addresses.List) > 1 }
 	if cluster.Spec.Network.Connections.RequireMsgr2 && slices.ContainsFunc(seen.OSDMap.OSDs, speaksV1) {
 		list = append(list, "spec.network.connections.requireMsgr2: OSDs still offer the v1 protocol: set a newer spec.cephVersion.image")

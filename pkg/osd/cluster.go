@@ -8,6 +8,7 @@ import (
 	"strconv"
 	"time"
 
+	"github.com/holdfast-storage/holdfast/pkg/disk"
 	"github.com/holdfast-storage/holdfast/pkg/fault"
 	"github.com/holdfast-storage/holdfast/pkg/internal/cephadmin"
 	"github.com/holdfast-storage/holdfast/pkg/internal/pgstate"
@@ -234,7 +235,7 @@ func (n *Node) List(ctx context.Context, disks []storage.Disk) ([]Placed, error)
 		}
 		p := Placed{Disk: d, Label: *label, ID: -1}
 		p.Label.Size = usedBytes(*label)
-		if db, found := dbOf(disks, label.UUID); found {
+		if db, found := disk.FindDB(disks, label.UUID); found {
 			p.DB = db.ID
 		}
 		if id, err := idOf(*label); err == nil {

@@ -35,42 +35,13 @@ const (
 	dbPercent       = 2           // the default size, relative to the OSD's disk
 )
 
-// dbOf returns the part that has an OSD's DB.
-func dbOf(parts []storage.Disk, osdUUID string) (storage.Disk, bool) {
-	i := slices.IndexFunc(parts, func(d storage.Disk) bool {
-		label := dbLabel(d)
-		return label != nil && label.UUID == osdUUID
-	})
-	if i < 0 {
-		return storage.Disk{}, false
-	}
-	return parts[i], true
-}
-
-// dbLabel returns the label of a part that has a DB, or nil.
-func dbLabel(d storage.Disk) *storage.OSD {
-	i := slices.IndexFunc(d.Contents, func(c storage.Content) bool { return c.OSD != nil && c.Label == "bluefs db" })
-	if i < 0 || !d.ID.OfPart() {
-		return nil
-	}
-	return d.Contents[i].OSD
-}
-
 // findDB searches this node for an OSD's DB. It returns fault.NotFound if there is none.
 func (n *Node) findDB(ctx context.Context, osdUUID string) (storage.Disk, error) {
 	parts, err := n.Disks.Parts(ctx)
-	if d, found := dbOf(parts, osdUUID); found {
+	if d, found := disk.FindDB(parts, osdUUID); found {
 		return d, nil
 	}
 	return storage.Disk{}, cmp.Or(err, fault.New(fault.NotFound, "the device with its DB (block.db) is missing or cannot be read"))
-}
-
-// DBDevice returns the path of an OSD's DB among scanned disks, or "".
-func DBDevice(scanner *disk.Scanner, disks []storage.Disk, osdUUID string) string {
-	if d, found := dbOf(disks, osdUUID); found {
-		return scanner.Path(d)
-	}
-	return ""
 }
 
 // linkDB points an OSD's directory at the current path of its DB.
@@ -131,7 +102,7 @@ func (n *Node) dbStep(r Request) Step {
 	return Step{Kind: kindDB, What: "reserve space for the OSD's DB", do: func(ctx context.Context) error { return n.reserveDB(ctx, r) },
 		check: func(ctx context.Context) (State, error) {
 			d, err := n.Disks.Find(ctx, r.newDBPart())
-			switch label := dbLabel(d); {
+			switch label := disk.DBLabel(d); {
 			case errors.Is(err, fault.NotFound) && !r.DB.Disk.OfPart():
 				return Todo, nil
 			case err != nil:
@@ -189,7 +160,7 @@ func (n *Node) attachNewDB(ctx context.Context, id int, r Request) (string, erro
 	if err != nil {
 		return "", err
 	}
-	if label := dbLabel(d); r.DB.Disk.OfPart() && (label == nil || label.UUID != r.UUID) {
+	if label := disk.DBLabel(d); r.DB.Disk.OfPart() && (label == nil || label.UUID != r.UUID) {
 		if err := n.claim(ctx, d.ID); err != nil {
 			return "", err
 		}
@@ -213,7 +184,7 @@ func (n *Node) releaseDBStep(r Removal) Step {
 	own := r.DB == storage.PartitionDisk(r.UUID)
 	return Step{Kind: kindReleaseDB, What: "release the DB space of " + name(r.ID), check: func(ctx context.Context) (State, error) {
 		d, err := n.Disks.Find(ctx, r.DB)
-		if label := dbLabel(d); errors.Is(err, fault.NotFound) || err == nil && !own && (label == nil || label.UUID != r.UUID) {
+		if label := disk.DBLabel(d); errors.Is(err, fault.NotFound) || err == nil && !own && (label == nil || label.UUID != r.UUID) {
 			return Done, nil
 		}
 		return Todo, err

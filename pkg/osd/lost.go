@@ -1,6 +1,7 @@
 package osd
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
@@ -34,10 +35,7 @@ func (n *Node) isLost(ctx context.Context, r Removal) (bool, error) {
 	if !r.Keep || e.In == 0 || n.isInFile(r.ID) {
 		return false, nil
 	}
-	if here, err := n.RanHere(ctx, r.ID); err != nil || !here {
-		return false, err
-	}
-	return n.noPGNeedsDownOSDs(ctx)
+	return n.RanHere(ctx, r.ID)
 }
 
 // isInFile reports whether an OSD's data is in a file of its directory.
@@ -55,9 +53,29 @@ func (n *Node) noPGNeedsDownOSDs(ctx context.Context) (bool, error) {
 	return err == nil && status.MgrMap.Available && status.PGMap.Count(pgstate.State.SelfSufficient) == status.PGMap.PGs, err
 }
 
+// checkStillLost returns an error if the dead device is back, or may be. The OSD cannot come up while a plan has its disk.
+func (n *Node) checkStillLost(ctx context.Context, r Removal) (err error) {
+	if r.Disk == "" {
+		_, err = n.diskOf(ctx, r.ID)
+	} else {
+		_, err = n.findDB(ctx, r.UUID)
+	}
+	switch {
+	case errors.Is(err, fault.NotFound):
+		return nil
+	case err == nil:
+		return fault.New(fault.Precondition, "the device of %s is back, so the OSD was not removed: cancel this plan to start it", name(r.ID))
+	default:
+		return err
+	}
+}
+
 // giveUp removes a lost OSD from the cluster.
 func (n *Node) giveUp(ctx context.Context, r Removal) error {
-	err := n.await(ctx, "all data to be available without "+name(r.ID)+"; if its device still works, connect it again",
+	if err := n.checkStillLost(ctx, r); err != nil {
+		return err
+	}
+	err := n.await(ctx, "all data to be available without "+name(r.ID)+"; if its device still works, connect it and cancel this plan",
 		n.continuously(func(ctx context.Context) (bool, error) {
 			e, err := n.byID(ctx, r.ID)
 			if err == nil && e.Up == 1 {
@@ -68,7 +86,7 @@ func (n *Node) giveUp(ctx context.Context, r Removal) error {
 			}
 			return n.noPGNeedsDownOSDs(ctx)
 		}))
-	if err != nil {
+	if err = cmp.Or(n.checkStillLost(ctx, r), err); err != nil {
 		return err
 	}
 	if err := n.Daemons.Stop(ctx, r.ID); err != nil {
@@ -77,7 +95,7 @@ func (n *Node) giveUp(ctx context.Context, r Removal) error {
 	return cephadmin.OSDGiveUp(ctx, n.Cluster, r.ID, r.Keep)
 }
 
-const lostNote = "no data is moved first: a lost OSD is removed as soon as all data is available on other OSDs, and cannot return afterwards"
+const lostNote = "no data is moved first: a lost OSD is removed once all data is available on other OSDs, and cannot return afterwards"
 
 // LostDBPlan plans the removal of all OSDs on this node that are down because their DB device is missing. It also wipes their disks, whose
 // data cannot be read without the DB. It returns fault.NotFound if there is no such OSD.
@@ -96,10 +114,14 @@ func (n *Node) LostDBPlan(ctx context.Context) (plan.Plan, error) {
 		if !o.Known || o.Up || !o.LacksDB() {
 			continue
 		}
+		r := Removal{ID: o.ID, UUID: o.Label.UUID, Disk: o.Disk.ID, Token: disk.Token(o.Disk), Lost: true}
+		if err := n.checkStillLost(ctx, r); err != nil { // a scan omits the partitions of a slow disk
+			return plan.Plan{}, err
+		}
 		p.osds, numbers, names = append(p.osds, o.ID), append(numbers, strconv.Itoa(o.ID)), append(names, name(o.ID))
 		p.Before += o.Disk.Size
 		p.use(o.Disk, plan.Release)
-		p.add(Args{Remove: &Removal{ID: o.ID, UUID: o.Label.UUID, Disk: o.Disk.ID, Token: disk.Token(o.Disk), Lost: true}}, o.Disk.ID)
+		p.add(Args{Remove: &r}, o.Disk.ID)
 	}
 	if len(names) == 0 {
 		return plan.Plan{}, fault.New(fault.NotFound, "no OSD of this node lacks its DB device")

@@ -110,7 +110,7 @@ func (n *Node) settleTime() time.Duration {
 // findOSDOnDisk returns the OSD on a disk, by its label or through its open encryption.
 func findOSDOnDisk(d storage.Disk) *storage.OSD {
 	i := slices.IndexFunc(d.Contents, func(c storage.Content) bool { return c.OSD != nil })
-	if i < 0 || dbLabel(d) != nil {
+	if i < 0 || disk.DBLabel(d) != nil {
 		return nil
 	}
 	return d.Contents[i].OSD

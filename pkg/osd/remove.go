@@ -5,6 +5,7 @@ import (
 	"errors"
 	"fmt"
 	"os"
+	"path/filepath"
 	"slices"
 
 	"github.com/holdfast-storage/holdfast/pkg/disk"
@@ -35,6 +36,8 @@ func (n *Node) PlanRemoval(ctx context.Context, id int, keep bool) (r Removal, w
 	r = Removal{ID: id, UUID: e.UUID, Keep: keep}
 	if db, err := n.findDB(ctx, e.UUID); err == nil {
 		r.DB = db.ID
+	} else if _, none := os.Lstat(filepath.Join(n.store(id), dbLink)); none == nil && !errors.Is(err, fault.NotFound) {
+		return r, "", fmt.Errorf("find the DB of %s: %w", name(id), err)
 	}
 	d, err := n.diskOf(ctx, id)
 	if errors.Is(err, fault.NotFound) {

@@ -12,6 +12,7 @@ import (
 type Identity struct {
 	UUID string // the kernel's PARTUUID, in lower case
 	Name string // PARTLABEL; "" in an MBR
+	Size int64  // in bytes
 }
 
 // Identities returns the partitions of a disk by their start, in bytes. It reads an intact primary GPT, or the primary partitions of an
@@ -41,7 +42,7 @@ func Identities(r io.ReaderAt, size, sector int64) (map[int64]Identity, error) {
 		if start := le.Uint64(entry[32:]); start < uint64(size/sector) {
 			found[int64(start)*sector] = Identity{
 				UUID: fmt.Sprintf("%08x-%04x-%04x-%x-%x", le.Uint32(id), le.Uint16(id[4:]), le.Uint16(id[6:]), id[8:10], id[10:]),
-				Name: string(utf16.Decode(name)),
+				Name: string(utf16.Decode(name)), Size: int64(le.Uint64(entry[40:])+1-start) * sector,
 			}
 		}
 	}
@@ -53,7 +54,8 @@ func mbrIdentities(first []byte, sector int64) map[int64]Identity {
 	for i := range 4 {
 		entry := first[446+16*i:][:16]
 		if signature != 0 && !slices.Contains([]byte{0, 0x05, 0x0f, 0x85}, entry[4]) { // neither unused nor extended
-			found[int64(binary.LittleEndian.Uint32(entry[8:]))*sector] = Identity{UUID: fmt.Sprintf("%08x-%02x", signature, i+1)}
+			start, sectors := int64(binary.LittleEndian.Uint32(entry[8:])), int64(binary.LittleEndian.Uint32(entry[12:]))
+			found[start*sector] = Identity{UUID: fmt.Sprintf("%08x-%02x", signature, i+1), Size: sectors * sector}
 		}
 	}
 	return found

@@ -382,6 +382,15 @@ func (c Cluster) MostOnHost() (map[int64]int, error) {
 // MostTogether returns, by pool, the highest number of copies that any PG has in a single group of OSDs. An OSD whose group is "" forms a
 // group of its own.
 func (c Cluster) MostTogether(groupOf func(osd int) string) (map[int64]int, error) {
+	return c.mostTogether(groupOf, false)
+}
+
+// MostTogetherWhenUp is like MostTogether, but also counts the copies on OSDs that are down.
+func (c Cluster) MostTogetherWhenUp(groupOf func(osd int) string) (map[int64]int, error) {
+	return c.mostTogether(groupOf, true)
+}
+
+func (c Cluster) mostTogether(groupOf func(osd int) string, withDown bool) (map[int64]int, error) {
 	mapper, err := osdmap.NewMapper(c.OSDs, c.Crush)
 	if err != nil {
 		return nil, err
@@ -399,8 +408,11 @@ func (c Cluster) MostTogether(groupOf func(osd int) string) (map[int64]int, erro
 			if err != nil {
 				return nil, err
 			}
-			on := map[string]int{}
-			for _, osd := range pg.Up {
+			on, osds := map[string]int{}, pg.Up
+			if withDown {
+				osds = pg.Target
+			}
+			for _, osd := range osds {
 				if osd >= 0 && int(osd) < len(group) {
 					on[group[osd]]++
 					most[p.ID] = max(most[p.ID], on[group[osd]])

@@ -7,7 +7,6 @@ import (
 
 	"github.com/holdfast-storage/holdfast/pkg/disk"
 	"github.com/holdfast-storage/holdfast/pkg/disk/signature"
-	"github.com/holdfast-storage/holdfast/pkg/osd"
 )
 
 // OSD is a disk of this node with an OSD of the cluster.
@@ -31,7 +30,7 @@ func OSDs(scanner *disk.Scanner, fsid string) func(context.Context) ([]OSD, erro
 				if c.OSD == nil || c.OSD.FSID != fsid {
 					continue
 				}
-				one := OSD{Disk: string(d.ID), Device: scanner.Path(d), DB: osd.DBDevice(scanner, inventory.Disks, c.OSD.UUID)}
+				one := OSD{Disk: string(d.ID), Device: scanner.Path(d), DB: scanner.DBPath(inventory.Disks, c.OSD.UUID)}
 				if c.OSD.Encrypted {
 					one.Device = "/dev/mapper/" + signature.LabelOfOSD + c.OSD.UUID
 					if _, err := os.Stat(one.Device); err != nil {

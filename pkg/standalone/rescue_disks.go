@@ -78,7 +78,7 @@ func findDiskOSDs(ctx context.Context, dir string, names []string) (list []found
 			continue
 		}
 		o := foundOSD{OSD: *d.Contents[i].OSD, disk: d, path: scanner.Path(d)}
-		o.db = osd.DBDevice(scanner, all.Disks, o.UUID)
+		o.db = scanner.DBPath(all.Disks, o.UUID)
 		if j := slices.IndexFunc(names, func(name string) bool { return leadsTo(name, o.path) }); j >= 0 {
 			o.stable = names[j]
 		} else if len(d.ByID) > 0 && !d.ID.OfVolume() {

@@ -12,6 +12,7 @@ import (
 	"github.com/holdfast-storage/holdfast/pkg/ceph/native"
 	"github.com/holdfast-storage/holdfast/pkg/disk"
 	"github.com/holdfast-storage/holdfast/pkg/fault"
+	"github.com/holdfast-storage/holdfast/pkg/osd"
 	"github.com/holdfast-storage/holdfast/pkg/plan"
 	"github.com/holdfast-storage/holdfast/pkg/rpc/agentapi"
 	"github.com/holdfast-storage/holdfast/pkg/storage"
@@ -30,7 +31,7 @@ func TestPartitionsAndDBDevices(t *testing.T) {
 	b.killed(t, osdsOf(dialer, b.ceph.Dir, b.devices()), agentapi.OSDRequest{Do: "prepare", Disk: string(first), DB: string(ssd)})
 	agent := b.agent(t)
 	b.holdfast(t, "osd", "prepare", string(second), "--db", string(ssd), "--yes")
-	b.refused(t, "has 1022MiB left, and the DB needs 1GiB", "osd", "prepare", string(spare), "--db", string(ssd))
+	b.refused(t, "has 1022 MiB left, and the DB needs 1 GiB", "osd", "prepare", string(spare), "--db", string(ssd))
 	b.refused(t, "DB would not be encrypted", "osd", "prepare", string(spare), "--db", string(ssd), "--encrypt")
 	b.requireDBs(t, ssd, "3", "4")
 	b.prepareBesideMount(t, system)
@@ -44,6 +45,9 @@ func TestPartitionsAndDBDevices(t *testing.T) {
 		old := b.loops[fileOf(id)]
 		b.attach(fileOf(id))
 		b.run("losetup", "--detach", old)
+		if id == ssd || id == system { // not every kernel that runs this test reads partition tables itself
+			b.run("partx", "--update", b.loops[fileOf(id)])
+		}
 	}
 	for _, id := range []storage.DiskID{ssd, system} {
 		d, _ := b.node().Disks.Find(t.Context(), id)
@@ -72,6 +76,7 @@ func TestPartitionsAndDBDevices(t *testing.T) {
 	b.pull(t, agent, ssd, 3, 4)
 	b.ceph.Commands(t, "osd out 3", "osd out 4") // as Ceph does after ten minutes
 	b.healthy(t)
+	b.keepsOSDWhoseDBIsBack(t, ssd)
 	b.agent(t)
 	p = b.proposed(t, "the DB device is missing")
 	if !strings.Contains(p.Plan.What, "osd.3") || !strings.Contains(p.Plan.What, "osd.4") {
@@ -80,6 +85,23 @@ func TestPartitionsAndDBDevices(t *testing.T) {
 	b.approve(t, p)
 	b.holdfast(t, "osd", "prepare", string(second), "--yes")
 	b.read(t, data)
+}
+
+// keepsOSDWhoseDBIsBack reconnects a DB disk between the planning and the execution of a removal, and disconnects it again.
+func (b *bench) keepsOSDWhoseDBIsBack(t *testing.T, ssd storage.DiskID) {
+	t.Helper()
+	r, _, err := b.node().PlanRemoval(t.Context(), 4, false)
+	if err != nil {
+		t.Fatal(err)
+	}
+	r.Lost = true
+	b.attach(fileOf(ssd))
+	b.run("partx", "--update", b.loops[fileOf(ssd)])
+	if err := osd.Run(t.Context(), b.node().Remove(r), nil); !errors.Is(err, fault.Precondition) {
+		t.Fatalf("the removal of an OSD whose DB is back: %v", err)
+	}
+	b.run("losetup", "--detach", b.loops[fileOf(ssd)])
+	delete(b.loops, fileOf(ssd))
 }
 
 func fileOf(id storage.DiskID) string { return strings.TrimPrefix(string(id), "serial.") }
@@ -135,6 +157,7 @@ func (b *bench) prepareBesideMount(t *testing.T, id storage.DiskID) {
 	t.Helper()
 	device, dir := b.loops[fileOf(id)], filepath.Join(b.dir, "root")
 	b.run("sh", "-c", `printf 'label: gpt\nsize=1100MiB, name=root\nname="ceph data"\n' | sfdisk --quiet --lock=yes "$0"`, device)
+	b.run("partx", "--update", device)
 	b.run("mkfs.ext4", "-q", "-E", "lazy_itable_init=0,lazy_journal_init=0", device+"p1")
 	if err := os.Mkdir(dir, 0o700); err != nil {
 		t.Fatal(err)

@@ -149,7 +149,7 @@ func sharedDomains(c placement.Cluster, hosts map[int]string) (map[string]string
 		if len(domains) == 0 {
 			continue
 		}
-		most, err := c.MostTogether(func(osd int) string { return domains[hosts[osd]] })
+		most, err := c.MostTogetherWhenUp(func(osd int) string { return domains[hosts[osd]] })
 		if err != nil {
 			return nil, err
 		}

@@ -55,7 +55,7 @@ func TestMonitorsOfPrometheusFindWhatTheOperatorMakes(t *testing.T) {
 	all := []read{
 		{"podmonitor.yaml", pod, metricsName, certs.Coordinator, ""},
 		{"servicemonitor.yaml", corev1.PodTemplateSpec{ObjectMeta: service.ObjectMeta}, metricsName, certs.Coordinator, ""},
-		{"podmonitor-agents.yaml", agent, "", certs.Agent, "$(HOST_IP)"},
+		{"podmonitor-agents.yaml", agent, "", certs.Agent, "[$(HOST_IP)]"},
 	}
 	for _, file := range []string{"csi/node.yaml", "csi/rbd/controller.yaml", "csi/cephfs/controller.yaml"} {
 		all = append(all, read{"podmonitor-csi.yaml", csiService(t, file, c.certificateName(certs.Identity{Role: certs.CSI})), "", certs.CSI, ""})

@@ -45,6 +45,8 @@ func (c *Cluster) attachDisk(ctx context.Context, file string) error {
 	if err != nil {
 		return fmt.Errorf("attach a disk: %w", err)
 	}
+	// Not every kernel reads partition tables itself. The command fails for a disk that has none.
+	_, _ = c.Runner.Run(ctx, command.Cmd{Name: "partx", Args: []string{"--update", strings.TrimSpace(string(result.Stdout))}})
 	return c.state.update(func(s *stateData) {
 		for i := range s.Disks {
 			if s.Disks[i].File == file {

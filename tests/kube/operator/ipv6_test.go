@@ -53,7 +53,7 @@ func testPrivateRegistry(t *testing.T, b bed) {
 	b.kubectl(t, "set", "image", "deployment/holdfast-operator", "operator="+image)
 	eventually(t, "a refused pull", func() (bool, string) {
 		events := b.kubectl(t, "get", "events", "--field-selector=reason=Failed", "--output=jsonpath={.items[*].message}")
-		return strings.Contains(events, "no basic auth credentials"), events
+		return strings.Contains(events, "401 Unauthorized"), events
 	})
 	b.kubectl(t, "create", "secret", "docker-registry", "mine", "--docker-server="+cluster.PrivateRegistry,
 		"--docker-username="+cluster.RegistryUser, "--docker-password="+cluster.RegistryPassword)
@@ -111,7 +111,7 @@ spec:
 	for _, pool := range []string{".holdfast", ".mgr"} {
 		b.awaitTools(t, "ceph osd pool get "+pool+" crush_rule", "holdfast-zones")
 	}
-	b.awaitPluginStatus(t, "HEALTH_OK")
+	b.awaitPluginStatus(t, " safe", "!not safe")
 }
 
 func testZoneRestart(t *testing.T, b bed) {
