@@ -70,7 +70,7 @@ func agentCommand() *cobra.Command {
 		Short:   "Manage this machine's disks and run its approved plans",
 		Example: "  holdfastd agent --data-dir /var/lib/holdfast",
 
-		Long: "The agent keeps the inventory of the machine's disks up to date. It takes plans over a unix socket in --data-dir, " +
+		Long: "The agent keeps the inventory of the machine's disks up to date. It receives plans over a unix socket in --data-dir, " +
 			"which `holdfast plan` uses, and runs the approved ones one after another. After a restart, it continues the plan that was " +
 			"running.\n\n" +
 			"Without an approved plan, the agent writes to no disk, with these exceptions: it starts the storage stacks and OSDs that were " +

@@ -74,7 +74,7 @@ func (s *Scanner) read(e *scanBuffers, f *facts) {
 		f.failedChecks = append(f.failedChecks, fmt.Sprintf("read its size: %v", err))
 		return
 	case storage.Bytes(size) != f.Size:
-		f.failedChecks = append(f.failedChecks, fmt.Sprintf("its size: the kernel reports %s in sysfs and %s when it is opened",
+		f.failedChecks = append(f.failedChecks, fmt.Sprintf("its size is inconsistent: sysfs reports %s, and the device %s",
 			f.Size, storage.Bytes(size)))
 	}
 	e.reader.file, e.reader.size = file, size

@@ -45,7 +45,7 @@ func (a *applyCache) whyHeld(image string) string {
 	if a.heldImage == "" || image != a.heldImage {
 		return ""
 	}
-	return "its image now contains a different Ceph release"
+	return "its image tag now names a different Ceph release"
 }
 
 // holdsAgent reports whether object is the DaemonSet of an existing agent that must not restart.

@@ -100,7 +100,7 @@ func (s *observationSource) next(ctx context.Context, dialer ceph.Dialer, to cep
 	if pgs, err := s.laggy.Run(limited, c, seen.Snapshot); err != nil {
 		s.log.Warn("could not release laggy PGs; will retry", "error", err)
 	} else if len(pgs) > 0 {
-		s.log.Info("made laggy PGs peer again", "pgs", pgs)
+		s.log.Info("repeered laggy PGs", "pgs", pgs)
 	}
 	seen.Probe = s.testWrites(ctx, c, seen.Snapshot)
 	return seen

@@ -25,7 +25,7 @@ func TestLabelsOfNodesWithOSDsBecomeLocations(t *testing.T) {
 func TestAFailedSearchForPodProblemsIsAWarningUntilOneSucceeds(t *testing.T) {
 	failed := errors.New("forbidden")
 	warnings := withPodSearchFailure(withPodSearchFailure([]string{"other"}, failed), failed)
-	if len(warnings) != 2 || !strings.Contains(warnings[1], "unknown") || len(withPodSearchFailure(warnings, nil)) != 1 {
+	if len(warnings) != 2 || !strings.Contains(warnings[1], "cannot check") || len(withPodSearchFailure(warnings, nil)) != 1 {
 		t.Errorf("%q", warnings)
 	}
 }

@@ -127,7 +127,7 @@ func (n *Node) safeToDestroy(ctx context.Context, id int) (bool, error) {
 // awaitSafe waits until the OSD has been safe to destroy continuously for a while. A single check is not enough: the manager relies on the
 // OSDs' last reports, so an OSD that has just started or was just marked out appears empty.
 func (n *Node) awaitSafe(ctx context.Context, id int) error {
-	return n.await(ctx, name(id)+" to become safe to destroy; it holds data that has no other place yet", n.stablySafe(id))
+	return n.await(ctx, name(id)+" to become safe to destroy; not all its data has been copied elsewhere", n.stablySafe(id))
 }
 
 // awaitDrained is like awaitSafe, but keeps waiting while data is being copied, which takes days for a large disk.

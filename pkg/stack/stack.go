@@ -120,7 +120,7 @@ type Disk struct {
 	GUID string        `json:"guid"` // the GUID of the disk's partition table, lower case
 }
 
-// Stack is a layout on disks.
+// Stack is a storage layout together with the disks that it uses.
 type Stack struct {
 	Name string `json:"name"`
 	UUID string `json:"uuid"`

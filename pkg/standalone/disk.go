@@ -187,7 +187,7 @@ func checkBlankDisks(ctx context.Context, names []string) ([]string, error) {
 	return identities, nil
 }
 
-// idSource marks an identity from package disk. Older clusters have identities that start with the name of a sysfs or udev attribute.
+// idSource is the prefix of identities that hold a storage.DiskID. Older clusters use the name of a sysfs or udev attribute instead.
 const idSource = "id"
 
 // identity returns the disk identity that is stored in addition to the disk's name, because the name may only identify a port.

@@ -111,7 +111,7 @@ func (o *observer) repairLaggy(ctx context.Context) error {
 	}
 	pgs, err := o.laggy.Run(ctx, c, last.Snapshot)
 	if len(pgs) > 0 {
-		o.s.tools.Log.Info("made laggy PGs peer again", "pgs", pgs)
+		o.s.tools.Log.Info("repeered laggy PGs", "pgs", pgs)
 	}
 	return err
 }

@@ -168,7 +168,7 @@ func (k *server) stop(ctx context.Context, id string, dead bool) error {
 		return err
 	}
 	if err := k.clear(ctx, r, dead); err != nil {
-		if r.Spec.Kind == KindCephFS && r.Process.alive() { // the helper keeps serving, so a later exit must be logged
+		if r.Spec.Kind == KindCephFS && r.Process.alive() { // the detach failed, so a later exit is unexpected again
 			r.Stopping = false
 			err = errors.Join(err, k.save(r))
 		}

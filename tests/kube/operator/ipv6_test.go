@@ -100,6 +100,7 @@ spec:
   dataPools: [{failureDomain: zone, replicated: {size: 3}}]
   metadataServer: {activeCount: 1}
 `)
+	b.kubectl(t, "wait", "cephblockpool/blocks", "cephfilesystem/cephfs", "--for=condition=Ready", "--timeout=5m")
 	must(t, b.ApplyFile(t.Context(), "csi/cephfs/storageclass.yaml"))
 	_, class, _ := strings.Cut(rooksClass, "---")
 	b.apply(t, class)
