@@ -138,7 +138,7 @@ func dbDeviceOf(spec v1alpha1.StorageSpec, node string) (device string, size sto
 	case invalid != nil || mib > 0 && mib < 1024:
 		return "", 0, fault.New(fault.Invalid, "databaseSizeMB of node %s: want a number of at least 1024, not %q", node, c.DatabaseSizeMB)
 	}
-	return c.MetadataDevice, storage.Bytes(mib) * storage.MiB, nil //nolint:gosec // it has at most 32 bits
+	return c.MetadataDevice, storage.Bytes(mib) * storage.MiB, nil
 }
 
 // classRules returns the device classes of a node's new OSDs. A device's class overrides its node's.

@@ -61,7 +61,8 @@ func familyOf(address string) string {
 // checkFamily refuses settings that contradict the IP family of the daemons. That is the family of the monitors. In a new cluster, it is
 // the family of the public range, or else of the nodes' primary addresses, which pods and Services share.
 func checkFamily(network v1alpha1.Network, monitors []cephd.Monitor, nodes []fleet.Node) error {
-	ranges, family, source := network.Ranges(), "", ""
+	var family, source string
+	ranges := network.Ranges()
 	switch i := slices.IndexFunc(nodes, func(n fleet.Node) bool { return n.Address != "" }); {
 	case len(monitors) > 0:
 		family, source = familyOf(monitors[0].Address), "the monitors' addresses, which cannot be changed"
