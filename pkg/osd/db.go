@@ -168,7 +168,7 @@ func (n *Node) attachNewDB(ctx context.Context, id int, r Request) (string, erro
 	return n.Disks.Path(d), setLink(filepath.Join(n.store(id), dbLink), n.Disks.Path(d))
 }
 
-// labelDB records in both labels that the devices belong together. The main device is last, because its label ends the step.
+// labelDB records in both labels that the devices belong together. The main device is last: its key marks the step as done.
 func (n *Node) labelDB(ctx context.Context, device, db string) error {
 	for _, set := range [][3]string{{db, signature.KeyDBOf, n.FSID}, {device, signature.KeySeparateDB, "1"}} {
 		args := []string{"set-label-key", "--dev", set[0], "--key", set[1], "--value", set[2], "--no-mon-config"}
