@@ -206,6 +206,7 @@ func (f *agentFlags) run(cmd *cobra.Command) error {
 		Version: manual.Version(version), Node: f.node, DataDir: f.dataDir, MetricsURL: metricsURL(metrics, f.dataDir),
 		Coordinated: store != nil, Expires: expires, Ledger: records, OSDs: osds, Inventory: watcher.Inventory, Log: log,
 		Problems: func() []agentapi.Check { return monitor.Sight().Checks() },
+		Observed: monitor.Sight, Fits: worker.Fits, Root: f.disks.Root, FSID: f.disks.FSID,
 		Worker:   worker, AllUp: readyNotifier(), Encrypt: f.encrypt, Failing: func(id storage.DiskID) string {
 			return monitor.Sight().Against(id)
 		},
@@ -215,7 +216,7 @@ func (f *agentFlags) run(cmd *cobra.Command) error {
 		return err
 	}
 	if f.osdRequestDir != "" {
-		a.TellLeft, a.FSID = osds.TellLeft, f.disks.FSID
+		a.TellLeft = osds.TellLeft
 	}
 	group, ctx := errgroup.WithContext(cmd.Context())
 	group.Go(func() error { return a.Serve(ctx, listener) })

@@ -68,8 +68,14 @@ type Config struct {
 	AllUp func()
 	// Expires returns when the node's certificate expires. It is nil without a certificate.
 	Expires func() time.Time
-	Log     *slog.Logger
-	Now     func() time.Time
+	// Observed returns the monitor's latest observation. It may be nil.
+	Observed func() Sight
+	// Fits returns an error if a stack's plan takes a disk that the stack cannot use. It may be nil.
+	Fits func(context.Context, plan.Plan) error
+	// Root is the directory that contains sys and dev. The default is "/".
+	Root string
+	Log  *slog.Logger
+	Now  func() time.Time
 }
 
 // Agent is the agent of a node.
@@ -96,12 +102,16 @@ type Agent struct {
 	unplanned []osd.Left
 	orders    sync.Mutex // one order at a time
 	terms     terms
+	locator   locator
 }
 
 // New returns an agent. Run starts it.
 func New(cfg Config) *Agent {
 	if cfg.Now == nil {
 		cfg.Now = time.Now
+	}
+	if cfg.Observed == nil {
+		cfg.Observed = func() Sight { return Sight{} }
 	}
 	if cfg.Failing == nil {
 		cfg.Failing = func(storage.DiskID) string { return "" }

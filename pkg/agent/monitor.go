@@ -241,7 +241,7 @@ func (s Sight) HealthOf(id storage.DiskID) (smart.Health, bool) {
 
 // arrays finds the arrays and disks of all stacks.
 func (m *Monitor) arrays(s *Sight) error {
-	stacks, err := m.stacks()
+	stacks, err := currentStacks(m.Ledger)
 	if err != nil {
 		return err
 	}
@@ -272,15 +272,15 @@ func isNameOf(d storage.Disk, name string) bool {
 	return string(d.ID) == name || d.WWN == name || d.Serial == name
 }
 
-// stacks returns all stacks, including those that a plan is changing.
-func (m *Monitor) stacks() ([]stack.Stack, error) {
-	last, err := m.Ledger.LastOfAll()
+// currentStacks returns all stacks, including those that a plan is changing.
+func currentStacks(plans ledger.Ledger) ([]stack.Stack, error) {
+	last, err := plans.LastOfAll()
 	if err != nil {
 		return nil, err
 	}
 	var list []stack.Stack
 	for name, p := range last {
-		s, exists, err := m.Ledger.Stack(name)
+		s, exists, err := plans.Stack(name)
 		if errors.Is(err, fault.Busy) {
 			s, err = stack.Parse(p.State)
 			exists = true

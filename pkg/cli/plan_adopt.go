@@ -188,5 +188,5 @@ func (o *adoptOptions) plan(s machine.Stray, records ledger.Ledger) (plan.Plan, 
 	if _, err := filesystem.MountedFrom(lvm.Path(after.Volume.Group, after.Volume.Name), mount); err != nil {
 		return p, fault.New(fault.Exists, "another file system is mounted at %s: choose another directory with --mount: %w", mount, err)
 	}
-	return p, checkMount(mount, after.Name, records)
+	return p, records.CheckMount(mount, after.Name)
 }

@@ -111,7 +111,7 @@ func planNew() *cobra.Command {
 			if _, present, err := m.Ledger.Stack(args[0]); err != nil || present {
 				return errors.Join(err, rejectExistingStack(present, args[0]))
 			}
-			if err := checkMount(v.MountPoint, args[0], m.Ledger); err != nil {
+			if err := m.Ledger.CheckMount(v.MountPoint, args[0]); err != nil {
 				return err
 			}
 			if p.Reserve, err = parseBytes(reserve); err != nil {

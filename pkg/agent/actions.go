@@ -1,0 +1,108 @@
+package agent
+
+import (
+	"cmp"
+	"context"
+	"slices"
+	"time"
+
+	"github.com/google/uuid"
+
+	"github.com/holdfast-storage/holdfast/pkg/disk"
+	"github.com/holdfast-storage/holdfast/pkg/fault"
+	"github.com/holdfast-storage/holdfast/pkg/internal/overview"
+	"github.com/holdfast-storage/holdfast/pkg/layout"
+	"github.com/holdfast-storage/holdfast/pkg/plan"
+	"github.com/holdfast-storage/holdfast/pkg/rpc/agentapi"
+	"github.com/holdfast-storage/holdfast/pkg/stack"
+	"github.com/holdfast-storage/holdfast/pkg/storage"
+)
+
+// actionTimeout limits the planning for one action.
+const actionTimeout = time.Minute
+
+// act performs those actions of the web page that concern one node. They only propose plans, or make a disk signal its place.
+func (a *Agent) act(ctx context.Context, action overview.Action) (overview.Result, error) {
+	ctx, cancel := context.WithTimeout(ctx, actionTimeout)
+	defer cancel()
+	if len(action.Disks) == 0 {
+		return overview.Result{}, fault.New(fault.Invalid, "select at least one disk")
+	}
+	var p plan.Plan
+	var err error
+	switch action.Verb {
+	case overview.Locate:
+		return a.locate(action.Disks[0])
+	case overview.PlanOSD:
+		if a.OSDs == nil {
+			return overview.Result{}, agentapi.ErrNoCluster
+		}
+		p, err = a.OSDs.Plan(ctx, agentapi.OSDRequest{Do: "prepare", Disk: string(action.Disks[0])})
+	case overview.PlanStack:
+		p, err = a.planNewStack(action)
+	case overview.PlanAdd, overview.PlanReplace:
+		p, err = a.planStackChange(ctx, action)
+	default:
+		err = fault.New(fault.Unsupported, "the agent does not support the action %q", action.Verb)
+	}
+	if err == nil {
+		_, err = a.Take(ctx, Order{Do: agentapi.Propose, Plan: &p})
+	}
+	return overview.Result{Plan: p.ID}, err
+}
+
+// freeDisks looks up disks that a plan is going to take.
+func (a *Agent) freeDisks(ids []storage.DiskID) (list []layout.Disk, err error) {
+	for _, id := range ids {
+		d, err := disk.Named(a.Inventory().Disks, string(id))
+		if err == nil {
+			err = disk.Untaken(d)
+		}
+		if err != nil {
+			return nil, err
+		}
+		list = append(list, layout.Disk{ID: string(d.ID), Size: d.Size})
+	}
+	return list, nil
+}
+
+// planNewStack plans a stack with ext4. The mount point is not the user's choice, so that the page cannot hide a system directory.
+func (a *Agent) planNewStack(action overview.Action) (plan.Plan, error) {
+	disks, err := a.freeDisks(action.Disks)
+	if err != nil {
+		return plan.Plan{}, err
+	}
+	volume := stack.Volume{FileSystem: "ext4", MountPoint: "/srv/" + action.Name}
+	policy := layout.Policy{Tolerance: action.Tolerance, Reserve: layout.DefaultReserve}
+	_, p, err := stack.New(action.Name, uuid.NewString(), disks, policy, volume, copyRate)
+	if err != nil {
+		return p, err
+	}
+	if _, exists, err := a.Ledger.Stack(action.Name); err != nil || exists {
+		return p, cmp.Or(err, fault.New(fault.Exists, "stack %s already exists: choose another name, or add the disks to it", action.Name))
+	}
+	return p, a.Ledger.CheckMount(volume.MountPoint, action.Name)
+}
+
+func (a *Agent) planStackChange(ctx context.Context, action overview.Action) (plan.Plan, error) {
+	s, exists, err := a.Ledger.Stack(action.Name)
+	if err != nil || !exists {
+		return plan.Plan{}, cmp.Or(err, fault.New(fault.NotFound, "there is no stack %q on %s", action.Name, a.Node))
+	}
+	disks, err := a.freeDisks(action.Disks)
+	if err != nil {
+		return plan.Plan{}, err
+	}
+	change := layout.Change{Add: disks, Connected: true}
+	if action.Verb == overview.PlanReplace {
+		if len(disks) != 1 || !slices.ContainsFunc(s.Layout.Disks, func(d layout.Disk) bool { return d.ID == action.Old }) {
+			return plan.Plan{}, fault.New(fault.Invalid, "select one disk of stack %s, and one free disk to replace it", s.Name)
+		}
+		change.Add, change.Replace = nil, []layout.Replacement{{Old: action.Old, New: disks[0]}}
+	}
+	_, p, err := s.Grow(change, copyRate)
+	if err == nil && a.Fits != nil {
+		err = a.Fits(ctx, p)
+	}
+	return p, err
+}

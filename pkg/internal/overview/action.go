@@ -1,0 +1,69 @@
+package overview
+
+import (
+	"context"
+
+	"github.com/holdfast-storage/holdfast/pkg/plan"
+	"github.com/holdfast-storage/holdfast/pkg/storage"
+)
+
+// Backend is everything that the page can do with a cluster.
+type Backend interface {
+	// Overview returns within a few seconds. A part that cannot be read in time is marked in the Sources.
+	Overview(ctx context.Context) (Overview, error)
+	// Act performs an action. An error is a message for the user.
+	Act(ctx context.Context, a Action) (Result, error)
+}
+
+// Verb is a kind of action. No verb deletes anything; only an approved plan can overwrite a disk.
+type Verb string
+
+// The verbs, with the fields of Action that they use.
+const (
+	Approve Verb = "approve" // Plan, Typed
+	Pause   Verb = "pause"   // Plan
+	Resume  Verb = "resume"  // Plan
+	Cancel  Verb = "cancel"  // Plan
+
+	PlanStack   Verb = "plan-stack"   // Node, Name, Disks, Tolerance
+	PlanAdd     Verb = "plan-add"     // Node, Name, Disks
+	PlanReplace Verb = "plan-replace" // Node, Name, Old, Disks
+	PlanOSD     Verb = "plan-osd"     // Node, Disks
+	PlanBalance Verb = "plan-balance"
+
+	Locate Verb = "locate" // Node, Disks
+	Label  Verb = "label"  // Node, Disks, Name
+
+	CreateVolume   Verb = "create-volume"   // Name, Size, Shared
+	GrowVolume     Verb = "grow-volume"     // Volume, Size
+	SnapshotVolume Verb = "snapshot-volume" // Volume, Name
+
+	TestTarget  Verb = "test-target" // Name
+	EndSessions Verb = "end-sessions"
+)
+
+// Action is a user's request.
+type Action struct {
+	Verb Verb   `json:"verb"`
+	User string `json:"user"`
+
+	Plan plan.ID `json:"plan,omitempty"`
+	// Typed has the text that the user typed for each of the plan's Stakes.
+	Typed     map[plan.DiskID]string `json:"typed,omitempty"`
+	Node      string                 `json:"node,omitempty"`
+	Disks     []storage.DiskID       `json:"disks,omitempty"`
+	Old       string                 `json:"old,omitempty"`
+	Name      string                 `json:"name,omitempty"`
+	Tolerance int                    `json:"tolerance,omitempty"`
+	Volume    string                 `json:"volume,omitempty"` // the ID
+	Size      storage.Bytes          `json:"size_bytes,omitempty"`
+	Shared    bool                   `json:"shared,omitempty"`
+}
+
+// Result is the outcome of a successful action.
+type Result struct {
+	// Plan is the plan that the action proposed.
+	Plan plan.ID `json:"plan,omitempty"`
+	// Located is how a disk signals its place: one of the methods of package bay.
+	Located string `json:"located,omitempty"`
+}

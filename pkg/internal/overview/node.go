@@ -1,0 +1,92 @@
+package overview
+
+import (
+	"slices"
+	"time"
+
+	"github.com/holdfast-storage/holdfast/pkg/layout"
+	"github.com/holdfast-storage/holdfast/pkg/plan"
+	"github.com/holdfast-storage/holdfast/pkg/rpc/localapi"
+	"github.com/holdfast-storage/holdfast/pkg/smart"
+	"github.com/holdfast-storage/holdfast/pkg/storage"
+)
+
+// Node is an agent's report on its machine.
+type Node struct {
+	Name   string           `json:"name"`
+	Disks  []Disk           `json:"disks"`
+	Stacks []Stack          `json:"stacks,omitempty"`
+	Checks []localapi.Check `json:"checks,omitempty"`
+	// Plans are set only by an agent without coordinators.
+	Plans []Plan `json:"plans,omitempty"`
+	// SilentSince is set if the agent has stopped reporting. The other fields are from that time.
+	SilentSince time.Time `json:"silent_since,omitzero"`
+}
+
+// Node returns the node with the given name.
+func (o *Overview) Node(name string) (Node, bool) {
+	if i := slices.IndexFunc(o.Nodes, func(n Node) bool { return n.Name == name }); i >= 0 {
+		return o.Nodes[i], true
+	}
+	return Node{}, false
+}
+
+// Disk is a disk of a node.
+type Disk struct {
+	ID     storage.DiskID `json:"id"`     // "" if the disk has no identifier
+	Device string         `json:"device"` // the current kernel name
+	Serial string         `json:"serial,omitempty"`
+	WWN    string         `json:"wwn,omitempty"`
+	Model  string         `json:"model,omitempty"`
+	Bay    string         `json:"bay,omitempty"`   // the slot that the enclosure reports
+	Path   string         `json:"path,omitempty"`  // the name in /dev/disk/by-path
+	Label  string         `json:"label,omitempty"` // the name that a user gave it
+	Size   storage.Bytes  `json:"size_bytes"`
+	SSD    bool           `json:"ssd,omitempty"`
+	// Missing means that a stack needs the disk, but the node does not have it.
+	Missing bool `json:"missing,omitempty"`
+
+	Health      smart.State `json:"health"`
+	Concerns    []string    `json:"concerns,omitempty"`
+	Temperature int64       `json:"temperature_celsius,omitempty"`
+	Hours       int64       `json:"power_on_hours,omitempty"`
+
+	OSDs  []int  `json:"osds,omitempty"`
+	Stack string `json:"stack,omitempty"`
+	// Reasons explain why the disk is not free.
+	Reasons []string `json:"reasons,omitempty"`
+}
+
+// Free reports whether a plan can take the disk.
+func (d Disk) Free() bool { return len(d.Reasons) == 0 && !d.Missing }
+
+// Disk returns the disk that a plan or a layout calls by the given name.
+func (n Node) Disk(name string) (Disk, bool) {
+	for _, is := range []func(Disk) bool{
+		func(d Disk) bool { return string(d.ID) == name },
+		func(d Disk) bool { return d.Serial == name || d.WWN == name },
+	} {
+		if i := slices.IndexFunc(n.Disks, is); i >= 0 && name != "" {
+			return n.Disks[i], true
+		}
+	}
+	return Disk{}, false
+}
+
+// Stack is a storage stack. While a plan changes the stack, Layout is the plan's target.
+type Stack struct {
+	Name   string        `json:"name"`
+	Layout layout.Layout `json:"layout"`
+	// Plan is the last plan that changed the stack, and Earlier is the layout that this plan started from.
+	Plan    plan.ID       `json:"plan"`
+	Earlier layout.Layout `json:"earlier"`
+	// Capacity is the size of the arrays that are running.
+	Capacity storage.Bytes `json:"capacity_bytes"`
+	// Survives is how many more disks may fail, or -1 if an array is not running.
+	Survives int           `json:"survives"`
+	Degraded bool          `json:"degraded,omitempty"`
+	Mount    string        `json:"mount,omitempty"`
+	OSD      bool          `json:"osd,omitempty"`
+	Used     storage.Bytes `json:"used_bytes,omitempty"` // of the mounted file system
+	Size     storage.Bytes `json:"size_bytes,omitempty"` // of the mounted file system; 0 if it is not mounted
+}

@@ -1,0 +1,215 @@
+// Package overview defines the data that the web page shows, the actions that it may request, and how both are sent as JSON over HTTP.
+//
+// Invariant: an Overview contains no secret, because the process that serves the page has no privileges.
+//
+// It must not import the packages that collect the data or render it.
+package overview
+
+import (
+	"slices"
+	"strings"
+	"time"
+
+	"github.com/holdfast-storage/holdfast/pkg/executor"
+	"github.com/holdfast-storage/holdfast/pkg/plan"
+	"github.com/holdfast-storage/holdfast/pkg/rpc/localapi"
+	"github.com/holdfast-storage/holdfast/pkg/storage"
+)
+
+// Overview is the state of a cluster at one time.
+type Overview struct {
+	Name string `json:"name"` // of the machine, or of the CephCluster
+	FSID string `json:"fsid"`
+	// Namespace is the CephCluster's namespace. It is empty outside Kubernetes.
+	Namespace string `json:"namespace,omitempty"`
+	// Command starts a command line that works on this cluster, such as "holdfast --data-dir /srv/c".
+	Command string `json:"command"`
+	// Absent means that there is no running cluster.
+	Absent  bool     `json:"absent,omitempty"`
+	Sources []Source `json:"sources"`
+
+	Health  string           `json:"health"`
+	Verdict localapi.Verdict `json:"verdict"`
+	Checks  []localapi.Check `json:"checks"`
+
+	Raw     storage.Bytes `json:"raw_bytes"` // 0 if unknown
+	RawUsed storage.Bytes `json:"raw_used_bytes"`
+	// FullInDays extrapolates the recent growth of the data. It is 0 if the data does not grow, or was not measured for long enough.
+	FullInDays int      `json:"full_in_days,omitempty"`
+	Pools      []Pool   `json:"pools"`
+	OSDs       []OSD    `json:"osds"`
+	Quorum     []string `json:"quorum"`
+	Daemons    []Daemon `json:"daemons"`
+
+	Nodes   []Node   `json:"nodes"`
+	Plans   []Plan   `json:"plans"`
+	Storage Storage  `json:"storage"`
+	Events  []Event  `json:"events"` // the newest first
+	Targets []Target `json:"targets"`
+}
+
+// SourceKind names a part of an Overview that can be missing or outdated while the other parts are current.
+type SourceKind string
+
+// The sources.
+const (
+	FromCeph         SourceKind = "ceph"
+	FromAgents       SourceKind = "agents"
+	FromCoordinators SourceKind = "coordinators"
+	FromVolumes      SourceKind = "volumes"
+)
+
+// Source describes how current a part of an Overview is.
+type Source struct {
+	Kind SourceKind `json:"kind"`
+	At   time.Time  `json:"at,omitzero"` // the last successful read; zero if there was none
+	// Error is why the latest read failed or has not finished.
+	Error string `json:"error,omitempty"`
+}
+
+// Source returns the source of the given kind. A missing source was never read.
+func (o *Overview) Source(kind SourceKind) Source {
+	if i := slices.IndexFunc(o.Sources, func(s Source) bool { return s.Kind == kind }); i >= 0 {
+		return o.Sources[i]
+	}
+	return Source{Kind: kind}
+}
+
+// Current reports whether the latest read succeeded.
+func (s Source) Current() bool { return s.Error == "" && !s.At.IsZero() }
+
+// Pool is a Ceph pool. Stored and Available are before replication.
+type Pool struct {
+	Name      string        `json:"name"`
+	Size      int           `json:"size"` // copies or shards
+	Data      int           `json:"data"` // 1 for a replicated pool, k for an erasure-coded pool
+	Stored    storage.Bytes `json:"stored_bytes"`
+	Available storage.Bytes `json:"available_bytes"`
+	Full      bool          `json:"full,omitempty"`
+	Uses      []string      `json:"uses"` // Ceph's applications: rbd, cephfs, rgw
+}
+
+// OSD is one OSD. Size is 0 if its usage is unknown.
+type OSD struct {
+	ID   int           `json:"id"`
+	Host string        `json:"host"`
+	Up   bool          `json:"up"`
+	In   bool          `json:"in"`
+	Used storage.Bytes `json:"used_bytes"`
+	Size storage.Bytes `json:"size_bytes"`
+}
+
+// Daemon is a process or a pod.
+type Daemon struct {
+	Name     string `json:"name"`
+	Running  bool   `json:"running"`
+	Restarts int    `json:"restarts,omitempty"`
+}
+
+// Plan is a plan with its progress.
+type Plan struct {
+	ID      plan.ID        `json:"id"`
+	Node    string         `json:"node,omitempty"`
+	Subject string         `json:"subject"`
+	What    string         `json:"what"`
+	Phase   executor.Phase `json:"phase"`
+	// Over means that the plan can no longer run. A cancelled plan that has changed something is not over.
+	Over bool `json:"over,omitempty"`
+	// Body has no step arguments. It is nil for a plan that finished long ago.
+	Body       *plan.Plan      `json:"body,omitempty"`
+	Status     executor.Status `json:"status"`
+	Changed    time.Time       `json:"changed"` // when it was proposed, approved or finished
+	ApprovedBy string          `json:"approved_by,omitempty"`
+	PausedWhy  string          `json:"paused_why,omitempty"`
+	// Superseded is why the plan was replaced by another one.
+	Superseded string `json:"superseded,omitempty"`
+	// Local means that an agent without coordinators manages the plan.
+	Local bool `json:"local,omitempty"`
+}
+
+// Brief returns a plan without the arguments of its steps, which the page does not show and which can be large.
+func Brief(p plan.Plan) *plan.Plan {
+	p.Steps = slices.Clone(p.Steps)
+	for i := range p.Steps {
+		p.Steps[i].Args = nil
+	}
+	if !strings.HasPrefix(p.Subject, "stack ") {
+		p.State = nil
+	}
+	return &p
+}
+
+// Plan returns the plan with the given ID.
+func (o *Overview) Plan(id plan.ID) (Plan, bool) {
+	if i := slices.IndexFunc(o.Plans, func(p Plan) bool { return p.ID == id }); i >= 0 {
+		return o.Plans[i], true
+	}
+	return Plan{}, false
+}
+
+// Storage lists the objects that users store data in.
+type Storage struct {
+	Volumes   []Volume   `json:"volumes"`
+	Snapshots []Snapshot `json:"snapshots"`
+	Buckets   []Bucket   `json:"buckets"`
+	// BucketsError is why the buckets could not be listed.
+	BucketsError string `json:"buckets_error,omitempty"`
+	// Classes are the StorageClasses of the cluster on Kubernetes.
+	Classes []string `json:"classes,omitempty"`
+}
+
+// Volume is an RBD or CephFS volume.
+type Volume struct {
+	ID     string        `json:"id"`
+	Name   string        `json:"name"`
+	Claim  string        `json:"claim,omitempty"` // NAMESPACE/NAME
+	Shared bool          `json:"shared,omitempty"`
+	Size   storage.Bytes `json:"size_bytes"`
+	Used   storage.Bytes `json:"used_bytes,omitempty"` // 0 if unknown
+	Mounts []string      `json:"mounts,omitempty"`     // mount points or nodes
+	Fault  string        `json:"fault,omitempty"`
+}
+
+// Snapshot is a snapshot of a volume.
+type Snapshot struct {
+	Name    string        `json:"name"`
+	Volume  string        `json:"volume"` // its name or claim
+	Size    storage.Bytes `json:"size_bytes"`
+	Created time.Time     `json:"created"`
+}
+
+// Bucket is an S3 bucket. Objects is -1 if its usage is unknown.
+type Bucket struct {
+	Name    string        `json:"name"`
+	Size    storage.Bytes `json:"size_bytes"`
+	Objects int64         `json:"objects"`
+}
+
+// EventKind classifies an Event.
+type EventKind string
+
+// The kinds of events.
+const (
+	EventRaised  EventKind = "raised"  // a health check started to fail
+	EventCleared EventKind = "cleared" // a health check passes again
+	EventPlan    EventKind = "plan"    // an entry in the coordinators' history
+	EventUser    EventKind = "user"    // an action on the page
+)
+
+// Event is an entry in the timeline.
+type Event struct {
+	At   time.Time `json:"at"`
+	Kind EventKind `json:"kind"`
+	Who  string    `json:"who,omitempty"`
+	Code string    `json:"code,omitempty"` // the health code
+	Text string    `json:"text"`
+}
+
+// Target is a recipient of notifications.
+type Target struct {
+	Name      string    `json:"name"`
+	Kind      string    `json:"kind"`
+	To        string    `json:"to"` // addresses or a host, never a secret URL
+	Delivered time.Time `json:"delivered,omitzero"`
+	Error     string    `json:"error,omitempty"`
+}

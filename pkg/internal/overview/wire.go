@@ -1,0 +1,131 @@
+package overview
+
+import (
+	"bytes"
+	"context"
+	"encoding/json"
+	"errors"
+	"fmt"
+	"net/http"
+
+	"github.com/holdfast-storage/holdfast/pkg/fault"
+	"github.com/holdfast-storage/holdfast/pkg/rpc/volumeapi"
+)
+
+// The paths. All calls are POST requests with a JSON body.
+const (
+	PathOverview = "/v1/overview" // of a Backend: returns an Overview
+	PathAct      = "/v1/actions"  // of a Backend or an agent: takes an Action, returns a Result
+	PathNode     = "/v1/node"     // of an agent: returns a Node
+	PathSettings = "/v1/ui"       // of the supervisor: takes a SettingsChange, returns an Address
+)
+
+// Files in the working directory of the process that serves the page on a single machine.
+const (
+	SocketFile      = "backend.sock"
+	KeyFile         = "session.key"
+	CertificateFile = "tls.pem"
+)
+
+// SettingsChange starts, changes or stops the page on a single machine. Nil fields are left unchanged.
+type SettingsChange struct {
+	Stop        bool      `json:"stop,omitempty"`
+	EndSessions bool      `json:"end_sessions,omitempty"`
+	Listen      *string   `json:"listen,omitempty"`
+	URL         *string   `json:"url,omitempty"`
+	Proxies     *[]string `json:"proxies,omitempty"`
+}
+
+// Address describes a running page.
+type Address struct {
+	Listen  string `json:"listen"`
+	URL     string `json:"url"`
+	KeyFile string `json:"key_file"`
+	// Fingerprint is the SHA-256 of the certificate, if the cluster's own CA issued it.
+	Fingerprint string `json:"fingerprint,omitempty"`
+}
+
+const requestLimit = 1 << 20
+
+// Handle serves a function. Errors keep their class and text.
+func Handle[In, Out any](fn func(context.Context, In) (Out, error)) http.HandlerFunc {
+	return func(w http.ResponseWriter, r *http.Request) {
+		var in In
+		var out any
+		err := json.NewDecoder(http.MaxBytesReader(w, r.Body, requestLimit)).Decode(&in)
+		if err != nil {
+			err = fault.New(fault.Invalid, "the request is not valid JSON: %w", err)
+		} else {
+			out, err = fn(r.Context(), in)
+		}
+		w.Header().Set("Content-Type", "application/json")
+		if err != nil {
+			w.WriteHeader(http.StatusConflict)
+			out = volumeapi.FailureOf(err)
+		}
+		_ = json.NewEncoder(w).Encode(out) // fails only if the client has disconnected
+	}
+}
+
+// Handler serves a Backend.
+func Handler(b Backend) http.Handler {
+	mux := http.NewServeMux()
+	mux.Handle("POST "+PathOverview, Handle(func(ctx context.Context, _ struct{}) (Overview, error) { return b.Overview(ctx) }))
+	mux.Handle("POST "+PathAct, Handle(b.Act))
+	return mux
+}
+
+// Client calls a Handler or an agent. It implements Backend.
+type Client struct {
+	HTTP *http.Client
+	URL  string // without a trailing slash
+	Peer string // names the server in errors: "the supervisor"
+}
+
+// Overview implements Backend.
+func (c Client) Overview(ctx context.Context) (Overview, error) {
+	return Call[Overview](ctx, c, PathOverview, struct{}{})
+}
+
+// Act implements Backend.
+func (c Client) Act(ctx context.Context, a Action) (Result, error) {
+	return Call[Result](ctx, c, PathAct, a)
+}
+
+// Call sends one request. It returns fault.Unavailable if the server does not respond.
+func Call[Out any](ctx context.Context, c Client, path string, in any) (out Out, err error) {
+	body, err := json.Marshal(in)
+	if err != nil {
+		return out, fmt.Errorf("encode request: %w", err)
+	}
+	request, err := http.NewRequestWithContext(ctx, http.MethodPost, c.URL+path, bytes.NewReader(body))
+	if err != nil {
+		return out, fmt.Errorf("create request: %w", err)
+	}
+	response, err := c.HTTP.Do(request)
+	if err != nil {
+		return out, fault.New(fault.Unavailable, "%s does not respond (%w)", c.Peer, cause(err))
+	}
+	defer response.Body.Close()
+	var failure volumeapi.Failure
+	switch decoder := json.NewDecoder(response.Body); {
+	case response.StatusCode == http.StatusNotFound:
+		return out, fault.New(fault.Unsupported, "%s runs an older version of Holdfast: restart it", c.Peer)
+	case response.StatusCode == http.StatusOK:
+		if err := decoder.Decode(&out); err != nil {
+			return out, fault.New(fault.Unavailable, "read the response of %s: %w", c.Peer, err)
+		}
+		return out, nil
+	case decoder.Decode(&failure) != nil:
+		return out, fmt.Errorf("%s returned %s", c.Peer, response.Status)
+	}
+	return out, failure.Err()
+}
+
+// cause returns the innermost error, because URLs and socket paths mean nothing to the user.
+func cause(err error) error {
+	for inner := err; inner != nil; inner = errors.Unwrap(inner) {
+		err = inner
+	}
+	return err
+}
