@@ -18,6 +18,7 @@ require (
 	github.com/lima-vm/go-qcow2reader v0.6.0
 	github.com/mattn/go-runewidth v0.0.23
 	github.com/moby/sys/mountinfo v0.7.2
+	github.com/nicksnyder/go-i18n/v2 v2.6.1
 	github.com/prometheus/client_golang v1.23.2
 	github.com/prometheus/client_model v0.6.2
 	github.com/prometheus/common v0.68.0

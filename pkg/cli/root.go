@@ -80,7 +80,7 @@ func New(streams Streams, version string) *cobra.Command {
 	}
 	root.AddGroup(groups...)
 	addGroup(root, groupCluster, preflightCommand(), upCommand(), downCommand(), rescueCommand(), keysCommand(), statusCommand(),
-		explainCommand(), nodesCommand(), poolCommand(), coordinatorCommand())
+		uiCommand(), explainCommand(), nodesCommand(), poolCommand(), coordinatorCommand())
 	addGroup(root, groupCluster, append(cephToolCommands(), supportCommand())...)
 	addGroup(root, groupVolumes, volumeCommand(), bucketCommand(), imageCommand())
 	addGroup(root, groupDisks, disksCommand(), osdCommand(), agentCommand())

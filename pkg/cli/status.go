@@ -10,7 +10,6 @@ import (
 	"github.com/spf13/cobra"
 
 	"github.com/holdfast-storage/holdfast/pkg/fault"
-	"github.com/holdfast-storage/holdfast/pkg/health"
 	"github.com/holdfast-storage/holdfast/pkg/internal/shell"
 	"github.com/holdfast-storage/holdfast/pkg/obs/codes"
 	"github.com/holdfast-storage/holdfast/pkg/rpc/agentapi"
@@ -113,12 +112,7 @@ func addAgentChecks(ctx context.Context, dir string, status *localapi.Status) {
 		return // a cluster can run without an agent
 	}
 	for _, c := range agent.Checks {
-		status.Checks = append(status.Checks, localapi.Check{Code: c.Code, Severity: c.Severity, Message: c.Message, Action: c.Action})
-		worse := string(health.Worse(health.Level(status.Health), health.Level(c.Severity)))
-		if worse != status.Health && c.Action != "" {
-			status.Verdict.Next = c.Action
-		}
-		status.Health = worse
+		status.AddCheck(localapi.Check{Code: c.Code, Severity: c.Severity, Message: c.Message, Action: c.Action})
 	}
 }
 

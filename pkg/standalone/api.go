@@ -12,6 +12,7 @@ import (
 	"syscall"
 	"time"
 
+	"github.com/holdfast-storage/holdfast/pkg/internal/overview"
 	"github.com/holdfast-storage/holdfast/pkg/metrics"
 	"github.com/holdfast-storage/holdfast/pkg/obs"
 	"github.com/holdfast-storage/holdfast/pkg/rpc/localapi"
@@ -102,6 +103,7 @@ func (s *Supervisor) localHandler() http.Handler {
 	mux.HandleFunc("GET "+localapi.PathKeys, s.handleKeys)
 	mux.HandleFunc("POST "+localapi.PathKeys, s.handleKeysExported)
 	mux.HandleFunc("POST "+localapi.PathYieldAgent, s.handleYieldAgent)
+	mux.Handle("POST "+overview.PathSettings, overview.Handle(s.changeUI))
 	mux.HandleFunc("POST "+localapi.PathGateway, s.handleGateway)
 	mux.HandleFunc("POST "+localapi.HandOverPath("{id}"), s.handleHandOver)
 	mux.HandleFunc("POST "+localapi.PathAdmitPools, func(w http.ResponseWriter, r *http.Request) {

@@ -72,18 +72,7 @@ func (b *bucketWatch) invalidate() {
 }
 
 func countBuckets(ctx context.Context, dir string, into *localapi.S3) error {
-	ctx, cancel := context.WithTimeout(ctx, observeTimeout)
-	defer cancel()
-	access, err := objectstore.Load(dir)
-	if err != nil {
-		return err
-	}
-	store, err := objectstore.Open(access)
-	if err != nil {
-		return err
-	}
-	defer store.Close()
-	list, err := store.Buckets(ctx, "")
+	list, err := listBuckets(ctx, dir)
 	if err != nil {
 		return err
 	}

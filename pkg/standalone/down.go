@@ -111,6 +111,9 @@ func (s *Supervisor) stopOrder() [][]*child {
 		{get(childCSI, s.csiCommand())},
 		{get(childAttach, s.attachCommand())},
 	}
+	if settings, _ := s.uiSettings(); settings.Listen != "" || s.hasRecord(childUI) {
+		order = append(order, []*child{get(childUI, s.uiCommand(settings))})
+	}
 	if last := s.lastGateway(); last != nil { // even a disabled gateway may have left a process running
 		order = append(order, []*child{get(gatewayRef().Name(), s.gatewayCommand(*last))})
 	}

@@ -52,6 +52,7 @@ type Supervisor struct {
 	mounts    mountWatch
 	disks     diskWatch
 	exports   exportWatch
+	ui        uiState
 
 	mu         sync.Mutex
 	phase      string // localapi.State...
@@ -182,6 +183,7 @@ func (s *Supervisor) Run(ctx context.Context, report func(localapi.Event) error)
 	wg.Go(func() { s.runLogRotation(working) })
 	wg.Go(func() { s.renew(working) })
 	wg.Go(func() { s.retryGateway(working) })
+	wg.Go(func() { s.runUI(working) })
 	wg.Go(func() { s.buckets.run(working, s) })
 	wg.Go(func() { _ = s.Follow(working, report) })
 	var request *localapi.DownRequest

@@ -73,6 +73,7 @@ func (s *Supervisor) ownEntries() map[string]bool {
 		names[filepath.Base(s.paths.Data(r))] = true
 	}
 	names[filepath.Base(s.gatewayDir())], names[filepath.Base(s.paths.Data(gatewayRef()))] = s.lastGateway() != nil, s.lastGateway() != nil
+	names[uiDirName] = true
 	names[plansDir] = !s.hasStacks()
 	return names
 }

@@ -22,11 +22,11 @@ var layers = [][]string{
 	{"cmd/holdfast", "cmd/holdfast-operator", "cmd/holdfast/manual", "cmd/holdfastd"},
 	// Services. They talk to each other over sockets, never by import.
 	{"csi/admin", "csi/controller", "csi/identity", "csi/node", "pkg/agent", "pkg/agent/uplink", "pkg/cli", "pkg/coordinator", "pkg/operator",
-		"pkg/standalone"},
+		"pkg/standalone", "pkg/ui"},
 	// Drivers, which combine adapters.
 	{"csi/attach", "csi/cephfs", "csi/imageio", "csi/rbd", "csi/registration", "pkg/cephd", "pkg/internal/cluster", "pkg/internal/support",
 		"pkg/kubejoin", "pkg/ledger", "pkg/machine", "pkg/operator/pods", "pkg/osd", "pkg/pools", "pkg/preflight", "pkg/rebalance", "pkg/rescue",
-		"pkg/stack/live"},
+		"pkg/stack/live", "pkg/internal/uibackend", "pkg/internal/web"},
 	// Adapters, each of which wraps one external dependency.
 	{"deploy", "csi/attach/keeper", "csi/clustermap", "csi/fence", "csi/journal", "csi/kms", "csi/luks", "csi/nodelabels", "csi/record",
 		"csi/server", "pkg/api/claims", "pkg/api/v1alpha1", "pkg/ceph", "pkg/ceph/dumps", "pkg/ceph/native", "pkg/ceph/survey", "pkg/certs",
@@ -35,7 +35,7 @@ var layers = [][]string{
 		"pkg/manual", "pkg/md", "pkg/metrics", "pkg/objectstore", "pkg/obs", "pkg/partition/edit", "pkg/process", "pkg/replaced",
 		"pkg/rpc/agentapi", "pkg/rpc/coordinatorapi", "pkg/rpc/coordinatorapi/coordinatorv1", "pkg/rpc/localapi", "pkg/rpc/unixhttp",
 		"pkg/rpc/volumeapi", "pkg/smart", "pkg/vdisk", "pkg/vdisk/inside", "pkg/vdisk/qcow2", "pkg/vdisk/raw", "pkg/vdisk/transfer",
-		"pkg/vdisk/vdi", "pkg/vdisk/vmdk",
+		"pkg/vdisk/vdi", "pkg/vdisk/vmdk", "pkg/internal/bay", "pkg/internal/overview",
 		"pkg/internal/tlscert"},
 	// Pure: no files, no network, no clock, no randomness.
 	{"csi/capability", "csi/parameter", "csi/topology", "csi/volumeid", "pkg/coordinator/fsm", "pkg/crush", "pkg/disk/signature",
@@ -76,7 +76,10 @@ var neighbours = map[string][]string{
 	"pkg/preflight":                        {"pkg/cephd"}, // to check free space
 	"pkg/rpc/unixhttp":                     {"csi/server", "pkg/metrics", "pkg/rpc/agentapi", "pkg/rpc/localapi", "pkg/rpc/volumeapi"},
 
-	"pkg/rpc/volumeapi": {"pkg/csiclient", "pkg/rpc/agentapi"},
+	"pkg/rpc/volumeapi":    {"pkg/csiclient", "pkg/rpc/agentapi", "pkg/internal/overview"},
+	"pkg/rpc/localapi":     {"pkg/internal/overview"},
+	"pkg/smart":            {"pkg/internal/overview"},
+	"pkg/internal/cluster": {"pkg/internal/uibackend"},
 
 	"pkg/ledger":     {"pkg/cephd", "pkg/internal/support", "pkg/machine"},
 	"pkg/osd":        {"pkg/internal/cluster", "pkg/machine"},
@@ -106,6 +109,7 @@ var outside = map[string][]string{
 	"os/exec":                             {"pkg/command", "csi/attach/keeper", "pkg/preflight", "pkg/cli"},
 	"sigs.k8s.io/controller-runtime":      {"cmd/holdfast-operator", "pkg/operator"},
 	"k8s.io/client-go":                    {"pkg/operator"},
+	"github.com/nicksnyder/go-i18n":       {"pkg/internal/web"},
 	"C":                                   {"pkg/ceph/native"},
 	"github.com/hashicorp/raft":           {"pkg/coordinator/raftnode"},
 	"github.com/hashicorp/raft-boltdb":    {"pkg/coordinator/raftnode"},

@@ -47,6 +47,16 @@ type Status struct {
 	AgeSeconds float64   `json:"age_seconds"` // the age of Ceph's data when the status was sent
 }
 
+// AddCheck adds another component's check. If that makes the health worse, the check's action becomes the next step.
+func (s *Status) AddCheck(c Check) {
+	s.Checks = append(s.Checks, c)
+	worse := string(health.Worse(health.Level(s.Health), health.Level(c.Severity)))
+	if worse != s.Health && c.Action != "" {
+		s.Verdict.Next = c.Action
+	}
+	s.Health = worse
+}
+
 // CSI has the sockets of the CSI services.
 type CSI struct {
 	RBDSocket    string `json:"rbd_socket"`

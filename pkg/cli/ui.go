@@ -1,0 +1,174 @@
+package cli
+
+import (
+	"bytes"
+	"cmp"
+	"errors"
+	"fmt"
+	"io"
+	"net"
+	"os"
+	"syscall"
+	"time"
+
+	"github.com/spf13/cobra"
+
+	"github.com/holdfast-storage/holdfast/pkg/fault"
+	"github.com/holdfast-storage/holdfast/pkg/internal/overview"
+	"github.com/holdfast-storage/holdfast/pkg/internal/shell"
+	"github.com/holdfast-storage/holdfast/pkg/internal/web"
+	"github.com/holdfast-storage/holdfast/pkg/rpc/localapi"
+	"github.com/holdfast-storage/holdfast/pkg/rpc/unixhttp"
+)
+
+func uiCommand() *cobra.Command {
+	cmd := &cobra.Command{
+		Use: "ui", Short: "Print a login link to the web page",
+		Long: "The link works once, within five minutes. The first use of this command starts the page, which then runs with the cluster " +
+			"until `holdfast ui stop`. The flags --listen, --url and --trust-proxy are remembered.\n\n" +
+			"By default only this machine can reach the page. On any other address the page uses TLS: see `holdfast ui certificate`.\n\n" +
+			"If no cluster is running, the command itself serves the capacity calculator and the help until you interrupt it.",
+		Example: "  holdfast ui\n  holdfast ui --listen 0.0.0.0:8470\n  holdfast ui --role viewer --days 365 --name hall",
+		Args:    cobra.NoArgs,
+		RunE:    runUI,
+	}
+	f := cmd.Flags()
+	f.String("role", string(web.Admin), "admin, or viewer for a login that cannot change anything")
+	f.String("name", "", "the user's name in the page's events (default: your user name)")
+	f.Int("days", 0, "how many days the login lasts (default: 12 hours)")
+	f.String("listen", "", "IP:PORT of the page (default 127.0.0.1:8470, or the next free port)")
+	f.String("url", "", "URL under which browsers reach the page, such as https://example.org/storage/ behind a reverse proxy")
+	f.StringSlice("trust-proxy", nil, "addresses or ranges of reverse proxies whose X-Forwarded-For header is trusted")
+	addOutputFlag(cmd)
+	cmd.AddCommand(uiStopCommand(), uiLogoutCommand())
+	return cmd
+}
+
+// uiUser returns the user that the flags describe.
+func uiUser(cmd *cobra.Command) (web.User, error) {
+	role, _ := cmd.Flags().GetString("role")
+	name, _ := cmd.Flags().GetString("name")
+	u := web.User{Name: cmp.Or(name, os.Getenv("SUDO_USER"), os.Getenv("USER"), role), Role: web.Role(role), Life: web.SessionLife}
+	if days, _ := cmd.Flags().GetInt("days"); cmd.Flags().Changed("days") {
+		const day = 24 * time.Hour
+		if days < 1 || days > int(web.MaxLife/day) {
+			return u, fault.New(fault.Invalid, "--days %d: want 1 to %d", days, web.MaxLife/day)
+		}
+		u.Life = time.Duration(days) * day
+	}
+	return u, u.Check()
+}
+
+// changeUI sends a change of the page's settings to the supervisor.
+func changeUI(cmd *cobra.Command, change overview.SettingsChange) (overview.Address, error) {
+	dir, err := dataDir(cmd)
+	if err != nil {
+		return overview.Address{}, err
+	}
+	supervisor := overview.Client{HTTP: unixhttp.NewClient(localapi.Socket(dir)), URL: "http://supervisor", Peer: "the supervisor"}
+	address, err := overview.Call[overview.Address](cmd.Context(), supervisor, overview.PathSettings, change)
+	switch {
+	case errors.Is(err, os.ErrPermission):
+		return address, fault.New(fault.Denied, "only root can manage the page of the cluster in %s: use sudo", dir)
+	case errors.Is(err, os.ErrNotExist), errors.Is(err, syscall.ECONNREFUSED):
+		return address, fault.New(fault.NotFound, "no cluster is running in %s: `%s up` starts it", dir, self(cmd))
+	}
+	return address, err
+}
+
+func runUI(cmd *cobra.Command, _ []string) error {
+	user, err := uiUser(cmd)
+	if err != nil {
+		return err
+	}
+	var change overview.SettingsChange
+	if listen, _ := cmd.Flags().GetString("listen"); cmd.Flags().Changed("listen") {
+		change.Listen = &listen
+	}
+	if url, _ := cmd.Flags().GetString("url"); cmd.Flags().Changed("url") {
+		change.URL = &url
+	}
+	if proxies, _ := cmd.Flags().GetStringSlice("trust-proxy"); cmd.Flags().Changed("trust-proxy") {
+		change.Proxies = &proxies
+	}
+	address, err := changeUI(cmd, change)
+	if errors.Is(err, fault.NotFound) && change.URL == nil && change.Proxies == nil {
+		return serveWithoutCluster(cmd, user, err)
+	}
+	if err != nil {
+		return err
+	}
+	key, err := os.ReadFile(address.KeyFile)
+	if err != nil {
+		return fmt.Errorf("read the page's session key: %w", err)
+	}
+	return printLogin(cmd, address, key, user)
+}
+
+// uiLogin is the output of `holdfast ui`.
+type uiLogin struct {
+	Link    string    `json:"link"`
+	Expires time.Time `json:"expires"` // of the link
+	URL     string    `json:"url"`
+	// Fingerprint is the SHA-256 of a certificate that browsers do not trust by themselves.
+	Fingerprint string `json:"certificate_sha256,omitempty"`
+}
+
+// printLogin prints the link to stdout, and hints to stderr.
+func printLogin(cmd *cobra.Command, address overview.Address, key []byte, user web.User) error {
+	now := time.Now()
+	link, err := web.LoginLink(address.URL, bytes.TrimSpace(key), user, now)
+	if err != nil {
+		return err
+	}
+	login := uiLogin{Link: link, Expires: now.Add(web.LinkLife).Truncate(time.Second), URL: address.URL, Fingerprint: address.Fingerprint}
+	return emit(cmd, login, nil, func(out io.Writer) {
+		hints := cmd.ErrOrStderr()
+		fmt.Fprintf(hints, "Open this link within five minutes. It logs you in once, as %s (%s).\n\n", user.Name, user.Role)
+		fmt.Fprintln(out, link)
+		if _, port, _ := net.SplitHostPort(address.Listen); address.URL == "http://"+address.Listen+"/" {
+			host, _ := os.Hostname()
+			fmt.Fprintf(hints, "\nFrom another machine, forward the port first: ssh -L %s %s\n",
+				shell.Quote(port+":"+address.Listen), shell.Quote(cmp.Or(host, "HOST")))
+		}
+		if address.Fingerprint != "" {
+			fmt.Fprintf(hints, "\nThe cluster's own CA issued the certificate, so your browser will warn. Continue if it shows this SHA-256 "+
+				"fingerprint:\n%s\n", address.Fingerprint)
+		}
+	})
+}
+
+func uiStopCommand() *cobra.Command {
+	return &cobra.Command{
+		Use: "stop", Short: "Stop the web page until the next `holdfast ui`", Args: cobra.NoArgs, Example: "  holdfast ui stop",
+		RunE: func(cmd *cobra.Command, _ []string) error {
+			_, err := changeUI(cmd, overview.SettingsChange{Stop: true})
+			if err == nil {
+				fmt.Fprintln(cmd.ErrOrStderr(), "the web page is stopped")
+			}
+			return err
+		},
+	}
+}
+
+func uiLogoutCommand() *cobra.Command {
+	cmd := &cobra.Command{
+		Use: "logout --all", Short: "Log out all users of the web page, and revoke unused links", Args: cobra.NoArgs,
+		Example: "  holdfast ui logout --all",
+		RunE: func(cmd *cobra.Command, _ []string) error {
+			_, err := changeUI(cmd, overview.SettingsChange{EndSessions: true})
+			if err == nil {
+				fmt.Fprintln(cmd.ErrOrStderr(), "all users are logged out")
+			}
+			return err
+		},
+		PreRunE: func(cmd *cobra.Command, _ []string) error {
+			if all, _ := cmd.Flags().GetBool("all"); !all {
+				return fault.New(fault.Invalid, "single logins cannot be revoked: use --all to log out all users")
+			}
+			return nil
+		},
+	}
+	cmd.Flags().Bool("all", false, "log out all users; required")
+	return cmd
+}

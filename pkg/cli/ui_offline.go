@@ -1,0 +1,58 @@
+package cli
+
+import (
+	"cmp"
+	"context"
+	"crypto/rand"
+	"fmt"
+	"log/slog"
+	"net"
+
+	"github.com/spf13/cobra"
+
+	"github.com/holdfast-storage/holdfast/pkg/internal/overview"
+	"github.com/holdfast-storage/holdfast/pkg/internal/web"
+	"github.com/holdfast-storage/holdfast/pkg/rpc/localapi"
+	"github.com/holdfast-storage/holdfast/pkg/rpc/unixhttp"
+)
+
+// noCluster is the backend of a page that only calculates and explains.
+type noCluster struct {
+	command string
+	why     error
+}
+
+func (n noCluster) Overview(context.Context) (overview.Overview, error) {
+	return overview.Overview{Command: n.command, Absent: true, Health: localapi.HealthUnknown}, nil
+}
+
+func (n noCluster) Act(context.Context, overview.Action) (overview.Result, error) {
+	return overview.Result{}, n.why
+}
+
+// serveWithoutCluster serves the page from this process until it is interrupted.
+func serveWithoutCluster(cmd *cobra.Command, user web.User, why error) error {
+	listen, _ := cmd.Flags().GetString("listen")
+	if listen = cmp.Or(listen, "127.0.0.1:0"); !unixhttp.IsLocal(listen) {
+		return why
+	}
+	key := []byte(rand.Text() + rand.Text())
+	server, err := web.New(web.Config{
+		Backend: noCluster{self(cmd), why}, Key: func() ([]byte, error) { return key, nil }, ClusterID: "none",
+		Version: cmd.Root().Version, Log: slog.New(slog.DiscardHandler),
+	})
+	if err != nil {
+		return err
+	}
+	listener, err := (&net.ListenConfig{}).Listen(cmd.Context(), "tcp", listen)
+	if err != nil {
+		return fmt.Errorf("--listen: %w", err)
+	}
+	defer listener.Close()
+	fmt.Fprintf(cmd.ErrOrStderr(), "%v.\nUntil you press Ctrl-C, this command serves only the capacity calculator and the help.\n", why)
+	at := listener.Addr().String()
+	if err := printLogin(cmd, overview.Address{Listen: at, URL: "http://" + at + "/"}, key, user); err != nil {
+		return err
+	}
+	return server.Serve(cmd.Context(), listener)
+}

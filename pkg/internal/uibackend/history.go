@@ -1,0 +1,174 @@
+package uibackend
+
+import (
+	"context"
+	"encoding/json"
+	"log/slog"
+	"maps"
+	"slices"
+	"sync"
+	"time"
+
+	"github.com/holdfast-storage/holdfast/pkg/fault"
+	"github.com/holdfast-storage/holdfast/pkg/internal/overview"
+	"github.com/holdfast-storage/holdfast/pkg/obs"
+	"github.com/holdfast-storage/holdfast/pkg/rpc/localapi"
+	"github.com/holdfast-storage/holdfast/pkg/storage"
+)
+
+const (
+	historyVersion = 1
+	maxEvents      = 300
+	day            = 24 * time.Hour
+	usageDays      = 30      // the forecast uses this many daily samples
+	minUsageSpan   = 3 * day // a shorter series gives no forecast
+	maxForecast    = 1000    // days
+	storeTimeout   = 5 * time.Second
+)
+
+// stored is the history's stored form.
+type stored struct {
+	Version int               `json:"version"`
+	Events  []overview.Event  `json:"events"`  // the oldest first
+	Failing map[string]string `json:"failing"` // the message of each health code that is raised
+	Usage   []sample          `json:"usage"`
+	Labels  map[string]string `json:"labels"` // by labelKey
+}
+
+type sample struct {
+	At     time.Time     `json:"at"`
+	Stored storage.Bytes `json:"stored_bytes"`
+}
+
+// history remembers what no other component stores: changes of health, users' actions, daily usage, and the names of disks.
+type history struct {
+	load func(context.Context) ([]byte, error)
+	save func(context.Context, []byte) error
+	log  *slog.Logger
+
+	mu      sync.Mutex
+	data    *stored // nil until loaded
+	unsaved bool
+}
+
+func labelKey(node string, disk storage.DiskID) string { return node + "/" + string(disk) }
+
+// update calls a function that reports whether it changed the history, and saves any change. A history that cannot be read is never
+// overwritten.
+func (h *history) update(ctx context.Context, change func(*stored) bool) error {
+	ctx, cancel := context.WithTimeout(ctx, storeTimeout)
+	defer cancel()
+	h.mu.Lock()
+	defer h.mu.Unlock()
+	if h.data == nil {
+		text, err := h.load(ctx)
+		if err != nil {
+			return err
+		}
+		data := stored{Version: historyVersion}
+		if len(text) > 0 && (json.Unmarshal(text, &data) != nil || data.Version != historyVersion) {
+			return fault.New(fault.Invalid, "the page's history is damaged or was written by a newer version: delete it to start a new one")
+		}
+		h.data = &data
+	}
+	if h.unsaved = change(h.data) || h.unsaved; !h.unsaved {
+		return nil
+	}
+	h.data.Events = h.data.Events[max(0, len(h.data.Events)-maxEvents):]
+	text, err := json.Marshal(h.data)
+	if err == nil {
+		err = h.save(ctx, text)
+	}
+	h.unsaved = err != nil
+	return err
+}
+
+func (h *history) record(ctx context.Context, e overview.Event) {
+	h.warn(h.update(ctx, func(s *stored) bool {
+		s.Events = append(s.Events, e)
+		return true
+	}))
+}
+
+func (h *history) warn(err error) {
+	if err != nil {
+		h.log.Warn("cannot read or store the web page's history", obs.KeyError, err)
+	}
+}
+
+func (h *history) label(ctx context.Context, key, name string) error {
+	return h.update(ctx, func(s *stored) bool {
+		if s.Labels == nil {
+			s.Labels = map[string]string{}
+		}
+		if s.Labels[key] = name; name == "" {
+			delete(s.Labels, key)
+		}
+		return true
+	})
+}
+
+// apply records the overview's changes, and adds events, forecast and labels to it.
+func (h *history) apply(ctx context.Context, o *overview.Overview, others []overview.Event, now time.Time) {
+	o.Events = slices.Clone(others)
+	h.warn(h.update(ctx, func(s *stored) bool {
+		checks, usage := s.recordChecks(o, now), s.recordUsage(o, now)
+		o.Events, o.FullInDays = append(o.Events, s.Events...), s.forecast(o, now)
+		for _, n := range o.Nodes {
+			for i, d := range n.Disks {
+				n.Disks[i].Label = s.Labels[labelKey(n.Name, d.ID)]
+			}
+		}
+		return checks || usage
+	}))
+	slices.SortStableFunc(o.Events, func(a, b overview.Event) int { return b.At.Compare(a.At) })
+	o.Events = o.Events[:min(len(o.Events), maxEvents)]
+}
+
+// recordChecks adds an event for each health code that appeared or cleared. A code clears only while all sources of checks are current.
+func (s *stored) recordChecks(o *overview.Overview, now time.Time) bool {
+	count, failing := len(s.Events), map[string]string{}
+	for _, c := range o.Checks {
+		if _, seen := failing[c.Code]; seen || c.Severity == localapi.SeverityInfo {
+			continue
+		}
+		failing[c.Code] = c.Message
+		if _, known := s.Failing[c.Code]; !known {
+			s.Events = append(s.Events, overview.Event{At: now, Kind: overview.EventRaised, Code: c.Code, Text: c.Message})
+		}
+	}
+	complete := o.Source(overview.FromCeph).Current() && o.Source(overview.FromAgents).Current()
+	for _, code := range slices.Sorted(maps.Keys(s.Failing)) {
+		switch _, still := failing[code]; {
+		case still:
+		case complete:
+			s.Events = append(s.Events, overview.Event{At: now, Kind: overview.EventCleared, Code: code, Text: s.Failing[code]})
+		default:
+			failing[code] = s.Failing[code]
+		}
+	}
+	s.Failing = failing
+	return len(s.Events) > count
+}
+
+func (s *stored) recordUsage(o *overview.Overview, now time.Time) bool {
+	s.Usage = slices.DeleteFunc(s.Usage, func(u sample) bool { return u.At.After(now) || now.Sub(u.At) > usageDays*day })
+	if !o.Source(overview.FromCeph).Current() || o.Raw == 0 || len(s.Usage) > 0 && now.Sub(s.Usage[len(s.Usage)-1].At) < day {
+		return false
+	}
+	s.Usage = append(s.Usage, sample{now, o.Space().Stored})
+	return true
+}
+
+// forecast returns the number of days until the cluster is full at the average growth since the oldest sample, or 0.
+func (s *stored) forecast(o *overview.Overview, now time.Time) int {
+	space := o.Space()
+	if len(s.Usage) == 0 || now.Sub(s.Usage[0].At) < minUsageSpan || space.Stored <= s.Usage[0].Stored {
+		return 0
+	}
+	perDay := float64(space.Stored-s.Usage[0].Stored) / (float64(now.Sub(s.Usage[0].At)) / float64(day))
+	if days := float64(space.Available) / perDay; days < maxForecast {
+		return max(1, int(days))
+	}
+	return 0
+}

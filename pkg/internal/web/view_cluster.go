@@ -1,0 +1,102 @@
+package web
+
+import (
+	"cmp"
+	"slices"
+
+	"github.com/holdfast-storage/holdfast/pkg/internal/overview"
+	"github.com/holdfast-storage/holdfast/pkg/storage"
+)
+
+// hostView is a host with its OSDs.
+type hostView struct {
+	badge
+	Name       string
+	Count      int
+	Used, Size storage.Bytes
+	Cells      []osdCell // empty while the host is collapsed
+}
+
+type osdCell struct {
+	overview.OSD
+	badge
+	Percent int
+}
+
+const (
+	maxOpenOSDs     = 200
+	nearFullPercent = 85 // Ceph's default nearfull ratio
+)
+
+func (v *view) osdCell(o overview.OSD) osdCell {
+	cell := osdCell{OSD: o, Percent: percent(o.Used, o.Size)}
+	switch {
+	case !v.IsCurrent(overview.FromCeph):
+		cell.badge = v.badge(unknown, "state.unknown")
+	case !o.Up:
+		cell.badge = v.badge(bad, "osd.down")
+	case !o.In:
+		cell.badge = v.badge(careful, "osd.out")
+	case cell.Percent >= nearFullPercent:
+		cell.badge = v.badge(careful, "osd.nearfull")
+	default:
+		cell.badge = v.badge(fine, "osd.up")
+	}
+	return cell
+}
+
+// Hosts lists hosts with an OSD that is down first. In a large cluster, only the host in the query shows its OSDs.
+func (v *view) Hosts() (list []hostView) {
+	byHost := map[string][]overview.OSD{}
+	for _, o := range v.OSDs {
+		byHost[o.Host] = append(byHost[o.Host], o)
+	}
+	for name, osds := range byHost {
+		host, down := hostView{Name: name, Count: len(osds)}, 0
+		for _, o := range osds {
+			host.Used, host.Size = host.Used+o.Used, host.Size+o.Size
+			if !o.Up {
+				down++
+			}
+			if len(v.OSDs) <= maxOpenOSDs || name == v.Query.Get("host") {
+				host.Cells = append(host.Cells, v.osdCell(o))
+			}
+		}
+		switch {
+		case !v.IsCurrent(overview.FromCeph):
+			host.badge = v.badge(unknown, "state.unknown")
+		case down > 0:
+			host.badge = v.badge(bad, "host.down#", down, len(osds))
+		default:
+			host.badge = v.badge(fine, "host.up#", len(osds))
+		}
+		list = append(list, host)
+	}
+	slices.SortFunc(list, func(a, b hostView) int { return cmp.Or(cmp.Compare(a.Tone, b.Tone), cmp.Compare(a.Name, b.Name)) })
+	return list
+}
+
+// balance compares the fullest and the emptiest OSD with the average, in percent.
+type balance struct{ Least, Mean, Most int }
+
+// Balance returns nil if fewer than two OSDs report their usage.
+func (v *view) Balance() *balance {
+	var used, size storage.Bytes
+	var all []int
+	for _, o := range v.OSDs {
+		if o.In && o.Size > 0 {
+			used, size, all = used+o.Used, size+o.Size, append(all, percent(o.Used, o.Size))
+		}
+	}
+	if len(all) < 2 {
+		return nil
+	}
+	return &balance{slices.Min(all), percent(used, size), slices.Max(all)}
+}
+
+// SortedDaemons lists daemons that are not running first.
+func (v *view) SortedDaemons() listOf[overview.Daemon] {
+	running := func(d overview.Daemon) bool { return d.Running }
+	stopped := func(d overview.Daemon) bool { return !d.Running }
+	return firstOf(append(slices.DeleteFunc(slices.Clone(v.Daemons), running), slices.DeleteFunc(slices.Clone(v.Daemons), stopped)...), 40)
+}

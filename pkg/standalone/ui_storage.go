@@ -1,0 +1,139 @@
+package standalone
+
+import (
+	"context"
+	"errors"
+	"slices"
+	"strings"
+
+	"github.com/holdfast-storage/holdfast/pkg/csiclient"
+	"github.com/holdfast-storage/holdfast/pkg/fault"
+	"github.com/holdfast-storage/holdfast/pkg/internal/overview"
+	"github.com/holdfast-storage/holdfast/pkg/objectstore"
+	"github.com/holdfast-storage/holdfast/pkg/rpc/volumeapi"
+	"github.com/holdfast-storage/holdfast/pkg/storage"
+)
+
+// uiStorage lists volumes, snapshots and buckets for the page.
+func (s *Supervisor) uiStorage(ctx context.Context) (all overview.Storage, err error) {
+	if s.state.CSI {
+		if all, err = s.listVolumes(ctx); err != nil {
+			return all, err
+		}
+	}
+	if s.gateway() == nil {
+		return all, nil
+	}
+	buckets, err := listBuckets(ctx, s.dir)
+	for _, b := range buckets {
+		all.Buckets = append(all.Buckets, overview.Bucket{Name: b.Name, Size: b.Bytes, Objects: b.Objects})
+	}
+	if err != nil {
+		all.BucketsError = err.Error()
+	}
+	return all, nil
+}
+
+func listBuckets(ctx context.Context, dir string) ([]objectstore.Bucket, error) {
+	ctx, cancel := context.WithTimeout(ctx, observeTimeout)
+	defer cancel()
+	access, err := objectstore.Load(dir)
+	if err != nil {
+		return nil, err
+	}
+	store, err := objectstore.Open(access)
+	if err != nil {
+		return nil, err
+	}
+	defer store.Close()
+	return store.Buckets(ctx, "")
+}
+
+func (s *Supervisor) listVolumes(ctx context.Context) (all overview.Storage, err error) {
+	client, err := csiclient.Open(s.dir)
+	if err != nil {
+		return all, err
+	}
+	defer client.Close()
+	volumes, err := client.List(ctx)
+	if err != nil {
+		return all, err
+	}
+	for _, v := range volumes {
+		all.Volumes = append(all.Volumes, describeVolume(ctx, client, v))
+	}
+	inventory, err := client.Admin().Records(ctx)
+	if err == nil && len(inventory.Problems) > 0 {
+		err = errors.New(strings.Join(inventory.Problems, "; "))
+	}
+	for _, r := range inventory.Records {
+		if r.Kind == "snapshot" && r.State == "ready" && r.Origin != nil {
+			all.Snapshots = append(all.Snapshots, overview.Snapshot{Name: r.Name, Volume: r.Origin.Name, Size: r.Bytes, Created: r.Created})
+		}
+	}
+	return all, err
+}
+
+func describeVolume(ctx context.Context, client *csiclient.Client, v csiclient.Volume) overview.Volume {
+	shown := overview.Volume{ID: v.ID, Name: v.Name, Claim: v.Claim, Shared: v.Driver == storage.CephFS, Size: v.Bytes, Mounts: v.Mounts}
+	if len(v.Mounts) == 0 {
+		shown.Mounts = v.Nodes
+	} else {
+		ctx, cancel := context.WithTimeout(ctx, statusPollTimeout)
+		defer cancel()
+		if usage, mounted, err := client.Stats(ctx, v); err == nil && mounted {
+			shown.Used = usage.Used
+			if usage.Abnormal {
+				shown.Fault = usage.Condition
+			}
+		}
+	}
+	switch {
+	case len(v.Missing) > 0:
+		shown.Fault = "it should be mounted at " + strings.Join(v.Missing, ", ") + ", but is not"
+	case v.Abnormal:
+		shown.Fault = v.Condition
+	}
+	return shown
+}
+
+// changeVolume creates, expands or snapshots a volume.
+func (s *Supervisor) changeVolume(ctx context.Context, a overview.Action) error {
+	client, err := csiclient.Open(s.dir)
+	if err != nil {
+		return err
+	}
+	defer client.Close()
+	if a.Verb == overview.CreateVolume {
+		request := csiclient.Request{Name: a.Name, Driver: storage.RBD, Bytes: a.Size}
+		if a.Shared {
+			request.Driver = storage.CephFS
+		}
+		if err = checkNameFree(ctx, client, "volume", a.Name); err == nil {
+			_, err = client.Create(ctx, request)
+		}
+		return err
+	}
+	v, err := client.Find(ctx, a.Volume, "")
+	switch {
+	case err != nil:
+	case a.Verb == overview.SnapshotVolume:
+		if err = checkNameFree(ctx, client, "snapshot", a.Name); err == nil {
+			_, err = client.Snapshot(ctx, v, a.Name)
+		}
+	case a.Size <= v.Bytes:
+		err = fault.New(fault.Invalid, "volume %s is already %s, and volumes cannot shrink: enter a larger size", v.Name, v.Bytes)
+	default:
+		_, err = client.Expand(ctx, v, a.Size)
+	}
+	return err
+}
+
+// checkNameFree refuses an existing name, for which CSI would return the existing object as if it were new.
+func checkNameFree(ctx context.Context, client *csiclient.Client, kind, name string) error {
+	all, err := client.Admin().Records(ctx)
+	if slices.ContainsFunc(all.Records, func(r volumeapi.Record) bool { return r.Kind == kind && r.Name == name && r.State == "ready" }) {
+		return fault.New(fault.Exists, "%s %q already exists: choose another name", kind, name)
+	}
+	return err
+}

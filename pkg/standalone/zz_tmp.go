@@ -1,0 +1,3 @@
+package standalone
+
+func (s *Supervisor) uiCertificate() ([]byte, error) { return nil, nil }

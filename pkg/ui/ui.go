@@ -1,0 +1,128 @@
+// Package ui is the process that serves the web page, `holdfastd ui`. The pages themselves are in pkg/internal/web.
+//
+// Invariant: the process has no root privileges, no Ceph key and no CA key when it accepts its first connection.
+//
+// It is a service: it imports no other service, and calls the supervisor or the operator over the network.
+package ui
+
+import (
+	"bytes"
+	"context"
+	"crypto/tls"
+	"errors"
+	"fmt"
+	"log/slog"
+	"net"
+	"net/http"
+	"os"
+	"strings"
+	"syscall"
+	"time"
+
+	"github.com/holdfast-storage/holdfast/pkg/certs"
+	"github.com/holdfast-storage/holdfast/pkg/fault"
+	"github.com/holdfast-storage/holdfast/pkg/internal/overview"
+	"github.com/holdfast-storage/holdfast/pkg/internal/tlscert"
+	"github.com/holdfast-storage/holdfast/pkg/internal/web"
+	"github.com/holdfast-storage/holdfast/pkg/obs"
+	"github.com/holdfast-storage/holdfast/pkg/rpc/unixhttp"
+)
+
+// Options are the flags of `holdfastd ui`. Relative paths start at Dir.
+type Options struct {
+	Dir string
+	// User is the user and group ID to switch to. It is required for root, and must be 0 for other users.
+	User   int
+	Listen string
+	// Backend is unix://PATH for the supervisor, or https://HOST:PORT for the operator.
+	Backend        string
+	BackendCerts   string // the directory with the certificate for an https backend
+	SessionKeyFile string
+	ClusterID      string
+	TLSCert        string // PEM; it may contain the key too
+	TLSKey         string
+	URL            string
+	Proxies        []string
+	Version        string
+}
+
+// Run serves the page until ctx is done.
+func Run(ctx context.Context, o Options, log *slog.Logger) error {
+	listener, err := (&net.ListenConfig{}).Listen(ctx, "tcp", o.Listen) // as root, the port may be below 1024
+	if err != nil {
+		return fmt.Errorf("listen on %s: %w", o.Listen, err)
+	}
+	defer listener.Close()
+	if o.Dir != "" {
+		if err := os.Chdir(o.Dir); err != nil {
+			return fmt.Errorf("--dir: %w", err)
+		}
+	}
+	if err := dropRoot(o.User); err != nil {
+		return err
+	}
+	config := web.Config{
+		Key: func() ([]byte, error) {
+			key, err := os.ReadFile(o.SessionKeyFile)
+			return bytes.TrimSpace(key), err
+		},
+		ClusterID: o.ClusterID, URL: o.URL, Proxies: o.Proxies, Version: o.Version, Log: log,
+	}
+	if _, err := config.Key(); err != nil {
+		return fmt.Errorf("--session-key-file: %w", err)
+	}
+	if config.Backend, err = dialBackend(o, log); err != nil {
+		return err
+	}
+	if o.TLSCert != "" {
+		if config.Certificate, err = tlscert.Watch(o.TLSCert, o.TLSKey); err != nil {
+			return err
+		}
+	}
+	server, err := web.New(config)
+	if err != nil {
+		return err
+	}
+	log.Info("serving the web page", "address", listener.Addr(), "tls", o.TLSCert != "")
+	return server.Serve(ctx, listener)
+}
+
+func dropRoot(user int) error {
+	switch isRoot := os.Geteuid() == 0; {
+	case !isRoot && user == 0:
+		return nil
+	case user <= 0:
+		return fault.New(fault.Invalid, "the page must not run as root: use --user 65534, or start it as another user")
+	}
+	if err := errors.Join(syscall.Setgroups(nil), syscall.Setgid(user), syscall.Setuid(user)); err != nil {
+		return fmt.Errorf("switch to user %d: %w", user, err)
+	}
+	return nil
+}
+
+const dialTimeout = 5 * time.Second
+
+func dialBackend(o Options, log *slog.Logger) (overview.Backend, error) {
+	if socket, isLocal := strings.CutPrefix(o.Backend, "unix://"); isLocal {
+		return overview.Client{HTTP: unixhttp.NewClient(socket), URL: "http://supervisor", Peer: "the supervisor"}, nil
+	}
+	if !strings.HasPrefix(o.Backend, "https://") || o.BackendCerts == "" {
+		return nil, fault.New(fault.Invalid, "--backend %q: want unix://PATH, or https://HOST:PORT with --backend-certs", o.Backend)
+	}
+	store, err := certs.Open(o.BackendCerts)
+	if err != nil {
+		return nil, err
+	}
+	transport := &http.Transport{
+		// Connections are short, so that a new certificate is used and a replaced operator is found.
+		DisableKeepAlives: true,
+		DialTLSContext: func(ctx context.Context, network, address string) (net.Conn, error) {
+			if err := store.Reload(); err != nil {
+				log.Warn("cannot load the new certificate", obs.KeyError, err)
+			}
+			dialer := tls.Dialer{NetDialer: &net.Dialer{Timeout: dialTimeout}, Config: store.Client(certs.HTTP, certs.Operator, "")}
+			return dialer.DialContext(ctx, network, address)
+		},
+	}
+	return overview.Client{HTTP: &http.Client{Transport: transport}, URL: strings.TrimSuffix(o.Backend, "/"), Peer: "the operator"}, nil
+}
