@@ -93,7 +93,7 @@ func agentCommand() *cobra.Command {
 		"how often smartctl checks the health of the disks; disks in standby are not woken (0: never)")
 	flags.DurationVar(&f.scrubEvery, "scrub-every", 30*24*time.Hour,
 		"how often to scrub each array of a stack, which compares its copies or parity (0: never)")
-	flags.StringVar(&f.minSize, "min-size", disk.DefaultMinSize.String(), "treat smaller disks as not free")
+	flags.StringVar(&f.minSize, "min-size", disk.DefaultMinSize.String(), "minimum size of a disk; smaller disks are never used")
 	flags.StringSliceVar(&f.coordinators, "coordinators", nil,
 		"HOST:PORT of the coordinators that control this agent, srv:NAME to take them from the SRV records of NAME, or file:PATH to take them "+
 			"from a file that may change (default: none; the agent is controlled through its socket)")
@@ -116,12 +116,13 @@ func agentCommand() *cobra.Command {
 		"whose full path matches this regular expression")
 	flags.StringArrayVar(&f.takeClasses, "take-class", nil, "CRUSH device class of the OSDs on selected disks, as `[DISK=]CLASS` "+
 		"(default: hdd for rotational disks, otherwise ssd). Repeat the flag for more disks")
-	flags.StringVar(&f.takeDB, "take-db", "", "put the DBs of those OSDs on this `DEVICE`, as with \"holdfast osd prepare --db\"")
+	flags.StringVar(&f.takeDB, "take-db", "",
+		"put the DBs of the OSDs on selected disks on this `DEVICE`, as with \"holdfast osd prepare --db\"")
 	flags.StringVar(&f.takeDBSize, "take-db-size", "", "with --take-db: the size of each DB (default: 2% of the OSD's disk)")
 	flags.BoolVar(&f.encrypt, "encrypt", false, "with --take and --take-disk: encrypt the disks (LUKS2); the monitors store the keys")
 	flags.StringVar(&f.disks.Root, "root", "/",
 		"root directory of the machine; in a container, the directory where the host's root is mounted")
-	flags.StringArrayVar(&f.disks.Asked, "device", nil, "a loop or UML device that counts as a disk, for tests")
+	flags.StringArrayVar(&f.disks.Asked, "device", nil, "a loop or UML device to treat as a disk, for tests")
 	_ = flags.MarkHidden("device")
 	return cmd
 }

@@ -58,7 +58,7 @@ func coordinatorCommand() *cobra.Command {
 
 		Long: "`holdfast coordinator init` creates the certificates. If --dir is empty, --members creates a new set of coordinators. " +
 			"To add a coordinator later, start it without --members and run `holdfast coordinator add`.\n\n" +
-			"If the disk of a coordinator hangs, the process exits with status 3, so that another coordinator can lead. " +
+			"If the disk of a coordinator hangs, the process exits with status 3, so that another coordinator can become the leader. " +
 			"Let systemd or Kubernetes restart it.",
 		Args: cobra.NoArgs,
 		RunE: func(cmd *cobra.Command, _ []string) error { return f.run(cmd) },

@@ -205,7 +205,7 @@ func (f *csiFlags) run(cmd *cobra.Command) error {
 	}
 	keys, err := kms.Load(filepath.Join(filepath.Dir(f.config), "kms.json"))
 	if err != nil {
-		log.Error("a KMS cannot be used", obs.KeyError, err)
+		log.Error("a configured KMS is unusable", obs.KeyError, err)
 	}
 	if err := f.readTopology(cmd.Context()); err != nil {
 		return err

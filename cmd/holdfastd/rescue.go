@@ -51,7 +51,7 @@ func rescueCommand(o *cephOptions) *cobra.Command {
 	cmd.Flags().StringVar(&fsid, "fsid", "", "ID of the cluster")
 	cmd.Flags().StringVar(&o.osdRequestDir, "osd-wishes", "", "directory in which the node's agent lists the OSDs to run")
 	cmd.Flags().StringVar(&disks.Root, "root", "/", "in a container, the directory under which the host's /sys, /dev and /run are mounted")
-	cmd.Flags().StringSliceVar(&disks.Asked, "device", nil, "loop devices that count as disks, for tests")
+	cmd.Flags().StringSliceVar(&disks.Asked, "device", nil, "loop devices to treat as disks, for tests")
 	_ = cmd.Flags().MarkHidden("device")
 	_ = cmd.MarkFlagRequired("listen")
 	_ = cmd.MarkFlagRequired("fsid")

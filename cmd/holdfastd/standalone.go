@@ -98,7 +98,7 @@ func reexec() error {
 	if i := slices.Index(args, "--progress-fd"); i > 0 { // the pipe's reader has exited, and stderr already goes to the log
 		args = slices.Delete(args, i, i+2)
 	}
-	return fmt.Errorf("start %s anew: %w", program, unix.Exec(program, args, os.Environ()))
+	return fmt.Errorf("re-execute %s: %w", program, unix.Exec(program, args, os.Environ()))
 }
 
 func (f *standaloneFlags) supervise(ctx context.Context, cmd *cobra.Command, report func(localapi.Event) error) error {

@@ -71,7 +71,7 @@ func (d *Devices) Attach(ctx context.Context, img Image) (Device, error) {
 		path, err = d.attachLoop(ctx, img)
 	}
 	if err != nil {
-		return Device{}, fmt.Errorf("attach by %s: %w", mounter, err)
+		return Device{}, fmt.Errorf("attach with mounter %s: %w", mounter, err)
 	}
 	dev := device(img, mounter, path)
 	if dev.Encrypted && mounter == Krbd {
@@ -122,13 +122,13 @@ func device(img Image, mounter, path string) Device {
 func (d *Devices) choose(ctx context.Context, img Image) (mounter, reason string, err error) {
 	switch img.Mounter {
 	case FuseLoop:
-		return FuseLoop, "asked for", nil
+		return FuseLoop, "explicitly requested", nil
 	case Krbd:
 		if !d.kernelRBD(ctx) {
 			return "", "", fault.New(fault.Unsupported,
 				"mounter krbd: the kernel of this node has no rbd module (modprobe rbd); mounters auto and fuse-loop do not need it")
 		}
-		return Krbd, "asked for", nil
+		return Krbd, "explicitly requested", nil
 	case "", Auto:
 	default:
 		return "", "", fault.New(fault.Invalid, "mounter %q is not one of auto, krbd, fuse-loop", img.Mounter)

@@ -46,7 +46,7 @@ func (d *Directories) Mount(ctx context.Context, dir Directory, target string) (
 		err = d.mountUser(ctx, dir, target)
 	}
 	if err != nil {
-		return Mount{}, fmt.Errorf("mount %s by %s: %w", dir.Path, mounter, err)
+		return Mount{}, fmt.Errorf("mount %s with mounter %s: %w", dir.Path, mounter, err)
 	}
 	return Mount{Mounter: mounter, Volume: dir.Volume, Target: target}, nil
 }
@@ -55,13 +55,13 @@ func (d *Directories) Mount(ctx context.Context, dir Directory, target string) (
 func (d *Directories) choose(ctx context.Context, dir Directory) (mounter, reason string, err error) {
 	switch dir.Mounter {
 	case UserFS:
-		return UserFS, "asked for", nil
+		return UserFS, "explicitly requested", nil
 	case KernelFS:
 		if !d.kernelCeph(ctx) {
 			return "", "", fault.New(fault.Unsupported,
 				"mounter kernel: the kernel of this node has no ceph module (modprobe ceph); mounters auto and fuse do not need it")
 		}
-		return KernelFS, "asked for", nil
+		return KernelFS, "explicitly requested", nil
 	case "", Auto:
 	default:
 		return "", "", fault.New(fault.Invalid, "mounter %q is not one of auto, kernel, fuse", dir.Mounter)

@@ -129,7 +129,7 @@ func (k *krbd) singleMapping(ctx context.Context, img Image) (mapping, bool, err
 	case err != nil || len(list) == 0:
 		return mapping{}, false, err
 	case len(list) > 1:
-		return mapping{}, false, fault.New(fault.Busy, "%s/%s is mapped twice, as rbd%s and rbd%s, and both are in use: unmount one by hand",
+		return mapping{}, false, fault.New(fault.Busy, "%s/%s is mapped twice, as rbd%s and rbd%s, and both are in use: unmount one manually",
 			img.Pool, img.Name, list[0].id, list[1].id)
 	}
 	return list[0], true, nil

@@ -220,7 +220,7 @@ func (s *Server) WatchFences(ctx context.Context) error {
 	defer ticker.Stop()
 	for {
 		if err := s.SweepFences(ctx); err != nil && ctx.Err() == nil {
-			s.Log.Warn("cannot check the fences; they stay in place", obs.KeyDriver, s.Backend.Driver(), obs.KeyError, err)
+			s.Log.Warn("cannot check the fenced nodes; they remain fenced", obs.KeyDriver, s.Backend.Driver(), obs.KeyError, err)
 		}
 		select {
 		case <-ctx.Done():

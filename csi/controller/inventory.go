@@ -163,7 +163,7 @@ func (s *Server) work(ctx context.Context, k storedRecord) (*volumeapi.Work, err
 	case r.State == record.Deleting:
 		w.What = "being deleted"
 	case r.State == record.Creating:
-		w.What = "being made"
+		w.What = "being created"
 		if r.Kind == record.KindVolume && r.Origin != nil {
 			if c, err := s.Backend.Condition(ctx, k.site, r); err == nil {
 				w.What = c.Message

@@ -183,7 +183,7 @@ func (s *Server) tidy(ctx context.Context) {
 func (s *Server) findLeftoverChores(ctx context.Context) {
 	clusters, err := s.Clusters.Clusters()
 	if err != nil {
-		s.Log.Error("background work cannot start", obs.KeyError, err)
+		s.Log.Error("the background cleanup cannot start", obs.KeyError, err)
 		return
 	}
 	for _, cluster := range clusters {
@@ -292,7 +292,7 @@ func (s *Server) retryOnce(site clustermap.Site, err error, what string, query f
 
 func (s *Server) logChoreError(ctx context.Context, err error, what, of string) {
 	if err != nil && ctx.Err() == nil {
-		s.Log.Warn("background work failed and will be retried", obs.KeyDriver, s.Backend.Driver(), "work", what, "of", of, obs.KeyError, err)
+		s.Log.Warn("a background task failed and will be retried", obs.KeyDriver, s.Backend.Driver(), "work", what, "of", of, obs.KeyError, err)
 	}
 }
 

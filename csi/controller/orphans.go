@@ -238,16 +238,17 @@ func (s *Server) orphanOf(v *survey, h *record.Holding) orphan {
 	case record.HoldingSnapshot:
 		o.Kind, o.Name, o.Effect = volumeapi.OrphanSnapshot, h.Of+"@"+h.Name, "removes the snapshot; volumes created from it are not affected"
 	case record.HoldingTrash:
-		o.Kind, o.Why, o.Effect = volumeapi.OrphanTrash, "it is in the trash, and background work has not freed it", "frees its space"
+		o.Kind, o.Why, o.Effect = volumeapi.OrphanTrash, "it is in the trash, and the background cleanup has not removed it yet",
+			"frees its space"
 	default:
 		switch {
 		case h.Broken:
 			o.Kind, o.Why, o.Effect = volumeapi.OrphanName, "it is listed but cannot be opened: its creation or removal was interrupted",
 				"removes the stale name"
 		case o.Driver == storage.CephFS:
-			o.Kind, o.Effect = volumeapi.OrphanSubvolume, "deletes the subvolume and all files in it; its snapshots stay"
+			o.Kind, o.Effect = volumeapi.OrphanSubvolume, "deletes the subvolume and all files in it; its snapshots are kept"
 		default:
-			o.Kind, o.Effect = volumeapi.OrphanImage, "deletes the image and all data in it; if it has snapshots, they stay"
+			o.Kind, o.Effect = volumeapi.OrphanImage, "deletes the image and all data in it; its snapshots are kept"
 		}
 	}
 	where := h.Location.String() + "/"

@@ -39,7 +39,7 @@ func (s *Server) Import(ctx context.Context, r volumeapi.ImportRequest) (volumea
 func checkImport(p place, r volumeapi.ImportRequest) error {
 	switch {
 	case r.Disk <= 0 || r.Bytes < r.Disk:
-		return fault.New(fault.Invalid, "a disk of %d bytes does not fit into an image of %d", r.Disk, r.Bytes)
+		return fault.New(fault.Invalid, "the disk (%d bytes) does not fit into the image (%d bytes)", r.Disk, r.Bytes)
 	case !p.volume && strings.HasPrefix(p.name, "hf-"):
 		return fault.New(fault.Invalid,
 			"image names that start with hf- are reserved for volumes: use `holdfast volume create --from-image`, or choose another name")

@@ -35,7 +35,7 @@ func (p passphrase) cipher(salt []byte) (cipher.AEAD, error) {
 	}
 	block, err := aes.NewCipher(key)
 	if err != nil {
-		return nil, fmt.Errorf("make a cipher: %w", err)
+		return nil, fmt.Errorf("create a cipher: %w", err)
 	}
 	return cipher.NewGCM(block)
 }

@@ -33,15 +33,15 @@ const (
 func Header(ctx context.Context, run command.Runner, key storage.Secret) ([]byte, error) {
 	dir, err := os.MkdirTemp("", "holdfast-luks")
 	if err != nil {
-		return nil, fmt.Errorf("make a directory: %w", err)
+		return nil, fmt.Errorf("create a directory: %w", err)
 	}
 	defer os.RemoveAll(dir)
 	path := filepath.Join(dir, "header")
 	if err := os.WriteFile(path, nil, 0o600); err != nil {
-		return nil, fmt.Errorf("make a file: %w", err)
+		return nil, fmt.Errorf("create a file: %w", err)
 	}
 	if err := os.Truncate(path, int64(HeaderSize)+int64(storage.MiB)); err != nil {
-		return nil, fmt.Errorf("make a file: %w", err)
+		return nil, fmt.Errorf("create a file: %w", err)
 	}
 	err = cryptsetup(ctx, run, key, "luksFormat", "--type", "luks2", "--batch-mode", "--cipher", "aes-xts-plain64", "--key-size", "512",
 		"--sector-size", strconv.Itoa(int(BlockSize)), "--luks2-metadata-size", "16k", "--luks2-keyslots-size", "512k", "--offset",

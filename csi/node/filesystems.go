@@ -207,7 +207,7 @@ func (f *filesystems) check(ctx context.Context, device, fs string) error {
 		return nil
 	case code > 0 && code&4 != 0:
 		return fault.New(fault.Precondition, "the file system on %s has errors that cannot be repaired automatically: "+
-			"take a snapshot of the image, then run `e2fsck -f` on it by hand: %w", device, err)
+			"take a snapshot of the image, then run `e2fsck -f` on it manually: %w", device, err)
 	}
 	return fmt.Errorf("check %s: %w", device, err)
 }
@@ -216,7 +216,7 @@ func (f *filesystems) check(ctx context.Context, device, fs string) error {
 func mountError(fs, device string, err error) error {
 	if errors.Is(err, unix.EUCLEAN) && fs == "xfs" {
 		return fault.As(fault.Precondition,
-			fmt.Errorf("%w: the xfs on %s is damaged: take a snapshot of the image, then run `xfs_repair` on it by hand", err, device))
+			fmt.Errorf("%w: the xfs on %s is damaged: take a snapshot of the image, then run `xfs_repair` on it manually", err, device))
 	}
 	if errors.Is(err, unix.EINVAL) && fs == "xfs" {
 		return fault.As(fault.Precondition,
@@ -291,7 +291,7 @@ func ext4Size(device string) (size, rest storage.Bytes, err error) {
 	long := func(at int) uint64 { return uint64(binary.LittleEndian.Uint32(super[at:])) }
 	const magic = 0xEF53
 	if short(0x38) != magic {
-		return 0, 0, fault.New(fault.Precondition, "%s holds no ext4", device)
+		return 0, 0, fault.New(fault.Precondition, "%s does not contain an ext4 file system", device)
 	}
 	blocks := long(0x4)
 	const incompat64bit = 0x80

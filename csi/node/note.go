@@ -43,7 +43,7 @@ func (s *Server) announce(ctx context.Context, st *staging) error {
 	notes := fence.Notes(st.conn)
 	old, err := notes.Read(ctx, s.noteName(st.volume))
 	if errors.Is(err, fault.Denied) {
-		s.cfg.Log.Warn("this node cannot be fenced: give its Ceph user the caps to write attachment notes (docs/ceph-users.md)", obs.KeyVolume,
+		s.cfg.Log.Warn("this node cannot be fenced: give its Ceph user the caps to write attachment records (docs/ceph-users.md)", obs.KeyVolume,
 			st.volume, obs.KeyError, err)
 		return nil
 	}
@@ -319,7 +319,7 @@ func (s *Server) sweepNote(ctx context.Context, note *fence.Note) error {
 	}
 	// During a rolling restart, the earlier process may still be attaching.
 	if note.Attaching != "" && note.Boot == s.boot && time.Since(note.Since) < attachTimeout {
-		return fault.New(fault.Busy, "volume %s is being attached, or an attach has only just finished", note.Volume)
+		return fault.New(fault.Busy, "volume %s is being attached, or was attached a moment ago", note.Volume)
 	}
 	return s.settle(ctx, note.Volume, time.Now())
 }

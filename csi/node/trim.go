@@ -55,7 +55,7 @@ func (s *Server) trimStride(ctx context.Context, volume string, start storage.By
 		return 0, 0, fault.New(fault.Unsupported, "CephFS frees the space of files as they are deleted: there is nothing to trim")
 	case v.Block:
 		return 0, 0, fault.New(fault.Unsupported,
-			"volume %s is a raw block device: only the application that uses it can tell which blocks are safe to discard (blkdiscard)", volume)
+			"volume %s is a raw block device: only the application that uses it knows which blocks are safe to discard (blkdiscard)", volume)
 	case !v.Device.DiscardFrees():
 		return 0, 0, fault.New(fault.Unsupported,
 			"volume %s is encrypted by librbd on this node (mounter %s). librbd writes encrypted zeros for discarded blocks, so a trim would "+

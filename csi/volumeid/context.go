@@ -73,7 +73,7 @@ func ParseContext(m map[string]string) (Context, error) {
 	if len(unknown) > 0 {
 		sort.Strings(unknown)
 		return Context{}, fault.New(fault.Invalid,
-			"volume context has unknown keys %s: the volume was created by a newer Holdfast or edited by hand", strings.Join(unknown, ", "))
+			"volume context has unknown keys %s: the volume was created by a newer Holdfast or edited manually", strings.Join(unknown, ", "))
 	}
 	return c, nil
 }

@@ -23,7 +23,7 @@ func (s Sight) Checks() []agentapi.Check {
 	for _, d := range s.Inventory.Disks {
 		switch h := s.Health[d.ID]; h.Known() {
 		case smart.Failing:
-			add(codes.DiskFailing, localapi.HealthErr, "replace the disk while it still works", "disk %s (%s) fails: %s",
+			add(codes.DiskFailing, localapi.HealthErr, "replace the disk while it still works", "disk %s (%s) is failing: %s",
 				d.ID, d.Name, strings.Join(h.Concerns, ", "))
 		case smart.Worn:
 			add(codes.DiskWorn, localapi.HealthWarn, "have a replacement disk ready", "disk %s (%s): %s",
@@ -73,7 +73,7 @@ func replaceBy(stack string, d storage.DiskID) string {
 // describeRedundancy describes how many more members a degraded array can lose, and the progress of its recovery.
 func describeRedundancy(a ArraySight) string {
 	left := a.Want.Level.Survives(len(a.Want.Members)) - a.Array.Degraded
-	text := fmt.Sprintf("the array can survive the loss of %d more", max(left, 0))
+	text := fmt.Sprintf("the array can survive %d more disk failures", max(left, 0))
 	if a.Array.Syncing() && a.Array.Total > 0 {
 		text += fmt.Sprintf("; %s %.0f %%", a.Array.Action, 100*float64(a.Array.Done)/float64(a.Array.Total))
 	}

@@ -20,10 +20,11 @@ import (
 // The metrics of the agent. States are one-hot.
 var (
 	descInfo       = metrics.Describe("holdfast_agent_info", "The running agent.", "node", "version")
-	descGeneration = metrics.Describe("holdfast_disks_generation", "Increases with every change of the node's disks.")
-	descScanned    = metrics.Describe("holdfast_disks_scanned_timestamp_seconds", "When the last full scan of the disks finished.")
-	descDisks      = metrics.Describe("holdfast_disks", "Disks of the node, by whether they are free.", "state")
-	descHealth     = metrics.Describe("holdfast_disk_health",
+	descGeneration = metrics.Describe("holdfast_disks_generation",
+		"Generation of the disk inventory; increases whenever the node's disks change.")
+	descScanned = metrics.Describe("holdfast_disks_scanned_timestamp_seconds", "Time at which the last full scan of the disks finished.")
+	descDisks   = metrics.Describe("holdfast_disks", "Disks of the node, by whether they are free.", "state")
+	descHealth  = metrics.Describe("holdfast_disk_health",
 		"The health state of a disk (1 for the current state). A disk that is in standby or does not respond keeps its last state.",
 		"disk", "state")
 	descSMART = metrics.Describe("holdfast_disk_smart", "SMART values of a disk: celsius, hours, sectors, errors, percent.", "disk",

@@ -92,16 +92,17 @@ func (s *Selection) whyNot(d storage.Disk, named bool) (reason string, unselecte
 	failing, known := s.Failing(d.ID)
 	switch {
 	case !known:
-		return "its health is not known yet", false
+		return "the disk's health has not been checked yet", false
 	case failing:
 		return "the disk is blank but failing: see `holdfast disks list --health`", false
 	case !named && s.NeedsApproval(d) && disk.IsByPlace(d.ID):
-		return "the disk is blank and matches, but has no WWN or serial number: approve it, select it by its name in /dev/disk/by-path, " +
+		return "the disk is blank and selected, but has no WWN or serial number: approve it, select it by its name in /dev/disk/by-path, " +
 			"or give it a serial number in the virtual machine's settings", true
 	case !named && s.NeedsApproval(d) && d.ID.OfPart():
-		return "it is blank and selected, but is not a whole disk: approve it, or name it as /dev/disk/by-partuuid/UUID or /dev/VG/LV", true
+		return "the device is blank and selected, but is not a whole disk: approve it, " +
+			"or specify it as /dev/disk/by-partuuid/UUID or /dev/VG/LV", true
 	case !named && s.NeedsApproval(d):
-		return "the disk is blank and matches, but is on a storage network, where it may be another system's volume: approve it", true
+		return "the disk is blank and selected, but is on a storage network, where it may be another system's volume: approve it", true
 	case !named && !s.Fits(d):
 		return "the disk is blank, but no selection matches it", true
 	default:
@@ -188,7 +189,7 @@ func (a *Agent) takeOrLeave(ctx context.Context, d storage.Disk, plans []ledger.
 		one.Why, one.Pending = becomes, true
 	case last.Status.Phase == executor.Succeeded && osd.Makes(last.Plan):
 	default:
-		one.Why = "an earlier plan used this disk, so it is not taken automatically: run `holdfast osd prepare` to create an OSD on it"
+		one.Why = "an earlier plan used this disk, so it is not used automatically: run `holdfast osd prepare` to create an OSD on it"
 	}
 	return nil
 }

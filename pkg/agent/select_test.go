@@ -59,7 +59,7 @@ func TestADiskThatIsLeftHasAReason(t *testing.T) {
 		{storage.Disk{ID: "fast", Size: 1, Model: "fast 1"}, "", false},
 		{storage.Disk{ID: "small", Size: 1}, "the disk is blank, but no selection matches it", true},
 		{storage.Disk{ID: "failing", Size: large}, "the disk is blank but failing: see `holdfast disks list --health`", false},
-		{storage.Disk{ID: "unasked", Size: 1}, "its health is not known yet", false},
+		{storage.Disk{ID: "unasked", Size: 1}, "the disk's health has not been checked yet", false},
 		{storage.Disk{ID: "used", Reasons: []storage.Reason{{Code: storage.ReasonContent, Message: "ext4"}}}, "ext4", false},
 		{storage.Disk{ID: "new", Size: large}, "it was attached recently and will not be used until 00:04 UTC", false},
 		{storage.Disk{ID: "named", Size: 1}, "", false},

@@ -42,7 +42,7 @@ func (w Wishes) Start(_ context.Context, id int) error {
 func (w Wishes) Stop(ctx context.Context, id int) error {
 	r := daemon.OSDRef(id)
 	if err := os.Remove(w.requestFile(r)); err != nil && !errors.Is(err, os.ErrNotExist) {
-		return fmt.Errorf("have %s stopped: %w", r.Name(), err)
+		return fmt.Errorf("request the stop of %s: %w", r.Name(), err)
 	}
 	err := poll.Until(ctx, requestPollInterval, func() (bool, error) {
 		running, err := w.Running(id)
@@ -58,11 +58,11 @@ func (w Wishes) Stop(ctx context.Context, id int) error {
 func (w Wishes) Hold(ctx context.Context, id int) (release func(), err error) {
 	r := daemon.OSDRef(id)
 	if err := os.MkdirAll(w.Dir, 0o755); err != nil {
-		return nil, fmt.Errorf("hold %s: %w", r.Name(), err)
+		return nil, fmt.Errorf("lock %s: %w", r.Name(), err)
 	}
 	lock, err := os.OpenFile(w.lock(r), os.O_CREATE|os.O_RDWR, 0o644)
 	if err != nil {
-		return nil, fmt.Errorf("hold %s: %w", r.Name(), err)
+		return nil, fmt.Errorf("lock %s: %w", r.Name(), err)
 	}
 	err = poll.Until(ctx, requestPollInterval, func() (bool, error) {
 		if err := os.Remove(w.requestFile(r)); err != nil && !errors.Is(err, os.ErrNotExist) { // the agent may request it again at any time
@@ -158,7 +158,7 @@ func (w Wishes) once(ctx context.Context, r daemon.Ref, cmd command.Cmd) (ended 
 	go func() {
 		state, err := process.Wait()
 		if err == nil && !state.Success() {
-			err = fault.New(fault.Unavailable, "%s has ended: %s", r.Name(), state)
+			err = fault.New(fault.Unavailable, "%s exited: %s", r.Name(), state)
 		}
 		exit <- err
 	}()

@@ -61,7 +61,7 @@ func Examine(ctx context.Context, runner command.Runner, p daemon.Paths, r daemo
 	case running:
 		return s, fault.New(fault.Busy, "%s runs", r.Name())
 	case !Made(p, r):
-		s.Wrong = "the store's creation never finished"
+		s.Wrong = "the store was never completely created"
 		return s, nil
 	}
 	if rebuilt, err := os.ReadFile(filepath.Join(data, rebuiltMark)); err == nil {

@@ -56,9 +56,9 @@ func printAgent(out io.Writer, s agentapi.Status, now time.Time) {
 	}
 	switch {
 	case s.Coordinated && s.Term > 0:
-		fmt.Fprintf(out, "orders:  from the coordinators (latest leader term: %d)\n", s.Term)
+		fmt.Fprintf(out, "control: managed by the coordinators (latest leader term: %d)\n", s.Term)
 	case s.Coordinated:
-		fmt.Fprintln(out, "orders:  from the coordinators")
+		fmt.Fprintln(out, "control: managed by the coordinators")
 	}
 	if s.MetricsURL != "" {
 		fmt.Fprintf(out, "metrics: %s\n", s.MetricsURL)

@@ -111,11 +111,11 @@ func certExpiryWarning(dir string, id certs.Identity, ends, now time.Time) strin
 	if ends.Sub(now) >= certs.Soon {
 		return ""
 	}
-	verb := "ends"
+	verb := "expires"
 	if !ends.After(now) {
-		verb = "has ended"
+		verb = "has expired"
 	}
-	return fmt.Sprintf("your certificate %s: %s; renew it with `holdfast coordinator certificate %s --ca DIR --role %s --name %s`\n",
+	return fmt.Sprintf("your certificate %s (%s); renew it with `holdfast coordinator certificate %s --ca DIR --role %s --name %s`\n",
 		verb, ends.Local().Format(time.DateTime), shell.Quote(dir), shell.Quote(string(id.Role)), shell.Quote(id.Name))
 }
 

@@ -100,7 +100,7 @@ func listByCoordinators(cmd *cobra.Command, _ []string) error {
 		return err
 	}
 	if err != nil { // still print the local plans
-		err = fmt.Errorf("the coordinators' plans are missing: %w", err)
+		err = fmt.Errorf("cannot list the coordinators' plans: %w", err)
 	}
 	t := &Table{Header: []string{"ID", "PHASE", "SUBJECT", "WHAT", "PROGRESS"}}
 	for _, e := range here {

@@ -10,7 +10,7 @@ import (
 
 func TestAPersonIsRemindedOfTheCertificate(t *testing.T) {
 	now, id := time.Now(), certs.Identity{Role: certs.Admin, Name: "uma"}
-	for want, left := range map[string]time.Duration{"": certs.Soon, "certificate ends: ": time.Hour, "certificate has ended: ": 0} {
+	for want, left := range map[string]time.Duration{"": certs.Soon, "certificate expires (": time.Hour, "certificate has expired (": 0} {
 		got := certExpiryWarning("/etc/holdfast/admin", id, now.Add(left), now)
 		if (got == "") != (want == "") || !strings.Contains(got, want) {
 			t.Errorf("%v before the end: %q", left, got)

@@ -35,7 +35,7 @@ func coordinatorTokenCreate() *cobra.Command {
 	var ttl time.Duration
 	cmd := &cobra.Command{
 		Use: "create", Short: "Create a join token for one agent or coordinator", Args: cobra.NoArgs,
-		Long: "The token is a secret: anyone who has it can join under the name in --name. It works once, and only until it expires. " +
+		Long: "The token is a secret: anyone who has it can join with the name given by --name. It works once, and only until it expires. " +
 			"The token contains the addresses and the CA of the coordinators. To create tokens, the coordinators need the key of the CA " +
 			"(`holdfastd coordinator --ca`).",
 		Example: "  holdfast coordinator token create --role agent --name n7 --ttl 1h --out n7.token\n" +

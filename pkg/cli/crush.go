@@ -16,7 +16,8 @@ import (
 func crushCommand() *cobra.Command {
 	cmd := &cobra.Command{
 		Use: "crush", Short: "Calculate where CRUSH places data",
-		Long: "CRUSH calculates which OSDs hold a placement group. These commands give the same results as Ceph, without a cluster and without " +
+		Long: "CRUSH calculates which OSDs store a placement group. These commands give the same results as Ceph, " +
+			"without a cluster and without " +
 			"Ceph's tools.",
 	}
 	cmd.AddCommand(crushMap())

@@ -65,7 +65,7 @@ func disksList() *cobra.Command {
 			"end, and no unknown data. A free disk also has a serial number or WWN. If any check of a disk fails, the disk is not free. " +
 			"The command only reads.\n\n" +
 			"--match selects disks by their properties. Device names are not among the properties, because they change from boot to boot:\n\n" +
-			"  size=4TB..10TB        a range; 4TB.. has no upper end; a single size allows 2 % more or less\n" +
+			"  size=4TB..10TB        a range; 4TB.. has no upper limit; a single size allows 2 % more or less\n" +
 			"  model= vendor= serial= wwn= id= by-id= bus=\n" +
 			"                        a pattern with * and ?; upper and lower case are the same\n  rotational=true|false\n" +
 			"  count=N               exactly N disks, the smallest first\n\nThe command shows the selected disks and does not use them.",

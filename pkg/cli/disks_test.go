@@ -96,7 +96,7 @@ func TestAWipeIsShownBeforeItIsDone(t *testing.T) {
 		return out.String(), err
 	}
 	out, err := wipe("naa.50014ee200000001", "")
-	if want := "naa.50014ee200000001 (sda, 4 TB) holds: xfs\n" +
+	if want := "naa.50014ee200000001 (sda, 4 TB) contains: xfs\n" +
 		"to destroy this data: holdfast disks wipe naa.50014ee200000001 --token 'wipe WD-1'\n"; err != nil || out != want {
 		t.Errorf("got %q, %v", out, err)
 	}

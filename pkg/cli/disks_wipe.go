@@ -53,7 +53,7 @@ func wipeDisk(ctx context.Context, cmd *cobra.Command, scanner *disk.Scanner, na
 		}
 	}
 	if token == "" {
-		fmt.Fprintf(cmd.OutOrStdout(), "%s (%s, %s) holds: %s\n", d.ID, d.Name, d.Size.Decimal(), orDash(d.Why()))
+		fmt.Fprintf(cmd.OutOrStdout(), "%s (%s, %s) contains: %s\n", d.ID, d.Name, d.Size.Decimal(), orDash(d.Why()))
 		inside, err := scanner.Inside(ctx, d)
 		if err != nil {
 			return err

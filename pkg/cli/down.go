@@ -84,7 +84,7 @@ func runDown(cmd *cobra.Command, consent destroyConsent) error {
 	if request.Wipe {
 		fmt.Fprintf(cmd.ErrOrStderr(), "down: the cluster in %s and its data were removed\n", dir)
 	} else {
-		fmt.Fprintf(cmd.ErrOrStderr(), "down: the data stays in %s\nnext: holdfast up --data-dir %s starts the cluster again\n",
+		fmt.Fprintf(cmd.ErrOrStderr(), "down: the data is kept in %s\nnext: holdfast up --data-dir %s starts the cluster again\n",
 			dir, shell.Quote(dir))
 	}
 	return nil

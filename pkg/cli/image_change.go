@@ -129,17 +129,17 @@ func (c *conversion) report(i *vdisk.Image) (conversionReport, error) {
 }
 
 func (r conversionReport) print(out io.Writer) {
-	verb := "made"
+	verb := "created"
 	if r.DryRun {
-		verb = "would make"
+		verb = "would create"
 	}
-	fmt.Fprintf(out, "%s %s: %s, a disk of %s", verb, r.Target, strings.TrimSpace(r.Format+" "+r.Subformat), storage.Bytes(r.Size))
+	fmt.Fprintf(out, "%s %s: format %s, virtual size %s", verb, r.Target, strings.TrimSpace(r.Format+" "+r.Subformat), storage.Bytes(r.Size))
 	if r.Size > r.Source.Size {
 		fmt.Fprintf(out, " (was %s)", storage.Bytes(r.Source.Size))
 	}
 	fmt.Fprintf(out, " with %s of data", storage.Bytes(r.Source.Allocated))
 	if r.FileBytes > 0 {
-		fmt.Fprintf(out, ", %s long", storage.Bytes(r.FileBytes))
+		fmt.Fprintf(out, ", file size %s", storage.Bytes(r.FileBytes))
 	}
 	fmt.Fprintln(out)
 	if r.Inside != nil {
@@ -200,7 +200,7 @@ func imageGrow() *cobra.Command {
 func (r imageGrowth) print(out io.Writer) {
 	switch {
 	case r.Before == r.After:
-		fmt.Fprintf(out, "%s has %s already\n", r.Path, storage.Bytes(r.Before))
+		fmt.Fprintf(out, "%s already has the size %s\n", r.Path, storage.Bytes(r.Before))
 	case r.DryRun:
 		fmt.Fprintf(out, "%s would grow from %s to %s (%d bytes)\n", r.Path, storage.Bytes(r.Before), storage.Bytes(r.After), r.After)
 	default:

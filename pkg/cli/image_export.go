@@ -292,10 +292,10 @@ func (r exportReport) print(out io.Writer) {
 	if r.DryRun {
 		verb = "would export"
 	}
-	fmt.Fprintf(out, "%s %s to %s: %s, a disk of %s",
+	fmt.Fprintf(out, "%s %s to %s: format %s, virtual size %s",
 		verb, cmp.Or(r.Volume, r.Image), r.Target, strings.TrimSpace(r.Format+" "+r.Subformat), storage.Bytes(r.Size))
 	if r.FileBytes > 0 {
-		fmt.Fprintf(out, ", %s long", storage.Bytes(r.FileBytes))
+		fmt.Fprintf(out, ", file size %s", storage.Bytes(r.FileBytes))
 	}
 	if !r.DryRun {
 		fmt.Fprint(out, "; every chunk was read back and compared")

@@ -135,7 +135,7 @@ func (r importReport) print(out io.Writer) {
 	if r.DryRun {
 		verb = "would import"
 	}
-	fmt.Fprintf(out, "%s %s: a disk of %s with %s of data", verb, r.Image, storage.Bytes(r.Size), storage.Bytes(r.Source.Allocated))
+	fmt.Fprintf(out, "%s %s: virtual size %s with %s of data", verb, r.Image, storage.Bytes(r.Size), storage.Bytes(r.Source.Allocated))
 	if r.From > 0 {
 		fmt.Fprintf(out, ", resuming at %s", storage.Bytes(r.From))
 	}

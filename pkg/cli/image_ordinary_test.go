@@ -61,7 +61,7 @@ func TestOrdinaryImagesAreNotMisread(t *testing.T) {
 		{"image grow esxi.vmdk --size 1GiB", true, "esxi-000001.vmdk is a snapshot"},
 		{"image grow flat-flat.vmdk --size 1GiB", true, "holdfast image grow flat.vmdk"},
 		{"image grow flat.vmdk --size +1GiB", false, "(1074790400 bytes)"},
-		{"image convert data.raw more.raw --size +1MiB", false, "a disk of 2 MiB (was 1 MiB)"},
+		{"image convert data.raw more.raw --size +1MiB", false, "virtual size 2 MiB (was 1 MiB)"},
 		{"image check base.qcow2", false, "nothing wrong"},
 		{"image check damaged.qcow2", true, "cannot be decompressed"},
 		{"image check marked.qcow2", true, "marked the image as corrupt"},

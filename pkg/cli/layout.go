@@ -15,7 +15,8 @@ import (
 func layoutCommand() *cobra.Command {
 	cmd := &cobra.Command{
 		Use: "layout", Short: "Calculate the capacity of disks of mixed sizes",
-		Long: "Holdfast cuts disks of mixed sizes into slices of equal height and creates an md array from each slice: a mirror of two disks, " +
+		Long: "Holdfast divides disks of mixed sizes into slices (equally sized partitions on several disks) and creates an md array from " +
+			"each slice: a mirror of two disks, " +
 			"RAID5 of three or more, or RAID6 to tolerate two disk failures. These commands only calculate. " +
 			"They read no disk and change nothing.\n\n" +
 			"Sizes can be decimal, as disks are sold (4TB = 4,000,000,000,000 bytes), or binary (4TiB).",
@@ -126,7 +127,7 @@ func (r layoutReport) print(out io.Writer, l layout.Layout) {
 	}
 	fmt.Fprintf(out, "; survives the loss of %s\n", plural.Count(r.Survives, "disk"))
 	if r.Shortfall != "" {
-		fmt.Fprintf(out, "less protected than requested: %s\n", r.Shortfall)
+		fmt.Fprintf(out, "less redundancy than requested: %s\n", r.Shortfall)
 	}
 }
 
@@ -246,7 +247,8 @@ func layoutAdvise() *cobra.Command {
 	var sizes []string
 	cmd := &cobra.Command{
 		Use: "advise --have SIZE,... --buy N", Short: "Compare the disk sizes that you could buy next", Args: cobra.NoArgs,
-		Long: "For each size, the command shows the capacity that N such disks add (GAIN), the part of the bought bytes that becomes capacity " +
+		Long: "For each size, the command shows the capacity that N such disks add (GAIN), " +
+			"the share of the added raw space that becomes usable " +
 			"(YIELD), the space that no slice could use afterwards (UNUSED), and the time that the change takes. " +
 			"If --bays leaves no free bay for a new disk, the new disk replaces the smallest one.",
 		Example: "  holdfast layout advise --have 4TB,4TB,8TB --buy 2\n" +

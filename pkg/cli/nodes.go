@@ -130,7 +130,7 @@ func nodesDrain() *cobra.Command {
 		Use: "drain NODE", Short: "Create a plan to move all data off a node's OSDs", Args: cobra.ExactArgs(1),
 		ValidArgsFunction: completeNames(listNodes, func(v nodeView) string { return v.Name }),
 		Long: "The command proposes a plan. No data moves until the plan is approved.\n\n" +
-			"The data moves in waves. The OSDs keep running, and the host stays in the CRUSH map. To give the host data again, " +
+			"The data moves in waves. The OSDs keep running, and the host stays in the CRUSH map. To move data back to the host, " +
 			"use `holdfast coordinator rebalance --add-host NODE=OSD,...`.",
 		Example: "  holdfast nodes drain n4 --dry-run\n  holdfast nodes drain n4",
 	}

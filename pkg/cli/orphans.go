@@ -101,7 +101,7 @@ func deleteOrphans(cmd *cobra.Command, c *volumeapi.Client, list []volumeapi.Orp
 	var ids []string
 	for _, o := range list {
 		if o.Kept != "" {
-			fmt.Fprintf(out, "  %s %s %s stays: %s\n", kindOf(o.Driver), o.Kind, o.Name, o.Kept)
+			fmt.Fprintf(out, "  %s %s %s is kept: %s\n", kindOf(o.Driver), o.Kind, o.Name, o.Kept)
 			continue
 		}
 		fmt.Fprintf(out, "- %s %s %s (%s): %s\n", kindOf(o.Driver), o.Kind, o.Name, o.Why, o.Effect)
@@ -132,21 +132,21 @@ func deleteOrphans(cmd *cobra.Command, c *volumeapi.Client, list []volumeapi.Orp
 		outcome := "deleted"
 		if d.Error != "" {
 			failed++
-			outcome = "! stays: " + d.Error
+			outcome = "! not deleted: " + d.Error
 		}
 		table.Rows = append(table.Rows, []string{d.ID, outcome})
 	}
 	if err := emit(cmd, done, table, nil); err != nil || failed == 0 {
 		return err
 	}
-	return fmt.Errorf("%d of %d stay", failed, len(done))
+	return fmt.Errorf("%d of %d orphans were not deleted", failed, len(done))
 }
 
 func volumeWhyPending() *cobra.Command {
 	cmd := &cobra.Command{
 		Use: "why-pending NAME", Short: "Explain why a volume or snapshot does not exist yet or cannot be used",
-		Long: "NAME is one of: the volume's name in CSI (in Kubernetes, the name of the PersistentVolume), its ID, the claim as NAME or " +
-			"NAMESPACE/NAME, or the claim's UID. The volume need not exist.",
+		Long: "Specify the volume by its name or ID, or by its PersistentVolumeClaim (CLAIM, NAMESPACE/CLAIM or the claim's UID). " +
+			"On Kubernetes, a volume has the name of its PersistentVolume. The command also works if the volume has not been created yet.",
 		Example: "  holdfast volume why-pending default/data\n  holdfast volume why-pending pvc-0f3a…",
 		Args:    cobra.ExactArgs(1), ValidArgsFunction: completeFirst(completePending),
 		RunE: func(cmd *cobra.Command, args []string) error {

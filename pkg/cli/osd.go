@@ -209,7 +209,7 @@ func osdChange(v osdVerb) *cobra.Command {
 		cmd.Flags().StringVar(&r.Class, "class", "", "device class (default: Ceph's choice)")
 		cmd.Flags().BoolVar(&r.Encrypt, "encrypt", false, "encrypt the disk (LUKS2); the monitors store the key")
 		cmd.Flags().StringVar(&r.DB, "db", "", "put the OSD's DB and WAL on this faster `DEVICE`: a blank disk, on which each OSD gets a "+
-			"partition, or a partition or logical volume for this OSD alone")
+			"partition, or a partition or logical volume dedicated to this OSD")
 		cmd.Flags().StringVar(&dbSize, "db-size", "", "size of the DB's partition, such as 60GiB (default: 2% of the disk, at least 1GiB)")
 	}
 	if v.wipe {

@@ -141,7 +141,7 @@ func printHeldBack(out io.Writer, c plannedChange) {
 	switch {
 	case c.HeldBack == 0:
 	case len(c.Short()) > 0:
-		fmt.Fprintf(out, "held back: %s: no OSD can take their copies: %s\n", plural.Count(c.HeldBack, "PG"), strings.Join(c.Short(), "; "))
+		fmt.Fprintf(out, "held back: %s: no OSD can store their copies: %s\n", plural.Count(c.HeldBack, "PG"), strings.Join(c.Short(), "; "))
 	default:
 		fmt.Fprintf(out, "held back: %s: no order of moves keeps the OSDs below the backfillfull ratio, or no upmap can place the PGs on their "+
 			"target OSDs; add space, raise the ratio, or try the other --prefer\n", plural.Count(c.HeldBack, "PG"))

@@ -24,11 +24,11 @@ func planCommand() *cobra.Command {
 	cmd := &cobra.Command{
 		Use: "plan", Short: "Show, approve and run plans, and plan storage stacks",
 		Long: "A plan lists the steps of a change and the disks that each step affects, by serial number or WWN. `new` and `grow` only create " +
-			"a plan. `approve` and `run` show the plan, and carry it out only with your consent: --token repeats the serial numbers of the disks " +
+			"a plan. `approve` and `run` show the plan, and run it only if you confirm: --token lists the serial numbers of the disks " +
 			"whose content the plan may destroy; if the plan destroys nothing, --yes is enough. If the machine stops, the plan continues after " +
 			"the restart.\n\n" +
-			"If the agent runs (`holdfastd agent`), it stores the plans and carries out the approved ones. Otherwise these commands work on the " +
-			"plans in --data-dir, and `run` carries out a plan itself.\n\n" +
+			"If the agent is running (`holdfastd agent`), it stores the plans and runs the approved ones. Otherwise these commands work on the " +
+			"plans in --data-dir, and `run` executes the plan itself.\n\n" +
 			"If the cluster has coordinators, then `list`, `show`, `approve`, `pause`, `resume`, `cancel`, `abandon` and `watch` work on the " +
 			"coordinators' plans. This applies if you have a certificate (see --certs), unless this machine runs an agent that is not managed by " +
 			"coordinators.",

@@ -107,14 +107,14 @@ func listStrays(cmd *cobra.Command, list []machine.Stray) error {
 	table := &Table{Header: []string{"NAME", "UUID", "MACHINE", "CAPACITY", "DISKS", "MISSING", "STATE"}}
 	for _, s := range list {
 		r := strayRowOf(s)
-		state := "can be taken over"
+		state := "can be adopted"
 		switch {
 		case r.Problem != "":
 			state = "! " + r.Problem
 		case s.Stack.UUID == "":
 			state = "! its creation was not finished"
 		case r.Plan != "":
-			state = "can be taken over; has the unfinished plan " + string(r.Plan)
+			state = "can be adopted; has the unfinished plan " + string(r.Plan)
 		}
 		rows = append(rows, r)
 		table.Rows = append(table.Rows, []string{
@@ -137,7 +137,7 @@ func pickStray(list []machine.Stray, args []string) (machine.Stray, error) {
 	var found []machine.Stray
 	var names []string
 	for _, s := range list {
-		names = append(names, fmt.Sprintf("%s (%s, of machine %s)", s.Name(), s.UUID(), s.Machine))
+		names = append(names, fmt.Sprintf("%s (%s, from machine %s)", s.Name(), s.UUID(), s.Machine))
 		if len(args) == 0 || args[0] == s.Name() || args[0] == s.UUID() {
 			found = append(found, s)
 		}
@@ -146,7 +146,7 @@ func pickStray(list []machine.Stray, args []string) (machine.Stray, error) {
 	case len(list) == 0:
 		return machine.Stray{}, fault.New(fault.NotFound, "no stacks to adopt were found on this machine's disks")
 	case len(found) == 0:
-		return machine.Stray{}, fault.New(fault.NotFound, "there is no stack %s to take over; found: %s", args[0], strings.Join(names, ", "))
+		return machine.Stray{}, fault.New(fault.NotFound, "there is no stack %s to adopt; found: %s", args[0], strings.Join(names, ", "))
 	case len(found) > 1:
 		return machine.Stray{}, fault.New(fault.Invalid, "several stacks match: specify one by its UUID: %s", strings.Join(names, ", "))
 	case found[0].Torn != "":

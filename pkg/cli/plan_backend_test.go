@@ -73,7 +73,7 @@ func TestPlansOfThisMachineAloneNeedNoCoordinator(t *testing.T) {
 	}
 	for _, form := range []string{"", " -o json"} {
 		if out, err := runLine(t, "--data-dir "+dir+" plan list"+form); err == nil ||
-			!strings.Contains(err.Error(), "coordinators' plans are missing") || !strings.Contains(out, id) {
+			!strings.Contains(err.Error(), "cannot list the coordinators' plans") || !strings.Contains(out, id) {
 			t.Errorf("%v: %s", err, out)
 		}
 	}

@@ -100,7 +100,7 @@ func planNew() *cobra.Command {
 		Args: cobra.ExactArgs(1),
 		Long: "The stack's volume contains a file system or, with --osd, an OSD of the cluster in --data-dir. The agent starts the OSD after a " +
 			"boot, and the OSD grows with the stack.\n" +
-			"\nThe command only creates the plan. `holdfast plan approve` or `holdfast plan run` carries it out.",
+			"\nThe command only creates the plan. `holdfast plan approve` or `holdfast plan run` executes it.",
 		Example: "  holdfast plan new media --disk WD-1234,WD-5678 --mount /srv/media --out media.json\n" +
 			"  holdfast plan new bulk --disk WD-1234,WD-5678 --osd",
 		RunE: func(cmd *cobra.Command, args []string) error {
@@ -200,7 +200,7 @@ func planGrow() *cobra.Command {
 			"  replace:OLD=SERIAL  replace a disk by one that is large enough for its slices;\n" +
 			"                      for a dead disk, the end of its ID is enough\n" +
 			"  grow:SERIAL         use the new space of a virtual disk that has grown\n\n" +
-			"The command only creates the plan. `holdfast plan approve` or `holdfast plan run` carries it out.",
+			"The command only creates the plan. `holdfast plan approve` or `holdfast plan run` executes it.",
 		Example: "  holdfast plan grow media --step add:WD-1111,WD-2222 --out grow.json",
 		RunE: func(cmd *cobra.Command, args []string) error {
 			m, err := machineOf(cmd)

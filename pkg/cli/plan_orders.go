@@ -208,11 +208,12 @@ func planPropose() *cobra.Command {
 func planApprove() *cobra.Command {
 	var consent planConsent
 	cmd := &cobra.Command{
-		Use: "approve ID", Short: "Approve a plan, so that it is carried out",
+		Use: "approve ID", Short: "Approve a plan, so that it runs",
 		Example: "  holdfast plan approve 3f9a1c\n  holdfast plan approve 3f9a1c --token WD-1234,WD-5678",
 		Args:    cobra.ExactArgs(1),
 		Long: "Without --token and --yes, the command only shows the plan and prints the token. The token is the list of serial numbers of the " +
-			"disks whose content the plan may destroy. If the disks or the cluster have changed since the plan was made, the command refuses the " +
+			"disks whose content the plan may destroy. If the disks or the cluster have changed since the plan was created, " +
+			"the command refuses the " +
 			"plan and shows the difference.",
 		ValidArgsFunction: planIDs,
 		RunE: remoteOrLocal(coordinatorVerbRunner(agentapi.Approve, true), func(cmd *cobra.Command, args []string) error {

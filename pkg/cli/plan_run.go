@@ -24,12 +24,12 @@ func planRun() *cobra.Command {
 	var limit, hours string
 	var latency time.Duration
 	cmd := &cobra.Command{
-		Use: "run FILE|ID", Short: "Carry out a plan, or continue one",
+		Use: "run FILE|ID", Short: "Run a plan, or continue an interrupted one",
 		Example: "  holdfast plan run new.json\n  holdfast plan run new.json --token WD-1234,WD-5678 --limit 40MB/s --full-speed 22-6",
 		Args:    cobra.ExactArgs(1),
 		Long: "If the plan is not approved yet, the command only shows the plan and prints the token. An approved plan needs no token.\n\n" +
-			"--limit, --full-speed and --latency apply when this command carries out the plan itself. If the agent runs, use the agent's own " +
-			"flags of these names.",
+			"--limit, --full-speed and --latency apply only when this command runs the plan itself. If the agent is running, " +
+			"pass these flags to the agent instead.",
 		RunE: func(cmd *cobra.Command, args []string) error {
 			p, err := findPlan(cmd, args[0])
 			if err != nil {

@@ -123,7 +123,7 @@ func (p *policySpec) check(name string) error {
 	case name != clusterPolicy && p.Degraded != 0:
 		return fault.New(fault.Invalid, "max_degraded_percent is only valid in the cluster section")
 	case name != clusterPolicy && len(p.Approves) > 0:
-		return fault.New(fault.Invalid, "approves is only valid in the cluster section, because it applies to all plans")
+		return fault.New(fault.Invalid, "the field approves is only valid in the cluster section, because it applies to all plans")
 	}
 	if err := p.placement().Check(); err != nil {
 		return err

@@ -134,7 +134,7 @@ func poolShow() *cobra.Command {
 }
 
 func poolExplain() *cobra.Command {
-	cmd := &cobra.Command{Use: "explain NAME", Short: "Explain how well a pool's data is spread, and what limits it",
+	cmd := &cobra.Command{Use: "explain NAME", Short: "Explain how evenly a pool's data is distributed, and what limits the balance",
 		Example: "  holdfast pool explain vms",
 		Args:    cobra.ExactArgs(1), RunE: func(cmd *cobra.Command, args []string) error {
 			return withCoordinators(cmd, func(ctx context.Context, c *coordinatorapi.Client) error {
@@ -187,7 +187,8 @@ func poolPlan(use, short string, set, dry bool) *cobra.Command {
 	flags.Int64Var(&f.objects, "objects", 0, "number of objects")
 	flags.IntVar(&f.failures, "failures", 0, "number of simultaneous failures that the pool must survive")
 	flags.IntVar(&f.size, "size", 0, "exact number of copies, instead of --failures")
-	flags.StringVar(&f.erasure, "erasure", "", "exact erasure code, instead of copies: data chunks and coding chunks, such as 4+2")
+	flags.StringVar(&f.erasure, "erasure", "",
+		"use erasure coding instead of replication: the numbers of data chunks and coding chunks, such as 4+2")
 	flags.StringVar(&f.domain, "failure-domain", "",
 		"failure domain: rack, host or osd; a new pool is refused if the cluster has too few of them")
 	flags.StringVar(&f.class, "class", "", "device class")
@@ -301,9 +302,10 @@ func poolRaise() *cobra.Command {
 			"The command plans the change from the pools' current settings to those that the disks allow, and shows how much data Ceph will copy. " +
 			"It never removes copies.\n\n" +
 			"If OSDs were added and a data pool has fewer than 16 PG copies for each OSD, the plan also raises its number of PGs.\n\n" +
-			"Without NAME, the plan is for all pools that follow the disks: those that `holdfast up` created. A pool stops following when an " +
-			"administrator sets its size or min_size, or sets its flag nosizechange, or when a policy sets the number of failures that it must " +
-			"survive. With NAME, the plan is for this pool, and the pool follows the disks from then on.",
+			"Without NAME, the plan is for all pools with automatic replication: those that `holdfast up` created. Automatic replication is " +
+			"turned off when an administrator sets a pool's size, min_size or nosizechange flag, " +
+			"or when a policy sets the number of failures that it must " +
+			"survive. With NAME, the plan is for this pool, and turns on its automatic replication.",
 		Example: "  holdfast pool raise\n  holdfast pool raise --yes\n  holdfast pool raise vms --yes",
 		RunE: func(cmd *cobra.Command, args []string) error {
 			r := &v1.PlanPoolRequest{Raise: true, DryRun: !yes}

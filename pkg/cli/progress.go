@@ -90,7 +90,7 @@ func (p *progress) event(e localapi.Event) {
 	case localapi.EventDone:
 		p.line(e.Step, "  %-16s done  %5.1f s", e.Step, e.Took)
 	case localapi.EventSkip:
-		p.line(e.Step, "  %-16s there", e.Step)
+		p.line(e.Step, "  %-16s already done", e.Step)
 	case localapi.EventNote:
 		p.line("", "  note: %s", e.Text)
 	case localapi.EventReady, localapi.EventFail:

@@ -22,7 +22,7 @@ func steps(p *progress) {
 	p.close()
 }
 
-const steady = "  keys             there\n  note: slow\n  monitors         done    0.6 s\n"
+const steady = "  keys             already done\n  note: slow\n  monitors         done    0.6 s\n"
 
 func TestProgressWithoutATerminalIsPlainLines(t *testing.T) {
 	bubble.Test(t, func(t *testing.T) {

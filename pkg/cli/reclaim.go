@@ -22,7 +22,8 @@ func volumeReclaim() *cobra.Command {
 		Use: "reclaim [NAME]", Short: "Return a volume's unused space to the cluster",
 		Example: "  holdfast volume reclaim data\n  holdfast volume reclaim data --full",
 		Long: "If the volume is mounted on this machine, its file system reports the unused blocks to the cluster (fstrim). " +
-			"If no node uses the volume, the command frees the blocks that hold only zeros (rbd sparsify), and reads the whole volume for this. " +
+			"If no node uses the volume, the command frees the blocks that contain only zeros (rbd sparsify), " +
+			"and reads the whole volume for this. " +
 			"`holdfastd csi --trim-every` trims mounted volumes automatically every week.\n\n" +
 			"An encrypted volume releases space only while it is mounted on a node whose kernel has rbd and dm-crypt. " +
 			"Elsewhere a trim would allocate the whole volume, and the command refuses it." +
@@ -104,7 +105,8 @@ func volumeRewrap() *cobra.Command {
 			"The data and its key do not change. Someone who has the key, or the old passphrase and an old copy of the wrapped key, " +
 			"can still read the data. To prevent this, copy the data to a new volume.\n\n" +
 			"--secrets-file gives the new passphrase as encryptionPassphrase and the old one as encryptionPassphraseOld. " +
-			"Both add to DIR/csi/secrets.yaml (CreateVolumeSecret). A new passphrase that YAML would alter is refused: put it in single quotes. " +
+			"Both are merged with the values in DIR/csi/secrets.yaml (CreateVolumeSecret). A new passphrase that YAML would alter is refused: " +
+			"put it in single quotes. " +
 			"A KMS that uses a file reads the passphrase from that file, and Vault uses the newest version of its key.\n\n" +
 			"Before you start, put the new passphrase into the nodes' Secret, and the old one as encryptionPassphraseOld. " +
 			"A node that has only the old passphrase cannot open a volume whose key was rewrapped.",
@@ -192,7 +194,7 @@ func rewrap(ctx context.Context, cmd *cobra.Command, c *csiclient.Client, wanted
 	var failed error
 	for _, r := range wanted {
 		o := rewrapOutcome{Name: r.Name, Kind: r.Kind, KMS: r.Encryption}
-		outcome := "wrapped anew"
+		outcome := "rewrapped"
 		if _, err := c.Admin().Rewrap(ctx, volumeapi.RewrapRequest{ID: r.ID, Secrets: secrets}); err != nil {
 			o.Error, outcome = err.Error(), "! unchanged: "+err.Error()
 			failed = fmt.Errorf("rewrap %s %s: %w", r.Kind, r.Name, err)

@@ -322,7 +322,7 @@ func cloneRequest(
 	if _, err := volumeid.ParseForeign(id); err == nil {
 		return request, bytes, nil // a ceph-csi volume that has no record yet
 	}
-	return request, 0, fault.New(fault.NotFound, "%s is gone", source)
+	return request, 0, fault.New(fault.NotFound, "%s no longer exists", source)
 }
 
 // recordsByID returns the admin API's records, which have fields that CSI responses lack.

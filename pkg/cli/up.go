@@ -181,7 +181,7 @@ func startSupervisor(ctx context.Context, args []string, scoped bool, progress f
 	}
 	read, write, err := os.Pipe()
 	if err != nil {
-		return fmt.Errorf("make a pipe: %w", err)
+		return fmt.Errorf("create a pipe: %w", err)
 	}
 	defer read.Close()
 	null, err := os.OpenFile(os.DevNull, os.O_WRONLY, 0)

@@ -283,7 +283,7 @@ func describeVolume(out io.Writer, v csiclient.Volume, usage *csiclient.Usage) {
 	fmt.Fprintf(out, "name        %s\nid          %s\ndriver      %s\nsize        %s (%d bytes)\n",
 		v.Name, v.ID, v.Driver, v.Bytes, int64(v.Bytes))
 	fmt.Fprintf(out, "condition   %s\nnodes       %s\nmounted at  %s\n", v.Condition, joinOrDash(v.Nodes), joinOrDash(v.Mounts))
-	fmt.Fprintf(out, "claim       %s\nmade from   %s\n", orDash(v.Claim), originText(v.Origin))
+	fmt.Fprintf(out, "claim       %s\nsource      %s\n", orDash(v.Claim), originText(v.Origin))
 	if usage != nil && usage.Used > 0 {
 		fmt.Fprintf(out, "used        %s of %s\n", usage.Used, usage.Total)
 	}
@@ -322,7 +322,7 @@ func volumeMount() *cobra.Command {
 		},
 	}
 	cmd.Flags().BoolVar(&o.ReadOnly, "read-only", false, "mount the volume read-only")
-	cmd.Flags().BoolVar(&o.Block, "block", false, "make PATH the block device itself, without a file system")
+	cmd.Flags().BoolVar(&o.Block, "block", false, "expose the raw block device at PATH instead of mounting a file system")
 	cmd.Flags().StringVar(&o.Filesystem, "fs", "", "file system to create on a new volume: xfs or ext4")
 	return cmd
 }

@@ -21,8 +21,8 @@ func volumeManifest() *cobra.Command {
 		Long: "Holdfast records the claim of each volume. The command prints a PersistentVolume for each volume that was created for " +
 			"Kubernetes. It has the old name and the reclaim policy Retain, and waits for a claim of the old name and namespace. " +
 			"So apply the PersistentVolumes first, and then your claims.\n\n" +
-			"A claim must name the same StorageClass as its PersistentVolume. Each volume gets the class of deploy/csi for its type, " +
-			"unless --class names another one.",
+			"A claim must name the same StorageClass as its PersistentVolume. Unless you set --class, " +
+			"each volume gets the StorageClass that deploy/csi defines for its type.",
 		Example: "  kubectl -n holdfast-system exec deploy/holdfast-csi-rbd -c csi -- holdfast volume manifest --admin-socket /csi/admin.sock " +
 			"> volumes.yaml",
 		Args: cobra.NoArgs,

@@ -51,7 +51,7 @@ func (s *Server) planChecks() (list []check) {
 			case e.Phase == fsm.Stopped:
 				add(codes.PlanStopped, "plan %s: %s", id, e.Status())
 			case e.Held() && e.Pause != nil && e.Pause.By == fsm.Coordinator:
-				add(codes.PlanWaits, "plan %s waits: %s", id, e.Pause.Why)
+				add(codes.PlanWaits, "plan %s is waiting: %s", id, e.Pause.Why)
 			}
 		}
 	})

@@ -83,7 +83,7 @@ func (s *Server) ChangePlan(ctx context.Context, r *coordinatorv1.ChangePlanRequ
 	case coordinatorv1.ChangePlanRequest_VERB_APPROVE:
 		b = &fsm.Approve{Plan: id, Token: r.GetToken()}
 	case coordinatorv1.ChangePlanRequest_VERB_PAUSE:
-		b = &fsm.PausePlan{Plan: id, Why: cmp.Or(r.GetWhy(), "asked for")}
+		b = &fsm.PausePlan{Plan: id, Why: cmp.Or(r.GetWhy(), "no reason given")}
 	case coordinatorv1.ChangePlanRequest_VERB_RESUME:
 		b = &fsm.Resume{Plan: id}
 	case coordinatorv1.ChangePlanRequest_VERB_CANCEL:

@@ -98,7 +98,7 @@ func caller(ctx context.Context) certs.Identity {
 func (s *Server) authorize(ctx context.Context, method string) (context.Context, error) {
 	p, ok := peer.FromContext(ctx)
 	if !ok {
-		return nil, fault.New(fault.Denied, "nobody calls")
+		return nil, fault.New(fault.Denied, "the caller is unknown")
 	}
 	info, ok := p.AuthInfo.(credentials.TLSInfo)
 	if !ok || len(info.State.PeerCertificates) == 0 {

@@ -176,7 +176,7 @@ func (r *textReader) chooseArgs() error {
 	set := ChooseArgs{Index: index}
 	for _, other := range r.m.ChooseArgs {
 		if other.Index == index {
-			return r.errorf("choose_args %d occur twice", index)
+			return r.errorf("choose_args %d is defined twice", index)
 		}
 	}
 	if err := r.expect("{"); err != nil {

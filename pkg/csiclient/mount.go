@@ -49,7 +49,7 @@ func (c *Client) lock(id string) (unlock func(), err error) { return c.lockAs(id
 // lockAs takes the lock with the flags of flock(2).
 func (c *Client) lockAs(id string, how int) (unlock func(), err error) {
 	if err := os.MkdirAll(filepath.Join(c.dir, "mounts"), 0o700); err != nil {
-		return nil, fmt.Errorf("create the directory of mounts: %w", err)
+		return nil, fmt.Errorf("create the directory for mount records: %w", err)
 	}
 	file, err := os.OpenFile(c.recordDir(id)+".lock", os.O_CREATE|os.O_RDWR, 0o600)
 	if err != nil {

@@ -34,7 +34,7 @@ func requireVacant(target string, block bool) error {
 	case errors.Is(err, os.ErrNotExist):
 		return nil
 	case err != nil:
-		return fmt.Errorf("look at %s: %w", target, err)
+		return fmt.Errorf("inspect %s: %w", target, err)
 	case block && info.IsDir():
 		return fault.New(fault.Precondition, "%s is a directory: a raw block device appears as a file, so choose a path that does not exist",
 			target)
@@ -59,7 +59,7 @@ func requireEmptyDir(folder string) error {
 		return nil
 	}
 	if err != nil {
-		return fmt.Errorf("look into %s: %w", folder, err)
+		return fmt.Errorf("list the files in %s: %w", folder, err)
 	}
 	return fault.New(fault.Precondition, "%s contains files (such as %s) that the volume would hide: move them, or choose an empty directory",
 		folder, names[0])

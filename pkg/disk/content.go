@@ -74,7 +74,7 @@ func (s *Scanner) read(e *scanBuffers, f *facts) {
 		f.failedChecks = append(f.failedChecks, fmt.Sprintf("read its size: %v", err))
 		return
 	case storage.Bytes(size) != f.Size:
-		f.failedChecks = append(f.failedChecks, fmt.Sprintf("its size is inconsistent: sysfs reports %s, and the device %s",
+		f.failedChecks = append(f.failedChecks, fmt.Sprintf("its size is inconsistent: sysfs reports %s, but the device reports %s",
 			f.Size, storage.Bytes(size)))
 	}
 	e.reader.file, e.reader.size = file, size
@@ -90,7 +90,7 @@ func (s *Scanner) read(e *scanBuffers, f *facts) {
 func (s *Scanner) probeExclusive(f *facts) {
 	file, err := s.open(f, unix.O_EXCL)
 	if errors.Is(err, unix.EBUSY) {
-		f.busy = "a program or a mount in another namespace has it open exclusively"
+		f.busy = "it is opened exclusively by a process or by a mount in another namespace"
 		return
 	}
 	if err != nil {
@@ -100,7 +100,7 @@ func (s *Scanner) probeExclusive(f *facts) {
 	defer file.Close()
 	err = unix.Flock(int(file.Fd()), unix.LOCK_SH|unix.LOCK_NB)
 	if errors.Is(err, unix.EWOULDBLOCK) {
-		f.busy = "a program has it locked (flock)"
+		f.busy = "another process has locked it (flock)"
 	} else if err != nil {
 		f.failedChecks = append(f.failedChecks, fmt.Sprintf("lock it: %v", err))
 	}

@@ -69,7 +69,7 @@ func hardwareReasons(f facts, minSize storage.Bytes) []storage.Reason {
 		}
 	}
 	for _, text := range f.failedChecks {
-		all = append(all, storage.Reason{Code: storage.ReasonUnknown, Message: "no answer: " + text})
+		all = append(all, storage.Reason{Code: storage.ReasonUnknown, Message: "could not be checked: " + text})
 	}
 	return all
 }

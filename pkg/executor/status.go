@@ -167,7 +167,7 @@ func (s Status) String() string {
 		text += fmt.Sprintf(" %s/s", s.Progress.Rate)
 	}
 	if s.Progress.Held != "" {
-		text += fmt.Sprintf(", held back: %s", s.Progress.Held)
+		text += fmt.Sprintf(", delayed: %s", s.Progress.Held)
 	}
 	if f := s.Ahead; f != nil {
 		return fmt.Sprintf("%s, %s to go, ETA %s-%s", text, f.Left, plan.Duration(f.Low), plan.Duration(f.High))

@@ -112,7 +112,7 @@ func (t Tool) Make(ctx context.Context, kind, device string) error {
 		return fault.New(fault.Invalid, "file system %q: want ext4 or xfs", kind)
 	}
 	if _, err := t.Run.Run(ctx, command.Cmd{Name: "mkfs." + kind, Args: args}); err != nil {
-		return fmt.Errorf("make %s on %s: %w", kind, device, err)
+		return fmt.Errorf("create %s on %s: %w", kind, device, err)
 	}
 	return nil
 }

@@ -101,7 +101,7 @@ func NextDrains(hosts []Host, closed, now time.Time) Drains {
 		case !h.sharesDomain(turn):
 			next.Waits[h.Name] = fmt.Sprintf("%s is being drained first: uncordon it when it is back", turn.Name)
 		case !h.Open && (openElsewhere || now.Sub(closed) < drainSwitchDelay):
-			next.Waits[h.Name] = "the drain of another node has only just finished"
+			next.Waits[h.Name] = "another node was drained a moment ago"
 		default:
 			next.Open = append(next.Open, h.Name)
 		}

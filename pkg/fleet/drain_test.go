@@ -45,7 +45,7 @@ func TestOneHostIsDrainedAtATime(t *testing.T) {
 		{"data needs the rest of it, since something else has failed", []fleet.Host{works("a"), cordoned("b", open(time.Minute), down, needed)},
 			"", map[string]string{"b": "2 PGs"}},
 		{"one that nobody drains gives way, after a look with none", []fleet.Host{cordoned("a", open(time.Hour)), cordoned("b")}, "",
-			map[string]string{"a": "b is being drained first", "b": "the drain of another node has only just finished"}},
+			map[string]string{"a": "b is being drained first", "b": "another node was drained a moment ago"}},
 		{"and then the other one is open", []fleet.Host{cordoned("a", was(time.Hour)), cordoned("b")}, "b",
 			map[string]string{"a": "b is being drained first"}},
 		{"one whose OSDs stop does not give way", []fleet.Host{cordoned("a", open(time.Hour), down), cordoned("b")}, "a",

@@ -152,7 +152,7 @@ func (m Monitors) add(missing int) Act {
 	free := len(slices.DeleteFunc(slices.Clone(fit), func(n Node) bool { return countOnNode(placed, n.Name) > 0 }))
 	if !replaces && !m.Several && free < missing {
 		return Act{
-			Why: fmt.Sprintf("%s (%d more than exist), but only %d other nodes can run a monitor%s",
+			Why: fmt.Sprintf("%s (%d more than there are now), but only %d other nodes can run a monitor%s",
 				reason, missing, free, ineligibleNodesText(m.Nodes)),
 		}
 	}

@@ -65,7 +65,7 @@ func TestWhatIsNextWithMonitors(t *testing.T) {
 		{"a new one that does not come up", 3, "n1 n2 n5", "a@n1 b@n2 c@n3:lost d@n4:joins,lost", "d", "forget d", "did not start"},
 		{"more are wanted", 5, "n1 n2 n3 n4 n5", "a@n1 b@n2 c@n3", "", "add d n4", "5 monitors are requested"},
 		{"three are wanted, and there is room for two", 3, "n1 n2", "a@n1", "", "",
-			"(2 more than exist), but only 1 other nodes can run a monitor"},
+			"(2 more than there are now), but only 1 other nodes can run a monitor"},
 		{"three are wanted, and there is room", 3, "n1 n2 n3", "a@n1", "", "add b n2", "3 monitors are requested"},
 		{"fewer are wanted", 3, "n1 n2 n3 n4 n5", "a@n1 b@n2 c@n3 d@n4 e@n5", "", "remove e", "3 monitors are requested"},
 		{"fewer are wanted, and one does not work", 3, "n1 n2 n3 n4 n5", "a@n1 b@n2:out c@n3 d@n4 e@n5", "", "remove b", ""},

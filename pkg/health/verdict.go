@@ -94,7 +94,7 @@ func (f Facts) data() Finding {
 	case clean < all:
 		return Finding{
 			Key: DataDegraded, Args: Args{PGs: clean, OfPGs: all},
-			Text: fmt.Sprintf("present, with less redundancy: %d of %d placement groups have all their copies", clean, all),
+			Text: fmt.Sprintf("present, with reduced redundancy: %d of %d placement groups have all their copies", clean, all),
 		}
 	}
 	copies := f.copies()
@@ -186,7 +186,7 @@ func (f Facts) writes() Finding {
 	case f.whyUnreliable() != "":
 		return Finding{Key: WritesUnknown, Text: "unknown: " + f.whyUnreliable()}
 	case f.hasCheck(codes.MDSDown):
-		return Finding{Key: WritesRBDOnly, Text: "work for RBD; CephFS is waiting for its metadata server"}
+		return Finding{Key: WritesRBDOnly, Text: "RBD volumes are writable, but CephFS is blocked until its metadata server is active"}
 	default:
 		return Finding{Key: WritesWork, Text: "work"}
 	}
@@ -290,7 +290,7 @@ func (f Facts) raise() *Finding {
 	var lag string
 	switch {
 	case a.Copies < a.Wanted:
-		lag = fmt.Sprintf("%s %s where %d are possible", poolsKeepText(len(a.Pools)), copies(a.Copies), a.Wanted)
+		lag = fmt.Sprintf("%s %s although %d are possible", poolsKeepText(len(a.Pools)), copies(a.Copies), a.Wanted)
 	case slices.ContainsFunc(f.Raises, func(r placement.Raise) bool { return r.From.Spread != r.To.Spread }):
 		lag = fmt.Sprintf("the copies of %s are not spread across hosts", plural.Count(len(a.Pools), "pool"))
 	default:

@@ -375,8 +375,8 @@ func TestPictureShowsDisksAsColumnsAndSlicesAsBands(t *testing.T) {
 	want := `         disk1    disk2    disk3
          4 TB     8 TB     16 TB
 unused                     8 TB
-slice 2           [4 TB]   [4 TB]   raid1, holds 4 TB
-slice 1  [4 TB]   [4 TB]   [4 TB]   raid5, holds 8 TB
+slice 2           [4 TB]   [4 TB]   raid1, usable 4 TB
+slice 1  [4 TB]   [4 TB]   [4 TB]   raid5, usable 8 TB
 `
 	if diff := cmp.Diff(want, l.Picture()); diff != "" {
 		t.Fatal(diff)

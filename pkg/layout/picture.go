@@ -39,7 +39,7 @@ func (l Layout) Picture() string {
 			}
 			return ""
 		}
-		row(fmt.Sprintf("slice %d", i+1), cell, fmt.Sprintf("%s, holds %s", s.Level, s.Capacity().Decimal()))
+		row(fmt.Sprintf("slice %d", i+1), cell, fmt.Sprintf("%s, usable %s", s.Level, s.Capacity().Decimal()))
 	}
 	return b.String()
 }

@@ -41,7 +41,7 @@ func (a *adoptStep) Check(ctx context.Context) (executor.State, error) {
 			return executor.Todo, err
 		}
 	}
-	return executor.Todo, fault.New(fault.Precondition, "none of the disks of stack %s is in this machine", a.args.Stack.Name)
+	return executor.Todo, fault.New(fault.Precondition, "none of the disks of stack %s is attached to this machine", a.args.Stack.Name)
 }
 
 func (a *adoptStep) Do(ctx context.Context) error {

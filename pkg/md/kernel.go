@@ -55,7 +55,7 @@ func (t Tool) explainRefusal(err error, devices []string) error {
 	if err == nil || !older || !slices.ContainsFunc(devices, hasBlockSize) {
 		return err
 	}
-	return fmt.Errorf("%w: the array has the format of Linux 6.19, which Linux %s refuses; boot Linux 6.19 or newer: %w",
+	return fmt.Errorf("%w: the array uses the metadata format of Linux 6.19, which Linux %s does not support; boot Linux 6.19 or newer: %w",
 		ErrOldKernel, release, err)
 }
 

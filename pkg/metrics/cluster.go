@@ -45,8 +45,9 @@ var (
 	clusterInfo   = Describe("holdfast_cluster_info", "The cluster.", "fsid", "data_dir")
 	clusterHealth = Describe("holdfast_cluster_health", "1 for the cluster's current health state.", "state")
 	clusterCheck  = Describe("holdfast_cluster_check", "1 for each failing check.", "code", "severity", "ceph")
-	clusterAge    = Describe("holdfast_cluster_observation_age_seconds", "Age of the last observation of Ceph; -1 if there is none yet.")
-	clusterBytes  = Describe("holdfast_cluster_bytes", "Raw capacity of the cluster by use.", "kind")
+	clusterAge    = Describe("holdfast_cluster_observation_age_seconds",
+		"Time since Ceph's status was last read; -1 if it has not been read yet.")
+	clusterBytes  = Describe("holdfast_cluster_bytes", "Raw capacity of the cluster, by use.", "kind")
 	osdUp         = Describe("holdfast_osd_up", "Whether an OSD is up.", "osd")
 	osdIn         = Describe("holdfast_osd_in", "Whether an OSD is in (receives data).", "osd")
 	osdUsed       = Describe("holdfast_osd_used_bytes", "Used bytes of an OSD.", "osd")

@@ -110,7 +110,7 @@ func (s *Store) CreateBucket(ctx context.Context, owner, name string, locks bool
 		header.Set("X-Amz-Bucket-Object-Lock-Enabled", "true")
 	}
 	if err := s.put(ctx, user.Keys[0], "/"+name, header, nil); err != nil {
-		return Bucket{}, s.wrapError("make bucket "+name, err)
+		return Bucket{}, s.wrapError("create bucket "+name, err)
 	}
 	return s.Bucket(ctx, name)
 }

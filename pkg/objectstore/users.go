@@ -107,7 +107,7 @@ func (s *Store) CreateUser(ctx context.Context, name, displayName string) (User,
 	generate := true
 	u, err := s.api.CreateUser(ctx, admin.User{ID: name, DisplayName: cmp.Or(displayName, name), GenerateKey: &generate})
 	if err != nil {
-		return User{}, s.wrapError("make user "+name, err)
+		return User{}, s.wrapError("create user "+name, err)
 	}
 	return userOf(u), nil
 }

@@ -142,7 +142,7 @@ func (d *drainReconciler) reportDrains(ctx context.Context, hosts []*host, next 
 			text = fmt.Sprintf("the drain of %s is blocked: %s", n.Name, next.Waits[n.Name])
 			if i >= 0 && hosts[i].Needed == next.Waits[n.Name] {
 				text += fmt.Sprintf(". If this cannot be resolved: kubectl annotate node %s %s=%s stops the node's daemons anyway, "+
-					"and data is unavailable meanwhile", shell.Quote(n.Name), v1alpha1.Drain, v1alpha1.DrainAnyway)
+					"which makes data unavailable while they are down", shell.Quote(n.Name), v1alpha1.Drain, v1alpha1.DrainAnyway)
 			}
 		case i < 0 || !slices.Contains(next.Open, n.Name) || !hosts[i].Runs && !n.Anyway: // nothing to report for an empty node
 			continue

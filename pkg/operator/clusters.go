@@ -336,7 +336,7 @@ func (c *clusterReconciler) applyMonitorsAndManagers(
 	}
 	for _, r := range managers(maxManagers)[cluster.Spec.Mgr.Count:] {
 		if err := c.Delete(ctx, objects.Manager(r.ID)); client.IgnoreNotFound(err) != nil {
-			return fmt.Errorf("end %s: %w", r.Name(), err)
+			return fmt.Errorf("stop %s: %w", r.Name(), err)
 		}
 	}
 	return nil

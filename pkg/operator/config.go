@@ -22,7 +22,7 @@ type options = cephcluster.Options
 var reservedOptions = map[string]string{
 	"ms_cluster_mode": "spec.network.connections.encryption", "ms_service_mode": "spec.network.connections.encryption",
 	"ms_client_mode":           "spec.network.connections.encryption",
-	"osd_crush_initial_weight": "spec.storage: plans move data to new OSDs",
+	"osd_crush_initial_weight": "spec.storage (Holdfast itself sets the weight of new OSDs)",
 }
 
 // optionOutAfter is the option for how many seconds monitors wait before they mark a down OSD out.

@@ -52,7 +52,7 @@ func (c *clusterReconciler) removeFinalizer(ctx context.Context, object client.O
 	before, _ := object.DeepCopyObject().(client.Object)
 	controllerutil.RemoveFinalizer(object, finalizer)
 	if err := c.Patch(ctx, object, client.MergeFrom(before), fieldOwner); client.IgnoreNotFound(err) != nil {
-		return fmt.Errorf("let %s go: %w", object.GetName(), err)
+		return fmt.Errorf("remove the finalizer of %s: %w", object.GetName(), err)
 	}
 	return nil
 }

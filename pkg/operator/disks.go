@@ -131,7 +131,7 @@ func dbDeviceOf(spec v1alpha1.StorageSpec, node string) (device string, size sto
 	case c.MetadataDevice == "":
 		return "", 0, nil
 	case kernelName.MatchString(c.MetadataDevice):
-		return "", 0, fault.New(fault.Invalid, "metadataDevice of node %s: %s may be another disk after the next boot: "+
+		return "", 0, fault.New(fault.Invalid, "metadataDevice of node %s: %s may refer to a different disk after the next boot: "+
 			"use its serial number, or its name in /dev/disk/by-id or /dev/disk/by-path", node, c.MetadataDevice)
 	case spec.Encrypted():
 		return "", 0, fault.New(fault.Invalid, "metadataDevice cannot be combined with encryption, because the DB would not be encrypted")

@@ -94,7 +94,7 @@ func (c *clusterReconciler) considerImage(
 		choice.refusalErr = fault.New(fault.Precondition, "spec.cephVersion.image: %s. The daemons continue to use the image %s",
 			reason, choice.Name)
 	case reason != "":
-		choice.holdReason = fmt.Sprintf("the daemons keep the image %s instead of the operator's image: %s", choice.Name, reason)
+		choice.holdReason = fmt.Sprintf("the daemons continue to use the image %s instead of the operator's image: %s", choice.Name, reason)
 	case !explicit && choice.Newest > 0 && version.Major > choice.Newest:
 		choice.holdReason = fmt.Sprintf("the daemons continue to use the image %s with Ceph %d. To upgrade to Ceph %s, which cannot be undone, "+
 			"set spec.cephVersion.image to %s", choice.Name, choice.Newest, version, objects.Image)

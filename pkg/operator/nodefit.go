@@ -155,7 +155,7 @@ func (c *clusterReconciler) whyRequestsDoNotFit(ctx context.Context, w workload)
 	changeResources(left, pod, -1)
 	for _, name := range slices.Sorted(maps.Keys(left)) {
 		if amount := left[name]; amount.Sign() < 0 && amount.Cmp(f.free[name]) < 0 {
-			return fmt.Sprintf("node %s has too little unrequested %s", node, name), nil
+			return fmt.Sprintf("node %s has too little allocatable %s left", node, name), nil
 		}
 	}
 	f.free, f.granted = left, append(f.granted, w.GetName())
@@ -221,6 +221,7 @@ func (l *requestLedger) warning() string {
 		return ""
 	}
 	first := slices.Min(slices.Collect(maps.Keys(l.refused)))
-	return fmt.Sprintf("daemons without the default resource requests: %d, such as %s, because %s. Move other pods, or set spec.resources",
+	return fmt.Sprintf("the default resource requests were omitted for %d of the daemons, such as %s, because %s. Move other pods, "+
+		"or set spec.resources",
 		len(l.refused), first, l.refused[first].reason)
 }

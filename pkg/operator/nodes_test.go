@@ -175,7 +175,7 @@ func TestRunningDaemonsGetDefaultRequestsOnlyWhileTheyFit(t *testing.T) {
 			}
 		}
 	}
-	if warning := c.requests.warning(); !strings.Contains(warning, "ceph-osd-1, because node n1 has too little unrequested memory") {
+	if warning := c.requests.warning(); !strings.Contains(warning, "ceph-osd-1, because node n1 has too little allocatable memory left") {
 		t.Errorf("the status says %q", warning)
 	}
 }

@@ -91,14 +91,14 @@ func (s *observationSource) next(ctx context.Context, dialer ceph.Dialer, to cep
 	defer cancel()
 	c, err := dialer.Dial(limited, to, as)
 	if err != nil {
-		return observation{Err: fmt.Errorf("no monitor answers: %w", err)}
+		return observation{Err: fmt.Errorf("no monitor responds: %w", err)}
 	}
 	seen, err := observe(limited, c, &s.snapshots)
 	if err != nil {
-		return observation{Err: fmt.Errorf("the monitors do not answer: %w", err)}
+		return observation{Err: fmt.Errorf("the monitors do not respond: %w", err)}
 	}
 	if pgs, err := s.laggy.Run(limited, c, seen.Snapshot); err != nil {
-		s.log.Warn("could not release laggy PGs; will retry", "error", err)
+		s.log.Warn("could not repeer laggy PGs; will retry", "error", err)
 	} else if len(pgs) > 0 {
 		s.log.Info("repeered laggy PGs", "pgs", pgs)
 	}

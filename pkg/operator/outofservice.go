@@ -187,7 +187,7 @@ func (u *outOfServiceMarker) checkAttachments(
 		}
 		volumes++
 		if a.Spec.Source.PersistentVolumeName == nil {
-			return volumes, fmt.Sprintf("it has a volume of %s, which is not managed by Holdfast", a.Spec.Attacher), nil
+			return volumes, fmt.Sprintf("it has a volume of the driver %s, which is not managed by Holdfast", a.Spec.Attacher), nil
 		}
 		var v corev1.PersistentVolume
 		name := *a.Spec.Source.PersistentVolumeName

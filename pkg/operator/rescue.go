@@ -119,7 +119,7 @@ func (r *rescuer) describe(plan fleet.Rescue) string {
 	case plan.Whole:
 		text += ". No committed changes will be lost, although " + strings.Join(plan.Lost, "; ")
 	default:
-		text += ". Later changes to the cluster are lost, such as new pools and OSDs, if only the other monitors had them: " +
+		text += ". Later changes that only the other monitors stored, such as new pools and OSDs, will be lost: " +
 			strings.Join(plan.Lost, "; ")
 	}
 	if r.cluster.Spec.Adopt != "" {

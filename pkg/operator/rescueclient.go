@@ -75,7 +75,7 @@ func (r *rescuer) stopMonitors(ctx context.Context, nodes []string) error {
 	}
 	for _, p := range list.Items {
 		if slices.Contains(nodes, p.Spec.NodeName) {
-			return fault.New(fault.Busy, "%s on %s ends", p.Labels[pods.LabelDaemon], p.Spec.NodeName)
+			return fault.New(fault.Busy, "the pod of %s on %s is still terminating", p.Labels[pods.LabelDaemon], p.Spec.NodeName)
 		}
 	}
 	return nil

@@ -64,7 +64,7 @@ func TestTheOSDsOfAHostBeginAnewTogetherWhereCephLetsThem(t *testing.T) {
 					t.Fatalf("after look %d these have the new image: %q, want %q; %s", i+1, got, want, r.says(t))
 				}
 				if message := r.says(t); (message == "") != (want == "0 1 2 3") ||
-					!strings.HasPrefix(message, fmt.Sprintf("%d of 4 daemons run with their new settings", len(strings.Fields(want)))) && message != "" {
+					!strings.HasPrefix(message, fmt.Sprintf("%d of 4 daemons have been updated", len(strings.Fields(want)))) && message != "" {
 					t.Errorf("after look %d: %s", i+1, message)
 				}
 				r.work(t)
@@ -82,7 +82,7 @@ func TestAnOSDWithABrokenImageDoesNotWaitForTheTurnOfItsHost(t *testing.T) {
 		t.Errorf("these have the new image: %q", got)
 	}
 	if message := r.says(t); !strings.HasPrefix(message,
-		"1 of 4 daemons run with their new settings: ceph-osd-1 is waiting, because an OSD is down") {
+		"1 of 4 daemons have been updated: ceph-osd-1 is waiting, because an OSD is down") {
 		t.Error(message)
 	}
 }

@@ -198,6 +198,6 @@ func (a *applyCache) progress(all []fleet.Daemon) string {
 	next := slices.MinFunc(waiting, func(x, y fleet.Daemon) int {
 		return cmp.Or(fleet.Order(x.Kind, y.Kind), a.batch.sortRank(x.Name)-a.batch.sortRank(y.Name), cmp.Compare(x.Name, y.Name))
 	})
-	return fmt.Sprintf("%d of %d daemons run with their new settings: %s is waiting, because %s",
+	return fmt.Sprintf("%d of %d daemons have been updated: %s is waiting, because %s",
 		len(all)-len(waiting), len(all), next.Name, a.waitReasons[next.Name])
 }

@@ -68,7 +68,7 @@ func TestTheStatusNamesTheCauseOfTheHealth(t *testing.T) {
 			"HEALTH_WARN", "present", "False OSDsDown: 2 of 3", "False OSDDown: HF-OSD-DOWN",
 			"check node n2 and the disk of osd.1; its log: `kubectl -n holdfast-system logs deploy/ceph-osd-1`",
 		},
-		"all OSDs hang": {stalled, "HEALTH_ERR", "unknown", "False WritesStalled", "False WritesStalled", "look for OSDs"},
+		"all OSDs hang": {stalled, "HEALTH_ERR", "unknown", "False WritesStalled", "False WritesStalled", "check for hung OSDs"},
 		"stale PGs":     {working().withPGs("stale+active+clean"), "HEALTH_WARN", "unknown", works, "False DataUnknown", ""},
 		"no manager":    {noManager, "HEALTH_WARN", "unknown", "False ManagerDown", "False DataUnknown", ""},
 		"an old result": {old, "HEALTH_UNKNOWN", "unknown", "False MonUnreachable", "Unknown MonUnreachable", "find the pods"},

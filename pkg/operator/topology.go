@@ -103,8 +103,8 @@ func missingLabels(wanted cephcluster.Locations, hosts []string) (warnings []str
 			return slices.ContainsFunc(wanted[host], func(b cephcluster.Bucket) bool { return b.Type == kind })
 		})
 		if len(without) > 0 && len(without) < len(hosts) {
-			warnings = append(warnings, fmt.Sprintf("the label %s is missing on %s with OSDs, such as %s: a pool can have the failure domain %s "+
-				"only if every host is in one", labelOf(kind), plural.Count(len(without), "node"), without[0], kind))
+			warnings = append(warnings, fmt.Sprintf("the label %s is missing on %s with OSDs, such as %s: a pool can use the failure domain %s "+
+				"only if all nodes with OSDs have that label", labelOf(kind), plural.Count(len(without), "node"), without[0], kind))
 		}
 	}
 	return warnings
@@ -197,7 +197,7 @@ func estimateMoves(
 // describeMoves names the first moves, and counts the others.
 func describeMoves(moves []cephcluster.Move) string {
 	const most = 3
-	text := "the CRUSH map is outdated until a plan moves"
+	text := "the CRUSH map will not match the node labels until a plan moves"
 	for i, m := range moves[:min(len(moves), most)] {
 		if i > 0 {
 			text += ","

@@ -53,7 +53,7 @@ func (c *clusterReconciler) warnings(cluster *v1alpha1.CephCluster, monitors []c
 		list = append(list, text)
 	}
 	if d := cluster.Spec.Dashboard; d != nil && d.Enabled {
-		list = append(list, "spec.dashboard.enabled: this version serves no dashboard: use `kubectl holdfast status`, or Grafana")
+		list = append(list, "spec.dashboard.enabled: this version does not provide the Ceph dashboard: use `kubectl holdfast status`, or Grafana")
 	}
 	return list
 }

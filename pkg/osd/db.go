@@ -232,7 +232,7 @@ func (d *draft) planDB(ctx context.Context, r *Request, data storage.Disk, freed
 	case err != nil:
 		return err
 	case found.ID.OfPart() && want.Size != 0:
-		return fault.New(fault.Invalid, "%s is used entirely for one DB: specify a DB size only with a whole disk", found.ID)
+		return fault.New(fault.Invalid, "%s is not a whole disk, so the DB uses all of it: omit the DB size", found.ID)
 	case !found.ID.OfPart():
 		want.Size = alignUp(cmp.Or(want.Size, max(data.Size/100*dbPercent, minDBSize)))
 	}

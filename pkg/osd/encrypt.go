@@ -54,7 +54,7 @@ func (n *Node) checkEncrypted(ctx context.Context, r Request) (State, error) {
 		return Done, nil
 	case osd != nil:
 		_, err := n.ownOSD(d)
-		return Todo, errors.Join(err, fault.New(fault.Precondition, "disk %s carries %s", d.ID, osdName(*osd)))
+		return Todo, errors.Join(err, fault.New(fault.Precondition, "disk %s contains %s", d.ID, osdName(*osd)))
 	default:
 		return Todo, nil
 	}

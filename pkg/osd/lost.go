@@ -124,7 +124,7 @@ func (n *Node) LostDBPlan(ctx context.Context) (plan.Plan, error) {
 		p.add(Args{Remove: &r}, o.Disk.ID)
 	}
 	if len(names) == 0 {
-		return plan.Plan{}, fault.New(fault.NotFound, "no OSD of this node lacks its DB device")
+		return plan.Plan{}, fault.New(fault.NotFound, "no OSD of this node has a missing DB device")
 	}
 	if available, err := n.noPGNeedsDownOSDs(ctx); err != nil || !available {
 		return plan.Plan{}, errors.Join(err, fault.New(fault.Precondition,

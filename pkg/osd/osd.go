@@ -79,7 +79,7 @@ func (r Request) validate() error {
 	case r.DB.Disk == "" || r.DB.Disk == r.Disk:
 		return fault.New(fault.Invalid, "the DB needs a device other than the OSD's disk")
 	case !r.DB.Disk.OfPart() && (r.DB.Size < minDBSize || r.DB.Size%dbAlignment != 0):
-		return fault.New(fault.Invalid, "a DB of %s is not possible: want at least %s, in whole MiB", r.DB.Size, minDBSize)
+		return fault.New(fault.Invalid, "invalid DB size %s: want at least %s, in whole MiB", r.DB.Size, minDBSize)
 	case r.Encrypt:
 		return fault.New(fault.Unsupported, "an encrypted OSD cannot have a separate DB device, because the DB would not be encrypted")
 	}

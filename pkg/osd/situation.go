@@ -86,9 +86,9 @@ func (n *Node) Fresh(ctx context.Context, p plan.Plan) error {
 func (s Situation) String() string {
 	var list []string
 	for _, d := range s.Disks {
-		text := fmt.Sprintf("disk %s of %s, blank", d.Disk, d.Size)
+		text := fmt.Sprintf("disk %s (%s, blank)", d.Disk, d.Size)
 		if len(d.Contents) > 0 {
-			text = fmt.Sprintf("disk %s of %s with %s", d.Disk, d.Size, d.Contents[0].Kind)
+			text = fmt.Sprintf("disk %s (%s, contains %s)", d.Disk, d.Size, d.Contents[0].Kind)
 		}
 		list = append(list, text)
 	}

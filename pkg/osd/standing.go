@@ -75,7 +75,7 @@ func (n *Node) RanHere(ctx context.Context, id int) (bool, error) {
 	}
 	own, err := os.Hostname()
 	if err != nil {
-		return false, fmt.Errorf("find the name of this machine: %w", err)
+		return false, fmt.Errorf("get the host name: %w", err)
 	}
 	return host == cmp.Or(n.Host, own), nil
 }

@@ -88,7 +88,7 @@ func (p Policy) Check() error {
 		return fault.New(fault.Invalid, "erasure code %d+%d: want at least 2 data chunks, at least 1 coding chunk, and at most %d in all",
 			p.DataChunks, p.CodingChunks, maxShards)
 	case p.Bytes < 0 || p.PGBytes < 0 || p.OSDMemory < 0 || p.Objects < 0 || p.PGsPerOSD < 0:
-		return fault.New(fault.Invalid, "amounts cannot be negative")
+		return fault.New(fault.Invalid, "sizes and counts cannot be negative")
 	case p.Profile != "" && !slices.Contains([]Profile{RBD, CephFS, Search, Backup}, p.Profile):
 		return fault.New(fault.Invalid, "the profile %q is not one of rbd, cephfs, search, backup", p.Profile)
 	}

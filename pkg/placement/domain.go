@@ -135,7 +135,7 @@ func (w *world) countBelow(item crush.ItemID, kind int) (n int) {
 // createRule returns the Ceph command that creates a rule, or manual instructions if no command can create it.
 func createRule(m *crush.Map, rule *crush.Rule, domain string) string {
 	if rule.Type != crush.Replicated || len(rule.Steps) != 3 {
-		return "# add the rule " + rule.Name + " to the CRUSH map: that of the pool, with type " + domain + " in its choose step"
+		return "# add the rule " + rule.Name + " to the CRUSH map: a copy of the pool's rule, with type " + domain + " in its choose step"
 	}
 	w := &world{Cluster: Cluster{Crush: m}}
 	create := "ceph osd crush rule create-replicated " + shell.Join(rule.Name, w.name(rule.Steps[0].Arg1), domain)

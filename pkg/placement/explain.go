@@ -140,7 +140,7 @@ func (w *world) ruleText(p *pool) string {
 			text += " class " + bucket.Class
 		}
 		for _, l := range b.levels {
-			text += fmt.Sprintf(", at most %d a %s", l.each, w.typeName(l.kind))
+			text += fmt.Sprintf(", at most %d per %s", l.each, w.typeName(l.kind))
 		}
 		parts = append(parts, text)
 	}

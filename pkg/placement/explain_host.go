@@ -26,7 +26,7 @@ func ExplainHost(c Cluster, name string) (*Explanation, error) {
 	e := &Explanation{Subject: w.typeName(b.Type) + " " + name}
 	h.facts(e)
 	h.decideOSDs(e)
-	e.decide("pg_upmap_items", "moves", "%d shards to it, %d away from it", h.movedIn, h.movedOut)
+	e.decide("pg_upmap_items", "moves", "%d shards to this bucket, and %d away from it", h.movedIn, h.movedOut)
 	for _, p := range w.pools {
 		h.decideDomain(e, p)
 	}
@@ -214,11 +214,11 @@ func (h *host) decideFill(e *Explanation, g *group) {
 	}
 	fill := percent(float64(load) / weight / g.mean())
 	if over > 0 {
-		e.decide("balance", "uneven", "%s of the mean usage: %s must move off some of its OSDs to reach the optimum; others could take %s",
+		e.decide("balance", "uneven", "%s of the mean usage: %s must move off some of its OSDs to reach the optimum; others could store %s",
 			fill, g.amount(over), g.amount(space))
 		return
 	}
-	e.decide("balance", "has room", "%s of the mean usage: its OSDs could take %s more at the optimum", fill, g.amount(space))
+	e.decide("balance", "has room", "%s of the mean usage: its OSDs could store %s more at the optimum", fill, g.amount(space))
 }
 
 // explainWorstGroup considers the groups for which chosen returns true, and adds the balance of the group with the least usable space.

@@ -39,7 +39,7 @@ func ExplainOSD(c Cluster, id crush.ItemID) (*Explanation, error) {
 	default:
 		e.decide("weight", "takes data", "in proportion to its CRUSH weight, with some random variation")
 	}
-	e.decide("pg_upmap_items", "moves", "%d shards to it, %d away from it", came, left)
+	e.decide("pg_upmap_items", "moves", "%d shards to this OSD, and %d away from it", came, left)
 	for _, g := range w.groups() {
 		if g.in[id] && o.weight > 0 {
 			g.decideFill(e, int32(id))
@@ -62,7 +62,7 @@ func (g *group) decideFill(e *Explanation, o int32) {
 			"too full", "%s of the mean usage: %s must move off it to reach the optimum", percent(fill), g.amount(g.osds[o].load-most))
 	default:
 		e.decide("balance",
-			"has room", "%s of the mean usage: it could take %s more at the optimum", percent(fill), g.amount(most-g.osds[o].load))
+			"has room", "%s of the mean usage: it could store %s more at the optimum", percent(fill), g.amount(most-g.osds[o].load))
 	}
 }
 

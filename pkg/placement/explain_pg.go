@@ -33,7 +33,7 @@ func ExplainPG(c Cluster, id osdmap.PG) (*Explanation, error) {
 	w.decideUp(e, m)
 	w.decidePrimary(e, m)
 	if !slices.Equal(m.Acting, m.Up) || m.ActingPrimary != m.UpPrimary {
-		e.decide("pg_temp", "instead", "%s serve the PG temporarily, until %s have its data", w.list(m.Acting), w.list(m.Up))
+		e.decide("pg_temp", "instead", "%s serve the PG temporarily, until its data has been copied to %s", w.list(m.Acting), w.list(m.Up))
 	}
 	q := &w.pgs[p.first+int(id.Seed)]
 	e.Candidates = w.candidates(q)

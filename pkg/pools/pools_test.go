@@ -338,7 +338,7 @@ func TestCopiesThatAreNotMadeEndAStep(t *testing.T) {
 			return nil
 		}
 		f.stands = true
-		if err := step.Do(t.Context()); !errors.Is(err, fault.Precondition) || !strings.Contains(err.Error(), "lack copies") {
+		if err := step.Do(t.Context()); !errors.Is(err, fault.Precondition) || !strings.Contains(err.Error(), "are degraded") {
 			t.Errorf("after %v: %v", time.Since(start), err)
 		}
 		f.stuck, f.others = true, math.MaxInt // other pools' recovery does not help

@@ -117,7 +117,7 @@ func (s *create) Do(ctx context.Context) error {
 	}
 	for _, c := range commands {
 		if err := sendMonCommand(ctx, s.cluster, s.heartbeat, c); err != nil {
-			return fmt.Errorf("make pool %s: %w", s.Name, err)
+			return fmt.Errorf("create pool %s: %w", s.Name, err)
 		}
 	}
 	return nil
@@ -281,7 +281,7 @@ func (s *set) awaitCopies(ctx context.Context) error {
 		least = degradedCount{pgs: min(least.pgs, now.pgs), objects: min(least.objects, now.objects)}
 		if still == 0 && time.Since(since) > stallTimeout {
 			return false, fault.New(fault.Precondition,
-				"%d PGs of pool %s lack copies, and recovery has made no progress for %v: `ceph pg ls-by-pool %s` lists them; "+
+				"%d PGs of pool %s are degraded, and recovery has made no progress for %v: `ceph pg ls-by-pool %s` lists them; "+
 					"fix the cause, then resume the plan", now.pgs, s.Name, stallTimeout, shell.Quote(s.Name))
 		}
 		return still >= stablePolls, nil

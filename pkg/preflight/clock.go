@@ -40,12 +40,12 @@ func judgeClock(c clock) Finding {
 	switch {
 	case !c.synchronised:
 		return Finding{
-			check, Warning, "not synchronised", fmt.Sprintf("apt-get install chrony: the clocks of monitors must not differ by more than %s",
+			check, Warning, "not synchronized", fmt.Sprintf("apt-get install chrony: the clocks of monitors must not differ by more than %s",
 				maxDrift),
 		}
 	case c.off >= maxDrift:
-		return Finding{check, Warning, fmt.Sprintf("synchronised, but still off by %s", c.off.Round(time.Millisecond)),
+		return Finding{check, Warning, fmt.Sprintf("synchronized, but still off by %s", c.off.Round(time.Millisecond)),
 			fmt.Sprintf("wait, and check again (chronyc tracking): the clocks of monitors must not differ by more than %s", maxDrift)}
 	}
-	return Finding{check, OK, fmt.Sprintf("synchronised, off by %s", c.off.Round(10*time.Microsecond)), ""}
+	return Finding{check, OK, fmt.Sprintf("synchronized, off by %s", c.off.Round(10*time.Microsecond)), ""}
 }

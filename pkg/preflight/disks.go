@@ -54,7 +54,7 @@ func judgeDisks(disks []storage.Disk, root bool) (findings []Finding, blank, all
 
 // judgeDisk evaluates a disk that is not free.
 func judgeDisk(d storage.Disk) Finding {
-	f := Finding{"disk " + d.Name, OK, d.Size.Decimal() + ", not taken: " + reason(d, inUse), ""}
+	f := Finding{"disk " + d.Name, OK, d.Size.Decimal() + ", will not be used: " + reason(d, inUse), ""}
 	switch {
 	case hasReason(d, inUse):
 	case d.Because(storage.ReasonUnknown):

@@ -53,7 +53,7 @@ func TestFindingsSayWhatIsAndWhatToDo(t *testing.T) {
 		{"AIO for none", judgeAIO(65000, 65536, 1), Blocker, "fs.aio-max-nr=1048576"},
 		{"no room for monitors", judgeSpace("/var/lib/holdfast", 500*storage.MiB), Blocker, "500 MiB free for /var/lib/holdfast"},
 
-		{"a clock that nobody sets", judgeClock(clockOf(unix.Timex{Status: unix.STA_UNSYNC}, unix.TIME_ERROR)), Warning, "not synchronised"},
+		{"a clock that nobody sets", judgeClock(clockOf(unix.Timex{Status: unix.STA_UNSYNC}, unix.TIME_ERROR)), Warning, "not synchronized"},
 		{"a clock that is off", judgeClock(clockOf(unix.Timex{Offset: -80_000_000, Status: unix.STA_NANO}, unix.TIME_OK)), Warning,
 			"off by 80ms"},
 		{"a good clock", judgeClock(clockOf(unix.Timex{Offset: 120, Esterror: 300}, unix.TIME_OK)), OK, "off by 300µs"},
@@ -167,10 +167,10 @@ func TestDisksThatAWipeFreesAreWorthALook(t *testing.T) {
 	for _, f := range findings {
 		lines = append(lines, f.Check+" "+string(f.Verdict)+" "+f.Found)
 	}
-	want := `disk system ok 4 TB, not taken: mounted
-disk old warning 4 TB, not taken: table
-disk osd ok 4 TB, not taken: held
-disk dead warning 4 TB, not taken: unknown
+	want := `disk system ok 4 TB, will not be used: mounted
+disk old warning 4 TB, will not be used: table
+disk osd ok 4 TB, will not be used: held
+disk dead warning 4 TB, will not be used: unknown
 disks ok 1 blank, 4 TB: blank (4 TB)`
 	if got := strings.Join(lines, "\n"); got != want {
 		t.Errorf("got\n%s\nwant\n%s", got, want)

@@ -83,6 +83,6 @@ func judgeClients(c clients) Finding {
 	}
 	return Finding{
 		check, Warning, reason + ", and /dev/fuse or loop devices are missing",
-		"install a kernel that has them, or do not mount volumes on this machine",
+		"install a kernel with these features, or do not mount volumes on this machine",
 	}
 }

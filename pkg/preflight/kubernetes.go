@@ -99,7 +99,8 @@ func judgeRuntime(programs, sockets []string, kubernetes bool) Finding {
 	case len(programs) > 0:
 		return Finding{check, Warning, found + " is running, but has no socket at a standard path", "see kubelet's containerRuntimeEndpoint"}
 	case len(sockets) > 0:
-		return Finding{check, Warning, found + " without a process", "start the container runtime: pods do not start without it"}
+		return Finding{check, Warning, found + " exists, but its runtime is not running",
+			"start the container runtime: pods do not start without it"}
 	}
 	return Finding{check, Warning, "no container runtime is running", "start containerd or CRI-O: pods do not start without it"}
 }

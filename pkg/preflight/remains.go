@@ -37,7 +37,8 @@ func judgeDaemons(running []process.Visible, dir string) []Finding {
 			continue
 		}
 		findings = append(findings, Finding{
-			"other Ceph", Warning, "runs here: " + found, "join that cluster instead of creating one, or do not use its disks for the new cluster",
+			"other Ceph", Warning, "running on this machine: " + found,
+			"join that cluster instead of creating one, or do not use its disks for the new cluster",
 		})
 	}
 	return findings
@@ -82,7 +83,8 @@ func judgeRemains(root string) []Finding {
 		case err != nil:
 			findings = append(findings, unreadableFinding("remains", r.dir, err))
 		case len(list) > 0:
-			findings = append(findings, Finding{"remains", Warning, fmt.Sprintf("%s of %s has %s", r.dir, r.of, abbreviateList(list)), r.means})
+			findings = append(findings, Finding{"remains", Warning, fmt.Sprintf("%s (left by %s) contains %s", r.dir, r.of, abbreviateList(list)),
+				r.means})
 		}
 	}
 	if len(findings) == 0 {

@@ -62,10 +62,10 @@ func TestAMachineIsLookedAtAsAWhole(t *testing.T) {
 	}
 	const want = `warning kubelet: kubelet (pid 50), directory /data/kubelet
 warning runtime: no container runtime is running
-warning disk sdb: 8 GB, not taken: an OSD of an unknown Ceph cluster (its label's checksum is wrong)
+warning disk sdb: 8 GB, will not be used: an OSD of an unknown Ceph cluster (its label's checksum is wrong)
 warning swap: 1 GiB
-warning other Ceph: runs here: ceph-mon of 5d2a
-warning remains: /var/lib/rook of Rook has mon-a/data
+warning other Ceph: running on this machine: ceph-mon of 5d2a
+warning remains: /var/lib/rook (left by Rook) contains mon-a/data
 ok kernel: Linux 6.1.0-40-amd64, can only mount with Ceph keys of type aes
 ok volumes: mounted with the rbd and ceph kernel modules
 ok packages: pods need no host packages; some packages for ` + "`holdfast up`" + ` are missing

@@ -35,7 +35,7 @@ func CheckSpace(dir string, free storage.Bytes, files int, size storage.Bytes) (
 			dir, free, need)
 	}
 	if wanted := storage.Bytes(files) * size; free < wanted {
-		return fmt.Sprintf("%s has %s free, and full OSDs would take %s: monitor the free space, or use fewer or smaller OSDs",
+		return fmt.Sprintf("%s has %s free, but the OSDs can grow to %s: monitor the free space, or use fewer or smaller OSDs",
 			dir, free, wanted), nil
 	}
 	return "", nil

@@ -62,7 +62,7 @@ func trouble(ctx context.Context, c ceph.Cluster, now ceph.PGs, degraded float64
 		}
 	}
 	if now.Degraded > 0 && now.Lacking > degraded {
-		return fmt.Sprintf("%d objects lack copies", now.Degraded), nil
+		return fmt.Sprintf("%d objects are degraded", now.Degraded), nil
 	}
 	return "", nil
 }

@@ -255,8 +255,8 @@ func TestTroubleIsTold(t *testing.T) {
 		"OSD_NEARFULL": func() {
 			f.checks = map[string]any{"OSD_NEARFULL": check{Severity: "HEALTH_WARN"}, "MON_CLOCK_SKEW": check{Severity: "HEALTH_WARN"}}
 		},
-		" ":                      func() { f.checks = map[string]any{"OSD_NEARFULL": check{Severity: "HEALTH_WARN", Muted: true}} },
-		"40 objects lack copies": func() { f.degraded, f.lacking = 40, 0.02 },
+		" ":                       func() { f.checks = map[string]any{"OSD_NEARFULL": check{Severity: "HEALTH_WARN", Muted: true}} },
+		"40 objects are degraded": func() { f.degraded, f.lacking = 40, 0.02 },
 	} {
 		f.checks, f.degraded = map[string]any{}, 0
 		set()
@@ -311,7 +311,7 @@ func TestNothingMovesWhileCommitsAreSlow(t *testing.T) {
 		}()
 		time.Sleep(time.Hour)
 		if text := executor.StatusOf(p, j.Records()).String(); !strings.Contains(text,
-			"held back: an OSD takes 80ms to commit, and the throttle allows at most 30ms") {
+			"delayed: an OSD has a commit latency of 80ms, but the throttle allows at most 30ms") {
 			t.Errorf("it does not say why nothing moves: %s", text)
 		}
 		if n := f.count("osd pg-upmap-items"); n > 0 {

@@ -48,7 +48,7 @@ func (p *Planner) Stale(ctx context.Context, created plan.Plan, records []execut
 				is = "gone"
 			}
 			if is != each.was[name] && !isIdleOSD(created, now.cluster.Crush, name) {
-				return fmt.Sprintf("%s%s was %s and is %s", each.what, name, each.was[name], is), nil
+				return fmt.Sprintf("%s%s was %s and is now %s", each.what, name, each.was[name], is), nil
 			}
 		}
 	}

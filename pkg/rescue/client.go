@@ -92,7 +92,7 @@ func (c *Client) send(ctx context.Context, method, path string, what any) (*http
 	}
 	request, err := http.NewRequestWithContext(ctx, method, "https://"+c.address+path, bytes.NewReader(body))
 	if err != nil {
-		return nil, fmt.Errorf("ask %s: %w", c.address, err)
+		return nil, fmt.Errorf("send a request to %s: %w", c.address, err)
 	}
 	response, err := c.http.Do(request)
 	if err != nil {

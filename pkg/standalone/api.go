@@ -38,7 +38,7 @@ func (s *Supervisor) serve(ctx context.Context) (*servers, error) {
 		local.Close()
 		return nil, s.listenError(err)
 	}
-	all := &servers{log: func(err error) { s.tools.Log.Error("server ended", obs.KeyError, err) }}
+	all := &servers{log: func(err error) { s.tools.Log.Error("server stopped", obs.KeyError, err) }}
 	base := func(net.Listener) context.Context { return ctx }
 	all.start(&http.Server{Handler: s.localHandler(), BaseContext: base, ReadHeaderTimeout: shutdownGrace}, local)
 	all.start(&http.Server{Handler: s.publicHandler(), BaseContext: base, ReadHeaderTimeout: shutdownGrace}, public)

@@ -87,7 +87,7 @@ func openDisk(name string) (disk, error) {
 	}
 	var stat unix.Stat_t
 	if err := unix.Stat(dev, &stat); err != nil {
-		return d, fmt.Errorf("look at --disk %s: %w", name, err)
+		return d, fmt.Errorf("inspect --disk %s: %w", name, err)
 	}
 	if stat.Mode&unix.S_IFMT != unix.S_IFBLK {
 		return d, fault.New(fault.Invalid, "--disk %s: %s is not a block device", name, dev)

@@ -48,7 +48,7 @@ func (s *Supervisor) disown(id int) (*child, error) {
 		s.state.OSDs[i].HandedOver = true
 		if err := s.state.save(s.dir); err != nil {
 			s.state.OSDs[i].HandedOver = false
-			return nil, fmt.Errorf("hand %s over: %w", name, err)
+			return nil, fmt.Errorf("hand over %s: %w", name, err)
 		}
 	}
 	keeper := s.children[name]

@@ -71,7 +71,7 @@ func (o *observer) run(ctx context.Context) {
 	for sleep(ctx, observeInterval) {
 		if last, _, err := o.snapshot(); err != nil || !o.idle() || time.Since(last.At) > idleObserveInterval {
 			if err := o.pollOnce(ctx, observeTimeout); err != nil && ctx.Err() == nil {
-				o.s.tools.Log.Debug("could not observe the cluster", obs.KeyError, err)
+				o.s.tools.Log.Debug("could not read the cluster's status", obs.KeyError, err)
 			}
 		}
 		if err := o.repairLaggy(ctx); err != nil && ctx.Err() == nil {
@@ -81,7 +81,7 @@ func (o *observer) run(ctx context.Context) {
 			o.s.tools.Log.Warn("could not grant the CSI users access to new pools; will retry", obs.KeyError, err)
 		}
 		if err := o.restoreRatio(ctx); err != nil && ctx.Err() == nil {
-			o.s.tools.Log.Warn("could not restore the full ratio; will be tried again", obs.KeyError, err)
+			o.s.tools.Log.Warn("could not restore the full ratio; will retry", obs.KeyError, err)
 		}
 		if err := o.s.resumeUpgrade(ctx); err != nil && ctx.Err() == nil {
 			o.s.tools.Log.Warn("could not finish the upgrade; will retry", obs.KeyError, err)
@@ -260,7 +260,7 @@ func (o *observer) refreshObservation(ctx context.Context) {
 	}
 	if time.Since(last.At) > maxObservationAge {
 		if err := o.pollOnce(ctx, within); err != nil && ctx.Err() == nil {
-			o.s.tools.Log.Debug("could not observe the cluster", obs.KeyError, err)
+			o.s.tools.Log.Debug("could not read the cluster's status", obs.KeyError, err)
 		}
 	}
 }

@@ -37,7 +37,7 @@ func (s *Supervisor) probeOnce(ctx context.Context) error {
 	defer release()
 	seen, _, _ := s.watch.snapshot()
 	if seen.At.IsZero() {
-		return fault.New(fault.Unavailable, "the cluster has not been observed yet")
+		return fault.New(fault.Unavailable, "the cluster's status has not been read yet")
 	}
 	c, err := s.connect(ctx)
 	if err != nil {

@@ -62,7 +62,7 @@ func (r *rescuer) diagnose(ctx context.Context) (err error) {
 	case len(r.damaged) > 0:
 		r.reason = "the store of " + r.damaged[0].Name() + " is unusable"
 	case r.providesKeys():
-		r.reason = r.KeyFile + " has keys that the cluster lacks"
+		r.reason = r.KeyFile + " has keys that are missing from the cluster"
 	}
 	return nil
 }

@@ -80,7 +80,7 @@ func (r *rescuer) setAside(context.Context) error {
 		}
 		err := errors.Join(os.MkdirAll(filepath.Dir(to), 0o700), os.Rename(path, to))
 		if err = cmp.Or(err, durable.SyncDir(filepath.Dir(to)), durable.SyncDir(filepath.Dir(path))); err != nil {
-			return fmt.Errorf("set %s aside: %w", path, err)
+			return fmt.Errorf("move %s to the backup directory: %w", path, err)
 		}
 	}
 	return r.enter(rescueRestoring)

@@ -229,7 +229,7 @@ func (s *Supervisor) bringUp(ctx context.Context) {
 			events.publish(localapi.Event{State: localapi.EventReady})
 			return
 		}
-		s.tools.Log.Error("startup failed; will be tried again", obs.KeyError, err, "in", bringUpRetryInterval)
+		s.tools.Log.Error("startup failed; will retry", obs.KeyError, err, "in", bringUpRetryInterval)
 		events.publish(localapi.Event{State: localapi.EventFail, Text: err.Error()})
 		if !sleep(ctx, bringUpRetryInterval) {
 			return

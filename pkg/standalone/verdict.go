@@ -51,16 +51,16 @@ func (f facts) machineChecks() (list []localapi.Check) {
 	}
 	if f.startupErr != nil {
 		add(codes.UpIncomplete, localapi.HealthWarn, "fix the cause given in the message; the step is retried automatically",
-			"bring-up is stuck: %v", f.startupErr)
+			"startup is stuck: %v", f.startupErr)
 	}
 	list = append(list, f.deadDiskChecks()...)
 	for _, d := range f.daemons {
 		switch {
 		case f.hasDeadDisk(d.Name): // the restarts are only a consequence of the dead disk
 		case slices.Contains(f.looping, d.Name):
-			add(codes.DaemonCrashloop, localapi.HealthWarn, f.logHint(d.Name+".out"), "%s ended %d times (%s)", d.Name, d.Restarts, d.LastExit)
+			add(codes.DaemonCrashloop, localapi.HealthWarn, f.logHint(d.Name+".out"), "%s exited %d times (%s)", d.Name, d.Restarts, d.LastExit)
 		case d.State == localapi.DaemonBackoff && f.state != localapi.StateStopping:
-			add(codes.DaemonDown, localapi.HealthWarn, "it will be restarted automatically; "+f.logHint(d.Name+".out"), "%s ended: %s",
+			add(codes.DaemonDown, localapi.HealthWarn, "it will be restarted automatically; "+f.logHint(d.Name+".out"), "%s exited: %s",
 				d.Name, d.LastExit)
 		}
 	}

@@ -75,7 +75,7 @@ func TestVerdict(t *testing.T) {
 		},
 		{
 			"one OSD is down", facts{observed: look(t, 2, osdDown, map[string]int{"active+undersized+degraded": 9})},
-			"HEALTH_WARN", "present, with less redundancy", "work", "1 more OSD without losing data, but writes stop", "HF-OSD-DOWN",
+			"HEALTH_WARN", "present, with reduced redundancy", "work", "1 more OSD without losing data, but writes stop", "HF-OSD-DOWN",
 		},
 		{
 			"two OSDs are down", facts{observed: look(t, 1, osdDown, map[string]int{"undersized+degraded+peered": 9})},

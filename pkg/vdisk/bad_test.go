@@ -77,7 +77,7 @@ func TestADamagedImageIsRefusedByItsField(t *testing.T) {
 		"VDI: map in header":        {"vdi", change(0x154, uint32(4)), "byte 0x154"},
 		"VDI: data in map":          {"vdi", change(0x158, uint32(mib)), "byte 0x158"},
 		"VDI: extra data":           {"vdi", change(0x17c, uint32(512)), "byte 0x17c"},
-		"VDI: entry out of range":   {"vdi", change(mib, uint32(4711)), "the map at byte 1048576"},
+		"VDI: entry out of range":   {"vdi", change(mib, uint32(4711)), "the block map at byte 1048576"},
 		"VDI: cut off":              {"vdi", shorter(4096), "truncated"},
 		"VDI: cut off in its map":   {"vdi", func(t *testing.T, p string) { must(t, os.Truncate(p, mib+8)) }, "truncated"},
 		"VMDK: grain size":          {"vmdk monolithicSparse", change(20, uint64(3)), "byte 20"},

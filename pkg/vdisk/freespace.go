@@ -99,7 +99,7 @@ func (r *Room) refuse(n need, free int64) error {
 	if r.partial.state.Mark.UpTo > 0 {
 		text += ": free some space there and repeat the command"
 	} else {
-		text += ": free some space there, or use another folder"
+		text += ": free some space there, or use another directory"
 	}
 	switch {
 	case n.target > 0 && n.copy == 0:

@@ -172,10 +172,10 @@ func TestAnExportIsRefusedBeforeItBegins(t *testing.T) {
 		not    string
 	}{
 		{Raw, 0.7, true, nil, ""},
-		{Raw, 1.4, false, []string{"the file system of ", " free, and up to ", " needed: free some space there, or use another folder"},
+		{Raw, 1.4, false, []string{"the file system of ", " free, and up to ", " needed: free some space there, or use another directory"},
 			"--format raw"},
 		{VDI, 0.7, false, []string{" of them for the intermediate raw disk", "--format raw needs ", "image convert"}, ""},
-		{VDI, 1.4, false, []string{" of them for the intermediate raw disk", "another folder"}, "--format raw"},
+		{VDI, 1.4, false, []string{" of them for the intermediate raw disk", "another directory"}, "--format raw"},
 	} {
 		r := roomOf(t, Target{Format: c.format})
 		if canShareBlocks(r.partial.file) && c.part < 1 {

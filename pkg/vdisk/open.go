@@ -255,7 +255,8 @@ func resolveInFolder(folder, name string) (string, error) {
 	clean := filepath.Clean(filepath.FromSlash(strings.ReplaceAll(name, `\`, "/")))
 	if !filepath.IsLocal(clean) {
 		return "", fault.New(fault.Precondition,
-			"the image refers to the file %q, which is not in its folder %s: put it there and correct the descriptor, if you trust the image",
+			"the image refers to the file %q, which is outside its directory %s: if you trust the image, "+
+				"move the file there and correct the descriptor",
 			name, folder)
 	}
 	return filepath.Join(folder, clean), nil

@@ -87,7 +87,7 @@ func (t *Target) checkPathFree() error {
 	if info, err := os.Stat(folder); err != nil {
 		return err
 	} else if !info.IsDir() {
-		return fault.New(fault.Invalid, "%s is not a folder", folder)
+		return fault.New(fault.Invalid, "%s is not a directory", folder)
 	}
 	if err := unix.Access(folder, unix.W_OK|unix.X_OK); err != nil {
 		return fault.New(fault.Denied, "cannot create a file in %s: %v", folder, err)

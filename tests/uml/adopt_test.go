@@ -15,7 +15,7 @@ plan adopt 2>&1 | grep 'stacks to adopt were found'
 data=b                                                             # another machine
 boot media
 not plan activate media 2> "$DIR/unknown"
-plan adopt | grep 'media .* can be taken over'
+plan adopt | grep 'media .* can be adopted'
 plan adopt media | grep 'mount it at /mnt/media'
 not mountpoint -q /mnt/media                                       # it was only shown
 plan adopt media --yes

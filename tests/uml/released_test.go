@@ -92,7 +92,7 @@ echo SCRIPT-OK
 `
 
 const adoptDescribedScript = agentTools + `
-plan adopt | grep 'media .* can be taken over'
+plan adopt | grep 'media .* can be adopted'
 plan adopt media --yes
 grep kept /mnt/media/file
 umount /mnt/media

@@ -62,7 +62,7 @@ boot m
 plan activate m
 grep data /mnt/m/file
 data=other
-plan adopt | grep -E 'm .* 708 MiB +3 +- +can be taken over'       # all three say what they are of
+plan adopt | grep -E 'm .* 708 MiB +3 +- +can be adopted'       # all three say what they are of
 data=data
 boot m
 

@@ -107,7 +107,7 @@ const olderKernelScript = `
 set -eu
 if "$DIR/holdfast" --data-dir "$DIR/data" plan activate --device /dev/ubda --device /dev/ubdb media 2> "$DIR/error"; then exit 1; fi
 cat "$DIR/error"
-grep -qF "Linux $(uname -r) refuses; boot Linux 6.19" "$DIR/error"
+grep -qF "Linux $(uname -r) does not support; boot Linux 6.19" "$DIR/error"
 if grep -q 'are missing' "$DIR/error"; then exit 1; fi
 echo SCRIPT-OK
 `

@@ -40,7 +40,7 @@ func writeAll(dir string, of func() (files, error)) error {
 		return err
 	}
 	if err := os.MkdirAll(dir, 0o755); err != nil {
-		return fmt.Errorf("make directory: %w", err)
+		return fmt.Errorf("create directory: %w", err)
 	}
 	for name, text := range list {
 		if err := os.WriteFile(filepath.Join(dir, name), []byte(text), 0o644); err != nil {

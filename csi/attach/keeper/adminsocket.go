@@ -21,7 +21,7 @@ func clientAddress(ctx context.Context, socket string) (string, error) {
 	defer conn.Close()
 	_ = conn.SetDeadline(time.Now().Add(10 * time.Second)) // cannot fail on a unix socket
 	if _, err := io.WriteString(conn, `{"prefix": "status", "format": "json"}`+"\x00"); err != nil {
-		return "", fmt.Errorf("ask ceph-fuse: %w", err)
+		return "", fmt.Errorf("query ceph-fuse: %w", err)
 	}
 	var size uint32
 	if err := binary.Read(conn, binary.BigEndian, &size); err != nil {

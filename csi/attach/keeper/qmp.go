@@ -60,7 +60,7 @@ func qmpAnswer(decoder *json.Decoder, command string) error {
 		}
 		switch {
 		case response.Error != nil:
-			return fmt.Errorf("%s: qemu-storage-daemon says: %s", command, response.Error.Desc)
+			return fmt.Errorf("%s: qemu-storage-daemon reports: %s", command, response.Error.Desc)
 		case response.Event == "":
 			return nil
 		}

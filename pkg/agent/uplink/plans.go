@@ -146,7 +146,7 @@ func (u *Uplink) reportSubjects(ctx context.Context) error {
 			return err
 		}
 		if err != nil {
-			u.Log.Debug("cannot report the state of a plan's subject to the coordinators", obs.KeyPlan, id, obs.KeyError, err)
+			u.Log.Debug("cannot report the state of a stack or OSD to the coordinators", obs.KeyPlan, id, obs.KeyError, err)
 		}
 	}
 	u.reportedGeneration = generation

@@ -43,7 +43,7 @@ func (c *cluster) Barrier(ctx context.Context, pool string) error {
 			return do(ctx, c, "query the OSDs of pool "+pool+" for the newest map", func() error {
 				return c.withPool(pool, "", func(ioctx *rados.IOContext) error {
 					if _, err := ioctx.Stat(name); err != nil && !errors.Is(err, rados.ErrNotFound) {
-						return fmt.Errorf("look for %s: %w", name, err)
+						return fmt.Errorf("check whether %s exists: %w", name, err)
 					}
 					return nil
 				})

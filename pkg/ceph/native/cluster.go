@@ -154,7 +154,7 @@ func managerError(err error, status string) error {
 // withStatus adds the daemon's status message to an error.
 func withStatus(err error, daemon, status string) error {
 	if status = strings.TrimSpace(status); err != nil && status != "" {
-		return fmt.Errorf("%w (the %s says: %s)", err, daemon, status)
+		return fmt.Errorf("%w (the %s reports: %s)", err, daemon, status)
 	}
 	return err
 }

@@ -37,7 +37,7 @@ func (g *imageGroups) do(ctx context.Context, verb, group string, fn func(*rados
 // Supported checks whether librbd can clone from group snapshots. It detects this through another function that was added in the same
 // release: it calls that function for a nonexistent group, and checks whether go-ceph finds it in librbd.
 func (g *imageGroups) Supported(ctx context.Context) error {
-	err := g.do(ctx, "look for", groupSnapshot, func(ioctx *rados.IOContext) error {
+	err := g.do(ctx, "look up", groupSnapshot, func(ioctx *rados.IOContext) error {
 		_, err := rbd.GroupSnapGetInfo(ioctx, groupSnapshot, groupSnapshot)
 		return err
 	})

@@ -43,7 +43,7 @@ func (n *Node) Apply(ctx context.Context, c fsm.Command) (fsm.Answer, error) {
 	}
 	response, ok := future.Response().(fsm.Answer)
 	if !ok {
-		return fsm.Answer{}, fmt.Errorf("command %s gave %T", c.Kind, future.Response())
+		return fsm.Answer{}, fmt.Errorf("command %s returned a result of the unexpected type %T", c.Kind, future.Response())
 	}
 	return response, nil
 }

@@ -131,7 +131,7 @@ func (c *Config) defaults() {
 // claimDir creates a member's directory, and refuses the directory of another member.
 func claimDir(dir, name string) error {
 	if err := os.MkdirAll(dir, 0o700); err != nil {
-		return fmt.Errorf("create directory of coordinator: %w", err)
+		return fmt.Errorf("create the coordinator's directory: %w", err)
 	}
 	path := filepath.Join(dir, "name")
 	data, err := os.ReadFile(path)
@@ -142,7 +142,7 @@ func claimDir(dir, name string) error {
 		}
 		return nil
 	case err != nil:
-		return fmt.Errorf("read name of coordinator: %w", err)
+		return fmt.Errorf("read the coordinator's name: %w", err)
 	case string(data) != name:
 		return fault.New(fault.Invalid, "%s belongs to coordinator %q, not %q", dir, data, name)
 	}

@@ -346,7 +346,7 @@ const (
 // Ask stores a request for the process that runs the plan.
 func Ask(dir string, id plan.ID, w Wish) error {
 	if err := durable.WriteFile(filepath.Join(dir, string(id)+string(w)), nil, 0o600); err != nil {
-		return fmt.Errorf("ask plan %s: %w", id, err)
+		return fmt.Errorf("store the pause or cancel request for plan %s: %w", id, err)
 	}
 	return nil
 }

@@ -58,7 +58,7 @@ func SpreadInternalPools(ctx context.Context, c ceph.Cluster, maxStored storage.
 			continue
 		}
 		if err := spreadOver(ctx, c, p.GetName(), domains[i]); err != nil {
-			return fmt.Errorf("give pool %s the failure domain %s: %w", p.GetName(), domains[i], err)
+			return fmt.Errorf("set the failure domain of pool %s to %s: %w", p.GetName(), domains[i], err)
 		}
 	}
 	return nil
@@ -108,7 +108,8 @@ func holdOutside(dump cephadmin.Tree, domains []string, osds []int) (ready []int
 			host = dump.Nodes[i].Name
 		}
 		if i := slices.IndexFunc(domains, func(d string) bool { return tree.ancestor(host, d) == "" }); i >= 0 {
-			held = append(held, fmt.Sprintf("osd.%d gets no data until host %s is in a %s, which is a pool's failure domain", osd, host, domains[i]))
+			held = append(held, fmt.Sprintf("osd.%d gets no data until host %s is in a %s, because a pool uses that failure domain", osd, host,
+				domains[i]))
 		} else {
 			ready = append(ready, osd)
 		}

@@ -49,13 +49,13 @@ func (r *LaggyRepair) Run(ctx context.Context, c cephadmin.Conn, s Snapshot) (id
 	}
 	if len(pgs) > 0 && s.UpOSDs() == 1 {
 		if err := cephadmin.OSDDown(ctx, c, pgs[0].Acting[0]); err != nil {
-			return nil, fmt.Errorf("make the PGs of osd.%d peer again: %w", pgs[0].Acting[0], err)
+			return nil, fmt.Errorf("repeer the PGs of osd.%d: %w", pgs[0].Acting[0], err)
 		}
 		return ids, nil
 	}
 	for _, id := range ids {
 		if err := cephadmin.RepeerPG(ctx, c, id); err != nil {
-			return nil, fmt.Errorf("make PG %s peer again: %w", id, err)
+			return nil, fmt.Errorf("repeer PG %s: %w", id, err)
 		}
 	}
 	return ids, nil

@@ -104,7 +104,7 @@ func (e Evidence) action(code codes.Code) string {
 	case codes.PoolNearFull:
 		general = "delete unneeded data, or add capacity"
 	case codes.WritesStalled:
-		general = "look for OSDs or disks that hang: `" + general + "`"
+		general = "check for hung OSDs or disks: `" + general + "`"
 	default:
 	}
 	return cmp.Or(own, general)

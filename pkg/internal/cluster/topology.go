@@ -158,7 +158,8 @@ func (h hierarchy) conflictIn(chain []Move, uses map[string][]Move) string {
 				same[0].Bucket, same[0].Parent, same[1].Bucket, same[1].Parent, unique)
 		case exists && !h.isBelow(m.Bucket.Name, m.Parent.Name):
 			if left, found := h.unlabelledAncestor(m.Bucket.Name, chain); found {
-				return fmt.Sprintf("it would leave %s, and no label names its %s: add that label, or use `ceph osd crush move`", left, left.Type)
+				return fmt.Sprintf("the move would take it out of %s, and the node has no label for its %s: add that label, "+
+					"or use `ceph osd crush move`", left, left.Type)
 			}
 		}
 	}

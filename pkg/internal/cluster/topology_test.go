@@ -69,7 +69,7 @@ func TestHostsMoveWithoutAPlanOnlyIfNoDataMoves(t *testing.T) {
 			tree: []string{"root=default zone=a rack=r1 host=n1", "root=ssd host=n2"}, wanted: Locations{"n1": {a}, "n2": {a}, "n3": {b}}, all: true,
 		},
 		"an administrator's rack outside of the zone": {
-			tree: []string{"root=default rack=r1 host=new"}, wanted: Locations{"new": {a}}, conflict: "it would leave rack r1",
+			tree: []string{"root=default rack=r1 host=new"}, wanted: Locations{"new": {a}}, conflict: "take it out of rack r1",
 		},
 		"one rack name in two zones": {
 			tree: []string{"root=default host=n1", "root=default host=n2"}, wanted: Locations{"n1": {rack, a}, "n2": {rack, b}}, all: true,

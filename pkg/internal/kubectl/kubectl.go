@@ -106,8 +106,8 @@ func (c Client) MonitorPod(ctx context.Context, container string) (pod string, r
 			"cannot run a command in any monitor pod in the namespace %s: %w", c.Namespace, errors.Join(failures...))
 	}
 	return "", false, fault.New(fault.Unavailable,
-		"no monitor pod is running in the namespace %s: `kubectl get cephclusters.holdfast.io --all-namespaces` shows the cluster's namespace "+
-			"and what it waits for",
+		"no monitor pod is running in the namespace %s: `kubectl get cephclusters.holdfast.io --all-namespaces` shows the cluster's "+
+			"namespace and status",
 		c.Namespace)
 }
 

@@ -4,13 +4,13 @@ func texts() map[Code]Text {
 	return map[Code]Text{
 		ClusterDown: {
 			Meaning:  "No daemon of the cluster in this directory is running.",
-			Impact:   "Volumes cannot be used. The data is on disk and stays untouched.",
+			Impact:   "Volumes cannot be used. The data is on disk and is not modified.",
 			Diagnose: "`holdfast status`. The end of DIR/log/holdfastd.log shows when and why the cluster stopped.",
 			Fix:      "`holdfast up --data-dir DIR`",
 			Verify:   "`holdfast status` shows HEALTH_OK.",
 		},
 		SupervisorDown: {
-			Meaning:  "Ceph's daemons run, but the supervisor that restarts them does not.",
+			Meaning:  "Ceph's daemons are running, but the supervisor that restarts them is not.",
 			Impact:   "Volumes work. If a daemon dies now, nothing restarts it, and `holdfast status` shows old values.",
 			Diagnose: "The end of DIR/log/holdfastd.log shows how the supervisor exited.",
 			Fix:      "`holdfast up --data-dir DIR` starts a new supervisor. It takes over the running daemons and interrupts nothing.",
@@ -29,12 +29,13 @@ func texts() map[Code]Text {
 				"Mounted volumes may work for a while.",
 			Diagnose: "`holdfast status` lists the daemons. DIR/log/mon.a.log is the log of the first monitor.",
 			Fix:      "If a restart is in progress, wait for it. If a monitor keeps exiting, its log names the reason, which is often a full disk.",
-			Verify:   "The age that `holdfast status` shows stays below ten seconds.",
+			Verify:   "`holdfast status` shows values that are less than ten seconds old.",
 		},
 		MetricsSilent: {
 			Meaning: "Prometheus gets no metrics from a process of Holdfast. Only Prometheus can notice this, so `holdfast status` never " +
 				"shows this code.",
-			Impact: "No other problem on that machine raises an alert. If the machine or the cluster is down, its volumes cannot be used.",
+			Impact: "While the metrics are missing, other problems on that machine raise no alerts. If the machine or the cluster is down, " +
+				"its volumes cannot be used.",
 			Diagnose: "The alert's label `instance` names the address. On that machine run `holdfast status`. " +
 				"The Targets page of Prometheus shows the error of the last attempt.",
 			Fix: "If the machine is down, start it. If the cluster is down, run `holdfast up`. If both are up, check the address and the " +
@@ -92,7 +93,7 @@ func texts() map[Code]Text {
 			Verify: "`holdfast status` reports that writes work.",
 		},
 		DataUnknown: {
-			Meaning: "There is no current report on some placement groups, so Holdfast cannot tell whether their data is safe.",
+			Meaning: "There is no current report on some placement groups, so Holdfast cannot determine whether their data is safe.",
 			Impact: "None if it lasts a few seconds after a start or after a pool was created. If it lasts longer, the data of these placement " +
 				"groups is probably unavailable.",
 			Diagnose: "`holdfast status` shows which daemons run. `ceph pg dump_stuck stale` lists the placement groups and their last OSDs.",
@@ -130,7 +131,7 @@ func texts() map[Code]Text {
 			Verify:   "`ceph crash ls-new` prints nothing.",
 		},
 		CSIDown: {
-			Meaning:  "A CSI service should run, but its socket does not respond.",
+			Meaning:  "A CSI service should be running, but its socket does not respond.",
 			Impact:   "Volumes cannot be created, mounted or unmounted. Mounted volumes work.",
 			Diagnose: "DIR/log/csi.out.",
 			Fix:      "The supervisor restarts the service. If the service keeps exiting, the log names the reason.",
@@ -188,15 +189,15 @@ func texts() map[Code]Text {
 			Verify: "`holdfast status` shows that writes work.",
 		},
 		HostNearFull: {
-			Meaning: "The file system that holds the cluster's directory has little free space. The files of the OSDs and the logs on " +
-				"it still grow.",
+			Meaning: "The file system that contains the cluster's directory has little free space. " +
+				"The OSDs' files and the logs are stored there and keep growing.",
 			Impact:   "None yet. When no space is left, the OSDs stop.",
 			Diagnose: "`df -h DIR`; `du -sh DIR/*`.",
 			Fix:      "Free some space on this file system. Files that do not belong to the cluster also use this space.",
 			Verify:   "`holdfast status` shows no HF-HOST-NEARFULL.",
 		},
 		HostFull: {
-			Meaning:  "The file system that holds the cluster's directory has almost no free space.",
+			Meaning:  "The file system that contains the cluster's directory has almost no free space.",
 			Impact:   "OSDs and monitors stop before they lose data. Stored data is intact.",
 			Diagnose: "`df -h DIR`; `du -sh DIR/*`.",
 			Fix:      "Free some space on this file system now. If daemons have exited, run `holdfast up` afterwards.",
@@ -213,7 +214,7 @@ func texts() map[Code]Text {
 		CopiesFew: {
 			Meaning: "Disks or hosts were added since the pools' number of copies was set, so the data could have more copies, " +
 				"or copies on different hosts.",
-			Impact:   "None now. The data survives fewer failures than it could.",
+			Impact:   "None now. The pools tolerate fewer failures than the hardware would allow.",
 			Diagnose: "`holdfast pool raise` shows the plan, and how much data Ceph copies for it.",
 			Fix:      "`holdfast pool raise --yes`. To leave the pools as they are, set their flag: `ceph osd pool set POOL nosizechange true`.",
 			Verify:   "`holdfast status` shows no HF-COPIES-FEW.",
@@ -225,7 +226,7 @@ func texts() map[Code]Text {
 			Diagnose: "`holdfast volume orphans` lists each orphan, the reason, and the effect of deleting it. " +
 				"`holdfast volume why-pending NAME` explains why a claim is pending.",
 			Fix: "`holdfast volume orphans --delete --dry-run` prints the token that deletes them. Holdfast checks each orphan again before " +
-				"it deletes the orphan. An orphan that a client has open stays; stop the client first.",
+				"it deletes the orphan. An orphan that a client has open is not deleted; stop the client first.",
 			Verify: "`holdfast volume orphans` lists nothing.",
 		},
 		KeysNotExported: {
@@ -243,7 +244,7 @@ func texts() map[Code]Text {
 			Diagnose: "`holdfast disks list --health`; `smartctl --all DEVICE`; `dmesg`.",
 			Fix: "Replace the disk while it still works, and leave it connected meanwhile: " +
 				"`holdfast plan grow STACK --step replace:OLD=NEW`, or `holdfast osd replace ID DISK`. Holdfast has already proposed a plan if the " +
-				"disk carries an OSD, or if it belongs to a stack and a free disk is large enough: `holdfast plan list`.",
+				"disk contains an OSD, or if it belongs to a stack and a free disk is large enough: `holdfast plan list`.",
 			Verify: "`holdfast agent status` shows no HF-DISK-FAILING.",
 		},
 		DiskWorn: {
@@ -252,7 +253,7 @@ func texts() map[Code]Text {
 			Impact:   "None yet. Such disks fail more often than others.",
 			Diagnose: "`holdfast disks list --health`; `smartctl --all DEVICE`.",
 			Fix:      "Keep a spare disk of at least the same size ready. If the number of replaced sectors grows, replace the disk.",
-			Verify:   "The number stays the same for weeks, or the disk is replaced.",
+			Verify:   "The number of replaced sectors stays the same for weeks, or the disk is replaced.",
 		},
 		DiskGone: {
 			Meaning:  "A disk of a storage stack is no longer in this machine.",
@@ -264,13 +265,13 @@ func texts() map[Code]Text {
 		},
 		ArrayDown: {
 			Meaning:  "An array of a storage stack is not running, or the agent could not read the state of the arrays.",
-			Impact:   "If one array is missing, the stack's volume cannot be used. The data is on the disks and stays untouched.",
+			Impact:   "If one array is missing, the stack's volume cannot be used. The data is on the disks and is not modified.",
 			Diagnose: "`cat /proc/mdstat`. `holdfast disks list` shows which disks are present.",
 			Fix:      "Put the missing disks back, then run `holdfast plan activate STACK`.",
 			Verify:   "`holdfast agent status` shows no HF-ARRAY-DOWN.",
 		},
 		ArrayDegraded: {
-			Meaning:  "An array lacks a disk, or is copying data to a disk that was missing.",
+			Meaning:  "An array is missing a disk, or is copying data to a disk that was missing.",
 			Impact:   "All data is available. The array tolerates fewer disk failures; the message shows how many.",
 			Diagnose: "`holdfast agent status`; `cat /proc/mdstat`.",
 			Fix: "If the array is copying data, wait. Otherwise put the disk back or replace it: " +
@@ -279,8 +280,8 @@ func texts() map[Code]Text {
 		},
 		ArrayMismatch: {
 			Meaning: "The last scrub of an array found parity that does not match the data.",
-			Impact: "All data reads as before. If a disk fails, the affected blocks may be rebuilt with wrong data. " +
-				"md cannot tell which disk is wrong.",
+			Impact: "All data is still readable. If a disk fails, the affected blocks may be rebuilt with wrong data. " +
+				"md cannot determine which disk has the wrong data.",
 			Diagnose: "`smartctl --all` for the array's disks, and `dmesg` for errors of disks, cables and memory. " +
 				"A power failure during a reshape also has this effect.",
 			Fix: "First find and remove the cause. Then compare your files with a backup, and let md write the parity again: " +
@@ -290,7 +291,7 @@ func texts() map[Code]Text {
 		},
 		PlanStopped: {
 			Meaning: "An approved plan has stopped at a step, because a program failed or the disks are not in the state that the step needs.",
-			Impact: "The data is as safe as the plan states for this step. The stack or OSD is between its old and its planned state, " +
+			Impact: "The data has the redundancy that the plan shows for this step. The stack or OSD is between its old and its planned state, " +
 				"and you cannot create another plan for it.",
 			Diagnose: "`holdfast plan list`. The message names the step and the reason. `holdfast disks list` shows the disks.",
 			Fix: "Fix the cause that the message names, then run `holdfast plan resume ID`. If the plan can never finish, " +
@@ -298,8 +299,9 @@ func texts() map[Code]Text {
 			Verify: "`holdfast plan watch ID` shows the plan completed or abandoned.",
 		},
 		CoordinatorNoLeader: {
-			Meaning:  "The reporting coordinator has no known leader. Most coordinators are down or unreachable, or an election is in progress.",
-			Impact:   "No plan can be approved, and no further step starts. The data stays untouched, and Ceph finishes what it has started.",
+			Meaning: "The reporting coordinator has no known leader. Most coordinators are down or unreachable, or an election is in progress.",
+			Impact: "No plan can be approved, and no further step starts. The data is not affected, " +
+				"and Ceph finishes the data movement that is in progress.",
 			Diagnose: "`holdfast coordinator status` shows which coordinators respond. The log of each coordinator shows the reason.",
 			Fix: "Start the coordinators that are down, and repair the network between them. If most of them are permanently lost, " +
 				"follow docs/coordinators.md.",
@@ -326,7 +328,8 @@ func texts() map[Code]Text {
 		},
 		BalancerOn: {
 			Meaning: "The balancer of Ceph's manager is on, although the coordinators balance the data.",
-			Impact: "Both move placement groups and undo each other's work. Plans stop, because the balancer changes the upmaps that the " +
+			Impact: "The balancer and the coordinators both move placement groups, and undo each other's work. Plans stop, " +
+				"because the balancer changes the upmaps that the " +
 				"plans start from.",
 			Diagnose: "`ceph balancer status`. The log of the coordinators shows why they could not switch the balancer off.",
 			Fix: "Run `ceph balancer off`. If the coordinators' Ceph user lacks permission to do this, add the capability " +
@@ -345,7 +348,7 @@ func texts() map[Code]Text {
 		},
 		StackDown: {
 			Meaning:  "A storage stack of this machine did not start. Too many of its disks are missing, or the present disks lack the newest data.",
-			Impact:   "The stack's volume and file system cannot be used. The data is on the disks and stays untouched.",
+			Impact:   "The stack's volume and file system cannot be used. The data is on the disks and is not modified.",
 			Diagnose: "`holdfast disks list` shows which disks are present. Also see `cat /proc/mdstat` and `dmesg`.",
 			Fix:      "Put the missing disks back. Then run `holdfast plan activate NAME`, or restart the agent.",
 			Verify:   "`holdfast agent status` shows no HF-STACK-DOWN, and the file system is mounted.",
@@ -353,11 +356,11 @@ func texts() map[Code]Text {
 		KeysOld: {
 			Meaning: "The cluster uses or allows keys of the older type (aes). A client with such a key can forge caps (CVE-2025-30156), " +
 				"so Ceph 19.2.6 and 20.2.4 warn of these keys. Kernels before Linux 7.0 support no other type.",
-			Impact:   "None for the data. A new cluster has one such key on purpose: nodes mount volumes with the key of client.hf-csi-node.",
+			Impact:   "The data is not affected. A new cluster has one such key on purpose: nodes mount volumes with the key of client.hf-csi-node.",
 			Diagnose: "`ceph health detail` names the keys. `uname -r` shows the kernel of a node.",
 			Fix: "To renew the keys of the daemons, run `holdfast down` and then `holdfast up`. To renew the key of a user, " +
-				"run `ceph auth rotate --key-type aes256k client.NAME`, then `holdfast down` and `holdfast up`, and put the new key into the Secrets " +
-				"that hold the old one. Renew the key of client.hf-csi-node only when all nodes run Linux 7.0 or newer. " +
+				"run `ceph auth rotate --key-type aes256k client.NAME`, then `holdfast down` and `holdfast up`, and put the new key into the " +
+				"Secrets that contain the old one. Renew the key of client.hf-csi-node only when all nodes run Linux 7.0 or newer. " +
 				"The operator does not renew existing keys.",
 			Verify: "`ceph health detail` shows no AUTH_INSECURE_SERVICE_KEY_TYPE.",
 		},
@@ -365,7 +368,7 @@ func texts() map[Code]Text {
 			Meaning:  "Ceph reports a condition for which Holdfast has no code of its own. The message contains Ceph's name and text for it.",
 			Impact:   "See Ceph's text.",
 			Diagnose: "`ceph health detail`",
-			Fix:      "Ceph's documentation describes each name on its page \"Health checks\".",
+			Fix:      "Ceph's documentation describes each check on its page \"Health checks\".",
 			Verify:   "`ceph health` shows HEALTH_OK.",
 		},
 	}

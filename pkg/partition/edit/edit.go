@@ -69,7 +69,7 @@ const alignment = 1 << 20
 func Read(disk io.ReaderAt, size int64) (*Table, error) {
 	sector := make([]byte, mbrSize)
 	if size < 2*alignment {
-		return nil, fault.New(fault.NotFound, "a disk of %d bytes has no partitions", size)
+		return nil, fault.New(fault.NotFound, "the disk is too small for partitions (%d bytes)", size)
 	}
 	if _, err := disk.ReadAt(sector, 0); err != nil {
 		return nil, fmt.Errorf("read sector 0: %w", err)

@@ -66,8 +66,9 @@ func mbrSectorSize(disk io.ReaderAt, size int64, record []byte) (int64, error) {
 	case device == smallSector || device == largeSector:
 		return device, nil
 	case large.filled > small.filled:
-		return 0, fault.New(fault.Unsupported, "cannot tell whether the MBR uses 512-byte or 4096-byte sectors, because no known file system "+
-			"was found: use the disk itself, or a loop device created with `losetup --sector-size`")
+		return 0, fault.New(fault.Unsupported,
+			"cannot determine whether the MBR uses 512-byte or 4096-byte sectors, because no known file system "+
+				"was found: use the disk itself, or a loop device created with `losetup --sector-size`")
 	}
 	return smallSector, nil
 }

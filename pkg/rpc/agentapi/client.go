@@ -111,7 +111,7 @@ func (c *Client) send(ctx context.Context, method, path string, query any) (*htt
 	}
 	request, err := http.NewRequestWithContext(ctx, method, "http://holdfast"+path, bytes.NewReader(body))
 	if err != nil {
-		return nil, fmt.Errorf("make request: %w", err)
+		return nil, fmt.Errorf("create the request: %w", err)
 	}
 	response, err := c.http.Do(request)
 	switch {

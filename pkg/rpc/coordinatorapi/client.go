@@ -224,7 +224,7 @@ func Once[T any](
 	s, err := Call(ctx, c, func(ctx context.Context, api coordinatorv1.CoordinatorClient, o ...CallOption) (*coordinatorv1.Status, error) {
 		s, err := api.GetStatus(ctx, &coordinatorv1.GetStatusRequest{}, o...)
 		if err == nil && s.GetLeader().GetAddress() == "" {
-			err = status.Error(codes.Unavailable, "nobody leads")
+			err = status.Error(codes.Unavailable, "no leader")
 		}
 		return s, err
 	})

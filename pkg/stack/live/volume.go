@@ -69,7 +69,7 @@ func (s *pvCreate) Check(ctx context.Context) (executor.State, error) {
 	}
 	held, err := s.GPT.Signatures(ctx, device)
 	if err == nil && len(held) > 0 {
-		err = fault.New(fault.Precondition, "array %s holds %s", device, strings.Join(held, ", "))
+		err = fault.New(fault.Precondition, "array %s already contains %s", device, strings.Join(held, ", "))
 	}
 	return executor.Todo, err
 }
@@ -234,11 +234,11 @@ func (s *makeFS) Check(ctx context.Context) (executor.State, error) {
 	case info.Type == s.args.Volume.FileSystem:
 		return executor.Done, nil
 	case info.Type != "":
-		return executor.Todo, fault.New(fault.Precondition, "volume %s holds %s", s.device(), info.Type)
+		return executor.Todo, fault.New(fault.Precondition, "volume %s already contains %s", s.device(), info.Type)
 	}
 	held, err := s.GPT.Signatures(ctx, s.device())
 	if err == nil && len(held) > 0 && held[0] != s.args.Volume.FileSystem {
-		err = fault.New(fault.Precondition, "volume %s holds %s", s.device(), strings.Join(held, ", "))
+		err = fault.New(fault.Precondition, "volume %s already contains %s", s.device(), strings.Join(held, ", "))
 	}
 	return executor.Todo, err
 }

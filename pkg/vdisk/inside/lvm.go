@@ -171,7 +171,7 @@ func newGroup(disk content.Disk, name string, vg section, id string) (*Group, er
 		if v.Linear {
 			var err error
 			if v.Content, _, err = probe(g.Disk(disk, v), 0, v.Size); err != nil {
-				return nil, fmt.Errorf("look into %s/%s: %w", name, key, err)
+				return nil, fmt.Errorf("inspect volume %s/%s: %w", name, key, err)
 			}
 		}
 		g.Volumes = append(g.Volumes, v)

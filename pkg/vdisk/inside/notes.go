@@ -46,7 +46,7 @@ func (l *Layout) Notes(grown Part) (notes []string) {
 		reason := "an MBR cannot address that space"
 		if next >= 0 {
 			reason = fmt.Sprintf(
-				"partition %d can only grow up to the start of partition %d; first move the latter to the end of the disk with a partition editor",
+				"partition %d can only grow up to the start of partition %d; first move that partition to the end of the disk with a partition editor",
 				grown.Number, l.Parts[next].Number)
 		} else if l.Table.Kind == edit.GPT {
 			reason = "the GPT reserves that space"

@@ -145,7 +145,7 @@ func (h *Header) check(length int64) error {
 		return invalid("number of blocks", atBlocks, "is %d, but %d bytes need %d blocks of %d bytes",
 			h.Blocks, h.Size, (h.Size+uint64(h.BlockSize)-1)/uint64(h.BlockSize), h.BlockSize)
 	case h.Allocated > h.Blocks:
-		return invalid("number of allocated blocks", atAllocated, "is %d, of %d", h.Allocated, h.Blocks)
+		return invalid("number of allocated blocks", atAllocated, "is %d, but the image has only %d blocks", h.Allocated, h.Blocks)
 	case h.MapOffset < headerSize || h.MapOffset%4 != 0:
 		return invalid("offset of the map", atMap, "is %d: it must be after the header", h.MapOffset)
 	case h.mapEnd() > int64(h.DataOffset):

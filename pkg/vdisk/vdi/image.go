@@ -84,7 +84,7 @@ func (i *Image) Piece(off int64) (content.Span, io.ReaderAt, error) {
 	at := i.blockAt(entry)
 	last := i.blocks[run-1]
 	if end := at + s.End() - first*size; end > i.length {
-		return s, nil, fault.New(fault.Invalid, "the map at byte %d places block %d at the file's block %d, which ends at byte %d, "+
+		return s, nil, fault.New(fault.Invalid, "the block map at byte %d places block %d at file block %d, which ends at byte %d, "+
 			"but the file has only %d bytes: it is truncated, or the map is damaged",
 			int64(i.MapOffset)+4*(run-1), run-1, last, i.blockAt(last)+size, i.length)
 	}

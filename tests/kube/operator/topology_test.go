@@ -117,7 +117,7 @@ func testAddressRanges(t *testing.T, b bed) {
 }
 
 func testToolboxAndModules(t *testing.T, b bed) {
-	b.awaitPluginStatus(t, "the image has no module nonesuch", "serves no dashboard")
+	b.awaitPluginStatus(t, "the image has no module nonesuch", "does not provide the Ceph dashboard")
 	var manager struct{ Modules []string }
 	must(t, json.Unmarshal([]byte(b.tools(t, "ceph mgr dump")), &manager))
 	if !slices.Contains(manager.Modules, "stats") {

@@ -34,7 +34,7 @@ func TestUpgrade(t *testing.T) {
 	eventually(t, "the newer release on all daemons", func() (bool, string) {
 		runs, task := b.status(t, "ceph"), b.status(t, "task")
 		both = both || strings.Contains(runs, "18.") && strings.Contains(runs, "20.")
-		counted = counted || strings.Contains(task, " daemons run with their new settings: ")
+		counted = counted || strings.Contains(task, " daemons have been updated: ")
 		return strings.HasPrefix(runs, "20.") && task == "", runs + ": " + task
 	})
 	if !both || !counted {

@@ -277,7 +277,7 @@ func uses() []trap {
 			l.poke(d[0], 0, make([]byte, 2<<20))
 			l.poke(d[0], -1<<20, make([]byte, 1<<20))
 			return d
-		}, storage.ReasonBusy, "open exclusively"},
+		}, storage.ReasonBusy, "opened exclusively"},
 		{"swap in use", func(l *lab) []drive {
 			d := written(spec{}, []string{"mkswap", "PATH"}, []string{"swapon", "PATH"})(l)
 			return d
@@ -302,7 +302,7 @@ func uses() []trap {
 			d := l.add(spec{})
 			l.keepOpen(d, os.O_RDWR|unix.O_EXCL)
 			return one(d)
-		}, storage.ReasonBusy, "open exclusively"},
+		}, storage.ReasonBusy, "opened exclusively"},
 		{"locked by a program", func(l *lab) []drive {
 			d := l.add(spec{})
 			f := l.keepOpen(d, os.O_RDWR)
@@ -332,7 +332,7 @@ func natures() []trap {
 		}, storage.ReasonMultipath, "paths to one disk"},
 		{"a sector at the start that cannot be read", func(l *lab) []drive {
 			return one(l.broken(0))
-		}, storage.ReasonUnknown, "no answer: read 136 KiB at byte 0: input/output error"},
+		}, storage.ReasonUnknown, "could not be checked: read 136 KiB at byte 0: input/output error"},
 		{"a sector at the end that cannot be read", func(l *lab) []drive {
 			return one(l.broken(131064))
 		}, storage.ReasonUnknown, "input/output error"},
