@@ -164,9 +164,9 @@ func (w world) inventory(root *crush.Bucket) placement.Inventory {
 	return v
 }
 
-// ForImages lists the RBD pools that this package created, and the pools marked by AllowVolumes. This package's pools are recognized by a
-// CRUSH rule with the same name as the pool. If a pool's replication was changed later, it is recognized by the number of copies recorded
-// in its metadata. ForImages queries the monitors, because ceph.Cluster may not yet know about a pool that was just created.
+// ForImages lists the RBD pools that may contain volumes: those marked by AllowVolumes, and those that this package created. A pool counts
+// as created by this package if its CRUSH rule has the pool's name, or if its metadata records a replica count (raising the count may
+// replace the rule). ForImages queries the monitors, because the cached pool list of ceph.Cluster may lack a new pool.
 func ForImages(ctx context.Context, c ceph.Cluster) ([]string, error) {
 	dump, err := cephadmin.OSDDump(ctx, c)
 	if err != nil {
