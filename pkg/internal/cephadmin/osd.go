@@ -106,6 +106,8 @@ type OSDDevices struct {
 	ID      int    `json:"id"`
 	Host    string `json:"hostname"`
 	Devices string `json:"devices"` // the kernel's names of the whole disks below its data and its DB, separated by commas
+	// DeviceIDs has NAME=VENDOR_MODEL_SERIAL for each of these disks that has a serial number, separated by commas.
+	DeviceIDs string `json:"device_ids"`
 }
 
 // AllOSDDevices returns the hardware of all OSDs.

@@ -1,6 +1,7 @@
 package cluster
 
 import (
+	"cmp"
 	"context"
 	"fmt"
 	"slices"
@@ -45,28 +46,65 @@ type reportedDisks struct {
 	shared map[int]string
 }
 
-// get returns Snapshot.Disks. It ignores the OSDs that are down, because their disks may have other names by now.
+// get returns Snapshot.Disks. An OSD that is down counts with its last report until it is marked out, because it still has its copies.
 func (r *reportedDisks) get(ctx context.Context, c cephadmin.Conn, osds []cephadmin.OSD) (map[int]string, error) {
-	up := map[int]int{}
+	isUp, upFrom := map[int]bool{}, map[int]int{}
 	for _, osd := range osds {
-		if osd.Up == 1 {
-			up[osd.ID] = osd.UpFrom
+		if osd.Up == 1 || osd.In == 1 && !osd.Destroyed() {
+			isUp[osd.ID], upFrom[osd.ID] = osd.Up == 1, osd.UpFrom
 		}
 	}
-	if starts := fmt.Sprint(up); len(up) > 1 && starts != r.starts {
+	starts := fmt.Sprint(isUp, upFrom)
+	if starts == r.starts {
+		return r.shared, nil
+	}
+	var shared map[int]string
+	if len(isUp) > 1 {
 		reports, err := cephadmin.AllOSDDevices(ctx, c)
 		if err != nil {
 			return nil, err
 		}
-		disks := map[int][]string{}
-		for _, report := range reports {
-			if _, isUp := up[report.ID]; isUp && report.Devices != "" {
-				for device := range strings.SplitSeq(report.Devices, ",") {
-					disks[report.ID] = append(disks[report.ID], device+" of "+report.Host)
-				}
+		shared = GroupByDisks(disksOfOSDs(reports, isUp))
+	}
+	r.starts, r.shared = starts, shared
+	return shared, nil
+}
+
+// disksOfOSDs names the disks of each OSD that is a key of isUp. The kernel name in the report of an OSD that is down may belong to another
+// disk by now, so such a disk is recognized by its ID. Without an ID the name is used, which may report a shared disk where there is none.
+func disksOfOSDs(reports []cephadmin.OSDDevices, isUp map[int]bool) map[int][]string {
+	current := map[[2]string]string{} // kernel names, by host and ID
+	for _, report := range reports {
+		for name, id := range deviceIDs(report) {
+			if key := [2]string{report.Host, id}; isUp[report.ID] {
+				current[key] = max(current[key], name) // USB enclosures may give several disks one ID: the choice must not vary
 			}
 		}
-		r.starts, r.shared = starts, GroupByDisks(disks)
 	}
-	return r.shared, nil
+	disks := map[int][]string{}
+	for _, report := range reports {
+		up, counts := isUp[report.ID]
+		if !counts || report.Devices == "" {
+			continue
+		}
+		ids := deviceIDs(report)
+		for name := range strings.SplitSeq(report.Devices, ",") {
+			if id := ids[name]; !up && id != "" {
+				name = cmp.Or(current[[2]string{report.Host, id}], id)
+			}
+			disks[report.ID] = append(disks[report.ID], name+" of "+report.Host)
+		}
+	}
+	return disks
+}
+
+// deviceIDs returns the IDs of an OSD's disks, by kernel name.
+func deviceIDs(report cephadmin.OSDDevices) map[string]string {
+	ids := map[string]string{}
+	for pair := range strings.SplitSeq(report.DeviceIDs, ",") {
+		if name, id, _ := strings.Cut(pair, "="); id != "" {
+			ids[name] = id
+		}
+	}
+	return ids
 }

@@ -1,0 +1,41 @@
+package cluster
+
+import (
+	"maps"
+	"testing"
+
+	"github.com/holdfast-storage/holdfast/pkg/internal/cephadmin"
+)
+
+func TestSharedDisksIncludeOSDsThatAreDownButNotThoseThatAreOut(t *testing.T) {
+	const (
+		oneDisk = `[{"id": 0, "hostname": "n1", "devices": "sda"}, {"id": 1, "hostname": "n1", "devices": "sda"}]`
+		renamed = `[{"id": 0, "hostname": "n1", "devices": "sdb", "device_ids": "sdb=A"},
+			{"id": 1, "hostname": "n1", "devices": "sda", "device_ids": "sda=A"}]`
+		nameReused = `[{"id": 0, "hostname": "n1", "devices": "sda", "device_ids": "sda=B"},
+			{"id": 1, "hostname": "n1", "devices": "sda", "device_ids": "sda=A"}]`
+	)
+	var r reportedDisks // used for all steps, so that a stale result would show
+	for _, step := range []struct {
+		name, reports string
+		osds          []cephadmin.OSD
+		disk          string // of both OSDs; "" if they share none
+	}{
+		{"both are up", oneDisk, []cephadmin.OSD{{Up: 1, In: 1}, {ID: 1, Up: 1, In: 1}}, "sda of n1"},
+		{"one was removed", oneDisk, []cephadmin.OSD{{Up: 1, In: 1}}, ""},
+		{"one is down", oneDisk, []cephadmin.OSD{{Up: 1, In: 1}, {ID: 1, In: 1}}, "sda of n1"},
+		{"one is down and out", oneDisk, []cephadmin.OSD{{Up: 1, In: 1}, {ID: 1}}, ""},
+		{"both are down", oneDisk, []cephadmin.OSD{{In: 1}, {ID: 1, In: 1}}, "sda of n1"},
+		{"the disk has a new name", renamed, []cephadmin.OSD{{Up: 1, In: 1, UpFrom: 5}, {ID: 1, In: 1}}, "sdb of n1"},
+		{"another disk has the old name", nameReused, []cephadmin.OSD{{Up: 1, In: 1, UpFrom: 9}, {ID: 1, In: 1}}, ""},
+	} {
+		var want map[int]string
+		if step.disk != "" {
+			want = map[int]string{0: step.disk, 1: step.disk}
+		}
+		got, err := r.get(t.Context(), newMonitors(map[string]string{"osd metadata": step.reports}), step.osds)
+		if err != nil || !maps.Equal(got, want) {
+			t.Errorf("%s: got %v, %v; want %v", step.name, got, err, want)
+		}
+	}
+}
