@@ -39,6 +39,8 @@ type Inventory struct {
 	Generation uint64         `json:"generation"` // increases whenever Disks changes
 	Scanned    time.Time      `json:"scanned"`    // when the last full scan finished
 	Disks      []storage.Disk `json:"disks"`      // free disks first, then sorted by name
+	// Unresponsive names the devices whose reads timed out, so that their contents and partitions are unknown. Only Scan sets it.
+	Unresponsive []string `json:"-"`
 }
 
 // Scanner scans the block devices of a node. It is not safe for concurrent use.
@@ -73,35 +75,38 @@ func NewScanner(cfg Config) *Scanner {
 // Scan inspects every block device. A problem with a single disk is reported as a reason why that disk is not free. A returned error
 // affects all disks, and means that no disk is known to be free.
 func (s *Scanner) Scan(ctx context.Context) (Inventory, error) {
-	disks, err := s.scan(ctx)
+	disks, unresponsive, err := s.scan(ctx)
 	if err != nil {
 		return Inventory{}, err
 	}
-	return Inventory{Generation: 1, Scanned: s.cfg.Now(), Disks: finalizeScan(disks)}, nil
+	return Inventory{Generation: 1, Scanned: s.cfg.Now(), Disks: finalizeScan(disks), Unresponsive: unresponsive}, nil
 }
 
 // scan inspects each device separately.
-func (s *Scanner) scan(ctx context.Context) ([]storage.Disk, error) {
+func (s *Scanner) scan(ctx context.Context) (disks []storage.Disk, unresponsive []string, err error) {
 	k, err := s.readKernel()
 	if err != nil {
-		return nil, err
+		return nil, nil, err
 	}
 	names, err := s.names()
 	if err != nil {
-		return nil, err
+		return nil, nil, err
 	}
 	glances := make([]*deviceScan, 0, len(names))
 	for _, name := range names {
 		if err := ctx.Err(); err != nil {
-			return nil, err
+			return nil, nil, err
 		}
 		glances = append(glances, s.startScan(ctx, k, name))
 	}
-	disks := make([]storage.Disk, 0, len(names))
+	disks = make([]storage.Disk, 0, len(names))
 	for _, g := range glances {
 		disks = append(disks, s.disks(ctx, g)...)
+		if g.timedOut {
+			unresponsive = append(unresponsive, g.kernelFacts.Name)
+		}
 	}
-	return disks, ctx.Err()
+	return disks, unresponsive, ctx.Err()
 }
 
 // rescanSCSI makes the kernel reread the sizes of SCSI disks (drivers/scsi/scsi_sysfs.c, store_rescan_field). The kernel only does so

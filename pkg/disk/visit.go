@@ -64,6 +64,7 @@ func (v *deviceRead) waitFor(ctx context.Context, long time.Duration) bool {
 type deviceScan struct {
 	*deviceRead
 	requested   bool
+	timedOut    bool  // set by Scanner.disks
 	kernelFacts facts // from the kernel
 	probedFacts facts // kernelFacts plus the device's contents, once the read finishes
 }
@@ -86,6 +87,7 @@ func (s *Scanner) disks(ctx context.Context, g *deviceScan) []storage.Disk {
 	if g.requested && g.waitFor(ctx, s.cfg.Patience) {
 		return append([]storage.Disk{g.probedFacts.Disk}, g.probedFacts.parts...)
 	}
+	g.timedOut = true
 	f := g.kernelFacts
 	f.failedChecks = append(f.failedChecks, fmt.Sprintf("reading its contents has not finished after %s", s.cfg.Patience))
 	f.Reasons = reasons(f, s.cfg.MinSize, s.cfg.FSID)

@@ -141,7 +141,7 @@ func (w *Watcher) rescan(ctx context.Context) error {
 	if err := w.scanner.rescanSCSI(ctx); err != nil {
 		return err
 	}
-	disks, err := w.scanner.scan(ctx)
+	disks, _, err := w.scanner.scan(ctx)
 	if err != nil {
 		return err
 	}

@@ -10,6 +10,7 @@ import (
 	"time"
 
 	"github.com/holdfast-storage/holdfast/pkg/command"
+	"github.com/holdfast-storage/holdfast/pkg/disk"
 	"github.com/holdfast-storage/holdfast/pkg/fault"
 	"github.com/holdfast-storage/holdfast/pkg/internal/cephadmin"
 	"github.com/holdfast-storage/holdfast/pkg/storage"
@@ -61,12 +62,20 @@ func (n *Node) diskOf(ctx context.Context, id int) (storage.Disk, error) {
 	if err != nil {
 		return storage.Disk{}, err
 	}
-	for _, d := range inventory.Disks {
-		if osd := findOSDOnDisk(d); osd != nil && osd.UUID == e.UUID && osd.FSID == n.FSID {
-			return d, nil
-		}
+	if d, found := n.findInInventory(inventory, e.UUID); found {
+		return d, nil
 	}
 	return storage.Disk{}, fault.New(fault.NotFound, "no disk of this machine contains %s (%s)", name(id), e.UUID)
+}
+
+// findInInventory returns the disk that has the label of an OSD of this cluster.
+func (n *Node) findInInventory(inventory disk.Inventory, osdUUID string) (storage.Disk, bool) {
+	for _, d := range inventory.Disks {
+		if osd := findOSDOnDisk(d); osd != nil && osd.UUID == osdUUID && osd.FSID == n.FSID {
+			return d, true
+		}
+	}
+	return storage.Disk{}, false
 }
 
 // sizes returns the OSD's label and the size of its device.

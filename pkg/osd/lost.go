@@ -54,20 +54,40 @@ func (n *Node) noPGNeedsDownOSDs(ctx context.Context) (bool, error) {
 }
 
 // checkStillLost returns an error if the dead device is back, or may be. The OSD cannot come up while a plan has its disk.
-func (n *Node) checkStillLost(ctx context.Context, r Removal) (err error) {
+func (n *Node) checkStillLost(ctx context.Context, r Removal) error {
 	if r.Disk == "" {
-		_, err = n.diskOf(ctx, r.ID)
-	} else {
-		_, err = n.findDB(ctx, r.UUID)
+		inventory, err := n.Disks.Scan(ctx)
+		if err != nil {
+			return err
+		}
+		return n.checkDataDiskLost(inventory, r)
 	}
+	_, err := n.findDB(ctx, r.UUID)
 	switch {
 	case errors.Is(err, fault.NotFound):
 		return nil
 	case err == nil:
-		return fault.New(fault.Precondition, "the device of %s is back, so the OSD was not removed: cancel this plan to start it", name(r.ID))
+		return deviceIsBackError(r.ID)
 	default:
 		return err
 	}
+}
+
+// checkDataDiskLost returns an error if a disk contains the OSD, or may contain it. A disk whose reads fail is dead, but a hung disk may
+// recover with its data intact.
+func (n *Node) checkDataDiskLost(inventory disk.Inventory, r Removal) error {
+	if _, found := n.findInInventory(inventory, r.UUID); found {
+		return deviceIsBackError(r.ID)
+	}
+	if len(inventory.Unresponsive) > 0 {
+		return fault.New(fault.Unavailable, "%s was not removed, because it may be on a device that does not respond (%s): "+
+			"wait until the device responds, or disconnect it; then resume this plan", name(r.ID), strings.Join(inventory.Unresponsive, ", "))
+	}
+	return nil
+}
+
+func deviceIsBackError(id int) error {
+	return fault.New(fault.Precondition, "the device of %s is back, so the OSD was not removed: cancel this plan to start it", name(id))
 }
 
 // giveUp removes a lost OSD from the cluster.
