@@ -38,6 +38,10 @@ func (c *clusterReconciler) newAgentRollout(
 	var outdated []string
 	trying := false
 	for _, d := range list.Items {
+		i := slices.IndexFunc(nodes, func(n fleet.Node) bool { return n.Name == pods.NodeOfPod(&d.Spec.Template) })
+		if i < 0 { // this agent is not being updated, so the others must not wait for it
+			continue
+		}
 		switch s := d.Status; {
 		case d.Annotations[annotationTemplate] != r.hash:
 			if s.NumberAvailable > 0 {
@@ -46,8 +50,7 @@ func (c *clusterReconciler) newAgentRollout(
 		case s.ObservedGeneration >= d.Generation && s.UpdatedNumberScheduled > 0 && s.NumberAvailable > 0:
 			return r, nil
 		default: // an agent on a node that is down proves nothing, and must not block the others
-			node := pods.NodeOfPod(&d.Spec.Template)
-			trying = trying || slices.ContainsFunc(nodes, func(n fleet.Node) bool { return n.Name == node && n.Ready })
+			trying = trying || nodes[i].Ready
 		}
 	}
 	slices.Sort(outdated)

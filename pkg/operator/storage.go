@@ -78,34 +78,43 @@ func (c *clusterReconciler) reconcileAgents(
 	classes := slices.ContainsFunc(agents, func(n fleet.Node) bool {
 		return diskSelectionOf(cluster.Spec.Storage, n.Name, nil).Classes != nil
 	})
-	rollout, failed := c.newAgentRollout(ctx, objects, agents, classes)
-	if failed != nil {
-		return failed
-	}
+	var failed error // the first one; a node with invalid settings keeps its agent as it is, and the other nodes are still updated
+	selections := map[string]pods.Selection{}
+	var valid []fleet.Node
 	for _, n := range agents {
-		node, disks := n.Name, pods.Selection{}
-		if !n.Reserved {
-			disks = diskSelectionOf(cluster.Spec.Storage, node, cluster.Status.DisksApproved).Selection
+		disks, invalid := agentSelection(cluster, n, classes)
+		err := c.ensureCertificate(ctx, objects, id, certs.Identity{Role: certs.Agent, Name: n.Name}, more)
+		if failed = cmp.Or(failed, invalid, err); invalid == nil && err == nil {
+			selections[n.Name], valid = disks, append(valid, n)
 		}
-		if classes && disks.Classes == nil { // so that any agent can try the flag first
-			disks.Classes = []string{""}
+	}
+	rollout, err := c.newAgentRollout(ctx, objects, valid, classes)
+	if err != nil {
+		return cmp.Or(failed, err)
+	}
+	for _, n := range valid {
+		if agent := objects.Agent(n.Name, selections[n.Name], c.devicesOf(n.Name)); rollout.admit(agent) {
+			failed = cmp.Or(failed, c.apply(ctx, agent))
 		}
-		if disks.DB, disks.DBSize, err = dbDeviceOf(cluster.Spec.Storage, node); err != nil {
-			return fmt.Errorf("spec.storage: %w", err)
-		}
-		if _, err := disk.ParseWanted(disks.Matches, disks.Disks); err != nil {
-			return fmt.Errorf("spec.storage: %w", err)
-		}
-		if _, err := osd.ParseClasses(disks.Classes); err != nil {
-			return fmt.Errorf("spec.storage: %w", err)
-		}
-		err := c.ensureCertificate(ctx, objects, id, certs.Identity{Role: certs.Agent, Name: node}, more)
-		if agent := objects.Agent(node, disks, c.devicesOf(node)); err == nil && rollout.admit(agent) {
-			err = c.apply(ctx, agent)
-		}
-		failed = cmp.Or(failed, err)
 	}
 	return failed
+}
+
+// agentSelection returns the validated disk selection for a node's agent. classes is true if any node uses device classes.
+func agentSelection(cluster *v1alpha1.CephCluster, n fleet.Node, classes bool) (disks pods.Selection, err error) {
+	if !n.Reserved {
+		disks = diskSelectionOf(cluster.Spec.Storage, n.Name, cluster.Status.DisksApproved).Selection
+	}
+	if classes && disks.Classes == nil { // so that any agent can try the flag first
+		disks.Classes = []string{""}
+	}
+	disks.DB, disks.DBSize, err = dbDeviceOf(cluster.Spec.Storage, n.Name)
+	_, invalidDisks := disk.ParseWanted(disks.Matches, disks.Disks)
+	_, invalidClasses := osd.ParseClasses(disks.Classes)
+	if err = cmp.Or(err, invalidDisks, invalidClasses); err != nil {
+		return disks, fmt.Errorf("spec.storage: %w", err)
+	}
+	return disks, nil
 }
 
 // agentNodes returns the nodes that have or need an agent, and the agents of deleted nodes. A node keeps its agent when it no longer
