@@ -2,6 +2,9 @@ package daemon
 
 import "path/filepath"
 
+// DBLink is the name of the link in an OSD's directory that points to its separate DB device.
+const DBLink = "block.db"
+
 // Paths is the layout of a cluster's directory on one machine.
 type Paths struct{ Dir string }
 

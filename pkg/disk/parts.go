@@ -13,6 +13,7 @@ import (
 	"github.com/holdfast-storage/holdfast/pkg/disk/signature"
 	"github.com/holdfast-storage/holdfast/pkg/fault"
 	"github.com/holdfast-storage/holdfast/pkg/partition"
+	"github.com/holdfast-storage/holdfast/pkg/stack"
 	"github.com/holdfast-storage/holdfast/pkg/storage"
 )
 
@@ -180,16 +181,16 @@ type logicalVolume struct {
 // readLogicalVolume returns nil unless the device is an administrator's active logical volume on local disks. Reading a suspended volume,
 // or one on a network device, could hang.
 func (s *Scanner) readLogicalVolume(k kernel, d *directory, device string) *logicalVolume {
-	const stackPrefix, uuidLength = "hf--", 32
+	const uuidLength = 32
 	name, _ := d.optional("dm/name")
 	text, _ := d.optional("dm/uuid") // "LVM-", the group's UUID and the volume's UUID; LVM's internal volumes have a suffix
 	uuids, isLVM := strings.CutPrefix(text, "LVM-")
 	suspended, _ := d.optional("dm/suspended")
-	if !isLVM || len(uuids) != 2*uuidLength || suspended == "1" || strings.HasPrefix(name, stackPrefix) || !s.onLocalDisks(k, device) {
-		return nil
-	}
 	// In the device-mapper name, a single dash separates the group from the volume, and their own dashes are doubled.
 	path := strings.NewReplacer("--", "-", "-", "/").Replace(name)
+	if !isLVM || len(uuids) != 2*uuidLength || suspended == "1" || strings.HasPrefix(path, stack.NamePrefix) || !s.onLocalDisks(k, device) {
+		return nil
+	}
 	return &logicalVolume{storage.LogicalVolumeDisk(uuids[uuidLength:]), []string{"/dev/" + path, "/dev/mapper/" + name}}
 }
 

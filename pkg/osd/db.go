@@ -11,6 +11,7 @@ import (
 	"github.com/google/uuid"
 
 	"github.com/holdfast-storage/holdfast/pkg/command"
+	"github.com/holdfast-storage/holdfast/pkg/daemon"
 	"github.com/holdfast-storage/holdfast/pkg/disk"
 	"github.com/holdfast-storage/holdfast/pkg/disk/signature"
 	"github.com/holdfast-storage/holdfast/pkg/fault"
@@ -28,7 +29,6 @@ type DB struct {
 }
 
 const (
-	dbLink          = "block.db"
 	dbPartitionName = "holdfast-db"
 	minDBSize       = storage.GiB
 	dbAlignment     = storage.MiB // also the space for the partition table at each end of the disk
@@ -50,7 +50,7 @@ func (n *Node) linkDB(ctx context.Context, id int, osdUUID string) error {
 	if err != nil {
 		return fault.New(fault.Precondition, "%s cannot start: %v", name(id), err)
 	}
-	return setLink(filepath.Join(n.store(id), dbLink), n.Disks.Path(d))
+	return setLink(filepath.Join(n.store(id), daemon.DBLink), n.Disks.Path(d))
 }
 
 // newDBPart returns the ID of the part that a request's DB is created on. A partition has the UUID of its OSD.
@@ -165,7 +165,7 @@ func (n *Node) attachNewDB(ctx context.Context, id int, r Request) (string, erro
 			return "", err
 		}
 	}
-	return n.Disks.Path(d), setLink(filepath.Join(n.store(id), dbLink), n.Disks.Path(d))
+	return n.Disks.Path(d), setLink(filepath.Join(n.store(id), daemon.DBLink), n.Disks.Path(d))
 }
 
 // labelDB records in both labels that the devices belong together. The main device is last: its key marks the step as done.

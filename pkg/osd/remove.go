@@ -8,6 +8,7 @@ import (
 	"path/filepath"
 	"slices"
 
+	"github.com/holdfast-storage/holdfast/pkg/daemon"
 	"github.com/holdfast-storage/holdfast/pkg/disk"
 	"github.com/holdfast-storage/holdfast/pkg/durable"
 	"github.com/holdfast-storage/holdfast/pkg/fault"
@@ -36,7 +37,7 @@ func (n *Node) PlanRemoval(ctx context.Context, id int, keep bool) (r Removal, w
 	r = Removal{ID: id, UUID: e.UUID, Keep: keep}
 	if db, err := n.findDB(ctx, e.UUID); err == nil {
 		r.DB = db.ID
-	} else if _, none := os.Lstat(filepath.Join(n.store(id), dbLink)); none == nil && !errors.Is(err, fault.NotFound) {
+	} else if _, none := os.Lstat(filepath.Join(n.store(id), daemon.DBLink)); none == nil && !errors.Is(err, fault.NotFound) {
 		return r, "", fmt.Errorf("find the DB of %s: %w", name(id), err)
 	}
 	d, err := n.diskOf(ctx, id)

@@ -10,6 +10,7 @@ import (
 	"github.com/moby/sys/mountinfo"
 	"golang.org/x/sys/unix"
 
+	"github.com/holdfast-storage/holdfast/pkg/daemon"
 	"github.com/holdfast-storage/holdfast/pkg/internal/cluster"
 )
 
@@ -105,7 +106,8 @@ func (s *Supervisor) sharedDisks(osds []osdEntry) map[int]string {
 	disks := map[int][]string{}
 	for _, osd := range osds {
 		store := s.storeOf(osd.ID)
-		disks[osd.ID] = append(sysfs("/sys").disksOfStore(store), sysfs("/sys").disksOfStore(store+".db")...)
+		db := filepath.Join(filepath.Dir(store), daemon.DBLink)
+		disks[osd.ID] = append(sysfs("/sys").disksOfStore(store), sysfs("/sys").disksOfStore(db)...)
 	}
 	return cluster.GroupByDisks(disks)
 }
