@@ -131,18 +131,15 @@ func spreadOver(ctx context.Context, c cephadmin.Conn, pool, domain string) erro
 // sharedDomains returns Copies.Domains. It uses the actual placement instead of the pools' rules, so it is also right for rules that an
 // administrator wrote.
 func sharedDomains(c placement.Cluster, hosts map[int]string) (map[string]string, error) {
+	tree := hierarchyOfMap(c.Crush)
 	for _, kind := range slices.Backward(c.Crush.Types) {
 		if !Wider(kind.Name, "host") {
 			continue
 		}
 		domains, members := map[string]string{}, map[string]int{}
 		for _, host := range hosts {
-			b := c.Crush.BucketNamed(host)
-			for b != nil && b.Type != kind.ID {
-				b = c.Crush.Holder(b.ID)
-			}
-			if b != nil && domains[host] == "" {
-				domains[host] = kind.Name + " " + b.Name
+			if bucket := tree.ancestor(host, kind.Name); bucket != "" && domains[host] == "" {
+				domains[host] = kind.Name + " " + bucket
 				members[domains[host]]++
 			}
 		}

@@ -6,6 +6,7 @@ import (
 	"maps"
 	"slices"
 
+	"github.com/holdfast-storage/holdfast/pkg/crush"
 	"github.com/holdfast-storage/holdfast/pkg/internal/cephadmin"
 )
 
@@ -96,6 +97,25 @@ func hierarchyOf(dump cephadmin.Tree) hierarchy {
 	return tree
 }
 
+// hierarchyOfMap is like hierarchyOf for a decoded CRUSH map. It does not set treeBucket.weighted.
+func hierarchyOfMap(m *crush.Map) hierarchy {
+	kinds, tree := map[int]string{}, hierarchy{}
+	for _, kind := range m.Types {
+		kinds[kind.ID] = kind.Name
+	}
+	for _, b := range m.Buckets {
+		if b == nil || b.Class != "" {
+			continue
+		}
+		entry := treeBucket{kind: kinds[b.Type]}
+		if parent := m.Holder(b.ID); parent != nil {
+			entry.parent = parent.Name
+		}
+		tree[b.Name] = entry
+	}
+	return tree
+}
+
 func (h hierarchy) isBelow(name, ancestor string) bool {
 	for name != "" {
 		if name = h[name].parent; name == ancestor {
@@ -105,9 +125,9 @@ func (h hierarchy) isBelow(name, ancestor string) bool {
 	return false
 }
 
-// ancestor returns the name of the bucket of a type that contains the named one, or "".
+// ancestor returns the name of the bucket of a type that is or contains the named one, or "".
 func (h hierarchy) ancestor(name, kind string) string {
-	for name = h[name].parent; name != "" && h[name].kind != kind; {
+	for name != "" && h[name].kind != kind {
 		name = h[name].parent
 	}
 	return name
