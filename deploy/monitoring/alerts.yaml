@@ -57,8 +57,8 @@ groups:
         and monitors stop before they lose data. Stored data is intact.{{ end }}'
       runbook_url: https://github.com/holdfast-storage/holdfast/blob/main/docs/runbooks.md#the-cluster-is-full
       summary: '{{ if eq $labels.code "HF-POOL-FULL" }}A pool or an OSD is full.{{
-        else if eq $labels.code "HF-HOST-FULL" }}The file system that holds the cluster''s
-        directory has almost no free space.{{ end }}'
+        else if eq $labels.code "HF-HOST-FULL" }}The file system that contains the
+        cluster''s directory has almost no free space.{{ end }}'
     expr: max by (cluster, instance, code) ({__name__=~"holdfast_(cluster|agent|coordinator)_check",code=~"HF-POOL-FULL|HF-HOST-FULL"})
       > 0
     for: 1m
@@ -74,9 +74,9 @@ groups:
         run `holdfast volume mount NAME PATH`. If you no longer need the mount, run
         `holdfast volume umount NAME`.{{ end }}'
       impact: '{{ if eq $labels.code "HF-STACK-DOWN" }}The stack''s volume and file
-        system cannot be used. The data is on the disks and stays untouched.{{ else
+        system cannot be used. The data is on the disks and is not modified.{{ else
         if eq $labels.code "HF-ARRAY-DOWN" }}If one array is missing, the stack''s
-        volume cannot be used. The data is on the disks and stays untouched.{{ else
+        volume cannot be used. The data is on the disks and is not modified.{{ else
         if eq $labels.code "HF-VOLUME-DOWN" }}Programs get errors at the mount point.
         The data that the volume had stored is unchanged.{{ end }}'
       runbook_url: '{{ if eq $labels.code "HF-STACK-DOWN" }}https://github.com/holdfast-storage/holdfast/blob/main/docs/health-codes.md#hf-stack-down{{
@@ -115,8 +115,8 @@ groups:
         end }}'
       summary: '{{ if eq $labels.code "HF-MDS-DOWN" }}The metadata server of CephFS
         is not active, or the file system is damaged.{{ else if eq $labels.code "HF-CSI-DOWN"
-        }}A CSI service should run, but its socket does not respond.{{ else if eq
-        $labels.code "HF-MGR-DOWN" }}No manager daemon is active.{{ end }}'
+        }}A CSI service should be running, but its socket does not respond.{{ else
+        if eq $labels.code "HF-MGR-DOWN" }}No manager daemon is active.{{ end }}'
     expr: max by (cluster, instance, code) ({__name__=~"holdfast_(cluster|agent|coordinator)_check",code=~"HF-MDS-DOWN|HF-CSI-DOWN|HF-MGR-DOWN"})
       > 0
     for: 5m
@@ -133,8 +133,8 @@ groups:
       impact: '{{ if eq $labels.code "HF-MON-UNREACHABLE" }}The state of the cluster
         is unknown, and `holdfast status` shows old values. New volumes cannot be
         created. Mounted volumes may work for a while.{{ else if eq $labels.code "HF-METRICS-SILENT"
-        }}No other problem on that machine raises an alert. If the machine or the
-        cluster is down, its volumes cannot be used.{{ end }}'
+        }}While the metrics are missing, other problems on that machine raise no alerts.
+        If the machine or the cluster is down, its volumes cannot be used.{{ end }}'
       runbook_url: '{{ if eq $labels.code "HF-MON-UNREACHABLE" }}https://github.com/holdfast-storage/holdfast/blob/main/docs/runbooks.md#the-quorum-is-lost{{
         else if eq $labels.code "HF-METRICS-SILENT" }}https://github.com/holdfast-storage/holdfast/blob/main/docs/health-codes.md#hf-metrics-silent{{
         end }}'
@@ -156,7 +156,7 @@ groups:
       fix: '{{ if eq $labels.code "HF-DISK-FAILING" }}Replace the disk while it still
         works, and leave it connected meanwhile: `holdfast plan grow STACK --step
         replace:OLD=NEW`, or `holdfast osd replace ID DISK`. Holdfast has already
-        proposed a plan if the disk carries an OSD, or if it belongs to a stack and
+        proposed a plan if the disk contains an OSD, or if it belongs to a stack and
         a free disk is large enough: `holdfast plan list`.{{ else if eq $labels.code
         "HF-DISK-GONE" }}Put the disk back; its arrays then copy the missing data
         to it. If the disk is lost, run `holdfast plan grow STACK --step replace:OLD=NEW`.{{
@@ -229,9 +229,9 @@ groups:
       runbook_url: https://github.com/holdfast-storage/holdfast/blob/main/docs/runbooks.md#the-cluster-is-full
       summary: '{{ if eq $labels.code "HF-POOL-NEARFULL" }}An OSD is more than 85
         % full. This affects every pool that has data on the OSD.{{ else if eq $labels.code
-        "HF-HOST-NEARFULL" }}The file system that holds the cluster''s directory has
-        little free space. The files of the OSDs and the logs on it still grow.{{
-        end }}'
+        "HF-HOST-NEARFULL" }}The file system that contains the cluster''s directory
+        has little free space. The OSDs'' files and the logs are stored there and
+        keep growing.{{ end }}'
     expr: max by (cluster, instance, code) ({__name__=~"holdfast_(cluster|agent|coordinator)_check",code=~"HF-POOL-NEARFULL|HF-HOST-NEARFULL"})
       > 0
     for: 15m
@@ -252,8 +252,8 @@ groups:
         end }}'
       summary: '{{ if eq $labels.code "HF-DATA-DEGRADED" }}Some objects have fewer
         copies than their pool requires, or have copies that still have to move.{{
-        else if eq $labels.code "HF-ARRAY-DEGRADED" }}An array lacks a disk, or is
-        copying data to a disk that was missing.{{ end }}'
+        else if eq $labels.code "HF-ARRAY-DEGRADED" }}An array is missing a disk,
+        or is copying data to a disk that was missing.{{ end }}'
     expr: max by (cluster, instance, code) ({__name__=~"holdfast_(cluster|agent|coordinator)_check",code=~"HF-DATA-DEGRADED|HF-ARRAY-DEGRADED",ceph!="OBJECT_MISPLACED"})
       > 0
     for: 1h
@@ -270,10 +270,10 @@ groups:
         capacity to a nearly full cluster, mute the checks, and the plan continues:
         `ceph health mute OSD_NEARFULL 1d --sticky` and `ceph health mute POOL_NEARFULL
         1d --sticky`.{{ end }}'
-      impact: '{{ if eq $labels.code "HF-PLAN-STOPPED" }}The data is as safe as the
-        plan states for this step. The stack or OSD is between its old and its planned
-        state, and you cannot create another plan for it.{{ else if eq $labels.code
-        "HF-PLAN-WAITS" }}No further data moves. The plan continues automatically
+      impact: '{{ if eq $labels.code "HF-PLAN-STOPPED" }}The data has the redundancy
+        that the plan shows for this step. The stack or OSD is between its old and
+        its planned state, and you cannot create another plan for it.{{ else if eq
+        $labels.code "HF-PLAN-WAITS" }}No further data moves. The plan continues automatically
         when the cause is resolved.{{ end }}'
       runbook_url: https://github.com/holdfast-storage/holdfast/blob/main/docs/runbooks.md#a-plan-is-stuck
       summary: '{{ if eq $labels.code "HF-PLAN-STOPPED" }}An approved plan has stopped
@@ -297,12 +297,13 @@ groups:
         lacks permission to do this, add the capability (docs/coordinators.md).{{
         end }}'
       impact: '{{ if eq $labels.code "HF-COORDINATOR-NO-LEADER" }}No plan can be approved,
-        and no further step starts. The data stays untouched, and Ceph finishes what
-        it has started.{{ else if eq $labels.code "HF-COORDINATOR-DOWN" }}None now.
-        If one more coordinator of three fails, or two more of five, the coordinators
-        lose their quorum.{{ else if eq $labels.code "HF-BALANCER-ON" }}Both move
-        placement groups and undo each other''s work. Plans stop, because the balancer
-        changes the upmaps that the plans start from.{{ end }}'
+        and no further step starts. The data is not affected, and Ceph finishes the
+        data movement that is in progress.{{ else if eq $labels.code "HF-COORDINATOR-DOWN"
+        }}None now. If one more coordinator of three fails, or two more of five, the
+        coordinators lose their quorum.{{ else if eq $labels.code "HF-BALANCER-ON"
+        }}The balancer and the coordinators both move placement groups, and undo each
+        other''s work. Plans stop, because the balancer changes the upmaps that the
+        plans start from.{{ end }}'
       runbook_url: '{{ if eq $labels.code "HF-COORDINATOR-NO-LEADER" }}https://github.com/holdfast-storage/holdfast/blob/main/docs/runbooks.md#the-quorum-is-lost{{
         else if eq $labels.code "HF-COORDINATOR-DOWN" }}https://github.com/holdfast-storage/holdfast/blob/main/docs/health-codes.md#hf-coordinator-down{{
         else if eq $labels.code "HF-BALANCER-ON" }}https://github.com/holdfast-storage/holdfast/blob/main/docs/health-codes.md#hf-balancer-on{{
