@@ -1,0 +1,96 @@
+package web
+
+import (
+	"flag"
+	"fmt"
+	"maps"
+	"path/filepath"
+	"regexp"
+	"slices"
+	"strings"
+	"testing"
+
+	"github.com/holdfast-storage/holdfast/tests/browser"
+	"github.com/holdfast-storage/holdfast/tests/long"
+)
+
+var (
+	screenshots = flag.String("screenshots", "", "directory for screenshots of the gallery")
+	shots       = flag.String("shots", "", "regular expression that selects screenshots, named like failing-start-en-dark-360")
+)
+
+// sampled are the pages that `make test` opens in a browser. Together they use every template.
+const sampled = `^(failing-(start|disks|disk|storage|cluster|settings)|proposed-plan|growing-plans|lost-start|absent-start|` +
+	`fine-(free-disk|volume|what-if|events|help|explain|login))-en-(light-1280|dark-360)$|^failing-start-ko-`
+
+// eachPicture shows every selected combination of state, page, language, colour scheme and width.
+func eachPicture(t *testing.T, selected string, visit func(b *browser.Browser, name string)) {
+	b, wanted := browser.Start(t), regexp.MustCompile(selected)
+	for _, e := range examples(t) {
+		urls, base, language := e.urls(), "", english
+		urls[loginPage] = loginPage
+		for _, code := range []string{english, korean} {
+			for _, page := range slices.Sorted(maps.Keys(urls)) {
+				opened := false
+				for _, look := range []struct {
+					scheme string
+					width  int64
+				}{{"light", 1280}, {"dark", 1280}, {"light", 360}, {"dark", 360}} {
+					name := fmt.Sprintf("%s-%s-%s-%s-%d", e.name, page, code, look.scheme, look.width)
+					if !wanted.MatchString(name) {
+						continue
+					}
+					if base == "" {
+						s := newSite(t, e, func(c *Config) { c.ClusterID = e.name })
+						base = s.listen()
+						b.LogIn(s.link(base, Admin), true)
+					}
+					if language != code {
+						b.Press("한국어")
+						language = code
+					}
+					if b.Look(look.width, look.scheme); !opened {
+						b.Open(base + urls[page])
+						opened = true
+					}
+					visit(b, name)
+				}
+			}
+		}
+	}
+}
+
+func TestBrowserFindsNoAccessibilityViolationAndNoOverflow(t *testing.T) {
+	selected := sampled
+	if long.Wanted() {
+		selected = `-en-(light-1280|dark-360)$|^failing-.*-ko-`
+	}
+	eachPicture(t, selected, func(b *browser.Browser, name string) {
+		if found := b.Violations(); len(found) > 0 {
+			t.Errorf("%s:\n%s", name, strings.Join(found, "\n"))
+		}
+		if extra := browser.Evaluate[int](b, "document.documentElement.scrollWidth - innerWidth"); extra > 0 {
+			t.Errorf("%s is %d px wider than the window", name, extra)
+		}
+	})
+}
+
+func TestBrowserRedrawsWhatIfAndNoticesALostConnection(t *testing.T) {
+	s, b := fineSite(t), browser.Start(t)
+	b.LogIn(s.link(s.listen(), Admin), true)
+	b.Press("What if")
+	b.Await("16 TB")
+	browser.Evaluate[bool](b, `(s => (s.value = "8000000000000", s.dispatchEvent(new Event("change", {bubbles: true}))))(
+		document.querySelectorAll("[name=add]")[1])`)
+	b.Await("24 TB")
+	s.disconnect()
+	b.Await("This page has lost its connection")
+}
+
+// TestScreenshots is run by `make screenshots`.
+func TestScreenshots(t *testing.T) {
+	if *screenshots == "" {
+		t.Skip("takes screenshots only with -screenshots DIR")
+	}
+	eachPicture(t, *shots, func(b *browser.Browser, name string) { b.Screenshot(filepath.Join(*screenshots, name+".png")) })
+}

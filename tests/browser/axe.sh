@@ -1,0 +1,17 @@
+#!/usr/bin/env bash
+# Fetches axe-core, the accessibility checker that the tests of the web page use, into the user's cache.
+set -euo pipefail
+
+version=4.14.1
+sum=29348999450cdf2849a8e70b7912fc2da85a849da39c0d0d5394f51d4a9ed95c
+dir=${XDG_CACHE_HOME:-$HOME/.cache}/holdfast/axe-core
+
+intact() { echo "$sum  $1" | sha256sum --check --status 2> /dev/null; }
+if intact "$dir/axe.min.js"; then exit; fi
+mkdir -p "$dir"
+cd "$dir"
+npm pack --silent "axe-core@$version" > /dev/null
+tar --extract --to-stdout --file "axe-core-$version.tgz" package/axe.min.js > fetched.js
+rm "axe-core-$version.tgz"
+intact fetched.js || { echo "error: axe-core $version does not have the expected SHA-256" >&2; exit 1; }
+mv fetched.js axe.min.js
