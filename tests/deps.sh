@@ -11,7 +11,7 @@ run=(ceph-common ceph-fuse ceph-mds ceph-mgr ceph-mon ceph-osd cryptsetup-bin e2
      qemu-system-common qemu-utils util-linux xfsprogs)
 test=(7zip btrfs-progs busybox-static conntrack containerd containernetworking-plugins curl dmsetup dosfstools
       ethtool fdisk fuse3 gdisk iproute2 iptables kmod libvmdk-utils lvm2 mdadm mmdebstrap nftables openssl parted procps
-      prometheus radosgw rclone runc s3cmd smartmontools socat udev uml-utilities user-mode-linux)
+      pebble prometheus radosgw rclone runc s3cmd smartmontools socat udev uml-utilities user-mode-linux)
 if [ "$(uname -m)" = aarch64 ]; then other=amd64 processor=x86_64; else other=arm64 processor=aarch64; fi
 cross=(arch-test binfmt-support "gcc-${processor/_/-}-linux-gnu" "libc6-dev-$other-cross" mmdebstrap qemu-user-static skopeo)
 

@@ -26,7 +26,7 @@ var layers = [][]string{
 	// Drivers, which combine adapters.
 	{"csi/attach", "csi/cephfs", "csi/imageio", "csi/rbd", "csi/registration", "pkg/cephd", "pkg/internal/cluster", "pkg/internal/support",
 		"pkg/kubejoin", "pkg/ledger", "pkg/machine", "pkg/operator/pods", "pkg/osd", "pkg/pools", "pkg/preflight", "pkg/rebalance", "pkg/rescue",
-		"pkg/stack/live", "pkg/internal/uibackend", "pkg/internal/web"},
+		"pkg/stack/live", "pkg/internal/uibackend", "pkg/internal/web", "pkg/internal/certstore"},
 	// Adapters, each of which wraps one external dependency.
 	{"deploy", "csi/attach/keeper", "csi/clustermap", "csi/fence", "csi/journal", "csi/kms", "csi/luks", "csi/nodelabels", "csi/record",
 		"csi/server", "pkg/api/claims", "pkg/api/v1alpha1", "pkg/ceph", "pkg/ceph/dumps", "pkg/ceph/native", "pkg/ceph/survey", "pkg/certs",
@@ -36,7 +36,7 @@ var layers = [][]string{
 		"pkg/rpc/agentapi", "pkg/rpc/coordinatorapi", "pkg/rpc/coordinatorapi/coordinatorv1", "pkg/rpc/localapi", "pkg/rpc/unixhttp",
 		"pkg/rpc/volumeapi", "pkg/smart", "pkg/vdisk", "pkg/vdisk/inside", "pkg/vdisk/qcow2", "pkg/vdisk/raw", "pkg/vdisk/transfer",
 		"pkg/vdisk/vdi", "pkg/vdisk/vmdk", "pkg/internal/bay", "pkg/internal/overview",
-		"pkg/internal/tlscert"},
+		"pkg/internal/acmedns", "pkg/internal/tlscert"},
 	// Pure: no files, no network, no clock, no randomness.
 	{"csi/capability", "csi/parameter", "csi/topology", "csi/volumeid", "pkg/coordinator/fsm", "pkg/crush", "pkg/disk/signature",
 		"pkg/executor", "pkg/fleet", "pkg/flight", "pkg/health", "pkg/keylock", "pkg/layout", "pkg/obs/alerts", "pkg/obs/codes", "pkg/partition",
@@ -113,6 +113,7 @@ var outside = map[string][]string{
 	"C":                                   {"pkg/ceph/native"},
 	"github.com/hashicorp/raft":           {"pkg/coordinator/raftnode"},
 	"github.com/hashicorp/raft-boltdb":    {"pkg/coordinator/raftnode"},
+	"golang.org/x/crypto/acme":            {"pkg/internal/acmedns"},
 	"github.com/hashicorp/vault":          {"csi/kms"},
 	"github.com/lima-vm/go-qcow2reader":   {"pkg/vdisk/qcow2"},
 }

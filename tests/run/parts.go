@@ -121,7 +121,7 @@ var concurrent = []string{
 // for them.
 var computing = []string{
 	"./pkg/api/...", "./pkg/cli", "./pkg/coordinator/fsm", "./pkg/crush/...", "./pkg/fault", "./pkg/fleet", "./pkg/health",
-	"./pkg/internal/tlscert/...",
+	"./pkg/internal/acmedns/...", "./pkg/internal/certstore", "./pkg/internal/tlscert/...",
 	"./pkg/internal/cephadmin", "./pkg/internal/cluster", "./pkg/internal/kubectl", "./pkg/internal/passphrase", "./pkg/internal/pgstate",
 	"./pkg/internal/plural", "./pkg/internal/shell", "./pkg/kubejoin", "./pkg/layout", "./pkg/manual", "./pkg/obs/...", "./pkg/operator/...",
 	"./pkg/partition/...", "./pkg/placement/...", "./pkg/plan", "./pkg/preflight", "./pkg/stack", "./pkg/storage",

@@ -1,0 +1,170 @@
+package acmedns
+
+import (
+	"context"
+	"fmt"
+	"net/netip"
+	"os"
+	"slices"
+	"strings"
+
+	"golang.org/x/net/dns/dnsmessage"
+
+	"github.com/holdfast-storage/holdfast/pkg/fault"
+)
+
+const (
+	recordPrefix = "_acme-challenge."
+	maxAliases   = 8
+)
+
+// Record is the TXT record that proves control of a name.
+type Record struct {
+	Name  string `json:"name"` // with a final dot
+	Value string `json:"value"`
+}
+
+// String returns the record as a line of a zone file.
+func (r Record) String() string { return fmt.Sprintf("%s 60 IN TXT %q", r.Name, r.Value) }
+
+type nameServer struct {
+	name      string
+	addresses []string
+}
+
+// zones queries authoritative servers. A resolver's response would be useless: it caches that the record is missing, and the CA may
+// query a server that the resolver did not.
+type zones struct {
+	Settings
+	port func(nameServer string) uint16
+}
+
+func newZones(s Settings) zones { return zones{s, func(string) uint16 { return 53 }} }
+
+// verify returns nil if every name server has the record. It follows CNAME records, and returns the name at which the record belongs.
+func (z zones) verify(ctx context.Context, record Record) (target string, err error) {
+	for range maxAliases {
+		servers, err := z.nameServers(ctx, record.Name)
+		if err != nil {
+			return record.Name, err
+		}
+		var missing, aliases []string
+		for _, server := range servers {
+			if alias, err := server.verify(ctx, record); err != nil {
+				missing = append(missing, fmt.Sprintf("%s (%v)", server.name, err))
+			} else {
+				aliases = append(aliases, alias)
+			}
+		}
+		slices.Sort(aliases)
+		switch aliases = slices.Compact(aliases); {
+		case len(missing) > 0:
+			return record.Name, fault.New(fault.Unavailable, "%s is missing at %s", record.Name, strings.Join(missing, ", "))
+		case len(aliases) != 1:
+			return record.Name, fault.New(fault.Unavailable, "the name servers of %s disagree about its CNAME record", record.Name)
+		case aliases[0] == "":
+			return record.Name, nil
+		}
+		record.Name = aliases[0]
+	}
+	return record.Name, fault.New(fault.Invalid, "the CNAME records at %s form a loop: correct them", record.Name)
+}
+
+// verify returns nil if the server has the record or an alias. It ignores addresses that do not respond while another one does, because
+// this machine may lack IPv6.
+func (n nameServer) verify(ctx context.Context, record Record) (alias string, err error) {
+	responded := false
+	err = fault.New(fault.Unavailable, "no address")
+	for _, address := range n.addresses {
+		var records []dnsmessage.ResourceBody
+		if records, err = query(ctx, address, record.Name, dnsmessage.TypeTXT); err != nil {
+			continue
+		}
+		responded = true
+		found, why := false, "no TXT record"
+		for _, r := range records {
+			switch r := r.(type) {
+			case *dnsmessage.CNAMEResource:
+				found, alias = true, strings.ToLower(r.CNAME.String())
+			case *dnsmessage.TXTResource:
+				found, why = found || strings.Join(r.TXT, "") == record.Value, "only other values"
+			}
+		}
+		if !found {
+			return "", fault.New(fault.NotFound, "%s", why)
+		}
+	}
+	if responded {
+		return alias, nil
+	}
+	return "", err
+}
+
+// nameServers returns the servers of the closest zone that contains a name.
+func (z zones) nameServers(ctx context.Context, name string) (servers []nameServer, err error) {
+	for _, given := range z.NameServers {
+		address, _ := serverAddress(given)
+		servers = append(servers, nameServer{given, []string{address}})
+	}
+	// A top-level domain is not the user's zone.
+	for zone := name; len(servers) == 0 && strings.Count(zone, ".") > 1; _, zone, _ = strings.Cut(zone, ".") {
+		records, err := z.resolve(ctx, zone, dnsmessage.TypeNS)
+		if err != nil {
+			return nil, fmt.Errorf("find the name servers of %s: %w; --resolver selects another resolver", zone, err)
+		}
+		for _, r := range records {
+			if ns, ok := r.(*dnsmessage.NSResource); ok {
+				servers = append(servers, z.locate(ctx, ns.NS.String()))
+			}
+		}
+	}
+	if len(servers) == 0 {
+		return nil, fault.New(fault.NotFound, "no zone contains %s: check the name, or give its name servers with --name-server", name)
+	}
+	slices.SortFunc(servers, func(a, b nameServer) int { return strings.Compare(a.name, b.name) })
+	return servers, nil
+}
+
+func (z zones) locate(ctx context.Context, host string) nameServer {
+	server := nameServer{name: strings.TrimSuffix(host, ".")}
+	for _, kind := range []dnsmessage.Type{dnsmessage.TypeAAAA, dnsmessage.TypeA} {
+		records, _ := z.resolve(ctx, host, kind) // a server without an address is reported by verify
+		for _, r := range records {
+			switch r := r.(type) {
+			case *dnsmessage.AResource:
+				server.addresses = append(server.addresses, netip.AddrPortFrom(netip.AddrFrom4(r.A), z.port(host)).String())
+			case *dnsmessage.AAAAResource:
+				server.addresses = append(server.addresses, netip.AddrPortFrom(netip.AddrFrom16(r.AAAA), z.port(host)).String())
+			}
+		}
+	}
+	return server
+}
+
+// resolve returns the response of the first resolver that works.
+func (z zones) resolve(ctx context.Context, name string, kind dnsmessage.Type) (records []dnsmessage.ResourceBody, err error) {
+	resolvers := []string{z.Resolver}
+	if z.Resolver == "" {
+		text, _ := os.ReadFile("/etc/resolv.conf") // reported below
+		resolvers = parseResolvConf(string(text))
+	}
+	err = fault.New(fault.NotFound, "/etc/resolv.conf names no resolver")
+	for _, resolver := range resolvers {
+		address, _ := serverAddress(resolver)
+		if records, err = query(ctx, address, name, kind); err == nil {
+			break
+		}
+	}
+	return records, err
+}
+
+func parseResolvConf(text string) (resolvers []string) {
+	for line := range strings.Lines(text) {
+		if fields := strings.Fields(line); len(fields) > 1 && fields[0] == "nameserver" {
+			if _, ok := serverAddress(fields[1]); ok {
+				resolvers = append(resolvers, fields[1])
+			}
+		}
+	}
+	return resolvers
+}

@@ -1,0 +1,82 @@
+package certstore
+
+import (
+	"encoding/json"
+	"errors"
+	"fmt"
+	"io/fs"
+	"os"
+	"path/filepath"
+
+	"golang.org/x/sys/unix"
+
+	"github.com/holdfast-storage/holdfast/pkg/durable"
+	"github.com/holdfast-storage/holdfast/pkg/fault"
+)
+
+const lockName = "holdfast.lock"
+
+// lock creates a directory of the store, and locks it until the file is closed. Without wait, it returns fault.Busy if it is locked.
+func (s Store) lock(wait bool, dir ...string) (*os.File, error) {
+	// Mkdir fails if the cluster has been wiped, where MkdirAll would create its directory again.
+	if err := os.Mkdir(s.path(), 0o700); err != nil && !errors.Is(err, fs.ErrExist) {
+		return nil, wrapFileError(err)
+	}
+	if entries, _ := os.ReadDir(s.path()); len(entries) > 0 && !s.Exists() { // `down --wipe` would delete them with the store
+		return nil, fault.New(fault.Exists, "%s has files that Holdfast did not create: move them to another directory", s.path())
+	}
+	if err := os.MkdirAll(s.path(dir...), 0o700); err != nil {
+		return nil, wrapFileError(err)
+	}
+	file, err := os.OpenFile(filepath.Join(s.path(dir...), lockName), os.O_CREATE|os.O_RDWR, 0o600)
+	if err != nil {
+		return nil, wrapFileError(err)
+	}
+	how := unix.LOCK_EX
+	if !wait {
+		how |= unix.LOCK_NB
+	}
+	if err := unix.Flock(int(file.Fd()), how); err != nil {
+		file.Close()
+		return nil, fault.New(fault.Busy, "another command or the supervisor is using %s: try again when it has finished", s.path(dir...))
+	}
+	return file, nil
+}
+
+func wrapFileError(err error) error {
+	if errors.Is(err, fs.ErrPermission) {
+		return fault.New(fault.Denied, "%w: run the command as root", err)
+	}
+	return fmt.Errorf("access the certificates: %w", err)
+}
+
+// readJSON leaves the value unchanged if the file is missing.
+func readJSON(path string, value any) error {
+	text, err := os.ReadFile(path)
+	switch {
+	case errors.Is(err, fs.ErrNotExist):
+		return nil
+	case err != nil:
+		return wrapFileError(err)
+	case json.Unmarshal(text, value) != nil:
+		return fault.New(fault.Invalid, "%s is damaged", path)
+	}
+	return nil
+}
+
+func writeJSON(path string, value any) error {
+	text, err := json.MarshalIndent(value, "", "  ")
+	if err != nil {
+		return fmt.Errorf("encode %s: %w", path, err)
+	}
+	return durable.WriteFile(path, append(text, '\n'), 0o600)
+}
+
+func removeFiles(paths ...string) error {
+	for _, path := range paths {
+		if err := os.Remove(path); err != nil && !errors.Is(err, fs.ErrNotExist) {
+			return wrapFileError(err)
+		}
+	}
+	return nil
+}
