@@ -136,7 +136,7 @@ func (s *Supervisor) startGateway(ctx context.Context, g GatewayState) error {
 		return err
 	}
 	name, cmd := gatewayRef().Name(), s.gatewayCommand(g)
-	if renewed { // the gateway reads its certificate only at startup
+	if renewed || s.hasNewCertificate(g) { // the gateway reads its certificate only at startup
 		if err := errors.Join(s.stopChild(ctx, name), newChild(s.paths, name, cmd, s.tools.Log).stop(ctx)); err != nil {
 			return err
 		}

@@ -49,6 +49,7 @@ func (s *Supervisor) Status(ctx context.Context) *localapi.Status {
 		f.orphans, f.mounts = s.watch.orphanCount(), s.mounts.snapshot()
 	}
 	f.unexported = s.unexportedKeys(ctx, err == nil && st.State == localapi.StateUp)
+	f.certificates = s.certificateChecks(time.Now())
 	s.fill(st, seen)
 	st.S3 = s.buckets.status(s)
 	f.daemons, f.state = st.Daemons, st.State

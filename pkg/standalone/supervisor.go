@@ -184,6 +184,7 @@ func (s *Supervisor) Run(ctx context.Context, report func(localapi.Event) error)
 	wg.Go(func() { s.renew(working) })
 	wg.Go(func() { s.retryGateway(working) })
 	wg.Go(func() { s.runUI(working) })
+	wg.Go(func() { s.watchCertificates(working) })
 	wg.Go(func() { s.buckets.run(working, s) })
 	wg.Go(func() { _ = s.Follow(working, report) })
 	var request *localapi.DownRequest

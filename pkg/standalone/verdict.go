@@ -28,6 +28,8 @@ type facts struct {
 	noAgent             bool // OSDs need the agent, and none responds
 
 	unexported unexported
+
+	certificates []localapi.Check
 }
 
 // Below these thresholds, the host's file system is considered short of space.
@@ -72,6 +74,7 @@ func (f facts) machineChecks() (list []localapi.Check) {
 			"%d orphans in the cluster do not belong to any volume or snapshot, or are incomplete", f.orphans)
 	}
 	list = append(list, f.exportChecks()...)
+	list = append(list, f.certificates...)
 	switch free := f.observed.hostFree; {
 	case f.observed.At.IsZero():
 	case free < hostFull:

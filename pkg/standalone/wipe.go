@@ -15,6 +15,7 @@ import (
 	"github.com/holdfast-storage/holdfast/pkg/durable"
 	"github.com/holdfast-storage/holdfast/pkg/executor/journal"
 	"github.com/holdfast-storage/holdfast/pkg/fault"
+	"github.com/holdfast-storage/holdfast/pkg/internal/certstore"
 	"github.com/holdfast-storage/holdfast/pkg/internal/shell"
 	"github.com/holdfast-storage/holdfast/pkg/rpc/localapi"
 )
@@ -74,6 +75,7 @@ func (s *Supervisor) ownEntries() map[string]bool {
 	}
 	names[filepath.Base(s.gatewayDir())], names[filepath.Base(s.paths.Data(gatewayRef()))] = s.lastGateway() != nil, s.lastGateway() != nil
 	names[uiDirName] = true
+	names[certstore.DirName] = s.certificates().Exists()
 	names[plansDir] = !s.hasStacks()
 	return names
 }

@@ -317,14 +317,17 @@ func texts() map[Code]Text {
 			Verify: "`holdfast coordinator status` shows the coordinator as follower or leader.",
 		},
 		CertificateExpires: {
-			Meaning: "The certificate of a coordinator or of a node's agent expires soon.",
+			Meaning: "A certificate expires soon, or its renewal failed: that of a coordinator, a node's agent, the web page or an S3 gateway.",
 			Impact: "When a coordinator's certificate has expired, no client can connect to that coordinator. " +
-				"When an agent's certificate has expired, the agent cannot receive work or report its state.",
-			Diagnose: "`holdfast coordinator status` shows when each coordinator's certificate expires. On a node, use `holdfast agent status`.",
-			Fix: "Run `holdfast coordinator certificate DIR --ca ... --role ROLE --name NAME` with the role coordinator or agent. " +
+				"When an agent's certificate has expired, the agent cannot receive work or report its state. " +
+				"Browsers and S3 clients refuse an expired certificate.",
+			Diagnose: "`holdfast coordinator status` shows when each coordinator's certificate expires. On a node, use `holdfast agent status`. " +
+				"For the web page and the S3 gateway, use `holdfast ui certificate`.",
+			Fix: "For the web page or an S3 gateway, follow the next step in `holdfast status`. " +
+				"Otherwise run `holdfast coordinator certificate DIR --ca ... --role ROLE --name NAME` with the role coordinator or agent. " +
 				"The running process uses the new certificate without a restart. If the certificate has expired, you can also start the process with " +
 				"--join and a new token.",
-			Verify: "`holdfast coordinator status` shows a later date, and the code disappears.",
+			Verify: "`holdfast coordinator status` or `holdfast ui certificate` shows a later date, and the code disappears.",
 		},
 		BalancerOn: {
 			Meaning: "The balancer of Ceph's manager is on, although the coordinators balance the data.",

@@ -1,3 +1,0 @@
-package standalone
-
-func (s *Supervisor) uiCertificate() ([]byte, error) { return nil, nil }
