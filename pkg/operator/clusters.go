@@ -8,6 +8,7 @@ import (
 	"slices"
 	"strings"
 	"sync"
+	"time"
 
 	appsv1 "k8s.io/api/apps/v1"
 	corev1 "k8s.io/api/core/v1"
@@ -121,7 +122,7 @@ func (c *clusterReconciler) Reconcile(ctx context.Context, request ctrl.Request)
 	// Update the health even after a failure, so that the status does not keep an outdated verdict. Skip the update while the first
 	// observation is pending. That is safe because the observation has a time limit, and triggers a reconcile when it finishes.
 	if seen, _ := c.observer.last(request.NamespacedName); !c.observer.pending(request.NamespacedName) {
-		setHealthStatus(status, &cluster, seen)
+		setHealthStatus(status, &cluster, seen, c.gatewayCertificateChecks(ctx, cluster.Namespace, time.Now())...)
 	}
 	problems, unsettled, err := c.findPodProblems(ctx)
 	if err != nil {

@@ -17,6 +17,7 @@ import (
 	"github.com/holdfast-storage/holdfast/pkg/internal/shell"
 	"github.com/holdfast-storage/holdfast/pkg/obs/codes"
 	"github.com/holdfast-storage/holdfast/pkg/operator/pods"
+	"github.com/holdfast-storage/holdfast/pkg/rpc/localapi"
 )
 
 // setDaemonStatus writes an observation's counts, and the resulting readiness, to a cluster's status. The skipped parameter lists the nodes
@@ -87,9 +88,9 @@ func whyNoOSDs(cluster *v1alpha1.CephCluster, left []v1alpha1.DiskLeft, approval
 
 // setHealthStatus puts the verdict and the health checks into a cluster's status. A cluster whose health is HEALTH_ERR or unknown is not
 // Ready.
-func setHealthStatus(status *v1alpha1.CephClusterStatus, cluster *v1alpha1.CephCluster, seen observation) {
+func setHealthStatus(status *v1alpha1.CephClusterStatus, cluster *v1alpha1.CephCluster, seen observation, own ...localapi.Check) {
 	report := cephcluster.Evidence{
-		Snapshot: seen.Snapshot, Err: errors.Unwrap(seen.Err), Probe: seen.Probe,
+		Snapshot: seen.Snapshot, Err: errors.Unwrap(seen.Err), Probe: seen.Probe, Effects: own,
 		Action: func(code codes.Code) string { return nextStep(cluster, seen, code) },
 	}.Report()
 	v := report.Verdict
