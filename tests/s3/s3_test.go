@@ -58,6 +58,7 @@ func TestS3(t *testing.T) {
 		{"the status counts buckets, objects and bytes", testCounts},
 		{"other machines speak TLS", testTLS},
 		{"a certificate of a person's own", testOwnCertificate},
+		{"a renewed certificate is served", testRenewedCertificate},
 		{"the gateway comes and goes with the cluster", testLife},
 		{"the gateway collects its garbage by itself", testGarbage},
 	} {

@@ -112,6 +112,11 @@ func (c *cluster) collectSecrets(t *testing.T) map[string]string {
 	for _, key := range supportarchive.KeysIn(c.tool(t, "", "ceph", "auth", "ls")) {
 		secrets[key] = "a cephx key"
 	}
+	if out, err := c.command("openssl", "req", "-x509", "-newkey", "rsa:2048", "-nodes", "-subj", "/CN=nas", "-addext",
+		"subjectAltName=DNS:nas.example.org", "-out", file+".crt", "-keyout", file+".key").CombinedOutput(); err != nil {
+		t.Fatalf("%v: %s", err, out)
+	}
+	c.must("ui", "certificate", "--cert", file+".crt", "--key", file+".key")
 	c.addStoredSecrets(t, secrets)
 	return secrets
 }

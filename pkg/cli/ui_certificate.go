@@ -1,0 +1,261 @@
+package cli
+
+import (
+	"bytes"
+	"cmp"
+	"fmt"
+	"io"
+	"path/filepath"
+	"slices"
+	"strings"
+	"time"
+
+	"github.com/spf13/cobra"
+
+	"github.com/holdfast-storage/holdfast/pkg/certs"
+	"github.com/holdfast-storage/holdfast/pkg/fault"
+	"github.com/holdfast-storage/holdfast/pkg/internal/certstore"
+	"github.com/holdfast-storage/holdfast/pkg/internal/shell"
+	"github.com/holdfast-storage/holdfast/pkg/objectstore"
+	"github.com/holdfast-storage/holdfast/pkg/rpc/localapi"
+)
+
+// certificateOptions are the flags of `holdfast ui certificate`, and what they select.
+type certificateOptions struct {
+	target         string
+	files          certstore.Source
+	remove, dryRun bool
+	acme           acmeOptions
+
+	store    certstore.Store
+	services []certstore.Service
+}
+
+func uiCertificateCommand() *cobra.Command {
+	var o certificateOptions
+	cmd := &cobra.Command{
+		Use: "certificate [NAME]", Short: "Show or set the TLS certificate of the web page or the S3 gateway", Args: cobra.MaximumNArgs(1),
+		Long: "With NAME, the command orders a certificate from Let's Encrypt or another ACME CA. It prints a TXT record for you to create, " +
+			"and waits until all name servers of the zone have it. You can interrupt it: the same command continues with the same record. " +
+			"With --hook or --webhook, the record is created for you, and the certificate is renewed automatically. " +
+			"The flags are remembered for each NAME.\n\n" +
+			"With --cert, Holdfast uses your files, and follows them when they are renewed. Without arguments, the command shows the " +
+			"current certificates. The S3 gateway restarts for each new certificate, which interrupts its requests for a few seconds.",
+		Example: "  holdfast ui certificate\n  holdfast ui certificate nas.example.org\n" +
+			"  holdfast ui certificate nas.example.org --for both --hook /usr/local/bin/add-txt-record\n" +
+			"  holdfast ui certificate --cert fullchain.pem --key privkey.pem\n  holdfast ui certificate --remove --for s3",
+		RunE: o.run,
+	}
+	flags := cmd.Flags()
+	flags.StringVar(&o.target, "for", "", "the `service`: ui (the web page), s3 (the gateway) or both (default: show both, change ui)")
+	_ = cmd.RegisterFlagCompletionFunc("for", cobra.FixedCompletions([]string{"ui", "s3", "both"}, cobra.ShellCompDirectiveNoFileComp))
+	flags.StringVar(&o.files.CertFile, "cert", "", "PEM `file` with the certificate chain, such as certbot's fullchain.pem")
+	flags.StringVar(&o.files.KeyFile, "key", "", "PEM `file` with the private key (default: the key is in the file of --cert)")
+	flags.BoolVar(&o.remove, "remove", false, "return to the default certificate, and abandon open orders; your own files are not deleted")
+	flags.BoolVar(&o.dryRun, "dry-run", false, "check the flags and files, and show what would change; contact no server")
+	flags.AddFlagSet(o.acme.newFlags())
+	addOutputFlag(cmd)
+	return cmd
+}
+
+func (o *certificateOptions) run(cmd *cobra.Command, args []string) error {
+	change, err := o.parse(cmd, args)
+	if err != nil {
+		return err
+	}
+	if o.store.DataDir, err = dataDir(cmd); err != nil {
+		return err
+	}
+	if _, err := localapi.ReadIdentity(o.store.DataDir); err != nil {
+		return err
+	}
+	if _, err := o.store.PEM(certstore.UI); err != nil { // a user without permission must not see "default"
+		return err
+	}
+	switch {
+	case !change:
+		return o.show(cmd)
+	case o.remove:
+		return o.removeCertificates(cmd)
+	}
+	if err := o.checkGateway(cmd); err != nil {
+		return err
+	}
+	if len(args) > 0 {
+		return o.order(cmd, args[0])
+	}
+	return o.useFiles(cmd)
+}
+
+// parse checks the combination of flags, and reports whether they request a change.
+func (o *certificateOptions) parse(cmd *cobra.Command, args []string) (change bool, err error) {
+	modes := len(slices.DeleteFunc([]bool{len(args) > 0, cmd.Flags().Changed("cert"), o.remove}, func(given bool) bool { return !given }))
+	switch {
+	case modes > 1:
+		return false, fault.New(fault.Invalid, "NAME, --cert and --remove exclude each other: use only one")
+	case o.files.CertFile == "" && (o.files.KeyFile != "" || cmd.Flags().Changed("cert")):
+		return false, fault.New(fault.Invalid, "name the file with the certificate chain: --cert FILE")
+	case len(args) == 0 && o.acme.firstGiven() != "":
+		return false, fault.New(fault.Invalid, "--%s is for ordering a certificate: also give the host name", o.acme.firstGiven())
+	}
+	switch {
+	case o.target == certstore.Both, o.target == "" && modes == 0:
+		o.services = certstore.Services()
+	case o.target == "", slices.Contains(certstore.Services(), certstore.Service(o.target)):
+		o.target = cmp.Or(o.target, string(certstore.UI))
+		o.services = []certstore.Service{certstore.Service(o.target)}
+	default:
+		return false, fault.New(fault.Invalid, "--for %s: want ui, s3 or both", o.target)
+	}
+	return modes > 0, nil
+}
+
+func (o *certificateOptions) titles() string {
+	var titles []string
+	for _, service := range o.services {
+		titles = append(titles, service.Title())
+	}
+	return strings.Join(titles, " and ")
+}
+
+// checkGateway fails early if the gateway could not take a certificate, before the user creates a record.
+func (o *certificateOptions) checkGateway(cmd *cobra.Command) error {
+	if !slices.Contains(o.services, certstore.S3) {
+		return nil
+	}
+	g, err := o.store.Gateway()
+	if err != nil {
+		return err
+	}
+	status, err := localapi.NewClient(o.store.DataDir).Status(cmd.Context())
+	if g.Off || err != nil || status.State != localapi.StateUp {
+		return fault.New(fault.Precondition, "the S3 gateway is not running: start it with `%s up --s3`, then repeat this command", self(cmd))
+	}
+	return nil
+}
+
+func (o *certificateOptions) useFiles(cmd *cobra.Command) error {
+	if err := makeAbsolute(&o.files.CertFile, &o.files.KeyFile); err != nil {
+		return err
+	}
+	if o.dryRun {
+		for _, service := range o.services {
+			if _, err := o.store.Load(service, o.files, time.Now()); err != nil {
+				return err
+			}
+		}
+		return o.showDryRun(cmd, fmt.Sprintf("would use %s for %s", o.files.CertFile, o.titles()))
+	}
+	if err := o.store.Use(o.services, o.files, time.Now()); err != nil {
+		return err
+	}
+	return o.activate(cmd)
+}
+
+// makeAbsolute leaves symbolic links unresolved, because certbot renews by changing them.
+func makeAbsolute(paths ...*string) (err error) {
+	for _, path := range paths {
+		if *path == "" {
+			continue
+		}
+		if *path, err = filepath.Abs(*path); err != nil {
+			return fmt.Errorf("resolve a relative path: %w", err)
+		}
+	}
+	return nil
+}
+
+// activate makes the gateway serve its copy, unless it already does, and shows the result.
+func (o *certificateOptions) activate(cmd *cobra.Command) error {
+	if !slices.Contains(o.services, certstore.S3) {
+		return o.show(cmd)
+	}
+	file := o.store.CopyFile(certstore.S3)
+	g, err := o.store.Gateway()
+	if err != nil {
+		return err
+	}
+	server, _ := certs.ReadServer(file)            // the supervisor reports the error
+	access, _ := objectstore.Load(o.store.DataDir) // the chain with which the gateway last responded
+	if g.Certificate != file || !bytes.Equal(server.Chain, access.CA) {
+		if err := o.setGateway(cmd, g, file); err != nil {
+			return fmt.Errorf("the certificate is stored, but the S3 gateway does not serve it yet: %w; repeat this command", err)
+		}
+	}
+	return o.show(cmd)
+}
+
+func (o *certificateOptions) setGateway(cmd *cobra.Command, g certstore.Gateway, certificate string) error {
+	if !g.Off {
+		fmt.Fprintln(cmd.ErrOrStderr(), "Restarting the S3 gateway.")
+	}
+	return localapi.NewClient(o.store.DataDir).SetGateway(cmd.Context(), localapi.Gateway{Off: g.Off, Certificate: certificate})
+}
+
+func (o *certificateOptions) removeCertificates(cmd *cobra.Command) error {
+	if o.dryRun {
+		return o.showDryRun(cmd, "would return "+o.titles()+" to the default certificate")
+	}
+	g, err := o.store.Gateway()
+	if err != nil {
+		return err
+	}
+	if slices.Contains(o.services, certstore.S3) && g.Certificate != "" { // first, so that the gateway never lacks its file
+		if err := o.setGateway(cmd, g, localapi.NoCertificate); err != nil {
+			return fmt.Errorf("remove the certificate of the S3 gateway: %w", err)
+		}
+	}
+	if err := o.store.Remove(o.services); err != nil {
+		return err
+	}
+	return o.show(cmd)
+}
+
+func (o *certificateOptions) showDryRun(cmd *cobra.Command, change string) error {
+	return emit(cmd, map[string]string{"dry_run": change}, nil, func(w io.Writer) { fmt.Fprintln(w, change) })
+}
+
+func (o *certificateOptions) show(cmd *cobra.Command) error {
+	command := func(words ...string) string { return self(cmd) + " " + shell.Join(words...) }
+	var reports []certstore.Report
+	for _, service := range o.services {
+		reports = append(reports, o.store.Report(service, time.Now(), command))
+	}
+	return emit(cmd, reports, nil, func(w io.Writer) {
+		for _, r := range reports {
+			printCertificate(w, r, command)
+		}
+	})
+}
+
+func printCertificate(w io.Writer, r certstore.Report, command func(...string) string) {
+	line := func(label, text string) {
+		if text != "" {
+			fmt.Fprintf(w, "  %-9s %s\n", label+":", text)
+		}
+	}
+	const minutes = "2006-01-02 15:04 MST"
+	fmt.Fprintf(w, "Certificate of %s\n", r.Service.Title())
+	if !r.Expires.IsZero() {
+		line("names", strings.Join(r.Names, ", "))
+		line("issuer", r.Issuer)
+		line("expires", r.Expires.UTC().Format(minutes))
+		line("SHA-256", r.Fingerprint)
+	}
+	line("source", cmp.Or(r.Directory, r.CertFile, r.Name, "default: the cluster's own CA, wherever TLS is used"))
+	line("key", r.KeyFile)
+	switch due := r.RenewAt.UTC().Format(minutes); {
+	case r.Expires.IsZero():
+	case r.Renewal == certstore.RenewalFiles:
+		line("renewal", "Holdfast follows the files when they change")
+	case r.Renewal == certstore.RenewalAutomatic:
+		line("renewal", "automatic, from "+due)
+	case r.Renewal == certstore.RenewalManual:
+		line("renewal", "manual, from "+due+"; `holdfast status` will remind you")
+	}
+	for _, open := range r.OpenOrders {
+		line("order", fmt.Sprintf("%s is not finished: `%s` continues", open.Name, command("ui", "certificate", open.Name, "--for", open.For)))
+	}
+	line("problem", r.Problem)
+	line("next", r.Action)
+}
