@@ -40,7 +40,7 @@ func uiCommand() *cobra.Command {
 	f.String("url", "", "URL under which browsers reach the page, such as https://example.org/storage/ behind a reverse proxy")
 	f.StringSlice("trust-proxy", nil, "addresses or ranges of reverse proxies whose X-Forwarded-For header is trusted")
 	addOutputFlag(cmd)
-	cmd.AddCommand(uiStopCommand(), uiLogoutCommand())
+	cmd.AddCommand(uiStopCommand(), uiLogoutCommand(), uiCertificateCommand())
 	return cmd
 }
 

@@ -43,7 +43,8 @@ func (v *view) Headline() badge {
 		return v.badge(unknown, "headline.unknown")
 	case !v.IsCurrent(overview.FromAgents) || slices.ContainsFunc(v.Nodes, func(n overview.Node) bool { return !n.SilentSince.IsZero() }):
 		return v.badge(unknown, "headline.partly")
-	case slices.ContainsFunc(v.Findings(), func(f finding) bool { return f.Tone == bad || f.Tone == careful }):
+	case slices.ContainsFunc(v.Verdict.Findings, func(f health.Finding) bool { return toneOfFinding(f.Key) == careful }),
+		slices.ContainsFunc(v.Stacks(), func(s stackView) bool { return s.Survives == 0 }):
 		return v.badge(careful, "headline.risk")
 	}
 	return v.badge(fine, "headline.fine")
@@ -63,6 +64,7 @@ func (v *view) Outdated() []overview.Source {
 type finding struct {
 	badge
 	Question, Detail string
+	Language         string // of Detail
 }
 
 func toneOfFinding(key health.Key) string {
@@ -79,21 +81,45 @@ func toneOfFinding(key health.Key) string {
 	return unknown
 }
 
-// Findings translates the verdict by its keys. The detail is the status's own sentence, so that page and command line agree.
+// detail translates a finding whose arguments say everything. For the others it returns the status's English sentence.
+func (v *view) detail(f health.Finding) (text, language string) {
+	t, a := v.language.text, f.Args
+	var parts []string
+	add := func(applies bool, key string, args ...any) {
+		if applies {
+			parts = append(parts, t(key, args...))
+		}
+	}
+	add(f.Key == health.DataSafe && a.Copies > 0, "detail.copies", a.Copies)
+	add(f.Key == health.DataDegraded, "detail.degraded", a.OfPGs-a.PGs, a.OfPGs)
+	add(f.Key == health.WritesWait, "detail.blocked", a.PGs, a.OfPGs)
+	add(f.Key == health.SpareNone, "detail.spare-none")
+	add(f.Key == health.SpareOSDs && a.Write == 0, "detail.writes-stop")
+	add(f.Key == health.SpareOSDs && a.Write > 0 && a.Write < a.Lose, "detail.writes-continue#", a.Write)
+	add(a.Single, "detail.single")
+	add(a.HostLoses, "detail.host")
+	if len(parts) == 0 && f.Key != health.SpareOSDs && strings.Contains(f.Text, " ") { // a single word would only repeat the badge
+		return f.Text, english
+	}
+	return strings.Join(parts, " "), v.Language()
+}
+
+// Findings translates the verdict by its keys.
 func (v *view) Findings() (list []finding) {
 	for _, f := range v.Verdict.Findings {
 		question, _, _ := strings.Cut(string(f.Key), "-")
 		if f.Key == health.RaiseCopies {
 			continue // a check reports it
 		}
-		shown := finding{badge: badge{toneOfFinding(f.Key), v.language.textOr("finding."+string(f.Key), f.Text)}, Detail: f.Text}
+		shown := finding{badge: badge{toneOfFinding(f.Key), v.language.textOr("finding."+string(f.Key), f.Text)}}
 		shown.Question = v.language.textOr("question."+question, question)
 		if f.Key == health.SpareOSDs {
 			shown.Word = v.language.text("finding.spare#", f.Args.Lose)
 		}
-		if !strings.Contains(f.Text, " ") || f.Key == health.SpareOSDs && f.Args.Write == f.Args.Lose && !f.Args.Single && !f.Args.HostLoses {
-			shown.Detail = "" // it would only repeat the word
+		if f.Key == health.SpareOSDs && (f.Args.Write == 0 || f.Args.HostLoses) {
+			shown.Tone = careful
 		}
+		shown.Detail, shown.Language = v.detail(f)
 		list = append(list, shown)
 	}
 	return list

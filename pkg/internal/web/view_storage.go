@@ -8,6 +8,7 @@ import (
 
 	"github.com/holdfast-storage/holdfast/pkg/internal/overview"
 	"github.com/holdfast-storage/holdfast/pkg/internal/shell"
+	"github.com/holdfast-storage/holdfast/pkg/smart"
 	"github.com/holdfast-storage/holdfast/pkg/storage"
 )
 
@@ -111,6 +112,8 @@ func (v *view) Stacks() (list []stackView) {
 				shown.badge = v.badge(bad, "stack.degraded#", s.Survives)
 			case s.Survives == 0:
 				shown.badge = v.badge(careful, "stack.unprotected")
+			case slices.ContainsFunc(n.Disks, func(d overview.Disk) bool { return d.Stack == s.Name && d.Health == smart.Failing }):
+				shown.badge = v.badge(careful, "stack.failing")
 			case changing:
 				shown.badge = v.badge(busy, "stack.changing")
 			default:

@@ -7,10 +7,13 @@ const root = document.documentElement;
 // formatTimes shows times in the browser's time zone.
 function formatTimes(scope) {
   const sameDay = new Intl.DateTimeFormat(root.lang, { timeStyle: "short" });
-  const otherDay = new Intl.DateTimeFormat(root.lang, { dateStyle: "medium", timeStyle: "short" });
+  const sameYear = new Intl.DateTimeFormat(root.lang, { month: "short", day: "numeric", hour: "numeric", minute: "2-digit" });
+  const otherYear = new Intl.DateTimeFormat(root.lang, { dateStyle: "medium", timeStyle: "short" });
+  const now = new Date();
   for (const element of scope.querySelectorAll("time[datetime]")) {
     const time = new Date(element.dateTime);
-    element.textContent = (time.toDateString() === new Date().toDateString() ? sameDay : otherDay).format(time);
+    const otherDay = time.getFullYear() === now.getFullYear() ? sameYear : otherYear;
+    element.textContent = (time.toDateString() === now.toDateString() ? sameDay : otherDay).format(time);
   }
 }
 
