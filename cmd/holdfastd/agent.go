@@ -206,9 +206,9 @@ func (f *agentFlags) run(cmd *cobra.Command) error {
 	a = agent.New(agent.Config{
 		Version: manual.Version(version), Node: f.node, DataDir: f.dataDir, MetricsURL: metricsURL(metrics, f.dataDir),
 		Coordinated: store != nil, Expires: expires, Ledger: records, OSDs: osds, Inventory: watcher.Inventory, Log: log,
-		Problems: func() []agentapi.Check { return monitor.Sight().Checks() },
+		Problems: func() []agentapi.Check { return monitor.Sight().Checks() }, Examined: monitor.Examined,
 		Observed: monitor.Sight, Fits: worker.Fits, Root: f.disks.Root, FSID: f.disks.FSID,
-		Worker:   worker, AllUp: readyNotifier(), Encrypt: f.encrypt, Failing: func(id storage.DiskID) string {
+		Worker: worker, AllUp: readyNotifier(), Encrypt: f.encrypt, Failing: func(id storage.DiskID) string {
 			return monitor.Sight().Against(id)
 		},
 	})
@@ -239,7 +239,7 @@ func (f *agentFlags) run(cmd *cobra.Command) error {
 			Node: f.node, Client: client, Agent: a, Records: journalReader(records), Withdraw: func(id plan.ID) error {
 				return journal.Withdraw(records.Dir, id)
 			},
-			State: stateReader(records, osds), Inventory: watcher.Inventory, Log: log,
+			State: stateReader(records, osds), Inventory: watcher.Inventory, Status: a.Status, Log: log,
 		})
 		group.Go(func() error { return up.Run(ctx) })
 	}

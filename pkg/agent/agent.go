@@ -60,7 +60,9 @@ type Config struct {
 	TellLeft func(context.Context, []osd.Left) error
 	FSID     string
 	// Problems, unless nil, returns the checks of other components.
-	Problems   func() []agentapi.Check
+	Problems func() []agentapi.Check
+	// Examined, unless nil, reports whether Problems is complete.
+	Examined   func() bool
 	MetricsURL string
 	// Coordinated is set if orders come only from the coordinators, and not from this machine's users.
 	Coordinated bool

@@ -3,6 +3,7 @@ package agent
 import (
 	"cmp"
 	"fmt"
+	"slices"
 	"strings"
 
 	"github.com/holdfast-storage/holdfast/pkg/internal/shell"
@@ -55,6 +56,12 @@ func (s Sight) Checks() []agentapi.Check {
 		add(codes.ArrayDown, localapi.HealthUnknown, "", "cannot read the state of the arrays: %s", s.Err)
 	}
 	return all
+}
+
+// Examined reports whether the arrays and the health of the disks have been read at least once.
+func (m *Monitor) Examined() bool {
+	s := m.Sight()
+	return s.Inventory.Generation > 0 && (m.HealthEvery == 0 || s.Health != nil || !slices.ContainsFunc(s.Inventory.Disks, supportsHealth))
 }
 
 // Against returns the symptoms of a failing disk, or "" if it is not failing.

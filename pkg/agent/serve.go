@@ -169,10 +169,10 @@ func (a *Agent) Status() (agentapi.Status, error) {
 	if err != nil {
 		return agentapi.Status{}, err
 	}
-	i := a.Inventory()
+	i, partial := a.Inventory(), a.Examined != nil && !a.Examined() // before the checks, which are then at least as new
 	s := agentapi.Status{
 		Version: a.Version, Node: a.Node, DataDir: a.DataDir, Term: term, Coordinated: a.Coordinated, MetricsURL: a.MetricsURL,
-		Generation: i.Generation, Scanned: i.Scanned, Checks: a.checks(list),
+		Generation: i.Generation, Scanned: i.Scanned, Checks: a.checks(list), Partial: partial,
 	}
 	for _, e := range list {
 		if e.Err == nil && e.Status.Phase == executor.Proposed {

@@ -56,7 +56,9 @@ type Config struct {
 	State func(context.Context, plan.Plan) (json.RawMessage, error)
 	// Inventory returns the latest inventory. Generation 0 means that there is none yet.
 	Inventory func() disk.Inventory
-	Log       *slog.Logger
+	// Status, unless nil, provides the health checks that are reported with the inventory.
+	Status func() (agentapi.Status, error)
+	Log    *slog.Logger
 }
 
 // Uplink is a node's connection to the coordinators.
@@ -167,11 +169,13 @@ func call[T any](
 func (u *Uplink) heartbeatLoop(ctx context.Context) error {
 	var generation uint64
 	var at time.Time
+	var reported *agentapi.Health
 	for {
-		changed := u.Agent.Changed()
-		if now := u.Inventory(); now.Generation > 0 && (now.Generation != generation || time.Since(at) >= heartbeatInterval) {
-			if err := u.reportInventory(ctx, now); err == nil {
-				generation, at = now.Generation, time.Now()
+		changed, health := u.Agent.Changed(), u.health()
+		due := time.Since(at) >= heartbeatInterval || !sameProblems(health, reported)
+		if now := u.Inventory(); now.Generation > 0 && (now.Generation != generation || due) {
+			if err := u.reportInventory(ctx, now, health); err == nil {
+				generation, at, reported = now.Generation, time.Now(), health
 			} else if ctx.Err() == nil {
 				u.Log.Debug("cannot report the inventory", obs.KeyError, err)
 			}
@@ -188,8 +192,8 @@ func (u *Uplink) heartbeatLoop(ctx context.Context) error {
 	}
 }
 
-func (u *Uplink) reportInventory(ctx context.Context, i disk.Inventory) error {
-	data, err := json.Marshal(agentapi.Inventory{Generation: i.Generation, Scanned: i.Scanned, Disks: i.Disks})
+func (u *Uplink) reportInventory(ctx context.Context, i disk.Inventory, health *agentapi.Health) error {
+	data, err := json.Marshal(agentapi.Inventory{Generation: i.Generation, Scanned: i.Scanned, Disks: i.Disks, Health: health})
 	if err != nil {
 		return err //nolint:wrapcheck // the program's own values
 	}

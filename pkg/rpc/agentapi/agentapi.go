@@ -112,7 +112,18 @@ type Inventory struct {
 	Generation uint64         `json:"generation"` // grows with every change of Disks
 	Scanned    time.Time      `json:"scanned"`    // when the last full scan finished
 	Disks      []storage.Disk `json:"disks"`
+	// Health is only set in reports to the coordinators.
+	Health *Health `json:"health,omitempty"`
 }
+
+// Health is the result of a node's health checks.
+type Health struct {
+	Checks  []Check `json:"checks"`
+	Partial bool    `json:"partial,omitempty"` // see Status
+}
+
+// Health returns the health checks of the status.
+func (s Status) Health() Health { return Health{Checks: s.Checks, Partial: s.Partial} }
 
 // Status is what `holdfast agent status` shows.
 type Status struct {
@@ -132,6 +143,8 @@ type Status struct {
 	Free       int       `json:"free"`
 	MetricsURL string    `json:"metrics_url,omitempty"`
 	Checks     []Check   `json:"checks"`
+	// Partial means that the agent has not examined all disks and arrays since it started, so Checks may be incomplete.
+	Partial bool `json:"partial,omitempty"`
 	// Proposed are the plans that wait for approval.
 	Proposed []Proposal `json:"proposed,omitempty"`
 }
