@@ -26,7 +26,7 @@ var layers = [][]string{
 	// Drivers, which combine adapters.
 	{"csi/attach", "csi/cephfs", "csi/imageio", "csi/rbd", "csi/registration", "pkg/cephd", "pkg/internal/cluster", "pkg/internal/support",
 		"pkg/kubejoin", "pkg/ledger", "pkg/machine", "pkg/operator/pods", "pkg/osd", "pkg/pools", "pkg/preflight", "pkg/rebalance", "pkg/rescue",
-		"pkg/stack/live", "pkg/internal/uibackend", "pkg/internal/web", "pkg/internal/certstore"},
+		"pkg/stack/live", "pkg/internal/uibackend", "pkg/internal/web", "pkg/internal/certstore", "pkg/internal/notify"},
 	// Adapters, each of which wraps one external dependency.
 	{"deploy", "csi/attach/keeper", "csi/clustermap", "csi/fence", "csi/journal", "csi/kms", "csi/luks", "csi/nodelabels", "csi/record",
 		"csi/server", "pkg/api/claims", "pkg/api/v1alpha1", "pkg/ceph", "pkg/ceph/dumps", "pkg/ceph/native", "pkg/ceph/survey", "pkg/certs",
@@ -57,6 +57,8 @@ var neighbours = map[string][]string{
 
 	"pkg/internal/cephadmin": {"pkg/ceph/survey", "pkg/headroom"},
 	"pkg/pools":              {"pkg/internal/cluster"},
+
+	"pkg/internal/notify": {"pkg/internal/support"}, // to remove the targets' secrets
 
 	"pkg/metrics": {"pkg/ceph/survey"},
 	"csi/kms":     {"csi/clustermap", "csi/record"},
@@ -114,6 +116,7 @@ var outside = map[string][]string{
 	"github.com/hashicorp/raft":           {"pkg/coordinator/raftnode"},
 	"github.com/hashicorp/raft-boltdb":    {"pkg/coordinator/raftnode"},
 	"golang.org/x/crypto/acme":            {"pkg/internal/acmedns"},
+	"github.com/wneessen/go-mail":         {"pkg/internal/notify"},
 	"github.com/hashicorp/vault":          {"csi/kms"},
 	"github.com/lima-vm/go-qcow2reader":   {"pkg/vdisk/qcow2"},
 }

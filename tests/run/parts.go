@@ -123,6 +123,7 @@ var computing = []string{
 	"./pkg/api/...", "./pkg/cli", "./pkg/coordinator/fsm", "./pkg/crush/...", "./pkg/fault", "./pkg/fleet", "./pkg/health",
 	"./pkg/internal/acmedns/...", "./pkg/internal/certstore", "./pkg/internal/tlscert/...",
 	"./pkg/internal/cephadmin", "./pkg/internal/cluster", "./pkg/internal/kubectl", "./pkg/internal/passphrase", "./pkg/internal/pgstate",
+	"./pkg/internal/notify/...",
 	"./pkg/internal/plural", "./pkg/internal/shell", "./pkg/kubejoin", "./pkg/layout", "./pkg/manual", "./pkg/obs/...", "./pkg/operator/...",
 	"./pkg/partition/...", "./pkg/placement/...", "./pkg/plan", "./pkg/preflight", "./pkg/stack", "./pkg/storage",
 	"./pkg/vdisk/...", "./tests/arch", "./tests/image", "./tests/kept/...", "./tests/run",

@@ -16,6 +16,7 @@ import (
 	"github.com/holdfast-storage/holdfast/pkg/daemon"
 	"github.com/holdfast-storage/holdfast/pkg/executor/journal"
 	"github.com/holdfast-storage/holdfast/pkg/fault"
+	"github.com/holdfast-storage/holdfast/pkg/internal/notify"
 	"github.com/holdfast-storage/holdfast/pkg/internal/passphrase"
 	"github.com/holdfast-storage/holdfast/pkg/ledger"
 	"github.com/holdfast-storage/holdfast/pkg/rpc/localapi"
@@ -47,6 +48,10 @@ func (m Machine) Source() (Source, error) {
 			return Source{}, fmt.Errorf("read the passphrase, to keep it out of the archive: %w", err)
 		}
 		source.Secrets = append(source.Secrets, storage.NewSecret(string(data)))
+	}
+	targets, _ := notify.Directory{DataDir: m.Dir}.Targets(context.Background()) // a precaution: their secrets are never logged
+	for _, t := range targets {
+		source.Secrets = append(source.Secrets, t.Secrets()...)
 	}
 	paths := daemon.Paths{Dir: m.Dir}
 	holdfast, ceph := m.program(m.Holdfast, "--data-dir="+m.Dir), m.program("ceph")

@@ -75,7 +75,7 @@ func Quiet() []codes.Code {
 		codes.ClusterDown, codes.SupervisorDown, // no process is left to report these codes: see MetricsSilent
 		codes.UpIncomplete, codes.DaemonDown, codes.DaemonCrashed, codes.DataUnknown, // they clear automatically, or another code follows
 		codes.OpsSlow, codes.CephOther, codes.DiskWorn, codes.ArrayMismatch, codes.KeysOld,
-		codes.NoRedundancy, codes.CopiesFew, codes.VolumeOrphans, codes.KeysNotExported,
+		codes.NoRedundancy, codes.CopiesFew, codes.VolumeOrphans, codes.KeysNotExported, codes.NotifyFailing,
 	}
 }
 

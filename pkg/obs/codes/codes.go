@@ -48,6 +48,7 @@ const (
 	DataUnknown     Code = "HF-DATA-UNKNOWN"
 	OSDDiskDead     Code = "HF-OSD-DISK-DEAD"
 	VolumeDown      Code = "HF-VOLUME-DOWN"
+	NotifyFailing   Code = "HF-NOTIFY-FAILING"
 
 	CoordinatorNoLeader Code = "HF-COORDINATOR-NO-LEADER"
 	CoordinatorDown     Code = "HF-COORDINATOR-DOWN"

@@ -42,6 +42,15 @@ func texts() map[Code]Text {
 				"certificate in Prometheus' configuration.",
 			Verify: "The Targets page of Prometheus shows the process as up.",
 		},
+		NotifyFailing: {
+			Meaning: "Messages cannot be delivered to a notification target, or the target's settings are unusable.",
+			Impact: "None for the data, but the target's readers do not learn of new problems. The newest 40 messages stay queued, and " +
+				"delivery is retried at least every 15 minutes.",
+			Diagnose: "`holdfast notify list` shows the last error. `holdfast notify test NAME` tries again at once.",
+			Fix: "Repair the mail server or the receiver, or correct the target with `holdfast notify add NAME --replace`. On Kubernetes, " +
+				"correct spec.notifications of the CephCluster, or the target's Secret.",
+			Verify: "`holdfast notify test NAME` succeeds, and `holdfast notify list` shows no queued messages.",
+		},
 		MonDown: {
 			Meaning:  "One monitor is missing. The others still have a majority.",
 			Impact:   "None now. If one more monitor fails, the cluster stops.",

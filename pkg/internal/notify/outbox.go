@@ -1,0 +1,122 @@
+package notify
+
+import (
+	"fmt"
+	"time"
+
+	"github.com/holdfast-storage/holdfast/pkg/health"
+	"github.com/holdfast-storage/holdfast/pkg/internal/plural"
+	"github.com/holdfast-storage/holdfast/pkg/obs/codes"
+	"github.com/holdfast-storage/holdfast/pkg/rpc/localapi"
+)
+
+const (
+	maxQueued  = 40
+	firstRetry = 10 * time.Second
+	lastRetry  = 15 * time.Minute
+)
+
+// outbox holds the undelivered messages of one target, the oldest first. Its exported fields are stored.
+type outbox struct {
+	Queue     []Message `json:"queue,omitempty"`
+	Sequence  uint64    `json:"sequence,omitempty"`
+	Delivered time.Time `json:"delivered,omitzero"`
+	Error     string    `json:"error,omitempty"` // of the last attempt, including tests
+	Test      Test      `json:"test,omitzero"`
+
+	backoff time.Duration
+	retryAt time.Time
+}
+
+// Test is the result of the last test that a Target's TestRequest caused.
+type Test struct {
+	Request string `json:"request"`
+	Error   string `json:"error,omitempty"`
+}
+
+// stamp completes a message.
+func (o *outbox) stamp(m Message, now time.Time, site Site) Message {
+	o.Sequence++
+	m.ID, m.Time, m.Cluster = fmt.Sprintf("%x-%d", now.UnixNano(), o.Sequence), now.UTC().Truncate(time.Second), site.Name
+	return m.clipped()
+}
+
+// add queues a message. A full queue discards its oldest message, because the newest ones describe the current state.
+func (o *outbox) add(m Message) {
+	if o.Queue = append(o.Queue, m); len(o.Queue) > maxQueued {
+		o.Queue[1].Dropped += o.Queue[0].Dropped + 1
+		o.Queue = o.Queue[1:]
+	}
+}
+
+// due returns the next message to send.
+func (o *outbox) due(now time.Time) (Message, bool) {
+	if len(o.Queue) == 0 || now.Before(o.retryAt) && o.retryAt.Sub(now) <= lastRetry { // the clock may have been set back
+		return Message{}, false
+	}
+	return o.Queue[0], true
+}
+
+// record stores the result of an attempt to send the first message.
+func (o *outbox) record(now time.Time, err error) {
+	if o.recordTest(now, err); err == nil {
+		o.Queue = o.Queue[1:]
+		return
+	}
+	o.backoff = min(max(2*o.backoff, firstRetry), lastRetry)
+	o.retryAt = now.Add(o.backoff)
+}
+
+// recordTest stores the result of a test, which is not retried. Success makes the queued messages due.
+func (o *outbox) recordTest(now time.Time, err error) {
+	if err != nil {
+		o.Error = err.Error()
+		return
+	}
+	o.Delivered, o.Error = now.UTC().Truncate(time.Second), ""
+	o.retryNow()
+}
+
+func (o *outbox) retryNow() { o.backoff, o.retryAt = 0, time.Time{} }
+
+// Status describes a target and its deliveries. It contains no secret.
+type Status struct {
+	Name string `json:"name"`
+	Type Type   `json:"type"`
+	// Destination is the recipients of a mail, or the host of a webhook.
+	Destination  string `json:"destination"`
+	DelaySeconds int    `json:"delay_seconds"`
+	// Delivered is when the target last accepted a message. It is zero if it never has.
+	Delivered time.Time `json:"delivered,omitzero"`
+	Queued    int       `json:"queued"`
+	// Error is why the last attempt failed. Failing means that this holds up messages, or that the target's settings are unusable.
+	Error   string `json:"error,omitempty"`
+	Failing bool   `json:"failing"`
+	Test    Test   `json:"-"`
+}
+
+func (o *outbox) status(t Target) Status {
+	s := Status{
+		Name: t.Name, Type: t.Type, Destination: t.destination(), DelaySeconds: int(t.delay().Seconds()), Delivered: o.Delivered,
+		Queued: len(o.Queue), Error: o.Error, Failing: o.Error != "" && len(o.Queue) > 0, Test: o.Test,
+	}
+	if t.Err != nil {
+		s.Error, s.Failing = oneLine(t.Err.Error(), maxDetail), true
+	}
+	return s
+}
+
+// Checks returns a health check for each failing target.
+func Checks(list []Status, site Site) (checks []localapi.Check) {
+	for _, s := range list {
+		if !s.Failing {
+			continue
+		}
+		checks = append(checks, localapi.Check{
+			Code: string(codes.NotifyFailing), Severity: string(health.Warn),
+			Message: fmt.Sprintf("cannot notify %s (%s queued): %s", s.Name, plural.Count(s.Queued, "message"), s.Error),
+			Action:  "fix the cause, then run `" + site.Command("notify", "test", s.Name) + "`; delivery is retried automatically",
+		})
+	}
+	return checks
+}

@@ -1,0 +1,57 @@
+package notify
+
+import (
+	"context"
+	"crypto/tls"
+	"errors"
+	"strings"
+	"time"
+
+	"github.com/holdfast-storage/holdfast/pkg/fault"
+)
+
+const sendTimeout = 20 * time.Second
+
+// send delivers one message. Its error is one line without secrets, although a server may repeat them in its response.
+func send(ctx context.Context, t Target, m Message) error {
+	if t.Err != nil {
+		return fault.As(fault.Unavailable, t.Err)
+	}
+	ctx, cancel := context.WithTimeout(ctx, sendTimeout)
+	defer cancel()
+	deliver := sendWebhook
+	if t.Type == Mail {
+		deliver = sendMail
+	}
+	err := deliver(ctx, t, m)
+	if err == nil {
+		return nil
+	}
+	text := err.Error()
+	for _, secret := range t.Secrets() {
+		text = strings.ReplaceAll(text, secret.Reveal(), secret.String())
+	}
+	return fault.New(fault.Unavailable, "%s%s", oneLine(text, maxDetail), hint(ctx, err))
+}
+
+// hint returns the likely cause of an error that does not explain itself.
+func hint(ctx context.Context, err error) string {
+	var untrusted *tls.CertificateVerificationError
+	var plain tls.RecordHeaderError
+	switch {
+	case errors.As(err, &untrusted):
+		return "; check the server's name, and if it has a private CA, give the target that CA"
+	case errors.As(err, &plain):
+		return "; the port does not start with TLS: check the port, and for mail the TLS mode"
+	case errors.Is(ctx.Err(), context.DeadlineExceeded):
+		return "; the server did not respond in time: check the port and the firewall, and for mail the TLS mode"
+	}
+	return ""
+}
+
+func testMessage(name string, site Site) Message {
+	return Message{
+		Event: Tested, Title: "Test message", Details: []string{"Messages for the target " + name + " arrive here."},
+		Next: "none; `" + site.Command("notify", "list") + "` shows all targets",
+	}
+}

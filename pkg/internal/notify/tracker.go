@@ -1,0 +1,294 @@
+package notify
+
+import (
+	"cmp"
+	"fmt"
+	"maps"
+	"slices"
+	"strings"
+	"time"
+
+	"github.com/holdfast-storage/holdfast/pkg/health"
+	"github.com/holdfast-storage/holdfast/pkg/internal/plural"
+	"github.com/holdfast-storage/holdfast/pkg/internal/shell"
+	"github.com/holdfast-storage/holdfast/pkg/obs/codes"
+	"github.com/holdfast-storage/holdfast/pkg/rpc/localapi"
+)
+
+// Source is the current report of one part of a cluster. An observation omits the sources that cannot be read.
+type Source struct {
+	Name   string
+	Checks []localapi.Check
+	// Partial means that the checks may be incomplete, so a missing check has not cleared. Unread means the same for some codes only.
+	Partial bool
+	Unread  []codes.Code
+	// Plans are all plans of the source, including finished ones.
+	Plans []Plan
+}
+
+// ClusterSource is the name of the source with the checks of the supervisor or the operator.
+const ClusterSource = "cluster"
+
+// canClear reports whether the absence of a code from the source is evidence that the problem is gone.
+func (s Source) canClear(code string) bool {
+	isBlind := func(c localapi.Check) bool {
+		return c.Severity == string(health.Unknown) || c.Code == string(codes.DataUnknown) || c.Code == string(codes.MgrDown)
+	}
+	return !s.Partial && !slices.Contains(s.Unread, codes.Code(code)) && !slices.ContainsFunc(s.Checks, isBlind)
+}
+
+// Site describes a cluster for the texts of messages.
+type Site struct {
+	Name string
+	// Command returns a command line of the CLI that addresses the cluster.
+	Command func(words ...string) string
+}
+
+// tracker decides which messages one target gets. Its exported fields are stored. The timers are not, so they restart with the process.
+type tracker struct {
+	Added    time.Time              `json:"added"`
+	Problems map[string]*problem    `json:"problems,omitempty"`
+	Plans    map[string]*planRecord `json:"plans,omitempty"` // by source
+
+	observedAt time.Time
+	timers     map[string]*timer // by the key of Problems
+}
+
+// problem is the last announced state of one health code of one source.
+type problem struct {
+	Source string `json:"source"`
+	Code   string `json:"code"`
+	Name   string `json:"name"`
+	level
+	Since   time.Time `json:"since"`
+	Cleared time.Time `json:"cleared,omitzero"`
+	Returns int       `json:"returns,omitempty"` // how often it has reappeared within flapMemory
+}
+
+// level is how bad a problem is. The zero value means that the problem is absent.
+type level struct {
+	Severity health.Level `json:"severity,omitempty"`
+	Count    int          `json:"count,omitempty"` // the number of affected objects, such as disks
+}
+
+func (l level) exceeds(other level) bool {
+	return l.Count > other.Count || l.Count > 0 && health.Worse(l.Severity, other.Severity) != other.Severity
+}
+
+// timer measures how long a problem has differed from its announced level. Only the time between two observations that agree counts.
+type timer struct {
+	problem             problem
+	worse, better       time.Duration
+	calm                time.Duration // since it was last worse
+	wasWorse, wasBetter bool
+}
+
+const (
+	// maxGap limits the time that one observation accounts for, because the machine may have been suspended or its clock set.
+	maxGap = 2 * maxInterval
+	// flapMemory is how long after clearing a problem counts as returning.
+	flapMemory = 24 * time.Hour
+	// maxBurst is the number of messages that one observation may cause.
+	maxBurst = 10
+)
+
+// clearAfter is how long a problem must be absent before it clears. The time grows with each return, which silences a flapping check.
+func clearAfter(delay time.Duration, returns int) time.Duration {
+	factors := [...]time.Duration{2, 10, 60, 360}
+	return min(delay*factors[min(max(returns, 0), len(factors)-1)], 6*time.Hour)
+}
+
+// observe returns the messages that an observation causes. A problem or a proposed plan must last for the delay.
+func (t *tracker) observe(now time.Time, delay time.Duration, site Site, sources []Source) (list []Message) {
+	if t.timers == nil {
+		t.timers = map[string]*timer{}
+	}
+	if t.Problems == nil {
+		t.Problems = map[string]*problem{}
+	}
+	elapsed := min(max(now.Sub(t.observedAt), 0), maxGap)
+	t.observedAt = now
+	current := t.groupChecks(sources)
+	for _, key := range slices.Sorted(maps.Keys(t.timers)) {
+		clock := t.timers[key]
+		i := slices.IndexFunc(sources, func(s Source) bool { return s.Name == clock.problem.Source })
+		canClear := i >= 0 && sources[i].canClear(clock.problem.Code)
+		if m, due := t.advance(key, current[key], canClear, elapsed, delay); due {
+			list = append(list, m)
+		}
+	}
+	for i, m := range list {
+		if m.Event == Cleared {
+			list[i].Next = t.nextAfterClearing(site)
+		}
+	}
+	for _, s := range sources {
+		list = append(list, t.observePlans(s, elapsed, delay, site)...)
+	}
+	maps.DeleteFunc(t.Problems, func(_ string, p *problem) bool { return p.Count == 0 && now.Sub(p.Cleared) > flapMemory })
+	return summarize(list, site)
+}
+
+// groupChecks groups the checks by problem, and ensures that each current or open problem has a timer. It skips mere notes.
+func (t *tracker) groupChecks(sources []Source) map[string][]localapi.Check {
+	current := map[string][]localapi.Check{}
+	for _, s := range sources {
+		for _, c := range s.Checks {
+			if c.Severity == string(health.Info) {
+				continue
+			}
+			name := c.Code
+			if c.Code == string(codes.CephOther) {
+				name = cmp.Or(c.Ceph, c.Code)
+			}
+			key := s.Name + "/" + name
+			current[key] = append(current[key], c)
+			if t.timers[key] == nil {
+				t.timers[key] = &timer{problem: problem{Source: s.Name, Code: c.Code, Name: name}}
+			}
+		}
+	}
+	for key, p := range t.Problems {
+		if p.Count > 0 && t.timers[key] == nil {
+			t.timers[key] = &timer{problem: *p}
+		}
+	}
+	return current
+}
+
+// levelOf counts Ceph's checks as one, because several of them describe the same fault.
+func levelOf(checks []localapi.Check) (l level) {
+	for _, c := range checks {
+		l.Severity = health.Worse(l.Severity, health.Level(c.Severity))
+		if c.Ceph == "" {
+			l.Count++
+		}
+	}
+	l.Count = max(l.Count, min(len(checks), 1))
+	return l
+}
+
+// advance updates one problem, and returns its message if one is due.
+func (t *tracker) advance(key string, checks []localapi.Check, canClear bool, elapsed, delay time.Duration) (Message, bool) {
+	clock, is := t.timers[key], levelOf(checks)
+	p := cmp.Or(t.Problems[key], &clock.problem)
+	worse := is.exceeds(p.level)
+	clock.count(worse, !worse && canClear && p.exceeds(is), elapsed)
+	if clock.calm >= clearAfter(delay, 0) { // short episodes add up only if they follow each other closely
+		clock.worse = 0
+	}
+	switch {
+	case worse && clock.worse >= delay:
+		event := Worsened
+		if p.Count == 0 {
+			event, p.Since = Appeared, t.observedAt.Add(-clock.worse)
+		}
+		if !p.Cleared.IsZero() {
+			p.Returns++
+		}
+		p.level, p.Cleared = level{health.Worse(p.Severity, is.Severity), max(p.Count, is.Count)}, time.Time{}
+		t.Problems[key], t.timers[key] = p, &timer{problem: *p}
+		return p.announcement(event, checks), true
+	case clock.better >= clearAfter(delay, p.Returns):
+		absent := clock.better
+		p.level, p.Cleared = is, t.observedAt // an improvement is recorded silently, so that the next failure is announced
+		delete(t.timers, key)
+		return p.clearance(absent), is.Count == 0
+	case p.Count == 0 && clock.calm >= clearAfter(delay, 0):
+		delete(t.timers, key)
+	}
+	return Message{}, false
+}
+
+func (c *timer) count(worse, better bool, elapsed time.Duration) {
+	switch {
+	case !worse:
+		c.calm += elapsed
+	case c.wasWorse:
+		c.worse, c.calm = c.worse+elapsed, 0
+	case c.worse > 0 || c.calm > 0: // a check that is never seen twice in a row must be announced too
+		c.worse, c.calm = c.worse+min(elapsed, c.calm)/2, 0
+	}
+	if better && c.wasBetter {
+		c.better += elapsed
+	} else {
+		c.better = 0
+	}
+	c.wasWorse, c.wasBetter = worse, better
+}
+
+func (p *problem) label() string {
+	if strings.HasPrefix(p.Source, nodePrefix) {
+		return p.Name + " on " + p.Source
+	}
+	return p.Name
+}
+
+func (p *problem) announcement(event Event, checks []localapi.Check) Message {
+	m := Message{Event: event, Source: p.Source, Code: p.Code, Severity: string(p.Severity), Title: p.label() + ": " + checks[0].Message}
+	if event == Worsened {
+		m.Title = p.label() + " has become worse"
+	}
+	var actions []string
+	explainCommand := "holdfast explain " + shell.Quote(p.Code)
+	for _, c := range checks {
+		m.Details = append(m.Details, c.Severity+": "+c.Message)
+		if c.Action != "" && c.Action != explainCommand && !slices.Contains(actions, c.Action) {
+			actions = append(actions, c.Action)
+		}
+	}
+	text, _ := codes.Explain(codes.Code(p.Code))
+	m.Next = cmp.Or(strings.Join(actions, "; "), text.Fix, explainCommand)
+	if p.Returns > 0 {
+		m.Details = append(m.Details, "This problem has returned. Each time it does, it must stay away longer before it counts as cleared.")
+	}
+	m.Details = append(m.Details, "More: "+explainCommand)
+	return m
+}
+
+func (p *problem) clearance(absent time.Duration) Message {
+	return Message{
+		Event: Cleared, Source: p.Source, Code: p.Code, Title: p.label() + " has cleared",
+		Details: []string{fmt.Sprintf("It appeared at %s, and has been absent for %s.", formatTime(p.Since), absent.Round(time.Second))},
+	}
+}
+
+func (t *tracker) nextAfterClearing(site Site) string {
+	var open []string
+	for _, p := range t.Problems {
+		if p.Count > 0 {
+			open = append(open, p.label())
+		}
+	}
+	if len(open) == 0 {
+		return "none; `" + site.Command("status") + "` shows the current health"
+	}
+	slices.Sort(open)
+	return "run `" + site.Command("status") + "`; not cleared yet: " + strings.Join(open, ", ")
+}
+
+// summarize keeps the most urgent messages, and replaces the rest with one.
+func summarize(list []Message, site Site) []Message {
+	if len(list) <= maxBurst {
+		return list
+	}
+	slices.SortStableFunc(list, func(a, b Message) int { return b.urgency() - a.urgency() })
+	rest := list[maxBurst-1:]
+	m := Message{Event: Summary, Title: plural.Count(len(rest), "more change"), Next: "run `" + site.Command("status") + "`"}
+	for _, one := range rest {
+		m.Details = append(m.Details, one.Title)
+	}
+	return append(list[:maxBurst-1], m)
+}
+
+// urgency uses ntfy's scale of priorities, on which 3 is normal and 5 is the highest.
+func (m Message) urgency() int {
+	switch health.Level(m.Severity) {
+	case health.Err, health.Unknown:
+		return 5
+	case health.Warn:
+		return 4
+	default:
+		return 3
+	}
+}
