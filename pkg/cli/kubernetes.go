@@ -4,6 +4,7 @@ import (
 	"errors"
 	"fmt"
 	"os"
+	"strings"
 
 	"github.com/spf13/cobra"
 
@@ -52,7 +53,7 @@ func withPodHint(cmd *cobra.Command, err error) error {
 		return err
 	}
 	return fmt.Errorf("%w\nThis is a pod: for the operator's cluster, run `kubectl holdfast %s` on your own machine",
-		err, shell.Quote(cmd.Name()))
+		err, shell.Join(strings.Fields(cmd.CommandPath())[1:]...))
 }
 
 // kubectlIn returns the client for a namespace. It refuses flags that name another cluster.

@@ -81,7 +81,7 @@ func New(streams Streams, version string) *cobra.Command {
 	root.AddGroup(groups...)
 	addGroup(root, groupCluster, preflightCommand(), upCommand(), downCommand(), rescueCommand(), keysCommand(), statusCommand(),
 		uiCommand(), explainCommand(), nodesCommand(), poolCommand(), coordinatorCommand())
-	addGroup(root, groupCluster, append(cephToolCommands(), supportCommand())...)
+	addGroup(root, groupCluster, append(cephToolCommands(), notifyCommand(), supportCommand())...)
 	addGroup(root, groupVolumes, volumeCommand(), bucketCommand(), imageCommand())
 	addGroup(root, groupDisks, disksCommand(), osdCommand(), agentCommand())
 	addGroup(root, groupPlans, addPlanNamespaceFlag(planCommand()), policyCommand())

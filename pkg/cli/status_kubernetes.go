@@ -35,6 +35,8 @@ type cephClusterStatus struct {
 	Used   string `json:"used,omitempty"`
 	Task   string `json:"task,omitempty"`
 
+	Notifications []notificationStatus `json:"notifications,omitempty"`
+
 	Warnings   []string `json:"warnings,omitempty"`
 	Conditions []struct {
 		Type    string `json:"type"`

@@ -99,6 +99,7 @@ func (s *Supervisor) localHandler() http.Handler {
 		_ = s.Follow(r.Context(), send) // only fails if the client disconnects
 	})
 	mux.HandleFunc("POST /v1/down", s.handleDown)
+	s.notifier.Register(mux)
 	mux.HandleFunc("POST "+localapi.PathCSIFiles, s.handleCSIFiles)
 	mux.HandleFunc("GET "+localapi.PathKeys, s.handleKeys)
 	mux.HandleFunc("POST "+localapi.PathKeys, s.handleKeysExported)

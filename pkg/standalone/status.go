@@ -50,6 +50,7 @@ func (s *Supervisor) Status(ctx context.Context) *localapi.Status {
 	}
 	f.unexported = s.unexportedKeys(ctx, err == nil && st.State == localapi.StateUp)
 	f.certificates = s.certificateChecks(time.Now())
+	f.undelivered = s.notifyChecks()
 	s.fill(st, seen)
 	st.S3 = s.buckets.status(s)
 	f.daemons, f.state = st.Daemons, st.State

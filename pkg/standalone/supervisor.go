@@ -16,6 +16,7 @@ import (
 	"github.com/holdfast-storage/holdfast/pkg/daemon"
 	"github.com/holdfast-storage/holdfast/pkg/fault"
 	"github.com/holdfast-storage/holdfast/pkg/internal/cluster"
+	"github.com/holdfast-storage/holdfast/pkg/internal/notify"
 	"github.com/holdfast-storage/holdfast/pkg/keylock"
 	"github.com/holdfast-storage/holdfast/pkg/obs"
 	"github.com/holdfast-storage/holdfast/pkg/preflight"
@@ -53,6 +54,7 @@ type Supervisor struct {
 	disks     diskWatch
 	exports   exportWatch
 	ui        uiState
+	notifier  *notify.Notifier
 
 	mu         sync.Mutex
 	phase      string // localapi.State...
@@ -118,7 +120,7 @@ func Open(ctx context.Context, o Options, tools Tools) (*Supervisor, error) {
 		s.notify(note)
 	}
 	s.superviseCtx, s.stopSupervising = context.WithCancel(context.WithoutCancel(ctx))
-	s.watch = newObserver(s)
+	s.watch, s.notifier = newObserver(s), s.newNotifier()
 	return s, nil
 }
 
@@ -182,6 +184,7 @@ func (s *Supervisor) Run(ctx context.Context, report func(localapi.Event) error)
 	wg.Go(func() { s.watchMounts(working) })
 	wg.Go(func() { s.runLogRotation(working) })
 	wg.Go(func() { s.renew(working) })
+	wg.Go(func() { s.notifier.Run(working) })
 	wg.Go(func() { s.retryGateway(working) })
 	wg.Go(func() { s.runUI(working) })
 	wg.Go(func() { s.watchCertificates(working) })

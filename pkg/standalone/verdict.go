@@ -27,9 +27,9 @@ type facts struct {
 	mounts              []mountStatus
 	noAgent             bool // OSDs need the agent, and none responds
 
-	unexported unexported
-
 	certificates []localapi.Check
+	unexported   unexported
+	undelivered  []localapi.Check // of failing notification targets
 }
 
 // Below these thresholds, the host's file system is considered short of space.
@@ -42,7 +42,7 @@ const (
 func (f facts) report() cluster.Report {
 	return cluster.Evidence{
 		Snapshot: f.observed.Snapshot, Err: f.err, Probe: f.probe, Starting: f.state != localapi.StateUp,
-		Causes: f.machineChecks(), Effects: f.mountChecks(), Action: f.action,
+		Causes: f.machineChecks(), Effects: append(f.mountChecks(), f.undelivered...), Action: f.action,
 	}.Report()
 }
 

@@ -16,6 +16,7 @@ import (
 	"github.com/holdfast-storage/holdfast/pkg/executor/journal"
 	"github.com/holdfast-storage/holdfast/pkg/fault"
 	"github.com/holdfast-storage/holdfast/pkg/internal/certstore"
+	"github.com/holdfast-storage/holdfast/pkg/internal/notify"
 	"github.com/holdfast-storage/holdfast/pkg/internal/shell"
 	"github.com/holdfast-storage/holdfast/pkg/rpc/localapi"
 )
@@ -66,7 +67,7 @@ func (s *Supervisor) wipe() error {
 // ownEntries are the names that Holdfast creates in the directory.
 func (s *Supervisor) ownEntries() map[string]bool {
 	// The "mounts" directory holds the staging paths of the volume commands.
-	names := map[string]bool{"csi": true, "mounts": true, filepath.Base(localapi.CoordinatorDir(s.dir)): true}
+	names := map[string]bool{"csi": true, "mounts": true, notify.DirName: true, filepath.Base(localapi.CoordinatorDir(s.dir)): true}
 	for _, path := range []string{s.paths.Conf(), s.paths.Keys(), s.paths.Log(), s.paths.Crash(), s.paths.Run()} {
 		names[filepath.Base(path)] = true
 	}

@@ -24,7 +24,9 @@ func TestTheAgentBesideACluster(t *testing.T) {
 	if out := c.must("agent", "status", "-o", "json"); !strings.Contains(out, `"coordinated": true`) {
 		t.Errorf("the agent takes orders over its socket: %s", out)
 	}
-	t.Run("Prometheus sees the cluster and its trouble", func(t *testing.T) { testPrometheus(t, c) })
+	messages := subscribe(t, c)
+	t.Run("Prometheus sees the cluster and its trouble", func(t *testing.T) { testPrometheus(t, c, messages) })
+	t.Run("a webhook learns of a plan, also after a failed delivery", func(t *testing.T) { testNotifications(t, c, messages) })
 	pid := daemonNamed(st, "agent").PID
 	if err := unix.Kill(pid, unix.SIGKILL); err != nil {
 		t.Fatal(err)

@@ -17,7 +17,7 @@ import (
 )
 
 // testPrometheus has Prometheus scrape the cluster, with the files in deploy/monitoring.
-func testPrometheus(t *testing.T, c *cluster) {
+func testPrometheus(t *testing.T, c *cluster, messages *inbox) {
 	s := watch(t, c.status().MetricsURL)
 	t.Run("promtool accepts the page and the rules", func(t *testing.T) {
 		promtool(t, page(t, c.status().MetricsURL), "check", "metrics")
@@ -25,7 +25,7 @@ func testPrometheus(t *testing.T, c *cluster) {
 	})
 	t.Run("alerts find what they look for", func(t *testing.T) { testAlertsFind(t, s) })
 	t.Run("boards find what they draw", func(t *testing.T) { testBoardsFind(t, s, c) })
-	t.Run("an OSD that stays down raises its alert, which ends when it is back", func(t *testing.T) { testOSDDown(t, s, c) })
+	t.Run("an OSD that stays down raises its alert, which ends when it is back", func(t *testing.T) { testOSDDown(t, s, c, messages) })
 }
 
 func page(t *testing.T, url string) string {
@@ -73,7 +73,7 @@ func testAlertsFind(t *testing.T, s *prometheus) {
 }
 
 // testOSDDown removes an OSD's store, as if its disk had died. The supervisor keeps restarting the OSD without success.
-func testOSDDown(t *testing.T, s *prometheus, c *cluster) {
+func testOSDDown(t *testing.T, s *prometheus, c *cluster, messages *inbox) {
 	store := filepath.Join(c.dir, "osd.1")
 	if err := os.Rename(store, store+".away"); err != nil {
 		t.Fatal(err)
@@ -97,8 +97,10 @@ func testOSDDown(t *testing.T, s *prometheus, c *cluster) {
 			t.Errorf("a board does not show the trouble by %s: %v", query, err)
 		}
 	}
+	messages.await(t, "problem", string(codes.OSDDown))
 	if err := os.Rename(store+".away", store); err != nil {
 		t.Fatal(err)
 	}
 	s.await(t, "the alert ends", func() bool { return len(s.firing(t, "HoldfastOSDDown", string(codes.OSDDown))) == 0 })
+	messages.await(t, "cleared", string(codes.OSDDown))
 }

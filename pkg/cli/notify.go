@@ -1,0 +1,167 @@
+package cli
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"io"
+	"strconv"
+	"time"
+
+	"github.com/spf13/cobra"
+
+	"github.com/holdfast-storage/holdfast/pkg/fault"
+	"github.com/holdfast-storage/holdfast/pkg/internal/notify"
+	"github.com/holdfast-storage/holdfast/pkg/internal/plural"
+	"github.com/holdfast-storage/holdfast/pkg/internal/shell"
+	"github.com/holdfast-storage/holdfast/pkg/rpc/localapi"
+)
+
+func notifyCommand() *cobra.Command {
+	cmd := &cobra.Command{
+		Use: "notify", Short: "Get a message by mail or webhook when something needs attention",
+		Long: "A target gets one message when a health code appears, one when it clears, and one when a plan waits for approval or ends. " +
+			"Each message names the next step. A failed delivery is retried, and `holdfast status` shows it.",
+	}
+	list := &cobra.Command{
+		Use: "list", Short: "List the targets and the state of their deliveries", Args: cobra.NoArgs, RunE: runNotifyList,
+		Example: "  holdfast notify list\n  kubectl holdfast notify list",
+	}
+	test := &cobra.Command{
+		Use: "test [NAME]", Short: "Send a test message to one target, or to all", Args: cobra.MaximumNArgs(1), RunE: runNotifyTest,
+		Long: "The supervisor or the operator sends the message, as it does for a real one. The exit status is 1 unless every target has " +
+			"accepted it. After a successful test, the target's queued messages are sent at once.",
+		Example: "  holdfast notify test admins\n  kubectl holdfast notify test admins",
+	}
+	remove := &cobra.Command{
+		Use: "remove NAME", Short: "Remove a target with its secrets and its queued messages", Args: cobra.ExactArgs(1), RunE: runNotifyRemove,
+		Example: "  holdfast notify remove admins",
+	}
+	remove.Flags().Bool("dry-run", false, "show the target, but do not remove it")
+	cmd.AddCommand(withKubernetes(notifyAddCommand(), explainKubernetesTargets), withKubernetes(list, runKubernetesNotifyList),
+		withKubernetes(test, runKubernetesNotifyTest), withKubernetes(remove, explainKubernetesTargets))
+	for _, verb := range cmd.Commands() {
+		addOutputFlag(verb)
+	}
+	return cmd
+}
+
+// notifyDirectory returns the targets of the cluster in the data directory. It also rejects a bad output format before anything is changed.
+func notifyDirectory(cmd *cobra.Command) (notify.Directory, error) {
+	dir, err := dataDir(cmd)
+	if err != nil {
+		return notify.Directory{}, err
+	}
+	if _, err := localapi.ReadIdentity(dir); err != nil {
+		return notify.Directory{}, err
+	}
+	if format, _ := cmd.Flags().GetString("output"); format != "json" && format != "yaml" {
+		if err := emit(cmd, nil, nil, func(io.Writer) {}); err != nil {
+			return notify.Directory{}, err
+		}
+	}
+	return notify.Directory{DataDir: dir, Site: notify.Site{
+		Name: notify.MachineName(), Command: func(words ...string) string { return self(cmd) + " " + shell.Join(words...) },
+	}}, nil
+}
+
+func runNotifyList(cmd *cobra.Command, _ []string) error {
+	dir, err := notifyDirectory(cmd)
+	if err != nil {
+		return err
+	}
+	list, err := dir.Statuses(cmd.Context())
+	if err != nil {
+		return err
+	}
+	if len(list) == 0 {
+		fmt.Fprintf(cmd.ErrOrStderr(), "there are no targets: see `%s notify add --help`\n", self(cmd))
+	}
+	return emitTargets(cmd, list)
+}
+
+func emitTargets(cmd *cobra.Command, list []notify.Status) error {
+	table := &Table{Header: []string{"NAME", "TYPE", "TO", "DELAY", "LAST DELIVERY", "QUEUED", "ERROR"}}
+	for _, s := range list {
+		delivered := "never"
+		if !s.Delivered.IsZero() {
+			delivered = s.Delivered.Local().Format(time.DateTime)
+		}
+		table.Rows = append(table.Rows, []string{
+			s.Name, string(s.Type), s.Destination, (time.Duration(s.DelaySeconds) * time.Second).String(), delivered,
+			strconv.Itoa(s.Queued), s.Error,
+		})
+	}
+	return emit(cmd, list, table, nil)
+}
+
+func runNotifyRemove(cmd *cobra.Command, args []string) error {
+	dir, err := notifyDirectory(cmd)
+	if err != nil {
+		return err
+	}
+	dryRun, _ := cmd.Flags().GetBool("dry-run")
+	status, err := dir.Remove(cmd.Context(), args[0], dryRun)
+	if err != nil {
+		return err
+	}
+	return emit(cmd, status, nil, func(w io.Writer) {
+		verb := "removed"
+		if dryRun {
+			verb = "would remove"
+		}
+		fmt.Fprintf(w, "%s the target %s, with %s\n", verb, status.Name, plural.Count(status.Queued, "queued message"))
+	})
+}
+
+func runNotifyTest(cmd *cobra.Command, args []string) error {
+	dir, err := notifyDirectory(cmd)
+	if err != nil {
+		return err
+	}
+	list, err := dir.Statuses(cmd.Context())
+	if err != nil {
+		return err
+	}
+	if len(list) == 0 {
+		return fault.New(fault.Precondition, "there are no targets: see `%s notify add --help`", self(cmd))
+	}
+	return testTargets(cmd, list, args, func(ctx context.Context, name string) error {
+		note, err := dir.Test(ctx, name)
+		if note != "" {
+			fmt.Fprintln(cmd.ErrOrStderr(), "note: this command sent the test itself: "+note)
+		}
+		return err
+	})
+}
+
+// notifyTestResult is one row of `holdfast notify test`.
+type notifyTestResult struct {
+	Name     string `json:"name"`
+	Accepted bool   `json:"accepted"`
+	Error    string `json:"error,omitempty"`
+}
+
+// testTargets tests the named targets, or else all, and prints the results.
+func testTargets(cmd *cobra.Command, all []notify.Status, names []string, test func(context.Context, string) error) error {
+	if len(names) == 0 {
+		for _, s := range all {
+			names = append(names, s.Name)
+		}
+	}
+	var results []notifyTestResult
+	table, failed := &Table{Header: []string{"NAME", "RESULT"}}, 0
+	for _, name := range names {
+		result, text := notifyTestResult{Name: name, Accepted: true}, "the server accepted the message; check that it arrives"
+		if err := test(cmd.Context(), name); errors.Is(err, fault.Unavailable) {
+			result, text, failed = notifyTestResult{Name: name, Error: err.Error()}, "failed: "+err.Error(), failed+1
+		} else if err != nil {
+			return err
+		}
+		results, table.Rows = append(results, result), append(table.Rows, []string{name, text})
+	}
+	if err := emit(cmd, results, table, nil); err != nil || failed == 0 {
+		return err
+	}
+	return fault.New(fault.Unavailable, "the test failed for %s: fix the cause, and test again", plural.Count(failed, "target"))
+}

@@ -1,0 +1,189 @@
+package cli
+
+import (
+	"cmp"
+	"errors"
+	"fmt"
+	"io"
+	"io/fs"
+	"os"
+	"strings"
+	"time"
+
+	"github.com/spf13/cobra"
+	"golang.org/x/term"
+
+	"github.com/holdfast-storage/holdfast/pkg/fault"
+	"github.com/holdfast-storage/holdfast/pkg/internal/notify"
+	"github.com/holdfast-storage/holdfast/pkg/storage"
+)
+
+type notifyAddFlags struct {
+	notify.Settings
+
+	passwordFile, urlFile, tokenFile, caFile string
+	delay                                    time.Duration
+	replace, dryRun                          bool
+}
+
+func notifyAddCommand() *cobra.Command {
+	var f notifyAddFlags
+	cmd := &cobra.Command{
+		Use: "add NAME", Short: "Add a mail or webhook target", Args: cobra.ExactArgs(1),
+		Long: "Passwords, tokens and the URLs of webhooks are secrets, so no flag takes them directly. The command reads each from a file, " +
+			"where - means standard input, and stores a copy that only root can read. On a terminal it prompts for a missing password or URL.\n\n" +
+			"Mail always uses TLS, and the server's certificate is always verified. A new target is told about the problems that already exist.",
+		Example: "  holdfast notify add admins --type mail --server smtp.example.org:587 --username nas --from nas@example.org " +
+			"--to me@example.org\n  holdfast notify add phone --type ntfy\n  holdfast notify add chat --type slack --url-file /root/slack-url",
+		RunE: func(cmd *cobra.Command, args []string) error { return f.run(cmd, args[0]) },
+	}
+	flags := cmd.Flags()
+	flags.StringVar((*string)(&f.Type), "type", "", "mail, or the format of a webhook: json, ntfy or slack")
+	flags.StringVar(&f.Server, "server", "", "mail: the SMTP server, as HOST:PORT")
+	flags.StringVar(&f.TLS, "tls", "", "mail: starttls or implicit (default: implicit on port 465, otherwise starttls)")
+	flags.StringVar(&f.From, "from", "", "mail: the sender's address")
+	flags.StringArrayVar(&f.To, "to", nil, "mail: a recipient's address; repeat the flag for more")
+	flags.StringVar(&f.Username, "username", "", "mail: the login at the server, if it needs one")
+	flags.StringVar(&f.passwordFile, "password-file", "", "mail: the file with the password of --username (default: standard input)")
+	flags.StringVar(&f.urlFile, "url-file", "", "webhook: the file with the URL (default: standard input)")
+	flags.StringVar(&f.tokenFile, "token-file", "", "webhook: the file with a bearer token, if the receiver needs one")
+	flags.BoolVar(&f.AllowHTTP, "allow-http", false, "webhook: allow a URL without TLS to another machine")
+	flags.StringVar(&f.caFile, "ca-file", "", "verify the server with the CA certificates in this PEM file instead of the system's")
+	flags.DurationVar(&f.delay, "delay", notify.DefaultDelay, "how long a problem must last, or a plan must wait, before a message is sent")
+	flags.BoolVar(&f.replace, "replace", false, "replace all settings of an existing target, and keep its queued messages")
+	flags.BoolVar(&f.dryRun, "dry-run", false, "check the settings, but do not store them")
+	_ = cmd.RegisterFlagCompletionFunc("type",
+		cobra.FixedCompletions([]string{"mail", "json", "ntfy", "slack"}, cobra.ShellCompDirectiveNoFileComp))
+	return cmd
+}
+
+func (f *notifyAddFlags) run(cmd *cobra.Command, name string) error {
+	if err := cmp.Or(notify.CheckName(name), f.check(cmd)); err != nil {
+		return err
+	}
+	dir, err := notifyDirectory(cmd)
+	if err != nil {
+		return err
+	}
+	target, err := f.target(cmd, name)
+	if err != nil {
+		return err
+	}
+	status, err := dir.Add(cmd.Context(), target, f.replace, f.dryRun)
+	if err != nil {
+		return err
+	}
+	return emit(cmd, status, nil, func(w io.Writer) {
+		if f.dryRun {
+			fmt.Fprintf(w, "would store the target %s (%s to %s)\n", name, status.Type, status.Destination)
+			return
+		}
+		fmt.Fprintf(w, "stored the target %s (%s to %s)\n", name, status.Type, status.Destination)
+		fmt.Fprintf(cmd.ErrOrStderr(), "next: %s\n", dir.Site.Command("notify", "test", name))
+	})
+}
+
+// check rejects flags that would have no effect.
+func (f *notifyAddFlags) check(cmd *cobra.Command) error {
+	var foreign []string
+	switch f.Type {
+	case notify.Mail:
+		foreign = []string{"url-file", "token-file", "allow-http"}
+	case notify.JSON, notify.Ntfy, notify.Slack:
+		foreign = []string{"server", "tls", "from", "to", "username", "password-file"}
+	default:
+		return fault.New(fault.Invalid, "--type must be mail, json, ntfy or slack")
+	}
+	for _, flag := range foreign {
+		if cmd.Flags().Changed(flag) {
+			return fault.New(fault.Invalid, "--%s does not apply to --type %s: omit it", flag, f.Type)
+		}
+	}
+	if f.delay < time.Second {
+		return fault.New(fault.Invalid, "--delay must be at least 1s")
+	}
+	return nil
+}
+
+// target reads the files that the flags name.
+func (f *notifyAddFlags) target(cmd *cobra.Command, name string) (t notify.Target, err error) {
+	t = notify.Target{Name: name, Settings: f.Settings}
+	t.DelaySeconds = int(f.delay.Seconds())
+	if f.caFile != "" {
+		data, err := os.ReadFile(f.caFile)
+		if err != nil {
+			return t, fault.New(fault.Invalid, "read --ca-file: %w", err)
+		}
+		if t.CA = string(data); t.CA == "" {
+			return t, fault.New(fault.Invalid, "--ca-file %s is empty: want certificates in the PEM format", f.caFile)
+		}
+	}
+	if f.Type == notify.Mail {
+		if f.Username != "" || f.passwordFile != "" {
+			t.Password, err = readTargetSecret(cmd, "password", cmp.Or(f.passwordFile, "-"))
+		}
+		return t, err
+	}
+	if t.URL, err = readTargetSecret(cmd, "URL", cmp.Or(f.urlFile, "-")); err != nil || f.tokenFile == "" {
+		return t, err
+	}
+	t.Token, err = readTargetSecret(cmd, "token", f.tokenFile)
+	return t, err
+}
+
+const maxTargetSecret = 8 << 10
+
+// readTargetSecret reads one line from a file, or from standard input if the path is "-". Its errors omit the path, which may be the secret
+// itself.
+func readTargetSecret(cmd *cobra.Command, what, path string) (storage.Secret, error) {
+	flag, in := "--"+strings.ToLower(what)+"-file", cmd.InOrStdin()
+	var data []byte
+	var err error
+	if path != "-" {
+		var file *os.File
+		if file, err = os.Open(path); err == nil {
+			defer file.Close()
+			in = file
+		}
+	}
+	if err == nil {
+		data, err = readHidden(cmd, in, "Enter the "+what+": ")
+	}
+	if withPath, ok := errors.AsType[*fs.PathError](err); ok {
+		err = withPath.Err
+	}
+	secret := notify.SecretOf(data)
+	switch {
+	case err != nil:
+		return secret, fault.New(fault.Invalid, "read %s: %w; the flag takes the path of a file that contains the %s", flag, err, what)
+	case secret.Reveal() == "" || len(data) > maxTargetSecret || strings.Contains(secret.Reveal(), "\n"):
+		return secret, fault.New(fault.Invalid, "the %s must be one line of at most 8 KiB: put it into a file, and pass that with %s", what, flag)
+	}
+	return secret, nil
+}
+
+// readHidden reads all input. From a terminal it reads one line, without echo.
+func readHidden(cmd *cobra.Command, in io.Reader, prompt string) ([]byte, error) {
+	read := func() ([]byte, error) { return io.ReadAll(io.LimitReader(in, maxTargetSecret+1)) }
+	if file, ok := in.(*os.File); ok && term.IsTerminal(int(file.Fd())) {
+		if state, err := term.GetState(int(file.Fd())); err == nil {
+			defer func() { _ = term.Restore(int(file.Fd()), state) }() // echo is off when a signal interrupts the prompt
+		}
+		fmt.Fprint(cmd.ErrOrStderr(), prompt)
+		defer fmt.Fprintln(cmd.ErrOrStderr())
+		read = func() ([]byte, error) { return term.ReadPassword(int(file.Fd())) }
+	}
+	var data []byte
+	done := make(chan error, 1)
+	go func() { // a blocked read cannot be cancelled; it stops with the process
+		var err error
+		data, err = read()
+		done <- err
+	}()
+	select {
+	case err := <-done:
+		return data, err
+	case <-cmd.Context().Done():
+		return nil, cmd.Context().Err()
+	}
+}

@@ -1,0 +1,61 @@
+package standalone
+
+import (
+	"context"
+	"time"
+
+	"github.com/holdfast-storage/holdfast/pkg/certs"
+	"github.com/holdfast-storage/holdfast/pkg/internal/notify"
+	"github.com/holdfast-storage/holdfast/pkg/rpc/coordinatorapi"
+	"github.com/holdfast-storage/holdfast/pkg/rpc/localapi"
+)
+
+// quietStart is how long a start without an error may take before the cluster's problems are announced.
+const quietStart = 5 * time.Minute
+
+func (s *Supervisor) newNotifier() *notify.Notifier {
+	started := time.Now()
+	site := notify.Site{Name: notify.MachineName(), Command: facts{dir: s.dir}.command}
+	return notify.New(notify.Config{
+		Site: site, Store: notify.Directory{DataDir: s.dir, Site: site}, Log: s.tools.Log,
+		Observe: func(ctx context.Context) []notify.Source { return s.notifySources(ctx, time.Since(started)) },
+	})
+}
+
+// notifySources reads the checks and plans of the supervisor, the agents and the coordinators. It reads nothing during an ordinary start or
+// stop, when daemons are expected to be down.
+func (s *Supervisor) notifySources(ctx context.Context, uptime time.Duration) []notify.Source {
+	s.mu.Lock()
+	phase, stuck := s.phase, s.startupErr != nil || uptime > quietStart
+	s.mu.Unlock()
+	if phase == localapi.StateStopping || phase == localapi.StateStarting && !stuck {
+		return nil
+	}
+	status := s.Status(ctx)
+	own := []notify.Source{{Name: notify.ClusterSource, Checks: status.Checks, Partial: status.State != localapi.StateUp}}
+	var coordinated []notify.Source
+	if store, err := certs.Open(s.coordinatorDir(adminDir)); err == nil {
+		client := coordinatorapi.New(store, s.coordinatorAddresses())
+		defer client.Close()
+		coordinated = notify.ReadCoordinators(ctx, client, nil)
+	}
+	return notify.Merge(own, notify.ReadAgent(ctx, s.dir), coordinated) // the local agent also responds while the coordinators are down
+}
+
+// notifyChecks returns the checks of failing targets.
+func (s *Supervisor) notifyChecks() []localapi.Check {
+	list, _ := s.notifier.Statuses()
+	return notify.Checks(list, s.notifier.Site)
+}
+
+// notifyTargets returns the notification targets with the state of their deliveries. The result contains no secret.
+func (s *Supervisor) notifyTargets(ctx context.Context) ([]notify.Status, error) {
+	err := s.notifier.Reload(ctx)
+	list, _ := s.notifier.Statuses()
+	return list, err
+}
+
+// testNotifyTarget sends a test message, and waits for the result. It returns fault.NotFound if there is no such target.
+func (s *Supervisor) testNotifyTarget(ctx context.Context, name string) error {
+	return s.notifier.Test(ctx, name)
+}
