@@ -53,6 +53,7 @@ type clusterReconciler struct {
 	absences       quorumAbsences
 	topology       topologyState
 	moduleWarnings latestWarnings
+	notifiers      notifiers
 	versions       sync.Map // Ceph versions, by image
 	// imageByFlag is true if Image was set by a flag, and so might differ from the operator's own image. In that case, the Ceph field might
 	// not match the Ceph version in Image.
@@ -102,6 +103,7 @@ func (c *clusterReconciler) Reconcile(ctx context.Context, request ctrl.Request)
 	}
 	if err != nil || !cluster.DeletionTimestamp.IsZero() {
 		c.observer.forget(request.NamespacedName)
+		c.notifiers.stop(request.NamespacedName)
 		if err == nil { // its daemons may still run
 			return ctrl.Result{}, nil
 		}
@@ -119,10 +121,11 @@ func (c *clusterReconciler) Reconcile(ctx context.Context, request ctrl.Request)
 		c.Log.Info("a cluster waits", "cluster", request.Name, "for", err)
 		failed = nil
 	}
+	undelivered := c.reconcileNotifications(&cluster, status)
 	// Update the health even after a failure, so that the status does not keep an outdated verdict. Skip the update while the first
 	// observation is pending. That is safe because the observation has a time limit, and triggers a reconcile when it finishes.
 	if seen, _ := c.observer.last(request.NamespacedName); !c.observer.pending(request.NamespacedName) {
-		setHealthStatus(status, &cluster, seen, c.gatewayCertificateChecks(ctx, cluster.Namespace, time.Now())...)
+		setHealthStatus(status, &cluster, seen, append(c.gatewayCertificateChecks(ctx, cluster.Namespace, time.Now()), undelivered...)...)
 	}
 	problems, unsettled, err := c.findPodProblems(ctx)
 	if err != nil {

@@ -48,7 +48,7 @@ func (s *cephConnection) reconcileProposals(
 		if p.GetPhase() != phaseProposed {
 			continue
 		}
-		token, err := tokenOf([]string{p.GetId(), p.GetToken()}) // another plan for the same disks gets another token
+		token, err := proposalToken(p)
 		if err != nil {
 			return nil, err
 		}
@@ -78,6 +78,11 @@ func (s *cephConnection) reconcileProposals(
 		waiting = append(waiting, one)
 	}
 	return waiting, nil
+}
+
+// proposalToken returns the token that approves a plan. Another plan for the same disks gets another token.
+func proposalToken(p *coordinatorv1.Plan) (string, error) {
+	return tokenOf([]string{p.GetId(), p.GetToken()})
 }
 
 // isPreapproved reports whether a plan needs no approval: it only removes an OSD, the CephCluster allows that, and Ceph currently reports

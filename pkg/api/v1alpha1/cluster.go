@@ -116,6 +116,13 @@ type CephClusterSpec struct {
 	DisruptionManagement DisruptionManagement `json:"disruptionManagement,omitempty"`
 	// +optional
 	HealthCheck HealthCheck `json:"healthCheck,omitempty"`
+	// Notifications lists the targets that get a message when a health code appears or clears, and when a plan waits or ends.
+	//
+	// +optional
+	// +listType=map
+	// +listMapKey=name
+	// +kubebuilder:validation:MaxItems=10
+	Notifications []NotificationTarget `json:"notifications,omitempty"`
 	// RemoveOSDsIfOutAndSafeToRemove removes the OSD of a failing or missing disk without an approval, once the OSD is out and all its data
 	// has been recovered elsewhere.
 	//
@@ -320,6 +327,11 @@ type CephClusterStatus struct {
 	// +optional
 	// +listType=atomic
 	Plans []ProposedPlan `json:"plans,omitempty"`
+	// Notifications has the state of the deliveries to each target of spec.notifications.
+	//
+	// +optional
+	// +listType=atomic
+	Notifications []NotificationStatus `json:"notifications,omitempty"`
 	// +optional
 	// +listType=map
 	// +listMapKey=type

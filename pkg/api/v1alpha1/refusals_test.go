@@ -134,6 +134,9 @@ const (
 var wrong = map[string][][2]string{
 	"CephCluster": {
 		{"mon: {count: 2}", "spec.mon.count: want 1, 3 or 5"},
+		{"notifications: [{name: a}]", "a target needs either mail or webhook"},
+		{"notifications: [{name: a, webhook: {format: ntfy}}]", "a webhook needs a Secret"},
+		{"notifications: [{name: a, mail: {server: 'a:25', from: a@b, to: [c@d], username: a}}]", "a username needs a Secret"},
 		{"mon: {count: three}", "spec.mon.count: Invalid value"},
 		{"mon: {number: 3}", `unknown field "spec.mon.number"`},
 		{"storage: {deviceFilter: '^sd[b'}", "spec.storage.deviceFilter: want a regular expression"},
@@ -301,6 +304,7 @@ func TestRightManifestsAreTaken(t *testing.T) {
 			"storage: {config: {deviceClass: a}, nodes: [{name: n1, config: {deviceClass: b}, devices: [{name: sdb, config: {deviceClass: c}}]}]}",
 			"network: {provider: host, addressRanges: {public: [10.1.0.0/24], cluster: [10.2.0.0/24]}, connections: {requireMsgr2: true}}",
 			"mgr: {modules: [{name: stats, enabled: true}, {name: rook}]}, toolbox: {enabled: true}, dashboard: {enabled: true, ssl: true}",
+			"notifications: [{name: a, secretName: a, webhook: {format: ntfy}}, {name: b, mail: {server: 'a:25', from: a@b, to: [c@d]}}]",
 			// the fields of Rook's example that change nothing
 			"cephVersion: {allowUnsupported: false}, waitTimeoutForHealthyOSDInMinutes: 10, upgradeOSDRequiresHealthyPGs: false",
 			"mgr: {allowMultiplePerNode: false}, crashCollector: {disable: false}, network: {connections: {requireMsgr2: false}}",

@@ -1,0 +1,215 @@
+package operator
+
+import (
+	"context"
+	"fmt"
+	"strings"
+	"sync"
+
+	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
+	"k8s.io/apimachinery/pkg/types"
+	"sigs.k8s.io/controller-runtime/pkg/client"
+
+	"github.com/holdfast-storage/holdfast/pkg/api/v1alpha1"
+	"github.com/holdfast-storage/holdfast/pkg/executor"
+	"github.com/holdfast-storage/holdfast/pkg/fault"
+	"github.com/holdfast-storage/holdfast/pkg/internal/notify"
+	"github.com/holdfast-storage/holdfast/pkg/internal/shell"
+	"github.com/holdfast-storage/holdfast/pkg/rpc/coordinatorapi/coordinatorv1"
+	"github.com/holdfast-storage/holdfast/pkg/rpc/localapi"
+)
+
+// notifiers holds the notifier of each cluster that has had notification targets.
+type notifiers struct {
+	mu  sync.Mutex
+	all map[types.NamespacedName]*runningNotifier
+}
+
+type runningNotifier struct {
+	*notify.Notifier
+
+	stop    context.CancelFunc
+	uid     types.UID
+	version string // of the cluster's spec and test request
+}
+
+func (n *notifiers) stop(name types.NamespacedName) {
+	n.mu.Lock()
+	defer n.mu.Unlock()
+	if running := n.all[name]; running != nil {
+		running.stop()
+		delete(n.all, name)
+	}
+}
+
+// notifierOf returns a cluster's notifier, and starts it if the cluster has targets. It returns nil if there is none.
+func (c *clusterReconciler) notifierOf(cluster *v1alpha1.CephCluster) *notify.Notifier {
+	name := client.ObjectKeyFromObject(cluster)
+	version := fmt.Sprint(cluster.Generation, " ", cluster.Annotations[v1alpha1.NotifyTest])
+	c.notifiers.mu.Lock()
+	defer c.notifiers.mu.Unlock()
+	if running := c.notifiers.all[name]; running != nil {
+		if running.uid == cluster.UID {
+			if running.version != version {
+				running.version = version
+				running.Wake()
+			}
+			return running.Notifier
+		}
+		running.stop() // the cluster was deleted and created again
+		delete(c.notifiers.all, name)
+	}
+	if len(cluster.Spec.Notifications) == 0 || c.lifetime.Err() != nil {
+		return nil
+	}
+	ctx, stop := context.WithCancel(c.lifetime)
+	n := notify.New(notify.Config{
+		Site: notifySite(name), Store: notifyStore{c.Client, name}, Log: c.Log,
+		Observe: func(ctx context.Context) []notify.Source { return c.notifySources(ctx, name) },
+		Changed: func() { c.observer.notify(ctx, name) },
+	})
+	if c.notifiers.all == nil {
+		c.notifiers.all = map[types.NamespacedName]*runningNotifier{}
+	}
+	c.notifiers.all[name] = &runningNotifier{Notifier: n, stop: stop, uid: cluster.UID, version: version}
+	c.jobs.running.Go(func() { n.Run(ctx) })
+	return n
+}
+
+func notifySite(name types.NamespacedName) notify.Site {
+	return notify.Site{Name: name.String(), Command: func(words ...string) string {
+		return "kubectl holdfast " + shell.Join(words...) + " -n " + shell.Quote(name.Namespace)
+	}}
+}
+
+// reconcileNotifications writes the state of the deliveries to the status, and returns the checks of failing targets. After a restart of
+// the operator, the status stays as it is until the stored state has been read.
+func (c *clusterReconciler) reconcileNotifications(cluster *v1alpha1.CephCluster, status *v1alpha1.CephClusterStatus) []localapi.Check {
+	n := c.notifierOf(cluster)
+	if n == nil {
+		status.Notifications = nil
+		return nil
+	}
+	list, loaded := n.Statuses()
+	if !loaded {
+		for _, s := range status.Notifications {
+			list = append(list, notify.Status{Name: s.Name, Queued: s.Queued, Error: s.Error, Failing: s.Failing})
+		}
+		return notify.Checks(list, n.Site)
+	}
+	status.Notifications = nil
+	for _, s := range list {
+		one := v1alpha1.NotificationStatus{
+			Name: s.Name, Type: string(s.Type), Destination: s.Destination, DelaySeconds: s.DelaySeconds, Queued: s.Queued,
+			Error: s.Error, Failing: s.Failing, TestRequest: s.Test.Request, TestError: s.Test.Error,
+		}
+		if !s.Delivered.IsZero() {
+			one.Delivered = new(metav1.NewTime(s.Delivered))
+		}
+		status.Notifications = append(status.Notifications, one)
+	}
+	return notify.Checks(list, n.Site)
+}
+
+// notifySources reads the checks and plans of a cluster. It reads nothing until the cluster has had an OSD, because a cluster that is being
+// created has problems that need no attention.
+func (c *clusterReconciler) notifySources(ctx context.Context, name types.NamespacedName) (sources []notify.Source) {
+	var cluster v1alpha1.CephCluster
+	if c.Get(ctx, name, &cluster) != nil || cluster.Status.OSDs == "" || strings.HasSuffix(cluster.Status.OSDs, "/0") {
+		return nil
+	}
+	if seen, _ := c.observer.last(name); seen.attempted() {
+		var status v1alpha1.CephClusterStatus
+		setHealthStatus(&status, &cluster, seen)
+		own := notify.Source{Name: notify.ClusterSource}
+		for _, check := range status.Checks {
+			own.Checks = append(own.Checks, localapi.Check(check))
+		}
+		sources = append(sources, own)
+	}
+	return notify.Merge(sources, c.poolPlanSources(ctx, name.Namespace), c.coordinatorSources(ctx, &cluster))
+}
+
+// coordinatorSources returns nothing if the cluster's monitors or keys cannot be read. The reconcile reports that.
+func (c *clusterReconciler) coordinatorSources(ctx context.Context, cluster *v1alpha1.CephCluster) []notify.Source {
+	ctx, cancel := context.WithTimeout(ctx, cephTimeout)
+	defer cancel()
+	name := client.ObjectKeyFromObject(cluster)
+	known, err := c.readMonitorList(ctx, name)
+	if err != nil || known.FSID == "" {
+		return nil
+	}
+	id, err := ensureIdentity(ctx, c.Client, name, c.Ceph, known.FSID)
+	if err != nil {
+		return nil
+	}
+	api, err := dialCoordinators(id, known.Monitors)
+	if err != nil {
+		return nil
+	}
+	defer api.Close()
+	return notify.ReadCoordinators(ctx, api, func(p *coordinatorv1.Plan) string {
+		token, err := proposalToken(p)
+		if err != nil {
+			return ""
+		}
+		return fmt.Sprintf("review it with `%s`, then run `%s`",
+			notifySite(name).Command("plan", "show", p.GetId()), approvalCommand(cluster, token))
+	})
+}
+
+// poolPlanSources returns the changes of pools that wait for approval. The coordinators only learn of them once they are approved.
+func (c *clusterReconciler) poolPlanSources(ctx context.Context, namespace string) []notify.Source {
+	var pools v1alpha1.CephBlockPoolList
+	var filesystems v1alpha1.CephFilesystemList
+	var stores v1alpha1.CephObjectStoreList
+	for _, list := range []client.ObjectList{&pools, &filesystems, &stores} {
+		if c.List(ctx, list, client.InNamespace(namespace)) != nil {
+			return nil
+		}
+	}
+	source := notify.Source{Name: "plans of pools"}
+	add := func(resource, name string, statuses ...v1alpha1.PoolStatus) {
+		for _, s := range statuses {
+			if p := s.Plan; p != nil && p.Token != "" {
+				source.Plans = append(source.Plans, notify.Plan{
+					ID: p.Token, Subject: resource + "/" + name, What: p.What, Phase: executor.Proposed,
+					Approval: fmt.Sprintf("review the plan in the object's status, then run `kubectl -n %s annotate --overwrite %s %s=%s`",
+						shell.Quote(namespace), shell.Join(resource+".holdfast.io", name), v1alpha1.Approve, shell.Quote(p.Token)),
+				})
+			}
+		}
+	}
+	for _, o := range pools.Items {
+		if o.Status.Pool != nil {
+			add("cephblockpools", o.Name, *o.Status.Pool)
+		}
+	}
+	for _, o := range filesystems.Items {
+		add("cephfilesystems", o.Name, o.Status.Pools...)
+	}
+	for _, o := range stores.Items {
+		add("cephobjectstores", o.Name, o.Status.Pools...)
+	}
+	return []notify.Source{source}
+}
+
+// notifyTargets returns a cluster's notification targets with the state of their deliveries. The result contains no secret.
+func (c *clusterReconciler) notifyTargets(ctx context.Context, cluster *v1alpha1.CephCluster) ([]notify.Status, error) {
+	n := c.notifierOf(cluster)
+	if n == nil {
+		return nil, nil
+	}
+	err := n.Reload(ctx)
+	list, _ := n.Statuses()
+	return list, err
+}
+
+// testNotifyTarget sends a test message, and waits for the result. It returns fault.NotFound if there is no such target.
+func (c *clusterReconciler) testNotifyTarget(ctx context.Context, cluster *v1alpha1.CephCluster, target string) error {
+	n := c.notifierOf(cluster)
+	if n == nil {
+		return fault.New(fault.NotFound, "the CephCluster %s has no notification targets: add one to spec.notifications", cluster.Name)
+	}
+	return n.Test(ctx, target)
+}

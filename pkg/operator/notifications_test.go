@@ -1,0 +1,134 @@
+package operator
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"net/http"
+	"slices"
+	"strings"
+	"testing"
+	"time"
+
+	corev1 "k8s.io/api/core/v1"
+	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
+	ctrl "sigs.k8s.io/controller-runtime"
+	"sigs.k8s.io/controller-runtime/pkg/event"
+
+	"github.com/holdfast-storage/holdfast/pkg/api/v1alpha1"
+	"github.com/holdfast-storage/holdfast/pkg/fault"
+	"github.com/holdfast-storage/holdfast/pkg/health"
+	"github.com/holdfast-storage/holdfast/pkg/internal/notify/notifytest"
+	"github.com/holdfast-storage/holdfast/pkg/obs/codes"
+	"github.com/holdfast-storage/holdfast/pkg/poll"
+)
+
+// notifyBed is a cluster with one webhook, whose Secret does not exist yet, and a pool with a change that waits for approval.
+type notifyBed struct {
+	*clusterReconciler
+
+	t    *testing.T
+	hook *notifytest.Server
+	seen func() observation
+}
+
+func newNotifyBed(t *testing.T) *notifyBed {
+	pool := &v1alpha1.CephBlockPool{ObjectMeta: metav1.ObjectMeta{Namespace: name.Namespace, Name: "vms"}}
+	pool.Status.Pool = &v1alpha1.PoolStatus{Plan: &v1alpha1.PlanStatus{What: "copies 2 -> 3", Token: "0123"}}
+	b := &notifyBed{clusterReconciler: bed(t, pool), t: t, hook: notifytest.Receiver(t), seen: working}
+	b.observer.changes = make(chan event.TypedGenericEvent[*v1alpha1.CephCluster], 100)
+	t.Cleanup(b.jobs.running.Wait)
+	cluster := theCluster(t, b.clusterReconciler)
+	cluster.Spec.Notifications = []v1alpha1.NotificationTarget{
+		{Name: "hook", SecretName: "hook", DelaySeconds: 1, Webhook: &v1alpha1.WebhookTarget{Format: "json"}},
+	}
+	b.must(b.Update(t.Context(), cluster))
+	cluster.Status.OSDs = "3/3"
+	b.must(b.Status().Update(t.Context(), cluster))
+	return b
+}
+
+func (b *notifyBed) must(err error) {
+	b.t.Helper()
+	if err != nil {
+		b.t.Fatal(err)
+	}
+}
+
+// await reconciles until the status meets a condition.
+func (b *notifyBed) await(what string, done func(v1alpha1.CephClusterStatus) bool) {
+	b.t.Helper()
+	ctx, cancel := context.WithTimeout(b.t.Context(), time.Minute)
+	defer cancel()
+	var status v1alpha1.CephClusterStatus
+	if poll.Until(ctx, 100*time.Millisecond, func() (bool, error) {
+		b.observer.mu.Lock()
+		b.observer.clusters[name] = &watchedCluster{stop: func() {}, last: b.seen()}
+		b.observer.mu.Unlock()
+		_, _ = b.Reconcile(ctx, ctrl.Request{NamespacedName: name}) // there are no nodes for monitors
+		status = theCluster(b.t, b.clusterReconciler).Status
+		return len(status.Notifications) == 1 && done(status), nil
+	}) != nil {
+		b.t.Fatalf("waited in vain until %s: %+v\n%+v", what, status, b.hook.Messages())
+	}
+}
+
+func isUndelivered(s v1alpha1.CephClusterStatus) bool {
+	return slices.ContainsFunc(s.Checks, func(c v1alpha1.StatusCheck) bool { return c.Code == string(codes.NotifyFailing) })
+}
+
+func TestNotificationsSurviveAMissingSecretAndARestart(t *testing.T) {
+	b := newNotifyBed(t)
+	b.seen = func() observation { return working().withCheck("OSD_DOWN", health.Warn, "1 osds down") }
+	b.await("the missing Secret holds up two messages", func(s v1alpha1.CephClusterStatus) bool {
+		return isUndelivered(s) && s.Notifications[0].Queued == 2 && strings.Contains(s.Notifications[0].Error, "Secret hook does not exist")
+	})
+	b.notifiers.stop(name)
+	b.jobs.running.Wait()
+	b.must(b.Create(t.Context(), &corev1.Secret{
+		ObjectMeta: metav1.ObjectMeta{Namespace: name.Namespace, Name: "hook"},
+		Data:       map[string][]byte{"url": []byte(b.hook.Address + "\n"), "ca.crt": []byte(b.hook.CA)},
+	}))
+	b.seen = working
+	b.await("the problem has cleared", func(s v1alpha1.CephClusterStatus) bool { return !isUndelivered(s) && len(b.hook.Messages()) >= 3 })
+	var got []string
+	for _, m := range b.hook.Messages() {
+		got = append(got, string(m.Event)+" "+m.Code)
+		if m.Plan != "" && !strings.Contains(m.Next, "annotate --overwrite cephblockpools.holdfast.io vms holdfast.io/approve=0123") {
+			t.Error(m.Next)
+		}
+	}
+	if slices.Sort(got); !slices.Equal(got, []string{"cleared HF-OSD-DOWN", "plan-waits ", "problem HF-OSD-DOWN"}) {
+		t.Errorf("messages: %q", got)
+	}
+
+	b.hook.Refuse(http.StatusForbidden)
+	cluster := theCluster(t, b.clusterReconciler)
+	cluster.Annotations = map[string]string{v1alpha1.NotifyTest: "hook/1"}
+	b.must(b.Update(t.Context(), cluster))
+	b.await("the requested test has failed", func(s v1alpha1.CephClusterStatus) bool {
+		return s.Notifications[0].TestRequest == "hook/1" && strings.Contains(s.Notifications[0].TestError, "403")
+	})
+	b.hook.Refuse(0)
+	b.must(b.testNotifyTarget(t.Context(), cluster, "hook"))
+	if err := b.testNotifyTarget(t.Context(), cluster, "other"); !errors.Is(err, fault.NotFound) {
+		t.Error(err)
+	}
+	list, err := b.notifyTargets(t.Context(), cluster)
+	if err != nil || len(list) != 1 || list[0].Error != "" || len(b.hook.Messages()) != 4 {
+		t.Errorf("%+v, %v, %+v", list, err, b.hook.Messages())
+	}
+	state, err := notifyStore{b.Client, name}.Load(t.Context())
+	text := fmt.Sprint(list, theCluster(t, b.clusterReconciler).Status, string(state))
+	if err != nil || strings.Contains(text, notifytest.Path) {
+		t.Errorf("the URL is visible: %v\n%s", err, text)
+	}
+}
+
+func TestAClusterThatIsBeingCreatedCausesNoMessages(t *testing.T) {
+	c := bed(t)
+	c.observer.clusters[name] = &watchedCluster{last: observation{Err: errors.New("no monitor responds")}}
+	if sources := c.notifySources(t.Context(), name); sources != nil {
+		t.Errorf("%+v", sources)
+	}
+}
