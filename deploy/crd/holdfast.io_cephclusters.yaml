@@ -615,6 +615,101 @@ spec:
                 - message: 'spec.network.addressRanges: pods have only one address:
                     set spec.network.provider to host, or leave it out'
                   rule: '!has(self.addressRanges) || self.provider == ''host'''
+              notifications:
+                description: Notifications lists the targets that get a message when
+                  a health code appears or clears, and when a plan waits or ends.
+                items:
+                  description: NotificationTarget is a recipient of messages.
+                  properties:
+                    delaySeconds:
+                      description: DelaySeconds is how long a problem must last, or
+                        a plan must wait, before the target gets a message. The default
+                        is 60.
+                      maximum: 3600
+                      minimum: 1
+                      type: integer
+                    mail:
+                      description: MailTarget sends mail through an SMTP server, always
+                        with TLS.
+                      properties:
+                        from:
+                          maxLength: 320
+                          type: string
+                        server:
+                          description: Server is HOST:PORT.
+                          maxLength: 260
+                          pattern: ^[^\s/@]+:[0-9]{1,5}$
+                          type: string
+                        tls:
+                          description: TLS is starttls or implicit. The default is
+                            implicit on port 465, and starttls on other ports.
+                          enum:
+                          - starttls
+                          - implicit
+                          type: string
+                        to:
+                          items:
+                            maxLength: 320
+                            type: string
+                          maxItems: 20
+                          minItems: 1
+                          type: array
+                          x-kubernetes-list-type: atomic
+                        username:
+                          description: Username is the login at the server. Its password
+                            is in the Secret.
+                          maxLength: 320
+                          type: string
+                      required:
+                      - from
+                      - server
+                      - to
+                      type: object
+                    name:
+                      maxLength: 40
+                      pattern: ^[a-z0-9]([a-z0-9-]*[a-z0-9])?$
+                      type: string
+                    secretName:
+                      description: |-
+                        SecretName names a Secret in the cluster's namespace. Its keys are password for mail, url and optionally token for a webhook, and
+                        optionally ca.crt for a server with a private CA.
+                      maxLength: 253
+                      pattern: ^[a-z0-9]([a-z0-9.-]*[a-z0-9])?$
+                      type: string
+                    webhook:
+                      description: WebhookTarget posts messages to the URL in the
+                        Secret.
+                      properties:
+                        allowHTTP:
+                          description: AllowHTTP permits a URL without TLS.
+                          type: boolean
+                        format:
+                          description: Format is json, ntfy or slack.
+                          enum:
+                          - json
+                          - ntfy
+                          - slack
+                          type: string
+                      required:
+                      - format
+                      type: object
+                  required:
+                  - name
+                  type: object
+                  x-kubernetes-validations:
+                  - message: 'spec.notifications: a target needs either mail or webhook'
+                    rule: has(self.mail) != has(self.webhook)
+                  - message: 'spec.notifications.secretName: a webhook needs a Secret
+                      with the key url'
+                    rule: '!has(self.webhook) || has(self.secretName)'
+                  - message: 'spec.notifications.secretName: a username needs a Secret
+                      with the key password'
+                    rule: '!has(self.mail) || !has(self.mail.username) || has(self.secretName)'
+                maxItems: 10
+                type: array
+                x-kubernetes-list-map-keys:
+                - name
+                x-kubernetes-list-type: map
               placement:
                 additionalProperties:
                   description: |-
@@ -2444,6 +2539,54 @@ spec:
                 description: Mons shows the number of monitors in quorum and the total
                   number. OSDs shows the same for OSDs that are up.
                 type: string
+              notifications:
+                description: Notifications has the state of the deliveries to each
+                  target of spec.notifications.
+                items:
+                  description: NotificationStatus is the state of the deliveries to
+                    one target.
+                  properties:
+                    delaySeconds:
+                      description: DelaySeconds is the delay in effect.
+                      type: integer
+                    delivered:
+                      description: Delivered is when the target last accepted a message.
+                      format: date-time
+                      type: string
+                    destination:
+                      description: Destination is the recipients of a mail, or the
+                        host of a webhook.
+                      type: string
+                    error:
+                      description: Error is why the last attempt failed.
+                      type: string
+                    failing:
+                      description: Failing means that the error holds up messages,
+                        or that the target's settings are unusable.
+                      type: boolean
+                    name:
+                      type: string
+                    queued:
+                      description: Queued is the number of messages that wait for
+                        delivery.
+                      type: integer
+                    testError:
+                      description: TestError is why that test failed. It is empty
+                        if the target accepted the test message.
+                      type: string
+                    testRequest:
+                      description: TestRequest is the value of the annotation holdfast.io/notify-test
+                        that was last handled for this target.
+                      type: string
+                    type:
+                      description: Type is mail, json, ntfy or slack.
+                      type: string
+                  required:
+                  - name
+                  - type
+                  type: object
+                type: array
+                x-kubernetes-list-type: atomic
               osds:
                 type: string
               plans:
