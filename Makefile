@@ -18,7 +18,7 @@ GOLANGCI_LINT := github.com/golangci/golangci-lint/v2/cmd/golangci-lint@v2.12.0
 ACTIONLINT    := github.com/rhysd/actionlint/cmd/actionlint@v1.7.12
 GOVULNCHECK   := golang.org/x/vuln/cmd/govulncheck@v1.1.4
 
-.PHONY: help deps build deb generate lint vuln test-unit test test-long test-again bench demo demo-kube image image-index clean
+.PHONY: help deps build deb generate screenshots lint vuln test-unit test test-long test-again bench demo demo-kube image image-index clean
 
 ##@ Use
 demo: build ## bring a cluster up on this machine, make volumes, use them
@@ -58,6 +58,11 @@ image-index: build ## write that image for amd64 and arm64, with one index, to .
 	go run ./images/build $(IMAGE_FLAGS) -index -out .work/holdfast-index.tar
 
 ##@ Check
+SHOTS := ^(fine-start-en-light|failing-start-en-light|proposed-plan-en-light|fine-what-if-en-dark)-1280$$
+screenshots: ## take the pictures of the web page in docs/pictures; SHOTS=. INTO=DIR takes all pages in all states
+	@tests/deps.sh test
+	go test -count=1 -timeout 1h -run TestScreenshots ./pkg/internal/web -screenshots $(abspath $(or $(INTO),docs/pictures)) -shots '$(SHOTS)'
+
 lint: $(TOOLS)/golangci-lint $(TOOLS)/actionlint ## run actionlint and golangci-lint, and look for known vulnerabilities
 	$(TOOLS)/actionlint .github/workflows/*.yaml
 	GOLANGCI_LINT_CACHE=$(LINTED) $(TOOLS)/golangci-lint run ./...
@@ -93,6 +98,7 @@ bench: build ## ratios to bare librbd and the manager, of disk images to cp and 
 	go run ./tests/bench/images -holdfast bin/holdfast
 	go test -run '^$$' -benchtime 1x -timeout 30m -bench Crushtool ./pkg/crush
 	go test -run '^$$' -benchtime 1x -timeout 1h -bench 'Balance|Change' ./pkg/placement
+	go test -run '^$$' -bench ThousandOSDs -benchtime 1x ./pkg/internal/web
 	@tests/bench.sh
 	@tests/idle.sh
 	go test -run '^$$' -bench Commits -benchtime 1x ./pkg/coordinator/raftnode

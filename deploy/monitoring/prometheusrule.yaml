@@ -333,15 +333,18 @@ spec:
         severity: warning
     - alert: HoldfastCertificateExpires
       annotations:
-        fix: Run `holdfast coordinator certificate DIR --ca ... --role ROLE --name
-          NAME` with the role coordinator or agent. The running process uses the new
-          certificate without a restart. If the certificate has expired, you can also
-          start the process with --join and a new token.
+        fix: For the web page or an S3 gateway, follow the next step in `holdfast
+          status`. Otherwise run `holdfast coordinator certificate DIR --ca ... --role
+          ROLE --name NAME` with the role coordinator or agent. The running process
+          uses the new certificate without a restart. If the certificate has expired,
+          you can also start the process with --join and a new token.
         impact: When a coordinator's certificate has expired, no client can connect
           to that coordinator. When an agent's certificate has expired, the agent
-          cannot receive work or report its state.
+          cannot receive work or report its state. Browsers and S3 clients refuse
+          an expired certificate.
         runbook_url: https://github.com/holdfast-storage/holdfast/blob/main/docs/runbooks.md#a-certificate-expires
-        summary: The certificate of a coordinator or of a node's agent expires soon.
+        summary: 'A certificate expires soon, or its renewal failed: that of a coordinator,
+          a node''s agent, the web page or an S3 gateway.'
       expr: max by (cluster, instance, code) ({__name__=~"holdfast_(cluster|agent|coordinator)_check",code=~"HF-CERTIFICATE-EXPIRES"})
         > 0
       for: 1h

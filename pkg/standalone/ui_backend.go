@@ -83,7 +83,7 @@ func (s *Supervisor) uiBackendConfig() uibackend.Config {
 }
 
 func (s *Supervisor) uiCluster(ctx context.Context) (uibackend.Cluster, error) {
-	c := uibackend.Cluster{Status: *s.Status(ctx)}
+	c := uibackend.Cluster{Status: *s.Status(ctx), Targets: uibackend.Targets(s.notifyTargets(ctx))}
 	seen, _, _ := s.watch.snapshot()
 	c.Snapshot = seen.Snapshot
 	for _, d := range c.Status.Daemons {
@@ -128,6 +128,8 @@ func (s *Supervisor) uiAct(ctx context.Context, a overview.Action) (overview.Res
 		return s.uiAgent().Act(ctx, a)
 	case overview.CreateVolume, overview.GrowVolume, overview.SnapshotVolume:
 		return overview.Result{}, s.changeVolume(ctx, a)
+	case overview.TestTarget:
+		return overview.Result{}, s.testNotifyTarget(ctx, a.Name)
 	case overview.EndSessions:
 		return overview.Result{}, s.newSessionKey()
 	}

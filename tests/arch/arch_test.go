@@ -58,7 +58,7 @@ var neighbours = map[string][]string{
 	"pkg/internal/cephadmin": {"pkg/ceph/survey", "pkg/headroom"},
 	"pkg/pools":              {"pkg/internal/cluster"},
 
-	"pkg/internal/notify": {"pkg/internal/support"}, // to remove the targets' secrets
+	"pkg/internal/notify": {"pkg/internal/support", "pkg/internal/uibackend"}, // to remove the targets' secrets; to list the targets
 
 	"pkg/metrics": {"pkg/ceph/survey"},
 	"csi/kms":     {"csi/clustermap", "csi/record"},

@@ -138,7 +138,11 @@ func longer() []part {
 		{
 			name: "uml", shows: "everything else in guests: kills at every journal write, power cuts, disks that rot, fail and vanish",
 			minutes: 55, cores: 2,
-			run: []command{test("-timeout 4h -skip Mixes|Reshape|Released|TestRescue", "./tests/uml")},
+			run: []command{test("-timeout 4h -skip Mixes|Reshape|Released|TestRescue|WebPage", "./tests/uml")},
+		},
+		{
+			name: "web", shows: "a stack created and grown in Chromium; axe-core on every page in every state", minutes: 20, cores: 1.5,
+			run: []command{test("-timeout 1h -run WebPage", "./tests/uml"), test("-timeout 1h", "./pkg/internal/web")},
 		},
 		{
 			name:    "kept",

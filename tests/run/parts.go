@@ -70,6 +70,11 @@ func quick() []part {
 			run: []command{test("-timeout 30m -run Reboot", "./tests/package")},
 		},
 		{
+			name: "web", shows: "the web page in Chromium: on a real cluster, and with axe-core on examples", minutes: 2, cores: 0.8,
+			after: []string{"check"},
+			run:   []command{test("-timeout 30m", "./pkg/internal/web"), test("-timeout 30m", "./tests/web")},
+		},
+		{
 			name: "faults", shows: "a cluster that breaks under the services", minutes: 2, cores: 0.4, after: []string{"check"},
 			run: []command{test("-timeout 20m", "./tests/faults")},
 		},
@@ -114,7 +119,7 @@ var concurrent = []string{
 	"./pkg/internal/support", "./pkg/keylock", "./pkg/ledger", "./pkg/lvm", "./pkg/machine", "./pkg/md", "./pkg/metrics",
 	"./pkg/objectstore", "./pkg/osd", "./pkg/pools", "./pkg/process", "./pkg/rebalance", "./pkg/replaced", "./pkg/rescue", "./pkg/rpc/...",
 	"./pkg/smart", "./pkg/stack/live", "./pkg/standalone",
-	"./pkg/internal/bay", "./pkg/internal/overview", "./pkg/internal/uibackend", "./pkg/internal/web/...", "./pkg/ui",
+	"./pkg/internal/bay", "./pkg/internal/overview", "./pkg/internal/uibackend", "./pkg/ui",
 }
 
 // computing lists the remaining, CPU-bound packages. The race detector would slow them tenfold, so only `make test-long PARTS=race` uses it

@@ -137,7 +137,8 @@ func (s *stored) recordChecks(o *overview.Overview, now time.Time) bool {
 			s.Events = append(s.Events, overview.Event{At: now, Kind: overview.EventRaised, Code: c.Code, Text: c.Message})
 		}
 	}
-	complete := o.Source(overview.FromCeph).Current() && o.Source(overview.FromAgents).Current()
+	complete := o.Source(overview.FromCeph).Current() && o.Source(overview.FromAgents).Current() &&
+		!slices.ContainsFunc(o.Nodes, func(n overview.Node) bool { return !n.SilentSince.IsZero() })
 	for _, code := range slices.Sorted(maps.Keys(s.Failing)) {
 		switch _, still := failing[code]; {
 		case still:

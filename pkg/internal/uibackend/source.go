@@ -11,7 +11,7 @@ import (
 const (
 	sourceWait  = 2 * time.Second  // how long an overview waits for its sources
 	readTimeout = 30 * time.Second // of one read
-	slowRead    = 10 * time.Second // after this time, an unfinished read is reported as an error
+	slowRead    = 12 * time.Second // if the data is overdue by this much, an unfinished read is reported as an error
 	// costFactor makes a slow source wait this many times its last read's duration, so that a large cluster is not kept busy.
 	costFactor = 3
 	maxPause   = time.Minute
@@ -29,6 +29,7 @@ type source[T any] struct {
 	at      time.Time
 	err     error
 	due     time.Time
+	slack   time.Duration // the pause that the last read's cost added
 	started time.Time     // zero if no read is running
 	done    chan struct{} // of the latest read
 	again   bool          // the running read may have missed a change
@@ -61,7 +62,8 @@ func (s *source[T]) run(ctx context.Context) {
 	if err == nil {
 		s.value, s.at, s.due = value, now, now.Add(s.pause)
 		if s.pause >= storagePause { // a change of health must show quickly, whatever it costs
-			s.due = s.due.Add(min(costFactor*now.Sub(s.started), maxPause))
+			s.slack = min(costFactor*now.Sub(s.started), maxPause)
+			s.due = s.due.Add(s.slack)
 		}
 	}
 	if s.again {
@@ -87,7 +89,7 @@ func (s *source[T]) last() (T, overview.Source) {
 	switch {
 	case s.err != nil:
 		state.Error = s.err.Error()
-	case running && (time.Since(s.started) > slowRead || time.Since(s.at) > 2*maxPause+readTimeout):
+	case running && time.Since(s.at) > s.pause+s.slack+slowRead:
 		state.Error = "there is no response yet"
 	}
 	return s.value, state
