@@ -19,7 +19,7 @@ import (
 
 // webScript runs a cluster and its page, and prints a login link whenever the test asks for one.
 const webScript = agentTools + `
-mount -t tmpfs tmpfs /srv
+mount -t tmpfs -o size=4g tmpfs /srv
 mkdir /srv/data
 hf() { "$DIR/holdfast" --data-dir /srv/data "$@"; }
 hf up --no-csi --agent=false --osds 1 --osd-size 1GiB

@@ -19,9 +19,9 @@ var (
 	shots       = flag.String("shots", "", "regular expression that selects screenshots, named like failing-start-en-dark-360")
 )
 
-// sampled are the pages that `make test` opens in a browser. Together they use every template.
-const sampled = `^(failing-(start|disks|disk|storage|cluster|settings)|proposed-plan|growing-plans|lost-start|absent-start|` +
-	`fine-(free-disk|volume|what-if|events|help|explain|login))-en-(light-1280|dark-360)$|^failing-start-ko-`
+// sampled are the pictures that `make test` checks; `make test-long` checks every page in every state.
+const sampled = `^failing-((start|disks|cluster|settings)-en-light-1280|(start|storage|disk)-ko-dark-360)$|^proposed-plan-en-dark-360$|` +
+	`^fine-((what-if|login)-en-dark-1280|(free-disk|volume|events|help)-en-light-360)$`
 
 // eachPicture shows every selected combination of state, page, language, colour scheme and width.
 func eachPicture(t *testing.T, selected string, visit func(b *browser.Browser, name string)) {
