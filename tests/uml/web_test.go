@@ -19,12 +19,13 @@ import (
 
 // webScript runs a cluster and its page, and prints a login link whenever the test asks for one.
 const webScript = agentTools + `
+hostname nas
 mount -t tmpfs -o size=4g tmpfs /srv
 mkdir /srv/data
 hf() { "$DIR/holdfast" --data-dir /srv/data "$@"; }
 hf up --no-csi --agent=false --osds 1 --osd-size 1GiB
 certs=/srv/data/coordinator
-"$DIR/holdfastd" agent --data-dir /srv/data $devices --limit 4MiB/s --min-size 64MiB --certs $certs/agent \
+"$DIR/holdfastd" agent --data-dir /srv/data $devices --limit 3MiB/s --min-size 64MiB --certs $certs/agent \
   --coordinators "$(cat $certs/admin/endpoints)" 2>> "$DIR/agent.log" &
 for login in 1 2; do
   until [ -e "$DIR/wanted$login" ]; do sleep 0.3; done

@@ -149,9 +149,12 @@ func failingCluster(t testing.TB) overview.Overview {
 	o.Nodes[0].Disks[6].Reasons = nil
 	o.OSDs[1].Up, o.Health = false, localapi.HealthErr
 	o.Storage.Volumes[2].Name, o.Storage.Volumes[2].Fault = hostileName, "it should be mounted at /srv/vm, but is not"
-	o.Targets[0].Error = "the mail server refused the password"
+	o.Events = append([]overview.Event{
+		{At: time.Now().Add(-4 * time.Minute), Kind: overview.EventRaised, Code: string(codes.OSDDown), Text: "1 osds down"},
+	}, o.Events...)
 	o.Checks = []localapi.Check{
-		{Code: string(codes.OSDDown), Severity: localapi.HealthWarn, Message: "1 osds down", Action: "read /var/lib/holdfast/log/osd.1.log"},
+		{Code: string(codes.OSDDown), Severity: localapi.HealthWarn, Message: "1 osds down", Ceph: "OSD_DOWN",
+			Action: "read /var/lib/holdfast/log/osd.1.log"},
 		{
 			Code: string(codes.DiskFailing), Severity: localapi.HealthErr, Message: "disk serial.WD-A1K47 is failing: 31 sectors cannot be read",
 			Action: "connect a new disk, then approve the plan in `holdfast plan list`",
@@ -165,7 +168,7 @@ func fullCluster(t testing.TB) overview.Overview {
 	o := fineCluster(t)
 	o.RawUsed, o.FullInDays, o.Health = o.Raw/100*95, 0, localapi.HealthErr
 	o.Pools[0].Stored = o.RawUsed/3 - o.Pools[1].Stored
-	o.Storage.Volumes[2].Size = 6 * storage.TiB
+	o.Storage.Volumes[2].Size, o.Targets[0].Error = 6*storage.TiB, "the mail server refused the password"
 	for i := range o.OSDs {
 		o.Pools[i].Available, o.Pools[i].Full, o.OSDs[i].Used = 0, true, o.RawUsed/3
 	}

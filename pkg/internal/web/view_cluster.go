@@ -94,9 +94,17 @@ func (v *view) Balance() *balance {
 	return &balance{slices.Min(all), percent(used, size), slices.Max(all)}
 }
 
+const maxDaemonsShown = 24
+
+// RunningDaemons counts the daemons that are running.
+func (v *view) RunningDaemons() int {
+	return len(slices.DeleteFunc(slices.Clone(v.Daemons), func(d overview.Daemon) bool { return !d.Running }))
+}
+
 // SortedDaemons lists daemons that are not running first.
 func (v *view) SortedDaemons() listOf[overview.Daemon] {
 	running := func(d overview.Daemon) bool { return d.Running }
 	stopped := func(d overview.Daemon) bool { return !d.Running }
-	return firstOf(append(slices.DeleteFunc(slices.Clone(v.Daemons), running), slices.DeleteFunc(slices.Clone(v.Daemons), stopped)...), 40)
+	sorted := append(slices.DeleteFunc(slices.Clone(v.Daemons), running), slices.DeleteFunc(slices.Clone(v.Daemons), stopped)...)
+	return firstOf(sorted, maxDaemonsShown)
 }

@@ -1,15 +1,11 @@
 package web
 
 import (
-	"cmp"
 	"slices"
 	"strings"
-	"time"
 
-	"github.com/holdfast-storage/holdfast/pkg/certs"
 	"github.com/holdfast-storage/holdfast/pkg/health"
 	"github.com/holdfast-storage/holdfast/pkg/internal/overview"
-	"github.com/holdfast-storage/holdfast/pkg/obs/codes"
 	"github.com/holdfast-storage/holdfast/pkg/rpc/localapi"
 )
 
@@ -35,6 +31,8 @@ func (v *view) Headline() badge {
 	switch {
 	case v.Absent:
 		return v.badge(unknown, "headline.absent")
+	case v.IsEmpty():
+		return v.badge(neutral, "headline.empty")
 	case v.Health == localapi.HealthErr:
 		return v.badge(bad, "headline.bad")
 	case v.Health == localapi.HealthWarn:
@@ -48,6 +46,26 @@ func (v *view) Headline() badge {
 		return v.badge(careful, "headline.risk")
 	}
 	return v.badge(fine, "headline.fine")
+}
+
+func (v *view) hasFinding(key health.Key) bool {
+	return slices.ContainsFunc(v.Verdict.Findings, func(f health.Finding) bool { return f.Key == key })
+}
+
+// IsEmpty reports whether a cluster without faults has neither pools nor stacks.
+func (v *view) IsEmpty() bool {
+	return v.Health == localapi.HealthOK && v.hasFinding(health.DataNone) && len(v.Stacks()) == 0
+}
+
+// Causes names the worst problems below the headline.
+func (v *view) Causes() string {
+	var titles []string
+	for _, p := range v.Problems().Items {
+		if p.Tone != neutral && len(titles) < 3 && !slices.Contains(titles, p.Word) {
+			titles = append(titles, p.Word)
+		}
+	}
+	return strings.Join(titles, " · ")
 }
 
 func (v *view) IsCurrent(kind overview.SourceKind) bool { return v.Source(kind).Current() }
@@ -95,11 +113,16 @@ func (v *view) detail(f health.Finding) (text, language string) {
 	add(f.Key == health.WritesWait, "detail.blocked", a.PGs, a.OfPGs)
 	add(f.Key == health.SpareNone, "detail.spare-none")
 	add(f.Key == health.SpareOSDs && a.Write == 0, "detail.writes-stop")
-	add(f.Key == health.SpareOSDs && a.Write > 0 && a.Write < a.Lose, "detail.writes-continue#", a.Write)
+	add(f.Key == health.SpareOSDs && a.Write > 0 && a.Write < a.Lose && v.hasFinding(health.WritesWork), "detail.writes-continue#", a.Write)
 	add(a.Single, "detail.single")
 	add(a.HostLoses, "detail.host")
-	if len(parts) == 0 && f.Key != health.SpareOSDs && strings.Contains(f.Text, " ") { // a single word would only repeat the badge
-		return f.Text, english
+	repeatsBadge := !strings.Contains(f.Text, " ") || f.Key == health.SpareOSDs || f.Key == health.WritesRefused || f.Key == health.DataNone
+	if len(parts) == 0 && !repeatsBadge {
+		_, reason, found := strings.Cut(f.Text, ": ")
+		if !found {
+			reason = f.Text
+		}
+		return reason, english
 	}
 	return strings.Join(parts, " "), v.Language()
 }
@@ -124,120 +147,3 @@ func (v *view) Findings() (list []finding) {
 	}
 	return list
 }
-
-// problem is a failing health check.
-type problem struct {
-	localapi.Check
-	badge
-	Disks []diskView // the disks that the message names
-}
-
-const maxProblemsShown = 12
-
-func severityRank(severity string) int {
-	return slices.Index([]string{localapi.HealthErr, localapi.HealthUnknown, localapi.HealthWarn, localapi.SeverityInfo}, severity)
-}
-
-// Problems returns the most severe checks, and how many it left out.
-func (v *view) Problems() listOf[problem] {
-	checks := slices.Clone(v.Checks)
-	slices.SortStableFunc(checks, func(a, b localapi.Check) int { return cmp.Compare(severityRank(a.Severity), severityRank(b.Severity)) })
-	limit := maxProblemsShown
-	if v.Page == "help" {
-		limit = maxRows
-	}
-	first := firstOf(checks, limit)
-	list := listOf[problem]{More: first.More}
-	for _, c := range first.Items {
-		tone := []string{unknown, bad, unknown, careful, neutral}[severityRank(c.Severity)+1]
-		list.Items = append(list.Items, problem{c, badge{tone, v.CodeTitle(c.Code)}, v.disksOf(c)})
-	}
-	return list
-}
-
-// disksOf returns up to three disks that a check is about.
-func (v *view) disksOf(c localapi.Check) (list []diskView) {
-	for _, n := range v.Nodes {
-		for _, d := range n.Disks {
-			named := d.ID != "" && strings.Contains(c.Message, string(d.ID)) || len(d.Serial) > 4 && strings.Contains(c.Message, d.Serial)
-			if named || c.Code == string(codes.OSDDown) && v.hasDownOSD(d) {
-				if list = append(list, v.diskView(n, d)); len(list) == 3 {
-					return list
-				}
-			}
-		}
-	}
-	return list
-}
-
-func (v *view) CodeTitle(code string) string { return v.language.textOr("code."+code, code) }
-
-func (v *view) Codes() []codes.Code { return codes.All() }
-
-// Explanation returns the text of the code in the query, or nil.
-func (v *view) Explanation() *codes.Text {
-	if text, exists := codes.Explain(codes.Code(v.Query.Get("code"))); exists {
-		return &text
-	}
-	return nil
-}
-
-// listOf is the beginning of a list. More is the number of items that were left out.
-type listOf[T any] struct {
-	Items []T
-	More  int
-}
-
-// maxRows keeps pages small on large clusters.
-const maxRows = 100
-
-func firstOf[T any](all []T, n int) listOf[T] {
-	return listOf[T]{all[:min(n, len(all))], max(0, len(all)-n)}
-}
-
-// matching filters a list by the query's search text.
-func matching[T any](v *view, all []T, text func(T) string) []T {
-	search := strings.ToLower(strings.TrimSpace(v.Query.Get("q")))
-	if search == "" {
-		return all
-	}
-	return slices.DeleteFunc(slices.Clone(all), func(item T) bool { return !strings.Contains(strings.ToLower(text(item)), search) })
-}
-
-func (v *view) RecentEvents() []overview.Event { return firstOf(v.Events, 5).Items }
-
-func (v *view) FilteredEvents() listOf[overview.Event] {
-	kind := v.Query.Get("kind")
-	events := slices.DeleteFunc(slices.Clone(v.Events), func(e overview.Event) bool {
-		return kind != "" && (kind == "health") != (e.Code != "")
-	})
-	return firstOf(matching(v, events, func(e overview.Event) string {
-		return e.Who + " " + e.Code + " " + e.Text + " " + v.CodeTitle(e.Code)
-	}), maxRows)
-}
-
-// certificateView describes the page's certificate.
-type certificateView struct {
-	badge
-	Names, Issuer string
-	Expires       time.Time
-}
-
-// Certificate returns nil if the page has no TLS.
-func (v *view) Certificate() *certificateView {
-	if v.server.Certificate == nil {
-		return nil
-	}
-	leaf := v.server.Certificate.Leaf()
-	shown := &certificateView{v.badge(fine, "certificate.valid"), strings.Join(leaf.DNSNames, ", "), leaf.Issuer.CommonName, leaf.NotAfter}
-	switch left := leaf.NotAfter.Sub(v.server.Now()); {
-	case left <= 0:
-		shown.badge = v.badge(bad, "certificate.expired")
-	case left < min(certs.Soon, leaf.NotAfter.Sub(leaf.NotBefore)/4):
-		shown.badge = v.badge(careful, "certificate.expires")
-	}
-	return shown
-}
-
-// SessionEnds returns when the user must log in again.
-func (v *view) SessionEnds() time.Time { return v.Session.issued().Add(v.Session.Life) }

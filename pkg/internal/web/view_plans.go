@@ -36,7 +36,7 @@ func (v *view) planView(p overview.Plan) planView {
 		source = overview.FromAgents
 	}
 	if !p.Over && !v.IsCurrent(source) {
-		shown.Tone = unknown
+		shown.badge = v.badge(unknown, "phase.last-known", shown.Word)
 	}
 	shown.Done, shown.Total, shown.Percent = progress(p)
 	if low, high := p.Status.Forecast, p.Status.Forecast; shown.Tone == busy && p.Phase == executor.Running {
@@ -76,9 +76,11 @@ func progress(p overview.Plan) (done, total storage.Bytes, inPercent int) {
 
 func (p planView) IsProposed() bool { return p.Phase == executor.Proposed }
 func (p planView) Started() bool    { return !p.Over && !p.IsProposed() }
-func (p planView) CanPause() bool   { return p.view.CanChange() && p.Phase.Moves() }
-func (p planView) CanResume() bool  { return p.view.CanChange() && p.Started() && !p.Phase.Moves() }
-func (p planView) CanCancel() bool  { return p.view.CanChange() && !p.Over && p.Phase != executor.Ended }
+func (p planView) IsOwnPage() bool  { return p.view.Page == "plan" }
+func (p planView) changeable() bool { return p.view.CanChange() && p.Tone != unknown }
+func (p planView) CanPause() bool   { return p.changeable() && p.Phase.Moves() }
+func (p planView) CanResume() bool  { return p.changeable() && p.Started() && !p.Phase.Moves() }
+func (p planView) CanCancel() bool  { return p.changeable() && !p.Over && p.Phase != executor.Ended }
 func (p planView) StepNumber() int  { return min(p.Status.Step+1, p.Status.Steps) }
 
 // Title replaces the IDs of disks by the names that the page uses for them.

@@ -48,15 +48,18 @@ func (v *view) SpaceBar() bar {
 		barPart{Class: "available", Name: t("space.available"), Size: s.Available},
 		barPart{Class: "copies", Name: t("space.copies"), Size: s.Copies},
 		barPart{Class: "unusable", Name: t("space.unusable"), Size: s.Unusable})
-	b.Mark = min(99.7, 100*float64(s.Promised)/float64(max(v.Raw, 1)))
+	b.Mark = min(99.7, 100*float64(min(s.Promised, v.Usable()))/float64(max(v.Raw, 1)))
 	return b
 }
 
-// Overcommitted reports whether the volumes cannot all be filled.
-func (v *view) Overcommitted() bool {
+// Usable is how much data fits in total.
+func (v *view) Usable() storage.Bytes {
 	s := v.Space()
-	return s.Promised > s.Stored+s.Available
+	return s.Stored + s.Available
 }
+
+// Overcommitted reports whether the volumes cannot all be filled.
+func (v *view) Overcommitted() bool { return v.Space().Promised > v.Usable() }
 
 type poolView struct {
 	overview.Pool
@@ -113,9 +116,9 @@ func (v *view) Stacks() (list []stackView) {
 			case s.Survives == 0:
 				shown.badge = v.badge(careful, "stack.unprotected")
 			case slices.ContainsFunc(n.Disks, func(d overview.Disk) bool { return d.Stack == s.Name && d.Health == smart.Failing }):
-				shown.badge = v.badge(careful, "stack.failing")
+				shown.badge = v.badge(bad, "stack.failing")
 			case changing:
-				shown.badge = v.badge(busy, "stack.changing")
+				shown.badge = v.badge(busy, "stack.changing-survives#", s.Survives)
 			default:
 				shown.badge = v.badge(fine, "finding.spare#", s.Survives)
 			}
