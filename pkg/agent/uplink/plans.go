@@ -226,8 +226,8 @@ func (u *Uplink) listPlans(ctx context.Context) error {
 	return nil
 }
 
-// applyDecisions passes the coordinators' decisions on started plans to the agent: pause, cancel or abandon. One failure does not stop the
-// others.
+// applyDecisions passes the coordinators' decisions on started plans to the agent: pause, resume, cancel or abandon. One failure does not
+// stop the others.
 func (u *Uplink) applyDecisions(ctx context.Context, local []agentapi.Plan) error {
 	term, err := u.Agent.Term()
 	if err != nil || term == 0 { // no coordinator has ordered anything yet
@@ -249,7 +249,8 @@ func (u *Uplink) applyDecisions(ctx context.Context, local []agentapi.Plan) erro
 			over[id] = m.GetPhase()
 		}
 		o := orderFor(p, m)
-		if o.Do == "" || u.inBackoff(id) {
+		leased := u.work != nil && u.work.id == id
+		if o.Do == "" || u.inBackoff(id) || o.Do == agentapi.Resume && !leased {
 			continue
 		}
 		o.Term, o.ID = term, id
@@ -311,6 +312,8 @@ func orderFor(p agentapi.Plan, m *v1.Plan) agent.Order {
 		return agent.Order{Do: agentapi.Cancel}
 	case moves && !p.Pausing && m.GetPausedBy() != "":
 		return agent.Order{Do: agentapi.Pause}
+	case moves && (p.Pausing || p.Cancelling) && m.GetPhase() == running && m.GetPausedBy() == "" && !m.GetCancelling():
+		return agent.Order{Do: agentapi.Resume} // resumed within one step, so there is no new lease that would resume it
 	default:
 		return agent.Order{}
 	}

@@ -33,6 +33,10 @@ func TestWhatWasDecidedIsPassedOnOnce(t *testing.T) {
 		{moving, &v1.Plan{Phase: "abandoned"}, agentapi.Abandon},
 		{held, &v1.Plan{Phase: "abandoned"}, agentapi.Abandon},
 		{moving, &v1.Plan{Phase: "completed"}, ""},
+		{pausing, &v1.Plan{Phase: "running"}, agentapi.Resume},
+		{cancelling, &v1.Plan{Phase: "running"}, agentapi.Resume},
+		{cancelling, &v1.Plan{Phase: "running", Cancelling: true}, ""},
+		{pausing, &v1.Plan{}, ""}, // the coordinators do not know the plan
 	} {
 		if got := orderFor(c.local, c.remote); got.Do != c.want {
 			t.Errorf("%+v, %v: %q, want %q", c.local.Status.Phase, c.remote, got.Do, c.want)
