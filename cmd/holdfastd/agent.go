@@ -240,6 +240,7 @@ func (f *agentFlags) run(cmd *cobra.Command) error {
 				return journal.Withdraw(records.Dir, id)
 			},
 			State: stateReader(records, osds), Inventory: watcher.Inventory, Status: a.Status, Log: log,
+			Report: a.Report, Locate: a.Locate,
 		})
 		group.Go(func() error { return up.Run(ctx) })
 	}

@@ -31,6 +31,7 @@ const (
 	Admin       Role = "admin"    // a human administrator
 	Viewer      Role = "viewer"   // a user or program with read-only access, such as Prometheus
 	CSI         Role = "csi"      // the CSI services, which serve metrics and may not call any API
+	UI          Role = "ui"       // the web page on Kubernetes, which may call only the operator
 )
 
 // Viewers are the roles that may read cluster-wide data. Agents see only their own nodes.
@@ -55,7 +56,7 @@ func (i Identity) url() *url.URL {
 // check refuses identities that would change when written to a certificate and read back.
 func (i Identity) check() error {
 	switch i.Role {
-	case Coordinator, Agent, Operator, Admin, Viewer, CSI:
+	case Coordinator, Agent, Operator, Admin, Viewer, CSI, UI:
 	default:
 		return fault.New(fault.Invalid, "unknown role %q", i.Role)
 	}

@@ -41,6 +41,7 @@ var methodRoles = map[string][]certs.Role{
 	"SetSubject":  {certs.Agent, certs.Admin, certs.Operator},
 	"TakeWork":    {certs.Agent},
 	"ReportStep":  {certs.Agent},
+	"PutReport":   {certs.Agent},
 }
 
 var userRoles = []certs.Role{certs.Admin, certs.Operator}
@@ -53,6 +54,7 @@ func (s *Server) GRPC() *grpc.Server {
 		grpc.UnaryInterceptor(s.unary), grpc.StreamInterceptor(s.stream),
 	)
 	coordinatorv1.RegisterCoordinatorServer(g, s)
+	coordinatorv1.RegisterNodeReportsServer(g, &reportServer{server: s})
 	return g
 }
 
@@ -172,7 +174,7 @@ func (s *Server) toStatusError(err error, trailer func(metadata.MD)) error {
 // unloggedMethods lists the calls that are not logged, because they change nothing or are too frequent.
 var unloggedMethods = []string{
 	"GetStatus", "GetPlan", "ListPlans", "WatchPlans", "GetThrottle", "ListPolicies", "ListPools", "ExplainPool", "ListHistory", "ListNodes",
-	"ReportNode", "ReportStep",
+	"ReportNode", "ReportStep", "PutReport", "ListReports",
 }
 
 // audit logs a call and its caller.

@@ -59,6 +59,10 @@ type Config struct {
 	// Status, unless nil, provides the health checks that are reported with the inventory.
 	Status func() (agentapi.Status, error)
 	Log    *slog.Logger
+
+	// Report returns the node's report for the web page, and Locate makes a disk signal its place. Without them no report is sent.
+	Report func() ([]byte, error)
+	Locate func(disk string) (method string, err error)
 }
 
 // Uplink is a node's connection to the coordinators.
@@ -101,6 +105,7 @@ func (u *Uplink) Run(ctx context.Context) error {
 	all.Go(func() error { return u.listen(ctx) })
 	all.Go(func() error { return u.heartbeatLoop(ctx) })
 	all.Go(func() error { return u.reconcileLoop(ctx) })
+	all.Go(func() error { return u.reportLoop(ctx) })
 	return all.Wait()
 }
 

@@ -126,7 +126,7 @@ func (c *Client) At(address string) (coordinatorv1.CoordinatorClient, error) {
 		}
 		c.conns[address] = conn
 	}
-	return coordinatorv1.NewCoordinatorClient(conn), nil
+	return member{coordinatorv1.NewCoordinatorClient(conn), coordinatorv1.NewNodeReportsClient(conn)}, nil
 }
 
 // addressCacheTTL is how long addresses from DNS and files are cached.
