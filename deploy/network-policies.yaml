@@ -46,7 +46,16 @@ spec:
   policyTypes: [Ingress]
   ingress: [{ports: [{port: 8080}, {port: 8443}]}]
 ---
-# The operator accepts no connections. The CSI controllers accept only metrics scrapes.
+# The web page accepts any client that can reach the cluster network, such as an Ingress controller, because it requires a login.
+apiVersion: networking.k8s.io/v1
+kind: NetworkPolicy
+metadata: {name: holdfast-ui, namespace: holdfast-system}
+spec:
+  podSelector: {matchLabels: {app.kubernetes.io/part-of: holdfast, app.kubernetes.io/name: holdfast-ui}}
+  policyTypes: [Ingress]
+  ingress: [{ports: [{port: 8443}]}]
+---
+# The operator accepts only the web page's requests, and the CSI controllers only metrics scrapes. Both use this port, with mutual TLS.
 apiVersion: networking.k8s.io/v1
 kind: NetworkPolicy
 metadata: {name: holdfast-others, namespace: holdfast-system}

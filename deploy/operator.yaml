@@ -34,8 +34,11 @@ rules:
     resources: [objectbucketclaims/finalizers] # to set owner references on the objects created for a claim
     verbs: [update]
   - apiGroups: [storage.k8s.io]
-    resources: [storageclasses] # to find a claim's object store
-    verbs: [get]
+    resources: [storageclasses] # to find a claim's object store; list: for the web page
+    verbs: [get, list]
+  - apiGroups: [snapshot.storage.k8s.io]
+    resources: [volumesnapshotcontents] # to show snapshots on the web page
+    verbs: [list]
   - apiGroups: [""]
     # Connection details of claimed buckets. The policy holdfast-claims denies all others. This rule gives no read access.
     resources: [secrets, configmaps]

@@ -14,6 +14,8 @@ import (
 	"k8s.io/apimachinery/pkg/apis/meta/v1/unstructured"
 	"k8s.io/apimachinery/pkg/runtime"
 	"sigs.k8s.io/controller-runtime/pkg/client"
+
+	"github.com/holdfast-storage/holdfast/pkg/operator/pods"
 )
 
 // applyCache remembers what was last applied to each object, so that the request can be skipped if neither the desired nor the live object
@@ -77,7 +79,7 @@ func (c *clusterReconciler) apply(ctx context.Context, object client.Object) err
 	if held, err := c.holdsAgent(ctx, object); err != nil || held {
 		return err
 	}
-	if d, ok := object.(*appsv1.Deployment); ok {
+	if d, ok := object.(*appsv1.Deployment); ok && d.Labels[pods.LabelUI] == "" { // no data depends on the web page
 		if waits, err := c.mustPostpone(ctx, d); err != nil || waits {
 			return err
 		}

@@ -54,6 +54,7 @@ type clusterReconciler struct {
 	topology       topologyState
 	moduleWarnings latestWarnings
 	notifiers      notifiers
+	ui             uiServer
 	versions       sync.Map // Ceph versions, by image
 	// imageByFlag is true if Image was set by a flag, and so might differ from the operator's own image. In that case, the Ceph field might
 	// not match the Ceph version in Image.
@@ -104,6 +105,7 @@ func (c *clusterReconciler) Reconcile(ctx context.Context, request ctrl.Request)
 	if err != nil || !cluster.DeletionTimestamp.IsZero() {
 		c.observer.forget(request.NamespacedName)
 		c.notifiers.stop(request.NamespacedName)
+		c.ui.stop(request.Name)
 		if err == nil { // its daemons may still run
 			return ctrl.Result{}, nil
 		}
@@ -127,6 +129,7 @@ func (c *clusterReconciler) Reconcile(ctx context.Context, request ctrl.Request)
 	if seen, _ := c.observer.last(request.NamespacedName); !c.observer.pending(request.NamespacedName) {
 		setHealthStatus(status, &cluster, seen, append(c.gatewayCertificateChecks(ctx, cluster.Namespace, time.Now()), undelivered...)...)
 	}
+	uiFailed := c.reconcileUI(ctx, &cluster, status)
 	problems, unsettled, err := c.findPodProblems(ctx)
 	if err != nil {
 		c.Log.Error("cannot check the pods", "error", err)
@@ -135,7 +138,7 @@ func (c *clusterReconciler) Reconcile(ctx context.Context, request ctrl.Request)
 	showPodProblems(&status.Conditions, problems)
 	keepTransitionTimes(cluster.Status.Conditions, status.Conditions)
 	again := ctrl.Result{RequeueAfter: resyncInterval}
-	if status.Task != "" || unsettled {
+	if status.Task != "" || unsettled || uiFailed {
 		again.RequeueAfter = retryInterval
 	}
 	if !equality.Semantic.DeepEqual(&cluster.Status, status) {

@@ -227,11 +227,7 @@ var operatorIdentity = certs.Identity{Role: certs.Operator, Name: "kubernetes"}
 
 // dialCoordinators connects to a cluster's coordinators.
 func dialCoordinators(id identity, monitors []cephd.Monitor) (*coordinatorapi.Client, error) {
-	pair, err := id.ca.Issue(operatorIdentity, time.Now())
-	if err != nil {
-		return nil, err
-	}
-	store, err := certs.Hold(id.ca.Cert, pair)
+	store, err := id.certificate(operatorIdentity)
 	if err != nil {
 		return nil, err
 	}

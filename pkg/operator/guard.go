@@ -53,16 +53,25 @@ func (c *clusterReconciler) guardCluster(ctx context.Context, cluster *v1alpha1.
 	return c.setDeletionGuard(ctx, cluster.DeepCopy(), holds)
 }
 
+// clusterIDs returns the cluster IDs that volume handles and StorageClasses use for the cluster.
+func (c *clusterReconciler) clusterIDs(ctx context.Context, fsid string) (map[string]bool, error) {
+	var groups v1alpha1.CephFilesystemSubVolumeGroupList
+	if err := c.List(ctx, &groups, client.InNamespace(c.Namespace)); err != nil {
+		return nil, fmt.Errorf("list the subvolume groups: %w", err)
+	}
+	names := map[string]bool{fsid: true}
+	for _, g := range groups.Items {
+		names[g.Status.ClusterID] = true
+	}
+	return names, nil
+}
+
 // describeVolumes lists the claims of the cluster's PersistentVolumes whose handles match the given predicate. It returns "" if there are
 // none.
 func (c *clusterReconciler) describeVolumes(ctx context.Context, fsid string, in func(volumeid.Handle) bool) (string, error) {
-	var groups v1alpha1.CephFilesystemSubVolumeGroupList
-	if err := c.List(ctx, &groups, client.InNamespace(c.Namespace)); err != nil {
-		return "", fmt.Errorf("list the subvolume groups: %w", err)
-	}
-	names := map[string]bool{fsid: true} // the cluster IDs that volume handles use
-	for _, g := range groups.Items {
-		names[g.Status.ClusterID] = true
+	names, err := c.clusterIDs(ctx, fsid)
+	if err != nil {
+		return "", err
 	}
 	var list corev1.PersistentVolumeList
 	if err := c.List(ctx, &list); err != nil {
@@ -101,11 +110,12 @@ func joinFirstNames(names []string) string {
 	return strings.Join(names, ", ")
 }
 
-// slimVolume reduces a PersistentVolume to its handle and claim before it is cached.
+// slimVolume reduces a PersistentVolume to its handle, size and claim before it is cached.
 func slimVolume(object any) (any, error) {
 	if v, ok := object.(*corev1.PersistentVolume); ok {
 		slim := &corev1.PersistentVolume{ObjectMeta: metav1.ObjectMeta{Name: v.Name, UID: v.UID, ResourceVersion: v.ResourceVersion}}
 		if v.Spec.CSI != nil {
+			slim.Spec.Capacity = v.Spec.Capacity
 			slim.Spec.CSI = &corev1.CSIPersistentVolumeSource{Driver: v.Spec.CSI.Driver, VolumeHandle: v.Spec.CSI.VolumeHandle}
 		}
 		if v.Spec.ClaimRef != nil {

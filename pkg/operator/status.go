@@ -86,13 +86,18 @@ func whyNoOSDs(cluster *v1alpha1.CephCluster, left []v1alpha1.DiskLeft, approval
 	return readiness{v1alpha1.ReasonNoUsableDisks, text}
 }
 
-// setHealthStatus puts the verdict and the health checks into a cluster's status. A cluster whose health is HEALTH_ERR or unknown is not
-// Ready.
-func setHealthStatus(status *v1alpha1.CephClusterStatus, cluster *v1alpha1.CephCluster, seen observation, own ...localapi.Check) {
-	report := cephcluster.Evidence{
+// healthReport evaluates an observation and the operator's own checks, for the status and for the web page.
+func healthReport(cluster *v1alpha1.CephCluster, seen observation, own ...localapi.Check) cephcluster.Report {
+	return cephcluster.Evidence{
 		Snapshot: seen.Snapshot, Err: errors.Unwrap(seen.Err), Probe: seen.Probe, Effects: own,
 		Action: func(code codes.Code) string { return nextStep(cluster, seen, code) },
 	}.Report()
+}
+
+// setHealthStatus puts the verdict and the health checks into a cluster's status. A cluster whose health is HEALTH_ERR or unknown is not
+// Ready.
+func setHealthStatus(status *v1alpha1.CephClusterStatus, cluster *v1alpha1.CephCluster, seen observation, own ...localapi.Check) {
+	report := healthReport(cluster, seen, own...)
 	v := report.Verdict
 	status.Health, status.Checks = string(report.Health), nil
 	status.Verdict = &v1alpha1.Verdict{Data: v.Data, Writes: v.Writes, Spare: v.Spare, Next: v.Next}

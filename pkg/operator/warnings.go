@@ -52,8 +52,5 @@ func (c *clusterReconciler) warnings(cluster *v1alpha1.CephCluster, monitors []c
 	if text := c.requests.warning(); text != "" {
 		list = append(list, text)
 	}
-	if d := cluster.Spec.Dashboard; d != nil && d.Enabled {
-		list = append(list, "spec.dashboard.enabled: this version does not provide the Ceph dashboard: use `kubectl holdfast status`, or Grafana")
-	}
 	return list
 }

@@ -100,7 +100,11 @@ func dropRoot(user int) error {
 	return nil
 }
 
-const dialTimeout = 5 * time.Second
+const (
+	dialTimeout = 5 * time.Second
+	// dialAttempts limits the search for the leading operator. Its Service picks any of its pods, and a standby refuses at once.
+	dialAttempts = 30
+)
 
 func dialBackend(o Options, log *slog.Logger) (overview.Backend, error) {
 	if socket, isLocal := strings.CutPrefix(o.Backend, "unix://"); isLocal {
@@ -121,7 +125,12 @@ func dialBackend(o Options, log *slog.Logger) (overview.Backend, error) {
 				log.Warn("cannot load the new certificate", obs.KeyError, err)
 			}
 			dialer := tls.Dialer{NetDialer: &net.Dialer{Timeout: dialTimeout}, Config: store.Client(certs.HTTP, certs.Operator, "")}
-			return dialer.DialContext(ctx, network, address)
+			for attempt := 1; ; attempt++ {
+				conn, err := dialer.DialContext(ctx, network, address)
+				if !errors.Is(err, syscall.ECONNREFUSED) || attempt == dialAttempts {
+					return conn, err
+				}
+			}
 		},
 	}
 	return overview.Client{HTTP: &http.Client{Transport: transport}, URL: strings.TrimSuffix(o.Backend, "/"), Peer: "the operator"}, nil

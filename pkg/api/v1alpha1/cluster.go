@@ -130,6 +130,8 @@ type CephClusterSpec struct {
 	RemoveOSDsIfOutAndSafeToRemove bool `json:"removeOSDsIfOutAndSafeToRemove,omitempty"`
 	// +optional
 	Toolbox Toolbox `json:"toolbox,omitzero"`
+	// +optional
+	UI UISpec `json:"ui,omitzero"`
 
 	RefusedOfCluster  `json:",inline"`
 	RookClusterFields `json:",inline"`

@@ -17,7 +17,8 @@ type Off struct {
 
 // RefusedOfCluster contains the unsupported fields of Rook's CephCluster.
 type RefusedOfCluster struct {
-	// Dashboard is accepted, but no dashboard is served. If it is enabled, status.warnings says so.
+	// Dashboard runs Holdfast's web page if it is enabled; see also spec.ui. Rook's port and urlPrefix apply. The page always uses TLS, so
+	// status.warnings reports ssl: false as ignored.
 	//
 	// +optional
 	Dashboard *Off `json:"dashboard,omitempty"`

@@ -27,7 +27,7 @@ spec:
     connections: {requireMsgr2: true}
   mgr: {modules: [{name: stats, enabled: true}, {name: nonesuch, enabled: true}]}
   toolbox: {enabled: true}
-  dashboard: {enabled: true}
+  dashboard: {enabled: true, ssl: false}
   cephConfig: {osd: {osd_class_update_on_start: "false"}}
   storage:
     config: {deviceClass: fast}
@@ -117,7 +117,7 @@ func testAddressRanges(t *testing.T, b bed) {
 }
 
 func testToolboxAndModules(t *testing.T, b bed) {
-	b.awaitPluginStatus(t, "the image has no module nonesuch", "does not provide the Ceph dashboard")
+	b.awaitPluginStatus(t, "the image has no module nonesuch", "spec.dashboard.ssl is ignored")
 	var manager struct{ Modules []string }
 	must(t, json.Unmarshal([]byte(b.tools(t, "ceph mgr dump")), &manager))
 	if !slices.Contains(manager.Modules, "stats") {

@@ -1,0 +1,155 @@
+package operator
+
+import (
+	"context"
+	"fmt"
+	"slices"
+	"strings"
+	"time"
+
+	appsv1 "k8s.io/api/apps/v1"
+	corev1 "k8s.io/api/core/v1"
+	"k8s.io/apimachinery/pkg/api/equality"
+	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
+	"k8s.io/apimachinery/pkg/types"
+	"sigs.k8s.io/controller-runtime/pkg/client"
+
+	"github.com/holdfast-storage/holdfast/pkg/api/v1alpha1"
+	"github.com/holdfast-storage/holdfast/pkg/certs"
+	"github.com/holdfast-storage/holdfast/pkg/internal/overview"
+	"github.com/holdfast-storage/holdfast/pkg/operator/pods"
+)
+
+// reconcileUI runs or removes the web page, and reports whether to retry soon. It runs even if the rest of the reconcile has failed,
+// because the page is needed most then. Its problems are warnings, because the cluster works without it.
+func (c *clusterReconciler) reconcileUI(ctx context.Context, cluster *v1alpha1.CephCluster, status *v1alpha1.CephClusterStatus) bool {
+	var warnings []string
+	var err error
+	if d := cluster.Spec.Dashboard; d == nil || !d.Enabled {
+		err = c.removeUI(ctx, cluster)
+	} else if status.FSID != "" { // a cluster that was refused as a duplicate has none
+		warnings, err = c.ensureUI(ctx, cluster, status.FSID)
+	}
+	if err != nil {
+		warnings = append(warnings, "spec.dashboard.enabled: "+err.Error())
+	}
+	status.Warnings = append(slices.DeleteFunc(status.Warnings, func(text string) bool {
+		return strings.HasPrefix(text, "spec.dashboard.") || strings.HasPrefix(text, "spec.ui")
+	}), warnings...)
+	return err != nil
+}
+
+// removeUI reads only the cache unless there is something to remove. The history stays, because it has the names of the disks.
+func (c *clusterReconciler) removeUI(ctx context.Context, cluster *v1alpha1.CephCluster) error {
+	c.ui.stop(cluster.Name)
+	objects, name := c.objects(cluster, ""), overview.DeploymentName(cluster.Name)
+	for _, one := range []struct {
+		name string
+		now  client.Object
+	}{{name, &appsv1.Deployment{}}, {name, &corev1.Service{}}, {objects.UIBackendService().Name, &corev1.Service{}}} {
+		err := c.Get(ctx, client.ObjectKey{Namespace: cluster.Namespace, Name: one.name}, one.now)
+		if err == nil && metav1.IsControlledBy(one.now, cluster) {
+			err = c.Delete(ctx, one.now)
+		}
+		if client.IgnoreNotFound(err) != nil {
+			return fmt.Errorf("remove the web page's %s: %w", one.name, err)
+		}
+	}
+	return nil
+}
+
+func (c *clusterReconciler) ensureUI(ctx context.Context, cluster *v1alpha1.CephCluster, fsid string) (warnings []string, err error) {
+	name, objects := client.ObjectKeyFromObject(cluster), c.objects(cluster, fsid)
+	objects.Image = c.Image // spec.cephVersion.image may be too old to have the page, or to understand this operator
+	id, err := ensureIdentity(ctx, c.Client, name, c.Ceph, fsid)
+	if err != nil {
+		return nil, err
+	}
+	known, err := c.readMonitorList(ctx, name)
+	if err != nil {
+		return nil, err
+	}
+	if err := c.ui.serve(c, &uiCluster{object: cluster.DeepCopy(), objects: objects, id: id, monitors: known}); err != nil {
+		return nil, err
+	}
+	settings, warnings, err := c.uiSettings(ctx, cluster)
+	if err != nil {
+		return nil, err
+	}
+	warnings = append(warnings, c.ui.warnings.get()...)
+	service, backend := objects.UIBackendService(), corev1.Service{}
+	if err := c.apply(ctx, service); err != nil {
+		return warnings, err
+	}
+	if err := c.Get(ctx, client.ObjectKeyFromObject(service), &backend); err != nil || !metav1.IsControlledBy(&backend, cluster) {
+		return warnings, client.IgnoreNotFound(err) // a new Service triggers another reconcile when it reaches the cache
+	}
+	settings.Backend = backend.Spec.ClusterIP
+	// The operator may not delete Secrets. The Service owns them, so that they are deleted with it.
+	secrets := objects
+	secrets.Owner = metav1.OwnerReference{APIVersion: "v1", Kind: "Service", Name: backend.Name, UID: backend.UID}
+	if err := c.ensureCertificate(ctx, secrets, id, certs.Identity{Role: certs.UI, Name: pods.UIClient}, nil); err != nil {
+		return warnings, err
+	}
+	if err := c.ensureSessionKey(ctx, secrets); err != nil {
+		return warnings, err
+	}
+	annotations := map[string]string{overview.AnnotationURL: settings.publicURL}
+	if settings.TLSSecret == "" {
+		if settings.TLSSecret, annotations[overview.AnnotationFingerprint], err = c.ensureUICertificate(ctx, secrets, id, settings); err != nil {
+			return warnings, err
+		}
+	}
+	deployment := objects.UIDeployment(settings.UI)
+	deployment.Annotations = annotations
+	if err := c.apply(ctx, deployment); err != nil {
+		return warnings, err
+	}
+	return warnings, c.apply(ctx, objects.UIService(settings.UI))
+}
+
+// readUISecret returns no data for a Secret that is missing, or that is about to be deleted with an earlier owner.
+func (c *clusterReconciler) readUISecret(ctx context.Context, secrets pods.Cluster, name string) (map[string][]byte, error) {
+	var now corev1.Secret
+	if err := c.Get(ctx, client.ObjectKey{Namespace: secrets.Namespace, Name: name}, &now); client.IgnoreNotFound(err) != nil {
+		return nil, fmt.Errorf("read the Secret %s: %w", name, err)
+	}
+	if !slices.ContainsFunc(now.OwnerReferences, func(o metav1.OwnerReference) bool { return equality.Semantic.DeepEqual(o, secrets.Owner) }) {
+		now.Data = nil
+	}
+	return now.Data, nil
+}
+
+func (c *clusterReconciler) ensureSessionKey(ctx context.Context, secrets pods.Cluster) error {
+	name := overview.SessionSecretName(secrets.Name)
+	data, err := c.readUISecret(ctx, secrets, name)
+	if err != nil || len(data[overview.KeyFile]) > 0 {
+		return err
+	}
+	if err := c.apply(ctx, secrets.UISecret(name, map[string][]byte{overview.KeyFile: overview.NewSessionKey()})); err != nil {
+		return err
+	}
+	return client.IgnoreNotFound(c.restartUI(ctx, secrets)) // a running pod still has the key of a Secret that the user has deleted
+}
+
+// endSessions replaces the session key.
+func (c *clusterReconciler) endSessions(ctx context.Context, objects pods.Cluster) error {
+	secret := objects.UISecret(overview.SessionSecretName(objects.Name), nil)
+	before := secret.DeepCopy()
+	secret.Data = map[string][]byte{overview.KeyFile: overview.NewSessionKey()}
+	if err := c.Patch(ctx, secret, client.MergeFrom(before), fieldOwner); err != nil {
+		return fmt.Errorf("replace the session key in the Secret %s: %w", before.Name, err)
+	}
+	return c.restartUI(ctx, objects)
+}
+
+// restartUI does what `kubectl rollout restart` does. Kubelet would take a minute or more to give the running pod a new key.
+func (c *clusterReconciler) restartUI(ctx context.Context, objects pods.Cluster) error {
+	d := &appsv1.Deployment{ObjectMeta: metav1.ObjectMeta{Namespace: objects.Namespace, Name: overview.DeploymentName(objects.Name)}}
+	patch := fmt.Appendf(nil, `{"spec":{"template":{"metadata":{"annotations":{"kubectl.kubernetes.io/restartedAt":%q}}}}}`,
+		time.Now().Format(time.RFC3339Nano))
+	if err := c.Patch(ctx, d, client.RawPatch(types.MergePatchType, patch), fieldOwner); err != nil {
+		return fmt.Errorf("restart the web page: %w", err)
+	}
+	return nil
+}

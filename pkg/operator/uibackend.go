@@ -1,0 +1,199 @@
+package operator
+
+import (
+	"cmp"
+	"context"
+	"encoding/json"
+	"errors"
+	"fmt"
+	"slices"
+	"time"
+
+	appsv1 "k8s.io/api/apps/v1"
+	corev1 "k8s.io/api/core/v1"
+	"sigs.k8s.io/controller-runtime/pkg/client"
+
+	"github.com/holdfast-storage/holdfast/pkg/certs"
+	"github.com/holdfast-storage/holdfast/pkg/fault"
+	"github.com/holdfast-storage/holdfast/pkg/internal/kubectl"
+	"github.com/holdfast-storage/holdfast/pkg/internal/overview"
+	"github.com/holdfast-storage/holdfast/pkg/internal/shell"
+	"github.com/holdfast-storage/holdfast/pkg/internal/uibackend"
+	"github.com/holdfast-storage/holdfast/pkg/operator/pods"
+	"github.com/holdfast-storage/holdfast/pkg/rpc/coordinatorapi"
+	v1 "github.com/holdfast-storage/holdfast/pkg/rpc/coordinatorapi/coordinatorv1"
+	"github.com/holdfast-storage/holdfast/pkg/rpc/localapi"
+)
+
+const (
+	uiHistoryKey     = "history.json"
+	uiReportsTimeout = 8 * time.Second
+)
+
+// uiSources provides the parts of the web page's backend that are specific to Kubernetes.
+type uiSources struct {
+	*clusterReconciler
+
+	current func() *uiCluster
+	nodes   map[string]heardNode // only one read of the nodes runs at a time
+}
+
+// heardNode is a node's last report. A new leader of the coordinators does not have it.
+type heardNode struct {
+	overview.Node
+
+	at time.Time
+}
+
+func (c *clusterReconciler) uiBackendConfig(current func() *uiCluster) uibackend.Config {
+	s, objects := &uiSources{clusterReconciler: c, current: current}, current().objects
+	command := "kubectl holdfast"
+	if objects.Namespace != kubectl.DefaultNamespace {
+		command += " -n " + shell.Quote(objects.Namespace)
+	}
+	return uibackend.Config{
+		Identity: overview.Overview{Name: objects.Name, Namespace: objects.Namespace, FSID: objects.FSID, Command: command},
+		Cluster:  s.readCluster, Nodes: s.readNodes, Storage: s.readStorage, Coordinators: s.dial, Act: s.act, Log: c.Log,
+		Load: func(ctx context.Context) ([]byte, error) {
+			var history corev1.ConfigMap
+			err := c.Get(ctx, client.ObjectKeyFromObject(objects.UIHistory(nil)), &history)
+			return []byte(history.Data[uiHistoryKey]), client.IgnoreNotFound(err)
+		},
+		Save: func(ctx context.Context, data []byte) error {
+			return c.apply(ctx, objects.UIHistory(map[string]string{uiHistoryKey: string(data)}))
+		},
+	}
+}
+
+// readCluster evaluates the observation that the CephCluster's status comes from. It does not wait for a reconcile to write that status.
+func (s *uiSources) readCluster(ctx context.Context) (c uibackend.Cluster, err error) {
+	cluster := s.current().object
+	seen, _ := s.observer.last(client.ObjectKeyFromObject(cluster))
+	if !seen.attempted() {
+		return c, fault.New(fault.Unavailable, "the operator has not reached the monitors yet")
+	}
+	report := healthReport(cluster, seen)
+	slices.SortStableFunc(report.Checks, func(a, b localapi.Check) int { return moreSevereFirst(a.Severity, b.Severity) })
+	c.Status, c.Snapshot = localapi.Status{Health: string(report.Health), Verdict: report.Verdict, Checks: report.Checks}, seen.Snapshot
+	var list appsv1.DeploymentList
+	if err := s.List(ctx, &list, client.InNamespace(cluster.Namespace), client.MatchingLabels{pods.LabelCluster: cluster.Name}); err != nil {
+		return c, fmt.Errorf("list the daemons: %w", err)
+	}
+	for i := range list.Items {
+		if d := &list.Items[i]; d.Labels[pods.LabelDaemon] != "" {
+			running := d.Status.AvailableReplicas > 0 && !isDown(seen, d)
+			c.Daemons = append(c.Daemons, overview.Daemon{Name: d.Labels[pods.LabelDaemon], Running: running})
+		}
+	}
+	slices.SortFunc(c.Daemons, func(a, b overview.Daemon) int { return cmp.Compare(a.Name, b.Name) })
+	return c, nil
+}
+
+// dial connects to the coordinators with a certificate in the user's name.
+func (s *uiSources) dial(_ context.Context, user string) (*coordinatorapi.Client, error) {
+	cluster := s.current()
+	store, err := cluster.id.certificate(certs.Identity{Role: certs.Admin, Name: uibackend.CertificateName(user)})
+	if err != nil {
+		return nil, err
+	}
+	return coordinatorapi.New(store, pods.CoordinatorAddresses(cluster.monitors.Monitors)), nil
+}
+
+// readNodes returns every node that has an agent, whether or not the agent reports.
+func (s *uiSources) readNodes(ctx context.Context) ([]overview.Node, error) {
+	ctx, cancel := context.WithTimeout(ctx, uiReportsTimeout)
+	defer cancel()
+	cluster := s.current().object
+	var agents appsv1.DaemonSetList
+	if err := s.List(ctx, &agents, client.InNamespace(cluster.Namespace), client.MatchingLabels{pods.LabelCluster: cluster.Name}); err != nil {
+		return nil, fmt.Errorf("list the agents: %w", err)
+	}
+	var names []string
+	for i := range agents.Items {
+		if node := pods.NodeOfPod(&agents.Items[i].Spec.Template); node != "" {
+			names = append(names, node)
+		}
+	}
+	api, err := s.dial(ctx, "")
+	if err != nil {
+		return nil, err
+	}
+	defer api.Close()
+	response, err := coordinatorapi.Call(ctx, api,
+		func(ctx context.Context, leader v1.CoordinatorClient, o ...coordinatorapi.CallOption) (*v1.ListReportsResponse, error) {
+			return coordinatorapi.Reports(leader).ListReports(ctx, &v1.ListReportsRequest{}, o...)
+		})
+	if errors.Is(err, fault.Unsupported) {
+		err = fault.New(fault.Unsupported, "the coordinators are too old to collect the nodes' reports: "+
+			"wait for their upgrade, or set a newer spec.cephVersion.image")
+	}
+	if err != nil {
+		return nil, err
+	}
+	return s.mergeReports(names, response.GetReports(), time.Now()), nil
+}
+
+// mergeReports marks a node as silent unless it has a current report. If this operator has never seen a report of the node, the silence
+// counts from the first time that it missed one.
+func (s *uiSources) mergeReports(names []string, reports []*v1.NodeReport, now time.Time) (list []overview.Node) {
+	byNode, heard := map[string]*v1.NodeReport{}, map[string]heardNode{}
+	for _, r := range reports {
+		byNode[r.GetNode()] = r
+	}
+	for _, name := range slices.Compact(slices.Sorted(slices.Values(names))) {
+		n, report := s.nodes[name], byNode[name]
+		var node overview.Node
+		readable := json.Unmarshal(report.GetReport(), &node) == nil
+		if readable && (!report.GetSilent() || n.SilentSince.IsZero()) {
+			n = heardNode{node, now.Add(-report.GetAge().AsDuration())}
+		}
+		if n.Name, n.Plans = name, nil; n.SilentSince.IsZero() && (!readable || report.GetSilent()) { // an agent speaks only for its own node
+			n.SilentSince = cmp.Or(n.at, now)
+		}
+		heard[name], list = n, append(list, n.Node)
+	}
+	s.nodes = heard
+	return list
+}
+
+func (s *uiSources) act(ctx context.Context, a overview.Action) (overview.Result, error) {
+	objects := s.current().objects
+	refuse := func(format string, arguments ...any) (overview.Result, error) {
+		return overview.Result{}, fault.New(fault.Unsupported, format, arguments...)
+	}
+	switch a.Verb {
+	case overview.Locate:
+		return s.locate(ctx, a)
+	case overview.EndSessions:
+		return overview.Result{}, s.endSessions(ctx, objects)
+	case overview.CreateVolume:
+		return refuse("Kubernetes manages this cluster's volumes: use a PersistentVolumeClaim to create one")
+	case overview.GrowVolume:
+		return refuse("Kubernetes manages this cluster's volumes: use a PersistentVolumeClaim, and raise its spec.resources.requests.storage")
+	case overview.SnapshotVolume:
+		return refuse("Kubernetes manages this cluster's volumes: use a PersistentVolumeClaim as the source of a VolumeSnapshot")
+	case overview.PlanOSD, overview.PlanStack, overview.PlanAdd, overview.PlanReplace:
+		return refuse("spec.storage selects this cluster's disks: change it with `kubectl -n %s edit cephclusters.holdfast.io %s`",
+			shell.Quote(objects.Namespace), shell.Quote(objects.Name))
+	}
+	return refuse("the action %q is not supported", a.Verb)
+}
+
+// locate waits for the node's next report, whose response carries the request.
+func (s *uiSources) locate(ctx context.Context, a overview.Action) (overview.Result, error) {
+	if len(a.Disks) != 1 {
+		return overview.Result{}, fault.New(fault.Invalid, "select one disk")
+	}
+	ctx, cancel := context.WithTimeout(ctx, cephTimeout)
+	defer cancel()
+	api, err := s.dial(ctx, a.User)
+	if err != nil {
+		return overview.Result{}, err
+	}
+	defer api.Close()
+	response, err := coordinatorapi.Once(ctx, api,
+		func(ctx context.Context, leader v1.CoordinatorClient, o ...coordinatorapi.CallOption) (*v1.LocateDiskResponse, error) {
+			return coordinatorapi.Reports(leader).LocateDisk(ctx, &v1.LocateDiskRequest{Node: a.Node, Disk: string(a.Disks[0])}, o...)
+		})
+	return overview.Result{Located: response.GetMethod()}, err
+}

@@ -1,0 +1,133 @@
+package operator
+
+import (
+	"cmp"
+	"context"
+	"crypto/tls"
+	"fmt"
+	"net"
+	"net/http"
+	"strconv"
+	"sync"
+	"sync/atomic"
+	"time"
+
+	"github.com/holdfast-storage/holdfast/pkg/api/v1alpha1"
+	"github.com/holdfast-storage/holdfast/pkg/cephd"
+	"github.com/holdfast-storage/holdfast/pkg/certs"
+	"github.com/holdfast-storage/holdfast/pkg/internal/overview"
+	"github.com/holdfast-storage/holdfast/pkg/internal/uibackend"
+	"github.com/holdfast-storage/holdfast/pkg/obs"
+	"github.com/holdfast-storage/holdfast/pkg/operator/pods"
+	"github.com/holdfast-storage/holdfast/pkg/rpc/unixhttp"
+)
+
+// uiCluster is the cluster as the last reconcile saw it. It is never changed, so requests share no lock with reconciles.
+type uiCluster struct {
+	object   *v1alpha1.CephCluster
+	objects  pods.Cluster
+	id       identity
+	monitors cephd.Cluster
+}
+
+// uiServer serves the web page's data. An operator runs one cluster, so it needs one server. The port is open only while the page is
+// enabled, and only in the leading operator.
+type uiServer struct {
+	listen   string // "" means pods.UIBackendPort on all addresses
+	warnings latestWarnings
+
+	mu      sync.Mutex
+	running *uiListener
+}
+
+type uiListener struct {
+	net.Listener
+
+	cluster atomic.Pointer[uiCluster]
+	expires time.Time // of the server's certificate
+	cancel  context.CancelFunc
+}
+
+// serve starts the server or updates its view of the cluster. It restarts the server for another cluster, and to renew its certificate.
+func (s *uiServer) serve(c *clusterReconciler, cluster *uiCluster) error {
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	if l := s.running; l != nil {
+		if was := l.cluster.Load(); was.object.UID == cluster.object.UID && was.id.fsid == cluster.id.fsid && time.Until(l.expires) > renewBefore {
+			l.cluster.Store(cluster)
+			return nil
+		}
+		s.closeListener()
+	}
+	store, err := cluster.id.certificate(operatorIdentity)
+	if err != nil {
+		return err
+	}
+	ctx, cancel := context.WithCancel(c.lifetime)
+	port, err := (&net.ListenConfig{}).Listen(ctx, "tcp", cmp.Or(s.listen, ":"+strconv.Itoa(pods.UIBackendPort)))
+	if err != nil {
+		cancel()
+		return fmt.Errorf("open the operator's port for the web page: %w", err)
+	}
+	l := &uiListener{
+		Listener: tls.NewListener(port, store.Server(map[certs.Protocol][]certs.Role{certs.HTTP: {certs.UI}})),
+		expires:  store.Expires(), cancel: cancel,
+	}
+	l.cluster.Store(cluster)
+	s.running = l
+	c.jobs.running.Go(func() {
+		err := serveUIBackend(ctx, l, uibackend.New(ctx, c.uiBackendConfig(l.cluster.Load)))
+		s.mu.Lock()
+		defer s.mu.Unlock()
+		if s.running == l && ctx.Err() == nil { // the next reconcile starts it again
+			c.Log.Error("the web page's backend stopped", obs.KeyError, err)
+			s.closeListener()
+		}
+	})
+	return nil
+}
+
+// serveUIBackend closes the backend after its last request has finished.
+func serveUIBackend(ctx context.Context, l net.Listener, backend *uibackend.Backend) error {
+	var inUse sync.RWMutex
+	closed, handler := false, overview.Handler(backend)
+	err := unixhttp.Serve(ctx, l, http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
+		inUse.RLock()
+		defer inUse.RUnlock()
+		if closed {
+			w.WriteHeader(http.StatusServiceUnavailable)
+			return
+		}
+		handler.ServeHTTP(w, r)
+	}))
+	inUse.Lock()
+	defer inUse.Unlock()
+	closed = true
+	backend.Close()
+	return err
+}
+
+// stop closes the port if it serves the named cluster. It does not wait for requests.
+func (s *uiServer) stop(cluster string) {
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	if s.running != nil && s.running.cluster.Load().object.Name == cluster {
+		s.closeListener()
+	}
+}
+
+func (s *uiServer) closeListener() {
+	s.running.cancel()
+	_ = s.running.Close() // the HTTP server may have closed it already
+	s.running = nil
+	s.warnings.set("", nil)
+}
+
+// certificate issues a certificate that exists only in memory.
+func (id identity) certificate(who certs.Identity) (*certs.Store, error) {
+	pair, err := id.ca.Issue(who, time.Now())
+	if err != nil {
+		return nil, err
+	}
+	return certs.Hold(id.ca.Cert, pair)
+}
