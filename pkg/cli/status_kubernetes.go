@@ -66,29 +66,43 @@ func runKubernetesStatus(cmd *cobra.Command, client kubectl.Client, _ []string) 
 	})
 }
 
-// readKubernetesStatus reads the cluster's status from the API server alone, so it also works while no monitor responds.
-func readKubernetesStatus(ctx context.Context, client kubectl.Client) (*kubernetesStatus, error) {
-	type object struct {
-		Metadata struct {
-			Name    string    `json:"name"`
-			Created time.Time `json:"creationTimestamp"`
-		} `json:"metadata"`
-		Status cephClusterStatus `json:"status"`
-	}
+// cephClusterObject is the part of a CephCluster that commands read.
+type cephClusterObject struct {
+	Metadata struct {
+		Name    string    `json:"name"`
+		Created time.Time `json:"creationTimestamp"`
+	} `json:"metadata"`
+	Spec struct {
+		Dashboard struct {
+			Enabled bool `json:"enabled"`
+		} `json:"dashboard"`
+	} `json:"spec"`
+	Status cephClusterStatus `json:"status"`
+}
+
+// readCephCluster returns the oldest CephCluster of the namespace, which is the only one that the operator runs.
+func readCephCluster(ctx context.Context, client kubectl.Client) (none cephClusterObject, err error) {
 	var list struct {
-		Items []object `json:"items"`
+		Items []cephClusterObject `json:"items"`
 	}
 	if err := client.Get(ctx, &list, "cephclusters.holdfast.io"); err != nil {
-		return nil, fmt.Errorf("read the CephCluster: %w", err)
+		return none, fmt.Errorf("read the CephCluster: %w", err)
 	}
 	if len(list.Items) == 0 {
-		return nil, fault.New(fault.NotFound,
+		return none, fault.New(fault.NotFound,
 			"the namespace %s has no CephCluster: find yours with `kubectl get cephclusters.holdfast.io --all-namespaces`, "+
 				"and specify its namespace with -n",
 			client.Namespace)
 	}
-	// The operator runs only the oldest CephCluster of a namespace.
-	cluster := slices.MinFunc(list.Items, func(a, b object) int { return a.Metadata.Created.Compare(b.Metadata.Created) })
+	return slices.MinFunc(list.Items, func(a, b cephClusterObject) int { return a.Metadata.Created.Compare(b.Metadata.Created) }), nil
+}
+
+// readKubernetesStatus reads the cluster's status from the API server alone, so it also works while no monitor responds.
+func readKubernetesStatus(ctx context.Context, client kubectl.Client) (*kubernetesStatus, error) {
+	cluster, err := readCephCluster(ctx, client)
+	if err != nil {
+		return nil, err
+	}
 	s := &kubernetesStatus{Namespace: client.Namespace, Name: cluster.Metadata.Name, cephClusterStatus: cluster.Status}
 	s.Health = cmp.Or(s.Health, localapi.HealthUnknown)
 	if s.Verdict.Data == "" { // the cluster is new, or the operator is older

@@ -27,7 +27,9 @@ func uiCommand() *cobra.Command {
 		Long: "The link works once, within five minutes. The first use of this command starts the page, which then runs with the cluster " +
 			"until `holdfast ui stop`. The flags --listen, --url and --trust-proxy are remembered.\n\n" +
 			"By default only this machine can reach the page. On any other address the page uses TLS: see `holdfast ui certificate`.\n\n" +
-			"If no cluster is running, the command itself serves the capacity calculator and the help until you interrupt it.",
+			"If no cluster is running, the command itself serves the capacity calculator and the help until you interrupt it.\n\n" +
+			"On Kubernetes the page needs spec.dashboard.enabled. The command forwards a loopback port to the page until you interrupt it. " +
+			"If spec.ui.url is set, it prints a link to that URL instead, unless you use --listen.",
 		Example: "  holdfast ui\n  holdfast ui --listen 0.0.0.0:8470\n  holdfast ui --role viewer --days 365 --name hall",
 		Args:    cobra.NoArgs,
 		RunE:    runUI,
@@ -40,8 +42,9 @@ func uiCommand() *cobra.Command {
 	f.String("url", "", "URL under which browsers reach the page, such as https://example.org/storage/ behind a reverse proxy")
 	f.StringSlice("trust-proxy", nil, "addresses or ranges of reverse proxies whose X-Forwarded-For header is trusted")
 	addOutputFlag(cmd)
-	cmd.AddCommand(uiStopCommand(), uiLogoutCommand(), uiCertificateCommand())
-	return cmd
+	cmd.AddCommand(withKubernetes(uiStopCommand(), stopKubernetesUI), withKubernetes(uiLogoutCommand(), logoutKubernetesUI),
+		uiCertificateCommand())
+	return withKubernetes(cmd, runKubernetesUI)
 }
 
 // uiUser returns the user that the flags describe.
