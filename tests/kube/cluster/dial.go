@@ -17,9 +17,18 @@ func (c *Cluster) HTTPClient() *http.Client {
 	return &http.Client{Timeout: time.Minute, Transport: &http.Transport{DialContext: dialInside, DisableKeepAlives: true}}
 }
 
-// dialInside connects from node-a's network namespace. A socket permanently belongs to the namespace of the thread that created it, so one
-// thread enters the namespace just to dial. address must be an IP address and port, because a name would be resolved on other threads.
+// DialBesideKubectl connects from the network in which kubectl runs, so it can reach forwarded ports.
+func DialBesideKubectl(ctx context.Context, network, address string) (net.Conn, error) {
+	return dialIn(ctx, control.namespace, network, address)
+}
+
 func dialInside(ctx context.Context, network, address string) (net.Conn, error) {
+	return dialIn(ctx, allNodes[0].namespace, network, address)
+}
+
+// dialIn connects from a network namespace. A socket permanently belongs to the namespace of the thread that created it, so one thread
+// enters the namespace just to dial. address must be an IP address and port, because a name would be resolved on other threads.
+func dialIn(ctx context.Context, namespace, network, address string) (net.Conn, error) {
 	type answer struct {
 		conn net.Conn
 		err  error
@@ -28,7 +37,7 @@ func dialInside(ctx context.Context, network, address string) (net.Conn, error) 
 	go func() {
 		// Never unlock, so that the thread exits with the goroutine and is not reused in the wrong namespace.
 		runtime.LockOSThread()
-		conn, err := dialFrom(ctx, "/run/netns/"+allNodes[0].namespace, network, address)
+		conn, err := dialFrom(ctx, "/run/netns/"+namespace, network, address)
 		answers <- answer{conn, err}
 	}()
 	a := <-answers

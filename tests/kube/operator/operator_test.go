@@ -24,15 +24,18 @@ func TestCephOnKubernetes(t *testing.T) {
 		run  func(*testing.T, bed)
 	}{
 		{"the tutorial ends with a shared registry", testTutorial},
+		{"the web page is enabled", enableWebPage}, // its pod starts during the next cases
 		{"a tainted node, a read-only node and a node with a long name run their daemons", testUnlikeNodes},
 		{"a pod writes into a bucket that it claims", testBuckets},
 		{"Prometheus reads coordinators, agents and CSI services", testMetrics},
 		{"kubectl holdfast shows the status, runs ceph and writes an archive without secrets", testPlugin},
+		{"the web page logs in by a link, and shows disks, verdict and claims after the operator was replaced", testWebPage},
 		{"what holds data is not deleted", testGuard},
 		{"approvals need a right of their own", testApprovers},
 		{"network policies let Ceph's ports through alone", testNetworkPolicies},
 		{"OSDs go on without operator and agents, and the status stays true", testAlone},
 		{"data moves to new disks, and to the disks of a new node", testGrowth},
+		{"the web page shows the new disks through a new leader, and is removed with its keys", testWebPageAfterGrowth},
 		{"a cluster that was deleted comes back with its data", testBack},
 	} {
 		if !t.Run(c.name, func(t *testing.T) { c.run(t, b) }) {
