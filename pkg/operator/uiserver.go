@@ -53,7 +53,8 @@ func (s *uiServer) serve(c *clusterReconciler, cluster *uiCluster) error {
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	if l := s.running; l != nil {
-		if was := l.cluster.Load(); was.object.UID == cluster.object.UID && was.id.fsid == cluster.id.fsid && time.Until(l.expires) > renewBefore {
+		was := l.cluster.Load()
+		if was.object.UID == cluster.object.UID && was.id.fsid == cluster.id.fsid && time.Until(l.expires) > renewBefore {
 			l.cluster.Store(cluster)
 			return nil
 		}

@@ -80,7 +80,7 @@ func (c Cluster) UIDeployment(ui UI) *appsv1.Deployment {
 	const nobody = 65534
 	labels := map[string]string{"app.kubernetes.io/part-of": "holdfast", "app.kubernetes.io/name": "holdfast-ui", LabelUI: c.Name}
 	pod := corev1.PodSpec{
-		AutomountServiceAccountToken: new(false), EnableServiceLinks: new(false), TerminationGracePeriodSeconds: new(int64(5)),
+		AutomountServiceAccountToken: new(false), EnableServiceLinks: new(false), TerminationGracePeriodSeconds: new(int64(10)),
 		SecurityContext: &corev1.PodSecurityContext{
 			RunAsUser: new(int64(nobody)), RunAsGroup: new(int64(nobody)), FSGroup: new(int64(nobody)), RunAsNonRoot: new(true),
 			SeccompProfile: &corev1.SeccompProfile{Type: corev1.SeccompProfileTypeRuntimeDefault},
@@ -107,7 +107,7 @@ func (c Cluster) UIDeployment(ui UI) *appsv1.Deployment {
 		ObjectMeta: c.meta(overview.DeploymentName(c.Name), withLabel(labels, LabelCluster, c.Name)),
 		Spec: appsv1.DeploymentSpec{
 			Replicas: new(int32(1)), Selector: &metav1.LabelSelector{MatchLabels: labels},
-			// The old pod stops first, so a restart revokes a session key at once. Recreate would wait forever for a pod on a dead node.
+			// The old pod stops first, so a restart revokes a session key quickly. Recreate would wait forever for a pod on a dead node.
 			Strategy: appsv1.DeploymentStrategy{
 				Type:          appsv1.RollingUpdateDeploymentStrategyType,
 				RollingUpdate: &appsv1.RollingUpdateDeployment{MaxSurge: new(intstr.FromInt32(0)), MaxUnavailable: new(intstr.FromInt32(1))},
@@ -145,6 +145,8 @@ func (c Cluster) uiContainer(ui UI) corev1.Container {
 		Ports:          []corev1.ContainerPort{{Name: "https", ContainerPort: overview.PodPort, Protocol: corev1.ProtocolTCP}},
 		StartupProbe:   &corev1.Probe{ProbeHandler: probe, PeriodSeconds: 1, TimeoutSeconds: 5, FailureThreshold: 120},
 		ReadinessProbe: &corev1.Probe{ProbeHandler: probe, PeriodSeconds: 10, TimeoutSeconds: 5},
+		// Logging out all users restarts the pod, which must first respond to that request.
+		Lifecycle: &corev1.Lifecycle{PreStop: &corev1.LifecycleHandler{Exec: &corev1.ExecAction{Command: []string{"sleep", "3"}}}},
 		SecurityContext: &corev1.SecurityContext{
 			AllowPrivilegeEscalation: new(false), ReadOnlyRootFilesystem: new(true),
 			Capabilities: &corev1.Capabilities{Drop: []corev1.Capability{"ALL"}},
