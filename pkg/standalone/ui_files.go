@@ -2,8 +2,6 @@ package standalone
 
 import (
 	"bytes"
-	"crypto/rand"
-	"crypto/sha256"
 	"errors"
 	"fmt"
 	"io/fs"
@@ -46,7 +44,7 @@ func (s *Supervisor) writeForPage(name string, data []byte) error {
 
 // newSessionKey invalidates all sessions and login links.
 func (s *Supervisor) newSessionKey() error {
-	return s.writeForPage(overview.KeyFile, []byte(rand.Text()+rand.Text()))
+	return s.writeForPage(overview.KeyFile, overview.NewSessionKey())
 }
 
 func (s *Supervisor) writeUIFiles(settings uiSettings) error {
@@ -126,7 +124,7 @@ func (s *Supervisor) uiCertificateName(settings uiSettings) (host, fingerprint s
 	own, _ := os.ReadFile(s.uiFile("own.pem"))
 	current, _ := os.ReadFile(file)
 	if bytes.Equal(own, current) {
-		fingerprint = strings.ReplaceAll(fmt.Sprintf("% X", sha256.Sum256(leaf.Raw)), " ", ":")
+		fingerprint = overview.Fingerprint(leaf.Raw)
 	}
 	name := slices.IndexFunc(leaf.DNSNames, func(name string) bool { return !strings.HasPrefix(name, "*") })
 	if name < 0 || fingerprint != "" && !listen.Addr().IsUnspecified() {
