@@ -17,8 +17,8 @@ import (
 // pluginAnnotation marks the root command of `kubectl holdfast`.
 const pluginAnnotation = "kubectl-plugin"
 
-// NewPlugin builds the command tree of `kubectl holdfast`. It is the same tree that New builds, except that status, support, ceph, rbd and
-// rados work on Kubernetes unless the user names a data directory.
+// NewPlugin builds the command tree of `kubectl holdfast`. It is the same tree that New builds, except that status, support, ui, ceph, rbd
+// and rados work on Kubernetes unless the user names a data directory.
 func NewPlugin(streams Streams, version string) *cobra.Command {
 	root := New(streams, version)
 	root.Annotations = map[string]string{pluginAnnotation: "true"}

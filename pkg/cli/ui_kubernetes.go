@@ -1,12 +1,12 @@
 package cli
 
 import (
+	"bytes"
 	"cmp"
 	"context"
 	"encoding/json"
 	"fmt"
 	"net/netip"
-	"strings"
 	"time"
 
 	"github.com/spf13/cobra"
@@ -43,7 +43,8 @@ func (k kubernetesUI) checkEnabled() error {
 	if k.enabled {
 		return nil
 	}
-	return fault.New(fault.Precondition, "the web page of CephCluster %s is disabled. To enable it, run:\n  %s", k.cluster, k.switchCommand(true))
+	return fault.New(fault.Precondition, "the web page of CephCluster %s is disabled. To enable it, run:\n  %s",
+		k.cluster, k.switchCommand(true))
 }
 
 // uiDeployment is the part of the page's Deployment that the command reads.
@@ -77,7 +78,8 @@ func (k kubernetesUI) awaitReady(cmd *cobra.Command) (d uiDeployment, err error)
 		return ready, err
 	})
 	if err != nil && ctx.Err() != nil && cmd.Context().Err() == nil {
-		err = fault.New(fault.Unavailable, "the page's pod is not ready after %s: `%s` shows why", uiStartTimeout, pluginCommand(k.client, "status"))
+		err = fault.New(fault.Unavailable, "the page's pod is not ready after %s: `%s` shows why",
+			uiStartTimeout, pluginCommand(k.client, "status"))
 	}
 	return d, err
 }
@@ -100,7 +102,8 @@ func (k kubernetesUI) sessionKey(ctx context.Context) ([]byte, error) {
 func forwardAddress(cmd *cobra.Command) (netip.AddrPort, error) {
 	for _, flag := range [][2]string{{"url", "url"}, {"trust-proxy", "trustedProxies"}} {
 		if cmd.Flags().Changed(flag[0]) {
-			return netip.AddrPort{}, fault.New(fault.Invalid, "--%s does not apply on Kubernetes: set spec.ui.%s in the CephCluster", flag[0], flag[1])
+			return netip.AddrPort{}, fault.New(fault.Invalid,
+				"--%s does not apply on Kubernetes: set spec.ui.%s in the CephCluster", flag[0], flag[1])
 		}
 	}
 	text, _ := cmd.Flags().GetString("listen")
@@ -137,7 +140,9 @@ func runKubernetesUI(cmd *cobra.Command, client kubectl.Client, _ []string) erro
 		return printLogin(cmd, overview.Address{URL: url}, key, user)
 	}
 	return k.forward(cmd, local, func(listening netip.AddrPort) error {
-		address := overview.Address{URL: "https://" + listening.String() + "/", Fingerprint: d.Metadata.Annotations[overview.AnnotationFingerprint]}
+		address := overview.Address{
+			URL: "https://" + listening.String() + "/", Fingerprint: d.Metadata.Annotations[overview.AnnotationFingerprint],
+		}
 		if err := printLogin(cmd, address, key, user); err != nil {
 			return err
 		}
@@ -201,11 +206,12 @@ func logoutKubernetesUI(cmd *cobra.Command, client kubectl.Client, _ []string) e
 		return fmt.Errorf("encode the new session key: %w", err)
 	}
 	rotate := client.Command("patch", "secret", overview.SessionSecretName(k.cluster), "--type=merge", "--patch-file=/dev/stdin")
-	rotate.Stdin = strings.NewReader(string(patch))
+	rotate.Stdin = bytes.NewReader(patch)
 	if _, err := client.Runner.Run(cmd.Context(), rotate); err != nil {
 		return fmt.Errorf("replace the session key: %w", err)
 	}
-	if _, err := client.Runner.Run(cmd.Context(), client.Command("rollout", "restart", "deployment/"+overview.DeploymentName(k.cluster))); err != nil {
+	restart := client.Command("rollout", "restart", "deployment/"+overview.DeploymentName(k.cluster))
+	if _, err := client.Runner.Run(cmd.Context(), restart); err != nil {
 		return fmt.Errorf("the session key is replaced, but the page accepts the old one for about two more minutes: restart the page: %w", err)
 	}
 	if _, err := k.awaitReady(cmd); err != nil {

@@ -115,7 +115,8 @@ func (r *reportServer) ListReports(context.Context, *v1.ListReportsRequest) (*v1
 // LocateDisk withdraws the order when it returns, so that no disk starts to signal after the user has been told of a failure.
 func (r *reportServer) LocateDisk(ctx context.Context, in *v1.LocateDiskRequest) (*v1.LocateDiskResponse, error) {
 	pending := &pendingLocate{&v1.LocateOrder{Id: rand.Text(), Disk: in.GetDisk()}, make(chan *v1.LocateOutcome, 1)}
-	silent := fault.New(fault.Precondition, "the agent of node %s does not report: check that it runs, and that it is up to date", in.GetNode())
+	silent := fault.New(fault.Precondition, "the agent of node %s does not report: check that it runs, and that it is up to date",
+		in.GetNode())
 	var n *nodeReport
 	err := r.asLeader(func() error {
 		switch n = r.nodes[in.GetNode()]; {

@@ -19,6 +19,7 @@ import (
 	"github.com/holdfast-storage/holdfast/pkg/fault"
 	"github.com/holdfast-storage/holdfast/pkg/rpc/coordinatorapi"
 	v1 "github.com/holdfast-storage/holdfast/pkg/rpc/coordinatorapi/coordinatorv1"
+	"github.com/holdfast-storage/holdfast/tests/bubble"
 )
 
 func asAgent(ctx context.Context, node string) context.Context {
@@ -69,7 +70,7 @@ func TestReportsLiveInTheLeadersMemory(t *testing.T) {
 
 func TestALocateTravelsInTheResponseToAReport(t *testing.T) {
 	r := &reportServer{server: serverOn(t, newMemory(), "c1")}
-	synctest.Test(t, func(t *testing.T) {
+	bubble.Test(t, func(t *testing.T) {
 		put := func(node string, outcome *v1.LocateOutcome) *v1.LocateOrder {
 			response, _ := r.PutReport(asAgent(t.Context(), node), &v1.PutReportRequest{Report: []byte("{}"), Located: outcome})
 			return response.GetLocate()

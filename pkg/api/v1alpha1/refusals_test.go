@@ -147,6 +147,7 @@ var wrong = map[string][][2]string{
 		{"annotations: {mon: {holdfast.io/cluster-id: x}}", "is reserved for the operator"},
 		{"mon: {volumeClaimTemplate: {spec: {}}}", "spec.mon.volumeClaimTemplate: monitors keep their stores"},
 		{"mgr: {modules: [{name: rook, enabled: true}]}", "spec.mgr.modules: the module rook only works"},
+		{"ui: {url: 'http://example.org/'}", "spec.ui.url: want https://"},
 		{"mgr: {modules: [{name: dashboard, enabled: true}]}", "spec.mgr.modules: Ceph's dashboard is not offered"},
 		{"mgr: {modules: [{name: balancer, settings: {balancerMode: upmap}}]}", "spec.mgr.modules.settings: Ceph's balancer stays off"},
 		{"network: {addressRanges: {public: [10.1.0.0/24]}}", "spec.network.addressRanges: pods have only one address"},

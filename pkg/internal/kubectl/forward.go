@@ -42,7 +42,7 @@ func (c Client) Forward(ctx context.Context, target string, local netip.AddrPort
 	case err != nil:
 		return fmt.Errorf("forward a port to %s: %w", target, err)
 	}
-	return fault.New(fault.Unavailable, "kubectl stopped forwarding a port to %s", target)
+	return fault.New(fault.Unavailable, "the forwarding of a port to %s has stopped", target)
 }
 
 // parseForwarding reads a line such as "Forwarding from 127.0.0.1:41234 -> 8443".
