@@ -993,8 +993,9 @@ spec:
                       rule: '!self'
                 type: object
               dashboard:
-                description: Dashboard is accepted, but no dashboard is served. If
-                  it is enabled, status.warnings says so.
+                description: |-
+                  Dashboard runs Holdfast's web page if it is enabled; see also spec.ui. Rook's port and urlPrefix apply. The page always uses TLS, so
+                  status.warnings reports ssl: false as ignored.
                 properties:
                   enabled:
                     type: boolean
@@ -3167,6 +3168,33 @@ spec:
                 properties:
                   enabled:
                     type: boolean
+                type: object
+              ui:
+                description: UISpec has the settings of the web page, which spec.dashboard.enabled
+                  starts.
+                properties:
+                  certificateSecretName:
+                    description: |-
+                      CertificateSecretName names a Secret of type kubernetes.io/tls in the cluster's namespace, such as one from cert-manager. A renewed
+                      certificate is used without a restart. By default the cluster's own CA issues the certificate.
+                    maxLength: 253
+                    type: string
+                  trustedProxies:
+                    description: TrustedProxies are the addresses or ranges of the
+                      reverse proxies whose X-Forwarded-For header is trusted.
+                    items:
+                      type: string
+                    maxItems: 32
+                    type: array
+                    x-kubernetes-list-type: atomic
+                  url:
+                    description: URL is where browsers reach the page through an Ingress
+                      or a load balancer, such as https://example.org/storage/.
+                    maxLength: 512
+                    type: string
+                    x-kubernetes-validations:
+                    - message: 'spec.ui.url: want https://HOST[:PORT]/[PATH/]'
+                      rule: self == '' || self.startsWith('https://')
                 type: object
               upgradeOSDRequiresHealthyPGs:
                 description: 'UpgradeOSDRequiresHealthyPGs is ignored: OSDs are never
