@@ -55,6 +55,7 @@ type clusterReconciler struct {
 	moduleWarnings latestWarnings
 	notifiers      notifiers
 	ui             uiServer
+	ownChecks      sync.Map // by cluster: the []localapi.Check that the last reconcile found, for the web page
 	versions       sync.Map // Ceph versions, by image
 	// imageByFlag is true if Image was set by a flag, and so might differ from the operator's own image. In that case, the Ceph field might
 	// not match the Ceph version in Image.
@@ -106,6 +107,7 @@ func (c *clusterReconciler) Reconcile(ctx context.Context, request ctrl.Request)
 		c.observer.forget(request.NamespacedName)
 		c.notifiers.stop(request.NamespacedName)
 		c.ui.stop(request.Name)
+		c.ownChecks.Delete(request.Name)
 		if err == nil { // its daemons may still run
 			return ctrl.Result{}, nil
 		}
@@ -123,11 +125,12 @@ func (c *clusterReconciler) Reconcile(ctx context.Context, request ctrl.Request)
 		c.Log.Info("a cluster waits", "cluster", request.Name, "for", err)
 		failed = nil
 	}
-	undelivered := c.reconcileNotifications(&cluster, status)
+	own := append(c.certificateChecks(ctx, &cluster), c.reconcileNotifications(&cluster, status)...)
+	c.ownChecks.Store(request.Name, own)
 	// Update the health even after a failure, so that the status does not keep an outdated verdict. Skip the update while the first
 	// observation is pending. That is safe because the observation has a time limit, and triggers a reconcile when it finishes.
 	if seen, _ := c.observer.last(request.NamespacedName); !c.observer.pending(request.NamespacedName) {
-		setHealthStatus(status, &cluster, seen, append(c.gatewayCertificateChecks(ctx, cluster.Namespace, time.Now()), undelivered...)...)
+		setHealthStatus(status, &cluster, seen, own...)
 	}
 	uiFailed := c.reconcileUI(ctx, &cluster, status)
 	problems, unsettled, err := c.findPodProblems(ctx)

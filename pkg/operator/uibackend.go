@@ -72,7 +72,10 @@ func (s *uiSources) readCluster(ctx context.Context) (c uibackend.Cluster, err e
 	if !seen.attempted() {
 		return c, fault.New(fault.Unavailable, "the operator has not reached the monitors yet")
 	}
-	report := healthReport(cluster, seen)
+	stored, _ := s.ownChecks.Load(cluster.Name)
+	own, _ := stored.([]localapi.Check)
+	report := healthReport(cluster, seen, own...)
+	c.Targets = uibackend.Targets(s.notifyTargets(ctx, cluster))
 	slices.SortStableFunc(report.Checks, func(a, b localapi.Check) int { return moreSevereFirst(a.Severity, b.Severity) })
 	c.Status, c.Snapshot = localapi.Status{Health: string(report.Health), Verdict: report.Verdict, Checks: report.Checks}, seen.Snapshot
 	var list appsv1.DeploymentList
@@ -164,6 +167,8 @@ func (s *uiSources) act(ctx context.Context, a overview.Action) (overview.Result
 	switch a.Verb {
 	case overview.Locate:
 		return s.locate(ctx, a)
+	case overview.TestTarget:
+		return overview.Result{}, s.testNotifyTarget(ctx, s.current().object, a.Name)
 	case overview.EndSessions:
 		return overview.Result{}, s.endSessions(ctx, objects)
 	case overview.CreateVolume:

@@ -18,6 +18,16 @@ import (
 	"github.com/holdfast-storage/holdfast/pkg/rpc/localapi"
 )
 
+// certificateChecks returns a check for each certificate in a user's Secret that is overdue for renewal.
+func (c *clusterReconciler) certificateChecks(ctx context.Context, cluster *v1alpha1.CephCluster) []localapi.Check {
+	checks := c.gatewayCertificateChecks(ctx, cluster.Namespace, time.Now())
+	if d, name := cluster.Spec.Dashboard, cluster.Spec.UI.CertificateSecretName; d != nil && d.Enabled && name != "" {
+		secret := client.ObjectKey{Namespace: cluster.Namespace, Name: name}
+		checks = append(checks, c.secretExpiryChecks(ctx, secret, "the web page", time.Now())...)
+	}
+	return checks
+}
+
 // gatewayCertificateChecks returns a check for each object store whose sslCertificateRef is overdue for renewal.
 func (c *clusterReconciler) gatewayCertificateChecks(ctx context.Context, namespace string, now time.Time) (checks []localapi.Check) {
 	var stores v1alpha1.CephObjectStoreList
