@@ -54,7 +54,9 @@ func (a *Agent) describeDisk(d storage.Disk, all []storage.Disk, sight Sight) ov
 	health, _ := sight.HealthOf(d.ID)
 	shown := overview.Disk{
 		ID: d.ID, Device: d.Name, Serial: d.Serial, WWN: d.WWN, Model: d.Model, Bay: a.bays().Slot(d.Name), Size: d.Size, SSD: !d.Rotational,
-		Health: cmp.Or(health.Known(), smart.Unknown), Concerns: health.Concerns, Temperature: health.Temperature, Hours: health.PowerOnHours,
+		Health: cmp.Or(health.Known(), smart.Unknown), Concerns: health.Concerns,
+		Temperature: max(0, health.Temperature), Hours: max(0, health.PowerOnHours), // -1 means not reported
+
 	}
 	if len(d.ByPath) > 0 {
 		shown.Path = filepath.Base(d.ByPath[0])

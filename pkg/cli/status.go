@@ -5,6 +5,7 @@ import (
 	"errors"
 	"fmt"
 	"io"
+	"slices"
 	"time"
 
 	"github.com/spf13/cobra"
@@ -37,7 +38,11 @@ func statusCommand() *cobra.Command {
 	return withKubernetes(cmd, runKubernetesStatus)
 }
 
-const statusWatchInterval = 2 * time.Second
+const (
+	statusWatchInterval = 2 * time.Second
+	supervisorTimeout   = time.Minute
+	agentTimeout        = 20 * time.Second
+)
 
 func runStatus(cmd *cobra.Command, _ []string) error {
 	dir, err := dataDir(cmd)
@@ -98,7 +103,13 @@ func exitByHealth(cmd *cobra.Command, level string) error {
 
 // currentStatus queries the supervisor. If none is running, it derives the status from the directory.
 func currentStatus(ctx context.Context, dir string) (*localapi.Status, error) {
+	ctx, cancel := context.WithTimeout(ctx, supervisorTimeout)
+	defer cancel()
 	status, err := localapi.NewClient(dir).Status(ctx)
+	if err != nil && errors.Is(ctx.Err(), context.DeadlineExceeded) {
+		return nil, fault.New(fault.Unavailable, "the supervisor has not responded for %s, so the health is unknown: kill the process "+
+			"`holdfastd standalone`, and run `holdfast up`; Ceph keeps running meanwhile", supervisorTimeout)
+	}
 	if !errors.Is(err, fault.Unavailable) {
 		return status, err
 	}
@@ -107,7 +118,16 @@ func currentStatus(ctx context.Context, dir string) (*localapi.Status, error) {
 
 // addAgentChecks adds the agent's health checks for disks, stacks and plans, if an agent is running.
 func addAgentChecks(ctx context.Context, dir string, status *localapi.Status) {
+	ctx, cancel := context.WithTimeout(ctx, agentTimeout)
+	defer cancel()
 	agent, err := agentapi.NewClient(dir).Status(ctx)
+	reported := slices.ContainsFunc(status.Checks, func(c localapi.Check) bool { return c.Code == string(codes.DaemonDown) })
+	if err != nil && errors.Is(ctx.Err(), context.DeadlineExceeded) && !reported {
+		status.AddCheck(localapi.Check{
+			Code: string(codes.DaemonDown), Severity: localapi.HealthWarn, Message: "the agent does not respond, so the disks' health is unknown",
+			Action: "check `dmesg` for a hung disk, then restart the agent",
+		})
+	}
 	if err != nil {
 		return // a cluster can run without an agent
 	}

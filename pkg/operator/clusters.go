@@ -8,7 +8,6 @@ import (
 	"slices"
 	"strings"
 	"sync"
-	"time"
 
 	appsv1 "k8s.io/api/apps/v1"
 	corev1 "k8s.io/api/core/v1"
@@ -55,7 +54,7 @@ type clusterReconciler struct {
 	moduleWarnings latestWarnings
 	notifiers      notifiers
 	ui             uiServer
-	ownChecks      sync.Map // by cluster: the []localapi.Check that the last reconcile found, for the web page
+	ownChecks      sync.Map // see lastOwnChecks
 	versions       sync.Map // Ceph versions, by image
 	// imageByFlag is true if Image was set by a flag, and so might differ from the operator's own image. In that case, the Ceph field might
 	// not match the Ceph version in Image.

@@ -120,8 +120,8 @@ func (c *clusterReconciler) notifySources(ctx context.Context, name types.Namesp
 	}
 	if seen, _ := c.observer.last(name); seen.attempted() {
 		var status v1alpha1.CephClusterStatus
-		setHealthStatus(&status, &cluster, seen)
-		own := notify.Source{Name: notify.ClusterSource}
+		setHealthStatus(&status, &cluster, seen, c.lastOwnChecks(name.Name)...)
+		own := notify.Source{Name: notify.ClusterSource, Unread: seen.Unresolved()}
 		for _, check := range status.Checks {
 			own.Checks = append(own.Checks, localapi.Check(check))
 		}

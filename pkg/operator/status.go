@@ -86,6 +86,13 @@ func whyNoOSDs(cluster *v1alpha1.CephCluster, left []v1alpha1.DiskLeft, approval
 	return readiness{v1alpha1.ReasonNoUsableDisks, text}
 }
 
+// lastOwnChecks returns the checks of certificates and notifications that the last reconcile found.
+func (c *clusterReconciler) lastOwnChecks(cluster string) []localapi.Check {
+	stored, _ := c.ownChecks.Load(cluster)
+	checks, _ := stored.([]localapi.Check)
+	return checks
+}
+
 // healthReport evaluates an observation and the operator's own checks, for the status and for the web page.
 func healthReport(cluster *v1alpha1.CephCluster, seen observation, own ...localapi.Check) cephcluster.Report {
 	return cephcluster.Evidence{

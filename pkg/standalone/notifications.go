@@ -2,10 +2,12 @@ package standalone
 
 import (
 	"context"
+	"slices"
 	"time"
 
 	"github.com/holdfast-storage/holdfast/pkg/certs"
 	"github.com/holdfast-storage/holdfast/pkg/internal/notify"
+	"github.com/holdfast-storage/holdfast/pkg/obs/codes"
 	"github.com/holdfast-storage/holdfast/pkg/rpc/coordinatorapi"
 	"github.com/holdfast-storage/holdfast/pkg/rpc/localapi"
 )
@@ -32,7 +34,12 @@ func (s *Supervisor) notifySources(ctx context.Context, uptime time.Duration) []
 		return nil
 	}
 	status := s.Status(ctx)
-	own := []notify.Source{{Name: notify.ClusterSource, Checks: status.Checks, Partial: status.State != localapi.StateUp}}
+	seen, _, _ := s.watch.snapshot()
+	own := []notify.Source{{
+		Name: notify.ClusterSource, Partial: status.State != localapi.StateUp, Unread: seen.Unresolved(),
+		// The coordinators' own source reports this code.
+		Checks: slices.DeleteFunc(status.Checks, func(c localapi.Check) bool { return c.Code == string(codes.CoordinatorDown) }),
+	}}
 	var coordinated []notify.Source
 	if store, err := certs.Open(s.coordinatorDir(adminDir)); err == nil {
 		client := coordinatorapi.New(store, s.coordinatorAddresses())

@@ -53,7 +53,7 @@ func (s *Supervisor) Status(ctx context.Context) *localapi.Status {
 	f.undelivered = s.notifyChecks()
 	s.fill(st, seen)
 	st.S3 = s.buckets.status(s)
-	f.daemons, f.state = st.Daemons, st.State
+	f.daemons, f.state, f.hung = st.Daemons, st.State, s.hangs.checks(st.Daemons)
 	report := f.report()
 	st.Health, st.Checks, st.Verdict = string(report.Health), report.Checks, report.Verdict
 	return st

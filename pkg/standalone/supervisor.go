@@ -54,6 +54,7 @@ type Supervisor struct {
 	disks     diskWatch
 	exports   exportWatch
 	ui        uiState
+	hangs     hangWatch
 	notifier  *notify.Notifier
 
 	mu         sync.Mutex
@@ -187,6 +188,7 @@ func (s *Supervisor) Run(ctx context.Context, report func(localapi.Event) error)
 	wg.Go(func() { s.notifier.Run(working) })
 	wg.Go(func() { s.retryGateway(working) })
 	wg.Go(func() { s.runUI(working) })
+	wg.Go(func() { s.watchHangs(working) })
 	wg.Go(func() { s.watchCertificates(working) })
 	wg.Go(func() { s.buckets.run(working, s) })
 	wg.Go(func() { _ = s.Follow(working, report) })

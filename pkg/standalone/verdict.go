@@ -28,6 +28,7 @@ type facts struct {
 	noAgent             bool // OSDs need the agent, and none responds
 
 	certificates []localapi.Check
+	hung         []localapi.Check
 	unexported   unexported
 	undelivered  []localapi.Check // of failing notification targets
 }
@@ -66,6 +67,7 @@ func (f facts) machineChecks() (list []localapi.Check) {
 				d.Name, d.LastExit)
 		}
 	}
+	list = append(list, f.hung...)
 	for _, socket := range f.unresponsiveSockets {
 		add(codes.CSIDown, localapi.HealthWarn, f.logHint("csi.out"), "no CSI service responds on %s", socket)
 	}

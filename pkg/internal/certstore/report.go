@@ -1,13 +1,13 @@
 package certstore
 
 import (
-	"crypto/sha256"
 	"crypto/x509"
 	"fmt"
 	"slices"
 	"time"
 
 	"github.com/holdfast-storage/holdfast/pkg/internal/acmedns"
+	"github.com/holdfast-storage/holdfast/pkg/internal/overview"
 	"github.com/holdfast-storage/holdfast/pkg/internal/tlscert"
 )
 
@@ -88,7 +88,7 @@ func (s Store) Report(service Service, now time.Time, command func(words ...stri
 
 func (r *Report) describe(leaf *x509.Certificate) {
 	r.Names, r.Issuer, r.Expires = namesOf(leaf), leaf.Issuer.String(), leaf.NotAfter
-	r.Fingerprint = fmt.Sprintf("%x", sha256.Sum256(leaf.Raw))
+	r.Fingerprint = overview.Fingerprint(leaf.Raw)
 	if r.Name != "" {
 		r.RenewAt = tlscert.RenewAt(leaf)
 	}

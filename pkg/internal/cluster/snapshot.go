@@ -2,6 +2,7 @@ package cluster
 
 import (
 	"context"
+	"slices"
 	"sync"
 	"time"
 
@@ -11,6 +12,7 @@ import (
 	"github.com/holdfast-storage/holdfast/pkg/health"
 	"github.com/holdfast-storage/holdfast/pkg/internal/cephadmin"
 	"github.com/holdfast-storage/holdfast/pkg/internal/pgstate"
+	"github.com/holdfast-storage/holdfast/pkg/obs/codes"
 	"github.com/holdfast-storage/holdfast/pkg/placement"
 )
 
@@ -84,6 +86,15 @@ func (s Snapshot) UpOSDs() (n int) {
 		n += osd.Up
 	}
 	return n
+}
+
+// Unresolved returns the health codes that Ceph no longer reports although their cause remains. Ceph clears OSD_DOWN when it marks a dead
+// OSD out.
+func (s Snapshot) Unresolved() []codes.Code {
+	if slices.ContainsFunc(s.OSDMap.OSDs, func(o cephadmin.OSD) bool { return o.Up == 0 && !slices.Contains(o.State, "destroyed") }) {
+		return []codes.Code{codes.OSDDown}
+	}
+	return nil
 }
 
 // DownOSDs returns the IDs of the OSDs that are not up.

@@ -113,6 +113,6 @@ func (b *Backend) Overview(ctx context.Context) (overview.Overview, error) {
 	addSnapshot(&o, ceph.Snapshot)
 	addNodes(&o, nodes, ceph.Status)
 	slices.SortStableFunc(o.Plans, func(a, b overview.Plan) int { return cmp.Or(b.Changed.Compare(a.Changed), cmp.Compare(a.ID, b.ID)) })
-	b.history.apply(ctx, &o, plans.events, time.Now())
+	b.history.apply(ctx, &o, plans.events, ceph.Snapshot.Unresolved(), time.Now())
 	return o, nil
 }

@@ -14,6 +14,8 @@ import (
 	"github.com/holdfast-storage/holdfast/pkg/ceph"
 	"github.com/holdfast-storage/holdfast/pkg/executor"
 	"github.com/holdfast-storage/holdfast/pkg/fault"
+	"github.com/holdfast-storage/holdfast/pkg/internal/cephadmin"
+	"github.com/holdfast-storage/holdfast/pkg/internal/cluster"
 	"github.com/holdfast-storage/holdfast/pkg/internal/overview"
 	"github.com/holdfast-storage/holdfast/pkg/plan"
 	"github.com/holdfast-storage/holdfast/pkg/rpc/coordinatorapi"
@@ -116,6 +118,21 @@ func TestACheckClearsOnlyOnEvidenceAndEventsOutliveARestart(t *testing.T) {
 			t.Errorf("the events are %+v", o.Events)
 		}
 	})
+}
+
+func TestADeadOSDIsNotResolvedByBeingMarkedOut(t *testing.T) {
+	var seen cluster.Snapshot
+	seen.OSDMap.OSDs = []cephadmin.OSD{{ID: 0, Up: 1, In: 1}, {ID: 1}}
+	now := time.Now()
+	o := &overview.Overview{Sources: []overview.Source{{Kind: overview.FromCeph, At: now}, {Kind: overview.FromAgents, At: now}}}
+	s := &stored{Failing: map[string]string{"HF-OSD-DOWN": "1 osds down"}}
+	if s.recordChecks(o, seen.Unresolved(), now) {
+		t.Errorf("the events are %+v", s.Events)
+	}
+	seen.OSDMap.OSDs[1].State = []string{"destroyed", "exists"}
+	if !s.recordChecks(o, seen.Unresolved(), now) {
+		t.Error("the code stays after the OSD was destroyed")
+	}
 }
 
 func TestTheForecastNeedsThreeDaysOfGrowth(t *testing.T) {

@@ -12,6 +12,7 @@ import (
 	"github.com/holdfast-storage/holdfast/pkg/fault"
 	"github.com/holdfast-storage/holdfast/pkg/internal/overview"
 	"github.com/holdfast-storage/holdfast/pkg/obs"
+	"github.com/holdfast-storage/holdfast/pkg/obs/codes"
 	"github.com/holdfast-storage/holdfast/pkg/rpc/localapi"
 	"github.com/holdfast-storage/holdfast/pkg/storage"
 )
@@ -109,10 +110,10 @@ func (h *history) label(ctx context.Context, key, name string) error {
 }
 
 // apply records the overview's changes, and adds events, forecast and labels to it.
-func (h *history) apply(ctx context.Context, o *overview.Overview, others []overview.Event, now time.Time) {
+func (h *history) apply(ctx context.Context, o *overview.Overview, others []overview.Event, unresolved []codes.Code, now time.Time) {
 	o.Events = slices.Clone(others)
 	h.warn(h.update(ctx, func(s *stored) bool {
-		checks, usage := s.recordChecks(o, now), s.recordUsage(o, now)
+		checks, usage := s.recordChecks(o, unresolved, now), s.recordUsage(o, now)
 		o.Events, o.FullInDays = append(o.Events, s.Events...), s.forecast(o, now)
 		for _, n := range o.Nodes {
 			for i, d := range n.Disks {
@@ -126,7 +127,7 @@ func (h *history) apply(ctx context.Context, o *overview.Overview, others []over
 }
 
 // recordChecks adds an event for each health code that appeared or cleared. A code clears only while all sources of checks are current.
-func (s *stored) recordChecks(o *overview.Overview, now time.Time) bool {
+func (s *stored) recordChecks(o *overview.Overview, unresolved []codes.Code, now time.Time) bool {
 	count, failing := len(s.Events), map[string]string{}
 	for _, c := range o.Checks {
 		if _, seen := failing[c.Code]; seen || c.Severity == localapi.SeverityInfo {
@@ -142,7 +143,7 @@ func (s *stored) recordChecks(o *overview.Overview, now time.Time) bool {
 	for _, code := range slices.Sorted(maps.Keys(s.Failing)) {
 		switch _, still := failing[code]; {
 		case still:
-		case complete:
+		case complete && !slices.Contains(unresolved, codes.Code(code)):
 			s.Events = append(s.Events, overview.Event{At: now, Kind: overview.EventCleared, Code: code, Text: s.Failing[code]})
 		default:
 			failing[code] = s.Failing[code]

@@ -6,11 +6,13 @@ import (
 	"encoding/json"
 	"fmt"
 	"slices"
+	"strings"
 	"time"
 
 	"google.golang.org/protobuf/types/known/timestamppb"
 
 	"github.com/holdfast-storage/holdfast/pkg/executor"
+	"github.com/holdfast-storage/holdfast/pkg/fault"
 	"github.com/holdfast-storage/holdfast/pkg/internal/overview"
 	"github.com/holdfast-storage/holdfast/pkg/plan"
 	"github.com/holdfast-storage/holdfast/pkg/rpc/coordinatorapi"
@@ -55,12 +57,15 @@ func (r *planReader) read(ctx context.Context) (all coordinated, err error) {
 	}
 	defer client.Close()
 	if all.plans, err = r.readPlans(ctx, client); err != nil {
+		if ctx.Err() != nil {
+			err = fault.New(fault.Unavailable, "no coordinator responds as the leader")
+		}
 		return all, err
 	}
 	history, err := call(ctx, client, api.ListHistory, &v1.ListHistoryRequest{PageSize: maxEvents})
 	for _, e := range history.GetEvents() {
 		text := e.GetWhat()
-		if e.GetOn() != "" {
+		if e.GetOn() != "" && !strings.HasSuffix(e.GetWho(), "/"+e.GetOn()) {
 			text = e.GetOn() + ": " + text
 		}
 		all.events = append(all.events, overview.Event{At: e.GetAt().AsTime(), Kind: overview.EventPlan, Who: e.GetWho(), Text: text})

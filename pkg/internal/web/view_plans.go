@@ -184,7 +184,8 @@ func (p planView) CapacityBars() []bar {
 		return nil
 	}
 	one := func(key string, size storage.Bytes) bar {
-		return newBar(p.view.language.text(key)+": "+size.Decimal(), barPart{Class: "stored", Size: size}, barPart{Class: "none", Size: most - size})
+		title := p.view.language.text(key) + ": " + size.Decimal()
+		return newBar(title, barPart{Class: "stored", Size: size}, barPart{Class: "none", Size: most - size})
 	}
 	return []bar{one("plan.before", p.Body.Before), one("plan.after", p.Body.After)}
 }

@@ -92,7 +92,8 @@ func (w *whatIf) compute(v *view) (err error) {
 		}
 		last, w.Growth, w.Comparison = after, &step, v.compare(w.Now, after, overview.Node{}, names)
 	}
-	advice, err := layout.Advise(last, 1, []storage.Bytes{2 * layout.TB, 4 * layout.TB, 8 * layout.TB, 12 * layout.TB, 20 * layout.TB}, syncRate)
+	sizes := []storage.Bytes{2 * layout.TB, 4 * layout.TB, 8 * layout.TB, 12 * layout.TB, 20 * layout.TB}
+	advice, err := layout.Advise(last, 1, sizes, syncRate)
 	var most storage.Bytes
 	for _, a := range advice {
 		most = max(most, a.Gain)

@@ -118,10 +118,10 @@ func texts() map[Code]Text {
 			Verify: "`holdfast volume list` shows the mount point and no fault.",
 		},
 		DaemonDown: {
-			Meaning:  "A daemon has exited. The supervisor is about to restart it.",
-			Impact:   "The daemon is unavailable for a few seconds.",
+			Meaning:  "A daemon has exited and is about to be restarted, or the agent is running but does not respond.",
+			Impact:   "A daemon that has exited is unavailable for a few seconds. While the agent hangs, disks are not monitored.",
 			Diagnose: "`holdfast status` shows how the daemon exited. Also see DIR/log/NAME.out and DIR/log/NAME.log.",
-			Fix:      "No action is needed at first: the supervisor restarts the daemon.",
+			Fix:      "The supervisor restarts a daemon that has exited. Kill a hung agent, so that it is restarted too.",
 			Verify:   "`holdfast status` shows the daemon running.",
 		},
 		DaemonCrashloop: {

@@ -1,0 +1,36 @@
+package cli
+
+import (
+	"context"
+	"net"
+	"os"
+	"path/filepath"
+	"testing"
+	"time"
+
+	"github.com/holdfast-storage/holdfast/pkg/rpc/agentapi"
+	"github.com/holdfast-storage/holdfast/pkg/rpc/localapi"
+)
+
+func TestAHungAgentMakesTheStatusAWarning(t *testing.T) {
+	dir, err := os.MkdirTemp("", "hf") // short, for the socket
+	if err != nil {
+		t.Fatal(err)
+	}
+	defer os.RemoveAll(dir)
+	status := &localapi.Status{Health: localapi.HealthOK}
+	if addAgentChecks(t.Context(), dir, status); status.Health != localapi.HealthOK {
+		t.Errorf("without an agent the status is %+v", status)
+	}
+	os.Mkdir(filepath.Dir(agentapi.Socket(dir)), 0o700)
+	listener, err := net.Listen("unix", agentapi.Socket(dir))
+	if err != nil {
+		t.Fatal(err)
+	}
+	defer listener.Close()
+	ctx, cancel := context.WithTimeout(t.Context(), 50*time.Millisecond)
+	defer cancel()
+	if addAgentChecks(ctx, dir, status); status.Health != localapi.HealthWarn || status.Verdict.Next == "" {
+		t.Errorf("with a hung agent the status is %+v", status)
+	}
+}

@@ -1,0 +1,110 @@
+package standalone
+
+import (
+	"context"
+	"fmt"
+	"sync"
+	"time"
+
+	"google.golang.org/grpc"
+
+	"github.com/holdfast-storage/holdfast/pkg/certs"
+	"github.com/holdfast-storage/holdfast/pkg/obs/codes"
+	"github.com/holdfast-storage/holdfast/pkg/rpc/agentapi"
+	"github.com/holdfast-storage/holdfast/pkg/rpc/coordinatorapi"
+	"github.com/holdfast-storage/holdfast/pkg/rpc/coordinatorapi/coordinatorv1"
+	"github.com/holdfast-storage/holdfast/pkg/rpc/localapi"
+)
+
+const (
+	pingInterval = 20 * time.Second
+	pingTimeout  = 20 * time.Second
+	hungAfter    = 2 // pings in a row that one process has not answered in time
+)
+
+// hangWatch finds children that run but do not respond. Ceph notices that for its own daemons.
+type hangWatch struct {
+	mu     sync.Mutex
+	missed map[string]missedPings // by child
+}
+
+type missedPings struct{ pid, count int }
+
+func (h *hangWatch) record(d localapi.Daemon, timedOut bool) {
+	h.mu.Lock()
+	defer h.mu.Unlock()
+	last := h.missed[d.Name]
+	if last.pid != d.PID || !timedOut {
+		last = missedPings{pid: d.PID}
+	}
+	if timedOut {
+		last.count++
+	}
+	if h.missed == nil {
+		h.missed = map[string]missedPings{}
+	}
+	h.missed[d.Name] = last
+}
+
+func (h *hangWatch) checks(daemons []localapi.Daemon) (list []localapi.Check) {
+	h.mu.Lock()
+	defer h.mu.Unlock()
+	for _, d := range daemons {
+		if last := h.missed[d.Name]; last.pid != d.PID || last.count < hungAfter {
+			continue
+		}
+		code, effect := codes.CoordinatorDown, "plans may not make progress"
+		if d.Name == childAgent {
+			code, effect = codes.DaemonDown, "disks are not monitored"
+		}
+		list = append(list, localapi.Check{
+			Code: string(code), Severity: localapi.HealthWarn, Message: fmt.Sprintf("%s is running but does not respond, so %s", d.Name, effect),
+			Action: fmt.Sprintf("check `dmesg` for a hung disk, then run `kill -9 %d`; the supervisor restarts the process", d.PID),
+		})
+	}
+	return list
+}
+
+// watchHangs pings the agent and the coordinators until ctx is done.
+func (s *Supervisor) watchHangs(ctx context.Context) {
+	for sleep(ctx, pingInterval) {
+		var pings sync.WaitGroup
+		pings.Go(func() {
+			s.ping(ctx, childAgent, func(ctx context.Context) { _, _ = agentapi.NewClient(s.dir).Status(ctx) })
+		})
+		for _, c := range s.state.Coordinators {
+			pings.Go(func() {
+				s.ping(ctx, childCoordinator(c), func(ctx context.Context) { s.pingCoordinator(ctx, s.coordinatorAddress(c)) })
+			})
+		}
+		pings.Wait()
+	}
+}
+
+// ping records whether a call took most of its time. A quick error is not a hang: other checks report a process that has exited.
+func (s *Supervisor) ping(ctx context.Context, name string, call func(context.Context)) {
+	s.mu.Lock()
+	c := s.children[name]
+	s.mu.Unlock()
+	if c == nil {
+		return
+	}
+	d, _ := c.status()
+	ctx, cancel := context.WithTimeout(ctx, pingTimeout)
+	defer cancel()
+	started := time.Now()
+	call(ctx)
+	s.hangs.record(d, d.PID != 0 && time.Since(started) > pingTimeout*9/10)
+}
+
+func (s *Supervisor) pingCoordinator(ctx context.Context, address string) {
+	store, err := certs.Open(s.coordinatorDir(adminDir))
+	if err != nil {
+		return
+	}
+	client := coordinatorapi.New(store, []string{address})
+	defer client.Close()
+	if api, err := client.At(address); err == nil {
+		_, _ = api.GetStatus(ctx, &coordinatorv1.GetStatusRequest{}, grpc.WaitForReady(true))
+	}
+}
