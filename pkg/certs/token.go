@@ -49,7 +49,7 @@ type wire struct {
 	Secret string `json:"secret"`
 }
 
-// Reveal encodes the token with its secret, for the process that joins.
+// Reveal returns the join token as text, including its secret. An agent or coordinator passes this text to --join.
 func (t Token) Reveal() (string, error) {
 	data, err := json.Marshal(wire{t, t.Secret.Reveal()}) //nolint:gosec // the token must contain its secret
 	if err != nil {

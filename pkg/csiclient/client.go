@@ -34,7 +34,7 @@ type Client struct {
 // files maps each driver to the name used for its files in DIR/csi.
 var files = map[storage.Driver]string{storage.RBD: "rbd", storage.CephFS: "cephfs"}
 
-// Drivers are both drivers in the order in which they are listed.
+// Drivers lists the two CSI drivers, CephFS and RBD, in the order in which their volumes appear in listings.
 var Drivers = []storage.Driver{storage.CephFS, storage.RBD}
 
 // Open reads the secrets under dir, which requires root, and prepares the connections. It returns fault.NotFound if dir has no cluster with

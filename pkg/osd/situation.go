@@ -52,10 +52,10 @@ func (n *Node) readSituation(ctx context.Context, disks []storage.DiskID, osds [
 	return s, nil
 }
 
-// Now returns the situation that a plan is based on, and the current one.
+// Now returns the state of a plan's disks and OSDs at two times: when the plan was created (before) and at present (now).
 func (n *Node) Now(ctx context.Context, p plan.Plan) (before, now Situation, err error) {
 	if err := json.Unmarshal(p.State, &before); err != nil {
-		return before, now, fault.New(fault.Invalid, "read the state that the plan was computed from: %w", err)
+		return before, now, fault.New(fault.Invalid, "read the state of the disks and OSDs that is stored in the plan: %w", err)
 	}
 	var disks []storage.DiskID
 	var osds []int

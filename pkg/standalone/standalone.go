@@ -21,12 +21,12 @@ type Options struct {
 	OSDs         int           // default 3; 1 to 32
 	OSDSize      storage.Bytes // size of each OSD's file; default 4 GiB, at least 1 GiB
 	Disks        []string      // by-id or by-path names: OSDs on raw disks instead of files
-	Mons         int           // default 1; 1, 3 or 5
-	Coordinators int           // default 1; 1, 3 or 5
+	Mons         int           // number of monitors: 1 (the default), 3 or 5
+	Coordinators int           // number of coordinators: 1 (the default), 3 or 5
 	// Listen is the address for metrics and health checks. The default is a free port on 127.0.0.1.
 	Listen   string
 	CephAddr string // the IP of Ceph's daemons; default 127.0.0.1
-	// PortBase is where the search for free ports begins. The default is derived from the directory's name.
+	// PortBase is the first TCP port of the cluster's port range. By default a free range is chosen, starting from a hash of DataDir.
 	PortBase int
 	CSI      *bool // whether the CSI services run; default true
 	// Agent specifies whether to run the agent, which creates OSDs and storage stacks. By default it runs unless another agent serves

@@ -92,8 +92,8 @@ func (o *objects) Lock(ctx context.Context, name string, lease ceph.Lease) error
 	})
 }
 
-// LockAfter reads the stored lock (its xattr), which still names an expired holder until the next client takes the lock. It only takes the
-// lock if the object has not changed since that read.
+// LockAfter implements ceph.Objects. It finds the previous holder in the lock's xattr, where Ceph keeps an expired holder's address until
+// another client acquires the lock. To avoid a race, it acquires the lock only if the object is unchanged since the xattr was read.
 func (o *objects) LockAfter(ctx context.Context, name string, lease ceph.Lease, fenced ceph.ClientAddress) (ceph.ClientAddress, error) {
 	have, err := o.stored(ctx, name, lease.Name)
 	if err != nil {
