@@ -42,7 +42,7 @@ func run(ctx context.Context) (err error) {
 	flag.StringVar(&o.Pod, "pod", "", "name of the operator's own pod")
 	flag.StringVar(&o.Image, "image", "", "container image for all daemons")
 	flag.StringVar(&o.Kubelet, "kubelet-dir", deploy.Kubelet, "kubelet's root directory on the nodes")
-	flag.StringVar(&o.Devices, "devices", "", "loop devices to treat as node disks, for tests: NODE=/dev/loop7,...")
+	flag.StringVar(&o.Devices, "devices", "", "for tests: loop devices to treat as node disks, such as NODE=/dev/loop7,...")
 	flag.StringVar(&format, "log-format", "text", "log format")
 	flag.StringVar(&level, "log-level", "info", "log level")
 	flag.Parse()

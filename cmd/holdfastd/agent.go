@@ -83,46 +83,47 @@ func agentCommand() *cobra.Command {
 	flags.StringVar(&f.dataDir, "data-dir", "/var/lib/holdfast",
 		"directory for plans, their journals and the socket; if there is a single-machine cluster, use its data directory")
 	flags.StringVar(&f.node, "node-id", "", "name of the node (default: the host name)")
-	flags.StringVar(&f.limit, "limit", "", "maximum md sync rate, such as 20MB/s (default: no limit)")
+	flags.StringVar(&f.limit, "limit", "", "maximum speed of md RAID resyncs, such as 20MB/s (default: no limit)")
 	flags.StringVar(&f.hours, "full-speed", "", "hours of the day during which --limit does not apply, such as 22-6")
 	flags.DurationVar(&f.latency, "latency", 0,
-		"slow down the md sync while client requests take longer than this, such as 30ms (default: never)")
-	flags.DurationVar(&f.rescan, "rescan", 5*time.Minute, "time between full scans of the disks; the agent also follows the kernel's events")
+		"slow down md RAID resyncs while client requests take longer than this, such as 30ms (default: never)")
+	flags.DurationVar(&f.rescan, "rescan", 5*time.Minute,
+		"time between full scans of the disks; the agent also reacts to the kernel's hot-plug events")
 	flags.StringVar(&f.metricsListen, "metrics-listen", "127.0.0.1:9284", metricsAddress+"; port 0 means any free port")
 	flags.DurationVar(&f.healthEvery, "health-every", time.Hour,
 		"how often smartctl checks the health of the disks; disks in standby are not woken (0: never)")
 	flags.DurationVar(&f.scrubEvery, "scrub-every", 30*24*time.Hour,
-		"how often to scrub each array of a stack, which compares its copies or parity (0: never)")
+		"how often to scrub the RAID arrays of storage stacks; a scrub checks that copies or parity match (0: never)")
 	flags.StringVar(&f.minSize, "min-size", disk.DefaultMinSize.String(), "minimum size of a disk; smaller disks are never used")
 	flags.StringSliceVar(&f.coordinators, "coordinators", nil,
-		"HOST:PORT of the coordinators that control this agent, srv:NAME to take them from the SRV records of NAME, or file:PATH to take them "+
-			"from a file that may change (default: none; the agent is controlled through its socket)")
-	flags.StringVar(&f.join, "join", "", "join token from \"holdfast coordinator token create\", or a file with the token; "+
-		"the agent uses it if --certs has no valid certificate, and takes the default of --coordinators from it")
+		"addresses (HOST:PORT) of the coordinators that control this agent; srv:NAME looks them up in DNS SRV records, and file:PATH reads "+
+			"them from a file that may change (default: none; the agent is controlled through its socket)")
+	flags.StringVar(&f.join, "join", "", `join token from "holdfast coordinator token create", or a file that contains it; used to get a `+
+		"certificate if --certs has no valid one. The token also provides the default for --coordinators")
 	flags.StringVar(&f.certs, "certs", "/etc/holdfast/certs", "directory with this node's ca.crt, tls.crt and tls.key, "+
 		"needed for --coordinators and for serving metrics to other machines; the agent reloads changed files without a restart")
 	flags.StringVar(&f.ceph, "ceph", "", "directory with cluster.json and keyring of the Ceph cluster that this node's OSDs belong to "+
 		"(default: the single-machine cluster in --data-dir, if there is one)")
 	flags.StringVar(&f.osdRequestDir, "osd-wishes", "",
-		"run each OSD in its own container: directory in which the agent lists the OSDs that these containers should run")
-	flags.StringArrayVar(&f.take, "take", nil, "automatically create OSDs on the free disks that match, such as size=4TB.. "+
-		"or rotational=false; a disk that once had an OSD is skipped. Repeat the flag to select more disks")
+		"directory in which the agent lists the OSDs to run; set this if each OSD runs in its own container")
+	flags.StringArrayVar(&f.take, "take", nil, "automatically create OSDs on the free disks that match this selector, such as size=4TB.. or "+
+		"rotational=false; a disk that once had an OSD is skipped. Repeat the flag to select more disks")
 	flags.DurationVar(&f.takeAfter, "take-after", agent.Settled,
-		"with --take: how long a hot-plugged disk must stay free before it is used, in case it was attached for another purpose")
-	flags.StringArrayVar(&f.takeDisks, "take-disk", nil, "create an OSD on this disk, named by its identity, serial number or a name below "+
-		"/dev/disk/by-id or /dev/disk/by-path, or on this partition or logical volume, as soon as it is free; in other respects the same as "+
-		"--take")
-	flags.StringArrayVar(&f.takePaths, "take-path", nil, "like --take, for the disks with a link in /dev/disk/by-id or /dev/disk/by-path "+
-		"whose full path matches this regular expression")
-	flags.StringArrayVar(&f.takeClasses, "take-class", nil, "CRUSH device class of the OSDs on selected disks, as `[DISK=]CLASS` "+
-		"(default: hdd for rotational disks, otherwise ssd). Repeat the flag for more disks")
+		"how long a hot-plugged disk must stay free before --take uses it, in case it was attached for another purpose")
+	flags.StringArrayVar(&f.takeDisks, "take-disk", nil, "like --take, but for one disk, partition or logical volume: create an OSD on it "+
+		"as soon as it is free. Specify a disk by its ID, its serial number, or its name in /dev/disk/by-id or /dev/disk/by-path")
+	flags.StringArrayVar(&f.takePaths, "take-path", nil, "automatically create OSDs (like --take) on the disks whose full path in "+
+		"/dev/disk/by-id or /dev/disk/by-path matches this regular expression")
+	flags.StringArrayVar(&f.takeClasses, "take-class", nil, "CRUSH device class of the OSDs that are created automatically, in the form "+
+		"`[DISK=]CLASS` (default: hdd for rotational disks, otherwise ssd). Repeat the flag for more disks")
 	flags.StringVar(&f.takeDB, "take-db", "",
-		"put the DBs of the OSDs on selected disks on this `DEVICE`, as with \"holdfast osd prepare --db\"")
-	flags.StringVar(&f.takeDBSize, "take-db-size", "", "with --take-db: the size of each DB (default: 2% of the OSD's disk)")
+		"put the BlueStore DBs of automatically created OSDs on this `DEVICE`, as with \"holdfast osd prepare --db\"")
+	flags.StringVar(&f.takeDBSize, "take-db-size", "",
+		"size of each OSD's BlueStore DB on the --take-db device (default: 2% of the OSD's disk)")
 	flags.BoolVar(&f.encrypt, "encrypt", false, "with --take and --take-disk: encrypt the disks (LUKS2); the monitors store the keys")
 	flags.StringVar(&f.disks.Root, "root", "/",
 		"root directory of the machine; in a container, the directory where the host's root is mounted")
-	flags.StringArrayVar(&f.disks.Asked, "device", nil, "a loop or UML device to treat as a disk, for tests")
+	flags.StringArrayVar(&f.disks.Asked, "device", nil, "for tests: a loop or User-Mode Linux device to treat as a disk")
 	_ = flags.MarkHidden("device")
 	return cmd
 }
@@ -143,7 +144,7 @@ func (f *agentFlags) run(cmd *cobra.Command) error {
 	}
 	listener, err := server.ListenUnix(cmd.Context(), agentapi.Socket(f.dataDir))
 	if errors.Is(err, fault.Busy) && localapi.NewClient(f.dataDir).YieldAgent(cmd.Context()) == nil {
-		log.Info("replacing the agent started by `holdfast up` until the cluster is restarted")
+		log.Info("this agent replaces the one started by `holdfast up` until the cluster is restarted")
 		listener, err = server.ListenUnix(cmd.Context(), agentapi.Socket(f.dataDir))
 	}
 	if err != nil {
@@ -165,7 +166,7 @@ func (f *agentFlags) run(cmd *cobra.Command) error {
 		return errors.Join(err, listener.Close())
 	}
 	if err := needsCeph(); err != nil {
-		log.Warn("OSDs are unavailable; managing only storage stacks", obs.KeyError, err)
+		log.Warn("this agent cannot manage OSDs; it manages only storage stacks", obs.KeyError, err)
 	}
 	dialer := newDialer()
 	defer dialer.Close()

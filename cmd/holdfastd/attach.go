@@ -14,9 +14,9 @@ func attachCommand() *cobra.Command {
 	var cfg keeper.Config
 	cmd := &cobra.Command{
 		Use:   "attach",
-		Short: "Keep volumes attached that use userspace Ceph clients instead of the kernel's",
-		Long: "This process starts qemu-storage-daemon and ceph-fuse for the node service (`holdfastd csi --attach-socket`). " +
-			"The helpers continue when this process exits, and the next process takes them over, so no mount is lost.",
+		Short: "Run the userspace Ceph clients for volumes that are not attached through the kernel",
+		Long: "This process starts qemu-storage-daemon and ceph-fuse for the node service (`holdfastd csi --attach-socket`). Those programs " +
+			"keep running when this process exits, and are managed again when it restarts, so no mount is lost.",
 		Args: cobra.NoArgs,
 		RunE: func(cmd *cobra.Command, _ []string) error {
 			format, _ := cmd.Flags().GetString("log-format")
@@ -32,7 +32,7 @@ func attachCommand() *cobra.Command {
 	flags := cmd.Flags()
 	flags.StringVar(&cfg.Socket, "socket", "/run/holdfast/attach.sock", "unix socket for the node service; only root can open it")
 	flags.StringVar(&cfg.StateDir, "state-dir", "/run/holdfast/attach",
-		"directory for attachment state; its path may be at most 80 bytes long")
+		"directory for the state files of attached volumes; its path may be at most 80 bytes long")
 	flags.DurationVar(&cfg.OpTimeout, "op-timeout", 2*time.Minute,
 		"timeout after which a Ceph operation fails with an I/O error instead of hanging")
 	return cmd

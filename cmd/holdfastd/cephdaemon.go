@@ -64,18 +64,20 @@ func cephCommand() *cobra.Command {
 	}
 	f := cmd.Flags()
 	f.StringVar(&o.cluster, "cluster", "/etc/holdfast/ceph/cluster.json", "file with the cluster's ID and the addresses of its monitors")
-	f.StringVar(&o.keyring, "keyring", daemon.PodKeyring, "keyring of the daemon; for a monitor, the keyring of the whole new cluster")
+	f.StringVar(&o.keyring, "keyring", daemon.PodKeyring,
+		"keyring file of the daemon; a monitor needs the keyring with all keys of the new cluster")
 	f.StringVar(&o.address, "address", "", "IP address of this container")
 	f.StringSliceVar(&o.publicNetwork, "public-network", nil, "listen on this machine's address in these `CIDRS` instead of --address")
-	f.StringSliceVar(&o.clusterNetwork, "cluster-network", nil, "for an OSD: replicate through this machine's address in these `CIDRS`")
+	f.StringSliceVar(&o.clusterNetwork, "cluster-network", nil,
+		"for an OSD: send replication traffic through this machine's address in these `CIDRS` (the cluster network)")
 	f.StringVar(&o.node, "node", "", "node that the daemon runs on")
 	f.StringVar(&o.restored, "restored", "",
-		"for a monitor that was restored without the others: the name of the restore, as in the --cluster file")
+		"after a loss of quorum, restart this monitor as the only one; the value is the restore's name in the --cluster file")
 	f.IntVar(&o.gateway.TLSPort, "s3-tls-port", 8443, "for an S3 gateway: its HTTPS port")
 	f.StringVar(&o.gateway.Certificate, "s3-certificate", "", "for an S3 gateway: directory with tls.crt and tls.key")
 	f.IntVar(&o.gateway.PlainPort, "s3-port", 0, "for an S3 gateway: its plain HTTP port; 0 for none")
 	f.StringVar(&o.osdRequestDir, "osd-wishes", "", "for an OSD: directory in which the node's agent lists the OSDs to run")
-	cmd.PersistentFlags().StringVar(&o.dir, "dir", daemon.PodDir, "directory of the daemon's store, sockets and configuration")
+	cmd.PersistentFlags().StringVar(&o.dir, "dir", daemon.PodDir, "directory of the daemon's data, sockets and configuration")
 	cmd.AddCommand(cephProbeCommand(&o), rescueCommand(&o))
 	return cmd
 }
@@ -87,7 +89,7 @@ func (o cephOptions) osd(cmd *cobra.Command, r daemon.Ref) error {
 		return err
 	}
 	if o.osdRequestDir == "" || net.ParseIP(o.address) == nil {
-		return fault.New(fault.Invalid, "an OSD needs --osd-wishes and a valid --address; the address is %q", o.address)
+		return fault.New(fault.Invalid, "an OSD needs the flag --osd-wishes and a valid IP address in --address (got %q)", o.address)
 	}
 	if err := cephd.AdmitRelease(cmd.Context(), command.System{}, daemon.Paths{Dir: o.dir}, r); err != nil {
 		return err

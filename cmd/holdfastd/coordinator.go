@@ -71,20 +71,21 @@ func coordinatorCommand() *cobra.Command {
 	flags.StringVar(&f.certs, "certs", "/etc/holdfast/certs",
 		"directory with ca.crt, tls.crt and tls.key; the coordinator uses new files without a restart")
 	flags.StringVar(&f.ca, "ca", "",
-		"directory with the CA's key, required for join tokens (default: this coordinator does not accept join tokens)")
+		"directory with the CA's key, required to issue certificates for join tokens (default: this coordinator does not accept join tokens)")
 	flags.StringVar(&f.join, "join", "", "join token from \"holdfast coordinator token create\", or a file with the token; "+
 		"the coordinator uses it if --certs has no valid certificate")
 	flags.StringToStringVar(&f.members, "members", nil, "all members of a new set of coordinators, as `NAME=HOST:PORT,...`")
 	flags.StringVar(&f.membersDNS, "members-dns", "",
 		"use the SRV records of this name instead of --members; the first label of each target is the name of the member")
 	flags.IntVar(&f.membersCount, "members-count", 3,
-		"with --members-dns: number of members; the coordinator waits until DNS lists all of them")
-	flags.DurationVar(&f.heartbeat, "heartbeat", raftnode.DefaultHeartbeat, "how long to wait for the leader before an election")
+		"number of coordinators to expect with --members-dns; startup waits until DNS lists all of them")
+	flags.DurationVar(&f.heartbeat, "heartbeat", raftnode.DefaultHeartbeat,
+		"how long the leader may be unreachable before a new leader is elected")
 	flags.DurationVar(&f.stall, "stall", 3*time.Second, "how long a write may take before the disk is considered hung")
-	flags.BoolVar(&f.recover, "recover", false, "use this if most coordinators are permanently lost: make this one the only member, "+
-		"with its current data, and exit; then start it without this flag")
+	flags.BoolVar(&f.recover, "recover", false, "recover from the permanent loss of most coordinators: make this coordinator the only "+
+		"member, keep its data, and exit. Then start it again without this flag")
 	flags.StringVar(&f.restored, "restored", "",
-		"unique name for a restore: recover as with --recover, but only once per name, and keep running instead of exiting")
+		"like --recover, but keep running afterwards; the value is a unique name for this recovery, so that a restart does not repeat it")
 	flags.StringVar(&f.metrics, "metrics-listen", "", metricsAddress+", such as 127.0.0.1:9285 (default: none)")
 	flags.StringSliceVar(&f.monitors, "ceph-monitors", nil, "HOST:PORT of the monitors of the Ceph cluster to balance (default: none)")
 	flags.StringVar(&f.cephUser, "ceph-user", "hf-coordinator", "Ceph user, without \"client.\"")
@@ -267,7 +268,8 @@ func (f *coordinatorFlags) discover(ctx context.Context, log *slog.Logger) func(
 		return list, poll.Until(ctx, dnsRetryInterval, func() (bool, error) {
 			found, err := coordinatorapi.Lookup(ctx, net.DefaultResolver, f.membersDNS)
 			if len(found) != f.membersCount {
-				log.Info("waiting for DNS to list the members", "name", f.membersDNS, "named", len(found), "want", f.membersCount, obs.KeyError, err)
+				log.Info("waiting for the DNS SRV records to list all coordinators",
+					"name", f.membersDNS, "named", len(found), "want", f.membersCount, obs.KeyError, err)
 				return false, nil
 			}
 			for _, m := range found {

@@ -99,28 +99,28 @@ func csiCommand() *cobra.Command {
 		"directory with CLUSTER-ID/userID and CLUSTER-ID/userKey, for calls without secrets")
 	flags.StringVar(&f.stateDir, "state-dir", "/var/lib/holdfast/node", "directory for the state of the node service")
 	flags.StringVar(&f.attachSocket, "attach-socket", "/run/holdfast/attach.sock",
-		"socket of \"holdfastd attach\", which serves the volumes that do not use the kernel's clients")
-	flags.StringArrayVar(&f.metricsListen, "metrics-listen", nil, metricsAddress+
-		"; the process does not listen on such an address until it has that certificate; may be given several times (default: none)")
+		`socket of "holdfastd attach", which attaches volumes with userspace Ceph clients instead of the kernel`)
+	flags.StringArrayVar(&f.metricsListen, "metrics-listen", nil,
+		metricsAddress+"; such an address is only opened once the certificate exists; can be repeated (default: none)")
 	flags.StringVar(&f.certs, "certs", "/etc/holdfast/certs",
 		"directory with this process's ca.crt, tls.crt and tls.key, needed for serving metrics to other machines; "+
 			"changed files are reloaded without a restart")
 	flags.StringVar(&f.pluginRegistry, "kubelet-plugin-registry", "",
 		"path of kubelet's plugins_registry directory, in which to register the drivers (default: do not register)")
 	flags.StringVar(&f.kubeletSocketDir, "kubelet-socket-dir", "",
-		"path under which kubelet sees the directory of the CSI sockets (default: the same path as in this process)")
+		"directory of the CSI sockets, as a path on the host for kubelet (default: the same path as in this process)")
 	flags.StringToStringVar(&f.topology, "topology", nil, "topology of the node, as `KEY=VALUE,...`; all nodes must have the same keys")
 	flags.StringSliceVar(&f.topologyLabels, "topology-labels", nil,
 		"labels of the Kubernetes Node to use as topology, such as topology.kubernetes.io/zone")
 	flags.Int64Var(&f.maxVolumes, "max-volumes", 0, "maximum number of volumes per driver on the node (0: no limit)")
 	flags.StringVar(&f.adminSocket, "admin-socket", "",
-		"private socket for \"holdfast volume\": orphans, why-pending, rewrap, reclaim (default: none)")
+		`private admin socket for the "holdfast volume" commands orphans, why-pending, rewrap and reclaim (default: none)`)
 	flags.DurationVar(&f.trimEvery, "trim-every", 168*time.Hour,
 		"how often the node reclaims the unused space of its mounted volumes (fstrim); 0: never")
 	flags.DurationVar(&f.sparsifyEvery, "sparsify-every", 0,
 		"how often the controller reclaims zero-filled space in RBD volumes that no node uses (rbd sparsify); 0: never")
 	flags.BoolVar(&f.alpha, "alpha-capabilities", false,
-		"also announce capabilities that the CSI specification calls alpha (GET_SNAPSHOT); the calls work even without this flag")
+		"also advertise alpha CSI capabilities (GET_SNAPSHOT); the calls work even without this flag")
 	return cmd
 }
 
@@ -143,7 +143,7 @@ func (f *csiFlags) check() error {
 	}
 	for key, value := range f.topology {
 		if key == "" || value == "" {
-			return fmt.Errorf("--topology: segment %q=%q: want a key such as topology.kubernetes.io/zone and a value", key, value)
+			return fmt.Errorf("invalid --topology entry %q=%q: expected a key such as topology.kubernetes.io/zone and a value", key, value)
 		}
 	}
 	if f.nodeID == "" {

@@ -12,8 +12,8 @@ import (
 )
 
 // metricsAddress is the help text of --metrics-listen.
-const metricsAddress = "HOST:PORT or unix:///PATH for /metrics and /healthz; if HOST is not a loopback address, " +
-	"clients need a certificate of role viewer, admin, operator or coordinator, and this process needs its own in --certs"
+const metricsAddress = "address for /metrics and /healthz: HOST:PORT or unix:///PATH. Unless HOST is a loopback address, this process " +
+	"needs a certificate in --certs, and clients need one with the role viewer, admin, operator or coordinator"
 
 // listenMetrics listens on a --metrics-listen address. The identity function opens this process's certificate.
 func listenMetrics(ctx context.Context, address string, identity func() (*certs.Store, error)) (net.Listener, error) {

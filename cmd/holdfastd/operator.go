@@ -44,7 +44,7 @@ func operatorCommand() *cobra.Command {
 	f.StringVar(&pod, "pod", "", "name of the operator's own pod, whose image is used for all daemons")
 	f.StringVar(&image, "image", "", "container image for all daemons (default: the image of --pod)")
 	f.StringVar(&kubelet, "kubelet-dir", deploy.Kubelet, "kubelet's directory on the nodes; microk8s and k0s use a different one")
-	f.StringVar(&devices, "devices", "", "loop devices to treat as node disks, for tests: NODE=/dev/loop7,...")
+	f.StringVar(&devices, "devices", "", "for tests: loop devices to treat as node disks, such as NODE=/dev/loop7,...")
 	_ = f.MarkHidden("devices")
 	return cmd
 }

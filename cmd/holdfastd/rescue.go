@@ -19,7 +19,7 @@ func rescueCommand(o *cephOptions) *cobra.Command {
 	var listen, certificates, fsid string
 	var disks disk.Config
 	cmd := &cobra.Command{
-		Use: "rescue", Short: "Report a node's monitor stores and keys to the operator, during a restore of the monitors",
+		Use: "rescue", Short: "Report this node's monitor databases and Ceph keys to the operator while it restores the monitors",
 		Long: "The operator runs this on each node while it restores a cluster's monitors. The process reports which monitor stores are intact " +
 			"and how recent they are, and sends the cluster's keys that are stored on the node. If no store is left, it rebuilds one from the " +
 			"node's OSDs. Clients need a certificate of the same CA.",

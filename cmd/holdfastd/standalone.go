@@ -36,7 +36,7 @@ func standaloneCommand() *cobra.Command {
 		Use:   "standalone",
 		Short: "Supervise the cluster of this machine; \"holdfast up\" starts this process",
 		Long: "The supervisor starts the cluster in --data-dir and restarts daemons that exit. If the supervisor itself exits, the daemons " +
-			"continue, and the next supervisor takes them over. `holdfast down` stops the daemons. On SIGUSR2, the supervisor re-executes its " +
+			"keep running, and the next supervisor manages them. `holdfast down` stops the daemons. On SIGUSR2, the supervisor re-executes its " +
 			"program file, for example after an upgrade.",
 		Args: cobra.NoArgs,
 		RunE: func(cmd *cobra.Command, _ []string) error { return f.run(cmd) },
@@ -52,10 +52,10 @@ func standaloneCommand() *cobra.Command {
 	flags.StringVar(&f.options.Listen, "listen", "", "HOST:PORT for metrics and health checks; if HOST is not a loopback address, "+
 		"clients need a certificate of role viewer, admin, operator or coordinator")
 	flags.StringVar(&f.options.CephAddr, "ceph-addr", "", "IP address of Ceph's daemons")
-	flags.IntVar(&f.options.PortBase, "port-base", 0, "first port of a new cluster")
+	flags.IntVar(&f.options.PortBase, "port-base", 0, "first TCP port of the range that a new cluster uses")
 	flags.BoolVar(&f.csi, "csi", true, "run the CSI services")
 	flags.BoolVar(&f.agent, "agent", true,
-		"run the agent, which creates and starts OSDs and storage stacks, unless another agent is already running for the data directory")
+		"run the agent (which creates and starts OSDs and storage stacks), unless one is already running for the data directory")
 	flags.BoolVar(&f.s3, "s3", false, "run the S3 gateway")
 	flags.StringVar(&f.options.S3.Listen, "s3-listen", "", "IP:PORT of the S3 gateway")
 	flags.StringVar(&f.options.S3.Certificate, "s3-certificate", "", "PEM file with the certificate and key of the S3 gateway")

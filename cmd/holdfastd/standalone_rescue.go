@@ -19,8 +19,8 @@ func machineRescueCommand() *cobra.Command {
 	cmd := &cobra.Command{
 		Use:   "rescue",
 		Short: "Restore the data directory of this machine from its OSDs; \"holdfast rescue\" starts this process",
-		Long: "The process prints what it found as JSON. With the token from that output, it restores the data directory. It does " +
-			"not start the cluster.",
+		Long: "This command scans the disks for OSDs and prints the result as JSON. When it is run again with the token from that output, it " +
+			"restores the data directory. It does not start the cluster.",
 		Args: cobra.NoArgs,
 		RunE: func(cmd *cobra.Command, _ []string) error {
 			notify := func(localapi.Event) {}

@@ -158,7 +158,7 @@ func forEachController(s *Server, query func(Controller) error) error {
 		}
 	}
 	if !requested {
-		return fault.New(fault.Unsupported, "this process does not run the controller service: use the admin socket of a process that does")
+		return fault.New(fault.Unsupported, "this CSI process does not run the controller service: use the admin socket of a process that does")
 	}
 	return nil
 }
@@ -176,7 +176,7 @@ func serviceFor[S any](services map[storage.Driver]S, id, what string) (S, error
 	}
 	service, ok := services[h.Driver]
 	if !ok {
-		return service, fault.New(fault.Unsupported, "this process has no %s for %s: use the admin socket of the process that has it",
+		return service, fault.New(fault.Unsupported, "this CSI process has no %s for %s: use the admin socket of the process that has it",
 			what, h.Driver)
 	}
 	return service, nil
@@ -258,9 +258,9 @@ func (s *Server) pending(r *http.Request) ([]volumeapi.Pending, error) {
 	})
 	if err == nil && len(found) == 0 {
 		found = append(found, volumeapi.Pending{Name: name, State: "unknown", Reasons: []volumeapi.Reason{{
-			What: "no record exists for this name, and this process has received no request for it since it started",
-			Next: "check that the claim names a StorageClass of this driver, and read the provisioner's events: kubectl describe pvc; " +
-				"without Kubernetes: `holdfast volume list`",
+			What: "no volume record exists for this name, and the CSI controller has received no request for it since it started",
+			Next: "check that the claim uses a StorageClass of this driver, and read the provisioner's events with `kubectl describe pvc`. " +
+				"Without Kubernetes, run `holdfast volume list`",
 		}}})
 	}
 	return found, err
@@ -297,7 +297,8 @@ func (s *Server) unpublish(r *http.Request) (struct{}, error) {
 	}
 	c, ok := s.controllers[request.Driver] // the request names the driver, because ceph-csi's IDs do not
 	if !ok {
-		return struct{}{}, fault.New(fault.Unsupported, "this process has no controller for %s: use the admin socket of the process that has it",
+		return struct{}{}, fault.New(fault.Unsupported,
+			"this CSI process has no controller for %s: use the admin socket of the process that has it",
 			request.Driver)
 	}
 	return struct{}{}, c.Unpublish(r.Context(), request.ID, request.Node)

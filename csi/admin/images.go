@@ -118,7 +118,8 @@ func (s *Server) writeImage(r *http.Request) (struct{}, error) {
 		return struct{}{}, err
 	}
 	if r.ContentLength < 0 || r.ContentLength > volumeapi.ImageChunkLimit {
-		return struct{}{}, fault.New(fault.Invalid, "a chunk must have a Content-Length of at most %d bytes", volumeapi.ImageChunkLimit)
+		return struct{}{}, fault.New(fault.Invalid, "an uploaded image chunk must have a Content-Length of at most %d bytes",
+			volumeapi.ImageChunkLimit)
 	}
 	data := make([]byte, r.ContentLength)
 	if _, err := io.ReadFull(r.Body, data); err != nil {

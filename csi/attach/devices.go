@@ -126,7 +126,7 @@ func (d *Devices) choose(ctx context.Context, img Image) (mounter, reason string
 	case Krbd:
 		if !d.kernelRBD(ctx) {
 			return "", "", fault.New(fault.Unsupported,
-				"mounter krbd: the kernel of this node has no rbd module (modprobe rbd); mounters auto and fuse-loop do not need it")
+				"cannot use mounter krbd: the kernel of this node has no rbd module (modprobe rbd); mounters auto and fuse-loop do not need it")
 		}
 		return Krbd, "explicitly requested", nil
 	case "", Auto:
@@ -268,7 +268,7 @@ func (d *Devices) free(ctx context.Context, s loopStatus, alive bool) error {
 	defer cancel()
 	err := loopDetach(short, s.path, s.tag)
 	if errors.Is(err, fault.Busy) && ctx.Err() == nil {
-		d.log.Warn("a dead device is still in use and will be removed when it is closed", obs.KeyDevice, s.path)
+		d.log.Warn("a failed block device is still in use and will be removed when it is closed", obs.KeyDevice, s.path)
 		return nil
 	}
 	return err
@@ -392,13 +392,13 @@ func (d *Devices) Check(ctx context.Context, dev Device) error {
 	status, err := d.keeper.Describe(ctx, ID(dev.Volume))
 	switch {
 	case errors.Is(err, fault.NotFound):
-		return Lost("the attach daemon has no record of the volume")
+		return Lost("the attach daemon (holdfastd attach) has no record of the volume")
 	case err != nil:
 		return err
 	case !status.Alive:
 		return Lost("%s", status.Message)
 	case !s.isBackedBy(status.Path):
-		return Lost("the export behind %s no longer exists", dev.Path)
+		return Lost("the qemu-storage-daemon export behind %s no longer exists", dev.Path)
 	}
 	return nil
 }

@@ -59,7 +59,7 @@ func (d *Directories) choose(ctx context.Context, dir Directory) (mounter, reaso
 	case KernelFS:
 		if !d.kernelCeph(ctx) {
 			return "", "", fault.New(fault.Unsupported,
-				"mounter kernel: the kernel of this node has no ceph module (modprobe ceph); mounters auto and fuse do not need it")
+				"cannot use mounter kernel: the kernel of this node has no ceph module (modprobe ceph); mounters auto and fuse do not need it")
 		}
 		return KernelFS, "explicitly requested", nil
 	case "", Auto:
@@ -243,7 +243,8 @@ func (d *Directories) fence(ctx context.Context, dir Directory, id string) error
 	}
 	command := map[string]any{"prefix": "osd blocklist", "blocklistop": "add", "addr": status.Client} // for an hour, Ceph's default
 	if _, err := dir.Cluster.Mon(ctx, command, nil); err != nil {
-		d.log.Warn("a dead client was not fenced and may block others for a minute", obs.KeyVolume, dir.Volume, "client", status.Client,
+		d.log.Warn("a dead CephFS client was not blocklisted, and may block other clients for a minute",
+			obs.KeyVolume, dir.Volume, "client", status.Client,
 			obs.KeyError, err)
 		return nil
 	}
@@ -274,7 +275,7 @@ func (d *Directories) Check(ctx context.Context, m Mount) error {
 	status, err := d.keeper.Describe(ctx, ID(m.Volume))
 	switch {
 	case errors.Is(err, fault.NotFound):
-		return Lost("the attach daemon has no record of the volume")
+		return Lost("the attach daemon (holdfastd attach) has no record of the volume")
 	case err != nil:
 		return err
 	case !status.Alive:

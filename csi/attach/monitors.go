@@ -70,7 +70,7 @@ func (m *monitorAddrs) add(one string) error {
 		host, port = strings.Trim(addr, "[]"), ""
 	}
 	if host == "" || strings.ContainsAny(host, " \t") {
-		return fault.New(fault.Invalid, "monitor address %q: want host:port, v2:host:port or [v2:host:port,v1:host:port]", one)
+		return fault.New(fault.Invalid, "invalid monitor address %q: expected host:port, v2:host:port or [v2:host:port,v1:host:port]", one)
 	}
 	switch {
 	case proto == "" && port == portV2:

@@ -218,7 +218,7 @@ func (b *Backend) cloneCondition(ctx context.Context, site clustermap.Site, r *r
 	}
 	status, err := subvolumes(site, r).CloneStatus(ctx, r.BackendName())
 	if errors.Is(err, fault.NotFound) {
-		return storage.Condition{Abnormal: true, Message: "the volume is being created; the copy has not started"}, nil
+		return storage.Condition{Abnormal: true, Message: "the volume is being created; copying from its source has not started"}, nil
 	}
 	return storage.Condition{Abnormal: true, Message: "the volume is being copied: " + progress(status)}, err
 }

@@ -100,7 +100,8 @@ func Parse(data []byte) ([]Cluster, error) {
 	for i, e := range entries {
 		switch {
 		case !volumeid.ValidCluster(storage.ClusterID(e.ClusterID)):
-			return nil, fault.New(fault.Invalid, "cluster map entry %d: clusterID %q: want 1 to 40 letters, digits, '-' or '_'", i+1, e.ClusterID)
+			return nil, fault.New(fault.Invalid, "cluster map entry %d has the invalid clusterID %q: use 1 to 40 letters, digits, '-' or '_'",
+				i+1, e.ClusterID)
 		case seen[e.ClusterID]:
 			return nil, fault.New(fault.Invalid, "cluster map entry %d: clusterID %q occurs twice", i+1, e.ClusterID)
 		case len(e.Monitors) == 0:
@@ -135,7 +136,7 @@ func checkAliases(clusters []Cluster, seen map[string]bool) error {
 			switch {
 			case !volumeid.ValidAlias(alias):
 				return fault.New(fault.Invalid,
-					"cluster map: cluster %q: invalid ID %q in cephCSI.clusterIDs: want 1 to 64 letters, digits, '.', '-' or '_'",
+					"cluster %q in the cluster map has the invalid ID %q in cephCSI.clusterIDs: use 1 to 64 letters, digits, '.', '-' or '_'",
 					c.ID, alias)
 			case seen[alias]:
 				return fault.New(fault.Invalid, "cluster map: cluster %q: cephCSI.clusterIDs has %q, which is already in use in the map", c.ID, alias)

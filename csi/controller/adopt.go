@@ -24,7 +24,8 @@ func (s *Server) foreign(id string, cause error) (volumeid.Handle, error) {
 	entry, err := s.Clusters.Cluster(storage.ClusterID(f.Cluster))
 	if err != nil {
 		return volumeid.Handle{}, fault.New(fault.Invalid,
-			`%v; if ceph-csi knows one of these clusters as %q, add this to its entry: "cephCSI": {"clusterIDs": [%q]}`, err, f.Cluster, f.Cluster)
+			`%v; if ceph-csi uses the clusterID %q for one of these clusters, add this to that cluster's entry in the cluster map: "cephCSI": `+
+				`{"clusterIDs": [%q]}`, err, f.Cluster, f.Cluster)
 	}
 	return f.Handle(s.Backend.Driver(), entry.ID), nil
 }
@@ -142,7 +143,7 @@ func (s *Server) adoptable(ctx context.Context, site clustermap.Site, h volumeid
 		return a
 	}
 	if r.State == record.Deleting {
-		a.Refused = "deletion was started but not finished: delete it again, with Holdfast or ceph-csi"
+		a.Refused = "deletion was started but not finished: delete the volume or snapshot again, with Holdfast or ceph-csi"
 	}
 	a.ID, a.Name, a.Bytes, a.Backend, a.Where = r.Handle(site.Entry.ID).String(), r.Name, r.Size, r.BackendName(), r.Context["pool"]
 	if a.Driver == storage.CephFS {

@@ -67,7 +67,7 @@ func (s *Server) mismatchReason(r *record.Record, request *csi.ValidateVolumeCap
 		return ""
 	}
 	if block != r.Block {
-		return fmt.Sprintf("the volume was created with raw block access set to %v", r.Block)
+		return fmt.Sprintf("the volume was created with a different volume mode (raw block: %v)", r.Block)
 	}
 	if given := request.GetVolumeContext(); len(given) > 0 {
 		asked, err := volumeid.ParseContext(given)

@@ -107,13 +107,13 @@ func checkName(name string) error {
 	case name == "":
 		return fault.New(fault.Invalid, "name is missing")
 	case len(name) > maxName:
-		return fault.New(fault.Invalid, "name is %d bytes long; CSI allows at most %d", len(name), maxName)
+		return fault.New(fault.Invalid, "the requested name is %d bytes long; CSI allows at most %d", len(name), maxName)
 	case !utf8.ValidString(name):
 		return fault.New(fault.Invalid, "name is not valid UTF-8")
 	}
 	for _, r := range name {
 		if r < ' ' || r == 0x7f {
-			return fault.New(fault.Invalid, "name %q contains a control character", name)
+			return fault.New(fault.Invalid, "the requested name %q contains a control character", name)
 		}
 	}
 	return nil

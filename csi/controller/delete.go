@@ -78,7 +78,7 @@ func (s *Server) finishDelete(ctx context.Context, site clustermap.Site, held *r
 	if errors.Is(err, fault.Denied) && held.Record.Unmade {
 		// This Ceph user may not create anything in the volume's location. If an earlier call did create something, the orphan search finds
 		// it.
-		s.log(held.Record).Info("removed the record of a volume that was never created", obs.KeyError, err)
+		s.log(held.Record).Info("removed the metadata record of a volume whose creation never finished", obs.KeyError, err)
 		err = nil
 	}
 	if err == nil && held.Record.ReadOnly {

@@ -44,7 +44,7 @@ func (s *Server) fenceNode(ctx context.Context, site clustermap.Site, held *reco
 		}
 		if mounter := note.Value.Unknown; mounter != "" {
 			s.log(held.Record).
-				Warn("the volume is attached to the node by an unidentified client, which can keep writing until the node is powered off",
+				Warn("the volume is attached to the node by an unidentified Ceph client, which can keep writing until the node is powered off",
 					obs.KeyNode, node, "mounter", mounter)
 		}
 		// The node is still attaching and has not used the attachment yet. Changing the note prevents it from ever doing so.

@@ -128,6 +128,6 @@ func (s *Server) flattenVolume(ctx context.Context, site clustermap.Site, key st
 		return nil
 	}
 	held.Record.Depth, held.Record.Flatten = 0, false
-	s.log(r).Info("clone flattened: it no longer shares data")
+	s.log(r).Info("clone flattened: it no longer shares data with its parent")
 	return held.Outcome(held.Finish(work))
 }

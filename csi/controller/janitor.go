@@ -189,7 +189,8 @@ func (s *Server) findLeftoverChores(ctx context.Context) {
 	for _, cluster := range clusters {
 		site, err := s.connect(ctx, cluster.ID, nil)
 		if err != nil {
-			s.Log.Warn("leftovers of earlier controller processes will be cleaned up at the next deletion in this cluster", "cluster", cluster.ID,
+			s.Log.Warn("incomplete volumes left by earlier controller processes will be cleaned up the next time a volume is deleted in this "+
+				"cluster", "cluster", cluster.ID,
 				obs.KeyError, err)
 			continue
 		}
@@ -219,7 +220,7 @@ func (s *Server) clean(ctx context.Context, c *chores) {
 		c.site = s.reconnect(ctx, c.site)
 	}
 	for _, o := range c.lateCreates {
-		s.logChoreError(ctx, s.rollBack(ctx, c.site, o), "roll back a create operation that lost its lease", o.record.Name)
+		s.logChoreError(ctx, s.rollBack(ctx, c.site, o), "roll back a volume or snapshot creation whose lock expired", o.record.Name)
 	}
 	for _, handle := range c.relieve {
 		keys, err := s.clonesOf(ctx, c.site, handle)

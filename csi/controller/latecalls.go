@@ -144,7 +144,7 @@ func (s *Server) rollBack(ctx context.Context, site clustermap.Site, c creation)
 	}
 	switch {
 	case c.failed >= maxFailedChecks:
-		s.Log.Warn("stopped searching for the leftovers of a create operation that lost its lease: see `holdfast volume orphans`",
+		s.Log.Warn("stopped searching for data left by a create operation whose lock expired: check `holdfast volume orphans`",
 			obs.KeyDriver, s.Backend.Driver(), obs.KeyName, c.record.Name, obs.KeyVolume, c.record.BackendName(), obs.KeyError, err)
 	case c.checks < lateCheckCount:
 		s.retry(site, err, func() { s.janitor.addLateCreate(site, c) })

@@ -203,7 +203,7 @@ func (s *Server) unrecordedOrphans(ctx context.Context, v *survey, surveys []*su
 		o := s.orphanOf(v, h)
 		switch node := users[h.Incarnation]; {
 		case len(problems) > 0:
-			o.Kept = "it may still have a record, because the search was incomplete: " + problems[0]
+			o.Kept = "it may not be an orphan: the search for its volume record was incomplete: " + problems[0]
 		case len(h.Clients) > 0:
 			o.Kept = "clients have it open: " + strings.Join(h.Clients, ", ")
 		case node != "":
@@ -238,12 +238,12 @@ func (s *Server) orphanOf(v *survey, h *record.Holding) orphan {
 	case record.HoldingSnapshot:
 		o.Kind, o.Name, o.Effect = volumeapi.OrphanSnapshot, h.Of+"@"+h.Name, "removes the snapshot; volumes created from it are not affected"
 	case record.HoldingTrash:
-		o.Kind, o.Why, o.Effect = volumeapi.OrphanTrash, "it is in the trash, and the background cleanup has not removed it yet",
+		o.Kind, o.Why, o.Effect = volumeapi.OrphanTrash, "the image is in the RBD trash, and the background cleanup has not removed it yet",
 			"frees its space"
 	default:
 		switch {
 		case h.Broken:
-			o.Kind, o.Why, o.Effect = volumeapi.OrphanName, "it is listed but cannot be opened: its creation or removal was interrupted",
+			o.Kind, o.Why, o.Effect = volumeapi.OrphanName, "the image is listed but cannot be opened: its creation or removal was interrupted",
 				"removes the stale name"
 		case o.Driver == storage.CephFS:
 			o.Kind, o.Effect = volumeapi.OrphanSubvolume, "deletes the subvolume and all files in it; its snapshots are kept"
@@ -319,11 +319,13 @@ func (s *Server) staleness(
 ) (reason, effect string, err error) {
 	switch r := k.record; {
 	case all.lost(r):
-		return "its group snapshot no longer exists", "removes the snapshot and its record; volumes created from it are not affected", nil
+		return "its group snapshot no longer exists", "removes the snapshot and its metadata record; volumes created from it are not affected",
+			nil
 	case r.GroupSnapshot != "" || r.Kind == record.KindGroup && r.State == record.Ready:
 		return "", "", nil // a group's snapshot is deleted with the group's record
 	case r.State == record.Creating:
-		return "its creation was started and never finished", "removes the incomplete data and the record; a new request creates it again",
+		return "its creation was started and never finished",
+			"removes the incomplete data and its metadata record; a new request creates the volume or snapshot again",
 			nil
 	case r.State == record.Deleting:
 		return "its deletion was started and never finished", "finishes the deletion" + foreignLoss(r), nil
@@ -335,7 +337,7 @@ func (s *Server) staleness(
 		return "", "", err
 	}
 	return k.record.BackendName() + " is missing: it was removed outside of Holdfast, and its data is lost",
-		"removes the record; also delete any PersistentVolume or VolumeSnapshotContent that names it", nil
+		"removes the metadata record; also delete any PersistentVolume or VolumeSnapshotContent that refers to it", nil
 }
 
 // foreignLoss describes the data that would be destroyed by finishing the deletion of a ceph-csi volume or snapshot. The object may be
@@ -383,7 +385,7 @@ func (s *Server) deleteOrphan(ctx context.Context, o orphan) error {
 func (s *Server) deleteStale(ctx context.Context, k storedRecord) error {
 	lease, err := k.store.Lease(ctx, k.key)
 	if err == nil && lease.Held {
-		return fault.New(fault.Busy, "%s is currently working on this record", lease.Holder)
+		return fault.New(fault.Busy, "the controller %s is currently working on this volume or snapshot", lease.Holder)
 	}
 	if err == nil {
 		_, err = flight.Do(ctx, s.flights, k.key, func(ctx context.Context) (struct{}, error) { return struct{}{}, s.undoStale(ctx, k) })
@@ -402,7 +404,7 @@ func (s *Server) undoStale(ctx context.Context, k storedRecord) error {
 	defer held.Release(ctx)
 	r := held.Record
 	if r.Incarnation != k.record.Incarnation || r.State != k.record.State {
-		return fault.New(fault.Aborted, "another request resumed the operation: the record's state is now %s", r.State)
+		return fault.New(fault.Aborted, "another request resumed the operation: the volume or snapshot is now in the state %s", r.State)
 	}
 	if reason := whyNotDelete(r); reason != "" {
 		return fault.New(fault.Busy, "%s", reason)

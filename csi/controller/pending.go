@@ -83,7 +83,7 @@ func unreachableAdvice(err error) string {
 	case errors.Is(err, fault.Denied):
 		return "the monitors rejected the controller's Ceph user: compare --credentials-dir with `ceph auth ls`"
 	case errors.Is(err, fault.NotFound):
-		return "give the controller its own credentials for that cluster (--credentials-dir)"
+		return "give the CSI controller its own credentials for that cluster (--credentials-dir)"
 	default:
 		return "check that the cluster's monitors are running and are reachable from here: `holdfast status`, `ceph -s`; " +
 			"pending requests then continue automatically"
@@ -96,13 +96,13 @@ func (s *Server) refusalReason(f refusal) volumeapi.Reason {
 	r := volumeapi.Reason{What: fmt.Sprintf("the last request, %s ago, failed: %v", ago, f.err)}
 	switch {
 	case errors.Is(f.err, fault.Invalid):
-		r.Next = "correct the claim or the StorageClass (its parameters are immutable, so create another), then recreate the claim"
+		r.Next = "correct the claim, or create a corrected StorageClass (parameters cannot be edited); then recreate the claim"
 	case errors.Is(f.err, fault.Exhausted):
 		r.Next = "add OSDs or delete volumes; the request is retried automatically"
 	case errors.Is(f.err, fault.Denied):
-		r.Next = "check the Secret that the StorageClass names, and the user's caps (docs/ceph-users.md)"
+		r.Next = "check the Secret that the StorageClass refers to, and the user's caps (docs/ceph-users.md)"
 	case errors.Is(f.err, fault.NotFound):
-		r.Next = "the source no longer exists: specify another source"
+		r.Next = "the source volume or snapshot no longer exists: specify another source"
 	case errors.Is(f.err, fault.Exists):
 		r.Next = "delete the existing volume with that name first, or choose another name"
 	case isTransient(f.err):
@@ -141,14 +141,14 @@ func (s *Server) explainUnfinished(ctx context.Context, k storedRecord, lease ce
 	r := k.record
 	what, _ := s.work(ctx, k)
 	if lease.Held {
-		add(fmt.Sprintf("it is %s (handled by %s)",
+		add(fmt.Sprintf("it is %s (handled by the controller %s)",
 			what.What, lease.Holder), "wait: the operation will continue automatically, even if that controller fails")
 		return
 	}
 	text := fmt.Sprintf("it is %s, and no controller has worked on it since %s", what.What, lease.Changed.UTC().Format(time.RFC3339))
 	next := "the provisioner retries automatically within minutes"
 	if s.Now().Sub(lease.Changed) >= orphanMinAge {
-		next = "check that the provisioner is running; if the volume is no longer needed: `holdfast volume orphans --delete`"
+		next = "check that the provisioner is running; if the volume is no longer needed, run `holdfast volume orphans --delete`"
 	}
 	add(text, next)
 	for _, f := range s.refused.all() {
@@ -175,13 +175,13 @@ func (s *Server) explainReady(ctx context.Context, k storedRecord, add func(what
 		p := r.Published[n]
 		next := ""
 		if strings.HasPrefix(p.Mode, "SINGLE_NODE") {
-			next = "another node can use the volume after that node releases it: delete the pod there, or, if the node is dead, " +
+			next = "the volume must be detached from its current node before another node can use it. Delete the pod there; if the node is dead, " +
 				"taint it with node.kubernetes.io/out-of-service"
 		}
-		add(fmt.Sprintf("the volume is published to node %s as %s since %s", n, p.Mode, p.Since.UTC().Format(time.RFC3339)), next)
+		add(fmt.Sprintf("the volume is published to node %s with access mode %s since %s", n, p.Mode, p.Since.UTC().Format(time.RFC3339)), next)
 	}
 	if fenced := r.Fenced(); fenced != "" {
-		add(fenced, "other nodes can use the volume; the fence is lifted automatically when the node is back and has released the volume")
+		add(fenced, "other nodes can use the volume; the fenced node is unblocked automatically when it is back and has detached the volume")
 	}
 	if r.Flatten {
 		add("the volume is being flattened in the background and can be used meanwhile", "")

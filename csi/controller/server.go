@@ -183,7 +183,7 @@ func (s *Server) evicting(site clustermap.Site, store *record.Store) *record.Sto
 		return s.evictions.once(string(site.Entry.ID)+" "+string(client), s.Now(), func() error {
 			err := record.Evict(ctx, site.Cluster, client)
 			if err == nil {
-				s.Log.Info("fenced a controller that lost its lease", obs.KeyDriver, s.Backend.Driver(), "client", client)
+				s.Log.Info("blocklisted another CSI controller whose lock on a volume had expired", obs.KeyDriver, s.Backend.Driver(), "client", client)
 			}
 			return err
 		})
@@ -237,7 +237,7 @@ func (s *Server) find(ctx context.Context, h volumeid.Handle, secrets map[string
 // and a name may have been reused.
 func checkHandle(r *record.Record, h volumeid.Handle) error {
 	if r.Incarnation != h.Incarnation || !ofCluster(r, h.Cluster) {
-		return fault.New(fault.NotFound, "%s %s no longer exists; its name %q was reused", r.Kind, h, r.Name)
+		return fault.New(fault.NotFound, "%s %s no longer exists; its name %q now belongs to a newer one", r.Kind, h, r.Name)
 	}
 	return nil
 }

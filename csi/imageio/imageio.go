@@ -119,7 +119,7 @@ func (s *Server) cluster(id storage.ClusterID) (clustermap.Cluster, error) {
 	}
 	list, err := s.clusters.Clusters()
 	if err == nil && len(list) != 1 {
-		err = fault.New(fault.Invalid, "the cluster map has %d clusters: specify one", len(list))
+		err = fault.New(fault.Invalid, "the cluster map has %d clusters: specify one by its clusterID", len(list))
 	}
 	if err != nil {
 		return clustermap.Cluster{}, err
@@ -224,7 +224,7 @@ func (s *Server) with(id string, fn func(*session) error) error {
 	s.mu.Unlock()
 	if !ok {
 		// Unavailable makes the caller start a new session and resume.
-		return fault.New(fault.Unavailable, "the session has expired: start a new one")
+		return fault.New(fault.Unavailable, "the import or export session has expired: start a new one")
 	}
 	defer found.calls.Done()
 	return fn(found)

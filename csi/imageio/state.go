@@ -21,7 +21,8 @@ func readState(ctx context.Context, images ceph.Images, name string) (*volumeapi
 	}
 	var state volumeapi.Import
 	if err := json.Unmarshal([]byte(pairs[stateKey]), &state); err != nil {
-		return nil, fault.New(fault.Precondition, "image %s: its import record (%s) cannot be read: remove the image, and import again",
+		return nil, fault.New(fault.Precondition,
+			"image %s: its import progress metadata (%s) cannot be read: remove the image, and import again",
 			name, stateKey)
 	}
 	return &state, nil

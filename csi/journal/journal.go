@@ -132,8 +132,8 @@ func (j *Journal) Read(ctx context.Context, kind Kind, pool int64, uuid string) 
 	}
 	e.Name = pairs[kind.name]
 	if e.Name == "" {
-		return nil, fault.New(fault.Precondition, "ceph-csi's journal entry %s in pool %s has no name: either its creation was interrupted, "+
-			"or the name is stored in a journal pool that this Ceph user is not allowed to read (docs/ceph-users.md)", object, j.pools[pool])
+		return nil, fault.New(fault.Precondition, "ceph-csi's journal entry %s in pool %s has no name. Either its creation was interrupted, or "+
+			"the name is stored in a journal pool that this Ceph user is not allowed to read (docs/ceph-users.md)", object, j.pools[pool])
 	}
 	e.Image, e.ImageID, e.Source = pairs[keyImage], pairs[keyImageID], pairs[keySource]
 	if e.Image == "" {
@@ -213,7 +213,7 @@ func (j *Journal) Confirm(ctx context.Context, kind Kind, e *Entry) (bool, error
 		return false, err
 	}
 	if now.Name != e.Name || now.Image != e.Image || now.Source != e.Source || e.ImageID != "" && now.ImageID != e.ImageID {
-		return false, fmt.Errorf("%w: the entry for %s now has name %q and image %s, but had name %q and image %s",
+		return false, fmt.Errorf("%w: ceph-csi's journal entry for %s now has name %q and image %s, but had name %q and image %s",
 			ErrDiffers, e.Handle, now.Name, now.Image, e.Name, e.Image)
 	}
 	value, err := j.directoryValue(ctx, kind, e)

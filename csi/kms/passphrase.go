@@ -61,7 +61,8 @@ func (p passphrase) Unwrap(_ context.Context, wrapped string) (storage.Secret, e
 		return storage.Secret{}, fault.New(fault.Precondition, "the wrapped key is damaged")
 	}
 	if data[0] != wrapVersion {
-		return storage.Secret{}, fault.New(fault.Precondition, "the wrapped key has format version %d, but this Holdfast supports version %d",
+		return storage.Secret{}, fault.New(fault.Precondition,
+			"the volume's wrapped key has format version %d, but this Holdfast supports version %d",
 			data[0], wrapVersion)
 	}
 	salt, rest := data[1:1+saltSize], data[1+saltSize:]
@@ -74,7 +75,7 @@ func (p passphrase) Unwrap(_ context.Context, wrapped string) (storage.Secret, e
 	}
 	key, err := aead.Open(nil, rest[:aead.NonceSize()], rest[aead.NonceSize():], purpose)
 	if err != nil {
-		return storage.Secret{}, fault.New(fault.Denied, "the passphrase does not decrypt the wrapped key")
+		return storage.Secret{}, fault.New(fault.Denied, "the passphrase does not decrypt the volume's wrapped key")
 	}
 	return storage.NewSecret(string(key)), nil
 }

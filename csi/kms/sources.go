@@ -29,8 +29,8 @@ func (s secrets) backends() ([]Backend, error) {
 }
 
 func (secrets) lookFor() string {
-	return fmt.Sprintf("The key was wrapped with a different passphrase: find that passphrase in backups of the Secret and add it as %q, "+
-		"or restore the old value", OldPassphrase)
+	return fmt.Sprintf("The volume's key was wrapped with a different passphrase: find that passphrase in backups of the Secret and add it "+
+		"as %q, or restore the old value", OldPassphrase)
 }
 
 // file is a KMS that reads the passphrase from a file. An optional second file, named with oldSuffix, contains the previous passphrase.
@@ -44,7 +44,7 @@ func parseFile(entry []byte) (source, error) {
 		return nil, err
 	}
 	if e.Path == "" {
-		return nil, fault.New(fault.Invalid, "the KMS entry has no path")
+		return nil, fault.New(fault.Invalid, "the entry in kms.json has no path")
 	}
 	return file{e.Path}, nil
 }
@@ -59,7 +59,7 @@ func (f file) backends() ([]Backend, error) {
 }
 
 func (f file) lookFor() string {
-	return fmt.Sprintf("The key was wrapped with a different passphrase: find that passphrase in backups of %s and put it into %s, "+
+	return fmt.Sprintf("The volume's key was wrapped with a different passphrase: find that passphrase in backups of %s and put it into %s, "+
 		"or restore the old value", f.path, f.path+oldSuffix)
 }
 

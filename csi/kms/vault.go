@@ -64,9 +64,9 @@ func parseVault(entry []byte) (source, error) {
 	case address.Scheme != "https" && address.Hostname() != "127.0.0.1" && address.Hostname() != "::1":
 		return nil, fault.New(fault.Invalid, "address %q must use https: volume keys are not sent to another machine unencrypted", e.Address)
 	case e.Key == "":
-		return nil, fault.New(fault.Invalid, "the KMS entry does not specify a key of Vault's transit engine")
+		return nil, fault.New(fault.Invalid, "the entry in kms.json does not specify a key of Vault's transit engine")
 	case (e.TokenFile == "") == (e.Role == ""):
-		return nil, fault.New(fault.Invalid, "the KMS entry needs either a tokenFile or a role to log in as, but not both")
+		return nil, fault.New(fault.Invalid, "the entry in kms.json needs either a tokenFile or a role to log in as, but not both")
 	}
 	client, err := e.connect()
 	if err != nil {

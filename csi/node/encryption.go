@@ -17,8 +17,9 @@ func (s *Server) volumeKey(ctx context.Context, st *staging) (storage.Secret, er
 	}
 	var wrapped kms.Wrapped
 	if err := json.Unmarshal([]byte(meta[kms.ImageMetadata]), &wrapped); err != nil {
-		return storage.Secret{}, fault.New(fault.Precondition, "image %s/%s should be encrypted, but the wrapped key was removed from its "+
-			"metadata %q outside of Holdfast; the volume's record still has a copy of the key", st.context.Pool, st.context.Image, kms.ImageMetadata)
+		return storage.Secret{}, fault.New(fault.Precondition, "image %s/%s should be encrypted, but its wrapped key (metadata entry %q) was "+
+			"removed outside of Holdfast; the controller's record of the volume still has a copy of the key",
+			st.context.Pool, st.context.Image, kms.ImageMetadata)
 	}
 	return s.cfg.KMS.Keyring(st.secrets).Unwrap(ctx, wrapped)
 }

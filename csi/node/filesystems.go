@@ -133,7 +133,7 @@ func (f *filesystems) make(ctx context.Context, device, fs, options string, forc
 		}
 		cmd.Args = append(cmd.Args, f.compatOptions(ctx, kernelVersion(), options)...)
 	default:
-		return fault.New(fault.Invalid, "file system %q: want ext4 or xfs", fs)
+		return fault.New(fault.Invalid, "the file system must be ext4 or xfs, not %q", fs)
 	}
 	cmd.Args = append(append(cmd.Args, strings.Fields(options)...), device)
 	if _, err := f.run.Run(ctx, cmd); err != nil {

@@ -128,7 +128,7 @@ var _ csi.NodeServer = (*Server)(nil)
 func New(cfg Config) (*Server, error) {
 	switch {
 	case cfg.NodeID == "" || len(cfg.NodeID) > 192-len(fence.NodePrefix):
-		return nil, fault.New(fault.Invalid, "node id %q: want 1 to %d bytes", cfg.NodeID, 192-len(fence.NodePrefix))
+		return nil, fault.New(fault.Invalid, "the node ID %q must be 1 to %d bytes long", cfg.NodeID, 192-len(fence.NodePrefix))
 	case cfg.Driver == storage.RBD && cfg.Devices == nil, cfg.Driver == storage.CephFS && cfg.Directories == nil:
 		return nil, fault.New(fault.Invalid, "driver %s has no attacher", cfg.Driver)
 	case cfg.Driver != storage.RBD && cfg.Driver != storage.CephFS:

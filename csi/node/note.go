@@ -43,12 +43,13 @@ func (s *Server) announce(ctx context.Context, st *staging) error {
 	notes := fence.Notes(st.conn)
 	old, err := notes.Read(ctx, s.noteName(st.volume))
 	if errors.Is(err, fault.Denied) {
-		s.cfg.Log.Warn("this node cannot be fenced: give its Ceph user the caps to write attachment records (docs/ceph-users.md)", obs.KeyVolume,
+		s.cfg.Log.Warn("this node cannot be fenced: give its Ceph user the caps to record which volumes it has attached (docs/ceph-users.md)",
+			obs.KeyVolume,
 			st.volume, obs.KeyError, err)
 		return nil
 	}
 	if err != nil {
-		return fmt.Errorf("read this node's attachment record: %w", err)
+		return fmt.Errorf("read the Ceph object that records this node's attachment of the volume: %w", err)
 	}
 	if old != nil && old.Value.Fenced != nil && old.Value.Publication != "" && old.Value.Publication == st.publication {
 		return fault.New(fault.Precondition, "the volume was forcibly unpublished from this node at %s: publish it to this node again first",
@@ -60,7 +61,7 @@ func (s *Server) announce(ctx context.Context, st *staging) error {
 	}
 	st.fenced = note.Fenced != nil && len(note.Clients) > 0
 	if st.note, err = notes.Write(ctx, s.noteName(st.volume), old, note); err != nil {
-		return fmt.Errorf("record that the volume is attached: %w", err)
+		return fmt.Errorf("record in Ceph that the volume is attached: %w", err)
 	}
 	return nil
 }
@@ -89,7 +90,8 @@ func (s *Server) claim(ctx context.Context, st *staging, mounter string, client 
 	}
 	var err error
 	if st.note, err = fence.Notes(st.conn).Write(ctx, s.noteName(st.volume), st.note, note); err != nil {
-		return fmt.Errorf("record the client %s (the volume may have been unpublished from this node in the meantime): %w", client, err)
+		return fmt.Errorf("record this node's Ceph client %s (the volume may have been unpublished from this node in the meantime): %w",
+			client, err)
 	}
 	return nil
 }
@@ -258,7 +260,7 @@ func (s *Server) settle(ctx context.Context, volume string, now time.Time) error
 // settleLater calls settle, and schedules a sweep if that fails.
 func (s *Server) settleLater(ctx context.Context, volume string, now time.Time) {
 	if err := s.settle(ctx, volume, now); err != nil {
-		s.cfg.Log.Info("cannot record the detachment now; will retry", obs.KeyVolume, volume, obs.KeyError, err)
+		s.cfg.Log.Info("cannot record in Ceph that the volume was detached; will retry", obs.KeyVolume, volume, obs.KeyError, err)
 		s.unsettled.Store(true)
 	}
 }
@@ -271,7 +273,7 @@ func (s *Server) Run(ctx context.Context) error {
 	for {
 		if s.unsettled.Swap(false) {
 			if err := s.Sweep(ctx); err != nil && ctx.Err() == nil {
-				s.cfg.Log.Debug("cannot check the attachment records now; will retry", obs.KeyError, err)
+				s.cfg.Log.Debug("cannot check in Ceph which volumes are recorded as attached to this node; will retry", obs.KeyError, err)
 				s.unsettled.Store(true)
 			}
 		}

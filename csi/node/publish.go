@@ -53,7 +53,8 @@ func (s *Server) publish(ctx context.Context, volume, staging, target string, c 
 	case v == nil || v.Staging != staging:
 		return fault.New(fault.Precondition, "the volume is not staged at %s", staging)
 	case v.Block != c.block:
-		return fault.New(fault.Precondition, "the volume is staged with block: %t, but the request has block: %t", v.Block, c.block)
+		return fault.New(fault.Precondition, "the volume mode differs: the volume is staged with block=%t, but the request has block=%t",
+			v.Block, c.block)
 	}
 	want.ReadOnly = want.ReadOnly || v.ReadOnly
 	if err := s.prepareForUse(ctx, v); err != nil {
@@ -94,7 +95,7 @@ func (s *Server) checkTargetConflict(v *staged, target string, c access, want pu
 		}
 		if v.Block && other.ReadOnly != want.ReadOnly && !v.ReadOnly {
 			return fault.New(fault.Precondition,
-				"the raw device is published at %s (read-only: %t): all publications of a device must have the same read-only setting",
+				"the raw device is published at %s (read-only: %t): all target paths of a device must have the same read-only setting",
 				path, other.ReadOnly)
 		}
 	}

@@ -228,7 +228,7 @@ func (s *Server) checkStaged(ctx context.Context, v *staged) error {
 	case at == nil:
 		return attach.Lost("nothing is mounted on %s", v.Staging)
 	case v.Device != nil && at.Source != v.Device.Path:
-		return attach.Lost("%s is mounted on %s, not %s", at.Source, v.Staging, v.Device.Path)
+		return attach.Lost("device %s is mounted on %s, not %s", at.Source, v.Staging, v.Device.Path)
 	}
 	return s.checkResponds(ctx, v.Staging)
 }
@@ -286,7 +286,8 @@ func (s *Server) stageDirectory(ctx context.Context, st *staging, v *staged) err
 func (s *Server) claimDirectory(ctx context.Context, st *staging, m attach.Mount) error {
 	client, err := s.cfg.Directories.Client(ctx, m)
 	if err == nil && client == "" {
-		s.cfg.Log.Warn("the kernel does not report its client's address: this mount cannot be fenced", obs.KeyVolume, st.volume)
+		s.cfg.Log.Warn("the kernel does not report the address of its Ceph client, so this mount cannot be fenced if the node fails",
+			obs.KeyVolume, st.volume)
 	}
 	if err != nil {
 		return err

@@ -45,5 +45,5 @@ func (r Rules) Check(parameters map[string]string) error {
 
 // Refuse returns the error for a value that is not allowed.
 func Refuse(name, value, want string) error {
-	return fault.New(fault.Invalid, "parameter %q: value %q: want %s", name, value, want)
+	return fault.New(fault.Invalid, "parameter %q has the invalid value %q: expected %s", name, value, want)
 }

@@ -38,7 +38,8 @@ func (b *Backend) CheckKey(ctx context.Context, site clustermap.Site, r *record.
 			return err
 		}
 		if other.Reveal() != key.Reveal() {
-			return fault.New(fault.Precondition, "the key in the image's metadata differs from the key in the volume's record")
+			return fault.New(fault.Precondition,
+				"the wrapped key in the RBD image's metadata differs from the copy in the controller's record of the volume")
 		}
 	}
 	image, err := images.Open(ctx, r.BackendName(), "")

@@ -146,8 +146,8 @@ func (b *Backend) tooDeep(ctx context.Context, from source, r *record.Record) er
 			"automatically: unmount the source on all nodes and run `rbd flatten` on its image, or copy its files to a new volume", depth-1)
 	}
 	if depth > hardDepth {
-		return fault.New(fault.Unavailable, "the source already has %d parent images and is being flattened (if it has the deep-flatten "+
-			"feature); this request continues afterwards", depth-1)
+		return fault.New(fault.Unavailable, "the source already has %d parent images and is being flattened first (this needs the deep-flatten "+
+			"feature); the request continues afterwards", depth-1)
 	}
 	r.Depth = depth
 	return nil

@@ -117,7 +117,7 @@ func renameToTombstone(ctx context.Context, images ceph.Images, r *record.Record
 func users(ctx context.Context, images ceph.Images, name string) string {
 	watchers, err := images.Watchers(ctx, name)
 	if err != nil || len(watchers) == 0 {
-		return "a client had it open a moment ago"
+		return "a client had the image open a moment ago"
 	}
 	addresses := make([]string, len(watchers))
 	for i, w := range watchers {

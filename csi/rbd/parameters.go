@@ -84,7 +84,7 @@ func (b *Backend) Check(parameters map[string]string) error {
 		return err
 	}
 	if parameters["pool"] == "" {
-		return fault.New(fault.Invalid, `parameter "pool" is missing: name the RBD pool for the volumes`)
+		return fault.New(fault.Invalid, `parameter "pool" is missing: set it to the RBD pool for the volumes`)
 	}
 	_, err := specOf(parameters)
 	return err
@@ -94,9 +94,9 @@ func (b *Backend) Check(parameters map[string]string) error {
 // removes a journaled image whose creation was interrupted. Only rbd-mirror needs a journal.
 func refuseJournaling(parameters map[string]string) error {
 	if slices.Contains(split(parameters["imageFeatures"]), "journaling") {
-		return fault.New(fault.Invalid, `parameter "imageFeatures": journaling is not supported: removing an image with a journal whose `+
-			`creation was interrupted crashes Ceph's library, `+
-			"which interrupts the service for all volumes; remove the feature (only mirroring needs it, which this driver does not support)")
+		return fault.New(fault.Invalid, `parameter "imageFeatures": journaling is not supported; remove that feature. Only mirroring needs it, `+
+			"which this driver does not support. Deleting a partly created image with a journal crashes Ceph's library, which would interrupt the "+
+			"service for all volumes")
 	}
 	return nil
 }

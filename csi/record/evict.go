@@ -30,7 +30,7 @@ func Evict(ctx context.Context, c ceph.Cluster, client ceph.ClientAddress) error
 		return nil
 	}
 	if err != nil {
-		return fmt.Errorf("fence the controller that lost its lease: %w", err)
+		return fmt.Errorf("blocklist the CSI controller whose lock expired: %w", err)
 	}
 	pools, err := c.Pools(ctx)
 	if err != nil {

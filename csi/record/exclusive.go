@@ -46,7 +46,7 @@ func Alone(ctx context.Context, c ceph.Cluster, w Work, work func(context.Contex
 	case errors.Is(err, context.DeadlineExceeded) && ctx.Err() == nil:
 		return false, nil
 	case err != nil:
-		return false, fmt.Errorf("take the lease %s on %s: %w", w.Name, w.Object, err)
+		return false, fmt.Errorf("acquire the lock %s on %s: %w", w.Name, w.Object, err)
 	}
 	kept, keeper := ceph.Keep(ctx, w.Objects, w.Object, lease)
 	err = work(kept)

@@ -168,7 +168,7 @@ func (r *Record) BackendName() string {
 var ErrUnsure = fault.New(fault.Aborted, "an earlier call was interrupted and may have left incomplete data; retry")
 
 // ErrMissing reports that a record's object does not exist in Ceph.
-var ErrMissing = fault.New(fault.NotFound, "the record's image or subvolume is missing")
+var ErrMissing = fault.New(fault.NotFound, "the RBD image or subvolume that the volume record refers to is missing")
 
 // Presence returns nil if the object exists, ErrMissing if it does not, and err if that is unknown.
 func Presence(exists bool, err error) error {
@@ -259,7 +259,7 @@ func decode(key string, data []byte) (*Record, error) {
 		return nil, fault.New(fault.Precondition, "record %s: %w: %w", key, errDamaged, err)
 	}
 	if r.Version != 1 {
-		return nil, fault.New(fault.Precondition, "record %s: %w: it has format version %d, but this Holdfast supports version 1",
+		return nil, fault.New(fault.Precondition, "volume record %s: %w: it has format version %d, but this Holdfast supports version 1",
 			key, errDamaged, r.Version)
 	}
 	return &r, nil

@@ -103,7 +103,7 @@ func (s *Store) Hold(ctx context.Context, key string) (work context.Context, hel
 		select {
 		case <-time.After(contentionPause):
 		case <-ctx.Done():
-			return nil, nil, fmt.Errorf("wait for record %s, held by another controller: %w", key, ctx.Err())
+			return nil, nil, fmt.Errorf("wait for the volume record %s, which another controller has locked: %w", key, ctx.Err())
 		}
 	}
 	work, keeper := ceph.Keep(ctx, s.objects, key, lease)
@@ -127,7 +127,7 @@ func (h *Held) Save(ctx context.Context) error {
 // removed converts the error for a missing record into fault.Aborted: another controller took over the lease and removed the record.
 func (h *Held) removed(err error) error {
 	if errors.Is(err, fault.NotFound) {
-		return fault.New(fault.Aborted, "record %s was removed by another controller: %v", h.key, err)
+		return fault.New(fault.Aborted, "volume record %s was removed by another controller: %v", h.key, err)
 	}
 	return err
 }

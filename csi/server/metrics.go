@@ -45,7 +45,7 @@ func NewMetrics(version string, mapError func() error) *Metrics {
 			Name: "holdfast_csi_calls_in_flight", Help: "CSI calls in progress.",
 		}, []string{"driver", "method"}),
 		attach: prometheus.NewHistogramVec(prometheus.HistogramOpts{
-			Name: "holdfast_csi_attach_seconds", Help: "How long attaching a volume to the node took, by attacher.",
+			Name: "holdfast_csi_attach_seconds", Help: "Time taken to attach a volume to the node, by attach method.",
 			Buckets: prometheus.ExponentialBuckets(0.01, 2, 13),
 		}, []string{"driver", "attacher", "code"}),
 		mkfs: prometheus.NewHistogramVec(prometheus.HistogramOpts{
@@ -54,7 +54,7 @@ func NewMetrics(version string, mapError func() error) *Metrics {
 		}, []string{"fs", "code"}),
 	}
 	m.fences = prometheus.NewCounterVec(prometheus.CounterOpts{
-		Name: "holdfast_csi_fences_total", Help: "Node fences that were set and lifted.",
+		Name: "holdfast_csi_fences_total", Help: "Number of times that a node was fenced or unfenced.",
 	}, []string{"driver", "change"})
 	m.reclaims = prometheus.NewCounterVec(prometheus.CounterOpts{
 		Name: "holdfast_csi_reclaims_total", Help: "Space reclaim operations on volumes (trim, sparsify), by gRPC code.",
@@ -63,14 +63,15 @@ func NewMetrics(version string, mapError func() error) *Metrics {
 		Name: "holdfast_csi_reclaimed_bytes_total", Help: "Bytes that were freed by trim and sparsify.",
 	}, []string{"driver", "how"})
 	m.orphans = prometheus.NewGaugeVec(prometheus.GaugeOpts{
-		Name: "holdfast_csi_orphans", Help: "Orphans that the last search found (holdfast volume orphans).",
+		Name: "holdfast_csi_orphans", Help: "Number of orphaned images, snapshots and volume records found by the last search (holdfast volume " +
+			"orphans).",
 	}, []string{"driver", "kind"})
 	info := prometheus.NewGauge(prometheus.GaugeOpts{
 		Name: "holdfast_build_info", Help: "The running version.", ConstLabels: prometheus.Labels{"version": version},
 	})
 	info.Set(1)
 	stale := prometheus.NewGaugeFunc(prometheus.GaugeOpts{
-		Name: "holdfast_csi_cluster_map_stale", Help: "1 while the cluster map cannot be read and the last good one is in use.",
+		Name: "holdfast_csi_cluster_map_stale", Help: "1 if the cluster map file cannot be read and its last valid version is still in use.",
 	}, func() float64 {
 		if mapError() != nil {
 			return 1

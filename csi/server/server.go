@@ -49,7 +49,7 @@ func Listen(ctx context.Context, endpoint string, log *slog.Logger, metrics *Met
 // is in use.
 func ListenUnix(ctx context.Context, path string) (net.Listener, error) {
 	if !filepath.IsAbs(path) {
-		return nil, fault.New(fault.Invalid, "socket %q: want an absolute path", path)
+		return nil, fault.New(fault.Invalid, "the socket must be an absolute path, not %q", path)
 	}
 	if len(path) > maxSocketPath {
 		return nil, fault.New(fault.Invalid, "socket %q: the path is %d bytes long, but a Unix socket allows at most %d",

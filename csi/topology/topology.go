@@ -42,7 +42,7 @@ type Domain struct {
 // Parse parses the parameter. Its errors are fault.Invalid.
 func Parse(text string) ([]Pool, error) {
 	bad := func(format string, args ...any) ([]Pool, error) {
-		return nil, fault.New(fault.Invalid, "parameter %q: "+format+"; want a list such as "+
+		return nil, fault.New(fault.Invalid, "parameter %q: "+format+"; expected a list such as "+
 			`[{"poolName":"rbd-a","domainSegments":[{"domainLabel":"zone","value":"a"}]}]`, append([]any{Parameter}, args...)...)
 	}
 	decoder := json.NewDecoder(strings.NewReader(text))
@@ -52,7 +52,7 @@ func Parse(text string) ([]Pool, error) {
 		return bad("%v", err)
 	}
 	if _, err := decoder.Token(); !errors.Is(err, io.EOF) {
-		return bad("there is extra data after the list")
+		return bad("there is extra data after the JSON list")
 	}
 	if len(pools) == 0 {
 		return bad("no pools are listed")

@@ -62,7 +62,7 @@ func ParseForeign(id string) (Foreign, error) {
 	}
 	length, err := strconv.ParseUint(rest[:4], 16, 16)
 	if err != nil || int(length) != len(id)-foreignFixed || rest[:4] != fmt.Sprintf("%04x", length) {
-		return bad("the cluster ID does not match the length field")
+		return bad("the length of the cluster ID does not match the length field in the volume ID")
 	}
 	cluster, tail := rest[5:5+length], rest[5+length:]
 	if !ValidAlias(cluster) {
@@ -70,11 +70,11 @@ func ParseForeign(id string) (Foreign, error) {
 	}
 	parts := foreignTail.FindStringSubmatch(tail)
 	if parts == nil {
-		return bad("the location or the UUID is malformed")
+		return bad("the pool or file system ID or the UUID is malformed")
 	}
 	location, err := strconv.ParseInt(parts[1], 16, 64)
 	if err != nil {
-		return bad("the location is not a valid hexadecimal id")
+		return bad("the pool or file system ID is not a valid hexadecimal id")
 	}
 	return Foreign{Cluster: cluster, Location: location, UUID: parts[2]}, nil
 }

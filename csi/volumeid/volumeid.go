@@ -91,11 +91,11 @@ func Parse(id string) (Handle, error) {
 	}
 	pool, err := strconv.ParseInt(parts[3], 10, 64)
 	if err != nil || pool < 0 || strconv.FormatInt(pool, 10) != parts[3] {
-		return bad("the pool is not a number")
+		return bad("the pool ID is not a number")
 	}
 	h.Pool = pool
 	if !hexPattern.MatchString(h.NameHash) || !hexPattern.MatchString(h.Incarnation) {
-		return bad("the name hash and the incarnation must be 32 hex digits each")
+		return bad("the last two parts of the volume ID (name hash and unique suffix) must be 32 hex digits each")
 	}
 	return h, nil
 }

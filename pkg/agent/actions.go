@@ -96,7 +96,7 @@ func (a *Agent) planStackChange(ctx context.Context, action overview.Action) (pl
 	change := layout.Change{Add: disks, Connected: true}
 	if action.Verb == overview.PlanReplace {
 		if len(disks) != 1 || !slices.ContainsFunc(s.Layout.Disks, func(d layout.Disk) bool { return d.ID == action.Old }) {
-			return plan.Plan{}, fault.New(fault.Invalid, "select one disk of stack %s, and one free disk to replace it", s.Name)
+			return plan.Plan{}, fault.New(fault.Invalid, "to replace a disk in stack %s, select exactly one of its disks and one free disk", s.Name)
 		}
 		change.Add, change.Replace = nil, []layout.Replacement{{Old: action.Old, New: disks[0]}}
 	}

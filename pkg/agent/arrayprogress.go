@@ -40,7 +40,7 @@ func (m *Monitor) mark(a ArraySight, output string) mark {
 	if err := m.Remember(a.Array); err != nil {
 		now.err = err.Error()
 		if now.err != output {
-			m.Log.Warn("cannot store the event count of an array", obs.KeyName, a.Name, obs.KeyError, err)
+			m.Log.Warn("cannot save the md event count of a RAID array", obs.KeyName, a.Name, obs.KeyError, err)
 		}
 	}
 	return now

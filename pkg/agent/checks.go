@@ -52,8 +52,8 @@ func expiryChecks(ends, now time.Time) []agentapi.Check {
 	return []agentapi.Check{{
 		Code: string(codes.CertificateExpires), Severity: localapi.HealthWarn,
 		Message: "this node's certificate expires at " + ends.Local().Format(time.DateTime),
-		Action: "renew it with holdfast coordinator certificate DIR --ca ... --role agent, and copy the files to the agent's --certs " +
-			"directory; or, once it has expired, start the agent with --join and a new token",
+		Action: "renew the certificate with `holdfast coordinator certificate DIR --ca ... --role agent`, and copy the files to the agent's " +
+			"--certs directory. If it has already expired, you can instead start the agent with --join and a new token",
 	}}
 }
 
@@ -65,7 +65,7 @@ func planChecks(p agentapi.Plan) []agentapi.Check {
 		check.Message = fmt.Sprintf("plan %s cannot be read: %s", p.Plan.ID, p.Error)
 	case p.Status.Phase == executor.Failed:
 		check.Message = fmt.Sprintf("plan %s of %s has stopped: %s", p.Plan.ID, p.Plan.Subject, p.Status.Error)
-		check.Action = fmt.Sprintf("fix the cause, then holdfast plan resume %s; if that is impossible: holdfast plan abandon %s",
+		check.Action = fmt.Sprintf("fix the cause, then run holdfast plan resume %s; if the cause cannot be fixed, run holdfast plan abandon %s",
 			shell.Quote(string(p.Plan.ID)), shell.Quote(string(p.Plan.ID)))
 	default:
 		return nil

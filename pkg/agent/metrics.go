@@ -21,13 +21,14 @@ import (
 var (
 	descInfo       = metrics.Describe("holdfast_agent_info", "The running agent.", "node", "version")
 	descGeneration = metrics.Describe("holdfast_disks_generation",
-		"Generation of the disk inventory; increases whenever the node's disks change.")
+		"Version counter of the disk inventory; increases whenever the node's disks change.")
 	descScanned = metrics.Describe("holdfast_disks_scanned_timestamp_seconds", "Time at which the last full scan of the disks finished.")
-	descDisks   = metrics.Describe("holdfast_disks", "Disks of the node, by whether they are free.", "state")
+	descDisks   = metrics.Describe("holdfast_disks", "Number of disks in the node, labelled by whether they are free.", "state")
 	descHealth  = metrics.Describe("holdfast_disk_health",
 		"The health state of a disk (1 for the current state). A disk that is in standby or does not respond keeps its last state.",
 		"disk", "state")
-	descSMART = metrics.Describe("holdfast_disk_smart", "SMART values of a disk: celsius, hours, sectors, errors, percent.", "disk",
+	descSMART = metrics.Describe("holdfast_disk_smart",
+		"SMART values of a disk: temperature, power-on hours, sector and error counts, and percentages.", "disk",
 		"attribute")
 	descRaw   = metrics.Describe("holdfast_disk_smart_raw", "Raw values of the ATA SMART attribute table.", "disk", "id", "name")
 	descArray = metrics.Describe("holdfast_array_state", "The state of a stack's array (1 for the current state): clean, degraded, down.",

@@ -131,7 +131,7 @@ func (a *Agent) abandon(ctx context.Context, e ledger.Entry, token string) error
 		// A hung disk must not block other orders. The plan continues, and can be abandoned again.
 		case <-ctx.Done():
 			a.set(func() { delete(a.refused, e.Plan.ID) })
-			return fmt.Errorf("wait for the run of plan %s to stop: %w", e.Plan.ID, ctx.Err())
+			return fmt.Errorf("wait for plan %s to stop running: %w", e.Plan.ID, ctx.Err())
 		}
 	}
 	err := a.Worker.Abandon(ctx, e.Plan.ID, "abandoned on request")
@@ -190,8 +190,8 @@ func (t *terms) accept(term uint64) error {
 	case term < newest && term == 0:
 		return t.book.Own()
 	case term < newest:
-		return fault.New(fault.Aborted, "leader term %d is older than the current term %d: another leader was elected; "+
-			"if the coordinators were recreated, remove %s and restart the agent", term, newest, t.book.TermFile())
+		return fault.New(fault.Aborted, "the request is from a former coordinator leader: its term %d is older than the current term %d. If "+
+			"the coordinators were recreated, remove %s and restart the agent", term, newest, t.book.TermFile())
 	case term == newest:
 		return nil
 	}

@@ -74,7 +74,7 @@ func (a *Agent) KeepOSDs(ctx context.Context) error {
 			err = nil
 		}
 		if a.isNewError("osds of selected disks", err) {
-			a.Log.Warn("cannot create OSDs on some of the selected disks", obs.KeyError, err)
+			a.Log.Warn("cannot create OSDs on some of the automatically selected disks", obs.KeyError, err)
 		}
 		select {
 		case <-ctx.Done():

@@ -252,7 +252,7 @@ func (a *Agent) proposeOSDs(ctx context.Context) error {
 			continue
 		}
 		if err := a.proposeOSD(ctx, o.ID); err != nil {
-			errs = append(errs, fmt.Errorf("plan the growth of osd.%d: %w", o.ID, err))
+			errs = append(errs, fmt.Errorf("plan the expansion of osd.%d: %w", o.ID, err))
 		}
 	}
 	return errors.Join(errs...)

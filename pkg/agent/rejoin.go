@@ -17,7 +17,7 @@ func (a *Agent) rejoin(ctx context.Context) {
 	for name := range stacks {
 		err := a.Ledger.OfStack(name, func(s stack.Stack) error { return a.complete(ctx, s) })
 		if a.isNewError("disks of "+name, err) {
-			a.Log.Error("cannot re-add a disk to its stack", obs.KeyName, name, obs.KeyError, err)
+			a.Log.Error("cannot re-add a disk to its storage stack", obs.KeyName, name, obs.KeyError, err)
 		}
 	}
 }
@@ -26,7 +26,7 @@ func (a *Agent) rejoin(ctx context.Context) {
 func (a *Agent) complete(ctx context.Context, s stack.Stack) error {
 	back, err := a.Worker.Rejoin(ctx, s)
 	if len(back) > 0 {
-		a.Log.Info("disks are back in their stack and are resyncing", obs.KeyName, s.Name, obs.KeyDevice, strings.Join(back, " "))
+		a.Log.Info("disks were re-added to their storage stack and are resyncing", obs.KeyName, s.Name, obs.KeyDevice, strings.Join(back, " "))
 	}
 	return err
 }

@@ -69,6 +69,6 @@ func (a *Agent) retryPlan(e ledger.Entry) error {
 		return fmt.Errorf("resume plan %s: %w", e.Plan.ID, err)
 	}
 	a.set(func() { delete(a.refused, e.Plan.ID) })
-	a.Log.Info("retrying OSD creation on a selected disk", obs.KeyPlan, e.Plan.ID, obs.KeyError, e.Status.Error)
+	a.Log.Info("retrying OSD creation on an automatically selected disk", obs.KeyPlan, e.Plan.ID, obs.KeyError, e.Status.Error)
 	return nil
 }

@@ -96,13 +96,14 @@ func (s *Selection) whyNot(d storage.Disk, named bool) (reason string, unselecte
 	case failing:
 		return "the disk is blank but failing: see `holdfast disks list --health`", false
 	case !named && s.NeedsApproval(d) && disk.IsByPlace(d.ID):
-		return "the disk is blank and selected, but has no WWN or serial number: approve it, select it by its name in /dev/disk/by-path, " +
-			"or give it a serial number in the virtual machine's settings", true
+		return "the disk is blank and selected, but has no WWN or serial number, so it is not used automatically. Approve it, select it by its " +
+			"name in /dev/disk/by-path, or give it a serial number in the virtual machine's settings", true
 	case !named && s.NeedsApproval(d) && d.ID.OfPart():
 		return "the device is blank and selected, but is not a whole disk: approve it, " +
 			"or specify it as /dev/disk/by-partuuid/UUID or /dev/VG/LV", true
 	case !named && s.NeedsApproval(d):
-		return "the disk is blank and selected, but is on a storage network, where it may be another system's volume: approve it", true
+		return "the disk is blank and selected, but is on a storage network and may belong to another system: approve it if it is safe to use",
+			true
 	case !named && !s.Fits(d):
 		return "the disk is blank, but no selection matches it", true
 	default:
@@ -266,6 +267,6 @@ func (a *Agent) takeDisk(ctx context.Context, d storage.Disk) error {
 		return err
 	}
 	a.set(func() {})
-	a.Log.Info("creating an OSD on a selected disk", obs.KeyDisk, d.ID, obs.KeyPlan, p.ID)
+	a.Log.Info("creating an OSD on an automatically selected disk", obs.KeyDisk, d.ID, obs.KeyPlan, p.ID)
 	return nil
 }

@@ -40,7 +40,7 @@ func LookAtPGs(ctx context.Context, c Cluster) (PGs, error) {
 		} `json:"pg_summary"`
 	}
 	if err := json.Unmarshal(data, &stat); err != nil || len(stat.Summary.ByState) == 0 {
-		return PGs{}, fault.New(fault.Unavailable, "read the PGs' states from %.200q: %w", data, err)
+		return PGs{}, fault.New(fault.Unavailable, "parse the PG states in %.200q: %w", data, err)
 	}
 	var restless []string
 	for _, s := range stat.Summary.ByState {

@@ -78,11 +78,11 @@ func ParseCluster(data []byte) (Cluster, error) {
 		return c, fault.New(fault.Invalid, "cluster file: %w", err)
 	}
 	if c.FSID == "" || len(c.Monitors) == 0 {
-		return c, fault.New(fault.Invalid, "the cluster file has no fsid or no monitors")
+		return c, fault.New(fault.Invalid, "the --cluster file has no fsid or no monitors")
 	}
 	for _, m := range c.Monitors {
 		if m.ID == "" || net.ParseIP(m.Address) == nil {
-			return c, fault.New(fault.Invalid, "cluster file: monitor %q has the address %q, which is not an IP address", m.ID, m.Address)
+			return c, fault.New(fault.Invalid, "in the --cluster file, monitor %q has the address %q, which is not an IP address", m.ID, m.Address)
 		}
 	}
 	return c, nil
@@ -110,7 +110,7 @@ func (c Container) Prepare(ctx context.Context) (command.Cmd, error) {
 	}
 	for _, dir := range []string{config.Paths.Keys(), config.Paths.Run(), config.Paths.Crash(), config.Paths.Data(c.Ref)} {
 		if err := os.MkdirAll(dir, 0o750); err != nil {
-			return command.Cmd{}, fmt.Errorf("create a directory of %s: %w", c.Ref.Name(), err)
+			return command.Cmd{}, fmt.Errorf("create a directory for daemon %s: %w", c.Ref.Name(), err)
 		}
 	}
 	if err := durable.WriteFile(config.Paths.Conf(), []byte(config.PodConf()), 0o644); err != nil {
@@ -123,19 +123,19 @@ func (c Container) Prepare(ctx context.Context) (command.Cmd, error) {
 	switch c.Ref.Kind {
 	case daemon.Mon:
 		if _, err := c.Runner.Run(ctx, config.MonMapCommand()); err != nil {
-			return cmd, fmt.Errorf("write the first monitor map: %w", err)
+			return cmd, fmt.Errorf("write the initial monitor map: %w", err)
 		}
 		if c.Cluster.Formed && !slices.Contains(c.Cluster.Blank, c.Ref.ID) && !Made(config.Paths, c.Ref) {
 			return cmd, fault.New(fault.Precondition,
-				"the store of %s is not in its directory on node %s, and the cluster's data depends on its monitors' stores: restore the directory. "+
-					"If the directory is lost, start the other monitors: as soon as they have a quorum, this monitor is recreated. "+
-					"If most monitors are lost, `kubectl get cephclusters.holdfast.io` shows the next step", c.Ref.Name(), c.Node)
+				"the store of %s is not in its directory on node %s. The cluster's data depends on the monitors' stores, so restore that directory. "+
+					"If it is lost, start the other monitors; this monitor is recreated once they have a quorum. If most monitors are lost, "+
+					"`kubectl get cephclusters.holdfast.io` shows the next step", c.Ref.Name(), c.Node)
 		}
 		if err := MakeMon(ctx, c.Runner, config, c.Ref); err != nil {
 			return cmd, err
 		}
 		if err := os.Chmod(config.Paths.Data(c.Ref), 0o700); err != nil {
-			return cmd, fmt.Errorf("restrict access to the store of %s, which contains all keys: %w", c.Ref.Name(), err)
+			return cmd, fmt.Errorf("restrict access to the monitor store of %s, which contains all keys: %w", c.Ref.Name(), err)
 		}
 		if err := admitRelease(config.Ceph, config.Paths, c.Ref); err != nil {
 			return cmd, err
@@ -183,7 +183,7 @@ func (c Container) config(ctx context.Context) (daemon.Config, error) {
 		return config, fault.New(fault.Invalid, "%s is not one of the cluster's monitors", c.Ref.Name())
 	}
 	if c.Ref.Kind == daemon.Mon && c.own().Restored != c.Restored {
-		return config, fault.New(fault.Unavailable, "the cluster file does not list the restore %s yet", c.Restored)
+		return config, fault.New(fault.Unavailable, "the --cluster file does not list the monitor restore %s yet", c.Restored)
 	}
 	return config, nil
 }
@@ -203,7 +203,7 @@ func (c Cluster) config(ctx context.Context, runner command.Runner) (daemon.Conf
 func (c Container) writeKeys(p daemon.Paths) error {
 	data, err := os.ReadFile(c.Keyring)
 	if err != nil {
-		return fmt.Errorf("read the keyring of %s: %w", c.Ref.Name(), err)
+		return fmt.Errorf("read the keyring of daemon %s: %w", c.Ref.Name(), err)
 	}
 	name := c.Ref.Entity()
 	if c.Ref.Kind == daemon.Mon {

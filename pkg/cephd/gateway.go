@@ -54,7 +54,7 @@ func MakeStore(ctx context.Context, runner command.Runner, conf string, gateway 
 		return err
 	}
 	if _, err := rados(text, append(object, "put", name, "-")...); err != nil {
-		return fmt.Errorf("store the administrator key of %s: %w", store, err)
+		return fmt.Errorf("save the S3 administrator key of %s: %w", store, err)
 	}
 	return nil
 }
@@ -65,7 +65,7 @@ func (c Container) checkGateway() error {
 		return fault.New(fault.Invalid, "%s needs a port and a certificate for TLS", c.Ref.Name())
 	}
 	if strings.ContainsAny(c.Gateway.Certificate, " ,") { // Ceph treats a space or a comma as the end of the path
-		return fault.New(fault.Invalid, "%q has a space or a comma: use another path for the certificate", c.Gateway.Certificate)
+		return fault.New(fault.Invalid, "the certificate path %q has a space or a comma: use another path", c.Gateway.Certificate)
 	}
 	return nil
 }

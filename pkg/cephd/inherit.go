@@ -33,7 +33,7 @@ func inherit(ctx context.Context, from, to string) error {
 		err = os.Rename(plans, ledger.Of(to).Dir)
 	}
 	if err != nil {
-		return fmt.Errorf("take over the plans of an earlier agent: %w", err)
+		return fmt.Errorf("import the plans of the previous agent: %w", err)
 	}
 	return nil
 }

@@ -35,10 +35,10 @@ func MakeMon(ctx context.Context, runner command.Runner, c daemon.Config, r daem
 	}
 	data := c.Paths.Data(r)
 	if err := ensureEmptyDir(data); err != nil {
-		return fmt.Errorf("clear the unfinished store of %s: %w", r.Name(), err)
+		return fmt.Errorf("clear the unfinished monitor store of %s: %w", r.Name(), err)
 	}
 	if _, err := runner.Run(ctx, c.MonMkfsCommand(r)); err != nil {
-		return fmt.Errorf("create the store of %s: %w", r.Name(), err)
+		return fmt.Errorf("create the monitor store of %s: %w", r.Name(), err)
 	}
 	return Mark(c.Paths, r)
 }

@@ -54,7 +54,8 @@ func (s OfflineStore) lastVersion(ctx context.Context, service string) (uint64, 
 		return 0, err
 	}
 	if len(number) != 8 {
-		return 0, fault.New(fault.Invalid, "the last version number of %s in %s has an invalid length of %d bytes", service, s.Dir, len(number))
+		return 0, fault.New(fault.Invalid, "the last version number of the map %s in the monitor store %s has an invalid length of %d bytes",
+			service, s.Dir, len(number))
 	}
 	return binary.LittleEndian.Uint64(number), nil
 }
@@ -63,7 +64,7 @@ func (s OfflineStore) get(ctx context.Context, prefix, key string) ([]byte, erro
 	file := filepath.Join(s.Scratch, "value")
 	defer os.Remove(file)
 	if err := s.tool(ctx, "get", prefix, key, "out", file); err != nil {
-		return nil, fmt.Errorf("read %s %s in %s: %w", prefix, key, s.Dir, err)
+		return nil, fmt.Errorf("read the entry %s %s from the monitor store %s: %w", prefix, key, s.Dir, err)
 	}
 	return os.ReadFile(file)
 }
@@ -76,7 +77,7 @@ func (s OfflineStore) set(ctx context.Context, prefix, key string, value []byte)
 		err = s.tool(ctx, "set", prefix, key, "in", file)
 	}
 	if err != nil {
-		return fmt.Errorf("write %s %s in %s: %w", prefix, key, s.Dir, err)
+		return fmt.Errorf("write the entry %s %s to the monitor store %s: %w", prefix, key, s.Dir, err)
 	}
 	return nil
 }

@@ -117,8 +117,8 @@ func (w Wishes) Keep(ctx context.Context, r daemon.Ref, cmd command.Cmd, waits f
 	err := poll.Until(ctx, requestPollInterval, func() (bool, error) {
 		ended, err := w.once(ctx, r, cmd)
 		if !ended && err == nil && !reported {
-			waits("the agent of this node has not requested a start of " + r.Name() +
-				" yet: the agent is searching for the disk, or a plan is using the disk")
+			waits("the agent of this node has not requested a start of " + r.Name() + " yet: it is still searching for the OSD's disk, or a plan " +
+				"is using that disk")
 			reported = true
 		}
 		return ended, err

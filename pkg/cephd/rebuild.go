@@ -86,7 +86,7 @@ func Rebuild(ctx context.Context, runner command.Runner, d Database) error {
 	}
 	target := d.Paths.Data(d.Monitor)
 	if err := cmp.Or(os.Chmod(store, 0o700), os.RemoveAll(target), os.Rename(store, target)); err != nil {
-		return fmt.Errorf("move the store of %s into place: %w", d.Monitor.Name(), err)
+		return fmt.Errorf("move the monitor store of %s into place: %w", d.Monitor.Name(), err)
 	}
 	return durable.SyncDir(d.Paths.Dir)
 }

@@ -97,7 +97,7 @@ func NewestRelease(p daemon.Paths) (newest int, err error) {
 func readRelease(path string) (int, error) {
 	data, err := os.ReadFile(path)
 	if err != nil && !errors.Is(err, fs.ErrNotExist) {
-		return 0, fmt.Errorf("read the Ceph release of a store: %w", err)
+		return 0, fmt.Errorf("read which Ceph release wrote the daemon's data: %w", err)
 	}
 	text := strings.TrimSpace(string(data))
 	if number, err := strconv.Atoi(text); err == nil {

@@ -57,11 +57,11 @@ func Examine(ctx context.Context, runner command.Runner, p daemon.Paths, r daemo
 		s.Wrong = "its directory contains no store"
 		return s, nil
 	case err != nil:
-		return s, fmt.Errorf("examine the store of %s: %w", r.Name(), err)
+		return s, fmt.Errorf("examine the monitor store of %s: %w", r.Name(), err)
 	case running:
 		return s, fault.New(fault.Busy, "%s runs", r.Name())
 	case !Made(p, r):
-		s.Wrong = "the store was never completely created"
+		s.Wrong = "the monitor store was never completely created"
 		return s, nil
 	}
 	if rebuilt, err := os.ReadFile(filepath.Join(data, rebuiltMark)); err == nil {
@@ -72,14 +72,14 @@ func Examine(ctx context.Context, runner command.Runner, p daemon.Paths, r daemo
 		err = fault.New(fault.Exhausted, "%w: free some space on the node", err)
 	}
 	if err != nil {
-		return s, fmt.Errorf("examine the store of %s: %w", r.Name(), err)
+		return s, fmt.Errorf("examine the monitor store of %s: %w", r.Name(), err)
 	}
 	defer os.RemoveAll(scratch)
 	defer func() { err = errors.Join(err, restoreOwner(data)) }() // opening a store writes to it
 	version, monmap := filepath.Join(scratch, "version"), filepath.Join(scratch, "monmap")
 	listed, err := runner.Run(ctx, command.Cmd{Name: "ceph-kvstore-tool", Args: []string{"rocksdb", db, "list"}})
 	if err == nil && !bytes.Contains(listed.Stdout, []byte(paxosPrefix+"\t"+paxosLast+"\n")) {
-		s.Wrong = "the store is damaged: parts of it cannot be read" // the tool stops at damage without reporting an error
+		s.Wrong = "the monitor store is damaged: parts of it cannot be read" // the tool stops at damage without reporting an error
 		if bytes.Contains(listed.Stdout, []byte(firstMap)) {
 			s.Wrong = "the monitor stopped before it received any cluster data"
 		}
@@ -95,17 +95,17 @@ func Examine(ctx context.Context, runner command.Runner, p daemon.Paths, r daemo
 	}
 	if exit := (*command.ExitError)(nil); errors.As(err, &exit) && ctx.Err() == nil {
 		if err := shortage(exit, data, scratch); err != nil {
-			return s, fmt.Errorf("examine the store of %s: %w", r.Name(), err)
+			return s, fmt.Errorf("examine the monitor store of %s: %w", r.Name(), err)
 		}
-		s.Wrong = "the store is damaged: it cannot be opened"
+		s.Wrong = "the monitor store is damaged: it cannot be opened"
 		return s, nil
 	}
 	if err != nil {
-		return s, fmt.Errorf("examine the store of %s: %w", r.Name(), err)
+		return s, fmt.Errorf("examine the monitor store of %s: %w", r.Name(), err)
 	}
 	number, err := os.ReadFile(version)
 	if err != nil || len(number) != 8 {
-		return s, fault.New(fault.Invalid, "the store of %s has no valid version: %d bytes, %w", r.Name(), len(number), err)
+		return s, fault.New(fault.Invalid, "the monitor store of %s has no valid version: %d bytes, %w", r.Name(), len(number), err)
 	}
 	s.Version = binary.LittleEndian.Uint64(number)
 	s.Members, err = members(ctx, runner, monmap)
@@ -120,7 +120,7 @@ const minFreeToOpen = 256 * storage.MiB
 // and on a damaged store.
 func shortage(exit *command.ExitError, data, scratch string) error {
 	if exit.Killed {
-		return fault.New(fault.Exhausted, "Ceph's tool was killed: check whether the node is out of memory")
+		return fault.New(fault.Exhausted, "the Ceph tool that reads the monitor store was killed: check whether the node is out of memory")
 	}
 	for _, room := range []struct {
 		of, dir string
@@ -132,7 +132,7 @@ func shortage(exit *command.ExitError, data, scratch string) error {
 		}
 		if free < room.need {
 			return fault.New(fault.Exhausted,
-				"the file system of %s has less than %s free: free some space on the node, but do not delete any of the store's files",
+				"the file system of %s has less than %s free: free some space on the node, but do not delete any files of the monitor store",
 				room.of, room.need)
 		}
 	}

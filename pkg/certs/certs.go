@@ -72,7 +72,8 @@ func (i Identity) check() error {
 // IdentityOf returns a certificate's identity, or fault.Denied if it has no valid one.
 func IdentityOf(c *x509.Certificate) (Identity, error) {
 	if len(c.URIs) != 1 || c.URIs[0].Scheme != "holdfast" {
-		return Identity{}, fault.New(fault.Denied, "the certificate of %q contains no identity of this cluster", c.Subject.CommonName)
+		return Identity{}, fault.New(fault.Denied, "the certificate of %q contains no Holdfast identity (role and name) for this cluster",
+			c.Subject.CommonName)
 	}
 	i := Identity{Role(c.URIs[0].Host), strings.TrimPrefix(c.URIs[0].Path, "/")}
 	if err := i.check(); err != nil {

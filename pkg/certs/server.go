@@ -71,7 +71,7 @@ func ReadServer(path string) (Server, error) {
 	}
 	s, err := ParseServer(text)
 	if err != nil {
-		return s, fmt.Errorf("%s: want one PEM file with both the certificate and its key: %w", path, err)
+		return s, fmt.Errorf("%s must be one PEM file with both the certificate and its key: %w", path, err)
 	}
 	return s, nil
 }

@@ -294,7 +294,7 @@ func (s *Store) Server(allowed map[Protocol][]Role) *tls.Config {
 func (t Token) Client() (*tls.Config, error) {
 	roots := x509.NewCertPool()
 	if !roots.AppendCertsFromPEM([]byte(t.CA)) {
-		return nil, fault.New(fault.Invalid, "the join token contains no CA")
+		return nil, fault.New(fault.Invalid, "the join token contains no CA certificate")
 	}
 	return &tls.Config{
 		MinVersion: tls.VersionTLS13, NextProtos: []string{string(Join)},
@@ -315,7 +315,7 @@ func verify(c tls.ConnectionState, roots *x509.CertPool, role Role, name string)
 		return err
 	}
 	if id.Role != role || name != "" && id.Name != name {
-		return fault.New(fault.Denied, "the server is %s, not %s", id, Identity{role, name})
+		return fault.New(fault.Denied, "the server's certificate identifies it as %s, not %s", id, Identity{role, name})
 	}
 	return nil
 }
@@ -349,7 +349,7 @@ func verifyRoles(allowed map[Protocol][]Role) func(tls.ConnectionState) error {
 		}
 		protocol := cmp.Or(Protocol(c.NegotiatedProtocol), HTTP)
 		if !slices.Contains(allowed[protocol], id.Role) {
-			return fault.New(fault.Denied, "%s is not allowed to use protocol %q here", id, protocol)
+			return fault.New(fault.Denied, "the client %s is not allowed to use protocol %q on this server", id, protocol)
 		}
 		return nil
 	}

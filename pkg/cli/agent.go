@@ -67,7 +67,7 @@ func printAgent(out io.Writer, s agentapi.Status, now time.Time) {
 		fmt.Fprintf(out, "proposed: %s of %s: %s\n", p.ID, p.Subject, p.What)
 	}
 	if len(s.Proposed) > 0 {
-		fmt.Fprintln(out, "  see: holdfast plan show ID, then plan approve ID, or plan cancel ID")
+		fmt.Fprintln(out, "  next: review it with `holdfast plan show ID`, then run `holdfast plan approve ID` or `holdfast plan cancel ID`")
 	}
 	for _, c := range s.Checks {
 		fmt.Fprintf(out, "\n%s (%s): %s\n", c.Code, c.Severity, c.Message)

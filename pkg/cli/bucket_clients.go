@@ -16,7 +16,7 @@ import (
 // printClientLines prints a shell script that sets up the user's S3 access on any machine, and lists the user's buckets with well-known
 // clients. The script never passes the key as a program argument.
 func printClientLines(w io.Writer, program string, u userOutput) {
-	fmt.Fprintf(w, "# The key of user %s. It is only shown once.\n", strings.Trim(fmt.Sprintf("%q", u.Name), `"`))
+	fmt.Fprintf(w, "# The S3 key of user %s. It is only shown once.\n", strings.Trim(fmt.Sprintf("%q", u.Name), `"`))
 	fmt.Fprintf(w, "export AWS_ACCESS_KEY_ID=%s AWS_SECRET_ACCESS_KEY=%s AWS_DEFAULT_REGION=us-east-1 %s=%s\n",
 		shell.Quote(u.AccessKey), shell.Quote(u.SecretKey), objectstore.ChecksumVariable, objectstore.ChecksumValue)
 	at, err := url.Parse(u.Remote)

@@ -67,7 +67,7 @@ func bucketUserCreate() *cobra.Command {
 					return err
 				}
 				if len(u.Keys) == 0 {
-					return fault.New(fault.Unavailable, "the gateway returned no key for user %s: create one with `holdfast bucket user rotate %s`",
+					return fault.New(fault.Unavailable, "the S3 gateway returned no key for user %s: create one with `holdfast bucket user rotate %s`",
 						u.Name, shell.Quote(u.Name))
 				}
 				if bounds != (objectstore.Quota{}) {
@@ -87,7 +87,7 @@ func bucketUserCreate() *cobra.Command {
 
 func bucketUserList() *cobra.Command {
 	cmd := &cobra.Command{
-		Use: "list", Aliases: []string{"ls"}, Short: "List users and the names of their keys", Args: cobra.NoArgs,
+		Use: "list", Aliases: []string{"ls"}, Short: "List S3 users and their access key IDs", Args: cobra.NoArgs,
 		RunE: func(cmd *cobra.Command, _ []string) error {
 			return withStore(cmd, func(ctx context.Context, store *objectstore.Store) error {
 				names, err := store.Users(ctx)
@@ -166,7 +166,7 @@ func bucketUserRotate() *cobra.Command {
 		},
 	}
 	cmd.Flags().BoolVar(&keep, "keep-old", false, "keep the old keys valid")
-	cmd.Flags().StringVar(&revoke, "revoke", "", "revoke this access `KEY` instead of creating one")
+	cmd.Flags().StringVar(&revoke, "revoke", "", "revoke this access `KEY` instead of creating a new key")
 	cmd.MarkFlagsMutuallyExclusive("keep-old", "revoke")
 	addOutputFlag(cmd)
 	return cmd

@@ -100,7 +100,8 @@ type overwriteConsent struct {
 
 func (r *overwriteConsent) addFlags(cmd *cobra.Command, overwrite *bool) {
 	r.overwrite = overwrite
-	cmd.Flags().StringVar(&r.token, "token", "", "approval token for replacing an existing file; the command prints it")
+	cmd.Flags().StringVar(&r.token, "token", "",
+		"confirmation token for replacing an existing file; run the command without it to get the token")
 	cmd.Flags().BoolVar(overwrite, "overwrite", false, "replace an existing file without a token; for scripts")
 }
 
@@ -143,8 +144,8 @@ type planConsent struct {
 
 func (c *planConsent) addFlags(cmd *cobra.Command) {
 	cmd.Flags().StringVar(&c.token, "token", "",
-		"approval token printed by this command; it lists the serial numbers of the disks whose contents the plan may destroy")
-	cmd.Flags().BoolVar(&c.yes, "yes", false, "approve a plan that destroys nothing")
+		"approval token, which this command prints when run without it: the serial numbers of the disks that the plan may erase")
+	cmd.Flags().BoolVar(&c.yes, "yes", false, "approve the plan without a token; only for plans that destroy no data")
 }
 
 // planConsentOf reads the confirmation flags, which the command may not define.

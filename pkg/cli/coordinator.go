@@ -48,12 +48,12 @@ func coordinatorCommand() *cobra.Command {
 // addCoordinatorFlags adds the flags for connecting to the coordinators.
 func addCoordinatorFlags(cmd *cobra.Command) {
 	flags := cmd.PersistentFlags()
-	flags.String("certs", "", "directory with your certificate, which \"holdfast coordinator init\" creates (default: $"+certsVariable+
-		", then the directory that \"holdfast up\" created in --data-dir, then "+defaultCertsDir+")")
+	flags.String("certs", "", `directory with your client certificate from "holdfast coordinator init" (default: $`+certsVariable+", "+
+		`then the directory that "holdfast up" created in --data-dir, then `+defaultCertsDir+")")
 	flags.StringSlice("endpoints", nil,
 		"HOST:PORT of the coordinators, or srv:NAME to look them up in the SRV records of NAME (default: "+
 			"read from the \"endpoints\" file in --certs)")
-	flags.Duration("timeout", 30*time.Second, "how long to search for the leader")
+	flags.Duration("timeout", 30*time.Second, "timeout for finding the leader among the coordinators")
 }
 
 // The default locations of the user's certificate.
@@ -313,7 +313,7 @@ func coordinatorTransferCommand() *cobra.Command {
 
 func coordinatorAddCommand() *cobra.Command {
 	return &cobra.Command{
-		Use: "add NAME HOST:PORT", Short: "Add a running coordinator as a member, or change a member's address",
+		Use: "add NAME HOST:PORT", Short: "Add a running coordinator to the cluster, or change a coordinator's address",
 		Example: "  holdfast coordinator add c4 10.0.0.4:7480",
 		Args:    cobra.ExactArgs(2),
 		RunE: func(cmd *cobra.Command, args []string) error {
@@ -330,7 +330,7 @@ func coordinatorAddCommand() *cobra.Command {
 
 func coordinatorRemoveCommand() *cobra.Command {
 	cmd := &cobra.Command{
-		Use: "remove NAME", Short: "Permanently remove a coordinator from the members",
+		Use: "remove NAME", Short: "Permanently remove a coordinator from the cluster",
 		Long:    "The removed coordinator no longer votes, so the remaining coordinators may tolerate fewer failures.",
 		Example: "  holdfast coordinator remove c2 --yes",
 		Args:    cobra.ExactArgs(1),
@@ -355,7 +355,7 @@ func coordinatorRemoveCommand() *cobra.Command {
 
 func coordinatorBackupCommand() *cobra.Command {
 	return &cobra.Command{
-		Use: "backup FILE", Short: "Write the plans, policies, nodes and history to a file",
+		Use: "backup FILE", Short: "Back up the coordinators' plans, policies, nodes and history to a file",
 		Example: "  holdfast coordinator backup coordinators.backup",
 		Args:    cobra.ExactArgs(1),
 		RunE: func(cmd *cobra.Command, args []string) error {
@@ -405,7 +405,7 @@ func coordinatorRestoreCommand() *cobra.Command {
 	var consent destroyConsent
 	var dryRun bool
 	cmd := &cobra.Command{
-		Use: "restore FILE", Short: "Replace the plans, policies, nodes and history with a backup",
+		Use: "restore FILE", Short: "Restore the coordinators' plans, policies, nodes and history from a backup",
 		Example: "  holdfast coordinator restore coordinators.backup --dry-run",
 		Args:    cobra.ExactArgs(1),
 		Long: "The coordinators lose everything that was proposed, approved and done since the backup. Disks and pools stay as they are. " +
@@ -436,7 +436,7 @@ func coordinatorRestoreCommand() *cobra.Command {
 		},
 	}
 	consent.addFlags(cmd)
-	cmd.Flags().BoolVar(&dryRun, "dry-run", false, "only show what would be done, and print the token")
+	cmd.Flags().BoolVar(&dryRun, "dry-run", false, "only show what would be done, and print the confirmation token")
 	return cmd
 }
 

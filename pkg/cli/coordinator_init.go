@@ -30,8 +30,8 @@ func coordinatorInitCommand() *cobra.Command {
 		Example: "  holdfast coordinator init /root/holdfast --member c1=10.0.0.1:7480 --member c2=10.0.0.2:7480 --member c3=10.0.0.3:7480",
 		RunE:    runCoordinatorInit,
 	}
-	cmd.Flags().String("cluster", "holdfast", "name of the cluster in the CA")
-	cmd.Flags().StringSlice("member", nil, "NAME=HOST:PORT of a coordinator; specify 1, 3 or 5")
+	cmd.Flags().String("cluster", "holdfast", "cluster name to put into the CA certificate")
+	cmd.Flags().StringSlice("member", nil, "a coordinator, in the form NAME=HOST:PORT; repeat the flag for 1, 3 or 5 coordinators")
 	_ = cmd.MarkFlagRequired("member")
 	return cmd
 }
@@ -96,7 +96,7 @@ func readMembers(list []string) ([][2]string, error) {
 	}
 	if n := len(members); n != 1 && n != 3 && n != 5 {
 		return nil, fault.New(fault.Invalid,
-			"%d members: want 1, 3 or 5, because an even number tolerates no more failures than the next lower odd number", n)
+			"specify 1, 3 or 5 members, not %d: an even number tolerates no more failures than the odd number below it", n)
 	}
 	return members, nil
 }

@@ -43,7 +43,8 @@ func printProposals(ctx context.Context, w io.Writer, status *localapi.Status) {
 		})
 	for _, p := range list.GetPlans() {
 		if p.GetProposedBy() == fsm.Adviser && p.GetPhase() == string(fsm.Proposed) {
-			fmt.Fprintf(w, "\nnote: a proposed plan makes more space usable (%s): `holdfast plan show %s`\n", p.GetWhat(), shell.Quote(p.GetId()))
+			fmt.Fprintf(w, "\nnote: a proposed plan would make more space usable (%s); review it with `holdfast plan show %s`\n",
+				p.GetWhat(), shell.Quote(p.GetId()))
 		}
 	}
 }

@@ -38,8 +38,9 @@ func coordinatorRebalanceCommand() *cobra.Command {
 	f.addPlanFlags(cmd)
 	flags := cmd.Flags()
 	flags.StringArrayVar(&f.add, "add-host", nil,
-		"add running OSDs to a new or existing host, as `HOST=OSD[:SIZE],...`; an OSD's weight is the size of its disk, or SIZE")
-	flags.StringArrayVar(&f.replace, "replace", nil, "set an OSD's weight to the size of its new disk, or to SIZE, given as `OSD[=SIZE]`")
+		"add running OSDs to a new or existing CRUSH host: `HOST=OSD[:SIZE],...`; SIZE sets the CRUSH weight (default: the size of the disk)")
+	flags.StringArrayVar(&f.replace, "replace", nil,
+		"update an OSD's CRUSH weight after its disk was replaced: `OSD[=SIZE]` (default SIZE: the size of the new disk)")
 	flags.StringArrayVar(&f.drainHosts, "drain-host", nil, "move all data off the OSDs of `HOST`")
 	flags.StringArrayVar(&f.drainOSD, "drain-osd", nil, "move all data off `OSD`")
 	flags.StringArrayVar(&f.rmHosts, "remove-host", nil,
@@ -50,10 +51,12 @@ func coordinatorRebalanceCommand() *cobra.Command {
 // addPlanFlags adds the flags that apply to every change.
 func (f *rebalanceFlags) addPlanFlags(cmd *cobra.Command) {
 	flags := cmd.Flags()
-	flags.StringVar(&f.prefer, "prefer", "bytes", "what to minimize: bytes (the data moved) or pairs (the number of upmaps)")
+	flags.StringVar(&f.prefer, "prefer", "bytes",
+		`what to minimize: "bytes" (the amount of data moved) or "pairs" (the number of upmap entries)`)
 	flags.Uint32Var(&f.backfills, "wave-backfills", 0,
-		"how many PGs may move to or from one OSD in a wave (0: the limit of \"coordinator throttle\", or 8)")
-	flags.StringVar(&f.bytes, "wave-bytes", "0", "how much data may move to one OSD in a wave, such as 500GB (0: no limit)")
+		`maximum number of PGs that move to or from one OSD in each wave (batch) of moves (0: the limit set by "coordinator throttle", or 8)`)
+	flags.StringVar(&f.bytes, "wave-bytes", "0",
+		"maximum data that moves to one OSD in each wave (batch) of moves, such as 500GB (0: no limit)")
 	flags.BoolVar(&f.dryRun, "dry-run", false, "only show the plan")
 	_ = cmd.RegisterFlagCompletionFunc("prefer", cobra.FixedCompletions([]string{"bytes", "pairs"}, cobra.ShellCompDirectiveNoFileComp))
 	addOutputFlag(cmd)
@@ -96,7 +99,7 @@ func requestPlan(
 
 func (f *rebalanceFlags) request() (*v1.PlanRebalanceRequest, error) {
 	if f.prefer != "bytes" && f.prefer != "pairs" {
-		return nil, fault.New(fault.Invalid, "--prefer %s: want bytes or pairs", f.prefer)
+		return nil, fault.New(fault.Invalid, "--prefer must be bytes or pairs, not %s", f.prefer)
 	}
 	size, err := parseBytes(f.bytes)
 	if err != nil {
@@ -106,7 +109,7 @@ func (f *rebalanceFlags) request() (*v1.PlanRebalanceRequest, error) {
 	for _, text := range f.add {
 		host, list, ok := strings.Cut(text, "=")
 		if !ok || host == "" || list == "" {
-			return nil, fault.New(fault.Invalid, "--add-host %s: want HOST=OSD[:SIZE],..., such as n4=6,7:8TB", text)
+			return nil, fault.New(fault.Invalid, "invalid --add-host %s: expected HOST=OSD[:SIZE],..., such as n4=6,7:8TB", text)
 		}
 		for part := range strings.SplitSeq(list, ",") {
 			if err := addOSDToRequest(r, host, part, ":"); err != nil {
@@ -158,7 +161,7 @@ func addOSDToRequest(r *v1.PlanRebalanceRequest, host, text, separator string) e
 func osdNumber(text string) (int32, error) {
 	n, err := strconv.ParseInt(strings.TrimPrefix(text, "osd."), 10, 32)
 	if err != nil || n < 0 {
-		return 0, fault.New(fault.Invalid, "%q is not an OSD: want its number, such as 3", text)
+		return 0, fault.New(fault.Invalid, "%q is not an OSD: specify the OSD's number, such as 3", text)
 	}
 	return int32(n), nil
 }

@@ -33,7 +33,7 @@ func coordinatorThrottleCommand() *cobra.Command {
 	flags.Uint32("backfills", 0, "how many PGs may move to or from one OSD at a time (0: no limit)")
 	flags.String("rate", "0", "how much data may move per second, such as 50MB/s (0: no limit)")
 	flags.Duration("latency", 0,
-		"do not start moving more PGs while the slowest OSD takes longer than this to commit, such as 30ms (0: no limit)")
+		"start no further PG moves while any OSD's commit latency exceeds this value, such as 30ms (0: no limit)")
 	addOutputFlag(cmd)
 	return cmd
 }

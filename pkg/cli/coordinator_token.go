@@ -43,7 +43,7 @@ func coordinatorTokenCreate() *cobra.Command {
 		RunE: func(cmd *cobra.Command, _ []string) error {
 			who, ok := joinRoles[role]
 			if !ok {
-				return fault.New(fault.Invalid, "--role %s: want agent or member", role)
+				return fault.New(fault.Invalid, "--role must be agent or member, not %s", role)
 			}
 			return withCoordinators(cmd, func(ctx context.Context, c *coordinatorapi.Client) error {
 				t, err := coordinatorapi.Call(ctx, c,
@@ -54,7 +54,7 @@ func coordinatorTokenCreate() *cobra.Command {
 					return err
 				}
 				v := tokenView{t.GetToken(), t.GetExpires().AsTime()}
-				fmt.Fprintf(cmd.ErrOrStderr(), "the token is for %s/%s; it can be used once and expires at %s\n",
+				fmt.Fprintf(cmd.ErrOrStderr(), "the join token is for %s/%s; it can be used once and expires at %s\n",
 					who, name, v.Expires.Local().Format(time.DateTime))
 				if file != "" {
 					return certs.WriteSecret(file, []byte(v.Token+"\n"))

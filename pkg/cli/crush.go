@@ -47,10 +47,11 @@ func crushMap() *cobra.Command {
 	f := cmd.Flags()
 	f.StringVar(&o.file, "crush", "", "file with the CRUSH map")
 	f.IntVar(&o.rule, "rule", 0, "ID of the rule")
-	f.IntVar(&o.numRep, "num-rep", 0, "how many OSDs to map each input to; this is the size of a pool")
+	f.IntVar(&o.numRep, "num-rep", 0, "number of OSDs to map each input to (the pool's replica count)")
 	f.Int32Var(&o.minX, "min-x", 0, "first input")
 	f.Int32Var(&o.maxX, "max-x", 1023, "last input")
-	f.StringArrayVar(&o.weights, "weight", nil, "reweight an OSD to W, from 0 (no data) to 1 (its full share), as `OSD=W`; can be repeated")
+	f.StringArrayVar(&o.weights, "weight", nil,
+		"override an OSD's reweight value: `OSD=W`, where W is from 0 (out) to 1 (fully in); can be repeated")
 	for _, name := range []string{"crush", "rule", "num-rep"} {
 		_ = cmd.MarkFlagRequired(name)
 	}
@@ -116,7 +117,7 @@ func parseReweight(text string) (crush.ItemID, crush.Weight, error) {
 	name, value, _ := strings.Cut(text, "=")
 	osd, err := strconv.ParseInt(name, 10, 32)
 	if err != nil || osd < 0 {
-		return 0, 0, fmt.Errorf("--weight %s: want OSD=W, such as 3=0.5", text)
+		return 0, 0, fmt.Errorf("invalid --weight %s: expected OSD=W, such as 3=0.5", text)
 	}
 	weight, err := crush.ParseWeight(value)
 	if err != nil || weight > crush.One {

@@ -29,7 +29,7 @@ CRUSH rule 0 x 4 [0,2147483647,2147483647,2147483647]
 func TestCrushMapSaysWhatIsWrong(t *testing.T) {
 	for _, c := range []struct{ want, args string }{
 		{"the map has no rule 7", "--rule 7 --num-rep 3"},
-		{"want OSD=W", "--rule 0 --num-rep 3 --weight x"},
+		{"expected OSD=W", "--rule 0 --num-rep 3 --weight x"},
 		{"a number from 0 to 1", "--rule 0 --num-rep 3 --weight 1=2"},
 		{"above --max-x", "--rule 0 --num-rep 3 --min-x 3 --max-x 2"},
 	} {

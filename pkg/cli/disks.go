@@ -60,7 +60,7 @@ type selection struct {
 func disksList() *cobra.Command {
 	var o disksOptions
 	cmd := &cobra.Command{
-		Use: "list", Short: "List the disks and, for those that are not free, the reasons why", Args: cobra.NoArgs,
+		Use: "list", Short: "List the disks, and show why a disk is not free for use", Args: cobra.NoArgs,
 		Long: "A disk is free when nothing uses it and nothing is on it: no partitions, mounts, swap, LVM or md, no signature at its start or " +
 			"end, and no unknown data. A free disk also has a serial number or WWN. If any check of a disk fails, the disk is not free. " +
 			"The command only reads.\n\n" +
@@ -75,8 +75,8 @@ func disksList() *cobra.Command {
 	}
 	f := cmd.Flags()
 	f.StringVar(&o.root, "root", "/", "root directory of the machine; in a container, the directory where the host's root is mounted")
-	f.StringVar(&o.minSize, "min-size", disk.DefaultMinSize.String(), "treat smaller disks as not free")
-	f.StringVar(&o.match, "match", "", "show which disks this expression selects")
+	f.StringVar(&o.minSize, "min-size", disk.DefaultMinSize.String(), "minimum disk size; smaller disks are shown as not free")
+	f.StringVar(&o.match, "match", "", "show which disks match this selector, such as size=4TB..")
 	f.BoolVar(&o.all, "all", false, "also list loop, md, device-mapper and other devices, which Holdfast never uses")
 	f.BoolVar(&o.health, "health", false, "also read the health of the disks (needs smartctl; disks in standby are not woken)")
 	addOutputFlag(cmd)

@@ -33,7 +33,8 @@ func disksWipe() *cobra.Command {
 	}
 	cmd.Flags().StringVar(&root, "root", "/", "root directory of the machine; in a container, the directory where the host's root is mounted")
 	cmd.Flags().StringVar(&token, "token", "", tokenUsage)
-	cmd.Flags().BoolVar(&dryRun, "dry-run", false, "only show what is on the disk, and print the token; this is the default without --token")
+	cmd.Flags().BoolVar(&dryRun, "dry-run", false,
+		"only show what is on the disk, and print the confirmation token; this is the default without --token")
 	return cmd
 }
 

@@ -32,7 +32,7 @@ func downCommand() *cobra.Command {
 	cmd.Flags().Bool("force", false,
 		"stop even while volumes are mounted; programs that use them get I/O errors, and the next \"holdfast up\" mounts them again")
 	cmd.Flags().Bool("wipe", false, "remove the cluster and all its data")
-	cmd.Flags().Bool("dry-run", false, "only show what would be done, and print the token for --wipe")
+	cmd.Flags().Bool("dry-run", false, "only show what would be done, and print the confirmation token for --wipe")
 	consent.addFlags(cmd)
 	return cmd
 }

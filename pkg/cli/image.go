@@ -198,8 +198,8 @@ func imageCheck() *cobra.Command {
 		Example: "  holdfast image check disk.vmdk",
 		Args:    cobra.ExactArgs(1),
 		Long: "The command reads all tables and decompresses all compressed data. If it finds damage that can cause data loss, the exit status " +
-			"is 1. A wrong counter causes no data loss and is only reported. The command does not check the file systems on the disk; " +
-			"use their own tools for this.",
+			"is 1. A wrong block count in the header causes no data loss and is only reported. The command does not check the file systems on the " +
+			"disk; use their own tools for this.",
 		RunE: func(cmd *cobra.Command, args []string) error {
 			return o.with(args[0], func(i *vdisk.Image) error {
 				damage, counts, err := i.Check(maxFindings)

@@ -141,7 +141,7 @@ func (o *rbdExport) precheck(ctx context.Context, client *volumeapi.Client, name
 		return 0, fault.New(fault.NotFound, "image %s does not exist", name)
 	}
 	if o.source.byVolume && look.Import != nil && !look.Import.Complete {
-		return 0, fault.New(fault.Precondition, "volume %s contains only part of a disk: finish its import first", o.source.volume.Name)
+		return 0, fault.New(fault.Precondition, "volume %s contains only part of a disk image: finish its import first", o.source.volume.Name)
 	}
 	size := int64(look.Bytes)
 	// Work on a copy of the target, because a snapshot may have a different size, which is known only once the snapshot is open.

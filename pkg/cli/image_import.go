@@ -44,8 +44,9 @@ func imageImport() *cobra.Command {
 	o.add(cmd)
 	f := cmd.Flags()
 	f.StringVar(&o.size, "size", "", "size of the image, such as 64GiB, or +10GiB to add to the disk's size (default: the same size)")
-	f.StringVar(&o.dataPool, "data-pool", "", "separate pool for the image's data (default: the image's own pool)")
-	f.BoolVar(&o.overwrite, "overwrite", false, "replace an existing image; the old one goes to the trash")
+	f.StringVar(&o.dataPool, "data-pool", "",
+		`store the image's data in this pool, like "rbd create --data-pool" (default: the image's own pool)`)
+	f.BoolVar(&o.overwrite, "overwrite", false, "replace an existing image; the old one goes to the RBD trash")
 	f.BoolVar(&o.restart, "restart", false, "discard the data of an interrupted import and start from the beginning")
 	f.BoolVar(&o.dryRun, "dry-run", false, "only show what would be done")
 	addOutputFlag(cmd)

@@ -27,8 +27,8 @@ type innerGrowFlags struct {
 func (g *innerGrowFlags) add(cmd *cobra.Command) {
 	cmd.Flags().StringVar(&g.partition, "grow-partition", "", "partition to grow into the new space: a partition number, or \"last\"")
 	cmd.Flags().BoolVar(&g.fileSystem, "grow-fs", false,
-		"also grow the file system in that partition, and its logical volume if it uses LVM; ext4 is always supported, xfs and btrfs only if "+
-			"this machine can mount them")
+		"also grow the file system in the --grow-partition, and its LVM logical volume if any; ext4 always works, xfs and btrfs only if this "+
+			"machine can mount them")
 	cmd.Flags().StringVar(&g.volume, "grow-volume", "", "logical volume to grow, if the partition has several: VOLUME or GROUP/VOLUME")
 	_ = cmd.RegisterFlagCompletionFunc("grow-partition", cobra.FixedCompletions([]string{"last"}, cobra.ShellCompDirectiveNoFileComp))
 }
@@ -45,7 +45,7 @@ func (g *innerGrowFlags) number() (int, bool, error) {
 	}
 	n, err := strconv.Atoi(g.partition)
 	if err != nil || n < 1 {
-		return 0, false, fmt.Errorf("--grow-partition %q: want a positive number or \"last\"", g.partition)
+		return 0, false, fmt.Errorf(`--grow-partition must be a positive number or "last", not %q`, g.partition)
 	}
 	return n, true, nil
 }

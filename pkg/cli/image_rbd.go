@@ -111,7 +111,7 @@ func retryTransfer(ctx context.Context, output io.Writer, moved func() bool, att
 			return fmt.Errorf("%w; repeat the command to continue", err)
 		}
 		if !reported {
-			fmt.Fprintf(output, "\nthe services are unavailable (%v): waiting for them\n", err)
+			fmt.Fprintf(output, "\nthe CSI services are unavailable (%v): waiting for them\n", err)
 			reported = true
 		}
 		select {

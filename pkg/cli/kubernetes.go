@@ -28,7 +28,7 @@ func NewPlugin(streams Streams, version string) *cobra.Command {
 // withKubernetes adds the --namespace flag to a command, and a second implementation that works on a cluster managed by the operator.
 func withKubernetes(cmd *cobra.Command, run func(*cobra.Command, kubectl.Client, []string) error) *cobra.Command {
 	namespace := cmd.Flags().StringP("namespace", "n", "",
-		"work on the CephCluster in this namespace of Kubernetes; for \"kubectl holdfast\" the default is "+kubectl.DefaultNamespace)
+		`operate on the CephCluster in this Kubernetes namespace; for "kubectl holdfast" the default is `+kubectl.DefaultNamespace)
 	local := cmd.RunE
 	cmd.RunE = func(cmd *cobra.Command, args []string) error {
 		if !cmd.Flags().Changed("namespace") {
@@ -52,7 +52,7 @@ func withPodHint(cmd *cobra.Command, err error) error {
 	if !errors.Is(err, fault.NotFound) || os.Getenv("KUBERNETES_SERVICE_HOST") == "" {
 		return err
 	}
-	return fmt.Errorf("%w\nThis is a pod: for the operator's cluster, run `kubectl holdfast %s` on your own machine",
+	return fmt.Errorf("%w\nThis command is running in a pod. To reach the operator's cluster, run `kubectl holdfast %s` on your own machine",
 		err, shell.Join(strings.Fields(cmd.CommandPath())[1:]...))
 }
 
@@ -60,7 +60,7 @@ func withPodHint(cmd *cobra.Command, err error) error {
 func kubectlIn(cmd *cobra.Command, namespace string) (kubectl.Client, error) {
 	if namespace == "" {
 		return kubectl.Client{}, fault.New(fault.Invalid,
-			"--namespace is empty: want the namespace of the CephCluster, such as %s", kubectl.DefaultNamespace)
+			"--namespace is empty: specify the namespace of the CephCluster, such as %s", kubectl.DefaultNamespace)
 	}
 	for _, local := range []string{"certs", "endpoints", "data-dir", "root"} {
 		if cmd.Flags().Changed(local) {

@@ -85,7 +85,7 @@ func TestThePluginWorksOnKubernetes(t *testing.T) {
 		{"status -n forbidden --exit-code", "cannot check whether the operator is running", 4},
 		{"status -n empty", "the namespace empty has no CephCluster", 1},
 		{"status --data-dir /no/cluster", "/no/cluster", 1},
-		{"status --data-dir /no/cluster", "This is a pod: for the operator's cluster, run `kubectl holdfast status`", 1},
+		{"status --data-dir /no/cluster", "in a pod. To reach the operator's cluster, run `kubectl holdfast status`", 1},
 		{"status -n ceph --data-dir /c", "refer to different clusters", 1},
 		{"ceph -- -s -n client.x", "exec mon-b --container=mon --stdin -- env CEPH_CONF=/ceph/ceph.conf " +
 			"CEPH_KEYRING=/etc/holdfast/keys/keyring ceph -s -n client.x\n", 0},
@@ -93,7 +93,7 @@ func TestThePluginWorksOnKubernetes(t *testing.T) {
 		{"rados -- put object -", "the input", 0},
 		{"rbd -- info none", "rbd exited with status 2", 2},
 		{"support -n empty", "the namespace empty does not exist", 1},
-		{"support --timeout 0s", "--timeout is 0s", 1},
+		{"support --timeout 0s", "such as 2m, not 0s", 1},
 		{"support -o xml", "output format", 1},
 		{"support --data-dir /no/cluster", "/no/cluster does not exist", 1},
 	} {

@@ -40,7 +40,7 @@ func (o *layoutOptions) add(cmd *cobra.Command) {
 		o.disksUsage+", separated by commas, such as 4TB,8TB,8TB; the disks are named disk1, disk2 and so on")
 	f.IntVar(&o.policy.Tolerance, "tolerance", 1, "how many disk failures to tolerate: 1 or 2")
 	f.BoolVar(&o.policy.ThreeWayMirror, "three-way-mirror", false,
-		"with --tolerance 2: use a three-way mirror for space that is available on only three disks")
+		"with --tolerance 2, use a three-way mirror where only three disks have space left (RAID6 needs four)")
 	f.StringVar(&o.reserve, "reserve", layout.DefaultReserve.String(),
 		"space to leave unused on each disk, for the partition table, metadata and small differences in size (0: exact figures)")
 	f.IntVar(&o.policy.Bays, "bays", 0, "number of drive bays in the machine (0: unlimited)")
@@ -52,9 +52,9 @@ func (o *layoutOptions) add(cmd *cobra.Command) {
 
 // addRate adds the flags for changes to a pool.
 func (o *layoutOptions) addRate(cmd *cobra.Command) {
-	cmd.Flags().StringVar(&o.rate, "rate", "150MB/s", "md sync rate for the time estimate: the speed of the slowest disk")
+	cmd.Flags().StringVar(&o.rate, "rate", "150MB/s", "RAID resync speed to assume for the time estimate; use the speed of the slowest disk")
 	cmd.Flags().BoolVar(&o.policy.AllowDegraded, "allow-degraded", false,
-		"replace a disk even if no bay is free; until the new disk is in sync, redundancy is reduced")
+		"if no drive bay is free, remove the old disk first; redundancy is reduced until the new disk is in sync")
 }
 
 // layout returns a fresh layout of the given disks.
@@ -186,7 +186,7 @@ func layoutGrow() *cobra.Command {
 	}
 	o.add(cmd)
 	o.addRate(cmd)
-	cmd.Flags().StringArrayVar(&steps, "step", nil, "a change as described above; can be repeated")
+	cmd.Flags().StringArrayVar(&steps, "step", nil, "a change to the disks: add:SIZE, replace:DISK=SIZE or grow:DISK=SIZE; can be repeated")
 	return cmd
 }
 

@@ -27,7 +27,7 @@ func (n *diskNames) disk(text string) (layout.Disk, error) {
 func (n *diskNames) change(l layout.Layout, text string) (layout.Change, error) {
 	kind, list, ok := strings.Cut(text, ":")
 	if !ok || list == "" {
-		return layout.Change{}, errors.New("want add:SIZE, replace:DISK=SIZE or grow:DISK=SIZE, several separated by commas")
+		return layout.Change{}, errors.New("expected add:SIZE, replace:DISK=SIZE or grow:DISK=SIZE, or a comma-separated list of them")
 	}
 	var c layout.Change
 	taken := map[string]bool{}
@@ -42,7 +42,7 @@ func (n *diskNames) change(l layout.Layout, text string) (layout.Change, error) 
 		case layout.StepReplace, layout.StepGrow:
 			which, size, ok := strings.Cut(item, "=")
 			if !ok {
-				return c, fmt.Errorf("%q: want DISK=SIZE, such as 4TB=8TB or disk1=8TB", item)
+				return c, fmt.Errorf("invalid value %q: expected DISK=SIZE, such as 4TB=8TB or disk1=8TB", item)
 			}
 			old, err := findDisk(l, which, taken)
 			if err != nil {
@@ -63,7 +63,7 @@ func (n *diskNames) change(l layout.Layout, text string) (layout.Change, error) 
 			}
 			c.Replace = append(c.Replace, layout.Replacement{Old: old, New: d})
 		default:
-			return c, fmt.Errorf("%q is not one of add, replace, grow", kind)
+			return c, fmt.Errorf("the step type %q is not one of add, replace, grow", kind)
 		}
 	}
 	return c, nil

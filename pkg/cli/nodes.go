@@ -18,7 +18,7 @@ import (
 )
 
 func nodesCommand() *cobra.Command {
-	cmd := &cobra.Command{Use: "nodes", Short: "List, drain and maintain the nodes whose agents report to the coordinators"}
+	cmd := &cobra.Command{Use: "nodes", Short: "List and drain the cluster's nodes, or put them into maintenance"}
 	addCoordinatorFlags(cmd)
 	cmd.AddCommand(nodesList(), nodesDrain(), nodesMaintenance())
 	return cmd
@@ -153,7 +153,7 @@ func nodesMaintenance() *cobra.Command {
 		Use: "maintenance NODE", Short: "Put a node into maintenance, so that no plans start on it",
 		Example: "  holdfast nodes maintenance n4 --why \"new fan\"\n  holdfast nodes maintenance n4 --end",
 		Args:    cobra.ExactArgs(1), ValidArgsFunction: completeNames(listNodes, func(v nodeView) string { return v.Name }),
-		Long: "A running plan continues until it is finished. No data moves. To end the maintenance, use --end.",
+		Long: "Maintenance does not stop a plan that is already running, and moves no data. To end the maintenance, use --end.",
 		RunE: func(cmd *cobra.Command, args []string) error {
 			if end == (reason != "") {
 				return fault.New(fault.Invalid, "use either --why with a reason, such as --why \"new fan\", or --end")
@@ -176,7 +176,7 @@ func nodesMaintenance() *cobra.Command {
 			})
 		},
 	}
-	cmd.Flags().StringVar(&reason, "why", "", "reason, which others see in \"holdfast nodes list\"")
+	cmd.Flags().StringVar(&reason, "why", "", `reason for the maintenance, shown in "holdfast nodes list"`)
 	cmd.Flags().BoolVar(&end, "end", false, "end the maintenance")
 	addOutputFlag(cmd)
 	return cmd

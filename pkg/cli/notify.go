@@ -20,24 +20,26 @@ import (
 func notifyCommand() *cobra.Command {
 	cmd := &cobra.Command{
 		Use: "notify", Short: "Get a message by mail or webhook when something needs attention",
-		Long: "A target gets one message when a health code appears, one when it clears, and one when a plan waits for approval or ends. " +
-			"Each message names the next step. A failed delivery is retried, and `holdfast status` shows it.",
+		Long: "A notification target (mail or webhook) gets a message when a health problem appears or clears, and when a plan needs approval " +
+			"or finishes. Each message includes the next step. A failed delivery is retried, and `holdfast status` shows it.",
 	}
 	list := &cobra.Command{
-		Use: "list", Short: "List the targets and the state of their deliveries", Args: cobra.NoArgs, RunE: runNotifyList,
+		Use: "list", Short: "List the notification targets and their delivery status", Args: cobra.NoArgs, RunE: runNotifyList,
 		Example: "  holdfast notify list\n  kubectl holdfast notify list",
 	}
 	test := &cobra.Command{
-		Use: "test [NAME]", Short: "Send a test message to one target, or to all", Args: cobra.MaximumNArgs(1), RunE: runNotifyTest,
+		Use: "test [NAME]", Short: "Send a test message to one notification target, or to all of them",
+		Args: cobra.MaximumNArgs(1), RunE: runNotifyTest,
 		Long: "The supervisor or the operator sends the message, as it does for a real one. The exit status is 1 unless every target has " +
 			"accepted it. After a successful test, the target's queued messages are sent at once.",
 		Example: "  holdfast notify test admins\n  kubectl holdfast notify test admins",
 	}
 	remove := &cobra.Command{
-		Use: "remove NAME", Short: "Remove a target with its secrets and its queued messages", Args: cobra.ExactArgs(1), RunE: runNotifyRemove,
+		Use: "remove NAME", Short: "Remove a notification target with its secrets and its queued messages",
+		Args: cobra.ExactArgs(1), RunE: runNotifyRemove,
 		Example: "  holdfast notify remove admins",
 	}
-	remove.Flags().Bool("dry-run", false, "show the target, but do not remove it")
+	remove.Flags().Bool("dry-run", false, "show the notification target, but do not remove it")
 	cmd.AddCommand(withKubernetes(notifyAddCommand(), explainKubernetesTargets), withKubernetes(list, runKubernetesNotifyList),
 		withKubernetes(test, runKubernetesNotifyTest), withKubernetes(remove, explainKubernetesTargets))
 	for _, verb := range cmd.Commands() {
@@ -75,7 +77,7 @@ func runNotifyList(cmd *cobra.Command, _ []string) error {
 		return err
 	}
 	if len(list) == 0 {
-		fmt.Fprintf(cmd.ErrOrStderr(), "there are no targets: see `%s notify add --help`\n", self(cmd))
+		fmt.Fprintf(cmd.ErrOrStderr(), "there are no targets for notifications: see `%s notify add --help`\n", self(cmd))
 	}
 	return emitTargets(cmd, list)
 }
@@ -124,12 +126,12 @@ func runNotifyTest(cmd *cobra.Command, args []string) error {
 		return err
 	}
 	if len(list) == 0 {
-		return fault.New(fault.Precondition, "there are no targets: see `%s notify add --help`", self(cmd))
+		return fault.New(fault.Precondition, "there are no targets for notifications: see `%s notify add --help`", self(cmd))
 	}
 	return testTargets(cmd, list, args, func(ctx context.Context, name string) error {
 		note, err := dir.Test(ctx, name)
 		if note != "" {
-			fmt.Fprintln(cmd.ErrOrStderr(), "note: this command sent the test itself: "+note)
+			fmt.Fprintln(cmd.ErrOrStderr(), "note: the test message was sent by this command, not by the supervisor: "+note)
 		}
 		return err
 	})

@@ -29,27 +29,28 @@ type notifyAddFlags struct {
 func notifyAddCommand() *cobra.Command {
 	var f notifyAddFlags
 	cmd := &cobra.Command{
-		Use: "add NAME", Short: "Add a mail or webhook target", Args: cobra.ExactArgs(1),
+		Use: "add NAME", Short: "Add a mail or webhook target for notifications", Args: cobra.ExactArgs(1),
 		Long: "Passwords, tokens and the URLs of webhooks are secrets, so no flag takes them directly. The command reads each from a file, " +
 			"where - means standard input, and stores a copy that only root can read. On a terminal it prompts for a missing password or URL.\n\n" +
-			"Mail always uses TLS, and the server's certificate is always verified. A new target is told about the problems that already exist.",
+			"Mail always uses TLS, and the server's certificate is always verified. A new target is notified of the problems that already exist.",
 		Example: "  holdfast notify add admins --type mail --server smtp.example.org:587 --username nas --from nas@example.org " +
 			"--to me@example.org\n  holdfast notify add phone --type ntfy\n  holdfast notify add chat --type slack --url-file /root/slack-url",
 		RunE: func(cmd *cobra.Command, args []string) error { return f.run(cmd, args[0]) },
 	}
 	flags := cmd.Flags()
-	flags.StringVar((*string)(&f.Type), "type", "", "mail, or the format of a webhook: json, ntfy or slack")
-	flags.StringVar(&f.Server, "server", "", "mail: the SMTP server, as HOST:PORT")
-	flags.StringVar(&f.TLS, "tls", "", "mail: starttls or implicit (default: implicit on port 465, otherwise starttls)")
+	flags.StringVar((*string)(&f.Type), "type", "", "type of the target: mail, or one of the webhook formats json, ntfy and slack")
+	flags.StringVar(&f.Server, "server", "", "SMTP server for a mail target, as HOST:PORT")
+	flags.StringVar(&f.TLS, "tls", "", "TLS mode for a mail target: starttls or implicit (default: implicit on port 465, otherwise starttls)")
 	flags.StringVar(&f.From, "from", "", "mail: the sender's address")
-	flags.StringArrayVar(&f.To, "to", nil, "mail: a recipient's address; repeat the flag for more")
-	flags.StringVar(&f.Username, "username", "", "mail: the login at the server, if it needs one")
-	flags.StringVar(&f.passwordFile, "password-file", "", "mail: the file with the password of --username (default: standard input)")
-	flags.StringVar(&f.urlFile, "url-file", "", "webhook: the file with the URL (default: standard input)")
-	flags.StringVar(&f.tokenFile, "token-file", "", "webhook: the file with a bearer token, if the receiver needs one")
-	flags.BoolVar(&f.AllowHTTP, "allow-http", false, "webhook: allow a URL without TLS to another machine")
+	flags.StringArrayVar(&f.To, "to", nil, "recipient's address for a mail target; can be repeated")
+	flags.StringVar(&f.Username, "username", "", "SMTP user name for a mail target, if the server requires a login")
+	flags.StringVar(&f.passwordFile, "password-file", "", "file with the SMTP password for --username (default: standard input)")
+	flags.StringVar(&f.urlFile, "url-file", "", "file that contains the URL of a webhook target (default: standard input)")
+	flags.StringVar(&f.tokenFile, "token-file", "", "file that contains a bearer token for a webhook target, if the receiver needs one")
+	flags.BoolVar(&f.AllowHTTP, "allow-http", false, "allow an unencrypted http URL for a webhook on another machine")
 	flags.StringVar(&f.caFile, "ca-file", "", "verify the server with the CA certificates in this PEM file instead of the system's")
-	flags.DurationVar(&f.delay, "delay", notify.DefaultDelay, "how long a problem must last, or a plan must wait, before a message is sent")
+	flags.DurationVar(&f.delay, "delay", notify.DefaultDelay,
+		"delay before a notification is sent about a problem or a plan that needs approval")
 	flags.BoolVar(&f.replace, "replace", false, "replace all settings of an existing target, and keep its queued messages")
 	flags.BoolVar(&f.dryRun, "dry-run", false, "check the settings, but do not store them")
 	_ = cmd.RegisterFlagCompletionFunc("type",
@@ -75,10 +76,10 @@ func (f *notifyAddFlags) run(cmd *cobra.Command, name string) error {
 	}
 	return emit(cmd, status, nil, func(w io.Writer) {
 		if f.dryRun {
-			fmt.Fprintf(w, "would store the target %s (%s to %s)\n", name, status.Type, status.Destination)
+			fmt.Fprintf(w, "would store the notification target %s (%s to %s)\n", name, status.Type, status.Destination)
 			return
 		}
-		fmt.Fprintf(w, "stored the target %s (%s to %s)\n", name, status.Type, status.Destination)
+		fmt.Fprintf(w, "stored the notification target %s (%s to %s)\n", name, status.Type, status.Destination)
 		fmt.Fprintf(cmd.ErrOrStderr(), "next: %s\n", dir.Site.Command("notify", "test", name))
 	})
 }
@@ -115,7 +116,7 @@ func (f *notifyAddFlags) target(cmd *cobra.Command, name string) (t notify.Targe
 			return t, fault.New(fault.Invalid, "read --ca-file: %w", err)
 		}
 		if t.CA = string(data); t.CA == "" {
-			return t, fault.New(fault.Invalid, "--ca-file %s is empty: want certificates in the PEM format", f.caFile)
+			return t, fault.New(fault.Invalid, "--ca-file %s is empty: it must contain certificates in PEM format", f.caFile)
 		}
 	}
 	if f.Type == notify.Mail {

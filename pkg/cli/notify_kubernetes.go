@@ -69,7 +69,7 @@ func runKubernetesNotifyList(cmd *cobra.Command, client kubectl.Client, _ []stri
 	if status.Outdated != "" {
 		fmt.Fprintf(cmd.ErrOrStderr(), "warning: this list may be outdated, and only a running operator sends messages: %s\n", status.Outdated)
 	} else if len(status.Notifications) == 0 {
-		fmt.Fprintln(cmd.ErrOrStderr(), "there are no targets: add one to spec.notifications of the CephCluster")
+		fmt.Fprintln(cmd.ErrOrStderr(), "there are no targets for notifications: add one to spec.notifications of the CephCluster")
 	}
 	return emitTargets(cmd, status.targets())
 }
@@ -82,9 +82,11 @@ func runKubernetesNotifyTest(cmd *cobra.Command, client kubectl.Client, args []s
 	all := status.targets()
 	switch {
 	case status.Outdated != "":
-		return fault.New(fault.Precondition, "the operator sends the messages, but %s: %s", status.Outdated, status.Verdict.Next)
+		return fault.New(fault.Precondition, "only the operator can send notifications, but %s. Next step: %s",
+			status.Outdated, status.Verdict.Next)
 	case len(all) == 0 || len(args) > 0 && !slices.ContainsFunc(all, func(s notify.Status) bool { return s.Name == args[0] }):
-		return fault.New(fault.NotFound, "the operator reports no such target: add it to spec.notifications of the CephCluster %s", status.Name)
+		return fault.New(fault.NotFound,
+			"the operator reports no such target for notifications: add it to spec.notifications of the CephCluster %s", status.Name)
 	}
 	return testTargets(cmd, all, args, func(ctx context.Context, name string) error { return requestTest(ctx, client, status.Name, name) })
 }
@@ -96,7 +98,7 @@ func requestTest(ctx context.Context, client kubectl.Client, cluster, target str
 	request := target + "/" + strings.ToLower(rand.Text()[:10])
 	annotate := client.Command("annotate", "--overwrite", "cephclusters.holdfast.io", cluster, notifyTestAnnotation+"="+request)
 	if _, err := client.Runner.Run(limited, annotate); err != nil {
-		return fmt.Errorf("request a test, which needs the permission to patch the CephCluster: %w", err)
+		return fmt.Errorf("request a test notification (this needs permission to patch the CephCluster): %w", err)
 	}
 	err := poll.Until(limited, time.Second, func() (bool, error) {
 		status, err := readKubernetesStatus(limited, client)
@@ -110,7 +112,8 @@ func requestTest(ctx context.Context, client kubectl.Client, cluster, target str
 		return i >= 0, nil
 	})
 	if err != nil && limited.Err() != nil && ctx.Err() == nil {
-		return fault.New(fault.Unavailable, "the operator reported no result within %s: read `kubectl -n %s logs deploy/holdfast-operator`",
+		return fault.New(fault.Unavailable,
+			"the operator reported no result of the test within %s: check `kubectl -n %s logs deploy/holdfast-operator`",
 			notifyTestTimeout, shell.Quote(client.Namespace))
 	}
 	return err

@@ -27,7 +27,7 @@ func TestTargetsAreAddedTestedAndRemovedWhileTheClusterIsDown(t *testing.T) {
 	for _, c := range [][2]string{
 		{"test", "there are no targets"},
 		{addMail + " --dry-run", "would store"},
-		{addMail, "stored the target admins (mail to b@example.org)"},
+		{addMail, "stored the notification target admins (mail to b@example.org)"},
 		{addMail, "change it with --replace"},
 		{addMail + " --url-file DIR/url", "--url-file does not apply"},
 		{"add phone --type ntfy --url-file " + hook.Address, "takes the path of a file"},

@@ -40,14 +40,15 @@ func withAdmin(cmd *cobra.Command, fn func(context.Context, *volumeapi.Client, s
 
 func addAdminFlag(cmd *cobra.Command) {
 	cmd.Flags().String("admin-socket", "",
-		"socket of the controller (holdfastd csi --admin-socket), if the controller is not part of the cluster in --data-dir")
+		"admin socket of the CSI controller (holdfastd csi --admin-socket); needed if the controller does not belong to the cluster in "+
+			"--data-dir")
 }
 
 func volumeOrphans() *cobra.Command {
 	var consent destroyConsent
 	var remove, dryRun bool
 	cmd := &cobra.Command{
-		Use: "orphans", Short: "List images, snapshots and records that no volume needs, or delete them",
+		Use: "orphans", Short: "List or delete orphans: images, snapshots and volume records that no volume needs",
 		Example: "  holdfast volume orphans\n  holdfast volume orphans --delete --dry-run",
 		Long: "Orphans are\n\n  - images, subvolumes, snapshots and trash entries that have Holdfast names but no record;\n" +
 			"  - records whose image or subvolume is gone or cannot be opened;\n" +
@@ -78,7 +79,7 @@ func volumeOrphans() *cobra.Command {
 	}
 	cmd.Flags().BoolVar(&remove, "delete", false, "delete the orphans")
 	consent.addFlags(cmd)
-	cmd.Flags().BoolVar(&dryRun, "dry-run", false, "with --delete: only show what would be deleted, and print the token")
+	cmd.Flags().BoolVar(&dryRun, "dry-run", false, "with --delete: only show what would be deleted, and print the confirmation token")
 	addAdminFlag(cmd)
 	addOutputFlag(cmd)
 	return cmd

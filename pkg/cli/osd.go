@@ -120,7 +120,7 @@ type osdVerb struct {
 func withID(r *agentapi.OSDRequest, text string) (err error) {
 	r.ID, err = strconv.Atoi(strings.TrimPrefix(text, "osd."))
 	if err != nil || r.ID < 0 {
-		return fault.New(fault.Invalid, "%q is not an OSD: want a number", text)
+		return fault.New(fault.Invalid, "%q is not an OSD: specify the OSD's number", text)
 	}
 	return nil
 }
@@ -208,14 +208,15 @@ func osdChange(v osdVerb) *cobra.Command {
 	if v.class {
 		cmd.Flags().StringVar(&r.Class, "class", "", "device class (default: Ceph's choice)")
 		cmd.Flags().BoolVar(&r.Encrypt, "encrypt", false, "encrypt the disk (LUKS2); the monitors store the key")
-		cmd.Flags().StringVar(&r.DB, "db", "", "put the OSD's DB and WAL on this faster `DEVICE`: a blank disk, on which each OSD gets a "+
-			"partition, or a partition or logical volume dedicated to this OSD")
-		cmd.Flags().StringVar(&dbSize, "db-size", "", "size of the DB's partition, such as 60GiB (default: 2% of the disk, at least 1GiB)")
+		cmd.Flags().StringVar(&r.DB, "db", "", "put the OSD's DB and WAL on this faster `DEVICE`. A blank disk is shared, with one partition "+
+			"per OSD; a partition or logical volume is used whole")
+		cmd.Flags().StringVar(&dbSize, "db-size", "",
+			"size of the BlueStore DB partition, such as 60GiB (default: 2% of the disk, at least 1GiB)")
 	}
 	if v.wipe {
 		cmd.Flags().StringVar(&token, "token", "",
-			"apply the change and wipe the old disk at the end; run the command without --yes to print the token")
-		cmd.Flags().StringVar(&r.Wipe, "wipe", "", "with --yes: the same as --token, as in earlier versions")
+			"confirmation token that applies the change and wipes the old disk afterwards; run the command without --yes to get it")
+		cmd.Flags().StringVar(&r.Wipe, "wipe", "", "older form of --token, kept for compatibility; use it with --yes")
 		_ = cmd.Flags().MarkHidden("wipe")
 	}
 	addOutputFlag(cmd)

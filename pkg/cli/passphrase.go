@@ -105,7 +105,8 @@ func rewrapHint(dir string, effective, used map[string]string) string {
 	if used[kms.Passphrase] == effective[kms.Passphrase] {
 		return ""
 	}
-	warning := "warning: the new passphrase is not active on this machine, so the rewrapped volumes will fail at their next mount.\n"
+	warning := "warning: the new passphrase is not active on this machine, so the volumes whose keys now use it will fail at their next " +
+		"mount.\n"
 	if _, err := os.Stat(passphrase.Path(dir)); err != nil { // the cluster was not created by `holdfast up`
 		return warning + fmt.Sprintf("next: in %s, set %s to the new passphrase and %s to the old one\n",
 			shell.Quote(filepath.Join(dir, "csi", "secrets.yaml")), kms.Passphrase, kms.OldPassphrase)

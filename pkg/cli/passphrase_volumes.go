@@ -68,7 +68,7 @@ func (w *wrappedVolumes) Rewrap(ctx context.Context, id string, with passphrase.
 	return w.call(id, with, func(request volumeapi.RewrapRequest) error {
 		_, err := w.client.Admin().Rewrap(ctx, request)
 		if errors.Is(err, fault.Denied) {
-			return fmt.Errorf("%w. On this machine, the file for the other passphrase is %s", err, passphrase.OldPath(w.dir))
+			return fmt.Errorf("%w. On this machine, the previous passphrase belongs in the file %s", err, passphrase.OldPath(w.dir))
 		}
 		return err
 	})

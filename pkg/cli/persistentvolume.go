@@ -76,9 +76,10 @@ func whyNotAdoptable(pv *persistentVolume) string {
 	case source.VolumeAttributes["staticVolume"] == "true" || err != nil:
 		return "its handle " + source.VolumeHandle + " was not issued by ceph-csi: manually created volumes are not in ceph-csi's journal"
 	case source.VolumeAttributes["encrypted"] == "true":
-		return "it is encrypted by ceph-csi, whose headers and keys Holdfast cannot read: keep ceph-csi for it, or copy its files"
+		return "the volume is encrypted by ceph-csi, whose headers and keys Holdfast cannot read: keep using ceph-csi for it, or copy its " +
+			"files to a new volume"
 	case source.VolumeAttributes["backingSnapshot"] == "true":
-		return "it is backed by a snapshot whose references only ceph-csi can track: keep using ceph-csi for it, or restore the snapshot"
+		return "the volume is backed by a snapshot whose references only ceph-csi can track: keep using ceph-csi for it, or restore the snapshot"
 	}
 	return ""
 }

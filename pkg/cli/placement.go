@@ -17,7 +17,7 @@ import (
 
 func placementCommand() *cobra.Command {
 	cmd := &cobra.Command{
-		Use: "placement", Short: "Calculate where data should be, and how to move it there",
+		Use: "placement", Short: "Calculate how to balance data across OSDs, and which PGs to move",
 		Long: "These commands calculate from dumps of a cluster. They connect to no cluster and change nothing.",
 	}
 	cmd.AddCommand(placementBalance(), placementSimulate(), placementPlan(), placementExplain(), placementAdvise())
@@ -32,10 +32,10 @@ type clusterFiles struct {
 
 func (f *clusterFiles) add(cmd *cobra.Command) {
 	flags := cmd.Flags()
-	flags.StringVar(&f.osdmap, "osdmap", "", "OSD map in JSON: a `DUMP` from \"ceph osd dump -f json\" or \"osdmaptool --dump json\"")
+	flags.StringVar(&f.osdmap, "osdmap", "", "`DUMP` file with the OSD map, from \"ceph osd dump -f json\" or \"osdmaptool --dump json\"")
 	flags.StringVar(&f.crush, "crush", "", "`FILE` with the CRUSH map: binary (recommended), text or JSON")
 	flags.StringVar(&f.pgs, "pgs", "",
-		"size of each PG: a `PGDUMP` from \"ceph pg dump -f json\" (default: all PGs are treated as equal in size)")
+		"`PGDUMP` file with the size of each PG, from \"ceph pg dump -f json\" (default: all PGs are treated as equal in size)")
 	flags.BoolVar(&f.markUpIn, "mark-up-in", false, "treat all OSDs as up and in, as osdmaptool does with this flag")
 	for _, name := range []string{"osdmap", "crush"} {
 		_ = cmd.MarkFlagRequired(name)
@@ -117,7 +117,7 @@ func placementBalance() *cobra.Command {
 			"  holdfast placement balance --osdmap osd.json --crush crush.bin --pgs pg.json --max-moves 50 -o commands",
 		RunE: func(cmd *cobra.Command, _ []string) error {
 			if o.MaxMoves < 0 {
-				return fmt.Errorf("--max-moves %d: want 0 (no limit) or more", o.MaxMoves)
+				return fmt.Errorf("--max-moves must be 0 (no limit) or more, not %d", o.MaxMoves)
 			}
 			c, err := files.read(cmd.ErrOrStderr())
 			if err != nil {

@@ -51,9 +51,9 @@ func placementAdvise() *cobra.Command {
 	flags.IntVar(&f.policy.Failures, "failures", 1, "how many simultaneous failures the pool must survive")
 	flags.StringVar(&f.profile, "profile", string(placement.RBD), "purpose of the pool: rbd, cephfs, search or backup")
 	flags.StringVar(&f.policy.Domain, "failure-domain", "host",
-		"failure domain: rack, host or osd; if there are too few, the next smaller one is used")
+		"failure domain: rack, host or osd; if the cluster has too few racks or hosts, the next smaller domain is used")
 	flags.StringVar(&f.policy.Class, "class", "", "device class")
-	flags.StringVar(&f.pgBytes, "pg-bytes", "50GB", "maximum size of a PG on one OSD")
+	flags.StringVar(&f.pgBytes, "pg-bytes", "50GB", "maximum amount of data that one PG may store on one OSD")
 	flags.IntVar(&f.policy.PGsPerOSD, "pgs-per-osd", 100, "maximum number of PGs on one OSD")
 	flags.StringVar(&f.memory, "osd-memory", "4GiB", "memory of an OSD (osd_memory_target)")
 	_ = cmd.RegisterFlagCompletionFunc("profile",

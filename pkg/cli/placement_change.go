@@ -28,18 +28,18 @@ func (f *changeFlags) add(cmd *cobra.Command) {
 	f.files.add(cmd)
 	flags := cmd.Flags()
 	flags.StringArrayVar(&f.addHost, "add-host", nil,
-		"add a host with disks of these sizes, as `NAME=SIZE,...`, such as n4=4TB,8TB; if there are racks, the host goes into the rack with "+
+		"add a host with disks of the given sizes: `NAME=SIZE,...` (for example, n4=4TB,8TB); if there are racks, it goes into the one with "+
 			"the lowest weight")
-	flags.StringArrayVar(&f.addOSD, "add-osd", nil, "add OSDs to an existing host, as `HOST=SIZE,...`")
+	flags.StringArrayVar(&f.addOSD, "add-osd", nil, "add OSDs of the given sizes to an existing host: `HOST=SIZE,...`")
 	flags.StringArrayVar(&f.replace, "replace", nil,
-		"replace an OSD's disk with one of a different size, as `OSD=SIZE`; the OSD keeps its number")
+		"replace an OSD's disk with one of a different size: `OSD=SIZE`; the OSD keeps its number")
 	flags.IntSliceVar(&f.rmOSDs, "remove-osd", nil, "permanently remove OSD number `N`")
 	flags.StringArrayVar(&f.rmHosts, "remove-host", nil, "remove `HOST` and its OSDs")
 	flags.StringArrayVar(&f.domains, "failure-domain", nil,
-		"spread a pool's copies over CRUSH buckets of one type, as `POOL=TYPE`, such as rbd=rack")
+		"set a pool's failure domain: `POOL=TYPE` (for example, rbd=rack)")
 	flags.StringVar(&f.class, "class", "", "device class of new OSDs (default: the class of most OSDs)")
 	flags.StringVar(&f.prefer, "prefer", string(placement.PreferBytes),
-		"what to minimize: bytes (the data moved) or pairs (the number of upmaps)")
+		`what to minimize: "bytes" (the amount of data moved) or "pairs" (the number of upmap entries)`)
 	_ = cmd.RegisterFlagCompletionFunc("prefer", cobra.FixedCompletions([]string{"bytes", "pairs"}, cobra.ShellCompDirectiveNoFileComp))
 	addPlanOutput(cmd)
 }
@@ -72,7 +72,7 @@ func (f *changeFlags) setFailureDomains(e *placement.Editor) error {
 	for _, text := range f.domains {
 		pool, domain, ok := strings.Cut(text, "=")
 		if !ok {
-			return fmt.Errorf("--failure-domain %s: want POOL=TYPE, such as rbd=rack", text)
+			return fmt.Errorf("invalid --failure-domain %s: expected POOL=TYPE, such as rbd=rack", text)
 		}
 		if err := e.SetFailureDomain(pool, domain); err != nil {
 			return fmt.Errorf("--failure-domain %s: %w", text, err)
@@ -108,11 +108,11 @@ func (f *changeFlags) replaceMatching(e *placement.Editor, which func(crush.Item
 	for _, text := range f.replace {
 		osd, sizes, err := nameAndSizes(text)
 		if err != nil || len(sizes) != 1 {
-			return fmt.Errorf("--replace %s: want OSD=SIZE, such as 3=8TB", text)
+			return fmt.Errorf("invalid --replace %s: expected OSD=SIZE, such as 3=8TB", text)
 		}
 		id, err := strconv.ParseInt(strings.TrimPrefix(osd, "osd."), 10, 32)
 		if err != nil {
-			return fmt.Errorf("--replace %s: want OSD=SIZE, such as 3=8TB", text)
+			return fmt.Errorf("invalid --replace %s: expected OSD=SIZE, such as 3=8TB", text)
 		}
 		if !which(crush.ItemID(id), sizes[0]) {
 			continue
@@ -161,7 +161,7 @@ func nameAndSizes(text string) (string, []storage.Bytes, error) {
 			return "", nil, err
 		}
 		if size < storage.GiB {
-			return "", nil, fmt.Errorf("%s is too small for an OSD: want a size such as 4TB", part)
+			return "", nil, fmt.Errorf("%s is too small for an OSD: specify a size such as 4TB", part)
 		}
 		sizes = append(sizes, size)
 	}

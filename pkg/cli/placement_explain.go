@@ -50,7 +50,7 @@ func explain(c placement.Cluster, what, id string) (*placement.Explanation, erro
 	case "osd":
 		n, err := strconv.ParseInt(strings.TrimPrefix(id, "osd."), 10, 32)
 		if err != nil {
-			return nil, fmt.Errorf("%q is not an OSD: want a number", id)
+			return nil, fmt.Errorf("%q is not an OSD: specify the OSD's number", id)
 		}
 		return placement.ExplainOSD(c, crush.ItemID(n))
 	case "host":
@@ -63,7 +63,7 @@ func explain(c placement.Cluster, what, id string) (*placement.Explanation, erro
 		}
 		return nil, fmt.Errorf("the map has no pool %s", id)
 	default:
-		return nil, fmt.Errorf("cannot explain %q: want pg, osd, host or pool", what)
+		return nil, fmt.Errorf("cannot explain %q: the first argument must be pg, osd, host or pool", what)
 	}
 }
 

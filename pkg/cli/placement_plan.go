@@ -41,8 +41,9 @@ func placementPlan() *cobra.Command {
 	}
 	f.add(cmd)
 	flags := cmd.Flags()
-	flags.IntVar(&f.waves.Backfills, "wave-backfills", 8, "how many PGs may move to or from one OSD in a wave")
-	flags.StringVar(&f.bytes, "wave-bytes", "0", "how much data may move to one OSD in a wave, such as 500GB (0: any amount)")
+	flags.IntVar(&f.waves.Backfills, "wave-backfills", 8, "maximum number of PGs that move to or from one OSD in each wave (batch) of moves")
+	flags.StringVar(&f.bytes, "wave-bytes", "0",
+		"maximum data that moves to one OSD in each wave (batch) of moves, such as 500GB (0: no limit)")
 	flags.IntVar(&f.step, "step", 0, "show only this step (0: all steps)")
 	return cmd
 }
@@ -126,7 +127,7 @@ func printChangePlan(out io.Writer, c plannedChange) {
 			fmt.Fprintf(out, "    %s\n", line)
 		}
 		if s.Crowded {
-			fmt.Fprintf(out, "    temporarily exceeds the nearfull ratio: no data could move otherwise\n")
+			fmt.Fprintf(out, "    an OSD temporarily exceeds the nearfull ratio, because no data could move otherwise\n")
 		}
 	}
 	printHeldBack(out, c)
@@ -143,13 +144,13 @@ func printHeldBack(out io.Writer, c plannedChange) {
 	case len(c.Short()) > 0:
 		fmt.Fprintf(out, "held back: %s: no OSD can store their copies: %s\n", plural.Count(c.HeldBack, "PG"), strings.Join(c.Short(), "; "))
 	default:
-		fmt.Fprintf(out, "held back: %s: no order of moves keeps the OSDs below the backfillfull ratio, or no upmap can place the PGs on their "+
-			"target OSDs; add space, raise the ratio, or try the other --prefer\n", plural.Count(c.HeldBack, "PG"))
+		fmt.Fprintf(out, "held back: %s cannot move. Either every order of moves would push an OSD over the backfillfull ratio, or no upmap "+
+			"can reach the target OSDs. Add space, raise the ratio, or try the other value of --prefer\n", plural.Count(c.HeldBack, "PG"))
 	}
 	if len(c.LeftOut) == 0 {
 		return
 	}
-	fmt.Fprintln(out, "left out, because the data cannot be moved:")
+	fmt.Fprintln(out, "changes left out, because the data cannot be moved:")
 	for _, line := range c.LeftOut {
 		fmt.Fprintf(out, "    %s\n", line)
 	}

@@ -46,8 +46,8 @@ func planCommand() *cobra.Command {
 // addDiskFlags adds the flags that control the search for disks.
 func addDiskFlags(cmd *cobra.Command) {
 	cmd.PersistentFlags().String("root", "/", "root directory of the machine; in a container, the directory where the host's root is mounted")
-	cmd.PersistentFlags().StringArray("device", nil, "a loop or UML device to treat as a disk, for tests")
-	cmd.PersistentFlags().Bool("images", false, "treat files below the root's /dev as disks, for tests")
+	cmd.PersistentFlags().StringArray("device", nil, "for tests: a loop or User-Mode Linux device to treat as a disk")
+	cmd.PersistentFlags().Bool("images", false, "for tests: treat regular files in the dev directory of --root as disks")
 	_ = cmd.PersistentFlags().MarkHidden("device")
 	_ = cmd.PersistentFlags().MarkHidden("images")
 }
@@ -179,7 +179,7 @@ func planList() *cobra.Command {
 			return emit(cmd, rows, table, nil)
 		}),
 	}
-	cmd.Flags().Bool("all", false, "also list finished plans of the coordinators")
+	cmd.Flags().Bool("all", false, "also list the finished plans that the coordinators store")
 	addOutputFlag(cmd)
 	return cmd
 }

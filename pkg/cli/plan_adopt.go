@@ -53,17 +53,18 @@ type adoptOptions struct {
 func planAdopt() *cobra.Command {
 	var o adoptOptions
 	cmd := &cobra.Command{
-		Use: "adopt [NAME|UUID]", Short: "Take over a storage stack whose machine died, or whose plans are lost", Args: cobra.MaximumNArgs(1),
-		Long: "The disks of a stack store its description. The command lists the stacks on this machine's disks that --data-dir has no plan " +
-			"for. With NAME it shows what it would do. With --yes it starts the stack's arrays, its volume and its mount, and destroys nothing. " +
-			"Afterwards `holdfast plan activate` and `holdfast plan grow` work as on the machine that created the stack.\n\n" +
-			"If a stack of this name already exists on this machine, use --as to rename the adopted stack.",
+		Use: "adopt [NAME|UUID]", Short: "Import a storage stack from its disks after its machine died or its plans were lost",
+		Args: cobra.MaximumNArgs(1),
+		Long: "Each storage stack keeps its metadata on its own disks. Without arguments, the command lists the stacks on this machine's disks " +
+			"that are unknown in --data-dir. With NAME it shows what it would do. With --yes it starts the stack's arrays, its volume and its " +
+			"mount, and destroys nothing. Afterwards `holdfast plan activate` and `holdfast plan grow` work as on the machine that created the " +
+			"stack.\n\nIf a stack of this name already exists on this machine, use --as to rename the adopted stack.",
 		Example: "  holdfast plan adopt\n  holdfast plan adopt media --yes\n" +
 			"  holdfast plan adopt media --as oldmedia --mount /srv/oldmedia --yes",
 		RunE: o.run,
 	}
 	cmd.Flags().StringVar(&o.as, "as", "", "name for the stack on this machine (default: its current name)")
-	cmd.Flags().StringVar(&o.mount, "mount", "", "directory where its file system is mounted (default: the same as before)")
+	cmd.Flags().StringVar(&o.mount, "mount", "", "mount point for the stack's file system (default: its previous mount point)")
 	cmd.Flags().BoolVar(&o.yes, "yes", false, yesUsage)
 	addOutputFlag(cmd)
 	return cmd

@@ -109,7 +109,7 @@ func runByCoordinators(cmd *cobra.Command, p plan.Plan, token string) error {
 	})
 	if errors.Is(err, context.DeadlineExceeded) {
 		return fault.New(fault.Unavailable,
-			"the agent has not sent plan %s to the coordinators within %s: read its log, then run %s plan approve %s",
+			"the agent has not sent plan %s to the coordinators within %s: check the agent's log, then run %s plan approve %s",
 			p.ID, timeout, self(cmd), shell.Quote(string(p.ID)))
 	}
 	if err != nil {

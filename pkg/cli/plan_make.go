@@ -138,7 +138,7 @@ func planNew() *cobra.Command {
 		"disks, separated by commas: serial numbers, WWNs, IDs of \"holdfast disks list\" or names in /dev/disk/by-id")
 	f.IntVar(&p.Tolerance, "tolerance", 1, "number of disk failures to tolerate: 1 or 2")
 	f.BoolVar(&p.ThreeWayMirror, "three-way-mirror", false,
-		"with --tolerance 2: use a three-way mirror for space that only three disks can provide")
+		"with --tolerance 2, use a three-way mirror where only three disks have space left (RAID6 needs four)")
 	f.IntVar(&p.Bays, "bays", 0, "number of drive bays in the machine (0: unlimited)")
 	f.StringVar(&reserve, "reserve", layout.DefaultReserve.String(),
 		"space to leave unused on each disk, for the partition table, metadata and small differences in size")
@@ -186,7 +186,7 @@ func rejectExistingStack(present bool, name string) error {
 }
 
 func addPlanFlags(cmd *cobra.Command, rate, out *string) {
-	cmd.Flags().StringVar(rate, "rate", "150MB/s", "expected md sync rate, for the time estimate")
+	cmd.Flags().StringVar(rate, "rate", "150MB/s", "expected RAID resync speed, for the time estimate")
 	cmd.Flags().StringVar(out, "out", "", "write the plan to this file, for \"holdfast plan run\"")
 	addOutputFlag(cmd)
 }
@@ -212,7 +212,7 @@ func planGrow() *cobra.Command {
 				return err
 			}
 			if !exists {
-				return fault.New(fault.NotFound, "no plan in %s has created a stack named %s", m.Ledger.Dir, args[0])
+				return fault.New(fault.NotFound, "no plan in %s has created a stack named %s: check the name and --data-dir", m.Ledger.Dir, args[0])
 			}
 			perSecond, err := parseRate(rate)
 			if err != nil {
@@ -265,7 +265,7 @@ func parseStackChange(cmd *cobra.Command, s stack.Stack, text string) (layout.Ch
 	for _, item := range strings.Split(list, ",") {
 		old, fresh, pair := strings.Cut(item, "=")
 		if pair != (kind == layout.StepReplace) {
-			return c, fmt.Errorf("%q: SERIAL=SERIAL is only valid for replace", item)
+			return c, fmt.Errorf("invalid step %q: the form SERIAL=SERIAL is required for replace, and not allowed otherwise", item)
 		}
 		if !pair {
 			fresh = item
@@ -285,7 +285,7 @@ func parseStackChange(cmd *cobra.Command, s stack.Stack, text string) (layout.Ch
 		case layout.StepGrow:
 			c.Grown = append(c.Grown, disks[0])
 		default:
-			return c, fmt.Errorf("%q is not one of add, replace, grow", kind)
+			return c, fmt.Errorf("the step type %q is not one of add, replace, grow", kind)
 		}
 	}
 	return c, nil

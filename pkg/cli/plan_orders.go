@@ -182,7 +182,7 @@ func (l *localPlans) Watch(ctx context.Context, id plan.ID, report func(executor
 
 func planPropose() *cobra.Command {
 	cmd := &cobra.Command{
-		Use: "propose FILE", Short: "Store a plan until it is approved",
+		Use: "propose FILE", Short: "Submit a plan, which then waits for approval",
 		Example: "  holdfast plan propose new.json",
 		Args:    cobra.ExactArgs(1),
 		RunE: func(cmd *cobra.Command, args []string) error {
@@ -260,14 +260,14 @@ type planVerb struct {
 
 var planVerbs = []planVerb{
 	{agentapi.Pause, "Pause a plan before its next step",
-		"If md is copying data for the current step, the copy is immediately throttled to almost zero. The data keeps the redundancy that the " +
-			"plan shows for this step. The pause lasts until `holdfast plan resume`, even across a reboot.", false},
+		"If md is copying data for the current step, the copy is immediately throttled to almost zero. While paused, the data has the " +
+			"redundancy that the plan lists for this step. The pause lasts until `holdfast plan resume`, even across a reboot.", false},
 	{agentapi.Resume, "Continue a plan that was paused or cancelled, or that failed", "", false},
 	{agentapi.Cancel, "Stop a plan before its next step, or withdraw a plan that is not approved yet",
 		"`holdfast plan resume` continues a plan that was stopped.", false},
 	{agentapi.Abandon, "Abandon a plan that can never finish, for example because its new disk has died",
-		"The next plan starts from the state after the last finished step. The command reads this state from the plan's journal and from the " +
-			"arrays. If no plan can start from this state, the command changes nothing and shows the reason. Like `holdfast plan approve`, " +
+		"Finished steps are not undone: the next plan starts from their result, which the command reads from the plan's journal and from the " +
+			"RAID arrays. If no new plan could start from there, the command changes nothing and shows the reason. Like `holdfast plan approve`, " +
 			"it requires --token or --yes.", true},
 }
 
@@ -316,7 +316,7 @@ func planVerbCommand(o planVerb) *cobra.Command {
 
 func planWatch() *cobra.Command {
 	cmd := &cobra.Command{
-		Use: "watch ID", Short: "Follow a plan until it finishes, fails or pauses",
+		Use: "watch ID", Short: "Show a plan's progress until it finishes, fails or pauses",
 		Example: "  holdfast plan watch 3f9a1c",
 		Args:    cobra.ExactArgs(1), ValidArgsFunction: planIDs,
 		Long: "The exit status is 0 only if the plan is done. With -o json, each status is a JSON object on its own line.",
@@ -345,6 +345,6 @@ func planWatch() *cobra.Command {
 			return reportFinalState(cmd, plan.Plan{ID: end.Plan}, end)
 		}),
 	}
-	cmd.Flags().StringP("output", "o", "", "json: one JSON object per line")
+	cmd.Flags().StringP("output", "o", "", "output format; json prints one JSON object per line")
 	return cmd
 }

@@ -138,7 +138,7 @@ func TestPlansAreMadeReadAndRefused(t *testing.T) {
 		t.Fatal(err, out)
 	}
 	fails(t, "plan grow media --step shrink:D3"+global, "not one of add, replace, grow")
-	fails(t, "plan grow media --step add:D3=D2"+global, "only valid for replace")
+	fails(t, "plan grow media --step add:D3=D2"+global, "required for replace")
 
 	// A plan computed from a different state is refused even if it is approved.
 	finish(t, dir, grown, executor.StepBegun, executor.Completed)

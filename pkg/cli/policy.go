@@ -95,7 +95,7 @@ func readPolicies(data []byte) (map[string]*policySpec, error) {
 	}
 	all := f.policies()
 	if len(all) == 0 {
-		return nil, fault.New(fault.Invalid, "the file has no policies: want cluster, classes or pools")
+		return nil, fault.New(fault.Invalid, "the file has no policies: expected at least one of the sections cluster, classes and pools")
 	}
 	for name, p := range all {
 		if err := p.check(name); err != nil {
@@ -119,7 +119,7 @@ func (p *policySpec) check(name string) error {
 	case p == nil:
 		return fault.New(fault.Invalid, "the policy is empty")
 	case p.Degraded < 0 || p.Degraded > 100:
-		return fault.New(fault.Invalid, "max_degraded_percent %g: want 0 to 100", p.Degraded)
+		return fault.New(fault.Invalid, "max_degraded_percent must be from 0 to 100, not %g", p.Degraded)
 	case name != clusterPolicy && p.Degraded != 0:
 		return fault.New(fault.Invalid, "max_degraded_percent is only valid in the cluster section")
 	case name != clusterPolicy && len(p.Approves) > 0:
@@ -131,7 +131,7 @@ func (p *policySpec) check(name string) error {
 	known := stepKinds()
 	for _, kind := range p.Approves {
 		if !slices.Contains(known, plan.Kind(kind)) {
-			return fault.New(fault.Invalid, "approves: unknown kind of step %q: want one of %v", kind, known)
+			return fault.New(fault.Invalid, `unknown kind of step %q in the field "approves": expected one of %v`, kind, known)
 		}
 	}
 	return nil

@@ -21,12 +21,12 @@ import (
 )
 
 func poolCommand() *cobra.Command {
-	cmd := &cobra.Command{Use: "pool", Short: "List pools, create and change them by policy, and explain their balance"}
+	cmd := &cobra.Command{Use: "pool", Short: "List, create and change pools, and explain how evenly their data is distributed"}
 	addCoordinatorFlags(cmd)
 	cmd.AddCommand(
 		poolList(), poolShow(), poolExplain(),
 		poolPlan("create NAME", "Plan a new pool", false, false),
-		poolPlan("set NAME", "Plan to change a pool's size, min_size and PGs", true, false),
+		poolPlan("set NAME", "Create a plan to change a pool's size, min_size and PG count", true, false),
 		poolRaise(),
 		poolPlan("simulate NAME", "Show which settings a pool would get, and why", false, true),
 	)
@@ -166,13 +166,13 @@ type poolFlags struct {
 }
 
 // poolLong is the help text that explains where a pool's settings come from.
-const poolLong = "If you omit a flag, its value comes from the policy of the pool, then the policy of its device class, " +
-	"then the policy of the cluster (`holdfast policy apply`), then the default. The output shows the reason for each setting."
+const poolLong = "If you omit a flag, its value comes from the first policy that sets it (`holdfast policy apply`): the pool's, its " +
+	"device class's, or the cluster's. Otherwise the default applies. The output shows the reason for each setting."
 
 func poolPlan(use, short string, set, dry bool) *cobra.Command {
 	long := poolLong
 	if !dry {
-		long += "\n\nThe command proposes a plan. With --yes, it also approves the plan and follows it until it finishes."
+		long += "\n\nThe command proposes a plan. With --yes, it also approves the plan and shows its progress until it finishes."
 	}
 	f := poolFlags{dry: dry}
 	cmd := &cobra.Command{
@@ -190,13 +190,13 @@ func poolPlan(use, short string, set, dry bool) *cobra.Command {
 	flags.StringVar(&f.erasure, "erasure", "",
 		"use erasure coding instead of replication: the numbers of data chunks and coding chunks, such as 4+2")
 	flags.StringVar(&f.domain, "failure-domain", "",
-		"failure domain: rack, host or osd; a new pool is refused if the cluster has too few of them")
+		"failure domain: rack, host or osd; the pool is not created if the cluster has too few racks, hosts or OSDs")
 	flags.StringVar(&f.class, "class", "", "device class")
-	flags.StringVar(&f.pgBytes, "pg-bytes", "0", "maximum size of a PG on one OSD")
+	flags.StringVar(&f.pgBytes, "pg-bytes", "0", "maximum amount of data that one PG may store on one OSD")
 	flags.IntVar(&f.pgsPerOSD, "pgs-per-osd", 0, "maximum number of PGs on one OSD")
 	if !dry {
 		flags.BoolVar(&f.dry, "dry-run", false, "only show the plan")
-		flags.BoolVar(&f.yes, "yes", false, "approve the plan and follow it until it finishes")
+		flags.BoolVar(&f.yes, "yes", false, "approve the plan and show its progress until it finishes")
 	}
 	_ = cmd.RegisterFlagCompletionFunc("profile",
 		cobra.FixedCompletions([]string{"rbd", "cephfs", "search", "backup"}, cobra.ShellCompDirectiveNoFileComp))
@@ -222,7 +222,8 @@ func (f *poolFlags) request(name string, set bool) (*v1.PlanPoolRequest, error) 
 	}
 	if f.erasure != "" {
 		if n, err := fmt.Sscanf(f.erasure+"\n", "%d+%d\n", &p.DataChunks, &p.CodingChunks); n != 2 || err != nil {
-			return nil, fault.New(fault.Invalid, "--erasure %q: want data chunks and coding chunks, such as 4+2", f.erasure)
+			return nil, fault.New(fault.Invalid, "invalid --erasure %q: expected the numbers of data chunks and coding chunks, such as 4+2",
+				f.erasure)
 		}
 	}
 	if err := p.Check(); err != nil {
@@ -286,8 +287,8 @@ func grantCSIPoolAccess(cmd *cobra.Command, name string) error {
 		return err
 	}
 	if err := localapi.NewClient(dir).AdmitPools(cmd.Context()); err != nil {
-		fmt.Fprintf(cmd.ErrOrStderr(), "note: volumes in %[1]s need caps for that pool: add `profile rbd pool=%[1]s` to the OSD capabilities "+
-			"of both CSI users (`ceph auth caps`), because Holdfast could not add it: %[2]v\n", name, err)
+		fmt.Fprintf(cmd.ErrOrStderr(), "note: Holdfast could not give the CSI users access to pool %[1]s (%[2]v). To use it for volumes, add "+
+			"`profile rbd pool=%[1]s` to the OSD capabilities of both CSI users (`ceph auth caps`)\n", name, err)
 	}
 	return nil
 }

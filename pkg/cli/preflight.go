@@ -47,7 +47,7 @@ func preflightCommand() *cobra.Command {
 	}
 	cmd.Flags().StringVar(&root, "root", "/", "root directory of the machine; in a container, the directory where the host's root is mounted")
 	cmd.Flags().StringArrayVar(&peers, "peer", nil,
-		"IP address of another machine of the cluster, which full-size packets must reach; can be repeated")
+		"IP address of another cluster machine, to test that full-size (MTU) packets reach it; can be repeated")
 	addOutputFlag(cmd)
 	return cmd
 }

@@ -61,8 +61,8 @@ func volumeReclaim() *cobra.Command {
 		},
 	}
 	cmd.Flags().BoolVar(&full, "full", false, "temporarily let clients write to a full cluster")
-	cmd.Flags().String("ceph-conf", "", "with --full: Ceph configuration file that specifies the cluster and the administrator's key "+
-		"(default: the file in --data-dir, otherwise Ceph's default file)")
+	cmd.Flags().String("ceph-conf", "", "Ceph configuration file with the cluster's address and admin key, for --full (default: the file in "+
+		"--data-dir, otherwise Ceph's default file)")
 	addOutputFlag(cmd)
 	return cmd
 }
@@ -146,7 +146,7 @@ func volumeRewrap() *cobra.Command {
 	}
 	cmd.Flags().BoolVar(&all, "all", false, "all encrypted volumes and snapshots")
 	cmd.Flags().StringVar(&secretsFile, "secrets-file", "", "YAML or JSON file with encryptionPassphrase and encryptionPassphraseOld")
-	cmd.Flags().BoolVar(&dryRun, "dry-run", false, "only show which keys would be rewrapped")
+	cmd.Flags().BoolVar(&dryRun, "dry-run", false, "only show which keys would be re-encrypted")
 	addOutputFlag(cmd)
 	return cmd
 }

@@ -138,7 +138,7 @@ func reclaimAll(ctx context.Context, reclaim func(context.Context) (volumeapi.Re
 
 // awaitFreeSpace waits until the user has deleted enough data.
 func awaitFreeSpace(ctx context.Context, cmd *cobra.Command, c headroom.Cluster, old float64) error {
-	fmt.Fprintf(cmd.ErrOrStderr(), "delete files and trim their file systems now; this command exits when every OSD is less than %s full\n",
+	fmt.Fprintf(cmd.ErrOrStderr(), "you can now delete files and run fstrim; this command exits when every OSD is less than %s full\n",
 		asPercent(old))
 	err := poll.Until(ctx, reclaimInterval, func() (bool, error) {
 		now, err := headroom.Look(ctx, c)

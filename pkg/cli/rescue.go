@@ -34,13 +34,13 @@ func rescueCommand() *cobra.Command {
 		RunE:    runRescue,
 	}
 	flags := cmd.Flags()
-	flags.StringArray("disk", nil, "a disk of the cluster, named as for \"holdfast up\"; needed if the machine has disks of several "+
-		"clusters; can be repeated")
+	flags.StringArray("disk", nil, `a disk of the cluster to recover, in the same form as for "holdfast up --disk"; needed if this machine `+
+		"has disks of several clusters; can be repeated")
 	flags.String("keys", "", "`FILE` written by \"holdfast keys export\", for encrypted volumes and encrypted OSDs")
 	flags.String("ceph-addr", "", "`IP` address for Ceph's daemons (default: the previous one if this machine has it, otherwise 127.0.0.1)")
 	flags.String("port-base", "", "first `PORT` of the cluster, if --data-dir is empty (default: chosen automatically)")
 	flags.String("token", "", tokenUsage)
-	flags.Bool("dry-run", false, "only show what was found and what is lost, and print the token")
+	flags.Bool("dry-run", false, "only show what was found and what is lost, and print the confirmation token")
 	addOutputFlag(cmd)
 	return cmd
 }
@@ -137,8 +137,8 @@ func confirmRescue(cmd *cobra.Command, given, token string) error {
 		return fault.New(fault.Precondition, "nothing was changed: to rescue the cluster, repeat the command with --token %s",
 			shell.Quote(token))
 	}
-	return fault.New(fault.Denied, "%q is not the token for these disks and keys, so nothing was changed: check the list, then use "+
-		"--token %s", given, shell.Quote(token))
+	return fault.New(fault.Denied, "%q is not the token for these disks and keys, so nothing was changed: review the rescue report, then "+
+		"use --token %s", given, shell.Quote(token))
 }
 
 func printRescue(w io.Writer, found localapi.Rescue) {

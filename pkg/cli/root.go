@@ -60,7 +60,7 @@ func self(cmd *cobra.Command) string {
 func New(streams Streams, version string) *cobra.Command {
 	root := &cobra.Command{
 		Use:   "holdfast",
-		Short: "Ceph on the disks you have, for Kubernetes and for a single machine",
+		Short: "Run Ceph on your existing disks, on Kubernetes or on a single machine",
 		Long: "`holdfast up` starts a whole Ceph cluster on this machine. The same program works on the volumes, disks and plans of larger " +
 			"clusters, and it is also installed as kubectl-holdfast.",
 		Example:       "  holdfast up\n  holdfast volume create data --size 10GiB\n  holdfast volume mount data /mnt/data\n  holdfast status",

@@ -46,7 +46,7 @@ func parseLimit(text string) (storage.Bytes, error) {
 func parseRate(text string) (storage.Bytes, error) {
 	rate, err := parseLimit(text)
 	if err == nil && rate <= 0 {
-		return 0, fmt.Errorf("%q is not a rate: want bytes per second, such as 150MB/s", text)
+		return 0, fmt.Errorf("%q is not a rate: expected bytes per second, such as 150MB/s", text)
 	}
 	return rate, err
 }

@@ -201,7 +201,7 @@ func snapshotDelete() *cobra.Command {
 		},
 	}
 	consent.addFlags(cmd)
-	cmd.Flags().BoolVar(&dryRun, "dry-run", false, "only show what would be deleted, and print the token")
+	cmd.Flags().BoolVar(&dryRun, "dry-run", false, "only show what would be deleted, and print the confirmation token")
 	return cmd
 }
 

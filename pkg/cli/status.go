@@ -34,7 +34,7 @@ func statusCommand() *cobra.Command {
 	}
 	addOutputFlag(cmd)
 	cmd.Flags().BoolP("watch", "w", false, "repeat the output every two seconds until you interrupt it")
-	cmd.Flags().Bool("exit-code", false, "use the exit status to report the health")
+	cmd.Flags().Bool("exit-code", false, "report the cluster's health in the exit status")
 	return withKubernetes(cmd, runKubernetesStatus)
 }
 

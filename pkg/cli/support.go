@@ -68,7 +68,7 @@ func runSupportOnKubernetes(cmd *cobra.Command, client kubectl.Client, args []st
 func writeSupport(cmd *cobra.Command, args []string, source support.Source) error {
 	limit, _ := cmd.Flags().GetDuration("timeout")
 	if limit <= 0 {
-		return fault.New(fault.Invalid, "--timeout is %s: want a time such as 2m", limit)
+		return fault.New(fault.Invalid, "--timeout must be a positive duration such as 2m, not %s", limit)
 	}
 	if format, _ := cmd.Flags().GetString("output"); format != "json" && format != "yaml" {
 		if err := emit(cmd, nil, nil, func(io.Writer) {}); err != nil { // reject an unknown output format before collecting

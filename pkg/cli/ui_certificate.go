@@ -36,23 +36,25 @@ func uiCertificateCommand() *cobra.Command {
 	cmd := &cobra.Command{
 		Use: "certificate [NAME]", Short: "Show or set the TLS certificate of the web page or the S3 gateway", Args: cobra.MaximumNArgs(1),
 		Long: "With NAME, the command orders a certificate from Let's Encrypt or another ACME CA. It prints a TXT record for you to create, " +
-			"and waits until all name servers of the zone have it. You can interrupt it: the same command continues with the same record. " +
-			"With --hook or --webhook, the record is created for you, and the certificate is renewed automatically. " +
-			"The flags are remembered for each NAME.\n\n" +
-			"With --cert, Holdfast uses your files, and follows them when they are renewed. Without arguments, the command shows the " +
-			"current certificates. The S3 gateway restarts for each new certificate, which interrupts its requests for a few seconds.",
+			"and waits until all name servers of the zone have it. You can interrupt it: the same command continues with the same record. With " +
+			"--hook or --webhook, the record is created for you, and the certificate is renewed automatically. The flags are remembered for each " +
+			"NAME.\n\n" +
+			"With --cert, Holdfast uses your files, and reloads them when they change. Without arguments, the command shows the current " +
+			"certificates. The S3 gateway restarts for each new certificate, which interrupts its requests for a few seconds.",
 		Example: "  holdfast ui certificate\n  holdfast ui certificate nas.example.org\n" +
 			"  holdfast ui certificate nas.example.org --for both --hook /usr/local/bin/add-txt-record\n" +
 			"  holdfast ui certificate --cert fullchain.pem --key privkey.pem\n  holdfast ui certificate --remove --for s3",
 		RunE: o.run,
 	}
 	flags := cmd.Flags()
-	flags.StringVar(&o.target, "for", "", "the `service`: ui (the web page), s3 (the gateway) or both (default: show both, change ui)")
+	flags.StringVar(&o.target, "for", "",
+		"`service` whose certificate to show or set: ui (the web page), s3 (the gateway) or both (default: show both, set ui)")
 	_ = cmd.RegisterFlagCompletionFunc("for", cobra.FixedCompletions([]string{"ui", "s3", "both"}, cobra.ShellCompDirectiveNoFileComp))
 	flags.StringVar(&o.files.CertFile, "cert", "", "PEM `file` with the certificate chain, such as certbot's fullchain.pem")
 	flags.StringVar(&o.files.KeyFile, "key", "", "PEM `file` with the private key (default: the key is in the file of --cert)")
-	flags.BoolVar(&o.remove, "remove", false, "return to the default certificate, and abandon open orders; your own files are not deleted")
-	flags.BoolVar(&o.dryRun, "dry-run", false, "check the flags and files, and show what would change; contact no server")
+	flags.BoolVar(&o.remove, "remove", false,
+		"switch back to the default certificate and cancel pending ACME orders; your own files are not deleted")
+	flags.BoolVar(&o.dryRun, "dry-run", false, "check the flags and files and show what would change, without contacting any server")
 	flags.AddFlagSet(o.acme.newFlags())
 	addOutputFlag(cmd)
 	return cmd
@@ -94,7 +96,7 @@ func (o *certificateOptions) parse(cmd *cobra.Command, args []string) (change bo
 	case modes > 1:
 		return false, fault.New(fault.Invalid, "NAME, --cert and --remove exclude each other: use only one")
 	case o.files.CertFile == "" && (o.files.KeyFile != "" || cmd.Flags().Changed("cert")):
-		return false, fault.New(fault.Invalid, "name the file with the certificate chain: --cert FILE")
+		return false, fault.New(fault.Invalid, "specify the certificate chain file with --cert FILE")
 	case len(args) == 0 && o.acme.firstGiven() != "":
 		return false, fault.New(fault.Invalid, "--%s is for ordering a certificate: also give the host name", o.acme.firstGiven())
 	}
@@ -105,7 +107,7 @@ func (o *certificateOptions) parse(cmd *cobra.Command, args []string) (change bo
 		o.target = cmp.Or(o.target, string(certstore.UI))
 		o.services = []certstore.Service{certstore.Service(o.target)}
 	default:
-		return false, fault.New(fault.Invalid, "--for %s: want ui, s3 or both", o.target)
+		return false, fault.New(fault.Invalid, "--for must be ui, s3 or both, not %s", o.target)
 	}
 	return modes > 0, nil
 }
@@ -242,19 +244,20 @@ func printCertificate(w io.Writer, r certstore.Report, command func(...string) s
 		line("expires", r.Expires.UTC().Format(minutes))
 		line("SHA-256", r.Fingerprint)
 	}
-	line("source", cmp.Or(r.Directory, r.CertFile, r.Name, "default: the cluster's own CA, wherever TLS is used"))
+	line("source", cmp.Or(r.Directory, r.CertFile, r.Name, "default: a certificate from the cluster's own CA, if TLS is used"))
 	line("key", r.KeyFile)
 	switch due := r.RenewAt.UTC().Format(minutes); {
 	case r.Expires.IsZero():
 	case r.Renewal == certstore.RenewalFiles:
-		line("renewal", "Holdfast follows the files when they change")
+		line("renewal", "Holdfast reloads the files when they change")
 	case r.Renewal == certstore.RenewalAutomatic:
 		line("renewal", "automatic, from "+due)
 	case r.Renewal == certstore.RenewalManual:
-		line("renewal", "manual, from "+due+"; `holdfast status` will remind you")
+		line("renewal", "manual, due from "+due+"; `holdfast status` will remind you")
 	}
 	for _, open := range r.OpenOrders {
-		line("order", fmt.Sprintf("%s is not finished: `%s` continues", open.Name, command("ui", "certificate", open.Name, "--for", open.For)))
+		line("order", fmt.Sprintf("the order for %s is not finished: run `%s` to continue it",
+			open.Name, command("ui", "certificate", open.Name, "--for", open.For)))
 	}
 	line("problem", r.Problem)
 	line("next", r.Action)

@@ -29,17 +29,20 @@ type acmeOptions struct {
 func (a *acmeOptions) newFlags() *pflag.FlagSet {
 	f, s := pflag.NewFlagSet("acme", pflag.ContinueOnError), &a.given
 	f.StringVar(&s.Hook, "hook", "", "`program` that creates the TXT record from $CERTBOT_DOMAIN and $CERTBOT_VALIDATION")
-	f.StringVar(&s.CleanupHook, "cleanup-hook", "", "`program` that deletes the record; it also gets $CERTBOT_AUTH_OUTPUT")
-	f.StringVar(&s.Webhook, "webhook", "", "`URL` that creates and deletes the record at URL/present and URL/cleanup, as for lego's httpreq")
+	f.StringVar(&s.CleanupHook, "cleanup-hook", "", "`program` that deletes the DNS TXT record; it also gets $CERTBOT_AUTH_OUTPUT")
+	f.StringVar(&s.Webhook, "webhook", "",
+		"`URL` of a webhook that creates (URL/present) and deletes (URL/cleanup) the DNS TXT record, compatible with lego's httpreq")
 	f.StringVar(&s.CredentialsFile, "webhook-credentials", "", "`file` with USER:PASSWORD for the webhook")
 	f.StringVar(&s.Directory, "acme-directory", "", "`URL` of the CA's ACME directory (default: Let's Encrypt)")
-	f.StringVar(&s.CAFile, "acme-ca", "", "PEM `file` with a private CA to trust for the directory and the webhook")
-	f.StringVar(&s.Email, "email", "", "contact `address` of a new account at the CA")
+	f.StringVar(&s.CAFile, "acme-ca", "", "PEM `file` with a private CA to trust for the ACME server and the webhook")
+	f.StringVar(&s.Email, "email", "", "contact email `address` for a new ACME account")
 	f.StringVar(&s.Resolver, "resolver", "", "`IP[:PORT]` of the resolver that finds the zone's name servers (default: /etc/resolv.conf)")
-	f.StringSliceVar(&s.NameServers, "name-server", nil, "`IP[:PORT]` to query for the record instead of the zone's name servers; repeatable")
+	f.StringSliceVar(&s.NameServers, "name-server", nil,
+		"`IP[:PORT]` of a DNS server to check for the TXT record, instead of the zone's name servers; can be repeated")
 	f.BoolVar(&a.agree, "agree-tos", false, "agree to the CA's terms of service without a prompt")
-	f.BoolVar(&a.renew, "renew", false, "order a new certificate even if the current one is not due")
-	f.BoolVar(&a.noWait, "no-wait", false, "if the record is missing, print it and exit; repeat the command when you have created it")
+	f.BoolVar(&a.renew, "renew", false, "order a new certificate even if the current one is not due for renewal")
+	f.BoolVar(&a.noWait, "no-wait", false,
+		"if the DNS TXT record does not exist yet, print it and exit instead of waiting; repeat the command after you create it")
 	a.flags = f
 	return f
 }
@@ -99,7 +102,7 @@ func (o *certificateOptions) order(cmd *cobra.Command, text string) error {
 	case o.dryRun && current:
 		return o.showDryRun(cmd, fmt.Sprintf("would use the current certificate of %s for %s", name, o.titles()))
 	case o.dryRun:
-		return o.showDryRun(cmd, fmt.Sprintf("would order %s for %s from %s", name, o.titles(), settings.Directory))
+		return o.showDryRun(cmd, fmt.Sprintf("would order a certificate for %s (used by %s) from %s", name, o.titles(), settings.Directory))
 	case current:
 		fmt.Fprintf(cmd.ErrOrStderr(), "The certificate for %s is not due for renewal; --renew orders a new one anyway.\n", name)
 	default:
@@ -110,10 +113,10 @@ func (o *certificateOptions) order(cmd *cobra.Command, text string) error {
 	var missing *missingRecordError
 	switch {
 	case errors.As(err, &missing):
-		fmt.Fprintf(cmd.ErrOrStderr(), "next: create the record, then run `%s`\n", again)
+		fmt.Fprintf(cmd.ErrOrStderr(), "next: create the DNS TXT record, then run `%s`\n", again)
 		return emit(cmd, map[string]acmedns.Record{"record": missing.record}, nil, func(w io.Writer) { printRecord(w, missing.record) })
 	case err != nil && cmd.Context().Err() != nil:
-		return fault.New(fault.Aborted, "interrupted: `%s` continues with the same record", again)
+		return fault.New(fault.Aborted, "interrupted: run `%s` to continue with the same DNS TXT record", again)
 	case err != nil:
 		return err
 	}
@@ -135,7 +138,7 @@ func (a *acmeOptions) request(cmd *cobra.Command, name string, settings acmedns.
 				return &missingRecordError{record}
 			}
 			printRecord(cmd.ErrOrStderr(), record)
-			fmt.Fprintln(cmd.ErrOrStderr(), "You can press Ctrl-C and repeat the command later: the value stays the same.")
+			fmt.Fprintln(cmd.ErrOrStderr(), "You can press Ctrl-C and repeat the command later: the TXT record's value stays the same.")
 			return nil
 		},
 	}

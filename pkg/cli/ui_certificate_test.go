@@ -52,7 +52,7 @@ func TestACertificateIsOrderedInTwoSteps(t *testing.T) {
 	want("", "nas.example.org is not finished")
 	want("nas.example.org --dry-run", "from "+ca.Settings.Directory) // the flags are remembered
 	ca.SetTXT(t, printed.Record)
-	want(name, "renewal:  manual, from")
+	want(name, "renewal:  manual, due from")
 	want(name+"--dry-run", "would use the current certificate")
 	want("--remove --dry-run", "would return the web page")
 	want("-o json", `"acme_name": "nas.example.org"`)
@@ -69,12 +69,12 @@ func TestBadCertificateFlagsAreRefusedBeforeAnyRequest(t *testing.T) {
 		name + "--remove":         "exclude each other",
 		"--key k":                 "--cert FILE",
 		"--hook /bin/true":        "also give the host name",
-		"--for rgw":               "want ui, s3 or both",
+		"--for rgw":               "must be ui, s3 or both",
 		"--dry-run *.example.org": "not a full host name",
 		name + "--for s3":         "up --s3",
-		name + "--acme-directory http://127.0.0.1:1":  "want an https URL",
+		name + "--acme-directory http://127.0.0.1:1":  "must be an https URL",
 		name + "--name-server ns":                     "want IP or IP:PORT",
-		name + "--email ann":                          "want an address",
+		name + "--email ann":                          "expected an address",
 		name + "--hook " + shared:                     "every user can change it",
 		name + "--hook " + shared + "x":               "without arguments",
 		name + "--cleanup-hook /bin/true":             "needs --hook",

@@ -55,7 +55,7 @@ func volumeUnpublish() *cobra.Command {
 		},
 	}
 	consent.addFlags(cmd)
-	cmd.Flags().BoolVar(&dryRun, "dry-run", false, "only show what would be done, and print the token")
+	cmd.Flags().BoolVar(&dryRun, "dry-run", false, "only show what would be done, and print the confirmation token")
 	addAdminFlag(cmd)
 	return cmd
 }
@@ -73,7 +73,7 @@ func findPublication(records []volumeapi.Record, driver storage.Driver, volume, 
 	switch len(found) {
 	case 0:
 		return volumeapi.Record{}, volumeapi.Node{}, fault.New(fault.NotFound,
-			"volume %s was not found by the controller: see `holdfast volume list`", volume)
+			"volume %s was not found by the CSI controller: see `holdfast volume list`", volume)
 	case 1:
 	default:
 		return volumeapi.Record{}, volumeapi.Node{}, fault.New(fault.Invalid, "%d volumes are named %s: specify one by its ID",

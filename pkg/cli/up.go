@@ -28,7 +28,7 @@ var upFlags = [...]struct{ name, value, usage string }{
 	{"listen", "HOST:PORT", "address for metrics and health checks (default: a free port of 127.0.0.1); if HOST is not a loopback address, " +
 		"clients need a certificate"},
 	{"ceph-addr", "IP", "address on which Ceph's daemons listen (default 127.0.0.1)"},
-	{"port-base", "PORT", "first port of the cluster (default: chosen automatically)"},
+	{"port-base", "PORT", "first TCP port of the range that the cluster uses (default: chosen automatically)"},
 }
 
 func upCommand() *cobra.Command {
@@ -52,14 +52,15 @@ func upCommand() *cobra.Command {
 	cmd.Flags().StringArray("disk", nil, "use this blank disk instead of a file: its ID in \"holdfast disks list\", WWN, serial number, "+
 		"or name in /dev/disk/by-id or /dev/disk/by-path; can be repeated")
 	cmd.Flags().Bool("no-csi", false, "run only Ceph, without the CSI services")
-	cmd.Flags().Bool("s3", false, "also run an S3 gateway; this works on a running cluster too; \"holdfast bucket\" creates users and buckets")
+	cmd.Flags().Bool("s3", false,
+		`also run an S3 gateway (can be added to a running cluster); create users and buckets with "holdfast bucket"`)
 	cmd.Flags().String("s3-listen", "",
 		"`IP:PORT` of the S3 gateway (default: a free port of 127.0.0.1); it uses TLS if other machines can reach it")
 	cmd.Flags().String("s3-certificate", "", "PEM `file` with the certificate and key of the S3 gateway (default with TLS: "+
 		"a certificate from the cluster's own CA); \"none\" returns to the default")
 	cmd.Flags().Bool("agent", true,
-		"run the agent, which creates and starts OSDs and storage stacks, unless another agent already manages --data-dir; "+
-			"--agent=false also applies to later runs")
+		"run the agent (which creates and starts OSDs and storage stacks), unless one already manages --data-dir; --agent=false is remembered "+
+			"for later runs")
 	return cmd
 }
 

@@ -135,8 +135,8 @@ func volumeCreate() *cobra.Command {
 	flags.StringVar(&filesystem, "fs", "",
 		"file system of an rbd volume: xfs or ext4 (default: xfs; ext4 if the volume is smaller than 300 MiB)")
 	flags.BoolVar(&block, "block", false, "create an rbd volume without a file system, for use as a block device")
-	flags.StringVar(&image, "from-image", "", "fill the new volume from this virtual disk file (see \"holdfast image\"); "+
-		"the volume is a raw block device unless --fs specifies the image's file system; --size can make the volume larger than the image")
+	flags.StringVar(&image, "from-image", "", `fill the new volume from this virtual disk file (see "holdfast image"). The result is a raw `+
+		"block volume, unless --fs names the file system in the image. Use --size to make the volume larger than the image")
 	flags.StringToStringVar(&parameters, "parameter", nil, "StorageClass parameter, NAME=VALUE; can be repeated")
 	flags.BoolVar(&dryRun, "dry-run", false, "only show what would be created")
 	addOutputFlag(cmd)
@@ -407,6 +407,6 @@ func volumeDelete() *cobra.Command {
 		},
 	}
 	consent.addFlags(cmd)
-	cmd.Flags().BoolVar(&dryRun, "dry-run", false, "only show what would be deleted, and print the token")
+	cmd.Flags().BoolVar(&dryRun, "dry-run", false, "only show what would be deleted, and print the confirmation token")
 	return cmd
 }

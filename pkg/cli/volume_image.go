@@ -214,7 +214,7 @@ func (m *volumeFromImage) handleFailure(v csiclient.Volume, exists bool, err err
 		return errors.Join(m.client.Unmount(ctx, v, ""), m.client.Delete(ctx, v))
 	})
 	if deleteErr != nil {
-		deleteErr = fmt.Errorf("delete volume %s, which is not complete: %w", v.Name, deleteErr)
+		deleteErr = fmt.Errorf("delete the incomplete volume %s: %w", v.Name, deleteErr)
 	}
 	return errors.Join(err, deleteErr)
 }

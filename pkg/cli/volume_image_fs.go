@@ -44,7 +44,7 @@ func checkFileSystem(image *vdisk.Image, want string) error {
 	if err != nil {
 		return err
 	}
-	const raw = "leave out --fs for a raw volume"
+	const raw = "omit --fs to create a raw block volume"
 	switch {
 	case len(layout.Parts) > 0:
 		return fault.New(fault.Invalid, "%s contains partitions instead of one file system: %s", image.Path, raw)

@@ -18,11 +18,11 @@ func volumeManifest() *cobra.Command {
 	var namespace, class string
 	cmd := &cobra.Command{
 		Use: "manifest", Short: "Print PersistentVolumes for existing volumes, to recover from the loss of Kubernetes",
-		Long: "Holdfast records the claim of each volume. The command prints a PersistentVolume for each volume that was created for " +
-			"Kubernetes. It has the old name and the reclaim policy Retain, and waits for a claim of the old name and namespace. " +
-			"So apply the PersistentVolumes first, and then your claims.\n\n" +
-			"A claim must name the same StorageClass as its PersistentVolume. Unless you set --class, " +
-			"each volume gets the StorageClass that deploy/csi defines for its type.",
+		Long: "Holdfast records the PersistentVolumeClaim of each volume. The command prints a PersistentVolume for each volume that was " +
+			"created for Kubernetes. It has the old name and the reclaim policy Retain, and waits for a claim of the old name and namespace. So " +
+			"apply the PersistentVolumes first, and then your claims.\n\n" +
+			"A claim must name the same StorageClass as its PersistentVolume. Unless you set --class, each volume gets the StorageClass that " +
+			"deploy/csi defines for its type.",
 		Example: "  kubectl -n holdfast-system exec deploy/holdfast-csi-rbd -c csi -- holdfast volume manifest --admin-socket /csi/admin.sock " +
 			"> volumes.yaml",
 		Args: cobra.NoArgs,

@@ -47,7 +47,7 @@ func (a *Adviser) Run(ctx context.Context) {
 		start := time.Now()
 		if _, leads := a.Log.Leads(); leads {
 			if err := a.advise(ctx); err != nil && ctx.Err() == nil {
-				a.Logger.Debug("cannot check for plans to propose", obs.KeyError, err)
+				a.Logger.Debug("cannot check whether any plan should be proposed", obs.KeyError, err)
 			}
 		}
 		pause = min(max(minAdviseInterval, advisePauseFactor*time.Since(start)), maxAdviseDuration)

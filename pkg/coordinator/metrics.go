@@ -18,20 +18,21 @@ import (
 // The metrics of a coordinator. States are one-hot.
 var (
 	descInfo    = metrics.Describe("holdfast_coordinator_info", "The running coordinator.", "member")
-	descState   = metrics.Describe("holdfast_raft_state", "1 for this member's current Raft state.", "state")
-	descTerm    = metrics.Describe("holdfast_raft_term", "The latest Raft term that this member has seen.")
-	descCommit  = metrics.Describe("holdfast_raft_commit_index", "The newest log entry that this member knows to be committed.")
-	descLag     = metrics.Describe("holdfast_raft_apply_lag_entries", "Committed entries that this member has not applied yet.")
-	descContact = metrics.Describe("holdfast_raft_leader_contact_seconds", "The time since this member's last contact with its leader.")
+	descState   = metrics.Describe("holdfast_raft_state", "Raft state of this coordinator (1 for the current state).", "state")
+	descTerm    = metrics.Describe("holdfast_raft_term", "The latest Raft term that this coordinator has seen.")
+	descCommit  = metrics.Describe("holdfast_raft_commit_index", "The newest log entry that this coordinator knows to be committed.")
+	descLag     = metrics.Describe("holdfast_raft_apply_lag_entries", "Committed entries that this coordinator has not applied yet.")
+	descContact = metrics.Describe("holdfast_raft_leader_contact_seconds", "The time since this coordinator's last contact with its leader.")
 	descMembers = metrics.Describe("holdfast_raft_members", "Members in the Raft configuration.")
 	descPlans   = metrics.Describe("holdfast_plans", "Plans by phase.", "state")
 	descLeft    = metrics.Describe("holdfast_plan_left_bytes", "Bytes that a running plan still has to copy.", "plan", "subject")
 	descUsable  = metrics.Describe("holdfast_cluster_usable_ratio",
-		"The fraction of the raw space that can be filled before the fullest OSD is full, at the last check.")
+		"Fraction of the raw capacity that is usable before the fullest OSD becomes full, as of the last check.")
 	descBound = metrics.Describe("holdfast_cluster_usable_bound_ratio",
-		"The usable fraction of the raw space with the best balance that the rules allow.")
-	descBalancer = metrics.Describe("holdfast_manager_balancer_state", "1 for the current state of the Ceph manager's balancer.", "state")
-	descCheck    = metrics.Describe("holdfast_coordinator_check", "The number of failing checks, by health code.", "code")
+		"Fraction of the raw capacity that would be usable with the best balance that the CRUSH rules allow.")
+	descBalancer = metrics.Describe("holdfast_manager_balancer_state", "State of the Ceph manager's balancer (1 for the current state).",
+		"state")
+	descCheck = metrics.Describe("holdfast_coordinator_check", "The number of failing checks, by health code.", "code")
 )
 
 // collect collects the current metrics.

@@ -55,7 +55,7 @@ func (w *Worker) checkPlan(ctx context.Context, e fsm.Entry, was planCheck) (pla
 		if !errors.Is(err, fault.Unavailable) && ctx.Err() == nil {
 			was.why = fmt.Sprintf("cannot clean up after the plan's last run: %v; the coordinator will retry once you fix the cause", err)
 		}
-		return was, fmt.Errorf("clean up after the last run: %w", err)
+		return was, fmt.Errorf("clean up after the plan's last run: %w", err)
 	}
 	switch {
 	case e.Cancel:
@@ -110,7 +110,7 @@ func (w *Worker) supersede(ctx context.Context, e fsm.Entry, stale string, was p
 		w.Logger.Info("plan superseded", obs.KeyPlan, e.Plan.ID, "why", stale)
 		return planCheck{}, nil
 	case !errors.Is(err, fault.Unavailable) && ctx.Err() == nil:
-		was.why = fmt.Sprintf("%s, and the remaining work cannot be planned: %v; either fix the cause (the coordinator retries automatically), "+
+		was.why = fmt.Sprintf("%s, and the remaining work cannot be planned: %v. Either fix the cause (the coordinator retries automatically), "+
 			"or cancel and abandon the plan", stale, err)
 	}
 	was.backoff = min(max(2*was.backoff, minReplanBackoff), maxReplanBackoff)

@@ -75,7 +75,7 @@ func (s *Server) TakeWork(ctx context.Context, r *coordinatorv1.TakeWorkRequest)
 func (s *Server) ReportStep(ctx context.Context, r *coordinatorv1.ReportStepRequest) (*coordinatorv1.Orders, error) {
 	var record executor.Record
 	if err := json.Unmarshal(r.GetRecord(), &record); err != nil {
-		return nil, fault.New(fault.Invalid, "read record of a step: %w", err)
+		return nil, fault.New(fault.Invalid, "read the journal record of a plan step: %w", err)
 	}
 	var o fsm.Orders
 	if err := s.commit(ctx, "", &fsm.ReportStep{

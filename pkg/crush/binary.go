@@ -33,7 +33,7 @@ func ParseBinary(data []byte) (*Map, error) {
 	buckets, rules := r.count(4, maxBuckets, "buckets"), r.count(4, maxRules, "rules")
 	at := r.at
 	if r.m.maxDevices = int(r.i32()); r.m.maxDevices < 0 || r.m.maxDevices > maxDevices {
-		r.fail(at, "max_devices is %d: want 0 to %d", r.m.maxDevices, maxDevices)
+		r.fail(at, "max_devices must be from 0 to %[2]d, not %[1]d", r.m.maxDevices, maxDevices)
 		return nil, r.err
 	}
 	r.m.Buckets = make([]*Bucket, buckets)
@@ -75,7 +75,7 @@ func (r *binaryReader) more() bool { return r.err == nil && r.at < len(r.data) }
 // take returns the next n bytes, or zeros after an error.
 func (r *binaryReader) take(n int) []byte {
 	if r.err == nil && n > len(r.data)-r.at {
-		r.err = fault.New(fault.Invalid, "offset %d: the map is truncated: expected %d more bytes", r.at, n)
+		r.err = fault.New(fault.Invalid, "offset %d: the CRUSH map is truncated: expected %d more bytes", r.at, n)
 	}
 	if r.err != nil {
 		return make([]byte, min(n, 8))
@@ -94,7 +94,7 @@ func (r *binaryReader) count(size, most int, what string) int {
 	at := r.at
 	n := int(r.u32())
 	if r.err == nil && (n > most || n*size > len(r.data)-r.at) {
-		r.err = fault.New(fault.Invalid, "offset %d: %d %s exceed the size of the map", at, n, what)
+		r.err = fault.New(fault.Invalid, "offset %d: the CRUSH map claims %d %s, which exceed the size of the map", at, n, what)
 	}
 	if r.err != nil {
 		return 0
@@ -134,7 +134,7 @@ func (r *binaryReader) bucket(i int) {
 		r.fail(at, "bucket %d: unknown algorithm %d", b.ID, b.Algorithm)
 	}
 	if b.ID != ItemID(-1-i) {
-		r.fail(at, "bucket %d is stored at the position of bucket %d", b.ID, -1-i)
+		r.fail(at, "the CRUSH map is inconsistent: bucket %d is stored at the position of bucket %d", b.ID, -1-i)
 	}
 	r.m.Buckets[i] = b
 }
@@ -148,7 +148,7 @@ func (r *binaryReader) treeNodes(b *Bucket) {
 	}
 	n := len(b.derived)
 	if n&(n-1) != 0 || n < 2*len(b.Items) || n > 0 && len(b.Items) == 0 {
-		r.fail(at, "bucket %d: a tree of %d nodes is invalid for %d items", b.ID, n, len(b.Items))
+		r.fail(at, "CRUSH bucket %d: a tree of %d nodes is invalid for %d items", b.ID, n, len(b.Items))
 		return
 	}
 	for j := range b.Weights {
@@ -222,7 +222,7 @@ func (r *binaryReader) deviceClasses() {
 			class, id := r.className[r.i32()], ItemID(r.i32())
 			shadow := r.m.Bucket(id)
 			if b == nil || shadow == nil {
-				r.fail(at, "a shadow bucket for the class %s refers to a bucket that does not exist", class)
+				r.fail(at, "a shadow bucket for the device class %s refers to a bucket that does not exist", class)
 				return
 			}
 			b.Shadows = append(b.Shadows, Shadow{Class: class, ID: id})

@@ -114,7 +114,7 @@ func (m *Map) eachArg(bucket ItemID, change func(*ChooseArg)) {
 func (m *Map) Remove(item ItemID) error {
 	holder := m.Holder(item)
 	if holder == nil {
-		return fault.New(fault.NotFound, "item %d is not in any bucket", item)
+		return fault.New(fault.NotFound, "item %d is not in any CRUSH bucket", item)
 	}
 	m.unlink(holder, item)
 	if b := m.Bucket(item); b != nil {
@@ -147,7 +147,8 @@ func (m *Map) unlink(holder *Bucket, item ItemID) {
 // MoveBucket puts a bucket, with its contents, into another bucket of a wider type. Call Rebuild afterwards.
 func (m *Map) MoveBucket(b, into *Bucket) error {
 	if into.Type <= b.Type || b.Class != "" || into.Class != "" {
-		return fault.New(fault.Invalid, "%s cannot contain %s: want a bucket of a wider type, such as a zone for a host", into.Name, b.Name)
+		return fault.New(fault.Invalid, "CRUSH bucket %s cannot contain %s: the parent must be of a higher type, such as a zone for a host",
+			into.Name, b.Name)
 	}
 	if holder := m.Holder(b.ID); holder != nil {
 		m.unlink(holder, b.ID)
@@ -168,7 +169,7 @@ func (m *Map) drop(bucket ItemID) {
 func (m *Map) SetItemWeight(osd ItemID, w Weight) error {
 	holder := m.Holder(osd)
 	if holder == nil {
-		return fault.New(fault.NotFound, "osd.%d is not in any bucket", osd)
+		return fault.New(fault.NotFound, "osd.%d is not in any CRUSH bucket", osd)
 	}
 	i := slices.Index(holder.Items, osd)
 	holder.Weights[i], holder.derived = w, nil

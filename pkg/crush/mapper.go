@@ -199,7 +199,7 @@ func (m *Mapper) Do(out []ItemID, rule int, x int32, replicas int) ([]ItemID, er
 		return out, fault.New(fault.NotFound, "the map has no rule %d", rule)
 	}
 	if replicas < 0 || replicas > maxReplicas {
-		return out, fault.New(fault.Invalid, "%d replicas: want 0 to %d", replicas, maxReplicas)
+		return out, fault.New(fault.Invalid, "the number of replicas must be from 0 to %[2]d, not %[1]d", replicas, maxReplicas)
 	}
 	for i := range m.scratch {
 		if len(m.scratch[i]) < replicas {

@@ -64,7 +64,7 @@ func (m *Map) validateMSRBlock(root ItemID, choices []Step) error {
 	}
 	for _, s := range choices {
 		if s.Arg1 < 0 || s.Arg1 > maxReplicas {
-			return fault.New(fault.Invalid, "step `choosemsr %d` is out of range: want 0 to %d", s.Arg1, maxReplicas)
+			return fault.New(fault.Invalid, "step `choosemsr %d` is out of range: the number must be from 0 to %d", s.Arg1, maxReplicas)
 		}
 	}
 	return nil

@@ -161,7 +161,7 @@ func (r *textReader) typeName() error {
 		return err
 	}
 	if _, taken := r.types[name]; taken {
-		return r.errorf("the type %s is defined twice", name)
+		return r.errorf("the CRUSH type %s is defined twice", name)
 	}
 	r.types[name] = int(id)
 	r.m.Types = append(r.m.Types, Type{ID: int(id), Name: name})
@@ -176,7 +176,7 @@ func (r *textReader) kind() (int, error) {
 	}
 	id, ok := r.types[name]
 	if !ok {
-		return 0, r.errorf("the type %s is not defined", name)
+		return 0, r.errorf("the CRUSH type %s is not defined", name)
 	}
 	return id, nil
 }

@@ -100,7 +100,7 @@ func (r *textReader) bucketID(b *Bucket) error {
 	}
 	for _, s := range b.Shadows {
 		if s.Class == class {
-			return r.errorf("bucket %s has two ids for the class %s", b.Name, class)
+			return r.errorf("bucket %s has two ids for the device class %s", b.Name, class)
 		}
 	}
 	r.m.addClass(class)
@@ -138,11 +138,11 @@ func (r *textReader) orderItems(b *Bucket, items []textItem) error {
 	taken := make([]bool, len(items))
 	for _, item := range items {
 		if item.pos >= len(items) {
-			return r.errorf("bucket %s: position %d is out of range for %d items", b.Name, item.pos, len(items))
+			return r.errorf("CRUSH bucket %s: position %d is out of range for %d items", b.Name, item.pos, len(items))
 		}
 		if item.pos >= 0 {
 			if taken[item.pos] {
-				return r.errorf("bucket %s: two items have position %d", b.Name, item.pos)
+				return r.errorf("CRUSH bucket %s: two items have position %d", b.Name, item.pos)
 			}
 			taken[item.pos] = true
 		}
@@ -161,7 +161,7 @@ func (r *textReader) orderItems(b *Bucket, items []textItem) error {
 		b.Items[pos], b.Weights[pos] = item.id, item.weight
 		sum += uint64(item.weight)
 		if b.Algorithm == Uniform && item.weight != items[0].weight {
-			return r.errorf("bucket %s is uniform, but its items' weights differ", b.Name)
+			return r.errorf("CRUSH bucket %s is uniform, but its items' weights differ", b.Name)
 		}
 	}
 	if sum > math.MaxUint32 {

@@ -42,22 +42,22 @@ func (m *Map) Validate() error {
 func (m *Map) validateBucket(i int, b *Bucket) error {
 	switch {
 	case b.ID != ItemID(-1-i):
-		return fault.New(fault.Invalid, "bucket %s has id %d, but is stored at the position of id %d", b.Name, b.ID, -1-i)
+		return fault.New(fault.Invalid, "CRUSH bucket %s has id %d, but is stored at the position of id %d", b.Name, b.ID, -1-i)
 	case b.Algorithm < Uniform || b.Algorithm > Straw2:
 		return fault.New(fault.Invalid, "bucket %s: unknown algorithm %d", b.Name, b.Algorithm)
 	case b.Hash != 0:
 		return fault.New(fault.Invalid, "bucket %s: unknown hash %d: want 0 (rjenkins1)", b.Name, b.Hash)
 	case b.Type <= 0:
-		return fault.New(fault.Invalid, "bucket %s has type %d: bucket types start at 1", b.Name, b.Type)
+		return fault.New(fault.Invalid, "CRUSH bucket %s has type %d: bucket types start at 1", b.Name, b.Type)
 	case len(b.Items) != len(b.Weights):
-		return fault.New(fault.Invalid, "bucket %s has %d items and %d weights", b.Name, len(b.Items), len(b.Weights))
+		return fault.New(fault.Invalid, "CRUSH bucket %s has %d items and %d weights", b.Name, len(b.Items), len(b.Weights))
 	}
 	for _, item := range b.Items {
 		if item < 0 && m.Bucket(item) == nil {
-			return fault.New(fault.Invalid, "bucket %s contains bucket %d, which does not exist", b.Name, item)
+			return fault.New(fault.Invalid, "CRUSH bucket %s contains bucket %d, which does not exist", b.Name, item)
 		}
 		if item >= maxDevices {
-			return fault.New(fault.Invalid, "bucket %s contains OSD %d: OSD ids must be below %d", b.Name, item, maxDevices)
+			return fault.New(fault.Invalid, "CRUSH bucket %s contains OSD %d: OSD ids must be below %d", b.Name, item, maxDevices)
 		}
 	}
 	return nil
@@ -93,7 +93,7 @@ func (m *Map) validateDepth() error {
 			}
 			switch child := -1 - int(item); state[child] {
 			case open:
-				return fault.New(fault.Invalid, "bucket %s contains itself through %s", m.Buckets[child].Name, m.Buckets[top.bucket].Name)
+				return fault.New(fault.Invalid, "CRUSH bucket %s contains itself through %s", m.Buckets[child].Name, m.Buckets[top.bucket].Name)
 			case unseen:
 				state[child] = open
 				stack = append(stack, frame{bucket: child})
@@ -110,11 +110,11 @@ func (m *Map) validateChooseArg(arg ChooseArg) error {
 	}
 	for _, weights := range arg.WeightSet {
 		if len(weights) != len(b.Items) {
-			return fault.New(fault.Invalid, "bucket %s has %d items, but its weight set has %d", b.Name, len(b.Items), len(weights))
+			return fault.New(fault.Invalid, "CRUSH bucket %s has %d items, but its weight set has %d", b.Name, len(b.Items), len(weights))
 		}
 	}
 	if len(arg.IDs) > 0 && len(arg.IDs) != len(b.Items) {
-		return fault.New(fault.Invalid, "bucket %s has %d items, but choose_args lists %d ids", b.Name, len(b.Items), len(arg.IDs))
+		return fault.New(fault.Invalid, "CRUSH bucket %s has %d items, but choose_args lists %d ids", b.Name, len(b.Items), len(arg.IDs))
 	}
 	return nil
 }

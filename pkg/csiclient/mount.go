@@ -49,7 +49,7 @@ func (c *Client) lock(id string) (unlock func(), err error) { return c.lockAs(id
 // lockAs takes the lock with the flags of flock(2).
 func (c *Client) lockAs(id string, how int) (unlock func(), err error) {
 	if err := os.MkdirAll(filepath.Join(c.dir, "mounts"), 0o700); err != nil {
-		return nil, fmt.Errorf("create the directory for mount records: %w", err)
+		return nil, fmt.Errorf("create the directory for the list of mounted volumes: %w", err)
 	}
 	file, err := os.OpenFile(c.recordDir(id)+".lock", os.O_CREATE|os.O_RDWR, 0o600)
 	if err != nil {
@@ -125,7 +125,7 @@ type MountOptions struct {
 // the mount works, and repairs it otherwise.
 func (c *Client) Mount(ctx context.Context, v Volume, o MountOptions) error {
 	if !filepath.IsAbs(o.Target) {
-		return fault.New(fault.Invalid, "target %q: want an absolute path", o.Target)
+		return fault.New(fault.Invalid, "the target must be an absolute path, not %q", o.Target)
 	}
 	unlock, err := c.lock(v.ID)
 	if err != nil {
@@ -281,7 +281,7 @@ func removeMountRecord(place string) error {
 		unguard(target)
 	}
 	if err := os.Remove(filepath.Join(place, mountsFile)); err != nil {
-		return fmt.Errorf("remove the mount records of a deleted volume: %w", err)
+		return fmt.Errorf("remove a deleted volume from the list of mounted volumes: %w", err)
 	}
 	return nil
 }

@@ -73,7 +73,7 @@ func (c *Client) upgradeRecords(ctx context.Context) error {
 	}
 	all, err := c.List(ctx)
 	if err != nil {
-		return fmt.Errorf("find the volumes of %d mounts: %w", len(old), err)
+		return fmt.Errorf("find the volumes that belong to %d mount points: %w", len(old), err)
 	}
 	table, err := readMountTable()
 	if err != nil {

@@ -30,7 +30,7 @@ var matchKeys = map[string]func(storage.Disk) []string{
 	"bus":    func(d storage.Disk) []string { return []string{d.Bus} },
 }
 
-const matchHelp = "want size=4TB..10TB, model=, vendor=, serial=, wwn=, id=, by-id=, bus=, rotational=true|false or count=N"
+const matchHelp = "expected one of size=4TB..10TB, model=, vendor=, serial=, wwn=, id=, by-id=, bus=, rotational=true|false or count=N"
 
 // ParseMatch parses "size=4TB..10TB,model=WDC*,rotational=false,count=2". Matching ignores case, and '*' and '?' are wildcards. A single
 // size matches with a tolerance of two percent, because disks of the same nominal size differ slightly.
@@ -68,7 +68,7 @@ func (m *Match) set(key, value string) (err error) {
 		return nil
 	case "count":
 		if m.Count, err = strconv.Atoi(value); err != nil || m.Count < 1 {
-			return fault.New(fault.Invalid, "count=%s: want a number of at least 1", value)
+			return fault.New(fault.Invalid, "invalid selector count=%s: expected a number of at least 1", value)
 		}
 		return nil
 	case "name", "dev", "device", "path":

@@ -29,13 +29,13 @@ func ParseWanted(matches, names []string) (Wanted, error) {
 			return w, err
 		}
 		if match.Count > 0 {
-			return w, fault.New(fault.Invalid, "count= is only supported in plans: here, all matching disks are used")
+			return w, fault.New(fault.Invalid, "the selector count= is only supported in plans; automatic OSD creation uses all matching disks")
 		}
 		w.matches = append(w.matches, match)
 	}
 	for _, name := range names {
 		if strings.HasPrefix(name, "/dev/") && !strings.HasPrefix(name, ByID) && !strings.HasPrefix(name, ByPath) && !IsPartPath(name) {
-			return w, fault.New(fault.Invalid, "%s may belong to another disk after the next boot: want a name below %s or %s", name, ByID, ByPath)
+			return w, fault.New(fault.Invalid, "%s may belong to another disk after the next boot: use a name below %s or %s", name, ByID, ByPath)
 		}
 	}
 	return w, nil

@@ -232,5 +232,5 @@ func (i Inventory) String() string {
 			free++
 		}
 	}
-	return fmt.Sprintf("generation %d: %d devices, %d free", i.Generation, len(i.Disks), free)
+	return fmt.Sprintf("disk inventory generation %d: %d devices, %d free", i.Generation, len(i.Disks), free)
 }

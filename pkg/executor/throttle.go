@@ -23,7 +23,7 @@ func ParseThrottle(limit, hours string) (Throttle, error) {
 	if limit != "" {
 		n, err := storage.ParseBytes(strings.TrimSuffix(limit, "/s"))
 		if err != nil || n <= 0 {
-			return t, fault.New(fault.Invalid, "limit %q: want bytes per second, such as 20MB/s", limit)
+			return t, fault.New(fault.Invalid, "invalid speed limit %q: expected bytes per second, such as 20MB/s", limit)
 		}
 		t.Limit = n
 	}
@@ -35,7 +35,7 @@ func ParseThrottle(limit, hours string) (Throttle, error) {
 	t.From, err1 = strconv.Atoi(from)
 	t.To, err2 = strconv.Atoi(to)
 	if !ok || err1 != nil || err2 != nil || t.From < 0 || t.From > 23 || t.To < 0 || t.To > 23 {
-		return Throttle{}, fault.New(fault.Invalid, "hours %q: want a range of hours, such as 22-6", hours)
+		return Throttle{}, fault.New(fault.Invalid, "invalid hours %q: expected a range of hours, such as 22-6", hours)
 	}
 	return t, nil
 }

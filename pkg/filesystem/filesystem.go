@@ -109,7 +109,7 @@ func (t Tool) Make(ctx context.Context, kind, device string) error {
 	sector := strconv.FormatInt(int64(Sector), 10)
 	args := map[string][]string{Ext4: {"-q", "-F", "-b", sector, device}, XFS: {"-q", "-f", "-s", "size=" + sector, device}}[kind]
 	if args == nil {
-		return fault.New(fault.Invalid, "file system %q: want ext4 or xfs", kind)
+		return fault.New(fault.Invalid, "the file system must be ext4 or xfs, not %q", kind)
 	}
 	if _, err := t.Run.Run(ctx, command.Cmd{Name: "mkfs." + kind, Args: args}); err != nil {
 		return fmt.Errorf("create %s on %s: %w", kind, device, err)

@@ -99,7 +99,7 @@ func NextDrains(hosts []Host, closed, now time.Time) Drains {
 	for _, h := range ready {
 		switch {
 		case !h.sharesDomain(turn):
-			next.Waits[h.Name] = fmt.Sprintf("%s is being drained first: uncordon it when it is back", turn.Name)
+			next.Waits[h.Name] = fmt.Sprintf("%s is being drained first: uncordon that node when its maintenance is finished", turn.Name)
 		case !h.Open && (openElsewhere || now.Sub(closed) < drainSwitchDelay):
 			next.Waits[h.Name] = "another node was drained a moment ago"
 		default:
@@ -127,7 +127,7 @@ func drainBlocker(h Host, hosts []Host) string {
 			continue
 		}
 		if other.Cordoned {
-			return fmt.Sprintf("%s is being drained, and its %s is down: uncordon the node when it is back", other.Name, other.Down)
+			return fmt.Sprintf("%s is being drained, and its %s is down: uncordon the node when its maintenance is finished", other.Name, other.Down)
 		}
 		return fmt.Sprintf(
 			"%s on %s is down: the drain will continue when that daemon is up again, or when Ceph has recovered its data elsewhere",

@@ -97,7 +97,7 @@ func NextMonitor(m Monitors) Act {
 		if one.Lost {
 			reason = "it is lost, and another monitor has replaced it"
 		} else if m.mustMove(one) {
-			reason = "its node no longer matches the placement"
+			reason = "its node no longer matches spec.placement"
 		}
 		return removeMonitor(one, mapped, works, reason)
 	}
@@ -136,7 +136,7 @@ func (m Monitors) add(missing int) Act {
 		if one.Lost {
 			reason, replaces = fmt.Sprintf("mon.%s on %s is lost", one.ID, one.Node), true
 		} else if m.mustMove(one) {
-			reason, replaces = fmt.Sprintf("mon.%s must move, because %s no longer matches the placement", one.ID, one.Node), true
+			reason, replaces = fmt.Sprintf("mon.%s must move, because %s no longer matches spec.placement", one.ID, one.Node), true
 		}
 	}
 	fit, zones := eligibleNodes(m.Nodes)

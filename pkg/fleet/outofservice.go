@@ -50,7 +50,7 @@ func NextMarks(all []Member, after time.Duration, now time.Time) Marks {
 			next.Lift = append(next.Lift, m.Name)
 		case !m.Silent(after, now) || m.Taken || m.Volumes == 0:
 		case m.Lives != "":
-			next.Waits[m.Name] = fmt.Sprintf("the node is alive, because its %s is still running: check its kubelet", m.Lives)
+			next.Waits[m.Name] = fmt.Sprintf("the node is alive, because its %s is still running: check the node's kubelet", m.Lives)
 		case 2*away > len(all):
 			next.Waits[m.Name] = fmt.Sprintf("%d of %d nodes are not ready, so the network may have failed rather than the node", away, len(all))
 		case m.Keeps != "":

@@ -48,7 +48,7 @@ func PlanRescue(stores []Store, dark []string) (r Rescue) {
 	r.Whole = r.From.ID != "" && existing > len(r.From.Members)/2
 	if len(dark) > 0 {
 		r.Lost = append(r.Lost,
-			fmt.Sprintf("%s does not respond: if a monitor runs there, power the node off first, because old monitors must not run alongside "+
+			fmt.Sprintf("node %s does not respond: if a monitor runs there, power the node off first, because old monitors must not run alongside "+
 				"the new ones", strings.Join(dark, ", ")))
 	}
 	return r

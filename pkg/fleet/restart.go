@@ -68,7 +68,7 @@ func WhyNotRestart(d Daemon, image string, all []Daemon, s State) string {
 	switch {
 	// A daemon that stops on the cordoned node is not rescheduled, and stopping a daemon elsewhere would cause a second outage.
 	case s.Cordoned != "":
-		return s.Cordoned + " is cordoned: uncordon it when it is back"
+		return s.Cordoned + " is cordoned: uncordon that node when its maintenance is finished"
 	case s.Quorum == 0:
 		return "the monitors do not respond"
 	case s.Quorum < monitors:

@@ -35,7 +35,7 @@ func TestWhyADaemonMustNotBeginAnewNow(t *testing.T) {
 		{"an OSD waits for the monitors' image", "osd.0", "new", nil, "mon.a must be updated to the new image first"},
 		{"a node may be drained", "osd.0", "old", func(_ []Daemon, s *State) {
 			s.Cordoned = "n1"
-		}, "n1 is cordoned: uncordon it when it is back"},
+		}, "n1 is cordoned: uncordon that node when its maintenance is finished"},
 		{"no answer", "mon.a", "new", func(_ []Daemon, s *State) { s.Quorum = 0 }, "the monitors do not respond"},
 		{"a monitor is away", "mon.a", "new", func(_ []Daemon, s *State) { s.Quorum = 2 }, "a monitor is not in the quorum"},
 		{"… and it is this one", "mon.a", "new", func(all []Daemon, s *State) { s.Quorum, find(all, "mon.a").Missed = 2, true }, ""},

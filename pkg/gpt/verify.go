@@ -55,7 +55,8 @@ func (t Tool) editAndVerify(ctx context.Context, disk string, edited func(Partit
 	case err != nil:
 		return err
 	case !bytes.HasPrefix(old, now):
-		return fault.New(fault.Aborted, "editing the partition table changed the boot code of %s, or bytes %d to %d before its first partition",
+		return fault.New(fault.Aborted,
+			"editing the partition table unexpectedly changed the boot code of disk %s, or the bytes %d to %d before its first partition",
 			disk, gap.From, gap.To)
 	case after.GUID != before.GUID || !slices.Equal(slices.DeleteFunc(after.Partitions, edited), slices.DeleteFunc(before.Partitions, edited)):
 		return fault.New(fault.Aborted, "the edit unexpectedly changed other entries in the partition table of %s", disk)

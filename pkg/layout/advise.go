@@ -43,7 +43,7 @@ func (a Advice) Yield(disks int) float64 { return float64(a.Gain) / (float64(a.S
 // replace the smallest disks. The result is sorted by size.
 func Advise(have Layout, buy int, sizes []storage.Bytes, rate storage.Bytes) ([]Advice, error) {
 	if buy < 1 || buy > MaxDisks {
-		return nil, fault.New(fault.Range, "cannot compare purchases of %d disks: want 1 to %d", buy, MaxDisks)
+		return nil, fault.New(fault.Range, "the number of disks to buy must be from 1 to %[2]d, not %[1]d", buy, MaxDisks)
 	}
 	sizes = slices.Clone(sizes)
 	slices.Sort(sizes)

@@ -55,7 +55,7 @@ type Step struct {
 // fault.Invalid or fault.Range for an impossible change, and fault.Precondition for one that would lower the redundancy below the policy.
 func (l Layout) Grow(c Change, rate storage.Bytes) (Layout, Step, error) {
 	if rate <= 0 {
-		return l, Step{}, fault.New(fault.Invalid, "rate %d: want bytes per second", rate)
+		return l, Step{}, fault.New(fault.Invalid, "the sync rate must be a positive number of bytes per second, not %d", rate)
 	}
 	w := &stepPlanner{
 		Layout: l.clone(), connected: c.Connected, step: Step{Before: l.Capacity(), Redundancy: l.Survives(), Operations: []Operation{}},
@@ -111,7 +111,8 @@ func (w *stepPlanner) recordNewSizes(disks []Disk) error {
 			return err
 		}
 		if d.Size < old.Size {
-			return fault.New(fault.Invalid, "disk %s is now %s, but was %s: a disk must not shrink, because its slices cannot shrink",
+			return fault.New(fault.Invalid,
+				"disk %s is now %s, but was %s: a disk must not shrink, because its RAID partitions (slices) cannot shrink",
 				d.ID, d.Size.Decimal(), old.Size.Decimal())
 		}
 		at := slices.Index(w.Disks, old)
@@ -164,9 +165,9 @@ func (w *stepPlanner) swap(old, fresh Disk) error {
 				old.ID, fresh.ID)
 		case !hot && survives < w.Policy.Tolerance && !w.Policy.AllowDegraded:
 			return fault.New(fault.Precondition,
-				"disk %s would have to be removed first because no drive bay is free, so the pool would tolerate %d disk failures instead of %d "+
-					"until the new disk is in sync: connect %s while the old disk is still installed (for example, in a USB dock), "+
-					"or allow a degraded replacement", old.ID, survives,
+				"no drive bay is free, so disk %s would have to be removed first, and the pool would tolerate %d disk failures instead of %d until "+
+					"the new disk is in sync. Connect %s while the old disk is still installed (for example, in a USB dock), or allow a degraded "+
+					"replacement", old.ID, survives,
 				w.Policy.Tolerance, fresh.ID)
 		}
 		kind := OpReplace
@@ -284,7 +285,7 @@ func (w *stepPlanner) unprotectedError() error {
 			tall++
 		}
 	}
-	return fault.New(fault.Precondition, "the pool's %s on %s have no redundancy, and tolerating %d disk failures needs %d disks of at "+
+	return fault.New(fault.Precondition, "the pool's %s on disk %s have no redundancy. Tolerating %d disk failures needs %d disks of at "+
 		"least that size, but there are only %d: add %d more in the same step",
 		single.Size.Decimal(), single.Members[0], w.Policy.Tolerance, w.Policy.minDisks(), tall, w.Policy.minDisks()-tall)
 }

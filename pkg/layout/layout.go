@@ -239,13 +239,13 @@ func (p Policy) minDisks() int {
 func (p Policy) check() error {
 	switch {
 	case p.Tolerance != 1 && p.Tolerance != 2:
-		return fault.New(fault.Invalid, "tolerance %d: want 1 or 2 disk failures", p.Tolerance)
+		return fault.New(fault.Invalid, "the number of disk failures to tolerate must be 1 or 2, not %d", p.Tolerance)
 	case p.ThreeWayMirror && p.Tolerance == 1:
 		return fault.New(fault.Invalid, "three-way mirrors require tolerance 2: tolerance 1 needs only two copies")
 	case p.Reserve < 0:
 		return fault.New(fault.Invalid, "reserve %d is negative", p.Reserve)
 	case p.Bays < 0:
-		return fault.New(fault.Invalid, "%d bays: want a positive number, or 0 for unlimited", p.Bays)
+		return fault.New(fault.Invalid, "the number of drive bays must be positive, or 0 for unlimited, not %d", p.Bays)
 	}
 	return nil
 }
@@ -258,7 +258,7 @@ func (p Policy) checkDisks(disks []Disk) error {
 		return fault.New(fault.Range, "too many disks (%d): a pool can have at most %d", len(disks), MaxDisks)
 	}
 	if p.Bays > 0 && len(disks) > p.Bays {
-		return fault.New(fault.Range, "%d disks do not fit into %d bays", len(disks), p.Bays)
+		return fault.New(fault.Range, "%d disks do not fit into %d drive bays", len(disks), p.Bays)
 	}
 	seen := map[string]bool{}
 	for _, d := range disks {
@@ -268,7 +268,7 @@ func (p Policy) checkDisks(disks []Disk) error {
 		case seen[d.ID]:
 			return fault.New(fault.Invalid, "disk %s is listed twice", d.ID)
 		case d.Size <= 0 || d.Size > maxSize:
-			return fault.New(fault.Range, "disk %s: size of %d bytes is out of range: want 1 byte to 1 PiB", d.ID, d.Size)
+			return fault.New(fault.Range, "disk %s: size of %d bytes is out of range: it must be from 1 byte to 1 PiB", d.ID, d.Size)
 		case p.usable(d.Size) <= 0:
 			return fault.New(fault.Range, "disk %s: its size of %s leaves no usable space after the reserve of %s",
 				d.ID, d.Size.Decimal(), p.Reserve)

@@ -67,8 +67,8 @@ func (l Ledger) Own() error {
 	if err != nil || term == 0 {
 		return err
 	}
-	return fault.New(fault.Aborted, "this node is managed by the coordinators (term %d): send the command to them; if they no longer exist, "+
-		"remove %s and restart the agent if it is running", term, l.TermFile())
+	return fault.New(fault.Aborted, "this node is managed by the coordinators (term %d): send the command to them. If they no longer exist, "+
+		"remove %s, and restart the agent if it is running", term, l.TermFile())
 }
 
 // Entry is a plan and its status.
@@ -308,7 +308,7 @@ func (l Ledger) checkNotStale(p plan.Plan) error {
 		return l.checkStackNotStale(p)
 	}
 	if l.Fresh == nil {
-		return fault.New(fault.Unsupported, "plan %s is for %s, which needs the agent: start it with `holdfastd agent`", p.ID, p.Subject)
+		return fault.New(fault.Unsupported, "plan %s is for %s, which needs the agent: start the agent with `holdfastd agent`", p.ID, p.Subject)
 	}
 	if err := l.Fresh(p); err != nil {
 		return fmt.Errorf("plan %s is stale: %w", p.ID, err)

@@ -198,5 +198,6 @@ func (l Ledger) Parent(p plan.Plan) (stack.Stack, bool, error) {
 			return s, true, err
 		}
 	}
-	return none, false, fault.New(fault.NotFound, "no plan in %s produced the state that plan %s is based on", l.Dir, p.ID)
+	return none, false, fault.New(fault.NotFound, "the plan history in %s does not contain the disk layout that plan %s is based on",
+		l.Dir, p.ID)
 }

@@ -72,7 +72,7 @@ func parseReport(data []byte) (report, error) {
 func size(text string) (storage.Bytes, error) {
 	n, err := strconv.ParseInt(text, 10, 64)
 	if err != nil || n < 0 {
-		return 0, fault.New(fault.Unsupported, "lvm's report: size %q is not a number of bytes", text)
+		return 0, fault.New(fault.Unsupported, "the size %q in LVM's report is not a number of bytes", text)
 	}
 	return storage.Bytes(n), nil
 }

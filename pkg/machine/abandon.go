@@ -81,7 +81,7 @@ func (m *Machine) settleAbandoned(ctx context.Context, p plan.Plan, records []ex
 	}
 	data, err := json.Marshal(left)
 	if err != nil {
-		return nil, fmt.Errorf("encode the state left by the abandoned plan: %w", err)
+		return nil, fmt.Errorf("encode the disk layout that the abandoned plan leaves behind: %w", err)
 	}
 	return data, nil
 }

@@ -165,6 +165,6 @@ func mergeDescription(found map[string]*Stray, description stack.Description, ta
 	case description.Serial > s.Serial:
 		s.Description, s.Torn = description, ""
 	case description.Serial == s.Serial && !description.Same(s.Description):
-		s.Torn = "its disks were used separately and have conflicting descriptions: disconnect one of the two sets of disks"
+		s.Torn = "the stack's disks were used separately and have conflicting metadata: disconnect one of the two sets of disks"
 	}
 }

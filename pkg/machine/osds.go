@@ -96,7 +96,8 @@ func (o *OSDs) node(ctx context.Context) (*osd.Node, error) {
 	}
 	if _, err := os.Stat(o.Paths.Containers()); err == nil && o.Runs == nil {
 		return nil, fault.New(fault.Precondition,
-			"the OSDs of this node run in containers, and another agent manages them: use that agent (on Kubernetes: `kubectl exec` in its pod)")
+			"the OSDs of this node run in containers, and another agent manages them: run the command through that agent (on Kubernetes, with "+
+				"`kubectl exec` in its pod)")
 	}
 	cluster, err := o.Dial(ctx)
 	if err != nil {

@@ -57,7 +57,7 @@ func unknownCommand(cmd *cobra.Command, name string) error {
 // HelpCommand returns the `help` command, which prints the page of any command. The caller adds it to the command tree.
 func HelpCommand(program string) *cobra.Command {
 	return &cobra.Command{
-		Use: "help [COMMAND...]", Short: "Show what a command does, as --help does",
+		Use: "help [COMMAND...]", Short: "Show the help of a command, like --help",
 		Example: "  " + program,
 		RunE: func(cmd *cobra.Command, args []string) error {
 			found, rest, err := cmd.Root().Find(args)

@@ -164,7 +164,7 @@ func (t Tool) Assemble(ctx context.Context, name, uuid string, devices []string)
 }
 
 // ErrMissing reports that an array was not started because some members that were present when it last ran are missing.
-var ErrMissing = errors.New("some members that the array had when it last ran are missing")
+var ErrMissing = errors.New("some member disks of the array are missing that were present when it last ran")
 
 // AssembleWithout starts an array without its missing members. md refuses if too many are missing. The remaining members may be stale, and
 // nothing stored on them reveals that.

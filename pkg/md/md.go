@@ -208,7 +208,7 @@ func (t Tool) FixedSector(a Array) storage.Bytes {
 func (t Tool) set(device, name, value string) error {
 	path := filepath.Join(t.Sys, "block", device, "md", name)
 	if err := os.WriteFile(path, []byte(value), 0o200); err != nil {
-		return fmt.Errorf("set %s of %s to %s: %w", name, device, value, err)
+		return fmt.Errorf("set the md attribute %s of %s to %s: %w", name, device, value, err)
 	}
 	return nil
 }

@@ -40,7 +40,7 @@ const (
 func emptyLog(uuid string) ([]byte, error) {
 	id, err := hex.DecodeString(strings.ReplaceAll(uuid, "-", ""))
 	if err != nil || len(id) != 16 {
-		return nil, fault.New(fault.Invalid, "array UUID %q: want 32 hexadecimal digits", uuid)
+		return nil, fault.New(fault.Invalid, "the array UUID must be 32 hexadecimal digits, not %q", uuid)
 	}
 	table := crc32.MakeTable(crc32.Castagnoli)
 	buf := make([]byte, logHeader)
@@ -60,7 +60,7 @@ func (t Tool) addLog(a Array) error {
 	}
 	for _, m := range a.Members {
 		if err := t.addMemberLog(a, m, header); err != nil {
-			return fmt.Errorf("add a parity log to array %s: %w", a.Device, err)
+			return fmt.Errorf("add a partial parity log (PPL) to array %s: %w", a.Device, err)
 		}
 	}
 	return t.set(a.Device, "consistency_policy", "ppl")
@@ -69,7 +69,8 @@ func (t Tool) addLog(a Array) error {
 func (t Tool) addMemberLog(a Array, m Member, header []byte) error {
 	r := &attributes{dir: filepath.Join(t.Sys, "block", a.Device, "md", "dev-"+m.Device)}
 	if data := r.number("offset"); r.err != nil || data < logAt+logLength {
-		return fault.New(fault.Unsupported, "%s: data starts at sector %d, so there is no space for a log (%v)", m.Device, data, r.err)
+		return fault.New(fault.Unsupported, "the data on %s starts at sector %d, so there is no space for a log of partial parity (%v)",
+			m.Device, data, r.err)
 	}
 	if err := writeAt("/dev/"+m.Device, header, logAt*512); err != nil {
 		return err
@@ -88,7 +89,7 @@ func writeAt(device string, data []byte, at storage.Bytes) error {
 	}
 	if _, err := f.WriteAt(data, int64(at)); err != nil {
 		f.Close()
-		return fmt.Errorf("write parity log to %s: %w", device, err)
+		return fmt.Errorf("write partial parity log (PPL) to %s: %w", device, err)
 	}
 	return f.Close()
 }

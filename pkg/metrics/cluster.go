@@ -43,11 +43,11 @@ type Pool struct {
 
 var (
 	clusterInfo   = Describe("holdfast_cluster_info", "The cluster.", "fsid", "data_dir")
-	clusterHealth = Describe("holdfast_cluster_health", "1 for the cluster's current health state.", "state")
+	clusterHealth = Describe("holdfast_cluster_health", "Health of the cluster (1 for the current state).", "state")
 	clusterCheck  = Describe("holdfast_cluster_check", "1 for each failing check.", "code", "severity", "ceph")
 	clusterAge    = Describe("holdfast_cluster_observation_age_seconds",
 		"Time since Ceph's status was last read; -1 if it has not been read yet.")
-	clusterBytes  = Describe("holdfast_cluster_bytes", "Raw capacity of the cluster, by use.", "kind")
+	clusterBytes  = Describe("holdfast_cluster_bytes", "Raw capacity of the cluster in bytes, labelled by how it is used.", "kind")
 	osdUp         = Describe("holdfast_osd_up", "Whether an OSD is up.", "osd")
 	osdIn         = Describe("holdfast_osd_in", "Whether an OSD is in (receives data).", "osd")
 	osdUsed       = Describe("holdfast_osd_used_bytes", "Used bytes of an OSD.", "osd")

@@ -50,7 +50,7 @@ func Join(ctx context.Context, sources []Source) (Families, error) {
 			failed = append(failed, fmt.Sprintf("%v: %v", s.Labels, errs[i]))
 		}
 		if names := page.add(read[i], s.Labels); len(names) > 0 {
-			failed = append(failed, fmt.Sprintf("%v: metrics %v have a different type in another source", s.Labels, names))
+			failed = append(failed, fmt.Sprintf("%v: the metrics %v have a different type in another scraped process", s.Labels, names))
 		}
 	}
 	page[scrapeUp] = up

@@ -16,7 +16,7 @@ import (
 // process's certificate.
 func Listen(ctx context.Context, address string, identity func() (*certs.Store, error)) (net.Listener, error) {
 	if _, _, err := net.SplitHostPort(address); err != nil {
-		return nil, fault.New(fault.Invalid, "metrics address %q: want HOST:PORT, such as 127.0.0.1:9284", address)
+		return nil, fault.New(fault.Invalid, "invalid metrics address %q: expected HOST:PORT, such as 127.0.0.1:9284", address)
 	}
 	wrap := func(l net.Listener) net.Listener { return l }
 	if !unixhttp.IsLocal(address) {

@@ -33,7 +33,7 @@ func (t Tool) MakeAdministrator(ctx context.Context) (Key, error) {
 	}
 	keys, err := keysIn(out)
 	if err != nil || len(keys) == 0 {
-		return Key{}, fault.New(fault.Unavailable, "the gateway's administrator has no key")
+		return Key{}, fault.New(fault.Unavailable, "the S3 gateway's administrator has no key")
 	}
 	return keys[0].key(), nil
 }

@@ -40,7 +40,7 @@ func (t Tool) Garbage(ctx context.Context) (int, error) {
 func countGarbage(list io.Reader) (n int, err error) {
 	entries := json.NewDecoder(list)
 	if first, err := entries.Token(); err != nil || first != json.Delim('[') {
-		return 0, fault.New(fault.Unavailable, "the response is not a list")
+		return 0, fault.New(fault.Unavailable, "the S3 gateway's response is not a list")
 	}
 	for entries.More() {
 		var entry struct {

@@ -52,7 +52,7 @@ func (s *Store) syncCaps(ctx context.Context, now User, want map[string]string) 
 			continue
 		}
 		if _, err := s.api.RemoveUserCap(ctx, now.Name, kind+"="+right); err != nil {
-			return s.wrapError("revoke the capability for "+kind+" from user "+now.Name, err)
+			return s.wrapError("revoke the S3 admin capability "+kind+" from user "+now.Name, err)
 		}
 	}
 	for kind, right := range want {
@@ -60,7 +60,7 @@ func (s *Store) syncCaps(ctx context.Context, now User, want map[string]string) 
 			continue
 		}
 		if _, err := s.api.AddUserCap(ctx, now.Name, kind+"="+right); err != nil {
-			return s.wrapError("give user "+now.Name+" the capability for "+kind, err)
+			return s.wrapError("give user "+now.Name+" the S3 admin capability "+kind, err)
 		}
 	}
 	return nil

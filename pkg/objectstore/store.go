@@ -74,7 +74,7 @@ type storedAccess struct {
 func (a Access) Save(dir string) error {
 	text, err := json.Marshal(storedAccess{a.Endpoint, a.Address, a.CA, a.Remote, storedKey{a.Key.ID, a.Key.Secret.Reveal()}})
 	if err != nil {
-		return fmt.Errorf("encode the gateway's access settings: %w", err)
+		return fmt.Errorf("encode the S3 gateway's access settings: %w", err)
 	}
 	return durable.WriteFile(accessFile(dir), append(text, '\n'), 0o600)
 }
@@ -89,7 +89,7 @@ func Load(dir string) (Access, error) {
 	case errors.Is(err, fs.ErrPermission):
 		return Access{}, fault.New(fault.Denied, "only the owner of %s can manage its buckets: run the command as root", dir)
 	case err != nil:
-		return Access{}, fmt.Errorf("read the gateway's access settings: %w", err)
+		return Access{}, fmt.Errorf("read the S3 gateway's access settings: %w", err)
 	}
 	var s storedAccess
 	if err := json.Unmarshal(text, &s); err != nil {
@@ -123,7 +123,7 @@ func Open(a Access) (*Store, error) {
 	client := &http.Client{Transport: transport}
 	api, err := admin.New(a.Endpoint, a.Key.ID, a.Key.Secret.Reveal(), client)
 	if err != nil {
-		return nil, fault.New(fault.Invalid, "the gateway's endpoint or credentials are incomplete: %w", err)
+		return nil, fault.New(fault.Invalid, "the S3 gateway's endpoint or credentials are incomplete: %w", err)
 	}
 	return &Store{access: a, http: client, api: api}, nil
 }
@@ -151,8 +151,8 @@ var gatewayErrors = []struct {
 	{admin.ErrBucketNotEmpty, fault.Precondition, "the bucket is not empty"},
 	{admin.ErrInvalidArgument, fault.Invalid, "the gateway rejects the arguments"},
 	{admin.ErrAccessDenied, fault.Denied, "the gateway denied access"},
-	{admin.ErrInvalidAccessKey, fault.Denied, "the gateway does not recognize the administrator's key"},
-	{admin.ErrSignatureDoesNotMatch, fault.Denied, "the gateway rejects the administrator's key"},
+	{admin.ErrInvalidAccessKey, fault.Denied, "the S3 gateway does not recognize the administrator's key"},
+	{admin.ErrSignatureDoesNotMatch, fault.Denied, "the S3 gateway rejects the administrator's key"},
 }
 
 // wrapError classifies an error of the gateway.

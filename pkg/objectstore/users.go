@@ -143,7 +143,7 @@ func (s *Store) AddKey(ctx context.Context, name string) (Key, error) {
 			return k, nil
 		}
 	}
-	return Key{}, fault.New(fault.Unavailable, "the gateway created no key for user %s", name)
+	return Key{}, fault.New(fault.Unavailable, "the S3 gateway created no key for user %s", name)
 }
 
 // RemoveKey revokes a user's key. A missing key is not an error.

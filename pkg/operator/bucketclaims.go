@@ -164,12 +164,12 @@ func (c *clusterReconciler) storeOfClass(class *storagev1.StorageClass) (string,
 			return "", fault.New(fault.Invalid, "StorageClass %s: objectStoreNamespace is %s, but object stores are in the namespace %s",
 				class.Name, value, c.Namespace)
 		default:
-			return "", fault.New(fault.Invalid, "StorageClass %s: unknown parameter %s: want objectStoreName", class.Name, name)
+			return "", fault.New(fault.Invalid, "StorageClass %s has the unknown parameter %s: only objectStoreName is supported", class.Name, name)
 		}
 	}
 	store := class.Parameters["objectStoreName"]
 	if store == "" {
-		return "", fault.New(fault.Invalid, "StorageClass %s: the parameter objectStoreName is missing: want the name of a CephObjectStore",
+		return "", fault.New(fault.Invalid, "StorageClass %s lacks the parameter objectStoreName: set it to the name of a CephObjectStore",
 			class.Name)
 	}
 	return store, nil
@@ -189,12 +189,13 @@ func quotaOf(config map[string]string) (quota objectstore.Quota, err error) {
 		case "maxObjects", "bucketMaxObjects":
 			n, err := strconv.ParseUint(value, 10, 62)
 			if err != nil {
-				return quota, fault.New(fault.Invalid, "spec.additionalConfig.%s is %q: want a whole number, or 0 for no limit", name, value)
+				return quota, fault.New(fault.Invalid, "spec.additionalConfig.%s is %q, but must be a whole number, or 0 for no limit", name, value)
 			}
 			quota.Objects = smallerLimit(quota.Objects, int64(n))
 		default:
 			return quota, fault.New(fault.Invalid,
-				"spec.additionalConfig.%s is not supported: want maxSize or maxObjects; configure other settings through S3 with the bucket's keys",
+				"spec.additionalConfig.%s is not supported: only maxSize and maxObjects are. Configure other settings through the S3 API with the "+
+					"bucket's keys",
 				name)
 		}
 	}
@@ -241,7 +242,7 @@ const maxBucketName = 63
 func accessOf(store *v1alpha1.CephObjectStore, bucket string, key objectstore.Key, ca []byte) (access [2]map[string]string, err error) {
 	at, err := url.Parse(store.Status.Endpoint)
 	if err != nil {
-		return access, fmt.Errorf("read the endpoint of %s: %w", store.Name, err)
+		return access, fmt.Errorf("read the endpoint of object store %s: %w", store.Name, err)
 	}
 	port := at.Port()
 	if port == "" {
@@ -292,10 +293,10 @@ func (c *clusterReconciler) writeClaimAccess(ctx context.Context, claim *claims.
 				err = c.Create(ctx, object, fieldOwner)
 			}
 			if err != nil {
-				return fmt.Errorf("update the claim's Secret and ConfigMap: %w", err)
+				return fmt.Errorf("update the ObjectBucketClaim's Secret and ConfigMap: %w", err)
 			}
 		case err != nil:
-			return fmt.Errorf("write the claim's Secret and ConfigMap: %w", err)
+			return fmt.Errorf("write the ObjectBucketClaim's Secret and ConfigMap: %w", err)
 		}
 	}
 	claim.Status.Written = written
@@ -331,7 +332,7 @@ func (c *clusterReconciler) finalizeBucketClaim(ctx context.Context, s *cephConn
 		}
 	}
 	if left > 0 {
-		c.Log.Info("bucket is retained after the deletion of its claim", "claim", claim.Namespace+"/"+claim.Name, "bucket",
+		c.Log.Info("bucket is retained after the deletion of its ObjectBucketClaim", "claim", claim.Namespace+"/"+claim.Name, "bucket",
 			claim.Status.BucketName)
 	}
 	return nil

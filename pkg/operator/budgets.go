@@ -83,7 +83,7 @@ func (d *drainReconciler) findBlockedNodes(ctx context.Context, b *policyv1.PodD
 	for _, n := range d.nodes {
 		for _, p := range list.Items {
 			if n.Cordoned && p.Spec.NodeName == n.Name && p.DeletionTimestamp.IsZero() {
-				waits[n.Name] = fmt.Sprintf("%s can stop once another daemon of the same type is running", p.Labels[pods.LabelDaemon])
+				waits[n.Name] = fmt.Sprintf("%s can be evicted once another daemon of the same type is running", p.Labels[pods.LabelDaemon])
 			}
 		}
 	}
@@ -141,8 +141,8 @@ func (d *drainReconciler) reportDrains(ctx context.Context, hosts []*host, next 
 			reason = "DrainWaits"
 			text = fmt.Sprintf("the drain of %s is blocked: %s", n.Name, next.Waits[n.Name])
 			if i >= 0 && hosts[i].Needed == next.Waits[n.Name] {
-				text += fmt.Sprintf(". If this cannot be resolved: kubectl annotate node %s %s=%s stops the node's daemons anyway, "+
-					"which makes data unavailable while they are down", shell.Quote(n.Name), v1alpha1.Drain, v1alpha1.DrainAnyway)
+				text += fmt.Sprintf(". If this cannot be resolved, force the drain with: kubectl annotate node %s %s=%s (data is unavailable while "+
+					"the node's daemons are down)", shell.Quote(n.Name), v1alpha1.Drain, v1alpha1.DrainAnyway)
 			}
 		case i < 0 || !slices.Contains(next.Open, n.Name) || !hosts[i].Runs && !n.Anyway: // nothing to report for an empty node
 			continue
@@ -160,7 +160,7 @@ func (d *drainReconciler) reportDrains(ctx context.Context, hosts []*host, next 
 			continue
 		}
 		if err := d.Create(ctx, eventOn(n.Name, kind, reason, "Drain", text, now), fieldOwner); err != nil {
-			return fmt.Errorf("report the drain of %s: %w", n.Name, err)
+			return fmt.Errorf("report the drain status of node %s: %w", n.Name, err)
 		}
 	}
 	if all == nil {

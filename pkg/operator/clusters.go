@@ -95,7 +95,7 @@ func (c *clusterReconciler) requestAllClusters(ctx context.Context, _ client.Obj
 // Reconcile performs the next steps for a cluster, and updates its status.
 func (c *clusterReconciler) Reconcile(ctx context.Context, request ctrl.Request) (ctrl.Result, error) {
 	if err := c.untaintReturnedNodes(ctx); err != nil {
-		c.Log.Error("cannot return recovered nodes to service", "error", err)
+		c.Log.Error("cannot remove the out-of-service taint from recovered nodes", "error", err)
 	}
 	var cluster v1alpha1.CephCluster
 	err := c.Get(ctx, request.NamespacedName, &cluster)
@@ -211,7 +211,7 @@ func (c *clusterReconciler) reconcileCluster(ctx context.Context, cluster *v1alp
 	monitors := described.Monitors
 	if monitors == nil {
 		setReady(&status.Conditions, cluster.Generation, readiness{
-			v1alpha1.ReasonMonitorsStarting, "the monitors are waiting for their addresses",
+			v1alpha1.ReasonMonitorsStarting, "the monitors are waiting for their IP addresses",
 		})
 		return status, nil
 	}
@@ -278,7 +278,8 @@ func (c *clusterReconciler) checkOnlyCluster(ctx context.Context, cluster *v1alp
 	first, err := c.clusterOf(ctx, cluster.Namespace)
 	if err == nil && first.Name != cluster.Name {
 		err = fault.New(fault.Precondition,
-			"the namespace already has the CephCluster %s, and only one cluster can own the nodes' disks: delete this one", first.Name)
+			"the namespace already has the CephCluster %s, and only one cluster can own the nodes' disks: delete this second CephCluster",
+			first.Name)
 	}
 	return err
 }

@@ -39,9 +39,9 @@ func (k *monitorReconciler) reconcileCoordinators(ctx context.Context, described
 			}, o...)
 		})
 	if err != nil {
-		return fmt.Errorf("update the coordinator membership to match the monitors: %w", err)
+		return fmt.Errorf("update the set of coordinators, so that one runs with each monitor: %w", err)
 	}
-	return fault.New(fault.Busy, "updating the coordinator members to match the monitors")
+	return fault.New(fault.Busy, "updating the set of coordinators, so that one runs with each monitor")
 }
 
 // voters connects to the coordinators, and returns the names of the voting members.
@@ -85,7 +85,7 @@ func (k *monitorReconciler) removeCoordinator(ctx context.Context, id string) er
 			return api.RemoveMember(ctx, &coordinatorv1.RemoveMemberRequest{Name: id}, o...)
 		})
 	if err != nil {
-		return fmt.Errorf("remove the coordinator of mon.%s: %w", id, err)
+		return fmt.Errorf("remove the coordinator that runs with mon.%s: %w", id, err)
 	}
 	return nil
 }

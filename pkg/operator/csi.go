@@ -92,7 +92,7 @@ func (c *clusterReconciler) editClusterMap(ctx context.Context, namespace string
 		err = c.Patch(ctx, &config, client.MergeFromWithOptions(before, client.MergeFromWithOptimisticLock{}), fieldOwner)
 	}
 	if err != nil {
-		return fmt.Errorf("add the cluster to the cluster map: %w", err)
+		return fmt.Errorf("add the cluster to the CSI drivers' cluster map: %w", err)
 	}
 	return nil
 }

@@ -136,7 +136,7 @@ func dbDeviceOf(spec v1alpha1.StorageSpec, node string) (device string, size sto
 	case spec.Encrypted():
 		return "", 0, fault.New(fault.Invalid, "metadataDevice cannot be combined with encryption, because the DB would not be encrypted")
 	case invalid != nil || mib > 0 && mib < 1024:
-		return "", 0, fault.New(fault.Invalid, "databaseSizeMB of node %s: want a number of at least 1024, not %q", node, c.DatabaseSizeMB)
+		return "", 0, fault.New(fault.Invalid, "databaseSizeMB of node %s must be a number of at least 1024, not %q", node, c.DatabaseSizeMB)
 	}
 	return c.MetadataDevice, storage.Bytes(mib) * storage.MiB, nil
 }

@@ -129,7 +129,7 @@ func TestTheDBDeviceNeedsAStableName(t *testing.T) {
 		{MetadataDevice: "/dev/vg/db"}:                        "",
 		{MetadataDevice: "nvme0n1"}:                           "after the next boot",
 		{MetadataDevice: "/dev/sdb"}:                          "after the next boot",
-		{MetadataDevice: "S4EWNX0R", DatabaseSizeMB: "60G"}:   "want a number",
+		{MetadataDevice: "S4EWNX0R", DatabaseSizeMB: "60G"}:   "must be a number",
 		{MetadataDevice: "S4EWNX0R", EncryptedDevice: "true"}: "encryption",
 	} {
 		_, _, err := dbDeviceOf(v1alpha1.StorageSpec{RefusedOfStorage: v1alpha1.RefusedOfStorage{Config: &config}}, "n1")

@@ -327,7 +327,7 @@ func (d *drainReconciler) setDomains(ctx context.Context, hosts []*host, up, quo
 func (d *drainReconciler) whyNeeded(ctx context.Context, osds, monitors []string) string {
 	if len(osds) > 0 {
 		if err := whyNotStop(ctx, d, osds); err != nil {
-			return fmt.Sprintf("data availability depends on osd.%s: %v", strings.Join(osds, ", osd."), err)
+			return fmt.Sprintf("stopping osd.%s would make data unavailable: %v", strings.Join(osds, ", osd."), err)
 		}
 	}
 	if len(monitors) > 0 {

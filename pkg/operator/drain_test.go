@@ -95,7 +95,7 @@ func (b *realBed) testDrains(t *testing.T) {
 		t.Error(message)
 	}
 	is("uncordoned", "", false)
-	if message := look(time.Second, crushHost); !strings.Contains(message, "is blocked: data availability depends on osd.0, osd.1") ||
+	if message := look(time.Second, crushHost); !strings.Contains(message, "is blocked: stopping osd.0, osd.1 would make data unavailable") ||
 		!strings.Contains(message, "kubectl annotate node "+crushHost+" holdfast.io/drain=anyway") {
 		t.Error(message)
 	}

@@ -286,7 +286,7 @@ func (k *monitorReconciler) ensureAddress(ctx context.Context, m *cephd.Monitor)
 				cmp.Or(k.nodes[own].Not, "has no internal IP address"))
 		}
 		if i < 0 {
-			return fault.New(fault.Precondition, "no node has the monitor's address. If the monitor is permanently lost, run: ceph mon remove %s",
+			return fault.New(fault.Precondition, "no node has the monitor's IP address. If the monitor is permanently lost, run: ceph mon remove %s",
 				shell.Quote(m.ID))
 		}
 		m.Node, m.Address = k.nodes[i].Name, k.nodes[i].Address

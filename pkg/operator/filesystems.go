@@ -75,7 +75,7 @@ func (c *clusterReconciler) ensureFilesystem(ctx context.Context, s *cephConnect
 	if active < wanted {
 		reason := c.explainDaemons(ctx, "mds."+fs.Name+"-")
 		if step.ranks < wanted {
-			reason = ": the others become active once all metadata servers have restarted with the same image"
+			reason = ": the remaining metadata servers become active once all metadata servers have restarted with the same image"
 		}
 		return withReason(v1alpha1.ReasonDaemonsStarting,
 			fault.New(fault.Precondition, "%d of %d metadata servers are active%s", active, wanted, reason))

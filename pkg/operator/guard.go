@@ -31,7 +31,7 @@ func (c *clusterReconciler) setDeletionGuard(ctx context.Context, object client.
 	}
 	object.SetAnnotations(annotations)
 	if err := c.Patch(ctx, object, client.MergeFrom(before), fieldOwner); client.IgnoreNotFound(err) != nil {
-		return fmt.Errorf("update the deletion guard annotation on %s: %w", object.GetName(), err)
+		return fmt.Errorf("update the annotation that prevents deletion on %s: %w", object.GetName(), err)
 	}
 	return nil
 }

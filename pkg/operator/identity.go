@@ -53,7 +53,7 @@ func (id identity) markFormed(ctx context.Context, api client.Client) error {
 	metav1.SetMetaDataAnnotation(&id.secret.ObjectMeta, pods.AnnotationHolds,
 		"the keys of the Ceph cluster "+id.fsid+", without which its data is inaccessible")
 	if err := api.Patch(ctx, id.secret, client.MergeFrom(before), fieldOwner); err != nil {
-		return fmt.Errorf("record that the cluster has monitors: %w", err)
+		return fmt.Errorf("record that the cluster's monitors were created: %w", err)
 	}
 	return nil
 }
@@ -88,7 +88,7 @@ func ensureIdentity(
 		}
 	}
 	if err != nil {
-		return identity{}, fmt.Errorf("get or create the cluster's identity Secret: %w", err)
+		return identity{}, fmt.Errorf("get or create the Secret with the cluster's fsid and keys: %w", err)
 	}
 	id := identity{
 		fsid: string(secret.Data["fsid"]), keyring: secret.Data["keyring"], passphrase: storage.NewSecret(string(secret.Data[kms.Passphrase])),
@@ -96,8 +96,8 @@ func ensureIdentity(
 	}
 	id.ca = certs.Pair{Cert: secret.Data[caCert], Key: secret.Data[caKey]}
 	if id.fsid == "" || len(id.keyring) == 0 || id.passphrase.Reveal() == "" || len(id.ca.Key) == 0 {
-		return id, fault.New(fault.Invalid, "the Secret %s lacks one of fsid, keyring, "+kms.Passphrase+", "+caKey+
-			": restore it, because the cluster's data is inaccessible without it", name)
+		return id, fault.New(fault.Invalid, "the Secret %s lacks one of the entries fsid, keyring, "+kms.Passphrase+", "+caKey+": "+
+			"restore it, because the cluster's data is inaccessible without it", name)
 	}
 	return id, nil
 }

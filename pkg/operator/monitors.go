@@ -40,8 +40,9 @@ func (c *clusterReconciler) ensureMonitorList(
 	switch {
 	case known.FSID == "" && id.formed():
 		return known, fault.New(fault.Precondition,
-			"the ConfigMap %s, which lists the monitors' nodes and addresses, is missing: restore it, or set spec.adopt: %s so that the operator "+
-				"searches for the monitors' stores. New monitors would have no record of the cluster's data", pods.MapName(cluster.Name), id.fsid)
+			"the ConfigMap %s, which lists the monitors' nodes and addresses, is missing. Restore it, or set spec.adopt: %s so that the operator "+
+				"searches the nodes for the monitors' stores. The operator creates no new monitors, because they could not access the existing data",
+			pods.MapName(cluster.Name), id.fsid)
 	case known.FSID == "":
 	case known.FSID != id.fsid:
 		return known, fault.New(fault.Precondition,

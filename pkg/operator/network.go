@@ -69,16 +69,19 @@ func checkFamily(network v1alpha1.Network, monitors []cephd.Monitor, nodes []fle
 	case len(ranges.Public) > 0:
 		family, source = familyOf(ranges.Public[0]), "addressRanges.public"
 	case i >= 0:
-		family, source = familyOf(nodes[i].Address), "the nodes' primary addresses (for the other family, set provider: host and addressRanges)"
+		family, source = familyOf(nodes[i].Address),
+			"the nodes' primary addresses (to use the other IP family, set provider: host and addressRanges)"
 	default:
 		return nil
 	}
 	if network.IPFamily != "" && network.IPFamily != family {
-		return fault.New(fault.Precondition, "spec.network.ipFamily is %s, but the daemons use %s, like %s", network.IPFamily, family, source)
+		return fault.New(fault.Precondition, "spec.network.ipFamily is %s, but the daemons use %s, the IP family of %s",
+			network.IPFamily, family, source)
 	}
 	for _, cidr := range slices.Concat(ranges.Public, ranges.Cluster) {
 		if familyOf(cidr) != family {
-			return fault.New(fault.Precondition, "spec.network.addressRanges has %s, but the daemons use %s, like %s", cidr, family, source)
+			return fault.New(fault.Precondition, "spec.network.addressRanges has %s, but the daemons use %s, the IP family of %s",
+				cidr, family, source)
 		}
 	}
 	return nil

@@ -221,7 +221,7 @@ func (l *requestLedger) warning() string {
 		return ""
 	}
 	first := slices.Min(slices.Collect(maps.Keys(l.refused)))
-	return fmt.Sprintf("the default resource requests were omitted for %d of the daemons, such as %s, because %s. Move other pods, "+
-		"or set spec.resources",
+	return fmt.Sprintf("the default resource requests were omitted for %d of the daemons, such as %s, because %s. Move other pods off the "+
+		"node, or set spec.resources",
 		len(l.refused), first, l.refused[first].reason)
 }

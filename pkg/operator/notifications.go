@@ -153,7 +153,7 @@ func (c *clusterReconciler) coordinatorSources(ctx context.Context, cluster *v1a
 		if err != nil {
 			return ""
 		}
-		return fmt.Sprintf("review it with `%s`, then run `%s`",
+		return fmt.Sprintf("review the plan with `%s`, then run `%s`",
 			notifySite(name).Command("plan", "show", p.GetId()), approvalCommand(cluster, token))
 	})
 }
@@ -174,7 +174,7 @@ func (c *clusterReconciler) poolPlanSources(ctx context.Context, namespace strin
 			if p := s.Plan; p != nil && p.Token != "" {
 				source.Plans = append(source.Plans, notify.Plan{
 					ID: p.Token, Subject: resource + "/" + name, What: p.What, Phase: executor.Proposed,
-					Approval: fmt.Sprintf("review the plan in the object's status, then run `kubectl -n %s annotate --overwrite %s %s=%s`",
+					Approval: fmt.Sprintf("review the plan in the resource's status, then run `kubectl -n %s annotate --overwrite %s %s=%s`",
 						shell.Quote(namespace), shell.Join(resource+".holdfast.io", name), v1alpha1.Approve, shell.Quote(p.Token)),
 				})
 			}

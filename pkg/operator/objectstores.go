@@ -224,10 +224,10 @@ func serverOf(certificate, key []byte) (certs.Server, error) {
 func administratorOf(ctx context.Context, s *cephConnection, store string) (objectstore.Key, error) {
 	text, err := s.Objects(objectstore.RootPool, objectstore.Namespace).Read(ctx, objectstore.AdministratorIn(store))
 	if errors.Is(err, fault.NotFound) {
-		return objectstore.Key{}, fault.New(fault.Precondition, "the first gateway has not created the object store %s yet", store)
+		return objectstore.Key{}, fault.New(fault.Precondition, "the first S3 gateway has not created the object store %s yet", store)
 	}
 	if err != nil {
-		return objectstore.Key{}, fmt.Errorf("read the key of the administrator of %s: %w", store, err)
+		return objectstore.Key{}, fmt.Errorf("read the S3 administrator key of object store %s: %w", store, err)
 	}
 	return objectstore.ParseKey(text)
 }

@@ -187,7 +187,7 @@ func (u *outOfServiceMarker) checkAttachments(
 		}
 		volumes++
 		if a.Spec.Source.PersistentVolumeName == nil {
-			return volumes, fmt.Sprintf("it has a volume of the driver %s, which is not managed by Holdfast", a.Spec.Attacher), nil
+			return volumes, fmt.Sprintf("the node has a volume of the driver %s, which is not managed by Holdfast", a.Spec.Attacher), nil
 		}
 		var v corev1.PersistentVolume
 		name := *a.Spec.Source.PersistentVolumeName
@@ -199,7 +199,7 @@ func (u *outOfServiceMarker) checkAttachments(
 			return volumes, fmt.Sprintf("the driver of volume %s is unknown", name), nil
 		}
 		if driver := storage.Driver(v.Spec.CSI.Driver); driver != storage.RBD && driver != storage.CephFS {
-			return volumes, fmt.Sprintf("its volume %s is managed by the driver %s, which might not fence the node", name, driver), nil
+			return volumes, fmt.Sprintf("the node's volume %s is managed by the driver %s, which might not fence the node", name, driver), nil
 		}
 		listed := attachedPrefix + v.Spec.CSI.Driver + "^" + v.Spec.CSI.VolumeHandle
 		known[listed] = true
@@ -212,7 +212,7 @@ func (u *outOfServiceMarker) checkAttachments(
 	}
 	for _, name := range slices.Sorted(maps.Keys(used)) {
 		if !known[name] {
-			return max(volumes, 1), fmt.Sprintf("it has the volume %s, which is not managed by Holdfast or is no longer known", name), nil
+			return max(volumes, 1), fmt.Sprintf("the node has the volume %s, which is not managed by Holdfast or is no longer known", name), nil
 		}
 	}
 	return volumes, "", nil
@@ -228,7 +228,7 @@ func (u *outOfServiceMarker) whyNotFenceable(ctx context.Context, node, handle s
 	case err != nil:
 		return "", fmt.Errorf("read the Ceph clients that node %s uses for a volume: %w", node, err)
 	case note == nil && used:
-		return "cannot be fenced: the node has not recorded which client it uses for the volume", nil
+		return "cannot be fenced: the node has not recorded which Ceph client it uses for the volume", nil
 	case note != nil && note.Value.Unknown != "":
 		return fmt.Sprintf("cannot be fenced: the node attached the volume with %s and could not identify its Ceph client",
 			note.Value.Unknown), nil
@@ -261,11 +261,11 @@ func (c *clusterReconciler) setOutOfService(ctx context.Context, name string, ou
 		reason, kind = "OutOfService", corev1.EventTypeWarning
 	}
 	if err := c.Patch(ctx, &n, client.MergeFromWithOptions(before, client.MergeFromWithOptimisticLock{}), fieldOwner); err != nil {
-		return fmt.Errorf("change the taint %s of %s: %w", corev1.TaintNodeOutOfService, name, err)
+		return fmt.Errorf("change the taint %s of node %s: %w", corev1.TaintNodeOutOfService, name, err)
 	}
 	c.Log.Info("changed a node's out-of-service taint", "node", name, "out", out)
 	if err := c.Create(ctx, eventOn(name, kind, reason, "Taint", cause, now), fieldOwner); err != nil {
-		return fmt.Errorf("report the taint of %s: %w", name, err)
+		return fmt.Errorf("report the taint of node %s: %w", name, err)
 	}
 	return nil
 }

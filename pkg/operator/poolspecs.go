@@ -145,7 +145,7 @@ func remedy(pool *v1alpha1.PoolStatus, domain string) string {
 	if pool.Type == "erasure" {
 		return "the CRUSH rule of an erasure-coded pool cannot be changed: create another pool and move the data"
 	}
-	return fmt.Sprintf("a plan will be created when the CRUSH map has %d %ss with OSDs", pool.Size, domain)
+	return fmt.Sprintf("a plan to change the failure domain will be created when the CRUSH map has %d %ss with OSDs", pool.Size, domain)
 }
 
 // namedDomain returns the failure domain that the pool's resource or the CephCluster specifies, or "".

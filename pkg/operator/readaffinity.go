@@ -22,7 +22,8 @@ func readAffinityWarnings(spec v1alpha1.CephClusterSpec, seen observation) []str
 	if !wantsReadAffinity(spec) || !losesDataWithReadAffinity.MatchString(seen.Versions) {
 		return nil
 	}
-	return []string{"spec.csi.readAffinity: off for new mounts, because Ceph 20.2.0 can lose data with it: set a newer spec.cephVersion.image"}
+	return []string{"spec.csi.readAffinity is turned off for new mounts, because it can cause data loss with Ceph 20.2.0: set a newer " +
+		"spec.cephVersion.image"}
 }
 
 // readLocations returns the CRUSH locations of the nodes that should read from the nearest copy. They go into the CSI cluster map, so the

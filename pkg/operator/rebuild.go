@@ -54,7 +54,7 @@ func (r *rescuer) rebuild(ctx context.Context, found foundStores) error {
 			return err
 		}
 		if err := r.Create(ctx, created, fieldOwner); err != nil {
-			return fmt.Errorf("create the cluster's identity Secret: %w", err)
+			return fmt.Errorf("create the Secret with the cluster's fsid and keys: %w", err)
 		}
 	}
 	id, err := ensureIdentity(ctx, r.Client, client.ObjectKeyFromObject(r.cluster), r.Ceph, r.objects.FSID)

@@ -92,7 +92,7 @@ func (r *rescuer) run(ctx context.Context) error {
 			continue
 		}
 		if err := found.nodes[node].Settle(ctx); err != nil {
-			return fmt.Errorf("take over the OSDs on %s: %w", node, err)
+			return fmt.Errorf("take over the OSDs on node %s: %w", node, err)
 		}
 	}
 	exists, err := r.identity(ctx, found)
@@ -113,7 +113,7 @@ func (r *rescuer) approved(token string) bool {
 
 // describe describes the rescue for the approval request.
 func (r *rescuer) describe(plan fleet.Rescue) string {
-	text := fmt.Sprintf("mon.%s on %s continues as the only monitor, with its store at version %d, and new monitors join it",
+	text := fmt.Sprintf("mon.%s on %s continues as the only monitor, with its store at version %d; new monitors will then join it",
 		plan.From.ID, plan.From.Node, plan.From.Version)
 	switch {
 	case plan.Whole:
@@ -134,7 +134,7 @@ func (r *rescuer) identity(ctx context.Context, found foundStores) (exists bool,
 	var secret corev1.Secret
 	err = r.Get(ctx, name, &secret)
 	if client.IgnoreNotFound(err) != nil {
-		return false, fmt.Errorf("restore the cluster's identity Secret: %w", err)
+		return false, fmt.Errorf("restore the Secret with the cluster's fsid and keys: %w", err)
 	}
 	if err == nil {
 		if fsid := string(secret.Data["fsid"]); fsid != r.objects.FSID {
@@ -152,7 +152,7 @@ func (r *rescuer) identity(ctx context.Context, found foundStores) (exists bool,
 			continue
 		}
 		if err := r.Create(ctx, identitySecret(name, r.objects.Name, kept), fieldOwner); err != nil {
-			return false, fmt.Errorf("restore the cluster's identity Secret: %w", err)
+			return false, fmt.Errorf("restore the Secret with the cluster's fsid and keys: %w", err)
 		}
 		r.Log.Warn("restored the cluster's keys; the passphrase of encrypted volumes can only be restored from a saved copy of the Secret",
 			"secret",
@@ -190,7 +190,7 @@ func (r *rescuer) replaceKeys(ctx context.Context, found foundStores, from fleet
 		return from, fmt.Errorf("create new keys for the cluster: %w", err)
 	}
 	if err := r.Create(ctx, created, fieldOwner); err != nil {
-		return from, fmt.Errorf("restore the cluster's identity Secret: %w", err)
+		return from, fmt.Errorf("restore the Secret with the cluster's fsid and keys: %w", err)
 	}
 	r.Log.Warn("no node had the cluster's keys, so new ones were created; the passphrase of encrypted volumes can only be restored from a "+
 		"saved copy of the Secret", "secret", created.Name)
@@ -219,7 +219,7 @@ func (r *rescuer) publishMonitor(ctx context.Context, from fleet.Store, found fo
 		return err
 	}
 	if m.Address == "" {
-		return fault.New(fault.Busy, "mon.%s is waiting for its address", m.ID)
+		return fault.New(fault.Busy, "mon.%s is waiting for its IP address", m.ID)
 	}
 	alone := func(c *cephd.Cluster) {
 		for _, s := range found.stores {

@@ -450,7 +450,7 @@ func TestAnAdoptionNeedsAnImageThatCanOpenTheStores(t *testing.T) {
 	newer := remainsOf{report: rescue.Report{NewerRelease: "cannot be downgraded"}}
 	older := remainsOf{report: rescue.Report{OlderRelease: "too old", Stores: []cephd.Store{{ID: "a", Wrong: "too old"}}, OSDs: 1}}
 	for message, have := range map[string]map[string]remainsOf{
-		"On n2, cannot be downgraded": {"n1": whole, "n2": newer}, "On n2, too old": {"n2": older}, "": {"n1": whole, "n2": older},
+		"On node n2, cannot be downgraded": {"n1": whole, "n2": newer}, "On node n2, too old": {"n2": older}, "": {"n1": whole, "n2": older},
 	} {
 		r, nodes := rescueBed(t, have), []string{"n1", "n2", "n3"}
 		as, err := r.startRescuePods(t.Context(), nodes)

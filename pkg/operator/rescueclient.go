@@ -134,7 +134,7 @@ func (r *rescuer) startRescuePods(ctx context.Context, nodes []string) (*certs.S
 	if !slices.ContainsFunc(looking.Items, func(d appsv1.Deployment) bool {
 		return slices.ContainsFunc(secret.OwnerReferences, func(o metav1.OwnerReference) bool { return o.UID == d.UID })
 	}) {
-		return nil, fault.New(fault.Busy, "the Secret %s of an earlier rescue is being deleted", name.Name)
+		return nil, fault.New(fault.Busy, "the Secret %s of an earlier monitor rescue is being deleted", name.Name)
 	}
 	return certs.Read(secret.Data)
 }
@@ -179,7 +179,7 @@ func (r foundStores) checkRelease() error {
 	if reason == "" {
 		return nil
 	}
-	return fault.New(fault.Precondition, "set spec.cephVersion.image to an image with the cluster's release of Ceph. On %s", reason)
+	return fault.New(fault.Precondition, "set spec.cephVersion.image to an image with the cluster's release of Ceph. On node %s", reason)
 }
 
 // add records the parts of a node's report other than its stores.
@@ -244,7 +244,7 @@ func (r *rescuer) queryNodes(ctx context.Context, nodes []string, as *certs.Stor
 			}
 			found.unresponsive = append(found.unresponsive, node)
 			if errors.Is(err, fault.Exhausted) {
-				short = errors.Join(short, fmt.Errorf("%w. To continue without this node, turn it off", err))
+				short = errors.Join(short, fmt.Errorf("%w. To continue without this node, power it off", err))
 			}
 			continue
 		}

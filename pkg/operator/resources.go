@@ -189,13 +189,13 @@ func (i *resourceReconciler[T]) finalize(ctx context.Context, object T) error {
 		err = i.cleanUp(ctx, s, object)
 	}
 	if err != nil && !errors.Is(err, fault.NotFound) && !errors.Is(without, fault.Precondition) {
-		i.Log.Error("the cleanup of a deleted object is not finished", "kind", i.kind, "name", object.GetName(), "namespace",
+		i.Log.Error("the cleanup of a deleted Kubernetes resource is not finished", "kind", i.kind, "name", object.GetName(), "namespace",
 			object.GetNamespace(), "error", err)
 		since, _ := i.cleanupStarted.LoadOrStore(object.GetUID(), time.Now())
 		if start, ok := since.(time.Time); ok && time.Since(start) < finalizeTimeout {
 			before, _ := object.DeepCopyObject().(client.Object)
 			setReady(object.Conditions(), object.GetGeneration(), readiness{
-				v1alpha1.ReasonDeleting, "the object will be deleted when its cleanup is finished: " + err.Error(),
+				v1alpha1.ReasonDeleting, "the resource will be deleted when its cleanup is finished: " + err.Error(),
 			})
 			return errors.Join(err, client.IgnoreNotFound(i.Status().Patch(ctx, object, client.MergeFrom(before), fieldOwner)))
 		}

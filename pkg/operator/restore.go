@@ -52,7 +52,7 @@ func (c *clusterReconciler) wantsRestore(
 		return false, fmt.Sprintf("monitors are not restored (%s). To clear this message: kubectl -n %s annotate cephclusters.holdfast.io %s %s-",
 			desired, shell.Quote(cluster.Namespace), shell.Quote(cluster.Name), v1alpha1.Restore), nil
 	case desired != v1alpha1.RestoreMonitors:
-		return false, fmt.Sprintf("the annotation %s is %q: want %s", v1alpha1.Restore, desired, v1alpha1.RestoreMonitors), nil
+		return false, fmt.Sprintf("the annotation %s is %q, but must be %s", v1alpha1.Restore, desired, v1alpha1.RestoreMonitors), nil
 	case isRestored(cluster, known):
 		return false, "", c.clearRestoreRequest(ctx, cluster, known)
 	case !seen.attempted():
@@ -117,7 +117,7 @@ func (c *clusterReconciler) clearRestoreRequest(ctx context.Context, cluster *v1
 		cluster.Annotations[v1alpha1.Approve] = strings.Join(left, ",")
 	}
 	if err := c.Patch(ctx, cluster, client.MergeFrom(before), fieldOwner); err != nil {
-		return fmt.Errorf("record that the monitors are restored: %w", err)
+		return fmt.Errorf("record that the monitors were restored: %w", err)
 	}
 	return nil
 }

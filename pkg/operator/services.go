@@ -38,7 +38,7 @@ func (c *clusterReconciler) takeOverCSI(ctx context.Context) error {
 	_ = poll.Until(ctx, retryInterval, func() (bool, error) { // only fails when ctx is done
 		err := c.runCSI(ctx, false)
 		if err != nil && ctx.Err() == nil {
-			c.Log.Error("cannot take over the CSI services", obs.KeyError, err)
+			c.Log.Error("the operator cannot take over management of the existing CSI services", obs.KeyError, err)
 		}
 		return err == nil, nil
 	})
@@ -87,7 +87,8 @@ func (c *clusterReconciler) runService(ctx context.Context, object *unstructured
 		}
 		if changed != "" {
 			if c.drains.isNew("service/"+object.GetName(), drainEvent{"Stays", changed, time.Now()}) {
-				c.Log.Warn("leaving a separately installed CSI service unchanged", "service", object.GetName(), "because", changed)
+				c.Log.Warn("the CSI service was installed separately, so the operator does not change it",
+					"service", object.GetName(), "because", changed)
 			}
 			return nil
 		}
@@ -107,7 +108,7 @@ func manualChange(now, ours *unstructured.Unstructured) (string, error) {
 		return "", fmt.Errorf("read the pod template of %s: %w", now.GetName(), err)
 	}
 	if had, has := kubeletOf(is.Spec.Template.Spec), kubeletOf(will.Spec.Template.Spec); had != has {
-		return fmt.Sprintf("it uses the kubelet directory %s, but the operator uses %s: see --kubelet-dir", had, has), nil
+		return fmt.Sprintf("the existing CSI service uses the kubelet directory %s, but the operator uses %s: see --kubelet-dir", had, has), nil
 	}
 	for _, container := range is.Spec.Template.Spec.Containers {
 		at := slices.IndexFunc(will.Spec.Template.Spec.Containers, func(c corev1.Container) bool { return c.Name == container.Name })

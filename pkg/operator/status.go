@@ -45,8 +45,8 @@ func setDaemonStatus(
 	case seen.Err != nil:
 		r = readiness{v1alpha1.ReasonMonitorsUnreachable, seen.Err.Error()}
 		if status.Usable != "" { // the cluster has worked before
-			r.message += fmt.Sprintf(". If the stores of most monitors are permanently lost, this command shows what can be restored: "+
-				"kubectl -n %s annotate --overwrite cephclusters.holdfast.io %s %s=%s",
+			r.message += fmt.Sprintf(". If the stores of most monitors are permanently lost, run this to see what can be restored: kubectl -n %s "+
+				"annotate --overwrite cephclusters.holdfast.io %s %s=%s",
 				shell.Quote(cluster.Namespace), shell.Quote(cluster.Name), v1alpha1.Restore, v1alpha1.RestoreMonitors)
 		}
 	case quorum < monitors:
@@ -201,12 +201,14 @@ func nextStep(cluster *v1alpha1.CephCluster, seen observation, code codes.Code) 
 		for _, osd := range seen.OSDMap.OSDs {
 			if node := seen.Nodes[osd.ID]; osd.Up == 0 && osd.In == 1 && node != "" {
 				deployment := pods.Cluster{Name: cluster.Name}.ObjectName(daemon.OSDRef(osd.ID))
-				return fmt.Sprintf("check node %s and the disk of osd.%d; its log: `%s logs deploy/%s`", node, osd.ID, kubectl, shell.Quote(deployment))
+				return fmt.Sprintf("check node %s and the disk of osd.%d; to see the OSD's log, run `%s logs deploy/%s`",
+					node, osd.ID, kubectl, shell.Quote(deployment))
 			}
 		}
 		return listPods(daemon.OSD)
 	case codes.DataDegraded:
-		return "Ceph restores the copies when the OSD returns or is marked out; no action is needed while the degraded counts are decreasing"
+		return "Ceph restores the missing copies when the OSD returns or is marked out; no action is needed while the degraded counts are " +
+			"decreasing"
 	case codes.PoolFull:
 		return "delete unneeded claims or snapshots, or add disks; for details, see `holdfast explain " + string(codes.PoolFull) + "`"
 	default:

@@ -66,7 +66,7 @@ func TestTheStatusNamesTheCauseOfTheHealth(t *testing.T) {
 		"an OSD is down": {
 			working().withDown(1).withPGs("active+undersized").withCheck("OSD_DOWN", health.Warn, "1").withCheck("OSD_HOST_DOWN", health.Warn, "1"),
 			"HEALTH_WARN", "present", "False OSDsDown: 2 of 3", "False OSDDown: HF-OSD-DOWN",
-			"check node n2 and the disk of osd.1; its log: `kubectl -n holdfast-system logs deploy/ceph-osd-1`",
+			"check node n2 and the disk of osd.1; to see the OSD's log, run `kubectl -n holdfast-system logs deploy/ceph-osd-1`",
 		},
 		"all OSDs hang": {stalled, "HEALTH_ERR", "unknown", "False WritesStalled", "False WritesStalled", "check for hung OSDs"},
 		"stale PGs":     {working().withPGs("stale+active+clean"), "HEALTH_WARN", "unknown", works, "False DataUnknown", ""},

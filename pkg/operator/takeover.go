@@ -34,12 +34,12 @@ func (c *clusterReconciler) replaceEarlierAgents(ctx context.Context, objects po
 	for _, one := range volumes {
 		fields, _ := one.(map[string]any)
 		if dir, _, _ := unstructured.NestedString(fields, "hostPath", "path"); fields["name"] == "data" && dir != objects.HostDir {
-			return fault.New(fault.Precondition, "the DaemonSet %s already runs an agent on the nodes, with its plans in %s instead of %s "+
-				"(spec.dataDirHostPath): delete the DaemonSet, or create this cluster with that directory",
+			return fault.New(fault.Precondition, "the DaemonSet %s already runs an agent on the nodes, and stores its plans in %s instead of %s "+
+				"(spec.dataDirHostPath). Delete the DaemonSet, or set spec.dataDirHostPath to its directory",
 				bootstrapAgentName, dir, objects.HostDir)
 		}
 	}
-	c.Log.Info("replacing earlier agents with the cluster's agents", "daemonset", bootstrapAgentName)
+	c.Log.Info("replacing the previously installed node agents with those of this CephCluster", "daemonset", bootstrapAgentName)
 	if err := c.Delete(ctx, earlier); client.IgnoreNotFound(err) != nil {
 		return fmt.Errorf("stop the earlier agents: %w", err)
 	}

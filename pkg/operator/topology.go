@@ -103,7 +103,7 @@ func missingLabels(wanted cephcluster.Locations, hosts []string) (warnings []str
 			return slices.ContainsFunc(wanted[host], func(b cephcluster.Bucket) bool { return b.Type == kind })
 		})
 		if len(without) > 0 && len(without) < len(hosts) {
-			warnings = append(warnings, fmt.Sprintf("the label %s is missing on %s with OSDs, such as %s: a pool can use the failure domain %s "+
+			warnings = append(warnings, fmt.Sprintf("the label %s is missing on %s with OSDs, such as %s. A pool can use the failure domain %s "+
 				"only if all nodes with OSDs have that label", labelOf(kind), plural.Count(len(without), "node"), without[0], kind))
 		}
 	}
@@ -188,7 +188,7 @@ func estimateMoves(
 	}
 	body, err := plan.Parse(dry.GetPlan())
 	if err != nil {
-		return moveEstimate{}, fmt.Errorf("read the plan for the move of hosts: %w", err)
+		return moveEstimate{}, fmt.Errorf("read the plan that moves hosts in the CRUSH map: %w", err)
 	}
 	e.text = describeCost(describePlan(dry, body))
 	return e, nil

@@ -131,7 +131,7 @@ func (n *Node) prepareStore(ctx context.Context, uuid string, id storage.DiskID)
 	}
 	if label.UUID != uuid || label.FSID != n.FSID || !label.Ready {
 		return 0, fault.New(fault.Precondition,
-			"%s contains %s, UUID %s: it is not the OSD %s that was created there, or its creation was not finished",
+			"%s contains %s with UUID %s, but the OSD with UUID %s was expected: either this is a different OSD, or its creation was not finished",
 			device, osdName(label), label.UUID, uuid)
 	}
 	number, err := idOf(label)
@@ -162,7 +162,7 @@ func isPrimed(dir string) bool {
 func (n *Node) primeStore(ctx context.Context, id int, device string) error {
 	dir := n.store(id)
 	if err := os.MkdirAll(dir, 0o750); err != nil {
-		return fmt.Errorf("create the store of %s: %w", name(id), err)
+		return fmt.Errorf("create the BlueStore data of %s: %w", name(id), err)
 	}
 	if !isPrimed(dir) {
 		prime := command.Cmd{Name: "ceph-bluestore-tool", Args: []string{"prime-osd-dir", "--dev", device, "--path", dir, "--no-mon-config"}}

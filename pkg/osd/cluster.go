@@ -99,7 +99,7 @@ func weightOf(size storage.Bytes) float64 { return float64(size) / float64(stora
 
 // awaitUp waits until the OSD is up in the map.
 func (n *Node) awaitUp(ctx context.Context, id int) error {
-	return n.await(ctx, name(id)+" to come up; its log shows why it does not", func(ctx context.Context) (bool, error) {
+	return n.await(ctx, name(id)+" to come up; if it does not, check the OSD's log", func(ctx context.Context) (bool, error) {
 		e, err := n.byID(ctx, id)
 		return e.Up == 1, err
 	})
@@ -143,8 +143,8 @@ func (n *Node) awaitDrained(ctx context.Context, id int) error {
 			moved = time.Now()
 		}
 		if err == nil && time.Since(moved) > n.timeout() {
-			err = fault.New(fault.Precondition, "%s still has data that cannot be moved to another OSD, and nothing was copied for %s: "+
-				"see `holdfast status`, create another OSD (`holdfast osd prepare DISK`), then resume this plan", name(id), n.timeout())
+			err = fault.New(fault.Precondition, "%s still has data that cannot be moved to another OSD, and nothing was copied for %s. Check "+
+				"`holdfast status`, create another OSD (`holdfast osd prepare DISK`), then resume this plan", name(id), n.timeout())
 		}
 		return false, err
 	})

@@ -215,7 +215,7 @@ func (n *Node) dbRequestFor(ctx context.Context, old Removal) (*DB, error) {
 	all, err := n.Disks.Identify(ctx)
 	i := slices.IndexFunc(all, func(d storage.Disk) bool { return d.Name == part.Parent })
 	if i < 0 {
-		return nil, cmp.Or(err, fault.New(fault.NotFound, "the disk with the DB of %s is missing", name(old.ID)))
+		return nil, cmp.Or(err, fault.New(fault.NotFound, "the disk with the BlueStore DB of %s is missing", name(old.ID)))
 	}
 	return &DB{Disk: all[i].ID, Size: part.Size}, nil
 }
@@ -232,7 +232,7 @@ func (d *draft) planDB(ctx context.Context, r *Request, data storage.Disk, freed
 	case err != nil:
 		return err
 	case found.ID.OfPart() && want.Size != 0:
-		return fault.New(fault.Invalid, "%s is not a whole disk, so the DB uses all of it: omit the DB size", found.ID)
+		return fault.New(fault.Invalid, "%s is not a whole disk, so the BlueStore DB uses all of it: omit the DB size", found.ID)
 	case !found.ID.OfPart():
 		want.Size = alignUp(cmp.Or(want.Size, max(data.Size/100*dbPercent, minDBSize)))
 	}

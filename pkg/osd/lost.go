@@ -87,7 +87,8 @@ func (n *Node) checkDataDiskLost(inventory disk.Inventory, r Removal) error {
 }
 
 func deviceIsBackError(id int) error {
-	return fault.New(fault.Precondition, "the device of %s is back, so the OSD was not removed: cancel this plan to start it", name(id))
+	return fault.New(fault.Precondition, "the device of %s is back, so the OSD was not removed: cancel this plan to start the OSD again",
+		name(id))
 }
 
 // giveUp removes a lost OSD from the cluster.

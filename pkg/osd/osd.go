@@ -77,9 +77,9 @@ func (r Request) validate() error {
 		return fault.New(fault.Invalid, "osd.%d is not a valid OSD", *r.Replace)
 	case r.DB == nil:
 	case r.DB.Disk == "" || r.DB.Disk == r.Disk:
-		return fault.New(fault.Invalid, "the DB needs a device other than the OSD's disk")
+		return fault.New(fault.Invalid, "the BlueStore DB needs a device other than the OSD's disk")
 	case !r.DB.Disk.OfPart() && (r.DB.Size < minDBSize || r.DB.Size%dbAlignment != 0):
-		return fault.New(fault.Invalid, "invalid DB size %s: want at least %s, in whole MiB", r.DB.Size, minDBSize)
+		return fault.New(fault.Invalid, "invalid DB size %s: it must be at least %s, in whole MiB", r.DB.Size, minDBSize)
 	case r.Encrypt:
 		return fault.New(fault.Unsupported, "an encrypted OSD cannot have a separate DB device, because the DB would not be encrypted")
 	}
@@ -88,7 +88,7 @@ func (r Request) validate() error {
 
 func checkClass(class string) error {
 	if class != "" && !classPattern.MatchString(class) {
-		return fault.New(fault.Invalid, "device class %q: want letters, digits, '-', '_' and '.'", class)
+		return fault.New(fault.Invalid, "invalid device class %q: use only letters, digits, '-', '_' and '.'", class)
 	}
 	return nil
 }
@@ -123,7 +123,7 @@ func (n *Node) ownOSD(d storage.Disk) (*storage.OSD, error) {
 	case osd == nil:
 		return nil, fault.New(fault.NotFound, "disk %s contains no OSD: %s", d.ID, d.Why())
 	case osd.FSID == "":
-		return nil, fault.New(fault.Precondition, "disk %s contains an OSD whose label has no cluster ID", d.ID)
+		return nil, fault.New(fault.Precondition, "disk %s contains an OSD whose BlueStore label has no cluster ID", d.ID)
 	case osd.FSID != n.FSID:
 		return nil, fault.New(fault.Precondition, "disk %s contains %s of another cluster (%s): the disk was not changed",
 			d.ID, osdName(*osd), osd.FSID)
@@ -141,7 +141,7 @@ func osdName(osd storage.OSD) string {
 func idOf(osd storage.OSD) (int, error) {
 	id, err := strconv.Atoi(osd.ID)
 	if err != nil || id < 0 {
-		return 0, fault.New(fault.Precondition, "the label's OSD number %q is invalid", osd.ID)
+		return 0, fault.New(fault.Precondition, "the OSD number %q in the BlueStore label is invalid", osd.ID)
 	}
 	return id, nil
 }

@@ -60,7 +60,7 @@ func (d *draft) seal(ctx context.Context) (plan.Plan, error) {
 		return plan.Plan{}, err
 	}
 	if d.State, err = json.Marshal(s); err != nil {
-		return plan.Plan{}, fmt.Errorf("encode the state that the plan is computed from: %w", err)
+		return plan.Plan{}, fmt.Errorf("encode the state of the disks and OSDs for the plan: %w", err)
 	}
 	return d.Seal(-1) // redundancy is Ceph's concern
 }

@@ -265,7 +265,7 @@ func (n *Node) freshStore(id int, device string) error {
 		return fmt.Errorf("clear %s: %w", dir, err)
 	}
 	if err := os.Mkdir(dir, 0o750); err != nil {
-		return fmt.Errorf("create the store of %s: %w", name(id), err)
+		return fmt.Errorf("create the BlueStore data of %s: %w", name(id), err)
 	}
 	return linkDevice(dir, device)
 }

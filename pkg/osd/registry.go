@@ -31,7 +31,7 @@ func (n *Node) steps(a Args) ([]Step, error) {
 	case a.Remove != nil:
 		return n.Remove(*a.Remove), nil
 	default:
-		return nil, fault.New(fault.Invalid, "the OSD step has no request")
+		return nil, fault.New(fault.Invalid, "the plan's OSD step does not specify an OSD operation")
 	}
 }
 
@@ -82,7 +82,7 @@ func (s *plannedStep) step(ctx context.Context) (*Step, error) {
 	}
 	i := slices.IndexFunc(list, func(x Step) bool { return x.Kind == string(s.kind) })
 	if i < 0 {
-		return nil, fault.New(fault.Invalid, "the request has no step %s", s.kind)
+		return nil, fault.New(fault.Invalid, "the OSD operation has no step named %s", s.kind)
 	}
 	s.found = &list[i]
 	return s.found, nil

@@ -146,7 +146,7 @@ func (c *Copy) check(r io.ReaderAt, header []byte, size, sector int64, use func(
 	le := binary.LittleEndian
 	length := le.Uint32(header[12:])
 	if length < headerSize || int64(length) > int64(len(header)) {
-		return fmt.Sprintf("its header specifies an invalid size of %d bytes", length), nil
+		return fmt.Sprintf("the GPT header specifies an invalid size of %d bytes", length), nil
 	}
 	sum := le.Uint32(header[16:])
 	clear(header[16:20])
@@ -154,16 +154,16 @@ func (c *Copy) check(r io.ReaderAt, header []byte, size, sector int64, use func(
 		return "its header's checksum is wrong", nil
 	}
 	if int64(le.Uint64(header[24:])) != c.Offset/sector {
-		return "its header records a different location", nil
+		return "the GPT header records a different location", nil
 	}
 	number, width := le.Uint32(header[80:]), le.Uint32(header[84:])
 	if width < entrySize || width > sectorLarge || number > maxEntries {
-		return fmt.Sprintf("it specifies an invalid table of %d entries of %d bytes", number, width), nil
+		return fmt.Sprintf("the GPT header specifies an invalid table of %d entries of %d bytes", number, width), nil
 	}
 	start := le.Uint64(header[72:])
 	entries := make([]byte, int(number)*int(width))
 	if start > uint64(size/sector) || int64(start)*sector+int64(len(entries)) > size {
-		return "its entries are beyond the end of the disk", nil
+		return "the GPT's entries are beyond the end of the disk", nil
 	}
 	if err := readFull(r, entries, int64(start)*sector); err != nil {
 		return "", err

@@ -78,14 +78,15 @@ func (p Policy) Check() error {
 	code := p.DataChunks != 0 || p.CodingChunks != 0
 	switch {
 	case p.Failures < 0 || p.Failures > 4:
-		return fault.New(fault.Invalid, "failures %d: a pool can survive 1 to 4 failures", p.Failures)
+		return fault.New(fault.Invalid, "the number of failures to survive must be 1 to 4, not %d", p.Failures)
 	case p.Size < 0 || p.Size > maxSize:
-		return fault.New(fault.Invalid, "size %d: a pool can have 1 to %d copies", p.Size, maxSize)
+		return fault.New(fault.Invalid, "the pool size (number of copies) must be 1 to %[2]d, not %[1]d", p.Size, maxSize)
 	case code && p.Size != 0:
 		return fault.New(fault.Invalid,
 			"a pool can have either a replica count (size) or an erasure code (data_chunks, coding_chunks), but not both")
 	case code && (p.DataChunks < 2 || p.CodingChunks < 1 || p.DataChunks+p.CodingChunks > maxShards):
-		return fault.New(fault.Invalid, "erasure code %d+%d: want at least 2 data chunks, at least 1 coding chunk, and at most %d in all",
+		return fault.New(fault.Invalid,
+			"invalid erasure code %d+%d: it needs at least 2 data chunks and 1 coding chunk, and at most %d chunks in total",
 			p.DataChunks, p.CodingChunks, maxShards)
 	case p.Bytes < 0 || p.PGBytes < 0 || p.OSDMemory < 0 || p.Objects < 0 || p.PGsPerOSD < 0:
 		return fault.New(fault.Invalid, "sizes and counts cannot be negative")

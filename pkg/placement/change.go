@@ -58,7 +58,7 @@ type Change struct {
 // them immediately after the change, while `norebalance` is set.
 func PlanChange(before, after Cluster, prefer Prefer) (*Change, error) {
 	if prefer != PreferBytes && prefer != PreferPairs {
-		return nil, fault.New(fault.Invalid, "invalid preference %q: want bytes or pairs", prefer)
+		return nil, fault.New(fault.Invalid, "invalid preference %q: expected bytes or pairs", prefer)
 	}
 	was, err := newWorldToChange(before)
 	if err != nil {

@@ -68,7 +68,7 @@ func (e *Editor) spreadOver(p *osdmap.Pool, domain crush.Type) (*crush.Rule, err
 	}
 	if e.crush.Rules[id].MSR() {
 		return nil, fault.New(fault.Precondition,
-			"rule %s of pool %s is a multi-step retry (MSR) rule: add the desired rule to the CRUSH map manually, and simulate with that map",
+			"CRUSH rule %s of pool %s is a multi-step retry (MSR) rule: add the desired rule to the CRUSH map manually, and simulate with that map",
 			e.crush.Rules[id].Name, p.Name)
 	}
 	rule := *e.crush.Rules[id]
@@ -94,7 +94,7 @@ func (e *Editor) spreadOver(p *osdmap.Pool, domain crush.Type) (*crush.Rule, err
 	}
 	if choices != 1 {
 		return nil, fault.New(fault.Precondition,
-			"rule %s of pool %s has %d choose steps: add the desired rule to the CRUSH map manually, and simulate with that map",
+			"CRUSH rule %s of pool %s has %d choose steps: add the desired rule to the CRUSH map manually, and simulate with that map",
 			e.crush.Rules[id].Name, p.Name, choices)
 	}
 	if n := w.countBelow(root, domain.ID); n < p.Size {

@@ -81,7 +81,8 @@ func ExplainPool(c Cluster, id int64) (*Explanation, error) {
 		}
 	}
 	if short > 0 {
-		e.decide("crush", "short", "%d PGs have fewer OSDs than the pool's size: too few failure domains, or too few CRUSH retries", short)
+		e.decide("crush", "short",
+			"%d PGs have fewer OSDs than the pool's size: there are too few failure domains, or the CRUSH rule allows too few retries", short)
 	} else {
 		e.decide("crush", "complete", "every PG has as many OSDs as the pool's size")
 	}
@@ -90,7 +91,8 @@ func ExplainPool(c Cluster, id int64) (*Explanation, error) {
 		e.decide("balance", "cannot move", "any PG: the rule %s", p.rule.pinReason)
 	} else if frozen > 0 {
 		e.decide("balance", "cannot move",
-			"%d PGs: they violate the rule, CRUSH finds no OSD for one of their erasure-coded shards, or they are about to be merged", frozen)
+			"%d PGs: either they violate the CRUSH rule, CRUSH finds no OSD for one of their erasure-coded shards, or they are about to be merged",
+			frozen)
 	}
 	w.explainBalance(e, p)
 	return e, nil
@@ -115,9 +117,10 @@ func (g *group) explain(e *Explanation) {
 	tight := g.describeTightBucket(b, lowest)
 	switch {
 	case tight != "":
-		e.LimitedBy, e.Lift = tight, "growing the other buckets of that type to the same capacity, or a smaller pool size or failure domain"
+		e.LimitedBy, e.Lift = tight,
+			"growing the other CRUSH buckets of that type to the same capacity, or using a smaller pool size or failure domain"
 	case e.Bound > 0.9999:
-		e.LimitedBy, e.Lift = "only the current imbalance, which a balance plan removes", "no other change is needed"
+		e.LimitedBy, e.Lift = "only the current imbalance, which rebalancing removes", "no other change is needed"
 	default:
 		e.LimitedBy, e.Lift = "a placement group cannot be divided between OSDs",
 			fmt.Sprintf("doubling the number of PGs (now %d for %d OSDs)", g.pgCount(), len(g.ids))

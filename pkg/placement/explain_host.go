@@ -26,7 +26,7 @@ func ExplainHost(c Cluster, name string) (*Explanation, error) {
 	e := &Explanation{Subject: w.typeName(b.Type) + " " + name}
 	h.facts(e)
 	h.decideOSDs(e)
-	e.decide("pg_upmap_items", "moves", "%d shards to this bucket, and %d away from it", h.movedIn, h.movedOut)
+	e.decide("pg_upmap_items", "moves", "upmaps move %d PG shards to this CRUSH bucket, and %d away from it", h.movedIn, h.movedOut)
 	for _, p := range w.pools {
 		h.decideDomain(e, p)
 	}
@@ -102,7 +102,7 @@ func (h *host) decideOSDs(e *Explanation) {
 		exists := int(o) < len(h.OSDs.OSDs) && h.OSDs.OSDs[o].Exists
 		switch {
 		case !exists:
-			e.decide("osd", "no data", "%s is only in the CRUSH map: it does not exist", h.name(o))
+			e.decide("osd", "no data", "%s is in the CRUSH map, but does not exist in the OSD map", h.name(o))
 		case h.OSDs.OSDs[o].Weight == 0:
 			e.decide("in", "no data", "%s is out (reweight 0)", h.name(o))
 		case !h.OSDs.OSDs[o].Up:
@@ -113,7 +113,7 @@ func (h *host) decideOSDs(e *Explanation) {
 			taking++
 		}
 	}
-	e.decide("weight", "takes data", "%d of its %s, each in proportion to its weight", taking, plural.Count(len(h.osds), "OSD"))
+	e.decide("weight", "takes data", "%d of its %s, each in proportion to its CRUSH weight", taking, plural.Count(len(h.osds), "OSD"))
 }
 
 // decideDomain compares two numbers of shards per PG: how many a pool's rule allows in the bucket, and how many the bucket should hold
@@ -134,7 +134,8 @@ func (h *host) decideDomain(e *Explanation, p *pool) {
 	}
 	most := h.maxShardsPerPG(p)
 	asks := float64(p.Size) * below / all
-	text := fmt.Sprintf("at most %d of %d shards of every PG of pool %s; its share by weight is %.2f, and it has %.2f on average",
+	text := fmt.Sprintf("it can store at most %d of the %d shards of each PG of pool %s; its weight calls for %.2f, and it has %.2f on "+
+		"average",
 		most, p.Size, p.Name, asks, h.average(p))
 	if asks > float64(most) {
 		e.decide("failure_domain", "caps", "%s", text)
@@ -190,12 +191,15 @@ func (h *host) decideLoss(e *Explanation) {
 	}
 	switch {
 	case lost > 0:
-		e.decide("redundancy", "not safe", "if it fails, %d PGs would lose data, and %d more could not be written", lost, inactive)
+		e.decide("redundancy", "not safe", "if this part of the cluster fails, %d PGs would lose data, and %d more could not be written",
+			lost, inactive)
 	case inactive > 0:
 		e.decide("redundancy",
-			"writes stop", "if it fails, %d PGs would be below min_size until they are rebuilt; no data would be lost", inactive)
+			"writes stop", "if this part of the cluster fails, %d PGs would be below min_size until they are rebuilt; no data would be lost",
+			inactive)
 	default:
-		e.decide("redundancy", "survives", "if it fails, %d PGs would have one copy less, and all would stay writable", degraded)
+		e.decide("redundancy", "survives", "if this part of the cluster fails, %d PGs would have one copy less, and all would stay writable",
+			degraded)
 	}
 }
 
@@ -214,16 +218,19 @@ func (h *host) decideFill(e *Explanation, g *group) {
 	}
 	fill := percent(float64(load) / weight / g.mean())
 	if over > 0 {
-		e.decide("balance", "uneven", "%s of the mean usage: %s must move off some of its OSDs to reach the optimum; others could store %s",
+		e.decide("balance", "uneven",
+			"it is at %s of the mean usage; for the best balance, %s must move off some of its OSDs, and its other OSDs could store %s",
 			fill, g.amount(over), g.amount(space))
 		return
 	}
-	e.decide("balance", "has room", "%s of the mean usage: its OSDs could store %s more at the optimum", fill, g.amount(space))
+	e.decide("balance", "has room", "it is at %s of the mean usage; with the best balance, its OSDs could store %s more",
+		fill, g.amount(space))
 }
 
 // explainWorstGroup considers the groups for which chosen returns true, and adds the balance of the group with the least usable space.
 func (w *world) explainWorstGroup(e *Explanation, chosen func(*group) bool) {
-	e.Usable, e.Bound, e.LimitedBy, e.Lift = 1, 1, "no pool stores data on it", "a pool whose rule selects its CRUSH root or its device class"
+	e.Usable, e.Bound, e.LimitedBy, e.Lift = 1, 1, "no pool stores data on it",
+		"creating a pool whose CRUSH rule selects its root or its device class"
 	first := true
 	for _, g := range w.groups() {
 		if !chosen(g) {

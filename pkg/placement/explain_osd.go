@@ -35,11 +35,11 @@ func ExplainOSD(c Cluster, id crush.ItemID) (*Explanation, error) {
 	case !state.Up:
 		e.decide("up", "no new data", "it is down")
 	case o.weight == 0:
-		e.decide("weight", "no data", "its CRUSH weight is 0, or it is in no bucket")
+		e.decide("weight", "no data", "its CRUSH weight is 0, or it is in no CRUSH bucket")
 	default:
 		e.decide("weight", "takes data", "in proportion to its CRUSH weight, with some random variation")
 	}
-	e.decide("pg_upmap_items", "moves", "%d shards to this OSD, and %d away from it", came, left)
+	e.decide("pg_upmap_items", "moves", "upmaps move %d PG shards to this OSD, and %d away from it", came, left)
 	for _, g := range w.groups() {
 		if g.in[id] && o.weight > 0 {
 			g.decideFill(e, int32(id))
@@ -59,10 +59,12 @@ func (g *group) decideFill(e *Explanation, o int32) {
 		e.decide("balance", "empty", "it stores no data")
 	case g.osds[o].load > most:
 		e.decide("balance",
-			"too full", "%s of the mean usage: %s must move off it to reach the optimum", percent(fill), g.amount(g.osds[o].load-most))
+			"too full", "the OSD is at %s of the mean usage; for the best balance, %s must move off it",
+			percent(fill), g.amount(g.osds[o].load-most))
 	default:
 		e.decide("balance",
-			"has room", "%s of the mean usage: it could store %s more at the optimum", percent(fill), g.amount(most-g.osds[o].load))
+			"has room", "the OSD is at %s of the mean usage; with the best balance, it could store %s more",
+			percent(fill), g.amount(most-g.osds[o].load))
 	}
 }
 

@@ -49,7 +49,7 @@ func (w *world) decideCRUSH(e *Explanation, p *pool, m osdmap.Mapping) {
 		}
 	}
 	if missing > 0 {
-		e.decide("crush", "short", "the rule found %d of %d OSDs: %s", p.Size-missing, p.Size, w.list(m.Raw))
+		e.decide("crush", "short", "the CRUSH rule found %d of %d OSDs: %s", p.Size-missing, p.Size, w.list(m.Raw))
 		return
 	}
 	e.decide("crush", "chose", "%s, by the rule %s", w.list(m.Raw), w.Crush.Rules[p.rule.id].Name)
@@ -90,7 +90,7 @@ func (w *world) decidePrimary(e *Explanation, m osdmap.Mapping) {
 	}
 	for _, o := range m.Up {
 		if o != osdmap.None && w.OSDs.OSDs[o].Affinity != osdmap.FullAffinity {
-			e.decide("primary_affinity", "weighs", "%s has %.2f; the primary is %s",
+			e.decide("primary_affinity", "weighs", "%s has the primary affinity %.2f; the primary is %s",
 				w.name(int32(o)), float64(w.OSDs.OSDs[o].Affinity)/osdmap.FullAffinity, w.name(int32(m.UpPrimary)))
 			return
 		}
@@ -124,8 +124,8 @@ func (w *world) candidate(p *pg, o int32) Candidate {
 	}
 	if p.frozen {
 		return Candidate{
-			o, false, "pg", "the PG violates the rule, CRUSH finds no OSD for one of its erasure-coded shards, or it is about to be merged: " +
-				"upmaps would be cancelled",
+			o, false, "pg", "upmaps would be cancelled, because the PG violates the CRUSH rule, lacks an OSD for one of its erasure-coded shards, " +
+				"or is about to be merged",
 		}
 	}
 	for place := range w.places(p) {
@@ -151,9 +151,9 @@ func (w *world) whyDomain(p *pg, o int32) string {
 				}
 			}
 			if n >= l.each {
-				return fmt.Sprintf("%s already has %d of the PG's shards, the most that the rule allows", w.name(l.parent[o]), n)
+				return fmt.Sprintf("%s already has %d of the PG's shards, the most that the CRUSH rule allows", w.name(l.parent[o]), n)
 			}
 		}
 	}
-	return "the PG already uses as many buckets as the rule allows"
+	return "the PG already uses as many buckets as the CRUSH rule allows"
 }

@@ -9,7 +9,7 @@ import (
 )
 
 // PGForms describes the input of ParsePGDump, for help texts.
-const PGForms = "what the PGs hold, in JSON: `ceph pg dump -f json`"
+const PGForms = "the PG statistics in JSON, from `ceph pg dump -f json`"
 
 // pgMap has the fields of PGMap::dump that matter here.
 type pgMap struct {
@@ -50,7 +50,7 @@ func ParsePGDump(data []byte) (map[osdmap.PG]PGStat, map[crush.ItemID]Disk, erro
 		m = &wrapped.pgMap
 	}
 	if m.PGs == nil {
-		return nil, nil, fault.New(fault.Invalid, "pg_stats is missing: want the JSON output of `ceph pg dump`")
+		return nil, nil, fault.New(fault.Invalid, "pg_stats is missing: expected the JSON output of `ceph pg dump`")
 	}
 	pgs, disks := map[osdmap.PG]PGStat{}, map[crush.ItemID]Disk{}
 	for i, p := range m.PGs {

@@ -43,7 +43,7 @@ func (w *world) compile(p *osdmap.Pool) (*rule, error) {
 	id := osdmap.RuleOf(w.Crush, p)
 	if id < 0 {
 		return nil, fault.New(fault.Precondition, "pool %s (%d): the CRUSH map has no rule %d for a pool of its type and size, so its PGs have "+
-			"no OSDs: give the pool another rule first (ceph osd pool set %s crush_rule RULE)", p.Name, p.ID, p.Rule, shell.Quote(p.Name))
+			"no OSDs. Give the pool another rule first (ceph osd pool set %s crush_rule RULE)", p.Name, p.ID, p.Rule, shell.Quote(p.Name))
 	}
 	r := &rule{id: id}
 	if !isSupportedRule(w.Crush.Rules[id]) {

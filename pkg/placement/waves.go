@@ -107,7 +107,8 @@ type Waves struct {
 func PlanWaves(path Path, c *Change, o WaveOptions) (*Waves, error) {
 	if o.Backfills < 1 || o.Bytes < 0 {
 		return nil, fault.New(fault.Invalid,
-			"invalid wave limits of %d backfills and %d bytes per OSD: want at least 1 backfill, and 0 or more bytes", o.Backfills, o.Bytes)
+			"invalid limits for a wave of PG moves (%d backfills and %d bytes per OSD): backfills must be at least 1, and bytes must not be "+
+				"negative", o.Backfills, o.Bytes)
 	}
 	was, err := newWorldToChange(path.Before)
 	if err != nil {

@@ -124,7 +124,7 @@ func (p Plan) hash() (ID, error) {
 func Hash(v any) (string, error) {
 	data, err := json.Marshal(v)
 	if err != nil {
-		return "", fmt.Errorf("hash part of a plan: %w", err)
+		return "", fmt.Errorf("compute the hash of a plan: %w", err)
 	}
 	sum := sha256.Sum256(data)
 	return hex.EncodeToString(sum[:]), nil
@@ -152,7 +152,7 @@ func (p Plan) Check() error {
 		return fault.As(fault.Invalid, err)
 	}
 	if p.ID != want {
-		return fault.New(fault.Invalid, "plan %q was modified after its creation: its content has the id %q", p.ID, want)
+		return fault.New(fault.Invalid, "plan %q was modified after its creation: its content now hashes to the ID %q", p.ID, want)
 	}
 	return nil
 }

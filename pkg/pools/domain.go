@@ -21,7 +21,7 @@ func tooFewDomainsError(pool, domain string, a *placement.Advice, instead string
 	}
 	problem := fmt.Sprintf("the CRUSH map has %d: add %ss with OSDs", have, domain)
 	if have == 0 {
-		problem = fmt.Sprintf("some hosts are not in a %s: move them into one (by node labels with the operator, otherwise by "+
+		problem = fmt.Sprintf("some hosts are not in a %s: move them into one (with node labels on Kubernetes, otherwise with "+
 			"`ceph osd crush add-bucket` and `ceph osd crush move`)", domain)
 	}
 	return fault.New(fault.Precondition, "%w for pool %s: %d %s need %d %ss, but %s, or %s",

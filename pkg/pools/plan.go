@@ -180,7 +180,7 @@ func (w world) step(r *coordinatorv1.PlanPoolRequest, now State, a *placement.Ad
 		return plan.Step{}, want, fault.As(fault.Precondition, ErrAsWanted)
 	case (want.Size < now.Size || want.MinSize < now.MinSize) && !requested:
 		return plan.Step{}, want, fault.New(fault.Precondition,
-			"pool %s has size %d, min_size %d, but with the current OSDs its policies allow only size %d, min_size %d: restore the missing OSDs, "+
+			"pool %s has size %d, min_size %d, but with the current OSDs its policies allow only size %d, min_size %d. Restore the missing OSDs, "+
 				"or use --failures %d to reduce the pool's size",
 			name, now.Size, now.MinSize, want.Size, want.MinSize, a.Policy.Failures)
 	}

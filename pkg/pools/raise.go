@@ -166,7 +166,8 @@ func nothingToRaise(p *osdmap.Pool, notes []string) error {
 		return fault.New(fault.Precondition, "pool %s already has as many copies as the OSDs and hosts allow, or has a custom CRUSH rule, "+
 			"which Holdfast does not change: size %d, min_size %d", p.Name, p.Size, p.MinSize)
 	default:
-		return fault.New(fault.Precondition, "all pools with automatic replication already have as many copies as the OSDs and hosts allow")
+		return fault.New(fault.Precondition,
+			"all pools whose replica count Holdfast manages already have as many copies as the OSDs and hosts allow")
 	}
 }
 

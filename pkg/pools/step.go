@@ -27,21 +27,21 @@ func Steps(c ceph.Cluster) executor.Registry {
 		KindCreate: func(s plan.Step, report func(executor.Progress)) (executor.Step, error) {
 			step := &create{cluster: c, heartbeat: func() { report(executor.Progress{}) }}
 			if err := json.Unmarshal(s.Args, &step.Create); err != nil || step.Advice == nil {
-				return nil, fault.New(fault.Invalid, "decode the step that creates a pool: %w", err)
+				return nil, fault.New(fault.Invalid, "decode the plan step that creates a pool: %w", err)
 			}
 			return step, nil
 		},
 		KindSet: func(s plan.Step, report func(executor.Progress)) (executor.Step, error) {
 			step := &set{cluster: c, heartbeat: func() { report(executor.Progress{}) }}
 			if err := json.Unmarshal(s.Args, &step.Set); err != nil {
-				return nil, fault.New(fault.Invalid, "decode the step that changes a pool: %w", err)
+				return nil, fault.New(fault.Invalid, "decode the plan step that changes a pool: %w", err)
 			}
 			return step, nil
 		},
 		KindRaise: func(s plan.Step, report func(executor.Progress)) (executor.Step, error) {
 			step := &raise{set: &set{cluster: c, heartbeat: func() { report(executor.Progress{}) }}}
 			if err := json.Unmarshal(s.Args, &step.want); err != nil {
-				return nil, fault.New(fault.Invalid, "decode the step that adds copies to a pool: %w", err)
+				return nil, fault.New(fault.Invalid, "decode the plan step that adds copies to a pool: %w", err)
 			}
 			step.Set = step.want.Set
 			return step, nil
@@ -158,8 +158,9 @@ func (s *create) Verify(ctx context.Context) error {
 	a := s.Advice
 	domain, class := w.spread(w.rule(p))
 	if p.Size != a.Size || p.MinSize != a.MinSize || domain != a.Domain || class != a.Policy.Class || p.Erasure() != (a.Type == "erasure") {
-		return fault.New(fault.Precondition, "pool %s is %s of size %d, min_size %d over %s (class %q), but should be %s of size %d, "+
-			"min_size %d over %s (class %q): a rule or profile with the same name already existed",
+		return fault.New(fault.Precondition, "pool %s is %s with size %d, min_size %d and failure domain %s (class %q), but should be %s with "+
+			"size %d, min_size %d and failure domain %s (class %q), because a CRUSH rule or erasure code profile with the same name already "+
+			"existed",
 			s.Name, typeOf(p.Erasure()), p.Size, p.MinSize, domain, class, a.Type, a.Size, a.MinSize, a.Domain, a.Policy.Class)
 	}
 	return nil
@@ -319,7 +320,7 @@ func isRecovering(ctx context.Context, c ceph.Cluster) bool {
 func (s *set) apply(ctx context.Context, options [][2]string) error {
 	for _, o := range options {
 		if err := sendMonCommand(ctx, s.cluster, s.heartbeat, option(s.Name, o[0], o[1])); err != nil {
-			return fmt.Errorf("set %s of pool %s: %w", o[0], s.Name, err)
+			return fmt.Errorf("set the option %s of pool %s: %w", o[0], s.Name, err)
 		}
 	}
 	return nil
@@ -356,8 +357,8 @@ func (s *set) awaitPGNum(ctx context.Context) error {
 			had, since = p.PGs, time.Now()
 		case time.Since(since) > stallTimeout:
 			return false, fault.New(fault.Precondition,
-				"pool %s has %d PGs instead of %d, and the manager has added none for %v: `ceph health detail` shows why; "+
-					"fix the cause, then resume the plan", s.Name, had, s.To.PGs, stallTimeout)
+				"pool %s has %d PGs instead of %d, and the Ceph manager has added none for %v: `ceph health detail` shows why; fix the cause, then "+
+					"resume the plan", s.Name, had, s.To.PGs, stallTimeout)
 		}
 		return false, nil
 	})
@@ -370,7 +371,7 @@ func (s *set) Verify(ctx context.Context) error {
 		return err
 	}
 	if now := w.state(s.Name); now != s.To {
-		return fault.New(fault.Precondition, "pool %s is %+v, but should be %+v", s.Name, now, s.To)
+		return fault.New(fault.Precondition, "pool %s has the settings %+v, but should have %+v", s.Name, now, s.To)
 	}
 	return nil
 }

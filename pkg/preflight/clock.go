@@ -40,7 +40,8 @@ func judgeClock(c clock) Finding {
 	switch {
 	case !c.synchronised:
 		return Finding{
-			check, Warning, "not synchronized", fmt.Sprintf("apt-get install chrony: the clocks of monitors must not differ by more than %s",
+			check, Warning, "not synchronized", fmt.Sprintf("run apt-get install chrony, because the clocks of monitors must not differ by more "+
+				"than %s",
 				maxDrift),
 		}
 	case c.off >= maxDrift:

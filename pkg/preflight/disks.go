@@ -60,7 +60,7 @@ func judgeDisk(d storage.Disk) Finding {
 	case d.Because(storage.ReasonUnknown):
 		f.Verdict, f.Do = Warning, "check the disk's cables and `dmesg`: Holdfast does not use unresponsive disks"
 	case hasReason(d, wipeableReasons) && d.ID != "":
-		f.Verdict, f.Do = Warning, fmt.Sprintf("if its contents are not needed: holdfast disks wipe %s", shell.Quote(string(d.ID)))
+		f.Verdict, f.Do = Warning, fmt.Sprintf("if the disk's contents are not needed, run holdfast disks wipe %s", shell.Quote(string(d.ID)))
 	}
 	return f
 }

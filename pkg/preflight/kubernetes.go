@@ -62,7 +62,8 @@ func judgeKubelet(k kubelet) Finding {
 		return Finding{check, OK, fmt.Sprintf("%s (pid %d), directory %s", k.program, k.pid, k.dir), ""}
 	}
 	return Finding{check, Warning, fmt.Sprintf("%s (pid %d), directory %s", k.program, k.pid, k.dir),
-		fmt.Sprintf("add %s to the operator's arguments; without the operator, before `kubectl apply -k deploy/`: sed -i %s deploy/csi/node.yaml",
+		fmt.Sprintf("add %s to the operator's arguments. If you do not use the operator, run this before `kubectl apply -k deploy/`: sed -i %s "+
+			"deploy/csi/node.yaml",
 			shell.Quote("--kubelet-dir="+k.dir), shell.Quote("s#"+kubeletDir+"#"+k.dir+"#"))}
 }
 
@@ -123,7 +124,7 @@ func judgeCgroups(version int, kubernetes bool) Finding {
 	case version == 0:
 		return Finding{check, Unknown, "not mounted at /sys/fs/cgroup", "Kubernetes needs version 2"}
 	case version == 1 && !kubernetes:
-		return Finding{check, OK, "version 1; only Kubernetes needs version 2", ""}
+		return Finding{check, OK, "cgroup version 1; only Kubernetes needs version 2", ""}
 	case version == 1:
 		return Finding{
 			check, Warning, "version 1",

@@ -50,7 +50,7 @@ func judgeSwap(m memory, kubernetes bool) Finding {
 	if m.swap == 0 {
 		return Finding{check, OK, "none", ""}
 	}
-	reason := "OSDs in swap are slow, and kubelet does not start with swap unless it is configured for it"
+	reason := "swapping slows OSDs down, and kubelet does not start with swap unless it is configured for it"
 	if kubernetes {
 		reason = "OSDs in swap are slow"
 	}

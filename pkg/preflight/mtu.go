@@ -69,7 +69,8 @@ func judgeLinks(links []link) []Finding {
 		carriers = slices.DeleteFunc(slices.Clone(links), func(l link) bool { return l.tunnel != "" })
 	}
 	if len(carriers) == 0 {
-		return []Finding{{check, Warning, "no network interface is up", "the nodes of a cluster need a network"}}
+		return []Finding{{check, Warning, "no network interface is up",
+			"configure a network interface: the nodes of a cluster must be able to reach each other"}}
 	}
 	var names []string
 	for _, c := range carriers {

@@ -69,10 +69,10 @@ func findRemains(root, dir string) ([]string, error) {
 
 // remains are the directories that another Ceph installation leaves behind.
 var remains = [...]struct{ dir, of, means string }{
-	{"/var/lib/rook", "Rook", "Rook's monitors would reuse this data. If that cluster is no longer needed, remove the directory, " +
-		"and wipe its disks with `holdfast disks wipe`"},
-	{"/var/lib/ceph", "another Ceph", "its daemons may start at the next boot. If that cluster is no longer needed, empty the directory, " +
-		"and wipe its disks with `holdfast disks wipe`"},
+	{"/var/lib/rook", "Rook", "Rook's monitors would reuse this data. If the old cluster is no longer needed, remove the directory, and " +
+		"wipe its disks with `holdfast disks wipe`"},
+	{"/var/lib/ceph", "another Ceph", "the old cluster's daemons may start at the next boot. If that cluster is no longer needed, empty the " +
+		"directory, and wipe its disks with `holdfast disks wipe`"},
 }
 
 func judgeRemains(root string) []Finding {

@@ -242,7 +242,7 @@ func osdsOf(c placement.Cluster, change *coordinatorv1.OSDChange) ([]crush.ItemI
 	case coordinatorv1.OSDChange_VERB_UNSPECIFIED, coordinatorv1.OSDChange_VERB_MOVE:
 		fallthrough
 	default:
-		return nil, fault.New(fault.Invalid, "unknown change %v: want place, drain, remove or move", change.GetVerb())
+		return nil, fault.New(fault.Invalid, "unknown change %v to the CRUSH map: expected place, drain, remove or move", change.GetVerb())
 	}
 	if change.Osd != nil {
 		return []crush.ItemID{crush.ItemID(change.GetOsd())}, nil
@@ -252,7 +252,7 @@ func osdsOf(c placement.Cluster, change *coordinatorv1.OSDChange) ([]crush.ItemI
 		return nil, fault.New(fault.NotFound, "host %q is not in the CRUSH map", change.GetHost())
 	}
 	if slices.ContainsFunc(host.Items, func(i crush.ItemID) bool { return i < 0 }) {
-		return nil, fault.New(fault.Invalid, "%s contains other buckets: specify individual hosts", change.GetHost())
+		return nil, fault.New(fault.Invalid, "the CRUSH bucket %s contains other buckets: specify individual hosts", change.GetHost())
 	}
 	return slices.Clone(host.Items), nil
 }

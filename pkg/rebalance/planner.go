@@ -41,8 +41,8 @@ func (p *Planner) Rebalance(ctx context.Context, r *coordinatorv1.PlanRebalanceR
 	}
 	if hasNorebalance(now.OSDs) {
 		return plan.Plan{}, nil, fault.New(fault.Precondition,
-			"%s was set, either by a plan that is changing the CRUSH map or by an administrator: wait until it is cleared, "+
-				"or run `ceph osd unset %s`; then create a new plan", flagNorebalance, shell.Quote(flagNorebalance))
+			"the flag %s was set, either by a plan that is changing the CRUSH map or by an administrator. Wait until it is cleared, or run "+
+				"`ceph osd unset %s`; then create a new plan", flagNorebalance, shell.Quote(flagNorebalance))
 	}
 	if !now.OSDs.TakesUpmaps() {
 		return plan.Plan{}, nil, fault.New(fault.Precondition,

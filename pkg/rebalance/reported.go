@@ -52,7 +52,7 @@ func (w *wave) reportedInPlace(ctx context.Context) (bool, error) {
 		} `json:"pg_stats"`
 	}
 	if err := json.Unmarshal(data, &brief); err != nil {
-		return false, fmt.Errorf("read the PGs' OSDs from %.200q: %w", data, err)
+		return false, fmt.Errorf("parse the PG-to-OSD mappings in %.200q: %w", data, err)
 	}
 	moved := map[string]bool{}
 	for _, u := range w.Upmaps {

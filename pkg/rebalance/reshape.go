@@ -74,8 +74,8 @@ func (r *reshape) Check(ctx context.Context) (executor.State, error) {
 func (r *reshape) isApplied(now crushState) (bool, error) {
 	switch {
 	case now.places != r.Before && now.places != r.After:
-		return false, fault.New(fault.Precondition, "the CRUSH map matches neither the plan's initial state nor its target: "+
-			"it was changed outside the plan; abandon the plan, and plan again")
+		return false, fault.New(fault.Precondition, "the CRUSH map was changed outside the plan, and matches neither the plan's initial state "+
+			"nor its target: abandon the plan, and plan again")
 	case r.Before != r.After:
 		return now.places == r.After, nil
 	}
@@ -183,7 +183,7 @@ func (r *reshape) cleanUpAfter(ctx context.Context, failed error) error {
 	if err == nil && (!r.ownsFlag || !now.norebalance) {
 		return failed
 	}
-	return fmt.Errorf("%w; %s is set, so misplaced data does not move: resume the plan, or run `ceph osd unset %s`",
+	return fmt.Errorf("%w; the flag %s is set, so misplaced data does not move: resume the plan, or run `ceph osd unset %s`",
 		failed, flagNorebalance, shell.Quote(flagNorebalance))
 }
 
@@ -210,7 +210,7 @@ func (p *Planner) Finish(ctx context.Context, created plan.Plan, records []execu
 }
 
 // errTakenOver means that another leader or client has continued the step.
-var errTakenOver = errors.New("another coordinator has taken over the step")
+var errTakenOver = errors.New("another coordinator has taken over this plan step")
 
 func (r *reshape) finish(ctx context.Context, tidy bool) error {
 	now, err := r.readCrush(ctx)
@@ -295,7 +295,7 @@ func (r *reshape) setUpmaps(ctx context.Context) error {
 		return err
 	}
 	if now.places != r.After || !now.norebalance {
-		return fault.New(fault.Precondition, "the CRUSH map differs from the one that was just written, or %s was unset: plan again",
+		return fault.New(fault.Precondition, "the CRUSH map differs from the one that was just written, or the flag %s was unset: plan again",
 			flagNorebalance)
 	}
 	r.upmapsCheckedAt = r.now()
@@ -365,7 +365,8 @@ func (r *reshape) checkUnchanged(ctx context.Context, was map[string][][2]int32)
 		if is := orEmpty(now.upmaps[u.PG]); now.places != r.After || !now.norebalance || !slices.Equal(is, orEmpty(was[u.PG])) &&
 			!slices.Equal(is, u.To) {
 			return fault.New(fault.Precondition,
-				"while upmaps were being set, another client changed the CRUSH map, %s or the upmap of PG %s: plan again", flagNorebalance, u.PG)
+				"while upmaps were being set, another client changed the CRUSH map, the flag %s or the upmap of PG %s: plan again",
+				flagNorebalance, u.PG)
 		}
 	}
 	return nil
@@ -382,7 +383,8 @@ func (r *reshape) Verify(ctx context.Context) error {
 		return err
 	}
 	if n := r.missing(now.upmaps); n > 0 || !created || now.norebalance {
-		return fault.New(fault.Precondition, "the CRUSH map does not match the step's expected result: %d of %d upmaps are missing (%s set: %v)",
+		return fault.New(fault.Precondition,
+			"the CRUSH map does not match the step's expected result: %d of %d upmaps are missing (flag %s set: %v)",
 			n, len(r.Upmaps), flagNorebalance, now.norebalance)
 	}
 	return nil

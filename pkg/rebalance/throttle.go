@@ -117,7 +117,8 @@ func (g *gate) whySlow(ctx context.Context, limit time.Duration) (string, error)
 	case now.Sub(g.measured) >= idleAfter:
 		return "", nil
 	case g.latency == 0:
-		return fmt.Sprintf("the throttle is waiting up to %s for the OSDs to report a commit latency", idleAfter), nil
+		return fmt.Sprintf("data movement is waiting up to %s for the OSDs to report their commit latency, which the throttle needs",
+			idleAfter), nil
 	case g.latency > limit:
 		return fmt.Sprintf("an OSD has a commit latency of %s, but the throttle allows at most %s", g.latency, limit), nil
 	default:

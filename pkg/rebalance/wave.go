@@ -307,7 +307,7 @@ func (w *wave) osds(ctx context.Context) (m *osdmap.Map, err error) {
 
 func norebalanceError() error {
 	return fault.New(fault.Precondition,
-		"%s is set, so misplaced data does not move: if it is no longer needed, run `ceph osd unset %s`, then resume the plan",
+		"the flag %s is set, so misplaced data does not move: if it is no longer needed, run `ceph osd unset %s`, then resume the plan",
 		flagNorebalance, shell.Quote(flagNorebalance))
 }
 
@@ -347,7 +347,7 @@ func (w *wave) whyStuck(now ceph.PGs) string {
 	if took < stallTimeout {
 		return ""
 	}
-	return fmt.Sprintf("for %s these PGs have neither moved nor become clean: %s (`ceph health detail` shows why)",
+	return fmt.Sprintf("no progress for %s; these PGs have neither moved nor become clean: %s (`ceph health detail` shows why)",
 		took.Round(time.Minute), now.Restless)
 }
 
@@ -387,7 +387,7 @@ func (w *wave) Verify(ctx context.Context) error {
 		return err
 	}
 	if set < len(w.Upmaps) {
-		return fault.New(fault.Precondition, "only %d of the wave's %d upmaps are set", set, len(w.Upmaps))
+		return fault.New(fault.Precondition, "only %d of the %d upmaps for this wave of PG moves are set", set, len(w.Upmaps))
 	}
 	return nil
 }

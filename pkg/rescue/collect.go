@@ -113,14 +113,14 @@ func (n *Node) prime(ctx context.Context, o OSD, dir string) (id int, err error)
 	if _, err := n.Runner.Run(ctx, command.Cmd{
 		Name: "ceph-bluestore-tool", Args: []string{"prime-osd-dir", "--dev", o.Device, "--path", dir, "--no-mon-config"},
 	}); err != nil {
-		return 0, fault.New(fault.Invalid, "the disk's label has no OSD ID")
+		return 0, fault.New(fault.Invalid, "the disk's BlueStore label has no OSD ID")
 	}
 	text, err := os.ReadFile(filepath.Join(dir, "whoami"))
 	if err == nil {
 		id, err = strconv.Atoi(strings.TrimSpace(string(text)))
 	}
 	if err != nil {
-		return 0, fault.New(fault.Invalid, "the disk's label has no OSD ID: %w", err)
+		return 0, fault.New(fault.Invalid, "the disk's BlueStore label has no OSD ID: %w", err)
 	}
 	return id, nil
 }
@@ -202,7 +202,7 @@ func (n *Node) add(ctx context.Context, o OSD) (id int, err error) {
 		},
 	}
 	if _, err := n.Runner.Run(ctx, tool); err != nil {
-		return id, fault.New(fault.Invalid, "cannot read the maps of osd.%d: ceph-objectstore-tool exited with status %d",
+		return id, fault.New(fault.Invalid, "cannot read the cluster maps from osd.%d: ceph-objectstore-tool exited with status %d",
 			id, command.ExitCode(err))
 	}
 	return id, nil

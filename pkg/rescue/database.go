@@ -35,7 +35,7 @@ func (c *Client) database(ctx context.Context, dir string) error {
 	defer response.Body.Close()
 	root, err := os.OpenRoot(dir)
 	if err != nil {
-		return fmt.Errorf("open the directory of the database: %w", err)
+		return fmt.Errorf("open the directory of the monitor database: %w", err)
 	}
 	defer func() { _ = root.Close() }()
 	archive := tar.NewReader(response.Body)

@@ -50,7 +50,7 @@ func (n *Node) Prime(ctx context.Context, o OSD, dir string) error {
 		return fmt.Errorf("create the directory of an OSD: %w", err)
 	}
 	if _, err := n.prime(ctx, o, dir); err != nil {
-		return fmt.Errorf("read the label of %s: %w", o.Disk, err)
+		return fmt.Errorf("read the BlueStore label of %s: %w", o.Disk, err)
 	}
 	return linkDevices(dir, o)
 }

@@ -121,7 +121,7 @@ func serveJSON[T any](call func(*http.Request) (T, error)) http.HandlerFunc {
 func (n *Node) buildReport(ctx context.Context) (Report, error) {
 	var report Report
 	if !n.mu.TryLock() {
-		return report, fault.New(fault.Busy, "the node is still working on an earlier request")
+		return report, fault.New(fault.Busy, "the node's rescue process is still working on an earlier request")
 	}
 	defer n.mu.Unlock()
 	monitors, err := cephd.Stores(n.Paths)

@@ -141,7 +141,7 @@ func (r report) judge(h *Health) {
 	case r.Status != nil:
 		h.State = Good
 	default:
-		h.Concerns = append([]string{"it does not report its health"}, r.messages()...)
+		h.Concerns = append([]string{"the disk does not report its health"}, r.messages()...)
 	}
 	if h.Pending > 0 {
 		h.Concerns = append(h.Concerns, unconfirmedMessage(h.Pending))

@@ -25,7 +25,8 @@ func Abandon(parent Stack, present bool, p plan.Plan, verified int, started bool
 	if !present {
 		if slices.ContainsFunc(p.Steps[:verified], func(s plan.Step) bool { return s.Kind == KindVolumeCreate }) {
 			return left, false, fault.New(fault.Precondition,
-				"the new stack's volume already exists, and the remaining steps need no more disks: fix the cause of the plan's failure instead")
+				"the new stack's volume already exists, and the remaining steps need no more disks: fix the cause of the failure and resume the plan "+
+					"instead")
 		}
 		return left, false, nil
 	}

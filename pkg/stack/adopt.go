@@ -46,8 +46,8 @@ func (d Description) Adopt(a Adoption) (plan.Plan, error) {
 	}
 	moved := s.rename(a.Disks)
 	if d.Plan != nil && (s.Name != was.Name || s.Volume.MountPoint != was.Volume.MountPoint || moved) {
-		return plan.Plan{}, fault.New(fault.Precondition, "plan %s of stack %s is unfinished: adopt the stack with its original name and mount "+
-			"point, and with its disks connected as they were, and let the plan finish first", d.Plan.ID, was.Name)
+		return plan.Plan{}, fault.New(fault.Precondition, "plan %s of stack %s is unfinished and must finish first. Adopt the stack with its "+
+			"original name and mount point, and with its disks connected as they were", d.Plan.ID, was.Name)
 	}
 	return s.adoptionPlan(was, d)
 }

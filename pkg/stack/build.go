@@ -22,14 +22,15 @@ func New(name, uuid string, disks []layout.Disk, p layout.Policy, v Volume, rate
 		return Stack{}, plan.Plan{}, err
 	}
 	if rate <= 0 {
-		return Stack{}, plan.Plan{}, fault.New(fault.Invalid, "invalid rate %d: want bytes per second", rate)
+		return Stack{}, plan.Plan{}, fault.New(fault.Invalid, "the sync rate must be a positive number of bytes per second, not %d", rate)
 	}
 	l, err := layout.Fresh(disks, p)
 	if err != nil {
 		return Stack{}, plan.Plan{}, err
 	}
 	if len(l.Slices) == 0 {
-		return Stack{}, plan.Plan{}, fault.New(fault.Precondition, "a stack needs at least one slice: %s", l.Shortfall())
+		return Stack{}, plan.Plan{}, fault.New(fault.Precondition,
+			"these disks cannot form a storage stack, which needs at least one slice (RAID array): %s", l.Shortfall())
 	}
 	if v.OSD != nil {
 		v.OSD = &OSD{UUID: Stack{UUID: uuid}.deriveUUID("osd"), Class: v.OSD.Class}

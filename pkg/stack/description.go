@@ -84,7 +84,7 @@ func (d Description) Encode() ([]byte, error) {
 	var packed bytes.Buffer
 	w := gzip.NewWriter(&packed)
 	if err := errors.Join(json.NewEncoder(w).Encode(d), w.Close()); err != nil {
-		return nil, fmt.Errorf("encode the description of stack %s: %w", d.Name(), err)
+		return nil, fmt.Errorf("encode the on-disk description of stack %s: %w", d.Name(), err)
 	}
 	head := fmt.Sprintf(DescriptionMagic+"%d %s %d %d", descriptionVersion, d.Name(), d.Serial, packed.Len())
 	out := fmt.Appendf(nil, "%s %x\n", head, checksum(head, packed.Bytes()))
@@ -93,7 +93,7 @@ func (d Description) Encode() ([]byte, error) {
 		out = append(out, make([]byte, int(descriptionBlock)-rest)...)
 	}
 	if len(out) > int(DescriptionRoom) {
-		return nil, fault.New(fault.Range, "the description of stack %s needs %d bytes, but only %d are available",
+		return nil, fault.New(fault.Range, "the on-disk description of stack %s needs %d bytes, but only %d are available",
 			d.Name(), len(out), DescriptionRoom)
 	}
 	return out, nil
@@ -113,22 +113,22 @@ func ParseDescription(data []byte) (Description, error) {
 	fields := strings.Split(string(line[len(DescriptionMagic):]), " ")
 	version, err := strconv.Atoi(fields[0])
 	if err == nil && version > descriptionVersion {
-		return Description{}, fault.New(fault.Unsupported, "the stack description has format version %d, but this program supports version %d: "+
-			"use the version of Holdfast that wrote it, or a later one", version, descriptionVersion)
+		return Description{}, fault.New(fault.Unsupported, "the stack description on the disk has format version %d, but this program supports "+
+			"version %d: use the version of Holdfast that wrote it, or a later one", version, descriptionVersion)
 	}
 	if !whole || len(fields) != 5 || version != descriptionVersion {
-		return Description{}, fault.New(fault.Invalid, "the stack description has an invalid header %q", line[:min(len(line), 100)])
+		return Description{}, fault.New(fault.Invalid, "the stack description on the disk has an invalid header %q", line[:min(len(line), 100)])
 	}
 	serial, bad := strconv.ParseUint(fields[2], 10, 64)
 	length, err := strconv.Atoi(fields[3])
 	packed := data[len(line)+1:]
 	if err := errors.Join(bad, err); err != nil || length < 0 || length > len(packed) {
-		return Description{}, fault.New(fault.Invalid, "the stack description has an invalid header %q, followed by %d bytes: %w",
+		return Description{}, fault.New(fault.Invalid, "the stack description on the disk has an invalid header %q, followed by %d bytes: %w",
 			line, len(packed), err)
 	}
 	packed = packed[:length]
 	if head, sum, _ := strings.Cut(string(line), " "+fields[4]); sum != "" || fmt.Sprintf("%x", checksum(head, packed)) != fields[4] {
-		return Description{}, fault.New(fault.Invalid, "the stack description has the wrong checksum")
+		return Description{}, fault.New(fault.Invalid, "the stack description on the disk has the wrong checksum")
 	}
 	d, err := unpack(packed)
 	if err == nil && (d.Serial != serial || d.Name() != fields[1]) {

@@ -209,7 +209,7 @@ func (s Stack) checkFits() error {
 			continue
 		}
 		if last := existing[len(existing)-1]; last.Start+last.Size > d.Size-Edge {
-			return fault.New(fault.Range, "disk %s: %d slices need %s of overhead, which exceeds the reserve of %s",
+			return fault.New(fault.Range, "disk %s: %d slices (RAID partitions) need %s of overhead, which exceeds the reserve of %s",
 				d.ID, len(existing),
 				Head*storage.Bytes(len(existing))+2*Edge, s.Layout.Policy.Reserve)
 		}
@@ -223,7 +223,7 @@ var namePattern = regexp.MustCompile(`^[a-z][a-z0-9]{0,15}$`)
 
 func checkName(name string) error {
 	if !namePattern.MatchString(name) {
-		return fault.New(fault.Invalid, "invalid stack name %q: want a lower-case letter, then at most 15 letters and digits", name)
+		return fault.New(fault.Invalid, "invalid stack name %q: it must be a lower-case letter followed by at most 15 letters and digits", name)
 	}
 	return nil
 }
@@ -238,7 +238,7 @@ func checkVolume(v Volume) error {
 		return fault.New(fault.Invalid, "a volume can contain an OSD or %s, not both", v.FileSystem)
 	}
 	if v.FileSystem == "" && v.MountPoint != "" {
-		return fault.New(fault.Invalid, "mount point %s: there is no file system to mount", v.MountPoint)
+		return fault.New(fault.Invalid, "the mount point %s cannot be used: there is no file system to mount", v.MountPoint)
 	}
 	return nil
 }

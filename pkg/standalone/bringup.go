@@ -190,7 +190,7 @@ func (s *Supervisor) startDaemons(ctx context.Context) error {
 // startDaemon starts supervising a daemon. It returns false if the daemon was already running.
 func (s *Supervisor) startDaemon(r daemon.Ref) (started bool, err error) {
 	if err := os.MkdirAll(s.paths.Data(r), 0o750); err != nil {
-		return false, fmt.Errorf("create the directory of %s: %w", r.Name(), err)
+		return false, fmt.Errorf("create a directory for daemon %s: %w", r.Name(), err)
 	}
 	cmd := s.config.Command(r)
 	if r.Kind == daemon.Mgr {

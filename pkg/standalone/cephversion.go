@@ -81,8 +81,8 @@ func (s *Supervisor) checkUpgrade() error {
 func (s *Supervisor) enableNewFeatures(ctx context.Context) error {
 	if old := s.outdated(); len(old) > 0 {
 		s.notify(
-			fmt.Sprintf("%s were started before Ceph %s was installed and still run the old version: run `holdfast down`, then `holdfast up` to "+
-				"restart them", strings.Join(old, ", "), s.config.Ceph))
+			fmt.Sprintf("the daemons %s were started before Ceph %s was installed and still run the old version: run `holdfast down`, then "+
+				"`holdfast up` to restart them", strings.Join(old, ", "), s.config.Ceph))
 		return nil
 	}
 	running, err := s.finishUpgrade(ctx)

@@ -119,7 +119,7 @@ func (c *child) runOnce(ctx context.Context) (exit string, err error) {
 	h.Close()
 	if proc == nil {
 		_, _ = unix.Wait4(h.PID, nil, unix.WNOHANG, nil) // reaps the child if this process was its parent before a re-exec
-		return "exited with an unknown status, because an earlier supervisor started it", nil
+		return "exited with an unknown status (it was started by an earlier supervisor)", nil
 	}
 	state, err := proc.Wait()
 	if err != nil {

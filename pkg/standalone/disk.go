@@ -75,8 +75,8 @@ func existingOSDPath(path string, osds []OSDState) string {
 func openDisk(name string) (disk, error) {
 	d := disk{name: name}
 	if !isStablePath(name) {
-		return d, fault.New(fault.Invalid, "--disk %s: want a name under /dev/disk/by-id or /dev/disk/by-path, because names such as sdb "+
-			"change from boot to boot; `ls -l /dev/disk/by-id` shows them", name)
+		return d, fault.New(fault.Invalid, "--disk %s: use a name under /dev/disk/by-id or /dev/disk/by-path, because names such as sdb change "+
+			"from boot to boot; `ls -l /dev/disk/by-id` shows them", name)
 	}
 	dev, err := filepath.EvalSymlinks(name)
 	if errors.Is(err, os.ErrNotExist) {
@@ -116,10 +116,11 @@ func (d disk) find(ctx context.Context, s *inventory.Scanner) (storage.Disk, err
 	switch {
 	case i < 0:
 		return storage.Disk{},
-			d.refusalError(fault.New(fault.Precondition, "it is not a whole disk on this machine: `holdfast disks list` shows the available disks"))
+			d.refusalError(fault.New(fault.Precondition,
+				"the device is not a whole disk on this machine: `holdfast disks list` shows the available disks"))
 	case all[i].ID == "":
 		return storage.Disk{},
-			d.refusalError(fault.New(fault.Precondition, "it has neither a WWN nor a serial number, so it could not be identified later: "+
+			d.refusalError(fault.New(fault.Precondition, "the disk has neither a WWN nor a serial number, so it could not be identified later: "+
 				"specify it by its port, under /dev/disk/by-path, or give it a serial number in the virtual machine's settings"))
 	}
 	found, err := s.Find(ctx, all[i].ID)
@@ -206,8 +207,8 @@ func (d disk) checkIdentity(found storage.Disk, chosen string) error {
 		return nil
 	}
 	return fault.New(fault.Precondition,
-		"--disk %s (%s) is not the disk that was originally chosen: it is %s, and %s was chosen; nothing was written to it. "+
-			"Reconnect the original disk, or remove this unfinished cluster (holdfast down --wipe) and start over", d.name, d.dev, found.ID, value)
+		"--disk %s (%s) is not the disk that was originally chosen: its ID is %s instead of %s; nothing was written to it. Reconnect the "+
+			"original disk, or remove this unfinished cluster (holdfast down --wipe) and start over", d.name, d.dev, found.ID, value)
 }
 
 // hasStoreOf reports whether the disk carries the store of the OSD with this UUID, finished or not.

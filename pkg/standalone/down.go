@@ -86,7 +86,7 @@ func (s *Supervisor) stopAll(ctx context.Context, request localapi.DownRequest) 
 		if group[0].name == childAttach {
 			// while Ceph is still running, so that unmounting can write back data
 			if err := s.release(ctx, request); err != nil {
-				return fmt.Errorf("release the volumes (Ceph keeps running; `holdfast up` restarts the CSI services): %w", err)
+				return fmt.Errorf("unmount and detach the volumes (Ceph keeps running; `holdfast up` restarts the CSI services): %w", err)
 			}
 		}
 	}

@@ -150,7 +150,7 @@ func (s *Supervisor) startGateway(ctx context.Context, g GatewayState) error {
 		}
 	}
 	if err := os.MkdirAll(s.paths.Data(gatewayRef()), 0o750); err != nil {
-		return fmt.Errorf("create the directory of %s: %w", name, err)
+		return fmt.Errorf("create a directory for daemon %s: %w", name, err)
 	}
 	_, err = s.supervise(name, cmd)
 	return err

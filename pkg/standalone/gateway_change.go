@@ -42,7 +42,7 @@ func (s *State) adjustGateway(want localapi.Gateway) error {
 	if want.Listen != "" {
 		host, port, err := net.SplitHostPort(want.Listen)
 		if n, bad := strconv.ParseUint(port, 10, 16); err != nil || bad != nil || n == 0 || net.ParseIP(host) == nil {
-			return fault.New(fault.Invalid, "--s3-listen %s: want IP:PORT, such as 0.0.0.0:7480", want.Listen)
+			return fault.New(fault.Invalid, "invalid --s3-listen %s: expected IP:PORT, such as 0.0.0.0:7480", want.Listen)
 		}
 		if err := checkPort(host, 0); err != nil {
 			return fmt.Errorf("--s3-listen: %w", err)
@@ -55,7 +55,7 @@ func (s *State) adjustGateway(want localapi.Gateway) error {
 		now.Certificate, now.Name = "", ""
 	default:
 		if !filepath.IsAbs(want.Certificate) {
-			return fault.New(fault.Invalid, "--s3-certificate %s: want an absolute path", want.Certificate)
+			return fault.New(fault.Invalid, "invalid --s3-certificate %s: it must be an absolute path", want.Certificate)
 		}
 		server, err := certs.ReadServer(want.Certificate)
 		if err != nil {

@@ -76,13 +76,14 @@ func (o *Options) setDefaults() error {
 	}
 	switch {
 	case o.OSDs < 1 || o.OSDs > maxOSDs || len(o.Disks) > maxOSDs:
-		return fault.New(fault.Invalid, "--osds %d: want 1 to %d", max(o.OSDs, len(o.Disks)), maxOSDs)
+		return fault.New(fault.Invalid, "invalid --osds %d: the number of OSDs must be from 1 to %d", max(o.OSDs, len(o.Disks)), maxOSDs)
 	case !slices.Contains(quorums, o.Mons):
-		return fault.New(fault.Invalid, "--mons %d: want 1, 3 or 5, because a quorum needs a majority", o.Mons)
+		return fault.New(fault.Invalid, "invalid --mons %d: there must be 1, 3 or 5 monitors, because a quorum needs a majority", o.Mons)
 	case !slices.Contains(quorums, o.Coordinators):
-		return fault.New(fault.Invalid, "--coordinators %d: want 1, 3 or 5, because a quorum needs a majority", o.Coordinators)
+		return fault.New(fault.Invalid, "invalid --coordinators %d: there must be 1, 3 or 5 coordinators, because a quorum needs a majority",
+			o.Coordinators)
 	case o.OSDSize < MinOSDSize:
-		return fault.New(fault.Invalid, "--osd-size %s: want at least %s", o.OSDSize, MinOSDSize)
+		return fault.New(fault.Invalid, "invalid --osd-size %s: an OSD needs at least %s", o.OSDSize, MinOSDSize)
 	case net.ParseIP(o.CephAddr) == nil:
 		return fault.New(fault.Invalid, "--ceph-addr %s is not an IP address", o.CephAddr)
 	}
@@ -99,7 +100,8 @@ func set[T comparable](field *T, value T) {
 // adjust applies the options of a later `up`. It refuses changes to settings that are fixed when the cluster is created.
 func (s *State) adjust(o Options) error {
 	mismatch := func(flag string, request, has any) error {
-		return fault.New(fault.Precondition, "%s %v: the cluster in %s was created with %v, and that cannot be changed by `up`; omit the flag",
+		return fault.New(fault.Precondition,
+			"%s %v: the cluster in %s was created with %v, and `holdfast up` cannot change that setting; omit the flag",
 			flag, request, o.DataDir, has)
 	}
 	var disks []string
@@ -121,7 +123,8 @@ func (s *State) adjust(o Options) error {
 	case o.Coordinators != 0 && len(s.Coordinators) > 0 && o.Coordinators != len(s.Coordinators):
 		return mismatch("--coordinators", o.Coordinators, len(s.Coordinators))
 	case o.Coordinators != 0 && !slices.Contains(quorums, o.Coordinators):
-		return fault.New(fault.Invalid, "--coordinators %d: want 1, 3 or 5, because a quorum needs a majority", o.Coordinators)
+		return fault.New(fault.Invalid, "invalid --coordinators %d: there must be 1, 3 or 5 coordinators, because a quorum needs a majority",
+			o.Coordinators)
 	case o.CephAddr != "" && o.CephAddr != s.Address:
 		return mismatch("--ceph-addr", o.CephAddr, s.Address)
 	case len(o.Disks) > 0 && !slices.Equal(o.Disks, disks):

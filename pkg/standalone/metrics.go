@@ -23,7 +23,7 @@ var (
 	hostFree       = metrics.Describe("holdfast_host_free_bytes", "Free space on the file system that contains the data directory.")
 	volumesByKind  = metrics.Describe("holdfast_volumes", "Number of CSI volumes.", "driver")
 	daemonRestarts = metrics.Describe("holdfast_daemon_restarts_total", "Restarts of a daemon since the supervisor started.", "daemon")
-	daemonState    = metrics.Describe("holdfast_daemon_state", "1 for the current state of each daemon.", "daemon", "state")
+	daemonState    = metrics.Describe("holdfast_daemon_state", "State of each daemon (1 for the current state).", "daemon", "state")
 	daemonUptime   = metrics.Describe("holdfast_daemon_uptime_seconds", "How long a daemon has been running.", "daemon")
 	volumeMounted  = metrics.Describe("holdfast_volume_mounted",
 		"1 if a volume that should be mounted on this machine is mounted and works.", "volume", "driver")

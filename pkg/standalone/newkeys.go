@@ -54,10 +54,11 @@ func (s *Supervisor) renewKeys(ctx context.Context, c cephadmin.Conn, keys map[s
 	if len(renewed) == 0 {
 		return nil
 	}
-	s.notify(fmt.Sprintf("%s now have keys of the newer type %s", strings.Join(renewed, ", "), newest))
+	s.notify(fmt.Sprintf("%s now have cephx keys of the newer type %s", strings.Join(renewed, ", "), newest))
 	if users := olderUsers(keys); len(users) > 0 {
 		s.notify(
-			fmt.Sprintf("%s still have keys of an older type, because clients may be using them: `holdfast explain %s` shows how to renew the keys",
+			fmt.Sprintf("%s still have cephx keys of an older type, because clients may be using them: `holdfast explain %s` shows how to renew "+
+				"the keys",
 				strings.Join(users, ", "), codes.KeysOld))
 	}
 	return types.Prefer(ctx, c, newest)

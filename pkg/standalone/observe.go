@@ -75,7 +75,7 @@ func (o *observer) run(ctx context.Context) {
 			}
 		}
 		if err := o.repairLaggy(ctx); err != nil && ctx.Err() == nil {
-			o.s.tools.Log.Warn("could not release laggy PGs; will retry", obs.KeyError, err)
+			o.s.tools.Log.Warn("could not repeer laggy PGs; will retry", obs.KeyError, err)
 		}
 		if err := o.grantPoolAccess(ctx); err != nil && ctx.Err() == nil {
 			o.s.tools.Log.Warn("could not grant the CSI users access to new pools; will retry", obs.KeyError, err)
@@ -185,7 +185,7 @@ func (o *observer) collect(ctx context.Context) (seen observation, err error) {
 		return seen, err
 	}
 	if seen.Copies.Err != nil {
-		o.s.tools.Log.Debug("could not determine the placement of copies", obs.KeyError, seen.Copies.Err)
+		o.s.tools.Log.Debug("could not determine which disks store the copies of the data", obs.KeyError, seen.Copies.Err)
 	}
 	seen.dead = o.s.deadDisks(ctx, seen.OSDMap.OSDs, isUp)
 	seen.hostFree, err = preflight.FreeSpace(o.s.dir)

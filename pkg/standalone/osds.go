@@ -72,13 +72,13 @@ func (s *Supervisor) makeOSD(ctx context.Context, osd OSDState) error {
 	r := daemon.OSDRef(osd.ID)
 	data := s.paths.Data(r)
 	if err := os.RemoveAll(data); err != nil {
-		return fmt.Errorf("clear the unfinished store of %s: %w", r.Name(), err)
+		return fmt.Errorf("clear the unfinished BlueStore data of %s: %w", r.Name(), err)
 	}
 	if err := os.Mkdir(data, 0o750); err != nil {
-		return fmt.Errorf("create the store of %s: %w", r.Name(), err)
+		return fmt.Errorf("create the BlueStore data of %s: %w", r.Name(), err)
 	}
 	if _, err := s.tools.Runner.Run(ctx, s.config.OSDMkfsCommand(r, osd.UUID)); err != nil {
-		return fmt.Errorf("create the store of %s: %w", r.Name(), err)
+		return fmt.Errorf("create the BlueStore data of %s: %w", r.Name(), err)
 	}
 	return cephd.Mark(s.paths, r)
 }
@@ -139,11 +139,11 @@ func (s *Supervisor) makeOnDisk(ctx context.Context, o OSDState) error {
 	}
 	node := &osd.Node{Cluster: cluster, Run: s.tools.Runner, Disks: disks, FSID: s.state.FSID, Paths: s.paths}
 	if err := node.Make(ctx, osd.Request{UUID: o.UUID, Disk: found.ID}); err != nil {
-		return fmt.Errorf("create the store of %s: %w", r.Name(), err)
+		return fmt.Errorf("create the BlueStore data of %s: %w", r.Name(), err)
 	}
 	link := filepath.Join(s.paths.Data(r), "block") // after a boot the device may have another name
 	if err := errors.Join(os.Remove(link), os.Symlink(o.Disk, link)); err != nil {
-		return fmt.Errorf("link the store of %s: %w", r.Name(), err)
+		return fmt.Errorf("link the block device of %s: %w", r.Name(), err)
 	}
 	return cephd.Mark(s.paths, r)
 }

@@ -68,7 +68,7 @@ func (s *Supervisor) checkMonitorsCurrent(ctx context.Context) error {
 	}
 	osds, err := findDiskOSDs(ctx, s.dir, s.state.disks())
 	if err != nil {
-		s.tools.Log.Warn("could not compare the monitors with the OSDs", obs.KeyError, err)
+		s.tools.Log.Warn("could not check whether the monitors' data is older than the OSDs' data", obs.KeyError, err)
 	}
 	if osds = slices.DeleteFunc(osds, func(o foundOSD) bool { return o.FSID != s.state.FSID }); len(osds) == 0 {
 		return nil
@@ -116,7 +116,7 @@ func (s *Supervisor) newestEpoch(ctx context.Context, osds []foundOSD, monitors 
 			if !o.inUse() && node.WhyNotOpen(ctx, o.store(), s.config.Ceph) == "" {
 				var err error
 				if epochs[i], err = node.NewestEpoch(ctx, o.store()); err != nil {
-					s.notify(fmt.Sprintf("could not compare the monitors' map epoch with an OSD: %v", err))
+					s.notify(fmt.Sprintf("could not compare the monitors' map epoch with that of an OSD: %v", err))
 				}
 			}
 		})

@@ -69,7 +69,7 @@ func (f facts) osdDownAction() string {
 		name = daemon.OSDRef(f.observed.OSDMap.OSDs[i].ID).Name()
 	}
 	if i := slices.IndexFunc(f.daemons, func(d localapi.Daemon) bool { return d.Name == name && d.PID > 0 }); i >= 0 {
-		return fmt.Sprintf("%s is running, but is still starting or is hung: %s; if it is hung, `kill -9 %d` restarts it",
+		return fmt.Sprintf("%s is running, but is still starting or is hung: %s. If it is hung, run `kill -9 %d`, and it will be restarted",
 			name, f.logHint(name+".log"), f.daemons[i].PID)
 	}
 	return fmt.Sprintf("%s will be restarted automatically; if it stays down, %s", name, f.logHint(name+".log"))

@@ -113,15 +113,16 @@ func (s *Supervisor) prepareManager(ctx context.Context) error {
 
 // makeGroup creates the subvolume group. Success also proves that the mgr serves commands.
 func (s *Supervisor) makeGroup(ctx context.Context) error {
-	return pollWithTimeout(ctx, mgrTimeout, "the manager does not accept commands", s.paths.Log(), func(ctx context.Context) (bool, error) {
-		r, err := s.cephReport(ctx)
-		if err != nil || !r.MgrMap.Available {
-			return false, err
-		}
-		c, err := s.connect(ctx)
-		if err == nil {
-			err = cluster.EnsureCSIGroup(ctx, c, daemon.Filesystem)
-		}
-		return err == nil, err
-	})
+	return pollWithTimeout(ctx, mgrTimeout, "the Ceph manager does not accept commands",
+		s.paths.Log(), func(ctx context.Context) (bool, error) {
+			r, err := s.cephReport(ctx)
+			if err != nil || !r.MgrMap.Available {
+				return false, err
+			}
+			c, err := s.connect(ctx)
+			if err == nil {
+				err = cluster.EnsureCSIGroup(ctx, c, daemon.Filesystem)
+			}
+			return err == nil, err
+		})
 }

@@ -40,7 +40,7 @@ func (u usage) visible(dir string) []string {
 	}
 	if len(list) == 0 { // its mounts are invisible: in another namespace, or detached with files open
 		for _, p := range u.helpers {
-			list = append(list, nameOf(p)+" serves a volume that is not mounted in this namespace")
+			list = append(list, nameOf(p)+" serves a volume that is not mounted in this mount namespace")
 		}
 	}
 	return list
@@ -174,7 +174,7 @@ func (s *Supervisor) stopHelper(ctx context.Context, p process.Process, timeout 
 		return fault.New(fault.Busy, "%s has not exited after %s, and was not killed because it may still be writing a volume's data; "+
 			"run `holdfast down` again, or add --force to kill it and lose the unwritten data", nameOf(p), timeout)
 	}
-	s.tools.Log.Warn("attacher did not exit after SIGTERM; killing it", "pid", p.PID)
+	s.tools.Log.Warn("the attach daemon did not exit after SIGTERM; killing it", "pid", p.PID)
 	s.notify(notWrittenBack)
 	if err := h.Signal(unix.SIGKILL); err != nil {
 		return err

@@ -78,8 +78,9 @@ func (r *rescuer) checkPassphrases() error {
 	if r.rebuild || !r.providesPassphrase() || len(r.stored.OldPassphrase) == 0 {
 		return nil
 	}
-	return fault.New(fault.Precondition, "the cluster already stores two passphrases, and %s contains a third; nothing was changed. "+
-		"If your encrypted volumes can be opened, the export is outdated: omit --keys. Otherwise move %s to a safe place, and repeat the command",
+	return fault.New(fault.Precondition, "the cluster already stores two passphrases (current and previous), and the key export %s contains "+
+		"a third; nothing was changed. If your encrypted volumes can be opened, the export is outdated: omit --keys. Otherwise move %s to a "+
+		"safe place, and repeat the command",
 		r.KeyFile, passphrase.OldPath(r.DataDir))
 }
 

@@ -119,8 +119,8 @@ func (r *rescuer) checkMovable() error {
 	for _, m := range r.replacedMonitors() {
 		dir := r.config().Paths.Data(m)
 		if mounted, _ := mountinfo.Mounted(dir); mounted { // the directory may be missing
-			return fault.New(fault.Precondition, "%s is a mount point, and the rescue replaces that directory: copy its content to "+
-				"another place, unmount it, copy the content back, and repeat the command", dir)
+			return fault.New(fault.Precondition, "%s is a mount point, but the rescue must replace that directory. Copy its content to another "+
+				"place, unmount it, copy the content back, and repeat the command", dir)
 		}
 	}
 	return nil

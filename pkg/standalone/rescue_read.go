@@ -35,7 +35,7 @@ func (r *rescuer) read(ctx context.Context) (err error) {
 		}
 		if reason := r.node.WhyNotOpen(ctx, o.store(), r.ceph); reason != "" {
 			reason, _, _ = strings.Cut(reason, ": use an image")
-			return fault.New(fault.Precondition, "%s was not opened: %s. Install the Ceph release that the cluster ran", o.name(), reason)
+			return fault.New(fault.Precondition, "the OSD %s was not opened: %s. Install the Ceph release that the cluster ran", o.name(), reason)
 		}
 		stores, open = append(stores, o.store()), append(open, o)
 	}
@@ -82,7 +82,7 @@ func (r *rescuer) unlock(ctx context.Context, o *foundOSD) bool {
 	r.readOSDKey(ctx, o.UUID)
 	key := cmp.Or(r.stored.OSDs[o.UUID], r.given.OSDs[o.UUID])
 	if key == "" {
-		o.state, o.why = localapi.OSDLocked, "it is encrypted: pass the file from `holdfast keys export` with --keys"
+		o.state, o.why = localapi.OSDLocked, "the OSD is encrypted: pass the file from `holdfast keys export` with --keys"
 		return false
 	}
 	lock, err := o.unlock(ctx, r.tools.Runner, key)

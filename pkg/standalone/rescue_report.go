@@ -104,8 +104,8 @@ func (r *rescuer) warnings(osds []localapi.RescuedOSD) (list []string) {
 	}
 	if len(r.given.KMS) > 0 && len(r.stored.KMS) > 0 && !bytes.Equal(r.given.KMS, r.stored.KMS) {
 		list = append(list,
-			fmt.Sprintf("%s is left unchanged, but differs from the exported version, which is saved as %s: "+
-				"copy over the entries that your volumes need", kmsPath(r.DataDir), exportedKMSPath(r.DataDir)))
+			fmt.Sprintf("%s is left unchanged, but differs from the version in the key export, which is saved as %s. Copy the entries that your "+
+				"volumes need from there", kmsPath(r.DataDir), exportedKMSPath(r.DataDir)))
 	}
 	return list
 }

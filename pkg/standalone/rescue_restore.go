@@ -225,7 +225,7 @@ func (r *rescuer) copyStore(from string, to daemon.Ref) error {
 		err = cmp.Or(os.RemoveAll(data), os.Rename(copied, data), durable.SyncDir(r.DataDir))
 	}
 	if err != nil {
-		return fmt.Errorf("create the store of %s: %w", to.Name(), err)
+		return fmt.Errorf("create the monitor store of %s: %w", to.Name(), err)
 	}
 	return nil
 }

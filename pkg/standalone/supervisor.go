@@ -249,7 +249,7 @@ func (s *Supervisor) bringUp(ctx context.Context) {
 // awaitChildren waits until each child's process has been found or started. A process started by an earlier supervisor can respond before
 // this supervisor has found it, and the status would then show it as stopped.
 func (s *Supervisor) awaitChildren(ctx context.Context) error {
-	return pollWithTimeout(ctx, csiTimeout, "the supervisor has not started or found all of its processes", s.paths.Log(),
+	return pollWithTimeout(ctx, csiTimeout, "the supervisor has not yet started or reconnected to all of its processes", s.paths.Log(),
 		func(context.Context) (bool, error) {
 			s.mu.Lock()
 			defer s.mu.Unlock()

@@ -73,7 +73,7 @@ func (f facts) machineChecks() (list []localapi.Check) {
 	}
 	if f.orphans > 0 {
 		add(codes.VolumeOrphans, localapi.SeverityInfo, "holdfast volume orphans",
-			"%d orphans in the cluster do not belong to any volume or snapshot, or are incomplete", f.orphans)
+			"%d orphans were found: images, subvolumes or snapshots that no volume needs, or that are incomplete", f.orphans)
 	}
 	list = append(list, f.exportChecks()...)
 	list = append(list, f.certificates...)
@@ -97,8 +97,8 @@ func (f facts) action(code codes.Code) string {
 	case codes.OSDDown:
 		return f.osdDownAction()
 	case codes.DataDegraded:
-		return "Ceph restores the copies when the OSD is back up, or after it has been down for ten minutes; " +
-			"follow the progress with `holdfast status -w`"
+		return "Ceph restores the missing copies when the OSD is back up, or after it has been down for ten minutes; follow the progress with " +
+			"`holdfast status -w`"
 	case codes.PoolFull:
 		return "delete volumes, or delete files and run `holdfast volume reclaim NAME --full`; for details, see `holdfast explain " +
 			shell.Quote(string(code)) + "`"

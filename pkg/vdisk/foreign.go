@@ -20,8 +20,8 @@ type foreignFormat struct {
 }
 
 const (
-	hintQEMU   = "convert it with `qemu-img convert -O qcow2`"
-	hintUnpack = "unpack it, and use the disk inside"
+	hintQEMU   = "convert the file with `qemu-img convert -O qcow2`"
+	hintUnpack = "unpack the file, and use the disk image inside"
 )
 
 // vhd has its own variable because its signature must also be checked at the end of the file.
@@ -38,13 +38,13 @@ var foreignFormats = []foreignFormat{
 	{"VMware SEsparse",
 		"convert the disk with VMware's vmkfstools, using its descriptor file, or clone the virtual machine without its snapshots",
 		"\xbe\xba\xfe\xca\x00\x00\x00\x00", nil},
-	{"a Proxmox backup", "unpack its disks with `vma extract`", "VMA\x00", []string{".vma"}},
-	{"a Partclone backup", "restore it to a raw file with `partclone.restore`", "partclone-image", nil},
-	{"the output of `rbd export --export-format 2`", "read it with `rbd import --export-format 2`", "rbd image v2\n", nil},
+	{"a Proxmox backup", "unpack the archive's disks with `vma extract`", "VMA\x00", []string{".vma"}},
+	{"a Partclone backup", "restore the backup to a raw file with `partclone.restore`", "partclone-image", nil},
+	{"the output of `rbd export --export-format 2`", "import the file with `rbd import --export-format 2`", "rbd image v2\n", nil},
 	{"the output of `rbd export-diff`", "apply it with `rbd import-diff`", "rbd diff v", nil},
 	{"an Android sparse image", "convert it with `simg2img`", "\x3a\xff\x26\xed", nil},
 	{"an EnCase image", "convert it with `ewfexport`", "EVF\x09\x0d\x0a\xff\x00", []string{".e01"}},
-	{"a Windows image", "apply it to a disk with `wimapply`", "MSWIM\x00\x00\x00", []string{".wim"}},
+	{"a Windows image", "apply the image to a disk with `wimapply`", "MSWIM\x00\x00\x00", []string{".wim"}},
 	{"Apple disk image", "convert it with hdiutil", "", []string{".dmg"}},
 	{"gzip", hintUnpack, "\x1f\x8b\x08", []string{".gz", ".tgz", ".box"}},
 	{"xz", hintUnpack, "\xfd7zXZ\x00", []string{".xz", ".txz"}},
@@ -77,7 +77,7 @@ func isRaw(file *os.File, head []byte, length int64) error {
 	}
 	for _, f := range foreignFormats {
 		if f.magic != "" && bytes.HasPrefix(head, []byte(f.magic)) {
-			return f.refuse("detected by the signature at its start")
+			return f.refuse("detected by the signature at the start of the file")
 		}
 	}
 	if info, err := file.Stat(); err != nil || !info.Mode().IsRegular() {
@@ -88,13 +88,13 @@ func isRaw(file *os.File, head []byte, length int64) error {
 		return fmt.Errorf("read the last sector: %w", err)
 	}
 	if string(last) == vhdCookie {
-		return vhd.refuse("detected by the signature in its last sector")
+		return vhd.refuse("detected by the signature in the file's last sector")
 	}
 	name := strings.ToLower(file.Name())
 	for _, f := range foreignFormats {
 		for _, extension := range f.extensions {
 			if filepath.Ext(name) == extension && !flatExtent.MatchString(name) {
-				return f.refuse("its name suggests that format, but its content does not: it is damaged, or has the wrong name")
+				return f.refuse("the file name suggests that format, but the content does not: the file is damaged, or has the wrong name")
 			}
 		}
 	}

@@ -28,7 +28,8 @@ func (i *Image) CanGrow(size int64) error {
 	case size < i.Size():
 		return fault.New(fault.Range, "the disk has %d bytes and cannot shrink to %d", i.Size(), size)
 	case len(i.Parents) > 0:
-		return fault.New(fault.Unsupported, "a snapshot cannot grow in place: convert it to a standalone disk with --size")
+		return fault.New(fault.Unsupported,
+			"a snapshot cannot grow in place: convert it to a standalone disk with `holdfast image convert` and --size")
 	case i.Format == VMDK && i.Subformat != "monolithicSparse" && i.Subformat != "monolithicFlat" && i.Subformat != "vmfs":
 		return fault.New(fault.Unsupported, "a disk with subformat %s cannot be grown in place: use `holdfast image convert` with --size",
 			i.Subformat)
@@ -81,7 +82,7 @@ func grow(path string, options Options, size int64, dry bool) error {
 // dryRunFile is a file for dry runs. Any change returns errDryRunWrite.
 type dryRunFile struct{ *os.File }
 
-var errDryRunWrite = errors.New("attempt to modify the file during a dry run")
+var errDryRunWrite = errors.New("internal error: attempt to modify the file during a dry run")
 
 func (dryRunFile) WriteAt([]byte, int64) (int, error) { return 0, errDryRunWrite }
 func (dryRunFile) Truncate(int64) error               { return errDryRunWrite }

@@ -185,7 +185,7 @@ func (p *Partial) start(source, tag string) error {
 		return err
 	}
 	if err := json.Unmarshal(text, &p.state); err != nil {
-		return fault.New(fault.Precondition, "%s cannot be read: remove both it and %s", p.statePath, p.file.Name())
+		return fault.New(fault.Precondition, "the progress file %s cannot be read: remove both it and %s", p.statePath, p.file.Name())
 	}
 	if p.state.Source == "" { // left by a process that was interrupted while it only inspected the copy
 		p.state = partialState{Source: source, Tag: tag}

@@ -253,7 +253,7 @@ func removeFiles(dir string) error {
 func (k *server) healthy(r record) error {
 	switch {
 	case !r.Process.alive():
-		return fault.New(fault.Unavailable, "the attacher process (%s, pid %d) is no longer running", r.Process.Name, r.Process.PID)
+		return fault.New(fault.Unavailable, "the process that serves the volume (%s, pid %d) is no longer running", r.Process.Name, r.Process.PID)
 	case r.Spec.Kind == KindRBD && !k.mounted(r.Spec):
 		return fault.New(fault.Unavailable, "the FUSE mount at %s is gone", k.target(r.Spec))
 	}

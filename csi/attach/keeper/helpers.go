@@ -101,7 +101,7 @@ func (k *server) arguments(s Spec) ([]string, error) {
 func (k *server) config(s Spec) ([]byte, error) {
 	for _, v := range append([]string{s.User, s.Filesystem, s.Directory}, s.Monitors...) {
 		if strings.ContainsAny(v, "\n\r\x00") {
-			return nil, fault.New(fault.Invalid, "attachment %s: %q contains a line break", s.ID, v)
+			return nil, fault.New(fault.Invalid, "attachment %s: the setting %q contains a line break", s.ID, v)
 		}
 	}
 	timeout := int(k.cfg.OpTimeout / time.Second)

@@ -48,7 +48,7 @@ var idPattern = regexp.MustCompile(`^[0-9a-f]{8,32}$`)
 func (s Spec) validate() error {
 	switch {
 	case !idPattern.MatchString(s.ID):
-		return fault.New(fault.Invalid, "attachment id %q: want 8 to 32 hex digits", s.ID)
+		return fault.New(fault.Invalid, "the attachment ID must be 8 to 32 hex digits, not %q", s.ID)
 	case len(s.Monitors) == 0 || s.User == "" || s.Key == "":
 		return fault.New(fault.Invalid, "attachment %s: monitors, user and key are required", s.ID)
 	case s.Kind == KindRBD && (s.Pool == "" || s.Image == ""):

@@ -97,7 +97,8 @@ type server struct {
 func (k *server) report() {
 	for _, r := range k.records() {
 		if r.Process.alive() {
-			k.cfg.Log.Info("found a running attachment of the previous attach daemon", obs.KeyVolume, r.Spec.Volume, "pid", r.Process.PID, "kind",
+			k.cfg.Log.Info("found a volume that the previous attach daemon attached, and that is still working",
+				obs.KeyVolume, r.Spec.Volume, "pid", r.Process.PID, "kind",
 				r.Spec.Kind)
 		} else {
 			k.cfg.Log.Warn("attachment is dead", obs.KeyVolume, r.Spec.Volume, "kind", r.Spec.Kind)
@@ -123,7 +124,7 @@ func (k *server) sweep(ctx context.Context, served chan error) {
 			r.Process.reap()
 			if !r.Process.alive() && !dead[r.Process] && r.Process.PID != 0 && !r.Stopping {
 				dead[r.Process] = true
-				k.cfg.Log.Error("attachment died; stage the volume again", obs.KeyVolume, r.Spec.Volume,
+				k.cfg.Log.Error("the process that served an attached volume has died; the volume must be staged again", obs.KeyVolume, r.Spec.Volume,
 					"pid", r.Process.PID, "kind", r.Spec.Kind, "tail", tail(filepath.Join(k.dir(r.Spec.ID), "log")))
 			}
 		}

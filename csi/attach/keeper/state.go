@@ -48,7 +48,7 @@ func (k *server) save(r record) error {
 
 func (k *server) load(id string) (record, error) {
 	if !idPattern.MatchString(id) {
-		return record{}, fault.New(fault.Invalid, "attachment id %q: want 8 to 32 hex digits", id)
+		return record{}, fault.New(fault.Invalid, "the attachment ID must be 8 to 32 hex digits, not %q", id)
 	}
 	data, err := os.ReadFile(filepath.Join(k.dir(id), "state.json"))
 	if errors.Is(err, fs.ErrNotExist) {

@@ -69,7 +69,7 @@ func (u *Uplink) lease(ctx context.Context, id plan.ID, local []agentapi.Plan) e
 	}
 	var known []executor.Record
 	if err := json.Unmarshal(w.GetRecords(), &known); err != nil {
-		return fmt.Errorf("read records of plan %s: %w", id, err)
+		return fmt.Errorf("read the journal of plan %s: %w", id, err)
 	}
 	verified, _ := executor.Reached(known)
 	u.work = &work{id: id, subject: u.subject(p), term: w.GetLease().GetTerm(), step: verified, renewed: time.Now()}
@@ -174,7 +174,8 @@ func (u *Uplink) reportProgress(ctx context.Context, w *work) error {
 func (u *Uplink) send(ctx context.Context, r executor.Record) error {
 	w := u.work
 	if r.Event == executor.Abandoned {
-		r.Event, r.State, r.Error = executor.Stopped, nil, "the plan was abandoned on the node: abandon it on the coordinators too"
+		r.Event, r.State, r.Error = executor.Stopped, nil,
+			"the plan was abandoned on the node only: also abandon it on the coordinators, with `holdfast plan abandon`"
 	}
 	data, err := json.Marshal(r)
 	if err != nil {

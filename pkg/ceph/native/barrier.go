@@ -40,7 +40,7 @@ func (c *cluster) Barrier(ctx context.Context, pool string) error {
 	group.SetLimit(barrierCalls)
 	for _, name := range objectPerPG(groups) {
 		group.Go(func() error {
-			return do(ctx, c, "query the OSDs of pool "+pool+" for the newest map", func() error {
+			return do(ctx, c, "query the OSDs of pool "+pool+" for the newest OSD map", func() error {
 				return c.withPool(pool, "", func(ioctx *rados.IOContext) error {
 					if _, err := ioctx.Stat(name); err != nil && !errors.Is(err, rados.ErrNotFound) {
 						return fmt.Errorf("check whether %s exists: %w", name, err)

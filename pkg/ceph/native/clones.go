@@ -132,5 +132,5 @@ func (s *subvolumes) CancelClone(ctx context.Context, name string) error {
 	case status.State.Running():
 		return fault.New(fault.Unavailable, "the copy is still running; try again: %v", err)
 	}
-	return fault.New(fault.Precondition, "no copy is in progress: %v", err)
+	return fault.New(fault.Precondition, "no subvolume copy is in progress: %v", err)
 }

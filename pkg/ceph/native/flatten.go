@@ -70,7 +70,7 @@ func (i *images) Sparsify(ctx context.Context, name string) error {
 	})
 	if errno(err) == syscall.EROFS { // librbd handed the exclusive lock to another client
 		return fault.New(fault.Aborted,
-			"sparsify image %s: interrupted because another client or call needed the image; try again when it is not in use",
+			"sparsifying image %s was interrupted, because another client or request needed the image; try again when it is not in use",
 			i.path(name))
 	}
 	return err

@@ -72,7 +72,7 @@ func (i *images) queryHeader(ctx context.Context, what, name, method string, in 
 			}
 			response, err = callHeader(ioctx, object, method, in)
 			if err == nil && len(response) < least {
-				err = fmt.Errorf("%s: the %s has %d bytes, not %d", object, what, len(response), least)
+				err = fmt.Errorf("the reply for object %s is too short: the %s has %d bytes, expected %d", object, what, len(response), least)
 			}
 			return err
 		})

@@ -17,8 +17,8 @@ func explainKey(err error, key storage.Secret) error {
 	}
 	switch t, _ := daemon.TypeOfKey(key.Reveal()); t {
 	case daemon.AES256K:
-		return fmt.Errorf("%w (is the key correct? Keys of type %s need client libraries of Ceph 19.2.6, 20.2.4 or newer on this machine; "+
-			"for older libraries, `ceph auth rotate --key-type %s` creates a compatible key)", err, t, daemon.AES)
+		return fmt.Errorf("%w (check that the key is correct. Keys of type %s need client libraries of Ceph 19.2.6, 20.2.4 or newer on this "+
+			"machine; for older libraries, create a compatible key with `ceph auth rotate --key-type %s`)", err, t, daemon.AES)
 	case daemon.AES:
 		return fmt.Errorf("%w (is the key correct? A cluster of Ceph 19.2.6, 20.2.4 or newer may reject all keys of type %s: "+
 			"`ceph mon dump` lists auth_allowed_ciphers)", err, t)

@@ -46,7 +46,7 @@ func (o *objects) LeaseOn(ctx context.Context, name, lease string) (ceph.LeaseSt
 }
 
 // errTruncated is the error for a truncated response.
-var errTruncated = errors.New("the response of the object class \"lock\" is truncated")
+var errTruncated = errors.New("the OSD's reply to a RADOS lock query is truncated")
 
 // decoder decodes Ceph's binary encoding. After the first error, all reads return zero values.
 type decoder struct {

@@ -114,7 +114,7 @@ func (m *manager) command(ctx context.Context, line, input []byte) ([]byte, stri
 	select {
 	case m.slots <- struct{}{}:
 	case <-ctx.Done():
-		return nil, "", fmt.Errorf("%d commands are already waiting for the manager: %w", managerCalls, ctx.Err())
+		return nil, "", fmt.Errorf("%d commands are already waiting for the Ceph manager: %w", managerCalls, ctx.Err())
 	}
 	answered := make(chan answer, 1)
 	go func() {

@@ -56,7 +56,7 @@ func (s *subvolumes) Quiesce(ctx context.Context, set string, names []string, li
 	}
 	state, err := decodeQuiesce(out, set)
 	if err == nil && state != stateQuiesced {
-		err = fault.New(fault.Unavailable, "quiesce %v: the file system reports %s", names, state)
+		err = fault.New(fault.Unavailable, "cannot quiesce the subvolumes %v: the file system reports the state %s", names, state)
 	}
 	return err
 }
@@ -93,14 +93,15 @@ func (s *subvolumes) Resume(ctx context.Context, set string) error {
 		"prefix": "fs quiesce", "vol_name": s.filesystem, "set_id": set, "release": true, "await": true,
 	}, nil)
 	if errno(err) == syscall.EPERM { // the set has expired or was cancelled
-		return fault.New(fault.Aborted, "the quiesce of %s/%s expired too early: %v", s.filesystem, s.group, err)
+		return fault.New(fault.Aborted, "writes to %s/%s resumed too early, because the CephFS quiesce expired: %v", s.filesystem, s.group, err)
 	}
 	if err != nil {
 		return err
 	}
 	state, err := decodeQuiesce(out, set)
 	if err == nil && state != stateReleased {
-		err = fault.New(fault.Aborted, "release the quiesce of %s/%s: the file system reports %s", s.filesystem, s.group, state)
+		err = fault.New(fault.Aborted, "cannot release the CephFS quiesce of %s/%s: the file system reports the state %s",
+			s.filesystem, s.group, state)
 	}
 	return err
 }

@@ -45,7 +45,8 @@ func (s *subvolumes) groupMount() *groupMount {
 	key := [2]string{s.filesystem, s.group}
 	if c.groups[key] == nil {
 		c.groups[key] = &groupMount{
-			mount: s.mount, refusal: errors.New("the manager has not yet created a subvolume that can serve as a template"),
+			mount: s.mount, refusal: errors.New("the Ceph manager has not yet created a subvolume whose layout Holdfast can copy for new " +
+				"subvolumes"),
 		}
 	}
 	return c.groups[key]
@@ -121,7 +122,7 @@ func (s *subvolumes) CreateDirectly(ctx context.Context, name string, spec ceph.
 	group := s.groupMount()
 	bounded, cancel := context.WithTimeout(ctx, s.cluster.dialer.timeouts.Mon)
 	defer cancel()
-	what := fmt.Sprintf("create a subvolume in %s/%s without the manager", s.filesystem, s.group)
+	what := fmt.Sprintf("create a subvolume in %s/%s without the Ceph manager", s.filesystem, s.group)
 	created, err := call(bounded, s.cluster, what, func() (string, error) {
 		fs, err := group.enter()
 		if err != nil {

@@ -40,8 +40,8 @@ func (i *images) checkNotInGroup(image *rbd.Image) error {
 		return err
 	}
 	in := &images{pool: at.Pool, namespace: i.namespace}
-	return fault.New(fault.Precondition, "the image is in the RBD group %[1]s: if the group does not need it, "+
-		"run `rbd group image remove %[1]s %[2]s`, and the deletion continues", shell.Quote(in.path(at.Group)),
+	return fault.New(fault.Precondition, "the image cannot be deleted while it is in the RBD group %[1]s. If the group does not need it, "+
+		"run `rbd group image remove %[1]s %[2]s`; the deletion then continues", shell.Quote(in.path(at.Group)),
 		shell.Quote(i.path(image.GetName())))
 }
 
@@ -66,7 +66,7 @@ func (i *images) checkNoWatchers(ctx context.Context, ioctx *rados.IOContext, im
 		return busy
 	}
 	if err := i.repeer(ctx, header); err != nil {
-		return fault.New(fault.Busy, "client %s is gone, but the OSD still lists it as a watcher; repeer the PG of %s: %w",
+		return fault.New(fault.Busy, "client %s is gone, but the OSD still lists it as a watcher, and repeering the PG of %s failed: %w",
 			watchers[0].Address, header, err)
 	}
 	err = poll.Until(ctx, 100*time.Millisecond, func() (bool, error) {
@@ -113,7 +113,7 @@ func (i *images) repeer(ctx context.Context, object string) error {
 	}
 	pg, err := decodePG(data)
 	if err != nil {
-		return fmt.Errorf("find the PG of %s: %w", object, err)
+		return fmt.Errorf("find the PG of object %s: %w", object, err)
 	}
 	_, err = i.cluster.Mon(ctx, map[string]any{"prefix": "pg repeer", "pgid": pg}, nil)
 	return err

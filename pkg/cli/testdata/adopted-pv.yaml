@@ -47,5 +47,5 @@ spec:
   persistentVolumeReclaimPolicy: Retain
   storageClassName: rook-ceph-block
   volumeMode: Filesystem
-# pvc-encrypted: it is encrypted by ceph-csi, whose headers and keys Holdfast cannot read: keep ceph-csi for it, or copy its files
+# pvc-encrypted: the volume is encrypted by ceph-csi, whose headers and keys Holdfast cannot read: keep using ceph-csi for it, or copy its files to a new volume
 # by-hand: its handle some-directory was not issued by ceph-csi: manually created volumes are not in ceph-csi's journal

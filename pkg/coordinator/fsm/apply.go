@@ -146,7 +146,7 @@ func DecodeState(data []byte) (*State, error) {
 		return nil, fault.New(fault.Invalid, "read state: %w", err)
 	}
 	if s.Version < 1 || s.Version > commandVersion {
-		return nil, fault.New(fault.Unsupported, "the state has version %d, but this program supports versions up to %d",
+		return nil, fault.New(fault.Unsupported, "the coordinators' stored state has version %d, but this program supports versions up to %d",
 			s.Version, commandVersion)
 	}
 	if err := s.validate(); err != nil {
@@ -158,11 +158,11 @@ func DecodeState(data []byte) (*State, error) {
 // validate rejects a state that no sequence of commands can produce and on which Apply would panic.
 func (s *State) validate() error {
 	if s.Nodes == nil || s.Subjects == nil || s.Policies == nil || s.Plans == nil || s.Answers.Of == nil {
-		return fault.New(fault.Invalid, "read state: a required field is null")
+		return fault.New(fault.Invalid, "read the coordinators' stored state: a required field is null")
 	}
 	for id, e := range s.Plans {
 		if e == nil || e.Plan.ID != id {
-			return fault.New(fault.Invalid, "read state: the entry for plan %s is null or contains another plan", id)
+			return fault.New(fault.Invalid, "read the coordinators' stored state: the entry for plan %s is null or contains another plan", id)
 		}
 	}
 	return nil

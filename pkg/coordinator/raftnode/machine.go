@@ -50,7 +50,7 @@ func (m *machine) Apply(l *raft.Log) any {
 	}
 	c, err := fsm.Decode(l.Data)
 	if err != nil {
-		panic(fmt.Sprintf("entry %d of the coordinators' log: %v", l.Index, err))
+		panic(fmt.Sprintf("entry %d of the coordinators' Raft log: %v", l.Index, err))
 	}
 	defer m.notify()
 	return m.state.Apply(c)

@@ -144,7 +144,7 @@ func claimDir(dir, name string) error {
 	case err != nil:
 		return fmt.Errorf("read the coordinator's name: %w", err)
 	case string(data) != name:
-		return fault.New(fault.Invalid, "%s belongs to coordinator %q, not %q", dir, data, name)
+		return fault.New(fault.Invalid, "the directory %s belongs to coordinator %q, not %q", dir, data, name)
 	}
 	return nil
 }

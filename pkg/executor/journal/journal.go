@@ -77,7 +77,7 @@ func parse(data []byte) (content, error) {
 		case !ok:
 			torn = true
 		case torn:
-			return c, fault.New(fault.Invalid, "the journal is damaged before byte %d, and valid records follow the damage", at)
+			return c, fault.New(fault.Invalid, "the plan's journal is damaged before byte %d, and valid records follow the damage", at)
 		case first:
 			p, err := plan.Parse(object)
 			if err != nil {
@@ -90,14 +90,15 @@ func parse(data []byte) (content, error) {
 				return c, fault.New(fault.Invalid, "record at byte %d: %w", at, err)
 			}
 			if r.Step < 0 || r.Step > len(c.plan.Steps) || r.Event == executor.StepProgress && r.Progress == nil {
-				return c, fault.New(fault.Invalid, "record at byte %d refers to step %d of %d", at, r.Step, len(c.plan.Steps))
+				return c, fault.New(fault.Invalid, "the journal record at byte %d refers to step %d, but the plan has only %d steps",
+					at, r.Step, len(c.plan.Steps))
 			}
 			c.records, c.validLength = append(c.records, r), end
 		}
 		at = end
 	}
 	if first {
-		return c, fault.New(fault.Invalid, "the journal does not start with a plan")
+		return c, fault.New(fault.Invalid, "the plan's journal does not start with a plan")
 	}
 	return c, nil
 }
@@ -173,7 +174,7 @@ func open(f *os.File) (*Journal, error) {
 	}
 	if c.validLength < len(data) {
 		if err := errors.Join(f.Truncate(int64(c.validLength)), f.Sync()); err != nil {
-			return nil, fmt.Errorf("truncate the incomplete last record: %w", err)
+			return nil, fmt.Errorf("truncate the incomplete last record of the plan's journal: %w", err)
 		}
 	}
 	if _, err := f.Seek(int64(c.validLength), 0); err != nil {
@@ -319,7 +320,7 @@ func Proposals(dir string) ([]Entry, error) {
 		}
 		if err != nil {
 			e.Plan.ID = plan.ID(strings.TrimSuffix(filepath.Base(name), proposalSuffix))
-			e.Err = fmt.Errorf("read proposal %s (it has not been approved, so it is safe to remove): %w", name, err)
+			e.Err = fmt.Errorf("read the proposed plan %s (it has not been approved, so it is safe to remove): %w", name, err)
 		}
 		list = append(list, e)
 	}

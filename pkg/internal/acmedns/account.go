@@ -45,8 +45,8 @@ func (r Request) logIn(ctx context.Context) (*acme.Client, error) {
 		return client, wrapCAError("log in", err)
 	}
 	if directory.ExternalAccountRequired {
-		return nil, fault.New(fault.Unsupported, "the CA at %s requires external account binding, which Holdfast lacks: "+
-			"obtain the certificate with certbot, and use --cert and --key", r.Settings.Directory)
+		return nil, fault.New(fault.Unsupported, "the CA at %s requires external account binding, which Holdfast does not support: obtain the "+
+			"certificate with certbot, and use --cert and --key", r.Settings.Directory)
 	}
 	if directory.Terms != "" {
 		if err := r.Agree(directory.Terms); err != nil {

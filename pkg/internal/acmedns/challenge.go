@@ -35,14 +35,14 @@ func (a *attempt) authorize(ctx context.Context, order *acme.Order) error {
 	if !needsTest {
 		return nil
 	}
-	a.Progress("The CA needs no record this time. Creating a test record, because renewals will need one.")
+	a.Progress("The CA needs no DNS TXT record this time. Creating a test record anyway, because renewals will need one.")
 	return a.provideRecord(ctx, rand.Text())
 }
 
 func (a *attempt) solve(ctx context.Context, authorization string, challenges []*acme.Challenge) error {
 	i := slices.IndexFunc(challenges, func(c *acme.Challenge) bool { return c.Type == "dns-01" })
 	if i < 0 {
-		return fault.New(fault.Unsupported, "the CA offers no DNS challenge for %s: choose another with --acme-directory", a.Name)
+		return fault.New(fault.Unsupported, "the CA offers no DNS challenge for %s: choose another CA with --acme-directory", a.Name)
 	}
 	if challenge := challenges[i]; challenge.Status == acme.StatusPending {
 		value, err := a.client.DNS01ChallengeRecord(challenge.Token)
@@ -52,7 +52,7 @@ func (a *attempt) solve(ctx context.Context, authorization string, challenges []
 		if err := a.provideRecord(ctx, value); err != nil {
 			return err
 		}
-		a.Progress("All name servers have the record. The CA is checking it.")
+		a.Progress("All name servers have the TXT record. The CA is checking it.")
 		if _, err := a.client.Accept(ctx, challenge); err != nil {
 			return wrapCAError("start the validation", err)
 		}
@@ -61,8 +61,8 @@ func (a *attempt) solve(ctx context.Context, authorization string, challenges []
 	defer cancel()
 	_, err := a.client.WaitAuthorization(ctx, authorization)
 	if errors.As(err, new(*acme.AuthorizationError)) {
-		return fault.New(fault.Denied, "the CA rejected the proof for %s: %w; check that the CA sees the same zone as this machine, "+
-			"and try again, with a new value", a.Name, err)
+		return fault.New(fault.Denied, "the CA rejected the DNS challenge for %s: %w. Check that the CA sees the same DNS zone as this "+
+			"machine, then try again; the TXT record will have a new value", a.Name, err)
 	}
 	return wrapCAError("wait for the validation", err)
 }
@@ -126,7 +126,7 @@ func (a *attempt) deleteRecord(ctx context.Context) error {
 	if err := a.unpublish(ctx, p); ctx.Err() != nil {
 		return fmt.Errorf("delete the TXT record: %w", ctx.Err())
 	} else if err != nil {
-		a.Progress(fmt.Sprintf("Delete the record %s yourself: %v", p.Record.Name, err))
+		a.Progress(fmt.Sprintf("Delete the DNS record %s yourself: %v", p.Record.Name, err))
 	}
 	a.stored.Published = nil
 	return a.saveOrder()

@@ -114,7 +114,7 @@ func (a *attempt) openOrder(ctx context.Context) (*acme.Order, error) {
 		case err != nil && !errors.Is(err, fault.Denied): // an outage must not change the record's value
 			return nil, err
 		}
-		a.Progress("The earlier order has failed or expired. Starting a new one, with a new value.")
+		a.Progress("The earlier certificate order has failed or expired. Starting a new order, which needs a new TXT record value.")
 	}
 	if err := a.deleteRecord(ctx); err != nil {
 		return nil, err

@@ -27,7 +27,7 @@ const hookTimeout = 15 * time.Minute
 func (s Settings) checkPublisher() error {
 	switch {
 	case s.Hook != "" && s.Webhook != "":
-		return fault.New(fault.Invalid, "--hook and --webhook both create the record: use only one")
+		return fault.New(fault.Invalid, "--hook and --webhook both create the DNS TXT record: use only one")
 	case s.CleanupHook != "" && s.Hook == "":
 		return fault.New(fault.Invalid, "--cleanup-hook needs --hook")
 	case s.CredentialsFile != "" && s.Webhook == "":
@@ -45,9 +45,9 @@ func checkHook(path string) error {
 	info, err := os.Stat(path)
 	switch {
 	case err != nil:
-		return fault.New(fault.Invalid, "find the hook: %w; give the path of a program, without arguments", err)
+		return fault.New(fault.Invalid, "find the hook program: %w; give the path of a program, without arguments", err)
 	case !filepath.IsAbs(path) || strings.Contains(path, "="): // env(1) would read it as a variable
-		return fault.New(fault.Invalid, "the hook %s: want an absolute path without \"=\"", path)
+		return fault.New(fault.Invalid, `the hook %s must be an absolute path that contains no "="`, path)
 	case !info.Mode().IsRegular() || info.Mode()&0o100 == 0:
 		return fault.New(fault.Invalid, "the hook %s is not an executable file: use chmod +x", path)
 	case info.Mode()&0o002 != 0:
@@ -60,10 +60,10 @@ func (s Settings) checkWebhook() error {
 	u, err := url.Parse(s.Webhook) // no message repeats the URL, which may contain a password
 	switch {
 	case err != nil || u.Host == "" || u.Scheme != "http" && u.Scheme != "https":
-		return fault.New(fault.Invalid, "--webhook: want an http or https URL")
+		return fault.New(fault.Invalid, "--webhook must be an http or https URL")
 	case u.User != nil || u.RawQuery != "":
-		return fault.New(fault.Invalid, "--webhook: want a URL without a password or a query; put USER:PASSWORD into a file, "+
-			"and name it with --webhook-credentials")
+		return fault.New(fault.Invalid,
+			"the --webhook URL must not contain a password or a query: put USER:PASSWORD into a file, and pass it with --webhook-credentials")
 	case s.CredentialsFile == "":
 		return nil
 	case u.Scheme == "http" && u.Hostname() != "localhost" && !net.ParseIP(u.Hostname()).IsLoopback():
@@ -80,7 +80,7 @@ func (s Settings) credentials() (user string, password storage.Secret, err error
 	}
 	user, secret, ok := strings.Cut(strings.TrimRight(string(text), "\r\n"), ":")
 	if !ok || strings.Contains(user+secret, "\n") {
-		return "", password, fault.New(fault.Invalid, "--webhook-credentials %s: want one line, USER:PASSWORD", s.CredentialsFile)
+		return "", password, fault.New(fault.Invalid, "the --webhook-credentials file %s must contain one line, USER:PASSWORD", s.CredentialsFile)
 	}
 	return user, storage.NewSecret(secret), nil
 }
@@ -155,7 +155,7 @@ func (s Settings) post(ctx context.Context, action string, record Record) error 
 	}
 	request, err := http.NewRequestWithContext(ctx, http.MethodPost, strings.TrimSuffix(s.Webhook, "/")+"/"+action, bytes.NewReader(body))
 	if err != nil {
-		return fault.New(fault.Invalid, "--webhook: want an http or https URL")
+		return fault.New(fault.Invalid, "--webhook must be an http or https URL")
 	}
 	request.Header.Set("Content-Type", "application/json")
 	if s.CredentialsFile != "" {
@@ -175,7 +175,7 @@ func (s Settings) post(ctx context.Context, action string, record Record) error 
 	}
 	defer response.Body.Close()
 	if response.StatusCode/100 != 2 {
-		return fault.New(fault.Unavailable, "the webhook at %s responded to /%s with status %d: see its log",
+		return fault.New(fault.Unavailable, "the webhook at %s responded to /%s with status %d: check the webhook's log",
 			request.URL.Host, action, response.StatusCode)
 	}
 	return nil

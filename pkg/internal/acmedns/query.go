@@ -82,7 +82,7 @@ func parseResponse(response []byte, id uint16, name string) (records []dnsmessag
 	case err != nil:
 		return nil, err
 	case header.ID != id || !header.Response:
-		return nil, fault.New(fault.Unavailable, "the response belongs to another query")
+		return nil, fault.New(fault.Unavailable, "the DNS response does not match the query")
 	case header.RCode != dnsmessage.RCodeSuccess && header.RCode != dnsmessage.RCodeNameError:
 		return nil, fmt.Errorf("the server responds with %s", strings.TrimPrefix(header.RCode.String(), "RCode"))
 	}

@@ -47,7 +47,7 @@ func ParseName(text string) (string, error) {
 	name, err := profile.ToASCII(strings.TrimSuffix(text, "."))
 	if err != nil || !strings.Contains(name, ".") || strings.HasSuffix(name, ".") || net.ParseIP(name) != nil ||
 		len(recordPrefix+name) > 253 {
-		return "", fault.New(fault.Invalid, "%q is not a full host name: want one such as nas.example.org, without a wildcard or a port", text)
+		return "", fault.New(fault.Invalid, "%q is not a full host name: use one such as nas.example.org, without a wildcard or a port", text)
 	}
 	return name, nil
 }
@@ -55,10 +55,10 @@ func ParseName(text string) (string, error) {
 // Check validates the settings, without using the network.
 func (s Settings) Check() error {
 	if u, err := url.Parse(s.Directory); err != nil || u.Scheme != "https" || u.Host == "" || u.User != nil {
-		return fault.New(fault.Invalid, "--acme-directory: want an https URL without a password, such as %s", LetsEncrypt)
+		return fault.New(fault.Invalid, "--acme-directory must be an https URL without a password, such as %s", LetsEncrypt)
 	}
 	if a, err := mail.ParseAddress(s.Email); s.Email != "" && (err != nil || a.Address != s.Email) {
-		return fault.New(fault.Invalid, "--email %q: want an address such as admin@example.org", s.Email)
+		return fault.New(fault.Invalid, "invalid --email %q: expected an address such as admin@example.org", s.Email)
 	}
 	for _, server := range append([]string{s.Resolver}, s.NameServers...) {
 		if _, ok := serverAddress(server); !ok && server != "" {
@@ -92,7 +92,7 @@ func (s Settings) httpClient() (*http.Client, error) {
 			config.RootCAs = x509.NewCertPool()
 		}
 		if !config.RootCAs.AppendCertsFromPEM(text) {
-			return nil, fault.New(fault.Invalid, "--acme-ca %s: want a CA's certificate as PEM", s.CAFile)
+			return nil, fault.New(fault.Invalid, "the --acme-ca file %s must contain a CA certificate in PEM format", s.CAFile)
 		}
 	}
 	return &http.Client{

@@ -119,7 +119,7 @@ func (z zones) nameServers(ctx context.Context, name string) (servers []nameServ
 		}
 	}
 	if len(servers) == 0 {
-		return nil, fault.New(fault.NotFound, "no zone contains %s: check the name, or give its name servers with --name-server", name)
+		return nil, fault.New(fault.NotFound, "no DNS zone contains %s: check the name, or give its name servers with --name-server", name)
 	}
 	slices.SortFunc(servers, func(a, b nameServer) int { return strings.Compare(a.name, b.name) })
 	return servers, nil

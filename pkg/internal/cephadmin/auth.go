@@ -28,7 +28,7 @@ func oneUser(ctx context.Context, c Conn, prefix string, a args) (User, error) {
 		return User{}, err
 	}
 	if len(list) != 1 {
-		return User{}, fmt.Errorf("the response to %q has %d users instead of one", prefix, len(list))
+		return User{}, fmt.Errorf("the response to %q lists %d Ceph users instead of one", prefix, len(list))
 	}
 	return list[0].user(), nil
 }

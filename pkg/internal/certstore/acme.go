@@ -141,7 +141,8 @@ func (s Store) Renew(ctx context.Context, service Service, runner command.Runner
 	err = s.order(ctx, acmedns.Request{
 		Name: source.Name, Settings: settings, Runner: runner, Timeout: RecordTimeout, Progress: progress,
 		Agree: func(terms string) error {
-			return fault.New(fault.Precondition, "the CA no longer knows the account, and a new one needs your agreement to %s", terms)
+			return fault.New(fault.Precondition,
+				"the ACME account no longer exists at the CA; to create a new one, you must agree to the terms of service at %s", terms)
 		},
 	})
 	if err == nil || ctx.Err() != nil {

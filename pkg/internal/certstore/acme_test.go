@@ -124,7 +124,7 @@ func testHook(t *testing.T, ca pebbletest.CA, s Store) {
 	if renewed, err := renew(61 * day); renewed || err == nil {
 		t.Fatalf("without the CA: %v, %v", renewed, err)
 	}
-	wantProblem(t, s.reportAt(UI, time.Now()), "renewal failed: --acme-ca", "retries")
+	wantProblem(t, s.reportAt(UI, time.Now()), "renewal failed: --acme-ca", "is retried")
 	must(t, os.WriteFile(r.Settings.CAFile, trusted, 0o600))
 	if renewed, err := renew(61*day + 30*time.Minute); renewed || err != nil {
 		t.Fatalf("within the pause: %v, %v", renewed, err)

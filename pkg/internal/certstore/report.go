@@ -76,7 +76,7 @@ func (s Store) Report(service Service, now time.Time, command func(words ...stri
 	case last.Error != "":
 		r.Problem = problem + ", and its renewal failed: " + last.Error
 	case unusable != nil && pair.ValidAt(now):
-		r.Problem = problem + ", and its replacement is unusable: " + unusable.Error()
+		r.Problem = problem + ", and the new certificate is unusable: " + unusable.Error()
 	case now.After(tlscert.WarnAt(pair.Leaf)), r.Renewal == RenewalManual && now.After(r.RenewAt):
 		r.Problem = problem
 	default:
@@ -100,7 +100,7 @@ func (r *Report) nextStep(command func(words ...string) string) string {
 	case RenewalManual:
 		return fmt.Sprintf("run `%s`, and create the TXT record that it prints", again)
 	case RenewalAutomatic:
-		return fmt.Sprintf("fix the cause if one is shown; the supervisor retries within an hour, and `%s` retries now", again)
+		return fmt.Sprintf("fix the cause if one is shown; renewal is retried within an hour, or run `%s` to retry now", again)
 	}
 	return fmt.Sprintf("renew or repair %s (with certbot: `certbot renew`); Holdfast loads the new files automatically", r.CertFile)
 }

@@ -131,7 +131,8 @@ func (s Store) Load(service Service, source Source, now time.Time) (*tlscert.Pai
 		return nil, fault.New(fault.Invalid, "%s is not valid before %s: check this machine's clock",
 			source.CertFile, pair.Leaf.NotBefore.Format(time.RFC3339))
 	case len(namesOf(pair.Leaf)) == 0:
-		return nil, fault.New(fault.Invalid, "%s has no subject alternative name, so clients would reject it: use another", source.CertFile)
+		return nil, fault.New(fault.Invalid, "%s has no subject alternative name, so clients would reject it: use another certificate",
+			source.CertFile)
 	case service == S3:
 		return pair, checkForGateway(pair, now)
 	}

@@ -108,7 +108,8 @@ func holdOutside(dump cephadmin.Tree, domains []string, osds []int) (ready []int
 			host = dump.Nodes[i].Name
 		}
 		if i := slices.IndexFunc(domains, func(d string) bool { return tree.ancestor(host, d) == "" }); i >= 0 {
-			held = append(held, fmt.Sprintf("osd.%d gets no data until host %s is in a %s, because a pool uses that failure domain", osd, host,
+			held = append(held, fmt.Sprintf("osd.%d gets no data until host %s is in a %s of the CRUSH map, because a pool uses that failure domain",
+				osd, host,
 				domains[i]))
 		} else {
 			ready = append(ready, osd)

@@ -97,7 +97,7 @@ func createOrRecover(ctx context.Context, c ceph.Cluster, fs Filesystem) error {
 		return CreateFilesystem(ctx, c, fs)
 	}
 	if err != nil {
-		return fmt.Errorf("check pool %s for files: %w", fs.MetadataPool, err)
+		return fmt.Errorf("check whether pool %s contains CephFS files: %w", fs.MetadataPool, err)
 	}
 	if err := storeJSON(ctx, c, recoveryKey+fs.Name, true); err != nil {
 		return err
@@ -171,7 +171,7 @@ func EnsureMDS(ctx context.Context, c cephadmin.Conn, server daemon.Ref, filesys
 		return user, err
 	}
 	if err := cephadmin.ConfigSet(ctx, c, server.Name(), "mds_join_fs", filesystem); err != nil {
-		return user, fmt.Errorf("assign %s to file system %s: %w", server.Name(), filesystem, err)
+		return user, fmt.Errorf("assign the metadata server %s to file system %s: %w", server.Name(), filesystem, err)
 	}
 	return user, nil
 }

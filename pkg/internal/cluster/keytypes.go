@@ -17,7 +17,7 @@ type KeyTypes struct{ cephadmin.Ciphers }
 func ReadKeyTypes(ctx context.Context, c cephadmin.Conn) (KeyTypes, error) {
 	ciphers, err := cephadmin.MonCiphers(ctx, c)
 	if err != nil {
-		return KeyTypes{}, fmt.Errorf("read the monitors' key types: %w", err)
+		return KeyTypes{}, fmt.Errorf("read which cephx key types the monitors allow: %w", err)
 	}
 	return KeyTypes{ciphers}, nil
 }

@@ -57,7 +57,7 @@ func EnsureLimits(ctx context.Context, c cephadmin.Conn, name string, limits Lim
 			value = compression[option]
 		}
 		if err := cephadmin.PoolSet(ctx, c, name, option, value); err != nil {
-			return fmt.Errorf("set %s of pool %s: %w", option, name, err)
+			return fmt.Errorf("set the option %s of pool %s: %w", option, name, err)
 		}
 	}
 	return nil

@@ -21,11 +21,12 @@ func EnsureModules(ctx context.Context, c cephadmin.Conn, enabled map[string]boo
 		i := slices.IndexFunc(now.Available, func(m cephadmin.Module) bool { return m.Name == name })
 		switch {
 		case enabled[name] && i < 0:
-			problems = append(problems, fmt.Sprintf("the image has no module %s: `ceph mgr module ls` lists its modules", name))
+			problems = append(problems, fmt.Sprintf("the image has no module %s for the Ceph manager: `ceph mgr module ls` lists the available "+
+				"modules", name))
 		case enabled[name] && !now.Available[i].CanRun:
-			problems = append(problems, fmt.Sprintf("module %s cannot run in this image: %s", name, now.Available[i].Error))
+			problems = append(problems, fmt.Sprintf("the Ceph manager module %s cannot run in this image: %s", name, now.Available[i].Error))
 		case !enabled[name] && i >= 0 && slices.Contains(alwaysOn, name):
-			problems = append(problems, fmt.Sprintf("module %s is always on, and cannot be disabled", name))
+			problems = append(problems, fmt.Sprintf("the Ceph manager module %s is always on, and cannot be disabled", name))
 		case enabled[name] != slices.Contains(now.Enabled, name) && !slices.Contains(alwaysOn, name):
 			if err := cephadmin.SetMgrModule(ctx, c, name, enabled[name]); err != nil {
 				problems = append(problems, fmt.Sprintf("module %s: %v", name, err))

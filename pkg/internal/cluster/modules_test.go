@@ -16,8 +16,9 @@ func TestOnlyModulesThatDifferAreChanged(t *testing.T) {
 		t.Errorf("sent %q, want %q: %v", m.sent, want, err)
 	}
 	if want := []string{
-		"module crash is always on, and cannot be disabled", "module influx cannot run in this image: no influxdb",
-		"the image has no module typo: `ceph mgr module ls` lists its modules",
+		"the Ceph manager module crash is always on, and cannot be disabled",
+		"the Ceph manager module influx cannot run in this image: no influxdb",
+		"the image has no module typo for the Ceph manager: `ceph mgr module ls` lists the available modules",
 	}; !slices.Equal(problems, want) {
 		t.Errorf("got %q, want %q", problems, want)
 	}

@@ -54,7 +54,7 @@ func EnsureNoOut(ctx context.Context, c cephadmin.Conn, host string, is NoOut, w
 		}
 	}
 	if err != nil {
-		return fmt.Errorf("change noout for the OSDs of %s: %w", host, err)
+		return fmt.Errorf("change the noout flag for the OSDs of host %s: %w", host, err)
 	}
 	return nil
 }

@@ -60,7 +60,7 @@ func EnsureTopology(ctx context.Context, c cephadmin.Conn, wanted Locations, all
 			err = cephadmin.MoveBucket(ctx, c, m.Bucket.Name, m.Parent.Type, m.Parent.Name)
 		}
 		if err != nil {
-			return left, fmt.Errorf("put %s into %s of the CRUSH map: %w", m.Bucket, m.Parent, err)
+			return left, fmt.Errorf("move %s into %s in the CRUSH map: %w", m.Bucket, m.Parent, err)
 		}
 		tree[m.Bucket.Name] = treeBucket{kind: m.Bucket.Type, parent: m.Parent.Name, weighted: now.weighted}
 	}
@@ -151,7 +151,7 @@ func (h hierarchy) links(wanted Locations) (links []Move, conflicts []string) {
 	}
 	for _, host := range slices.Sorted(maps.Keys(chains)) {
 		if conflict := h.conflictIn(chains[host], uses); conflict != "" {
-			conflicts = append(conflicts, fmt.Sprintf("host %s is not moved, because %s", host, conflict))
+			conflicts = append(conflicts, fmt.Sprintf("host %s is not moved in the CRUSH map: %s", host, conflict))
 			continue
 		}
 		for _, m := range chains[host] {
@@ -170,16 +170,16 @@ func (h hierarchy) conflictIn(chain []Move, uses map[string][]Move) string {
 		now, exists := h[m.Bucket.Name]
 		switch same := uses[m.Bucket.Name]; {
 		case exists && now.kind != m.Bucket.Type:
-			return fmt.Sprintf("%s has the name of a %s, and %s", m.Bucket, now.kind, unique)
+			return fmt.Sprintf("the name of %s is already used by a %s; %s", m.Bucket, now.kind, unique)
 		case exists && !h.isBelow(m.Bucket.Name, defaultRoot.Name):
 			return fmt.Sprintf("%s is not below %s", m.Bucket, defaultRoot)
 		case len(same) > 1:
-			return fmt.Sprintf("the node labels specify both %s in %s and %s in %s, and %s",
+			return fmt.Sprintf("the node labels specify both %s in %s and %s in %s; %s",
 				same[0].Bucket, same[0].Parent, same[1].Bucket, same[1].Parent, unique)
 		case exists && !h.isBelow(m.Bucket.Name, m.Parent.Name):
 			if left, found := h.unlabelledAncestor(m.Bucket.Name, chain); found {
-				return fmt.Sprintf("the move would take it out of %s, and the node has no label for its %s: add that label, "+
-					"or use `ceph osd crush move`", left, left.Type)
+				return fmt.Sprintf("the move would take it out of %s, and its node has no label for the %s: add that label, or use "+
+					"`ceph osd crush move`", left, left.Type)
 			}
 		}
 	}

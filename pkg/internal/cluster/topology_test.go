@@ -73,14 +73,14 @@ func TestHostsMoveWithoutAPlanOnlyIfNoDataMoves(t *testing.T) {
 		},
 		"one rack name in two zones": {
 			tree: []string{"root=default host=n1", "root=default host=n2"}, wanted: Locations{"n1": {rack, a}, "n2": {rack, b}}, all: true,
-			conflict: "host n1 is not moved, because the node labels specify both rack r1 in zone a and rack r1 in zone b",
+			conflict: "host n1 is not moved in the CRUSH map: the node labels specify both rack r1 in zone a and rack r1 in zone b",
 		},
 		"a zone and its region have one name": {
 			tree: []string{"root=default host=n1"}, wanted: Locations{"n1": {a, {"region", "a"}}}, all: true, conflict: "names must be unique",
 		},
 		"a zone has the root's name": {
 			tree: []string{"root=default host=n1"}, wanted: Locations{"n1": {{"zone", "default"}}}, all: true,
-			conflict: "zone default has the name of a root",
+			conflict: "the name of zone default is already used by a root",
 		},
 	} {
 		t.Run(name, func(t *testing.T) {

@@ -49,7 +49,7 @@ func (d Directory) post(ctx context.Context, path string) error {
 	}
 	response, err := unixhttp.NewClient(localapi.Socket(d.DataDir)).Do(request)
 	if errors.Is(err, fs.ErrNotExist) || errors.Is(err, syscall.ECONNREFUSED) {
-		return fault.New(fault.Precondition, "no supervisor is running, so no messages are sent until you run `%s`", d.Site.Command("up"))
+		return fault.New(fault.Precondition, "no supervisor is running, so no notifications are sent until you run `%s`", d.Site.Command("up"))
 	}
 	if err != nil {
 		return fmt.Errorf("call the supervisor of %s: %w", d.DataDir, err)
@@ -59,7 +59,7 @@ func (d Directory) post(ctx context.Context, path string) error {
 	case http.StatusOK:
 		return nil
 	case http.StatusNotFound:
-		return fault.New(fault.Precondition, "the running supervisor is too old to send messages: run `%s`, then `%s`",
+		return fault.New(fault.Precondition, "the running supervisor is too old to send notifications: run `%s`, then `%s`",
 			d.Site.Command("down"), d.Site.Command("up"))
 	default:
 		return fault.New(fault.Unavailable, "%s", strings.TrimSpace(string(text)))

@@ -96,5 +96,5 @@ func errNoTarget(name string, site Site) error {
 	if err := CheckName(name); err != nil {
 		return err
 	}
-	return fault.New(fault.NotFound, "there is no target %s: `%s` shows the targets", name, site.Command("notify", "list"))
+	return fault.New(fault.NotFound, "there is no target %s: `%s` lists the notification targets", name, site.Command("notify", "list"))
 }

@@ -60,7 +60,7 @@ func (d Directory) Targets(context.Context) (list []Target, err error) {
 		}
 		var f targetFile
 		if err == nil && json.Unmarshal(data, &f) != nil { // the decoder's error may quote a secret
-			err = fault.New(fault.Invalid, "%s is damaged: add the target again with --replace", d.path(entry.Name()))
+			err = fault.New(fault.Invalid, "%s is damaged: add the notification target again with --replace", d.path(entry.Name()))
 		}
 		list = append(list, Target{
 			Name: name, Settings: f.Settings, Err: err,
@@ -123,9 +123,9 @@ func (d Directory) Add(ctx context.Context, t Target, replace, dryRun bool) (Sta
 	case err != nil:
 		return status, err
 	case exists && !replace:
-		return status, fault.New(fault.Exists, "the target %s exists: choose another name, or change it with --replace", t.Name)
+		return status, fault.New(fault.Exists, "the notification target %s exists: choose another name, or change it with --replace", t.Name)
 	case !exists && len(all) >= maxTargets:
-		return status, fault.New(fault.Exhausted, "there are already %d targets: remove one first", maxTargets)
+		return status, fault.New(fault.Exhausted, "there are already %d notification targets: remove one first", maxTargets)
 	case dryRun:
 		return status, nil
 	}
@@ -134,7 +134,7 @@ func (d Directory) Add(ctx context.Context, t Target, replace, dryRun bool) (Sta
 		return status, fmt.Errorf("encode the target %s: %w", t.Name, err)
 	}
 	if err := errors.Join(os.MkdirAll(d.path(""), 0o700), durable.SyncDir(d.DataDir)); err != nil {
-		return status, fmt.Errorf("create the directory for targets: %w", err)
+		return status, fmt.Errorf("create the directory for notification targets: %w", err)
 	}
 	if err := durable.WriteFile(d.path(t.Name+targetSuffix), data, 0o600); err != nil {
 		return status, fmt.Errorf("store the target %s: %w", t.Name, err)

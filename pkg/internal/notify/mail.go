@@ -51,7 +51,7 @@ func sendMail(ctx context.Context, t Target, m Message) error {
 	}
 	session, err := client.DialToSMTPClientWithContext(ctx)
 	if err != nil {
-		return fmt.Errorf("start a session with %s: %w", t.Server, err)
+		return fmt.Errorf("start an SMTP session with %s: %w", t.Server, err)
 	}
 	// Once the server has accepted the mail, a later error must not cause a second delivery.
 	if err := client.SendWithSMTPClient(session, letter); err != nil && !letter.IsDelivered() {

@@ -187,7 +187,7 @@ func (n *Notifier) load(ctx context.Context) (map[string]*record, error) {
 	}
 	records, damaged := decodeState(data)
 	if err = errors.Join(err, damaged); err != nil {
-		n.Log.Warn("cannot read the state of notifications; current problems are announced again", obs.KeyError, err)
+		n.Log.Warn("cannot read which notifications were already sent; current problems will be reported again", obs.KeyError, err)
 	}
 	n.saved = data
 	return records, nil
@@ -226,7 +226,7 @@ func (n *Notifier) save(ctx context.Context) {
 		err = n.Store.Save(ctx, data)
 	}
 	if err != nil {
-		n.Log.Warn("cannot store the state of notifications; will retry", obs.KeyError, err)
+		n.Log.Warn("cannot save which notifications were sent; will retry", obs.KeyError, err)
 		return
 	}
 	n.saved = data

@@ -95,7 +95,8 @@ func (r *planRecord) observeWaiting(s Source, now time.Time, elapsed, delay time
 }
 
 func (p Plan) waitMessage(site Site) Message {
-	approval := fmt.Sprintf("review it with `%s`, then run `%s`", site.Command("plan", "show", p.ID), site.Command("plan", "approve", p.ID))
+	approval := fmt.Sprintf("review the plan with `%s`, then run `%s`",
+		site.Command("plan", "show", p.ID), site.Command("plan", "approve", p.ID))
 	return Message{
 		Event: PlanWaits, Plan: p.ID, Title: "A plan waits for approval: " + p.What, Next: cmp.Or(p.Approval, approval),
 		Details: []string{fmt.Sprintf("Plan %s of %s: %s", p.ID, p.Subject, p.What)},
@@ -109,7 +110,7 @@ func (p Plan) endMessage(site Site) Message {
 		Next:    "none; `" + site.Command("plan", "show", p.ID) + "` shows the result",
 	}
 	if p.Phase != executor.Succeeded {
-		m.Next = "`" + site.Command("plan", "show", p.ID) + "` shows how far it got; create a new plan for the remaining work"
+		m.Next = "`" + site.Command("plan", "show", p.ID) + "` shows which steps were completed; create a new plan for the remaining work"
 	}
 	return m
 }

@@ -40,18 +40,18 @@ func hint(ctx context.Context, err error) string {
 	var plain tls.RecordHeaderError
 	switch {
 	case errors.As(err, &untrusted):
-		return "; check the server's name, and if it has a private CA, give the target that CA"
+		return "; check the server's host name, and if it uses a private CA, add that CA certificate to the notification target"
 	case errors.As(err, &plain):
-		return "; the port does not start with TLS: check the port, and for mail the TLS mode"
+		return "; the port does not start with TLS: check the port number and, for mail, the TLS mode"
 	case errors.Is(ctx.Err(), context.DeadlineExceeded):
-		return "; the server did not respond in time: check the port and the firewall, and for mail the TLS mode"
+		return "; the server did not respond in time: check the port, the firewall and, for mail, the TLS mode"
 	}
 	return ""
 }
 
 func testMessage(name string, site Site) Message {
 	return Message{
-		Event: Tested, Title: "Test message", Details: []string{"Messages for the target " + name + " arrive here."},
+		Event: Tested, Title: "Test message", Details: []string{"This is a test. Notifications for the target " + name + " will arrive here."},
 		Next: "none; `" + site.Command("notify", "list") + "` shows all targets",
 	}
 }

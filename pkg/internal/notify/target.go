@@ -77,7 +77,8 @@ var (
 // CheckName validates a target's name. The error omits the name, which may be a URL that was passed by mistake.
 func CheckName(name string) error {
 	if !validName.MatchString(name) {
-		return fault.New(fault.Invalid, "the name of a target must have 1 to 40 lower-case letters, digits and hyphens, such as admins")
+		return fault.New(fault.Invalid,
+			"the name of a target for notifications must have 1 to 40 lower-case letters, digits and hyphens, such as admins")
 	}
 	return nil
 }
@@ -99,7 +100,7 @@ func (t Target) Validate() error {
 	case JSON, Ntfy, Slack:
 		return t.validateWebhook()
 	}
-	return fault.New(fault.Invalid, "unknown type %q: want mail, json, ntfy or slack", t.Type)
+	return fault.New(fault.Invalid, "unknown type %q of notification target: expected mail, json, ntfy or slack", t.Type)
 }
 
 func (t Target) validateMail() error {
@@ -116,7 +117,7 @@ func (t Target) validateMail() error {
 	}
 	for _, address := range append([]string{t.From}, t.To...) {
 		if _, err := mail.ParseAddress(address); err != nil || oneLine(address, maxDetail) != address {
-			return fault.New(fault.Invalid, "%q is not a mail address: want one such as admin@example.org", address)
+			return fault.New(fault.Invalid, "%q is not a mail address: expected one such as admin@example.org", address)
 		}
 	}
 	return nil
@@ -134,14 +135,14 @@ func (t Target) validateWebhook() error {
 	u, err := url.Parse(t.URL.Reveal()) // its error contains the URL
 	switch {
 	case err != nil || u.Hostname() == "" || u.Scheme != "https" && u.Scheme != "http":
-		return fault.New(fault.Invalid, "the webhook's URL is missing or invalid: want one such as https://ntfy.example.org/TOPIC")
+		return fault.New(fault.Invalid, "the webhook's URL is missing or invalid: expected one such as https://ntfy.example.org/TOPIC")
 	case u.Scheme == "http" && !t.AllowHTTP && !unixhttp.IsLocal(net.JoinHostPort(u.Hostname(), "80")):
 		return fault.New(fault.Invalid, "the webhook's URL uses http, which exposes its secrets to the network: use https, or allow http "+
 			"with --allow-http (on Kubernetes: allowHTTP)")
 	case t.Type == Ntfy && strings.Trim(u.Path, "/") == "":
-		return fault.New(fault.Invalid, "the URL for ntfy lacks the topic: want one such as https://ntfy.example.org/TOPIC")
+		return fault.New(fault.Invalid, "the URL for ntfy lacks the topic: expected one such as https://ntfy.example.org/TOPIC")
 	case !validToken.MatchString(t.Token.Reveal()):
-		return fault.New(fault.Invalid, "the webhook's token must be one word of ASCII characters, without the prefix Bearer")
+		return fault.New(fault.Invalid, `the webhook's token must be one word of ASCII characters, without the prefix "Bearer"`)
 	}
 	return nil
 }
@@ -150,7 +151,7 @@ func (t Target) tlsConfig(host string) (*tls.Config, error) {
 	config := &tls.Config{MinVersion: tls.VersionTLS12, ServerName: host}
 	if t.CA != "" {
 		if config.RootCAs = x509.NewCertPool(); !config.RootCAs.AppendCertsFromPEM([]byte(t.CA)) {
-			return nil, fault.New(fault.Invalid, "the CA file contains no certificate: want the PEM format")
+			return nil, fault.New(fault.Invalid, "the CA file contains no certificate in PEM format")
 		}
 	}
 	return config, nil

@@ -240,7 +240,8 @@ func (p *problem) announcement(event Event, checks []localapi.Check) Message {
 	text, _ := codes.Explain(codes.Code(p.Code))
 	m.Next = cmp.Or(strings.Join(actions, "; "), text.Fix, explainCommand)
 	if p.Returns > 0 {
-		m.Details = append(m.Details, "This problem has returned. Each time it does, it must stay away longer before it counts as cleared.")
+		m.Details = append(m.Details,
+			"This problem has returned. After each recurrence, Holdfast waits longer before it reports the problem as cleared.")
 	}
 	m.Details = append(m.Details, "More: "+explainCommand)
 	return m
@@ -249,7 +250,7 @@ func (p *problem) announcement(event Event, checks []localapi.Check) Message {
 func (p *problem) clearance(absent time.Duration) Message {
 	return Message{
 		Event: Cleared, Source: p.Source, Code: p.Code, Title: p.label() + " has cleared",
-		Details: []string{fmt.Sprintf("It appeared at %s, and has been absent for %s.", formatTime(p.Since), absent.Round(time.Second))},
+		Details: []string{fmt.Sprintf("The problem appeared at %s, and has been absent for %s.", formatTime(p.Since), absent.Round(time.Second))},
 	}
 }
 

@@ -56,7 +56,7 @@ func checkResponse(host string, code int) error {
 	case code/100 == 3:
 		advice = "redirects are not followed, so use the final URL"
 	case code == http.StatusTooManyRequests:
-		advice = "wait for the receiver's rate limit"
+		advice = "wait until the webhook receiver's rate limit resets"
 	case code/100 == 4:
 		advice = "check the target's URL, token and type"
 	}

@@ -89,7 +89,7 @@ func readFiles(certFile, keyFile string) (chain, key []byte, err error) {
 func readFile(path string) ([]byte, error) {
 	info, err := os.Stat(path)
 	if err == nil && (!info.Mode().IsRegular() || info.Size() > maxFileSize) { // reading a pipe would block
-		return nil, fault.New(fault.Invalid, "%s is not a PEM file: want a regular file of at most 1 MiB", path)
+		return nil, fault.New(fault.Invalid, "%s is not a PEM file: expected a regular file of at most 1 MiB", path)
 	}
 	text, err := os.ReadFile(path)
 	switch {

@@ -12,16 +12,16 @@ func texts() map[Code]Text {
 		SupervisorDown: {
 			Meaning:  "Ceph's daemons are running, but the supervisor that restarts them is not.",
 			Impact:   "Volumes work. If a daemon dies now, nothing restarts it, and `holdfast status` shows old values.",
-			Diagnose: "The end of DIR/log/holdfastd.log shows how the supervisor exited.",
+			Diagnose: "The end of DIR/log/holdfastd.log shows why the supervisor exited.",
 			Fix:      "`holdfast up --data-dir DIR` starts a new supervisor. It takes over the running daemons and interrupts nothing.",
-			Verify:   "`holdfast status` shows the state up.",
+			Verify:   "`holdfast status` shows the cluster as up.",
 		},
 		UpIncomplete: {
 			Meaning:  "The supervisor runs, but one step of starting the cluster fails. The supervisor repeats the step every 15 s.",
-			Impact:   "The later steps have not run, so often the CSI services are not running.",
-			Diagnose: "The message names the step and the log to read.",
-			Fix:      "Fix the cause that the message names. If this does not help, run `holdfast down` and then `holdfast up`.",
-			Verify:   "`holdfast status` shows the state up and no HF-UP-INCOMPLETE.",
+			Impact:   "The remaining startup steps have not run, so the CSI services may not be running.",
+			Diagnose: "The status message shows which step failed and which log to read.",
+			Fix:      "Fix the cause shown in the status message. If this does not help, run `holdfast down` and then `holdfast up`.",
+			Verify:   "`holdfast status` shows the cluster as up and no HF-UP-INCOMPLETE.",
 		},
 		MonUnreachable: {
 			Meaning: "The monitors do not respond. Either none is running, or too few are running for a quorum, or the machine is overloaded.",
@@ -36,15 +36,15 @@ func texts() map[Code]Text {
 				"shows this code.",
 			Impact: "While the metrics are missing, other problems on that machine raise no alerts. If the machine or the cluster is down, " +
 				"its volumes cannot be used.",
-			Diagnose: "The alert's label `instance` names the address. On that machine run `holdfast status`. " +
-				"The Targets page of Prometheus shows the error of the last attempt.",
+			Diagnose: "The alert's `instance` label shows the address. On that machine, run `holdfast status`. The Targets page of Prometheus " +
+				"shows the error of the last attempt.",
 			Fix: "If the machine is down, start it. If the cluster is down, run `holdfast up`. If both are up, check the address and the " +
 				"certificate in Prometheus' configuration.",
 			Verify: "The Targets page of Prometheus shows the process as up.",
 		},
 		NotifyFailing: {
 			Meaning: "Messages cannot be delivered to a notification target, or the target's settings are unusable.",
-			Impact: "None for the data, but the target's readers do not learn of new problems. The newest 40 messages stay queued, and " +
+			Impact: "The data is not affected, but the recipients are not notified of new problems. The newest 40 messages stay queued, and " +
 				"delivery is retried at least every 15 minutes.",
 			Diagnose: "`holdfast notify list` shows the last error. `holdfast notify test NAME` tries again at once.",
 			Fix: "Repair the mail server or the receiver, or correct the target with `holdfast notify add NAME --replace`. On Kubernetes, " +
@@ -53,7 +53,7 @@ func texts() map[Code]Text {
 		},
 		MonDown: {
 			Meaning:  "One monitor is missing. The others still have a majority.",
-			Impact:   "None now. If one more monitor fails, the cluster stops.",
+			Impact:   "There is no impact yet. If one more monitor fails, the cluster stops.",
 			Diagnose: "`holdfast status`; DIR/log/mon.X.log.",
 			Fix:      "The supervisor restarts the monitor. If the monitor keeps exiting, its log names the reason.",
 			Verify:   "`holdfast status` shows no HF-MON-DOWN.",
@@ -85,10 +85,10 @@ func texts() map[Code]Text {
 		},
 		OSDDiskDead: {
 			Meaning:  "The disk of an OSD is missing from this machine, or cannot be read.",
-			Impact:   "The copies on this disk are missing. Ceph can replace them only if the cluster has another OSD for each of them.",
+			Impact:   "The copies on this disk are missing. Ceph can rebuild them only if enough other OSDs are available.",
 			Diagnose: "`holdfast status` names the disk by its serial number. See `dmesg`, and check the disk's cable, power and slot.",
-			Fix: "If the disk was unplugged, plug it in again. Otherwise put a new disk in, find it with `holdfast disks list`, " +
-				"and run `holdfast osd prepare NEWDISK --yes`. When Ceph has copied the data, run `holdfast osd remove ID --yes` for the dead OSD.",
+			Fix: "If the disk was unplugged, plug it in again. Otherwise install a new disk, find it with `holdfast disks list`, and run " +
+				"`holdfast osd prepare NEWDISK --yes`. When Ceph has copied the data, run `holdfast osd remove ID --yes` for the dead OSD.",
 			Verify: "`holdfast status -w` shows all OSDs up and the data safe.",
 		},
 		WritesStalled: {
@@ -103,18 +103,18 @@ func texts() map[Code]Text {
 		},
 		DataUnknown: {
 			Meaning: "There is no current report on some placement groups, so Holdfast cannot determine whether their data is safe.",
-			Impact: "None if it lasts a few seconds after a start or after a pool was created. If it lasts longer, the data of these placement " +
-				"groups is probably unavailable.",
+			Impact: "This is harmless for a few seconds after startup or after a pool was created. If it lasts longer, the data of these " +
+				"placement groups is probably unavailable.",
 			Diagnose: "`holdfast status` shows which daemons run. `ceph pg dump_stuck stale` lists the placement groups and their last OSDs.",
-			Fix:      "Bring the manager and the OSDs of these placement groups back.",
+			Fix:      "Start the Ceph manager and the OSDs of the affected placement groups.",
 			Verify:   "`holdfast status` no longer reports the data as unknown.",
 		},
 		VolumeDown: {
 			Meaning:  "A volume that `holdfast volume mount` mounted on this machine is not mounted, or its mount does not work.",
 			Impact:   "Programs get errors at the mount point. The data that the volume had stored is unchanged.",
 			Diagnose: "`holdfast status` gives the cause. `fuser -vm PATH` lists the processes that use a stale mount. Also see DIR/log/csi.out.",
-			Fix: "Stop the processes that use the mount point: the volume is then reattached automatically. " +
-				"Otherwise run `holdfast volume mount NAME PATH`. If you no longer need the mount, run `holdfast volume umount NAME`.",
+			Fix: "Stop the processes that use the mount point; the volume is then reattached automatically. If it is not, run " +
+				"`holdfast volume mount NAME PATH`. If you no longer need the mount, run `holdfast volume umount NAME`.",
 			Verify: "`holdfast volume list` shows the mount point and no fault.",
 		},
 		DaemonDown: {
@@ -127,16 +127,16 @@ func texts() map[Code]Text {
 		DaemonCrashloop: {
 			Meaning:  "A daemon has exited three times or more within ten minutes.",
 			Impact:   "You cannot rely on this daemon. The supervisor waits longer before each restart, up to 30 s.",
-			Diagnose: "The last lines of DIR/log/NAME.out and DIR/log/NAME.log.",
+			Diagnose: "Read the last lines of DIR/log/NAME.out and DIR/log/NAME.log.",
 			Fix: "Fix the cause that the log names: no disk space, no memory (`dmesg | grep -i oom`), a port that is in use, " +
 				"or a wrong option.",
-			Verify: "The code disappears when the daemon has run for ten minutes.",
+			Verify: "The warning clears when the daemon has run for ten minutes.",
 		},
 		DaemonCrashed: {
 			Meaning:  "A Ceph daemon crashed within the last two weeks and left a report.",
 			Impact:   "None now.",
 			Diagnose: "`ceph crash ls`; `ceph crash info ID`.",
-			Fix:      "Read the report. Then `ceph crash archive-all` removes the warning.",
+			Fix:      "Read the crash report. Then run `ceph crash archive-all` to clear the warning.",
 			Verify:   "`ceph crash ls-new` prints nothing.",
 		},
 		CSIDown: {
@@ -169,11 +169,11 @@ func texts() map[Code]Text {
 			Verify: "Run `ceph pg deep-scrub PGID`. Afterwards `holdfast status` shows no HF-DATA-DAMAGED.",
 		},
 		OpsSlow: {
-			Meaning:  "Some requests take longer than 30 s.",
+			Meaning:  "Some requests to Ceph's daemons take longer than 30 s.",
 			Impact:   "Volumes seem to hang.",
 			Diagnose: "`ceph health detail` names the daemons. `iostat -x` and `top` show whether a disk or the CPU is overloaded.",
-			Fix: "Reduce the load on the disk or the CPU. After an overload, the code disappears automatically. " +
-				"If the same OSD is always slow, its disk is failing.",
+			Fix: "Reduce the load on the disk or the CPU. After an overload, the warning clears automatically. If the same OSD is always slow, " +
+				"its disk is failing.",
 			Verify: "`holdfast status` shows no HF-OPS-SLOW.",
 		},
 		PoolNearFull: {
@@ -191,16 +191,16 @@ func texts() map[Code]Text {
 				"so they block too.",
 			Diagnose: "`ceph df`; `ceph osd df`. If `ceph health detail` reports that a pool has run out of quota, raise the quota: " +
 				"`ceph osd pool set-quota`.",
-			Fix: "1. Delete unneeded volumes and snapshots: `holdfast volume delete NAME`. 2. If you need all volumes, delete files on an " +
-				"RBD volume; `rm` blocks. 3. In another terminal run `holdfast volume reclaim NAME --full`. It lets clients write for a while, " +
-				"so that `rm` finishes. It then reclaims the space and restores the full ratio. 4. If an OSD is too full for that, or nothing can be " +
-				"deleted, add a disk: `holdfast osd prepare DISK --yes`.",
+			Fix: "1. Delete unneeded volumes and snapshots: `holdfast volume delete NAME`. 2. If you need all volumes, delete files on an RBD " +
+				"volume; `rm` will hang until the next step. 3. In another terminal, run `holdfast volume reclaim NAME --full`. This allows writes " +
+				"for a while so that `rm` finishes, then reclaims the space and restores the full ratio. 4. If an OSD is too full for that, or " +
+				"nothing can be deleted, add a disk: `holdfast osd prepare DISK --yes`.",
 			Verify: "`holdfast status` shows that writes work.",
 		},
 		HostNearFull: {
 			Meaning: "The file system that contains the cluster's directory has little free space. " +
 				"The OSDs' files and the logs are stored there and keep growing.",
-			Impact:   "None yet. When no space is left, the OSDs stop.",
+			Impact:   "There is no impact yet. When no space is left, the OSDs stop.",
 			Diagnose: "`df -h DIR`; `du -sh DIR/*`.",
 			Fix:      "Free some space on this file system. Files that do not belong to the cluster also use this space.",
 			Verify:   "`holdfast status` shows no HF-HOST-NEARFULL.",
@@ -216,83 +216,85 @@ func texts() map[Code]Text {
 			Meaning:  "Some or all data has one copy, or all its copies are on one physical disk.",
 			Impact:   "If the disk with this copy fails, the data is lost.",
 			Diagnose: "`holdfast status`; `holdfast pool list` shows the size of each pool.",
-			Fix: "Give the cluster more disks (`holdfast osd prepare DISK --yes`), then run `holdfast pool raise --yes`. If OSDs are files " +
-				"on one disk, remove them afterwards (`holdfast osd remove ID --yes`). Without more disks, keep a copy of important data elsewhere.",
+			Fix: "Add disks to the cluster (`holdfast osd prepare DISK --yes`), then run `holdfast pool raise --yes`. If OSDs are files on one " +
+				"disk, remove them afterwards (`holdfast osd remove ID --yes`). Without more disks, keep a copy of important data elsewhere.",
 			Verify: "`holdfast status` reports the data as safe.",
 		},
 		CopiesFew: {
-			Meaning: "Disks or hosts were added since the pools' number of copies was set, so the data could have more copies, " +
-				"or copies on different hosts.",
-			Impact:   "None now. The pools tolerate fewer failures than the hardware would allow.",
+			Meaning: "Disks or hosts were added after the pools' replica count was set. The pools could now keep more copies, or spread them over " +
+				"more hosts.",
+			Impact:   "There is no immediate impact. The pools tolerate fewer failures than the hardware would allow.",
 			Diagnose: "`holdfast pool raise` shows the plan, and how much data Ceph copies for it.",
-			Fix:      "`holdfast pool raise --yes`. To leave the pools as they are, set their flag: `ceph osd pool set POOL nosizechange true`.",
+			Fix:      "Run `holdfast pool raise --yes`. To keep a pool as it is instead, run `ceph osd pool set POOL nosizechange true`.",
 			Verify:   "`holdfast status` shows no HF-COPIES-FEW.",
 		},
 		VolumeOrphans: {
-			Meaning: "The last search found images, subvolumes, snapshots or records that no volume needs, or whose creation or deletion was " +
-				"never finished.",
+			Meaning: "The last search for orphans found images, subvolumes, snapshots or volume records that no volume needs, or whose creation " +
+				"or deletion was never finished.",
 			Impact: "Orphans use space. If the creation of a claim's volume is unfinished, the claim stays pending.",
 			Diagnose: "`holdfast volume orphans` lists each orphan, the reason, and the effect of deleting it. " +
 				"`holdfast volume why-pending NAME` explains why a claim is pending.",
-			Fix: "`holdfast volume orphans --delete --dry-run` prints the token that deletes them. Holdfast checks each orphan again before " +
-				"it deletes the orphan. An orphan that a client has open is not deleted; stop the client first.",
+			Fix: "`holdfast volume orphans --delete --dry-run` prints the confirmation token for deleting the orphans. Holdfast checks each " +
+				"orphan again before it deletes the orphan. An orphan that a client has open is not deleted; stop the client first.",
 			Verify: "`holdfast volume orphans` lists nothing.",
 		},
 		KeysNotExported: {
-			Meaning: "The cluster has encrypted volumes or encrypted OSDs whose keys are not in the last export. This is a reminder, not a fault.",
+			Meaning: "The cluster has encrypted volumes or encrypted OSDs whose keys are not in the last `holdfast keys export`. This is a " +
+				"reminder, not a fault.",
 			Impact: "The keys are in the data directory only. If the system disk dies, this data cannot be decrypted, " +
 				"although its disks are intact.",
-			Diagnose: "The message shows the number of volumes and OSDs. A changed passphrase and a new encrypted OSD each need a new export.",
-			Fix:      "Run `holdfast keys export FILE`, and store the file on another machine. `holdfast rescue --keys FILE` reads it.",
-			Verify:   "`holdfast status` shows no HF-KEYS-NOT-EXPORTED.",
+			Diagnose: "The status message shows how many volumes and OSDs are affected. A new key export is needed after each passphrase change " +
+				"and each new encrypted OSD.",
+			Fix:    "Run `holdfast keys export FILE`, and store the file on another machine. `holdfast rescue --keys FILE` reads it.",
+			Verify: "`holdfast status` shows no HF-KEYS-NOT-EXPORTED.",
 		},
 		DiskFailing: {
 			Meaning: "A disk reports that it is failing (SMART), cannot read some of its data, or was removed from its array after errors.",
-			Impact: "The data on this disk is in danger. A stack or a cluster with other copies keeps working, but survives fewer " +
-				"further failures.",
+			Impact: "The data on this disk is in danger. If there are other copies, the storage stack or cluster keeps working, but tolerates " +
+				"fewer additional failures.",
 			Diagnose: "`holdfast disks list --health`; `smartctl --all DEVICE`; `dmesg`.",
-			Fix: "Replace the disk while it still works, and leave it connected meanwhile: " +
-				"`holdfast plan grow STACK --step replace:OLD=NEW`, or `holdfast osd replace ID DISK`. Holdfast has already proposed a plan if the " +
-				"disk contains an OSD, or if it belongs to a stack and a free disk is large enough: `holdfast plan list`.",
+			Fix: "Replace the disk while it still works, and keep it connected during the replacement. Check `holdfast plan list` first: Holdfast " +
+				"proposes a plan for an OSD's disk, and for a stack's disk if a large enough disk is free. Otherwise run " +
+				"`holdfast osd replace ID DISK` for an OSD, or `holdfast plan grow STACK --step replace:OLD=NEW` for a stack.",
 			Verify: "`holdfast agent status` shows no HF-DISK-FAILING.",
 		},
 		DiskWorn: {
-			Meaning: "A disk works but shows signs of wear: it has replaced bad sectors, is near the end of its rated life, " +
-				"or once had a bad SMART value.",
-			Impact:   "None yet. Such disks fail more often than others.",
+			Meaning: "A disk works but shows signs of wear: it has reallocated bad sectors, is near the end of its rated life, or once had a bad " +
+				"SMART value.",
+			Impact:   "There is no impact yet. Such disks fail more often than others.",
 			Diagnose: "`holdfast disks list --health`; `smartctl --all DEVICE`.",
-			Fix:      "Keep a spare disk of at least the same size ready. If the number of replaced sectors grows, replace the disk.",
-			Verify:   "The number of replaced sectors stays the same for weeks, or the disk is replaced.",
+			Fix:      "Keep a spare disk of at least the same size ready. If the number of reallocated sectors grows, replace the disk.",
+			Verify:   "The number of reallocated sectors stays the same for weeks, or the disk is replaced.",
 		},
 		DiskGone: {
 			Meaning:  "A disk of a storage stack is no longer in this machine.",
 			Impact:   "If the disk's arrays can survive the loss, they keep running with less protection.",
-			Diagnose: "`holdfast disks list`; `dmesg`; the disk's cable, power and slot.",
-			Fix: "Put the disk back; its arrays then copy the missing data to it. " +
-				"If the disk is lost, run `holdfast plan grow STACK --step replace:OLD=NEW`.",
+			Diagnose: "Run `holdfast disks list` and `dmesg`, and check the disk's cable, power and slot.",
+			Fix: "Reconnect the disk; its RAID arrays then resync it. If the disk is lost, run `holdfast plan " +
+				"grow STACK --step replace:OLD=NEW`.",
 			Verify: "`holdfast agent status` shows neither HF-DISK-GONE nor HF-ARRAY-DEGRADED.",
 		},
 		ArrayDown: {
 			Meaning:  "An array of a storage stack is not running, or the agent could not read the state of the arrays.",
 			Impact:   "If one array is missing, the stack's volume cannot be used. The data is on the disks and is not modified.",
 			Diagnose: "`cat /proc/mdstat`. `holdfast disks list` shows which disks are present.",
-			Fix:      "Put the missing disks back, then run `holdfast plan activate STACK`.",
+			Fix:      "Reconnect the missing disks, then run `holdfast plan activate STACK`.",
 			Verify:   "`holdfast agent status` shows no HF-ARRAY-DOWN.",
 		},
 		ArrayDegraded: {
-			Meaning:  "An array is missing a disk, or is copying data to a disk that was missing.",
+			Meaning:  "A RAID array is missing a disk, or is resyncing a disk that was missing.",
 			Impact:   "All data is available. The array tolerates fewer disk failures; the message shows how many.",
 			Diagnose: "`holdfast agent status`; `cat /proc/mdstat`.",
-			Fix: "If the array is copying data, wait. Otherwise put the disk back or replace it: " +
-				"`holdfast plan grow STACK --step replace:OLD=NEW`.",
+			Fix: "If the array is resyncing, wait. Otherwise reconnect the disk, or replace it: `holdfast plan " +
+				"grow STACK --step replace:OLD=NEW`.",
 			Verify: "`holdfast agent status` shows no HF-ARRAY-DEGRADED.",
 		},
 		ArrayMismatch: {
 			Meaning: "The last scrub of an array found parity that does not match the data.",
 			Impact: "All data is still readable. If a disk fails, the affected blocks may be rebuilt with wrong data. " +
 				"md cannot determine which disk has the wrong data.",
-			Diagnose: "`smartctl --all` for the array's disks, and `dmesg` for errors of disks, cables and memory. " +
-				"A power failure during a reshape also has this effect.",
+			Diagnose: "Check `smartctl --all` for the array's disks, and `dmesg` for disk, cable and memory errors. A power failure during a " +
+				"reshape can also cause parity mismatches.",
 			Fix: "First find and remove the cause. Then compare your files with a backup, and let md write the parity again: " +
 				"`echo repair > /sys/block/mdN/md/sync_action`.",
 			Verify: "Run `echo check > /sys/block/mdN/md/sync_action`. When the scrub is done, `holdfast agent status` shows no " +
@@ -300,25 +302,26 @@ func texts() map[Code]Text {
 		},
 		PlanStopped: {
 			Meaning: "An approved plan has stopped at a step, because a program failed or the disks are not in the state that the step needs.",
-			Impact: "The data has the redundancy that the plan shows for this step. The stack or OSD is between its old and its planned state, " +
-				"and you cannot create another plan for it.",
-			Diagnose: "`holdfast plan list`. The message names the step and the reason. `holdfast disks list` shows the disks.",
-			Fix: "Fix the cause that the message names, then run `holdfast plan resume ID`. If the plan can never finish, " +
-				"for example because the new disk has died, run `holdfast plan abandon ID` and create a new plan.",
+			Impact: "The storage stack or OSD is only partly changed, and no other plan can be created for it. Its data has the redundancy that " +
+				"the plan lists for the failed step.",
+			Diagnose: "`holdfast plan list` and the status message show the failed step and the reason. `holdfast disks list` shows the disks.",
+			Fix: "Fix the cause shown in the status message, then run `holdfast plan resume ID`. If the plan can never finish, for example " +
+				"because the new disk has died, run `holdfast plan abandon ID` and create a new plan.",
 			Verify: "`holdfast plan watch ID` shows the plan completed or abandoned.",
 		},
 		CoordinatorNoLeader: {
-			Meaning: "The reporting coordinator has no known leader. Most coordinators are down or unreachable, or an election is in progress.",
+			Meaning: "The coordinator that reports this problem knows of no leader. Most coordinators are down or unreachable, or an election is " +
+				"in progress.",
 			Impact: "No plan can be approved, and no further step starts. The data is not affected, " +
 				"and Ceph finishes the data movement that is in progress.",
 			Diagnose: "`holdfast coordinator status` shows which coordinators respond. The log of each coordinator shows the reason.",
 			Fix: "Start the coordinators that are down, and repair the network between them. If most of them are permanently lost, " +
 				"follow docs/coordinators.md.",
-			Verify: "`holdfast coordinator status` names a leader.",
+			Verify: "`holdfast coordinator status` shows a leader.",
 		},
 		CoordinatorDown: {
 			Meaning: "One coordinator does not respond. The others still have a majority.",
-			Impact:  "None now. If one more coordinator of three fails, or two more of five, the coordinators lose their quorum.",
+			Impact:  "There is no impact yet. The coordinators lose their quorum if one more of three fails, or two more of five.",
 			Diagnose: "`holdfast coordinator status` names the coordinator and the reason. The coordinator's log shows how it exited. " +
 				"The exit status 3 means that its disk did not respond.",
 			Fix: "Start the coordinator again. If its machine is lost, run `holdfast coordinator remove NAME --yes` and add " +
@@ -326,23 +329,22 @@ func texts() map[Code]Text {
 			Verify: "`holdfast coordinator status` shows the coordinator as follower or leader.",
 		},
 		CertificateExpires: {
-			Meaning: "A certificate expires soon, or its renewal failed: that of a coordinator, a node's agent, the web page or an S3 gateway.",
+			Meaning: "A certificate expires soon, or its renewal failed. It can belong to a coordinator, a node's agent, the web page or an S3 " +
+				"gateway.",
 			Impact: "When a coordinator's certificate has expired, no client can connect to that coordinator. " +
 				"When an agent's certificate has expired, the agent cannot receive work or report its state. " +
 				"Browsers and S3 clients refuse an expired certificate.",
 			Diagnose: "`holdfast coordinator status` shows when each coordinator's certificate expires. On a node, use `holdfast agent status`. " +
 				"For the web page and the S3 gateway, use `holdfast ui certificate`.",
-			Fix: "For the web page or an S3 gateway, follow the next step in `holdfast status`. " +
-				"Otherwise run `holdfast coordinator certificate DIR --ca ... --role ROLE --name NAME` with the role coordinator or agent. " +
-				"The running process uses the new certificate without a restart. If the certificate has expired, you can also start the process with " +
-				"--join and a new token.",
-			Verify: "`holdfast coordinator status` or `holdfast ui certificate` shows a later date, and the code disappears.",
+			Fix: "For a coordinator or an agent, run `holdfast coordinator certificate DIR --ca ... --role ROLE --name NAME`, where ROLE is " +
+				"coordinator or agent. No restart is needed. If the certificate has already expired, you can instead start the process with --join " +
+				"and a new token. For the web page or an S3 gateway, `holdfast status` shows what to do.",
+			Verify: "`holdfast coordinator status` or `holdfast ui certificate` shows a later expiry date, and the warning clears.",
 		},
 		BalancerOn: {
-			Meaning: "The balancer of Ceph's manager is on, although the coordinators balance the data.",
-			Impact: "The balancer and the coordinators both move placement groups, and undo each other's work. Plans stop, " +
-				"because the balancer changes the upmaps that the " +
-				"plans start from.",
+			Meaning: "The Ceph manager's balancer is on, although Holdfast's coordinators are responsible for balancing the data.",
+			Impact: "The balancer and the coordinators both move placement groups, and undo each other's work. Rebalancing plans stop, because " +
+				"the balancer changes the upmaps that they are based on.",
 			Diagnose: "`ceph balancer status`. The log of the coordinators shows why they could not switch the balancer off.",
 			Fix: "Run `ceph balancer off`. If the coordinators' Ceph user lacks permission to do this, add the capability " +
 				"(docs/coordinators.md).",
@@ -353,22 +355,23 @@ func texts() map[Code]Text {
 				"or more copies are missing than the policy allows.",
 			Impact:   "No further data moves. The plan continues automatically when the cause is resolved.",
 			Diagnose: "`holdfast plan list` names the reason. `holdfast status` and `ceph health detail` show more.",
-			Fix: "Fix the cause: start OSDs that are down, or free some space. The cluster's policy sets how many copies may be missing " +
-				"(max_degraded_percent). If the plan itself adds capacity to a nearly full cluster, mute the checks, and the plan continues: " +
-				"`ceph health mute OSD_NEARFULL 1d --sticky` and `ceph health mute POOL_NEARFULL 1d --sticky`.",
+			Fix: "Start any OSDs that are down, or free some space. If the plan itself adds capacity to a nearly full cluster, let it continue by " +
+				"muting two checks: `ceph health mute OSD_NEARFULL 1d --sticky` and `ceph health mute POOL_NEARFULL 1d --sticky`. The limit for " +
+				"missing copies is max_degraded_percent in the cluster's policy.",
 			Verify: "`holdfast plan watch ID` shows the plan running.",
 		},
 		StackDown: {
 			Meaning:  "A storage stack of this machine did not start. Too many of its disks are missing, or the present disks lack the newest data.",
 			Impact:   "The stack's volume and file system cannot be used. The data is on the disks and is not modified.",
 			Diagnose: "`holdfast disks list` shows which disks are present. Also see `cat /proc/mdstat` and `dmesg`.",
-			Fix:      "Put the missing disks back. Then run `holdfast plan activate NAME`, or restart the agent.",
+			Fix:      "Reconnect the missing disks. Then run `holdfast plan activate NAME`, or restart the agent.",
 			Verify:   "`holdfast agent status` shows no HF-STACK-DOWN, and the file system is mounted.",
 		},
 		KeysOld: {
 			Meaning: "The cluster uses or allows keys of the older type (aes). A client with such a key can forge caps (CVE-2025-30156), " +
 				"so Ceph 19.2.6 and 20.2.4 warn of these keys. Kernels before Linux 7.0 support no other type.",
-			Impact:   "The data is not affected. A new cluster has one such key on purpose: nodes mount volumes with the key of client.hf-csi-node.",
+			Impact: "The data is not affected. A new cluster deliberately has one key of the older type, that of client.hf-csi-node, so that " +
+				"nodes with older kernels can mount volumes.",
 			Diagnose: "`ceph health detail` names the keys. `uname -r` shows the kernel of a node.",
 			Fix: "To renew the keys of the daemons, run `holdfast down` and then `holdfast up`. To renew the key of a user, " +
 				"run `ceph auth rotate --key-type aes256k client.NAME`, then `holdfast down` and `holdfast up`, and put the new key into the " +
@@ -377,7 +380,8 @@ func texts() map[Code]Text {
 			Verify: "`ceph health detail` shows no AUTH_INSECURE_SERVICE_KEY_TYPE.",
 		},
 		CephOther: {
-			Meaning:  "Ceph reports a condition for which Holdfast has no code of its own. The message contains Ceph's name and text for it.",
+			Meaning: "Ceph reports a health check for which Holdfast has no code of its own. The status message contains the name and text of " +
+				"Ceph's check.",
 			Impact:   "See Ceph's text.",
 			Diagnose: "`ceph health detail`",
 			Fix:      "Ceph's documentation describes each check on its page \"Health checks\".",

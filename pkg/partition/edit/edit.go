@@ -173,7 +173,8 @@ func (t *Table) resize(disk Device, p Partition, end int64) error {
 	}
 	after, err := Read(disk, t.DiskSize)
 	if err == nil && (!slices.Equal(after.Partitions, want) || len(after.Trouble) > 0) {
-		return fault.New(fault.Aborted, "the partition table reads back as %+v %q instead of %+v", after.Partitions, after.Trouble, want)
+		return fault.New(fault.Aborted, "the partition table differs from what was written: read %+v (problems: %q), expected %+v",
+			after.Partitions, after.Trouble, want)
 	}
 	return err
 }

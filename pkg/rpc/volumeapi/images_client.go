@@ -84,7 +84,7 @@ func (c *Client) startSession(ctx context.Context, path string, request, reply a
 		err = json.Unmarshal(line, reply)
 	}
 	if err != nil {
-		return nil, errors.Join(fault.New(fault.Unavailable, "the CSI services cannot start a session: %w", err), s.Close())
+		return nil, errors.Join(fault.New(fault.Unavailable, "the CSI services cannot start an image import or export: %w", err), s.Close())
 	}
 	return s, nil
 }

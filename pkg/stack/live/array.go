@@ -65,7 +65,7 @@ func (s *array) checkComplete(ctx context.Context, a md.Array, want stack.Array)
 		return err
 	}
 	if !hasShape(a, want) || len(a.Members) != existing {
-		return fault.New(fault.Precondition, "array %s is %s with %d slots and %d devices, but the plan expects %s with %d slots",
+		return fault.New(fault.Precondition, "array %s is %s with %d member slots and %d devices, but the plan expects %s with %d member slots",
 			want.Name, a.Level, a.Disks, len(a.Members), level(want.Level), len(want.Members))
 	}
 	return nil
@@ -157,7 +157,7 @@ func (s *array) awaitDone(ctx context.Context, done func(md.Array) error) error 
 		if idle++; idle < maxIdlePolls {
 			return false, nil
 		}
-		return false, fmt.Errorf("md stopped before it finished: %w", cause)
+		return false, fmt.Errorf("the md resync or reshape stopped before it finished: %w", cause)
 	})
 	if err := errors.Join(err, s.liftSpeedLimit(s.args.After.UUID)); err != nil {
 		return fmt.Errorf("wait for array %s: %w", s.args.After.Name, err)

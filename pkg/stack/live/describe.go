@@ -42,13 +42,14 @@ func readPage(r io.ReaderAt) (page, error) {
 	p := page{table: gap.GUID, first: gap.Name}
 	if gap.From > stack.DescriptionAt || gap.To < stack.DescriptionAt+2*stack.DescriptionRoom {
 		return p, fault.New(fault.Precondition,
-			"the gap between its partition table and its first partition spans bytes %d to %d, but the stack description needs bytes %d to %d",
+			"there is no room for the stack's metadata: the gap between the disk's partition table and its first partition spans bytes %d to %d, "+
+				"but bytes %d to %d are needed",
 			gap.From, gap.To, stack.DescriptionAt, stack.DescriptionAt+2*stack.DescriptionRoom)
 	}
 	buf := make([]byte, stack.DescriptionRoom)
 	for i, at := range stack.DescriptionPlaces() {
 		if _, err := r.ReadAt(buf, int64(at)); err != nil {
-			return p, fmt.Errorf("read the description of a stack: %w", err)
+			return p, fmt.Errorf("read the on-disk metadata of a storage stack: %w", err)
 		}
 		description, err := stack.ParseDescription(buf)
 		blank := errors.Is(err, fault.NotFound) && signature.FirstNonZero(buf) < 0
@@ -77,7 +78,8 @@ func (p page) next() (descriptionSlot, error) {
 			return one, nil
 		}
 	}
-	return descriptionSlot{}, fault.New(fault.Precondition, "there is unrecognized data between its partition table and its first partition")
+	return descriptionSlot{}, fault.New(fault.Precondition,
+		"there is unrecognized data between the disk's partition table and its first partition")
 }
 
 // Described reads the stack description on a disk, and the GUID of the disk's partition table. If the disk has no description, it returns
@@ -85,7 +87,7 @@ func (p page) next() (descriptionSlot, error) {
 func Described(path string) (stack.Description, string, error) {
 	f, err := os.Open(path)
 	if err != nil {
-		return stack.Description{}, "", fmt.Errorf("read the description of a stack: %w", err)
+		return stack.Description{}, "", fmt.Errorf("read the on-disk metadata of a storage stack: %w", err)
 	}
 	defer f.Close()
 	p, err := readPage(f)
@@ -106,8 +108,8 @@ func Described(path string) (stack.Description, string, error) {
 	}
 	if strings.HasPrefix(p.first, stack.NamePrefix) {
 		return stack.Description{}, p.table, fault.New(fault.Precondition,
-			"it belongs to a stack (its first partition is called %s), but the version of Holdfast that created the stack did not write a stack "+
-				"description to it. The data is intact: run `mdadm --assemble --scan` and `vgchange --activate y`, then mount the volume", p.first)
+			"the disk belongs to a storage stack (its first partition is called %s), but an older version of Holdfast created it without on-disk "+
+				"metadata. The data is intact: run `mdadm --assemble --scan` and `vgchange --activate y`, then mount the volume", p.first)
 	}
 	return stack.Description{}, p.table, now.err
 }

@@ -68,7 +68,7 @@ func checkBlank(d Device) error {
 	}
 	if len(found) > 0 {
 		return fault.New(fault.Precondition,
-			"it contains %s at byte %d: disks that are not blank are never wiped automatically (see `holdfast disks wipe`)",
+			"the disk contains %s at byte %d: disks that are not blank are never wiped automatically (see `holdfast disks wipe`)",
 			found[0].Kind, found[0].Offset)
 	}
 	return nil
@@ -299,7 +299,7 @@ func (p *partition) verify(ctx context.Context) error {
 func (p *partition) checkKernelSize(found gpt.Partition) error {
 	path := strings.Replace(found.Device, "/dev/", "/sys/class/block/", 1) + "/size"
 	if size := readSectors(path); size != found.Size {
-		return fmt.Errorf("%s has %d bytes according to the kernel, but %d in the partition table", found.Device, size, found.Size)
+		return fmt.Errorf("partition %s has %d bytes according to the kernel, but %d in the partition table", found.Device, size, found.Size)
 	}
 	return nil
 }

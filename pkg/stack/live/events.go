@@ -55,8 +55,8 @@ func (m *Machine) checkNotStale(want stack.Array, devices []string) error {
 	}
 	// Allow a difference of one, because a crash can leave members one event apart, and md itself sometimes decrements the count.
 	if newest+1 < known {
-		return fault.New(fault.Precondition, "array %s had reached event count %d, but the attached disks are only at %d: they lack the newest "+
-			"data. Reconnect the disks that were last in use; if they are permanently lost, remove %s to continue with outdated data",
+		return fault.New(fault.Precondition, "array %s had reached the md event count %d, but the attached disks are only at %d, so they lack "+
+			"the newest data. Reconnect the disks that were last in use; if they are permanently lost, remove %s to continue with outdated data",
 			want.Name, known, newest, m.eventsFile(want.UUID))
 	}
 	return nil
@@ -157,7 +157,7 @@ func (m *Machine) savedEventCount(uuid string) (uint64, error) {
 		return 0, nil
 	}
 	if err != nil {
-		return 0, fmt.Errorf("read the array's saved event count: %w", err)
+		return 0, fmt.Errorf("read the array's saved md event count: %w", err)
 	}
 	n, err := strconv.ParseUint(strings.TrimSpace(string(data)), 10, 64)
 	if err != nil {

@@ -22,7 +22,7 @@ func (m *Machine) Reached(ctx context.Context, args stack.ArrayArgs) (bool, erro
 	}
 	if a.Syncing() && m.paused() {
 		return false, fault.New(fault.Busy,
-			"md is still working on array %s (%s), and is throttled because the plan is paused: resume the plan first, then wait until it is done",
+			"md is still working on array %s (%s), and is throttled because the plan is paused: resume the plan first, then wait for md to finish",
 			args.After.Name, a.Action)
 	}
 	if a.Syncing() {

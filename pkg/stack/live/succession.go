@@ -36,7 +36,8 @@ func checkReplaced(a md.Array, old, fresh string) error {
 		return fault.New(fault.Precondition, "%s is not in sync in array %s (%+v)", fresh, a.Device, n)
 	}
 	if m, in := a.Member(old); in && isActiveMember(m) && m.Slot != n.Slot {
-		return fault.New(fault.Precondition, "%s has replaced a different, failed member of array %s; %s is still active and is not removed",
+		return fault.New(fault.Precondition,
+			"the new device %s has replaced a different, failed member of array %s, so the old device %s is still active and is not removed",
 			fresh, a.Device, old)
 	}
 	return nil

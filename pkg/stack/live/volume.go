@@ -46,7 +46,7 @@ func (s *pv) Verify(ctx context.Context) error {
 		return err
 	}
 	if found.Group != s.args.Group || found.Size != s.args.Bytes {
-		return fault.New(fault.Precondition, "array %s provides %d bytes to volume group %q, but the plan expects %d to %q",
+		return fault.New(fault.Precondition, "array %s provides %d bytes to volume group %q, but the plan expects %d bytes for volume group %q",
 			device, found.Size, found.Group, s.args.Bytes, s.args.Group)
 	}
 	return nil

@@ -67,7 +67,7 @@ func Each(d Disk, fn func(Span) error) error {
 			return err
 		}
 		if s.Length <= 0 || s.Offset != off {
-			return fmt.Errorf("invalid span at offset %d: it reports %d bytes at offset %d", off, s.Length, s.Offset)
+			return fmt.Errorf("the disk image reported an invalid data range for offset %d: %d bytes at offset %d", off, s.Length, s.Offset)
 		}
 		off = s.End()
 		switch {

@@ -52,7 +52,7 @@ func (o *Overlay) page(number int64) ([]byte, error) {
 		return page, nil
 	}
 	if int64(len(o.pages)) >= maxOverlay/overlayPage {
-		return nil, fault.New(fault.Exhausted, "the changes to the disk exceed the limit of %d bytes", maxOverlay)
+		return nil, fault.New(fault.Exhausted, "the buffered changes to the disk image exceed the limit of %d bytes", maxOverlay)
 	}
 	page := make([]byte, min(overlayPage, o.Size()-number*overlayPage))
 	if n, err := o.Disk.ReadAt(page, number*overlayPage); n < len(page) {

@@ -322,5 +322,5 @@ func (l *linear) Piece(off int64) (content.Span, io.ReaderAt, error) {
 		span.Offset = off
 		return content.Clip(span, s.at+s.length), content.Shifted{File: l.Disk, At: s.from - s.at}, err
 	}
-	return content.Span{}, nil, fault.New(fault.Invalid, "offset %d of the volume is not in the partition", off)
+	return content.Span{}, nil, fault.New(fault.Invalid, "offset %d of the logical volume is outside the partition", off)
 }

@@ -49,7 +49,7 @@ func (t Tool) growLVM(ctx context.Context, file, name string) (kind, left string
 	return kind, left, writeBack(file, work, grows)
 }
 
-var errGrowInGuest = errors.New("it must be grown inside the virtual machine")
+var errGrowInGuest = errors.New("the volume must be grown inside the virtual machine")
 
 func readGroupFile(path string) (*Group, error) {
 	file, err := os.Open(path)

@@ -36,14 +36,14 @@ func (l *Layout) Notes(grown Part) (notes []string) {
 	if role := servicePartitions[grown.Type]; role != "" {
 		note := fmt.Sprintf("the new space goes to partition %d, which is %s", grown.Number, role)
 		if meant, ok := l.largestData(); ok {
-			note += fmt.Sprintf("; you probably meant partition %d, which can only grow after a partition editor has moved the partitions after it",
+			note += fmt.Sprintf("; you probably meant partition %d. To grow that one, first move the partitions behind it with a partition editor",
 				meant.Number)
 		}
 		notes = append(notes, note)
 	}
 	if unused := storage.Bytes(l.Unused()); unused > 0 {
 		next := slices.IndexFunc(l.Parts, func(p Part) bool { return !p.Extended && p.Start >= grown.End() })
-		reason := "an MBR cannot address that space"
+		reason := "an MBR partition table cannot address that space"
 		if next >= 0 {
 			reason = fmt.Sprintf(
 				"partition %d can only grow up to the start of partition %d; first move that partition to the end of the disk with a partition editor",

@@ -41,7 +41,7 @@ func readLayout(file io.ReaderAt, head []byte) (layout, error) {
 	}
 	features := make([]byte, 8)
 	if _, err := file.ReadAt(features, atFeatures); err != nil {
-		return l, fmt.Errorf("read the features at byte %d: %w", atFeatures, err)
+		return l, fmt.Errorf("read the qcow2 feature flags at byte %d: %w", atFeatures, err)
 	}
 	l.corrupt = be.Uint64(features)&corrupt != 0
 	if be.Uint64(features)&extendedEntries != 0 {
@@ -74,7 +74,7 @@ func (d *Disk) Check(limit int) ([]string, error) {
 		c.found = append(c.found, "QEMU has marked the image as corrupt: repair a copy of it with `qemu-img check -r all`")
 	}
 	if len(first) < 8*c.l1Size {
-		c.found = append(c.found, fmt.Sprintf("the L1 table at byte %d extends beyond the file's %d bytes: the file is truncated",
+		c.found = append(c.found, fmt.Sprintf("the qcow2 L1 table at byte %d extends beyond the file's %d bytes: the file is truncated",
 			c.l1Offset, c.length))
 	}
 	for n := 0; (n+1)*8 <= len(first) && len(c.found) < limit && c.err == nil; n++ {
@@ -128,7 +128,7 @@ func (c *checker) decompress(field, at, size int64) {
 		return
 	}
 	if _, err := io.CopyN(io.Discard, flate.NewReader(bytes.NewReader(data)), c.cluster()); err != nil {
-		c.found = append(c.found, fmt.Sprintf("the cluster at byte %d (entry of the L2 table at byte %d) cannot be decompressed: %v",
+		c.found = append(c.found, fmt.Sprintf("the qcow2 cluster at byte %d (entry of the L2 table at byte %d) cannot be decompressed: %v",
 			at, field, err))
 	}
 }
@@ -136,7 +136,7 @@ func (c *checker) decompress(field, at, size int64) {
 // checkAligned reports an entry that does not name the start of a cluster.
 func (c *checker) checkAligned(table string, field, at int64) bool {
 	if at%c.cluster() != 0 {
-		c.found = append(c.found, fmt.Sprintf("the entry of %s at byte %d points to byte %d, which is not the start of a cluster",
+		c.found = append(c.found, fmt.Sprintf("the qcow2 entry of %s at byte %d points to byte %d, which is not the start of a cluster",
 			table, field, at))
 	}
 	return at%c.cluster() == 0
@@ -147,7 +147,8 @@ func (c *checker) checkInFile(table string, field, at, size int64) bool {
 	if at+size-c.length < c.cluster() {
 		return true
 	}
-	c.found = append(c.found, fmt.Sprintf("the entry of %s at byte %d points to byte %d, but the file has only %d bytes: it is truncated",
+	c.found = append(c.found, fmt.Sprintf("the qcow2 entry of %s at byte %d points to byte %d, but the file has only %d bytes: it is "+
+		"truncated",
 		table, field, at, c.length))
 	return false
 }

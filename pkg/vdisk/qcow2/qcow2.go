@@ -65,13 +65,14 @@ func Open(file File, length ...int64) (*Disk, error) {
 			atBacking)
 	}
 	if bits := be.Uint32(head[atClusters:]); bits < 9 || bits > 21 {
-		return nil, fault.New(fault.Invalid, "cluster size at byte %d is 2^%d: it must be from 2^9 to 2^21", atClusters, bits)
+		return nil, fault.New(fault.Invalid, "the qcow2 cluster size (header byte %d) is 2^%d, but must be from 2^9 to 2^21", atClusters, bits)
 	}
 	if l1 := be.Uint32(head[atL1Size:]); l1 > maxL1 {
-		return nil, fault.New(fault.Invalid, "size of the L1 table at byte %d is %d entries: at most %d are supported", atL1Size, l1, maxL1)
+		return nil, fault.New(fault.Invalid, "the qcow2 L1 table size (header byte %d) is %d entries, but at most %d are supported",
+			atL1Size, l1, maxL1)
 	}
 	if disk := be.Uint64(head[atSize:]); disk == 0 || disk > 1<<60 || disk%512 != 0 {
-		return nil, fault.New(fault.Invalid, "disk size at byte %d is %d: it must be a positive multiple of 512", atSize, disk)
+		return nil, fault.New(fault.Invalid, "the qcow2 disk size (header byte %d) is %d, but must be a positive multiple of 512", atSize, disk)
 	}
 	tables, err := readLayout(file, head)
 	if err != nil {
@@ -91,7 +92,7 @@ func Open(file File, length ...int64) (*Disk, error) {
 func fileSize(file File, given []int64) (int64, error) {
 	switch {
 	case len(given) > 1:
-		return 0, fault.New(fault.Invalid, "%d lengths were given for one file", len(given))
+		return 0, fault.New(fault.Invalid, "internal error: %d file lengths were given for one qcow2 file", len(given))
 	case len(given) == 1:
 		return given[0], nil
 	}

@@ -18,8 +18,8 @@ func (i *Image) Check(limit int) (damage, counts []string) {
 		c.entry(n, entry)
 	}
 	if above > 0 || used != i.Allocated {
-		counts = append(counts, fmt.Sprintf("number of allocated blocks at byte %#x is %d, but the block map has %d entries in use, "+
-			"and %d of them point beyond that number",
+		counts = append(counts, fmt.Sprintf("the VDI header (byte %#x) lists %d allocated blocks, but the block map has %d entries in use, and "+
+			"%d of them point beyond that number",
 			atAllocated, i.Allocated, used, above))
 	}
 	return c.found, counts
@@ -42,12 +42,12 @@ func (c *checker) entry(n int, entry uint32) {
 	at := int64(c.MapOffset) + 4*int64(n)
 	size := min(int64(c.BlockSize), c.Size()-int64(n)*int64(c.BlockSize))
 	if end := c.blockAt(entry) + size; end > c.length {
-		c.report("block map at byte %d: block %d points to file block %d, which ends at byte %d, but the file has only %d bytes",
+		c.report("the VDI block map at byte %d: block %d points to file block %d, which ends at byte %d, but the file has only %d bytes",
 			at, n, entry, end, c.length)
 		return
 	}
 	if c.taken[entry/64]&(1<<(entry%64)) != 0 {
-		c.report("block map at byte %d: block %d points to file block %d, which is already used by another block", at, n, entry)
+		c.report("the VDI block map at byte %d: block %d points to file block %d, which is already used by another block", at, n, entry)
 	}
 	c.taken[entry/64] |= 1 << (entry % 64)
 }

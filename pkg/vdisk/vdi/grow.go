@@ -85,7 +85,8 @@ func (g *growth) target(size int64) (*Header, error) {
 	h := g.h
 	switch {
 	case h.Type != Dynamic && h.Type != Fixed:
-		return nil, fault.New(fault.Unsupported, "a differencing image cannot grow in place: convert it to a standalone image with --size")
+		return nil, fault.New(fault.Unsupported,
+			"a differencing image cannot grow in place: convert it to a standalone image with `holdfast image convert` and --size")
 	case size%512 != 0:
 		return nil, fault.New(fault.Invalid, "%d bytes is not a multiple of the sector size 512", size)
 	case size < int64(h.Size):
@@ -95,7 +96,7 @@ func (g *growth) target(size int64) (*Header, error) {
 	}
 	if h.DataOffset%512 != 0 {
 		return nil, fault.New(fault.Unsupported,
-			"offset of the data at byte %#x is %d, not a multiple of 512: use `holdfast image convert` with --size", atData, h.DataOffset)
+			"the VDI data offset at byte %#x is %d, not a multiple of 512: use `holdfast image convert` with --size", atData, h.DataOffset)
 	}
 	if damage, _ := (&Image{Header: *h, length: g.length, blocks: g.blocks}).Check(1); len(damage) > 0 {
 		return nil, fault.New(fault.Precondition, "the image is damaged, and growing it might make that worse: %s", damage[0])
@@ -128,7 +129,8 @@ func (g *growth) freeMapSpace(to *Header) error {
 	count := (4*int64(to.Blocks) + size - 1) / size
 	begin := int64(g.h.DataOffset) + count*size
 	if begin > math.MaxUint32 {
-		return fault.New(fault.Range, "a map of %d blocks would end at byte %d, but the data must start within the first 4 GiB", to.Blocks, begin)
+		return fault.New(fault.Range, "a VDI block map of %d blocks would end at byte %d, but the data must start within the first 4 GiB",
+			to.Blocks, begin)
 	}
 	next, err := g.moveFirst(uint32(count))
 	if err != nil {

@@ -110,7 +110,8 @@ func parse(sector []byte, length int64) (*Header, error) {
 	}
 	le := binary.LittleEndian
 	if got := le.Uint32(sector[SignatureOffset:]); got != Signature {
-		return nil, fault.New(fault.Invalid, "signature at byte %d is %#x, not a VDI's %#x", SignatureOffset, got, Signature)
+		return nil, fault.New(fault.Invalid, "this is not a VDI file: the signature at byte %d is %#x, expected %#x",
+			SignatureOffset, got, Signature)
 	}
 	h := &Header{
 		Version: le.Uint32(sector[0x44:]), Type: le.Uint32(sector[atType:]), Flags: le.Uint32(sector[0x50:]),
@@ -131,9 +132,11 @@ func (h *Header) check(length int64) error {
 	}
 	switch {
 	case h.Version>>16 != 1 || h.Version == 0x00010000:
-		return fault.New(fault.Unsupported, "version at byte 0x44 is %d.%d: only 1.1 is supported", h.Version>>16, h.Version&0xffff)
+		return fault.New(fault.Unsupported, "the VDI header's version at byte 0x44 is %d.%d: only 1.1 is supported",
+			h.Version>>16, h.Version&0xffff)
 	case h.Type != Dynamic && h.Type != Fixed && h.Type != Differencing:
-		return fault.New(fault.Unsupported, "type at byte %#x is %d: only dynamic (%d), fixed (%d) and differencing (%d) images are supported",
+		return fault.New(fault.Unsupported,
+			"the VDI header's type at byte %#x is %d: only dynamic (%d), fixed (%d) and differencing (%d) images are supported",
 			atType, h.Type, Dynamic, Fixed, Differencing)
 	case h.BlockSize < 512 || h.BlockSize > 256<<20 || h.BlockSize&(h.BlockSize-1) != 0:
 		return invalid("block size", atBlockSize, "is %d: it must be a power of two from 512 to 256 MiB", h.BlockSize)
@@ -152,7 +155,8 @@ func (h *Header) check(length int64) error {
 		return invalid("offset of the data", atData, "is %d, which overlaps the map of %d blocks at offset %d",
 			h.DataOffset, h.Blocks, h.MapOffset)
 	case 4*int64(h.Blocks) > maxMap:
-		return fault.New(fault.Unsupported, "number of blocks at byte %#x is %d: at most %d are supported", atBlocks, h.Blocks, maxMap/4)
+		return fault.New(fault.Unsupported, "the VDI header's number of blocks at byte %#x is %d: at most %d are supported",
+			atBlocks, h.Blocks, maxMap/4)
 	case h.mapEnd() > length:
 		return fault.New(fault.Invalid,
 			"the file is truncated: it ends at byte %d, but the block map extends to byte %d (the block count at byte %#x is %d)",

@@ -50,7 +50,7 @@ func (c *checker) run() {
 		}
 		table, err := c.s.tables.at(sector)
 		if err != nil {
-			c.report("entry %d of the grain directory: %v", n, err)
+			c.report("entry %d of the VMDK grain directory: %v", n, err)
 			continue
 		}
 		c.copies(n, sector, table)
@@ -70,11 +70,11 @@ func (c *checker) copies(n int, sector uint32, table []uint32) {
 	}
 	other, err := readTable(c.s.file, int64(c.s.redundant[n])*SectorSize, len(table), "a redundant grain table")
 	if err != nil {
-		c.report("entry %d of the redundant grain directory: %v", n, err)
+		c.report("entry %d of the VMDK's redundant grain directory: %v", n, err)
 		return
 	}
 	if !slices.Equal(table, other) {
-		c.report("the grain table at byte %d and its copy at byte %d differ", int64(sector)*SectorSize, int64(c.s.redundant[n])*SectorSize)
+		c.report("the VMDK grain table at byte %d and its copy at byte %d differ", int64(sector)*SectorSize, int64(c.s.redundant[n])*SectorSize)
 	}
 }
 
@@ -88,18 +88,19 @@ func (c *checker) entry(number int64, entry uint32, field, unit int64) {
 		end = at + markerSize
 	}
 	if at < c.s.metadata || end > c.s.length {
-		c.report("the grain table entry at byte %d places grain %d at byte %d, but the file has only %d bytes", field, number, at, c.s.length)
+		c.report("the VMDK grain table entry at byte %d places grain %d at byte %d, but the file has only %d bytes",
+			field, number, at, c.s.length)
 		return
 	}
 	slot := at / unit
 	if c.taken[slot/64]&(1<<(slot%64)) != 0 {
-		c.report("the grain table entry at byte %d places grain %d at byte %d, which another grain also uses", field, number, at)
+		c.report("the VMDK grain table entry at byte %d places grain %d at byte %d, which another grain also uses", field, number, at)
 	}
 	c.taken[slot/64] |= 1 << (slot % 64)
 	if c.s.deflated {
 		g := grain{c.s, number, at}
 		if err := g.verify(); err != nil {
-			c.report("the grain table entry at byte %d: %v", field, err)
+			c.report("the VMDK grain table entry at byte %d: %v", field, err)
 		}
 	}
 }

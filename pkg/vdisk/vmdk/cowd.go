@@ -22,15 +22,17 @@ func openCOWD(file File, length int64) (*sparse, error) {
 	version, capacity, grain := le.Uint32(head[4:]), int64(le.Uint32(head[12:])), int64(le.Uint32(head[16:]))
 	directory, tablesGiven := int64(le.Uint32(head[20:])), int64(le.Uint32(head[24:]))
 	if version != 1 {
-		return nil, fault.New(fault.Unsupported, "version at byte 4 is %d: only 1 is supported", version)
+		return nil, fault.New(fault.Unsupported, "the vmfsSparse header's version at byte 4 is %d: only 1 is supported", version)
 	}
 	if grain < 1 || grain > 2048 || grain&(grain-1) != 0 {
-		return nil, fault.New(fault.Invalid, "grain size at byte 16 is %d sectors: it must be a power of two up to 2048", grain)
+		return nil, fault.New(fault.Invalid, "the vmfsSparse header's grain size at byte 16 is %d sectors: it must be a power of two up to 2048",
+			grain)
 	}
 	covered := grain * cowdEntries
 	needed := (capacity + covered - 1) / covered
 	if capacity == 0 || tablesGiven < needed {
-		return nil, fault.New(fault.Invalid, "capacity at byte 12 is %d sectors and the table count at byte 24 is %d: %d tables would be needed",
+		return nil, fault.New(fault.Invalid,
+			"the vmfsSparse header's capacity at byte 12 is %d sectors and the table count at byte 24 is %d: %d tables would be needed",
 			capacity, tablesGiven, needed)
 	}
 	s := &sparse{
@@ -38,7 +40,8 @@ func openCOWD(file File, length int64) (*sparse, error) {
 		metadata: SectorSize, tables: tables{file: file, entries: cowdEntries},
 	}
 	if directory == 0 || directory > length/SectorSize {
-		return nil, fault.New(fault.Invalid, "grain directory at byte 20 is at sector %d, but the file has only %d sectors",
+		return nil, fault.New(fault.Invalid,
+			"the vmfsSparse header's grain directory at byte 20 is at sector %d, but the file has only %d sectors",
 			directory, length/SectorSize)
 	}
 	s.directory, err = readTable(file, directory*SectorSize, int(needed), "the grain directory (its sector is at byte 20 of the header)")

@@ -55,7 +55,7 @@ func parseDescriptor(text []byte) (*Descriptor, error) {
 		text = text[:end]
 	}
 	if len(text) > maxDescriptor {
-		return nil, fault.New(fault.Invalid, "the descriptor has %d bytes, and at most %d are supported", len(text), maxDescriptor)
+		return nil, fault.New(fault.Invalid, "the VMDK descriptor has %d bytes, and at most %d are supported", len(text), maxDescriptor)
 	}
 	text = withLineFeeds(text)
 	d := &Descriptor{ParentCID: noParent, Settings: map[string]string{}, text: bytes.Clone(text)}
@@ -68,14 +68,14 @@ func parseDescriptor(text []byte) (*Descriptor, error) {
 			continue
 		}
 		if err := d.line(line, &charset); err != nil {
-			return nil, fmt.Errorf("line %d of the descriptor: %w", number, err)
+			return nil, fmt.Errorf("line %d of the VMDK descriptor: %w", number, err)
 		}
 	}
 	if err := lines.Err(); err != nil {
 		return nil, fault.New(fault.Invalid, "read the descriptor: %v", err)
 	}
 	if d.CreateType == "" || len(d.Extents) == 0 {
-		return nil, fault.New(fault.Invalid, "the descriptor has no createType or no extent: it is truncated, or is not a descriptor")
+		return nil, fault.New(fault.Invalid, "the VMDK descriptor has no createType or no extent: it is truncated, or is not a descriptor")
 	}
 	return d, d.decode(charset)
 }
@@ -94,7 +94,7 @@ func (d *Descriptor) line(line string, charset *string) error {
 	}
 	key, value, found := strings.Cut(line, "=")
 	if !found {
-		return fault.New(fault.Invalid, "%q is neither an extent nor a setting", line)
+		return fault.New(fault.Invalid, "the VMDK descriptor line %q is neither an extent nor a setting", line)
 	}
 	key, value = strings.TrimSpace(key), strings.Trim(strings.TrimSpace(value), `"`)
 	var err error
@@ -122,7 +122,7 @@ func (d *Descriptor) line(line string, charset *string) error {
 func parseCID(value string) (uint32, error) {
 	n, err := strconv.ParseUint(value, 16, 32)
 	if err != nil {
-		return 0, fault.New(fault.Invalid, "content id %q is not a 32-bit hexadecimal number", value)
+		return 0, fault.New(fault.Invalid, "the VMDK content id %q is not a 32-bit hexadecimal number", value)
 	}
 	return uint32(n), nil
 }
@@ -142,10 +142,10 @@ func (d *Descriptor) extent(match []string) error {
 		}
 	}
 	if e.Type != "ZERO" && e.File == "" {
-		return fault.New(fault.Invalid, "the extent of type %s has no file name", e.Type)
+		return fault.New(fault.Invalid, "the VMDK extent of type %s has no file name", e.Type)
 	}
 	if len(d.Extents) >= maxExtents {
-		return fault.New(fault.Invalid, "there are more than %d extents", maxExtents)
+		return fault.New(fault.Invalid, "the VMDK descriptor lists more than %d extents", maxExtents)
 	}
 	d.Extents = append(d.Extents, e)
 	return nil
@@ -160,7 +160,7 @@ const maxSectors = 1 << 50
 func sectors(text string) (int64, error) {
 	n, err := strconv.ParseInt(text, 10, 64)
 	if err != nil || n > maxSectors {
-		return 0, fault.New(fault.Invalid, "sector count %s is invalid or greater than %d", text, int64(maxSectors))
+		return 0, fault.New(fault.Invalid, "the extent's sector count %s is invalid or greater than %d", text, int64(maxSectors))
 	}
 	return n, nil
 }

@@ -57,7 +57,7 @@ func Open(file File, length int64, beside Beside) (*Disk, error) {
 	case bytes.HasPrefix(head, []byte("KDMV")):
 		return openHosted(file, length)
 	case bytes.HasPrefix(head, []byte("COWD")):
-		return nil, fault.New(fault.Invalid, "this is one extent of a disk: use the descriptor, the small text file that refers to it")
+		return nil, fault.New(fault.Invalid, "this file is only one extent of a VMDK: use the descriptor, the small text file that refers to it")
 	case !IsDescriptor(head):
 		return nil, fault.New(fault.Invalid, "this is not a VMDK: it does not start with the signature KDMV or with %q", "# Disk DescriptorFile")
 	}
@@ -71,10 +71,10 @@ func openHosted(file File, length int64) (*Disk, error) {
 		return nil, err
 	}
 	if h.Descriptor == 0 || h.DescriptorSize == 0 {
-		return nil, fault.New(fault.Invalid, "this is one extent of a disk: use the descriptor, the small text file that refers to it")
+		return nil, fault.New(fault.Invalid, "this file is only one extent of a VMDK: use the descriptor, the small text file that refers to it")
 	}
 	if h.Capacity == 0 {
-		return nil, fault.New(fault.Invalid, "capacity at byte %d is 0", atCapacity)
+		return nil, fault.New(fault.Invalid, "the VMDK header's capacity at byte %d is 0", atCapacity)
 	}
 	text, err := readAll(file, h.Descriptor*SectorSize, h.DescriptorSize*SectorSize, "the descriptor (its sector is at byte 28 of the header)")
 	if err != nil {
@@ -85,7 +85,7 @@ func openHosted(file File, length int64) (*Disk, error) {
 		return nil, err
 	}
 	if len(d.Extents) != 1 {
-		return nil, fault.New(fault.Unsupported, "the descriptor in a sparse file lists %d extents: only one is supported", len(d.Extents))
+		return nil, fault.New(fault.Unsupported, "the VMDK descriptor in a sparse file lists %d extents: only one is supported", len(d.Extents))
 	}
 	if h.Redundant != 0 && h.Flags&flagRedundant != 0 && h.Redundant != directoryEnd {
 		s.redundant, err = readDirectory(file, length, h, h.Redundant, "the redundant grain directory (its sector is at byte 48 of the header)")
@@ -122,7 +122,7 @@ func openDescribed(file File, length int64, beside Beside) (*Disk, error) {
 func (d *Disk) add(e Extent, beside Beside) error {
 	size := e.Sectors * SectorSize
 	if e.Sectors > maxSectors-d.size/SectorSize {
-		return fault.New(fault.Invalid, "the extents together have more than %d sectors", int64(maxSectors))
+		return fault.New(fault.Invalid, "the VMDK extents together have more than %d sectors", int64(maxSectors))
 	}
 	opened, err := d.openExtent(e, size, beside)
 	if err != nil {
@@ -136,7 +136,7 @@ func (d *Disk) add(e Extent, beside Beside) error {
 func (d *Disk) openExtent(e Extent, size int64, beside Beside) (content.Disk, error) {
 	switch {
 	case e.Access == "NOACCESS":
-		return nil, fault.New(fault.Unsupported, "the extent's access mode is NOACCESS: it cannot be read")
+		return nil, fault.New(fault.Unsupported, "the VMDK extent's access mode is NOACCESS: it cannot be read")
 	case e.Type == "ZERO":
 		return zeroExtent(size), nil
 	case e.Type == "FLAT" || e.Type == "VMFS":
@@ -209,7 +209,7 @@ func openMember(e Extent, file *os.File, length, size int64) (content.Disk, erro
 		return nil, err
 	}
 	if s.capacity < size {
-		return nil, fault.New(fault.Invalid, "the descriptor specifies %d bytes, but the file's capacity is %d", size, s.capacity)
+		return nil, fault.New(fault.Invalid, "the VMDK descriptor specifies %d bytes, but the file's capacity is %d", size, s.capacity)
 	}
 	return content.Resized(s, size), nil
 }

@@ -72,16 +72,18 @@ func (g *grain) ReadAt(p []byte, off int64) (int, error) {
 func (g *grain) inflate(i *inflater, plain []byte) error {
 	var marker [markerSize]byte
 	if _, err := g.of.file.ReadAt(marker[:], g.at); err != nil {
-		return fmt.Errorf("read the marker at byte %d: %w", g.at, err)
+		return fmt.Errorf("read the VMDK grain marker at byte %d: %w", g.at, err)
 	}
 	le := binary.LittleEndian
 	if got, want := le.Uint64(marker[:]), uint64(g.number*g.of.grain/SectorSize); got != want {
-		return fault.New(fault.Invalid, "the marker at byte %d is for sector %d of the disk, not %d: the table that points to it is damaged",
+		return fault.New(fault.Invalid,
+			"the VMDK grain marker at byte %d is for sector %d of the disk, not %d: the table that points to it is damaged",
 			g.at, got, want)
 	}
 	size := int64(le.Uint32(marker[8:]))
 	if most := 2*g.of.grain + SectorSize; size == 0 || size > most || g.at+markerSize+size > g.of.length {
-		return fault.New(fault.Invalid, "the marker at byte %d specifies %d bytes: a grain must have 1 to %d bytes, and the file ends at byte %d",
+		return fault.New(fault.Invalid,
+			"the VMDK grain marker at byte %d specifies %d bytes: a grain must have 1 to %d bytes, and the file ends at byte %d",
 			g.at, size, most, g.of.length)
 	}
 	if int64(cap(i.packed)) < size {
@@ -92,7 +94,7 @@ func (g *grain) inflate(i *inflater, plain []byte) error {
 		return fmt.Errorf("read %d bytes at byte %d: %w", size, g.at+markerSize, err)
 	}
 	if err := i.expand(packed, plain); err != nil {
-		return fault.New(fault.Invalid, "grain %d at byte %d cannot be decompressed: %v", g.number, g.at, err)
+		return fault.New(fault.Invalid, "VMDK grain %d at byte %d cannot be decompressed: %v", g.number, g.at, err)
 	}
 	return nil
 }

@@ -106,7 +106,8 @@ func (g *growth) check() error {
 			g.d.CreateType)
 	}
 	if g.d.HasParent() {
-		return fault.New(fault.Unsupported, "a snapshot cannot grow in place: convert it to a standalone disk with --size")
+		return fault.New(fault.Unsupported,
+			"a snapshot cannot grow in place: convert it to a standalone disk with `holdfast image convert` and --size")
 	}
 	if err := g.checkLastTable(); err != nil {
 		return err
@@ -134,7 +135,7 @@ func (g *growth) checkLastTable() error {
 	}
 	for n := grains % entries; n < entries; n++ {
 		if table[n] != 0 {
-			return fault.New(fault.Precondition, "the grain table entry at byte %d refers to a grain beyond the end of the disk",
+			return fault.New(fault.Precondition, "the VMDK grain table entry at byte %d refers to a grain beyond the end of the disk",
 				int64(g.s.directory[last])*SectorSize+4*n)
 		}
 	}
@@ -148,7 +149,7 @@ func (g *growth) checkNoOverlap() error {
 	hits := func(sector, length int64) error {
 		for _, at := range []int64{descriptorHome, g.h.Descriptor} {
 			if sector != 0 && sector < at+g.h.DescriptorSize && sector+length > at {
-				return fault.New(fault.Precondition, "the descriptor, at byte %d, and the metadata at byte %d overlap",
+				return fault.New(fault.Precondition, "the VMDK descriptor, at byte %d, and the metadata at byte %d overlap",
 					at*SectorSize, sector*SectorSize)
 			}
 		}
@@ -186,7 +187,7 @@ func (g *growth) run(size int64) error {
 	}
 	text := g.d.Resized(size)
 	if int64(len(text)) > g.h.DescriptorSize*SectorSize {
-		return fault.New(fault.Unsupported, "the descriptor has no space left to record the larger size")
+		return fault.New(fault.Unsupported, "the VMDK descriptor has no space left to record the larger size")
 	}
 	padded := make([]byte, g.h.DescriptorSize*SectorSize)
 	copy(padded, text)

@@ -86,7 +86,7 @@ func parseHeader(sector []byte) (*header, error) {
 	}
 	le := binary.LittleEndian
 	if got := le.Uint32(sector); got != magicSparse {
-		return nil, fault.New(fault.Invalid, "signature at byte 0 is %#x, not %#x", got, magicSparse)
+		return nil, fault.New(fault.Invalid, "the VMDK header's signature at byte 0 is %#x, not %#x", got, magicSparse)
 	}
 	long := func(at int) int64 { return int64(le.Uint64(sector[at:])) }
 	h := &header{
@@ -104,7 +104,7 @@ func (h *header) check() error {
 	}
 	switch {
 	case h.Version < 1 || h.Version > 3:
-		return fault.New(fault.Unsupported, "version at byte %d is %d: 1 to 3 are supported", atVersion, h.Version)
+		return fault.New(fault.Unsupported, "the VMDK header's version at byte %d is %d: 1 to 3 are supported", atVersion, h.Version)
 	case h.Flags&flagNewline != 0 && string(h.raw[atNewlines:atNewlines+4]) != "\n \r\n":
 		return invalid("line ends", atNewlines, "are %q: the file was corrupted by a text-mode transfer", h.raw[atNewlines:atNewlines+4])
 	case h.Grain < 8 || h.Grain > 2048 || h.Grain&(h.Grain-1) != 0:
@@ -117,9 +117,10 @@ func (h *header) check() error {
 		return invalid("descriptor", atDescriptor, "is %d sectors at sector %d: at most %d are supported",
 			uint64(h.DescriptorSize), uint64(h.Descriptor), maxDescriptor/SectorSize)
 	case h.deflated() && h.Compression != deflate:
-		return fault.New(fault.Unsupported, "compression at byte %d is %d: only 1 (deflate) is supported", atCompress, h.Compression)
+		return fault.New(fault.Unsupported, "the VMDK header's compression at byte %d is %d: only 1 (deflate) is supported",
+			atCompress, h.Compression)
 	case h.tables()*4 > maxDirectory:
-		return fault.New(fault.Unsupported, "capacity at byte %d is %d sectors, which needs too many grain tables (%d)",
+		return fault.New(fault.Unsupported, "the VMDK header's capacity at byte %d is %d sectors, which needs too many grain tables (%d)",
 			atCapacity, h.Capacity, h.tables())
 	}
 	return nil

@@ -86,17 +86,17 @@ func footer(file io.ReaderAt, length int64, first *header) (*header, error) {
 	}
 	le := binary.LittleEndian
 	if le.Uint32(raw[8:]) != 0 || le.Uint32(raw[12:]) != markerFooter {
-		return nil, fault.New(fault.Invalid, "no footer marker at byte %d: the file is truncated, or data was appended to it", at)
+		return nil, fault.New(fault.Invalid, "no VMDK footer marker at byte %d: the file is truncated, or data was appended to it", at)
 	}
 	h, err := parseHeader(raw[SectorSize : 2*SectorSize])
 	if err != nil {
 		return nil, fault.New(fault.Invalid, "footer at byte %d: %v", at+SectorSize, err)
 	}
 	if h.Directory == directoryEnd {
-		return nil, fault.New(fault.Invalid, "the footer at byte %d has no directory", at+SectorSize)
+		return nil, fault.New(fault.Invalid, "the VMDK footer at byte %d has no grain directory", at+SectorSize)
 	}
 	if h.Capacity != first.Capacity || h.Grain != first.Grain || h.Entries != first.Entries {
-		return nil, fault.New(fault.Invalid, "footer at byte %d: capacity, grain size or table size differs from the header", at+SectorSize)
+		return nil, fault.New(fault.Invalid, "VMDK footer at byte %d: capacity, grain size or table size differs from the header", at+SectorSize)
 	}
 	return h, nil
 }
@@ -147,7 +147,7 @@ func (s *sparse) Piece(off int64) (content.Span, io.ReaderAt, error) {
 	}
 	if at < s.metadata || end > s.length {
 		return span, nil, fault.New(fault.Invalid,
-			"the grain table entry at byte %d places grain %d at byte %d, but the file has only %d bytes: it is truncated or damaged",
+			"the VMDK grain table entry at byte %d places grain %d at byte %d, but the file has only %d bytes: it is truncated or damaged",
 			field, number, at, s.length)
 	}
 	if s.deflated {

@@ -38,7 +38,7 @@ func NewStream(out io.WriterAt, size int64, name string, cid uint32) (*Stream, e
 	}
 	text := describe("streamOptimized", "SPARSE", name, size, cid)
 	if len(text) > descriptorSectors*SectorSize {
-		return nil, fault.New(fault.Invalid, "the name %q is too long for the descriptor", name)
+		return nil, fault.New(fault.Invalid, "the name %q is too long for the VMDK descriptor", name)
 	}
 	head := make([]byte, grainBytes)
 	copy(head, h.sector())

@@ -60,7 +60,7 @@ func NewSparse(out io.WriterAt, size int64, name string, cid uint32) (*Sparse, e
 	}
 	text := describe("monolithicSparse", "SPARSE", name, size, cid)
 	if len(text) > descriptorSectors*SectorSize {
-		return nil, fault.New(fault.Invalid, "the name %q is too long for the descriptor", name)
+		return nil, fault.New(fault.Invalid, "the name %q is too long for the VMDK descriptor", name)
 	}
 	if _, err := out.WriteAt(text, SectorSize); err != nil {
 		return nil, err
