@@ -50,13 +50,13 @@ spec:
       annotations:
         fix: '{{ if eq $labels.code "HF-POOL-FULL" }}1. Delete unneeded volumes and
           snapshots: `holdfast volume delete NAME`. 2. If you need all volumes, delete
-          files on an RBD volume; `rm` blocks. 3. In another terminal run `holdfast
-          volume reclaim NAME --full`. It lets clients write for a while, so that
-          `rm` finishes. It then reclaims the space and restores the full ratio. 4.
-          If an OSD is too full for that, or nothing can be deleted, add a disk: `holdfast
-          osd prepare DISK --yes`.{{ else if eq $labels.code "HF-HOST-FULL" }}Free
-          some space on this file system now. If daemons have exited, run `holdfast
-          up` afterwards.{{ end }}'
+          files on an RBD volume; `rm` will hang until the next step. 3. In another
+          terminal, run `holdfast volume reclaim NAME --full`. This allows writes
+          for a while so that `rm` finishes, then reclaims the space and restores
+          the full ratio. 4. If an OSD is too full for that, or nothing can be deleted,
+          add a disk: `holdfast osd prepare DISK --yes`.{{ else if eq $labels.code
+          "HF-HOST-FULL" }}Free some space on this file system now. If daemons have
+          exited, run `holdfast up` afterwards.{{ end }}'
         impact: '{{ if eq $labels.code "HF-POOL-FULL" }}Writes fail or block. Reads
           work, and volumes can be deleted. Deleting a file and trimming a file system
           are writes, so they block too.{{ else if eq $labels.code "HF-HOST-FULL"
@@ -73,13 +73,13 @@ spec:
         severity: critical
     - alert: HoldfastStorageDown
       annotations:
-        fix: '{{ if eq $labels.code "HF-STACK-DOWN" }}Put the missing disks back.
+        fix: '{{ if eq $labels.code "HF-STACK-DOWN" }}Reconnect the missing disks.
           Then run `holdfast plan activate NAME`, or restart the agent.{{ else if
-          eq $labels.code "HF-ARRAY-DOWN" }}Put the missing disks back, then run `holdfast
-          plan activate STACK`.{{ else if eq $labels.code "HF-VOLUME-DOWN" }}Stop
-          the processes that use the mount point: the volume is then reattached automatically.
-          Otherwise run `holdfast volume mount NAME PATH`. If you no longer need the
-          mount, run `holdfast volume umount NAME`.{{ end }}'
+          eq $labels.code "HF-ARRAY-DOWN" }}Reconnect the missing disks, then run
+          `holdfast plan activate STACK`.{{ else if eq $labels.code "HF-VOLUME-DOWN"
+          }}Stop the processes that use the mount point; the volume is then reattached
+          automatically. If it is not, run `holdfast volume mount NAME PATH`. If you
+          no longer need the mount, run `holdfast volume umount NAME`.{{ end }}'
         impact: '{{ if eq $labels.code "HF-STACK-DOWN" }}The stack''s volume and file
           system cannot be used. The data is on the disks and is not modified.{{ else
           if eq $labels.code "HF-ARRAY-DOWN" }}If one array is missing, the stack''s
@@ -163,24 +163,24 @@ spec:
     - alert: HoldfastDiskFailing
       annotations:
         fix: '{{ if eq $labels.code "HF-DISK-FAILING" }}Replace the disk while it
-          still works, and leave it connected meanwhile: `holdfast plan grow STACK
-          --step replace:OLD=NEW`, or `holdfast osd replace ID DISK`. Holdfast has
-          already proposed a plan if the disk contains an OSD, or if it belongs to
-          a stack and a free disk is large enough: `holdfast plan list`.{{ else if
-          eq $labels.code "HF-DISK-GONE" }}Put the disk back; its arrays then copy
-          the missing data to it. If the disk is lost, run `holdfast plan grow STACK
-          --step replace:OLD=NEW`.{{ else if eq $labels.code "HF-OSD-DISK-DEAD" }}If
-          the disk was unplugged, plug it in again. Otherwise put a new disk in, find
-          it with `holdfast disks list`, and run `holdfast osd prepare NEWDISK --yes`.
-          When Ceph has copied the data, run `holdfast osd remove ID --yes` for the
-          dead OSD.{{ end }}'
+          still works, and keep it connected during the replacement. Check `holdfast
+          plan list` first: Holdfast proposes a plan for an OSD''s disk, and for a
+          stack''s disk if a large enough disk is free. Otherwise run `holdfast osd
+          replace ID DISK` for an OSD, or `holdfast plan grow STACK --step replace:OLD=NEW`
+          for a stack.{{ else if eq $labels.code "HF-DISK-GONE" }}Reconnect the disk;
+          its RAID arrays then resync it. If the disk is lost, run `holdfast plan
+          grow STACK --step replace:OLD=NEW`.{{ else if eq $labels.code "HF-OSD-DISK-DEAD"
+          }}If the disk was unplugged, plug it in again. Otherwise install a new disk,
+          find it with `holdfast disks list`, and run `holdfast osd prepare NEWDISK
+          --yes`. When Ceph has copied the data, run `holdfast osd remove ID --yes`
+          for the dead OSD.{{ end }}'
         impact: '{{ if eq $labels.code "HF-DISK-FAILING" }}The data on this disk is
-          in danger. A stack or a cluster with other copies keeps working, but survives
-          fewer further failures.{{ else if eq $labels.code "HF-DISK-GONE" }}If the
-          disk''s arrays can survive the loss, they keep running with less protection.{{
-          else if eq $labels.code "HF-OSD-DISK-DEAD" }}The copies on this disk are
-          missing. Ceph can replace them only if the cluster has another OSD for each
-          of them.{{ end }}'
+          in danger. If there are other copies, the storage stack or cluster keeps
+          working, but tolerates fewer additional failures.{{ else if eq $labels.code
+          "HF-DISK-GONE" }}If the disk''s arrays can survive the loss, they keep running
+          with less protection.{{ else if eq $labels.code "HF-OSD-DISK-DEAD" }}The
+          copies on this disk are missing. Ceph can rebuild them only if enough other
+          OSDs are available.{{ end }}'
         runbook_url: https://github.com/holdfast-storage/holdfast/blob/main/docs/runbooks.md#a-disk-dies
         summary: '{{ if eq $labels.code "HF-DISK-FAILING" }}A disk reports that it
           is failing (SMART), cannot read some of its data, or was removed from its
@@ -207,9 +207,10 @@ spec:
         impact: '{{ if eq $labels.code "HF-OSD-DOWN" }}The copies on this OSD are
           missing, so the data has less redundancy. Writes stop for data that has
           fewer copies left than min_size.{{ else if eq $labels.code "HF-MON-DOWN"
-          }}None now. If one more monitor fails, the cluster stops.{{ else if eq $labels.code
-          "HF-DAEMON-CRASHLOOP" }}You cannot rely on this daemon. The supervisor waits
-          longer before each restart, up to 30 s.{{ end }}'
+          }}There is no impact yet. If one more monitor fails, the cluster stops.{{
+          else if eq $labels.code "HF-DAEMON-CRASHLOOP" }}You cannot rely on this
+          daemon. The supervisor waits longer before each restart, up to 30 s.{{ end
+          }}'
         runbook_url: '{{ if eq $labels.code "HF-OSD-DOWN" }}https://github.com/holdfast-storage/holdfast/blob/main/docs/runbooks.md#a-disk-dies{{
           else if eq $labels.code "HF-MON-DOWN" }}https://github.com/holdfast-storage/holdfast/blob/main/docs/health-codes.md#hf-mon-down{{
           else if eq $labels.code "HF-DAEMON-CRASHLOOP" }}https://github.com/holdfast-storage/holdfast/blob/main/docs/health-codes.md#hf-daemon-crashloop{{
@@ -235,7 +236,7 @@ spec:
           Files that do not belong to the cluster also use this space.{{ end }}'
         impact: '{{ if eq $labels.code "HF-POOL-NEARFULL" }}Writes still work. At
           95 %, they stop for all pools.{{ else if eq $labels.code "HF-HOST-NEARFULL"
-          }}None yet. When no space is left, the OSDs stop.{{ end }}'
+          }}There is no impact yet. When no space is left, the OSDs stop.{{ end }}'
         runbook_url: https://github.com/holdfast-storage/holdfast/blob/main/docs/runbooks.md#the-cluster-is-full
         summary: '{{ if eq $labels.code "HF-POOL-NEARFULL" }}An OSD is more than 85
           % full. This affects every pool that has data on the OSD.{{ else if eq $labels.code
@@ -251,7 +252,7 @@ spec:
       annotations:
         fix: '{{ if eq $labels.code "HF-DATA-DEGRADED" }}Ceph copies the data automatically
           when the OSDs are up and have enough space.{{ else if eq $labels.code "HF-ARRAY-DEGRADED"
-          }}If the array is copying data, wait. Otherwise put the disk back or replace
+          }}If the array is resyncing, wait. Otherwise reconnect the disk, or replace
           it: `holdfast plan grow STACK --step replace:OLD=NEW`.{{ end }}'
         impact: '{{ if eq $labels.code "HF-DATA-DEGRADED" }}All data can be read and
           written. If an OSD fails now, fewer copies are left.{{ else if eq $labels.code
@@ -262,8 +263,8 @@ spec:
           end }}'
         summary: '{{ if eq $labels.code "HF-DATA-DEGRADED" }}Some objects have fewer
           copies than their pool requires, or have copies that still have to move.{{
-          else if eq $labels.code "HF-ARRAY-DEGRADED" }}An array is missing a disk,
-          or is copying data to a disk that was missing.{{ end }}'
+          else if eq $labels.code "HF-ARRAY-DEGRADED" }}A RAID array is missing a
+          disk, or is resyncing a disk that was missing.{{ end }}'
       expr: max by (cluster, instance, code) ({__name__=~"holdfast_(cluster|agent|coordinator)_check",code=~"HF-DATA-DEGRADED|HF-ARRAY-DEGRADED",ceph!="OBJECT_MISPLACED"})
         > 0
       for: 1h
@@ -271,19 +272,19 @@ spec:
         severity: warning
     - alert: HoldfastPlanStuck
       annotations:
-        fix: '{{ if eq $labels.code "HF-PLAN-STOPPED" }}Fix the cause that the message
-          names, then run `holdfast plan resume ID`. If the plan can never finish,
-          for example because the new disk has died, run `holdfast plan abandon ID`
-          and create a new plan.{{ else if eq $labels.code "HF-PLAN-WAITS" }}Fix the
-          cause: start OSDs that are down, or free some space. The cluster''s policy
-          sets how many copies may be missing (max_degraded_percent). If the plan
-          itself adds capacity to a nearly full cluster, mute the checks, and the
-          plan continues: `ceph health mute OSD_NEARFULL 1d --sticky` and `ceph health
-          mute POOL_NEARFULL 1d --sticky`.{{ end }}'
-        impact: '{{ if eq $labels.code "HF-PLAN-STOPPED" }}The data has the redundancy
-          that the plan shows for this step. The stack or OSD is between its old and
-          its planned state, and you cannot create another plan for it.{{ else if
-          eq $labels.code "HF-PLAN-WAITS" }}No further data moves. The plan continues
+        fix: '{{ if eq $labels.code "HF-PLAN-STOPPED" }}Fix the cause shown in the
+          status message, then run `holdfast plan resume ID`. If the plan can never
+          finish, for example because the new disk has died, run `holdfast plan abandon
+          ID` and create a new plan.{{ else if eq $labels.code "HF-PLAN-WAITS" }}Start
+          any OSDs that are down, or free some space. If the plan itself adds capacity
+          to a nearly full cluster, let it continue by muting two checks: `ceph health
+          mute OSD_NEARFULL 1d --sticky` and `ceph health mute POOL_NEARFULL 1d --sticky`.
+          The limit for missing copies is max_degraded_percent in the cluster''s policy.{{
+          end }}'
+        impact: '{{ if eq $labels.code "HF-PLAN-STOPPED" }}The storage stack or OSD
+          is only partly changed, and no other plan can be created for it. Its data
+          has the redundancy that the plan lists for the failed step.{{ else if eq
+          $labels.code "HF-PLAN-WAITS" }}No further data moves. The plan continues
           automatically when the cause is resolved.{{ end }}'
         runbook_url: https://github.com/holdfast-storage/holdfast/blob/main/docs/runbooks.md#a-plan-is-stuck
         summary: '{{ if eq $labels.code "HF-PLAN-STOPPED" }}An approved plan has stopped
@@ -310,21 +311,22 @@ spec:
         impact: '{{ if eq $labels.code "HF-COORDINATOR-NO-LEADER" }}No plan can be
           approved, and no further step starts. The data is not affected, and Ceph
           finishes the data movement that is in progress.{{ else if eq $labels.code
-          "HF-COORDINATOR-DOWN" }}None now. If one more coordinator of three fails,
-          or two more of five, the coordinators lose their quorum.{{ else if eq $labels.code
+          "HF-COORDINATOR-DOWN" }}There is no impact yet. The coordinators lose their
+          quorum if one more of three fails, or two more of five.{{ else if eq $labels.code
           "HF-BALANCER-ON" }}The balancer and the coordinators both move placement
-          groups, and undo each other''s work. Plans stop, because the balancer changes
-          the upmaps that the plans start from.{{ end }}'
+          groups, and undo each other''s work. Rebalancing plans stop, because the
+          balancer changes the upmaps that they are based on.{{ end }}'
         runbook_url: '{{ if eq $labels.code "HF-COORDINATOR-NO-LEADER" }}https://github.com/holdfast-storage/holdfast/blob/main/docs/runbooks.md#the-quorum-is-lost{{
           else if eq $labels.code "HF-COORDINATOR-DOWN" }}https://github.com/holdfast-storage/holdfast/blob/main/docs/health-codes.md#hf-coordinator-down{{
           else if eq $labels.code "HF-BALANCER-ON" }}https://github.com/holdfast-storage/holdfast/blob/main/docs/health-codes.md#hf-balancer-on{{
           end }}'
-        summary: '{{ if eq $labels.code "HF-COORDINATOR-NO-LEADER" }}The reporting
-          coordinator has no known leader. Most coordinators are down or unreachable,
-          or an election is in progress.{{ else if eq $labels.code "HF-COORDINATOR-DOWN"
-          }}One coordinator does not respond. The others still have a majority.{{
-          else if eq $labels.code "HF-BALANCER-ON" }}The balancer of Ceph''s manager
-          is on, although the coordinators balance the data.{{ end }}'
+        summary: '{{ if eq $labels.code "HF-COORDINATOR-NO-LEADER" }}The coordinator
+          that reports this problem knows of no leader. Most coordinators are down
+          or unreachable, or an election is in progress.{{ else if eq $labels.code
+          "HF-COORDINATOR-DOWN" }}One coordinator does not respond. The others still
+          have a majority.{{ else if eq $labels.code "HF-BALANCER-ON" }}The Ceph manager''s
+          balancer is on, although Holdfast''s coordinators are responsible for balancing
+          the data.{{ end }}'
       expr: |-
         max by (cluster, instance, code) ({__name__=~"holdfast_(cluster|agent|coordinator)_check",code=~"HF-COORDINATOR-NO-LEADER|HF-BALANCER-ON"}) > 0
         or label_replace(min by (cluster, instance) (holdfast_scrape_up{role="coordinator"}) == 0, "code", "HF-COORDINATOR-DOWN", "", "")
@@ -333,18 +335,18 @@ spec:
         severity: warning
     - alert: HoldfastCertificateExpires
       annotations:
-        fix: For the web page or an S3 gateway, follow the next step in `holdfast
-          status`. Otherwise run `holdfast coordinator certificate DIR --ca ... --role
-          ROLE --name NAME` with the role coordinator or agent. The running process
-          uses the new certificate without a restart. If the certificate has expired,
-          you can also start the process with --join and a new token.
+        fix: For a coordinator or an agent, run `holdfast coordinator certificate
+          DIR --ca ... --role ROLE --name NAME`, where ROLE is coordinator or agent.
+          No restart is needed. If the certificate has already expired, you can instead
+          start the process with --join and a new token. For the web page or an S3
+          gateway, `holdfast status` shows what to do.
         impact: When a coordinator's certificate has expired, no client can connect
           to that coordinator. When an agent's certificate has expired, the agent
           cannot receive work or report its state. Browsers and S3 clients refuse
           an expired certificate.
         runbook_url: https://github.com/holdfast-storage/holdfast/blob/main/docs/runbooks.md#a-certificate-expires
-        summary: 'A certificate expires soon, or its renewal failed: that of a coordinator,
-          a node''s agent, the web page or an S3 gateway.'
+        summary: A certificate expires soon, or its renewal failed. It can belong
+          to a coordinator, a node's agent, the web page or an S3 gateway.
       expr: max by (cluster, instance, code) ({__name__=~"holdfast_(cluster|agent|coordinator)_check",code=~"HF-CERTIFICATE-EXPIRES"})
         > 0
       for: 1h
