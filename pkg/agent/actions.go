@@ -3,10 +3,14 @@ package agent
 import (
 	"cmp"
 	"context"
+	"errors"
+	"io/fs"
+	"os"
 	"slices"
 	"time"
 
 	"github.com/google/uuid"
+	"github.com/moby/sys/mountinfo"
 
 	"github.com/holdfast-storage/holdfast/pkg/disk"
 	"github.com/holdfast-storage/holdfast/pkg/fault"
@@ -81,7 +85,16 @@ func (a *Agent) planNewStack(action overview.Action) (plan.Plan, error) {
 	if _, exists, err := a.Ledger.Stack(action.Name); err != nil || exists {
 		return p, cmp.Or(err, fault.New(fault.Exists, "stack %s already exists: choose another name, or add the disks to it", action.Name))
 	}
-	return p, a.Ledger.CheckMount(volume.MountPoint, action.Name)
+	return p, cmp.Or(a.Ledger.CheckMount(volume.MountPoint, action.Name), checkHidesNothing(volume.MountPoint))
+}
+
+// checkHidesNothing accepts a mount point that is missing, or that is an empty directory with nothing mounted on it.
+func checkHidesNothing(mount string) error {
+	entries, err := os.ReadDir(mount)
+	if mounted, _ := mountinfo.Mounted(mount); errors.Is(err, fs.ErrNotExist) || err == nil && len(entries) == 0 && !mounted {
+		return nil
+	}
+	return fault.New(fault.Exists, "%s is already in use, and the stack would hide it: choose another name", mount)
 }
 
 func (a *Agent) planStackChange(ctx context.Context, action overview.Action) (plan.Plan, error) {

@@ -137,6 +137,7 @@ func (a *Agent) Run(ctx context.Context) error {
 		return err
 	}
 	defer unlock()
+	defer func() { _ = a.locator.replace(nil) }() // an LED that stays on would later mark the wrong disk
 	a.set(func() { a.locked, a.waiting = true, "" })
 	disks := a.Inventory().Generation
 	if err := a.bringUp(ctx, false); err != nil {

@@ -4,7 +4,8 @@ import (
 	"cmp"
 	"context"
 	"slices"
-	"sync/atomic"
+	"sync"
+	"time"
 
 	"github.com/holdfast-storage/holdfast/pkg/fault"
 	"github.com/holdfast-storage/holdfast/pkg/internal/bay"
@@ -15,46 +16,83 @@ import (
 
 // locator lets one disk at a time signal its place.
 type locator struct {
-	stop atomic.Pointer[context.CancelFunc]
+	mu   sync.Mutex
+	stop func() // ends the current signal; nil if there has been none
+}
+
+// replace ends the current signal, and starts the next one unless start is nil.
+func (l *locator) replace(start func() (stop func(), err error)) (err error) {
+	l.mu.Lock()
+	defer l.mu.Unlock()
+	if l.stop != nil {
+		l.stop()
+	}
+	if l.stop = nil; start != nil {
+		l.stop, err = start()
+	}
+	return err
 }
 
 func (a *Agent) bays() bay.Machine { return bay.Machine{Root: cmp.Or(a.Root, "/")} }
 
-// locate makes a disk signal its place for bay.Duration, and stops the signal of any other disk. A disk without a locate LED is read. If it
-// is missing or failing, all other disks are read instead, because reads could finish it off.
+// locate makes a disk signal its place for bay.Duration. A disk without a locate LED is read. If it is missing or failing, all other disks
+// are read instead, because reads could finish it off.
 func (a *Agent) locate(id storage.DiskID) (overview.Result, error) {
 	sight, disks := a.Observed(), slices.DeleteFunc(slices.Clone(a.Inventory().Disks), func(d storage.Disk) bool { return !supportsHealth(d) })
+	dark := sight.failing()
+	for _, m := range sight.Missing {
+		dark = append(dark, m.Disk)
+	}
 	i := slices.IndexFunc(disks, func(d storage.Disk) bool { return d.ID == id })
-	if i < 0 && !slices.ContainsFunc(sight.Missing, func(m Missing) bool { return m.Disk == id }) {
-		return overview.Result{}, fault.New(fault.NotFound, "there is no disk %s on %s", id, a.Node)
-	}
+	other := slices.IndexFunc(dark, func(d storage.DiskID) bool { return d != id })
 	method := bay.Activity
-	switch failing := sight.failing(); {
+	switch {
+	case i < 0 && !slices.Contains(dark, id):
+		return overview.Result{}, fault.New(fault.NotFound, "there is no disk %s on %s", id, a.Node)
 	case i >= 0 && a.bays().HasLED(disks[i].Name):
-		method, disks = bay.LED, disks[i:i+1]
-	case i >= 0 && !slices.Contains(failing, id):
+		return overview.Result{Located: bay.LED}, a.locator.replace(func() (func(), error) { return a.light(disks[i]) })
+	case !slices.Contains(dark, id):
 		disks = disks[i : i+1]
+	case other >= 0:
+		return overview.Result{}, fault.New(fault.Precondition, "disk %s is failing or missing too, so both lights would stay dark: "+
+			"find the disk by the serial number on its label", dark[other])
 	default:
-		method, disks = bay.Dark, slices.DeleteFunc(disks, func(d storage.Disk) bool { return slices.Contains(failing, d.ID) })
+		method, disks = bay.Dark, slices.DeleteFunc(disks, func(d storage.Disk) bool { return d.ID == id })
 	}
-	ctx, stop := context.WithTimeout(context.Background(), bay.Duration)
-	if previous := a.locator.stop.Swap(&stop); previous != nil {
-		(*previous)()
-	}
-	for _, d := range disks {
-		go a.signal(ctx, method, d) // nothing waits for it, because a read from a hung disk may never return
-	}
-	return overview.Result{Located: method}, nil
+	return overview.Result{Located: method}, a.locator.replace(func() (func(), error) { return a.flash(disks) })
 }
 
-func (a *Agent) signal(ctx context.Context, method string, d storage.Disk) {
-	var err error
-	if method == bay.LED {
-		err = a.bays().Light(ctx, d.Name)
-	} else {
-		err = a.bays().Flash(ctx, d.Name, int64(d.Size))
+func (a *Agent) light(d storage.Disk) (stop func(), err error) {
+	if err := a.bays().SetLED(d.Name, true); err != nil {
+		return nil, err
 	}
-	if err != nil {
-		a.Log.Warn("cannot locate a disk", obs.KeyDisk, d.ID, obs.KeyError, err)
+	off := sync.OnceFunc(func() {
+		if err := a.bays().SetLED(d.Name, false); err != nil {
+			a.Log.Warn("cannot turn off a locate LED", obs.KeyDisk, d.ID, obs.KeyError, err)
+		}
+	})
+	timer := time.AfterFunc(bay.Duration, off)
+	return func() {
+		timer.Stop()
+		off()
+	}, nil
+}
+
+// flashCheck is how long flash waits for a disk that cannot be read.
+const flashCheck = time.Second
+
+// flash fails if one of the disks cannot be read, because the lights would then point at the wrong disk.
+func (a *Agent) flash(disks []storage.Disk) (stop func(), err error) {
+	ctx, cancel := context.WithTimeout(context.Background(), bay.Duration)
+	results := make(chan error, len(disks))
+	for _, d := range disks {
+		go func() { results <- a.bays().Flash(ctx, d.Name, int64(d.Size)) }() // never awaited: a read from a hung disk may not return
+	}
+	select {
+	case err = <-results:
+		cancel()
+		return nil, err
+	case <-time.After(flashCheck):
+		return cancel, nil
 	}
 }

@@ -29,7 +29,7 @@ func (a *Agent) report(context.Context, struct{}) (overview.Node, error) {
 	if err != nil {
 		return overview.Node{}, err
 	}
-	node := overview.Node{Name: a.Node}
+	node := overview.Node{Name: a.Node, Partial: a.Examined != nil && !a.Examined()}
 	for _, c := range a.checks(list) {
 		node.Checks = append(node.Checks, localapi.Check{Code: c.Code, Severity: c.Severity, Message: c.Message, Action: c.Action})
 	}

@@ -20,6 +20,7 @@ import (
 	"github.com/holdfast-storage/holdfast/pkg/internal/shell"
 	"github.com/holdfast-storage/holdfast/pkg/internal/uibackend"
 	"github.com/holdfast-storage/holdfast/pkg/operator/pods"
+	"github.com/holdfast-storage/holdfast/pkg/plan"
 	"github.com/holdfast-storage/holdfast/pkg/rpc/coordinatorapi"
 	v1 "github.com/holdfast-storage/holdfast/pkg/rpc/coordinatorapi/coordinatorv1"
 	"github.com/holdfast-storage/holdfast/pkg/rpc/localapi"
@@ -76,6 +77,11 @@ func (s *uiSources) readCluster(ctx context.Context) (c uibackend.Cluster, err e
 	c.Targets = uibackend.Targets(s.notifyTargets(ctx, cluster))
 	slices.SortStableFunc(report.Checks, func(a, b localapi.Check) int { return moreSevereFirst(a.Severity, b.Severity) })
 	c.Status, c.Snapshot = localapi.Status{Health: string(report.Health), Verdict: report.Verdict, Checks: report.Checks}, seen.Snapshot
+	for _, source := range s.poolPlanSources(ctx, cluster.Namespace) {
+		for _, p := range source.Plans {
+			c.Plans = append(c.Plans, overview.Plan{ID: plan.ID(p.ID), Subject: p.Subject, What: p.What, Phase: p.Phase, Approval: p.Approval})
+		}
+	}
 	var list appsv1.DeploymentList
 	if err := s.List(ctx, &list, client.InNamespace(cluster.Namespace), client.MatchingLabels{pods.LabelCluster: cluster.Name}); err != nil {
 		return c, fmt.Errorf("list the daemons: %w", err)

@@ -6,7 +6,6 @@ import (
 	"crypto/tls"
 	"fmt"
 	"net"
-	"net/http"
 	"strconv"
 	"sync"
 	"sync/atomic"
@@ -77,7 +76,9 @@ func (s *uiServer) serve(c *clusterReconciler, cluster *uiCluster) error {
 	l.cluster.Store(cluster)
 	s.running = l
 	c.jobs.running.Go(func() {
-		err := serveUIBackend(ctx, l, uibackend.New(ctx, c.uiBackendConfig(l.cluster.Load)))
+		backend := uibackend.New(ctx, c.uiBackendConfig(l.cluster.Load))
+		err := unixhttp.Serve(ctx, l, overview.Handler(backend))
+		backend.Close()
 		s.mu.Lock()
 		defer s.mu.Unlock()
 		if s.running == l && ctx.Err() == nil { // the next reconcile starts it again
@@ -86,26 +87,6 @@ func (s *uiServer) serve(c *clusterReconciler, cluster *uiCluster) error {
 		}
 	})
 	return nil
-}
-
-// serveUIBackend closes the backend after its last request has finished.
-func serveUIBackend(ctx context.Context, l net.Listener, backend *uibackend.Backend) error {
-	var inUse sync.RWMutex
-	closed, handler := false, overview.Handler(backend)
-	err := unixhttp.Serve(ctx, l, http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
-		inUse.RLock()
-		defer inUse.RUnlock()
-		if closed {
-			w.WriteHeader(http.StatusServiceUnavailable)
-			return
-		}
-		handler.ServeHTTP(w, r)
-	}))
-	inUse.Lock()
-	defer inUse.Unlock()
-	closed = true
-	backend.Close()
-	return err
 }
 
 // stop closes the port if it serves the named cluster. It does not wait for requests.

@@ -8,6 +8,7 @@ import (
 	"fmt"
 	"io/fs"
 	"net"
+	"net/http"
 	"net/netip"
 	"os"
 	"path/filepath"
@@ -233,14 +234,7 @@ func (s *Supervisor) awaitUI(ctx context.Context, settings uiSettings) (overview
 	address := overview.Address{Listen: settings.Listen, URL: settings.URL, KeyFile: s.uiPageFile(overview.KeyFile)}
 	err := pollWithTimeout(ctx, csiTimeout, "the page has not started", filepath.Join(s.paths.Log(), childUI+".out"),
 		func(ctx context.Context) (bool, error) {
-			s.mu.Lock()
-			state, _ := s.children[childUI].status()
-			s.mu.Unlock()
-			conn, err := (&net.Dialer{}).DialContext(ctx, "tcp", settings.Listen)
-			if err != nil {
-				return false, err
-			}
-			return state.State == localapi.DaemonRunning, conn.Close()
+			return s.pageResponds(ctx, settings)
 		})
 	if err != nil {
 		return address, err
@@ -254,6 +248,24 @@ func (s *Supervisor) awaitUI(ctx context.Context, settings uiSettings) (overview
 	}
 	address.URL = cmp.Or(address.URL, scheme+"://"+host+"/")
 	return address, nil
+}
+
+// pageResponds waits for an HTTP response, because the port is open before the page accepts login links. A TLS server responds to plain
+// HTTP too, with an error.
+func (s *Supervisor) pageResponds(ctx context.Context, settings uiSettings) (bool, error) {
+	request, err := http.NewRequestWithContext(ctx, http.MethodGet, "http://"+settings.Listen+"/healthz", nil)
+	if err != nil {
+		return false, err
+	}
+	response, err := (&http.Transport{DisableKeepAlives: true}).RoundTrip(request)
+	if err != nil {
+		return false, err
+	}
+	response.Body.Close()
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	state, _ := s.children[childUI].status()
+	return state.State == localapi.DaemonRunning, nil // otherwise another program has the port
 }
 
 func (s *Supervisor) isStopping() bool {

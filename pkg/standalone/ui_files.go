@@ -23,7 +23,7 @@ import (
 func (s *Supervisor) createUIDirs() error {
 	err := errors.Join(os.MkdirAll(s.uiFile(), 0o700), os.MkdirAll(s.uiPageFile(""), 0o711))
 	if err == nil {
-		err = os.Chmod(s.uiPageFile(""), 0o711) // whatever the umask is
+		err = errors.Join(os.Chmod(s.uiFile(), 0o700), os.Chmod(s.uiPageFile(""), 0o711)) // whatever the umask or the earlier mode was
 	}
 	if err != nil {
 		return fmt.Errorf("create the page's directory: %w", err)

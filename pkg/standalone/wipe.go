@@ -67,7 +67,7 @@ func (s *Supervisor) wipe() error {
 // ownEntries are the names that Holdfast creates in the directory.
 func (s *Supervisor) ownEntries() map[string]bool {
 	// The "mounts" directory holds the staging paths of the volume commands.
-	names := map[string]bool{"csi": true, "mounts": true, notify.DirName: true, filepath.Base(localapi.CoordinatorDir(s.dir)): true}
+	names := map[string]bool{"csi": true, "mounts": true, filepath.Base(localapi.CoordinatorDir(s.dir)): true}
 	for _, path := range []string{s.paths.Conf(), s.paths.Keys(), s.paths.Log(), s.paths.Crash(), s.paths.Run()} {
 		names[filepath.Base(path)] = true
 	}
@@ -75,7 +75,8 @@ func (s *Supervisor) ownEntries() map[string]bool {
 		names[filepath.Base(s.paths.Data(r))] = true
 	}
 	names[filepath.Base(s.gatewayDir())], names[filepath.Base(s.paths.Data(gatewayRef()))] = s.lastGateway() != nil, s.lastGateway() != nil
-	names[uiDirName] = true
+	_, err := os.Stat(s.uiPageFile(""))
+	names[uiDirName], names[notify.DirName] = err == nil, notify.Directory{DataDir: s.dir}.IsOwn()
 	names[certstore.DirName] = s.certificates().Exists()
 	names[plansDir] = !s.hasStacks()
 	return names

@@ -54,15 +54,17 @@ func (m Machine) HasLED(disk string) bool {
 	return err == nil
 }
 
-// Light turns the locate LED on, and off again when ctx is done.
-func (m Machine) Light(ctx context.Context, disk string) error {
-	file := filepath.Join(m.slotDir(disk), "locate")
-	if err := os.WriteFile(file, []byte("1"), 0o600); err != nil {
-		return fmt.Errorf("turn on the LED of %s: %w", disk, err)
+// SetLED turns the locate LED of a disk's slot on or off.
+func (m Machine) SetLED(disk string, on bool) error {
+	state := "0"
+	if on {
+		state = "1"
 	}
-	<-ctx.Done()
-	if err := os.WriteFile(file, []byte("0"), 0o600); err != nil {
-		return fmt.Errorf("turn off the LED of %s: %w", disk, err)
+	if m.slotDir(disk) == "" {
+		return fmt.Errorf("switch the LED of %s: %w", disk, os.ErrNotExist)
+	}
+	if err := os.WriteFile(filepath.Join(m.slotDir(disk), "locate"), []byte(state), 0o600); err != nil {
+		return fmt.Errorf("switch the LED of %s: %w", disk, err)
 	}
 	return nil
 }

@@ -1,16 +1,12 @@
 package bay
 
 import (
-	"context"
 	"os"
 	"path/filepath"
 	"testing"
-	"time"
-
-	"github.com/holdfast-storage/holdfast/pkg/poll"
 )
 
-func TestTheSlotsLightIsOnUntilTheContextIsDone(t *testing.T) {
+func TestASlotAndItsLEDAreFoundInSysfs(t *testing.T) {
 	m := Machine{Root: t.TempDir()}
 	slot := filepath.Join(m.Root, "sys/block/sdb/device/enclosure_device:Slot 04 ")
 	if err := os.MkdirAll(slot, 0o755); err != nil {
@@ -23,14 +19,12 @@ func TestTheSlotsLightIsOnUntilTheContextIsDone(t *testing.T) {
 		state, _ := os.ReadFile(filepath.Join(slot, "locate"))
 		return string(state)
 	}
-	ctx, stop := context.WithCancel(t.Context())
-	done := make(chan error)
-	go func() { done <- m.Light(ctx, "sdb") }()
-	if err := poll.Until(t.Context(), time.Millisecond, func() (bool, error) { return led() == "1", nil }); err != nil {
-		t.Fatal(err)
+	for on, want := range map[bool]string{true: "1", false: "0"} {
+		if err := m.SetLED("sdb", on); err != nil || led() != want || !m.HasLED("sdb") {
+			t.Errorf("SetLED(%v) returns %v, and leaves %q", on, err, led())
+		}
 	}
-	stop()
-	if err := <-done; err != nil || led() != "0" || !m.HasLED("sdb") {
-		t.Errorf("Light returns %v, and leaves %q", err, led())
+	if m.SetLED("sdc", true) == nil {
+		t.Error("a disk without a slot has an LED")
 	}
 }

@@ -9,6 +9,7 @@ import (
 	"io/fs"
 	"os"
 	"path/filepath"
+	"slices"
 	"strings"
 
 	"github.com/holdfast-storage/holdfast/pkg/durable"
@@ -163,4 +164,12 @@ func (d Directory) Remove(ctx context.Context, name string, dryRun bool) (Status
 		return s, nil
 	}
 	return Status{}, errNoTarget(name, d.Site)
+}
+
+// IsOwn reports whether the directory contains only Holdfast's files.
+func (d Directory) IsOwn() bool {
+	entries, err := os.ReadDir(d.path(""))
+	return err == nil && !slices.ContainsFunc(entries, func(e os.DirEntry) bool {
+		return !strings.HasSuffix(e.Name(), targetSuffix) && e.Name() != "state.json" && !strings.HasPrefix(e.Name(), ".") // temporary files
+	})
 }

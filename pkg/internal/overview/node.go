@@ -19,8 +19,15 @@ type Node struct {
 	Checks []localapi.Check `json:"checks,omitempty"`
 	// Plans are set only by an agent without coordinators.
 	Plans []Plan `json:"plans,omitempty"`
+	// Partial means that the agent has not examined all disks and arrays yet, so checks may be missing.
+	Partial bool `json:"partial,omitempty"`
 	// SilentSince is set if the agent has stopped reporting. The other fields are from that time.
 	SilentSince time.Time `json:"silent_since,omitzero"`
+}
+
+// KnowsAllDisks reports whether every agent's report is current and complete. Otherwise the absence of a check proves nothing.
+func (o *Overview) KnowsAllDisks() bool {
+	return o.Source(FromAgents).Current() && !slices.ContainsFunc(o.Nodes, func(n Node) bool { return n.Partial || !n.SilentSince.IsZero() })
 }
 
 // Node returns the node with the given name.

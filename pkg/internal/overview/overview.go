@@ -123,6 +123,8 @@ type Plan struct {
 	PausedWhy  string          `json:"paused_why,omitempty"`
 	// Superseded is why the plan was replaced by another one.
 	Superseded string `json:"superseded,omitempty"`
+	// Approval is set if the page cannot approve the plan. It tells the user how to do that.
+	Approval string `json:"approval,omitempty"`
 	// Local means that an agent without coordinators manages the plan.
 	Local bool `json:"local,omitempty"`
 }

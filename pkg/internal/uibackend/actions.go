@@ -29,7 +29,12 @@ const (
 func (b *Backend) Act(ctx context.Context, a overview.Action) (result overview.Result, err error) {
 	ctx, cancel := context.WithTimeout(context.WithoutCancel(ctx), actionTimeout)
 	defer cancel()
-	before, _ := b.Overview(ctx)
+	b.inUse.RLock()
+	defer b.inUse.RUnlock()
+	if b.closed {
+		return result, errClosed()
+	}
+	before := b.overview(ctx)
 	switch a.Verb {
 	case overview.Approve, overview.Pause, overview.Resume, overview.Cancel:
 		err = b.changePlan(ctx, &before, a)
@@ -62,7 +67,7 @@ func (b *Backend) awaitProposal(ctx context.Context, id plan.ID) error {
 	defer cancel()
 	err := poll.Until(ctx, minPause/4, func() (bool, error) {
 		b.plans.invalidate()
-		o, _ := b.Overview(ctx)
+		o := b.overview(ctx)
 		p, found := o.Plan(id)
 		return found && !p.Over, nil
 	})
@@ -102,6 +107,9 @@ func (b *Backend) changePlan(ctx context.Context, o *overview.Overview, a overvi
 	}
 	token := ""
 	if a.Verb == overview.Approve {
+		if p.Approval != "" {
+			return fault.New(fault.Denied, "nothing was approved; %s", p.Approval)
+		}
 		for _, stake := range o.Stakes(p) {
 			if err := stake.Check(a.Typed[stake.ID]); err != nil {
 				return err

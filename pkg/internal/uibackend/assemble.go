@@ -7,6 +7,8 @@ import (
 	"github.com/holdfast-storage/holdfast/pkg/health"
 	"github.com/holdfast-storage/holdfast/pkg/internal/cluster"
 	"github.com/holdfast-storage/holdfast/pkg/internal/overview"
+	"github.com/holdfast-storage/holdfast/pkg/internal/shell"
+	"github.com/holdfast-storage/holdfast/pkg/plan"
 	"github.com/holdfast-storage/holdfast/pkg/rpc/localapi"
 	"github.com/holdfast-storage/holdfast/pkg/storage"
 )
@@ -59,4 +61,16 @@ func addNodes(o *overview.Overview, nodes []overview.Node, status localapi.Statu
 	}
 	slices.SortFunc(o.Nodes, func(a, b overview.Node) int { return cmp.Compare(a.Name, b.Name) })
 	o.Health, o.Verdict, o.Checks = status.Health, status.Verdict, status.Checks
+}
+
+// kindPurge is the step that deletes an OSD permanently.
+const kindPurge plan.Kind = "osd-purge"
+
+// restrictApprovals leaves it to the command line to delete an OSD if there is no disk whose serial number the user would have to type.
+func restrictApprovals(o *overview.Overview) {
+	for i, p := range o.Plans {
+		if p.Body != nil && len(o.Stakes(p)) == 0 && slices.ContainsFunc(p.Body.Steps, func(s plan.Step) bool { return s.Kind == kindPurge }) {
+			o.Plans[i].Approval = "this plan deletes an OSD: run `" + o.Command + " plan approve " + shell.Quote(string(p.ID)) + "`"
+		}
+	}
 }

@@ -14,6 +14,7 @@ import (
 	"sync"
 	"time"
 
+	"github.com/holdfast-storage/holdfast/pkg/fault"
 	"github.com/holdfast-storage/holdfast/pkg/internal/cluster"
 	"github.com/holdfast-storage/holdfast/pkg/internal/overview"
 	"github.com/holdfast-storage/holdfast/pkg/rpc/coordinatorapi"
@@ -26,6 +27,7 @@ type Cluster struct {
 	Snapshot cluster.Snapshot
 	Daemons  []overview.Daemon
 	Targets  []overview.Target
+	Plans    []overview.Plan // proposals that neither a coordinator nor an agent knows
 }
 
 // Config has the parts that differ between a single machine and Kubernetes. Its functions must return when their context is done.
@@ -52,6 +54,8 @@ type Config struct {
 type Backend struct {
 	config  Config
 	stop    context.CancelFunc
+	inUse   sync.RWMutex // calls hold it for reading, and Close for writing
+	closed  bool
 	readers sync.WaitGroup
 	cluster *source[Cluster]
 	nodes   *source[[]overview.Node]
@@ -72,6 +76,7 @@ func New(ctx context.Context, c Config) *Backend {
 	b := &Backend{config: c, history: history{load: c.Load, save: c.Save, log: c.Log}}
 	ctx, b.stop = context.WithCancel(ctx)
 	start := func(read func(context.Context)) { b.readers.Go(func() { read(ctx) }) }
+	b.history.start = start
 	b.cluster = &source[Cluster]{kind: overview.FromCeph, read: c.Cluster, pause: minPause, start: start}
 	b.nodes = &source[[]overview.Node]{kind: overview.FromAgents, read: c.Nodes, pause: minPause, start: start}
 	b.storage = &source[overview.Storage]{kind: overview.FromVolumes, read: c.Storage, pause: storagePause, start: start}
@@ -80,14 +85,29 @@ func New(ctx context.Context, c Config) *Backend {
 	return b
 }
 
-// Close stops all reads and waits for them. The caller must have stopped calling other methods.
+// Close waits for calls and reads that are in progress. Later calls fail.
 func (b *Backend) Close() {
+	b.inUse.Lock()
+	defer b.inUse.Unlock()
+	b.closed = true
 	b.stop()
 	b.readers.Wait()
+	b.history.warn(b.history.flush(context.Background()))
 }
+
+func errClosed() error { return fault.New(fault.Unavailable, "the page is stopping") }
 
 // Overview implements overview.Backend.
 func (b *Backend) Overview(ctx context.Context) (overview.Overview, error) {
+	b.inUse.RLock()
+	defer b.inUse.RUnlock()
+	if b.closed {
+		return overview.Overview{}, errClosed()
+	}
+	return b.overview(ctx), nil
+}
+
+func (b *Backend) overview(ctx context.Context) overview.Overview {
 	wait, cancel := context.WithTimeout(ctx, sourceWait)
 	defer cancel()
 	for _, done := range []<-chan struct{}{b.cluster.refresh(), b.nodes.refresh(), b.plans.refresh(), b.storage.refresh()} {
@@ -109,10 +129,11 @@ func (b *Backend) Overview(ctx context.Context) (overview.Overview, error) {
 		ceph.Status = unknownStatus()
 	}
 	o.Sources = []overview.Source{fromCeph, fromAgents, fromCoordinators, fromVolumes}
-	o.Daemons, o.Targets, o.Storage, o.Plans = ceph.Daemons, ceph.Targets, stored, slices.Clone(plans.plans)
+	o.Daemons, o.Targets, o.Storage, o.Plans = ceph.Daemons, ceph.Targets, stored, slices.Concat(plans.plans, ceph.Plans)
 	addSnapshot(&o, ceph.Snapshot)
 	addNodes(&o, nodes, ceph.Status)
+	restrictApprovals(&o)
 	slices.SortStableFunc(o.Plans, func(a, b overview.Plan) int { return cmp.Or(b.Changed.Compare(a.Changed), cmp.Compare(a.ID, b.ID)) })
 	b.history.apply(ctx, &o, plans.events, ceph.Snapshot.Unresolved(), time.Now())
-	return o, nil
+	return o
 }

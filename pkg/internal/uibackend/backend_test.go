@@ -75,6 +75,7 @@ func after(t *testing.T, b *Backend, d time.Duration) overview.Overview {
 	if err != nil {
 		t.Fatal(err)
 	}
+	synctest.Wait() // for the save
 	return o
 }
 
@@ -170,6 +171,16 @@ func TestAPlanIsApprovedOnlyWithEverySerialNumber(t *testing.T) {
 		}
 		if err := approve(map[plan.DiskID]string{"a": "1111", "b": "S-2222"}); err != nil || !cmp.Equal(m.tokens, []string{"a,b"}) {
 			t.Errorf("the agent got the tokens %v: %v", m.tokens, err)
+		}
+	})
+}
+
+func TestAnOSDIsNotDeletedByOneClick(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		body := &plan.Plan{ID: "p", Disks: []plan.Disk{{ID: "a", Use: plan.Keep}}, Steps: []plan.Step{{Kind: kindPurge}}}
+		m := &machine{node: overview.Node{Name: "n", Plans: []overview.Plan{{ID: "p", Phase: executor.Proposed, Body: body, Local: true}}}}
+		if _, err := m.start(t).Act(t.Context(), overview.Action{Verb: overview.Approve, Plan: "p"}); !errors.Is(err, fault.Denied) {
+			t.Errorf("Act returns %v", err)
 		}
 	})
 }

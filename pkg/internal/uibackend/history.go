@@ -24,6 +24,7 @@ const (
 	usageDays      = 30      // the forecast uses this many daily samples
 	minUsageSpan   = 3 * day // a shorter series gives no forecast
 	maxForecast    = 1000    // days
+	storeRetry     = 30 * time.Second
 	storeTimeout   = 5 * time.Second
 )
 
@@ -47,48 +48,89 @@ type history struct {
 	save func(context.Context, []byte) error
 	log  *slog.Logger
 
+	start func(func(context.Context)) // runs a function in the background
+
 	mu      sync.Mutex
 	data    *stored // nil until loaded
 	unsaved bool
+	saving  bool      // a save runs in the background
+	retry   time.Time // no load or background save starts earlier
+	loadErr error
+
+	saveMu sync.Mutex // orders the saves
 }
 
 func labelKey(node string, disk storage.DiskID) string { return node + "/" + string(disk) }
 
-// update calls a function that reports whether it changed the history, and saves any change. A history that cannot be read is never
-// overwritten.
+// update calls a function that reports whether it changed the history. Changes are saved in the background, so that a store that hangs
+// delays no overview. A history that cannot be read is never overwritten.
 func (h *history) update(ctx context.Context, change func(*stored) bool) error {
-	ctx, cancel := context.WithTimeout(ctx, storeTimeout)
-	defer cancel()
 	h.mu.Lock()
 	defer h.mu.Unlock()
+	if h.data == nil && !time.Now().Before(h.retry) {
+		if h.data, h.loadErr = h.read(ctx); h.loadErr != nil {
+			h.retry = time.Now().Add(storeRetry)
+			h.warn(h.loadErr)
+		}
+	}
 	if h.data == nil {
-		text, err := h.load(ctx)
-		if err != nil {
-			return err
-		}
-		data := stored{Version: historyVersion}
-		if len(text) > 0 && (json.Unmarshal(text, &data) != nil || data.Version != historyVersion) {
-			return fault.New(fault.Invalid, "the page's history is damaged or was written by a newer version: delete it to start a new one")
-		}
-		h.data = &data
+		return h.loadErr
 	}
-	if h.unsaved = change(h.data) || h.unsaved; !h.unsaved {
-		return nil
-	}
+	h.unsaved = change(h.data) || h.unsaved
 	h.data.Events = h.data.Events[max(0, len(h.data.Events)-maxEvents):]
+	if h.unsaved && !h.saving && !time.Now().Before(h.retry) {
+		h.saving = true
+		h.start(func(ctx context.Context) {
+			h.warn(h.flush(context.WithoutCancel(ctx)))
+			h.mu.Lock()
+			defer h.mu.Unlock()
+			h.saving = false
+		})
+	}
+	return nil
+}
+
+func (h *history) read(ctx context.Context) (*stored, error) {
+	ctx, cancel := context.WithTimeout(ctx, storeTimeout)
+	defer cancel()
+	text, err := h.load(ctx)
+	if err != nil {
+		return nil, err
+	}
+	data := &stored{Version: historyVersion}
+	if len(text) > 0 && (json.Unmarshal(text, data) != nil || data.Version != historyVersion) {
+		return nil, fault.New(fault.Invalid, "the page's history is damaged or was written by a newer version: delete it to start a new one")
+	}
+	return data, nil
+}
+
+// flush saves the history if it has changed.
+func (h *history) flush(ctx context.Context) error {
+	ctx, cancel := context.WithTimeout(ctx, storeTimeout)
+	defer cancel()
+	h.saveMu.Lock()
+	defer h.saveMu.Unlock()
+	h.mu.Lock()
 	text, err := json.Marshal(h.data)
-	if err == nil {
+	unsaved := h.unsaved
+	h.unsaved = false
+	h.mu.Unlock()
+	if err == nil && unsaved {
 		err = h.save(ctx, text)
 	}
-	h.unsaved = err != nil
+	if err != nil {
+		h.mu.Lock()
+		defer h.mu.Unlock()
+		h.unsaved, h.retry = true, time.Now().Add(storeRetry)
+	}
 	return err
 }
 
 func (h *history) record(ctx context.Context, e overview.Event) {
-	h.warn(h.update(ctx, func(s *stored) bool {
+	_ = h.update(ctx, func(s *stored) bool { // update logs its errors
 		s.Events = append(s.Events, e)
 		return true
-	}))
+	})
 }
 
 func (h *history) warn(err error) {
@@ -98,7 +140,7 @@ func (h *history) warn(err error) {
 }
 
 func (h *history) label(ctx context.Context, key, name string) error {
-	return h.update(ctx, func(s *stored) bool {
+	err := h.update(ctx, func(s *stored) bool {
 		if s.Labels == nil {
 			s.Labels = map[string]string{}
 		}
@@ -107,12 +149,16 @@ func (h *history) label(ctx context.Context, key, name string) error {
 		}
 		return true
 	})
+	if err != nil {
+		return err
+	}
+	return h.flush(ctx)
 }
 
 // apply records the overview's changes, and adds events, forecast and labels to it.
 func (h *history) apply(ctx context.Context, o *overview.Overview, others []overview.Event, unresolved []codes.Code, now time.Time) {
 	o.Events = slices.Clone(others)
-	h.warn(h.update(ctx, func(s *stored) bool {
+	_ = h.update(ctx, func(s *stored) bool { // update logs its errors
 		checks, usage := s.recordChecks(o, unresolved, now), s.recordUsage(o, now)
 		o.Events, o.FullInDays = append(o.Events, s.Events...), s.forecast(o, now)
 		for _, n := range o.Nodes {
@@ -121,7 +167,7 @@ func (h *history) apply(ctx context.Context, o *overview.Overview, others []over
 			}
 		}
 		return checks || usage
-	}))
+	})
 	slices.SortStableFunc(o.Events, func(a, b overview.Event) int { return b.At.Compare(a.At) })
 	o.Events = o.Events[:min(len(o.Events), maxEvents)]
 }
@@ -138,8 +184,7 @@ func (s *stored) recordChecks(o *overview.Overview, unresolved []codes.Code, now
 			s.Events = append(s.Events, overview.Event{At: now, Kind: overview.EventRaised, Code: c.Code, Text: c.Message})
 		}
 	}
-	complete := o.Source(overview.FromCeph).Current() && o.Source(overview.FromAgents).Current() &&
-		!slices.ContainsFunc(o.Nodes, func(n overview.Node) bool { return !n.SilentSince.IsZero() })
+	complete := o.Source(overview.FromCeph).Current() && o.KnowsAllDisks()
 	for _, code := range slices.Sorted(maps.Keys(s.Failing)) {
 		switch _, still := failing[code]; {
 		case still:

@@ -46,7 +46,13 @@ func (f *feed) run(ctx context.Context) {
 	ticker := time.NewTicker(idleInterval)
 	defer ticker.Stop()
 	for ctx.Err() == nil {
-		f.within(ctx, idleInterval/2)
+		if last := f.within(ctx, idleInterval/2); slices.ContainsFunc(last.Sources, func(s overview.Source) bool { return !s.Current() }) {
+			select { // a slow source has responded by then, and its events are recorded
+			case <-ctx.Done():
+			case <-time.After(fetchTimeout):
+				f.within(ctx, liveInterval)
+			}
+		}
 		select {
 		case <-ctx.Done():
 		case <-ticker.C:

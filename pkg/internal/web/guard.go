@@ -40,7 +40,7 @@ func (s *Server) guard(next http.Handler) (http.Handler, error) {
 			http.Error(w, "The form was sent from another site, so nothing was changed.", http.StatusForbidden)
 		case r.Method == http.MethodPost && !readForm(w, r):
 			http.Error(w, "The form is malformed or larger than 64 KiB, so nothing was changed.", http.StatusRequestEntityTooLarge)
-		case s.public != nil && r.URL.Path+"/" == s.public.Path:
+		case s.public != nil && r.URL.Path+"/" == s.public.Path && pages()[strings.TrimPrefix(r.URL.Path, "/")] == "":
 			redirect(w, s.public.Path)
 		case s.public != nil && strings.HasPrefix(r.URL.Path, s.public.Path): // a proxy may also have removed the path already
 			http.StripPrefix(strings.TrimSuffix(s.public.Path, "/"), next).ServeHTTP(w, r)

@@ -117,6 +117,8 @@ func TestThePageWorksBelowAPathWhetherOrNotTheProxyRemovesIt(t *testing.T) {
 	for _, target := range []string{"https://nas.example/tools/storage/disks", "https://nas.example/disks", "disks"} {
 		wantResponse(t, s.request(target, nil, "Cookie", cookie.Name+"="+cookie.Value), http.StatusOK, "WD-A1K47")
 	}
+	same := fineSite(t, func(c *Config) { c.URL = "https://nas.example/storage/" }) // the path is also the name of a page
+	wantResponse(t, same.request("storage", nil, "Cookie", same.logIn(Admin)), http.StatusOK, "Volumes")
 	if to := s.request("https://nas.example/tools/storage", nil).Header().Get("Location"); to != "/tools/storage/" {
 		t.Errorf("the path without its slash redirects to %q", to)
 	}

@@ -39,7 +39,7 @@ func (v *view) Headline() badge {
 		return v.badge(careful, "headline.careful")
 	case v.Health != localapi.HealthOK:
 		return v.badge(unknown, "headline.unknown")
-	case !v.IsCurrent(overview.FromAgents) || slices.ContainsFunc(v.Nodes, func(n overview.Node) bool { return !n.SilentSince.IsZero() }):
+	case !v.KnowsAllDisks():
 		return v.badge(unknown, "headline.partly")
 	case slices.ContainsFunc(v.Verdict.Findings, func(f health.Finding) bool { return toneOfFinding(f.Key) == careful }),
 		slices.ContainsFunc(v.Stacks(), func(s stackView) bool { return s.Survives == 0 }):
@@ -54,7 +54,7 @@ func (v *view) hasFinding(key health.Key) bool {
 
 // IsEmpty reports whether a cluster without faults has neither pools nor stacks.
 func (v *view) IsEmpty() bool {
-	return v.Health == localapi.HealthOK && v.hasFinding(health.DataNone) && len(v.Stacks()) == 0
+	return v.Health == localapi.HealthOK && v.hasFinding(health.DataNone) && v.KnowsAllDisks() && len(v.Stacks()) == 0
 }
 
 // Causes names the worst problems below the headline.
