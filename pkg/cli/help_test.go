@@ -113,6 +113,9 @@ func TestACommandThatDoesNotExistIsAnErrorEverywhere(t *testing.T) {
 				t.Errorf("holdfast%s%s: %v\n%s", line, tail, err, out)
 			}
 		}
+		if line == " ui" { // it has subcommands, but is a command itself
+			continue
+		}
 		if out, err := runLine(t, line); err != nil || !strings.HasPrefix(out, c.Short+"\n") {
 			t.Errorf("holdfast%s: %v\n%s", line, err, out)
 		}

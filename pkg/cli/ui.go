@@ -31,7 +31,6 @@ func uiCommand() *cobra.Command {
 			"On Kubernetes the page needs spec.dashboard.enabled. The command forwards a loopback port to the page until you interrupt it. " +
 			"If spec.ui.url is set, it prints a link to that URL instead, unless you use --listen.",
 		Example: "  holdfast ui\n  holdfast ui --listen 0.0.0.0:8470\n  holdfast ui --role viewer --days 365 --name hall",
-		Args:    cobra.NoArgs,
 		RunE:    runUI,
 	}
 	f := cmd.Flags()

@@ -24,7 +24,18 @@ func rejectUnknownCommands(cmd *cobra.Command) {
 	for _, c := range cmd.Commands() {
 		rejectUnknownCommands(c)
 	}
-	if !cmd.HasSubCommands() || cmd.Runnable() {
+	if !cmd.HasSubCommands() {
+		return
+	}
+	if cmd.Runnable() {
+		if cmd.Args == nil { // it takes no arguments of its own
+			cmd.Args = func(cmd *cobra.Command, args []string) error {
+				if len(args) > 0 {
+					return unknownCommand(cmd, args[0])
+				}
+				return nil
+			}
+		}
 		return
 	}
 	cmd.Args = cobra.ArbitraryArgs

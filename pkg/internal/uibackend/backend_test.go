@@ -21,6 +21,7 @@ import (
 	"github.com/holdfast-storage/holdfast/pkg/rpc/coordinatorapi"
 	"github.com/holdfast-storage/holdfast/pkg/rpc/localapi"
 	"github.com/holdfast-storage/holdfast/pkg/storage"
+	"github.com/holdfast-storage/holdfast/tests/bubble"
 )
 
 // machine is a cluster without coordinators. Tests change it between overviews, while no read is running.
@@ -80,7 +81,7 @@ func after(t *testing.T, b *Backend, d time.Duration) overview.Overview {
 }
 
 func TestAHungSourceDelaysNoOtherAndIsNeverHealthy(t *testing.T) {
-	synctest.Test(t, func(t *testing.T) {
+	bubble.Test(t, func(t *testing.T) {
 		for _, idle := range []time.Duration{2 * time.Second, time.Minute} {
 			m := &machine{node: overview.Node{Name: "n"}}
 			b := m.start(t)
@@ -100,7 +101,7 @@ func TestAHungSourceDelaysNoOtherAndIsNeverHealthy(t *testing.T) {
 }
 
 func TestACheckClearsOnlyOnEvidenceAndEventsOutliveARestart(t *testing.T) {
-	synctest.Test(t, func(t *testing.T) {
+	bubble.Test(t, func(t *testing.T) {
 		m := &machine{node: overview.Node{Name: "n", Checks: []localapi.Check{{Code: "HF-DISK-FAILING", Severity: localapi.HealthErr}}}}
 		if o := after(t, m.start(t), 0); o.Health != localapi.HealthErr {
 			t.Errorf("the health with a failing disk is %s", o.Health)
@@ -137,7 +138,7 @@ func TestADeadOSDIsNotResolvedByBeingMarkedOut(t *testing.T) {
 }
 
 func TestTheForecastNeedsThreeDaysOfGrowth(t *testing.T) {
-	synctest.Test(t, func(t *testing.T) {
+	bubble.Test(t, func(t *testing.T) {
 		m := &machine{}
 		b := m.start(t)
 		var got []int
@@ -153,7 +154,7 @@ func TestTheForecastNeedsThreeDaysOfGrowth(t *testing.T) {
 }
 
 func TestAPlanIsApprovedOnlyWithEverySerialNumber(t *testing.T) {
-	synctest.Test(t, func(t *testing.T) {
+	bubble.Test(t, func(t *testing.T) {
 		body := &plan.Plan{ID: "p", Disks: []plan.Disk{{ID: "b", Use: plan.Take}, {ID: "a", Use: plan.Release}, {ID: "c", Use: plan.Keep}}}
 		m := &machine{node: overview.Node{
 			Name: "n", Disks: []overview.Disk{{ID: "a", Serial: "S-1111"}, {ID: "b", Serial: "S-2222"}, {ID: "c", Serial: "S-3333"}},
@@ -176,7 +177,7 @@ func TestAPlanIsApprovedOnlyWithEverySerialNumber(t *testing.T) {
 }
 
 func TestAnOSDIsNotDeletedByOneClick(t *testing.T) {
-	synctest.Test(t, func(t *testing.T) {
+	bubble.Test(t, func(t *testing.T) {
 		body := &plan.Plan{ID: "p", Disks: []plan.Disk{{ID: "a", Use: plan.Keep}}, Steps: []plan.Step{{Kind: kindPurge}}}
 		m := &machine{node: overview.Node{Name: "n", Plans: []overview.Plan{{ID: "p", Phase: executor.Proposed, Body: body, Local: true}}}}
 		if _, err := m.start(t).Act(t.Context(), overview.Action{Verb: overview.Approve, Plan: "p"}); !errors.Is(err, fault.Denied) {
@@ -186,7 +187,7 @@ func TestAnOSDIsNotDeletedByOneClick(t *testing.T) {
 }
 
 func TestADisksNameIsStoredAndADamagedHistoryIsKept(t *testing.T) {
-	synctest.Test(t, func(t *testing.T) {
+	bubble.Test(t, func(t *testing.T) {
 		m := &machine{node: overview.Node{Name: "n", Disks: []overview.Disk{{ID: "a"}}}}
 		name := overview.Action{Verb: overview.Label, Node: "n", Disks: []storage.DiskID{"a"}, Name: "왼쪽 위"}
 		if _, err := m.start(t).Act(t.Context(), name); err != nil {

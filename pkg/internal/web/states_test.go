@@ -187,8 +187,8 @@ func withGrowth(t testing.TB, phase executor.Phase) overview.Overview {
 	if err != nil {
 		t.Fatal(err)
 	}
-	shown := overview.Plan{ID: p.ID, Node: "nas-1", Subject: p.Subject, What: p.What, Phase: phase, Body: overview.Brief(p), Changed: time.Now()}
-	shown.Status.Steps = len(p.Steps)
+	shown := overview.Plan{ID: p.ID, Node: "nas-1", Subject: p.Subject, What: p.What, Phase: phase, Body: overview.Brief(p)}
+	shown.Status.Steps, shown.Changed = len(p.Steps), time.Now()
 	if phase == executor.Running {
 		s := &o.Nodes[0].Stacks[0]
 		s.Plan, s.Earlier, s.Layout = p.ID, s.Layout, after.Layout
@@ -231,7 +231,8 @@ func largeCluster(t testing.TB, osds int) overview.Overview {
 
 // urls lists the pages of an example, by the names of their screenshots.
 func (e example) urls() map[string]string {
-	all := map[string]string{"explain": link("help", "code", codes.OSDDown), "free-disk": link("disk", "node", "nas-1", "id", "serial.WD-D4T26")}
+	all := map[string]string{"explain": link("help", "code", codes.OSDDown)}
+	all["free-disk"] = link("disk", "node", "nas-1", "id", "serial.WD-D4T26")
 	for name := range pages() {
 		all[name] = link(name)
 	}
