@@ -1,12 +1,17 @@
 package main
 
 import (
+	"runtime/debug"
+
 	"github.com/spf13/cobra"
 
 	"github.com/holdfast-storage/holdfast/pkg/manual"
 	"github.com/holdfast-storage/holdfast/pkg/obs"
 	"github.com/holdfast-storage/holdfast/pkg/ui"
 )
+
+// uiGCPercent trades a little CPU time for memory. Each overview replaces the last one, so most of the heap is garbage.
+const uiGCPercent = 25
 
 func uiCommand() *cobra.Command {
 	o := ui.Options{Version: manual.Version(version)}
@@ -21,6 +26,7 @@ func uiCommand() *cobra.Command {
 			if err != nil {
 				return err
 			}
+			debug.SetGCPercent(uiGCPercent)
 			return ui.Run(cmd.Context(), o, log.With(obs.KeyDaemon, "ui"))
 		},
 	}

@@ -126,7 +126,7 @@ func listStrays(cmd *cobra.Command, list []machine.Stray) error {
 		return err
 	}
 	if len(list) == 0 {
-		fmt.Fprintln(cmd.ErrOrStderr(), "No stacks to adopt were found on this machine's disks.")
+		fmt.Fprintln(cmd.ErrOrStderr(), "This machine's disks have no storage stack (RAID with LVM) that Holdfast can adopt.")
 		return nil
 	}
 	fmt.Fprintf(cmd.ErrOrStderr(), "\nnothing was done; next: %s plan adopt NAME\n", self(cmd))

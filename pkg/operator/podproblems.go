@@ -34,8 +34,8 @@ type podProblems struct {
 	mu   sync.Mutex
 	at   time.Time
 	list []podProblem
-	// affected names the workloads that lack a pod, as well as the objects that have a problem. changedAt is when this set of names last
-	// changed.
+	// affected has the names of the workloads that lack a pod, and of the objects that have a problem. changedAt is when this set of
+	// names last changed.
 	affected  []string
 	changedAt time.Time
 }

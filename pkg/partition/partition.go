@@ -154,7 +154,7 @@ func (c *Copy) check(r io.ReaderAt, header []byte, size, sector int64, use func(
 		return "its header's checksum is wrong", nil
 	}
 	if int64(le.Uint64(header[24:])) != c.Offset/sector {
-		return "the GPT header records a different location", nil
+		return "the GPT header is not at the sector that it records as its own", nil
 	}
 	number, width := le.Uint32(header[80:]), le.Uint32(header[84:])
 	if width < entrySize || width > sectorLarge || number > maxEntries {

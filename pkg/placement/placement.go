@@ -65,7 +65,7 @@ type pool struct {
 	positional bool
 	// A sparse pool is nearly empty, and is balanced by shard count instead of bytes: see findSparse.
 	sparse bool
-	// light is true for a sparse pool in a cluster that also has non-sparse pools. The shards of a light pool count as size 0.
+	// light is true for a nearly empty pool if other pools contain more data. The shards of such a pool count as size 0.
 	light bool
 }
 

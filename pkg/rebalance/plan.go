@@ -29,7 +29,7 @@ type Wave struct {
 // How holds the options that the user gave. They also apply when the rest of a plan is planned again.
 type How struct {
 	Prefer placement.Prefer `json:"prefer,omitempty"`
-	// Backfills and Bytes limit a wave; 0: not set.
+	// Backfills and Bytes limit the PG moves of one step. 0 means that the limit is not set.
 	Backfills int   `json:"wave_backfills,omitempty"`
 	Bytes     int64 `json:"wave_bytes,omitempty"`
 }

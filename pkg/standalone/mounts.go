@@ -27,7 +27,7 @@ type usage struct {
 	helpers    []process.Process
 }
 
-// usage follows each device of this cluster's attachments to all its mount points.
+// usage finds all mount points of the devices that are attached from this cluster.
 func (s *Supervisor) usage() (usage, error) {
 	var u usage
 	all, err := mountinfo.GetMounts(nil)

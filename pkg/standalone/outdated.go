@@ -143,8 +143,8 @@ func adviseRescue(ctx context.Context, o Options, refusal error) error {
 			words = append(words, "--disk", found.stable)
 		}
 	}
-	return fmt.Errorf("%s contains the data of an earlier cluster. If the data directory of that cluster is lost, `%s` brings the data "+
-		"back.\n%w", osds[0].name(), facts{dir: o.DataDir}.command(words...), refusal)
+	return fmt.Errorf("%s contains the data of an earlier cluster. If you have lost that cluster's data directory (its configuration and "+
+		"keys), `%s` recovers the cluster.\n%w", osds[0].name(), facts{dir: o.DataDir}.command(words...), refusal)
 }
 
 // earlierClusterNote returns a note for a user who creates a file-backed cluster while some disks hold an earlier cluster. It returns "" if

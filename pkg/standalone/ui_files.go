@@ -31,7 +31,7 @@ func (s *Supervisor) createUIDirs() error {
 	return nil
 }
 
-// writeForPage writes a file that only the page's user can read.
+// writeForPage writes a file that only the system account of the web page's process can read.
 func (s *Supervisor) writeForPage(name string, data []byte) error {
 	if err := writeIfChanged(s.uiPageFile(name), data, 0o400); err != nil {
 		return err

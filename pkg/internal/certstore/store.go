@@ -68,7 +68,7 @@ func (s Store) sourceFile(service Service) string { return s.path(string(service
 // CopyFile returns the path of the chain and key that a service reads.
 func (s Store) CopyFile(service Service) string { return s.path(string(service) + ".pem") }
 
-// Exists reports whether Holdfast has created the store. A user may have a directory of the same name.
+// Exists reports whether Holdfast has created the store. The directory is no proof, because a user might have created it.
 func (s Store) Exists() bool {
 	_, err := os.Stat(s.path(lockName))
 	return err == nil

@@ -31,7 +31,7 @@ func BenchmarkThousandOSDs(b *testing.B) {
 	b.Cleanup(readers.Wait)
 	for i := range 50 {
 		s.ahead += time.Minute                                                         // for the login limit
-		stream := openStream(b, base+"live?page="+names[i%len(names)], s.logIn(Admin)) //nolint:bodyclose // closed when the benchmark ends
+		stream := openStream(b, base+"live?page="+names[i%len(names)], s.logIn(Admin))
 		readers.Go(func() { _, _ = io.Copy(io.Discard, stream.Body) })
 	}
 	cookie, times, largest := s.logIn(Admin), map[string][]time.Duration{}, int64(0)

@@ -133,7 +133,7 @@ func (s *Server) render(w http.ResponseWriter, status int, v *view) {
 	}
 	w.Header().Set("Content-Type", "text/html; charset=utf-8")
 	w.WriteHeader(status)
-	_, _ = io.WriteString(w, string(html)) // fails only if the browser has disconnected
+	_, _ = io.WriteString(w, string(html)) //nolint:gosec // html/template has escaped it; fails only if the browser has disconnected
 }
 
 func (s *Server) fail(w http.ResponseWriter, err error) {

@@ -63,7 +63,7 @@ func (b bed) logIn(t *testing.T) browser {
 	})
 	jar, err := cookiejar.New(nil)
 	must(t, err)
-	pinned := &tls.Config{InsecureSkipVerify: true, VerifyConnection: func(c tls.ConnectionState) error { //nolint:gosec // pinned
+	pinned := &tls.Config{InsecureSkipVerify: true, VerifyConnection: func(c tls.ConnectionState) error { // pinned
 		if got := fmt.Sprintf("%X", sha256.Sum256(c.PeerCertificates[0].Raw)); got != strings.ReplaceAll(login.Fingerprint, ":", "") {
 			return fmt.Errorf("the certificate is %s, not %s", got, login.Fingerprint)
 		}

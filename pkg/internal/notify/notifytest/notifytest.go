@@ -24,7 +24,7 @@ import (
 // The secrets that the servers expect.
 const (
 	Username = "nas"
-	Password = "correct horse" //nolint:gosec // of a test server
+	Password = "correct horse"
 	Path     = "/hook/only-we-know"
 )
 
