@@ -30,7 +30,7 @@ func BenchmarkThousandOSDs(b *testing.B) {
 	var readers sync.WaitGroup
 	b.Cleanup(readers.Wait)
 	for i := range 50 {
-		s.ahead += time.Minute                                                         // for the login limit
+		s.ahead += time.Minute // for the login limit
 		stream := openStream(b, base+"live?page="+names[i%len(names)], s.logIn(Admin))
 		readers.Go(func() { _, _ = io.Copy(io.Discard, stream.Body) })
 	}
