@@ -10,7 +10,7 @@ data=a
 plan new media --disk DISK-1,DISK-2 --reserve 64MiB --mount /mnt/media --out "$DIR/new" > /dev/null
 carry "$DIR/new"
 echo a > /mnt/media/file
-plan adopt 2>&1 | grep 'stacks to adopt were found'
+plan adopt 2>&1 | grep 'no storage stack'
 
 data=b                                                             # another machine
 boot media
