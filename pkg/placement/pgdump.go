@@ -9,7 +9,7 @@ import (
 )
 
 // PGForms describes the input of ParsePGDump, for help texts.
-const PGForms = "the PG statistics in JSON, from `ceph pg dump -f json`"
+const PGForms = "what the PGs hold, in JSON: `ceph pg dump -f json`"
 
 // pgMap has the fields of PGMap::dump that matter here.
 type pgMap struct {

@@ -12,7 +12,7 @@ import (
 )
 
 // Forms describes the input of Parse, for help texts.
-const Forms = "the OSD map in JSON, from `ceph osd dump -f json` or `osdmaptool FILE --dump json`"
+const Forms = "the OSD map in JSON: `ceph osd dump -f json` or `osdmaptool FILE --dump json`"
 
 // Input limits: far beyond any real cluster, and small enough for allocations.
 const (
