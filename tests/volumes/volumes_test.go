@@ -288,7 +288,7 @@ func TestWhyPending(t *testing.T) {
 	v := b.volume(t, "--size", "320MiB", "--parameter", "csi.storage.k8s.io/pvc/name=data", "--parameter",
 		"csi.storage.k8s.io/pvc/namespace="+name)
 	b.mount(t, v)
-	if out := b.run(t, "why-pending", name+"/data"); !strings.Contains(out, " as SINGLE_NODE_MULTI_WRITER") {
+	if out := b.run(t, "why-pending", name+"/data"); !strings.Contains(out, " access mode SINGLE_NODE_MULTI_WRITER") {
 		t.Error(out)
 	}
 	if out := b.run(t, "list"); !strings.Contains(out, name+"/data") {
