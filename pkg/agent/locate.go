@@ -17,10 +17,10 @@ import (
 // locator lets one disk at a time signal its place.
 type locator struct {
 	mu   sync.Mutex
-	stop func() // ends the current signal; nil if there has been none
+	stop func() // stops the current signal; nil if there has been none
 }
 
-// replace ends the current signal, and starts the next one unless start is nil.
+// replace stops the current signal, and starts the next one unless start is nil.
 func (l *locator) replace(start func() (stop func(), err error)) (err error) {
 	l.mu.Lock()
 	defer l.mu.Unlock()

@@ -19,7 +19,7 @@ import (
 const (
 	pingInterval = 20 * time.Second
 	pingTimeout  = 20 * time.Second
-	hungAfter    = 2 // pings in a row that one process has not answered in time
+	hungAfter    = 2 // consecutive pings of one process that timed out
 )
 
 // hangWatch finds children that run but do not respond. Ceph notices that for its own daemons.

@@ -31,7 +31,7 @@ const (
 	childUI       = "ui"
 	uiDirName     = "ui"
 	uiDefaultPort = 8470
-	// uiUser is the ID of nobody. That user cannot enter DIR/ui: the page's process changes into its directory before it drops root.
+	// uiUser is the UID of the account "nobody". It cannot enter DIR/ui, so the page enters its directory before it drops root.
 	uiUser          = 65534
 	uiCheckInterval = 5 * time.Second
 )

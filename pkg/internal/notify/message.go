@@ -1,4 +1,4 @@
-// Package notify tells administrators by mail or webhook when a health code appears or clears, and when a plan waits for approval or ends.
+// Package notify sends mail or calls a webhook when a health code appears or clears, and when a plan needs approval or finishes.
 // It has the rules for one machine and for Kubernetes alike.
 //
 // The decisions are pure: a tracker turns observations into messages, and an outbox schedules their delivery. Each target has its own

@@ -232,7 +232,7 @@ func (n *Notifier) save(ctx context.Context) {
 	n.saved = data
 }
 
-// decide queues the messages of an observation. A target is told about other failing targets, but not about itself.
+// decide queues the messages of an observation. A target is notified of other failing targets, but not about itself.
 func (n *Notifier) decide(sources []Source) {
 	isOwn := func(c localapi.Check) bool { return c.Code == string(codes.NotifyFailing) }
 	for i, s := range sources {

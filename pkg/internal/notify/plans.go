@@ -13,7 +13,7 @@ import (
 type Plan struct {
 	ID, Subject, What string
 	Phase             executor.Phase
-	// Ended is zero unless the plan was approved and has ended.
+	// Ended is when an approved plan finished. It is zero for all other plans.
 	Ended time.Time
 	// Advice marks a proposal that is replaced whenever the cluster changes.
 	Advice bool
@@ -23,7 +23,7 @@ type Plan struct {
 
 // planRecord holds the announced plans of one source.
 type planRecord struct {
-	// Until is the time up to which ended plans need no message. Ended has the announced plans that ended later.
+	// Plans that finished by Until need no message. Ended has the finish times of the later plans that were already announced.
 	Until   time.Time            `json:"until"`
 	Ended   map[string]time.Time `json:"ended,omitempty"`
 	Waiting map[string]bool      `json:"waiting,omitempty"`
@@ -32,7 +32,7 @@ type planRecord struct {
 	waited map[string]time.Duration
 }
 
-// planMemory is how long an ended plan is remembered individually, and how long further advice for a subject is held back.
+// planMemory is how long a finished plan is remembered individually, and how long further advice for a subject is held back.
 const planMemory = 24 * time.Hour
 
 func (t *tracker) observePlans(s Source, elapsed, delay time.Duration, site Site) []Message {

@@ -41,7 +41,7 @@ func (w *Watcher) current() *Pair {
 	return w.pair
 }
 
-// reload compares contents, not timestamps: that costs little beside a handshake, and notices swapped symbolic links and `cp -p`.
+// reload compares contents, not timestamps: that is cheap compared to a handshake, and notices swapped symbolic links and `cp -p`.
 func (w *Watcher) reload() error {
 	chain, key, err := readFiles(w.certFile, w.keyFile)
 	if err != nil || w.pair != nil && bytes.Equal(chain, w.chain) && bytes.Equal(key, w.key) {

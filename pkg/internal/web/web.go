@@ -36,7 +36,7 @@ type Certificate interface {
 // Config holds the settings and dependencies of a Server.
 type Config struct {
 	Backend overview.Backend
-	// Key returns the key that signs links and sessions. It is called for each request, so that a new key ends all sessions.
+	// Key returns the key that signs links and sessions. It is called for each request, so that a new key revokes all sessions.
 	Key func() ([]byte, error)
 	// ClusterID becomes part of the cookies' names, because browsers send a host's cookies to all of its ports.
 	ClusterID   string
