@@ -42,6 +42,7 @@ func (s *Supervisor) loadClient(ctx context.Context, o Options) (err error) {
 	if err != nil {
 		return err
 	}
+	s.listCluster()
 	s.config = s.state.config(s.dir)
 	stored, err := os.ReadFile(localapi.ClientFile(s.dir))
 	var file clientfile.File

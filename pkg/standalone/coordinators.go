@@ -49,7 +49,7 @@ func (s *State) assignCoordinatorPorts(count int) error {
 	}
 	// Otherwise use the middle of a port block, because stopped clusters may have fixed ports at both ends of their blocks.
 	for at := s.PortHigh + portBlock/2; errors.Is(err, fault.Busy); at += portBlock {
-		if at+count > 65536 {
+		if at+count-1 > maxPort {
 			return fault.New(fault.Exhausted, "cannot find %d consecutive free ports on %s above %d for the coordinators",
 				count, s.Address, s.PortHigh)
 		}

@@ -19,6 +19,7 @@ const (
 	portsFrom = 10000
 	portsTo   = 29900
 	portBlock = 100
+	maxPort   = 65535
 )
 
 // blockSize returns how many ports a cluster reserves: two for each monitor, mgr and MDS, the ports of the OSDs, and a similar number of
@@ -28,11 +29,10 @@ func blockSize(mons, osds int) int {
 	return (need + portBlock - 1) / portBlock * portBlock
 }
 
-// choosePorts returns the first port of a free range. The search starts at base, or at a hash of the directory, so that two clusters
-// created at the same time do not collide.
+// choosePorts returns the first port of a free range. A base above 0 is the user's choice, and is only checked.
 func choosePorts(dir, address string, base, size int) (int, error) {
 	if base > 0 {
-		if base+size > 65536 {
+		if base+size-1 > maxPort {
 			return 0, fault.New(fault.Invalid, "--port-base %d leaves fewer than the %d ports that this cluster needs", base, size)
 		}
 		if err := checkPorts(address, base, base+size-1); err != nil {
@@ -40,6 +40,12 @@ func choosePorts(dir, address string, base, size int) (int, error) {
 		}
 		return base, nil
 	}
+	return findPorts(dir, address, size, machineClusters.usedBlocks())
+}
+
+// findPorts searches for a free range outside of the used blocks. The search starts at a hash of the directory, so that two clusters
+// created at the same time do not collide.
+func findPorts(dir, address string, size int, used map[int]bool) (int, error) {
 	if err := checkPort(address, 0); err != nil {
 		return 0, err
 	}
@@ -49,7 +55,11 @@ func choosePorts(dir, address string, base, size int) (int, error) {
 	first := int(hash.Sum32() % uint32(windows))
 	for i := range windows {
 		at := portsFrom + (first+i)%windows*portBlock
-		if at+size <= portsTo && checkPorts(address, at, at+size-1) == nil {
+		free := at+size <= portsTo
+		for block := at; block < at+size; block += portBlock {
+			free = free && !used[block]
+		}
+		if free && checkPorts(address, at, at+size-1) == nil {
 			return at, nil
 		}
 	}

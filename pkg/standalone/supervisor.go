@@ -142,6 +142,7 @@ func (s *Supervisor) loadCluster(ctx context.Context, o Options, installed daemo
 	if err != nil {
 		return err
 	}
+	s.listCluster()
 	s.state, s.config = state, state.config(s.dir)
 	s.config.Ceph = installed
 	if s.isMember() {

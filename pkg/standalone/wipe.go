@@ -55,6 +55,7 @@ func (s *Supervisor) wipe() error {
 	if err != nil {
 		return fmt.Errorf("remove the cluster's record: %w", err)
 	}
+	machineClusters.remove(s.dir)
 	if len(foreign) > 0 {
 		return fault.New(fault.Precondition, "the cluster was removed, but these files in %s were kept because Holdfast did not create them: %s",
 			s.dir, strings.Join(foreign, ", "))
