@@ -20,6 +20,7 @@ import (
 	"github.com/holdfast-storage/holdfast/pkg/command"
 	"github.com/holdfast-storage/holdfast/pkg/fault"
 	"github.com/holdfast-storage/holdfast/pkg/storage"
+	"github.com/holdfast-storage/holdfast/tests/bubble"
 )
 
 const (
@@ -151,17 +152,19 @@ func TestErrorsThatFsckCannotMendAreNotMounted(t *testing.T) {
 }
 
 func TestAnotherClientOfTheImageIsNamed(t *testing.T) {
-	r := newRig(t)
-	r.ceph.Watch("rbd", "", r.image, ceph.Watcher{Address: "192.0.2.7:0/123", Client: 9})
-	ctx, cancel := context.WithTimeout(t.Context(), 2500*time.Millisecond)
-	defer cancel()
-	_, err := r.NodeStageVolume(ctx, r.request(mounted("", rwo)))
-	if r.wants(err, fault.Precondition); err == nil || !strings.Contains(err.Error(), "192.0.2.7:0/123") {
-		t.Errorf("got %v, want the watcher's address", err)
-	}
-	if len(r.machine.attached) != 0 {
-		t.Error("attached in spite of it")
-	}
+	bubble.Test(t, func(t *testing.T) {
+		r := newRig(t)
+		r.ceph.Watch("rbd", "", r.image, ceph.Watcher{Address: "192.0.2.7:0/123", Client: 9})
+		ctx, cancel := context.WithTimeout(t.Context(), 2500*time.Millisecond)
+		defer cancel()
+		_, err := r.NodeStageVolume(ctx, r.request(mounted("", rwo)))
+		if r.wants(err, fault.Precondition); err == nil || !strings.Contains(err.Error(), "192.0.2.7:0/123") {
+			t.Errorf("got %v, want the watcher's address", err)
+		}
+		if len(r.machine.attached) != 0 {
+			t.Error("attached in spite of it")
+		}
+	})
 }
 
 func TestABrokenAttachmentIsMadeAnewAndAnUnknownOneLeftAlone(t *testing.T) {
