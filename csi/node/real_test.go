@@ -13,6 +13,7 @@ import (
 	"github.com/holdfast-storage/holdfast/pkg/ceph/native"
 	"github.com/holdfast-storage/holdfast/pkg/storage"
 	"github.com/holdfast-storage/holdfast/tests/realceph"
+	"github.com/holdfast-storage/holdfast/tests/scratch"
 	"github.com/holdfast-storage/holdfast/tests/system"
 )
 
@@ -38,10 +39,7 @@ func TestNodeSuiteOnThisHost(t *testing.T) {
 	cluster := realceph.Need(t)
 	dialer := native.NewDialer()
 	t.Cleanup(dialer.Close)
-	dir, err := os.MkdirTemp("/var/tmp", "hfn") // a short path, because unix sockets are created in it
-	if err != nil {
-		t.Fatal(err)
-	}
+	dir := scratch.Dir(t, "n")
 	t.Cleanup(func() {
 		if !t.Failed() {
 			_ = os.RemoveAll(dir)

@@ -26,6 +26,7 @@ import (
 	"github.com/holdfast-storage/holdfast/tests/long"
 	"github.com/holdfast-storage/holdfast/tests/realceph"
 	"github.com/holdfast-storage/holdfast/tests/realceph/admin"
+	"github.com/holdfast-storage/holdfast/tests/scratch"
 )
 
 // intendedDifferences lists the allowed differences between a cluster created by the operator and a cluster created by `holdfast up`, each
@@ -40,7 +41,7 @@ var intendedDifferences = map[string]string{
 // TestUpAndTheOperatorConfigureCephAlike compares options, caps and pool applications. The operator's cluster starts empty.
 func TestUpAndTheOperatorConfigureCephAlike(t *testing.T) {
 	long.Only(t)
-	up := settingsOf(t, admin.Of(t, realceph.Own(t, realceph.Place(t, "alike"), "--no-csi", "--s3")))
+	up := settingsOf(t, admin.Of(t, realceph.Own(t, scratch.Dir(t, "alike"), "--no-csi", "--s3")))
 	operator := settingsOf(t, operatorCluster(t))
 	unused := maps.Clone(intendedDifferences)
 	for side, pair := range map[string][2]map[string]string{"up": {up, operator}, "operator": {operator, up}} {
@@ -107,7 +108,7 @@ func operatorCluster(t *testing.T) ceph.Cluster {
 	if err != nil {
 		t.Fatal(err)
 	}
-	dir := realceph.Place(t, "bare") // short enough for sockets
+	dir := scratch.Dir(t, "bare") // short enough for sockets
 	t.Cleanup(func() { _ = os.RemoveAll(dir) })
 	pod := bareCluster{t: t, dir: dir, where: cephd.Cluster{FSID: id.fsid, Monitors: []cephd.Monitor{{ID: "a", Address: bareAddress}}}}
 	s := &cephConnection{

@@ -26,13 +26,14 @@ import (
 	"github.com/holdfast-storage/holdfast/tests/realceph"
 	"github.com/holdfast-storage/holdfast/tests/realceph/admin"
 	"github.com/holdfast-storage/holdfast/tests/realceph/transcript"
+	"github.com/holdfast-storage/holdfast/tests/scratch"
 	"github.com/holdfast-storage/holdfast/tests/system"
 )
 
 // TestWhatObjectsDescribeIsMadeInRealCeph uses real components, except for Kubernetes.
 func TestWhatObjectsDescribeIsMadeInRealCeph(t *testing.T) {
 	system.Only(t)
-	ceph := realceph.Own(t, realceph.Place(t, "operator"), "--osds", "3", "--osd-size", "6GiB")
+	ceph := realceph.Own(t, scratch.Dir(t, "operator"), "--osds", "3", "--osd-size", "6GiB")
 	c := bed(t)
 	c.Runner = command.System{}
 	id, err := ensureIdentity(t.Context(), c.Client, name, c.Ceph, "")

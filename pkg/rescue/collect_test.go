@@ -16,6 +16,7 @@ import (
 	"github.com/holdfast-storage/holdfast/pkg/rescue"
 	"github.com/holdfast-storage/holdfast/pkg/rpc/unixhttp"
 	"github.com/holdfast-storage/holdfast/tests/realceph"
+	"github.com/holdfast-storage/holdfast/tests/scratch"
 	"github.com/holdfast-storage/holdfast/tests/system"
 )
 
@@ -23,7 +24,7 @@ import (
 // OSD as if it were on a separate node.
 func TestMonitorsComeBackFromWhatOSDsKnow(t *testing.T) {
 	system.Only(t)
-	ceph := realceph.Own(t, realceph.Place(t, "rescue"), "--osds", "2", "--osd-size", "6GiB")
+	ceph := realceph.Own(t, scratch.Dir(t, "rescue"), "--osds", "2", "--osd-size", "6GiB")
 	home := daemon.Paths{Dir: ceph.Dir}
 	content := filepath.Join(t.TempDir(), "content")
 	must(t, os.WriteFile(content, []byte("kept"), 0o600))

@@ -17,7 +17,7 @@ import (
 	"github.com/holdfast-storage/holdfast/pkg/preflight"
 	"github.com/holdfast-storage/holdfast/pkg/process"
 	"github.com/holdfast-storage/holdfast/pkg/rpc/localapi"
-	"github.com/holdfast-storage/holdfast/tests/realceph"
+	"github.com/holdfast-storage/holdfast/tests/scratch"
 )
 
 func TestPortsStayWithinTheirWindow(t *testing.T) {
@@ -49,7 +49,7 @@ func TestATakenPortNamesItsHolder(t *testing.T) {
 }
 
 func TestAnUnfinishedFirstUpLeavesAFreeDirectory(t *testing.T) {
-	dir, other := realceph.Place(t, "free"), realceph.Place(t, "other") // t.TempDir is too long for a data directory
+	dir, other := scratch.Dir(t, "free"), scratch.Dir(t, "other") // t.TempDir is too long for a data directory
 	t.Cleanup(func() { os.RemoveAll(dir); os.RemoveAll(other) })
 	for _, name := range []string{"run", "log", "plans", "lost+found"} {
 		if err := os.Mkdir(filepath.Join(dir, name), 0o755); err != nil {

@@ -37,7 +37,7 @@ import (
 	"github.com/holdfast-storage/holdfast/pkg/rpc/unixhttp"
 	"github.com/holdfast-storage/holdfast/pkg/stack"
 	"github.com/holdfast-storage/holdfast/pkg/storage"
-	"github.com/holdfast-storage/holdfast/tests/realceph"
+	"github.com/holdfast-storage/holdfast/tests/scratch"
 )
 
 // scene is a supervisor, an agent, a coordinator and CSI servers in one process. A test sets their observations of Ceph, disks and Raft.
@@ -83,7 +83,7 @@ func (*member) LastContact() time.Time                 { return time.Now() }
 // newScene returns a healthy scene.
 func newScene(t *testing.T) *scene {
 	t.Helper()
-	dir, log := realceph.Place(t, "scene"), slog.New(slog.DiscardHandler)
+	dir, log := scratch.Dir(t, "scene"), slog.New(slog.DiscardHandler)
 	c := &scene{
 		t: t, seen: look(t, 3, `{"status": "HEALTH_OK"}`, map[string]int{"active+clean": 8}), csi: server.NewMetrics("test", func() error {
 			return nil

@@ -8,6 +8,7 @@ import (
 	"go/parser"
 	"go/token"
 	"go/types"
+	"maps"
 	"os"
 	"os/exec"
 	"slices"
@@ -19,20 +20,25 @@ import (
 )
 
 const (
-	module   = "github.com/holdfast-storage/holdfast/"
-	root     = "../.."
-	released = "58dc6d25ee337fd06880213bb0a59316fc42bfa0"
+	module = "github.com/holdfast-storage/holdfast/"
+	root   = "../.."
 )
 
+// released lists the commits whose API is compared. docs/compatibility.md lists what 58dc6d2 changed in the API of 93d3061.
+var released = []string{"58dc6d25ee337fd06880213bb0a59316fc42bfa0", "fc199dac5e2cecdc91c04a9f361ae866b2ac46db"}
+
 func TestTheReleasedGoAPIIsKept(t *testing.T) {
-	exceptions := readExceptions(t)
-	for _, change := range incompatible(load(t, unpack(t, released)), load(t, root)) {
-		if !exceptions[change] {
-			t.Errorf("incompatible with %.7s; add a new name and keep the old one:\n%s", released, change)
+	exceptions, now := readExceptions(t), load(t, root)
+	unused := maps.Clone(exceptions)
+	for _, commit := range released {
+		for _, change := range incompatible(load(t, unpack(t, commit)), now) {
+			if !exceptions[change] {
+				t.Errorf("incompatible with %.7s; add a new name and keep the old one:\n%s", commit, change)
+			}
+			delete(unused, change)
 		}
-		delete(exceptions, change)
 	}
-	for change := range exceptions {
+	for change := range unused {
 		t.Errorf("exceptions.txt lists a change that does not exist:\n%s", change)
 	}
 }

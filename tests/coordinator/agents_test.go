@@ -21,7 +21,9 @@ import (
 	"github.com/holdfast-storage/holdfast/pkg/rpc/agentapi"
 	"github.com/holdfast-storage/holdfast/pkg/rpc/coordinatorapi"
 	v1 "github.com/holdfast-storage/holdfast/pkg/rpc/coordinatorapi/coordinatorv1"
+	"github.com/holdfast-storage/holdfast/tests/loop"
 	"github.com/holdfast-storage/holdfast/tests/realceph"
+	"github.com/holdfast-storage/holdfast/tests/scratch"
 )
 
 // node is a machine with disks, and an agent that is controlled by coordinators.
@@ -40,18 +42,15 @@ func newNode(t *testing.T, coordinators int) *node {
 	if _, err := exec.LookPath("losetup"); err != nil {
 		realceph.Missing(t, "needs losetup: apt-get install mount")
 	}
-	dir, err := os.MkdirTemp("/var/tmp", "hfa") // the path must be short, for Unix sockets
-	if err != nil {
-		t.Fatal(err)
-	}
+	dir := scratch.Dir(t, "a")
 	t.Cleanup(func() { _ = os.RemoveAll(dir) })
 	n := &node{ceph: realceph.Own(t, filepath.Join(dir, "c"), "--osds", "3", "--osd-size", "1GiB", "--no-csi")}
 	t.Cleanup(func() { // runs before the cluster is removed
 		for id := 3; id < 6; id++ {
 			_ = osd.Processes{Paths: daemon.Paths{Dir: n.ceph.Dir}}.Stop(context.Background(), id)
 		}
-		for _, loop := range n.loops {
-			_ = exec.Command("losetup", "--detach", loop).Run()
+		for _, device := range n.loops {
+			_ = loop.Detach(device)
 		}
 	})
 	n.cluster = start(t, coordinators, nil)
@@ -71,11 +70,11 @@ func (n *node) disk(name string) string {
 	if err != nil {
 		n.t.Fatal(err)
 	}
-	out, err := exec.CommandContext(n.t.Context(), "losetup", "--find", "--show", file).Output()
+	device, err := loop.Attach(file)
 	if err != nil {
 		n.t.Fatal(err)
 	}
-	n.loops = append(n.loops, strings.TrimSpace(string(out)))
+	n.loops = append(n.loops, device)
 	return "serial." + file
 }
 

@@ -24,6 +24,7 @@ import (
 	"github.com/holdfast-storage/holdfast/tests/long"
 	"github.com/holdfast-storage/holdfast/tests/realceph"
 	"github.com/holdfast-storage/holdfast/tests/realceph/admin"
+	"github.com/holdfast-storage/holdfast/tests/scratch"
 )
 
 // mixedHosts spreads six OSDs over simulated hosts of mixed sizes. Host h1 has two OSDs of 1 TiB, h2 has one of 2 TiB, and h3 has one of 3
@@ -147,7 +148,7 @@ func moved(before, after map[string]shards) (bytes int64) {
 // monitors lose their leader. The throttle and the cluster's health delay the last plan. Each plan must move the predicted bytes and leave
 // every PG where predicted.
 func TestChangesOfTheClusterReachTheirPlannedBalance(t *testing.T) {
-	ceph := realceph.Own(t, ownDir("change"), "--osds", "6", "--osd-size", "4GiB", "--mons", "3", "--no-csi")
+	ceph := realceph.Own(t, scratch.Dir(t, "change"), "--osds", "6", "--osd-size", "4GiB", "--mons", "3", "--no-csi")
 	mixedHosts(t, ceph)
 	c := cephCluster(t, ceph)
 	client := c.client(c.open("admin"))
@@ -187,15 +188,6 @@ func (c *cluster) slowly() {
 	if rate := os.Getenv("HOLDFAST_WAVE_RATE"); rate != "" {
 		c.holdfast("coordinator", "throttle", "--rate", rate, "--certs", filepath.Join(c.dir, "init", "admin"))
 	}
-}
-
-// ownDir returns the directory of a test's own cluster.
-func ownDir(name string) string {
-	base := os.Getenv("HOLDFAST_TEST_BASE")
-	if base == "" {
-		base = "/var/tmp/hf-"
-	}
-	return base + name
 }
 
 func (c *cluster) approve(p plan.Plan) {

@@ -16,6 +16,7 @@ import (
 	"github.com/holdfast-storage/holdfast/tests/long"
 	"github.com/holdfast-storage/holdfast/tests/realceph"
 	"github.com/holdfast-storage/holdfast/tests/realceph/admin"
+	"github.com/holdfast-storage/holdfast/tests/scratch"
 )
 
 // grownCluster is a cluster that `holdfast up` created, with its own coordinator.
@@ -31,7 +32,7 @@ const fullRatio = 0.6
 // startSmall starts seven OSDs of 1 GiB. osd.0 to osd.2 each have their own host; the others are in no host yet.
 func startSmall(t *testing.T, name string) grownCluster {
 	t.Helper()
-	ceph := realceph.Own(t, ownDir(name), "--osds", "7", "--osd-size", "1GiB", "--no-csi")
+	ceph := realceph.Own(t, scratch.Dir(t, name), "--osds", "7", "--osd-size", "1GiB", "--no-csi")
 	lines := []string{"osd set-nearfull-ratio 0.59", "osd set-backfillfull-ratio 0.595", fmt.Sprint("osd set-full-ratio ", fullRatio)}
 	for osd := range 3 {
 		lines = append(lines, fmt.Sprintf("osd crush set osd.%d 0.00098 root=default host=h%[1]d", osd))

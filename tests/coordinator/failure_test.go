@@ -19,13 +19,14 @@ import (
 	"github.com/holdfast-storage/holdfast/tests/long"
 	"github.com/holdfast-storage/holdfast/tests/realceph"
 	"github.com/holdfast-storage/holdfast/tests/realceph/admin"
+	"github.com/holdfast-storage/holdfast/tests/scratch"
 )
 
 // TestAPlanIsMadeAnewWhenAnOSDFails permanently stops an OSD during a throttled plan. The plan waits for recovery and is then superseded by
 // a plan for the new cluster state. A policy approves the new plan, which must complete.
 func TestAPlanIsMadeAnewWhenAnOSDFails(t *testing.T) {
 	long.Only(t)
-	ceph := realceph.Own(t, ownDir("failure"), "--osds", "6", "--osd-size", "4GiB", "--no-csi")
+	ceph := realceph.Own(t, scratch.Dir(t, "failure"), "--osds", "6", "--osd-size", "4GiB", "--no-csi")
 	mixedHosts(t, ceph)
 	ceph.Tool(t, "ceph", "config", "set", "osd", "osd_heartbeat_grace", "6")
 	c := cephCluster(t, ceph)

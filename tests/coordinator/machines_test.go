@@ -17,12 +17,13 @@ import (
 	"github.com/holdfast-storage/holdfast/tests/long"
 	"github.com/holdfast-storage/holdfast/tests/realceph"
 	"github.com/holdfast-storage/holdfast/tests/realceph/admin"
+	"github.com/holdfast-storage/holdfast/tests/scratch"
 )
 
 // startFirstMachine starts a cluster whose further OSDs start without a weight.
 func startFirstMachine(t *testing.T, name, osds string) grownCluster {
 	t.Helper()
-	ceph := realceph.Own(t, ownDir(name), "--osds", osds, "--osd-size", "2GiB", "--no-csi")
+	ceph := realceph.Own(t, scratch.Dir(t, name), "--osds", osds, "--osd-size", "2GiB", "--no-csi")
 	ceph.Tool(t, "ceph", "config", "set", "osd", "osd_crush_initial_weight", "0")
 	return grownCluster{ceph, admin.Of(t, ceph)}
 }

@@ -11,6 +11,7 @@ import (
 	"time"
 
 	"github.com/holdfast-storage/holdfast/tests/realceph"
+	"github.com/holdfast-storage/holdfast/tests/scratch"
 )
 
 const policies = `
@@ -24,7 +25,7 @@ pools:
 
 // TestPoolsAreMadeAsPoliciesWantThem creates, changes and explains pools of a real cluster through a coordinator's plans.
 func TestPoolsAreMadeAsPoliciesWantThem(t *testing.T) {
-	ceph := realceph.Own(t, ownDir("pools"), "--osds", "4", "--osd-size", "4GiB", "--no-csi")
+	ceph := realceph.Own(t, scratch.Dir(t, "pools"), "--osds", "4", "--osd-size", "4GiB", "--no-csi")
 	c := cephCluster(t, ceph)
 	c.leader(c.client(c.open("admin")))
 	admin := []string{"--certs", filepath.Join(c.dir, "init", "admin")}

@@ -21,6 +21,7 @@ import (
 	"github.com/holdfast-storage/holdfast/tests/long"
 	"github.com/holdfast-storage/holdfast/tests/realceph"
 	"github.com/holdfast-storage/holdfast/tests/realceph/admin"
+	"github.com/holdfast-storage/holdfast/tests/scratch"
 )
 
 // TestARebalanceSurvivesItsLeaders moves PGs in waves on a real cluster of mixed OSDs under load, delayed at first by the throttle and the
@@ -28,7 +29,7 @@ import (
 // monitors lose their leader and elect another. In the end the upmaps must match the plan, and all PGs must be active+clean.
 func TestARebalanceSurvivesItsLeaders(t *testing.T) {
 	long.Only(t)
-	ceph := realceph.Own(t, ownDir("rebalance"), "--osds", "6", "--osd-size", "4GiB", "--mons", "3", "--no-csi")
+	ceph := realceph.Own(t, scratch.Dir(t, "rebalance"), "--osds", "6", "--osd-size", "4GiB", "--mons", "3", "--no-csi")
 	for osd, w := range []string{"1", "1", "2", "2", "3", "4"} {
 		ceph.Tool(t, "ceph", "osd", "crush", "reweight", "osd."+strconv.Itoa(osd), w)
 	}

@@ -23,6 +23,7 @@ import (
 	"github.com/holdfast-storage/holdfast/pkg/fault"
 	"github.com/holdfast-storage/holdfast/pkg/storage"
 	"github.com/holdfast-storage/holdfast/tests/realceph"
+	"github.com/holdfast-storage/holdfast/tests/scratch"
 	"github.com/holdfast-storage/holdfast/tests/services"
 )
 
@@ -47,7 +48,7 @@ func newBed(t *testing.T) *bed {
 	if os.Getenv("HOLDFAST_TEST_CLUSTER") != "" {
 		cluster = realceph.Need(t)
 	} else {
-		cluster = realceph.Own(t, "/var/tmp/hf-crash", "--osds", "3", "--osd-size", "8GiB")
+		cluster = realceph.Own(t, scratch.Dir(t, "crash"), "--osds", "3", "--osd-size", "8GiB")
 	}
 	secrets := cluster.Secrets(t)
 	b := &bed{

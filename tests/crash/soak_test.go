@@ -24,6 +24,7 @@ import (
 	"google.golang.org/grpc/credentials/insecure"
 
 	"github.com/holdfast-storage/holdfast/tests/realceph"
+	"github.com/holdfast-storage/holdfast/tests/scratch"
 )
 
 const (
@@ -93,10 +94,7 @@ type soak struct {
 }
 
 func newSoak(t *testing.T, seed int) *soak {
-	dir, err := os.MkdirTemp("/var/tmp", "hfk")
-	if err != nil {
-		t.Fatal(err)
-	}
+	dir := scratch.Dir(t, "k")
 	t.Cleanup(func() { _ = os.RemoveAll(dir) })
 	s := &soak{bed: newBed(t), dir: dir, seed: seed, own: map[string]*grpc.ClientConn{}, killed: map[string]int{}}
 	for driver := range domain {

@@ -31,7 +31,12 @@ type s3User struct {
 // gateway.
 func TestBucketsOfTheReleasedVersionAreKept(t *testing.T) {
 	long.Only(t)
-	c := newCluster(t, released.Second)
+	for _, commit := range []string{released.Second, released.Third} {
+		t.Run(commit[:7], func(t *testing.T) { testBuckets(t, newCluster(t, commit)) })
+	}
+}
+
+func testBuckets(t *testing.T, c *cluster) {
 	c.up(c.released, "--s3", "--no-csi")
 	user := read[s3User](c, c.released, "bucket", "user", "create", "ann", "--quota", "1GiB")
 	c.holdfast(c.released, "bucket", "create", "letters", "--versions", "--quota", "100MiB")

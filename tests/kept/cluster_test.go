@@ -17,6 +17,7 @@ import (
 	"github.com/holdfast-storage/holdfast/tests/kept/released"
 	"github.com/holdfast-storage/holdfast/tests/long"
 	"github.com/holdfast-storage/holdfast/tests/realceph"
+	"github.com/holdfast-storage/holdfast/tests/scratch"
 )
 
 // version identifies the programs of one Holdfast version.
@@ -34,7 +35,7 @@ type cluster struct {
 func eachRelease(t *testing.T, test func(*testing.T, *cluster)) {
 	t.Helper()
 	long.Only(t)
-	for _, commit := range []string{released.Commit, released.Second} {
+	for _, commit := range released.All() {
 		t.Run(commit[:7], func(t *testing.T) { test(t, newCluster(t, commit)) })
 	}
 }
@@ -54,7 +55,7 @@ func newCluster(t *testing.T, commit string) *cluster {
 			"today's", filepath.Dir(realceph.Binary(t, "holdfast")),
 		},
 	}
-	c.dir = realceph.Place(t, "k")
+	c.dir = scratch.Dir(t, "k")
 	t.Cleanup(c.remove)
 	return c
 }

@@ -37,11 +37,7 @@ func testMounted(t *testing.T, c *cluster) {
 	c.up(c.today)
 	fields.Keep(t, "the list of volumes", []byte(before), []byte(c.holdfast(c.today, "volume", "list", "-o", "json")))
 	for _, vol := range kinds() {
-		path := paths[vol.name]
-		if !vol.block {
-			path = filepath.Join(path, "내용")
-		}
-		if got, err := os.ReadFile(path); err != nil || !bytes.HasPrefix(got, content(vol.holds)) {
+		if got, err := os.ReadFile(vol.contentPath(paths[vol.name])); err != nil || !bytes.HasPrefix(got, content(vol.holds)) {
 			t.Errorf("volume %s holds something else where it was mounted: %v", vol.name, err)
 		}
 		c.holdfast(c.today, "volume", "umount", vol.name)

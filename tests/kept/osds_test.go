@@ -2,10 +2,8 @@ package kept
 
 import (
 	"context"
-	"os"
 	"os/exec"
 	"path/filepath"
-	"strings"
 	"testing"
 	"time"
 
@@ -13,6 +11,9 @@ import (
 	"github.com/holdfast-storage/holdfast/pkg/osd"
 	"github.com/holdfast-storage/holdfast/pkg/rpc/localapi"
 	"github.com/holdfast-storage/holdfast/tests/kept/fields"
+	"github.com/holdfast-storage/holdfast/tests/kept/released"
+	"github.com/holdfast-storage/holdfast/tests/long"
+	"github.com/holdfast-storage/holdfast/tests/loop"
 )
 
 // onDisk is the id of the OSD that the agent creates in addition to those of `holdfast up`.
@@ -21,11 +22,21 @@ const onDisk = 3
 // TestAnOSDOfTheReleasedAgentIsStarted creates an OSD on a disk with the released agent, and checks that the current agent finds and starts
 // it.
 func TestAnOSDOfTheReleasedAgentIsStarted(t *testing.T) {
-	eachRelease(t, testOSD)
+	eachRelease(t, func(t *testing.T, c *cluster) { testOSD(t, c, false) })
 }
 
-func testOSD(t *testing.T, c *cluster) {
-	file, device := loopDevice(t)
+func TestAnOSDWithADBDeviceOfTheReleasedAgentIsStarted(t *testing.T) {
+	long.Only(t)
+	testOSD(t, newCluster(t, released.Third), true)
+}
+
+func testOSD(t *testing.T, c *cluster, withDB bool) {
+	device, file := loop.Disk(t, 4<<30)
+	devices, prepare := []string{"--device", device}, []string{"osd", "prepare", "serial." + file, "--yes"}
+	if withDB {
+		device, file = loop.Disk(t, 2<<30, "--partscan")
+		devices, prepare = append(devices, "--device", device), append(prepare, "--db", "serial."+file)
+	}
 	c.up(c.released, "--osds", "3", "--osd-size", "1GiB")
 	osds := osd.Processes{Paths: daemon.Paths{Dir: c.dir}}
 	t.Cleanup(func() {
@@ -33,9 +44,9 @@ func testOSD(t *testing.T, c *cluster) {
 			t.Error(err)
 		}
 	})
-	end := c.agent(c.released, device)
+	end := c.agent(c.released, devices)
 	c.until(c.released, "the agent answers", func() bool { _, _, err := c.try(c.released, "osd", "list"); return err == nil })
-	c.holdfast(c.released, "osd", "prepare", "serial."+file, "--yes")
+	c.holdfast(c.released, prepare...)
 	c.until(c.released, "osd.3 is up", c.allUp)
 	vol := kinds()[0]
 	c.create(c.released, []volume{vol})
@@ -46,37 +57,22 @@ func testOSD(t *testing.T, c *cluster) {
 		t.Fatal(err)
 	}
 
-	defer c.agent(c.today, device)()
+	defer c.agent(c.today, devices)()
 	c.up(c.today)
 	c.until(c.today, "osd.3 is up", c.allUp)
 	fields.Keep(t, "the list of OSDs", []byte(before), []byte(c.holdfast(c.today, "osd", "list", "-o", "json")))
 	c.check(c.today, vol)
+	if db, _ := filepath.EvalSymlinks(filepath.Join(osds.Paths.Data(daemon.OSDRef(onDisk)), "block.db")); withDB && db != device+"p1" {
+		t.Errorf("the OSD's DB is on %q, not on the partition of %s", db, device)
+	}
 }
 
-// loopDevice creates a file and attaches it as a loop device.
-func loopDevice(t *testing.T) (file, device string) {
-	t.Helper()
-	file = filepath.Join(t.TempDir(), "disk")
-	if err := os.WriteFile(file, nil, 0o600); err != nil {
-		t.Fatal(err)
-	}
-	if err := os.Truncate(file, 4<<30); err != nil {
-		t.Fatal(err)
-	}
-	out, err := exec.Command("losetup", "--find", "--show", file).CombinedOutput()
-	if err != nil {
-		t.Fatalf("losetup: %v: %s", err, out)
-	}
-	device = strings.TrimSpace(string(out))
-	t.Cleanup(func() { _ = exec.Command("losetup", "--detach", device).Run() })
-	return file, device
-}
-
-// agent starts a version's agent for a disk, and returns a function that stops it.
-func (c *cluster) agent(v version, device string) (end func()) {
+// agent starts a version's agent with additional flags, and returns a function that stops it.
+func (c *cluster) agent(v version, flags []string) (end func()) {
 	c.t.Helper()
-	cmd := exec.Command(filepath.Join(v.bin, "holdfastd"), "agent", "--data-dir", c.dir, "--min-size", "1GiB", "--rescan", "2s",
-		"--metrics-listen", "127.0.0.1:0", "--device", device)
+	cmd := exec.Command(filepath.Join(v.bin, "holdfastd"), append([]string{
+		"agent", "--data-dir", c.dir, "--min-size", "1GiB", "--rescan", "2s", "--metrics-listen", "127.0.0.1:0",
+	}, flags...)...)
 	cmd.Stderr = c.t.Output()
 	if err := cmd.Start(); err != nil {
 		c.t.Fatal(err)

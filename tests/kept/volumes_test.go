@@ -17,6 +17,14 @@ type volume struct {
 	holds string   // the name from which its content is derived
 }
 
+// contentPath returns the file or device that has the content of the volume when it is mounted at path.
+func (v volume) contentPath(path string) string {
+	if v.block {
+		return path
+	}
+	return filepath.Join(path, "내용")
+}
+
 // kinds lists one volume of each kind.
 func kinds() []volume {
 	return []volume{
@@ -57,10 +65,7 @@ func (c *cluster) mounted(v version, vol volume, do func(path string) error) {
 		args = append(args, "--block")
 	}
 	c.holdfast(v, args...)
-	if !vol.block {
-		path = filepath.Join(path, "내용")
-	}
-	err := do(path)
+	err := do(vol.contentPath(path))
 	c.holdfast(v, "volume", "umount", vol.name)
 	if err != nil {
 		c.t.Fatalf("volume %s: %v", vol.name, err)

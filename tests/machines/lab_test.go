@@ -13,7 +13,9 @@ import (
 	"golang.org/x/sys/unix"
 
 	"github.com/holdfast-storage/holdfast/pkg/poll"
+	"github.com/holdfast-storage/holdfast/tests/loop"
 	"github.com/holdfast-storage/holdfast/tests/realceph"
+	"github.com/holdfast-storage/holdfast/tests/scratch"
 )
 
 // lab is a set of machines on one network switch. Its namespaces have no names, so any number of labs can run concurrently.
@@ -45,12 +47,12 @@ func newLab(t *testing.T, n int) *lab {
 	l.must(err)
 	l.self, err = os.Executable()
 	l.must(err)
-	l.dir, err = filepath.EvalSymlinks(realceph.Place(t, "m")) // the kernel reports resolved paths for mounts and loop devices
+	l.dir, err = filepath.EvalSymlinks(scratch.Dir(t, "m")) // the kernel reports resolved paths for mounts and loop devices
 	l.must(err)
 
 	// Each step has its own cleanup function, so that a step that fails does not skip the others.
 	t.Cleanup(func() { l.must(os.RemoveAll(l.dir)) })
-	t.Cleanup(func() { l.must(detachLoops(l.dir, func() {})) })
+	t.Cleanup(func() { l.must(loop.DetachBelow(l.dir, func() {})) })
 	t.Cleanup(l.reportLogs)
 	l.network = l.startHolder("switch", unix.CLONE_NEWNET)
 	t.Cleanup(func() { l.must(l.network.stop()) })

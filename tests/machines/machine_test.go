@@ -7,6 +7,8 @@ import (
 	"path/filepath"
 
 	"golang.org/x/sys/unix"
+
+	"github.com/holdfast-storage/holdfast/tests/loop"
 )
 
 // machine is one machine of a lab.
@@ -72,7 +74,7 @@ func (m *machine) off() {
 	mounts, err := os.Open("/proc/" + m.boot.pid() + "/ns/mnt")
 	stopped := m.boot.stop()
 	m.boot = nil
-	detached := detachLoops(m.home, func() { _ = mounts.Close() })
+	detached := loop.DetachBelow(m.home, func() { _ = mounts.Close() })
 	if err := errors.Join(unplugged, err, stopped, detached); err != nil {
 		m.lab.t.Fatalf("power off %s: %v", m.name, err)
 	}

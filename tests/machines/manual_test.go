@@ -44,7 +44,7 @@ func TestTheTutorial(t *testing.T) {
 func TestAReleasedClusterGrows(t *testing.T) {
 	long.Only(t)
 	t.Parallel()
-	for _, commit := range []string{released.Commit, released.Second} {
+	for _, commit := range released.All() {
 		t.Run(commit, func(t *testing.T) {
 			old := filepath.Join(released.ProgramsOf(t, commit), "holdfast")
 			l := newLab(t, 2)

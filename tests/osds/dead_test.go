@@ -54,8 +54,7 @@ func TestTheEndOfAnOSDIsProposedWhenItsDiskDies(t *testing.T) {
 	if err := b.daemons().Stop(t.Context(), 3); err != nil {
 		t.Fatal(err)
 	}
-	b.run("losetup", "--detach", b.loops[file])
-	delete(b.loops, file)
+	b.detach(file)
 	p = b.proposed(t, "is not in the node any more")
 	if !strings.Contains(p.Plan.What, file) || len(p.Plan.Disks) > 0 {
 		t.Errorf("the plan says %q, for %+v", p.Plan.What, p.Plan.Disks)

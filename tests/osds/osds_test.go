@@ -24,8 +24,10 @@ import (
 	"github.com/holdfast-storage/holdfast/pkg/osd"
 	"github.com/holdfast-storage/holdfast/pkg/storage"
 	"github.com/holdfast-storage/holdfast/tests/long"
+	"github.com/holdfast-storage/holdfast/tests/loop"
 	"github.com/holdfast-storage/holdfast/tests/realceph"
 	"github.com/holdfast-storage/holdfast/tests/realceph/admin"
+	"github.com/holdfast-storage/holdfast/tests/scratch"
 )
 
 const gib = 1 << 30
@@ -44,10 +46,7 @@ func newBench(t *testing.T) *bench {
 	if _, err := exec.LookPath("losetup"); err != nil {
 		realceph.Missing(t, "needs losetup: apt-get install mount")
 	}
-	dir, err := os.MkdirTemp("/var/tmp", "hfo") // short: Unix sockets
-	if err != nil {
-		t.Fatal(err)
-	}
+	dir := scratch.Dir(t, "o")
 	b := &bench{t: t, dir: dir, loops: map[string]string{}}
 	t.Cleanup(func() { _ = os.RemoveAll(dir) })
 	b.ceph = realceph.Own(t, filepath.Join(dir, "c"))
@@ -56,8 +55,8 @@ func newBench(t *testing.T) *bench {
 			_ = b.daemons().Stop(context.Background(), id)
 			_ = os.RemoveAll(b.paths().Data(daemon.OSDRef(id)))
 		}
-		for _, loop := range b.loops {
-			_ = exec.Command("losetup", "--detach", loop).Run()
+		for _, device := range b.loops {
+			_ = loop.Detach(device)
 		}
 	})
 	b.cluster = admin.Of(t, b.ceph).Cluster
@@ -81,20 +80,36 @@ func (b *bench) node() *osd.Node {
 // disk creates a blank disk and returns its identity.
 func (b *bench) disk(name string, size int64) storage.DiskID {
 	b.t.Helper()
-	file := filepath.Join(b.dir, name)
-	if err := os.WriteFile(file, nil, 0o600); err != nil {
-		b.t.Fatal(err)
-	}
-	if err := os.Truncate(file, size); err != nil {
-		b.t.Fatal(err)
-	}
+	file := b.blankFile(name, size)
 	b.attach(file)
 	return storage.DiskID("serial." + file)
 }
 
+func (b *bench) blankFile(name string, size int64) string {
+	b.t.Helper()
+	file := filepath.Join(b.dir, name)
+	if err := errors.Join(os.WriteFile(file, nil, 0o600), os.Truncate(file, size)); err != nil {
+		b.t.Fatal(err)
+	}
+	return file
+}
+
 func (b *bench) attach(file string) {
 	b.t.Helper()
-	b.loops[file] = strings.TrimSpace(b.run("losetup", "--find", "--show", "--partscan", file))
+	device, err := loop.Attach(file, "--partscan")
+	if err != nil {
+		b.t.Fatal(err)
+	}
+	b.loops[file] = device
+}
+
+// detach removes the disk of a file.
+func (b *bench) detach(file string) {
+	b.t.Helper()
+	if err := loop.Detach(b.loops[file]); err != nil {
+		b.t.Fatal(err)
+	}
+	delete(b.loops, file)
 }
 
 func (b *bench) run(argv ...string) string {
@@ -275,16 +290,12 @@ func (b *bench) reboot(t *testing.T, id storage.DiskID) {
 // rename gives an unused disk another device name; a new disk takes the old name.
 func (b *bench) rename(t *testing.T, name, between string) {
 	t.Helper()
-	file := filepath.Join(b.dir, name)
-	old := b.loops[file]
-	for n := 0; b.loops[file] == old; n++ { // other processes on this machine also take and free names
-		if n == 10 {
-			t.Fatalf("it has the same name, %s", old)
-		}
-		b.run("losetup", "--detach", old)
-		b.disk(fmt.Sprint(between, n), 2*gib)
-		b.attach(file)
+	file, other := filepath.Join(b.dir, name), b.blankFile(between, 2*gib)
+	if err := loop.Replace(b.loops[file], other, "--partscan"); err != nil {
+		t.Fatal(err)
 	}
+	b.loops[other] = b.loops[file]
+	b.attach(file)
 }
 
 // noExpansion is a ceph-bluestore-tool that does not expand.

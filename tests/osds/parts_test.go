@@ -42,9 +42,8 @@ func TestPartitionsAndDBDevices(t *testing.T) {
 	_ = agent.Wait()
 	b.stopOSDs(t, 3, 4, 5)
 	for _, id := range []storage.DiskID{first, second, ssd, system} {
-		old := b.loops[fileOf(id)]
+		b.detach(fileOf(id))
 		b.attach(fileOf(id))
-		b.run("losetup", "--detach", old)
 		if id == ssd || id == system { // not every kernel that runs this test reads partition tables itself
 			b.run("partx", "--update", b.loops[fileOf(id)])
 		}
@@ -100,8 +99,7 @@ func (b *bench) keepsOSDWhoseDBIsBack(t *testing.T, ssd storage.DiskID) {
 	if err := osd.Run(t.Context(), b.node().Remove(r), nil); !errors.Is(err, fault.Precondition) {
 		t.Fatalf("the removal of an OSD whose DB is back: %v", err)
 	}
-	b.run("losetup", "--detach", b.loops[fileOf(ssd)])
-	delete(b.loops, fileOf(ssd))
+	b.detach(fileOf(ssd))
 }
 
 func fileOf(id storage.DiskID) string { return strings.TrimPrefix(string(id), "serial.") }
@@ -134,8 +132,7 @@ func (b *bench) pull(t *testing.T, agent *exec.Cmd, id storage.DiskID, osds ...i
 	_ = agent.Process.Kill()
 	_ = agent.Wait()
 	b.stopOSDs(t, osds...)
-	b.run("losetup", "--detach", b.loops[fileOf(id)])
-	delete(b.loops, fileOf(id))
+	b.detach(fileOf(id))
 }
 
 // requireDBs checks that exactly the given OSDs use a DB disk.

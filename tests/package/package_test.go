@@ -9,6 +9,8 @@ import (
 	"testing"
 
 	"github.com/holdfast-storage/holdfast/tests/long"
+	"github.com/holdfast-storage/holdfast/tests/loop"
+	"github.com/holdfast-storage/holdfast/tests/scratch"
 )
 
 // repository is the directory with the Makefile.
@@ -31,6 +33,21 @@ func pack(t *testing.T, version string) string {
 		t.Fatal(files, err)
 	}
 	return files[0]
+}
+
+// newSystem creates a Debian system with the package, and returns its root directory.
+func newSystem(t *testing.T, suite, deb string) string {
+	t.Helper()
+	dir := scratch.Dir(t, "debian")
+	root := filepath.Join(dir, "root")
+	t.Cleanup(func() {
+		_ = exec.Command("chattr", "-i", filepath.Join(root, "mnt", "data")).Run() // a failed run leaves the mount point immutable
+		if err := os.RemoveAll(dir); err != nil {
+			t.Error(err)
+		}
+	})
+	must(t, "", nil, "./system.sh", "make", suite, deb, root)
+	return root
 }
 
 func TestThePackageHasBothProgramsAndWhatBelongsToThem(t *testing.T) {
@@ -76,8 +93,7 @@ func TestTheInstalledPackageRunsAClusterAndKeepsItsMountsThroughAnUpgrade(t *tes
 	older, newer := pack(t, "1.0"), pack(t, "1.1")
 	for suite, start := range map[string]string{"bookworm": "boot", "trixie": "run"} {
 		t.Run(suite, func(t *testing.T) {
-			root := filepath.Join(t.TempDir(), "root")
-			must(t, "", nil, "./system.sh", "make", suite, older, root)
+			root := newSystem(t, suite, older)
 			must(t, "", nil, "cp", newer, filepath.Join(root, "newer.deb"))
 			t.Log(must(t, "", nil, "./system.sh", start, root, "life.sh"))
 		})
@@ -87,15 +103,8 @@ func TestTheInstalledPackageRunsAClusterAndKeepsItsMountsThroughAnUpgrade(t *tes
 // TestARebootChangesNothing boots a Debian with the package three times. The first boot ends with a shutdown and the second with a power
 // loss. The scenario is in reboot.sh.
 func TestARebootChangesNothing(t *testing.T) {
-	root := filepath.Join(t.TempDir(), "root")
-	must(t, "", nil, "./system.sh", "make", "bookworm", pack(t, "1.0"), root)
-	disk := filepath.Join(t.TempDir(), "disk")
-	must(t, "", nil, "truncate", "-s", "6G", disk)
-	device := must(t, "", nil, "losetup", "--find", "--show", disk)
-	t.Cleanup(func() {
-		_ = exec.Command("losetup", "--detach", device).Run()
-		_ = exec.Command("chattr", "-i", filepath.Join(root, "mnt", "data")).Run() // a failed run leaves the mount point immutable
-	})
+	root := newSystem(t, "bookworm", pack(t, "1.0"))
+	device, _ := loop.Disk(t, 6<<30)
 	if err := os.WriteFile(filepath.Join(root, "disk"), []byte(device), 0o600); err != nil {
 		t.Fatal(err)
 	}

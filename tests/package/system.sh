@@ -7,16 +7,25 @@
 set -euo pipefail
 usage() { sed -n '2,6p' "$0" | cut -c3-; exit 2; }
 
+# The system with the package's dependencies is cached until they or these scripts change.
 make_system() {
-  local suite=$1 deb=$2 dir=$3 host
-  host=$(. /etc/os-release; echo "$VERSION_CODENAME")
-  # Use the host's mirrors with the requested suite.
-  apt-get indextargets --format '$(RELEASE) $(COMPONENT) $(REPO_URI)' 'Created-By: Packages' 'Origin: Debian' |
-    awk -v host="$host" -v suite="$suite" '$2 == "main" && index($1, host) == 1 {sub(host, suite, $1); print "deb [signed-by=/usr/share/keyrings/debian-archive-keyring.gpg]", $3, $1, "main"}' |
-    mmdebstrap --quiet --variant=minbase --include=systemd-sysv,procps,iproute2 --aptopt='Acquire::Retries "5"' \
-      --customize-hook="cp '$deb' \"\$1/holdfast.deb\"" \
-      --customize-hook='chroot "$1" apt-get install --yes --quiet --no-install-recommends /holdfast.deb' \
-      "$suite" "$dir" -
+  local suite=$1 deb=$2 dir=$3 installer=${BASH_SOURCE%/*}/../debian-root.sh cache=${XDG_CACHE_HOME:-$HOME/.cache}/holdfast/debian base
+  DEPENDS=$(dpkg-deb --field "$deb" Depends)
+  export DEPENDS
+  base=$cache/$suite-$({ echo "$DEPENDS"; cat "$0" "$installer"; } | sha256sum | cut -c1-12)
+  mkdir -p "$cache"
+  exec 9> "$cache/lock"
+  flock 9
+  if [ ! -e "$base" ]; then
+    rm -rf --one-file-system "$cache/$suite"-*
+    "$installer" "$suite" "$base.new" --variant=minbase --include=systemd-sysv,procps,iproute2 \
+      --customize-hook='chroot "$1" apt-get satisfy --yes --quiet --no-install-recommends "$DEPENDS"'
+    mv "$base.new" "$base"
+  fi
+  cp --archive --reflink=auto "$base" "$dir"
+  exec 9>&-
+  cp "$deb" "$dir/holdfast.deb"
+  chroot "$dir" apt-get install --yes --quiet --no-install-recommends /holdfast.deb
 }
 
 run() {

@@ -20,6 +20,7 @@ import (
 	"github.com/holdfast-storage/holdfast/tests/long"
 	"github.com/holdfast-storage/holdfast/tests/realceph"
 	"github.com/holdfast-storage/holdfast/tests/realceph/admin"
+	"github.com/holdfast-storage/holdfast/tests/scratch"
 )
 
 // weights are the CRUSH weights of the six OSDs.
@@ -36,7 +37,7 @@ func cluster(t *testing.T) realceph.Cluster {
 		}
 		return c
 	}
-	return realceph.Own(t, "/var/tmp/hf-placement", "--osds", strconv.Itoa(len(weights)), "--osd-size", "4GiB")
+	return realceph.Own(t, scratch.Dir(t, "placement"), "--osds", strconv.Itoa(len(weights)), "--osd-size", "4GiB")
 }
 
 // mix gives the OSDs their weights, creates pools of two kinds and writes data to them.

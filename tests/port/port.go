@@ -5,7 +5,6 @@ import (
 	"math/rand/v2"
 	"net"
 	"strconv"
-	"sync"
 	"testing"
 )
 
@@ -13,15 +12,12 @@ import (
 // that nothing takes a server's port while the server is down.
 const from, to = 2000, 10000
 
-// given records the ports that this process has handed out, so that a temporarily stopped server keeps its port.
-var given sync.Map
-
-// Free returns a loopback address with an unused port.
+// Free returns a loopback address with an unused port. No other test, in any process, gets the port until this test has finished.
 func Free(t testing.TB) string {
 	t.Helper()
 	for range 100 {
 		port := from + rand.IntN(to-from)
-		if _, taken := given.LoadOrStore(port, true); taken {
+		if !reserve(t, port) {
 			continue
 		}
 		address := net.JoinHostPort("127.0.0.1", strconv.Itoa(port))
@@ -36,4 +32,14 @@ func Free(t testing.TB) string {
 	}
 	t.Fatalf("none of 100 ports between %d and %d is free", from, to)
 	return ""
+}
+
+// reserve binds an abstract Unix socket that is named after the port. Like a port, the name is unique in the network namespace, and the
+// kernel releases it if the process is killed.
+func reserve(t testing.TB, port int) bool {
+	l, err := (&net.ListenConfig{}).Listen(t.Context(), "unix", "@holdfast-test-port-"+strconv.Itoa(port))
+	if err == nil {
+		t.Cleanup(func() { _ = l.Close() })
+	}
+	return err == nil
 }

@@ -58,20 +58,6 @@ func Missing(t testing.TB, reason string) {
 	t.Skip(reason)
 }
 
-// Place creates a directory for a test's own cluster, with a path short enough for sockets.
-func Place(t testing.TB, prefix string) string {
-	t.Helper()
-	base := cmp.Or(os.Getenv("HOLDFAST_TEST_STATE"), "/var/tmp/hf-test")
-	if err := os.MkdirAll(base, 0o755); err != nil {
-		t.Fatal(err)
-	}
-	dir, err := os.MkdirTemp(base, prefix)
-	if err != nil {
-		t.Fatal(err)
-	}
-	return dir
-}
-
 // Binary returns the path of a program of this tree, built by `make build`.
 func Binary(t testing.TB, name string) string {
 	t.Helper()

@@ -9,6 +9,7 @@ import (
 
 	"github.com/holdfast-storage/holdfast/tests/realceph"
 	"github.com/holdfast-storage/holdfast/tests/realceph/release"
+	"github.com/holdfast-storage/holdfast/tests/scratch"
 )
 
 // cluster is a data directory that can be started with any of the test's machines.
@@ -22,7 +23,7 @@ type cluster struct {
 // the cluster with the last machine that ran it.
 func newCluster(t *testing.T) *cluster {
 	t.Helper()
-	dir := realceph.Place(t, "r")
+	dir := scratch.Dir(t, "r")
 	realceph.Binary(t, "holdfastd")
 	c := &cluster{t: t, dir: dir}
 	t.Cleanup(c.remove)

@@ -26,7 +26,7 @@ func repeated(ctx context.Context, name string, times int) ([]part, error) {
 	function, _, _ := strings.Cut(name, "/")
 	if usual, at := usualPart(packages[0], function); at >= 0 {
 		p.cluster, p.env = usual.cluster, usual.env
-		p.run = slices.DeleteFunc(slices.Clone(usual.run[:at]), func(c command) bool { return len(c.tests) > 0 })
+		p.run = slices.DeleteFunc(slices.Concat(usual.needs, usual.run[:at]), func(c command) bool { return len(c.tests) > 0 })
 		if slices.Contains(usual.run[at].argv, "-race") {
 			flags = "-race "
 		}

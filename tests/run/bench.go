@@ -93,6 +93,9 @@ func (b *bench) commands(ctx context.Context, p part, sh *shell) (failed error) 
 	return nil
 }
 
+// clusterPrefix begins the name of the data directory of a part's cluster.
+const clusterPrefix = "c-"
+
 // cluster is a Ceph cluster dedicated to one part.
 type cluster struct {
 	dir, logs string
@@ -100,8 +103,7 @@ type cluster struct {
 
 // clusterOf starts a cluster for a part.
 func (b *bench) clusterOf(ctx context.Context, p part, sh *shell) (*cluster, error) {
-	c := &cluster{dir: filepath.Join(b.state, "c-"+p.name), logs: filepath.Join(b.state, "failed-"+p.name)}
-	c.down(sh) // left over from a killed run
+	c := &cluster{dir: filepath.Join(b.state, clusterPrefix+p.name), logs: filepath.Join(b.state, "failed-"+p.name)}
 	err := sh.start(ctx, []string{"bin/holdfast", "up", "--data-dir", c.dir})
 	if err != nil {
 		c.keepLogs(sh.printed)

@@ -69,7 +69,7 @@ func (p *testPackage) add(file *ast.File) {
 
 // anyCommand reports whether a command of the parts meets a condition.
 func anyCommand(parts []part, ok func(command) bool) bool {
-	return slices.ContainsFunc(parts, func(p part) bool { return slices.ContainsFunc(p.run, ok) })
+	return slices.ContainsFunc(parts, func(p part) bool { return slices.ContainsFunc(slices.Concat(p.needs, p.run), ok) })
 }
 
 func TestEveryPackageIsTested(t *testing.T) {

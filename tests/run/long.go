@@ -1,7 +1,6 @@
 package main
 
 import (
-	"os"
 	"path/filepath"
 	"slices"
 	"strconv"
@@ -16,10 +15,9 @@ var concerned = []string{"./pkg/ceph/native", "./tests/sanity", "./tests/volumes
 func withCeph(release int, shows string) part {
 	number := strconv.Itoa(release)
 	scripts, _ := filepath.Abs("tests/realceph/release") // fails only if the working directory is gone
-	cache, _ := os.UserCacheDir()                        // the same directory that root.sh uses
 	p := part{
 		name: "ceph-" + number, shows: shows, minutes: 20, cores: 1, env: []string{
-			"HOLDFAST_CEPH_ROOTS=" + filepath.Join(cache, "holdfast", "ceph", number),
+			"HOLDFAST_CEPH_ROOTS=" + filepath.Join(cacheDir(), "ceph", number), // the directory that root.sh uses
 		},
 	}
 	within := func(script, name string, flags ...string) {
@@ -173,14 +171,16 @@ func longParts() []part {
 		},
 		{
 			name:    "kept",
-			shows:   "data of the released versions, opened by today's: clusters, volumes, buckets, plans, disk images, OSDs, stacks in guests",
-			minutes: 12, cores: 0.7,
-			run: []command{test("-timeout 1h", "./tests/kept"), test("-timeout 1h -run Released", "./tests/uml")},
+			shows:   "data of the released versions, opened by today's: clusters, volumes, buckets, plans, OSDs, stacks, mounts, keys, settings",
+			minutes: 12, cores: 0.7, needs: []command{buildReleased},
+			run: []command{
+				test("-timeout 1h", "./tests/kept"), test("-timeout 1h -run Released", "./pkg/internal/certstore", "./tests/uml"),
+			},
 		},
 		{
 			name: "kept-operator", shows: "a cluster of the released operator, taken over by today's while pods write", minutes: 25, cores: 1,
-			holds: "kubernetes",
-			run:   []command{test("-timeout 1h -run TestReleasedOperator$", "./tests/kube/operator")},
+			needs: []command{buildReleased}, holds: "kubernetes",
+			run: []command{test("-timeout 1h -run TestReleasedOperator$", "./tests/kube/operator")},
 		},
 		{
 			name: "nodes", shows: "three nodes of Kubernetes that lose their power one after another", minutes: 3, cores: 1, holds: "kubernetes",
@@ -188,7 +188,7 @@ func longParts() []part {
 			run: []command{test("-timeout 30m -run TestThreeNodes", "./tests/kube/cluster")},
 		},
 		{
-			name: "losses", minutes: 55, cores: 1, holds: "kubernetes",
+			name: "losses", minutes: 55, cores: 1, needs: []command{buildReleased}, holds: "kubernetes",
 			shows: "Ceph on three nodes of Kubernetes that lose their power, the names of their disks, a disk, the volumes of a dead node, " +
 				"monitors' stores, and Kubernetes itself; and the CSI services of the released version, which the operator takes over",
 			run: []command{

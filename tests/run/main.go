@@ -4,7 +4,6 @@
 package main
 
 import (
-	"cmp"
 	"context"
 	"flag"
 	"fmt"
@@ -14,6 +13,8 @@ import (
 	"time"
 
 	"golang.org/x/sys/unix"
+
+	"github.com/holdfast-storage/holdfast/tests/scratch"
 )
 
 func main() {
@@ -51,9 +52,13 @@ func main() {
 // runChosen runs the named parts of a tier, or all of its parts if there are no names.
 func runChosen(ctx context.Context, t tier, names []string) error {
 	t, err := t.only(names)
-	if err == nil {
-		_, err = run(ctx, t)
+	if err != nil {
+		return err
 	}
+	if t.compiles {
+		t.parts = withPrograms(t.parts)
+	}
+	_, err = run(ctx, t)
 	return err
 }
 
@@ -76,12 +81,20 @@ func run(ctx context.Context, t tier) ([]outcome, error) {
 	if err := enterNamespaces(); err != nil {
 		return nil, err
 	}
-	b := &bench{state: cmp.Or(os.Getenv("HOLDFAST_TEST_STATE"), "/var/tmp/hf-test"), env: t.env, started: time.Now()}
+	b := &bench{state: scratch.Root(), env: t.env, started: time.Now()}
 	unlock, err := lockState(b.state, t.command)
 	if err != nil {
 		return nil, err
 	}
 	defer unlock()
+	if err := removeLeftovers(ctx, b.state, cacheDir()); err != nil {
+		fmt.Println("warning: files of an earlier run remain:", err)
+	}
+	if err := checkSpace(ctx, t.space, b.state); err != nil && t.space.warns {
+		fmt.Println("warning:", err)
+	} else if err != nil {
+		return nil, err
+	}
 	if t.checkout != "" {
 		if err := moveCheckout(t.checkout); err != nil {
 			return nil, err

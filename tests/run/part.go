@@ -18,6 +18,7 @@ type part struct {
 	quiet   bool      // it runs only beside other quiet parts, because a compiler would make its daemons miss their heartbeats
 	cluster bool      // it gets its own Ceph cluster, named by HOLDFAST_TEST_CLUSTER
 	env     []string  // defaults; the caller's environment takes precedence
+	needs   []command // build the programs that its tests start; see withPrograms
 	run     []command // stops at the first failure
 }
 

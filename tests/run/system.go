@@ -2,115 +2,101 @@ package main
 
 // systemParts returns the parts of `make test-system`, which tests every feature of Holdfast once against real systems. Tests that involve
 // repetition, sampling or waiting are in long.go. When CPUs are free, parts start in list order, which is chosen to leave few CPUs idle.
+// They all start after the part that withPrograms adds.
 func systemParts() []part {
-	built := []string{"build"}
 	return []part{
 		build,
 		{
-			name: "programs", shows: "Kubernetes, its sidecars and the registry are built once, from source", minutes: 0.2, cores: 2,
-			after: built,
-			run:   []command{tool("go run ./tests/kube/hfkube build")},
-		},
-		{
 			name: "kube-ceph", shows: "three nodes of Kubernetes whose disks become a Ceph cluster", minutes: 14, cores: 0.87,
-			after: []string{"programs"}, holds: "kubernetes",
-			run: []command{test("-timeout 40m -run TestCephOnKubernetes$", "./tests/kube/operator")},
+			holds: "kubernetes",
+			run:   []command{test("-timeout 40m -run TestCephOnKubernetes$", "./tests/kube/operator")},
 		},
 		{
 			name: "kube", shows: "two nodes of Kubernetes with the real sidecars", minutes: 7, cores: 0.87,
-			after: []string{"programs"}, holds: "kubernetes",
-			run: []command{test("", "./tests/kube/cluster"), test("-timeout 45m", "./tests/kube")},
+			holds: "kubernetes",
+			run:   []command{test("", "./tests/kube/cluster"), test("-timeout 45m", "./tests/kube")},
 		},
 		{
 			name: "uml", shows: "krbd, kernel CephFS, disks, stacks, the agent and disk images under kernels of their own", minutes: 7.5, cores: 1.1,
-			after: built,
-			run:   []command{test("-timeout 60m", "./tests/uml")},
+			run: []command{test("-timeout 60m", "./tests/uml")},
 		},
 		{
 			name: "node", shows: "the CSI node service on this host and a real cluster, with the race detector", minutes: 4, cores: 0.7,
-			after: built, cluster: true,
-			run: []command{test("-race -timeout 30m", "./csi/node")},
+			cluster: true,
+			run:     []command{test("-race -timeout 30m", "./csi/node")},
 		},
 		{
 			name: "daemons", shows: "real monitors, their recovery from OSDs, and the operator's objects in real Ceph", minutes: 4, cores: 0.7,
-			after: built,
-			run:   []command{test("-race -timeout 30m", "./pkg/cephd", "./pkg/rescue"), test("-timeout 30m", "./pkg/operator")},
+			run: []command{test("-race -timeout 30m", "./pkg/cephd", "./pkg/rescue"), test("-timeout 30m", "./pkg/operator")},
 		},
 		{
 			name: "releases", shows: "clusters of Ceph 18 and 20, and one that goes from 16 to 20", minutes: 2.8, cores: 0.6,
-			after: built,
-			run:   []command{test("-timeout 40m", "./tests/releases")},
+			run: []command{test("-timeout 40m", "./tests/releases")},
 		},
 		{
 			name: "standalone", shows: "`holdfast up` with dead disks, rescue and clients, and what Prometheus sees of it", minutes: 10, cores: 0.45,
-			after: built,
-			run:   []command{test("-timeout 40m -skip "+lifeTests, "./tests/standalone")},
+			run: []command{test("-timeout 40m -skip "+lifeTests, "./tests/standalone")},
 		},
 		{
-			name: "osds", shows: "OSDs on disks: made, grown, replaced, adopted, removed", minutes: 9.5, cores: 0.4, after: built,
+			name: "osds", shows: "OSDs on disks: made, grown, replaced, adopted, removed", minutes: 9.5, cores: 0.4,
 			run: []command{test("-timeout 40m", "./tests/osds")},
 		},
 		{
 			name: "coordinator", shows: "coordinators that are killed, stopped, cut off, and whose disks hang; plans on a real cluster",
-			minutes: 7.8, cores: 0.5, after: built,
+			minutes: 7.8, cores: 0.5,
 			run: []command{test("-timeout 40m", "./tests/coordinator")},
 		},
 		{
-			name: "volumes", shows: "the `holdfast volume` commands on a real cluster", minutes: 6.5, cores: 0.5, after: built,
-			cluster: true,
-			run:     []command{buildVault, test("-timeout 40m -skip "+manualTest, "./tests/volumes")},
+			name: "volumes", shows: "the `holdfast volume` commands on a real cluster", minutes: 6.5, cores: 0.5,
+			needs: []command{buildVault}, cluster: true,
+			run: []command{test("-timeout 40m -skip "+manualTest, "./tests/volumes")},
 		},
 		{
 			name: "reboot", shows: "the Debian package under systemd: a volume and an added disk, after a shutdown and a power cut", minutes: 4,
-			cores: 0.6, after: built,
-			run: []command{test("-timeout 30m -run Reboot", "./tests/package")},
+			cores: 0.6,
+			run:   []command{test("-timeout 30m -run Reboot", "./tests/package")},
 		},
 		{
 			name: "machines", shows: "several machines in namespaces, with power cuts and network faults; backups", minutes: 5, cores: 0.6,
-			after: built,
-			run:   []command{test("-timeout 30m", "./tests/machines")},
+			run: []command{test("-timeout 30m", "./tests/machines")},
 		},
 		{
 			name: "web", shows: "the web page in Chromium: on a real cluster, and with axe-core on examples", minutes: 2, cores: 0.8,
-			after: built,
-			run:   []command{test("-timeout 30m", "./pkg/internal/web"), test("-timeout 30m", "./tests/web")},
+			run: []command{test("-timeout 30m", "./pkg/internal/web"), test("-timeout 30m", "./tests/web")},
 		},
 		{
-			name: "faults", shows: "a cluster that breaks under the services", minutes: 2, cores: 0.4, after: built,
+			name: "faults", shows: "a cluster that breaks under the services", minutes: 2, cores: 0.4,
 			run: []command{test("-timeout 20m", "./tests/faults")},
 		},
 		{
-			name: "s3", shows: "the gateway for S3, by clients that others wrote", minutes: 4, cores: 0.4, after: built,
+			name: "s3", shows: "the gateway for S3, by clients that others wrote", minutes: 4, cores: 0.4,
 			run: []command{testModule("-timeout 20m", "tests/s3")},
 		},
 		{
-			name: "devices", shows: "disks and disk images on loop devices; preflight in network namespaces", minutes: 3, cores: 1.2, after: built,
+			name: "devices", shows: "disks and disk images on loop devices; preflight in network namespaces", minutes: 3, cores: 1.2,
 			run: []command{
 				test("-race -timeout 30m", "./pkg/disk", "./pkg/standalone"),
-				test("-timeout 30m", "./pkg/cli", "./pkg/preflight", "./pkg/vdisk", "./pkg/vdisk/inside"),
+				test("-timeout 30m", "./pkg/cli", "./pkg/preflight", "./pkg/vdisk", "./pkg/vdisk/inside", "./tests/loop", "./tests/run"),
 			},
 		},
 		{
 			name: "charts", shows: "Helm charts and Kustomize in another namespace, and converted Rook files, on a real API server", minutes: 0.7,
-			cores: 0.8, after: []string{"programs"},
+			cores: 0.8, needs: []command{buildKubernetes},
 			run: []command{test("-timeout 20m", "./tests/charts")},
 		},
 		{
 			name: "claims", shows: "snapshots, backups and restores of claims on a real API server, with the operator's permissions", minutes: 0.8,
-			cores: 0.4, after: []string{"programs"},
+			cores: 0.4, needs: []command{buildKubernetes},
 			run: []command{test("-timeout 20m", "./pkg/internal/claimbackup")},
 		},
 		{
-			name: "placement", shows: "placement plans carried out on a cluster of six OSDs", minutes: 1.5, cores: 0.5, after: built,
+			name: "placement", shows: "placement plans carried out on a cluster of six OSDs", minutes: 1.5, cores: 0.5,
 			run: []command{test("-timeout 20m", "./tests/placement")},
 		},
 		{
-			name: "crash", shows: "controller and node killed at points of their work", minutes: 3.3, cores: 0.8, after: built,
+			name: "crash", shows: "controller and node killed at points of their work", minutes: 3.3, cores: 0.8,
 			cluster: true,
 			run:     []command{test("-timeout 40m", "./tests/crash")},
 		},
 	}
 }
-
-// buildVault builds Vault into Go's cache for the tests. The program exits immediately.
-var buildVault = tool("env GOFLAGS=-buildvcs=false CGO_ENABLED=0 go -C tests/vault run .")

@@ -6,6 +6,7 @@ import (
 	"strings"
 	"time"
 
+	"github.com/holdfast-storage/holdfast/pkg/storage"
 	"github.com/holdfast-storage/holdfast/tests/system"
 )
 
@@ -17,18 +18,29 @@ type tier struct {
 	aim      time.Duration // of all parts on two CPUs with warm caches; 0 for none
 	deadline time.Duration // 0 for none
 	checkout string        // the path at which the parts see the checkout; "" for its own
+	space    space
+	compiles bool // the tests are compiled before the first part starts; see withPrograms
 }
 
 func quickTier() tier {
-	return tier{command: "make test", parts: quickParts(), aim: 15 * time.Minute, deadline: 75 * time.Minute, checkout: fixedCheckout}
+	return tier{
+		command: "make test", parts: quickParts(), aim: 15 * time.Minute, deadline: 75 * time.Minute, checkout: fixedCheckout,
+		space: space{run: 4 * storage.GiB, caches: 8 * storage.GiB, warns: true},
+	}
 }
 
+// systemSpace is the disk space for the parts of the system tests and the long run.
+var systemSpace = space{run: 15 * storage.GiB, caches: 20 * storage.GiB}
+
 func systemTier() tier {
-	return tier{command: "make test-system", parts: systemParts(), aim: time.Hour, env: []string{system.Variable + "=1"}}
+	return tier{
+		command: "make test-system", parts: systemParts(), aim: time.Hour, env: []string{system.Variable + "=1"}, space: systemSpace,
+		compiles: true,
+	}
 }
 
 func longTier() tier {
-	return tier{command: "make test-long", parts: longParts(), env: []string{"HOLDFAST_TEST_LONG=1"}}
+	return tier{command: "make test-long", parts: longParts(), env: []string{"HOLDFAST_TEST_LONG=1"}, space: systemSpace, compiles: true}
 }
 
 func tiers() []tier { return []tier{quickTier(), systemTier(), longTier()} }
@@ -39,7 +51,7 @@ func (t tier) only(names []string) (tier, error) {
 		return t, nil
 	}
 	for _, name := range names {
-		if name != "all" && !t.has(name) {
+		if name != "all" && !t.has(name) && (name != programsPart || !t.compiles) {
 			return t, t.unknownPart(name)
 		}
 	}

@@ -56,7 +56,7 @@ func newBed(t *testing.T, flags ...string) *bed {
 	}
 	base := cmp.Or(os.Getenv("HOLDFAST_TEST_STATE"), "/var/tmp/hf-test") // short enough for sockets
 	must(t, os.MkdirAll(base, 0o755))
-	dir, err := os.MkdirTemp(base, "s3")
+	dir, err := os.MkdirTemp(base, "t.s3") // named as in tests/scratch, which this module cannot import
 	must(t, err)
 	holdfast, err := filepath.Abs(filepath.Join(cmp.Or(os.Getenv("HOLDFAST_BIN"), "../../bin"), "holdfast"))
 	must(t, err)

@@ -20,6 +20,7 @@ import (
 	"google.golang.org/grpc/credentials/insecure"
 
 	"github.com/holdfast-storage/holdfast/tests/realceph"
+	"github.com/holdfast-storage/holdfast/tests/scratch"
 )
 
 // Options select the services to start. The zero value starts all services of both drivers.
@@ -50,11 +51,7 @@ type Services struct {
 // Start runs the services on cluster until the test ends.
 func Start(t testing.TB, cluster realceph.Cluster, o Options) *Services {
 	t.Helper()
-	// Unix socket paths are limited to 107 bytes, so the directory must be short.
-	dir, err := os.MkdirTemp("/var/tmp", "hfs")
-	if err != nil {
-		t.Fatal(err)
-	}
+	dir := scratch.Dir(t, "s")
 	log, err := os.Create(filepath.Join(dir, "log"))
 	if err != nil {
 		t.Fatal(err)

@@ -11,28 +11,13 @@ import (
 	"testing"
 
 	"github.com/holdfast-storage/holdfast/pkg/rpc/localapi"
+	"github.com/holdfast-storage/holdfast/tests/loop"
 )
 
 // loopDisk creates a loop device with a by-id name like udev's.
 func loopDisk(t *testing.T, name string) (link, dev string) {
 	t.Helper()
-	file := filepath.Join(t.TempDir(), name)
-	if err := os.WriteFile(file, nil, 0o600); err != nil {
-		t.Fatal(err)
-	}
-	if err := os.Truncate(file, 2<<30); err != nil {
-		t.Fatal(err)
-	}
-	out, err := exec.Command("losetup", "--find", "--show", file).CombinedOutput()
-	if err != nil {
-		t.Fatalf("losetup: %v\n%s", err, out)
-	}
-	dev = strings.TrimSpace(string(out))
-	t.Cleanup(func() {
-		if out, err := exec.Command("losetup", "--detach", dev).CombinedOutput(); err != nil {
-			t.Errorf("losetup: %v\n%s", err, out)
-		}
-	})
+	dev, _ = loop.Disk(t, 2<<30)
 	if err := os.MkdirAll("/dev/disk/by-id", 0o755); err != nil {
 		t.Fatal(err)
 	}

@@ -9,12 +9,13 @@ import (
 	"time"
 
 	"github.com/holdfast-storage/holdfast/tests/realceph"
+	"github.com/holdfast-storage/holdfast/tests/scratch"
 )
 
 // TestOtherMachinesReadMetricsByACertificate has an agent serve its metrics in its own network, and reads them as the manual describes.
 func TestOtherMachinesReadMetricsByACertificate(t *testing.T) {
 	need(t)
-	dir, network := realceph.Place(t, "r"), "hf-metrics"
+	dir, network := scratch.Dir(t, "r"), "hf-metrics"
 	defer os.RemoveAll(dir)
 	run := func(args ...string) (string, error) {
 		out, err := exec.Command(args[0], args[1:]...).CombinedOutput()

@@ -19,6 +19,7 @@ import (
 
 	"github.com/holdfast-storage/holdfast/pkg/rpc/localapi"
 	"github.com/holdfast-storage/holdfast/tests/realceph"
+	"github.com/holdfast-storage/holdfast/tests/scratch"
 )
 
 // cluster is a data directory and the program that manages it.
@@ -44,7 +45,7 @@ func need(t *testing.T) {
 func newCluster(t *testing.T) *cluster {
 	t.Helper()
 	need(t)
-	dir := realceph.Place(t, "s")
+	dir := scratch.Dir(t, "s")
 	c := &cluster{t: t, dir: dir, holdfast: realceph.Binary(t, "holdfast")}
 	realceph.Binary(t, "holdfastd")
 	t.Cleanup(func() {

@@ -10,6 +10,7 @@ import (
 	"time"
 
 	"github.com/holdfast-storage/holdfast/tests/realceph/release"
+	"github.com/holdfast-storage/holdfast/tests/scratch"
 	"github.com/holdfast-storage/holdfast/tests/uml"
 	"github.com/holdfast-storage/holdfast/tests/uml/handover"
 )
@@ -25,10 +26,7 @@ func TestDisks(t *testing.T) {
 	}
 	ctx, cancel := context.WithTimeout(t.Context(), limit+2*time.Minute)
 	defer cancel()
-	dir, err := os.MkdirTemp("/var/tmp", "hfd")
-	if err != nil {
-		t.Fatal(err)
-	}
+	dir := scratch.Dir(t, "d")
 	t.Cleanup(func() {
 		if !t.Failed() {
 			_ = os.RemoveAll(dir)

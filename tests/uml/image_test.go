@@ -16,6 +16,7 @@ import (
 
 	"github.com/holdfast-storage/holdfast/tests/long"
 	"github.com/holdfast-storage/holdfast/tests/realceph"
+	"github.com/holdfast-storage/holdfast/tests/scratch"
 	"github.com/holdfast-storage/holdfast/tests/uml"
 )
 
@@ -30,10 +31,7 @@ func TestImages(t *testing.T) {
 	}
 	ctx, cancel := context.WithTimeout(t.Context(), 15*time.Minute)
 	defer cancel()
-	dir, err := os.MkdirTemp("/var/tmp", "hfi")
-	if err != nil {
-		t.Fatal(err)
-	}
+	dir := scratch.Dir(t, "i")
 	t.Cleanup(func() {
 		if !t.Failed() {
 			_ = os.RemoveAll(dir)
@@ -139,7 +137,7 @@ func (l *imageLab) files() string {
 	return tree
 }
 
-// debian creates a Debian root directory, or returns "" if that is not possible.
+// debian creates a Debian root directory, or returns "" outside of the long run.
 func (l *imageLab) debian() string {
 	if created := os.Getenv("HOLDFAST_DEBIAN_ROOT"); created != "" { // built with mmdebstrap, for manual runs
 		return created
@@ -149,11 +147,8 @@ func (l *imageLab) debian() string {
 		return ""
 	}
 	tree := filepath.Join(l.dir, "debian")
-	command := `apt-get indextargets --format 'deb $(REPO_URI) $(RELEASE) $(COMPONENT)' 'Created-By: Packages' 'Origin: ` +
-		`Debian' | mmdebstrap --variant=minbase bookworm "$0" -`
-	if out, err := exec.CommandContext(l.ctx, "sh", "-c", command, tree).CombinedOutput(); err != nil {
-		l.t.Logf("no Debian root: mmdebstrap: %v\n%.2000s", err, out)
-		return ""
+	if out, err := exec.CommandContext(l.ctx, "../debian-root.sh", "bookworm", tree, "--variant=minbase").CombinedOutput(); err != nil {
+		l.t.Fatalf("create a Debian root: %v\n%.2000s", err, out)
 	}
 	return tree
 }

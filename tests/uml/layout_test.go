@@ -17,6 +17,7 @@ import (
 	"github.com/holdfast-storage/holdfast/pkg/plan"
 	"github.com/holdfast-storage/holdfast/pkg/stack"
 	"github.com/holdfast-storage/holdfast/pkg/storage"
+	"github.com/holdfast-storage/holdfast/tests/scratch"
 	"github.com/holdfast-storage/holdfast/tests/uml"
 	"github.com/holdfast-storage/holdfast/tests/uml/layoutrun"
 )
@@ -72,10 +73,7 @@ func newBench(t *testing.T) *bench {
 func loneBench(t *testing.T) *bench {
 	t.Helper()
 	needLayouts(t)
-	dir, err := os.MkdirTemp("/var/tmp", "hfl")
-	if err != nil {
-		t.Fatal(err)
-	}
+	dir := scratch.Dir(t, "l")
 	t.Cleanup(func() {
 		if !t.Failed() {
 			_ = os.RemoveAll(dir)

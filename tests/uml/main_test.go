@@ -3,7 +3,10 @@ package uml_test
 import (
 	"fmt"
 	"os"
+	"path/filepath"
 	"testing"
+
+	"github.com/holdfast-storage/holdfast/tests/scratch"
 )
 
 func TestMain(m *testing.M) {
@@ -13,4 +16,6 @@ func TestMain(m *testing.M) {
 }
 
 // programsDir is where the programs for guests are built.
-func programsDir() string { return fmt.Sprintf("/var/tmp/hflp%d", os.Getpid()) }
+func programsDir() string {
+	return filepath.Join(scratch.Root(), fmt.Sprint(scratch.Prefix, "programs", os.Getpid()))
+}

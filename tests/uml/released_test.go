@@ -58,7 +58,7 @@ echo SCRIPT-OK
 // TestAStackOfTheReleasedVersionGrows boots a machine with the released programs, and then with the current ones.
 func TestAStackOfTheReleasedVersionGrows(t *testing.T) {
 	long.Only(t)
-	for _, commit := range []string{released.Commit, released.Second} {
+	for _, commit := range released.All() {
 		t.Run(commit[:7], func(t *testing.T) {
 			b := releasedBench(t, commit)
 			b.script(strings.ReplaceAll(releasedScript, "$DIR/holdfast", "$DIR/released/holdfast"))

@@ -14,6 +14,7 @@ import (
 	"github.com/holdfast-storage/holdfast/tests/long"
 	"github.com/holdfast-storage/holdfast/tests/realceph"
 	"github.com/holdfast-storage/holdfast/tests/realceph/release"
+	"github.com/holdfast-storage/holdfast/tests/scratch"
 	"github.com/holdfast-storage/holdfast/tests/uml"
 	"github.com/holdfast-storage/holdfast/tests/uml/handover"
 )
@@ -128,10 +129,7 @@ func newLab(t *testing.T, ctx context.Context, machine release.Machine) *lab {
 	if err != nil {
 		t.Fatal(err)
 	}
-	dir, err := os.MkdirTemp("/var/tmp", "hfu") // short: unix sockets live below it
-	if err != nil {
-		t.Fatal(err)
-	}
+	dir := scratch.Dir(t, "u")
 	l := &lab{t: t, dir: dir, root: root, machine: machine}
 	t.Cleanup(func() {
 		if !t.Failed() {

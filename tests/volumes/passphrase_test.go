@@ -10,11 +10,12 @@ import (
 	"testing"
 
 	"github.com/holdfast-storage/holdfast/tests/realceph"
+	"github.com/holdfast-storage/holdfast/tests/scratch"
 )
 
 // TestThePassphraseIsChangedByOneCommand has its own cluster, because other tests rely on the shared cluster's passphrase.
 func TestThePassphraseIsChangedByOneCommand(t *testing.T) {
-	b := &bed{realceph.Own(t, realceph.Place(t, "pass"), "--osds", "1", "--osd-size", "4GiB"), realceph.Binary(t, "holdfast")}
+	b := &bed{realceph.Own(t, scratch.Dir(t, "pass"), "--osds", "1", "--osd-size", "4GiB"), realceph.Binary(t, "holdfast")}
 	at, file := filepath.Join(t.TempDir(), "at"), filepath.Join(t.TempDir(), "new")
 	b.run(t, "create", "secret", "--size", "320MiB", "--parameter", "encrypted=true")
 	b.run(t, "mount", "secret", at)

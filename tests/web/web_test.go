@@ -19,6 +19,7 @@ import (
 	"github.com/holdfast-storage/holdfast/tests/browser"
 	"github.com/holdfast-storage/holdfast/tests/port"
 	"github.com/holdfast-storage/holdfast/tests/realceph"
+	"github.com/holdfast-storage/holdfast/tests/scratch"
 )
 
 type cluster struct {
@@ -65,7 +66,7 @@ func (c cluster) kill(daemon string) {
 }
 
 func TestThePageOfASingleMachine(t *testing.T) {
-	c := cluster{t, realceph.Place(t, "web")}
+	c := cluster{t, scratch.Dir(t, "web")}
 	realceph.Own(t, c.dir, "--agent=true", "--osds", "2", "--osd-size", "1GiB")
 	if c.pid("ui") != 0 {
 		t.Error("the page runs although nobody asked for it")

@@ -21,12 +21,13 @@ import (
 	"github.com/holdfast-storage/holdfast/pkg/storage"
 	"github.com/holdfast-storage/holdfast/tests/long"
 	"github.com/holdfast-storage/holdfast/tests/realceph"
+	"github.com/holdfast-storage/holdfast/tests/scratch"
 )
 
 // takeOver starts a cluster, and replaces its supervisor with a service whose clock the test sets.
 func takeOver(t *testing.T, now *time.Time) *Service {
 	t.Helper()
-	c := realceph.Own(t, realceph.Place(t, "protect"), "--osds", "1", "--osd-size", "2GiB")
+	c := realceph.Own(t, scratch.Dir(t, "protect"), "--osds", "1", "--osd-size", "2GiB")
 	if out, err := exec.Command("pkill", "-KILL", "-f", "holdfastd standalone .*"+c.Dir).CombinedOutput(); err != nil {
 		t.Fatalf("stop the supervisor: %v\n%s", err, out)
 	}

@@ -21,6 +21,13 @@ const Commit = "93d3061d7ef6505f4eb1a4600bc585e6cfce9073"
 // Second is the commit of the second released version. That version introduced buckets, descriptions on a stack's disks, and the operator.
 const Second = "58dc6d25ee337fd06880213bb0a59316fc42bfa0"
 
+// Third is the commit of the third released version. That version introduced remembered mounts, key exports, DB devices, notification
+// targets and certificates.
+const Third = "fc199dac5e2cecdc91c04a9f361ae866b2ac46db"
+
+// All returns the commits of the released versions, oldest first.
+func All() []string { return []string{Commit, Second, Third} }
+
 // Programs returns the directory of the programs of Commit.
 func Programs(t testing.TB) string {
 	t.Helper()

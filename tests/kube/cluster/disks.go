@@ -12,6 +12,7 @@ import (
 	"github.com/holdfast-storage/holdfast/pkg/command"
 	"github.com/holdfast-storage/holdfast/pkg/fault"
 	"github.com/holdfast-storage/holdfast/pkg/storage"
+	"github.com/holdfast-storage/holdfast/tests/loop"
 )
 
 // nodeDisk is a disk of a node: a sparse file behind a loop device.
@@ -39,18 +40,22 @@ func (c *Cluster) AddDisk(ctx context.Context, node string, size storage.Bytes) 
 	return c.attachDisk(ctx, disk.File)
 }
 
-// attachDisk attaches a disk under the next free device name, as a machine does at boot.
+// attachDisk attaches a disk under a new device name.
 func (c *Cluster) attachDisk(ctx context.Context, file string) error {
-	result, err := c.Runner.Run(ctx, command.Cmd{Name: "losetup", Args: []string{"--find", "--show", "--partscan", file}})
+	device, err := loop.Attach(file, "--partscan")
 	if err != nil {
-		return fmt.Errorf("attach a disk: %w", err)
+		return err
 	}
-	// Not every kernel reads partition tables itself. The command fails for a disk that has none.
-	_, _ = c.Runner.Run(ctx, command.Cmd{Name: "partx", Args: []string{"--update", strings.TrimSpace(string(result.Stdout))}})
+	return c.recordDevice(ctx, file, device)
+}
+
+// recordDevice records the name of a disk that was attached, and reads its partition table, which not every kernel does itself.
+func (c *Cluster) recordDevice(ctx context.Context, file, device string) error {
+	_, _ = c.Runner.Run(ctx, command.Cmd{Name: "partx", Args: []string{"--update", device}}) // fails for a disk without a table
 	return c.state.update(func(s *stateData) {
 		for i := range s.Disks {
 			if s.Disks[i].File == file {
-				s.Disks[i].Device = strings.TrimSpace(string(result.Stdout))
+				s.Disks[i].Device = device
 			}
 		}
 	})
@@ -73,31 +78,37 @@ func (c *Cluster) GrowDisk(ctx context.Context, node string, size storage.Bytes)
 	return fault.New(fault.NotFound, "node %s has no disk", node)
 }
 
-// RenameDisks changes the device names of a powered-off node's disks, as a reboot may. One disk gets the former name of another.
+// RenameDisks changes the device names of a powered-off node's disks, as a reboot may. The first disk gets a new name, and every other disk
+// gets the former name of the disk before it.
 func (c *Cluster) RenameDisks(ctx context.Context, node string) error {
+	former := ""
 	for _, d := range c.state.snapshot().Disks {
-		if d.Node != node {
+		var err error
+		switch {
+		case d.Node != node:
 			continue
+		case former == "":
+			err = c.attachDisk(ctx, d.File)
+		default:
+			err = errors.Join(loop.Replace(former, d.File, "--partscan"), c.recordDevice(ctx, d.File, former))
 		}
-		if err := c.attachDisk(ctx, d.File); err != nil { // attach before detaching, so that the old name is not reused
+		if err != nil {
 			return err
 		}
-		if _, err := c.Runner.Run(ctx, command.Cmd{Name: "losetup", Args: []string{"--detach", d.Device}}); err != nil {
-			return fmt.Errorf("detach a disk: %w", err)
-		}
+		former = d.Device
 	}
-	return nil
+	return loop.Detach(former)
 }
 
 // LoseDisk permanently removes the first disk of a powered-off node.
-func (c *Cluster) LoseDisk(ctx context.Context, node string) error {
+func (c *Cluster) LoseDisk(node string) error {
 	disks := c.state.snapshot().Disks
 	i := slices.IndexFunc(disks, func(d nodeDisk) bool { return d.Node == node })
 	if i < 0 {
 		return fault.New(fault.NotFound, "node %s has no disk", node)
 	}
-	if _, err := c.Runner.Run(ctx, command.Cmd{Name: "losetup", Args: []string{"--detach", disks[i].Device}}); err != nil {
-		return fmt.Errorf("detach a disk: %w", err)
+	if err := loop.Detach(disks[i].Device); err != nil {
+		return err
 	}
 	if err := os.Remove(disks[i].File); err != nil {
 		return fmt.Errorf("lose a disk: %w", err)
@@ -123,8 +134,7 @@ func (c *Cluster) removeDisks(ctx context.Context) error {
 		result, err := c.Runner.Run(ctx, command.Cmd{Name: "losetup", Args: []string{"--noheadings", "--output", "NAME", "--associated", d.File}})
 		failures = append(failures, err)
 		for _, device := range strings.Fields(string(result.Stdout)) {
-			_, err := c.Runner.Run(ctx, command.Cmd{Name: "losetup", Args: []string{"--detach", device}})
-			failures = append(failures, err)
+			failures = append(failures, loop.Detach(device))
 		}
 	}
 	return errors.Join(append(failures, os.RemoveAll(c.diskDir()))...)

@@ -27,7 +27,7 @@ func (c *Cluster) Down(ctx context.Context) error {
 	}
 	// A killed node could not detach its loop devices.
 	for _, n := range allNodes {
-		failures = append(failures, node.DetachRecorded(node.RecordFile(c.nodeDir(n.name))))
+		failures = append(failures, node.DetachRecorded(node.RecordFile(c.nodeDir(n.name))), c.unmountDataDir(n.name))
 	}
 	failures = append(failures, c.stopCeph(ctx), c.removeCgroups(ctx, ""), c.networkDown(ctx), c.removeDisks(ctx))
 	if err := errors.Join(failures...); err != nil {

@@ -22,6 +22,9 @@ func (c *Cluster) startNode(ctx context.Context, n host, images []string) error 
 	if err := os.MkdirAll(dir, 0o755); err != nil {
 		return fmt.Errorf("create directory of %s: %w", name, err)
 	}
+	if err := c.mountDataDir(name); err != nil {
+		return err
+	}
 	cgroups, err := c.makeCgroups(name)
 	if err != nil {
 		return err

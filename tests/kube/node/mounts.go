@@ -36,12 +36,12 @@ func mountAll(config Config) error {
 		{source: "sysfs", target: "/sys", kind: "sysfs"},
 		{source: "tmpfs", target: "/run", kind: "tmpfs", data: "mode=755"},
 		{source: "tmpfs", target: "/mnt", kind: "tmpfs", data: "mode=755"}, // private to the node
-		{source: lib, target: "/var/lib", flags: unix.MS_BIND},
+		{source: lib, target: "/var/lib", flags: unix.MS_BIND | unix.MS_REC},
 		{source: log, target: "/var/log", flags: unix.MS_BIND},
 		// Remove the mount from the source directory's peer group. Otherwise a volume mounted below /var/lib would also appear in the
 		// source directory, and kubelet would consider the volume in use.
-		{target: "/var/lib", flags: unix.MS_PRIVATE},
-		{target: "/var/lib", flags: unix.MS_SHARED},
+		{target: "/var/lib", flags: unix.MS_REC | unix.MS_PRIVATE},
+		{target: "/var/lib", flags: unix.MS_REC | unix.MS_SHARED},
 	}
 	if config.ReadOnly {
 		const readOnly = unix.MS_REMOUNT | unix.MS_BIND | unix.MS_RDONLY // affects only this namespace's mount

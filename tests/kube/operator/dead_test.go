@@ -84,7 +84,7 @@ func testOutOfService(t *testing.T, b bed) {
 		t.Errorf("the volume tells of %d starts: %s", n, starts)
 	}
 
-	must(t, b.LoseDisk(t.Context(), cluster.NodeA))
+	must(t, b.LoseDisk(cluster.NodeA))
 	must(t, b.TellDisks(t.Context()))
 	must(t, b.StartNode(t.Context(), cluster.NodeA))
 	eventually(t, "the end of the taint", func() (bool, string) {

@@ -25,9 +25,7 @@ make_root() {
   # expand $work now
   trap "rm -rf '$work'" EXIT
   if [ "$release" = wine ]; then
-    local mirror
-    mirror=$(apt-get indextargets --format '$(REPO_URI)' 'Created-By: Packages' 'Origin: Debian' | grep -v security | head -n 1 || true)
-    mmdebstrap --quiet --variant=essential --include=wine,wine64,mount trixie "$work/root" "${mirror:-http://deb.debian.org/debian}"
+    "$here/tests/debian-root.sh" trixie "$work/root" --variant=essential --include=wine,wine64,mount
   else
     (cd "$here" && go run ./images/build -ceph "$release" -unpack "$work/root") # the same contents as the container image
   fi

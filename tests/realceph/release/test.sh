@@ -7,8 +7,8 @@ release=$1; shift
 # the inner shell expands the variables
 exec "$here/root.sh" enter "$release" bash -euc '
   holdfast=$1; shift
-  mkdir -p /var/tmp/hf-test
-  HOLDFAST_TEST_CLUSTER=$(mktemp -d /var/tmp/hf-test/xXXXXXX)
+  mkdir -p "${HOLDFAST_TEST_STATE:=/var/tmp/hf-test}"
+  HOLDFAST_TEST_CLUSTER=$(mktemp -d "$HOLDFAST_TEST_STATE/t.xXXXXXX") # named as in tests/scratch
   export HOLDFAST_TEST_CLUSTER
   trap "\"$holdfast\" --data-dir $HOLDFAST_TEST_CLUSTER down --force --wipe --yes" EXIT
   "$holdfast" --data-dir "$HOLDFAST_TEST_CLUSTER" up

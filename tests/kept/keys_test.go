@@ -1,0 +1,54 @@
+package kept
+
+import (
+	"os"
+	"path/filepath"
+	"slices"
+	"strings"
+	"testing"
+
+	"github.com/holdfast-storage/holdfast/pkg/obs/codes"
+	"github.com/holdfast-storage/holdfast/pkg/rpc/localapi"
+	"github.com/holdfast-storage/holdfast/tests/kept/released"
+	"github.com/holdfast-storage/holdfast/tests/long"
+)
+
+func TestAKeyExportOfTheReleasedVersionRescuesAnEncryptedVolume(t *testing.T) {
+	long.Only(t)
+	c := newCluster(t, released.Third)
+	secret := kinds()[slices.IndexFunc(kinds(), func(v volume) bool { return v.name == "secret" })]
+	export := filepath.Join(t.TempDir(), "holdfast.keys")
+	c.up(c.released, "--osds", "1", "--osd-size", "2GiB")
+	c.create(c.released, []volume{secret})
+	c.holdfast(c.released, "keys", "export", export)
+	c.holdfast(c.released, "down")
+
+	c.up(c.today)
+	c.check(c.today, secret)
+	checks := read[localapi.Status](c, c.today, "status").Checks
+	if slices.ContainsFunc(checks, func(c localapi.Check) bool { return c.Code == string(codes.KeysNotExported) }) {
+		t.Errorf("the record of the export is lost: %+v", checks)
+	}
+	c.holdfast(c.today, "down")
+
+	c.loseAllButOSDs()
+	found := read[localapi.Rescue](c, c.today, "rescue", "--keys", export, "--dry-run")
+	c.holdfast(c.today, "rescue", "--keys", export, "--token", found.Token)
+	c.check(c.today, secret)
+}
+
+// loseAllButOSDs deletes the monitors and all keys. It keeps what the rescue of a cluster with OSDs in files needs.
+func (c *cluster) loseAllButOSDs() {
+	c.t.Helper()
+	entries, err := os.ReadDir(c.dir)
+	if err != nil {
+		c.t.Fatal(err)
+	}
+	for _, entry := range entries {
+		if path := filepath.Join(c.dir, entry.Name()); path != localapi.StateFile(c.dir) && !strings.HasPrefix(entry.Name(), "osd.") {
+			if err := os.RemoveAll(path); err != nil {
+				c.t.Fatal(err)
+			}
+		}
+	}
+}

@@ -1,0 +1,28 @@
+package main
+
+import (
+	"slices"
+	"strings"
+	"testing"
+)
+
+func TestEverythingIsCompiledBeforeAClusterStarts(t *testing.T) {
+	chosen, err := systemTier().only([]string{"kube", "charts", "node", "s3"})
+	must(t, err)
+	parts := withPrograms(chosen.parts)
+	var commands []string
+	for _, c := range parts[1].run {
+		commands = append(commands, strings.Join(c.argv, " "))
+	}
+	if len(commands) != 3 || !strings.HasSuffix(commands[0], "hfkube build") ||
+		!strings.HasSuffix(commands[1], "}} ./tests/charts ./tests/kube ./tests/kube/cluster") ||
+		!strings.HasSuffix(commands[2], " -race ./csi/node") {
+		t.Errorf("%s runs %q", parts[1].name, commands)
+	}
+	for passed, want := range map[string]string{"": "build", "build": programsPart} {
+		waiting := slices.DeleteFunc(slices.Clone(parts), func(p part) bool { return p.name == passed })
+		if start := startable(waiting, nil, map[string]bool{passed: true}, 64); len(start) != 1 || start[0].name != want {
+			t.Errorf("after %q, these parts start: %+v", passed, start)
+		}
+	}
+}
