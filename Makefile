@@ -94,7 +94,7 @@ vuln: $(GOVULNCHECK) ## look for known vulnerabilities (needs the vulnerability 
 	@$(GOVULNCHECK) ./... || { code=$$?; [ $$code = 3 ] && exit 3; \
 	  echo "govulncheck: not run to its end (no vulnerability database here?), exit status $$code"; }
 
-# With CI=true, which GitHub sets, a test that needs root or a cluster fails instead of being skipped.
+# With CI=true, a test that needs root or a cluster fails instead of being skipped.
 # The state directory of `make test` is owned by root, so unit tests use their own.
 UNIT_ENV := CI= HOLDFAST_TEST_STATE=/var/tmp/hf-unit-$(shell id -u)
 
