@@ -71,7 +71,7 @@ func runAll(m *testing.M) int {
 	}
 	if err != nil {
 		fmt.Fprintln(os.Stderr, "error:", err)
-		c.Dump(ctx)
+		c.Dump(ctx, "kube")
 		return 1
 	}
 	running = &suite{cluster: c}
@@ -79,7 +79,7 @@ func runAll(m *testing.M) int {
 	if code != 0 {
 		late, cancel := context.WithTimeout(context.Background(), takeDown) // the bringUp timeout may have expired
 		defer cancel()
-		c.Dump(late)
+		c.Dump(late, "kube")
 	}
 	return code
 }

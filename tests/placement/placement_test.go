@@ -75,7 +75,7 @@ type pgState struct {
 // settled waits until all PGs are active and clean, and returns them with the dump.
 func settled(t *testing.T, c realceph.Cluster) ([]pgState, string) {
 	t.Helper()
-	for {
+	for deadline := time.Now().Add(5 * time.Minute); ; {
 		admin.Of(t, c).Settle(t)
 		var text json.RawMessage
 		admin.Of(t, c).Ask(t, &text, "pg dump")
@@ -87,8 +87,12 @@ func settled(t *testing.T, c realceph.Cluster) ([]pgState, string) {
 		if err := json.Unmarshal(text, &dump); err != nil {
 			t.Fatal(err)
 		}
-		if !slices.ContainsFunc(dump.Map.PGs, func(p pgState) bool { return !strings.HasPrefix(p.State, "active+clean") }) {
+		unclean := slices.IndexFunc(dump.Map.PGs, func(p pgState) bool { return !strings.HasPrefix(p.State, "active+clean") })
+		if unclean < 0 {
 			return dump.Map.PGs, string(text)
+		}
+		if time.Now().After(deadline) {
+			t.Fatalf("the PGs do not stay clean: %+v", dump.Map.PGs[unclean])
 		}
 	}
 }

@@ -71,7 +71,7 @@ func newBed(t *testing.T) bed {
 		ctx, cancel := context.WithTimeout(context.WithoutCancel(t.Context()), 3*time.Minute)
 		defer cancel()
 		if t.Failed() {
-			c.Dump(ctx)
+			c.Dump(ctx, t.Name())
 		}
 		if os.Getenv("HOLDFAST_KUBE_KEEP") == "" {
 			unmounted := unmountAll(ctx, c)

@@ -2,14 +2,26 @@ package cluster
 
 import (
 	"context"
+	"errors"
 	"os"
 	"path/filepath"
 	"strings"
 )
 
-// Dump writes diagnostics to the log directory after a failure: all objects, all events and the logs of Holdfast's pods. It is best effort
-// and reports no errors.
-func (c *Cluster) Dump(ctx context.Context) {
+// obstacles describes what keeps the CephCluster from being healthy and ready: its health checks, conditions and current task.
+func (c *Cluster) obstacles(ctx context.Context) string {
+	out, err := c.Kubectl(ctx, "--namespace", SystemNamespace, "get", "cephclusters", "--output", `jsonpath={range .items[*]}`+
+		`checks: {.status.checks}; task: {.status.task}; conditions: {range .status.conditions[*]}{.type}={.status} ({.message}) {end}{end}`)
+	if err != nil {
+		return "unknown: " + err.Error()
+	}
+	return string(out)
+}
+
+// Dump saves diagnostics after the failure of a test: all objects, all events, and the logs of the nodes and of Holdfast's pods. They are
+// outside of the cluster's directory, so that the next test does not remove them. Dump is best effort and reports no errors.
+func (c *Cluster) Dump(ctx context.Context, test string) {
+	c.Log.Info("the state of the CephCluster", "status", c.obstacles(ctx))
 	dir := filepath.Join(c.logDir(), "dump")
 	if err := os.MkdirAll(dir, 0o755); err != nil {
 		return
@@ -35,5 +47,7 @@ func (c *Cluster) Dump(ctx context.Context) {
 		save(name+".log", "--namespace", SystemNamespace, "logs", pod, "--all-containers", "--prefix", "--tail=-1")
 		save(name+".previous.log", "--namespace", SystemNamespace, "logs", pod, "--all-containers", "--prefix", "--previous")
 	}
-	c.Log.Info("objects, events and logs are saved", "dir", dir)
+	kept := filepath.Join(filepath.Dir(c.Dir), "failed-"+strings.ReplaceAll(test, "/", "-"))
+	err := errors.Join(os.RemoveAll(kept), os.CopyFS(kept, os.DirFS(c.logDir())))
+	c.Log.Info("objects, events and logs are saved", "dir", kept, "err", err)
 }

@@ -23,7 +23,7 @@ func TestThreeNodes(t *testing.T) {
 		ctx, cancel := context.WithTimeout(context.Background(), 3*time.Minute)
 		defer cancel()
 		if t.Failed() {
-			c.Dump(ctx)
+			c.Dump(ctx, t.Name())
 		}
 		if err := c.Down(ctx); err != nil {
 			t.Error(err)

@@ -109,7 +109,7 @@ func (c *Cluster) AwaitOSDs(ctx context.Context, n int) error {
 func (c *Cluster) await(ctx context.Context, object, state string) error {
 	if _, err := c.Kubectl(ctx, "--namespace", SystemNamespace, "wait", object, "--for="+state,
 		"--timeout="+tutorialWait.String()); err != nil {
-		return fmt.Errorf("wait for %s: %w", object, err)
+		return fmt.Errorf("wait for %s: %w; the CephCluster has %s", object, err, c.obstacles(ctx))
 	}
 	return nil
 }

@@ -63,7 +63,7 @@ func start(t *testing.T, config cluster.Config) bed {
 		ctx, cancel := context.WithTimeout(context.WithoutCancel(t.Context()), takeDown)
 		defer cancel()
 		if t.Failed() {
-			c.Dump(ctx)
+			c.Dump(ctx, t.Name())
 		}
 		if os.Getenv("HOLDFAST_KUBE_KEEP") != "" {
 			return

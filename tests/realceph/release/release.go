@@ -49,7 +49,9 @@ func With(t testing.TB, release int) Machine {
 		_ = waits.Wait()
 	})
 	process := fmt.Sprintf("/proc/%d", waits.Process.Pid)
-	err := poll.Until(t.Context(), 10*time.Millisecond, func() (bool, error) {
+	ctx, cancel := context.WithTimeout(t.Context(), time.Minute)
+	defer cancel()
+	err := poll.Until(ctx, 10*time.Millisecond, func() (bool, error) {
 		line, err := os.ReadFile(process + "/cmdline")
 		return strings.HasPrefix(string(line), "sleep\x00"), err
 	})
