@@ -129,6 +129,11 @@ func finishUp(cmd *cobra.Command, dir string) error {
 		fmt.Fprintf(w, "%s  %d of %d OSDs up, %s\n", status.Health, status.OSDs.Up, status.OSDs.Total, dir)
 		fmt.Fprintf(w, "ceph:    export CEPH_CONF=%s\n", shell.Quote(status.CephConf))
 	}
+	for _, c := range status.Checks {
+		if c.Severity != localapi.SeverityInfo {
+			fmt.Fprintf(w, "problem: %s (%s)\n", c.Message, c.Code)
+		}
+	}
 	if m := status.Machines; m != nil {
 		fmt.Fprintf(w, "machines: %s\n", m.Summary)
 		if status.Verdict.Next != "" {
