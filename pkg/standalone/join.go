@@ -179,7 +179,8 @@ func (j *joiner) newState(ctx context.Context, o Options, offer joinOffer) (stat
 	diskless := o.OSDs == 0 && len(o.Disks) == 0
 	o.CephAddr = m.Address
 	// The same ports on all machines make for simple firewall rules.
-	if o.PortBase == 0 && checkPorts(m.Address, offer.PortBase, offer.PortBase+blockSize(1, max(o.OSDs, len(o.Disks), DefaultOSDs))-1) == nil {
+	size := blockSize(1, max(o.OSDs, len(o.Disks), DefaultOSDs))
+	if o.PortBase == 0 && isFreeRange(m.Address, offer.PortBase, size, machineClusters.usedBlocks()) {
 		o.PortBase = offer.PortBase
 	}
 	if state, err = newClusterState(o); err != nil {

@@ -55,16 +55,22 @@ func findPorts(dir, address string, size int, used map[int]bool) (int, error) {
 	first := int(hash.Sum32() % uint32(windows))
 	for i := range windows {
 		at := portsFrom + (first+i)%windows*portBlock
-		free := at+size <= portsTo
-		for block := at; block < at+size; block += portBlock {
-			free = free && !used[block]
-		}
-		if free && checkPorts(address, at, at+size-1) == nil {
+		if at+size <= portsTo && isFreeRange(address, at, size, used) {
 			return at, nil
 		}
 	}
 	return 0, fault.New(fault.Exhausted, "cannot find %d consecutive free ports on %s between %d and %d: choose a range with --port-base",
 		size, address, portsFrom, portsTo)
+}
+
+// isFreeRange reports whether a range of ports is outside of the used blocks, and no process listens on it.
+func isFreeRange(address string, base, size int, used map[int]bool) bool {
+	for block := base / portBlock * portBlock; block < base+size; block += portBlock {
+		if used[block] {
+			return false
+		}
+	}
+	return checkPorts(address, base, base+size-1) == nil
 }
 
 // checkPorts returns an error for the first port from low to high that is in use, and names the process.

@@ -87,7 +87,11 @@ func runInit(home, programs string, others []string) error {
 	if err := dropForeignMounts(home, programs, os.Args[0]); err != nil {
 		return err
 	}
-	mounts := [][2]string{{"proc", "/proc"}, {"sysfs", "/sys"}, {"tmpfs", "/run"}, {"tmpfs", "/mnt"}}
+	const clusters = "/var/lib/holdfast-clusters"
+	if err := os.MkdirAll(clusters, 0o755); err != nil {
+		return err
+	}
+	mounts := [][2]string{{"proc", "/proc"}, {"sysfs", "/sys"}, {"tmpfs", "/run"}, {"tmpfs", "/mnt"}, {"tmpfs", clusters}}
 	for _, other := range others {
 		mounts = append(mounts, [2]string{"tmpfs", other})
 	}
