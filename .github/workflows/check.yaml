@@ -35,3 +35,23 @@ jobs:
           sudo chown -R root: .
           docker run --rm --init --privileged --cgroupns=host --env CI=true --volume /dev:/dev --volume /var/tmp \
             --volume "$PWD:/src" --workdir /src golang:1.26-bookworm make "$TARGET"
+
+  unit-tests-without-root:
+    if: github.event_name != 'schedule'
+    runs-on: ubuntu-24.04
+    timeout-minutes: 90
+    container:
+      image: golang:1.26-bookworm
+      options: --init # reaps orphans: tests wait for the processes that they killed to disappear
+    steps:
+      - uses: actions/checkout@08c6903cd8c0fde910a37f88322edcfb5dd907a8 # v5.0.0
+        with:
+          persist-credentials: false
+      - name: Install Debian's packages
+        run: tests/deps.sh unit
+      - name: Create a user without privileges
+        run: |
+          useradd --create-home tester
+          chown -R tester: .
+      - name: make test-unit
+        run: setpriv --reuid=tester --regid=tester --init-groups env HOME=/home/tester GOPATH=/home/tester/go make test-unit

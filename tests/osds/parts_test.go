@@ -2,6 +2,7 @@ package osds
 
 import (
 	"errors"
+	"maps"
 	"os"
 	"os/exec"
 	"path/filepath"
@@ -17,6 +18,7 @@ import (
 	"github.com/holdfast-storage/holdfast/pkg/rpc/agentapi"
 	"github.com/holdfast-storage/holdfast/pkg/storage"
 	"github.com/holdfast-storage/holdfast/tests/long"
+	"github.com/holdfast-storage/holdfast/tests/loop"
 )
 
 // TestPartitionsAndDBDevices has osd.3 and osd.4 on disks that share an SSD for their DBs, and osd.5 on a partition of a system disk.
@@ -41,14 +43,9 @@ func TestPartitionsAndDBDevices(t *testing.T) {
 	_ = agent.Process.Kill()
 	_ = agent.Wait()
 	b.stopOSDs(t, 3, 4, 5)
-	for _, id := range []storage.DiskID{first, second, ssd, system} {
-		b.detach(fileOf(id))
-		b.attach(fileOf(id))
-		if id == ssd || id == system { // not every kernel that runs this test reads partition tables itself
-			b.run("partx", "--update", b.loops[fileOf(id)])
-		}
-	}
+	b.rotateNames(t, first, second, ssd, system)
 	for _, id := range []storage.DiskID{ssd, system} {
+		b.run("partx", "--update", b.loops[fileOf(id)]) // not every kernel that runs this test reads partition tables itself
 		d, _ := b.node().Disks.Find(t.Context(), id)
 		if err := b.node().Disks.Wipe(t.Context(), id, disk.Token(d)); !errors.Is(err, fault.Precondition) {
 			t.Errorf("wiping %s, which stopped OSDs use: %v", id, err)
@@ -100,6 +97,18 @@ func (b *bench) keepsOSDWhoseDBIsBack(t *testing.T, ssd storage.DiskID) {
 		t.Fatalf("the removal of an OSD whose DB is back: %v", err)
 	}
 	b.detach(fileOf(ssd))
+}
+
+// rotateNames gives each unused disk the device name of the next one.
+func (b *bench) rotateNames(t *testing.T, disks ...storage.DiskID) {
+	t.Helper()
+	before := maps.Clone(b.loops)
+	for i, id := range disks {
+		b.loops[fileOf(id)] = before[fileOf(disks[(i+1)%len(disks)])]
+		if err := loop.Replace(b.loops[fileOf(id)], fileOf(id), "--partscan"); err != nil {
+			t.Fatal(err)
+		}
+	}
 }
 
 func fileOf(id storage.DiskID) string { return strings.TrimPrefix(string(id), "serial.") }

@@ -12,7 +12,7 @@ ip link set lo up 2> /dev/null || true
 systemctl is-enabled holdfast.service 2> /dev/null | grep -qx enabled || [ -e /etc/systemd/system/multi-user.target.wants/holdfast.service ] || fail "the cluster does not start at boot"
 
 echo "== up"
-holdfast up --osds 1 --osd-size 3GiB
+holdfast up --osds 1 --osd-size 3GiB --port-base 30100 # outside of the range of the other tests, which cannot see this cluster while it is stopped
 if [ -d /run/systemd/system ]; then # from here on the systemd unit manages the cluster, as after a boot
   holdfast down
   systemctl start holdfast

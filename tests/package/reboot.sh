@@ -7,7 +7,7 @@ boot=$(wc -l < /boots)
 
 if [ "$boot" = 1 ]; then
   echo "== first use, from a session"
-  holdfast up --osds 1 --osd-size 2GiB
+  holdfast up --osds 1 --osd-size 2GiB --port-base 30000 # outside of the range of the other tests, which cannot see this cluster
   holdfast volume create data --size 320MiB
   holdfast volume mount data /mnt/data
   # The agent treats a loop device as a disk only with --device. On the next boot, `up` starts the agent.

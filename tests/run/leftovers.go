@@ -32,6 +32,9 @@ func removeLeftovers(ctx context.Context, state, cache string) error {
 	}
 	failures := []error{removeKubernetes(ctx, filepath.Join(state, "kube"))}
 	for _, dir := range slices.Concat(glob(state, scratch.Prefix+"*", clusterPrefix+"*"), staleCaches(state, cache)) {
+		if scratch.InUse(dir) { // by a test that was started by hand
+			continue
+		}
 		if err := removeDir(ctx, dir); err != nil {
 			failures = append(failures, fmt.Errorf("remove %s: %w", dir, err))
 		}
@@ -52,16 +55,19 @@ func removeKubernetes(ctx context.Context, dir string) error {
 	return nil
 }
 
-// unusedFor is the time after which the cache of another checkout is removed.
-const unusedFor = 7 * 24 * time.Hour
+// The times after which the cache of another checkout is removed, and a build that has not finished.
+const unusedFor, abandonedFor = 7 * 24 * time.Hour, 3 * time.Hour
 
-// staleCaches lists the unfinished builds in the cache, and the Kubernetes programs and lint caches that have not been used recently.
+// staleCaches lists the abandoned builds in the cache, and the Kubernetes programs and lint caches that have not been used recently.
 func staleCaches(state, cache string) []string {
-	unfinished := glob(cache, "root-*", "ceph/*.??????", "released/build*", "debian/*.new")
 	current, _ := os.Readlink(filepath.Join(state, "kube", "bin")) // "" before the first build
-	return append(unfinished, slices.DeleteFunc(glob(cache, "kube-*", "lint-*"), func(dir string) bool {
-		return dir == current || changedSince(dir, time.Now().Add(-unusedFor))
-	})...)
+	older := func(age time.Duration, patterns ...string) []string {
+		return slices.DeleteFunc(glob(cache, patterns...), func(dir string) bool {
+			return dir == current || changedSince(dir, time.Now().Add(-age))
+		})
+	}
+	return append(older(abandonedFor, "image/root-*", "ceph/*.??????", "released/build*", "debian/*.new"),
+		older(unusedFor, "kube-*", "lint-*")...)
 }
 
 // changedSince reports whether a directory or one of its entries was modified after a time.
@@ -72,8 +78,8 @@ func changedSince(dir string, since time.Time) bool {
 	})
 }
 
-// removeDir removes a directory and its loop devices. It refuses if a file system is mounted in the directory, as in a test that is run by
-// hand. The mounts of a killed run have disappeared with its mount namespace.
+// removeDir removes a directory and its loop devices. It refuses if a file system is mounted in the directory. The mounts of a killed
+// run have disappeared with its mount namespace.
 func removeDir(ctx context.Context, dir string) error {
 	mounts, err := mountinfo.GetMounts(mountinfo.PrefixFilter(dir))
 	if err != nil {

@@ -14,21 +14,27 @@ import (
 
 	"github.com/holdfast-storage/holdfast/pkg/storage"
 	"github.com/holdfast-storage/holdfast/tests/loop"
+	"github.com/holdfast-storage/holdfast/tests/scratch"
 	"github.com/holdfast-storage/holdfast/tests/system"
 )
 
 func TestOnlyLeftoversAreRemoved(t *testing.T) {
 	root := t.TempDir()
+	t.Setenv("HOLDFAST_TEST_STATE", filepath.Join(root, "state"))
 	stays := []string{
-		"cache/ceph/20", "cache/ceph/20.lock", "cache/kube-current", "cache/kube-recent", "cache/lint-recent", "cache/released/93d3061",
-		"state/failed-volumes", "state/kube", "state/mine",
+		"cache/ceph/20", "cache/ceph/20.lock", "cache/kube-current", "state/failed-volumes", "state/kube", "state/mine",
+		"state/" + filepath.Base(scratch.Dir(t, "running")),
 	}
-	goes := []string{"cache/ceph/20.Ab12Cd", "cache/kube-old", "cache/lint-old", "cache/released/build1", "state/c-volumes", "state/t.o1"}
+	goes := []string{
+		"cache/ceph/20.Ab12Cd", "cache/image/root-1", "cache/kube-old", "cache/lint-old", "cache/released/build1", "state/c-volumes", "state/t.o1",
+	}
 	for _, name := range slices.Concat(stays, goes) {
-		must(t, os.MkdirAll(filepath.Join(root, name), 0o755))
+		path := filepath.Join(root, name)
+		must(t, os.MkdirAll(path, 0o755), os.Chtimes(path, time.Time{}, time.Now().Add(-2*unusedFor)))
 	}
-	for _, name := range []string{"cache/kube-current", "cache/kube-old", "cache/lint-old"} {
-		must(t, os.Chtimes(filepath.Join(root, name), time.Time{}, time.Now().Add(-2*unusedFor)))
+	for _, recent := range []string{"cache/kube-recent", "cache/lint-recent", "cache/released/build2"} {
+		must(t, os.Mkdir(filepath.Join(root, recent), 0o755))
+		stays = append(stays, recent)
 	}
 	must(t, os.Symlink(filepath.Join(root, "cache/kube-current"), filepath.Join(root, "state/kube/bin")))
 	must(t, removeLeftovers(t.Context(), filepath.Join(root, "state"), filepath.Join(root, "cache")))

@@ -41,7 +41,7 @@ func withCeph(release int, shows string) part {
 func longParts() []part {
 	return []part{
 		{
-			name: "race", shows: "all packages with the race detector", minutes: 12, cores: 2, cluster: true,
+			name: "race", shows: "all packages with the race detector", minutes: 12, cores: 2, cluster: true, needs: []command{buildReleased},
 			run: []command{test("-race -timeout 1h", slices.Concat(concurrent, computing, []string{"./pkg/ceph/native"})...)},
 		},
 		{
@@ -114,7 +114,7 @@ func longParts() []part {
 		},
 		{
 			name: "coordinator", shows: "changes of a real cluster in many small, slow waves, an OSD that fails in the middle, 60 faults",
-			minutes: 20, cores: 2,
+			minutes: 20, cores: 2, needs: []command{buildReleased},
 			env: []string{"HOLDFAST_WAVE_BACKFILLS=2", "HOLDFAST_WAVE_RATE=6MiB/s", "HOLDFAST_FAULTS=60"},
 			run: []command{test("-timeout 2h", "./tests/coordinator")},
 		},
@@ -142,7 +142,8 @@ func longParts() []part {
 		},
 		{
 			name: "machines", shows: "several machines in namespaces, with the cases that repeat or wait", minutes: 30, cores: 1,
-			run: []command{test("-timeout 2h -skip "+backupTests, "./tests/machines")},
+			needs: []command{buildReleased},
+			run:   []command{test("-timeout 2h -skip "+backupTests, "./tests/machines")},
 		},
 		{
 			name: "backups", shows: "backups and rollbacks: killed at every step, broken targets, several machines, a wrong clock", minutes: 12,

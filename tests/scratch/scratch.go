@@ -4,8 +4,11 @@ package scratch
 
 import (
 	"cmp"
+	"errors"
 	"os"
 	"testing"
+
+	"golang.org/x/sys/unix"
 )
 
 // Prefix begins the name of every directory that Dir creates.
@@ -14,7 +17,7 @@ const Prefix = "t."
 // Root returns the state directory of the test runs.
 func Root() string { return cmp.Or(os.Getenv("HOLDFAST_TEST_STATE"), "/var/tmp/hf-test") }
 
-// Dir creates a directory below Root. The caller removes it.
+// Dir creates a directory below Root. The caller removes it. It is locked until the test has finished; see InUse.
 func Dir(t testing.TB, name string) string {
 	t.Helper()
 	if err := os.MkdirAll(Root(), 0o755); err != nil {
@@ -24,5 +27,35 @@ func Dir(t testing.TB, name string) string {
 	if err != nil {
 		t.Fatal(err)
 	}
+	unlock, err := lock(dir, unix.LOCK_SH)
+	if err != nil {
+		t.Fatal(err)
+	}
+	t.Cleanup(unlock)
 	return dir
+}
+
+// InUse reports whether a directory belongs to a test that is still running.
+func InUse(dir string) bool {
+	unlock, err := lock(dir, unix.LOCK_EX|unix.LOCK_NB)
+	if err == nil {
+		unlock()
+	}
+	return errors.Is(err, unix.EWOULDBLOCK)
+}
+
+func lock(dir string, how int) (unlock func(), err error) {
+	file, err := os.Open(dir)
+	if err != nil {
+		return nil, err
+	}
+	unlock = func() {
+		_ = unix.Flock(int(file.Fd()), unix.LOCK_UN) // a forked child shares the lock until it calls exec
+		_ = file.Close()
+	}
+	if err := unix.Flock(int(file.Fd()), how); err != nil {
+		unlock()
+		return nil, err
+	}
+	return unlock, nil
 }

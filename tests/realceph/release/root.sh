@@ -44,7 +44,8 @@ enter() {
     root=$1 here=$2 go=$3 from=$PWD; shift 3
     mount --make-rprivate /
     mount --bind "$root" "$root"
-    for dir in /dev /proc /sys /run /tmp /var/tmp "$HOME" "$here" "$go"; do
+    mkdir -p /var/lib/holdfast-clusters # shared with the host, like the ports
+    for dir in /dev /proc /sys /run /tmp /var/tmp /var/lib/holdfast-clusters "${HOLDFAST_TEST_STATE:-}" "$HOME" "$here" "$go"; do
       [ -d "$dir" ] || continue
       mkdir -p "$root$dir"
       mount --rbind "$dir" "$root$dir"
