@@ -15,7 +15,20 @@ import (
 // testPackage is a directory with tests, in any module of the repository.
 type testPackage struct {
 	functions []string
-	imports   map[string]bool // quoted
+	imports   map[string]bool     // quoted
+	uses      map[string][]string // the identifiers in each function or method, by its name
+}
+
+// reaches reports whether a function uses an identifier, directly or through other functions in the package's test files.
+func (p testPackage) reaches(function, identifier string) bool {
+	seen := map[string]bool{}
+	for open := []string{function}; len(open) > 0; open = open[1:] {
+		if !seen[open[0]] {
+			seen[open[0]] = true
+			open = append(open, p.uses[open[0]]...)
+		}
+	}
+	return seen[identifier]
 }
 
 func (p testPackage) importsMarker(name string) bool {
@@ -42,7 +55,7 @@ func testPackages(t *testing.T) map[string]*testPackage {
 		}
 		name := "." + strings.TrimPrefix(filepath.Dir(path), root)
 		if all[name] == nil {
-			all[name] = &testPackage{imports: map[string]bool{}}
+			all[name] = &testPackage{imports: map[string]bool{}, uses: map[string][]string{}}
 		}
 		all[name].add(file)
 		return nil
@@ -61,9 +74,18 @@ func (p *testPackage) add(file *ast.File) {
 	}
 	for _, declaration := range file.Decls {
 		f, ok := declaration.(*ast.FuncDecl)
-		if ok && f.Recv == nil && f.Name.Name != "TestMain" && testName.MatchString(f.Name.Name) {
+		if !ok {
+			continue
+		}
+		if f.Recv == nil && f.Name.Name != "TestMain" && testName.MatchString(f.Name.Name) {
 			p.functions = append(p.functions, f.Name.Name)
 		}
+		ast.Inspect(f, func(node ast.Node) bool {
+			if identifier, ok := node.(*ast.Ident); ok {
+				p.uses[f.Name.Name] = append(p.uses[f.Name.Name], identifier.Name)
+			}
+			return true
+		})
 	}
 }
 
@@ -87,7 +109,7 @@ func TestEveryPackageIsTested(t *testing.T) {
 	}
 }
 
-// Any function of a package that imports tests/system may be marked through a helper, so `make test-system` must select them all.
+// `make test-system` must select every test that uses tests/system, also through a helper.
 func TestNoTestIsFilteredOut(t *testing.T) {
 	for name, p := range testPackages(t) {
 		for _, function := range p.functions {
@@ -95,7 +117,7 @@ func TestNoTestIsFilteredOut(t *testing.T) {
 			if !anyCommand(slices.Concat(quickParts(), systemParts(), longParts()), selects) {
 				t.Errorf("no part runs %s of %s", function, name)
 			}
-			if p.importsMarker("system") && !anyCommand(systemParts(), selects) {
+			if p.importsMarker("system") && p.reaches(function, "system") && !anyCommand(systemParts(), selects) {
 				t.Errorf("`make test-system` does not run %s of %s", function, name)
 			}
 		}

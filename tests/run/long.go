@@ -201,8 +201,8 @@ func longParts() []part {
 			shows: "Ceph on three nodes of Kubernetes: reinstallation beside an old cluster, files in the wrong order, pods deleted at random, " +
 				"drains, a node that is lost, Ceph 18 and its upgrade to 20, encrypted connections, the network of the nodes",
 			run: []command{
-				test("-timeout 2h -skip TestCephOnKubernetes$|TestReleasedOperator$|TestPodsUnderAdministratorsRules$|"+
-					"TestZonesClassesAndNetworks$|Helm$|"+
+				test("-timeout 2h -skip TestCephOnKubernetes$|TestGrowthOnKubernetes$|TestReleasedOperator$|TestPodsUnderAdministratorsRules$|"+
+					"TestZonesClassesAndNetworks$|TestIPv6OnFourNodes$|Helm$|"+
 					"TestPower$|TestLosses$|TestLostMonitors$|TestLostKubernetes$|TestTakeover$", "./tests/kube/operator"),
 			},
 		},

@@ -7,9 +7,14 @@ func systemParts() []part {
 	return []part{
 		build,
 		{
-			name: "kube-ceph", shows: "three nodes of Kubernetes whose disks become a Ceph cluster", minutes: 14, cores: 0.87,
+			name: "kube-ceph", shows: "three nodes of Kubernetes whose disks become a Ceph cluster", minutes: 12, cores: 1.2,
 			holds: "kubernetes",
 			run:   []command{test("-timeout 40m -run TestCephOnKubernetes$", "./tests/kube/operator")},
+		},
+		{
+			name: "kube-growth", shows: "such a cluster gets more disks, and its leading coordinator dies while data moves", minutes: 12, cores: 1.2,
+			holds: "kubernetes",
+			run:   []command{test("-timeout 40m -run TestGrowthOnKubernetes$", "./tests/kube/operator")},
 		},
 		{
 			name: "kube", shows: "two nodes of Kubernetes with the real sidecars", minutes: 7, cores: 0.87,
@@ -73,10 +78,11 @@ func systemParts() []part {
 			run: []command{testModule("-timeout 20m", "tests/s3")},
 		},
 		{
-			name: "devices", shows: "disks and disk images on loop devices; preflight in network namespaces", minutes: 3, cores: 1.2,
+			name: "devices", shows: "disks and disk images on loop devices; preflight in network namespaces", minutes: 1.5, cores: 0.8,
 			run: []command{
 				test("-race -timeout 30m", "./pkg/disk", "./pkg/standalone"),
-				test("-timeout 30m", "./pkg/cli", "./pkg/preflight", "./pkg/vdisk", "./pkg/vdisk/inside", "./tests/loop", "./tests/run"),
+				test("-timeout 30m", "./pkg/preflight", "./pkg/vdisk/inside", "./tests/loop", "./tests/run"),
+				test("-timeout 30m -run Share|TestADeviceIsOverwritten", "./pkg/cli", "./pkg/vdisk"), // their unit tests take minutes
 			},
 		},
 		{

@@ -18,11 +18,7 @@ import (
 
 // TestCephOnKubernetes runs dependent cases: each continues from the state that the previous one left.
 func TestCephOnKubernetes(t *testing.T) {
-	b := newUnlikeBed(t)
-	for _, c := range []struct {
-		name string
-		run  func(*testing.T, bed)
-	}{
+	newUnlikeBed(t).tell(t, []chapter{
 		{"the tutorial ends with a shared registry", testTutorial},
 		{"the web page is enabled", enableWebPage}, // its pod starts during the next cases
 		{"a tainted node, a read-only node and a node with a long name run their daemons", testUnlikeNodes},
@@ -34,14 +30,19 @@ func TestCephOnKubernetes(t *testing.T) {
 		{"approvals need a right of their own", testApprovers},
 		{"network policies let Ceph's ports through alone", testNetworkPolicies},
 		{"OSDs go on without operator and agents, and the status stays true", testAlone},
+		{"a cluster that was deleted comes back with its data", testBack},
+	})
+}
+
+// TestGrowthOnKubernetes runs dependent cases, like TestCephOnKubernetes: the cluster gets more disks.
+func TestGrowthOnKubernetes(t *testing.T) {
+	newUnlikeBed(t).tell(t, []chapter{
+		{"the tutorial ends with a shared registry", testTutorial},
+		{"the web page is enabled", enableWebPage},
+		{"the web page shows the first disks", testWebPage},
 		{"data moves to new disks, and to the disks of a new node", testGrowth},
 		{"the web page shows the new disks through a new leader, and is removed with its keys", testWebPageAfterGrowth},
-		{"a cluster that was deleted comes back with its data", testBack},
-	} {
-		if !t.Run(c.name, func(t *testing.T) { c.run(t, b) }) {
-			return
-		}
-	}
+	})
 }
 
 func testTutorial(t *testing.T, b bed) {
