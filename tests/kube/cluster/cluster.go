@@ -142,16 +142,12 @@ func (c *Cluster) Up(ctx context.Context) error {
 	if c.NoCeph {
 		startCeph = func(context.Context) error { return nil }
 	}
-	if err := together(ctx, startCeph, c.makeImages, c.startControlPlane); err != nil {
+	if err := together(ctx, startCeph, c.preloadImages, c.startControlPlane); err != nil {
 		return err
-	}
-	images, err := filepath.Glob(filepath.Join(c.imageDir(), "*.tar"))
-	if err != nil {
-		return fmt.Errorf("list images: %w", err)
 	}
 	var starts []func(context.Context) error
 	for _, n := range c.nodes() {
-		starts = append(starts, func(ctx context.Context) error { return c.startNode(ctx, n, images) })
+		starts = append(starts, func(ctx context.Context) error { return c.startNode(ctx, n) })
 	}
 	return together(ctx, starts...)
 }

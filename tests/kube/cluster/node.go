@@ -16,8 +16,8 @@ import (
 	"github.com/holdfast-storage/holdfast/tests/kube/node"
 )
 
-// startNode starts a node in new namespaces, has it import the images, and waits until it is Ready.
-func (c *Cluster) startNode(ctx context.Context, n host, images []string) error {
+// startNode starts a node in new namespaces, and waits until it is Ready.
+func (c *Cluster) startNode(ctx context.Context, n host) error {
 	name, dir := n.name, c.nodeDir(n.name)
 	if err := os.MkdirAll(dir, 0o755); err != nil {
 		return fmt.Errorf("create directory of %s: %w", name, err)
@@ -35,7 +35,7 @@ func (c *Cluster) startNode(ctx context.Context, n host, images []string) error 
 	short := n.shortName()
 	config := node.Config{
 		ReadOnly: n.readOnly, Name: short, Boot: uuid.NewString(), Dir: dir, LogDir: c.logDir(), Network: "/run/netns/" + n.namespace,
-		Cgroups: cgroups, Images: images,
+		Cgroups:    cgroups,
 		Containerd: []string{"containerd", "--config", filepath.Join(dir, "containerd.toml")},
 		Kubelet: []string{
 			c.program("kubelet"), "--config=" + filepath.Join(dir, "kubelet.yaml"), "--kubeconfig=" + c.pki(name+".kubeconfig"),
@@ -65,7 +65,7 @@ func (c *Cluster) startNode(ctx context.Context, n host, images []string) error 
 // waitNode waits until the node is Ready with the given boot ID. The boot ID matters because Kubernetes reports a killed node as Ready for
 // a while.
 func (c *Cluster) waitNode(ctx context.Context, name, boot string) error {
-	ctx, cancel := context.WithTimeout(ctx, 10*time.Minute) // unpacking images is slow on a busy machine
+	ctx, cancel := context.WithTimeout(ctx, 10*time.Minute)
 	defer cancel()
 	ready := func(ctx context.Context) (bool, error) {
 		result, err := c.Kubectl(ctx, "get", "node", name, "-o",

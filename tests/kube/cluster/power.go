@@ -54,7 +54,7 @@ func (c *Cluster) StartNode(ctx context.Context, name string) error {
 	if err := c.connect(ctx, n); err != nil {
 		return err
 	}
-	return c.startNode(ctx, n, nil)
+	return c.startNode(ctx, n)
 }
 
 // ReplaceKubernetes powers off all nodes and deletes all Kubernetes state. The nodes then join a new control plane with their existing

@@ -33,7 +33,6 @@ type Config struct {
 	LogDir     string   `json:"logDir"`     // directory for the output of the node's services
 	Network    string   `json:"network"`    // path of the network namespace
 	Cgroups    []string `json:"cgroups"`    // the node's cgroups, one per hierarchy
-	Images     []string `json:"images"`     // docker archives to import
 	Containerd []string `json:"containerd"` // command lines
 	Kubelet    []string `json:"kubelet"`
 	Proxy      []string `json:"proxy"`
@@ -105,9 +104,6 @@ func Run(ctx context.Context, log *slog.Logger, config Config) error {
 	if err := waitForSocket(ctx, Socket); err != nil {
 		return err
 	}
-	if err := importImages(ctx, log, config, children); err != nil {
-		return err
-	}
 	if err := waitForRuntime(ctx); err != nil {
 		return err
 	}
@@ -170,16 +166,4 @@ func waitForRuntime(ctx context.Context) error {
 			return fmt.Errorf("wait for containerd to be ready: %w", err)
 		}
 	}
-}
-
-func importImages(ctx context.Context, log *slog.Logger, config Config, children *reaper) error {
-	for _, image := range config.Images {
-		start := time.Now()
-		argv := []string{"ctr", "--address", Socket, "--namespace", "k8s.io", "images", "import", image}
-		if err := children.run(ctx, config, "import", argv); err != nil {
-			return fmt.Errorf("import image %s: %w", filepath.Base(image), err)
-		}
-		log.Info("image imported", "image", filepath.Base(image), "took", time.Since(start).Round(time.Millisecond))
-	}
-	return nil
 }

@@ -1,7 +1,6 @@
 package node
 
 import (
-	"context"
 	"fmt"
 	"os"
 	"os/exec"
@@ -15,13 +14,13 @@ import (
 // process may wait for a child.
 type reaper struct {
 	mu      sync.Mutex // held while a child starts, so that its exit cannot be missed
-	ends    map[int]func(syscall.WaitStatus)
+	ends    map[int]func()
 	signals chan os.Signal
 	done    chan struct{}
 }
 
 func newReaper() *reaper {
-	r := &reaper{ends: map[int]func(syscall.WaitStatus){}, signals: make(chan os.Signal, 1), done: make(chan struct{})}
+	r := &reaper{ends: map[int]func(){}, signals: make(chan os.Signal, 1), done: make(chan struct{})}
 	signal.Notify(r.signals, syscall.SIGCHLD)
 	go func() {
 		defer close(r.done)
@@ -42,8 +41,7 @@ func (r *reaper) reap() {
 	r.mu.Lock()
 	defer r.mu.Unlock()
 	for {
-		var status syscall.WaitStatus
-		pid, err := syscall.Wait4(-1, &status, syscall.WNOHANG, nil)
+		pid, err := syscall.Wait4(-1, nil, syscall.WNOHANG, nil)
 		if err == syscall.EINTR {
 			continue
 		}
@@ -52,43 +50,17 @@ func (r *reaper) reap() {
 		}
 		if end := r.ends[pid]; end != nil {
 			delete(r.ends, pid)
-			end(status)
+			end()
 		}
 	}
 }
 
 // start starts a service with its output in LogDir/NODE-NAME.log. When the service exits, its name is sent to ended.
 func (r *reaper) start(config Config, name string, argv []string, ended chan<- string) error {
-	_, err := r.spawn(config, name, argv, func(syscall.WaitStatus) { ended <- name })
-	return err
-}
-
-// run runs a program and waits for it to exit.
-func (r *reaper) run(ctx context.Context, config Config, name string, argv []string) error {
-	status := make(chan syscall.WaitStatus, 1)
-	pid, err := r.spawn(config, name, argv, func(s syscall.WaitStatus) { status <- s })
-	if err != nil {
-		return err
-	}
-	select {
-	case s := <-status:
-		if s.ExitStatus() != 0 {
-			return fmt.Errorf("%s: exit status %d: see %s-%s.log", argv[0], s.ExitStatus(), config.Name, name)
-		}
-		return nil
-	case <-ctx.Done():
-		if err := syscall.Kill(pid, syscall.SIGKILL); err == nil {
-			<-status
-		}
-		return ctx.Err()
-	}
-}
-
-func (r *reaper) spawn(config Config, name string, argv []string, end func(syscall.WaitStatus)) (int, error) {
 	path := filepath.Join(config.LogDir, config.Name+"-"+name+".log")
 	log, err := os.OpenFile(path, os.O_CREATE|os.O_WRONLY|os.O_APPEND, 0o644)
 	if err != nil {
-		return 0, fmt.Errorf("open log of %s: %w", name, err)
+		return fmt.Errorf("open log of %s: %w", name, err)
 	}
 	defer log.Close()
 	r.mu.Lock()
@@ -97,12 +69,11 @@ func (r *reaper) spawn(config Config, name string, argv []string, end func(sysca
 	cmd.Stdout, cmd.Stderr = log, log
 	cmd.SysProcAttr = &syscall.SysProcAttr{Setsid: true}
 	if err := cmd.Start(); err != nil {
-		return 0, fmt.Errorf("start %s: %w", name, err)
+		return fmt.Errorf("start %s: %w", name, err)
 	}
-	pid := cmd.Process.Pid
-	r.ends[pid] = end
+	r.ends[cmd.Process.Pid] = func() { ended <- name }
 	if err := cmd.Process.Release(); err != nil {
-		return pid, fmt.Errorf("let go of %s: %w", name, err)
+		return fmt.Errorf("let go of %s: %w", name, err)
 	}
-	return pid, nil
+	return nil
 }
