@@ -37,7 +37,7 @@ func testOSD(t *testing.T, c *cluster, withDB bool) {
 		device, file = loop.Disk(t, 2<<30, "--partscan")
 		devices, prepare = append(devices, "--device", device), append(prepare, "--db", "serial."+file)
 	}
-	c.up(c.released, "--osds", "3", "--osd-size", "1GiB")
+	c.up(c.released, "--osds", "3", "--osd-size", "1GiB", "--agent=false") // the test starts an agent that sees its disks
 	osds := osd.Processes{Paths: daemon.Paths{Dir: c.dir}}
 	t.Cleanup(func() {
 		if err := osds.Stop(context.Background(), onDisk); err != nil {
