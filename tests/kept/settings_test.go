@@ -10,6 +10,7 @@ import (
 	"os"
 	"os/exec"
 	"path/filepath"
+	"strings"
 	"sync/atomic"
 	"testing"
 
@@ -71,7 +72,7 @@ func TestCertificatesOfTheReleasedVersionAreKept(t *testing.T) {
 	}
 	c, page := newCluster(t, released.Third), port.Free(t)
 	c.up(c.released, "--osds", "1", "--osd-size", "2GiB", "--no-csi", "--s3")
-	c.holdfast(c.released, "ui", "--listen", page)
+	c.holdfast(c.released, "ui", "--listen", strings.Replace(page, "127.0.0.1", "0.0.0.0", 1)) // on loopback, the page does not use TLS
 	c.holdfast(c.released, "ui", "certificate", "--cert", cert, "--key", key, "--for", "both")
 	before := c.holdfast(c.released, "ui", "certificate", "-o", "json")
 	c.holdfast(c.released, "down")
