@@ -82,11 +82,12 @@ func hasPhrase(message, phrase []string) bool {
 		for i, word := range phrase {
 			if message[i] == word {
 				same++
-			} else if strings.ContainsAny(message[i], value+program) {
-				values++
-			} else {
+				continue
+			}
+			if !strings.ContainsAny(message[i], value+program) {
 				break
 			}
+			values++
 		}
 		if same+values == len(phrase) && same > values {
 			return true

@@ -62,7 +62,7 @@ func longParts() []part {
 		{
 			name: "package",
 			shows: "the Debian package on fresh systems of Debian 12 and 13: a cluster, a volume, an upgrade under its mount; " +
-				"`go install` of a commit", minutes: 20, cores: 0.8,
+				"`go install` of a commit", minutes: 8, cores: 0.8,
 			run: []command{test("-timeout 2h", "./tests/package")},
 		},
 		{
@@ -173,7 +173,7 @@ func longParts() []part {
 		{
 			name:    "kept",
 			shows:   "data of the released versions, opened by today's: clusters, volumes, buckets, plans, OSDs, stacks, mounts, keys, settings",
-			minutes: 12, cores: 0.7, needs: []command{buildReleased},
+			minutes: 20, cores: 0.7, needs: []command{buildReleased},
 			run: []command{
 				test("-timeout 1h", "./tests/kept"), test("-timeout 1h -run Released", "./pkg/internal/certstore", "./tests/uml"),
 			},
