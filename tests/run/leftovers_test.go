@@ -26,7 +26,8 @@ func TestOnlyLeftoversAreRemoved(t *testing.T) {
 		"state/" + filepath.Base(scratch.Dir(t, "running")),
 	}
 	goes := []string{
-		"cache/ceph/20.Ab12Cd", "cache/image/root-1", "cache/kube-old", "cache/lint-old", "cache/released/build1", "state/c-volumes", "state/t.o1",
+		"cache/ceph/20.Ab12Cd", "cache/image/root-1", "cache/kube-old", "cache/lint-old", "cache/released/build1",
+		"state/c-volumes", "state/t.o1",
 	}
 	for _, name := range slices.Concat(stays, goes) {
 		path := filepath.Join(root, name)

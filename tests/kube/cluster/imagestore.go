@@ -59,7 +59,8 @@ func (c *Cluster) importImages(ctx context.Context, dir string) (err error) {
 		err = errors.Join(err, containerd.stop(context.WithoutCancel(ctx), 30*time.Second), c.forget(containerd))
 	}()
 	ctr := func(args ...string) error {
-		_, err := c.Runner.Run(ctx, command.Cmd{Name: "ctr", Args: append([]string{"--address", dir + "/sock", "--namespace", "k8s.io"}, args...)})
+		args = append([]string{"--address", dir + "/sock", "--namespace", "k8s.io"}, args...)
+		_, err := c.Runner.Run(ctx, command.Cmd{Name: "ctr", Args: args})
 		return err
 	}
 	if err := poll(ctx, "containerd to respond", 100*time.Millisecond, func(context.Context) (bool, error) {
