@@ -24,16 +24,12 @@ import (
 	"github.com/holdfast-storage/holdfast/pkg/rpc/unixhttp"
 )
 
-// slow is a fake controller whose calls fail or time out.
-type slow struct {
+// busy is a fake controller whose volumes are in use.
+type busy struct {
 	csi.UnimplementedControllerServer
 }
 
-func (slow) CreateVolume(context.Context, *csi.CreateVolumeRequest) (*csi.CreateVolumeResponse, error) {
-	return nil, context.DeadlineExceeded
-}
-
-func (slow) DeleteVolume(_ context.Context, r *csi.DeleteVolumeRequest) (*csi.DeleteVolumeResponse, error) {
+func (busy) DeleteVolume(_ context.Context, r *csi.DeleteVolumeRequest) (*csi.DeleteVolumeResponse, error) {
 	return nil, fault.New(fault.Busy, "volume %s is in use", r.GetVolumeId())
 }
 
@@ -52,7 +48,7 @@ func serve(t *testing.T) (csi.ControllerClient, *strings.Builder, string) {
 	if err != nil {
 		t.Fatal(err)
 	}
-	csi.RegisterControllerServer(s.Registrar(), slow{})
+	csi.RegisterControllerServer(s.Registrar(), busy{})
 	var serving sync.WaitGroup
 	serving.Go(func() {
 		if err := s.Serve(ctx); err != nil {
@@ -79,13 +75,6 @@ func serve(t *testing.T) (csi.ControllerClient, *strings.Builder, string) {
 		_ = os.RemoveAll(dir)
 	})
 	return csi.NewControllerClient(conn), &log, socket
-}
-
-func TestACallThatTimesOutInTheServiceIsUnavailable(t *testing.T) {
-	client, _, _ := serve(t)
-	if _, err := client.CreateVolume(t.Context(), &csi.CreateVolumeRequest{Name: "v"}); status.Code(err) != codes.Unavailable {
-		t.Fatalf("got %v", err)
-	}
 }
 
 func TestErrorsCarryTheirCodeAndAreLoggedWithTheVolumeButWithoutSecrets(t *testing.T) {

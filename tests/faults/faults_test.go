@@ -349,9 +349,9 @@ func full(t *testing.T, b *bed) {
 	}()
 	b.await(t, "full", func() bool { return b.isFull(t) })
 	for _, driver := range both() {
-		// A call that blocks on the full cluster would return UNAVAILABLE at its deadline.
-		if _, code, took := b.create(t, driver, "too-much", time.Minute); code != codes.ResourceExhausted {
-			t.Errorf("%s: got %v after %v", driver, code, took)
+		// The deadline is longer than the limit, so that a failure shows whether the call was slow or blocked on the full cluster.
+		if _, code, took := b.create(t, driver, "too-much", time.Minute); code != codes.ResourceExhausted || took > 10*time.Second {
+			t.Errorf("%s: got %v after %v, want ResourceExhausted within 10 s", driver, code, took)
 		}
 		b.delete(t, driver, ids[driver])
 	}
