@@ -180,7 +180,7 @@ func (j *joiner) newState(ctx context.Context, o Options, offer joinOffer) (stat
 	o.CephAddr = m.Address
 	// The same ports on all machines make for simple firewall rules.
 	size := blockSize(1, max(o.OSDs, len(o.Disks), DefaultOSDs))
-	if o.PortBase == 0 && isFreeRange(m.Address, offer.PortBase, size, machineClusters.usedBlocks()) {
+	if o.PortBase == 0 && isFreeRange(m.Address, offer.PortBase, size, machineClusters.usedBlocks(o.DataDir)) {
 		o.PortBase = offer.PortBase
 	}
 	if state, err = newClusterState(o); err != nil {

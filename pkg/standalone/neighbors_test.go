@@ -2,9 +2,11 @@ package standalone
 
 import (
 	"errors"
-	"os"
+	"maps"
 	"path/filepath"
 	"testing"
+
+	"github.com/holdfast-storage/holdfast/pkg/fault"
 )
 
 func TestANewClusterAvoidsThePortsOfAStoppedOne(t *testing.T) {
@@ -13,22 +15,42 @@ func TestANewClusterAvoidsThePortsOfAStoppedOne(t *testing.T) {
 	if err != nil {
 		t.Fatal(err)
 	}
-	if err := errors.Join(stopped.save(dir), list.add(dir), list.add(dir)); err != nil {
+	unmounted := filepath.Join(t.TempDir(), "unmounted")
+	if err := errors.Join(list.add(unmounted, stopped.ports()), list.add(unmounted, stopped.ports())); err != nil {
 		t.Fatal(err)
 	}
 	first, last := stopped.Mons[0].V2, stopped.Coordinators[0].Port
 	for _, size := range []int{1, portBlock, 3 * portBlock} {
-		base, err := findPorts(dir, DefaultAddress, size, list.usedBlocks()) // the search starts at the stopped cluster's ports
+		base, err := list.findPorts(dir, DefaultAddress, size) // the search starts at the stopped cluster's ports
 		if err != nil || base <= last && base+size > first {
 			t.Errorf("%d ports from %d, beside a cluster with %d to %d: %v", size, base, first, last, err)
 		}
 	}
+}
 
-	if err := os.RemoveAll(dir); err != nil {
+func TestAClusterReleasesOnlyItsOwnPorts(t *testing.T) {
+	list := clusterList(t.TempDir())
+	if err := errors.Join(list.add("/a", []int{100, 250}), list.add("/b", []int{299, 300}), list.add("/a", []int{250, 400})); err != nil {
 		t.Fatal(err)
 	}
-	used := list.usedBlocks()
-	if links, err := os.ReadDir(string(list)); len(used) > 0 || len(links) > 0 || err != nil {
-		t.Errorf("a deleted cluster still has the blocks %v and the links %v: %v", used, links, err)
+	if got, want := list.usedBlocks("/b"), (map[int]bool{200: true, 300: false, 400: true}); !maps.Equal(got, want) {
+		t.Errorf("got %v, want %v", got, want)
+	}
+	list.remove("/b")
+	if got, want := list.owners(), (map[int]string{200: "/a", 400: "/a"}); !maps.Equal(got, want) {
+		t.Errorf("got %v, want %v", got, want)
+	}
+}
+
+func TestThePortsOfAMissingClusterAreReusedWhenNoOthersAreLeft(t *testing.T) {
+	all := (&State{PortLow: portsFrom, PortHigh: portsTo}).ports()
+	for owner, want := range map[string]error{t.TempDir(): fault.Exhausted, filepath.Join(t.TempDir(), "deleted"): nil} {
+		list := clusterList(t.TempDir())
+		if err := list.add(owner, all); err != nil {
+			t.Fatal(err)
+		}
+		if _, err := list.findPorts("/new", DefaultAddress, 1); !errors.Is(err, want) {
+			t.Errorf("%s has all ports: got %v, want %v", owner, err, want)
+		}
 	}
 }

@@ -40,7 +40,7 @@ func choosePorts(dir, address string, base, size int) (int, error) {
 		}
 		return base, nil
 	}
-	return findPorts(dir, address, size, machineClusters.usedBlocks())
+	return machineClusters.findPorts(dir, address, size)
 }
 
 // findPorts searches for a free range outside of the used blocks. The search starts at a hash of the directory, so that two clusters

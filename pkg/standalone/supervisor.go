@@ -142,8 +142,8 @@ func (s *Supervisor) loadCluster(ctx context.Context, o Options, installed daemo
 	if err != nil {
 		return err
 	}
-	s.listCluster()
 	s.state, s.config = state, state.config(s.dir)
+	s.listCluster()
 	s.config.Ceph = installed
 	if s.isMember() {
 		return s.loadMember(ctx, o)
