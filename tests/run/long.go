@@ -202,7 +202,7 @@ func longParts() []part {
 				"drains, a node that is lost, Ceph 18 and its upgrade to 20, encrypted connections, the network of the nodes",
 			run: []command{
 				test("-timeout 2h -skip TestCephOnKubernetes$|TestGrowthOnKubernetes$|TestReleasedOperator$|TestPodsUnderAdministratorsRules$|"+
-					"TestZonesClassesAndNetworks$|TestIPv6OnFourNodes$|Helm$|"+
+					"TestZonesClassesAndNetworks$|TestIPv6OnFourNodes$|Helm$|TestGrowthOfAClusterInUse$|"+
 					"TestPower$|TestLosses$|TestLostMonitors$|TestLostKubernetes$|TestTakeover$", "./tests/kube/operator"),
 			},
 		},
@@ -215,6 +215,11 @@ func longParts() []part {
 			name: "operator-pods", minutes: 10, cores: 1, holds: "kubernetes",
 			shows: "Ceph on three unlike nodes of Kubernetes: quotas, LimitRanges, taints, a deleted node, a wrong image, pull secrets",
 			run:   []command{test("-timeout 1h -run TestPodsUnderAdministratorsRules$", "./tests/kube/operator")},
+		},
+		{
+			name: "operator-growth", minutes: 20, cores: 1, holds: "kubernetes",
+			shows: "the system parts kube-ceph and kube-growth on one cluster: it grows while it has buckets, and is then deleted and recreated",
+			run:   []command{test("-timeout 1h -run TestGrowthOfAClusterInUse$", "./tests/kube/operator")},
 		},
 		{
 			name: "operator-zones", minutes: 12, cores: 1, holds: "kubernetes",

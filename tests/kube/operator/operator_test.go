@@ -5,6 +5,7 @@ import (
 	"encoding/json"
 	"fmt"
 	"maps"
+	"slices"
 	"strings"
 	"testing"
 	"time"
@@ -14,13 +15,34 @@ import (
 	"github.com/holdfast-storage/holdfast/pkg/rebalance"
 	"github.com/holdfast-storage/holdfast/pkg/storage"
 	"github.com/holdfast-storage/holdfast/tests/kube/cluster"
+	"github.com/holdfast-storage/holdfast/tests/long"
 )
 
 // TestCephOnKubernetes runs dependent cases: each continues from the state that the previous one left.
 func TestCephOnKubernetes(t *testing.T) {
-	newUnlikeBed(t).tell(t, []chapter{
+	newUnlikeBed(t).tell(t, slices.Concat(installation(), dailyUse(), recreation()))
+}
+
+// TestGrowthOnKubernetes adds disks to a new cluster.
+func TestGrowthOnKubernetes(t *testing.T) {
+	newUnlikeBed(t).tell(t, slices.Concat(installation(), []chapter{{"the web page shows the first disks", testWebPage}}, growth()))
+}
+
+// TestGrowthOfAClusterInUse adds disks to a cluster that has buckets and whose operator was replaced, and then deletes the grown cluster.
+func TestGrowthOfAClusterInUse(t *testing.T) {
+	long.Only(t)
+	newUnlikeBed(t).tell(t, slices.Concat(installation(), dailyUse(), growth(), recreation()))
+}
+
+func installation() []chapter {
+	return []chapter{
 		{"the tutorial ends with a shared registry", testTutorial},
 		{"the web page is enabled", enableWebPage}, // its pod starts during the next cases
+	}
+}
+
+func dailyUse() []chapter {
+	return []chapter{
 		{"a tainted node, a read-only node and a node with a long name run their daemons", testUnlikeNodes},
 		{"a pod writes into a bucket that it claims", testBuckets},
 		{"Prometheus reads coordinators, agents and CSI services", testMetrics},
@@ -30,19 +52,18 @@ func TestCephOnKubernetes(t *testing.T) {
 		{"approvals need a right of their own", testApprovers},
 		{"network policies let Ceph's ports through alone", testNetworkPolicies},
 		{"OSDs go on without operator and agents, and the status stays true", testAlone},
-		{"a cluster that was deleted comes back with its data", testBack},
-	})
+	}
 }
 
-// TestGrowthOnKubernetes runs dependent cases, like TestCephOnKubernetes: the cluster gets more disks.
-func TestGrowthOnKubernetes(t *testing.T) {
-	newUnlikeBed(t).tell(t, []chapter{
-		{"the tutorial ends with a shared registry", testTutorial},
-		{"the web page is enabled", enableWebPage},
-		{"the web page shows the first disks", testWebPage},
+func growth() []chapter {
+	return []chapter{
 		{"data moves to new disks, and to the disks of a new node", testGrowth},
 		{"the web page shows the new disks through a new leader, and is removed with its keys", testWebPageAfterGrowth},
-	})
+	}
+}
+
+func recreation() []chapter {
+	return []chapter{{"a cluster that was deleted comes back with its data", testBack}}
 }
 
 func testTutorial(t *testing.T, b bed) {
