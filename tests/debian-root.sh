@@ -10,7 +10,7 @@ settings=$(mktemp) # a file, because the settings may contain a proxy's password
 trap 'rm -f "$settings"' EXIT
 {
   echo 'Acquire::Retries "5";'
-  apt-config dump | grep -E '^Acquire::(Check-Valid-Until|Check-Date|Retries|https?|ForceIPv[46])\b' || true # as in images/build/base.go
+  apt-config dump | grep -E -f "$(dirname "$0")/../images/build/apt-settings.pattern" || [ $? = 1 ] # 1: no such setting
 } > "$settings"
 apt-get indextargets --format '$(RELEASE) $(COMPONENT) $(REPO_URI)' 'Created-By: Packages' 'Origin: Debian' |
   awk -v host="$host" -v suite="$suite" '$2 == "main" && $1 ~ "^" host "(-updates|-security)?$" {

@@ -5,6 +5,7 @@ import (
 	"bytes"
 	"context"
 	"crypto/sha256"
+	_ "embed"
 	"encoding/hex"
 	"errors"
 	"fmt"
@@ -169,8 +170,13 @@ func (b baseBuilder) bootstrap(ctx context.Context, root, variant string) error 
 	return nil
 }
 
-// aptAcquirePattern matches apt's download settings: a proxy, retries, and tolerance for an outdated mirror.
-var aptAcquirePattern = regexp.MustCompile(`(?m)^Acquire::(?:Check-Valid-Until|Check-Date|Retries|https?|ForceIPv[46])\b.*$`)
+// aptSettings matches apt's download settings: a proxy, retries, and tolerance for an outdated mirror. tests/debian-root.sh passes the
+// same file to `grep -E`.
+//
+//go:embed apt-settings.pattern
+var aptSettings string
+
+var aptAcquirePattern = regexp.MustCompile("(?m)" + strings.TrimSpace(aptSettings))
 
 // options writes this machine's apt download settings to a file for the base system's apt. The file may contain a proxy's password.
 func (b baseBuilder) options(ctx context.Context) (path string, err error) {
