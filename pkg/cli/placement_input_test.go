@@ -6,6 +6,7 @@ import (
 	"fmt"
 	"os"
 	"path/filepath"
+	"reflect"
 	"regexp"
 	"strings"
 	"testing"
@@ -13,6 +14,7 @@ import (
 	"golang.org/x/text/encoding/unicode"
 
 	"github.com/holdfast-storage/holdfast/pkg/daemon"
+	"github.com/holdfast-storage/holdfast/pkg/placement"
 	"github.com/holdfast-storage/holdfast/tests/executable"
 )
 
@@ -61,9 +63,21 @@ func balanceWith(t *testing.T, flag, text string) (out, said string) {
 	return runArgs(args...)
 }
 
+// readWith reads the example dumps, of which one is replaced by a text.
+func readWith(t *testing.T, flag, text string) (placement.Cluster, error) {
+	t.Helper()
+	dumps := exampleDumps(t)
+	dumps[flag] = text
+	files := clusterFiles{osdmap: savedDump(t, dumps["osdmap"]), crush: savedDump(t, dumps["crush"]), pgs: savedDump(t, dumps["pgs"])}
+	return files.readFiles()
+}
+
 func TestDumpsAreReadInTheFormsThatUsersSave(t *testing.T) {
 	dumps := exampleDumps(t)
-	want, _ := balanceWith(t, "", "")
+	want, err := readWith(t, "", "")
+	if err != nil || len(want.PGs) == 0 || want.OSDs.Existing() == 0 || len(want.Crush.Devices) == 0 {
+		t.Fatalf("the example is %+v: %v", want, err)
+	}
 	wide, _ := unicode.UTF16(unicode.LittleEndian, unicode.UseBOM).NewEncoder().String(dumps["osdmap"])
 	var packed bytes.Buffer
 	w := gzip.NewWriter(&packed)
@@ -77,8 +91,8 @@ func TestDumpsAreReadInTheFormsThatUsersSave(t *testing.T) {
 		"gzip":        {"pgs", packed.String()},
 		"CRLF":        {"crush", strings.ReplaceAll(dumps["crush"], "\n", "\r\n")},
 	} {
-		if got, said := balanceWith(t, form[0], form[1]); got != want || !strings.Contains(got, "\nspace ") {
-			t.Errorf("%s: %s%s", name, got, said)
+		if got, err := readWith(t, form[0], form[1]); err != nil || !reflect.DeepEqual(got, want) {
+			t.Errorf("%s: got %+v, %v", name, got, err)
 		}
 	}
 	if _, said := balanceWith(t, "osdmap", "epoch 40\nflags sortbitwise\n"); !regexp.MustCompile("plain-text.*-f json").MatchString(said) {

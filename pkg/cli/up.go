@@ -6,6 +6,7 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"io"
 	"os"
 	"os/exec"
 	"path/filepath"
@@ -122,7 +123,12 @@ func finishUp(cmd *cobra.Command, dir string) error {
 	if err != nil {
 		return fmt.Errorf("read the status: %w", err)
 	}
-	w := cmd.ErrOrStderr()
+	printStarted(cmd.ErrOrStderr(), status, dir, self(cmd))
+	return nil
+}
+
+// printStarted prints the summary of `up`. program is the start of the commands that it suggests.
+func printStarted(w io.Writer, status *localapi.Status, dir, program string) {
 	if status.Client != "" {
 		fmt.Fprintf(w, "%s  client %s of cluster %s, %s\n", status.Health, status.Client, status.FSID, dir)
 	} else {
@@ -142,10 +148,9 @@ func finishUp(cmd *cobra.Command, dir string) error {
 	}
 	fmt.Fprintf(w, "metrics: %s\n", status.MetricsURL)
 	if status.S3 != nil {
-		fmt.Fprintf(w, "S3:      %s; `%s bucket user create NAME` creates a user\n", status.S3.URL, self(cmd))
+		fmt.Fprintf(w, "S3:      %s; `%s bucket user create NAME` creates a user\n", status.S3.URL, program)
 	}
-	fmt.Fprintf(w, "next:    %[1]s volume create --help; %[1]s status; %[1]s down\n", self(cmd))
-	return nil
+	fmt.Fprintf(w, "next:    %[1]s volume create --help; %[1]s status; %[1]s down\n", program)
 }
 
 func baseArgs(dir string) []string { return []string{"standalone", "--data-dir", dir} }

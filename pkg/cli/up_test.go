@@ -1,0 +1,21 @@
+//go:build linux
+
+package cli
+
+import (
+	"strings"
+	"testing"
+
+	"github.com/holdfast-storage/holdfast/pkg/rpc/localapi"
+)
+
+func TestUpNamesTheChecksThatAffectTheHealth(t *testing.T) {
+	var out strings.Builder
+	printStarted(&out, &localapi.Status{Health: "HEALTH_WARN", Checks: []localapi.Check{
+		{Code: "HF-OSD-DOWN", Severity: "HEALTH_WARN", Message: "osd.1 is down"},
+		{Code: "HF-NOTE", Severity: localapi.SeverityInfo, Message: "only a note"},
+	}}, "/data", "holdfast")
+	if text := out.String(); !strings.Contains(text, "\nproblem: osd.1 is down (HF-OSD-DOWN)\n") || strings.Contains(text, "HF-NOTE") {
+		t.Errorf("got\n%s", text)
+	}
+}
