@@ -18,12 +18,12 @@ type bench struct {
 	state   string   // state directory; short, as Unix socket paths are limited to 107 bytes
 	env     []string // added to the environment of every part
 	started time.Time
-	says    sync.Mutex // serializes the output of parts
+	output  sync.Mutex // serializes the output of parts
 }
 
 // do runs a part and prints a summary of its output, or all of it if the part fails. The log file is written while the part runs.
 func (b *bench) do(ctx context.Context, p part) outcome {
-	b.say(p, "begins", nil)
+	b.print(p, "started", nil)
 	o := outcome{part: p}
 	started := time.Now()
 	log := filepath.Join(b.state, p.name+".log")
@@ -32,13 +32,13 @@ func (b *bench) do(ctx context.Context, p part) outcome {
 	o.took, o.busy = time.Since(started), used.end()
 	printed, err := os.ReadFile(log)
 	if o.err = errors.Join(o.err, err); o.err != nil {
-		b.say(p, fmt.Sprintf("FAILED after %s: %v", o.took.Round(time.Second), o.err), printed)
+		b.print(p, fmt.Sprintf("FAILED after %s: %v", o.took.Round(time.Second), o.err), printed)
 		o.failures = failedLines(printed)
 		return o
 	}
 	short, tests := digest(printed)
 	o.tests = tests
-	b.say(p, fmt.Sprintf("passed after %s", o.took.Round(time.Second)), short)
+	b.print(p, fmt.Sprintf("passed after %s", o.took.Round(time.Second)), short)
 	return o
 }
 
@@ -58,9 +58,9 @@ func (b *bench) logged(ctx context.Context, p part, path string, group *os.File)
 	return errors.Join(b.commands(ctx, p, &shell{env: env, printed: log, group: group}), log.Close())
 }
 
-func (b *bench) say(p part, what string, printed []byte) {
-	b.says.Lock()
-	defer b.says.Unlock()
+func (b *bench) print(p part, what string, printed []byte) {
+	b.output.Lock()
+	defer b.output.Unlock()
 	fmt.Printf("== %s %s (%s, %d s in)\n%s", p.name, what, time.Now().Format(time.TimeOnly), int(time.Since(b.started).Seconds()), printed)
 }
 
@@ -93,7 +93,7 @@ func (b *bench) commands(ctx context.Context, p part, sh *shell) (failed error) 
 	return nil
 }
 
-// clusterPrefix begins the name of the data directory of a part's cluster.
+// clusterPrefix is the start of the name of the data directory of a part's cluster.
 const clusterPrefix = "c-"
 
 // cluster is a Ceph cluster dedicated to one part.

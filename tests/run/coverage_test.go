@@ -16,10 +16,10 @@ import (
 type testPackage struct {
 	functions []string
 	imports   map[string]bool     // quoted
-	uses      map[string][]string // the identifiers in each function or method, by its name
+	uses      map[string][]string // the identifiers in each function, method or package variable, by its name
 }
 
-// reaches reports whether a function uses an identifier, directly or through other functions in the package's test files.
+// reaches reports whether a function uses an identifier, directly or through functions and variables in the package's test files.
 func (p testPackage) reaches(function, identifier string) bool {
 	seen := map[string]bool{}
 	for open := []string{function}; len(open) > 0; open = open[1:] {
@@ -35,7 +35,7 @@ func (p testPackage) importsMarker(name string) bool {
 	return p.imports[`"github.com/holdfast-storage/holdfast/tests/`+name+`"`]
 }
 
-// testPackages returns the packages with tests by their paths, which begin with "./". It omits the files that tests/uml runs in guests.
+// testPackages returns the packages with tests by their paths, which start with "./". It omits the files that tests/uml runs in guests.
 func testPackages(t *testing.T) map[string]*testPackage {
 	t.Helper()
 	const root = "../.."
@@ -73,19 +73,47 @@ func (p *testPackage) add(file *ast.File) {
 		p.imports[spec.Path.Value] = true
 	}
 	for _, declaration := range file.Decls {
-		f, ok := declaration.(*ast.FuncDecl)
-		if !ok {
-			continue
-		}
-		if f.Recv == nil && f.Name.Name != "TestMain" && testName.MatchString(f.Name.Name) {
-			p.functions = append(p.functions, f.Name.Name)
-		}
-		ast.Inspect(f, func(node ast.Node) bool {
-			if identifier, ok := node.(*ast.Ident); ok {
-				p.uses[f.Name.Name] = append(p.uses[f.Name.Name], identifier.Name)
+		switch d := declaration.(type) {
+		case *ast.FuncDecl:
+			if d.Recv == nil && d.Name.Name != "TestMain" && testName.MatchString(d.Name.Name) {
+				p.functions = append(p.functions, d.Name.Name)
 			}
-			return true
-		})
+			p.addUses(d.Name.Name, d)
+		case *ast.GenDecl:
+			for _, spec := range d.Specs {
+				if variables, ok := spec.(*ast.ValueSpec); ok {
+					for _, name := range variables.Names {
+						p.addUses(name.Name, variables)
+					}
+				}
+			}
+		}
+	}
+}
+
+func (p *testPackage) addUses(name string, declaration ast.Node) {
+	ast.Inspect(declaration, func(node ast.Node) bool {
+		if identifier, ok := node.(*ast.Ident); ok && identifier.Name != "_" {
+			p.uses[name] = append(p.uses[name], identifier.Name)
+		}
+		return true
+	})
+}
+
+func TestAMarkerIsFoundBehindHelpersAndVariables(t *testing.T) {
+	file, err := parser.ParseFile(token.NewFileSet(), "", `package a
+		var cases = []func(){helper}
+		func helper() { system.Only() }
+		func TestDirect() { helper() }
+		func TestTable() { cases[0]() }
+		func TestUnit() {}`, parser.SkipObjectResolution)
+	must(t, err)
+	p := testPackage{uses: map[string][]string{}}
+	p.add(file)
+	for function, want := range map[string]bool{"TestDirect": true, "TestTable": true, "TestUnit": false} {
+		if p.reaches(function, "system") != want {
+			t.Errorf("%s: want %t", function, want)
+		}
 	}
 }
 

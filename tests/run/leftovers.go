@@ -45,7 +45,7 @@ func removeLeftovers(ctx context.Context, state, cache string) error {
 // removeKubernetes removes the Kubernetes cluster of a killed run, which has also recorded its cgroups and networks.
 func removeKubernetes(ctx context.Context, dir string) error {
 	if _, err := os.Stat(filepath.Join(dir, "state.json")); err != nil {
-		return nil //nolint:nilerr // there is no cluster
+		return nil //nolint:nilerr // no cluster was left
 	}
 	down := exec.CommandContext(ctx, filepath.Join(dir, "bin", "hfkube"), "down")
 	down.Env = append(os.Environ(), "HOLDFAST_KUBE_DIR="+dir)

@@ -55,9 +55,6 @@ func runChosen(ctx context.Context, t tier, names []string) error {
 	if err != nil {
 		return err
 	}
-	if t.compiles {
-		t.parts = withPrograms(t.parts)
-	}
 	_, err = run(ctx, t)
 	return err
 }

@@ -57,7 +57,7 @@ func (c command) selects(pkg, function string) bool {
 	return c.covers(pkg) && matches("-run", true) && !matches("-skip", false)
 }
 
-// covers reports whether the command tests a package, whose path begins with "./".
+// covers reports whether the command tests a package, whose path starts with "./".
 func (c command) covers(name string) bool {
 	return slices.ContainsFunc(c.tests, func(pattern string) bool {
 		root, all := strings.CutSuffix(pattern, "/...")

@@ -74,16 +74,17 @@ var concurrent = []string{
 }
 
 // computing lists the remaining, CPU-bound packages. The race detector would slow them tenfold, so only `make test-long PARTS=race` uses it
-// for them.
+// for them. `go test` starts packages in this order, so the slowest are first: they would otherwise run last, with a CPU idle.
 var computing = []string{
-	"./pkg/api/...", "./pkg/cli", "./pkg/coordinator/fsm", "./pkg/crush/...", "./pkg/fault", "./pkg/fleet", "./pkg/health",
+	"./pkg/placement/...", "./pkg/cli", "./pkg/vdisk/...",
+	"./pkg/api/...", "./pkg/coordinator/fsm", "./pkg/crush/...", "./pkg/fault", "./pkg/fleet", "./pkg/health",
 	"./pkg/internal/acmedns/...", "./pkg/internal/certstore", "./pkg/internal/tlscert/...",
 	"./pkg/internal/cephadmin", "./pkg/internal/cluster", "./pkg/internal/kubectl", "./pkg/internal/passphrase", "./pkg/internal/pgstate",
 	"./pkg/internal/notify/...", "./pkg/internal/cephjson", "./pkg/internal/dumpfile", "./pkg/internal/sizes", "./pkg/internal/rookconvert",
 	"./pkg/internal/clientfile", "./pkg/internal/roster", "./pkg/internal/peer", "./pkg/internal/reconcile", "./pkg/internal/machineapi",
 	"./pkg/internal/plural", "./pkg/internal/shell", "./pkg/kubejoin", "./pkg/layout", "./pkg/manual", "./pkg/obs/...", "./pkg/operator/...",
-	"./pkg/partition/...", "./pkg/placement/...", "./pkg/plan", "./pkg/preflight", "./pkg/stack", "./pkg/storage",
+	"./pkg/partition/...", "./pkg/plan", "./pkg/preflight", "./pkg/stack", "./pkg/storage",
 	"./pkg/internal/backup", "./pkg/internal/protect", "./pkg/internal/retention",
 	"./pkg/internal/backupjob/...", "./tests/kube/backup",
-	"./pkg/internal/diskgrow", "./pkg/vdisk/...", "./tests/arch", "./tests/dist", "./tests/image", "./tests/kept/...", "./tests/run",
+	"./pkg/internal/diskgrow", "./tests/arch", "./tests/dist", "./tests/image", "./tests/kept/...", "./tests/run",
 }

@@ -121,7 +121,7 @@ func TestChoosingParts(t *testing.T) {
 	for _, p := range chosen.parts {
 		names = append(names, p.name)
 	}
-	if err != nil || !slices.Equal(names, []string{"build", "uml", "s3"}) || chosen.aim != 0 {
+	if err != nil || !slices.Equal(names, []string{"build", programsPart, "uml", "s3"}) || chosen.aim != 0 {
 		t.Errorf("got %v with an aim of %s, %v", names, chosen.aim, err)
 	}
 	for name, want := range map[string]string{"uml": "run `make test-system PARTS=uml`", "lnit": "its parts are build, check"} {

@@ -37,7 +37,7 @@ func checkSpace(ctx context.Context, need space, state string) error {
 	return need.shortage(state, free, sizeOf(strings.TrimSpace(string(goCache))), sizeOf(cacheDir()))
 }
 
-// shortage returns an error that says what to delete, if the free space is not enough with caches of the given sizes.
+// shortage returns an error that names the files to delete, if the free space is not enough with caches of the given sizes.
 func (s space) shortage(state string, free, goCache, ownCache storage.Bytes) error {
 	cached := min(goCache+ownCache, s.caches)
 	need := s.run + s.caches - cached

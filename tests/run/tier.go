@@ -45,17 +45,27 @@ func longTier() tier {
 
 func tiers() []tier { return []tier{quickTier(), systemTier(), longTier()} }
 
-// only returns the tier with only the named parts and the part that builds the programs. Without names it returns the whole tier.
+// only returns the tier with only the named parts and the parts that build their programs. Without names it returns the whole tier.
+// If the part "programs" is named, it builds the programs of the whole tier.
 func (t tier) only(names []string) (tier, error) {
+	whole := t
+	if t.compiles {
+		whole.parts = withPrograms(t.parts)
+	}
 	if len(names) == 0 || slices.Equal(names, []string{"all"}) {
-		return t, nil
+		return whole, nil
 	}
 	for _, name := range names {
-		if name != "all" && !t.has(name) && (name != programsPart || !t.compiles) {
+		if name != "all" && !whole.has(name) {
 			return t, t.unknownPart(name)
 		}
 	}
-	t.parts, t.aim = choose(t.parts, append(slices.Clone(names), build.name)), 0
+	names, t.aim = append(slices.Clone(names), build.name), 0
+	if t.compiles && !slices.Contains(names, programsPart) {
+		t.parts = withPrograms(choose(t.parts, names))
+	} else {
+		t.parts = choose(whole.parts, names)
+	}
 	return t, nil
 }
 

@@ -11,7 +11,7 @@ import (
 	"golang.org/x/sys/unix"
 )
 
-// Prefix begins the name of every directory that Dir creates.
+// Prefix is the start of the name of every directory that Dir creates.
 const Prefix = "t."
 
 // Root returns the state directory of the test runs.
@@ -37,15 +37,18 @@ func Dir(t testing.TB, name string) string {
 
 // InUse reports whether a directory belongs to a test that is still running.
 func InUse(dir string) bool {
-	unlock, err := lock(dir, unix.LOCK_EX|unix.LOCK_NB)
+	unlock, err := TryLock(dir)
 	if err == nil {
 		unlock()
 	}
 	return errors.Is(err, unix.EWOULDBLOCK)
 }
 
-func lock(dir string, how int) (unlock func(), err error) {
-	file, err := os.Open(dir)
+// TryLock locks a file or directory exclusively. It returns unix.EWOULDBLOCK if the path is already locked.
+func TryLock(path string) (unlock func(), err error) { return lock(path, unix.LOCK_EX|unix.LOCK_NB) }
+
+func lock(path string, how int) (unlock func(), err error) {
+	file, err := os.Open(path)
 	if err != nil {
 		return nil, err
 	}
