@@ -229,7 +229,7 @@ func TestRescueOfABackup(t *testing.T) {
 	c.refused([]string{"older than the OSDs", "rescue"}, "up")
 	found := c.survey()
 	c.refused([]string{"nothing was changed", "--token " + found.Token}, "rescue")
-	c.refused([]string{"does not match"}, "rescue", "--token", "0123456789ab")
+	c.refused([]string{"is not the token", "nothing was changed"}, "rescue", "--token", "0123456789ab")
 	c.killAtEachStep(found.Token)
 	c.requireContent()
 	for _, file := range []string{"cluster.json", "keys/boot", "mon.a/store.db/CURRENT", "mon.c/store.db/CURRENT"} {
@@ -289,10 +289,10 @@ func TestRescueWithoutADiskAndKeys(t *testing.T) {
 	if !slices.Equal(states(found), []string{localapi.OSDFound, localapi.OSDMissing}) || len(found.Warnings) != 2 {
 		t.Fatalf("the dry run found %+v", found)
 	}
-	c.refused([]string{"does not match"}, append([]string{"rescue", "--token", found.Token}, c.disks...)...)
+	c.refused([]string{"is not the token", "nothing was changed"}, append([]string{"rescue", "--token", found.Token}, c.disks...)...)
 	c.rescue(found.Token, c.disks[:2]...)
 	c.refused(nil, "volume", "mount", "secret", c.point)
-	c.refused([]string{"runs"}, "rescue", "--keys", keys, "--token", found.Token)
+	c.refused([]string{"is running", "nothing was changed"}, "rescue", "--keys", keys, "--token", found.Token)
 	c.must("down")
 
 	flags := append([]string{"--keys", keys}, c.disks...)
