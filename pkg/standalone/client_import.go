@@ -42,7 +42,6 @@ func (s *Supervisor) loadClient(ctx context.Context, o Options) (err error) {
 	if err != nil {
 		return err
 	}
-	s.listCluster()
 	s.config = s.state.config(s.dir)
 	stored, err := os.ReadFile(localapi.ClientFile(s.dir))
 	var file clientfile.File
@@ -62,6 +61,7 @@ func (s *Supervisor) loadClient(ctx context.Context, o Options) (err error) {
 	if err := errors.Join(s.checkStartable(), s.state.changeListen(o.Listen)); err != nil {
 		return err
 	}
+	s.listCluster()
 	return s.state.save(s.dir)
 }
 

@@ -187,6 +187,7 @@ func (s *Supervisor) saveGateway(change func(*State) error) (before *GatewayStat
 	if err != nil {
 		s.state.S3, s.state.PortHigh = before, high
 	}
+	s.listCluster()
 	return before, err
 }
 

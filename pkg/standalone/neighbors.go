@@ -1,39 +1,46 @@
 package standalone
 
 import (
+	"crypto/sha256"
 	"errors"
+	"fmt"
 	"io/fs"
 	"net"
 	"os"
 	"path/filepath"
 	"strconv"
+	"strings"
 
 	"github.com/holdfast-storage/holdfast/pkg/fault"
 	"github.com/holdfast-storage/holdfast/pkg/obs"
 )
 
 // clusterList is a directory that records the ports of the clusters on this machine, because the ports of a stopped cluster look free.
-// Each block of ports has a symbolic link, named by the block's first port, to the data directory. The list is only a hint: it may be
-// deleted, and each start adds its cluster again.
+// The list is only a hint: it may be deleted, and each start adds its cluster again.
 type clusterList string
 
 const machineClusters clusterList = "/var/lib/holdfast-clusters"
 
-func (l clusterList) link(block int) string { return filepath.Join(string(l), strconv.Itoa(block)) }
-
-// owners returns the data directory of each recorded block. It does not access the directories, whose disks may be absent or hang.
-func (l clusterList) owners() map[int]string {
-	owners := map[int]string{}
-	links, _ := os.ReadDir(string(l)) // the list does not exist before the first cluster
-	for _, link := range links {
-		if block, err := strconv.Atoi(link.Name()); err == nil {
-			owners[block], _ = os.Readlink(l.link(block)) // a block without an owner is still used
-		}
-	}
-	return owners
+// reservation is an entry of the list: a symbolic link to a data directory, whose name starts with the first port of a block.
+type reservation struct {
+	link, dir string
+	block     int
 }
 
-// add records the ports of a data directory, whose path must be absolute. A block that another cluster has recorded stays with that cluster.
+// reservations reads the list. It does not access the data directories, whose disks may be absent or hang.
+func (l clusterList) reservations() (list []reservation) {
+	links, _ := os.ReadDir(string(l)) // the list does not exist before the first cluster
+	for _, link := range links {
+		r := reservation{link: filepath.Join(string(l), link.Name())}
+		first, _, _ := strings.Cut(link.Name(), "-")
+		r.block, _ = strconv.Atoi(first) // any other name reserves block 0, which is never chosen
+		r.dir, _ = os.Readlink(r.link)
+		list = append(list, r)
+	}
+	return list
+}
+
+// add replaces the recorded ports of a data directory, whose path must be absolute.
 func (l clusterList) add(dir string, ports []int) error {
 	if err := os.MkdirAll(string(l), 0o755); err != nil {
 		return err
@@ -42,42 +49,45 @@ func (l clusterList) add(dir string, ports []int) error {
 	for _, port := range ports {
 		blocks[port/portBlock*portBlock] = true
 	}
-	l.removeIf(func(block int, owner string) bool { return owner == dir && !blocks[block] })
+	sum := sha256.Sum256([]byte(dir))
 	for block := range blocks {
-		if err := os.Symlink(dir, l.link(block)); err != nil && !errors.Is(err, fs.ErrExist) {
+		if err := os.Symlink(dir, filepath.Join(string(l), fmt.Sprintf("%d-%x", block, sum[:8]))); err != nil && !errors.Is(err, fs.ErrExist) {
 			return err
 		}
 	}
+	l.removeIf(func(r reservation) bool { return r.dir == dir && !blocks[r.block] })
 	return nil
 }
 
 // remove releases the blocks of a data directory.
 func (l clusterList) remove(dir string) {
-	l.removeIf(func(_ int, owner string) bool { return owner == dir })
+	l.removeIf(func(r reservation) bool { return r.dir == dir })
 }
 
-// removeMissing releases the blocks of the data directories that do not exist. A directory on a disk that is not mounted looks the same
-// as a deleted one, so call it only when no other ports are left.
+// removeMissing releases the blocks of the data directories that do not exist. Call it only when no other ports are left: a directory on
+// a disk that is not mounted looks deleted, and a dead mount blocks the call.
 func (l clusterList) removeMissing() {
-	l.removeIf(func(_ int, owner string) bool {
-		_, err := os.Stat(owner)
+	l.removeIf(func(r reservation) bool {
+		_, err := os.Stat(r.dir)
 		return errors.Is(err, fs.ErrNotExist)
 	})
 }
 
-func (l clusterList) removeIf(matches func(block int, owner string) bool) {
-	for block, owner := range l.owners() {
-		if matches(block, owner) {
-			_ = os.Remove(l.link(block)) // a link that remains only makes new clusters choose other ports
+func (l clusterList) removeIf(matches func(reservation) bool) {
+	for _, r := range l.reservations() {
+		if matches(r) {
+			_ = os.Remove(r.link) // a link that remains only makes new clusters choose other ports
 		}
 	}
 }
 
-// usedBlocks returns the first ports of the blocks that belong to other data directories than dir.
+// usedBlocks returns the first ports of the blocks that data directories other than dir have reserved.
 func (l clusterList) usedBlocks(dir string) map[int]bool {
 	used := map[int]bool{}
-	for block, owner := range l.owners() {
-		used[block] = owner != dir
+	for _, r := range l.reservations() {
+		if r.dir != dir {
+			used[r.block] = true
+		}
 	}
 	return used
 }

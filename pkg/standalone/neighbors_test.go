@@ -4,6 +4,7 @@ import (
 	"errors"
 	"maps"
 	"path/filepath"
+	"slices"
 	"testing"
 
 	"github.com/holdfast-storage/holdfast/pkg/fault"
@@ -33,12 +34,14 @@ func TestAClusterReleasesOnlyItsOwnPorts(t *testing.T) {
 	if err := errors.Join(list.add("/a", []int{100, 250}), list.add("/b", []int{299, 300}), list.add("/a", []int{250, 400})); err != nil {
 		t.Fatal(err)
 	}
-	if got, want := list.usedBlocks("/b"), (map[int]bool{200: true, 300: false, 400: true}); !maps.Equal(got, want) {
-		t.Errorf("got %v, want %v", got, want)
+	for dir, want := range map[string][]int{"/a": {200, 300}, "/b": {200, 400}, "/new": {200, 300, 400}} {
+		if got := slices.Sorted(maps.Keys(list.usedBlocks(dir))); !slices.Equal(got, want) {
+			t.Errorf("%s avoids %v, want %v", dir, got, want)
+		}
 	}
-	list.remove("/b")
-	if got, want := list.owners(), (map[int]string{200: "/a", 400: "/a"}); !maps.Equal(got, want) {
-		t.Errorf("got %v, want %v", got, want)
+	list.remove("/a")
+	if got := slices.Sorted(maps.Keys(list.usedBlocks("/new"))); !slices.Equal(got, []int{200, 300}) {
+		t.Errorf("after /a was removed, these blocks are used: %v", got)
 	}
 }
 
