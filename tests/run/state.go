@@ -18,8 +18,12 @@ func lockState(dir, command string) (unlock func(), err error) {
 	if err := os.MkdirAll(dir, 0o755); err != nil {
 		return nil, fmt.Errorf("create the state directory: %w", err)
 	}
-	record := filepath.Join(dir, "owner")
-	unlock, err = scratch.TryLock(dir)
+	record := filepath.Join(dir, "lock") // other checkouts lock the same file
+	file, err := os.OpenFile(record, os.O_CREATE|os.O_RDONLY, 0o644)
+	if err == nil {
+		file.Close()
+		unlock, err = scratch.TryLock(record)
+	}
 	if errors.Is(err, unix.EWOULDBLOCK) {
 		owner, _ := os.ReadFile(record) // only for the message
 		return nil, fmt.Errorf("another test run (%s) is using %s, and two runs would delete each other's clusters: "+
