@@ -197,14 +197,19 @@ func longParts() []part {
 			},
 		},
 		{
-			name: "operator", minutes: 60, cores: 1, holds: "kubernetes",
+			name: "operator", minutes: 40, cores: 1, holds: "kubernetes",
 			shows: "Ceph on three nodes of Kubernetes: reinstallation beside an old cluster, files in the wrong order, pods deleted at random, " +
-				"drains, a node that is lost, Ceph 18 and its upgrade to 20, encrypted connections, the network of the nodes",
+				"drains, a node that is lost",
 			run: []command{
 				test("-timeout 2h -skip TestCephOnKubernetes$|TestGrowthOnKubernetes$|TestReleasedOperator$|TestPodsUnderAdministratorsRules$|"+
-					"TestZonesClassesAndNetworks$|TestIPv6OnFourNodes$|Helm$|TestGrowthOfAClusterInUse$|"+
+					"TestZonesClassesAndNetworks$|TestIPv6OnFourNodes$|Helm$|TestGrowthOfAClusterInUse$|"+variantTests+"|"+
 					"TestPower$|TestLosses$|TestLostMonitors$|TestLostKubernetes$|TestTakeover$", "./tests/kube/operator"),
 			},
+		},
+		{
+			name: "operator-variants", minutes: 40, cores: 1, holds: "kubernetes",
+			shows: "Ceph on three nodes of Kubernetes: buckets, Ceph 18 and its upgrade to 20, encrypted connections, the network of the nodes",
+			run:   []command{test("-timeout 2h -run "+variantTests, "./tests/kube/operator")},
 		},
 		{
 			name: "helm", minutes: 20, cores: 1, holds: "kubernetes",
@@ -254,4 +259,7 @@ func longParts() []part {
 	}
 }
 
-const backupTests = "Backups|BrokenTargets|Rollbacks"
+const (
+	backupTests  = "Backups|BrokenTargets|Rollbacks"
+	variantTests = "TestBuckets$|TestCeph18$|TestUpgrade$|TestEncrypted$|TestOnTheHostsNetwork$"
+)
