@@ -166,6 +166,9 @@ client quota = true
 # a full or dead cluster gives EIO, not a process in D state: a mount that hangs blocks every sync on the machine
 # (rados mon op timeout stays unset: in the tools of 16.2, a manager's response after that timeout writes to freed memory)
 rados osd op timeout = 15
+# a request that is waiting for a hung OSD makes the client fetch a new OSD map; the defaults take up to 15 s
+objecter timeout = 2
+objecter tick interval = 2
 `
 
 // These settings keep an idle cluster from writing to disk, whether it runs on one machine or in pods. By default, the manager logs its

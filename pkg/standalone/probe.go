@@ -11,7 +11,7 @@ import (
 const (
 	probeInterval = 3 * time.Second
 	// probeTimeout is the timeout of the write probe during bring-up. The supervisor's OSD map may predate the OSDs' start, and librados
-	// requests a newer map only for an operation that has waited for 10 to 15 seconds (objecter_timeout).
+	// requests a newer map only for an operation that has waited for some seconds (objecter_timeout).
 	probeTimeout = 30 * time.Second
 )
 

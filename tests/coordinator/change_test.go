@@ -55,9 +55,8 @@ func mixedHosts(t *testing.T, ceph realceph.Cluster) {
 
 // clients starts clients that read at random and rewrite the same objects, so that the PGs keep their sizes.
 //
-// If a write is dropped when its PG moves, a client that lacks the new map requests the map after 10 s (objecter_timeout). The clients get
-// a longer timeout to allow for that, because the timeout in ceph.conf is too short on a busy machine. They pause between calls, because
-// they only check that data stays available and would otherwise keep a processor busy.
+// The clients get a longer timeout than the one in ceph.conf, because a write also waits while its PG peers on a busy machine. They pause
+// between calls, because they only check that data stays available and would otherwise keep a processor busy.
 func clients(t *testing.T, ceph realceph.Cluster) {
 	t.Helper()
 	rest := 500 * time.Millisecond
