@@ -152,7 +152,7 @@ func longParts() []part {
 		},
 		{
 			name: "rescue", shows: "`holdfast rescue`: killed at every step, from a backup, without a disk or keys, of an encrypted OSD",
-			minutes: 20, cores: 1,
+			minutes: 14, cores: 1,
 			run: []command{test("-timeout 1h -run TestRescue", "./tests/standalone"), test("-timeout 1h -run TestRescue", "./tests/uml")},
 		},
 		{
@@ -189,7 +189,7 @@ func longParts() []part {
 			run: []command{test("-timeout 30m -run TestThreeNodes", "./tests/kube/cluster")},
 		},
 		{
-			name: "losses", minutes: 55, cores: 1, needs: []command{buildReleased}, holds: "kubernetes",
+			name: "losses", minutes: 49, cores: 1, needs: []command{buildReleased}, holds: "kubernetes",
 			shows: "Ceph on three nodes of Kubernetes that lose their power, the names of their disks, a disk, the volumes of a dead node, " +
 				"monitors' stores, and Kubernetes itself; and the CSI services of the released version, which the operator takes over",
 			run: []command{
@@ -197,7 +197,7 @@ func longParts() []part {
 			},
 		},
 		{
-			name: "operator", minutes: 40, cores: 1, holds: "kubernetes",
+			name: "operator", minutes: 27, cores: 1, holds: "kubernetes",
 			shows: "Ceph on three nodes of Kubernetes: reinstallation beside an old cluster, files in the wrong order, pods deleted at random, " +
 				"drains, a node that is lost",
 			run: []command{
