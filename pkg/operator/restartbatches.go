@@ -2,6 +2,7 @@ package operator
 
 import (
 	"context"
+	"errors"
 	"fmt"
 	"slices"
 	"strings"
@@ -13,6 +14,7 @@ import (
 	"github.com/holdfast-storage/holdfast/pkg/api/v1alpha1"
 	"github.com/holdfast-storage/holdfast/pkg/ceph"
 	"github.com/holdfast-storage/holdfast/pkg/daemon"
+	"github.com/holdfast-storage/holdfast/pkg/fault"
 	"github.com/holdfast-storage/holdfast/pkg/fleet"
 	"github.com/holdfast-storage/holdfast/pkg/internal/reconcile"
 	"github.com/holdfast-storage/holdfast/pkg/operator/pods"
@@ -133,7 +135,11 @@ func (c *clusterReconciler) canStopTogether(
 		if err != nil {
 			return err
 		}
-		now := okToStopResult{osds: requested, ok: reconcile.CheckOSDsMayStop(ctx, reached, osds) == nil, at: time.Now()}
+		err = reconcile.CheckOSDsMayStop(ctx, reached, osds)
+		if err != nil && !errors.Is(err, fault.Busy) { // not a refusal: during an upgrade, the manager has just restarted
+			return err
+		}
+		now := okToStopResult{osds: requested, ok: err == nil, at: time.Now()}
 		c.applied.mu.Lock()
 		defer c.applied.mu.Unlock()
 		c.applied.okToStop = now

@@ -23,6 +23,7 @@ type stoppable struct {
 
 	without []string // e.g. "0 1"
 	asked   chan string
+	err     error // if set, the result of every command
 }
 
 func (s *stoppable) Dial(context.Context, ceph.Endpoint, ceph.Credentials) (ceph.Cluster, error) {
@@ -33,6 +34,9 @@ func (s *stoppable) Mgr(_ context.Context, command map[string]any, _ []byte) ([]
 	ids, _ := command["ids"].([]string)
 	text := strings.Join(ids, " ")
 	s.asked <- fmt.Sprint(command["prefix"], " ", text)
+	if s.err != nil {
+		return nil, s.err
+	}
 	if slices.Contains(s.without, text) {
 		return []byte(`{"ok_to_stop": true}`), nil
 	}
@@ -70,6 +74,30 @@ func TestTheOSDsOfAHostBeginAnewTogetherWhereCephLetsThem(t *testing.T) {
 				r.work(t)
 			}
 		})
+	}
+}
+
+func TestAManagerThatDoesNotRespondIsAskedAgainBeforeOSDsRestart(t *testing.T) {
+	s := &stoppable{without: []string{"0 2"}, asked: make(chan string, 100), err: fault.New(fault.Unavailable, "ETIMEDOUT")}
+	r := newRoll(t, s)
+	r.look(t, "one")
+	reconcileTwice := func() {
+		for range 2 { // the first call queries Ceph, the second uses the response
+			r.look(t, "two")
+			r.jobs.running.Wait()
+		}
+	}
+	reconcileTwice()
+	if got, message := r.have(t, "two"), r.says(t); got != "" || !strings.Contains(message, "ETIMEDOUT") {
+		t.Fatalf("without a response, %q have the new image; want none, and the error in the status: %s", got, message)
+	}
+	s.err = nil
+	for _, job := range r.jobs.all {
+		job.finishedAt = job.finishedAt.Add(-retryInterval)
+	}
+	reconcileTwice()
+	if got := r.have(t, "two"); got != "0 2" {
+		t.Errorf("after the manager responded, %q have the new image, want both OSDs of the first host; %s", got, r.says(t))
 	}
 }
 

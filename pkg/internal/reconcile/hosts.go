@@ -2,6 +2,7 @@ package reconcile
 
 import (
 	"context"
+	"errors"
 	"fmt"
 	"maps"
 	"slices"
@@ -82,15 +83,23 @@ func Hosts(ctx context.Context, c cephadmin.Conn, p Placement) ([]*Host, error) 
 func WhyNeeded(ctx context.Context, c cephadmin.Conn, osds, monitors []string) string {
 	if len(osds) > 0 {
 		if err := CheckOSDsMayStop(ctx, c, osds); err != nil {
-			return fmt.Sprintf("stopping osd.%s would make data unavailable: %v", strings.Join(osds, ", osd."), err)
+			return whyNotStop("osd."+strings.Join(osds, ", osd."), "make data unavailable", err)
 		}
 	}
 	if len(monitors) > 0 {
 		if err := cephadmin.MonOKToStop(ctx, c, monitors); err != nil {
-			return fmt.Sprintf("stopping mon.%s would break the quorum: %v", strings.Join(monitors, ", mon."), err)
+			return whyNotStop("mon."+strings.Join(monitors, ", mon."), "break the quorum", err)
 		}
 	}
 	return ""
+}
+
+// whyNotStop describes the error of an ok-to-stop command. Only a refusal shows that stopping the daemons would do the harm.
+func whyNotStop(daemons, harm string, err error) string {
+	if errors.Is(err, fault.Busy) {
+		return fmt.Sprintf("stopping %s would %s: %v", daemons, harm, err)
+	}
+	return fmt.Sprintf("Ceph cannot confirm that %s can safely be stopped: %v", daemons, err)
 }
 
 // WhyHostNeeded is WhyNeeded for a host's daemons, but does not count on those of the absent hosts. Ceph takes up to half a minute to

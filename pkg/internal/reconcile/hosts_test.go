@@ -2,11 +2,11 @@ package reconcile
 
 import (
 	"context"
-	"errors"
 	"fmt"
 	"strings"
 	"testing"
 
+	"github.com/holdfast-storage/holdfast/pkg/fault"
 	"github.com/holdfast-storage/holdfast/pkg/fleet"
 )
 
@@ -15,7 +15,7 @@ type sparesOne struct{}
 
 func (sparesOne) Mon(_ context.Context, cmd map[string]any, _ []byte) ([]byte, error) {
 	if ids, _ := cmd["ids"].([]string); len(ids) > 1 {
-		return nil, errors.New("not enough monitors would be available")
+		return nil, fault.New(fault.Busy, "not enough monitors would be available")
 	}
 	return nil, nil
 }
@@ -46,6 +46,27 @@ func TestAHostIsNeededBeforeCephNoticesThatAnotherIsAbsent(t *testing.T) {
 		got := WhyHostNeeded(t.Context(), sparesOne{}, hosts[c.host], hosts, strings.Fields(c.absent))
 		if (got == "") != (c.want == "") || !strings.HasPrefix(got, c.want) {
 			t.Errorf("%s without %q: got %q, want %q", hosts[c.host].Name, c.absent, got, c.want)
+		}
+	}
+}
+
+// unresponsive is a cluster whose commands time out.
+type unresponsive struct{}
+
+func (unresponsive) Mon(context.Context, map[string]any, []byte) ([]byte, error) {
+	return nil, fault.New(fault.Unavailable, "ETIMEDOUT")
+}
+
+func (u unresponsive) Mgr(ctx context.Context, cmd map[string]any, input []byte) ([]byte, error) {
+	return u.Mon(ctx, cmd, input)
+}
+
+func TestATimeoutBlocksAStopWithoutPredictingHarm(t *testing.T) {
+	for _, got := range []string{
+		WhyNeeded(t.Context(), unresponsive{}, []string{"0"}, nil), WhyNeeded(t.Context(), unresponsive{}, nil, []string{"a"}),
+	} {
+		if !strings.Contains(got, "ETIMEDOUT") || strings.Contains(got, "would") {
+			t.Errorf("got %q, want the error and no prediction", got)
 		}
 	}
 }
