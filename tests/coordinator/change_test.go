@@ -55,8 +55,8 @@ func mixedHosts(t *testing.T, ceph realceph.Cluster) {
 
 // clients starts clients that read at random and rewrite the same objects, so that the PGs keep their sizes.
 //
-// The clients get a longer timeout than the one in ceph.conf, because a write also waits while its PG peers on a busy machine. They pause
-// between calls, because they only check that data stays available and would otherwise keep a processor busy.
+// The clients check that data stays available, not how fast it is. They therefore get a longer timeout than the one in ceph.conf, and
+// pause between calls instead of keeping a processor busy.
 func clients(t *testing.T, ceph realceph.Cluster) {
 	t.Helper()
 	rest := 500 * time.Millisecond

@@ -222,7 +222,7 @@ func (d *Dialer) connect(to ceph.Endpoint, as ceph.Credentials, monTimeout time.
 		{"rados_mon_op_timeout", seconds(monTimeout)},
 		{"rados_osd_op_timeout", seconds(d.timeouts.OSD)},
 		// Nothing notifies a client that its OSD hangs or has dropped a request. The client requests a new OSD map at a tick at which a request
-		// is older than objecter_timeout (Objecter::tick). With the defaults of 10 and 5 seconds, the request often times out first.
+		// is older than objecter_timeout (Objecter::tick). With the defaults of 10 and 5 seconds, the request can time out first.
 		{"objecter_timeout", "2"}, {"objecter_tick_interval", "2"},
 		{"log_to_stderr", "false"}, {"err_to_stderr", "false"}, {"log_file", ""}, {"admin_socket", ""},
 		// A controller only touches metadata, so it needs no data cache.
