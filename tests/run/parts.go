@@ -8,6 +8,11 @@ const (
 	manualTest = "^TestTheFirstStepsOfTheManual$"
 )
 
+// passphraseTests derive many keys with PBKDF2, one after another, which the race detector makes several times slower. `make test` runs
+// them without the detector, and `make test-long PARTS=race` with it.
+const passphraseTests = "^(TestAKeyOpensWithItsPassphraseAlone|TestADamagedKeyIsToldFromAWrongPassphrase|" +
+	"TestARewrappedKeyOpensWithTheNewPassphraseAlone|TestAnEncryptedCopyGrowsThoughItIsCutOffAtAnyPoint)$"
+
 var build = part{
 	name: "build", shows: "the three programs", minutes: 0.3, cores: 2,
 	run: []command{tool("make --no-print-directory build")},
@@ -24,8 +29,11 @@ func quickParts() []part {
 			run: []command{tool("tests/check.sh"), tool("go vet ./...")},
 		},
 		{
-			name: "race", shows: "unit tests of services, drivers and adapters, with the race detector", minutes: 5.5, cores: 1, after: checked,
-			run: []command{test("-race -timeout 30m", concurrent...)},
+			name: "race", shows: "unit tests of services, drivers and adapters, most with the race detector", minutes: 5.5, cores: 1,
+			after: checked,
+			run: []command{
+				test("-race -timeout 30m -skip "+passphraseTests, concurrent...), test("-run "+passphraseTests, "./csi/controller", "./csi/kms"),
+			},
 		},
 		{
 			name: "rules", shows: "unit tests of placement, CRUSH, layouts, disk images and the command line; the Debian package", minutes: 9,
