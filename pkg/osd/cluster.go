@@ -171,10 +171,10 @@ func (n *Node) continuously(isSafe func(context.Context) (bool, error)) func(con
 	}
 }
 
-// okToStop reports whether all data stays available without the OSD.
+// okToStop reports whether all data stays available without the OSD. It fails if the manager neither agrees nor refuses.
 func (n *Node) okToStop(ctx context.Context, id int) (bool, error) {
 	ok, err := cephadmin.OSDsOKToStop(ctx, n.Cluster, []string{strconv.Itoa(id)})
-	if isNotSafeYet(err) {
+	if errors.Is(err, fault.Busy) {
 		return false, nil
 	}
 	return ok, err

@@ -151,13 +151,16 @@ func (n *Node) expand(ctx context.Context, g Growth) error {
 
 // awaitStoppable waits until all data stays available without the OSD.
 func (n *Node) awaitStoppable(ctx context.Context, g Growth) error {
-	return n.await(ctx, name(g.ID)+" to become safe to stop; stopping it now would make some data unavailable",
+	return n.await(ctx, name(g.ID)+" to become safe to stop; stopping it now could make some data unavailable",
 		func(ctx context.Context) (bool, error) {
 			e, err := n.byID(ctx, g.ID)
 			if err != nil || e.Up == 0 {
 				return true, err
 			}
 			ok, err := n.okToStop(ctx, g.ID)
+			if isNotSafeYet(err) { // the PG counts come from the same manager, so they may be out of date
+				return false, nil
+			}
 			if err == nil && !ok && g.Interrupt {
 				return n.allPGsClean(ctx)
 			}

@@ -1,6 +1,7 @@
 package osd
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"os"
@@ -8,6 +9,7 @@ import (
 	"slices"
 	"strings"
 	"testing"
+	"time"
 
 	"github.com/holdfast-storage/holdfast/pkg/command"
 	"github.com/holdfast-storage/holdfast/pkg/daemon"
@@ -29,6 +31,7 @@ type world struct {
 	fails   error
 	opened  []string // the store's block device at each expansion
 	runs    bool
+	manager error // the result of every manager command
 }
 
 func (w *world) Mon(_ context.Context, cmd map[string]any, _ []byte) ([]byte, error) {
@@ -36,7 +39,7 @@ func (w *world) Mon(_ context.Context, cmd map[string]any, _ []byte) ([]byte, er
 }
 
 func (w *world) Mgr(context.Context, map[string]any, []byte) ([]byte, error) {
-	return nil, errors.New("nobody asks")
+	return nil, cmp.Or(w.manager, errors.New("nobody asks"))
 }
 
 func (w *world) Start(context.Context, int) error { w.runs = true; return nil }
@@ -98,6 +101,19 @@ func TestAnOSDGrowsOnTheDeviceThatIsItsNow(t *testing.T) {
 	other.UUID = "11111111-2222-4333-8444-666666666666"
 	if err := n.expand(t.Context(), other); !errors.Is(err, fault.Precondition) || len(w.opened) != 2 || !w.runs {
 		t.Errorf("another OSD is there: expanded %v, %v", w.opened, err)
+	}
+}
+
+func TestAnOSDIsInterruptedOnlyAfterTheManagerResponded(t *testing.T) {
+	n, w, _ := volume(t, "dm-0")
+	n.Wait = 10 * time.Millisecond
+	w.answers["osd dump"] = `{"osds": [{"osd": 7, "up": 1, "uuid": "` + madeUUID + `"}]}`
+	w.answers["status"] = `{"pgmap": {"num_pgs": 1, "pgs_by_state": [{"state_name": "active+clean", "count": 1}]}}`
+	for class, want := range map[error]error{fault.Busy: nil, fault.Unavailable: fault.Unavailable} {
+		w.manager = class
+		if err := n.awaitStoppable(t.Context(), Growth{ID: 7, Interrupt: true}); !errors.Is(err, want) {
+			t.Errorf("ok-to-stop fails with %q: got %v, want %v", class, err, want)
+		}
 	}
 }
 
