@@ -142,8 +142,8 @@ func (d *drainReconciler) reportDrains(ctx context.Context, hosts []*host, next 
 			reason = "DrainWaits"
 			text = fmt.Sprintf("the drain of %s is blocked: %s", n.Name, next.Waits[n.Name])
 			if i >= 0 && hosts[i].Needed == next.Waits[n.Name] {
-				text += fmt.Sprintf(". If this cannot be resolved, force the drain with: kubectl annotate node %s %s=%s (data is unavailable while "+
-					"the node's daemons are down)", shell.Quote(n.Name), v1alpha1.Drain, v1alpha1.DrainAnyway)
+				text += fmt.Sprintf(". If this cannot be resolved, force the drain with: kubectl annotate node %s %s=%s (data may be unavailable "+
+					"while the node's daemons are down)", shell.Quote(n.Name), v1alpha1.Drain, v1alpha1.DrainAnyway)
 			}
 		case i < 0 || !slices.Contains(next.Open, n.Name) || !hosts[i].Runs && !n.Anyway: // nothing to report for an empty node
 			continue

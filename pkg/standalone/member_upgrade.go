@@ -118,7 +118,10 @@ func (s *Supervisor) restartOn(ctx context.Context, daemons []fleet.Daemon, paus
 	}
 	if reason := ""; !pause {
 		_ = pollWithTimeout(ctx, healthTimeout/2, "", "", func(ctx context.Context) (bool, error) { // a new manager needs a moment
-			reason = reconcile.WhyNeeded(ctx, c, ids[fleet.OSD], ids[fleet.Mon])
+			now := reconcile.WhyNeeded(ctx, c, ids[fleet.OSD], ids[fleet.Mon])
+			if now == "" || reason == "" || ctx.Err() == nil { // the end of the wait must not replace Ceph's reason
+				reason = now
+			}
 			return reason == "", nil
 		})
 		if reason != "" {

@@ -233,12 +233,20 @@ func Evacuate(ctx context.Context, c ceph.Cluster, host string) (waits string, e
 			return "", fmt.Errorf("take the weight of osd.%d away: %w", id, err)
 		}
 	}
-	for _, id := range d.OSDs {
-		if safe, err := cephadmin.OSDSafeToDestroy(ctx, c, id); err != nil || !safe || len(d.weighted) > 0 {
-			return fmt.Sprintf("osd.%d still has data", id), nil //nolint:nilerr // Ceph also reports "not yet" as an error
+	return whyNotEmpty(ctx, c, d.OSDs, len(d.weighted) > 0), nil
+}
+
+// whyNotEmpty returns "" if Ceph confirms that no data needs the OSDs. Ceph's response is out of date if their weights have just changed.
+func whyNotEmpty(ctx context.Context, c cephadmin.Conn, osds []int, reweighted bool) string {
+	for _, id := range osds {
+		switch safe, err := cephadmin.OSDSafeToDestroy(ctx, c, id); {
+		case err != nil && !errors.Is(err, fault.Busy):
+			return fmt.Sprintf("Ceph cannot confirm that osd.%d is empty: %v", id, err)
+		case !safe || reweighted:
+			return fmt.Sprintf("osd.%d still has data", id)
 		}
 	}
-	return "", nil
+	return ""
 }
 
 // UndoEvacuation makes a host's emptied OSDs count as new, so that a plan gives them their weights again.
