@@ -100,6 +100,7 @@ func TestCephConfHasNoPlaceLeftOpen(t *testing.T) {
 	for _, want := range []string{
 		"mon host = [v2:127.0.0.1:10000,v1:127.0.0.1:10001]\n", "osd pool default size = 3\n", "osd pool default min size = 2\n",
 		"bluestore block size = 4294967296\n", "crush location = root=default host=n1\n", "mon allow pool size one = false\n",
+		"objecter timeout = 2\nobjecter tick interval = 2\n",
 	} {
 		if !strings.Contains(conf, want) {
 			t.Errorf("ceph.conf lacks %q", want)

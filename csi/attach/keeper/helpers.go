@@ -112,6 +112,8 @@ func (k *server) config(s Spec) ([]byte, error) {
 		fmt.Fprintf(&b, "fsid = %s\n", s.FSID)
 	}
 	fmt.Fprintf(&b, "[client]\nrados osd op timeout = %d\nrados mon op timeout = 30\nrbd cache = false\nclient quota = true\n", timeout)
+	// A request that waits for a hung OSD makes the client fetch a new OSD map. With the defaults, that takes up to 15 s.
+	b.WriteString("objecter timeout = 2\nobjecter tick interval = 2\n")
 	if s.Kind == KindCephFS {
 		fmt.Fprintf(&b, "admin socket = %s\n", quote(filepath.Join(k.dir(s.ID), "asok")))
 		// When the MDS recalls dentries, ceph-fuse by default remounts its original path, and aborts if that fails. The mount has been moved away

@@ -129,6 +129,13 @@ func TestNeitherArgumentsNorFilesHoldTheKey(t *testing.T) {
 	}
 }
 
+func TestHelpersFetchANewOSDMapEarly(t *testing.T) {
+	conf, err := newServer(t).config(rbdSpec())
+	if err != nil || !strings.Contains(string(conf), "\nobjecter timeout = 2\nobjecter tick interval = 2\n") {
+		t.Errorf("ceph.conf: %v\n%s", err, conf)
+	}
+}
+
 func TestATornStateFileIsSomethingToCleanUp(t *testing.T) {
 	k := newServer(t)
 	if err := os.MkdirAll(k.dir(testID), 0o700); err != nil {
