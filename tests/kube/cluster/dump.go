@@ -44,8 +44,10 @@ func (c *Cluster) Dump(ctx context.Context, test string) {
 	for _, pod := range strings.Fields(pods) {
 		name := filepath.Base(pod)
 		save(name+".txt", "--namespace", SystemNamespace, "describe", pod)
-		save(name+".log", "--namespace", SystemNamespace, "logs", pod, "--all-containers", "--prefix", "--tail=-1")
-		save(name+".previous.log", "--namespace", SystemNamespace, "logs", pod, "--all-containers", "--prefix", "--previous")
+		// Without --ignore-errors, kubectl stops at the first container that has not started, or has not restarted.
+		logs := []string{"--namespace", SystemNamespace, "logs", pod, "--all-containers", "--prefix", "--ignore-errors"}
+		save(name+".log", append(logs, "--tail=-1")...)
+		save(name+".previous.log", append(logs, "--previous")...)
 	}
 	kept := filepath.Join(filepath.Dir(c.Dir), "failed-"+strings.ReplaceAll(test, "/", "-"))
 	err := errors.Join(os.RemoveAll(kept), os.CopyFS(kept, os.DirFS(c.logDir())))
