@@ -7,19 +7,21 @@ func systemParts() []part {
 	return []part{
 		build,
 		{
-			name: "kube-ceph", shows: "three nodes of Kubernetes whose disks become a Ceph cluster", minutes: 12, cores: 1.2,
+			// This part uses one CPU on average, but two while its pods start. A CSI sidecar exits if one of its first calls takes more than a
+			// second, and the test allows no restart. Only a light part may therefore run beside it.
+			name: "kube", shows: "two nodes of Kubernetes with the real sidecars", minutes: 7, cores: 1.6,
+			holds: "kubernetes",
+			run:   []command{test("", "./tests/kube/cluster"), test("-timeout 45m", "./tests/kube")},
+		},
+		{
+			name: "kube-ceph", shows: "three nodes of Kubernetes whose disks become a Ceph cluster", minutes: 15, cores: 1.2,
 			holds: "kubernetes",
 			run:   []command{test("-timeout 40m -run TestCephOnKubernetes$", "./tests/kube/operator")},
 		},
 		{
-			name: "kube-growth", shows: "such a cluster gets more disks, and its leading coordinator dies while data moves", minutes: 12, cores: 1.2,
+			name: "kube-growth", shows: "such a cluster gets more disks, and its leading coordinator dies while data moves", minutes: 14, cores: 1.2,
 			holds: "kubernetes",
 			run:   []command{test("-timeout 40m -run TestGrowthOnKubernetes$", "./tests/kube/operator")},
-		},
-		{
-			name: "kube", shows: "two nodes of Kubernetes with the real sidecars", minutes: 7, cores: 0.87,
-			holds: "kubernetes",
-			run:   []command{test("", "./tests/kube/cluster"), test("-timeout 45m", "./tests/kube")},
 		},
 		{
 			name: "uml", shows: "krbd, kernel CephFS, disks, stacks, the agent and disk images under kernels of their own", minutes: 7.5, cores: 1.1,
