@@ -202,14 +202,19 @@ func longParts() []part {
 				"drains, a node that is lost",
 			run: []command{
 				test("-timeout 2h -skip TestCephOnKubernetes$|TestGrowthOnKubernetes$|TestReleasedOperator$|TestPodsUnderAdministratorsRules$|"+
-					"TestZonesClassesAndNetworks$|TestIPv6OnFourNodes$|Helm$|TestGrowthOfAClusterInUse$|"+variantTests+"|"+
+					"TestZonesClassesAndNetworks$|TestIPv6OnFourNodes$|Helm$|TestGrowthOfAClusterInUse$|TestUpgrade$|"+variantTests+"|"+
 					"TestPower$|TestLosses$|TestLostMonitors$|TestLostKubernetes$|TestTakeover$", "./tests/kube/operator"),
 			},
 		},
 		{
-			name: "operator-variants", minutes: 40, cores: 1, holds: "kubernetes",
-			shows: "Ceph on three nodes of Kubernetes: buckets, Ceph 18 and its upgrade to 20, encrypted connections, the network of the nodes",
+			name: "operator-variants", minutes: 23, cores: 1, holds: "kubernetes",
+			shows: "Ceph on three nodes of Kubernetes: buckets, Ceph 18, encrypted connections, the network of the nodes",
 			run:   []command{test("-timeout 2h -run "+variantTests, "./tests/kube/operator")},
+		},
+		{
+			name: "operator-upgrade", minutes: 21, cores: 1, holds: "kubernetes",
+			shows: "Ceph on three nodes of Kubernetes is upgraded from 18 to 20",
+			run:   []command{test("-timeout 1h -run TestUpgrade$", "./tests/kube/operator")},
 		},
 		{
 			name: "helm", minutes: 20, cores: 1, holds: "kubernetes",
@@ -261,5 +266,5 @@ func longParts() []part {
 
 const (
 	backupTests  = "Backups|BrokenTargets|Rollbacks"
-	variantTests = "TestBuckets$|TestCeph18$|TestUpgrade$|TestEncrypted$|TestOnTheHostsNetwork$"
+	variantTests = "TestBuckets$|TestCeph18$|TestEncrypted$|TestOnTheHostsNetwork$"
 )
