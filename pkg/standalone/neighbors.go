@@ -8,10 +8,12 @@ import (
 	"net"
 	"os"
 	"path/filepath"
+	"slices"
 	"strconv"
 	"strings"
 
 	"github.com/holdfast-storage/holdfast/pkg/fault"
+	"github.com/holdfast-storage/holdfast/pkg/internal/shell"
 	"github.com/holdfast-storage/holdfast/pkg/obs"
 )
 
@@ -90,6 +92,40 @@ func (l clusterList) usedBlocks(dir string) map[int]bool {
 		}
 	}
 	return used
+}
+
+// neighborAt returns a data directory other than dir that has reserved the block of one of the ports, or "".
+func (l clusterList) neighborAt(dir string, ports ...int) string {
+	for _, r := range l.reservations() {
+		if r.dir != dir && slices.ContainsFunc(ports, func(port int) bool { return port/portBlock*portBlock == r.block }) {
+			return r.dir
+		}
+	}
+	return ""
+}
+
+// howToFree returns advice for the cluster in dir, one of whose ports is in use. The process may be a daemon of another cluster.
+func (l clusterList) howToFree(dir string, port int) string {
+	if other := l.neighborAt(dir, port); other != "" {
+		return fmt.Sprintf("if the process belongs to the cluster in %s, stop it with `holdfast down --data-dir %s`; otherwise stop the process",
+			other, shell.Quote(other))
+	}
+	return "stop the process that uses the port"
+}
+
+// portBaseNote returns what the user must know about the effect of --port-base on a cluster of one machine, or "".
+func (l clusterList) portBaseNote(s *State, o Options) string {
+	if o.PortBase == 0 {
+		return ""
+	}
+	if first := s.Mons[0].V2; first != o.PortBase {
+		return fmt.Sprintf("--port-base %d has no effect: the ports of this cluster start at %d and cannot change", o.PortBase, first)
+	}
+	if other := l.neighborAt(o.DataDir, s.ports()...); other != "" {
+		return fmt.Sprintf("the cluster in %s has reserved ports in the same range, so the two clusters may be unable to run at the same time",
+			other)
+	}
+	return ""
 }
 
 // findPorts searches for a free range that no other cluster has recorded.

@@ -5,6 +5,7 @@ import (
 	"maps"
 	"path/filepath"
 	"slices"
+	"strings"
 	"testing"
 
 	"github.com/holdfast-storage/holdfast/pkg/fault"
@@ -54,6 +55,28 @@ func TestThePortsOfAMissingClusterAreReusedWhenNoOthersAreLeft(t *testing.T) {
 		}
 		if _, err := list.findPorts("/new", DefaultAddress, 1); !errors.Is(err, want) {
 			t.Errorf("%s has all ports: got %v, want %v", owner, err, want)
+		}
+	}
+}
+
+func TestAPortConflictNamesTheOtherCluster(t *testing.T) {
+	list := clusterList(t.TempDir())
+	if err := errors.Join(list.add("/a b", []int{200}), list.add("/own", []int{200, 300})); err != nil {
+		t.Fatal(err)
+	}
+	if got := list.howToFree("/own", 201); !strings.Contains(got, "`holdfast down --data-dir '/a b'`") {
+		t.Errorf("a port of both clusters: %s", got)
+	}
+	if got := list.howToFree("/own", 301); strings.Contains(got, "--data-dir") {
+		t.Errorf("a port of no other cluster: %s", got)
+	}
+	for _, c := range []struct {
+		first, flag int
+		want        string
+	}{{200, 0, ""}, {300, 300, ""}, {200, 200, "the cluster in /a b"}, {300, 400, "--port-base 400 has no effect"}} {
+		got := list.portBaseNote(&State{Mons: []MonState{{V2: c.first, V1: c.first + 1}}}, Options{DataDir: "/own", PortBase: c.flag})
+		if (got == "") != (c.want == "") || !strings.Contains(got, c.want) {
+			t.Errorf("%+v: got %q", c, got)
 		}
 	}
 }

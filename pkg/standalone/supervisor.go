@@ -19,6 +19,7 @@ import (
 	"github.com/holdfast-storage/holdfast/pkg/internal/cluster"
 	"github.com/holdfast-storage/holdfast/pkg/internal/filelock"
 	"github.com/holdfast-storage/holdfast/pkg/internal/notify"
+	"github.com/holdfast-storage/holdfast/pkg/internal/shell"
 	"github.com/holdfast-storage/holdfast/pkg/keylock"
 	"github.com/holdfast-storage/holdfast/pkg/obs"
 	"github.com/holdfast-storage/holdfast/pkg/preflight"
@@ -153,8 +154,10 @@ func (s *Supervisor) loadCluster(ctx context.Context, o Options, installed daemo
 			return err
 		}
 	}
-	if note != "" {
-		s.notify(note)
+	for _, text := range []string{note, machineClusters.portBaseNote(state, o)} {
+		if text != "" {
+			s.notify(text)
+		}
 	}
 	return nil
 }
@@ -193,8 +196,8 @@ func (s *Supervisor) checkEnvironment() error {
 		}
 		for _, port := range []int{m.V2, m.V1} {
 			if err := checkPort(s.state.Address, port); err != nil {
-				return fmt.Errorf("monitor %s: %w; the port of a monitor cannot change: stop the process that uses the port, "+
-					"then run `holdfast up` again", m.Ref.ID, err)
+				return fmt.Errorf("monitor %s: %w; the port of a monitor cannot change: %s, then run `holdfast up --data-dir %s` again",
+					m.Ref.ID, err, machineClusters.howToFree(s.dir, port), shell.Quote(s.dir))
 			}
 		}
 	}
@@ -203,7 +206,8 @@ func (s *Supervisor) checkEnvironment() error {
 			continue
 		}
 		if err := checkPort(s.state.Address, c.Port); err != nil {
-			err = fmt.Errorf("coordinator %s: %w; the port of a coordinator cannot change: stop the process that uses the port", c.Name, err)
+			err = fmt.Errorf("coordinator %s: %w; the port of a coordinator cannot change: %s", c.Name, err,
+				machineClusters.howToFree(s.dir, c.Port))
 			if !s.state.Formed {
 				return err
 			}
