@@ -72,6 +72,14 @@ func readWith(t *testing.T, flag, text string) (placement.Cluster, error) {
 	return files.readFiles()
 }
 
+func gzipped(text string) string {
+	var packed bytes.Buffer
+	w := gzip.NewWriter(&packed)
+	w.Write([]byte(text))
+	w.Close()
+	return packed.String()
+}
+
 func TestDumpsAreReadInTheFormsThatUsersSave(t *testing.T) {
 	dumps := exampleDumps(t)
 	want, err := readWith(t, "", "")
@@ -79,16 +87,12 @@ func TestDumpsAreReadInTheFormsThatUsersSave(t *testing.T) {
 		t.Fatalf("the example is %+v: %v", want, err)
 	}
 	wide, _ := unicode.UTF16(unicode.LittleEndian, unicode.UseBOM).NewEncoder().String(dumps["osdmap"])
-	var packed bytes.Buffer
-	w := gzip.NewWriter(&packed)
-	w.Write([]byte(dumps["pgs"]))
-	w.Close()
 	for name, form := range map[string][2]string{
 		"inf":         {"osdmap", strings.Replace(dumps["osdmap"], "{", `{"read_balance": {"score": inf, "stable": -nan},`, 1)},
 		"UTF-16":      {"osdmap", wide},
 		"ceph report": {"osdmap", "report 1\n" + `{"version": "18.2.7", "osdmap": ` + dumps["osdmap"] + "}"},
 		"text around": {"pgs", "[root@n1 ~]# ceph pg dump\r\n" + dumps["pgs"] + "\r\ndumped all\r\n"},
-		"gzip":        {"pgs", packed.String()},
+		"gzip":        {"pgs", gzipped(dumps["pgs"])},
 		"CRLF":        {"crush", strings.ReplaceAll(dumps["crush"], "\n", "\r\n")},
 	} {
 		if got, err := readWith(t, form[0], form[1]); err != nil || !reflect.DeepEqual(got, want) {
@@ -103,7 +107,7 @@ func TestDumpsAreReadInTheFormsThatUsersSave(t *testing.T) {
 	}
 }
 
-func TestPlacementReadsARunningCluster(t *testing.T) {
+func TestARunningClusterAndItsCompressedDumpsGiveTheSamePlan(t *testing.T) {
 	dumps, dir := exampleDumps(t), t.TempDir()
 	script := fmt.Sprintf("#!/bin/sh\ncase \"$*\" in *'osd dump'*) f=%s;; *getcrushmap*) f=%s;; *) f=%s;; esac\nexec /bin/cat $f\n",
 		savedDump(t, dumps["osdmap"]), savedDump(t, dumps["crush"]), savedDump(t, dumps["pgs"]))
@@ -118,7 +122,10 @@ func TestPlacementReadsARunningCluster(t *testing.T) {
 	if os.MkdirAll(filepath.Dir(keyring), 0o700) != nil || os.WriteFile(keyring, nil, 0o600) != nil {
 		t.Fatal("cannot write", keyring)
 	}
-	want, _ := balanceWith(t, "", "")
+	want, said := balanceWith(t, "pgs", gzipped(dumps["pgs"]))
+	if !strings.Contains(want, "\nspace ") {
+		t.Fatalf("from the dumps: %s%s", want, said)
+	}
 	if got, said := runArgs("placement", "balance", "--data-dir", dir); got != want || !strings.Contains(said, "reading the cluster in "+dir) {
 		t.Errorf("%s%s", got, said)
 	}
