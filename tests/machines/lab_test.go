@@ -99,7 +99,7 @@ func pollWithin(limit, interval time.Duration, done func() bool) error {
 	return poll.Until(ctx, interval, func() (bool, error) { return done(), nil })
 }
 
-// reportLogs prints the end of each supervisor's log if the test has failed.
+// reportLogs prints the end of each supervisor's log if the test has failed, and keeps all logs of the machines.
 func (l *lab) reportLogs() {
 	if !l.t.Failed() {
 		return
@@ -110,11 +110,10 @@ func (l *lab) reportLogs() {
 			l.t.Logf("holdfastd.log of %s:\n%s", m.name, strings.Join(lines[max(0, len(lines)-25):], ""))
 		}
 	}
-	if os.Getenv("HOLDFAST_TEST_KEEP") != "1" {
-		l.t.Log("set HOLDFAST_TEST_KEEP=1 to keep all logs of the machines")
-		return
+	kept := filepath.Join(scratch.Root(), "failed-"+strings.ReplaceAll(l.t.Name(), "/", "-"))
+	if err := os.RemoveAll(kept); err != nil {
+		l.t.Logf("remove the logs of an earlier failure: %v", err)
 	}
-	kept := l.dir + "-logs"
 	for _, m := range l.machines {
 		if err := os.CopyFS(filepath.Join(kept, m.name), os.DirFS(filepath.Join(m.dir, "log"))); err != nil {
 			l.t.Logf("copy the logs of %s: %v", m.name, err)

@@ -2,7 +2,7 @@
 // processes, its own boot ID and its own data directory. The machines reach only each other. They share the kernel with its page cache and
 // clock, the block devices and the installed programs, so a power cut loses no data that has reached a local file or disk.
 //
-// With HOLDFAST_TEST_KEEP=1, a test that fails keeps a copy of the machines' logs.
+// A test that fails keeps a copy of the machines' logs in the state directory, in failed-TEST.
 package machines
 
 import (
