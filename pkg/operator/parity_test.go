@@ -36,6 +36,7 @@ var intendedDifferences = map[string]string{
 	"operator: option mds mds_join_fs=cephfs":         "the operator runs several file systems, each with its own servers",
 	"operator: user " + daemon.Agent:                  "on one machine, the agent uses the administrator's key",
 	"operator: pool default.rgw.otp: rgw":             "holdfast up offers no multi-factor authentication",
+	"up: option mgr mgr_disabled_modules=LIST":        "only the supervisor restarts a manager to load a module that an administrator enables",
 }
 
 // TestUpAndTheOperatorConfigureCephAlike compares options, caps and pool applications. The operator's cluster starts empty.
@@ -82,6 +83,9 @@ func settingsOf(t *testing.T, c ceph.Cluster) map[string]string {
 	for _, o := range options {
 		if !strings.HasPrefix(o.Name, "osd_mclock_max_capacity") { // an OSD stores the result of its own benchmark
 			value := strings.TrimSuffix(o.Value, ".000000")
+			if o.Name == "mgr_disabled_modules" { // tests/releases compares the list with a golden file
+				value = "LIST"
+			}
 			settings[fmt.Sprintf("option %s %s=%s", daemonName.ReplaceAllString(o.Section, "$1"), o.Name, value)] = ""
 		}
 	}
