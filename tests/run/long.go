@@ -212,7 +212,7 @@ func longParts() []part {
 			run:   []command{test("-timeout 2h -run "+variantTests, "./tests/kube/operator")},
 		},
 		{
-			name: "operator-upgrade", minutes: 21, cores: 1, holds: "kubernetes",
+			name: "operator-upgrade", minutes: 25, cores: 1, holds: "kubernetes",
 			shows: "Ceph on three nodes of Kubernetes is upgraded from 18 to 20",
 			run:   []command{test("-timeout 1h -run TestUpgrade$", "./tests/kube/operator")},
 		},
