@@ -142,8 +142,7 @@ func (d *drainReconciler) reportDrains(ctx context.Context, hosts []*host, next 
 			reason = "DrainWaits"
 			text = fmt.Sprintf("the drain of %s is blocked: %s", n.Name, next.Waits[n.Name])
 			if i >= 0 && hosts[i].Needed == next.Waits[n.Name] {
-				text += fmt.Sprintf(". If this cannot be resolved, force the drain with: kubectl annotate node %s %s=%s (data may be unavailable "+
-					"while the node's daemons are down)", shell.Quote(n.Name), v1alpha1.Drain, v1alpha1.DrainAnyway)
+				text += ". " + howToForceDrain(hosts[i])
 			}
 		case i < 0 || !slices.Contains(next.Open, n.Name) || !hosts[i].Runs && !n.Anyway: // nothing to report for an empty node
 			continue
@@ -168,6 +167,16 @@ func (d *drainReconciler) reportDrains(ctx context.Context, hosts []*host, next 
 		return nil
 	}
 	return fault.New(fault.Busy, "%s", strings.Join(all, "; "))
+}
+
+// howToForceDrain describes the annotation that overrides Ceph's answer, and its consequence.
+func howToForceDrain(h *host) string {
+	harm := "may be"
+	if h.Refused {
+		harm = "is"
+	}
+	return fmt.Sprintf("If this cannot be resolved, force the drain with: kubectl annotate node %s %s=%s (data %s unavailable while the "+
+		"node's daemons are down)", shell.Quote(h.Name), v1alpha1.Drain, v1alpha1.DrainAnyway, harm)
 }
 
 // isNew reports whether an Event should be emitted, and records it.

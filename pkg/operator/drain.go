@@ -244,7 +244,8 @@ func (d *drainReconciler) hosts(ctx context.Context, budgets map[string]*policyv
 			h.Cordoned, h.Anyway = d.nodes[i].Cordoned, d.nodes[i].Anyway
 		}
 		if h.Cordoned && !h.Anyway {
-			h.Needed = reconcile.WhyNeeded(ctx, d, h.UpOSDs, h.UpMonitors)
+			need := reconcile.WhyNeeded(ctx, d, h.UpOSDs, h.UpMonitors)
+			h.Needed, h.Refused = need.Reason, need.Refused
 		}
 	}
 	d.setDomains(ctx, list)
@@ -267,7 +268,7 @@ func (d *drainReconciler) setDomains(ctx context.Context, hosts []*host) {
 				osds, monitors = append(osds, h.UpOSDs...), append(monitors, h.UpMonitors...)
 			}
 		}
-		if reconcile.WhyNeeded(ctx, d, osds, monitors) != "" {
+		if reconcile.WhyNeeded(ctx, d, osds, monitors).Reason != "" {
 			continue
 		}
 		for _, h := range list {

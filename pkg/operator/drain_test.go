@@ -96,7 +96,7 @@ func (b *realBed) testDrains(t *testing.T) {
 	}
 	is("uncordoned", "", false)
 	if message := look(time.Second, crushHost); !strings.Contains(message, "is blocked: stopping osd.0, osd.1 would make data unavailable") ||
-		!strings.Contains(message, "kubectl annotate node "+crushHost+" holdfast.io/drain=anyway") {
+		!strings.Contains(message, "kubectl annotate node "+crushHost+" holdfast.io/drain=anyway (data is unavailable") {
 		t.Error(message)
 	}
 	is("a host that data needs", "", false)

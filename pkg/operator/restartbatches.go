@@ -2,7 +2,6 @@ package operator
 
 import (
 	"context"
-	"errors"
 	"fmt"
 	"slices"
 	"strings"
@@ -14,9 +13,8 @@ import (
 	"github.com/holdfast-storage/holdfast/pkg/api/v1alpha1"
 	"github.com/holdfast-storage/holdfast/pkg/ceph"
 	"github.com/holdfast-storage/holdfast/pkg/daemon"
-	"github.com/holdfast-storage/holdfast/pkg/fault"
 	"github.com/holdfast-storage/holdfast/pkg/fleet"
-	"github.com/holdfast-storage/holdfast/pkg/internal/reconcile"
+	"github.com/holdfast-storage/holdfast/pkg/internal/cephadmin"
 	"github.com/holdfast-storage/holdfast/pkg/operator/pods"
 )
 
@@ -135,11 +133,11 @@ func (c *clusterReconciler) canStopTogether(
 		if err != nil {
 			return err
 		}
-		err = reconcile.CheckOSDsMayStop(ctx, reached, osds)
-		if err != nil && !errors.Is(err, fault.Busy) { // not a refusal: during an upgrade, the manager has just restarted
+		answer, err := cephadmin.OSDsOKToStop(ctx, reached, osds)
+		if err != nil { // during an upgrade, the manager has just restarted
 			return err
 		}
-		now := okToStopResult{osds: requested, ok: err == nil, at: time.Now()}
+		now := okToStopResult{osds: requested, ok: answer.Given, at: time.Now()}
 		c.applied.mu.Lock()
 		defer c.applied.mu.Unlock()
 		c.applied.okToStop = now

@@ -3,9 +3,9 @@ package osd
 import (
 	"context"
 	"errors"
+	"fmt"
 	"net/netip"
 	"slices"
-	"strconv"
 	"time"
 
 	"github.com/holdfast-storage/holdfast/pkg/disk"
@@ -115,9 +115,38 @@ func (n *Node) await(ctx context.Context, what string, done func(ctx context.Con
 	return err
 }
 
-// safeToDestroy reports whether every PG has its full number of copies elsewhere.
+// awaitManager is await for a question that the manager may be unable to answer for a while. If it still cannot at the timeout, the error
+// includes its last response.
+func (n *Node) awaitManager(ctx context.Context, what string, done func(ctx context.Context) (bool, error)) error {
+	var unanswered error
+	err := n.await(ctx, what, func(ctx context.Context) (bool, error) {
+		ok, err := done(ctx)
+		if !isNotSafeYet(err) {
+			unanswered = nil
+			return ok, err
+		}
+		if ctx.Err() == nil || unanswered == nil { // the timeout must not replace the manager's error
+			unanswered = err
+		}
+		return false, nil
+	})
+	if err != nil && unanswered != nil {
+		return fmt.Errorf("%w. Ceph did not answer the last check, so see `holdfast status` for its manager: %s", err, unanswered.Error())
+	}
+	return err
+}
+
+// askSafeToDestroy returns a condition that is true if every PG has its full number of copies without the OSD.
+func (n *Node) askSafeToDestroy(id int) func(context.Context) (bool, error) {
+	return func(ctx context.Context) (bool, error) {
+		answer, err := cephadmin.OSDSafeToDestroy(ctx, n.Cluster, id)
+		return answer.Given, err
+	}
+}
+
+// safeToDestroy checks that condition once. It returns false while the manager cannot answer.
 func (n *Node) safeToDestroy(ctx context.Context, id int) (bool, error) {
-	safe, err := cephadmin.OSDSafeToDestroy(ctx, n.Cluster, id)
+	safe, err := n.askSafeToDestroy(id)(ctx)
 	if isNotSafeYet(err) {
 		return false, nil
 	}
@@ -127,7 +156,8 @@ func (n *Node) safeToDestroy(ctx context.Context, id int) (bool, error) {
 // awaitSafe waits until the OSD has been safe to destroy continuously for a while. A single check is not enough: the manager relies on the
 // OSDs' last reports, so an OSD that has just started or was just marked out appears empty.
 func (n *Node) awaitSafe(ctx context.Context, id int) error {
-	return n.await(ctx, name(id)+" to become safe to destroy; not all its data has been copied elsewhere", n.stablySafe(id))
+	return n.awaitManager(ctx, name(id)+" to become safe to destroy; not all its data has been copied elsewhere",
+		n.continuously(n.askSafeToDestroy(id)))
 }
 
 // awaitDrained is like awaitSafe, but keeps waiting while data is being copied, which takes days for a large disk.
@@ -171,15 +201,6 @@ func (n *Node) continuously(isSafe func(context.Context) (bool, error)) func(con
 	}
 }
 
-// okToStop reports whether all data stays available without the OSD. It fails if the manager neither agrees nor refuses.
-func (n *Node) okToStop(ctx context.Context, id int) (bool, error) {
-	ok, err := cephadmin.OSDsOKToStop(ctx, n.Cluster, []string{strconv.Itoa(id)})
-	if errors.Is(err, fault.Busy) {
-		return false, nil
-	}
-	return ok, err
-}
-
 // allPGsClean reports whether every PG has all its copies, so that waiting would not help.
 func (n *Node) allPGsClean(ctx context.Context) (bool, error) {
 	status, err := cephadmin.GetStatus(ctx, n.Cluster)
@@ -195,7 +216,7 @@ func (n *Node) recovering(ctx context.Context) (bool, error) {
 	return status.PGMap.RecoveringObjects+status.PGMap.RecoveringBytes > 0, err
 }
 
-// isNotSafeYet reports whether an error is a temporary refusal by the manager: EBUSY, or EAGAIN while it has no statistics.
+// isNotSafeYet reports whether an error is temporary, such as the manager's EAGAIN while it has no statistics.
 func isNotSafeYet(err error) bool {
 	return errors.Is(err, fault.Busy) || errors.Is(err, fault.Unavailable) || errors.Is(err, fault.Precondition)
 }

@@ -7,6 +7,7 @@ import (
 	"io"
 	"math"
 	"os"
+	"strconv"
 	"time"
 
 	"github.com/holdfast-storage/holdfast/pkg/command"
@@ -151,20 +152,17 @@ func (n *Node) expand(ctx context.Context, g Growth) error {
 
 // awaitStoppable waits until all data stays available without the OSD.
 func (n *Node) awaitStoppable(ctx context.Context, g Growth) error {
-	return n.await(ctx, name(g.ID)+" to become safe to stop; stopping it now could make some data unavailable",
+	return n.awaitManager(ctx, name(g.ID)+" to become safe to stop; stopping it now could make some data unavailable",
 		func(ctx context.Context) (bool, error) {
 			e, err := n.byID(ctx, g.ID)
 			if err != nil || e.Up == 0 {
 				return true, err
 			}
-			ok, err := n.okToStop(ctx, g.ID)
-			if isNotSafeYet(err) { // the PG counts come from the same manager, so they may be out of date
-				return false, nil
-			}
-			if err == nil && !ok && g.Interrupt {
+			answer, err := cephadmin.OSDsOKToStop(ctx, n.Cluster, []string{strconv.Itoa(g.ID)})
+			if answer.Refusal != "" && g.Interrupt { // without an answer, the PG counts may be out of date, because they come from the manager
 				return n.allPGsClean(ctx)
 			}
-			return ok, err
+			return answer.Given, err
 		})
 }
 

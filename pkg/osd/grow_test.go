@@ -115,6 +115,12 @@ func TestAnOSDIsInterruptedOnlyAfterTheManagerResponded(t *testing.T) {
 			t.Errorf("ok-to-stop fails with %q: got %v, want %v", class, err, want)
 		}
 	}
+	w.manager = fault.New(fault.Unavailable, "no active mgr")
+	for _, err := range []error{n.awaitStoppable(t.Context(), Growth{ID: 7}), n.awaitSafe(t.Context(), 7)} {
+		if !errors.Is(err, fault.Unavailable) || !strings.Contains(err.Error(), w.manager.Error()) {
+			t.Errorf("got %v, want a timeout with the manager's error", err)
+		}
+	}
 }
 
 func TestAStackGrowsTheOSDThatIsOnItsVolume(t *testing.T) {

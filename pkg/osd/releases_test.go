@@ -45,8 +45,8 @@ func TestMayAnOSDOfEachReleaseGo(t *testing.T) {
 				t.Errorf("osd.%d is safe to destroy: %v, %v", id, safe, err)
 			}
 		}
-		if ok, err := n.okToStop(t.Context(), 0); err != nil || !ok {
-			t.Errorf("osd.0 may stop: %v, %v", ok, err)
+		if err := n.awaitStoppable(t.Context(), Growth{ID: 0}); err != nil {
+			t.Errorf("osd.0 may not stop: %v", err)
 		}
 	})
 	for state, want := range map[string]bool{"": true, "waiting": false} {

@@ -6,11 +6,13 @@ import (
 	"fmt"
 	"slices"
 	"strings"
+	"time"
 
 	"github.com/holdfast-storage/holdfast/pkg/cephd"
 	"github.com/holdfast-storage/holdfast/pkg/daemon"
 	"github.com/holdfast-storage/holdfast/pkg/fault"
 	"github.com/holdfast-storage/holdfast/pkg/fleet"
+	"github.com/holdfast-storage/holdfast/pkg/internal/cephadmin"
 	"github.com/holdfast-storage/holdfast/pkg/internal/cluster"
 	"github.com/holdfast-storage/holdfast/pkg/internal/machineapi"
 	"github.com/holdfast-storage/holdfast/pkg/internal/peer"
@@ -112,20 +114,13 @@ func (s *Supervisor) restartOn(ctx context.Context, daemons []fleet.Daemon, paus
 		refs, ids[d.Kind] = append(refs, daemon.Ref{Kind: daemon.Kind(d.Kind), ID: id}), append(ids[d.Kind], id)
 		names = append(names, d.Name+" on "+d.Host)
 	}
-	c, err := s.connect(ctx)
-	if err != nil {
-		return nil, err
-	}
-	if reason := ""; !pause {
-		_ = pollWithTimeout(ctx, healthTimeout/2, "", "", func(ctx context.Context) (bool, error) { // a new manager needs a moment
-			now := reconcile.WhyNeeded(ctx, c, ids[fleet.OSD], ids[fleet.Mon])
-			if now == "" || reason == "" || ctx.Err() == nil { // the end of the wait must not replace Ceph's reason
-				reason = now
-			}
-			return reason == "", nil
-		})
-		if reason != "" {
-			return nil, fault.New(fault.Precondition, "%s. Add --allow-pause to let volumes wait during the restarts", reason)
+	if !pause {
+		c, err := s.connect(ctx)
+		if err != nil {
+			return nil, err
+		}
+		if err := awaitConsent(ctx, c, healthTimeout/2, ids[fleet.OSD], ids[fleet.Mon]); err != nil {
+			return nil, err
 		}
 	}
 	switch m := s.roster().Machine(daemons[0].Host); {
@@ -140,6 +135,26 @@ func (s *Supervisor) restartOn(ctx context.Context, daemons []fleet.Daemon, paus
 		return nil, fmt.Errorf("restart %s: %w", strings.Join(names, ", "), err)
 	}
 	return names, nil
+}
+
+// awaitConsent waits until Ceph agrees that the daemons may stop, which takes a moment after a manager has started.
+func awaitConsent(ctx context.Context, c cephadmin.Conn, limit time.Duration, osds, monitors []string) error {
+	var need reconcile.Need
+	err := pollWithTimeout(ctx, limit, "", "", func(ctx context.Context) (bool, error) {
+		now := reconcile.WhyNeeded(ctx, c, osds, monitors)
+		if need.Reason == "" || ctx.Err() == nil { // the end of the wait must not replace Ceph's reason
+			need = now
+		}
+		return now.Reason == "", nil
+	})
+	switch {
+	case err == nil || need.Reason == "":
+		return err
+	case need.Refused:
+		return fault.New(fault.Precondition, "%s. Add --allow-pause to let volumes wait during the restarts", need.Reason)
+	default:
+		return fault.New(fault.Precondition, "%s. Check `holdfast status`, and then try again", need.Reason)
+	}
 }
 
 // restartDaemons restarts daemons of this machine, and waits until they work again. The agent restarts its own OSDs.

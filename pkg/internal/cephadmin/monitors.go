@@ -65,11 +65,6 @@ func QuorumStatus(ctx context.Context, c Conn) (Quorum, error) {
 	return monJSON[Quorum](ctx, c, "quorum_status", nil)
 }
 
-// MonOKToStop returns nil if a quorum remains without the given monitors. Otherwise the error contains Ceph's reason.
-func MonOKToStop(ctx context.Context, c Conn, ids []string) error {
-	return mon(ctx, c, "mon ok-to-stop", args{"ids": ids})
-}
-
 // MonRemove removes a monitor from the monitor map.
 func MonRemove(ctx context.Context, c Conn, id string) error {
 	return mon(ctx, c, "mon remove", args{"name": id})

@@ -3,7 +3,6 @@ package cephadmin
 import (
 	"context"
 	"encoding/json"
-	"slices"
 	"strconv"
 	"strings"
 
@@ -115,23 +114,6 @@ type OSDDevices struct {
 // AllOSDDevices returns the hardware of all OSDs.
 func AllOSDDevices(ctx context.Context, c Conn) ([]OSDDevices, error) {
 	return monJSON[[]OSDDevices](ctx, c, "osd metadata", nil)
-}
-
-// OSDsOKToStop reports whether all data stays available without the given OSDs. If Ceph refuses, the error contains its reason. The error
-// is fault.Busy, or fault.Unavailable while the manager has no statistics.
-func OSDsOKToStop(ctx context.Context, c Conn, ids []string) (bool, error) {
-	report, err := mgrJSON[struct {
-		OK bool `json:"ok_to_stop"`
-	}](ctx, c, "osd ok-to-stop", args{"ids": ids})
-	return report.OK, err
-}
-
-// OSDSafeToDestroy reports whether every PG has all its copies on other OSDs. It returns the same errors as OSDsOKToStop.
-func OSDSafeToDestroy(ctx context.Context, c Conn, id int) (bool, error) {
-	report, err := mgrJSON[struct {
-		Safe []int `json:"safe_to_destroy"`
-	}](ctx, c, "osd safe-to-destroy", oneOSD(id))
-	return slices.Contains(report.Safe, id), err
 }
 
 func oneOSD(id int) args { return args{"ids": []string{strconv.Itoa(id)}} }

@@ -63,10 +63,10 @@ func TestOSDsOfEachRelease(t *testing.T) {
 		if root := tree.Nodes[0]; root.Name != "default" || len(root.Children) == 0 {
 			t.Errorf("the root is %+v", root)
 		}
-		if ok, err := cephadmin.OSDsOKToStop(t.Context(), c, []string{"4"}); err != nil || !ok {
+		if ok, err := cephadmin.OSDsOKToStop(t.Context(), c, []string{"4"}); err != nil || !ok.Given {
 			t.Errorf("osd.4 may not stop: %v", err)
 		}
-		if safe, err := cephadmin.OSDSafeToDestroy(t.Context(), c, 4); err != nil || !safe {
+		if safe, err := cephadmin.OSDSafeToDestroy(t.Context(), c, 4); err != nil || !safe.Given {
 			t.Errorf("osd.4 is not safe to destroy: %v", err)
 		}
 	})

@@ -240,9 +240,9 @@ func Evacuate(ctx context.Context, c ceph.Cluster, host string) (waits string, e
 func whyNotEmpty(ctx context.Context, c cephadmin.Conn, osds []int, reweighted bool) string {
 	for _, id := range osds {
 		switch safe, err := cephadmin.OSDSafeToDestroy(ctx, c, id); {
-		case err != nil && !errors.Is(err, fault.Busy):
+		case err != nil:
 			return fmt.Sprintf("Ceph cannot confirm that osd.%d is empty: %v", id, err)
-		case !safe || reweighted:
+		case !safe.Given || reweighted:
 			return fmt.Sprintf("osd.%d still has data", id)
 		}
 	}

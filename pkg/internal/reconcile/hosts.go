@@ -2,7 +2,6 @@ package reconcile
 
 import (
 	"context"
-	"errors"
 	"fmt"
 	"maps"
 	"slices"
@@ -10,7 +9,6 @@ import (
 	"strings"
 
 	"github.com/holdfast-storage/holdfast/pkg/cephd"
-	"github.com/holdfast-storage/holdfast/pkg/fault"
 	"github.com/holdfast-storage/holdfast/pkg/fleet"
 	"github.com/holdfast-storage/holdfast/pkg/internal/cephadmin"
 	"github.com/holdfast-storage/holdfast/pkg/internal/cluster"
@@ -23,6 +21,7 @@ type Host struct {
 	OSDs, Monitors     []string // the IDs of the host's OSDs and monitors
 	UpOSDs, UpMonitors []string // those that are up, or in the quorum
 	NoOutState         cluster.NoOut
+	Refused            bool // whether Needed is a refusal by Ceph; see Need
 }
 
 // Placement describes where the daemons are.
@@ -79,27 +78,33 @@ func Hosts(ctx context.Context, c cephadmin.Conn, p Placement) ([]*Host, error) 
 	return slices.SortedFunc(maps.Values(byName), func(a, b *Host) int { return strings.Compare(a.Name, b.Name) }), nil
 }
 
-// WhyNeeded returns why the OSDs and monitors must not stop, or "" if they may.
-func WhyNeeded(ctx context.Context, c cephadmin.Conn, osds, monitors []string) string {
+// Need is the reason why daemons must not stop. The zero value means that they may.
+type Need struct {
+	Reason string
+	// Refused is true if Ceph has answered that stopping them would do harm, and false if its answer is unknown.
+	Refused bool
+}
+
+// WhyNeeded asks Ceph whether the OSDs and monitors may stop.
+func WhyNeeded(ctx context.Context, c cephadmin.Conn, osds, monitors []string) Need {
 	if len(osds) > 0 {
-		if err := CheckOSDsMayStop(ctx, c, osds); err != nil {
-			return whyNotStop("osd."+strings.Join(osds, ", osd."), "make data unavailable", err)
+		if answer, err := cephadmin.OSDsOKToStop(ctx, c, osds); !answer.Given {
+			return needOf("osd."+strings.Join(osds, ", osd."), "make data unavailable", answer, err)
 		}
 	}
 	if len(monitors) > 0 {
-		if err := cephadmin.MonOKToStop(ctx, c, monitors); err != nil {
-			return whyNotStop("mon."+strings.Join(monitors, ", mon."), "break the quorum", err)
+		if answer, err := cephadmin.MonOKToStop(ctx, c, monitors); !answer.Given {
+			return needOf("mon."+strings.Join(monitors, ", mon."), "break the quorum", answer, err)
 		}
 	}
-	return ""
+	return Need{}
 }
 
-// whyNotStop describes the error of an ok-to-stop command. Only a refusal shows that stopping the daemons would do the harm.
-func whyNotStop(daemons, harm string, err error) string {
-	if errors.Is(err, fault.Busy) {
-		return fmt.Sprintf("stopping %s would %s: %v", daemons, harm, err)
+func needOf(daemons, harm string, answer cephadmin.Consent, err error) Need {
+	if err != nil {
+		return Need{Reason: fmt.Sprintf("Ceph cannot confirm that %s can safely be stopped: %v", daemons, err)}
 	}
-	return fmt.Sprintf("Ceph cannot confirm that %s can safely be stopped: %v", daemons, err)
+	return Need{Reason: fmt.Sprintf("stopping %s would %s: %s", daemons, harm, answer.Refusal), Refused: true}
 }
 
 // WhyHostNeeded is WhyNeeded for a host's daemons, but does not count on those of the absent hosts. Ceph takes up to half a minute to
@@ -119,18 +124,9 @@ func WhyHostNeeded(ctx context.Context, c cephadmin.Conn, host *Host, hosts []*H
 			monitors = append(monitors, other.UpMonitors...)
 		}
 	}
-	reason := WhyNeeded(ctx, c, osds, monitors)
+	reason := WhyNeeded(ctx, c, osds, monitors).Reason
 	if reason != "" && len(discounted) > 0 {
 		reason = fmt.Sprintf("the daemons of %s are down or stopping, and %s", strings.Join(discounted, ", "), reason)
 	}
 	return reason
-}
-
-// CheckOSDsMayStop asks Ceph whether all data stays available without the given OSDs, and returns the reason if not.
-func CheckOSDsMayStop(ctx context.Context, c cephadmin.Conn, osds []string) error {
-	ok, err := cephadmin.OSDsOKToStop(ctx, c, osds)
-	if err == nil && !ok {
-		err = fault.New(fault.Busy, "some placement groups would become unavailable")
-	}
-	return err
 }

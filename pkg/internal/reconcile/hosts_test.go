@@ -62,11 +62,21 @@ func (u unresponsive) Mgr(ctx context.Context, cmd map[string]any, input []byte)
 }
 
 func TestATimeoutBlocksAStopWithoutPredictingHarm(t *testing.T) {
-	for _, got := range []string{
+	for _, got := range []Need{
 		WhyNeeded(t.Context(), unresponsive{}, []string{"0"}, nil), WhyNeeded(t.Context(), unresponsive{}, nil, []string{"a"}),
 	} {
-		if !strings.Contains(got, "ETIMEDOUT") || strings.Contains(got, "would") {
-			t.Errorf("got %q, want the error and no prediction", got)
+		if !strings.Contains(got.Reason, "ETIMEDOUT") || strings.Contains(got.Reason, "would") || got.Refused {
+			t.Errorf("got %+v, want the error and no prediction", got)
+		}
+	}
+}
+
+func TestARefusalIsRecognizedInJSONAndAsAnError(t *testing.T) {
+	for _, got := range []Need{
+		WhyNeeded(t.Context(), sparesOne{}, []string{"0", "1"}, nil), WhyNeeded(t.Context(), sparesOne{}, nil, []string{"a", "b"}),
+	} {
+		if !got.Refused || got.Reason == "" {
+			t.Errorf("got %+v, want a refusal with its reason", got)
 		}
 	}
 }
