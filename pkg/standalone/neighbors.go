@@ -113,12 +113,12 @@ func (l clusterList) howToFree(dir string, port int) string {
 	return "stop the process that uses the port"
 }
 
-// portBaseNote returns what the user must know about the effect of --port-base on a cluster of one machine, or "".
-func (l clusterList) portBaseNote(s *State, o Options) string {
+// portBaseNote returns what the user must know about the effect of --port-base on a machine whose ports start at first, or "".
+func (l clusterList) portBaseNote(s *State, first int, o Options) string {
 	if o.PortBase == 0 {
 		return ""
 	}
-	if first := s.Mons[0].V2; first != o.PortBase {
+	if first != o.PortBase {
 		return fmt.Sprintf("--port-base %d has no effect: the ports of this cluster start at %d and cannot change", o.PortBase, first)
 	}
 	if other := l.neighborAt(o.DataDir, s.ports()...); other != "" {

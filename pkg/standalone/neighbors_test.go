@@ -74,7 +74,7 @@ func TestAPortConflictNamesTheOtherCluster(t *testing.T) {
 		first, flag int
 		want        string
 	}{{200, 0, ""}, {300, 300, ""}, {200, 200, "the cluster in /a b"}, {300, 400, "--port-base 400 has no effect"}} {
-		got := list.portBaseNote(&State{Mons: []MonState{{V2: c.first, V1: c.first + 1}}}, Options{DataDir: "/own", PortBase: c.flag})
+		got := list.portBaseNote(&State{Mons: []MonState{{V2: c.first, V1: c.first + 1}}}, c.first, Options{DataDir: "/own", PortBase: c.flag})
 		if (got == "") != (c.want == "") || !strings.Contains(got, c.want) {
 			t.Errorf("%+v: got %q", c, got)
 		}

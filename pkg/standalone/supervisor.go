@@ -146,20 +146,40 @@ func (s *Supervisor) loadCluster(ctx context.Context, o Options, installed daemo
 	s.state, s.config = state, state.config(s.dir)
 	s.listCluster()
 	s.config.Ceph = installed
-	if s.isMember() {
-		return s.loadMember(ctx, o)
+	switch {
+	case s.isMember():
+		err = s.loadMember(ctx, o)
+	case !o.Stop:
+		err = s.prepareStart(ctx, o.CephAddr)
 	}
-	if !o.Stop {
-		if err := s.prepareStart(ctx, o.CephAddr); err != nil {
-			return err
+	ports := ""
+	if first := s.firstPort(); first != 0 {
+		ports = machineClusters.portBaseNote(state, first, o)
+	}
+	if err != nil {
+		if ports != "" { // the user may have added the flag because of this error
+			err = fmt.Errorf("%w; %s", err, ports)
 		}
+		return err
 	}
-	for _, text := range []string{note, machineClusters.portBaseNote(state, o)} {
+	for _, text := range []string{note, ports} {
 		if text != "" {
 			s.notify(text)
 		}
 	}
 	return nil
+}
+
+// firstPort returns the start of this machine's port range, or 0 if a member's roster could not be read.
+func (s *Supervisor) firstPort() int {
+	switch {
+	case !s.isMember():
+		return s.state.Mons[0].V2
+	case s.member.roster.Load() == nil:
+		return 0
+	default:
+		return s.self().Ports.MonitorV2
+	}
 }
 
 // prepareStart checks that the cluster can start, and moves it to the requested IP address if that has changed.
