@@ -8,10 +8,9 @@ const (
 	manualTest = "^TestTheFirstStepsOfTheManual$"
 )
 
-// passphraseTests derive many keys with PBKDF2, one after another, which the race detector makes several times slower. `make test` runs
-// them without the detector, and `make test-long PARTS=race` with it.
-const passphraseTests = "^(TestAKeyOpensWithItsPassphraseAlone|TestADamagedKeyIsToldFromAWrongPassphrase|" +
-	"TestARewrappedKeyOpensWithTheNewPassphraseAlone|TestAnEncryptedCopyGrowsThoughItIsCutOffAtAnyPoint)$"
+// passphraseTests derive many keys with PBKDF2, which the race detector makes several times slower. They only wrap and unwrap keys, in one
+// goroutine. `make test` runs them without the detector, and `make test-long PARTS=race` with it.
+const passphraseTests = "^(TestAKeyOpensWithItsPassphraseAlone|TestADamagedKeyIsToldFromAWrongPassphrase)$"
 
 var build = part{
 	name: "build", shows: "the three programs", minutes: 0.3, cores: 2,
@@ -32,7 +31,7 @@ func quickParts() []part {
 			name: "race", shows: "unit tests of services, drivers and adapters, most with the race detector", minutes: 5.5, cores: 1,
 			after: checked,
 			run: []command{
-				test("-race -timeout 30m -skip "+passphraseTests, concurrent...), test("-run "+passphraseTests, "./csi/controller", "./csi/kms"),
+				test("-race -timeout 30m -skip "+passphraseTests, concurrent...), test("-run "+passphraseTests, "./csi/kms"),
 			},
 		},
 		{

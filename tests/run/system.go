@@ -8,13 +8,13 @@ func systemParts() []part {
 		build,
 		{
 			// This part uses one CPU on average, but two while its pods start. A CSI sidecar exits if one of its first calls takes more than a
-			// second, and the test allows no restart. Only a light part may therefore run beside it.
+			// second, and the test allows no restart. Only a light part may therefore run concurrently.
 			name: "kube", shows: "two nodes of Kubernetes with the real sidecars", minutes: 7, cores: 1.6,
 			holds: "kubernetes",
 			run:   []command{test("", "./tests/kube/cluster"), test("-timeout 45m", "./tests/kube")},
 		},
 		{
-			name: "kube-ceph", shows: "three nodes of Kubernetes whose disks become a Ceph cluster", minutes: 15, cores: 1.2,
+			name: "kube-ceph", shows: "three nodes of Kubernetes whose disks become a Ceph cluster", minutes: 16, cores: 1.2,
 			holds: "kubernetes",
 			run:   []command{test("-timeout 40m -run TestCephOnKubernetes$", "./tests/kube/operator")},
 		},
