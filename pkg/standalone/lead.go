@@ -48,6 +48,7 @@ type leaderState struct {
 
 	// Only the lead loop uses these fields.
 	capsSet bool
+	stuck   reconcile.StuckMonitor
 	resumed map[string]time.Time // when each machine was last seen in maintenance
 
 	mu   sync.Mutex
@@ -161,6 +162,9 @@ func (s *Supervisor) leadOnce(ctx context.Context) (work []string) {
 		err := errors.Join(s.ensureUsers(ctx), s.ensureCoordinatorKey(ctx), cluster.ExpectNoStandbys(ctx, p.ceph, daemon.Filesystem))
 		note(err)
 		l.capsSet = err == nil
+	}
+	if settled && len(work) == 0 {
+		note(p.restartStuckMonitor(ctx))
 	}
 	return work
 }

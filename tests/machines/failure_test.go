@@ -1,6 +1,8 @@
 package machines
 
 import (
+	"fmt"
+	"slices"
 	"strings"
 	"testing"
 
@@ -73,4 +75,41 @@ func TestColdBoot(t *testing.T) {
 		l.m(1).awaitSettled(3, 3, 1)
 		l.m(1).verify(data, w)
 	}
+}
+
+// TestAMonitorWithAStuckOperationIsRestarted makes the OSDs report a failure that the monitors never act on. The leading monitor keeps
+// such a report as an operation in progress.
+func TestAMonitorWithAStuckOperationIsRestarted(t *testing.T) {
+	l := longLab(t, 3)
+	l.grow(3)
+	m1, m3 := l.m(1), l.m(3)
+	block := m3.write(m3.mount("data", "rbd"))
+	monitorPIDs := func() (pids []int) {
+		for _, m := range l.all() {
+			all := m.status().Daemons
+			if i := slices.IndexFunc(all, func(d localapi.Daemon) bool { return strings.HasPrefix(d.Name, "mon.") && d.PID != 0 }); i >= 0 {
+				pids = append(pids, all[i].PID)
+			}
+		}
+		return pids
+	}
+	before := monitorPIDs()
+	m1.ceph("tell", "mon.*", "config", "set", "mon_osd_min_down_reporters", "10")
+	m1.ceph("config", "set", "mon", "mon_osd_min_down_reporters", "10") // for the monitor that restarts
+	m1.ceph("tell", "osd.2", "config", "set", "osd_debug_drop_ping_probability", "1")
+	m3.await("mon.a has a slow operation", func(s localapi.Status) bool {
+		return slices.ContainsFunc(s.Checks, func(c localapi.Check) bool { return c.Ceph == "SLOW_OPS" && strings.Contains(c.Message, "mon.a") })
+	})
+	l.eventually(settleLimit, "mon.a has been restarted", func() (bool, string) {
+		now := monitorPIDs()
+		return len(now) == len(before) && now[0] != before[0], fmt.Sprint(before, now)
+	})
+	m1.ceph("tell", "osd.2", "config", "set", "osd_debug_drop_ping_probability", "0")
+	m3.awaitSettled(3, 3, 1)
+	if now := monitorPIDs(); len(now) != 3 || !slices.Equal(now[1:], before[1:]) {
+		t.Errorf("other monitors were restarted: the PIDs were %v, and are %v", before, now)
+	}
+	l.continues("RBD", block, rbdPause)
+	block.stop()
+	m3.verify("/mnt/data", block)
 }

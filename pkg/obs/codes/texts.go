@@ -203,8 +203,8 @@ func storageTexts() map[Code]Text {
 			Impact:   "Volumes seem to hang.",
 			Diagnose: "`ceph health detail` names the daemons. `iostat -x` and `top` show whether a disk or the CPU is overloaded.",
 			Fix: "Reduce the load on the disk or the CPU. After an overload, the warning clears automatically. If the same OSD is always slow, " +
-				"its disk is failing. A single slow operation on a monitor that has just started may stay until that monitor restarts: run " +
-				"`holdfast down` and `holdfast up` on its machine.",
+				"its disk is failing. If only one monitor is named and the age keeps growing, restart that monitor: delete its pod, or run " +
+				"`holdfast down` and `holdfast up` on its machine. A cluster of three or more machines without Kubernetes does that automatically.",
 			Verify: "`holdfast status` shows no HF-OPS-SLOW.",
 		},
 		PoolNearFull: {
