@@ -119,18 +119,23 @@ func (n *Node) await(ctx context.Context, what string, done func(ctx context.Con
 // includes its last response.
 func (n *Node) awaitManager(ctx context.Context, what string, done func(ctx context.Context) (bool, error)) error {
 	var unanswered error
+	first := true
 	err := n.await(ctx, what, func(ctx context.Context) (bool, error) {
 		ok, err := done(ctx)
-		if !isNotSafeYet(err) {
+		switch {
+		case err != nil && ctx.Err() != nil: // the timeout has interrupted the call, which must not replace the result of the one before
+			if first {
+				unanswered = err
+			}
+		case isNotSafeYet(err):
+			unanswered, err = err, nil
+		default:
 			unanswered = nil
-			return ok, err
 		}
-		if ctx.Err() == nil || unanswered == nil { // the timeout must not replace the manager's error
-			unanswered = err
-		}
-		return false, nil
+		first = false
+		return ok && unanswered == nil, err
 	})
-	if err != nil && unanswered != nil {
+	if errors.Is(err, fault.Unavailable) && unanswered != nil {
 		return fmt.Errorf("%w. Ceph did not answer the last check, so see `holdfast status` for its manager: %s", err, unanswered.Error())
 	}
 	return err

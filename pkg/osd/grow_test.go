@@ -17,6 +17,7 @@ import (
 	"github.com/holdfast-storage/holdfast/pkg/disk/disktest"
 	"github.com/holdfast-storage/holdfast/pkg/fault"
 	"github.com/holdfast-storage/holdfast/pkg/stack"
+	"github.com/holdfast-storage/holdfast/tests/bubble"
 )
 
 // The values in the recorded label that ceph-osd wrote.
@@ -136,5 +137,24 @@ func TestAStackGrowsTheOSDThatIsOnItsVolume(t *testing.T) {
 		if err != nil || (c.want == "") != (len(steps) == 0) || len(steps) > 0 && !strings.Contains(steps[0].What, c.want) {
 			t.Errorf("%s in %s: %v, %v", c.uuid, c.dump, steps, err)
 		}
+	}
+}
+
+func TestAWaitThatEndsDuringACallKeepsThePreviousResult(t *testing.T) {
+	dead := fault.New(fault.Unavailable, "no active mgr")
+	for _, previous := range []error{dead, nil} {
+		bubble.Test(t, func(t *testing.T) {
+			calls := 0
+			err := (&Node{Wait: time.Minute}).awaitManager(t.Context(), "consent", func(ctx context.Context) (bool, error) {
+				if calls++; calls == 1 {
+					return false, previous
+				}
+				<-ctx.Done()
+				return false, ctx.Err()
+			})
+			if !errors.Is(err, fault.Unavailable) || strings.Contains(err.Error(), dead.Error()) != (previous != nil) {
+				t.Errorf("after %v: got %v", previous, err)
+			}
+		})
 	}
 }
