@@ -170,15 +170,15 @@ func (s *Supervisor) loadCluster(ctx context.Context, o Options, installed daemo
 	return nil
 }
 
-// firstPort returns the start of this machine's port range, or 0 if a member's roster could not be read.
+// firstPort returns the start of this machine's port range, or 0 if it is unknown.
 func (s *Supervisor) firstPort() int {
 	switch {
-	case !s.isMember():
-		return s.state.Mons[0].V2
-	case s.member.roster.Load() == nil:
-		return 0
-	default:
+	case s.isMember() && s.member.roster.Load() != nil:
 		return s.self().Ports.MonitorV2
+	case !s.isMember() && len(s.state.Mons) > 0:
+		return s.state.Mons[0].V2
+	default:
+		return 0
 	}
 }
 
