@@ -58,7 +58,7 @@ func (s *Supervisor) upgrade(ctx context.Context, request machineapi.UpgradeRequ
 	if step.Waits = fleet.WhyNotRestart(next[0], step.Ceph, all, seen.State()); step.Waits != "" {
 		return step, nil
 	}
-	step.Restarted, err = s.restartOn(ctx, next, request.Pause)
+	step.Restarted, err = s.restartForUpgrade(ctx, next, request.Pause)
 	return step, err
 }
 
@@ -105,14 +105,11 @@ func (s *Supervisor) upgradeCandidates(ctx context.Context, seen observation, in
 	return all
 }
 
-// restartOn restarts daemons of one kind on one machine, and waits until they work again.
-func (s *Supervisor) restartOn(ctx context.Context, daemons []fleet.Daemon, pause bool) (names []string, err error) {
-	var refs []daemon.Ref
+// restartForUpgrade restarts daemons of one kind on one machine. Unless the user accepts a pause, it first waits for Ceph's consent.
+func (s *Supervisor) restartForUpgrade(ctx context.Context, daemons []fleet.Daemon, pause bool) (names []string, err error) {
 	ids := map[fleet.Kind][]string{}
 	for _, d := range daemons {
-		_, id, _ := strings.Cut(d.Name, ".")
-		refs, ids[d.Kind] = append(refs, daemon.Ref{Kind: daemon.Kind(d.Kind), ID: id}), append(ids[d.Kind], id)
-		names = append(names, d.Name+" on "+d.Host)
+		ids[d.Kind], names = append(ids[d.Kind], refOf(d).ID), append(names, d.Name+" on "+d.Host)
 	}
 	if !pause {
 		c, err := s.connect(ctx)
@@ -123,18 +120,37 @@ func (s *Supervisor) restartOn(ctx context.Context, daemons []fleet.Daemon, paus
 			return nil, err
 		}
 	}
-	switch m := s.roster().Machine(daemons[0].Host); {
+	if err := s.restartOn(ctx, daemons); err != nil {
+		return nil, err
+	}
+	return names, nil
+}
+
+func refOf(d fleet.Daemon) daemon.Ref {
+	_, id, _ := strings.Cut(d.Name, ".")
+	return daemon.Ref{Kind: daemon.Kind(d.Kind), ID: id}
+}
+
+// restartOn restarts daemons of one machine, and waits until they work again.
+func (s *Supervisor) restartOn(ctx context.Context, daemons []fleet.Daemon) (err error) {
+	var refs []daemon.Ref
+	var names []string
+	for _, d := range daemons {
+		refs, names = append(refs, refOf(d)), append(names, d.Name)
+	}
+	host := daemons[0].Host
+	switch m := s.roster().Machine(host); {
 	case m == nil:
-		err = unknownMachine(daemons[0].Host)
+		err = unknownMachine(host)
 	case m.Name == s.state.Member:
 		_, err = s.restartDaemons(ctx, refs)
 	default:
 		_, err = callRestart.Call(ctx, s.clientOf(*m), refs)
 	}
 	if err != nil {
-		return nil, fmt.Errorf("restart %s: %w", strings.Join(names, ", "), err)
+		return fmt.Errorf("restart %s on %s: %w", strings.Join(names, ", "), host, err)
 	}
-	return names, nil
+	return nil
 }
 
 // awaitConsent waits until Ceph agrees that the daemons may stop, which takes a moment after a manager has started.

@@ -1,8 +1,8 @@
 package machines
 
 import (
-	"fmt"
 	"slices"
+	"strconv"
 	"strings"
 	"testing"
 
@@ -77,37 +77,35 @@ func TestColdBoot(t *testing.T) {
 	}
 }
 
-// TestAMonitorWithAStuckOperationIsRestarted makes the OSDs report a failure that the monitors never act on. The leading monitor keeps
-// such a report as an operation in progress.
+// TestAMonitorWithAStuckOperationIsRestarted leaves a request with the leading monitor that Ceph does not finish: an OSD reports the
+// failure of another, and is killed before it can withdraw the report.
 func TestAMonitorWithAStuckOperationIsRestarted(t *testing.T) {
 	l := longLab(t, 3)
 	l.grow(3)
 	m1, m3 := l.m(1), l.m(3)
 	block := m3.write(m3.mount("data", "rbd"))
-	monitorPIDs := func() (pids []int) {
-		for _, m := range l.all() {
-			all := m.status().Daemons
-			if i := slices.IndexFunc(all, func(d localapi.Daemon) bool { return strings.HasPrefix(d.Name, "mon.") && d.PID != 0 }); i >= 0 {
-				pids = append(pids, all[i].PID)
+	pidOf := func(m *machine, prefix string) int {
+		for _, d := range m.status().Daemons {
+			if strings.HasPrefix(d.Name, prefix) && d.PID != 0 {
+				return d.PID
 			}
 		}
-		return pids
+		t.Fatalf("%s runs no %s", m.name, prefix)
+		return 0
 	}
-	before := monitorPIDs()
-	m1.ceph("tell", "mon.*", "config", "set", "mon_osd_min_down_reporters", "10")
-	m1.ceph("config", "set", "mon", "mon_osd_min_down_reporters", "10") // for the monitor that restarts
+	monitors := func() [3]int { return [3]int{pidOf(m1, "mon."), pidOf(l.m(2), "mon."), pidOf(m3, "mon.")} }
+	before := monitors()
+	m1.ceph("tell", "mon.a", "config", "set", "mon_osd_min_down_reporters", "10")
 	m1.ceph("tell", "osd.2", "config", "set", "osd_debug_drop_ping_probability", "1")
-	m3.await("mon.a has a slow operation", func(s localapi.Status) bool {
+	m3.await("mon.a has slow operations", func(s localapi.Status) bool {
 		return slices.ContainsFunc(s.Checks, func(c localapi.Check) bool { return c.Ceph == "SLOW_OPS" && strings.Contains(c.Message, "mon.a") })
 	})
-	l.eventually(settleLimit, "mon.a has been restarted", func() (bool, string) {
-		now := monitorPIDs()
-		return len(now) == len(before) && now[0] != before[0], fmt.Sprint(before, now)
-	})
+	m1.must("kill", "-9", strconv.Itoa(pidOf(m1, "osd.")))
 	m1.ceph("tell", "osd.2", "config", "set", "osd_debug_drop_ping_probability", "0")
+
 	m3.awaitSettled(3, 3, 1)
-	if now := monitorPIDs(); len(now) != 3 || !slices.Equal(now[1:], before[1:]) {
-		t.Errorf("other monitors were restarted: the PIDs were %v, and are %v", before, now)
+	if now := monitors(); now[0] == before[0] || now[1] != before[1] || now[2] != before[2] {
+		t.Errorf("only mon.a should have been restarted: the PIDs were %v, and are %v", before, now)
 	}
 	l.continues("RBD", block, rbdPause)
 	block.stop()
