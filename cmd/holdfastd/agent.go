@@ -208,7 +208,7 @@ func (f *agentFlags) run(cmd *cobra.Command) error {
 		Version: manual.Version(version), Node: f.node, DataDir: f.dataDir, MetricsURL: metricsURL(metrics, f.dataDir),
 		Coordinated: store != nil, Expires: expires, Ledger: records, OSDs: osds, Inventory: watcher.Inventory, Log: log,
 		Problems: func() []agentapi.Check { return monitor.Sight().Checks() }, Examined: monitor.Examined,
-		Observed: monitor.Sight, Fits: worker.Fits, Root: f.disks.Root, FSID: f.disks.FSID,
+		PlansDone: watcher.RequestScan, Observed: monitor.Sight, Fits: worker.Fits, Root: f.disks.Root, FSID: f.disks.FSID,
 		Worker: worker, AllUp: readyNotifier(), Encrypt: f.encrypt, Failing: func(id storage.DiskID) string {
 			return monitor.Sight().Against(id)
 		},

@@ -68,6 +68,8 @@ type Config struct {
 	Coordinated bool
 	// AllUp, if set, is called after each attempt to start the stacks, provided that all stacks are then running.
 	AllUp func()
+	// PlansDone, if set, is called when plans have run and no other is waiting. The plans may have changed the contents of disks.
+	PlansDone func()
 	// Expires returns when the node's certificate expires. It is nil without a certificate.
 	Expires func() time.Time
 	// Observed returns the monitor's latest observation. It may be nil.
@@ -147,7 +149,7 @@ func (a *Agent) Run(ctx context.Context) error {
 	a.rejoin(ctx)
 	retry := time.NewTicker(stackRetryInterval)
 	defer retry.Stop()
-	for ctx.Err() == nil {
+	for ran := false; ctx.Err() == nil; {
 		changed := a.Changed()
 		if now := a.Inventory().Generation; now != disks {
 			disks = now
@@ -159,8 +161,13 @@ func (a *Agent) Run(ctx context.Context) error {
 		}
 		if e, ok := ledger.Next(list, a.isRefused); ok {
 			a.run(ctx, e.Plan)
+			ran = true
 			continue
 		}
+		if ran && a.PlansDone != nil {
+			a.PlansDone()
+		}
+		ran = false
 		select {
 		case <-ctx.Done():
 		case <-changed:

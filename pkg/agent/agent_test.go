@@ -7,6 +7,7 @@ import (
 	"log/slog"
 	"strings"
 	"sync"
+	"sync/atomic"
 	"testing"
 	"time"
 
@@ -90,14 +91,17 @@ type life struct {
 	worker *worker
 	client *agentapi.Client
 	end    func()
+	idled  *atomic.Int32 // the number of calls of PlansDone
 }
 
 func begin(t *testing.T, dir string) *life {
 	t.Helper()
 	records := ledger.Of(dir)
 	w := &worker{book: records, gate: make(chan error)}
+	idled := new(atomic.Int32)
 	a := agent.New(agent.Config{
-		Ledger: records, Worker: w, Inventory: func() disk.Inventory { return disk.Inventory{} }, Log: slog.New(slog.DiscardHandler),
+		PlansDone: func() { idled.Add(1) },
+		Ledger:    records, Worker: w, Inventory: func() disk.Inventory { return disk.Inventory{} }, Log: slog.New(slog.DiscardHandler),
 	})
 	ctx, cancel := context.WithCancel(t.Context())
 	listener, err := server.ListenUnix(ctx, agentapi.Socket(dir))
@@ -115,7 +119,7 @@ func begin(t *testing.T, dir string) *life {
 			t.Error(err)
 		}
 	})
-	l := &life{a, w, agentapi.NewClient(dir), sync.OnceFunc(func() { cancel(); all.Wait() })}
+	l := &life{a, w, agentapi.NewClient(dir), sync.OnceFunc(func() { cancel(); all.Wait() }), idled}
 	t.Cleanup(l.end)
 	await(t, "the agent runs plans", func() bool { s, err := l.client.Status(t.Context()); return err == nil && s.Waiting == "" })
 	return l
@@ -315,5 +319,25 @@ func TestOrdersOfAnOlderTermAreRefused(t *testing.T) {
 	}
 	if err := resume(8); err != nil {
 		t.Fatal(err)
+	}
+}
+
+func TestTheAgentReportsWhenItsPlansAreDone(t *testing.T) {
+	l := begin(t, t.TempDir())
+	_, p := made(t, "media")
+	if _, err := l.client.Propose(t.Context(), p); err != nil {
+		t.Fatal(err)
+	}
+	if _, err := l.client.Do(t.Context(), p.ID, agentapi.Approve, "D1,D2"); err != nil {
+		t.Fatal(err)
+	}
+	if n := l.idled.Load(); n != 0 {
+		t.Errorf("%d calls before the plan has run", n)
+	}
+	l.work(t, p)
+	await(t, "PlansDone is called", func() bool { return l.idled.Load() > 0 })
+	l.end()
+	if n := l.idled.Load(); n != 1 {
+		t.Errorf("%d calls for one plan", n)
 	}
 }

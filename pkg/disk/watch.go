@@ -28,6 +28,7 @@ type Watcher struct {
 	settleDelay    time.Duration
 	rescanInterval time.Duration
 	changed        func(Inventory)
+	requests       chan struct{} // holds a pending request for a full scan
 
 	mu      sync.Mutex
 	current Inventory
@@ -45,6 +46,7 @@ type WatcherConfig struct {
 func NewWatcher(scanner *Scanner, cfg WatcherConfig) *Watcher {
 	w := &Watcher{
 		scanner: scanner, settleDelay: cfg.Settle, rescanInterval: cfg.Every, changed: cfg.Changed, scanned: map[string]storage.Disk{},
+		requests: make(chan struct{}, 1),
 	}
 	if w.settleDelay == 0 {
 		w.settleDelay = 200 * time.Millisecond
@@ -63,6 +65,15 @@ func (w *Watcher) Inventory() Inventory {
 	w.mu.Lock()
 	defer w.mu.Unlock()
 	return w.current
+}
+
+// RequestScan makes Run scan all disks, and returns at once. Call it after writing to a disk: only udev reports that as an event, and not
+// every machine runs udev.
+func (w *Watcher) RequestScan() {
+	select {
+	case w.requests <- struct{}{}:
+	default:
+	}
 }
 
 // Run scans all disks, then follows events until ctx is done. It returns if a full scan fails, so that a stale inventory is not taken for a
@@ -128,6 +139,8 @@ func (w *Watcher) follow(ctx context.Context, incoming <-chan Event, failed <-ch
 				err = w.scanDisks(ctx, slices.Sorted(maps.Keys(pending)))
 			}
 			pending = map[string]bool{}
+		case <-w.requests:
+			err = w.rescan(ctx)
 		case <-full.C:
 			err = w.rescan(ctx)
 		}

@@ -82,6 +82,10 @@ func TestAnEventMakesOneDiskBeLookedAt(t *testing.T) {
 		if n := len(w.Inventory().Disks); n != 1 {
 			t.Errorf("%d disks are left", n)
 		}
+		writeAt(t, a, "\x00\x00\x00\x00")
+		w.RequestScan()
+		synctest.Wait()
+		expect(t, w, 6, "sda")
 		cancel()
 		if err := <-done; err != nil {
 			t.Error(err)
