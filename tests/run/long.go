@@ -207,7 +207,7 @@ func longParts() []part {
 			},
 		},
 		{
-			name: "operator-variants", minutes: 23, cores: 1, holds: "kubernetes",
+			name: "operator-variants", minutes: 29, cores: 1, holds: "kubernetes",
 			shows: "Ceph on three nodes of Kubernetes: buckets, Ceph 18, encrypted connections, the network of the nodes",
 			run:   []command{test("-timeout 2h -run "+variantTests, "./tests/kube/operator")},
 		},
