@@ -10,9 +10,13 @@ import (
 	"path"
 )
 
+// Edit returns the content to store for a regular file. It must keep the size.
+type Edit func(name string, content io.Reader) (io.Reader, error)
+
 // Without writes a copy of the layer to out. It omits each path for which skip returns true, and everything below that path. The paths
-// are those of LayerFromDir. It returns an error if a remaining hard link refers to an omitted file.
-func (l Layer) Without(out string, skip func(string) bool) (Layer, error) {
+// are those of LayerFromDir. It returns an error if a remaining hard link refers to an omitted file. The remaining files pass
+// through edit, which may be nil.
+func (l Layer) Without(out string, skip func(string) bool, edit Edit) (Layer, error) {
 	omitted := func(name string) bool {
 		for name = path.Clean(name); name != "." && name != "/"; name = path.Dir(name) {
 			if skip(name) {
@@ -29,10 +33,13 @@ func (l Layer) Without(out string, skip func(string) bool) (Layer, error) {
 			if header.Typeflag == tar.TypeLink && omitted(header.Linkname) {
 				return fmt.Errorf("%s is a hard link to %s, which is left out: leave out both or neither", header.Name, header.Linkname)
 			}
-			if err := tw.WriteHeader(header); err != nil {
-				return err
+			err := tw.WriteHeader(header)
+			if err == nil && edit != nil && header.Typeflag == tar.TypeReg {
+				content, err = edit(header.Name, content)
 			}
-			_, err := io.Copy(tw, content)
+			if err == nil {
+				_, err = io.Copy(tw, content)
+			}
 			return err
 		})
 	})

@@ -20,7 +20,7 @@ func TestAFilteredLayerEqualsOneThatNeverHadTheFiles(t *testing.T) {
 	must(t, err)
 	want, err := LayerFromDir(filepath.Join(out, "want"), root, skip)
 	must(t, err)
-	got, err := full.Without(filepath.Join(out, "got"), skip)
+	got, err := full.Without(filepath.Join(out, "got"), skip, nil)
 	must(t, err)
 	if got.Digest != want.Digest {
 		t.Error("the layers differ")
@@ -31,7 +31,7 @@ func TestAFilteredLayerEqualsOneThatNeverHadTheFiles(t *testing.T) {
 	if _, err := got.ReadFile("gone/below/b"); !errors.Is(err, fs.ErrNotExist) {
 		t.Errorf("an omitted file: %v", err)
 	}
-	if _, err := full.Without(filepath.Join(out, "broken"), func(name string) bool { return name == "a" }); err == nil {
+	if _, err := full.Without(filepath.Join(out, "broken"), func(name string) bool { return name == "a" }, nil); err == nil {
 		t.Error("a hard link to an omitted file was accepted")
 	}
 }

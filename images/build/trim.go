@@ -12,15 +12,18 @@ import (
 	"github.com/holdfast-storage/holdfast/images/archive"
 )
 
-// trimmed returns the layer without the paths that match a pattern. The result is cached next to the complete layer, so a change of the
-// patterns installs no package again.
+// trimVersion is part of the cache key. Increase it when trimmed changes its result.
+const trimVersion = "2"
+
+// trimmed returns the layer without the paths that match a pattern, and with usable Python bytecode. The result is cached next to the
+// complete layer, so a change of the patterns installs no package again.
 func trimmed(full archive.Layer, patterns []string) (archive.Layer, error) {
 	for _, pattern := range patterns {
 		if _, err := path.Match(pattern, ""); err != nil || path.IsAbs(pattern) || path.Clean(pattern) != pattern {
 			return archive.Layer{}, fmt.Errorf("%q is not a shell pattern for a path without a leading or trailing slash", pattern)
 		}
 	}
-	key := sha256.Sum256([]byte(strings.Join(patterns, "\n")))
+	key := sha256.Sum256([]byte(trimVersion + "\n" + strings.Join(patterns, "\n")))
 	stem := fmt.Sprintf("%s-trimmed-%x", strings.TrimSuffix(full.Path, ".tar"), key[:4])
 	unlock, err := lock(full.Path + ".lock")
 	if err != nil {
@@ -36,7 +39,7 @@ func trimmed(full archive.Layer, patterns []string) (archive.Layer, error) {
 		}
 	}
 	defer os.Remove(file + ".new")
-	layer, err := full.Without(file+".new", func(name string) bool { return matchesAny(patterns, name) })
+	layer, err := full.Without(file+".new", func(name string) bool { return matchesAny(patterns, name) }, redateBytecode)
 	if err != nil {
 		return archive.Layer{}, err
 	}
