@@ -49,6 +49,7 @@ func mixedHosts(t *testing.T, ceph realceph.Cluster) {
 		lines = append(lines, "osd pool set "+pool+" crush_rule hosts")
 	}
 	ceph.Commands(t, lines...)
+	admin.Of(t, ceph).Settle(t) // a write to a PG that is still peering can time out
 	ceph.Tool(t, "rados", "-p", "mixed", "bench", "30", "write", "-b", "262144", "--max-objects", "1200", "--no-cleanup", "--run-name", "data")
 	admin.Of(t, ceph).Settle(t)
 }

@@ -35,6 +35,7 @@ func TestARebalanceSurvivesItsLeaders(t *testing.T) {
 	}
 	ceph.Tool(t, "ceph", "osd", "set-require-min-compat-client", "luminous", "--yes-i-really-mean-it")
 	ceph.Tool(t, "ceph", "osd", "pool", "create", "mixed", "64", "64", "replicated", "--autoscale-mode=off")
+	admin.Of(t, ceph).Settle(t) // a write to a PG that is still peering can time out
 	ceph.Tool(t, "rados", "-p", "mixed", "bench", "6", "write", "-b", "262144", "--no-cleanup")
 	admin.Of(t, ceph).Settle(t)
 	c := cephCluster(t, ceph)

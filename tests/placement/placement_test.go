@@ -54,6 +54,7 @@ func mix(t *testing.T, c realceph.Cluster) {
 		lines = append(lines, fmt.Sprintf("osd crush reweight osd.%d %s", osd, w))
 	}
 	c.Commands(t, lines...)
+	admin.Of(t, c).Settle(t) // a write to a PG that is still peering can time out
 	for _, pool := range []string{"plan-r", "plan-e"} {
 		c.Tool(t, "rados", "-p", pool, "bench", "3", "write", "-b", "65536", "--no-cleanup")
 		t.Cleanup(func() {
