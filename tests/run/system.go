@@ -14,12 +14,12 @@ func systemParts() []part {
 			run:   []command{test("", "./tests/kube/cluster"), test("-timeout 45m", "./tests/kube")},
 		},
 		{
-			name: "kube-ceph", shows: "three nodes of Kubernetes whose disks become a Ceph cluster", minutes: 16, cores: 1.2,
+			name: "kube-ceph", shows: "three nodes of Kubernetes whose disks become a Ceph cluster", minutes: 11, cores: 1.2,
 			holds: "kubernetes",
 			run:   []command{test("-timeout 40m -run TestCephOnKubernetes$", "./tests/kube/operator")},
 		},
 		{
-			name: "kube-growth", shows: "such a cluster gets more disks, and its leading coordinator dies while data moves", minutes: 14, cores: 1.2,
+			name: "kube-growth", shows: "such a cluster gets more disks, and its leading coordinator dies while data moves", minutes: 9, cores: 1.2,
 			holds: "kubernetes",
 			run:   []command{test("-timeout 40m -run TestGrowthOnKubernetes$", "./tests/kube/operator")},
 		},
