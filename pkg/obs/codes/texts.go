@@ -204,7 +204,7 @@ func storageTexts() map[Code]Text {
 			Diagnose: "`ceph health detail` names the daemons. `iostat -x` and `top` show whether a disk or the CPU is overloaded.",
 			Fix: "Reduce the load on the disk or the CPU. After an overload, the warning clears automatically. If the same OSD is always slow, " +
 				"its disk is failing. If only one monitor is named and the age keeps growing, restart that monitor: delete its pod, or run " +
-				"`holdfast down` and `holdfast up` on its machine. Without Kubernetes, this is automatic if three machines have monitors.",
+				"`holdfast down` and `holdfast up` on its machine. Without Kubernetes, this is automatic if three or more machines have monitors.",
 			Verify: "`holdfast status` shows no HF-OPS-SLOW.",
 		},
 		PoolNearFull: {
