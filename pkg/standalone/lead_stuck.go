@@ -29,7 +29,7 @@ func (p *pass) restartStuckMonitor(ctx context.Context) error {
 		return nil
 	}
 	p.tools.Log.Warn("restarting a monitor with a stuck operation", "monitor", id, "node", monitor.Host)
-	stuck.Restarting(time.Now())
+	stuck.Restarting(id, time.Now())
 	return p.restartOn(ctx, []fleet.Daemon{monitor})
 }
 

@@ -1,6 +1,8 @@
 package machines
 
 import (
+	"os"
+	"path/filepath"
 	"slices"
 	"strconv"
 	"strings"
@@ -104,8 +106,16 @@ func TestAMonitorWithAStuckOperationIsRestarted(t *testing.T) {
 	m1.ceph("tell", "osd.2", "config", "set", "osd_debug_drop_ping_probability", "0")
 
 	m3.awaitSettled(3, 3, 1)
-	if now := monitors(); now[0] == before[0] || now[1] != before[1] || now[2] != before[2] {
-		t.Errorf("only mon.a should have been restarted: the PIDs were %v, and are %v", before, now)
+	now := monitors()
+	if now[0] == before[0] {
+		t.Error("mon.a was not restarted")
+	}
+	for i, id := range []string{"b", "c"} { // Ceph may have lost a request of its own while these monitors joined
+		log, err := os.ReadFile(filepath.Join(l.m(i+2).dir, "log", "mon."+id+".log"))
+		l.must(err)
+		if now[i+1] != before[i+1] && !strings.Contains(string(log), "slow ops, oldest is") {
+			t.Errorf("mon.%s was restarted without a slow operation", id)
+		}
 	}
 	l.continues("RBD", block, rbdPause)
 	block.stop()

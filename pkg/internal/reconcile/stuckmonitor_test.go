@@ -15,7 +15,7 @@ func slowOps(summary, quorum string, muted bool) (s cephadmin.Status) {
 	return s
 }
 
-func TestOnlyASingleMonitorWithAnOldOperationIsStuck(t *testing.T) {
+func TestAMonitorIsStuckIfAnOperationIsOldAndOtherDaemonsWork(t *testing.T) {
 	for _, c := range []struct {
 		summary, quorum string
 		muted, suspect  bool
@@ -26,7 +26,9 @@ func TestOnlyASingleMonitorWithAnOldOperationIsStuck(t *testing.T) {
 		{"290 sec, mon.b has slow ops", "a b", false, false, ""},
 		{"290 sec, mon.b has slow ops", "a b c", true, false, ""},
 		{"290 sec, osd.1 has slow ops", "a b c", false, false, ""},
-		{"290 sec, daemons [mon.a,mon.b] have slow ops.", "a b c", false, false, ""},
+		{"290 sec, daemons [mon.a,mon.b] have slow ops.", "a b c", false, true, "a"},
+		{"290 sec, daemons [mon.a,mon.b,mon.c] have slow ops.", "a b c", false, false, ""},
+		{"290 sec, daemons [mon.a,osd.1] have slow ops.", "a b c", false, false, ""},
 		{"290 sec, daemons [osd.1,mon.b] have slow ops.", "a b c", false, false, ""},
 	} {
 		var m StuckMonitor
@@ -40,8 +42,19 @@ func TestOnlyASingleMonitorWithAnOldOperationIsStuck(t *testing.T) {
 func TestAStuckMonitorIsRestartedAtMostOnceAnHour(t *testing.T) {
 	var m StuckMonitor
 	s, now := slowOps("290 sec, mon.b has slow ops", "a b c", false), time.Now()
-	m.Restarting(now)
+	m.Restarting("b", now)
 	for after, want := range map[time.Duration]string{59 * time.Minute: "", time.Hour: "b"} {
+		if got := m.Find(s, now.Add(after)); got != want {
+			t.Errorf("after %s: got %q, want %q", after, got, want)
+		}
+	}
+}
+
+func TestTwoStuckMonitorsAreRestartedInTurn(t *testing.T) {
+	var m StuckMonitor
+	s, now := slowOps("306 sec, daemons [mon.a,mon.b] have slow ops.", "a b c", false), time.Now()
+	m.Restarting("a", now)
+	for after, want := range map[time.Duration]string{59 * time.Second: "", time.Minute: "b"} {
 		if got := m.Find(s, now.Add(after)); got != want {
 			t.Errorf("after %s: got %q, want %q", after, got, want)
 		}
