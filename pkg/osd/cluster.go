@@ -105,7 +105,10 @@ func (n *Node) awaitUp(ctx context.Context, id int) error {
 	})
 }
 
-func (n *Node) await(ctx context.Context, what string, done func(ctx context.Context) (bool, error)) error {
+// condition checks the state of the cluster once.
+type condition func(context.Context) (bool, error)
+
+func (n *Node) await(ctx context.Context, what string, done condition) error {
 	bounded, cancel := context.WithTimeout(ctx, n.timeout())
 	defer cancel()
 	err := poll.Until(bounded, pollInterval, func() (bool, error) { return done(bounded) })
@@ -115,59 +118,50 @@ func (n *Node) await(ctx context.Context, what string, done func(ctx context.Con
 	return err
 }
 
-// awaitManager is await for a question that the manager may be unable to answer for a while. If it still cannot at the timeout, the error
-// includes its last response.
-func (n *Node) awaitManager(ctx context.Context, what string, done func(ctx context.Context) (bool, error)) error {
-	var unanswered error
+// awaitThroughOutage is await for a condition that Ceph may be unable to check for a while, for example while the manager restarts. If the
+// last check before the timeout has failed, the error includes the cause.
+func (n *Node) awaitThroughOutage(ctx context.Context, what string, done condition) error {
+	var lastFailure error
 	first := true
 	err := n.await(ctx, what, func(ctx context.Context) (bool, error) {
 		ok, err := done(ctx)
 		switch {
 		case err != nil && ctx.Err() != nil: // the timeout has interrupted the call, which must not replace the result of the one before
 			if first {
-				unanswered = err
+				lastFailure = err
 			}
-		case isNotSafeYet(err):
-			unanswered, err = err, nil
+		case isTemporary(err):
+			lastFailure, err = err, nil
 		default:
-			unanswered = nil
+			lastFailure = nil
 		}
 		first = false
-		return ok && unanswered == nil, err
+		return ok && lastFailure == nil, err
 	})
-	if errors.Is(err, fault.Unavailable) && unanswered != nil {
-		return fmt.Errorf("%w. Ceph did not answer the last check, so see `holdfast status` for its manager: %s", err, unanswered.Error())
+	if errors.Is(err, fault.Unavailable) && lastFailure != nil {
+		return fmt.Errorf("%w. The last check failed, so see `holdfast status` for the state of Ceph's daemons: %s", err, lastFailure.Error())
 	}
 	return err
 }
 
-// askSafeToDestroy returns a condition that is true if every PG has its full number of copies without the OSD.
-func (n *Node) askSafeToDestroy(id int) func(context.Context) (bool, error) {
+// safeToDestroy returns a condition that is true if every PG has its full number of copies without the OSD.
+func (n *Node) safeToDestroy(id int) condition {
 	return func(ctx context.Context) (bool, error) {
-		answer, err := cephadmin.OSDSafeToDestroy(ctx, n.Cluster, id)
-		return answer.Given, err
+		consent, err := cephadmin.OSDSafeToDestroy(ctx, n.Cluster, id)
+		return consent.Given, err
 	}
-}
-
-// safeToDestroy checks that condition once. It returns false while the manager cannot answer.
-func (n *Node) safeToDestroy(ctx context.Context, id int) (bool, error) {
-	safe, err := n.askSafeToDestroy(id)(ctx)
-	if isNotSafeYet(err) {
-		return false, nil
-	}
-	return safe, err
 }
 
 // awaitSafe waits until the OSD has been safe to destroy continuously for a while. A single check is not enough: the manager relies on the
 // OSDs' last reports, so an OSD that has just started or was just marked out appears empty.
 func (n *Node) awaitSafe(ctx context.Context, id int) error {
-	return n.awaitManager(ctx, name(id)+" to become safe to destroy; not all its data has been copied elsewhere",
-		n.continuously(n.askSafeToDestroy(id)))
+	return n.awaitThroughOutage(ctx, name(id)+" to become safe to destroy; not all its data has been copied elsewhere",
+		n.continuously(n.safeToDestroy(id)))
 }
 
 // awaitDrained is like awaitSafe, but keeps waiting while data is being copied, which takes days for a large disk.
 func (n *Node) awaitDrained(ctx context.Context, id int) error {
-	safe, moved := n.stablySafe(id), time.Now()
+	safe, moved := n.continuously(falseDuringOutage(n.safeToDestroy(id))), time.Now()
 	return poll.Until(ctx, pollInterval, func() (bool, error) {
 		done, err := safe(ctx)
 		if done || err != nil {
@@ -185,13 +179,19 @@ func (n *Node) awaitDrained(ctx context.Context, id int) error {
 	})
 }
 
-// stablySafe returns a condition that is true once the OSD has been safe to destroy at every poll for a while.
-func (n *Node) stablySafe(id int) func(context.Context) (bool, error) {
-	return n.continuously(func(ctx context.Context) (bool, error) { return n.safeToDestroy(ctx, id) })
+// falseDuringOutage returns a condition that is false, instead of failing, while Ceph cannot check the given condition.
+func falseDuringOutage(check condition) condition {
+	return func(ctx context.Context) (bool, error) {
+		ok, err := check(ctx)
+		if isTemporary(err) {
+			return false, nil
+		}
+		return ok, err
+	}
 }
 
 // continuously returns a condition that is true once the given condition has been true at every poll for a while.
-func (n *Node) continuously(isSafe func(context.Context) (bool, error)) func(context.Context) (bool, error) {
+func (n *Node) continuously(isSafe condition) condition {
 	var since time.Time
 	return func(ctx context.Context) (bool, error) {
 		safe, err := isSafe(ctx)
@@ -215,14 +215,14 @@ func (n *Node) allPGsClean(ctx context.Context) (bool, error) {
 // recovering reports whether data is being copied. It returns false while no monitor responds.
 func (n *Node) recovering(ctx context.Context) (bool, error) {
 	status, err := cephadmin.GetStatus(ctx, n.Cluster)
-	if isNotSafeYet(err) {
+	if isTemporary(err) {
 		return false, nil
 	}
 	return status.PGMap.RecoveringObjects+status.PGMap.RecoveringBytes > 0, err
 }
 
-// isNotSafeYet reports whether an error is temporary, such as the manager's EAGAIN while it has no statistics.
-func isNotSafeYet(err error) bool {
+// isTemporary reports whether an error is temporary, such as the manager's EAGAIN while it has no statistics.
+func isTemporary(err error) bool {
 	return errors.Is(err, fault.Busy) || errors.Is(err, fault.Unavailable) || errors.Is(err, fault.Precondition)
 }
 

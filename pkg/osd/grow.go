@@ -152,17 +152,17 @@ func (n *Node) expand(ctx context.Context, g Growth) error {
 
 // awaitStoppable waits until all data stays available without the OSD.
 func (n *Node) awaitStoppable(ctx context.Context, g Growth) error {
-	return n.awaitManager(ctx, name(g.ID)+" to become safe to stop; stopping it now could make some data unavailable",
+	return n.awaitThroughOutage(ctx, name(g.ID)+" to become safe to stop; stopping it now could make some data unavailable",
 		func(ctx context.Context) (bool, error) {
 			e, err := n.byID(ctx, g.ID)
 			if err != nil || e.Up == 0 {
 				return true, err
 			}
-			answer, err := cephadmin.OSDsOKToStop(ctx, n.Cluster, []string{strconv.Itoa(g.ID)})
-			if answer.Refusal != "" && g.Interrupt { // without an answer, the PG counts may be out of date, because they come from the manager
+			consent, err := cephadmin.OSDsOKToStop(ctx, n.Cluster, []string{strconv.Itoa(g.ID)})
+			if consent.Refusal != "" && g.Interrupt { // the PG counts are current only if the manager has responded
 				return n.allPGsClean(ctx)
 			}
-			return answer.Given, err
+			return consent.Given, err
 		})
 }
 

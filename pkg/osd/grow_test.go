@@ -145,7 +145,7 @@ func TestAWaitThatEndsDuringACallKeepsThePreviousResult(t *testing.T) {
 	for _, previous := range []error{dead, nil} {
 		bubble.Test(t, func(t *testing.T) {
 			calls := 0
-			err := (&Node{Wait: time.Minute}).awaitManager(t.Context(), "consent", func(ctx context.Context) (bool, error) {
+			err := (&Node{Wait: time.Minute}).awaitThroughOutage(t.Context(), "consent", func(ctx context.Context) (bool, error) {
 				if calls++; calls == 1 {
 					return false, previous
 				}
@@ -157,4 +157,17 @@ func TestAWaitThatEndsDuringACallKeepsThePreviousResult(t *testing.T) {
 			}
 		})
 	}
+}
+
+func TestAWaitWhoseOnlyCallHangsReportsThatCall(t *testing.T) {
+	bubble.Test(t, func(t *testing.T) {
+		hung := errors.New(`manager command "osd ok-to-stop"`)
+		err := (&Node{Wait: time.Minute}).awaitThroughOutage(t.Context(), "consent", func(ctx context.Context) (bool, error) {
+			<-ctx.Done()
+			return false, hung
+		})
+		if !errors.Is(err, fault.Unavailable) || !strings.Contains(err.Error(), hung.Error()) {
+			t.Errorf("got %v", err)
+		}
+	})
 }

@@ -47,7 +47,7 @@ func (n *Node) isInFile(id int) bool {
 // noPGNeedsDownOSDs reports whether all data is available on the OSDs that are up.
 func (n *Node) noPGNeedsDownOSDs(ctx context.Context) (bool, error) {
 	status, err := cephadmin.GetStatus(ctx, n.Cluster)
-	if isNotSafeYet(err) {
+	if isTemporary(err) {
 		return false, nil
 	}
 	return err == nil && status.MgrMap.Available && status.PGMap.Count(pgstate.State.SelfSufficient) == status.PGMap.PGs, err

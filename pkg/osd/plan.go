@@ -212,7 +212,7 @@ func (d *draft) forecast(ctx context.Context, id int) error {
 	limited, cancel := context.WithTimeout(ctx, forecastTimeout)
 	defer cancel()
 	stats, err := cephadmin.OSDStats(limited, d.node.Cluster)
-	if isNotSafeYet(err) || limited.Err() != nil && ctx.Err() == nil {
+	if isTemporary(err) || limited.Err() != nil && ctx.Err() == nil {
 		d.Notes = append(d.Notes, "data moves off it first; it takes as long as its data takes to be copied")
 		return nil
 	}

@@ -41,7 +41,7 @@ func TestMayAnOSDOfEachReleaseGo(t *testing.T) {
 	answertest.Each(t, "", func(t *testing.T, c answertest.Cluster) {
 		n := &Node{Cluster: c}
 		for id, want := range map[int]bool{0: false, 4: true} { // the response was recorded for osd.4
-			if safe, err := n.safeToDestroy(t.Context(), id); err != nil || safe != want {
+			if safe, err := falseDuringOutage(n.safeToDestroy(id))(t.Context()); err != nil || safe != want {
 				t.Errorf("osd.%d is safe to destroy: %v, %v", id, safe, err)
 			}
 		}

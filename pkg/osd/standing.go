@@ -87,5 +87,5 @@ func OutAndSafe(ctx context.Context, cluster Cluster, id int) (bool, error) {
 	if err != nil || e.In == 1 {
 		return false, err
 	}
-	return n.safeToDestroy(ctx, id)
+	return falseDuringOutage(n.safeToDestroy(id))(ctx)
 }
