@@ -169,7 +169,7 @@ func (d *drainReconciler) reportDrains(ctx context.Context, hosts []*host, next 
 	return fault.New(fault.Busy, "%s", strings.Join(all, "; "))
 }
 
-// howToForceDrain describes the annotation that overrides Ceph's answer, and its consequence.
+// howToForceDrain describes the annotation that overrides Ceph's refusal, and its consequence.
 func howToForceDrain(h *host) string {
 	harm := "may be"
 	if h.Refused {

@@ -8,8 +8,8 @@ import (
 	"github.com/holdfast-storage/holdfast/pkg/fault"
 )
 
-// Consent is Ceph's answer to whether daemons may be stopped or destroyed. A refusal is an answer, not an error. The functions that return
-// a Consent fail only if the answer is unknown, for example with fault.Unavailable while the manager has no statistics.
+// Consent is Ceph's decision on whether daemons may be stopped or destroyed. A refusal is not an error. The functions that return a
+// Consent fail only if the decision is unknown, for example with fault.Unavailable while the manager has no statistics.
 type Consent struct {
 	Given   bool
 	Refusal string // Ceph's reason, if it has refused
@@ -29,7 +29,7 @@ func consent(given bool, err error, defaultReason string) (Consent, error) {
 	}
 }
 
-// OSDsOKToStop asks whether all data stays available without the given OSDs.
+// OSDsOKToStop queries whether all data stays available without the given OSDs.
 func OSDsOKToStop(ctx context.Context, c Conn, ids []string) (Consent, error) {
 	report, err := mgrJSON[struct {
 		OK bool `json:"ok_to_stop"`
@@ -37,7 +37,7 @@ func OSDsOKToStop(ctx context.Context, c Conn, ids []string) (Consent, error) {
 	return consent(report.OK, err, "some placement groups would become unavailable")
 }
 
-// OSDSafeToDestroy asks whether every PG has all its copies on other OSDs.
+// OSDSafeToDestroy queries whether every PG has all its copies on other OSDs.
 func OSDSafeToDestroy(ctx context.Context, c Conn, id int) (Consent, error) {
 	report, err := mgrJSON[struct {
 		Safe []int `json:"safe_to_destroy"`
@@ -45,7 +45,7 @@ func OSDSafeToDestroy(ctx context.Context, c Conn, id int) (Consent, error) {
 	return consent(slices.Contains(report.Safe, id), err, "the OSD still stores data")
 }
 
-// MonOKToStop asks whether a quorum remains without the given monitors.
+// MonOKToStop queries whether a quorum remains without the given monitors.
 func MonOKToStop(ctx context.Context, c Conn, ids []string) (Consent, error) {
 	return consent(true, mon(ctx, c, "mon ok-to-stop", args{"ids": ids}), "")
 }

@@ -81,30 +81,30 @@ func Hosts(ctx context.Context, c cephadmin.Conn, p Placement) ([]*Host, error) 
 // Need is the reason why daemons must not stop. The zero value means that they may.
 type Need struct {
 	Reason string
-	// Refused is true if Ceph has answered that stopping them would do harm, and false if its answer is unknown.
+	// Refused is true if Ceph has responded that stopping them would do harm, and false if the query has failed.
 	Refused bool
 }
 
-// WhyNeeded asks Ceph whether the OSDs and monitors may stop.
+// WhyNeeded queries Ceph whether the OSDs and monitors may stop.
 func WhyNeeded(ctx context.Context, c cephadmin.Conn, osds, monitors []string) Need {
 	if len(osds) > 0 {
-		if answer, err := cephadmin.OSDsOKToStop(ctx, c, osds); !answer.Given {
-			return needOf("osd."+strings.Join(osds, ", osd."), "make data unavailable", answer, err)
+		if consent, err := cephadmin.OSDsOKToStop(ctx, c, osds); !consent.Given {
+			return needOf("osd."+strings.Join(osds, ", osd."), "make data unavailable", consent, err)
 		}
 	}
 	if len(monitors) > 0 {
-		if answer, err := cephadmin.MonOKToStop(ctx, c, monitors); !answer.Given {
-			return needOf("mon."+strings.Join(monitors, ", mon."), "break the quorum", answer, err)
+		if consent, err := cephadmin.MonOKToStop(ctx, c, monitors); !consent.Given {
+			return needOf("mon."+strings.Join(monitors, ", mon."), "break the quorum", consent, err)
 		}
 	}
 	return Need{}
 }
 
-func needOf(daemons, harm string, answer cephadmin.Consent, err error) Need {
+func needOf(daemons, harm string, consent cephadmin.Consent, err error) Need {
 	if err != nil {
 		return Need{Reason: fmt.Sprintf("Ceph cannot confirm that %s can safely be stopped: %v", daemons, err)}
 	}
-	return Need{Reason: fmt.Sprintf("stopping %s would %s: %s", daemons, harm, answer.Refusal), Refused: true}
+	return Need{Reason: fmt.Sprintf("stopping %s would %s: %s", daemons, harm, consent.Refusal), Refused: true}
 }
 
 // WhyHostNeeded is WhyNeeded for a host's daemons, but does not count on those of the absent hosts. Ceph takes up to half a minute to
