@@ -28,7 +28,7 @@ func (s *Supervisor) maintain(ctx context.Context, request machineapi.MaintainRe
 	}
 	return peer.None{}, s.changeMachine(ctx, request.Machine, action, func(r *roster.Roster, m *roster.Machine) error {
 		remains := func(other roster.Machine) bool {
-			return other.Name != m.Name && !other.NoMonitor && other.Stage == "" && other.Maintenance.Requested.IsZero()
+			return other.Name != m.Name && !other.NoMonitor && other.Stage == "" && !other.InMaintenance()
 		}
 		switch {
 		case request.End:
@@ -38,7 +38,7 @@ func (s *Supervisor) maintain(ctx context.Context, request machineapi.MaintainRe
 			return fault.New(fault.Precondition, "%s cannot enter maintenance, because its state is %s", m.Name, m.Stage)
 		case !slices.ContainsFunc(r.Machines, remains):
 			return fault.New(fault.Precondition, "no other machine could keep the cluster running: use `holdfast down --all` instead")
-		case m.Maintenance.Requested.IsZero():
+		case !m.InMaintenance():
 			m.Maintenance.Requested = time.Now().UTC()
 		}
 		m.Maintenance.Force, r.SingleCopyWrites = request.Force, r.SingleCopyWrites || request.SingleCopy
@@ -71,7 +71,7 @@ func (p *pass) maintainMachines(ctx context.Context, settled bool) error {
 	var errs []error
 	for _, h := range hosts {
 		if m := r.Machine(h.Name); m != nil {
-			h.Cordoned, h.Anyway, h.Open = !m.Maintenance.Requested.IsZero(), m.Maintenance.Force, m.Paused()
+			h.Cordoned, h.Anyway, h.Open = m.InMaintenance(), m.Maintenance.Force, m.Paused()
 			h.Since, h.Stopped = m.Maintenance.Stopped, m.Maintenance.Stopped
 		}
 		if h.Cordoned && !h.Open && !h.Anyway {
@@ -91,7 +91,7 @@ func (p *pass) maintainMachines(ctx context.Context, settled bool) error {
 		default:
 			errs = append(errs, p.changeMachine(ctx, h.Name, h.Name+" may stop its daemons", func(r *roster.Roster, m *roster.Machine) error {
 				// A later leader may have let another machine stop since this pass started.
-				if !m.Maintenance.Requested.IsZero() && (m.Maintenance.Force || !slices.ContainsFunc(r.Machines, roster.Machine.Paused)) {
+				if m.InMaintenance() && (m.Maintenance.Force || !slices.ContainsFunc(r.Machines, roster.Machine.Paused)) {
 					m.Maintenance.Stopped = now.UTC()
 				}
 				return nil
@@ -126,8 +126,7 @@ func (p *pass) limitCopies(ctx context.Context) error {
 	if !p.roster().SingleCopyWrites {
 		return nil
 	}
-	inMaintenance := func(m roster.Machine) bool { return !m.Maintenance.Requested.IsZero() }
-	if len(p.silentMachines(ctx)) > 0 || slices.ContainsFunc(p.roster().Machines, inMaintenance) {
+	if len(p.silentMachines(ctx)) > 0 || slices.ContainsFunc(p.roster().Machines, roster.Machine.InMaintenance) {
 		return cluster.AllowSingleCopyWrites(ctx, p.ceph)
 	}
 	waits, err := cluster.RestoreMinSizes(ctx, p.ceph)
@@ -135,7 +134,7 @@ func (p *pass) limitCopies(ctx context.Context) error {
 		return errors.Join(err, busy("%s", waits))
 	}
 	return p.changeRoster(ctx, "writes need their usual number of copies again", func(r *roster.Roster) error {
-		r.SingleCopyWrites = slices.ContainsFunc(r.Machines, inMaintenance)
+		r.SingleCopyWrites = slices.ContainsFunc(r.Machines, roster.Machine.InMaintenance)
 		return nil
 	})
 }

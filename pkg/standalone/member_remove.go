@@ -89,7 +89,7 @@ func (s *Supervisor) checkMayLeave(ctx context.Context, me roster.Machine) error
 		return err
 	}
 	for _, m := range s.roster().Members() {
-		if !m.Maintenance.Requested.IsZero() || m.Stage == roster.Leaving {
+		if m.InMaintenance() || m.Stage == roster.Leaving {
 			return fault.New(fault.Busy, "%s is leaving or in maintenance: wait until that has finished", m.Name)
 		}
 	}

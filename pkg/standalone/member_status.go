@@ -63,7 +63,7 @@ func machineState(m roster.Machine, state peerState, runsDaemons bool) string {
 		return localapi.MachineDown
 	case m.Stage == roster.Leaving:
 		return localapi.MachineLeaving
-	case !m.Maintenance.Requested.IsZero():
+	case m.InMaintenance():
 		return localapi.MachineWaiting
 	case state.report.Phase != localapi.StateUp || state.report.Paused:
 		return localapi.MachineStarting

@@ -69,7 +69,7 @@ func (s *Supervisor) commonCeph(ctx context.Context) (string, error) {
 	}
 	own := s.programs(ctx, true).Ceph
 	for _, m := range s.roster().Members() {
-		if !m.Maintenance.Requested.IsZero() {
+		if m.InMaintenance() {
 			return "", fault.New(fault.Busy, "%s is in maintenance: end that first", m.Name)
 		}
 		if other := s.stateOf(ctx, m).report.Ceph; other != own {

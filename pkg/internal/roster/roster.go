@@ -119,6 +119,9 @@ type Coordinator struct {
 // At returns IP:PORT for one of the machine's ports.
 func (m Machine) At(port int) string { return net.JoinHostPort(m.Address, strconv.Itoa(port)) }
 
+// InMaintenance reports whether maintenance was requested for the machine. Its daemons may still run; see Paused.
+func (m Machine) InMaintenance() bool { return !m.Maintenance.Requested.IsZero() }
+
 // Paused reports whether the machine's Ceph daemons must not run.
 func (m Machine) Paused() bool { return !m.Maintenance.Stopped.IsZero() }
 
