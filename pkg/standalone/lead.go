@@ -47,9 +47,10 @@ type leaderState struct {
 	absences reconcile.Absences
 
 	// Only the lead loop uses these fields.
-	capsSet bool
-	stuck   reconcile.StuckMonitor
-	resumed map[string]time.Time // when each machine was last seen in maintenance
+	capsSet     bool
+	stuck       reconcile.StuckMonitor
+	stuckReason string               // why the last pass could not restart a stuck monitor
+	resumed     map[string]time.Time // when each machine was last seen in maintenance
 
 	mu   sync.Mutex
 	work []string
@@ -189,7 +190,7 @@ func busy(format string, args ...any) error {
 // nodes describes the members for package fleet. A machine counts as unavailable once it has been silent for the given time.
 func (p *pass) nodes(ctx context.Context, grace time.Duration) (nodes []fleet.Node) {
 	for _, m := range p.roster().Members() {
-		n := fleet.Node{Name: m.Name, Address: m.Address, Cordoned: !m.Maintenance.Requested.IsZero()}
+		n := fleet.Node{Name: m.Name, Address: m.Address, Cordoned: m.InMaintenance()}
 		switch state := p.stateOf(ctx, m); {
 		case m.Stage == roster.Leaving:
 			n.Not, n.Excluded = "is leaving", true

@@ -3,10 +3,12 @@ package machines
 import (
 	"os"
 	"path/filepath"
+	"regexp"
 	"slices"
 	"strconv"
 	"strings"
 	"testing"
+	"time"
 
 	"github.com/holdfast-storage/holdfast/pkg/rpc/localapi"
 )
@@ -110,14 +112,43 @@ func TestAMonitorWithAStuckOperationIsRestarted(t *testing.T) {
 	if now[0] == before[0] {
 		t.Error("mon.a was not restarted")
 	}
+	if age := oldestSlowOp(t, monitorLog(m1, "a")); age < 90*time.Second {
+		t.Errorf("mon.a was restarted, although its oldest slow operation was at most %s old", age)
+	}
 	for i, id := range []string{"b", "c"} { // Ceph may have lost a request of its own while these monitors joined
-		log, err := os.ReadFile(filepath.Join(l.m(i+2).dir, "log", "mon."+id+".log"))
-		l.must(err)
-		if now[i+1] != before[i+1] && !strings.Contains(string(log), "slow ops, oldest is") {
-			t.Errorf("mon.%s was restarted without a slow operation", id)
+		if age := oldestSlowOp(t, monitorLog(l.m(i+2), id)); now[i+1] != before[i+1] && age < 90*time.Second {
+			t.Errorf("mon.%s was restarted, although its oldest slow operation was at most %s old", id, age)
 		}
 	}
 	l.continues("RBD", block, rbdPause)
 	block.stop()
 	m3.verify("/mnt/data", block)
+}
+
+func monitorLog(m *machine, id string) string {
+	m.lab.t.Helper()
+	log, err := os.ReadFile(filepath.Join(m.dir, "log", "mon."+id+".log"))
+	m.lab.must(err)
+	return string(log)
+}
+
+var slowOpLine = regexp.MustCompile(`(?m)^(\S+) .* slow ops, oldest is (.*)$`)
+
+// oldestSlowOp returns an upper limit for the age that a slow operation has reached, according to a monitor's log. The monitor logs the
+// operation with each report to the manager, from an age of 30 s on. Up to one interval passes before the first line and after the last.
+func oldestSlowOp(t *testing.T, log string) (oldest time.Duration) {
+	t.Helper()
+	const complaintTime, reportInterval = 30 * time.Second, 5 * time.Second
+	since := map[string]time.Time{}
+	for _, line := range slowOpLine.FindAllStringSubmatch(log, -1) {
+		at, err := time.Parse("2006-01-02T15:04:05.000-0700", line[1])
+		if err != nil {
+			t.Fatal(err)
+		}
+		if op := line[2]; since[op].IsZero() {
+			since[op] = at
+		}
+		oldest = max(oldest, complaintTime+at.Sub(since[line[2]])+2*reportInterval)
+	}
+	return oldest
 }

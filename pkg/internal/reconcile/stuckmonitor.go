@@ -1,6 +1,9 @@
 package reconcile
 
 import (
+	"context"
+	"errors"
+	"fmt"
 	"regexp"
 	"strconv"
 	"strings"
@@ -14,8 +17,8 @@ const (
 	stuckAfter = 90 * time.Second
 	// stuckRestartPause is the minimum time between two restarts of one monitor, in case a restart does not help.
 	stuckRestartPause = time.Hour
-	// stuckReportDelay is the minimum time between the restarts of different monitors, after which Ceph's report is current again.
-	stuckReportDelay = time.Minute
+	// stuckRestartGap is the minimum time between the restarts of different monitors, in which the quorum settles.
+	stuckRestartGap = time.Minute
 	// minStuckQuorum is the smallest quorum that can spare a monitor.
 	minStuckQuorum = 3
 )
@@ -23,26 +26,37 @@ const (
 // slowMonitors matches the summary of SLOW_OPS if it names only monitors. Ceph reports this only as text.
 var slowMonitors = regexp.MustCompile(`blocked for (\d{1,9}) sec, (?:daemons \[)?(mon\.[\w-]+(?:,mon\.[\w-]+)*)\]? ha(?:s|ve) slow ops`)
 
-// StuckMonitor finds a monitor that has to be restarted. A monitor tracks each request until it has been answered, and Ceph drops some
-// requests without an answer, for example a log message that is forwarded while a monitor joins. The monitor then reports SLOW_OPS until
+// StuckMonitor finds a monitor that has to be restarted. A monitor tracks each request until it has sent the response, and Ceph drops some
+// requests without a response, for example a log message that is forwarded while a monitor joins. The monitor then reports SLOW_OPS until
 // it restarts, which hides real slow operations. The zero value is ready to use; calls must not overlap.
 type StuckMonitor struct {
 	last      time.Time            // the last restart of any monitor
 	restarted map[string]time.Time // by monitor ID
 }
 
-// Suspects reports whether a status calls for a fresh look.
-func (m *StuckMonitor) Suspects(s cephadmin.Status, now time.Time) bool {
-	id, _ := m.slow(s, now)
-	return id != ""
-}
-
-// Find returns the ID of the monitor to restart, or "". The caller checks that the cluster tolerates a restart.
-func (m *StuckMonitor) Find(s cephadmin.Status, now time.Time) string {
-	if id, age := m.slow(s, now); age >= stuckAfter {
-		return id
+// Find returns the ID of the monitor to restart and its stuck operation, or "". The caller checks that the cluster tolerates a restart.
+// Find queries each monitor that the status names, because the status may be outdated and has only the age of the oldest operation of all.
+// It returns an error if it found no stuck monitor and could not query one.
+func (m *StuckMonitor) Find(ctx context.Context, c cephadmin.Teller, s cephadmin.Status, now time.Time) (string, cephadmin.Op, error) {
+	if now.Sub(m.last) < stuckRestartGap {
+		return "", cephadmin.Op{}, nil
 	}
-	return ""
+	var failed error
+	for _, id := range suspectMonitors(s) {
+		if now.Sub(m.restarted[id]) < stuckRestartPause {
+			continue
+		}
+		ops, err := cephadmin.MonOps(ctx, c, id)
+		if err != nil {
+			failed = errors.Join(failed, fmt.Errorf("list the operations of mon.%s: %w", id, err))
+		}
+		for _, op := range ops {
+			if op.AgeSeconds >= stuckAfter.Seconds() {
+				return id, op, nil
+			}
+		}
+	}
+	return "", cephadmin.Op{}, failed
 }
 
 // Restarting records that the caller restarts the monitor.
@@ -53,22 +67,22 @@ func (m *StuckMonitor) Restarting(id string, now time.Time) {
 	m.last, m.restarted[id] = now, now
 }
 
-// slow returns a monitor with slow operations that may be restarted, and the age of the oldest operation on any monitor.
-func (m *StuckMonitor) slow(s cephadmin.Status, now time.Time) (id string, age time.Duration) {
+// suspectMonitors returns the IDs of the monitors with slow operations if at least one of them is stuck and all other daemons work.
+func suspectMonitors(s cephadmin.Status) []string {
 	check := s.Health.Checks["SLOW_OPS"]
 	match := slowMonitors.FindStringSubmatch(check.Summary.Message)
-	if match == nil || check.Muted || len(s.Quorum) < minStuckQuorum || now.Sub(m.last) < stuckReportDelay {
-		return "", 0
+	if match == nil || check.Muted || len(s.Quorum) < minStuckQuorum {
+		return nil
 	}
-	names := strings.Split(match[2], ",")
-	if len(names) >= len(s.Quorum) { // the monitors are probably overloaded, and a restart would add to that
-		return "", 0
+	if oldest, _ := strconv.Atoi(match[1]); time.Duration(oldest)*time.Second < stuckAfter { // the expression allows only small numbers
+		return nil
 	}
-	seconds, _ := strconv.Atoi(match[1]) // the expression allows only small numbers
-	for _, name := range names {
-		if id := strings.TrimPrefix(name, "mon."); now.Sub(m.restarted[id]) >= stuckRestartPause {
-			return id, time.Duration(seconds) * time.Second
-		}
+	ids := strings.Split(match[2], ",")
+	if len(ids) >= len(s.Quorum) { // the monitors are probably overloaded, and a restart would add to that
+		return nil
 	}
-	return "", 0
+	for i, name := range ids {
+		ids[i] = strings.TrimPrefix(name, "mon.")
+	}
+	return ids
 }

@@ -1,10 +1,14 @@
 package reconcile
 
 import (
+	"context"
+	"errors"
+	"fmt"
 	"strings"
 	"testing"
 	"time"
 
+	"github.com/holdfast-storage/holdfast/pkg/fault"
 	"github.com/holdfast-storage/holdfast/pkg/internal/cephadmin"
 )
 
@@ -15,26 +19,63 @@ func slowOps(summary, quorum string, muted bool) (s cephadmin.Status) {
 	return s
 }
 
+// opAges has the ages of each monitor's operations, in seconds. A monitor without an entry does not respond.
+type opAges map[string][]float64
+
+// TellMonitor responds with the fields that Ceph 16, 18 and 20 have in common, without the operations' events.
+func (a opAges) TellMonitor(_ context.Context, id string, cmd map[string]any) ([]byte, error) {
+	ages, responds := a[id]
+	if !responds || cmd["prefix"] != "ops" {
+		return nil, fault.New(fault.Unavailable, "timed out")
+	}
+	var ops []string
+	for _, age := range ages {
+		ops = append(ops, fmt.Sprintf(`{"description":"log(1 entries)","initiated_at":"2026-12-29T14:08:33.418186+0000","age":%v}`, age))
+	}
+	return fmt.Appendf(nil, `{"ops":[%s],"num_ops":%d}`, strings.Join(ops, ","), len(ops)), nil
+}
+
+var allStuck = opAges{"a": {290.5}, "b": {290.5}, "c": {290.5}}
+
 func TestAMonitorIsStuckIfAnOperationIsOldAndOtherDaemonsWork(t *testing.T) {
 	for _, c := range []struct {
 		summary, quorum string
-		muted, suspect  bool
+		muted           bool
 		want            string
 	}{
-		{"290 sec, mon.b has slow ops", "a b c", false, true, "b"},
-		{"89 sec, mon.b has slow ops", "a b c", false, true, ""},
-		{"290 sec, mon.b has slow ops", "a b", false, false, ""},
-		{"290 sec, mon.b has slow ops", "a b c", true, false, ""},
-		{"290 sec, osd.1 has slow ops", "a b c", false, false, ""},
-		{"290 sec, daemons [mon.a,mon.b] have slow ops.", "a b c", false, true, "a"},
-		{"290 sec, daemons [mon.a,mon.b,mon.c] have slow ops.", "a b c", false, false, ""},
-		{"290 sec, daemons [mon.a,osd.1] have slow ops.", "a b c", false, false, ""},
-		{"290 sec, daemons [osd.1,mon.b] have slow ops.", "a b c", false, false, ""},
+		{"290 sec, mon.b has slow ops", "a b c", false, "b"},
+		{"89 sec, mon.b has slow ops", "a b c", false, ""},
+		{"290 sec, mon.b has slow ops", "a b", false, ""},
+		{"290 sec, mon.b has slow ops", "a b c", true, ""},
+		{"290 sec, osd.1 has slow ops", "a b c", false, ""},
+		{"290 sec, daemons [mon.a,mon.b] have slow ops.", "a b c", false, "a"},
+		{"290 sec, daemons [mon.a,mon.b,mon.c] have slow ops.", "a b c", false, ""},
+		{"290 sec, daemons [mon.a,osd.1] have slow ops.", "a b c", false, ""},
+		{"290 sec, daemons [osd.1,mon.b] have slow ops.", "a b c", false, ""},
 	} {
 		var m StuckMonitor
-		s := slowOps(c.summary, c.quorum, c.muted)
-		if suspect, got := m.Suspects(s, time.Now()), m.Find(s, time.Now()); got != c.want || suspect != c.suspect {
-			t.Errorf("%+v: got %q, suspect %t", c, got, suspect)
+		if got, _, err := m.Find(t.Context(), allStuck, slowOps(c.summary, c.quorum, c.muted), time.Now()); got != c.want || err != nil {
+			t.Errorf("%+v: got %q, %v", c, got, err)
+		}
+	}
+}
+
+func TestOnlyAMonitorWhoseOwnOperationIsOldIsStuck(t *testing.T) {
+	s := slowOps("290 sec, daemons [mon.a,mon.b] have slow ops.", "a b c", false)
+	for _, c := range []struct {
+		ages    opAges
+		want    string
+		wantErr error
+	}{
+		{opAges{"a": {35}, "b": {0.1, 290.5}}, "b", nil},
+		{opAges{"a": {89.9}, "b": nil}, "", nil}, // the status is outdated
+		{opAges{"b": {290.5}}, "b", nil},
+		{opAges{"b": {35}}, "", fault.Unavailable},
+	} {
+		var m StuckMonitor
+		got, op, err := m.Find(t.Context(), c.ages, s, time.Now())
+		if got != c.want || !errors.Is(err, c.wantErr) || got != "" && op != (cephadmin.Op{Description: "log(1 entries)", AgeSeconds: 290.5}) {
+			t.Errorf("%+v: got %q, %+v, %v", c, got, op, err)
 		}
 	}
 }
@@ -44,8 +85,8 @@ func TestAStuckMonitorIsRestartedAtMostOnceAnHour(t *testing.T) {
 	s, now := slowOps("290 sec, mon.b has slow ops", "a b c", false), time.Now()
 	m.Restarting("b", now)
 	for after, want := range map[time.Duration]string{59 * time.Minute: "", time.Hour: "b"} {
-		if got := m.Find(s, now.Add(after)); got != want {
-			t.Errorf("after %s: got %q, want %q", after, got, want)
+		if got, _, err := m.Find(t.Context(), allStuck, s, now.Add(after)); got != want || err != nil {
+			t.Errorf("after %s: got %q, %v; want %q", after, got, err, want)
 		}
 	}
 }
@@ -55,8 +96,8 @@ func TestTwoStuckMonitorsAreRestartedInTurn(t *testing.T) {
 	s, now := slowOps("306 sec, daemons [mon.a,mon.b] have slow ops.", "a b c", false), time.Now()
 	m.Restarting("a", now)
 	for after, want := range map[time.Duration]string{59 * time.Second: "", time.Minute: "b"} {
-		if got := m.Find(s, now.Add(after)); got != want {
-			t.Errorf("after %s: got %q, want %q", after, got, want)
+		if got, _, err := m.Find(t.Context(), allStuck, s, now.Add(after)); got != want || err != nil {
+			t.Errorf("after %s: got %q, %v; want %q", after, got, err, want)
 		}
 	}
 }

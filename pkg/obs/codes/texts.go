@@ -203,8 +203,10 @@ func storageTexts() map[Code]Text {
 			Impact:   "Volumes seem to hang.",
 			Diagnose: "`ceph health detail` names the daemons. `iostat -x` and `top` show whether a disk or the CPU is overloaded.",
 			Fix: "Reduce the load on the disk or the CPU. After an overload, the warning clears automatically. If the same OSD is always slow, " +
-				"its disk is failing. If only one monitor is named and the age keeps growing, restart that monitor: delete its pod, or run " +
-				"`holdfast down` and `holdfast up` on its machine. Without Kubernetes, this is automatic if three or more machines have monitors.",
+				"its disk is failing. If only monitors are named and the age keeps growing, restart them one at a time: delete the pod, or run " +
+				"`holdfast down` and `holdfast up` on the machine. Without Kubernetes, a cluster with three or more monitors does this " +
+				"automatically after 90 s, unless all monitors are named, something else is down or degraded, a maintenance or upgrade is " +
+				"pending, or the monitor was restarted in the last hour.",
 			Verify: "`holdfast status` shows no HF-OPS-SLOW.",
 		},
 		PoolNearFull: {

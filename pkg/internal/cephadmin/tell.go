@@ -27,3 +27,18 @@ func MonSessions(ctx context.Context, c Teller, id string) ([]Session, error) {
 	out, err := c.TellMonitor(ctx, id, command("sessions", nil))
 	return decode[[]Session]("sessions", out, err)
 }
+
+// Op is a request that a monitor has not finished.
+type Op struct {
+	Description string  `json:"description"`
+	AgeSeconds  float64 `json:"age"`
+}
+
+// MonOps returns the unfinished requests of one monitor.
+func MonOps(ctx context.Context, c Teller, id string) ([]Op, error) {
+	out, err := c.TellMonitor(ctx, id, command("ops", nil))
+	response, err := decode[struct {
+		Ops []Op `json:"ops"`
+	}]("ops", out, err)
+	return response.Ops, err
+}
