@@ -80,3 +80,8 @@ func (c Cluster) Mon(_ context.Context, cmd map[string]any, _ []byte) ([]byte, e
 func (c Cluster) Mgr(ctx context.Context, cmd map[string]any, input []byte) ([]byte, error) {
 	return c.Mon(ctx, cmd, input)
 }
+
+// TellMonitor replays a command to one monitor.
+func (c Cluster) TellMonitor(ctx context.Context, _ string, cmd map[string]any) ([]byte, error) {
+	return c.Mon(ctx, cmd, nil)
+}

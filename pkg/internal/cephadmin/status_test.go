@@ -2,6 +2,7 @@ package cephadmin_test
 
 import (
 	"slices"
+	"strings"
 	"testing"
 
 	"github.com/holdfast-storage/holdfast/pkg/ceph/answertest"
@@ -78,6 +79,17 @@ func TestQuorumOfEachRelease(t *testing.T) {
 		if err != nil || !slices.Equal(q.Members, []string{"a"}) || len(q.Map.Monitors) != 1 ||
 			q.Map.Monitors[0].ID != "a" || q.Map.Monitors[0].Addresses.IP() != "127.0.0.1" {
 			t.Errorf("%+v, %v", q, err)
+		}
+	})
+}
+
+func TestMonitorOperationsOfEachRelease(t *testing.T) {
+	answertest.Each(t, "", func(t *testing.T, c answertest.Cluster) {
+		ops, err := cephadmin.MonOps(t.Context(), c, "a")
+		if err != nil || !slices.ContainsFunc(ops, func(op cephadmin.Op) bool {
+			return strings.HasPrefix(op.Description, "log(") && op.AgeSeconds > 0 && op.AgeSeconds < 10
+		}) {
+			t.Errorf("%+v, %v", ops, err)
 		}
 	})
 }

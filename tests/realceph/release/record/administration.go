@@ -27,3 +27,11 @@ func (c *cluster) administration() {
 		c.keep(file(request, "stale"), c.answer(request))
 	}
 }
+
+// operations records a monitor's unfinished requests. Each query writes to the audit log, and the monitor delays that write.
+func (c *cluster) operations() {
+	c.run("holdfast up --osds 1 --no-csi")
+	c.run("ceph tell mon.a config set paxos_propose_interval 3")
+	c.run("ceph tell mon.a config set paxos_min_wait 3")
+	c.keep(file("ops", ""), c.until("tell mon.a ops", `"description":\s*"log\(`))
+}

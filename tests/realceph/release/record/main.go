@@ -3,8 +3,8 @@
 //
 //	make build && go run ./tests/realceph/release/record 18
 //
-// It needs root. The recording has two parts, "states" and "administration". Each part creates a cluster in a new directory and removes it
-// at the end. To record only one part and leave the other responses unchanged, pass the part's name after the release.
+// It needs root. The recording has three parts: "states", "administration" and "operations". Each part creates a cluster in a new
+// directory and removes it at the end. To record only one part and leave the other responses unchanged, pass its name after the release.
 package main
 
 import (
@@ -44,13 +44,15 @@ func run(args []string) error {
 	case len(args) == 2 && parts[args[1]] != nil:
 		return enter(ctx, args[0], args[1])
 	case len(args) == 1:
-		return errors.Join(enter(ctx, args[0], "states"), enter(ctx, args[0], "administration"))
+		return errors.Join(enter(ctx, args[0], "states"), enter(ctx, args[0], "administration"), enter(ctx, args[0], "operations"))
 	default:
-		return errors.New("usage, in the repository's root: go run ./tests/realceph/release/record RELEASE [states|administration]")
+		return errors.New("usage, in the repository's root: go run ./tests/realceph/release/record RELEASE [states|administration|operations]")
 	}
 }
 
-var parts = map[string]func(*cluster){"states": (*cluster).tell, "administration": (*cluster).administration}
+var parts = map[string]func(*cluster){
+	"states": (*cluster).tell, "administration": (*cluster).administration, "operations": (*cluster).operations,
+}
 
 // enter re-runs this program in the root directory where the release is installed, with its own host name.
 func enter(ctx context.Context, release, part string) error {
