@@ -15,48 +15,48 @@ import (
 )
 
 // restartStuckMonitor restarts a monitor that would otherwise report a slow operation forever. While it cannot, the status shows
-// HF-OPS-SLOW, and the log has the reason.
+// HF-OPS-SLOW.
 func (p *pass) restartStuckMonitor(ctx context.Context) error {
 	l := &p.member.leader
-	id, op, err := p.findStuckMonitor(ctx)
-	var monitor fleet.Daemon
-	var reason string
-	switch {
-	case err != nil:
-		reason = err.Error()
-	case id != "":
-		monitor, reason = p.whyMonitorStays(ctx, id)
+	if seen, _, _ := p.watch.snapshot(); !reconcile.HasSlowOps(seen.Status) || p.watch.pollOnce(ctx, observeTimeout) != nil {
+		l.stuckReason = ""
+		return nil //nolint:nilerr // the status reports a failed poll
 	}
-	if reason != "" && reason != l.stuckReason && ctx.Err() == nil {
-		p.tools.Log.Warn("a monitor has a stuck operation, but cannot be restarted now", "why", reason)
+	monitors, ok := p.ceph.(cephadmin.Teller)
+	if !ok {
+		return fault.New(fault.Unsupported, "this connection to Ceph cannot query a single monitor")
 	}
-	if l.stuckReason = reason; reason != "" || id == "" {
+	seen, _, _ := p.watch.snapshot()
+	id, op, err := l.stuck.Find(ctx, monitors, seen.Status, time.Now())
+	if err != nil && l.isNewStuckReason(err.Error()) {
+		p.tools.Log.Warn("cannot check whether a monitor has a stuck operation", obs.KeyError, err)
+	}
+	if id == "" {
+		return nil
+	}
+	monitor, reason := p.whyMonitorStays(ctx, id, seen)
+	if reason != "" {
+		if l.isNewStuckReason(id + reason) {
+			p.tools.Log.Warn("cannot restart the monitor with a stuck operation now", obs.KeyDaemon, "mon."+id, "why", reason)
+		}
 		return nil
 	}
 	p.tools.Log.Warn("restarting a monitor with a stuck operation", obs.KeyDaemon, monitor.Name, obs.KeyNode, monitor.Host,
 		"operation", op.Description, "seconds", int(op.AgeSeconds))
-	l.stuck.Restarting(id, time.Now())
-	return p.restartOn(ctx, []fleet.Daemon{monitor})
+	err = p.restartOn(ctx, []fleet.Daemon{monitor})
+	l.stuck.Restarted(id, time.Now())
+	return err
 }
 
-func (p *pass) findStuckMonitor(ctx context.Context) (string, cephadmin.Op, error) {
-	monitors, ok := p.ceph.(cephadmin.Teller)
-	if !ok {
-		return "", cephadmin.Op{}, fault.New(fault.Unsupported, "this connection to Ceph cannot query a single monitor")
-	}
-	ctx, cancel := context.WithTimeout(ctx, 2*observeTimeout)
-	defer cancel()
-	seen, _, _ := p.watch.snapshot()
-	return p.member.leader.stuck.Find(ctx, monitors, seen.Status, time.Now())
+// isNewStuckReason records why a pass has not restarted a monitor, and reports whether the reason has changed.
+func (l *leaderState) isNewStuckReason(reason string) (changed bool) {
+	changed, l.stuckReason = reason != l.stuckReason, reason
+	return changed
 }
 
 // whyMonitorStays returns why a monitor must not restart now, or else the monitor. Ceph cannot know that another monitor is about to
 // stop for a maintenance, an upgrade or `down`, so it also queries the machines.
-func (p *pass) whyMonitorStays(ctx context.Context, id string) (monitor fleet.Daemon, reason string) {
-	if err := p.watch.pollOnce(ctx, observeTimeout); err != nil {
-		return monitor, err.Error()
-	}
-	seen, _, _ := p.watch.snapshot()
+func (p *pass) whyMonitorStays(ctx context.Context, id string, seen observation) (monitor fleet.Daemon, reason string) {
 	ctx, cancel := context.WithTimeout(ctx, 2*observeTimeout)
 	defer cancel()
 	if need := reconcile.WhyNeeded(ctx, p.ceph, nil, []string{id}); need.Reason != "" {

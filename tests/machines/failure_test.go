@@ -8,7 +8,6 @@ import (
 	"strconv"
 	"strings"
 	"testing"
-	"time"
 
 	"github.com/holdfast-storage/holdfast/pkg/rpc/localapi"
 )
@@ -112,12 +111,9 @@ func TestAMonitorWithAStuckOperationIsRestarted(t *testing.T) {
 	if now[0] == before[0] {
 		t.Error("mon.a was not restarted")
 	}
-	if age := oldestSlowOp(t, monitorLog(m1, "a")); age < 90*time.Second {
-		t.Errorf("mon.a was restarted, although its oldest slow operation was at most %s old", age)
-	}
-	for i, id := range []string{"b", "c"} { // Ceph may have lost a request of its own while these monitors joined
-		if age := oldestSlowOp(t, monitorLog(l.m(i+2), id)); now[i+1] != before[i+1] && age < 90*time.Second {
-			t.Errorf("mon.%s was restarted, although its oldest slow operation was at most %s old", id, age)
+	for i, id := range []string{"a", "b", "c"} { // Ceph may have lost a request of its own while mon.b or mon.c joined
+		if now[i] != before[i] {
+			checkRestartWasDue(l, l.m(i+1), "mon."+id)
 		}
 	}
 	l.continues("RBD", block, rbdPause)
@@ -125,30 +121,27 @@ func TestAMonitorWithAStuckOperationIsRestarted(t *testing.T) {
 	m3.verify("/mnt/data", block)
 }
 
-func monitorLog(m *machine, id string) string {
-	m.lab.t.Helper()
-	log, err := os.ReadFile(filepath.Join(m.dir, "log", "mon."+id+".log"))
-	m.lab.must(err)
-	return string(log)
-}
-
-var slowOpLine = regexp.MustCompile(`(?m)^(\S+) .* slow ops, oldest is (.*)$`)
-
-// oldestSlowOp returns an upper limit for the age that a slow operation has reached, according to a monitor's log. The monitor logs the
-// operation with each report to the manager, from an age of 30 s on. Up to one interval passes before the first line and after the last.
-func oldestSlowOp(t *testing.T, log string) (oldest time.Duration) {
-	t.Helper()
-	const complaintTime, reportInterval = 30 * time.Second, 5 * time.Second
-	since := map[string]time.Time{}
-	for _, line := range slowOpLine.FindAllStringSubmatch(log, -1) {
-		at, err := time.Parse("2006-01-02T15:04:05.000-0700", line[1])
-		if err != nil {
-			t.Fatal(err)
-		}
-		if op := line[2]; since[op].IsZero() {
-			since[op] = at
-		}
-		oldest = max(oldest, complaintTime+at.Sub(since[line[2]])+2*reportInterval)
+// checkRestartWasDue checks that the leader has restarted a monitor because of an operation that was 90 s old, and that the monitor's own
+// log reports that operation as slow.
+func checkRestartWasDue(l *lab, host *machine, monitor string) {
+	l.t.Helper()
+	logOf := func(m *machine, name string) string {
+		log, err := os.ReadFile(filepath.Join(m.dir, "log", name+".log"))
+		l.must(err)
+		return string(log)
 	}
-	return oldest
+	restart := regexp.MustCompile(`daemon=` + regexp.QuoteMeta(monitor) + ` .*operation="(.*)" seconds=(\d+)`)
+	var restarts [][]string
+	for _, m := range l.all() {
+		restarts = append(restarts, restart.FindAllStringSubmatch(logOf(m, "holdfastd"), -1)...)
+	}
+	if len(restarts) != 1 {
+		l.t.Errorf("%s was restarted, and the leader has logged %q; want one restart", monitor, restarts)
+		return
+	}
+	seconds, err := strconv.Atoi(restarts[0][2])
+	l.must(err)
+	if op := restarts[0][1]; seconds < 90 || !strings.Contains(logOf(host, monitor), "slow ops, oldest is "+op) {
+		l.t.Errorf("%s was restarted for %s, which was %d s old; want 90 s, and the operation in the monitor's log", monitor, op, seconds)
+	}
 }

@@ -85,7 +85,7 @@ type Need struct {
 	Refused bool
 }
 
-// WhyNeeded queries Ceph whether the OSDs and monitors may stop.
+// WhyNeeded checks with Ceph whether the OSDs and monitors may stop.
 func WhyNeeded(ctx context.Context, c cephadmin.Conn, osds, monitors []string) Need {
 	if len(osds) > 0 {
 		if consent, err := cephadmin.OSDsOKToStop(ctx, c, osds); !consent.Given {

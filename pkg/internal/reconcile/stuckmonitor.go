@@ -19,8 +19,11 @@ const (
 	stuckRestartPause = time.Hour
 	// stuckRestartGap is the minimum time between the restarts of different monitors, in which the quorum settles.
 	stuckRestartGap = time.Minute
+	// opsTimeout limits the query of one monitor, so that a monitor that hangs does not hide the others.
+	opsTimeout = 3 * time.Second
 	// minStuckQuorum is the smallest quorum that can spare a monitor.
 	minStuckQuorum = 3
+	slowOpsCheck   = "SLOW_OPS"
 )
 
 // slowMonitors matches the summary of SLOW_OPS if it names only monitors. Ceph reports this only as text.
@@ -34,9 +37,15 @@ type StuckMonitor struct {
 	restarted map[string]time.Time // by monitor ID
 }
 
+// HasSlowOps reports whether Ceph warns about slow operations. Without that warning, Find finds nothing.
+func HasSlowOps(s cephadmin.Status) bool {
+	_, warns := s.Health.Checks[slowOpsCheck]
+	return warns
+}
+
 // Find returns the ID of the monitor to restart and its stuck operation, or "". The caller checks that the cluster tolerates a restart.
-// Find queries each monitor that the status names, because the status may be outdated and has only the age of the oldest operation of all.
-// It returns an error if it found no stuck monitor and could not query one.
+// Find queries each monitor that the status names, because the status lags behind and has only the age of the oldest operation of all.
+// It returns an error if it found no stuck monitor and a query failed.
 func (m *StuckMonitor) Find(ctx context.Context, c cephadmin.Teller, s cephadmin.Status, now time.Time) (string, cephadmin.Op, error) {
 	if now.Sub(m.last) < stuckRestartGap {
 		return "", cephadmin.Op{}, nil
@@ -46,7 +55,9 @@ func (m *StuckMonitor) Find(ctx context.Context, c cephadmin.Teller, s cephadmin
 		if now.Sub(m.restarted[id]) < stuckRestartPause {
 			continue
 		}
-		ops, err := cephadmin.MonOps(ctx, c, id)
+		bounded, cancel := context.WithTimeout(ctx, opsTimeout)
+		ops, err := cephadmin.MonOps(bounded, c, id)
+		cancel()
 		if err != nil {
 			failed = errors.Join(failed, fmt.Errorf("list the operations of mon.%s: %w", id, err))
 		}
@@ -59,17 +70,17 @@ func (m *StuckMonitor) Find(ctx context.Context, c cephadmin.Teller, s cephadmin
 	return "", cephadmin.Op{}, failed
 }
 
-// Restarting records that the caller restarts the monitor.
-func (m *StuckMonitor) Restarting(id string, now time.Time) {
+// Restarted records that the caller has restarted the monitor, or has tried to.
+func (m *StuckMonitor) Restarted(id string, now time.Time) {
 	if m.restarted == nil {
 		m.restarted = map[string]time.Time{}
 	}
 	m.last, m.restarted[id] = now, now
 }
 
-// suspectMonitors returns the IDs of the monitors with slow operations if at least one of them is stuck and all other daemons work.
+// suspectMonitors returns the IDs of the monitors with slow operations if one is stuck and no other daemon has slow operations.
 func suspectMonitors(s cephadmin.Status) []string {
-	check := s.Health.Checks["SLOW_OPS"]
+	check := s.Health.Checks[slowOpsCheck]
 	match := slowMonitors.FindStringSubmatch(check.Summary.Message)
 	if match == nil || check.Muted || len(s.Quorum) < minStuckQuorum {
 		return nil

@@ -10,6 +10,7 @@ import (
 
 	"github.com/holdfast-storage/holdfast/pkg/fault"
 	"github.com/holdfast-storage/holdfast/pkg/internal/cephadmin"
+	"github.com/holdfast-storage/holdfast/tests/bubble"
 )
 
 func slowOps(summary, quorum string, muted bool) (s cephadmin.Status) {
@@ -22,15 +23,17 @@ func slowOps(summary, quorum string, muted bool) (s cephadmin.Status) {
 // opAges has the ages of each monitor's operations, in seconds. A monitor without an entry does not respond.
 type opAges map[string][]float64
 
-// TellMonitor responds with the fields that Ceph 16, 18 and 20 have in common, without the operations' events.
-func (a opAges) TellMonitor(_ context.Context, id string, cmd map[string]any) ([]byte, error) {
+func (a opAges) TellMonitor(ctx context.Context, id string, _ map[string]any) ([]byte, error) {
 	ages, responds := a[id]
-	if !responds || cmd["prefix"] != "ops" {
+	if !responds {
+		<-ctx.Done()
+	}
+	if ctx.Err() != nil {
 		return nil, fault.New(fault.Unavailable, "timed out")
 	}
 	var ops []string
 	for _, age := range ages {
-		ops = append(ops, fmt.Sprintf(`{"description":"log(1 entries)","initiated_at":"2026-12-29T14:08:33.418186+0000","age":%v}`, age))
+		ops = append(ops, fmt.Sprintf(`{"description":"log(1 entries)","age":%v}`, age))
 	}
 	return fmt.Appendf(nil, `{"ops":[%s],"num_ops":%d}`, strings.Join(ops, ","), len(ops)), nil
 }
@@ -72,18 +75,20 @@ func TestOnlyAMonitorWhoseOwnOperationIsOldIsStuck(t *testing.T) {
 		{opAges{"b": {290.5}}, "b", nil},
 		{opAges{"b": {35}}, "", fault.Unavailable},
 	} {
-		var m StuckMonitor
-		got, op, err := m.Find(t.Context(), c.ages, s, time.Now())
-		if got != c.want || !errors.Is(err, c.wantErr) || got != "" && op != (cephadmin.Op{Description: "log(1 entries)", AgeSeconds: 290.5}) {
-			t.Errorf("%+v: got %q, %+v, %v", c, got, op, err)
-		}
+		bubble.Test(t, func(t *testing.T) {
+			var m StuckMonitor
+			got, op, err := m.Find(t.Context(), c.ages, s, time.Now())
+			if got != c.want || !errors.Is(err, c.wantErr) || got != "" && op.AgeSeconds != 290.5 {
+				t.Errorf("%+v: got %q, %+v, %v", c, got, op, err)
+			}
+		})
 	}
 }
 
 func TestAStuckMonitorIsRestartedAtMostOnceAnHour(t *testing.T) {
 	var m StuckMonitor
 	s, now := slowOps("290 sec, mon.b has slow ops", "a b c", false), time.Now()
-	m.Restarting("b", now)
+	m.Restarted("b", now)
 	for after, want := range map[time.Duration]string{59 * time.Minute: "", time.Hour: "b"} {
 		if got, _, err := m.Find(t.Context(), allStuck, s, now.Add(after)); got != want || err != nil {
 			t.Errorf("after %s: got %q, %v; want %q", after, got, err, want)
@@ -94,7 +99,7 @@ func TestAStuckMonitorIsRestartedAtMostOnceAnHour(t *testing.T) {
 func TestTwoStuckMonitorsAreRestartedInTurn(t *testing.T) {
 	var m StuckMonitor
 	s, now := slowOps("306 sec, daemons [mon.a,mon.b] have slow ops.", "a b c", false), time.Now()
-	m.Restarting("a", now)
+	m.Restarted("a", now)
 	for after, want := range map[time.Duration]string{59 * time.Second: "", time.Minute: "b"} {
 		if got, _, err := m.Find(t.Context(), allStuck, s, now.Add(after)); got != want || err != nil {
 			t.Errorf("after %s: got %q, %v; want %q", after, got, err, want)

@@ -204,9 +204,8 @@ func storageTexts() map[Code]Text {
 			Diagnose: "`ceph health detail` names the daemons. `iostat -x` and `top` show whether a disk or the CPU is overloaded.",
 			Fix: "Reduce the load on the disk or the CPU. After an overload, the warning clears automatically. If the same OSD is always slow, " +
 				"its disk is failing. If only monitors are named and the age keeps growing, restart them one at a time: delete the pod, or run " +
-				"`holdfast down` and `holdfast up` on the machine. Without Kubernetes, a cluster with three or more monitors does this " +
-				"automatically after 90 s, unless all monitors are named, something else is down or degraded, a maintenance or upgrade is " +
-				"pending, or the monitor was restarted in the last hour.",
+				"`holdfast down` and `holdfast up` on the machine. Without Kubernetes, and with monitors on three machines, Holdfast does " +
+				"this automatically if the cluster is otherwise healthy; docs/machines.md has the conditions.",
 			Verify: "`holdfast status` shows no HF-OPS-SLOW.",
 		},
 		PoolNearFull: {
