@@ -91,6 +91,8 @@ type PG struct {
 	Acting []int         `json:"acting"`
 	Sum    struct {
 		Degraded int64 `json:"num_objects_degraded"`
+		Reads    int64 `json:"num_read"`
+		Writes   int64 `json:"num_write"`
 	} `json:"stat_sum"`
 }
 
