@@ -18,7 +18,7 @@ func (c *Cluster) obstacles(ctx context.Context) string {
 	return string(out)
 }
 
-// Dump saves diagnostics after the failure of a test: all objects, all events, and the logs of the nodes and of Holdfast's pods. They are
+// Dump saves diagnostics after the failure of a test: all objects, all events, and the logs of the nodes and of the pods. They are
 // outside of the cluster's directory, so that the next test does not remove them. Dump is best effort and reports no errors.
 func (c *Cluster) Dump(ctx context.Context, test string) {
 	c.Log.Info("the state of the CephCluster", "status", c.obstacles(ctx))
@@ -47,6 +47,13 @@ func (c *Cluster) Dump(ctx context.Context, test string) {
 		// Without --ignore-errors, kubectl stops at the first container that has not started, or has not restarted.
 		logs := []string{"--namespace", SystemNamespace, "logs", pod, "--all-containers", "--prefix", "--ignore-errors"}
 		save(name+".log", append(logs, "--tail=-1")...)
+		save(name+".previous.log", append(logs, "--previous")...)
+	}
+	// The tests' own pods show what an application saw.
+	for _, pod := range strings.Fields(save("default.names.txt", "--namespace=default", "get", "pods", "--output", "name")) {
+		name := "default." + filepath.Base(pod)
+		logs := []string{"--namespace=default", "logs", pod, "--all-containers", "--ignore-errors", "--timestamps", "--tail=100"}
+		save(name+".log", logs...)
 		save(name+".previous.log", append(logs, "--previous")...)
 	}
 	kept := filepath.Join(filepath.Dir(c.Dir), "failed-"+strings.ReplaceAll(test, "/", "-"))

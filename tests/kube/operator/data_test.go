@@ -131,15 +131,18 @@ func (b bed) writerRestarts(t *testing.T) map[string]int {
 	return restarts
 }
 
-// said returns the last number that a writer logged, and the file that it wrote the number to. The file name is "" if the log cannot be
-// read.
-func (b bed) said(ctx context.Context, pod string, more ...string) (file string, number int) {
+// lastSynced returns the last number that a writer logged, and the file that it wrote the number to. The file name is "" if the log is
+// empty or cannot be read. If the log ends with anything else, the writer has failed, and the error has that line.
+func (b bed) lastSynced(ctx context.Context, pod string, more ...string) (file string, number int, failure error) {
 	out, err := b.Kubectl(ctx, append([]string{"logs", pod, "--tail=1"}, more...)...)
-	if err != nil {
-		return "", 0
+	line := strings.TrimSpace(string(out))
+	if err != nil || line == "" {
+		return "", 0, nil //nolint:nilerr // the pod's node may be down
 	}
-	_, _ = fmt.Sscan(string(out), &file, &number)
-	return file, number
+	if _, err := fmt.Sscan(line, &file, &number); err != nil {
+		return "", 0, fmt.Errorf("%s has failed: %s", pod, line)
+	}
+	return file, number, nil
 }
 
 // writesGoOn waits until the writers of some nodes have synced new numbers.
@@ -149,7 +152,10 @@ func (b bed) writesGoOn(t *testing.T, nodes ...string) {
 	for _, node := range nodes {
 		eventually(t, "a new number of the writer on "+node, func() (bool, string) {
 			pods, _ := b.writersByNode(t)
-			file, number := b.said(t.Context(), pods[node])
+			file, number, failure := b.lastSynced(t.Context(), pods[node])
+			if failure != nil {
+				return false, failure.Error()
+			}
 			now := fmt.Sprint(file, " ", number)
 			if before[node] == "" && number > 0 {
 				before[node] = now
@@ -165,10 +171,12 @@ func (b bed) synced(t *testing.T) map[string]int {
 	all := map[string]int{}
 	pods, restarts := b.writersByNode(t)
 	for node, pod := range pods {
-		file, number := b.said(t.Context(), pod)
+		file, number, failure := b.lastSynced(t.Context(), pod)
+		must(t, failure)
 		all[file] = number
 		if restarts[node] > 0 {
-			file, number = b.said(t.Context(), pod, "--previous")
+			file, number, failure = b.lastSynced(t.Context(), pod, "--previous")
+			must(t, failure)
 			all[file] = number
 		}
 	}
