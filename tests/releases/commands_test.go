@@ -5,6 +5,8 @@ import (
 	"log/slog"
 	"os"
 	"path/filepath"
+	"slices"
+	"strings"
 	"testing"
 
 	"github.com/holdfast-storage/holdfast/pkg/ceph/native"
@@ -38,6 +40,7 @@ func TestUpSendsTheRecordedCommands(t *testing.T) {
 		t.Fatal(err)
 	}
 	c := newCluster(t)
+	bin := filepath.Dir(realceph.Binary(t, "holdfastd")) // the child starts in the root directory, and cannot find the checkout
 	for _, run := range []struct {
 		name string
 		on   release.Machine
@@ -47,7 +50,8 @@ func TestUpSendsTheRecordedCommands(t *testing.T) {
 			t.Fatal(err)
 		}
 		c.last = &run.on
-		if out, err := run.on.Run(t.Context(), "env", envDir+"="+c.dir, envGolden+"="+golden, self, "-test.run=^"+t.Name()+"$"); err != nil {
+		child := []string{"env", "HOLDFAST_BIN=" + bin, envDir + "=" + c.dir, envGolden + "=" + golden, self, "-test.run=^" + t.Name() + "$"}
+		if out, err := run.on.Run(t.Context(), child...); err != nil {
 			t.Errorf("%s: %v\n%s", run.name, err, out)
 		}
 		c.holdfast(run.on, "down")
@@ -83,5 +87,8 @@ func recordUp(t *testing.T, dir string) []string {
 	if err != nil {
 		t.Fatal(err)
 	}
-	return recorder.Take()
+	// The observer records the OSDs' random UUIDs, at whichever step it first sees them.
+	return slices.DeleteFunc(recorder.Take(), func(line string) bool {
+		return strings.HasPrefix(line, "config-key set: key=holdfast/osds-placed ")
+	})
 }
