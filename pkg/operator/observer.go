@@ -97,9 +97,11 @@ func (s *observationSource) next(ctx context.Context, dialer ceph.Dialer, to cep
 	if err != nil {
 		return observation{Err: fmt.Errorf("the monitors do not respond: %w", err)}
 	}
-	if pgs, err := s.laggy.Run(limited, c, seen.Snapshot); err != nil {
+	pgs, err := s.laggy.Run(limited, c, seen.Snapshot)
+	if err != nil {
 		s.log.Warn("could not repeer laggy PGs; will retry", "error", err)
-	} else if len(pgs) > 0 {
+	}
+	if len(pgs) > 0 {
 		s.log.Info("repeered laggy PGs", "pgs", pgs)
 	}
 	seen.Probe = s.testWrites(ctx, c, seen.Snapshot)

@@ -15,8 +15,9 @@ import (
 	"github.com/holdfast-storage/holdfast/tests/long"
 )
 
-// TestALaggyPGWithReplicasPeersAgain freezes a replica that Ceph may not mark as down, so that the primary's read lease expires. A primary
-// that stops renewing its lease looks the same from outside, but cannot be produced on purpose.
+// TestALaggyPGWithReplicasPeersAgain freezes a replica that Ceph may not mark as down, so that the primary's read lease expires. The test
+// shows that the PG starts a new interval without harm. The fault that this cures, a primary that stops renewing its lease, looks the same
+// from outside, but cannot be produced on purpose.
 func TestALaggyPGWithReplicasPeersAgain(t *testing.T) {
 	long.Only(t)
 	c := newCluster(t)
@@ -30,6 +31,20 @@ func TestALaggyPGWithReplicasPeersAgain(t *testing.T) {
 	if err := json.Unmarshal([]byte(placement), &pg); err != nil || len(pg.Acting) < 2 {
 		t.Fatalf("want a PG with replicas, got %s: %v", placement, err)
 	}
+	interval := func() int {
+		var query struct {
+			Info struct {
+				History struct {
+					Since int `json:"same_interval_since"`
+				} `json:"history"`
+			} `json:"info"`
+		}
+		if err := json.Unmarshal([]byte(c.tool(t, "", "ceph", "pg", pg.ID, "query", "--format=json")), &query); err != nil {
+			t.Fatal(err)
+		}
+		return query.Info.History.Since
+	}
+	before := interval()
 	c.tool(t, "", "ceph", "osd", "set", "nodown")
 	replica := daemonNamed(c.status(), "osd."+strconv.Itoa(pg.Acting[1])).PID
 	if err := unix.Kill(replica, unix.SIGSTOP); err != nil {
@@ -44,6 +59,7 @@ func TestALaggyPGWithReplicasPeersAgain(t *testing.T) {
 		log, _ := os.ReadFile(filepath.Join(c.dir, "log", "holdfastd.log"))
 		return repeered.Match(log)
 	})
+	c.await("the PG has a new interval", func(*localapi.Status) bool { return interval() > before })
 
 	_ = unix.Kill(replica, unix.SIGCONT)
 	c.tool(t, "", "ceph", "osd", "unset", "nodown")

@@ -2,11 +2,15 @@ package cluster
 
 import (
 	"context"
+	"errors"
 	"fmt"
 	"slices"
+	"strings"
 	"testing"
 	"time"
 
+	"github.com/holdfast-storage/holdfast/pkg/crush"
+	"github.com/holdfast-storage/holdfast/pkg/fault"
 	"github.com/holdfast-storage/holdfast/pkg/internal/cephadmin"
 )
 
@@ -15,6 +19,17 @@ type withManager struct{ *monitors }
 
 func (m withManager) Mgr(ctx context.Context, cmd map[string]any, input []byte) ([]byte, error) {
 	return m.Mon(ctx, cmd, input)
+}
+
+var twoUp = []cephadmin.OSD{{ID: 0, Up: 1}, {ID: 1, Up: 1}}
+
+// laggySnapshot returns a cluster with laggy PGs. Pools 2 and 3 are replicated, and pool 4 is erasure-coded.
+func laggySnapshot(osds ...cephadmin.OSD) Snapshot {
+	s := Snapshot{At: time.Now()}
+	s.Status.MgrMap.Available, s.OSDMap.OSDs = true, osds
+	s.Status.PGMap.ByState = []cephadmin.PGCount{{State: "active+clean+laggy", Count: 1}}
+	s.OSDMap.Pools = []cephadmin.Pool{{ID: 2, Type: crush.Replicated}, {ID: 3, Type: crush.Replicated}, {ID: 4, Type: crush.Erasure}}
+	return s
 }
 
 func TestALaggyPGOnASingleOSDPeersAgainWithinSeconds(t *testing.T) {
@@ -26,9 +41,7 @@ func TestALaggyPGOnASingleOSDPeersAgainWithinSeconds(t *testing.T) {
 	} {
 		c := withManager{newMonitors(map[string]string{"pg ls": pgs})}
 		var repair LaggyRepair
-		var s Snapshot
-		s.Status.MgrMap.Available, s.OSDMap.OSDs = true, osds
-		s.Status.PGMap.ByState = []cephadmin.PGCount{{State: "active+clean+laggy", Count: 2}}
+		s := laggySnapshot(osds...)
 		start := time.Now()
 		for _, step := range []struct {
 			after time.Duration
@@ -58,9 +71,7 @@ func TestALaggyPGWithReplicasPeersAgainOnlyIfItServesNothing(t *testing.T) {
 		"laggy twice":                  {[]int{7, 7, notLaggy, 7, 7}, nil},
 	} {
 		var repair LaggyRepair
-		s := Snapshot{At: time.Now()}
-		s.Status.MgrMap.Available, s.OSDMap.OSDs = true, []cephadmin.OSD{{ID: 0, Up: 1}, {ID: 1, Up: 1}}
-		s.Status.PGMap.ByState = []cephadmin.PGCount{{State: "active+clean+laggy", Count: 1}}
+		s := laggySnapshot(twoUp...)
 		if ids, err := repair.Run(t.Context(), nil, s); err != nil || len(ids) > 0 {
 			t.Fatalf("%s: the first snapshot: %q, %v", name, ids, err)
 		}
@@ -79,5 +90,63 @@ func TestALaggyPGWithReplicasPeersAgainOnlyIfItServesNothing(t *testing.T) {
 				t.Errorf("%s, check %d: sent %q, want %q: %v", name, check, conn.sent, want, err)
 			}
 		}
+	}
+}
+
+// laggyPGs lists PGs that serve nothing, and accepts the repeer of all but one. It accepts concurrent commands.
+type laggyPGs struct {
+	cephadmin.Conn
+
+	ids     []string
+	refused string
+}
+
+func (l *laggyPGs) Mgr(context.Context, map[string]any, []byte) ([]byte, error) {
+	var pgs []string
+	for _, id := range l.ids {
+		pgs = append(pgs, fmt.Sprintf(`{"pgid": %q, "state": "active+clean+laggy", "acting": [0, 1]}`, id))
+	}
+	return []byte(`{"pg_stats": [` + strings.Join(pgs, ",") + `]}`), nil
+}
+
+func (l *laggyPGs) Mon(_ context.Context, cmd map[string]any, _ []byte) ([]byte, error) {
+	if cmd["prefix"] != "pg repeer" || cmd["pgid"] == l.refused {
+		return nil, fault.Busy
+	}
+	return nil, nil
+}
+
+func TestLaggyPGsThatMustNotPeerAgain(t *testing.T) {
+	for name, c := range map[string]struct {
+		pg   string
+		osds []cephadmin.OSD
+	}{
+		"erasure-coded":           {"4.0", twoUp},
+		"an unknown pool":         {"5.0", twoUp},
+		"the replica is now down": {"3.0", []cephadmin.OSD{{ID: 0, Up: 1}, {ID: 1}}},
+	} {
+		var repair LaggyRepair
+		for s, check := laggySnapshot(c.osds...), 0; check < 10; check++ {
+			s.At = s.At.Add(laggyPause)
+			if ids, err := repair.Run(t.Context(), &laggyPGs{ids: []string{c.pg}}, s); len(ids) > 0 || err != nil {
+				t.Errorf("%s: repeered %q, %v", name, ids, err)
+			}
+		}
+	}
+}
+
+func TestManyLaggyPGsPeerAgainInBatchesDespiteAFailure(t *testing.T) {
+	c := &laggyPGs{refused: "3.1"}
+	for seed := range repeerBatch + 8 {
+		c.ids = append(c.ids, fmt.Sprintf("3.%x", seed))
+	}
+	var repair LaggyRepair
+	s := laggySnapshot(twoUp...)
+	for check, want := range []int{0, 0, 0, repeerBatch - 1, 8} {
+		ids, err := repair.Run(t.Context(), c, s)
+		if len(ids) != want || slices.Contains(ids, c.refused) || errors.Is(err, fault.Busy) != (want > 0) {
+			t.Errorf("check %d: repeered %q, want %d PGs: %v", check, ids, want, err)
+		}
+		s.At = s.At.Add(laggyPause)
 	}
 }
