@@ -28,17 +28,21 @@ func (p *pass) restartStuckMonitor(ctx context.Context) error {
 	}
 	seen, _, _ := p.watch.snapshot()
 	id, op, err := l.stuck.Find(ctx, monitors, seen.Status, time.Now())
-	if err != nil && l.isNewStuckReason(err.Error()) {
-		p.tools.Log.Warn("cannot check whether a monitor has a stuck operation", obs.KeyError, err)
-	}
-	if id == "" {
+	if err != nil {
+		if l.recordStuckReason(err.Error()) {
+			p.tools.Log.Warn("cannot check whether a monitor has a stuck operation", obs.KeyError, err)
+		}
 		return nil
 	}
-	monitor, reason := p.whyMonitorStays(ctx, id, seen)
-	if reason != "" {
-		if l.isNewStuckReason(id + reason) {
-			p.tools.Log.Warn("cannot restart the monitor with a stuck operation now", obs.KeyDaemon, "mon."+id, "why", reason)
-		}
+	var monitor fleet.Daemon
+	var reason string
+	if id != "" {
+		monitor, reason = p.whyMonitorStays(ctx, id)
+	}
+	if l.recordStuckReason(id+reason) && reason != "" {
+		p.tools.Log.Warn("cannot restart the monitor with a stuck operation now", obs.KeyDaemon, "mon."+id, "why", reason)
+	}
+	if id == "" || reason != "" {
 		return nil
 	}
 	p.tools.Log.Warn("restarting a monitor with a stuck operation", obs.KeyDaemon, monitor.Name, obs.KeyNode, monitor.Host,
@@ -48,15 +52,19 @@ func (p *pass) restartStuckMonitor(ctx context.Context) error {
 	return err
 }
 
-// isNewStuckReason records why a pass has not restarted a monitor, and reports whether the reason has changed.
-func (l *leaderState) isNewStuckReason(reason string) (changed bool) {
+// recordStuckReason records why a pass has not restarted a monitor, and reports whether the reason has changed.
+func (l *leaderState) recordStuckReason(reason string) (changed bool) {
 	changed, l.stuckReason = reason != l.stuckReason, reason
 	return changed
 }
 
 // whyMonitorStays returns why a monitor must not restart now, or else the monitor. Ceph cannot know that another monitor is about to
 // stop for a maintenance, an upgrade or `down`, so it also queries the machines.
-func (p *pass) whyMonitorStays(ctx context.Context, id string, seen observation) (monitor fleet.Daemon, reason string) {
+func (p *pass) whyMonitorStays(ctx context.Context, id string) (monitor fleet.Daemon, reason string) {
+	if err := p.watch.pollOnce(ctx, observeTimeout); err != nil { // the queries of the monitors may have taken seconds
+		return monitor, err.Error()
+	}
+	seen, _, _ := p.watch.snapshot()
 	ctx, cancel := context.WithTimeout(ctx, 2*observeTimeout)
 	defer cancel()
 	if need := reconcile.WhyNeeded(ctx, p.ceph, nil, []string{id}); need.Reason != "" {

@@ -8,6 +8,7 @@ import (
 	"strconv"
 	"strings"
 	"testing"
+	"time"
 
 	"github.com/holdfast-storage/holdfast/pkg/rpc/localapi"
 )
@@ -122,7 +123,7 @@ func TestAMonitorWithAStuckOperationIsRestarted(t *testing.T) {
 }
 
 // checkRestartWasDue checks that the leader has restarted a monitor because of an operation that was 90 s old, and that the monitor's own
-// log reports that operation as slow.
+// log confirms that age.
 func checkRestartWasDue(l *lab, host *machine, monitor string) {
 	l.t.Helper()
 	logOf := func(m *machine, name string) string {
@@ -130,7 +131,7 @@ func checkRestartWasDue(l *lab, host *machine, monitor string) {
 		l.must(err)
 		return string(log)
 	}
-	restart := regexp.MustCompile(`daemon=` + regexp.QuoteMeta(monitor) + ` .*operation="(.*)" seconds=(\d+)`)
+	restart := regexp.MustCompile(`daemon=` + regexp.QuoteMeta(monitor) + ` .*operation=(".*") seconds=(\d+)`)
 	var restarts [][]string
 	for _, m := range l.all() {
 		restarts = append(restarts, restart.FindAllStringSubmatch(logOf(m, "holdfastd"), -1)...)
@@ -139,9 +140,21 @@ func checkRestartWasDue(l *lab, host *machine, monitor string) {
 		l.t.Errorf("%s was restarted, and the leader has logged %q; want one restart", monitor, restarts)
 		return
 	}
+	op, err := strconv.Unquote(restarts[0][1])
+	l.must(err)
 	seconds, err := strconv.Atoi(restarts[0][2])
 	l.must(err)
-	if op := restarts[0][1]; seconds < 90 || !strings.Contains(logOf(host, monitor), "slow ops, oldest is "+op) {
-		l.t.Errorf("%s was restarted for %s, which was %d s old; want 90 s, and the operation in the monitor's log", monitor, op, seconds)
+	// The monitor logs its oldest operation with each report to the manager, from an age of 30 s on.
+	const complaintTime, reportInterval = 30 * time.Second, 5 * time.Second
+	var logged []time.Time
+	for line := range strings.Lines(logOf(host, monitor)) {
+		if stamp, _, _ := strings.Cut(line, " "); strings.Contains(line, "slow ops, oldest is "+op) {
+			at, err := time.Parse("2006-01-02T15:04:05.000-0700", stamp)
+			l.must(err)
+			logged = append(logged, at)
+		}
+	}
+	if seconds < 90 || len(logged) == 0 || complaintTime+logged[len(logged)-1].Sub(logged[0])+2*reportInterval < 90*time.Second {
+		l.t.Errorf("%s was restarted for %s at an age of %d s, and logged it at %v; want an age of 90 s", monitor, op, seconds, logged)
 	}
 }

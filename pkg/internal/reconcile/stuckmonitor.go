@@ -43,7 +43,7 @@ func HasSlowOps(s cephadmin.Status) bool {
 	return warns
 }
 
-// Find returns the ID of the monitor to restart and its stuck operation, or "". The caller checks that the cluster tolerates a restart.
+// Find returns the ID of the monitor to restart and its oldest operation, or "". The caller checks that the cluster tolerates a restart.
 // Find queries each monitor that the status names, because the status lags behind and has only the age of the oldest operation of all.
 // It returns an error if it found no stuck monitor and a query failed.
 func (m *StuckMonitor) Find(ctx context.Context, c cephadmin.Teller, s cephadmin.Status, now time.Time) (string, cephadmin.Op, error) {
@@ -61,10 +61,14 @@ func (m *StuckMonitor) Find(ctx context.Context, c cephadmin.Teller, s cephadmin
 		if err != nil {
 			failed = errors.Join(failed, fmt.Errorf("list the operations of mon.%s: %w", id, err))
 		}
+		var oldest cephadmin.Op
 		for _, op := range ops {
-			if op.AgeSeconds >= stuckAfter.Seconds() {
-				return id, op, nil
+			if op.AgeSeconds > oldest.AgeSeconds {
+				oldest = op
 			}
+		}
+		if oldest.AgeSeconds >= stuckAfter.Seconds() {
+			return id, oldest, nil
 		}
 	}
 	return "", cephadmin.Op{}, failed

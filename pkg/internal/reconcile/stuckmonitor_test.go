@@ -70,7 +70,7 @@ func TestOnlyAMonitorWhoseOwnOperationIsOldIsStuck(t *testing.T) {
 		want    string
 		wantErr error
 	}{
-		{opAges{"a": {35}, "b": {0.1, 290.5}}, "b", nil},
+		{opAges{"a": {35}, "b": {0.1, 95, 290.5}}, "b", nil},
 		{opAges{"a": {89.9}, "b": nil}, "", nil}, // the status is outdated
 		{opAges{"b": {290.5}}, "b", nil},
 		{opAges{"b": {35}}, "", fault.Unavailable},
