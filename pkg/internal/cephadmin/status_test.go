@@ -93,3 +93,12 @@ func TestMonitorOperationsOfEachRelease(t *testing.T) {
 		}
 	})
 }
+
+func TestThePGListHasRequestCounters(t *testing.T) {
+	answertest.Each(t, "", func(t *testing.T, c answertest.Cluster) {
+		pgs, err := cephadmin.LaggyPGs(t.Context(), c) // the recording has the PGs in all states
+		if err != nil || !slices.ContainsFunc(pgs, func(pg cephadmin.PG) bool { return pg.Sum.Reads > 0 && pg.Sum.Writes > 0 }) {
+			t.Errorf("%+v, %v", pgs, err)
+		}
+	})
+}

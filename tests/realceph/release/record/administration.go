@@ -28,9 +28,11 @@ func (c *cluster) administration() {
 	}
 }
 
-// operations records a monitor's unfinished requests. Each query writes to the audit log, and the monitor delays that write.
+// operations records the request counters of PGs, and a monitor's unfinished requests. Each query of a monitor writes to the audit log,
+// and the monitor delays that write.
 func (c *cluster) operations() {
 	c.run("holdfast up --osds 1 --no-csi")
+	c.keep(file("pg ls", ""), c.until("pg ls", `"num_read":[1-9]\d*,"num_read_kb":\d+,"num_write":[1-9]`))
 	c.run("ceph tell mon.a config set paxos_propose_interval 3")
 	c.run("ceph tell mon.a config set paxos_min_wait 3")
 	c.keep(file("ops", ""), c.until("tell mon.a ops", `"description":\s*"log\(`))

@@ -81,6 +81,7 @@ func blank(field []byte) []byte {
 // ofPG lists the PG fields that are kept in the recording.
 var ofPG = []string{
 	"pgid", "state", "up", "acting", "stat_sum", "num_bytes", "num_objects", "num_objects_degraded", "num_objects_misplaced",
+	"num_read", "num_write",
 }
 
 // sums are the totals that `pg dump` reports in addition to the PGs and OSDs.
