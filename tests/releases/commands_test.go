@@ -5,8 +5,8 @@ import (
 	"log/slog"
 	"os"
 	"path/filepath"
+	"regexp"
 	"slices"
-	"strings"
 	"testing"
 
 	"github.com/holdfast-storage/holdfast/pkg/ceph/native"
@@ -87,8 +87,9 @@ func recordUp(t *testing.T, dir string) []string {
 	if err != nil {
 		t.Fatal(err)
 	}
-	// The observer records the OSDs' random UUIDs, at whichever step it first sees them.
-	return slices.DeleteFunc(recorder.Take(), func(line string) bool {
-		return strings.HasPrefix(line, "config-key set: key=holdfast/osds-placed ")
-	})
+	return slices.DeleteFunc(recorder.Take(), placedOSDs.MatchString)
 }
+
+// placedOSDs matches a correct record of some or all of the three OSDs. The observer writes it whenever it sees a new OSD, so neither its
+// position nor its count is fixed. Any other value remains in the transcript, and fails the comparison.
+var placedOSDs = regexp.MustCompile(`^config-key set: key=holdfast/osds-placed val=\{("[012]":"[0-9a-f-]{36}",?){1,3}\}$`)
