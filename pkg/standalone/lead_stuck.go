@@ -18,7 +18,8 @@ import (
 // HF-OPS-SLOW.
 func (p *pass) restartStuckMonitor(ctx context.Context) error {
 	l := &p.member.leader
-	if seen, _, _ := p.watch.snapshot(); !reconcile.HasSlowOps(seen.Status) || p.watch.pollOnce(ctx, observeTimeout) != nil {
+	seen, _, failed := p.watch.snapshot()
+	if failed != nil || !reconcile.HasSlowOps(seen.Status) {
 		l.stuckReason = ""
 		return nil //nolint:nilerr // the status reports a failed poll
 	}
@@ -26,7 +27,6 @@ func (p *pass) restartStuckMonitor(ctx context.Context) error {
 	if !ok {
 		return fault.New(fault.Unsupported, "this connection to Ceph cannot query a single monitor")
 	}
-	seen, _, _ := p.watch.snapshot()
 	id, op, err := l.stuck.Find(ctx, monitors, seen.Status, time.Now())
 	if err != nil {
 		if l.recordStuckReason(err.Error()) {
@@ -61,10 +61,13 @@ func (l *leaderState) recordStuckReason(reason string) (changed bool) {
 // whyMonitorStays returns why a monitor must not restart now, or else the monitor. Ceph cannot know that another monitor is about to
 // stop for a maintenance, an upgrade or `down`, so it also queries the machines.
 func (p *pass) whyMonitorStays(ctx context.Context, id string) (monitor fleet.Daemon, reason string) {
-	if err := p.watch.pollOnce(ctx, observeTimeout); err != nil { // the queries of the monitors may have taken seconds
+	if err := p.watch.pollOnce(ctx, observeTimeout); err != nil { // the snapshot that Find used can be seconds old
 		return monitor, err.Error()
 	}
 	seen, _, _ := p.watch.snapshot()
+	if !reconcile.IsSuspect(seen.Status, id) {
+		return monitor, "the warning about slow operations has changed"
+	}
 	ctx, cancel := context.WithTimeout(ctx, 2*observeTimeout)
 	defer cancel()
 	if need := reconcile.WhyNeeded(ctx, p.ceph, nil, []string{id}); need.Reason != "" {

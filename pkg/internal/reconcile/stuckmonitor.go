@@ -5,6 +5,7 @@ import (
 	"errors"
 	"fmt"
 	"regexp"
+	"slices"
 	"strconv"
 	"strings"
 	"time"
@@ -81,6 +82,9 @@ func (m *StuckMonitor) Restarted(id string, now time.Time) {
 	}
 	m.last, m.restarted[id] = now, now
 }
+
+// IsSuspect reports whether the status allows the restart of a monitor that Find has returned for an earlier status.
+func IsSuspect(s cephadmin.Status, id string) bool { return slices.Contains(suspectMonitors(s), id) }
 
 // suspectMonitors returns the IDs of the monitors with slow operations if one is stuck and no other daemon has slow operations.
 func suspectMonitors(s cephadmin.Status) []string {

@@ -1,6 +1,7 @@
 package reconcile
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
@@ -59,6 +60,9 @@ func TestAMonitorIsStuckIfAnOperationIsOldAndOtherDaemonsWork(t *testing.T) {
 		var m StuckMonitor
 		if got, _, err := m.Find(t.Context(), allStuck, slowOps(c.summary, c.quorum, c.muted), time.Now()); got != c.want || err != nil {
 			t.Errorf("%+v: got %q, %v", c, got, err)
+		}
+		if s := slowOps(c.summary, c.quorum, c.muted); IsSuspect(s, cmp.Or(c.want, "b")) != (c.want != "") || IsSuspect(s, "c") {
+			t.Errorf("%+v: IsSuspect disagrees with Find", c)
 		}
 	}
 }
