@@ -97,12 +97,10 @@ func (s *observationSource) next(ctx context.Context, dialer ceph.Dialer, to cep
 	if err != nil {
 		return observation{Err: fmt.Errorf("the monitors do not respond: %w", err)}
 	}
-	pgs, err := s.laggy.Run(limited, c, seen.Snapshot)
+	check, err := s.laggy.Run(limited, c, seen.Snapshot)
+	check.Log(s.log)
 	if err != nil {
 		s.log.Warn("could not repeer laggy PGs; will retry", "error", err)
-	}
-	if len(pgs) > 0 {
-		s.log.Info("repeered laggy PGs", "pgs", pgs)
 	}
 	seen.Probe = s.testWrites(ctx, c, seen.Snapshot)
 	return seen

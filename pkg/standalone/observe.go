@@ -127,10 +127,8 @@ func (o *observer) repairLaggy(ctx context.Context) error {
 	if err != nil {
 		return err
 	}
-	pgs, err := o.laggy.Run(ctx, c, last.Snapshot)
-	if len(pgs) > 0 {
-		o.s.tools.Log.Info("repeered laggy PGs", "pgs", pgs)
-	}
+	check, err := o.laggy.Run(ctx, c, last.Snapshot)
+	check.Log(o.s.tools.Log)
 	return err
 }
 

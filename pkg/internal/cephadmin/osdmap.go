@@ -2,6 +2,7 @@ package cephadmin
 
 import (
 	"context"
+	"maps"
 	"slices"
 )
 
@@ -16,6 +17,8 @@ type OSDMap struct {
 	Profiles          map[string]map[string]string `json:"erasure_code_profiles"`
 	// NodeFlags are the flags of CRUSH buckets, such as a host's noout, by the bucket's name.
 	NodeFlags map[string][]string `json:"crush_node_flags"`
+	// ClassFlags are the flags of device classes, by the class's name.
+	ClassFlags map[string][]string `json:"device_class_flags"`
 }
 
 // OSD is one OSD of the OSD map.
@@ -65,6 +68,14 @@ func (m OSDMap) Pool(name string) (Pool, bool) {
 		return Pool{}, false
 	}
 	return m.Pools[i], true
+}
+
+// MayKeepDown reports whether the flag noup may apply to an OSD. The OSD map does not show which buckets and which class contain the OSD,
+// so the flag counts on any of them.
+func (m OSDMap) MayKeepDown(id int) bool {
+	osd, _ := m.OSD(id)
+	all := slices.Concat([][]string{m.Flags, osd.State}, slices.Collect(maps.Values(m.NodeFlags)), slices.Collect(maps.Values(m.ClassFlags)))
+	return slices.Contains(slices.Concat(all...), "noup")
 }
 
 // OSD returns the OSD with the ID.

@@ -4,11 +4,13 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"log/slog"
 	"slices"
 	"sync"
 	"time"
 
 	"github.com/holdfast-storage/holdfast/pkg/crush"
+	"github.com/holdfast-storage/holdfast/pkg/fault"
 	"github.com/holdfast-storage/holdfast/pkg/internal/cephadmin"
 	"github.com/holdfast-storage/holdfast/pkg/internal/pgstate"
 	"github.com/holdfast-storage/holdfast/pkg/placement/osdmap"
@@ -32,94 +34,145 @@ type LaggyRepair struct {
 	stalled map[string]stall // the laggy PGs, by ID
 }
 
-// stall is the time since which a laggy PG has served no request.
+// stall is the history of a PG since it became laggy.
 type stall struct {
-	since  time.Time
-	served int64 // the PG's reads and writes at that time
+	since    time.Time // it has served no request since then; zero directly after a repair
+	served   int64     // its reads and writes at that time
+	attempts int       // how often it was selected for a repair
+	repaired bool      // whether Ceph has accepted a repair
+}
+
+// LaggyCheck is the result of one run of a LaggyRepair.
+type LaggyCheck struct {
+	Requested []string // the PGs for which Ceph has accepted a command to peer again; a later check shows whether that helped
+	Unchanged []string // the PGs that are still stuck after an earlier repair
+}
+
+// Log records the result, if there is any.
+func (c LaggyCheck) Log(log *slog.Logger) {
+	if len(c.Unchanged) > 0 {
+		log.Warn("PGs are still laggy after a repeer; if that continues, restart their OSDs", "pgs", c.Unchanged)
+	}
+	if len(c.Requested) > 0 {
+		log.Info("requested a repeer of laggy PGs", "pgs", c.Requested)
+	}
 }
 
 // Waiting reports whether the last snapshot had laggy PGs. The caller should then keep observing the cluster.
 func (r *LaggyRepair) Waiting() bool { return !r.due.IsZero() }
 
-// Run makes the stuck PGs peer again. It returns the IDs of those that do, also with an error for others.
-func (r *LaggyRepair) Run(ctx context.Context, c cephadmin.Conn, s Snapshot) (ids []string, err error) {
+// Run requests that the stuck PGs peer again. The result is valid even with an error, which may concern only some of them.
+func (r *LaggyRepair) Run(ctx context.Context, c cephadmin.Conn, s Snapshot) (check LaggyCheck, err error) {
 	switch {
 	case s.Status.PGMap.Count(pgstate.State.Laggy) == 0 || !s.Status.MgrMap.Available || s.UpOSDs() == 0:
 		r.due, r.stalled = time.Time{}, nil
-		return nil, nil
+		return check, nil
 	case r.due.IsZero():
 		r.due = s.At.Add(laggyGrace)
-		return nil, nil
+		return check, nil
 	case s.At.Before(r.due):
-		return nil, nil
+		return check, nil
 	}
 	r.due = s.At.Add(laggyPause)
 	pgs, err := cephadmin.LaggyPGs(ctx, c)
 	if err != nil {
-		return nil, fmt.Errorf("list the laggy PGs: %w", err)
+		return check, fmt.Errorf("list the laggy PGs: %w", err)
 	}
-	ids = r.selectStuck(pgs, s)
-	if len(ids) > 0 && s.UpOSDs() == 1 {
-		only := s.OSDMap.OSDs[slices.IndexFunc(s.OSDMap.OSDs, func(osd cephadmin.OSD) bool { return osd.Up == 1 })].ID
-		if err := cephadmin.OSDDown(ctx, c, only); err != nil {
-			return nil, fmt.Errorf("repeer the PGs of osd.%d: %w", only, err)
+	stuck := r.selectStuck(pgs, s)
+	for _, pg := range stuck {
+		if r.stalled[pg.ID].repaired {
+			check.Unchanged = append(check.Unchanged, pg.ID)
 		}
-		return ids, nil
 	}
-	ids, err = repeer(ctx, c, ids[:min(len(ids), repeerBatch)])
-	for _, id := range ids {
-		delete(r.stalled, id)
+	slices.SortStableFunc(stuck, func(a, b cephadmin.PG) int { return r.stalled[a.ID].attempts - r.stalled[b.ID].attempts })
+	stuck = stuck[:min(len(stuck), repeerBatch)]
+	check.Requested, err = repeer(ctx, c, stuck, s)
+	for _, pg := range stuck {
+		history := r.stalled[pg.ID]
+		history.attempts++
+		if slices.Contains(check.Requested, pg.ID) {
+			history.since, history.repaired = time.Time{}, true
+		}
+		r.stalled[pg.ID] = history
 	}
-	return ids, err
+	return check, err
 }
 
-// selectStuck records the laggy PGs, and returns the IDs of those that have to peer again. A PG with replicas is usually only waiting for a
-// slow replica, and peering would add to the load, so such a PG counts as stuck only if it serves no request for a long time.
-func (r *LaggyRepair) selectStuck(pgs []cephadmin.PG, s Snapshot) (ids []string) {
+// selectStuck records the laggy PGs, and returns those that have to peer again. A PG with replicas is usually only waiting for a slow
+// replica, and peering would add to the load, so such a PG counts as stuck only if it serves no request for a long time.
+func (r *LaggyRepair) selectStuck(pgs []cephadmin.PG, s Snapshot) (stuck []cephadmin.PG) {
 	before := r.stalled
 	r.stalled = map[string]stall{}
 	for _, pg := range pgs {
 		if !pg.State.Laggy() || !canRepeer(pg, s.OSDMap) {
 			continue
 		}
-		current, known := before[pg.ID]
-		if served := pg.Sum.Reads + pg.Sum.Writes; !known || served != current.served {
-			current = stall{since: s.At, served: served}
+		history := before[pg.ID]
+		if served := pg.Sum.Reads + pg.Sum.Writes; history.since.IsZero() || served != history.served {
+			history.since, history.served = s.At, served
 		}
-		r.stalled[pg.ID] = current
-		if len(pg.Acting) == 1 || s.At.Sub(current.since) >= replicaGrace {
-			ids = append(ids, pg.ID)
+		r.stalled[pg.ID] = history
+		if len(pg.Acting) == 1 || s.At.Sub(history.since) >= replicaGrace {
+			stuck = append(stuck, pg)
 		}
 	}
-	return ids
+	return stuck
 }
 
 // canRepeer reports whether a PG is replicated and all its OSDs are up. If one is down, the PG's report is outdated, and the PG is already
 // peering. `pg repeer` maps a PG to its primary only, which is not a valid position of every erasure-coded shard.
 func canRepeer(pg cephadmin.PG, m cephadmin.OSDMap) bool {
-	name, err := osdmap.ParsePG(pg.ID)
-	isReplicated := func(p cephadmin.Pool) bool { return p.ID == name.Pool && p.Type != crush.Erasure }
+	pool, known := poolOf(pg, m)
 	isDown := func(id int) bool {
 		osd, _ := m.OSD(id)
 		return osd.Up != 1
 	}
-	return err == nil && slices.ContainsFunc(m.Pools, isReplicated) && len(pg.Acting) > 0 && !slices.ContainsFunc(pg.Acting, isDown)
+	return known && pool.Type != crush.Erasure && len(pg.Acting) > 0 && !slices.ContainsFunc(pg.Acting, isDown)
 }
 
-// repeer makes PGs peer again, and returns the IDs of those for which Ceph has accepted the command.
-func repeer(ctx context.Context, c cephadmin.Conn, ids []string) (done []string, err error) {
-	errs := make([]error, len(ids))
+func poolOf(pg cephadmin.PG, m cephadmin.OSDMap) (pool cephadmin.Pool, known bool) {
+	name, err := osdmap.ParsePG(pg.ID)
+	i := slices.IndexFunc(m.Pools, func(p cephadmin.Pool) bool { return p.ID == name.Pool })
+	if err != nil || i < 0 {
+		return pool, false
+	}
+	return m.Pools[i], true
+}
+
+// repeer sends the commands that make PGs peer again, and returns the IDs of the PGs whose command Ceph has accepted.
+//
+// `pg repeer` maps a PG that is on one OSD to two. Without a second OSD that fails, and in a pool of size 1 the monitor discards the
+// mapping and still reports success. Such a PG peers again only if its OSD is marked down.
+func repeer(ctx context.Context, c cephadmin.Conn, pgs []cephadmin.PG, s Snapshot) (accepted []string, err error) {
+	errs := make([]error, len(pgs))
+	markDown := map[int]func() error{}
 	var all sync.WaitGroup
-	for i, id := range ids {
-		all.Go(func() { errs[i] = cephadmin.RepeerPG(ctx, c, id) })
+	for i, pg := range pgs {
+		send := func() error { return cephadmin.RepeerPG(ctx, c, pg.ID) }
+		if pool, _ := poolOf(pg, s.OSDMap); pool.Size == 1 || s.UpOSDs() == 1 {
+			osd := pg.Acting[0]
+			if markDown[osd] == nil {
+				markDown[osd] = sync.OnceValue(func() error { return markDownBriefly(ctx, c, osd, s.OSDMap) })
+			}
+			send = markDown[osd]
+		}
+		all.Go(func() { errs[i] = send() })
 	}
 	all.Wait()
-	for i, id := range ids {
+	for i, pg := range pgs {
 		if errs[i] != nil {
-			err = errors.Join(err, fmt.Errorf("repeer PG %s: %w", id, errs[i]))
+			err = errors.Join(err, fmt.Errorf("repeer PG %s: %w", pg.ID, errs[i]))
 		} else {
-			done = append(done, id)
+			accepted = append(accepted, pg.ID)
 		}
 	}
-	return done, err
+	return accepted, err
+}
+
+// markDownBriefly marks a running OSD as down. The OSD notices that, and reports that it is up.
+func markDownBriefly(ctx context.Context, c cephadmin.Conn, osd int, m cephadmin.OSDMap) error {
+	if m.MayKeepDown(osd) {
+		return fault.New(fault.Precondition, "osd.%d has to be marked down, and the flag noup could keep it down; unset the flag", osd)
+	}
+	return cephadmin.OSDDown(ctx, c, osd)
 }

@@ -1,6 +1,7 @@
 package cluster
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
@@ -23,12 +24,15 @@ func (m withManager) Mgr(ctx context.Context, cmd map[string]any, input []byte) 
 
 var twoUp = []cephadmin.OSD{{ID: 0, Up: 1}, {ID: 1, Up: 1}}
 
-// laggySnapshot returns a cluster with laggy PGs. Pools 2 and 3 are replicated, and pool 4 is erasure-coded.
+// laggySnapshot returns a cluster with laggy PGs. Pools 1 to 3 are replicated, pool 1 with one copy, and pool 4 is erasure-coded.
 func laggySnapshot(osds ...cephadmin.OSD) Snapshot {
 	s := Snapshot{At: time.Now()}
 	s.Status.MgrMap.Available, s.OSDMap.OSDs = true, osds
 	s.Status.PGMap.ByState = []cephadmin.PGCount{{State: "active+clean+laggy", Count: 1}}
-	s.OSDMap.Pools = []cephadmin.Pool{{ID: 2, Type: crush.Replicated}, {ID: 3, Type: crush.Replicated}, {ID: 4, Type: crush.Erasure}}
+	s.OSDMap.Pools = []cephadmin.Pool{
+		{ID: 1, Type: crush.Replicated, Size: 1}, {ID: 2, Type: crush.Replicated, Size: 2}, {ID: 3, Type: crush.Replicated, Size: 2},
+		{ID: 4, Type: crush.Erasure, Size: 2},
+	}
 	return s
 }
 
@@ -72,8 +76,8 @@ func TestALaggyPGWithReplicasPeersAgainOnlyIfItServesNothing(t *testing.T) {
 	} {
 		var repair LaggyRepair
 		s := laggySnapshot(twoUp...)
-		if ids, err := repair.Run(t.Context(), nil, s); err != nil || len(ids) > 0 {
-			t.Fatalf("%s: the first snapshot: %q, %v", name, ids, err)
+		if got, err := repair.Run(t.Context(), nil, s); err != nil || len(got.Requested) > 0 {
+			t.Fatalf("%s: the first snapshot: %q, %v", name, got, err)
 		}
 		for check, writes := range c.writes {
 			pg := fmt.Sprintf(`{"pgid": "3.0", "state": "active+clean+laggy", "acting": [0, 1], "stat_sum": {"num_write": %d}}`, writes)
@@ -99,12 +103,13 @@ type laggyPGs struct {
 
 	ids     []string
 	refused string
+	acting  string // the default is two OSDs
 }
 
 func (l *laggyPGs) Mgr(context.Context, map[string]any, []byte) ([]byte, error) {
 	var pgs []string
 	for _, id := range l.ids {
-		pgs = append(pgs, fmt.Sprintf(`{"pgid": %q, "state": "active+clean+laggy", "acting": [0, 1]}`, id))
+		pgs = append(pgs, fmt.Sprintf(`{"pgid": %q, "state": "active+clean+laggy", "acting": [%s]}`, id, cmp.Or(l.acting, "0, 1")))
 	}
 	return []byte(`{"pg_stats": [` + strings.Join(pgs, ",") + `]}`), nil
 }
@@ -128,8 +133,8 @@ func TestLaggyPGsThatMustNotPeerAgain(t *testing.T) {
 		var repair LaggyRepair
 		for s, check := laggySnapshot(c.osds...), 0; check < 10; check++ {
 			s.At = s.At.Add(laggyPause)
-			if ids, err := repair.Run(t.Context(), &laggyPGs{ids: []string{c.pg}}, s); len(ids) > 0 || err != nil {
-				t.Errorf("%s: repeered %q, %v", name, ids, err)
+			if got, err := repair.Run(t.Context(), &laggyPGs{ids: []string{c.pg}}, s); len(got.Requested) > 0 || err != nil {
+				t.Errorf("%s: repeered %q, %v", name, got.Requested, err)
 			}
 		}
 	}
@@ -143,10 +148,57 @@ func TestManyLaggyPGsPeerAgainInBatchesDespiteAFailure(t *testing.T) {
 	var repair LaggyRepair
 	s := laggySnapshot(twoUp...)
 	for check, want := range []int{0, 0, 0, repeerBatch - 1, 8} {
-		ids, err := repair.Run(t.Context(), c, s)
+		got, err := repair.Run(t.Context(), c, s)
+		ids := got.Requested
 		if len(ids) != want || slices.Contains(ids, c.refused) || errors.Is(err, fault.Busy) != (want > 0) {
 			t.Errorf("check %d: repeered %q, want %d PGs: %v", check, ids, want, err)
 		}
 		s.At = s.At.Add(laggyPause)
+	}
+}
+
+func TestPGsThatStayLaggyAreReportedAndDoNotStarveOthers(t *testing.T) {
+	c := &laggyPGs{acting: "0"}
+	for seed := range 3 * repeerBatch {
+		c.ids = append(c.ids, fmt.Sprintf("3.%x", seed))
+	}
+	var repair LaggyRepair
+	var requested []string
+	for s, check := laggySnapshot(twoUp...), 0; check < 4; check++ {
+		s.At = s.At.Add(laggyPause)
+		got, err := repair.Run(t.Context(), c, s)
+		if err != nil || !slices.Equal(got.Unchanged, requested) {
+			t.Errorf("check %d: reported %q as still laggy, want %q: %v", check, got.Unchanged, requested, err)
+		}
+		requested = append(requested, got.Requested...)
+	}
+	if !slices.Equal(requested, c.ids) {
+		t.Errorf("repeered %q, want each PG once", requested)
+	}
+}
+
+func TestALaggyPGWithOneCopyMarksItsOSDDownUnlessNoupIsSet(t *testing.T) {
+	const pgs = `{"pg_stats": [{"pgid": "1.0", "state": "active+laggy", "acting": [1]},
+		{"pgid": "1.1", "state": "active+laggy", "acting": [1]}]}`
+	noup := []string{"noup"}
+	for name, c := range map[string]struct {
+		set  func(*cephadmin.OSDMap)
+		want []string
+	}{
+		"no flag":     {func(*cephadmin.OSDMap) {}, []string{"osd down [1]"}},
+		"another OSD": {func(m *cephadmin.OSDMap) { m.OSDs[0].State = noup }, []string{"osd down [1]"}},
+		"the cluster": {func(m *cephadmin.OSDMap) { m.Flags = noup }, nil},
+		"the OSD":     {func(m *cephadmin.OSDMap) { m.OSDs[1].State = noup }, nil},
+		"a host":      {func(m *cephadmin.OSDMap) { m.NodeFlags = map[string][]string{"node1": noup} }, nil},
+		"a class":     {func(m *cephadmin.OSDMap) { m.ClassFlags = map[string][]string{"hdd": noup} }, nil},
+	} {
+		conn := withManager{newMonitors(map[string]string{"pg ls": pgs})}
+		s := laggySnapshot(slices.Clone(twoUp)...)
+		c.set(&s.OSDMap)
+		repair := LaggyRepair{due: s.At}
+		got, err := repair.Run(t.Context(), conn, s)
+		if !slices.Equal(conn.sent, c.want) || errors.Is(err, fault.Precondition) != (c.want == nil) || len(got.Requested) != 2*len(c.want) {
+			t.Errorf("%s: sent %q for %q, want %q: %v", name, conn.sent, got.Requested, c.want, err)
+		}
 	}
 }
