@@ -21,6 +21,9 @@ const (
 	laggyPause = 15 * time.Second // how long to wait after a repair, until the manager's statistics show its result
 	// replicaGrace is how long a PG with replicas may serve nothing. Ceph normally marks a replica that hangs as down after 20 s.
 	replicaGrace = 30 * time.Second
+	// markDownGrace is how long a PG may serve nothing before its OSD is marked down, if that interrupts other OSDs too. It is longer than
+	// the interval of the manager's statistics, because newer releases renew the lease themselves.
+	markDownGrace = 10 * time.Second
 	// repeerBatch is the most PGs that one repair repeers. The commands are sent concurrently, so that they share a monitor commit.
 	repeerBatch = 32
 )
@@ -39,7 +42,7 @@ type stall struct {
 	since    time.Time // it has served no request since then; zero directly after a repair
 	served   int64     // its reads and writes at that time
 	attempts int       // how often it was selected for a repair
-	repaired bool      // whether Ceph has accepted a repair
+	repaired bool      // whether Ceph has accepted a repair since its last request
 }
 
 // LaggyCheck is the result of one run of a LaggyRepair.
@@ -85,9 +88,18 @@ func (r *LaggyRepair) Run(ctx context.Context, c cephadmin.Conn, s Snapshot) (ch
 		}
 	}
 	slices.SortStableFunc(stuck, func(a, b cephadmin.PG) int { return r.stalled[a.ID].attempts - r.stalled[b.ID].attempts })
-	stuck = stuck[:min(len(stuck), repeerBatch)]
-	check.Requested, err = repeer(ctx, c, stuck, s)
-	for _, pg := range stuck {
+	batch, ofOSD := chooseRepairs(stuck, s)
+	check.Requested, err = repeer(ctx, c, batch)
+	if len(ofOSD) > 0 {
+		if failed := markDown(ctx, c, ofOSD[0].Acting[0], s); failed != nil {
+			err = errors.Join(err, failed)
+		} else {
+			for _, pg := range ofOSD {
+				check.Requested = append(check.Requested, pg.ID)
+			}
+		}
+	}
+	for _, pg := range slices.Concat(batch, ofOSD) {
 		history := r.stalled[pg.ID]
 		history.attempts++
 		if slices.Contains(check.Requested, pg.ID) {
@@ -98,8 +110,7 @@ func (r *LaggyRepair) Run(ctx context.Context, c cephadmin.Conn, s Snapshot) (ch
 	return check, err
 }
 
-// selectStuck records the laggy PGs, and returns those that have to peer again. A PG with replicas is usually only waiting for a slow
-// replica, and peering would add to the load, so such a PG counts as stuck only if it serves no request for a long time.
+// selectStuck records the laggy PGs, and returns those that have to peer again.
 func (r *LaggyRepair) selectStuck(pgs []cephadmin.PG, s Snapshot) (stuck []cephadmin.PG) {
 	before := r.stalled
 	r.stalled = map[string]stall{}
@@ -108,15 +119,31 @@ func (r *LaggyRepair) selectStuck(pgs []cephadmin.PG, s Snapshot) (stuck []cepha
 			continue
 		}
 		history := before[pg.ID]
-		if served := pg.Sum.Reads + pg.Sum.Writes; history.since.IsZero() || served != history.served {
-			history.since, history.served = s.At, served
+		if served := pg.Sum.Reads + pg.Sum.Writes; served != history.served {
+			history = stall{served: served, attempts: history.attempts}
+		}
+		if history.since.IsZero() {
+			history.since = s.At
 		}
 		r.stalled[pg.ID] = history
-		if len(pg.Acting) == 1 || s.At.Sub(history.since) >= replicaGrace {
+		if s.At.Sub(history.since) >= stallGrace(pg, s) {
 			stuck = append(stuck, pg)
 		}
 	}
 	return stuck
+}
+
+// stallGrace returns how long a laggy PG may serve no request. A PG with replicas is usually only waiting for a slow replica, and peering
+// would add to the load.
+func stallGrace(pg cephadmin.PG, s Snapshot) time.Duration {
+	switch {
+	case len(pg.Acting) > 1:
+		return replicaGrace
+	case s.UpOSDs() > 1 && needsMarkDown(pg, s):
+		return markDownGrace
+	default:
+		return 0
+	}
 }
 
 // canRepeer reports whether a PG is replicated and all its OSDs are up. If one is down, the PG's report is outdated, and the PG is already
@@ -139,24 +166,33 @@ func poolOf(pg cephadmin.PG, m cephadmin.OSDMap) (pool cephadmin.Pool, known boo
 	return m.Pools[i], true
 }
 
-// repeer sends the commands that make PGs peer again, and returns the IDs of the PGs whose command Ceph has accepted.
-//
-// `pg repeer` maps a PG that is on one OSD to two. Without a second OSD that fails, and in a pool of size 1 the monitor discards the
-// mapping and still reports success. Such a PG peers again only if its OSD is marked down.
-func repeer(ctx context.Context, c cephadmin.Conn, pgs []cephadmin.PG, s Snapshot) (accepted []string, err error) {
+// needsMarkDown reports whether a PG peers again only if its OSD is marked down. `pg repeer` maps a PG that is on one OSD to two. Without a
+// second OSD that fails, and in a pool of size 1 the monitor discards the mapping and still reports success.
+func needsMarkDown(pg cephadmin.PG, s Snapshot) bool {
+	pool, _ := poolOf(pg, s.OSDMap)
+	return pool.Size == 1 || s.UpOSDs() == 1
+}
+
+// chooseRepairs returns the first PGs that `pg repeer` can repair, and the PGs of the first OSD that has to be marked down. Marking down
+// several OSDs at once could stop the other pools.
+func chooseRepairs(stuck []cephadmin.PG, s Snapshot) (batch, ofOSD []cephadmin.PG) {
+	for _, pg := range stuck {
+		switch byOSD := needsMarkDown(pg, s); {
+		case byOSD && (len(ofOSD) == 0 || ofOSD[0].Acting[0] == pg.Acting[0]):
+			ofOSD = append(ofOSD, pg)
+		case !byOSD && len(batch) < repeerBatch:
+			batch = append(batch, pg)
+		}
+	}
+	return batch, ofOSD
+}
+
+// repeer sends `pg repeer` for each PG, and returns the IDs of those for which Ceph has accepted the command.
+func repeer(ctx context.Context, c cephadmin.Conn, pgs []cephadmin.PG) (accepted []string, err error) {
 	errs := make([]error, len(pgs))
-	markDown := map[int]func() error{}
 	var all sync.WaitGroup
 	for i, pg := range pgs {
-		send := func() error { return cephadmin.RepeerPG(ctx, c, pg.ID) }
-		if pool, _ := poolOf(pg, s.OSDMap); pool.Size == 1 || s.UpOSDs() == 1 {
-			osd := pg.Acting[0]
-			if markDown[osd] == nil {
-				markDown[osd] = sync.OnceValue(func() error { return markDownBriefly(ctx, c, osd, s.OSDMap) })
-			}
-			send = markDown[osd]
-		}
-		all.Go(func() { errs[i] = send() })
+		all.Go(func() { errs[i] = cephadmin.RepeerPG(ctx, c, pg.ID) })
 	}
 	all.Wait()
 	for i, pg := range pgs {
@@ -169,10 +205,19 @@ func repeer(ctx context.Context, c cephadmin.Conn, pgs []cephadmin.PG, s Snapsho
 	return accepted, err
 }
 
-// markDownBriefly marks a running OSD as down. The OSD notices that, and reports that it is up.
-func markDownBriefly(ctx context.Context, c cephadmin.Conn, osd int, m cephadmin.OSDMap) error {
-	if m.MayKeepDown(osd) {
-		return fault.New(fault.Precondition, "osd.%d has to be marked down, and the flag noup could keep it down; unset the flag", osd)
+// markDown marks a running OSD as down. The OSD notices that, and reports that it is up. After the sixth time in ten minutes it exits
+// instead (osd_max_markdown_count), and is restarted like any OSD that exits.
+func markDown(ctx context.Context, c cephadmin.Conn, id int, s Snapshot) error {
+	isMissing := func(osd cephadmin.OSD) bool { return osd.In == 1 && osd.Up != 1 }
+	switch {
+	case s.OSDMap.MayKeepDown(id):
+		return fault.New(fault.Precondition, "osd.%d has to be marked down, and the flag noup could keep it down; unset the flag", id)
+	case s.UpOSDs() > 1 && (slices.ContainsFunc(s.OSDMap.OSDs, isMissing) || !s.Status.PGMap.All(pgstate.State.Complete)):
+		return fault.New(fault.Precondition, "osd.%[1]d has to be marked down, which could stop other pools while an OSD is down or data "+
+			"is degraded; to do so anyway, run `ceph osd down %[1]d`", id)
 	}
-	return cephadmin.OSDDown(ctx, c, osd)
+	if err := cephadmin.OSDDown(ctx, c, id); err != nil {
+		return fmt.Errorf("repeer the PGs of osd.%d: %w", id, err)
+	}
+	return nil
 }

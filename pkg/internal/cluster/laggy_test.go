@@ -177,28 +177,52 @@ func TestPGsThatStayLaggyAreReportedAndDoNotStarveOthers(t *testing.T) {
 	}
 }
 
-func TestALaggyPGWithOneCopyMarksItsOSDDownUnlessNoupIsSet(t *testing.T) {
+func TestLaggyPGsWithOneCopyMarkOneOSDDownAtATimeIfThatIsSafe(t *testing.T) {
 	const pgs = `{"pg_stats": [{"pgid": "1.0", "state": "active+laggy", "acting": [1]},
-		{"pgid": "1.1", "state": "active+laggy", "acting": [1]}]}`
-	noup := []string{"noup"}
+		{"pgid": "1.1", "state": "active+laggy", "acting": [0]}, {"pgid": "1.2", "state": "active+laggy", "acting": [1]}]}`
+	noup, both := []string{"noup"}, []string{"osd down [1]", "osd down [0]"}
+	degraded := cephadmin.PGCount{State: "active+degraded", Count: 1}
 	for name, c := range map[string]struct {
-		set  func(*cephadmin.OSDMap)
+		set  func(*Snapshot)
 		want []string
 	}{
-		"no flag":     {func(*cephadmin.OSDMap) {}, []string{"osd down [1]"}},
-		"another OSD": {func(m *cephadmin.OSDMap) { m.OSDs[0].State = noup }, []string{"osd down [1]"}},
-		"the cluster": {func(m *cephadmin.OSDMap) { m.Flags = noup }, nil},
-		"the OSD":     {func(m *cephadmin.OSDMap) { m.OSDs[1].State = noup }, nil},
-		"a host":      {func(m *cephadmin.OSDMap) { m.NodeFlags = map[string][]string{"node1": noup} }, nil},
-		"a class":     {func(m *cephadmin.OSDMap) { m.ClassFlags = map[string][]string{"hdd": noup} }, nil},
+		"healthy":           {func(*Snapshot) {}, both},
+		"an OSD is out":     {func(s *Snapshot) { s.OSDMap.OSDs = append(s.OSDMap.OSDs, cephadmin.OSD{ID: 2}) }, both},
+		"an OSD is down":    {func(s *Snapshot) { s.OSDMap.OSDs = append(s.OSDMap.OSDs, cephadmin.OSD{ID: 2, In: 1}) }, nil},
+		"data is degraded":  {func(s *Snapshot) { s.Status.PGMap.ByState = append(s.Status.PGMap.ByState, degraded) }, nil},
+		"noup":              {func(s *Snapshot) { s.OSDMap.Flags = noup }, nil},
+		"noup on one OSD":   {func(s *Snapshot) { s.OSDMap.OSDs[1].State = noup }, both[1:]},
+		"noup on a host":    {func(s *Snapshot) { s.OSDMap.NodeFlags = map[string][]string{"node1": noup} }, nil},
+		"noup on any class": {func(s *Snapshot) { s.OSDMap.ClassFlags = map[string][]string{"hdd": noup} }, nil},
 	} {
 		conn := withManager{newMonitors(map[string]string{"pg ls": pgs})}
 		s := laggySnapshot(slices.Clone(twoUp)...)
-		c.set(&s.OSDMap)
+		c.set(&s)
 		repair := LaggyRepair{due: s.At}
-		got, err := repair.Run(t.Context(), conn, s)
-		if !slices.Equal(conn.sent, c.want) || errors.Is(err, fault.Precondition) != (c.want == nil) || len(got.Requested) != 2*len(c.want) {
-			t.Errorf("%s: sent %q for %q, want %q: %v", name, conn.sent, got.Requested, c.want, err)
+		for check := range 3 { // the first check only records the counters
+			before := len(conn.sent)
+			got, err := repair.Run(t.Context(), conn, s)
+			sent := len(conn.sent) - before
+			if sent > min(check, 1) || (len(got.Requested) > 0) != (sent > 0) || errors.Is(err, fault.Precondition) != (check > 0 && sent == 0) {
+				t.Errorf("%s, check %d: sent %q for %q: %v", name, check, conn.sent[before:], got.Requested, err)
+			}
+			s.At = s.At.Add(laggyPause)
 		}
+		if !slices.Equal(conn.sent, c.want) {
+			t.Errorf("%s: sent %q, want %q", name, conn.sent, c.want)
+		}
+	}
+}
+
+func TestAPGThatServedRequestsAfterItsRepairIsNotReportedAsUnchanged(t *testing.T) {
+	s := laggySnapshot(twoUp...)
+	repair := LaggyRepair{due: s.At}
+	for check, step := range []struct{ writes, unchanged int }{{7, 0}, {8, 0}, {8, 1}} {
+		pgs := fmt.Sprintf(`{"pg_stats": [{"pgid": "2.0", "state": "active+laggy", "acting": [0], "stat_sum": {"num_write": %d}}]}`, step.writes)
+		got, err := repair.Run(t.Context(), withManager{newMonitors(map[string]string{"pg ls": pgs})}, s)
+		if err != nil || len(got.Requested) != 1 || len(got.Unchanged) != step.unchanged {
+			t.Errorf("check %d: %+v, %v", check, got, err)
+		}
+		s.At = s.At.Add(laggyPause)
 	}
 }
