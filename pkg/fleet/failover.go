@@ -85,7 +85,9 @@ func NextMonitor(m Monitors) Act {
 			return Act{Why: fmt.Sprintf("mon.%s on %s is joining the quorum", one.ID, one.Node)}
 		case one.Lost:
 			return Act{Verb: Forget, ID: one.ID, Why: "it did not start"}
-		case sound >= m.Want:
+		case sound >= m.Want && works == mapped && mapped > 1:
+			// It may still add itself to the map before it stops, so the others have to be a majority even then. Otherwise it joins, and a
+			// surplus monitor is removed afterwards.
 			return Act{Verb: Forget, ID: one.ID, Why: "it is no longer needed"}
 		default:
 			return Act{Why: fmt.Sprintf("mon.%s on %s is joining the quorum", one.ID, one.Node)}

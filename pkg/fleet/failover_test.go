@@ -62,6 +62,8 @@ func TestWhatIsNextWithMonitors(t *testing.T) {
 		{"and is forgotten", 3, "n1 n2 n4", "a@n1 b@n2 c@n3:lost,unmapped d@n4", "d", "forget c", ""},
 		{"not if the quorum would end", 3, "n1 n4", "a@n1 b@n2:out c@n3:out d@n4", "d", "", "no quorum"},
 		{"a lost one that comes back stays", 3, "n1 n2 n3 n4", "a@n1 b@n2 c@n3 d@n4:joins", "d", "forget d", "no longer needed"},
+		{"a restart has reset the timeout", 3, "n1 n2 n4", "a@n1 b@n2 c@n3:out d@n4:joins", "d", "", "mon.d on n4 is joining"},
+		{"a second one may join at any moment", 1, "n1 n2", "a@n1 b@n2:joins", "b", "", "mon.b on n2 is joining"},
 		{"a new one that does not come up", 3, "n1 n2 n5", "a@n1 b@n2 c@n3:lost d@n4:joins,lost", "d", "forget d", "did not start"},
 		{"more are wanted", 5, "n1 n2 n3 n4 n5", "a@n1 b@n2 c@n3", "", "add d n4", "5 monitors are requested"},
 		{"three are wanted, and there is room for two", 3, "n1 n2", "a@n1", "", "",
@@ -184,6 +186,10 @@ func (w *world) do(t *testing.T, a fleet.Act) {
 	case fleet.Remove:
 		delete(w.mapped, a.ID)
 	case fleet.Forget:
+		if w.list[a.ID].Joins && w.nodes[w.homes[a.ID]] { // in the worst case, it joins just before it stops
+			w.mapped[a.ID] = true
+			defer delete(w.mapped, a.ID)
+		}
 		delete(w.list, a.ID)
 	}
 	if !w.quorum() {
@@ -229,7 +235,13 @@ func TestMonitorsSurviveEveryCut(t *testing.T) {
 			if r.IntN(2) == 0 || step >= 40 {
 				w.join()
 			}
-			act := fleet.NextMonitor(w.see(want))
+			seen := w.see(want)
+			if step < 40 && r.IntN(4) == 0 { // a new operator does not know yet how long a monitor has been out
+				for i := range seen.All {
+					seen.All[i].Lost = false
+				}
+			}
+			act := fleet.NextMonitor(seen)
 			w.do(t, act)
 			acts += cmp.Compare(len(act.Verb), 0)
 		}
