@@ -6,6 +6,8 @@ import (
 	"path/filepath"
 	"regexp"
 	"strconv"
+	"strings"
+	"sync"
 	"testing"
 	"time"
 
@@ -86,4 +88,56 @@ func TestALaggyPGWithReplicasPeersAgain(t *testing.T) {
 		}
 		return false
 	})
+}
+
+// TestALaggyPGWithOneCopyServesRequestsAgain pauses an OSD while it receives writes, so that they arrive after the read lease has expired.
+// On Ceph 16 the PG then blocks until it peers again. A second OSD is up, so Ceph would accept a `pg repeer` and do nothing.
+func TestALaggyPGWithOneCopyServesRequestsAgain(t *testing.T) {
+	long.Only(t)
+	c := newCluster(t)
+	c.must("up", "--osds", "2", "--osd-size", "1GiB", "--no-csi")
+	for _, command := range []string{
+		"tell mon.a config set mon_allow_pool_size_one true", "osd pool create single 16 --autoscale-mode=off",
+		"osd pool application enable single test", "osd pool set single size 1 --yes-i-really-mean-it",
+	} {
+		c.tool(t, "", "ceph", strings.Fields(command)...)
+	}
+	osd := daemonNamed(c.status(), "osd.0").PID
+	writer := c.commandWithin(10*time.Minute, "rados", "--conf", filepath.Join(c.dir, "ceph.conf"), "--pool=single",
+		"bench", "600", "write", "-b", "4096", "-t", "64", "--no-cleanup")
+	if err := writer.Start(); err != nil {
+		t.Fatal(err)
+	}
+	stopWriter := sync.OnceFunc(func() { _, _ = writer.Process.Kill(), writer.Wait() })
+	defer stopWriter()
+	c.await("the writer has started", func(*localapi.Status) bool {
+		return strings.Count(c.tool(t, "", "rados", "--pool=single", "ls"), "\n") > 64
+	})
+	// After a pause, the writes race with the renewal of the lease. A lease of 0.1 seconds allows many pauses in a short time. A PG reads
+	// the option with the next OSD map.
+	c.tool(t, "", "ceph", "tell", "osd.0", "config", "set", "osd_pool_default_read_lease_ratio", "0.005")
+	c.tool(t, "", "ceph", "osd", "set", "nodown")
+	c.awaitWithin("a PG is laggy", 3*time.Minute, func(*localapi.Status) bool {
+		for range 5 {
+			_ = unix.Kill(osd, unix.SIGSTOP)
+			time.Sleep(200 * time.Millisecond)
+			_ = unix.Kill(osd, unix.SIGCONT)
+			time.Sleep(100 * time.Millisecond)
+		}
+		return strings.Contains(c.tool(t, "", "ceph", "pg", "ls-by-pool", "single", "--format=json"), "laggy")
+	})
+	stopWriter()
+	c.tool(t, "", "ceph", "tell", "osd.0", "config", "unset", "osd_pool_default_read_lease_ratio")
+
+	c.awaitWithin("the supervisor marks osd.0 down", 3*time.Minute, func(*localapi.Status) bool {
+		audit := c.tool(t, "", "ceph", "log", "last", "1000", "info", "audit")
+		return regexp.MustCompile(`"ids": ?\["0"\], ?"prefix": ?"osd down"`).MatchString(audit)
+	})
+	c.awaitWithin("every PG of the pool serves requests", 3*time.Minute, func(*localapi.Status) bool {
+		_, err := c.as("admin", "rados", "--rados-osd-op-timeout=10", "--pool=single", "ls")
+		return err == nil
+	})
+	if now := daemonNamed(c.status(), "osd.0").PID; now != osd {
+		t.Errorf("osd.0 has restarted: PID %d, then %d", osd, now)
+	}
 }
