@@ -97,6 +97,7 @@ func (o *observer) maintain(ctx context.Context) {
 		o.s.tools.Log.Debug("the monitors still listen on their former address; will retry", obs.KeyError, err)
 	}
 	if o.s.isMember() && !o.s.member.leader.leads.Load() {
+		o.laggy = cluster.LaggyRepair{} // otherwise a former leader would keep polling at the fast interval
 		return
 	}
 	if err := o.repairLaggy(ctx); err != nil && ctx.Err() == nil {
