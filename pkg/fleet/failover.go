@@ -81,15 +81,9 @@ func NextMonitor(m Monitors) Act {
 		case !one.Joins:
 		case one.Mapped && one.Lost: // the monitor joined, but failed before it was seen in the quorum
 			return removeMonitor(one, mapped, works, "it did not start")
-		case one.Mapped:
-			return Act{Why: fmt.Sprintf("mon.%s on %s is joining the quorum", one.ID, one.Node)}
 		case one.Lost:
-			return Act{Verb: Forget, ID: one.ID, Why: "it did not start"}
-		case sound >= m.Want && works == mapped && mapped > 1:
-			// It may still add itself to the map before it stops, so the others have to be a majority even then. Otherwise it joins, and a
-			// surplus monitor is removed afterwards.
-			return Act{Verb: Forget, ID: one.ID, Why: "it is no longer needed"}
-		default:
+			return m.abandon(one, mapped, works)
+		default: // even if it is no longer needed: it may add itself to the map at any moment, and is safe to remove only afterwards
 			return Act{Why: fmt.Sprintf("mon.%s on %s is joining the quorum", one.ID, one.Node)}
 		}
 	}
@@ -113,6 +107,20 @@ func NextMonitor(m Monitors) Act {
 		return Act{Why: fmt.Sprintf("mon.%s on %s is out of the quorum, and will be replaced if it does not rejoin", m.All[i].ID, m.All[i].Node)}
 	}
 	return Act{}
+}
+
+// abandon gives up a new monitor that has not joined in time. It may still add itself to the map just before it stops, so the working
+// monitors have to be a majority even then. If they would not be, a lost monitor leaves the map first. A single monitor has no such option.
+func (m Monitors) abandon(late Monitor, mapped, works int) Act {
+	hasNode := slices.ContainsFunc(m.Nodes, func(n Node) bool { return n.Name == late.Node })
+	if !hasNode || mapped == 1 || works > (mapped+1)/2 {
+		return Act{Verb: Forget, ID: late.ID, Why: "it did not start"}
+	}
+	if i := slices.IndexFunc(m.All, func(one Monitor) bool { return one.Mapped && one.Lost }); i >= 0 {
+		return removeMonitor(m.All[i], mapped, works, fmt.Sprintf("it is lost, and its replacement mon.%s did not start", late.ID))
+	}
+	return Act{Why: fmt.Sprintf("mon.%s on %s did not start, and cannot be stopped safely while another monitor is out of the quorum",
+		late.ID, late.Node)}
 }
 
 // mustMove reports whether a monitor leaves, or is on an excluded node. Moves wait while any member is out of the quorum.

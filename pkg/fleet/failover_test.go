@@ -61,10 +61,16 @@ func TestWhatIsNextWithMonitors(t *testing.T) {
 		{"then the lost one leaves", 3, "n1 n2 n4", "a@n1 b@n2 c@n3:lost d@n4", "d", "remove c", "another monitor has replaced it"},
 		{"and is forgotten", 3, "n1 n2 n4", "a@n1 b@n2 c@n3:lost,unmapped d@n4", "d", "forget c", ""},
 		{"not if the quorum would end", 3, "n1 n4", "a@n1 b@n2:out c@n3:out d@n4", "d", "", "no quorum"},
-		{"a lost one that comes back stays", 3, "n1 n2 n3 n4", "a@n1 b@n2 c@n3 d@n4:joins", "d", "forget d", "no longer needed"},
+		{"a lost one comes back", 3, "n1 n2 n3 n4", "a@n1 b@n2 c@n3 d@n4:joins", "d", "", "mon.d on n4 is joining"},
+		{"and stays", 3, "n1 n2 n3 n4", "a@n1 b@n2 c@n3 d@n4", "d", "remove d", "3 monitors are requested"},
 		{"a restart has reset the timeout", 3, "n1 n2 n4", "a@n1 b@n2 c@n3:out d@n4:joins", "d", "", "mon.d on n4 is joining"},
 		{"a second one may join at any moment", 1, "n1 n2", "a@n1 b@n2:joins", "b", "", "mon.b on n2 is joining"},
-		{"a new one that does not come up", 3, "n1 n2 n5", "a@n1 b@n2 c@n3:lost d@n4:joins,lost", "d", "forget d", "did not start"},
+		{"the new one's node is deleted", 3, "n1 n2 n5", "a@n1 b@n2 c@n3:lost d@n4:joins,lost", "d", "forget d", "did not start"},
+		{"the new one is late", 3, "n1 n2 n4", "a@n1 b@n2 c@n3:lost d@n4:joins,lost", "d", "remove c", "mon.d did not start"},
+		{"and then stops", 3, "n1 n2 n4", "a@n1 b@n2 d@n4:joins,lost", "d", "forget d", "did not start"},
+		{"and has a successor", 3, "n1 n2 n4", "a@n1 b@n2", "d", "add e n4", "3 monitors are requested"},
+		{"it is late while another is out", 5, "n1 n2 n3 n4", "a@n1 b@n2 c@n3:out d@n4:joins,lost", "d", "", "cannot be stopped safely"},
+		{"a second one is late", 3, "n1 n2 n3", "a@n1 b@n2:joins,lost", "b", "forget b", "did not start"},
 		{"more are wanted", 5, "n1 n2 n3 n4 n5", "a@n1 b@n2 c@n3", "", "add d n4", "5 monitors are requested"},
 		{"three are wanted, and there is room for two", 3, "n1 n2", "a@n1", "", "",
 			"(2 more than there are now), but only 1 other nodes can run a monitor"},
@@ -188,7 +194,6 @@ func (w *world) do(t *testing.T, a fleet.Act) {
 	case fleet.Forget:
 		if w.list[a.ID].Joins && w.nodes[w.homes[a.ID]] { // in the worst case, it joins just before it stops
 			w.mapped[a.ID] = true
-			defer delete(w.mapped, a.ID)
 		}
 		delete(w.list, a.ID)
 	}
@@ -239,6 +244,11 @@ func TestMonitorsSurviveEveryCut(t *testing.T) {
 			if step < 40 && r.IntN(4) == 0 { // a new operator does not know yet how long a monitor has been out
 				for i := range seen.All {
 					seen.All[i].Lost = false
+				}
+			}
+			if step < 40 && r.IntN(4) == 0 && len(w.mapped) > 1 { // a new monitor has taken too long, but can still join
+				for i, one := range seen.All {
+					seen.All[i].Lost = one.Lost || one.Joins && !one.Mapped
 				}
 			}
 			act := fleet.NextMonitor(seen)

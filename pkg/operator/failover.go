@@ -67,13 +67,12 @@ func (c *clusterReconciler) reconcileMonitors(
 			k := &monitorReconciler{clusterReconciler: c, Cluster: reached, cluster: cluster, objects: objects, id: id, nodes: nodes}
 			k.removeVoter = k.removeCoordinator
 			described, all, waits, err := k.reconcile(ctx)
-			if err != nil {
-				return err
+			if all == nil {
+				return cmp.Or(err, busyError(waits))
 			}
-			if err := k.reconcileCoordinators(ctx, described, all); err != nil && waits == "" {
-				return err
-			}
-			return busyError(waits)
+			// This runs after an error too: the last coordinator cannot be removed until its successor has been added.
+			coordinators := k.reconcileCoordinators(ctx, described, all)
+			return cmp.Or(err, busyError(waits), coordinators)
 		}, func() { c.observer.notify(c.lifetime, name) })
 	if err != nil {
 		return err.Error(), nil
@@ -128,8 +127,8 @@ func (k *monitorReconciler) isLost(ctx context.Context, m cephd.Monitor) (bool, 
 	out := k.absences.Since(k.objects.FSID, m.ID, time.Now())
 	var d appsv1.Deployment
 	err := k.Get(ctx, client.ObjectKey{Namespace: k.objects.Namespace, Name: k.objects.ObjectName(daemon.Ref{Kind: daemon.Mon, ID: m.ID})}, &d)
-	if apierrors.IsNotFound(err) { // the monitor's Deployment is about to be created
-		return false, nil
+	if apierrors.IsNotFound(err) { // the monitor's Deployment is about to be created, unless the API server rejects it
+		return m.Joins && out >= timeout, nil
 	}
 	if err != nil {
 		return false, fmt.Errorf("check how long mon.%s has been out of quorum: %w", m.ID, err)

@@ -176,6 +176,7 @@ func TestAMonitorIsLostAfterAWhile(t *testing.T) {
 		{"whose node came back a minute ago", fleet.Node{Name: "n1", Since: time.Now().Add(-time.Minute)}, false, time.Hour, time.Hour, false},
 		{"whose node is drained", fleet.Node{Name: "n1", Cordoned: true}, false, 11 * time.Minute, 11 * time.Minute, false},
 		{"whose node does not come back from it", fleet.Node{Name: "n1", Cordoned: true}, false, 31 * time.Minute, 31 * time.Minute, true},
+		{"and has not joined on a drained node", fleet.Node{Name: "n1", Cordoned: true}, true, 11 * time.Minute, 11 * time.Minute, true},
 		{"whose Node is deleted", fleet.Node{Name: "n2"}, false, time.Second, 0, true},
 	} {
 		m := cephd.Monitor{ID: "a", Node: "n1", Joins: c.joins}
@@ -187,6 +188,17 @@ func TestAMonitorIsLostAfterAWhile(t *testing.T) {
 		k.absences.Since("f", m.ID, time.Now().Add(-c.seen))
 		if got, err := k.isLost(t.Context(), m); err != nil || got != c.want {
 			t.Errorf("a monitor that is out %s: lost %v, %v", c.what, got, err)
+		}
+	}
+}
+
+func TestANewMonitorWithoutADeploymentIsLostAfterItsTimeout(t *testing.T) {
+	objects := pods.Cluster{Namespace: name.Namespace, Name: name.Name, FSID: "f", HostDir: "/d"}
+	for seen, want := range map[time.Duration]bool{9 * time.Minute: false, 11 * time.Minute: true} {
+		k := &monitorReconciler{clusterReconciler: bed(t), cluster: &v1alpha1.CephCluster{}, objects: objects, nodes: []fleet.Node{{Name: "n1"}}}
+		k.absences.Since("f", "d", time.Now().Add(-seen))
+		if got, err := k.isLost(t.Context(), cephd.Monitor{ID: "d", Node: "n1", Joins: true}); err != nil || got != want {
+			t.Errorf("after %s: lost %v, %v", seen, got, err)
 		}
 	}
 }

@@ -17,15 +17,16 @@ const (
 )
 
 // LostAfter returns how long a monitor may be out of the quorum before it is replaced: usually timeout, but at least maintenance if its
-// node is in maintenance.
+// node is in maintenance. A new monitor has its own timeout, because a maintenance may be waiting for it.
 func LostAfter(m cephd.Monitor, node fleet.Node, timeout, maintenance time.Duration) time.Duration {
-	if node.Cordoned {
-		timeout = max(timeout, maintenance)
+	switch {
+	case m.Joins:
+		return max(timeout, monitorJoinTimeout)
+	case node.Cordoned:
+		return max(timeout, maintenance)
+	default:
+		return timeout
 	}
-	if m.Joins {
-		timeout = max(timeout, monitorJoinTimeout)
-	}
-	return timeout
 }
 
 // Absences records when this process first saw each monitor out of the quorum. The zero value is ready to use.
