@@ -24,6 +24,8 @@ const (
 	// markDownGrace is how long a PG may serve nothing before its OSD is marked down, if that interrupts other OSDs too. It is longer than
 	// the interval of the manager's statistics, because newer releases renew the lease themselves.
 	markDownGrace = 10 * time.Second
+	// repairMemory is how long a repair is remembered for a PG that is not laggy. A PG is not reported as laggy while it peers.
+	repairMemory = 5 * time.Minute
 	// repeerBatch is the most PGs that one repair repeers. The commands are sent concurrently, so that they share a monitor commit.
 	repeerBatch = 32
 )
@@ -34,7 +36,7 @@ const (
 // lease (https://tracker.ceph.com/issues/80404). The zero value is ready to use; calls must not overlap.
 type LaggyRepair struct {
 	due     time.Time        // the time of the next repair; zero while no PG is laggy
-	stalled map[string]stall // the laggy PGs, by ID
+	stalled map[string]stall // the laggy and the recently repaired PGs, by ID
 }
 
 // stall is the history of a PG since it became laggy.
@@ -42,7 +44,7 @@ type stall struct {
 	since    time.Time // it has served no request since then; zero directly after a repair
 	served   int64     // its reads and writes at that time
 	attempts int       // how often it was selected for a repair
-	repaired bool      // whether Ceph has accepted a repair since its last request
+	repaired time.Time // when Ceph last accepted a repair; zero if it has served a request since then
 }
 
 // LaggyCheck is the result of one run of a LaggyRepair.
@@ -68,10 +70,10 @@ func (r *LaggyRepair) Waiting() bool { return !r.due.IsZero() }
 func (r *LaggyRepair) Run(ctx context.Context, c cephadmin.Conn, s Snapshot) (check LaggyCheck, err error) {
 	switch {
 	case s.Status.PGMap.Count(pgstate.State.Laggy) == 0 || !s.Status.MgrMap.Available || s.UpOSDs() == 0:
-		r.due, r.stalled = time.Time{}, nil
+		r.due = time.Time{}
 		return check, nil
 	case r.due.IsZero():
-		r.due = s.At.Add(laggyGrace)
+		r.due, r.stalled = s.At.Add(laggyGrace), r.recentRepairs(s.At)
 		return check, nil
 	case s.At.Before(r.due):
 		return check, nil
@@ -83,37 +85,47 @@ func (r *LaggyRepair) Run(ctx context.Context, c cephadmin.Conn, s Snapshot) (ch
 	}
 	stuck := r.selectStuck(pgs, s)
 	for _, pg := range stuck {
-		if r.stalled[pg.ID].repaired {
+		if !r.stalled[pg.ID].repaired.IsZero() {
 			check.Unchanged = append(check.Unchanged, pg.ID)
 		}
 	}
-	slices.SortStableFunc(stuck, func(a, b cephadmin.PG) int { return r.stalled[a.ID].attempts - r.stalled[b.ID].attempts })
-	batch, ofOSD := chooseRepairs(stuck, s)
-	check.Requested, err = repeer(ctx, c, batch)
-	if len(ofOSD) > 0 {
-		if failed := markDown(ctx, c, ofOSD[0].Acting[0], s); failed != nil {
-			err = errors.Join(err, failed)
-		} else {
-			for _, pg := range ofOSD {
-				check.Requested = append(check.Requested, pg.ID)
-			}
-		}
+	if len(stuck) == 0 {
+		return check, nil
 	}
-	for _, pg := range slices.Concat(batch, ofOSD) {
+	slices.SortStableFunc(stuck, func(a, b cephadmin.PG) int { return r.stalled[a.ID].attempts - r.stalled[b.ID].attempts })
+	batch := nextBatch(stuck, s)
+	if needsMarkDown(batch[0], s) {
+		check.Requested, err = markDown(ctx, c, batch, s)
+	} else {
+		check.Requested, err = repeer(ctx, c, batch)
+	}
+	for _, pg := range batch {
 		history := r.stalled[pg.ID]
 		history.attempts++
 		if slices.Contains(check.Requested, pg.ID) {
-			history.since, history.repaired = time.Time{}, true
+			history.since, history.repaired = time.Time{}, s.At
 		}
 		r.stalled[pg.ID] = history
 	}
 	return check, err
 }
 
+// recentRepairs returns the history that outlasts the state "laggy". If such a PG is laggy again and has served nothing, its repair failed.
+func (r *LaggyRepair) recentRepairs(now time.Time) map[string]stall {
+	recent := map[string]stall{}
+	for id, history := range r.stalled {
+		if now.Sub(history.repaired) < repairMemory {
+			history.since = time.Time{}
+			recent[id] = history
+		}
+	}
+	return recent
+}
+
 // selectStuck records the laggy PGs, and returns those that have to peer again.
 func (r *LaggyRepair) selectStuck(pgs []cephadmin.PG, s Snapshot) (stuck []cephadmin.PG) {
 	before := r.stalled
-	r.stalled = map[string]stall{}
+	r.stalled = r.recentRepairs(s.At)
 	for _, pg := range pgs {
 		if !pg.State.Laggy() || !canRepeer(pg, s.OSDMap) {
 			continue
@@ -173,18 +185,16 @@ func needsMarkDown(pg cephadmin.PG, s Snapshot) bool {
 	return pool.Size == 1 || s.UpOSDs() == 1
 }
 
-// chooseRepairs returns the first PGs that `pg repeer` can repair, and the PGs of the first OSD that has to be marked down. Marking down
-// several OSDs at once could stop the other pools.
-func chooseRepairs(stuck []cephadmin.PG, s Snapshot) (batch, ofOSD []cephadmin.PG) {
+// nextBatch returns the first stuck PG and those that are repaired with it: either by `pg repeer`, or by marking the same OSD down. Marking
+// an OSD down while other PGs peer, or several OSDs at once, could stop the other pools.
+func nextBatch(stuck []cephadmin.PG, s Snapshot) (batch []cephadmin.PG) {
+	byOSD := needsMarkDown(stuck[0], s)
 	for _, pg := range stuck {
-		switch byOSD := needsMarkDown(pg, s); {
-		case byOSD && (len(ofOSD) == 0 || ofOSD[0].Acting[0] == pg.Acting[0]):
-			ofOSD = append(ofOSD, pg)
-		case !byOSD && len(batch) < repeerBatch:
+		if needsMarkDown(pg, s) == byOSD && (byOSD && pg.Acting[0] == stuck[0].Acting[0] || !byOSD && len(batch) < repeerBatch) {
 			batch = append(batch, pg)
 		}
 	}
-	return batch, ofOSD
+	return batch
 }
 
 // repeer sends `pg repeer` for each PG, and returns the IDs of those for which Ceph has accepted the command.
@@ -205,19 +215,23 @@ func repeer(ctx context.Context, c cephadmin.Conn, pgs []cephadmin.PG) (accepted
 	return accepted, err
 }
 
-// markDown marks a running OSD as down. The OSD notices that, and reports that it is up. After the sixth time in ten minutes it exits
-// instead (osd_max_markdown_count), and is restarted like any OSD that exits.
-func markDown(ctx context.Context, c cephadmin.Conn, id int, s Snapshot) error {
+// markDown marks the OSD of the PGs as down, and returns their IDs if Ceph has accepted the command. The OSD notices that, and reports
+// that it is up. After the sixth time in ten minutes it exits instead (osd_max_markdown_count), and is restarted like any OSD that exits.
+func markDown(ctx context.Context, c cephadmin.Conn, pgs []cephadmin.PG, s Snapshot) (accepted []string, err error) {
+	id := pgs[0].Acting[0]
 	isMissing := func(osd cephadmin.OSD) bool { return osd.In == 1 && osd.Up != 1 }
 	switch {
 	case s.OSDMap.MayKeepDown(id):
-		return fault.New(fault.Precondition, "osd.%d has to be marked down, and the flag noup could keep it down; unset the flag", id)
+		return nil, fault.New(fault.Precondition, "osd.%d has to be marked down, and the flag noup could keep it down; unset the flag", id)
 	case s.UpOSDs() > 1 && (slices.ContainsFunc(s.OSDMap.OSDs, isMissing) || !s.Status.PGMap.All(pgstate.State.Complete)):
-		return fault.New(fault.Precondition, "osd.%[1]d has to be marked down, which could stop other pools while an OSD is down or data "+
-			"is degraded; to do so anyway, run `ceph osd down %[1]d`", id)
+		return nil, fault.New(fault.Precondition, "osd.%[1]d has to be marked down, which could stop other pools while an OSD is down or data "+
+			"is degraded; to do so anyway, run `holdfast ceph -- osd down %[1]d`", id)
 	}
 	if err := cephadmin.OSDDown(ctx, c, id); err != nil {
-		return fmt.Errorf("repeer the PGs of osd.%d: %w", id, err)
+		return nil, fmt.Errorf("repeer the PGs of osd.%d: %w", id, err)
 	}
-	return nil
+	for _, pg := range pgs {
+		accepted = append(accepted, pg.ID)
+	}
+	return accepted, nil
 }

@@ -226,3 +226,50 @@ func TestAPGThatServedRequestsAfterItsRepairIsNotReportedAsUnchanged(t *testing.
 		s.At = s.At.Add(laggyPause)
 	}
 }
+
+func TestOneCheckEitherRepeersPGsOrMarksAnOSDDown(t *testing.T) {
+	conn := withManager{newMonitors(map[string]string{"pg ls": `{"pg_stats": [{"pgid": "2.0", "state": "active+laggy", "acting": [0]},
+		{"pgid": "1.0", "state": "active+laggy", "acting": [1]}]}`})}
+	s := laggySnapshot(twoUp...)
+	repair := LaggyRepair{due: s.At}
+	for check, want := range []string{"pg repeer 2.0", "osd down [1]", "pg repeer 2.0", "osd down [1]"} {
+		conn.sent = nil
+		if _, err := repair.Run(t.Context(), conn, s); err != nil || !slices.Equal(conn.sent, []string{want}) {
+			t.Errorf("check %d: sent %q, want %q: %v", check, conn.sent, want, err)
+		}
+		s.At = s.At.Add(laggyPause)
+	}
+}
+
+func TestAFailedRepairIsReportedAlthoughThePGWasNotLaggyWhileItPeered(t *testing.T) {
+	for name, c := range map[string]struct {
+		set       func(*Snapshot)
+		gap       time.Duration
+		unchanged int
+	}{
+		"peering":           {func(s *Snapshot) { s.Status.PGMap.ByState = nil }, laggyPause, 1},
+		"the OSD is down":   {func(s *Snapshot) { s.OSDMap.OSDs = []cephadmin.OSD{{ID: 0}} }, laggyPause, 1},
+		"a separate outage": {func(s *Snapshot) { s.Status.PGMap.ByState = nil }, repairMemory, 0},
+	} {
+		conn := withManager{newMonitors(map[string]string{"pg ls": `{"pg_stats": [{"pgid": "1.0", "state": "active+laggy", "acting": [0]}]}`})}
+		laggy := laggySnapshot(twoUp[0])
+		between := laggy
+		c.set(&between)
+		repair, now := LaggyRepair{due: laggy.At}, laggy.At
+		var got LaggyCheck
+		for _, step := range []struct {
+			after time.Duration
+			s     Snapshot
+		}{{0, laggy}, {time.Second, between}, {c.gap, laggy}, {laggyGrace, laggy}} {
+			now = now.Add(step.after)
+			step.s.At = now
+			var err error
+			if got, err = repair.Run(t.Context(), conn, step.s); err != nil {
+				t.Fatalf("%s: %v", name, err)
+			}
+		}
+		if len(got.Requested) != 1 || len(got.Unchanged) != c.unchanged {
+			t.Errorf("%s: got %+v, want one repair and %d PGs that are still laggy", name, got, c.unchanged)
+		}
+	}
+}
