@@ -244,7 +244,7 @@ func (d *drainReconciler) hosts(ctx context.Context, budgets map[string]*policyv
 			h.Cordoned, h.Anyway = d.nodes[i].Cordoned, d.nodes[i].Anyway
 		}
 		if h.Cordoned && !h.Anyway {
-			need := reconcile.WhyNeeded(ctx, d, h.UpOSDs, h.UpMonitors)
+			need := reconcile.WhyHostsNeeded(ctx, d, []*host{h}, list)
 			h.Needed, h.Refused = need.Reason, need.Refused
 		}
 	}
@@ -262,13 +262,13 @@ func (d *drainReconciler) setDomains(ctx context.Context, hosts []*host) {
 		}
 	}
 	for domain, list := range members {
-		var osds, monitors []string
+		var stopping []*host
 		for _, h := range list {
 			if h.Cordoned || h.Open { // if eviction is allowed, a pod may just have been evicted
-				osds, monitors = append(osds, h.UpOSDs...), append(monitors, h.UpMonitors...)
+				stopping = append(stopping, h)
 			}
 		}
-		if reconcile.WhyNeeded(ctx, d, osds, monitors).Reason != "" {
+		if reconcile.WhyHostsNeeded(ctx, d, stopping, hosts).Reason != "" {
 			continue
 		}
 		for _, h := range list {

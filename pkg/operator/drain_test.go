@@ -119,4 +119,9 @@ func (b *realBed) testDrains(t *testing.T) {
 	if want := map[string]string{"DrainAllowed": "other", "DrainWaits": crushHost, "DrainAnyway": crushHost}; !maps.Equal(got, want) {
 		t.Errorf("events: %q, want %q", got, want)
 	}
+	d.cephdCluster.Monitors = append(d.cephdCluster.Monitors, cephd.Monitor{ID: "b", Node: "other", Joins: true})
+	if message := look(time.Minute, "other"); !strings.Contains(message, "is blocked: mon.b is joining the quorum") {
+		t.Error(message)
+	}
+	is("a host with a joining monitor", "", false)
 }

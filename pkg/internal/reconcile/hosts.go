@@ -20,6 +20,7 @@ type Host struct {
 
 	OSDs, Monitors     []string // the IDs of the host's OSDs and monitors
 	UpOSDs, UpMonitors []string // those that are up, or in the quorum
+	JoiningMonitors    []string // the new monitors that are not in the quorum yet
 	NoOutState         cluster.NoOut
 	Refused            bool // whether Needed is a refusal by Ceph; see Need
 }
@@ -73,6 +74,8 @@ func Hosts(ctx context.Context, c cephadmin.Conn, p Placement) ([]*Host, error) 
 		h.Monitors = append(h.Monitors, m.ID)
 		if slices.Contains(p.Quorum, m.ID) {
 			h.UpMonitors, h.Runs = append(h.UpMonitors, m.ID), true
+		} else if m.Joins {
+			h.JoiningMonitors = append(h.JoiningMonitors, m.ID)
 		}
 	}
 	return slices.SortedFunc(maps.Values(byName), func(a, b *Host) int { return strings.Compare(a.Name, b.Name) }), nil
@@ -81,7 +84,7 @@ func Hosts(ctx context.Context, c cephadmin.Conn, p Placement) ([]*Host, error) 
 // Need is the reason why daemons must not stop. The zero value means that they may.
 type Need struct {
 	Reason string
-	// Refused is true if Ceph has responded that stopping them would do harm, and false if the query has failed.
+	// Refused is true if Ceph has responded that stopping them would do harm, and false if the harm is uncertain or the query has failed.
 	Refused bool
 }
 
@@ -107,16 +110,49 @@ func needOf(daemons, harm string, consent cephadmin.Consent, err error) Need {
 	return Need{Reason: fmt.Sprintf("stopping %s would %s: %s", daemons, harm, consent.Refusal), Refused: true}
 }
 
-// WhyHostNeeded is WhyNeeded for a host's daemons, but does not count on those of the absent hosts. Ceph takes up to half a minute to
+// WhyHostsNeeded is WhyNeeded for the daemons of hosts that stop together, including monitors that are still joining.
+func WhyHostsNeeded(ctx context.Context, c cephadmin.Conn, stopping, hosts []*Host) Need {
+	if reason := whyJoiningMonitorsNeeded(stopping, hosts); reason != "" {
+		return Need{Reason: reason}
+	}
+	var osds, monitors []string
+	for _, h := range stopping {
+		osds, monitors = append(osds, h.UpOSDs...), append(monitors, h.UpMonitors...)
+	}
+	return WhyNeeded(ctx, c, osds, monitors)
+}
+
+// whyJoiningMonitorsNeeded returns why new monitors on the stopping hosts must keep running, or "". Ceph cannot check that: such a monitor
+// is not in the monitor map yet, and may add itself just before it stops. The other monitors have to be a majority even then.
+func whyJoiningMonitorsNeeded(stopping, hosts []*Host) string {
+	var joining []string
+	var up, all int
+	for _, h := range hosts {
+		all += len(h.Monitors)
+		if slices.Contains(stopping, h) {
+			joining = append(joining, h.JoiningMonitors...)
+		} else {
+			up += len(h.UpMonitors)
+		}
+	}
+	if len(joining) == 0 || up > all/2 {
+		return ""
+	}
+	return fmt.Sprintf("mon.%s is joining the quorum, and stopping it now could leave only %d of %d monitors up, which is not a majority",
+		strings.Join(joining, ", mon."), up, all)
+}
+
+// WhyHostNeeded is WhyHostsNeeded for one host, but does not count on the daemons of the absent hosts. Ceph takes up to half a minute to
 // notice that a host has died, and cannot know that one is about to stop.
 func WhyHostNeeded(ctx context.Context, c cephadmin.Conn, host *Host, hosts []*Host, absent []string) string {
 	osds, monitors := slices.Clone(host.UpOSDs), slices.Clone(host.UpMonitors)
+	stopping := []*Host{host}
 	var discounted []string
 	for _, other := range hosts {
 		if other.Name == host.Name || !slices.Contains(absent, other.Name) || !other.Runs {
 			continue
 		}
-		discounted = append(discounted, other.Name)
+		stopping, discounted = append(stopping, other), append(discounted, other.Name)
 		if len(host.UpOSDs) > 0 {
 			osds = append(osds, other.UpOSDs...)
 		}
@@ -124,7 +160,13 @@ func WhyHostNeeded(ctx context.Context, c cephadmin.Conn, host *Host, hosts []*H
 			monitors = append(monitors, other.UpMonitors...)
 		}
 	}
-	reason := WhyNeeded(ctx, c, osds, monitors).Reason
+	var reason string
+	if len(host.JoiningMonitors) > 0 {
+		reason = whyJoiningMonitorsNeeded(stopping, hosts)
+	}
+	if reason == "" {
+		reason = WhyNeeded(ctx, c, osds, monitors).Reason
+	}
 	if reason != "" && len(discounted) > 0 {
 		reason = fmt.Sprintf("the daemons of %s are down or stopping, and %s", strings.Join(discounted, ", "), reason)
 	}

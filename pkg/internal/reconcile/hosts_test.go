@@ -3,9 +3,11 @@ package reconcile
 import (
 	"context"
 	"fmt"
+	"slices"
 	"strings"
 	"testing"
 
+	"github.com/holdfast-storage/holdfast/pkg/cephd"
 	"github.com/holdfast-storage/holdfast/pkg/fault"
 	"github.com/holdfast-storage/holdfast/pkg/fleet"
 )
@@ -46,6 +48,48 @@ func TestAHostIsNeededBeforeCephNoticesThatAnotherIsAbsent(t *testing.T) {
 		got := WhyHostNeeded(t.Context(), sparesOne{}, hosts[c.host], hosts, strings.Fields(c.absent))
 		if (got == "") != (c.want == "") || !strings.HasPrefix(got, c.want) {
 			t.Errorf("%s without %q: got %q, want %q", hosts[c.host].Name, c.absent, got, c.want)
+		}
+	}
+}
+
+// withoutOSDs is a cluster that has only monitors.
+type withoutOSDs struct{ sparesOne }
+
+func (w withoutOSDs) Mon(ctx context.Context, cmd map[string]any, input []byte) ([]byte, error) {
+	_, err := w.sparesOne.Mon(ctx, cmd, input)
+	return []byte("{}"), err
+}
+
+func TestAJoiningMonitorStopsOnlyIfTheOthersAreAMajorityAfterItsJoin(t *testing.T) {
+	for name, c := range map[string]struct {
+		monitors, quorum, absent string // each monitor has a host of its own name, and the monitor "new" is joining
+		needed                   bool
+	}{
+		"the second monitor":        {"a new", "a", "", true},
+		"the third monitor":         {"a b new", "a b", "", false},
+		"a move":                    {"a b c new", "a b c", "", false},
+		"a move, and a host dies":   {"a b c new", "a b c", "c", true},
+		"a replacement among three": {"a b c new", "a b", "", true},
+		"a replacement among five":  {"a b c d e new", "a b c d", "", false},
+		"it has joined":             {"a b new", "a b new", "", false},
+	} {
+		p := Placement{Quorum: strings.Fields(c.quorum)}
+		for id := range strings.FieldsSeq(c.monitors) {
+			p.Monitors = append(p.Monitors, cephd.Monitor{ID: id, Node: id, Joins: id == "new"})
+		}
+		hosts, err := Hosts(t.Context(), withoutOSDs{}, p)
+		if err != nil {
+			t.Fatal(err)
+		}
+		joining := hosts[len(hosts)-1]
+		stopping := slices.DeleteFunc(slices.Clone(hosts), func(h *Host) bool { return h != joining && h.Name != c.absent })
+		for _, got := range []string{
+			WhyHostNeeded(t.Context(), withoutOSDs{}, joining, hosts, []string{c.absent}),
+			WhyHostsNeeded(t.Context(), withoutOSDs{}, stopping, hosts).Reason,
+		} {
+			if (got != "") != c.needed || c.needed && !strings.Contains(got, "mon.new is joining the quorum") {
+				t.Errorf("%s: got %q, want needed: %t", name, got, c.needed)
+			}
 		}
 	}
 }
