@@ -57,8 +57,8 @@ type Act struct {
 	Why      string // the reason for the action or for waiting
 }
 
-// NextMonitor returns the next action towards the wanted number of working monitors. To replace a lost monitor, a new one joins first, and
-// then the lost one is removed.
+// NextMonitor returns the next action towards the wanted number of working monitors. A lost monitor is removed after its replacement has
+// joined, or before a replacement that did not start is stopped; see abandon.
 func NextMonitor(m Monitors) Act {
 	var mapped, works, sound int
 	for _, one := range m.All {
