@@ -75,7 +75,7 @@ func Hosts(ctx context.Context, c cephadmin.Conn, p Placement) ([]*Host, error) 
 		if slices.Contains(p.Quorum, m.ID) {
 			h.UpMonitors, h.Runs = append(h.UpMonitors, m.ID), true
 		} else if m.Joins {
-			h.JoiningMonitors = append(h.JoiningMonitors, m.ID)
+			h.JoiningMonitors, h.Runs = append(h.JoiningMonitors, m.ID), true
 		}
 	}
 	return slices.SortedFunc(maps.Values(byName), func(a, b *Host) int { return strings.Compare(a.Name, b.Name) }), nil
@@ -161,7 +161,7 @@ func WhyHostNeeded(ctx context.Context, c cephadmin.Conn, host *Host, hosts []*H
 		}
 	}
 	var reason string
-	if len(host.JoiningMonitors) > 0 {
+	if len(host.JoiningMonitors)+len(host.UpMonitors) > 0 {
 		reason = whyJoiningMonitorsNeeded(stopping, hosts)
 	}
 	if reason == "" {

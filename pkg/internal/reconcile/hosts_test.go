@@ -6,6 +6,7 @@ import (
 	"slices"
 	"strings"
 	"testing"
+	"time"
 
 	"github.com/holdfast-storage/holdfast/pkg/cephd"
 	"github.com/holdfast-storage/holdfast/pkg/fault"
@@ -91,6 +92,24 @@ func TestAJoiningMonitorStopsOnlyIfTheOthersAreAMajorityAfterItsJoin(t *testing.
 				t.Errorf("%s: got %q, want needed: %t", name, got, c.needed)
 			}
 		}
+	}
+}
+
+func TestAJoiningMonitorAndAnotherOneDoNotStopTogether(t *testing.T) {
+	hosts, err := Hosts(t.Context(), withoutOSDs{}, Placement{
+		Quorum:   []string{"a", "b", "c"},
+		Monitors: []cephd.Monitor{{ID: "a", Node: "a"}, {ID: "b", Node: "b"}, {ID: "c", Node: "c"}, {ID: "d", Node: "d", Joins: true}},
+	})
+	if err != nil {
+		t.Fatal(err)
+	}
+	if WhyHostNeeded(t.Context(), withoutOSDs{}, hosts[0], hosts, []string{"d"}) == "" {
+		t.Error("mon.a may stop while the host of the joining monitor is stopping")
+	}
+	old, joining := hosts[0].Host, hosts[3].Host
+	old.Cordoned, joining.Cordoned = true, true
+	if next := fleet.NextDrains([]fleet.Host{old, joining}, time.Time{}, time.Now()); len(next.Open) != 1 {
+		t.Errorf("%q may be drained, want one host", next.Open)
 	}
 }
 
