@@ -5,7 +5,6 @@ import (
 	"errors"
 	"fmt"
 	"io"
-	"math"
 	"os"
 	"strconv"
 	"time"
@@ -47,7 +46,7 @@ func (n *Node) Grow(g Growth) []Step {
 			check: func(ctx context.Context) (State, error) { return n.checkExpanded(ctx, g.ID, g.Disk) },
 			do:    func(ctx context.Context) error { return n.expand(ctx, g) }},
 		n.activation(g.UUID, g.Disk),
-		{Kind: "osd-weight", What: fmt.Sprintf("set the CRUSH weight of %s to its size", name(g.ID)),
+		{Kind: kindWeight, What: fmt.Sprintf("set the CRUSH weight of %s to its size", name(g.ID)),
 			check: func(ctx context.Context) (State, error) { return n.checkWeight(ctx, g.ID, g.Disk) },
 			do:    func(ctx context.Context) error { return n.setWeight(ctx, g.ID, g.Disk) }},
 	}
@@ -187,11 +186,7 @@ func (n *Node) checkWeight(ctx context.Context, id int, diskID storage.DiskID) (
 	if err != nil {
 		return Todo, err
 	}
-	c, err := n.crush(ctx, id)
-	if err != nil || math.Abs(c.Weight-weightOf(label.Size)) > weightTolerance {
-		return Todo, err
-	}
-	return Done, nil
+	return n.hasWeight(ctx, id, weightOf(label.Size))
 }
 
 func (n *Node) setWeight(ctx context.Context, id int, diskID storage.DiskID) error {

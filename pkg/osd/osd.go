@@ -60,6 +60,8 @@ type Request struct {
 	Encrypt bool           `json:"encrypt,omitempty"`
 	Replace *int           `json:"replace,omitempty"` // keep the id of this destroyed OSD
 	DB      *DB            `json:"db,omitempty"`      // nil keeps the DB on the OSD's disk
+	// Weight is the CRUSH weight of a replacement, in TiB. 0 keeps the weight of the destroyed OSD.
+	Weight float64 `json:"weight,omitempty"`
 }
 
 var (
@@ -75,6 +77,8 @@ func (r Request) validate() error {
 		return fault.New(fault.Invalid, "specify the disk by its ID")
 	case r.Replace != nil && *r.Replace < 0:
 		return fault.New(fault.Invalid, "osd.%d is not a valid OSD", *r.Replace)
+	case r.Weight < 0 || r.Weight > 0 && r.Replace == nil:
+		return fault.New(fault.Invalid, "only an OSD that replaces another one can be given a CRUSH weight, which must be positive")
 	case r.DB == nil:
 	case r.DB.Disk == "" || r.DB.Disk == r.Disk:
 		return fault.New(fault.Invalid, "the BlueStore DB needs a device other than the OSD's disk")

@@ -83,6 +83,11 @@ func (n *Node) NewPlan(ctx context.Context, r Request) (plan.Plan, error) {
 	if err := p.planDB(ctx, &r, d, nil); err != nil {
 		return plan.Plan{}, err
 	}
+	if r.Replace != nil {
+		if err := p.planWeight(ctx, &r, 0, d.Size); err != nil {
+			return plan.Plan{}, err
+		}
+	}
 	p.add(Args{Prepare: &r}, d.ID)
 	return p.seal(ctx)
 }
@@ -198,6 +203,9 @@ func (d *draft) addSuccessor(ctx context.Context, old Removal, successor *Reques
 		}
 	}
 	if err := d.planDB(ctx, successor, found, freed); err != nil {
+		return err
+	}
+	if err := d.planWeight(ctx, successor, d.Before, found.Size); err != nil {
 		return err
 	}
 	d.add(Args{Prepare: successor}, found.ID)

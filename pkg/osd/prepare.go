@@ -26,6 +26,9 @@ func (n *Node) Prepare(r Request) ([]Step, error) {
 	if err != nil {
 		return nil, err
 	}
+	if r.Weight > 0 {
+		steps = append(steps, n.replacementWeightStep(r))
+	}
 	steps = append(steps, n.activation(r.UUID, r.Disk), n.markInStep(r.UUID))
 	if r.Class != "" {
 		steps = append(steps, n.setClassStep(r))

@@ -42,7 +42,7 @@ type Connect func(ctx context.Context) (*Node, error)
 func Registry(connect Connect) executor.Registry {
 	registry := executor.Registry{}
 	for _, kind := range []plan.Kind{
-		"osd-claim", "osd-register", "osd-encrypt", kindMkfs, "osd-activate", "osd-in", "osd-class", "osd-expand", "osd-weight", "osd-out",
+		"osd-claim", "osd-register", "osd-encrypt", kindMkfs, "osd-activate", "osd-in", "osd-class", "osd-expand", kindWeight, "osd-out",
 		kindDrain, "osd-stop", kindPurge,
 		"osd-forget", "osd-wipe", kindDB, kindReleaseDB,
 	} {
@@ -117,6 +117,7 @@ const (
 	kindDrain = "osd-drain"
 	kindPurge = "osd-purge"
 
+	kindWeight    = "osd-weight"
 	kindDB        = "osd-db"
 	kindReleaseDB = "osd-release-db"
 )

@@ -5,6 +5,7 @@ import (
 	"context"
 	"encoding/json"
 	"errors"
+	"math"
 	"os"
 	"os/exec"
 	"path/filepath"
@@ -148,6 +149,9 @@ func TestOSDPlansOutliveKillsBetweenSteps(t *testing.T) {
 		t.Fatalf("another token: %v", err)
 	}
 	b.killed(t, osds, agentapi.OSDRequest{Do: "replace", ID: 3, Disk: string(second), Wipe: want})
+	if n, _ := b.tree(t, 3); math.Abs(n.Weight-4./1024) > 1e-4 {
+		t.Errorf("the disk of 4 GiB that replaced one of 6 GiB has the weight %v", n.Weight)
+	}
 	if d, err := b.node().Disks.Find(t.Context(), first); err != nil || !d.Free() {
 		t.Errorf("the old disk is %v, %v", d, err)
 	}
