@@ -196,16 +196,37 @@ func (n *Node) add(ctx context.Context, o OSD) (id int, err error) {
 	if err := errors.Join(os.WriteFile(filepath.Join(dir, "keyring"), keyring, 0o600), linkDevices(dir, o)); err != nil {
 		return id, fmt.Errorf("create the directory of osd.%d: %w", id, err)
 	}
+	return id, n.copyMaps(ctx, id, dir)
+}
+
+// copyMaps copies the maps of the stopped OSD in dir to the database.
+//
+// For the first OSD, the tool records that the database starts at epoch 1, whichever maps the OSD has. Later runs raise that number only to
+// their OSD's oldest map, and add no older maps (update_osdmap in src/tools/rebuild_mondb.cc). A monitor aborts when it needs a map that
+// it lacks. So the first OSD is read twice, and leaves nothing behind if that fails.
+func (n *Node) copyMaps(ctx context.Context, id int, dir string) error {
+	database := n.scratch(databaseDir)
+	files, err := os.ReadDir(database)
+	if err != nil {
+		return fmt.Errorf("read the monitors' database: %w", err)
+	}
 	tool := command.Cmd{
-		Name: "ceph-objectstore-tool", Args: []string{
-			"--data-path", dir, "--no-mon-config", "--op", "update-mon-db", "--mon-store-path", n.scratch(databaseDir),
-		},
+		Name: "ceph-objectstore-tool",
+		Args: []string{"--data-path", dir, "--no-mon-config", "--op", "update-mon-db", "--mon-store-path", database},
 	}
-	if _, err := n.Runner.Run(ctx, tool); err != nil {
-		return id, fault.New(fault.Invalid, "cannot read the cluster maps from osd.%d: ceph-objectstore-tool exited with status %d",
-			id, command.ExitCode(err))
+	isFirst := len(files) == 0
+	if _, err = n.Runner.Run(ctx, tool); err == nil && isFirst {
+		_, err = n.Runner.Run(ctx, tool)
 	}
-	return id, nil
+	if err == nil {
+		return nil
+	}
+	err = fault.New(fault.Invalid, "cannot read the cluster maps from osd.%d: ceph-objectstore-tool exited with status %d",
+		id, command.ExitCode(err))
+	if isFirst {
+		err = errors.Join(err, n.clearScratch())
+	}
+	return err
 }
 
 // keyOf returns an OSD's keyring, which the monitors will import. If the node has lost the OSD's key, keyOf creates a new key.

@@ -24,18 +24,10 @@ func (n *Node) Gather(ctx context.Context, list []OSD) (database string, failed 
 		return "", nil, err
 	}
 	failed = make([]error, len(list))
-	var read []OSD
 	for i, o := range list {
-		if _, failed[i] = n.add(ctx, o); failed[i] == nil {
-			read = append(read, o)
-		}
+		_, failed[i] = n.add(ctx, o)
 	}
-	// After reading only one OSD, the tool wrongly records that the database starts at epoch 1. A second run corrects that, so read the OSD
-	// again (update_osdmap in src/tools/rebuild_mondb.cc).
-	if len(read) == 1 {
-		_, err = n.add(ctx, read[0])
-	}
-	return n.scratch(databaseDir), failed, errors.Join(err, ctx.Err())
+	return n.scratch(databaseDir), failed, ctx.Err()
 }
 
 // WhyNotOpen returns why the installed release of Ceph must not open an OSD's store, or "".
