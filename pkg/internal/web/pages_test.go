@@ -140,6 +140,28 @@ func TestARefusedFormKeepsItsValuesAndShowsTheReasonOnce(t *testing.T) {
 	}
 }
 
+func TestGrowingAVolumeBeyondTheFreeSpaceNeedsAConfirmation(t *testing.T) {
+	cluster := fineCluster(t)
+	cluster.Storage.Volumes[0] = overview.Volume{ID: "v1", Name: "small", Size: 500 * storage.MiB}
+	s := newSite(t, example{Overview: cluster})
+	cookie := s.logIn(Admin)
+	wantResponse(t, s.request("volume?id=v1", nil, "Cookie", cookie), http.StatusOK, "<option selected>MiB", "!beyond-free-space")
+	wantResponse(t, s.request("volume?id=v2", nil, "Cookie", cookie), http.StatusOK, "<option selected>TiB")
+	grow := func(unit, confirmed string, status int, texts ...string) {
+		t.Helper()
+		form := url.Values{"verb": {"grow-volume"}, "volume": {"v1"}, "size": {"600"}, "unit": {unit}, "beyond-free-space": {confirmed}}
+		wantResponse(t, s.request("volume?id=v1", form, "Cookie", cookie), status, texts...)
+	}
+	const huge = "659706976665600"
+	grow("MiB", "", http.StatusSeeOther)
+	grow("TiB", "", http.StatusUnprocessableEntity, "not enough to fill 600 TiB", `name="beyond-free-space" value="`+huge+`"`)
+	grow("TiB", "644245094400", http.StatusUnprocessableEntity) // the confirmation of another size
+	grow("TiB", huge, http.StatusSeeOther)
+	if len(s.actions) != 2 || s.actions[0].Size != 600*storage.MiB || s.actions[1].Size != 600*storage.TiB {
+		t.Errorf("the backend got %+v", s.actions)
+	}
+}
+
 func TestBrowsersShareOneOverview(t *testing.T) {
 	s := newSite(t, example{Overview: fineCluster(t)}, func(c *Config) {
 		now := time.Now().Add(-time.Second)

@@ -5,6 +5,7 @@ import (
 	"errors"
 	"net/http"
 	"net/url"
+	"slices"
 	"strconv"
 	"strings"
 	"time"
@@ -26,6 +27,10 @@ func (s *Server) submit(w http.ResponseWriter, r *http.Request, v *view) {
 	defer cancel()
 	status := http.StatusUnprocessableEntity
 	action, err := v.parseAction(r.PostForm)
+	if err == nil && action.Verb == overview.GrowVolume && v.Session.Role == Admin {
+		v.state = s.feed.within(ctx, maxPageAge)
+		err = v.checkGrowth(action, r.PostForm.Get("beyond-free-space"))
+	}
 	var result overview.Result
 	switch {
 	case v.Session.Role != Admin:
@@ -78,4 +83,21 @@ func (v *view) parseAction(form url.Values) (overview.Action, error) {
 		}
 	}
 	return a, nil
+}
+
+// checkGrowth requires a confirmation of the exact size if the cluster may be unable to fill the volume. A volume cannot shrink again.
+func (v *view) checkGrowth(a overview.Action, confirmed string) error {
+	var volume overview.Volume
+	if i := slices.IndexFunc(v.Storage.Volumes, func(x overview.Volume) bool { return x.ID == a.Volume }); i >= 0 {
+		volume = v.Storage.Volumes[i]
+	}
+	known, free := v.Lost == "" && v.IsCurrent(overview.FromCeph), v.Space().Available
+	if a.Size <= volume.Size || known && a.Size-volume.Used <= free || confirmed == strconv.FormatInt(int64(a.Size), 10) {
+		return nil
+	}
+	v.Unconfirmed = a.Size
+	if !known {
+		return errors.New(v.language.text("error.grow.unknown", a.Size))
+	}
+	return errors.New(v.language.text("error.grow.space", a.Size, free))
 }

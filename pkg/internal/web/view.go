@@ -15,6 +15,7 @@ import (
 	"time"
 
 	"github.com/holdfast-storage/holdfast/pkg/obs"
+	"github.com/holdfast-storage/holdfast/pkg/storage"
 )
 
 const (
@@ -48,6 +49,8 @@ type view struct {
 	Form          url.Values
 	Error, Notice string
 	Region        template.HTML
+	// Unconfirmed is the size to which a volume was not grown, because the user must confirm it first.
+	Unconfirmed storage.Bytes
 }
 
 func (s *Server) newView(r *http.Request, page string, session claims) *view {

@@ -147,6 +147,17 @@ func (v *view) Volume() *overview.Volume {
 	return nil
 }
 
+// UnitOf returns the unit in which the page shows a size, limited to the units of the forms.
+func (*view) UnitOf(size storage.Bytes) string {
+	switch {
+	case size < storage.GiB:
+		return "MiB"
+	case size < storage.TiB:
+		return "GiB"
+	}
+	return "TiB"
+}
+
 // Snapshots lists the newest snapshots first. On a volume's page, it lists only that volume's.
 func (v *view) Snapshots() listOf[overview.Snapshot] {
 	list := slices.Clone(matching(v, v.Storage.Snapshots, func(s overview.Snapshot) string { return s.Name + " " + s.Volume }))
