@@ -2,6 +2,7 @@ package operator
 
 import (
 	"context"
+	"errors"
 	"fmt"
 	"maps"
 	"strconv"
@@ -70,7 +71,7 @@ func (c *clusterReconciler) reconcileConfig(cluster *v1alpha1.CephCluster, to ce
 		if err != nil {
 			return err
 		}
-		return setOptions(ctx, reached, wanted)
+		return errors.Join(cephcluster.RestoreInitialWeight(ctx, reached), setOptions(ctx, reached, wanted))
 	}, func() { c.observer.notify(c.lifetime, name) })
 	if !seen.Status.MgrMap.Available {
 		return nil

@@ -37,7 +37,7 @@ func (c *clusterReconciler) ensureFilesystem(ctx context.Context, s *cephConnect
 	if err != nil {
 		return err
 	}
-	if now == nil {
+	if now == nil || !now.IsJoinable() { // a recovery may be unfinished
 		if err := ensureFilesystem(ctx, s, fs); err != nil && !errors.As(err, new(*pendingChange)) {
 			return err
 		}
@@ -50,9 +50,11 @@ func (c *clusterReconciler) ensureFilesystem(ctx context.Context, s *cephConnect
 	if err := c.startMetadataServers(ctx, s, fs, step); err != nil {
 		return err
 	}
+	var limited error // the file system still works with the ranks that it has
 	if now != nil {
-		if err := cephcluster.EnsureRanks(ctx, s, now, step.ranks, step.replay); err != nil {
-			return err
+		if limited = cephcluster.EnsureRanks(ctx, s, now, step.ranks, step.replay); limited != nil &&
+			!errors.Is(limited, cephcluster.ErrForgottenRank) {
+			return limited
 		}
 	}
 	if err := c.ensureCSIUsers(ctx, s); err != nil {
@@ -72,6 +74,9 @@ func (c *clusterReconciler) ensureFilesystem(ctx context.Context, s *cephConnect
 		}
 	}
 	fs.Status.Active = fmt.Sprintf("%d/%d", active, wanted)
+	if limited != nil {
+		return limited
+	}
 	if active < wanted {
 		reason := c.explainDaemons(ctx, "mds."+fs.Name+"-")
 		if step.ranks < wanted {

@@ -2,6 +2,7 @@ package operator
 
 import (
 	"context"
+	"errors"
 	"os"
 	"os/exec"
 	"path/filepath"
@@ -61,6 +62,28 @@ func (b *realBed) testMDSUpgrade(t *testing.T) {
 	if got := strings.TrimSpace(b.ceph.Tool(t, "ceph", "config", "get", "mgr", "mgr/volumes/max_concurrent_clones")); got != "1" {
 		t.Errorf("the manager clones %s subvolumes at a time", got)
 	}
+	b.forgetRanks(t, &s, fs)
+}
+
+// forgetRanks leaves the monitors with only the pools of a file system that has two ranks, as after a monitor rebuild.
+func (b *realBed) forgetRanks(t *testing.T, s *cephConnection, fs *v1alpha1.CephFilesystem) {
+	t.Helper()
+	expect := func(want error, joinable bool) {
+		t.Helper()
+		if err := b.ensureFilesystem(t.Context(), s, fs); !errors.Is(err, want) {
+			t.Errorf("got %v, want %v", err, want)
+		}
+		now, err := cephcluster.FindFilesystem(t.Context(), s, fs.Name)
+		if err != nil || now == nil || now.IsJoinable() != joinable || now.MDSMap.Max != 1 {
+			t.Errorf("the file system is %+v, %v", now, err)
+		}
+	}
+	b.ceph.Commands(t, "fs fail ranks", "fs rm ranks --yes-i-really-mean-it")
+	for range 2 {
+		expect(cephcluster.ErrSeveralRanks, false)
+	}
+	b.ceph.Commands(t, "fs set ranks joinable true")
+	expect(cephcluster.ErrForgottenRank, true)
 }
 
 // runMetadataServers starts a server for each new Deployment and reports whether all servers have the wanted image. The Deployments never

@@ -1,10 +1,13 @@
 package standalone
 
 import (
+	"cmp"
 	"context"
+	"errors"
 	"fmt"
 	"slices"
 
+	"github.com/holdfast-storage/holdfast/pkg/ceph"
 	"github.com/holdfast-storage/holdfast/pkg/command"
 	"github.com/holdfast-storage/holdfast/pkg/daemon"
 	"github.com/holdfast-storage/holdfast/pkg/internal/cephadmin"
@@ -52,11 +55,7 @@ func (s *Supervisor) makeFilesystem(ctx context.Context) error {
 		return err
 	}
 	if s.state.Rescue.Stage == rescueStarting {
-		err = pollWithTimeout(ctx, osdsTimeout, "the file system's metadata cannot be read", "`holdfast status`",
-			func(ctx context.Context) (bool, error) {
-				err := cluster.EnsureFilesystem(ctx, c, firstFilesystem())
-				return err == nil, err
-			})
+		err = recoverFilesystem(ctx, c)
 	} else {
 		err = cluster.CreateFilesystem(ctx, c, firstFilesystem())
 	}
@@ -74,6 +73,17 @@ func (s *Supervisor) makeFilesystem(ctx context.Context) error {
 		"--conf", s.paths.Conf(), "--name", daemon.Admin, "pool", "init", daemon.PoolRBD,
 	}})
 	return err
+}
+
+// recoverFilesystem waits until the OSDs serve the file system's metadata, and recreates the file system from it.
+func recoverFilesystem(ctx context.Context, c ceph.Cluster) error {
+	var last error
+	err := pollWithTimeout(ctx, osdsTimeout, "the file system's metadata cannot be read", "`holdfast status`",
+		func(ctx context.Context) (bool, error) {
+			last = cluster.EnsureFilesystem(ctx, c, firstFilesystem())
+			return last == nil || errors.Is(last, cluster.ErrSeveralRanks), last
+		})
+	return cmp.Or(err, last)
 }
 
 // startMDS starts the MDS after the manager. The order matters because a new manager blocklists the CephFS client of its dead predecessor.

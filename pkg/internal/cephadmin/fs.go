@@ -28,6 +28,8 @@ type Filesystem struct {
 		Max   int    `json:"max_mds"`
 		Flags int    `json:"flags"`
 		In    []int  `json:"in"` // the file system's ranks
+		// Stopped lists the former ranks that were shut down cleanly.
+		Stopped []int `json:"stopped"`
 		// Info lists the metadata servers that hold a rank or follow one as standby-replay.
 		Info map[string]struct {
 			State string `json:"state"`
@@ -52,6 +54,9 @@ func (f Filesystem) Active() (n int) {
 	}
 	return n
 }
+
+// IsJoinable reports whether metadata servers may take the file system's ranks (CEPH_MDSMAP_NOT_JOINABLE).
+func (f Filesystem) IsJoinable() bool { return f.MDSMap.Flags&1 == 0 }
 
 // AllowsStandbyReplay reports whether standby servers may follow the journals (CEPH_MDSMAP_ALLOW_STANDBY_REPLAY).
 func (f Filesystem) AllowsStandbyReplay() bool { return f.MDSMap.Flags&(1<<5) != 0 }

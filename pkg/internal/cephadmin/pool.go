@@ -62,6 +62,11 @@ func PoolSetApplicationKey(ctx context.Context, c Conn, pool, application, key, 
 	return mon(ctx, c, "osd pool application set", args{"pool": pool, "app": application, "key": key, "value": value})
 }
 
+// PoolRemoveApplicationKey removes a value from an application that is enabled on the pool.
+func PoolRemoveApplicationKey(ctx context.Context, c Conn, pool, application, key string) error {
+	return mon(ctx, c, "osd pool application rm", args{"pool": pool, "app": application, "key": key})
+}
+
 // CreateReplicatedRule creates a CRUSH rule that puts each copy into a different failure domain below the root "default".
 func CreateReplicatedRule(ctx context.Context, c Conn, name, failureDomain string) error {
 	return mon(ctx, c, "osd crush rule create-replicated", args{"name": name, "root": "default", "type": failureDomain})

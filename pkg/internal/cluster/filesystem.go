@@ -1,15 +1,12 @@
 package cluster
 
 import (
-	"cmp"
 	"context"
-	"errors"
 	"fmt"
 	"slices"
 
 	"github.com/holdfast-storage/holdfast/pkg/ceph"
 	"github.com/holdfast-storage/holdfast/pkg/daemon"
-	"github.com/holdfast-storage/holdfast/pkg/fault"
 	"github.com/holdfast-storage/holdfast/pkg/internal/cephadmin"
 )
 
@@ -19,13 +16,6 @@ type Filesystem struct {
 	MetadataPool string
 	DataPools    []string // at least one; the first is the default and cannot change
 }
-
-// inodeTable is the first object that the first metadata server of a file system creates.
-const inodeTable = "mds0_inotable"
-
-// recoveryKey is a key prefix, to which a file system's name is appended. The key marks a file system that is being recreated on existing
-// pools and is not joinable yet.
-const recoveryKey = "holdfast/filesystem-again/"
 
 // CreateFilesystem creates a file system with its first data pool, unless it exists. Ceph refuses pools that already contain a file system.
 // Unlike EnsureFilesystem, CreateFilesystem never waits for an OSD.
@@ -38,7 +28,7 @@ func CreateFilesystem(ctx context.Context, c cephadmin.Conn, fs Filesystem) erro
 
 // EnsureFilesystem creates a missing file system and adds its missing data pools. Monitors that were rebuilt from the OSDs know the pools
 // but not the file systems. So if the metadata pool already contains a file system, that file system is recreated with its files and its
-// ID.
+// ID. The error is ErrSeveralRanks if it cannot be started safely.
 func EnsureFilesystem(ctx context.Context, c ceph.Cluster, fs Filesystem) error {
 	current, err := DataPools(ctx, c, fs.Name)
 	if err != nil {
@@ -49,15 +39,33 @@ func EnsureFilesystem(ctx context.Context, c ceph.Cluster, fs Filesystem) error 
 			return err
 		}
 	}
-	if err := finishRecovery(ctx, c, fs.Name); err != nil {
-		return fmt.Errorf("mark file system %s as joinable: %w", fs.Name, err)
+	if err := addDataPools(ctx, c, fs.Name, fs.DataPools[1:]); err != nil {
+		return err
 	}
-	for _, pool := range fs.DataPools[1:] {
-		if slices.Contains(current, pool) {
-			continue
+	return finishRecovery(ctx, c, fs)
+}
+
+// addDataPools adds the pools that a file system lacks. Ceph 18 refuses a pool that is tagged as a data pool, even of the same file system
+// (_check_pool in src/mon/FSCommands.cc), so such a tag is removed first. Ceph then sets it again.
+func addDataPools(ctx context.Context, c cephadmin.Conn, filesystem string, pools []string) error {
+	current, err := DataPools(ctx, c, filesystem)
+	missing := slices.DeleteFunc(slices.Clone(pools), func(pool string) bool { return slices.Contains(current, pool) })
+	if err != nil || len(missing) == 0 {
+		return err
+	}
+	m, err := cephadmin.OSDDump(ctx, c)
+	if err != nil {
+		return fmt.Errorf("list the pools: %w", err)
+	}
+	for _, pool := range missing {
+		if p, _ := m.Pool(pool); isDataPoolOf(p, filesystem) {
+			err = cephadmin.PoolRemoveApplicationKey(ctx, c, pool, "cephfs", "data")
 		}
-		if err := cephadmin.FSAddDataPool(ctx, c, fs.Name, pool); err != nil {
-			return fmt.Errorf("add data pool %s: %w", pool, err)
+		if err == nil {
+			err = cephadmin.FSAddDataPool(ctx, c, filesystem, pool)
+		}
+		if err != nil {
+			return fmt.Errorf("add data pool %s to file system %s: %w", pool, filesystem, err)
 		}
 	}
 	return nil
@@ -65,16 +73,21 @@ func EnsureFilesystem(ctx context.Context, c ceph.Cluster, fs Filesystem) error 
 
 // DataPools returns the data pools of a file system, or nil if it does not exist.
 func DataPools(ctx context.Context, c cephadmin.Conn, filesystem string) ([]string, error) {
+	pools, err := poolsOfFilesystem(ctx, c, filesystem)
+	return pools.DataPools, err
+}
+
+func poolsOfFilesystem(ctx context.Context, c cephadmin.Conn, filesystem string) (cephadmin.FSPools, error) {
 	list, err := cephadmin.FSList(ctx, c)
 	if err != nil {
-		return nil, fmt.Errorf("list the file systems: %w", err)
+		return cephadmin.FSPools{}, fmt.Errorf("list the file systems: %w", err)
 	}
 	for _, fs := range list {
 		if fs.Name == filesystem {
-			return fs.DataPools, nil
+			return fs, nil
 		}
 	}
-	return nil, nil
+	return cephadmin.FSPools{}, nil
 }
 
 // FindFilesystem returns the state of a file system, or nil if it does not exist.
@@ -91,62 +104,9 @@ func FindFilesystem(ctx context.Context, c cephadmin.Conn, name string) (*cephad
 	return nil, nil
 }
 
-func createOrRecover(ctx context.Context, c ceph.Cluster, fs Filesystem) error {
-	_, err := c.Objects(fs.MetadataPool, "").Read(ctx, inodeTable)
-	if errors.Is(err, fault.NotFound) {
-		return CreateFilesystem(ctx, c, fs)
-	}
-	if err != nil {
-		return fmt.Errorf("check whether pool %s contains CephFS files: %w", fs.MetadataPool, err)
-	}
-	if err := storeJSON(ctx, c, recoveryKey+fs.Name, true); err != nil {
-		return err
-	}
-	id, err := formerID(ctx, c, fs.MetadataPool)
-	if err != nil {
-		return err
-	}
-	if err := cephadmin.FSRecover(ctx, c, fs.Name, fs.MetadataPool, fs.DataPools[0], id); err != nil {
-		return fmt.Errorf("recreate file system %s: %w", fs.Name, err)
-	}
-	return nil
-}
-
-// formerID infers the ID that a file system had, which is part of its volumes' handles. Ceph numbers both file systems and pools in the
-// order of their creation.
-func formerID(ctx context.Context, c cephadmin.Conn, metadataPool string) (int, error) {
-	m, err := cephadmin.OSDDump(ctx, c)
-	if err != nil {
-		return 0, fmt.Errorf("list the pools: %w", err)
-	}
-	list := slices.DeleteFunc(m.Pools, func(p cephadmin.Pool) bool { return p.Applications["cephfs"]["metadata"] == "" })
-	slices.SortFunc(list, func(a, b cephadmin.Pool) int { return cmp.Compare(a.ID, b.ID) })
-	for i, p := range list {
-		if p.Name == metadataPool {
-			return i + 1, nil
-		}
-	}
-	return len(list) + 1, nil
-}
-
-// finishRecovery makes a recreated file system joinable. A file system that an administrator has made unjoinable has no recoveryKey mark,
-// and is left unchanged.
-func finishRecovery(ctx context.Context, c cephadmin.Conn, name string) error {
-	_, err := cephadmin.ConfigKeyGet(ctx, c, recoveryKey+name)
-	if errors.Is(err, fault.NotFound) {
-		return nil
-	}
-	if err != nil {
-		return err
-	}
-	if err := cephadmin.FSSet(ctx, c, name, "joinable", "true"); err != nil {
-		return err
-	}
-	return cephadmin.ConfigKeyRemove(ctx, c, recoveryKey+name)
-}
-
-// EnsureRanks sets the number of active metadata servers, and whether standby servers follow their journals.
-func EnsureRanks(ctx context.Context, c cephadmin.Conn, fs *cephadmin.Filesystem, ranks int, standbyReplay bool) error {
+// EnsureRanks sets the number of active metadata servers, and whether standby servers follow their journals. It returns
+// ErrForgottenRank, and changes nothing, if an additional server would destroy files.
+func EnsureRanks(ctx context.Context, c ceph.Cluster, fs *cephadmin.Filesystem, ranks int, standbyReplay bool) error {
 	set := func(name string, current, desired any) error {
 		if current == desired {
 			return nil
@@ -155,6 +115,11 @@ func EnsureRanks(ctx context.Context, c cephadmin.Conn, fs *cephadmin.Filesystem
 			return fmt.Errorf("set %s to %v: %w", name, desired, err)
 		}
 		return nil
+	}
+	if ranks > fs.MDSMap.Max {
+		if err := checkRanksKnown(ctx, c, fs, ranks); err != nil {
+			return err
+		}
 	}
 	if err := set("max_mds", fs.MDSMap.Max, ranks); err != nil {
 		return err

@@ -94,15 +94,11 @@ func DefaultPolicy(ctx context.Context, c cephadmin.Conn, profile placement.Prof
 // EnsureRecordsPool runs a plan that creates the pool for the volume records. This is the first pool of a multi-machine cluster. From then
 // on, new OSDs start without a weight, so that only plans move data.
 func EnsureRecordsPool(ctx context.Context, c ceph.Cluster) error {
-	known, err := c.Pools(ctx)
-	if err != nil {
-		return fmt.Errorf("list the pools: %w", err)
+	if err := ensureZeroInitialWeight(ctx, c); err != nil {
+		return err
 	}
-	if slices.ContainsFunc(known, func(p ceph.PoolInfo) bool { return p.Name == daemon.PoolRecords && len(p.Applications) > 0 }) {
-		return nil
-	}
-	if err := cephadmin.ConfigSet(ctx, c, "osd", "osd_crush_initial_weight", "0"); err != nil {
-		return fmt.Errorf("set the initial CRUSH weight of new OSDs to 0: %w", err)
+	if exists, err := hasRecordsPool(ctx, c); err != nil || exists {
+		return err
 	}
 	policy, err := DefaultPolicy(ctx, c, placement.CephFS, RecordsShare) // this profile does not set an application on the pool
 	if err == nil {
@@ -112,6 +108,36 @@ func EnsureRecordsPool(ctx context.Context, c ceph.Cluster) error {
 		return err
 	}
 	return enableApplication(ctx, c, daemon.PoolRecords, RecordsApplication)
+}
+
+func hasRecordsPool(ctx context.Context, c ceph.Cluster) (bool, error) {
+	known, err := c.Pools(ctx)
+	if err != nil {
+		return false, fmt.Errorf("list the pools: %w", err)
+	}
+	return slices.ContainsFunc(known, func(p ceph.PoolInfo) bool { return p.Name == daemon.PoolRecords && len(p.Applications) > 0 }), nil
+}
+
+// RestoreInitialWeight repeats the setting of EnsureRecordsPool if the pool exists. Monitors that were rebuilt from the OSDs have the
+// pools, but no options.
+func RestoreInitialWeight(ctx context.Context, c ceph.Cluster) error {
+	if exists, err := hasRecordsPool(ctx, c); err != nil || !exists {
+		return err
+	}
+	return ensureZeroInitialWeight(ctx, c)
+}
+
+func ensureZeroInitialWeight(ctx context.Context, c cephadmin.Conn) error {
+	const section, name = "osd", "osd_crush_initial_weight"
+	options, err := cephadmin.ConfigDump(ctx, c)
+	isSet := func(o cephadmin.Option) bool { return o.Section == section && o.Name == name && o.Mask == "" }
+	if err == nil && !slices.ContainsFunc(options, isSet) {
+		err = cephadmin.ConfigSet(ctx, c, section, name, "0")
+	}
+	if err != nil {
+		return fmt.Errorf("set the initial CRUSH weight of new OSDs to 0: %w", err)
+	}
+	return nil
 }
 
 // ensurePlannedPool creates a pool from a policy, or completes an interrupted creation. A new pool moves no data, so its plan runs at once.
