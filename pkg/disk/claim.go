@@ -94,8 +94,8 @@ func (s *Scanner) Claim(ctx context.Context, id storage.DiskID) (storage.Disk, *
 		return d, nil, err
 	}
 	if err := checkEndsBlank(file); err != nil {
-		return d, nil, errors.Join(fault.New(fault.Precondition, "disk %s (%s) is not free, so nothing was written to it: %w",
-			id, d.Name, err), filelock.Close(file))
+		return d, nil, errors.Join(fault.New(fault.Precondition, "disk %s (%s) is not free, so nothing was written to it: %w; %s",
+			id, d.Name, err, wipeAdvice(d)), filelock.Close(file))
 	}
 	return d, file, nil
 }
@@ -116,20 +116,29 @@ func (s *Scanner) openExclusive(d storage.Disk) (*os.File, error) {
 }
 
 func checkEndsBlank(file *os.File) error {
+	at, err := findDataAtEnds(file)
+	if err == nil && at >= 0 {
+		err = fmt.Errorf("there is data at byte %d", at)
+	}
+	return err
+}
+
+// findDataAtEnds returns the offset of the first byte within claimSpan of an end that is not zero, or -1.
+func findDataAtEnds(file *os.File) (int64, error) {
 	size, err := file.Seek(0, io.SeekEnd)
 	if err != nil {
-		return fmt.Errorf("read its size: %w", err)
+		return 0, fmt.Errorf("read its size: %w", err)
 	}
 	span := make([]byte, min(claimSpan, size))
 	for _, at := range []int64{0, size - int64(len(span))} {
 		if _, err := file.ReadAt(span, at); err != nil {
-			return fmt.Errorf("read it: %w", err)
+			return 0, fmt.Errorf("read it: %w", err)
 		}
 		if i := signature.FirstNonZero(span); i >= 0 {
-			return fmt.Errorf("there is data at byte %d", at+int64(i))
+			return at + int64(i), nil
 		}
 	}
-	return nil
+	return -1, nil
 }
 
 // Token returns the text that a user must give to wipe the disk. The token contains the serial number and, if the disk has an OSD, the
@@ -172,17 +181,43 @@ func Untaken(d storage.Disk) error {
 		return fault.New(fault.Precondition,
 			"disk %s (%s) is not free: %s; use another disk, or stop what is using it (see `holdfast disks list`)", d.ID, d.Name, reason)
 	default:
-		return fault.New(fault.Precondition,
-			"disk %s (%s) is not free: %s; if its contents are no longer needed, run `holdfast disks wipe %s` to get the token for wiping it",
-			d.ID, d.Name, reason, shell.Quote(string(d.ID)))
+		return fault.New(fault.Precondition, "disk %s (%s) is not free: %s; %s", d.ID, d.Name, reason, wipeAdvice(d))
 	}
+}
+
+func wipeAdvice(d storage.Disk) string {
+	return fmt.Sprintf("if its contents are no longer needed, run `holdfast disks wipe %s` to get the token for wiping it",
+		shell.Quote(string(d.ID)))
+}
+
+// findForWipe is like Find, but also reports data that only Claim would find. Otherwise such a disk could be neither used nor wiped.
+func (s *Scanner) findForWipe(ctx context.Context, id storage.DiskID) (storage.Disk, error) {
+	d, err := s.Find(ctx, id)
+	if err != nil || !d.Free() {
+		return d, err
+	}
+	file, err := s.open(&facts{Disk: d}, 0)
+	if err != nil {
+		return d, fmt.Errorf("open disk %s: %w", id, err)
+	}
+	defer file.Close()
+	at, err := findDataAtEnds(file)
+	if err != nil {
+		return d, fmt.Errorf("disk %s: %w", id, err)
+	}
+	if at >= 0 {
+		data := storage.Content{Kind: signature.Data, Offset: at}
+		code, text := describe(data, s.cfg.FSID)
+		d.Contents, d.Reasons = []storage.Content{data}, []storage.Reason{{Code: code, Message: text}}
+	}
+	return d, nil
 }
 
 // Wipe destroys all recognised contents of the disk. It writes zeros at both ends, and wherever on-disk formats keep backup copies of their
 // metadata. The token must match the disk (see Token). Wipe returns an error unless the disk is blank afterwards. It does not write to a
 // disk that is already blank.
 func (s *Scanner) Wipe(ctx context.Context, id storage.DiskID, token string) error {
-	d, err := s.Find(ctx, id)
+	d, err := s.findForWipe(ctx, id)
 	if err != nil {
 		return err
 	}

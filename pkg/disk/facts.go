@@ -72,7 +72,7 @@ func (s *Scanner) readFacts(k kernel, name string) facts {
 	f.identify(d)
 	f.identifyBay(k, place)
 	if f.ID == "" && requested != "" { // the caller named it by its path
-		f.ID = storage.DiskID("place." + filepath.Base(requested))
+		f.ID = storage.DiskID(placePrefix + filepath.Base(requested))
 	}
 	f.ByID, f.ByPath = slices.Sorted(slices.Values(k.links[name])), slices.Sorted(slices.Values(k.ports[name]))
 	if links := slices.Concat(f.ByID, f.ByPath); f.ID == "" && f.driver != "" && len(links) > 0 && os.Getenv(ByPlaceVariable) == "true" {
@@ -194,3 +194,6 @@ func describeHolder(root, name string) string {
 	}
 	return name
 }
+
+// placePrefix starts the ID of a device that has no identity of its own, and that the caller has named by a path.
+const placePrefix = "place."

@@ -133,34 +133,14 @@ func (d disk) find(ctx context.Context, s *inventory.Scanner) (storage.Disk, err
 
 // checkFree refuses a disk that is not certainly free to use.
 func (d disk) checkFree(ctx context.Context, s *inventory.Scanner, found storage.Disk) error {
-	if !isLoop(found) {
-		if err := inventory.Untaken(found); err != nil { // the error explains how to wipe the disk
-			return d.refusalError(err)
-		}
+	if err := inventory.Untaken(found); err != nil { // the error explains how to wipe the disk
+		return d.refusalError(err)
 	}
 	_, file, err := s.Claim(ctx, found.ID)
-	if err == nil {
-		return filelock.Close(file)
+	if err != nil {
+		return fmt.Errorf("--disk %s (%s) is refused: %w", d.name, d.dev, err)
 	}
-	if len(found.Mounts) == 0 && errors.Is(err, fault.Precondition) {
-		err = fmt.Errorf("%w; %s", err, d.advice(found))
-	}
-	return fmt.Errorf("--disk %s (%s) is refused: %w", d.name, d.dev, err)
-}
-
-func isLoop(d storage.Disk) bool { return strings.HasPrefix(d.Name, "loop") }
-
-// advice explains how to erase a disk that `holdfast disks wipe` does not list, or on which that command finds nothing to wipe.
-func (d disk) advice(found storage.Disk) string {
-	const span = 4 * storage.MiB
-	lines := []string{
-		fmt.Sprintf("  blkdiscard --zeroout --length %d %s", span, d.name), fmt.Sprintf("  blkdiscard --zeroout --offset %d --length %d %s",
-			found.Size-span, span, d.name),
-	}
-	if isLoop(found) {
-		lines = []string{"  blkdiscard --zeroout " + d.name}
-	}
-	return "if you no longer need its contents, wipe it (this destroys all data on it):\n" + strings.Join(lines, "\n")
+	return filelock.Close(file)
 }
 
 // checkBlankDisks returns the identities of the disks, or an error unless all are certainly free.

@@ -8,6 +8,7 @@ import (
 	"strings"
 	"testing"
 
+	inventory "github.com/holdfast-storage/holdfast/pkg/disk"
 	"github.com/holdfast-storage/holdfast/pkg/fault"
 	"github.com/holdfast-storage/holdfast/pkg/storage"
 	"github.com/holdfast-storage/holdfast/tests/system"
@@ -45,6 +46,7 @@ func TestOnlyAFreeDiskIsTaken(t *testing.T) {
 		{"with swap", "mkswap -q ", "swap"},
 		{"with an LVM label alone", write("512", `LABELONE\001`), "lvm2"},
 		{"with data at its end", write("1073741000", "backup"), "data"},
+		{"with data that a scan does not read", write("3500000", "x"), "data at byte 3500000"},
 	} {
 		t.Run(test.name, func(t *testing.T) {
 			d := loopDevice(t)
@@ -60,8 +62,20 @@ func TestOnlyAFreeDiskIsTaken(t *testing.T) {
 			}
 			err = d.checkFree(t.Context(), s, found)
 			if test.refusal == "" && err != nil || test.refusal != "" &&
-				(err == nil || !strings.Contains(err.Error(), test.refusal) || !strings.Contains(err.Error(), "blkdiscard --zeroout "+d.name)) {
+				(err == nil || !strings.Contains(err.Error(), test.refusal) ||
+					!strings.Contains(err.Error(), "holdfast disks wipe "+string(found.ID))) {
 				t.Errorf("got %v, want %q", err, test.refusal)
+			}
+			wiper := inventory.NewScanner(inventory.Config{MinSize: MinOSDSize})
+			report, err := wiper.WipeNamed(t.Context(), string(found.ID), "", "")
+			if err != nil || len(report.Disk.Contents) == 0 != (test.use == "") {
+				t.Fatalf("the preview of the wipe: %+v, %v", report, err)
+			}
+			if _, err := wiper.WipeNamed(t.Context(), d.name, "", inventory.Token(report.Disk)); err != nil {
+				t.Fatal(err)
+			}
+			if _, err := checkBlankDisks(t.Context(), []string{d.name}); err != nil {
+				t.Errorf("after the wipe: %v", err)
 			}
 		})
 	}

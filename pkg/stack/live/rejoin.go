@@ -3,11 +3,13 @@ package live
 import (
 	"context"
 	"errors"
+	"fmt"
 	"strings"
 
 	"github.com/holdfast-storage/holdfast/pkg/fault"
 	"github.com/holdfast-storage/holdfast/pkg/internal/shell"
 	"github.com/holdfast-storage/holdfast/pkg/stack"
+	"github.com/holdfast-storage/holdfast/pkg/storage"
 )
 
 // Rejoin re-adds members that were temporarily missing, and returns their devices. A failed member that is still attached is not re-added,
@@ -65,9 +67,8 @@ func (m *Machine) checkMayRejoin(ctx context.Context, want stack.Array, others [
 	}
 	held, err := m.GPT.Signatures(ctx, path)
 	if err == nil && len(held) > 0 {
-		err = fault.New(fault.Precondition, "disk %s cannot rejoin array %s: %s contains %s. Save the data that you need, "+
-			"then run `wipefs --all %s`, and the array will resync the disk",
-			p.Disk, want.Name, path, strings.Join(held, ", "), shell.Quote(path))
+		err = fault.New(fault.Precondition, "disk %s cannot rejoin array %s: %s contains %s. %s",
+			p.Disk, want.Name, path, strings.Join(held, ", "), discardAdvice(p))
 	}
 	return err
 }
@@ -89,6 +90,11 @@ func (m *Machine) checkNotDiverged(want stack.Array, others []string, p stack.Pa
 		return err
 	}
 	return fault.New(fault.Precondition, "disk %s was not added back to array %s: it has run without the array's other disks, "+
-		"and may have newer data. Save the data that you need, then run `mdadm --zero-superblock %s`, and the array will resync the disk",
-		p.Disk, want.Name, shell.Quote(path))
+		"and may have newer data. %s", p.Disk, want.Name, discardAdvice(p))
+}
+
+// discardAdvice explains how to give up the contents of an array's partition.
+func discardAdvice(p stack.Partition) string {
+	return fmt.Sprintf("Save the data that you need, then run `holdfast disks wipe %s` and repeat it with its token, "+
+		"and the array will resync the disk", shell.Quote(string(storage.PartitionDisk(p.UUID))))
 }

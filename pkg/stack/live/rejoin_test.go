@@ -15,6 +15,7 @@ import (
 	"github.com/holdfast-storage/holdfast/pkg/gpt"
 	"github.com/holdfast-storage/holdfast/pkg/md"
 	"github.com/holdfast-storage/holdfast/pkg/stack"
+	"github.com/holdfast-storage/holdfast/pkg/storage"
 )
 
 // ofMirror creates a member of a two-way mirror whose superblock (linux/raid/md_p.h) lists the given roles. 0xffff means no role.
@@ -69,9 +70,11 @@ func TestAMemberReturnsUnlessItHasDataOfItsOwn(t *testing.T) {
 	} {
 		m := &Machine{MD: md.Tool{}, GPT: gpt.Tool{Run: c.found}}
 		runs := ofMirror(t, uuid, 0, 30, 0, gone)
-		err := m.checkMayRejoin(t.Context(), stack.Array{Name: "hf-media-1", UUID: uuid}, []string{runs}, stack.Partition{Disk: "D2"}, c.path)
+		err := m.checkMayRejoin(t.Context(), stack.Array{Name: "hf-media-1", UUID: uuid}, []string{runs},
+			stack.Partition{Disk: "D2", UUID: uuid}, c.path)
 		if (err == nil) != c.returns ||
-			err != nil && (!errors.Is(err, fault.Precondition) || !strings.Contains(err.Error(), "the array will resync")) {
+			err != nil && (!errors.Is(err, fault.Precondition) ||
+				!strings.Contains(err.Error(), "holdfast disks wipe "+string(storage.PartitionDisk(uuid)))) {
 			t.Errorf("%s: %v", name, err)
 		}
 	}
