@@ -4,6 +4,7 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"path/filepath"
 	"slices"
 
 	"github.com/moby/sys/mountinfo"
@@ -135,8 +136,9 @@ func (d *Directories) Release(ctx context.Context, volume, mounter string) error
 		if err != nil {
 			return err
 		}
+		dir, _ := filepath.EvalSymlinks(filepath.Dir(status.Path)) // the mount table shows no links
 		for _, m := range list {
-			if m.Mountpoint != status.Path {
+			if m.Mountpoint != status.Path && m.Mountpoint != filepath.Join(dir, filepath.Base(status.Path)) {
 				return fault.New(fault.Busy, "the volume is still mounted at %s: unpublish it there first", m.Mountpoint)
 			}
 		}

@@ -63,6 +63,10 @@ func (k Keyring) Wrap(ctx context.Context, id string, key storage.Secret) (Wrapp
 
 // Unwrap returns the key. A fault.Denied error explains the consequence and the next step.
 func (k Keyring) Unwrap(ctx context.Context, w Wrapped) (storage.Secret, error) {
+	if k.config.Knows(w.KMS) != nil {
+		return storage.Secret{}, fault.New(fault.Invalid, "the volume's key is wrapped by KMS %q, which does not exist in kms.json: "+
+			"restore that entry. %s", w.KMS, importAdvice)
+	}
 	from, list, err := k.open(w.KMS)
 	if err != nil {
 		return storage.Secret{}, err

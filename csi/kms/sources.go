@@ -16,6 +16,10 @@ const (
 	OldPassphrase = "encryptionPassphraseOld"
 )
 
+// importAdvice explains how a cluster without Kubernetes gets back its passphrase and its kms.json.
+const importAdvice = "If you have an earlier key export, run `holdfast down` and `holdfast rescue --keys FILE` on the cluster's machine, " +
+	"or `holdfast client import --keys` on a client machine"
+
 // secrets holds a call's secrets, which contain the passphrase and optionally the previous passphrase.
 type secrets map[string]string
 
@@ -29,8 +33,8 @@ func (s secrets) backends() ([]Backend, error) {
 }
 
 func (secrets) lookFor() string {
-	return fmt.Sprintf("The volume's key was wrapped with a different passphrase: find that passphrase in backups of the Secret and add it "+
-		"as %q, or restore the old value. On a client machine, import a key export with `holdfast client import --keys`", OldPassphrase)
+	return fmt.Sprintf("The volume's key was wrapped with a different passphrase. %s. On Kubernetes, find that passphrase in backups of "+
+		"the Secret and add it as %q, or restore the old value", importAdvice, OldPassphrase)
 }
 
 // file is a KMS that reads the passphrase from a file. An optional second file, named with oldSuffix, contains the previous passphrase.

@@ -7,7 +7,6 @@ import (
 	"errors"
 	"fmt"
 	"io"
-	"path/filepath"
 	"strings"
 	"time"
 
@@ -15,6 +14,7 @@ import (
 
 	"github.com/holdfast-storage/holdfast/pkg/fault"
 	"github.com/holdfast-storage/holdfast/pkg/internal/backupapi"
+	"github.com/holdfast-storage/holdfast/pkg/internal/pathid"
 	"github.com/holdfast-storage/holdfast/pkg/internal/shell"
 )
 
@@ -88,7 +88,7 @@ func (o *restoreOptions) complete(cmd *cobra.Command, volume string) (err error)
 		}
 	}
 	if o.Into != "" {
-		o.Into, err = filepath.Abs(o.Into)
+		o.Into, err = pathid.Abs(o.Into)
 	}
 	return err
 }

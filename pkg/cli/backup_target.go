@@ -9,7 +9,6 @@ import (
 	"io"
 	"maps"
 	"os"
-	"path/filepath"
 	"regexp"
 	"slices"
 	"strings"
@@ -18,6 +17,7 @@ import (
 
 	"github.com/holdfast-storage/holdfast/pkg/fault"
 	"github.com/holdfast-storage/holdfast/pkg/internal/backupapi"
+	"github.com/holdfast-storage/holdfast/pkg/internal/pathid"
 	"github.com/holdfast-storage/holdfast/pkg/internal/peer"
 	"github.com/holdfast-storage/holdfast/pkg/internal/plural"
 	"github.com/holdfast-storage/holdfast/pkg/internal/shell"
@@ -89,7 +89,7 @@ func backupTargetAdd() *cobra.Command {
 
 func (o *targetOptions) complete(cmd *cobra.Command, name, location string) (err error) {
 	if o.Name, o.Location = name, location; !strings.Contains(location, ":") && location != "" {
-		if o.Location, err = filepath.Abs(location); err != nil {
+		if o.Location, err = pathid.Abs(location); err != nil {
 			return err
 		}
 	}

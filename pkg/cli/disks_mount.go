@@ -6,7 +6,6 @@ import (
 	"cmp"
 	"fmt"
 	"io"
-	"path/filepath"
 	"slices"
 	"strings"
 
@@ -16,6 +15,7 @@ import (
 	"github.com/holdfast-storage/holdfast/pkg/disk"
 	"github.com/holdfast-storage/holdfast/pkg/fault"
 	"github.com/holdfast-storage/holdfast/pkg/internal/nas"
+	"github.com/holdfast-storage/holdfast/pkg/internal/pathid"
 	"github.com/holdfast-storage/holdfast/pkg/internal/shell"
 )
 
@@ -68,7 +68,7 @@ func disksMount() *cobra.Command {
 }
 
 func mountNAS(cmd *cobra.Command, m nas.Machine, s *nas.Set, dir string, dryRun bool) error {
-	dir, err := filepath.Abs(dir)
+	dir, err := pathid.Abs(dir)
 	if err == nil && !dryRun {
 		err = m.Mount(cmd.Context(), s, dir)
 	}

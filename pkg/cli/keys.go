@@ -3,18 +3,25 @@
 package cli
 
 import (
+	"bytes"
 	"context"
 	"errors"
 	"fmt"
 	"os"
 	"path/filepath"
-	"strings"
+	"time"
 
 	"github.com/spf13/cobra"
 
-	"github.com/holdfast-storage/holdfast/pkg/durable"
+	"github.com/holdfast-storage/holdfast/pkg/csiclient"
 	"github.com/holdfast-storage/holdfast/pkg/fault"
+	"github.com/holdfast-storage/holdfast/pkg/internal/datadir"
+	"github.com/holdfast-storage/holdfast/pkg/internal/keyexport"
+	"github.com/holdfast-storage/holdfast/pkg/internal/pathid"
+	"github.com/holdfast-storage/holdfast/pkg/internal/shell"
+	"github.com/holdfast-storage/holdfast/pkg/obs/codes"
 	"github.com/holdfast-storage/holdfast/pkg/rpc/localapi"
+	"github.com/holdfast-storage/holdfast/pkg/rpc/volumeapi"
 )
 
 func keysCommand() *cobra.Command {
@@ -37,7 +44,9 @@ func keysExportCommand() *cobra.Command {
 		Long: "Store the file on another machine: `holdfast rescue --keys FILE` needs it if the system disk dies. The file is not " +
 			"encrypted, and has mode 0600. On a client, `holdfast client import --keys FILE` reads it. " +
 			"Anyone who has the file and the disks can read your data.\n\n" +
-			"Export again after you change the passphrase or add an encrypted OSD; `holdfast status` reminds you. The cluster must be up.",
+			"Export again after you change the passphrase or add an encrypted OSD; `holdfast status` reminds you. The cluster must be up.\n\n" +
+			"An export never destroys a key. It refuses to replace a file whose passphrase a volume needs and the cluster lacks. " +
+			"If the file has other keys that the cluster lacks, it is first copied to FILE.1.",
 		Example: "  holdfast keys export /mnt/usb/holdfast.keys",
 		Args:    cobra.ExactArgs(1),
 		RunE: func(cmd *cobra.Command, args []string) error {
@@ -51,13 +60,7 @@ func keysExportCommand() *cobra.Command {
 			if err := replace.confirm(args[0]); err != nil {
 				return err
 			}
-			if err := exportKeys(cmd.Context(), dir, args[0]); errors.Is(err, fault.Unavailable) {
-				return fmt.Errorf("%w: the keys of OSDs are stored in the monitors, so run `%s up` first", err, self(cmd))
-			} else if err != nil {
-				return err
-			}
-			fmt.Fprintf(cmd.ErrOrStderr(), "wrote %s: store it on another machine, and keep it secret\n", args[0])
-			return nil
+			return exportKeys(cmd, dir, args[0])
 		},
 	}
 	replace.addFlags(cmd, &overwrite)
@@ -70,27 +73,110 @@ func checkKeyFile(path, dir string) error {
 	if info, err := os.Lstat(path); err == nil && !info.Mode().IsRegular() || path == "-" {
 		return fault.New(fault.Invalid, "%s is not a regular file: specify a new file", path)
 	}
-	parent, err := filepath.Abs(filepath.Dir(path))
-	if err == nil {
-		parent, err = filepath.EvalSymlinks(parent)
-	}
-	if err != nil {
+	if _, err := os.Stat(filepath.Dir(pathid.Resolve(path))); err != nil {
 		return fmt.Errorf("find the directory of %s: %w", path, err)
 	}
-	if resolved, err := filepath.EvalSymlinks(dir); err == nil && strings.HasPrefix(parent+"/", resolved+"/") {
+	if pathid.Within(path, dir) {
 		return fault.New(fault.Invalid, "%s is in the data directory, and would be lost with it: choose another place", path)
 	}
 	return nil
 }
 
-func exportKeys(ctx context.Context, dir, path string) error {
-	client := localapi.NewClient(dir)
-	content, err := client.Keys(ctx)
+func exportKeys(cmd *cobra.Command, dir, path string) error {
+	client, messages := localapi.NewClient(dir), cmd.ErrOrStderr()
+	content, err := client.Keys(cmd.Context())
+	if errors.Is(err, fault.Unavailable) {
+		return fmt.Errorf("%w: the keys of OSDs are stored in the monitors, so run `%s up` first", err, self(cmd))
+	}
 	if err != nil {
 		return err
 	}
-	if err := durable.WriteFile(path, content, 0o600); err != nil {
+	if err := writeKeyFile(cmd, dir, path, content); err != nil {
 		return err
 	}
-	return client.KeysExported(ctx, content)
+	warnOfLockedVolumes(cmd, client)
+	switch onVolume, err := datadir.IsOnVolume(dir, path); {
+	case err != nil:
+		return fmt.Errorf("wrote %s, but cannot check that it is outside the cluster: %w", path, err)
+	case onVolume:
+		fmt.Fprintf(messages, "warning: wrote %s, but it is on a volume of this cluster, where a rescue cannot read it. "+
+			"It does not count as an export: repeat the command with a file on another disk\n", path)
+		return nil
+	}
+	if err := client.KeysExported(cmd.Context(), content); err != nil {
+		return err
+	}
+	fmt.Fprintf(messages, "wrote %s: store it on another machine, and keep it secret\n", path)
+	return nil
+}
+
+func writeKeyFile(cmd *cobra.Command, dir, path string, content []byte) error {
+	keys, err := keyexport.Parse(bytes.NewReader(content))
+	if err != nil {
+		return fmt.Errorf("read the supervisor's keys: %w", err)
+	}
+	previous, err := keyexport.ReadPrevious(path)
+	if err != nil {
+		return err
+	}
+	if previous.FSID == keys.FSID && previous.HasOtherPassphrase(keys) {
+		if err := checkPassphraseUnneeded(cmd, dir, path, previous.File, keys); err != nil {
+			return err
+		}
+	}
+	saved, err := previous.Replace(pathid.Resolve(path), keys)
+	if saved != "" {
+		fmt.Fprintf(cmd.ErrOrStderr(), "note: the earlier %s has keys that this export lacks, so it was saved as %s. "+
+			"Keep that file as long as any data may need them\n", path, saved)
+	}
+	return err
+}
+
+// keyCheckTimeout limits the test of the volumes' keys, because a client must be able to export its keys without its cluster.
+const keyCheckTimeout = time.Minute
+
+// checkPassphraseUnneeded refuses to replace an export that opens volumes which the cluster's own keys do not open. If the volumes cannot
+// be tested, it only warns, because the previous export is then saved under another name.
+func checkPassphraseUnneeded(cmd *cobra.Command, dir, path string, previous, keys keyexport.File) error {
+	needed, err := volumesThatNeed(cmd.Context(), dir, previous, keys)
+	if err != nil {
+		fmt.Fprintf(cmd.ErrOrStderr(), "warning: cannot check whether volumes need the passphrase in %s: %v\n", path, err)
+	}
+	if len(needed) == 0 {
+		return nil
+	}
+	next := fmt.Sprintf("`%[1]s down` and `%[1]s rescue --keys %s`", self(cmd), shell.Quote(path))
+	if id, _ := localapi.ReadIdentity(dir); id.Client != "" {
+		next = fmt.Sprintf("`%s client import --keys %s`", self(cmd), shell.Quote(path))
+	}
+	return fault.New(fault.Precondition, "%s was not replaced: it has the only known passphrase of encrypted data (volumes and "+
+		"snapshots: %d, such as %q). Add its keys to this machine with %s, then export again",
+		path, len(needed), needed[0].Name, next)
+}
+
+func volumesThatNeed(ctx context.Context, dir string, previous, keys keyexport.File) ([]volumeapi.Record, error) {
+	ctx, cancel := context.WithTimeout(ctx, keyCheckTimeout)
+	defer cancel()
+	client, err := csiclient.Open(dir)
+	if err != nil {
+		return nil, err
+	}
+	defer client.Close()
+	secrets, err := client.Secrets("")
+	if err != nil {
+		return nil, err
+	}
+	return keyexport.Checker{Volumes: client.Admin(), Secrets: secrets}.OnlyOpenedBy(ctx, previous, keys)
+}
+
+func warnOfLockedVolumes(cmd *cobra.Command, client *localapi.Client) {
+	status, err := client.Status(cmd.Context())
+	if err != nil {
+		return // the status repeats this warning
+	}
+	for _, c := range status.Checks {
+		if c.Code == string(codes.KeysMissing) {
+			fmt.Fprintf(cmd.ErrOrStderr(), "warning: the export is incomplete, because %s: %s\n", c.Message, c.Action)
+		}
+	}
 }

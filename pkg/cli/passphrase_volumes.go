@@ -70,7 +70,7 @@ func (w *wrappedVolumes) Rewrap(ctx context.Context, id string, with passphrase.
 	return w.call(id, with, func(request volumeapi.RewrapRequest) error {
 		_, err := w.client.Admin().Rewrap(ctx, request)
 		if errors.Is(err, fault.Denied) {
-			return fmt.Errorf("%w. On this machine, write the previous passphrase to %s", err, passphrase.OldPath(w.dir))
+			return fmt.Errorf("%w. If you know the previous passphrase, write it to %s", err, passphrase.OldPath(w.dir))
 		}
 		return err
 	})

@@ -9,7 +9,6 @@ import (
 	"fmt"
 	"io"
 	"os"
-	"path/filepath"
 	"strconv"
 	"strings"
 
@@ -18,6 +17,7 @@ import (
 
 	"github.com/holdfast-storage/holdfast/pkg/command"
 	"github.com/holdfast-storage/holdfast/pkg/fault"
+	"github.com/holdfast-storage/holdfast/pkg/internal/pathid"
 	"github.com/holdfast-storage/holdfast/pkg/internal/shell"
 	"github.com/holdfast-storage/holdfast/pkg/rpc/localapi"
 )
@@ -99,7 +99,7 @@ func rescueArgs(cmd *cobra.Command, dir string) []string {
 	args := []string{"rescue", "--data-dir", dir}
 	for _, name := range []string{"keys", "ceph-addr", "port-base"} {
 		if value, _ := cmd.Flags().GetString(name); value != "" {
-			if abs, err := filepath.Abs(value); name == "keys" && err == nil { // holdfastd works in another directory
+			if abs, err := pathid.Abs(value); name == "keys" && err == nil { // holdfastd works in another directory
 				value = abs
 			}
 			args = append(args, "--"+name, value)

@@ -17,6 +17,8 @@ import (
 
 	"github.com/holdfast-storage/holdfast/pkg/command"
 	"github.com/holdfast-storage/holdfast/pkg/fault"
+	"github.com/holdfast-storage/holdfast/pkg/internal/datadir"
+	"github.com/holdfast-storage/holdfast/pkg/internal/pathid"
 	"github.com/holdfast-storage/holdfast/pkg/internal/shell"
 	"github.com/holdfast-storage/holdfast/pkg/rpc/localapi"
 )
@@ -184,7 +186,7 @@ func s3Flags(cmd *cobra.Command) (g localapi.Gateway) {
 	g.Certificate, _ = cmd.Flags().GetString("s3-certificate")
 	if g.Certificate != "" && g.Certificate != localapi.NoCertificate {
 		// Abs fails only without a working directory, and in that case the file cannot be found either.
-		g.Certificate, _ = filepath.Abs(g.Certificate)
+		g.Certificate, _ = pathid.Abs(g.Certificate)
 	}
 	g.Off = cmd.Flags().Changed("s3") && !on
 	g.On = !g.Off && (on || g.Listen != "" || g.Certificate != "")
@@ -271,9 +273,9 @@ func dataDir(cmd *cobra.Command) (string, error) {
 	if strings.TrimSpace(dir) == "" {
 		return "", fault.New(fault.Invalid, "--data-dir is empty")
 	}
-	dir, err = filepath.Abs(dir)
+	dir, err = pathid.Abs(dir)
 	if err != nil {
 		return "", fmt.Errorf("resolve --data-dir: %w", err)
 	}
-	return dir, nil
+	return datadir.Name(dir), nil
 }

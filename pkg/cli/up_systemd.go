@@ -11,6 +11,7 @@ import (
 	"time"
 
 	"github.com/holdfast-storage/holdfast/pkg/command"
+	"github.com/holdfast-storage/holdfast/pkg/internal/pathid"
 	"github.com/holdfast-storage/holdfast/pkg/internal/shell"
 )
 
@@ -23,7 +24,7 @@ const clusterUnit = "holdfast.service"
 // needsUnit reports whether this process must start or stop the systemd unit itself. That is the case if systemd should stop the cluster in
 // dir at shutdown, and this process is not running inside the unit.
 func needsUnit(ctx context.Context, dir string) bool {
-	if _, err := os.Stat("/run/systemd/system"); err != nil || dir != defaultDataDir {
+	if _, err := os.Stat("/run/systemd/system"); err != nil || !pathid.Same(dir, defaultDataDir) {
 		return false
 	}
 	if group, err := os.ReadFile("/proc/self/cgroup"); err != nil || strings.Contains(string(group), "/"+clusterUnit) {

@@ -17,6 +17,7 @@ import (
 
 	"github.com/holdfast-storage/holdfast/csi/volumeid"
 	"github.com/holdfast-storage/holdfast/pkg/csiclient"
+	"github.com/holdfast-storage/holdfast/pkg/internal/pathid"
 	"github.com/holdfast-storage/holdfast/pkg/internal/shell"
 	"github.com/holdfast-storage/holdfast/pkg/storage"
 )
@@ -322,7 +323,7 @@ func volumeMount() *cobra.Command {
 				if take.dryRun {
 					return previewTake(ctx, cmd, c, v, o.ReadOnly)
 				}
-				target, err := filepath.Abs(args[1])
+				target, err := pathid.Abs(args[1])
 				if err != nil {
 					return fmt.Errorf("find %s: %w", args[1], err)
 				}
@@ -358,7 +359,7 @@ func volumeUnmount() *cobra.Command {
 				target := ""
 				if len(args) == 2 {
 					var err error
-					if target, err = filepath.Abs(args[1]); err != nil {
+					if target, err = pathid.Abs(args[1]); err != nil {
 						return fmt.Errorf("find %s: %w", args[1], err)
 					}
 				}

@@ -25,7 +25,7 @@ func Guard(target string) error { return setImmutable(target, true) }
 func unguard(target string) { _ = setImmutable(target, false) }
 
 func setImmutable(target string, on bool) error {
-	point, err := openBelowMount(target)
+	point, err := openBelowMount(mountPoint(target))
 	if err != nil {
 		return fmt.Errorf("open the mount point %s: %w", target, err)
 	}
@@ -77,7 +77,9 @@ func DeviceTargets(dir string) ([]string, error) {
 	var targets []string
 	for _, m := range (&Client{dir: dir}).recordedMounts() {
 		if present, _ := table.split(m, ""); m.Block {
-			targets = append(targets, present...)
+			for _, target := range present {
+				targets = append(targets, mountPoint(target))
+			}
 		}
 	}
 	return targets, err

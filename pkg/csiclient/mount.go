@@ -1,6 +1,7 @@
 package csiclient
 
 import (
+	"cmp"
 	"context"
 	"crypto/sha256"
 	"encoding/hex"
@@ -153,6 +154,7 @@ func (c *Client) mount(ctx context.Context, v Volume, o MountOptions) error {
 		return fault.New(fault.Precondition, "volume %s is mounted at %v with different options (block=%v, read-only=%v): unmount it there first",
 			v.Name, m.Targets, m.Block, m.ReadOnly)
 	}
+	o.Target = cmp.Or(m.find(o.Target), o.Target)
 	if err := c.unmountStale(ctx, v); err != nil {
 		return err
 	}
@@ -216,7 +218,7 @@ func (c *Client) stageAndPublish(
 		return wrapRPCError("stage volume "+v.Name, err)
 	}
 	_, err = c.node(v.Driver).NodePublishVolume(ctx, &csi.NodePublishVolumeRequest{
-		VolumeId: v.ID, StagingTargetPath: c.staging(v.ID), TargetPath: o.Target, VolumeCapability: wanted,
+		VolumeId: v.ID, StagingTargetPath: c.staging(v.ID), TargetPath: mountPoint(o.Target), VolumeCapability: wanted,
 		PublishContext: publishContext, VolumeContext: v.Context, Readonly: o.ReadOnly, Secrets: c.secrets["NodePublishVolumeSecret"],
 	})
 	return wrapRPCError("mount volume "+v.Name, err)
@@ -231,6 +233,9 @@ func (c *Client) Unmount(ctx context.Context, v Volume, target string) error {
 	}
 	defer unlock()
 	m := c.mounts(v.ID)
+	if target != "" {
+		target = cmp.Or(m.find(target), target)
+	}
 	if target != "" && len(m.Targets) > 0 && !slices.Contains(m.Targets, target) {
 		return fault.New(fault.NotFound, "volume %s is not mounted at %s, but at %v", v.Name, target, m.Targets)
 	}
@@ -267,7 +272,7 @@ func (c *Client) unpublish(ctx context.Context, v Volume, target string, m mount
 	if table.at(target) == nil && requireVacant(target, m.Block) != nil {
 		return nil
 	}
-	_, err = c.node(v.Driver).NodeUnpublishVolume(ctx, &csi.NodeUnpublishVolumeRequest{VolumeId: v.ID, TargetPath: target})
+	_, err = c.node(v.Driver).NodeUnpublishVolume(ctx, &csi.NodeUnpublishVolumeRequest{VolumeId: v.ID, TargetPath: mountPoint(target)})
 	if err == nil {
 		return nil
 	}
@@ -282,7 +287,7 @@ func (c *Client) unpublish(ctx context.Context, v Volume, target string, m mount
 
 // wasPublished reports whether the node service may have mounted the volume at target since the last boot.
 func (c *Client) wasPublished(ctx context.Context, v Volume, target string) bool {
-	_, err := c.node(v.Driver).NodeGetVolumeStats(ctx, &csi.NodeGetVolumeStatsRequest{VolumeId: v.ID, VolumePath: target})
+	_, err := c.node(v.Driver).NodeGetVolumeStats(ctx, &csi.NodeGetVolumeStatsRequest{VolumeId: v.ID, VolumePath: mountPoint(target)})
 	return status.Code(err) != codes.NotFound
 }
 
@@ -329,7 +334,7 @@ func (c *Client) Stats(ctx context.Context, v Volume) (u Usage, ok bool, err err
 		return u, false, nil
 	}
 	response, err := c.node(v.Driver).NodeGetVolumeStats(ctx, &csi.NodeGetVolumeStatsRequest{
-		VolumeId: v.ID, VolumePath: v.Mounts[0], StagingTargetPath: c.staging(v.ID),
+		VolumeId: v.ID, VolumePath: mountPoint(v.Mounts[0]), StagingTargetPath: c.staging(v.ID),
 	})
 	if err != nil {
 		return u, false, wrapRPCError("read the usage of volume "+v.Name, err)

@@ -19,6 +19,7 @@ import (
 
 	"github.com/holdfast-storage/holdfast/pkg/fault"
 	"github.com/holdfast-storage/holdfast/pkg/internal/filelock"
+	"github.com/holdfast-storage/holdfast/pkg/internal/pathid"
 	"github.com/holdfast-storage/holdfast/pkg/internal/shell"
 	"github.com/holdfast-storage/holdfast/pkg/rpc/volumeapi"
 )
@@ -53,6 +54,9 @@ func (c *Client) Expected(ctx context.Context) ([]Volume, error) {
 	var records []mountRecord
 	for _, m := range c.recordedMounts() {
 		if m.ID != "" {
+			for i, target := range m.Targets {
+				m.Targets[i] = pathid.Resolve(target)
+			}
 			records = append(records, m)
 		}
 	}
@@ -108,7 +112,7 @@ func (c *Client) upgradeRecord(v Volume) error {
 // requireUnclaimed refuses a target that is recorded for another volume, because either volume could end up mounted there after a reboot.
 func (c *Client) requireUnclaimed(id, target string) error {
 	for place, m := range c.recordedMounts() {
-		if place != c.recordDir(id) && slices.Contains(m.Targets, target) {
+		if place != c.recordDir(id) && m.find(target) != "" {
 			return fault.New(fault.Precondition,
 				"%s is the mount point of another volume: run `holdfast volume umount %s` first, or choose another path",
 				target, shell.Quote(cmp.Or(m.Name, "NAME")))
@@ -159,7 +163,7 @@ func (c *Client) checkMounts(ctx context.Context, v Volume) (MountCheck, error) 
 	}
 	path := c.staging(v.ID)
 	if len(v.Mounts) > 0 {
-		path = v.Mounts[0]
+		path = mountPoint(v.Mounts[0])
 	}
 	var trailer metadata.MD
 	stats, err := c.node(v.Driver).NodeGetVolumeStats(ctx, &csi.NodeGetVolumeStatsRequest{VolumeId: v.ID, VolumePath: path},
@@ -241,7 +245,7 @@ func (c *Client) unmountStale(ctx context.Context, v Volume) error {
 	}
 	for _, target := range check.Volume.Mounts {
 		_ = Guard(target)
-		err := unix.Unmount(target, unix.UMOUNT_NOFOLLOW)
+		err := unix.Unmount(mountPoint(target), unix.UMOUNT_NOFOLLOW)
 		if errors.Is(err, unix.EBUSY) {
 			return fault.New(fault.Busy, "a process still uses the stale mount at %s: stop it (`fuser -vm %s` lists it)",
 				target, shell.Quote(target))
@@ -255,9 +259,12 @@ func (c *Client) unmountStale(ctx context.Context, v Volume) error {
 	if staged == nil {
 		return err
 	}
-	own := []string{staged.Mountpoint}
-	for _, target := range check.Targets {
-		own = append(own, resolvePath(target))
+	var own []string
+	for _, path := range append([]string{staged.Mountpoint}, check.Targets...) {
+		path = pathid.Resolve(path)
+		for _, parent := range pathid.Find(filepath.Dir(path)).Names() { // a mount propagates to the bind mounts of its parent directory
+			own = append(own, filepath.Join(parent, filepath.Base(path)))
+		}
 	}
 	if user := otherUser(staged, own); user != "" {
 		return fault.New(fault.Busy, "a container or a bind mount still uses the stale file system (%s): stop or unmount it", user)

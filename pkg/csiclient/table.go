@@ -2,9 +2,10 @@ package csiclient
 
 import (
 	"fmt"
-	"path/filepath"
 
 	"github.com/moby/sys/mountinfo"
+
+	"github.com/holdfast-storage/holdfast/pkg/internal/pathid"
 )
 
 // mountTable is the kernel's mount table: the topmost mount on each path. Reading it touches no mounted file system.
@@ -23,15 +24,7 @@ func readMountTable() (mountTable, error) {
 }
 
 // at returns the mount on a path, or nil.
-func (t mountTable) at(path string) *mountinfo.Info { return t[resolvePath(path)] }
-
-// resolvePath returns a path as the table shows it. Only the parent directory is resolved, because the path may be a dead mount.
-func resolvePath(path string) string {
-	if parent, err := filepath.EvalSymlinks(filepath.Dir(path)); err == nil {
-		return filepath.Join(parent, filepath.Base(path))
-	}
-	return path
-}
+func (t mountTable) at(path string) *mountinfo.Info { return t[pathid.Resolve(path)] }
 
 // split divides the recorded targets of a volume into those where the kernel has the volume mounted, and the rest.
 func (t mountTable) split(m mountRecord, staging string) (present, missing []string) {

@@ -7,21 +7,42 @@ import (
 	"io"
 	"os"
 	"path/filepath"
+	"slices"
 
 	"github.com/moby/sys/mountinfo"
 	"golang.org/x/sys/unix"
 
 	"github.com/holdfast-storage/holdfast/pkg/fault"
+	"github.com/holdfast-storage/holdfast/pkg/internal/pathid"
 )
+
+// find returns the recorded target that is the same mount point as a path, or "".
+func (m mountRecord) find(path string) string {
+	if slices.Contains(m.Targets, path) {
+		return path
+	}
+	path = pathid.Resolve(path)
+	for _, target := range m.Targets {
+		// The parents are compared, because all mount points of one volume lead to the same place.
+		if other := pathid.Resolve(target); filepath.Base(other) == filepath.Base(path) && pathid.Same(filepath.Dir(other), filepath.Dir(path)) {
+			return target
+		}
+	}
+	return ""
+}
+
+// mountPoint returns a target with a link in its last element replaced. The node service and the guard do not follow such a link.
+func mountPoint(target string) string {
+	if _, err := os.Readlink(target); err == nil {
+		return pathid.Resolve(target)
+	}
+	return target
+}
 
 // requireVacant returns an error if the target is not empty or is already a mount point. Mounting would hide the files there. Unmounting
 // could remove them, because the node service treats anything at a target as left over from an earlier mount of the volume.
 func requireVacant(target string, block bool) error {
-	path := target
-	if linked, err := filepath.EvalSymlinks(target); err == nil {
-		path = linked
-	}
-	existing, err := mountinfo.GetMounts(mountinfo.SingleEntryFilter(path))
+	existing, err := mountinfo.GetMounts(mountinfo.SingleEntryFilter(pathid.Resolve(target)))
 	if err != nil {
 		return fmt.Errorf("read the mount table: %w", err)
 	}

@@ -81,6 +81,10 @@ func (n *Node) encrypt(ctx context.Context, r Request) error {
 
 func (n *Node) luksKey(ctx context.Context, uuid string) (storage.Secret, error) {
 	out, err := cephadmin.ConfigKeyGet(ctx, n.Cluster, EncryptionKeyName(uuid))
+	if errors.Is(err, fault.NotFound) {
+		return storage.Secret{}, fault.New(fault.NotFound, "the monitors have no encryption key of OSD %s. If they were rebuilt and you have "+
+			"a key export, run `holdfast down` and `holdfast rescue --keys FILE`", uuid)
+	}
 	if err != nil {
 		return storage.Secret{}, fmt.Errorf("fetch the encryption key of OSD %s: %w", uuid, err)
 	}

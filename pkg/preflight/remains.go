@@ -12,6 +12,7 @@ import (
 	"strings"
 
 	"github.com/holdfast-storage/holdfast/pkg/daemon"
+	"github.com/holdfast-storage/holdfast/pkg/internal/pathid"
 	"github.com/holdfast-storage/holdfast/pkg/process"
 )
 
@@ -32,7 +33,7 @@ func judgeDaemons(running []process.Visible, dir string) []Finding {
 	var findings []Finding
 	for _, cluster := range slices.Sorted(maps.Keys(programs)) {
 		found := fmt.Sprintf("%s of %s", strings.Join(programs[cluster], ", "), cluster)
-		if strings.HasPrefix(cluster, dir+"/") || cluster == (daemon.Paths{Dir: daemon.PodDir}).Conf() {
+		if filepath.IsAbs(cluster) && pathid.Within(cluster, dir) || cluster == (daemon.Paths{Dir: daemon.PodDir}).Conf() {
 			findings = append(findings, Finding{"cluster", OK, "already running on this machine: " + found, ""})
 			continue
 		}

@@ -6,7 +6,6 @@ import (
 	"net/http"
 	"slices"
 	"strconv"
-	"strings"
 	"time"
 
 	"github.com/holdfast-storage/holdfast/pkg/command"
@@ -52,8 +51,7 @@ const backupPause = 5 * time.Minute
 // checkMountsForStop is checkMounts for a running supervisor. A backup does not prevent a stop: it is interrupted, and repeated later.
 func (s *Supervisor) checkMountsForStop(ctx context.Context, request localapi.DownRequest) error {
 	u, err := s.usage()
-	byUser := slices.ContainsFunc(u.mounts, func(m string) bool { return !strings.HasPrefix(m, s.dir+"/") })
-	if err == nil && u.inUse() && (request.Force || !byUser) {
+	if err == nil && u.inUse() && (request.Force || len(u.chosen) == 0) {
 		s.protection.Interrupt(ctx, backupPause)
 		if err := s.protection.RemoveStaleMounts(ctx); err != nil {
 			s.tools.Log.Warn("could not unmount the volume of an earlier backup", obs.KeyError, err)

@@ -12,6 +12,7 @@ import (
 	"github.com/holdfast-storage/holdfast/pkg/daemon"
 	"github.com/holdfast-storage/holdfast/pkg/durable"
 	"github.com/holdfast-storage/holdfast/pkg/fault"
+	"github.com/holdfast-storage/holdfast/pkg/internal/datadir"
 	"github.com/holdfast-storage/holdfast/pkg/internal/filelock"
 	"github.com/holdfast-storage/holdfast/pkg/rpc/localapi"
 )
@@ -91,9 +92,16 @@ func checkDir(dir string) error {
 		}
 		return err
 	}
+	if err := datadir.CheckName(dir); err != nil {
+		return err
+	}
 	entries, err := os.ReadDir(dir)
 	if err != nil && !errors.Is(err, os.ErrNotExist) {
 		return fmt.Errorf("read --data-dir: %w", err)
+	}
+	if target, notLink := os.Readlink(dir); err != nil && notLink == nil {
+		return fault.New(fault.Precondition, "--data-dir %s is a symbolic link to %s, which does not exist: mount the disk that has it, "+
+			"or create that directory", dir, target)
 	}
 	for _, entry := range entries {
 		if !isLeftover(entry) {

@@ -76,6 +76,11 @@ func (s *Supervisor) countUnexported(ctx context.Context) (count unexported, rea
 	}
 	counts, err := volumeapi.NewClient(volumeapi.Socket(s.dir)).Counts(ctx)
 	for id, n := range counts.Encrypted {
+		for _, r := range s.locked.snapshot() { // an export would not have their keys
+			if r.Encryption == id {
+				n = max(0, n-1)
+			}
+		}
 		needs := keys.KMS
 		if id == kms.Default {
 			needs = keys.Passphrase

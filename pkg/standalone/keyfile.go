@@ -4,7 +4,6 @@ import (
 	"bytes"
 	"context"
 	"crypto/sha256"
-	"encoding/json"
 	"errors"
 	"fmt"
 	"io"
@@ -20,46 +19,22 @@ import (
 	"github.com/holdfast-storage/holdfast/pkg/durable"
 	"github.com/holdfast-storage/holdfast/pkg/fault"
 	"github.com/holdfast-storage/holdfast/pkg/internal/cephadmin"
+	"github.com/holdfast-storage/holdfast/pkg/internal/keyexport"
 	"github.com/holdfast-storage/holdfast/pkg/internal/passphrase"
 	"github.com/holdfast-storage/holdfast/pkg/osd"
 )
 
-// keyFile is the format of the file that `holdfast keys export` writes. It holds the secrets that are not stored on the OSDs' disks. Later
-// versions must be able to read it.
-type keyFile struct {
-	Kind    string `json:"kind"`
-	Version int    `json:"version"`
-	FSID    string `json:"fsid"`
-	// Passphrases are bytes, because they need not be UTF-8.
-	Passphrase    []byte            `json:"passphrase,omitempty"`
-	OldPassphrase []byte            `json:"old_passphrase,omitempty"`
-	KMS           []byte            `json:"kms,omitempty"`  // csi/kms.json
-	OSDs          map[string]string `json:"osds,omitempty"` // LUKS keys by the OSD's UUID
-}
-
-const (
-	keyFileKind    = "holdfast-keys"
-	keyFileVersion = 1
-	maxKeyFile     = 1 << 20
-)
+// keyFile is a key export, with the methods that concern the data directory.
+type keyFile keyexport.File
 
 func kmsPath(dir string) string { return filepath.Join(dir, "csi", "kms.json") }
 
 // exportedPath returns the path of the file that lists the fingerprints of the secrets in the last export.
 func exportedPath(dir string) string { return filepath.Join(daemon.Paths{Dir: dir}.Keys(), "exported") }
 
-// parseKeyFile parses a key file. Its errors never quote the file's content.
-func parseKeyFile(r io.Reader) (k keyFile, err error) {
-	data, err := io.ReadAll(io.LimitReader(r, maxKeyFile))
-	switch {
-	case err != nil:
-		return k, err
-	case json.Unmarshal(data, &k) != nil || k.Kind != keyFileKind || k.FSID == "":
-		return keyFile{}, fault.New(fault.Invalid, "the file is not a complete export from `holdfast keys export`")
-	case k.Version > keyFileVersion:
-		return keyFile{}, fault.New(fault.Invalid, "the file was written by a newer version of holdfast: use that version")
-	}
-	return k, nil
+func parseKeyFile(r io.Reader) (keyFile, error) {
+	k, err := keyexport.Parse(r)
+	return keyFile(k), err
 }
 
 func readKeyFile(path string) (keyFile, error) {
@@ -77,7 +52,7 @@ func readKeyFile(path string) (keyFile, error) {
 
 // storedKeys returns the secrets that are stored in a data directory's files. It omits the OSDs' keys, which the monitors store.
 func storedKeys(dir, fsid string) (keyFile, error) {
-	k := keyFile{Kind: keyFileKind, Version: keyFileVersion, FSID: fsid, OSDs: map[string]string{}}
+	k := keyFile(keyexport.New(fsid))
 	pair, err := passphrase.Read(dir)
 	if err != nil && !errors.Is(err, fault.NotFound) {
 		return k, err
@@ -143,9 +118,7 @@ func (s *Supervisor) handleKeys(w http.ResponseWriter, r *http.Request) {
 		http.Error(w, err.Error(), http.StatusServiceUnavailable)
 		return
 	}
-	encoder := json.NewEncoder(w)
-	encoder.SetIndent("", "  ")
-	_ = encoder.Encode(k) // fails only if the client disconnects
+	_, _ = w.Write(keyexport.File(k).Encode()) // fails only if the client disconnects
 }
 
 func (s *Supervisor) handleKeysExported(w http.ResponseWriter, r *http.Request) {

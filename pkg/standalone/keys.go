@@ -78,6 +78,11 @@ func (s *Supervisor) passphrases() (passphrase.Pair, error) {
 	if !errors.Is(err, fault.NotFound) || s.isMember() { // a member must use the passphrase of the other machines
 		return stored, err
 	}
+	if s.state.Formed && !s.isClient() { // volumes may have been encrypted with a lost passphrase
+		if err := markKeysUnverified(s.dir); err != nil {
+			return stored, err
+		}
+	}
 	if err := durable.WriteFile(passphrase.Path(s.dir), []byte(rand.Text()), 0o600); err != nil {
 		return stored, fmt.Errorf("create the passphrase of encrypted volumes: %w", err)
 	}

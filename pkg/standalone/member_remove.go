@@ -99,7 +99,7 @@ func (s *Supervisor) checkMayLeave(ctx context.Context, me roster.Machine) error
 	u, err := s.usage()
 	if err == nil && u.inUse() {
 		err = fault.New(fault.Busy, "volumes are in use on this machine; unmount them first with `holdfast volume umount NAME`:\n  %s",
-			strings.Join(u.visible(s.dir), "\n  "))
+			strings.Join(u.visible(), "\n  "))
 	}
 	return err
 }

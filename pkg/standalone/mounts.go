@@ -15,6 +15,7 @@ import (
 
 	"github.com/moby/sys/mountinfo"
 
+	"github.com/holdfast-storage/holdfast/pkg/internal/pathid"
 	"github.com/holdfast-storage/holdfast/pkg/process"
 )
 
@@ -22,6 +23,7 @@ import (
 // no service is running.
 type usage struct {
 	mounts     []string // mount points of volumes, innermost last
+	chosen     []string // those of mounts that are outside the data directory, and so were chosen by the user
 	roots      []string // mount points of user-space attachers, below DIR/run
 	loops      []string // loop devices on attached images
 	mapped     []string // kernel RBD devices ("0" for /dev/rbd0)
@@ -39,21 +41,21 @@ func (s *Supervisor) usage() (usage, error) {
 		return u, fmt.Errorf("read mounts: %w", err)
 	}
 	devices := map[string]bool{} // "major:minor"
-	below := s.attachDir() + "/"
+	dataDir, attachDir := pathid.FindIn(all, s.dir), pathid.FindIn(all, s.attachDir())
 	staged := s.stagingPaths()
 	for _, m := range all {
 		if !strings.HasPrefix(m.FSType, "fuse") {
 			continue
 		}
-		root := strings.HasPrefix(m.Mountpoint, below)
+		root := attachDir.IsAncestorOf(m.Mountpoint)
 		if root {
 			u.roots = append(u.roots, m.Mountpoint)
 		}
-		if root || staged[m.Mountpoint] || strings.HasPrefix(m.Mountpoint, s.dir+"/") {
+		if root || staged[m.Mountpoint] || dataDir.IsAncestorOf(m.Mountpoint) {
 			devices[fmt.Sprintf("%d:%d", m.Major, m.Minor)] = true
 		}
 	}
-	u.loops = loopsBelow(below)
+	u.loops = loopsBelow(attachDir)
 	u.mapped = s.mappedImages()
 	blocks := map[string]string{} // maps a device number to its name
 	for _, name := range u.loops {
@@ -75,12 +77,33 @@ func (s *Supervisor) usage() (usage, error) {
 			delete(blocks, number)
 		}
 	}
+	u.chosen = slices.DeleteFunc(slices.Clone(u.mounts), dataDir.IsAncestorOf)
 	u.rawDevices = slices.Sorted(maps.Values(blocks))
 	u.helpers, err = process.All(s.paths.Run(), func(p process.Process) bool {
-		return len(p.Args) > 1 && slices.Contains(helperPrograms[:], filepath.Base(p.Args[0])) &&
-			strings.Contains(strings.Join(p.Args[1:], "\x00"), below)
+		conf := helperConf(p.Args)
+		return conf != "" && attachDir.IsAncestorOf(pathid.Resolve(conf))
 	})
 	return u, err
+}
+
+// helperConf returns the path of the ceph.conf in the command line of a user-space attacher, or "" for any other command line.
+func helperConf(args []string) string {
+	if len(args) == 0 {
+		return ""
+	}
+	var disk struct {
+		Conf string `json:"conf"`
+	}
+	switch filepath.Base(args[0]) {
+	case "ceph-fuse":
+		disk.Conf = process.Flag(args, "-c")
+	case "qemu-storage-daemon":
+		_ = json.Unmarshal([]byte(process.Flag(args, "--blockdev")), &disk) // Holdfast's attachers always get JSON
+	}
+	if !filepath.IsAbs(disk.Conf) {
+		return ""
+	}
+	return disk.Conf
 }
 
 // stagingPaths reads the staging paths from the node service's records. A ceph-fuse mount is moved to its staging path and exists nowhere
@@ -99,8 +122,6 @@ func (s *Supervisor) stagingPaths() map[string]bool {
 	return paths
 }
 
-var helperPrograms = [...]string{"qemu-storage-daemon", "ceph-fuse"}
-
 // deviceNumber returns "major:minor" of a block device.
 func deviceNumber(dev string) string {
 	data, err := os.ReadFile("/sys/block/" + filepath.Base(dev) + "/dev")
@@ -111,12 +132,12 @@ func deviceNumber(dev string) string {
 }
 
 // loopsBelow lists the loop devices whose backing file is below a directory.
-func loopsBelow(dir string) []string {
+func loopsBelow(dir pathid.Place) []string {
 	var list []string
 	files, _ := filepath.Glob("/sys/block/loop*/loop/backing_file")
 	for _, file := range files {
 		backing, err := os.ReadFile(file)
-		if err == nil && strings.HasPrefix(string(backing), dir) {
+		if err == nil && dir.IsAncestorOf(strings.TrimSpace(string(backing))) {
 			list = append(list, "/dev/"+strings.Split(file, "/")[3])
 		}
 	}

@@ -12,6 +12,7 @@ import (
 
 	"github.com/holdfast-storage/holdfast/pkg/daemon"
 	"github.com/holdfast-storage/holdfast/pkg/internal/cluster"
+	"github.com/holdfast-storage/holdfast/pkg/internal/pathid"
 )
 
 // sysfs is the directory of the kernel's sysfs.
@@ -53,16 +54,11 @@ func (sys sysfs) disksOfPath(path string, depth int) []string {
 
 // disksOfFilesystem finds the disks that back a file system that has no device number of its own, such as btrfs, ZFS or overlayfs.
 func (sys sysfs) disksOfFilesystem(path string, depth int) []string {
-	path, err := filepath.EvalSymlinks(path)
-	if err != nil {
+	mounts, _ := mountinfo.GetMounts(nil)
+	m := pathid.MountOf(mounts, path)
+	if m == nil {
 		return nil
 	}
-	mounts, err := mountinfo.GetMounts(mountinfo.ParentsFilter(path))
-	if err != nil || len(mounts) == 0 {
-		return nil
-	}
-	slices.Reverse(mounts) // of several mounts on one path, the last one is visible
-	m := slices.MaxFunc(mounts, func(a, b *mountinfo.Info) int { return len(a.Mountpoint) - len(b.Mountpoint) })
 	if strings.HasPrefix(m.Source, "/dev/") {
 		if disks := sys.disksOfPath(m.Source, depth+1); len(disks) > 0 {
 			return disks

@@ -16,6 +16,7 @@ import (
 	"github.com/holdfast-storage/holdfast/pkg/command"
 	"github.com/holdfast-storage/holdfast/pkg/csiclient"
 	"github.com/holdfast-storage/holdfast/pkg/fault"
+	"github.com/holdfast-storage/holdfast/pkg/internal/pathid"
 	"github.com/holdfast-storage/holdfast/pkg/obs"
 	"github.com/holdfast-storage/holdfast/pkg/process"
 	"github.com/holdfast-storage/holdfast/pkg/rpc/localapi"
@@ -25,13 +26,8 @@ import (
 const helperExitTimeout = 60 * time.Second
 
 // visible lists the mount points that the user chose, without the staging paths below DIR.
-func (u usage) visible(dir string) []string {
-	var list []string
-	for _, m := range u.mounts {
-		if !strings.HasPrefix(m, dir+"/") {
-			list = append(list, m)
-		}
-	}
+func (u usage) visible() []string {
+	list := slices.Clone(u.chosen)
 	if len(list) == 0 {
 		list = append(list, u.mounts...)
 	}
@@ -71,7 +67,7 @@ func (s *Supervisor) checkMounts(request localapi.DownRequest) error {
 		"unmount them first with `holdfast volume umount NAME` (`holdfast volume list` shows the names); if Kubernetes or another CSI client "+
 		"mounted a volume, unmount it through that client. Or add --force: programs that use the volumes get I/O errors, "+
 		"and the next `holdfast up` mounts the volumes again",
-		strings.Join(u.visible(s.dir), "\n  "))
+		strings.Join(u.visible(), "\n  "))
 }
 
 // release removes the remaining mounts, loop devices, mapped images and attachers. It unmounts lazily, so a process with an open file keeps
@@ -96,7 +92,8 @@ func (s *Supervisor) release(ctx context.Context, request localapi.DownRequest) 
 		errs = append(errs, detachMount(m))
 	}
 	// A loop device that the node service was already detaching disappears with its last mount, and its number may be reused.
-	loops := func() []string { return loopsBelow(s.attachDir() + "/") }
+	attachDir := pathid.Find(s.attachDir())
+	loops := func() []string { return loopsBelow(attachDir) }
 	for _, l := range loops() {
 		_, err := s.tools.Runner.Run(ctx, command.Cmd{Name: "losetup", Args: []string{"--detach", l}})
 		if err != nil && slices.Contains(loops(), l) {

@@ -39,7 +39,7 @@ func TestStagingPathsOfBothDriversAreRead(t *testing.T) {
 
 func TestVolumesOutOfSightAreToldByTheirHelpers(t *testing.T) {
 	u := usage{helpers: []process.Process{{PID: 12, Args: []string{"/usr/bin/ceph-fuse", "-f"}}}}
-	if got := u.visible("/d"); !u.inUse() || len(got) != 1 || !strings.Contains(got[0], "ceph-fuse (pid 12)") {
+	if got := u.visible(); !u.inUse() || len(got) != 1 || !strings.Contains(got[0], "ceph-fuse (pid 12)") {
 		t.Errorf("in use %v, visible %v", u.inUse(), got)
 	}
 }

@@ -12,6 +12,7 @@ import (
 	"github.com/holdfast-storage/holdfast/pkg/csiclient"
 	"github.com/holdfast-storage/holdfast/pkg/fault"
 	"github.com/holdfast-storage/holdfast/pkg/health"
+	"github.com/holdfast-storage/holdfast/pkg/internal/pathid"
 	"github.com/holdfast-storage/holdfast/pkg/obs"
 )
 
@@ -94,12 +95,16 @@ func (s *Supervisor) restoreMounts(ctx context.Context, due func(mountStatus) bo
 	list := s.checkMountsOf(ctx, client)
 	var work sync.WaitGroup
 	slots, done := make(chan struct{}, mountConcurrency), make([]chan struct{}, len(list))
+	points := make([][]string, len(list))
 	for i, m := range list {
+		for _, target := range m.Targets {
+			points[i] = append(points[i], pathid.Resolve(target))
+		}
 		done[i] = make(chan struct{})
 		work.Go(func() {
 			defer close(done[i])
-			for j, outer := range list[:i] {
-				if contains(outer.Targets, m.Targets) {
+			for j, outer := range points[:i] {
+				if contains(outer, points[i]) {
 					<-done[j]
 				}
 			}

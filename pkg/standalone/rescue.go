@@ -15,6 +15,7 @@ import (
 	"github.com/holdfast-storage/holdfast/pkg/daemon"
 	"github.com/holdfast-storage/holdfast/pkg/fault"
 	"github.com/holdfast-storage/holdfast/pkg/internal/cephadmin"
+	"github.com/holdfast-storage/holdfast/pkg/internal/datadir"
 	"github.com/holdfast-storage/holdfast/pkg/preflight"
 	"github.com/holdfast-storage/holdfast/pkg/rescue"
 	"github.com/holdfast-storage/holdfast/pkg/rpc/localapi"
@@ -64,7 +65,7 @@ type rescuer struct {
 // Rescue reports what can be recovered of a cluster from the OSDs on this machine. If the options contain the report's token and DryRun is
 // false, it also restores the data directory. It can be killed at any point and repeated. It returns fault.Busy if the cluster is running.
 func Rescue(ctx context.Context, o RescueOptions, tools Tools, notify func(localapi.Event)) (localapi.Rescue, error) {
-	o.DataDir = filepath.Clean(o.DataDir)
+	o.DataDir = datadir.Name(filepath.Clean(o.DataDir))
 	r := &rescuer{RescueOptions: o, tools: tools}
 	defer func() {
 		for _, undo := range slices.Backward(r.cleanup) {

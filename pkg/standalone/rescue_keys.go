@@ -4,7 +4,6 @@ import (
 	"bytes"
 	"cmp"
 	"context"
-	"encoding/json"
 	"errors"
 	"fmt"
 	"io/fs"
@@ -16,6 +15,7 @@ import (
 	"github.com/holdfast-storage/holdfast/pkg/daemon"
 	"github.com/holdfast-storage/holdfast/pkg/fault"
 	"github.com/holdfast-storage/holdfast/pkg/internal/cephadmin"
+	"github.com/holdfast-storage/holdfast/pkg/internal/keyexport"
 	"github.com/holdfast-storage/holdfast/pkg/internal/passphrase"
 	"github.com/holdfast-storage/holdfast/pkg/osd"
 	"github.com/holdfast-storage/holdfast/pkg/storage"
@@ -90,16 +90,15 @@ func (r *rescuer) restoreKeys(context.Context) error {
 	if err := errors.Join(os.MkdirAll(paths.Keys(), 0o700), os.MkdirAll(filepath.Dir(kmsPath(r.DataDir)), 0o755)); err != nil {
 		return fmt.Errorf("create the directories for keys: %w", err)
 	}
-	pending := keyFile{Kind: keyFileKind, Version: keyFileVersion, FSID: r.fsid, OSDs: map[string]string{}}
+	pending := keyexport.New(r.fsid)
 	maps.DeleteFunc(r.stored.OSDs, func(_, key string) bool { return key == "" })
 	maps.Copy(pending.OSDs, r.given.OSDs)
 	maps.Copy(pending.OSDs, r.stored.OSDs)
 	maps.DeleteFunc(pending.OSDs, func(uuid, _ string) bool {
 		return !slices.ContainsFunc(r.members(), func(m cephadmin.OSD) bool { return m.UUID == uuid })
 	})
-	data, err := json.Marshal(pending)
-	if err != nil {
-		return fmt.Errorf("encode the keys of encrypted OSDs: %w", err)
+	if err := markKeysUnverified(r.DataDir); err != nil {
+		return err
 	}
 	current, old := mergePassphrases(r.given, r.stored, !r.rebuild)
 	kms := kmsPath(r.DataDir)
@@ -107,7 +106,7 @@ func (r *rescuer) restoreKeys(context.Context) error {
 		kms = exportedKMSPath(r.DataDir)
 	}
 	if err := writeSecrets([]secretFile{
-		{pendingKeysPath(r.DataDir), data},
+		{pendingKeysPath(r.DataDir), pending.Encode()},
 		{passphrase.OldPath(r.DataDir), old}, // write this file first: it may hold the current passphrase
 		{passphrase.Path(r.DataDir), current},
 		{kms, r.given.KMS},

@@ -82,7 +82,7 @@ func (s *Supervisor) planLiveMove(next *State, to string) error {
 	}
 	if len(u.mapped) > 0 || u.kernelCephFS {
 		return fault.New(fault.Busy, "volumes that the kernel has attached cannot follow the cluster to %s. Unmount them with "+
-			"`holdfast volume umount NAME`, repeat this command, and mount them again:\n  %s", to, strings.Join(u.visible(s.dir), "\n  "))
+			"`holdfast volume umount NAME`, repeat this command, and mount them again:\n  %s", to, strings.Join(u.visible(), "\n  "))
 	}
 	if next.setAddress(to); len(u.helpers) > 0 {
 		next.Kept = KeptAddress{Address: s.state.Address, Since: time.Now()}

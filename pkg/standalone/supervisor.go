@@ -17,6 +17,7 @@ import (
 	"github.com/holdfast-storage/holdfast/pkg/fault"
 	"github.com/holdfast-storage/holdfast/pkg/internal/clientfile"
 	"github.com/holdfast-storage/holdfast/pkg/internal/cluster"
+	"github.com/holdfast-storage/holdfast/pkg/internal/datadir"
 	"github.com/holdfast-storage/holdfast/pkg/internal/filelock"
 	"github.com/holdfast-storage/holdfast/pkg/internal/notify"
 	"github.com/holdfast-storage/holdfast/pkg/internal/shell"
@@ -64,6 +65,7 @@ type Supervisor struct {
 	mounts     mountWatch
 	disks      diskWatch
 	exports    exportWatch
+	locked     lockedWatch
 	ui         uiState
 	hangs      hangWatch
 	notifier   *notify.Notifier
@@ -84,7 +86,7 @@ func Open(ctx context.Context, o Options, tools Tools) (*Supervisor, error) {
 	if err := checkRoot(); err != nil {
 		return nil, err
 	}
-	o.DataDir = filepath.Clean(o.DataDir)
+	o.DataDir = datadir.Name(filepath.Clean(o.DataDir))
 	if err := checkDir(o.DataDir); err != nil {
 		return nil, err
 	}
@@ -104,6 +106,9 @@ func Open(ctx context.Context, o Options, tools Tools) (*Supervisor, error) {
 	if err := load(s); err != nil {
 		lock.Close()
 		return nil, err
+	}
+	if err := datadir.Record(s.dir); err != nil {
+		tools.Log.Warn("cannot record the name of the data directory; use no other name for it", obs.KeyError, err)
 	}
 	s.superviseCtx, s.stopSupervising = context.WithCancel(context.WithoutCancel(ctx))
 	s.watch, s.notifier, s.protection = newObserver(s), s.newNotifier(), s.newProtection()
@@ -290,7 +295,7 @@ func (s *Supervisor) loops() []func(context.Context) {
 	if s.isMember() {
 		list = append(list, s.watchPeers, s.followRoster, s.lead)
 	}
-	return append(list, s.renew, s.retryGateway, s.runUI, s.watchHangs, s.watchCertificates, s.protection.Run,
+	return append(list, s.renew, s.retryGateway, s.runUI, s.watchHangs, s.watchCertificates, s.protection.Run, s.watchLockedVolumes,
 		func(ctx context.Context) { s.buckets.run(ctx, s) })
 }
 

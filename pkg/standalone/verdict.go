@@ -10,6 +10,7 @@ import (
 	"github.com/holdfast-storage/holdfast/pkg/internal/shell"
 	"github.com/holdfast-storage/holdfast/pkg/obs/codes"
 	"github.com/holdfast-storage/holdfast/pkg/rpc/localapi"
+	"github.com/holdfast-storage/holdfast/pkg/rpc/volumeapi"
 	"github.com/holdfast-storage/holdfast/pkg/storage"
 )
 
@@ -36,7 +37,8 @@ type facts struct {
 	hung         []localapi.Check
 	backups      []localapi.Check
 	unexported   unexported
-	undelivered  []localapi.Check // the checks for failing notification targets
+	locked       []volumeapi.Record // encrypted volumes and snapshots that the stored keys do not open
+	undelivered  []localapi.Check   // the checks for failing notification targets
 }
 
 // Below these thresholds, the host's file system is considered short of space.
@@ -85,8 +87,7 @@ func (f facts) machineChecks() (list []localapi.Check) {
 		add(codes.VolumeOrphans, localapi.SeverityInfo, "holdfast volume orphans",
 			"%d orphans were found: images, subvolumes or snapshots that no volume needs, or that are incomplete", f.orphans)
 	}
-	list = append(list, f.exportChecks()...)
-	list = append(list, f.certificates...)
+	list = slices.Concat(list, f.lockedChecks(), f.exportChecks(), f.certificates)
 	switch free := f.observed.hostFree; {
 	case f.observed.At.IsZero() || f.client != nil: // a client stores no data in its directory
 	case free < hostFull:

@@ -18,6 +18,7 @@ import (
 	"github.com/holdfast-storage/holdfast/pkg/fault"
 	"github.com/holdfast-storage/holdfast/pkg/internal/certstore"
 	"github.com/holdfast-storage/holdfast/pkg/internal/notify"
+	"github.com/holdfast-storage/holdfast/pkg/internal/pathid"
 	"github.com/holdfast-storage/holdfast/pkg/internal/protect"
 	"github.com/holdfast-storage/holdfast/pkg/internal/shell"
 	"github.com/holdfast-storage/holdfast/pkg/rpc/localapi"
@@ -60,8 +61,9 @@ func (s *Supervisor) wipe() error {
 		return fault.New(fault.Precondition, "the cluster was removed, but these files in %s were kept because Holdfast did not create them: %s",
 			s.dir, strings.Join(foreign, ", "))
 	}
-	// EBUSY means that the directory is a file system's root.
-	if err := os.Remove(s.dir); err != nil && !errors.Is(err, os.ErrNotExist) && !errors.Is(err, unix.EBUSY) {
+	// A file system's root (EBUSY) and a link (ENOTDIR) stay. Without the link, the next `up` would use the disk that contained it.
+	err = unix.Rmdir(s.dir)
+	if err != nil && !errors.Is(err, os.ErrNotExist) && !errors.Is(err, unix.EBUSY) && !errors.Is(err, unix.ENOTDIR) {
 		return fmt.Errorf("remove %s: %w", s.dir, err)
 	}
 	return nil
@@ -114,12 +116,13 @@ func mayBeStackPlan(e journal.Entry) bool {
 
 // noMountsBelow prevents a recursive removal from descending into a mount.
 func noMountsBelow(dir string) error {
-	mounts, err := mountinfo.GetMounts(mountinfo.PrefixFilter(dir))
+	mounts, err := mountinfo.GetMounts(nil)
 	if err != nil {
 		return fmt.Errorf("read mounts: %w", err)
 	}
+	place := pathid.FindIn(mounts, dir)
 	for _, m := range mounts {
-		if m.Mountpoint != dir {
+		if place.IsAncestorOf(m.Mountpoint) {
 			return fault.New(fault.Busy, "%s is still mounted: unmount it (umount %s), then try again", m.Mountpoint, shell.Quote(m.Mountpoint))
 		}
 	}

@@ -41,7 +41,7 @@ var layers = [][]string{
 		"pkg/vdisk/internal/blob", "pkg/vdisk/internal/osfile", "pkg/vdisk/internal/unpack", "pkg/vdisk/internal/vhd",
 		"pkg/vdisk/vdi", "pkg/vdisk/vmdk", "pkg/internal/bay", "pkg/internal/overview",
 		"pkg/internal/acmedns", "pkg/internal/tlscert", "pkg/internal/dumpfile", "pkg/internal/peer", "pkg/internal/machineapi",
-		"pkg/internal/restic", "pkg/internal/filelock"},
+		"pkg/internal/restic", "pkg/internal/filelock", "pkg/internal/pathid", "pkg/internal/datadir", "pkg/internal/keyexport"},
 	// Pure: no files, no network, no clock, no randomness.
 	{"csi/capability", "csi/parameter", "csi/topology", "csi/volumeid", "pkg/coordinator/fsm", "pkg/crush", "pkg/disk/signature",
 		"pkg/executor", "pkg/fleet", "pkg/flight", "pkg/health", "pkg/keylock", "pkg/layout", "pkg/obs/alerts", "pkg/obs/codes", "pkg/partition",
@@ -62,6 +62,7 @@ var neighbours = map[string][]string{
 	"pkg/ceph/dumps": {"pkg/ceph/survey"},
 
 	"pkg/internal/filelock":  {"*"},
+	"pkg/internal/pathid":    {"*"},
 	"pkg/internal/cephadmin": {"pkg/ceph/survey", "pkg/headroom"},
 	"pkg/pools":              {"pkg/internal/cluster"},
 
@@ -75,7 +76,7 @@ var neighbours = map[string][]string{
 
 	"pkg/metrics": {"pkg/ceph/survey"},
 	"csi/fence":   {"csi/clustermap"},
-	"csi/kms":     {"csi/clustermap", "csi/record"},
+	"csi/kms":     {"csi/clustermap", "csi/record", "pkg/internal/keyexport"},
 	"csi/journal": {"csi/clustermap", "csi/record"},
 	"pkg/agent":   {"pkg/agent/uplink"},
 	"pkg/command": {"*"},
@@ -92,7 +93,7 @@ var neighbours = map[string][]string{
 	"pkg/preflight":                        {"pkg/cephd"}, // to check free space
 	"pkg/rpc/unixhttp":                     {"csi/server", "pkg/metrics", "pkg/rpc/agentapi", "pkg/rpc/localapi", "pkg/rpc/volumeapi"},
 
-	"pkg/rpc/volumeapi":    {"pkg/csiclient", "pkg/rpc/agentapi", "pkg/internal/overview"},
+	"pkg/rpc/volumeapi":    {"pkg/csiclient", "pkg/rpc/agentapi", "pkg/internal/overview", "pkg/internal/keyexport"},
 	"pkg/rpc/localapi":     {"pkg/internal/overview", "pkg/internal/machineapi"},
 	"pkg/internal/peer":    {"pkg/internal/machineapi"},
 	"pkg/smart":            {"pkg/internal/overview"},

@@ -15,6 +15,7 @@ import (
 	"golang.org/x/sys/unix"
 
 	"github.com/holdfast-storage/holdfast/pkg/fault"
+	"github.com/holdfast-storage/holdfast/pkg/internal/pathid"
 	"github.com/holdfast-storage/holdfast/pkg/internal/restic"
 )
 
@@ -43,7 +44,7 @@ func saveFiles(
 
 // checkReplayed refuses a file system that was mounted without replaying its journal, because it lacks the latest files.
 func checkReplayed(root string) error {
-	mounts, err := mountinfo.GetMounts(mountinfo.SingleEntryFilter(root))
+	mounts, err := mountinfo.GetMounts(mountinfo.SingleEntryFilter(pathid.Resolve(root)))
 	if err == nil && len(mounts) > 0 && slices.Contains(strings.Split(mounts[0].VFSOptions, ","), "norecovery") {
 		return fault.New(fault.Precondition, "the journal of the volume's snapshot could not be replayed; the pool may be full")
 	}

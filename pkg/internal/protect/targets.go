@@ -18,12 +18,13 @@ import (
 
 	"golang.org/x/sys/unix"
 
-	"github.com/holdfast-storage/holdfast/pkg/csiclient"
 	"github.com/holdfast-storage/holdfast/pkg/durable"
 	"github.com/holdfast-storage/holdfast/pkg/fault"
 	"github.com/holdfast-storage/holdfast/pkg/internal/backup"
 	"github.com/holdfast-storage/holdfast/pkg/internal/backupapi"
 	"github.com/holdfast-storage/holdfast/pkg/internal/cephadmin"
+	"github.com/holdfast-storage/holdfast/pkg/internal/datadir"
+	"github.com/holdfast-storage/holdfast/pkg/internal/pathid"
 	"github.com/holdfast-storage/holdfast/pkg/internal/peer"
 	"github.com/holdfast-storage/holdfast/pkg/internal/restic"
 	"github.com/holdfast-storage/holdfast/pkg/storage"
@@ -165,7 +166,7 @@ func (x *session) addTarget(ctx context.Context, r backupapi.AddRequest) (added 
 	if err := checkRequest(r); err != nil {
 		return added, err
 	}
-	if strings.HasPrefix(r.Location+"/", x.DataDir+"/") {
+	if filepath.IsAbs(r.Location) && pathid.Within(r.Location, x.DataDir) {
 		return added, fault.New(fault.Invalid, "%s is in the cluster's data directory, and would be lost with it: choose another disk",
 			r.Location)
 	}
@@ -261,10 +262,7 @@ func (x *session) assess(ctx context.Context, t target) (local bool, warnings []
 		}
 		local = err == nil && x.IsOwnS3(ctx, u.Hostname(), cmp.Or(u.Port(), map[string]string{"http": "80", "https": "443"}[u.Scheme]))
 	} else if filepath.IsAbs(t.Location) {
-		mounted, _ := x.csi.List(ctx) // only a warning depends on it
-		local = slices.ContainsFunc(mounted, func(v csiclient.Volume) bool {
-			return slices.ContainsFunc(v.Mounts, func(mount string) bool { return sameFilesystem(mount, t.Location) })
-		})
+		local, _ = datadir.IsOnVolume(x.DataDir, t.Location) // only a warning depends on it
 		var stat unix.Statfs_t
 		if sameFilesystem(t.Location, x.DataDir) || sameFilesystem(t.Location, "/") || unix.Statfs(t.Location, &stat) == nil &&
 			stat.Type == unix.TMPFS_MAGIC {

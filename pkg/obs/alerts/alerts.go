@@ -78,7 +78,8 @@ func Quiet() []codes.Code {
 		codes.ClusterDown, codes.SupervisorDown, // no process is left to report these codes: see MetricsSilent
 		codes.UpIncomplete, codes.DaemonDown, codes.DaemonCrashed, codes.DataUnknown, // these clear automatically or lead to another code
 		codes.OpsSlow, codes.CephOther, codes.DiskWorn, codes.ArrayMismatch, codes.KeysOld, codes.UpgradePending,
-		codes.NoRedundancy, codes.CopiesFew, codes.VolumeOrphans, codes.KeysNotExported, codes.NotifyFailing, codes.BackupLocal,
+		codes.NoRedundancy, codes.CopiesFew, codes.VolumeOrphans, codes.KeysNotExported, codes.KeysMissing,
+		codes.NotifyFailing, codes.BackupLocal,
 	}
 }
 

@@ -36,6 +36,7 @@ const (
 	CopiesFew       Code = "HF-COPIES-FEW"
 	VolumeOrphans   Code = "HF-VOLUME-ORPHANS"
 	KeysNotExported Code = "HF-KEYS-NOT-EXPORTED"
+	KeysMissing     Code = "HF-KEYS-MISSING"
 	KeysOld         Code = "HF-KEYS-OLD"
 	CephOther       Code = "HF-CEPH-OTHER"
 	DiskFailing     Code = "HF-DISK-FAILING"

@@ -280,6 +280,17 @@ func storageTexts() map[Code]Text {
 			Fix:    "Run `holdfast keys export FILE`, and store the file on another machine. `holdfast rescue --keys FILE` reads it.",
 			Verify: "`holdfast status` shows no HF-KEYS-NOT-EXPORTED.",
 		},
+		KeysMissing: {
+			Meaning: "The cluster's keys do not open some encrypted volumes or snapshots. They were encrypted before a `holdfast rescue` that got " +
+				"no key export or an outdated one, or before the passphrase file was lost.",
+			Impact: "These volumes cannot be mounted. Their data is intact, but a new key export does not contain their passphrase: " +
+				"keep the earlier export.",
+			Diagnose: "The status message names one of the volumes. It also counts volumes to which you gave a passphrase of their own, " +
+				"which still open with that passphrase.",
+			Fix: "Run `holdfast down`, then `holdfast rescue --keys FILE` with the export from before the loss. Without such an export, the " +
+				"data cannot be decrypted: delete the volumes.",
+			Verify: "`holdfast status` shows no HF-KEYS-MISSING.",
+		},
 		DiskFailing: {
 			Meaning: "A disk reports that it is failing (SMART), cannot read some of its data, or was removed from its array after errors.",
 			Impact: "The data on this disk is in danger. If there are other copies, the storage stack or cluster keeps working, but tolerates " +

@@ -1,0 +1,84 @@
+package keyexport
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"maps"
+	"strings"
+
+	"github.com/holdfast-storage/holdfast/csi/kms"
+	"github.com/holdfast-storage/holdfast/pkg/fault"
+	"github.com/holdfast-storage/holdfast/pkg/rpc/volumeapi"
+)
+
+// Volumes is the part of the CSI services' API that lists volumes and tests their keys. Neither call changes anything.
+type Volumes interface {
+	Records(ctx context.Context) (volumeapi.Inventory, error)
+	CheckKey(ctx context.Context, request volumeapi.RewrapRequest) error
+}
+
+// Checker tests which volumes an export opens. Each test derives a key, which takes about a tenth of a second.
+type Checker struct {
+	Volumes Volumes
+	Secrets map[string]string // the credentials for Ceph
+}
+
+// Encrypted lists the encrypted volumes and snapshots.
+func (c Checker) Encrypted(ctx context.Context) (list []volumeapi.Record, err error) {
+	inventory, err := c.Volumes.Records(ctx)
+	if err != nil {
+		return nil, err
+	}
+	if len(inventory.Problems) > 0 {
+		return nil, fault.New(fault.Unavailable, "cannot list all volumes: %s", strings.Join(inventory.Problems, "; "))
+	}
+	for _, r := range inventory.Records {
+		if r.Encryption != "" && r.State == "ready" {
+			list = append(list, r)
+		}
+	}
+	return list, nil
+}
+
+// Locked returns those of the volumes and snapshots that need a passphrase that f lacks, or a KMS that the cluster lacks.
+func (c Checker) Locked(ctx context.Context, list []volumeapi.Record, f File) (locked []volumeapi.Record, err error) {
+	secrets := maps.Clone(c.Secrets)
+	secrets[kms.Passphrase], secrets[kms.OldPassphrase] = string(f.Passphrase), string(f.OldPassphrase)
+	for _, r := range list {
+		switch err := c.Volumes.CheckKey(ctx, volumeapi.RewrapRequest{ID: r.ID, Secrets: secrets}); {
+		case err == nil, errors.Is(err, fault.NotFound): // the volume may have been deleted since the listing
+		case r.Encryption == kms.Default && errors.Is(err, fault.Denied), r.Encryption != kms.Default && errors.Is(err, fault.Invalid):
+			locked = append(locked, r)
+		case r.Encryption != kms.Default && errors.Is(err, fault.Denied): // no export has the secrets of such a KMS
+		default:
+			return nil, fmt.Errorf("check the key of %s %q: %w", r.Kind, r.Name, err)
+		}
+	}
+	return locked, nil
+}
+
+// OnlyOpenedBy returns the volumes and snapshots that the passphrases of previous open, and those of f do not.
+func (c Checker) OnlyOpenedBy(ctx context.Context, previous, f File) (needed []volumeapi.Record, err error) {
+	all, err := c.Encrypted(ctx)
+	if err != nil {
+		return nil, err
+	}
+	for _, r := range all {
+		if r.Encryption != kms.Default {
+			continue
+		}
+		locked, err := c.Locked(ctx, []volumeapi.Record{r}, f)
+		if err != nil {
+			return nil, err
+		}
+		still, err := c.Locked(ctx, locked, previous)
+		if err != nil {
+			return nil, err
+		}
+		if len(locked) > len(still) {
+			needed = append(needed, r)
+		}
+	}
+	return needed, nil
+}

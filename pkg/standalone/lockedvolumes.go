@@ -1,0 +1,117 @@
+package standalone
+
+import (
+	"context"
+	"fmt"
+	"os"
+	"path/filepath"
+	"slices"
+	"sync/atomic"
+	"time"
+
+	"github.com/holdfast-storage/holdfast/pkg/csiclient"
+	"github.com/holdfast-storage/holdfast/pkg/daemon"
+	"github.com/holdfast-storage/holdfast/pkg/durable"
+	"github.com/holdfast-storage/holdfast/pkg/internal/keyexport"
+	"github.com/holdfast-storage/holdfast/pkg/obs"
+	"github.com/holdfast-storage/holdfast/pkg/obs/codes"
+	"github.com/holdfast-storage/holdfast/pkg/rpc/localapi"
+	"github.com/holdfast-storage/holdfast/pkg/rpc/volumeapi"
+)
+
+// unverifiedPath returns the path of a file that exists from the moment the keys were restored or recreated until all encrypted volumes
+// are known to open with them. Only then are the volumes tested, because a test is slow and locks the volume's record.
+func unverifiedPath(dir string) string {
+	return filepath.Join(daemon.Paths{Dir: dir}.Keys(), "unverified")
+}
+
+func markKeysUnverified(dir string) error { return durable.WriteFile(unverifiedPath(dir), nil, 0o600) }
+
+// lockedWatch holds the encrypted volumes and snapshots that the stored keys do not open.
+type lockedWatch struct {
+	list atomic.Pointer[[]volumeapi.Record] // nil before the first test
+	keys string                             // the fingerprints of the keys that were tested
+}
+
+func (w *lockedWatch) snapshot() []volumeapi.Record {
+	if list := w.list.Load(); list != nil {
+		return *list
+	}
+	return nil
+}
+
+const (
+	lockedCheckInterval = 15 * time.Second
+	lockedCheckTimeout  = 10 * time.Minute
+)
+
+// watchLockedVolumes tests the keys after a rescue, until no volume is locked or ctx is done.
+func (s *Supervisor) watchLockedVolumes(ctx context.Context) {
+	for pause := time.Second; sleep(ctx, pause); {
+		if !s.isUp() {
+			continue
+		}
+		if _, err := os.Stat(unverifiedPath(s.dir)); err != nil || !s.state.CSI {
+			return
+		}
+		pause = lockedCheckInterval
+		if err := s.findLockedVolumes(ctx); err != nil && ctx.Err() == nil {
+			s.tools.Log.Warn("could not check whether the keys open all encrypted volumes; will retry", obs.KeyError, err)
+		}
+	}
+}
+
+func (s *Supervisor) findLockedVolumes(ctx context.Context) error {
+	ctx, cancel := context.WithTimeout(ctx, lockedCheckTimeout)
+	defer cancel()
+	keys, err := storedKeys(s.dir, s.state.FSID)
+	if err != nil {
+		return err
+	}
+	client, err := csiclient.Open(s.dir)
+	if err != nil {
+		return err
+	}
+	defer client.Close()
+	checker := keyexport.Checker{Volumes: client.Admin()}
+	if checker.Secrets, err = client.Secrets(""); err != nil {
+		return err
+	}
+	list, err := checker.Encrypted(ctx)
+	if err != nil {
+		return err
+	}
+	w, tested := &s.locked, string(keys.fingerprints())+fingerprint(keys.OldPassphrase)
+	if w.keys != "" { // a new volume has the stored keys, unless the user has given it others
+		list = slices.DeleteFunc(list, func(r volumeapi.Record) bool {
+			return !slices.ContainsFunc(w.snapshot(), func(was volumeapi.Record) bool { return was.ID == r.ID })
+		})
+	}
+	if w.keys != tested {
+		if list, err = checker.Locked(ctx, list, keyexport.File(keys)); err != nil {
+			return err
+		}
+	}
+	w.keys = tested
+	w.list.Store(&list)
+	s.exports.noteExport(false) // the reminder leaves out the locked volumes
+	if len(list) > 0 {
+		return nil
+	}
+	return os.Remove(unverifiedPath(s.dir))
+}
+
+// lockedChecks reports the volumes that do not open. The check does not change the cluster's health, because a user may keep a volume's
+// passphrase elsewhere on purpose.
+func (f facts) lockedChecks() []localapi.Check {
+	if len(f.locked) == 0 {
+		return nil
+	}
+	return []localapi.Check{{
+		Code: string(codes.KeysMissing), Severity: localapi.SeverityInfo,
+		Message: fmt.Sprintf("the cluster's keys do not open encrypted data (volumes and snapshots: %d, such as %q)",
+			len(f.locked), f.locked[0].Name),
+		Action: fmt.Sprintf("find the key export from before the keys were lost, run `%s`, then `%s`",
+			f.command("down"), f.command("rescue", "--keys", "FILE")),
+	}}
+}

@@ -1,0 +1,57 @@
+package standalone
+
+import (
+	"bytes"
+	"os"
+	"path/filepath"
+	"strings"
+	"testing"
+
+	"github.com/holdfast-storage/holdfast/pkg/obs/codes"
+	"github.com/holdfast-storage/holdfast/pkg/rpc/localapi"
+)
+
+// TestRescueWithoutKeysPreservesTheExport loses the data directory, rescues the cluster first, and adds the keys later.
+func TestRescueWithoutKeysPreservesTheExport(t *testing.T) {
+	c := newOnDisks(t, 1)
+	keys := filepath.Join(t.TempDir(), "keys")
+	reports := func(missing, unexported bool) func(*localapi.Status) bool {
+		return func(st *localapi.Status) bool {
+			return check(st, string(codes.KeysMissing)) == missing && check(st, string(codes.KeysNotExported)) == unexported
+		}
+	}
+	c.must(append([]string{"up"}, c.disks...)...)
+	c.must("volume", "create", "secret", "--size", "320MiB", "--parameter", "encrypted=true")
+	c.fill("secret")
+	c.must("volume", "mount", "secret", c.point)
+	if out := c.must("keys", "export", filepath.Join(c.point, "keys")); !strings.Contains(out, "on a volume of this cluster") {
+		t.Errorf("an export onto a volume: %s", out)
+	}
+	c.must("volume", "umount", "secret")
+	c.await("the reminder stays", reports(false, true))
+	c.must("keys", "export", keys)
+	exported, err := os.ReadFile(keys)
+	c.ok(err)
+	c.must("down")
+	c.ok(os.RemoveAll(c.dir))
+
+	if out, _ := c.run(append([]string{"up"}, c.disks...)...); !strings.Contains(out, "holdfast disks wipe") {
+		t.Errorf("`up` on the disk of the lost cluster: %s", out)
+	}
+	c.rescue(c.survey(c.disks...).Token, c.disks...)
+	c.await("the status reports the missing keys, and requests no export", reports(true, false))
+	c.refused([]string{"rescue --keys"}, "volume", "mount", "secret", c.point)
+	c.refused([]string{"was not replaced", "rescue --keys"}, "keys", "export", keys, "--overwrite")
+	if now, _ := os.ReadFile(keys); !bytes.Equal(now, exported) {
+		t.Fatal("the export has changed")
+	}
+	if out := c.must("keys", "export", keys+"-new"); !strings.Contains(out, "the export is incomplete") {
+		t.Errorf("an export without the volume's passphrase: %s", out)
+	}
+
+	c.must("down")
+	c.rescue(c.survey("--keys", keys).Token, "--keys", keys)
+	c.requireContent()
+	c.must("keys", "export", keys, "--overwrite")
+	c.await("all keys are present and exported", reports(false, false))
+}
