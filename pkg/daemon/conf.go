@@ -17,6 +17,8 @@ osd pool default min size = {minsize}
 mon allow pool size one = {sizeone}
 # a daemon that died is noticed in 5 s instead of 20; one machine has no network delays
 osd heartbeat grace = 5
+# a share of the grace: heartbeats still count as slow at one second, as with Ceph's defaults
+mon warn on slow ping ratio = 0.2
 mds beacon grace = 8
 `,
 	mon: `# elections on one machine do not need the default 5 s
@@ -37,6 +39,8 @@ osd pool default min size = {minsize}
 mon allow pool size one = true
 # a dead machine is noticed in about 10 s
 osd heartbeat grace = 10
+# a share of the grace: heartbeats still count as slow at one second, as with Ceph's defaults
+mon warn on slow ping ratio = 0.1
 mds beacon grace = 10
 mds beacon mon down grace = 10
 mgr tick period = 1
