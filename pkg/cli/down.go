@@ -87,14 +87,7 @@ func runDown(cmd *cobra.Command, consent destroyConsent) error {
 		warnOfClients(cmd, dir)
 	}
 	show := newProgress(cmd.ErrOrStderr())
-	err = localapi.NewClient(dir).Down(cmd.Context(), request, show.event)
-	if errors.Is(err, fault.Unavailable) && id.Member != "" && request.All {
-		err = fault.New(fault.Unavailable, "--all needs a running machine: run it on another one, or run `%s up` first", self(cmd))
-	} else if errors.Is(err, fault.Unavailable) {
-		if err = startSupervisor(cmd.Context(), stopArgs(dir, request), false, show.event); err == nil {
-			err = localapi.AwaitEnd(cmd.Context(), dir)
-		}
-	}
+	err = stopCluster(cmd, dir, id, request, show.event)
 	show.close()
 	if err != nil {
 		return err
@@ -104,6 +97,22 @@ func runDown(cmd *cobra.Command, consent destroyConsent) error {
 	}
 	reportDown(cmd, dir, id, request)
 	return nil
+}
+
+// stopCluster passes the request to the running supervisor, or starts one only for the stop.
+func stopCluster(cmd *cobra.Command, dir string, id localapi.Identity, request localapi.DownRequest, progress func(localapi.Event)) error {
+	err := localapi.NewClient(dir).Down(cmd.Context(), request, progress)
+	switch _, unread := localapi.ReadIdentity(dir); {
+	case err == nil && request.Wipe && unread == nil: // the supervisor was already stopping, and has only finished that stop
+	case !errors.Is(err, fault.Unavailable):
+		return err
+	case id.Member != "" && request.All:
+		return fault.New(fault.Unavailable, "--all needs a running machine: run it on another one, or run `%s up` first", self(cmd))
+	}
+	if err := startSupervisor(cmd.Context(), stopArgs(dir, request), false, progress); err != nil {
+		return err
+	}
+	return localapi.AwaitEnd(cmd.Context(), dir)
 }
 
 // warnOfClients names the clients that are connected. It neither refuses nor waits long, because `down` also runs at shutdown.

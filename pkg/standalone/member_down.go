@@ -155,12 +155,17 @@ func (s *Supervisor) stopOnRequest(ctx context.Context, request stopRequest) (no
 		return none, err
 	case stageDaemons:
 		s.requestStop(request.DownRequest)
-		return none, s.Follow(context.WithoutCancel(ctx), func(e localapi.Event) error {
+		err = s.Follow(context.WithoutCancel(ctx), func(e localapi.Event) error {
 			if e.State == localapi.EventFail {
 				return errors.New(e.Text)
 			}
 			return nil
 		})
+		if _, unread := loadState(s.dir); err == nil && request.Wipe && unread == nil {
+			err = fault.New(fault.Aborted, "the machine was already stopping, so its files were not removed: "+
+				"run `holdfast down --wipe --force` there")
+		}
+		return none, err
 	}
 	return none, fault.New(fault.Unsupported, "unknown stage %q: upgrade Holdfast on %s", request.Stage, s.state.Member)
 }
