@@ -228,7 +228,7 @@ func (e *Editor) RemoveHost(name string) error {
 // The steps that remove an OSD permanently.
 const (
 	stopPrefix  = "# stop "
-	purgeFormat = "ceph osd purge %d --yes-i-really-mean-it"
+	purgeFormat = "ceph osd purge %d" // without --yes-i-really-mean-it, Ceph refuses an OSD whose data has no other copy
 )
 
 // purge records the steps that remove an OSD permanently.
