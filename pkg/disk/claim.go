@@ -160,7 +160,12 @@ func Token(d storage.Disk) string {
 // wipeable lists the rejection reasons that wiping the disk resolves. All other reasons mean that the disk is in use or could not be
 // inspected.
 var wipeable = []storage.ReasonCode{
-	storage.ReasonCeph, storage.ReasonContent, storage.ReasonTable, storage.ReasonPartitions, storage.ReasonData, storage.ReasonSize,
+	storage.ReasonCeph, storage.ReasonContent, storage.ReasonTable, storage.ReasonPartitions, storage.ReasonData,
+}
+
+// isPreference reports whether a reason only keeps a disk from being chosen automatically, and does not apply to one that a user names.
+func isPreference(r storage.Reason) bool {
+	return r.Code == storage.ReasonSize || r.Code == storage.ReasonRemovable
 }
 
 // Untaken returns fault.Precondition, with advice on the next step, if a disk is in use or not empty. It is meant for disks that a user has
@@ -169,7 +174,7 @@ func Untaken(d storage.Disk) error {
 	var output []string
 	used := false
 	for _, r := range d.Reasons {
-		if r.Code != storage.ReasonSize && r.Code != storage.ReasonRemovable {
+		if !isPreference(r) {
 			output = append(output, r.Message)
 			used = used || !slices.Contains(wipeable, r.Code)
 		}
@@ -193,7 +198,7 @@ func wipeAdvice(d storage.Disk) string {
 // findForWipe is like Find, but also reports data that only Claim would find. Otherwise such a disk could be neither used nor wiped.
 func (s *Scanner) findForWipe(ctx context.Context, id storage.DiskID) (storage.Disk, error) {
 	d, err := s.Find(ctx, id)
-	if err != nil || !d.Free() {
+	if err != nil || d.Size == 0 || slices.ContainsFunc(d.Reasons, func(r storage.Reason) bool { return !isPreference(r) }) {
 		return d, err
 	}
 	file, err := s.open(&facts{Disk: d}, 0)
@@ -222,7 +227,7 @@ func (s *Scanner) Wipe(ctx context.Context, id storage.DiskID, token string) err
 		return err
 	}
 	for _, r := range d.Reasons {
-		if !slices.Contains(wipeable, r.Code) {
+		if !slices.Contains(wipeable, r.Code) && !isPreference(r) {
 			return fault.New(fault.Precondition, "disk %s (%s) was not wiped: %s", id, d.Name, r.Message)
 		}
 	}

@@ -2,6 +2,9 @@ package disk
 
 import (
 	"context"
+	"errors"
+	"os"
+	"path/filepath"
 	"slices"
 	"strings"
 
@@ -19,8 +22,11 @@ type WipeReport struct {
 // WipeNamed wipes the disk that a user has named. Without a token, it only describes the disk. It refuses a disk that has an OSD of the
 // cluster with the given FSID.
 func (s *Scanner) WipeNamed(ctx context.Context, name, fsid, token string) (WipeReport, error) {
-	s = s.withRequested(name)
 	named, err := s.Lookup(ctx, name)
+	if errors.Is(err, fault.NotFound) || err == nil && named.ID == "" {
+		s = s.withStableNames(name)
+		named, err = s.Lookup(ctx, name)
+	}
 	if err != nil {
 		return WipeReport{}, err
 	}
@@ -44,14 +50,20 @@ func (s *Scanner) WipeNamed(ctx context.Context, name, fsid, token string) (Wipe
 	return report, err
 }
 
-// withRequested returns a scanner that also lists a loop device, or a disk without a serial number, if name is its stable path or the ID
-// that was derived from that path. `holdfast up --disk` accepts such a disk, so the user must be able to wipe it.
-func (s *Scanner) withRequested(name string) *Scanner {
+// withStableNames returns a scanner that also lists the loop devices that have a stable path, and a disk without a serial number if name is
+// its stable path or the ID that was derived from it. `holdfast up --disk` accepts such disks, so the user must be able to wipe them.
+func (s *Scanner) withStableNames(name string) *Scanner {
 	cfg := s.cfg
-	if base, isPlace := strings.CutPrefix(name, placePrefix); isPlace {
-		cfg.Asked = slices.Concat(cfg.Asked, []string{ByID + base, ByPath + base})
-	} else if strings.HasPrefix(name, ByID) || strings.HasPrefix(name, ByPath) {
-		cfg.Asked = slices.Concat(cfg.Asked, []string{name})
+	cfg.Asked = slices.Clone(cfg.Asked)
+	for _, dir := range []string{ByID, ByPath} {
+		links, _ := os.ReadDir(filepath.Join(cfg.Root, dir)) // a machine without udev has no such directory
+		for _, link := range links {
+			path := dir + link.Name()
+			target, _ := os.Readlink(filepath.Join(cfg.Root, path))
+			if name == path || name == placePrefix+link.Name() || strings.HasPrefix(filepath.Base(target), "loop") {
+				cfg.Asked = append(cfg.Asked, path)
+			}
+		}
 	}
 	return NewScanner(cfg)
 }

@@ -66,16 +66,16 @@ func TestOnlyAFreeDiskIsTaken(t *testing.T) {
 					!strings.Contains(err.Error(), "holdfast disks wipe "+string(found.ID))) {
 				t.Errorf("got %v, want %q", err, test.refusal)
 			}
-			wiper := inventory.NewScanner(inventory.Config{MinSize: MinOSDSize})
+			wiper := inventory.NewScanner(inventory.Config{Asked: []string{d.dev}})
 			report, err := wiper.WipeNamed(t.Context(), string(found.ID), "", "")
 			if err != nil || len(report.Disk.Contents) == 0 != (test.use == "") {
 				t.Fatalf("the preview of the wipe: %+v, %v", report, err)
 			}
-			if _, err := wiper.WipeNamed(t.Context(), d.name, "", inventory.Token(report.Disk)); err != nil {
+			if _, err := wiper.WipeNamed(t.Context(), string(found.ID), "", inventory.Token(report.Disk)); err != nil {
 				t.Fatal(err)
 			}
-			if _, err := checkBlankDisks(t.Context(), []string{d.name}); err != nil {
-				t.Errorf("after the wipe: %v", err)
+			if found, err = d.find(t.Context(), s); err != nil || d.checkFree(t.Context(), s, found) != nil {
+				t.Errorf("after the wipe: %+v, %v", found, err)
 			}
 		})
 	}

@@ -7,7 +7,7 @@ import (
 	"os"
 	"os/exec"
 	"path/filepath"
-	"strings"
+	"regexp"
 	"testing"
 
 	"github.com/holdfast-storage/holdfast/pkg/rpc/localapi"
@@ -47,7 +47,7 @@ func TestRawDisks(t *testing.T) {
 
 	t.Run("a disk with a file system is refused", func(t *testing.T) {
 		tool("mkfs.ext4", "-q", dev)
-		c.refused([]string{link, "refused", "nothing was written", "ext4"}, "up", "--disk", link)
+		c.refused([]string{link, "cannot be used", "nothing was written", "ext4"}, "up", "--disk", link)
 		t.Run("and a mounted one all the more", func(t *testing.T) {
 			point := t.TempDir()
 			tool("mount", dev, point)
@@ -79,15 +79,20 @@ func TestRawDisks(t *testing.T) {
 	})
 	t.Run("wiping the cluster leaves its disks alone, and they are not taken again", func(t *testing.T) {
 		c.must("down", "--wipe", "--yes")
-		c.refused([]string{"refused", "OSD 0 of Ceph cluster"}, "up", "--disk", link)
+		c.refused([]string{"cannot be used", "rescue --disk", "OSD 0 of Ceph cluster"}, "up", "--disk", link)
 	})
 	t.Run("until what the refusal says is done", func(t *testing.T) {
 		out, _ := c.run("up", "--disk", link)
-		for line := range strings.Lines(out) {
-			if words := strings.Fields(line); strings.HasPrefix(line, "  ") && len(words) > 1 {
-				tool(words...)
-			}
+		named := regexp.MustCompile("`holdfast disks wipe (\\S+)`").FindStringSubmatch(out)
+		if named == nil {
+			t.Fatalf("no wipe is offered: %s", out)
 		}
+		c.refused([]string{"use the token"}, "disks", "wipe", named[1], "--token", "wipe it")
+		token := regexp.MustCompile(`--token '(.*)'`).FindStringSubmatch(c.must("disks", "wipe", named[1]))
+		if token == nil {
+			t.Fatal("the preview has no token")
+		}
+		c.must("disks", "wipe", named[1], "--token", token[1])
 		c.must("up", "--no-csi", "--disk", link)
 		requireHealthy(t, c)
 		c.must("down")
