@@ -84,16 +84,14 @@ func finishRecovery(ctx context.Context, c ceph.Cluster, fs Filesystem) error {
 	if err != nil {
 		return fmt.Errorf("check whether file system %s is being recovered: %w", fs.Name, err)
 	}
-	var dataPools []string
-	_ = json.Unmarshal(mark, &dataPools) // the mark of an older version lists no pools
-	if err := addDataPools(ctx, c, fs.Name, dataPools); err != nil {
-		return err
-	}
 	state, err := FindFilesystem(ctx, c, fs.Name)
 	if err != nil {
 		return err
 	}
-	if state == nil || !state.IsJoinable() { // otherwise the administrator has repaired it
+	if state == nil || !state.IsJoinable() { // otherwise the administrator has taken over
+		if err := addFormerDataPools(ctx, c, fs.Name, mark); err != nil {
+			return err
+		}
 		if err := checkHadOneRank(ctx, c, fs); err != nil {
 			return err
 		}
@@ -102,6 +100,22 @@ func finishRecovery(ctx context.Context, c ceph.Cluster, fs Filesystem) error {
 		}
 	}
 	return cephadmin.ConfigKeyRemove(ctx, c, recoveryKey+fs.Name)
+}
+
+// addFormerDataPools adds the pools that a recovery's mark lists, if they still exist. A pool that was once removed from the file system is
+// among them, because it keeps its tag.
+func addFormerDataPools(ctx context.Context, c ceph.Cluster, filesystem string, mark []byte) error {
+	var pools []string
+	_ = json.Unmarshal(mark, &pools) // the mark of an older version lists no pools
+	m, err := cephadmin.OSDDump(ctx, c)
+	if err != nil {
+		return fmt.Errorf("list the pools: %w", err)
+	}
+	pools = slices.DeleteFunc(pools, func(name string) bool { _, exists := m.Pool(name); return !exists })
+	if err := addDataPools(ctx, c, filesystem, pools); err != nil {
+		return fmt.Errorf("%w; if the file system no longer uses that pool, rename it with `ceph osd pool rename`", err)
+	}
+	return nil
 }
 
 // severalRanksHelp names the manual's section on a file system that had several ranks.

@@ -6,6 +6,7 @@ import (
 	"errors"
 	"fmt"
 	"slices"
+	"strconv"
 	"time"
 
 	"github.com/holdfast-storage/holdfast/pkg/ceph"
@@ -130,7 +131,10 @@ func RestoreInitialWeight(ctx context.Context, c ceph.Cluster) error {
 func ensureZeroInitialWeight(ctx context.Context, c cephadmin.Conn) error {
 	const section, name = "osd", "osd_crush_initial_weight"
 	options, err := cephadmin.ConfigDump(ctx, c)
-	isSet := func(o cephadmin.Option) bool { return o.Section == section && o.Name == name && o.Mask == "" }
+	isSet := func(o cephadmin.Option) bool {
+		weight, err := strconv.ParseFloat(o.Value, 64)
+		return o.Section == section && o.Name == name && o.Mask == "" && err == nil && weight == 0
+	}
 	if err == nil && !slices.ContainsFunc(options, isSet) {
 		err = cephadmin.ConfigSet(ctx, c, section, name, "0")
 	}

@@ -30,6 +30,7 @@ func TestRebuiltMonitorsGetTheInitialWeightAgain(t *testing.T) {
 		"before a pool is reconciled": {EnsureRecordsPool, records, `[]`, set},
 		"with the other options":      {RestoreInitialWeight, records, `[]`, set},
 		"before the first pool":       {RestoreInitialWeight, nil, `[]`, nil},
+		"set to another value":        {EnsureRecordsPool, records, `[{"section":"osd","name":"osd_crush_initial_weight","value":"-1"}]`, set},
 		"already set":                 {EnsureRecordsPool, records, `[{"section":"osd","name":"osd_crush_initial_weight","value":"0.0"}]`, nil},
 	} {
 		c := withPools{newMonitors(map[string]string{"config dump": test.options}), test.pools}
