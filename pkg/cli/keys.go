@@ -138,23 +138,22 @@ const keyCheckTimeout = time.Minute
 // checkPassphraseUnneeded refuses to replace an export that opens volumes which the cluster's own keys do not open. If the volumes cannot
 // be tested, it only warns, because the previous export is then saved under another name.
 func checkPassphraseUnneeded(cmd *cobra.Command, dir, path string, previous, keys keyexport.File) error {
-	needed, err := volumesThatNeed(cmd.Context(), dir, previous, keys)
+	needed, err := findVolumeThatNeeds(cmd.Context(), dir, previous, keys)
 	if err != nil {
 		fmt.Fprintf(cmd.ErrOrStderr(), "warning: cannot check whether volumes need the passphrase in %s: %v\n", path, err)
 	}
-	if len(needed) == 0 {
+	if needed == nil {
 		return nil
 	}
 	next := fmt.Sprintf("`%[1]s down` and `%[1]s rescue --keys %s`", self(cmd), shell.Quote(path))
 	if id, _ := localapi.ReadIdentity(dir); id.Client != "" {
 		next = fmt.Sprintf("`%s client import --keys %s`", self(cmd), shell.Quote(path))
 	}
-	return fault.New(fault.Precondition, "%s was not replaced: it has the only known passphrase of encrypted data (volumes and "+
-		"snapshots: %d, such as %q). Add its keys to this machine with %s, then export again",
-		path, len(needed), needed[0].Name, next)
+	return fault.New(fault.Precondition, "%s was not replaced: it has a passphrase that this machine lacks, and that %s %q needs. "+
+		"Add its keys with %s, then export again", path, needed.Kind, needed.Name, next)
 }
 
-func volumesThatNeed(ctx context.Context, dir string, previous, keys keyexport.File) ([]volumeapi.Record, error) {
+func findVolumeThatNeeds(ctx context.Context, dir string, previous, keys keyexport.File) (*volumeapi.Record, error) {
 	ctx, cancel := context.WithTimeout(ctx, keyCheckTimeout)
 	defer cancel()
 	client, err := csiclient.Open(dir)
@@ -166,7 +165,7 @@ func volumesThatNeed(ctx context.Context, dir string, previous, keys keyexport.F
 	if err != nil {
 		return nil, err
 	}
-	return keyexport.Checker{Volumes: client.Admin(), Secrets: secrets}.OnlyOpenedBy(ctx, previous, keys)
+	return keyexport.Checker{Volumes: client.Admin(), Secrets: secrets}.FindOnlyOpenedBy(ctx, previous, keys)
 }
 
 func warnOfLockedVolumes(cmd *cobra.Command, client *localapi.Client) {

@@ -17,7 +17,9 @@ import (
 	"github.com/holdfast-storage/holdfast/pkg/command"
 	"github.com/holdfast-storage/holdfast/pkg/daemon"
 	"github.com/holdfast-storage/holdfast/pkg/fault"
+	"github.com/holdfast-storage/holdfast/pkg/internal/datadir"
 	"github.com/holdfast-storage/holdfast/pkg/internal/roster"
+	"github.com/holdfast-storage/holdfast/pkg/obs"
 	"github.com/holdfast-storage/holdfast/pkg/rpc/localapi"
 )
 
@@ -115,6 +117,9 @@ func (s *Supervisor) stopAll(ctx context.Context, request localapi.DownRequest) 
 	}
 	if request.Wipe {
 		return s.wipe()
+	}
+	if err := datadir.Forget(s.dir); err != nil { // the cluster has stopped all the same, for example on a read-only file system
+		s.tools.Log.Warn("cannot remove the recorded name of the data directory", obs.KeyError, err)
 	}
 	return nil
 }

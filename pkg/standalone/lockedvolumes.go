@@ -2,7 +2,9 @@ package standalone
 
 import (
 	"context"
+	"errors"
 	"fmt"
+	"io/fs"
 	"os"
 	"path/filepath"
 	"slices"
@@ -12,6 +14,7 @@ import (
 	"github.com/holdfast-storage/holdfast/pkg/csiclient"
 	"github.com/holdfast-storage/holdfast/pkg/daemon"
 	"github.com/holdfast-storage/holdfast/pkg/durable"
+	"github.com/holdfast-storage/holdfast/pkg/fault"
 	"github.com/holdfast-storage/holdfast/pkg/internal/keyexport"
 	"github.com/holdfast-storage/holdfast/pkg/obs"
 	"github.com/holdfast-storage/holdfast/pkg/obs/codes"
@@ -52,10 +55,13 @@ func (s *Supervisor) watchLockedVolumes(ctx context.Context) {
 			continue
 		}
 		if _, err := os.Stat(unverifiedPath(s.dir)); err != nil || !s.state.CSI {
+			s.locked.list.Store(nil)
 			return
 		}
-		pause = lockedCheckInterval
-		if err := s.findLockedVolumes(ctx); err != nil && ctx.Err() == nil {
+		if err := s.findLockedVolumes(ctx); err == nil {
+			pause = lockedCheckInterval
+		} else if ctx.Err() == nil {
+			pause = min(max(2*pause, lockedCheckInterval), lockedCheckTimeout)
 			s.tools.Log.Warn("could not check whether the keys open all encrypted volumes; will retry", obs.KeyError, err)
 		}
 	}
@@ -88,17 +94,28 @@ func (s *Supervisor) findLockedVolumes(ctx context.Context) error {
 		})
 	}
 	if w.keys != tested {
-		if list, err = checker.Locked(ctx, list, keyexport.File(keys)); err != nil {
-			return err
-		}
+		list, err = checker.Locked(ctx, list, keyexport.File(keys))
 	}
-	w.keys = tested
 	w.list.Store(&list)
 	s.exports.noteExport(false) // the reminder leaves out the locked volumes
-	if len(list) > 0 {
+	if err != nil {
+		w.keys = "" // the next attempt tests all volumes
+		return err
+	}
+	if w.keys = tested; len(list) > 0 {
 		return nil
 	}
 	return os.Remove(unverifiedPath(s.dir))
+}
+
+// checkNoneLocked refuses to let the cluster span several machines while keys are missing, because it could then no longer import them.
+func (s *Supervisor) checkNoneLocked() error {
+	checks := facts{dir: s.dir, locked: s.locked.snapshot()}.lockedChecks()
+	if _, err := os.Stat(unverifiedPath(s.dir)); len(checks) == 0 || errors.Is(err, fs.ErrNotExist) {
+		return nil
+	}
+	return fault.New(fault.Precondition, "%s, and a cluster of several machines cannot import keys. First %s. To continue without those keys, "+
+		"delete the file %s", checks[0].Message, checks[0].Action, unverifiedPath(s.dir))
 }
 
 // lockedChecks reports the volumes that do not open. The check does not change the cluster's health, because a user may keep a volume's

@@ -3,7 +3,9 @@ package standalone
 import (
 	"cmp"
 	"encoding/json"
+	"errors"
 	"fmt"
+	"io/fs"
 	"maps"
 	"net"
 	"net/netip"
@@ -15,6 +17,7 @@ import (
 
 	"github.com/moby/sys/mountinfo"
 
+	"github.com/holdfast-storage/holdfast/pkg/fault"
 	"github.com/holdfast-storage/holdfast/pkg/internal/pathid"
 	"github.com/holdfast-storage/holdfast/pkg/process"
 )
@@ -36,6 +39,10 @@ type usage struct {
 // usage finds all mount points of the devices that are attached from this cluster.
 func (s *Supervisor) usage() (usage, error) {
 	var u usage
+	if _, err := os.Lstat(pathid.Resolve(s.dir)); errors.Is(err, fs.ErrNotExist) {
+		return u, fault.New(fault.Precondition, "cannot find the mounted volumes, because the cluster was started as %s, and that path no "+
+			"longer exists: create a symbolic link there that leads to the data directory", s.dir)
+	}
 	all, err := mountinfo.GetMounts(nil)
 	if err != nil {
 		return u, fmt.Errorf("read mounts: %w", err)

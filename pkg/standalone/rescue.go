@@ -98,6 +98,8 @@ func Rescue(ctx context.Context, o RescueOptions, tools Tools, notify func(local
 		return r.restoredReport(), nil
 	case err != nil:
 		return localapi.Rescue{}, err
+	case r.reason == "" && r.droppedPassphrase() != "":
+		return localapi.Rescue{}, fault.New(fault.Precondition, "nothing was changed: %s", r.droppedPassphrase())
 	case r.reason == "":
 		return localapi.Rescue{}, fault.New(fault.Precondition, "the cluster in %s does not need a rescue: `%s` starts it", o.DataDir,
 			r.command("up"))

@@ -84,6 +84,17 @@ func (r *rescuer) checkPassphrases() error {
 		r.KeyFile, passphrase.OldPath(r.DataDir))
 }
 
+// droppedPassphrase explains what to do if the export has a passphrase that the rescue does not store. Otherwise it returns "".
+func (r *rescuer) droppedPassphrase() string {
+	current, old := mergePassphrases(r.given, r.stored, !r.rebuild)
+	if pass := r.given.OldPassphrase; len(pass) == 0 || bytes.Equal(pass, current) || bytes.Equal(pass, old) {
+		return ""
+	}
+	return fmt.Sprintf("the previous passphrase in %s is not imported, because a cluster stores only two. If volumes do not open without it, "+
+		"move %s and %s to a safe place, and repeat the command; volumes that you encrypted after the export then need those files",
+		r.KeyFile, passphrase.Path(r.DataDir), passphrase.OldPath(r.DataDir))
+}
+
 // restoreKeys writes the keys of encrypted data, and creates the cephx keys that are missing.
 func (r *rescuer) restoreKeys(context.Context) error {
 	paths := r.config().Paths

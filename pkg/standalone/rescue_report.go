@@ -102,6 +102,9 @@ func (r *rescuer) warnings(osds []localapi.RescuedOSD) (list []string) {
 		list = append(list,
 			"if the passphrase of encrypted volumes was changed after this copy of the data directory was made, pass a newer export with --keys")
 	}
+	if dropped := r.droppedPassphrase(); dropped != "" {
+		list = append(list, dropped)
+	}
 	if len(r.given.KMS) > 0 && len(r.stored.KMS) > 0 && !bytes.Equal(r.given.KMS, r.stored.KMS) {
 		list = append(list,
 			fmt.Sprintf("%s is left unchanged, but differs from the version in the key export, which is saved as %s. Copy the entries that your "+

@@ -98,6 +98,21 @@ func TestARescueNoticesKeysThatOnlyTheExportHas(t *testing.T) {
 	}
 }
 
+func TestARescueReportsAPassphraseThatItCannotStore(t *testing.T) {
+	pair := func(current, old string) keyFile {
+		return keyFile{Passphrase: []byte(current), OldPassphrase: []byte(old)}
+	}
+	for _, test := range []struct {
+		stored  keyFile
+		dropped bool
+	}{{pair("", ""), false}, {pair("two", ""), false}, {pair("three", ""), true}, {pair("three", "two"), true}} {
+		r := rescuer{RescueOptions: RescueOptions{DataDir: "/d"}, given: pair("two", "one"), stored: test.stored}
+		if got := r.droppedPassphrase(); (got != "") != test.dropped {
+			t.Errorf("with %q and %q: %q", test.stored.Passphrase, test.stored.OldPassphrase, got)
+		}
+	}
+}
+
 func TestARescueChoosesOneCluster(t *testing.T) {
 	on := func(fsid, path string) foundOSD { return foundOSD{OSD: storage.OSD{FSID: fsid}, path: path} }
 	dir, err := filepath.EvalSymlinks(t.TempDir())

@@ -46,6 +46,9 @@ func (s *Supervisor) share(ctx context.Context, request machineapi.ShareRequest)
 			return result, err
 		}
 	}
+	if err := s.checkNoneLocked(); err != nil {
+		return result, err
+	}
 	s.mu.Lock()
 	next := *s.state
 	s.mu.Unlock()

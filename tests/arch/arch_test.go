@@ -84,7 +84,7 @@ var neighbours = map[string][]string{
 	"pkg/durable": {"*"},
 	"pkg/obs":     {"*"},
 	"pkg/keylock": {"pkg/flight"},
-	"pkg/process": {"deploy", "csi/attach/keeper", "pkg/replaced", "pkg/rpc/localapi"},
+	"pkg/process": {"deploy", "csi/attach/keeper", "pkg/replaced", "pkg/rpc/localapi", "pkg/internal/datadir"},
 	"pkg/cephd":   {"pkg/operator/pods", "pkg/rescue", "pkg/internal/reconcile", "pkg/internal/roster"}, // for the list of monitors
 	"pkg/rescue":  {"pkg/operator/pods"},
 	"pkg/certs":   {"pkg/coordinator/raftnode", "pkg/metrics", "pkg/rpc/coordinatorapi"},

@@ -41,6 +41,7 @@ func TestRescueWithoutKeysPreservesTheExport(t *testing.T) {
 	c.rescue(c.survey(c.disks...).Token, c.disks...)
 	c.await("the status reports the missing keys, and requests no export", reports(true, false))
 	c.refused([]string{"rescue --keys"}, "volume", "mount", "secret", c.point)
+	c.refused([]string{"cannot import keys"}, "invite", "--dry-run", "--ceph-addr", "192.0.2.1")
 	c.refused([]string{"was not replaced", "rescue --keys"}, "keys", "export", keys, "--overwrite")
 	if now, _ := os.ReadFile(keys); !bytes.Equal(now, exported) {
 		t.Fatal("the export has changed")

@@ -1,12 +1,14 @@
 // Package datadir checks and chooses the name of a data directory.
 //
-// Invariant: while a directory is reachable by the name under which its cluster was started, all programs use that name. The name is part
-// of the daemons' command lines and of the volumes' staging paths, by which later commands recognise them.
+// Invariant: while a cluster runs, all programs use the name under which it was started. The name is part of the daemons' command lines
+// and of the volumes' staging paths, by which later commands recognise them.
 //
 // It imports no service.
 package datadir
 
 import (
+	"errors"
+	"io/fs"
 	"os"
 	"path/filepath"
 	"strings"
@@ -15,16 +17,23 @@ import (
 
 	"github.com/holdfast-storage/holdfast/pkg/durable"
 	"github.com/holdfast-storage/holdfast/pkg/fault"
+	"github.com/holdfast-storage/holdfast/pkg/process"
 )
 
 func nameFile(dir string) string { return filepath.Join(dir, "run", "data-dir") }
 
-// Name returns the name under which the cluster in dir was started, if that name still leads to the same directory. Otherwise, as for a
-// directory that was moved or copied, it returns dir.
+// bootLine is the first line of the name file, so that a reboot invalidates the file.
+func bootLine() string {
+	boot, _ := process.Boot() // without /proc, no daemon can be found anyway
+	return boot + "\n"
+}
+
+// Name returns the name under which the running cluster in dir was started, if that name still leads to the same directory. Otherwise, as
+// for a stopped cluster or a copy of the directory, it returns dir.
 func Name(dir string) string {
-	recorded, err := os.ReadFile(nameFile(dir))
-	name := string(recorded)
-	if err != nil || name == dir || !filepath.IsAbs(name) {
+	recorded, _ := os.ReadFile(nameFile(dir))
+	name, ofThisBoot := strings.CutPrefix(string(recorded), bootLine())
+	if !ofThisBoot || name == dir || !filepath.IsAbs(name) {
 		return dir
 	}
 	given, _ := os.Stat(dir) // SameFile is false for a missing directory
@@ -36,10 +45,15 @@ func Name(dir string) string {
 
 // Record stores the name under which the cluster in dir starts. DIR/run must exist.
 func Record(dir string) error {
-	if recorded, _ := os.ReadFile(nameFile(dir)); string(recorded) == dir { // a full disk must not prevent a start
-		return nil
+	return durable.WriteFile(nameFile(dir), []byte(bootLine()+dir), 0o644)
+}
+
+// Forget lets the next start choose another name. Call it when all processes of the cluster have exited.
+func Forget(dir string) error {
+	if err := os.Remove(nameFile(dir)); !errors.Is(err, fs.ErrNotExist) {
+		return err
 	}
-	return durable.WriteFile(nameFile(dir), []byte(dir), 0o644)
+	return nil
 }
 
 // unusable lists the characters that a new directory's name must not contain. In ceph.conf, ; and # start a comment, $ starts a variable,

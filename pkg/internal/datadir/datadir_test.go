@@ -27,7 +27,15 @@ func TestTheFirstNameIsUsedWhileItLeadsToTheDirectory(t *testing.T) {
 	expect("after the start", dir, link)
 	expect("after the start", link, link)
 	expect("for a copy", root+"/copy", root+"/copy")
-	if err := os.Remove(link); err != nil {
+	if err := Forget(dir); err != nil {
+		t.Fatal(err)
+	}
+	expect("after the stop", dir, dir)
+	if err := os.WriteFile(nameFile(dir), []byte("another boot\n"+link), 0o644); err != nil {
+		t.Fatal(err)
+	}
+	expect("after a reboot", dir, dir)
+	if err := errors.Join(Record(link), os.Remove(link)); err != nil {
 		t.Fatal(err)
 	}
 	expect("without the link", dir, dir)

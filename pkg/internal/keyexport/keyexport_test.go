@@ -120,12 +120,16 @@ func TestVolumesThatAnExportDoesNotOpenAreFound(t *testing.T) {
 	if diff := cmp.Diff([]volumeapi.Record{first, own, vault}, locked); err != nil || diff != "" {
 		t.Error(err, diff)
 	}
-	needed, err := c.OnlyOpenedBy(t.Context(), export("a", "other", "first"), export("a", "new", ""))
-	if diff := cmp.Diff([]volumeapi.Record{first}, needed); err != nil || diff != "" {
-		t.Error(err, diff)
+	broken := append(wrapped{volume("unreachable", kms.Default)}, volumes...)
+	c.Volumes = broken
+	if needed, err := c.FindOnlyOpenedBy(t.Context(), export("a", "other", "first"), export("a", "new", "")); !cmp.Equal(needed, &first) {
+		t.Errorf("the previous export is needed by %+v, %v", needed, err)
 	}
-	_, err = c.Locked(t.Context(), wrapped{volume("unreachable", kms.Default)}, export("a", "new", ""))
-	if !errors.Is(err, fault.Unavailable) {
-		t.Errorf("a volume that cannot be checked: %v", err)
+	if needed, err := c.FindOnlyOpenedBy(t.Context(), export("a", "other", ""), export("a", "new", "")); needed != nil || err == nil {
+		t.Errorf("an export that opens no volume that can be checked: %+v, %v", needed, err)
+	}
+	locked, err = c.Locked(t.Context(), wrapped{broken[0], first}, export("a", "new", ""))
+	if !errors.Is(err, fault.Unavailable) || len(locked) != 1 {
+		t.Errorf("with a volume that cannot be checked: %+v, %v", locked, err)
 	}
 }

@@ -1,6 +1,7 @@
 package keyexport
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
@@ -41,25 +42,36 @@ func (c Checker) Encrypted(ctx context.Context) (list []volumeapi.Record, err er
 	return list, nil
 }
 
-// Locked returns those of the volumes and snapshots that need a passphrase that f lacks, or a KMS that the cluster lacks.
-func (c Checker) Locked(ctx context.Context, list []volumeapi.Record, f File) (locked []volumeapi.Record, err error) {
-	secrets := maps.Clone(c.Secrets)
-	secrets[kms.Passphrase], secrets[kms.OldPassphrase] = string(f.Passphrase), string(f.OldPassphrase)
+// Locked returns those of the volumes and snapshots that need a passphrase that f lacks, or a KMS that the cluster lacks. If some cannot be
+// tested, it also returns the first error.
+func (c Checker) Locked(ctx context.Context, list []volumeapi.Record, f File) (locked []volumeapi.Record, failed error) {
 	for _, r := range list {
-		switch err := c.Volumes.CheckKey(ctx, volumeapi.RewrapRequest{ID: r.ID, Secrets: secrets}); {
-		case err == nil, errors.Is(err, fault.NotFound): // the volume may have been deleted since the listing
-		case r.Encryption == kms.Default && errors.Is(err, fault.Denied), r.Encryption != kms.Default && errors.Is(err, fault.Invalid):
+		is, err := c.isLocked(ctx, r, f)
+		if failed = cmp.Or(failed, err); is {
 			locked = append(locked, r)
-		case r.Encryption != kms.Default && errors.Is(err, fault.Denied): // no export has the secrets of such a KMS
-		default:
-			return nil, fmt.Errorf("check the key of %s %q: %w", r.Kind, r.Name, err)
 		}
 	}
-	return locked, nil
+	return locked, failed
 }
 
-// OnlyOpenedBy returns the volumes and snapshots that the passphrases of previous open, and those of f do not.
-func (c Checker) OnlyOpenedBy(ctx context.Context, previous, f File) (needed []volumeapi.Record, err error) {
+func (c Checker) isLocked(ctx context.Context, r volumeapi.Record, f File) (bool, error) {
+	secrets := maps.Clone(c.Secrets)
+	secrets[kms.Passphrase], secrets[kms.OldPassphrase] = string(f.Passphrase), string(f.OldPassphrase)
+	switch err := c.Volumes.CheckKey(ctx, volumeapi.RewrapRequest{ID: r.ID, Secrets: secrets}); {
+	case err == nil, errors.Is(err, fault.NotFound): // the volume may have been deleted since the listing
+		return false, nil
+	case r.Encryption == kms.Default && errors.Is(err, fault.Denied), r.Encryption != kms.Default && errors.Is(err, fault.Invalid):
+		return true, nil
+	case r.Encryption != kms.Default && errors.Is(err, fault.Denied): // no export has the secrets of such a KMS
+		return false, nil
+	default:
+		return false, fmt.Errorf("check the key of %s %q: %w", r.Kind, r.Name, err)
+	}
+}
+
+// FindOnlyOpenedBy returns a volume or snapshot that the passphrases of previous open, and those of f do not. If it finds none, it returns
+// nil, and the first error if some could not be tested.
+func (c Checker) FindOnlyOpenedBy(ctx context.Context, previous, f File) (found *volumeapi.Record, failed error) {
 	all, err := c.Encrypted(ctx)
 	if err != nil {
 		return nil, err
@@ -68,17 +80,13 @@ func (c Checker) OnlyOpenedBy(ctx context.Context, previous, f File) (needed []v
 		if r.Encryption != kms.Default {
 			continue
 		}
-		locked, err := c.Locked(ctx, []volumeapi.Record{r}, f)
-		if err != nil {
-			return nil, err
+		locked, err := c.isLocked(ctx, r, f)
+		if locked {
+			if locked, err = c.isLocked(ctx, r, previous); err == nil && !locked {
+				return &r, nil
+			}
 		}
-		still, err := c.Locked(ctx, locked, previous)
-		if err != nil {
-			return nil, err
-		}
-		if len(locked) > len(still) {
-			needed = append(needed, r)
-		}
+		failed = cmp.Or(failed, err)
 	}
-	return needed, nil
+	return nil, failed
 }

@@ -286,7 +286,7 @@ func storageTexts() map[Code]Text {
 			Impact: "These volumes cannot be mounted. Their data is intact, but a new key export does not contain their passphrase: " +
 				"keep the earlier export.",
 			Diagnose: "The status message names one of the volumes. It also counts volumes to which you gave a passphrase of their own, " +
-				"which still open with that passphrase.",
+				"which still open with that passphrase. To dismiss the message, delete `keys/unverified` in the data directory.",
 			Fix: "Run `holdfast down`, then `holdfast rescue --keys FILE` with the export from before the loss. Without such an export, the " +
 				"data cannot be decrypted: delete the volumes.",
 			Verify: "`holdfast status` shows no HF-KEYS-MISSING.",
