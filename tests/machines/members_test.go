@@ -192,8 +192,12 @@ func checkDisksOfOthers(here, there *machine) {
 	here.prints(`(?m)^1 +up `, "osd", "list", node)
 	here.prints("already running", "osd", "activate", node)
 	here.refused("is not free: ext4", "osd", "prepare", disk, node)
-	here.refused("`holdfast disks list --node m2 --all` shows", "disks", "wipe", disk, node) // it never wipes a loop device
-	there.must("blkdiscard", "--force", disk)
+	here.refused("`holdfast disks list --node m2 --all` shows", "disks", "wipe", "absent", node)
+	token := regexp.MustCompile(`--node m2 --token '(.*)'`).FindStringSubmatch(here.holdfast("disks", "wipe", disk, node))
+	if token == nil {
+		here.lab.t.Fatal("the preview of the wipe has no token")
+	}
+	here.holdfast("disks", "wipe", disk, node, "--token", token[1])
 	here.prints("is done", "osd", "prepare", disk, node, "--yes")
 	there.prints(`(?m)^3 +up `, "osd", "list")
 	here.prints("nothing was done", "osd", "remove", "3", node)
