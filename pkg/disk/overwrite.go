@@ -16,7 +16,7 @@ import (
 // passes, because images are written to memory cards and USB sticks.
 func (s *Scanner) Overwritable(d storage.Disk) error {
 	for _, r := range d.Reasons {
-		if !slices.Contains(wipeable, r.Code) && r.Code != storage.ReasonRemovable {
+		if !slices.Contains(wipeable, r.Code) && !isPreference(r) {
 			return fault.New(fault.Precondition, "disk %s (%s) cannot be overwritten: %s", d.ID, d.Name, r.Message)
 		}
 	}
