@@ -114,8 +114,8 @@ func (s *Supervisor) checkNoneLocked() error {
 	if _, err := os.Stat(unverifiedPath(s.dir)); len(checks) == 0 || errors.Is(err, fs.ErrNotExist) {
 		return nil
 	}
-	return fault.New(fault.Precondition, "%s, and a cluster of several machines cannot import keys. First %s. To continue without those keys, "+
-		"delete the file %s", checks[0].Message, checks[0].Action, unverifiedPath(s.dir))
+	return fault.New(fault.Precondition, "%s, and a cluster of several machines cannot import keys. First %s. To continue without "+
+		"those keys, delete the file %s", checks[0].Message, checks[0].Action, unverifiedPath(s.dir))
 }
 
 // lockedChecks reports the volumes that do not open. The check does not change the cluster's health, because a user may keep a volume's
