@@ -14,6 +14,7 @@ import (
 	"github.com/spf13/cobra"
 
 	"github.com/holdfast-storage/holdfast/pkg/fault"
+	"github.com/holdfast-storage/holdfast/pkg/internal/datadir"
 	"github.com/holdfast-storage/holdfast/pkg/internal/shell"
 	"github.com/holdfast-storage/holdfast/pkg/objectstore"
 	"github.com/holdfast-storage/holdfast/pkg/obs/codes"
@@ -102,8 +103,8 @@ func runDown(cmd *cobra.Command, consent destroyConsent) error {
 // stopCluster passes the request to the running supervisor, or starts one only for the stop.
 func stopCluster(cmd *cobra.Command, dir string, id localapi.Identity, request localapi.DownRequest, progress func(localapi.Event)) error {
 	err := localapi.NewClient(dir).Down(cmd.Context(), request, progress)
-	switch _, unread := localapi.ReadIdentity(dir); {
-	case err == nil && request.Wipe && unread == nil: // the supervisor was already stopping, and has only finished that stop
+	switch {
+	case err == nil && request.Wipe && !datadir.IsWiped(dir): // the supervisor was already stopping, and has only finished that stop
 	case !errors.Is(err, fault.Unavailable):
 		return err
 	case id.Member != "" && request.All:
