@@ -33,7 +33,15 @@ func markKeysUnverified(dir string) error { return durable.WriteFile(unverifiedP
 // lockedWatch holds the encrypted volumes and snapshots that the stored keys do not open.
 type lockedWatch struct {
 	list atomic.Pointer[[]volumeapi.Record] // nil before the first test
+	err  atomic.Pointer[error]              // why the last test is incomplete
 	keys string                             // the fingerprints of the keys that were tested
+}
+
+func (w *lockedWatch) lastError() error {
+	if err := w.err.Load(); err != nil {
+		return *err
+	}
+	return nil
 }
 
 func (w *lockedWatch) snapshot() []volumeapi.Record {
@@ -56,9 +64,11 @@ func (s *Supervisor) watchLockedVolumes(ctx context.Context) {
 		}
 		if _, err := os.Stat(unverifiedPath(s.dir)); err != nil || !s.state.CSI {
 			s.locked.list.Store(nil)
+			s.locked.err.Store(nil)
 			return
 		}
-		if err := s.findLockedVolumes(ctx); err == nil {
+		err := s.findLockedVolumes(ctx)
+		if s.locked.err.Store(&err); err == nil {
 			pause = lockedCheckInterval
 		} else if ctx.Err() == nil {
 			pause = min(max(2*pause, lockedCheckInterval), lockedCheckTimeout)
@@ -110,7 +120,7 @@ func (s *Supervisor) findLockedVolumes(ctx context.Context) error {
 
 // checkNoneLocked refuses to let the cluster span several machines while keys are missing, because it could then no longer import them.
 func (s *Supervisor) checkNoneLocked() error {
-	checks := facts{dir: s.dir, locked: s.locked.snapshot()}.lockedChecks()
+	checks := facts{dir: s.dir, locked: s.locked.snapshot(), lockedErr: s.locked.lastError()}.lockedChecks()
 	if _, err := os.Stat(unverifiedPath(s.dir)); len(checks) == 0 || errors.Is(err, fs.ErrNotExist) {
 		return nil
 	}
@@ -121,8 +131,16 @@ func (s *Supervisor) checkNoneLocked() error {
 // lockedChecks reports the volumes that do not open. The check does not change the cluster's health, because a user may keep a volume's
 // passphrase elsewhere on purpose.
 func (f facts) lockedChecks() []localapi.Check {
-	if len(f.locked) == 0 {
+	switch {
+	case len(f.locked) > 0:
+	case f.lockedErr == nil:
 		return nil
+	default:
+		return []localapi.Check{{
+			Code: string(codes.KeysMissing), Severity: localapi.SeverityInfo,
+			Message: fmt.Sprintf("it is unknown whether the cluster's keys open all encrypted volumes (%v)", f.lockedErr),
+			Action:  "fix that error and wait for the next automatic check; keep all earlier key exports",
+		}}
 	}
 	return []localapi.Check{{
 		Code: string(codes.KeysMissing), Severity: localapi.SeverityInfo,

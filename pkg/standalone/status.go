@@ -59,7 +59,7 @@ func (s *Supervisor) Status(ctx context.Context) *localapi.Status {
 		f.orphans, f.mounts = s.watch.orphanCount(), s.mounts.snapshot()
 	}
 	f.unexported = s.unexportedKeys(ctx, err == nil && st.State == localapi.StateUp)
-	f.locked = s.locked.snapshot()
+	f.locked, f.lockedErr = s.locked.snapshot(), s.locked.lastError()
 	f.certificates = s.certificateChecks(time.Now())
 	f.undelivered = s.notifyChecks()
 	st.Protected, f.backups = s.protection.Status()

@@ -38,6 +38,7 @@ type facts struct {
 	backups      []localapi.Check
 	unexported   unexported
 	locked       []volumeapi.Record // encrypted volumes and snapshots that the stored keys do not open
+	lockedErr    error              // why the list of locked volumes may be incomplete
 	undelivered  []localapi.Check   // the checks for failing notification targets
 }
 

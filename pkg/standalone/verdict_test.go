@@ -111,6 +111,12 @@ func TestVerdict(t *testing.T) {
 			"HEALTH_WARN", "safe", "work", "2 more", "HF-KEYS-OLD",
 		},
 		{
+			"the keys could not be checked after a rescue", facts{
+				observed: look(t, 3, ok, map[string]int{"active+clean": 1}), lockedErr: errors.New("cannot list all volumes"),
+			},
+			"HEALTH_OK", "safe", "work", "2 more", "HF-KEYS-MISSING",
+		},
+		{
 			"a person has muted a warning", facts{observed: look(t, 3, muted, map[string]int{"active+clean": 1})},
 			"HEALTH_OK", "safe", "work", "2 more", "HF-CEPH-OTHER",
 		},
