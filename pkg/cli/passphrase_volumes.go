@@ -7,11 +7,11 @@ import (
 	"errors"
 	"fmt"
 	"io"
-	"strings"
 
 	"github.com/holdfast-storage/holdfast/csi/kms"
 	"github.com/holdfast-storage/holdfast/pkg/csiclient"
 	"github.com/holdfast-storage/holdfast/pkg/fault"
+	"github.com/holdfast-storage/holdfast/pkg/internal/keyexport"
 	"github.com/holdfast-storage/holdfast/pkg/internal/passphrase"
 	"github.com/holdfast-storage/holdfast/pkg/rpc/localapi"
 	"github.com/holdfast-storage/holdfast/pkg/rpc/volumeapi"
@@ -41,15 +41,12 @@ func (w *wrappedVolumes) stored() (passphrase.Pair, error) {
 }
 
 func (w *wrappedVolumes) List(ctx context.Context) (ids []string, err error) {
-	inventory, err := w.client.Admin().Records(ctx)
+	all, err := keyexport.Checker{Volumes: w.client.Admin()}.Records(ctx)
 	if err != nil {
 		return nil, err
 	}
-	if len(inventory.Problems) > 0 {
-		return nil, fault.New(fault.Unavailable, "cannot list all volumes: %s", strings.Join(inventory.Problems, "; "))
-	}
 	w.records = map[string]volumeapi.Record{}
-	for _, r := range inventory.Records {
+	for _, r := range all {
 		switch {
 		case r.Encryption != kms.Default || r.State == "deleting":
 		case r.State != "ready":
@@ -82,8 +79,7 @@ func (w *wrappedVolumes) call(id string, with passphrase.Pair, send func(volumea
 	if err != nil {
 		return err
 	}
-	secrets[kms.Passphrase], secrets[kms.OldPassphrase] = with.Current.Reveal(), with.Old.Reveal()
-	if err := send(volumeapi.RewrapRequest{ID: id, Secrets: secrets}); err != nil {
+	if err := send(keyexport.Checker{Secrets: secrets}.Request(id, with.Current.Reveal(), with.Old.Reveal())); err != nil {
 		return fmt.Errorf("%s %q: %w", w.records[id].Kind, w.records[id].Name, err)
 	}
 	return nil

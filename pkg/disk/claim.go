@@ -157,12 +157,6 @@ func Token(d storage.Disk) string {
 	return token
 }
 
-// wipeable lists the rejection reasons that wiping the disk resolves. All other reasons mean that the disk is in use or could not be
-// inspected.
-var wipeable = []storage.ReasonCode{
-	storage.ReasonCeph, storage.ReasonContent, storage.ReasonTable, storage.ReasonPartitions, storage.ReasonData,
-}
-
 // isPreference reports whether a reason only keeps a disk from being chosen automatically, and does not apply to one that a user names.
 func isPreference(r storage.Reason) bool {
 	return r.Code == storage.ReasonSize || r.Code == storage.ReasonRemovable
@@ -176,7 +170,7 @@ func Untaken(d storage.Disk) error {
 	for _, r := range d.Reasons {
 		if !isPreference(r) {
 			output = append(output, r.Message)
-			used = used || !slices.Contains(wipeable, r.Code)
+			used = used || !r.Code.Wipeable()
 		}
 	}
 	switch reason := strings.Join(output, "; "); {
@@ -227,7 +221,7 @@ func (s *Scanner) Wipe(ctx context.Context, id storage.DiskID, token string) err
 		return err
 	}
 	for _, r := range d.Reasons {
-		if !slices.Contains(wipeable, r.Code) && !isPreference(r) {
+		if !r.Code.Wipeable() && !isPreference(r) {
 			return fault.New(fault.Precondition, "disk %s (%s) was not wiped: %s", id, d.Name, r.Message)
 		}
 	}

@@ -5,7 +5,6 @@ import (
 	"errors"
 	"fmt"
 	"os"
-	"slices"
 
 	"github.com/holdfast-storage/holdfast/pkg/fault"
 	"github.com/holdfast-storage/holdfast/pkg/internal/filelock"
@@ -16,7 +15,7 @@ import (
 // passes, because images are written to memory cards and USB sticks.
 func (s *Scanner) Overwritable(d storage.Disk) error {
 	for _, r := range d.Reasons {
-		if !slices.Contains(wipeable, r.Code) && !isPreference(r) {
+		if !r.Code.Wipeable() && !isPreference(r) {
 			return fault.New(fault.Precondition, "disk %s (%s) cannot be overwritten: %s", d.ID, d.Name, r.Message)
 		}
 	}

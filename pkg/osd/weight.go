@@ -36,7 +36,7 @@ func replacementWeight(weight float64, oldSize, size, db storage.Bytes) float64 
 // planWeight sets the weight in the request for an OSD that replaces another one, and explains it in the plan's notes.
 func (d *draft) planWeight(ctx context.Context, r *Request, oldSize, size storage.Bytes) error {
 	old, err := d.node.crush(ctx, *r.Replace)
-	if errors.Is(err, fault.NotFound) { // there is no weight to inherit
+	if errors.Is(err, fault.NotFound) { // the old OSD has no CRUSH entry
 		return nil
 	}
 	if err != nil {

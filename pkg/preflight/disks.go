@@ -13,11 +13,6 @@ import (
 // inUse lists the reason codes that indicate that a disk is currently in use.
 var inUse = []storage.ReasonCode{storage.ReasonMounted, storage.ReasonSwap, storage.ReasonHeld, storage.ReasonBusy}
 
-// wipeableReasons lists the reason codes that no longer apply once a disk is wiped.
-var wipeableReasons = []storage.ReasonCode{
-	storage.ReasonCeph, storage.ReasonContent, storage.ReasonTable, storage.ReasonPartitions, storage.ReasonData,
-}
-
 // judgeDisks returns one finding for all blank disks together, and a separate finding for each other disk. It also returns two counts: the
 // disks that can get an OSD, and the disks that can get or already have an OSD.
 func judgeDisks(disks []storage.Disk, root bool) (findings []Finding, blank, all int) {
@@ -59,7 +54,7 @@ func judgeDisk(d storage.Disk) Finding {
 	case hasReason(d, inUse):
 	case d.Because(storage.ReasonUnknown):
 		f.Verdict, f.Do = Warning, "check the disk's cables and `dmesg`: Holdfast does not use unresponsive disks"
-	case hasReason(d, wipeableReasons) && d.ID != "":
+	case d.ID != "" && slices.ContainsFunc(d.Reasons, func(r storage.Reason) bool { return r.Code.Wipeable() }):
 		f.Verdict, f.Do = Warning, fmt.Sprintf("if the disk's contents are not needed, run holdfast disks wipe %s", shell.Quote(string(d.ID)))
 	}
 	return f

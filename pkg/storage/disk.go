@@ -148,6 +148,12 @@ const (
 	ReasonUnknown    ReasonCode = "unknown"     // a query to the kernel or the disk failed
 )
 
+// Wipeable reports whether wiping the disk resolves the reason. Any other reason means that the disk is in use, is unsuitable, or could
+// not be inspected.
+func (c ReasonCode) Wipeable() bool {
+	return c == ReasonCeph || c == ReasonContent || c == ReasonTable || c == ReasonPartitions || c == ReasonData
+}
+
 // Reason explains why a disk is not free.
 type Reason struct {
 	Code    ReasonCode `json:"code"`

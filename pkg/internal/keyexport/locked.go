@@ -25,8 +25,8 @@ type Checker struct {
 	Secrets map[string]string // the credentials for Ceph
 }
 
-// Encrypted lists the encrypted volumes and snapshots.
-func (c Checker) Encrypted(ctx context.Context) (list []volumeapi.Record, err error) {
+// Records lists all volumes and snapshots. It returns an error rather than an incomplete list.
+func (c Checker) Records(ctx context.Context) ([]volumeapi.Record, error) {
 	inventory, err := c.Volumes.Records(ctx)
 	if err != nil {
 		return nil, err
@@ -34,12 +34,25 @@ func (c Checker) Encrypted(ctx context.Context) (list []volumeapi.Record, err er
 	if len(inventory.Problems) > 0 {
 		return nil, fault.New(fault.Unavailable, "cannot list all volumes: %s", strings.Join(inventory.Problems, "; "))
 	}
-	for _, r := range inventory.Records {
+	return inventory.Records, nil
+}
+
+// Encrypted lists the encrypted volumes and snapshots.
+func (c Checker) Encrypted(ctx context.Context) (list []volumeapi.Record, err error) {
+	all, err := c.Records(ctx)
+	for _, r := range all {
 		if r.Encryption != "" && r.State == "ready" {
 			list = append(list, r)
 		}
 	}
-	return list, nil
+	return list, err
+}
+
+// Request returns a request for a volume's key that has exactly these passphrases.
+func (c Checker) Request(id, passphrase, oldPassphrase string) volumeapi.RewrapRequest {
+	secrets := maps.Clone(c.Secrets)
+	secrets[kms.Passphrase], secrets[kms.OldPassphrase] = passphrase, oldPassphrase
+	return volumeapi.RewrapRequest{ID: id, Secrets: secrets}
 }
 
 // Locked returns those of the volumes and snapshots that need a passphrase that f lacks, or a KMS that the cluster lacks. If some cannot be
@@ -55,9 +68,7 @@ func (c Checker) Locked(ctx context.Context, list []volumeapi.Record, f File) (l
 }
 
 func (c Checker) isLocked(ctx context.Context, r volumeapi.Record, f File) (bool, error) {
-	secrets := maps.Clone(c.Secrets)
-	secrets[kms.Passphrase], secrets[kms.OldPassphrase] = string(f.Passphrase), string(f.OldPassphrase)
-	switch err := c.Volumes.CheckKey(ctx, volumeapi.RewrapRequest{ID: r.ID, Secrets: secrets}); {
+	switch err := c.Volumes.CheckKey(ctx, c.Request(r.ID, string(f.Passphrase), string(f.OldPassphrase))); {
 	case err == nil, errors.Is(err, fault.NotFound): // the volume may have been deleted since the listing
 		return false, nil
 	case r.Encryption == kms.Default && errors.Is(err, fault.Denied), r.Encryption != kms.Default && errors.Is(err, fault.Invalid):

@@ -5,7 +5,6 @@ import (
 	"errors"
 	"net/http"
 	"net/url"
-	"slices"
 	"strconv"
 	"strings"
 	"time"
@@ -88,8 +87,8 @@ func (v *view) parseAction(form url.Values) (overview.Action, error) {
 // checkGrowth requires a confirmation of the exact size if the cluster may be unable to fill the volume. A volume cannot shrink again.
 func (v *view) checkGrowth(a overview.Action, confirmed string) error {
 	var volume overview.Volume
-	if i := slices.IndexFunc(v.Storage.Volumes, func(x overview.Volume) bool { return x.ID == a.Volume }); i >= 0 {
-		volume = v.Storage.Volumes[i]
+	if found := v.findVolume(a.Volume); found != nil {
+		volume = *found
 	}
 	known, free := v.Lost == "" && v.IsCurrent(overview.FromCeph), v.Space().Available
 	if a.Size <= volume.Size || known && a.Size-volume.Used <= free || confirmed == strconv.FormatInt(int64(a.Size), 10) {

@@ -140,8 +140,10 @@ func (v *view) Volumes() listOf[overview.Volume] {
 }
 
 // Volume returns the volume in the query, or nil.
-func (v *view) Volume() *overview.Volume {
-	if i := slices.IndexFunc(v.Storage.Volumes, func(x overview.Volume) bool { return x.ID == v.Query.Get("id") }); i >= 0 {
+func (v *view) Volume() *overview.Volume { return v.findVolume(v.Query.Get("id")) }
+
+func (v *view) findVolume(id string) *overview.Volume {
+	if i := slices.IndexFunc(v.Storage.Volumes, func(x overview.Volume) bool { return x.ID == id }); i >= 0 {
 		return &v.Storage.Volumes[i]
 	}
 	return nil
