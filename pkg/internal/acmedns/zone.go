@@ -2,6 +2,7 @@ package acmedns
 
 import (
 	"context"
+	"crypto/rand"
 	"fmt"
 	"net/netip"
 	"os"
@@ -64,10 +65,19 @@ func (z zones) verify(ctx context.Context, record Record) (target string, err er
 			return record.Name, fault.New(fault.Unavailable, "the name servers of %s disagree about its CNAME record", record.Name)
 		case aliases[0] == "":
 			return record.Name, nil
+		case servers[0].hasWildcard(ctx, record.Name, aliases[0]):
+			return record.Name, fault.New(fault.Unavailable, "%s is missing: only a wildcard CNAME matches that name", record.Name)
 		}
 		record.Name = aliases[0]
 	}
 	return record.Name, fault.New(fault.Invalid, "the CNAME records at %s form a loop: correct them", record.Name)
+}
+
+// hasWildcard reports whether a name's CNAME comes from a wildcard, and so is no delegation. A wildcard also matches a random sibling.
+func (n nameServer) hasWildcard(ctx context.Context, name, alias string) bool {
+	_, parent, _ := strings.Cut(name, ".")
+	other, _ := n.verify(ctx, Record{Name: strings.ToLower(rand.Text()[:12]) + "." + parent}) // without a response, the CNAME is followed
+	return other == alias
 }
 
 // verify returns nil if the server has the record or an alias. It ignores addresses that do not respond while another one does, because

@@ -75,8 +75,15 @@ func (f *fakeDNS) respond(request []byte, limit int) []byte {
 	var m dnsmessage.Message
 	m.Unpack(request)
 	m.Response = true
+	q := m.Questions[0]
+	name := q.Name.String()
+	if !slices.ContainsFunc(f.records, func(r dnsmessage.Resource) bool { return r.Header.Name.String() == name }) {
+		_, parent, _ := strings.Cut(name, ".")
+		name = "*." + parent
+	}
 	for _, r := range f.records {
-		if q := m.Questions[0]; r.Header.Name.String() == q.Name.String() && (r.Header.Type == q.Type || r.Header.Type == dnsmessage.TypeCNAME) {
+		if r.Header.Name.String() == name && (r.Header.Type == q.Type || r.Header.Type == dnsmessage.TypeCNAME) {
+			r.Header.Name = q.Name
 			m.Answers = append(m.Answers, r)
 		}
 	}
@@ -140,6 +147,19 @@ func TestACNAMELeadsToTheServersOfAnotherZone(t *testing.T) {
 	}
 	servers["c.ns.test."].add(want, dnsmessage.TypeCNAME, &dnsmessage.CNAMEResource{CNAME: dnsmessage.MustNewName(record.Name)})
 	if _, err := z.verify(t.Context(), record); err == nil || !strings.Contains(err.Error(), "loop") {
+		t.Fatal(err)
+	}
+}
+
+func TestAWildcardCNAMEIsNotADelegation(t *testing.T) {
+	z, _, servers := testZones(t, map[string][]string{"example.org.": {"a.ns.test."}, "dyndns.example.": {"c.ns.test."}})
+	record, own := Record{Name: "_acme-challenge.example.org.", Value: "v"}, servers["a.ns.test."]
+	own.add("*.example.org.", dnsmessage.TypeCNAME, &dnsmessage.CNAMEResource{CNAME: dnsmessage.MustNewName("home.dyndns.example.")})
+	if target, err := z.verify(t.Context(), record); target != record.Name || err == nil {
+		t.Fatalf("without the record: %s, %v", target, err)
+	}
+	own.addTXT(record.Name, "v")
+	if _, err := z.verify(t.Context(), record); err != nil {
 		t.Fatal(err)
 	}
 }

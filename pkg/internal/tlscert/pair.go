@@ -40,6 +40,9 @@ func Parse(chain, key []byte) (*Pair, error) {
 		return nil, fault.New(fault.Invalid, "a PEM block is incomplete or damaged")
 	}
 	pair, err := tls.X509KeyPair(chain, key)
+	if err != nil && hasKeyOfLaterCertificate(chain, key) {
+		return nil, fault.New(fault.Invalid, "the chain is in the wrong order: put the server's own certificate first, then its issuer's")
+	}
 	if err != nil {
 		return nil, fault.New(fault.Invalid, "%w", err)
 	}
@@ -47,6 +50,16 @@ func Parse(chain, key []byte) (*Pair, error) {
 		return nil, fault.New(fault.Invalid, "%w", err)
 	}
 	return &Pair{pair}, nil
+}
+
+// hasKeyOfLaterCertificate reports whether the key belongs to a certificate other than the first one of the chain.
+func hasKeyOfLaterCertificate(chain, key []byte) bool {
+	for block, rest := pem.Decode(chain); block != nil; block, rest = pem.Decode(rest) {
+		if _, err := tls.X509KeyPair(rest, key); err == nil {
+			return true
+		}
+	}
+	return false
 }
 
 // PEM returns the chain followed by the key.

@@ -5,6 +5,7 @@ import (
 	"os"
 	"path/filepath"
 	"slices"
+	"strings"
 	"testing"
 	"time"
 
@@ -49,6 +50,17 @@ func TestTheOldPairIsServedUntilTheNewOneIsUsable(t *testing.T) {
 	wantServed(t, w, "old", "missing")
 	must(t, os.WriteFile(certFile, newCert, 0o600), os.WriteFile(keyFile, newKey, 0o600))
 	wantServed(t, w, "new", "renewed")
+}
+
+func TestAChainInReverseOrderIsNamed(t *testing.T) {
+	cert, key := tlscerttest.SelfSigned(t, "nas.example", -time.Hour, time.Hour)
+	other, _ := tlscerttest.SelfSigned(t, "ca.example", -time.Hour, time.Hour)
+	if _, err := Parse(slices.Concat(other, cert), key); err == nil || !strings.Contains(err.Error(), "wrong order") {
+		t.Error(err)
+	}
+	if _, err := Parse(slices.Concat(other, other), key); err == nil || strings.Contains(err.Error(), "wrong order") {
+		t.Error(err)
+	}
 }
 
 func TestASwappedLinkIsFollowedAsInAMountedSecret(t *testing.T) {
