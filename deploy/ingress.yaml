@@ -4,7 +4,7 @@
 #     dashboard: {enabled: true}
 #     ui: {url: "https://storage.example.org/"}
 # The Service speaks only HTTPS. Its port is called https and has the appProtocol https, which some controllers follow; others need an
-# annotation, as here for ingress-nginx.
+# annotation, as here for ingress-nginx. ingress-traefik.yaml is the example for Traefik.
 apiVersion: networking.k8s.io/v1
 kind: Ingress
 metadata:
