@@ -37,13 +37,18 @@ const (
 	UpgradeReach  = 2
 )
 
+// IsBeyondReachOf reports whether this version is too new for a direct upgrade from a release. A release of 0 is unknown.
+func (v Version) IsBeyondReachOf(release int) bool {
+	return release > 0 && v.Major-release > UpgradeReach
+}
+
 // WhyNotAfter returns why this version must not run in a cluster, or "" if it may. The arguments are the oldest and the newest release that
 // the cluster's daemons have run, or 0 if unknown.
 func (v Version) WhyNotAfter(oldest, newest int) string {
 	switch {
 	case v.Major < newest:
 		return fmt.Sprintf("the cluster has run Ceph %d and cannot be downgraded to %s: use an image with Ceph %d", newest, v, newest)
-	case oldest > 0 && v.Major-oldest > UpgradeReach:
+	case v.IsBeyondReachOf(oldest):
 		return fmt.Sprintf("cannot upgrade to Ceph %s directly from Ceph %d: first complete an upgrade to Ceph %d",
 			v, oldest, oldest+UpgradeReach)
 	}

@@ -53,7 +53,7 @@ func (c *clusterReconciler) ensureFilesystem(ctx context.Context, s *cephConnect
 	var limited error // the file system still works with the ranks that it has
 	if now != nil {
 		if limited = cephcluster.EnsureRanks(ctx, s, now, step.ranks, step.replay); limited != nil &&
-			!errors.Is(limited, cephcluster.ErrForgottenRank) {
+			!errors.Is(limited, cephcluster.ErrForgottenRank) && !errors.Is(limited, cephcluster.ErrRanksWait) {
 			return limited
 		}
 	}

@@ -3,13 +3,11 @@ package operator
 import (
 	"context"
 	"errors"
-	"slices"
 
 	"sigs.k8s.io/controller-runtime/pkg/client"
 
 	"github.com/holdfast-storage/holdfast/pkg/api/v1alpha1"
 	"github.com/holdfast-storage/holdfast/pkg/ceph"
-	"github.com/holdfast-storage/holdfast/pkg/internal/cephadmin"
 	cephcluster "github.com/holdfast-storage/holdfast/pkg/internal/cluster"
 )
 
@@ -34,19 +32,13 @@ func (c *clusterReconciler) maintain(cluster *v1alpha1.CephCluster, to ceph.Endp
 	}, func() { c.observer.notify(c.lifetime, name) })
 }
 
-// finishUpgrade enables the features of a newer Ceph once all daemons run it. It rotates no key, because the daemons and clients that use
-// them are running.
+// finishUpgrade enables the features of a newer Ceph once all daemons run it.
 func finishUpgrade(ctx context.Context, cluster ceph.Cluster, seen observation) error {
 	running, err := cephcluster.RunningVersions(ctx, cluster)
 	if err != nil {
 		return err
 	}
-	if _, err := cephcluster.RaiseRelease(ctx, cluster, running); err != nil {
-		return err
-	}
-	if slices.ContainsFunc(seen.OSDMap.OSDs, func(osd cephadmin.OSD) bool { return osd.Up == 0 && osd.In == 1 }) {
-		return nil // an OSD that is down may come back with the old version
-	}
-	// Take the observed versions into account too, because chooseImage relies on them to refuse older images.
-	return cephcluster.RaiseKeyType(ctx, cluster, min(running.KeyType(), keyTypeIn(seen.Versions)))
+	// The observed versions are a limit, because chooseImage relies on them to refuse older images.
+	_, err = cephcluster.FinishUpgrade(ctx, cluster, running, keyTypeIn(seen.Versions))
+	return err
 }

@@ -33,7 +33,7 @@ func checkReleaseGap(installed daemon.Version, release int, dir string) error {
 	case release > installed.Major:
 		return fault.New(fault.Precondition,
 			"the cluster in %s last ran with Ceph %d, and the installed Ceph %s cannot open it: reinstall Ceph %d", dir, release, installed, release)
-	case release > 0 && installed.Major-release > daemon.UpgradeReach:
+	case installed.IsBeyondReachOf(release):
 		between := release + daemon.UpgradeReach
 		return fault.New(fault.Precondition,
 			"the cluster in %s last ran with Ceph %d, and the installed Ceph %s cannot open a cluster that is more than %d releases older; "+
@@ -86,7 +86,7 @@ func (s *Supervisor) enableNewFeatures(ctx context.Context) error {
 		return nil
 	}
 	running, err := s.finishUpgrade(ctx)
-	if err == nil && s.upgradeWaits.Load() && len(running["osd"]) > 0 {
+	if err == nil && s.isOlderThanInstalled(running) && len(running["osd"]) > 0 {
 		s.notify(fmt.Sprintf("the monitors and OSDs run Ceph %s: the upgrade finishes when all of them run %s", running, s.config.Ceph))
 	}
 	return err
@@ -116,18 +116,19 @@ func (s *Supervisor) finishUpgrade(ctx context.Context) (cluster.Versions, error
 	// Consider only monitors and OSDs, because the monitors may still list old, stopped instances of the other daemons. Those daemons run
 	// only on this machine, so the method named outdated checks them instead.
 	running = running.Only("mon", "osd")
-	previous, err := cluster.RaiseRelease(ctx, c, running)
+	result, err := cluster.FinishUpgrade(ctx, c, running, running.KeyType())
+	if result.Previous != 0 {
+		s.notify(fmt.Sprintf("the cluster now runs Ceph %s instead of %d: the upgrade cannot be undone", running, result.Previous))
+	}
 	if err != nil {
 		return nil, err
 	}
-	if previous != 0 {
-		s.notify(fmt.Sprintf("the cluster now runs Ceph %s instead of %d: the upgrade cannot be undone", running, previous))
-	}
-	if err := cluster.RaiseKeyType(ctx, c, running.KeyType()); err != nil {
-		return nil, err
-	}
-	s.upgradeWaits.Store(running.Release() < s.config.Ceph.Major || running.KeyType() < s.config.Ceph.KeyType())
+	s.upgradeWaits.Store(result.Waits || s.isOlderThanInstalled(running))
 	return running, nil
+}
+
+func (s *Supervisor) isOlderThanInstalled(running cluster.Versions) bool {
+	return running.Release() < s.config.Ceph.Major || running.KeyType() < s.config.Ceph.KeyType()
 }
 
 // outdated lists the daemons whose program file has been replaced.

@@ -2,12 +2,17 @@ package cluster
 
 import (
 	"context"
+	"errors"
 	"fmt"
+	"maps"
 	"slices"
+	"strings"
 
 	"github.com/holdfast-storage/holdfast/pkg/ceph"
 	"github.com/holdfast-storage/holdfast/pkg/daemon"
+	"github.com/holdfast-storage/holdfast/pkg/fault"
 	"github.com/holdfast-storage/holdfast/pkg/internal/cephadmin"
+	"github.com/holdfast-storage/holdfast/pkg/internal/shell"
 )
 
 // Filesystem is the spec of a CephFS file system. Its pools must exist.
@@ -122,11 +127,34 @@ func EnsureRanks(ctx context.Context, c ceph.Cluster, fs *cephadmin.Filesystem, 
 		}
 	}
 	if err := set("max_mds", fs.MDSMap.Max, ranks); err != nil {
-		return err
+		return explainRefusedRanks(ctx, c, fs.MDSMap.Name, ranks, err)
 	}
 	// A standby-replay server cannot take any other rank, so let all ranks start first.
 	allowed := fs.AllowsStandbyReplay()
 	return set("allow_standby_replay", allowed, standbyReplay && (allowed || fs.Active() >= ranks))
+}
+
+// ErrRanksWait means that the number of active metadata servers changes once a health warning has cleared.
+var ErrRanksWait = errors.New("the monitors refuse that while a metadata server has a health warning")
+
+// explainRefusedRanks returns ErrRanksWait if a warning explains why max_mds was refused (SetHandler in src/mon/FSCommands.cc).
+func explainRefusedRanks(ctx context.Context, c cephadmin.Conn, filesystem string, ranks int, refusal error) error {
+	if !errors.Is(refusal, fault.Denied) {
+		return refusal
+	}
+	status, err := cephadmin.GetStatus(ctx, c)
+	var warnings []string
+	for _, name := range slices.Sorted(maps.Keys(status.Health.Checks)) {
+		if strings.HasPrefix(name, "MDS_") {
+			warnings = append(warnings, name+" ("+status.Health.Checks[name].Summary.Message+")")
+		}
+	}
+	if err != nil || len(warnings) == 0 {
+		return refusal
+	}
+	return fault.New(fault.Precondition, "waiting to set the active metadata servers of %s to %d, because %w: %s. Fix its cause, which "+
+		"`ceph health detail` shows. To continue despite the warning, run `ceph fs set %s max_mds %d --yes-i-really-mean-it`",
+		filesystem, ranks, ErrRanksWait, strings.Join(warnings, ", "), shell.Quote(filesystem), ranks)
 }
 
 // EnsureMDS creates the user of a metadata server that prefers one file system, and returns it with its key.

@@ -27,6 +27,10 @@ func (k KeyTypes) Allows(t daemon.KeyType) bool {
 	return slices.Contains(k.Allowed, cephadmin.Cipher{Type: uint16(t)})
 }
 
+func (k KeyTypes) canRaiseTo(t daemon.KeyType) bool {
+	return k.Allows(t) && daemon.KeyType(k.Service.Type) < t
+}
+
 // Prefer makes a type the default for new keys. Existing keys do not change.
 func (k KeyTypes) Prefer(ctx context.Context, c cephadmin.Conn, t daemon.KeyType) error {
 	return setCipher(ctx, c, "auth_preferred_cipher", k.Preferred, t)
@@ -51,7 +55,7 @@ func (v Versions) KeyType() daemon.KeyType {
 // The ticket type is changed last. After that, RaiseKeyType no longer overrides an administrator's choice of type for new keys.
 func RaiseKeyType(ctx context.Context, c cephadmin.Conn, t daemon.KeyType) error {
 	k, err := ReadKeyTypes(ctx, c)
-	if err != nil || !k.Allows(t) || daemon.KeyType(k.Service.Type) >= t {
+	if err != nil || !k.canRaiseTo(t) {
 		return err
 	}
 	if err := k.Prefer(ctx, c, t); err != nil {

@@ -108,11 +108,39 @@ func RaiseRelease(ctx context.Context, c cephadmin.Conn, running Versions) (prev
 	return required, nil
 }
 
+// UpgradeResult is the result of FinishUpgrade.
+type UpgradeResult struct {
+	Previous int  // the release that was required before, or 0 if that has not changed
+	Waits    bool // the key type can be raised once all OSDs are up or out
+}
+
+// FinishUpgrade enables the features of the release that all daemons run, and the newest key type that they support, up to a limit. It
+// rotates no key, because the daemons and clients that use them are running. The result is valid even with an error.
+func FinishUpgrade(ctx context.Context, c cephadmin.Conn, running Versions, limit daemon.KeyType) (r UpgradeResult, err error) {
+	if r.Previous, err = RaiseRelease(ctx, c, running); err != nil {
+		return r, err
+	}
+	keyType := min(running.KeyType(), limit)
+	current, err := ReadKeyTypes(ctx, c)
+	if err != nil || !current.canRaiseTo(keyType) {
+		return r, err
+	}
+	m, err := cephadmin.OSDDump(ctx, c)
+	if err != nil {
+		return r, fmt.Errorf("read the OSD states: %w", err)
+	}
+	// An OSD that is down may come back with the old version.
+	if r.Waits = slices.ContainsFunc(m.OSDs, func(osd cephadmin.OSD) bool { return osd.Up == 0 && osd.In == 1 }); r.Waits {
+		return r, nil
+	}
+	return r, RaiseKeyType(ctx, c, keyType)
+}
+
 // AdmitRelease lets OSDs of the given release join a cluster that still requires a much older release. That happens if the upgrade to the
 // intermediate release stopped before RaiseRelease. No OSD needs to be up.
 func AdmitRelease(ctx context.Context, c cephadmin.Conn, release int) error {
 	required, err := requiredRelease(ctx, c)
-	if err != nil || required == 0 || release-required <= daemon.UpgradeReach {
+	if err != nil || !(daemon.Version{Major: release}).IsBeyondReachOf(required) {
 		return err
 	}
 	return requireRelease(ctx, c, release-daemon.UpgradeReach, true)
