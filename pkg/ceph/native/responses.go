@@ -122,3 +122,14 @@ func decodePG(out []byte) (string, error) {
 	}
 	return at.PG, nil
 }
+
+// decodeOnlyOSD returns the OSD in the response to `osd map`, if the PG is mapped to exactly one.
+func decodeOnlyOSD(out []byte) (osd int, single bool) {
+	var at struct {
+		Up []int `json:"up"`
+	}
+	if json.Unmarshal(out, &at) != nil || len(at.Up) != 1 {
+		return 0, false
+	}
+	return at.Up[0], true
+}

@@ -101,7 +101,8 @@ func alive(ioctx *rados.IOContext, header string, watchers []ceph.Watcher) bool 
 	return false
 }
 
-// repeer repeers an object's PG.
+// repeer repeers an object's PG. In a pool of size 1, `pg repeer` reports success and changes nothing. Only marking the OSD down helps
+// then, which the provisioner may not do.
 func (i *images) repeer(ctx context.Context, object string) error {
 	place := map[string]any{"prefix": "osd map", "pool": i.pool, "object": object, "format": "json"}
 	if i.namespace != "" {
@@ -116,5 +117,9 @@ func (i *images) repeer(ctx context.Context, object string) error {
 		return fmt.Errorf("find the PG of object %s: %w", object, err)
 	}
 	_, err = i.cluster.Mon(ctx, map[string]any{"prefix": "pg repeer", "pgid": pg}, nil)
+	if only, single := decodeOnlyOSD(data); single {
+		return fault.New(fault.Precondition, "the PG is only on osd.%[1]d, so run `ceph osd down %[1]d`; the OSD reports itself up again "+
+			"within seconds", only)
+	}
 	return err
 }
