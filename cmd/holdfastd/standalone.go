@@ -68,6 +68,7 @@ func standaloneCommand() *cobra.Command {
 	flags.IntVar(&f.joinFD, "join-fd", 0, "file descriptor of a token from \"holdfast invite\"; the machine then joins that cluster")
 	flags.StringVar(&f.options.Join.Name, "name", "", "with --join-fd: name of this machine (default: the host name)")
 	flags.BoolVar(&f.options.Join.NoMonitor, "no-monitor", false, "with --join-fd: never run a monitor on this machine")
+	flags.BoolVar(&f.options.Resume, "resume", false, "only replace a supervisor that has died; fail if the cluster has been stopped")
 	flags.BoolVar(&f.options.Stop, "stop", false, "stop the daemons of a cluster that has no supervisor, and exit")
 	flags.BoolVar(&f.request.Force, "force", false, "with --stop: stop even while volumes are mounted")
 	flags.BoolVar(&f.request.Wipe, "wipe", false, "with --stop: remove the cluster and all its data")

@@ -15,7 +15,7 @@ put() { install -D -m "$1" "$2" "$root/$3"; } # put MODE FILE DESTINATION
 put 755 bin/holdfast usr/bin/holdfast
 put 755 bin/holdfastd usr/bin/holdfastd
 ln -s holdfast "$root/usr/bin/kubectl-holdfast"
-for unit in holdfast holdfast-agent; do
+for unit in holdfast holdfast-agent holdfast-watchdog; do
   put 644 "deploy/node/$unit.service" "usr/lib/systemd/system/$unit.service"
   # Drop the header lines about manual installation, which the package makes unnecessary.
   sed -i -e 's|/usr/local/bin/|/usr/bin/|g' -e '/^# .*cp it to/d' -e '/^# (down first/d' "$root/usr/lib/systemd/system/$unit.service"

@@ -26,6 +26,7 @@ func linuxOnly(name string, aliases ...string) *cobra.Command {
 
 func preflightCommand() *cobra.Command   { return linuxOnly("preflight") }
 func upCommand() *cobra.Command          { return linuxOnly("up") }
+func watchdogCommand() *cobra.Command    { return linuxOnly("watchdog") }
 func downCommand() *cobra.Command        { return linuxOnly("down") }
 func inviteCommand() *cobra.Command      { return linuxOnly("invite") }
 func joinCommand() *cobra.Command        { return linuxOnly("join") }

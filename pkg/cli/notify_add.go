@@ -9,6 +9,7 @@ import (
 	"io"
 	"io/fs"
 	"os"
+	"slices"
 	"strings"
 	"time"
 
@@ -34,29 +35,35 @@ func notifyAddCommand() *cobra.Command {
 		Use: "add NAME", Short: "Add a mail or webhook target for notifications", Args: cobra.ExactArgs(1),
 		Long: "Passwords, tokens and the URLs of webhooks are secrets, so no flag takes them directly. The command reads each from a file, " +
 			"where - means standard input, and stores a copy that only root can read. On a terminal it prompts for a missing password or URL.\n\n" +
-			"Mail always uses TLS, and the server's certificate is always verified. A new target is notified of the problems that already exist.",
+			"Mail uses TLS unless its relay is on loopback, and certificates are always verified. A new target is notified of the problems " +
+			"that already exist.\n\nA heartbeat target gets no messages. Its URL is requested once per --delay, so that an outside monitor " +
+			"notices when this machine or Holdfast stops.",
 		Example: "  holdfast notify add admins --type mail --server smtp.example.org:587 --username nas --from nas@example.org " +
 			"--to me@example.org\n  holdfast notify add phone --type ntfy\n  holdfast notify add chat --type slack --url-file /root/slack-url",
 		RunE: func(cmd *cobra.Command, args []string) error { return f.run(cmd, args[0]) },
 	}
 	flags := cmd.Flags()
-	flags.StringVar((*string)(&f.Type), "type", "", "type of the target: mail, or one of the webhook formats json, ntfy and slack")
+	flags.StringVar((*string)(&f.Type), "type", "", "type of the target: "+notify.TypeNames)
 	flags.StringVar(&f.Server, "server", "", "SMTP server for a mail target, as HOST:PORT")
-	flags.StringVar(&f.TLS, "tls", "", "TLS mode for a mail target: starttls or implicit (default: implicit on port 465, otherwise starttls)")
+	flags.StringVar(&f.TLS, "tls", "", "TLS mode for a mail target: starttls, implicit, or none for a relay on loopback "+
+		"(default: implicit on port 465, otherwise starttls)")
 	flags.StringVar(&f.From, "from", "", "mail: the sender's address")
 	flags.StringArrayVar(&f.To, "to", nil, "recipient's address for a mail target; can be repeated")
 	flags.StringVar(&f.Username, "username", "", "SMTP user name for a mail target, if the server requires a login")
 	flags.StringVar(&f.passwordFile, "password-file", "", "file with the SMTP password for --username (default: standard input)")
 	flags.StringVar(&f.urlFile, "url-file", "", "file that contains the URL of a webhook target (default: standard input)")
-	flags.StringVar(&f.tokenFile, "token-file", "", "file that contains a bearer token for a webhook target, if the receiver needs one")
+	flags.StringVar(&f.tokenFile, "token-file", "", "file that contains a webhook's bearer token, or the token of a Gotify application")
 	flags.BoolVar(&f.AllowHTTP, "allow-http", false, "allow an unencrypted http URL for a webhook on another machine")
 	flags.StringVar(&f.caFile, "ca-file", "", "verify the server with the CA certificates in this PEM file instead of the system's")
 	flags.DurationVar(&f.delay, "delay", notify.DefaultDelay,
-		"delay before a notification is sent about a problem or a plan that needs approval")
+		"delay before a notification is sent about a problem or a plan that needs approval; the interval of a heartbeat")
 	flags.BoolVar(&f.replace, "replace", false, "replace all settings of an existing target, and keep its queued messages")
 	flags.BoolVar(&f.dryRun, "dry-run", false, "check the settings, but do not store them")
-	_ = cmd.RegisterFlagCompletionFunc("type",
-		cobra.FixedCompletions([]string{"mail", "json", "ntfy", "slack"}, cobra.ShellCompDirectiveNoFileComp))
+	var types []string
+	for _, t := range notify.Types() {
+		types = append(types, string(t))
+	}
+	_ = cmd.RegisterFlagCompletionFunc("type", cobra.FixedCompletions(types, cobra.ShellCompDirectiveNoFileComp))
 	return cmd
 }
 
@@ -89,13 +96,13 @@ func (f *notifyAddFlags) run(cmd *cobra.Command, name string) error {
 // check rejects flags that would have no effect.
 func (f *notifyAddFlags) check(cmd *cobra.Command) error {
 	var foreign []string
-	switch f.Type {
-	case notify.Mail:
+	switch {
+	case f.Type == notify.Mail:
 		foreign = []string{"url-file", "token-file", "allow-http"}
-	case notify.JSON, notify.Ntfy, notify.Slack:
+	case slices.Contains(notify.Types(), f.Type):
 		foreign = []string{"server", "tls", "from", "to", "username", "password-file"}
 	default:
-		return fault.New(fault.Invalid, "--type must be mail, json, ntfy or slack")
+		return fault.New(fault.Invalid, "--type must be %s", notify.TypeNames)
 	}
 	for _, flag := range foreign {
 		if cmd.Flags().Changed(flag) {

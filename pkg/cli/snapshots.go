@@ -125,13 +125,8 @@ func snapshotCreate() *cobra.Command {
 					fmt.Fprintf(cmd.ErrOrStderr(), "+ snapshot %q of volume %s (dry run: nothing was created)\n", args[1], v.Name)
 					return nil
 				}
-				current, err := c.Admin().Ready(ctx, "snapshot", v.Driver, args[1])
-				if err != nil {
+				if err := c.CheckNameFree(ctx, "snapshot", v.Driver, args[1]); err != nil {
 					return err
-				}
-				if current != nil {
-					return fault.New(fault.Exists, "snapshot %q already exists (taken %s): choose another name, or delete it first",
-						args[1], ago(current.Created, time.Now()))
 				}
 				taken, err := c.Snapshot(ctx, v, args[1])
 				if err != nil {

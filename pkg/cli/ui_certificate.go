@@ -262,6 +262,7 @@ func printCertificate(w io.Writer, r certstore.Report, command func(...string) s
 		line("order", fmt.Sprintf("the order for %s is not finished: run `%s` to continue it",
 			open.Name, command("ui", "certificate", open.Name, "--for", open.For)))
 	}
+	line("not used", r.NotServed)
 	line("problem", r.Problem)
 	line("next", r.Action)
 }

@@ -233,7 +233,7 @@ func startSupervisor(ctx context.Context, args []string, scoped bool, progress f
 	if err != nil {
 		return err
 	}
-	defer func() { _ = process.Release() }()
+	go func() { _, _ = process.Wait() }() // the watchdog outlives its supervisors, and must not keep zombies; stops with this process
 	// An interrupt only stops watching the supervisor. Running `up` again resumes watching.
 	stop := context.AfterFunc(ctx, func() { read.Close() })
 	defer stop()

@@ -155,6 +155,10 @@ func volumeTable(list []csiclient.Volume) *Table {
 		condition := v.Condition
 		if v.Abnormal {
 			condition = "! " + condition
+		} else if v.Space != nil && v.Space.IsNearFull() {
+			condition = "! " + v.Space.String()
+		} else if v.Space != nil {
+			condition += "; " + v.Space.String()
 		}
 		t.Rows = append(t.Rows, []string{
 			v.Name, typeOf(v), v.Bytes.String(), joinOrDash(v.Mounts), orDash(v.Claim), condition, joinOrDash(v.Nodes), originText(v.Origin), v.ID,
@@ -199,15 +203,18 @@ func nameOrigins(ctx context.Context, c *csiclient.Client, list []csiclient.Volu
 	return err
 }
 
-// addMountFaults adds problems with a volume's local mounts to its condition.
+// addMountFaults adds problems with a volume's local mounts to its condition, or else the free space.
 func addMountFaults(ctx context.Context, c *csiclient.Client, list []csiclient.Volume) {
 	var checks sync.WaitGroup
 	for i, v := range list {
 		if len(v.Mounts) > 0 {
 			checks.Go(func() {
 				// An error means that another command is running.
-				if check, err := c.CheckMounts(ctx, v); err == nil && check.State != csiclient.MountWorks {
+				check, err := c.CheckMounts(ctx, v)
+				if err == nil && check.State != csiclient.MountWorks {
 					list[i].Abnormal, list[i].Condition = true, check.Reason
+				} else if err == nil {
+					list[i].Space = check.Volume.Space
 				}
 			})
 		}
@@ -381,8 +388,8 @@ func volumeExpand() *cobra.Command {
 				if err != nil {
 					return err
 				}
-				if size < v.Bytes {
-					return fmt.Errorf("volume %s is already %s, and volumes cannot shrink", v.Name, v.Bytes)
+				if err := v.CheckNewSize(size); err != nil {
+					return err
 				}
 				now, err := c.Expand(ctx, v, size)
 				if err != nil {

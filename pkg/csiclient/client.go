@@ -148,6 +148,8 @@ type Volume struct {
 	Context   map[string]string `json:"context,omitempty"`
 	Claim     string            `json:"claim,omitempty"`  // NAMESPACE/NAME of the PersistentVolumeClaim
 	Origin    *Origin           `json:"origin,omitempty"` // the volume's source; nil if it was created empty
+	// Space is set by CheckMounts if the volume's file system is mounted for writing on this machine.
+	Space *Space `json:"space,omitempty"`
 }
 
 // Origin is the source of a volume, which may be gone by now.
@@ -299,6 +301,14 @@ func (c *Client) volume(table mountTable, driver storage.Driver, v *csi.Volume, 
 func (c *Client) Delete(ctx context.Context, v Volume) error {
 	_, err := c.controller(v.Driver).DeleteVolume(ctx, &csi.DeleteVolumeRequest{VolumeId: v.ID, Secrets: c.secrets["DeleteVolumeSecret"]})
 	return wrapRPCError("delete volume "+v.Name, err)
+}
+
+// CheckNewSize returns fault.Invalid for a size that is smaller than the volume.
+func (v Volume) CheckNewSize(size storage.Bytes) error {
+	if size < v.Bytes {
+		return fault.New(fault.Invalid, "volume %s is already %s, and volumes cannot shrink: give a larger size", v.Name, v.Bytes)
+	}
+	return nil
 }
 
 // Expand grows a volume, and its file system if it is mounted here. It returns the new size.

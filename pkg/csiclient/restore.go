@@ -168,6 +168,9 @@ func (c *Client) checkMounts(ctx context.Context, v Volume) (MountCheck, error) 
 	var trailer metadata.MD
 	stats, err := c.node(v.Driver).NodeGetVolumeStats(ctx, &csi.NodeGetVolumeStatsRequest{VolumeId: v.ID, VolumePath: path},
 		grpc.Trailer(&trailer))
+	if len(v.Mounts) > 0 && !m.Block && !m.ReadOnly {
+		check.Volume.Space = spaceOf(stats)
+	}
 	lost := len(trailer.Get(volumeapi.TrailerLost)) > 0
 	switch {
 	case len(v.Mounts) == 0 && (lost || status.Code(err) == codes.NotFound):

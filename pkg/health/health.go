@@ -49,6 +49,8 @@ type Facts struct {
 	Probe Probe
 	// NoManager is true if no manager is active, so the PG states are outdated.
 	NoManager bool
+	// NoPlacement is true if the placement of the PGs could not be computed, so the pools' OnHost and the OSDs' hosts may be missing.
+	NoPlacement bool
 }
 
 // Probe is the result of a recent small read and write.
@@ -72,6 +74,8 @@ type OSD struct {
 	Disk string
 	// Weightless is true if the OSD gets no data, because its CRUSH weight is 0.
 	Weightless bool
+	// DiskUnknown is true if the physical disk could not be determined. The OSD may then share the disk of any other OSD of its host.
+	DiskUnknown bool
 }
 
 // Pool is one pool.
@@ -131,14 +135,14 @@ type Key string
 
 // The keys, with the arguments that belong to each.
 const (
-	DataUnknown Key = "data-unknown"
+	DataUnknown Key = "data-unknown" // arguments: disk_unknown
 	DataNone    Key = "data-none"    // there is no data yet
 	DataDamaged Key = "data-damaged" // copies differ or are missing
 	// DataOneCopy means that the failure of one disk loses data. Its arguments are pools, osds, disks (shared by several OSDs), pgs and
 	// of_pgs.
 	DataOneCopy  Key = "data-one-copy"
 	DataDegraded Key = "data-degraded" // arguments: pgs (the number that have all their copies), of_pgs
-	DataSafe     Key = "data-safe"     // arguments: copies (0 if the pools differ), host_loses
+	DataSafe     Key = "data-safe"     // arguments: copies (0 if the pools differ), disks, host_loses, host_unknown
 
 	WritesUnknown Key = "writes-unknown"
 	WritesRefused Key = "writes-refused" // there is no space
@@ -170,7 +174,11 @@ type Args struct {
 	Lose  int `json:"lose,omitempty"`
 	Write int `json:"write,omitempty"`
 	// HostLoses is true if the failure of one host can lose data, although the failure of one OSD cannot.
-	HostLoses bool          `json:"host_loses,omitempty"`
-	Single    bool          `json:"single,omitempty"`
-	Bytes     storage.Bytes `json:"bytes,omitempty"`
+	HostLoses bool `json:"host_loses,omitempty"`
+	// HostUnknown is true if it is unknown whether the failure of one host can lose data.
+	HostUnknown bool `json:"host_unknown,omitempty"`
+	// DiskUnknown lists the OSDs whose physical disk is unknown, if that is why the finding is unknown.
+	DiskUnknown []int         `json:"disk_unknown,omitempty"`
+	Single      bool          `json:"single,omitempty"`
+	Bytes       storage.Bytes `json:"bytes,omitempty"`
 }

@@ -102,6 +102,8 @@ func (f Facts) data() Finding {
 		return Finding{Key: DataUnknown, Text: "unknown: " + doubt}
 	case len(single) > 0:
 		return f.oneCopy(single, clean, all)
+	case len(f.withWorstDisks().poolsWithoutSpare()) > 0:
+		return f.unknownDisksFinding()
 	case clean < all:
 		return Finding{
 			Key: DataDegraded, Args: Args{PGs: clean, OfPGs: all},
@@ -112,8 +114,13 @@ func (f Facts) data() Finding {
 	switch {
 	case f.sharesDisks():
 		return Finding{
-			Key: DataSafe, Args: Args{Disks: f.sharedDisks()},
+			Key: DataSafe, Args: Args{Disks: f.sharedDisks(), HostLoses: f.hostLoses(), HostUnknown: f.NoPlacement},
 			Text: "safe from the failure of one disk; some copies share " + list("disk", f.sharedDisks()),
+		}
+	case f.NoPlacement:
+		return Finding{
+			Key: DataSafe, Args: Args{Copies: copies, HostUnknown: true},
+			Text: "safe from the failure of one disk; " + hostUnknownText,
 		}
 	case f.hostLoses():
 		return Finding{
@@ -207,7 +214,7 @@ func (f Facts) writes() Finding {
 	active, all := f.count(pgstate.State.Serving)
 	unknown, _ := f.count(pgstate.State.Unknown)
 	switch {
-	case f.hasCheck(codes.PoolFull) || f.hasCheck(codes.HostFull):
+	case f.hasCheck(codes.PoolFull), f.hasCheck(codes.HostFull) && f.Probe != ProbeWritten: // the OSDs may have disks of their own
 		return Finding{Key: WritesRefused, Text: "refused: no space"}
 	case active+unknown < all:
 		return Finding{
@@ -234,7 +241,7 @@ func (f Facts) spare() Finding {
 		return Finding{Key: SpareUnknown, Text: "unknown"}
 	}
 	lose, write, single, away := math.MaxInt, math.MaxInt, false, f.missingCopies()
-	for _, p := range f.Pools {
+	for _, p := range f.withWorstDisks().Pools {
 		lose, write = min(lose, p.disks(p.spare()-away)), min(write, p.disks(p.Size-p.MinSize-away))
 		single = single || p.MinSize <= p.Data
 	}
@@ -249,7 +256,7 @@ func (f Facts) spare() Finding {
 	if lose == 0 {
 		return Finding{Key: SpareNone, Args: a, Text: "none: the loss of another " + unit + " can lose data"}
 	}
-	a.HostLoses, a.Single = f.hostLoses(), single && write == lose
+	a.HostLoses, a.HostUnknown, a.Single = f.hostLoses(), f.NoPlacement, single && write == lose
 	coded := slices.ContainsFunc(f.Pools, func(p Pool) bool { return p.Data > 1 })
 	return Finding{Key: SpareOSDs, Args: a, Text: spareText(a, "more "+unit, coded)}
 }
@@ -288,6 +295,8 @@ func spareText(a Args, unit string, coded bool) string {
 	}
 	if a.HostLoses {
 		text += "; but the failure of a whole host can lose data"
+	} else if a.HostUnknown {
+		text += "; " + hostUnknownText
 	}
 	return text
 }

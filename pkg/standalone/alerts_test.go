@@ -36,6 +36,12 @@ type alertCase struct {
 	stage       func(*scene) // nil: the scrape fails
 }
 
+func volumeHas(space csiclient.Space) func(*scene) {
+	return func(c *scene) {
+		c.s.mounts.last = []mountStatus{{MountCheck: csiclient.MountCheck{Volume: csiclient.Volume{Space: &space}, State: csiclient.MountWorks}}}
+	}
+}
+
 func alertCases() []alertCase {
 	return []alertCase{
 		{"all is well", "", "", func(*scene) {}},
@@ -89,6 +95,10 @@ func alertCases() []alertCase {
 		}},
 		{"an OSD is nearly full", "HoldfastNearFull", codes.PoolNearFull, cephSays("OSD_NEARFULL")},
 		{"the host is nearly full", "HoldfastNearFull", codes.HostNearFull, func(c *scene) { c.seen.hostFree = storage.GiB }},
+		{"a volume is nearly full", "HoldfastVolumeFull", codes.VolumeNearFull, volumeHas(csiclient.Space{Total: 1000, Free: 99})},
+		{"a volume is full", "HoldfastVolumeFull", codes.VolumeFull, volumeHas(csiclient.Space{Total: 1000, Free: 9})},
+		{"a volume has no inodes", "HoldfastVolumeFull", codes.VolumeFull, volumeHas(csiclient.Space{Total: 1000, Free: 900, Inodes: 50})},
+		{"a volume has a tenth left", "", "", volumeHas(csiclient.Space{Total: 1000, Free: 100})},
 		{"PGs lack copies", "HoldfastRedundancyLow", codes.DataDegraded, cephSays("PG_DEGRADED")},
 		{"an array is rebuilt", "HoldfastRedundancyLow", codes.ArrayDegraded, func(c *scene) {
 			c.sight.Arrays = []agent.ArraySight{

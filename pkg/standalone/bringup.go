@@ -222,7 +222,7 @@ func (s *Supervisor) startDaemon(r daemon.Ref) (started bool, err error) {
 	return s.supervise(r.Name(), cmd)
 }
 
-// awaitOSDs waits until the OSDs that this supervisor started are up. It skips OSDs on dead disks, and OSDs that the agent runs and
+// awaitOSDs waits until the OSDs that this supervisor started are up. It skips OSDs that cannot start, and OSDs that the agent runs and
 // watches. After a crash, the OSD map still shows dead OSDs as up, so an OSD only counts as up once a newer map records its boot.
 func (s *Supervisor) awaitOSDs(ctx context.Context) error {
 	err := pollWithTimeout(ctx, osdsTimeout, "not all OSDs came up", s.paths.Log(), func(ctx context.Context) (bool, error) {
@@ -237,15 +237,15 @@ func (s *Supervisor) awaitOSDs(ctx context.Context) error {
 		waiting := slices.DeleteFunc(now.OSDs, func(osd osdEntry) bool {
 			return !slices.ContainsFunc(own, func(o OSDState) bool { return o.ID == osd.ID }) || booted(osd)
 		})
-		var dead []deadDisk
+		var reasons []string
 		if s.state.Formed {
-			dead = s.deadDisks(ctx, waiting, booted)
+			reasons = s.whyOSDsCannotStart(ctx, waiting)
 		}
-		if len(waiting) > len(dead) {
+		if len(waiting) > len(reasons) {
 			return false, fmt.Errorf("%d of %d OSDs are up", len(own)-len(waiting), len(own))
 		}
-		for _, d := range dead {
-			s.notify(fmt.Sprintf("osd.%d cannot start: %s %s", d.osd, d.label, d.why))
+		for _, reason := range reasons {
+			s.notify(reason)
 		}
 		return true, nil
 	})
@@ -256,6 +256,24 @@ func (s *Supervisor) awaitOSDs(ctx context.Context) error {
 		return nil
 	}
 	return err
+}
+
+// whyOSDsCannotStart returns one reason for each of the OSDs that has a dead disk or keeps exiting. Waiting for those does not help.
+func (s *Supervisor) whyOSDsCannotStart(ctx context.Context, down []osdEntry) (reasons []string) {
+	dead := s.deadDisks(ctx, down, func(osdEntry) bool { return false })
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	for _, osd := range down {
+		name := daemon.OSDRef(osd.ID).Name()
+		if i := slices.IndexFunc(dead, func(d deadDisk) bool { return d.osd == osd.ID }); i >= 0 {
+			reasons = append(reasons, fmt.Sprintf("%s cannot start: %s %s", name, dead[i].label, dead[i].why))
+		} else if c := s.children[name]; c != nil {
+			if d, looping := c.status(); looping {
+				reasons = append(reasons, fmt.Sprintf("%s cannot start: it has exited %d times; see %s", name, d.Restarts, c.output))
+			}
+		}
+	}
+	return reasons
 }
 
 func (s *Supervisor) healthy(ctx context.Context) (bool, error) {
@@ -276,7 +294,7 @@ func (s *Supervisor) awaitHealth(ctx context.Context) error {
 				return false, err
 			}
 			last = r
-			return r.settled() || s.state.Formed && r.serving() && s.onlyDeadDisks(ctx), r.summary()
+			return r.settled() || s.state.Formed && r.serving() && s.onlyFailedOSDsAreDown(ctx), r.summary()
 		})
 	if last != nil && !last.settled() && s.state.Formed && ctx.Err() == nil {
 		s.notify(fmt.Sprintf("the cluster is up with status %s: see `holdfast status`", last.health()))
@@ -285,14 +303,14 @@ func (s *Supervisor) awaitHealth(ctx context.Context) error {
 	return err
 }
 
-// onlyDeadDisks reports whether some OSDs are down and all of them are down because of dead disks. In that case, waiting does not help.
-func (s *Supervisor) onlyDeadDisks(ctx context.Context) bool {
+// onlyFailedOSDsAreDown reports whether some OSDs are down, and none of them can start.
+func (s *Supervisor) onlyFailedOSDsAreDown(ctx context.Context) bool {
 	now, err := s.osdDump(ctx)
 	if err != nil {
 		return false
 	}
 	down := slices.DeleteFunc(now.OSDs, isUp)
-	return len(down) > 0 && len(s.deadDisks(ctx, down, isUp)) == len(down)
+	return len(down) > 0 && len(s.whyOSDsCannotStart(ctx, down)) == len(down)
 }
 
 func isUp(osd osdEntry) bool { return osd.Up == 1 }

@@ -11,13 +11,16 @@ import (
 	"slices"
 	"strings"
 	"sync"
-	"time"
 
 	"golang.org/x/sys/unix"
 
 	"github.com/holdfast-storage/holdfast/pkg/daemon"
 	inventory "github.com/holdfast-storage/holdfast/pkg/disk"
+	"github.com/holdfast-storage/holdfast/pkg/executor"
 	"github.com/holdfast-storage/holdfast/pkg/obs"
+	osdplan "github.com/holdfast-storage/holdfast/pkg/osd"
+	"github.com/holdfast-storage/holdfast/pkg/plan"
+	"github.com/holdfast-storage/holdfast/pkg/rpc/agentapi"
 	"github.com/holdfast-storage/holdfast/pkg/storage"
 )
 
@@ -27,9 +30,14 @@ type diskLabel struct {
 	Device string         `json:"device"` // the device name when the label was recorded
 	Serial string         `json:"serial,omitempty"`
 	Model  string         `json:"model,omitempty"`
+	Whole  bool           `json:"whole,omitempty"` // the OSD starts at the disk's first block
+	file   string         // instead of the other fields: the path of an OSD's file
 }
 
 func (l diskLabel) String() string {
+	if l.file != "" {
+		return "the file " + l.file
+	}
 	if l.Serial == "" {
 		return "the disk " + string(l.ID)
 	}
@@ -41,6 +49,9 @@ type deadDisk struct {
 	osd   int
 	label diskLabel
 	why   string // completes the sentence "the disk ..."
+	// running is true if the OSD still works, because it has its deleted file open.
+	running bool
+	plan    plan.ID // the agent's proposal to replace or remove the OSD, or ""
 }
 
 // diskWatch finds the OSDs whose disks are dead.
@@ -49,6 +60,16 @@ type diskWatch struct {
 	labels  map[string]diskLabel // by the OSD's UUID; nil until they are loaded
 	checked map[string]int       // by UUID: the OSD's up_from when its label was last read from the disk
 	reading sync.Map             // devices with a read in progress
+	byOSD   sync.Map             // the storage.DiskID in the label of each OSD that was checked, by OSD ID
+}
+
+// recordedDisk returns the disk on which an OSD has last worked, if it was recorded.
+func (w *diskWatch) recordedDisk(osd int) []string {
+	value, _ := w.byOSD.Load(osd)
+	if id, _ := value.(storage.DiskID); id != "" {
+		return []string{string(id)}
+	}
+	return nil
 }
 
 func (s *Supervisor) storeOf(id int) string {
@@ -68,9 +89,12 @@ func (s *Supervisor) deadDisks(ctx context.Context, osds []osdEntry, works func(
 	}
 	changed := false
 	for _, osd := range osds {
-		if !works(osd) {
+		w.byOSD.Store(osd.ID, w.labels[osd.UUID].ID)
+		if s.isFileMissing(osd) {
+			dead = append(dead, deadDisk{osd: osd.ID, label: diskLabel{file: s.storeOf(osd.ID)}, why: "is missing", running: works(osd)})
+		} else if !works(osd) {
 			if label, reason := s.diskFault(ctx, osd); reason != "" {
-				dead = append(dead, deadDisk{osd.ID, label, reason})
+				dead = append(dead, deadDisk{osd: osd.ID, label: label, why: reason})
 			}
 		} else if w.checked[osd.UUID] != osd.UpFrom {
 			label, found := labelOf(ctx, s.storeOf(osd.ID))
@@ -88,6 +112,31 @@ func (s *Supervisor) deadDisks(ctx context.Context, osds []osdEntry, works func(
 	return dead
 }
 
+// isFileMissing reports whether an OSD that has worked on a file has lost that file.
+func (s *Supervisor) isFileMissing(osd osdEntry) bool {
+	_, err := os.Stat(s.storeOf(osd.ID))
+	return errors.Is(err, os.ErrNotExist) && osd.UpFrom > 0 && !osd.Destroyed() &&
+		slices.ContainsFunc(s.ownOSDs(), func(o OSDState) bool { return o.UUID == osd.UUID && o.Disk == "" })
+}
+
+// withProposals adds the plans that the agent has proposed for the OSDs of dead disks.
+func (s *Supervisor) withProposals(ctx context.Context, dead []deadDisk) []deadDisk {
+	if len(dead) == 0 {
+		return nil
+	}
+	ctx, cancel := context.WithTimeout(ctx, diskReadTimeout)
+	defer cancel()
+	plans, _ := agentapi.NewClient(s.dir).Plans(ctx) // without the agent, the general advice applies
+	for i, d := range dead {
+		for _, p := range plans {
+			if p.Status.Phase == executor.Proposed && p.Plan.Subject == fmt.Sprint(osdplan.Subject, " ", d.osd) {
+				dead[i].plan = p.Plan.ID
+			}
+		}
+	}
+	return dead
+}
+
 // labelOf identifies the disk that backs an OSD's store, if the store is a block device on exactly one disk.
 func labelOf(ctx context.Context, store string) (diskLabel, bool) {
 	var st unix.Stat_t
@@ -100,7 +149,8 @@ func labelOf(ctx context.Context, store string) (diskLabel, bool) {
 	}
 	name := filepath.Base(lowestDevices(dir)[0])
 	d, found, _ := findDisk(ctx, "/dev/"+name, func(d storage.Disk) bool { return d.Name == name && d.ID != "" })
-	return diskLabel{ID: d.ID, Device: "/dev/" + name, Serial: d.Serial, Model: d.Model}, found && !strings.HasPrefix(string(d.ID), "place.")
+	label := diskLabel{ID: d.ID, Device: "/dev/" + name, Serial: d.Serial, Model: d.Model, Whole: dir == lowestDevices(dir)[0]}
+	return label, found && !strings.HasPrefix(string(d.ID), "place.")
 }
 
 // findDisk searches the disks of this machine. The given device counts as a disk even if it is a loop device.
@@ -122,7 +172,7 @@ func (s *Supervisor) diskFault(ctx context.Context, osd osdEntry) (label diskLab
 		if _, err := os.Stat(own[i].Disk); errors.Is(err, os.ErrNotExist) {
 			return label, gone
 		}
-		return label, s.disks.readFault(ctx, own[i].Disk)
+		return label, s.disks.readFault(ctx, own[i].Disk, osd.UpFrom > 0)
 	}
 	if !known {
 		return label, ""
@@ -134,49 +184,5 @@ func (s *Supervisor) diskFault(ctx context.Context, osd osdEntry) (label diskLab
 	case !found:
 		return label, gone
 	}
-	return label, s.disks.readFault(ctx, "/dev/"+d.Name)
-}
-
-// diskReadTimeout is how long a status request waits for a disk. A slower disk is not reported as dead, because it may be spinning up.
-const diskReadTimeout = time.Second
-
-// readFault reads the first block of a device and returns why that fails, or "".
-func (w *diskWatch) readFault(ctx context.Context, device string) string {
-	result := make(chan error, 1)
-	earlier, running := w.reading.LoadOrStore(device, result)
-	if running {
-		result, _ = earlier.(chan error)
-	} else {
-		go func() { result <- readFirstBlock(device) }() // may hang in the kernel, so only one read runs per device
-	}
-	ctx, cancel := context.WithTimeout(ctx, diskReadTimeout)
-	defer cancel()
-	select {
-	case err := <-result:
-		w.reading.Delete(device)
-		if errors.Is(err, unix.EIO) || errors.Is(err, unix.ENXIO) || errors.Is(err, unix.ENODEV) || errors.Is(err, unix.ENOMEDIUM) ||
-			errors.Is(err, unix.ENODATA) {
-			return fmt.Sprintf("cannot be read (%v)", err)
-		}
-	case <-ctx.Done():
-	}
-	return ""
-}
-
-func readFirstBlock(device string) error {
-	fd, err := unix.Open(device, unix.O_RDONLY|unix.O_DIRECT|unix.O_CLOEXEC, 0)
-	if err != nil {
-		return err
-	}
-	defer unix.Close(fd)
-	block, err := unix.Mmap(-1, 0, 4096, unix.PROT_READ|unix.PROT_WRITE, unix.MAP_ANON|unix.MAP_PRIVATE) // aligned for O_DIRECT
-	if err != nil {
-		return err
-	}
-	defer func() { _ = unix.Munmap(block) }()
-	n, err := unix.Pread(fd, block, 0)
-	if err == nil && n == 0 {
-		return unix.ENODATA
-	}
-	return err
+	return label, s.disks.readFault(ctx, "/dev/"+d.Name, label.Whole && !osd.Destroyed())
 }

@@ -76,6 +76,7 @@ func (s *Supervisor) Stop(ctx context.Context, request localapi.DownRequest, rep
 // monitors record them as down.
 func (s *Supervisor) stopAll(ctx context.Context, request localapi.DownRequest) (err error) {
 	ctx = context.WithoutCancel(ctx) // never leave the cluster half stopped
+	s.warnOfDuty(datadir.EndDuty(s.dir))
 	defer func() {
 		end := localapi.Event{State: localapi.EventReady}
 		if err != nil {

@@ -177,18 +177,21 @@ func (f facts) memberAction(code codes.Code) string {
 	return ""
 }
 
-// remoteDisks adds the disks of the other machines' OSDs.
-func (s *Supervisor) remoteDisks(disks map[int][]string) {
-	w := &s.member.peers
+// remoteDisks returns the disks of the OSDs that the other machines have reported.
+func (s *Supervisor) remoteDisks() map[int][]string {
+	w, disks := &s.member.peers, map[int][]string{}
 	w.mu.Lock()
 	defer w.mu.Unlock()
 	for _, m := range s.otherMembers() {
 		for id, names := range w.states[m.Key].report.Disks {
-			if known, exists := disks[id]; exists && len(known) == 0 {
-				for _, name := range names {
-					disks[id] = append(disks[id], name+" on "+m.Name)
-				}
+			if len(disks[id]) > 0 {
+				continue
+			}
+			disks[id] = nil
+			for _, name := range names {
+				disks[id] = append(disks[id], name+" on "+m.Name)
 			}
 		}
 	}
+	return disks
 }

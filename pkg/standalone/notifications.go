@@ -16,27 +16,30 @@ import (
 const quietStart = 5 * time.Minute
 
 func (s *Supervisor) newNotifier() *notify.Notifier {
-	started := time.Now()
 	site := notify.Site{Name: notify.MachineName(), Command: facts{dir: s.dir}.command}
 	return notify.New(notify.Config{
 		Site: site, Store: notify.Directory{DataDir: s.dir, Site: site}, Log: s.tools.Log,
-		Observe: func(ctx context.Context) []notify.Source { return s.notifySources(ctx, time.Since(started)) },
+		Observe: s.notifySources,
 	})
 }
 
-// notifySources reads the checks and plans of the supervisor, the agents and the coordinators. It reads nothing during an ordinary start or
-// stop, when daemons are expected to be down.
-func (s *Supervisor) notifySources(ctx context.Context, uptime time.Duration) []notify.Source {
+// isInTransition reports whether an ordinary start or stop is in progress, during which daemons are expected to be down.
+func (s *Supervisor) isInTransition() bool {
 	s.mu.Lock()
-	phase, stuck := s.phase, s.startupErr != nil || uptime > quietStart
-	s.mu.Unlock()
-	if phase == localapi.StateStopping || phase == localapi.StateStarting && !stuck {
+	defer s.mu.Unlock()
+	stuck := s.startupErr != nil || time.Since(s.started) > quietStart
+	return s.phase == localapi.StateStopping || s.phase == localapi.StateStarting && !stuck
+}
+
+// notifySources reads the checks and plans of the supervisor, the agents and the coordinators, except during an ordinary start or stop.
+func (s *Supervisor) notifySources(ctx context.Context) []notify.Source {
+	if s.isInTransition() {
 		return nil
 	}
 	status := s.Status(ctx)
 	seen, _, _ := s.watch.snapshot()
 	own := []notify.Source{{
-		Name: notify.ClusterSource, Partial: status.State != localapi.StateUp, Unread: seen.Unresolved(),
+		Name: notify.ClusterSource, Partial: status.State != localapi.StateUp, FailedOSDs: seen.FailedOSDs(),
 		// This code is already reported by the source that reads the coordinators.
 		Checks: slices.DeleteFunc(status.Checks, func(c localapi.Check) bool { return c.Code == string(codes.CoordinatorDown) }),
 	}}
@@ -44,7 +47,8 @@ func (s *Supervisor) notifySources(ctx context.Context, uptime time.Duration) []
 	if store, err := certs.Open(s.coordinatorDir(adminDir)); err == nil {
 		client := coordinatorapi.New(store, s.coordinatorAddresses())
 		defer client.Close()
-		coordinated = notify.ReadCoordinators(ctx, client, nil)
+		// The status already reports a machine or an agent that does not respond.
+		coordinated = slices.DeleteFunc(notify.ReadCoordinators(ctx, client, nil), func(s notify.Source) bool { return s.Silent })
 	}
 	return notify.Merge(own, notify.ReadAgent(ctx, s.dir), coordinated) // the local agent also responds while the coordinators are down
 }

@@ -31,13 +31,14 @@ func newQuietScene(t *testing.T) *scene {
 
 func TestOnlyAStuckStartIsObserved(t *testing.T) {
 	c := newQuietScene(t)
+	c.s.started = time.Now()
 	for _, phase := range []string{localapi.StateStopping, localapi.StateStarting} {
-		if c.s.phase = phase; c.s.notifySources(t.Context(), time.Minute) != nil {
+		if c.s.phase = phase; c.s.notifySources(t.Context()) != nil {
 			t.Errorf("a cluster that is %s is observed", phase)
 		}
 	}
 	c.s.startupErr = errors.New("osd.1 does not start")
-	if list := c.s.notifySources(t.Context(), time.Minute); len(list) != 1 || !list[0].Partial ||
+	if list := c.s.notifySources(t.Context()); len(list) != 1 || !list[0].Partial ||
 		list[0].Checks[0].Code != string(codes.UpIncomplete) {
 		t.Errorf("%+v", list)
 	}

@@ -64,7 +64,7 @@ type observer struct {
 
 func newObserver(s *Supervisor) *observer {
 	return &observer{
-		s: s, ceph: cluster.Observer{SharedDisks: s.sharedDisks, Propose: s.withoutPolicy}, volumes: localapi.Volumes{RBD: -1, CephFS: -1},
+		s: s, ceph: cluster.Observer{OwnDisks: s.disksOfOSDs, Propose: s.withoutPolicy}, volumes: localapi.Volumes{RBD: -1, CephFS: -1},
 	}
 }
 
@@ -209,7 +209,7 @@ func (o *observer) collect(ctx context.Context) (seen observation, err error) {
 		o.s.tools.Log.Debug("could not determine which disks store the copies of the data", obs.KeyError, seen.Copies.Err)
 	}
 	if !o.s.isClient() {
-		seen.dead = o.s.deadDisks(ctx, seen.OSDMap.OSDs, isUp)
+		seen.dead = o.s.withProposals(ctx, o.s.deadDisks(ctx, seen.OSDMap.OSDs, isUp))
 	}
 	seen.hostFree, err = preflight.FreeSpace(o.s.dir)
 	return seen, err

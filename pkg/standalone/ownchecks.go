@@ -3,6 +3,7 @@ package standalone
 import (
 	"fmt"
 	"slices"
+	"strings"
 
 	"github.com/holdfast-storage/holdfast/pkg/csiclient"
 	"github.com/holdfast-storage/holdfast/pkg/daemon"
@@ -27,10 +28,46 @@ func (f facts) hasDeadDisk(name string) bool {
 
 func (f facts) deadDiskChecks() (list []localapi.Check) {
 	for _, d := range f.observed.dead {
+		state := "is down"
+		if d.running {
+			state = "loses its copies when it stops"
+		}
 		list = append(list, localapi.Check{
-			Code: string(codes.OSDDiskDead), Severity: localapi.HealthWarn, Message: fmt.Sprintf("osd.%d is down: %s %s", d.osd, d.label, d.why),
-			Action: fmt.Sprintf("replace %s: install a new disk and run `%s`; when the data is safe, run `%s`",
-				d.label, f.command("osd", "prepare", "NEWDISK", "--yes"), f.command("osd", "remove", fmt.Sprint(d.osd), "--yes")),
+			Code: string(codes.OSDDiskDead), Severity: localapi.HealthWarn, Action: f.deadDiskAction(d),
+			Message: fmt.Sprintf("osd.%d %s: %s %s", d.osd, state, d.label, d.why),
+		})
+	}
+	return list
+}
+
+func (f facts) deadDiskAction(d deadDisk) string {
+	replace := fmt.Sprintf("install a new disk and run `%s`; when the data is safe, run `%s`",
+		f.command("osd", "prepare", "NEWDISK", "--yes"), f.command("osd", "remove", fmt.Sprint(d.osd), "--yes"))
+	switch {
+	case d.label.file != "":
+		return fmt.Sprintf("if %s was moved, move it back. Otherwise %s", d.label, replace)
+	case d.plan != "":
+		return fmt.Sprintf("a plan for %s is already proposed: review it with `%s`, then run `%s`",
+			d.label, f.command("plan", "show", string(d.plan)), f.command("plan", "approve", string(d.plan)))
+	}
+	return fmt.Sprintf("replace %s: %s", d.label, replace)
+}
+
+// fullVolumeChecks reports the mounted volumes whose file systems are running out of space or inodes.
+func (f facts) fullVolumeChecks() (list []localapi.Check) {
+	for _, m := range f.mounts {
+		space := m.Volume.Space
+		if space == nil || !space.IsNearFull() || m.State != csiclient.MountWorks {
+			continue
+		}
+		code, state := codes.VolumeNearFull, "nearly full"
+		if space.IsFull() {
+			code, state = codes.VolumeFull, "full"
+		}
+		list = append(list, localapi.Check{
+			Code: string(code), Severity: localapi.HealthWarn,
+			Message: fmt.Sprintf("volume %q at %s is %s: %s", m.Volume.Name, strings.Join(m.Targets, ", "), state, space),
+			Action:  fmt.Sprintf("delete files, or run `%s`", f.command("volume", "expand", m.Volume.Name, "NEWSIZE")),
 		})
 	}
 	return list
@@ -63,7 +100,7 @@ func (f facts) mountChecks() (list []localapi.Check) {
 // osdDownAction returns the advice for an OSD that is down, which depends on who restarts the OSD.
 func (f facts) osdDownAction() string {
 	switch {
-	case len(f.observed.dead) > 0:
+	case slices.ContainsFunc(f.observed.dead, func(d deadDisk) bool { return !d.running }):
 		return "see " + string(codes.OSDDiskDead)
 	case f.noAgent:
 		return fmt.Sprintf("OSDs that were added after the cluster was created are started by the agent, but no agent is running: run `%s`, "+
@@ -73,6 +110,11 @@ func (f facts) osdDownAction() string {
 	name := "osd.ID"
 	if i := slices.IndexFunc(f.observed.OSDMap.OSDs, func(osd osdEntry) bool { return !isUp(osd) }); i >= 0 {
 		name = daemon.OSDRef(f.observed.OSDMap.OSDs[i].ID).Name()
+	}
+	if slices.Contains(f.absentOSDs, name) {
+		return fmt.Sprintf("%s is not on this machine. If you have its disk, connect it and run `%s`. Otherwise replace it: run `%s`, and "+
+			"when the data is safe, `%s`", name, f.command("osd", "adopt", "DISK", "--yes"), f.command("osd", "prepare", "NEWDISK", "--yes"),
+			f.command("osd", "remove", strings.TrimPrefix(name, "osd."), "--yes"))
 	}
 	if i := slices.IndexFunc(f.daemons, func(d localapi.Daemon) bool { return d.Name == name && d.PID > 0 }); i >= 0 {
 		return fmt.Sprintf("%s is running, but is still starting or is hung: %s. If it is hung, run `kill -9 %d`, and it will be restarted",

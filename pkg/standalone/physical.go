@@ -11,7 +11,6 @@ import (
 	"golang.org/x/sys/unix"
 
 	"github.com/holdfast-storage/holdfast/pkg/daemon"
-	"github.com/holdfast-storage/holdfast/pkg/internal/cluster"
 	"github.com/holdfast-storage/holdfast/pkg/internal/pathid"
 )
 
@@ -97,20 +96,51 @@ func lowestDevices(dir string) []string {
 	return slices.Compact(lowest)
 }
 
-// sharedDisks names the physical disk of each OSD that shares its disk with another OSD.
-func (s *Supervisor) sharedDisks(osds []osdEntry) map[int]string {
+// disksOfOSDs returns the physical disks of the OSDs in this data directory, and of those that the other machines have reported.
+func (s *Supervisor) disksOfOSDs(osds []osdEntry) map[int][]string {
 	disks := map[int][]string{}
-	for _, osd := range osds {
-		disks[osd.ID] = s.disksOf(osd.ID)
-	}
+	var remote map[int][]string
 	if s.isMember() {
-		s.remoteDisks(disks)
+		remote = s.remoteDisks()
 	}
-	return cluster.GroupByDisks(disks)
+	for _, osd := range osds {
+		names, found := remote[osd.ID]
+		if s.hasOSD(osd.ID) {
+			if own := s.disksOf(osd.ID); len(own) > 0 || !found { // a disk may have moved to another machine
+				names, found = own, true
+			}
+		}
+		if found {
+			disks[osd.ID] = names
+		}
+	}
+	return disks
 }
 
-// disksOf returns the physical disks of one of this machine's OSDs.
+// hasOSD reports whether an OSD belongs to this data directory.
+func (s *Supervisor) hasOSD(id int) bool {
+	_, err := os.Lstat(s.paths.Data(daemon.OSDRef(id)))
+	return err == nil || slices.ContainsFunc(s.ownOSDs(), func(o OSDState) bool { return o.ID == id })
+}
+
+// disksOf returns the physical disks of one of this machine's OSDs, or nothing if they cannot be determined.
 func (s *Supervisor) disksOf(id int) []string {
+	const sys = sysfs("/sys")
 	store := s.storeOf(id)
-	return append(sysfs("/sys").disksOfStore(store), sysfs("/sys").disksOfStore(filepath.Join(filepath.Dir(store), daemon.DBLink))...)
+	disks := sys.disksOfStore(store)
+	own := s.ownOSDs()
+	switch i := slices.IndexFunc(own, func(o OSDState) bool { return o.ID == id }); {
+	case len(disks) > 0:
+	case i < 0:
+		if disks = s.disks.recordedDisk(id); len(disks) == 0 {
+			return nil
+		}
+	case own[i].Disk == "": // an OSD keeps using its file after that was deleted
+		disks = sys.disksOfStore(filepath.Dir(store))
+	default:
+		if disks = sys.disksOfStore(own[i].Disk); len(disks) == 0 { // the OSD has that whole disk, which is gone
+			disks = []string{own[i].Disk}
+		}
+	}
+	return append(disks, sys.disksOfStore(filepath.Join(filepath.Dir(store), daemon.DBLink))...)
 }

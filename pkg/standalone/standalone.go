@@ -40,6 +40,8 @@ type Options struct {
 	ClientFile, ClientKeys io.Reader
 	Join                   JoinOptions
 	Stop                   bool // only stop the cluster: nothing is checked or created
+	// Resume only replaces a supervisor that has died: Open fails if the cluster has been stopped.
+	Resume bool
 }
 
 // Tools are the supervisor's dependencies.

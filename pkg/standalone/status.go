@@ -5,6 +5,7 @@ import (
 	"net"
 	"time"
 
+	"github.com/holdfast-storage/holdfast/pkg/daemon"
 	"github.com/holdfast-storage/holdfast/pkg/health"
 	"github.com/holdfast-storage/holdfast/pkg/rpc/agentapi"
 	"github.com/holdfast-storage/holdfast/pkg/rpc/localapi"
@@ -39,6 +40,11 @@ func (s *Supervisor) Status(ctx context.Context) *localapi.Status {
 		f.lostAddress = s.state.Address
 	}
 	f.noAgent = len(s.agentOSDs()) > 0 && !s.member.own.paused.Load() && !isResponding(ctx, agentapi.Socket(s.dir))
+	for _, id := range seen.DownOSDs() {
+		if !s.hasOSD(id) {
+			f.absentOSDs = append(f.absentOSDs, daemon.OSDRef(id).Name())
+		}
+	}
 	s.mu.Lock()
 	st.State, f.startupErr = s.phase, s.startupErr
 	for _, name := range s.order {

@@ -1,6 +1,7 @@
 package standalone
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
@@ -37,6 +38,8 @@ type Supervisor struct {
 	lock        *filelock.File
 	state       *State
 	config      daemon.Config
+	started     time.Time
+	gap         *gap // nil if the previous supervisor has stopped the cluster
 	events      *hub
 	watch       *observer
 	metricsCert *certs.Store // the metrics endpoint's certificate, if other machines can reach it
@@ -87,7 +90,7 @@ func Open(ctx context.Context, o Options, tools Tools) (*Supervisor, error) {
 		return nil, err
 	}
 	o.DataDir = datadir.Name(filepath.Clean(o.DataDir))
-	if err := checkDir(o.DataDir); err != nil {
+	if err := cmp.Or(o.checkResumable(), checkDir(o.DataDir)); err != nil {
 		return nil, err
 	}
 	load, err := o.loader(ctx, tools)
@@ -98,8 +101,11 @@ func Open(ctx context.Context, o Options, tools Tools) (*Supervisor, error) {
 	if err != nil {
 		return nil, err
 	}
+	if err := o.checkResumable(); err != nil { // `holdfast down` may have had the lock
+		return nil, errors.Join(err, lock.Close())
+	}
 	s := &Supervisor{
-		tools: tools, dir: o.DataDir, paths: daemon.Paths{Dir: o.DataDir}, lock: lock,
+		tools: tools, dir: o.DataDir, paths: daemon.Paths{Dir: o.DataDir}, lock: lock, started: time.Now(),
 		events: newHub(), probing: keylock.New(), bootedAfter: map[string]int{}, phase: localapi.StateStarting,
 		children: map[string]*child{}, stopping: make(chan localapi.DownRequest, 1),
 	}
@@ -109,6 +115,9 @@ func Open(ctx context.Context, o Options, tools Tools) (*Supervisor, error) {
 	}
 	if err := datadir.Record(s.dir); err != nil {
 		tools.Log.Warn("cannot record the name of the data directory; use no other name for it", obs.KeyError, err)
+	}
+	if last, exists := datadir.ReadDuty(s.dir); exists {
+		s.gap = gapAfter(last, s.started, filepath.Join(s.paths.Log(), "holdfastd.log"))
 	}
 	s.superviseCtx, s.stopSupervising = context.WithCancel(context.WithoutCancel(ctx))
 	s.watch, s.notifier, s.protection = newObserver(s), s.newNotifier(), s.newProtection()
@@ -262,6 +271,7 @@ func (s *Supervisor) Run(ctx context.Context, report func(localapi.Event) error)
 		return err
 	}
 	defer server.close()
+	s.startDuty()
 	working, stop := context.WithCancel(ctx)
 	defer stop()
 	var wg sync.WaitGroup
@@ -280,6 +290,7 @@ func (s *Supervisor) Run(ctx context.Context, report func(localapi.Event) error)
 	s.stopSupervising()
 	s.supervised.Wait()
 	if request == nil {
+		s.warnOfDuty(datadir.RecordDuty(s.dir, true))
 		s.tools.Log.Info("supervisor is exiting; the daemons keep running (`holdfast down` stops them)")
 		return nil
 	}
@@ -288,7 +299,7 @@ func (s *Supervisor) Run(ctx context.Context, report func(localapi.Event) error)
 
 // loops returns the supervisor's concurrent jobs. Each returns when its context is done.
 func (s *Supervisor) loops() []func(context.Context) {
-	list := []func(context.Context){s.bringUp, s.watch.run, s.probeWrites, s.watchMounts, s.runLogRotation, s.notifier.Run}
+	list := []func(context.Context){s.bringUp, s.watch.run, s.probeWrites, s.watchMounts, s.runLogRotation, s.notifier.Run, s.renewDuty}
 	if s.isClient() {
 		return append(list, s.followMonitors)
 	}

@@ -4,9 +4,7 @@ import (
 	"cmp"
 	"context"
 	"encoding/json"
-	"errors"
 	"fmt"
-	"io/fs"
 	"net"
 	"net/http"
 	"net/netip"
@@ -24,7 +22,6 @@ import (
 	"github.com/holdfast-storage/holdfast/pkg/internal/overview"
 	"github.com/holdfast-storage/holdfast/pkg/obs"
 	"github.com/holdfast-storage/holdfast/pkg/rpc/localapi"
-	"github.com/holdfast-storage/holdfast/pkg/rpc/unixhttp"
 )
 
 const (
@@ -37,14 +34,7 @@ const (
 	uiCheckInterval = 5 * time.Second
 )
 
-// uiSettings is the content of DIR/ui/settings.json. The page runs from the first `holdfast ui` until `holdfast ui stop`, even
-// across reboots.
-type uiSettings struct {
-	On      bool     `json:"on"`
-	Listen  string   `json:"listen"`
-	URL     string   `json:"url,omitempty"`
-	Proxies []string `json:"trusted_proxies,omitempty"`
-}
+type uiSettings = overview.PageSettings
 
 // uiState serialises changes of the page.
 type uiState struct {
@@ -59,36 +49,22 @@ func (s *Supervisor) uiFile(name ...string) string {
 // uiPageFile returns a path in the working directory of the page's process.
 func (s *Supervisor) uiPageFile(name string) string { return s.uiFile("page", name) }
 
-func (s *Supervisor) uiSettings() (settings uiSettings, err error) {
-	data, err := os.ReadFile(s.uiFile("settings.json"))
-	if errors.Is(err, fs.ErrNotExist) {
-		return settings, nil
-	}
-	if err == nil {
-		err = json.Unmarshal(data, &settings)
-	}
-	if err != nil {
-		return settings, fault.New(fault.Invalid, "read %s: %w: delete it, and run `holdfast ui` again", s.uiFile("settings.json"), err)
-	}
-	return settings, nil
-}
+func (s *Supervisor) uiSettings() (uiSettings, error) { return overview.ReadPageSettings(s.dir) }
 
 func (s *Supervisor) saveUISettings(settings uiSettings) error {
 	data, err := json.MarshalIndent(settings, "", "  ")
 	if err != nil {
 		return fmt.Errorf("encode the web page's settings: %w", err)
 	}
-	return durable.WriteFile(s.uiFile("settings.json"), append(data, '\n'), 0o600)
+	return durable.WriteFile(overview.PageSettingsFile(s.dir), append(data, '\n'), 0o600)
 }
-
-func (u uiSettings) usesTLS() bool { return !unixhttp.IsLocal(u.Listen) }
 
 func (s *Supervisor) uiCommand(u uiSettings) command.Cmd {
 	args := []string{
 		"ui", "--dir", s.uiPageFile(""), "--user", strconv.Itoa(uiUser), "--listen", u.Listen, "--backend", "unix://" + overview.SocketFile,
 		"--session-key-file", overview.KeyFile, "--cluster-id", s.state.FSID,
 	}
-	if u.usesTLS() {
+	if u.UsesTLS() {
 		args = append(args, "--tls-cert", overview.CertificateFile)
 	}
 	if u.URL != "" {
@@ -172,7 +148,7 @@ func (s *Supervisor) changeUI(ctx context.Context, change overview.SettingsChang
 	if err != nil {
 		return overview.Address{}, err
 	}
-	settings, err := old.with(change)
+	settings, err := changedUISettings(old, change)
 	if err != nil {
 		return overview.Address{}, err
 	}
@@ -194,8 +170,8 @@ func (s *Supervisor) changeUI(ctx context.Context, change overview.SettingsChang
 	return s.awaitUI(ctx, settings)
 }
 
-// with returns the settings with a change applied, or an error if the page could not start with them.
-func (u uiSettings) with(change overview.SettingsChange) (uiSettings, error) {
+// changedUISettings returns the settings with a change applied, or an error if the page could not start with them.
+func changedUISettings(u uiSettings, change overview.SettingsChange) (uiSettings, error) {
 	old := u
 	if u.On = !change.Stop; !u.On {
 		return u, nil
@@ -242,7 +218,7 @@ func (s *Supervisor) awaitUI(ctx context.Context, settings uiSettings) (overview
 		return address, err
 	}
 	scheme, host := "http", settings.Listen
-	if settings.usesTLS() {
+	if settings.UsesTLS() {
 		scheme = "https"
 		if host, address.Fingerprint, err = s.uiCertificateName(settings); err != nil {
 			return address, err

@@ -67,6 +67,7 @@ func (s *Supervisor) uiBackendConfig() uibackend.Config {
 	return uibackend.Config{
 		Identity: overview.Overview{Name: s.state.NodeName, FSID: s.state.FSID, Command: strings.TrimSpace(facts{dir: s.dir}.command())},
 		Cluster:  s.uiCluster, Nodes: s.uiNodes, Storage: s.uiStorage, Coordinators: s.uiCoordinators, Act: s.uiAct, Log: s.tools.Log,
+		Events: s.gap.events(),
 		OrderLocal: func(ctx context.Context, p overview.Plan, verb overview.Verb, token string) error {
 			_, err := agentapi.NewClient(s.dir).Do(ctx, p.ID, agentapi.Verb(verb), token)
 			return err
@@ -83,7 +84,9 @@ func (s *Supervisor) uiBackendConfig() uibackend.Config {
 }
 
 func (s *Supervisor) uiCluster(ctx context.Context) (uibackend.Cluster, error) {
+	starting := s.isInTransition() // the status may take until after the start
 	c := uibackend.Cluster{Status: *s.Status(ctx), Targets: uibackend.Targets(s.notifyTargets(ctx))}
+	c.InTransition = starting || s.isInTransition()
 	seen, _, _ := s.watch.snapshot()
 	c.Snapshot = seen.Snapshot
 	for _, d := range c.Status.Daemons {

@@ -57,7 +57,7 @@ func (s *Supervisor) writeUIFiles(settings uiSettings) error {
 	} else if err == nil {
 		err = s.writeForPage(overview.KeyFile, key) // rewrite it: a crash or a restore may have changed its owner
 	}
-	if err != nil || !settings.usesTLS() {
+	if err != nil || !settings.UsesTLS() {
 		return err
 	}
 	pem, err := s.uiCertificate()

@@ -107,7 +107,7 @@ func (s *Supervisor) changeVolume(ctx context.Context, a overview.Action) error 
 		if a.Shared {
 			request.Driver = storage.CephFS
 		}
-		if err = checkNameFree(ctx, client, "volume", a.Name); err == nil {
+		if err = client.CheckNameFree(ctx, "volume", "", a.Name); err == nil {
 			_, err = client.Create(ctx, request)
 		}
 		return err
@@ -116,22 +116,15 @@ func (s *Supervisor) changeVolume(ctx context.Context, a overview.Action) error 
 	switch {
 	case err != nil:
 	case a.Verb == overview.SnapshotVolume:
-		if err = checkNameFree(ctx, client, "snapshot", a.Name); err == nil {
+		if err = client.CheckNameFree(ctx, "snapshot", "", a.Name); err == nil {
 			_, err = client.Snapshot(ctx, v, a.Name)
 		}
-	case a.Size <= v.Bytes:
-		err = fault.New(fault.Invalid, "volume %s is already %s, and volumes cannot shrink: enter a larger size", v.Name, v.Bytes)
+	case a.Size == v.Bytes: // unlike the command, the page would report that as a growth
+		err = fault.New(fault.Invalid, "volume %s is already %s: enter a larger size", v.Name, v.Bytes)
 	default:
-		_, err = client.Expand(ctx, v, a.Size)
-	}
-	return err
-}
-
-// checkNameFree refuses an existing name, for which CSI would return the existing object as if it were new.
-func checkNameFree(ctx context.Context, client *csiclient.Client, kind, name string) error {
-	existing, err := client.Admin().Ready(ctx, kind, "", name)
-	if existing != nil {
-		return fault.New(fault.Exists, "%s %q already exists: choose another name", kind, name)
+		if err = v.CheckNewSize(a.Size); err == nil {
+			_, err = client.Expand(ctx, v, a.Size)
+		}
 	}
 	return err
 }

@@ -27,8 +27,9 @@ type facts struct {
 	orphans             int      // the number of orphans that the last search found
 	probe               health.Probe
 	mounts              []mountStatus
-	noAgent             bool   // OSDs need the agent, and none responds
-	lostAddress         string // the cluster's address, if the machine no longer has it
+	noAgent             bool     // OSDs need the agent, and none responds
+	absentOSDs          []string // the names of the OSDs that are down and have no directory here
+	lostAddress         string   // the cluster's address, if the machine no longer has it
 
 	client   *clientfile.File   // nil unless this machine is a client
 	machines *localapi.Machines // nil unless this machine is a member
@@ -52,7 +53,8 @@ const (
 func (f facts) report() cluster.Report {
 	return cluster.Evidence{
 		Snapshot: f.observed.Snapshot, Err: f.err, Probe: f.probe, Starting: f.state != localapi.StateUp, Client: f.client != nil,
-		Causes: f.machineChecks(), Effects: slices.Concat(f.mountChecks(), f.backups, f.undelivered), Action: f.action,
+		Causes: f.machineChecks(), Effects: slices.Concat(f.mountChecks(), f.fullVolumeChecks(), f.backups, f.undelivered),
+		Action: f.action,
 	}.Report()
 }
 

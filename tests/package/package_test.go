@@ -57,6 +57,7 @@ func TestThePackageHasBothProgramsAndWhatBelongsToThem(t *testing.T) {
 		"/usr/bin/holdfast", "/usr/bin/holdfastd", "/usr/bin/kubectl-holdfast -> holdfast", "/usr/share/man/man8/holdfastd.8.gz",
 		"/usr/share/man/man1/holdfast-volume.1.gz",
 		"/usr/lib/systemd/system/holdfast.service", "/usr/lib/systemd/system/holdfast-agent.service",
+		"/usr/lib/systemd/system/holdfast-watchdog.service",
 		"/usr/share/holdfast/monitoring/alerts.yaml", "/usr/share/holdfast/monitoring/board-disks.json",
 		"/usr/share/bash-completion/completions/holdfast",
 	} {
@@ -64,7 +65,7 @@ func TestThePackageHasBothProgramsAndWhatBelongsToThem(t *testing.T) {
 			t.Errorf("%s is missing", name)
 		}
 	}
-	for _, unit := range []string{"holdfast", "holdfast-agent"} {
+	for _, unit := range []string{"holdfast", "holdfast-agent", "holdfast-watchdog"} {
 		text := must(t, "", nil, "sh", "-c", `dpkg-deb --fsys-tarfile "$0" | tar -xO "./usr/lib/systemd/system/$1.service"`, deb, unit)
 		if strings.Contains(text, "/usr/local") || !strings.Contains(text, "/usr/bin/holdfast") {
 			t.Errorf("%s.service starts other programs:\n%s", unit, text)

@@ -4,6 +4,19 @@ set -euo pipefail
 fail() { echo "error: $*" >&2; holdfast status >&2 || true; journalctl --no-pager -u holdfast -n 40 >&2; exit 1; }
 echo >> /boots
 boot=$(wc -l < /boots)
+log=/var/lib/holdfast/log/holdfastd.log
+
+# restart_supervisor kills the supervisor, and requires that systemd's watchdog replaces it without restarting a daemon.
+restart_supervisor() {
+  local monitor
+  monitor=$(cat /var/lib/holdfast/run/mon.a.pid)
+  for process in /proc/[0-9]*; do
+    if [[ $(tr '\0' ' ' < "$process/cmdline" 2> /dev/null) == *"holdfastd standalone "* ]]; then kill -9 "${process#/proc/}"; fi
+  done
+  for _ in $(seq 120); do holdfast status -o json 2> /dev/null | grep -q '"state": "up"' && grep -q 'had no supervisor' $log && break; sleep 1; done
+  grep -q 'had no supervisor' $log || fail "the supervisor was not restarted"
+  [ "$monitor" = "$(cat /var/lib/holdfast/run/mon.a.pid)" ] || fail "the new supervisor has restarted the monitor"
+}
 
 if [ "$boot" = 1 ]; then
   echo "== first use, from a session"
@@ -27,6 +40,7 @@ WantedBy=multi-user.target
 UNIT
   systemctl enable --quiet user.service
   systemctl is-active --quiet holdfast || fail "systemd would not stop the cluster at shutdown"
+  restart_supervisor
   echo "written before boot 2" > /mnt/data/file # not synced: the shutdown must flush it
   exit
 fi
@@ -38,10 +52,13 @@ holdfast status -o json | grep -q '"up": 2' || fail "the OSD of the added disk d
 holdfast volume list | grep -q /mnt/data || fail "the list does not show the mount"
 if [ "$boot" = 2 ]; then
   grep -q 'stopped daemon.*mon.a' /var/lib/holdfast/log/holdfastd.log || fail "the shutdown did not stop the cluster in order"
+  [ "$(grep -c 'had no supervisor' $log)" = 1 ] || fail "a clean shutdown was reported as a gap"
   echo "written before boot 3" > /mnt/data/file
   sync /mnt/data/file
   findmnt --noheadings --output SOURCE /mnt/data > /cut
 else
+  grep -q 'had no supervisor.*power failure' $log || fail "the power failure was not reported"
+  systemctl is-active --quiet holdfast-watchdog || fail "the watchdog does not run after a boot"
   holdfast down --wipe --force --yes
   rmdir /mnt/data || fail "the mount point of the removed cluster is still guarded"
 fi

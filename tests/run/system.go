@@ -1,5 +1,7 @@
 package main
 
+const incidentTests = "^TestIncident"
+
 // systemParts returns the parts of `make test-system`, which tests every feature of Holdfast once against real systems. Tests that involve
 // repetition, sampling or waiting are in long.go. When CPUs are free, parts start in list order, which is chosen to leave few CPUs idle.
 // They all start after the part that withPrograms adds.
@@ -42,7 +44,12 @@ func systemParts() []part {
 		},
 		{
 			name: "standalone", shows: "`holdfast up` with dead disks, rescue and clients, and what Prometheus sees of it", minutes: 10, cores: 0.45,
-			run: []command{test("-timeout 40m -skip "+lifeTests, "./tests/standalone")},
+			run: []command{test("-timeout 40m -skip "+lifeTests+"|"+incidentTests, "./tests/standalone")},
+		},
+		{
+			name: "incidents", shows: "what the status and the notifications report about a full volume, a lost OSD and a dead supervisor",
+			minutes: 3, cores: 0.45,
+			run: []command{test("-timeout 20m -run "+incidentTests, "./tests/standalone")},
 		},
 		{
 			name: "osds", shows: "OSDs on disks: made, grown, replaced, adopted, removed", minutes: 9.5, cores: 0.4,

@@ -53,13 +53,17 @@ func subscribe(t *testing.T, c *cluster) *inbox {
 	return in
 }
 
+func (in *inbox) received() []message {
+	in.mu.Lock()
+	defer in.mu.Unlock()
+	return slices.Clone(in.all)
+}
+
 // await waits for a message, which must arrive exactly once.
 func (in *inbox) await(t *testing.T, event, code string) message {
 	t.Helper()
 	for deadline := time.Now().Add(awaitLimit); ; time.Sleep(200 * time.Millisecond) {
-		in.mu.Lock()
-		all := slices.Clone(in.all)
-		in.mu.Unlock()
+		all := in.received()
 		found := slices.DeleteFunc(slices.Clone(all), func(m message) bool { return m.Event != event || m.Code != code })
 		if len(found) == 1 && found[0].Next != "" {
 			t.Logf("%s; next step: %s", found[0].Title, found[0].Next)

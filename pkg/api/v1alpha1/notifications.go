@@ -62,9 +62,10 @@ type MailTarget struct {
 
 // WebhookTarget posts messages to the URL in the Secret.
 type WebhookTarget struct {
-	// Format is json, ntfy or slack.
+	// Format is json, ntfy, slack, gotify or heartbeat. A heartbeat gets no messages: its URL is requested once per delaySeconds, so that
+	// an outside monitor notices when the operator stops.
 	//
-	// +kubebuilder:validation:Enum=json;ntfy;slack
+	// +kubebuilder:validation:Enum=json;ntfy;slack;gotify;heartbeat
 	Format string `json:"format"`
 	// AllowHTTP permits a URL without TLS.
 	//
@@ -75,7 +76,7 @@ type WebhookTarget struct {
 // NotificationStatus is the state of the deliveries to one target.
 type NotificationStatus struct {
 	Name string `json:"name"`
-	// Type is mail, json, ntfy or slack.
+	// Type is mail, json, ntfy, slack, gotify or heartbeat.
 	Type string `json:"type"`
 	// Destination shows the mail recipients, or the webhook's host.
 	//
@@ -97,7 +98,7 @@ type NotificationStatus struct {
 	//
 	// +optional
 	Error string `json:"error,omitempty"`
-	// Failing is true if the error is delaying messages, or if the target's settings are unusable.
+	// Failing is true if the error delays or loses messages, or if the target's settings are unusable.
 	//
 	// +optional
 	Failing bool `json:"failing,omitempty"`

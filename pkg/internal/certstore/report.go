@@ -33,6 +33,8 @@ type Report struct {
 	OpenOrders  []OpenOrder `json:"open_orders,omitempty"`
 	Problem     string      `json:"problem,omitempty"`
 	Action      string      `json:"action,omitempty"`
+	// NotServed explains why a stored certificate is not in use. That is not a health problem.
+	NotServed string `json:"not_served,omitempty"`
 }
 
 // OpenOrder describes a certificate order whose command has not finished.
@@ -48,7 +50,7 @@ func (s Store) Report(service Service, now time.Time, command func(words ...stri
 	if err == nil && source == (Source{}) {
 		return r
 	}
-	r.Source, r.Renewal = source, RenewalFiles
+	r.Source, r.Renewal, r.NotServed = source, RenewalFiles, s.whyNotServed(service, command)
 	var last failure
 	if source.Name != "" {
 		var settings acmedns.Settings
@@ -84,6 +86,25 @@ func (s Store) Report(service Service, now time.Time, command func(words ...stri
 	}
 	r.Action = r.nextStep(command)
 	return r
+}
+
+// whyNotServed returns why a service's settings do not use a certificate, or "".
+func (s Store) whyNotServed(service Service, command func(words ...string) string) string {
+	if service == S3 {
+		if g, err := s.Gateway(); err == nil && g.Off {
+			return fmt.Sprintf("the S3 gateway is off: start it with `%s`", command("up", "--s3"))
+		}
+		return ""
+	}
+	expose := command("ui", "--listen", "0.0.0.0:8470")
+	switch settings, err := overview.ReadPageSettings(s.DataDir); {
+	case err != nil:
+	case !settings.On:
+		return fmt.Sprintf("the web page is off: `%s` starts it with TLS", expose)
+	case !settings.UsesTLS():
+		return fmt.Sprintf("the web page listens on loopback, where it uses no TLS: run `%s`", expose)
+	}
+	return ""
 }
 
 func (r *Report) describe(leaf *x509.Certificate) {

@@ -44,8 +44,8 @@ type Copies struct {
 // copies computes the placement of every PG, unless the cached result is still valid.
 func (o *Observer) copies(ctx context.Context, c ceph.Cluster, s Snapshot) Copies {
 	last := o.last.Copies
-	constant := o.Propose == nil && o.SharedDisks == nil && last.Err == nil && reflect.DeepEqual(s.Disks, o.last.Disks)
-	if !last.at.IsZero() && last.epoch == s.OSDMap.Epoch && (constant || time.Since(last.at) < proposalCacheTTL) {
+	unchanged := !last.at.IsZero() && last.epoch == s.OSDMap.Epoch && reflect.DeepEqual(s.Disks, o.last.Disks)
+	if unchanged && (o.Propose == nil && last.Err == nil || time.Since(last.at) < proposalCacheTTL) {
 		return last
 	}
 	maps, err := dumps.Maps(ctx, c)

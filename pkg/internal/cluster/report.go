@@ -191,10 +191,12 @@ func (e Evidence) facts(checks []localapi.Check) health.Facts {
 // Facts returns the input for package health. It does not fill in the Codes field.
 func (s Snapshot) Facts(probe health.Probe) health.Facts {
 	f := health.Facts{Known: !s.Stale(), Raises: s.Copies.Raises, Probe: probe, NoManager: !s.Status.MgrMap.Available}
+	f.NoPlacement = s.Copies.Err != nil && s.Copies.OnHost == nil
 	for _, osd := range s.OSDMap.OSDs {
+		disks, inspected := s.OSDDisks[osd.ID]
 		f.OSDs = append(f.OSDs, health.OSD{
 			ID: osd.ID, Host: s.Copies.Hosts[osd.ID], Up: osd.Up == 1, In: osd.In == 1, Disk: s.Disks[osd.ID],
-			Weightless: slices.Contains(s.Copies.Weightless, osd.ID),
+			Weightless: slices.Contains(s.Copies.Weightless, osd.ID), DiskUnknown: inspected && len(disks) == 0 && osd.UpFrom > 0,
 		})
 	}
 	if len(s.OSDMap.Pools) > 0 && !slices.ContainsFunc(s.OSDMap.Pools, isUserPool) {

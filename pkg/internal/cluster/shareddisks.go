@@ -4,6 +4,7 @@ import (
 	"cmp"
 	"context"
 	"fmt"
+	"maps"
 	"slices"
 	"strings"
 
@@ -40,15 +41,27 @@ func GroupByDisks(disks map[int][]string) map[int]string {
 	return shared
 }
 
-// reportedDisks finds the shared disks in the OSDs' own reports. The reports change only when an OSD starts.
-type reportedDisks struct {
-	starts string
-	shared map[int]string
+// disks returns the value for Snapshot.OSDDisks.
+func (o *Observer) disks(ctx context.Context, c cephadmin.Conn, osds []cephadmin.OSD) (map[int][]string, error) {
+	all := map[int][]string{}
+	if o.OwnDisks != nil {
+		maps.Copy(all, o.OwnDisks(osds))
+	}
+	others := slices.DeleteFunc(slices.Clone(osds), func(osd cephadmin.OSD) bool { _, own := all[osd.ID]; return own })
+	reported, err := o.reported.get(ctx, c, others)
+	maps.Copy(all, reported)
+	return all, err
 }
 
-// get returns the value for Snapshot.Disks. For an OSD that is down, the last report is used until the OSD is marked out, because the OSD
-// still has its copies.
-func (r *reportedDisks) get(ctx context.Context, c cephadmin.Conn, osds []cephadmin.OSD) (map[int]string, error) {
+// reportedDisks finds the disks in the OSDs' own reports. The reports change only when an OSD starts.
+type reportedDisks struct {
+	starts string
+	disks  map[int][]string
+}
+
+// get returns the disks of the OSDs, or nothing for a single OSD, which shares no disk. For an OSD that is down, the last report is used
+// until the OSD is marked out, because the OSD still has its copies.
+func (r *reportedDisks) get(ctx context.Context, c cephadmin.Conn, osds []cephadmin.OSD) (map[int][]string, error) {
 	isUp, upFrom := map[int]bool{}, map[int]int{}
 	for _, osd := range osds {
 		if osd.Up == 1 || osd.In == 1 && !osd.Destroyed() {
@@ -57,18 +70,18 @@ func (r *reportedDisks) get(ctx context.Context, c cephadmin.Conn, osds []cephad
 	}
 	starts := fmt.Sprint(isUp, upFrom)
 	if starts == r.starts {
-		return r.shared, nil
+		return r.disks, nil
 	}
-	var shared map[int]string
+	var disks map[int][]string
 	if len(isUp) > 1 {
 		reports, err := cephadmin.AllOSDDevices(ctx, c)
 		if err != nil {
 			return nil, err
 		}
-		shared = GroupByDisks(disksOfOSDs(reports, isUp))
+		disks = disksOfOSDs(reports, isUp)
 	}
-	r.starts, r.shared = starts, shared
-	return shared, nil
+	r.starts, r.disks = starts, disks
+	return disks, nil
 }
 
 // disksOfOSDs returns the disk names of each OSD in isUp. If an OSD is down, the kernel name in its report may belong to another disk by
@@ -83,6 +96,9 @@ func disksOfOSDs(reports []cephadmin.OSDDevices, isUp map[int]bool) map[int][]st
 		}
 	}
 	disks := map[int][]string{}
+	for id := range isUp {
+		disks[id] = nil
+	}
 	for _, report := range reports {
 		up, counts := isUp[report.ID]
 		if !counts || report.Devices == "" {

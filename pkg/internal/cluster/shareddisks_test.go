@@ -33,9 +33,24 @@ func TestSharedDisksIncludeOSDsThatAreDownButNotThoseThatAreOut(t *testing.T) {
 		if step.disk != "" {
 			want = map[int]string{0: step.disk, 1: step.disk}
 		}
-		got, err := r.get(t.Context(), newMonitors(map[string]string{"osd metadata": step.reports}), step.osds)
-		if err != nil || !maps.Equal(got, want) {
+		disks, err := r.get(t.Context(), newMonitors(map[string]string{"osd metadata": step.reports}), step.osds)
+		if got := GroupByDisks(disks); err != nil || !maps.Equal(got, want) {
 			t.Errorf("%s: got %v, %v; want %v", step.name, got, err, want)
+		}
+	}
+}
+
+func TestAnOSDWithoutAKnownDiskIsNotADiskOfItsOwn(t *testing.T) {
+	osds := []cephadmin.OSD{{Up: 1, In: 1, UpFrom: 3}, {ID: 1, Up: 1, In: 1, UpFrom: 3}, {ID: 2, Up: 1, In: 1, UpFrom: 3}, {ID: 3, In: 1}}
+	o := Observer{OwnDisks: func([]cephadmin.OSD) map[int][]string { return map[int][]string{0: nil} }}
+	reports := `[{"id": 0, "hostname": "n1", "devices": "sda"}, {"id": 1, "hostname": "n2", "devices": "sda"}, {"id": 2, "hostname": "n2"}]`
+	disks, err := o.disks(t.Context(), newMonitors(map[string]string{"osd metadata": reports}), osds)
+	if err != nil {
+		t.Fatal(err)
+	}
+	for _, osd := range (Snapshot{OSDMap: cephadmin.OSDMap{OSDs: osds}, OSDDisks: disks}).Facts("").OSDs {
+		if want := osd.ID == 0 || osd.ID == 2; osd.DiskUnknown != want { // osd.3 has never started, so it has no data
+			t.Errorf("osd.%d: the disk is unknown: %t", osd.ID, osd.DiskUnknown)
 		}
 	}
 }

@@ -2,12 +2,13 @@ package cluster
 
 import (
 	"context"
-	"slices"
+	"strings"
 	"sync"
 	"time"
 
 	"github.com/holdfast-storage/holdfast/pkg/ceph"
 	"github.com/holdfast-storage/holdfast/pkg/ceph/survey"
+	"github.com/holdfast-storage/holdfast/pkg/daemon"
 	"github.com/holdfast-storage/holdfast/pkg/fleet"
 	"github.com/holdfast-storage/holdfast/pkg/health"
 	"github.com/holdfast-storage/holdfast/pkg/internal/cephadmin"
@@ -29,6 +30,8 @@ type Snapshot struct {
 	Pools []ceph.PoolInfo
 	// Usage is keyed by OSD ID. While no manager responds, it is copied from an earlier snapshot, or is nil.
 	Usage map[int]survey.Usage
+	// OSDDisks lists the physical disks of each OSD. An empty list means that they could not be determined.
+	OSDDisks map[int][]string
 	// Disks maps an OSD to its physical disk. It only contains OSDs that share their disk with another OSD.
 	Disks  map[int]string
 	Copies Copies
@@ -36,8 +39,8 @@ type Snapshot struct {
 
 // Observer takes snapshots of one cluster, and reuses costly results while the OSD map stays the same. The zero value is ready to use.
 type Observer struct {
-	// SharedDisks provides the value for Snapshot.Disks. If it is nil, the disks that the OSDs report are used.
-	SharedDisks func(osds []cephadmin.OSD) map[int]string
+	// OwnDisks, unless nil, provides Snapshot.OSDDisks for the OSDs that the caller can inspect. The other OSDs report their disks.
+	OwnDisks func(osds []cephadmin.OSD) map[int][]string
 	// Propose selects the pools for which the verdict proposes more copies. If Propose is nil, the verdict proposes none. Otherwise
 	// the observer also lists the new OSDs for the coordinators (dumps.NewOSDsKey), whose plans give them their weights.
 	Propose func(ctx context.Context, possible []placement.Raise) []placement.Raise
@@ -60,11 +63,10 @@ func (o *Observer) Observe(ctx context.Context, c ceph.Cluster) (s Snapshot, err
 	if s.Usage == nil {
 		s.Usage = o.last.Usage
 	}
-	if o.SharedDisks != nil {
-		s.Disks = o.SharedDisks(s.OSDMap.OSDs)
-	} else if s.Disks, err = o.reported.get(ctx, c, s.OSDMap.OSDs); err != nil {
+	if s.OSDDisks, err = o.disks(ctx, c, s.OSDMap.OSDs); err != nil {
 		return Snapshot{}, err
 	}
+	s.Disks = GroupByDisks(s.OSDDisks)
 	s.Copies = o.copies(ctx, c, s)
 	survey.SetAvailable(s.Pools, s.Copies.Footprint, s.Usage)
 	s.At = time.Now()
@@ -101,10 +103,33 @@ func (s Snapshot) UpOSDs() (n int) {
 // Unresolved returns the health codes that Ceph no longer reports although their cause remains. Ceph clears OSD_DOWN when it marks a dead
 // OSD out.
 func (s Snapshot) Unresolved() []codes.Code {
-	if slices.ContainsFunc(s.OSDMap.OSDs, func(o cephadmin.OSD) bool { return o.Up == 0 && !slices.Contains(o.State, "destroyed") }) {
+	if len(s.FailedOSDs()) > 0 {
 		return []codes.Code{codes.OSDDown}
 	}
 	return nil
+}
+
+// FailedOSDs describes each OSD that is down and has not been destroyed, such as "osd.1 is down (host nas, disk sdb)". The keys are the
+// OSDs' names.
+func (s Snapshot) FailedOSDs() map[string]string {
+	failed := map[string]string{}
+	for _, osd := range s.OSDMap.OSDs {
+		if osd.Up == 1 || osd.Destroyed() {
+			continue
+		}
+		var where []string
+		if host := s.Copies.Hosts[osd.ID]; host != "" {
+			where = append(where, "host "+host)
+		}
+		if disks := s.OSDDisks[osd.ID]; len(disks) > 0 {
+			where = append(where, "disk "+strings.Join(disks, "+"))
+		}
+		name := daemon.OSDRef(osd.ID).Name()
+		if failed[name] = name + " is down"; len(where) > 0 {
+			failed[name] += " (" + strings.Join(where, ", ") + ")"
+		}
+	}
+	return failed
 }
 
 // DownOSDs returns the IDs of the OSDs that are not up.

@@ -1,4 +1,4 @@
-// Package datadir checks and chooses the name of a data directory.
+// Package datadir checks and chooses the name of a data directory, and records whether its cluster should be running.
 //
 // Invariant: while a cluster runs, all programs use the name under which it was started. The name is part of the daemons' command lines
 // and of the volumes' staging paths, by which later commands recognise them.

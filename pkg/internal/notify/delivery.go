@@ -26,6 +26,10 @@ func (n *Notifier) deliver(ctx context.Context, t Target) {
 	if ctx.Err() == nil {
 		n.runRequestedTest(sending, t)
 	}
+	if t.Type == Heartbeat {
+		n.beat(ctx, t)
+		return
+	}
 	for started := time.Now(); ctx.Err() == nil && time.Since(started) < sendTimeout; {
 		var m Message
 		var due bool
@@ -38,6 +42,8 @@ func (n *Notifier) deliver(ctx context.Context, t Target) {
 			n.Log.Info("sent a notification", obs.KeyName, t.Name, "title", m.Title)
 		case sending.Err() != nil: // the target is not at fault
 			return
+		case isPartial(err):
+			n.Log.Warn("sent a notification to only some recipients", obs.KeyName, t.Name, obs.KeyError, err)
 		default:
 			n.Log.Warn("cannot send a notification; will retry", obs.KeyName, t.Name, obs.KeyError, err)
 		}

@@ -6,10 +6,16 @@ import (
 	"errors"
 	"fmt"
 	"net"
+	"net/netip"
+	"net/textproto"
+	"regexp"
 	"slices"
+	"strings"
 
 	"github.com/wneessen/go-mail"
 	"github.com/wneessen/go-mail/smtp"
+
+	"github.com/holdfast-storage/holdfast/pkg/rpc/unixhttp"
 )
 
 const implicitTLSPort = 465
@@ -35,10 +41,16 @@ func sendMail(ctx context.Context, t Target, m Message) error {
 	defer conn.Close()
 	defer context.AfterFunc(ctx, func() { conn.Close() })()
 	stream, policy := conn, mail.TLSMandatory
-	if t.TLS == ImplicitTLS || t.TLS == "" && port == implicitTLSPort {
+	switch {
+	case t.TLS == NoTLS && !unixhttp.IsLocal(conn.RemoteAddr().String()):
+		return fmt.Errorf("%s is not on loopback, so the mail needs TLS", t.Server)
+	case t.TLS == NoTLS:
+		policy = mail.NoTLS
+	case t.TLS == ImplicitTLS || t.TLS == "" && port == implicitTLSPort:
 		stream, policy = tls.Client(conn, config), mail.NoTLS // no STARTTLS inside of TLS
 	}
 	options := []mail.Option{
+		mail.WithHELO(helloName(MachineName(), conn.LocalAddr())),
 		mail.WithPort(port), mail.WithTLSPolicy(policy), mail.WithTLSConfig(config), mail.WithTimeout(sendTimeout),
 		mail.WithDialContextFunc(func(context.Context, string, string) (net.Conn, error) { return stream, nil }),
 	}
@@ -53,12 +65,64 @@ func sendMail(ctx context.Context, t Target, m Message) error {
 	if err != nil {
 		return fmt.Errorf("start an SMTP session with %s: %w", t.Server, err)
 	}
-	// Once the server has accepted the mail, a later error must not cause a second delivery.
-	if err := client.SendWithSMTPClient(session, letter); err != nil && !letter.IsDelivered() {
+	if err := transfer(session, letter); err != nil {
 		return fmt.Errorf("send mail through %s: %w", t.Server, err)
 	}
-	_ = client.CloseWithSMTPClient(session)
+	_ = client.CloseWithSMTPClient(session) // the server has accepted the mail, so an error must not cause a second delivery
 	return nil
+}
+
+// helloName returns the name for EHLO, which must be fully qualified or an address literal (RFC 5321, 2.3.5 and 4.1.3).
+func helloName(host string, local net.Addr) string {
+	address, err := netip.ParseAddrPort(local.String())
+	switch ip := address.Addr().Unmap().WithZone(""); {
+	case err != nil || fullName.MatchString(host):
+		return host
+	case ip.Is6():
+		return "[IPv6:" + ip.String() + "]"
+	default:
+		return "[" + ip.String() + "]"
+	}
+}
+
+var fullName = regexp.MustCompile(`^([A-Za-z0-9-]+\.)+[A-Za-z][A-Za-z0-9-]*$`)
+
+// errPartlyDelivered is part of the error of a mail that the server has accepted for only some recipients. Such a mail is not repeated.
+var errPartlyDelivered = errors.New("the mail was sent to the other recipients")
+
+// transfer sends a mail to the recipients that the server accepts. The library's own function sends nothing if one is refused.
+func transfer(session *smtp.Client, letter *mail.Msg) error {
+	from, senderErr := letter.GetSender(false)
+	recipients, err := letter.GetRecipients()
+	if err = errors.Join(senderErr, err); err != nil {
+		return err
+	}
+	if err := session.Mail(from); err != nil {
+		return fmt.Errorf("the server refused the sender: %w", err)
+	}
+	var refused []string
+	for _, to := range recipients {
+		err := session.Rcpt(to)
+		if _, isResponse := errors.AsType[*textproto.Error](err); isResponse {
+			refused = append(refused, fmt.Sprintf("%s (%v)", to, err))
+		} else if err != nil {
+			return err
+		}
+	}
+	if len(refused) == len(recipients) {
+		return fmt.Errorf("the server refused %s", strings.Join(refused, ", "))
+	}
+	body, err := session.Data()
+	if err != nil {
+		return err
+	}
+	if _, err := letter.WriteTo(body); err != nil {
+		return err // without Close, the server discards the incomplete mail
+	}
+	if err := body.Close(); err != nil || len(refused) == 0 {
+		return err
+	}
+	return fmt.Errorf("%w, but the server refused %s", errPartlyDelivered, strings.Join(refused, ", "))
 }
 
 func composeMail(t Target, m Message) (*mail.Msg, error) {

@@ -30,6 +30,7 @@ const (
 	PlanWaits Event = "plan-waits"
 	PlanEnded Event = "plan-ended"
 	Summary   Event = "summary" // replaces the surplus messages if one observation causes too many
+	Gap       Event = "gap"     // no message could be sent for a while
 	Tested    Event = "test"
 )
 

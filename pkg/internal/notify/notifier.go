@@ -13,6 +13,7 @@ import (
 	"time"
 
 	"github.com/holdfast-storage/holdfast/pkg/fault"
+	"github.com/holdfast-storage/holdfast/pkg/health"
 	"github.com/holdfast-storage/holdfast/pkg/obs"
 	"github.com/holdfast-storage/holdfast/pkg/obs/codes"
 	"github.com/holdfast-storage/holdfast/pkg/rpc/localapi"
@@ -52,12 +53,14 @@ type Notifier struct {
 	mu      sync.Mutex
 	targets []Target
 	records map[string]*record // keyed by target; nil until loaded
+	pending []Message          // messages for all targets, until the targets have been read
 }
 
 // record is the stored state of one target.
 type record struct {
 	tracker
 	outbox
+	heartbeat
 }
 
 type storedState struct {
@@ -108,6 +111,9 @@ func (n *Notifier) step(ctx context.Context) time.Duration {
 	}
 	n.mu.Lock()
 	targets := n.targets
+	if len(targets) == 0 && n.records != nil {
+		n.pending = nil
+	}
 	n.mu.Unlock()
 	if len(targets) > 0 {
 		if sources := n.Observe(ctx); ctx.Err() == nil { // a shutdown makes healthy sources fail
@@ -124,8 +130,11 @@ func (n *Notifier) step(ctx context.Context) time.Duration {
 	senders.Wait()
 	n.mu.Lock()
 	defer n.mu.Unlock()
-	for _, r := range n.records {
-		if len(r.Queue) > 0 {
+	for _, t := range n.targets {
+		switch r := n.records[t.Name]; {
+		case t.Type == Heartbeat:
+			wait = min(wait, max(r.untilBeat(t.delay()), time.Second))
+		case len(r.Queue) > 0:
 			wait = min(wait, max(time.Until(r.retryAt), time.Second))
 		}
 	}
@@ -160,10 +169,14 @@ func (n *Notifier) Reload(ctx context.Context) error {
 		if n.records[t.Name] == nil {
 			n.records[t.Name] = &record{tracker: tracker{Added: time.Now().UTC()}}
 		}
-		if old, _ := find(n.targets, t.Name); !reflect.DeepEqual(old, targets[i]) { // the user may have fixed the target
-			n.records[t.Name].retryNow()
-			if old.Err != nil {
-				n.records[t.Name].Error = ""
+		r := n.records[t.Name]
+		if t.Type == Heartbeat { // the target may have had another type
+			r.tracker, r.Queue = tracker{Added: r.Added}, nil
+		}
+		if old, known := find(n.targets, t.Name); !reflect.DeepEqual(old, targets[i]) { // the user may have fixed the target
+			r.retryNow()
+			if r.heartbeat = (heartbeat{}); old.Err != nil || known && r.Lost {
+				r.Error, r.Lost = "", false
 			}
 		}
 	}
@@ -243,12 +256,29 @@ func (n *Notifier) decide(sources []Source) {
 	defer n.mu.Unlock()
 	now := time.Now()
 	for _, t := range n.targets {
+		if t.Type == Heartbeat {
+			continue
+		}
+		for _, m := range n.pending {
+			n.records[t.Name].add(n.records[t.Name].stamp(m, now, n.Site))
+		}
 		others := slices.DeleteFunc(slices.Clone(all), func(s Status) bool { return s.Name == t.Name })
 		own, r := Source{Name: ownSource, Checks: Checks(others, n.Site)}, n.records[t.Name]
 		for _, m := range r.observe(now, t.delay(), n.Site, append(slices.Clip(sources), own)) {
 			r.add(r.stamp(m, now, n.Site))
 		}
 	}
+	n.pending = nil
+}
+
+// ReportGap makes the Notifier report to its current targets that it could not send messages for a while. Call it before Run.
+func (n *Notifier) ReportGap(title, details string) {
+	n.mu.Lock()
+	defer n.mu.Unlock()
+	n.pending = append(n.pending, Message{
+		Event: Gap, Source: ClusterSource, Code: string(codes.SupervisorDown), Severity: string(health.Warn), Title: title,
+		Details: []string{details}, Next: "run `" + n.Site.Command("status") + "`; problems that still exist follow in further messages",
+	})
 }
 
 // Statuses describes the targets. The loaded result is false until the targets have been read once.

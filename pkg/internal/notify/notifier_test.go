@@ -31,6 +31,8 @@ type world struct {
 	loadErr, saveErr error
 	sources          []Source
 	down             bool // the target "a" refuses messages
+	partly           bool // the target "a" refuses one recipient
+	kind             Type // the type of the target "a"; "" is JSON
 	attempts         int
 	sent             map[string]*[]Message
 }
@@ -57,7 +59,9 @@ func (w *world) restart() {
 			w.attempts++
 			return errors.New("refused")
 		}
-		*w.sent[t.Name] = append(*w.sent[t.Name], m)
+		if *w.sent[t.Name] = append(*w.sent[t.Name], m); t.Name == "a" && w.partly {
+			return partialDelivery{errors.New("one recipient was refused")}
+		}
 		return nil
 	}
 }
@@ -65,6 +69,9 @@ func (w *world) restart() {
 func (w *world) Targets(context.Context) (list []Target, _ error) {
 	for _, name := range w.names {
 		list = append(list, Target{Name: name, Settings: Settings{Type: JSON}, URL: storage.NewSecret("http://127.0.0.1:1/never-contacted")})
+	}
+	if w.kind != "" {
+		list[0].Type = w.kind
 	}
 	return list, nil
 }

@@ -22,7 +22,9 @@ type outbox struct {
 	Sequence  uint64    `json:"sequence,omitempty"`
 	Delivered time.Time `json:"delivered,omitzero"`
 	Error     string    `json:"error,omitempty"` // the error of the last attempt, including tests
-	Test      Test      `json:"test,omitzero"`
+	// Lost is true if the error has affected something that is not retried: a mail to a refused recipient, or several heartbeats.
+	Lost bool `json:"lost,omitempty"`
+	Test Test `json:"test,omitzero"`
 
 	backoff time.Duration
 	retryAt time.Time
@@ -59,7 +61,7 @@ func (o *outbox) due(now time.Time) (Message, bool) {
 
 // record stores the result of an attempt to send the first message.
 func (o *outbox) record(now time.Time, err error) {
-	if o.recordTest(now, err); err == nil {
+	if o.recordTest(now, err); err == nil || isPartial(err) {
 		o.Queue = o.Queue[1:]
 		return
 	}
@@ -69,12 +71,13 @@ func (o *outbox) record(now time.Time, err error) {
 
 // recordTest stores the result of a test, which is not retried. After a successful test, the queued messages are sent immediately.
 func (o *outbox) recordTest(now time.Time, err error) {
+	if err == nil || isPartial(err) {
+		o.Delivered, o.Error, o.Lost = now.UTC().Truncate(time.Second), "", err != nil
+		o.retryNow()
+	}
 	if err != nil {
 		o.Error = err.Error()
-		return
 	}
-	o.Delivered, o.Error = now.UTC().Truncate(time.Second), ""
-	o.retryNow()
 }
 
 func (o *outbox) retryNow() { o.backoff, o.retryAt = 0, time.Time{} }
@@ -89,7 +92,8 @@ type Status struct {
 	// Delivered holds the time at which the target last accepted a message. It is zero if it never has.
 	Delivered time.Time `json:"delivered,omitzero"`
 	Queued    int       `json:"queued"`
-	// Error explains why the last attempt failed. Failing is set if that failure blocks messages, or if the target's settings are unusable.
+	// Error explains why the last attempt failed. Failing is set if that failure blocks or loses messages, or if the target's settings
+	// are unusable.
 	Error   string `json:"error,omitempty"`
 	Failing bool   `json:"failing"`
 	Test    Test   `json:"-"`
@@ -98,7 +102,7 @@ type Status struct {
 func (o *outbox) status(t Target) Status {
 	s := Status{
 		Name: t.Name, Type: t.Type, Destination: t.destination(), DelaySeconds: int(t.delay().Seconds()), Delivered: o.Delivered,
-		Queued: len(o.Queue), Error: o.Error, Failing: o.Error != "" && len(o.Queue) > 0, Test: o.Test,
+		Queued: len(o.Queue), Error: o.Error, Failing: o.Error != "" && (len(o.Queue) > 0 || o.Lost), Test: o.Test,
 	}
 	if t.Err != nil {
 		s.Error, s.Failing = oneLine(t.Err.Error(), maxDetail), true
@@ -112,11 +116,15 @@ func Checks(list []Status, site Site) (checks []localapi.Check) {
 		if !s.Failing {
 			continue
 		}
-		checks = append(checks, localapi.Check{
-			Code: string(codes.NotifyFailing), Severity: string(health.Warn),
-			Message: fmt.Sprintf("cannot notify %s (%s queued): %s", s.Name, plural.Count(s.Queued, "message"), s.Error),
-			Action:  "fix the cause, then run `" + site.Command("notify", "test", s.Name) + "`; delivery is retried automatically",
-		})
+		c := localapi.Check{
+			Code: string(codes.NotifyFailing), Severity: string(health.Warn), Message: "the notification target " + s.Name + " fails: " + s.Error,
+			Action: "fix the cause, then run `" + site.Command("notify", "test", s.Name) + "`",
+		}
+		if s.Queued > 0 {
+			c.Message = fmt.Sprintf("cannot notify %s (%s queued): %s", s.Name, plural.Count(s.Queued, "message"), s.Error)
+			c.Action += "; delivery is retried automatically"
+		}
+		checks = append(checks, c)
 	}
 	return checks
 }

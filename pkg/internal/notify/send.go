@@ -31,8 +31,19 @@ func send(ctx context.Context, t Target, m Message) error {
 	for _, secret := range t.Secrets() {
 		text = strings.ReplaceAll(text, secret.Reveal(), secret.String())
 	}
-	return fault.New(fault.Unavailable, "%s%s", oneLine(text, maxDetail), hint(ctx, err))
+	clean := fault.New(fault.Unavailable, "%s%s", oneLine(text, maxDetail), hint(ctx, err))
+	if errors.Is(err, errPartlyDelivered) {
+		return partialDelivery{clean}
+	}
+	return clean
 }
+
+// partialDelivery is the error of a message that has reached only some of its recipients.
+type partialDelivery struct{ error }
+
+func (p partialDelivery) Unwrap() error { return p.error }
+
+func isPartial(err error) bool { return errors.As(err, new(partialDelivery)) }
 
 // hint returns the likely cause of an error whose own text is unhelpful.
 func hint(ctx context.Context, err error) string {

@@ -52,12 +52,15 @@ func webhook(s *notifytest.Server, format notify.Type) notify.Target {
 const subject = "[사진  Bcc: x@example.org <!channel> @here ``` \"&\" = ?utf-8?q?a?=] Test message"
 
 func TestMailArrivesWithEachKindOfTLSAndLogin(t *testing.T) {
-	for _, mode := range []string{notify.StartTLS, notify.ImplicitTLS} {
+	for _, mode := range []string{notify.StartTLS, notify.ImplicitTLS, notify.NoTLS} {
 		for _, mechanism := range []string{"PLAIN", "LOGIN", ""} {
 			server := notifytest.MailServer(t, mode, mechanism)
 			target := mailTarget(server, mode)
 			if mechanism == "" {
 				target.Username, target.Password = "", storage.Secret{}
+			}
+			if mode == notify.NoTLS {
+				target.CA = ""
 			}
 			if err := sendTest(t.Context(), t, target); err != nil {
 				t.Fatalf("%s %s: %v", mode, mechanism, err)
@@ -70,8 +73,8 @@ func TestMailArrivesWithEachKindOfTLSAndLogin(t *testing.T) {
 			decoded, _ := new(mime.WordDecoder).DecodeHeader(letter.Header.Get("Subject"))
 			body, _ := io.ReadAll(letter.Body)
 			if decoded != subject || letter.Header.Get("Bcc") != "" || !slices.Equal(got.To, target.To) ||
-				!bytes.Contains(body, []byte("Next step")) {
-				t.Errorf("to %v, subject %q:\n%s", got.To, decoded, got.Body)
+				!bytes.Contains(body, []byte("Next step")) || !strings.Contains(got.Hello, ".") {
+				t.Errorf("from %s to %v, subject %q:\n%s", got.Hello, got.To, decoded, got.Body)
 			}
 		}
 	}
@@ -92,6 +95,44 @@ func TestMailFailsWithoutVerifiedTLSOrWithAWrongPassword(t *testing.T) {
 	}
 	if list := slices.Concat(plain.Deliveries(), secure.Deliveries(), implicit.Deliveries()); len(list) > 0 {
 		t.Errorf("%d mails were delivered", len(list))
+	}
+}
+
+func TestARefusedRecipientDoesNotStopTheMailToTheOthers(t *testing.T) {
+	server := notifytest.MailServer(t, notify.StartTLS, "PLAIN")
+	target := mailTarget(server, "")
+	target.To = []string{notifytest.UnknownRecipient, "b@example.org"}
+	err := sendTest(t.Context(), t, target)
+	if got := server.Deliveries(); len(got) != 1 || !slices.Equal(got[0].To, target.To[1:]) {
+		t.Errorf("deliveries: %v", got)
+	}
+	if !errors.Is(err, fault.Unavailable) || !strings.Contains(err.Error(), "other recipients, but the server refused <gone@example.org> (550") {
+		t.Error(err)
+	}
+	target.To = target.To[:1]
+	if err := sendTest(t.Context(), t, target); err == nil || strings.Contains(err.Error(), "other recipients") || len(server.Deliveries()) != 1 {
+		t.Error(err)
+	}
+}
+
+func TestRequestsOfGotifyAndHeartbeats(t *testing.T) {
+	server := notifytest.Receiver(t)
+	for _, format := range []notify.Type{notify.Gotify, notify.Heartbeat} {
+		if err := sendTest(t.Context(), t, webhook(server, format)); err != nil {
+			t.Fatal(err)
+		}
+	}
+	var gotify struct {
+		Title, Message string
+		Priority       int
+	}
+	got := server.Deliveries()
+	if err := json.Unmarshal(got[0].Body, &gotify); err != nil || !strings.HasSuffix(gotify.Title, "Test message") || gotify.Priority != 4 ||
+		gotify.Message == "" || got[0].Request != "POST "+notifytest.Path+"/message" || got[0].Header.Get("X-Gotify-Key") != "tk_1234" {
+		t.Errorf("%v: %+v", err, got[0])
+	}
+	if got[1].Request != "GET "+notifytest.Path || len(got[1].Body) > 0 {
+		t.Errorf("%+v", got[1])
 	}
 }
 
@@ -118,7 +159,7 @@ func TestTextStaysTextInWebhooks(t *testing.T) {
 	}
 	got := server.Deliveries()
 	if m := server.Messages()[0]; m.Event != notify.Tested || !strings.Contains(m.Cluster, `<!channel> @here `+"```"+` "&"`) ||
-		got[0].Header.Get("Authorization") != "Bearer tk_1234" {
+		got[0].Request != "POST "+notifytest.Path || got[0].Header.Get("Authorization") != "Bearer tk_1234" {
 		t.Errorf("%v %s", got[0].Header, got[0].Body)
 	}
 	if title, _ := new(mime.WordDecoder).DecodeHeader(got[1].Header.Get("Title")); title != subject || got[1].Header.Get("Bcc") != "" {
@@ -151,16 +192,17 @@ func TestBadSettingsAreRefused(t *testing.T) {
 		return func(t *notify.Target) { t.Type, t.URL = format, storage.NewSecret(url) }
 	}
 	for want, change := range map[string]func(*notify.Target){
-		"lower-case":         func(t *notify.Target) { t.Name = "../hidden" },
-		"HOST:PORT":          func(t *notify.Target) { t.Server = "mail.example.org" },
-		"never sent":         func(t *notify.Target) { t.TLS = "none" },
-		"not a mail address": func(t *notify.Target) { t.To = []string{"a@example.org\r\nBcc: b@example.org"} },
-		"together":           func(t *notify.Target) { t.Username = "" },
-		"PEM":                func(t *notify.Target) { t.CA = "hidden" },
-		"one hour":           func(t *notify.Target) { t.DelaySeconds = 3601 },
-		"--allow-http":       hook(notify.JSON, "http://example.org/hidden"),
-		"invalid":            hook(notify.JSON, "https://example.org/hidden%zz"),
-		"lacks the topic":    hook(notify.Ntfy, "https://example.org/"),
+		"lower-case":          func(t *notify.Target) { t.Name = "../hidden" },
+		"HOST:PORT":           func(t *notify.Target) { t.Server = "mail.example.org" },
+		"never sent":          func(t *notify.Target) { t.TLS = "none" },
+		"not a mail address":  func(t *notify.Target) { t.To = []string{"a@example.org\r\nBcc: b@example.org"} },
+		"together":            func(t *notify.Target) { t.Username = "" },
+		"PEM":                 func(t *notify.Target) { t.CA = "hidden" },
+		"one hour":            func(t *notify.Target) { t.DelaySeconds = 3601 },
+		"--allow-http":        hook(notify.JSON, "http://example.org/hidden"),
+		"invalid":             hook(notify.JSON, "https://example.org/hidden%zz"),
+		"application's token": hook(notify.Gotify, "https://example.org/hidden"),
+		"lacks the topic":     hook(notify.Ntfy, "https://example.org/"),
 	} {
 		target := mailTarget(server, "")
 		change(&target)

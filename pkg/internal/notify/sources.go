@@ -144,8 +144,17 @@ func readPlans(ctx context.Context, leader v1.CoordinatorClient, approval func(*
 	}
 }
 
-// readNodes returns the nodes' reported checks. It omits the nodes whose reports are old or unreadable, or come from an
-// agent that is too old to send its checks.
+// silentNode returns the source of a node whose agent has stopped reporting. The node's earlier problems stay open.
+func silentNode(node string, last time.Time) Source {
+	return Source{Name: nodePrefix + node, Partial: true, Silent: true, Checks: []localapi.Check{{
+		Code: string(codes.DaemonDown), Severity: string(health.Warn),
+		Message: "the agent has not reported since " + formatTime(last) + ", so the node's disks are not monitored",
+		Action:  "check that the node and its agent are running, and that the agent can reach the coordinators",
+	}}}
+}
+
+// readNodes returns the nodes' reported checks. It omits the nodes whose reports are unreadable, or come from an agent that is too old to
+// send its checks.
 func readNodes(ctx context.Context, leader v1.CoordinatorClient) (sources []Source) {
 	for request := (&v1.ListNodesRequest{Inventory: true}); ; {
 		page, err := leader.ListNodes(ctx, request)
@@ -154,9 +163,12 @@ func readNodes(ctx context.Context, leader v1.CoordinatorClient) (sources []Sour
 		}
 		for _, node := range page.GetNodes() {
 			var report agentapi.Inventory
-			recent := time.Since(node.GetReported().AsTime()) < maxReportAge
-			if recent && json.Unmarshal(node.GetInventory(), &report) == nil && report.Health != nil {
+			switch last := node.GetReported().AsTime(); {
+			case json.Unmarshal(node.GetInventory(), &report) != nil || report.Health == nil:
+			case time.Since(last) < maxReportAge:
 				sources = append(sources, nodeSource(node.GetName(), *report.Health, true))
+			default:
+				sources = append(sources, silentNode(node.GetName(), last))
 			}
 		}
 		if request.PageToken = page.GetNextPageToken(); request.GetPageToken() == "" {

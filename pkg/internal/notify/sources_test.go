@@ -37,15 +37,15 @@ func (l leader) ListPlans(_ context.Context, r *v1.ListPlansRequest, _ ...grpc.C
 }
 
 func TestOnlyRecentReportsOfNodesCount(t *testing.T) {
-	now := timestamppb.Now()
+	now, old := timestamppb.Now(), time.Now().Add(-time.Hour)
 	got := readNodes(t.Context(), leader{nodes: []*v1.Node{
-		{Name: "dead", Reported: timestamppb.New(time.Now().Add(-time.Hour)), Inventory: []byte(`{"health": {"checks": []}}`)},
+		{Name: "dead", Reported: timestamppb.New(old), Inventory: []byte(`{"health": {"checks": []}}`)},
 		{Name: "older-version", Reported: now, Inventory: []byte(`{"disks": []}`)},
 		{Name: "starting", Reported: now, Inventory: []byte(`{"health": {"checks": [], "partial": true}}`)},
 		{Name: "n1", Reported: now, Inventory: []byte(`{"health": {"checks": [{"code": "HF-PLAN-STOPPED", "action": "resume it"},
 			{"code": "HF-DISK-FAILING", "severity": "HEALTH_ERR", "message": "disk D1 fails", "action": "replace it"}]}}`)},
 	}})
-	want := []Source{{Name: "node starting", Partial: true}, {Name: "node n1", Checks: []localapi.Check{
+	want := []Source{silentNode("dead", old), {Name: "node starting", Partial: true}, {Name: "node n1", Checks: []localapi.Check{
 		{Code: "HF-DISK-FAILING", Severity: "HEALTH_ERR", Message: "disk D1 fails", Action: "replace it"},
 	}}}
 	if diff := cmp.Diff(want, got); diff != "" {

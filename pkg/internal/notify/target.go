@@ -24,16 +24,26 @@ type Type string
 
 // The types. All but Mail are webhooks.
 const (
-	Mail  Type = "mail"
-	JSON  Type = "json"
-	Ntfy  Type = "ntfy"
-	Slack Type = "slack"
+	Mail   Type = "mail"
+	JSON   Type = "json"
+	Ntfy   Type = "ntfy"
+	Slack  Type = "slack"
+	Gotify Type = "gotify"
+	// Heartbeat gets no messages. Its URL is requested regularly, so that an outside monitor notices when the requests stop.
+	Heartbeat Type = "heartbeat"
 )
+
+// Types lists all types.
+func Types() []Type { return []Type{Mail, JSON, Ntfy, Slack, Gotify, Heartbeat} }
+
+// TypeNames lists all types for messages.
+const TypeNames = "mail, json, ntfy, slack, gotify or heartbeat"
 
 // The ways to encrypt mail.
 const (
 	StartTLS    = "starttls"
 	ImplicitTLS = "implicit"
+	NoTLS       = "none" // only for a relay on loopback
 )
 
 // Limits of the settings.
@@ -97,10 +107,10 @@ func (t Target) Validate() error {
 	switch t.Type {
 	case Mail:
 		return t.validateMail()
-	case JSON, Ntfy, Slack:
+	case JSON, Ntfy, Slack, Gotify, Heartbeat:
 		return t.validateWebhook()
 	}
-	return fault.New(fault.Invalid, "unknown type %q of notification target: expected mail, json, ntfy or slack", t.Type)
+	return fault.New(fault.Invalid, "unknown type %q of notification target: expected %s", t.Type, TypeNames)
 }
 
 func (t Target) validateMail() error {
@@ -108,8 +118,13 @@ func (t Target) validateMail() error {
 		return err
 	}
 	switch {
-	case !slices.Contains([]string{"", StartTLS, ImplicitTLS}, t.TLS):
-		return fault.New(fault.Invalid, "unknown TLS mode %q: want starttls or implicit; mail is never sent unencrypted", t.TLS)
+	case !slices.Contains([]string{"", StartTLS, ImplicitTLS, NoTLS}, t.TLS):
+		return fault.New(fault.Invalid, "unknown TLS mode %q: expected starttls, implicit or none", t.TLS)
+	case t.TLS == NoTLS && !unixhttp.IsLocal(t.Server):
+		return fault.New(fault.Invalid, "mail is never sent unencrypted over the network: the TLS mode none needs a relay on loopback, "+
+			"such as 127.0.0.1:25")
+	case t.TLS == NoTLS && t.CA != "":
+		return fault.New(fault.Invalid, "a CA has no effect with the TLS mode none: omit one of them")
 	case t.From == "" || len(t.To) == 0:
 		return fault.New(fault.Invalid, "mail needs a sender (from) and at least one recipient (to)")
 	case (t.Username == "") != (t.Password.Reveal() == ""):
@@ -141,6 +156,8 @@ func (t Target) validateWebhook() error {
 			"with --allow-http (on Kubernetes: allowHTTP)")
 	case t.Type == Ntfy && strings.Trim(u.Path, "/") == "":
 		return fault.New(fault.Invalid, "the URL for ntfy lacks the topic: expected one such as https://ntfy.example.org/TOPIC")
+	case t.Type == Gotify && t.Token.Reveal() == "" && u.Query().Get("token") == "":
+		return fault.New(fault.Invalid, "Gotify needs an application's token: pass it with --token-file (on Kubernetes: the Secret's key token)")
 	case !validToken.MatchString(t.Token.Reveal()):
 		return fault.New(fault.Invalid, `the webhook's token must be one word of ASCII characters, without the prefix "Bearer"`)
 	}
@@ -181,7 +198,7 @@ func (t Target) Secrets() (list []storage.Secret) {
 	}
 	if u, err := url.Parse(t.URL.Reveal()); err == nil {
 		password, _ := u.User.Password()
-		parts := []string{strings.TrimPrefix(u.Path, "/"), strings.TrimPrefix(u.EscapedPath(), "/"), u.RawQuery}
+		parts := []string{strings.TrimPrefix(u.Path, "/"), strings.TrimPrefix(u.EscapedPath(), "/"), u.RawQuery, u.Query().Get("token")}
 		all = append(append(all, password), slices.DeleteFunc(parts, func(part string) bool { return len(part) < shortestPart })...)
 	}
 	slices.SortStableFunc(all, func(a, b string) int { return len(b) - len(a) })

@@ -23,6 +23,10 @@ type Source struct {
 	// which the same applies.
 	Partial bool
 	Unread  []codes.Code
+	// FailedOSDs describes the OSDs that are down, by their names. Their checks are reported as one problem.
+	FailedOSDs map[string]string
+	// Silent means that the source is an agent that has stopped reporting.
+	Silent bool
 	// Plans lists all plans of the source, including finished ones.
 	Plans []Plan
 }
@@ -32,10 +36,11 @@ const ClusterSource = "cluster"
 
 // canClear reports whether the absence of a code from the source is evidence that the problem is gone.
 func (s Source) canClear(code string) bool {
-	isBlind := func(c localapi.Check) bool {
-		return c.Severity == string(health.Unknown) || c.Code == string(codes.DataUnknown) || c.Code == string(codes.MgrDown)
+	hides := func(c localapi.Check) bool {
+		return c.Severity == string(health.Unknown) || c.Code == string(codes.DataUnknown) || c.Code == string(codes.MgrDown) ||
+			slices.Contains(codes.Code(code).Successors(), codes.Code(c.Code)) || c.Code == code && s.isEffectOfFailedOSD(c)
 	}
-	return !s.Partial && !slices.Contains(s.Unread, codes.Code(code)) && !slices.ContainsFunc(s.Checks, isBlind)
+	return !s.Partial && !slices.Contains(s.Unread, codes.Code(code)) && !slices.ContainsFunc(s.Checks, hides)
 }
 
 // Site holds the details of a cluster that appear in messages.
@@ -137,7 +142,8 @@ func (t *tracker) observe(now time.Time, delay time.Duration, site Site, sources
 func (t *tracker) groupChecks(sources []Source) map[string][]localapi.Check {
 	current := map[string][]localapi.Check{}
 	for _, s := range sources {
-		for _, c := range s.Checks {
+		announced := t.Problems[s.Name+"/"+string(codes.OSDDown)]
+		for _, c := range s.mergeOSDFailures(announced != nil && announced.Count > 0) {
 			if c.Severity == string(health.Info) {
 				continue
 			}

@@ -23,12 +23,23 @@ func sendWebhook(ctx context.Context, t Target, m Message) error {
 	if err != nil {
 		return err
 	}
-	request, err := http.NewRequestWithContext(ctx, http.MethodPost, t.URL.Reveal(), bytes.NewReader(body))
+	method := http.MethodPost
+	if t.Type == Heartbeat { // the only method that all such monitors accept
+		method = http.MethodGet
+	}
+	request, err := http.NewRequestWithContext(ctx, method, t.URL.Reveal(), bytes.NewReader(body))
 	if err != nil {
 		return errors.New("the webhook's URL is invalid") // the cause contains the URL
 	}
 	request.Header = header
-	if token := t.Token.Reveal(); token != "" {
+	if t.Type == Gotify && !strings.HasSuffix(request.URL.Path, "/message") {
+		request.URL.Path, request.URL.RawPath = strings.TrimSuffix(request.URL.Path, "/")+"/message", ""
+	}
+	switch token := t.Token.Reveal(); {
+	case token == "":
+	case t.Type == Gotify:
+		header.Set("X-Gotify-Key", token)
+	default:
 		header.Set("Authorization", "Bearer "+token)
 	}
 	client := &http.Client{
@@ -41,7 +52,7 @@ func sendWebhook(ctx context.Context, t Target, m Message) error {
 		if withURL, ok := errors.AsType[*url.Error](err); ok {
 			err = withURL.Err
 		}
-		return fmt.Errorf("post to %s: %w", t.destination(), err)
+		return fmt.Errorf("send a request to %s: %w", t.destination(), err)
 	}
 	defer response.Body.Close()
 	return checkResponse(t.destination(), response.StatusCode)
@@ -73,6 +84,10 @@ func encodeWebhook(format Type, m Message) (header http.Header, body []byte, err
 		body = []byte(m.body())
 	case Slack:
 		body, err = json.Marshal(map[string]any{"text": slackText(m.subject() + "\n\n" + m.body()), "unfurl_links": false})
+	case Gotify: // its Android client makes a sound from priority 4, and shows a popup from 8
+		body, err = json.Marshal(map[string]any{"title": m.subject(), "message": m.body(), "priority": 2*m.urgency() - 2})
+	case Heartbeat:
+		header.Del("Content-Type")
 	default:
 		body, err = json.Marshal(m)
 	}

@@ -40,6 +40,10 @@ const (
 
 	TestTarget  Verb = "test-target" // Name
 	EndSessions Verb = "end-sessions"
+
+	RememberBrowser Verb = "remember-browser" // Browser
+	RenewBrowser    Verb = "renew-browser"    // Browser.ID
+	ForgetBrowser   Verb = "forget-browser"   // Browser.ID
 )
 
 // Action is a user's request.
@@ -58,6 +62,7 @@ type Action struct {
 	Volume    string                 `json:"volume,omitempty"` // the volume's ID
 	Size      storage.Bytes          `json:"size_bytes,omitempty"`
 	Shared    bool                   `json:"shared,omitempty"`
+	Browser   Browser                `json:"browser,omitzero"`
 }
 
 // Result is the outcome of a successful action.

@@ -50,6 +50,8 @@ type Overview struct {
 	Storage Storage  `json:"storage"`
 	Events  []Event  `json:"events"` // the newest first
 	Targets []Target `json:"targets"`
+	// Browsers lists the logins that are remembered.
+	Browsers []Browser `json:"browsers,omitempty"`
 }
 
 // SourceKind names a part of an Overview that can be missing or outdated while the other parts are current.
@@ -219,4 +221,18 @@ type Target struct {
 	To        string    `json:"to"` // addresses or a host, never a secret URL
 	Delivered time.Time `json:"delivered,omitzero"`
 	Error     string    `json:"error,omitempty"`
+}
+
+// RememberFor is how long a remembered browser stays logged in without being used.
+const RememberFor = 30 * 24 * time.Hour
+
+// Browser is a login that lasts while it is used. The record is no secret: a login also needs the signed cookie.
+type Browser struct {
+	ID string `json:"id"` // the session's ID
+	// Tag identifies the key that has signed the login. A new key invalidates the record.
+	Tag      string    `json:"tag,omitempty"`
+	User     string    `json:"user,omitempty"`
+	Role     string    `json:"role,omitempty"`
+	Agent    string    `json:"agent,omitempty"` // such as "Firefox, Android"
+	LastUsed time.Time `json:"last_used,omitzero"`
 }

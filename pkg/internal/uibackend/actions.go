@@ -34,6 +34,9 @@ func (b *Backend) Act(ctx context.Context, a overview.Action) (result overview.R
 	if b.closed {
 		return result, errClosed()
 	}
+	if a.Verb == overview.RememberBrowser || a.Verb == overview.RenewBrowser || a.Verb == overview.ForgetBrowser {
+		return result, b.history.changeBrowser(ctx, a, time.Now())
+	}
 	before := b.overview(ctx)
 	switch a.Verb {
 	case overview.Approve, overview.Pause, overview.Resume, overview.Cancel:

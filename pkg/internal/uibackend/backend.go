@@ -28,6 +28,8 @@ type Cluster struct {
 	Daemons  []overview.Daemon
 	Targets  []overview.Target
 	Plans    []overview.Plan // proposals that are not stored by a coordinator or an agent
+	// InTransition is true during an ordinary start or stop. Daemons are expected to be down then, so checks cause no events.
+	InTransition bool
 }
 
 // Config has the parts that differ between a single machine and Kubernetes. Its functions must return when their context is done.
@@ -44,6 +46,8 @@ type Config struct {
 	Act func(context.Context, overview.Action) (overview.Result, error)
 	// OrderLocal applies a verb to a Local plan. It may be nil if all agents have coordinators.
 	OrderLocal func(ctx context.Context, p overview.Plan, verb overview.Verb, token string) error
+	// Events are added to the history, unless it already has them.
+	Events []overview.Event
 	// Load and Save store the history. Load returns nil if nothing is stored.
 	Load func(context.Context) ([]byte, error)
 	Save func(context.Context, []byte) error
@@ -73,7 +77,7 @@ const (
 
 // New returns a backend that works until ctx is done or Close is called.
 func New(ctx context.Context, c Config) *Backend {
-	b := &Backend{config: c, history: history{load: c.Load, save: c.Save, log: c.Log}}
+	b := &Backend{config: c, history: history{initial: c.Events, load: c.Load, save: c.Save, log: c.Log}}
 	ctx, b.stop = context.WithCancel(ctx)
 	start := func(read func(context.Context)) { b.readers.Go(func() { read(ctx) }) }
 	b.history.start = start
@@ -134,6 +138,6 @@ func (b *Backend) overview(ctx context.Context) overview.Overview {
 	addNodes(&o, nodes, ceph.Status)
 	restrictApprovals(&o)
 	slices.SortStableFunc(o.Plans, func(a, b overview.Plan) int { return cmp.Or(b.Changed.Compare(a.Changed), cmp.Compare(a.ID, b.ID)) })
-	b.history.apply(ctx, &o, plans.events, ceph.Snapshot.Unresolved(), time.Now())
+	b.history.apply(ctx, &o, plans.events, ceph, time.Now())
 	return o
 }

@@ -137,6 +137,41 @@ func TestADeadOSDIsNotResolvedByBeingMarkedOut(t *testing.T) {
 	}
 }
 
+func TestAProblemThatBecameAnotherOneIsNotResolved(t *testing.T) {
+	now := time.Now()
+	o := &overview.Overview{Sources: []overview.Source{{Kind: overview.FromCeph, At: now}, {Kind: overview.FromAgents, At: now}}}
+	o.Checks = []localapi.Check{{Code: "HF-DAEMON-CRASHLOOP", Severity: localapi.HealthWarn}}
+	s := &stored{Failing: map[string]string{"HF-DAEMON-DOWN": "osd.1 exited"}}
+	if s.recordChecks(o, nil, now); len(s.Events) != 1 || s.Events[0].Kind != overview.EventRaised {
+		t.Errorf("the events are %+v", s.Events)
+	}
+	o.Checks = nil
+	if s.recordChecks(o, nil, now); len(s.Events) != 3 {
+		t.Errorf("the events are %+v", s.Events)
+	}
+}
+
+func TestARememberedBrowserOutlivesARestartUntilItExpiresOrIsRevoked(t *testing.T) {
+	bubble.Test(t, func(t *testing.T) {
+		m := &machine{}
+		act := func(verb overview.Verb, id string) error {
+			_, err := m.start(t).Act(t.Context(), overview.Action{Verb: verb, Browser: overview.Browser{ID: id}})
+			return err
+		}
+		if err := errors.Join(act(overview.RememberBrowser, "used"), act(overview.RememberBrowser, "unused"),
+			act(overview.RememberBrowser, "revoked"), act(overview.ForgetBrowser, "revoked")); err != nil {
+			t.Fatal(err)
+		}
+		after(t, m.start(t), 20*day)
+		if err := act(overview.RenewBrowser, "used"); err != nil || !errors.Is(act(overview.RenewBrowser, "revoked"), fault.NotFound) {
+			t.Errorf("renewal: %v", err)
+		}
+		if list := after(t, m.start(t), 20*day).Browsers; len(list) != 1 || list[0].ID != "used" {
+			t.Errorf("the browsers are %+v", list)
+		}
+	})
+}
+
 func TestTheForecastNeedsThreeDaysOfGrowth(t *testing.T) {
 	bubble.Test(t, func(t *testing.T) {
 		m := &machine{}

@@ -30,11 +30,12 @@ const (
 
 // stored is the form in which the history is saved.
 type stored struct {
-	Version int               `json:"version"`
-	Events  []overview.Event  `json:"events"`  // the oldest first
-	Failing map[string]string `json:"failing"` // the message of each health code that is raised
-	Usage   []sample          `json:"usage"`
-	Labels  map[string]string `json:"labels"` // keyed by the result of labelKey
+	Version  int                `json:"version"`
+	Events   []overview.Event   `json:"events"`  // the oldest first
+	Failing  map[string]string  `json:"failing"` // the message of each health code that is raised
+	Usage    []sample           `json:"usage"`
+	Labels   map[string]string  `json:"labels"` // keyed by the result of labelKey
+	Browsers []overview.Browser `json:"browsers,omitempty"`
 }
 
 type sample struct {
@@ -42,11 +43,14 @@ type sample struct {
 	Stored storage.Bytes `json:"stored_bytes"`
 }
 
-// history holds the data that no other component stores: changes of health, users' actions, daily usage, and the names of disks.
+// history holds the data that no other component stores: changes of health, users' actions, daily usage, the names of disks, and
+// remembered browsers.
 type history struct {
 	load func(context.Context) ([]byte, error)
 	save func(context.Context, []byte) error
 	log  *slog.Logger
+	// initial holds the events that are added when the history has been loaded.
+	initial []overview.Event
 
 	start func(func(context.Context)) // runs a function in the background
 
@@ -76,7 +80,12 @@ func (h *history) update(ctx context.Context, change func(*stored) bool) error {
 	if h.data == nil {
 		return h.loadErr
 	}
-	h.unsaved = change(h.data) || h.unsaved
+	for _, e := range h.initial {
+		if !slices.ContainsFunc(h.data.Events, func(has overview.Event) bool { return has.At.Equal(e.At) && has.Text == e.Text }) {
+			h.data.Events, h.unsaved = append(h.data.Events, e), true
+		}
+	}
+	h.initial, h.unsaved = nil, change(h.data) || h.unsaved
 	h.data.Events = h.data.Events[max(0, len(h.data.Events)-maxEvents):]
 	if h.unsaved && !h.saving && !time.Now().Before(h.retry) {
 		h.saving = true
@@ -156,11 +165,11 @@ func (h *history) label(ctx context.Context, key, name string) error {
 }
 
 // apply records the overview's changes, and adds events, forecast and labels to it.
-func (h *history) apply(ctx context.Context, o *overview.Overview, others []overview.Event, unresolved []codes.Code, now time.Time) {
+func (h *history) apply(ctx context.Context, o *overview.Overview, others []overview.Event, seen Cluster, now time.Time) {
 	o.Events = slices.Clone(others)
 	_ = h.update(ctx, func(s *stored) bool { // update logs its errors
-		checks, usage := s.recordChecks(o, unresolved, now), s.recordUsage(o, now)
-		o.Events, o.FullInDays = append(o.Events, s.Events...), s.forecast(o, now)
+		checks, usage := !seen.InTransition && s.recordChecks(o, seen.Snapshot.Unresolved(), now), s.recordUsage(o, now)
+		o.Events, o.FullInDays, o.Browsers = append(o.Events, s.Events...), s.forecast(o, now), s.currentBrowsers(now)
 		for _, n := range o.Nodes {
 			for i, d := range n.Disks {
 				n.Disks[i].Label = s.Labels[labelKey(n.Name, d.ID)]
@@ -172,7 +181,8 @@ func (h *history) apply(ctx context.Context, o *overview.Overview, others []over
 	o.Events = o.Events[:min(len(o.Events), maxEvents)]
 }
 
-// recordChecks adds an event for each health code that appeared or cleared. A code clears only while all sources of checks are current.
+// recordChecks adds an event for each health code that appeared or cleared. A code clears only while all sources of checks are current,
+// and not while the fault may have turned into another one.
 func (s *stored) recordChecks(o *overview.Overview, unresolved []codes.Code, now time.Time) bool {
 	count, failing := len(s.Events), map[string]string{}
 	for _, c := range o.Checks {
@@ -184,11 +194,14 @@ func (s *stored) recordChecks(o *overview.Overview, unresolved []codes.Code, now
 			s.Events = append(s.Events, overview.Event{At: now, Kind: overview.EventRaised, Code: c.Code, Text: c.Message})
 		}
 	}
+	isRaised := func(code codes.Code) bool {
+		return slices.Contains(unresolved, code) || slices.ContainsFunc(o.Checks, func(c localapi.Check) bool { return c.Code == string(code) })
+	}
 	complete := o.Source(overview.FromCeph).Current() && o.KnowsAllDisks()
 	for _, code := range slices.Sorted(maps.Keys(s.Failing)) {
 		switch _, still := failing[code]; {
 		case still:
-		case complete && !slices.Contains(unresolved, codes.Code(code)):
+		case complete && !slices.Contains(unresolved, codes.Code(code)) && !slices.ContainsFunc(codes.Code(code).Successors(), isRaised):
 			s.Events = append(s.Events, overview.Event{At: now, Kind: overview.EventCleared, Code: code, Text: s.Failing[code]})
 		default:
 			failing[code] = s.Failing[code]

@@ -60,6 +60,7 @@ func All() []Alert {
 		{"HoldfastDiskFailing", Warning, "5m", []codes.Code{codes.DiskFailing, codes.DiskGone, codes.OSDDiskDead}, ""},
 		{"HoldfastOSDDown", Warning, "15m", []codes.Code{codes.OSDDown, codes.MonDown, codes.DaemonCrashloop, codes.MachineDown}, ""},
 		{"HoldfastNearFull", Warning, "15m", []codes.Code{codes.PoolNearFull, codes.HostNearFull}, ""},
+		{"HoldfastVolumeFull", Warning, "5m", []codes.Code{codes.VolumeFull, codes.VolumeNearFull}, ""},
 		// Misplaced objects do not raise this alert. They have all their copies, and a plan may spend days moving them.
 		{"HoldfastRedundancyLow", Warning, "1h", []codes.Code{codes.DataDegraded, codes.ArrayDegraded},
 			checks(`,ceph!="OBJECT_MISPLACED"`, codes.DataDegraded, codes.ArrayDegraded)},

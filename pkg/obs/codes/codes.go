@@ -51,6 +51,8 @@ const (
 	DataUnknown     Code = "HF-DATA-UNKNOWN"
 	OSDDiskDead     Code = "HF-OSD-DISK-DEAD"
 	VolumeDown      Code = "HF-VOLUME-DOWN"
+	VolumeNearFull  Code = "HF-VOLUME-NEARFULL"
+	VolumeFull      Code = "HF-VOLUME-FULL"
 	NotifyFailing   Code = "HF-NOTIFY-FAILING"
 
 	CoordinatorNoLeader Code = "HF-COORDINATOR-NO-LEADER"

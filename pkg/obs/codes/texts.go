@@ -21,8 +21,9 @@ func storageTexts() map[Code]Text {
 			Meaning:  "Ceph's daemons are running, but the supervisor that restarts them is not.",
 			Impact:   "Volumes work. If a daemon dies now, nothing restarts it, and `holdfast status` shows old values.",
 			Diagnose: "The end of DIR/log/holdfastd.log shows why the supervisor exited.",
-			Fix:      "`holdfast up --data-dir DIR` starts a new supervisor. It takes over the running daemons and interrupts nothing.",
-			Verify:   "`holdfast status` shows the cluster as up.",
+			Fix: "`holdfast up --data-dir DIR` starts a new supervisor. It takes over the running daemons and interrupts nothing. " +
+				"`holdfast watchdog` and its systemd unit do that automatically.",
+			Verify: "`holdfast status` shows the cluster as up.",
 		},
 		UpIncomplete: {
 			Meaning:  "The supervisor runs, but one step of starting the cluster fails. The supervisor repeats the step every 15 s.",
@@ -92,7 +93,7 @@ func storageTexts() map[Code]Text {
 			Verify: "`holdfast status -w` shows all OSDs up and the data redundant.",
 		},
 		OSDDiskDead: {
-			Meaning:  "The disk of an OSD is missing from this machine, or cannot be read.",
+			Meaning:  "The disk or the file of an OSD is missing, or the disk cannot be read, has shrunk or returns only zeros.",
 			Impact:   "The copies on this disk are missing. Ceph can rebuild them only if enough other OSDs are available.",
 			Diagnose: "`holdfast status` names the disk by its serial number. See `dmesg`, and check the disk's cable, power and slot.",
 			Fix: "If the disk was unplugged, plug it in again. Otherwise install a new disk, find it with `holdfast disks list`, and run " +
@@ -124,6 +125,20 @@ func storageTexts() map[Code]Text {
 			Fix: "Stop the processes that use the mount point; the volume is then reattached automatically. If it is not, run " +
 				"`holdfast volume mount NAME PATH`. If you no longer need the mount, run `holdfast volume umount NAME`.",
 			Verify: "`holdfast volume list` shows the mount point and no fault.",
+		},
+		VolumeNearFull: {
+			Meaning:  "The file system of a volume that is mounted on this machine has less than a tenth of its space or inodes left.",
+			Impact:   "Programs that write to the volume will get errors when it is full. Other volumes are not affected.",
+			Diagnose: "`holdfast volume list` shows the free space. `du -xsh PATH/*` shows what uses it.",
+			Fix:      "Delete files, or run `holdfast volume expand NAME SIZE`. The volume can stay mounted.",
+			Verify:   "`holdfast status` no longer names the volume.",
+		},
+		VolumeFull: {
+			Meaning:  "The file system of a volume that is mounted on this machine has no space or no inodes left.",
+			Impact:   "Writes to the volume fail with \"No space left on device\" or \"Disk quota exceeded\". Other volumes are not affected.",
+			Diagnose: "`holdfast volume list` shows the free space. `du -xsh PATH/*` shows what uses it.",
+			Fix:      "Delete files, or run `holdfast volume expand NAME SIZE`. Then check the programs whose writes have failed.",
+			Verify:   "`holdfast status` no longer names the volume.",
 		},
 		AddressLost: {
 			Meaning:  "The machine no longer has the IP address on which the cluster of `holdfast up` listens.",

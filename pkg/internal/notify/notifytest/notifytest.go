@@ -12,6 +12,7 @@ import (
 	"net/http"
 	"net/http/httptest"
 	"slices"
+	"strings"
 	"sync"
 	"testing"
 
@@ -26,13 +27,17 @@ const (
 	Username = "nas"
 	Password = "correct horse"
 	Path     = "/hook/only-we-know"
+	// UnknownRecipient is an address that the mail server refuses.
+	UnknownRecipient = "gone@example.org"
 )
 
 // Delivery is one accepted mail or request.
 type Delivery struct {
-	To     []string    // the recipients of a mail
-	Header http.Header // the header of an HTTP request
-	Body   []byte
+	Hello   string      // the name that a mail client has sent with EHLO
+	Request string      // the method and path of an HTTP request
+	To      []string    // the recipients of a mail
+	Header  http.Header // the header of an HTTP request
+	Body    []byte
 }
 
 // Server records deliveries.
@@ -82,9 +87,9 @@ func (s *Server) accept(d Delivery) (refusal int) {
 func startHTTPS(t *testing.T, s *Server) *httptest.Server {
 	server := httptest.NewUnstartedServer(http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
 		body, _ := io.ReadAll(r.Body)
-		if r.Method != http.MethodPost || r.URL.Path != Path {
+		if strings.TrimSuffix(r.URL.Path, "/message") != Path {
 			http.Error(w, "there is no "+r.URL.Path, http.StatusNotFound)
-		} else if status := s.accept(Delivery{Header: r.Header, Body: body}); status != 0 {
+		} else if status := s.accept(Delivery{Request: r.Method + " " + r.URL.Path, Header: r.Header, Body: body}); status != 0 {
 			w.Header().Set("Location", Path)
 			w.WriteHeader(status)
 		}
@@ -113,8 +118,8 @@ func MailServer(t *testing.T, mode, mechanism string) *Server {
 		t.Fatal(err)
 	}
 	s.Address = listener.Addr().String()
-	server := smtp.NewServer(smtp.BackendFunc(func(*smtp.Conn) (smtp.Session, error) {
-		return &session{server: s, mechanism: mechanism}, nil
+	server := smtp.NewServer(smtp.BackendFunc(func(c *smtp.Conn) (smtp.Session, error) {
+		return &session{server: s, hello: c.Hostname(), mechanism: mechanism}, nil
 	}))
 	server.ErrorLog, server.AllowInsecureAuth = log.New(io.Discard, "", 0), true
 	switch mode {
@@ -131,6 +136,7 @@ func MailServer(t *testing.T, mode, mechanism string) *Server {
 
 type session struct {
 	server    *Server
+	hello     string
 	mechanism string
 	loggedIn  bool
 	to        []string
@@ -166,13 +172,16 @@ func (s *session) Mail(string, *smtp.MailOptions) error {
 }
 
 func (s *session) Rcpt(to string, _ *smtp.RcptOptions) error {
+	if to == UnknownRecipient {
+		return &smtp.SMTPError{Code: 550, Message: "no such user"}
+	}
 	s.to = append(s.to, to)
 	return nil
 }
 
 func (s *session) Data(r io.Reader) error {
 	body, err := io.ReadAll(r)
-	s.server.accept(Delivery{To: s.to, Body: body})
+	s.server.accept(Delivery{Hello: s.hello, To: s.to, Body: body})
 	return err
 }
 

@@ -413,8 +413,8 @@ spec:
           is failing (SMART), cannot read some of its data, or was removed from its
           array after errors.{{ "{{" }} else if eq $labels.code "HF-DISK-GONE" }}A disk of
           a storage stack is no longer in this machine.{{ "{{" }} else if eq $labels.code
-          "HF-OSD-DISK-DEAD" }}The disk of an OSD is missing from this machine, or
-          cannot be read.{{ "{{" }} end }}'
+          "HF-OSD-DISK-DEAD" }}The disk or the file of an OSD is missing, or the disk
+          cannot be read, has shrunk or returns only zeros.{{ "{{" }} end }}'
       expr: max by (cluster, instance, code) ({__name__=~"holdfast_(cluster|agent|coordinator)_check",code=~"HF-DISK-FAILING|HF-DISK-GONE|HF-OSD-DISK-DEAD"})
         > 0
       for: 5m
@@ -481,6 +481,30 @@ spec:
       expr: max by (cluster, instance, code) ({__name__=~"holdfast_(cluster|agent|coordinator)_check",code=~"HF-POOL-NEARFULL|HF-HOST-NEARFULL"})
         > 0
       for: 15m
+      labels:
+        severity: warning
+    - alert: HoldfastVolumeFull
+      annotations:
+        fix: '{{ "{{" }} if eq $labels.code "HF-VOLUME-FULL" }}Delete files, or run `holdfast
+          volume expand NAME SIZE`. Then check the programs whose writes have failed.{{ "{{" }}
+          else if eq $labels.code "HF-VOLUME-NEARFULL" }}Delete files, or run `holdfast
+          volume expand NAME SIZE`. The volume can stay mounted.{{ "{{" }} end }}'
+        impact: '{{ "{{" }} if eq $labels.code "HF-VOLUME-FULL" }}Writes to the volume fail
+          with "No space left on device" or "Disk quota exceeded". Other volumes are
+          not affected.{{ "{{" }} else if eq $labels.code "HF-VOLUME-NEARFULL" }}Programs
+          that write to the volume will get errors when it is full. Other volumes
+          are not affected.{{ "{{" }} end }}'
+        runbook_url: '{{ "{{" }} if eq $labels.code "HF-VOLUME-FULL" }}https://github.com/holdfast-storage/holdfast/blob/main/docs/health-codes.md#hf-volume-full{{ "{{" }}
+          else if eq $labels.code "HF-VOLUME-NEARFULL" }}https://github.com/holdfast-storage/holdfast/blob/main/docs/health-codes.md#hf-volume-nearfull{{ "{{" }}
+          end }}'
+        summary: '{{ "{{" }} if eq $labels.code "HF-VOLUME-FULL" }}The file system of a volume
+          that is mounted on this machine has no space or no inodes left.{{ "{{" }} else if
+          eq $labels.code "HF-VOLUME-NEARFULL" }}The file system of a volume that
+          is mounted on this machine has less than a tenth of its space or inodes
+          left.{{ "{{" }} end }}'
+      expr: max by (cluster, instance, code) ({__name__=~"holdfast_(cluster|agent|coordinator)_check",code=~"HF-VOLUME-FULL|HF-VOLUME-NEARFULL"})
+        > 0
+      for: 5m
       labels:
         severity: warning
     - alert: HoldfastRedundancyLow

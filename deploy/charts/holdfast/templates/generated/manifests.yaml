@@ -1396,11 +1396,15 @@ spec:
                           description: AllowHTTP permits a URL without TLS.
                           type: boolean
                         format:
-                          description: Format is json, ntfy or slack.
+                          description: |-
+                            Format is json, ntfy, slack, gotify or heartbeat. A heartbeat gets no messages: its URL is requested once per delaySeconds, so that
+                            an outside monitor notices when the operator stops.
                           enum:
                           - json
                           - ntfy
                           - slack
+                          - gotify
+                          - heartbeat
                           type: string
                       required:
                       - format
@@ -3144,7 +3148,7 @@ spec:
                       description: Error is why the last attempt failed.
                       type: string
                     failing:
-                      description: Failing is true if the error is delaying messages, or if the target's settings are unusable.
+                      description: Failing is true if the error delays or loses messages, or if the target's settings are unusable.
                       type: boolean
                     name:
                       type: string
@@ -3158,7 +3162,7 @@ spec:
                       description: TestRequest is the value of the annotation holdfast.io/notify-test that was last handled for this target.
                       type: string
                     type:
-                      description: Type is mail, json, ntfy or slack.
+                      description: Type is mail, json, ntfy, slack, gotify or heartbeat.
                       type: string
                   required:
                   - name

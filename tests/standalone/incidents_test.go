@@ -1,0 +1,115 @@
+package standalone
+
+import (
+	"errors"
+	"os"
+	"path/filepath"
+	"slices"
+	"strings"
+	"testing"
+	"time"
+
+	"golang.org/x/sys/unix"
+
+	"github.com/holdfast-storage/holdfast/pkg/health"
+	"github.com/holdfast-storage/holdfast/pkg/obs/codes"
+	"github.com/holdfast-storage/holdfast/pkg/rpc/localapi"
+	"github.com/holdfast-storage/holdfast/tests/scratch"
+)
+
+func TestIncidentsAreReported(t *testing.T) {
+	c := newCluster(t)
+	c.must(small...)
+	mount := filepath.Join(scratch.Dir(t, "m"), "data")
+	t.Cleanup(func() { _, _ = c.run("volume", "umount", "data") })
+	c.must("volume", "create", "data", "--size", "64MiB")
+	c.must("volume", "mount", "data", mount)
+	in := subscribe(t, c)
+	_ = t.Run("a full volume", func(t *testing.T) { testFullVolume(t, c, mount) }) &&
+		t.Run("a dead supervisor", func(t *testing.T) { testWatchdog(t, c, in, mount) }) &&
+		t.Run("an OSD without its file", func(t *testing.T) { testMissingFile(t, c, in, mount) })
+}
+
+func testFullVolume(t *testing.T, c *cluster, mount string) {
+	file := filepath.Join(mount, "large")
+	if err := os.WriteFile(file, make([]byte, 70<<20), 0o600); !errors.Is(err, unix.ENOSPC) {
+		t.Fatalf("fill the volume: %v", err)
+	}
+	c.await("the volume is reported as full", func(st *localapi.Status) bool {
+		return st.Health == localapi.HealthWarn && check(st, string(codes.VolumeFull))
+	})
+	if list := c.must("volume", "list", "-o", "json"); !strings.Contains(list, `"free_bytes": 0`) {
+		t.Errorf("the list does not show the free space:\n%s", list)
+	}
+	if err := os.Remove(file); err != nil {
+		t.Fatal(err)
+	}
+	c.await("the warning has cleared", healthy)
+}
+
+func testWatchdog(t *testing.T, c *cluster, in *inbox, mount string) {
+	watchdog := c.commandWithin(5*time.Minute, c.holdfast, "watchdog", "--data-dir", c.dir)
+	if err := watchdog.Start(); err != nil {
+		t.Fatal(err)
+	}
+	defer func() { _, _ = watchdog.Process.Kill(), watchdog.Wait() }()
+	before := c.status()
+	if err := unix.Kill(c.supervisor(), unix.SIGKILL); err != nil {
+		t.Fatal(err)
+	}
+	in.await(t, "gap", string(codes.SupervisorDown))
+	after := c.await("the new supervisor is up", healthy)
+	for _, d := range before.Daemons {
+		if now := daemonNamed(after, d.Name); now.PID != d.PID {
+			t.Errorf("%s was restarted", d.Name)
+		}
+	}
+	if err := os.WriteFile(filepath.Join(mount, "file"), []byte("text"), 0o600); err != nil {
+		t.Error(err)
+	}
+	c.must("down", "--force")
+	out, err := c.command(filepath.Join(filepath.Dir(c.holdfast), "holdfastd"), "standalone", "--resume", "--data-dir", c.dir).CombinedOutput()
+	if err == nil || check(c.status(), string(codes.SupervisorDown)) || !check(c.status(), string(codes.ClusterDown)) {
+		t.Errorf("a stopped cluster was resumed: %v: %s", err, out)
+	}
+	c.must("up")
+	in.await(t, "gap", string(codes.SupervisorDown)) // still only one
+}
+
+func testMissingFile(t *testing.T, c *cluster, in *inbox, mount string) {
+	store := filepath.Join(c.dir, "osd.1", "block")
+	if err := os.Rename(store, store+".away"); err != nil {
+		t.Fatal(err)
+	}
+	st := c.await("the missing file is reported", func(st *localapi.Status) bool { return check(st, string(codes.OSDDiskDead)) })
+	if key := st.Verdict.Findings[0].Key; key != health.DataOneCopy {
+		t.Errorf("the verdict has changed to %s", key)
+	}
+	in.await(t, "problem", string(codes.OSDDiskDead))
+	earlier := len(in.received())
+	if err := unix.Kill(daemonNamed(st, "osd.1").PID, unix.SIGKILL); err != nil {
+		t.Fatal(err)
+	}
+	if m := in.await(t, "problem", string(codes.OSDDown)); !strings.Contains(m.Title, store) {
+		t.Errorf("the message does not name the file: %+v", m)
+	}
+	var since time.Time
+	c.await("copies have been missing for several delays", func(st *localapi.Status) bool {
+		if !check(st, string(codes.DataDegraded)) || since.IsZero() {
+			since = time.Now()
+		}
+		return time.Since(since) > 5*time.Second
+	})
+	c.must("down", "--force")
+	if later := in.received()[earlier:]; slices.ContainsFunc(later, func(m message) bool {
+		return m.Code == string(codes.DataDegraded) || m.Code == string(codes.DaemonCrashloop) || m.Code == string(codes.DaemonDown)
+	}) {
+		t.Errorf("one dead OSD has caused several messages: %+v", later)
+	}
+	if out := c.must("up"); !strings.Contains(out, "osd.1 cannot start") || strings.Contains(out, "not all OSDs came up") {
+		t.Errorf("up waited for the OSD, or does not name it:\n%s", out)
+	}
+	if text, err := os.ReadFile(filepath.Join(mount, "file")); string(text) != "text" {
+		t.Errorf("the volume has %q: %v", text, err)
+	}
+}
