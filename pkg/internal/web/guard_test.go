@@ -111,7 +111,7 @@ func TestThePageWorksBelowAPathWhetherOrNotTheProxyRemovesIt(t *testing.T) {
 	w := s.request("https://nas.example/tools/storage/login", url.Values{"link": {s.link(s.URL, Admin)}}, "Origin", "https://nas.example")
 	cookie := w.Result().Cookies()[0]
 	if !strings.HasPrefix(cookie.Name, "__Host-") || !strings.HasSuffix(cookie.Name, s.ClusterID[:8]) || !cookie.Secure || !cookie.HttpOnly ||
-		cookie.SameSite != http.SameSiteStrictMode || w.Header().Get("Location") != "./" {
+		cookie.SameSite != http.SameSiteLaxMode || w.Header().Get("Location") != "./" {
 		t.Errorf("the login returns %v", w.Header())
 	}
 	for _, target := range []string{"https://nas.example/tools/storage/disks", "https://nas.example/disks", "disks"} {

@@ -8,6 +8,7 @@ import (
 	"sync"
 	"time"
 
+	"github.com/holdfast-storage/holdfast/pkg/internal/overview"
 	"github.com/holdfast-storage/holdfast/pkg/obs"
 )
 
@@ -75,7 +76,8 @@ func (s *Server) cookieName(purpose string) string {
 func (s *Server) setCookie(w http.ResponseWriter, purpose, value string, life time.Duration) {
 	http.SetCookie(w, &http.Cookie{ //nolint:gosec // without TLS the page is on loopback
 		Name: s.cookieName(purpose), Value: value, Path: "/", MaxAge: int(life / time.Second),
-		HttpOnly: true, Secure: s.isSecure(), SameSite: http.SameSiteStrictMode,
+		// Lax lets a link from a mail open the page. No GET request changes anything, and guard refuses forms from other sites.
+		HttpOnly: true, Secure: s.isSecure(), SameSite: http.SameSiteLaxMode,
 	})
 }
 
@@ -97,7 +99,7 @@ func (s *Server) key() []byte {
 
 func (s *Server) session(r *http.Request) (claims, bool) {
 	c, ok := verify(s.key(), forSession, s.cookie(r, forSession))
-	return c, ok && s.Now().Before(c.issued().Add(c.Life))
+	return c, ok && s.Now().Before(c.issued().Add(c.Life)) && (!c.Remembered || s.isRemembered(r.Context(), c))
 }
 
 // authenticated passes a logged-in user's request to a handler, and sends others to the login.
@@ -108,7 +110,7 @@ func (s *Server) authenticated(page string, next func(http.ResponseWriter, *http
 			redirect(w, "login")
 			return
 		}
-		next(w, r, s.newView(r, page, session))
+		next(w, r, s.newView(r, page, s.renew(w, r, session)))
 	}
 }
 
@@ -138,18 +140,30 @@ func (s *Server) login(w http.ResponseWriter, r *http.Request) {
 		refuse(http.StatusForbidden, reason)
 		return
 	}
-	link.Issued = now.UnixMilli()
-	token, err := sign(key, forSession, link)
-	if err != nil {
+	if _, err := s.startSession(w, link); err != nil {
 		s.fail(w, err)
 		return
 	}
 	s.Log.Info("user logged in", obs.KeyName, link.Name, "role", link.Role, "client", s.client(r))
-	s.setCookie(w, forSession, token, link.Life)
 	redirect(w, "./")
 }
 
-func (s *Server) logout(w http.ResponseWriter, _ *http.Request) {
+// startSession sets the cookie of a session whose lifetime starts now, and returns its claims.
+func (s *Server) startSession(w http.ResponseWriter, c claims) (claims, error) {
+	c.Issued = s.Now().UnixMilli()
+	token, err := sign(s.key(), forSession, c)
+	if err == nil {
+		s.setCookie(w, forSession, token, c.Life)
+	}
+	return c, err
+}
+
+func (s *Server) logout(w http.ResponseWriter, r *http.Request) {
+	if session, ok := s.session(r); ok && session.Remembered {
+		if err := s.changeBrowser(r, overview.ForgetBrowser, session); err != nil {
+			s.Log.Warn("cannot revoke the login of a remembered browser", obs.KeyError, err)
+		}
+	}
 	s.setCookie(w, forSession, "", -time.Second)
 	redirect(w, "login")
 }

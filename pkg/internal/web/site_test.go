@@ -6,6 +6,7 @@ import (
 	"net/http"
 	"net/http/httptest"
 	"net/url"
+	"slices"
 	"strings"
 	"sync"
 	"testing"
@@ -73,7 +74,14 @@ func (s *site) Overview(context.Context) (o overview.Overview, err error) {
 }
 
 func (s *site) Act(_ context.Context, a overview.Action) (_ overview.Result, err error) {
-	s.change(func() { s.actions, err = append(s.actions, a), s.refusal })
+	s.change(func() {
+		s.actions, err = append(s.actions, a), s.refusal
+		if a.Verb == overview.RememberBrowser {
+			s.example.Browsers = append(s.example.Browsers, a.Browser)
+		} else if a.Verb == overview.ForgetBrowser {
+			s.example.Browsers = slices.DeleteFunc(slices.Clone(s.example.Browsers), func(b overview.Browser) bool { return b.ID == a.Browser.ID })
+		}
+	})
 	return overview.Result{}, err
 }
 

@@ -63,6 +63,9 @@ func (v *view) parseAction(form url.Values) (overview.Action, error) {
 		Typed: map[plan.DiskID]string{},
 	}
 	a.Tolerance, _ = strconv.Atoi(form.Get("tolerance")) // the planner refuses 0
+	if a.Verb == overview.ForgetBrowser {
+		a.Browser.ID = form.Get("browser")
+	}
 	for _, id := range form["disk"] {
 		a.Disks = append(a.Disks, storage.DiskID(id))
 	}

@@ -61,6 +61,8 @@ type claims struct {
 	User
 	ID     string `json:"id"`
 	Issued int64  `json:"issued"` // Unix milliseconds
+	// Remembered means that the session is renewed by use, and is valid only while the backend lists it.
+	Remembered bool `json:"remembered,omitempty"`
 }
 
 func (c claims) issued() time.Time { return time.UnixMilli(c.Issued) }

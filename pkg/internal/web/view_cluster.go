@@ -4,6 +4,7 @@ import (
 	"cmp"
 	"slices"
 
+	"github.com/holdfast-storage/holdfast/pkg/health"
 	"github.com/holdfast-storage/holdfast/pkg/internal/overview"
 	"github.com/holdfast-storage/holdfast/pkg/rpc/localapi"
 	"github.com/holdfast-storage/holdfast/pkg/storage"
@@ -29,6 +30,10 @@ const (
 	nearFullPercent = 85 // Ceph's default nearfull ratio
 )
 
+// OSDsHang reports whether a test write does not complete although Ceph reports no cause. Ceph then still lists frozen OSDs as up, because
+// no working OSD is left to report them.
+func (v *view) OSDsHang() bool { return v.hasFinding(health.WritesStalled) }
+
 func (v *view) osdCell(o overview.OSD) osdCell {
 	cell := osdCell{OSD: o, Percent: percent(o.Used, o.Size)}
 	switch {
@@ -36,6 +41,8 @@ func (v *view) osdCell(o overview.OSD) osdCell {
 		cell.badge = v.badge(unknown, "state.unknown")
 	case !o.Up:
 		cell.badge = v.badge(bad, "osd.down")
+	case v.OSDsHang():
+		cell.badge = v.badge(unknown, "state.unknown")
 	case !o.In:
 		cell.badge = v.badge(careful, "osd.out")
 	case cell.Percent >= nearFullPercent:
@@ -68,6 +75,8 @@ func (v *view) Hosts() (list []hostView) {
 			host.badge = v.badge(unknown, "state.unknown")
 		case down > 0:
 			host.badge = v.badge(bad, "host.down#", down, len(osds))
+		case v.OSDsHang():
+			host.badge = v.badge(unknown, "state.unknown")
 		default:
 			host.badge = v.badge(fine, "host.up#", len(osds))
 		}

@@ -100,8 +100,8 @@ func toneOfFinding(key health.Key) string {
 	return unknown
 }
 
-// detail returns a translated description of a finding if it can be built from the finding's arguments alone. Otherwise it returns the
-// English sentence from the status.
+// detail describes a finding in the user's language. If the finding's arguments do not explain it, an English page shows the sentence
+// from the status, and a page in another language shows a general description.
 func (v *view) detail(f health.Finding) (text, language string) {
 	t, a := v.language.text, f.Args
 	var parts []string
@@ -117,14 +117,22 @@ func (v *view) detail(f health.Finding) (text, language string) {
 	add(f.Key == health.SpareOSDs && a.Write == 0, "detail.writes-stop")
 	add(f.Key == health.SpareOSDs && a.Write > 0 && a.Write < a.Lose && v.hasFinding(health.WritesWork), "detail.writes-continue#", a.Write)
 	add(a.Single, "detail.single")
+	add(f.Key == health.DataSafe && len(a.Disks) > 0, "detail.shared", strings.Join(a.Disks, ", "))
 	add(a.HostLoses, "detail.host")
+	add(a.HostUnknown, "detail.host-unknown")
 	repeatsBadge := !strings.Contains(f.Text, " ") || f.Key == health.SpareOSDs || f.Key == health.WritesRefused || f.Key == health.DataNone
-	if len(parts) == 0 && !repeatsBadge {
+	switch {
+	case len(parts) > 0 || repeatsBadge:
+	case v.Language() == english:
 		_, reason, found := strings.Cut(f.Text, ": ")
 		if !found {
 			reason = f.Text
 		}
 		return reason, english
+	default:
+		parts = append(parts, v.language.textOr("detail."+string(f.Key), ""))
+		add(f.Key == health.DataOneCopy && len(a.Disks) > 0, "detail.shared", strings.Join(a.Disks, ", "))
+		add(len(a.DiskUnknown) > 0, "detail.disk-unknown")
 	}
 	return strings.Join(parts, " "), v.Language()
 }
@@ -141,7 +149,7 @@ func (v *view) Findings() (list []finding) {
 		if f.Key == health.SpareOSDs {
 			shown.Word = v.language.text("finding.spare#", f.Args.Lose)
 		}
-		if f.Key == health.SpareOSDs && (f.Args.Write == 0 || f.Args.HostLoses) {
+		if f.Key == health.SpareOSDs && (f.Args.Write == 0 || f.Args.HostLoses || f.Args.HostUnknown) {
 			shown.Tone = careful
 		}
 		shown.Detail, shown.Language = v.detail(f)

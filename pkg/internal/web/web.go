@@ -86,6 +86,7 @@ func New(c Config) (*Server, error) {
 	mux.HandleFunc("GET /live", s.live)
 	mux.HandleFunc("GET /login", s.showLogin)
 	mux.HandleFunc("POST /login", s.login)
+	mux.HandleFunc("POST /remember", s.authenticated("settings", s.remember))
 	mux.HandleFunc("POST /logout", s.logout)
 	mux.HandleFunc("POST /preferences", s.setPreferences)
 	mux.HandleFunc("GET /static/{name}", s.serveAsset)
