@@ -14,7 +14,6 @@ import (
 	"github.com/spf13/cobra"
 
 	"github.com/holdfast-storage/holdfast/pkg/fault"
-	"github.com/holdfast-storage/holdfast/pkg/internal/datadir"
 	"github.com/holdfast-storage/holdfast/pkg/internal/shell"
 	"github.com/holdfast-storage/holdfast/pkg/objectstore"
 	"github.com/holdfast-storage/holdfast/pkg/obs/codes"
@@ -104,7 +103,7 @@ func runDown(cmd *cobra.Command, consent destroyConsent) error {
 func stopCluster(cmd *cobra.Command, dir string, id localapi.Identity, request localapi.DownRequest, progress func(localapi.Event)) error {
 	err := localapi.NewClient(dir).Down(cmd.Context(), request, progress)
 	switch {
-	case err == nil && request.Wipe && !datadir.IsWiped(dir): // the supervisor was already stopping, and has only finished that stop
+	case err == nil && request.Wipe && !localapi.IsWiped(dir): // the supervisor was already stopping, and has only finished that stop
 	case !errors.Is(err, fault.Unavailable):
 		return err
 	case id.Member != "" && request.All:

@@ -39,6 +39,6 @@ func finishUpgrade(ctx context.Context, cluster ceph.Cluster, seen observation) 
 		return err
 	}
 	// The observed versions are a limit, because chooseImage relies on them to refuse older images.
-	_, err = cephcluster.FinishUpgrade(ctx, cluster, running, keyTypeIn(seen.Versions))
+	_, err = cephcluster.FinishUpgrade(ctx, cluster, running, seen.OSDMap.OSDs, keyTypeIn(seen.Versions))
 	return err
 }

@@ -12,6 +12,7 @@ import (
 	"github.com/holdfast-storage/holdfast/pkg/command"
 	"github.com/holdfast-storage/holdfast/pkg/daemon"
 	"github.com/holdfast-storage/holdfast/pkg/fault"
+	"github.com/holdfast-storage/holdfast/pkg/internal/cephadmin"
 	"github.com/holdfast-storage/holdfast/pkg/internal/cluster"
 	"github.com/holdfast-storage/holdfast/pkg/preflight"
 	"github.com/holdfast-storage/holdfast/pkg/process"
@@ -116,7 +117,11 @@ func (s *Supervisor) finishUpgrade(ctx context.Context) (cluster.Versions, error
 	// Consider only monitors and OSDs, because the monitors may still list old, stopped instances of the other daemons. Those daemons run
 	// only on this machine, so the method named outdated checks them instead.
 	running = running.Only("mon", "osd")
-	result, err := cluster.FinishUpgrade(ctx, c, running, running.KeyType())
+	m, err := cephadmin.OSDDump(ctx, c)
+	if err != nil {
+		return nil, err
+	}
+	result, err := cluster.FinishUpgrade(ctx, c, running, m.OSDs, running.KeyType())
 	if result.Previous != 0 {
 		s.notify(fmt.Sprintf("the cluster now runs Ceph %s instead of %d: the upgrade cannot be undone", running, result.Previous))
 	}

@@ -8,7 +8,6 @@ import (
 	"time"
 
 	"github.com/holdfast-storage/holdfast/pkg/fault"
-	"github.com/holdfast-storage/holdfast/pkg/internal/datadir"
 	"github.com/holdfast-storage/holdfast/pkg/internal/peer"
 	"github.com/holdfast-storage/holdfast/pkg/internal/reconcile"
 	"github.com/holdfast-storage/holdfast/pkg/internal/roster"
@@ -162,7 +161,7 @@ func (s *Supervisor) stopOnRequest(ctx context.Context, request stopRequest) (no
 			}
 			return nil
 		})
-		if err == nil && request.Wipe && !datadir.IsWiped(s.dir) {
+		if err == nil && request.Wipe && !localapi.IsWiped(s.dir) {
 			err = fault.New(fault.Aborted, "the machine was already stopping, so its files were not removed: "+
 				"run `holdfast down --wipe --force` there")
 		}

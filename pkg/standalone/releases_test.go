@@ -59,11 +59,18 @@ func adminKey(t *testing.T, c answertest.Cluster) string {
 // seenIn returns an observation of a recorded cluster.
 func seenIn(t *testing.T, c answertest.Cluster) observation {
 	t.Helper()
-	snapshot, err := newObserver(over(t, c)).ceph.Observe(t.Context(), withoutPools{c})
+	observer := &newObserver(over(t, c)).ceph
+	observer.OwnDisks = func(osds []osdEntry) map[int][]string { // the OSDs' files are not on this machine
+		disks := map[int][]string{}
+		for _, osd := range osds {
+			disks[osd.ID] = []string{osd.UUID}
+		}
+		return disks
+	}
+	snapshot, err := observer.Observe(t.Context(), withoutPools{c})
 	if err != nil {
 		t.Fatal(err)
 	}
-	snapshot.Disks = nil // the OSDs' files are not on this machine
 	return observation{Snapshot: snapshot, hostFree: 100 * storage.GiB}
 }
 

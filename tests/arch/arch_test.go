@@ -91,7 +91,9 @@ var neighbours = map[string][]string{
 
 	"pkg/rpc/coordinatorapi/coordinatorv1": {"pkg/rpc/coordinatorapi"},
 	"pkg/preflight":                        {"pkg/cephd"}, // to check free space
-	"pkg/rpc/unixhttp":                     {"csi/server", "pkg/metrics", "pkg/rpc/agentapi", "pkg/rpc/localapi", "pkg/rpc/volumeapi"},
+	"pkg/rpc/unixhttp": {
+		"csi/server", "pkg/metrics", "pkg/rpc/agentapi", "pkg/rpc/localapi", "pkg/rpc/volumeapi", "pkg/internal/overview",
+	},
 
 	"pkg/rpc/volumeapi":    {"pkg/csiclient", "pkg/rpc/agentapi", "pkg/internal/overview", "pkg/internal/keyexport"},
 	"pkg/rpc/localapi":     {"pkg/internal/overview", "pkg/internal/machineapi"},

@@ -116,7 +116,9 @@ type UpgradeResult struct {
 
 // FinishUpgrade enables the features of the release that all daemons run, and the newest key type that they support, up to a limit. It
 // rotates no key, because the daemons and clients that use them are running. The result is valid even with an error.
-func FinishUpgrade(ctx context.Context, c cephadmin.Conn, running Versions, limit daemon.KeyType) (r UpgradeResult, err error) {
+func FinishUpgrade(
+	ctx context.Context, c cephadmin.Conn, running Versions, osds []cephadmin.OSD, limit daemon.KeyType,
+) (r UpgradeResult, err error) {
 	if r.Previous, err = RaiseRelease(ctx, c, running); err != nil {
 		return r, err
 	}
@@ -125,12 +127,8 @@ func FinishUpgrade(ctx context.Context, c cephadmin.Conn, running Versions, limi
 	if err != nil || !current.canRaiseTo(keyType) {
 		return r, err
 	}
-	m, err := cephadmin.OSDDump(ctx, c)
-	if err != nil {
-		return r, fmt.Errorf("read the OSD states: %w", err)
-	}
 	// An OSD that is down may come back with the old version.
-	if r.Waits = slices.ContainsFunc(m.OSDs, func(osd cephadmin.OSD) bool { return osd.Up == 0 && osd.In == 1 }); r.Waits {
+	if r.Waits = slices.ContainsFunc(osds, func(osd cephadmin.OSD) bool { return osd.Up == 0 && osd.In == 1 }); r.Waits {
 		return r, nil
 	}
 	return r, RaiseKeyType(ctx, c, keyType)

@@ -18,7 +18,6 @@ import (
 	"github.com/holdfast-storage/holdfast/pkg/durable"
 	"github.com/holdfast-storage/holdfast/pkg/fault"
 	"github.com/holdfast-storage/holdfast/pkg/process"
-	"github.com/holdfast-storage/holdfast/pkg/rpc/localapi"
 )
 
 func nameFile(dir string) string { return filepath.Join(dir, "run", "data-dir") }
@@ -42,12 +41,6 @@ func Name(dir string) string {
 		return name
 	}
 	return dir
-}
-
-// IsWiped reports whether the cluster's state file is known to be gone. A wipe removes that file last.
-func IsWiped(dir string) bool {
-	_, err := os.Lstat(localapi.StateFile(dir))
-	return errors.Is(err, fs.ErrNotExist)
 }
 
 // Record stores the name under which the cluster in dir starts. DIR/run must exist.

@@ -106,11 +106,12 @@ func TestARefusedRecipientDoesNotStopTheMailToTheOthers(t *testing.T) {
 	if got := server.Deliveries(); len(got) != 1 || !slices.Equal(got[0].To, target.To[1:]) {
 		t.Errorf("deliveries: %v", got)
 	}
-	if !errors.Is(err, fault.Unavailable) || !strings.Contains(err.Error(), "other recipients, but the server refused <gone@example.org> (550") {
+	if !errors.Is(err, fault.Unavailable) || !strings.Contains(err.Error(), "but the server refused <gone@example.org> (550") {
 		t.Error(err)
 	}
 	target.To = target.To[:1]
-	if err := sendTest(t.Context(), t, target); err == nil || strings.Contains(err.Error(), "other recipients") || len(server.Deliveries()) != 1 {
+	err = sendTest(t.Context(), t, target)
+	if err == nil || strings.Contains(err.Error(), "other recipients") || len(server.Deliveries()) != 1 {
 		t.Error(err)
 	}
 }

@@ -28,6 +28,12 @@ func Socket(dir string) string { return filepath.Join(dir, "run", "api.sock") }
 // StateFile returns the path of cluster.json in dir.
 func StateFile(dir string) string { return filepath.Join(dir, "cluster.json") }
 
+// IsWiped reports whether cluster.json is known to be gone from dir. A wipe removes that file last.
+func IsWiped(dir string) bool {
+	_, err := os.Lstat(StateFile(dir))
+	return errors.Is(err, fs.ErrNotExist)
+}
+
 // Identity is the part of cluster.json that identifies the directory's cluster. Any version of Holdfast can read it, even if that version
 // cannot parse the rest of the file.
 type Identity struct {
