@@ -16,8 +16,8 @@ import (
 
 const (
 	watchdogInterval = 2 * time.Second
-	// watchdogPause follows each start, so that a supervisor that keeps crashing does not flood the notification targets.
-	watchdogPause = 30 * time.Second
+	// A pause follows each start. It doubles while the supervisor keeps dying, because each start sends a notification.
+	firstWatchdogPause, lastWatchdogPause = 30 * time.Second, 30 * time.Minute
 )
 
 func watchdogCommand() *cobra.Command {
@@ -32,6 +32,8 @@ func watchdogCommand() *cobra.Command {
 
 func runWatchdog(cmd *cobra.Command, _ []string) error {
 	ctx, out := cmd.Context(), cmd.ErrOrStderr()
+	var started time.Time
+	var backoff time.Duration
 	for wasDead, pause := false, time.Duration(0); ; {
 		select {
 		case <-ctx.Done():
@@ -53,7 +55,11 @@ func runWatchdog(cmd *cobra.Command, _ []string) error {
 		if err != nil && ctx.Err() == nil {
 			fmt.Fprintf(out, "warning: the start is incomplete: %v\n", err)
 		}
-		wasDead, pause = false, watchdogPause
+		if time.Since(started) > 2*lastWatchdogPause {
+			backoff = 0
+		}
+		started, backoff = time.Now(), min(max(2*backoff, firstWatchdogPause), lastWatchdogPause)
+		wasDead, pause = false, backoff
 	}
 }
 

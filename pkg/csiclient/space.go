@@ -21,15 +21,16 @@ type Space struct {
 // slightly before the free space reaches zero.
 const fullBelow = 64 * storage.MiB
 
-// spaceOf returns nil for the statistics of a raw block device, which have only a total.
-func spaceOf(stats *csi.NodeGetVolumeStatsResponse) *Space {
+// spaceOf returns nil for the statistics of a raw block device, which have only a total. CephFS has no limit of inodes, although it
+// reports that none is free.
+func spaceOf(driver storage.Driver, stats *csi.NodeGetVolumeStatsResponse) *Space {
 	var s Space
 	for _, usage := range stats.GetUsage() {
 		switch {
 		case usage.GetUsed()+usage.GetAvailable() == 0:
 		case usage.GetUnit() == csi.VolumeUsage_BYTES:
 			s.Total, s.Free = storage.Bytes(usage.GetTotal()), storage.Bytes(usage.GetAvailable())
-		case usage.GetUnit() == csi.VolumeUsage_INODES:
+		case usage.GetUnit() == csi.VolumeUsage_INODES && driver != storage.CephFS:
 			s.Inodes, s.FreeInodes = usage.GetTotal(), usage.GetAvailable()
 		}
 	}

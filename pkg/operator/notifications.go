@@ -6,6 +6,8 @@ import (
 	"strings"
 	"sync"
 
+	appsv1 "k8s.io/api/apps/v1"
+	apierrors "k8s.io/apimachinery/pkg/api/errors"
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 	"k8s.io/apimachinery/pkg/types"
 	"sigs.k8s.io/controller-runtime/pkg/client"
@@ -15,6 +17,7 @@ import (
 	"github.com/holdfast-storage/holdfast/pkg/fault"
 	"github.com/holdfast-storage/holdfast/pkg/internal/notify"
 	"github.com/holdfast-storage/holdfast/pkg/internal/shell"
+	"github.com/holdfast-storage/holdfast/pkg/operator/pods"
 	"github.com/holdfast-storage/holdfast/pkg/rpc/coordinatorapi/coordinatorv1"
 	"github.com/holdfast-storage/holdfast/pkg/rpc/localapi"
 )
@@ -127,7 +130,18 @@ func (c *clusterReconciler) notifySources(ctx context.Context, name types.Namesp
 		}
 		sources = append(sources, own)
 	}
-	return notify.Merge(sources, c.poolPlanSources(ctx, name.Namespace), c.coordinatorSources(ctx, &cluster))
+	return notify.Merge(sources, c.poolPlanSources(ctx, name.Namespace), c.clearRemovedNodes(ctx, name, c.coordinatorSources(ctx, &cluster)))
+}
+
+// clearRemovedNodes empties the sources of nodes that are silent because they no longer have an agent, so that their problems clear.
+func (c *clusterReconciler) clearRemovedNodes(ctx context.Context, name types.NamespacedName, sources []notify.Source) []notify.Source {
+	for i, s := range sources {
+		agent := types.NamespacedName{Namespace: name.Namespace, Name: pods.AgentName(name.Name, s.SilentNode)}
+		if s.SilentNode != "" && apierrors.IsNotFound(c.Get(ctx, agent, &appsv1.DaemonSet{})) {
+			sources[i] = notify.Source{Name: s.Name}
+		}
+	}
+	return sources
 }
 
 // coordinatorSources reads the coordinators' checks and plans. It returns nothing if the cluster's monitors or keys cannot be read; the

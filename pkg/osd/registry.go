@@ -129,7 +129,12 @@ func Makes(p plan.Plan) bool {
 
 // Replaces reports whether a plan replaces an OSD with a new one.
 func Replaces(p plan.Plan) bool {
-	return Makes(p) && slices.ContainsFunc(p.Steps, func(s plan.Step) bool { return s.Kind == kindPurge })
+	return Makes(p) && Purges(p)
+}
+
+// Purges reports whether a plan deletes an OSD from the cluster, with or without a replacement.
+func Purges(p plan.Plan) bool {
+	return slices.ContainsFunc(p.Steps, func(s plan.Step) bool { return s.Kind == kindPurge })
 }
 
 // Prepared returns the OSDs that a plan creates, keyed by UUID.

@@ -251,12 +251,13 @@ func (s *Supervisor) awaitOSDs(ctx context.Context) error {
 	})
 	if err != nil && s.state.Formed && errors.Is(err, fault.Unavailable) {
 		// An existing cluster starts even if some OSDs are down. The status lists those OSDs.
-		s.notify("not all OSDs came up; `holdfast status` lists them. If you restored the data directory from a backup, run " +
-			"`holdfast down`, then `holdfast rescue`")
+		s.notify("not all OSDs came up; `holdfast status` lists them. " + restoredHint)
 		return nil
 	}
 	return err
 }
+
+const restoredHint = "If you restored the data directory from a backup, run `holdfast down`, then `holdfast rescue`"
 
 // whyOSDsCannotStart returns one reason for each of the OSDs that has a dead disk or keeps exiting. Waiting for those does not help.
 func (s *Supervisor) whyOSDsCannotStart(ctx context.Context, down []osdEntry) (reasons []string) {
@@ -269,7 +270,7 @@ func (s *Supervisor) whyOSDsCannotStart(ctx context.Context, down []osdEntry) (r
 			reasons = append(reasons, fmt.Sprintf("%s cannot start: %s %s", name, dead[i].label, dead[i].why))
 		} else if c := s.children[name]; c != nil {
 			if d, looping := c.status(); looping {
-				reasons = append(reasons, fmt.Sprintf("%s cannot start: it has exited %d times; see %s", name, d.Restarts, c.output))
+				reasons = append(reasons, fmt.Sprintf("%s cannot start: it has exited %d times; see %s. %s", name, d.Restarts, c.output, restoredHint))
 			}
 		}
 	}

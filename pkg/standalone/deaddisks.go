@@ -129,7 +129,7 @@ func (s *Supervisor) withProposals(ctx context.Context, dead []deadDisk) []deadD
 	plans, _ := agentapi.NewClient(s.dir).Plans(ctx) // without the agent, the general advice applies
 	for i, d := range dead {
 		for _, p := range plans {
-			if p.Status.Phase == executor.Proposed && p.Plan.Subject == fmt.Sprint(osdplan.Subject, " ", d.osd) {
+			if p.Status.Phase == executor.Proposed && p.Plan.Subject == fmt.Sprint(osdplan.Subject, " ", d.osd) && osdplan.Purges(p.Plan) {
 				dead[i].plan = p.Plan.ID
 			}
 		}

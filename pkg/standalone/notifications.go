@@ -48,7 +48,7 @@ func (s *Supervisor) notifySources(ctx context.Context) []notify.Source {
 		client := coordinatorapi.New(store, s.coordinatorAddresses())
 		defer client.Close()
 		// The status already reports a machine or an agent that does not respond.
-		coordinated = slices.DeleteFunc(notify.ReadCoordinators(ctx, client, nil), func(s notify.Source) bool { return s.Silent })
+		coordinated = slices.DeleteFunc(notify.ReadCoordinators(ctx, client, nil), func(s notify.Source) bool { return s.SilentNode != "" })
 	}
 	return notify.Merge(own, notify.ReadAgent(ctx, s.dir), coordinated) // the local agent also responds while the coordinators are down
 }

@@ -136,7 +136,9 @@ func (s *Supervisor) disksOf(id int) []string {
 			return nil
 		}
 	case own[i].Disk == "": // an OSD keeps using its file after that was deleted
-		disks = sys.disksOfStore(filepath.Dir(store))
+		if disks = sys.disksOfStore(filepath.Dir(store)); len(disks) == 0 {
+			disks = sys.disksOfStore(s.dir)
+		}
 	default:
 		if disks = sys.disksOfStore(own[i].Disk); len(disks) == 0 { // the OSD has that whole disk, which is gone
 			disks = []string{own[i].Disk}

@@ -24,6 +24,9 @@ func TestIncidentsAreReported(t *testing.T) {
 	t.Cleanup(func() { _, _ = c.run("volume", "umount", "data") })
 	c.must("volume", "create", "data", "--size", "64MiB")
 	c.must("volume", "mount", "data", mount)
+	t.Cleanup(func() { _, _ = c.run("volume", "umount", "shared") })
+	c.must("volume", "create", "shared", "--type", "cephfs", "--size", "64MiB") // an empty volume of this type raises no warning
+	c.must("volume", "mount", "shared", mount+"-shared")
 	in := subscribe(t, c)
 	_ = t.Run("a full volume", func(t *testing.T) { testFullVolume(t, c, mount) }) &&
 		t.Run("a dead supervisor", func(t *testing.T) { testWatchdog(t, c, in, mount) }) &&
@@ -38,7 +41,8 @@ func testFullVolume(t *testing.T, c *cluster, mount string) {
 	c.await("the volume is reported as full", func(st *localapi.Status) bool {
 		return st.Health == localapi.HealthWarn && check(st, string(codes.VolumeFull))
 	})
-	if list := c.must("volume", "list", "-o", "json"); !strings.Contains(list, `"free_bytes": 0`) {
+	list := c.must("volume", "list", "-o", "json")
+	if !strings.Contains(list, `"free_bytes": 0`) || strings.Count(list, "free_bytes") != 2 {
 		t.Errorf("the list does not show the free space:\n%s", list)
 	}
 	if err := os.Remove(file); err != nil {

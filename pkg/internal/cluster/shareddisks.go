@@ -48,7 +48,7 @@ func (o *Observer) disks(ctx context.Context, c cephadmin.Conn, osds []cephadmin
 		maps.Copy(all, o.OwnDisks(osds))
 	}
 	others := slices.DeleteFunc(slices.Clone(osds), func(osd cephadmin.OSD) bool { _, own := all[osd.ID]; return own })
-	reported, err := o.reported.get(ctx, c, others)
+	reported, err := o.reported.get(ctx, c, others, len(all))
 	maps.Copy(all, reported)
 	return all, err
 }
@@ -59,21 +59,21 @@ type reportedDisks struct {
 	disks  map[int][]string
 }
 
-// get returns the disks of the OSDs, or nothing for a single OSD, which shares no disk. For an OSD that is down, the last report is used
-// until the OSD is marked out, because the OSD still has its copies.
-func (r *reportedDisks) get(ctx context.Context, c cephadmin.Conn, osds []cephadmin.OSD) (map[int][]string, error) {
+// get returns the disks of the OSDs; more counts the cluster's other OSDs. It returns nothing for a cluster's only OSD, which shares no
+// disk. For an OSD that is down, the last report is used until the OSD is marked out, because the OSD still has its copies.
+func (r *reportedDisks) get(ctx context.Context, c cephadmin.Conn, osds []cephadmin.OSD, more int) (map[int][]string, error) {
 	isUp, upFrom := map[int]bool{}, map[int]int{}
 	for _, osd := range osds {
 		if osd.Up == 1 || osd.In == 1 && !osd.Destroyed() {
 			isUp[osd.ID], upFrom[osd.ID] = osd.Up == 1, osd.UpFrom
 		}
 	}
-	starts := fmt.Sprint(isUp, upFrom)
+	starts := fmt.Sprint(isUp, upFrom, more)
 	if starts == r.starts {
 		return r.disks, nil
 	}
 	var disks map[int][]string
-	if len(isUp) > 1 {
+	if len(isUp) > 0 && len(isUp)+more > 1 {
 		reports, err := cephadmin.AllOSDDevices(ctx, c)
 		if err != nil {
 			return nil, err

@@ -33,7 +33,7 @@ func TestSharedDisksIncludeOSDsThatAreDownButNotThoseThatAreOut(t *testing.T) {
 		if step.disk != "" {
 			want = map[int]string{0: step.disk, 1: step.disk}
 		}
-		disks, err := r.get(t.Context(), newMonitors(map[string]string{"osd metadata": step.reports}), step.osds)
+		disks, err := r.get(t.Context(), newMonitors(map[string]string{"osd metadata": step.reports}), step.osds, 0)
 		if got := GroupByDisks(disks); err != nil || !maps.Equal(got, want) {
 			t.Errorf("%s: got %v, %v; want %v", step.name, got, err, want)
 		}
@@ -47,6 +47,9 @@ func TestAnOSDWithoutAKnownDiskIsNotADiskOfItsOwn(t *testing.T) {
 	disks, err := o.disks(t.Context(), newMonitors(map[string]string{"osd metadata": reports}), osds)
 	if err != nil {
 		t.Fatal(err)
+	}
+	if two, _ := o.disks(t.Context(), newMonitors(map[string]string{"osd metadata": "[]"}), osds[:2]); len(two) != 2 {
+		t.Errorf("the only OSD that is not local was not inspected: %v", two)
 	}
 	for _, osd := range (Snapshot{OSDMap: cephadmin.OSDMap{OSDs: osds}, OSDDisks: disks}).Facts("").OSDs {
 		if want := osd.ID == 0 || osd.ID == 2; osd.DiskUnknown != want { // osd.3 has never started, so it has no data

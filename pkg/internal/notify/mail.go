@@ -65,7 +65,7 @@ func sendMail(ctx context.Context, t Target, m Message) error {
 	if err != nil {
 		return fmt.Errorf("start an SMTP session with %s: %w", t.Server, err)
 	}
-	if err := transfer(session, letter); err != nil {
+	if err := transfer(session, letter, m.OnlyTo); err != nil {
 		return fmt.Errorf("send mail through %s: %w", t.Server, err)
 	}
 	_ = client.CloseWithSMTPClient(session) // the server has accepted the mail, so an error must not cause a second delivery
@@ -87,11 +87,9 @@ func helloName(host string, local net.Addr) string {
 
 var fullName = regexp.MustCompile(`^([A-Za-z0-9-]+\.)+[A-Za-z][A-Za-z0-9-]*$`)
 
-// errPartlyDelivered is part of the error of a mail that the server has accepted for only some recipients. Such a mail is not repeated.
-var errPartlyDelivered = errors.New("the mail was sent to the other recipients")
-
-// transfer sends a mail to the recipients that the server accepts. The library's own function sends nothing if one is refused.
-func transfer(session *smtp.Client, letter *mail.Msg) error {
+// transfer sends a mail to the recipients that the server accepts. The library's own function sends nothing if one is refused. onlyTo
+// replaces the recipients if the others already have the mail.
+func transfer(session *smtp.Client, letter *mail.Msg, onlyTo []string) error {
 	from, senderErr := letter.GetSender(false)
 	recipients, err := letter.GetRecipients()
 	if err = errors.Join(senderErr, err); err != nil {
@@ -100,17 +98,29 @@ func transfer(session *smtp.Client, letter *mail.Msg) error {
 	if err := session.Mail(from); err != nil {
 		return fmt.Errorf("the server refused the sender: %w", err)
 	}
-	var refused []string
+	if len(onlyTo) > 0 {
+		recipients = slices.DeleteFunc(recipients, func(to string) bool { return !slices.Contains(onlyTo, to) })
+	}
+	var refused, deferred []string
 	for _, to := range recipients {
 		err := session.Rcpt(to)
-		if _, isResponse := errors.AsType[*textproto.Error](err); isResponse {
-			refused = append(refused, fmt.Sprintf("%s (%v)", to, err))
+		if response, isResponse := errors.AsType[*textproto.Error](err); isResponse {
+			if refused = append(refused, fmt.Sprintf("%s (%v)", to, err)); response.Code/100 == 4 {
+				deferred = append(deferred, to)
+			}
 		} else if err != nil {
 			return err
 		}
 	}
-	if len(refused) == len(recipients) {
-		return fmt.Errorf("the server refused %s", strings.Join(refused, ", "))
+	refusal := fmt.Errorf("the server refused %s", strings.Join(refused, ", "))
+	partial := partialDelivery{fmt.Errorf("the mail was sent to the other recipients, but %w", refusal), deferred}
+	switch {
+	case len(recipients) == 0: // the target no longer has the deferred recipients
+		return nil
+	case len(refused) == len(recipients) && len(onlyTo) > 0:
+		return partial
+	case len(refused) == len(recipients):
+		return refusal
 	}
 	body, err := session.Data()
 	if err != nil {
@@ -122,7 +132,7 @@ func transfer(session *smtp.Client, letter *mail.Msg) error {
 	if err := body.Close(); err != nil || len(refused) == 0 {
 		return err
 	}
-	return fmt.Errorf("%w, but the server refused %s", errPartlyDelivered, strings.Join(refused, ", "))
+	return partial
 }
 
 func composeMail(t Target, m Message) (*mail.Msg, error) {

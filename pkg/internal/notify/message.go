@@ -50,6 +50,8 @@ type Message struct {
 	Next     string    `json:"next"`
 	// Dropped counts the earlier messages that a full outbox discarded.
 	Dropped int `json:"dropped,omitempty"`
+	// OnlyTo lists the recipients of a mail that still lack it, if the others have it.
+	OnlyTo []string `json:"only_to,omitempty"`
 }
 
 // Limits in bytes. They keep a message below ntfy's 4 KiB, and all outboxes within a ConfigMap.

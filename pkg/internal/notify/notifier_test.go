@@ -60,7 +60,7 @@ func (w *world) restart() {
 			return errors.New("refused")
 		}
 		if *w.sent[t.Name] = append(*w.sent[t.Name], m); t.Name == "a" && w.partly {
-			return partialDelivery{errors.New("one recipient was refused")}
+			return partialDelivery{error: errors.New("one recipient was refused")}
 		}
 		return nil
 	}

@@ -5,6 +5,7 @@ import (
 	"maps"
 	"slices"
 	"strings"
+	"time"
 
 	"github.com/holdfast-storage/holdfast/pkg/health"
 	"github.com/holdfast-storage/holdfast/pkg/obs/codes"
@@ -22,13 +23,39 @@ func daemonOf(c localapi.Check) string {
 
 // isEffectOfFailedOSD reports whether a check only describes an OSD that is down, or the copies that are missing because of it.
 func (s Source) isEffectOfFailedOSD(c localapi.Check) bool {
-	return s.FailedOSDs[daemonOf(c)] != "" || len(s.FailedOSDs) > 0 && c.Code == string(codes.DataDegraded)
+	return s.FailedOSDs[daemonOf(c)] != "" || len(s.FailedOSDs) > 0 && isAboutMissingCopies(c)
 }
 
-// mergeOSDFailures returns the source's checks, with all checks about failed OSDs replaced by one HF-OSD-DOWN for each OSD. Ceph drops its
-// own check when it marks a dead OSD out, so a problem that was announced lasts even without a check.
-func (s Source) mergeOSDFailures(announced bool) []localapi.Check {
-	var rest, related []localapi.Check
+// isAboutMissingCopies excludes the checks with the same code that report a recovery that is stuck.
+func isAboutMissingCopies(c localapi.Check) bool {
+	return c.Ceph == "PG_DEGRADED" || c.Ceph == "OBJECT_MISPLACED"
+}
+
+// aftermath is how long an OSD that is back may still cause checks: the supervisor counts the exits of ten minutes.
+const aftermath = 11 * time.Minute
+
+func (t *tracker) recordFailedOSDs(s Source) {
+	if t.failedAt == nil {
+		t.failedAt = map[string]time.Time{}
+	}
+	maps.DeleteFunc(t.failedAt, func(_ string, at time.Time) bool { return t.observedAt.Sub(at) > aftermath })
+	for name := range s.FailedOSDs {
+		if t.isOpen(s.Name, string(codes.OSDDown)) {
+			t.failedAt[name] = t.observedAt
+		}
+	}
+}
+
+// isAftermath reports whether a check only remains from the announced failure of an OSD that has just come back.
+func (t *tracker) isAftermath(c localapi.Check) bool {
+	_, failed := t.failedAt[daemonOf(c)]
+	return failed && c.Code == string(codes.DaemonCrashloop) || len(t.failedAt) > 0 && isAboutMissingCopies(c)
+}
+
+// mergeOSDFailures separates the checks about failed OSDs from the rest, and reduces them to one for each OSD, the dead disks first. Ceph
+// drops its own check when it marks a dead OSD out, so a problem that was announced lasts even without a check.
+func (s Source) mergeOSDFailures(announced bool) (rest, failures []localapi.Check) {
+	var related []localapi.Check
 	for _, c := range s.Checks {
 		if c.Severity != string(health.Info) && (s.isEffectOfFailedOSD(c) || len(s.FailedOSDs) > 0 && c.Code == string(codes.OSDDown)) {
 			related = append(related, c)
@@ -38,18 +65,19 @@ func (s Source) mergeOSDFailures(announced bool) []localapi.Check {
 	}
 	isFailure := func(c localapi.Check) bool { return c.Code != string(codes.DataDegraded) }
 	if !announced && !slices.ContainsFunc(related, isFailure) {
-		return s.Checks
+		return s.Checks, nil
 	}
 	for _, name := range slices.Sorted(maps.Keys(s.FailedOSDs)) {
-		rest = append(rest, describeFailure(name, s.FailedOSDs[name], related))
+		failures = append(failures, describeFailure(name, s.FailedOSDs[name], related))
 	}
+	slices.SortStableFunc(failures, func(a, b localapi.Check) int { return strings.Compare(a.Code, b.Code) })
 	for _, c := range related {
 		if !isFailure(c) {
-			c.Code, c.Action = string(codes.OSDDown), ""
-			rest = append(rest, c)
+			c.Action = ""
+			failures = append(failures, c)
 		}
 	}
-	return rest
+	return rest, failures
 }
 
 // describeFailure returns the check for one failed OSD, with the most specific cause and advice that the related checks have.
@@ -65,7 +93,7 @@ func describeFailure(name, description string, related []localapi.Check) localap
 			}
 		case daemonOf(c) != name:
 		case c.Code == string(codes.OSDDiskDead):
-			merged.Message, own = c.Message, c.Action
+			merged.Code, merged.Message, own = c.Code, c.Message, c.Action
 		default:
 			merged.Message, own = description+"; "+c.Message, c.Action
 		}

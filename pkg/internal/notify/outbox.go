@@ -1,7 +1,9 @@
 package notify
 
 import (
+	"errors"
 	"fmt"
+	"slices"
 	"time"
 
 	"github.com/holdfast-storage/holdfast/pkg/health"
@@ -14,6 +16,8 @@ const (
 	maxQueued  = 40
 	firstRetry = 10 * time.Second
 	lastRetry  = 15 * time.Minute
+	// maxDeferral is how long a mail is retried for single recipients, such as while they are greylisted.
+	maxDeferral = 6 * time.Hour
 )
 
 // outbox holds the undelivered messages of one target, the oldest first. Its exported fields are stored.
@@ -45,7 +49,14 @@ func (o *outbox) stamp(m Message, now time.Time, site Site) Message {
 
 // add queues a message. A full queue discards its oldest message, because the newest ones describe the current state.
 func (o *outbox) add(m Message) {
-	if o.Queue = append(o.Queue, m); len(o.Queue) > maxQueued {
+	at := slices.IndexFunc(o.Queue, func(m Message) bool { return len(m.OnlyTo) > 0 }) // retries for single recipients delay nothing
+	switch at {
+	case -1:
+		at = len(o.Queue)
+	case 0:
+		o.retryNow()
+	}
+	if o.Queue = slices.Insert(o.Queue, at, m); len(o.Queue) > maxQueued {
 		o.Queue[1].Dropped += o.Queue[0].Dropped + 1
 		o.Queue = o.Queue[1:]
 	}
@@ -61,11 +72,18 @@ func (o *outbox) due(now time.Time) (Message, bool) {
 
 // record stores the result of an attempt to send the first message.
 func (o *outbox) record(now time.Time, err error) {
-	if o.recordTest(now, err); err == nil || isPartial(err) {
+	m, backoff := o.Queue[0], o.backoff
+	partial, isPartial := errors.AsType[partialDelivery](err)
+	if o.recordTest(now, err); err == nil || isPartial {
 		o.Queue = o.Queue[1:]
-		return
+		if m.OnlyTo = partial.deferred; len(m.OnlyTo) == 0 || now.Sub(m.Time) > maxDeferral {
+			return
+		}
+		if o.Queue = append(o.Queue, m); len(o.Queue[0].OnlyTo) == 0 {
+			return
+		}
 	}
-	o.backoff = min(max(2*o.backoff, firstRetry), lastRetry)
+	o.backoff = min(max(2*backoff, firstRetry), lastRetry)
 	o.retryAt = now.Add(o.backoff)
 }
 

@@ -32,14 +32,18 @@ func send(ctx context.Context, t Target, m Message) error {
 		text = strings.ReplaceAll(text, secret.Reveal(), secret.String())
 	}
 	clean := fault.New(fault.Unavailable, "%s%s", oneLine(text, maxDetail), hint(ctx, err))
-	if errors.Is(err, errPartlyDelivered) {
-		return partialDelivery{clean}
+	if partial, ok := errors.AsType[partialDelivery](err); ok {
+		return partialDelivery{clean, partial.deferred}
 	}
 	return clean
 }
 
 // partialDelivery is the error of a message that has reached only some of its recipients.
-type partialDelivery struct{ error }
+type partialDelivery struct {
+	error
+
+	deferred []string // the recipients that the server has refused only temporarily
+}
 
 func (p partialDelivery) Unwrap() error { return p.error }
 

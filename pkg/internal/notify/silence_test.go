@@ -1,7 +1,9 @@
 package notify
 
 import (
+	"errors"
 	"net"
+	"slices"
 	"strings"
 	"testing"
 	"time"
@@ -45,6 +47,43 @@ func TestOneDeadOSDCausesOneMessageThatNamesTheDisk(t *testing.T) {
 	})
 }
 
+func TestADeadDiskThatIsFoundLaterIsAnnouncedButTheRecoveryIsNot(t *testing.T) {
+	down, degraded := warning(codes.OSDDown, "OSD_DOWN", "2 osds down", ""), warning(codes.DataDegraded, "PG_DEGRADED", "9 pgs", "")
+	simulate(t, func(w *world) {
+		w.run(while, withFailedOSDs("osd.1 osd.2", down, degraded))
+		w.run(while, withFailedOSDs("osd.2", down, degraded, warning(codes.OSDDiskDead, "", "osd.2 is down: WD-1 is gone", "replace WD-1")))
+		if m := w.got("a", osdDown, "worse HF-OSD-DOWN")[1]; m.Next != "replace WD-1" {
+			w.t.Errorf("%+v", m)
+		}
+		w.run(10*time.Minute, withFailedOSDs("", degraded, warning(codes.DaemonCrashloop, "", "osd.2 exited 9 times", "")))
+		w.got("a", osdCleared)
+		w.run(while, withFailedOSDs("", degraded))
+		w.got("a", "problem HF-DATA-DEGRADED")
+	})
+}
+
+func TestADeferredRecipientGetsTheMailLaterAndDelaysNoOther(t *testing.T) {
+	var o outbox
+	now := time.Now()
+	deferral := partialDelivery{error: errors.New("greylisted"), deferred: []string{"<b@example.org>"}}
+	o.add(Message{ID: "first", Time: now})
+	o.record(now, deferral)
+	if _, due := o.due(now); due || !o.status(Target{}).Failing {
+		t.Errorf("%+v", o)
+	}
+	o.add(Message{ID: "second", Time: now})
+	if m, due := o.due(now); !due || m.ID != "second" {
+		t.Fatalf("%+v", o)
+	}
+	o.record(now, nil)
+	if m, _ := o.due(now.Add(time.Minute)); m.ID != "first" || !slices.Equal(m.OnlyTo, deferral.deferred) {
+		t.Fatalf("%+v", o)
+	}
+	if o.record(now.Add(2*maxDeferral), deferral); len(o.Queue) > 0 || !o.status(Target{}).Failing {
+		t.Errorf("%+v", o)
+	}
+}
+
 func TestAFailedOSDHidesNoOtherProblem(t *testing.T) {
 	simulate(t, func(w *world) {
 		w.run(while, withFailedOSDs("osd.1", warning(codes.DaemonCrashloop, "", "csi exited 3 times", ""),
@@ -58,8 +97,8 @@ func TestAProblemThatBecameAnotherOneDoesNotClear(t *testing.T) {
 		w.run(while, cluster(codes.PoolNearFull))
 		w.run(time.Hour, cluster(codes.PoolFull))
 		w.got("a", "problem HF-POOL-NEARFULL", "problem HF-POOL-FULL")
-		w.run(while, cluster())
-		w.got("a", "cleared HF-POOL-FULL", "cleared HF-POOL-NEARFULL")
+		w.run(while, cluster(codes.PoolFull, codes.PoolNearFull)) // another pool
+		w.got("a", "problem HF-POOL-NEARFULL")
 	})
 }
 

@@ -146,7 +146,7 @@ func readPlans(ctx context.Context, leader v1.CoordinatorClient, approval func(*
 
 // silentNode returns the source of a node whose agent has stopped reporting. The node's earlier problems stay open.
 func silentNode(node string, last time.Time) Source {
-	return Source{Name: nodePrefix + node, Partial: true, Silent: true, Checks: []localapi.Check{{
+	return Source{Name: nodePrefix + node, Partial: true, SilentNode: node, Checks: []localapi.Check{{
 		Code: string(codes.DaemonDown), Severity: string(health.Warn),
 		Message: "the agent has not reported since " + formatTime(last) + ", so the node's disks are not monitored",
 		Action:  "check that the node and its agent are running, and that the agent can reach the coordinators",
@@ -167,7 +167,7 @@ func readNodes(ctx context.Context, leader v1.CoordinatorClient) (sources []Sour
 			case json.Unmarshal(node.GetInventory(), &report) != nil || report.Health == nil:
 			case time.Since(last) < maxReportAge:
 				sources = append(sources, nodeSource(node.GetName(), *report.Health, true))
-			default:
+			case node.GetMaintenance() == "":
 				sources = append(sources, silentNode(node.GetName(), last))
 			}
 		}

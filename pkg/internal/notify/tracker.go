@@ -25,8 +25,8 @@ type Source struct {
 	Unread  []codes.Code
 	// FailedOSDs describes the OSDs that are down, by their names. Their checks are reported as one problem.
 	FailedOSDs map[string]string
-	// Silent means that the source is an agent that has stopped reporting.
-	Silent bool
+	// SilentNode names the source's node if its agent has stopped reporting.
+	SilentNode string
 	// Plans lists all plans of the source, including finished ones.
 	Plans []Plan
 }
@@ -38,9 +38,16 @@ const ClusterSource = "cluster"
 func (s Source) canClear(code string) bool {
 	hides := func(c localapi.Check) bool {
 		return c.Severity == string(health.Unknown) || c.Code == string(codes.DataUnknown) || c.Code == string(codes.MgrDown) ||
-			slices.Contains(codes.Code(code).Successors(), codes.Code(c.Code)) || c.Code == code && s.isEffectOfFailedOSD(c)
+			c.Code == code && s.isEffectOfFailedOSD(c)
 	}
 	return !s.Partial && !slices.Contains(s.Unread, codes.Code(code)) && !slices.ContainsFunc(s.Checks, hides)
+}
+
+// hasSuccessorOf reports whether the source has a problem that the given one may have turned into.
+func (s Source) hasSuccessorOf(code string) bool {
+	return slices.ContainsFunc(s.Checks, func(c localapi.Check) bool {
+		return slices.Contains(codes.Code(code).Successors(), codes.Code(c.Code))
+	})
 }
 
 // Site holds the details of a cluster that appear in messages.
@@ -57,7 +64,8 @@ type tracker struct {
 	Plans    map[string]*planRecord `json:"plans,omitempty"` // keyed by source
 
 	observedAt time.Time
-	timers     map[string]*timer // has the same keys as Problems
+	timers     map[string]*timer    // has the same keys as Problems
+	failedAt   map[string]time.Time // when each OSD was last down, if that was announced
 }
 
 // problem is the last announced state of one health code of one source.
@@ -75,10 +83,12 @@ type problem struct {
 type level struct {
 	Severity health.Level `json:"severity,omitempty"`
 	Count    int          `json:"count,omitempty"` // the number of affected objects, such as disks
+	// Dead counts the OSDs that are known to be down because of their disks.
+	Dead int `json:"dead,omitempty"`
 }
 
 func (l level) exceeds(other level) bool {
-	return l.Count > other.Count || l.Count > 0 && health.Worse(l.Severity, other.Severity) != other.Severity
+	return l.Count > other.Count || l.Dead > other.Dead || l.Count > 0 && health.Worse(l.Severity, other.Severity) != other.Severity
 }
 
 // timer measures how long a problem has differed from its announced level. An interval counts only if the observations at both of its ends
@@ -122,7 +132,8 @@ func (t *tracker) observe(now time.Time, delay time.Duration, site Site, sources
 		clock := t.timers[key]
 		i := slices.IndexFunc(sources, func(s Source) bool { return s.Name == clock.problem.Source })
 		canClear := i >= 0 && sources[i].canClear(clock.problem.Code)
-		if m, due := t.advance(key, current[key], canClear, elapsed, delay); due {
+		m, due := t.advance(key, current[key], canClear, elapsed, delay)
+		if due && (m.Event != Cleared || !sources[i].hasSuccessorOf(m.Code)) { // such a problem ends silently, and can be announced again
 			list = append(list, m)
 		}
 	}
@@ -141,20 +152,26 @@ func (t *tracker) observe(now time.Time, delay time.Duration, site Site, sources
 // groupChecks groups the checks by problem, and ensures that each current or open problem has a timer. It skips informational checks.
 func (t *tracker) groupChecks(sources []Source) map[string][]localapi.Check {
 	current := map[string][]localapi.Check{}
+	add := func(source, code, name string, c localapi.Check) {
+		key := source + "/" + name
+		current[key] = append(current[key], c)
+		if t.timers[key] == nil {
+			t.timers[key] = &timer{problem: problem{Source: source, Code: code, Name: name}}
+		}
+	}
 	for _, s := range sources {
-		announced := t.Problems[s.Name+"/"+string(codes.OSDDown)]
-		for _, c := range s.mergeOSDFailures(announced != nil && announced.Count > 0) {
-			if c.Severity == string(health.Info) {
-				continue
-			}
-			name := c.Code
-			if c.Code == string(codes.CephOther) {
-				name = cmp.Or(c.Ceph, c.Code)
-			}
-			key := s.Name + "/" + name
-			current[key] = append(current[key], c)
-			if t.timers[key] == nil {
-				t.timers[key] = &timer{problem: problem{Source: s.Name, Code: c.Code, Name: name}}
+		rest, failures := s.mergeOSDFailures(t.isOpen(s.Name, string(codes.OSDDown)))
+		for _, c := range failures {
+			add(s.Name, string(codes.OSDDown), string(codes.OSDDown), c)
+		}
+		t.recordFailedOSDs(s)
+		for _, c := range rest {
+			switch {
+			case c.Severity == string(health.Info), t.isAftermath(c) && !t.isOpen(s.Name, c.Code):
+			case c.Code == string(codes.CephOther):
+				add(s.Name, c.Code, cmp.Or(c.Ceph, c.Code), c)
+			default:
+				add(s.Name, c.Code, c.Code, c)
 			}
 		}
 	}
@@ -166,12 +183,22 @@ func (t *tracker) groupChecks(sources []Source) map[string][]localapi.Check {
 	return current
 }
 
+// isOpen reports whether a problem has been announced, and has not cleared.
+func (t *tracker) isOpen(source, name string) bool {
+	p := t.Problems[source+"/"+name]
+	return p != nil && p.Count > 0
+}
+
 // levelOf returns a problem's level. It counts all of Ceph's checks as one, because several of them describe the same fault.
-func levelOf(checks []localapi.Check) (l level) {
+func levelOf(code string, checks []localapi.Check) (l level) {
+	merged := code == string(codes.OSDDown)
 	for _, c := range checks {
 		l.Severity = health.Worse(l.Severity, health.Level(c.Severity))
 		if c.Ceph == "" {
 			l.Count++
+		}
+		if c.Code == string(codes.OSDDiskDead) && merged {
+			l.Dead++
 		}
 	}
 	l.Count = max(l.Count, min(len(checks), 1))
@@ -180,7 +207,8 @@ func levelOf(checks []localapi.Check) (l level) {
 
 // advance updates one problem, and returns its message if one is due.
 func (t *tracker) advance(key string, checks []localapi.Check, canClear bool, elapsed, delay time.Duration) (Message, bool) {
-	clock, is := t.timers[key], levelOf(checks)
+	clock := t.timers[key]
+	is := levelOf(clock.problem.Code, checks)
 	p := cmp.Or(t.Problems[key], &clock.problem)
 	worse := is.exceeds(p.level)
 	clock.count(worse, !worse && canClear && p.exceeds(is), elapsed)
@@ -196,7 +224,7 @@ func (t *tracker) advance(key string, checks []localapi.Check, canClear bool, el
 		if !p.Cleared.IsZero() {
 			p.Returns++
 		}
-		p.level, p.Cleared = level{health.Worse(p.Severity, is.Severity), max(p.Count, is.Count)}, time.Time{}
+		p.level, p.Cleared = level{health.Worse(p.Severity, is.Severity), max(p.Count, is.Count), max(p.Dead, is.Dead)}, time.Time{}
 		t.Problems[key], t.timers[key] = p, &timer{problem: *p}
 		return p.announcement(event, checks), true
 	case clock.better >= clearAfter(delay, p.Returns):

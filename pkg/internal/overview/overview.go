@@ -235,4 +235,6 @@ type Browser struct {
 	Role     string    `json:"role,omitempty"`
 	Agent    string    `json:"agent,omitempty"` // such as "Firefox, Android"
 	LastUsed time.Time `json:"last_used,omitzero"`
+	// Revoked records that the login has ended, also for its cookie from before it was remembered.
+	Revoked bool `json:"revoked,omitempty"`
 }

@@ -146,7 +146,7 @@ func TestAProblemThatBecameAnotherOneIsNotResolved(t *testing.T) {
 		t.Errorf("the events are %+v", s.Events)
 	}
 	o.Checks = nil
-	if s.recordChecks(o, nil, now); len(s.Events) != 3 {
+	if s.recordChecks(o, nil, now); len(s.Events) != 2 || s.Events[1].Code != "HF-DAEMON-CRASHLOOP" {
 		t.Errorf("the events are %+v", s.Events)
 	}
 }
@@ -161,6 +161,9 @@ func TestARememberedBrowserOutlivesARestartUntilItExpiresOrIsRevoked(t *testing.
 		if err := errors.Join(act(overview.RememberBrowser, "used"), act(overview.RememberBrowser, "unused"),
 			act(overview.RememberBrowser, "revoked"), act(overview.ForgetBrowser, "revoked")); err != nil {
 			t.Fatal(err)
+		}
+		if act(overview.RememberBrowser, "revoked") == nil {
+			t.Error("a revoked login was remembered again")
 		}
 		after(t, m.start(t), 20*day)
 		if err := act(overview.RenewBrowser, "used"); err != nil || !errors.Is(act(overview.RenewBrowser, "revoked"), fault.NotFound) {

@@ -38,6 +38,8 @@ func (s *stored) changeBrowser(a overview.Action, now time.Time) error {
 	switch i := slices.IndexFunc(list, func(b overview.Browser) bool { return b.ID == browser.ID }); {
 	case browser.ID == "":
 		return fault.New(fault.Invalid, "the request names no browser")
+	case i >= 0 && list[i].Revoked:
+		return fault.New(fault.NotFound, "this login has been revoked")
 	case i >= 0:
 		if a.Verb != overview.RememberBrowser {
 			browser = list[i]
@@ -46,9 +48,8 @@ func (s *stored) changeBrowser(a overview.Action, now time.Time) error {
 	case a.Verb != overview.RememberBrowser:
 		return fault.New(fault.NotFound, "this browser is no longer remembered")
 	}
-	if browser.LastUsed = now; a.Verb != overview.ForgetBrowser {
-		list = slices.Insert(list, 0, browser)
-	}
+	browser.LastUsed, browser.Revoked = now, a.Verb == overview.ForgetBrowser
+	list = slices.Insert(list, 0, browser)
 	s.Browsers = list[:min(len(list), maxBrowsers)]
 	if verb := map[overview.Verb]string{overview.RememberBrowser: "remembered", overview.ForgetBrowser: "revoked"}[a.Verb]; verb != "" {
 		text := verb + " the login of " + browser.User + " in a browser (" + browser.Agent + ")"

@@ -182,7 +182,7 @@ func (h *history) apply(ctx context.Context, o *overview.Overview, others []over
 }
 
 // recordChecks adds an event for each health code that appeared or cleared. A code clears only while all sources of checks are current,
-// and not while the fault may have turned into another one.
+// and without an event if the fault may have turned into another one.
 func (s *stored) recordChecks(o *overview.Overview, unresolved []codes.Code, now time.Time) bool {
 	count, failing := len(s.Events), map[string]string{}
 	for _, c := range o.Checks {
@@ -201,14 +201,15 @@ func (s *stored) recordChecks(o *overview.Overview, unresolved []codes.Code, now
 	for _, code := range slices.Sorted(maps.Keys(s.Failing)) {
 		switch _, still := failing[code]; {
 		case still:
-		case complete && !slices.Contains(unresolved, codes.Code(code)) && !slices.ContainsFunc(codes.Code(code).Successors(), isRaised):
-			s.Events = append(s.Events, overview.Event{At: now, Kind: overview.EventCleared, Code: code, Text: s.Failing[code]})
-		default:
+		case !complete || slices.Contains(unresolved, codes.Code(code)):
 			failing[code] = s.Failing[code]
+		case !slices.ContainsFunc(codes.Code(code).Successors(), isRaised):
+			s.Events = append(s.Events, overview.Event{At: now, Kind: overview.EventCleared, Code: code, Text: s.Failing[code]})
 		}
 	}
+	changed := len(s.Events) > count || len(failing) != len(s.Failing)
 	s.Failing = failing
-	return len(s.Events) > count
+	return changed
 }
 
 func (s *stored) recordUsage(o *overview.Overview, now time.Time) bool {

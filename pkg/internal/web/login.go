@@ -99,7 +99,7 @@ func (s *Server) key() []byte {
 
 func (s *Server) session(r *http.Request) (claims, bool) {
 	c, ok := verify(s.key(), forSession, s.cookie(r, forSession))
-	return c, ok && s.Now().Before(c.issued().Add(c.Life)) && (!c.Remembered || s.isRemembered(r.Context(), c))
+	return c, ok && s.Now().Before(c.issued().Add(c.Life)) && !s.isRevoked(r.Context(), c)
 }
 
 // authenticated passes a logged-in user's request to a handler, and sends others to the login.
@@ -162,6 +162,11 @@ func (s *Server) logout(w http.ResponseWriter, r *http.Request) {
 	if session, ok := s.session(r); ok && session.Remembered {
 		if err := s.changeBrowser(r, overview.ForgetBrowser, session); err != nil {
 			s.Log.Warn("cannot revoke the login of a remembered browser", obs.KeyError, err)
+			s.setCookie(w, forSession, "", -time.Second)
+			v := s.newView(r, loginPage, claims{})
+			v.Error = v.language.text("remember.not-revoked")
+			s.render(w, http.StatusServiceUnavailable, v)
+			return
 		}
 	}
 	s.setCookie(w, forSession, "", -time.Second)

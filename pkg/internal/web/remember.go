@@ -19,9 +19,17 @@ const (
 
 func browserTag(key []byte, id string) string { return signature(key, "browser", id)[:12] }
 
-// isRemembered reports whether the backend lists a session. While the backend does not respond, its last list applies.
-func (s *Server) isRemembered(ctx context.Context, c claims) bool {
-	return slices.ContainsFunc(s.feed.within(ctx, maxPageAge).Browsers, func(b overview.Browser) bool { return b.ID == c.ID })
+// isRevoked checks a session against the backend's list of browsers, which a remembered one must be in. While the backend does not respond,
+// its last list applies.
+func (s *Server) isRevoked(ctx context.Context, c claims) bool {
+	list := s.feed.latest.Load().Browsers
+	if c.Remembered {
+		list = s.feed.within(ctx, maxPageAge).Browsers
+	}
+	if i := slices.IndexFunc(list, func(b overview.Browser) bool { return b.ID == c.ID }); i >= 0 {
+		return list[i].Revoked
+	}
+	return c.Remembered
 }
 
 func (s *Server) changeBrowser(r *http.Request, verb overview.Verb, c claims) error {
@@ -84,7 +92,7 @@ func (v *view) OffersToRemember() bool {
 // RememberedBrowsers lists the remembered logins that the current key has signed.
 func (v *view) RememberedBrowsers() []overview.Browser {
 	key := v.server.key()
-	return slices.DeleteFunc(slices.Clone(v.Browsers), func(b overview.Browser) bool { return b.Tag != browserTag(key, b.ID) })
+	return slices.DeleteFunc(slices.Clone(v.Browsers), func(b overview.Browser) bool { return b.Revoked || b.Tag != browserTag(key, b.ID) })
 }
 
 // describeAgent names the browser and the operating system in a User-Agent header. Browsers also mention their competitors there, so the

@@ -43,16 +43,14 @@ func TestARememberedLoginIsRenewedByUse(t *testing.T) {
 
 func TestARememberedLoginIsListedAndCanBeRevoked(t *testing.T) {
 	s := fineSite(t)
-	cookie, admin := s.rememberedLogin(t, Viewer), s.logIn(Admin)
+	first, admin := s.logIn(Viewer), s.logIn(Admin)
+	cookie := sessionCookie(t, s.request("remember", url.Values{}, "Cookie", first, "User-Agent", phone))
 	wantResponse(t, s.request("settings", nil, "Cookie", admin), http.StatusOK, "Chrome, Android")
 	revoke := url.Values{"verb": {"forget-browser"}, "browser": {s.example.Browsers[0].ID}}
 	wantResponse(t, s.request("settings", revoke, "Cookie", cookie), http.StatusForbidden)
 	wantResponse(t, s.request("settings", revoke, "Cookie", admin), http.StatusSeeOther)
 	wantResponse(t, s.request("./", nil, "Cookie", cookie), http.StatusSeeOther)
-	wantResponse(t, s.request("remember", url.Values{}, "Cookie", cookie), http.StatusSeeOther)
-	if len(s.example.Browsers) > 0 {
-		t.Error("a revoked browser has remembered itself again")
-	}
+	wantResponse(t, s.request("./", nil, "Cookie", first), http.StatusSeeOther)
 
 	cookie = s.rememberedLogin(t, Admin)
 	s.request("logout", url.Values{}, "Cookie", cookie)
