@@ -13,6 +13,7 @@ import (
 
 	"github.com/holdfast-storage/holdfast/pkg/internal/backupapi"
 	"github.com/holdfast-storage/holdfast/pkg/internal/peer"
+	"github.com/holdfast-storage/holdfast/pkg/internal/plural"
 	"github.com/holdfast-storage/holdfast/pkg/internal/retention"
 	"github.com/holdfast-storage/holdfast/pkg/rpc/localapi"
 )
@@ -67,7 +68,7 @@ func agoOrNever(t time.Time) string {
 	case retention.InFuture(t, now):
 		return localTime(t)
 	default:
-		return ago(t, now)
+		return plural.Ago(t, now)
 	}
 }
 

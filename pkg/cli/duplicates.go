@@ -12,6 +12,7 @@ import (
 
 	"github.com/holdfast-storage/holdfast/pkg/csiclient"
 	"github.com/holdfast-storage/holdfast/pkg/fault"
+	"github.com/holdfast-storage/holdfast/pkg/internal/plural"
 	"github.com/holdfast-storage/holdfast/pkg/rpc/volumeapi"
 	"github.com/holdfast-storage/holdfast/pkg/storage"
 )
@@ -47,7 +48,7 @@ func (w volumeSpec) checkMatches(r *volumeapi.Record, filesystem string, now tim
 		return nil
 	}
 	return fault.New(fault.Exists, "volume %q already exists (created %s) and %s: choose another name, or delete it first",
-		r.Name, ago(r.Created, now), strings.Join(others, ", and "))
+		r.Name, plural.Ago(r.Created, now), strings.Join(others, ", and "))
 }
 
 // showExisting prints an existing volume if it matches the request.
@@ -60,7 +61,7 @@ func showExisting(ctx context.Context, cmd *cobra.Command, c *csiclient.Client, 
 	if err := w.checkMatches(existing, v.Context["fsType"], now); err != nil {
 		return err
 	}
-	fmt.Fprintf(cmd.ErrOrStderr(), "volume %s already exists, created %s\n", existing.Name, ago(existing.Created, now))
+	fmt.Fprintf(cmd.ErrOrStderr(), "volume %s already exists, created %s\n", existing.Name, plural.Ago(existing.Created, now))
 	return emit(cmd, v, volumeTable([]csiclient.Volume{v}), nil)
 }
 
@@ -70,18 +71,4 @@ func sizeIfSet(cmd *cobra.Command, flag string, value storage.Bytes) storage.Byt
 		return value
 	}
 	return 0
-}
-
-// ago formats an age in the largest fitting unit.
-func ago(since, now time.Time) string {
-	d := now.Sub(since)
-	switch {
-	case d >= 48*time.Hour:
-		return fmt.Sprintf("%d days ago", int(d/(24*time.Hour)))
-	case d >= 2*time.Hour:
-		return fmt.Sprintf("%d hours ago", int(d/time.Hour))
-	case d >= 2*time.Minute:
-		return fmt.Sprintf("%d minutes ago", int(d/time.Minute))
-	}
-	return "a moment ago"
 }

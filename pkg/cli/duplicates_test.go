@@ -7,6 +7,7 @@ import (
 	"time"
 
 	"github.com/holdfast-storage/holdfast/pkg/fault"
+	"github.com/holdfast-storage/holdfast/pkg/internal/plural"
 	"github.com/holdfast-storage/holdfast/pkg/rpc/volumeapi"
 	"github.com/holdfast-storage/holdfast/pkg/storage"
 )
@@ -33,7 +34,7 @@ func TestAVolumeThatIsThereIsNotMadeAnew(t *testing.T) {
 	for d, want := range map[time.Duration]string{
 		time.Second: "a moment ago", 5 * time.Minute: "5 minutes ago", 47 * time.Hour: "47 hours ago",
 	} {
-		if got := ago(now.Add(-d), now); got != want {
+		if got := plural.Ago(now.Add(-d), now); got != want {
 			t.Errorf("%v: %s, want %s", d, got, want)
 		}
 	}

@@ -7,6 +7,7 @@ import (
 	"time"
 
 	"github.com/holdfast-storage/holdfast/pkg/fault"
+	"github.com/holdfast-storage/holdfast/pkg/internal/plural"
 	"github.com/holdfast-storage/holdfast/pkg/rpc/volumeapi"
 	"github.com/holdfast-storage/holdfast/pkg/storage"
 )
@@ -23,7 +24,7 @@ func (c *Client) CheckNameFree(ctx context.Context, kind string, driver storage.
 }
 
 func errNameTaken(existing volumeapi.Record, all []volumeapi.Record) error {
-	what := "created " + existing.Created.Local().Format(time.DateTime)
+	what := "created " + plural.Ago(existing.Created, time.Now())
 	if origin := existing.Origin; existing.Kind == "snapshot" && origin != nil {
 		if i := slices.IndexFunc(all, func(r volumeapi.Record) bool { return r.ID == origin.ID }); i >= 0 {
 			what = fmt.Sprintf("of volume %q, %s", all[i].Name, what)
