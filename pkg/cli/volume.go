@@ -153,11 +153,13 @@ func volumeTable(list []csiclient.Volume) *Table {
 	t := &Table{Header: []string{"NAME", "TYPE", "SIZE", "MOUNTED AT", "CLAIM", "CONDITION", "NODES", "SOURCE", "ID"}, Wide: 3}
 	for _, v := range list {
 		condition := v.Condition
-		if v.Abnormal {
+		switch {
+		case v.Abnormal:
 			condition = "! " + condition
-		} else if v.Space != nil && v.Space.IsNearFull() {
+		case v.Space == nil:
+		case v.Space.IsNearFull():
 			condition = "! " + v.Space.String()
-		} else if v.Space != nil {
+		default:
 			condition += "; " + v.Space.String()
 		}
 		t.Rows = append(t.Rows, []string{

@@ -90,13 +90,14 @@ func (s *Supervisor) deadDisks(ctx context.Context, osds []osdEntry, works func(
 	changed := false
 	for _, osd := range osds {
 		w.byOSD.Store(osd.ID, w.labels[osd.UUID].ID)
-		if s.isFileMissing(osd) {
+		switch {
+		case s.isFileMissing(osd):
 			dead = append(dead, deadDisk{osd: osd.ID, label: diskLabel{file: s.storeOf(osd.ID)}, why: "is missing", running: works(osd)})
-		} else if !works(osd) {
+		case !works(osd):
 			if label, reason := s.diskFault(ctx, osd); reason != "" {
 				dead = append(dead, deadDisk{osd: osd.ID, label: label, why: reason})
 			}
-		} else if w.checked[osd.UUID] != osd.UpFrom {
+		case w.checked[osd.UUID] != osd.UpFrom:
 			label, found := labelOf(ctx, s.storeOf(osd.ID))
 			if w.checked[osd.UUID] = osd.UpFrom; found && label != w.labels[osd.UUID] {
 				w.labels[osd.UUID], changed = label, true

@@ -78,7 +78,8 @@ func (s *site) Act(_ context.Context, a overview.Action) (_ overview.Result, err
 		s.actions, err = append(s.actions, a), s.refusal
 		if a.Verb == overview.RememberBrowser {
 			s.example.Browsers = append(s.example.Browsers, a.Browser)
-		} else if a.Verb == overview.ForgetBrowser {
+		}
+		if a.Verb == overview.ForgetBrowser {
 			s.example.Browsers = slices.Clone(s.example.Browsers)
 			s.example.Browsers[slices.IndexFunc(s.example.Browsers, func(b overview.Browser) bool { return b.ID == a.Browser.ID })].Revoked = true
 		}
