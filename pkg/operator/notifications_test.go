@@ -10,6 +10,7 @@ import (
 	"testing"
 	"time"
 
+	appsv1 "k8s.io/api/apps/v1"
 	corev1 "k8s.io/api/core/v1"
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 	ctrl "sigs.k8s.io/controller-runtime"
@@ -18,8 +19,10 @@ import (
 	"github.com/holdfast-storage/holdfast/pkg/api/v1alpha1"
 	"github.com/holdfast-storage/holdfast/pkg/fault"
 	"github.com/holdfast-storage/holdfast/pkg/health"
+	"github.com/holdfast-storage/holdfast/pkg/internal/notify"
 	"github.com/holdfast-storage/holdfast/pkg/internal/notify/notifytest"
 	"github.com/holdfast-storage/holdfast/pkg/obs/codes"
+	"github.com/holdfast-storage/holdfast/pkg/operator/pods"
 	"github.com/holdfast-storage/holdfast/pkg/poll"
 )
 
@@ -122,6 +125,16 @@ func TestNotificationsSurviveAMissingSecretAndARestart(t *testing.T) {
 	text := fmt.Sprint(list, theCluster(t, b.clusterReconciler).Status, string(state))
 	if err != nil || strings.Contains(text, notifytest.Path) {
 		t.Errorf("the URL is visible: %v\n%s", err, text)
+	}
+}
+
+func TestOnlyANodeThatShouldHaveAnAgentCountsAsSilent(t *testing.T) {
+	agent := &appsv1.DaemonSet{ObjectMeta: metav1.ObjectMeta{Namespace: name.Namespace, Name: pods.AgentName(name.Name, "n1")}}
+	got := bed(t, agent).clearRemovedNodes(t.Context(), name, []notify.Source{
+		{Name: "node n1", SilentNode: "n1", Partial: true}, {Name: "node removed", SilentNode: "removed", Partial: true},
+	})
+	if !got[0].Partial || got[1].Partial || got[1].Name != "node removed" {
+		t.Errorf("%+v", got)
 	}
 }
 

@@ -12,6 +12,7 @@ import (
 	"time"
 
 	"github.com/holdfast-storage/holdfast/pkg/fault"
+	"github.com/holdfast-storage/holdfast/pkg/internal/overview"
 	"github.com/holdfast-storage/holdfast/pkg/internal/tlscert/tlscerttest"
 	"github.com/holdfast-storage/holdfast/pkg/rpc/localapi"
 )
@@ -88,6 +89,20 @@ func TestCertbotsFilesAreFollowedAndAHalfRenewalKeepsTheCopy(t *testing.T) {
 	_, kept := os.Stat(second.KeyFile)
 	if text, err := s.PEM(UI); text != nil || err != nil || kept != nil || s.reportAt(UI, now).Renewal != RenewalDefault {
 		t.Fatalf("after Remove: %d bytes, %v, %v", len(text), err, kept)
+	}
+}
+
+func TestACertificateThatIsNotServedIsReported(t *testing.T) {
+	s := Store{DataDir: t.TempDir()}
+	settings := overview.PageSettingsFile(s.DataDir)
+	must(t, os.Mkdir(filepath.Dir(settings), 0o700), s.Use([]Service{UI}, writeFiles(t, "nas.example", 90*day), time.Now()))
+	for stored, want := range map[string]string{
+		`{}`: "is off", `{"on": true, "listen": "127.0.0.1:8470"}`: "loopback", `{"on": true, "listen": "0.0.0.0:8470"}`: "",
+	} {
+		must(t, os.WriteFile(settings, []byte(stored), 0o600))
+		if r := s.reportAt(UI, time.Now()); !strings.Contains(r.NotServed, want) || (r.NotServed == "") != (want == "") || r.Problem != "" {
+			t.Errorf("%s: %+v", stored, r)
+		}
 	}
 }
 

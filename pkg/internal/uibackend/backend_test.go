@@ -26,13 +26,15 @@ import (
 
 // machine is a cluster without coordinators. Tests change it between overviews, while no read is running.
 type machine struct {
-	mu      sync.Mutex
-	node    overview.Node
-	stored  storage.Bytes
-	hung    bool // Ceph does not respond
-	noAgent bool
-	history []byte
-	tokens  []string
+	mu       sync.Mutex
+	node     overview.Node
+	stored   storage.Bytes
+	hung     bool // Ceph does not respond
+	noAgent  bool
+	starting bool
+	initial  []overview.Event
+	history  []byte
+	tokens   []string
 }
 
 func (m *machine) start(t *testing.T) *Backend {
@@ -45,7 +47,7 @@ func (m *machine) start(t *testing.T) *Backend {
 				<-ctx.Done()
 				return c, ctx.Err()
 			}
-			c.Status.Health, c.Snapshot.At = localapi.HealthOK, time.Now()
+			c.Status.Health, c.Snapshot.At, c.InTransition = localapi.HealthOK, time.Now(), m.starting
 			c.Snapshot.Status.PGMap.Total, c.Snapshot.Status.PGMap.Used = 1000, int64(stored)
 			c.Snapshot.Pools = []ceph.PoolInfo{{Name: "rbd", Size: 1, Stored: stored, MaxAvail: 1000 - stored}}
 			return c, nil
@@ -62,9 +64,10 @@ func (m *machine) start(t *testing.T) *Backend {
 			m.tokens = append(m.tokens, token)
 			return nil
 		},
-		Load: func(context.Context) ([]byte, error) { return m.history, nil },
-		Save: func(_ context.Context, data []byte) error { m.history = data; return nil },
-		Log:  slog.New(slog.DiscardHandler),
+		Events: m.initial,
+		Load:   func(context.Context) ([]byte, error) { return m.history, nil },
+		Save:   func(_ context.Context, data []byte) error { m.history = data; return nil },
+		Log:    slog.New(slog.DiscardHandler),
 	})
 	t.Cleanup(b.Close)
 	return b
@@ -118,6 +121,18 @@ func TestACheckClearsOnlyOnEvidenceAndEventsOutliveARestart(t *testing.T) {
 		m.node.SilentSince = time.Time{}
 		if o := after(t, b, time.Minute); len(o.Events) != 2 || o.Events[0].Kind != overview.EventCleared {
 			t.Errorf("the events are %+v", o.Events)
+		}
+	})
+}
+
+func TestAStartCausesNoEventsButAGapIsRecordedOnce(t *testing.T) {
+	bubble.Test(t, func(t *testing.T) {
+		m := &machine{starting: true, node: overview.Node{Name: "n", Checks: []localapi.Check{{Code: "HF-MGR-DOWN"}}}}
+		m.initial = []overview.Event{{At: time.Now(), Kind: overview.EventRaised, Code: "HF-SUPERVISOR-DOWN"}}
+		for range 2 {
+			if o := after(t, m.start(t), time.Minute); len(o.Events) != 1 || o.Events[0].Code != "HF-SUPERVISOR-DOWN" {
+				t.Errorf("the events are %+v", o.Events)
+			}
 		}
 	})
 }
