@@ -99,13 +99,19 @@ func wipes(t *testing.T, traps []trap, drives [][]drive, disks map[string]storag
 	for i, trap := range traps {
 		d := disks[drives[i][0].name]
 		inUse := slices.ContainsFunc([]storage.ReasonCode{storage.ReasonMounted, storage.ReasonHeld, storage.ReasonSwap, storage.ReasonReadOnly,
-			storage.ReasonUnknown,
-			storage.ReasonMultipath, storage.ReasonRemovable, storage.ReasonBusy}, d.Because)
+			storage.ReasonUnknown, storage.ReasonMultipath, storage.ReasonBusy}, d.Because)
 		switch {
 		case inUse:
 			refused[d.Name] = true
 			if err := scanner.Wipe(t.Context(), d.ID, disk.Token(d)); err == nil {
 				t.Errorf("%s: the wipe is said to have worked", trap.name)
+			}
+		case d.Because(storage.ReasonRemovable): // such a disk is never chosen automatically, but a user may name it
+			if err := scanner.Wipe(t.Context(), d.ID, disk.Token(d)+"0"); !errors.Is(err, fault.Denied) {
+				t.Errorf("%s: by a wrong token: %v", trap.name, err)
+			}
+			if err := scanner.Wipe(t.Context(), d.ID, disk.Token(d)); err != nil {
+				t.Errorf("%s: %v", trap.name, err)
 			}
 		case slices.Contains(wiped, trap.name):
 			if len(unused) == 0 {
