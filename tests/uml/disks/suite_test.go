@@ -106,13 +106,8 @@ func wipes(t *testing.T, traps []trap, drives [][]drive, disks map[string]storag
 			if err := scanner.Wipe(t.Context(), d.ID, disk.Token(d)); err == nil {
 				t.Errorf("%s: the wipe is said to have worked", trap.name)
 			}
-		case d.Because(storage.ReasonRemovable): // such a disk is never chosen automatically, but a user may name it
-			if err := scanner.Wipe(t.Context(), d.ID, disk.Token(d)+"0"); !errors.Is(err, fault.Denied) {
-				t.Errorf("%s: by a wrong token: %v", trap.name, err)
-			}
-			if err := scanner.Wipe(t.Context(), d.ID, disk.Token(d)); err != nil {
-				t.Errorf("%s: %v", trap.name, err)
-			}
+		case d.Because(storage.ReasonRemovable):
+			wipeRemovable(t, scanner, d)
 		case slices.Contains(wiped, trap.name):
 			if len(unused) == 0 {
 				if err := scanner.Wipe(t.Context(), d.ID, disk.Token(d)+"0"); !errors.Is(err, fault.Denied) {
@@ -140,6 +135,23 @@ func wipes(t *testing.T, traps []trap, drives [][]drive, disks map[string]storag
 	t.Logf("%d disks were wiped, %d refused", n, kept)
 	if n != len(wiped) || kept < 12 {
 		t.Errorf("%d disks were wiped, %d refused", n, kept)
+	}
+}
+
+// wipeRemovable checks that a removable disk, which is never chosen automatically, is wiped if a user names it with its token.
+func wipeRemovable(t *testing.T, scanner *disk.Scanner, d storage.Disk) {
+	if err := os.WriteFile("/dev/"+d.Name, []byte("data"), 0); err != nil {
+		t.Fatal(err)
+	}
+	report, err := scanner.WipeNamed(t.Context(), string(d.ID), ownFSID, "")
+	if err != nil || len(report.Disk.Contents) == 0 {
+		t.Fatalf("the removable disk has %v: %v", report.Disk.Contents, err)
+	}
+	if err := scanner.Wipe(t.Context(), d.ID, disk.Token(report.Disk)+"0"); !errors.Is(err, fault.Denied) {
+		t.Errorf("the removable disk, with a wrong token: %v", err)
+	}
+	if err := scanner.Wipe(t.Context(), d.ID, disk.Token(report.Disk)); err != nil {
+		t.Errorf("the removable disk: %v", err)
 	}
 }
 
