@@ -5,10 +5,10 @@ import (
 	"errors"
 	"fmt"
 	"io/fs"
-	"net"
 	"os"
 
 	"github.com/holdfast-storage/holdfast/pkg/fault"
+	"github.com/holdfast-storage/holdfast/pkg/internal/datadir"
 	"github.com/holdfast-storage/holdfast/pkg/ledger"
 	"github.com/holdfast-storage/holdfast/pkg/rpc/agentapi"
 )
@@ -24,8 +24,7 @@ func inherit(ctx context.Context, from, to string) error {
 	if _, existing := os.Stat(ledger.Of(to).Dir); err == nil && existing == nil {
 		return nil
 	}
-	if conn, dialErr := (&net.Dialer{}).DialContext(ctx, "unix", agentapi.Socket(from)); dialErr == nil {
-		_ = conn.Close()
+	if datadir.IsListening(ctx, agentapi.Socket(from)) {
 		return fault.New(fault.Precondition, "another agent is managing this node's disks, in %s: this agent will start after that one stops",
 			from)
 	}

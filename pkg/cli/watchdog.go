@@ -3,9 +3,7 @@
 package cli
 
 import (
-	"context"
 	"fmt"
-	"net"
 	"time"
 
 	"github.com/spf13/cobra"
@@ -32,38 +30,53 @@ func watchdogCommand() *cobra.Command {
 
 func runWatchdog(cmd *cobra.Command, _ []string) error {
 	ctx, out := cmd.Context(), cmd.ErrOrStderr()
-	var started time.Time
-	var backoff time.Duration
-	for wasDead, pause := false, time.Duration(0); ; {
-		select {
-		case <-ctx.Done():
-			return nil
-		case <-time.After(pause):
-		}
+	var w watchdog
+	for {
 		dir, err := dataDir(cmd) // the cluster may have been started under another name
 		if err != nil {
 			return err
 		}
-		// One check is not enough, because a supervisor closes its socket for a moment when it re-executes its program.
-		isDead := datadir.NeedsSupervisor(dir) && !isListening(ctx, localapi.Socket(dir))
-		if pause = watchdogInterval; !isDead || !wasDead {
-			wasDead = isDead
-			continue
+		if w.mustStart(time.Now(), datadir.NeedsSupervisor(dir), datadir.IsListening(ctx, localapi.Socket(dir))) {
+			fmt.Fprintf(out, "the supervisor of %s is not running; starting it\n", dir)
+			err = startSupervisor(ctx, append(baseArgs(dir), "--resume"), needsUnit(ctx, dir), func(localapi.Event) {})
+			if err != nil && ctx.Err() == nil {
+				fmt.Fprintf(out, "warning: the start is incomplete: %v\n", err)
+			}
+			w.recordStart(time.Now())
 		}
-		fmt.Fprintf(out, "the supervisor of %s is not running; starting it\n", dir)
-		err = startSupervisor(ctx, append(baseArgs(dir), "--resume"), needsUnit(ctx, dir), func(localapi.Event) {})
-		if err != nil && ctx.Err() == nil {
-			fmt.Fprintf(out, "warning: the start is incomplete: %v\n", err)
+		select {
+		case <-ctx.Done():
+			return nil
+		case <-time.After(watchdogInterval):
 		}
-		if time.Since(started) > 2*lastWatchdogPause {
-			backoff = 0
-		}
-		started, backoff = time.Now(), min(max(2*backoff, firstWatchdogPause), lastWatchdogPause)
-		wasDead, pause = false, backoff
 	}
 }
 
-func isListening(ctx context.Context, socket string) bool {
-	conn, err := (&net.Dialer{Timeout: watchdogInterval}).DialContext(ctx, "unix", socket)
-	return err == nil && conn.Close() == nil
+// watchdog decides when a supervisor is started.
+type watchdog struct {
+	deadChecks int // consecutive
+	started    time.Time
+	pause      time.Duration
+}
+
+// mustStart takes the result of one check.
+func (w *watchdog) mustStart(now time.Time, needed, listening bool) bool {
+	// One check is not enough, because a supervisor closes its socket for a moment when it re-executes its program.
+	wasDead := w.deadChecks > 1
+	switch {
+	case !needed, listening && wasDead: // a user has stopped or started the cluster, so the earlier deaths no longer count
+		*w = watchdog{}
+	case listening:
+		w.deadChecks = 0
+	default:
+		w.deadChecks++
+	}
+	return w.deadChecks > 1 && now.Sub(w.started) >= w.pause
+}
+
+func (w *watchdog) recordStart(now time.Time) {
+	if now.Sub(w.started) > 2*lastWatchdogPause {
+		w.pause = 0
+	}
+	*w = watchdog{started: now, pause: min(max(2*w.pause, firstWatchdogPause), lastWatchdogPause)}
 }

@@ -10,6 +10,7 @@ import (
 	"github.com/holdfast-storage/holdfast/pkg/certs"
 	"github.com/holdfast-storage/holdfast/pkg/command"
 	"github.com/holdfast-storage/holdfast/pkg/fault"
+	"github.com/holdfast-storage/holdfast/pkg/internal/datadir"
 	"github.com/holdfast-storage/holdfast/pkg/process"
 	"github.com/holdfast-storage/holdfast/pkg/rpc/agentapi"
 	"github.com/holdfast-storage/holdfast/pkg/rpc/coordinatorapi"
@@ -58,7 +59,7 @@ func (s *Supervisor) startAgent(ctx context.Context) error {
 		return err
 	}
 	_, err := process.Find(s.recordOf(childAgent), s.agentCommand())
-	other := errors.Is(err, fault.NotFound) && isResponding(ctx, agentapi.Socket(s.dir))
+	other := errors.Is(err, fault.NotFound) && datadir.IsListening(ctx, agentapi.Socket(s.dir))
 	s.mu.Lock()
 	s.otherAgent = other && s.children[childAgent] == nil
 	s.mu.Unlock()

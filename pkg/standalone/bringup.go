@@ -15,6 +15,7 @@ import (
 	"github.com/holdfast-storage/holdfast/pkg/fault"
 	"github.com/holdfast-storage/holdfast/pkg/internal/cephadmin"
 	"github.com/holdfast-storage/holdfast/pkg/internal/cluster"
+	"github.com/holdfast-storage/holdfast/pkg/internal/datadir"
 	"github.com/holdfast-storage/holdfast/pkg/rpc/agentapi"
 )
 
@@ -184,7 +185,7 @@ func (s *Supervisor) startDaemons(ctx context.Context) error {
 			return err
 		}
 	}
-	if others := s.agentOSDs(); len(others) > 0 && s.state.NoAgent && !isResponding(ctx, agentapi.Socket(s.dir)) {
+	if others := s.agentOSDs(); len(others) > 0 && s.state.NoAgent && !datadir.IsListening(ctx, agentapi.Socket(s.dir)) {
 		s.notify(fmt.Sprintf("%d OSDs need the agent to start them, but no agent is running: run `holdfast down`, then `holdfast up --agent`",
 			len(others)))
 	}

@@ -83,7 +83,7 @@ func Rescue(ctx context.Context, o RescueOptions, tools Tools, notify func(local
 	if err := r.checkMachine(ctx); err != nil {
 		return localapi.Rescue{}, err
 	}
-	if isResponding(ctx, localapi.Socket(o.DataDir)) {
+	if datadir.IsListening(ctx, localapi.Socket(o.DataDir)) {
 		if r.old, _ = loadState(o.DataDir); r.restored() {
 			return r.restoredReport(), nil
 		}

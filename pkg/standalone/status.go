@@ -2,11 +2,11 @@ package standalone
 
 import (
 	"context"
-	"net"
 	"time"
 
 	"github.com/holdfast-storage/holdfast/pkg/daemon"
 	"github.com/holdfast-storage/holdfast/pkg/health"
+	"github.com/holdfast-storage/holdfast/pkg/internal/datadir"
 	"github.com/holdfast-storage/holdfast/pkg/rpc/agentapi"
 	"github.com/holdfast-storage/holdfast/pkg/rpc/localapi"
 )
@@ -39,7 +39,7 @@ func (s *Supervisor) Status(ctx context.Context) *localapi.Status {
 	if isAddressLost(s.state.Address) {
 		f.lostAddress = s.state.Address
 	}
-	f.noAgent = len(s.agentOSDs()) > 0 && !s.member.own.paused.Load() && !isResponding(ctx, agentapi.Socket(s.dir))
+	f.noAgent = len(s.agentOSDs()) > 0 && !s.member.own.paused.Load() && !datadir.IsListening(ctx, agentapi.Socket(s.dir))
 	for _, id := range seen.DownOSDs() {
 		if !s.hasOSD(id) {
 			f.absentOSDs = append(f.absentOSDs, daemon.OSDRef(id).Name())
@@ -57,7 +57,7 @@ func (s *Supervisor) Status(ctx context.Context) *localapi.Status {
 	s.mu.Unlock()
 	if s.state.CSI && st.State == localapi.StateUp {
 		for _, socket := range []string{s.rbdSocket(), s.cephfsSocket()} {
-			if !isResponding(ctx, socket) {
+			if !datadir.IsListening(ctx, socket) {
 				f.unresponsiveSockets = append(f.unresponsiveSockets, socket)
 			}
 		}
@@ -75,16 +75,6 @@ func (s *Supervisor) Status(ctx context.Context) *localapi.Status {
 	report := f.report()
 	st.Health, st.Checks, st.Verdict = string(report.Health), report.Checks, report.Verdict
 	return st
-}
-
-func isResponding(ctx context.Context, socket string) bool {
-	ctx, cancel := context.WithTimeout(ctx, time.Second)
-	defer cancel()
-	conn, err := (&net.Dialer{}).DialContext(ctx, "unix", socket)
-	if err != nil {
-		return false
-	}
-	return conn.Close() == nil
 }
 
 // fill copies Ceph's data into the status.

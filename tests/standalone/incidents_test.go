@@ -53,6 +53,12 @@ func testFullVolume(t *testing.T, c *cluster, mount string) {
 
 func testWatchdog(t *testing.T, c *cluster, in *inbox, mount string) {
 	watchdog := c.commandWithin(5*time.Minute, c.holdfast, "watchdog", "--data-dir", c.dir)
+	log, err := os.Create(filepath.Join(t.TempDir(), "watchdog.log"))
+	if err != nil {
+		t.Fatal(err)
+	}
+	defer log.Close()
+	watchdog.Stderr = log
 	if err := watchdog.Start(); err != nil {
 		t.Fatal(err)
 	}
@@ -72,6 +78,10 @@ func testWatchdog(t *testing.T, c *cluster, in *inbox, mount string) {
 		t.Error(err)
 	}
 	c.must("down", "--force")
+	time.Sleep(8 * time.Second) // four of the watchdog's checks
+	if text, err := os.ReadFile(log.Name()); strings.Count(string(text), "starting it") != 1 {
+		t.Errorf("want no start after `down`: %v: %s", err, text)
+	}
 	out, err := c.command(filepath.Join(filepath.Dir(c.holdfast), "holdfastd"), "standalone", "--resume", "--data-dir", c.dir).CombinedOutput()
 	if err == nil || check(c.status(), string(codes.SupervisorDown)) || !check(c.status(), string(codes.ClusterDown)) {
 		t.Errorf("a stopped cluster was resumed: %v: %s", err, out)
