@@ -113,7 +113,9 @@ func transfer(session *smtp.Client, letter *mail.Msg, onlyTo []string) error {
 		}
 	}
 	refusal := fmt.Errorf("the server refused %s", strings.Join(refused, ", "))
-	partial := partialDelivery{fmt.Errorf("the mail was sent to the other recipients, but %w", refusal), deferred}
+	partial := partialDelivery{
+		error: fmt.Errorf("the mail was sent to the other recipients, but %w", refusal), deferred: deferred, lost: len(refused) > len(deferred),
+	}
 	switch {
 	case len(recipients) == 0: // the target no longer has the deferred recipients
 		return nil
@@ -139,6 +141,10 @@ func composeMail(t Target, m Message) (*mail.Msg, error) {
 	letter := mail.NewMsg(mail.WithNoDefaultUserAgent())
 	if err := errors.Join(letter.From(t.From), letter.To(t.To...)); err != nil {
 		return nil, fmt.Errorf("address the mail: %w", err)
+	}
+	if len(m.OnlyTo) > 0 {
+		m.Title = "(delayed) " + m.Title
+		m.Details = append(slices.Clip(m.Details), "Your mail server deferred this message. Newer messages may have arrived before it.")
 	}
 	letter.Subject(m.headerSubject())
 	letter.SetDateWithValue(m.Time)

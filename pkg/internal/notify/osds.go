@@ -31,6 +31,8 @@ func isAboutMissingCopies(c localapi.Check) bool {
 	return c.Ceph == "PG_DEGRADED" || c.Ceph == "OBJECT_MISPLACED"
 }
 
+func isDeadDisk(c localapi.Check) bool { return c.Code == string(codes.OSDDiskDead) }
+
 // aftermath is how long an OSD that is back may still cause checks: the supervisor counts the exits of ten minutes.
 const aftermath = 11 * time.Minute
 
@@ -88,11 +90,11 @@ func describeFailure(name, description string, related []localapi.Check) localap
 		switch {
 		case c.Code == string(codes.OSDDown):
 			merged.Severity = string(health.Worse(health.Level(merged.Severity), health.Level(c.Severity)))
-			if !strings.HasSuffix(c.Action, string(codes.OSDDiskDead)) { // that advice refers to another OSD's check
+			if !slices.ContainsFunc(related, isDeadDisk) { // the advice would refer to that disk's check
 				general = c.Action
 			}
 		case daemonOf(c) != name:
-		case c.Code == string(codes.OSDDiskDead):
+		case isDeadDisk(c):
 			merged.Code, merged.Message, own = c.Code, c.Message, c.Action
 		default:
 			merged.Message, own = description+"; "+c.Message, c.Action

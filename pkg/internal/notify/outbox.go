@@ -1,6 +1,7 @@
 package notify
 
 import (
+	"cmp"
 	"errors"
 	"fmt"
 	"slices"
@@ -28,7 +29,9 @@ type outbox struct {
 	Error     string    `json:"error,omitempty"` // the error of the last attempt, including tests
 	// Lost is true if the error has affected something that is not retried: a mail to a refused recipient, or several heartbeats.
 	Lost bool `json:"lost,omitempty"`
-	Test Test `json:"test,omitzero"`
+	// Refusal is the error of the last mail to all recipients, if one of them will never get it. A successful retry does not clear it.
+	Refusal string `json:"refusal,omitempty"`
+	Test    Test   `json:"test,omitzero"`
 
 	backoff time.Duration
 	retryAt time.Time
@@ -74,9 +77,17 @@ func (o *outbox) due(now time.Time) (Message, bool) {
 func (o *outbox) record(now time.Time, err error) {
 	m, backoff := o.Queue[0], o.backoff
 	partial, isPartial := errors.AsType[partialDelivery](err)
-	if o.recordTest(now, err); err == nil || isPartial {
+	refusal := o.Refusal
+	if o.recordTest(now, err); len(m.OnlyTo) > 0 && o.Refusal == "" && refusal != "" {
+		o.Refusal, o.Error, o.Lost = refusal, cmp.Or(o.Error, refusal), true
+	}
+	if err == nil || isPartial {
 		o.Queue = o.Queue[1:]
-		if m.OnlyTo = partial.deferred; len(m.OnlyTo) == 0 || now.Sub(m.Time) > maxDeferral {
+		if m.OnlyTo = partial.deferred; len(m.OnlyTo) == 0 {
+			return
+		}
+		if now.Sub(m.Time) > maxDeferral {
+			o.Refusal = o.Error
 			return
 		}
 		if o.Queue = append(o.Queue, m); len(o.Queue[0].OnlyTo) == 0 {
@@ -89,12 +100,16 @@ func (o *outbox) record(now time.Time, err error) {
 
 // recordTest stores the result of a test, which is not retried. After a successful test, the queued messages are sent immediately.
 func (o *outbox) recordTest(now time.Time, err error) {
-	if err == nil || isPartial(err) {
-		o.Delivered, o.Error, o.Lost = now.UTC().Truncate(time.Second), "", err != nil
+	partial, isPartial := errors.AsType[partialDelivery](err)
+	if err == nil || isPartial {
+		o.Delivered, o.Error, o.Refusal, o.Lost = now.UTC().Truncate(time.Second), "", "", isPartial
 		o.retryNow()
 	}
 	if err != nil {
 		o.Error = err.Error()
+	}
+	if partial.lost {
+		o.Refusal = o.Error
 	}
 }
 

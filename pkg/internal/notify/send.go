@@ -33,7 +33,8 @@ func send(ctx context.Context, t Target, m Message) error {
 	}
 	clean := fault.New(fault.Unavailable, "%s%s", oneLine(text, maxDetail), hint(ctx, err))
 	if partial, ok := errors.AsType[partialDelivery](err); ok {
-		return partialDelivery{clean, partial.deferred}
+		partial.error = clean
+		return partial
 	}
 	return clean
 }
@@ -43,6 +44,7 @@ type partialDelivery struct {
 	error
 
 	deferred []string // the recipients that the server has refused only temporarily
+	lost     bool     // the server has refused a recipient permanently
 }
 
 func (p partialDelivery) Unwrap() error { return p.error }

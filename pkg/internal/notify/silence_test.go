@@ -84,6 +84,34 @@ func TestADeferredRecipientGetsTheMailLaterAndDelaysNoOther(t *testing.T) {
 	}
 }
 
+func TestARetryForADeferredRecipientDoesNotHideARefusedOne(t *testing.T) {
+	var o outbox
+	now := time.Now()
+	o.add(Message{Time: now})
+	o.record(now, partialDelivery{error: errors.New("a is unknown, b is greylisted"), deferred: []string{"b"}, lost: true})
+	o.record(now, errors.New("connection refused"))
+	o.record(now, nil)
+	if s := o.status(Target{}); !s.Failing || s.Queued > 0 || s.Error != "a is unknown, b is greylisted" {
+		t.Errorf("%+v", s)
+	}
+	o.add(Message{Time: now})
+	if o.record(now, nil); o.status(Target{}).Failing {
+		t.Errorf("a mail has reached all recipients: %+v", o)
+	}
+}
+
+func TestARetriedMailIsMarkedAsDelayed(t *testing.T) {
+	var target Target
+	target.From, target.To = "a@example.org", []string{"b@example.org"}
+	letter, err := composeMail(target, Message{Title: "t", OnlyTo: []string{"b"}})
+	if err != nil {
+		t.Fatal(err)
+	}
+	if subject := letter.GetGenHeader("Subject")[0]; !strings.HasSuffix(subject, "(delayed) t") {
+		t.Error(subject)
+	}
+}
+
 func TestAFailedOSDHidesNoOtherProblem(t *testing.T) {
 	simulate(t, func(w *world) {
 		w.run(while, withFailedOSDs("osd.1", warning(codes.DaemonCrashloop, "", "csi exited 3 times", ""),

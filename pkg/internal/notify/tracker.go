@@ -133,7 +133,7 @@ func (t *tracker) observe(now time.Time, delay time.Duration, site Site, sources
 		i := slices.IndexFunc(sources, func(s Source) bool { return s.Name == clock.problem.Source })
 		canClear := i >= 0 && sources[i].canClear(clock.problem.Code)
 		m, due := t.advance(key, current[key], canClear, elapsed, delay)
-		if due && (m.Event != Cleared || !sources[i].hasSuccessorOf(m.Code)) { // such a problem ends silently, and can be announced again
+		if due && (m.Event != Cleared || !sources[i].hasSuccessorOf(m.Code)) { // a superseded problem closes without a message
 			list = append(list, m)
 		}
 	}
@@ -197,7 +197,7 @@ func levelOf(code string, checks []localapi.Check) (l level) {
 		if c.Ceph == "" {
 			l.Count++
 		}
-		if c.Code == string(codes.OSDDiskDead) && merged {
+		if isDeadDisk(c) && merged {
 			l.Dead++
 		}
 	}

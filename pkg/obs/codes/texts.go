@@ -52,9 +52,10 @@ func storageTexts() map[Code]Text {
 			Verify: "The Targets page of Prometheus shows the process as up.",
 		},
 		NotifyFailing: {
-			Meaning: "Messages cannot be delivered to a notification target, or the target's settings are unusable.",
+			Meaning: "Messages or heartbeats cannot be delivered to a notification target, its mail server refuses a recipient, or its " +
+				"settings are unusable.",
 			Impact: "The data is not affected, but the recipients are not notified of new problems. The newest 40 messages stay queued, and " +
-				"delivery is retried at least every 15 minutes.",
+				"delivery is retried at least every 15 minutes. Mail to a permanently refused recipient is not retried.",
 			Diagnose: "`holdfast notify list` shows the last error. `holdfast notify test NAME` tries again at once.",
 			Fix: "Repair the mail server or the receiver, or correct the target with `holdfast notify add NAME --replace`. On Kubernetes, " +
 				"correct spec.notifications of the CephCluster, or the target's Secret.",
