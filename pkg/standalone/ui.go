@@ -26,7 +26,7 @@ import (
 
 const (
 	childUI       = "ui"
-	uiDirName     = "ui"
+	uiDirName     = overview.PageDirName
 	uiDefaultPort = 8470
 	// uiUser is the UID of the account "nobody". That account cannot enter DIR/ui, so the page's process changes to its working
 	// directory before it drops root.

@@ -103,7 +103,7 @@ var neighbours = map[string][]string{
 
 	"pkg/kubejoin":   {"pkg/internal/clientfile"},
 	"pkg/ledger":     {"pkg/cephd", "pkg/internal/support", "pkg/machine"},
-	"pkg/osd":        {"pkg/internal/cluster", "pkg/machine"},
+	"pkg/osd":        {"pkg/internal/cluster", "pkg/internal/uibackend", "pkg/machine"},
 	"pkg/stack/live": {"pkg/machine"},
 
 	"pkg/partition/edit": {"pkg/vdisk/inside"},

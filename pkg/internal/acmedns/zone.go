@@ -73,7 +73,7 @@ func (z zones) verify(ctx context.Context, record Record) (target string, err er
 	return record.Name, fault.New(fault.Invalid, "the CNAME records at %s form a loop: correct them", record.Name)
 }
 
-// hasWildcard reports whether a name's CNAME comes from a wildcard, and so is no delegation. A wildcard also matches a random sibling.
+// hasWildcard reports whether a name's CNAME comes from a wildcard instead of a delegation. A wildcard also matches a random sibling.
 func (n nameServer) hasWildcard(ctx context.Context, name, alias string) bool {
 	_, parent, _ := strings.Cut(name, ".")
 	other, _ := n.verify(ctx, Record{Name: strings.ToLower(rand.Text()[:12]) + "." + parent}) // without a response, the CNAME is followed

@@ -226,7 +226,7 @@ type Target struct {
 // RememberFor is how long a remembered browser stays logged in without being used.
 const RememberFor = 30 * 24 * time.Hour
 
-// Browser is a login that lasts while it is used. The record is no secret: a login also needs the signed cookie.
+// Browser is a login that lasts while it is used. The record is not secret: a login also needs the signed cookie.
 type Browser struct {
 	ID string `json:"id"` // the session's ID
 	// Tag identifies the key that has signed the login. A new key invalidates the record.
@@ -235,6 +235,6 @@ type Browser struct {
 	Role     string    `json:"role,omitempty"`
 	Agent    string    `json:"agent,omitempty"` // such as "Firefox, Android"
 	LastUsed time.Time `json:"last_used,omitzero"`
-	// Revoked records that the login has ended, also for its cookie from before it was remembered.
+	// Revoked records that the login is invalid, including its cookie from before it was remembered.
 	Revoked bool `json:"revoked,omitempty"`
 }

@@ -20,8 +20,11 @@ type PageSettings struct {
 	Proxies []string `json:"trusted_proxies,omitempty"`
 }
 
+// PageDirName is the subdirectory of a data directory that holds the files of its web page.
+const PageDirName = "ui"
+
 // PageSettingsFile returns the file that stores the settings of a data directory's page.
-func PageSettingsFile(dataDir string) string { return filepath.Join(dataDir, "ui", "settings.json") }
+func PageSettingsFile(dataDir string) string { return filepath.Join(dataDir, PageDirName, "settings.json") }
 
 // ReadPageSettings returns the zero value if the page has never run.
 func ReadPageSettings(dataDir string) (settings PageSettings, err error) {

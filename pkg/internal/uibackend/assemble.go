@@ -8,7 +8,7 @@ import (
 	"github.com/holdfast-storage/holdfast/pkg/internal/cluster"
 	"github.com/holdfast-storage/holdfast/pkg/internal/overview"
 	"github.com/holdfast-storage/holdfast/pkg/internal/shell"
-	"github.com/holdfast-storage/holdfast/pkg/plan"
+	"github.com/holdfast-storage/holdfast/pkg/osd"
 	"github.com/holdfast-storage/holdfast/pkg/rpc/localapi"
 	"github.com/holdfast-storage/holdfast/pkg/storage"
 )
@@ -64,14 +64,11 @@ func addNodes(o *overview.Overview, nodes []overview.Node, status localapi.Statu
 	o.Protected = status.Protected
 }
 
-// kindPurge is the step that deletes an OSD permanently.
-const kindPurge plan.Kind = "osd-purge"
-
 // restrictApprovals prevents the web page from approving an OSD's deletion if the plan has no disk whose serial number the user would
 // have to type. Such a plan must be approved on the command line.
 func restrictApprovals(o *overview.Overview) {
 	for i, p := range o.Plans {
-		if p.Body != nil && len(o.Stakes(p)) == 0 && slices.ContainsFunc(p.Body.Steps, func(s plan.Step) bool { return s.Kind == kindPurge }) {
+		if p.Body != nil && len(o.Stakes(p)) == 0 && osd.Purges(*p.Body) {
 			o.Plans[i].Approval = "this plan deletes an OSD: run `" + o.Command + " plan approve " + shell.Quote(string(p.ID)) + "`"
 		}
 	}

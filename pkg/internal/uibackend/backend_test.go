@@ -231,7 +231,7 @@ func TestAPlanIsApprovedOnlyWithEverySerialNumber(t *testing.T) {
 
 func TestAnOSDIsNotDeletedByOneClick(t *testing.T) {
 	bubble.Test(t, func(t *testing.T) {
-		body := &plan.Plan{ID: "p", Disks: []plan.Disk{{ID: "a", Use: plan.Keep}}, Steps: []plan.Step{{Kind: kindPurge}}}
+		body := &plan.Plan{ID: "p", Disks: []plan.Disk{{ID: "a", Use: plan.Keep}}, Steps: []plan.Step{{Kind: "osd-purge"}}}
 		m := &machine{node: overview.Node{Name: "n", Plans: []overview.Plan{{ID: "p", Phase: executor.Proposed, Body: body, Local: true}}}}
 		if _, err := m.start(t).Act(t.Context(), overview.Action{Verb: overview.Approve, Plan: "p"}); !errors.Is(err, fault.Denied) {
 			t.Errorf("Act returns %v", err)
