@@ -13,6 +13,7 @@ import (
 	"strings"
 
 	"github.com/holdfast-storage/holdfast/pkg/fault"
+	"github.com/holdfast-storage/holdfast/pkg/internal/pathid"
 	"github.com/holdfast-storage/holdfast/pkg/internal/shell"
 	"github.com/holdfast-storage/holdfast/pkg/obs"
 )
@@ -28,6 +29,9 @@ type reservation struct {
 	link, dir string
 	block     int
 }
+
+// isOf reports whether the reservation belongs to a data directory, under the given name or its real one.
+func (r reservation) isOf(dir string) bool { return r.dir == dir || r.dir == pathid.Resolve(dir) }
 
 // reservations reads the list. It does not access the data directories, whose disks may be absent or hang.
 func (l clusterList) reservations() (list []reservation) {
@@ -51,19 +55,21 @@ func (l clusterList) add(dir string, ports []int) error {
 	for _, port := range ports {
 		blocks[port/portBlock*portBlock] = true
 	}
-	sum := sha256.Sum256([]byte(dir))
+	resolved := pathid.Resolve(dir)
+	sum := sha256.Sum256([]byte(resolved))
 	for block := range blocks {
-		if err := os.Symlink(dir, filepath.Join(string(l), fmt.Sprintf("%d-%x", block, sum[:8]))); err != nil && !errors.Is(err, fs.ErrExist) {
+		link := filepath.Join(string(l), fmt.Sprintf("%d-%x", block, sum[:8]))
+		if err := os.Symlink(resolved, link); err != nil && !errors.Is(err, fs.ErrExist) {
 			return err
 		}
 	}
-	l.removeIf(func(r reservation) bool { return r.dir == dir && !blocks[r.block] })
+	l.removeIf(func(r reservation) bool { return r.isOf(dir) && (r.dir != resolved || !blocks[r.block]) })
 	return nil
 }
 
 // remove releases the blocks of a data directory.
 func (l clusterList) remove(dir string) {
-	l.removeIf(func(r reservation) bool { return r.dir == dir })
+	l.removeIf(func(r reservation) bool { return r.isOf(dir) })
 }
 
 // removeMissing releases the blocks of the data directories that do not exist. Call it only when no other ports are left: a directory on
@@ -87,7 +93,7 @@ func (l clusterList) removeIf(matches func(reservation) bool) {
 func (l clusterList) usedBlocks(dir string) map[int]bool {
 	used := map[int]bool{}
 	for _, r := range l.reservations() {
-		if r.dir != dir {
+		if !r.isOf(dir) {
 			used[r.block] = true
 		}
 	}
@@ -97,7 +103,7 @@ func (l clusterList) usedBlocks(dir string) map[int]bool {
 // neighborAt returns a data directory other than dir that has reserved the block of one of the ports, or "".
 func (l clusterList) neighborAt(dir string, ports ...int) string {
 	for _, r := range l.reservations() {
-		if r.dir != dir && slices.ContainsFunc(ports, func(port int) bool { return port/portBlock*portBlock == r.block }) {
+		if !r.isOf(dir) && slices.ContainsFunc(ports, func(port int) bool { return port/portBlock*portBlock == r.block }) {
 			return r.dir
 		}
 	}

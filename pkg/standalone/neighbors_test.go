@@ -3,6 +3,7 @@ package standalone
 import (
 	"errors"
 	"maps"
+	"os"
 	"path/filepath"
 	"slices"
 	"strings"
@@ -78,5 +79,18 @@ func TestAPortConflictNamesTheOtherCluster(t *testing.T) {
 		if (got == "") != (c.want == "") || !strings.Contains(got, c.want) {
 			t.Errorf("%+v: got %q", c, got)
 		}
+	}
+}
+
+func TestAClusterWithTwoNamesReservesItsPortsOnce(t *testing.T) {
+	list, dir, link := clusterList(t.TempDir()), t.TempDir(), filepath.Join(t.TempDir(), "link")
+	if err := errors.Join(os.Symlink(dir, link), list.add(link, []int{18500}), list.add(dir, []int{18500})); err != nil {
+		t.Fatal(err)
+	}
+	if other := list.neighborAt(link, 18500); other != "" {
+		t.Errorf("the cluster conflicts with %s", other)
+	}
+	if list.remove(link); len(list.reservations()) > 0 {
+		t.Errorf("left: %+v", list.reservations())
 	}
 }
