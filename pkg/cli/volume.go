@@ -398,6 +398,10 @@ func volumeExpand() *cobra.Command {
 					return err
 				}
 				fmt.Fprintf(cmd.ErrOrStderr(), "volume %s: %s, was %s\n", v.Name, now, v.Bytes)
+				if free, err := c.Available(ctx, v); err == nil && now-v.Bytes > free { // a client may lack the right to read this
+					fmt.Fprintf(cmd.ErrOrStderr(), "warning: the cluster has only %s free, so it can fill up before this volume does. "+
+						"All writes then stop: add a disk in time\n", free)
+				}
 				if others, _ := c.OtherNodes(ctx, v); len(others) > 0 && v.Driver == storage.RBD { // the hint is optional
 					fmt.Fprintf(cmd.ErrOrStderr(), "next: to use the new space on %s, run there: holdfast volume expand %s %d\n",
 						strings.Join(csiclient.MachineNames(others...), ", "), shell.Join(volumeWords(ctx, c, v)...), int64(now))

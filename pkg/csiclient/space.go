@@ -1,6 +1,7 @@
 package csiclient
 
 import (
+	"context"
 	"fmt"
 
 	"github.com/container-storage-interface/spec/lib/go/csi"
@@ -57,4 +58,13 @@ func (s Space) String() string {
 		text += fmt.Sprintf(", %d of %d inodes free", s.FreeInodes, s.Inodes)
 	}
 	return text
+}
+
+// Available returns how much more data the pool of a volume can store.
+func (c *Client) Available(ctx context.Context, v Volume) (storage.Bytes, error) {
+	response, err := c.controller(v.Driver).GetCapacity(ctx, &csi.GetCapacityRequest{Parameters: v.Context})
+	if err != nil {
+		return 0, wrapRPCError("read the cluster's free space", err)
+	}
+	return storage.Bytes(response.GetAvailableCapacity()), nil
 }
