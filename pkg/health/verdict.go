@@ -216,6 +216,9 @@ func (f Facts) writes() Finding {
 	switch {
 	case f.hasCheck(codes.PoolFull), f.hasCheck(codes.HostFull) && f.Probe != ProbeWritten: // the OSDs may have disks of their own
 		return Finding{Key: WritesRefused, Text: "refused: no space"}
+	case active+unknown == 0 && all > 0:
+		text := fmt.Sprintf("blocked: none of %d placement groups is active", all)
+		return Finding{Key: WritesWait, Args: Args{PGs: all, OfPGs: all}, Text: text}
 	case active+unknown < all:
 		return Finding{
 			Key: WritesWait, Args: Args{PGs: all - active, OfPGs: all}, Text: fmt.Sprintf("partly blocked: %d of %d placement groups are not active",

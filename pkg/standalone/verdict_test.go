@@ -79,7 +79,7 @@ func TestVerdict(t *testing.T) {
 		},
 		{
 			"two OSDs are down", facts{observed: look(t, 1, osdDown, map[string]int{"undersized+degraded+peered": 9})},
-			"HEALTH_WARN", "present", "partly blocked: 9 of 9", "none", "HF-OSD-DOWN",
+			"HEALTH_WARN", "present", "blocked: none of 9", "none", "HF-OSD-DOWN",
 		},
 		{
 			"the monitors never answered", facts{err: errors.New("no route")},

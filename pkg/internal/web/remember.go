@@ -22,8 +22,9 @@ func browserTag(key []byte, id string) string { return signature(key, "browser",
 // isRevoked checks a session against the backend's list of browsers, which a remembered one must be in. While the backend does not respond,
 // its last list applies.
 func (s *Server) isRevoked(ctx context.Context, c claims) bool {
-	list := s.feed.latest.Load().Browsers
-	if c.Remembered {
+	last := s.feed.latest.Load()
+	list := last.Browsers
+	if c.Remembered || last.Asked.IsZero() { // after a restart, the list has not been read yet
 		list = s.feed.within(ctx, maxPageAge).Browsers
 	}
 	if i := slices.IndexFunc(list, func(b overview.Browser) bool { return b.ID == c.ID }); i >= 0 {

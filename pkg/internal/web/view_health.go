@@ -146,6 +146,9 @@ func (v *view) Findings() (list []finding) {
 		}
 		shown := finding{badge: badge{toneOfFinding(f.Key), v.language.textOr("finding."+string(f.Key), f.Text)}}
 		shown.Question = v.language.textOr("question."+question, question)
+		if f.Key == health.WritesWait && f.Args.PGs == f.Args.OfPGs {
+			shown.Word = v.language.text("finding.writes-blocked")
+		}
 		if f.Key == health.SpareOSDs {
 			shown.Word = v.language.text("finding.spare#", f.Args.Lose)
 		}
