@@ -175,7 +175,11 @@ func warnOfLockedVolumes(cmd *cobra.Command, client *localapi.Client) {
 	}
 	for _, c := range status.Checks {
 		if c.Code == string(codes.KeysMissing) {
-			fmt.Fprintf(cmd.ErrOrStderr(), "warning: the export is incomplete, because %s: %s\n", c.Message, c.Action)
+			is := "is"
+			if c.Severity == localapi.SeverityInfo {
+				is = "may be"
+			}
+			fmt.Fprintf(cmd.ErrOrStderr(), "warning: the export %s incomplete, because %s: %s\n", is, c.Message, c.Action)
 		}
 	}
 }

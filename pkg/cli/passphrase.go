@@ -102,9 +102,9 @@ func passphraseChangeText(dir string, keys int) string {
 			"next: on other machines of this client, import the client's file again with --keys FILE; until then they cannot mount these volumes\n",
 			plural.Count(keys, "key"))
 	}
-	return fmt.Sprintf("The new passphrase is active and unlocks %s.\nnext: save %s on another machine\n"+
+	return fmt.Sprintf("The new passphrase is active and unlocks %s.\nnext: save it with `holdfast keys export FILE`\n"+
 		"next: kubectl apply -f %s # if Kubernetes uses this cluster; until you do, Kubernetes has only the old passphrase\n",
-		plural.Count(keys, "key"), shell.Quote(passphrase.Path(dir)), shell.Quote(filepath.Join(dir, "csi", "kubernetes.yaml")))
+		plural.Count(keys, "key"), shell.Quote(filepath.Join(dir, "csi", "kubernetes.yaml")))
 }
 
 // rewrapHint explains how to activate the passphrase that the keys were just wrapped with. It returns "" if that passphrase is already

@@ -120,33 +120,50 @@ func (s *Supervisor) findLockedVolumes(ctx context.Context) error {
 
 // checkNoneLocked refuses to let the cluster span several machines while keys are missing, because it could then no longer import them.
 func (s *Supervisor) checkNoneLocked() error {
+	if s.state.CSI && s.areKeysUntested() && s.locked.lastError() == nil {
+		return fault.New(fault.Busy, "the keys of encrypted volumes are still being tested: repeat the command in a minute")
+	}
 	checks := facts{dir: s.dir, locked: s.locked.snapshot(), lockedErr: s.locked.lastError()}.lockedChecks()
 	if _, err := os.Stat(unverifiedPath(s.dir)); len(checks) == 0 || errors.Is(err, fs.ErrNotExist) {
 		return nil
 	}
-	return fault.New(fault.Precondition, "%s, and a cluster of several machines cannot import keys. First %s. To continue without "+
-		"those keys, delete the file %s", checks[0].Message, checks[0].Action, unverifiedPath(s.dir))
+	return fault.New(fault.Precondition, "%s, and a cluster of several machines cannot import keys. First %s", checks[0].Message,
+		checks[0].Action)
 }
 
-// lockedChecks reports the volumes that do not open. The check does not change the cluster's health, because a user may keep a volume's
-// passphrase elsewhere on purpose.
+var errKeysUntested = errors.New("the test is running")
+
+// areKeysUntested reports whether the keys were restored or recreated, and their first test has not finished.
+func (s *Supervisor) areKeysUntested() bool {
+	_, err := os.Stat(unverifiedPath(s.dir))
+	return err == nil && s.locked.list.Load() == nil
+}
+
+// lockedChecks reports the volumes that do not open. A user who keeps a volume's passphrase elsewhere on purpose can dismiss the warning.
 func (f facts) lockedChecks() []localapi.Check {
 	switch {
 	case len(f.locked) > 0:
 	case f.lockedErr == nil:
 		return nil
+	case errors.Is(f.lockedErr, errKeysUntested):
+		return []localapi.Check{{
+			Code: string(codes.KeysMissing), Severity: localapi.SeverityInfo,
+			Message: "it is not known yet whether the cluster's keys open all encrypted volumes",
+			Action:  "wait for the test to finish; keep all earlier key exports",
+		}}
 	default:
 		return []localapi.Check{{
 			Code: string(codes.KeysMissing), Severity: localapi.SeverityInfo,
 			Message: fmt.Sprintf("it is unknown whether the cluster's keys open all encrypted volumes (%v)", f.lockedErr),
-			Action:  "fix that error and wait for the next automatic check; keep all earlier key exports",
+			Action: "fix that error and wait for the next automatic check; keep all earlier key exports; to skip the check, delete " +
+				unverifiedPath(f.dir),
 		}}
 	}
 	return []localapi.Check{{
-		Code: string(codes.KeysMissing), Severity: localapi.SeverityInfo,
+		Code: string(codes.KeysMissing), Severity: localapi.HealthWarn,
 		Message: fmt.Sprintf("the cluster's keys do not open encrypted data (volumes and snapshots: %d, such as %q)",
 			len(f.locked), f.locked[0].Name),
-		Action: fmt.Sprintf("find the key export from before the keys were lost, run `%s`, then `%s`",
-			f.command("down"), f.command("rescue", "--keys", "FILE")),
+		Action: fmt.Sprintf("find the key export from before the keys were lost, run `%s`, then `%s`; to dismiss this warning, delete %s",
+			f.command("down"), f.command("rescue", "--keys", "FILE", "--dry-run"), unverifiedPath(f.dir)),
 	}}
 }

@@ -120,6 +120,7 @@ func (r *rescuer) losses() (list []string) {
 	}
 	list = []string{
 		"settings made with `ceph config` and `ceph fs set`, values in `ceph config-key`, and the list of enabled manager modules are lost",
+		"backup targets are lost, so no backup runs: add each again with `holdfast backup target add NAME LOCATION --password-file FILE`",
 		"Ceph users that you created and capabilities that you added are lost",
 		"the coordinators' plans, policies and history are lost: if you have a backup, restore it with `holdfast coordinator restore`",
 	}
@@ -131,13 +132,15 @@ func (r *rescuer) losses() (list []string) {
 	}
 	s3 := cmp.Or(r.state.S3, &GatewayState{Off: true})
 	if r.state.Rescue.SetAside != "" {
-		return append(list, "changes to mounts, keys and the flags of `holdfast up` are lost if they are newer than this copy of the data "+
-			"directory")
+		return append(list, "changes to mounts, keys, notification targets, certificates and the flags of `holdfast up` are lost if they are "+
+			"newer than this copy of the data directory")
 	}
 	list = append(list,
 		"the keys of Ceph users and the CA are replaced: give Kubernetes and other clients the new csi/kubernetes.yaml, ceph.conf and "+
 			"certificates",
 		"the mount points of volumes are lost: run `holdfast volume mount` again",
+		"notification targets and heartbeats are lost, so nobody is notified of problems: run `holdfast notify add` again",
+		"the web page's settings, logins, events and certificate are lost: run `holdfast ui` again",
 		fmt.Sprintf("the flags of `holdfast up` are reset: the rescued cluster has one "+
 			"monitor, at %s", r.state.config(r.DataDir).MonitorAddresses()[0]))
 	if !s3.Off {

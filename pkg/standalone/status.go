@@ -1,6 +1,7 @@
 package standalone
 
 import (
+	"cmp"
 	"context"
 	"time"
 
@@ -64,8 +65,12 @@ func (s *Supervisor) Status(ctx context.Context) *localapi.Status {
 		s.refreshMounts(ctx)
 		f.orphans, f.mounts = s.watch.orphanCount(), s.mounts.snapshot()
 	}
+	untested := s.areKeysUntested()
 	f.unexported = s.unexportedKeys(ctx, err == nil && st.State == localapi.StateUp)
 	f.locked, f.lockedErr = s.locked.snapshot(), s.locked.lastError()
+	if untested && f.unexported.volumes > 0 { // these volumes may need an import instead of an export
+		f.unexported.volumes, f.lockedErr = 0, cmp.Or(f.lockedErr, errKeysUntested)
+	}
 	f.certificates = s.certificateChecks(time.Now())
 	f.undelivered = s.notifyChecks()
 	st.Protected, f.backups = s.protection.Status()

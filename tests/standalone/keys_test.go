@@ -4,6 +4,7 @@ import (
 	"bytes"
 	"os"
 	"path/filepath"
+	"slices"
 	"strings"
 	"testing"
 
@@ -39,7 +40,14 @@ func TestRescueWithoutKeysPreservesTheExport(t *testing.T) {
 		t.Errorf("`up` on the disk of the lost cluster: %s", out)
 	}
 	c.rescue(c.survey(c.disks...).Token, c.disks...)
-	c.await("the status reports the missing keys, and requests no export", reports(true, false))
+	c.await("the status warns of the missing keys, and never requests an export", func(st *localapi.Status) bool {
+		if check(st, string(codes.KeysNotExported)) {
+			t.Errorf("the status requests an export: %+v", st.Checks)
+		}
+		return slices.ContainsFunc(st.Checks, func(c localapi.Check) bool {
+			return c.Code == string(codes.KeysMissing) && c.Severity == localapi.HealthWarn
+		})
+	})
 	c.refused([]string{"rescue --keys"}, "volume", "mount", "secret", c.point)
 	c.refused([]string{"cannot import keys"}, "invite", "--dry-run", "--ceph-addr", "192.0.2.1")
 	c.refused([]string{"was not replaced", "rescue --keys"}, "keys", "export", keys, "--overwrite")
