@@ -183,7 +183,8 @@ spec:
           }}If the disk was unplugged, plug it in again. Otherwise install a new disk,
           find it with `holdfast disks list`, and run `holdfast osd prepare NEWDISK
           --yes`. When Ceph has copied the data, run `holdfast osd remove ID --yes`
-          for the dead OSD.{{ end }}'
+          for the dead OSD. If an OSD still runs on a deleted file, do not stop it:
+          run `holdfast osd restore-file ID`.{{ end }}'
         impact: '{{ if eq $labels.code "HF-DISK-FAILING" }}The data on this disk is
           in danger. If there are other copies, the storage stack or cluster keeps
           working, but tolerates fewer additional failures.{{ else if eq $labels.code
@@ -196,8 +197,9 @@ spec:
           is failing (SMART), cannot read some of its data, or was removed from its
           array after errors.{{ else if eq $labels.code "HF-DISK-GONE" }}A disk of
           a storage stack is no longer in this machine.{{ else if eq $labels.code
-          "HF-OSD-DISK-DEAD" }}The disk or the file of an OSD is missing, or the disk
-          cannot be read, has shrunk or returns only zeros.{{ end }}'
+          "HF-OSD-DISK-DEAD" }}The disk or the file of an OSD is missing, the file
+          was replaced while the OSD was running, or the disk cannot be read, has
+          shrunk or returns only zeros.{{ end }}'
       expr: max by (cluster, instance, code) ({__name__=~"holdfast_(cluster|agent|coordinator)_check",code=~"HF-DISK-FAILING|HF-DISK-GONE|HF-OSD-DISK-DEAD"})
         > 0
       for: 5m

@@ -34,8 +34,8 @@ func downCommand() *cobra.Command {
 		RunE:    func(cmd *cobra.Command, _ []string) error { return runDown(cmd, consent) },
 	}
 	cmd.Flags().Bool("force", false,
-		"stop even while volumes are mounted or other machines need this one; programs that use the volumes get I/O errors, and the next "+
-			"\"holdfast up\" mounts them again")
+		"stop even while volumes are mounted, other machines need this one, or an OSD runs on a deleted file; programs that use the volumes "+
+			"get I/O errors, and the next \"holdfast up\" mounts them again")
 	cmd.Flags().Bool("all", false, "stop all machines of the cluster")
 	cmd.Flags().Bool("wipe", false, "remove the cluster and all its data")
 	cmd.Flags().Bool("dry-run", false, "only show what would be done, and print the confirmation token for --wipe")

@@ -26,7 +26,7 @@ func osdCommand() *cobra.Command {
 			"\n\nIn a cluster of several machines, --node selects another machine's agent.",
 	}
 	addCoordinatorFlags(cmd)
-	cmd.AddCommand(withNodeFlag(osdList()), withNodeFlag(osdActivate()))
+	cmd.AddCommand(withNodeFlag(osdList()), withNodeFlag(osdActivate()), osdRestoreFile())
 	for _, v := range osdVerbs {
 		cmd.AddCommand(withNodeFlag(osdChange(v)))
 	}

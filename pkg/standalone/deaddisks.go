@@ -51,6 +51,7 @@ type deadDisk struct {
 	why   string // completes the sentence "the disk ..."
 	// running is true if the OSD still works, because it has its deleted file open.
 	running bool
+	stray   bool    // the OSD's process still has the lost file open
 	plan    plan.ID // the agent's proposal to replace or remove the OSD, or ""
 }
 
@@ -90,9 +91,9 @@ func (s *Supervisor) deadDisks(ctx context.Context, osds []osdEntry, works func(
 	changed := false
 	for _, osd := range osds {
 		w.byOSD.Store(osd.ID, w.labels[osd.UUID].ID)
-		switch {
-		case s.isFileMissing(osd):
-			dead = append(dead, deadDisk{osd: osd.ID, label: diskLabel{file: s.storeOf(osd.ID)}, why: "is missing", running: works(osd)})
+		switch lost, isLost := s.fileFault(osd, works(osd)); {
+		case isLost:
+			dead = append(dead, lost)
 		case !works(osd):
 			if label, reason := s.diskFault(ctx, osd); reason != "" {
 				dead = append(dead, deadDisk{osd: osd.ID, label: label, why: reason})
@@ -111,13 +112,6 @@ func (s *Supervisor) deadDisks(ctx context.Context, osds []osdEntry, works func(
 		}
 	}
 	return dead
-}
-
-// isFileMissing reports whether an OSD that has worked on a file has lost that file.
-func (s *Supervisor) isFileMissing(osd osdEntry) bool {
-	_, err := os.Stat(s.storeOf(osd.ID))
-	return errors.Is(err, os.ErrNotExist) && osd.UpFrom > 0 && !osd.Destroyed() &&
-		slices.ContainsFunc(s.ownOSDs(), func(o OSDState) bool { return o.UUID == osd.UUID && o.Disk == "" })
 }
 
 // withProposals adds the plans that the agent has proposed for the OSDs of dead disks.

@@ -40,12 +40,23 @@ func TestTheAdviceForAnOSDThatCannotStart(t *testing.T) {
 	for want, change := range map[string]func(*facts){
 		"`holdfast osd adopt DISK --yes`": func(f *facts) { f.absentOSDs = []string{"osd.2"} },
 		"`holdfast plan approve p1`":      func(f *facts) { f.observed.dead = []deadDisk{{osd: 2, plan: "p1"}} },
+		"`holdfast osd restore-file 2`":   func(f *facts) { f.observed.dead = []deadDisk{{osd: 2, stray: true}} },
 		"move it back":                    func(f *facts) { f.observed.dead = []deadDisk{{osd: 2, label: diskLabel{file: "/c/osd.2/block"}}} },
 	} {
 		f := facts{observed: look(t, 2, osdDown, map[string]int{"active+undersized+degraded": 9})}
 		change(&f)
 		if next := f.report().Verdict.Next; !strings.Contains(next, want) {
 			t.Errorf("want %q in %q", want, next)
+		}
+	}
+}
+
+func TestUnavailableDataIsBlamedOnADeadDiskOnlyIfNoOtherOSDIsDown(t *testing.T) {
+	for up, blamed := range map[int]bool{2: true, 1: false} {
+		f := facts{observed: look(t, up, `{"status":"HEALTH_WARN"}`, map[string]int{"undersized+peered": 9})}
+		f.observed.dead = []deadDisk{{osd: 2, label: diskLabel{Serial: "WD-1"}}}
+		if got := f.unavailableAction(); strings.Contains(got, "WD-1") != blamed {
+			t.Errorf("with %d OSDs up: %q", up, got)
 		}
 	}
 }

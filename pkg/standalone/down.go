@@ -31,7 +31,10 @@ func (s *Supervisor) handleDown(w http.ResponseWriter, r *http.Request) {
 		return
 	}
 	send := sender(w)
-	err := s.checkMountsForStop(r.Context(), request)
+	err := s.checkStrayFiles(request, send)
+	if err == nil {
+		err = s.checkMountsForStop(r.Context(), request)
+	}
 	if err == nil && s.isMember() {
 		err = s.prepareMemberDown(r.Context(), request, send)
 	}
@@ -58,6 +61,9 @@ func (s *Supervisor) requestStop(request localapi.DownRequest) {
 
 // Stop stops a cluster that has no running supervisor. s must have been opened only for this.
 func (s *Supervisor) Stop(ctx context.Context, request localapi.DownRequest, report func(localapi.Event) error) error {
+	if err := s.checkStrayFiles(request, report); err != nil {
+		return fmt.Errorf("the supervisor is not running, so start it with `%s`; %w", facts{dir: s.dir}.command("up"), err)
+	}
 	if err := s.checkMounts(request); err != nil {
 		return err
 	}

@@ -44,8 +44,10 @@ func (f facts) deadDiskAction(d deadDisk) string {
 	replace := fmt.Sprintf("install a new disk and run `%s`; when the data is safe, run `%s`",
 		f.command("osd", "prepare", "NEWDISK", "--yes"), f.command("osd", "remove", fmt.Sprint(d.osd), "--yes"))
 	switch {
+	case d.stray:
+		return fmt.Sprintf("run `%s`; do not stop the OSD or reboot before that", f.restoreFileCommand(d.osd))
 	case d.label.file != "":
-		return fmt.Sprintf("if %s was moved, move it back. Otherwise %s", d.label, replace)
+		return fmt.Sprintf("if %s was moved, move it back. A new file cannot replace it, so otherwise %s", d.label, replace)
 	case d.plan != "":
 		return fmt.Sprintf("a plan for %s is already proposed: review it with `%s`, then run `%s`",
 			d.label, f.command("plan", "show", string(d.plan)), f.command("plan", "approve", string(d.plan)))
@@ -95,6 +97,32 @@ func (f facts) mountChecks() (list []localapi.Check) {
 		list = append(list, check)
 	}
 	return list
+}
+
+// crashLoopAction returns the advice for a daemon that has exited several times.
+func (f facts) crashLoopAction(d localapi.Daemon) string {
+	const stable = 30 // seconds
+	if d.Uptime < stable {
+		return f.logHint(d.Name + ".out")
+	}
+	return fmt.Sprintf("%s is running again. If it keeps running, this warning clears within ten minutes; for the cause, %s", d.Name,
+		f.logHint(d.Name+".out"))
+}
+
+// unavailableAction returns advice only if every OSD that is down has a dead disk, because a restart cannot help then.
+func (f facts) unavailableAction() string {
+	var disks []string
+	for _, id := range f.observed.DownOSDs() {
+		i := slices.IndexFunc(f.observed.dead, func(d deadDisk) bool { return d.osd == id })
+		if i < 0 {
+			return ""
+		}
+		disks = append(disks, f.observed.dead[i].label.String())
+	}
+	if len(disks) == 0 {
+		return ""
+	}
+	return "bring back what you can, because a new disk does not have the data: " + strings.Join(disks, ", ")
 }
 
 // osdDownAction returns the advice for an OSD that is down, which depends on who restarts the OSD.

@@ -76,7 +76,7 @@ func (f facts) machineChecks() (list []localapi.Check) {
 		switch {
 		case f.hasDeadDisk(d.Name): // the restarts are only a consequence of the dead disk
 		case slices.Contains(f.looping, d.Name):
-			add(codes.DaemonCrashloop, localapi.HealthWarn, f.logHint(d.Name+".out"), "%s exited %d times (%s)", d.Name, d.Restarts, d.LastExit)
+			add(codes.DaemonCrashloop, localapi.HealthWarn, f.crashLoopAction(d), "%s exited %d times (%s)", d.Name, d.Restarts, d.LastExit)
 		case d.State == localapi.DaemonBackoff && f.state != localapi.StateStopping:
 			add(codes.DaemonDown, localapi.HealthWarn, "it will be restarted automatically; "+f.logHint(d.Name+".out"), "%s exited: %s",
 				d.Name, d.LastExit)
@@ -119,6 +119,8 @@ func (f facts) action(code codes.Code) string {
 		return "wait for the monitors to come up; " + f.logHint("mon.a.log")
 	case codes.OSDDown:
 		return f.osdDownAction()
+	case codes.DataUnavailable:
+		return f.unavailableAction()
 	case codes.DataDegraded:
 		return "Ceph restores the missing copies when the OSD is back up, or after it has been down for ten minutes; follow the progress with " +
 			"`holdfast status -w`"

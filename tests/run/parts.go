@@ -77,7 +77,7 @@ var concurrent = []string{
 	"./pkg/internal/support", "./pkg/keylock", "./pkg/ledger", "./pkg/lvm", "./pkg/machine", "./pkg/md", "./pkg/metrics",
 	"./pkg/objectstore", "./pkg/osd", "./pkg/pools", "./pkg/process", "./pkg/rebalance", "./pkg/replaced", "./pkg/rescue", "./pkg/rpc/...",
 	"./pkg/smart", "./pkg/stack/live", "./pkg/standalone",
-	"./pkg/internal/pathid", "./pkg/internal/datadir", "./pkg/internal/keyexport",
+	"./pkg/internal/pathid", "./pkg/internal/datadir", "./pkg/internal/keyexport", "./pkg/internal/osdfile",
 	"./pkg/internal/bay", "./pkg/internal/filelock", "./pkg/internal/nas", "./pkg/internal/overview", "./pkg/internal/uibackend", "./pkg/ui",
 }
 

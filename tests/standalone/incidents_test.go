@@ -33,6 +33,40 @@ func TestIncidentsAreReported(t *testing.T) {
 		t.Run("an OSD without its file", func(t *testing.T) { testMissingFile(t, c, in, mount) })
 }
 
+// TestIncidentOfAReplacedFileLosesNoWrite replaces the file of the only OSD by a copy, as a move to another disk and back does.
+func TestIncidentOfAReplacedFileLosesNoWrite(t *testing.T) {
+	c := newCluster(t)
+	c.must(append(slices.Clone(small), "--osds", "1")...)
+	mount := filepath.Join(scratch.Dir(t, "m"), "data")
+	t.Cleanup(func() { _, _ = c.run("volume", "umount", "data") })
+	c.must("volume", "create", "data", "--size", "64MiB")
+	store := filepath.Join(c.dir, "osd.0", "block")
+	if out, err := c.command("cp", "--sparse=always", store, store+".copy").CombinedOutput(); err != nil {
+		t.Fatalf("%v: %s", err, out)
+	}
+	if err := os.Rename(store+".copy", store); err != nil {
+		t.Fatal(err)
+	}
+	c.must("volume", "mount", "data", mount)
+	if err := os.WriteFile(filepath.Join(mount, "file"), []byte("text"), 0o600); err != nil {
+		t.Fatal(err)
+	}
+	c.must("volume", "umount", "data")
+	st := c.await("the replaced file is reported", func(st *localapi.Status) bool { return check(st, string(codes.OSDDiskDead)) })
+	c.refused([]string{"osd restore-file 0", "--force"}, "down")
+
+	c.must("osd", "restore-file", "0")
+	c.await("the OSD runs on the saved file", func(now *localapi.Status) bool {
+		return healthy(now) && daemonNamed(now, "osd.0").PID != daemonNamed(st, "osd.0").PID
+	})
+	c.must("down")
+	c.must("up")
+	c.must("volume", "mount", "data", mount)
+	if text, err := os.ReadFile(filepath.Join(mount, "file")); string(text) != "text" {
+		t.Errorf("the volume has %q: %v", text, err)
+	}
+}
+
 func testFullVolume(t *testing.T, c *cluster, mount string) {
 	file := filepath.Join(mount, "large")
 	if err := os.WriteFile(file, make([]byte, 70<<20), 0o600); !errors.Is(err, unix.ENOSPC) {
@@ -49,6 +83,14 @@ func testFullVolume(t *testing.T, c *cluster, mount string) {
 		t.Fatal(err)
 	}
 	c.await("the warning has cleared", healthy)
+	c.must("volume", "create", "unmounted", "--size", "64MiB")
+	for _, volume := range []string{"unmounted", "shared"} {
+		for size, warns := range map[string]bool{"+4MiB": false, "+4GiB": true} {
+			if out := c.must("volume", "expand", volume, size); strings.Contains(out, "warning:") != warns {
+				t.Errorf("growth of %s by %s: %s", volume, size, out)
+			}
+		}
+	}
 }
 
 func testWatchdog(t *testing.T, c *cluster, in *inbox, mount string) {

@@ -94,11 +94,13 @@ func storageTexts() map[Code]Text {
 			Verify: "`holdfast status -w` shows all OSDs up and the data redundant.",
 		},
 		OSDDiskDead: {
-			Meaning:  "The disk or the file of an OSD is missing, or the disk cannot be read, has shrunk or returns only zeros.",
+			Meaning: "The disk or the file of an OSD is missing, the file was replaced while the OSD was running, or the disk cannot be read, " +
+				"has shrunk or returns only zeros.",
 			Impact:   "The copies on this disk are missing. Ceph can rebuild them only if enough other OSDs are available.",
 			Diagnose: "`holdfast status` names the disk by its serial number. See `dmesg`, and check the disk's cable, power and slot.",
 			Fix: "If the disk was unplugged, plug it in again. Otherwise install a new disk, find it with `holdfast disks list`, and run " +
-				"`holdfast osd prepare NEWDISK --yes`. When Ceph has copied the data, run `holdfast osd remove ID --yes` for the dead OSD.",
+				"`holdfast osd prepare NEWDISK --yes`. When Ceph has copied the data, run `holdfast osd remove ID --yes` for the dead OSD. " +
+				"If an OSD still runs on a deleted file, do not stop it: run `holdfast osd restore-file ID`.",
 			Verify: "`holdfast status -w` shows all OSDs up and the data safe.",
 		},
 		WritesStalled: {
@@ -303,8 +305,8 @@ func storageTexts() map[Code]Text {
 				"keep the earlier export.",
 			Diagnose: "The status message names one of the volumes. It also counts volumes to which you gave a passphrase of their own, " +
 				"which still open with that passphrase. To dismiss the message, delete `keys/unverified` in the data directory.",
-			Fix: "Run `holdfast down`, then `holdfast rescue --keys FILE` with the export from before the loss. Without such an export, the " +
-				"data cannot be decrypted: delete the volumes.",
+			Fix: "Run `holdfast down`, then `holdfast rescue --keys FILE --dry-run` with the export from before the loss. Without such an " +
+				"export, the data cannot be decrypted: delete the volumes.",
 			Verify: "`holdfast status` shows no HF-KEYS-MISSING.",
 		},
 		DiskFailing: {

@@ -1,0 +1,147 @@
+package osdfile
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"io/fs"
+	"os"
+	"path/filepath"
+	"strconv"
+	"time"
+
+	"golang.org/x/sys/unix"
+
+	"github.com/holdfast-storage/holdfast/pkg/command"
+	"github.com/holdfast-storage/holdfast/pkg/durable"
+	"github.com/holdfast-storage/holdfast/pkg/fault"
+	"github.com/holdfast-storage/holdfast/pkg/internal/filelock"
+	"github.com/holdfast-storage/holdfast/pkg/internal/pathid"
+	"github.com/holdfast-storage/holdfast/pkg/poll"
+	"github.com/holdfast-storage/holdfast/pkg/process"
+)
+
+// Result describes what Restore has done.
+type Result struct {
+	Copied   bool   // the file was copied and the OSD killed, so that it restarts on the copy
+	Outdated string // the new name of the file that was at the OSD's path, or ""
+}
+
+// Restore puts the file back at the OSD's path. It can be killed at any point and repeated; until then the OSD may stay frozen.
+func (s *Stray) Restore(ctx context.Context, runner command.Runner, path string) (r Result, err error) {
+	path = pathid.Resolve(path)
+	dir, err := filelock.Open(filepath.Dir(path), os.O_RDONLY, 0)
+	if err != nil {
+		return r, fault.New(fault.Precondition, "%w: move the directory back, and repeat the command", err)
+	}
+	defer dir.Close()
+	if err := dir.TryLock(filelock.Exclusive); err != nil {
+		return r, fmt.Errorf("another command may be restoring a file in %s: %w", dir.Name(), err)
+	}
+	if s.MovedTo != "" && s.isAt(s.MovedTo) {
+		if r.Outdated, err = replace(s.MovedTo, path); !errors.Is(err, unix.EXDEV) {
+			return r, err
+		}
+	}
+	r.Copied = true
+	r.Outdated, err = s.copyFrozen(ctx, runner, path)
+	return r, err
+}
+
+// copyFrozen freezes the OSD, so that the copy is like the file after a power cut: it has every write that the OSD has acknowledged.
+func (s *Stray) copyFrozen(ctx context.Context, runner command.Runner, path string) (outdated string, err error) {
+	p, err := process.Identify(s.owner)
+	if err != nil {
+		return "", err
+	}
+	osd, err := process.Open(p)
+	if err != nil {
+		return "", err
+	}
+	defer osd.Close()
+	source, err := os.Open(s.descriptor) // keeps the data even if the OSD exits
+	if err != nil {
+		return "", err
+	}
+	defer source.Close()
+	held := filepath.Join("/proc", strconv.Itoa(os.Getpid()), "fd", strconv.Itoa(int(source.Fd())))
+	if !s.isAt(held) {
+		return "", fault.New(fault.Precondition, "the OSD has closed its file")
+	}
+	partial := path + ".partial"
+	defer func() {
+		if err != nil {
+			_ = os.Remove(partial) // it may not exist
+			err = fmt.Errorf("the OSD continues on its open file: %w", errors.Join(err, osd.Signal(unix.SIGCONT)))
+		}
+	}()
+	if err := freeze(ctx, osd, p.PID); err != nil {
+		return "", err
+	}
+	if err := copyFile(ctx, runner, held, partial); err != nil {
+		return "", err
+	}
+	if outdated, err = replace(partial, path); err != nil {
+		return "", err
+	}
+	return outdated, osd.Signal(unix.SIGKILL)
+}
+
+// freeze returns when all threads of the process have stopped.
+func freeze(ctx context.Context, osd *process.Handle, pid int) error {
+	if err := osd.Signal(unix.SIGSTOP); err != nil {
+		return err
+	}
+	return poll.Until(ctx, 10*time.Millisecond, func() (bool, error) {
+		threads, _ := os.ReadDir(filepath.Join("/proc", strconv.Itoa(pid), "task")) // a process that has exited does not write either
+		for _, thread := range threads {
+			id, _ := strconv.Atoi(thread.Name()) // the kernel uses only numbers
+			if _, state, err := process.State(id); err == nil && state != 'T' && state != 'Z' {
+				return false, nil
+			}
+		}
+		return true, nil
+	})
+}
+
+// reserve is the free space that a copy leaves for the monitors and the other OSDs.
+const reserve = 1 << 30
+
+func copyFile(ctx context.Context, runner command.Runner, from, to string) error {
+	if err := os.Remove(to); err != nil && !errors.Is(err, fs.ErrNotExist) { // left by a run that was killed
+		return err
+	}
+	var file unix.Stat_t
+	var space unix.Statfs_t
+	if err := errors.Join(unix.Stat(from, &file), unix.Statfs(filepath.Dir(to), &space)); err != nil {
+		return fmt.Errorf("check the free space: %w", err)
+	}
+	if lacks := file.Blocks*512 + reserve - int64(space.Bavail)*int64(space.Bsize); lacks > 0 {
+		return fault.New(fault.Exhausted, "the copy needs %d MiB more free space in %s", lacks>>20+1, filepath.Dir(to))
+	}
+	if _, err := runner.Run(ctx, command.Cmd{Name: "cp", Args: []string{"-p", "--sparse=always", from, to}}); err != nil {
+		return err
+	}
+	copied, err := os.Open(to)
+	if err != nil {
+		return err
+	}
+	return errors.Join(copied.Sync(), copied.Close())
+}
+
+// replace renames a file. It keeps any file that has the new name, and returns that file's name.
+func replace(from, to string) (outdated string, err error) {
+	outdated = to + ".outdated-" + time.Now().UTC().Format("20060102-150405.000")
+	if err := os.Rename(to, outdated); errors.Is(err, fs.ErrNotExist) {
+		outdated = ""
+	} else if err != nil {
+		return "", err
+	}
+	if err := os.Rename(from, to); err != nil {
+		if outdated != "" {
+			err = errors.Join(err, os.Rename(outdated, to))
+		}
+		return "", err
+	}
+	return outdated, durable.SyncDir(filepath.Dir(to))
+}
