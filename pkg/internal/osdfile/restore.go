@@ -19,6 +19,7 @@ import (
 	"github.com/holdfast-storage/holdfast/pkg/internal/pathid"
 	"github.com/holdfast-storage/holdfast/pkg/poll"
 	"github.com/holdfast-storage/holdfast/pkg/process"
+	"github.com/holdfast-storage/holdfast/pkg/storage"
 )
 
 // Result describes what Restore has done.
@@ -105,7 +106,7 @@ func freeze(ctx context.Context, osd *process.Handle, pid int) error {
 }
 
 // reserve is the free space that a copy leaves for the monitors and the other OSDs.
-const reserve = 1 << 30
+const reserve = storage.GiB
 
 func copyFile(ctx context.Context, runner command.Runner, from, to string) error {
 	if err := os.Remove(to); err != nil && !errors.Is(err, fs.ErrNotExist) { // left by a run that was killed
@@ -116,8 +117,8 @@ func copyFile(ctx context.Context, runner command.Runner, from, to string) error
 	if err := errors.Join(unix.Stat(from, &file), unix.Statfs(filepath.Dir(to), &space)); err != nil {
 		return fmt.Errorf("check the free space: %w", err)
 	}
-	if lacks := file.Blocks*512 + reserve - int64(space.Bavail)*int64(space.Bsize); lacks > 0 {
-		return fault.New(fault.Exhausted, "the copy needs %d MiB more free space in %s", lacks>>20+1, filepath.Dir(to))
+	if need, free := storage.Bytes(file.Blocks)*512+reserve, storage.Bytes(space.Bavail)*storage.Bytes(space.Bsize); need > free {
+		return fault.New(fault.Exhausted, "the copy needs %s of free space, but %s has only %s", need, filepath.Dir(to), free)
 	}
 	if _, err := runner.Run(ctx, command.Cmd{Name: "cp", Args: []string{"-p", "--sparse=always", from, to}}); err != nil {
 		return err

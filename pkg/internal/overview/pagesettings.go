@@ -24,7 +24,9 @@ type PageSettings struct {
 const PageDirName = "ui"
 
 // PageSettingsFile returns the file that stores the settings of a data directory's page.
-func PageSettingsFile(dataDir string) string { return filepath.Join(dataDir, PageDirName, "settings.json") }
+func PageSettingsFile(dataDir string) string {
+	return filepath.Join(dataDir, PageDirName, "settings.json")
+}
 
 // ReadPageSettings returns the zero value if the page has never run.
 func ReadPageSettings(dataDir string) (settings PageSettings, err error) {
