@@ -17,6 +17,7 @@ import (
 
 	"github.com/holdfast-storage/holdfast/csi/volumeid"
 	"github.com/holdfast-storage/holdfast/pkg/csiclient"
+	"github.com/holdfast-storage/holdfast/pkg/internal/overview"
 	"github.com/holdfast-storage/holdfast/pkg/internal/pathid"
 	"github.com/holdfast-storage/holdfast/pkg/internal/shell"
 	"github.com/holdfast-storage/holdfast/pkg/storage"
@@ -398,10 +399,7 @@ func volumeExpand() *cobra.Command {
 					return err
 				}
 				fmt.Fprintf(cmd.ErrOrStderr(), "volume %s: %s, was %s\n", v.Name, now, v.Bytes)
-				if free, err := c.Available(ctx, v); err == nil && now-v.Bytes > free { // a client may lack the right to read this
-					fmt.Fprintf(cmd.ErrOrStderr(), "warning: the cluster has only %s free, so it can fill up before this volume does. "+
-						"All writes then stop: add a disk in time\n", free)
-				}
+				warnOfSize(ctx, cmd, c, v, now)
 				if others, _ := c.OtherNodes(ctx, v); len(others) > 0 && v.Driver == storage.RBD { // the hint is optional
 					fmt.Fprintf(cmd.ErrOrStderr(), "next: to use the new space on %s, run there: holdfast volume expand %s %d\n",
 						strings.Join(csiclient.MachineNames(others...), ", "), shell.Join(volumeWords(ctx, c, v)...), int64(now))
@@ -409,6 +407,20 @@ func volumeExpand() *cobra.Command {
 				return nil
 			})
 		},
+	}
+}
+
+// warnOfSize prints a warning if the cluster may fill up before a volume of this size does.
+func warnOfSize(ctx context.Context, cmd *cobra.Command, c *csiclient.Client, v csiclient.Volume, size storage.Bytes) {
+	free, err := c.Available(ctx, v)
+	if err != nil {
+		fmt.Fprintf(cmd.ErrOrStderr(), "note: it is unknown whether the cluster has enough free space to fill this volume: %v\n", err)
+		return
+	}
+	usage, _, _ := c.Stats(ctx, v) // a volume of unknown usage counts as empty
+	if !(overview.Volume{Used: usage.Used}).FitsAt(size, free) {
+		fmt.Fprintf(cmd.ErrOrStderr(), "warning: the cluster has only %s free, so it can fill up before this volume does. "+
+			"All writes then stop: add a disk in time\n", free)
 	}
 }
 

@@ -85,8 +85,8 @@ func testFullVolume(t *testing.T, c *cluster, mount string) {
 	c.await("the warning has cleared", healthy)
 	c.must("volume", "create", "unmounted", "--size", "64MiB")
 	for _, volume := range []string{"unmounted", "shared"} {
-		for size, warns := range map[string]bool{"+4MiB": false, "+4GiB": true} {
-			if out := c.must("volume", "expand", volume, size); strings.Contains(out, "warning:") != warns {
+		for step, size := range []string{"+4MiB", "+4GiB", "+4MiB"} {
+			if out := c.must("volume", "expand", volume, size); strings.Contains(out, "warning:") != (step > 0) {
 				t.Errorf("growth of %s by %s: %s", volume, size, out)
 			}
 		}

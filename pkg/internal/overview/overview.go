@@ -179,6 +179,9 @@ type Volume struct {
 	Fault  string        `json:"fault,omitempty"`
 }
 
+// FitsAt reports whether the cluster's free space is enough to fill the volume at the given size.
+func (v Volume) FitsAt(size, free storage.Bytes) bool { return size-v.Used <= free }
+
 // Snapshot is a snapshot of a volume.
 type Snapshot struct {
 	Name    string        `json:"name"`

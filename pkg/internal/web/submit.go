@@ -94,7 +94,7 @@ func (v *view) checkGrowth(a overview.Action, confirmed string) error {
 		volume = *found
 	}
 	known, free := v.Lost == "" && v.IsCurrent(overview.FromCeph), v.Space().Available
-	if a.Size <= volume.Size || known && a.Size-volume.Used <= free || confirmed == strconv.FormatInt(int64(a.Size), 10) {
+	if a.Size <= volume.Size || known && volume.FitsAt(a.Size, free) || confirmed == strconv.FormatInt(int64(a.Size), 10) {
 		return nil
 	}
 	v.Unconfirmed = a.Size
