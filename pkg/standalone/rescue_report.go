@@ -139,7 +139,7 @@ func (r *rescuer) losses() (list []string) {
 		"the keys of Ceph users and the CA are replaced: give Kubernetes and other clients the new csi/kubernetes.yaml, ceph.conf and "+
 			"certificates",
 		"the mount points of volumes are lost: run `holdfast volume mount` again",
-		"notification targets and heartbeats are lost, so nobody is notified of problems: run `holdfast notify add` again",
+		"notification targets and heartbeats are lost, so no notifications are sent: run `holdfast notify add` again",
 		"the web page's settings, logins, events and certificate are lost: run `holdfast ui` again",
 		fmt.Sprintf("the flags of `holdfast up` are reset: the rescued cluster has one "+
 			"monitor, at %s", r.state.config(r.DataDir).MonitorAddresses()[0]))
