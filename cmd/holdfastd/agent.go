@@ -257,7 +257,7 @@ func (f *agentFlags) run(cmd *cobra.Command) error {
 // loopsOfOSDs returns the loop devices that back the OSDs in dir. The agent treats these devices as disks, so that their OSDs start after a
 // reboot.
 func loopsOfOSDs(dir string) (devices []string) {
-	stores, _ := filepath.Glob(filepath.Join(dir, "osd.*", "block")) // fails only for a bad pattern
+	stores, _ := filepath.Glob(filepath.Join(dir, "osd.*", daemon.BlockFile)) // fails only for a bad pattern
 	for _, store := range stores {
 		if device, err := filepath.EvalSymlinks(store); err == nil && strings.HasPrefix(device, "/dev/loop") {
 			devices = append(devices, device)

@@ -3,9 +3,11 @@
 package cli
 
 import (
+	"cmp"
+	"context"
 	"fmt"
-	"path/filepath"
 	"slices"
+	"time"
 
 	"github.com/spf13/cobra"
 
@@ -13,6 +15,7 @@ import (
 	"github.com/holdfast-storage/holdfast/pkg/daemon"
 	"github.com/holdfast-storage/holdfast/pkg/fault"
 	"github.com/holdfast-storage/holdfast/pkg/internal/osdfile"
+	"github.com/holdfast-storage/holdfast/pkg/poll"
 	"github.com/holdfast-storage/holdfast/pkg/rpc/agentapi"
 	"github.com/holdfast-storage/holdfast/pkg/rpc/localapi"
 )
@@ -31,47 +34,87 @@ func osdRestoreFile() *cobra.Command {
 			if err := withID(&request, args[0]); err != nil {
 				return err
 			}
-			return restoreOSDFile(cmd, daemon.OSDRef(request.ID), dryRun)
+			return restoreOSDFile(cmd, request.ID, dryRun)
 		},
 	}
 	cmd.Flags().BoolVar(&dryRun, "dry-run", false, "show what would be done")
 	return cmd
 }
 
-func restoreOSDFile(cmd *cobra.Command, osd daemon.Ref, dryRun bool) error {
+func restoreOSDFile(cmd *cobra.Command, id int, dryRun bool) error {
 	dir, err := dataDir(cmd)
 	if err != nil {
 		return err
 	}
-	status, err := localapi.NewClient(dir).Status(cmd.Context())
+	out, name, path := cmd.ErrOrStderr(), daemon.OSDRef(id).Name(), daemon.Paths{Dir: dir}.Block(id)
+	pid, err := daemonPID(cmd.Context(), dir, name)
 	if err != nil {
 		return err
 	}
-	i := slices.IndexFunc(status.Daemons, func(d localapi.Daemon) bool { return d.Name == osd.Name() && d.PID > 0 })
-	if i < 0 {
-		return fault.New(fault.Precondition, "%s is not running on a file of this machine: see `%s status`", osd.Name(), self(cmd))
+	if pid == 0 {
+		return fault.New(fault.Precondition, "%s is not running on a file of this machine: see `%s status`", name, self(cmd))
 	}
-	out, path := cmd.ErrOrStderr(), filepath.Join(daemon.Paths{Dir: dir}.Data(osd), "block")
-	stray := osdfile.Find(status.Daemons[i].PID, path)
+	stray, err := osdfile.Find(pid, path)
 	switch {
+	case err != nil:
+		return fmt.Errorf("%w: run the command as the user who runs the cluster", err)
 	case stray == nil:
-		fmt.Fprintf(out, "%s has no moved or deleted file open, so nothing was changed\n", osd.Name())
+		fmt.Fprintf(out, "%s has no moved or deleted file open, so nothing was changed\n", name)
 		return nil
 	case dryRun:
-		fmt.Fprintf(out, "would put the open file of %s back at %s (dry run: nothing was changed)\n", osd.Name(), path)
+		fmt.Fprintf(out, "would put the open file of %s back at %s (dry run: nothing was changed)\n", name, path)
 		return nil
 	}
-	fmt.Fprintf(out, "restoring %s; a copy may take several minutes, in which %s is down\n", path, osd.Name())
+	fmt.Fprintf(out, "restoring %s; a copy may take several minutes, in which %s is down\n", path, name)
 	result, err := stray.Restore(cmd.Context(), command.System{}, path)
 	if err != nil {
-		return err
+		for _, file := range result.Outdated {
+			fmt.Fprintf(out, "keep the older copy %s until the file is restored\n", file)
+		}
+		return fmt.Errorf("the file was not restored, so do not stop %s: %w", name, err)
 	}
-	fmt.Fprintf(out, "the file of %s is back; check the cluster with `%s status -w`\n", osd.Name(), self(cmd))
+	if err := awaitOSDFile(cmd.Context(), dir, name, path); err != nil {
+		return fmt.Errorf("the file is back at %s, but %s has not opened it; delete no copy, and see `%s status`: %w", path, name, self(cmd), err)
+	}
+	fmt.Fprintf(out, "%s has opened its file at %s; check the cluster with `%s status -w`\n", name, path, self(cmd))
 	if result.Copied && stray.MovedTo != "" {
-		fmt.Fprintf(out, "next: delete %s when the cluster is healthy\n", stray.MovedTo)
+		result.Outdated = append(result.Outdated, stray.MovedTo)
 	}
-	if result.Outdated != "" {
-		fmt.Fprintf(out, "next: delete the outdated copy %s when the cluster is healthy\n", result.Outdated)
+	for _, file := range result.Outdated {
+		fmt.Fprintf(out, "next: delete the outdated copy %s when the cluster is healthy\n", file)
+	}
+	return nil
+}
+
+// daemonPID returns 0 if the supervisor does not run the daemon at present.
+func daemonPID(ctx context.Context, dir, name string) (int, error) {
+	status, err := localapi.NewClient(dir).Status(ctx)
+	if err != nil {
+		return 0, err
+	}
+	if i := slices.IndexFunc(status.Daemons, func(d localapi.Daemon) bool { return d.Name == name }); i >= 0 {
+		return status.Daemons[i].PID, nil
+	}
+	return 0, nil
+}
+
+// osdRestartTimeout covers the supervisor's longest pause before a restart.
+const osdRestartTimeout = 2 * time.Minute
+
+// awaitOSDFile returns when the OSD's process has opened the file at the path.
+func awaitOSDFile(ctx context.Context, dir, name, path string) error {
+	ctx, cancel := context.WithTimeout(ctx, osdRestartTimeout)
+	defer cancel()
+	var last error // the supervisor or the OSD may be restarting
+	err := poll.Until(ctx, time.Second, func() (uses bool, _ error) {
+		var pid int
+		if pid, last = daemonPID(ctx, dir, name); pid > 0 {
+			uses, last = osdfile.Uses(pid, path)
+		}
+		return uses, nil
+	})
+	if err != nil {
+		return cmp.Or(last, err)
 	}
 	return nil
 }

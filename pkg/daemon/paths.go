@@ -2,6 +2,9 @@ package daemon
 
 import "path/filepath"
 
+// BlockFile is the name of the entry in an OSD's directory that holds its data: a file, or a link to a device.
+const BlockFile = "block"
+
 // DBLink is the name of the link in an OSD's directory that points to its separate DB device.
 const DBLink = "block.db"
 
@@ -36,6 +39,9 @@ func (p Paths) Crash() string { return filepath.Join(p.Dir, "crash") }
 
 // Data returns the directory of a daemon's store.
 func (p Paths) Data(r Ref) string { return filepath.Join(p.Dir, r.Name()) }
+
+// Block returns the path of an OSD's BlockFile.
+func (p Paths) Block(id int) string { return filepath.Join(p.Data(OSDRef(id)), BlockFile) }
 
 // AdminSocket returns the path of a daemon's admin socket.
 func (p Paths) AdminSocket(r Ref) string {

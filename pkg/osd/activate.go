@@ -105,7 +105,7 @@ func (n *Node) isLinked(ctx context.Context, id int, diskID storage.DiskID) bool
 	if err != nil {
 		return false
 	}
-	target, err := os.Readlink(filepath.Join(n.store(id), "block"))
+	target, err := os.Readlink(n.Paths.Block(id))
 	osd := findOSDOnDisk(d)
 	return err == nil && (target == n.Disks.Path(d) || osd != nil && target == mappedDevice(osd.UUID))
 }

@@ -6,7 +6,6 @@ import (
 	"errors"
 	"fmt"
 	"os"
-	"path/filepath"
 	"strconv"
 	"strings"
 
@@ -40,7 +39,7 @@ func (n *Node) isLost(ctx context.Context, r Removal) (bool, error) {
 
 // isInFile reports whether an OSD's data is in a file of its directory.
 func (n *Node) isInFile(id int) bool {
-	file, err := os.Lstat(filepath.Join(n.store(id), "block"))
+	file, err := os.Lstat(n.Paths.Block(id))
 	return err == nil && file.Mode().IsRegular()
 }
 

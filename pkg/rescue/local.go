@@ -48,7 +48,7 @@ func (n *Node) Prime(ctx context.Context, o OSD, dir string) error {
 }
 
 func linkDevices(dir string, o OSD) error {
-	for name, device := range map[string]string{"block": o.Device, daemon.DBLink: o.DB} {
+	for name, device := range map[string]string{daemon.BlockFile: o.Device, daemon.DBLink: o.DB} {
 		link := filepath.Join(dir, name)
 		if info, err := os.Lstat(link); err == nil && info.Mode().IsRegular() {
 			return fault.New(fault.Precondition, "%s contains the data of an OSD", link)

@@ -14,7 +14,6 @@ import (
 
 	"golang.org/x/sys/unix"
 
-	"github.com/holdfast-storage/holdfast/pkg/daemon"
 	inventory "github.com/holdfast-storage/holdfast/pkg/disk"
 	"github.com/holdfast-storage/holdfast/pkg/executor"
 	"github.com/holdfast-storage/holdfast/pkg/obs"
@@ -73,10 +72,6 @@ func (w *diskWatch) recordedDisk(osd int) []string {
 	return nil
 }
 
-func (s *Supervisor) storeOf(id int) string {
-	return filepath.Join(s.paths.Data(daemon.OSDRef(id)), "block")
-}
-
 // deadDisks checks the disks of the OSDs that do not work, and records the disk labels of the working OSDs.
 func (s *Supervisor) deadDisks(ctx context.Context, osds []osdEntry, works func(osdEntry) bool) (dead []deadDisk) {
 	w, file := &s.disks, filepath.Join(s.paths.Run(), "disks.json")
@@ -99,7 +94,7 @@ func (s *Supervisor) deadDisks(ctx context.Context, osds []osdEntry, works func(
 				dead = append(dead, deadDisk{osd: osd.ID, label: label, why: reason})
 			}
 		case w.checked[osd.UUID] != osd.UpFrom:
-			label, found := labelOf(ctx, s.storeOf(osd.ID))
+			label, found := labelOf(ctx, s.paths.Block(osd.ID))
 			if w.checked[osd.UUID] = osd.UpFrom; found && label != w.labels[osd.UUID] {
 				w.labels[osd.UUID], changed = label, true
 			}

@@ -16,10 +16,13 @@ import (
 )
 
 // hasStrayFile reports whether the process of a file-backed OSD writes to a file that is no longer at the OSD's path.
-func (s *Supervisor) hasStrayFile(id int) bool {
+func (s *Supervisor) hasStrayFile(id int) (bool, error) {
 	r := daemon.OSDRef(id)
-	p, err := process.Find(s.recordOf(r.Name()), s.config.Command(r))
-	return err == nil && osdfile.Find(p.PID, s.storeOf(id)) != nil
+	if p, err := process.Find(s.recordOf(r.Name()), s.config.Command(r)); err == nil {
+		stray, err := osdfile.Find(p.PID, s.paths.Block(id))
+		return stray != nil, err
+	}
+	return false, nil
 }
 
 // fileFault reports an OSD that has worked on a file, and would not find that file at its next start.
@@ -28,7 +31,8 @@ func (s *Supervisor) fileFault(osd osdEntry, works bool) (deadDisk, bool) {
 		!slices.ContainsFunc(s.ownOSDs(), func(o OSDState) bool { return o.UUID == osd.UUID && o.Disk == "" }) {
 		return deadDisk{}, false
 	}
-	d := deadDisk{osd: osd.ID, label: diskLabel{file: s.storeOf(osd.ID)}, why: "is missing", running: works, stray: s.hasStrayFile(osd.ID)}
+	d := deadDisk{osd: osd.ID, label: diskLabel{file: s.paths.Block(osd.ID)}, why: "is missing", running: works}
+	d.stray, _ = s.hasStrayFile(osd.ID) // checkStrayFiles reports this error before the OSD is stopped
 	if _, err := os.Stat(d.label.file); errors.Is(err, os.ErrNotExist) {
 		return d, true
 	}
@@ -40,7 +44,13 @@ func (s *Supervisor) fileFault(osd osdEntry, works bool) (deadDisk, bool) {
 func (s *Supervisor) checkStrayFiles(request localapi.DownRequest, send func(localapi.Event) error) error {
 	var names, commands []string
 	for _, o := range s.ownOSDs() {
-		if o.Disk == "" && !request.Wipe && s.hasStrayFile(o.ID) {
+		if o.Disk != "" || request.Wipe {
+			continue
+		}
+		if stray, err := s.hasStrayFile(o.ID); err != nil {
+			text := fmt.Sprintf("warning: it is unknown whether the file of %s was replaced: %v", daemon.OSDRef(o.ID).Name(), err)
+			_ = send(localapi.Event{State: localapi.EventNote, Text: text}) // the client may have disconnected
+		} else if stray {
 			names = append(names, daemon.OSDRef(o.ID).Name())
 			commands = append(commands, "`"+facts{dir: s.dir}.restoreFileCommand(o.ID)+"`")
 		}

@@ -6,7 +6,6 @@ import (
 	"errors"
 	"fmt"
 	"os"
-	"path/filepath"
 	"slices"
 	"strconv"
 	"strings"
@@ -151,7 +150,7 @@ func (s *Supervisor) makeOnDisk(ctx context.Context, o OSDState) error {
 	if err := node.Make(ctx, osd.Request{UUID: o.UUID, Disk: found.ID}); err != nil {
 		return fmt.Errorf("create the BlueStore data of %s: %w", r.Name(), err)
 	}
-	link := filepath.Join(s.paths.Data(r), "block") // after a boot the device may have another name
+	link := s.paths.Block(o.ID) // after a boot the device may have another name
 	if err := errors.Join(os.Remove(link), os.Symlink(o.Disk, link)); err != nil {
 		return fmt.Errorf("link the block device of %s: %w", r.Name(), err)
 	}

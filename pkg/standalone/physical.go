@@ -126,7 +126,7 @@ func (s *Supervisor) hasOSD(id int) bool {
 // disksOf returns the physical disks of one of this machine's OSDs, or nothing if they cannot be determined.
 func (s *Supervisor) disksOf(id int) []string {
 	const sys = sysfs("/sys")
-	store := s.storeOf(id)
+	store := s.paths.Block(id)
 	disks := sys.disksOfStore(store)
 	own := s.ownOSDs()
 	switch i := slices.IndexFunc(own, func(o OSDState) bool { return o.ID == id }); {

@@ -100,7 +100,7 @@ func storePaths(dir string) (paths []string) {
 	entries, _ := os.ReadDir(dir) // a missing directory contains no OSDs
 	for _, entry := range entries {
 		if strings.HasPrefix(entry.Name(), string(daemon.OSD)+".") && entry.IsDir() {
-			paths = append(paths, filepath.Join(dir, entry.Name(), "block"))
+			paths = append(paths, filepath.Join(dir, entry.Name(), daemon.BlockFile))
 		}
 	}
 	return paths

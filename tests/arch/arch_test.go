@@ -90,7 +90,7 @@ var neighbours = map[string][]string{
 	"pkg/certs":   {"pkg/coordinator/raftnode", "pkg/metrics", "pkg/rpc/coordinatorapi"},
 
 	"pkg/rpc/coordinatorapi/coordinatorv1": {"pkg/rpc/coordinatorapi"},
-	"pkg/preflight":                        {"pkg/cephd"}, // to check free space
+	"pkg/preflight":                        {"pkg/cephd", "pkg/internal/osdfile"}, // to check free space
 	"pkg/rpc/unixhttp": {
 		"csi/server", "pkg/metrics", "pkg/rpc/agentapi", "pkg/rpc/localapi", "pkg/rpc/volumeapi", "pkg/internal/overview",
 	},

@@ -6,6 +6,8 @@ import (
 	"os"
 	"os/exec"
 	"path/filepath"
+	"slices"
+	"strconv"
 	"testing"
 
 	"golang.org/x/sys/unix"
@@ -43,52 +45,130 @@ func wantContent(t *testing.T, path, want string) {
 	}
 }
 
+func find(t *testing.T, osd *exec.Cmd, path string) *Stray {
+	t.Helper()
+	stray, err := Find(osd.Process.Pid, path)
+	must(t, err)
+	return stray
+}
+
+// wantRestored checks that the live file is at its path, and that the copy with the content "old" was kept.
+func wantRestored(t *testing.T, path string, result Result) {
+	t.Helper()
+	wantContent(t, path, "live")
+	if len(result.Outdated) == 0 {
+		t.Fatal("the outdated copy is not listed")
+	}
+	wantContent(t, result.Outdated[0], "old")
+	if files, _ := filepath.Glob(path + "*"); len(files) != 1+len(result.Outdated) {
+		t.Errorf("files %q, of which %q are listed", files, result.Outdated)
+	}
+}
+
 func TestALinkToTheMovedFileIsAccepted(t *testing.T) {
 	osd, path := startOSD(t)
 	must(t, os.Rename(path, path+".moved"), os.Symlink(path+".moved", path))
-	if got := Find(osd.Process.Pid, path); got != nil {
+	if got := find(t, osd, path); got != nil {
 		t.Errorf("%+v", got)
+	}
+}
+
+func TestAProcessThatHasExitedUsesNoFile(t *testing.T) {
+	osd, path := startOSD(t)
+	must(t, osd.Process.Kill())
+	_ = osd.Wait()
+	if uses, err := Uses(osd.Process.Pid, path); uses || err != nil || find(t, osd, path) != nil {
+		t.Errorf("uses the file: %t: %v", uses, err)
 	}
 }
 
 func TestAMovedFileIsRenamedAndItsCopyKept(t *testing.T) {
 	osd, path := startOSD(t)
 	must(t, os.Rename(path, path+".moved"), os.WriteFile(path, []byte("old"), 0o600))
-	result, err := Find(osd.Process.Pid, path).Restore(t.Context(), command.System{}, path)
-	if err != nil || result.Copied || Find(osd.Process.Pid, path) != nil {
+	if uses, err := Uses(osd.Process.Pid, path); uses || err != nil {
+		t.Errorf("uses the copy: %t: %v", uses, err)
+	}
+	result, err := find(t, osd, path).Restore(t.Context(), command.System{}, path)
+	if uses, _ := Uses(osd.Process.Pid, path); err != nil || result.Copied || !uses {
 		t.Fatalf("%+v: %v", result, err)
 	}
-	wantContent(t, path, "live")
-	wantContent(t, result.Outdated, "old")
+	wantRestored(t, path, result)
 }
 
-type failingRunner struct{ command.System }
-
-func (failingRunner) Run(_ context.Context, c command.Cmd) (command.Result, error) {
-	return command.Result{}, errors.Join(os.WriteFile(c.Args[len(c.Args)-1], nil, 0o600), unix.ENOSPC)
+// hookedRunner calls a function before it runs a command.
+type hookedRunner struct {
+	command.System
+	before func(c command.Cmd) error
 }
 
-func TestTheOSDOfADeletedFileIsKilledOnlyAfterACompleteCopy(t *testing.T) {
-	osd, path := startOSD(t)
+func (r hookedRunner) Run(ctx context.Context, c command.Cmd) (command.Result, error) {
+	if err := r.before(c); err != nil {
+		return command.Result{}, err
+	}
+	return r.System.Run(ctx, c)
+}
+
+// startReplacedOSD starts an OSD whose file was replaced by a copy with the content "old".
+func startReplacedOSD(t *testing.T) (osd *exec.Cmd, path string) {
+	t.Helper()
+	osd, path = startOSD(t)
 	must(t, os.Remove(path), os.WriteFile(path, []byte("old"), 0o600))
-	stray := Find(osd.Process.Pid, path)
-	if _, err := stray.Restore(t.Context(), failingRunner{}, path); !errors.Is(err, unix.ENOSPC) {
+	return osd, path
+}
+
+func TestAFailedCopyLeavesTheOSDRunning(t *testing.T) {
+	osd, path := startReplacedOSD(t)
+	full := hookedRunner{before: func(c command.Cmd) error {
+		return errors.Join(os.WriteFile(c.Args[len(c.Args)-1], nil, 0o600), unix.ENOSPC)
+	}}
+	result, err := find(t, osd, path).Restore(t.Context(), full, path)
+	if !errors.Is(err, unix.ENOSPC) {
 		t.Fatal(err)
 	}
 	files, _ := filepath.Glob(path + "*")
-	if _, state, err := process.State(osd.Process.Pid); err != nil || state == 'T' || state == 'Z' || len(files) != 1 {
-		t.Fatalf("after a failed copy: state %c, files %q: %v", state, files, err)
+	if _, state, err := process.State(osd.Process.Pid); err != nil || state == 'T' || state == 'Z' || !slices.Equal(files, result.Outdated) {
+		t.Fatalf("state %c, files %q: %v", state, files, err)
 	}
-	wantContent(t, path, "old")
+	wantContent(t, result.Outdated[0], "old")
+}
 
-	must(t, osd.Process.Signal(unix.SIGSTOP), os.WriteFile(path+".partial", []byte("l"), 0o600)) // as after a run that was killed
-	result, err := stray.Restore(t.Context(), command.System{}, path)
-	if err != nil || !result.Copied {
-		t.Fatalf("%+v: %v", result, err)
+func TestAnOSDThatDiesDuringTheCopyFindsNoOutdatedFile(t *testing.T) {
+	osd, path := startReplacedOSD(t)
+	dying := hookedRunner{before: func(command.Cmd) error {
+		must(t, osd.Process.Kill())
+		_ = osd.Wait()
+		if _, err := os.Lstat(path); !errors.Is(err, os.ErrNotExist) {
+			t.Errorf("a restarted OSD would open the outdated file: %v", err)
+		}
+		return nil
+	}}
+	result, err := find(t, osd, path).Restore(t.Context(), dying, path)
+	must(t, err)
+	wantRestored(t, path, result)
+}
+
+func TestRestoreCanBeRepeatedAfterEachStep(t *testing.T) {
+	steps := []func(osd *exec.Cmd, path string) error{
+		func(_ *exec.Cmd, path string) error { return setAside(path) },
+		func(osd *exec.Cmd, _ string) error { return osd.Process.Signal(unix.SIGSTOP) },
+		func(_ *exec.Cmd, path string) error { return os.WriteFile(path+".partial", []byte("l"), 0o600) },
+		func(_ *exec.Cmd, path string) error { return os.WriteFile(path+".partial", []byte("live"), 0o600) },
+		func(_ *exec.Cmd, path string) error { return rename(path+".partial", path) },
 	}
-	if err := osd.Wait(); err == nil {
-		t.Error("the OSD was not killed")
+	for done := range len(steps) + 1 {
+		t.Run(strconv.Itoa(done), func(t *testing.T) {
+			osd, path := startReplacedOSD(t)
+			for _, step := range steps[:done] {
+				must(t, step(osd, path))
+			}
+			result, err := find(t, osd, path).Restore(t.Context(), command.System{}, path)
+			if err != nil || !result.Copied {
+				t.Fatalf("%+v: %v", result, err)
+			}
+			if err := osd.Wait(); err == nil {
+				t.Error("the OSD was not killed")
+			}
+			wantRestored(t, path, result)
+		})
 	}
-	wantContent(t, path, "live")
-	wantContent(t, result.Outdated, "old")
 }

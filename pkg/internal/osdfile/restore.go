@@ -8,6 +8,7 @@ import (
 	"os"
 	"path/filepath"
 	"strconv"
+	"strings"
 	"time"
 
 	"golang.org/x/sys/unix"
@@ -18,14 +19,15 @@ import (
 	"github.com/holdfast-storage/holdfast/pkg/internal/filelock"
 	"github.com/holdfast-storage/holdfast/pkg/internal/pathid"
 	"github.com/holdfast-storage/holdfast/pkg/poll"
+	"github.com/holdfast-storage/holdfast/pkg/preflight"
 	"github.com/holdfast-storage/holdfast/pkg/process"
 	"github.com/holdfast-storage/holdfast/pkg/storage"
 )
 
-// Result describes what Restore has done.
+// Result describes what Restore has done. Outdated is also set if Restore fails.
 type Result struct {
-	Copied   bool   // the file was copied and the OSD killed, so that it restarts on the copy
-	Outdated string // the new name of the file that was at the OSD's path, or ""
+	Copied   bool     // the file was copied and the OSD killed, so that it restarts on the copy
+	Outdated []string // the files that this or an earlier run found at the OSD's path, under their new names
 }
 
 // Restore puts the file back at the OSD's path. It can be killed at any point and repeated; until then the OSD may stay frozen.
@@ -39,53 +41,72 @@ func (s *Stray) Restore(ctx context.Context, runner command.Runner, path string)
 	if err := dir.TryLock(filelock.Exclusive); err != nil {
 		return r, fmt.Errorf("another command may be restoring a file in %s: %w", dir.Name(), err)
 	}
+	defer func() { r.Outdated = outdatedFiles(path) }()
 	if s.MovedTo != "" && s.isAt(s.MovedTo) {
-		if r.Outdated, err = replace(s.MovedTo, path); !errors.Is(err, unix.EXDEV) {
+		if err := s.moveBack(path); !errors.Is(err, unix.EXDEV) {
 			return r, err
 		}
 	}
 	r.Copied = true
-	r.Outdated, err = s.copyFrozen(ctx, runner, path)
-	return r, err
+	return r, s.copyFrozen(ctx, runner, path)
+}
+
+func (s *Stray) moveBack(path string) error {
+	if s.isAt(path) { // another run has restored it since Find
+		return nil
+	}
+	if err := setAside(path); err != nil {
+		return err
+	}
+	return rename(s.MovedTo, path)
 }
 
 // copyFrozen freezes the OSD, so that the copy is like the file after a power cut: it has every write that the OSD has acknowledged.
-func (s *Stray) copyFrozen(ctx context.Context, runner command.Runner, path string) (outdated string, err error) {
+func (s *Stray) copyFrozen(ctx context.Context, runner command.Runner, path string) (err error) {
 	p, err := process.Identify(s.owner)
 	if err != nil {
-		return "", err
+		return err
 	}
 	osd, err := process.Open(p)
 	if err != nil {
-		return "", err
+		return err
 	}
 	defer osd.Close()
 	source, err := os.Open(s.descriptor) // keeps the data even if the OSD exits
 	if err != nil {
-		return "", err
+		return err
 	}
 	defer source.Close()
 	held := filepath.Join("/proc", strconv.Itoa(os.Getpid()), "fd", strconv.Itoa(int(source.Fd())))
 	if !s.isAt(held) {
-		return "", fault.New(fault.Precondition, "the OSD has closed its file")
+		return fault.New(fault.Precondition, "the OSD has closed its file")
 	}
 	partial := path + ".partial"
 	defer func() {
 		if err != nil {
 			_ = os.Remove(partial) // it may not exist
-			err = fmt.Errorf("the OSD continues on its open file: %w", errors.Join(err, osd.Signal(unix.SIGCONT)))
+			err = errors.Join(err, osd.Signal(unix.SIGCONT))
 		}
 	}()
+	if err := os.Remove(partial); err != nil && !errors.Is(err, fs.ErrNotExist) { // left by a run that was killed
+		return err
+	}
+	if err := checkSpace(held, filepath.Dir(path)); err != nil {
+		return err
+	}
+	if err := setAside(path); err != nil {
+		return err
+	}
 	if err := freeze(ctx, osd, p.PID); err != nil {
-		return "", err
+		return err
 	}
 	if err := copyFile(ctx, runner, held, partial); err != nil {
-		return "", err
+		return err
 	}
-	if outdated, err = replace(partial, path); err != nil {
-		return "", err
+	if err := rename(partial, path); err != nil {
+		return err
 	}
-	return outdated, osd.Signal(unix.SIGKILL)
+	return osd.Signal(unix.SIGKILL)
 }
 
 // freeze returns when all threads of the process have stopped.
@@ -108,18 +129,19 @@ func freeze(ctx context.Context, osd *process.Handle, pid int) error {
 // reserve is the free space that a copy leaves for the monitors and the other OSDs.
 const reserve = storage.GiB
 
-func copyFile(ctx context.Context, runner command.Runner, from, to string) error {
-	if err := os.Remove(to); err != nil && !errors.Is(err, fs.ErrNotExist) { // left by a run that was killed
+func checkSpace(file, dir string) error {
+	var stat unix.Stat_t
+	free, err := preflight.FreeSpace(dir)
+	if err = errors.Join(err, unix.Stat(file, &stat)); err != nil {
 		return err
 	}
-	var file unix.Stat_t
-	var space unix.Statfs_t
-	if err := errors.Join(unix.Stat(from, &file), unix.Statfs(filepath.Dir(to), &space)); err != nil {
-		return fmt.Errorf("check the free space: %w", err)
+	if need := storage.Bytes(stat.Blocks)*512 + reserve; need > free {
+		return fault.New(fault.Exhausted, "the copy needs %s of free space, but %s has only %s: free up space", need, dir, free)
 	}
-	if need, free := storage.Bytes(file.Blocks)*512+reserve, storage.Bytes(space.Bavail)*storage.Bytes(space.Bsize); need > free {
-		return fault.New(fault.Exhausted, "the copy needs %s of free space, but %s has only %s", need, filepath.Dir(to), free)
-	}
+	return nil
+}
+
+func copyFile(ctx context.Context, runner command.Runner, from, to string) error {
 	if _, err := runner.Run(ctx, command.Cmd{Name: "cp", Args: []string{"-p", "--sparse=always", from, to}}); err != nil {
 		return err
 	}
@@ -130,19 +152,30 @@ func copyFile(ctx context.Context, runner command.Runner, from, to string) error
 	return errors.Join(copied.Sync(), copied.Close())
 }
 
-// replace renames a file. It keeps any file that has the new name, and returns that file's name.
-func replace(from, to string) (outdated string, err error) {
-	outdated = to + ".outdated-" + time.Now().UTC().Format("20060102-150405.000")
-	if err := os.Rename(to, outdated); errors.Is(err, fs.ErrNotExist) {
-		outdated = ""
-	} else if err != nil {
-		return "", err
-	}
+func rename(from, to string) error {
 	if err := os.Rename(from, to); err != nil {
-		if outdated != "" {
-			err = errors.Join(err, os.Rename(outdated, to))
-		}
-		return "", err
+		return err
 	}
-	return outdated, durable.SyncDir(filepath.Dir(to))
+	return durable.SyncDir(filepath.Dir(to))
+}
+
+const outdatedSuffix = ".outdated-"
+
+// setAside renames the file at the OSD's path, if one exists.
+func setAside(path string) error {
+	err := rename(path, path+outdatedSuffix+time.Now().UTC().Format("20060102-150405.000000"))
+	if errors.Is(err, fs.ErrNotExist) {
+		return nil
+	}
+	return err
+}
+
+func outdatedFiles(path string) (files []string) {
+	entries, _ := os.ReadDir(filepath.Dir(path)) // the list is only advice
+	for _, entry := range entries {
+		if strings.HasPrefix(entry.Name(), filepath.Base(path)+outdatedSuffix) {
+			files = append(files, filepath.Join(filepath.Dir(path), entry.Name()))
+		}
+	}
+	return files
 }
