@@ -75,3 +75,12 @@ func Live(ctx context.Context, p daemon.Paths, r daemon.Ref) error {
 	_, err := Ask(ctx, p.AdminSocket(r), "version")
 	return err
 }
+
+// IsOSDActive reports whether an OSD on this machine has finished booting.
+func IsOSDActive(ctx context.Context, p daemon.Paths, id int) bool {
+	var status struct {
+		State string `json:"state"`
+	}
+	response, err := Ask(ctx, p.AdminSocket(daemon.OSDRef(id)), "status")
+	return err == nil && json.Unmarshal(response, &status) == nil && status.State == "active"
+}

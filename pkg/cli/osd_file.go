@@ -11,6 +11,7 @@ import (
 
 	"github.com/spf13/cobra"
 
+	"github.com/holdfast-storage/holdfast/pkg/cephd"
 	"github.com/holdfast-storage/holdfast/pkg/command"
 	"github.com/holdfast-storage/holdfast/pkg/daemon"
 	"github.com/holdfast-storage/holdfast/pkg/fault"
@@ -46,7 +47,8 @@ func restoreOSDFile(cmd *cobra.Command, id int, dryRun bool) error {
 	if err != nil {
 		return err
 	}
-	out, name, path := cmd.ErrOrStderr(), daemon.OSDRef(id).Name(), daemon.Paths{Dir: dir}.Block(id)
+	paths, osd := daemon.Paths{Dir: dir}, daemon.OSDRef(id)
+	out, name, path := cmd.ErrOrStderr(), osd.Name(), paths.Block(id)
 	pid, err := daemonPID(cmd.Context(), dir, name)
 	if err != nil {
 		return err
@@ -61,6 +63,10 @@ func restoreOSDFile(cmd *cobra.Command, id int, dryRun bool) error {
 	case stray == nil:
 		fmt.Fprintf(out, "%s has no moved or deleted file open, so nothing was changed\n", name)
 		return nil
+	case !cephd.Made(paths, osd):
+		return fault.New(fault.Precondition, "other files of %s are missing too, so %s could not restart. Move the directory back and repeat "+
+			"the command. If it is gone, keep the OSD running and move its data to a disk: `%s osd prepare NEWDISK`, then `%[3]s osd remove %d`",
+			paths.Data(osd), name, self(cmd), id)
 	case dryRun:
 		fmt.Fprintf(out, "would put the open file of %s back at %s (dry run: nothing was changed)\n", name, path)
 		return nil
@@ -71,12 +77,12 @@ func restoreOSDFile(cmd *cobra.Command, id int, dryRun bool) error {
 		for _, file := range result.Outdated {
 			fmt.Fprintf(out, "keep the older copy %s until the file is restored\n", file)
 		}
-		return fmt.Errorf("the file was not restored, so do not stop %s: %w", name, err)
+		return fmt.Errorf("the file was not restored; if %s is still running, do not stop it: %w", name, err)
 	}
-	if err := awaitOSDFile(cmd.Context(), dir, name, path); err != nil {
-		return fmt.Errorf("the file is back at %s, but %s has not opened it; delete no copy, and see `%s status`: %w", path, name, self(cmd), err)
+	if err := awaitOSDFile(cmd.Context(), paths, id); err != nil {
+		return fmt.Errorf("%s is back, but %s is not active on it; delete no copy, and see `%s status`: %w", path, name, self(cmd), err)
 	}
-	fmt.Fprintf(out, "%s has opened its file at %s; check the cluster with `%s status -w`\n", name, path, self(cmd))
+	fmt.Fprintf(out, "%s is active on %s; check the cluster with `%s status -w`\n", name, path, self(cmd))
 	if result.Copied && stray.MovedTo != "" {
 		result.Outdated = append(result.Outdated, stray.MovedTo)
 	}
@@ -101,17 +107,17 @@ func daemonPID(ctx context.Context, dir, name string) (int, error) {
 // osdRestartTimeout covers the supervisor's longest pause before a restart.
 const osdRestartTimeout = 2 * time.Minute
 
-// awaitOSDFile returns when the OSD's process has opened the file at the path.
-func awaitOSDFile(ctx context.Context, dir, name, path string) error {
+// awaitOSDFile returns when the OSD has booted from the file at its path.
+func awaitOSDFile(ctx context.Context, paths daemon.Paths, id int) error {
 	ctx, cancel := context.WithTimeout(ctx, osdRestartTimeout)
 	defer cancel()
 	var last error // the supervisor or the OSD may be restarting
 	err := poll.Until(ctx, time.Second, func() (uses bool, _ error) {
 		var pid int
-		if pid, last = daemonPID(ctx, dir, name); pid > 0 {
-			uses, last = osdfile.Uses(pid, path)
+		if pid, last = daemonPID(ctx, paths.Dir, daemon.OSDRef(id).Name()); pid > 0 {
+			uses, last = osdfile.Uses(pid, paths.Block(id))
 		}
-		return uses, nil
+		return uses && cephd.IsOSDActive(ctx, paths, id), nil
 	})
 	if err != nil {
 		return cmp.Or(last, err)

@@ -233,7 +233,7 @@ func (s *Supervisor) awaitOSDs(ctx context.Context) error {
 		}
 		own := s.ownOSDs()
 		booted := func(osd osdEntry) bool { // a member starts its OSDs before it can read the map, so it also queries their admin sockets
-			return osd.Up == 1 && osd.UpFrom > s.bootedAfter[strconv.Itoa(osd.ID)] && (!s.isMember() || s.osdIsActive(ctx, osd.ID))
+			return osd.Up == 1 && osd.UpFrom > s.bootedAfter[strconv.Itoa(osd.ID)] && (!s.isMember() || cephd.IsOSDActive(ctx, s.paths, osd.ID))
 		}
 		waiting := slices.DeleteFunc(now.OSDs, func(osd osdEntry) bool {
 			return !slices.ContainsFunc(own, func(o OSDState) bool { return o.ID == osd.ID }) || booted(osd)

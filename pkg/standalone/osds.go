@@ -2,7 +2,6 @@ package standalone
 
 import (
 	"context"
-	"encoding/json"
 	"errors"
 	"fmt"
 	"os"
@@ -24,15 +23,6 @@ func (s *Supervisor) osdsCreated(context.Context) (bool, error) {
 		}
 	}
 	return true, nil
-}
-
-// osdIsActive reports whether one of this machine's OSDs has finished booting.
-func (s *Supervisor) osdIsActive(ctx context.Context, id int) bool {
-	var status struct {
-		State string `json:"state"`
-	}
-	response, err := cephd.Ask(ctx, s.paths.AdminSocket(daemon.OSDRef(id)), "status")
-	return err == nil && json.Unmarshal(response, &status) == nil && status.State == "active"
 }
 
 // agentOSDs returns the OSDs that the agent starts. These OSDs have a directory on this machine, but cluster.json does not assign them to
@@ -72,14 +62,23 @@ func (s *Supervisor) makeOSDs(ctx context.Context) error {
 	return errors.Join(errs...)
 }
 
-// makeOSD creates one store. It first deletes the remains of an interrupted mkfs. That is safe, because an OSD whose store is not marked as
-// finished has never run.
+// makeOSD creates one store. It first deletes the remains of an interrupted mkfs, but never the files of an OSD that has been up.
 func (s *Supervisor) makeOSD(ctx context.Context, osd OSDState) error {
 	if osd.Disk != "" {
 		return s.makeOnDisk(ctx, osd)
 	}
 	r := daemon.OSDRef(osd.ID)
 	data := s.paths.Data(r)
+	if files, _ := os.ReadDir(data); len(files) > 0 { // RemoveAll reports an unreadable directory
+		now, err := s.osdDump(ctx)
+		if err != nil {
+			return fmt.Errorf("check whether %s has data: %w", r.Name(), err)
+		}
+		if slices.ContainsFunc(now.OSDs, func(e osdEntry) bool { return e.UUID == osd.UUID && e.UpFrom > 0 }) {
+			s.tools.Log.Warn("files are missing from the directory of an OSD; keeping the others", "dir", data)
+			return cephd.Mark(s.paths, r)
+		}
+	}
 	if err := os.RemoveAll(data); err != nil {
 		return fmt.Errorf("clear the unfinished BlueStore data of %s: %w", r.Name(), err)
 	}

@@ -55,11 +55,22 @@ func TestIncidentOfAReplacedFileLosesNoWrite(t *testing.T) {
 	st := c.await("the replaced file is reported", func(st *localapi.Status) bool { return check(st, string(codes.OSDDiskDead)) })
 	c.refused([]string{"osd restore-file 0", "--force"}, "down")
 
+	marker := filepath.Join(c.dir, "osd.0", "holdfast-made")
+	if err := os.Rename(marker, marker+".away"); err != nil {
+		t.Fatal(err)
+	}
+	c.refused([]string{"osd remove 0"}, "osd", "restore-file", "0")
+	if err := os.Rename(marker+".away", marker); err != nil {
+		t.Fatal(err)
+	}
 	c.must("osd", "restore-file", "0")
 	c.await("the OSD runs on the saved file", func(now *localapi.Status) bool {
 		return healthy(now) && daemonNamed(now, "osd.0").PID != daemonNamed(st, "osd.0").PID
 	})
 	c.must("down")
+	if err := os.Remove(marker); err != nil { // `up` must not take the store for an unfinished one
+		t.Fatal(err)
+	}
 	c.must("up")
 	c.must("volume", "mount", "data", mount)
 	if text, err := os.ReadFile(filepath.Join(mount, "file")); string(text) != "text" {
@@ -135,6 +146,13 @@ func testWatchdog(t *testing.T, c *cluster, in *inbox, mount string) {
 func testMissingFile(t *testing.T, c *cluster, in *inbox, mount string) {
 	store := filepath.Join(c.dir, "osd.1", "block")
 	if err := os.Rename(store, store+".away"); err != nil {
+		t.Fatal(err)
+	}
+	if err := os.Link(filepath.Join(c.dir, "osd.0", "block"), store); err != nil {
+		t.Fatal(err)
+	}
+	c.refused([]string{"another OSD"}, "osd", "restore-file", "1")
+	if err := os.Remove(store); err != nil {
 		t.Fatal(err)
 	}
 	st := c.await("the missing file is reported", func(st *localapi.Status) bool { return check(st, string(codes.OSDDiskDead)) })

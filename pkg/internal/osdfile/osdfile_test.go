@@ -13,6 +13,7 @@ import (
 	"golang.org/x/sys/unix"
 
 	"github.com/holdfast-storage/holdfast/pkg/command"
+	"github.com/holdfast-storage/holdfast/pkg/fault"
 	"github.com/holdfast-storage/holdfast/pkg/process"
 )
 
@@ -170,5 +171,45 @@ func TestRestoreCanBeRepeatedAfterEachStep(t *testing.T) {
 			}
 			wantRestored(t, path, result)
 		})
+	}
+}
+
+func TestACopyDuringWhichTheOSDRanIsDiscarded(t *testing.T) {
+	osd, path := startReplacedOSD(t)
+	resuming := hookedRunner{before: func(command.Cmd) error { return osd.Process.Signal(unix.SIGCONT) }}
+	result, err := find(t, osd, path).Restore(t.Context(), resuming, path)
+	if files, _ := filepath.Glob(path + "*"); !errors.Is(err, fault.Aborted) || !slices.Equal(files, result.Outdated) {
+		t.Errorf("files %q: %v", files, err)
+	}
+}
+
+func TestAFileThatAppearsDuringTheCopyIsNotReplaced(t *testing.T) {
+	osd, path := startReplacedOSD(t)
+	user := hookedRunner{before: func(command.Cmd) error { return os.WriteFile(path, []byte("other"), 0o600) }}
+	if _, err := find(t, osd, path).Restore(t.Context(), user, path); !errors.Is(err, fault.Precondition) {
+		t.Error(err)
+	}
+	wantContent(t, path, "other")
+	wantContent(t, path+".partial", "live")
+}
+
+func TestALinkToSomethingOtherThanAFileIsRefused(t *testing.T) {
+	osd, path := startOSD(t)
+	pipe := filepath.Join(t.TempDir(), "pipe")
+	must(t, unix.Mkfifo(pipe, 0o600), os.Remove(path), os.Symlink(pipe, path))
+	_, err := find(t, osd, path).Restore(t.Context(), command.System{}, path)
+	if info, _ := os.Stat(pipe); !errors.Is(err, fault.Precondition) || info == nil || info.Mode().IsRegular() {
+		t.Errorf("%v: %v", info, err)
+	}
+}
+
+func TestASecondRunChangesNothing(t *testing.T) {
+	osd, path := startOSD(t)
+	must(t, os.Rename(path, path+".moved"))
+	stray := find(t, osd, path)
+	for range 2 {
+		if result, err := stray.Restore(t.Context(), command.System{}, path); err != nil || result.Copied || len(result.Outdated) > 0 {
+			t.Errorf("%+v: %v", result, err)
+		}
 	}
 }

@@ -4,6 +4,7 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"io"
 	"io/fs"
 	"os"
 	"path/filepath"
@@ -14,6 +15,7 @@ import (
 	"golang.org/x/sys/unix"
 
 	"github.com/holdfast-storage/holdfast/pkg/command"
+	"github.com/holdfast-storage/holdfast/pkg/disk/signature"
 	"github.com/holdfast-storage/holdfast/pkg/durable"
 	"github.com/holdfast-storage/holdfast/pkg/fault"
 	"github.com/holdfast-storage/holdfast/pkg/internal/filelock"
@@ -42,6 +44,12 @@ func (s *Stray) Restore(ctx context.Context, runner command.Runner, path string)
 		return r, fmt.Errorf("another command may be restoring a file in %s: %w", dir.Name(), err)
 	}
 	defer func() { r.Outdated = outdatedFiles(path) }()
+	if s.isAt(path) { // another run has restored it since Find
+		return r, nil
+	}
+	if err := s.checkInTheWay(path); err != nil {
+		return r, err
+	}
 	if s.MovedTo != "" && s.isAt(s.MovedTo) {
 		if err := s.moveBack(path); !errors.Is(err, unix.EXDEV) {
 			return r, err
@@ -51,10 +59,44 @@ func (s *Stray) Restore(ctx context.Context, runner command.Runner, path string)
 	return r, s.copyFrozen(ctx, runner, path)
 }
 
-func (s *Stray) moveBack(path string) error {
-	if s.isAt(path) { // another run has restored it since Find
+// checkInTheWay refuses to treat anything as an outdated copy that is not one: a device, or the file of another OSD.
+func (s *Stray) checkInTheWay(path string) error {
+	info, err := os.Stat(path)
+	switch {
+	case errors.Is(err, fs.ErrNotExist):
 		return nil
+	case err != nil:
+		return err
+	case !info.Mode().IsRegular():
+		return fault.New(fault.Precondition, "the OSD's path leads to %s, which is not a file: remove the link or move it away", path)
 	}
+	other, err := ownerOf(path)
+	if err != nil || other == "" {
+		return err
+	}
+	own, err := ownerOf(s.descriptor)
+	if err == nil && own != other {
+		return fault.New(fault.Precondition, "%s belongs to another OSD (UUID %s): restore that OSD's file first, or move it away", path, other)
+	}
+	return err
+}
+
+// ownerOf returns the UUID in the BlueStore label of a file, or "".
+func ownerOf(path string) (string, error) {
+	file, err := os.Open(path)
+	if err != nil {
+		return "", err
+	}
+	defer file.Close()
+	head := make([]byte, signature.LabelSize)
+	if _, err := file.ReadAt(head, 0); err != nil && !errors.Is(err, io.EOF) {
+		return "", err
+	}
+	label, _ := signature.ParseLabel(head)
+	return label.UUID, nil
+}
+
+func (s *Stray) moveBack(path string) error {
 	if err := setAside(path); err != nil {
 		return err
 	}
@@ -84,7 +126,6 @@ func (s *Stray) copyFrozen(ctx context.Context, runner command.Runner, path stri
 	partial := path + ".partial"
 	defer func() {
 		if err != nil {
-			_ = os.Remove(partial) // it may not exist
 			err = errors.Join(err, osd.Signal(unix.SIGCONT))
 		}
 	}()
@@ -97,33 +138,36 @@ func (s *Stray) copyFrozen(ctx context.Context, runner command.Runner, path stri
 	if err := setAside(path); err != nil {
 		return err
 	}
-	if err := freeze(ctx, osd, p.PID); err != nil {
+	if err := freeze(ctx, osd); err != nil {
 		return err
 	}
-	if err := copyFile(ctx, runner, held, partial); err != nil {
+	if err := s.copyUnchanged(ctx, runner, held, partial); err != nil {
+		_ = os.Remove(partial) // it may not exist
 		return err
 	}
 	if err := rename(partial, path); err != nil {
-		return err
+		return fmt.Errorf("%w; the complete copy is %s", err, partial)
 	}
 	return osd.Signal(unix.SIGKILL)
 }
 
 // freeze returns when all threads of the process have stopped.
-func freeze(ctx context.Context, osd *process.Handle, pid int) error {
+func freeze(ctx context.Context, osd *process.Handle) error {
 	if err := osd.Signal(unix.SIGSTOP); err != nil {
 		return err
 	}
-	return poll.Until(ctx, 10*time.Millisecond, func() (bool, error) {
-		threads, _ := os.ReadDir(filepath.Join("/proc", strconv.Itoa(pid), "task")) // a process that has exited does not write either
-		for _, thread := range threads {
-			id, _ := strconv.Atoi(thread.Name()) // the kernel uses only numbers
-			if _, state, err := process.State(id); err == nil && state != 'T' && state != 'Z' {
-				return false, nil
-			}
+	return poll.Until(ctx, 10*time.Millisecond, func() (bool, error) { return isStopped(osd.PID), nil })
+}
+
+func isStopped(pid int) bool {
+	threads, _ := os.ReadDir(filepath.Join("/proc", strconv.Itoa(pid), "task")) // a process that has exited does not write either
+	for _, thread := range threads {
+		id, _ := strconv.Atoi(thread.Name()) // the kernel uses only numbers
+		if _, state, err := process.State(id); err == nil && state != 'T' && state != 'Z' {
+			return false
 		}
-		return true, nil
-	})
+	}
+	return true
 }
 
 // reserve is the free space that a copy leaves for the monitors and the other OSDs.
@@ -141,7 +185,12 @@ func checkSpace(file, dir string) error {
 	return nil
 }
 
-func copyFile(ctx context.Context, runner command.Runner, from, to string) error {
+// copyUnchanged copies the file of the frozen OSD, and fails if the OSD has continued in the meantime.
+func (s *Stray) copyUnchanged(ctx context.Context, runner command.Runner, from, to string) error {
+	before, err := os.Stat(from)
+	if err != nil {
+		return err
+	}
 	if _, err := runner.Run(ctx, command.Cmd{Name: "cp", Args: []string{"-p", "--sparse=always", from, to}}); err != nil {
 		return err
 	}
@@ -149,10 +198,21 @@ func copyFile(ctx context.Context, runner command.Runner, from, to string) error
 	if err != nil {
 		return err
 	}
-	return errors.Join(copied.Sync(), copied.Close())
+	if err := errors.Join(copied.Sync(), copied.Close()); err != nil {
+		return err
+	}
+	after, err := os.Stat(from)
+	if err == nil && (!isStopped(s.owner) || !after.ModTime().Equal(before.ModTime())) {
+		return fault.New(fault.Aborted, "the OSD was resumed during the copy: repeat the command")
+	}
+	return err
 }
 
+// rename replaces no file, because an OSD may have started on it.
 func rename(from, to string) error {
+	if _, err := os.Lstat(to); err == nil {
+		return fault.New(fault.Precondition, "another file has appeared at %s", to)
+	}
 	if err := os.Rename(from, to); err != nil {
 		return err
 	}
