@@ -135,6 +135,9 @@ func (s *Supervisor) pause(ctx context.Context) error {
 		return !slices.Contains([]string{childCSI, childAttach, childUI, gatewayRef().Name()}, name) && !strings.HasPrefix(name, "coordinator.")
 	}
 	if !s.member.own.paused.Load() {
+		if err := s.strayFileRisk(isDaemon); err != nil {
+			return err
+		}
 		s.yieldManager(ctx)
 		if err := s.stopGroups(ctx, func(name string) bool { return isDaemon(name) && !isMonitor(name) }); err != nil {
 			return err

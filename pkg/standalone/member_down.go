@@ -137,6 +137,9 @@ func (s *Supervisor) runStopStage(ctx context.Context, machines []roster.Machine
 func (s *Supervisor) stopOnRequest(ctx context.Context, request stopRequest) (none peer.None, err error) {
 	switch request.Stage {
 	case stageCheck:
+		if err := s.checkStrayFiles(request.DownRequest, func(localapi.Event) error { return nil }); err != nil {
+			return none, err
+		}
 		return none, s.checkMountsForStop(ctx, request.DownRequest)
 	case stageVolumes:
 		s.protection.Interrupt(ctx, backupPause)

@@ -179,6 +179,12 @@ func (s *Supervisor) restartDaemons(ctx context.Context, refs []daemon.Ref) (pee
 	if i := slices.IndexFunc(refs, func(r daemon.Ref) bool { return !slices.Contains(own, r) }); i >= 0 {
 		return peer.None{}, fault.New(fault.NotFound, "%s does not run on %s", refs[i].Name(), s.state.Member)
 	}
+	chosen := func(name string) bool {
+		return slices.ContainsFunc(refs, func(r daemon.Ref) bool { return r.Name() == name })
+	}
+	if err := s.strayFileRisk(chosen); err != nil {
+		return peer.None{}, err
+	}
 	before, err := s.osdDump(ctx)
 	if err != nil {
 		return peer.None{}, err
@@ -187,11 +193,7 @@ func (s *Supervisor) restartDaemons(ctx context.Context, refs []daemon.Ref) (pee
 		s.yieldManager(ctx)
 	}
 	stopping := context.WithoutCancel(ctx)
-	err = s.withDaemons(stopping, func() error {
-		return s.stopGroups(stopping, func(name string) bool {
-			return slices.ContainsFunc(refs, func(r daemon.Ref) bool { return r.Name() == name })
-		})
-	})
+	err = s.withDaemons(stopping, func() error { return s.stopGroups(stopping, chosen) })
 	if err == nil && slices.Contains(refs, gatewayRef()) {
 		return peer.None{}, s.bringUpGateway(stopping)
 	}

@@ -11,6 +11,7 @@ import (
 	"github.com/holdfast-storage/holdfast/pkg/daemon"
 	"github.com/holdfast-storage/holdfast/pkg/fault"
 	"github.com/holdfast-storage/holdfast/pkg/internal/osdfile"
+	"github.com/holdfast-storage/holdfast/pkg/obs"
 	"github.com/holdfast-storage/holdfast/pkg/process"
 	"github.com/holdfast-storage/holdfast/pkg/rpc/localapi"
 )
@@ -32,7 +33,7 @@ func (s *Supervisor) fileFault(osd osdEntry, works bool) (deadDisk, bool) {
 		return deadDisk{}, false
 	}
 	d := deadDisk{osd: osd.ID, label: diskLabel{file: s.paths.Block(osd.ID)}, why: "is missing", running: works}
-	d.stray, _ = s.hasStrayFile(osd.ID) // checkStrayFiles reports this error before the OSD is stopped
+	d.stray, _ = s.hasStrayFile(osd.ID) // strayFileRisk logs this error before the OSD is stopped
 	if _, err := os.Stat(d.label.file); errors.Is(err, os.ErrNotExist) {
 		return d, true
 	}
@@ -40,31 +41,40 @@ func (s *Supervisor) fileFault(osd osdEntry, works bool) (deadDisk, bool) {
 	return d, d.stray
 }
 
-// checkStrayFiles refuses a stop after which an OSD would not find its latest writes. A forced stop only warns.
-func (s *Supervisor) checkStrayFiles(request localapi.DownRequest, send func(localapi.Event) error) error {
+// strayFileRisk returns an error if one of the chosen OSDs would not find its latest writes after a stop.
+func (s *Supervisor) strayFileRisk(chosen func(name string) bool) error {
 	var names, commands []string
 	for _, o := range s.ownOSDs() {
-		if o.Disk != "" || request.Wipe {
+		name := daemon.OSDRef(o.ID).Name()
+		if o.Disk != "" || !chosen(name) {
 			continue
 		}
 		if stray, err := s.hasStrayFile(o.ID); err != nil {
-			text := fmt.Sprintf("warning: it is unknown whether the file of %s was replaced: %v", daemon.OSDRef(o.ID).Name(), err)
-			_ = send(localapi.Event{State: localapi.EventNote, Text: text}) // the client may have disconnected
+			s.tools.Log.Warn("it is unknown whether the file of an OSD was replaced", "osd", name, obs.KeyError, err)
 		} else if stray {
-			names = append(names, daemon.OSDRef(o.ID).Name())
-			commands = append(commands, "`"+facts{dir: s.dir}.restoreFileCommand(o.ID)+"`")
+			names, commands = append(names, name), append(commands, "`"+facts{dir: s.dir}.restoreFileCommand(o.ID)+"`")
 		}
 	}
 	if len(names) == 0 {
 		return nil
 	}
-	risk := fmt.Sprintf("stopping can lose the data of %s, whose file was moved, deleted or replaced", strings.Join(names, ", "))
-	if request.Force {
-		s.tools.Log.Warn("forced stop of OSDs whose files were moved, deleted or replaced", "osds", names)
-		_ = send(localapi.Event{State: localapi.EventNote, Text: "warning: " + risk}) // the client may have disconnected
+	return fault.New(fault.Precondition, "stopping can lose the data of %s, whose file was moved, deleted or replaced: first run %s",
+		strings.Join(names, ", "), strings.Join(commands, ", "))
+}
+
+// checkStrayFiles refuses a `down` that has such a risk. A forced stop only warns.
+func (s *Supervisor) checkStrayFiles(request localapi.DownRequest, send func(localapi.Event) error) error {
+	risk := s.strayFileRisk(func(string) bool { return !request.Wipe })
+	if risk == nil {
 		return nil
 	}
-	return fault.New(fault.Precondition, "%s: first run %s. To stop anyway, add --force", risk, strings.Join(commands, ", "))
+	if !request.Force {
+		return fmt.Errorf("%w. To stop anyway, add --force", risk)
+	}
+	s.tools.Log.Warn("forced stop", obs.KeyError, risk)
+	warning, _, _ := strings.Cut(risk.Error(), ": ")
+	_ = send(localapi.Event{State: localapi.EventNote, Text: "warning: " + warning}) // the client may have disconnected
+	return nil
 }
 
 func (f facts) restoreFileCommand(osd int) string {

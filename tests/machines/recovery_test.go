@@ -6,7 +6,9 @@ import (
 	"strconv"
 	"strings"
 	"testing"
+	"time"
 
+	"github.com/holdfast-storage/holdfast/pkg/daemon"
 	"github.com/holdfast-storage/holdfast/pkg/rpc/localapi"
 )
 
@@ -24,7 +26,18 @@ func TestTwoMachines(t *testing.T) {
 	w := m2.write(m2.mount("data", "rbd"))
 	m1.refused("the other machines need this one", "down")
 	m1.refused("nothing to rescue", "rescue")
-	m2.holdfast("nodes", "maintenance", "m1", "--stop", "--allow-single-copy")
+	store := daemon.Paths{Dir: m1.dir}.Block(0)
+	m1.must("mv", store, store+".away") // a stop would now lose the OSD's file
+	m2.refused("osd restore-file 0", "down", "--all")
+	maintenance := m2.start("", "holdfast", "nodes", "maintenance", "m1", "--stop", "--allow-single-copy")
+	l.eventually(2*time.Minute, "m1 refuses to stop its OSDs", func() (bool, string) {
+		_, stderr, err := m1.run("sh", "-c", `grep -q "stopping can lose the data of osd.0" "$0"/log/*.log`, m1.dir)
+		return err == nil, stderr
+	})
+	m1.must("mv", store+".away", store)
+	if _, stderr, err := maintenance.wait(); err != nil {
+		t.Fatal(err, stderr)
+	}
 	m1.off()
 	l.continues("RBD during the maintenance", w, rbdPause)
 	m1.on()
