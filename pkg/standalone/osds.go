@@ -63,6 +63,7 @@ func (s *Supervisor) makeOSDs(ctx context.Context) error {
 }
 
 // makeOSD creates one store. It first deletes the remains of an interrupted mkfs, but never the files of an OSD that has been up.
+// Only a member gets here with such an OSD, because checkStartable stops a single machine.
 func (s *Supervisor) makeOSD(ctx context.Context, osd OSDState) error {
 	if osd.Disk != "" {
 		return s.makeOnDisk(ctx, osd)

@@ -1,6 +1,7 @@
 package machines
 
 import (
+	"path/filepath"
 	"regexp"
 	"slices"
 	"strconv"
@@ -38,10 +39,13 @@ func TestTwoMachines(t *testing.T) {
 	if _, stderr, err := maintenance.wait(); err != nil {
 		t.Fatal(err, stderr)
 	}
+	marker, link := filepath.Join(filepath.Dir(store), "holdfast-made"), filepath.Join(m1.dir, "block-link")
+	m1.must("sh", "-c", `rm "$0" && ln "$1" "$2" && sync`, marker, store, link) // `up` must not take the store for an unfinished one
 	m1.off()
 	l.continues("RBD during the maintenance", w, rbdPause)
 	m1.on()
 	m1.up()
+	m1.must("test", "-e", marker, "-a", store, "-ef", link)
 	m2.holdfast("nodes", "maintenance", "m1", "--end")
 	m2.awaitSettled(2, 2, 0)
 	m2.awaitMinSize(2)

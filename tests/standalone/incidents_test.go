@@ -68,9 +68,6 @@ func TestIncidentOfAReplacedFileLosesNoWrite(t *testing.T) {
 		return healthy(now) && daemonNamed(now, "osd.0").PID != daemonNamed(st, "osd.0").PID
 	})
 	c.must("down")
-	if err := os.Remove(marker); err != nil { // `up` must not take the store for an unfinished one
-		t.Fatal(err)
-	}
 	c.must("up")
 	c.must("volume", "mount", "data", mount)
 	if text, err := os.ReadFile(filepath.Join(mount, "file")); string(text) != "text" {
