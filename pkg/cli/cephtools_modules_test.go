@@ -15,6 +15,7 @@ func TestOnlyInstalledOptionalModulesAreForced(t *testing.T) {
 	for line, added := range map[string]string{
 		"mgr module enable stats": " --force", "mgr module enable stats --force": "", "mgr module disable stats": "",
 		"mgr module enable dashboard": "", "mgr module enable own": "", "mgr module enable": "",
+		"config set mgr mgr/stats/log_level info": " --force", "config set mgr mgr/own/port 1": "", "config get mgr mgr/stats/log_level": "",
 	} {
 		if got := strings.Join(forceSkippedModule(strings.Fields(line), dir), " "); got != line+added {
 			t.Errorf("%s became %s", line, got)
