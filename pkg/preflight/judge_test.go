@@ -38,6 +38,8 @@ func TestFindingsSayWhatIsAndWhatToDo(t *testing.T) {
 		{"kubelet where most have it", judgeKubelet(kubelet{1, "kubelet", "/var/lib/kubelet", ""}), OK, "kubelet (pid 1)"},
 		{"kubelet elsewhere", judgeKubelet(kubelet{1, "kubelet", "/var/lib/k0s/kubelet", ""}), Warning,
 			"sed -i 's#/var/lib/kubelet#/var/lib/k0s/kubelet#' deploy/csi/node.yaml"},
+		{"kubelet elsewhere, with the operator", judgeKubelet(kubelet{1, "kubelet", "/var/lib/k0s/kubelet", ""}), Warning,
+			"--kubelet-dir=/var/lib/k0s/kubelet"},
 		{"a runtime and its socket", judgeRuntime([]string{"containerd (pid 7)"}, []string{"/run/containerd/containerd.sock"}, true), OK,
 			"containerd (pid 7), /run/"},
 		{"kubelet without a runtime", judgeRuntime(nil, nil, true), Warning, "start containerd"},

@@ -28,6 +28,8 @@ prints "^resize2fs [0-9]" resize2fs
 prints "LVM version" lvm version
 prints "^kmod version" modprobe --version
 prints iproute2 ip -V
+prints "^restic [0-9]" restic version
+prints ^OpenSSH ssh -V
 prints " rbd " qemu-img --help
 python3 -c 'import rados, rbd, cephfs, cherrypy, sqlite3'
 

@@ -169,3 +169,23 @@ func TestAnAgentMountsNothingInsideMnt(t *testing.T) {
 		}
 	}
 }
+
+func TestAgentsShareTheLockOfTheNodesMdadm(t *testing.T) {
+	all := allPods(t)
+	for _, name := range []string{"agent", "node/agent.yaml"} {
+		pod := all[name].Spec
+		i := slices.IndexFunc(pod.Volumes, func(v corev1.Volume) bool { return v.HostPath != nil && v.HostPath.Path == "/run/mdadm" })
+		if i < 0 || !slices.Contains(pod.Containers[0].VolumeMounts, corev1.VolumeMount{Name: pod.Volumes[i].Name, MountPath: "/run/mdadm"}) {
+			t.Errorf("%s does not mount the node's /run/mdadm", name)
+		}
+	}
+}
+
+func TestProvisionersOfferOnlyTheZoneOfThePod(t *testing.T) {
+	all := allPods(t)
+	for _, name := range []string{"csi/rbd/controller.yaml", "csi/cephfs/controller.yaml"} {
+		if !slices.ContainsFunc(all[name].Spec.Containers, func(c corev1.Container) bool { return slices.Contains(c.Args, "--strict-topology") }) {
+			t.Errorf("%s lacks --strict-topology", name)
+		}
+	}
+}
