@@ -182,9 +182,10 @@ func TestAgentsShareTheLockOfTheNodesMdadm(t *testing.T) {
 }
 
 func TestProvisionersOfferOnlyTheZoneOfThePod(t *testing.T) {
+	isStrict := func(c corev1.Container) bool { return slices.Contains(c.Args, "--strict-topology") }
 	all := allPods(t)
 	for _, name := range []string{"csi/rbd/controller.yaml", "csi/cephfs/controller.yaml"} {
-		if !slices.ContainsFunc(all[name].Spec.Containers, func(c corev1.Container) bool { return slices.Contains(c.Args, "--strict-topology") }) {
+		if !slices.ContainsFunc(all[name].Spec.Containers, isStrict) {
 			t.Errorf("%s lacks --strict-topology", name)
 		}
 	}
