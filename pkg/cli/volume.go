@@ -17,7 +17,6 @@ import (
 
 	"github.com/holdfast-storage/holdfast/csi/volumeid"
 	"github.com/holdfast-storage/holdfast/pkg/csiclient"
-	"github.com/holdfast-storage/holdfast/pkg/internal/overview"
 	"github.com/holdfast-storage/holdfast/pkg/internal/pathid"
 	"github.com/holdfast-storage/holdfast/pkg/internal/shell"
 	"github.com/holdfast-storage/holdfast/pkg/storage"
@@ -376,51 +375,6 @@ func volumeUnmount() *cobra.Command {
 				return c.Unmount(ctx, v, target)
 			})
 		},
-	}
-}
-
-func volumeExpand() *cobra.Command {
-	return &cobra.Command{
-		Use: "expand NAME SIZE", Short: "Make a volume larger",
-		Long:    "SIZE is the new size, or with a leading + the amount to add. The volume can stay mounted. Volumes never become smaller.",
-		Example: "  holdfast volume expand data 20GiB",
-		Args:    cobra.ExactArgs(2), ValidArgsFunction: completeVolumes,
-		RunE: func(cmd *cobra.Command, args []string) error {
-			return withVolume(cmd, args[0], func(ctx context.Context, c *csiclient.Client, v csiclient.Volume) error {
-				size, err := parseNewSize(args[1], v.Bytes)
-				if err != nil {
-					return err
-				}
-				if err := v.CheckNewSize(size); err != nil {
-					return err
-				}
-				now, err := c.Expand(ctx, v, size)
-				if err != nil {
-					return err
-				}
-				fmt.Fprintf(cmd.ErrOrStderr(), "volume %s: %s, was %s\n", v.Name, now, v.Bytes)
-				warnOfSize(ctx, cmd, c, v, now)
-				if others, _ := c.OtherNodes(ctx, v); len(others) > 0 && v.Driver == storage.RBD { // the hint is optional
-					fmt.Fprintf(cmd.ErrOrStderr(), "next: to use the new space on %s, run there: holdfast volume expand %s %d\n",
-						strings.Join(csiclient.MachineNames(others...), ", "), shell.Join(volumeWords(ctx, c, v)...), int64(now))
-				}
-				return nil
-			})
-		},
-	}
-}
-
-// warnOfSize prints a warning if the cluster may fill up before a volume of this size does.
-func warnOfSize(ctx context.Context, cmd *cobra.Command, c *csiclient.Client, v csiclient.Volume, size storage.Bytes) {
-	free, err := c.Available(ctx, v)
-	if err != nil {
-		fmt.Fprintf(cmd.ErrOrStderr(), "note: it is unknown whether the cluster has enough free space to fill this volume: %v\n", err)
-		return
-	}
-	usage, _, _ := c.Stats(ctx, v) // a volume of unknown usage counts as empty
-	if !(overview.Volume{Used: usage.Used}).FitsAt(size, free) {
-		fmt.Fprintf(cmd.ErrOrStderr(), "warning: the cluster has only %s free, so it can fill up before this volume does. "+
-			"All writes then stop: add a disk in time\n", free)
 	}
 }
 

@@ -92,6 +92,7 @@ func testFullVolume(t *testing.T, c *cluster, mount string) {
 	}
 	c.await("the warning has cleared", healthy)
 	c.must("volume", "create", "unmounted", "--size", "64MiB")
+	c.refused([]string{"--force"}, "volume", "expand", "unmounted", "100TiB")
 	for _, volume := range []string{"unmounted", "shared"} {
 		for step, size := range []string{"+4MiB", "+4GiB", "+4MiB"} {
 			if out := c.must("volume", "expand", volume, size); strings.Contains(out, "warning:") != (step > 0) {
@@ -99,6 +100,7 @@ func testFullVolume(t *testing.T, c *cluster, mount string) {
 			}
 		}
 	}
+	c.must("volume", "expand", "unmounted", "10TiB", "--force")
 }
 
 func testWatchdog(t *testing.T, c *cluster, in *inbox, mount string) {
