@@ -74,7 +74,8 @@ func runDown(cmd *cobra.Command, consent destroyConsent) error {
 			fmt.Fprintf(cmd.ErrOrStderr(), "- %s would be destroyed (dry run: nothing was done)\n", subject)
 			all.printNextStep(cmd)
 		} else {
-			fmt.Fprintf(cmd.ErrOrStderr(), "~ %s would stop (dry run: nothing was done)\n", subject)
+			fmt.Fprintf(cmd.ErrOrStderr(), "~ %s would stop (dry run: nothing was done)\n"+
+				"note: only the real command checks for mounted volumes, machines that need this one, and replaced files of OSDs\n", subject)
 		}
 		return nil
 	}

@@ -65,7 +65,8 @@ func restoreOSDFile(cmd *cobra.Command, id int, dryRun bool) error {
 		return nil
 	case !cephd.Made(paths, osd):
 		return fault.New(fault.Precondition, "other files of %s are missing too, so %s could not restart. Move the directory back and repeat "+
-			"the command. If it is gone, keep the OSD running and move its data to a disk: `%s osd prepare NEWDISK`, then `%[3]s osd remove %d`",
+			"the command. If it is gone, keep the OSD running, and copy your files out of the volumes or move its data to a disk: "+
+			"`%s osd prepare NEWDISK`, then `%[3]s osd remove %d`",
 			paths.Data(osd), name, self(cmd), id)
 	case dryRun:
 		fmt.Fprintf(out, "would put the open file of %s back at %s (dry run: nothing was changed)\n", name, path)
@@ -77,7 +78,7 @@ func restoreOSDFile(cmd *cobra.Command, id int, dryRun bool) error {
 		for _, file := range result.Outdated {
 			fmt.Fprintf(out, "keep the older copy %s until the file is restored\n", file)
 		}
-		return fmt.Errorf("the file was not restored; if %s is still running, do not stop it: %w", name, err)
+		return fmt.Errorf("the file was not restored, so repeat the command, and do not stop %s if it is still running: %w", name, err)
 	}
 	if err := awaitOSDFile(cmd.Context(), paths, id); err != nil {
 		return fmt.Errorf("%s is back, but %s is not active on it; delete no copy, and see `%s status`: %w", path, name, self(cmd), err)

@@ -63,11 +63,14 @@ func (s *Supervisor) checkMounts(request localapi.DownRequest) error {
 	if !u.inUse() {
 		return nil
 	}
+	later := ", and the next `holdfast up` mounts the volumes again"
+	if request.Wipe {
+		later = ""
+	}
 	return fault.New(fault.Busy, "volumes are in use on this machine:\n  %s\n"+
 		"unmount them first with `holdfast volume umount NAME` (`holdfast volume list` shows the names); if Kubernetes or another CSI client "+
-		"mounted a volume, unmount it through that client. Or add --force: programs that use the volumes get I/O errors, "+
-		"and the next `holdfast up` mounts the volumes again",
-		strings.Join(u.visible(), "\n  "))
+		"mounted a volume, unmount it through that client. Or add --force: programs that use the volumes get I/O errors%s",
+		strings.Join(u.visible(), "\n  "), later)
 }
 
 // release removes the remaining mounts, loop devices, mapped images and attachers. It unmounts lazily, so a process with an open file keeps
