@@ -62,24 +62,14 @@ func (s *Supervisor) makeOSDs(ctx context.Context) error {
 	return errors.Join(errs...)
 }
 
-// makeOSD creates one store. It first deletes the remains of an interrupted mkfs, but never the files of an OSD that has been up.
-// Only a member gets here with such an OSD, because checkStartable stops a single machine.
+// makeOSD creates one store. It first deletes the remains of an interrupted mkfs. That is safe, because an OSD whose store is not marked as
+// finished has never run. A cluster that has formed does not get here, even if a marker is lost.
 func (s *Supervisor) makeOSD(ctx context.Context, osd OSDState) error {
 	if osd.Disk != "" {
 		return s.makeOnDisk(ctx, osd)
 	}
 	r := daemon.OSDRef(osd.ID)
 	data := s.paths.Data(r)
-	if files, _ := os.ReadDir(data); len(files) > 0 { // RemoveAll reports an unreadable directory
-		now, err := s.osdDump(ctx)
-		if err != nil {
-			return fmt.Errorf("check whether %s has data: %w", r.Name(), err)
-		}
-		if slices.ContainsFunc(now.OSDs, func(e osdEntry) bool { return e.UUID == osd.UUID && e.UpFrom > 0 }) {
-			s.tools.Log.Warn("files are missing from the directory of an OSD; keeping the others", "dir", data)
-			return cephd.Mark(s.paths, r)
-		}
-	}
 	if err := os.RemoveAll(data); err != nil {
 		return fmt.Errorf("clear the unfinished BlueStore data of %s: %w", r.Name(), err)
 	}

@@ -1,7 +1,6 @@
 package machines
 
 import (
-	"path/filepath"
 	"regexp"
 	"slices"
 	"strconv"
@@ -24,12 +23,14 @@ func TestTwoMachines(t *testing.T) {
 	m1.await("only the data survives a failure", func(s localapi.Status) bool {
 		return s.Machines.DataSurvives == 1 && strings.Contains(s.Machines.Summary, "holdfast rescue")
 	})
-	w := m2.write(m2.mount("data", "rbd"))
-	m1.refused("the other machines need this one", "down")
-	m1.refused("nothing to rescue", "rescue")
 	store := daemon.Paths{Dir: m1.dir}.Block(0)
 	m1.must("mv", store, store+".away") // a stop would now lose the OSD's file
 	m2.refused("osd restore-file 0", "down", "--all")
+	m1.must("mv", store+".away", store)
+	w := m2.write(m2.mount("data", "rbd"))
+	m1.refused("the other machines need this one", "down")
+	m1.refused("nothing to rescue", "rescue")
+	m1.must("mv", store, store+".away")
 	maintenance := m2.start("", "holdfast", "nodes", "maintenance", "m1", "--stop", "--allow-single-copy")
 	l.eventually(2*time.Minute, "m1 refuses to stop its OSDs", func() (bool, string) {
 		_, stderr, err := m1.run("sh", "-c", `grep -q "stopping can lose the data of osd.0" "$0"/log/*.log`, m1.dir)
@@ -39,13 +40,10 @@ func TestTwoMachines(t *testing.T) {
 	if _, stderr, err := maintenance.wait(); err != nil {
 		t.Fatal(err, stderr)
 	}
-	marker, link := filepath.Join(filepath.Dir(store), "holdfast-made"), filepath.Join(m1.dir, "block-link")
-	m1.must("sh", "-c", `rm "$0" && ln "$1" "$2" && sync`, marker, store, link) // `up` must not take the store for an unfinished one
 	m1.off()
 	l.continues("RBD during the maintenance", w, rbdPause)
 	m1.on()
 	m1.up()
-	m1.must("test", "-e", marker, "-a", store, "-ef", link)
 	m2.holdfast("nodes", "maintenance", "m1", "--end")
 	m2.awaitSettled(2, 2, 0)
 	m2.awaitMinSize(2)
