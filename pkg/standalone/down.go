@@ -31,7 +31,8 @@ func (s *Supervisor) handleDown(w http.ResponseWriter, r *http.Request) {
 		return
 	}
 	send := sender(w)
-	err := s.checkStrayFiles(request, send)
+	warnings, err := s.checkStrayFiles(request)
+	sendWarnings(send, warnings)
 	if err == nil {
 		err = s.checkMountsForStop(r.Context(), request)
 	}
@@ -61,9 +62,11 @@ func (s *Supervisor) requestStop(request localapi.DownRequest) {
 
 // Stop stops a cluster that has no running supervisor. s must have been opened only for this.
 func (s *Supervisor) Stop(ctx context.Context, request localapi.DownRequest, report func(localapi.Event) error) error {
-	if err := s.checkStrayFiles(request, report); err != nil {
-		return fmt.Errorf("the supervisor is not running, so start it with `%s`; %w", facts{dir: s.dir}.command("up"), err)
+	warnings, refusal := s.checkStrayFiles(request)
+	if refusal != nil {
+		return fmt.Errorf("the supervisor is not running, so start it with `%s`; %w", facts{dir: s.dir}.command("up"), refusal)
 	}
+	sendWarnings(report, warnings)
 	if err := s.checkMounts(request); err != nil {
 		return err
 	}

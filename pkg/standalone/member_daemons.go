@@ -135,7 +135,7 @@ func (s *Supervisor) pause(ctx context.Context) error {
 		return !slices.Contains([]string{childCSI, childAttach, childUI, gatewayRef().Name()}, name) && !strings.HasPrefix(name, "coordinator.")
 	}
 	if !s.member.own.paused.Load() {
-		if err := s.strayFileRisk(isDaemon); err != nil {
+		if err := s.findStrayFiles(isDaemon).refusal(); err != nil {
 			return err
 		}
 		s.yieldManager(ctx)

@@ -5,10 +5,10 @@ import (
 	"errors"
 	"slices"
 	"strings"
+	"sync"
 	"time"
 
 	"github.com/holdfast-storage/holdfast/pkg/fault"
-	"github.com/holdfast-storage/holdfast/pkg/internal/peer"
 	"github.com/holdfast-storage/holdfast/pkg/internal/reconcile"
 	"github.com/holdfast-storage/holdfast/pkg/internal/roster"
 	"github.com/holdfast-storage/holdfast/pkg/rpc/localapi"
@@ -19,6 +19,10 @@ type stopRequest struct {
 	localapi.DownRequest
 
 	Stage string `json:"stage"`
+}
+
+type stopResponse struct {
+	Warnings []string `json:"warnings,omitempty"`
 }
 
 // The stages. Every machine finishes one before any starts the next, because a volume cannot be flushed once other machines have stopped.
@@ -45,7 +49,7 @@ func (s *Supervisor) prepareMemberDown(ctx context.Context, request localapi.Dow
 		if len(silent) > 0 {
 			_ = send(localapi.Event{State: localapi.EventNote, Text: "not stopped, because there is no response: " + strings.Join(silent, ", ")})
 		}
-		return s.stopOthers(ctx, running, request)
+		return s.stopOthers(ctx, running, request, send)
 	case len(running) == 0:
 		return nil
 	case !request.Force:
@@ -104,16 +108,20 @@ func (s *Supervisor) whyNeeded(ctx context.Context, send func(localapi.Event) er
 	return ""
 }
 
-func (s *Supervisor) stopOthers(ctx context.Context, others []roster.Machine, request localapi.DownRequest) error {
+func (s *Supervisor) stopOthers(
+	ctx context.Context, others []roster.Machine, request localapi.DownRequest, send func(localapi.Event) error,
+) error {
 	for _, stage := range []string{stageCheck, stageVolumes, stageDaemons} {
 		machines := others
 		if stage != stageDaemons {
 			machines = append(slices.Clone(others), s.self())
 		}
-		err := s.runStopStage(ctx, machines, stopRequest{request, stage})
+		warnings, err := s.runStopStage(ctx, machines, stopRequest{request, stage})
+		sendWarnings(send, warnings)
 		if err != nil && stage == stageVolumes {
 			aborting, cancel := context.WithTimeout(context.WithoutCancel(ctx), rosterTimeout)
-			err = errors.Join(err, s.runStopStage(aborting, machines, stopRequest{request, stageAbort}))
+			_, aborted := s.runStopStage(aborting, machines, stopRequest{request, stageAbort})
+			err = errors.Join(err, aborted)
 			cancel()
 		}
 		if err != nil {
@@ -123,39 +131,47 @@ func (s *Supervisor) stopOthers(ctx context.Context, others []roster.Machine, re
 	return nil
 }
 
-func (s *Supervisor) runStopStage(ctx context.Context, machines []roster.Machine, request stopRequest) error {
-	return onEach(machines, func(m roster.Machine) (err error) {
+// runStopStage returns the warnings of the other machines. handleDown has already reported those of this one.
+func (s *Supervisor) runStopStage(ctx context.Context, machines []roster.Machine, request stopRequest) (warnings []string, err error) {
+	var mu sync.Mutex
+	err = onEach(machines, func(m roster.Machine) error {
 		if m.Name == s.state.Member {
-			_, err = s.stopOnRequest(ctx, request)
-		} else {
-			_, err = callStop.Call(ctx, s.clientOf(m), request)
+			_, err := s.stopOnRequest(ctx, request)
+			return err
+		}
+		response, err := callStop.Call(ctx, s.clientOf(m), request)
+		mu.Lock()
+		defer mu.Unlock()
+		for _, warning := range response.Warnings {
+			warnings = append(warnings, m.Name+": "+warning)
 		}
 		return err
 	})
+	return warnings, err
 }
 
-func (s *Supervisor) stopOnRequest(ctx context.Context, request stopRequest) (none peer.None, err error) {
+func (s *Supervisor) stopOnRequest(ctx context.Context, request stopRequest) (response stopResponse, err error) {
 	switch request.Stage {
 	case stageCheck:
-		if err := s.checkStrayFiles(request.DownRequest, func(localapi.Event) error { return nil }); err != nil {
-			return none, err
+		if response.Warnings, err = s.checkStrayFiles(request.DownRequest); err != nil {
+			return response, err
 		}
-		return none, s.checkMountsForStop(ctx, request.DownRequest)
+		return response, s.checkMountsForStop(ctx, request.DownRequest)
 	case stageVolumes:
 		s.protection.Interrupt(ctx, backupPause)
 		if u, err := s.usage(); err != nil || !u.inUse() {
-			return none, err
+			return response, err
 		}
 		ctx = context.WithoutCancel(ctx)
 		if err := s.stopGroups(ctx, func(name string) bool { return name == childCSI || name == childAttach }); err != nil {
-			return none, err
+			return response, err
 		}
-		return none, s.release(ctx, request.DownRequest)
+		return response, s.release(ctx, request.DownRequest)
 	case stageAbort:
 		if s.state.CSI {
 			err = s.startCSI(ctx)
 		}
-		return none, err
+		return response, err
 	case stageDaemons:
 		s.requestStop(request.DownRequest)
 		err = s.Follow(context.WithoutCancel(ctx), func(e localapi.Event) error {
@@ -168,7 +184,7 @@ func (s *Supervisor) stopOnRequest(ctx context.Context, request stopRequest) (no
 			err = fault.New(fault.Aborted, "the machine was already stopping, so its files were not removed: "+
 				"run `holdfast down --wipe --force` there")
 		}
-		return none, err
+		return response, err
 	}
-	return none, fault.New(fault.Unsupported, "unknown stage %q: upgrade Holdfast on %s", request.Stage, s.state.Member)
+	return response, fault.New(fault.Unsupported, "unknown stage %q: upgrade Holdfast on %s", request.Stage, s.state.Member)
 }

@@ -29,7 +29,7 @@ const (
 	callReport      peer.Method[reportRequest, machineReport] = "/v1/report"
 	callPutRoster   peer.Method[json.RawMessage, peer.None]   = "/v1/roster"
 	callPassphrases peer.Method[keyFile, peer.None]           = "/v1/passphrases"
-	callStop        peer.Method[stopRequest, peer.None]       = "/v1/stop"
+	callStop        peer.Method[stopRequest, stopResponse]    = "/v1/stop"
 	callRestart     peer.Method[[]daemon.Ref, peer.None]      = "/v1/restart"
 	callStores      peer.Method[peer.None, []fleet.Store]     = "/v1/stores"
 )

@@ -182,7 +182,7 @@ func (s *Supervisor) restartDaemons(ctx context.Context, refs []daemon.Ref) (pee
 	chosen := func(name string) bool {
 		return slices.ContainsFunc(refs, func(r daemon.Ref) bool { return r.Name() == name })
 	}
-	if err := s.strayFileRisk(chosen); err != nil {
+	if err := s.findStrayFiles(chosen).refusal(); err != nil {
 		return peer.None{}, err
 	}
 	before, err := s.osdDump(ctx)

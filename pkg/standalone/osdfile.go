@@ -33,7 +33,7 @@ func (s *Supervisor) fileFault(osd osdEntry, works bool) (deadDisk, bool) {
 		return deadDisk{}, false
 	}
 	d := deadDisk{osd: osd.ID, label: diskLabel{file: s.paths.Block(osd.ID)}, why: "is missing", running: works}
-	d.stray, _ = s.hasStrayFile(osd.ID) // strayFileRisk logs this error before the OSD is stopped
+	d.stray, _ = s.hasStrayFile(osd.ID) // findStrayFiles logs this error before the OSD is stopped
 	if _, err := os.Stat(d.label.file); errors.Is(err, os.ErrNotExist) {
 		return d, true
 	}
@@ -41,9 +41,13 @@ func (s *Supervisor) fileFault(osd osdEntry, works bool) (deadDisk, bool) {
 	return d, d.stray
 }
 
-// strayFileRisk returns an error if one of the chosen OSDs would not find its latest writes after a stop.
-func (s *Supervisor) strayFileRisk(chosen func(name string) bool) error {
-	var names, commands []string
+// strayFiles describes the OSDs that would not find their latest writes after a stop.
+type strayFiles struct {
+	names, commands []string
+	unknown         []string // a warning for each OSD whose open files cannot be listed
+}
+
+func (s *Supervisor) findStrayFiles(chosen func(name string) bool) (found strayFiles) {
 	for _, o := range s.ownOSDs() {
 		name := daemon.OSDRef(o.ID).Name()
 		if o.Disk != "" || !chosen(name) {
@@ -51,30 +55,44 @@ func (s *Supervisor) strayFileRisk(chosen func(name string) bool) error {
 		}
 		if stray, err := s.hasStrayFile(o.ID); err != nil {
 			s.tools.Log.Warn("it is unknown whether the file of an OSD was replaced", "osd", name, obs.KeyError, err)
+			found.unknown = append(found.unknown, fmt.Sprintf("it is unknown whether the file of %s was replaced: %v", name, err))
 		} else if stray {
-			names, commands = append(names, name), append(commands, "`"+facts{dir: s.dir}.restoreFileCommand(o.ID)+"`")
+			found.names = append(found.names, name)
+			found.commands = append(found.commands, "`"+facts{dir: s.dir}.restoreFileCommand(o.ID)+"`")
 		}
 	}
-	if len(names) == 0 {
-		return nil
-	}
-	return fault.New(fault.Precondition, "stopping can lose the data of %s, whose file was moved, deleted or replaced: first run %s",
-		strings.Join(names, ", "), strings.Join(commands, ", "))
+	return found
 }
 
-// checkStrayFiles refuses a `down` that has such a risk. A forced stop only warns.
-func (s *Supervisor) checkStrayFiles(request localapi.DownRequest, send func(localapi.Event) error) error {
-	risk := s.strayFileRisk(func(string) bool { return !request.Wipe })
-	if risk == nil {
+func (f strayFiles) risk() string {
+	return "stopping can lose the data of " + strings.Join(f.names, ", ") + ", whose file was moved, deleted or replaced"
+}
+
+func (f strayFiles) refusal() error {
+	if len(f.names) == 0 {
 		return nil
 	}
-	if !request.Force {
-		return fmt.Errorf("%w. To stop anyway, add --force", risk)
+	return fault.New(fault.Precondition, "%s: first run %s", f.risk(), strings.Join(f.commands, ", "))
+}
+
+// checkStrayFiles refuses a `down` that would lose such writes. It returns warnings if the stop is forced, or if the risk is unknown.
+func (s *Supervisor) checkStrayFiles(request localapi.DownRequest) (warnings []string, err error) {
+	found := s.findStrayFiles(func(string) bool { return !request.Wipe })
+	switch refusal := found.refusal(); {
+	case refusal == nil:
+		return found.unknown, nil
+	case !request.Force:
+		return nil, fmt.Errorf("%w. To stop anyway, add --force", refusal)
+	default:
+		s.tools.Log.Warn("forced stop", obs.KeyError, refusal)
+		return append(found.unknown, found.risk()), nil
 	}
-	s.tools.Log.Warn("forced stop", obs.KeyError, risk)
-	warning, _, _ := strings.Cut(risk.Error(), ": ")
-	_ = send(localapi.Event{State: localapi.EventNote, Text: "warning: " + warning}) // the client may have disconnected
-	return nil
+}
+
+func sendWarnings(send func(localapi.Event) error, warnings []string) {
+	for _, warning := range warnings {
+		_ = send(localapi.Event{State: localapi.EventNote, Text: "warning: " + warning}) // the client may have disconnected
+	}
 }
 
 func (f facts) restoreFileCommand(osd int) string {

@@ -79,6 +79,9 @@ func (s *Supervisor) planLiveMove(next *State, to string) error {
 	if err := next.checkNewAddress(to); err != nil {
 		return err
 	}
+	if err := s.findStrayFiles(func(string) bool { return true }).refusal(); err != nil { // the move restarts the OSDs
+		return err
+	}
 	u, err := s.usage()
 	if err != nil {
 		return err

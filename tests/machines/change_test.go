@@ -8,6 +8,7 @@ import (
 	"testing"
 	"time"
 
+	"github.com/holdfast-storage/holdfast/pkg/daemon"
 	"github.com/holdfast-storage/holdfast/pkg/obs/codes"
 	"github.com/holdfast-storage/holdfast/pkg/rpc/localapi"
 )
@@ -162,6 +163,10 @@ func TestRollingUpgrade(t *testing.T) {
 	m3.refused("every machine must be up", "upgrade")
 	m2.on()
 	m2.up()
+	store := daemon.Paths{Dir: m1.dir}.Block(0)
+	m1.must("mv", store, store+".away")
+	m2.refused("osd restore-file 0", "upgrade")
+	m1.must("mv", store+".away", store)
 	m1.holdfast("upgrade")
 	m1.awaitSettled(3, 3, 1)
 	l.continues("RBD", block, rbdPause)

@@ -67,6 +67,8 @@ func TestTwoMachines(t *testing.T) {
 	m1.awaitSettled(2, 2, 0)
 	w.stop()
 	m2.verify("/mnt/data", w)
+	m1.must("mv", store, store+".away")
+	m2.prints("warning: m1: stopping can lose the data of osd.0", "down", "--all", "--force")
 }
 
 // TestSecondFailures ends a maintenance after another machine has died, and rescues a cluster whose monitors work but whose coordinators
@@ -167,4 +169,15 @@ func TestNewAddresses(t *testing.T) {
 	m3.join(m2.invite())
 	m3.awaitSettled(3, 3, 1)
 	m3.verify("/mnt/data", w)
+}
+
+// TestInviteKeepsAnOSDWhoseFileWasMoved checks that a cluster does not leave loopback, which restarts its OSDs, until the file is back.
+func TestInviteKeepsAnOSDWhoseFileWasMoved(t *testing.T) {
+	m1 := longLab(t, 1).m(1)
+	m1.up("--osds", "1", "--osd-size", "1GiB")
+	store := daemon.Paths{Dir: m1.dir}.Block(0)
+	m1.must("mv", store, store+".away")
+	m1.refused("osd restore-file 0", "invite", "--yes")
+	m1.holdfast("osd", "restore-file", "0")
+	m1.invite()
 }
