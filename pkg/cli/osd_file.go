@@ -69,6 +69,9 @@ func restoreOSDFile(cmd *cobra.Command, id int, dryRun bool) error {
 			"`%s osd prepare NEWDISK`, then `%[3]s osd remove %d`",
 			paths.Data(osd), name, self(cmd), id)
 	case dryRun:
+		if err := stray.Check(path); err != nil {
+			return err
+		}
 		fmt.Fprintf(out, "would put the open file of %s back at %s (dry run: nothing was changed)\n", name, path)
 		return nil
 	}
@@ -77,6 +80,11 @@ func restoreOSDFile(cmd *cobra.Command, id int, dryRun bool) error {
 	if err != nil {
 		for _, file := range result.Outdated {
 			fmt.Fprintf(out, "keep the older copy %s until the file is restored\n", file)
+		}
+		if result.Stranded != "" {
+			return fmt.Errorf("the file was not restored: %w. Keep the complete copy %s, and repeat the command. If that changes nothing, %s "+
+				"has restarted on an outdated file: run `%s down`, move the copy to %s, and run `%[4]s up`",
+				err, result.Stranded, name, self(cmd), path)
 		}
 		return fmt.Errorf("the file was not restored, so repeat the command, and do not stop %s if it is still running: %w", name, err)
 	}

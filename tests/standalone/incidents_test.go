@@ -54,6 +54,7 @@ func TestIncidentOfAReplacedFileLosesNoWrite(t *testing.T) {
 	c.must("volume", "umount", "data")
 	st := c.await("the replaced file is reported", func(st *localapi.Status) bool { return check(st, string(codes.OSDDiskDead)) })
 	c.refused([]string{"osd restore-file 0", "--force"}, "down")
+	c.must("osd", "restore-file", "0", "--dry-run")
 
 	marker := filepath.Join(c.dir, "osd.0", "holdfast-made")
 	if err := os.Rename(marker, marker+".away"); err != nil {
@@ -150,6 +151,7 @@ func testMissingFile(t *testing.T, c *cluster, in *inbox, mount string) {
 	if err := os.Link(filepath.Join(c.dir, "osd.0", "block"), store); err != nil {
 		t.Fatal(err)
 	}
+	c.refused([]string{"another OSD"}, "osd", "restore-file", "1", "--dry-run")
 	c.refused([]string{"another OSD"}, "osd", "restore-file", "1")
 	if err := os.Remove(store); err != nil {
 		t.Fatal(err)

@@ -186,17 +186,21 @@ func TestACopyDuringWhichTheOSDRanIsDiscarded(t *testing.T) {
 func TestAFileThatAppearsDuringTheCopyIsNotReplaced(t *testing.T) {
 	osd, path := startReplacedOSD(t)
 	user := hookedRunner{before: func(command.Cmd) error { return os.WriteFile(path, []byte("other"), 0o600) }}
-	if _, err := find(t, osd, path).Restore(t.Context(), user, path); !errors.Is(err, fault.Precondition) {
+	result, err := find(t, osd, path).Restore(t.Context(), user, path)
+	if !errors.Is(err, fault.Precondition) {
 		t.Error(err)
 	}
 	wantContent(t, path, "other")
-	wantContent(t, path+".partial", "live")
+	wantContent(t, result.Stranded, "live")
 }
 
 func TestALinkToSomethingOtherThanAFileIsRefused(t *testing.T) {
 	osd, path := startOSD(t)
 	pipe := filepath.Join(t.TempDir(), "pipe")
 	must(t, unix.Mkfifo(pipe, 0o600), os.Remove(path), os.Symlink(pipe, path))
+	if err := find(t, osd, path).Check(path); !errors.Is(err, fault.Precondition) {
+		t.Errorf("the check: %v", err)
+	}
 	_, err := find(t, osd, path).Restore(t.Context(), command.System{}, path)
 	if info, _ := os.Stat(pipe); !errors.Is(err, fault.Precondition) || info == nil || info.Mode().IsRegular() {
 		t.Errorf("%v: %v", info, err)

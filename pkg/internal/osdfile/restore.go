@@ -26,9 +26,10 @@ import (
 	"github.com/holdfast-storage/holdfast/pkg/storage"
 )
 
-// Result describes what Restore has done. Outdated is also set if Restore fails.
+// Result describes what Restore has done. It is also set if Restore fails.
 type Result struct {
 	Copied   bool     // the file was copied and the OSD killed, so that it restarts on the copy
+	Stranded string   // the complete copy, if it could not be moved to the OSD's path
 	Outdated []string // the files that this or an earlier run found at the OSD's path, under their new names
 }
 
@@ -56,7 +57,24 @@ func (s *Stray) Restore(ctx context.Context, runner command.Runner, path string)
 		}
 	}
 	r.Copied = true
-	return r, s.copyFrozen(ctx, runner, path)
+	r.Stranded, err = s.copyFrozen(ctx, runner, path)
+	return r, err
+}
+
+// Check returns the error that Restore would return before it changes anything.
+func (s *Stray) Check(path string) error {
+	path = pathid.Resolve(path)
+	if err := s.checkInTheWay(path); err != nil {
+		return err
+	}
+	var file, dir unix.Stat_t
+	if err := errors.Join(unix.Stat(s.descriptor, &file), unix.Stat(filepath.Dir(path), &dir)); err != nil {
+		return err
+	}
+	if s.MovedTo != "" && file.Dev == dir.Dev { // a rename needs no space
+		return nil
+	}
+	return checkSpace(s.descriptor, filepath.Dir(path))
 }
 
 // checkInTheWay refuses to treat anything as an outdated copy that is not one: a device, or the file of another OSD.
@@ -104,24 +122,24 @@ func (s *Stray) moveBack(path string) error {
 }
 
 // copyFrozen freezes the OSD, so that the copy is like the file after a power cut: it has every write that the OSD has acknowledged.
-func (s *Stray) copyFrozen(ctx context.Context, runner command.Runner, path string) (err error) {
+func (s *Stray) copyFrozen(ctx context.Context, runner command.Runner, path string) (stranded string, err error) {
 	p, err := process.Identify(s.owner)
 	if err != nil {
-		return err
+		return "", err
 	}
 	osd, err := process.Open(p)
 	if err != nil {
-		return err
+		return "", err
 	}
 	defer osd.Close()
 	source, err := os.Open(s.descriptor) // keeps the data even if the OSD exits
 	if err != nil {
-		return err
+		return "", err
 	}
 	defer source.Close()
 	held := filepath.Join("/proc", strconv.Itoa(os.Getpid()), "fd", strconv.Itoa(int(source.Fd())))
 	if !s.isAt(held) {
-		return fault.New(fault.Precondition, "the OSD has closed its file")
+		return "", fault.New(fault.Precondition, "the OSD has closed its file")
 	}
 	partial := path + ".partial"
 	defer func() {
@@ -130,25 +148,25 @@ func (s *Stray) copyFrozen(ctx context.Context, runner command.Runner, path stri
 		}
 	}()
 	if err := os.Remove(partial); err != nil && !errors.Is(err, fs.ErrNotExist) { // left by a run that was killed
-		return err
+		return "", err
 	}
 	if err := checkSpace(held, filepath.Dir(path)); err != nil {
-		return err
+		return "", err
 	}
 	if err := setAside(path); err != nil {
-		return err
+		return "", err
 	}
 	if err := freeze(ctx, osd); err != nil {
-		return err
+		return "", err
 	}
 	if err := s.copyUnchanged(ctx, runner, held, partial); err != nil {
 		_ = os.Remove(partial) // it may not exist
-		return err
+		return "", err
 	}
 	if err := rename(partial, path); err != nil {
-		return fmt.Errorf("%w; the complete copy is %s", err, partial)
+		return partial, err
 	}
-	return osd.Signal(unix.SIGKILL)
+	return "", osd.Signal(unix.SIGKILL)
 }
 
 // freeze returns when all threads of the process have stopped.
