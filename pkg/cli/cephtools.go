@@ -14,6 +14,7 @@ import (
 	"github.com/holdfast-storage/holdfast/pkg/command"
 	"github.com/holdfast-storage/holdfast/pkg/daemon"
 	"github.com/holdfast-storage/holdfast/pkg/fault"
+	"github.com/holdfast-storage/holdfast/pkg/internal/cephadmin"
 	"github.com/holdfast-storage/holdfast/pkg/internal/cluster"
 	"github.com/holdfast-storage/holdfast/pkg/internal/kubectl"
 	"github.com/holdfast-storage/holdfast/pkg/internal/shell"
@@ -42,7 +43,6 @@ func cephToolCommands() (list []*cobra.Command) {
 }
 
 func runCephToolHere(cmd *cobra.Command, args []string) error {
-	args = forceSkippedModule(args, cluster.ModulesDir)
 	dir, err := dataDir(cmd)
 	if err != nil {
 		return err
@@ -59,6 +59,10 @@ func runCephToolHere(cmd *cobra.Command, args []string) error {
 	_ = keyring.Close()                     // the file was opened only to check access
 	if status.State == localapi.StateDown { // without this check, the program would wait for five minutes
 		return fault.New(fault.Unavailable, "the cluster in %s is not running: start it with `%s up`", dir, self(cmd))
+	}
+	args, err = forceSkippedModule(args, cluster.ModulesDir, func() ([]cephadmin.Module, error) { return loadedModules(cmd.Context(), paths) })
+	if err != nil {
+		return err
 	}
 	return passThrough(cmd, command.Cmd{Name: cmd.Name(), Args: args, Env: paths.AdminEnvironment()})
 }
