@@ -65,7 +65,7 @@ func checkSpaceForGrowth(
 		fmt.Fprintf(cmd.ErrOrStderr(), "note: it is unknown whether the cluster has enough free space to fill this volume: %v\n", err)
 		return nil
 	}
-	// Ceph also reports no free space while it lacks statistics.
+	// The driver refuses to expand a volume in a full pool. Any other pool without free space may only lack statistics.
 	if v.Driver == storage.RBD && !force && free > 0 && (size-v.Bytes)/maxGrowthPerFreeByte > free {
 		return fault.New(fault.Exhausted, "volume %s was not expanded: the cluster has only %s free, which the metadata of a file system of %s "+
 			"could fill. Check the size and its unit, or add --force", v.Name, free, size)
