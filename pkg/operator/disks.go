@@ -121,6 +121,15 @@ func nodeConfig(spec v1alpha1.StorageSpec, node string) (c v1alpha1.StorageConfi
 	return c
 }
 
+// ignoredKeyWarnings reports the keys of spec.storage.config that have no effect: Rook's unsupported ones, and mistyped ones.
+func ignoredKeyWarnings(spec v1alpha1.StorageSpec) []string {
+	if spec.Config == nil || spec.Config.IgnoredKeys == "" {
+		return nil
+	}
+	return []string{fmt.Sprintf("spec.storage.config: ignored keys: %.200s. Only deviceClass, encryptedDevice, metadataDevice and "+
+		"databaseSizeMB are supported", spec.Config.IgnoredKeys)}
+}
+
 // kernelName matches the names that the kernel gives to disks.
 var kernelName = regexp.MustCompile(`^(/dev/[^/]+|(sd|vd|xvd|nvme[0-9]|mmcblk|md|dm-)[a-z0-9]*)$`)
 

@@ -1,6 +1,7 @@
 package operator
 
 import (
+	"encoding/json"
 	"strings"
 	"testing"
 
@@ -135,6 +136,23 @@ func TestTheDBDeviceNeedsAStableName(t *testing.T) {
 		_, _, err := dbDeviceOf(v1alpha1.StorageSpec{RefusedOfStorage: v1alpha1.RefusedOfStorage{Config: &config}}, "n1")
 		if (err == nil) != (want == "") || err != nil && !strings.Contains(err.Error(), want) {
 			t.Errorf("%+v: %v", config, err)
+		}
+	}
+}
+
+func TestIgnoredKeysOfTheStorageConfigAreReported(t *testing.T) {
+	for config, want := range map[string]string{
+		`{"deviceClass": "ssd", "encryptedDevice": "", "osdsPerDevice": "1"}`:   "",
+		`{"deviceClass": "ssd", "encrypteddevice": "true", "crushRoot": "own"}`: "ignored keys: crushRoot, encrypteddevice.",
+	} {
+		var cluster v1alpha1.CephCluster
+		if err := json.Unmarshal([]byte(`{"spec": {"storage": {"config": `+config+`}}}`), &cluster); err != nil {
+			t.Fatal(err)
+		}
+		spec := cluster.DeepCopy().Spec.Storage
+		got := strings.Join(ignoredKeyWarnings(spec), "\n")
+		if !strings.Contains(got, want) || want == "" && got != "" || spec.Config.DeviceClass != "ssd" || spec.Encrypted() {
+			t.Errorf("%s: %q, %+v", config, got, spec.Config)
 		}
 	}
 }

@@ -147,6 +147,9 @@ type StorageConfig struct {
 	// +optional
 	// +kubebuilder:validation:MaxLength=100
 	EncryptedDevice string `json:"encryptedDevice,omitempty"`
+
+	// IgnoredKeys lists the other keys of the decoded object, separated by commas. It is a string so that the type stays comparable.
+	IgnoredKeys string `json:"-"`
 }
 
 // RefusedOfPool contains the unsupported fields of Rook's pools.
