@@ -21,7 +21,7 @@ import (
 // filesystems reconciles CephFilesystems.
 func filesystems(c *clusterReconciler) *resourceReconciler[*v1alpha1.CephFilesystem] {
 	return &resourceReconciler[*v1alpha1.CephFilesystem]{
-		clusterReconciler: c, kind: "CephFilesystem", hasDaemons: true,
+		clusterReconciler: c, kind: "CephFilesystem", hasDaemons: true, quickStart: true,
 		newObject: func() *v1alpha1.CephFilesystem { return &v1alpha1.CephFilesystem{} },
 		newList:   func() client.ObjectList { return &v1alpha1.CephFilesystemList{} },
 		ensure:    c.ensureFilesystem,

@@ -12,6 +12,12 @@ const (
 	retryInterval  = 5 * time.Second
 )
 
+// A new resource may be retried every startRetryInterval until it is startPeriod old.
+const (
+	startRetryInterval = time.Second
+	startPeriod        = 2 * time.Minute
+)
+
 // jobs runs slow work in the background, so that reconciles never block. Each key has at most one run at a time.
 type jobs struct {
 	mu      sync.Mutex
@@ -66,6 +72,15 @@ func (j *jobs) result(key, version string) (finished bool, err error) {
 		return true, one.err
 	}
 	return false, nil
+}
+
+// retryNow makes a job due at once if its last run has failed.
+func (j *jobs) retryNow(key string) {
+	j.mu.Lock()
+	defer j.mu.Unlock()
+	if one := j.all[key]; one != nil && one.err != nil {
+		one.finishedAt = time.Time{}
+	}
 }
 
 // forget drops the record of an idle job.

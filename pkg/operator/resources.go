@@ -54,6 +54,8 @@ type resourceReconciler[T cephResource] struct {
 	isOurs func(ctx context.Context, object T) (bool, error)
 	// hasDaemons is true if the resources own Deployments.
 	hasDaemons bool
+	// quickStart is true if a new resource waits several times before it is ready, and an attempt is cheap.
+	quickStart bool
 	// allNamespaces is true if the resources may be in any namespace.
 	allNamespaces bool
 	// cleanupStarted has the time of this operator's first cleanup attempt, by UID.
@@ -122,8 +124,13 @@ func (i *resourceReconciler[T]) Reconcile(ctx context.Context, request ctrl.Requ
 		}
 	}
 	version := fmt.Sprint(object.GetUID(), object.GetGeneration(), object.GetAnnotations()[v1alpha1.Approve])
+	again := ctrl.Result{RequeueAfter: retryInterval}
+	if i.quickStart && time.Since(object.GetCreationTimestamp().Time).Abs() < startPeriod { // the API server's clock may be ahead
+		i.jobs.retryNow(key)
+		again.RequeueAfter = startRetryInterval
+	}
 	_ = i.jobs.do(i.lifetime, key, version, func(ctx context.Context) error { return i.ensureAndReport(ctx, object) }, func() {})
-	return ctrl.Result{RequeueAfter: retryInterval}, nil
+	return again, nil
 }
 
 // ensureAndReport applies a resource, and writes the result to its status.
