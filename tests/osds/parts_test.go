@@ -64,6 +64,9 @@ func TestPartitionsAndDBDevices(t *testing.T) {
 	if slices.ContainsFunc(p.Plan.Steps, func(s plan.Step) bool { return s.Kind == "osd-out" }) {
 		t.Errorf("the data would move twice: %+v", p.Plan.Steps)
 	}
+	if dump := b.ceph.Tool(t, "ceph", "osd", "dump"); strings.Contains(dump, "noout") {
+		t.Errorf("the proposal delays the recovery:\n%s", dump)
+	}
 	b.approve(t, p)
 	b.requireDBs(t, ssd, "3", "4")
 	b.healthy(t)
