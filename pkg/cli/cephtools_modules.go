@@ -5,9 +5,9 @@ package cli
 import (
 	"context"
 	"encoding/json"
-	"fmt"
 	"slices"
 	"strings"
+	"time"
 
 	"github.com/holdfast-storage/holdfast/pkg/command"
 	"github.com/holdfast-storage/holdfast/pkg/daemon"
@@ -16,43 +16,42 @@ import (
 )
 
 // forceSkippedModule adds --force to `mgr module enable NAME` and to `config set WHO mgr/NAME/OPTION` if the module is installed in dir but
-// a single machine's manager has skipped it. Without --force, Ceph would reject the module or its option as unknown.
-func forceSkippedModule(args []string, dir string, loaded func() ([]cephadmin.Module, error)) ([]string, error) {
-	name := moduleIn(args)
+// a manager may have skipped it. Without --force, Ceph would reject the module or its option as unknown.
+func forceSkippedModule(args []string, dir string, isSkipped func(name string) bool) []string {
+	name, enables := moduleIn(args)
 	if name == "" || slices.Contains(args, "--force") || !cluster.IsSkippableModule(dir, name) {
-		return args, nil
+		return args
 	}
-	modules, err := loaded()
-	if err != nil {
-		return nil, fmt.Errorf("list the manager's modules: %w", err)
+	// Ceph enables a module only if the standbys have loaded it too, but it takes the options from the active manager.
+	if !enables && !isSkipped(name) {
+		return args
 	}
-	if slices.ContainsFunc(modules, func(m cephadmin.Module) bool { return m.Name == name }) {
-		return args, nil
-	}
-	return append(slices.Clone(args), "--force"), nil
+	return append(slices.Clone(args), "--force")
 }
 
-// loadedModules returns the modules that the active manager has loaded.
-func loadedModules(ctx context.Context, paths daemon.Paths) ([]cephadmin.Module, error) {
+const moduleQueryTimeout = 20 * time.Second
+
+// isModuleSkipped reports whether the active manager has not loaded a module. If that is unknown, it returns false, so that Ceph checks
+// the user's command and reports the error.
+func isModuleSkipped(ctx context.Context, paths daemon.Paths, name string) bool {
+	ctx, cancel := context.WithTimeout(ctx, moduleQueryTimeout)
+	defer cancel()
 	dump := command.Cmd{Name: "ceph", Args: []string{"mgr", "dump", "--format", "json"}, Env: paths.AdminEnvironment()}
 	result, err := command.System{}.Run(ctx, dump)
-	if err != nil {
-		return nil, err
-	}
 	var modules cephadmin.Modules
-	err = json.Unmarshal(result.Stdout, &modules)
-	return modules.Available, err
+	return err == nil && json.Unmarshal(result.Stdout, &modules) == nil &&
+		!slices.ContainsFunc(modules.Available, func(m cephadmin.Module) bool { return m.Name == name })
 }
 
 // moduleIn returns the manager module that a command enables or configures, or "".
-func moduleIn(args []string) string {
+func moduleIn(args []string) (name string, enables bool) {
 	for i := 0; i+3 < len(args); i++ {
 		if slices.Equal(args[i:i+3], []string{"mgr", "module", "enable"}) {
-			return args[i+3]
+			return args[i+3], true
 		}
 		if option := strings.Split(args[i+3], "/"); args[i] == "config" && args[i+1] == "set" && len(option) > 2 && option[0] == "mgr" {
-			return option[1]
+			return option[1], false
 		}
 	}
-	return ""
+	return "", false
 }

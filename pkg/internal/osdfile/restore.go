@@ -38,7 +38,7 @@ func (s *Stray) Restore(ctx context.Context, runner command.Runner, path string)
 	path = pathid.Resolve(path)
 	dir, err := filelock.Open(filepath.Dir(path), os.O_RDONLY, 0)
 	if err != nil {
-		return r, fault.New(fault.Precondition, "%w: move the directory back, and repeat the command", err)
+		return r, directoryError(err)
 	}
 	defer dir.Close()
 	if err := dir.TryLock(filelock.Exclusive); err != nil {
@@ -68,13 +68,20 @@ func (s *Stray) Check(path string) error {
 		return err
 	}
 	var file, dir unix.Stat_t
-	if err := errors.Join(unix.Stat(s.descriptor, &file), unix.Stat(filepath.Dir(path), &dir)); err != nil {
+	if err := unix.Stat(filepath.Dir(path), &dir); err != nil {
+		return directoryError(fmt.Errorf("%s: %w", filepath.Dir(path), err))
+	}
+	if err := unix.Stat(s.descriptor, &file); err != nil {
 		return err
 	}
 	if s.MovedTo != "" && file.Dev == dir.Dev { // a rename needs no space
 		return nil
 	}
-	return checkSpace(s.descriptor, filepath.Dir(path))
+	return checkSpace(s.descriptor, path+partialSuffix)
+}
+
+func directoryError(err error) error {
+	return fault.New(fault.Precondition, "%w: move the directory back, and repeat the command", err)
 }
 
 // checkInTheWay refuses to treat anything as an outdated copy that is not one: a device, or the file of another OSD.
@@ -141,7 +148,7 @@ func (s *Stray) copyFrozen(ctx context.Context, runner command.Runner, path stri
 	if !s.isAt(held) {
 		return "", fault.New(fault.Precondition, "the OSD has closed its file")
 	}
-	partial := path + ".partial"
+	partial := path + partialSuffix
 	defer func() {
 		if err != nil {
 			err = errors.Join(err, osd.Signal(unix.SIGCONT))
@@ -150,7 +157,7 @@ func (s *Stray) copyFrozen(ctx context.Context, runner command.Runner, path stri
 	if err := os.Remove(partial); err != nil && !errors.Is(err, fs.ErrNotExist) { // left by a run that was killed
 		return "", err
 	}
-	if err := checkSpace(held, filepath.Dir(path)); err != nil {
+	if err := checkSpace(held, partial); err != nil {
 		return "", err
 	}
 	if err := setAside(path); err != nil {
@@ -164,7 +171,10 @@ func (s *Stray) copyFrozen(ctx context.Context, runner command.Runner, path stri
 		return "", err
 	}
 	if err := rename(partial, path); err != nil {
-		return partial, err
+		if _, missing := os.Lstat(partial); missing == nil { // otherwise only the sync after the rename has failed
+			stranded = partial
+		}
+		return stranded, err
 	}
 	return "", osd.Signal(unix.SIGKILL)
 }
@@ -191,13 +201,16 @@ func isStopped(pid int) bool {
 // reserve is the free space that a copy leaves for the monitors and the other OSDs.
 const reserve = storage.GiB
 
-func checkSpace(file, dir string) error {
-	var stat unix.Stat_t
+// checkSpace returns an error if a file cannot be copied to the given path. An earlier copy at that path counts as free space.
+func checkSpace(file, to string) error {
+	var stat, earlier unix.Stat_t
+	_ = unix.Stat(to, &earlier) // it usually does not exist
+	dir := filepath.Dir(to)
 	free, err := preflight.FreeSpace(dir)
 	if err = errors.Join(err, unix.Stat(file, &stat)); err != nil {
 		return err
 	}
-	if need := storage.Bytes(stat.Blocks)*512 + reserve; need > free {
+	if need := storage.Bytes(max(0, stat.Blocks-earlier.Blocks))*512 + reserve; need > free {
 		return fault.New(fault.Exhausted, "the copy needs %s of free space, but %s has only %s: free up space", need, dir, free)
 	}
 	return nil
@@ -237,7 +250,10 @@ func rename(from, to string) error {
 	return durable.SyncDir(filepath.Dir(to))
 }
 
-const outdatedSuffix = ".outdated-"
+const (
+	outdatedSuffix = ".outdated-"
+	partialSuffix  = ".partial"
+)
 
 // setAside renames the file at the OSD's path, if one exists.
 func setAside(path string) error {
