@@ -9,6 +9,7 @@ import (
 	"strings"
 
 	"github.com/holdfast-storage/holdfast/pkg/ceph"
+	"github.com/holdfast-storage/holdfast/pkg/ceph/dumps"
 )
 
 // fullnessChecks lists the warnings that block data movement, in addition to errors.
@@ -23,7 +24,7 @@ var relevantCheckPrefixes = []string{
 // Trouble returns why no further wave may start, or "". The possible reasons are a health error about data, space or OSDs, a nearly full
 // OSD, or too many missing copies. The last argument is the fraction of all copies that may be missing. Copies that a wave is moving do not
 // count as missing, because Ceph reports them as misplaced, not degraded. Muted checks (`ceph health mute`) are ignored, because running a
-// plan may be the way to free space in a nearly full cluster.
+// plan may be the way to free space in a nearly full cluster. Missing copies are ignored if only a plan can restore them.
 func Trouble(ctx context.Context, c ceph.Cluster, degraded float64) (string, error) {
 	now, err := ceph.LookAtPGs(ctx, c)
 	if err != nil {
@@ -61,8 +62,21 @@ func trouble(ctx context.Context, c ceph.Cluster, now ceph.PGs, degraded float64
 			return name, nil
 		}
 	}
-	if now.Degraded > 0 && now.Lacking > degraded {
-		return fmt.Sprintf("%d objects are degraded", now.Degraded), nil
+	if now.Degraded == 0 || now.Lacking <= degraded {
+		return "", nil
 	}
-	return "", nil
+	if needed, err := recoveryNeedsPlan(ctx, c, now); err != nil || needed {
+		return "", err
+	}
+	return fmt.Sprintf("%d objects are degraded", now.Degraded), nil
+}
+
+// recoveryNeedsPlan reports whether Ceph has recovered all that it can, while an OSD still waits for its weight. That OSD may be the only
+// place for the missing copies, and gets its weight only from the paused plan or from the next one.
+func recoveryNeedsPlan(ctx context.Context, c ceph.Cluster, now ceph.PGs) (bool, error) {
+	if !now.Settled() {
+		return false, nil
+	}
+	cluster, err := dumps.Maps(ctx, c)
+	return err == nil && !awaitsOSD(cluster.OSDs) && len(cluster.Weightless()) > 0, err
 }

@@ -94,7 +94,11 @@ func whyPinned(now placement.Cluster) (string, error) {
 // isStable reports whether the cluster is stable enough to plan: data may move, no OSD is down while still marked in, and no pool is
 // splitting or merging PGs.
 func isStable(m *osdmap.Map) bool {
-	return !hasNorebalance(m) &&
-		!slices.ContainsFunc(m.OSDs, func(o osdmap.OSD) bool { return o.Exists && !o.Up && o.Weight > 0 }) &&
+	return !hasNorebalance(m) && !awaitsOSD(m) &&
 		!slices.ContainsFunc(m.Pools, func(p osdmap.Pool) bool { return p.PGPs != p.PGs || p.Pending != p.PGs })
+}
+
+// awaitsOSD reports whether an OSD is down but still marked in, so that it will either return or be marked out.
+func awaitsOSD(m *osdmap.Map) bool {
+	return slices.ContainsFunc(m.OSDs, func(o osdmap.OSD) bool { return o.Exists && !o.Up && o.Weight > 0 })
 }
