@@ -123,8 +123,8 @@ func (e Evidence) action(code codes.Code) string {
 	return cmp.Or(own, general)
 }
 
-// whyNoRecovery returns an explanation if there are too few OSDs to recover the missing copies, the command that starts to use new OSDs if
-// recovery needs them, and "" otherwise.
+// whyNoRecovery returns an explanation if Ceph has no OSDs on which to recover the missing copies, the command that starts to use new
+// OSDs if recovery needs them, and "" otherwise.
 func (s Snapshot) whyNoRecovery() string {
 	mayReturn := slices.ContainsFunc(s.OSDMap.OSDs, func(o cephadmin.OSD) bool { return o.Up == 0 && o.In == 1 })
 	if len(s.Copies.Raises) > 0 && len(s.Copies.Weightless) > 0 && !mayReturn {
@@ -134,12 +134,31 @@ func (s Snapshot) whyNoRecovery() string {
 	for _, p := range s.OSDMap.Pools {
 		needed = max(needed, p.Size)
 	}
-	if s.UpOSDs() >= needed {
+	switch {
+	case s.UpOSDs() < needed:
+		return fmt.Sprintf(
+			"Ceph cannot restore the missing copies: %d copies need %d OSDs, but only %d are up; bring the missing OSD back up or add a disk",
+			needed, needed, s.UpOSDs())
+	case mayReturn || !s.hasStoppedRecovering():
 		return ""
+	case len(s.Copies.Weightless) > 0:
+		return "Ceph is not restoring the missing copies, and new OSDs get no data until a plan gives them their weights: " +
+			"see `holdfast plan list`"
+	default:
+		return "Ceph is not restoring the missing copies, because it has found no OSD for them; bring the missing OSD back up, or add a disk " +
+			"to its host"
 	}
-	return fmt.Sprintf(
-		"Ceph cannot restore the missing copies: %d copies need %d OSDs, but only %d are up; bring the missing OSD back up or add a disk",
-		needed, needed, s.UpOSDs())
+}
+
+// hasStoppedRecovering reports whether copies are missing although no PG is being copied or waits for that.
+func (s Snapshot) hasStoppedRecovering() (stopped bool) {
+	for _, p := range s.Status.PGMap.ByState {
+		if !p.State.Settled() {
+			return false
+		}
+		stopped = stopped || !p.State.Complete()
+	}
+	return stopped
 }
 
 // verdictChecks returns the checks that prevent the health level from being better than the verdict.

@@ -1,0 +1,34 @@
+package cluster
+
+import (
+	"encoding/json"
+	"strings"
+	"testing"
+
+	"github.com/holdfast-storage/holdfast/pkg/internal/cephadmin"
+)
+
+func TestTheAdviceSaysWhenRecoveryHasStopped(t *testing.T) {
+	const stopped, running = "active+undersized+degraded", "active+undersized+degraded+remapped+backfilling"
+	for name, test := range map[string]struct {
+		state      string
+		in         int // of the OSD that is down
+		weightless []int
+		want       string
+	}{
+		"the OSD may return":  {stopped, 1, nil, ""},
+		"recovery is running": {running, 0, nil, ""},
+		"no OSD fits":         {stopped, 0, nil, "add a disk to its host"},
+		"a new OSD waits":     {stopped, 0, []int{3}, "holdfast plan list"},
+	} {
+		s := Snapshot{Copies: Copies{Weightless: test.weightless}}
+		s.OSDMap.Pools = []cephadmin.Pool{{Size: 3}}
+		s.OSDMap.OSDs = []cephadmin.OSD{{In: test.in}, {ID: 1, Up: 1, In: 1}, {ID: 2, Up: 1, In: 1}, {ID: 3, Up: 1, In: 1}}
+		if err := json.Unmarshal([]byte(`[{"state_name": "`+test.state+`", "count": 1}]`), &s.Status.PGMap.ByState); err != nil {
+			t.Fatal(err)
+		}
+		if got := s.whyNoRecovery(); !strings.Contains(got, test.want) || test.want == "" && got != "" {
+			t.Errorf("%s: %q", name, got)
+		}
+	}
+}
