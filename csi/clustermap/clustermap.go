@@ -267,7 +267,8 @@ func (m *Map) Cluster(id storage.ClusterID) (Cluster, error) {
 			return c, nil
 		}
 	}
-	return Cluster{}, fault.New(fault.Invalid, "clusterID %q is not in the cluster map; known clusters: %s", id, names(clusters))
+	return Cluster{}, fault.New(fault.Invalid, "clusterID %q is not in the cluster map; known clusters: %s. With only one cluster, a "+
+		"StorageClass needs no clusterID", id, names(clusters))
 }
 
 // Clusters returns all entries, sorted by id.

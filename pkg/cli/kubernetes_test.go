@@ -70,6 +70,17 @@ func runPlugin(t *testing.T, args ...string) (output string, code int) {
 	return fmt.Sprint(out.String(), stderr.String(), err), CodeOf(err)
 }
 
+func TestThePluginShowsWhatAReadyClusterWaitsFor(t *testing.T) {
+	installFakeKubectl(t)
+	for reason, shown := range map[string]bool{v1alpha1.ReasonPodsNotRunning: true, v1alpha1.ReasonWorks: false} {
+		ready := fmt.Sprintf(`{"type": "Ready", "status": "True", "reason": %q, "message": "a pod"}`, reason)
+		t.Setenv("CLUSTERS", `{"items": [{"metadata": {"name": "ceph"}, "status": {"health": "HEALTH_OK", "conditions": [`+ready+`]}}]}`)
+		if out, _ := runPlugin(t, "status"); strings.Contains(out, "waits for: a pod") != shown {
+			t.Errorf("%s: %s", reason, out)
+		}
+	}
+}
+
 func TestThePluginWorksOnKubernetes(t *testing.T) {
 	installFakeKubectl(t)
 	for _, c := range []struct {

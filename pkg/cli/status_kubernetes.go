@@ -151,8 +151,12 @@ func (s *kubernetesStatus) print(w io.Writer, client kubectl.Client) {
 		rows = append(rows, [2]string{"warning", text})
 	}
 	for _, c := range s.Conditions {
-		if c.Type == "Ready" && c.Status != "True" {
+		switch {
+		case c.Type != "Ready":
+		case c.Status != "True":
 			rows = append(rows, [2]string{"not ready", c.Message})
+		case c.Reason != "Works": // the cluster works, but something waits, such as a pod that cannot start
+			rows = append(rows, [2]string{"waits for", c.Message})
 		}
 	}
 	fmt.Fprintln(w)

@@ -21,6 +21,7 @@ import (
 	"github.com/holdfast-storage/holdfast/pkg/executor"
 	"github.com/holdfast-storage/holdfast/pkg/fault"
 	cephcluster "github.com/holdfast-storage/holdfast/pkg/internal/cluster"
+	"github.com/holdfast-storage/holdfast/pkg/obs/codes"
 	"github.com/holdfast-storage/holdfast/pkg/operator/pods"
 	"github.com/holdfast-storage/holdfast/pkg/rebalance"
 	"github.com/holdfast-storage/holdfast/pkg/rpc/coordinatorapi"
@@ -265,6 +266,8 @@ func planHint(namespace string, p *coordinatorv1.Plan) string {
 		return notifySite(types.NamespacedName{Namespace: namespace}).Command("plan", verb, p.GetId())
 	}
 	switch {
+	case p.GetPausedWhy() != "" && p.GetPausedBy() == fsm.Coordinator:
+		return "; it is paused: " + p.GetPausedWhy() + ": see `holdfast explain " + string(codes.PlanWaits) + "`"
 	case p.GetPausedWhy() != "":
 		return "; it is paused: " + p.GetPausedWhy()
 	case p.GetPhase() == "stopped", p.GetPhase() == "cancelled":

@@ -30,6 +30,8 @@ type observation struct {
 	Versions string // the Ceph versions that the daemons run
 	// Usable and Used are the cluster's capacity and its stored data, both before replication. Zero means unknown.
 	Usable, Used storage.Bytes
+	// DeadNode names a node that is not ready and whose OSD Ceph still waits for. Only withDeadNode sets it.
+	DeadNode string
 }
 
 // agentReports holds the reports that the agents stored in the monitors about disks that are not OSDs.

@@ -207,7 +207,7 @@ func describePodProblems(list []podProblem) string {
 	}
 	text := fmt.Sprintf("%s%s: %.400s", podProblemsIntro, list[0].object, list[0].reason)
 	if len(list) > 1 {
-		text += " (and " + plural.Count(len(list)-1, "more problem") + ")"
+		text += " (and " + plural.Count(len(list)-1, "more problem") + ", such as " + list[1].object + ")"
 	}
 	return text
 }

@@ -72,14 +72,15 @@ func TestTheStatusGivesKubernetesReasonForAPod(t *testing.T) {
 }
 
 func TestPodProblemsReplaceEarlierOnesInTheReadyCondition(t *testing.T) {
-	first, second := []podProblem{{object: "pod a", reason: "first"}}, []podProblem{{object: "pod b", reason: "second"}, {}}
+	first := []podProblem{{object: "pod a", reason: "first"}}
+	second := []podProblem{{object: "pod b", reason: "second"}, {object: "pod c"}}
 	for _, start := range []readiness{{}, {v1alpha1.ReasonOSDsDown, "1 of 2 OSDs are up"}} {
 		var conditions []metav1.Condition
 		setReady(&conditions, 1, start)
 		before := conditions[0]
 		showPodProblems(&conditions, first)
 		showPodProblems(&conditions, second)
-		want := joinTasks(start.message, "Kubernetes reports for pod b: second (and 1 more problem)")
+		want := joinTasks(start.message, "Kubernetes reports for pod b: second (and 1 more problem, such as pod c)")
 		if now := conditions[0]; now.Message != want || now.Status != before.Status || now.Reason == v1alpha1.ReasonWorks {
 			t.Errorf("with problems: %+v", now)
 		}

@@ -2,16 +2,19 @@ package operator
 
 import (
 	"cmp"
+	"context"
 	"errors"
 	"fmt"
 	"slices"
 	"strings"
 
+	corev1 "k8s.io/api/core/v1"
 	"k8s.io/apimachinery/pkg/api/meta"
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 
 	"github.com/holdfast-storage/holdfast/pkg/api/v1alpha1"
 	"github.com/holdfast-storage/holdfast/pkg/daemon"
+	"github.com/holdfast-storage/holdfast/pkg/fleet"
 	"github.com/holdfast-storage/holdfast/pkg/health"
 	cephcluster "github.com/holdfast-storage/holdfast/pkg/internal/cluster"
 	"github.com/holdfast-storage/holdfast/pkg/internal/shell"
@@ -92,6 +95,19 @@ func (c *clusterReconciler) lastOwnChecks(cluster string) []localapi.Check {
 	stored, _ := c.ownChecks.Load(cluster)
 	checks, _ := stored.([]localapi.Check)
 	return checks
+}
+
+// withDeadNode sets an observation's DeadNode.
+func (c *clusterReconciler) withDeadNode(ctx context.Context, seen observation) observation {
+	nodes, _ := c.listMembers(ctx, nil) // without them, the advice is only less specific
+	for _, osd := range seen.OSDMap.OSDs {
+		isDead := func(m fleet.Member) bool { return m.Name == seen.Nodes[osd.ID] && !m.Ready }
+		if osd.Up == 0 && osd.In == 1 && slices.ContainsFunc(nodes, isDead) {
+			seen.DeadNode = seen.Nodes[osd.ID]
+			break
+		}
+	}
+	return seen
 }
 
 // healthReport evaluates an observation and the operator's own checks, for the status and for the web page.
@@ -189,7 +205,14 @@ func reasonOfCode(code string) (reason string) {
 func nextStep(cluster *v1alpha1.CephCluster, seen observation, code codes.Code) string {
 	kubectl := "kubectl -n " + shell.Quote(cluster.Namespace)
 	listPods := func(kind daemon.Kind) string {
-		return fmt.Sprintf("find the pods that are not ready: `%s get pods -o wide -l %s=%s`", kubectl, pods.LabelKind, shell.Quote(string(kind)))
+		return fmt.Sprintf("find the pods that are not ready: `%s get pods -o wide -l %s=%s`. A dead node's pods may still look ready: see "+
+			"`kubectl get nodes`", kubectl, pods.LabelKind, shell.Quote(string(kind)))
+	}
+	daemonDown := slices.Contains([]codes.Code{codes.MonDown, codes.MgrDown, codes.MDSDown, codes.OSDDown, codes.DataDegraded}, code)
+	if daemonDown && seen.DeadNode != "" {
+		return fmt.Sprintf("node %s is not ready: bring it back. If it is powered off and its pods must move, run `kubectl taint nodes %s "+
+			"%s`, and remove the taint when it is back",
+			seen.DeadNode, shell.Quote(seen.DeadNode), shell.Quote(corev1.TaintNodeOutOfService+"=nodeshutdown:NoExecute"))
 	}
 	switch code {
 	case codes.MonUnreachable, codes.MonDown:

@@ -46,6 +46,8 @@ func TestTheStatusNamesTheCauseOfTheHealth(t *testing.T) {
 	stalled.Probe, old.At, noManager.Status.MgrMap.Available = health.ProbeFailed, time.Now().Add(-time.Minute), false
 	noPools := observed("a", "b", "c").withOSDs("n1")
 	noPools.Probe = health.ProbeMissing
+	deadNode := working().withDown(1).withPGs("active+undersized").withCheck("MON_DOWN", health.Warn, "1")
+	deadNode.DeadNode = "n2"
 	const works = "True Works: nothing"
 	for name, test := range map[string]struct {
 		seen                               observation
@@ -74,10 +76,11 @@ func TestTheStatusNamesTheCauseOfTheHealth(t *testing.T) {
 			"HEALTH_WARN", "present", "False OSDsDown: 2 of 3", "False OSDDown: HF-OSD-DOWN",
 			"check node n2 and the disk of osd.1; to see the OSD's log, run `kubectl -n holdfast-system logs deploy/ceph-osd-1`",
 		},
-		"all OSDs hang": {stalled, "HEALTH_ERR", "unknown", "False WritesStalled", "False WritesStalled", "check for hung OSDs"},
-		"stale PGs":     {working().withPGs("stale+active+clean"), "HEALTH_WARN", "unknown", works, "False DataUnknown", ""},
-		"no manager":    {noManager, "HEALTH_WARN", "unknown", "False ManagerDown", "False DataUnknown", ""},
-		"an old result": {old, "HEALTH_UNKNOWN", "unknown", "False MonUnreachable", "Unknown MonUnreachable", "find the pods"},
+		"a node is dead": {deadNode, "HEALTH_WARN", "present", "False OSDsDown: 2 of 3", "False MonDown", "node n2 is not ready"},
+		"all OSDs hang":  {stalled, "HEALTH_ERR", "unknown", "False WritesStalled", "False WritesStalled", "check for hung OSDs"},
+		"stale PGs":      {working().withPGs("stale+active+clean"), "HEALTH_WARN", "unknown", works, "False DataUnknown", ""},
+		"no manager":     {noManager, "HEALTH_WARN", "unknown", "False ManagerDown", "False DataUnknown", ""},
+		"an old result":  {old, "HEALTH_UNKNOWN", "unknown", "False MonUnreachable", "Unknown MonUnreachable", "find the pods"},
 		"no quorum": {
 			observation{Err: errors.New("no monitor answers")},
 			"HEALTH_UNKNOWN", "unknown", "False MonitorsUnreachable", "Unknown MonUnreachable", "find the pods",
