@@ -203,8 +203,14 @@ func longParts() []part {
 			run: []command{
 				test("-timeout 2h -skip TestCephOnKubernetes$|TestGrowthOnKubernetes$|TestReleasedOperator$|TestPodsUnderAdministratorsRules$|"+
 					"TestZonesClassesAndNetworks$|TestIPv6OnFourNodes$|Helm$|TestGrowthOfAClusterInUse$|TestUpgrade$|"+variantTests+"|"+
-					"TestPower$|TestLosses$|TestLostMonitors$|TestLostKubernetes$|TestTakeover$", "./tests/kube/operator"),
+					"TestPower$|TestLosses$|TestLostMonitors$|TestLostKubernetes$|TestTakeover$|TestTheOnlyDiskOfANodeIsReplaced$",
+					"./tests/kube/operator"),
 			},
+		},
+		{
+			name: "operator-disk", minutes: 8, cores: 1, holds: "kubernetes",
+			shows: "Ceph on three nodes of Kubernetes with one disk each: a node dies, and returns with a new disk",
+			run:   []command{test("-timeout 1h -run TestTheOnlyDiskOfANodeIsReplaced$", "./tests/kube/operator")},
 		},
 		{
 			name: "operator-variants", minutes: 29, cores: 1, holds: "kubernetes",

@@ -111,16 +111,22 @@ func testDeadDisk(t *testing.T, b bed) {
 	if p.Node != cluster.NodeA || !strings.Contains(p.What, "(107.4 GB) is not in the node any more") || p.Copies != "0 B" {
 		t.Errorf("want the node, the disk, and no data left to move: %+v", p)
 	}
-	shown, err := b.plugin(t, "plan", "approve", p.ID)
-	consent := regexp.MustCompile(`--token \S+|--yes`).FindString(fmt.Sprint(shown, err))
-	if consent == "" {
-		t.Fatalf("nothing says how to approve the plan: %s, %v", shown, err)
-	}
-	_, err = b.plugin(t, append([]string{"plan", "approve", p.ID}, strings.Fields(consent)...)...)
-	must(t, err)
+	b.approvePlan(t, p.ID)
 	must(t, b.AwaitOSDs(t.Context(), 3))
 	eventually(t, "the end of the OSD's pod", func() (bool, string) {
 		pods := b.osdStarts(t)
 		return len(pods) == 3, fmt.Sprint(pods)
 	})
+}
+
+// approvePlan approves a plan in the way that `kubectl holdfast` suggests.
+func (b bed) approvePlan(t *testing.T, id string) {
+	t.Helper()
+	shown, err := b.plugin(t, "plan", "approve", id)
+	consent := regexp.MustCompile(`--token \S+|--yes`).FindString(fmt.Sprint(shown, err))
+	if consent == "" {
+		t.Fatalf("nothing says how to approve the plan: %s, %v", shown, err)
+	}
+	_, err = b.plugin(t, append([]string{"plan", "approve", id}, strings.Fields(consent)...)...)
+	must(t, err)
 }
