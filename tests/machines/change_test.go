@@ -8,7 +8,6 @@ import (
 	"testing"
 	"time"
 
-	"github.com/holdfast-storage/holdfast/pkg/daemon"
 	"github.com/holdfast-storage/holdfast/pkg/obs/codes"
 	"github.com/holdfast-storage/holdfast/pkg/rpc/localapi"
 )
@@ -134,22 +133,25 @@ func (m *machine) followAdvice() {
 	})
 }
 
+// installCeph gives a machine new copies of Ceph's daemons, as an upgrade of the packages does.
+func (m *machine) installCeph() {
+	m.lab.t.Helper()
+	for _, name := range []string{"ceph-mon", "ceph-mgr", "ceph-osd", "ceph-mds"} {
+		m.must("cp", "--remove-destination", "/usr/bin/"+name, m.bin)
+	}
+}
+
 // TestRollingUpgrade replaces Ceph's programs, and restarts the daemons under writes, with a reboot in the middle.
 func TestRollingUpgrade(t *testing.T) {
 	l := longLab(t, 3)
-	install := func(m *machine) {
-		for _, name := range []string{"ceph-mon", "ceph-mgr", "ceph-osd", "ceph-mds"} {
-			m.must("cp", "--remove-destination", "/usr/bin/"+name, m.bin)
-		}
-	}
 	for _, m := range l.all() {
-		install(m)
+		m.installCeph()
 	}
 	l.grow(3)
 	m1, m2, m3 := l.m(1), l.m(2), l.m(3)
 	block, files := m3.write(m3.mount("data", "rbd")), m3.write(m3.mount("shared", "cephfs"))
 	for _, m := range l.all() {
-		install(m)
+		m.installCeph()
 	}
 	m3.await("an upgrade is pending", func(s localapi.Status) bool { return hasCheck(s, codes.UpgradePending) })
 	if plan := m3.holdfast("upgrade", "--dry-run"); strings.Count(plan, "\n") != 10 || !strings.HasPrefix(plan, "~ restart mon.") {
@@ -163,10 +165,6 @@ func TestRollingUpgrade(t *testing.T) {
 	m3.refused("every machine must be up", "upgrade")
 	m2.on()
 	m2.up()
-	store := daemon.Paths{Dir: m1.dir}.Block(0)
-	m1.must("mv", store, store+".away")
-	m2.refused("osd restore-file 0", "upgrade")
-	m1.must("mv", store+".away", store)
 	m1.holdfast("upgrade")
 	m1.awaitSettled(3, 3, 1)
 	l.continues("RBD", block, rbdPause)

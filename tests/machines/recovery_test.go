@@ -9,6 +9,7 @@ import (
 	"time"
 
 	"github.com/holdfast-storage/holdfast/pkg/daemon"
+	"github.com/holdfast-storage/holdfast/pkg/obs/codes"
 	"github.com/holdfast-storage/holdfast/pkg/rpc/localapi"
 )
 
@@ -171,13 +172,21 @@ func TestNewAddresses(t *testing.T) {
 	m3.verify("/mnt/data", w)
 }
 
-// TestInviteKeepsAnOSDWhoseFileWasMoved checks that a cluster does not leave loopback, which restarts its OSDs, until the file is back.
-func TestInviteKeepsAnOSDWhoseFileWasMoved(t *testing.T) {
+// TestAnOSDWhoseFileWasMovedIsNotRestarted covers the two commands that restart OSDs: `invite`, when it leaves loopback, and `upgrade`.
+func TestAnOSDWhoseFileWasMovedIsNotRestarted(t *testing.T) {
 	m1 := longLab(t, 1).m(1)
+	m1.installCeph()
 	m1.up("--osds", "1", "--osd-size", "1GiB")
 	store := daemon.Paths{Dir: m1.dir}.Block(0)
 	m1.must("mv", store, store+".away")
 	m1.refused("osd restore-file 0", "invite", "--yes")
 	m1.holdfast("osd", "restore-file", "0")
 	m1.invite()
+
+	m1.installCeph()
+	m1.await("an upgrade is pending", func(s localapi.Status) bool { return hasCheck(s, codes.UpgradePending) })
+	m1.must("mv", store, store+".away")
+	m1.refused("osd restore-file 0", "upgrade", "--allow-pause")
+	m1.holdfast("osd", "restore-file", "0")
+	m1.holdfast("upgrade", "--allow-pause")
 }
