@@ -309,11 +309,11 @@ groups:
         message, then run `holdfast plan resume ID`. If the plan can never finish,
         for example because the new disk has died, run `holdfast plan abandon ID`
         and create a new plan.{{ else if eq $labels.code "HF-PLAN-WAITS" }}Start any
-        OSDs that are down, or free some space. If the plan itself adds capacity to
-        a nearly full cluster, let it continue by muting two checks: `ceph health
-        mute OSD_NEARFULL 1d --sticky` and `ceph health mute POOL_NEARFULL 1d --sticky`.
-        The limit for missing copies is max_degraded_percent in the cluster''s policy.{{
-        end }}'
+        OSDs that are down, or free some space. If an OSD will not return and is still
+        marked in, run `ceph osd out ID`. If the plan itself adds capacity to a nearly
+        full cluster, let it continue by muting two checks: `ceph health mute OSD_NEARFULL
+        1d --sticky` and `ceph health mute POOL_NEARFULL 1d --sticky`. The limit for
+        missing copies is max_degraded_percent in the cluster''s policy.{{ end }}'
       impact: '{{ if eq $labels.code "HF-PLAN-STOPPED" }}The storage stack or OSD
         is only partly changed, and no other plan can be created for it. Its data
         has the redundancy that the plan lists for the failed step.{{ else if eq $labels.code

@@ -20,6 +20,8 @@ type PGs struct {
 	Degraded  int64
 	// Lacking holds the fraction of all object copies that are missing.
 	Lacking float64
+	// Busy is true if a PG is peering, copying data or unknown. Unlike Restless, it excludes PGs that have too few copies to be active.
+	Busy bool
 }
 
 // LookAtPGs queries the manager for the PGs' states. The manager learns of a new map with a short delay.
@@ -43,7 +45,9 @@ func LookAtPGs(ctx context.Context, c Cluster) (PGs, error) {
 		return PGs{}, fault.New(fault.Unavailable, "parse the PG states in %.200q: %w", data, err)
 	}
 	var restless []string
+	busy := false
 	for _, s := range stat.Summary.ByState {
+		busy = busy || s.Num > 0 && !pgstate.State(s.Name).Idle()
 		if s.Num > 0 && !pgstate.State(s.Name).Settled() {
 			restless = append(restless, fmt.Sprintf("%d %s", s.Num, s.Name))
 		}
@@ -51,6 +55,7 @@ func LookAtPGs(ctx context.Context, c Cluster) (PGs, error) {
 	slices.Sort(restless)
 	return PGs{
 		Restless: strings.Join(restless, ", "), Misplaced: stat.Summary.Misplaced, Degraded: stat.Summary.Degraded, Lacking: stat.Summary.Lacking,
+		Busy: busy,
 	}, nil
 }
 

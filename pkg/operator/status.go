@@ -101,9 +101,11 @@ func (c *clusterReconciler) lastOwnChecks(cluster string) []localapi.Check {
 func (c *clusterReconciler) withDeadNode(ctx context.Context, seen observation) observation {
 	nodes, _ := c.listMembers(ctx, nil) // without them, the advice is only less specific
 	for _, osd := range seen.OSDMap.OSDs {
-		isDead := func(m fleet.Member) bool { return m.Name == seen.Nodes[osd.ID] && !m.Ready }
-		if osd.Up == 0 && osd.In == 1 && slices.ContainsFunc(nodes, isDead) {
-			seen.DeadNode = seen.Nodes[osd.ID]
+		if osd.Up == 1 || osd.In == 0 {
+			continue
+		}
+		if i := slices.IndexFunc(nodes, func(m fleet.Member) bool { return m.Name == seen.Nodes[osd.ID] && !m.Ready }); i >= 0 {
+			seen.DeadNode = nodes[i]
 			break
 		}
 	}
@@ -209,10 +211,8 @@ func nextStep(cluster *v1alpha1.CephCluster, seen observation, code codes.Code) 
 			"`kubectl get nodes`", kubectl, pods.LabelKind, shell.Quote(string(kind)))
 	}
 	daemonDown := slices.Contains([]codes.Code{codes.MonDown, codes.MgrDown, codes.MDSDown, codes.OSDDown, codes.DataDegraded}, code)
-	if daemonDown && seen.DeadNode != "" {
-		return fmt.Sprintf("node %s is not ready: bring it back. If it is powered off and its pods must move, run `kubectl taint nodes %s "+
-			"%s`, and remove the taint when it is back",
-			seen.DeadNode, shell.Quote(seen.DeadNode), shell.Quote(corev1.TaintNodeOutOfService+"=nodeshutdown:NoExecute"))
+	if daemonDown && seen.DeadNode.Name != "" {
+		return deadNodeStep(seen.DeadNode)
 	}
 	switch code {
 	case codes.MonUnreachable, codes.MonDown:
@@ -238,4 +238,13 @@ func nextStep(cluster *v1alpha1.CephCluster, seen observation, code codes.Code) 
 	default:
 		return ""
 	}
+}
+
+func deadNodeStep(node fleet.Member) string {
+	step := "node " + node.Name + " is not ready: bring it back"
+	if node.Taken {
+		return step
+	}
+	return fmt.Sprintf("%s. If it is powered off and its pods must move, run `kubectl taint nodes %s %s`, and remove the taint "+
+		"when it is back", step, shell.Quote(node.Name), shell.Quote(corev1.TaintNodeOutOfService+"=nodeshutdown:NoExecute"))
 }

@@ -47,7 +47,7 @@ func TestTheStatusNamesTheCauseOfTheHealth(t *testing.T) {
 	noPools := observed("a", "b", "c").withOSDs("n1")
 	noPools.Probe = health.ProbeMissing
 	deadNode := working().withDown(1).withPGs("active+undersized").withCheck("MON_DOWN", health.Warn, "1")
-	deadNode.DeadNode = "n2"
+	deadNode.DeadNode.Name = "n2"
 	const works = "True Works: nothing"
 	for name, test := range map[string]struct {
 		seen                               observation

@@ -24,7 +24,7 @@ var relevantCheckPrefixes = []string{
 // Trouble returns why no further wave may start, or "". The possible reasons are a health error about data, space or OSDs, a nearly full
 // OSD, or too many missing copies. The last argument is the fraction of all copies that may be missing. Copies that a wave is moving do not
 // count as missing, because Ceph reports them as misplaced, not degraded. Muted checks (`ceph health mute`) are ignored, because running a
-// plan may be the way to free space in a nearly full cluster. Missing copies are ignored if only a plan can restore them.
+// plan may be the way to free space in a nearly full cluster. Missing copies are ignored if a plan may be needed to restore them.
 func Trouble(ctx context.Context, c ceph.Cluster, degraded float64) (string, error) {
 	now, err := ceph.LookAtPGs(ctx, c)
 	if err != nil {
@@ -71,10 +71,10 @@ func trouble(ctx context.Context, c ceph.Cluster, now ceph.PGs, degraded float64
 	return fmt.Sprintf("%d objects are degraded", now.Degraded), nil
 }
 
-// recoveryNeedsPlan reports whether Ceph has recovered all that it can, while an OSD still waits for its weight. That OSD may be the only
-// place for the missing copies, and gets its weight only from the paused plan or from the next one.
+// recoveryNeedsPlan reports whether Ceph has recovered all that it can, while an OSD has no weight. If that OSD is new, it may be the
+// only place for the missing copies, and it gets its weight only from the paused plan or from the next one.
 func recoveryNeedsPlan(ctx context.Context, c ceph.Cluster, now ceph.PGs) (bool, error) {
-	if !now.Settled() {
+	if now.Busy {
 		return false, nil
 	}
 	cluster, err := dumps.Maps(ctx, c)

@@ -17,12 +17,15 @@ func TestMissingCopiesPauseNoPlanIfRecoveryNeedsANewOSD(t *testing.T) {
 		change func(*fakeCeph)
 		paused bool
 	}{
-		"recovery has stopped":  {func(*fakeCeph) {}, false},
-		"recovery is running":   {func(f *fakeCeph) { f.others = []string{"active+undersized+degraded+remapped+backfilling"} }, true},
-		"an OSD may return":     {func(f *fakeCeph) { f.down = true }, true},
-		"the down OSDs are out": {func(f *fakeCeph) { f.down, f.weight[6], f.weight[7] = true, 0, 0 }, false},
-		"no OSD is new":         {func(f *fakeCeph) { f.crush = newFake(t).crush }, true},
-		"data is damaged":       {func(f *fakeCeph) { f.checks = damaged }, true},
+		"recovery has stopped":    {func(*fakeCeph) {}, false},
+		"recovery is running":     {func(f *fakeCeph) { f.others = []string{"active+undersized+degraded+remapped+backfilling"} }, true},
+		"too few copies to serve": {func(f *fakeCeph) { f.others = []string{"undersized+degraded+peered"} }, false},
+		"PGs are peering":         {func(f *fakeCeph) { f.others = []string{"remapped+peering"} }, true},
+		"PGs are stale":           {func(f *fakeCeph) { f.others = []string{"stale+active+undersized"} }, true},
+		"an OSD may return":       {func(f *fakeCeph) { f.down = true }, true},
+		"the down OSDs are out":   {func(f *fakeCeph) { f.down, f.weight[6], f.weight[7] = true, 0, 0 }, false},
+		"no OSD is new":           {func(f *fakeCeph) { f.crush = newFake(t).crush }, true},
+		"data is damaged":         {func(f *fakeCeph) { f.checks = damaged }, true},
 	} {
 		f := newFake(t)
 		f.crush, f.degraded, f.lacking, f.others = withNewOSD, 56, 0.33, []string{"active+undersized+degraded"}

@@ -31,10 +31,16 @@ func TestTheHealthIsNotOKWithoutProof(t *testing.T) {
 
 func TestRecoveryIsPromisedOnlyWithADiskToRecoverTo(t *testing.T) {
 	degraded := `{"checks":{"PG_DEGRADED":{"severity":"HEALTH_WARN"}}}`
-	for up, want := range map[int]string{2: "Ceph cannot restore", 3: "Ceph restores"} {
-		f := facts{observed: look(t, up, degraded, map[string]int{"active+undersized+degraded": 8})}
-		if next := f.report().Verdict.Next; !strings.HasPrefix(next, want) {
-			t.Errorf("%d OSDs are up: %s", up, next)
+	for _, c := range []struct {
+		up          int
+		state, want string
+	}{
+		{2, "active+undersized+degraded", "Ceph cannot restore"}, {3, "active+undersized+degraded", "Ceph finds no OSD"},
+		{3, "active+undersized+degraded+remapped+backfilling", "Ceph restores"},
+	} {
+		f := facts{observed: look(t, c.up, degraded, map[string]int{c.state: 8})}
+		if next := f.report().Verdict.Next; !strings.HasPrefix(next, c.want) {
+			t.Errorf("%d OSDs are up, and the PGs are %s: %s", c.up, c.state, next)
 		}
 	}
 }

@@ -208,8 +208,8 @@ func longParts() []part {
 			},
 		},
 		{
-			name: "operator-disk", minutes: 8, cores: 1, holds: "kubernetes",
-			shows: "Ceph on three nodes of Kubernetes with one disk each: a node dies, and returns with a new disk",
+			name: "operator-disk", minutes: 14, cores: 1, holds: "kubernetes",
+			shows: "Ceph on three nodes of Kubernetes with one disk each: one disk is replaced, and then two at once",
 			run:   []command{test("-timeout 1h -run TestTheOnlyDiskOfANodeIsReplaced$", "./tests/kube/operator")},
 		},
 		{

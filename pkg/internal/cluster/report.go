@@ -134,6 +134,8 @@ func (s Snapshot) whyNoRecovery() string {
 	for _, p := range s.OSDMap.Pools {
 		needed = max(needed, p.Size)
 	}
+	const stopped = "Ceph finds no OSD for the missing copies; "
+	const remedy = "bring back any missing OSD, add a disk to a host that has lost one, or add a host"
 	switch {
 	case s.UpOSDs() < needed:
 		return fmt.Sprintf(
@@ -142,18 +144,16 @@ func (s Snapshot) whyNoRecovery() string {
 	case mayReturn || !s.hasStoppedRecovering():
 		return ""
 	case len(s.Copies.Weightless) > 0:
-		return "Ceph is not restoring the missing copies, and new OSDs get no data until a plan gives them their weights: " +
-			"see `holdfast plan list`"
+		return stopped + "an OSD has no CRUSH weight: if it is new, `holdfast plan list` shows the plan that gives it one. Otherwise " + remedy
 	default:
-		return "Ceph is not restoring the missing copies, because it has found no OSD for them; bring the missing OSD back up, or add a disk " +
-			"to its host"
+		return stopped + remedy
 	}
 }
 
 // hasStoppedRecovering reports whether copies are missing although no PG is being copied or waits for that.
 func (s Snapshot) hasStoppedRecovering() (stopped bool) {
 	for _, p := range s.Status.PGMap.ByState {
-		if !p.State.Settled() {
+		if !p.State.Idle() {
 			return false
 		}
 		stopped = stopped || !p.State.Complete()

@@ -18,7 +18,8 @@ func TestTheAdviceSaysWhenRecoveryHasStopped(t *testing.T) {
 	}{
 		"the OSD may return":  {stopped, 1, nil, ""},
 		"recovery is running": {running, 0, nil, ""},
-		"no OSD fits":         {stopped, 0, nil, "add a disk to its host"},
+		"no OSD fits":         {stopped, 0, nil, "add a disk to a host"},
+		"no PG is active":     {"undersized+degraded+peered", 0, nil, "add a disk to a host"},
 		"a new OSD waits":     {stopped, 0, []int{3}, "holdfast plan list"},
 	} {
 		s := Snapshot{Copies: Copies{Weightless: test.weightless}}

@@ -66,3 +66,8 @@ func (s State) Queued() bool {
 func (s State) Settled() bool {
 	return s.Serving() && !s.Copying() && (s.has("clean") || !s.has("remapped"))
 }
+
+// Idle reports whether Ceph has done all that it can for the PG with the current map. An idle PG may lack copies, even too many to serve.
+func (s State) Idle() bool {
+	return !s.Unknown() && !s.Copying() && s.has("active", "peered") && !s.has("peering", "activating", "creating")
+}

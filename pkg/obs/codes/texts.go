@@ -416,7 +416,8 @@ func storageTexts() map[Code]Text {
 				"or more copies are missing than the policy allows.",
 			Impact:   "No further data moves. The plan continues automatically when the cause is resolved.",
 			Diagnose: "`holdfast plan list` names the reason. `holdfast status` and `ceph health detail` show more.",
-			Fix: "Start any OSDs that are down, or free some space. If the plan itself adds capacity to a nearly full cluster, let it continue by " +
+			Fix: "Start any OSDs that are down, or free some space. If an OSD will not return and is still marked in, run `ceph osd out ID`. " +
+				"If the plan itself adds capacity to a nearly full cluster, let it continue by " +
 				"muting two checks: `ceph health mute OSD_NEARFULL 1d --sticky` and `ceph health mute POOL_NEARFULL 1d --sticky`. The limit for " +
 				"missing copies is max_degraded_percent in the cluster's policy.",
 			Verify: "`holdfast plan watch ID` shows the plan running.",

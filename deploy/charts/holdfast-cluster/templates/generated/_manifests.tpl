@@ -537,7 +537,8 @@ spec:
           status message, then run `holdfast plan resume ID`. If the plan can never
           finish, for example because the new disk has died, run `holdfast plan abandon
           ID` and create a new plan.{{ "{{" }} else if eq $labels.code "HF-PLAN-WAITS" }}Start
-          any OSDs that are down, or free some space. If the plan itself adds capacity
+          any OSDs that are down, or free some space. If an OSD will not return and
+          is still marked in, run `ceph osd out ID`. If the plan itself adds capacity
           to a nearly full cluster, let it continue by muting two checks: `ceph health
           mute OSD_NEARFULL 1d --sticky` and `ceph health mute POOL_NEARFULL 1d --sticky`.
           The limit for missing copies is max_degraded_percent in the cluster''s policy.{{ "{{" }}
