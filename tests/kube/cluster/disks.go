@@ -24,7 +24,9 @@ type nodeDisk struct {
 
 // AddDisk adds a blank disk to a node. All nodes see all of the host's devices, so the operator needs DisksFlag to assign them to nodes.
 func (c *Cluster) AddDisk(ctx context.Context, node string, size storage.Bytes) error {
-	disk := nodeDisk{Node: node, File: filepath.Join(c.diskDir(), fmt.Sprintf("%s-%d", node, len(c.state.snapshot().Disks)))}
+	// The file's name is the disk's serial number, so the name of a lost disk is never reused.
+	state := c.state.snapshot()
+	disk := nodeDisk{Node: node, File: filepath.Join(c.diskDir(), fmt.Sprintf("%s-%d", node, len(state.Disks)+state.LostDisks))}
 	if err := os.MkdirAll(c.diskDir(), 0o700); err != nil {
 		return fmt.Errorf("make a directory of disks: %w", err)
 	}
@@ -115,6 +117,7 @@ func (c *Cluster) LoseDisk(node string) error {
 	}
 	return c.state.update(func(s *stateData) {
 		s.Disks = slices.DeleteFunc(s.Disks, func(d nodeDisk) bool { return d.File == disks[i].File })
+		s.LostDisks++
 	})
 }
 

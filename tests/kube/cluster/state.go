@@ -28,6 +28,7 @@ type stateData struct {
 	Processes  []process  `json:"processes,omitempty"`
 	Cgroups    []string   `json:"cgroups,omitempty"`
 	Disks      []nodeDisk `json:"disks,omitempty"`
+	LostDisks  int        `json:"lostDisks,omitempty"`
 }
 
 func loadState(path string) (*state, error) {
