@@ -100,6 +100,9 @@ mon data = {dir}/$name
 mon cluster log to file = false
 mon cluster log to stderr = true
 mgr initial modules = iostat
+# After a power failure, a monitor returns with a new pod address, so nothing resets the connections to its old one. The other monitors
+# reject it as stale until they have closed those connections, which by default takes 15 minutes.
+ms connection idle timeout = 60
 ` + quietMon + `
 [mgr]
 mgr data = {dir}/$name

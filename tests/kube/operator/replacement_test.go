@@ -6,6 +6,7 @@ import (
 	"fmt"
 	"strings"
 	"testing"
+	"time"
 
 	"github.com/holdfast-storage/holdfast/pkg/api/v1alpha1"
 	"github.com/holdfast-storage/holdfast/tests/kube/cluster"
@@ -22,6 +23,12 @@ func TestTheOnlyDiskOfANodeIsReplaced(t *testing.T) {
 	pushed, err := replicas[0].Push(t.Context(), "kept/image", "1", bytes.Repeat([]byte("Holdfast "), 1<<20))
 	must(t, err)
 	b.awaitStatusText(t, "verdict.data", "safe")
+
+	timeout := b.kubectl(t, "exec", "deployment/ceph-mon-a", "--container=mon", "--",
+		"ceph", "daemon", "/ceph/run/mon.a.asok", "config", "get", "ms_connection_idle_timeout")
+	if !strings.Contains(timeout, `"60"`) {
+		t.Errorf("monitors keep their connections to a dead pod for too long: %s", timeout)
+	}
 
 	b.tell(t, []chapter{
 		{"one disk", func(t *testing.T, b bed) { b.replaceDisks(t, cluster.NodeA) }},
@@ -45,13 +52,15 @@ func (b bed) replaceDisks(t *testing.T, nodes ...string) {
 	}
 	outAfter("1h")
 	for i, node := range nodes {
-		b.awaitStatusText(t, "mons", "3/3")
 		must(t, b.KillNode(t.Context(), node))
 		b.awaitStatusText(t, "verdict.next", "node "+node+" is not ready")
 		must(t, b.LoseDisk(node))
 		must(t, b.AddDisks(t.Context(), []string{node}))
 		must(t, b.TellDisks(t.Context()))
 		must(t, b.StartNode(t.Context(), node))
+		started := time.Now()
+		b.awaitStatusText(t, "mons", "3/3")
+		t.Logf("the monitor on %s has rejoined after %s", node, time.Since(started).Round(time.Second))
 		b.awaitStatusText(t, "osds", fmt.Sprint("3/", 4+i))
 		b.awaitStatusText(t, "task", "objects are degraded") // Ceph still waits for the dead OSD
 	}
