@@ -22,6 +22,8 @@ type PGs struct {
 	Lacking float64
 	// Busy is true if a PG is peering, copying data or unknown. Unlike Restless, it excludes PGs that have too few copies to be active.
 	Busy bool
+	// Partial is true while a new manager waits for the first reports of the OSDs. The counts then omit the PGs of those OSDs.
+	Partial bool
 }
 
 // LookAtPGs queries the manager for the PGs' states. The manager learns of a new map with a short delay.
@@ -31,6 +33,7 @@ func LookAtPGs(ctx context.Context, c Cluster) (PGs, error) {
 		return PGs{}, err
 	}
 	var stat struct {
+		Ready   *bool `json:"pg_ready"`
 		Summary struct {
 			ByState []struct {
 				Name string `json:"name"`
@@ -55,7 +58,7 @@ func LookAtPGs(ctx context.Context, c Cluster) (PGs, error) {
 	slices.Sort(restless)
 	return PGs{
 		Restless: strings.Join(restless, ", "), Misplaced: stat.Summary.Misplaced, Degraded: stat.Summary.Degraded, Lacking: stat.Summary.Lacking,
-		Busy: busy,
+		Busy: busy, Partial: stat.Ready != nil && !*stat.Ready,
 	}, nil
 }
 

@@ -77,6 +77,8 @@ rule data {
 type fakeCeph struct {
 	ceph.Cluster // embedded to satisfy the interface; its methods are never called
 
+	newManager bool // not all OSDs have reported to the manager
+
 	mu       turns
 	crush    *crush.Map
 	version  int64
@@ -244,7 +246,7 @@ func (f *fakeCeph) Mgr(_ context.Context, cmd map[string]any, _ []byte) ([]byte,
 		for _, other := range f.others {
 			states = append(states, map[string]any{"name": other, "num": 1})
 		}
-		return json.Marshal(map[string]any{"pg_summary": map[string]any{
+		return json.Marshal(map[string]any{"pg_ready": !f.newManager, "pg_summary": map[string]any{
 			"num_pg_by_state":   states,
 			"misplaced_objects": misplaced, "degraded_objects": f.degraded, "degraded_ratio": f.lacking,
 		}})

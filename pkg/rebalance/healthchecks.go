@@ -22,9 +22,10 @@ var relevantCheckPrefixes = []string{
 }
 
 // Trouble returns why no further wave may start, or "". The possible reasons are a health error about data, space or OSDs, a nearly full
-// OSD, or too many missing copies. The last argument is the fraction of all copies that may be missing. Copies that a wave is moving do not
-// count as missing, because Ceph reports them as misplaced, not degraded. Muted checks (`ceph health mute`) are ignored, because running a
-// plan may be the way to free space in a nearly full cluster. Missing copies are ignored if a plan may be needed to restore them.
+// OSD, too many missing copies, or a new manager that cannot count them yet. The last argument is the fraction of all copies that may be
+// missing. Copies that a wave is moving do not count as missing, because Ceph reports them as misplaced, not degraded. Muted checks (`ceph
+// health mute`) are ignored, because running a plan may be the way to free space in a nearly full cluster. Missing copies are ignored if a
+// plan may be needed to restore them.
 func Trouble(ctx context.Context, c ceph.Cluster, degraded float64) (string, error) {
 	now, err := ceph.LookAtPGs(ctx, c)
 	if err != nil {
@@ -61,6 +62,9 @@ func trouble(ctx context.Context, c ceph.Cluster, now ceph.PGs, degraded float64
 		if slices.Contains(fullnessChecks, name) {
 			return name, nil
 		}
+	}
+	if now.Partial {
+		return "the manager has restarted, and not all OSDs have reported their PGs to it", nil
 	}
 	if now.Degraded == 0 || now.Lacking <= degraded {
 		return "", nil

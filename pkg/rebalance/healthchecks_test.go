@@ -35,3 +35,16 @@ func TestMissingCopiesPauseNoPlanIfRecoveryNeedsANewOSD(t *testing.T) {
 		}
 	}
 }
+
+// A new manager reports no degraded objects until the OSDs have reported, even while OSDs are down.
+func TestAManagerRestartResumesNoPlan(t *testing.T) {
+	f := newFake(t)
+	f.newManager, f.others = true, []string{"unknown"}
+	if reason, err := Trouble(t.Context(), f, 0); err != nil || !strings.Contains(reason, "the manager has restarted") {
+		t.Errorf("before the reports: %q, %v", reason, err)
+	}
+	f.newManager = false // the PGs of a pool whose OSDs have no weight stay unknown until a plan has run
+	if reason, err := Trouble(t.Context(), f, 0); err != nil || reason != "" {
+		t.Errorf("after the reports: %q, %v", reason, err)
+	}
+}
