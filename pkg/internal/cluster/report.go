@@ -123,9 +123,15 @@ func (e Evidence) action(code codes.Code) string {
 	return cmp.Or(own, general)
 }
 
-// whyNoRecovery returns an explanation if Ceph has no OSDs on which to recover the missing copies, the command that starts to use new
-// OSDs if recovery needs them, and "" otherwise.
+// whyNoRecovery returns an explanation if recovery is turned off or Ceph has no OSDs on which to recover the missing copies, the command
+// that starts to use new OSDs if recovery needs them, and "" otherwise.
 func (s Snapshot) whyNoRecovery() string {
+	for _, flag := range []string{"norecover", "nobackfill"} {
+		if slices.Contains(s.OSDMap.Flags, flag) {
+			return fmt.Sprintf("the flag %s keeps Ceph from restoring missing copies; when it is no longer needed, run `ceph osd unset %s`",
+				flag, shell.Quote(flag))
+		}
+	}
 	mayReturn := slices.ContainsFunc(s.OSDMap.OSDs, func(o cephadmin.OSD) bool { return o.Up == 0 && o.In == 1 })
 	if len(s.Copies.Raises) > 0 && len(s.Copies.Weightless) > 0 && !mayReturn {
 		return health.RaiseCommand

@@ -33,3 +33,13 @@ func TestTheAdviceSaysWhenRecoveryHasStopped(t *testing.T) {
 		}
 	}
 }
+
+func TestTheAdviceNamesAFlagThatStopsRecovery(t *testing.T) {
+	for flag, want := range map[string]bool{"norecover": true, "nobackfill": true, "norebalance": false} {
+		var s Snapshot
+		s.OSDMap.Flags = []string{"sortbitwise", flag}
+		if got := s.whyNoRecovery(); strings.Contains(got, "`ceph osd unset "+flag+"`") != want {
+			t.Errorf("%s: %q", flag, got)
+		}
+	}
+}
