@@ -33,6 +33,14 @@ type job struct {
 	err        error
 }
 
+// untilDue returns the time until the job is repeated. It is negative if the job is overdue.
+func (j *job) untilDue() time.Duration {
+	if j.err != nil {
+		return time.Until(j.finishedAt.Add(retryInterval))
+	}
+	return time.Until(j.finishedAt.Add(resyncInterval))
+}
+
 // do starts the background work for a key, unless it is running or not due yet. If version has changed, the work is due immediately. It
 // returns the result of the last run, and calls the done function after each run.
 func (j *jobs) do(ctx context.Context, key, version string, work func(context.Context) error, done func()) error {
@@ -46,11 +54,7 @@ func (j *jobs) do(ctx context.Context, key, version string, work func(context.Co
 		one = &job{}
 		j.all[key] = one
 	}
-	rest := resyncInterval
-	if one.err != nil {
-		rest = retryInterval
-	}
-	if one.running || one.version == version && time.Since(one.finishedAt) < rest || ctx.Err() != nil {
+	if one.running || one.version == version && one.untilDue() > 0 || ctx.Err() != nil {
 		return one.err
 	}
 	one.running, one.version = true, version
@@ -72,6 +76,16 @@ func (j *jobs) result(key, version string) (finished bool, err error) {
 		return true, one.err
 	}
 	return false, nil
+}
+
+// nextCheck returns how long the caller may wait before it calls do again without delaying a retry. It is at most retryInterval.
+func (j *jobs) nextCheck(key string) time.Duration {
+	j.mu.Lock()
+	defer j.mu.Unlock()
+	if one := j.all[key]; one != nil && !one.running {
+		return min(max(one.untilDue(), 100*time.Millisecond), retryInterval) // zero would cancel a requeue
+	}
+	return retryInterval
 }
 
 // retryNow makes a job due at once if its last run has failed.

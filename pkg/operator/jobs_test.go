@@ -4,6 +4,9 @@ import (
 	"context"
 	"errors"
 	"testing"
+	"time"
+
+	"github.com/holdfast-storage/holdfast/tests/bubble"
 )
 
 func TestOnlyAFailedJobIsRetriedAtOnce(t *testing.T) {
@@ -23,4 +26,24 @@ func TestOnlyAFailedJobIsRetriedAtOnce(t *testing.T) {
 	want(2)
 	j.retryNow("key")
 	want(2)
+}
+
+func TestAFailedJobIsRetriedWhenItIsDue(t *testing.T) {
+	bubble.Test(t, func(t *testing.T) {
+		const runTime = time.Second
+		var j jobs
+		starts := make(chan time.Time, 10)
+		for len(starts) < 2 {
+			_ = j.do(t.Context(), "key", "1", func(context.Context) error {
+				starts <- time.Now()
+				time.Sleep(runTime)
+				return errors.New("waiting")
+			}, func() {})
+			time.Sleep(j.nextCheck("key"))
+		}
+		j.running.Wait()
+		if first, second := <-starts, <-starts; second.Sub(first) != runTime+retryInterval {
+			t.Errorf("the retry started %s after the first attempt", second.Sub(first))
+		}
+	})
 }

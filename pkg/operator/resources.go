@@ -112,7 +112,7 @@ func (i *resourceReconciler[T]) Reconcile(ctx context.Context, request ctrl.Requ
 	}
 	if ends {
 		_ = i.jobs.do(i.lifetime, key, "ends", func(ctx context.Context) error { return i.finalize(ctx, object) }, func() {})
-		return ctrl.Result{RequeueAfter: retryInterval}, nil
+		return ctrl.Result{RequeueAfter: i.jobs.nextCheck(key)}, nil
 	}
 	if i.isOurs != nil {
 		ours, err := i.isOurs(ctx, object)
@@ -124,13 +124,13 @@ func (i *resourceReconciler[T]) Reconcile(ctx context.Context, request ctrl.Requ
 		}
 	}
 	version := fmt.Sprint(object.GetUID(), object.GetGeneration(), object.GetAnnotations()[v1alpha1.Approve])
-	again := ctrl.Result{RequeueAfter: retryInterval}
+	longestWait := retryInterval
 	if i.quickStart && time.Since(object.GetCreationTimestamp().Time).Abs() < startPeriod { // the API server's clock may be ahead
 		i.jobs.retryNow(key)
-		again.RequeueAfter = startRetryInterval
+		longestWait = startRetryInterval
 	}
 	_ = i.jobs.do(i.lifetime, key, version, func(ctx context.Context) error { return i.ensureAndReport(ctx, object) }, func() {})
-	return again, nil
+	return ctrl.Result{RequeueAfter: min(longestWait, i.jobs.nextCheck(key))}, nil
 }
 
 // ensureAndReport applies a resource, and writes the result to its status.
