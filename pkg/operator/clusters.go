@@ -132,7 +132,7 @@ func (c *clusterReconciler) Reconcile(ctx context.Context, request ctrl.Request)
 	// Update the health even after a failure, so that the status does not keep an outdated verdict. Skip the update while the first
 	// observation is pending. That is safe because the observation has a time limit, and triggers a reconcile when it finishes.
 	if seen, _ := c.observer.last(request.NamespacedName); !c.observer.pending(request.NamespacedName) {
-		setHealthStatus(status, &cluster, c.withDeadNode(ctx, seen), own...)
+		setHealthStatus(status, &cluster, c.healthReport(ctx, &cluster, seen))
 	}
 	uiFailed := c.reconcileUI(ctx, &cluster, status)
 	problems, unsettled, err := c.findPodProblems(ctx)

@@ -213,7 +213,7 @@ func TestWhatWasSeenLastHoldsWhileTheMonitorsDoNotAnswer(t *testing.T) {
 	setDaemonStatus(status, cluster, 1, seen, nil, "")
 	for _, s := range []observation{{Err: errors.New("the monitors do not answer")}, {}} {
 		setDaemonStatus(status, cluster, 1, s, nil, "")
-		setHealthStatus(status, cluster, s)
+		setHealthStatus(status, cluster, evaluateHealth(cluster, s, nil))
 		if status.Usable != "95 GiB" || status.OSDs != "2/2" || status.Mons != "0/1" || status.Health != "HEALTH_UNKNOWN" {
 			t.Errorf("after %+v the status is %+v", s, status)
 		}

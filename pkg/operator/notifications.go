@@ -123,7 +123,7 @@ func (c *clusterReconciler) notifySources(ctx context.Context, name types.Namesp
 	}
 	if seen, _ := c.observer.last(name); seen.attempted() {
 		var status v1alpha1.CephClusterStatus
-		setHealthStatus(&status, &cluster, c.withDeadNode(ctx, seen), c.lastOwnChecks(name.Name)...)
+		setHealthStatus(&status, &cluster, c.healthReport(ctx, &cluster, seen))
 		own := notify.Source{Name: notify.ClusterSource, FailedOSDs: seen.FailedOSDs()}
 		for _, check := range status.Checks {
 			own.Checks = append(own.Checks, localapi.Check(check))

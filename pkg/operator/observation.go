@@ -12,7 +12,6 @@ import (
 
 	"github.com/holdfast-storage/holdfast/pkg/api/v1alpha1"
 	"github.com/holdfast-storage/holdfast/pkg/ceph"
-	"github.com/holdfast-storage/holdfast/pkg/fleet"
 	"github.com/holdfast-storage/holdfast/pkg/health"
 	"github.com/holdfast-storage/holdfast/pkg/internal/cephadmin"
 	cephcluster "github.com/holdfast-storage/holdfast/pkg/internal/cluster"
@@ -31,8 +30,6 @@ type observation struct {
 	Versions string // the Ceph versions that the daemons run
 	// Usable and Used are the cluster's capacity and its stored data, both before replication. Zero means unknown.
 	Usable, Used storage.Bytes
-	// DeadNode is a node that is not ready and whose OSD Ceph still waits for. Only withDeadNode sets it.
-	DeadNode fleet.Member
 }
 
 // agentReports holds the reports that the agents stored in the monitors about disks that are not OSDs.

@@ -8,18 +8,15 @@ import (
 	"slices"
 	"strings"
 
-	corev1 "k8s.io/api/core/v1"
 	"k8s.io/apimachinery/pkg/api/meta"
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 
 	"github.com/holdfast-storage/holdfast/pkg/api/v1alpha1"
-	"github.com/holdfast-storage/holdfast/pkg/daemon"
 	"github.com/holdfast-storage/holdfast/pkg/fleet"
 	"github.com/holdfast-storage/holdfast/pkg/health"
 	cephcluster "github.com/holdfast-storage/holdfast/pkg/internal/cluster"
 	"github.com/holdfast-storage/holdfast/pkg/internal/shell"
 	"github.com/holdfast-storage/holdfast/pkg/obs/codes"
-	"github.com/holdfast-storage/holdfast/pkg/operator/pods"
 	"github.com/holdfast-storage/holdfast/pkg/rpc/localapi"
 )
 
@@ -97,33 +94,22 @@ func (c *clusterReconciler) lastOwnChecks(cluster string) []localapi.Check {
 	return checks
 }
 
-// withDeadNode sets an observation's DeadNode.
-func (c *clusterReconciler) withDeadNode(ctx context.Context, seen observation) observation {
+// healthReport evaluates an observation and the operator's own checks, for the status, notifications and the web page.
+func (c *clusterReconciler) healthReport(ctx context.Context, cluster *v1alpha1.CephCluster, seen observation) cephcluster.Report {
 	nodes, _ := c.listMembers(ctx, nil) // without them, the advice is only less specific
-	for _, osd := range seen.OSDMap.OSDs {
-		if osd.Up == 1 || osd.In == 0 {
-			continue
-		}
-		if i := slices.IndexFunc(nodes, func(m fleet.Member) bool { return m.Name == seen.Nodes[osd.ID] && !m.Ready }); i >= 0 {
-			seen.DeadNode = nodes[i]
-			break
-		}
-	}
-	return seen
+	return evaluateHealth(cluster, seen, nodes, c.lastOwnChecks(cluster.Name)...)
 }
 
-// healthReport evaluates an observation and the operator's own checks, for the status and for the web page.
-func healthReport(cluster *v1alpha1.CephCluster, seen observation, own ...localapi.Check) cephcluster.Report {
+func evaluateHealth(cluster *v1alpha1.CephCluster, seen observation, nodes []fleet.Member, own ...localapi.Check) cephcluster.Report {
 	return cephcluster.Evidence{
 		Snapshot: seen.Snapshot, Err: errors.Unwrap(seen.Err), Probe: seen.Probe, Effects: own,
-		Action: func(code codes.Code) string { return nextStep(cluster, seen, code) },
+		Action: func(code codes.Code) string { return nextStep(cluster, seen, nodes, code) },
 	}.Report()
 }
 
 // setHealthStatus puts the verdict and the health checks into a cluster's status. A cluster whose health is HEALTH_ERR or unknown is not
 // Ready.
-func setHealthStatus(status *v1alpha1.CephClusterStatus, cluster *v1alpha1.CephCluster, seen observation, own ...localapi.Check) {
-	report := healthReport(cluster, seen, own...)
+func setHealthStatus(status *v1alpha1.CephClusterStatus, cluster *v1alpha1.CephCluster, report cephcluster.Report) {
 	v := report.Verdict
 	status.Health, status.Checks = string(report.Health), nil
 	status.Verdict = &v1alpha1.Verdict{Data: v.Data, Writes: v.Writes, Spare: v.Spare, Next: v.Next}
@@ -201,50 +187,4 @@ func reasonOfCode(code string) (reason string) {
 		reason += word
 	}
 	return reason
-}
-
-// nextStep returns the suggested action for the health codes that need Kubernetes-specific steps.
-func nextStep(cluster *v1alpha1.CephCluster, seen observation, code codes.Code) string {
-	kubectl := "kubectl -n " + shell.Quote(cluster.Namespace)
-	listPods := func(kind daemon.Kind) string {
-		return fmt.Sprintf("find the pods that are not ready: `%s get pods -o wide -l %s=%s`. A dead node's pods may still look ready: see "+
-			"`kubectl get nodes`", kubectl, pods.LabelKind, shell.Quote(string(kind)))
-	}
-	daemonDown := slices.Contains([]codes.Code{codes.MonDown, codes.MgrDown, codes.MDSDown, codes.OSDDown, codes.DataDegraded}, code)
-	if daemonDown && seen.DeadNode.Name != "" {
-		return deadNodeStep(seen.DeadNode)
-	}
-	switch code {
-	case codes.MonUnreachable, codes.MonDown:
-		return listPods(daemon.Mon)
-	case codes.MgrDown:
-		return listPods(daemon.Mgr)
-	case codes.MDSDown:
-		return listPods(daemon.MDS)
-	case codes.OSDDown:
-		for _, osd := range seen.OSDMap.OSDs {
-			if node := seen.Nodes[osd.ID]; osd.Up == 0 && osd.In == 1 && node != "" {
-				deployment := pods.Cluster{Name: cluster.Name}.ObjectName(daemon.OSDRef(osd.ID))
-				return fmt.Sprintf("check node %s and the disk of osd.%d; to see the OSD's log, run `%s logs deploy/%s`",
-					node, osd.ID, kubectl, shell.Quote(deployment))
-			}
-		}
-		return listPods(daemon.OSD)
-	case codes.DataDegraded:
-		return "Ceph restores the missing copies when the OSD returns or is marked out; no action is needed while the degraded counts are " +
-			"decreasing"
-	case codes.PoolFull:
-		return "delete unneeded claims or snapshots, or add disks; for details, see `holdfast explain " + string(codes.PoolFull) + "`"
-	default:
-		return ""
-	}
-}
-
-func deadNodeStep(node fleet.Member) string {
-	step := "node " + node.Name + " is not ready: bring it back"
-	if node.Taken {
-		return step
-	}
-	return fmt.Sprintf("%s. If it is powered off and its pods must move, run `kubectl taint nodes %s %s`, and remove the taint "+
-		"when it is back", step, shell.Quote(node.Name), shell.Quote(corev1.TaintNodeOutOfService+"=nodeshutdown:NoExecute"))
 }

@@ -21,6 +21,7 @@ import (
 	"github.com/holdfast-storage/holdfast/pkg/api/v1alpha1"
 	"github.com/holdfast-storage/holdfast/pkg/cephd"
 	"github.com/holdfast-storage/holdfast/pkg/fault"
+	"github.com/holdfast-storage/holdfast/pkg/fleet"
 	"github.com/holdfast-storage/holdfast/pkg/health"
 	"github.com/holdfast-storage/holdfast/pkg/operator/pods"
 )
@@ -46,8 +47,7 @@ func TestTheStatusNamesTheCauseOfTheHealth(t *testing.T) {
 	stalled.Probe, old.At, noManager.Status.MgrMap.Available = health.ProbeFailed, time.Now().Add(-time.Minute), false
 	noPools := observed("a", "b", "c").withOSDs("n1")
 	noPools.Probe = health.ProbeMissing
-	deadNode := working().withDown(1).withPGs("active+undersized").withCheck("MON_DOWN", health.Warn, "1")
-	deadNode.DeadNode.Name = "n2"
+	deadNode := working().withDown(2).withPGs("active+undersized").withCheck("MON_DOWN", health.Warn, "1")
 	const works = "True Works: nothing"
 	for name, test := range map[string]struct {
 		seen                               observation
@@ -76,7 +76,7 @@ func TestTheStatusNamesTheCauseOfTheHealth(t *testing.T) {
 			"HEALTH_WARN", "present", "False OSDsDown: 2 of 3", "False OSDDown: HF-OSD-DOWN",
 			"check node n2 and the disk of osd.1; to see the OSD's log, run `kubectl -n holdfast-system logs deploy/ceph-osd-1`",
 		},
-		"a node is dead": {deadNode, "HEALTH_WARN", "present", "False OSDsDown: 2 of 3", "False MonDown", "node n2 is not ready"},
+		"a node is dead": {deadNode, "HEALTH_WARN", "present", "False OSDsDown: 2 of 3", "False MonDown", "node n3 is not ready"},
 		"all OSDs hang":  {stalled, "HEALTH_ERR", "unknown", "False WritesStalled", "False WritesStalled", "check for hung OSDs"},
 		"stale PGs":      {working().withPGs("stale+active+clean"), "HEALTH_WARN", "unknown", works, "False DataUnknown", ""},
 		"no manager":     {noManager, "HEALTH_WARN", "unknown", "False ManagerDown", "False DataUnknown", ""},
@@ -88,7 +88,7 @@ func TestTheStatusNamesTheCauseOfTheHealth(t *testing.T) {
 	} {
 		cluster, status := &v1alpha1.CephCluster{ObjectMeta: metaOf("ceph")}, &v1alpha1.CephClusterStatus{}
 		setDaemonStatus(status, cluster, 3, test.seen, nil, "")
-		setHealthStatus(status, cluster, test.seen)
+		setHealthStatus(status, cluster, evaluateHealth(cluster, test.seen, []fleet.Member{{Name: "n3"}}))
 		for _, pair := range [][2]string{
 			{status.Health, test.health}, {status.Verdict.Data, test.data}, {status.Verdict.Next, test.next},
 			{conditionText(status.Conditions, v1alpha1.Ready), test.ready}, {conditionText(status.Conditions, v1alpha1.Healthy), test.healthy},

@@ -69,7 +69,7 @@ func (s *uiSources) readCluster(ctx context.Context) (c uibackend.Cluster, err e
 	if !seen.attempted() {
 		return c, fault.New(fault.Unavailable, "the operator has not reached the monitors yet")
 	}
-	report := healthReport(cluster, s.withDeadNode(ctx, seen), s.lastOwnChecks(cluster.Name)...)
+	report := s.healthReport(ctx, cluster, seen)
 	c.Targets = uibackend.Targets(s.notifyTargets(ctx, cluster))
 	slices.SortStableFunc(report.Checks, func(a, b localapi.Check) int { return moreSevereFirst(a.Severity, b.Severity) })
 	c.Status, c.Snapshot = localapi.Status{Health: string(report.Health), Verdict: report.Verdict, Checks: report.Checks}, seen.Snapshot

@@ -1,0 +1,77 @@
+package operator
+
+import (
+	"cmp"
+	"fmt"
+	"slices"
+
+	corev1 "k8s.io/api/core/v1"
+
+	"github.com/holdfast-storage/holdfast/pkg/api/v1alpha1"
+	"github.com/holdfast-storage/holdfast/pkg/daemon"
+	"github.com/holdfast-storage/holdfast/pkg/fleet"
+	"github.com/holdfast-storage/holdfast/pkg/internal/shell"
+	"github.com/holdfast-storage/holdfast/pkg/obs/codes"
+	"github.com/holdfast-storage/holdfast/pkg/operator/pods"
+)
+
+// nextStep returns the suggested action for the health codes that need Kubernetes-specific steps.
+func nextStep(cluster *v1alpha1.CephCluster, seen observation, nodes []fleet.Member, code codes.Code) string {
+	kubectl := "kubectl -n " + shell.Quote(cluster.Namespace)
+	nodeStep, osdStep := downOSDSteps(cluster, seen, nodes)
+	listPods := func(kind daemon.Kind) string {
+		command := fmt.Sprintf("`%s get pods -o wide -l %s=%s`", kubectl, pods.LabelKind, shell.Quote(string(kind)))
+		if nodeStep != "" {
+			return nodeStep + ". To check the pods on the other nodes, run " + command
+		}
+		return "find the pods that are not ready: " + command + ". A dead node's pods may still look ready: see `kubectl get nodes`"
+	}
+	switch code {
+	case codes.MonUnreachable, codes.MonDown:
+		return listPods(daemon.Mon)
+	case codes.MgrDown:
+		return listPods(daemon.Mgr)
+	case codes.MDSDown:
+		return listPods(daemon.MDS)
+	case codes.OSDDown:
+		if nodeStep != "" && osdStep != "" {
+			return nodeStep + ". Also " + osdStep
+		}
+		return cmp.Or(nodeStep, osdStep, listPods(daemon.OSD))
+	case codes.DataDegraded:
+		return cmp.Or(nodeStep, "Ceph restores the missing copies when the OSD returns or is marked out; no action is needed while the "+
+			"degraded counts are decreasing")
+	case codes.PoolFull:
+		return "delete unneeded claims or snapshots, or add disks; for details, see `holdfast explain " + string(codes.PoolFull) + "`"
+	default:
+		return ""
+	}
+}
+
+// downOSDSteps looks at the OSDs that are down and that Ceph still waits for. It returns the step for the first one on a node that is not
+// ready, and the step for the first one on any other node. A step is "" without such an OSD.
+func downOSDSteps(cluster *v1alpha1.CephCluster, seen observation, nodes []fleet.Member) (nodeStep, osdStep string) {
+	for _, osd := range seen.OSDMap.OSDs {
+		node := seen.Nodes[osd.ID]
+		if osd.Up == 1 || osd.In == 0 || node == "" {
+			continue
+		}
+		if i := slices.IndexFunc(nodes, func(m fleet.Member) bool { return m.Name == node && !m.Ready }); i >= 0 {
+			nodeStep = cmp.Or(nodeStep, deadNodeStep(nodes[i]))
+		} else if osdStep == "" {
+			deployment := pods.Cluster{Name: cluster.Name}.ObjectName(daemon.OSDRef(osd.ID))
+			osdStep = fmt.Sprintf("check node %s and the disk of osd.%d; to see the OSD's log, run `kubectl -n %s logs deploy/%s`",
+				node, osd.ID, shell.Quote(cluster.Namespace), shell.Quote(deployment))
+		}
+	}
+	return nodeStep, osdStep
+}
+
+func deadNodeStep(node fleet.Member) string {
+	step := "node " + node.Name + " is not ready: bring it back"
+	if node.Taken {
+		return step
+	}
+	return fmt.Sprintf("%s. If it is powered off and its pods must move, run `kubectl taint nodes %s %s`, and remove the taint "+
+		"when it is back", step, shell.Quote(node.Name), shell.Quote(corev1.TaintNodeOutOfService+"=nodeshutdown:NoExecute"))
+}
