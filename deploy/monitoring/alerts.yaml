@@ -313,7 +313,9 @@ groups:
         marked in, run `ceph osd out ID`. If the plan itself adds capacity to a nearly
         full cluster, let it continue by muting two checks: `ceph health mute OSD_NEARFULL
         1d --sticky` and `ceph health mute POOL_NEARFULL 1d --sticky`. The limit for
-        missing copies is max_degraded_percent in the cluster''s policy.{{ end }}'
+        missing copies is max_degraded_percent in the cluster''s policy. If the remaining
+        work cannot be planned, fix the cause that the reason names, or run `holdfast
+        plan cancel ID` and `holdfast plan abandon ID`.{{ end }}'
       impact: '{{ if eq $labels.code "HF-PLAN-STOPPED" }}The storage stack or OSD
         is only partly changed, and no other plan can be created for it. Its data
         has the redundancy that the plan lists for the failed step.{{ else if eq $labels.code
@@ -323,8 +325,9 @@ groups:
       summary: '{{ if eq $labels.code "HF-PLAN-STOPPED" }}An approved plan has stopped
         at a step, because a program failed or the disks are not in the state that
         the step needs.{{ else if eq $labels.code "HF-PLAN-WAITS" }}The coordinators
-        have paused a plan. Either the cluster''s health is HEALTH_ERR, or an OSD
-        is nearly full, or more copies are missing than the policy allows.{{ end }}'
+        have paused a plan. The cluster''s health is HEALTH_ERR or cannot be read,
+        an OSD is nearly full, more copies are missing than the policy allows, or
+        the cluster has changed and the remaining work cannot be planned.{{ end }}'
     expr: max by (cluster, instance, code) ({__name__=~"holdfast_(cluster|agent|coordinator)_check",code=~"HF-PLAN-STOPPED|HF-PLAN-WAITS"})
       > 0
     for: 15m

@@ -412,14 +412,15 @@ func storageTexts() map[Code]Text {
 			Verify: "`holdfast coordinator status` shows that the balancer is off.",
 		},
 		PlanWaits: {
-			Meaning: "The coordinators have paused a plan. Either the cluster's health is HEALTH_ERR, or an OSD is nearly full, " +
-				"or more copies are missing than the policy allows.",
+			Meaning: "The coordinators have paused a plan. The cluster's health is HEALTH_ERR or cannot be read, an OSD is nearly full, " +
+				"more copies are missing than the policy allows, or the cluster has changed and the remaining work cannot be planned.",
 			Impact:   "No further data moves. The plan continues automatically when the cause is resolved.",
 			Diagnose: "`holdfast plan list` names the reason. `holdfast status` and `ceph health detail` show more.",
 			Fix: "Start any OSDs that are down, or free some space. If an OSD will not return and is still marked in, run `ceph osd out ID`. " +
 				"If the plan itself adds capacity to a nearly full cluster, let it continue by " +
 				"muting two checks: `ceph health mute OSD_NEARFULL 1d --sticky` and `ceph health mute POOL_NEARFULL 1d --sticky`. The limit for " +
-				"missing copies is max_degraded_percent in the cluster's policy.",
+				"missing copies is max_degraded_percent in the cluster's policy. If the remaining work cannot be planned, fix the cause that " +
+				"the reason names, or run `holdfast plan cancel ID` and `holdfast plan abandon ID`.",
 			Verify: "`holdfast plan watch ID` shows the plan running.",
 		},
 		StackDown: {
