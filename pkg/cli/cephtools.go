@@ -14,6 +14,7 @@ import (
 	"github.com/holdfast-storage/holdfast/pkg/command"
 	"github.com/holdfast-storage/holdfast/pkg/daemon"
 	"github.com/holdfast-storage/holdfast/pkg/fault"
+	"github.com/holdfast-storage/holdfast/pkg/internal/cephadmin"
 	"github.com/holdfast-storage/holdfast/pkg/internal/cluster"
 	"github.com/holdfast-storage/holdfast/pkg/internal/kubectl"
 	"github.com/holdfast-storage/holdfast/pkg/internal/shell"
@@ -59,7 +60,7 @@ func runCephToolHere(cmd *cobra.Command, args []string) error {
 	if status.State == localapi.StateDown { // without this check, the program would wait for five minutes
 		return fault.New(fault.Unavailable, "the cluster in %s is not running: start it with `%s up`", dir, self(cmd))
 	}
-	args = forceSkippedModule(args, cluster.ModulesDir, func(name string) bool { return isModuleSkipped(cmd.Context(), paths, name) })
+	args = forceSkippedModule(args, cluster.ModulesDir, func() ([]cephadmin.Module, error) { return loadedModules(cmd.Context(), paths) })
 	return passThrough(cmd, command.Cmd{Name: cmd.Name(), Args: args, Env: paths.AdminEnvironment()})
 }
 

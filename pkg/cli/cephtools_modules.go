@@ -5,6 +5,7 @@ package cli
 import (
 	"context"
 	"encoding/json"
+	"fmt"
 	"slices"
 	"strings"
 	"time"
@@ -17,13 +18,18 @@ import (
 
 // forceSkippedModule adds --force to `mgr module enable NAME` and to `config set WHO mgr/NAME/OPTION` if the module is installed in dir but
 // a manager may have skipped it. Without --force, Ceph would reject the module or its option as unknown.
-func forceSkippedModule(args []string, dir string, isSkipped func(name string) bool) []string {
+func forceSkippedModule(args []string, dir string, loaded func() ([]cephadmin.Module, error)) []string {
 	name, enables := moduleIn(args)
 	if name == "" || slices.Contains(args, "--force") || !cluster.IsSkippableModule(dir, name) {
 		return args
 	}
-	// Ceph enables a module only if the standbys have loaded it too, but it takes the options from the active manager.
-	if !enables && !isSkipped(name) {
+	modules, err := loaded()
+	if err != nil { // Ceph checks the user's command and reports the error
+		return args
+	}
+	// Ceph enables a module only if the standbys have loaded it too, but it takes the options from the active manager. With --force, it
+	// would also enable a module that cannot run.
+	if i := slices.IndexFunc(modules, func(m cephadmin.Module) bool { return m.Name == name }); i >= 0 && (!enables || !modules[i].CanRun) {
 		return args
 	}
 	return append(slices.Clone(args), "--force")
@@ -31,16 +37,20 @@ func forceSkippedModule(args []string, dir string, isSkipped func(name string) b
 
 const moduleQueryTimeout = 20 * time.Second
 
-// isModuleSkipped reports whether the active manager has not loaded a module. If that is unknown, it returns false, so that Ceph checks
-// the user's command and reports the error.
-func isModuleSkipped(ctx context.Context, paths daemon.Paths, name string) bool {
+// loadedModules returns the modules that the active manager has loaded.
+func loadedModules(ctx context.Context, paths daemon.Paths) ([]cephadmin.Module, error) {
 	ctx, cancel := context.WithTimeout(ctx, moduleQueryTimeout)
 	defer cancel()
 	dump := command.Cmd{Name: "ceph", Args: []string{"mgr", "dump", "--format", "json"}, Env: paths.AdminEnvironment()}
 	result, err := command.System{}.Run(ctx, dump)
+	if err != nil {
+		return nil, err
+	}
 	var modules cephadmin.Modules
-	return err == nil && json.Unmarshal(result.Stdout, &modules) == nil &&
-		!slices.ContainsFunc(modules.Available, func(m cephadmin.Module) bool { return m.Name == name })
+	if err := json.Unmarshal(result.Stdout, &modules); err != nil {
+		return nil, fmt.Errorf("parse the manager map: %w", err)
+	}
+	return modules.Available, nil
 }
 
 // moduleIn returns the manager module that a command enables or configures, or "".
