@@ -126,12 +126,6 @@ func (e Evidence) action(code codes.Code) string {
 // whyNoRecovery returns an explanation if recovery is turned off or Ceph has no OSDs on which to recover the missing copies, the command
 // that starts to use new OSDs if recovery needs them, and "" otherwise.
 func (s Snapshot) whyNoRecovery() string {
-	for _, flag := range []string{"norecover", "nobackfill"} {
-		if slices.Contains(s.OSDMap.Flags, flag) {
-			return fmt.Sprintf("the flag %s keeps Ceph from restoring missing copies; when it is no longer needed, run `ceph osd unset %s`",
-				flag, shell.Quote(flag))
-		}
-	}
 	mayReturn := slices.ContainsFunc(s.OSDMap.OSDs, func(o cephadmin.OSD) bool { return o.Up == 0 && o.In == 1 })
 	if len(s.Copies.Raises) > 0 && len(s.Copies.Weightless) > 0 && !mayReturn {
 		return health.RaiseCommand
@@ -147,13 +141,28 @@ func (s Snapshot) whyNoRecovery() string {
 		return fmt.Sprintf(
 			"Ceph cannot restore the missing copies: %d copies need %d OSDs, but only %d are up; bring the missing OSD back up or add a disk",
 			needed, needed, s.UpOSDs())
-	case mayReturn || !s.hasStoppedRecovering():
+	case mayReturn:
 		return ""
+	case !s.hasStoppedRecovering():
+		return s.whyRecoveryIsTurnedOff()
 	case len(s.Copies.Weightless) > 0:
 		return stopped + "an OSD has no CRUSH weight: if it is new, `holdfast plan list` shows the plan that gives it one. Otherwise " + remedy
 	default:
 		return stopped + remedy
 	}
+}
+
+// whyRecoveryIsTurnedOff names the flag that a PG with missing copies waits for, or returns "".
+func (s Snapshot) whyRecoveryIsTurnedOff() string {
+	for _, p := range s.Status.PGMap.ByState {
+		for _, flag := range p.State.StoppedBy() {
+			if !p.State.Complete() && slices.Contains(s.OSDMap.Flags, flag) {
+				return fmt.Sprintf("the flag %s keeps Ceph from restoring the missing copies; when it is no longer needed, run `ceph osd unset %s`",
+					flag, shell.Quote(flag))
+			}
+		}
+	}
+	return ""
 }
 
 // hasStoppedRecovering reports whether copies are missing although no PG is being copied or waits for that.

@@ -14,32 +14,27 @@ func TestTheAdviceSaysWhenRecoveryHasStopped(t *testing.T) {
 		state      string
 		in         int // of the OSD that is down
 		weightless []int
+		flag       string
 		want       string
 	}{
-		"the OSD may return":  {stopped, 1, nil, ""},
-		"recovery is running": {running, 0, nil, ""},
-		"no OSD fits":         {stopped, 0, nil, "add a disk to a host"},
-		"no PG is active":     {"undersized+degraded+peered", 0, nil, "add a disk to a host"},
-		"a new OSD waits":     {stopped, 0, []int{3}, "holdfast plan list"},
+		"the OSD may return":      {stopped, 1, nil, "", ""},
+		"recovery is running":     {running, 0, nil, "", ""},
+		"no OSD fits":             {stopped, 0, nil, "", "add a disk to a host"},
+		"no PG is active":         {"undersized+degraded+peered", 0, nil, "", "add a disk to a host"},
+		"a new OSD waits":         {stopped, 0, []int{3}, "", "holdfast plan list"},
+		"recovery is off":         {running, 0, nil, "norecover", "`ceph osd unset norecover`"},
+		"backfill is off":         {running, 0, nil, "nobackfill", "`ceph osd unset nobackfill`"},
+		"no backfill is needed":   {"active+recovering+degraded", 0, nil, "nobackfill", ""},
+		"a flag is not the cause": {stopped, 0, nil, "norecover", "add a disk to a host"},
 	} {
 		s := Snapshot{Copies: Copies{Weightless: test.weightless}}
-		s.OSDMap.Pools = []cephadmin.Pool{{Size: 3}}
+		s.OSDMap.Pools, s.OSDMap.Flags = []cephadmin.Pool{{Size: 3}}, []string{test.flag}
 		s.OSDMap.OSDs = []cephadmin.OSD{{In: test.in}, {ID: 1, Up: 1, In: 1}, {ID: 2, Up: 1, In: 1}, {ID: 3, Up: 1, In: 1}}
 		if err := json.Unmarshal([]byte(`[{"state_name": "`+test.state+`", "count": 1}]`), &s.Status.PGMap.ByState); err != nil {
 			t.Fatal(err)
 		}
 		if got := s.whyNoRecovery(); !strings.Contains(got, test.want) || test.want == "" && got != "" {
 			t.Errorf("%s: %q", name, got)
-		}
-	}
-}
-
-func TestTheAdviceNamesAFlagThatStopsRecovery(t *testing.T) {
-	for flag, want := range map[string]bool{"norecover": true, "nobackfill": true, "norebalance": false} {
-		var s Snapshot
-		s.OSDMap.Flags = []string{"sortbitwise", flag}
-		if got := s.whyNoRecovery(); strings.Contains(got, "`ceph osd unset "+flag+"`") != want {
-			t.Errorf("%s: %q", flag, got)
 		}
 	}
 }

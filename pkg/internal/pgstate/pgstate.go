@@ -50,6 +50,18 @@ func (s State) Copying() bool {
 	})
 }
 
+// StoppedBy returns the flags of the OSD map that would stop the PG's recovery or backfill.
+func (s State) StoppedBy() []string {
+	switch {
+	case s.has("backfilling", "backfill_wait"):
+		return []string{"norecover", "nobackfill"}
+	case s.has("recovering", "recovery_wait"):
+		return []string{"norecover"}
+	default:
+		return nil
+	}
+}
+
 // SelfSufficient reports whether the PG is serving and its current OSDs have all its objects, so that it needs no OSD that is down.
 func (s State) SelfSufficient() bool {
 	return s.Serving() && !s.Damaged() && !s.has("recovering", "recovery_wait", "recovery_toofull")
