@@ -18,9 +18,9 @@ type pgMap struct {
 		ID    string `json:"pgid"`
 		State string `json:"state"`
 		Sum   struct {
-			Bytes   int64 `json:"num_bytes"`
-			Omap    int64 `json:"num_omap_bytes"` // as of the last deep scrub; S3 bucket indexes consist only of omap
-			Objects int64 `json:"num_objects"`
+			Bytes   *int64 `json:"num_bytes"`      // missing in `ceph pg dump pgs_brief`
+			Omap    int64  `json:"num_omap_bytes"` // as of the last deep scrub; S3 bucket indexes consist only of omap
+			Objects int64  `json:"num_objects"`
 		} `json:"stat_sum"`
 	} `json:"pg_stats"`
 	OSDs []struct {
@@ -31,7 +31,8 @@ type pgMap struct {
 }
 
 // ParsePGDump reads the sizes of PGs and OSDs. Since Nautilus the map is wrapped in "pg_map"; both forms are accepted, and any output
-// around the JSON is skipped. PGs in the state "unknown" are omitted, because the manager reports zeros for them.
+// around the JSON is skipped. PGs without a size are omitted. So are PGs in the state "unknown", because the manager reports zeros for
+// them.
 func ParsePGDump(data []byte) (map[osdmap.PG]PGStat, map[crush.ItemID]Disk, error) {
 	var wrapped struct {
 		Map *pgMap `json:"pg_map"`
@@ -53,13 +54,16 @@ func ParsePGDump(data []byte) (map[osdmap.PG]PGStat, map[crush.ItemID]Disk, erro
 		if err != nil {
 			return nil, nil, fault.New(fault.Invalid, "pg_stats[%d]: %w", i, err)
 		}
-		for name, n := range map[string]int64{"num_bytes": p.Sum.Bytes, "num_omap_bytes": p.Sum.Omap} {
+		if p.Sum.Bytes == nil {
+			p.Sum.Bytes, p.State = new(int64), "unknown"
+		}
+		for name, n := range map[string]int64{"num_bytes": *p.Sum.Bytes, "num_omap_bytes": p.Sum.Omap} {
 			if n < 0 || n > 1<<50 {
 				return nil, nil, fault.New(fault.Invalid, "pg_stats[%d]: %s is %d", i, name, n)
 			}
 		}
 		if p.State != "unknown" {
-			pgs[pg] = PGStat{Bytes: p.Sum.Bytes + p.Sum.Omap, Objects: p.Sum.Objects}
+			pgs[pg] = PGStat{Bytes: *p.Sum.Bytes + p.Sum.Omap, Objects: p.Sum.Objects}
 		}
 	}
 	for _, o := range m.OSDs {

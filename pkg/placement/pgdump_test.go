@@ -31,6 +31,16 @@ func TestOmapsCountAsData(t *testing.T) {
 	}
 }
 
+func TestAPGWithoutASizeIsUnknownAndNotEmpty(t *testing.T) {
+	pgs, _, err := placement.ParsePGDump([]byte(`{"pg_stats": [
+		{"pgid": "7.0", "state": "active+clean", "up": [0, 1, 2]},
+		{"pgid": "7.1", "state": "active+clean", "stat_sum": {"num_bytes": null}},
+		{"pgid": "7.2", "state": "active+clean", "stat_sum": {"num_bytes": 0}}]}`))
+	if _, known := pgs[osdmap.PG{Pool: 7, Seed: 2}]; err != nil || len(pgs) != 1 || !known {
+		t.Errorf("got %v, %v; want only PG 7.2", pgs, err)
+	}
+}
+
 // TestABucketIndexIsBalancedByItsOmaps starts with the same number of PGs on all OSDs, so the omap sizes are the only reason to move PGs.
 func TestABucketIndexIsBalancedByItsOmaps(t *testing.T) {
 	placementtest.NeedTools(t)

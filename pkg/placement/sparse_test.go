@@ -208,7 +208,7 @@ func TestUnknownPGsCountAsAverageOnes(t *testing.T) {
 			} else if stat != "" {
 				dump += fmt.Sprintf(stat, seed)
 			}
-			dump += fmt.Sprintf(`{"pgid": "2.%x", "state": "active+clean"},`, seed)
+			dump += fmt.Sprintf(`{"pgid": "2.%x", "state": "active+clean", "stat_sum": {"num_bytes": 0}},`, seed)
 		}
 		var err error
 		if c.PGs, _, err = placement.ParsePGDump([]byte(`{"pg_stats": [` + strings.TrimSuffix(dump, ",") + `]}`)); err != nil {

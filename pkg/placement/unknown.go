@@ -31,7 +31,7 @@ func (c Cluster) UnknownNote() string {
 	for _, p := range c.OSDs.Pools {
 		all += int(p.PGs)
 	}
-	return fmt.Sprintf("the size of %d of %d PGs is not known (they are missing from the PG dump, or in the state unknown). "+
+	return fmt.Sprintf("the size of %d of %d PGs is not known (the PG dump has no size for them, or their state is unknown). "+
 		"They count as average PGs, so the figures are estimates. Run this again when `ceph pg dump` lists all PGs", unknown, all)
 }
 
