@@ -90,7 +90,7 @@ func (o crushMapOptions) run(out io.Writer) error {
 
 // mapper reads the map and sets the weights.
 func (o crushMapOptions) mapper() (*crush.Mapper, error) {
-	m, err := readDump("crush", o.file, crush.Parse)
+	m, err := readCrushMap(o.file)
 	if err != nil {
 		return nil, err
 	}

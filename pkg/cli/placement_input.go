@@ -83,7 +83,7 @@ func (f *clusterFiles) readFiles() (placement.Cluster, error) {
 		return c, nil
 	})
 	if err == nil && f.crush != "" {
-		c.Crush, err = readDump("crush", f.crush, crush.Parse)
+		c.Crush, err = readCrushMap(f.crush)
 	}
 	if err != nil || f.pgs == "" {
 		return c, err
@@ -91,6 +91,17 @@ func (f *clusterFiles) readFiles() (placement.Cluster, error) {
 	return readDump("pgs", f.pgs, func(data []byte) (_ placement.Cluster, err error) {
 		c.PGs, c.Disks, err = placement.ParsePGDump(data)
 		return c, err
+	})
+}
+
+// readCrushMap reads the file of the flag --crush. An empty text is a valid map, but it is what a failed redirection leaves behind.
+func readCrushMap(path string) (*crush.Map, error) {
+	return readDump("crush", path, func(data []byte) (*crush.Map, error) {
+		m, err := crush.Parse(data)
+		if err == nil && len(m.Devices)+len(m.Buckets)+len(m.Rules) == 0 {
+			return nil, fault.New(fault.Invalid, "the CRUSH map is empty: save it again with `ceph osd getcrushmap -o FILE`")
+		}
+		return m, err
 	})
 }
 

@@ -105,6 +105,11 @@ func TestDumpsAreReadInTheFormsThatUsersSave(t *testing.T) {
 	if _, said := balanceWith(t, "pgs", `{"pg_stats": [{"pgid": "1.0", "state": "unknown"}]}`); !strings.Contains(said, "PGs is not known") {
 		t.Errorf("unknown PGs: %s", said)
 	}
+	for _, text := range []string{"", "\n", "# begin crush map\n"} {
+		if _, said := balanceWith(t, "crush", text); !strings.Contains(said, "the CRUSH map is empty") {
+			t.Errorf("the CRUSH map %q: %s", text, said)
+		}
+	}
 }
 
 func TestARunningClusterAndItsCompressedDumpsGiveTheSamePlan(t *testing.T) {
