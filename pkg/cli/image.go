@@ -129,6 +129,10 @@ func imageNotes(i *vdisk.Image) (snapshots, notes []string) {
 	if err != nil {
 		notes = append(notes, fmt.Sprintf("cannot check whether %s has newer snapshots: %v", i.Path, err))
 	}
+	for _, a := range i.Assumed {
+		notes = append(notes, fmt.Sprintf("%s is used as the backing file of %s, which records the path %q. If that is a different disk, "+
+			"the content is wrong: specify the recorded directory with --parent-dir", a.Used, a.Child, a.Recorded))
+	}
 	if i.Padding > 0 {
 		notes = append(notes, fmt.Sprintf("the size of %s is not a multiple of the sector size, so the last sector is padded with "+
 			"%d bytes of zeros; if the file is shorter than you expect, its copy or download may be incomplete", i.Path, i.Padding))

@@ -85,32 +85,67 @@ func peek(path string, file content.Disk) (neighbour, error) {
 func baseName(path string) string { return path[strings.LastIndexAny(path, `/\`)+1:] }
 
 func (n neighbour) isSnapshotOf(parent neighbour) bool {
-	name := filepath.Base(parent.path)
 	switch {
 	case n.backing != "":
-		return sameName(baseName(n.backing), name)
+		return n.refersTo(n.backing, parent.path)
 	case !n.parent.uuid.IsZero():
 		return n.parent.uuid == parent.uuid
 	}
-	return n.parent.cid == parent.cid && sameName(baseName(n.parent.hint), name)
+	return n.parent.cid == parent.cid && n.refersTo(n.parent.hint, parent.path)
 }
 
-// neighbours reads the images in a file's folder and its snapshot folder. On error it still returns the readable ones.
+// refersTo reports whether a path that n records may mean the file, by one of its names or by a link in n's folder.
+func (n neighbour) refersTo(recorded, file string) bool {
+	name := baseName(recorded)
+	return sameName(name, filepath.Base(file)) || sameName(name, filepath.Base(followLink(file))) ||
+		SameFile(filepath.Join(filepath.Dir(n.path), name), file)
+}
+
+// followLink returns the file that a symbolic link leads to. It returns any other path unchanged.
+func followLink(path string) string {
+	if info, err := os.Lstat(path); err == nil && info.Mode()&fs.ModeSymlink != 0 {
+		if target, err := filepath.EvalSymlinks(path); err == nil {
+			return target
+		}
+	}
+	return path
+}
+
+// snapshotFolders lists the folders in which the snapshots of a file are searched.
+func snapshotFolders(path string) []string {
+	folders := []string{filepath.Dir(path), filepath.Join(filepath.Dir(path), snapshotFolder)}
+	if other := filepath.Dir(followLink(path)); !SameFile(other, folders[0]) {
+		folders = append(folders, other, filepath.Join(other, snapshotFolder))
+	}
+	return folders
+}
+
+// mayBeOverlay reports whether a file with an unspecific name may be a qcow2 overlay of an image. libvirt names the overlays of vm.qcow2
+// after their snapshots, such as vm.before-upgrade.
+func mayBeOverlay(name, image string) bool {
+	stem := func(path string) string {
+		before, _, _ := strings.Cut(filepath.Base(path), ".")
+		return before
+	}
+	return slices.Contains([]string{".img", ".qcow", ""}, strings.ToLower(filepath.Ext(name))) ||
+		stem(name) == stem(image) || stem(name) == stem(followLink(image))
+}
+
+// neighbours reads the images in a file's snapshotFolders. On error it still returns the readable ones.
 func neighbours(path string) (list []neighbour, err error) {
 	extensions := []string{".vmdk", ".vdi", ".qcow2"}
-	if own := strings.ToLower(filepath.Ext(path)); strings.Contains(own, "vhd") { // VHD snapshots can only have VHD parents
+	if own := strings.ToLower(filepath.Ext(path) + filepath.Ext(followLink(path))); strings.Contains(own, "vhd") { // VHD snapshots can only have VHD parents
 		extensions = append(extensions, ".vhd", ".avhd", ".vhdx", ".avhdx")
 	}
-	for _, folder := range []string{filepath.Dir(path), filepath.Join(filepath.Dir(path), snapshotFolder)} {
+	for _, folder := range snapshotFolders(path) {
 		entries, listErr := os.ReadDir(folder)
 		if !errors.Is(listErr, fs.ErrNotExist) && !errors.Is(listErr, syscall.ENOTDIR) {
 			err = errors.Join(err, listErr)
 		}
 		for _, entry := range entries {
 			other := filepath.Join(folder, entry.Name())
-			extension := strings.ToLower(filepath.Ext(other))
-			anyFormat := extension == ".img" || extension == ".qcow" // usually raw; only listed if it is a qcow2 with a backing file
-			if !anyFormat && !slices.Contains(extensions, extension) || SameFile(other, path) {
+			anyFormat := !slices.Contains(extensions, strings.ToLower(filepath.Ext(other))) // only listed if it has a backing file
+			if anyFormat && (!mayBeOverlay(other, path) || !isRegular(other)) || SameFile(other, path) {
 				continue
 			}
 			if n, readErr := readNeighbour(other); readErr == nil && (!anyFormat || n.backing != "") {
@@ -121,6 +156,11 @@ func neighbours(path string) (list []neighbour, err error) {
 		}
 	}
 	return list, err
+}
+
+func isRegular(path string) bool {
+	info, err := os.Stat(path)
+	return err == nil && info.Mode().IsRegular()
 }
 
 // relatives are the files that depend on an image file.

@@ -5,7 +5,6 @@ import (
 	"io"
 	"os"
 
-	"github.com/holdfast-storage/holdfast/pkg/durable"
 	"github.com/holdfast-storage/holdfast/pkg/fault"
 	"github.com/holdfast-storage/holdfast/pkg/vdisk/content"
 	"github.com/holdfast-storage/holdfast/pkg/vdisk/raw"
@@ -93,7 +92,7 @@ func (e *Editor) WriteAt(p []byte, off int64) (int, error) {
 	_, flat := e.writableDisk.(flatEditor) // the editors of the other formats change the ID themselves
 	if d, ok := e.image.top.(*vmdk.Disk); ok && flat && !e.renewed {
 		d.RenewContentID()
-		if err := e.writeDescriptor(e.Size()); err != nil {
+		if err := e.image.writeDescriptor(e.Size()); err != nil {
 			return 0, err
 		}
 		e.renewed = true
@@ -168,14 +167,5 @@ func (e *Editor) growFlat(length, size int64) error {
 	if err := extend(e.file, min(length, e.Size()), size); err != nil {
 		return err
 	}
-	return e.writeDescriptor(size)
-}
-
-// writeDescriptor replaces the descriptor of a flat VMDK, for a disk of size bytes.
-func (e *Editor) writeDescriptor(size int64) error {
-	info, err := os.Stat(e.image.Path)
-	if err != nil {
-		return err
-	}
-	return durable.WriteFile(e.image.Path, e.image.top.(*vmdk.Disk).Resized(size), info.Mode().Perm())
+	return e.image.writeDescriptor(size)
 }

@@ -155,7 +155,6 @@ func soleFlat(i *Image, d *vmdk.Disk) (string, error) {
 
 // growFlat extends the flat file first and then changes the descriptor. Data past the disk's end is ignored, so this order is crash-safe.
 func growFlat(i *Image, flatFile string, size int64, dry bool) error {
-	d := i.top.(*vmdk.Disk)
 	err := withLockedFile(flatFile, dry, func(file content.Editable, length int64) error {
 		// The file may have data past the end that was never part of the disk.
 		if length > i.Size() {
@@ -169,13 +168,24 @@ func growFlat(i *Image, flatFile string, size int64, dry bool) error {
 		return err
 	}
 	if dry {
-		return (&Target{Path: i.Path, Overwrite: true}).checkPathFree()
+		return (&Target{Path: followLink(i.Path), Overwrite: true}).checkPathFree()
 	}
-	out, err := create(i.Path, true)
+	return i.writeDescriptor(size)
+}
+
+// writeDescriptor replaces the descriptor of a flat VMDK, for a disk of size bytes. Its owner, its mode and symbolic links to it stay.
+func (i *Image) writeDescriptor(size int64) error {
+	path := followLink(i.Path)
+	old, err := os.Stat(path)
 	if err != nil {
 		return err
 	}
-	text := d.Resized(size)
+	out, err := create(path, true)
+	if err != nil {
+		return err
+	}
+	osfile.CopyOwner(out.file.File, old)
+	text := i.top.(*vmdk.Disk).Resized(size)
 	if _, err := out.WriteAt(text, 0); err != nil {
 		out.discard()
 		return err

@@ -59,6 +59,8 @@ type Image struct {
 	Files     []string // all files of the disk, excluding parents
 	FileBytes int64    // their total length
 	Padding   int64    // the bytes of zeros that complete the last sector of a raw file
+	// Assumed lists the parents that could not be verified.
+	Assumed []AssumedParent
 
 	top      content.Disk    // without parents
 	parent   *parentRef      // nil: none

@@ -20,6 +20,13 @@ import (
 type opener struct {
 	options Options
 	opened  []*Image // the image and its parents so far
+	assumed []AssumedParent
+}
+
+// AssumedParent is a backing file that was found by its file name, in another folder than the recorded one. qcow2 records no ID of a
+// backing file, so it may be an unrelated disk.
+type AssumedParent struct {
+	Child, Recorded, Used string // paths
 }
 
 func (o *opener) releaseArchives() {
@@ -46,6 +53,7 @@ func (o *opener) chain(top *Image) error {
 		top.Disk = content.Over(top.Disk, parent.top)
 		child = parent
 	}
+	top.Assumed = o.assumed
 	return nil
 }
 
@@ -67,8 +75,8 @@ func (i *Image) is(other *Image) bool {
 	return i.Member == other.Member && SameFile(i.Path, other.Path)
 }
 
-// find opens the parent. The recorded parent path is from the machine that took the snapshot, so only its last element is used, unless the
-// path is relative and stays below the image's folder. The file must be in the image's archive, in its folder or in one of ParentDirs.
+// find opens the parent. The file must be in the image's archive, or below its folder or one of ParentDirs. The recorded path is used if
+// it leads there. Otherwise only its last element is used, because the path may be from the machine that took the snapshot.
 func (o *opener) find(child *Image) (*Image, error) {
 	folders := append([]string{filepath.Dir(child.Path)}, o.options.ParentDirs...)
 	if !child.parent.uuid.IsZero() || child.Format == VDI {
@@ -81,9 +89,15 @@ func (o *opener) find(child *Image) (*Image, error) {
 	if parent, err := o.findInArchive(child, name); parent != nil || err != nil {
 		return parent, err
 	}
+	if folder, below, ok := child.recordedParentIn(folders); ok {
+		if file, path, err := openBelow(folder, below); err == nil { // otherwise the search below reports the error
+			return load(file, path, "", o.optionsFor(child.parent.format))
+		}
+	}
 	names := []string{name}
-	if relative, local := localName(child.parent.hint); local && relative != name && !strings.Contains(relative, ":") {
-		names = []string{relative, name}
+	recorded, local := localName(child.parent.hint)
+	if local && recorded != name && !strings.Contains(recorded, ":") {
+		names = []string{recorded, name}
 	}
 	var refused error
 	for _, folder := range folders {
@@ -96,6 +110,9 @@ func (o *opener) find(child *Image) (*Image, error) {
 			case name != child.parent.hint && SameFile(path, child.Path): // the parent has the same name in another folder
 				_ = file.Close()
 			default:
+				if child.Format == QCOW2 && name != recorded { // the other formats record their parent's ID
+					o.assumed = append(o.assumed, AssumedParent{Child: child.Path, Recorded: child.parent.hint, Used: path})
+				}
 				return load(file, path, "", o.optionsFor(child.parent.format))
 			}
 		}
@@ -105,6 +122,26 @@ func (o *opener) find(child *Image) (*Image, error) {
 	}
 	return nil, fault.New(fault.NotFound, "%s is a snapshot of %q, which is not in %s: specify its directory with --parent-dir",
 		child.Path, child.parent.hint, strings.Join(folders, ", "))
+}
+
+// recordedParentIn returns the folder that contains the recorded path of the image's parent, and the path below that folder. It only
+// compares names, so that an untrusted image cannot make Holdfast access a network share.
+func (i *Image) recordedParentIn(folders []string) (folder, below string, ok bool) {
+	recorded, _ := localName(i.parent.hint)
+	if !filepath.IsAbs(recorded) {
+		own, _ := filepath.Abs(filepath.Dir(i.Path))
+		recorded = filepath.Join(own, recorded)
+	}
+	for _, folder := range folders {
+		absolute, _ := filepath.Abs(folder)
+		resolved, _ := filepath.EvalSymlinks(absolute)
+		for _, base := range []string{absolute, resolved} {
+			if below, err := filepath.Rel(base, recorded); err == nil && filepath.IsLocal(below) {
+				return folder, below, !SameFile(filepath.Join(folder, below), i.Path) // an overlay may have been moved onto that path
+			}
+		}
+	}
+	return "", "", false
 }
 
 func (o *opener) optionsFor(format Format) Options {

@@ -93,3 +93,10 @@ func available(blocks, free uint64, size int64) (bytes int64, known bool) {
 	}
 	return int64(min(free, math.MaxInt64/uint64(size))) * size, true
 }
+
+// CopyOwner gives a file the owner and the group of another file, as far as the process is allowed to.
+func CopyOwner(file *os.File, from os.FileInfo) {
+	if stat, ok := from.Sys().(*syscall.Stat_t); ok && file.Chown(int(stat.Uid), int(stat.Gid)) != nil {
+		_ = file.Chown(-1, int(stat.Gid)) // a user may still be a member of the group
+	}
+}

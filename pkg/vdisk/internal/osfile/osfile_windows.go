@@ -103,3 +103,6 @@ func RenameNew(from, to string) error {
 
 // Umask returns 0, because new files inherit their permissions from the directory.
 func Umask() os.FileMode { return 0 }
+
+// CopyOwner does nothing: a new file inherits the permissions of its folder.
+func CopyOwner(*os.File, os.FileInfo) {}
