@@ -266,6 +266,28 @@ func TestAnInterruptedMoveIsFinishedOnlyOnItsOwnDisk(t *testing.T) {
 	}
 }
 
+// The process is killed after its last write to the disk, so only the journal is left.
+func TestALeftOverJournalDoesNotVouchForARestoredBackup(t *testing.T) {
+	t.Chdir(t.TempDir())
+	for _, was := range []int64{5 * mib, 6 * mib} {
+		old, _ := partitioned(t, rand.New(rand.NewPCG(3, 1)), was, overlapping)
+		r := Request{Size: 6 * mib, GrowPartition: true, Partition: 1}
+		must(t, os.WriteFile("image", old, 0o600))
+		first := inPlace(r)
+		first.Progress = func(int64, int64) { _ = os.Link(journalPath("image"), fmt.Sprint(was)) }
+		_, err := first.Run(t.Context())
+		must(t, err)
+		want, journal := read(t, "image"), read(t, fmt.Sprint(was))
+		for name, disk := range map[string][]byte{"the finished disk": want, "the backup": old} {
+			must(t, errors.Join(os.WriteFile("image", disk, 0o600), os.WriteFile(journalPath("image"), journal, 0o600)))
+			result, err := inPlace(r).Run(t.Context())
+			if err != nil || result.Resumed != bytes.Equal(disk, want) || !bytes.Equal(read(t, "image"), want) || HasJournal("image") {
+				t.Errorf("%s, from %d MiB: %+v, %v", name, was/mib, result, err)
+			}
+		}
+	}
+}
+
 func FuzzJournal(f *testing.F) {
 	seed := &journal{file: vdisktest.New(nil), header: header{Size: 8192, From: 1024, Length: 2048, Left: 2048, By: 512}}
 	copy(seed.Magic[:], journalMagic)

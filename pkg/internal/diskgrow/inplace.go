@@ -106,7 +106,11 @@ func (c InPlace) resume(ctx context.Context, disk *vdisk.Editor, file *os.File, 
 		return fault.New(fault.Precondition, "the disk was replaced or changed after the interruption: if you have restored it from a backup, "+
 			"remove the journal")
 	}
-	r.Was, r.Size, r.Resumed = j.Was, j.Size, ours || j.Phase == applied
+	finished, err := j.hasFinished(disk)
+	if err != nil {
+		return err
+	}
+	r.Was, r.Size, r.Resumed = j.Was, j.Size, ours || finished
 	request, err := c.Request(j.Was)
 	switch {
 	case err != nil:
@@ -115,10 +119,12 @@ func (c InPlace) resume(ctx context.Context, disk *vdisk.Editor, file *os.File, 
 		return fault.New(fault.Precondition, "the interrupted command requested a different size: first repeat the command with --size %d",
 			j.Size)
 	case !ours && r.Resumed:
-		return CheckFinished(disk, c.Path)
-	case c.DryRun:
-		return nil
+		err = CheckFinished(disk, c.Path)
 	}
+	if err != nil || c.DryRun {
+		return err
+	}
+	// This also syncs the last writes of a killed process, which must be durable before the journal is removed.
 	if err := disk.Recover(); err != nil || !ours {
 		return err
 	}

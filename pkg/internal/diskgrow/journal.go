@@ -178,3 +178,21 @@ func (j *journal) hasMarked(disk content.Disk) (bool, error) {
 	err := content.ReadFull(disk, sector, j.Key)
 	return bytes.Equal(sector, j.mark()), err
 }
+
+// hasFinished reports whether the disk is the result of this journal, and not a backup from before the change.
+func (j *journal) hasFinished(disk content.Disk) (bool, error) {
+	if j.Phase != applied || disk.Size() != j.Size {
+		return false, nil
+	}
+	if j.Was != j.Size {
+		return true, nil
+	}
+	same := true
+	err := j.eachPatch(func(data []byte, off int64) error {
+		found := make([]byte, len(data))
+		err := content.ReadFull(disk, found, off)
+		same = same && bytes.Equal(found, data)
+		return err
+	})
+	return same, err
+}
