@@ -51,8 +51,8 @@ func TestWhatGrowsOnlyWhileMounted(t *testing.T) {
 			want := int64(320 * mib)
 			if growth.Done {
 				want = 600 * mib
-			} else {
-				t.Logf("not mounted here: %s", growth.Why)
+			} else if kernel, _ := os.ReadFile("/proc/filesystems"); os.Geteuid() == 0 && strings.Contains(string(kernel), "\t"+kind+"\n") {
+				t.Errorf("root can mount it, but it has not grown: %s", growth.Why)
 			}
 			if n *= c.unit; n < want-want/100 || n > want || growth.Done != (growth.AtBoot == "") || growth.Done != (growth.Why == "") {
 				t.Errorf("%d MiB, %+v", n/mib, growth)
