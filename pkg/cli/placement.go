@@ -102,7 +102,7 @@ func printBalance(out io.Writer, b balanceReport) {
 	printUntouched(out, b.Untouched)
 	printHints(out, b.Hints)
 	if !b.Known {
-		fmt.Fprintf(out, "note     PG sizes are unknown without --pgs, so all shards are treated as equal in size\n")
+		fmt.Fprintf(out, "note     PG sizes are unknown without a full PG dump (--pgs), so all shards are treated as equal in size\n")
 	}
 	if len(b.Upmaps) > 0 {
 		fmt.Fprintf(out, "next: repeat the command with `-o commands` to print the commands to run\n")
