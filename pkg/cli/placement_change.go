@@ -35,7 +35,7 @@ func (f *changeFlags) add(cmd *cobra.Command) {
 	flags.StringArrayVar(&f.replace, "replace", nil,
 		"replace an OSD's disk with one of a different size: `OSD=SIZE`; the OSD keeps its number")
 	flags.StringSliceVar(&f.rmOSDs, "remove-osd", nil, "permanently remove the OSD `N`, such as 3 or osd.3")
-	flags.StringArrayVar(&f.rmHosts, "remove-host", nil, "remove `HOST` and its OSDs")
+	flags.StringSliceVar(&f.rmHosts, "remove-host", nil, "remove `HOST` and its OSDs")
 	flags.StringArrayVar(&f.domains, "failure-domain", nil,
 		"set a pool's failure domain: `POOL=TYPE` (for example, rbd=rack)")
 	flags.StringVar(&f.class, "class", "", "device class of new OSDs (default: the class of most OSDs)")
@@ -56,6 +56,10 @@ func (f *changeFlags) plan(cmd *cobra.Command) (placement.Path, *placement.Chang
 	before, err := f.files.read(cmd)
 	if err != nil {
 		return path, nil, err
+	}
+	if len(before.PGs) == 0 || len(before.Disks) == 0 {
+		fmt.Fprintln(f.warn, "note: free space is not checked, so this change may overfill OSDs: use --pgs with the complete output of "+
+			"`ceph pg dump -f json`")
 	}
 	edit := before.Edit(f.class)
 	for _, step := range []func(*placement.Editor) error{f.replaceLarger, f.addAll, f.replaceSmaller, f.remove, f.setFailureDomains} {
@@ -206,6 +210,9 @@ func printChange(out io.Writer, c *placement.Change) {
 	fmt.Fprintf(out, "upmaps   %s; %s in the map afterwards (--prefer %s)\n",
 		plural.Count(len(c.Upmaps), "change"), plural.Count(c.UpmapPairs, "pair"), c.Prefer)
 	fmt.Fprintf(out, "limit    %s\n", c.LimitedBy)
+	if after := scaled(c.RawAfter, c.UsableAfter); c.Known && storage.Bytes(c.BytesTotal) > after {
+		fmt.Fprintf(out, "warning  the data does not fit: its copies take %s, and %s are usable afterwards\n", storage.Bytes(c.BytesTotal), after)
+	}
 	printUntouched(out, c.Untouched)
 	printHints(out, c.Hints)
 }

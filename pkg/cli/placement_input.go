@@ -9,6 +9,7 @@ import (
 	"os"
 	"os/exec"
 	"strconv"
+	"strings"
 
 	"github.com/spf13/cobra"
 
@@ -64,6 +65,22 @@ func (f *clusterFiles) read(cmd *cobra.Command) (c placement.Cluster, err error)
 	if c.OSDs.AllDown() {
 		fmt.Fprintln(warn, "note: no OSD is up in this map, so all existing OSDs are treated as up")
 		c.OSDs.MarkUp()
+	}
+	if c.OSDs.Ratios == (osdmap.Ratios{}) && len(c.Disks) > 0 {
+		fmt.Fprintln(warn, "note: the OSD map has no nearfull, backfillfull and full ratios, so Ceph's defaults are used")
+		c.OSDs.Ratios = osdmap.Ratios{NearFull: 0.85, BackfillFull: 0.90, Full: 0.95}
+	}
+	var down []string
+	for id, o := range c.OSDs.OSDs {
+		if o.Exists && !o.Up && o.Weight > 0 {
+			down = append(down, "osd."+strconv.Itoa(id))
+		}
+	}
+	if len(down) > 0 {
+		fmt.Fprintf(warn, "note: no data is planned to move to OSDs that are down: %s\n", strings.Join(down, ", "))
+	}
+	if !c.OSDs.TakesUpmaps() {
+		fmt.Fprintln(warn, "note: Ceph accepts upmaps only after `ceph osd set-require-min-compat-client luminous`")
 	}
 	if note := c.UnknownNote(); note != "" {
 		fmt.Fprintln(warn, "note: "+note)

@@ -170,3 +170,32 @@ func TestTypedValuesMeanWhatTheUserMeant(t *testing.T) {
 		}
 	}
 }
+
+func TestAChangeSaysWhenItDoesNotFitOrCannotBeChecked(t *testing.T) {
+	dumps := exampleDumps(t)
+	plan := func(osds, pgs string, change ...string) (out, said string) {
+		return runArgs(append([]string{
+			"placement", "plan", "--osdmap", savedDump(t, osds), "--crush", savedDump(t, dumps["crush"]), "--pgs", savedDump(t, pgs),
+		}, change...)...)
+	}
+	without := func(dump, field string) string { return strings.ReplaceAll(dump, field+`"`, field+`_ignored"`) }
+	const unchecked, fullest = "free space is not checked", "the fullest OSD is"
+	if out, said := plan(dumps["osdmap"], dumps["pgs"], "--add-osd", "n1=4TB"); !strings.Contains(out, fullest) ||
+		strings.Contains(out, "does not fit") || strings.Contains(said, unchecked) {
+		t.Errorf("with the usage of the OSDs: %s%s", out, said)
+	}
+	if out, said := plan(dumps["osdmap"], without(dumps["pgs"], "osd_stats"), "--add-osd", "n1=4TB"); strings.Contains(out, fullest) ||
+		!strings.Contains(said, unchecked) {
+		t.Errorf("without the usage of the OSDs: %s%s", out, said)
+	}
+	large := regexp.MustCompile(`("num_bytes": ?\d+)`).ReplaceAllString(dumps["pgs"], "${1}00")
+	noRatios := without(dumps["osdmap"], "full_ratio")
+	if out, said := plan(noRatios, large, "--remove-osd", "0"); !strings.Contains(out, "the data does not fit") ||
+		!strings.Contains(said, "Ceph's defaults are used") {
+		t.Errorf("with 100 times the data: %s%s", out, said)
+	}
+	full := regexp.MustCompile(`"kb": ?(\d+), ?"kb_used": ?\d+`).ReplaceAllString(dumps["pgs"], `"kb": $1, "kb_used": $1`)
+	if out, said := plan(noRatios, full, "--remove-osd", "0"); !strings.Contains(out, "changes left out") {
+		t.Errorf("with full OSDs and no ratios: %s%s", out, said)
+	}
+}

@@ -73,6 +73,9 @@ func (f *planFlags) run(cmd *cobra.Command) error {
 	if err != nil {
 		return err
 	}
+	if size > 0 && !c.Known {
+		fmt.Fprintln(cmd.ErrOrStderr(), "note: --wave-bytes has no effect, because the sizes of the PGs are unknown")
+	}
 	waves, err := placement.PlanWaves(path, c, f.waves)
 	if err != nil {
 		return err

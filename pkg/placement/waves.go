@@ -232,6 +232,10 @@ func (s *staging) record(kind StepKind, was []int32, change []string, crowded bo
 		}
 	}
 	for i := range s.load {
+		if s.used[i].Size <= 0 && s.initialLoad[i] > 0 && i < len(s.osds) && s.osds[i].acceptsShards { // it may be the fullest
+			step.Fullest, step.FullestOSD = 0, -1
+			break
+		}
 		if s.used[i].Size > 0 && !s.countsShards {
 			full := float64(s.used[i].Used+s.load[i]+s.in[i]-s.initialLoad[i]) / float64(s.used[i].Size)
 			if full > step.Fullest {
