@@ -167,7 +167,7 @@ func (w *stepPlanner) swap(old, fresh Disk) error {
 			return fault.New(fault.Precondition,
 				"no drive bay is free, so disk %s would have to be removed first, and the pool would tolerate %d disk failures instead of %d until "+
 					"the new disk is in sync. Connect %s while the old disk is still installed (for example, in a USB dock), or allow a degraded "+
-					"replacement", old.ID, survives,
+					"replacement (in `holdfast layout`, with --allow-degraded)", old.ID, survives,
 				w.Policy.Tolerance, fresh.ID)
 		}
 		kind := OpReplace
