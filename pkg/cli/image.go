@@ -13,8 +13,10 @@ import (
 	"github.com/holdfast-storage/holdfast/pkg/fault"
 	"github.com/holdfast-storage/holdfast/pkg/internal/diskgrow"
 	"github.com/holdfast-storage/holdfast/pkg/internal/plural"
+	"github.com/holdfast-storage/holdfast/pkg/partition/edit"
 	"github.com/holdfast-storage/holdfast/pkg/storage"
 	"github.com/holdfast-storage/holdfast/pkg/vdisk"
+	"github.com/holdfast-storage/holdfast/pkg/vdisk/content"
 	"github.com/holdfast-storage/holdfast/pkg/vdisk/inside"
 )
 
@@ -129,9 +131,9 @@ func imageNotes(i *vdisk.Image) (snapshots, notes []string) {
 	if err != nil {
 		notes = append(notes, fmt.Sprintf("cannot check whether %s has newer snapshots: %v", i.Path, err))
 	}
-	for _, a := range i.Assumed {
-		notes = append(notes, fmt.Sprintf("%s is used as the backing file of %s, which records the path %q. If that is a different disk, "+
-			"the content is wrong: specify the recorded directory with --parent-dir", a.Used, a.Child, a.Recorded))
+	notes = append(notes, i.Warnings()...)
+	if text := partitionPastTheEnd(i); text != "" {
+		notes = append(notes, i.Path+": "+text)
 	}
 	if i.Padding > 0 {
 		notes = append(notes, fmt.Sprintf("the size of %s is not a multiple of the sector size, so the last sector is padded with "+
@@ -141,6 +143,14 @@ func imageNotes(i *vdisk.Image) (snapshots, notes []string) {
 		notes = append(notes, fmt.Sprintf("QEMU has marked %s as corrupt, so its content may be wrong", i.Path))
 	}
 	return snapshots, notes
+}
+
+// partitionPastTheEnd returns a warning if the partition table describes a larger disk, and otherwise "".
+func partitionPastTheEnd(disk content.Disk) string {
+	if _, err := inside.Look(disk); errors.Is(err, edit.ErrPastTheEnd) {
+		return "a partition extends past the end of the disk: the copy or download may be incomplete"
+	}
+	return ""
 }
 
 func printNotes(out io.Writer, notes []string) {
@@ -247,9 +257,15 @@ func imageCheck() *cobra.Command {
 				if err := diskgrow.CheckFinished(i, i.Path); len(damage) == 0 && errors.Is(err, fault.Precondition) {
 					damage = append(damage, err.Error())
 				}
+				if text := partitionPastTheEnd(i); text != "" {
+					counts = append(counts, text)
+				}
 				found := imageFindings{i.Path, append([]string{}, damage...), append([]string{}, counts...)}
 				if err := emit(cmd, found, nil, found.print); err != nil || len(damage) == 0 {
 					return err
+				}
+				if len(damage) >= maxFindings {
+					return fmt.Errorf("%s is damaged: the check stopped after %d findings", i.Path, len(damage))
 				}
 				return fmt.Errorf("%s is damaged: %s", i.Path, plural.Count(len(damage), "finding"))
 			})

@@ -47,8 +47,9 @@ func imageConvert() *cobra.Command {
 	var c conversion
 	cmd := &cobra.Command{
 		Use: "convert SOURCE TARGET", Short: "Convert a virtual disk to another format, and optionally resize it", Args: cobra.ExactArgs(2),
-		Long: "The command only reads SOURCE. TARGET appears when the new file is complete and synced. If the command is interrupted, " +
-			"it leaves no file behind.\n\nTARGET may be an unused block device. The command then shows what is on the device, " +
+		Long: "The command only reads SOURCE. TARGET appears when the new file is complete and synced. If the command is killed, " +
+			"it may leave a hidden temporary file, which the next conversion to TARGET removes.\n\n" +
+			"TARGET may be an unused block device. The command then shows what is on the device, " +
 			"and overwrites it only with --token.",
 		Example: "  holdfast image convert disk.vmdk disk.vdi\n" +
 			"  holdfast image convert appliance.ova disk.vdi --size 64GiB --grow-partition last --grow-fs\n" +
@@ -92,7 +93,7 @@ func (c *conversion) run(cmd *cobra.Command, source, target string) (err error) 
 		if err != nil {
 			return err
 		}
-		report.Inside, report.Notes = within, notes
+		report.Inside, report.Notes = within, append(notes, sparseLimitNotes(c.Subformat, c.Size)...)
 		report.Source.Notes = append(report.Source.Notes, onTarget...)
 		if !c.dryRun {
 			if err := c.writeTarget(cmd, i, within); err != nil {

@@ -54,6 +54,12 @@ func imageGrow() *cobra.Command {
 			if err := grow(&report); err != nil {
 				return err
 			}
+			if report.After > report.Before {
+				_ = g.with(args[0], func(i *vdisk.Image) error { // the disk has grown, even if it cannot be opened again
+					report.Notes = append(report.Notes, sparseLimitNotes(i.Subformat, report.After)...)
+					return nil
+				})
+			}
 			return emit(cmd, report, nil, report.print)
 		},
 	}

@@ -65,13 +65,23 @@ func parseDiskSize(text string, now int64) (size int64, notes []string, err erro
 		return 0, nil, err
 	}
 	if strings.TrimRight(text, "KMGTkmgt") != text {
-		notes = append(notes, fmt.Sprintf("--size %[1]s is taken as %[1]sB; for the binary unit that qemu-img uses, write %[1]siB", text))
+		notes = append(notes, fmt.Sprintf("--size %[1]s is taken as %[2]sB; for the binary unit that qemu-img uses, write %[2]siB",
+			text, strings.ToUpper(text)))
 	}
 	if size%sector != 0 {
 		size += sector - size%sector
 		notes = append(notes, fmt.Sprintf("--size %s is rounded up to %d bytes, a whole number of sectors", text, size))
 	}
 	return size, notes, nil
+}
+
+// sparseLimitNotes returns a note if a disk of size bytes could not be filled, because it is a sparse VMDK.
+func sparseLimitNotes(subformat string, size int64) []string {
+	if subformat != "monolithicSparse" || size <= int64(2*storage.TiB) {
+		return nil
+	}
+	return []string{"a monolithicSparse VMDK can store at most 2 TiB of data, so this disk cannot be filled: " +
+		"convert it with --subformat monolithicFlat, or to VDI or qcow2"}
 }
 
 func printInnerPlan(out io.Writer, p *diskgrow.Plan) {

@@ -134,7 +134,8 @@ func mayBeOverlay(name, image string) bool {
 // neighbours reads the images in a file's snapshotFolders. On error it still returns the readable ones.
 func neighbours(path string) (list []neighbour, err error) {
 	extensions := []string{".vmdk", ".vdi", ".qcow2"}
-	if own := strings.ToLower(filepath.Ext(path) + filepath.Ext(followLink(path))); strings.Contains(own, "vhd") { // VHD snapshots can only have VHD parents
+	own := strings.ToLower(filepath.Ext(path) + filepath.Ext(followLink(path)))
+	if strings.Contains(own, "vhd") { // VHD snapshots can only have VHD parents
 		extensions = append(extensions, ".vhd", ".avhd", ".vhdx", ".avhdx")
 	}
 	for _, folder := range snapshotFolders(path) {

@@ -135,6 +135,22 @@ func (e *Editor) Recover() error {
 	return e.Sync()
 }
 
+// CanGrow returns an error if the image's format cannot store a disk of size bytes.
+func (e *Editor) CanGrow(size int64) error {
+	length, err := e.file.Seek(0, io.SeekEnd)
+	switch {
+	case err != nil:
+	case e.image.Format == VDI:
+		err = vdi.Grow(dryRunFile{e.file}, length, size)
+	case e.image.Subformat == "monolithicSparse":
+		err = vmdk.Grow(dryRunFile{e.file}, length, size)
+	}
+	if errors.Is(err, errDryRunWrite) {
+		return nil
+	}
+	return err
+}
+
 // Grow enlarges the disk to size bytes, with the guarantees of the function Grow. All earlier writes must have been synced.
 func (e *Editor) Grow(size int64) error {
 	length, err := e.file.Seek(0, io.SeekEnd)

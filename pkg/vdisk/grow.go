@@ -119,22 +119,6 @@ func withLockedFile(path string, dry bool, do func(file content.Editable, length
 	return nil
 }
 
-// QEMU locks one byte of an image for each permission that it uses, and one byte for each permission that it denies to other processes
-// (block/file-posix.c, RAW_LOCK_PERM_BASE and RAW_LOCK_SHARED_BASE).
-const (
-	qemuLocks     = 100
-	qemuLocksSpan = 200
-)
-
-// lockOutQEMU takes all of QEMU's locks on a file.
-func lockOutQEMU(file *os.File) error {
-	if !osfile.LockRange(file, qemuLocks, qemuLocksSpan) {
-		return fault.New(fault.Busy, "%s is in use by a virtual machine or another program that uses QEMU's file locks: shut it down first",
-			file.Name())
-	}
-	return nil // on a file system without locks, no other process holds any
-}
-
 func extend(file content.Editable, length, size int64) error {
 	if size <= length {
 		return nil
@@ -220,6 +204,9 @@ func (i *Image) checkTop(limit int) (damage, counts []string, err error) {
 	switch d := i.top.(type) {
 	case *qcow2.Disk:
 		damage, err = d.Check(limit)
+		if text := i.missingTail(); text != "" {
+			counts = append(counts, text)
+		}
 	case *vhd.Disk:
 		damage, err = d.Check(limit)
 	case *vdi.Image:

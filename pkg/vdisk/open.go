@@ -59,14 +59,13 @@ type Image struct {
 	Files     []string // all files of the disk, excluding parents
 	FileBytes int64    // their total length
 	Padding   int64    // the bytes of zeros that complete the last sector of a raw file
-	// Assumed lists the parents that could not be verified.
-	Assumed []AssumedParent
 
 	top      content.Disk    // without parents
 	parent   *parentRef      // nil: none
 	chain    []*Image        // the parents
 	archive  *unpack.Archive // the archive that contains the image; only valid during Open
 	borrowed bool            // a child image owns the archive
+	assumed  string          // the file that is used as the parent, if it is neither at the recorded path nor verified by an ID
 }
 
 // parentRef identifies an image's parent, either as VMware does (file name and CID) or as VirtualBox does (UUIDs). Both methods can occur

@@ -86,6 +86,9 @@ func (t *Target) checkPathFree() error {
 			return fault.New(fault.Precondition,
 				"%s is not a regular file: to write to a device, use `holdfast image convert`, which asks for a confirmation token", t.Path)
 		}
+		if err := checkNotUsedByQEMU(t.Path); err != nil { // its later writes would go to a deleted file
+			return err
+		}
 	}
 	folder := filepath.Dir(t.Path)
 	if info, err := os.Stat(folder); err != nil {

@@ -20,13 +20,6 @@ import (
 type opener struct {
 	options Options
 	opened  []*Image // the image and its parents so far
-	assumed []AssumedParent
-}
-
-// AssumedParent is a backing file that was found by its file name, in another folder than the recorded one. qcow2 records no ID of a
-// backing file, so it may be an unrelated disk.
-type AssumedParent struct {
-	Child, Recorded, Used string // paths
 }
 
 func (o *opener) releaseArchives() {
@@ -53,7 +46,6 @@ func (o *opener) chain(top *Image) error {
 		top.Disk = content.Over(top.Disk, parent.top)
 		child = parent
 	}
-	top.Assumed = o.assumed
 	return nil
 }
 
@@ -111,7 +103,7 @@ func (o *opener) find(child *Image) (*Image, error) {
 				_ = file.Close()
 			default:
 				if child.Format == QCOW2 && name != recorded { // the other formats record their parent's ID
-					o.assumed = append(o.assumed, AssumedParent{Child: child.Path, Recorded: child.parent.hint, Used: path})
+					child.assumed = path
 				}
 				return load(file, path, "", o.optionsFor(child.parent.format))
 			}

@@ -4,7 +4,7 @@ import (
 	"errors"
 	"os"
 	"path/filepath"
-	"slices"
+	"strings"
 	"syscall"
 	"testing"
 
@@ -50,18 +50,17 @@ func TestTheRecordedBackingFileWinsOverOneOfTheSameName(t *testing.T) {
 	for _, recorded := range []string{absolute, "../templates/raw.img"} {
 		overlay(t, "vm/top.qcow2", recorded)
 		i, err := vdisk.Open("vm/top.qcow2", vdisk.Options{ParentDirs: []string{"templates"}})
-		if must(t, err); digest(t, i) != digest(t, open(t, template)) || len(i.Assumed) > 0 {
-			t.Errorf("%s: the parents are %q, assumed: %v", recorded, i.Parents, i.Assumed)
+		if must(t, err); digest(t, i) != digest(t, open(t, template)) || len(i.Warnings()) > 0 {
+			t.Errorf("%s: the parents are %q: %q", recorded, i.Parents, i.Warnings())
 		}
 		must(t, i.Close())
-		want := []vdisk.AssumedParent{{Child: "vm/top.qcow2", Recorded: recorded, Used: unrelated}}
-		if got := open(t, "vm/top.qcow2").Assumed; !slices.Equal(got, want) {
-			t.Errorf("%s, without the folder: assumed %v, want %v", recorded, got, want)
+		if got := open(t, "vm/top.qcow2").Warnings(); len(got) != 1 || !strings.HasPrefix(got[0], unrelated+" is used as the backing file") {
+			t.Errorf("%s, without the folder: %q", recorded, got)
 		}
 	}
 	overlay(t, "vm/top.qcow2", "raw.img")
-	if got := open(t, "vm/top.qcow2").Assumed; len(got) > 0 {
-		t.Errorf("a backing file at its recorded path is assumed: %v", got)
+	if got := open(t, "vm/top.qcow2").Warnings(); len(got) > 0 {
+		t.Errorf("a backing file at its recorded path: %q", got)
 	}
 }
 

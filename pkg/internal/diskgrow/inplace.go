@@ -162,10 +162,14 @@ func (c InPlace) start(ctx context.Context, disk *vdisk.Editor, r *Result) error
 	return c.removeJournal()
 }
 
-// checkEditable refuses to shrink a disk. It also refuses to enlarge a disk whose only intact GPT is the backup at the end.
+// checkEditable refuses to shrink a disk, or to exceed its format's limit. It also refuses to enlarge a disk whose only intact GPT is the
+// backup at the end.
 func checkEditable(disk *vdisk.Editor, size int64) error {
 	if size < disk.Size() {
 		return fault.New(fault.Range, "the disk has %d bytes and cannot shrink in place: use `holdfast image convert` with --size", disk.Size())
+	}
+	if err := disk.CanGrow(size); err != nil {
+		return err
 	}
 	mended := content.NewOverlay(disk)
 	if err := edit.MendPrimary(mended, disk.Size()); err == nil && len(mended.Changed()) > 0 {

@@ -6,12 +6,16 @@
 package edit
 
 import (
+	"errors"
 	"fmt"
 	"io"
 	"slices"
 
 	"github.com/holdfast-storage/holdfast/pkg/fault"
 )
+
+// ErrPastTheEnd is wrapped by the error for a partition that does not fit on its disk.
+var ErrPastTheEnd = errors.New("the disk is truncated")
 
 // Kind is a partition table format.
 type Kind string

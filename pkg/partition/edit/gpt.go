@@ -185,7 +185,8 @@ func readGPT(disk io.ReaderAt, size int64) (*Table, error) {
 			continue
 		}
 		if last > uint64(g.last) {
-			return nil, fault.New(fault.Invalid, "partition %d ends at sector %d, but the disk has only %d sectors", number, last, g.last+1)
+			return nil, fault.New(fault.Invalid, "partition %d ends at sector %d, but the disk has only %d sectors: %w",
+				number, last, g.last+1, ErrPastTheEnd)
 		}
 		t.Partitions = append(t.Partitions, Partition{
 			Number: number, Start: int64(first) * g.sector, Size: int64(last-first+1) * g.sector,

@@ -85,7 +85,7 @@ func readMBR(disk io.ReaderAt, size int64, sector []byte) (*Table, error) {
 		p := s.partition(n+1, 0, unit)
 		if p.End() > size {
 			return nil, fault.New(fault.Invalid, "entry %d of the partition table ends at byte %d, but the disk has only %d bytes: "+
-				"the disk is truncated, or has a different sector size", n+1, p.End(), size)
+				"%w, or has a different sector size", n+1, p.End(), size, ErrPastTheEnd)
 		}
 		t.Partitions = append(t.Partitions, p)
 		if p.Extended {

@@ -61,3 +61,22 @@ func (c *checker) checkTable(t table) {
 		}
 	}
 }
+
+// MissingBytes returns how many bytes of the disk lie in the file's last cluster, but past the end of the file. QEMU reads them as zeros.
+func (d *Disk) MissingBytes() int64 {
+	bits := d.unitBits()
+	last := d.length >> bits << bits
+	for number := int64(0); number < d.l1Size && last < d.length; number++ {
+		if d.tableOffset(number) == 0 {
+			continue
+		}
+		t, err := d.table(number) // Check reports damaged tables
+		for unit := int64(0); err == nil && unit < d.covered()>>bits; unit++ {
+			if m, err := d.lookup(t, unit); err == nil && m.kind == content.Data && m.packed == 0 && m.at == last {
+				inDisk := min(1<<bits, d.size-number*d.covered()-unit<<bits)
+				return max(0, last+inDisk-d.length)
+			}
+		}
+	}
+	return 0
+}

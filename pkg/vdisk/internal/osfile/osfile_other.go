@@ -35,3 +35,6 @@ func Zero(_ *os.File, _, _ int64) bool { return false }
 
 // RereadPartitions does nothing.
 func RereadPartitions(*os.File) {}
+
+// IsLocked reports false: this system cannot distinguish a record lock from this process's own lock on the file.
+func IsLocked(_ string, _, _ int64) bool { return false }
