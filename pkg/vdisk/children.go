@@ -1,6 +1,7 @@
 package vdisk
 
 import (
+	"cmp"
 	"errors"
 	"fmt"
 	"io/fs"
@@ -33,9 +34,25 @@ type neighbour struct {
 	parent  parentRef
 	backing string   // the parent of a qcow2, VHD or VHDX image
 	extents []string // the extent paths in a VMDK's descriptor
+
+	// withLinks sets these.
+	realName   string
+	file       fs.FileInfo
+	parentFile fs.FileInfo // the file in the same folder that has the parent's name; may be nil
 }
 
-func readNeighbour(path string) (neighbour, error) {
+// withLinks looks up where the names of the file and of its parent lead.
+func (n neighbour) withLinks() neighbour {
+	n.realName = filepath.Base(followLink(n.path))
+	n.file, _ = os.Stat(n.path)
+	if name := baseName(cmp.Or(n.backing, n.parent.hint)); name != "" {
+		n.parentFile, _ = os.Stat(filepath.Join(filepath.Dir(n.path), name))
+	}
+	return n
+}
+
+// readNeighbour reads a file's header. If formats are given, a file of any other format is only read far enough to see that.
+func readNeighbour(path string, formats ...Format) (neighbour, error) {
 	n := neighbour{path: path}
 	file, err := os.OpenFile(path, os.O_RDONLY|osfile.NonBlock, 0)
 	if err != nil {
@@ -46,7 +63,13 @@ func readNeighbour(path string) (neighbour, error) {
 	if err != nil || !info.Mode().IsRegular() {
 		return n, err
 	}
-	return peek(path, blob.Dense(file, info.Size()))
+	disk := blob.Dense(file, info.Size())
+	if len(formats) > 0 {
+		if head, err := blob.Head(disk); err != nil || !slices.Contains(formats, formatOf(head)) {
+			return n, err
+		}
+	}
+	return peek(path, disk)
 }
 
 // peek reads the header or the descriptor of the file that has the given path.
@@ -87,18 +110,17 @@ func baseName(path string) string { return path[strings.LastIndexAny(path, `/\`)
 func (n neighbour) isSnapshotOf(parent neighbour) bool {
 	switch {
 	case n.backing != "":
-		return n.refersTo(n.backing, parent.path)
+		return n.refersTo(n.backing, parent)
 	case !n.parent.uuid.IsZero():
 		return n.parent.uuid == parent.uuid
 	}
-	return n.parent.cid == parent.cid && n.refersTo(n.parent.hint, parent.path)
+	return n.parent.cid == parent.cid && n.refersTo(n.parent.hint, parent)
 }
 
-// refersTo reports whether a path that n records may mean the file, by one of its names or by a link in n's folder.
-func (n neighbour) refersTo(recorded, file string) bool {
+// refersTo reports whether a path that n records may mean the parent, by one of its names or by a link in n's folder.
+func (n neighbour) refersTo(recorded string, parent neighbour) bool {
 	name := baseName(recorded)
-	return sameName(name, filepath.Base(file)) || sameName(name, filepath.Base(followLink(file))) ||
-		SameFile(filepath.Join(filepath.Dir(n.path), name), file)
+	return sameName(name, filepath.Base(parent.path)) || sameName(name, parent.realName) || os.SameFile(n.parentFile, parent.file)
 }
 
 // followLink returns the file that a symbolic link leads to. It returns any other path unchanged.
@@ -122,20 +144,20 @@ func snapshotFolders(path string) []string {
 
 // mayBeOverlay reports whether a file with an unspecific name may be a qcow2 overlay of an image. libvirt names the overlays of vm.qcow2
 // after their snapshots, such as vm.before-upgrade.
-func mayBeOverlay(name, image string) bool {
+func mayBeOverlay(name string, imagePaths ...string) bool {
 	stem := func(path string) string {
 		before, _, _ := strings.Cut(filepath.Base(path), ".")
 		return before
 	}
 	return slices.Contains([]string{".img", ".qcow", ""}, strings.ToLower(filepath.Ext(name))) ||
-		stem(name) == stem(image) || stem(name) == stem(followLink(image))
+		slices.ContainsFunc(imagePaths, func(image string) bool { return stem(image) == stem(name) })
 }
 
 // neighbours reads the images in a file's snapshotFolders. On error it still returns the readable ones.
 func neighbours(path string) (list []neighbour, err error) {
 	extensions := []string{".vmdk", ".vdi", ".qcow2"}
-	own := strings.ToLower(filepath.Ext(path) + filepath.Ext(followLink(path)))
-	if strings.Contains(own, "vhd") { // VHD snapshots can only have VHD parents
+	target := followLink(path)
+	if strings.Contains(strings.ToLower(filepath.Ext(path)+filepath.Ext(target)), "vhd") { // VHD snapshots can only have VHD parents
 		extensions = append(extensions, ".vhd", ".avhd", ".vhdx", ".avhdx")
 	}
 	for _, folder := range snapshotFolders(path) {
@@ -146,11 +168,15 @@ func neighbours(path string) (list []neighbour, err error) {
 		for _, entry := range entries {
 			other := filepath.Join(folder, entry.Name())
 			anyFormat := !slices.Contains(extensions, strings.ToLower(filepath.Ext(other))) // only listed if it has a backing file
-			if anyFormat && (!mayBeOverlay(other, path) || !isRegular(other)) || SameFile(other, path) {
+			if anyFormat && (!mayBeOverlay(other, path, target) || !isRegular(other)) || SameFile(other, path) {
 				continue
 			}
-			if n, readErr := readNeighbour(other); readErr == nil && (!anyFormat || n.backing != "") {
-				list = append(list, n)
+			var only []Format
+			if anyFormat {
+				only = []Format{QCOW2, VHD, VHDX}
+			}
+			if n, readErr := readNeighbour(other, only...); readErr == nil && (!anyFormat || n.backing != "") {
+				list = append(list, n.withLinks())
 			} else if !anyFormat && !errors.Is(readErr, fs.ErrNotExist) {
 				err = errors.Join(err, readErr)
 			}
@@ -181,7 +207,7 @@ func (i *Image) relatives() (r relatives, err error) {
 		}
 	}
 	others, err := neighbours(i.Path)
-	family := []neighbour{own}
+	family := []neighbour{own.withLinks()}
 	isOwn := func(extent string) bool {
 		return SameFile(extent, i.Path) || sameName(extent, filepath.Clean(i.Path))
 	}

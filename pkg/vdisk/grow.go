@@ -4,6 +4,7 @@ import (
 	"errors"
 	"fmt"
 	"os"
+	"path/filepath"
 
 	"github.com/holdfast-storage/holdfast/pkg/fault"
 	"github.com/holdfast-storage/holdfast/pkg/internal/filelock"
@@ -133,6 +134,13 @@ func extend(file content.Editable, length, size int64) error {
 func soleFlat(i *Image, d *vmdk.Disk) (string, error) {
 	if len(d.Extents) != 1 || d.Extents[0].Offset != 0 || len(i.Files) != 2 {
 		return "", fault.New(fault.Unsupported, "a disk with several extents cannot be grown in place: use `holdfast image convert` with --size")
+	}
+	if descriptor := followLink(i.Path); descriptor != i.Path {
+		below, _ := filepath.Rel(filepath.Dir(i.Path), i.Files[1])
+		if !SameFile(filepath.Join(filepath.Dir(descriptor), below), i.Files[1]) {
+			return "", fault.New(fault.Precondition, "%s is a link to %s, which describes another data file than %s: replace the link with a copy",
+				i.Path, descriptor, i.Files[1])
+		}
 	}
 	return i.Files[1], nil
 }

@@ -90,3 +90,19 @@ func TestAFlatVMDKGrowsThroughALinkAndKeepsItsOwner(t *testing.T) {
 		}
 	}
 }
+
+func TestALinkedDescriptorOfAnotherDiskIsNotChanged(t *testing.T) {
+	t.Chdir(t.TempDir())
+	source := rawDisk(t, ".", mib, 1)
+	for _, folder := range []string{"template", "clone"} {
+		must(t, os.Mkdir(folder, 0o700))
+		convert(t, source, folder+"/vm.vmdk", vdisk.Target{Format: vdisk.VMDK, Subformat: "monolithicFlat"})
+	}
+	must(t, errors.Join(os.Remove("clone/vm.vmdk"), os.Symlink("../template/vm.vmdk", "clone/vm.vmdk")))
+	if err := vdisk.Grow("clone/vm.vmdk", vdisk.Options{}, 2*mib); !errors.Is(err, fault.Precondition) {
+		t.Errorf("Grow: %v", err)
+	}
+	if size := open(t, "template/vm.vmdk").Size(); size != mib {
+		t.Errorf("the template has %d bytes", size)
+	}
+}
