@@ -77,3 +77,17 @@ func TestABucketIndexIsBalancedByItsOmaps(t *testing.T) {
 		t.Errorf("the fullest OSD has %.2f times the bytes of the emptiest, and %.2f times after %d moves", before, after, plan.Moves)
 	}
 }
+
+func FuzzParsePGDump(f *testing.F) {
+	f.Add([]byte(`{"pg_map": {"pg_stats": [{"pgid": "7.1f", "state": "active", "stat_sum": {"num_bytes": 10, "num_omap_bytes": 1}}],
+		"osd_stats": [{"osd": 0, "kb": 100, "kb_used": 10}]}}`))
+	f.Add([]byte(`dumped all {"pg_stats": [{"pgid": "1.0", "stat_sum": {"num_bytes": null}}, {"pgid": "1.1", "state": "unknown"}]}`))
+	f.Fuzz(func(t *testing.T, data []byte) {
+		pgs, _, _ := placement.ParsePGDump(data)
+		for pg, stat := range pgs {
+			if stat.Bytes < 0 {
+				t.Errorf("PG %s has %d bytes", pg, stat.Bytes)
+			}
+		}
+	})
+}

@@ -66,10 +66,12 @@ func (c *checker) checkTable(t table) {
 func (d *Disk) MissingBytes() int64 {
 	bits := d.unitBits()
 	last := d.length >> bits << bits
+	skip := map[int64]bool{0: true} // a damaged L1 table may point to one L2 table millions of times
 	for number := int64(0); number < d.l1Size && last < d.length; number++ {
-		if d.tableOffset(number) == 0 {
+		if skip[d.tableOffset(number)] {
 			continue
 		}
+		skip[d.tableOffset(number)] = true
 		t, err := d.table(number) // Check reports damaged tables
 		for unit := int64(0); err == nil && unit < d.covered()>>bits; unit++ {
 			if m, err := d.lookup(t, unit); err == nil && m.kind == content.Data && m.packed == 0 && m.at == last {

@@ -99,6 +99,9 @@ func FuzzRead(f *testing.F) {
 	f.Fuzz(func(t *testing.T, data []byte) {
 		if d, err := OpenLayer(blob.Dense(bytes.NewReader(data), int64(len(data)))); err == nil {
 			d.Check(3)
+			if n := d.MissingBytes(); n < 0 || n >= d.cluster() {
+				t.Errorf("%d bytes are missing from a cluster of %d", n, d.cluster())
+			}
 			vdisktest.Walk(d)
 		}
 	})
