@@ -219,7 +219,7 @@ func (a *Advice) redundancy() error {
 	switch p := a.Policy; {
 	case p.DataChunks > 0:
 		a.Type, a.K, a.M, a.Size = "erasure", p.DataChunks, p.CodingChunks, p.DataChunks+p.CodingChunks
-		a.MinSize = a.K + min(1, a.M-1)
+		a.MinSize = ErasureMinSize(a.K, a.M)
 		a.addReason("erasure coding %d+%d: the policy names it", a.K, a.M)
 		if a.M == 1 {
 			a.addReason(
@@ -239,10 +239,16 @@ func (a *Advice) redundancy() error {
 // warns against a min_size of 1.
 const safeCopies = 3
 
+// ReplicatedMinSize returns the min_size of a pool with the given number of copies.
+func ReplicatedMinSize(size int) int { return max(1, size-1) }
+
+// ErasureMinSize returns the min_size of a pool with k data chunks and m coding chunks.
+func ErasureMinSize(k, m int) int { return k + min(1, m-1) }
+
 // copies decides size and min_size of a replicated pool.
 func (a *Advice) copies() {
 	if n := a.Policy.Size; n > 0 {
-		a.Size, a.MinSize = n, max(1, n-1)
+		a.Size, a.MinSize = n, ReplicatedMinSize(n)
 		a.addReason("size %d, min_size %d: the policy names the size", a.Size, a.MinSize)
 		if a.MinSize == 1 {
 			a.addReason(
@@ -262,7 +268,7 @@ func (a *Advice) copies() {
 	if wider, _ := a.widest(least); n < a.Size || level != wider {
 		a.Size = least // a wider failure domain matters more than the extra copy
 	}
-	a.MinSize = max(1, a.Size-1)
+	a.MinSize = ReplicatedMinSize(a.Size)
 	if a.Size == least {
 		a.addReason("size %d: a copy more than the %s to survive", a.Size, plural.Count(a.Policy.Failures, "failure"))
 	} else {

@@ -117,6 +117,10 @@ func (c *conversion) convertClusterID(o *object, parameters *node) {
 		c.refuse(id,
 			"this ID refers to a subvolume group or a RADOS namespace: pass the group's object as input too, as `kubectl get` prints it; "+
 				"RADOS namespaces are not converted")
+	case !id.hasVariable() && !slices.Contains(c.rookNamespaces, id.str()) && len(c.rookNamespaces) > 0 &&
+		!slices.Contains(c.rookNamespaces, ""):
+		c.refuse(id, "the class belongs to another Ceph cluster than the one in the namespace %s: leave the class out, or remove this "+
+			"parameter if it should use Holdfast's cluster", c.rookNamespaces[0])
 	default:
 		c.drop(parameters, "clusterID", "the class uses the Ceph cluster that Holdfast's operator manages")
 	}

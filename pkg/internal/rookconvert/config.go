@@ -1,6 +1,7 @@
 package rookconvert
 
 import (
+	"reflect"
 	"slices"
 	"strings"
 )
@@ -50,6 +51,8 @@ func (c *conversion) convertOption(spec, options *node, name string) {
 		c.convertRange(spec, strings.TrimSuffix(name, "_network"), options.take(name))
 	case slices.Contains([]string{"ms_cluster_mode", "ms_service_mode", "ms_client_mode"}, name):
 		c.refuse(option, "the operator sets this option: remove it, and use network.connections.encryption")
+	case name == "osd_pool_default_min_size":
+		c.warn(option, "it has no effect on Holdfast's pools, whose min_size is computed from the number of copies or chunks")
 	case name == "osd_crush_initial_weight":
 		c.dropKey(options, name, "Holdfast sets the weight of new OSDs")
 	case slices.Contains([]string{"fsid", "mon_host", "mon_initial_members", "keyring", "public_addr", "cluster_addr",
@@ -72,6 +75,9 @@ func (c *conversion) convertRange(spec *node, which string, option *node) {
 	case spec.get("network", "provider").str() != "host":
 		c.refuse(option, "a network can be chosen only with `network.provider: host`; set that field, or remove the option")
 	default:
+		if old := spec.get("network", "addressRanges", which); !old.isEmpty() && !reflect.DeepEqual(old.plain(), ranges.plain()) {
+			c.warn(old, "these ranges are replaced by those of the option %s_network", which)
+		}
 		spec.get("network").ensure("addressRanges").put(which, ranges)
 		c.note(option, Changed, "it becomes network.addressRanges.%s", which)
 	}

@@ -83,6 +83,14 @@ func TestInputsKeepTheirMeaning(t *testing.T) {
 		"Rook's pods": {clusterWith("placement: {mgr: {podAntiAffinity: {" + requiredKey + ": [{topologyKey: a, namespaces: [rook-ceph], " +
 			"labelSelector: {matchExpressions: [{key: app, operator: In, values: [rook-ceph-osd, rook-ceph-osd-prepare]}]}}]}}}"),
 			"[{key:holdfast.io/kind,operator:In,values:[osd]}]},namespaces:[storage]", ""},
+		"tolerations of OSDs": {clusterWith("placement: {all: {tolerations: [{key: a, operator: Exists}]}, prepareosd: {tolerations: " +
+			"[{key: b, value: x}]}, osd: {tolerations: [{key: a, value: v}, {key: b, value: x}, {key: b, value: z}, {operator: Exists}]}}"),
+			"osd:{tolerations:[{key:a,value:v},{key:b,value:x}]}", "tolerations[2]: this toleration is dropped"},
+		"the usual min_size":    {resource("CephBlockPool", "replicated: {size: 3}, parameters: {min_size: '2'}"), "size:3", "it is dropped"},
+		"a default min_size":    {clusterWith("cephConfig: {global: {osd_pool_default_min_size: '2'}}"), "", "no effect on Holdfast's pools"},
+		"the operator's values": {clusterWith("") + "---\n{monitoring: {enabled: true}, tolerations: [{}]}", "spec:{}", "Rook's operator"},
+		"two address ranges": {clusterWith("network: {provider: host, addressRanges: {public: [10.0.0.0/24]}}, " +
+			"cephConfig: {global: {public_network: 10.9.0.0/24}}"), "public:[10.9.0.0/24]", "these ranges are replaced"},
 		"Rook wipes other OSDs": {clusterWith("cleanupPolicy: {wipeDevicesFromOtherClusters: true}"), "spec:{}", "turn this off in Rook"},
 		"a bucket claim":        {clusterWith("") + "---\n{apiVersion: objectbucket.io/v1alpha1, kind: ObjectBucketClaim}", "", "replace Rook's"},
 		"the toolbox": {clusterWith("") + "---\n{apiVersion: apps/v1, kind: Deployment, metadata: {name: rook-ceph-tools}}",
@@ -140,6 +148,28 @@ func TestWhatCannotBeKeptIsRefusedByItsField(t *testing.T) {
 		if result.Converted || result.Objects != nil || !strings.Contains(notes, "refused: "+want) {
 			t.Errorf("%s: want the refusal %q, got\n%s", input, want, notes)
 		}
+	}
+}
+
+func TestInputsThatWouldWeakenTheClusterAreRefused(t *testing.T) {
+	const flux = "---\n{apiVersion: helm.toolkit.fluxcd.io/v2, kind: HelmRelease, metadata: {name: a}, spec: "
+	pool := strings.Replace(resource("CephBlockPool", "replicated: {size: 3}"), "name: one", "name: one, namespace: rook-ceph", 1)
+	for _, test := range [][2]string{
+		{fluxWith("") + "---\n{apiVersion: kustomize.toolkit.fluxcd.io/v1, kind: Kustomization, spec: {patches: [{}]}}", "Kustomization changes"},
+		{fluxWith("") + "---\n{apiVersion: kustomize.config.k8s.io/v1beta1, kind: Kustomization, patches: [{}]}", "Kustomization changes"},
+		{clusterWith("") + "---\n{apiVersion: argoproj.io/v1alpha1, kind: Application, spec: {source: {kustomize: {patches: [{}]}}}}",
+			"Application changes"},
+		{flux + "{chartRef: {name: rook-ceph-cluster}}}\n" + flux + "{valuesFrom: [{name: site}]}}", "a patch of another HelmRelease"},
+		{resource("CephBlockPool", "replicated: {size: 2}, parameters: {min_size: '2'}"), "would use a min_size of 1"},
+		{resource("CephBlockPool", "erasureCoded: {dataChunks: 2, codingChunks: 2}, parameters: {min_size: 4}"), "a min_size of 3"},
+		{pool + classWith("clusterID: rook-ceph-external"), "belongs to another Ceph cluster"},
+	} {
+		if result, _, notes := convert(t, test[0], Options{}); result.Converted || !strings.Contains(notes, test[1]) {
+			t.Errorf("%s: want the refusal %q, got\n%s", test[0], test[1], notes)
+		}
+	}
+	if result, _, notes := convert(t, pool+classWith("clusterID: rook-ceph"), Options{}); !result.Converted {
+		t.Errorf("a class of the same cluster:\n%s", notes)
 	}
 }
 

@@ -26,6 +26,7 @@ func (c *conversion) convertClusterPlacement(spec *node) {
 		c.note(only, Dropped, "this field has no effect on this cluster")
 	}
 	c.narrowOSDNodes(placement)
+	c.narrowOSDTolerations(placement)
 	for _, kind := range append([]string{"all"}, daemonKinds...) {
 		c.convertPlacement(placement.get(kind))
 	}
@@ -65,6 +66,29 @@ func (c *conversion) narrowOSDNodes(placement *node) {
 	required.put("nodeSelectorTerms", product)
 	c.note(required, Changed, "the node selectors of all, osd and prepareosd are merged here, because in Rook an OSD's node must match "+
 		"all three")
+}
+
+// narrowOSDTolerations removes the tolerations of "osd" that would add nodes. Rook's job that creates OSDs has only those of "all" and
+// "prepareosd". Kubernetes' own taints are temporary, so their tolerations select no nodes.
+func (c *conversion) narrowOSDTolerations(placement *node) {
+	ofJob := slices.Concat(placement.get("all", "tolerations").list(), placement.get("prepareosd", "tolerations").list())
+	placement.get("osd", "tolerations").filter(func(own *node) bool {
+		keep := strings.HasPrefix(own.get("key").str(), "node.kubernetes.io/") ||
+			slices.ContainsFunc(ofJob, func(other *node) bool { return toleratesAsMuch(other, own) })
+		if !keep {
+			c.warn(own, "this toleration is dropped, because Rook creates no OSDs on such nodes without it in placement.all or "+
+				"placement.prepareosd: add it to the output if Holdfast should take their disks")
+		}
+		return keep
+	})
+}
+
+// toleratesAsMuch reports whether toleration a matches every taint that b matches.
+func toleratesAsMuch(a, b *node) bool {
+	same := func(field string) bool { return a.get(field).str() == b.get(field).str() }
+	exists := func(n *node) bool { return n.get("operator").str() == "Exists" }
+	return (a.get("effect").str() == "" || same("effect")) &&
+		(exists(a) && (a.get("key").str() == "" || same("key")) || !exists(a) && !exists(b) && same("key") && same("value"))
 }
 
 // intersect returns the node selector terms that match the nodes which both lists match. An empty term matches no node.

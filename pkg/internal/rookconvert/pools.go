@@ -4,6 +4,9 @@ import (
 	"cmp"
 	"fmt"
 	"slices"
+	"strconv"
+
+	"github.com/holdfast-storage/holdfast/pkg/placement"
 )
 
 // isBuiltInPool reports whether an object configures one of the pools that Ceph creates for itself.
@@ -98,7 +101,7 @@ func (c *conversion) convertPool(pool *node, name, kind string) {
 	c.drop(parameters, "pg_num pgp_num pg_num_min pg_num_max pg_autoscale_mode pg_autoscale_bias bulk target_size_ratio target_size_bytes",
 		byPolicy)
 	c.drop(pool.get("replicated"), "targetSizeRatio", byPolicy)
-	c.warn(parameters.take("min_size"), "it is dropped, because Holdfast computes min_size from the number of copies or chunks")
+	c.convertMinSize(pool, parameters.take("min_size"))
 	if mode := pool.take("compressionMode"); mode != nil {
 		pool.ensure("parameters").put("compression_mode", mode)
 		c.note(mode, Changed, "it becomes parameters.compression_mode")
@@ -133,4 +136,19 @@ func (c *conversion) convertPool(pool *node, name, kind string) {
 		}
 	}
 	markOptional(pool, "enableRBDStats enableCrushUpdates erasureCoded.algorithm")
+}
+
+// convertMinSize drops a pool's min_size, unless the pool would then accept writes with fewer copies or chunks than before.
+func (c *conversion) convertMinSize(pool, minSize *node) {
+	number := func(keys ...string) int { return int(pool.get(keys...).integer()) }
+	computed := placement.ErasureMinSize(number("erasureCoded", "dataChunks"), number("erasureCoded", "codingChunks"))
+	if size := number("replicated", "size"); size > 0 {
+		computed = placement.ReplicatedMinSize(size)
+	}
+	if given, err := strconv.Atoi(fmt.Sprint(minSize.plain())); err == nil && computed > 0 && given > computed {
+		c.refuse(minSize, "Holdfast would use a min_size of %d, so the pool would accept writes with less redundancy: "+
+			"add a copy or a coding chunk, or remove this field to accept that", computed)
+		return
+	}
+	c.warn(minSize, "it is dropped, because Holdfast computes min_size from the number of copies or chunks")
 }

@@ -32,10 +32,12 @@ type setting struct {
 func (c *conversion) releasesOf(document *node, in *inputs) (found []release) {
 	spec := document.get("spec")
 	charts := []string{chartOf(document, in)}
-	if document.get("kind").str() == "HelmRelease" {
-		if charts[0] == clusterChart || charts[0] != operatorChart && isClusterValues(unwrap(spec.get("values"))) && isRookish(spec) {
-			return []release{c.fluxRelease(document, in)}
-		}
+	if isClusterRelease(document, in) {
+		return []release{c.fluxRelease(document, in)}
+	}
+	if slices.ContainsFunc(in.releases, func(base *node) bool { return isClusterRelease(base, in) && isPatchOf(document, base) }) {
+		c.refuse(document, "this is a patch of another HelmRelease in the input: convert the output of `kustomize build`")
+		return nil
 	}
 	sources := spec.get("sources").list()
 	if len(sources) == 0 && spec.get("source") != nil {
@@ -58,6 +60,20 @@ func (c *conversion) releasesOf(document *node, in *inputs) (found []release) {
 		c.skip(document)
 	}
 	return found
+}
+
+// isClusterRelease reports whether a document is a HelmRelease of Rook's cluster chart.
+func isClusterRelease(document *node, in *inputs) bool {
+	spec, chart := document.get("spec"), chartOf(document, in)
+	return document.get("kind").str() == "HelmRelease" &&
+		(chart == clusterChart || chart != operatorChart && isClusterValues(unwrap(spec.get("values"))) && isRookish(spec))
+}
+
+// isPatchOf reports whether Kustomize would merge a document into another one. A missing namespace matches any namespace.
+func isPatchOf(patch, base *node) bool {
+	name, namespace, other := patch.get("metadata", "name"), patch.get("metadata", "namespace"), base.get("metadata", "namespace")
+	return patch.get("kind").str() == base.get("kind").str() && name != nil && name.str() == base.get("metadata", "name").str() &&
+		(namespace == nil || other == nil || namespace.str() == other.str())
 }
 
 // isRookish reports whether the values below n are for Rook's cluster chart, whatever name the chart has.

@@ -102,7 +102,8 @@ func isClusterValues(values *node) bool {
 }
 
 func isOperatorValues(values *node) bool {
-	return hasAny(values, operatorChart+" crds csi image resources logLevel enableDiscoveryDaemon currentNamespaceOnly")
+	return hasAny(values, operatorChart+" crds csi image resources logLevel enableDiscoveryDaemon currentNamespaceOnly nodeSelector "+
+		"tolerations priorityClassName")
 }
 
 // unwrap returns the values that an umbrella chart passes to Rook's chart, or else the values themselves.
@@ -121,13 +122,30 @@ func (c *conversion) skip(document *node) {
 	case kind == "ObjectBucketClaim":
 		c.warn(document, "ObjectBucketClaim %s is skipped, because a claim of the same name would replace Rook's: "+
 			"create a claim with another name, and copy the bucket", name)
-	case kind == "Kustomization" && hasAny(document, "patches patchesStrategicMerge patchesJson6902 helmCharts components replacements"):
-		c.refuse(document, "this Kustomization changes or adds objects: convert the output of `kustomize build`")
+	case changesObjects(document):
+		c.refuse(document, "this %s changes or adds objects: convert the output of `kustomize build`, or the live objects", kind)
 	case namesService && slices.Contains([]string{"Ingress", "HTTPRoute", "Service"}, kind):
 		c.warn(document, "%s %s is skipped: write one for Holdfast's Service NAME-ui or NAME-rgw-STORE", kind, name)
 	default:
 		c.note(document, Skipped, "%s is not part of a Rook cluster's configuration", strings.TrimSpace(kind+" "+name))
 	}
+}
+
+// changesObjects reports whether a document has Kustomize patches: in Kustomize's own file, for Flux, or in an Argo CD Application.
+func changesObjects(document *node) bool {
+	spec := document.get("spec")
+	var places []*node
+	switch document.get("kind").str() {
+	case "Kustomization":
+		places = []*node{document, spec}
+	case "Application":
+		for _, source := range append([]*node{spec.get("source")}, spec.get("sources").list()...) {
+			places = append(places, source.get("kustomize"))
+		}
+	}
+	return slices.ContainsFunc(places, func(n *node) bool {
+		return hasAny(n, "patches patchesStrategicMerge patchesJson6902 helmCharts components replacements")
+	})
 }
 
 // addResource adds one of Rook's custom resources.
