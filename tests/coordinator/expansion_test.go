@@ -190,11 +190,12 @@ func TestPoolsThatLagBehindTheirDisksGetProposedPlans(t *testing.T) {
 		ID int `json:"id"`
 	}
 	read(t, c.run(t, "pool", "show", "vms", "-o", "json"), &pool)
-	var pins []string
+	// With norebalance, the adviser proposes nothing. A plan for half of the pins would be outdated when it is approved.
+	pins := []string{"osd set norebalance"}
 	for seed := range 32 { // monitors drop the pairs that do not apply
 		pins = append(pins, fmt.Sprintf("osd pg-upmap-items %d.%x 5 1 6 2", pool.ID, seed))
 	}
-	c.Commands(t, pins...)
+	c.Commands(t, append(pins, "osd unset norebalance")...)
 	c.admin.Settle(t)
 	pinned := c.available(t, "vms")
 	c.finish(t, c.proposal(t, "balance the pools"))

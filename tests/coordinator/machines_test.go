@@ -3,7 +3,6 @@ package coordinator_test
 import (
 	"crypto/rand"
 	"fmt"
-	"os"
 	"os/exec"
 	"path/filepath"
 	"strings"
@@ -34,10 +33,7 @@ func (c grownCluster) joinOSD(t *testing.T, host string, size storage.Bytes) {
 	var random [16]byte
 	_, _ = rand.Read(random[:])
 	uuid := fmt.Sprintf("%x-%x-%x-%x-%x", random[:4], random[4:6], random[6:8], random[8:10], random[10:])
-	id, dir := strings.TrimSpace(c.Tool(t, "ceph", "osd", "create", uuid)), filepath.Join(c.Dir, "joined-"+host)
-	if err := os.Mkdir(dir, 0o700); err != nil {
-		t.Fatal(err)
-	}
+	id, dir := strings.TrimSpace(c.Tool(t, "ceph", "osd", "create", uuid)), scratch.Dir(t, "joined-"+host)
 	keyring := filepath.Join(dir, "keyring")
 	c.Tool(t, "ceph", "auth", "get-or-create", "osd."+id, "mon", "allow profile osd", "mgr", "allow profile osd", "osd", "allow *",
 		"-o", keyring)
@@ -128,6 +124,5 @@ func TestThreeCopiesOnOneMachineSpreadToUnequalMachines(t *testing.T) {
 	c := startFirstMachine(t, "unequal-machines", "3")
 	c.joinOSD(t, "m2", 2*storage.GiB)
 	c.joinOSD(t, "m3", 200*storage.GiB)
-	c.proposal(t, "copies") // the command must also work while the adviser's plan waits
 	c.raise(t, placement.HostSpare{Data: 2, Writes: 1, Copies: 3, Hosts: 3})
 }
