@@ -93,7 +93,8 @@ func (c *conversion) run(cmd *cobra.Command, source, target string) (err error) 
 		if err != nil {
 			return err
 		}
-		report.Inside, report.Notes = within, append(notes, sparseLimitNotes(c.Subformat, c.Size)...)
+		notes = append(notes, sparseLimitNotes(c.Subformat, c.Size)...)
+		report.Inside, report.Notes = within, notes
 		report.Source.Notes = append(report.Source.Notes, onTarget...)
 		if !c.dryRun {
 			if err := c.writeTarget(cmd, i, within); err != nil {
