@@ -109,6 +109,8 @@ var groupID = regexp.MustCompile(`^[0-9a-f]{32}$`)
 
 func (c *conversion) convertClusterID(o *object, parameters *node) {
 	id := parameters.get("clusterID")
+	namespaces := slices.DeleteFunc(slices.Clone(c.rookNamespaces), func(name string) bool { return name == "" })
+	isForeign := !id.hasVariable() && !slices.Contains(namespaces, id.str())
 	switch group := c.groups[id.str()]; {
 	case id == nil:
 	case group != nil && o.driver == "cephfs":
@@ -117,10 +119,12 @@ func (c *conversion) convertClusterID(o *object, parameters *node) {
 		c.refuse(id,
 			"this ID refers to a subvolume group or a RADOS namespace: pass the group's object as input too, as `kubectl get` prints it; "+
 				"RADOS namespaces are not converted")
-	case !id.hasVariable() && !slices.Contains(c.rookNamespaces, id.str()) && len(c.rookNamespaces) > 0 &&
-		!slices.Contains(c.rookNamespaces, ""):
+	case isForeign && len(namespaces) > 0:
 		c.refuse(id, "the class belongs to another Ceph cluster than the one in the namespace %s: leave the class out, or remove this "+
-			"parameter if it should use Holdfast's cluster", c.rookNamespaces[0])
+			"parameter if it should use Holdfast's cluster", namespaces[0])
+	case isForeign && id.str() != operatorChart:
+		c.warn(parameters.take("clusterID"), "it is dropped, so the class uses Holdfast's cluster; the input names no namespace, so check "+
+			"that the class belongs to the cluster that you convert")
 	default:
 		c.drop(parameters, "clusterID", "the class uses the Ceph cluster that Holdfast's operator manages")
 	}

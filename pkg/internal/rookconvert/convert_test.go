@@ -87,6 +87,7 @@ func TestInputsKeepTheirMeaning(t *testing.T) {
 			"[{key: b, value: x}]}, osd: {tolerations: [{key: a, value: v}, {key: b, value: x}, {key: b, value: z}, {operator: Exists}]}}"),
 			"osd:{tolerations:[{key:a,value:v},{key:b,value:x}]}", "tolerations[2]: this toleration is dropped"},
 		"the usual min_size":    {resource("CephBlockPool", "replicated: {size: 3}, parameters: {min_size: '2'}"), "size:3", "it is dropped"},
+		"another clusterID":     {classWith("clusterID: other"), "", "the input names no namespace"},
 		"a default min_size":    {clusterWith("cephConfig: {global: {osd_pool_default_min_size: '2'}}"), "", "no effect on Holdfast's pools"},
 		"the operator's values": {clusterWith("") + "---\n{monitoring: {enabled: true}, tolerations: [{}]}", "spec:{}", "Rook's operator"},
 		"two address ranges": {clusterWith("network: {provider: host, addressRanges: {public: [10.0.0.0/24]}}, " +
@@ -153,6 +154,7 @@ func TestWhatCannotBeKeptIsRefusedByItsField(t *testing.T) {
 
 func TestInputsThatWouldWeakenTheClusterAreRefused(t *testing.T) {
 	const flux = "---\n{apiVersion: helm.toolkit.fluxcd.io/v2, kind: HelmRelease, metadata: {name: a}, spec: "
+	const argo = "---\n{apiVersion: argoproj.io/v1alpha1, kind: Application, spec: {sources: ["
 	pool := strings.Replace(resource("CephBlockPool", "replicated: {size: 3}"), "name: one", "name: one, namespace: rook-ceph", 1)
 	for _, test := range [][2]string{
 		{fluxWith("") + "---\n{apiVersion: kustomize.toolkit.fluxcd.io/v1, kind: Kustomization, spec: {patches: [{}]}}", "Kustomization changes"},
@@ -163,6 +165,9 @@ func TestInputsThatWouldWeakenTheClusterAreRefused(t *testing.T) {
 		{resource("CephBlockPool", "replicated: {size: 2}, parameters: {min_size: '2'}"), "would use a min_size of 1"},
 		{resource("CephBlockPool", "erasureCoded: {dataChunks: 2, codingChunks: 2}, parameters: {min_size: 4}"), "a min_size of 3"},
 		{pool + classWith("clusterID: rook-ceph-external"), "belongs to another Ceph cluster"},
+		{pool + "\n---\n" + clusterWith("") + classWith("clusterID: rook-ceph-external"), "belongs to another Ceph cluster"},
+		{argo + "{chart: rook-ceph-cluster}, {kustomize: {patches: [{}]}}]}}", "Application changes"},
+		{clusterWith("") + argo + "{chart: rook-ceph}, {kustomize: {patches: [{}]}}]}}", "Application changes"},
 	} {
 		if result, _, notes := convert(t, test[0], Options{}); result.Converted || !strings.Contains(notes, test[1]) {
 			t.Errorf("%s: want the refusal %q, got\n%s", test[0], test[1], notes)

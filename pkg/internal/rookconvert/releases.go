@@ -54,10 +54,11 @@ func (c *conversion) releasesOf(document *node, in *inputs) (found []release) {
 			found = append(found, c.argoRelease(source, spec.get("destination", "namespace").str()))
 		}
 	}
-	if slices.Contains(charts, operatorChart) {
-		c.note(document, Skipped, operatorValues)
-	} else if len(found) == 0 {
+	switch hasOperator := slices.Contains(charts, operatorChart); {
+	case changesObjects(document), !hasOperator && len(found) == 0:
 		c.skip(document)
+	case hasOperator:
+		c.note(document, Skipped, operatorValues)
 	}
 	return found
 }
