@@ -147,6 +147,10 @@ func imageNotes(i *vdisk.Image) (snapshots, notes []string) {
 
 // partitionPastTheEnd returns a warning if the partition table describes a larger disk, and otherwise "".
 func partitionPastTheEnd(disk content.Disk) string {
+	if _, err := edit.Read(disk, disk.Size()); !errors.Is(err, edit.ErrPastTheEnd) {
+		return ""
+	}
+	// The boot sector of a file system can look like such a table, which Look detects.
 	if _, err := inside.Look(disk); errors.Is(err, edit.ErrPastTheEnd) {
 		return "a partition extends past the end of the disk: the copy or download may be incomplete"
 	}

@@ -23,15 +23,22 @@ func lockOutQEMU(file *os.File) error {
 	return nil // on a file system without locks, no other process holds any
 }
 
-// checkNotUsedByQEMU returns fault.Busy if a file has any of QEMU's locks.
+// checkNotUsedByQEMU returns an error if a file has any of QEMU's locks, or if its locks cannot be checked.
 func checkNotUsedByQEMU(path string) error {
-	if osfile.IsLocked(path, qemuLocks, qemuLocksSpan) {
+	switch locked, err := osfile.IsLocked(path, qemuLocks, qemuLocksSpan); {
+	case err != nil:
+		return fault.New(fault.Precondition, "cannot check whether a virtual machine uses the file: %w; if none does, delete the file first", err)
+	case locked:
 		return usedByQEMU(path)
 	}
 	return nil
 }
 
-func isWrittenByQEMU(path string) bool { return osfile.IsLocked(path, qemuWriteLock, 1) }
+// isWrittenByQEMU reports whether QEMU has an image open for writing. The caller has already opened the image, so it can be checked.
+func isWrittenByQEMU(path string) bool {
+	locked, _ := osfile.IsLocked(path, qemuWriteLock, 1)
+	return locked
+}
 
 func usedByQEMU(path string) error {
 	return fault.New(fault.Busy, "%s is in use by a virtual machine or another program that uses QEMU's file locks: shut it down first", path)

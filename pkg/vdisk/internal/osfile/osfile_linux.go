@@ -103,17 +103,18 @@ func Zero(file *os.File, off, length int64) bool {
 // RereadPartitions asks the kernel to read a device's partition table. Not every device can have partitions.
 func RereadPartitions(device *os.File) { _ = unix.IoctlSetInt(int(device.Fd()), unix.BLKRRPART, 0) }
 
-// IsLocked reports whether some bytes of a regular file have a record lock. It reports false if that cannot be determined.
-func IsLocked(path string, from, length int64) bool {
+// IsLocked reports whether some bytes of a regular file have a record lock. It returns an error if the file cannot be opened.
+// A missing file, and a file on a file system without locks, have none.
+func IsLocked(path string, from, length int64) (bool, error) {
 	if info, err := os.Stat(path); err != nil || !info.Mode().IsRegular() {
-		return false
+		return false, nil //nolint:nilerr // no regular file has this path
 	}
 	file, err := os.OpenFile(path, os.O_RDONLY|NonBlock, 0)
 	if err != nil {
-		return false
+		return false, err
 	}
 	defer func() { _ = file.Close() }()
 	lock := unix.Flock_t{Type: unix.F_WRLCK, Whence: io.SeekStart, Start: from, Len: length}
 	// NFS and SMB turn flock(2) into a record lock on the whole file, whose length is 0. That may be this process's own.
-	return unix.FcntlFlock(file.Fd(), unix.F_OFD_GETLK, &lock) == nil && lock.Type != unix.F_UNLCK && lock.Len != 0
+	return unix.FcntlFlock(file.Fd(), unix.F_OFD_GETLK, &lock) == nil && lock.Type != unix.F_UNLCK && lock.Len != 0, nil
 }

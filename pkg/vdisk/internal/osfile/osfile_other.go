@@ -37,4 +37,4 @@ func Zero(_ *os.File, _, _ int64) bool { return false }
 func RereadPartitions(*os.File) {}
 
 // IsLocked reports false: this system cannot distinguish a record lock from this process's own lock on the file.
-func IsLocked(_ string, _, _ int64) bool { return false }
+func IsLocked(_ string, _, _ int64) (bool, error) { return false, nil }
