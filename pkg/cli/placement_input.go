@@ -68,11 +68,11 @@ func (f *clusterFiles) read(cmd *cobra.Command) (c placement.Cluster, err error)
 	}
 	if c.OSDs.Ratios == (osdmap.Ratios{}) && len(c.Disks) > 0 {
 		fmt.Fprintln(warn, "note: the OSD map has no nearfull, backfillfull and full ratios, so Ceph's defaults are used")
-		c.OSDs.Ratios = osdmap.Ratios{NearFull: 0.85, BackfillFull: 0.90, Full: 0.95}
+		c.OSDs.Ratios = osdmap.DefaultRatios()
 	}
 	var down []string
 	for id, o := range c.OSDs.OSDs {
-		if o.Exists && !o.Up && o.Weight > 0 {
+		if o.IsDownAndIn() {
 			down = append(down, "osd."+strconv.Itoa(id))
 		}
 	}

@@ -6,11 +6,9 @@ import (
 	"slices"
 
 	"github.com/holdfast-storage/holdfast/pkg/crush"
+	"github.com/holdfast-storage/holdfast/pkg/placement/osdmap"
 	"github.com/holdfast-storage/holdfast/pkg/storage"
 )
-
-// defaultFullRatio is Ceph's mon_osd_full_ratio, for maps that have none.
-const defaultFullRatio = 0.95
 
 // Footprint describes how writes to each pool are distributed across the OSDs. It is valid until the OSD map changes.
 //
@@ -26,7 +24,7 @@ type Footprint struct {
 func (c Cluster) Footprint() (*Footprint, error) {
 	f := &Footprint{shares: map[int64][]float64{}, full: c.OSDs.Ratios.Full}
 	if f.full <= 0 {
-		f.full = defaultFullRatio
+		f.full = osdmap.DefaultRatios().Full
 	}
 	if len(c.OSDs.Pools) == 0 {
 		return f, nil

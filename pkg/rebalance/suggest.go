@@ -100,5 +100,5 @@ func isStable(m *osdmap.Map) bool {
 
 // awaitsOSD reports whether an OSD is down but still marked in, so that it will either return or be marked out.
 func awaitsOSD(m *osdmap.Map) bool {
-	return slices.ContainsFunc(m.OSDs, func(o osdmap.OSD) bool { return o.Exists && !o.Up && o.Weight > 0 })
+	return slices.ContainsFunc(m.OSDs, osdmap.OSD.IsDownAndIn)
 }

@@ -114,6 +114,12 @@ type Pair struct{ From, To crush.ItemID }
 // Ratios are the utilizations of an OSD above which Ceph warns, refuses backfill, and refuses writes.
 type Ratios struct{ NearFull, BackfillFull, Full float64 }
 
+// DefaultRatios returns the ratios of a new Ceph cluster.
+func DefaultRatios() Ratios { return Ratios{NearFull: 0.85, BackfillFull: 0.90, Full: 0.95} }
+
+// IsDownAndIn reports whether an OSD is down, but Ceph still maps data to it.
+func (o OSD) IsDownAndIn() bool { return o.Exists && !o.Up && o.Weight > 0 }
+
 // Map is an OSD map without its CRUSH map.
 type Map struct {
 	Epoch       int64
