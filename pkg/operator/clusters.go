@@ -27,6 +27,7 @@ import (
 	"github.com/holdfast-storage/holdfast/pkg/cephd"
 	"github.com/holdfast-storage/holdfast/pkg/fault"
 	"github.com/holdfast-storage/holdfast/pkg/internal/claimbackup"
+	"github.com/holdfast-storage/holdfast/pkg/internal/progress"
 	"github.com/holdfast-storage/holdfast/pkg/internal/reconcile"
 	"github.com/holdfast-storage/holdfast/pkg/operator/pods"
 )
@@ -141,7 +142,7 @@ func (c *clusterReconciler) Reconcile(ctx context.Context, request ctrl.Request)
 	}
 	status.Warnings = withPodSearchFailure(status.Warnings, err)
 	showPodProblems(&status.Conditions, problems)
-	status.ObservedGeneration = setProgress(&status.Conditions, cluster.Status.Conditions, func() string {
+	status.ObservedGeneration = progress.Set(&status.Conditions, cluster.Status.Conditions, func() string {
 		return c.unappliedOfCluster(ctx, &cluster)
 	})
 	keepTransitionTimes(cluster.Status.Conditions, status.Conditions)

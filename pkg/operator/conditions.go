@@ -73,9 +73,3 @@ func readinessOf(err error) readiness {
 	}
 	return readiness{reason, err.Error()}
 }
-
-// isCurrent reports whether the Ready condition was set for this generation of the object.
-func isCurrent(conditions []metav1.Condition, generation int64) bool {
-	ready := meta.FindStatusCondition(conditions, v1alpha1.Ready)
-	return ready != nil && ready.ObservedGeneration == generation
-}

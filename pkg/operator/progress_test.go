@@ -21,6 +21,7 @@ import (
 	"github.com/holdfast-storage/holdfast/pkg/cephd"
 	"github.com/holdfast-storage/holdfast/pkg/fault"
 	"github.com/holdfast-storage/holdfast/pkg/health"
+	"github.com/holdfast-storage/holdfast/pkg/internal/progress"
 	"github.com/holdfast-storage/holdfast/pkg/operator/pods"
 )
 
@@ -171,7 +172,8 @@ func TestAnObjectOfAnEarlierOperatorIsCurrentAtOnce(t *testing.T) {
 	var stored []metav1.Condition
 	setReady(&stored, 4, readiness{})
 	conditions := append([]metav1.Condition{}, stored...)
-	if got := setProgress(&conditions, stored, func() string { return "a restart" }); got != 4 || !wasApplied(conditions, 4) {
+	got := progress.Set(&conditions, stored, func() string { return "a restart" })
+	if got != 4 || !meta.IsStatusConditionFalse(conditions, v1alpha1.Reconciling) {
 		t.Errorf("generation %d: %+v", got, conditions)
 	}
 }

@@ -23,6 +23,7 @@ import (
 	"github.com/holdfast-storage/holdfast/pkg/api/v1alpha1"
 	"github.com/holdfast-storage/holdfast/pkg/ceph"
 	"github.com/holdfast-storage/holdfast/pkg/fault"
+	"github.com/holdfast-storage/holdfast/pkg/internal/progress"
 	"github.com/holdfast-storage/holdfast/pkg/operator/pods"
 )
 
@@ -147,7 +148,7 @@ func (i *resourceReconciler[T]) ensureAndReport(ctx context.Context, object T) e
 	if err = withReason(v1alpha1.ReasonClusterNotReady, err); err == nil {
 		err = i.ensure(ctx, s, object)
 	}
-	if errors.Is(err, errNotObserved) && isCurrent(*object.Conditions(), object.GetGeneration()) {
+	if errors.Is(err, errNotObserved) && progress.IsCurrent(*object.Conditions(), object.GetGeneration()) {
 		return err // the operator has restarted, which does not affect the resource
 	}
 	ready, conditions := readinessOf(err), slices.Clone(*object.Conditions())
@@ -159,7 +160,7 @@ func (i *resourceReconciler[T]) ensureAndReport(ctx context.Context, object T) e
 		i.Log.Info("waits", "kind", i.kind, "name", object.GetName(), "for", err.Error())
 	}
 	setReady(object.Conditions(), object.GetGeneration(), ready)
-	object.SetObservedGeneration(setProgress(object.Conditions(), conditions, func() string {
+	object.SetObservedGeneration(progress.Set(object.Conditions(), conditions, func() string {
 		if !i.hasDaemons {
 			return ""
 		}

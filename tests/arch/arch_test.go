@@ -41,7 +41,8 @@ var layers = [][]string{
 		"pkg/vdisk/internal/blob", "pkg/vdisk/internal/osfile", "pkg/vdisk/internal/unpack", "pkg/vdisk/internal/vhd",
 		"pkg/vdisk/vdi", "pkg/vdisk/vmdk", "pkg/internal/bay", "pkg/internal/overview",
 		"pkg/internal/acmedns", "pkg/internal/tlscert", "pkg/internal/dumpfile", "pkg/internal/peer", "pkg/internal/machineapi",
-		"pkg/internal/restic", "pkg/internal/filelock", "pkg/internal/pathid", "pkg/internal/datadir", "pkg/internal/keyexport"},
+		"pkg/internal/progress", "pkg/internal/restic",
+		"pkg/internal/filelock", "pkg/internal/pathid", "pkg/internal/datadir", "pkg/internal/keyexport"},
 	// Pure: no files, no network, no clock, no randomness.
 	{"csi/capability", "csi/parameter", "csi/topology", "csi/volumeid", "pkg/coordinator/fsm", "pkg/crush", "pkg/disk/signature",
 		"pkg/executor", "pkg/fleet", "pkg/flight", "pkg/health", "pkg/keylock", "pkg/layout", "pkg/obs/alerts", "pkg/obs/codes", "pkg/partition",
@@ -68,6 +69,7 @@ var neighbours = map[string][]string{
 
 	"pkg/internal/notify": {"pkg/internal/support", "pkg/internal/uibackend"}, // to remove the targets' secrets; to list the targets
 
+	"pkg/api/v1alpha1":      {"pkg/internal/progress"},
 	"pkg/internal/cephjson": {"pkg/crush", "pkg/placement", "pkg/placement/osdmap"},
 
 	"pkg/internal/backup":    {"pkg/internal/backupapi", "pkg/internal/backupjob", "pkg/internal/claimbackup", "pkg/internal/protect"},

@@ -295,6 +295,13 @@ func (b *bed) wantReady(conditions []metav1.Condition, reason, text string) {
 	if ready := meta.FindStatusCondition(conditions, v1alpha1.Ready); ready.Reason != reason || !strings.Contains(ready.Message, text) {
 		b.t.Fatalf("Ready is %s: %s; want %s with %q", ready.Reason, ready.Message, reason, text)
 	}
+	// Helm and Flux fail on Stalled, and wait on Reconciling.
+	stalled := reason == v1alpha1.ReasonInvalidSpec || reason == v1alpha1.ReasonRestoreFailed
+	reconciling := meta.FindStatusCondition(conditions, v1alpha1.Reconciling)
+	if meta.IsStatusConditionTrue(conditions, v1alpha1.Stalled) != stalled || (reconciling == nil) != stalled ||
+		meta.IsStatusConditionTrue(conditions, v1alpha1.Ready) && reconciling.Status != metav1.ConditionFalse {
+		b.t.Fatalf("Stalled and Reconciling do not match Ready: %+v", conditions)
+	}
 }
 
 // wantActions compares the Jobs since the last call.

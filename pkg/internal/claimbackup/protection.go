@@ -15,6 +15,7 @@ import (
 	"github.com/holdfast-storage/holdfast/pkg/api/v1alpha1"
 	"github.com/holdfast-storage/holdfast/pkg/fault"
 	"github.com/holdfast-storage/holdfast/pkg/internal/backup"
+	"github.com/holdfast-storage/holdfast/pkg/internal/progress"
 	"github.com/holdfast-storage/holdfast/pkg/storage"
 )
 
@@ -43,7 +44,7 @@ func (c *Controller) reconcileProtection(ctx context.Context, request ctrl.Reque
 	p.updateLateness()
 	reason, message := readinessOf(&object, failure)
 	setCondition(&object.Status.Conditions, object.Generation, v1alpha1.Ready, reason == v1alpha1.ReasonWorks, reason, message)
-	object.Status.ObservedGeneration = object.Generation
+	object.Status.ObservedGeneration = progress.Set(&object.Status.Conditions, before.Status.Conditions, nil)
 	if err := c.writeStatus(ctx, before, &object, p.events); err != nil {
 		return ctrl.Result{}, err
 	}

@@ -21,6 +21,7 @@ import (
 	"github.com/holdfast-storage/holdfast/pkg/fault"
 	"github.com/holdfast-storage/holdfast/pkg/internal/backup"
 	"github.com/holdfast-storage/holdfast/pkg/internal/backupjob"
+	"github.com/holdfast-storage/holdfast/pkg/internal/progress"
 	"github.com/holdfast-storage/holdfast/pkg/storage"
 )
 
@@ -46,6 +47,7 @@ func (c *Controller) reconcileRestore(ctx context.Context, request ctrl.Request)
 	if failure != nil && !s.isOver() {
 		s.setState(v1alpha1.ReasonReconcileFailed, failure.Error())
 	}
+	progress.Set(&object.Status.Conditions, before.Status.Conditions, nil)
 	object.Status.ObservedGeneration = object.Generation
 	switch err := c.writeStatus(ctx, before, &object, s.events); {
 	case err != nil || failure != nil:
@@ -79,9 +81,6 @@ func (s *restore) setState(reason, message string) {
 	}
 	ready := reason == v1alpha1.ReasonRestored || reason == v1alpha1.ReasonRestoredChanged
 	setCondition(&s.Status.Conditions, s.Generation, v1alpha1.Ready, ready, reason, message)
-	if reason == v1alpha1.ReasonRestoreFailed {
-		setCondition(&s.Status.Conditions, s.Generation, v1alpha1.Stalled, true, reason, message)
-	}
 }
 
 func (s *restore) reconcile(ctx context.Context) error {
