@@ -4,10 +4,12 @@ import (
 	"encoding/json"
 	"fmt"
 	"os"
+	"slices"
 	"strings"
 	"testing"
 
 	"github.com/google/go-cmp/cmp"
+	"k8s.io/apimachinery/pkg/util/yaml"
 
 	"github.com/holdfast-storage/holdfast/deploy"
 )
@@ -49,6 +51,27 @@ func TestChartsHaveTheObjectsOfTheManifests(t *testing.T) {
 			delete(want, "Namespace/"+namespace)
 			if diff := cmp.Diff(want, render(t, c.chart, namespace, c.values)); diff != "" {
 				t.Errorf("%s in %s differ (- manifests, + chart):\n%s", name, namespace, diff)
+			}
+		}
+	}
+}
+
+// TestPruningKeepsWhatDataDependsOn checks the annotations that docs/gitops.md lists. The charts render the same objects.
+func TestPruningKeepsWhatDataDependsOn(t *testing.T) {
+	_, block, _ := strings.Cut(string(must(os.ReadFile(repo+"/docs/gitops.md"))(t)), "## Pruning and drift")
+	var want map[string]string
+	if err := yaml.Unmarshal([]byte(strings.TrimPrefix(strings.Split(block, "```")[1], "yaml")), &want); err != nil || len(want) != 3 {
+		t.Fatalf("the manual lists %v: %v", want, err)
+	}
+	all := parse(t, manifests(t, "common.yaml", "operator.yaml", "cluster.yaml", "blockpool.yaml", "filesystem.yaml", "objectstore.yaml"))
+	for key, o := range all {
+		if !strings.HasPrefix(o.GetAPIVersion(), "holdfast.io/") && !strings.HasPrefix(o.GetName(), "holdfast-csi") &&
+			!slices.Contains([]string{"CustomResourceDefinition", "Namespace", "CSIDriver"}, o.GetKind()) {
+			continue
+		}
+		for name, value := range want {
+			if got := o.GetAnnotations()[name]; got != value {
+				t.Errorf("%s has %s=%q, want %q", key, name, got, value)
 			}
 		}
 	}

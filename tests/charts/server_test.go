@@ -16,6 +16,7 @@ import (
 	"github.com/holdfast-storage/holdfast/deploy"
 	"github.com/holdfast-storage/holdfast/pkg/poll"
 	"github.com/holdfast-storage/holdfast/tests/kube/apiserver"
+	"github.com/holdfast-storage/holdfast/tests/system"
 )
 
 const asOperator = "--as=system:serviceaccount:storage:holdfast-operator"
@@ -24,6 +25,7 @@ type server struct{ *apiserver.Server }
 
 // TestOnAnAPIServer runs dependent cases: each continues from the state that the previous one left.
 func TestOnAnAPIServer(t *testing.T) {
+	system.Only(t)
 	s := server{must(apiserver.Start(t.Context(), t.TempDir(), slog.New(slog.NewTextHandler(t.Output(), nil))))(t)}
 	defer s.Stop()
 	for _, c := range []struct {

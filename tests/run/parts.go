@@ -35,8 +35,8 @@ func quickParts() []part {
 			},
 		},
 		{
-			name: "rules", shows: "unit tests of placement, CRUSH, layouts, disk images and the command line; the Debian package", minutes: 9,
-			cores: 1, after: checked,
+			name: "rules", shows: "unit tests of placement, CRUSH, layouts, disk images and the command line; the charts; the Debian package",
+			minutes: 9, cores: 1, after: checked,
 			run: []command{
 				test("-timeout 30m", slices.Concat(computing, []string{"./pkg/internal/claimbackup", "./pkg/internal/web"})...),
 				testModule("", "deploy/monitoring/boards"),
@@ -93,6 +93,6 @@ var computing = []string{
 	"./pkg/internal/plural", "./pkg/internal/shell", "./pkg/kubejoin", "./pkg/layout", "./pkg/manual", "./pkg/obs/...", "./pkg/operator/...",
 	"./pkg/partition/...", "./pkg/plan", "./pkg/preflight", "./pkg/stack", "./pkg/storage",
 	"./pkg/internal/backup", "./pkg/internal/protect", "./pkg/internal/retention",
-	"./pkg/internal/backupjob/...", "./tests/kube/backup",
+	"./pkg/internal/backupjob/...", "./tests/charts", "./tests/kube/backup",
 	"./pkg/internal/diskgrow", "./tests/arch", "./tests/dist", "./tests/image", "./tests/kept/...", "./tests/run",
 }
