@@ -54,6 +54,7 @@ func TestHelm(t *testing.T) {
 		{"helm install --wait returns when volumes work", func(t *testing.T, b bed) { testHelmInstall(t, b, values) }},
 		{"helm upgrade restarts the daemons while pods write", func(t *testing.T, b bed) { testHelmUpgrade(t, b, values) }},
 		{"helm uninstall and a new installation keep the data", func(t *testing.T, b bed) { testHelmReinstall(t, b, values) }},
+		{"the manual's steps move a volume to another class", testMoveVolume},
 	})
 }
 
