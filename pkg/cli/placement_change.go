@@ -210,9 +210,9 @@ func printChange(out io.Writer, c *placement.Change) {
 	fmt.Fprintf(out, "upmaps   %s; %s in the map afterwards (--prefer %s)\n",
 		plural.Count(len(c.Upmaps), "change"), plural.Count(c.UpmapPairs, "pair"), c.Prefer)
 	fmt.Fprintf(out, "limit    %s\n", c.LimitedBy)
-	if c.Known && c.BytesTotal > c.RawAfter { // UsableAfter may belong to a single device class
-		fmt.Fprintf(out, "warning  the data does not fit: its copies take %s, and the OSDs would have %s\n",
-			storage.Bytes(c.BytesTotal), storage.Bytes(c.RawAfter))
+	if c.Known && c.BytesTotal > c.MaxBytes() {
+		fmt.Fprintf(out, "warning  the data does not fit: its copies take %s, and at most %s would be usable\n",
+			storage.Bytes(c.BytesTotal), storage.Bytes(c.MaxBytes()))
 	}
 	printUntouched(out, c.Untouched)
 	printHints(out, c.Hints)

@@ -51,7 +51,16 @@ type Change struct {
 	Upmaps []Upmap `json:"-"`
 	Known  bool    `json:"-"`
 
-	target []int32 // the planned placement, indexed like world.cur
+	target   []int32 // the planned placement, indexed like world.cur
+	oneGroup bool    // UsableAfter applies to all data, and not only to that of one device class or CRUSH root
+}
+
+// MaxBytes returns an upper limit for the bytes that all copies can take after the change.
+func (c *Change) MaxBytes() int64 {
+	if c.oneGroup {
+		return int64(float64(c.RawAfter) * c.UsableAfter)
+	}
+	return c.RawAfter
 }
 
 // PlanChange plans the transition between two states of a cluster with the same pools. The upmaps apply to the state after the change. Set
@@ -73,6 +82,7 @@ func PlanChange(before, after Cluster, prefer Prefer) (*Change, error) {
 	}
 	c := &Change{
 		Prefer: prefer, RawBefore: was.raw(), RawAfter: w.raw(), UsableBefore: was.usable(), UsableCrush: w.usable(), Known: w.sizesKnown,
+		oneGroup: len(w.groups()) == 1,
 	}
 	w.old = was.cur
 	w.setLoadLimits()

@@ -285,3 +285,15 @@ func checkChange(
 		t.Errorf("seed %d, sparing %s: osdmaptool cancels %d upmaps: %s", seed, c.Prefer, len(cancelled), cancelled[0])
 	}
 }
+
+func TestTheSpaceAfterAChangeIsLimitedByTheSmallestHost(t *testing.T) {
+	cluster := clusterOf(t, []int{1, 1, 1}, 3, 2, "", 0)
+	cluster.Disks = map[crush.ItemID]placement.Disk{0: {Size: 1 << 40}, 1: {Size: 1 << 40}, 2: {Size: 1 << 38}}
+	c, err := placement.PlanChange(cluster, cluster, placement.PreferBytes)
+	if err != nil {
+		t.Fatal(err)
+	}
+	if got := c.MaxBytes(); got <= 2<<38 || got > 3<<38 {
+		t.Errorf("%d of %d bytes are usable, want up to three times the smallest disk", got, c.RawAfter)
+	}
+}
