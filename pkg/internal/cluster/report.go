@@ -141,9 +141,7 @@ func (s Snapshot) whyNoRecovery() string {
 		return fmt.Sprintf(
 			"Ceph cannot restore the missing copies: %d copies need %d OSDs, but only %d are up; bring the missing OSD back up or add a disk",
 			needed, needed, s.UpOSDs())
-	case mayReturn:
-		return ""
-	case !s.hasStoppedRecovering():
+	case mayReturn, !s.hasStoppedRecovering():
 		return s.whyRecoveryIsTurnedOff()
 	case len(s.Copies.Weightless) > 0:
 		return stopped + "an OSD has no CRUSH weight: if it is new, `holdfast plan list` shows the plan that gives it one. Otherwise " + remedy

@@ -23,6 +23,7 @@ func TestTheAdviceSaysWhenRecoveryHasStopped(t *testing.T) {
 		"no PG is active":         {"undersized+degraded+peered", 0, nil, "", "add a disk to a host"},
 		"a new OSD waits":         {stopped, 0, []int{3}, "", "holdfast plan list"},
 		"recovery is off":         {running, 0, nil, "norecover", "`ceph osd unset norecover`"},
+		"off, and an OSD is down": {running, 1, nil, "norecover", "`ceph osd unset norecover`"},
 		"backfill is off":         {running, 0, nil, "nobackfill", "`ceph osd unset nobackfill`"},
 		"no backfill is needed":   {"active+recovering+degraded", 0, nil, "nobackfill", ""},
 		"a flag is not the cause": {stopped, 0, nil, "norecover", "add a disk to a host"},
