@@ -297,9 +297,10 @@ func (b *bed) wantReady(conditions []metav1.Condition, reason, text string) {
 	}
 	// Helm and Flux fail on Stalled, and wait on Reconciling.
 	stalled := reason == v1alpha1.ReasonInvalidSpec || reason == v1alpha1.ReasonRestoreFailed
+	applied := meta.IsStatusConditionTrue(conditions, v1alpha1.Ready) || reason == v1alpha1.ReasonBackupFailed
 	reconciling := meta.FindStatusCondition(conditions, v1alpha1.Reconciling)
 	if meta.IsStatusConditionTrue(conditions, v1alpha1.Stalled) != stalled || (reconciling == nil) != stalled ||
-		meta.IsStatusConditionTrue(conditions, v1alpha1.Ready) && reconciling.Status != metav1.ConditionFalse {
+		applied && reconciling.Status != metav1.ConditionFalse {
 		b.t.Fatalf("Stalled and Reconciling do not match Ready: %+v", conditions)
 	}
 }

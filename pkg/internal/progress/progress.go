@@ -29,6 +29,8 @@ func Set(conditions *[]metav1.Condition, stored []metav1.Condition, unapplied fu
 	switch {
 	case needsNewSpec(ready.Reason):
 		next.Type, other, applied = v1alpha1.Stalled, v1alpha1.Reconciling, false
+	case isFailedRun(ready.Reason):
+		applied = true
 	case applied, ready.Status != metav1.ConditionTrue:
 	case unapplied == nil:
 		applied = true
@@ -52,6 +54,14 @@ func needsNewSpec(reason string) bool {
 	return slices.Contains([]string{
 		v1alpha1.ReasonInvalidSpec, v1alpha1.ReasonDuplicateCluster, v1alpha1.ReasonImageRefused, v1alpha1.ReasonConfigNotApplied,
 		v1alpha1.ReasonNoDisksSelected, v1alpha1.ReasonRestoreFailed,
+	}, reason)
+}
+
+// isFailedRun reports whether a reason of the Ready condition means that a schedule is in effect, but fails. Argo CD should then show the
+// object as degraded, and not as progressing.
+func isFailedRun(reason string) bool {
+	return slices.Contains([]string{
+		v1alpha1.ReasonBackupFailed, v1alpha1.ReasonBackupLate, v1alpha1.ReasonBackupTestFailed, v1alpha1.ReasonSnapshotFailed,
 	}, reason)
 }
 
