@@ -29,7 +29,7 @@ func convertCommand() *cobra.Command {
 			"the command prints only " +
 			"the report and exits with 1. The result describes a new, empty cluster: docs/moving-from-rook.md explains how to move the data.",
 		Example: "  holdfast convert -f cluster.yaml -f storageclass.yaml > holdfast.yaml\n" +
-			"  holdfast convert -f helmrelease.yaml --values --class-prefix holdfast- > values.yaml\n" +
+			"  holdfast convert -f helmrelease.yaml --values --class-prefix holdfast- > values.new && mv values.new values.yaml\n" +
 			"  holdfast convert -f cluster.yaml -o json",
 		Args: func(_ *cobra.Command, args []string) error {
 			if len(args) > 0 {

@@ -109,7 +109,7 @@ var groupID = regexp.MustCompile(`^[0-9a-f]{32}$`)
 
 func (c *conversion) convertClusterID(o *object, parameters *node) {
 	id := parameters.get("clusterID")
-	namespaces := slices.DeleteFunc(slices.Clone(c.rookNamespaces), func(name string) bool { return name == "" })
+	namespaces := slices.DeleteFunc(slices.Clone(c.rookNamespaces), func(n string) bool { return n == "" || strings.Contains(n, "${") })
 	isForeign := !id.hasVariable() && !slices.Contains(namespaces, id.str())
 	switch group := c.groups[id.str()]; {
 	case id == nil:
@@ -140,6 +140,11 @@ func (c *conversion) convertStorageClass(o *object, parameters *node) parameter.
 		return parameter.Rules{"objectStoreName": parameter.Any("the name of a CephObjectStore")}
 	}
 	o.body.setDefault("allowVolumeExpansion", false)
+	o.body.get("allowedTopologies").walk(func(n *node) {
+		if strings.Contains(n.str(), ".csi.ceph.com/") {
+			c.refuse(n, "only Rook's driver sets this label: use the node label that it is copied from, such as topology.kubernetes.io/zone")
+		}
+	})
 	rules := parameter.RBD()
 	if o.driver == "rbd" {
 		c.convertRBDParameters(parameters)
@@ -147,6 +152,9 @@ func (c *conversion) convertStorageClass(o *object, parameters *node) parameter.
 	} else {
 		rules = parameter.CephFS()
 		c.drop(parameters, fstype, "it has no effect on CephFS")
+		if parameters.get("encrypted").str() == "true" {
+			c.refuse(parameters.take("encrypted"), "Holdfast cannot encrypt CephFS volumes: encrypt the OSDs instead, and remove this parameter")
+		}
 		for key, options := range c.mountOptions {
 			parameters.setDefault(key, options.str())
 		}

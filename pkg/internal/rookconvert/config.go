@@ -52,7 +52,7 @@ func (c *conversion) convertOption(spec, options *node, name string) {
 	case slices.Contains([]string{"ms_cluster_mode", "ms_service_mode", "ms_client_mode"}, name):
 		c.refuse(option, "the operator sets this option: remove it, and use network.connections.encryption")
 	case name == "osd_pool_default_min_size":
-		c.warn(option, "it has no effect on Holdfast's pools, whose min_size is computed from the number of copies or chunks")
+		c.convertDefaultMinSize(option)
 	case name == "osd_crush_initial_weight":
 		c.dropKey(options, name, "Holdfast sets the weight of new OSDs")
 	case slices.Contains([]string{"fsid", "mon_host", "mon_initial_members", "keyring", "public_addr", "cluster_addr",

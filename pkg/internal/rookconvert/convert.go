@@ -98,6 +98,7 @@ type conversion struct {
 	groups         map[string]*node  // the specs of subvolume groups, by Rook's clusterID
 	pools          map[string]string // the kind of object that defines a pool, by the pool's name in Ceph
 	nvmePool       *node             // a deviceClass field with the value nvme
+	defaultSizes   []int             // the sizes of the replicated pools that have no min_size of their own
 	osdDomain      *node             // a failureDomain field with the value osd
 }
 
@@ -155,6 +156,7 @@ func (c *conversion) find(kind, name string) *object {
 func (c *conversion) convertObjects() {
 	order := append(slices.Clone(kinds), "StorageClass", "VolumeSnapshotClass")
 	slices.SortStableFunc(c.objects, func(a, b *object) int { return slices.Index(order, a.kind) - slices.Index(order, b.kind) })
+	c.refuseForeignStorage()
 	c.objects = slices.DeleteFunc(c.objects, func(o *object) bool {
 		valid := c.convertMetadata(o)
 		return !c.normalize(o.body, c.bodySchema(o)) || !valid || c.isBuiltInPool(o)

@@ -73,7 +73,7 @@ func (c *conversion) convertEncryption(storage *node, scopes []scope, levels []*
 		if n.str() != "true" {
 			c.refuse(n, `want "true" or "false"`)
 		} else if len(on) < len(all) {
-			c.refuse(n, "either all OSDs are encrypted or none: set it only in storage.config")
+			c.refuse(n, "either all OSDs are encrypted or none: set it only in storage.config, and remove it from all nodes and devices")
 		}
 	}
 	for _, level := range levels[1:] {

@@ -39,6 +39,22 @@ func (c *conversion) convertMetadata(o *object) bool {
 	return name != nil
 }
 
+// refuseForeignStorage refuses the pools, file systems and object stores of another Rook cluster, which has its own namespace.
+func (c *conversion) refuseForeignStorage() {
+	cluster := c.find("CephCluster", "")
+	if cluster == nil {
+		return
+	}
+	isKnown := func(n *node) bool { return n.str() != "" && !n.hasVariable() }
+	home := cluster.metadata.get("namespace")
+	for _, o := range c.objects {
+		if own := o.metadata.get("namespace"); chartLists[o.kind] != "" && isKnown(home) && isKnown(own) && own.str() != home.str() {
+			c.refuse(own, "the %s belongs to another Ceph cluster than the one in the namespace %s: convert each cluster separately",
+				o.kind, home.str())
+		}
+	}
+}
+
 // protect adds the annotations that stop Helm, Argo CD and Flux from deleting an object.
 func protect(metadata *node) {
 	const syncOptions = "argocd.argoproj.io/sync-options"

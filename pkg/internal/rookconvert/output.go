@@ -29,7 +29,7 @@ func (r Result) YAML() ([]byte, error) {
 
 func (c *conversion) manifests() (all []any) {
 	for _, o := range c.objects {
-		all = append(all, c.manifest(o).plain())
+		all = append(all, c.manifest(o, c.Namespace).plain())
 	}
 	for _, o := range c.objects {
 		if o.ingress != nil {
@@ -39,12 +39,12 @@ func (c *conversion) manifests() (all []any) {
 	return all
 }
 
-func (c *conversion) manifest(o *object) *node {
+func (c *conversion) manifest(o *object, namespace string) *node {
 	manifest, metadata := newMap(o.source.at), o.metadata.clone()
 	if o.driver == "" {
 		manifest.set("apiVersion", "holdfast.io/v1alpha1")
 		manifest.put("spec", o.body)
-		metadata.set("namespace", c.Namespace)
+		metadata.set("namespace", namespace)
 		protect(metadata)
 	} else {
 		example := c.classes[o.driver+" "+o.kind]
@@ -57,7 +57,7 @@ func (c *conversion) manifest(o *object) *node {
 		}
 		for key, value := range example.Parameters {
 			if value == deploy.Namespace {
-				value = c.Namespace
+				value = namespace
 			}
 			if namesSecret(key) {
 				manifest.ensure("parameters").set(key, value)
@@ -105,7 +105,7 @@ func (c *conversion) values() *node {
 			entries[o] = entry
 			appendTo(list, entry)
 		case o.driver == "" || !c.placeClass(o, values, entries):
-			appendTo("extraObjects", c.manifest(o))
+			appendTo("extraObjects", c.manifest(o, "{{.Release.Namespace}}"))
 		}
 	}
 	if c.toolbox {

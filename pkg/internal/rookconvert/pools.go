@@ -129,7 +129,9 @@ func (c *conversion) convertPool(pool *node, name, kind string) {
 	if domain := pool.get("failureDomain"); domain.str() == "osd" {
 		c.osdDomain = domain
 	}
-	if class := pool.get("deviceClass"); class.str() == "nvme" {
+	if class := pool.get("deviceClass"); class.str() == "ssd" {
+		c.warn(class, "unlike in Rook, this class includes NVMe disks: to exclude any, set their config.deviceClass to nvme in the CephCluster")
+	} else if class.str() == "nvme" {
 		c.nvmePool = cmp.Or(c.nvmePool, class)
 		if c.find("CephCluster", "") == nil {
 			c.warn(class, "Ceph classifies NVMe disks as ssd: set config.deviceClass for those disks in the CephCluster")
@@ -144,11 +146,28 @@ func (c *conversion) convertMinSize(pool, minSize *node) {
 	computed := placement.ErasureMinSize(number("erasureCoded", "dataChunks"), number("erasureCoded", "codingChunks"))
 	if size := number("replicated", "size"); size > 0 {
 		computed = placement.ReplicatedMinSize(size)
+		if minSize == nil {
+			c.defaultSizes = append(c.defaultSizes, size)
+		}
 	}
 	if given, err := strconv.Atoi(fmt.Sprint(minSize.plain())); err == nil && computed > 0 && given > computed {
-		c.refuse(minSize, "Holdfast would use a min_size of %d, so the pool would accept writes with less redundancy: "+
-			"add a copy or a coding chunk, or remove this field to accept that", computed)
+		c.refuse(minSize, lowerMinSize, computed)
 		return
 	}
 	c.warn(minSize, "it is dropped, because Holdfast computes min_size from the number of copies or chunks")
+}
+
+const lowerMinSize = "Holdfast would use a min_size of %d, so a pool would accept writes with less redundancy: " +
+	"add a copy or a coding chunk, or remove this field to accept that"
+
+// convertDefaultMinSize is convertMinSize for the option osd_pool_default_min_size, which Ceph limits to each pool's size.
+func (c *conversion) convertDefaultMinSize(option *node) {
+	given, _ := strconv.Atoi(fmt.Sprint(option.plain()))
+	for _, size := range c.defaultSizes {
+		if computed := placement.ReplicatedMinSize(size); min(given, size) > computed {
+			c.refuse(option, lowerMinSize, computed)
+			return
+		}
+	}
+	c.warn(option, "it has no effect on Holdfast's pools, whose min_size is computed from the number of copies or chunks")
 }

@@ -4,9 +4,7 @@ import (
 	"cmp"
 	"encoding/base64"
 	"path"
-	"regexp"
 	"slices"
-	"strconv"
 	"strings"
 )
 
@@ -33,6 +31,7 @@ func (c *conversion) releasesOf(document *node, in *inputs) (found []release) {
 	spec := document.get("spec")
 	charts := []string{chartOf(document, in)}
 	if isClusterRelease(document, in) {
+		c.refuseMisplacedValues(document, "metadata", "spec")
 		return []release{c.fluxRelease(document, in)}
 	}
 	if slices.ContainsFunc(in.releases, func(base *node) bool { return isClusterRelease(base, in) && isPatchOf(document, base) }) {
@@ -51,6 +50,8 @@ func (c *conversion) releasesOf(document *node, in *inputs) (found []release) {
 		charts = append(charts, chart)
 		isHelm := hasAny(source, "chart helm") || strings.HasPrefix(source.get("repoURL").str(), "oci:")
 		if isHelm && (chart == clusterChart || isRookish(source.get("helm"))) {
+			c.refuseMisplacedValues(document, "metadata", "spec")
+			c.refuseMisplacedValues(spec)
 			found = append(found, c.argoRelease(source, spec.get("destination", "namespace").str()))
 		}
 	}
@@ -127,6 +128,9 @@ func (c *conversion) fluxRelease(document *node, in *inputs) release {
 		c.refuse(renderers, "patches of the chart's output are not applied: move their changes into the values, or convert the live objects")
 	}
 	chart := spec.get("chart", "spec")
+	c.refuseMisplacedValues(spec, "values", "valuesFrom")
+	c.refuseMisplacedValues(spec.get("chart"))
+	c.refuseMisplacedValues(chart, "valuesFiles")
 	source, files := chart.get("sourceRef", "kind").str(), c.listOf(chart.get("valuesFiles"))
 	isOwn := (source == "GitRepository" || source == "Bucket") && chart.get("chart") != nil && hasOwnValues(chart.get("chart").str())
 	if isOwn && len(files) == 0 { // valuesFiles replace the chart's values.yaml
@@ -153,14 +157,30 @@ func (c *conversion) fluxRelease(document *node, in *inputs) release {
 	return r
 }
 
+// refuseMisplacedValues refuses the fields of a mapping that look like values, except the known ones. Without those values, the chart's
+// defaults would select all disks.
+func (c *conversion) refuseMisplacedValues(n *node, known ...string) {
+	for _, key := range n.keys() {
+		field := newMap(n.at)
+		field.put(key, n.get(key))
+		if !slices.Contains(known, key) && (strings.HasPrefix(key, "value") || isClusterValues(field) || isClusterValues(n.get(key))) {
+			c.refuse(n.get(key), "values are not read from this field: check its name and its indentation")
+		}
+	}
+}
+
 // referencedText returns the entry of a ConfigMap or Secret that valuesFrom names, or nil if the input does not have it in clear text.
 func (c *conversion) referencedText(reference, release *node, in *inputs) *node {
 	document, key := in.find(reference, release), cmp.Or(reference.get("valuesKey").str(), "values.yaml")
 	text := cmp.Or(document.get("stringData", key), document.get("data", key))
-	if text == nil || document.get("sops") != nil {
+	in.used[document] = true
+	if sops := document.get("sops"); sops != nil {
+		c.warn(sops, "this %s is not read, because it is encrypted: pass the output of `sops --decrypt`", document.get("kind").str())
 		return nil
 	}
-	in.used[document] = true
+	if text == nil {
+		return nil
+	}
 	if document.get("kind").str() != "Secret" {
 		return text
 	}
@@ -177,6 +197,8 @@ func (c *conversion) referencedText(reference, release *node, in *inputs) *node 
 
 func (c *conversion) argoRelease(source *node, namespace string) release {
 	helm := source.get("helm")
+	c.refuseMisplacedValues(source, "helm")
+	c.refuseMisplacedValues(helm, "values", "valuesObject", "valueFiles")
 	r := release{source: source, namespace: namespace, inline: helm.get("valuesObject")}
 	if r.inline.isNull() {
 		r.inline = c.parseEmbedded(helm.get("values"))
@@ -207,109 +229,4 @@ func (c *conversion) listOf(n *node) []*node {
 		c.refuse(n, "want a list")
 	}
 	return n.list()
-}
-
-// valuesOf merges the values of a release. Layers that are missing from the input are taken from the user's values files, in order.
-func (c *conversion) valuesOf(r release, files []*node) *node {
-	values := newMap(r.source.at)
-	add := func(over *node) {
-		if !over.isNull() && !over.isMap() {
-			c.refuse(over, "want a mapping of values")
-		} else if !over.isNull() {
-			values = merge(values, over)
-		}
-	}
-	for _, l := range r.layers {
-		switch {
-		case l.values != nil:
-			add(l.values)
-		case len(files) > 0:
-			c.warn(l.reference, "these values are read from %s: check that this is the right file", files[0].at.file)
-			add(files[0])
-			files = files[1:]
-		default:
-			// Without these values, the chart's defaults would select all disks.
-			c.refuse(l.reference, "these values are not in the input: pass their file, ConfigMap or decrypted Secret with another -f")
-		}
-	}
-	for _, file := range files {
-		add(file)
-	}
-	add(r.inline)
-	for _, s := range r.settings {
-		c.applySetting(values, s)
-	}
-	if inner := unwrap(values); inner != values {
-		values.take(clusterChart)
-		for _, key := range values.keys() {
-			if isRookish(values.get(key)) {
-				c.refuse(values.get(key), "these values look like those of a second cluster: convert one cluster at a time")
-			}
-			c.dropKey(values, key, "it is not a known value of "+clusterChart)
-		}
-		return inner
-	}
-	return values
-}
-
-// step matches the first key or index in the path of a Helm --set argument. A backslash quotes the next character.
-var (
-	step   = regexp.MustCompile(`^(?:\.?((?:[^.\[\\]|\\.)+)|\[([0-9]{1,3})\])`)
-	quoted = regexp.MustCompile(`\\(.)`)
-)
-
-func (c *conversion) applySetting(values *node, s setting) {
-	at := s.value.at
-	at.path = s.path.str()
-	current := values
-	for rest := s.path.str(); ; {
-		m := step.FindStringSubmatch(rest)
-		if m == nil || m[1] == "" && current == values || len(rest) > maxDepth {
-			c.refuse(s.path, "want a path such as cephBlockPools[0].name")
-			return
-		}
-		rest = rest[len(m[0]):]
-		if m[1] != "" {
-			if !current.isMap() {
-				*current = *newMap(at)
-			}
-			current = current.ensure(quoted.ReplaceAllString(m[1], "$1"))
-		} else {
-			if !current.isList() {
-				*current = *newList(at)
-			}
-			i, _ := strconv.Atoi(m[2]) // the expression admits only digits
-			for len(current.items) <= i {
-				current.items = append(current.items, newScalar(at, nil))
-			}
-			current = current.items[i]
-		}
-		if rest == "" {
-			*current = *settingValue(at, s.value.str(), s.isString)
-			return
-		}
-	}
-}
-
-// settingValue converts a value to the type that Helm's --set would give it.
-func settingValue(at place, text string, isString bool) *node {
-	if len(text) >= 2 && text[0] == '{' && text[len(text)-1] == '}' {
-		list := newList(at)
-		for item := range strings.FieldsFuncSeq(text[1:len(text)-1], func(r rune) bool { return r == ',' }) {
-			list.items = append(list.items, settingValue(at, strings.Trim(item, "{}"), isString))
-		}
-		return list
-	}
-	n := newScalar(at, strings.ReplaceAll(text, `\,`, ","))
-	number, err := strconv.ParseInt(text, 10, 64)
-	switch lower := strings.ToLower(text); {
-	case isString:
-	case lower == "true" || lower == "false":
-		n.value = lower == "true"
-	case lower == "null":
-		n.value = nil
-	case err == nil && (text == "0" || text[0] != '0'):
-		n.value = number
-	}
-	return n
 }

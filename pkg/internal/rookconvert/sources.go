@@ -77,6 +77,8 @@ func (c *conversion) classify(document *node, in *inputs) {
 		c.addResource(kind, document)
 	case group == "ceph.rook.io":
 		c.refuse(document, "Holdfast has no %s: remove it from the input if you do not need it", kind)
+	case slices.Contains(kinds, kind) && group != "holdfast.io":
+		c.refuse(document.get("apiVersion"), "want ceph.rook.io/v1 for a %s", kind)
 	case (kind == "StorageClass" || kind == "VolumeSnapshotClass") && driverOf(document) != "":
 		c.addClass(kind, document)
 	case kind == "HelmRelease" || kind == "Application" && group == "argoproj.io":
@@ -144,7 +146,8 @@ func changesObjects(document *node) bool {
 		}
 	}
 	return slices.ContainsFunc(places, func(n *node) bool {
-		return hasAny(n, "patches patchesStrategicMerge patchesJson6902 helmCharts components replacements")
+		return slices.ContainsFunc(strings.Fields("patches patchesStrategicMerge patchesJson6902 helmCharts components replacements"),
+			func(key string) bool { return !n.get(key).isEmpty() })
 	})
 }
 

@@ -42,7 +42,7 @@ func testMoveVolume(t *testing.T, b bed) {
 	if len(blocks) != 5 {
 		t.Fatalf("the section has %d blocks", len(blocks))
 	}
-	stop, rawBlock, wait, rename := blocks[0].Text, blocks[2].Text, blocks[3].Text, blocks[4].Text
+	stop, rawBlock, wait, rename := blocks[0].Text, blocks[2].Text, strings.Replace(blocks[3].Text, "24h", "5m", 1), blocks[4].Text
 	fileJob := strings.NewReplacer("holdfast-ceph-block", "block", "10Gi", "256Mi", "debian:13-slim", cluster.HoldfastImage).
 		Replace(blocks[1].Text)
 	const indent = "\n        "
@@ -66,11 +66,8 @@ func testMoveVolume(t *testing.T, b bed) {
 		inApp := func(script string) string { return app.kubectl(t, "exec", "deployment/app", "--", "sh", "-ec", script) }
 		inApp(c.write)
 		before := inApp(c.read)
-		out := app.script(t, stop+"kubectl wait pod -l app=app --for=delete --timeout=2m\nkubectl apply -f -\n"+wait+rename+
-			"echo \"$OLD $NEW\"", c.job)
-		if !strings.Contains(out, "\nverified\n") {
-			t.Fatalf("%s: the Job's log lacks `verified`:\n%s", c.mode, out)
-		}
+		out := app.script(t, stop+"kubectl wait pod -l app=app --for=delete --timeout=2m\nkubectl apply -f -\n"+wait+
+			"kubectl logs job/copy-data --tail=1 | grep -x verified\n"+rename+`echo "$OLD $NEW"`, c.job)
 		app.script(t, "kubectl apply -f -\n"+start, fmt.Sprintf(movedClaim, "block", c.mode, "256Mi"))
 		words := strings.Fields(out)
 		old, moved := words[len(words)-2], words[len(words)-1]

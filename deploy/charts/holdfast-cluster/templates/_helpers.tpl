@@ -1,7 +1,16 @@
-{{- /* Prints .object as a document, with the name, annotations and labels of .values. The object's own annotations take precedence. */}}
+{{- /* Prints .object as a document, with the name, annotations and labels of .values. The object's own annotations take precedence,
+and Argo CD's sync options are combined. */}}
 {{- define "holdfast.object" }}
   {{- $metadata := .object.metadata }}
   {{- with .values.name }}{{ $_ := set $metadata "name" . }}{{ end }}
+  {{- $sync := "argocd.argoproj.io/sync-options" }}
+  {{- with get ($metadata.annotations | default dict) $sync }}
+    {{- $options := splitList "," . }}
+    {{- range get ($.values.annotations | default dict) $sync | nospace | splitList "," | compact }}
+      {{- if not (contains (print (first (splitList "=" .)) "=") (join "," $options)) }}{{ $options = append $options . }}{{ end }}
+    {{- end }}
+    {{- $_ := set $metadata.annotations $sync (join "," $options) }}
+  {{- end }}
   {{- range $key, $entries := pick .values "annotations" "labels" }}
     {{- with $entries }}{{ $_ := set $metadata $key (merge (get $metadata $key | default dict) .) }}{{ end }}
   {{- end }}

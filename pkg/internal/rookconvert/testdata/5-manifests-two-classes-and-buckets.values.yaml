@@ -43,7 +43,7 @@ extraObjects:
       helm.sh/resource-policy: keep
       kustomize.toolkit.fluxcd.io/prune: disabled
     name: backup
-    namespace: holdfast-system
+    namespace: '{{.Release.Namespace}}'
   spec:
     quotas:
       maxSize: 500Gi

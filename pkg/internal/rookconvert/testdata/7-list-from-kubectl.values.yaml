@@ -89,7 +89,7 @@ extraObjects:
       helm.sh/resource-policy: keep
       kustomize.toolkit.fluxcd.io/prune: disabled
     name: team
-    namespace: holdfast-system
+    namespace: '{{.Release.Namespace}}'
   spec:
     clusterID: 0123456789abcdef0123456789abcdef
     filesystemName: home
@@ -103,7 +103,7 @@ extraObjects:
       helm.sh/resource-policy: keep
       kustomize.toolkit.fluxcd.io/prune: disabled
     name: vms
-    namespace: holdfast-system
+    namespace: '{{.Release.Namespace}}'
   spec:
     caps:
       mon: profile rbd
@@ -115,16 +115,16 @@ extraObjects:
     name: fast-retained
   parameters:
     csi.storage.k8s.io/controller-expand-secret-name: holdfast-csi-rbd-provisioner
-    csi.storage.k8s.io/controller-expand-secret-namespace: holdfast-system
+    csi.storage.k8s.io/controller-expand-secret-namespace: '{{.Release.Namespace}}'
     csi.storage.k8s.io/controller-publish-secret-name: holdfast-csi-rbd-provisioner
-    csi.storage.k8s.io/controller-publish-secret-namespace: holdfast-system
+    csi.storage.k8s.io/controller-publish-secret-namespace: '{{.Release.Namespace}}'
     csi.storage.k8s.io/fstype: xfs
     csi.storage.k8s.io/node-expand-secret-name: holdfast-csi-rbd-node
-    csi.storage.k8s.io/node-expand-secret-namespace: holdfast-system
+    csi.storage.k8s.io/node-expand-secret-namespace: '{{.Release.Namespace}}'
     csi.storage.k8s.io/node-stage-secret-name: holdfast-csi-rbd-node
-    csi.storage.k8s.io/node-stage-secret-namespace: holdfast-system
+    csi.storage.k8s.io/node-stage-secret-namespace: '{{.Release.Namespace}}'
     csi.storage.k8s.io/provisioner-secret-name: holdfast-csi-rbd-provisioner
-    csi.storage.k8s.io/provisioner-secret-namespace: holdfast-system
+    csi.storage.k8s.io/provisioner-secret-namespace: '{{.Release.Namespace}}'
     pool: fast
   provisioner: rbd.csi.holdfast.io
   reclaimPolicy: Retain

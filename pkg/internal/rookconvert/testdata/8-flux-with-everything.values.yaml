@@ -99,7 +99,7 @@ extraObjects:
       helm.sh/resource-policy: keep
       kustomize.toolkit.fluxcd.io/prune: disabled
     name: shared-csi
-    namespace: holdfast-system
+    namespace: '{{.Release.Namespace}}'
   spec:
     filesystemName: shared
     name: csi
