@@ -53,18 +53,16 @@ type observer struct {
 
 	pollMu sync.Mutex // one poll at a time
 
-	mu         sync.Mutex
-	last       observation
-	err        error // the error of the last poll
-	volumes    localapi.Volumes
-	orphans    int
-	counted    time.Time
-	countPause time.Duration
+	mu      sync.Mutex
+	last    observation
+	err     error // the error of the last poll
+	tally   volumeTally
+	orphans int
 }
 
 func newObserver(s *Supervisor) *observer {
 	return &observer{
-		s: s, ceph: cluster.Observer{OwnDisks: s.disksOfOSDs, Propose: s.withoutPolicy}, volumes: localapi.Volumes{RBD: -1, CephFS: -1},
+		s: s, ceph: cluster.Observer{OwnDisks: s.disksOfOSDs, Propose: s.withoutPolicy}, tally: volumeTally{volumes: uncounted},
 	}
 }
 
@@ -215,24 +213,20 @@ func (o *observer) collect(ctx context.Context) (seen observation, err error) {
 	return seen, err
 }
 
-// countDue reports whether it is time to count the volumes again. Counting lists all records, so recountPause sets the pause between
-// counts. While no status is requested, the pause is countInterval instead.
+// countDue reports whether it is time to count the volumes again.
 func (o *observer) countDue(requested bool) bool {
 	o.mu.Lock()
 	defer o.mu.Unlock()
-	wait := countInterval
-	if requested || o.volumes.RBD < 0 || o.volumes.CephFS < 0 {
-		wait = max(maxObservationAge, o.countPause)
-	}
-	return time.Since(o.counted) > wait
+	return o.tally.due(time.Now(), requested)
 }
 
-// count asks the CSI services how many volumes there are.
+// count gets the numbers of volumes and orphans from the CSI services.
 func (o *observer) count(ctx context.Context) {
 	ctx, cancel := context.WithTimeout(ctx, observeTimeout)
 	defer cancel()
 	started := time.Now()
 	rbd, cephfs, err := o.s.countVolumes(ctx)
+	timedOut := ctx.Err() != nil
 	if err != nil {
 		o.s.tools.Log.Debug("could not count volumes", obs.KeyError, err)
 	}
@@ -243,19 +237,14 @@ func (o *observer) count(ctx context.Context) {
 	o.mu.Lock()
 	defer o.mu.Unlock()
 	o.orphans = summary.Total()
-	total := rbd + cephfs + o.orphans
-	if rbd < 0 || cephfs < 0 {
-		total = -1
-	}
-	o.counted, o.countPause = time.Now(), recountPause(total, time.Since(started))
-	o.volumes = localapi.Volumes{RBD: rbd, CephFS: cephfs}
+	o.tally.record(localapi.Volumes{RBD: rbd, CephFS: cephfs}, o.orphans, timedOut, started, time.Now())
 }
 
 // snapshot returns the last observation, the volume counts, and the error of the last poll.
 func (o *observer) snapshot() (observation, localapi.Volumes, error) {
 	o.mu.Lock()
 	defer o.mu.Unlock()
-	return o.last, o.volumes, o.err
+	return o.last, o.tally.volumes, o.err
 }
 
 // orphanCount returns how many orphans the last search found.

@@ -158,7 +158,7 @@ func (c *scene) page() string {
 	for range 60 {
 		start, response := time.Now(), httptest.NewRecorder()
 		c.seen.At = start.Add(-c.age)
-		c.s.watch.last, c.s.watch.counted = c.seen, start
+		c.s.watch.last, c.s.watch.tally.attempted = c.seen, start
 		if c.s.probe.Started(start.Add(-time.Minute)); !c.frozen {
 			c.s.probe.Wrote(start)
 		}

@@ -1,0 +1,44 @@
+package standalone
+
+import (
+	"time"
+
+	"github.com/holdfast-storage/holdfast/pkg/rpc/localapi"
+)
+
+const (
+	// idlePausePerVolume keeps the CPU time of an idle cluster from growing with its volumes, because a count lists all their keys.
+	idlePausePerVolume = 30 * time.Millisecond
+	// maxCountAge is how long the status keeps the last numbers while later counts time out.
+	maxCountAge = 15 * time.Minute
+)
+
+var uncounted = localapi.Volumes{RBD: -1, CephFS: -1}
+
+// volumeTally holds the numbers of volumes for the status, and decides when they are counted again.
+type volumeTally struct {
+	volumes            localapi.Volumes
+	attempted, counted time.Time // the last attempt, and the last successful one
+	pause              time.Duration
+}
+
+// due reports whether it is time to count again. requested is false while no client requests the status.
+func (t *volumeTally) due(now time.Time, requested bool) bool {
+	wait := max(countInterval, time.Duration(t.volumes.RBD+t.volumes.CephFS)*idlePausePerVolume)
+	if failed := t.attempted.After(t.counted); requested || failed {
+		wait = max(maxObservationAge, t.pause)
+	}
+	return now.Sub(t.attempted) > wait
+}
+
+// record stores the result of a count. After a timeout the last numbers stay, unless they are old or would call the cluster empty.
+func (t *volumeTally) record(found localapi.Volumes, orphans int, timedOut bool, started, now time.Time) {
+	total := -1
+	switch {
+	case found != uncounted:
+		t.volumes, t.counted, total = found, now, found.RBD+found.CephFS+orphans
+	case !timedOut || now.Sub(t.counted) > maxCountAge || t.volumes == localapi.Volumes{}:
+		t.volumes = uncounted
+	}
+	t.attempted, t.pause = now, recountPause(total, now.Sub(started))
+}
