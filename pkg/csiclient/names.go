@@ -3,7 +3,6 @@ package csiclient
 import (
 	"context"
 	"fmt"
-	"slices"
 	"time"
 
 	"github.com/holdfast-storage/holdfast/pkg/fault"
@@ -19,20 +18,19 @@ func (c *Client) CheckNameFree(ctx context.Context, kind string, driver storage.
 	if existing == nil {
 		return err
 	}
-	all, _ := c.Admin().Records(ctx) // the list only improves the message
-	return errNameTaken(*existing, all.Records)
+	return errNameTaken(*existing, func(other string) bool {
+		found, _ := c.Admin().Lookup(ctx, volumeapi.Query{Kind: kind, Name: other}) // the result only improves the message
+		return len(found) > 0
+	})
 }
 
-func errNameTaken(existing volumeapi.Record, all []volumeapi.Record) error {
+func errNameTaken(existing volumeapi.Record, isTaken func(name string) bool) error {
 	what := "created " + plural.Ago(existing.Created, time.Now())
-	if origin := existing.Origin; existing.Kind == "snapshot" && origin != nil {
-		if i := slices.IndexFunc(all, func(r volumeapi.Record) bool { return r.ID == origin.ID }); i >= 0 {
-			what = fmt.Sprintf("of volume %q, %s", all[i].Name, what)
-		}
+	if origin := existing.Origin; existing.Kind == "snapshot" && origin != nil && origin.Name != "" {
+		what = fmt.Sprintf("of volume %q, %s", origin.Name, what)
 	}
 	for n := 2; ; n++ {
-		free := fmt.Sprint(existing.Name, "-", n)
-		if !slices.ContainsFunc(all, func(r volumeapi.Record) bool { return r.Kind == existing.Kind && r.Name == free }) {
+		if free := fmt.Sprint(existing.Name, "-", n); !isTaken(free) {
 			return fault.New(fault.Exists, "%s %q already exists (%s): choose another name, such as %q", existing.Kind, existing.Name, what, free)
 		}
 	}

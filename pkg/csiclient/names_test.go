@@ -1,7 +1,6 @@
 package csiclient
 
 import (
-	"encoding/json"
 	"strings"
 	"testing"
 
@@ -9,12 +8,9 @@ import (
 )
 
 func TestATakenSnapshotNameNamesItsVolumeAndAFreeName(t *testing.T) {
-	var all []volumeapi.Record
-	if err := json.Unmarshal([]byte(`[{"kind": "snapshot", "name": "daily", "origin": {"id": "v1"}}, {"kind": "snapshot", "name": "daily-2"},
-		{"kind": "volume", "name": "photos", "id": "v1"}]`), &all); err != nil {
-		t.Fatal(err)
-	}
-	if text := errNameTaken(all[0], all).Error(); !strings.Contains(text, `of volume "photos"`) || !strings.Contains(text, `"daily-3"`) {
+	daily := volumeapi.Record{Kind: "snapshot", Name: "daily", Origin: &volumeapi.Origin{Name: "photos"}}
+	text := errNameTaken(daily, func(name string) bool { return name == "daily-2" }).Error()
+	if !strings.Contains(text, `of volume "photos"`) || !strings.Contains(text, `"daily-3"`) {
 		t.Error(text)
 	}
 }
