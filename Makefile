@@ -127,6 +127,7 @@ bench: build ## ratios to bare librbd and the manager, of disk images to cp and 
 	go test -run '^$$' -benchtime 1x -timeout 1h -bench 'Balance|Change' ./pkg/placement
 	go test -run '^$$' -benchtime 5x -bench SmallCluster ./tests/placement
 	go test -run '^$$' -bench ThousandOSDs -benchtime 1x ./pkg/internal/web
+	go test -run '^$$' -bench Up -benchtime 3x ./tests/bench/start
 	@tests/bench.sh
 	@tests/bench.sh -parts growth
 	@tests/idle.sh

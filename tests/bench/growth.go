@@ -14,12 +14,16 @@ import (
 	"github.com/holdfast-storage/holdfast/pkg/storage"
 )
 
-// idleTime is how long the idle cluster is watched. It covers four of the supervisor's counts.
-const idleTime = time.Minute
+// idleTime is how long the idle cluster is watched. It covers one sweep of the CSI services over all records.
+const idleTime = 10 * time.Minute
 
-// growth measures commands and the idle cluster, first without volumes and then with more and more RBD volumes. It leaves the volumes.
+// growth measures commands without volumes and then with more and more RBD volumes, and the idle cluster before and after. It leaves the
+// volumes.
 func (b *bench) growth(ctx context.Context) error {
 	fmt.Println("growth: OSD operations of each command; CPU time of all of the idle cluster's processes")
+	if err := b.idle(ctx, 0); err != nil {
+		return err
+	}
 	have := 0
 	for text := range strings.SplitSeq("0,"+b.plan.sizes, ",") {
 		want, err := strconv.Atoi(text)
@@ -42,7 +46,7 @@ func (b *bench) growth(ctx context.Context) error {
 			return err
 		}
 	}
-	return nil
+	return b.idle(ctx, have)
 }
 
 func (b *bench) costs(ctx context.Context, volumes int) error {
@@ -66,6 +70,10 @@ func (b *bench) costs(ctx context.Context, volumes int) error {
 		}
 		fmt.Printf("growth   %6d volumes  %-34s %7d operations %7.2f s\n", volumes, line, n, took.Seconds())
 	}
+	return nil
+}
+
+func (b *bench) idle(ctx context.Context, volumes int) error {
 	used := cpuTime(b.dir)
 	select {
 	case <-ctx.Done():
