@@ -79,7 +79,7 @@ func (s *Supervisor) leave(ctx context.Context, request machineapi.ChangeRequest
 	}
 	change.Started = true
 	return change, s.changeMachine(ctx, me.Name, me.Name+" leaves", func(r *roster.Roster, m *roster.Machine) error {
-		m.Stage = roster.Leaving
+		m.Stage, m.Layouts = roster.Leaving, departure.Layouts()
 		return checkReplaceable(r, m.Name)
 	})
 }
@@ -114,7 +114,7 @@ func osdNames(ids []int) string {
 
 // evacuate moves the data off a machine that leaves, and removes the machine once nothing depends on it.
 func (p *pass) evacuate(ctx context.Context, m roster.Machine) error {
-	waits, err := cluster.Evacuate(ctx, p.ceph, m.Name)
+	waits, err := cluster.Evacuate(ctx, p.ceph, m.Name, m.Layouts)
 	r := p.roster()
 	switch {
 	case err != nil:

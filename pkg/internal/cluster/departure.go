@@ -1,8 +1,8 @@
 package cluster
 
 import (
+	"cmp"
 	"context"
-	"errors"
 	"fmt"
 	"maps"
 	"slices"
@@ -11,7 +11,6 @@ import (
 
 	"github.com/holdfast-storage/holdfast/pkg/ceph"
 	"github.com/holdfast-storage/holdfast/pkg/ceph/dumps"
-	"github.com/holdfast-storage/holdfast/pkg/daemon"
 	"github.com/holdfast-storage/holdfast/pkg/fault"
 	"github.com/holdfast-storage/holdfast/pkg/internal/cephadmin"
 	"github.com/holdfast-storage/holdfast/pkg/internal/pgstate"
@@ -21,7 +20,7 @@ import (
 	"github.com/holdfast-storage/holdfast/pkg/storage"
 )
 
-// This file takes a host out of a cluster: with its help, by moving its data, or after it has died.
+// This file takes a host out of a cluster by moving its data. A dead host is removed in hostloss.go.
 
 // OSDHosts returns the host of each OSD in the CRUSH map.
 func OSDHosts(ctx context.Context, c cephadmin.Conn) (map[int]string, error) {
@@ -48,9 +47,11 @@ func hostsIn(tree cephadmin.Tree) map[int]string {
 type Departure struct {
 	OSDs []int // the host's OSDs
 
-	weighted []int // those that still attract data
-	changes  []poolChange
-	blocker  string // an OSD of another host that is down
+	weighted  []int // those that still attract data
+	changes   []poolChange
+	overHosts map[string]int // the number of copies of each pool that will have one copy per host
+	hosts     map[int]string // the host of each OSD
+	blocker   string         // an OSD of another host that is down
 }
 
 type poolChange struct {
@@ -78,6 +79,23 @@ func (d Departure) Reductions() (list []string) {
 	return list
 }
 
+// Layouts lists the layouts that pools are reduced to, or is "none". Evacuate reduces pools only to those that the user has confirmed.
+func (d Departure) Layouts() string {
+	var list []string
+	for _, c := range d.changes {
+		list = append(list, c.layout())
+	}
+	return cmp.Or(strings.Join(sortedSet(list), " "), "none")
+}
+
+func (p poolChange) layout() string { return strconv.Itoa(p.to.Size) + "/" + p.domain }
+
+// isConfirmed reports whether all changes lead to layouts of an earlier call of Layouts. Older versions recorded none.
+func (d Departure) isConfirmed(layouts string) bool {
+	return layouts == "" ||
+		!slices.ContainsFunc(d.changes, func(c poolChange) bool { return !slices.Contains(strings.Fields(layouts), c.layout()) })
+}
+
 // maxFillAfterDeparture is how full the remaining OSDs may become on average. It leaves a margin below Ceph's nearfull ratio of 0.85.
 const maxFillAfterDeparture = 0.8
 
@@ -98,10 +116,17 @@ func PlanDeparture(ctx context.Context, c ceph.Cluster, host string) (Departure,
 	if err != nil {
 		return d, fmt.Errorf("list the pools: %w", err)
 	}
+	return d, d.checkSpace(usage, pools, remaining)
+}
+
+// checkSpace returns fault.Precondition if the remaining OSDs are too small together, or if their hosts are too unequal.
+func (d Departure) checkSpace(usage []cephadmin.OSDUsage, pools []ceph.PoolInfo, remaining []int) error {
 	var needed, capacity storage.Bytes
+	byHost := map[string]storage.Bytes{}
 	for _, u := range usage {
 		if needed += storage.Bytes(u.UsedKB) * storage.KiB; slices.Contains(remaining, u.ID) {
 			capacity += storage.Bytes(u.KB) * storage.KiB
+			byHost[d.hosts[u.ID]] += storage.Bytes(u.KB) * storage.KiB
 		}
 	}
 	for _, change := range d.changes {
@@ -110,10 +135,23 @@ func PlanDeparture(ctx context.Context, c ceph.Cluster, host string) (Departure,
 		}
 	}
 	if float64(needed) > maxFillAfterDeparture*float64(capacity) {
-		return d, fault.New(fault.Precondition,
+		return fault.New(fault.Precondition,
 			"the other machines have %s, which is too little for %s of copies: add disks or delete volumes first", capacity, needed)
 	}
-	return d, nil
+	var oneCopy, allCopies, room storage.Bytes
+	for _, p := range pools {
+		if size := d.overHosts[p.Name]; size > 0 {
+			oneCopy, allCopies = oneCopy+p.Stored, allCopies+p.Stored*storage.Bytes(size)
+		}
+	}
+	for _, size := range byHost {
+		room += min(oneCopy, storage.Bytes(maxFillAfterDeparture*float64(size)))
+	}
+	if room < allCopies {
+		return fault.New(fault.Precondition, "each machine may store only one copy, so the other machines have room for %s of the %s of "+
+			"copies: add disks to the smallest machines, or delete volumes first", room, allCopies)
+	}
+	return nil
 }
 
 // planDeparture also returns the OSDs that will store the data.
@@ -142,20 +180,21 @@ func planDeparture(ctx context.Context, c ceph.Cluster, host string) (d Departur
 	if len(remaining) == 0 {
 		return d, nil, fault.New(fault.Precondition, "no other machine has an OSD that accepts data: add one, and run `holdfast pool raise`")
 	}
-	d.changes, err = poolChanges(ctx, c, len(others), len(remaining))
+	d.hosts, d.overHosts = hosts, map[string]int{}
+	err = d.planPools(ctx, c, len(others), len(remaining))
 	return d, remaining, err
 }
 
-// poolChanges lists the changes that make all pools fit onto this many hosts and OSDs.
-func poolChanges(ctx context.Context, c ceph.Cluster, hosts, osds int) (changes []poolChange, err error) {
+// planPools finds the changes that make all pools fit onto this many hosts and OSDs.
+func (d *Departure) planPools(ctx context.Context, c ceph.Cluster, hosts, osds int) error {
 	m, err := dumps.OSDs(ctx, c)
 	if err != nil {
-		return nil, err
+		return err
 	}
 	keeper := keeperOf(c)
 	known, err := keeper.Settings(ctx)
 	if err != nil {
-		return nil, fmt.Errorf("list the pools: %w", err)
+		return fmt.Errorf("list the pools: %w", err)
 	}
 	for _, p := range m.Pools {
 		i := slices.IndexFunc(known, func(k *coordinatorv1.Pool) bool { return k.GetName() == p.Name })
@@ -165,20 +204,23 @@ func poolChanges(ctx context.Context, c ceph.Cluster, hosts, osds int) (changes 
 		twoHosts := known[i].GetRule() == "over_two_hosts"
 		switch domain := known[i].GetFailureDomain(); {
 		case twoHosts && hosts >= 2 && osds >= p.Size, !twoHosts && (domain == "osd" && osds >= p.Size || hosts >= p.Size):
+			if !twoHosts && domain != "osd" && !p.Erasure() {
+				d.overHosts[p.Name] = p.Size
+			}
 			continue
 		case !placement.Follows(&p):
-			return nil, fault.New(fault.Precondition, "pool %s needs %d OSDs in different failure domains, and you chose its layout yourself: "+
+			return fault.New(fault.Precondition, "pool %s needs %d OSDs in different failure domains, and you chose its layout yourself: "+
 				"add a machine, or change or delete the pool", p.Name, p.Size)
 		}
 		change := poolChange{pool: p, from: placement.Copies{Size: p.Size, MinSize: p.MinSize}, domain: "osd"}
 		change.to = placement.CopiesFor([]int{min(p.Size, osds)})
 		if hosts > 1 {
 			change.to, change.domain = placement.CopiesFor([]int{min(p.Size, hosts)}), "host"
-			change.to.Spread = placement.OverHosts
+			change.to.Spread, d.overHosts[p.Name] = placement.OverHosts, change.to.Size
 		}
-		changes = append(changes, change)
+		d.changes = append(d.changes, change)
 	}
-	return changes, nil
+	return nil
 }
 
 // apply can be interrupted and repeated, because the pool does not fit before the last command that it needs.
@@ -205,8 +247,8 @@ func (p poolChange) apply(ctx context.Context, c cephadmin.Conn) error {
 }
 
 // Evacuate moves all data off a host, whose OSDs keep serving it meanwhile. It returns what it waits for, or "" once Ceph confirms that
-// the OSDs are not needed.
-func Evacuate(ctx context.Context, c ceph.Cluster, host string) (waits string, err error) {
+// the OSDs are not needed. The parameter layouts is the result of Departure.Layouts that the user has confirmed.
+func Evacuate(ctx context.Context, c ceph.Cluster, host, layouts string) (waits string, err error) {
 	d, _, err := planDeparture(ctx, c, host)
 	if err != nil {
 		return "", err
@@ -214,6 +256,10 @@ func Evacuate(ctx context.Context, c ceph.Cluster, host string) (waits string, e
 	if len(d.weighted) > 0 {
 		if d.blocker != "" {
 			return d.blocker, nil
+		}
+		if !d.isConfirmed(layouts) {
+			return "the cluster has changed, so the pools would keep less redundancy than you confirmed: run `holdfast leave --cancel` there, " +
+				"and then `holdfast leave` to review this", nil
 		}
 		status, err := cephadmin.GetStatus(ctx, c)
 		if err != nil {
@@ -261,71 +307,4 @@ func UndoEvacuation(ctx context.Context, c cephadmin.Conn, host string) error {
 	}
 	maps.DeleteFunc(placed, func(id int, _ string) bool { return hosts[id] == host })
 	return storeJSON(ctx, c, placedKey, placed)
-}
-
-// CheckHostLoss returns the OSDs of a dead host, and the reason why deleting them may lose data. That is "" only if every PG is known to
-// work without them.
-func CheckHostLoss(ctx context.Context, c cephadmin.Conn, host string) (osds []int, risk string, err error) {
-	hosts, err := OSDHosts(ctx, c)
-	if err != nil {
-		return nil, "", err
-	}
-	m, err := cephadmin.OSDDump(ctx, c)
-	if err != nil {
-		return nil, "", err
-	}
-	for _, osd := range m.OSDs {
-		if hosts[osd.ID] != host {
-			continue
-		}
-		if osds = append(osds, osd.ID); osd.Up == 1 {
-			return nil, "", fault.New(fault.Precondition, "osd.%d on %s is still up. If the machine has just died, wait a minute; if it runs, "+
-				"run `holdfast up` and `holdfast leave` there", osd.ID, host)
-		}
-	}
-	if len(osds) == 0 {
-		return nil, "", nil
-	}
-	status, err := cephadmin.GetStatus(ctx, c)
-	if err != nil {
-		return nil, "", err
-	}
-	if !status.MgrMap.Available {
-		return nil, "", fault.New(fault.Unavailable, "no manager is active, so it is unknown whether the data has other copies: try again soon")
-	}
-	if bad := status.PGMap.Count(func(s pgstate.State) bool { return !s.SelfSufficient() }); bad > 0 {
-		risk = fmt.Sprintf("%d of %d placement groups do not work without it, or are still being recovered", bad, status.PGMap.PGs)
-	}
-	return osds, risk, nil
-}
-
-// RemoveHost deletes a host with its OSDs, whatever they store, and the keys of its other daemons.
-func RemoveHost(ctx context.Context, c cephadmin.Conn, host string, daemons ...daemon.Ref) error {
-	tree, err := cephadmin.OSDTree(ctx, c)
-	if err != nil {
-		return fmt.Errorf("list the OSDs: %w", err)
-	}
-	hosts := hostsIn(tree)
-	for _, n := range tree.Nodes {
-		if n.Type != "osd" || hosts[n.ID] != host {
-			continue
-		}
-		if n.Status == "up" { // it may still be stopping
-			err = errors.Join(cephadmin.AuthRemove(ctx, c, n.Name), cephadmin.OSDDown(ctx, c, n.ID))
-		}
-		if purged := cephadmin.OSDGiveUp(ctx, c, n.ID, false); purged != nil {
-			return fmt.Errorf("delete %s: %w", n.Name, errors.Join(purged, err))
-		}
-	}
-	if slices.ContainsFunc(tree.Nodes, func(n cephadmin.TreeNode) bool { return n.Type == "host" && n.Name == host }) {
-		if err := cephadmin.RemoveBucket(ctx, c, host); err != nil {
-			return fmt.Errorf("remove the host from the CRUSH map: %w", err)
-		}
-	}
-	for _, d := range daemons {
-		if err := cephadmin.AuthRemove(ctx, c, d.Entity()); err != nil && !errors.Is(err, fault.NotFound) {
-			return fmt.Errorf("delete the key of %s: %w", d.Name(), err)
-		}
-	}
-	return nil
 }

@@ -2,11 +2,15 @@ package cluster
 
 import (
 	"context"
+	"errors"
 	"strings"
 	"testing"
 
 	"github.com/holdfast-storage/holdfast/pkg/ceph"
 	"github.com/holdfast-storage/holdfast/pkg/fault"
+	"github.com/holdfast-storage/holdfast/pkg/internal/cephadmin"
+	"github.com/holdfast-storage/holdfast/pkg/placement"
+	"github.com/holdfast-storage/holdfast/pkg/storage"
 )
 
 // emptyOSD is a cluster whose manager fails with err, or else reports that osd.4 is safe to destroy.
@@ -34,6 +38,42 @@ func TestAnEvacuationReportsWhatItWaitsFor(t *testing.T) {
 		got := whyNotEmpty(t.Context(), emptyOSD{err: c.err}, []int{4}, c.reweighted)
 		if (got == "") != (c.want == "") || !strings.Contains(got, c.want) {
 			t.Errorf("%+v: got %q", c, got)
+		}
+	}
+}
+
+func TestAHostCannotLeaveIfASmallOneWouldFillUp(t *testing.T) {
+	d := Departure{hosts: map[int]string{0: "a", 1: "b", 2: "c", 3: "d"}, overHosts: map[string]int{"rbd": 3}}
+	pools := []ceph.PoolInfo{{Name: "rbd", Stored: 2 * storage.TiB}}
+	usage := []cephadmin.OSDUsage{
+		{ID: 0, KB: 10 << 30, UsedKB: 2 << 30}, {ID: 1, KB: 10 << 30, UsedKB: 2 << 30}, {ID: 2, KB: 10 << 30, UsedKB: 2 << 30},
+		{ID: 3, KB: 1 << 30},
+	}
+	if err := d.checkSpace(usage, pools, []int{1, 2, 3}); !errors.Is(err, fault.Precondition) {
+		t.Errorf("a large host leaves: %v", err)
+	}
+	if err := d.checkSpace(usage, pools, []int{0, 1, 2}); err != nil {
+		t.Errorf("the small host leaves: %v", err)
+	}
+}
+
+func TestADepartureReducesCopiesOnlyAsConfirmed(t *testing.T) {
+	to := func(size int, domain string) Departure {
+		return Departure{changes: []poolChange{{to: placement.Copies{Size: size}, domain: domain}}}
+	}
+	for name, c := range map[string]struct {
+		layouts string
+		now     Departure
+		want    bool
+	}{
+		"as shown":              {to(2, "host").Layouts(), to(2, "host"), true},
+		"already applied":       {to(2, "host").Layouts(), Departure{}, true},
+		"nothing was shown":     {Departure{}.Layouts(), to(2, "host"), false},
+		"all copies on one":     {to(2, "host").Layouts(), to(2, "osd"), false},
+		"by an earlier version": {"", to(2, "host"), true},
+	} {
+		if got := c.now.isConfirmed(c.layouts); got != c.want {
+			t.Errorf("%s: confirmed is %t", name, got)
 		}
 	}
 }

@@ -78,6 +78,8 @@ type Machine struct {
 	Maintenance Maintenance `json:"maintenance,omitzero"`
 	// Stays is set after a departure was cancelled, until the leader has offered the machine's OSDs to the pools again.
 	Stays bool `json:"stays,omitempty"`
+	// Layouts lists the pool layouts that the user has confirmed for the machine's departure. An older program may drop it.
+	Layouts string `json:"layouts,omitempty"`
 }
 
 // Ports are a machine's TCP ports.
