@@ -2,6 +2,7 @@ package standalone
 
 import (
 	"context"
+	"crypto/tls"
 	"errors"
 	"fmt"
 	"io/fs"
@@ -170,7 +171,7 @@ func (s *Supervisor) certify(now time.Time) error {
 	for name, id := range wanted {
 		dir := s.coordinatorDir(name)
 		store, err := certs.Open(dir)
-		if err == nil && store.Identity() == id && store.Expires().Sub(now) > renewBefore && store.Named() &&
+		if err == nil && store.Identity() == id && !needsRenewal(store.Expires(), ca, now) && store.Named() &&
 			(key == "" || store.KeyHash() == key) {
 			continue
 		}
@@ -188,6 +189,16 @@ func (s *Supervisor) certify(now time.Time) error {
 	}
 	return writeIfChanged(filepath.Join(s.coordinatorDir(adminDir), coordinatorapi.EndpointsFile),
 		coordinatorapi.EncodeEndpoints(s.coordinatorAddresses()), 0o600)
+}
+
+// needsRenewal reports whether a certificate expires soon, or was issued while the clock was ahead. A clock that is even earlier than the
+// CA has not been set yet, so a certificate from it would be useless.
+func needsRenewal(expires time.Time, ca certs.Pair, now time.Time) bool {
+	if left := expires.Sub(now); left <= certs.Life+time.Hour {
+		return left <= renewBefore
+	}
+	authority, err := tls.X509KeyPair(ca.Cert, ca.Key)
+	return err == nil && now.After(authority.Leaf.NotBefore)
 }
 
 // memberIssuer returns the function that issues a member's certificates, all for the same key, and the hash of that key.

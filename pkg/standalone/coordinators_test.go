@@ -59,3 +59,30 @@ func TestAHostMayHaveTheCoordinatorsName(t *testing.T) {
 		t.Errorf("the agent of %v has the command %v, %v", store.Identity(), s.agentCommand().Args, err)
 	}
 }
+
+func TestCertificatesAreRenewedBeforeTheyExpireAndAfterAWrongClock(t *testing.T) {
+	s, start := &Supervisor{dir: t.TempDir(), state: &State{NodeName: "m1"}}, time.Now().Truncate(time.Second)
+	const day = 24 * time.Hour
+	for _, step := range []struct {
+		name        string
+		now, issued time.Duration
+	}{
+		{"the first start", 0, 0},
+		{"a month later", 30 * day, 0},
+		{"a third of the lifetime is left", 61 * day, 61 * day},
+		{"the clock is a year ahead", 430 * day, 430 * day},
+		{"the clock is corrected", 65 * day, 65 * day},
+		{"the clock is not set", -3000 * day, 65 * day},
+	} {
+		if err := s.certify(start.Add(step.now)); err != nil {
+			t.Fatal(err)
+		}
+		store, err := certs.Open(s.coordinatorDir(agentDir))
+		if err != nil {
+			t.Fatal(err)
+		}
+		if want := start.Add(step.issued + certs.Life); !store.Expires().Equal(want) {
+			t.Errorf("%s: the certificate expires at %v, want %v", step.name, store.Expires(), want)
+		}
+	}
+}
