@@ -145,9 +145,11 @@ func reportDown(cmd *cobra.Command, dir string, id localapi.Identity, request lo
 	switch w, wiped := cmd.ErrOrStderr(), request.Wipe; {
 	case id.Member != "" && wiped && !request.All:
 		fmt.Fprintf(w, "down: the files of machine %s in %s were removed\n", id.Member, dir)
-	case id.Member != "" && !wiped && request.All:
+	case id.Member != "" && wiped:
+		fmt.Fprintf(w, "down: the cluster in %s and its data were removed from all machines that responded\n", dir)
+	case id.Member != "" && request.All:
 		fmt.Fprintln(w, "down: the data is kept\nnext: `holdfast up` on each machine, in any order, starts the cluster again")
-	case id.Member != "" && !wiped:
+	case id.Member != "":
 		fmt.Fprintf(w, "down: machine %s has stopped\nnext: %s up starts it again\n", id.Member, self(cmd))
 	case id.Client != "" && wiped:
 		fmt.Fprintf(w, "down: client %s and its passphrase were removed from this machine; its volumes stay in the cluster\n", id.Client)

@@ -105,8 +105,14 @@ func stopForMaintenance(cmd *cobra.Command, request machineapi.MaintainRequest) 
 	if _, err := callSupervisor(cmd, machineapi.Maintain, request); err != nil {
 		return err
 	}
-	return followMachines(cmd, func(all *localapi.Machines) bool {
+	withdrawn := false
+	err := followMachines(cmd, func(all *localapi.Machines) bool {
 		m := all.Find(request.Machine)
-		return m == nil || m.State == localapi.MachineMaintenance
+		withdrawn = m != nil && m.State == localapi.MachineUp
+		return m == nil || withdrawn || m.State == localapi.MachineMaintenance
 	})
+	if withdrawn {
+		return fault.New(fault.Aborted, "the request was withdrawn, so %s keeps running", request.Machine)
+	}
+	return err
 }

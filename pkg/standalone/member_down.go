@@ -47,7 +47,11 @@ func (s *Supervisor) prepareMemberDown(ctx context.Context, request localapi.Dow
 	switch {
 	case request.All:
 		if len(silent) > 0 {
-			_ = send(localapi.Event{State: localapi.EventNote, Text: "not stopped, because there is no response: " + strings.Join(silent, ", ")})
+			text := "not stopped, because there is no response: " + strings.Join(silent, ", ")
+			if request.Wipe {
+				text += ". Their keys and data are NOT removed: run `holdfast down --wipe --force` there"
+			}
+			_ = send(localapi.Event{State: localapi.EventNote, Text: text})
 		}
 		return s.stopOthers(ctx, running, request, send)
 	case len(running) == 0:

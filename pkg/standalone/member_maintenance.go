@@ -3,6 +3,7 @@ package standalone
 import (
 	"context"
 	"errors"
+	"maps"
 	"slices"
 	"time"
 
@@ -121,12 +122,13 @@ func (p *pass) wantsNoOut(h *reconcile.Host, now time.Time) bool {
 	return h.NoOutState.Marked && h.Down != "" && now.Sub(l.resumed[h.Name]) < resumeGrace
 }
 
-// limitCopies applies the consent to writes with a single copy, and withdraws it when all machines and copies are back.
+// limitCopies applies the consent to writes with a single copy, and withdraws it when all copies and all machines with OSDs are back.
 func (p *pass) limitCopies(ctx context.Context) error {
 	if !p.roster().SingleCopyWrites {
 		return nil
 	}
-	if len(p.silentMachines(ctx)) > 0 || slices.ContainsFunc(p.roster().Machines, roster.Machine.InMaintenance) {
+	hasOSDs := func(name string) bool { return slices.Contains(slices.Collect(maps.Values(p.osds)), name) }
+	if slices.ContainsFunc(p.silentMachines(ctx), hasOSDs) || slices.ContainsFunc(p.roster().Machines, roster.Machine.InMaintenance) {
 		return cluster.AllowSingleCopyWrites(ctx, p.ceph)
 	}
 	waits, err := cluster.RestoreMinSizes(ctx, p.ceph)
