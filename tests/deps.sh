@@ -1,7 +1,7 @@
 #!/usr/bin/env bash
 # Installs missing Debian packages. `deps.sh build` installs the build dependencies, `deps.sh deb` also those of `make deb`,
 # `deps.sh run` also those of a single-machine cluster, `deps.sh unit` also those of `make test`, and `deps.sh test` also those of
-# the system tests: a container runtime, a browser and a kernel for the test guests. `deps.sh cross` installs the tools of
+# the system tests: a container runtime, a browser, Helm and a kernel for the test guests. `deps.sh cross` installs the tools of
 # `make image-index`, and registers qemu-user with the kernel for the other architecture.
 # `deps.sh dist` installs the tools of `make dist`.
 # If everything is installed, it does nothing.
@@ -37,7 +37,6 @@ for package in "${want[@]}"; do
 done
 finish() {
   case "${1:-test}" in
-    unit) "${BASH_SOURCE%/*}/helm/install.sh" > /dev/null ;;
     test) "${BASH_SOURCE%/*}/uml/kernel.sh" && "${BASH_SOURCE%/*}/browser/axe.sh" && "${BASH_SOURCE%/*}/helm/install.sh" > /dev/null ;;
     cross) arch-test "$other" > /dev/null || update-binfmts --enable "qemu-$processor" ;; # systemd registers it, if it runs
   esac
