@@ -173,6 +173,7 @@ func TestInputsThatWouldWeakenTheClusterAreRefused(t *testing.T) {
 		{pool + classWith("clusterID: rook-ceph-external"), "belongs to another Ceph cluster"},
 		{pool + "\n---\n" + clusterWith("") + classWith("clusterID: rook-ceph-external"), "belongs to another Ceph cluster"},
 		{flux + "{chartRef: {name: rook-ceph-cluster}, cephClusterSpec: {}}}", "spec.cephClusterSpec: values are not read"},
+		{flux + "{chartRef: {name: rook-ceph-cluster, values: {cephClusterSpec: {}}}}}", "spec.chartRef: values are not read"},
 		{flux + "{chartRef: {name: rook-ceph-cluster}, value: {}}}", "spec.value: values are not read"},
 		{flux + "{chartRef: {name: rook-ceph-cluster}}, values: {}}", "values: values are not read"},
 		{flux + "{chart: {spec: {chart: rook-ceph-cluster, valuesFile: a.yaml}}}}", "valuesFile: values are not read"},

@@ -31,7 +31,7 @@ func (c *conversion) releasesOf(document *node, in *inputs) (found []release) {
 	spec := document.get("spec")
 	charts := []string{chartOf(document, in)}
 	if isClusterRelease(document, in) {
-		c.refuseMisplacedValues(document, "metadata", "spec")
+		c.refuseMisplacedValues(document, "metadata", "spec", "status", "operation")
 		return []release{c.fluxRelease(document, in)}
 	}
 	if slices.ContainsFunc(in.releases, func(base *node) bool { return isClusterRelease(base, in) && isPatchOf(document, base) }) {
@@ -50,8 +50,8 @@ func (c *conversion) releasesOf(document *node, in *inputs) (found []release) {
 		charts = append(charts, chart)
 		isHelm := hasAny(source, "chart helm") || strings.HasPrefix(source.get("repoURL").str(), "oci:")
 		if isHelm && (chart == clusterChart || isRookish(source.get("helm"))) {
-			c.refuseMisplacedValues(document, "metadata", "spec")
-			c.refuseMisplacedValues(spec)
+			c.refuseMisplacedValues(document, "metadata", "spec", "status", "operation")
+			c.refuseMisplacedValues(spec, "source", "sources")
 			found = append(found, c.argoRelease(source, spec.get("destination", "namespace").str()))
 		}
 	}
@@ -128,8 +128,8 @@ func (c *conversion) fluxRelease(document *node, in *inputs) release {
 		c.refuse(renderers, "patches of the chart's output are not applied: move their changes into the values, or convert the live objects")
 	}
 	chart := spec.get("chart", "spec")
-	c.refuseMisplacedValues(spec, "values", "valuesFrom")
-	c.refuseMisplacedValues(spec.get("chart"))
+	c.refuseMisplacedValues(spec, "values", "valuesFrom", "chart")
+	c.refuseMisplacedValues(spec.get("chart"), "spec")
 	c.refuseMisplacedValues(chart, "valuesFiles")
 	source, files := chart.get("sourceRef", "kind").str(), c.listOf(chart.get("valuesFiles"))
 	isOwn := (source == "GitRepository" || source == "Bucket") && chart.get("chart") != nil && hasOwnValues(chart.get("chart").str())
@@ -157,13 +157,18 @@ func (c *conversion) fluxRelease(document *node, in *inputs) release {
 	return r
 }
 
+// valueKeys only occur in values, or refer to them.
+const valueKeys = "cephClusterSpec cephBlockPools cephFileSystems cephObjectStores valuesFrom valueFiles valuesObject"
+
 // refuseMisplacedValues refuses the fields of a mapping that look like values, except the known ones. Without those values, the chart's
 // defaults would select all disks.
 func (c *conversion) refuseMisplacedValues(n *node, known ...string) {
 	for _, key := range n.keys() {
 		field := newMap(n.at)
 		field.put(key, n.get(key))
-		if !slices.Contains(known, key) && (strings.HasPrefix(key, "value") || isClusterValues(field) || isClusterValues(n.get(key))) {
+		hasValues := strings.HasPrefix(key, "value") || isClusterValues(field)
+		field.walk(func(below *node) { hasValues = hasValues || hasAny(below, valueKeys) })
+		if hasValues && !slices.Contains(known, key) {
 			c.refuse(n.get(key), "values are not read from this field: check its name and its indentation")
 		}
 	}
