@@ -18,7 +18,8 @@ import (
 )
 
 // tallyLifetime is how long Count uses a cached record before reading it again. Meanwhile Count can miss only one kind of change: another
-// controller switching the record to a different key management service. New and deleted records are always noticed.
+// controller giving the name a different encryption, by a migration or by creating the volume again. New and deleted names are always
+// noticed.
 const tallyLifetime = time.Hour
 
 // tally caches the fields of each ready record that Count needs. A count therefore lists the keys and reads only the changed records.

@@ -236,7 +236,9 @@ func (o *observer) count(ctx context.Context) {
 	}
 	o.mu.Lock()
 	defer o.mu.Unlock()
-	o.orphans = summary.Total()
+	if err == nil || !timedOut {
+		o.orphans = summary.Total()
+	}
 	o.tally.record(localapi.Volumes{RBD: rbd, CephFS: cephfs}, o.orphans, timedOut, started, time.Now())
 }
 

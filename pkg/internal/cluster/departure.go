@@ -144,6 +144,10 @@ func (d Departure) checkSpace(usage []cephadmin.OSDUsage, pools []ceph.PoolInfo,
 			oneCopy, allCopies = oneCopy+p.Stored, allCopies+p.Stored*storage.Bytes(size)
 		}
 	}
+	if needed = max(needed, 0); allCopies > needed { // the data is compressed or sparse
+		share := float64(needed) / float64(allCopies)
+		oneCopy, allCopies = storage.Bytes(share*float64(oneCopy))+1, needed // rounded up
+	}
 	for _, size := range byHost {
 		room += min(oneCopy, storage.Bytes(maxFillAfterDeparture*float64(size)))
 	}
@@ -258,7 +262,7 @@ func Evacuate(ctx context.Context, c ceph.Cluster, host, layouts string) (waits 
 			return d.blocker, nil
 		}
 		if !d.isConfirmed(layouts) {
-			return "the cluster has changed, so the pools would keep less redundancy than you confirmed: run `holdfast leave --cancel` there, " +
+			return "the cluster has changed, so the pools would get other copies than you confirmed: run `holdfast leave --cancel` there, " +
 				"and then `holdfast leave` to review this", nil
 		}
 		status, err := cephadmin.GetStatus(ctx, c)

@@ -55,6 +55,10 @@ func TestAHostCannotLeaveIfASmallOneWouldFillUp(t *testing.T) {
 	if err := d.checkSpace(usage, pools, []int{0, 1, 2}); err != nil {
 		t.Errorf("the small host leaves: %v", err)
 	}
+	pools[0].Stored = 10 * storage.TiB
+	if err := d.checkSpace(usage, pools, []int{0, 1, 2}); err != nil {
+		t.Errorf("with compression: %v", err)
+	}
 }
 
 func TestADepartureReducesCopiesOnlyAsConfirmed(t *testing.T) {
