@@ -279,7 +279,8 @@ func Save(ctx context.Context, repo restic.Repository, b Backup, source string, 
 	return result, repo.Forget(ctx, ids...)
 }
 
-// obsolete returns the snapshots of a volume that are no longer needed once it has the new backup.
+// obsolete returns the snapshots of a volume that are no longer needed once it has the new backup. A backup without files, as of
+// a volume that was wiped, expires none that has files.
 func obsolete(all []Backup, saved Backup, now time.Time) (ids []string) {
 	var scheduled []Backup
 	for _, b := range all {
@@ -287,7 +288,7 @@ func obsolete(all []Backup, saved Backup, now time.Time) (ids []string) {
 		case !b.Volume.Same(saved.Volume):
 		case !b.complete:
 			ids = append(ids, b.ID)
-		case b.Scheduled && b.Volume.Lineage == saved.Volume.Lineage:
+		case b.Scheduled && b.Volume.Lineage == saved.Volume.Lineage && (len(saved.samples) > 0 || len(b.samples) == 0):
 			scheduled = append(scheduled, b)
 		}
 	}

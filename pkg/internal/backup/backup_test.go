@@ -69,6 +69,21 @@ func TestRetentionRemovesOnlyTheVolumesOwnScheduledBackups(t *testing.T) {
 	}
 }
 
+func TestAnEmptyBackupExpiresNoneThatHasFiles(t *testing.T) {
+	repo, full, empty := newRepository(t), volumeWith(t, "a"), t.TempDir()
+	must(t, os.Mkdir(filepath.Join(empty, DataDir), 0o755))
+	b := Backup{Volume: Volume{Name: "data", Backups: retention.Rule{Daily: 1}}, Scheduled: true}
+	for i, step := range []struct {
+		dir     string
+		removed int
+	}{{full, 0}, {empty, 0}, {empty, 1}, {full, 2}} {
+		b.Time = time.Date(2027, 1, 1+i, 0, 0, 0, 0, time.UTC)
+		if result, err := Save(t.Context(), repo, b, step.dir, noProgress); err != nil || result.Removed != step.removed {
+			t.Fatalf("backup %d removed %d, want %d: %v", i, result.Removed, step.removed, err)
+		}
+	}
+}
+
 func TestAPathIsRestoredByItsExactName(t *testing.T) {
 	repo, into := newRepository(t), t.TempDir()
 	name := `세금, 2027 [a]*\?.pdf`
