@@ -428,10 +428,10 @@ spec:
           and a wrong password.{{ else if eq $labels.code "HF-BACKUP-LATE" }}A volume''s
           scheduled backup is overdue by more than half of its period, or the state
           of the backups cannot be read.{{ else if eq $labels.code "HF-BACKUP-TEST-FAILED"
-          }}The test of a backup target failed: restic found damage, or a restored
-          file differs from the volume''s snapshot.{{ else if eq $labels.code "HF-SNAPSHOT-FAILED"
-          }}A scheduled snapshot could not be created or expired, or is overdue.{{
-          end }}'
+          }}The test of a backup target failed: restic found damage, a restored file
+          differs from the volume''s snapshot, or the target could not be opened.{{
+          else if eq $labels.code "HF-SNAPSHOT-FAILED" }}A scheduled snapshot could
+          not be created or expired, or is overdue.{{ end }}'
       expr: max by (cluster, instance, code) ({__name__=~"holdfast_(cluster|agent|coordinator)_check",code=~"HF-BACKUP-FAILED|HF-BACKUP-LATE|HF-BACKUP-TEST-FAILED|HF-SNAPSHOT-FAILED"})
         > 0
       for: 30m

@@ -111,6 +111,9 @@ func parseLatestTime(text string, zone *time.Location) (time.Time, error) {
 func printRestored(cmd *cobra.Command, w io.Writer, results []backupapi.Restored, dryRun bool) {
 	for _, r := range results {
 		from := fmt.Sprintf("backup %s of %s on %s", r.From.ShortID(), localTime(r.From.Time), r.From.Target)
+		if r.From.OtherCluster {
+			from += " (taken by another cluster)"
+		}
 		what := cmp.Or(r.Path, r.From.Volume.Type+" volume "+r.Volume)
 		switch {
 		case r.Skipped:

@@ -56,6 +56,7 @@ func TestBrokenTargets(t *testing.T) {
 	if s := m.status(); !reports(s, codes.BackupTestFailed, "usb") {
 		t.Errorf("the checks are %+v", s.Checks)
 	}
+	m.refused("the test has failed", "backup", "test", "usb") // a random part must not clear the failure
 	m.refused("restore volume data", "backup", "restore", "data", "--as", "copy")
 	m.refused("there is no volume", "volume", "show", "copy")
 

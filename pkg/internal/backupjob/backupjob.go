@@ -51,6 +51,7 @@ type Request struct {
 
 	Backup    backup.Backup     `json:"backup,omitzero"`     // to save
 	Tested    map[string]string `json:"tested,omitempty"`    // the IDs of the backups to test, by claim
+	Full      bool              `json:"full,omitempty"`      // the test reads all data
 	Selector  backup.Selector   `json:"selector,omitzero"`   // of the backup to find or restore
 	Namespace string            `json:"namespace,omitempty"` // whose backups Find prefers
 	Dense     bool              `json:"dense,omitempty"`     // see backup.RestoreDevice

@@ -53,7 +53,11 @@ func (j *job) test(ctx context.Context) error {
 			return fmt.Errorf("test the backup of the claim %s: %w", claim, err)
 		}
 	}
-	if err := j.repo.Check(ctx, backup.CheckedPercent); err != nil {
+	percent := backup.CheckedPercent
+	if j.Full {
+		percent = 100
+	}
+	if err := j.repo.Check(ctx, percent); err != nil {
 		return err
 	}
 	if err := j.repo.Prune(ctx); err != nil {

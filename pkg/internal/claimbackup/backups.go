@@ -71,6 +71,7 @@ func (p *protection) step(ctx context.Context, r run) (*backupjob.Report, error)
 	request := backupjob.Request{RepositoryID: p.Status.Repository.ID}
 	if r.Action == backupjob.Test {
 		request.Tested = map[string]string{}
+		request.Full = p.Status.Repository.TestFailure != nil // another random part would probably miss the damage
 		for _, name := range r.Claims {
 			request.Tested[name] = p.statusOf(name).LastBackupID
 		}

@@ -200,8 +200,20 @@ func testFailures(b *bed) {
 			b.t.Errorf("want %s, and no health of the cluster, in:\n%s", want, &text)
 		}
 	}
-	b.program, b.now = succeed, b.now.Add(time.Hour)
+	b.program = func(r backupjob.Request) (string, int32) {
+		if r.Action == backupjob.Test {
+			return message(backupjob.Report{Message: "a pack is damaged"}), 1
+		}
+		return succeed(r)
+	}
+	b.now = b.now.Add(time.Hour)
 	b.settle(p, untilIdle)
+	wantCodes(b.t, p, codes.BackupTestFailed)
+	b.ran, b.program, b.now = nil, succeed, b.now.Add(time.Hour)
+	b.settle(p, untilIdle)
+	if !slices.ContainsFunc(b.ran, func(r backupjob.Request) bool { return r.Full }) {
+		b.t.Errorf("the failure was cleared without reading all data: %+v", b.ran)
+	}
 	wantCodes(b.t, p)
 }
 

@@ -72,6 +72,9 @@ func (x *session) choose(ctx context.Context, request backupapi.RestoreRequest) 
 			tooNew = append(tooNew, b.Volume.Name)
 		}
 	}
+	if err := checkOwnCluster(chosen, found, request.Selector); err != nil {
+		return nil, nil, err
+	}
 	switch {
 	case len(chosen) == 0:
 		return nil, nil, fault.New(fault.NotFound, "no backup matches: `%s` shows all backups", x.Command("backup", "list"))
@@ -79,6 +82,19 @@ func (x *session) choose(ctx context.Context, request backupapi.RestoreRequest) 
 		return nil, nil, fault.New(fault.Invalid, "both an rbd and a cephfs volume were named %q: use --type rbd or --type cephfs", request.Name)
 	}
 	return chosen, tooNew, nil
+}
+
+// checkOwnCluster refuses to guess between this cluster's backups and newer ones that another cluster took of a volume of the same name.
+func checkOwnCluster(chosen, found []backupapi.Backup, selector backup.Selector) error {
+	for _, c := range chosen {
+		if c.OtherCluster && slices.ContainsFunc(found, func(b backupapi.Backup) bool {
+			return !b.OtherCluster && b.Volume.Name == c.Volume.Name && b.Volume.Type == c.Volume.Type && selector.Matches(b.Backup)
+		}) {
+			return fault.New(fault.Precondition, "the newest backup of volume %s is from another cluster, and this cluster has older ones: "+
+				"choose one with --id", c.Volume.Name)
+		}
+	}
+	return nil
 }
 
 func (x *session) restoreOne(

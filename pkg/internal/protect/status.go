@@ -50,7 +50,7 @@ func (v view) rowsOf(s volumeState, now time.Time) (list []localapi.Protected) {
 		h, state, none := s.History[name], v.states[name], retention.Rule{}.String()
 		row := localapi.Protected{
 			Volume: s.Name, Type: s.Type, Snapshots: none, Backups: none, Target: name, LastBackup: h.Last, Error: h.Error, LastTest: h.Tested,
-			TestError: state.TestError,
+			TestError: cmp.Or(state.TestError, state.OpenError),
 		}
 		if state.Running != nil && state.Running.Volume == s.key() {
 			row.RunningOn = state.Running.Machine

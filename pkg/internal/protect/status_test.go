@@ -6,6 +6,7 @@ import (
 	"testing"
 	"time"
 
+	"github.com/holdfast-storage/holdfast/pkg/fault"
 	"github.com/holdfast-storage/holdfast/pkg/internal/backupapi"
 	"github.com/holdfast-storage/holdfast/pkg/internal/retention"
 	"github.com/holdfast-storage/holdfast/pkg/obs/codes"
@@ -33,6 +34,11 @@ func codesOf(v view, now time.Time) (list []string) {
 
 func TestProblemsHaveHealthCodes(t *testing.T) {
 	good := history{Last: noon.Add(-time.Hour)}
+	unopenedAfter := func(days int) func(*view) {
+		state := targetState{Tested: noon.AddDate(0, 0, -days)}
+		state.recordUnopened(fault.NotFound, noon)
+		return func(v *view) { v.states["usb"] = state }
+	}
 	for name, c := range map[string]struct {
 		history history
 		change  func(*view)
@@ -47,7 +53,9 @@ func TestProblemsHaveHealthCodes(t *testing.T) {
 		"the target is the cluster": {good, func(v *view) { v.targets[0].Local = true }, []codes.Code{codes.BackupLocal}},
 		"the test failed": {good, func(v *view) { v.states["usb"] = targetState{TestError: "x"} },
 			[]codes.Code{codes.BackupTestFailed}},
-		"a new rule": {history{}, func(v *view) { v.volumes[0].BackupsSince = noon }, nil},
+		"a test cannot open the target": {good, unopenedAfter(7), nil},
+		"nor on the next day":           {good, unopenedAfter(8), []codes.Code{codes.BackupTestFailed}},
+		"a new rule":                    {history{}, func(v *view) { v.volumes[0].BackupsSince = noon }, nil},
 		"no snapshot for days": {good, func(v *view) {
 			v.volumes[0].Snapshots, v.volumes[0].SnapshotsSince = retention.Rule{Hourly: 3}, noon.AddDate(0, 0, -2)
 		}, []codes.Code{codes.SnapshotFailed}},

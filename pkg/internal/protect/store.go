@@ -98,6 +98,7 @@ type targetState struct {
 	TestTried    time.Time            `json:"test_tried,omitzero"`
 	Tested       time.Time            `json:"tested,omitzero"`
 	TestError    string               `json:"test_error,omitempty"`
+	OpenError    string               `json:"open_error,omitempty"` // see recordUnopened
 	CleanupError string               `json:"cleanup_error,omitempty"`
 	PruneError   string               `json:"prune_error,omitempty"`
 	Pruned       time.Time            `json:"pruned,omitzero"`

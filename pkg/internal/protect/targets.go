@@ -200,8 +200,11 @@ func (x *session) addTarget(ctx context.Context, r backupapi.AddRequest) (added 
 	}
 	t.Repository = id
 	t.Local, added.Warnings = x.assess(ctx, t)
-	if old.Machine != "" && old.Machine != x.Machine {
+	if old.Machine != "" && old.Machine != t.Machine {
 		added.Warnings = append(added.Warnings, "the target no longer belongs to "+old.Machine)
+	}
+	if len(old.Access.Options) > 0 && len(t.Access.Options) == 0 {
+		added.Warnings = append(added.Warnings, "the target no longer has its options: to keep them, repeat the command with --option")
 	}
 	backups, err := backup.List(ctx, repo)
 	if err != nil {

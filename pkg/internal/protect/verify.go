@@ -19,8 +19,8 @@ func (x *session) test(ctx context.Context, t target, percent int, limit time.Du
 	result = backupapi.Tested{Target: t.Name, Percent: percent}
 	now := x.Now().UTC()
 	repo, err := x.openHeld(ctx, t)
-	if err != nil { // the backups may be intact; the next backup reports it
-		return result, errors.Join(err, x.editTarget(ctx, t.Name, func(s *targetState) { s.TestTried = now }))
+	if err != nil {
+		return result, errors.Join(err, x.editTarget(ctx, t.Name, func(s *targetState) { s.recordUnopened(err, now) }))
 	}
 	all, err := x.view(ctx)
 	if err != nil {
@@ -29,11 +29,18 @@ func (x *session) test(ctx context.Context, t target, percent int, limit time.Du
 	examining, cancel := context.WithTimeout(ctx, limit)
 	defer cancel()
 	tested, err := x.examine(examining, t, repo, all.volumes, &result)
+	if err == nil && percent < 100 && all.states[t.Name].TestError != "" { // another random part would probably miss the damage
+		x.say("reading all data, because the last test has failed")
+		result.Percent, err = 100, repo.Check(examining, 100)
+	}
+	if err != nil {
+		tested = nil
+	}
 	if ctx.Err() != nil {
 		return result, context.Cause(ctx)
 	}
 	errs := []error{err, x.editTarget(ctx, t.Name, func(s *targetState) {
-		if s.TestTried, s.TestError = now, errorText(err); err == nil {
+		if s.TestTried, s.TestError, s.OpenError = now, errorText(err), ""; err == nil {
 			s.Tested = now
 		}
 	})}
@@ -44,6 +51,14 @@ func (x *session) test(ctx context.Context, t target, percent int, limit time.Du
 		errs = append(errs, x.editVolume(ctx, v, func(v *volumeState) { v.record(t.Name, func(h *history) { h.Tested = now }) }))
 	}
 	return result, errors.Join(errs...)
+}
+
+// recordUnopened records a test that could not open the repository. The backups may be intact, as on a disk that is unplugged, so this
+// only becomes a problem when the test is overdue by a day.
+func (s *targetState) recordUnopened(err error, now time.Time) {
+	if s.TestTried = now; !s.Tested.IsZero() && elapsed(s.Tested, now, testInterval+failedTestInterval) {
+		s.OpenError = "the weekly test is overdue: " + errorText(err)
+	}
 }
 
 // examine returns the volumes whose backups have passed. It also fails if the repository lacks a backup that the status reports as good.

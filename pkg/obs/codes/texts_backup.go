@@ -28,7 +28,8 @@ func backupTexts() map[Code]Text {
 			Verify: "`holdfast backup status` shows a recent backup.",
 		},
 		BackupTestFailed: {
-			Meaning: "The test of a backup target failed: restic found damage, or a restored file differs from the volume's snapshot.",
+			Meaning: "The test of a backup target failed: restic found damage, a restored file differs from the volume's snapshot, or the " +
+				"target could not be opened.",
 			Impact:  "Some backups on this target may not be restorable. New backups may share the damaged data.",
 			Diagnose: "`holdfast backup test TARGET --full` reads all data of the target. On Kubernetes, run `kubectl describe volumeprotection " +
 				"NAME`.",
