@@ -11,10 +11,10 @@ import (
 	"os/exec"
 	"os/signal"
 	"path/filepath"
+	"runtime/debug"
 	"slices"
 	"strings"
 	"syscall"
-	"text/tabwriter"
 	"time"
 
 	"golang.org/x/sys/unix"
@@ -147,18 +147,15 @@ func (b *bench) run(ctx context.Context) (err error) {
 	if err := b.makeDisk(raw); err != nil {
 		return err
 	}
-	table := tabwriter.NewWriter(os.Stdout, 0, 8, 2, ' ', 0)
-	fmt.Fprintln(table, "conversion\tcp\tqemu-img\tholdfast\tholdfast/cp\tqemu-img/cp\tholdfast/qemu-img\tRSS")
+	fmt.Printf("%-36s %9s %9s %9s %12s %12s %18s %8s\n",
+		"conversion", "cp", "qemu-img", "holdfast", "holdfast/cp", "qemu-img/cp", "holdfast/qemu-img", "RSS")
 	for _, r := range races {
 		if !strings.Contains(r.name, b.only) {
 			continue
 		}
-		if err := b.race(ctx, r, raw, table); err != nil {
+		if err := b.race(ctx, r, raw); err != nil {
 			return err
 		}
-	}
-	if err := table.Flush(); err != nil {
-		return err
 	}
 	return b.growRoots(ctx)
 }
@@ -194,9 +191,13 @@ func (b *bench) makeDisk(path string) error {
 	return file.Close()
 }
 
-func (b *bench) race(ctx context.Context, r race, raw string, table *tabwriter.Writer) error {
+func (b *bench) race(ctx context.Context, r race, raw string) error {
 	source, err := b.makeSource(ctx, r.source, raw)
 	if err != nil {
+		return err
+	}
+	debug.FreeOSMemory() // a child's peak RSS starts at this process's, which "5" resets: see proc_pid_clear_refs(5)
+	if err := os.WriteFile("/proc/self/clear_refs", []byte("5"), 0); err != nil {
 		return err
 	}
 	copied := source
@@ -226,7 +227,7 @@ func (b *bench) race(ctx context.Context, r race, raw string, table *tabwriter.W
 		}
 	}
 	cp, qemu, ours := median(times["cp"]), median(times["qemu"]), median(times["holdfast"])
-	fmt.Fprintf(table, "%s\t%.2f s\t%.2f s\t%.2f s\t%.2f\t%.2f\t%.2f\t%d MiB\n",
+	fmt.Printf("%-36s %7.2f s %7.2f s %7.2f s %12.2f %12.2f %18.2f %4d MiB\n",
 		r.name, cp, qemu, ours, ours/cp, qemu/cp, ours/qemu, resident>>10)
 	return b.remove("source*")
 }
