@@ -30,7 +30,7 @@ func backupTexts() map[Code]Text {
 		BackupTestFailed: {
 			Meaning: "The test of a backup target failed: restic found damage, a restored file differs from the volume's snapshot, or the " +
 				"target could not be opened.",
-			Impact:  "Some backups on this target may not be restorable. New backups may share the damaged data.",
+			Impact: "Some backups on this target may not be restorable. New backups may share the damaged data.",
 			Diagnose: "`holdfast backup test TARGET --full` reads all data of the target. On Kubernetes, run `kubectl describe volumeprotection " +
 				"NAME`.",
 			Fix: "Check the target's disk. Add a new target and back up to it, and keep the damaged one until the new one has passed its " +
