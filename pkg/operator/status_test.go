@@ -76,6 +76,16 @@ func TestTheStatusNamesTheCauseOfTheHealth(t *testing.T) {
 			"HEALTH_WARN", "present", "False OSDsDown: 2 of 3", "False OSDDown: HF-OSD-DOWN",
 			"check node n2 and the disk of osd.1; to see the OSD's log, run `kubectl -n holdfast-system logs deploy/ceph-osd-1`",
 		},
+		"a node is dead, and an MDS waits for its OSD": {
+			working().withDown(2).withPGs("active+undersized").withCheck("OSD_DOWN", health.Warn, "1").
+				withCheck("MDS_SLOW_METADATA_IO", health.Warn, "1"),
+			"HEALTH_WARN", "present", "False OSDsDown: 2 of 3", "False OSDDown: HF-OSD-DOWN,HF-OPS-SLOW", "node n3 is not ready",
+		},
+		"a node is dead, and older warnings remain": {
+			working().withDown(2).withPGs("active+undersized").withCheck("OSD_DOWN", health.Warn, "1").
+				withCheck("BLUEFS_SPILLOVER", health.Warn, "1").withCheck("MON_CLOCK_SKEW", health.Warn, "skew"),
+			"HEALTH_WARN", "present", "False OSDsDown: 2 of 3", "False OSDDown: HF-OSD-DOWN,", "node n3 is not ready",
+		},
 		"a node is dead": {deadNode, "HEALTH_WARN", "present", "False OSDsDown: 2 of 3", "False MonDown", "node n3 is not ready"},
 		"all OSDs hang":  {stalled, "HEALTH_ERR", "unknown", "False WritesStalled", "False WritesStalled", "check for hung OSDs"},
 		"stale PGs":      {working().withPGs("stale+active+clean"), "HEALTH_WARN", "unknown", works, "False DataUnknown", ""},

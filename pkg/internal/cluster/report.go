@@ -91,9 +91,7 @@ func (e Evidence) staleChecks() []localapi.Check {
 func (e Evidence) cephChecks() (list []localapi.Check) {
 	checks := e.Snapshot.Status.Health.Checks
 	names := slices.Sorted(maps.Keys(checks))
-	if i := slices.Index(names, "MON_DISK_LOW"); i >= 0 { // this warning can last for months, and must not hide the advice for a failure
-		names = slices.Concat(names[:i], names[i+1:], names[i:i+1])
-	}
+	slices.SortStableFunc(names, func(a, b string) int { return cmp.Compare(adviceRank(a), adviceRank(b)) })
 	for _, name := range names {
 		code := codes.OfCeph(name)
 		list = append(list, localapi.Check{
@@ -102,6 +100,24 @@ func (e Evidence) cephChecks() (list []localapi.Check) {
 		})
 	}
 	return list
+}
+
+// adviceRank orders Ceph's checks so that neither a symptom nor a warning that can last for months hides the advice for a failure.
+func adviceRank(check string) int {
+	const cause, outage, other, symptom, lasting = 0, 1, 2, 3, 4
+	if check == "MON_DISK_LOW" {
+		return lasting
+	}
+	switch codes.OfCeph(check) {
+	case codes.MonDown, codes.MgrDown, codes.OSDDown:
+		return cause
+	case codes.MDSDown, codes.DataUnavailable:
+		return outage
+	case codes.OpsSlow:
+		return symptom
+	default:
+		return other
+	}
 }
 
 func (e Evidence) action(code codes.Code) string {
