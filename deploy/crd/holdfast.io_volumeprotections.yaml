@@ -503,6 +503,10 @@ spec:
                 description: BackupRepositoryStatus is the state of a VolumeProtection's
                   repository.
                 properties:
+                  damaged:
+                    description: Damaged is true if a test has found damaged data.
+                      Tests then read all data, until one passes.
+                    type: boolean
                   id:
                     description: ID is restic's ID of the repository. Once it is known,
                       runs refuse to use or create another repository.

@@ -208,6 +208,10 @@ type BackupRepositoryStatus struct {
 	//
 	// +optional
 	TestFailure *BackupFailure `json:"testFailure,omitempty"`
+	// Damaged is true if a test has found damaged data. Tests then read all data, until one passes.
+	//
+	// +optional
+	Damaged bool `json:"damaged,omitempty"`
 	// TestRequest is the last value of the annotation holdfast.io/test-now for which a test has finished or failed.
 	//
 	// +optional

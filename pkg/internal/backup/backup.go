@@ -33,6 +33,7 @@ const (
 	tagComplete  = "complete"
 	tagScheduled = "scheduled"
 	tagRaw       = "raw"
+	tagEmpty     = "empty" // the volume had no files
 )
 
 // The values of Volume.Type.
@@ -82,6 +83,7 @@ type Backup struct {
 	Keep func() retention.Rule `json:"-"`
 
 	complete bool
+	empty    bool
 	original string
 	samples  []sample
 }
@@ -134,6 +136,8 @@ func parse(s restic.Snapshot) Backup {
 			b.complete = true
 		case tagScheduled:
 			b.Scheduled = true
+		case tagEmpty:
+			b.empty = true
 		case tagRaw:
 			v.Raw = true
 		case "volume":
@@ -219,6 +223,24 @@ func (s Selector) Newest(list []Backup, now time.Time) []Backup {
 	})
 }
 
+// Rival returns the newest matching backup that another cluster took of a volume of the same name, after the chosen backup's cluster took
+// its first one. The two volumes then existed at the same time, so the newer backup may be of the wrong one.
+func (s Selector) Rival(list []Backup, chosen Backup) (rival Backup, found bool) {
+	first := chosen.Time
+	for _, b := range list {
+		if b.Volume.Same(chosen.Volume) && b.Time.Before(first) {
+			first = b.Time
+		}
+	}
+	s.Name, s.Type = chosen.Volume.Name, chosen.Volume.Type
+	for _, b := range list {
+		if s.Matches(b) && !b.Volume.Same(chosen.Volume) && b.Time.After(first) && b.Time.After(rival.Time) {
+			rival, found = b, true
+		}
+	}
+	return rival, found
+}
+
 // Result describes a backup that was just saved.
 type Result struct {
 	Backup
@@ -258,6 +280,9 @@ func Save(ctx context.Context, repo restic.Repository, b Backup, source string, 
 		return Result{}, err
 	}
 	tags := []string{tagComplete}
+	if summary.Files == 0 && !b.Volume.Raw {
+		tags = append(tags, tagEmpty)
+	}
 	for _, s := range samples {
 		tags = append(tags, s.tag())
 	}
@@ -279,8 +304,8 @@ func Save(ctx context.Context, repo restic.Repository, b Backup, source string, 
 	return result, repo.Forget(ctx, ids...)
 }
 
-// obsolete returns the snapshots of a volume that are no longer needed once it has the new backup. A backup without files, as of
-// a volume that was wiped, expires none that has files.
+// obsolete returns the snapshots of a volume that are no longer needed once it has the new backup. Backups without files, as of a volume
+// that was wiped, take no place from those that have files.
 func obsolete(all []Backup, saved Backup, now time.Time) (ids []string) {
 	var scheduled []Backup
 	for _, b := range all {
@@ -288,14 +313,18 @@ func obsolete(all []Backup, saved Backup, now time.Time) (ids []string) {
 		case !b.Volume.Same(saved.Volume):
 		case !b.complete:
 			ids = append(ids, b.ID)
-		case b.Scheduled && b.Volume.Lineage == saved.Volume.Lineage && (len(saved.samples) > 0 || len(b.samples) == 0):
+		case b.Scheduled && b.Volume.Lineage == saved.Volume.Lineage:
 			scheduled = append(scheduled, b)
 		}
 	}
-	for _, b := range retention.Expired(saved.Volume.Backups, scheduled, func(b Backup) time.Time { return b.Time }, now) {
-		if b.ID != saved.ID {
-			ids = append(ids, b.ID)
+	expire := func(among []Backup, empty bool) {
+		for _, b := range retention.Expired(saved.Volume.Backups, among, func(b Backup) time.Time { return b.Time }, now) {
+			if b.empty == empty && b.ID != saved.ID {
+				ids = append(ids, b.ID)
+			}
 		}
 	}
+	expire(slices.Clone(scheduled), true)
+	expire(slices.DeleteFunc(scheduled, func(b Backup) bool { return b.empty }), false)
 	return ids
 }

@@ -72,15 +72,35 @@ func TestRetentionRemovesOnlyTheVolumesOwnScheduledBackups(t *testing.T) {
 func TestAnEmptyBackupExpiresNoneThatHasFiles(t *testing.T) {
 	repo, full, empty := newRepository(t), volumeWith(t, "a"), t.TempDir()
 	must(t, os.Mkdir(filepath.Join(empty, DataDir), 0o755))
-	b := Backup{Volume: Volume{Name: "data", Backups: retention.Rule{Daily: 1}}, Scheduled: true}
+	b := Backup{Volume: Volume{Name: "data", Backups: retention.Rule{Daily: 2}}, Scheduled: true}
 	for i, step := range []struct {
 		dir     string
 		removed int
-	}{{full, 0}, {empty, 0}, {empty, 1}, {full, 2}} {
+	}{{full, 0}, {empty, 0}, {empty, 0}, {empty, 1}, {full, 1}, {full, 2}} { // the first backup goes last
 		b.Time = time.Date(2027, 1, 1+i, 0, 0, 0, 0, time.UTC)
 		if result, err := Save(t.Context(), repo, b, step.dir, noProgress); err != nil || result.Removed != step.removed {
 			t.Fatalf("backup %d removed %d, want %d: %v", i, result.Removed, step.removed, err)
 		}
+	}
+}
+
+func TestDamageIsDistinguishedFromOtherFailures(t *testing.T) {
+	repo := newRepository(t)
+	result, err := Save(t.Context(), repo, Backup{Volume: Volume{Name: "data"}, Time: time.Now()}, volumeWith(t, "a"), noProgress)
+	must(t, err)
+	missing := repo
+	missing.Location = t.TempDir()
+	if err := missing.Check(t.Context(), 100); err == nil || errors.Is(err, restic.ErrDamaged) {
+		t.Errorf("without a repository: %v", err)
+	}
+	packs, err := filepath.Glob(filepath.Join(repo.Location, "data", "*", "*"))
+	must(t, err)
+	for _, pack := range packs {
+		must(t, os.Remove(pack))
+	}
+	_, sampleErr := TestSamples(t.Context(), repo, result.Backup)
+	if err := repo.Check(t.Context(), 100); !errors.Is(err, restic.ErrDamaged) || !errors.Is(sampleErr, restic.ErrDamaged) {
+		t.Errorf("without the data: the check returns %v, and the samples return %v", err, sampleErr)
 	}
 }
 

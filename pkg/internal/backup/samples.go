@@ -121,10 +121,13 @@ func TestSamples(ctx context.Context, repo restic.Repository, b Backup) (int, er
 		err := repo.Dump(dumping, b.ID, s.path, head)
 		stop()
 		if err != nil && !head.stopped {
+			if ctx.Err() == nil && !errors.Is(err, fault.Busy) && !errors.Is(err, fault.Denied) {
+				err = fmt.Errorf("possibly %w: %w", restic.ErrDamaged, err)
+			}
 			return 0, fmt.Errorf("restore %q from backup %s: %w", s.path, b.ShortID(), err)
 		}
 		if head.missing > 0 || digest(head) != s.sum {
-			return 0, fault.New(fault.Precondition, "%q in backup %s differs from the volume's snapshot", s.path, b.ShortID())
+			return 0, fault.New(fault.Precondition, "%w: %q in backup %s differs from the volume's snapshot", restic.ErrDamaged, s.path, b.ShortID())
 		}
 	}
 	return len(b.samples), nil

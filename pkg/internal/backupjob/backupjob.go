@@ -65,6 +65,9 @@ type Report struct {
 	// Interrupted is true if the Job received a termination signal.
 	Interrupted  bool   `json:"interrupted,omitempty"`
 	RepositoryID string `json:"repositoryID,omitempty"`
+	// Damaged is true if a test has found damaged data. Passed is true if only the pruning after the test can have failed.
+	Damaged bool `json:"damaged,omitempty"`
+	Passed  bool `json:"passed,omitempty"`
 
 	// The backup that was saved or found.
 	ID        string        `json:"id,omitempty"`
@@ -128,7 +131,7 @@ func Main(ctx context.Context, request string, log *slog.Logger) error {
 func (j *job) runAndReport(ctx context.Context) error {
 	err := j.run(ctx)
 	if j.report.Done = err == nil; err != nil {
-		j.report.Message, j.report.Interrupted = err.Error(), ctx.Err() != nil
+		j.report.Message, j.report.Interrupted, j.report.Damaged = err.Error(), ctx.Err() != nil, errors.Is(err, restic.ErrDamaged)
 	}
 	data, encodeErr := j.report.encode()
 	if writeErr := errors.Join(encodeErr, os.WriteFile(j.path(ReportFile), data, 0o644)); writeErr != nil {

@@ -102,6 +102,20 @@ func TestARestoreDoesNotGuessBetweenNamespaces(t *testing.T) {
 	}
 }
 
+func TestARestoreDoesNotGuessBetweenClustersOfMachines(t *testing.T) {
+	now := time.Now()
+	var list []backup.Backup
+	for i, cluster := range []string{"lost", "other", "lost"} {
+		list = append(list, backup.Backup{Time: now.Add(time.Duration(i-9) * time.Hour), Volume: backup.Volume{Cluster: cluster, Name: "data"}})
+	}
+	if _, err := choose(list[:2], backup.Selector{Name: "data"}, "a", now); err != nil {
+		t.Errorf("one cluster has replaced the other: %v", err)
+	}
+	if b, err := choose(list, backup.Selector{Name: "data"}, "a", now); err == nil {
+		t.Errorf("both clusters ran at the same time, but the restore chose %s", b.Volume.Cluster)
+	}
+}
+
 func TestALongReportFitsATerminationMessage(t *testing.T) {
 	data, err := Report{Message: strings.Repeat("<세", 5000)}.encode()
 	if must(t, err); len(data) > maxReport || !json.Valid(data) {

@@ -41,7 +41,11 @@ func choose(list []backup.Backup, s backup.Selector, namespace string, now time.
 	}
 	switch len(found) {
 	case 1:
-		return found[0], nil
+		rival, ambiguous := s.Rival(byOrigin[""], found[0])
+		if !ambiguous || strings.Contains(found[0].Volume.Cluster, "/") {
+			return found[0], nil
+		}
+		found = append(found, rival)
 	case 0:
 		volumes := slices.Sorted(maps.Keys(names))
 		return backup.Backup{}, fault.New(fault.NotFound, "no backup matches spec.backup; the repository has backups of these volumes: %q",

@@ -60,6 +60,7 @@ func (j *job) test(ctx context.Context) error {
 	if err := j.repo.Check(ctx, percent); err != nil {
 		return err
 	}
+	j.report.Passed = true
 	if err := j.repo.Prune(ctx); err != nil {
 		return fmt.Errorf("the test passed, but the space of expired backups was not freed: %w", err)
 	}

@@ -71,7 +71,7 @@ func (p *protection) step(ctx context.Context, r run) (*backupjob.Report, error)
 	request := backupjob.Request{RepositoryID: p.Status.Repository.ID}
 	if r.Action == backupjob.Test {
 		request.Tested = map[string]string{}
-		request.Full = p.Status.Repository.TestFailure != nil // another random part would probably miss the damage
+		request.Full = p.Status.Repository.Damaged // another random part would probably miss the damage
 		for _, name := range r.Claims {
 			request.Tested[name] = p.statusOf(name).LastBackupID
 		}
@@ -154,6 +154,7 @@ func (p *protection) record(r run, report *backupjob.Report) {
 		return &v1alpha1.BackupFailure{Time: now, Message: shorten(report.Message), Count: cmp.Or(before, &v1alpha1.BackupFailure{}).Count + 1}
 	}
 	if r.Action == backupjob.Test {
+		repository.Damaged = report.Damaged || repository.Damaged && !report.Passed && !report.Done
 		if repository.TestRequest = r.Request; !report.Done {
 			repository.TestFailure = failure(repository.TestFailure, v1alpha1.ReasonBackupTestFailed, "")
 			return

@@ -200,15 +200,27 @@ func testFailures(b *bed) {
 			b.t.Errorf("want %s, and no health of the cluster, in:\n%s", want, &text)
 		}
 	}
-	b.program = func(r backupjob.Request) (string, int32) {
-		if r.Action == backupjob.Test {
-			return message(backupjob.Report{Message: "a pack is damaged"}), 1
+	for _, step := range []struct {
+		report backupjob.Report
+		full   bool
+	}{
+		{backupjob.Report{Message: "connection refused"}, false},
+		{backupjob.Report{Message: "a pack is damaged", Damaged: true}, false},
+		{backupjob.Report{Message: "connection refused"}, true},
+	} {
+		b.program = func(r backupjob.Request) (string, int32) {
+			if r.Action != backupjob.Test {
+				return succeed(r)
+			}
+			if r.Full != step.full {
+				b.t.Errorf("a test that fails with %q reads all data: %t", step.report.Message, r.Full)
+			}
+			return message(step.report), 1
 		}
-		return succeed(r)
+		b.now = b.now.Add(time.Hour)
+		b.settle(p, untilIdle)
+		wantCodes(b.t, p, codes.BackupTestFailed)
 	}
-	b.now = b.now.Add(time.Hour)
-	b.settle(p, untilIdle)
-	wantCodes(b.t, p, codes.BackupTestFailed)
 	b.ran, b.program, b.now = nil, succeed, b.now.Add(time.Hour)
 	b.settle(p, untilIdle)
 	if !slices.ContainsFunc(b.ran, func(r backupjob.Request) bool { return r.Full }) {

@@ -8,7 +8,6 @@ import (
 	"fmt"
 	"maps"
 	"path/filepath"
-	"slices"
 	"strings"
 	"sync"
 	"time"
@@ -30,12 +29,13 @@ import (
 const restoreMarkKey = "csi.storage.k8s.io/holdfast/restore"
 
 func (x *session) restore(ctx context.Context, request backupapi.RestoreRequest) (results []backupapi.Restored, err error) {
-	chosen, tooNew, err := x.choose(ctx, request)
+	found, err := x.candidates(ctx, request.Query)
 	if err != nil {
 		return nil, err
 	}
-	if len(tooNew) > 0 && request.Name == "" {
-		err = fault.New(fault.NotFound, "these volumes have only backups after that time, and are left out: %s", strings.Join(tooNew, ", "))
+	chosen, err := choose(found, request.Selector, x.Now())
+	if len(chosen) == 0 && err == nil {
+		return nil, fault.New(fault.NotFound, "no backup matches: `%s` shows all backups", x.Command("backup", "list"))
 	}
 	for _, b := range chosen {
 		result, failed := x.restoreOne(ctx, b, request)
@@ -46,55 +46,6 @@ func (x *session) restore(ctx context.Context, request backupapi.RestoreRequest)
 		results = append(results, result)
 	}
 	return results, err
-}
-
-// choose returns the newest matching backup of each volume. It fails if a target cannot be read, because that may have a newer one.
-func (x *session) choose(ctx context.Context, request backupapi.RestoreRequest) (chosen []backupapi.Backup, tooNew []string, err error) {
-	anyTime := request.Query
-	anyTime.At = time.Time{}
-	found, err := x.list(ctx, anyTime)
-	if err != nil && len(found) > 0 {
-		err = fmt.Errorf("%w. To restore from another target anyway, name it with --from", err)
-	}
-	if err != nil {
-		return nil, nil, err
-	}
-	var plain []backup.Backup
-	for _, b := range found {
-		plain = append(plain, b.Backup)
-	}
-	for _, newest := range request.Newest(plain, x.Now()) {
-		chosen = append(chosen, found[slices.IndexFunc(found, func(b backupapi.Backup) bool { return b.ID == newest.ID })])
-	}
-	for _, b := range anyTime.Newest(plain, x.Now()) {
-		if !slices.ContainsFunc(chosen,
-			func(c backupapi.Backup) bool { return c.Volume.Name == b.Volume.Name && c.Volume.Type == b.Volume.Type }) {
-			tooNew = append(tooNew, b.Volume.Name)
-		}
-	}
-	if err := checkOwnCluster(chosen, found, request.Selector); err != nil {
-		return nil, nil, err
-	}
-	switch {
-	case len(chosen) == 0:
-		return nil, nil, fault.New(fault.NotFound, "no backup matches: `%s` shows all backups", x.Command("backup", "list"))
-	case len(chosen) > 1 && request.Name != "":
-		return nil, nil, fault.New(fault.Invalid, "both an rbd and a cephfs volume were named %q: use --type rbd or --type cephfs", request.Name)
-	}
-	return chosen, tooNew, nil
-}
-
-// checkOwnCluster refuses to guess between this cluster's backups and newer ones that another cluster took of a volume of the same name.
-func checkOwnCluster(chosen, found []backupapi.Backup, selector backup.Selector) error {
-	for _, c := range chosen {
-		if c.OtherCluster && slices.ContainsFunc(found, func(b backupapi.Backup) bool {
-			return !b.OtherCluster && b.Volume.Name == c.Volume.Name && b.Volume.Type == c.Volume.Type && selector.Matches(b.Backup)
-		}) {
-			return fault.New(fault.Precondition, "the newest backup of volume %s is from another cluster, and this cluster has older ones: "+
-				"choose one with --id", c.Volume.Name)
-		}
-	}
-	return nil
 }
 
 func (x *session) restoreOne(

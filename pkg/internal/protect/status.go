@@ -50,7 +50,10 @@ func (v view) rowsOf(s volumeState, now time.Time) (list []localapi.Protected) {
 		h, state, none := s.History[name], v.states[name], retention.Rule{}.String()
 		row := localapi.Protected{
 			Volume: s.Name, Type: s.Type, Snapshots: none, Backups: none, Target: name, LastBackup: h.Last, Error: h.Error, LastTest: h.Tested,
-			TestError: cmp.Or(state.TestError, state.OpenError),
+			TestError: state.TestError,
+		}
+		if len(v.scheduledTo(name)) > 0 { // no test is due for a disk that is only connected now and then
+			row.TestError = cmp.Or(row.TestError, state.OpenError)
 		}
 		if state.Running != nil && state.Running.Volume == s.key() {
 			row.RunningOn = state.Running.Machine

@@ -55,7 +55,11 @@ func TestProblemsHaveHealthCodes(t *testing.T) {
 			[]codes.Code{codes.BackupTestFailed}},
 		"a test cannot open the target": {good, unopenedAfter(7), nil},
 		"nor on the next day":           {good, unopenedAfter(8), []codes.Code{codes.BackupTestFailed}},
-		"a new rule":                    {history{}, func(v *view) { v.volumes[0].BackupsSince = noon }, nil},
+		"a target without a schedule is unplugged": {good, func(v *view) {
+			unopenedAfter(30)(v)
+			v.volumes[0].Backups, v.volumes[0].Target = retention.Rule{}, ""
+		}, nil},
+		"a new rule": {history{}, func(v *view) { v.volumes[0].BackupsSince = noon }, nil},
 		"no snapshot for days": {good, func(v *view) {
 			v.volumes[0].Snapshots, v.volumes[0].SnapshotsSince = retention.Rule{Hourly: 3}, noon.AddDate(0, 0, -2)
 		}, []codes.Code{codes.SnapshotFailed}},

@@ -29,8 +29,8 @@ func (x *session) test(ctx context.Context, t target, percent int, limit time.Du
 	examining, cancel := context.WithTimeout(ctx, limit)
 	defer cancel()
 	tested, err := x.examine(examining, t, repo, all.volumes, &result)
-	if err == nil && percent < 100 && all.states[t.Name].TestError != "" { // another random part would probably miss the damage
-		x.say("reading all data, because the last test has failed")
+	if err == nil && percent < 100 && all.states[t.Name].Damaged { // another random part would probably miss the damage
+		x.say("reading all data, because an earlier test has found damage")
 		result.Percent, err = 100, repo.Check(examining, 100)
 	}
 	if err != nil {
@@ -39,11 +39,7 @@ func (x *session) test(ctx context.Context, t target, percent int, limit time.Du
 	if ctx.Err() != nil {
 		return result, context.Cause(ctx)
 	}
-	errs := []error{err, x.editTarget(ctx, t.Name, func(s *targetState) {
-		if s.TestTried, s.TestError, s.OpenError = now, errorText(err), ""; err == nil {
-			s.Tested = now
-		}
-	})}
+	errs := []error{err, x.editTarget(ctx, t.Name, func(s *targetState) { s.recordTest(err, now, x.Now().UTC()) })}
 	if err != nil {
 		errs[0] = fmt.Errorf("the test has failed: %w", err)
 	}
@@ -51,6 +47,16 @@ func (x *session) test(ctx context.Context, t target, percent int, limit time.Du
 		errs = append(errs, x.editVolume(ctx, v, func(v *volumeState) { v.record(t.Name, func(h *history) { h.Tested = now }) }))
 	}
 	return result, errors.Join(errs...)
+}
+
+// recordTest counts the pause after a failed test from its end, so that backups can run between tests that reach their time limit.
+func (s *targetState) recordTest(err error, start, end time.Time) {
+	s.TestError, s.OpenError = errorText(err), ""
+	if err == nil {
+		s.TestTried, s.Tested, s.Damaged = start, start, false
+		return
+	}
+	s.TestTried, s.Damaged = end, s.Damaged || errors.Is(err, restic.ErrDamaged)
 }
 
 // recordUnopened records a test that could not open the repository. The backups may be intact, as on a disk that is unplugged, so this

@@ -112,6 +112,9 @@ var ErrUnreadable = errors.New("some files could not be read")
 // ErrWrongPassword is the error for a repository that exists.
 var ErrWrongPassword = fault.New(fault.Denied, "the password does not open the repository")
 
+// ErrDamaged is part of an error that shows damaged data, and not only a repository that is out of reach.
+var ErrDamaged = errors.New("damaged data")
+
 // exitUnreadable is restic's exit status for ErrUnreadable.
 const exitUnreadable = 3
 
@@ -126,6 +129,8 @@ func classify(verb string, code int, stderr string) error {
 		return fault.New(fault.Precondition, "%w: %s", ErrUnreadable, reason)
 	case code < 0:
 		return fmt.Errorf("restic %s was killed by a signal, possibly because it ran out of memory", verb)
+	case has("repository contains errors"):
+		return fault.New(fault.Precondition, "restic %s found %w: %s", verb, ErrDamaged, reason)
 	case has("wrong password or no key found"):
 		return ErrWrongPassword
 	case has("repository is already locked"):

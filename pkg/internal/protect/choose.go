@@ -1,0 +1,68 @@
+package protect
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"slices"
+	"strings"
+	"time"
+
+	"github.com/holdfast-storage/holdfast/pkg/fault"
+	"github.com/holdfast-storage/holdfast/pkg/internal/backup"
+	"github.com/holdfast-storage/holdfast/pkg/internal/backupapi"
+)
+
+// candidates returns the backups that match a query at any time. It fails if a target cannot be read, because that may have a newer one.
+func (x *session) candidates(ctx context.Context, query backupapi.Query) ([]backupapi.Backup, error) {
+	query.At = time.Time{}
+	found, err := x.list(ctx, query)
+	if err != nil && len(found) > 0 {
+		err = fmt.Errorf("%w. To restore from another target anyway, name it with --from", err)
+	}
+	return found, err
+}
+
+// choose returns the newest matching backup of each volume. The error names the volumes that it has left out.
+func choose(found []backupapi.Backup, selector backup.Selector, now time.Time) (chosen []backupapi.Backup, err error) {
+	var all, own []backup.Backup
+	for _, b := range found {
+		if all = append(all, b.Backup); !b.OtherCluster {
+			own = append(own, b.Backup)
+		}
+	}
+	newest := selector.Newest(all, now)
+	if len(newest) > 1 && selector.Name != "" {
+		return nil, fault.New(fault.Invalid, "both an rbd and a cephfs volume were named %q: use --type rbd or --type cephfs", selector.Name)
+	}
+	var tooNew []string
+	for _, latest := range (backup.Selector{}).Newest(all, now) {
+		volume := selector
+		volume.Name, volume.Type = latest.Volume.Name, latest.Volume.Type
+		i := slices.IndexFunc(newest, volume.Matches)
+		if i < 0 {
+			tooNew = append(tooNew, volume.Name)
+			continue
+		}
+		b := found[slices.IndexFunc(found, func(b backupapi.Backup) bool { return b.ID == newest[i].ID })]
+		rival, ambiguous := volume.Rival(all, b.Backup)
+		if older := volume.Newest(own, now); len(older) > 0 {
+			rival, ambiguous = older[0], b.OtherCluster
+		}
+		if ambiguous {
+			err = errors.Join(err, fault.New(fault.Precondition, "volume %s was not restored, because several clusters have backups of that "+
+				"name: restore it by its name, with --id %s or --id %s", volume.Name, describe(b.Backup), describe(rival)))
+			continue
+		}
+		chosen = append(chosen, b)
+	}
+	if len(tooNew) > 0 && len(newest) > 0 && selector.Name == "" {
+		err = errors.Join(err,
+			fault.New(fault.NotFound, "these volumes have only backups after that time, and are left out: %s", strings.Join(tooNew, ", ")))
+	}
+	return chosen, err
+}
+
+func describe(b backup.Backup) string {
+	return fmt.Sprintf("%s (%s, cluster %s)", b.ShortID(), b.Time.Local().Format("2006-01-02 15:04 MST"), b.Volume.Cluster)
+}
