@@ -133,7 +133,12 @@ func clientListCommand() *cobra.Command {
 			table := &Table{Header: []string{"NAME", "STATE", "CONNECTED FROM", "NAMESPACE"}, Wide: 1}
 			for _, c := range list {
 				state := "active"
-				if c.Revoked {
+				switch {
+				case c.Revoked && len(c.Machines) > 0:
+					state = "partly revoked"
+					fmt.Fprintf(cmd.ErrOrStderr(), "warning: client %s has no keys, but its open connections may still write: "+
+						"run `%s client revoke %s --yes`\n", c.Name, self(cmd), shell.Quote(c.Name))
+				case c.Revoked:
 					state = "revoked"
 				}
 				table.Rows = append(table.Rows, []string{c.Name, state, cmp.Or(strings.Join(c.Machines, ", "), "-"), c.Namespace})

@@ -2,6 +2,7 @@ package standalone
 
 import (
 	"encoding/json"
+	"errors"
 	"fmt"
 	"os"
 	"path/filepath"
@@ -156,7 +157,15 @@ func TestClient(t *testing.T) {
 		t.Errorf("the cluster does not report its client:\n%s", out)
 	}
 
+	t.Log("a revocation is interrupted after it has removed the keys")
+	for _, role := range []string{"provisioner", "node"} {
+		if out, err := s.as("admin", "ceph", "auth", "rm", "client.hf-client.laptop."+role); err != nil {
+			t.Fatalf("%v\n%s", err, out)
+		}
+	}
+	s.requireRevoked(clientAddress)
 	s.must("client", "revoke", "laptop", "--yes")
+	s.requireRevoked()
 	for _, kind := range kinds {
 		c.requireUnwritable(kind)
 	}
@@ -167,6 +176,22 @@ func TestClient(t *testing.T) {
 	c.must("client", "import", s.export("laptop"))
 	for _, kind := range kinds {
 		c.requireContent(kind, kind)
+	}
+}
+
+// requireRevoked checks that the only client has no keys, and is listed with the machines that can still write.
+func (s site) requireRevoked(machines ...string) {
+	s.t.Helper()
+	var list []localapi.ClientInfo
+	data, err := s.command(s.holdfast, "client", "list", "-o", "json", "--data-dir", s.dir).Output()
+	if err := errors.Join(err, json.Unmarshal(data, &list)); err != nil {
+		s.t.Fatal(err)
+	}
+	if len(list) != 1 || !list[0].Revoked || !slices.Equal(list[0].Machines, machines) {
+		s.t.Errorf("the clients are %+v, want a revoked one that is connected from %v", list, machines)
+	}
+	if out := s.must("client", "list"); strings.Contains(out, "partly revoked") != (len(machines) > 0) {
+		s.t.Errorf("the state is wrong for a client that is connected from %v:\n%s", machines, out)
 	}
 }
 

@@ -19,6 +19,8 @@ type OSDMap struct {
 	NodeFlags map[string][]string `json:"crush_node_flags"`
 	// ClassFlags are the flags of device classes, by the class's name.
 	ClassFlags map[string][]string `json:"device_class_flags"`
+	// Blocklist has the time at which each entry expires, by the client's address.
+	Blocklist map[string]string `json:"blocklist"`
 }
 
 // OSD is one OSD of the OSD map.

@@ -73,13 +73,49 @@ func Clients(ctx context.Context, c ClientCluster) ([]localapi.ClientInfo, error
 	}
 	var list []localapi.ClientInfo
 	for _, name := range names {
-		info := localapi.ClientInfo{Name: string(name), Namespace: name.Namespace(), Machines: []string{}}
-		if info.Revoked = !slices.ContainsFunc(users, func(u cephadmin.User) bool { return isUserOf(name, u.Name) }); !info.Revoked {
-			info.Machines = hostsOf(connectionsOf(name, sessions))
+		info := localapi.ClientInfo{Name: string(name), Namespace: name.Namespace()}
+		connections := connectionsOf(name, sessions)
+		if info.Revoked = !slices.ContainsFunc(users, func(u cephadmin.User) bool { return isUserOf(name, u.Name) }); info.Revoked {
+			if connections, err = notBlocklisted(ctx, c, name, connections); err != nil {
+				return nil, fmt.Errorf("check that client %s is disconnected: %w", name, err)
+			}
 		}
+		info.Machines = hostsOf(connections)
 		list = append(list, info)
 	}
 	return list, nil
+}
+
+// notBlocklisted returns the open connections, and those of the client's attached volumes, that an interrupted revocation has left.
+func notBlocklisted(ctx context.Context, c ClientCluster, name daemon.Client, open []ceph.ClientAddress) ([]ceph.ClientAddress, error) {
+	attached, _, err := attachmentsOf(ctx, c, name)
+	if err != nil {
+		return nil, err
+	}
+	osdMap, err := cephadmin.OSDDump(ctx, c)
+	if err != nil {
+		return nil, err
+	}
+	blocked := map[ceph.ClientAddress]bool{}
+	for entry := range osdMap.Blocklist {
+		if address, err := ceph.ParseClient(entry); err == nil {
+			blocked[address] = true
+		}
+	}
+	return slices.DeleteFunc(slices.Concat(open, attached), func(a ceph.ClientAddress) bool { return blocked[a] }), nil
+}
+
+// attachmentsOf returns the connections of a client's attached volumes, and the nodes that have a mount whose connection is unknown. With
+// an error, it returns those that it could read.
+func attachmentsOf(ctx context.Context, c ClientCluster, name daemon.Client) (attached []ceph.ClientAddress, unknown []string, err error) {
+	notes, err := fence.NotesOf(c, name.Namespace()).List(ctx, "")
+	for _, note := range notes {
+		attached = append(attached, note.Value.Addresses()...)
+		if note.Value.Unknown != "" {
+			unknown = append(unknown, strings.TrimPrefix(string(note.Value.Node), fence.NodePrefix))
+		}
+	}
+	return attached, unknown, err
 }
 
 func clientNames(ctx context.Context, c ClientCluster) (names []daemon.Client, err error) {
@@ -115,15 +151,7 @@ func RevokeClient(ctx context.Context, c ClientCluster, name daemon.Client) (inf
 	if err := blocklist(ctx, c, open); err != nil {
 		return info, err
 	}
-	notes, err := fence.NotesOf(c, name.Namespace()).List(ctx, "")
-	var attached []ceph.ClientAddress
-	var unconfirmed []string
-	for _, note := range notes {
-		attached = append(attached, note.Value.Addresses()...)
-		if note.Value.Unknown != "" {
-			unconfirmed = append(unconfirmed, strings.TrimPrefix(string(note.Value.Node), fence.NodePrefix))
-		}
-	}
+	attached, unconfirmed, err := attachmentsOf(ctx, c, name)
 	attached = slices.DeleteFunc(attached, func(a ceph.ClientAddress) bool { return slices.Contains(open, a) })
 	if err := errors.Join(err, blocklist(ctx, c, attached)); err != nil {
 		return info, err
