@@ -73,6 +73,7 @@ func TestHowManyMachinesMayFail(t *testing.T) {
 			"none may fail: the data has one copy",
 		},
 		{[]string{"1", "2", "3"}, 3, "abc", cluster.HostTolerance{}, "it is unknown"},
+		{[]string{"1", "2", "3"}, 3, "", threeCopies, "it is unknown"},
 	} {
 		r := &roster.Roster{Machines: make([]roster.Machine, c.machines)}
 		for i, node := range c.monitors {

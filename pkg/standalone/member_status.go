@@ -83,7 +83,7 @@ func osdsOn(seen observation, machine string) (list []daemon.Ref) {
 // summarize reports how many machines may fail, considering the copies of the data and the monitors.
 func summarize(all *localapi.Machines, r *roster.Roster, data cluster.HostTolerance, quorum []string) {
 	members := len(r.Members())
-	if !data.Known {
+	if !data.Known || len(quorum) == 0 { // a monitor that responds during an election lists no quorum
 		all.MayFail, all.DataSurvives = -1, -1
 		all.Summary = fmt.Sprintf("%d; it is unknown how many may fail", members)
 		return
@@ -113,6 +113,36 @@ func summarize(all *localapi.Machines, r *roster.Roster, data cluster.HostTolera
 	}
 }
 
+// absentMachines returns the machines that are down or in maintenance.
+func (f facts) absentMachines() (names []string) {
+	if f.machines == nil {
+		return nil
+	}
+	for _, m := range f.machines.List {
+		if m.State == localapi.MachineDown || m.State == localapi.MachineMaintenance {
+			names = append(names, m.Name)
+		}
+	}
+	return names
+}
+
+// mostMonitorsRespond reports whether the machines that are not absent have a majority of the monitors, which can then elect a leader.
+func (f facts) mostMonitorsRespond() bool {
+	absent, lead := f.absentMachines(), 0
+	for _, m := range f.machines.List {
+		for _, role := range m.Roles {
+			switch {
+			case !isMonitor(role):
+			case slices.Contains(absent, m.Name):
+				lead--
+			default:
+				lead++
+			}
+		}
+	}
+	return lead > 0
+}
+
 // memberChecks reports the machines that are down, in maintenance or partly upgraded.
 func (f facts) memberChecks() (list []localapi.Check) {
 	if f.machines == nil {
@@ -124,7 +154,7 @@ func (f facts) memberChecks() (list []localapi.Check) {
 		case localapi.MachineDown:
 			action := fmt.Sprintf("start %s and run `holdfast up` there, or check its network. If it is lost, run `%s`",
 				m.Name, f.command("nodes", "remove", m.Name))
-			if f.err != nil {
+			if f.err != nil && !f.mostMonitorsRespond() {
 				action = fmt.Sprintf("start %s and run `holdfast up` there, or check the network. If the machines that are down are lost, run `%s`",
 					m.Name, f.command("rescue"))
 			}

@@ -30,6 +30,8 @@ type Evidence struct {
 	Starting bool
 	// Client is set on a machine that only uses the cluster. It does not know the disks, so it never calls the data safe.
 	Client bool
+	// Absent lists the hosts that do not respond or were stopped, which the service may know before Ceph does.
+	Absent []string
 	// Causes and Effects hold the service's own health checks. Causes, such as a dead disk, can explain Ceph's checks. Effects, such as a
 	// volume that is down, can be explained by Ceph's checks. If several checks are equally severe, the first one determines the suggested
 	// next step.
@@ -50,8 +52,10 @@ type Report struct {
 // unknown.
 func (e Evidence) Report() Report {
 	checks := slices.Concat(e.staleChecks(), e.Causes, e.cephChecks())
-	verdict := health.Of(e.facts(checks))
+	facts := e.facts(checks)
+	verdict := health.Of(facts)
 	checks = slices.Concat(checks, e.verdictChecks(verdict), e.Effects)
+	verdict = withoutAbsentHosts(verdict, facts.OSDs, e.Absent)
 	if e.Client {
 		verdict = verdict.ForClient()
 	}
@@ -69,6 +73,23 @@ func (e Evidence) Report() Report {
 	}
 	r.Verdict = localapi.VerdictOf(verdict, next)
 	return r
+}
+
+// withoutAbsentHosts drops the statements that still count on the OSDs of an absent host. Ceph needs some seconds to mark those OSDs as
+// down, and some more to update the states of their PGs.
+func withoutAbsentHosts(v health.Verdict, osds []health.OSD, absent []string) health.Verdict {
+	for _, osd := range osds {
+		if !osd.In || osd.Weightless || !slices.Contains(absent, osd.Host) {
+			continue
+		}
+		if v.Data.Key == health.DataSafe {
+			v.Data = health.Finding{Key: health.DataUnknown, Text: "unknown: Ceph reports no missing copies, but " + osd.Host + " is unavailable"}
+		}
+		if osd.Up && v.Spare.Key == health.SpareOSDs {
+			v.Spare = health.Finding{Key: health.SpareUnknown, Text: "unknown"}
+		}
+	}
+	return v
 }
 
 func (e Evidence) staleChecks() []localapi.Check {

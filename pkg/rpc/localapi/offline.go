@@ -49,8 +49,11 @@ func Offline(dir string) (*Status, error) {
 	}
 	s.Checks = []Check{{Code: string(codes.ClusterDown), Severity: HealthUnknown, Message: "the cluster is not running", Action: up}}
 	s.Verdict = VerdictOf(health.Down(), up)
-	if s.Client != "" { // the cluster may well be running
-		s.Checks[0].Message, s.Verdict = "the client is not running", VerdictOf(health.Unwatched(), up)
+	switch unknown := VerdictOf(health.Unwatched(), up); { // the cluster may well be running
+	case s.Client != "":
+		s.Checks[0].Message, s.Verdict = "the client is not running", unknown
+	case id.Member != "":
+		s.Checks[0].Message, s.Verdict = "machine "+id.Member+" is stopped; the cluster may be running on other machines", unknown
 	}
 	return s, nil
 }
