@@ -10,6 +10,7 @@ import (
 
 	"github.com/holdfast-storage/holdfast/pkg/fault"
 	"github.com/holdfast-storage/holdfast/pkg/internal/machineapi"
+	"github.com/holdfast-storage/holdfast/pkg/internal/shell"
 	"github.com/holdfast-storage/holdfast/pkg/rpc/localapi"
 )
 
@@ -113,6 +114,9 @@ func stopForMaintenance(cmd *cobra.Command, request machineapi.MaintainRequest) 
 	})
 	if withdrawn {
 		return fault.New(fault.Aborted, "the request was withdrawn, so %s keeps running", request.Machine)
+	}
+	if err != nil && cmd.Context().Err() != nil {
+		return fmt.Errorf("%w; `%s nodes maintenance %s --end` withdraws the request", err, self(cmd), shell.Quote(request.Machine))
 	}
 	return err
 }

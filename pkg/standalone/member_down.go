@@ -67,6 +67,11 @@ func (s *Supervisor) prepareMemberDown(ctx context.Context, request localapi.Dow
 				"add --force: volumes on all machines then wait until this one is back", reason, f.command("down", "--all"),
 				f.command("nodes", "maintenance", s.state.Member, "--stop"))
 		}
+	default:
+		if absent := s.absentMachines(ctx); len(absent) > 0 && !slices.Contains(absent, s.state.Member) {
+			sendWarnings(send, []string{"volumes on all machines may wait until this one is back, because others are already down or in " +
+				"maintenance: " + strings.Join(slices.Compact(slices.Sorted(slices.Values(absent))), ", ")})
+		}
 	}
 	s.yieldManager(ctx)
 	return nil

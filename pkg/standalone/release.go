@@ -67,6 +67,9 @@ func (s *Supervisor) checkMounts(request localapi.DownRequest) error {
 	if request.Wipe {
 		later = ""
 	}
+	if s.isMember() && !request.All && len(s.otherMembers()) > 0 {
+		later += ". --force also skips the check whether the other machines need this one, so it can block writes on all of them"
+	}
 	return fault.New(fault.Busy, "volumes are in use on this machine:\n  %s\n"+
 		"unmount them first with `holdfast volume umount NAME` (`holdfast volume list` shows the names); if Kubernetes or another CSI client "+
 		"mounted a volume, unmount it through that client. Or add --force: programs that use the volumes get I/O errors%s",

@@ -46,7 +46,11 @@ func TestOneAtATime(t *testing.T) {
 	m1.holdfast("nodes", "maintenance", "m2", "--end")
 	m1.awaitSettled(3, 3, 1)
 
+	m3.refused("--force also skips the check", "down")
 	m2.holdfast("down")
+	if v := m2.status().Verdict; v.Data != "unknown" || v.Writes != "unknown" {
+		t.Errorf("a stopped machine has a verdict on a cluster that is running: %+v", v)
+	}
 	l.continues("RBD", block, rbdPause)
 	m2.up()
 	block.stop()
@@ -62,6 +66,8 @@ func TestOneAtATime(t *testing.T) {
 	m3.awaitSettled(3, 3, 1)
 	m3.verify("/mnt/data", block)
 	m3.verify("/mnt/shared", files)
+	m1.holdfast("down")
+	m3.prints("warning: volumes on all machines may wait .*: m1", "down", "--force")
 }
 
 // TestReplaceTheFirst removes the dead first machine and joins it again. Then three machines become two, and two become one.
