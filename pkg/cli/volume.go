@@ -372,7 +372,15 @@ func volumeUnmount() *cobra.Command {
 						return fmt.Errorf("find %s: %w", args[1], err)
 					}
 				}
-				return c.Unmount(ctx, v, target)
+				if err := c.Unmount(ctx, v, target); err != nil || len(v.Mounts)+len(v.Missing) > 0 {
+					return err
+				}
+				note := "note: volume " + v.Name + " was not mounted on this machine"
+				if others, _ := c.OtherNodes(ctx, v); len(others) > 0 { // without this node's ID, the note is only shorter
+					note += ", and is still in use on " + strings.Join(csiclient.MachineNames(others...), ", ")
+				}
+				fmt.Fprintln(cmd.ErrOrStderr(), note)
+				return nil
 			})
 		},
 	}

@@ -45,6 +45,7 @@ func TestTake(t *testing.T) {
 	dryRun := append(slices.Clone(take), "--dry-run")
 
 	m2.refused("attached on another machine, m1: run `holdfast volume umount data` there", "volume", "mount", "data", data)
+	m2.prints("was not mounted on this machine, and is still in use on m1", "volume", "umount", "data")
 	m2.refused("WARNING: m1 is still running", take...)
 	m2.refused("does not match", append(take, "--token", "wrong")...)
 	token := m2.prints(`--token (\S+)`, dryRun...)[1]
