@@ -128,7 +128,12 @@ func TestARecordThatNobodyFinishesIsAnOrphanAfterAWhile(t *testing.T) {
 		pending, err := b.Pending(t.Context(), "v")
 		b.must(t, err)
 		if len(pending) != 1 || pending[0].State != "creating" || !strings.Contains(pending[0].Reasons[1].What, "the cluster is away") {
-			t.Errorf("pending %+v", pending)
+			t.Fatalf("pending %+v", pending)
+		}
+		for _, reason := range pending[0].Reasons {
+			if !strings.HasPrefix(reason.Next, "repeat the command") {
+				t.Errorf("nothing retries a request without a claim, but the advice is %q", reason.Next)
+			}
 		}
 		later := b.patient(t)
 		found := later.orphans(t)

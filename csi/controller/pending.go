@@ -98,7 +98,7 @@ func (s *Server) refusalReason(f refusal) volumeapi.Reason {
 	case errors.Is(f.err, fault.Invalid):
 		r.Next = "correct the claim, or create a corrected StorageClass (parameters cannot be edited); then recreate the claim"
 	case errors.Is(f.err, fault.Exhausted):
-		r.Next = "add OSDs or delete volumes; the request is retried automatically"
+		r.Next = "add OSDs or delete volumes; " + retryAdvice(f.owner)
 	case errors.Is(f.err, fault.Denied):
 		r.Next = "check the Secret that the StorageClass refers to, and the user's caps (docs/ceph-users.md)"
 	case errors.Is(f.err, fault.NotFound):
@@ -106,9 +106,17 @@ func (s *Server) refusalReason(f refusal) volumeapi.Reason {
 	case errors.Is(f.err, fault.Exists):
 		r.Next = "delete the existing volume with that name first, or choose another name"
 	case isTransient(f.err):
-		r.Next = "the request is retried automatically"
+		r.Next = retryAdvice(f.owner)
 	}
 	return r
+}
+
+// retryAdvice says who repeats a failed request. An object without an owner may come from a command, which nothing repeats.
+func retryAdvice(owner map[string]string) string {
+	if len(owner) == 0 {
+		return "repeat the command; only requests from Kubernetes are retried automatically"
+	}
+	return "the request is retried automatically"
 }
 
 // explain describes why a volume or snapshot that has a record may be unusable.
@@ -146,9 +154,12 @@ func (s *Server) explainUnfinished(ctx context.Context, k storedRecord, lease ce
 		return
 	}
 	text := fmt.Sprintf("it is %s, and no controller has worked on it since %s", what.What, lease.Changed.UTC().Format(time.RFC3339))
-	next := "the provisioner retries automatically within minutes"
+	next := retryAdvice(r.Owner)
 	if s.Now().Sub(lease.Changed) >= orphanMinAge {
-		next = "check that the provisioner is running; if the volume is no longer needed, run `holdfast volume orphans --delete`"
+		if len(r.Owner) > 0 {
+			next = "check that the provisioner is running"
+		}
+		next += "; if the volume is no longer needed, run `holdfast volume orphans --delete`"
 	}
 	add(text, next)
 	for _, f := range s.refused.all() {
