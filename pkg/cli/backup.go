@@ -17,6 +17,7 @@ import (
 	"github.com/holdfast-storage/holdfast/pkg/internal/backupapi"
 	"github.com/holdfast-storage/holdfast/pkg/internal/peer"
 	"github.com/holdfast-storage/holdfast/pkg/internal/plural"
+	"github.com/holdfast-storage/holdfast/pkg/obs/codes"
 )
 
 func backupCommand() *cobra.Command {
@@ -94,6 +95,10 @@ func backupRun() *cobra.Command {
 			}
 			t := &Table{Header: []string{"ID", "VOLUME", "TARGET", "FILES", "UNCHANGED", "SIZE", "ADDED"}}
 			for _, s := range saved {
+				if s.TargetDamaged {
+					fmt.Fprintf(cmd.ErrOrStderr(), "warning: a test has found damage on target %s, and backup %s may share the damaged data: see "+
+						"`%s explain %s`\n", s.Target, s.ShortID(), self(cmd), codes.BackupTestFailed)
+				}
 				t.Rows = append(t.Rows, []string{
 					s.ShortID(), s.Volume.Name, s.Target, strconv.FormatInt(s.Files, 10), strconv.FormatInt(s.Unchanged, 10), s.Size.String(),
 					s.Added.String(),

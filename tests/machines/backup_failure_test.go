@@ -45,6 +45,10 @@ func TestBrokenTargets(t *testing.T) {
 	m.must("rm", "/mnt/data/large")
 	id := m.prints(`(?m)^([0-9a-f]{8}) +data`, "backup", "run", "data")[1]
 	m.awaitBackups("a good backup", 1, isTested)
+	m.must("sh", "-c", "! dd if=/dev/zero of=/mnt/usb/filler bs=4k")
+	m.refused("restic needs some space even to delete", "backup", "delete", id,
+		"--token", m.prints(`--token (\S+)`, "backup", "delete", id, "--dry-run")[1])
+	m.must("rm", "/mnt/usb/filler")
 	m.withToken("backup", "delete", id)
 	if list := m.backups(); len(list) != 1 || !list[0].Scheduled {
 		t.Errorf("the backups are %v", list)
@@ -57,7 +61,8 @@ func TestBrokenTargets(t *testing.T) {
 		t.Errorf("the checks are %+v", s.Checks)
 	}
 	m.refused("the test has failed", "backup", "test", "usb") // a random part must not clear the failure
-	m.refused("restore volume data", "backup", "restore", "data", "--as", "copy")
+	m.prints("may share the damaged data", "backup", "run", "data")
+	m.refused("nothing was restored", "backup", "restore", "data", "--as", "copy")
 	m.refused("there is no volume", "volume", "show", "copy")
 
 	m.prints("does not protect against the loss of the cluster", "backup", "target", "add", "inside", m.mount("shared", "cephfs")+"/backups")

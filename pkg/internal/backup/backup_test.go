@@ -104,6 +104,32 @@ func TestDamageIsDistinguishedFromOtherFailures(t *testing.T) {
 	}
 }
 
+func TestADamagedBackupIsReportedAndResticRestoresItsOtherFiles(t *testing.T) {
+	repo, source := newRepository(t), volumeWith(t, "intact")
+	large := make([]byte, 256<<10)
+	_, _ = rand.Read(large)
+	must(t, os.WriteFile(filepath.Join(source, DataDir, "damaged"), large, 0o644))
+	result, err := Save(t.Context(), repo, Backup{Volume: Volume{Name: "data"}, Time: time.Now()}, source, noProgress)
+	must(t, err)
+	packs, err := filepath.Glob(filepath.Join(repo.Location, "data", "*", "*"))
+	must(t, err)
+	for _, pack := range packs {
+		data, err := os.ReadFile(pack)
+		must(t, err)
+		if len(data) > len(large) {
+			data[len(large)/2]++
+			must(t, errors.Join(os.Remove(pack), os.WriteFile(pack, data, 0o600)))
+		}
+	}
+	into := t.TempDir()
+	if err := RestoreFiles(t.Context(), repo, result.Backup, into); !errors.Is(err, restic.ErrDamaged) {
+		t.Errorf("the restore returns %v", err)
+	}
+	if data, err := os.ReadFile(filepath.Join(into, DataDir, "intact")); string(data) != "intact" {
+		t.Errorf("the intact file has %q: %v", data, err)
+	}
+}
+
 func TestAPathIsRestoredByItsExactName(t *testing.T) {
 	repo, into := newRepository(t), t.TempDir()
 	name := `세금, 2027 [a]*\?.pdf`

@@ -85,6 +85,8 @@ type Saved struct {
 	backup.Result
 
 	Target string `json:"target"`
+	// TargetDamaged is set if a test has found damaged data on the target, which the backup may share.
+	TargetDamaged bool `json:"target_damaged,omitempty"`
 }
 
 // Query selects backups on one target, or on all.

@@ -4,6 +4,7 @@ import (
 	"cmp"
 	"context"
 	"errors"
+	"fmt"
 	"slices"
 
 	"github.com/holdfast-storage/holdfast/pkg/fault"
@@ -61,7 +62,9 @@ func (x *session) deleteBackup(ctx context.Context, q backupapi.Query) (none pee
 		if err := x.forgetBackup(ctx, t, doomed, slices.Delete(all, i, i+1)); err != nil {
 			return err
 		}
-		if err := repo.Forget(ctx, doomed.ID); err != nil {
+		if err := repo.Forget(ctx, doomed.ID); errors.Is(err, fault.Exhausted) {
+			return fmt.Errorf("%w; restic needs some space even to delete: free or add 10 MiB on the target, and repeat the command", err)
+		} else if err != nil {
 			return err
 		}
 		if state, err := x.view(ctx); err != nil || state.restores() {

@@ -265,7 +265,8 @@ func (x *session) runByHand(ctx context.Context, request backupapi.RunRequest) (
 			failed = x.awaitTarget(ctx, t, func(ctx context.Context) error {
 				result, err := x.backUp(ctx, t, v, false)
 				if result.ID != "" {
-					saved = append(saved, backupapi.Saved{Result: result, Target: t.Name})
+					state, unread := load[targetState](ctx, x.store, targetKey(t.Name))
+					saved, err = append(saved, backupapi.Saved{Result: result, Target: t.Name, TargetDamaged: state.Damaged}), errors.Join(err, unread)
 				}
 				return err
 			})

@@ -37,6 +37,7 @@ func (v view) rows(now time.Time) []localapi.Protected {
 			list = append(list, v.rowsOf(s, now)...)
 		}
 	}
+	slices.SortStableFunc(list, func(a, b localapi.Protected) int { return cmp.Compare(a.Volume, b.Volume) })
 	return list
 }
 

@@ -129,10 +129,10 @@ func classify(verb string, code int, stderr string) error {
 		return fault.New(fault.Precondition, "%w: %s", ErrUnreadable, reason)
 	case code < 0:
 		return fmt.Errorf("restic %s was killed by a signal, possibly because it ran out of memory", verb)
-	case has("repository contains errors"):
-		return fault.New(fault.Precondition, "restic %s found %w: %s", verb, ErrDamaged, reason)
 	case has("wrong password or no key found"):
 		return ErrWrongPassword
+	case has("repository contains errors", "ciphertext verification failed"):
+		return fault.New(fault.Precondition, "restic %s found %w: %s", verb, ErrDamaged, reason)
 	case has("repository is already locked"):
 		return fault.New(fault.Busy, "restic %s: %s", verb, reason)
 	case has("no space left on device", "disk quota exceeded", "QuotaExceeded", "Insufficient Storage"):

@@ -16,7 +16,7 @@ func backupTexts() map[Code]Text {
 			Impact:   "Earlier backups are unchanged. Changes since the last good backup are lost if the cluster is lost.",
 			Diagnose: where,
 			Fix: "Fix the cause in the message. The backup is retried automatically; `holdfast backup run NAME` retries it now. If the " +
-				"target is full, add space or run `holdfast backup delete`.",
+				"target is full, add space or run `holdfast backup delete`, which itself needs a few MiB.",
 			Verify: "`holdfast backup status` shows a recent backup and no error.",
 		},
 		BackupLate: {
