@@ -111,9 +111,19 @@ func (s *Server) refusalReason(f refusal) volumeapi.Reason {
 	return r
 }
 
-// retryAdvice says who repeats a failed request. An object without an owner may come from a command, which nothing repeats.
+// fromKubernetes reports whether an object's owner has any of the keys that Kubernetes' sidecars add.
+func fromKubernetes(owner map[string]string) bool {
+	for key := range owner {
+		if !strings.HasPrefix(key, "holdfast/") {
+			return true
+		}
+	}
+	return false
+}
+
+// retryAdvice says who repeats a failed request.
 func retryAdvice(owner map[string]string) string {
-	if len(owner) == 0 {
+	if !fromKubernetes(owner) {
 		return "repeat the command; only requests from Kubernetes are retried automatically"
 	}
 	return "the request is retried automatically"
@@ -156,7 +166,7 @@ func (s *Server) explainUnfinished(ctx context.Context, k storedRecord, lease ce
 	text := fmt.Sprintf("it is %s, and no controller has worked on it since %s", what.What, lease.Changed.UTC().Format(time.RFC3339))
 	next := retryAdvice(r.Owner)
 	if s.Now().Sub(lease.Changed) >= orphanMinAge {
-		if len(r.Owner) > 0 {
+		if fromKubernetes(r.Owner) {
 			next = "check that the provisioner is running"
 		}
 		next += "; if the volume is no longer needed, run `holdfast volume orphans --delete`"
