@@ -134,10 +134,12 @@ func clientListCommand() *cobra.Command {
 			for _, c := range list {
 				state := "active"
 				switch {
+				case c.Unchecked:
+					state = "revoked, connections unknown"
 				case c.Revoked && len(c.Machines) > 0:
 					state = "partly revoked"
 					fmt.Fprintf(cmd.ErrOrStderr(), "warning: client %s has no keys, but its open connections may still write: "+
-						"run `%s client revoke %s --yes`\n", c.Name, self(cmd), shell.Quote(c.Name))
+						"run `%s client revoke %s --yes`, or export it again to restore its access\n", c.Name, self(cmd), shell.Quote(c.Name))
 				case c.Revoked:
 					state = "revoked"
 				}

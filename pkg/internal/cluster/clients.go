@@ -6,6 +6,7 @@ import (
 	"fmt"
 	"slices"
 	"strings"
+	"time"
 
 	"github.com/holdfast-storage/holdfast/csi/fence"
 	"github.com/holdfast-storage/holdfast/pkg/ceph"
@@ -57,6 +58,9 @@ func EnsureClient(ctx context.Context, c ClientCluster, name daemon.Client) ([]d
 	return users, nil
 }
 
+// revocationCheckTimeout keeps OSDs that do not respond from holding up the list of clients.
+const revocationCheckTimeout = 3 * time.Second
+
 // Clients lists the clients by name, including the revoked ones.
 func Clients(ctx context.Context, c ClientCluster) ([]localapi.ClientInfo, error) {
 	names, err := clientNames(ctx, c)
@@ -71,14 +75,15 @@ func Clients(ctx context.Context, c ClientCluster) ([]localapi.ClientInfo, error
 	if err != nil {
 		return nil, err
 	}
+	checking, cancel := context.WithTimeout(ctx, revocationCheckTimeout)
+	defer cancel()
 	var list []localapi.ClientInfo
 	for _, name := range names {
 		info := localapi.ClientInfo{Name: string(name), Namespace: name.Namespace()}
 		connections := connectionsOf(name, sessions)
 		if info.Revoked = !slices.ContainsFunc(users, func(u cephadmin.User) bool { return isUserOf(name, u.Name) }); info.Revoked {
-			if connections, err = notBlocklisted(ctx, c, name, connections); err != nil {
-				return nil, fmt.Errorf("check that client %s is disconnected: %w", name, err)
-			}
+			connections, err = notBlocklisted(checking, c, name, connections)
+			info.Unchecked = err != nil
 		}
 		info.Machines = hostsOf(connections)
 		list = append(list, info)

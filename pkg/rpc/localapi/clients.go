@@ -27,6 +27,8 @@ type ClientInfo struct {
 	// Unconfirmed lists the nodes that have a mount whose connection is unknown. A revocation reaches such a mount only while it is
 	// connected to a monitor.
 	Unconfirmed []string `json:"unconfirmed,omitempty"`
+	// Unchecked is set if it is unknown whether the connections of a revoked client are blocklisted.
+	Unchecked bool `json:"unchecked,omitempty"`
 }
 
 // Clients lists the cluster's clients.
