@@ -263,10 +263,13 @@ func (x *session) runByHand(ctx context.Context, request backupapi.RunRequest) (
 		t, failed := x.findTarget(ctx, cmp.Or(request.Target, v.Target))
 		if failed == nil {
 			failed = x.awaitTarget(ctx, t, func(ctx context.Context) error {
+				state, err := load[targetState](ctx, x.store, targetKey(t.Name))
+				if err != nil {
+					return err
+				}
 				result, err := x.backUp(ctx, t, v, false)
 				if result.ID != "" {
-					state, unread := load[targetState](ctx, x.store, targetKey(t.Name))
-					saved, err = append(saved, backupapi.Saved{Result: result, Target: t.Name, TargetDamaged: state.Damaged}), errors.Join(err, unread)
+					saved = append(saved, backupapi.Saved{Result: result, Target: t.Name, TargetDamaged: state.Damaged})
 				}
 				return err
 			})
