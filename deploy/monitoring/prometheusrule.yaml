@@ -403,14 +403,14 @@ spec:
       annotations:
         fix: '{{ if eq $labels.code "HF-BACKUP-FAILED" }}Fix the cause in the message.
           The backup is retried automatically; `holdfast backup run NAME` retries
-          it now. If the target is full, add space or run `holdfast backup delete`.{{
-          else if eq $labels.code "HF-BACKUP-LATE" }}Start the machine that has the
-          target, or run `holdfast backup run NAME`. If backups take too long, run
-          them less often.{{ else if eq $labels.code "HF-BACKUP-TEST-FAILED" }}Check
-          the target''s disk. Add a new target and back up to it, and keep the damaged
-          one until the new one has passed its test.{{ else if eq $labels.code "HF-SNAPSHOT-FAILED"
-          }}Fix the cause in the message. The snapshot is retried automatically.{{
-          end }}'
+          it now. If the target is full, add space or run `holdfast backup delete`,
+          which itself needs a few MiB.{{ else if eq $labels.code "HF-BACKUP-LATE"
+          }}Start the machine that has the target, or run `holdfast backup run NAME`.
+          If backups take too long, run them less often.{{ else if eq $labels.code
+          "HF-BACKUP-TEST-FAILED" }}Check the target''s disk. Add a new target and
+          back up to it, and keep the damaged one until the new one has passed its
+          test.{{ else if eq $labels.code "HF-SNAPSHOT-FAILED" }}Fix the cause in
+          the message. The snapshot is retried automatically.{{ end }}'
         impact: '{{ if eq $labels.code "HF-BACKUP-FAILED" }}Earlier backups are unchanged.
           Changes since the last good backup are lost if the cluster is lost.{{ else
           if eq $labels.code "HF-BACKUP-LATE" }}Changes since the last good backup

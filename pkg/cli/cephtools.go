@@ -58,7 +58,7 @@ func runCephToolHere(cmd *cobra.Command, args []string) error {
 	}
 	_ = keyring.Close()                     // the file was opened only to check access
 	if status.State == localapi.StateDown { // without this check, the program would wait for five minutes
-		return fault.New(fault.Unavailable, "the cluster in %s is not running: start it with `%s up`", dir, self(cmd))
+		return fault.New(fault.Unavailable, "the cluster in %s is not running on this machine: start it with `%s up`", dir, self(cmd))
 	}
 	args = forceSkippedModule(args, cluster.ModulesDir, func() ([]cephadmin.Module, error) { return loadedModules(cmd.Context(), paths) })
 	return passThrough(cmd, command.Cmd{Name: cmd.Name(), Args: args, Env: paths.AdminEnvironment()})

@@ -20,6 +20,7 @@ import (
 func (s *Supervisor) machines(ctx context.Context, seen observation, failed error) *localapi.Machines {
 	r := s.roster()
 	all := &localapi.Machines{This: s.state.Member, Quorum: failed == nil && !seen.Stale()}
+	outdated := false // Ceph still counts on a machine that is absent
 	for _, m := range r.Machines {
 		if m.Name == s.state.Member {
 			m = s.self()
@@ -34,11 +35,11 @@ func (s *Supervisor) machines(ctx context.Context, seen observation, failed erro
 			one.Ceph, one.Outdated = state.report.Ceph, state.report.Outdated
 			all.Work = append(all.Work, state.report.Work...)
 		}
-		all.List = append(all.List, one)
+		all.List, outdated = append(all.List, one), outdated || runs && isAbsent(one)
 	}
 	slices.SortFunc(all.List, func(a, b localapi.Machine) int { return strings.Compare(a.Name, b.Name) })
 	var data cluster.HostTolerance
-	if all.Quorum {
+	if all.Quorum && !outdated {
 		data = seen.HostTolerance()
 	}
 	summarize(all, r, data, seen.Status.Quorum)
@@ -113,34 +114,21 @@ func summarize(all *localapi.Machines, r *roster.Roster, data cluster.HostTolera
 	}
 }
 
+func isAbsent(m localapi.Machine) bool {
+	return m.State == localapi.MachineDown || m.State == localapi.MachineMaintenance
+}
+
 // absentMachines returns the machines that are down or in maintenance.
 func (f facts) absentMachines() (names []string) {
 	if f.machines == nil {
 		return nil
 	}
 	for _, m := range f.machines.List {
-		if m.State == localapi.MachineDown || m.State == localapi.MachineMaintenance {
+		if isAbsent(m) {
 			names = append(names, m.Name)
 		}
 	}
 	return names
-}
-
-// mostMonitorsRespond reports whether the machines that are not absent have a majority of the monitors, which can then elect a leader.
-func (f facts) mostMonitorsRespond() bool {
-	absent, lead := f.absentMachines(), 0
-	for _, m := range f.machines.List {
-		for _, role := range m.Roles {
-			switch {
-			case !isMonitor(role):
-			case slices.Contains(absent, m.Name):
-				lead--
-			default:
-				lead++
-			}
-		}
-	}
-	return lead > 0
 }
 
 // memberChecks reports the machines that are down, in maintenance or partly upgraded.
@@ -154,9 +142,9 @@ func (f facts) memberChecks() (list []localapi.Check) {
 		case localapi.MachineDown:
 			action := fmt.Sprintf("start %s and run `holdfast up` there, or check its network. If it is lost, run `%s`",
 				m.Name, f.command("nodes", "remove", m.Name))
-			if f.err != nil && !f.mostMonitorsRespond() {
-				action = fmt.Sprintf("start %s and run `holdfast up` there, or check the network. If the machines that are down are lost, run `%s`",
-					m.Name, f.command("rescue"))
+			if f.err != nil {
+				action = fmt.Sprintf("start %s and run `holdfast up` there, or check the network. If the monitors still have no quorum after a "+
+					"minute, and the machines that are down are lost, run `%s`", m.Name, f.command("rescue"))
 			}
 			list = append(list, localapi.Check{
 				Code: string(codes.MachineDown), Severity: localapi.HealthWarn, Action: action,

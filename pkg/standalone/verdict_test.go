@@ -8,7 +8,6 @@ import (
 	"testing"
 	"time"
 
-	"github.com/holdfast-storage/holdfast/pkg/daemon"
 	"github.com/holdfast-storage/holdfast/pkg/internal/cephadmin"
 	"github.com/holdfast-storage/holdfast/pkg/internal/cluster"
 	"github.com/holdfast-storage/holdfast/pkg/internal/pgstate"
@@ -151,14 +150,14 @@ func TestVerdict(t *testing.T) {
 	}
 }
 
-// onMachines puts each of the observation's OSDs on a machine with a monitor. The machines have the given states.
+// onMachines puts each of the observation's OSDs on its own machine. The machines have the given states.
 func onMachines(seen observation, states ...string) facts {
 	f := facts{observed: seen, machines: &localapi.Machines{}}
 	f.observed.Copies.Hosts = map[int]string{}
 	for i, state := range states {
 		name := "m" + strconv.Itoa(i+1)
 		f.observed.Copies.Hosts[i] = name
-		f.machines.List = append(f.machines.List, localapi.Machine{Name: name, State: state, Roles: []string{daemon.MonRef(i).Name()}})
+		f.machines.List = append(f.machines.List, localapi.Machine{Name: name, State: state})
 	}
 	return f
 }
@@ -177,16 +176,6 @@ func TestTheVerdictDoesNotCountOnAnAbsentMachine(t *testing.T) {
 		v := onMachines(look(t, c.osdsUp, `{"status":"HEALTH_OK"}`, map[string]int{c.pgs: 1}), up, up, c.third).report().Verdict
 		if !strings.HasPrefix(v.Data, c.data) || !strings.HasPrefix(v.Spare, c.spare) {
 			t.Errorf("%+v: %+v", c, v)
-		}
-	}
-}
-
-func TestARescueIsNotSuggestedDuringAnElection(t *testing.T) {
-	for second, want := range map[string]bool{localapi.MachineUp: false, localapi.MachineDown: true, localapi.MachineMaintenance: true} {
-		f := onMachines(observation{}, localapi.MachineDown, second, localapi.MachineUp)
-		f.err = errors.New("timed out")
-		if next := f.report().Verdict.Next; strings.Contains(next, "rescue") != want {
-			t.Errorf("with m1 down and m2 %s, the next step is %q", second, next)
 		}
 	}
 }

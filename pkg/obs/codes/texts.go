@@ -11,8 +11,8 @@ func texts() map[Code]Text {
 func storageTexts() map[Code]Text {
 	return map[Code]Text{
 		ClusterDown: {
-			Meaning:  "No daemon of the cluster in this directory is running.",
-			Impact:   "Volumes cannot be used. The data is on disk and is not modified.",
+			Meaning:  "No daemon of the cluster in this directory is running on this machine.",
+			Impact:   "Volumes cannot be used here. The data stays on disk. The cluster's other machines, if any, may still be working.",
 			Diagnose: "`holdfast status`. The end of DIR/log/holdfastd.log shows when and why the cluster stopped.",
 			Fix:      "`holdfast up --data-dir DIR`",
 			Verify:   "`holdfast status` shows HEALTH_OK.",
