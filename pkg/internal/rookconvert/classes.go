@@ -107,10 +107,12 @@ func (c *conversion) convertClassName(o *object) {
 // groupID matches the clusterID that Rook generates for a subvolume group or a RADOS namespace.
 var groupID = regexp.MustCompile(`^[0-9a-f]{32}$`)
 
+// releaseNamespace matches the Helm template for the cluster's own namespace.
+var releaseNamespace = regexp.MustCompile(`^\{\{\s*\$?\.Release\.Namespace\s*\}\}$`)
+
 func (c *conversion) convertClusterID(o *object, parameters *node) {
 	id := parameters.get("clusterID")
-	namespaces := slices.DeleteFunc(slices.Clone(c.rookNamespaces), func(n string) bool { return n == "" || strings.Contains(n, "${") })
-	isForeign := !id.hasVariable() && !slices.Contains(namespaces, id.str())
+	isForeign := !id.hasVariable() && !releaseNamespace.MatchString(id.str()) && id.str() != c.home
 	switch group := c.groups[id.str()]; {
 	case id == nil:
 	case group != nil && o.driver == "cephfs":
@@ -119,9 +121,9 @@ func (c *conversion) convertClusterID(o *object, parameters *node) {
 		c.refuse(id,
 			"this ID refers to a subvolume group or a RADOS namespace: pass the group's object as input too, as `kubectl get` prints it; "+
 				"RADOS namespaces are not converted")
-	case isForeign && len(namespaces) > 0:
+	case isForeign && c.home != "":
 		c.refuse(id, "the class belongs to another Ceph cluster than the one in the namespace %s: leave the class out, or remove this "+
-			"parameter if it should use Holdfast's cluster", namespaces[0])
+			"parameter if it should use Holdfast's cluster", c.home)
 	case isForeign && id.str() != operatorChart:
 		c.warn(parameters.take("clusterID"), "it is dropped, so the class uses Holdfast's cluster; the input names no namespace, so check "+
 			"that the class belongs to the cluster that you convert")

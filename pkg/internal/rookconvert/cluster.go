@@ -26,7 +26,7 @@ func (c *conversion) convertCluster(o *object) {
 		return
 	}
 	spec := o.body
-	if slices.Contains(c.rookNamespaces, c.Namespace) {
+	if c.home == c.Namespace {
 		c.warn(o.source, "this is also Rook's namespace: while Rook runs, the names of Deployments and Secrets can collide")
 	}
 	c.dropRookMachinery(spec)

@@ -90,8 +90,8 @@ type conversion struct {
 	report
 
 	objects        []*object
-	rookNamespaces []string
-	configOverride *node // the text of a ceph.conf
+	home           string // the namespace of the Rook cluster; "" if the input does not name it
+	configOverride *node  // the text of a ceph.conf
 	toolbox        bool
 	monitoring     *node             // the "monitoring" values for Holdfast's chart
 	mountOptions   map[string]*node  // parameters for all CephFS classes

@@ -183,6 +183,12 @@ func TestInputsThatWouldWeakenTheClusterAreRefused(t *testing.T) {
 		{pool + "\n---\n{apiVersion: ceph.rook.com/v1, kind: CephCluster}", "want ceph.rook.io/v1"},
 		{"{apiVersion: storage.k8s.io/v1, kind: StorageClass, metadata: {name: b}, provisioner: rook-ceph.rbd.csi.ceph.com, " +
 			"allowedTopologies: [{matchLabelExpressions: [{key: topology.rook-ceph.rbd.csi.ceph.com/zone}]}]}", "only Rook's driver"},
+		{"toolbox: {}\n" + argo + "{path: infra/rook-ceph, helm: {valueFiles: [a.yaml, b.yaml]}}]}}", "cannot determine whether"},
+		{"toolbox: {}\n" + flux + "{chartRef: {name: ceph}, valuesFrom: [{name: a}, {name: b}]}}", "cannot determine whether"},
+		{flux + "{chart: {spec: {chart: ./rook-ceph}}, values: {rook-ceph-cluster: {}}, valuesFrom: [{name: a}]}}", "not in the input"},
+		{pool + "\n---\n{apiVersion: helm.cattle.io/v1, kind: HelmChart, spec: {chart: rook-ceph-cluster}}", "HelmChart are not read"},
+		{pool + "\n---\n{apiVersion: argoproj.io/v1alpha1, kind: ApplicationSet, spec: {template: {spec: {source: " +
+			"{chart: rook-ceph-cluster}}}}}", "ApplicationSet are not read"},
 		{argo + "{chart: rook-ceph-cluster}, {kustomize: {patches: [{}]}}]}}", "Application changes"},
 		{clusterWith("") + argo + "{chart: rook-ceph}, {kustomize: {patches: [{}]}}]}}", "Application changes"},
 	} {
@@ -192,6 +198,54 @@ func TestInputsThatWouldWeakenTheClusterAreRefused(t *testing.T) {
 	}
 	if result, _, notes := convert(t, pool+classWith("clusterID: rook-ceph"), Options{}); !result.Converted {
 		t.Errorf("a class of the same cluster:\n%s", notes)
+	}
+}
+
+func TestObjectsAndClassesMustBelongToOneCluster(t *testing.T) {
+	in := func(namespace, kind, spec string) string {
+		return "\n---\n" + strings.Replace(resource(kind, spec), "name: one", "name: one, namespace: "+namespace, 1)
+	}
+	release, pool := fluxWith("targetNamespace: ceph"), in("other", "CephBlockPool", "replicated: {size: 3}")
+	user := in("apps", "CephObjectStoreUser", "store: ceph-objectstore")
+	for input, foreign := range map[string]bool{
+		release + pool: true,
+		release + in("other", "CephClient", "caps: {mon: allow r}"):      true,
+		release + user + classWith("clusterID: apps"):                    true,
+		release + user + classWith("clusterID: ceph"):                    false,
+		release + classWith("clusterID: '{{ .Release.Namespace }}'"):     false,
+		"cephClusterSpec: {}" + user + classWith("clusterID: rook-ceph"): false,
+		fluxWith("targetNamespace: '${NAMESPACE}'") + pool:               false,
+	} {
+		result, _, notes := convert(t, input, Options{})
+		if result.Converted == foreign || strings.Contains(notes, "belongs to another Ceph cluster") != foreign {
+			t.Errorf("%s: want a refusal: %t, got\n%s", input, foreign, notes)
+		}
+	}
+}
+
+func TestValuesFilesInTheWrongOrderAreRefused(t *testing.T) {
+	for names, want := range map[string]bool{
+		"base/values.yaml prod/values.yaml": true, "a.yaml b.yaml": true, "values.yaml ../prod/values.yaml": true,
+		"prod/values.yaml base/values.yaml": false, "base/values.yaml base/values.yaml": false,
+	} {
+		files := []File{{"app", []byte(argoHelm("valueFiles: [$git/base/values.yaml, $git/prod/values.yaml]"))}}
+		for name := range strings.FieldsSeq(names) {
+			files = append(files, File{name, []byte("toolbox: {}")})
+		}
+		if result, err := converter(t).Convert(files, Options{Namespace: "a"}); err != nil || result.Converted != want {
+			t.Errorf("%s: converted: %t, %v\n%s", names, result.Converted, err, reportOf(result))
+		}
+	}
+}
+
+func TestFiltersForPartitionsAreRefused(t *testing.T) {
+	for filter, refused := range map[string]bool{
+		"deviceFilter: '^nvme0n1p4'": true, "deviceFilter: '^(sdb|sd[a-c][34])$'": true, "devicePathFilter: '^/dev/sda3'": true,
+		"deviceFilter: '^nvme[0-9]n1$'": false, "deviceFilter: '^sd[a-z][0-9]*'": false, "devicePathFilter: 'by-id/nvme-hp1'": false,
+	} {
+		if result, _, notes := convert(t, disksWith(filter), Options{}); result.Converted == refused {
+			t.Errorf("%s: want a refusal: %t, got\n%s", filter, refused, notes)
+		}
 	}
 }
 

@@ -1,6 +1,7 @@
 package rookconvert
 
 import (
+	"cmp"
 	"net/netip"
 	"regexp"
 	"slices"
@@ -36,7 +37,7 @@ func (c *conversion) convertStorage(storage *node) {
 	var scopes []scope
 	switch {
 	case storage.get("useAllNodes").isTrue():
-		c.drop(storage, "nodes", "Rook ignores this list if useAllNodes is true")
+		c.drop(storage, "nodes", "Rook ignores this list if useAllNodes is true, which is the default of its chart")
 		scopes = []scope{{storage, c.keepSelector(storage, storage)}}
 	case len(nodes) == 0:
 		storage.take("useAllNodes")
@@ -122,10 +123,12 @@ func (c *conversion) convertSelector(level *node) {
 	if all := level.get("useAllDevices"); all.isTrue() {
 		c.warn(all, needsApproval+", and never on partitions")
 	}
-	c.warn(level.get("deviceFilter"), needsApproval+", and never on partitions")
-	if filter := level.get("devicePathFilter"); mentionsPartition.MatchString(filter.str()) {
+	switch filter := cmp.Or(level.get("deviceFilter"), level.get("devicePathFilter")); {
+	case mentionsPartition.MatchString(filter.str()):
 		c.refuse(filter, "a filter selects only whole disks: list partitions in devices")
-	} else if kernelPath.MatchString(filter.str()) {
+	case filter == level.get("deviceFilter"):
+		c.warn(filter, needsApproval+", and never on partitions")
+	case kernelPath.MatchString(filter.str()):
 		c.warn(filter, "kernel device names can change after a reboot, so "+needsApproval)
 	}
 	for _, device := range level.get("devices").list() {
@@ -143,7 +146,9 @@ func (c *conversion) convertSelector(level *node) {
 }
 
 var (
-	kernelName        = regexp.MustCompile(`^(/dev/)?[^/$]+$`)
-	kernelPath        = regexp.MustCompile(`^\^?/dev/(sd|vd|xvd|nvme)`)
-	mentionsPartition = regexp.MustCompile(`-part([0-9\[.(\\]|label|uuid)`)
+	kernelName = regexp.MustCompile(`^(/dev/)?[^/$]+$`)
+	kernelPath = regexp.MustCompile(`^\^?/dev/(sd|vd|xvd|nvme)`)
+	// mentionsPartition matches a filter with the link of a partition, or with a kernel name that requires a partition's number.
+	mentionsPartition = regexp.MustCompile(`-part([0-9\[.(\\]|label|uuid)|` +
+		`(^|[(|^]|/dev/)((sd|vd|xvd)([a-z.]|\[[a-z-]+\])|(nvme|mmcblk)[0-9\[.][n0-9\[\].+-]*p)([0-9]|\[[0-9-]+\])([^*?{]|$)`)
 )

@@ -1,6 +1,7 @@
 package rookconvert
 
 import (
+	"cmp"
 	"regexp"
 	"slices"
 	"strings"
@@ -39,18 +40,17 @@ func (c *conversion) convertMetadata(o *object) bool {
 	return name != nil
 }
 
-// refuseForeignStorage refuses the pools, file systems and object stores of another Rook cluster, which has its own namespace.
+// refuseForeignStorage refuses the objects of another Rook cluster, which has its own namespace. Unless a release has set c.home, the first
+// object with a namespace does, so the CephCluster must come first. Only the users of an object store may be in any namespace.
 func (c *conversion) refuseForeignStorage() {
-	cluster := c.find("CephCluster", "")
-	if cluster == nil {
-		return
-	}
-	isKnown := func(n *node) bool { return n.str() != "" && !n.hasVariable() }
-	home := cluster.metadata.get("namespace")
 	for _, o := range c.objects {
-		if own := o.metadata.get("namespace"); chartLists[o.kind] != "" && isKnown(home) && isKnown(own) && own.str() != home.str() {
+		own := o.metadata.get("namespace")
+		if o.driver != "" || o.kind == "CephObjectStoreUser" || !isLabel(own.str()) {
+			continue
+		}
+		if c.home = cmp.Or(c.home, own.str()); own.str() != c.home {
 			c.refuse(own, "the %s belongs to another Ceph cluster than the one in the namespace %s: convert each cluster separately",
-				o.kind, home.str())
+				o.kind, c.home)
 		}
 	}
 }

@@ -116,7 +116,7 @@ func (c *conversion) convertPlacement(placement *node) {
 			return
 		}
 		for _, namespace := range term.get("namespaces").list() {
-			if namespace.str() == operatorChart || slices.Contains(c.rookNamespaces, namespace.str()) {
+			if namespace.str() == operatorChart || c.home != "" && namespace.str() == c.home {
 				namespace.value, namespace.text = c.Namespace, c.Namespace
 			}
 		}

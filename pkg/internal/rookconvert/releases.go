@@ -64,11 +64,27 @@ func (c *conversion) releasesOf(document *node, in *inputs) (found []release) {
 	return found
 }
 
+const passValues = "leave it out, and pass all of the cluster's values as files, in the order in which they apply; " +
+	"or convert the live objects"
+
+// refuseUnknownReleases is for an input that has values, but no known release of Rook's cluster chart. Any release that refers to values
+// may then install that chart under another name, and some of its values may be missing.
+func (c *conversion) refuseUnknownReleases(releases []*node) {
+	for _, document := range releases {
+		refers := false
+		document.get("spec").walk(func(n *node) { refers = refers || hasAny(n, "valuesFrom valueFiles valuesFiles") })
+		if refers {
+			c.refuse(document, "cannot determine whether this %s installs %s: %s", document.get("kind").str(), clusterChart, passValues)
+		}
+	}
+}
+
 // isClusterRelease reports whether a document is a HelmRelease of Rook's cluster chart.
 func isClusterRelease(document *node, in *inputs) bool {
 	spec, chart := document.get("spec"), chartOf(document, in)
 	return document.get("kind").str() == "HelmRelease" &&
-		(chart == clusterChart || chart != operatorChart && isClusterValues(unwrap(spec.get("values"))) && isRookish(spec))
+		(chart == clusterChart || spec.get("values", clusterChart).isMap() ||
+			chart != operatorChart && isClusterValues(unwrap(spec.get("values"))) && isRookish(spec))
 }
 
 // isPatchOf reports whether Kustomize would merge a document into another one. A missing namespace matches any namespace.

@@ -32,6 +32,9 @@ func (c *conversion) collect(documents []*node) {
 	for _, document := range in.releases {
 		found = append(found, c.releasesOf(document, in)...)
 	}
+	if len(found) == 0 && (len(in.values) > 0 || slices.ContainsFunc(in.others, isRookish)) {
+		c.refuseUnknownReleases(in.releases)
+	}
 	if len(found) == 0 && len(in.values) > 0 {
 		found = []release{{source: in.values[0]}}
 	}
@@ -41,7 +44,9 @@ func (c *conversion) collect(documents []*node) {
 				"if this one is a patch, merge it into its base manifest first", clusterChart)
 			continue
 		}
-		c.rookNamespaces = append(c.rookNamespaces, r.namespace)
+		if isLabel(r.namespace) {
+			c.home = r.namespace
+		}
 		c.expandChart(c.valuesOf(r, in.values))
 	}
 	for _, document := range in.others {
@@ -72,7 +77,8 @@ func (c *conversion) classify(document *node, in *inputs) {
 	case kind == "" && hasAny(document, "monitoring ingress imagePullSecrets") || document.isMap() && document.isEmpty():
 		in.values = append(in.values, document)
 	case kind == "" || group == "":
-		c.refuse(document, "this is neither an object with apiVersion and kind, nor values of the chart %s", clusterChart)
+		c.refuse(document, "this is neither an object with apiVersion and kind, nor values of the chart %s, at the top level or "+
+			"below a key of that name", clusterChart)
 	case group == "ceph.rook.io" && slices.Contains(kinds, kind):
 		c.addResource(kind, document)
 	case group == "ceph.rook.io":
@@ -118,14 +124,20 @@ func unwrap(values *node) *node {
 
 func (c *conversion) skip(document *node) {
 	kind, name := document.get("kind").str(), document.get("metadata", "name").str()
-	namesService := false
-	document.get("spec").walk(func(n *node) { namesService = namesService || strings.HasPrefix(n.str(), "rook-ceph-") })
+	namesService, namesChart := false, isRookish(document)
+	document.get("spec").walk(func(n *node) {
+		namesService = namesService || strings.HasPrefix(n.str(), "rook-ceph-")
+		namesChart = namesChart || strings.Contains(n.str(), clusterChart)
+	})
 	switch {
+	case namesChart && (kind == "ApplicationSet" || groupOf(document) == "helm.cattle.io"):
+		c.refuse(document, "the values of this %s are not read: %s", kind, passValues)
 	case kind == "ObjectBucketClaim":
 		c.warn(document, "ObjectBucketClaim %s is skipped, because a claim of the same name would replace Rook's: "+
 			"create a claim with another name, and copy the bucket", name)
 	case changesObjects(document):
-		c.refuse(document, "this %s changes or adds objects: convert the output of `kustomize build`, or the live objects", kind)
+		c.refuse(document, "this %s changes or adds objects: convert the output of `kustomize build` (for Flux, "+
+			"`flux build kustomization`), or the live objects", kind)
 	case namesService && slices.Contains([]string{"Ingress", "HTTPRoute", "Service"}, kind):
 		c.warn(document, "%s %s is skipped: write one for Holdfast's Service NAME-ui or NAME-rgw-STORE", kind, name)
 	default:
@@ -163,7 +175,6 @@ func (c *conversion) addResource(kind string, document *node) {
 			c.refuse(document.get(key), "a %s has no such field: check its indentation", kind)
 		}
 	}
-	c.rookNamespaces = append(c.rookNamespaces, o.metadata.get("namespace").str())
 	c.objects = append(c.objects, o)
 }
 

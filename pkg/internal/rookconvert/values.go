@@ -1,6 +1,8 @@
 package rookconvert
 
 import (
+	"path"
+	"path/filepath"
 	"regexp"
 	"slices"
 	"strconv"
@@ -22,9 +24,11 @@ func (c *conversion) valuesOf(r release, files []*node) *node {
 		case l.values != nil:
 			add(l.values)
 		case len(files) > 0:
-			c.warn(l.reference, "these values are read from %s: check that this is the right file", files[0].at.file)
+			c.checkValuesFile(l, r.layers, files[0].at.file)
 			add(files[0])
 			files = files[1:]
+		case l.reference.get("optional").isTrue():
+			c.refuse(l.reference, "these values are not in the input: pass them with another -f, or remove this entry if they do not exist")
 		default:
 			// Without these values, the chart's defaults would select all disks.
 			c.refuse(l.reference, "these values are not in the input: pass their file, ConfigMap or decrypted Secret with another -f")
@@ -51,6 +55,31 @@ func (c *conversion) valuesOf(r release, files []*node) *node {
 		return inner
 	}
 	return values
+}
+
+// checkValuesFile reports the file that is used for a layer, and refuses it if its name fits another layer better.
+func (c *conversion) checkValuesFile(l layer, all []layer, file string) {
+	for _, other := range all {
+		if l.reference.str() != "" && other.similarity(file) > l.similarity(file) {
+			c.refuse(l.reference, "these values would be read from %s, which seems to be %s: pass each file once, in the release's order",
+				file, other.reference.str())
+			return
+		}
+	}
+	c.warn(l.reference, "these values are read from %s: check that this is the right file", file)
+}
+
+// similarity returns the number of trailing path elements that a file shares with the layer's file.
+func (l layer) similarity(file string) (shared int) {
+	own := l.reference.str()
+	if own != "" && !slices.Contains([]string{".yaml", ".yml", ".json"}, path.Ext(own)) { // the directory of a chart
+		own = path.Join(own, "values.yaml")
+	}
+	a, b := strings.Split(path.Clean(own), "/"), strings.Split(filepath.ToSlash(file), "/")
+	for shared < min(len(a), len(b)) && a[len(a)-1-shared] == b[len(b)-1-shared] {
+		shared++
+	}
+	return shared
 }
 
 // step matches the first key or index in the path of a Helm --set argument. A backslash quotes the next character.
