@@ -128,7 +128,10 @@ func TestWrongValuesAreRefused(t *testing.T) {
 		{clusterChart, "cephClusterSpec: {storgae: {deviceFilter: ^sdb$}}", "storgae"},
 		{clusterChart, "cephClusterSpec: {storage: null}", "storage"},
 		{clusterChart, "rook-ceph-cluster: {}", "rook-ceph-cluster"},
+		{clusterChart, "cephClusterSpec: {dashboard: {storage: {deviceFilter: ^sdb$}}}", "dashboard contains storage"},
 
+		{clusterChart, "cephClusterSpec: {healthCheck: {daemonHealth: {network: {}}}}", "healthCheck contains network"},
+		{clusterChart, "cephClusterSpec: {storage: {config: {encrypteddevice: 'true'}}}", "encrypteddevice"},
 		{clusterChart, "cephBlockPools: [{name: a, storageClass: {name: b}}]", "enabled"},
 		{clusterChart, "cephBlockPools: [{name: a, spec: {replicated: {size: three}}}]", "size"},
 		{clusterChart, "ingress: {dashboard: {host: {name: example.org}}}", "cephClusterSpec.dashboard.enabled"},

@@ -68,6 +68,10 @@ func valueSchema(chart string) func(fs.FS) (string, error) {
 				root.Definitions[crd.Spec.Names.Kind] = crd.Spec.Versions[0].Schema.Root.Properties["spec"]
 			}
 		}
+		if cluster := root.Definitions["CephCluster"]; cluster != nil {
+			// The CRD accepts any key here, but a mistyped encryptedDevice would create unencrypted OSDs.
+			cluster.Properties["storage"].Properties["config"].PreserveUnknown = false
+		}
 		root.refuseUnknownFields()
 		data, err = json.MarshalIndent(root, "", " ")
 		return string(data) + "\n", err

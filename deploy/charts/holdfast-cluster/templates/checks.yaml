@@ -7,6 +7,15 @@
   {{- fail "cephClusterSpec.cephVersion.image: Ceph's own image has no holdfastd: leave the value out" }}
 {{- end }}
 
+{{- /* Some fields accept any key. A selection of disks or a request for encryption would be ignored there. */}}
+{{- range $parent, $value := $spec }}
+  {{- range list "storage" "network" }}
+    {{- if contains (printf "%q:{" .) (toJson $value) }}
+      {{- fail (printf "cephClusterSpec.%s contains %s, which belongs directly below cephClusterSpec: check its indentation" $parent .) }}
+    {{- end }}
+  {{- end }}
+{{- end }}
+
 {{- $classes := dict }}
 {{- range concat (.Values.cephBlockPools | default list) (.Values.cephFileSystems | default list) (.Values.cephObjectStores | default list) }}
   {{- if dig "storageClass" "enabled" false . }}
