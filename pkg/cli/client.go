@@ -134,15 +134,16 @@ func clientListCommand() *cobra.Command {
 			for _, c := range list {
 				state := "active"
 				switch {
-				case c.Unchecked:
-					state = "revoked, connections unknown"
 				case c.Revoked && len(c.Machines) > 0:
 					state = "partly revoked"
 					fmt.Fprintf(cmd.ErrOrStderr(), "warning: client %s has no keys, but its open connections may still write: "+
 						"run `%s client revoke %s --yes`, or export it again to restore its access\n", c.Name, self(cmd), shell.Quote(c.Name))
+				case c.Unchecked || len(c.Unconfirmed) > 0:
+					state = "revoked, connections unknown"
 				case c.Revoked:
 					state = "revoked"
 				}
+				warnOfUnknownMounts(cmd, c)
 				table.Rows = append(table.Rows, []string{c.Name, state, cmp.Or(strings.Join(c.Machines, ", "), "-"), c.Namespace})
 			}
 			return emit(cmd, list, table, nil)
@@ -208,13 +209,17 @@ func revokeClient(cmd *cobra.Command, dir, name string, apply bool) error {
 	if err != nil {
 		return fmt.Errorf("client %s may still have access, so repeat this command: %w", name, err)
 	}
+	warnOfUnknownMounts(cmd, revoked)
+	return emit(cmd, revoked, nil, func(w io.Writer) {
+		fmt.Fprintf(w, "revoked client %s; its volumes are kept; disconnected machines: %s\n", name, machines(revoked))
+	})
+}
+
+func warnOfUnknownMounts(cmd *cobra.Command, revoked localapi.ClientInfo) {
 	for _, node := range revoked.Unconfirmed {
 		fmt.Fprintf(cmd.ErrOrStderr(), "warning: %s has a mount whose connection Holdfast cannot identify. If that machine is suspended or "+
 			"disconnected, the mount may write again when it returns: power the machine off\n", node)
 	}
-	return emit(cmd, revoked, nil, func(w io.Writer) {
-		fmt.Fprintf(w, "revoked client %s; its volumes are kept; disconnected machines: %s\n", name, machines(revoked))
-	})
 }
 
 // clusterOnly makes a command and its subcommands refuse a client's data directory, unless they are told to work on another cluster.

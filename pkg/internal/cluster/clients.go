@@ -82,7 +82,7 @@ func Clients(ctx context.Context, c ClientCluster) ([]localapi.ClientInfo, error
 		info := localapi.ClientInfo{Name: string(name), Namespace: name.Namespace()}
 		connections := connectionsOf(name, sessions)
 		if info.Revoked = !slices.ContainsFunc(users, func(u cephadmin.User) bool { return isUserOf(name, u.Name) }); info.Revoked {
-			connections, err = notBlocklisted(checking, c, name, connections)
+			connections, info.Unconfirmed, err = notBlocklisted(checking, c, name, connections)
 			info.Unchecked = err != nil
 		}
 		info.Machines = hostsOf(connections)
@@ -91,15 +91,14 @@ func Clients(ctx context.Context, c ClientCluster) ([]localapi.ClientInfo, error
 	return list, nil
 }
 
-// notBlocklisted returns the open connections, and those of the client's attached volumes, that an interrupted revocation has left.
-func notBlocklisted(ctx context.Context, c ClientCluster, name daemon.Client, open []ceph.ClientAddress) ([]ceph.ClientAddress, error) {
-	attached, _, err := attachmentsOf(ctx, c, name)
+// notBlocklisted returns the open connections, and those of the client's attached volumes, that an interrupted revocation has left. It
+// also returns the nodes that have a mount whose connection is unknown. With an error, it returns those that it could check.
+func notBlocklisted(
+	ctx context.Context, c ceph.Cluster, name daemon.Client, open []ceph.ClientAddress,
+) (left []ceph.ClientAddress, unknown []string, err error) {
+	osdMap, err := cephadmin.OSDDump(ctx, c) // first, because it needs no working OSD
 	if err != nil {
-		return nil, err
-	}
-	osdMap, err := cephadmin.OSDDump(ctx, c)
-	if err != nil {
-		return nil, err
+		return nil, nil, err
 	}
 	blocked := map[ceph.ClientAddress]bool{}
 	for entry := range osdMap.Blocklist {
@@ -107,12 +106,13 @@ func notBlocklisted(ctx context.Context, c ClientCluster, name daemon.Client, op
 			blocked[address] = true
 		}
 	}
-	return slices.DeleteFunc(slices.Concat(open, attached), func(a ceph.ClientAddress) bool { return blocked[a] }), nil
+	attached, unknown, err := attachmentsOf(ctx, c, name)
+	return slices.DeleteFunc(slices.Concat(open, attached), func(a ceph.ClientAddress) bool { return blocked[a] }), sortedSet(unknown), err
 }
 
 // attachmentsOf returns the connections of a client's attached volumes, and the nodes that have a mount whose connection is unknown. With
 // an error, it returns those that it could read.
-func attachmentsOf(ctx context.Context, c ClientCluster, name daemon.Client) (attached []ceph.ClientAddress, unknown []string, err error) {
+func attachmentsOf(ctx context.Context, c ceph.Cluster, name daemon.Client) (attached []ceph.ClientAddress, unknown []string, err error) {
 	notes, err := fence.NotesOf(c, name.Namespace()).List(ctx, "")
 	for _, note := range notes {
 		attached = append(attached, note.Value.Addresses()...)
