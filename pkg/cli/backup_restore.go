@@ -123,6 +123,11 @@ func printRestored(cmd *cobra.Command, w io.Writer, results []backupapi.Restored
 		default:
 			fmt.Fprintf(w, "restored %s from %s\n", what, from)
 		}
+		if other := r.Alternative; other != nil && !r.Skipped {
+			fmt.Fprintf(cmd.ErrOrStderr(), "warning: this backup is from cluster %s, but cluster %s also backed up a volume %s, last on %s: "+
+				"if you need that one, restore it by its name with --id %s\n",
+				r.From.Volume.Cluster, other.Volume.Cluster, other.Volume.Name, localTime(other.Time), other.ShortID())
+		}
 	}
 	if r := results[0]; len(results) == 1 && r.Volume != "" && !r.Skipped && !dryRun {
 		words := []string{r.Volume, "/mnt/" + r.Volume, "--type", r.From.Volume.Type}

@@ -123,6 +123,8 @@ type Restored struct {
 	Volume  string `json:"volume,omitempty"`
 	Path    string `json:"path,omitempty"`
 	Skipped bool   `json:"skipped,omitempty"` // a volume of that name exists
+	// Alternative is an older backup of a volume of the same name, which neither this cluster nor that of From has taken.
+	Alternative *backup.Backup `json:"alternative,omitempty"`
 }
 
 // TestRequest tests a target.

@@ -25,7 +25,7 @@ func TestARestoreDoesNotGuessBetweenClusters(t *testing.T) {
 		"it is chosen by its ID":       {"own a", "a1", "a1", ""},
 		"this cluster's is newer":      {"own a own", "", "own2 log0", ""},
 		"this cluster is new":          {"a", "", "a0 log0", ""},
-		"the second total loss":        {"a a b b", "", "b3 log0", ""},
+		"the second total loss":        {"a a b b", "", "b3 (or a1) log0", ""},
 		"two clusters shared a target": {"a b a b", "", "log0", "--id a2"},
 	} {
 		selector := backup.Selector{ID: c.id}
@@ -40,6 +40,9 @@ func TestARestoreDoesNotGuessBetweenClusters(t *testing.T) {
 		var ids []string
 		for _, b := range chosen {
 			ids = append(ids, b.ID)
+			if other := alternativeTo(b, found, selector, noon); other != nil {
+				ids = append(ids, "(or "+other.ID+")")
+			}
 		}
 		if strings.Join(ids, " ") != c.chosen || (err == nil) != (c.error == "") || !strings.Contains(errorText(err), c.error) {
 			t.Errorf("%s: chose %q: %v", name, ids, err)

@@ -40,13 +40,14 @@ func (x *session) restore(ctx context.Context, request backupapi.RestoreRequest)
 	for _, b := range chosen {
 		result, failed := x.restoreOne(ctx, b, request)
 		if errors.Is(failed, restic.ErrDamaged) {
-			failed = fmt.Errorf("%w; nothing was restored. Try another backup from `%s`, or get the intact files with `restic restore %s` "+
-				"(docs/backups.md)", failed, x.Command("backup", "list", b.Volume.Name), b.ShortID())
+			failed = fmt.Errorf("%w; nothing was restored. Try another backup from `%s`, or restore intact files with --path and --into. "+
+				"docs/backups.md shows how restic restores all intact files of %s", failed, x.Command("backup", "list", b.Volume.Name), b.ShortID())
 		}
 		if failed != nil {
 			err = errors.Join(err, fmt.Errorf("restore volume %s: %w", b.Volume.Name, failed))
 			continue
 		}
+		result.Alternative = alternativeTo(b, found, request.Selector, x.Now())
 		results = append(results, result)
 	}
 	return results, err
