@@ -41,7 +41,7 @@ func crushMap() *cobra.Command {
 			"The number 2147483647 marks a position without an OSD, which can occur with rules for erasure coding.\n\n" +
 			"FILE is a CRUSH map: binary (`ceph osd getcrushmap`), text (`crushtool -d`) or JSON (`ceph osd crush dump`, `crushtool --dump`).",
 		Args: cobra.NoArgs,
-		RunE: func(cmd *cobra.Command, _ []string) error { return o.run(cmd.OutOrStdout()) },
+		RunE: func(cmd *cobra.Command, _ []string) error { return o.run(cmd.OutOrStdout(), cmd.ErrOrStderr()) },
 	}
 	f := cmd.Flags()
 	f.StringVar(&o.file, "crush", "", "file with the CRUSH map")
@@ -57,8 +57,8 @@ func crushMap() *cobra.Command {
 	return cmd
 }
 
-func (o crushMapOptions) run(out io.Writer) error {
-	mapper, err := o.mapper()
+func (o crushMapOptions) run(out, stderr io.Writer) error {
+	mapper, err := o.mapper(stderr)
 	if err != nil {
 		return err
 	}
@@ -89,7 +89,7 @@ func (o crushMapOptions) run(out io.Writer) error {
 }
 
 // mapper reads the map and sets the weights.
-func (o crushMapOptions) mapper() (*crush.Mapper, error) {
+func (o crushMapOptions) mapper(stderr io.Writer) (*crush.Mapper, error) {
 	m, err := readCrushMap(o.file)
 	if err != nil {
 		return nil, err
@@ -102,6 +102,9 @@ func (o crushMapOptions) mapper() (*crush.Mapper, error) {
 		osd, weight, err := parseReweight(text)
 		if err != nil {
 			return nil, err
+		}
+		if m.Holder(osd) == nil {
+			fmt.Fprintf(stderr, "warning: --weight %s has no effect, because no bucket of the map contains osd.%d\n", text, osd)
 		}
 		mapper.SetWeight(osd, weight)
 	}

@@ -5,6 +5,7 @@ import (
 	"fmt"
 	"path/filepath"
 	"slices"
+	"strings"
 
 	"github.com/spf13/cobra"
 
@@ -48,6 +49,10 @@ func (c *conversion) confirmTarget(cmd *cobra.Command, source *vdisk.Image) (not
 			return nil, fault.New(fault.Invalid, "writing to %s would overwrite the source %s: choose another device", c.Path, source.AllFiles()[i])
 		}
 		return c.confirmDevice(cmd, cmp.Or(c.Size, source.Size()))
+	}
+	// Cloud images in qcow2 are often named .img, so that extension implies no format.
+	if named, err := formatByName(c.Path); err == nil && named != c.Target.Format && !strings.EqualFold(filepath.Ext(c.Path), ".img") {
+		notes = append(notes, fmt.Sprintf("%s has the format %s, although its name suggests %s", c.Path, c.Target.Format, named))
 	}
 	if data := c.DataFile(); data != "" {
 		notes = append(notes, fmt.Sprintf("%s is only the VMDK descriptor: copy it together with the data in %s", c.Path, data))

@@ -137,3 +137,14 @@ func TestAFileIsReplacedByItsToken(t *testing.T) {
 		t.Errorf("%v\n%s", err, out)
 	}
 }
+
+func TestAFormatThatContradictsTheNameIsReported(t *testing.T) {
+	folder := t.TempDir()
+	source := rawImage(t, folder)
+	for name, want := range map[string]bool{"a.vdi": true, "a.qcow2": false, "a.img": false, "a": false} {
+		out, err := runLine(t, "image convert "+source+" "+filepath.Join(folder, name)+" --format qcow2 -o json")
+		if err != nil || strings.Contains(out, "its name suggests") != want {
+			t.Errorf("%s: %v\n%s", name, err, out)
+		}
+	}
+}

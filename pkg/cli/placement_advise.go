@@ -86,6 +86,10 @@ func (f *adviseFlags) advise() (*placement.Advice, error) {
 	if f.hosts == 0 {
 		f.hosts = f.osds
 	}
+	if f.osds > 0 && (f.hosts > f.osds || f.racks > f.hosts) {
+		return nil, fault.New(fault.Invalid, "there are more hosts than OSDs, or more racks than hosts: --osds and --hosts are the totals "+
+			"of the cluster, and only hosts and racks with OSDs count")
+	}
 	levels := []placement.Level{{Type: "host", Count: f.hosts}, {Type: "osd", Count: f.osds}}
 	if f.racks > 0 {
 		levels = append([]placement.Level{{Type: "rack", Count: f.racks}}, levels...)

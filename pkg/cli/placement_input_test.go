@@ -162,6 +162,8 @@ func TestTypedValuesMeanWhatTheUserMeant(t *testing.T) {
 		"layout plan --disks 3,6TB,8TB":                               "--disks: 3,6TB can mean 3.6TB or 3TB,6TB",
 		"layout plan --disks 4,8,8":                                   "--disks: the sizes 4,8,8 have no unit",
 		"layout grow --disks 4TB --step add:4TB --rate 150":           "--rate: 150 has no unit",
+		"placement advise --bytes 3TB --osds 2 --hosts 6":             "more hosts than OSDs",
+		"placement advise --bytes 3TB --osds 9 --hosts 2 --racks 3":   "more racks than hosts",
 		"placement advise --bytes 30 --osds 9":                        "--bytes: 30 has no unit",
 		"placement advise --bytes 3TB --osds 9 --failure-domain hots": `--failure-domain: "hots" is not`,
 	} {
