@@ -32,7 +32,7 @@ func run(ctx context.Context) int {
 	root := build(cli.Streams{In: os.Stdin, Out: os.Stdout, Err: os.Stderr}, manual.Version(version))
 	err := root.ExecuteContext(ctx)
 	if err != nil {
-		fmt.Fprintln(os.Stderr, "error:", cli.WithCephHint(cli.WithSudo(err)))
+		fmt.Fprintln(os.Stderr, "error:", errorText(ctx, cli.WithCephHint(cli.WithSudo(err))))
 	}
 	return cli.CodeOf(err)
 }

@@ -5,6 +5,7 @@ import (
 	"fmt"
 	"io"
 	"os"
+	"strings"
 	"sync/atomic"
 	"syscall"
 	"time"
@@ -66,4 +67,12 @@ func runInterruptible(signals <-chan os.Signal, stderr io.Writer, command func(c
 		}
 	}
 	return status
+}
+
+// errorText returns the message of a command's error. After a signal, it replaces Go's words for the cancellation.
+func errorText(ctx context.Context, err error) string {
+	if ctx.Err() == nil {
+		return err.Error()
+	}
+	return strings.ReplaceAll(err.Error(), context.Canceled.Error(), "interrupted")
 }

@@ -2,6 +2,7 @@ package main
 
 import (
 	"context"
+	"fmt"
 	"io"
 	"os"
 	"syscall"
@@ -49,5 +50,15 @@ func TestASignalEndsEveryCommand(t *testing.T) {
 				}
 			})
 		})
+	}
+}
+
+func TestOnlyASignalIsReportedAsAnInterruption(t *testing.T) {
+	ctx, cancel := context.WithCancel(t.Context())
+	err := fmt.Errorf("convert a.vmdk: %w", context.Canceled)
+	before := errorText(ctx, err)
+	cancel()
+	if after := errorText(ctx, err); before != err.Error() || after != "convert a.vmdk: interrupted" {
+		t.Errorf("got %q before the signal, and %q after it", before, after)
 	}
 }
