@@ -129,6 +129,7 @@ func TestWrongValuesAreRefused(t *testing.T) {
 		{clusterChart, "cephClusterSpec: {storage: null}", "storage"},
 		{clusterChart, "rook-ceph-cluster: {}", "rook-ceph-cluster"},
 		{clusterChart, "cephClusterSpec: {dashboard: {storage: {deviceFilter: ^sdb$}}}", "dashboard contains storage"},
+		{clusterChart, "cephClusterSpec: {dashboard: {storage: null, deviceFilter: ^sdb$}}", "dashboard contains storage"},
 
 		{clusterChart, "cephClusterSpec: {healthCheck: {daemonHealth: {network: {}}}}", "healthCheck contains network"},
 		{clusterChart, "cephClusterSpec: {storage: {config: {encrypteddevice: 'true'}}}", "encrypteddevice"},

@@ -10,7 +10,7 @@
 {{- /* Some fields accept any key. A selection of disks or a request for encryption would be ignored there. */}}
 {{- range $parent, $value := $spec }}
   {{- range list "storage" "network" }}
-    {{- if contains (printf "%q:{" .) (toJson $value) }}
+    {{- if regexMatch (printf "%q:([{]|null)" .) (toJson $value) }}
       {{- fail (printf "cephClusterSpec.%s contains %s, which belongs directly below cephClusterSpec: check its indentation" $parent .) }}
     {{- end }}
   {{- end }}
