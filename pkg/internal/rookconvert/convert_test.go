@@ -189,6 +189,10 @@ func TestInputsThatWouldWeakenTheClusterAreRefused(t *testing.T) {
 		{pool + "\n---\n{apiVersion: helm.cattle.io/v1, kind: HelmChart, spec: {chart: rook-ceph-cluster}}", "HelmChart are not read"},
 		{pool + "\n---\n{apiVersion: argoproj.io/v1alpha1, kind: ApplicationSet, spec: {template: {spec: {source: " +
 			"{chart: rook-ceph-cluster}}}}}", "ApplicationSet are not read"},
+		{"toolbox: {}\n" + flux + "{chartRef: {name: ceph}, values: {cephFileSystems: []}}}", "cannot determine whether"},
+		{"toolbox: {}\n---\n{apiVersion: argoproj.io/v1alpha1, kind: ApplicationSet, spec: {a: {helm: {}}}}", "cannot determine whether"},
+		{pool + "\n" + flux + "{chartRef: {name: rook-ceph}, values: {alias: {cephClusterSpec: {}}}}}", "HelmRelease are not read"},
+		{flux + "{values: {rook-ceph-cluster: {enabled: false}}}}", "disable the chart"},
 		{argo + "{chart: rook-ceph-cluster}, {kustomize: {patches: [{}]}}]}}", "Application changes"},
 		{clusterWith("") + argo + "{chart: rook-ceph}, {kustomize: {patches: [{}]}}]}}", "Application changes"},
 	} {
@@ -198,6 +202,13 @@ func TestInputsThatWouldWeakenTheClusterAreRefused(t *testing.T) {
 	}
 	if result, _, notes := convert(t, pool+classWith("clusterID: rook-ceph"), Options{}); !result.Converted {
 		t.Errorf("a class of the same cluster:\n%s", notes)
+	}
+	for _, operator := range []string{
+		flux + "{chart: {spec: {chart: rook-ceph}}, valuesFrom: [{name: a}]}}", argo + "{chart: rook-ceph, helm: {valueFiles: [a.yaml]}}]}}",
+	} {
+		if result, _, notes := convert(t, "toolbox: {}\n"+operator, Options{}); !result.Converted {
+			t.Errorf("values next to the release of Rook's operator:\n%s", notes)
+		}
 	}
 }
 
@@ -226,7 +237,7 @@ func TestObjectsAndClassesMustBelongToOneCluster(t *testing.T) {
 func TestValuesFilesInTheWrongOrderAreRefused(t *testing.T) {
 	for names, want := range map[string]bool{
 		"base/values.yaml prod/values.yaml": true, "a.yaml b.yaml": true, "values.yaml ../prod/values.yaml": true,
-		"prod/values.yaml base/values.yaml": false, "base/values.yaml base/values.yaml": false,
+		"prod/values.yaml base/values.yaml": false, "base/values.yaml base/values.yaml": false, "a.yaml b.yaml c.yaml": false,
 	} {
 		files := []File{{"app", []byte(argoHelm("valueFiles: [$git/base/values.yaml, $git/prod/values.yaml]"))}}
 		for name := range strings.FieldsSeq(names) {
@@ -241,6 +252,7 @@ func TestValuesFilesInTheWrongOrderAreRefused(t *testing.T) {
 func TestFiltersForPartitionsAreRefused(t *testing.T) {
 	for filter, refused := range map[string]bool{
 		"deviceFilter: '^nvme0n1p4'": true, "deviceFilter: '^(sdb|sd[a-c][34])$'": true, "devicePathFilter: '^/dev/sda3'": true,
+		`deviceFilter: '^nvme\dn1p.*'`: true, `deviceFilter: '^sd[a-z]+\d'`: true, "deviceFilter: '^nvme0n1(p4)?'": false,
 		"deviceFilter: '^nvme[0-9]n1$'": false, "deviceFilter: '^sd[a-z][0-9]*'": false, "devicePathFilter: 'by-id/nvme-hp1'": false,
 	} {
 		if result, _, notes := convert(t, disksWith(filter), Options{}); result.Converted == refused {

@@ -150,5 +150,5 @@ var (
 	kernelPath = regexp.MustCompile(`^\^?/dev/(sd|vd|xvd|nvme)`)
 	// mentionsPartition matches a filter with the link of a partition, or with a kernel name that requires a partition's number.
 	mentionsPartition = regexp.MustCompile(`-part([0-9\[.(\\]|label|uuid)|` +
-		`(^|[(|^]|/dev/)((sd|vd|xvd)([a-z.]|\[[a-z-]+\])|(nvme|mmcblk)[0-9\[.][n0-9\[\].+-]*p)([0-9]|\[[0-9-]+\])([^*?{]|$)`)
+		`(^|[(|^]|/dev/)((sd|vd|xvd)([a-z.]|\[[a-z-]+\])[+*]?([0-9]|\[[0-9-]+\]|\\d)|(nvme|mmcblk)[0-9\[.\\][dn0-9\[\].+*\\-]*p)([^*?{]|$)`)
 )

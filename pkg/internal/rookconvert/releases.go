@@ -56,7 +56,7 @@ func (c *conversion) releasesOf(document *node, in *inputs) (found []release) {
 		}
 	}
 	switch hasOperator := slices.Contains(charts, operatorChart); {
-	case changesObjects(document), !hasOperator && len(found) == 0:
+	case changesObjects(document), len(found) == 0 && (!hasOperator || isRookish(spec)):
 		c.skip(document)
 	case hasOperator:
 		c.note(document, Skipped, operatorValues)
@@ -67,16 +67,34 @@ func (c *conversion) releasesOf(document *node, in *inputs) (found []release) {
 const passValues = "leave it out, and pass all of the cluster's values as files, in the order in which they apply; " +
 	"or convert the live objects"
 
-// refuseUnknownReleases is for an input that has values, but no known release of Rook's cluster chart. Any release that refers to values
-// may then install that chart under another name, and some of its values may be missing.
-func (c *conversion) refuseUnknownReleases(releases []*node) {
-	for _, document := range releases {
-		refers := false
-		document.get("spec").walk(func(n *node) { refers = refers || hasAny(n, "valuesFrom valueFiles valuesFiles") })
-		if refers {
+// isUnreadRelease reports whether a document installs charts, but is of a kind whose values are not read.
+func isUnreadRelease(document *node) bool {
+	return document.get("kind").str() == "ApplicationSet" || groupOf(document) == "helm.cattle.io"
+}
+
+// refuseUnknownReleases is for an input that has values, but no known release of Rook's cluster chart. Any release with values may then
+// install that chart under another name, and the output would lack them.
+func (c *conversion) refuseUnknownReleases(in *inputs) {
+	unread := slices.DeleteFunc(slices.Clone(in.others), func(n *node) bool { return !isUnreadRelease(n) })
+	for _, document := range slices.Concat(in.releases, unread) {
+		spec := document.get("spec")
+		hasValues, isOperator := false, spec.get("chartRef") != nil && chartOf(document, in) == operatorChart
+		spec.walk(func(n *node) {
+			hasValues = hasValues || hasAny(n, "helm values valuesFrom valuesFiles valuesContent")
+			// A directory of that name may be an umbrella chart.
+			isOperator = isOperator || n.get("chart").str() == operatorChart && !isDirectory(n)
+		})
+		if hasValues && !isOperator {
+			in.used[document] = true
 			c.refuse(document, "cannot determine whether this %s installs %s: %s", document.get("kind").str(), clusterChart, passValues)
 		}
 	}
+}
+
+// isDirectory reports whether the spec of a HelmRelease's chart names a directory, and not a published chart.
+func isDirectory(chart *node) bool {
+	source := chart.get("sourceRef", "kind").str()
+	return source == "GitRepository" || source == "Bucket"
 }
 
 // isClusterRelease reports whether a document is a HelmRelease of Rook's cluster chart.
@@ -147,8 +165,8 @@ func (c *conversion) fluxRelease(document *node, in *inputs) release {
 	c.refuseMisplacedValues(spec, "values", "valuesFrom", "chart")
 	c.refuseMisplacedValues(spec.get("chart"), "spec")
 	c.refuseMisplacedValues(chart, "valuesFiles")
-	source, files := chart.get("sourceRef", "kind").str(), c.listOf(chart.get("valuesFiles"))
-	isOwn := (source == "GitRepository" || source == "Bucket") && chart.get("chart") != nil && hasOwnValues(chart.get("chart").str())
+	files := c.listOf(chart.get("valuesFiles"))
+	isOwn := isDirectory(chart) && chart.get("chart") != nil && hasOwnValues(chart.get("chart").str())
 	if isOwn && len(files) == 0 { // valuesFiles replace the chart's values.yaml
 		r.layers = append(r.layers, layer{reference: chart.get("chart")})
 	}

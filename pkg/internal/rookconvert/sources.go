@@ -33,7 +33,7 @@ func (c *conversion) collect(documents []*node) {
 		found = append(found, c.releasesOf(document, in)...)
 	}
 	if len(found) == 0 && (len(in.values) > 0 || slices.ContainsFunc(in.others, isRookish)) {
-		c.refuseUnknownReleases(in.releases)
+		c.refuseUnknownReleases(in)
 	}
 	if len(found) == 0 && len(in.values) > 0 {
 		found = []release{{source: in.values[0]}}
@@ -130,7 +130,7 @@ func (c *conversion) skip(document *node) {
 		namesChart = namesChart || strings.Contains(n.str(), clusterChart)
 	})
 	switch {
-	case namesChart && (kind == "ApplicationSet" || groupOf(document) == "helm.cattle.io"):
+	case namesChart && isUnreadRelease(document), kind == "HelmRelease" && isRookish(document):
 		c.refuse(document, "the values of this %s are not read: %s", kind, passValues)
 	case kind == "ObjectBucketClaim":
 		c.warn(document, "ObjectBucketClaim %s is skipped, because a claim of the same name would replace Rook's: "+

@@ -35,7 +35,9 @@ func (c *conversion) valuesOf(r release, files []*node) *node {
 		}
 	}
 	for _, file := range files {
-		if isRelease {
+		if len(r.layers) > 0 {
+			c.refuse(file, "the input has more values than the release refers to, so their order is unknown: pass only the release's files")
+		} else if isRelease {
 			c.warn(file, "the release does not refer to these values; they are used, but the release's inline values override them")
 		}
 		add(file)
@@ -45,6 +47,9 @@ func (c *conversion) valuesOf(r release, files []*node) *node {
 		c.applySetting(values, s)
 	}
 	if inner := unwrap(values); inner != values {
+		if enabled := inner.get("enabled"); !enabled.isNull() && enabled.isZero() {
+			c.refuse(enabled, "these values disable the chart %s: leave them out, or remove this field", clusterChart)
+		}
 		values.take(clusterChart)
 		for _, key := range values.keys() {
 			if isRookish(values.get(key)) {
