@@ -33,6 +33,7 @@ func TestMixedCoordinators(t *testing.T) {
 	}
 	must(set(ctx, client, "a", 1))
 	c.end("c3", syscall.SIGTERM)
+	leader := c.leader(client, "c3") // before the released member can win the election
 	old := &member{t: t, name: "c3", start: func() (*exec.Cmd, error) {
 		cmd := exec.Command(program, "coordinator", "--certs", c.certs("c3"), "--dir", c.data["c3"], "--address", c.address["c3"])
 		return cmd, cmd.Start()
@@ -41,12 +42,13 @@ func TestMixedCoordinators(t *testing.T) {
 	c.running["c3"] = old
 
 	// The released member gets the entries of a current leader, and is needed for the quorum.
-	leader := c.leader(client, "c3")
 	follower := map[string]string{"c1": "c2", "c2": "c1"}[leader]
 	must(poll.Until(ctx, 100*time.Millisecond, func() (bool, error) {
 		_, _, err := client.LocalRoster(ctx, c.address["c3"])
 		return errors.Is(err, fault.Unsupported), nil
 	}))
+	client = coordinatorapi.New(c.open("admin"), []string{c.address["c3"], c.address[follower], c.address[leader]})
+	defer client.Close()
 	roster := coordinatorapi.Roster{Revision: 1, Data: []byte(`{}`)}
 	if err := client.SetRoster(ctx, 0, roster, ""); !errors.Is(err, fault.Precondition) || !strings.Contains(err.Error(), "coordinator c3") {
 		t.Fatalf("a roster with a released member: %v", err)
