@@ -19,11 +19,14 @@ import (
 	"golang.org/x/sys/unix"
 )
 
+// hostKernel is the guest kernel from the host's Debian package.
+const hostKernel = "linux.uml"
+
 // Missing returns a message that lists the missing prerequisites and how to install them, or "" if none is missing.
 func Missing() string {
 	var packages, rest []string
 	for program, pkg := range map[string]string{
-		"linux.uml": "user-mode-linux", "ip": "iproute2", "nsenter": "util-linux", "taskset": "util-linux", "modprobe": "kmod",
+		hostKernel: "user-mode-linux", "ip": "iproute2", "nsenter": "util-linux", "taskset": "util-linux", "modprobe": "kmod",
 		"ceph-mon": "ceph-mon", "ceph-osd": "ceph-osd", "ceph-mds": "ceph-mds", "mkfs.xfs": "xfsprogs",
 	} {
 		if _, err := exec.LookPath(program); err != nil {
@@ -134,7 +137,7 @@ func (m *Machine) program() (program, modules string) {
 			return filepath.Join(newer, "kernel"), filepath.Join(newer, "modules")
 		}
 	}
-	return "linux.uml", "/usr/lib/uml/modules"
+	return hostKernel, "/usr/lib/uml/modules"
 }
 
 // booted counts guests.
@@ -185,7 +188,11 @@ func (m *Machine) Boot(ctx context.Context, name string, argv, env []string) (*G
 	g := &Guest{
 		output: filepath.Join(ctl, "out"), code: filepath.Join(ctl, "code"), console: filepath.Join(ctl, "console"), ended: make(chan struct{}),
 	}
-	_, modules := m.program()
+	kernel, modules := m.program()
+	preload, err := preloadFor(ctx, kernel, ctl)
+	if err != nil {
+		return nil, err
+	}
 	data, err := json.Marshal(job{
 		Share: m.Dir, Address: m.Address, ModulesDir: modules, Modules: m.Modules, Argv: argv, Env: env, Output: g.output, ExitCode: g.code,
 	})
@@ -206,6 +213,7 @@ func (m *Machine) Boot(ctx context.Context, name string, argv, env []string) (*G
 		"seccomp=auto")) // kernels before 6.16 lack this option and use ptrace
 	cmd.Stdout, cmd.Stderr = console, console
 	cmd.Env = append(os.Environ(), "TMPDIR=/dev/shm", "HOME="+ctl) // for its memory file and control socket
+	cmd.Env = append(cmd.Env, preload...)
 	cmd.SysProcAttr = &syscall.SysProcAttr{Setsid: true}
 	if err := cmd.Start(); err != nil {
 		return nil, fmt.Errorf("start linux.uml: %w", err)
